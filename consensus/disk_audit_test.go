@@ -41,9 +41,11 @@ func audited(t *testing.T, n int) *cluster {
 			t.Fatal(err)
 		}
 	}
+
 	if err := m.PublishList(t.Context(), p.NextList(nil).Raw); err != nil {
 		t.Fatal(err)
 	}
+
 	f := c.world.Provinces[consensustest.Foreign]
 	l := f.NextList(nil)
 	f.Append(now(), f.Batch(1, consensustest.Revoked("f")))
@@ -51,6 +53,7 @@ func audited(t *testing.T, n int) *cluster {
 	if err := m.AcceptUpdate(t.Context(), update(f, l, 0)); err != nil {
 		t.Fatal(err)
 	}
+
 	time.Sleep(10 * time.Second)
 	c.settle()
 	return c
@@ -65,6 +68,7 @@ func TestAuditOfASoundState(t *testing.T) {
 			if err := m.core.Supervisor().Failure(); err != nil {
 				t.Fatalf("%s stopped: %v", m.id, err)
 			}
+
 			// a national list by two of its keys and of the chain's, four trust lists, three heads, the batches
 			const least = 7 + ownBatches + 1
 			passes := m.watcher.auditor.Passes()
@@ -89,9 +93,11 @@ func TestAuditAcrossEpochs(t *testing.T) {
 			l.Number = 1
 			l.Previous = trust.Digest{}
 		})
+
 		if err := m.PublishList(t.Context(), next.Raw); err != nil {
 			t.Fatal(err)
 		}
+
 		passes := m.watcher.auditor.Passes()
 		time.Sleep(5 * time.Minute)
 		if err := m.core.Supervisor().Failure(); err != nil || m.watcher.auditor.Passes() < passes+3 {
@@ -172,6 +178,7 @@ func TestAuditNoticesAChangedByte(t *testing.T) {
 				if !errors.As(err, &stop) || stop.Code != ExitState || !errors.As(err, &fault) {
 					t.Fatalf("the node stopped for %v, want a fault of the audit and exit code %d", err, ExitState)
 				}
+
 				if !strings.Contains(fault.Error(), test.want) {
 					t.Errorf("the fault is %q, want %q in it", fault, test.want)
 				}
@@ -188,10 +195,12 @@ func flip(t *testing.T, m *node, key []byte, at int) {
 		t.Fatal(err)
 	}
 	defer v.Close()
+
 	value, err := v.Load(key)
 	if err != nil || len(value) < at {
 		t.Fatalf("the value of %q = %d bytes, %v, want at least %d", key, len(value), err, at)
 	}
+
 	b := m.core.Store().NewBatch()
 	b.Delete(key)
 	if at > 0 {
@@ -199,6 +208,7 @@ func flip(t *testing.T, m *node, key []byte, at int) {
 		changed[len(changed)-at] ^= 1
 		b.Set(key, changed)
 	}
+
 	if err := b.Commit(); err != nil {
 		t.Fatal(err)
 	}
@@ -214,6 +224,7 @@ func TestAuditNoticesAMissingRoot(t *testing.T) {
 		if err := b.Commit(); err != nil {
 			t.Fatal(err)
 		}
+
 		c.eventually("the end of the node", func() bool { return m.core.Supervisor().Failure() != nil })
 		var fault *audit.Fault
 		err := m.core.Supervisor().Failure()
@@ -231,6 +242,7 @@ func TestAuditResumesAfterARestart(t *testing.T) {
 			cfg.AuditEvery = time.Minute
 			cfg.AuditRate = rate
 		})
+
 		c.begin()
 		m := c.nodes[0]
 		p := c.world.Provinces[own]
@@ -241,6 +253,7 @@ func TestAuditResumesAfterARestart(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		c.eventually("some of the audit", func() bool { return m.watcher.auditor.Signatures() > 250 })
 		c.stop(m)
 		c.start(m)

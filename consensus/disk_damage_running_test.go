@@ -24,11 +24,13 @@ func TestDamageUnderARunningNode(t *testing.T) {
 			a.edit(cfg)
 			cfg.AuditRate = -1
 		})
+
 		c.begin()
 		m := c.leader()
 		for number := range uint64(batches) {
 			c.push(number+1, fmt.Sprint(number))
 		}
+
 		c.published()
 		c.stop(m) // reopening flushes the memtable to a table
 		c.start(m)
@@ -40,9 +42,11 @@ func TestDamageUnderARunningNode(t *testing.T) {
 				scratch(t, m.fs, path)
 			}
 		}
+
 		if tables == 0 {
 			t.Fatal("there is no table to damage")
 		}
+
 		d := m.ReadTx()
 		failed := 0
 		for number := range uint64(batches) {
@@ -55,10 +59,12 @@ func TestDamageUnderARunningNode(t *testing.T) {
 				t.Errorf("Events(of batch %d) = %d events and no error, want one or an error", number, len(got))
 			}
 		}
+
 		d.Close()
 		if failed == 0 {
 			t.Error("no reading failed: the test shows nothing")
 		}
+
 		c.eventually("the end of the process", func() bool { return a.exit(m.id) != 0 })
 		var stopped *StopError
 		err := m.core.Supervisor().Failure()
@@ -77,6 +83,7 @@ func scratch(t *testing.T, fs vfs.FS, path string) {
 		t.Fatal(err)
 	}
 	defer f.Close()
+
 	for at := 16; at < len(content); at += 64 {
 		if _, err := f.WriteAt([]byte{content[at] ^ 0x55}, int64(at)); err != nil {
 			t.Fatal(err)

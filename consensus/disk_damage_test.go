@@ -36,10 +36,12 @@ func leaveBehind(t *testing.T, c *cluster, crashed bool) *stoppedNode {
 	for number := range uint64(first) {
 		c.push(number+1, fmt.Sprint(number))
 	}
+
 	c.published()
 	if err := m.core.Raft().Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}
+
 	c.stop(m)
 	c.start(m)
 	c.leader()
@@ -48,6 +50,7 @@ func leaveBehind(t *testing.T, c *cluster, crashed bool) *stoppedNode {
 	if err := m.core.Raft().Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}
+
 	c.push(first+2, "third")
 	c.published()
 	m.stop() // nothing is proposed any more
@@ -58,6 +61,7 @@ func leaveBehind(t *testing.T, c *cluster, crashed bool) *stoppedNode {
 	if !crashed {
 		c.stop(m)
 	}
+
 	left.fs = m.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
 	left.logs = copyLogs(m.logs)
 	c.stop(m) // or it would audit its state in every second that the test waits
@@ -73,12 +77,14 @@ func filesIn(t *testing.T, fs vfs.FS, dir string) []string {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if info.IsDir() {
 			files = append(files, filesIn(t, fs, path)...)
 		} else {
 			files = append(files, path)
 		}
 	}
+
 	return files
 }
 
@@ -89,10 +95,12 @@ func readAll(t *testing.T, fs vfs.FS, path string) []byte {
 		t.Fatal(err)
 	}
 	defer f.Close()
+
 	b, err := io.ReadAll(f)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return b
 }
 
@@ -104,14 +112,17 @@ func damages(content []byte) map[string][]byte {
 	if len(content) < 1024 {
 		flips = 24
 	}
+
 	if tier.Long {
 		cuts = 100
 		flips = 4000
 	}
+
 	for i := range min(cuts, len(content)) {
 		size := len(content) * i / cuts
 		all[fmt.Sprintf("cut to %d of %d bytes", size, len(content))] = content[:size:size]
 	}
+
 	random := rand.New(rand.NewPCG(3, uint64(len(content))))
 	for i := range min(flips, len(content)) {
 		at := len(content) * i / min(flips, len(content))
@@ -119,6 +130,7 @@ func damages(content []byte) map[string][]byte {
 		bad[at] ^= 1 << random.IntN(8)
 		all[fmt.Sprintf("a bit flipped in byte %d of %d", at, len(content))] = bad
 	}
+
 	return all
 }
 
@@ -131,6 +143,7 @@ func TestDamagedFiles(t *testing.T) {
 					cfg.TrailingLogs = 1
 					cfg.AuditEvery = time.Second
 				})
+
 				c.begin()
 				left := leaveBehind(t, c, crashed)
 				outcomes := map[string]int{}
@@ -139,6 +152,7 @@ func TestDamagedFiles(t *testing.T) {
 					case name == "LOCK", name == "canary", name == "reserve":
 						continue // they are empty
 					}
+
 					for what, content := range damages(readAll(t, left.fs, path)) {
 						outcome := c.damaged(left, path, what, content)
 						outcomes[outcome]++
@@ -147,9 +161,11 @@ func TestDamagedFiles(t *testing.T) {
 						}
 					}
 				}
+
 				if outcomes["refused"] < 50 || outcomes["unaffected"] < 10 {
 					t.Errorf("of the damages %v, want some of each: the test shows nothing", outcomes)
 				}
+
 				t.Log(outcomes)
 			})
 		})
@@ -167,6 +183,7 @@ func (c *cluster) damaged(left *stoppedNode, path, what string, content []byte) 
 	} else if err := overwrite(fs, path, content); err != nil {
 		t.Fatal(err)
 	}
+
 	m := &node{id: "n1", members: c.nodes[0].members, fs: fs, logs: copyLogs(left.logs)}
 	_, m.transport = raft.NewInmemTransport(m.address())
 	cfg := c.config(m)
@@ -179,6 +196,7 @@ func (c *cluster) damaged(left *stoppedNode, path, what string, content []byte) 
 		if !errors.Is(err, ErrWrongDir) && (!errors.As(err, &stopped) || stopped.Code != ExitState) {
 			t.Errorf("Open(%s %s) = %v, want exit code %d, or ErrWrongDir", path, what, err, ExitState)
 		}
+
 		if !strings.Contains(err.Error(), "data") ||
 			(!strings.Contains(err.Error(), "new id") &&
 				!strings.Contains(err.Error(), "another directory") &&
@@ -187,21 +205,26 @@ func (c *cluster) damaged(left *stoppedNode, path, what string, content []byte) 
 				!strings.Contains(err.Error(), "a newer release")) {
 			t.Errorf("Open(%s %s) = %v, want the place and the remedy", path, what, err)
 		}
+
 		// a pending timer keeps the refused database in memory, and thousands of them fill gigabytes
 		time.Sleep(10 * time.Second)
 		return "refused"
 	}
+
 	m.Registry = r
 	defer r.Close()
+
 	deadline := time.Now().Add(time.Minute)
 	for m.View().Applied < left.applied && exit.Load() == 0 && time.Now().Before(deadline) {
 		time.Sleep(20 * time.Millisecond)
 	}
+
 	v, err := r.core.Store().View()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer v.Close()
+
 	digest, err := v.Digest()
 	synctest.Wait()
 	time.Sleep(10 * time.Second)
@@ -211,6 +234,7 @@ func (c *cluster) damaged(left *stoppedNode, path, what string, content []byte) 
 			t.Errorf("with %s %s the process ended with code %d for %v, want %d",
 				path, what, exit.Load(), r.core.Supervisor().Failure(), ExitState)
 		}
+
 		return "stopped" // the block is only read after the start; see TestDamagedBlock in package store
 	case err != nil:
 		t.Errorf("with %s %s reading gave %v, and the process did not end", path, what, err)
@@ -218,6 +242,7 @@ func (c *cluster) damaged(left *stoppedNode, path, what string, content []byte) 
 		t.Errorf("with %s %s the state is %s at %d, want %s at %d or a refusal",
 			path, what, digest, m.View().Applied, left.digest, left.applied)
 	}
+
 	return "unaffected"
 }
 
@@ -226,6 +251,7 @@ func overwrite(fs vfs.FS, path string, content []byte) error {
 	if err != nil {
 		return err
 	}
+
 	_, err = f.Write(content)
 	return errors.Join(err, f.Sync(), f.Close())
 }

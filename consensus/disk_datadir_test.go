@@ -25,10 +25,12 @@ func TestDirectoryKeepsItsIdentity(t *testing.T) {
 	if _, err := datadir.Load(disk, "data", want); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("Load(nothing) = %v, want fs.ErrNotExist", err)
 	}
+
 	first, err := datadir.Claim(disk, "data", want)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	met := map[string]state.Incarnation{"n2": {7}}
 	if err := first.Change(func(id *datadir.Identity) {
 		id.Begun = true
@@ -36,6 +38,7 @@ func TestDirectoryKeepsItsIdentity(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+
 	for name, open := range map[string]func(vfs.FS, string, datadir.Identity) (*datadir.Dir, error){
 		"Claim": datadir.Claim,
 		"Load":  datadir.Load,
@@ -44,11 +47,13 @@ func TestDirectoryKeepsItsIdentity(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s(the same node) = %v", name, err)
 		}
+
 		got := again.Identity()
 		held := first.Identity()
 		if !got.Begun || got.Incarnation.IsZero() || got.Incarnation != held.Incarnation || got.Met["n2"] != met["n2"] {
 			t.Errorf("%s() says %+v, want %+v", name, got, held)
 		}
+
 		for what, change := range map[string]func(*datadir.Identity){
 			"cluster":       func(id *datadir.Identity) { id.Cluster = trust.Digest{9} },
 			"province":      func(id *datadir.Identity) { id.Province = "330000" },
@@ -71,9 +76,11 @@ func TestNoNewDirectoryAfterInterruptedRestore(t *testing.T) {
 		if err := disk.MkdirAll("data"+made, 0o700); err != nil {
 			t.Fatal(err)
 		}
+
 		if _, err := datadir.Claim(disk, "data", datadir.Identity{Node: "n1"}); !errors.Is(err, datadir.ErrWrong) {
 			t.Errorf("Claim(beside data%s) = %v, want ErrWrong", made, err)
 		}
+
 		if _, err := datadir.Load(disk, "data", datadir.Identity{Node: "n1"}); !errors.Is(err, datadir.ErrWrong) {
 			t.Errorf("Load(beside data%s) = %v, want ErrWrong", made, err)
 		}

@@ -30,16 +30,20 @@ func (i *injector) next(kind string) consensustest.Fault {
 	if i.ended {
 		return consensustest.None
 	}
+
 	if i.watch != nil {
 		i.watch()
 	}
+
 	if i.steps == nil {
 		i.steps = map[string]int{}
 	}
+
 	i.steps[kind]++
 	if kind != i.kind || i.steps[kind] != i.at {
 		return consensustest.None
 	}
+
 	i.hit = kind
 	return i.fault
 }
@@ -48,14 +52,17 @@ func (i *injector) next(kind string) consensustest.Fault {
 func (i *injector) do(kind string, step func() error) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
+
 	fault := i.next(kind)
 	if fault == consensustest.Failed {
 		return fmt.Errorf("%s: %w", kind, consensustest.ErrInjected)
 	}
+
 	err := step()
 	if err == nil && fault == consensustest.FailedButDone {
 		err = fmt.Errorf("%s: %w", kind, consensustest.ErrInjected)
 	}
+
 	return err
 }
 
@@ -69,12 +76,15 @@ func (i *injector) files(fs vfs.FS) vfs.FS {
 	return consensustest.NewFaultyFS(fs, func(op consensustest.Op) consensustest.Fault {
 		i.mu.Lock()
 		defer i.mu.Unlock()
+
 		if inDatabase.MatchString(op.Path) || i.ended {
 			if i.watch != nil && !i.ended {
 				i.watch()
 			}
+
 			return consensustest.None
 		}
+
 		return i.next(op.Kind + " " + numbers_.ReplaceAllString(op.Path, "N"))
 	})
 }
@@ -103,5 +113,6 @@ func (l stepLogs) SetUint64(key []byte, value uint64) error {
 	if had, err := l.LogStore.GetUint64(key); err == nil && had == value {
 		return nil // Raft writes its term again when it starts
 	}
+
 	return l.i.do("set "+string(key), func() error { return l.LogStore.SetUint64(key, value) })
 }

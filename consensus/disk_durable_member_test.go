@@ -34,9 +34,11 @@ type frail struct {
 func (f *frail) exit(code int) {
 	f.i.mu.Lock()
 	defer f.i.mu.Unlock()
+
 	if f.i.ended {
 		return
 	}
+
 	f.i.ended = true
 	f.code.Store(int64(code))
 	f.w.mu.Lock()
@@ -54,6 +56,7 @@ func (f *frail) exit(code int) {
 func (f *frail) fail(kind string, fault consensustest.Fault) {
 	f.i.mu.Lock()
 	defer f.i.mu.Unlock()
+
 	f.i.kind = kind
 	f.i.at = f.i.steps[kind] + 1
 	f.i.fault = fault
@@ -74,6 +77,7 @@ func TestRaftLogOfAMemberFails(t *testing.T) {
 				if leading && strings.HasPrefix(kind, "set ") {
 					continue // a leader does not rewrite its term or vote
 				}
+
 				t.Run(fmt.Sprintf("%s %s, leading=%v", kind, fault, leading), func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) { failMember(t, kind, fault, leading) })
 				})
@@ -89,6 +93,7 @@ func failMember(t *testing.T, kind string, fault consensustest.Fault, leading bo
 			cfg.Logs = stepLogs{cfg.Logs, &f.i}
 			cfg.Exit = f.exit
 		}
+
 		cfg.SnapshotThreshold = 32
 		cfg.SnapshotInterval = time.Second
 		cfg.TrailingLogs = 2 * replica.MaxInFlight
@@ -96,6 +101,7 @@ func failMember(t *testing.T, kind string, fault consensustest.Fault, leading bo
 			cfg.TrailingLogs = 16
 		}
 	})
+
 	c := f.w.c
 	f.node = c.nodes[0]
 	c.begin()
@@ -103,13 +109,16 @@ func failMember(t *testing.T, kind string, fault consensustest.Fault, leading bo
 	if leading {
 		lead = f.node
 	}
+
 	c.eventually("the leader", func() bool {
 		_, _, self := lead.Leader()
 		if !self {
 			_ = c.leader().Cluster().TransferLeader(t.Context(), lead.id)
 		}
+
 		return self
 	})
+
 	l := f.w.work()
 	time.Sleep(2 * time.Second)
 	f.fail(kind, fault)
@@ -118,11 +127,14 @@ func failMember(t *testing.T, kind string, fault consensustest.Fault, leading bo
 			next := c.nodes[1+rand.IntN(2)]
 			_ = c.leading(nil).Cluster().TransferLeader(t.Context(), next.id)
 		}
+
 		return f.code.Load() != 0
 	})
+
 	if got := f.code.Load(); got != ExitStorage {
 		t.Errorf("exit code %d, want %d", got, ExitStorage)
 	}
+
 	before := l.acked.Load()
 	c.eventually("writes without the node", func() bool { return l.acked.Load() > before+3 })
 	c.stop(f.node)

@@ -35,6 +35,7 @@ func follows(kind string, n int) string {
 	case kind == "sync data/" && n > 5: // the first five are Open's
 		return goesOn // of the audit's progress
 	}
+
 	return refuses
 }
 
@@ -45,6 +46,7 @@ func runWith(t *testing.T, i *injector) (l *diskRun) {
 		l.live(t.Context(), runBatches)
 		time.Sleep(time.Minute)
 	})
+
 	return l
 }
 
@@ -61,11 +63,13 @@ func TestEachStepOfANodeFails(t *testing.T) {
 			t.Errorf("a whole run has no step %q: the test shows nothing of it", kind)
 		}
 	}
+
 	for kind, times := range whole.steps {
 		for n := 1; n <= times; n++ {
 			if !tier.Long && (n == 3 || (n == 2 && follows(kind, n) != ends)) {
 				n = times // or near the end, since runs differ in length
 			}
+
 			for _, fault := range []consensustest.Fault{consensustest.Failed, consensustest.FailedButDone} {
 				failOneStep(t, kind, n, fault, n < times)
 			}
@@ -81,8 +85,10 @@ func failOneStep(t *testing.T, kind string, n int, fault consensustest.Fault, mu
 		if must {
 			t.Errorf("%s: it was not reached", what)
 		}
+
 		return
 	}
+
 	got := goesOn
 	switch {
 	case l.code != 0:
@@ -92,9 +98,11 @@ func failOneStep(t *testing.T, kind string, n int, fault consensustest.Fault, mu
 	case l.left.acked != runBatches:
 		got = fmt.Sprint("it stops after batch ", l.left.acked)
 	}
+
 	if want := follows(kind, n); got != want {
 		t.Errorf("%s: %s, want: %s", what, got, want)
 	}
+
 	l.left.check(t, what, l.world)
 }
 
@@ -113,32 +121,40 @@ func TestReserveThatCannotBeHeld(t *testing.T) {
 		if err := errors.Join(os.RemoveAll(reserve), os.MkdirAll(dir, 0o700)); err != nil {
 			t.Fatal(err)
 		}
+
 		r, err := Open(cfg) // creates the directory the first time
 		if err == nil {
 			err = r.Close()
 		}
+
 		if err = errors.Join(err, os.RemoveAll(reserve)); err == nil {
 			err = place()
 		}
+
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		r, err = Open(cfg)
 		if err != nil {
 			t.Fatalf("Open() with a reserve that is %s = %v", what, err)
 		}
+
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 		waitLeader(t, ctx, r)
 		held := func() bool {
 			info, err := os.Stat(reserve)
 			return err == nil && info.Size() == cfg.Reserve && info.Mode().IsRegular()
 		}
+
 		for what == "half made" && !held() && ctx.Err() == nil {
 			time.Sleep(time.Millisecond)
 		}
+
 		if want := what == "half made"; held() != want {
 			t.Errorf("a reserve that was %s is held: %v, want %v", what, held(), want)
 		}
+
 		cancel()
 		if err := r.Close(); err != nil {
 			t.Error(err)

@@ -64,14 +64,17 @@ func (l *diskRun) config() Config {
 	cfg.Exit = func(code int) {
 		l.i.mu.Lock()
 		defer l.i.mu.Unlock()
+
 		if l.left == nil {
 			l.code = code
 		}
+
 		l.end()
 		if strings.HasPrefix(l.i.hit, "set ") && l.opened.Load() {
 			runtime.Goexit() // Raft would panic
 		}
 	}
+
 	return cfg
 }
 
@@ -79,6 +82,7 @@ func (l *diskRun) config() Config {
 func (l *diskRun) remains(percents ...int) *remains {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	r := &remains{logs: copyLogs(l.logs), acked: l.acked, heads: slices.Clone(l.heads)}
 	for _, percent := range percents {
 		r.fs = append(r.fs, l.fs.CrashClone(vfs.CrashCloneCfg{
@@ -86,6 +90,7 @@ func (l *diskRun) remains(percents ...int) *remains {
 			RNG:                 rand.New(rand.NewPCG(1, 1)),
 		}))
 	}
+
 	return r
 }
 
@@ -113,8 +118,10 @@ func (l *diskRun) live(ctx context.Context, batches uint64) *remains {
 		<-ran
 		r.Close()
 	}
+
 	l.i.mu.Lock()
 	defer l.i.mu.Unlock()
+
 	l.end()
 	return l.left
 }
@@ -134,9 +141,11 @@ func (l *diskRun) work(ctx context.Context, r *Registry, batches uint64) {
 			if err == nil {
 				l.acknowledged(number)
 			}
+
 			return err
 		})
 	}
+
 	for _, step := range steps {
 		for tries := 0; ; tries++ {
 			within, cancel := context.WithTimeout(ctx, 5*time.Second)
@@ -146,12 +155,15 @@ func (l *diskRun) work(ctx context.Context, r *Registry, batches uint64) {
 			if r.core.Supervisor().Usable() != nil || tries == 5 {
 				return
 			}
+
 			if err == nil {
 				break
 			}
 		}
+
 		time.Sleep(300 * time.Millisecond)
 	}
+
 	time.Sleep(3 * time.Second)
 	l.see(r)
 }
@@ -168,12 +180,15 @@ func (l *diskRun) acknowledged(number uint64) {
 func (l *diskRun) see(r *Registry) {
 	d := r.ReadTx()
 	defer d.Close()
+
 	p := d.View.Provinces[own]
 	if p == nil || p.Head == nil {
 		return
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if n := len(l.heads); n == 0 || l.heads[n-1].Digest != p.Head.Digest {
 		l.heads = append(l.heads, p.Head)
 	}
@@ -190,6 +205,7 @@ func (rem *remains) check(t *testing.T, what string, world *consensustest.World)
 			if err != nil {
 				t.Fatalf("%s: Open() = %v", what, err)
 			}
+
 			l.opened.Store(true)
 			ran := make(chan error, 1)
 			ctx, stop := context.WithCancel(t.Context())
@@ -200,8 +216,10 @@ func (rem *remains) check(t *testing.T, what string, world *consensustest.World)
 				if err := r.Close(); err != nil {
 					t.Errorf("%s: Close() = %v", what, err)
 				}
+
 				time.Sleep(time.Minute)
 			}()
+
 			rem.checkOpened(t, what, l, r)
 		})
 	}
@@ -213,8 +231,10 @@ func (rem *remains) checkOpened(t *testing.T, what string, l *diskRun, r *Regist
 		if time.Now().After(deadline) {
 			t.Fatalf("%s: no leader within a minute: %v", what, r.core.Supervisor().Failure())
 		}
+
 		time.Sleep(20 * time.Millisecond)
 	}
+
 	d := r.ReadTx()
 	p := d.View.Provinces[own]
 	d.Close()
@@ -222,26 +242,32 @@ func (rem *remains) checkOpened(t *testing.T, what string, l *diskRun, r *Regist
 	if p != nil {
 		size = p.Log.Size
 	}
+
 	if size < rem.acked || size > rem.acked+1 {
 		t.Fatalf("%s: the log has %d leaves, want the %d that were acknowledged, and perhaps one more",
 			what, size, rem.acked)
 	}
+
 	if n := len(rem.heads); n > 0 && (p == nil || p.Head == nil || p.Head.Sequence < rem.heads[n-1].Sequence) {
 		t.Fatalf("%s: head %d was shown and is not held", what, rem.heads[n-1].Sequence)
 	}
+
 	if rem.acked == 0 {
 		return // nothing was promised
 	}
+
 	signed := l.world.Provinces[own].Batch(size+1, consensustest.Revoked("later"))
 	receipt, err := r.AppendBatch(t.Context(), signed)
 	if err != nil || receipt.Position != size {
 		t.Fatalf("%s: AppendBatch() = %+v, %v, want position %d", what, receipt, err, size)
 	}
+
 	time.Sleep(2 * time.Second)
 	l.see(r)
 	if n := len(l.heads); n == 0 || l.heads[n-1].Log.Size != size+1 {
 		t.Fatalf("%s: no head over the new batch was signed", what)
 	}
+
 	for _, a := range append(rem.heads, l.heads...) {
 		for _, b := range l.heads {
 			if why, yes := head.Contradicts(a, b); yes {
@@ -249,6 +275,7 @@ func (rem *remains) checkOpened(t *testing.T, what string, l *diskRun, r *Regist
 			}
 		}
 	}
+
 	checkEventsOf(t, what, r, own, size)
 }
 
@@ -273,6 +300,7 @@ func TestCrashAtManyMoments(t *testing.T) {
 	if tier.Long {
 		every = 1
 	}
+
 	var all []*remains
 	var world *consensustest.World
 	synctest.Test(t, func(t *testing.T) {
@@ -285,15 +313,18 @@ func TestCrashAtManyMoments(t *testing.T) {
 				all = append(all, l.remains(0, 100))
 			}
 		}
+
 		l.live(t.Context(), runBatches)
 		world = l.world
 		time.Sleep(time.Minute)
 	})
+
 	acked := map[uint64]bool{}
 	for n, rem := range all {
 		acked[rem.acked] = true
 		rem.check(t, fmt.Sprintf("moment %d of %d", n+1, len(all)), world)
 	}
+
 	if len(acked) < 5 {
 		t.Errorf("the moments lay after %v acknowledged batches, want all over the run", acked)
 	}

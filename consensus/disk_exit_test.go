@@ -16,8 +16,10 @@ func TestClosedNodeEndsNoProcess(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if err := r.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	r.core.Supervisor().DiskFailed(errors.New("the folder is gone"))
 }

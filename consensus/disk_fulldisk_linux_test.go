@@ -34,18 +34,22 @@ func TestFullDiskOfARealProcess(t *testing.T) {
 		fillDisk(dir)
 		return
 	}
+
 	mount := t.TempDir()
 	if err := syscall.Mount("tmpfs", mount, "tmpfs", 0, "size=80m"); err != nil {
 		tier.Lacks(t, "root, to mount a small disk: "+err.Error())
 	}
+
 	t.Cleanup(func() {
 		if err := syscall.Unmount(mount, 0); err != nil {
 			t.Error(err)
 		}
 	})
+
 	dir := filepath.Join(mount, "node")
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
+
 	child := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestFullDiskOfARealProcess$")
 	child.Env = append(os.Environ(), fullDiskDir+"="+dir)
 	var out, log bytes.Buffer
@@ -56,9 +60,11 @@ func TestFullDiskOfARealProcess(t *testing.T) {
 	if !errors.As(err, &exit) || exit.ExitCode() != ExitDiskFull {
 		t.Fatalf("the process ended with %v, want exit code %d; it said\n%s", err, ExitDiskFull, log.String())
 	}
+
 	if !strings.Contains(log.String(), "--free-reserve") {
 		t.Errorf("it said\n%s\nwant the remedy in it", log.String())
 	}
+
 	acknowledged := uint64(0)
 	cfg := onDisk(t, consensustest.New(), dir)
 	for lines := bufio.NewScanner(&out); lines.Scan(); {
@@ -67,27 +73,34 @@ func TestFullDiskOfARealProcess(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		if n, err := strconv.ParseUint(lines.Text(), 10, 64); err == nil {
 			acknowledged = n
 		}
 	}
+
 	if acknowledged < 5 {
 		t.Fatalf("%d batches were acknowledged before the disk was full: the test shows nothing", acknowledged)
 	}
+
 	if freed, err := disk.FreeReserve(dir); err != nil || freed != fullDiskReserve {
 		t.Fatalf("FreeReserve() = %d, %v, want %d", freed, err, int64(fullDiskReserve))
 	}
+
 	r, err := Open(cfg)
 	if err != nil {
 		t.Fatalf("Open() after the reserve was freed = %v", err)
 	}
 	defer r.Close()
+
 	waitLeader(t, ctx, r)
 	if err := r.core.Raft().Barrier(10 * time.Second).Error(); err != nil {
 		t.Fatal(err)
 	}
+
 	d := r.ReadTx()
 	defer d.Close()
+
 	if got := d.View.Provinces[own].Log.Size; got < acknowledged || got > acknowledged+1 {
 		t.Errorf("the log holds %d batches, %d were acknowledged", got, acknowledged)
 	}
@@ -101,11 +114,13 @@ func fillDisk(dir string) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
+
 	w := consensustest.New()
 	cfg, err := alone(w, dir)
 	if err != nil {
 		die(err)
 	}
+
 	fmt.Println("pin", cfg.Pin)
 	cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr, nil))
 	cfg.Reserve = fullDiskReserve
@@ -114,26 +129,33 @@ func fillDisk(dir string) {
 	if err != nil {
 		die(err)
 	}
+
 	ctx := context.Background()
+
 	// the parent ends this in time
 	for err = r.AcceptNational(ctx, w.Raws()); errors.Is(err, ErrNoLeader); err = r.AcceptNational(ctx, w.Raws()) {
 	}
+
 	if err != nil {
 		die(err)
 	}
+
 	if err := r.PublishList(ctx, w.Provinces[own].NextList(nil).Raw); err != nil {
 		die(err)
 	}
+
 	for number := uint64(1); ; number++ {
 		events := make([]statuslog.Event, statuslog.MaxEvents)
 		for i := range events {
 			events[i] = consensustest.Revoked(fmt.Sprint(number, i))
 		}
+
 		if _, err := r.AppendBatch(ctx, w.Provinces[own].Batch(number, events...)); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			time.Sleep(30 * time.Second) // the node ends the process
 			die(errors.New("the process lives on"))
 		}
+
 		fmt.Println(number)
 	}
 }

@@ -45,24 +45,29 @@ func TestKeepLogs(t *testing.T) {
 	if !*keep {
 		t.Skip("run with -keep to make them anew")
 	}
+
 	var all []consensustest.KeptLog
 	for name, change := range edges {
 		all = append(all, edgeLog(t, name, change))
 	}
+
 	all = append(all, settingsLog(t))
 	if err := flag.Set("rapid.checks", "32"); err != nil {
 		t.Fatal(err)
 	}
+
 	rapid.Check(t, func(t *rapid.T) {
 		d := newDriver(t, map[string]int{})
 		defer func() {
 			d.a.shut()
 			d.b.shut()
 		}()
+
 		d.start(t)
 		t.Repeat(d.actions())
 		all = append(all, consensustest.KeptLog{Name: "random", Entries: decided(t, d.log)})
 	})
+
 	err := os.WriteFile(
 		filepath.FromSlash("state/testdata/logs.gz"),
 		consensustest.Must(consensustest.WriteLogs(all)),
@@ -77,6 +82,7 @@ func TestKeepLogs(t *testing.T) {
 func decided(t *rapid.T, log []*raft.Log) (entries []consensustest.KeptEntry) {
 	r := openReplica(t, vfs.NewMem())
 	defer r.shut()
+
 	for _, l := range log {
 		r.apply([]*raft.Log{l})
 		e := consensustest.KeptEntry{Index: l.Index, Term: l.Term, Command: l.Type == raft.LogCommand, Data: l.Data}
@@ -84,6 +90,7 @@ func decided(t *rapid.T, log []*raft.Log) (entries []consensustest.KeptEntry) {
 		copy(e.Digest[:], digest[:])
 		entries = append(entries, e)
 	}
+
 	return entries
 }
 
@@ -96,6 +103,7 @@ func edgeLog(t *testing.T, name string, change func(*list.List)) consensustest.K
 	if err := envelope.Sign(w.Provinces[own].ListKey()); err != nil {
 		t.Fatal(err)
 	}
+
 	now := consensustest.Start
 	nationalList := w.Chain[0]
 	return keptLog(t, name,
@@ -123,6 +131,7 @@ func settingsLog(t *testing.T) consensustest.KeptLog {
 			Removals: []state.Removal{{Entry: "a", At: trust.Time(9 - i)}},
 		})
 	}
+
 	return keptLog(t, "province settings", append(bodies, &state.PutSettings{Removals: []state.Removal{{}}})...)
 }
 
@@ -131,6 +140,7 @@ func keptLog(t *testing.T, name string, bodies ...any) consensustest.KeptLog {
 	for _, body := range bodies {
 		log = append(log, &raft.Log{Index: uint64(len(log) + 1), Term: 1, Data: consensustest.Must(state.Encode(body))})
 	}
+
 	kept := consensustest.KeptLog{Name: name}
 	rapid.Check(t, func(t *rapid.T) { kept.Entries = decided(t, log) })
 	return kept

@@ -16,5 +16,6 @@ var storageKeys = sync.OnceValue(func() *atrest.Keys {
 	if !encrypted {
 		return nil
 	}
+
 	return consensustest.Must(atrest.NewKeys(consensustest.Must(sm2sig.Generate(rand.Reader))))
 })

@@ -41,13 +41,16 @@ func (a *ailing) edit(cfg *Config) {
 				<-hung
 			}
 		}
+
 		return nil
 	}))
+
 	cfg.Logs = fullLogs{cfg.Logs, func() bool {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		return a.full[id]
 	}}
+
 	cfg.Exit = func(code int) {
 		a.mu.Lock()
 		defer a.mu.Unlock()
@@ -74,6 +77,7 @@ func (f fullLogs) StoreLogs(l []*raft.Log) error {
 	if f.full() {
 		return fmt.Errorf("write log.db: %w", syscall.ENOSPC)
 	}
+
 	return f.LogStore.StoreLogs(l)
 }
 
@@ -88,8 +92,10 @@ func TestHungDisk(t *testing.T) {
 				if !leading {
 					m = c.follower()
 				}
+
 				release := make(chan struct{})
 				defer close(release)
+
 				a.mu.Lock()
 				a.hung[m.id] = release
 				a.mu.Unlock()
@@ -99,15 +105,19 @@ func TestHungDisk(t *testing.T) {
 				if got := a.exit(m.id); got != ExitDiskHung {
 					t.Errorf("exit code %d, want %d", got, ExitDiskHung)
 				}
+
 				if took := time.Since(begin); took > 10*time.Second {
 					t.Errorf("the process ended after %s, want 10 s at most", took)
 				}
+
 				if _, _, self := m.Leader(); self {
 					t.Error("it led until its process ended, want another leader before")
 				}
+
 				if _, err := m.AppendBatch(t.Context(), nil); err == nil {
 					t.Error("AppendBatch() on the stopped node succeeded")
 				}
+
 				if err := m.core.Supervisor().Failure(); err == nil || !strings.Contains(err.Error(), "dmesg") {
 					t.Errorf("it stopped for %v, want the remedy in it", err)
 				}
@@ -129,17 +139,21 @@ func TestFullRaftLog(t *testing.T) {
 		signed := c.world.Provinces[own].Batch(1, consensustest.Revoked("a"))
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		defer cancel()
+
 		receipt, err := m.AppendBatch(ctx, signed)
 		if !errors.Is(err, ErrUnknownOutcome) && !errors.Is(err, ErrStopped) && !errors.Is(err, ErrNoLeader) {
 			t.Errorf("AppendBatch() on a full disk = %+v, %v, want an error that promises nothing", receipt, err)
 		}
+
 		c.eventually("the end of the process", func() bool { return a.exit(m.id) != 0 })
 		if got := a.exit(m.id); got != ExitDiskFull {
 			t.Fatalf("exit code %d, want %d", got, ExitDiskFull)
 		}
+
 		if err := m.core.Supervisor().Failure(); err == nil || !strings.Contains(err.Error(), "--free-reserve") {
 			t.Errorf("it stopped for %v, want the remedy in it", err)
 		}
+
 		c.disconnect(m) // as its process is gone
 		if _, err := c.leader().AppendBatch(t.Context(), signed); err != nil {
 			t.Errorf("AppendBatch() on the others = %v", err)

@@ -20,6 +20,7 @@ func (r *Registry) AppendBatch(ctx context.Context, signed []byte) (Receipt, err
 	if err != nil {
 		return Receipt{}, fmt.Errorf("appending a batch: %w", err)
 	}
+
 	return r.AppendSigned(ctx, s)
 }
 
@@ -29,6 +30,7 @@ func (r *Registry) AppendSigned(ctx context.Context, s *statuslog.SignedBatch) (
 	if err != nil {
 		return Receipt{}, fmt.Errorf("appending a batch: %w", err)
 	}
+
 	return reply.Receipt()
 }
 
@@ -52,10 +54,12 @@ func (r *Registry) AppendOnce(ctx context.Context, authority, key string, events
 	case len(events) == 0:
 		return Receipt{}, trust.Refuse(trust.Malformed, "no events")
 	}
+
 	reply, err := r.submit(ctx, leader.Events{Authority: authority, Key: key, Events: events})
 	if err != nil {
 		return Receipt{}, fmt.Errorf("appending %d events of %s: %w", len(events), authority, err)
 	}
+
 	return reply.Receipt()
 }
 
@@ -71,6 +75,7 @@ func (r *Registry) AppendAs(
 	if err != nil {
 		return Receipt{}, fmt.Errorf("appending %d events of %s: %w", len(events), authority, err)
 	}
+
 	return reply.Receipt()
 }
 

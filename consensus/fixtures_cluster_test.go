@@ -61,16 +61,20 @@ func startClusterIn(t *testing.T, w *consensustest.World, n int, edit func(*Conf
 			logs: raft.NewInmemStore(),
 		})
 	}
+
 	for _, m := range c.nodes {
 		m.members = members
 		c.start(m)
 	}
+
 	t.Cleanup(func() {
 		for _, m := range c.nodes {
 			c.stop(m)
 		}
+
 		time.Sleep(time.Minute) // Raft's own goroutines end by their timeouts
 	})
+
 	return c
 }
 
@@ -97,6 +101,7 @@ func (c *cluster) config(m *node) Config {
 	if c.edit != nil {
 		c.edit(&cfg)
 	}
+
 	return cfg
 }
 
@@ -109,16 +114,20 @@ func (c *cluster) start(m *node) {
 		if err == nil || !strings.Contains(err.Error(), "is another process using the directory") {
 			break
 		}
+
 		time.Sleep(time.Second)
 		r, err = Open(c.config(m))
 	}
+
 	if err != nil {
 		c.t.Fatal(err)
 	}
+
 	m.Registry = r
 	if !m.disconnected {
 		c.ways.Store(m.id, r)
 	}
+
 	m.run()
 	c.join(m)
 }
@@ -139,6 +148,7 @@ func (m *node) address() raft.ServerAddress {
 			return raft.ServerAddress(known.Address)
 		}
 	}
+
 	return ""
 }
 
@@ -147,11 +157,13 @@ func (c *cluster) stop(m *node) {
 	if m.Registry == nil {
 		return
 	}
+
 	m.stop()
 	<-m.ran
 	if err := m.Close(); err != nil {
 		c.t.Errorf("Close(%s) = %v, want no error", m.id, err)
 	}
+
 	m.Registry = nil
 	c.disconnect(m)
 }
@@ -162,6 +174,7 @@ func (c *cluster) join(m *node) {
 	if m.Registry != nil {
 		c.ways.Store(m.id, m.Registry)
 	}
+
 	for _, o := range c.nodes {
 		if o != m && o.Registry != nil && !o.disconnected {
 			m.transport.Connect(o.transport.LocalAddr(), o.transport)
@@ -194,6 +207,7 @@ func (l link) Call(ctx context.Context, to, kind string, request []byte) ([]byte
 	if r, ok := l.c.ways.Load(to); ok && out {
 		return r.(*Registry).core.Calls().Table().Serve(ctx, l.from, kind, request)
 	}
+
 	return nil, fmt.Errorf("%w: there is no way to %s", transport.ErrNotReached, to)
 }
 
@@ -207,13 +221,16 @@ func (c *cluster) leader() *node {
 			if m.Registry == nil || m.disconnected {
 				continue
 			}
+
 			if _, _, self := m.Leader(); self {
 				found = m
 				n++
 			}
 		}
+
 		return n == 1
 	})
+
 	return found
 }
 
@@ -225,6 +242,7 @@ func (c *cluster) follower() *node {
 			return m
 		}
 	}
+
 	c.t.Fatal("no follower")
 	return nil
 }
@@ -237,6 +255,7 @@ func (c *cluster) eventually(what string, ok func() bool) {
 		if time.Now().After(deadline) {
 			c.t.Fatalf("waited two minutes for %s", what)
 		}
+
 		time.Sleep(20 * time.Millisecond)
 	}
 }
@@ -252,6 +271,7 @@ func (c *cluster) settle() {
 				seen[m.View().Applied] = true
 			}
 		}
+
 		return len(seen) == 1 && !seen[0]
 	})
 }
@@ -264,10 +284,12 @@ func (m *node) digest(t *testing.T) string {
 		t.Fatal(err)
 	}
 	defer v.Close()
+
 	d, err := v.Digest()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return d.String()
 }
 
@@ -280,6 +302,7 @@ func (c *cluster) checkEqual() {
 		if m.Registry == nil || m.disconnected {
 			continue
 		}
+
 		got := m.digest(c.t)
 		if want == "" {
 			want = got
@@ -303,6 +326,7 @@ func (c *cluster) watch(m *node) {
 					c.mu.Unlock()
 				}
 			}
+
 			d.Close()
 			select {
 			case <-changed:
@@ -318,6 +342,7 @@ func (c *cluster) checkHeads() int {
 	c.t.Helper()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	for _, a := range c.heads {
 		for _, b := range c.heads {
 			if why, yes := head.Contradicts(a, b); yes {
@@ -325,6 +350,7 @@ func (c *cluster) checkHeads() int {
 			}
 		}
 	}
+
 	return len(c.heads)
 }
 
@@ -335,6 +361,7 @@ func (c *cluster) begin() {
 	if err := m.AcceptNational(c.t.Context(), c.world.Raws()); err != nil {
 		c.t.Fatal(err)
 	}
+
 	if err := m.PublishList(c.t.Context(), c.world.Provinces[own].NextList(nil).Raw); err != nil {
 		c.t.Fatal(err)
 	}

@@ -41,6 +41,7 @@ func growOwn(c *cluster, before func(*node)) {
 	for i, handle := range []string{"a", "b", "c", "d"} {
 		c.push(uint64(i+1), handle)
 	}
+
 	before(c.published())
 	c.push(5, "e")
 	c.published()
@@ -56,10 +57,12 @@ func unpublishedBackup(c *cluster, batch []byte) []byte {
 		func(cfg *Config) { cfg.HeadKeys = nil },
 	)
 	defer mute.stop(mute.nodes[0])
+
 	mute.awaitRecovery()
 	if _, err := mute.leader().AppendBatch(c.t.Context(), batch); err != nil {
 		c.t.Fatal(err)
 	}
+
 	return backupOf(c.t, mute.nodes[0])
 }
 
@@ -67,8 +70,10 @@ func unpublishedBackup(c *cluster, batch []byte) []byte {
 func sizeOf(r *Registry) uint64 {
 	d := r.ReadTx()
 	defer d.Close()
+
 	if p := d.View.Provinces[own]; p != nil {
 		return p.Log.Size
 	}
+
 	return 0
 }

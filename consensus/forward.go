@@ -61,10 +61,12 @@ func (r *Registry) submit(ctx context.Context, q any) (state.Reply, error) {
 	if err := replica.Outdated(r.View()); err != nil {
 		return state.Reply{}, err
 	}
+
 	row, err := rowOf(q)
 	if err != nil {
 		return state.Reply{}, err
 	}
+
 	deadline := time.Now().Add(r.cfg.Timeout())
 	var last error
 	for {
@@ -73,10 +75,12 @@ func (r *Registry) submit(ctx context.Context, q any) (state.Reply, error) {
 			r.awaitApplied(ctx, reply.Index)
 			return reply, reply.Err()
 		}
+
 		unknown := errors.Is(err, state.ErrUnknownOutcome)
 		if unknown || last == nil {
 			last = err
 		}
+
 		retry := errors.Is(err, state.ErrNoLeader) || (unknown && row.idempotent(q))
 		if !retry || time.Now().After(deadline) || !r.core.Supervisor().Sleep(ctx, pollInterval) {
 			return reply, last
@@ -109,6 +113,7 @@ func (r *Registry) submitOnce(ctx context.Context, row *request, q any) (state.R
 	if err := r.core.Supervisor().Usable(); err != nil {
 		return state.Reply{}, err
 	}
+
 	id, _, leads := r.core.Leader()
 	switch {
 	case leads:
@@ -116,6 +121,7 @@ func (r *Registry) submitOnce(ctx context.Context, row *request, q any) (state.R
 	case id == "" || id == r.cfg.NodeID:
 		return state.Reply{}, state.ErrNoLeader
 	}
+
 	if w, ok := statusWrite(q); ok {
 		leave, err := r.relay.Enter(ctx, w)
 		if err != nil {
@@ -123,6 +129,7 @@ func (r *Registry) submitOnce(ctx context.Context, row *request, q any) (state.R
 		}
 		defer leave()
 	}
+
 	return send(ctx, r.core.Calls(), id, row, q)
 }
 
@@ -134,6 +141,7 @@ func statusWrite(q any) (w backlog.Write, ok bool) {
 	case leader.Events:
 		return backlog.Unsigned(q.Authority, q.Events), true
 	}
+
 	return w, false
 }
 
@@ -146,6 +154,7 @@ func (r *Registry) catchUp(ctx context.Context) bool {
 		if err == nil {
 			err = r.WaitApplied(attempt, reply.Index)
 		}
+
 		cancel()
 		if err == nil || !r.core.Supervisor().Sleep(ctx, pollInterval) {
 			return err == nil
@@ -159,6 +168,7 @@ func send(ctx context.Context, link transport.Link, to string, row *request, q a
 	if err != nil {
 		return state.Reply{}, err
 	}
+
 	token, _ := ctx.Value(accessKey{}).(string)
 	a, err := transport.Ask[response](ctx, link, to, callForward, envelope{
 		Number: row.number,
@@ -182,6 +192,7 @@ func send(ctx context.Context, link transport.Link, to string, row *request, q a
 	default:
 		err = fmt.Errorf("%w: %s says: %s", state.ErrUnknownOutcome, to, a.Text)
 	}
+
 	return state.Reply{}, err
 }
 
@@ -191,19 +202,24 @@ func (r *Registry) serve(ctx context.Context, _ string, e envelope) (response, e
 	if err != nil {
 		return response{}, err
 	}
+
 	q, err := row.decode(e.Body)
 	if err != nil {
 		return response{}, trust.Refuse(trust.Malformed, "a call %q: %v", callForward, err)
 	}
+
 	if err := row.authorize(r, e.Access, q); err != nil {
 		return response{}, err
 	}
+
 	if err := r.core.Supervisor().Usable(); err != nil {
 		return respond(state.Reply{}, err)
 	}
+
 	if err := replica.Outdated(r.View()); err != nil { // another node may lead soon
 		return respond(state.Reply{}, fmt.Errorf("%w that accepts writes: %w", state.ErrNoLeader, err))
 	}
+
 	return respond(row.execute(ctx, r, q))
 }
 
@@ -221,5 +237,6 @@ func respond(reply state.Reply, err error) (response, error) {
 	case errors.Is(err, state.ErrBusy):
 		return response{Fault: faultBusy, Text: err.Error()}, nil
 	}
+
 	return response{Fault: faultOther, Text: err.Error()}, nil
 }

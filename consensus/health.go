@@ -68,11 +68,14 @@ func startWatcher(r *Registry) *watcher {
 		if err := w.canary.Run(supervisor.UntilClosed()); err != nil {
 			supervisor.DiskFailed(err)
 		}
+
 		return nil
 	})
+
 	if cfg.FS == nil {
 		supervisor.Go(w.keepReserve)
 	}
+
 	if cfg.AuditRate >= 0 {
 		supervisor.Go(func() error {
 			if err := w.auditor.Run(supervisor.UntilClosed()); err != nil {
@@ -82,9 +85,11 @@ func startWatcher(r *Registry) *watcher {
 					Remedy: remedyState,
 				}
 			}
+
 			return nil
 		})
 	}
+
 	return w
 }
 
@@ -96,6 +101,7 @@ func (w *watcher) keepReserve() error {
 		if size < w.cfg.Reserve && !logged {
 			w.cfg.Logger.Warn("the disk has no space for the reserve", "want", w.cfg.Reserve, "error", err)
 		}
+
 		logged = size < w.cfg.Reserve
 		if !w.core.Supervisor().Sleep(context.Background(), reserveEvery) {
 			return nil
@@ -124,6 +130,7 @@ func (w *watcher) status() Health {
 			s.Apart = "this node has not been admitted to its cluster yet: " + absent[0].Text
 		}
 	}
+
 	switch t := s.Problems; {
 	case s.Disk != "":
 	case t.Stalled:
@@ -133,5 +140,6 @@ func (w *watcher) status() Health {
 	case time.Since(t.SlowAt) < problemReportedFor:
 		s.Disk = "an operation on the state's files took more than five seconds"
 	}
+
 	return s
 }

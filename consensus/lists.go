@@ -22,8 +22,10 @@ func (r *Registry) PublishNational(ctx context.Context, chain [][]byte) (index u
 		if err != nil {
 			return 0, fmt.Errorf("accepting a national list: %w", err)
 		}
+
 		index = reply.Index
 	}
+
 	return index, nil
 }
 
@@ -40,5 +42,6 @@ func (r *Registry) Publish(ctx context.Context, raw []byte) (index uint64, err e
 	if err != nil {
 		return 0, fmt.Errorf("publishing a trust list: %w", err)
 	}
+
 	return reply.Index, nil
 }

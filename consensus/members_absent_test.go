@@ -26,6 +26,7 @@ func TestReturningMemberGetsEntriesAtOnce(t *testing.T) {
 				t.Errorf("two heartbeat timeouts after an absence of %s, the log has %d leaves, want %d",
 					away, got, number)
 			}
+
 			c.settle()
 		}
 	})
@@ -43,6 +44,7 @@ func TestMemberHearsFromTheLeaderAtOnceAfterAShortAbsence(t *testing.T) {
 			_, ok := o.Data.(raft.FailedHeartbeatObservation)
 			return ok
 		}))
+
 		c.disconnect(absent)
 		<-failed
 		time.Sleep(10 * time.Millisecond) // Raft's pause after the first failure
@@ -72,6 +74,7 @@ func TestMeetingAMemberWhileLosingLeadership(t *testing.T) {
 		if !leader.core.Leads() || !time.Now().Equal(start) {
 			t.Error("Met() returned only after the node had lost leadership")
 		}
+
 		time.Sleep(2 * leader.cfg.HeartbeatTimeout)
 		if err := leader.core.Supervisor().Failure(); err != nil {
 			t.Errorf("the node stopped: %v", err)
@@ -93,6 +96,7 @@ func TestTransfersToAnAbsentMemberDoNotStopWrites(t *testing.T) {
 				t.Fatal("Transfer() to an absent member succeeded")
 			}
 		}
+
 		c.eventually("the leader to accept writes", func() bool { return leader.core.Barrier(t.Context()) == nil })
 		c.push(2, "after")
 	})

@@ -54,15 +54,19 @@ func newTCPCluster(t *testing.T, ids ...string) *tcpCluster {
 	for _, id := range ids {
 		members = append(members, Member{ID: id, Address: freeports.Address()})
 	}
+
 	for _, m := range members {
 		w.configure(m, members)
 	}
+
 	t.Cleanup(func() {
 		for id := range w.configs {
 			w.stop(id)
 		}
+
 		cancel()
 	})
+
 	return w
 }
 
@@ -83,14 +87,17 @@ func (w *tcpCluster) start(ids ...string) {
 	for _, id := range ids {
 		var r *Registry
 		var err error
+
 		// The previous instance closes its files only after other nodes have stopped reading from it.
 		w.until("the files are closed", func() bool {
 			r, err = Open(w.configs[id])
 			return err == nil || !strings.Contains(err.Error(), "lock held by current process")
 		})
+
 		if err != nil {
 			w.t.Fatal(err)
 		}
+
 		ended := make(chan error, 1)
 		go func() { ended <- r.Run(w.ctx) }()
 		w.mu.Lock()
@@ -106,6 +113,7 @@ func (w *tcpCluster) stop(id string) {
 	if r == nil {
 		return
 	}
+
 	if err := r.Close(); err != nil && !errors.Is(err, ErrClosed) {
 		w.t.Errorf("Close(%s) = %v", id, err)
 	}
@@ -123,6 +131,7 @@ func (w *tcpCluster) until(what string, done func() bool) {
 	w.t.Helper()
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
+
 	for !done() {
 		select {
 		case <-tick.C:
@@ -138,6 +147,7 @@ func (w *tcpCluster) begin() {
 	w.until("the national list is accepted", func() bool {
 		return w.leader().AcceptNational(w.ctx, w.world.Raws()) == nil
 	})
+
 	list := w.world.Provinces[own].NextList(nil).Raw
 	w.until("the trust list is published", func() bool { return w.leader().PublishList(w.ctx, list) == nil })
 }
@@ -167,6 +177,7 @@ func (w *tcpCluster) wantStop(id string, code int) {
 	case <-w.ctx.Done():
 		w.t.Errorf("%s runs on, want it to stop with exit code %d", id, code)
 	}
+
 	w.stop(id)
 }
 
@@ -179,12 +190,14 @@ func (w *tcpCluster) wantApart(id, why string) {
 			w.t.Fatalf("%s ended with %v, want it to run on", id, err)
 		default:
 		}
+
 		return strings.Contains(w.nodes[id].Health().Apart, why)
 	})
 }
 
 func (w *tcpCluster) wipe(id string) {
 	w.t.Helper()
+
 	// a last test write may come in between
 	w.until("the directory is gone", func() bool { return os.RemoveAll(w.configs[id].Dir) == nil })
 }
@@ -196,11 +209,13 @@ func TestFoundingNodesMeetFirst(t *testing.T) {
 	w.until("n1 and n2 have met", func() bool {
 		return len(identity(w.nodes["n1"]).Met) == 1 && len(identity(w.nodes["n2"]).Met) == 1
 	})
+
 	for _, id := range []string{"n1", "n2"} {
 		if identity(w.nodes[id]).Admitted {
 			t.Errorf("%s takes part before n3 has noted it", id)
 		}
 	}
+
 	w.start("n3")
 	w.begin()
 	w.until("all directories are registered", func() bool {
@@ -210,6 +225,7 @@ func TestFoundingNodesMeetFirst(t *testing.T) {
 				return false
 			}
 		}
+
 		return true
 	})
 }
@@ -226,11 +242,13 @@ func TestWipedFoundingNodeIsRefused(t *testing.T) {
 				cfg.MembershipCheck = test.roll
 				w.configs[id] = cfg
 			}
+
 			w.start("n1", "n2", "n3")
 			w.begin()
 			if test.roll < time.Hour {
 				w.until("n3 is registered", func() bool { return registered(w.nodes["n1"], "n3") })
 			}
+
 			w.stop("n3")
 			w.wipe("n3")
 			w.start("n3")
@@ -262,6 +280,7 @@ func TestWipedNodeAloneDoesNotParticipate(t *testing.T) {
 	if id, _, _ := w.nodes["n2"].Leader(); id != "" || identity(w.nodes["n2"]).Admitted {
 		t.Errorf("a wiped node that is alone has leader %q, want none", id)
 	}
+
 	w.start("n1")
 	w.wantApart("n2", "n1 says") // one of two is no majority
 }
@@ -281,6 +300,7 @@ func TestJoinedNodeWipedAndRemoved(t *testing.T) {
 	w.until("a token is made", func() bool {
 		return w.leader().Cluster().AddJoinToken(ctx, trust.Digest{1}, w.leader().cfg.Now().Add(time.Hour)) == nil
 	})
+
 	joins := NewMember{ID: m.ID, Address: m.Address}
 	w.until("n4 is let in", func() bool { return w.leader().Cluster().Join(ctx, trust.Digest{1}, joins) == nil })
 	w.until("n4 is registered and caught up", func() bool { return w.nodes["n4"].CaughtUp() })
@@ -289,17 +309,20 @@ func TestJoinedNodeWipedAndRemoved(t *testing.T) {
 	if got != want {
 		t.Errorf("n4 is registered with %x, want %x", got, want)
 	}
+
 	w.stop("n4")
 	kept := w.configs["n4"].Dir + ".kept"
 	if err := os.Rename(w.configs["n4"].Dir, kept); err != nil {
 		t.Fatal(err)
 	}
+
 	w.start("n4")
 	w.wantStop("n4", ExitWiped)
 	w.wipe("n4")
 	if err := os.Rename(kept, w.configs["n4"].Dir); err != nil {
 		t.Fatal(err)
 	}
+
 	w.start("n4") // it continues with its own data
 	w.until("n4 has a leader", func() bool {
 		id, _, _ := w.nodes["n4"].Leader()
@@ -310,6 +333,7 @@ func TestJoinedNodeWipedAndRemoved(t *testing.T) {
 		err := w.leader().Cluster().Remove(ctx, "n4", true)
 		return err == nil || strings.HasPrefix(err.Error(), "unknown-member") // the previous response was lost
 	})
+
 	w.wantStop("n4", ExitRemoved)
 	w.start("n4")
 	w.wantStop("n4", ExitRemoved)
@@ -327,9 +351,11 @@ func TestCopiedDirectoryStops(t *testing.T) {
 	if err := os.CopyFS(copied.Dir, os.DirFS(w.configs["n3"].Dir)); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := os.Chmod(copied.Dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
+
 	w.start("n3")
 	m := Member{ID: "n3", Address: freeports.Address()}
 	copied.Bind = m.Address
@@ -339,11 +365,13 @@ func TestCopiedDirectoryStops(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer r.Close()
+
 	err = r.Run(w.ctx)
 	var stop *StopError
 	if !errors.As(err, &stop) || stop.Code != ExitDuplicate {
 		t.Errorf("the copy ended with %v, want exit code %d", err, ExitDuplicate)
 	}
+
 	w.until("n3 has a leader", func() bool {
 		id, _, _ := w.nodes["n3"].Leader()
 		return id != ""
@@ -361,9 +389,11 @@ func TestDuplicatesAtOneAddressStop(t *testing.T) {
 	if err := os.CopyFS(copied.Dir, os.DirFS(w.configs["n3"].Dir)); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := os.Chmod(copied.Dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
+
 	m := Member{ID: "n3", Address: freeports.Address()}
 	copied.Bind = m.Address
 	w.start("n3")
@@ -372,11 +402,13 @@ func TestDuplicatesAtOneAddressStop(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer r.Close()
+
 	err = r.Run(w.ctx)
 	var stop *StopError
 	if !errors.As(err, &stop) || stop.Code != ExitDuplicate {
 		t.Errorf("the copy ended with %v, want exit code %d", err, ExitDuplicate)
 	}
+
 	w.wantStop("n3", ExitDuplicate)
 	_ = r.Close() // like the end of its process; until then its Raft may still dial the others
 	w.append(1, consensustest.Revoked("a"))
@@ -403,11 +435,13 @@ func TestNoCallsBeforeRaftRuns(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "is still starting") {
 		t.Errorf("Connect(a node that does not run Raft yet) = %v, want that it is still starting", err)
 	}
+
 	w.until("calls are welcome", func() bool {
 		conn, err := two.peers.Connect("n1", time.Minute)
 		if err == nil {
 			conn.Close()
 		}
+
 		return err == nil
 	})
 }
@@ -427,15 +461,18 @@ func TestDirectoryIsConfirmedByItsNode(t *testing.T) {
 	if liar == leader {
 		liar = w.nodes["n2"]
 	}
+
 	for id, r := range w.nodes {
 		if r == leader || r == liar {
 			continue
 		}
+
 		wrong := members.Register{ID: id, Incarnation: state.Incarnation{1}}
 		_, err := forwardOnce(w.ctx, liar.core.Calls(), leader.cfg.NodeID, wrong)
 		if codeOf(err) != trust.Contradiction {
 			t.Errorf("the leader was told of another directory of %s: %v, want %s", id, err, trust.Contradiction)
 		}
+
 		err = insist(w.ctx, func() error {
 			return liar.write(w.ctx, members.Register{ID: id, Incarnation: identity(r).Incarnation})
 		})
@@ -455,6 +492,7 @@ func TestNewerNodeIsRejected(t *testing.T) {
 	w.start("n1")
 	conn := consensustest.Must(net.Dial("tcp", cfg.Bind))
 	defer conn.Close()
+
 	conn.SetDeadline(time.Now().Add(time.Minute))
 
 	nonce := [16]byte{7}
@@ -466,10 +504,12 @@ func TestNewerNodeIsRejected(t *testing.T) {
 	if err != nil || !bytes.Equal(reply[3].([]byte), nonce[:]) {
 		t.Fatalf("reply to the later hello = %v, %v, want the nonce echoed", reply, err)
 	}
+
 	var got handshakeResult
 	if err := cmp.Or(sendFrame(conn, reply[4:]), readFrame(conn, &got)); err != nil {
 		t.Fatal(err)
 	}
+
 	want := (handshakeResult{
 		Answer: 2,
 		Text:   `"n2" uses cluster protocol 2, n1 uses 1: install the same version of hutong on all nodes`,
@@ -477,9 +517,11 @@ func TestNewerNodeIsRejected(t *testing.T) {
 	if got != want {
 		t.Errorf("result = %+v, want %+v", got, want)
 	}
+
 	if _, err := conn.Read(make([]byte, 1)); err != io.EOF {
 		t.Errorf("Read() after the rejection = %v, want EOF", err)
 	}
+
 	n := log.count("a node was rejected")
 	met := identity(w.nodes["n1"]).Met
 	if n != 1 || len(met) != 0 {

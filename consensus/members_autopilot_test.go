@@ -16,6 +16,7 @@ func (c *cluster) joinNode(id string, token byte, readOnly bool) *node {
 	if err := c.leader().Cluster().Join(c.t.Context(), c.token(c.leader(), token, time.Hour), joins); err != nil {
 		c.t.Fatal(err)
 	}
+
 	c.joining(m)
 	return m
 }
@@ -34,6 +35,7 @@ func TestAutopilotPromotes(t *testing.T) {
 		if c.votes("n4") {
 			t.Error("n4 has a vote at once, want it to wait until it is stable")
 		}
+
 		c.eventually("n4 has a vote", func() bool { return c.votes("n4") })
 		c.joinNode("n5", 2, true)
 		time.Sleep(2 * time.Minute)
@@ -41,19 +43,23 @@ func TestAutopilotPromotes(t *testing.T) {
 		if s.Voter || !s.ReadOnly || s.Health == nil || !s.Health.Healthy {
 			t.Errorf("n5, which reads only, after two minutes = %+v, want it healthy and without a vote", s)
 		}
+
 		leader := c.leader()
 		if err := leader.Cluster().Demote(t.Context(), "n4", false); err != nil {
 			t.Fatal(err)
 		}
+
 		time.Sleep(2 * time.Minute)
 		if c.votes("n4") {
 			t.Error("n4 has a vote again by itself, want none after Demote")
 		}
+
 		for _, id := range []string{"n4", "n5"} {
 			if err := c.leader().Cluster().Promote(t.Context(), id, false); err != nil || !c.votes(id) {
 				t.Errorf("Promote(%s) = %v, votes: %v, want a vote", id, err, c.votes(id))
 			}
 		}
+
 		c.checkEqual()
 	})
 }
@@ -65,6 +71,7 @@ func TestHealthyAfterASnapshot(t *testing.T) {
 			founded(cfg)
 			cfg.TrailingLogs = 1
 		})
+
 		behind := c.follower()
 		c.settle()
 		c.disconnect(behind)
@@ -75,9 +82,11 @@ func TestHealthyAfterASnapshot(t *testing.T) {
 		for i := range byte(5) {
 			c.token(leader, i+1, time.Hour)
 		}
+
 		if err := leader.core.Raft().Snapshot().Error(); err != nil {
 			t.Fatal(err)
 		}
+
 		c.join(behind)
 		c.eventually("the node to be healthy after its snapshot", func() bool {
 			s, _ := c.leader().member(t, behind.id)
@@ -102,12 +111,15 @@ func TestAutopilotWatches(t *testing.T) {
 				t.Errorf("%s after ten minutes away = %+v, %v, want it there and unhealthy", id, s, ok)
 			}
 		}
+
 		if c.votes("n4") {
 			t.Error("n4, which is away, has a vote")
 		}
+
 		if got := leader.cluster.AutopilotState().FailureTolerance; got != 0 {
 			t.Errorf("failure tolerance with one of three gone = %d, want 0", got)
 		}
+
 		c.join(m)
 		c.join(dead)
 		c.eventually("all are healthy and n4 has a vote", func() bool {
@@ -116,15 +128,19 @@ func TestAutopilotWatches(t *testing.T) {
 					return false
 				}
 			}
+
 			return true
 		})
+
 		old := c.leader()
 		if err := old.Cluster().TransferLeader(t.Context(), ""); err != nil {
 			t.Fatal(err)
 		}
+
 		c.eventually("another leader watches", func() bool {
 			return c.leader() != old && c.leader().cluster.AutopilotState() != nil
 		})
+
 		c.eventually("the old one does not", func() bool { return old.cluster.AutopilotState() == nil })
 	})
 }
@@ -136,6 +152,7 @@ func TestAutopilotOff(t *testing.T) {
 			founded(cfg)
 			cfg.Autopilot.Off = true
 		})
+
 		c.begin()
 		c.joinNode("n2", 1, false)
 		time.Sleep(2 * time.Minute)

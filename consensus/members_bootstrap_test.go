@@ -14,6 +14,7 @@ func TestInterruptedBootstrap(t *testing.T) {
 					cfg.Logs.SetUint64([]byte("CurrentTerm"), 1)
 				}
 			})
+
 			c.begin()
 			c.push(1, "a")
 			c.checkEqual()

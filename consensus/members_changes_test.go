@@ -23,6 +23,7 @@ func (c *cluster) token(m *node, b byte, d time.Duration) trust.Digest {
 	if err := m.Cluster().AddJoinToken(c.t.Context(), digest, now().Add(d)); err != nil {
 		c.t.Fatalf("AddJoinToken() = %v", err)
 	}
+
 	return digest
 }
 
@@ -42,10 +43,12 @@ func (c *cluster) joining(m *node) {
 		if edit != nil {
 			edit(cfg)
 		}
+
 		if cfg.NodeID == m.id {
 			cfg.Bootstrap = false
 		}
 	}
+
 	c.start(m)
 }
 
@@ -66,6 +69,7 @@ func (m *node) member(t *testing.T, id string) (members.Info, bool) {
 	if i < 0 {
 		return members.Info{}, false
 	}
+
 	return all[i], true
 }
 
@@ -80,12 +84,15 @@ func TestJoinPromoteRemove(t *testing.T) {
 		if err := follower.Cluster().Join(t.Context(), token, joins); err != nil {
 			t.Fatalf("Join() = %v", err)
 		}
+
 		if err := follower.Cluster().Join(t.Context(), token, joins); err != nil {
 			t.Errorf("the same Join() again = %v, want no error", err)
 		}
+
 		if registered(follower.Registry, "n4") {
 			t.Error("a node that only had a join token is registered")
 		}
+
 		wantCode(
 			t,
 			"Promote(a node that does not run)",
@@ -97,25 +104,31 @@ func TestJoinPromoteRemove(t *testing.T) {
 		if s, ok := c.leader().member(t, "n4"); !ok || s.Voter || !s.Reachable {
 			t.Errorf("n4 after joining = %+v, %v, want a node without a vote that answers", s, ok)
 		}
+
 		if err := follower.Cluster().Promote(t.Context(), "n4", false); err != nil {
 			t.Fatalf("Promote() = %v", err)
 		}
+
 		old := c.leader()
 		if err := old.Cluster().Remove(t.Context(), old.id, false); err != nil { // the leader steps down first
 			t.Fatalf("Remove(the leader) = %v", err)
 		}
+
 		c.stop(old)
 		next := c.leader()
 		if s, ok := next.member(t, old.id); ok {
 			t.Errorf("the removed node is still there: %+v", s)
 		}
+
 		if s, _ := next.member(t, "n4"); !s.Voter {
 			t.Errorf("n4 = %+v, want a vote", s)
 		}
+
 		_, err := next.AppendBatch(t.Context(), c.world.Provinces[own].Batch(1, consensustest.Revoked("a")))
 		if err != nil {
 			t.Errorf("AppendBatch() after the change = %v", err)
 		}
+
 		synctest.Wait() // for the head that follows the batch
 		before := next.View().Applied
 		wantCode(
@@ -127,6 +140,7 @@ func TestJoinPromoteRemove(t *testing.T) {
 		if after := next.View().Applied; after != before {
 			t.Errorf("that wrote entries %d to %d", before+1, after)
 		}
+
 		wantCode(
 			t,
 			"Join(the id of a removed node)",
@@ -138,6 +152,7 @@ func TestJoinPromoteRemove(t *testing.T) {
 				t.Error("a removed node is still let in")
 			}
 		}
+
 		c.settle()
 		c.sameDigests()
 	})
@@ -151,6 +166,7 @@ func (c *cluster) sameDigests() {
 		if m.Registry == nil || m.disconnected {
 			continue
 		}
+
 		got := m.digest(c.t)
 		if want == "" {
 			want = got
@@ -177,6 +193,7 @@ func TestJoinRefuses(t *testing.T) {
 		if err := leader.Cluster().Join(ctx, once, n4); err != nil {
 			t.Fatal(err)
 		}
+
 		wantCode(t, "Join(used token)", leader.Cluster().Join(ctx, once, n5), trust.BadToken)
 		again := n4
 		again.Address = "another:1"
@@ -195,6 +212,7 @@ func TestJoinRefuses(t *testing.T) {
 				t.Errorf("Join(%s) = %v, want a refusal", name, err)
 			}
 		}
+
 		for name, m := range map[string]NewMember{
 			"no id":              {Address: "a:1"},
 			"an id with a slash": {ID: "a/b", Address: "a:1"},
@@ -202,9 +220,11 @@ func TestJoinRefuses(t *testing.T) {
 		} {
 			wantCode(t, "Join("+name+")", leader.Cluster().Join(ctx, good, m), trust.Malformed)
 		}
+
 		if err := leader.Cluster().Join(ctx, good, n5); err != nil {
 			t.Errorf("Join() with the token that was refused for others = %v, want no error", err)
 		}
+
 		wantCode(
 			t,
 			"AddJoinToken(two days)",
@@ -218,9 +238,11 @@ func TestJoinRefuses(t *testing.T) {
 				if i < 60 {
 					t.Errorf("only %d tokens could be made", i)
 				}
+
 				return
 			}
 		}
+
 		t.Error("tokens without end could be made")
 	})
 }
@@ -237,6 +259,7 @@ func TestChangesKeepAMajority(t *testing.T) {
 				others = append(others, m)
 			}
 		}
+
 		ctx := t.Context()
 		wantCode(t, "Remove(nobody)", leader.Cluster().Remove(ctx, "n7", false), trust.UnknownMember)
 		wantCode(t, "Promote(nobody)", leader.Cluster().Promote(ctx, "n7", false), trust.UnknownMember)
@@ -247,9 +270,11 @@ func TestChangesKeepAMajority(t *testing.T) {
 		if err := leader.Cluster().Remove(ctx, others[0].id, false); err != nil {
 			t.Errorf("Remove(the one that does not answer) = %v, want no error", err)
 		}
+
 		if err := leader.Cluster().Demote(ctx, others[1].id, false); err != nil {
 			t.Errorf("Demote(one of two, the leader stays) = %v, want no error", err)
 		}
+
 		wantCode(
 			t,
 			"TransferLeader(a node without a vote)",
@@ -260,9 +285,11 @@ func TestChangesKeepAMajority(t *testing.T) {
 		if err := leader.Cluster().Promote(ctx, others[1].id, false); err != nil {
 			t.Fatal(err)
 		}
+
 		if err := others[1].Cluster().TransferLeader(ctx, others[1].id); err != nil {
 			t.Fatal(err)
 		}
+
 		c.eventually("the new leader", func() bool {
 			_, _, self := others[1].Leader()
 			return self
@@ -283,10 +310,12 @@ func TestJoiningNodeMakesNoCluster(t *testing.T) {
 			if id, _, _ := m.Leader(); id != "" {
 				t.Errorf("leader of a node that never joined = %q, want none", id)
 			}
+
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 			if _, err := m.AppendBatch(ctx, c.world.Provinces[own].Batch(1, consensustest.Revoked("a"))); err == nil {
 				t.Error("a node that never joined took a batch")
 			}
+
 			cancel()
 			c.stop(m)
 			c.start(m)
@@ -301,6 +330,7 @@ func TestDirectorySurvives(t *testing.T) {
 			founded(cfg)
 			cfg.TrailingLogs = 1
 		})
+
 		c.begin()
 		m := c.leader()
 		_, n4 := c.newcomer("n4")
@@ -308,9 +338,11 @@ func TestDirectorySurvives(t *testing.T) {
 		if err := m.Cluster().Join(t.Context(), token, n4); err != nil {
 			t.Fatal(err)
 		}
+
 		if err := m.core.Raft().Snapshot().Error(); err != nil {
 			t.Fatal(err)
 		}
+
 		c.stop(m)
 		c.start(m)
 		c.leader()
@@ -318,6 +350,7 @@ func TestDirectorySurvives(t *testing.T) {
 		if want := (state.Member{ID: n4.ID, Address: n4.Address}); len(all) != 1 || all[n4.ID] != want {
 			t.Errorf("Members() after a restart = %+v, want %+v", all, want)
 		}
+
 		_, n5 := c.newcomer("n5")
 		wantCode(t, "Join(token used before the restart)", m.Cluster().Join(t.Context(), token, n5), trust.BadToken)
 	})

@@ -49,6 +49,7 @@ func (l *liar) serve(t *testing.T, address string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	t.Cleanup(func() { port.Close() })
 	go func() {
 		for {
@@ -56,18 +57,22 @@ func (l *liar) serve(t *testing.T, address string) {
 			if err != nil {
 				return
 			}
+
 			go func() {
 				defer conn.Close()
+
 				conn.SetDeadline(time.Now().Add(time.Minute))
 				var theirs, confirmation []any
 				if readFrame(conn, &theirs) != nil {
 					return
 				}
+
 				nonce := [16]byte{9}
 				ours := []any{l.id, state.Incarnation{9}, nonce, theirs[nonceOf], nonce}
 				if sendFrame(conn, ours) != nil || readFrame(conn, &confirmation) != nil {
 					return
 				}
+
 				_ = sendFrame(conn, l.answer.Load())
 			}()
 		}
@@ -87,10 +92,12 @@ func readFrame(r io.Reader, v any) error {
 	if err := binary.Read(r, binary.BigEndian, &length); err != nil {
 		return err
 	}
+
 	body := make([]byte, length)
 	if _, err := io.ReadFull(r, body); err != nil {
 		return err
 	}
+
 	return transport.Unmarshal(body, v)
 }
 
@@ -102,6 +109,7 @@ func TestOneMemberStopsNoNode(t *testing.T) {
 		l := &liar{id: "n3"}
 		l.answer.Store(&handshakeResult{Answer: answerNoted})
 		l.serve(t, w.configs["n3"].Bind)
+
 		// n1 and n2 have already noted the third founder.
 		noted := state.Incarnation{9}
 		for _, id := range []string{"n1", "n2"} {
@@ -112,6 +120,7 @@ func TestOneMemberStopsNoNode(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		w.start("n1", "n2")
 		w.begin()
 		l.answer.Store(&handshakeResult{Answer: says, Text: "you must go"})
@@ -120,6 +129,7 @@ func TestOneMemberStopsNoNode(t *testing.T) {
 				return strings.Contains(w.nodes[id].Health().Against, "n3 says: you must go")
 			})
 		}
+
 		w.append(1, consensustest.Revoked("a"))
 		w.stop("n2")
 		w.wantApart("n1", "n3 says: you must go")
@@ -133,6 +143,7 @@ func TestOneMemberStopsNoNode(t *testing.T) {
 			default:
 			}
 		}
+
 		w.stop("n1")
 		w.stop("n2")
 	}

@@ -31,12 +31,14 @@ func TestNewerDataDirectoryIsRejected(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	_, err = Open(cfg)
 	if !errors.Is(err, ErrWrongDir) ||
 		strings.Contains(err.Error(), "\n") ||
 		!strings.Contains(err.Error(), newerFormat) {
 		t.Errorf("Open(format 2) = %v, want ErrWrongDir and a remedy on one line", err)
 	}
+
 	if files := consensustest.Must(os.ReadDir(cfg.Dir)); len(files) != 1 {
 		t.Errorf("the directory has %v, want identity.json alone", files)
 	}
@@ -54,10 +56,12 @@ func TestForcedRestoreLeavesANewerDataDirectory(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		_, err = repair.Restore(cfg, bytes.NewReader(backupOf(t, m)), repair.RestoreOptions{Force: true})
 		if !errors.Is(err, datadir.ErrFormat) {
 			t.Errorf("Restore(over format 2) = %v, want ErrFormat", err)
 		}
+
 		if _, err := datadir.ReadIdentity(cfg.FS, cfg.Dir); !errors.Is(err, datadir.ErrFormat) {
 			t.Errorf("ReadIdentity() after the restore = %v, want the directory in place", err)
 		}
@@ -75,6 +79,7 @@ func TestNewerBackupIsRejected(t *testing.T) {
 		if err := b.Commit(); err != nil {
 			t.Fatal(err)
 		}
+
 		cfg := c.config(m)
 		cfg.FS = vfs.NewMem()
 		cfg.Logs = raft.NewInmemStore()
@@ -82,12 +87,14 @@ func TestNewerBackupIsRejected(t *testing.T) {
 		if !errors.Is(err, backup.ErrInvalid) || !strings.Contains(err.Error(), "the version of hutong that wrote it") {
 			t.Errorf("Restore() = %v, want ErrInvalid and a remedy", err)
 		}
+
 		newer := backupOf(t, m)
 		newer[15] = 2
 		_, err = repair.Restore(cfg, bytes.NewReader(newer), repair.RestoreOptions{})
 		if !errors.Is(err, backup.ErrInvalid) || !strings.Contains(err.Error(), newerFormat) {
 			t.Errorf("Restore(format 2) = %v, want ErrInvalid, the format and a remedy", err)
 		}
+
 		if left := names(t, cfg.FS); len(left) > 0 {
 			t.Errorf("Restore() left %v, want nothing", left)
 		}
@@ -109,6 +116,7 @@ func TestEmptyClusterFetchesItsOwnLog(t *testing.T) {
 		if err := m.AcceptNational(t.Context(), c.world.Raws()); err != nil {
 			t.Fatal(err)
 		}
+
 		world.serve(d)
 		_ = m.AcceptUpdate(t.Context(), registry.Update{Province: own, Head: world.own.Head.Raw}) // starts the recovery
 		d.eventually("the own log", func() bool { return logOf(m, own) == world.own.Head.Log })

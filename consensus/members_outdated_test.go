@@ -23,21 +23,25 @@ func TestOutdatedNodeWaits(t *testing.T) {
 		if err := c.leader().AcceptNational(t.Context(), [][]byte{raise.Raw}); err != nil && c.leader() != old {
 			t.Fatal(err)
 		}
+
 		c.eventually("the list on the old node", func() bool { return old.View().UnreadFormat() == next })
 		at := old.View().Applied
 		err := old.PublishList(t.Context(), c.world.Provinces[own].NextList(nil).Raw)
 		if codeOf(err) != trust.NotReady {
 			t.Errorf("PublishList() on an outdated node = %v, want %s", err, trust.NotReady)
 		}
+
 		c.eventually("a leader that takes writes", func() bool { return c.leader() != old })
 		newer := c.leader()
 		if err := newer.PublishList(t.Context(), c.world.Provinces[own].NextList(nil).Raw); err != nil {
 			t.Fatalf("PublishList() beside an outdated node = %v", err)
 		}
+
 		time.Sleep(time.Minute)
 		if got := old.View().Applied; got != at {
 			t.Errorf("the outdated node stands at entry %d, want %d: it does not know the rules for more", got, at)
 		}
+
 		age := old.View().NationalAge(consensustest.Start)
 		if newer.View().UnreadFormat() != 0 || old.core.Supervisor().Failure() != nil {
 			t.Errorf(
@@ -45,6 +49,7 @@ func TestOutdatedNodeWaits(t *testing.T) {
 				newer.View().UnreadFormat(), age, old.core.Supervisor().Failure(),
 			)
 		}
+
 		c.stop(old)
 		reads["n3"] = next
 		c.start(old)

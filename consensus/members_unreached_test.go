@@ -28,8 +28,10 @@ func TestUnreachableMembersAreNamed(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer r.Close()
+
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
+
 	limit := time.After(time.Minute)
 	for named := false; !named; {
 		select {
@@ -37,6 +39,7 @@ func TestUnreachableMembersAreNamed(t *testing.T) {
 		case <-limit:
 			t.Fatalf("after a minute Unreached() = %+v, want n2 and n3 with address and reason", r.peers.Unreached())
 		}
+
 		silent := r.peers.Unreached()
 		named = len(silent) == 2
 		for i, m := range cfg.Members[1:] {
@@ -46,6 +49,7 @@ func TestUnreachableMembersAreNamed(t *testing.T) {
 				silent[i].Remedy == members.RemedyDown
 		}
 	}
+
 	if missing := r.Missing(t.Context()); len(missing) != 2 || missing[0].ID != "n2" || missing[1].ID != "n3" {
 		t.Errorf("Missing() = %+v, want n2 and n3", missing)
 	}
@@ -69,16 +73,20 @@ func TestRunningNodeIsNotMissing(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer r.Close()
+
 		nodes = append(nodes, r)
 	}
+
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
+
 	limit := time.After(time.Minute)
 	for {
 		missing := nodes[0].Missing(t.Context())
 		if len(missing) == 1 && missing[0].ID == "n3" {
 			return
 		}
+
 		select {
 		case <-tick.C:
 		case <-limit:

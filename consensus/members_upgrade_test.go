@@ -51,6 +51,7 @@ func TestUpgradeInterruptedForAWeek(t *testing.T) {
 			cfg.Supports = supports[cfg.NodeID]
 			cfg.Clock = func() time.Time { return time.Now().AddDate(0, 0, int(days.Load())) }
 		})
+
 		c.begin()
 		install := func(m *node, version uint64) {
 			c.stop(m)
@@ -58,6 +59,7 @@ func TestUpgradeInterruptedForAWeek(t *testing.T) {
 			c.start(m)
 			wantVersion(t, c, 1)
 		}
+
 		install(c.nodes[0], nextVersion)
 		for day := range uint64(7) {
 			days.Add(1)
@@ -67,17 +69,21 @@ func TestUpgradeInterruptedForAWeek(t *testing.T) {
 				_ = m.Cluster().TransferLeader(ctx, m.id)
 				return c.leader() == m
 			})
+
 			_, err := m.AppendBatch(ctx, c.world.Provinces[own].Batch(day+1, consensustest.Revoked(fmt.Sprint(day))))
 			if err != nil {
 				t.Fatalf("day %d: %v", day, err)
 			}
+
 			wantCode(t, "FinalizeUpgrade() beside old nodes", m.Cluster().FinalizeUpgrade(ctx), trust.Behind)
 			wantVersion(t, c, 1)
 		}
+
 		install(c.nodes[0], 0)
 		for _, m := range c.nodes {
 			install(m, nextVersion)
 		}
+
 		down := c.follower()
 		c.stop(down)
 		wantCode(t, "FinalizeUpgrade() with a node down", c.leader().Cluster().FinalizeUpgrade(ctx), trust.Behind)
@@ -86,6 +92,7 @@ func TestUpgradeInterruptedForAWeek(t *testing.T) {
 			if err := c.follower().Cluster().FinalizeUpgrade(ctx); err != nil {
 				t.Fatal(err)
 			}
+
 			wantVersion(t, c, nextVersion)
 		}
 
@@ -96,6 +103,7 @@ func TestUpgradeInterruptedForAWeek(t *testing.T) {
 		if !errors.Is(err, state.ErrNewer) {
 			t.Errorf("Restore() by an old build = %v, want %v", err, state.ErrNewer)
 		}
+
 		err = errors.Join(
 			old.FS.MkdirAll(old.Dir, 0o700),
 			store.WriteFile(old.FS, old.Dir, "identity.json", []byte(`{"clusterVersion":999,"unknown":1}`)),
@@ -103,6 +111,7 @@ func TestUpgradeInterruptedForAWeek(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		_, err = Open(old)
 		wantNewer(t, err)
 	})
@@ -122,6 +131,7 @@ func TestOldBuildInANewerCluster(t *testing.T) {
 			if _, err := leader.leader.Proposer.Commit(t.Context(), &state.RaiseVersion{To: nextVersion}); err != nil {
 				t.Fatal(err)
 			}
+
 			r := leader.core.Raft()
 			if snapshot {
 				cfg := r.ReloadableConfig()
@@ -130,6 +140,7 @@ func TestOldBuildInANewerCluster(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+
 			supports = 0
 			c.start(old)
 			c.eventually("the old build to stop", func() bool { return old.core.Supervisor().Failure() != nil })
@@ -138,6 +149,7 @@ func TestOldBuildInANewerCluster(t *testing.T) {
 			if strings.Contains(failure.Error(), "restored state") != snapshot {
 				t.Errorf("with snapshot %v it stopped for: %v", snapshot, failure)
 			}
+
 			c.stop(old)
 			_, err := Open(c.config(old))
 			wantNewer(t, err)

@@ -100,6 +100,7 @@ func newCollector(r *Registry) collector {
 	for _, m := range metrics {
 		c.descs[m.name] = prometheus.NewDesc("hutong_"+m.name, m.help, strings.Fields(m.label), nil)
 	}
+
 	return c
 }
 
@@ -119,8 +120,10 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 		if strings.HasSuffix(name, "_total") {
 			kind = prometheus.CounterValue
 		}
+
 		out <- prometheus.MustNewConstMetric(c.descs[name], kind, value, labels...)
 	}
+
 	w := c.of.watcher
 	w.collectRaft(emit)
 	w.collectDisk(emit)
@@ -133,6 +136,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 		collectHeartbeats(emit, view, p)
 		collectStatus(emit, view, p)
 	}
+
 	if s := c.of.cluster.AutopilotState(); s != nil {
 		emit("cluster_healthy", bit(s.Healthy))
 		emit("cluster_failure_tolerance", float64(s.FailureTolerance))
@@ -147,10 +151,12 @@ func collectStatus(emit emitFunc, v *registry.View, p *registry.Province) {
 	if e == nil {
 		return
 	}
+
 	emit("province_admitted", bit(e.Status == national.Admitted), string(p.Code))
 	if held, _ := v.CompareNationalList(p); held > 0 && e.Status == national.Admitted {
 		emit("national_list_lag", float64(v.National.Sequence-min(held, v.National.Sequence)), string(p.Code))
 	}
+
 	if p.Code == v.Own && e.Status != national.Admitted {
 		emit("suspended_timestamp_seconds", float64(e.Since), string(e.Status), e.Reason)
 	}
@@ -160,6 +166,7 @@ func collectHeartbeats(emit emitFunc, v *registry.View, p *registry.Province) {
 	if p.List == nil {
 		return
 	}
+
 	emit("authorities_heartbeat_overdue", float64(len(v.Overdue(p))), string(p.Code))
 	if p.Code == v.Own {
 		for _, interval := range p.List.HeartbeatIntervals {
@@ -172,6 +179,7 @@ func bit(b bool) float64 {
 	if b {
 		return 1
 	}
+
 	return 0
 }
 
@@ -188,10 +196,12 @@ func (w *watcher) collectRaft(emit emitFunc) {
 	} else if !last.IsZero() {
 		emit("raft_last_contact_seconds", time.Since(last).Seconds())
 	}
+
 	installed, synced := w.core.Snapshots().Stats()
 	if synced != nil {
 		emit("raft_snapshot_age_seconds", w.cfg.Clock().Sub(*synced).Seconds())
 	}
+
 	incoming := cmp.Or(w.core.Snapshots().Installing(), &replica.Installing{})
 	emit("snapshot_received_bytes", float64(incoming.Received))
 	emit("snapshot_expected_bytes", float64(incoming.Expected))
@@ -242,6 +252,7 @@ func collectProvince(emit emitFunc, n *national.Document, p *registry.Province, 
 		emit("head_age_seconds", max(0, now.Sub(p.Head.Issued.Std()).Seconds()), code)
 		emit("head_sequence", float64(p.Head.Sequence), code)
 	}
+
 	if p.List != nil {
 		emit("list_number", float64(p.List.Number), code)
 		emit("anchors", float64(p.List.Counting), code)
@@ -249,6 +260,7 @@ func collectProvince(emit emitFunc, n *national.Document, p *registry.Province, 
 			emit("anchors_refused", float64(len(p.List.NeedCorrection(n, trust.TimeOf(now)))), code)
 		}
 	}
+
 	emit("log_size", float64(p.Log.Size), code)
 	emit("log_not_counting", float64(len(p.NotCounting)), code)
 	emit("equivocation", bit(p.Equivocation != nil), code)

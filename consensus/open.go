@@ -21,13 +21,16 @@ func Open(cfg Config) (*Registry, error) {
 	if err := errors.Join(cfg.Fill(), cfg.CheckNetwork()); err != nil {
 		return nil, err
 	}
+
 	r, err := assemble(cfg)
 	if err == nil {
 		if err = start(r); err == nil {
 			return r, nil
 		}
+
 		r.Close()
 	}
+
 	return nil, fmt.Errorf("opening the registry of %s: %w", cfg.Own, replica.WithRemedy(err))
 }
 
@@ -37,14 +40,17 @@ func assemble(cfg Config) (*Registry, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	core := replica.New(cfg)
 	if err = core.Open(dir); err == nil {
 		err = core.CheckLog()
 	}
+
 	if err != nil {
 		core.Close(nil)
 		return nil, err
 	}
+
 	r := &Registry{cfg: cfg, core: core, Source: core.Source(), relay: backlog.NewForwardLimiter()}
 	transport.Handle(core.Calls().Table(), callForward, r.serve)
 
@@ -56,6 +62,7 @@ func assemble(cfg Config) (*Registry, error) {
 			return r.write(ctx, q)
 		},
 	})
+
 	r.cluster = &Cluster{Monitor: members.NewMonitor(cfg, core, r.peers), of: r}
 
 	// Parts that work on the leader.
@@ -81,6 +88,7 @@ func assemble(cfg Config) (*Registry, error) {
 			stopServing()
 		})
 	})
+
 	return r, nil
 }
 
@@ -90,6 +98,7 @@ func (r *Registry) progress() (p backlog.Progress) {
 		p.Epoch = own.Entry.Epoch
 		p.Size, p.Provinces = r.cfg.PeerProgress(p.Epoch)
 	}
+
 	return p
 }
 
@@ -99,12 +108,15 @@ func start(r *Registry) error {
 	if err != nil {
 		return err
 	}
+
 	if err := r.core.Start(traffic); err != nil {
 		return err
 	}
+
 	if err := r.peers.FollowConfiguration(); err != nil {
 		return err
 	}
+
 	r.watcher = startWatcher(r)
 	supervisor := r.core.Supervisor()
 	ctx := r.core.Supervisor().Context()

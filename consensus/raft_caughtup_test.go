@@ -16,18 +16,21 @@ func TestCaughtUp(t *testing.T) {
 		for _, m := range c.nodes {
 			c.eventually(m.id+" to have caught up", m.CaughtUp)
 		}
+
 		m := c.follower()
 		c.stop(m)
 		receipt, err := c.leader().AppendBatch(t.Context(), c.world.Provinces[own].Batch(1, consensustest.Revoked("1")))
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		c.start(m)
 		c.disconnect(m)
 		time.Sleep(time.Minute)
 		if m.CaughtUp() {
 			t.Errorf("CaughtUp() = true without a leader, with %d applied", m.View().Applied)
 		}
+
 		c.join(m)
 		c.eventually("it to have caught up", m.CaughtUp)
 		if got := m.View().Applied; got < receipt.Index {

@@ -23,14 +23,17 @@ func TestClockInDoubtSignsNothing(t *testing.T) {
 		c := startCluster(t, 3, func(cfg *Config) {
 			cfg.PeerClock = func() (time.Duration, bool) { return time.Duration(behind.Load()), known.Load() }
 		})
+
 		c.begin()
 		m := c.leader()
 		sequence := func() uint64 {
 			if h := m.View().Provinces[own].Head; h != nil {
 				return h.Sequence
 			}
+
 			return 0
 		}
+
 		for _, test := range []struct {
 			behind time.Duration
 			known  bool
@@ -48,9 +51,11 @@ func TestClockInDoubtSignsNothing(t *testing.T) {
 				t.Errorf("clock off by %s (known %v): heads were signed: %v, want %v",
 					test.behind, test.known, got, test.signs)
 			}
+
 			if doubt := m.Health().Clock; (doubt == "") != test.signs {
 				t.Errorf("clock off by %s (known %v): Health().Clock = %q", test.behind, test.known, doubt)
 			}
+
 			_, err := m.AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{
 				consensustest.Revoked("o" + test.behind.String() + "x"),
 			})
@@ -58,10 +63,12 @@ func TestClockInDoubtSignsNothing(t *testing.T) {
 			if (test.signs && err != nil) || (!test.signs && codeOf(err) != trust.NotReady) {
 				t.Errorf("clock off by %s: AppendEvents() = %v, want %q", test.behind, err, want)
 			}
+
 			if !test.signs && !strings.Contains(err.Error(), "signs nothing") {
 				t.Errorf("AppendEvents() = %v, want why", err)
 			}
 		}
+
 		behind.Store(int64(time.Hour))
 		known.Store(true)
 		_, err := m.AppendBatch(t.Context(), c.world.Provinces[own].Batch(1, consensustest.Revoked("a")))
@@ -91,9 +98,11 @@ func TestLeaderWithAWrongClock(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
+
 				if next := c.leader(); next == led {
 					t.Errorf("%s still leads with a clock that is %s off", led.cfg.NodeID, off)
 				}
+
 				time.Sleep(time.Minute)
 				for _, m := range c.nodes {
 					newest := m.View().Newest

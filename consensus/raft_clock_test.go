@@ -21,6 +21,7 @@ func (c ownClocks) set(cfg *Config) {
 	if c[cfg.NodeID] == nil {
 		c[cfg.NodeID] = new(jumpingClock)
 	}
+
 	cfg.Clock = c[cfg.NodeID].now
 }
 
@@ -34,6 +35,7 @@ func TestNobodyKnowsTheTime(t *testing.T) {
 			clock := all[cfg.NodeID]
 			cfg.PeerClock = func() (time.Duration, bool) { return -time.Duration(clock.ahead.Load()), known.Load() }
 		})
+
 		c.begin()
 		c.push(1, "before")
 		led := c.leader()
@@ -44,12 +46,14 @@ func TestNobodyKnowsTheTime(t *testing.T) {
 				ahead *= 2
 			}
 		}
+
 		time.Sleep(2 * leader.ReadingLifetime)
 		batch := c.world.Provinces[own].Batch(2, consensustest.Revoked("x"))
 		_, err := led.AppendBatch(t.Context(), batch)
 		if codeOf(err) != trust.NotReady || !strings.Contains(err.Error(), "clocks of this cluster differ") {
 			t.Errorf("AppendBatch with three clocks of three times = %v, want a refusal that says so", err)
 		}
+
 		known.Store(true)
 		if _, err := led.AppendBatch(t.Context(), batch); err != nil {
 			t.Errorf("AppendBatch once the other provinces have told the time = %v", err)
@@ -88,6 +92,7 @@ func TestTwoWrongClocksInTurn(t *testing.T) {
 				other = n
 			}
 		}
+
 		all[other.cfg.NodeID].jump(8 * time.Hour)
 		time.Sleep(leader.ReadingLifetime)
 		c.push(1, "while a follower is wrong")
@@ -114,6 +119,7 @@ func TestTimeOfAClockThatWasMoved(t *testing.T) {
 				t.Errorf("a command with a time %d s off = %v, want %v", off, err, ErrNoLeader)
 			}
 		}
+
 		if after := m.View(); after.Applied != before.Applied || after.Newest != before.Newest {
 			t.Errorf("then entry %d says %s, want still entry %d with %s",
 				after.Applied, after.Newest, before.Applied, before.Newest)
@@ -160,6 +166,7 @@ func TestFollowerWithAWrongClock(t *testing.T) {
 				}
 			}
 		}
+
 		all[m.id].jump(8 * time.Hour)
 		check("after the jump", time.Second, m)
 		c.stop(m)
@@ -182,12 +189,14 @@ func TestClusterBehindKeepsItsNewestTime(t *testing.T) {
 			clock.set(cfg)
 			cfg.PeerClock = func() (time.Duration, bool) { return time.Duration(behind.Load()), true }
 		})
+
 		c.begin()
 		c.world.Admit("510000")
 		c.world.NextNational(nil)
 		if err := c.leader().AcceptNational(t.Context(), c.world.Raws()); err != nil {
 			t.Fatal(err)
 		}
+
 		before := c.leader().View().Newest
 		clock.jump(-8 * time.Hour)
 		c.stop(c.leader()) // a new leader looks at the time at once
@@ -197,6 +206,7 @@ func TestClusterBehindKeepsItsNewestTime(t *testing.T) {
 		if newest := c.leader().View().Newest; newest < before {
 			t.Errorf("the newest time is %s, want still %s", newest, before)
 		}
+
 		behind.Store(0) // the other provinces confirm the clock after all
 		time.Sleep(time.Minute)
 		if newest := c.leader().View().Newest; newest >= before {

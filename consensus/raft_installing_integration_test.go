@@ -23,6 +23,7 @@ import (
 // After a power loss at any point of an installation, the node has the old or the new state and catches up.
 func TestCrashWhileInstalling(t *testing.T) {
 	outcomes := map[string]int{}
+
 	// The stride is small enough to reach writes after the switch.
 	for stop, whole := 1, false; !whole; stop += 1 + min(stop, 20)/10 {
 		synctest.Test(t, func(t *testing.T) {
@@ -33,14 +34,17 @@ func TestCrashWhileInstalling(t *testing.T) {
 				cfg.TrailingLogs = 2
 				cfg.FS = errorfs.Wrap(cfg.FS, errorfs.InjectorFunc(crash.inject))
 			})
+
 			c.begin()
 			m := c.follower()
 			c.settle()
 			c.disconnect(m)
+
 			// or the old state would be the empty one until the log is replayed
 			if err := m.core.Store().Sync(); err != nil {
 				t.Fatal(err)
 			}
+
 			for number := range uint64(30) {
 				_, err := c.leader().AppendBatch(
 					t.Context(),
@@ -49,8 +53,10 @@ func TestCrashWhileInstalling(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
+
 				time.Sleep(200 * time.Millisecond)
 			}
+
 			crash.snapshots = m.core.Snapshots()
 			crash.node.Store(m)
 			c.join(m)
@@ -62,6 +68,7 @@ func TestCrashWhileInstalling(t *testing.T) {
 				m.fs = crash.fs
 				m.logs = crash.logs
 			}
+
 			c.start(m)
 			before := m.View().Provinces[own].Log.Size
 			outcomes[fmt.Sprintf("crashed=%v new=%v", crash.fs != nil, before >= 28)]++
@@ -69,6 +76,7 @@ func TestCrashWhileInstalling(t *testing.T) {
 			whole = crash.fs == nil // it makes fewer changes than that
 		})
 	}
+
 	if outcomes["crashed=true new=false"] == 0 || outcomes["crashed=true new=true"] == 0 {
 		t.Errorf("after crashes %v, want the old state and the new one, each seen", outcomes)
 	}
@@ -93,15 +101,19 @@ func (c *crashing) inject(op errorfs.Op) error {
 	if m == nil || op.Kind.ReadOrWrite() != errorfs.OpIsWrite || strings.HasSuffix(op.Path, "canary") {
 		return nil
 	}
+
 	if c.snapshots.Installing() == nil { // the other nodes write too, but receive no snapshot
 		return nil
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.seen++
 	if c.seen == c.at {
 		c.logs = copyLogs(m.logs)
 		c.fs = m.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50, RNG: rand.New(rand.NewPCG(uint64(c.at), 1))})
 	}
+
 	return nil
 }

@@ -20,10 +20,12 @@ func TestInstalling(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		archive, err := io.ReadAll(stream)
 		if err != nil || int64(len(archive)) != meta.Size {
 			t.Fatalf("the archive has %d bytes, %v, want %d", len(archive), err, meta.Size)
 		}
+
 		stream.Close()
 		want := m.digest(t)
 		files := len(must(t, m.fs.List, "data/state"))
@@ -34,8 +36,10 @@ func TestInstalling(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			return s
 		}
+
 		for at := 0; at < len(archive); at += 1 + len(archive)/60 {
 			for _, spoil := range []bool{true, false} {
 				bad := append([]byte(nil), archive...)
@@ -44,26 +48,31 @@ func TestInstalling(t *testing.T) {
 				} else {
 					bad = bad[:at]
 				}
+
 				s := create()
 				if _, err := s.Write(bad); err != nil || (spoil && at%2 == 0) {
 					s.Cancel()
 				} else if err := s.Close(); err == nil && at > 0 {
 					t.Errorf("Close() with byte %d spoilt=%v = nil, want an error", at, spoil)
 				}
+
 				if m.Health().Installing != nil {
 					t.Errorf("after byte %d spoilt=%v a snapshot is still on its way", at, spoil)
 				}
 			}
 		}
+
 		got := m.digest(t)
 		n := len(must(t, m.fs.List, "data/state"))
 		if got != want || n != files {
 			t.Errorf("after spoilt snapshots the state is %s in %d files, want %s in %d", got, n, want, files)
 		}
+
 		s := create()
 		if _, err := s.Write(archive[:len(archive)/2]); err != nil {
 			t.Fatal(err)
 		}
+
 		synctest.Wait() // the header is read
 		now := m.Health().Installing
 		if now == nil ||
@@ -74,15 +83,19 @@ func TestInstalling(t *testing.T) {
 			t.Errorf("Installing() half way = %+v, want %d of %d bytes up to entry %d",
 				now, len(archive)/2, len(archive), meta.Index)
 		}
+
 		if _, err := s.Write(archive[len(archive)/2:]); err != nil {
 			t.Fatal(err)
 		}
+
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}
+
 		if now := m.Health().Installing; now.Phase != "installing" {
 			t.Errorf("phase of a whole snapshot = %q, want %q", now.Phase, "installing")
 		}
+
 		if got := m.digest(t); got != want {
 			t.Errorf("the state before the snapshot is installed = %s, want %s", got, want)
 		}

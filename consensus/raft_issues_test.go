@@ -30,12 +30,14 @@ func TestRaft697DivergentTail(t *testing.T) {
 		for range 2 * replica.MaxInFlight { // twice the limit
 			go old.leader.Proposer.Propose(ctx, &state.PrepareHead{Now: now()})
 		}
+
 		time.Sleep(500 * time.Millisecond)
 		cancel()
 		tail, _ := old.logs.LastIndex()
 		if n := tail - before; n < replica.MaxInFlight/2 || n > replica.MaxInFlight*3/2 {
 			t.Fatalf("the tail of the deposed leader has %d entries, want about %d", n, replica.MaxInFlight)
 		}
+
 		p := c.world.Provinces[own]
 		next := c.leader()
 		for number := uint64(1); ; number++ {
@@ -43,25 +45,31 @@ func TestRaft697DivergentTail(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			if first, _ := next.logs.FirstIndex(); first > before+1 {
 				break // the entries that the old leader lacks were truncated
 			}
 		}
+
 		c.join(old)
 		c.checkEqual()
 		if n, _ := old.core.Snapshots().Stats(); n != 1 || next.core.Raft().LastIndex() >= tail {
 			t.Errorf("the deposed leader installed %d snapshots, want 1 within its tail", n)
 		}
+
 		if err := old.logs.GetLog(before+1, new(raft.Log)); err == nil {
 			t.Error("the deposed leader kept an entry that was never committed")
 		}
+
 		if _, err := next.leader.Proposer.Propose(t.Context(), &state.PrepareHead{Now: now()}); err != nil {
 			t.Log(err) // a refusal is an entry too
 		}
+
 		c.checkEqual()
 		if n, _ := old.core.Snapshots().Stats(); n != 1 {
 			t.Errorf("snapshots after a further entry = %d, want 1", n)
 		}
+
 		c.stop(old)
 		c.start(old)
 		c.checkEqual()
@@ -89,11 +97,13 @@ func TestRaft695HeartbeatDuringAWrite(t *testing.T) {
 				cfg.Exit = func(int) {}
 			}
 		})
+
 		c.begin()
 		paused := c.nodes[0]
 		if err := c.leader().Cluster().TransferLeader(t.Context(), paused.id); err != nil {
 			t.Fatal(err)
 		}
+
 		c.eventually("n1 to lead", func() bool { return paused.leader.Proposer.Ready() })
 		c.published()
 		c.settle()
@@ -115,8 +125,10 @@ func TestRaft695HeartbeatDuringAWrite(t *testing.T) {
 				RespChan: make(chan raft.RPCResponse, 1),
 			})
 		}
+
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
+
 		write := &state.AppendBatches{
 			Now:     now(),
 			Batches: [][]byte{c.world.Provinces[own].Batch(1, consensustest.Revoked("under way"))},
@@ -124,14 +136,17 @@ func TestRaft695HeartbeatDuringAWrite(t *testing.T) {
 		if _, err := paused.leader.Proposer.Propose(ctx, write); err == nil {
 			t.Fatal("Propose() at a deposed leader = nil, want an error")
 		}
+
 		index := paused.core.Raft().LastIndex()
 		var theirs, ours raft.Log
 		if err := errors.Join(paused.logs.GetLog(index, &ours), successor.logs.GetLog(index, &theirs)); err != nil {
 			t.Fatal(err)
 		}
+
 		if ours.Term == theirs.Term {
 			t.Fatalf("two different entries %d have the term %d, so Raft takes one for the other", index, ours.Term)
 		}
+
 		c.join(paused)
 		c.checkEqual()
 		checkEvents(t, paused, own, consensustest.Revoked("acknowledged"), 1)
@@ -151,6 +166,7 @@ func (l hungLogs) StoreLogs(e []*raft.Log) error {
 		<-l.release
 		return errors.New("the disk hung")
 	}
+
 	return l.LogStore.StoreLogs(e)
 }
 
@@ -165,17 +181,20 @@ func TestRaft503HungLeader(t *testing.T) {
 			close(release)
 			time.Sleep(10 * time.Second) // Raft completes its futures before the shutdown
 		}()
+
 		n := 0
 		c := startCluster(t, 3, func(cfg *Config) {
 			a.edit(cfg)
 			cfg.Logs = hungLogs{cfg.Logs, &hang[n%3], release}
 			n++
 		})
+
 		c.begin()
 		m := c.leader()
 		for i := range c.nodes {
 			hang[i].Store(c.nodes[i] == m)
 		}
+
 		a.mu.Lock()
 		a.hung[m.id] = release
 		a.mu.Unlock()
@@ -184,16 +203,19 @@ func TestRaft503HungLeader(t *testing.T) {
 		if receipt, err := m.AppendBatch(ctx, signed); err == nil {
 			t.Errorf("AppendBatch() on a hung disk = %+v, want an error", receipt)
 		}
+
 		cancel()
 		if a.exit(m.id) == 0 {
 			if _, _, self := m.Leader(); !self {
 				t.Error("the leader lost its place by itself: the situation is not the one of the issue")
 			}
 		}
+
 		c.eventually("the end of the process", func() bool { return a.exit(m.id) != 0 })
 		if got := a.exit(m.id); got != ExitDiskHung {
 			t.Errorf("exit code %d, want %d", got, ExitDiskHung)
 		}
+
 		c.disconnect(m) // as its process is gone
 		if _, err := c.leader().AppendBatch(t.Context(), signed); err != nil {
 			t.Errorf("AppendBatch() on the others = %v", err)

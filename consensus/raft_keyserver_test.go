@@ -23,6 +23,7 @@ func (k gatedKey) Sign(message []byte) ([]byte, error) {
 	if err := k.gate(); err != nil {
 		return nil, err
 	}
+
 	return k.key.SignRaw(message)
 }
 
@@ -47,14 +48,17 @@ func TestLeadershipFindsAKeyServer(t *testing.T) {
 				if _, ok := works.Load(id); !ok {
 					return sm2sig.ErrUnavailable
 				}
+
 				return nil
 			})
 		})
+
 		c.begin()
 		time.Sleep(5 * time.Minute) // in the bubble
 		if term := c.leader().core.Raft().CurrentTerm(); term > 25 {
 			t.Errorf("term %d after five minutes without any key server, want about three a minute", term)
 		}
+
 		var sequence uint64
 		for _, i := range []int{2, 1, 0} { // against the direction of the handovers
 			works.Clear()
@@ -63,6 +67,7 @@ func TestLeadershipFindsAKeyServer(t *testing.T) {
 			c.awaitHead(own, sequence+1)
 			sequence = c.leader().View().Provinces[own].Head.Sequence
 		}
+
 		c.checkHeads()
 	})
 }

@@ -30,6 +30,7 @@ func (m *messages) Enabled(context.Context, slog.Level) bool { return true }
 func (m *messages) Handle(_ context.Context, r slog.Record) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	m.seen = append(m.seen, r.Message)
 	return nil
 }
@@ -37,12 +38,14 @@ func (m *messages) Handle(_ context.Context, r slog.Record) error {
 func (m *messages) count(text string) int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	n := 0
 	for _, s := range m.seen {
 		if strings.Contains(s, text) {
 			n++
 		}
 	}
+
 	return n
 }
 
@@ -61,19 +64,23 @@ func TestLeaderTriesAgain(t *testing.T) {
 					if !allowed.Load() { // as if Raft's queue were full
 						return ErrBusy
 					}
+
 					return m.core.Barrier(ctx)
 				}
+
 				m.run()
 				c.eventually("failures to lead", func() bool { return log.count("leading ended early") == tries })
 				if m.leader.Proposer.Ready() {
 					t.Error("the leader settled without a barrier")
 				}
+
 				allowed.Store(true)
 				begin := time.Now()
 				c.eventually("a leader that leads", func() bool { return m.leader.Proposer.Ready() })
 				if took := time.Since(begin); took > leader.RetryInterval+100*time.Millisecond {
 					t.Errorf("it led %s after it could, want within %s", took, leader.RetryInterval)
 				}
+
 				c.begin()
 				c.eventually("a head", func() bool { return m.View().Provinces[own].Head != nil })
 				if got := log.count("leading ended early"); got != tries {
@@ -94,15 +101,18 @@ func TestLeadsAfter(t *testing.T) {
 			if got := m.core.LeadsAfter(t.Context(), leader.RetryInterval); got != (m == first) {
 				t.Errorf("leadsAfter() on %s = %v, want %v", m.id, got, m == first)
 			}
+
 			if took := time.Since(begin); took != leader.RetryInterval {
 				t.Errorf("leadsAfter() took %s, want %s", took, leader.RetryInterval)
 			}
 		}
+
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		if first.core.LeadsAfter(ctx, time.Hour) {
 			t.Error("leadsAfter(a context that ended) = true")
 		}
+
 		waited := make(chan bool)
 		r := first.Registry
 		go func() { waited <- r.core.LeadsAfter(t.Context(), time.Hour) }()

@@ -27,12 +27,15 @@ func TestLinearizeSeesWhatWasAcknowledged(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			if err := reader.Linearize(t.Context()); err != nil {
 				t.Fatalf("Linearize() on %s = %v", reader.id, err)
 			}
+
 			if got := reader.View().Provinces[own].Log.Size; got < number {
 				t.Fatalf("%s shows %d batches after Linearize(), %d were acknowledged", reader.id, got, number)
 			}
+
 			if number == 15 { // a new leader knows what the old one acknowledged
 				if err := c.leader().core.Raft().LeadershipTransfer().Error(); err != nil {
 					t.Fatal(err)
@@ -52,6 +55,7 @@ func TestLinearizeOnADeposedLeader(t *testing.T) {
 		if err := old.Linearize(t.Context()); err != nil {
 			t.Fatal(err)
 		}
+
 		synctest.Wait()
 		c.disconnect(old)
 		for _, wait := range []time.Duration{0, 5 * time.Second} {
@@ -60,11 +64,14 @@ func TestLinearizeOnADeposedLeader(t *testing.T) {
 			if err := old.Linearize(ctx); !errors.Is(err, ErrNoLeader) && !errors.Is(err, ErrBusy) {
 				t.Errorf("Linearize() on a node cut off for %s = %v, want an error", wait, err)
 			}
+
 			cancel()
 		}
+
 		if _, err := c.leader().AppendBatch(t.Context(), p.Batch(1, consensustest.Revoked("a"))); err != nil {
 			t.Fatal(err)
 		}
+
 		c.join(old)
 		c.eventually("a way to the new leader", func() bool { return old.Linearize(t.Context()) == nil })
 		if got := old.View().Provinces[own].Log.Size; got != 1 {
@@ -89,6 +96,7 @@ func (l lateResponses) AppendEntries(
 	if gate := l.gate.Load(); gate != nil {
 		<-*gate
 	}
+
 	return err
 }
 
@@ -99,11 +107,13 @@ func TestLinearizeCountsNoEarlierResponse(t *testing.T) {
 		c := startCluster(t, 3, func(cfg *Config) {
 			cfg.Transport = lateResponses{cfg.Transport.(*raft.InmemTransport), &gate}
 		})
+
 		c.begin()
 		old := c.leader()
 		if err := old.Linearize(t.Context()); err != nil {
 			t.Fatal(err)
 		}
+
 		gate.Store(new(make(chan struct{})))
 		time.Sleep(old.cfg.Raft().HeartbeatTimeout / 5) // the longest pause between two heartbeats
 		synctest.Wait()
@@ -115,6 +125,7 @@ func TestLinearizeCountsNoEarlierResponse(t *testing.T) {
 		if err := <-result; !errors.Is(err, ErrNoLeader) {
 			t.Errorf("Linearize() = %v although no voter has heard from the node since, want ErrNoLeader", err)
 		}
+
 		c.join(old)
 	})
 }
@@ -129,11 +140,13 @@ func TestLinearizeWaitsForNoEmptyEntry(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		for _, o := range c.nodes {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			if err := o.Linearize(ctx); err != nil {
 				t.Errorf("Linearize() on %s = %v", o.id, err)
 			}
+
 			cancel()
 		}
 	})
@@ -147,15 +160,19 @@ func TestWaitApplied(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		f := c.follower()
 		if err := f.WaitApplied(t.Context(), receipt.Index); err != nil {
 			t.Fatal(err)
 		}
+
 		if got := f.View().Provinces[own].Log.Size; got != 1 {
 			t.Errorf("after WaitApplied(%d) the follower shows %d batches, want 1", receipt.Index, got)
 		}
+
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
+
 		if err := f.WaitApplied(ctx, receipt.Index+1_000_000); !errors.Is(err, ErrBusy) {
 			t.Errorf("WaitApplied(an index that is far) = %v, want ErrBusy", err)
 		}

@@ -34,9 +34,11 @@ func startNetwork(t *testing.T, n int, edit func(*Config)) *network {
 			edit(cfg)
 		}
 	})
+
 	for _, m := range w.c.nodes {
 		w.add(m)
 	}
+
 	return w
 }
 
@@ -44,6 +46,7 @@ func startNetwork(t *testing.T, n int, edit func(*Config)) *network {
 func (w *network) add(m *node) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	w.nodes[m.id] = m.Registry
 	w.c.watch(m)
 }
@@ -60,16 +63,19 @@ func (l line) Call(ctx context.Context, to, kind string, request []byte) ([]byte
 	if !there {
 		return nil, fmt.Errorf("%w: there is no way to %s", transport.ErrNotReached, to)
 	}
+
 	answer, err := r.core.Calls().Table().Serve(ctx, l.from, kind, request)
 	if _, back := l.w.way(to, l.from); !back {
 		return nil, errors.New("no way back from " + to)
 	}
+
 	return answer, err
 }
 
 func (w *network) way(from, to string) (*Registry, bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	r := w.nodes[to]
 	return r, r != nil && !w.cut[[2]string{from, to}]
 }
@@ -126,10 +132,12 @@ func (w *network) work() *workload {
 		l.stop()
 		l.ended.Wait()
 	})
+
 	l.ended.Go(l.write)
 	for _, m := range w.c.nodes {
 		l.read(m)
 	}
+
 	return l
 }
 
@@ -141,6 +149,7 @@ func (l *workload) end() {
 	for _, s := range l.stale {
 		l.w.c.t.Error(s)
 	}
+
 	if l.acked.Load() < 10 || l.reads.Load() < 100 || l.none.Load() == 0 {
 		l.w.c.t.Errorf("%d batches were acknowledged, %d readings given and %d refused: too few to show anything",
 			l.acked.Load(), l.reads.Load(), l.none.Load())
@@ -159,6 +168,7 @@ func (l *workload) write() {
 			if !there {
 				continue
 			}
+
 			within, cancel := context.WithTimeout(l.ctx, time.Second)
 			_, err := r.AppendBatch(within, signed)
 			cancel()
@@ -166,8 +176,10 @@ func (l *workload) write() {
 				l.acked.Store(number)
 				break
 			}
+
 			time.Sleep(20 * time.Millisecond)
 		}
+
 		time.Sleep(30 * time.Millisecond)
 	}
 }
@@ -195,6 +207,7 @@ func (l *workload) read(m *node) {
 			} else {
 				l.reads.Add(1)
 			}
+
 			time.Sleep(15 * time.Millisecond)
 		}
 	})

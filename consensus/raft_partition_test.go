@@ -31,20 +31,24 @@ func (l *workload) healed() {
 	if c.checkHeads() < 5 {
 		c.t.Errorf("%d heads were signed: too few to show anything", len(c.heads))
 	}
+
 	acked := l.acked.Load()
 	want := ""
 	for _, m := range c.nodes {
 		if m.Registry == nil {
 			continue
 		}
+
 		if got := sizeOf(m.Registry); got < acked || got > acked+1 {
 			c.t.Errorf("%s has %d batches, want the %d that were acknowledged, and perhaps one more", m.id, got, acked)
 		}
+
 		checkEventsOf(c.t, m.id, m.Registry, own, acked)
 		got := fmt.Sprint(m.core.Raft().GetConfiguration().Configuration().Servers)
 		if want == "" {
 			want = got
 		}
+
 		if got != want {
 			c.t.Errorf("members as %s knows them: %s, want %s as on the others", m.id, got, want)
 		}
@@ -57,6 +61,7 @@ func TestOneWayPartitions(t *testing.T) {
 	if tier.Long {
 		seeds = 60
 	}
+
 	for seed := range seeds {
 		synctest.Test(t, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 1))
@@ -65,6 +70,7 @@ func TestOneWayPartitions(t *testing.T) {
 				cfg.SnapshotInterval = time.Second
 				cfg.TrailingLogs = 2 * replica.MaxInFlight
 			})
+
 			w.c.begin()
 			l := w.work()
 			for range 8 {
@@ -72,12 +78,14 @@ func TestOneWayPartitions(t *testing.T) {
 					from := rng.IntN(3)
 					w.block(w.c.nodes[from], w.c.nodes[(from+1+rng.IntN(2))%3])
 				}
+
 				time.Sleep(time.Duration(rng.IntN(4000)) * time.Millisecond)
 				if rng.IntN(2) == 0 {
 					w.heal()
 					time.Sleep(time.Duration(rng.IntN(2000)) * time.Millisecond)
 				}
 			}
+
 			l.healed()
 		})
 	}
@@ -93,6 +101,7 @@ func TestMinorityLeaderGivesNoStaleRead(t *testing.T) {
 					cfg.HeartbeatTimeout = 5 * time.Second // its lease is half of that, theirs half a second
 				}
 			})
+
 			w.c.begin()
 			l := w.work()
 			both := 0
@@ -104,27 +113,34 @@ func TestMinorityLeaderGivesNoStaleRead(t *testing.T) {
 					if !self {
 						_ = w.c.leader().Cluster().TransferLeader(t.Context(), old.id) // again, where it was too early
 					}
+
 					return self
 				})
+
 				for _, o := range w.c.nodes[1:] {
 					if way != "it does not hear" {
 						w.block(old, o)
 					}
+
 					if way != "it is not heard" {
 						w.block(o, old)
 					}
 				}
+
 				for range 80 {
 					time.Sleep(100 * time.Millisecond)
 					if _, _, self := old.Leader(); self && w.c.nodeLeading(old) != nil {
 						both++
 					}
 				}
+
 				w.heal()
 			}
+
 			if way == "both ways" && both == 0 { // one that hears steps down at once
 				t.Errorf("%s: there were never two leaders: the test shows nothing", way)
 			}
+
 			l.healed()
 		})
 	}
@@ -146,6 +162,7 @@ func TestMembersChangeInPartitions(t *testing.T) {
 		c.change("Promote(n4)", away, func(ctx context.Context, leader *node) bool {
 			return leader.Cluster().Promote(ctx, "n4", false) == nil
 		})
+
 		w.block(c.leading(away), n4)
 		time.Sleep(3 * time.Second)
 		w.heal()
@@ -163,6 +180,7 @@ func TestMembersChangeInPartitions(t *testing.T) {
 		if now := c.leading(away).core.Raft().CurrentTerm(); now != term {
 			t.Errorf("the term went from %d to %d when a removed node came back", term, now)
 		}
+
 		w.drop(away)
 
 		// A leader is cut off with a change of its own; the others make another one.
@@ -175,10 +193,12 @@ func TestMembersChangeInPartitions(t *testing.T) {
 		if err := own.Error(); err == nil {
 			t.Error("a leader that was cut off changed the members")
 		}
+
 		c.eventually("n5 to be a member for all", func() bool {
 			_, ok := old.member(t, "n5")
 			return ok && n5.View().Applied > 0
 		})
+
 		l.healed()
 		if s, ok := old.member(t, other.id); !ok || !s.Voter {
 			t.Errorf("%s = %+v, want a vote: nobody agreed to take it", other.id, s)
@@ -195,9 +215,11 @@ func (l *workload) joins(id string, b byte, without *node) *node {
 	c.change("AddJoinToken", without, func(ctx context.Context, leader *node) bool {
 		return leader.Cluster().AddJoinToken(ctx, trust.Digest{b}, now().Add(time.Hour)) == nil
 	})
+
 	c.change("Join("+id+")", without, func(ctx context.Context, leader *node) bool {
 		return leader.Cluster().Join(ctx, trust.Digest{b}, joins) == nil
 	})
+
 	c.joining(m)
 	w.block(m, without)
 	w.block(without, m)
@@ -224,6 +246,7 @@ func (c *cluster) leading(m *node) (leader *node) {
 		leader = c.nodeLeading(m)
 		return leader != nil
 	})
+
 	return leader
 }
 
@@ -233,9 +256,11 @@ func (c *cluster) nodeLeading(m *node) *node {
 		if o == m || o.Registry == nil {
 			continue
 		}
+
 		if _, _, self := o.Leader(); self {
 			return o
 		}
 	}
+
 	return nil
 }

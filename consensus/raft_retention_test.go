@@ -34,6 +34,7 @@ func (m *node) logBytes() (n int) {
 		_ = m.logs.GetLog(index, &l) // a missing entry has no bytes
 		n += len(l.Data)
 	}
+
 	return n
 }
 
@@ -45,9 +46,11 @@ func TestSnapshotUnderLoad(t *testing.T) {
 			cfg.LogBytes = limit
 			cfg.Transport = slowSnapshots{cfg.Transport.(*raft.InmemTransport)}
 		})
+
 		c.begin()
 		time.Sleep(time.Minute) // the lists exceed the limit, so a follower may need a snapshot already
 		c.settle()
+
 		// until its pin has expired, the leader would keep the entries that the next snapshot is to replace
 		time.Sleep(2 * time.Minute)
 		c.settle()
@@ -59,23 +62,28 @@ func TestSnapshotUnderLoad(t *testing.T) {
 			if number == 30 {
 				c.join(behind)
 			}
+
 			c.push(number, fmt.Sprint(number))
 			time.Sleep(200 * time.Millisecond)
 			if number > 180 {
 				time.Sleep(4 * time.Second) // the pin expires although entries continue
 			}
+
 			largest = max(largest, c.leader().logBytes())
 		}
+
 		n, _ := behind.core.Snapshots().Stats()
 		if n-earlier != 1 || behind.View().Provinces[own].Log.Size != 200 || largest < 2*limit {
 			t.Errorf("%d snapshots, %d leaves, a log of up to %d bytes, want 1, 200, at least %d",
 				n-earlier, behind.View().Provinces[own].Log.Size, largest, 2*limit)
 		}
+
 		for _, m := range c.nodes {
 			if n := m.logBytes(); n > limit || n < limit/2 {
 				t.Errorf("the log of %s has %d bytes, want nearly %d", m.id, n, limit)
 			}
 		}
+
 		c.checkEqual()
 	})
 }

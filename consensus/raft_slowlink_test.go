@@ -76,6 +76,7 @@ func (p *linePort) Dial(ctx context.Context, to raft.ServerAddress) (net.Conn, e
 	if far == nil {
 		return nil, errors.New("nobody is at " + string(to))
 	}
+
 	a, b := net.Pipe()
 	select {
 	case far.arrived <- &lineConn{b, far, p}:
@@ -106,18 +107,21 @@ func (c *lineConn) Write(b []byte) (sent int, err error) {
 		case <-c.far.closed:
 			return sent, net.ErrClosed
 		}
+
 		time.Sleep(time.Duration(len(piece)) * time.Second / time.Duration(c.near.lines.rate))
 		<-c.near.up
 		var n int
 		n, err = c.Conn.Write(piece)
 		sent += n
 	}
+
 	return sent, err
 }
 
 func (c *lineConn) Read(b []byte) (int, error) {
 	stop := make(chan struct{})
 	defer close(stop)
+
 	go func() {
 		select {
 		case <-c.near.closed:
@@ -125,8 +129,10 @@ func (c *lineConn) Read(b []byte) (int, error) {
 		case <-stop:
 			return
 		}
+
 		c.Conn.Close()
 	}()
+
 	return c.Conn.Read(b)
 }
 
@@ -151,11 +157,13 @@ func (c *cluster) revoking() (stop func() (int, time.Duration)) {
 				c.t.Errorf("revocation %d over a slow line = %v", n+1, err)
 				return
 			}
+
 			n = n + 1
 			longest = max(longest, time.Since(start))
 			time.Sleep(100 * time.Millisecond)
 		}
 	}()
+
 	return func() (int, time.Duration) {
 		cancel()
 		<-done
@@ -185,6 +193,7 @@ func TestNodeCatchesUpOverASlowLink(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		behind := leader.View().Applied
 		term := leader.core.Raft().CurrentTerm()
 		start := time.Now()
@@ -192,12 +201,14 @@ func TestNodeCatchesUpOverASlowLink(t *testing.T) {
 		if err := away.WaitApplied(t.Context(), behind); err != nil {
 			t.Fatal(err)
 		}
+
 		took := time.Since(start)
 		line := time.Duration(entries*size) * time.Second / (10_000_000 / 8)
 		if took > 2*line {
 			t.Errorf("catching up with %d MiB over 10 Mbit/s took %s, want at most %s, twice what the line needs",
 				entries*size>>20, took, 2*line)
 		}
+
 		if now := leader.core.Raft().CurrentTerm(); now != term {
 			t.Errorf("the term went from %d to %d meanwhile, want one leader", term, now)
 		}
@@ -216,17 +227,21 @@ func TestLargestCommandOverSlowLinks(t *testing.T) {
 		large := &state.RecordEquivocation{Province: foreign, A: make([]byte, state.MaxCommandBytes-100)}
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 		defer cancel()
+
 		reply, err := leader.leader.Proposer.Propose(ctx, large)
 		if err != nil || reply.Outcome != state.Stale {
 			t.Errorf("propose(%d MiB) = %+v, %v, want it judged by the state", len(large.A)>>20, reply, err)
 		}
+
 		n, longest := stop()
 		if n < 20 || longest > 3*time.Second {
 			t.Errorf("%d revocations meanwhile, one of which took %s, want at least 20 within 3s each", n, longest)
 		}
+
 		if now := leader.core.Raft().CurrentTerm(); now != term {
 			t.Errorf("the term went from %d to %d meanwhile, want one leader", term, now)
 		}
+
 		c.checkEqual()
 	})
 }

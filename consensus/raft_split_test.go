@@ -42,12 +42,15 @@ func startSplit(t *testing.T, nodes int, reasons map[string]trust.RefusalCode) *
 			if !publishes || reason == "" || consensustest.Must(state.ReadList(c.Raw)).Number < 2 {
 				return nil
 			}
+
 			return trust.Refuse(reason, "a character that this build does not know")
 		}
 	})
+
 	for _, n := range s.nodes {
 		s.watchShown(n.Registry)
 	}
+
 	s.begin()
 	s.settle()
 	s.eventually("a head that may leave the cluster", func() bool { return s.lastShown() > 0 })
@@ -64,6 +67,7 @@ func (s *splitCluster) watchShown(r *Registry) {
 				s.shown[p.Head.Digest.String()] = p.Head
 				s.mu.Unlock()
 			}
+
 			d.Close()
 			select {
 			case <-changed:
@@ -78,6 +82,7 @@ func (s *splitCluster) watchShown(r *Registry) {
 func (s *splitCluster) lastShown() (last uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for _, a := range s.shown {
 		last = max(last, a.Sequence)
 		for _, b := range s.shown {
@@ -86,6 +91,7 @@ func (s *splitCluster) lastShown() (last uint64) {
 			}
 		}
 	}
+
 	return last
 }
 
@@ -112,6 +118,7 @@ func (s *splitCluster) stopped() (ids []string) {
 		if n.Registry == nil {
 			continue
 		}
+
 		var stop *StopError
 		if err := n.core.Supervisor().Failure(); errors.As(err, &stop) && stop.Code == ExitDiverged {
 			ids = append(ids, n.id)
@@ -122,6 +129,7 @@ func (s *splitCluster) stopped() (ids []string) {
 			s.t.Errorf("%s stopped: %v", n.id, err)
 		}
 	}
+
 	return ids
 }
 
@@ -152,10 +160,12 @@ func TestMinorityStops(t *testing.T) {
 				if took := time.Since(began); took > time.Minute {
 					t.Errorf("the minority stopped after %s, want within a minute", took)
 				}
+
 				for _, n := range s.nodes {
 					if _, parted := c.reasons[n.id]; !parted {
 						continue
 					}
+
 					s.stop(n)
 					if r, err := Open(s.config(n)); err == nil {
 						r.Close()
@@ -164,10 +174,12 @@ func TestMinorityStops(t *testing.T) {
 						t.Errorf("starting %s again = %v, want exit code %d", n.id, err, ExitDiverged)
 					}
 				}
+
 				before := s.lastShown()
 				if err := s.append(1); err != nil {
 					t.Errorf("AppendBatch() on the majority = %v", err)
 				}
+
 				s.eventually("the next head", func() bool { return s.lastShown() > before })
 			})
 		})
@@ -197,16 +209,20 @@ func TestNoMajority(t *testing.T) {
 				split := func() bool {
 					return !slices.ContainsFunc(s.nodes, func(n *node) bool { return n.View().Split == "" })
 				}
+
 				s.eventually("every node to know of the split", split)
 				if ids := s.stopped(); len(ids) > 0 {
 					t.Errorf("%v stopped, want that nobody does without a majority", ids)
 				}
+
 				if text := s.nodes[0].View().Split; !strings.Contains(text, "a command PublishList") {
 					t.Errorf("the split is told as %q, want the entry and the command", text)
 				}
+
 				if refusal, _ := trust.AsRefusal(s.append(1)); refusal == nil || refusal.Code != trust.NotReady {
 					t.Errorf("AppendBatch() in a split cluster = %v, want %s", refusal, trust.NotReady)
 				}
+
 				n := s.nodes[1]
 				s.stop(n)
 				s.start(n)
@@ -236,15 +252,18 @@ func TestResync(t *testing.T) {
 					if !forgotten {
 						break
 					}
+
 					b := other.core.Store().NewBulkBatch()
 					b.DeleteRange(store.DecidedKey(0), store.DecidedKey(stood+1))
 					if err := b.Commit(); err != nil {
 						t.Fatal(err)
 					}
 				}
+
 				if err := s.append(1); err != nil {
 					t.Fatal(err)
 				}
+
 				s.settle()
 				delete(s.reasons, n.id) // the right version is installed
 				_, n.transport = raft.NewInmemTransport(n.address())
@@ -253,11 +272,13 @@ func TestResync(t *testing.T) {
 				if err != nil || done.From == "" || done.Entry <= stood {
 					t.Fatalf("Resync() = %+v, %v; want the state of another node, beyond entry %d", done, err, stood)
 				}
+
 				s.start(n)
 				s.settle()
 				if got := n.View().Provinces[own]; got.List.Number != 2 || got.Log.Size != 1 {
 					t.Errorf("the node has trust list %d and %d leaves, want 2 and 1", got.List.Number, got.Log.Size)
 				}
+
 				s.checkEqual()
 			})
 		})

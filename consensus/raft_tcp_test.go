@@ -34,6 +34,7 @@ func (b *runningNodes) put(id string, r *Registry) {
 func (b *runningNodes) take(id string) *Registry {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	r := b.nodes[id]
 	delete(b.nodes, id)
 	return r
@@ -46,6 +47,7 @@ func insist(ctx context.Context, do func() error) error {
 		if !errors.Is(err, ErrUnknownOutcome) && !errors.Is(err, ErrNoLeader) && !errors.Is(err, ErrBusy) {
 			return err
 		}
+
 		select {
 		case <-time.After(5 * time.Millisecond):
 		case <-ctx.Done():
@@ -61,26 +63,32 @@ func TestThreeNodesOverTCP(t *testing.T) {
 	nodes := started.nodes
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
+
 	var running sync.WaitGroup
 	run := func(r *Registry) { running.Go(func() { r.Run(ctx) }) }
 	for _, r := range nodes {
 		run(r)
 	}
+
 	leader := leaderOf(t, ctx, nodes)
 	if err := insist(ctx, func() error { return nodes[leader].AcceptNational(ctx, w.Raws()) }); err != nil {
 		t.Fatal(err)
 	}
+
 	list := w.Provinces[own].NextList(nil).Raw
 	if err := insist(ctx, func() error { return nodes[leader].PublishList(ctx, list) }); err != nil {
 		t.Fatal(err)
 	}
+
 	for number := range uint64(6) {
 		if number == 3 {
 			if err := nodes[leader].Close(); err != nil {
 				t.Fatal(err)
 			}
+
 			started.take(leader)
 		}
+
 		for id, r := range nodes { // any node
 			batch := w.Provinces[own].Batch(number+1, consensustest.Revoked(string('a'+rune(number))))
 			err := insist(ctx, func() error {
@@ -90,30 +98,38 @@ func TestThreeNodesOverTCP(t *testing.T) {
 			if err != nil {
 				t.Fatalf("batch %d through %s: %v", number+1, id, err)
 			}
+
 			break
 		}
 	}
+
 	r, err := Open(configs[leader])
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	started.put(leader, r)
 	run(r)
 	newest := nodes[leaderOf(t, ctx, nodes)].ReadTx()
 	defer newest.Close()
+
 	if err := r.WaitApplied(ctx, newest.View.Applied); err != nil {
 		t.Fatal(err)
 	}
+
 	d := r.ReadTx()
 	defer d.Close()
+
 	if got := d.View.Provinces[own].Log.Size; got != 6 {
 		t.Errorf("log size on the node that came back = %d, want 6", got)
 	}
+
 	for _, r := range nodes {
 		if err := r.Close(); err != nil && !errors.Is(err, ErrClosed) {
 			t.Error(err)
 		}
 	}
+
 	running.Wait()
 }
 
@@ -125,6 +141,7 @@ func threeOverTCP(t testing.TB, w *consensustest.World) (map[string]Config, *run
 	for _, id := range []string{"n1", "n2", "n3"} {
 		members = append(members, Member{ID: id, Address: freeports.Address()})
 	}
+
 	for _, m := range members {
 		cfg := onDisk(t, w, filepath.Join(t.TempDir(), "node"))
 		cfg.NodeID = m.ID
@@ -137,8 +154,10 @@ func threeOverTCP(t testing.TB, w *consensustest.World) (map[string]Config, *run
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		started.put(m.ID, r)
 	}
+
 	return configs, started
 }
 
@@ -146,12 +165,14 @@ func leaderOf(t testing.TB, ctx context.Context, nodes registriesByID) string {
 	t.Helper()
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
+
 	for {
 		for id, r := range nodes {
 			if _, _, self := r.Leader(); self {
 				return id
 			}
 		}
+
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -170,8 +191,10 @@ func TestThreeNodesOverTLS(t *testing.T) {
 	for _, id := range []string{"n1", "n2", "n3"} {
 		members = append(members, Member{ID: id, Address: freeports.Address()})
 	}
+
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
+
 	var running sync.WaitGroup
 	for _, m := range members {
 		cfg := onDisk(t, w, filepath.Join(t.TempDir(), "node"))
@@ -185,15 +208,19 @@ func TestThreeNodesOverTLS(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		started.put(m.ID, r)
 	}
+
 	for _, r := range nodes {
 		running.Go(func() { r.Run(ctx) })
 	}
+
 	leader := leaderOf(t, ctx, nodes)
 	if err := insist(ctx, func() error { return nodes[leader].AcceptNational(ctx, w.Raws()) }); err != nil {
 		t.Fatal(err)
 	}
+
 	d := nodes[leader].ReadTx()
 	applied := d.View.Applied
 	d.Close()
@@ -202,10 +229,12 @@ func TestThreeNodesOverTLS(t *testing.T) {
 			t.Errorf("%s did not get what was written: %v", id, err)
 		}
 	}
+
 	for _, r := range nodes {
 		if err := r.Close(); err != nil {
 			t.Error(err)
 		}
 	}
+
 	running.Wait()
 }

@@ -17,6 +17,7 @@ func TestPlainTrafficStaysOnOneMachine(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "cluster.pem") || !strings.Contains(err.Error(), "192.0.2.1") {
 		t.Errorf("Open(a member elsewhere, no TLS) = %v, want an error with the address and the remedy", err)
 	}
+
 	for address, want := range map[string]bool{
 		"127.0.0.1:1":         true,
 		"127.9.9.9:1":         true,

@@ -31,10 +31,12 @@ func (n *muteNetwork) Dial(ctx context.Context, _ string) (net.Conn, error) {
 	if deadline, _ := ctx.Deadline(); time.Until(deadline) == transport.StepTimeout {
 		n.raft.Store(true)
 	}
+
 	if n.cut {
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}
+
 	near, far := net.Pipe()
 	go io.Copy(io.Discard, far)
 	return near, nil
@@ -73,26 +75,32 @@ func closeBesideMutePeer(cut, tls bool) func(*testing.T) {
 		if tls {
 			cfg.TLS = consensustest.NewCA().Issue(transport.NodeURI(cfg.Own, cfg.NodeID), nil)
 		}
+
 		// Raft dials only from a node that was admitted.
 		if err := cfg.Fill(); err != nil {
 			t.Fatal(err)
 		}
+
 		err := consensustest.Must(replica.Claim(cfg)).Change(func(id *datadir.Identity) { id.Admitted = true })
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		r := consensustest.Must(Open(cfg))
 		time.Sleep(time.Minute)
 		if !mute.raft.Load() {
 			t.Error("the other node was not asked for its vote")
 		}
+
 		begin := time.Now()
 		if err := r.Close(); err != nil {
 			t.Errorf("Close() = %v", err)
 		}
+
 		if took := time.Since(begin); took >= transport.StepTimeout/2 {
 			t.Errorf("Close() waited %s for an answer", took)
 		}
+
 		time.Sleep(time.Minute) // Raft's own goroutines end by their timeouts
 	}
 }

@@ -88,11 +88,13 @@ type Registry struct {
 func (r *Registry) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
+
 	wg.Go(func() {
 		if r.catchUp(ctx) {
 			r.core.CaughtUp()
 		}
 	})
+
 	return r.leader.Run(ctx, r.manager)
 }
 
@@ -120,12 +122,15 @@ func (r *Registry) Linearize(ctx context.Context) error {
 	if errors.Is(err, ErrUnknownOutcome) {
 		return fmt.Errorf("%w: asking for the commit index: %v", ErrNoLeader, err)
 	}
+
 	if err != nil {
 		return err
 	}
+
 	if err = r.WaitApplied(ctx, reply.Index); err == nil {
 		r.core.CaughtUp()
 	}
+
 	return err
 }
 
@@ -134,6 +139,7 @@ func (r *Registry) WriteBackup(w io.Writer, records *backup.Records) (backup.Lab
 	if err := r.core.Supervisor().Usable(); err != nil {
 		return backup.Label{}, err
 	}
+
 	return backup.Write(
 		w,
 		r.core.Store(),

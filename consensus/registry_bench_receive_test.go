@@ -31,18 +31,23 @@ func BenchmarkReceive(b *testing.B) {
 		if err := r.AcceptNational(ctx, w.Raws()); err != nil {
 			b.Fatal(err)
 		}
+
 		return w, r, ctx
 	}
+
 	signed := func(p *consensustest.Province) (all [][]byte) {
 		for number := range uint64(batches) {
 			var e []statuslog.Event
 			for i := range events {
 				e = append(e, consensustest.Revoked(fmt.Sprintf("%d %d", number, i)))
 			}
+
 			all = append(all, p.Batch(number+1, e...))
 		}
+
 		return all
 	}
+
 	b.Run("own", func(b *testing.B) {
 		for b.Loop() {
 			b.StopTimer()
@@ -51,12 +56,14 @@ func BenchmarkReceive(b *testing.B) {
 			if err := r.PublishList(ctx, p.NextList(manyAuthorities).Raw); err != nil {
 				b.Fatal(err)
 			}
+
 			var all [8][][]byte
 			for number := range uint64(batches) {
 				var e []statuslog.Event
 				for i := range events {
 					e = append(e, consensustest.Revoked(fmt.Sprintf("%d %d", number, i)))
 				}
+
 				batch := statuslog.Batch{
 					Province:  own,
 					Authority: authorityOf(int(number % 8)),
@@ -69,6 +76,7 @@ func BenchmarkReceive(b *testing.B) {
 					consensustest.Must(batch.Sign(consensustest.Key(writerKey(int(number%8))))),
 				)
 			}
+
 			b.StartTimer()
 			var group errgroup.Group
 			for _, mine := range all {
@@ -78,18 +86,23 @@ func BenchmarkReceive(b *testing.B) {
 							return err
 						}
 					}
+
 					return nil
 				})
 			}
+
 			if err := group.Wait(); err != nil {
 				b.Fatal(err)
 			}
+
 			b.StopTimer()
 			r.Close()
 			b.StartTimer()
 		}
+
 		b.ReportMetric(float64(b.N)*batches*events/b.Elapsed().Seconds(), "events/s")
 	})
+
 	b.Run("foreign", func(b *testing.B) {
 		for b.Loop() {
 			b.StopTimer()
@@ -99,6 +112,7 @@ func BenchmarkReceive(b *testing.B) {
 			for _, batch := range signed(p) {
 				p.Append(consensustest.Start, batch)
 			}
+
 			p.NextHead(consensustest.Start, nil)
 			u := update(p, l, 0)
 			b.StartTimer()
@@ -115,15 +129,18 @@ func BenchmarkReceive(b *testing.B) {
 					b.Fatal(err)
 				}
 			}
+
 			u.From = uint64(len(p.Leaves))
 			u.Leaves = nil
 			if err := r.AcceptUpdate(ctx, u); err != nil {
 				b.Fatal(err)
 			}
+
 			b.StopTimer()
 			r.Close()
 			b.StartTimer()
 		}
+
 		b.ReportMetric(float64(b.N)*batches*events/b.Elapsed().Seconds(), "events/s")
 	})
 }
@@ -137,9 +154,11 @@ func oneOnDisk(b *testing.B, w *consensustest.World) *Registry {
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	b.Cleanup(func() { r.Close() })
 	ctx, cancel := context.WithTimeout(b.Context(), time.Minute)
 	defer cancel()
+
 	leaderOf(b, ctx, registriesByID{cfg.NodeID: r})
 	return r
 }

@@ -24,13 +24,16 @@ func BenchmarkAppend(b *testing.B) {
 			nodes := started.nodes
 			ctx, cancel := context.WithTimeout(b.Context(), 5*time.Minute)
 			defer cancel()
+
 			m := nodes[leaderOf(b, ctx, nodes)]
 			if err := m.AcceptNational(ctx, w.Raws()); err != nil {
 				b.Fatal(err)
 			}
+
 			if err := m.PublishList(ctx, w.Provinces[own].NextList(nil).Raw); err != nil {
 				b.Fatal(err)
 			}
+
 			number := uint64(0)
 			for b.Loop() {
 				number++
@@ -39,12 +42,14 @@ func BenchmarkAppend(b *testing.B) {
 				for i := range events {
 					events[i] = consensustest.Revoked(fmt.Sprintf("%d %d", number, i))
 				}
+
 				signed := w.Provinces[own].Batch(number, events...)
 				b.StartTimer()
 				if _, err := m.AppendBatch(ctx, signed); err != nil {
 					b.Fatal(err)
 				}
 			}
+
 			b.ReportMetric(float64(number)*float64(size)/b.Elapsed().Seconds(), "events/s")
 			b.StopTimer()
 			for _, r := range nodes {
@@ -64,25 +69,31 @@ func BenchmarkAbsentSubject(b *testing.B) {
 	if err := m.AcceptNational(ctx, w.Raws()); err != nil {
 		b.Fatal(err)
 	}
+
 	if err := m.PublishList(ctx, w.Provinces[own].NextList(nil).Raw); err != nil {
 		b.Fatal(err)
 	}
+
 	for number := range uint64(100) {
 		events := make([]statuslog.Event, 2000)
 		for i := range events {
 			events[i] = consensustest.Revoked(fmt.Sprintf("%d %d", number, i))
 		}
+
 		if _, err := m.AppendBatch(ctx, w.Provinces[own].Batch(number+1, events...)); err != nil {
 			b.Fatal(err)
 		}
 	}
+
 	for b.Loop() {
 		d := m.ReadTx()
 		if e, err := d.Events(own, "", statuslog.KindCredential, trust.Subject{1}); err != nil || len(e) != 0 {
 			b.Fatal(e, err)
 		}
+
 		d.Close()
 	}
+
 	b.StopTimer()
 	for _, r := range nodes {
 		r.Close()
@@ -98,13 +109,16 @@ func BenchmarkPublish(b *testing.B) {
 	for _, r := range nodes {
 		go r.Run(b.Context())
 	}
+
 	m := nodes[leaderOf(b, b.Context(), nodes)]
 	if err := m.AcceptNational(b.Context(), w.Raws()); err != nil {
 		b.Fatal(err)
 	}
+
 	if err := m.PublishList(b.Context(), w.Provinces[own].NextList(nil).Raw); err != nil {
 		b.Fatal(err)
 	}
+
 	var signed, published time.Duration
 	number := uint64(0)
 	for b.Loop() {
@@ -115,10 +129,12 @@ func BenchmarkPublish(b *testing.B) {
 		if _, err := m.AppendBatch(b.Context(), batch); err != nil {
 			b.Fatal(err)
 		}
+
 		has := func(v *registry.View) bool {
 			h := v.Provinces[own].Head
 			return h != nil && h.Log.Size >= number
 		}
+
 		for first := true; ; {
 			changed := m.Changed()
 			d := m.ReadTx()
@@ -126,15 +142,18 @@ func BenchmarkPublish(b *testing.B) {
 				signed += time.Since(began)
 				first = false
 			}
+
 			done := has(d.Published())
 			d.Close()
 			if done {
 				published += time.Since(began)
 				break
 			}
+
 			<-changed
 		}
 	}
+
 	b.ReportMetric(signed.Seconds()*1000/float64(number), "ms-signed")
 	b.ReportMetric(published.Seconds()*1000/float64(number), "ms-published")
 	b.StopTimer()

@@ -31,10 +31,12 @@ func BenchmarkSingles(b *testing.B) {
 			if err != nil {
 				return err
 			}
+
 			_, err = m.AppendBatch(ctx, signed)
 			return err
 		})
 	})
+
 	b.Run("operator", func(b *testing.B) {
 		singles(b, func(ctx context.Context, m *Registry, w, n int) error {
 			_, err := m.AppendEvents(ctx, consensustest.Labour, []statuslog.Event{
@@ -51,13 +53,16 @@ func singles(b *testing.B, write func(ctx context.Context, m *Registry, writer, 
 	nodes := started.nodes
 	ctx, cancel := context.WithTimeout(b.Context(), 5*time.Minute)
 	defer cancel()
+
 	m := nodes[leaderOf(b, ctx, nodes)]
 	if err := m.AcceptNational(ctx, w.Raws()); err != nil {
 		b.Fatal(err)
 	}
+
 	if err := m.PublishList(ctx, w.Provinces[trust.Province(own)].NextList(manyAuthorities).Raw); err != nil {
 		b.Fatal(err)
 	}
+
 	var group sync.WaitGroup
 	failed := make(chan error, writers)
 	b.ResetTimer()
@@ -71,12 +76,14 @@ func singles(b *testing.B, write func(ctx context.Context, m *Registry, writer, 
 			}
 		})
 	}
+
 	group.Wait()
 	b.ReportMetric(float64(writers*(b.N/writers+1))/b.Elapsed().Seconds(), "singles/s")
 	b.StopTimer()
 	for _, r := range nodes {
 		r.Close()
 	}
+
 	close(failed)
 	if err := <-failed; err != nil {
 		b.Fatal(err)

@@ -25,6 +25,7 @@ func TestCrashReplaysToTheSameState(t *testing.T) {
 					cfg.SnapshotInterval = time.Second
 					cfg.TrailingLogs = 10
 				})
+
 				c.begin()
 				m := c.follower()
 				var clone *vfs.MemFS
@@ -37,6 +38,7 @@ func TestCrashReplaysToTheSameState(t *testing.T) {
 					if err != nil {
 						t.Fatal(err)
 					}
+
 					if number == stop {
 						synctest.Wait() // so that state and log are those of one moment
 						clone = m.fs.CrashClone(vfs.CrashCloneCfg{
@@ -47,10 +49,12 @@ func TestCrashReplaysToTheSameState(t *testing.T) {
 						c.disconnect(m)
 						c.stop(m)
 					}
+
 					if number%10 == 0 {
 						time.Sleep(2 * time.Second)
 					}
 				}
+
 				m.fs = clone
 				m.logs = logs
 				c.start(m)

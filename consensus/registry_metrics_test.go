@@ -22,27 +22,34 @@ func TestMetrics(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer r.Close()
+
 	waitLeader(t, t.Context(), r)
 	if err := r.AcceptNational(t.Context(), w.Raws()); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := r.PublishList(t.Context(), w.Provinces[own].NextList(nil).Raw); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := r.AppendBatch(t.Context(), w.Provinces[own].Batch(1, consensustest.Revoked("a"))); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := r.core.Raft().Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}
+
 	metrics := prometheus.NewPedanticRegistry()
 	if err := metrics.Register(r.Collector()); err != nil {
 		t.Fatal(err)
 	}
+
 	families, err := metrics.Gather()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	values := map[string]float64{}
 	for _, f := range families {
 		for _, m := range f.GetMetric() {
@@ -50,9 +57,11 @@ func TestMetrics(t *testing.T) {
 			for _, l := range m.GetLabel() {
 				name += " " + l.GetValue()
 			}
+
 			values[name] = m.GetGauge().GetValue() + m.GetCounter().GetValue()
 		}
 	}
+
 	for name, want := range map[string]float64{
 		"hutong_raft_leader":                      1,
 		"hutong_list_number " + string(own):       1,
@@ -67,6 +76,7 @@ func TestMetrics(t *testing.T) {
 			t.Errorf("%s = %v, %v, want %v", name, got, ok, want)
 		}
 	}
+
 	for _, name := range []string{
 		"raft_term", "raft_commit_index", "raft_applied_index", "raft_log_file_bytes", "state_disk_bytes",
 		"disk_free_bytes", "anchors " + string(own),
@@ -75,9 +85,11 @@ func TestMetrics(t *testing.T) {
 			t.Errorf("hutong_%s = %v, want more than 0", name, values["hutong_"+name])
 		}
 	}
+
 	if age, ok := values["hutong_raft_snapshot_age_seconds"]; !ok || age < 0 || age > 60 {
 		t.Errorf("hutong_raft_snapshot_age_seconds = %v, %v, want a few seconds", age, ok)
 	}
+
 	checkMetricsPage(t)
 }
 
@@ -87,10 +99,12 @@ func checkMetricsPage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	page, err := os.ReadFile("../docs/reference/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var named []string
 	for _, m := range regexp.MustCompile(`\t\{"([a-z0-9_]+)"`).FindAllStringSubmatch(string(code), -1) {
 		named = append(named, "hutong_"+m[1])
@@ -98,9 +112,11 @@ func checkMetricsPage(t *testing.T) {
 			t.Errorf("docs/reference/metrics.md does not list hutong_%s", m[1])
 		}
 	}
+
 	if len(named) < 20 {
 		t.Fatalf("found %d metrics in metrics.go: the test looks for the wrong thing", len(named))
 	}
+
 	elsewhere := regexp.MustCompile(
 		`^hutong_(federation_.*|relay_.*|mirrors?_.*|clock_offset_seconds|subject_keys_missing|runs_out_timestamp_seconds|use_records_.*|services_.*|objections|change_warnings|known_key.*|verdicts_total|` +
 			// of the federation and of the node

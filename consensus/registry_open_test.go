@@ -30,6 +30,7 @@ func onDisk(t testing.TB, w *consensustest.World, dir string) Config {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return cfg
 }
 
@@ -38,6 +39,7 @@ func alone(w *consensustest.World, dir string) (Config, error) {
 	if err != nil {
 		return Config{}, err
 	}
+
 	address := fmt.Sprintf("127.0.0.1:%d", ports[0])
 	begin := time.Now()
 	return Config{
@@ -69,41 +71,49 @@ func TestRealDiskAndPort(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 		waitLeader(t, ctx, r)
 		if round == 0 {
 			if err := r.AcceptNational(ctx, w.Raws()); err != nil {
 				t.Fatal(err)
 			}
+
 			if err := r.PublishList(ctx, w.Provinces[own].NextList(nil).Raw); err != nil {
 				t.Fatal(err)
 			}
 		}
+
 		receipt, err := r.AppendBatch(ctx, signed)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		receipt.Index = 0
 		if round == 0 {
 			first = receipt
 		} else if receipt != first {
 			t.Errorf("receipt after restart %d = %+v, want %+v", round, receipt, first)
 		}
+
 		if round == 1 {
 			if err := r.core.Raft().Snapshot().Error(); err != nil {
 				t.Fatal(err)
 			}
 		}
+
 		cancel()
 		for range 2 {
 			if err := r.Close(); err != nil {
 				t.Fatal(err)
 			}
 		}
+
 		if _, err := r.AppendBatch(t.Context(), signed); !errors.Is(err, ErrClosed) {
 			t.Errorf("AppendBatch() after Close = %v, want ErrClosed", err)
 		}
 	}
+
 	checkPrivateFiles(t, dir)
 }
 
@@ -115,10 +125,12 @@ func checkPrivateFiles(t *testing.T, dir string) {
 		if err != nil {
 			return err
 		}
+
 		files++
 		if mode := info.Mode().Perm(); mode&0o077 != 0 {
 			t.Errorf("mode of %s = %04o, want none for others", path, mode)
 		}
+
 		return nil
 	})
 	if err != nil || files < 8 {
@@ -130,10 +142,12 @@ func waitLeader(t *testing.T, ctx context.Context, r *Registry) {
 	t.Helper()
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
+
 	for {
 		if _, _, self := r.Leader(); self {
 			return
 		}
+
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -150,18 +164,22 @@ func TestOpenRefuses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := Open(good); err == nil || !strings.Contains(err.Error(), "another process") {
 		t.Errorf("Open(a directory in use) = %v, want an error that says so", err)
 	}
+
 	taken := onDisk(t, w, filepath.Join(t.TempDir(), "other"))
 	taken.Bind = good.Bind
 	taken.Members = good.Members
 	if _, err := Open(taken); err == nil || !strings.Contains(err.Error(), good.Bind) {
 		t.Errorf("Open(a port in use) = %v, want an error that names %s", err, good.Bind)
 	}
+
 	if err := r.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	for name, change := range map[string]func(*Config){
 		"another province": func(c *Config) { c.Own = foreign },
 		"another pin":      func(c *Config) { c.Pin = trust.Digest{1} },
@@ -200,10 +218,12 @@ func TestOpenRefuses(t *testing.T) {
 			}()
 			continue
 		}
+
 		if _, err := Open(cfg); !errors.Is(err, ErrWrongDir) {
 			t.Errorf("Open(%s) = %v, want ErrWrongDir", name, err)
 		}
 	}
+
 	var empty Config
 	if _, err := Open(empty); err == nil || strings.Count(err.Error(), "\n") < 4 {
 		t.Errorf("Open(empty configuration) = %v, want all faults", err)
@@ -234,13 +254,16 @@ func TestUnknownCommandStopsTheNode(t *testing.T) {
 		if !errors.Is(err, ErrUnknownOutcome) || !errors.Is(err, ErrStopped) {
 			t.Errorf("proposeEntry(newer command) = %v, want ErrUnknownOutcome and ErrStopped", err)
 		}
+
 		if err := <-m.ran; !errors.Is(err, state.ErrUnknown) {
 			t.Errorf("Run() = %v, want ErrUnknown", err)
 		}
+
 		m.ran <- nil
 		if got := m.View().Applied; got > before+4 {
 			t.Errorf("applied after the node stopped = %d, want what it was (%d)", got, before)
 		}
+
 		_, err = m.AppendBatch(t.Context(), c.world.Provinces[own].Batch(1, consensustest.Revoked("a")))
 		if !errors.Is(err, ErrStopped) {
 			t.Errorf("AppendBatch() on a stopped node = %v, want ErrStopped", err)
@@ -263,9 +286,11 @@ func TestStateBehindTheLogIsRefused(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		if err := m.core.Raft().Snapshot().Error(); err != nil {
 			t.Fatal(err)
 		}
+
 		c.stop(m)
 		now := m.fs
 		m.fs = behind
@@ -275,6 +300,7 @@ func TestStateBehindTheLogIsRefused(t *testing.T) {
 		if !errors.As(err, &stopped) || stopped.Code != ExitState || !strings.Contains(err.Error(), "new id") {
 			t.Errorf("Open(a state from before the log begins) = %v, want exit code %d and the remedy", err, ExitState)
 		}
+
 		m.fs = now
 		c.start(m)
 		if got := m.View().Provinces[own].Log.Size; got != 10 {
@@ -305,15 +331,18 @@ func FuzzCommand(f *testing.F) {
 	} {
 		f.Add(consensustest.Must(state.Encode(body)))
 	}
+
 	f.Fuzz(func(t *testing.T, b []byte) {
 		body, err := state.Decode(b)
 		if err != nil {
 			return
 		}
+
 		again, err := state.Encode(body)
 		if err != nil {
 			t.Fatalf("Encode(Decode(%x)) = %v", b, err)
 		}
+
 		if back, err := state.Decode(again); err != nil || !bytes.Equal(consensustest.Must(state.Encode(back)), again) {
 			t.Errorf("Decode(Encode(x)) differs for %x: %v", b, err)
 		}

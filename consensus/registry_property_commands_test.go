@@ -27,9 +27,11 @@ func (d *driver) acceptNational(t *rapid.T) {
 			d.propose(c, refused)
 			return
 		}
+
 		d.propose(c, applied)
 		return
 	}
+
 	switch rapid.SampledFrom([]string{"next", "next", "next", "epoch", "again", "rival", "gap"}).Draw(t, "national") {
 	case "next":
 		d.world.NextNational(func(*national.List) {})
@@ -39,11 +41,13 @@ func (d *driver) acceptNational(t *rapid.T) {
 		if len(d.world.Chain) < 2 || d.view().National.Digest != d.world.National().Digest {
 			return
 		}
+
 		c.Raws = [][]byte{d.world.Rival(func(l *national.List) { l.NextUpdate++ }).Raw}
 		d.propose(c, refused)
 		if !d.view().Contested {
 			t.Fatalf("a rival of national list %d was not noticed", d.view().National.Sequence)
 		}
+
 		return
 	case "gap":
 		d.world.NextNational(func(*national.List) {})
@@ -53,6 +57,7 @@ func (d *driver) acceptNational(t *rapid.T) {
 		return
 	case "again":
 	}
+
 	c.Raws = d.world.Raws()
 	d.propose(c, applied)
 	if v := d.view(); v.National.Digest != d.world.National().Digest {
@@ -72,6 +77,7 @@ func (d *driver) nextEpoch(t *rapid.T) {
 	} else {
 		leaves = leaves[:rapid.IntRange(0, len(leaves)).Draw(t, "size")]
 	}
+
 	at := national.LogState{Size: uint64(len(leaves)), Root: rootOf(leaves)}
 	d.world.NextNational(func(l *national.List) {
 		for i := range l.Provinces {
@@ -93,6 +99,7 @@ func (d *driver) nextList(t *rapid.T, p *consensustest.Province, size uint64) *l
 			l.Number = 1
 			l.Previous = trust.Digest{}
 		}
+
 		police := &l.Anchors[1]
 		police.StatusKeys = slices.Clone(police.StatusKeys)
 		switch last := &police.StatusKeys[len(police.StatusKeys)-1]; {
@@ -112,11 +119,13 @@ func (d *driver) publishList(t *rapid.T) {
 	if d.view().National == nil {
 		return
 	}
+
 	p := d.world.Provinces[own]
 	q := d.view().Provinces[p.Code]
 	if q.Log.Size != uint64(len(d.now_.leaves[p.Code])) {
 		t.Fatal("belief and view differ")
 	}
+
 	c := &state.PublishList{Now: d.tick(t, 0), Basis: d.basis(p.Code)}
 	kind := rapid.SampledFrom([]string{"next", "next", "next", "old", "foreign", "basis", "size"}).Draw(t, "list")
 	want := applied
@@ -134,6 +143,7 @@ func (d *driver) publishList(t *rapid.T) {
 			want = refused
 		}
 	}
+
 	switch kind {
 	case "basis":
 		c.Basis.National = trust.Digest{5}
@@ -142,6 +152,7 @@ func (d *driver) publishList(t *rapid.T) {
 		c.Basis.Size++
 		want = want.orMoved()
 	}
+
 	c.Raw = l.Raw
 	if reply := d.propose(c, want); reply.Outcome == state.Applied && want == applied {
 		if got := d.view().Provinces[p.Code].List; got == nil || got.Digest != l.Digest {
@@ -167,20 +178,25 @@ func (d *driver) someBatch(t *rapid.T, p *consensustest.Province, last map[strin
 	case "stranger":
 		key = consensustest.Key("stranger")
 	}
+
 	b.Number = last[b.Authority] + 1
 	if rapid.IntRange(0, 9).Draw(t, "number") == 0 {
 		b.Number = rapid.Uint64Range(1, b.Number+2).Draw(t, "another number")
 	}
+
 	for range rapid.IntRange(1, 3).Draw(t, "events") {
 		e := consensustest.Revoked(fmt.Sprint(rapid.IntRange(0, 9).Draw(t, "subject")))
 		if rapid.Bool().Draw(t, "suspended") {
 			e.Status = statuslog.StatusSuspended
 		}
+
 		if slices.ContainsFunc(b.Events, func(o statuslog.Event) bool { return o.Subject == e.Subject }) {
 			continue
 		}
+
 		b.Events = append(b.Events, e)
 	}
+
 	return consensustest.Must(b.Sign(key))
 }
 
@@ -194,16 +210,19 @@ func (d *driver) appendBatches(t *rapid.T) {
 	if f.last == nil {
 		f, _ = fold(d.known, nil, nil)
 	}
+
 	size := uint64(len(d.now_.leaves[own]))
 	next := uint64(0)
 	if q != nil {
 		next = q.Log.End
 	}
+
 	var positions []uint64
 	want := applied
 	if !ready {
 		want = refused
 	}
+
 	for range rapid.IntRange(1, 4).Draw(t, "batches") {
 		var signed []byte
 		switch kind := rapid.IntRange(0, 9).Draw(t, "batch"); {
@@ -214,16 +233,19 @@ func (d *driver) appendBatches(t *rapid.T) {
 		default:
 			signed = d.someBatch(t, p, f.last)
 		}
+
 		c.Batches = append(c.Batches, signed)
 		d.batches = append(d.batches, signed)
 		if want != applied {
 			continue
 		}
+
 		s := consensustest.Must(statuslog.ReadBatch(signed))
 		if held, ok := f.position[s.Digest]; ok {
 			positions = append(positions, held)
 			continue
 		}
+
 		switch {
 		case s.Province != own || listed(&q.List.Evaluated().List, s, next) == nil:
 			want = refused
@@ -237,14 +259,17 @@ func (d *driver) appendBatches(t *rapid.T) {
 			next = next + 1
 		}
 	}
+
 	reply := d.propose(c, want)
 	var got []uint64
 	for _, r := range reply.Receipts {
 		got = append(got, r.Position)
 	}
+
 	if ready && fmt.Sprint(got) != fmt.Sprint(positions) {
 		t.Fatalf("receipts name the positions %d, want %d", got, positions)
 	}
+
 	if ready && uint64(len(d.now_.leaves[own])) != size {
 		t.Fatalf("the own log has %d leaves, want %d", len(d.now_.leaves[own]), size)
 	}
@@ -257,6 +282,7 @@ func (d *driver) diverged() bool {
 	if !ok || entry.LogState == nil {
 		return false
 	}
+
 	size := entry.LogState.Size
 	return size > q.Log.Size || rootOf(d.now_.leaves[own][:size]) != entry.LogState.Root
 }
@@ -270,6 +296,7 @@ func (d *driver) prepareHead(t *rapid.T) {
 			want = applied
 		}
 	}
+
 	d.propose(&state.PrepareHead{Now: d.tick(t, 0)}, want)
 	if want == applied && d.pending(own) == nil {
 		t.Fatal("a head was prepared and none waits for its signature")
@@ -282,10 +309,12 @@ func (d *driver) pending(code trust.Province) []byte {
 		d.t.Fatal(err)
 	}
 	defer v.Close()
+
 	payload, err := state.Pending(v, code)
 	if err != nil {
 		d.t.Fatal(err)
 	}
+
 	return payload
 }
 
@@ -294,16 +323,19 @@ func (d *driver) signHead(t *rapid.T) {
 	if d.view().National == nil {
 		return
 	}
+
 	p := d.world.Provinces[own]
 	payload := d.pending(own)
 	if payload == nil {
 		return
 	}
+
 	raw := consensustest.Must(head.SignPayload(payload, p.HeadKey()))
 	want := applied
 	if d.view().Recovering != nil {
 		want = refused
 	}
+
 	basis := d.basis(own)
 	switch rapid.IntRange(0, 7).Draw(t, "what") {
 	case 0:
@@ -317,12 +349,14 @@ func (d *driver) signHead(t *rapid.T) {
 			want = moved
 		}
 	}
+
 	d.propose(&state.SignHead{Basis: basis, Raw: raw}, want)
 	if want == applied {
 		h := d.view().Provinces[own].Head
 		if h == nil || !bytes.Equal(h.Raw, raw) {
 			t.Fatalf("the head of %s was signed and is not the last one", own)
 		}
+
 		agree(t, d.signed[own], h)
 		d.signed[own] = append(d.signed[own], h)
 	}

@@ -21,11 +21,13 @@ func (d *driver) foreignGrows(t *rapid.T) {
 	if d.view().National == nil {
 		return
 	}
+
 	p := d.world.Provinces[foreign]
 	entry, _ := d.world.National().Province(foreign)
 	if n := len(p.Lists); n == 0 || p.Lists[n-1].Epoch != entry.Epoch || rapid.IntRange(0, 3).Draw(t, "list") == 0 {
 		d.nextList(t, p, p.Tree.Size())
 	}
+
 	for range rapid.IntRange(0, 3).Draw(t, "leaves") {
 		d.foreignNumber++
 		p.Append(d.tick(t, 0), d.someBatch(t, p, map[string]uint64{
@@ -33,6 +35,7 @@ func (d *driver) foreignGrows(t *rapid.T) {
 			consensustest.Labour: d.foreignNumber,
 		}))
 	}
+
 	p.NextHead(d.tick(t, 1), nil)
 }
 
@@ -46,6 +49,7 @@ func (d *driver) unverified(l *list.List, from uint64, leaves [][]byte) []uint64
 			not = append(not, from+uint64(i))
 		}
 	}
+
 	return not
 }
 
@@ -56,6 +60,7 @@ func pinned(p *consensustest.Province, h *head.Document) *list.Document {
 			return l
 		}
 	}
+
 	panic("a head without its list")
 }
 
@@ -65,6 +70,7 @@ func (d *driver) acceptUpdate(t *rapid.T) {
 	if d.view().National == nil || len(p.Heads) == 0 {
 		return
 	}
+
 	q := d.view().Provinces[foreign]
 	h := p.Heads[len(p.Heads)-1]
 	l := pinned(p, h)
@@ -81,6 +87,7 @@ func (d *driver) acceptUpdate(t *rapid.T) {
 	if q.Equivocation != nil || h.Epoch != entry.Epoch {
 		want = refused
 	}
+
 	kind := rapid.SampledFrom([]string{
 		"whole", "whole", "whole", "old", "fewer leaves", "gap", "basis", "another list", "fork",
 	}).Draw(t, "update")
@@ -94,6 +101,7 @@ func (d *driver) acceptUpdate(t *rapid.T) {
 		if h.Log.Size > p.Tree.Size() { // of an abandoned log
 			return
 		}
+
 		c.From = min(c.From, h.Log.Size)
 	case "gap":
 		c.From = max(q.Log.Size, h.Log.Size) + 1
@@ -109,6 +117,7 @@ func (d *driver) acceptUpdate(t *rapid.T) {
 		if want == applied {
 			want = refused
 		}
+
 		if q.Head != nil && q.Head.Digest == h.Digest {
 			want = either // already known
 		}
@@ -116,12 +125,14 @@ func (d *driver) acceptUpdate(t *rapid.T) {
 		if rapid.IntRange(0, 3).Draw(t, "really") != 0 || q.Head == nil || q.Head.Epoch != entry.Epoch {
 			return
 		}
+
 		other := q.Head.Head
 		other.Issued++
 		c.Head = consensustest.Must(other.Sign(p.HeadKey()))
 		want = refused
 		h = q.Head
 	}
+
 	if to := h.Log.Size; c.From <= to && to <= uint64(len(p.Leaves)) {
 		c.Leaves = p.Leaves[c.From:to]
 		if kind == "fewer leaves" && len(c.Leaves) > 0 {
@@ -129,6 +140,7 @@ func (d *driver) acceptUpdate(t *rapid.T) {
 			want = either // staged leaves may fill the gap
 		}
 	}
+
 	c.Unverified = d.unverified(&l.List, c.From, c.Leaves)
 	if staged := d.stagedUnder(); staged != l.Digest && q.Staged.Size > 0 {
 		// Leaves staged under another list would need a recheck, so they are dropped.
@@ -137,6 +149,7 @@ func (d *driver) acceptUpdate(t *rapid.T) {
 		c.StagedList = staged
 		c.Basis.Size = max(q.Log.Size, min(q.Staged.Size, h.Log.Size))
 	}
+
 	d.propose(c, want)
 	now := d.view().Provinces[foreign]
 	switch {
@@ -154,10 +167,12 @@ func (d *driver) stagedUnder() trust.Digest {
 		d.t.Fatalf("looking at a replica: %v", err)
 	}
 	defer v.Close()
+
 	log, _, err := state.LogOf(v, foreign)
 	if err != nil {
 		d.t.Fatal(err)
 	}
+
 	return log.StagedList
 }
 
@@ -167,23 +182,27 @@ func (d *driver) stageLeaves(t *rapid.T) {
 	if d.view().National == nil || len(p.Lists) == 0 {
 		return
 	}
+
 	q := d.view().Provinces[foreign]
 	l := p.Lists[len(p.Lists)-1]
 	c := &state.StageLeaves{Now: d.tick(t, 0), Province: foreign, List: l.Digest, From: q.Log.Size}
 	if staged := q.Staged.Size; rapid.Bool().Draw(t, "go on") && staged > c.From {
 		c.From = staged
 	}
+
 	want := either
 	if rapid.IntRange(0, 5).Draw(t, "gap") == 0 {
 		if len(p.Leaves) == 0 {
 			return
 		}
+
 		c.From = max(p.Tree.Size(), q.Log.Size, q.Staged.Size) + 1
 		c.Leaves = p.Leaves[:1]
 		want = refused
 	} else if c.From < p.Tree.Size() {
 		c.Leaves = p.Leaves[c.From:rapid.Uint64Range(c.From, p.Tree.Size()).Draw(t, "to")]
 	}
+
 	c.Unverified = d.unverified(&l.List, c.From, c.Leaves)
 	before := d.view().Provinces[foreign]
 	reply := d.propose(c, want)
@@ -201,6 +220,7 @@ func (d *driver) recordEquivocation(t *rapid.T) {
 	if d.view().National == nil || len(p.Heads) == 0 {
 		return
 	}
+
 	entry, _ := d.view().National.Province(foreign)
 	a := p.Heads[len(p.Heads)-1]
 	c := &state.RecordEquivocation{Now: d.tick(t, 0), Basis: d.basis(foreign), Province: foreign, A: a.Raw, B: a.Raw}
@@ -213,6 +233,7 @@ func (d *driver) recordEquivocation(t *rapid.T) {
 			want = applied
 		}
 	}
+
 	d.propose(c, want)
 	if want == applied && d.view().Provinces[foreign].Equivocation == nil {
 		t.Fatalf("a proof that %s contradicted itself was not kept", foreign)
@@ -225,6 +246,7 @@ func (d *driver) unsettle(t *rapid.T) {
 	if v.National == nil {
 		return
 	}
+
 	p := d.world.Provinces[own]
 	q := v.Provinces[own]
 	entry, _ := v.National.Province(own)
@@ -241,10 +263,12 @@ func (d *driver) unsettle(t *rapid.T) {
 		}, applied)
 		return
 	}
+
 	published := national.LogState{}
 	if entry.LogState != nil {
 		published = *entry.LogState
 	}
+
 	h := head.Head{
 		Version:      1,
 		Province:     own,
@@ -259,6 +283,7 @@ func (d *driver) unsettle(t *rapid.T) {
 			h.Sequence = q.Head.Sequence
 		}
 	}
+
 	h.Sequence += rapid.Uint64Range(1, 3).Draw(t, "ahead")
 	leaves := append([][]byte(nil), d.now_.leaves[own][:published.Size]...)
 	at := max(d.tick(t, 2), h.Issued)
@@ -277,6 +302,7 @@ func (d *driver) unsettle(t *rapid.T) {
 	if d.view().Recovering == nil {
 		t.Fatalf("head %d of the own province was shown, which the cluster lacks, and it is settled", lost.Sequence)
 	}
+
 	agree(t, d.signed[own], lost)
 }
 
@@ -286,6 +312,7 @@ func (d *driver) takeBack(t *rapid.T) {
 	if v.Recovering == nil || d.lost == nil {
 		return
 	}
+
 	q := v.Provinces[own]
 	entry, _ := v.National.Province(own)
 	d.propose(&state.StartRecovery{Now: d.tick(t, 0), Problem: "asking"}, applied)
@@ -295,6 +322,7 @@ func (d *driver) takeBack(t *rapid.T) {
 		(q.Head != nil && q.Head.Epoch == d.lost.Epoch && q.Head.Sequence > d.lost.Sequence) {
 		want = refused
 	}
+
 	d.propose(&state.AcceptUpdate{
 		Now:        d.tick(t, 0),
 		Basis:      d.basis(own),
@@ -314,6 +342,7 @@ func (d *driver) settleCluster(t *rapid.T) {
 	if v.National == nil {
 		return
 	}
+
 	c := &state.FinishRecovery{Now: d.tick(t, 0), Basis: d.basis(own)}
 	want := applied
 	if u := v.Recovering; u != nil {
@@ -326,10 +355,12 @@ func (d *driver) settleCluster(t *rapid.T) {
 				want = refused
 			}
 		}
+
 		if u.Stuck {
 			want = refused
 		}
 	}
+
 	d.propose(c, want)
 	if want == applied && d.view().Recovering != nil {
 		t.Fatal("the cluster was settled and is not")

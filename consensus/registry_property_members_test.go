@@ -51,6 +51,7 @@ func (d *driver) enroll(t *rapid.T) {
 	if rapid.IntRange(0, 4).Draw(t, "address") == 0 {
 		c.Member.Address = fmt.Sprint("a", rapid.IntRange(1, 8).Draw(t, "of another"))
 	}
+
 	if rapid.IntRange(0, 2).Draw(t, "fresh") == 0 { // a token of its own, as it should be
 		c.Token = trust.Digest{1, byte(len(d.members))}
 		d.forgetTokens(c.Now)
@@ -58,6 +59,7 @@ func (d *driver) enroll(t *rapid.T) {
 		if d.tokens[c.Token] == nil {
 			d.tokens[c.Token] = &tokenModel{expires: c.Now + 10}
 		}
+
 		n += len(d.members)
 		c.Member = state.Member{
 			ID:      fmt.Sprint("n", n),
@@ -66,6 +68,7 @@ func (d *driver) enroll(t *rapid.T) {
 			P2P:     fmt.Sprint("m", n),
 		}
 	}
+
 	m := d.tokens[c.Token]
 	_, known := d.members[c.Member.ID]
 	clash := false
@@ -73,6 +76,7 @@ func (d *driver) enroll(t *rapid.T) {
 		clash = clash ||
 			(!o.Removed && (o.Address == c.Member.Address || o.Peer == c.Member.Peer || o.P2P == c.Member.P2P))
 	}
+
 	want := applied
 	switch {
 	case m == nil:
@@ -87,6 +91,7 @@ func (d *driver) enroll(t *rapid.T) {
 		m.user = &c.Member
 		d.members[c.Member.ID] = c.Member
 	}
+
 	d.propose(c, want)
 	d.checkMembers(t)
 }
@@ -97,6 +102,7 @@ func (d *driver) retire(t *rapid.T) {
 	if !known {
 		m = state.Member{ID: id}
 	}
+
 	m.Removed = true
 	d.members[id] = m
 	d.propose(&state.Retire{Now: d.tick(t, 0), ID: id}, applied)
@@ -109,10 +115,12 @@ func (d *driver) checkMembers(t *rapid.T) {
 		t.Fatal(err)
 	}
 	defer v.Close()
+
 	all, err := state.Members(v)
 	if err != nil || len(all) != len(d.members) {
 		t.Fatalf("Members() = %v, %v, want %v", all, err, d.members)
 	}
+
 	for _, m := range all {
 		if d.members[m.ID] != m {
 			t.Fatalf("Members() has %+v, want %+v", m, d.members[m.ID])

@@ -27,6 +27,7 @@ type belief struct {
 func beliefOf(t *rapid.T, r *bareReplica) belief {
 	d := r.ReadTx()
 	defer d.Close()
+
 	b := belief{d.View, map[trust.Province][][]byte{}}
 	for _, code := range d.View.Codes() {
 		p := d.View.Provinces[code]
@@ -34,8 +35,10 @@ func beliefOf(t *rapid.T, r *bareReplica) belief {
 		if err != nil || uint64(len(leaves)) != p.Log.Size {
 			t.Fatalf("Leaves(%s) = %d leaves, %v, want %d", code, len(leaves), err, p.Log.Size)
 		}
+
 		b.leaves[code] = leaves
 	}
+
 	return b
 }
 
@@ -46,24 +49,29 @@ func checkStep(t *rapid.T, before, after belief) {
 	if b.Newest < a.Newest || b.Applied <= a.Applied {
 		t.Fatalf("newest %s, applied %d after %s, %d: want both to rise", b.Newest, b.Applied, a.Newest, a.Applied)
 	}
+
 	if a.National != nil && (b.National == nil || b.National.Sequence < a.National.Sequence ||
 		(b.National.Sequence == a.National.Sequence && b.National.Digest != a.National.Digest)) {
 		t.Fatalf("the national list went from %d to another one that is not above it", a.National.Sequence)
 	}
+
 	for _, code := range a.Codes() {
 		p := a.Provinces[code]
 		q := b.Provinces[code]
 		if q == nil {
 			t.Fatalf("%s vanished", code)
 		}
+
 		checkNoRollback(t, p, q)
 		fresh := p.Entry.Epoch != q.Entry.Epoch
 		if !fresh && p.Equivocation != nil && q.Equivocation == nil {
 			t.Fatalf("the proof against %s vanished within epoch %d", code, q.Entry.Epoch)
 		}
+
 		if fresh {
 			continue // the coordinator chose the log
 		}
+
 		kept := p.Log.Size
 		if p.Local && b.Recovering != nil { // unpublished leaves may leave the log
 			kept = 0
@@ -72,11 +80,14 @@ func checkStep(t *rapid.T, before, after belief) {
 			} else if p.Entry.LogState != nil {
 				kept = p.Entry.LogState.Size
 			}
+
 			kept = min(kept, p.Log.Size)
 		}
+
 		if q.Log.Size < kept {
 			t.Fatalf("the log of %s shrank from %d leaves to %d, want at least %d", code, p.Log.Size, q.Log.Size, kept)
 		}
+
 		for i := range kept {
 			if !bytes.Equal(before.leaves[code][i], after.leaves[code][i]) {
 				t.Fatalf("position %d of the log of %s was given twice", i, code)
@@ -94,6 +105,7 @@ func checkNoRollback(t *rapid.T, p, q *registry.Province) {
 			t.Fatalf("the trust list of %s fell from (%d, %d)", p.Code, l.Epoch, l.Number)
 		}
 	}
+
 	if h := p.Head; h != nil {
 		g := q.Head
 		if g == nil ||
@@ -114,6 +126,7 @@ func (s signatures) good(b *statuslog.SignedBatch, key *sm2sig.PublicKey) bool {
 		ok = b.Verify(key)
 		s[id] = ok
 	}
+
 	return ok
 }
 
@@ -129,11 +142,13 @@ func listed(l *list.List, b *statuslog.SignedBatch, position uint64) *sm2sig.Pub
 			candidates = append(candidates, l.OperatorStatusKeys...)
 		}
 	}
+
 	for _, k := range candidates {
 		if k.Key.ID() == b.KeyID && k.From <= position && (k.Until == nil || position < *k.Until) {
 			return k.Key
 		}
 	}
+
 	return nil
 }
 
@@ -158,10 +173,12 @@ func fold(known signatures, l *list.List, leaves [][]byte) (f folded, err error)
 		if err != nil {
 			return f, err
 		}
+
 		s, err := statuslog.ReadBatch(leaf.Signed)
 		if err != nil {
 			return f, err
 		}
+
 		position := leaf.Position
 		f.position[s.Digest] = position
 		counts := false
@@ -169,10 +186,12 @@ func fold(known signatures, l *list.List, leaves [][]byte) (f folded, err error)
 			key := listed(l, s, position)
 			counts = key != nil && known.good(s, key) && s.Number > f.last[s.Authority]
 		}
+
 		f.counts = append(f.counts, counts)
 		if counts {
 			f.last[s.Authority] = s.Number
 		}
+
 		for n, e := range s.Events {
 			f.subjects[e.Subject] = e.Kind
 			if counts {
@@ -183,6 +202,7 @@ func fold(known signatures, l *list.List, leaves [][]byte) (f folded, err error)
 			}
 		}
 	}
+
 	return f, nil
 }
 
@@ -196,10 +216,12 @@ func checkLog(t *rapid.T, known signatures, r *bareReplica, p *registry.Province
 			t.Fatalf("leaf %d of %s says position %d, want %d to below %d; %v",
 				i, p.Code, leaf.Position, end, p.Log.End, err)
 		}
+
 		end = leaf.Position + 1
 		if leaf.Recorded < recorded {
 			t.Fatalf("leaf %d of %s was recorded %s, before its predecessor (%s)", i, p.Code, leaf.Recorded, recorded)
 		}
+
 		recorded = leaf.Recorded
 		if h := p.Head; h != nil && h.Epoch == p.Entry.Epoch {
 			if pinned := uint64(i) < h.Log.Size; (pinned && recorded > h.Issued) || (!pinned && recorded < h.Issued) {
@@ -208,9 +230,11 @@ func checkLog(t *rapid.T, known signatures, r *bareReplica, p *registry.Province
 			}
 		}
 	}
+
 	if got := rootOf(leaves); got != p.Log.Root {
 		t.Fatalf("the leaves of %s have the root %s, the log says %s", p.Code, got.Short(), p.Log.Root.Short())
 	}
+
 	h := p.Head
 	if h != nil &&
 		h.Epoch == p.Entry.Epoch &&
@@ -218,25 +242,31 @@ func checkLog(t *rapid.T, known signatures, r *bareReplica, p *registry.Province
 		rootOf(leaves[:h.Log.Size]) != h.Log.Root {
 		t.Fatalf("head %d of %s does not pin the log that is held", h.Sequence, p.Code)
 	}
+
 	var l *list.List
 	if p.List != nil {
 		l = &p.List.Evaluated().List
 	}
+
 	f, err := fold(known, l, leaves)
 	if err != nil {
 		t.Fatalf("reading the log of %s: %v", p.Code, err)
 	}
+
 	if l == nil {
 		return f
 	}
+
 	for i, counts := range f.counts {
 		position := consensustest.Must(statuslog.ReadLeaf(leaves[i])).Position
 		if not := p.NotCounting.Has(position); not == counts {
 			t.Fatalf("leaf %d of %s counts: %v, want %v", i, p.Code, !not, counts)
 		}
 	}
+
 	d := r.ReadTx()
 	defer d.Close()
+
 	for subject, kind := range f.subjects {
 		entries, err := d.Events(p.Code, "", kind, subject)
 		var got []string
@@ -244,15 +274,18 @@ func checkLog(t *rapid.T, known signatures, r *bareReplica, p *registry.Province
 			if e.Void { // it does not count
 				continue
 			}
+
 			got = append(
 				got,
 				fmt.Sprint(e.Ref.Position, e.Ref.Index, e.Authority, e.Number, e.Recorded, e.Status, e.Effective),
 			)
 		}
+
 		if err != nil || fmt.Sprint(got) != fmt.Sprint(f.events[subject]) {
 			t.Fatalf("Events(%s, %s) = %v, %v, want %v", p.Code, subject, got, err, f.events[subject])
 		}
 	}
+
 	return f
 }
 
@@ -268,6 +301,7 @@ func rootOf(leaves [][]byte) trust.Digest {
 		for 2*k < n {
 			k *= 2
 		}
+
 		left := rootOf(leaves[:k])
 		right := rootOf(leaves[k:])
 		return sm3.Sum([]byte{1}, left[:], right[:])
@@ -280,11 +314,13 @@ func agree(t *rapid.T, heads []*head.Document, h *head.Document) {
 		if g.Epoch != h.Epoch || g.Digest == h.Digest {
 			continue
 		}
+
 		a := g
 		b := h
 		if a.Sequence > b.Sequence {
 			a, b = b, a
 		}
+
 		if a.Sequence == b.Sequence ||
 			b.TrustList.Number < a.TrustList.Number ||
 			b.Log.Size < a.Log.Size ||

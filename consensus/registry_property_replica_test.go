@@ -44,6 +44,7 @@ func openReplica(t *rapid.T, fs *vfs.MemFS) *bareReplica {
 	if err := r.OpenState(); err != nil {
 		t.Fatalf("opening a replica: %v", err)
 	}
+
 	return &bareReplica{t, fs, r, r.Source()}
 }
 
@@ -79,6 +80,7 @@ func (r *bareReplica) apply(logs []*raft.Log) map[uint64]state.Reply {
 				logs[i].Index, a, r.core.Supervisor().Failure())
 		}
 	}
+
 	return replies
 }
 
@@ -89,10 +91,12 @@ func (r *bareReplica) archive() []byte {
 		r.t.Fatalf("making a snapshot: %v", err)
 	}
 	defer c.Remove()
+
 	var b bytes.Buffer
 	if _, err := c.WriteTo(&b); err != nil {
 		r.t.Fatalf("writing a snapshot: %v", err)
 	}
+
 	return b.Bytes()
 }
 
@@ -104,9 +108,11 @@ func (r *bareReplica) restore(archive []byte) {
 	if _, err := io.Copy(in, bytes.NewReader(archive)); err != nil {
 		r.t.Fatalf("receiving a snapshot: %v", err)
 	}
+
 	if err := in.Close(); err != nil {
 		r.t.Fatalf("verifying a snapshot: %v", err)
 	}
+
 	_, received, err := r.core.Snapshots().Open(in.ID())
 	if err := cmp.Or(err, r.core.FSM().Restore(received)); err != nil {
 		r.t.Fatalf("restoring a snapshot: %v", err)
@@ -121,10 +127,12 @@ func (r *bareReplica) stateDigest() trust.Digest {
 		r.t.Fatalf("looking at a replica: %v", err)
 	}
 	defer v.Close()
+
 	d, err := v.Digest()
 	if err != nil {
 		r.t.Fatalf("hashing a replica: %v", err)
 	}
+
 	return d
 }
 
@@ -133,12 +141,15 @@ func checkSame(t *rapid.T, what string, a, b *bareReplica) {
 	if a.applied() != b.applied() {
 		t.Fatalf("%s: one replica is at entry %d, the other at %d", what, a.applied(), b.applied())
 	}
+
 	if x, y := a.stateDigest(), b.stateDigest(); x != y {
 		t.Fatalf("%s: the same log gave the states %s and %s at entry %d", what, x.Short(), y.Short(), a.applied())
 	}
+
 	x, y := a.ReadTx(), b.ReadTx()
 	defer x.Close()
 	defer y.Close()
+
 	if why := differ(x.View, y.View); why != "" {
 		t.Fatalf("%s: replicas with equal databases believe different things: %s", what, why)
 	}
@@ -155,6 +166,7 @@ func differ(a, b *registry.View) string {
 	case !reflect.DeepEqual(a.Codes(), b.Codes()):
 		return "provinces"
 	}
+
 	for _, code := range a.Codes() {
 		p := a.Provinces[code]
 		q := b.Provinces[code]
@@ -171,5 +183,6 @@ func differ(a, b *registry.View) string {
 			return "what counts of " + string(code)
 		}
 	}
+
 	return ""
 }

@@ -39,6 +39,7 @@ func (p prediction) orMoved() prediction {
 	if p == applied {
 		return moved
 	}
+
 	return either // it depends on the order of the checks
 }
 
@@ -53,6 +54,7 @@ func (p prediction) fits(o state.Outcome) bool {
 	case wrongNumber:
 		return o == state.NumberWrong
 	}
+
 	return true
 }
 
@@ -117,6 +119,7 @@ func (d *driver) tick(t *rapid.T, least int) trust.Time {
 	if rapid.IntRange(0, 200).Draw(t, "pause") == 0 {
 		d.clock += week + 1
 	}
+
 	return d.clock
 }
 
@@ -128,13 +131,16 @@ func (d *driver) propose(body any, want prediction) state.Reply {
 			d.t.Fatalf("a %T: the leader answers %d (%s %s), want %v",
 				body, reply.Outcome, reply.Code, reply.Detail, want)
 		}
+
 		return reply
 	}
+
 	d.index += 1 + uint64(len(d.log)+1)%3/2 // some of Raft's own entries lie between
 	data, err := state.Encode(body)
 	if err != nil {
 		d.t.Fatalf("Encode(%T) = %v", body, err)
 	}
+
 	l := &raft.Log{Index: d.index, Term: 1 + d.index/50, Type: raft.LogCommand, Data: data}
 	d.log = append(d.log, l)
 	settled := d.view().Recovering == nil
@@ -142,20 +148,25 @@ func (d *driver) propose(body any, want prediction) state.Reply {
 	if !ok || reply.Index != d.index {
 		d.t.Fatalf("entry %d, a %T, got the reply %+v", d.index, body, reply)
 	}
+
 	d.replies[d.index] = string(reply.Encode())
 	d.seen[fmt.Sprintf("%T %v", body, reply.Outcome == state.Applied)]++
 	if !want.fits(reply.Outcome) {
 		d.t.Fatalf("entry %d, %T: outcome %d (%s %s), want %v",
 			d.index, body, reply.Outcome, reply.Code, reply.Detail, want)
 	}
+
 	if _, sign := body.(*state.SignHead); !sign {
 		d.newest = max(d.newest, d.clock)
 	}
+
 	d.look()
+
 	// uses of the join tokens may be lost, so the start of a recovery ends them all
 	if settled && d.view().Recovering != nil {
 		clear(d.tokens)
 	}
+
 	return reply
 }
 
@@ -163,6 +174,7 @@ func (d *driver) propose(body any, want prediction) state.Reply {
 func (d *driver) complete(body any) (reply state.Reply, decided bool) {
 	tx := d.a.core.Source().ReadTx()
 	defer tx.Close()
+
 	var err error
 	switch c := body.(type) {
 	case *state.AcceptNational:
@@ -170,10 +182,12 @@ func (d *driver) complete(body any) (reply state.Reply, decided bool) {
 		for _, raw := range c.Raws {
 			docs = append(docs, consensustest.Must(national.Read(raw)))
 		}
+
 		var news any
 		if news, err = d.verifier(c.Pin).VerifyNational(context.Background(), tx, docs); err == nil && news == nil {
 			return reply, true
 		}
+
 		if err == nil {
 			*c = *news.(*state.AcceptNational)
 		}
@@ -184,6 +198,7 @@ func (d *driver) complete(body any) (reply state.Reply, decided bool) {
 		c.Verified, c.New, err = d.newList(tx, c.List)
 		c.List = state.CompressList(c.List)
 	}
+
 	refusal, refused := trust.AsRefusal(err)
 	switch {
 	case err == nil:
@@ -191,6 +206,7 @@ func (d *driver) complete(body any) (reply state.Reply, decided bool) {
 	case refused:
 		return state.Reply{Outcome: state.Refused, Code: refusal.Code, Detail: refusal.Detail}, true
 	}
+
 	d.t.Fatalf("completing a %T: %v", body, err)
 	return reply, true
 }
@@ -202,10 +218,12 @@ func (d *driver) newList(tx *ReadTx, raw []byte) (verified []uint64, n *state.Ne
 	if err := doc.CheckSigned(p.Entry); err != nil {
 		return nil, nil, err
 	}
+
 	_, verified, err = d.verifier(d.world.Chain[0].Digest).BasisOf(tx, p, doc)
 	if err == nil {
 		n, err = d.verifier(d.world.Chain[0].Digest).NewList(context.Background(), tx, p, doc, verified)
 	}
+
 	return verified, n, err
 }
 
@@ -216,12 +234,14 @@ func (d *driver) look() {
 	if after.view.Newest != d.newest {
 		d.t.Fatalf("newest time %s, want %s", after.view.Newest, d.newest)
 	}
+
 	for _, code := range after.view.Codes() {
 		before := d.view().Provinces[code]
 		if p := after.view.Provinces[code]; p != before {
 			d.folds[code] = checkLog(d.t, d.known, d.a, p, after.leaves[code])
 		}
 	}
+
 	d.now_ = after
 }
 
@@ -230,6 +250,7 @@ func (d *driver) follow(t *rapid.T) {
 	for d.given < len(d.log) && rapid.IntRange(0, 5).Draw(t, "more") > 0 {
 		d.give(rapid.IntRange(1, 8).Draw(t, "entries"), rapid.IntRange(0, 3).Draw(t, "again"))
 	}
+
 	if d.given == len(d.log) {
 		checkSame(t, "following", d.a, d.b)
 	}
@@ -243,10 +264,12 @@ func (d *driver) give(n, again int) {
 		if index <= before {
 			d.t.Fatalf("entry %d was applied twice", index)
 		}
+
 		if string(reply.Encode()) != d.replies[index] {
 			d.t.Fatalf("the replicas answered entry %d differently", index)
 		}
 	}
+
 	d.given = max(d.given, to)
 }
 
@@ -256,6 +279,7 @@ func (d *driver) configuration(t *rapid.T) {
 	for i := range rapid.IntRange(1, 3).Draw(t, "servers") {
 		c.Servers = append(c.Servers, raft.Server{ID: raft.ServerID(fmt.Sprint("n", i)), Address: "a"})
 	}
+
 	l := &raft.Log{Index: d.index, Term: 1 + d.index/50, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(c)}
 	d.log = append(d.log, l)
 	d.a.apply([]*raft.Log{l})
@@ -292,6 +316,7 @@ func TestRandomCommands(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	seen := map[string]int{}
 	total := 0
 	rapid.Check(t, func(t *rapid.T) {
@@ -300,21 +325,26 @@ func TestRandomCommands(t *testing.T) {
 			d.a.shut()
 			d.b.shut()
 		}()
+
 		if rapid.IntRange(0, 9).Draw(t, "empty") > 0 {
 			d.start(t)
 		}
+
 		t.Repeat(d.actions())
 		for d.given < len(d.log) {
 			d.give(rapid.IntRange(1, 20).Draw(t, "entries"), 0)
 		}
+
 		checkSame(t, "the end", d.a, d.b)
 		d.b = d.b.reopened()
 		checkSame(t, "a restart", d.a, d.b)
 		total += len(d.log)
 	})
+
 	if t.Failed() || total < 1000 {
 		return
 	}
+
 	for _, body := range []any{
 		&state.AcceptNational{}, &state.PublishList{}, &state.AppendBatches{}, &state.PrepareHead{},
 		&state.SignHead{}, &state.AcceptUpdate{}, &state.StageLeaves{}, &state.RecordEquivocation{},
@@ -324,6 +354,7 @@ func TestRandomCommands(t *testing.T) {
 			t.Errorf("of %d commands no %T was applied: the test shows nothing of it", total, body)
 		}
 	}
+
 	t.Logf("%d commands: %v", total, seen)
 }
 

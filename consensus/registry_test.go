@@ -30,8 +30,10 @@ func TestSingleNode(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		d := m.ReadTx()
 		defer d.Close()
+
 		entries, err := d.Events(own, "", statuslog.KindCredential, event.Subject)
 		if err != nil ||
 			len(entries) != 1 ||
@@ -39,18 +41,22 @@ func TestSingleNode(t *testing.T) {
 			entries[0].Recorded != receipt.Recorded {
 			t.Errorf("Events() = %v, %v, want one revocation recorded %s", entries, err, receipt.Recorded)
 		}
+
 		c.eventually("a head over the batch", func() bool {
 			h := m.View().Provinces[own].Head
 			return h != nil && h.Log.Size == 1
 		})
+
 		h := m.View().Provinces[own].Head
 		if h.TrustList.Digest != c.world.Provinces[own].Lists[0].Digest {
 			t.Errorf("the head pins list %s, want %s", h.TrustList.Digest, c.world.Provinces[own].Lists[0].Digest)
 		}
+
 		entry, _ := c.world.National().Province(own)
 		if err := h.CheckSigned(entry); err != nil {
 			t.Errorf("CheckSigned(head) = %v, want no error", err)
 		}
+
 		sequence := h.Sequence
 		time.Sleep(5 * time.Minute)
 		if got := m.View().Provinces[own].Head.Sequence - sequence; got < 9 || got > 11 {
@@ -71,9 +77,11 @@ func TestWritesThroughAFollower(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if got := f.View().Applied; got < receipt.Index {
 			t.Errorf("applied on the follower = %d, want at least %d, its own write", got, receipt.Index)
 		}
+
 		operated, err := f.AppendEvents(
 			t.Context(),
 			consensustest.Labour,
@@ -82,10 +90,12 @@ func TestWritesThroughAFollower(t *testing.T) {
 		if err != nil || operated.Number != 1 || operated.Position != 1 {
 			t.Errorf("AppendEvents() = %+v, %v, want number 1 at position 1", operated, err)
 		}
+
 		again, err := c.leader().AppendBatch(t.Context(), signed)
 		if err != nil || again.Position != receipt.Position || again.Recorded != receipt.Recorded || again.Number != 1 {
 			t.Errorf("AppendBatch(same bytes) = %+v, %v, want the receipt %+v", again, err, receipt)
 		}
+
 		c.checkEqual()
 	})
 }
@@ -97,6 +107,7 @@ func TestFailoverKeepsHeadsConsistent(t *testing.T) {
 		for _, m := range c.nodes {
 			c.watch(m)
 		}
+
 		c.begin()
 		number := uint64(0)
 		for round := range 6 {
@@ -109,9 +120,11 @@ func TestFailoverKeepsHeadsConsistent(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+
 			if round%2 == 0 {
 				time.Sleep(time.Duration(round*37) * time.Millisecond)
 			}
+
 			c.disconnect(old)
 			ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 			_, err := old.AppendBatch(ctx, c.world.Provinces[own].Batch(number+1, consensustest.Revoked("x")))
@@ -119,6 +132,7 @@ func TestFailoverKeepsHeadsConsistent(t *testing.T) {
 			if !errors.Is(err, ErrUnknownOutcome) && !errors.Is(err, ErrNoLeader) {
 				t.Errorf("AppendBatch() on a cut-off leader = %v, want ErrUnknownOutcome or ErrNoLeader", err)
 			}
+
 			next := c.leader()
 			number++
 			_, err = next.AppendBatch(
@@ -128,17 +142,21 @@ func TestFailoverKeepsHeadsConsistent(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			before := next.View().Provinces[own].Head.Sequence
 			time.Sleep(time.Minute)
 			if got := next.View().Provinces[own].Head.Sequence; got <= before {
 				t.Errorf("head after a failover = %d, want above %d", got, before)
 			}
+
 			c.join(old)
 			c.settle()
 		}
+
 		if n := c.checkHeads(); n < 20 {
 			t.Errorf("%d heads were signed, want at least 20 for the comparison to mean something", n)
 		}
+
 		c.checkEqual()
 	})
 }
@@ -154,17 +172,21 @@ func TestNoLeader(t *testing.T) {
 				c.stop(m)
 			}
 		}
+
 		time.Sleep(10 * time.Second)
 		start := time.Now()
 		_, err := f.AppendBatch(t.Context(), c.world.Provinces[own].Batch(1, consensustest.Revoked("a")))
 		if !errors.Is(err, ErrNoLeader) {
 			t.Errorf("AppendBatch() = %v, want ErrNoLeader", err)
 		}
+
 		if took := time.Since(start); took > 5*time.Second {
 			t.Errorf("AppendBatch() took %s without a leader, want at most 5 s", took)
 		}
+
 		d := f.ReadTx()
 		defer d.Close()
+
 		if _, err := d.Events(own, "", statuslog.KindCredential, consensustest.Revoked("a").Subject); err != nil {
 			t.Errorf("Events() without a leader = %v, want an answer", err)
 		}
@@ -179,6 +201,7 @@ func TestRestart(t *testing.T) {
 			cfg.SnapshotInterval = time.Second
 			cfg.TrailingLogs = 5
 		})
+
 		c.begin()
 		for number := range uint64(60) {
 			if number%20 == 10 {
@@ -186,14 +209,17 @@ func TestRestart(t *testing.T) {
 				c.stop(m)
 				c.start(m)
 			}
+
 			if number == 45 {
 				for _, m := range c.nodes {
 					c.stop(m)
 				}
+
 				for _, m := range c.nodes {
 					c.start(m)
 				}
 			}
+
 			_, err := c.leader().AppendBatch(
 				t.Context(),
 				c.world.Provinces[own].Batch(number+1, consensustest.Revoked(fmt.Sprint(number))),
@@ -202,6 +228,7 @@ func TestRestart(t *testing.T) {
 				t.Fatalf("batch %d: %v", number+1, err)
 			}
 		}
+
 		c.checkEqual()
 		for _, m := range c.nodes {
 			if got := m.View().Provinces[own].Log.Size; got != 60 {
@@ -219,6 +246,7 @@ func TestSnapshotEqualsReplay(t *testing.T) {
 			cfg.SnapshotInterval = time.Second
 			cfg.TrailingLogs = 2
 		})
+
 		c.begin()
 		m := c.follower()
 		c.settle()
@@ -232,20 +260,25 @@ func TestSnapshotEqualsReplay(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			time.Sleep(200 * time.Millisecond)
 		}
+
 		c.join(m)
 		c.checkEqual()
 		if m.core.Store().Restored() == 0 {
 			t.Errorf("the node was not brought up by a snapshot: the test shows nothing")
 		}
+
 		n, err := kept.Events(own, "", statuslog.KindCredential, consensustest.Revoked("3").Subject)
 		if err != nil || len(n) != 0 {
 			t.Errorf("Events() of a read transaction from before = %v, %v, want none", n, err)
 		}
+
 		kept.Close()
 		d := m.ReadTx()
 		defer d.Close()
+
 		n, err = d.Events(own, "", statuslog.KindCredential, consensustest.Revoked("3").Subject)
 		if err != nil || len(n) != 1 {
 			t.Errorf("Events() after the restore = %v, %v, want one", n, err)
@@ -263,15 +296,19 @@ func copyLogs(from *raft.InmemStore) *raft.InmemStore {
 		if err := from.GetLog(index, &l); err != nil {
 			panic(err) // the index is within its bounds
 		}
+
 		to.StoreLog(&l)
 	}
+
 	for _, key := range []string{"CurrentTerm", "LastVoteTerm"} {
 		if v, err := from.GetUint64([]byte(key)); err == nil && v != 0 {
 			to.SetUint64([]byte(key), v)
 		}
 	}
+
 	if v, err := from.Get([]byte("LastVoteCand")); err == nil {
 		to.Set([]byte("LastVoteCand"), v)
 	}
+
 	return to
 }

@@ -99,6 +99,7 @@ func rowOf(q any) (*request, error) {
 			return &requests[i], nil
 		}
 	}
+
 	return nil, fmt.Errorf("%T has no row in the table of requests", q)
 }
 
@@ -109,6 +110,7 @@ func rowNumbered(number uint8) (*request, error) {
 			return &requests[i], nil
 		}
 	}
+
 	return nil, trust.Refuse(trust.Malformed, "there is no request %d", number)
 }
 
@@ -123,6 +125,7 @@ func onVerifier[Q any](method func(*accept.Verifier, context.Context, Q) (state.
 		if err := r.leader.Clocks.Check(ctx); err != nil {
 			return state.Refusal(err)
 		}
+
 		reply, err := method(r.verifier, ctx, q)
 		switch {
 		case reply.Outcome != state.Applied: // the reply already describes err
@@ -132,6 +135,7 @@ func onVerifier[Q any](method func(*accept.Verifier, context.Context, Q) (state.
 		case reply.Index == 0: // no entry was written, or several were
 			reply.Index = r.View().Applied
 		}
+
 		return reply, nil
 	}
 }
@@ -163,5 +167,6 @@ func readCommitIndex(ctx context.Context, r *Registry, _ commitIndex) (reply sta
 	if reply.Index, err = r.core.CommitIndex(ctx); err == nil {
 		reply.Index, err = r.core.Log().LastApplicable(reply.Index, r.View().Applied)
 	}
+
 	return reply, err
 }

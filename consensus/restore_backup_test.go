@@ -20,6 +20,7 @@ func backupOf(t *testing.T, m *node) []byte {
 	if _, err := m.WriteBackup(&file, nil); err != nil {
 		t.Fatal(err)
 	}
+
 	return file.Bytes()
 }
 
@@ -39,32 +40,39 @@ func TestBackupHoldsTheState(t *testing.T) {
 					return
 				}
 			}
+
 			writing <- nil
 		}()
+
 		for range 5 {
 			file := backupOf(t, m)
 			label, view, err := backup.Inspect(bytes.NewReader(file), vfs.NewMem(), "inspected", nil)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			if view.Applied != label.Index || label.Province != consensustest.Own || label.Node != m.id {
 				t.Errorf("InspectBackup() = %+v with a state at entry %d, want both at one entry, of %s by %s",
 					label, view.Applied, consensustest.Own, m.id)
 			}
 		}
+
 		if err := <-writing; err != nil {
 			t.Fatal(err)
 		}
+
 		c.settle()
 		_, view, err := backup.Inspect(bytes.NewReader(backupOf(t, m)), vfs.NewMem(), "inspected", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		got := view.Provinces[consensustest.Own].Log
 		want := m.View().Provinces[consensustest.Own].Log
 		if got != want || got.Size != 20 {
 			t.Errorf("log in the backup = %+v, want %+v with 20 leaves", got, want)
 		}
+
 		names := must(t, m.fs.List, "data/state")
 		if slices.ContainsFunc(names, func(n string) bool { return len(n) > 6 && n[:6] == "backup" }) {
 			t.Errorf("after the backups the folder of the state holds %q, want no copies", names)
@@ -78,6 +86,7 @@ func must(t *testing.T, list func(string) ([]string, error), dir string) []strin
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return names
 }
 
@@ -93,17 +102,21 @@ func TestDamagedBackup(t *testing.T) {
 				t.Errorf("VerifyBackup(%s) = %v, want ErrNotBackup", what, err)
 			}
 		}
+
 		if _, err := backup.Verify(bytes.NewReader(file)); err != nil {
 			t.Fatalf("VerifyBackup(as it is) = %v, want no error", err)
 		}
+
 		for at := 0; at < len(file); at += 1 + at/40 {
 			bad := bytes.Clone(file)
 			bad[at] ^= 0x10
 			check("a flipped bit", bad)
 		}
+
 		for _, size := range []int{0, 1, 16, 20, 100, 400, len(file) / 2, len(file) - 1} {
 			check("a part", file[:size])
 		}
+
 		check("one byte more", append(bytes.Clone(file), 0))
 		check("a label without its archive", file[:bytes.Index(file, []byte("HUTONGSTATE"))])
 		for _, at := range []int{len(file) / 3, len(file) - 5} {

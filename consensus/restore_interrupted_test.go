@@ -30,29 +30,36 @@ func TestInterruptedRestore(t *testing.T) {
 			if op.Kind == "rename" && (op.Path == "data.before-restore" || op.Path == "data") {
 				moves++
 			}
+
 			if moves == 2 {
 				return consensustest.Failed // and so does everything that follows
 			}
+
 			return consensustest.None
 		})
+
 		fresh := func() { cfg.Logs = raft.NewInmemStore() }
 		fresh()
 		_, err := repair.Restore(cfg, bytes.NewReader(saved), repair.RestoreOptions{Force: true})
 		if !errors.Is(err, consensustest.ErrInjected) || moves != 2 {
 			t.Fatalf("Restore() = %v after %d moves, want it cut off in the second", err, moves)
 		}
+
 		cfg.FS = m.fs
 		fresh()
 		if r, err := Open(cfg); !errors.Is(err, ErrWrongDir) {
 			if err == nil {
 				r.Close()
 			}
+
 			t.Fatalf("Open() after a restore that was cut off = %v, want ErrWrongDir", err)
 		}
+
 		fresh()
 		if _, err := repair.Restore(cfg, bytes.NewReader(saved), repair.RestoreOptions{Force: true}); err != nil {
 			t.Fatal(err)
 		}
+
 		m.fs = cfg.FS.(*vfs.MemFS)
 		m.logs = cfg.Logs.(*raft.InmemStore)
 		c.start(m)

@@ -33,6 +33,7 @@ func TestRecoveryPastAnInventedNationalList(t *testing.T) {
 		if got := leader.LaterNational(v, heard); got != 0 {
 			t.Errorf("laterNational = %d on the word of one province, want 0", got)
 		}
+
 		recovering := *v
 		recovering.Recovering = new(registry.Recovering)
 		found := c.leader().leader.Recoverer.Evaluate(&recovering, heard)
@@ -40,6 +41,7 @@ func TestRecoveryPastAnInventedNationalList(t *testing.T) {
 			t.Errorf("Evaluate() = %+v, want to wait until the list arrives or an operator gives the province up",
 				found)
 		}
+
 		ours := consensustest.Must(head.Read(consensustest.Must(ownHead(c, 98).Sign(c.world.Provinces[own].HeadKey()))))
 		got := leader.LaterNational(v, append(heard, HeadReport{Province: foreign, Heads: [][]byte{ours.Raw}}))
 		if got != 98 {
@@ -103,6 +105,7 @@ func TestRecoveryNamesLeavesThatAnEpochTruncated(t *testing.T) {
 					row.leaves, row.without, found, row.want)
 			}
 		}
+
 		wantCode(t, "GiveUp(own) outside a recovery", c.leader().Cluster().GiveUp(t.Context(), own), state.Conflict)
 	})
 }
@@ -119,17 +122,20 @@ func TestRecoveryAwaitsEveryPossibleConfirmer(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		suspend := func(code trust.Province) func(*national.List) {
 			return func(l *national.List) {
 				p := &l.Provinces[slices.IndexFunc(l.Provinces, func(p national.Province) bool {
 					return p.Code == code
 				})]
+
 				p.History = []national.Period{{Status: p.Status, Since: p.Since}}
 				p.Status = national.Suspended
 				p.Since = now()
 				p.Reason = "test"
 			}
 		}
+
 		const (
 			second = "340000"
 			down   = "350000"
@@ -139,6 +145,7 @@ func TestRecoveryAwaitsEveryPossibleConfirmer(t *testing.T) {
 		for _, code := range []trust.Province{second, down, gone, late} {
 			c.world.Admit(code)
 		}
+
 		publish(nil)
 		publish(suspend(gone))
 		c.push(1, "first")
@@ -148,6 +155,7 @@ func TestRecoveryAwaitsEveryPossibleConfirmer(t *testing.T) {
 		c = c.restored(3, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) {
 			cfg.Federation = answering{foreign, second}
 		})
+
 		publish(suspend(late))
 		for _, step := range []struct {
 			awaited string
@@ -157,10 +165,12 @@ func TestRecoveryAwaitsEveryPossibleConfirmer(t *testing.T) {
 				u := c.leader().View().Recovering
 				return u != nil && strings.HasPrefix(u.Problem, step.awaited)
 			})
+
 			if err := c.follower().Cluster().GiveUp(t.Context(), step.giveUp); err != nil {
 				t.Fatal(err)
 			}
 		}
+
 		c.awaitRecovery()
 		wantCode(t, "GiveUp() after the recovery", c.leader().Cluster().GiveUp(t.Context(), second), state.Conflict)
 		c.checkEqual()
@@ -179,6 +189,7 @@ func TestRecoveryDoesNotCountALaggingPeer(t *testing.T) {
 		if got := s.Evaluate(&v, heard).Problem; !strings.HasPrefix(got, "waiting for "+string(foreign)) {
 			t.Errorf("Evaluate(a lagging peer) = %q, want a wait for its province", got)
 		}
+
 		if got := s.Evaluate(&v, append([]HeadReport{{Province: foreign}}, heard...)).Problem; got != "" {
 			t.Errorf("Evaluate(a current and a lagging peer) = %q, want no obstacle", got)
 		}
@@ -192,6 +203,7 @@ func (a answering) QueryHeads(context.Context, bool) (all []HeadReport) {
 	for _, code := range a {
 		all = append(all, HeadReport{Province: code})
 	}
+
 	return all
 }
 

@@ -34,11 +34,13 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 					saved = backupOf(t, m)
 					stands = logOf(m, own)
 				})
+
 				c.push(6, "lost")
 				if test.epochs > 1 {
 					c.newEpoch(own, firstLeaves(c.published(), 5))
 					c.publishIn(2)
 				}
+
 				given := c.push(7, "lost, too").Position
 				world := &others{without: true}
 				world.hold(t, c.published())
@@ -47,15 +49,18 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 				d := c.restored(3, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) {
 					cfg.Federation = world
 				})
+
 				world.serve(d)
 				m := d.leader()
 				if err := m.AcceptNational(t.Context(), c.world.Raws()); err != nil {
 					t.Fatal(err)
 				}
+
 				d.eventually("that it says what helps", func() bool {
 					u := m.View().Recovering
 					return u != nil && strings.Contains(u.Problem, "new epoch")
 				})
+
 				time.Sleep(time.Minute)
 				for _, n := range d.nodes {
 					if v := n.View(); v.Recovering == nil || v.Provinces[own].Head.Log != stands {
@@ -71,15 +76,18 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 					u := m.View().Recovering
 					return u != nil && strings.Contains(u.Problem, "has truncated published leaves")
 				})
+
 				if err := m.Cluster().GiveUp(t.Context(), own); err != nil {
 					t.Fatal(err)
 				}
+
 				d.awaitRecovery()
 				d.publishIn(test.epochs + 1)
 				if receipt := d.push(5, "afterwards"); receipt.Position <= given {
 					t.Errorf("AppendBatch() after leaves up to position %d were lost = position %d, want one above",
 						given, receipt.Position)
 				}
+
 				d.published()
 				d.checkEqual()
 			})
@@ -93,6 +101,7 @@ func firstLeaves(m *node, size uint64) national.LogState {
 	for _, leaf := range consensustest.Must(m.Leaves(own, 0, size, 1<<20)) {
 		tree.Append(leaf)
 	}
+
 	return national.LogState{Size: size, Root: tree.Root()}
 }
 
@@ -104,6 +113,7 @@ func (c *cluster) publishIn(epoch uint64) {
 		l.Number = 1
 		l.Previous = trust.Digest{}
 	})
+
 	if err := c.leader().PublishList(c.t.Context(), l.Raw); err != nil {
 		c.t.Fatal(err)
 	}
@@ -132,15 +142,18 @@ func TestRestoredFromBeforeAnEpoch(t *testing.T) {
 			if err := m.AcceptNational(t.Context(), c.world.Raws()); err != nil {
 				t.Fatal(err)
 			}
+
 			d.awaitRecovery()
 			d.published()
 			if v := m.View().Provinces[own]; v.Diverged || v.Log.Size != 7 || len(v.NotCounting) > 0 {
 				t.Errorf("restored from %s: log %+v, diverged %v, not counting %v; want 7 leaves",
 					name, v.Log, v.Diverged, v.NotCounting)
 			}
+
 			if r := d.push(8, "afterwards"); r.Leaf != 7 {
 				t.Errorf("restored from %s: AppendBatch() = %+v, want leaf 7", name, r)
 			}
+
 			d.stop(d.nodes[0])
 			world.to = nil
 		}

@@ -47,6 +47,7 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 						}
 					},
 				)
+
 				m := d.leader()
 				stage := func(from uint64, leaves ...[]byte) error {
 					return d.follower().StageLeaves(t.Context(), registry.Update{
@@ -55,10 +56,12 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 						Leaves:   leaves,
 					})
 				}
+
 				wantCode(t, "leaves that nothing pins", stage(1, leaves[1]), trust.Malformed)
 				if test.ended {
 					d.awaitRecovery()
 				}
+
 				var first *list.Document
 				if test.stolen {
 					d.mustAccept(d.compromised(last))
@@ -73,6 +76,7 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 						l.Previous = trust.Digest{}
 					})
 				}
+
 				if err := m.Cluster().GiveUp(t.Context(), foreign); err != nil {
 					t.Fatal(err)
 				}
@@ -82,6 +86,7 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 				if err := stage(1, leaves[1], other.Marshal()); err != nil {
 					t.Fatal(err)
 				}
+
 				time.Sleep(time.Minute)
 				v := m.View()
 				if v.Recovering == nil ||
@@ -95,19 +100,23 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 						v.Provinces[own].Log,
 					)
 				}
+
 				for _, err := range []error{stage(0), stage(1, leaves[1]), stage(2, leaves[2])} {
 					if err != nil {
 						t.Fatal(err)
 					}
 				}
+
 				d.awaitRecovery()
 				d.stop(d.follower())
 				if err := m.PublishList(t.Context(), first.Raw); err != nil {
 					t.Fatal(err)
 				}
+
 				if h := d.published().View().Provinces[own].Head; h.Epoch != 2 || h.Log != last.Log {
 					t.Errorf("the next head is of epoch %d with the log %+v, want 2 and %+v", h.Epoch, h.Log, last.Log)
 				}
+
 				checkStatus(t, m, own, "third", statuslog.StatusRevoked)
 				d.push(4, "afterwards")
 				for _, n := range d.nodes {
@@ -115,6 +124,7 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 						d.start(n)
 					}
 				}
+
 				d.checkEqual()
 			})
 		})
@@ -135,6 +145,7 @@ func TestEpochKeepsUnpublishedLeaves(t *testing.T) {
 		d := c.restored(1, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) {
 			cfg.Federation = &others{silent: true}
 		})
+
 		d.eventually("a leaf saved as unpublished", func() bool { return logOf(d.leader(), own).Size == 0 })
 		d.newEpoch(own, whole)
 		p := d.leader().View().Provinces[own]

@@ -30,10 +30,12 @@ func recovered(t *testing.T) (*tcpCluster, Config) {
 	for number := range uint64(3) {
 		w.append(number+1, consensustest.Revoked(string('a'+rune(number))))
 	}
+
 	w.until("n3 holds all batches", func() bool { return w.logSize("n3") == 3 })
 	for _, id := range []string{"n1", "n2", "n3"} {
 		w.stop(id)
 	}
+
 	return w, w.configs["n3"]
 }
 
@@ -47,6 +49,7 @@ func (w *tcpCluster) logSize(id string) uint64 {
 	if p := w.view(id).Provinces[own]; p != nil {
 		return p.Log.Size
 	}
+
 	return 0
 }
 
@@ -58,22 +61,27 @@ func TestRecoverFromLostQuorum(t *testing.T) {
 	if err != nil || found.LastIndex == 0 || found.LastTerm == 0 || len(found.Members) != 3 || !found.Members[0].Voter {
 		t.Fatalf("Inspect() = %+v, %v, want three nodes and a log", found, err)
 	}
+
 	_, err = repair.Recover(w.ctx, cfg, repair.RecoverOptions{Lost: []string{"n1", "n2"}, NoOtherProvince: true})
 	if err != nil {
 		t.Fatalf("Recover() = %v", err)
 	}
+
 	if _, err := os.Stat(cfg.Dir + ".before-recover"); err != nil {
 		t.Errorf("the directory from before is not kept: %v", err)
 	}
+
 	w.start("n3")
 	v := w.view("n3")
 	if v.Recovering == nil || !strings.Contains(v.Recovering.Why, "n1, n2") || !v.Recovering.NoOtherProvince {
 		t.Errorf("Recovering = %+v, want it to name n1, n2", v.Recovering)
 	}
+
 	w.until("n3 is settled", func() bool { return w.view("n3").Recovering == nil })
 	if got := w.logSize("n3"); got != 3 {
 		t.Errorf("log size after the recovery = %d, want 3", got)
 	}
+
 	w.append(4, consensustest.Revoked("d"))
 	w.start("n1")
 	w.wantApart("n1", "n1 was removed") // by one of the three that it knows
@@ -87,6 +95,7 @@ func TestRecoverFromLostQuorum(t *testing.T) {
 	w.until("a token is made", func() bool {
 		return w.leader().Cluster().AddJoinToken(w.ctx, trust.Digest{1}, w.leader().cfg.Now().Add(time.Hour)) == nil
 	})
+
 	joins := NewMember{ID: m.ID, Address: m.Address}
 	w.until("n4 is let in", func() bool { return w.leader().Cluster().Join(w.ctx, trust.Digest{1}, joins) == nil })
 	w.start("n4")
@@ -122,34 +131,42 @@ func TestRecoverRefuses(t *testing.T) {
 		if test.change != nil {
 			test.change(&changed)
 		}
+
 		_, err := repair.Recover(w.ctx, changed, repair.RecoverOptions{Lost: test.giveUp})
 		if !errors.Is(err, test.want) || !strings.Contains(err.Error(), test.says) {
 			t.Errorf("Recover(%s) = %v, want %v with %q", test.name, err, test.want, test.says)
 		}
 	}
+
 	w.start("n3")
 	_, err := repair.Recover(w.ctx, cfg, repair.RecoverOptions{Lost: []string{"n1", "n2"}})
 	if !errors.Is(err, repair.ErrRecover) || !strings.Contains(err.Error(), "running") {
 		t.Errorf("Recover(a running node) = %v, want ErrRecover", err)
 	}
+
 	if _, err := repair.Inspect(cfg); !errors.Is(err, repair.ErrRecover) {
 		t.Errorf("Inspect(a running node) = %v, want ErrRecover", err)
 	}
+
 	w.stop("n3")
 	if err := os.Mkdir(cfg.Dir+".before-recover", 0o700); err != nil {
 		t.Fatal(err)
 	}
+
 	_, err = repair.Recover(w.ctx, cfg, repair.RecoverOptions{Lost: []string{"n1", "n2"}})
 	if !errors.Is(err, repair.ErrRecover) {
 		t.Errorf("Recover() over an earlier one = %v, want ErrRecover", err)
 	}
+
 	beside, err := os.ReadDir(cfg.Dir + "/..")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if slices.ContainsFunc(beside, func(e os.DirEntry) bool { return strings.HasSuffix(e.Name(), ".recovering") }) {
 		t.Errorf("a copy was left behind: %v", beside)
 	}
+
 	w.start("n1", "n2", "n3")
 	w.leader()
 }
@@ -167,21 +184,26 @@ func TestInterruptedRecovery(t *testing.T) {
 			if moved {
 				return consensustest.Failed // and so does everything that follows
 			}
+
 			moved = op.Kind == "rename" && op.Path == cfg.Dir+".before-recover"
 			return consensustest.None
 		})
+
 		if _, err := repair.Recover(w.ctx, cfg, how); !errors.Is(err, consensustest.ErrInjected) || !moved {
 			t.Fatalf("Recover() = %v, want it cut off between the moves", err)
 		}
+
 		if _, err := os.Stat(cfg.Dir); !errors.Is(err, fs.ErrNotExist) {
 			t.Fatalf("the directory after the cut: %v, want none", err)
 		}
 	}
+
 	cut()
 	_, err := repair.Inspect(cfg)
 	if !errors.Is(err, ErrWrongDir) || !strings.Contains(err.Error(), "interrupted; run it again") {
 		t.Errorf("Inspect() after a recovery that was cut off = %v, want ErrWrongDir and a remedy", err)
 	}
+
 	cut() // again: the first cut is undone
 	alone := cfg
 	alone.Members = []Member{{ID: cfg.NodeID, Address: cfg.Address(cfg.NodeID)}}
@@ -190,11 +212,14 @@ func TestInterruptedRecovery(t *testing.T) {
 		if err == nil {
 			r.Close()
 		}
+
 		t.Fatalf("Open() after a recovery that was cut off = %v, want ErrWrongDir", err)
 	}
+
 	if _, err := repair.Recover(w.ctx, cfg, how); err != nil {
 		t.Fatalf("Recover() again = %v", err)
 	}
+
 	w.start("n3")
 	w.until("n3 is settled", func() bool { return w.view("n3").Recovering == nil })
 	if got := w.logSize("n3"); got != 3 {
@@ -210,6 +235,7 @@ func TestRecoverAuditsTheCopy(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "does not verify") {
 		t.Errorf("Recover(a spoilt state) = %v, want that it does not verify", err)
 	}
+
 	if _, err := os.Stat(cfg.Dir + ".before-recover"); err == nil {
 		t.Error("the directory was moved although its copy was refused")
 	}
@@ -226,22 +252,26 @@ func spoil(t *testing.T, cfg Config) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	b := s.NewBatch()
 	key := store.PartKey(own, 1, 0)
 	raw, err := b.Load(key)
 	if err != nil || len(raw) == 0 {
 		t.Fatalf("leaf 1 = %x, %v", raw, err)
 	}
+
 	changed := bytes.Clone(raw)
 	changed[len(changed)-1] ^= 1
 	b.Set(key, changed)
 	if err := b.Commit(); err != nil {
 		t.Fatal(err)
 	}
+
 	made, err := s.Checkpoint() // syncs
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if err := errors.Join(made.Remove(), s.Close()); err != nil {
 		t.Fatal(err)
 	}

@@ -35,6 +35,7 @@ func (c *cluster) restored(n int, saved []byte, how repair.RestoreOptions, edit 
 		members = append(members, Member{ID: id, Address: id})
 		d.nodes = append(d.nodes, &node{id: id, fs: vfs.NewCrashableMem(), logs: raft.NewInmemStore()})
 	}
+
 	for _, m := range d.nodes {
 		m.members = members
 		how.Members = d.config(m).Members // a cluster of another size than the one that made the backup
@@ -42,15 +43,19 @@ func (c *cluster) restored(n int, saved []byte, how repair.RestoreOptions, edit 
 			c.t.Fatal(err)
 		}
 	}
+
 	for _, m := range d.nodes {
 		d.start(m)
 	}
+
 	c.t.Cleanup(func() {
 		for _, m := range d.nodes {
 			d.stop(m)
 		}
+
 		time.Sleep(time.Minute)
 	})
+
 	return d
 }
 
@@ -80,6 +85,7 @@ func (o *others) hold(t *testing.T, m *node) {
 	t.Helper()
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	p := m.View().Provinces[consensustest.Own]
 	o.own = p
 	o.list = p.List.Raw()
@@ -87,6 +93,7 @@ func (o *others) hold(t *testing.T, m *node) {
 	if o.leaves, err = m.Leaves(consensustest.Own, 0, p.Head.Log.Size, 1<<30); err != nil {
 		t.Fatal(err)
 	}
+
 	o.heads = append(o.heads, p.Head.Raw)
 }
 
@@ -94,14 +101,17 @@ func (o *others) hold(t *testing.T, m *node) {
 func (o *others) QueryHeads(context.Context, bool) []HeadReport {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	if o.silent {
 		return nil
 	}
+
 	t := HeadReport{Province: consensustest.Foreign}
 	for _, r := range o.to {
 		if _, _, self := r.Leader(); !self {
 			continue
 		}
+
 		d := r.ReadTx()
 		held := d.View.Provinces[consensustest.Own]
 		d.Close()
@@ -110,13 +120,16 @@ func (o *others) QueryHeads(context.Context, bool) []HeadReport {
 			if h.Province == consensustest.Own && held != nil && held.Head != nil && !later(h, held.Head) {
 				continue
 			}
+
 			t.Heads = append(t.Heads, raw)
 		}
+
 		if o.own != nil && !o.without && held != nil && (held.Head == nil || later(o.own.Head, held.Head)) {
 			u := registry.Update{Province: consensustest.Own, Head: o.own.Head.Raw, List: o.list}
 			go o.bring(r, u)
 		}
 	}
+
 	return []HeadReport{t}
 }
 
@@ -133,6 +146,7 @@ func (o *others) bring(r *Registry, u registry.Update) {
 	if held == nil {
 		return
 	}
+
 	o.mu.Lock()
 	u.From = min(held.Log.Size, o.own.Head.Log.Size)
 	u.Leaves = o.leaves[u.From:o.own.Head.Log.Size]
@@ -149,6 +163,7 @@ func (c *cluster) awaitRecovery() {
 				return false
 			}
 		}
+
 		return true
 	})
 }
@@ -161,6 +176,7 @@ func (c *cluster) published() *node {
 		p := m.View().Provinces[consensustest.Own]
 		return p.Head != nil && p.Head.Epoch == p.Entry.Epoch && p.Head.Log == logOf(m, consensustest.Own)
 	})
+
 	return m
 }
 
@@ -173,6 +189,7 @@ func (c *cluster) push(number uint64, handle string) Receipt {
 	if err != nil {
 		c.t.Fatal(err)
 	}
+
 	return receipt
 }
 
@@ -189,18 +206,21 @@ func TestRestoredClusterFetchesPublishedData(t *testing.T) {
 		for n := range uint64(5) {
 			c.push(n+2, fmt.Sprint("published ", n))
 		}
+
 		world := &others{}
 		world.hold(t, c.published())
 		c.stop(c.nodes[0])
 		mute := c.restored(1, saved, repair.RestoreOptions{NoOtherProvince: true}, func(cfg *Config) {
 			cfg.HeadKeys = nil
 		})
+
 		mute.awaitRecovery()
 		events := []statuslog.Event{consensustest.Revoked("never published")}
 		before, err := mute.leader().AppendOnce(t.Context(), consensustest.Labour, "key", events)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		later := backupOf(t, mute.nodes[0])
 		mute.stop(mute.nodes[0])
 
@@ -215,15 +235,18 @@ func TestRestoredClusterFetchesPublishedData(t *testing.T) {
 			t.Errorf("log after settling has %d leaves, not counting %v; want 7 that all count",
 				p.Log.Size, p.NotCounting)
 		}
+
 		leaves, err := m.Leaves(consensustest.Own, 0, 6, 1<<30)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for i, leaf := range leaves {
 			if !bytes.Equal(leaf, world.leaves[i]) {
 				t.Errorf("leaf %d after settling is another one than was published", i)
 			}
 		}
+
 		s := consensustest.Revoked("never published").Subject
 		tx := m.ReadTx()
 		entries, err := tx.Events(consensustest.Own, "", statuslog.KindCredential, s)
@@ -232,10 +255,12 @@ func TestRestoredClusterFetchesPublishedData(t *testing.T) {
 			t.Errorf("the event that stood at %d unpublished = %+v, %v; want it once, at position 6",
 				before.Position, entries, err)
 		}
+
 		again, err := m.AppendOnce(t.Context(), consensustest.Labour, "key", events)
 		if err != nil || again.Position != 6 || again.Digest != before.Digest {
 			t.Errorf("AppendOnce(repeated) = %+v, %v, want the receipt of the batch's new position 6", again, err)
 		}
+
 		d.push(7, "and on")
 		d.published()
 		lost := world.own.Head
@@ -268,6 +293,7 @@ func TestNothingLost(t *testing.T) {
 			t.Fatalf("the backup's head pins %d of %d leaves, %v; want leaves beyond it",
 				p.Head.Log.Size, p.Log.Size, err)
 		}
+
 		c.stop(c.nodes[0])
 
 		d := c.restored(1, saved, repair.RestoreOptions{}, func(cfg *Config) { cfg.Federation = world })
@@ -277,6 +303,7 @@ func TestNothingLost(t *testing.T) {
 		if err != nil || again.Position != receipt.Position || again.Recorded != receipt.Recorded {
 			t.Errorf("receipt after settling = %+v, %v; want the position and time of %+v", again, err, receipt)
 		}
+
 		d.published()
 	})
 }
@@ -308,6 +335,7 @@ func TestRecoveringClusterRefuses(t *testing.T) {
 				t.Errorf("%s while unsettled = %v, want not-ready", what, err)
 			}
 		}
+
 		v := d.follower().View()
 		got := v.Provinces[consensustest.Own]
 		if got.Head.Sequence != was ||
@@ -322,6 +350,7 @@ func TestRecoveringClusterRefuses(t *testing.T) {
 				was,
 			)
 		}
+
 		world.mu.Lock()
 		world.silent = false
 		world.mu.Unlock()
@@ -350,6 +379,7 @@ func TestPeerShowsALostHead(t *testing.T) {
 			cfg.HeadKeys = nil
 			cfg.Federation = nil
 		})
+
 		d.awaitRecovery()
 		m := d.leader()
 		err := m.AcceptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: flipped(lost.Raw)})
@@ -357,10 +387,12 @@ func TestPeerShowsALostHead(t *testing.T) {
 			t.Errorf("AcceptUpdate(a forged own head) = %v, unsettled %+v; want a refusal and nothing else",
 				err, m.View().Recovering)
 		}
+
 		err = m.AcceptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: lost.Raw})
 		if err == nil {
 			t.Error("AcceptUpdate(a bare own head) = nil, want a refusal")
 		}
+
 		d.settle()
 		for _, n := range d.nodes {
 			if u := n.View().Recovering; u == nil || !strings.Contains(u.Why, fmt.Sprint("head ", lost.Sequence)) {
@@ -375,6 +407,7 @@ func TestPeerShowsALostHead(t *testing.T) {
 		e.eventually("as many heads", func() bool {
 			return e.leader().View().Provinces[consensustest.Own].Head.Sequence >= lost.Sequence
 		})
+
 		e.nodes[0].cfg.Federation = nil
 		_ = e.leader().AcceptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: lost.Raw})
 		if e.leader().View().Recovering == nil {
@@ -408,6 +441,7 @@ func TestConflictNeedsAnEpoch(t *testing.T) {
 			_, yes := head.Contradicts(e.leader().View().Provinces[consensustest.Own].Head, world.own.Head)
 			return yes
 		})
+
 		later := backupOf(t, e.published())
 		e.stop(e.nodes[0])
 
@@ -418,13 +452,16 @@ func TestConflictNeedsAnEpoch(t *testing.T) {
 			u := m.View().Recovering
 			return u != nil && u.Stuck
 		})
+
 		if u := m.View().Recovering; !strings.Contains(u.Problem, "new epoch") {
 			t.Errorf("problem = %q, want it to say that a new epoch helps", u.Problem)
 		}
+
 		time.Sleep(time.Minute)
 		if m.View().Recovering == nil {
 			t.Fatal("after a minute the conflict is settled, want it to stay")
 		}
+
 		d.newEpoch(consensustest.Own, firstLog)
 		d.awaitRecovery()
 		own := c.world.Provinces[consensustest.Own]
@@ -436,6 +473,7 @@ func TestConflictNeedsAnEpoch(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		// Batch 2 had position 1 in both branches. It is appended again at a position that neither can have used.
 		if got := d.push(3, "third"); got.Position < uint64(now()) || got.Leaf != 2 {
 			t.Errorf(
@@ -444,6 +482,7 @@ func TestConflictNeedsAnEpoch(t *testing.T) {
 				got.Leaf,
 			)
 		}
+
 		d.eventually("a head of epoch 2", func() bool {
 			h := m.View().Provinces[consensustest.Own].Head
 			return h.Epoch == 2 && h.Log.Size == 3
@@ -475,6 +514,7 @@ func TestRecoverySetsMinimumHeads(t *testing.T) {
 		if err := m.AcceptUpdate(t.Context(), low); !errors.As(err, &refusal) || refusal.Code != trust.Rollback {
 			t.Errorf("AcceptUpdate(below the minimum head) = %v, want rollback", err)
 		}
+
 		if err := m.AcceptUpdate(t.Context(), high); err != nil {
 			t.Errorf("AcceptUpdate(the minimum head itself) = %v, want no error", err)
 		}

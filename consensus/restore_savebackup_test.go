@@ -24,10 +24,12 @@ func TestEachStepOfSavingABackupFails(t *testing.T) {
 		c.push(1, "a")
 		saved = backupOf(t, c.published())
 	})
+
 	write := func(w io.Writer) (int64, error) {
 		n, err := w.Write(saved)
 		return int64(n), err
 	}
+
 	kept := 0
 	failed := 0
 	for _, fault := range []consensustest.Fault{consensustest.Failed, consensustest.FailedButDone} {
@@ -38,13 +40,16 @@ func TestEachStepOfSavingABackupFails(t *testing.T) {
 				if op.N != k {
 					return consensustest.None
 				}
+
 				hit = op
 				return fault
 			})
+
 			label, n, err := backup.Save(faulty, "saved", write)
 			if err == nil && (n != int64(len(saved)) || label.Index == 0) {
 				t.Errorf("SaveBackup() = %+v, %d, want the label and %d bytes", label, n, len(saved))
 			}
+
 			for _, left := range []*vfs.MemFS{
 				disk,
 				disk.CrashClone(vfs.CrashCloneCfg{}),
@@ -61,20 +66,24 @@ func TestEachStepOfSavingABackupFails(t *testing.T) {
 						e,
 					)
 				}
+
 				if there {
 					kept++
 				} else {
 					failed++
 				}
 			}
+
 			if hit.N == 0 {
 				break
 			}
+
 			if err == nil {
 				t.Errorf("%s %s: SaveBackup() = no error", hit, fault)
 			}
 		}
 	}
+
 	if kept == 0 || failed == 0 {
 		t.Errorf("%d files were there and %d were not, want both", kept, failed)
 	}
@@ -87,16 +96,20 @@ func TestSaveBackupReplacesNothing(t *testing.T) {
 		n, err := fmt.Fprint(w, "no backup")
 		return int64(n), err
 	}
+
 	if _, _, err := backup.Save(disk, "saved", junk); !errors.Is(err, backup.ErrInvalid) {
 		t.Errorf("SaveBackup(no backup) = %v, want ErrNotBackup", err)
 	}
+
 	names, err := disk.List("")
 	if err != nil || len(names) != 0 {
 		t.Errorf("after that there is %v, %v, want nothing", names, err)
 	}
+
 	if f, err := disk.Create("saved", vfs.WriteCategoryUnspecified); err != nil || f.Close() != nil {
 		t.Fatal(err)
 	}
+
 	if _, _, err := backup.Save(disk, "saved", junk); !errors.Is(err, fs.ErrExist) {
 		t.Errorf("SaveBackup(over a file) = %v, want fs.ErrExist", err)
 	}
@@ -108,5 +121,6 @@ func verifyFile(disk vfs.FS, path string) (backup.Label, error) {
 		return backup.Label{}, err
 	}
 	defer f.Close()
+
 	return backup.Verify(f)
 }

@@ -46,17 +46,21 @@ func TestEachStepOfARestoreFails(t *testing.T) {
 					if strings.Contains(op.Path, "/state/") { // the tests of package store fail these
 						return consensustest.None
 					}
+
 					n++
 					if n != k {
 						return consensustest.None
 					}
+
 					hit = fmt.Sprint(op, " ", fault)
 					return fault
 				})
+
 				err := restoreBackup(cfg, saved)
 				if hit == "" && err != nil {
 					t.Errorf("Restore() = %v", err)
 				}
+
 				for _, percent := range []int{0, 100} {
 					left := old.CrashClone(vfs.CrashCloneCfg{
 						UnsyncedDataPercent: percent,
@@ -67,10 +71,13 @@ func TestEachStepOfARestoreFails(t *testing.T) {
 					if err == nil && what != "restored" {
 						t.Errorf("%s: Restore() = no error, and after a crash the state is %s", hit, what)
 					}
+
 					if what != "refused" && !tier.Long {
 						continue // the others are much alike
 					}
+
 					cfg.FS = left
+
 					// After a restore that took effect, another is refused, because it would delete the node's last own data.
 					err := restoreBackup(cfg, saved)
 					if err != nil && (what != "restored" || !strings.Contains(err.Error(), "was restored already")) {
@@ -81,11 +88,13 @@ func TestEachStepOfARestoreFails(t *testing.T) {
 				}
 			}
 		}
+
 		for _, what := range []string{"old", "restored", "refused"} {
 			if seen[what] == 0 {
 				t.Errorf("the states left were %v, want some that are %s", seen, what)
 			}
 		}
+
 		time.Sleep(time.Minute)
 	})
 }
@@ -105,33 +114,41 @@ func stateLeft(t *testing.T, what string, c *cluster, m *node, disk *vfs.MemFS) 
 	if err := cfg.Fill(); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := disk.Stat("data/identity.json"); errors.Is(err, fs.ErrNotExist) {
 		r, err := Open(cfg)
 		if err == nil {
 			r.Close()
 		}
+
 		if !errors.Is(err, ErrWrongDir) {
 			t.Errorf("%s: Open() without a directory = %v, want ErrWrongDir", what, err)
 		}
+
 		return "refused"
 	}
+
 	dir, err := datadir.Claim(disk, cfg.Dir, cfg.Identity())
 	if err != nil || !dir.Identity().Begun {
 		t.Errorf("%s: the directory is %+v, %v, want one that Raft has run in", what, dir, err)
 	}
+
 	core := replica.New(cfg)
 	defer core.Close(nil)
+
 	err = core.OpenState()
 	v := core.Source().View()
 	if err != nil {
 		t.Errorf("%s: the state: %v", what, err)
 		return "broken"
 	}
+
 	switch size := v.Provinces[own].Log.Size; {
 	case size == 2 && v.Recovering == nil:
 		return "old"
 	case size == 1 && v.Recovering != nil:
 		return "restored"
 	}
+
 	return fmt.Sprintf("half of each: %d batches, unsettled: %v", v.Provinces[own].Log.Size, v.Recovering)
 }

@@ -30,16 +30,19 @@ func TestTwoRestoresAtOnce(t *testing.T) {
 			_, err := repair.Restore(c.config(m), file, repair.RestoreOptions{Force: true})
 			first <- err
 		}()
+
 		_, _ = feed.Write(saved[:len(saved)/2])
 		synctest.Wait()
 		_, err := repair.Restore(c.config(m), bytes.NewReader(saved), repair.RestoreOptions{Force: true})
 		if !errors.Is(err, repair.ErrRestore) {
 			t.Errorf("the second Restore() = %v, want ErrRestore", err)
 		}
+
 		_, _ = feed.Write(saved[len(saved)/2:])
 		if err := errors.Join(feed.Close(), <-first); err != nil {
 			t.Errorf("the first Restore() = %v", err)
 		}
+
 		_, err = repair.Restore(c.config(m), bytes.NewReader(saved), repair.RestoreOptions{Force: true})
 		if !errors.Is(err, repair.ErrRestore) {
 			t.Errorf("the third Restore() = %v, want ErrRestore, because it would delete the original directory", err)
@@ -63,6 +66,7 @@ func TestRestoreRefuses(t *testing.T) {
 			change(&cfg)
 			return cfg
 		}
+
 		there := names(t, m.fs)
 		cut := saved[:len(saved)-1]
 		flip := bytes.Clone(saved)
@@ -106,20 +110,25 @@ func TestRestoreRefuses(t *testing.T) {
 				if err := m.fs.MkdirAll("strange/things", 0o700); err != nil {
 					t.Fatal(err)
 				}
+
 				there = names(t, m.fs)
 			}
+
 			_, err := repair.Restore(config(test.change), bytes.NewReader(test.saved), test.how)
 			if !errors.Is(err, test.want) {
 				t.Errorf("%s: Restore() = %v, want %v", test.name, err, test.want)
 			}
+
 			if got := names(t, m.fs); !slices.Equal(got, there) {
 				t.Errorf("%s: after a refusal there are %q, want %q", test.name, got, there)
 			}
 		}
+
 		c.start(m)
 		if got := m.View().Provinces[consensustest.Own].Log.Size; got != 2 {
 			t.Errorf("after the refusals the log has %d leaves, want 2", got)
 		}
+
 		c.stop(m)
 
 		m.logs = raft.NewInmemStore() // which Restore makes anew on a disk
@@ -130,9 +139,11 @@ func TestRestoreRefuses(t *testing.T) {
 		if err != nil {
 			t.Fatalf("Restore(forced) = %v, want no error", err)
 		}
+
 		if got := names(t, m.fs); !slices.Contains(got, "data.before-restore") {
 			t.Errorf("after a forced restore there are %q, want the state from before among them", got)
 		}
+
 		c.start(m)
 		c.awaitRecovery()
 		if got := c.push(2, "second again"); got.Position != 1 {

@@ -45,6 +45,7 @@ func (r *Registry) permit(token, authority string) error {
 	if r.cfg.Permit == nil {
 		return trust.Refuse(trust.BadToken, "%s accepts no forwarded requests that need an access token", r.cfg.NodeID)
 	}
+
 	if err := r.cfg.Permit(token, authority); err != nil {
 		return trust.Refuse(
 			trust.BadToken,
@@ -52,6 +53,7 @@ func (r *Registry) permit(token, authority string) error {
 			r.cfg.NodeID, err,
 		)
 	}
+
 	return nil
 }
 
@@ -60,6 +62,7 @@ func (r *Registry) permitAuthority(token, authority string) error {
 	if authority == "" {
 		return trust.Refuse(trust.Malformed, "the request names no authority")
 	}
+
 	return r.permit(token, authority)
 }
 
@@ -68,6 +71,7 @@ func (r *Registry) permitOfficer(token, authority string, claimed state.Officer)
 	if err := r.permitAuthority(token, authority); err != nil {
 		return err
 	}
+
 	if r.cfg.OfficerOf == nil || !reflect.DeepEqual(r.cfg.OfficerOf(token), claimed) {
 		return trust.Refuse(
 			trust.BadToken,
@@ -75,5 +79,6 @@ func (r *Registry) permitOfficer(token, authority string, claimed state.Officer)
 			r.cfg.NodeID,
 		)
 	}
+
 	return nil
 }

@@ -35,6 +35,7 @@ func TestALyingUpstreamChangesNothing(t *testing.T) {
 	if err := r.AcceptUpdate(ctx, forged); err == nil {
 		t.Error("a stranger's head is accepted")
 	}
+
 	wantStatus(t, r, "a", statuslog.StatusRevoked)
 	wantStatus(t, r, "b", 0)
 
@@ -52,6 +53,7 @@ func TestAnotherFederationIsRefused(t *testing.T) {
 	w.cfg.Pin[0] ^= 1
 	r := must(standalone.Open(w.cfg))
 	defer r.Close()
+
 	w.wantRefusal("its national list", r.AcceptNational(t.Context(), w.Raws()), trust.NotPinned)
 	w.wantRefusal("its head", r.AcceptUpdate(t.Context(), w.revoke()), trust.NotReady)
 }

@@ -30,8 +30,10 @@ func BenchmarkAccept(b *testing.B) {
 				n++
 				events[i] = consensustest.Revoked(fmt.Sprint(n))
 			}
+
 			w.p.Append(start, w.p.Batch(w.p.Tree.Size()+1, events...))
 		}
+
 		u := registry.Update{Province: code, Head: w.p.NextHead(start, nil).Raw, From: from, Leaves: w.p.Leaves}
 		b.StartTimer()
 		w.check(r.AcceptUpdate(b.Context(), u))
@@ -44,6 +46,7 @@ func BenchmarkAccept(b *testing.B) {
 		w.check(reader.Close())
 		b.StartTimer()
 	}
+
 	b.ReportMetric(float64(n)/b.Elapsed().Seconds(), "events/s")
 	b.ReportMetric(slowest.Seconds(), "slowest-read-s")
 	b.ReportMetric(float64(r.Health().Size.DiskBytes>>20), "disk-MiB")

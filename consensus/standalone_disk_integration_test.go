@@ -30,6 +30,7 @@ func TestReadWhileTheMirrorWrites(t *testing.T) {
 			w.check(r.AcceptUpdate(t.Context(), w.revoke("0")))
 			first := must(standalone.Read(w.cfg.Dir, standalone.Config{Storage: keys}))
 			defer first.Close()
+
 			var accepted atomic.Int64
 			const last = 24
 			var readers sync.WaitGroup
@@ -42,11 +43,13 @@ func TestReadWhileTheMirrorWrites(t *testing.T) {
 							t.Error(err)
 							return
 						}
+
 						wantStatus(t, reader, fmt.Sprint(n), statuslog.StatusRevoked)
 						reader.Close()
 					}
 				})
 			}
+
 			for n := int64(1); n <= last; n++ {
 				w.check(r.AcceptUpdate(t.Context(), w.revoke(fmt.Sprint(n))))
 				accepted.Store(n)
@@ -55,6 +58,7 @@ func TestReadWhileTheMirrorWrites(t *testing.T) {
 					r = w.open()
 				}
 			}
+
 			readers.Wait()
 			wantStatus(t, first, "0", statuslog.StatusRevoked)
 			wantStatus(t, first, "1", 0)

@@ -35,24 +35,30 @@ func TestPowerLossUnlearnsNothing(t *testing.T) {
 		if r := running.Load(); r != nil {
 			c.seen = r.View().Provinces[code].Log.Size
 		}
+
 		c.disk = w.disk.CrashClone(vfs.CrashCloneCfg{})
 		crashes = append(crashes, c)
 	}
+
 	var mu sync.Mutex
 	w.cfg.FS = consensustest.NewFaultyFS(w.disk, func(op consensustest.Op) consensustest.Fault {
 		mu.Lock()
 		defer mu.Unlock()
+
 		if op.Kind == "sync" {
 			note()
 		}
+
 		return consensustest.None
 	})
+
 	r := w.open()
 	running.Store(r)
 	old := w.revoke()
 	for i := range 3 {
 		w.check(r.AcceptUpdate(t.Context(), w.revoke(fmt.Sprint(i))))
 	}
+
 	mu.Lock()
 	note()
 	all := crashes
@@ -65,6 +71,7 @@ func TestPowerLossUnlearnsNothing(t *testing.T) {
 			wantStatus(t, r, fmt.Sprint(c.seen-1), statuslog.StatusRevoked)
 			w.wantRefusal("an older head", r.AcceptUpdate(t.Context(), old), trust.Rollback)
 		}
+
 		w.check(r.Close())
 	}
 }
@@ -76,8 +83,10 @@ func TestAFailedSyncExitsBeforeAnybodySeesTheWrite(t *testing.T) {
 		if broken.Load() {
 			return consensustest.Failed
 		}
+
 		return consensustest.None
 	})
+
 	exits := make(chan int, 8)
 	w.cfg.Exit = func(code int) { exits <- code }
 	r := must(standalone.Open(w.cfg)) // never closed, like the database of a process that exits
@@ -104,6 +113,7 @@ func tight(disk vfs.FS, free *atomic.Uint64) tightFS {
 		if free.Load() == 0 {
 			return consensustest.Failed
 		}
+
 		return consensustest.None
 	}), free}
 }
@@ -126,8 +136,10 @@ func TestAFullDiskStopsOnlyTheWrites(t *testing.T) {
 		if err := r.AcceptUpdate(t.Context(), next); !errors.Is(err, standalone.ErrFull) || r.Health().Disk == "" {
 			t.Errorf("AcceptUpdate() = %v with health %q, want %v", err, r.Health().Disk, standalone.ErrFull)
 		}
+
 		wantStatus(t, r, "a", statuslog.StatusRevoked)
 	}
+
 	free.Store(leastRoom - 1)
 	wantFull()
 	w.check(r.Close())
@@ -165,9 +177,11 @@ func TestWrongFolders(t *testing.T) {
 			t.Errorf("%s: Open() = %v, Read() = %v; want %v", name, openErr, readErr, datadir.ErrWrong)
 		}
 	}
+
 	if _, err := standalone.Read("/nothing", w.cfg); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("Read() of no folder = %v, want %v", err, fs.ErrNotExist)
 	}
+
 	w.open()
 	if _, err := standalone.Open(w.cfg); err == nil {
 		t.Error("two mirrors open one folder")
@@ -183,6 +197,7 @@ func TestMistypedPinIsCorrected(t *testing.T) {
 	if _, err := standalone.Open(w.cfg); !errors.Is(err, datadir.ErrWrong) {
 		t.Errorf("Open() beside the running mirror = %v, want %v", err, datadir.ErrWrong)
 	}
+
 	w.check(r.Close())
 	w.check(w.open().Close())
 	w.check(must(standalone.Read(w.cfg.Dir, w.cfg)).Close())
@@ -200,11 +215,13 @@ func TestDamagedFilesOfAMirror(t *testing.T) {
 				w.check(r.AcceptUpdate(t.Context(), w.revoke(handle)))
 				w.check(r.Close())
 			}
+
 			for _, path := range must(filepath.Glob(filepath.Join(w.cfg.Dir, "registry", "state", pattern))) {
 				raw := must(os.ReadFile(path))
 				raw[len(raw)/8] ^= 1
 				w.check(os.WriteFile(path, raw, 0o600))
 			}
+
 			_, readErr := standalone.Read(w.cfg.Dir, w.cfg)
 			_, openErr := standalone.Open(w.cfg)
 			for _, err := range []error{readErr, openErr} {
@@ -228,10 +245,12 @@ func TestReadChangesNothing(t *testing.T) {
 		t.Errorf("Read() causes %s", op)
 		return consensustest.Failed
 	})
+
 	r = must(standalone.Read(w.cfg.Dir, w.cfg))
 	wantStatus(t, r, "a", statuslog.StatusRevoked)
 	if err := r.AcceptUpdate(t.Context(), w.revoke("b")); !errors.Is(err, standalone.ErrReadOnly) {
 		t.Errorf("AcceptUpdate() = %v, want %v", err, standalone.ErrReadOnly)
 	}
+
 	w.check(r.Close())
 }

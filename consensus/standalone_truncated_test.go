@@ -38,11 +38,13 @@ func TestTruncatedEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 		e.Epoch = 2
 		e.LogState = &national.LogState{Root: w.p.Tree.Root()}
 	})
+
 	w.p.NextList(func(l *list.List) {
 		l.Epoch = 2
 		l.Number = 1
 		l.Previous = trust.Digest{}
 	})
+
 	next := w.revoke("again")
 	w.check(witness.AcceptNational(ctx, w.Raws()))
 	w.check(witness.AcceptUpdate(ctx, next))
@@ -70,6 +72,7 @@ func TestTruncatedEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 			if _, after := truncatedOf(r); after == before {
 				t.Error("TruncatedVersion() is unchanged after another report")
 			}
+
 			if r == witness {
 				wantStatus(t, r, "lost", statuslog.StatusInDoubt)
 			}
@@ -79,6 +82,7 @@ func TestTruncatedEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 			if got, _ := truncatedOf(r); !slices.Equal(got, honest) {
 				t.Errorf("TruncatedEvents() = %+v, want %+v", got, honest)
 			}
+
 			applied := r.View().Applied
 			w.check(r.ImportTruncated(ctx, code, honest))
 			if r.View().Applied != applied {
@@ -98,11 +102,13 @@ func TestLongReportsAreWholeOrRefused(t *testing.T) {
 		e.Epoch = 2
 		e.LogState = &national.LogState{Root: w.p.Tree.Root()}
 	})
+
 	w.p.NextList(func(l *list.List) {
 		l.Epoch = 2
 		l.Number = 1
 		l.Previous = trust.Digest{}
 	})
+
 	w.check(r.AcceptNational(ctx, w.Raws()))
 	w.check(r.AcceptUpdate(ctx, w.revoke()))
 	ends := make([]statuslog.Entry, state.MaxReportedEvents-1)
@@ -121,6 +127,7 @@ func TestLongReportsAreWholeOrRefused(t *testing.T) {
 			},
 		}
 	}
+
 	w.check(r.ImportTruncated(ctx, code, ends))
 	before := r.View().Provinces[code].Log.Size
 	w.check(r.AcceptUpdate(ctx, w.revoke("lost")))
@@ -137,6 +144,7 @@ func TestLongReportsAreWholeOrRefused(t *testing.T) {
 			len(got), len(documents),
 		)
 	}
+
 	got, err = delta.ReadTruncated(documents[0])
 	if err != nil || got[0].Expires != start+1 || got[0].Licence == nil || *got[0].Licence != (trust.Subject{2}) {
 		t.Errorf("the first event of the report = %+v, %v; want an end with a link", got[0], err)
@@ -159,6 +167,7 @@ func TestMalformedTruncatedEvents(t *testing.T) {
 		change(&e)
 		w.wantRefusal(name, r.ImportTruncated(t.Context(), code, []statuslog.Entry{e}), trust.Malformed)
 	}
+
 	w.wantRefusal(
 		"too many",
 		r.ImportTruncated(t.Context(), code, make([]statuslog.Entry, state.MaxReportedEvents+1)),

@@ -77,6 +77,7 @@ func (w *world) revoke(handles ...string) registry.Update {
 	for _, handle := range handles {
 		w.p.Append(start, w.p.Batch(uint64(len(w.p.Leaves)+1), consensustest.Revoked(handle)))
 	}
+
 	return registry.Update{
 		Province: code,
 		Head:     w.p.NextHead(start, nil).Raw,
@@ -97,6 +98,7 @@ func status(t testing.TB, r *standalone.Registry, handle string) statuslog.Statu
 	t.Helper()
 	d := r.ReadTx()
 	defer d.Close()
+
 	entries, err := d.Events(
 		code,
 		consensustest.Police,
@@ -106,6 +108,7 @@ func status(t testing.TB, r *standalone.Registry, handle string) statuslog.Statu
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return statuslog.Fold(entries, start).Status
 }
 

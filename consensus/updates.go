@@ -17,6 +17,7 @@ func (r *Registry) AcceptUpdate(ctx context.Context, u registry.Update) error {
 	if _, err := r.submit(ctx, accept.UpdateOf(u)); err != nil {
 		return fmt.Errorf("accepting an update of %s: %w", u.Province, err)
 	}
+
 	return nil
 }
 
@@ -32,6 +33,7 @@ func (r *Registry) StageLeaves(ctx context.Context, u registry.Update) error {
 	if _, err := r.submit(ctx, accept.Leaves(accept.UpdateOf(u))); err != nil {
 		return fmt.Errorf("staging leaves of %s: %w", u.Province, err)
 	}
+
 	return nil
 }
 
@@ -42,5 +44,6 @@ func (r *Registry) AcceptProof(ctx context.Context, proof evidence.Proof) error 
 	if _, err := r.submit(ctx, proof); err != nil {
 		return fmt.Errorf("accepting a proof against %s: %w", proof.Province, err)
 	}
+
 	return nil
 }

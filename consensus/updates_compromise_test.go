@@ -51,6 +51,7 @@ func (c *cluster) afterCompromise(pinned *list.Document) (*national.Document, *l
 			consensustest.Must(national.NewKey(consensustest.Key("new head"), national.RoleHead, e.Code)),
 		}
 	})
+
 	l := pinned.List
 	l.Epoch = 2
 	return n, consensustest.Must(list.Read(consensustest.Must(l.Sign(consensustest.Key("new list")))))
@@ -74,6 +75,7 @@ func checkPinned(t *testing.T, m *node, last *head.Document) {
 		p.Equivocation != nil {
 		t.Fatalf("state of %s = %+v, want that of head %d", p.Code, p, last.Sequence)
 	}
+
 	checkStatus(t, m, p.Code, "a", statuslog.StatusSuspended)
 }
 
@@ -81,6 +83,7 @@ func checkStatus(t *testing.T, m *node, p trust.Province, handle string, want st
 	t.Helper()
 	d := m.ReadTx()
 	defer d.Close()
+
 	entries, err := d.Events(p, consensustest.Police, statuslog.KindCredential, consensustest.Revoked(handle).Subject)
 	if got := statuslog.Fold(entries, math.MaxInt64).Status; err != nil || got != want {
 		t.Errorf("status of %q = %s, %v, want %s", handle, got, err, want)
@@ -104,10 +107,12 @@ func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
 					if !wanted {
 						return
 					}
+
 					if err := c.leader().AcceptUpdate(t.Context(), u); err != nil {
 						t.Fatal(err)
 					}
 				}
+
 				pinned := p.NextList(nil)
 				p.Append(now(), p.Batch(1, suspended("a")))
 				last := p.NextHead(now(), nil)
@@ -133,9 +138,11 @@ func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
 					if held := c.leader().View().Provinces[foreign]; held.List != nil || held.Head != nil {
 						t.Errorf("state without the pinned head = %+v, want no list and no head", held)
 					}
+
 					wantCode(t, "the thief's head", c.leader().AcceptUpdate(t.Context(), thief), trust.WrongSuccession)
 					accept(honest, true)
 				}
+
 				checkPinned(t, c.leader(), last)
 				wantCode(t, "the thief's head", c.leader().AcceptUpdate(t.Context(), thief), trust.WrongSuccession)
 				c.mustAccept(c.world.NextNational(nil))
@@ -158,6 +165,7 @@ func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
 					t.Errorf("the list of epoch 2 counts: %v, shrunk: %q, want true and nothing",
 						held.Counts(), held.Shrunk)
 				}
+
 				checkStatus(t, c.leader(), foreign, "a", statuslog.StatusSuspended)
 				if seen.thief { // the suspension may be honest, and the lift the thief's
 					checkStatus(t, c.leader(), foreign, "later", statuslog.StatusInDoubt)
@@ -196,9 +204,11 @@ func TestCompromiseRollsBackTheOwnProvince(t *testing.T) {
 					time.Sleep(time.Minute)
 					checkPinned(t, m, last)
 				}
+
 				n, first := c.afterCompromise(p.Lists[0])
 				c.mustAccept(marked, n)
 				c.settle()
+
 				// it loads a state without a list, which the others reached by dropping one
 				for _, follower := range c.nodes {
 					if follower != m {
@@ -207,6 +217,7 @@ func TestCompromiseRollsBackTheOwnProvince(t *testing.T) {
 						break
 					}
 				}
+
 				c.mustAccept(c.world.NextNational(nil))
 				c.checkEqual()
 				consensustest.Must(m.Publish(t.Context(), first.Raw))
@@ -215,6 +226,7 @@ func TestCompromiseRollsBackTheOwnProvince(t *testing.T) {
 				if receipt := c.push(2, "b"); receipt.Position != 2 {
 					t.Errorf("position of the next batch = %d, want 2: the thief's is not used again", receipt.Position)
 				}
+
 				c.stop(c.nodes[2])
 				c.start(c.nodes[2])
 				c.settle()
@@ -237,6 +249,7 @@ func TestWithdrawnProvinceGivesNoReceipt(t *testing.T) {
 			setStatus(e, national.Withdrawn)
 			e.LastHead = &last
 		}))
+
 		_, err := m.AppendBatch(t.Context(), p.Batch(2, consensustest.Revoked("b")))
 		wantCode(t, "AppendBatch()", err, trust.WrongSuccession)
 		wantCode(t, "PublishList()", m.PublishList(t.Context(), p.NextList(nil).Raw), trust.WrongSuccession)
@@ -254,6 +267,7 @@ func TestPinnedHeadStartsNoRecovery(t *testing.T) {
 		c.eventually("a head without news", func() bool {
 			return c.leader().View().Provinces[own].Head.Sequence > first.Sequence
 		})
+
 		world.hold(t, c.leader())
 		c.push(2, "the thief's")
 		c.published()
@@ -281,6 +295,7 @@ func TestPinKeepsUnpublishedLeaves(t *testing.T) {
 			cfg.HeadKeys = nil
 			cfg.Federation = &others{silent: true}
 		})
+
 		c.stop(c.nodes[0])
 		pin := *c.restored(1, saved, repair.RestoreOptions{
 			Force:           true,
@@ -310,8 +325,10 @@ func TestRecoveryBesideAPinnedHead(t *testing.T) {
 			c.eventually("a head without news", func() bool {
 				return c.leader().View().Provinces[own].Head.Sequence > last.Sequence
 			})
+
 			return c.leader().View().Provinces[own].Head
 		}
+
 		pin := nextHead()
 		nextHead()
 		c.mustAccept(c.compromised(pin))

@@ -25,6 +25,7 @@ func (c *cluster) newEpoch(code trust.Province, state national.LogState) {
 			}
 		}
 	})
+
 	if err := c.leader().AcceptNational(c.t.Context(), c.world.Raws()); err != nil {
 		c.t.Fatal(err)
 	}
@@ -46,18 +47,22 @@ func TestNewEpochTruncatesTheLog(t *testing.T) {
 			if _, err := m.AppendBatch(t.Context(), signed[number]); err != nil {
 				t.Fatal(err)
 			}
+
 			time.Sleep(2 * time.Second)
 		}
+
 		c.newEpoch(own, at[2])
 		leaves, err := m.Leaves(own, 0, 10, 1<<20)
 		if err != nil || len(leaves) != 4 {
 			t.Fatalf("log after a new epoch = %d leaves, %v, want 4", len(leaves), err)
 		}
+
 		for i, want := range []uint64{0, 1, 2, 3} {
 			if leaf := consensustest.Must(statuslog.ReadLeaf(leaves[i])); leaf.Position != want {
 				t.Errorf("leaf %d after a new epoch stands at position %d, want %d", i, leaf.Position, want)
 			}
 		}
+
 		checkEvents(t, m, own, consensustest.Revoked("1"), 1)
 		checkEvents(t, m, own, consensustest.Revoked("2"), 1)
 		old := m.View().Provinces[own].Head
@@ -69,22 +74,27 @@ func TestNewEpochTruncatesTheLog(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		receipt, err := m.AppendBatch(t.Context(), signed[2])
 		if err != nil || receipt.Position != 2 || receipt.Leaf != 2 {
 			t.Errorf("AppendBatch(again) = %+v, %v, want position 2 of leaf 2", receipt, err)
 		}
+
 		receipt, err = m.AppendBatch(t.Context(), p.Batch(5, consensustest.Revoked("4")))
 		if err != nil || receipt.Position != 4 || receipt.Leaf != 4 {
 			t.Errorf("AppendBatch(the next) = %+v, %v, want position 4 of leaf 4", receipt, err)
 		}
+
 		c.eventually("a head of epoch 2", func() bool {
 			h := m.View().Provinces[own].Head
 			return h.Epoch == 2 && h.Log.Size == 5
 		})
+
 		if h := m.View().Provinces[own].Head; h.Sequence > 3 || h.Issued < old.Issued {
 			t.Errorf("head of epoch 2 = %d issued %s, want a low number, not before %s",
 				h.Sequence, h.Issued, old.Issued)
 		}
+
 		c.newEpoch(own, at[0])
 		c.settle()
 		for _, member := range c.nodes {
@@ -93,7 +103,9 @@ func TestNewEpochTruncatesTheLog(t *testing.T) {
 					member.id, log.Size, log.End)
 			}
 		}
+
 		checkEvents(t, m, own, consensustest.Revoked("4"), 1)
+
 		// A restarted node reads the same.
 		c.stop(c.nodes[2])
 		c.start(c.nodes[2])
@@ -112,6 +124,7 @@ func TestNewEpochWithAnotherLogStops(t *testing.T) {
 		if _, err := m.AppendBatch(t.Context(), p.Batch(1, consensustest.Revoked("a"))); err != nil {
 			t.Fatal(err)
 		}
+
 		before := logOf(c.published(), own)
 		c.newEpoch(own, national.LogState{Size: 1, Root: trust.Digest{9}})
 		err := m.PublishList(t.Context(), p.NextList(func(l *list.List) {
@@ -122,24 +135,30 @@ func TestNewEpochWithAnotherLogStops(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if _, err := m.AppendBatch(t.Context(), p.Batch(2, consensustest.Revoked("b"))); codeOf(err) != trust.NotReady {
 			t.Errorf("AppendBatch() = %v, want %s", err, trust.NotReady)
 		}
+
 		time.Sleep(time.Minute)
 		if h := m.View().Provinces[own].Head; h.Epoch != 1 {
 			t.Errorf("a head of epoch %d was signed, want none", h.Epoch)
 		}
+
 		if got := logOf(m, own); got != before {
 			t.Errorf("log = %+v, want it kept as %+v", got, before)
 		}
+
 		if !m.View().Provinces[own].Diverged {
 			t.Error("Diverged of the own province = false, want true: operators have to see it")
 		}
+
 		// Another epoch that names the actual log resolves it.
 		c.newEpoch(own, before)
 		if m.View().Provinces[own].Diverged {
 			t.Error("Diverged after an epoch that names the own log = true, want false")
 		}
+
 		err = m.PublishList(t.Context(), p.NextList(func(l *list.List) {
 			l.Epoch = 3
 			l.Number = 1
@@ -148,9 +167,11 @@ func TestNewEpochWithAnotherLogStops(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if r, err := m.AppendBatch(t.Context(), p.Batch(2, consensustest.Revoked("b"))); err != nil || r.Position != 1 {
 			t.Errorf("AppendBatch() = %+v, %v, want position 1", r, err)
 		}
+
 		c.checkEqual()
 	})
 }
@@ -168,6 +189,7 @@ func TestNewEpochDropsAForeignLog(t *testing.T) {
 		if err := m.AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
 			t.Fatal(err)
 		}
+
 		time.Sleep(time.Second)
 		other := p.Restart()
 		other.Append(now(), other.Batch(1, consensustest.Revoked("b")))
@@ -176,18 +198,22 @@ func TestNewEpochDropsAForeignLog(t *testing.T) {
 		if got := logOf(m, foreign); got.Size != 0 {
 			t.Errorf("log of a province whose log is another one = %d leaves, want 0", got.Size)
 		}
+
 		if got := m.View().Age(foreign, now()); got.Freshness != registry.Unavailable {
 			t.Errorf("a province without its log is %s, want unavailable: its revocations are not here", got.Freshness)
 		}
+
 		l = other.NextList(func(l *list.List) {
 			l.Epoch = 2
 			l.Number = 1
 			l.Previous = trust.Digest{}
 		})
+
 		other.NextHead(now(), nil)
 		if err := m.AcceptUpdate(t.Context(), update(other, l, 0)); err != nil {
 			t.Fatal(err)
 		}
+
 		checkEvents(t, m, foreign, consensustest.Revoked("a"), 0)
 		checkEvents(t, m, foreign, consensustest.Revoked("b"), 1)
 		c.checkEqual()

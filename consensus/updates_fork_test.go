@@ -27,6 +27,7 @@ func TestForkIsKeptAndExported(t *testing.T) {
 		if err := m.AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
 			t.Fatal(err)
 		}
+
 		mine := p.Leaves
 		time.Sleep(time.Second)
 		p.Restart()
@@ -48,14 +49,17 @@ func TestForkIsKeptAndExported(t *testing.T) {
 		if got := codeOf(m.AcceptProof(t.Context(), moved)); got != trust.Malformed && got != trust.RootMismatch {
 			t.Errorf("AcceptProof(a fork that proves nothing) = %q, want a refusal of the fork", got)
 		}
+
 		if m.View().Provinces[foreign].Equivocation != nil {
 			t.Fatal("a fork that proves nothing was kept")
 		}
+
 		for range 2 {
 			if err := m.AcceptProof(t.Context(), proof); err != nil {
 				t.Errorf("AcceptProof(a fork) = %v, want no error", err)
 			}
 		}
+
 		c.checkEqual()
 		c.stop(c.nodes[2])
 		c.start(c.nodes[2])
@@ -66,23 +70,28 @@ func TestForkIsKeptAndExported(t *testing.T) {
 				t.Errorf("evidence on %s = %+v, want the fork under the first head", m.id, v.Equivocation)
 			}
 		}
+
 		list1 := c.world.National()
 		state := national.LogState{Size: 1, Root: statuslogtest.Side(t, mine).Log.Root}
 		c.newEpoch(foreign, state)
 		c.settle()
 		d := m.ReadTx()
 		defer d.Close()
+
 		if d.View.Provinces[foreign].Equivocation != nil {
 			t.Error("the province counts as contradicting itself in its new epoch")
 		}
+
 		f, err := d.Evidence()
 		if err != nil || len(f.Proofs) != 1 || f.Proofs[0].Kind != evidence.Leaves {
 			t.Fatalf("Evidence() = %+v, %v, want the proof of the old epoch", f, err)
 		}
+
 		read, err := evidence.Read(consensustest.Must(f.Marshal()))
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if why, err := read.Proofs[0].Check(list1); err != nil || why == "" {
 			t.Errorf("Check(the exported proof) = %q, %v, want it to hold under the national list alone", why, err)
 		}
@@ -110,12 +119,15 @@ func TestProofIsAcceptedFromAnotherCluster(t *testing.T) {
 		if got := codeOf(m.AcceptProof(t.Context(), proof)); got != trust.Incomplete {
 			t.Errorf("AcceptProof() with no head = %q, want %q", got, trust.Incomplete)
 		}
+
 		if err := m.AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
 			t.Fatal(err)
 		}
+
 		if got := m.View().Provinces[foreign].Head.Digest; got != third.Digest {
 			t.Fatalf("held is head %s, want the third", got.Short())
 		}
+
 		stranger := consensustest.Must(double.Sign(c.world.Provinces[own].HeadKey()))
 		otherEpoch := func(change func(*head.Head)) []byte {
 			h := double
@@ -123,6 +135,7 @@ func TestProofIsAcceptedFromAnotherCluster(t *testing.T) {
 			change(&h)
 			return consensustest.Must(h.Sign(p.HeadKey()))
 		}
+
 		for name, test := range map[string]struct {
 			proof evidence.Proof
 			want  trust.RefusalCode
@@ -154,12 +167,15 @@ func TestProofIsAcceptedFromAnotherCluster(t *testing.T) {
 				t.Errorf("AcceptProof(%s) = %q, want %q", name, got, test.want)
 			}
 		}
+
 		if m.View().Provinces[foreign].Equivocation != nil {
 			t.Fatal("a proof that was refused was kept")
 		}
+
 		if err := m.AcceptProof(t.Context(), proof); err != nil {
 			t.Fatal(err)
 		}
+
 		c.settle()
 		c.checkEqual()
 		for _, m := range c.nodes {
@@ -167,6 +183,7 @@ func TestProofIsAcceptedFromAnotherCluster(t *testing.T) {
 				t.Errorf("evidence on %s = %+v, want the proof under the third head", m.id, v.Equivocation)
 			}
 		}
+
 		time.Sleep(time.Second)
 		p.NextHead(now(), nil)
 		if got := codeOf(m.AcceptUpdate(t.Context(), update(p, nil, 1))); got != trust.Equivocation {

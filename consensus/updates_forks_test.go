@@ -16,6 +16,7 @@ func (c *cluster) accept(lists ...*national.Document) error {
 	for _, d := range lists {
 		raws = append(raws, d.Raw)
 	}
+
 	return c.leader().AcceptNational(c.t.Context(), raws)
 }
 
@@ -31,11 +32,13 @@ func (c *cluster) checkForks(when string, proofs int, contested bool) {
 	c.t.Helper()
 	d := c.leader().ReadTx()
 	defer d.Close()
+
 	file := consensustest.Must(d.Evidence())
 	if len(file.Proofs) != proofs || d.View.Contested != contested {
 		c.t.Errorf("%s: %d proofs, contested %v, want %d and %v",
 			when, len(file.Proofs), d.View.Contested, proofs, contested)
 	}
+
 	for _, proof := range file.Proofs {
 		if _, err := proof.Check(c.world.Chain[0]); err != nil {
 			c.t.Errorf("%s: Check() = %v", when, err)
@@ -51,9 +54,11 @@ func TestNationalForkIsKeptAtAnySequence(t *testing.T) {
 		branch := func(of *national.Document, name string) *national.Document {
 			return w.Successor(of, func(l *national.List) { l.Operator = name })
 		}
+
 		for range 3 {
 			c.mustAccept(w.NextNational(nil))
 		}
+
 		two := branch(w.Chain[0], "other")
 		half := consensustest.Must(national.Read(consensustest.Must(two.List.Sign(w.NationalKeys[0]))))
 		wantCode(t, "a rival with one signature of two", c.accept(half), trust.ThresholdMissed)

@@ -21,6 +21,7 @@ func TestLogIsNotFilledWithTheHeadKeyAlone(t *testing.T) {
 	kept := accept.UnauthenticatedBurst
 	accept.UnauthenticatedBurst = 20 << 10
 	defer func() { accept.UnauthenticatedBurst = kept }()
+
 	const many = 200 // leaves, of about 300 bytes
 	batch := func(p *consensustest.Province, key string, i int) []byte {
 		b := statuslog.Batch{
@@ -34,8 +35,10 @@ func TestLogIsNotFilledWithTheHeadKeyAlone(t *testing.T) {
 		if key != "" {
 			signer = consensustest.Key(key)
 		}
+
 		return consensustest.Must(b.Sign(signer))
 	}
+
 	for _, test := range []struct {
 		name string
 		next func(p *consensustest.Province, i int) []byte
@@ -58,6 +61,7 @@ func TestLogIsNotFilledWithTheHeadKeyAlone(t *testing.T) {
 			if i == 0 {
 				return batch(p, "", many)
 			}
+
 			return consensustest.Must(statuslog.ReadLeaf(p.Leaves[many])).Signed
 		}, trust.UnauthenticatedLeaves},
 		{
@@ -75,29 +79,36 @@ func TestLogIsNotFilledWithTheHeadKeyAlone(t *testing.T) {
 				for i := range many {
 					p.Append(now(), batch(p, "", i))
 				}
+
 				p.NextHead(now(), nil)
 				m := c.leader()
 				if err := m.AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
 					t.Fatal(err)
 				}
+
 				time.Sleep(time.Second)
 				for i := range many {
 					p.Append(now(), test.next(p, i))
 				}
+
 				p.NextHead(now(), nil)
 				u := update(p, nil, many)
 				if got := codeOf(m.AcceptUpdate(t.Context(), u)); got != test.want {
 					t.Errorf("AcceptUpdate() = %q, want %q", got, test.want)
 				}
+
 				if test.want == "" {
 					return
 				}
+
 				if got := codeOf(m.StageLeaves(t.Context(), u)); got != test.want {
 					t.Errorf("StageLeaves() = %q, want %q", got, test.want)
 				}
+
 				if v := m.View().Provinces[foreign]; v.Log.Size != many || v.Staged.Size != 0 {
 					t.Errorf("held %d leaves, staged up to %d; want %d and none", v.Log.Size, v.Staged.Size, many)
 				}
+
 				few := stretch(u, p, many, many+10)
 				if err := m.StageLeaves(t.Context(), few); err != nil {
 					t.Errorf("StageLeaves(a few) = %v, want them taken", err)

@@ -26,15 +26,18 @@ func TestLeavesAreMarkedInParts(t *testing.T) {
 			cfg.Judge = func(command any) error {
 				mu.Lock()
 				defer mu.Unlock()
+
 				switch x := command.(type) {
 				case *state.MarkLeaves:
 					marked = append(marked, len(x.Verified))
 				case *state.AcceptUpdate:
 					marked = append(marked, len(x.Verified))
 				}
+
 				return nil
 			}
 		})
+
 		c.begin()
 		p := c.world.Provinces[foreign]
 		late := consensustest.Key("late")
@@ -49,26 +52,32 @@ func TestLeavesAreMarkedInParts(t *testing.T) {
 			}
 			p.Append(now(), consensustest.Must(batch.Sign(late)))
 		}
+
 		p.NextHead(now(), nil)
 		m := c.leader()
 		if err := m.AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
 			t.Fatal(err)
 		}
+
 		time.Sleep(time.Second)
 		l = p.NextList(func(l *list.List) {
 			a := &l.Anchors[1]
 			a.StatusKeys = append(append([]list.StatusKey{}, a.StatusKeys...), list.StatusKey{Key: late.Public()})
 		})
+
 		p.NextHead(now(), nil)
 		if err := m.AcceptUpdate(t.Context(), update(p, l, leaves)); err != nil {
 			t.Fatal(err)
 		}
+
 		if want := []int{0, state.MaxVerifiedLeaves, 100}; !slices.Equal(marked, want) {
 			t.Errorf("commands mark %d leaves, want %d", marked, want)
 		}
+
 		if n := len(m.View().Provinces[foreign].NotCounting); n != 0 {
 			t.Errorf("%d leaves do not count, want none", n)
 		}
+
 		for _, number := range []int{0, state.MaxVerifiedLeaves - 1, state.MaxVerifiedLeaves, leaves - 1} {
 			checkEvents(t, m, foreign, consensustest.Revoked(fmt.Sprint(number)), 1)
 		}
@@ -89,11 +98,14 @@ func TestLargeLogIsStaged(t *testing.T) {
 				e.Reason = "a reason that is long enough to fill the batch with bytes, 中文 included, up to about two hundred bytes each"
 				events = append(events, e)
 			}
+
 			p.Append(now(), p.Batch(number+1, events...))
 		}
+
 		p.NextHead(now(), nil)
 		m := c.leader()
 		u := update(p, l, 0)
+
 		// Stage the start of a log that is never completed.
 		wrong := statuslog.Leaf{
 			Position: 0,
@@ -105,13 +117,16 @@ func TestLargeLogIsStaged(t *testing.T) {
 		if err := m.StageLeaves(t.Context(), piece); err != nil {
 			t.Fatal(err)
 		}
+
 		checkEvents(t, m, foreign, consensustest.Revoked("wrong"), 0)
 		if err := m.AcceptUpdate(t.Context(), u); err != nil {
 			t.Fatal(err)
 		}
+
 		if got := m.View().Provinces[foreign].Log.Size; got != 20 {
 			t.Errorf("log size = %d, want 20", got)
 		}
+
 		checkEvents(t, m, foreign, consensustest.Revoked("19 2499"), 1)
 		checkEvents(t, m, foreign, consensustest.Revoked("wrong"), 0)
 		c.checkEqual()

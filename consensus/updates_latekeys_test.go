@@ -34,21 +34,25 @@ func TestLeafCountsOnceItsKeyIsListed(t *testing.T) {
 		if err := m.AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
 			t.Fatal(err)
 		}
+
 		checkEvents(t, m, foreign, event, 0)
 		got := m.View().Provinces[foreign].NotCounting
 		want := (registry.Uncounted{{Why: string(statuslog.NoKey)}})
 		if !slices.Equal(got, want) {
 			t.Errorf("NotCounting = %v, want %v", got, want)
 		}
+
 		time.Sleep(time.Second)
 		l = p.NextList(func(l *list.List) {
 			a := &l.Anchors[1]
 			a.StatusKeys = append(append([]list.StatusKey{}, a.StatusKeys...), list.StatusKey{Key: late.Public()})
 		})
+
 		p.NextHead(now(), nil)
 		if err := m.AcceptUpdate(t.Context(), update(p, l, 1)); err != nil {
 			t.Fatal(err)
 		}
+
 		checkEvents(t, m, foreign, event, 1)
 		time.Sleep(time.Second)
 		l = p.NextList(func(l *list.List) {
@@ -56,16 +60,19 @@ func TestLeafCountsOnceItsKeyIsListed(t *testing.T) {
 			keys[1] = list.StatusKey{Key: late.Public(), From: 5} // its span no longer holds position 0
 			l.Anchors[1].StatusKeys = keys
 		})
+
 		p.NextHead(now(), nil)
 		if err := m.AcceptUpdate(t.Context(), update(p, l, 1)); err != nil {
 			t.Fatal(err)
 		}
+
 		checkEvents(t, m, foreign, event, 0)
 		c.checkEqual()
 		for _, m := range c.nodes { // memory follows from the database alone
 			c.stop(m)
 			c.start(m)
 		}
+
 		checkEvents(t, c.nodes[0], foreign, event, 0)
 	})
 }

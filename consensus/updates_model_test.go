@@ -73,11 +73,13 @@ func newModel(t *testing.T) *model {
 			update: registry.Update{Province: foreign, Head: h, List: l.Raw, Leaves: p.Leaves[:size]},
 		})
 	}
+
 	publish := func(change func(*list.List)) *list.Document {
 		l := p.NextList(change)
 		m.lists[l.Digest] = true
 		return l
 	}
+
 	one := publish(nil)
 	p.Append(consensustest.Start+1, p.Batch(1, consensustest.Revoked("a")))
 	m.roots[p.Tree.Root()] = true
@@ -94,6 +96,7 @@ func newModel(t *testing.T) *model {
 		change(&h)
 		return consensustest.Must(h.Sign(p.HeadKey()))
 	}
+
 	update("head 4", sign(second.Head, func(h *head.Head) {
 		h.Sequence = 4
 		h.Issued = h.Issued + 2
@@ -106,21 +109,25 @@ func newModel(t *testing.T) *model {
 		h.TrustList = first.TrustList
 		h.Issued++
 	}), one, 2, false)
+
 	update("head 3 with the log before", sign(second.Head, func(h *head.Head) {
 		h.Sequence = 3
 		h.Log = first.Log
 		h.Issued++
 	}), two, 1, false)
+
 	update("a head far ahead", sign(second.Head, func(h *head.Head) { h.Sequence = 1 << 40 }), two, 2, false)
 	update("a head of the next year", sign(second.Head, func(h *head.Head) {
 		h.Sequence = 3
 		h.Issued = h.Issued + 31_536_000
 	}), two, 2, false)
+
 	update("a head of an epoch to come", sign(second.Head, func(h *head.Head) { h.Epoch = 3 }), two, 2, false)
 	update("head 3 with a list of its own", sign(second.Head, func(h *head.Head) {
 		h.Sequence = 3
 		h.TrustList = forged(p, two)
 	}), two, 2, false)
+
 	update("head 2 with another list", second.Raw, one, 2, false)
 	update("head 2 without its last leaf", second.Raw, two, 1, false)
 	stranger := second.Head
@@ -137,6 +144,7 @@ func newModel(t *testing.T) *model {
 	lists := func(name string, honest bool, docs ...*national.Document) {
 		m.deliveries = append(m.deliveries, delivery{name: name, honest: honest, national: docs})
 	}
+
 	w.NextNational(func(l *national.List) { l.Operator = "two" })
 	rival := w.Rival(func(l *national.List) { l.Operator = "rival" })
 	w.NextNational(func(l *national.List) {
@@ -147,6 +155,7 @@ func newModel(t *testing.T) *model {
 			}
 		}
 	})
+
 	unsigned := w.Chain[1].List
 	unsigned.Operator = "unsigned"
 	poor := consensustest.Must(national.Read(consensustest.Must(unsigned.Sign(consensustest.Key("national 0")))))
@@ -167,12 +176,14 @@ func newModel(t *testing.T) *model {
 	for _, leaf := range p.Leaves {
 		p.Tree.Append(leaf)
 	}
+
 	m.roots[p.Tree.Root()] = true
 	three := publish(func(l *list.List) {
 		l.Epoch = 2
 		l.Number = 1
 		l.Previous = trust.Digest{}
 	})
+
 	third := p.NextHead(consensustest.Start+40, nil)
 	update("head 1 of epoch 2", third.Raw, three, 2, true)
 	return m
@@ -190,22 +201,27 @@ func (m *model) open(held map[string][]byte) (*store.Store, *state.Machine) {
 	if err != nil {
 		m.t.Fatal(err)
 	}
+
 	b := s.NewBatch()
 	for key, value := range held {
 		b.Set([]byte(key), value)
 	}
+
 	if err := b.Commit(); err != nil {
 		m.t.Fatal(err)
 	}
+
 	v, err := s.View()
 	if err != nil {
 		m.t.Fatal(err)
 	}
 	defer v.Close()
+
 	machine, err := state.Load(own, v)
 	if err != nil {
 		m.t.Fatal(err)
 	}
+
 	return s, machine
 }
 
@@ -218,15 +234,18 @@ func (m *model) step(
 	m.t.Helper()
 	s, machine := m.open(from.held)
 	defer s.Close()
+
 	v, err := s.View()
 	if err != nil {
 		m.t.Fatal(err)
 	}
 	defer v.Close()
+
 	from.view = machine.View()
 	if got := summary(from.view); got != from.key {
 		m.t.Fatalf("the state in memory was %s, the one read back is %s", from.key, got)
 	}
+
 	d := state.ReadTxOf(from.view, v)
 	for _, what := range m.deliveries {
 		body, err := m.verify(d, what)
@@ -237,6 +256,7 @@ func (m *model) step(
 				found = append(found, to)
 			}
 		}
+
 		from.next = append(from.next, to.key)
 		switch code := codeOf(err); code {
 		case "":
@@ -245,8 +265,10 @@ func (m *model) step(
 		default:
 			refused[code]++
 		}
+
 		m.check(from, to, what, err)
 	}
+
 	return found
 }
 
@@ -255,18 +277,22 @@ func (m *model) apply(from *modelState, body any) (*modelState, error) {
 	m.t.Helper()
 	s, machine := m.open(from.held)
 	defer s.Close()
+
 	command, err := state.Encode(body)
 	if err != nil {
 		m.t.Fatal(err)
 	}
+
 	b := s.NewBatch()
 	reply, err := machine.Apply(b, machine.AppliedIndex()+1, 1, command)
 	if err != nil {
 		m.t.Fatal(err)
 	}
+
 	if err := b.Commit(); err != nil {
 		m.t.Fatal(err)
 	}
+
 	to := &modelState{view: machine.View(), held: map[string][]byte{}}
 	to.key = summary(to.view)
 	v, err := s.View()
@@ -274,6 +300,7 @@ func (m *model) apply(from *modelState, body any) (*modelState, error) {
 		m.t.Fatal(err)
 	}
 	defer v.Close()
+
 	err = v.Scan([]byte{0}, []byte{0xff}, func(key, value []byte) error {
 		to.held[string(key)] = append([]byte(nil), value...)
 		return nil
@@ -281,6 +308,7 @@ func (m *model) apply(from *modelState, body any) (*modelState, error) {
 	if err != nil {
 		m.t.Fatal(err)
 	}
+
 	return to, reply.Err()
 }
 
@@ -289,6 +317,7 @@ func (m *model) verify(d *ReadTx, what delivery) (any, error) {
 	if what.national != nil {
 		return m.verifier.VerifyNational(m.t.Context(), d, what.national)
 	}
+
 	return m.verifier.VerifyUpdate(m.t.Context(), d, what.update, what.head, what.list)
 }
 
@@ -297,18 +326,22 @@ func summary(v *registry.View) string {
 	if v.National == nil {
 		return "nothing"
 	}
+
 	text := fmt.Sprintf("national %d %s contested %v", v.National.Sequence, v.National.Digest.Short(), v.Contested)
 	p := v.Provinces[foreign]
 	if p.Head != nil {
 		text += fmt.Sprintf(" head %d.%d %s", p.Head.Epoch, p.Head.Sequence, p.Head.Digest.Short())
 	}
+
 	if p.List != nil {
 		text += fmt.Sprintf(" list %d.%d %s", p.List.Epoch, p.List.Number, p.List.Digest.Short())
 	}
+
 	text += fmt.Sprintf(" log %d %s to %d shrunk %q", p.Log.Size, p.Log.Root.Short(), p.Log.End, p.Shrunk)
 	if e := p.Equivocation; e != nil {
 		text += fmt.Sprintf(" proof %s %s", e.A.Digest.Short(), e.B.Digest.Short())
 	}
+
 	return text
 }
 
@@ -318,9 +351,11 @@ func (m *model) check(from, to *modelState, d delivery, err error) {
 	fail := func(format string, args ...any) {
 		m.t.Errorf("%s\n  from %s\n  to   %s: %s", d.name, from.key, to.key, fmt.Sprintf(format, args...))
 	}
+
 	if to.view == nil || to.view.National == nil {
 		return
 	}
+
 	if from.view != nil && from.view.National != nil {
 		a := from.view
 		b := to.view
@@ -328,6 +363,7 @@ func (m *model) check(from, to *modelState, d delivery, err error) {
 			(b.National.Sequence == a.National.Sequence && b.National.Digest != a.National.Digest) {
 			fail("the national list fell, or was replaced under its number")
 		}
+
 		was := a.Provinces[foreign]
 		is := b.Provinces[foreign]
 		if was.Head != nil &&
@@ -336,33 +372,42 @@ func (m *model) check(from, to *modelState, d delivery, err error) {
 				(is.Head.Epoch == was.Head.Epoch && is.Head.Sequence < was.Head.Sequence)) {
 			fail("the head was rolled back")
 		}
+
 		same := is.Entry.Epoch == was.Entry.Epoch
 		if same && (is.Log.Size < was.Log.Size || is.Log.End < was.Log.End) {
 			fail("the log shrank within an epoch")
 		}
+
 		if same && was.List != nil && is.List.Epoch == was.List.Epoch && is.List.Number < was.List.Number {
 			fail("the trust list was rolled back")
 		}
+
 		if was.Equivocation != nil && same && (is.Equivocation == nil || is.Head.Digest != was.Head.Digest) {
 			fail("a contradiction was forgotten, or a head accepted after it")
 		}
+
 		if err != nil && is.Head != was.Head && is.Head.Digest != was.Head.Digest {
 			fail("what was refused (%v) changed the head", err)
 		}
 	}
+
 	p := to.view.Provinces[foreign]
 	if p.Head == nil {
 		if p.List != nil || p.Log.Size > 0 {
 			fail("a list or leaves without a head")
 		}
+
 		return
 	}
+
 	if !m.lists[p.List.Digest] || p.List.Digest != p.Head.TrustList.Digest {
 		fail("a list that was never published, or is not the one that the head pins")
 	}
+
 	if !m.roots[p.Log.Root] {
 		fail("a log that was never published")
 	}
+
 	if p.Head.Epoch == p.Entry.Epoch && p.Log.Root != p.Head.Log.Root {
 		fail("another log than the head pins")
 	}
@@ -382,9 +427,11 @@ func TestModelOfAcceptance(t *testing.T) {
 			t.Fatalf("%d states and no end", len(states))
 		}
 	}
+
 	if t.Failed() {
 		return
 	}
+
 	for _, want := range []trust.RefusalCode{
 		trust.NotReady, trust.Rollback, trust.FastForward, trust.FromFuture, trust.WrongEpoch,
 		trust.Equivocation, trust.UnknownKey, trust.ThresholdMissed, trust.DigestMismatch, trust.RootMismatch,
@@ -394,6 +441,7 @@ func TestModelOfAcceptance(t *testing.T) {
 			t.Errorf("nothing was ever refused with %s: the model does not reach that rule", want)
 		}
 	}
+
 	ends := map[string]bool{}
 	for _, from := range states {
 		at := from
@@ -404,14 +452,18 @@ func TestModelOfAcceptance(t *testing.T) {
 				}
 			}
 		}
+
 		if n := at.view.National; n.Sequence == 2 && n.Operator == "rival" {
 			continue // a cluster that accepted the rival first needs a new pin
 		}
+
 		// only a change of keys ends a contest
 		ends[strings.Replace(at.key, "contested true", "contested false", 1)] = true
 	}
+
 	if len(ends) != 1 {
 		t.Errorf("honest deliveries end in %d states, want one: %v", len(ends), ends)
 	}
+
 	t.Logf("%d states, %d deliveries, refusals %v", len(states), len(states)*len(m.deliveries), refused)
 }

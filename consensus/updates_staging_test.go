@@ -36,6 +36,7 @@ func treeOf(p *consensustest.Province, n int) *statuslog.Tree {
 	for _, l := range p.Leaves[:n] {
 		t.Append(l)
 	}
+
 	return t
 }
 
@@ -54,26 +55,32 @@ func TestStagedLeavesStay(t *testing.T) {
 		if err := m.StageLeaves(t.Context(), stretch(u, p, 0, 9)); err != nil {
 			t.Fatal(err)
 		}
+
 		// A second node of the cluster has fetched part of it, too.
 		if err := c.follower().StageLeaves(t.Context(), stretch(u, p, 5, 13)); err != nil {
 			t.Fatal(err)
 		}
+
 		if err := c.follower().StageLeaves(t.Context(), stretch(u, p, 2, 7)); err != nil {
 			t.Fatal(err)
 		}
+
 		if got := codeOf(m.StageLeaves(t.Context(), stretch(u, p, 14, 16))); got != trust.Incomplete {
 			t.Errorf("StageLeaves(beyond a gap) = %q, want %q", got, trust.Incomplete)
 		}
+
 		wrong := stretch(u, p, 12, 14)
 		wrong.Leaves = [][]byte{p.Leaves[13], p.Leaves[12]}
 		if got := codeOf(m.StageLeaves(t.Context(), wrong)); got != trust.RootMismatch {
 			t.Errorf("StageLeaves(another leaf than the one staged) = %q, want %q", got, trust.RootMismatch)
 		}
+
 		c.settle()
 		want := registry.LogInfo{Size: 13, Root: treeOf(p, 13).Root()}
 		if got := staged(m); got != want {
 			t.Fatalf("staged = %d leaves, root %s; want %d, %s", got.Size, got.Root, want.Size, want.Root)
 		}
+
 		c.stop(m) // the leader stops
 		next := c.leader()
 		c.start(m)
@@ -81,6 +88,7 @@ func TestStagedLeavesStay(t *testing.T) {
 		if got := staged(m); got != want {
 			t.Errorf("staged after a restart = %+v, want %+v", got, want)
 		}
+
 		time.Sleep(time.Minute)
 		second := p.NextList(func(l *list.List) {
 			a := &l.Anchors[1]
@@ -88,6 +96,7 @@ func TestStagedLeavesStay(t *testing.T) {
 				Key: consensustest.Key("late").Public(),
 			})
 		})
+
 		late := statuslog.Batch{
 			Province:  foreign,
 			Authority: consensustest.Police,
@@ -102,16 +111,20 @@ func TestStagedLeavesStay(t *testing.T) {
 		if err := next.StageLeaves(t.Context(), stretch(u, p, 13, 18)); err != nil {
 			t.Fatal(err)
 		}
+
 		if err := next.AcceptUpdate(t.Context(), stretch(u, p, 18, 26)); err != nil {
 			t.Fatal(err)
 		}
+
 		for _, handle := range []string{"1", "10", "14", "20", "late", "26"} {
 			checkEvents(t, next, foreign, consensustest.Revoked(handle), 1)
 		}
+
 		if v := next.View().Provinces[foreign]; v.Log.Size != 26 || v.Staged.Size != 0 || len(v.NotCounting) != 0 {
 			t.Errorf("log of %d leaves, %d staged, %d not counting; want 26, 0, 0",
 				v.Log.Size, v.Staged.Size, len(v.NotCounting))
 		}
+
 		c.checkEqual()
 	})
 }
@@ -136,6 +149,7 @@ func TestStagedLeafCountsUnderTheListInForce(t *testing.T) {
 		if err := m.StageLeaves(t.Context(), update(p, first, 0)); err != nil {
 			t.Fatal(err)
 		}
+
 		time.Sleep(time.Minute)
 		second := p.NextList(func(l *list.List) {
 			a := &l.Anchors[1]
@@ -143,10 +157,12 @@ func TestStagedLeafCountsUnderTheListInForce(t *testing.T) {
 				Key: consensustest.Key("late").Public(),
 			})
 		})
+
 		p.NextHead(now(), nil)
 		if err := m.AcceptUpdate(t.Context(), update(p, second, 1)); err != nil {
 			t.Fatal(err)
 		}
+
 		checkEvents(t, m, foreign, consensustest.Revoked("a"), 1)
 	})
 }
@@ -168,12 +184,14 @@ func TestHeadWithinWhatIsStaged(t *testing.T) {
 				for i := range 10 {
 					p.Append(issued+recorded, p.Batch(uint64(22+i), consensustest.Revoked(fmt.Sprint(22+i))))
 				}
+
 				p.NextHead(now(), nil)
 				m := c.leader()
 				u := update(p, l, 0)
 				if err := m.StageLeaves(t.Context(), stretch(u, p, 0, 30)); err != nil {
 					t.Fatal(err)
 				}
+
 				first := u
 				first.Head = lower.Raw
 				first.From = 21
@@ -181,10 +199,12 @@ func TestHeadWithinWhatIsStaged(t *testing.T) {
 				if err := m.AcceptUpdate(t.Context(), first); err != nil {
 					t.Fatal(err)
 				}
+
 				v := m.View().Provinces[foreign]
 				if v.Log.Size != 21 || v.Log.Root != treeOf(p, 21).Root() {
 					t.Errorf("log = %d leaves, root %s; want 21, %s", v.Log.Size, v.Log.Root, treeOf(p, 21).Root())
 				}
+
 				checkEvents(t, m, foreign, consensustest.Revoked("21"), 1)
 				checkEvents(t, m, foreign, consensustest.Revoked("22"), 0)
 				if recorded < 0 {
@@ -192,18 +212,23 @@ func TestHeadWithinWhatIsStaged(t *testing.T) {
 						t.Errorf("staged = %d leaves, want none: they are older than the head that lacks them",
 							v.Staged.Size)
 					}
+
 					if got := codeOf(m.AcceptUpdate(t.Context(), stretch(u, p, 21, 31))); got != trust.Rollback {
 						t.Errorf("AcceptUpdate(leaves older than the head that lacked them) = %q, want %q",
 							got, trust.Rollback)
 					}
+
 					return
 				}
+
 				if v.Staged.Size != 30 || v.Staged.Root != treeOf(p, 30).Root() {
 					t.Errorf("staged = %d leaves, want 30 with their root", v.Staged.Size)
 				}
+
 				if err := m.AcceptUpdate(t.Context(), stretch(u, p, 30, 31)); err != nil {
 					t.Fatal(err)
 				}
+
 				checkEvents(t, m, foreign, consensustest.Revoked("31"), 1)
 				c.checkEqual()
 			})
@@ -234,14 +259,18 @@ func TestStagedLeavesOfAnotherLogAreDeleted(t *testing.T) {
 				}.Marshal(),
 			)
 		}
+
 		if err := m.StageLeaves(t.Context(), other); err != nil {
 			t.Fatal(err)
 		}
+
 		if err := m.AcceptUpdate(t.Context(), u); err != nil {
 			t.Fatal(err)
 		}
+
 		checkEvents(t, m, foreign, consensustest.Revoked("20"), 1)
 		checkEvents(t, m, foreign, consensustest.Revoked("other 3"), 0)
+
 		// Without leaves, all is dropped.
 		time.Sleep(time.Minute)
 		grow(p, 3)
@@ -250,13 +279,16 @@ func TestStagedLeavesOfAnotherLogAreDeleted(t *testing.T) {
 		if err := m.StageLeaves(t.Context(), stretch(u, p, 20, 22)); err != nil {
 			t.Fatal(err)
 		}
+
 		before := m.digest(t)
 		if err := m.StageLeaves(t.Context(), stretch(u, p, 20, 20)); err != nil {
 			t.Fatal(err)
 		}
+
 		if staged(m).Size != 0 || m.digest(t) == before {
 			t.Errorf("staged = %d leaves after a call without leaves, want none", staged(m).Size)
 		}
+
 		if err := m.AcceptUpdate(t.Context(), u); err != nil {
 			t.Fatal(err)
 		}
@@ -277,12 +309,15 @@ func TestSubtreesServed(t *testing.T) {
 		if err := m.StageLeaves(t.Context(), stretch(u, p, 0, 19)); err != nil {
 			t.Fatal(err)
 		}
+
 		if s, err := m.Subtree(foreign, 16, 2, 0, 1<<20); s != nil || err != nil {
 			t.Errorf("Subtree of staged leaves = %v, %v; want none", s, err)
 		}
+
 		if err := m.AcceptUpdate(t.Context(), stretch(u, p, 19, 45)); err != nil {
 			t.Fatal(err)
 		}
+
 		for i := range 21 {
 			_, err := m.AppendBatch(
 				t.Context(),
@@ -292,20 +327,24 @@ func TestSubtreesServed(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		for code, size := range map[trust.Province]uint64{foreign: 45, own: 21} {
 			leaves, err := m.Leaves(code, 0, size, 1<<20)
 			if err != nil || uint64(len(leaves)) != size {
 				t.Fatalf("Leaves(%s) = %d, %v; want %d", code, len(leaves), err, size)
 			}
+
 			tree := statuslog.NewTree()
 			for at := uint64(1); at <= size; at++ {
 				tree.Append(leaves[at-1])
 				checkSubtrees(t, m, code, at, tree.Root())
 			}
+
 			if s, err := m.Subtree(code, size+1, 0, 0, 1<<20); s != nil || err != nil {
 				t.Errorf("Subtree(%s, a longer log) = %v, %v; want none", code, s, err)
 			}
 		}
+
 		// As much as fits, and a leaf always.
 		for _, tt := range []struct{ max, want int }{
 			{1 << 20, 32},
@@ -330,6 +369,7 @@ func checkSubtrees(t *testing.T, m *node, code trust.Province, size uint64, root
 			if err != nil || s == nil || s.Level != level {
 				t.Fatalf("Subtree(%s, %d, level %d, %d) = %+v, %v", code, size, level, index, s, err)
 			}
+
 			if _, err := s.Verify(size, root); err != nil {
 				t.Fatalf("Verify(subtree %d of level %d of %d leaves of %s) = %v", index, level, size, code, err)
 			}

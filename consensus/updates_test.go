@@ -23,9 +23,11 @@ func codeOf(err error) trust.RefusalCode {
 	if err == nil {
 		return ""
 	}
+
 	if r, ok := trust.AsRefusal(err); ok {
 		return r.Code
 	}
+
 	return "error"
 }
 
@@ -38,6 +40,7 @@ func update(p *consensustest.Province, l *list.Document, from uint64) registry.U
 	if l != nil {
 		u.List = l.Raw
 	}
+
 	return u
 }
 
@@ -56,6 +59,7 @@ func TestAcceptUpdate(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		checkEvents(t, f, foreign, event, 1)
 		time.Sleep(time.Second)
 		p.Append(now(), p.Batch(2, consensustest.Revoked("b")))
@@ -63,20 +67,24 @@ func TestAcceptUpdate(t *testing.T) {
 		if err := f.AcceptUpdate(t.Context(), update(p, nil, 1)); err != nil {
 			t.Fatal(err)
 		}
+
 		checkEvents(t, f, foreign, consensustest.Revoked("b"), 1)
 		v := f.View().Provinces[foreign]
 		if v.Log.Size != 2 || v.Log.Root != p.Tree.Root() || v.Head.Digest != p.Heads[1].Digest {
 			t.Errorf("accepted log %d %s under head %d, want 2 %s under 2",
 				v.Log.Size, v.Log.Root, v.Head.Sequence, p.Tree.Root())
 		}
+
 		leaves, err := f.Leaves(foreign, 0, 100, 1<<20)
 		if err != nil || fmt.Sprint(leaves) != fmt.Sprint(p.Leaves) {
 			t.Errorf("Leaves() = %d leaves, %v, want those of the province", len(leaves), err)
 		}
+
 		raw, err := f.ListRaw(foreign, l.Digest)
 		if err != nil || string(raw) != string(l.Raw) {
 			t.Errorf("ListRaw() = %d bytes, %v, want the list as carried", len(raw), err)
 		}
+
 		c.checkEqual()
 	})
 }
@@ -85,6 +93,7 @@ func checkEvents(t *testing.T, m *node, p trust.Province, e statuslog.Event, wan
 	t.Helper()
 	d := m.ReadTx()
 	defer d.Close()
+
 	got, err := d.Events(p, "", e.Kind, e.Subject)
 	got = slices.DeleteFunc(slices.Clone(got), func(e statuslog.Entry) bool { return e.Void })
 	if err != nil || len(got) != want {
@@ -254,6 +263,7 @@ func TestAcceptUpdateRefuses(t *testing.T) {
 			},
 		},
 	}
+
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
@@ -265,6 +275,7 @@ func TestAcceptUpdateRefuses(t *testing.T) {
 		if err := m.AcceptUpdate(t.Context(), update(p, first, 0)); err != nil {
 			t.Fatal(err)
 		}
+
 		time.Sleep(time.Minute)
 		second := p.NextList(nil)
 		p.Append(now(), p.Batch(2, consensustest.Revoked("b")))
@@ -275,16 +286,20 @@ func TestAcceptUpdateRefuses(t *testing.T) {
 			if got := codeOf(err); got != tc.want {
 				t.Errorf("AcceptUpdate(%s) = %v, want %s", tc.name, err, tc.want)
 			}
+
 			v := m.View().Provinces[foreign]
 			if v.Head.Sequence != 1 || v.Log.Size != 1 || v.List.Digest != first.Digest {
 				t.Fatalf("after AcceptUpdate(%s): head %d, log %d, list %d; want 1, 1, 1",
 					tc.name, v.Head.Sequence, v.Log.Size, v.List.Number)
 			}
+
 			checkEvents(t, m, foreign, consensustest.Revoked("other"), 0)
 		}
+
 		if err := m.AcceptUpdate(t.Context(), good); err != nil {
 			t.Fatal(err)
 		}
+
 		got := codeOf(m.AcceptUpdate(t.Context(), registry.Update{
 			Province: foreign,
 			Head:     p.Heads[0].Raw,
@@ -321,6 +336,7 @@ func TestEquivocationIsKept(t *testing.T) {
 		if err := m.AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
 			t.Fatal(err)
 		}
+
 		other := first.Head
 		other.Issued++
 		time.Sleep(2 * time.Second)
@@ -329,11 +345,13 @@ func TestEquivocationIsKept(t *testing.T) {
 		if got != trust.Equivocation {
 			t.Errorf("AcceptUpdate(another head 1) = %q, want %q", got, trust.Equivocation)
 		}
+
 		p.NextHead(now(), nil)
 		if got := codeOf(m.AcceptUpdate(t.Context(), update(p, nil, 0))); got != trust.Equivocation {
 			t.Errorf("AcceptUpdate(head 2 of a province that contradicted itself) = %q, want %q",
 				got, trust.Equivocation)
 		}
+
 		c.checkEqual()
 		for _, m := range c.nodes {
 			v := m.View().Provinces[foreign]
@@ -341,6 +359,7 @@ func TestEquivocationIsKept(t *testing.T) {
 				t.Errorf("evidence on %s = %v, want both heads and the first in force", m.id, v.Equivocation)
 			}
 		}
+
 		// A new epoch ends it.
 		c.world.NextNational(func(l *national.List) {
 			for i := range l.Provinces {
@@ -350,21 +369,26 @@ func TestEquivocationIsKept(t *testing.T) {
 				}
 			}
 		})
+
 		if err := m.AcceptNational(t.Context(), c.world.Raws()); err != nil {
 			t.Fatal(err)
 		}
+
 		next := p.NextList(func(l *list.List) {
 			l.Epoch = 2
 			l.Number = 1
 			l.Previous = trust.Digest{}
 		})
+
 		p.NextHead(now(), nil)
 		if err := m.AcceptUpdate(t.Context(), update(p, next, 0)); err != nil {
 			t.Fatal(err)
 		}
+
 		if v := m.View().Provinces[foreign]; v.Equivocation != nil || v.Head.Epoch != 2 {
 			t.Errorf("after a new epoch: evidence %v, head of epoch %d; want none and 2", v.Equivocation, v.Head.Epoch)
 		}
+
 		c.checkEqual()
 	})
 }
@@ -378,10 +402,12 @@ func TestWritesAreRefused(t *testing.T) {
 		if _, err := m.AppendBatch(t.Context(), good); codeOf(err) != trust.NotReady {
 			t.Errorf("AppendBatch() before a national list = %v, want %s", err, trust.NotReady)
 		}
+
 		foreignList := c.world.NextNational(func(l *national.List) {})
 		if err := m.AcceptNational(t.Context(), [][]byte{foreignList.Raw}); codeOf(err) != trust.NotPinned {
 			t.Errorf("AcceptNational(not the pinned one) = %v, want %s", err, trust.NotPinned)
 		}
+
 		c.begin()
 		batch := func(by *sm2sig.PrivateKey, change func(*statuslog.Batch)) []byte {
 			b := statuslog.Batch{
@@ -394,6 +420,7 @@ func TestWritesAreRefused(t *testing.T) {
 			change(&b)
 			return consensustest.Must(b.Sign(by))
 		}
+
 		flipped := append([]byte{}, good...)
 		flipped[len(flipped)-1] ^= 1
 		for name, tc := range map[string]struct {
@@ -441,22 +468,27 @@ func TestWritesAreRefused(t *testing.T) {
 				t.Errorf("AppendBatch(%s) = %v, want %s", name, err, tc.want)
 			}
 		}
+
 		var number *NumberError
 		_, err := m.AppendBatch(t.Context(), batch(p.StatusKey(), func(b *statuslog.Batch) { b.Number = 7 }))
 		if !errors.As(err, &number) || number.Expected != 1 {
 			t.Errorf("AppendBatch(number 7) = %v, want a NumberError that expects 1", err)
 		}
+
 		_, err = m.AppendEvents(t.Context(), consensustest.Police, []statuslog.Event{consensustest.Revoked("a")})
 		if codeOf(err) != trust.UnknownKey {
 			t.Errorf("AppendEvents(an authority that signs itself) = %v, want %s", err, trust.UnknownKey)
 		}
+
 		err = m.PublishList(t.Context(), c.world.Provinces[foreign].NextList(nil).Raw)
 		if codeOf(err) != trust.ForeignProvince {
 			t.Errorf("PublishList(of another province) = %v, want %s", err, trust.ForeignProvince)
 		}
+
 		if err := m.PublishList(t.Context(), p.Lists[0].Raw); err != nil {
 			t.Errorf("PublishList(the one in force) = %v, want no error", err)
 		}
+
 		l := p.Lists[0].List
 		l.Number = 2
 		l.Previous = p.Lists[0].Digest
@@ -465,9 +497,11 @@ func TestWritesAreRefused(t *testing.T) {
 		if codeOf(err) != trust.WrongSuccession {
 			t.Errorf("PublishList(without an anchor that was there) = %v, want %s", err, trust.WrongSuccession)
 		}
+
 		if got := m.View().Provinces[own].Log.Size; got != 0 {
 			t.Errorf("log size after refusals only = %d, want 0", got)
 		}
+
 		c.checkEqual()
 	})
 }
@@ -482,6 +516,7 @@ func TestOlderListIsRefused(t *testing.T) {
 		if err := m.PublishList(t.Context(), p.NextList(nil).Raw); err != nil {
 			t.Fatal(err)
 		}
+
 		if err := m.PublishList(t.Context(), p.Lists[0].Raw); codeOf(err) != trust.Rollback {
 			t.Errorf("PublishList(the list before) = %v, want %s", err, trust.Rollback)
 		}
@@ -493,13 +528,17 @@ func TestOlderListIsRefused(t *testing.T) {
 			if err := m.AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
 				t.Fatal(err)
 			}
+
 			time.Sleep(time.Minute)
 		}
+
 		p.NextHead(now(), func(h *head.Head) { h.TrustList = p.Heads[0].TrustList })
+
 		// it contradicts the head before
 		if err := m.AcceptUpdate(t.Context(), update(p, p.Lists[0], 0)); codeOf(err) != trust.Equivocation {
 			t.Errorf("AcceptUpdate(a new head that pins the list before) = %v, want %s", err, trust.Equivocation)
 		}
+
 		for _, code := range []trust.Province{own, foreign} {
 			if got := m.View().Provinces[code].List.Number; got != 2 {
 				t.Errorf("the list of %s has the number %d, want 2", code, got)

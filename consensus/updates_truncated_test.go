@@ -20,6 +20,7 @@ func checkDoubts(t *testing.T, m *node, handles ...string) {
 	t.Helper()
 	d := m.ReadTx()
 	defer d.Close()
+
 	p := d.View.Provinces[foreign]
 	found := map[string][]trust.Subject{"Events": nil, "Subjects": nil, "Survey": nil}
 	note := func(way string, entries []statuslog.Entry) {
@@ -27,12 +28,14 @@ func checkDoubts(t *testing.T, m *node, handles ...string) {
 			found[way] = append(found[way], entries[0].Subject)
 		}
 	}
+
 	for _, handle := range handles {
 		note(
 			"Events",
 			consensustest.Must(d.Events(foreign, "", statuslog.KindCredential, consensustest.Revoked(handle).Subject)),
 		)
 	}
+
 	all := d.Subjects(
 		foreign,
 		statuslog.KindCredential,
@@ -42,6 +45,7 @@ func checkDoubts(t *testing.T, m *node, handles ...string) {
 			return nil
 		},
 	)
+
 	survey := state.NewCredentialScan(p).Continue(
 		d.Store(),
 		p,
@@ -52,6 +56,7 @@ func checkDoubts(t *testing.T, m *node, handles ...string) {
 	if all != nil || survey != nil || err != nil || n != len(handles)+1 {
 		t.Errorf("CountDoubts() = %d, errors %v, %v, %v; want %d", n, all, survey, err, len(handles)+1)
 	}
+
 	for way, subjects := range found {
 		lacks := func(handle string) bool { return !slices.Contains(subjects, consensustest.Revoked(handle).Subject) }
 		if len(subjects) != len(handles) || slices.ContainsFunc(handles, lacks) {
@@ -77,6 +82,7 @@ func TestTruncatedRevocationsStayInDoubt(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
+
 				kept := p.Batch(1, consensustest.Revoked("kept"))
 				again := p.Batch(2, consensustest.Revoked("again"))
 				p.Append(ago, kept)
@@ -106,11 +112,13 @@ func TestTruncatedRevocationsStayInDoubt(t *testing.T) {
 				if forked {
 					ago++
 				}
+
 				p.Append(ago, kept)
 				c.newEpoch(foreign, national.LogState{Size: 1, Root: p.Tree.Root()})
 				if got := c.leader().View().Age(foreign, now()); got.Freshness != registry.Unavailable {
 					t.Errorf("under the old head the truncated log is %s, want unavailable", got.Freshness)
 				}
+
 				time.Sleep(time.Second)
 				p.Append(ago+1, again)
 				p.Append(ago+1, p.Batch(3, lifted("disowned")))
@@ -120,6 +128,7 @@ func TestTruncatedRevocationsStayInDoubt(t *testing.T) {
 					l.Number = 1
 					l.Previous = trust.Digest{}
 				}))
+
 				checkDoubts(t, c.leader(), "lost", "overruled")
 
 				c.stop(c.nodes[0])
@@ -128,6 +137,7 @@ func TestTruncatedRevocationsStayInDoubt(t *testing.T) {
 				checkDoubts(t, c.leader(), "lost", "overruled")
 				d := c.leader().ReadTx()
 				defer d.Close()
+
 				s := statuslog.Fold(consensustest.Must(d.Events(foreign, "", linked.Kind, linked.Subject)), now())
 				if s.VoidLink == nil || *s.VoidLink.Licence != *linked.Licence || s.VoidEnd != nil {
 					t.Errorf("after a renewal the state is %+v, want the void link without its end", s)

@@ -33,6 +33,7 @@ func TestVectors(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, path := range slices.Sorted(maps.Keys(all)) {
 		t.Run(path, func(t *testing.T) { runVector(t, all[path]) })
 	}
@@ -62,6 +63,7 @@ func (r *vectorReader) inForce() *national.Document {
 	if n == nil {
 		r.t.Fatal("the vector needs a national list")
 	}
+
 	return n
 }
 
@@ -78,6 +80,7 @@ func runVector(t *testing.T, v *vector.Vector) {
 		r.check(err)
 		r.keys[key.Digest()] = key
 	}
+
 	var err error
 	r.Registry, err = standalone.Open(standalone.Config{
 		Dir:   "/mirror",
@@ -98,12 +101,14 @@ func runVector(t *testing.T, v *vector.Vector) {
 		} else if err != nil {
 			t.Fatalf("input %d: %v, want %s", i, err, in.Expect)
 		}
+
 		if got != in.Expect {
 			t.Fatalf("input %d: %s (%v), want %s", i, got, err, in.Expect)
 		} else if err != nil {
 			t.Logf("input %d: %v", i, err)
 		}
 	}
+
 	r.clock.Store(int64(v.Clock))
 	if got, want := r.answer(v.Query), (vectorAnswer{v.Result, v.Reason, v.Since}); got != want {
 		t.Errorf("answer = %+v, want %+v", got, want)
@@ -120,28 +125,34 @@ func (r *vectorReader) offer(in *vector.Input) error {
 		if p := r.View().Provinces[in.Province]; p != nil {
 			u.From = p.Log.Size
 		}
+
 		return r.AcceptUpdate(ctx, u)
 	}
+
 	file, err := evidence.Read(in.Document())
 	if err != nil {
 		return err
 	}
+
 	for _, proof := range file.Proofs {
 		if proof.Kind == evidence.NationalLists { // a registry learns of such a fork from the list itself
 			_, err = proof.Check(r.inForce())
 		} else {
 			err = r.AcceptProof(ctx, proof)
 		}
+
 		if err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
 func (r *vectorReader) answer(q vector.Query) vectorAnswer {
 	tx := r.ReadTx()
 	defer tx.Close()
+
 	switch {
 	case q.Status != nil:
 		return r.status(tx, q.Status, q.ValidAt)
@@ -150,6 +161,7 @@ func (r *vectorReader) answer(q vector.Query) vectorAnswer {
 	case q.Receipt != nil:
 		return r.receipt(q.Receipt)
 	}
+
 	return r.verdict(tx, q)
 }
 
@@ -160,6 +172,7 @@ func (r *vectorReader) status(tx *state.ReadTx, q *vector.Status, validAt trust.
 		r.t.Log(err)
 		return unavailable
 	}
+
 	r.check(err)
 	subjects := []trust.Subject{q.Subject}
 	missing := 0
@@ -168,9 +181,11 @@ func (r *vectorReader) status(tx *state.ReadTx, q *vector.Status, validAt trust.
 	} else if q.Identifier != "" {
 		subjects, missing = log.Province.Subjects(r, q.Identifier)
 	}
+
 	if missing > 0 || len(subjects) == 0 {
 		return unavailable
 	}
+
 	entries, err := log.Events(q.Authority, q.Kind, subjects...)
 	r.check(err)
 	s, err := log.State(entries, cmp.Or(validAt, log.Now))
@@ -178,6 +193,7 @@ func (r *vectorReader) status(tx *state.ReadTx, q *vector.Status, validAt trust.
 	if s.Status == 0 {
 		return vectorAnswer{Result: vector.None, Reason: string(log.Standing)}
 	}
+
 	return vectorAnswer{s.Status.String(), string(log.Standing), s.Since}
 }
 
@@ -187,11 +203,13 @@ func (r *vectorReader) anchor(p *registry.Province, id string) vectorAnswer {
 		if slices.ContainsFunc(e.Anchors, func(a *list.Anchored) bool { return a.ID == id }) {
 			return vectorAnswer{Result: vector.Counts}
 		}
+
 		if i := slices.IndexFunc(e.Refused, func(a list.RefusedAnchor) bool { return a.Entry.ID == id }); i >= 0 {
 			r.t.Log(e.Refused[i].Detail)
 			return vectorAnswer{Result: vector.Rejected, Reason: string(e.Refused[i].Code)}
 		}
 	}
+
 	return vectorAnswer{Result: vector.Unavailable}
 }
 
@@ -215,14 +233,18 @@ func (r *vectorReader) verdict(tx *state.ReadTx, q vector.Query) vectorAnswer {
 		if c.Format != q.Format {
 			r.t.Errorf("the credential has the format %s, want %s", c.Format, q.Format)
 		}
+
 		v = verdict.Judge(tx.View, tx, c, in)
 	}
+
 	for _, reason := range v.Reasons {
 		r.t.Logf("%s: %s", reason.Code, reason.Detail)
 	}
+
 	answer := vectorAnswer{Result: string(v.Result)}
 	if len(v.Reasons) > 0 {
 		answer.Reason = string(v.Reasons[0].Code)
 	}
+
 	return answer
 }

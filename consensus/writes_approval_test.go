@@ -32,6 +32,7 @@ func withOffice(t *testing.T, test func(office)) {
 		c := startCluster(t, 3, func(cfg *Config) {
 			cfg.OfficerOf = func(token string) state.Officer { return officers[token] }
 		})
+
 		c.begin()
 		o := office{t, c.follower().Registry}
 		o.want(
@@ -53,6 +54,7 @@ func changes(status statuslog.Status, subjects ...byte) (events []statuslog.Even
 			Status:  status,
 		})
 	}
+
 	return events
 }
 
@@ -87,6 +89,7 @@ func (o office) wantStage(id trust.Digest, want state.ProposalStatus) {
 	o.Helper()
 	d := o.ReadTx()
 	defer d.Close()
+
 	if p, _, err := state.ProposalOf(d.Store(), consensustest.Labour, id); err != nil || p.Status != want {
 		o.Fatalf("ProposalOf() = %+v, %v, want %s", p, err, want)
 	}
@@ -103,11 +106,13 @@ func TestApprovalFollowsTheReachOfAChange(t *testing.T) {
 		for i := range issuances {
 			issuances[i].Kind = statuslog.KindIssuance
 		}
+
 		o.want("four issuances, which change no status", o.append("", issuances), "")
 		o.want("four suspensions", o.append("", many), state.ApprovalRequired)
 		for range 2 {
 			o.want("two of them", o.append("repeated", many[:2]), "")
 		}
+
 		o.want("the other two", o.append("", many[2:]), state.ApprovalRequired)
 		o.want("one lifting", o.append("", changes(statuslog.StatusValid, 1)), "")
 		o.want("another lifting", o.append("", changes(statuslog.StatusValid, 2)), state.ApprovalRequired)

@@ -23,21 +23,25 @@ func TestEventsOfOneAuthority(t *testing.T) {
 			about[i] = event
 			about[i].Effective -= trust.Time(i) // two of one time would contradict each other
 		}
+
 		push := func(number uint64) {
 			t.Helper()
 			if _, err := m.AppendBatch(t.Context(), p.Batch(number, about...)); err != nil {
 				t.Fatal(err)
 			}
 		}
+
 		push(1)
 		if _, err := m.AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{event}); err != nil {
 			t.Fatal(err)
 		}
+
 		push(2)
 		check := func(authority string, want []uint64, n int) {
 			t.Helper()
 			d := m.ReadTx()
 			defer d.Close()
+
 			entries, err := d.Events(own, authority, event.Kind, event.Subject)
 			var positions []uint64
 			for _, e := range entries {
@@ -45,17 +49,20 @@ func TestEventsOfOneAuthority(t *testing.T) {
 					positions = append(positions, e.Ref.Position)
 				}
 			}
+
 			if err != nil || len(entries) != n || fmt.Sprint(positions) != fmt.Sprint(want) {
 				t.Errorf("Events(%q) = %d events of %v, %v, want %d of %v",
 					authority, len(entries), positions, err, n, want)
 			}
 		}
+
 		check(consensustest.Police, []uint64{0, 2}, 2) // an overflow and the last event
 		check(consensustest.Labour, []uint64{1}, 1)
 		check("", []uint64{0, 1, 2}, 3)
 		for number := range uint64(15) {
 			push(3 + number)
 		}
+
 		check(consensustest.Labour, []uint64{1}, 1)
 		check(consensustest.Police, []uint64{0, 17}, 2)
 	})

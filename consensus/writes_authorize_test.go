@@ -25,9 +25,11 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 				if token == "token of "+authority {
 					return nil
 				}
+
 				return errors.New("unknown")
 			}
 		})
+
 		c.begin()
 		c.settle()
 		liar := c.follower()
@@ -91,10 +93,12 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 			if err == nil {
 				err = reply.Err()
 			}
+
 			if codeOf(err) != test.want {
 				t.Errorf("the leader was handed %s: %+v, %v, want %s", test.name, reply, err, test.want)
 			}
 		}
+
 		numberOf := func(q any) uint8 { return consensustest.Must(rowOf(q)).number }
 		rawHeartbeat := consensustest.Must(transport.Marshal(heartbeat))
 		command := consensustest.Must(state.Encode(&state.AppendBatches{Now: now(), Batches: [][]byte{forged}}))
@@ -114,14 +118,17 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 				t.Errorf("the leader was handed %s: %v, want %s", name, err, trust.Malformed)
 			}
 		}
+
 		if got := sizeOf(target.Registry); got != 0 {
 			t.Errorf("the log has %d batches, want none", got)
 		}
+
 		// A valid token works through any node.
 		ctx := WithAccess(t.Context(), "token of "+consensustest.Labour)
 		if _, err := liar.AppendEvents(ctx, consensustest.Labour, events); err != nil {
 			t.Errorf("AppendEvents() with the authority's token = %v", err)
 		}
+
 		err := liar.Cluster().AddJoinToken(WithAccess(t.Context(), "token of "), trust.Digest{1}, now()+60)
 		if err != nil {
 			t.Errorf("AddJoinToken() with an operator's token = %v", err)
@@ -138,9 +145,11 @@ func TestRemovedFoundingNodeIsRecorded(t *testing.T) {
 		if err := c.leader().Cluster().Remove(t.Context(), gone.id, false); err != nil {
 			t.Fatal(err)
 		}
+
 		if _, ids := c.leader().Cluster().Others(); len(ids) != 1 || ids[0] == gone.id {
 			t.Errorf("Others() = %v, want the one remaining follower", ids)
 		}
+
 		want := state.Member{ID: gone.id, Address: gone.id, Removed: true}
 		if all := records(c.leader().Registry).Members(); all[gone.id] != want {
 			t.Errorf("Members() = %+v, want %+v", all, want)

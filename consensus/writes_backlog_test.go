@@ -24,11 +24,13 @@ func TestBacklogLimitsWriters(t *testing.T) {
 		c := startCluster(t, 3, func(cfg *Config) {
 			cfg.PeerProgress = func(uint64) (uint64, int) { return confirmed.Load(), 500 }
 		})
+
 		c.begin()
 		var events []statuslog.Event
 		for i := range 50 {
 			events = append(events, consensustest.Revoked(fmt.Sprint(i)))
 		}
+
 		m := c.follower()
 		operated := func(n int, want error) {
 			t.Helper()
@@ -36,17 +38,20 @@ func TestBacklogLimitsWriters(t *testing.T) {
 				t.Fatalf("AppendEvents(%d events) = %v, want %v", n, err, want)
 			}
 		}
+
 		signed := c.world.Provinces[own].Batch(1, events...)
 		operated(50, nil)
 		operated(50, ErrBusy)
 		if _, err := m.AppendBatch(t.Context(), signed); !errors.Is(err, ErrBusy) {
 			t.Fatalf("AppendBatch = %v, want ErrBusy", err)
 		}
+
 		operated(1, nil)
 		confirmed.Store(2)
 		if r, err := m.AppendBatch(t.Context(), signed); err != nil || r.Leaf != 2 {
 			t.Fatalf("AppendBatch after the confirmation = leaf %d, %v, want leaf 2", r.Leaf, err)
 		}
+
 		for _, want := range []uint64{2, 3} {
 			time.Sleep(1200 * time.Millisecond)
 			if got := m.View().Provinces[own].Head.Log.Size; got != want {
@@ -62,12 +67,14 @@ func TestConfirmationReachesTheLimiter(t *testing.T) {
 		c := startCluster(t, 1, func(cfg *Config) {
 			cfg.PeerProgress = func(uint64) (uint64, int) { return confirmed.Load(), 1 }
 		})
+
 		c.begin()
 		m := c.leader()
 		_, err := m.AppendBatch(t.Context(), c.world.Provinces[own].Batch(1, consensustest.Revoked("one")))
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		confirmed.Store(1)
 		m.PeerConfirmed()
 		time.Sleep(200 * time.Millisecond)
@@ -88,8 +95,10 @@ func (l narrowLink) Call(ctx context.Context, to, kind string, request []byte) (
 		if err := l.conns.Acquire(ctx, 1); err != nil {
 			return nil, err
 		}
+
 		defer l.conns.Release(1)
 	}
+
 	return l.Link.Call(ctx, to, kind, request)
 }
 
@@ -101,11 +110,13 @@ func TestWaitingWritersLeaveRoomOnFollower(t *testing.T) {
 			cfg.PeerProgress = func(uint64) (uint64, int) { return confirmed.Load(), 500 }
 			cfg.Link = narrowLink{cfg.Link, semaphore.NewWeighted(transport.MaxConnsPerKind)}
 		})
+
 		c.begin()
 		var events []statuslog.Event
 		for i := range 50 {
 			events = append(events, consensustest.Revoked(fmt.Sprint(i)))
 		}
+
 		m := c.follower()
 		consensustest.Must(m.AppendEvents(t.Context(), consensustest.Labour, events)) // fills the window
 		var flood sync.WaitGroup
@@ -116,9 +127,11 @@ func TestWaitingWritersLeaveRoomOnFollower(t *testing.T) {
 				if err != nil && !errors.Is(err, ErrBusy) {
 					t.Errorf("a write of the flood = %v, want nil or ErrBusy", err)
 				}
+
 				ended.Add(1)
 			})
 		}
+
 		synctest.Wait()
 		passes := func(what string, err error) {
 			t.Helper()
@@ -126,6 +139,7 @@ func TestWaitingWritersLeaveRoomOnFollower(t *testing.T) {
 				t.Errorf("%s = %v after %d writes of the flood, want nil after none", what, err, ended.Load())
 			}
 		}
+
 		passes("a trust list", m.PublishList(t.Context(), c.world.Provinces[own].NextList(nil).Raw))
 		_, err := m.AppendEvents(t.Context(), consensustest.Labour, events[:1])
 		passes("a small revocation", err)
@@ -135,11 +149,13 @@ func TestWaitingWritersLeaveRoomOnFollower(t *testing.T) {
 			r, _ := m.AppendBatch(t.Context(), c.world.Provinces[own].Batch(1, events...))
 			receipt <- r
 		}()
+
 		synctest.Wait()
 		confirmed.Store(2)
 		if r := <-receipt; r.Count != 50 || r.Leaf > 3 {
 			t.Errorf("another authority's batch got %+v, want it in the first turn", r)
 		}
+
 		flood.Wait()
 	})
 }

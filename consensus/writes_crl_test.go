@@ -29,6 +29,7 @@ func TestCRLRollback(t *testing.T) {
 				Expires:    now + 1000,
 			}
 		}
+
 		certificate := statuslog.Event{
 			Kind:      statuslog.KindCertificate,
 			Subject:   trust.Subject{1},
@@ -63,25 +64,31 @@ func TestCRLRollback(t *testing.T) {
 			if step.want == "" {
 				number++
 			}
+
 			r, refused := trust.AsRefusal(err)
 			if (step.want == "") != (err == nil) || (refused && r.Code != step.want) {
 				t.Errorf("%s: AppendEvents = %v, want code %q", step.name, err, step.want)
 			}
 		}
+
 		_, err := m.AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{crl("99", "z", now)})
 		if err == nil {
 			t.Error("AppendEvents accepts a crl event of an authority")
 		}
+
 		c.eventually("a head over the batches", func() bool {
 			h := m.View().Provinces[own].Head
 			return h != nil && h.Log.Size == number
 		})
+
 		d := m.ReadTx()
 		defer d.Close()
+
 		last, err := d.Events(own, statuslog.CRLAuthority, statuslog.KindCRL, ca)
 		if err != nil || len(last) != 1 || last[0].SourceCode != "11" {
 			t.Errorf("Events of kind crl = %v, %v, want only number 11", last, err)
 		}
+
 		var subjects []trust.Subject
 		var events []int
 		err = d.Subjects(

@@ -33,15 +33,18 @@ func TestDisputes(t *testing.T) {
 		if _, err := m.AppendOnce(t.Context(), b.Authority, "key", b.Events); err != nil {
 			t.Fatal(err)
 		}
+
 		if err := m.AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
 			t.Fatal(err)
 		}
+
 		c.stop(m)
 		c.start(m)
 		c.settle()
 		c.checkEqual()
 		d := m.ReadTx()
 		defer d.Close()
+
 		for _, code := range []trust.Province{own, foreign} {
 			entries, err := d.Events(code, statuslog.DisputeAuthority, statuslog.KindDispute, e.Subject)
 			if got := statuslog.DisputedSince(entries, now()); got != e.Effective {

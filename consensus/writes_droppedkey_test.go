@@ -27,10 +27,12 @@ func TestDroppedSubjectKeyIsMissing(t *testing.T) {
 				l.SubjectKeyDigest = step.current
 				l.EarlierSubjectKeys = step.earlier
 			})
+
 			p.NextHead(now(), nil)
 			if err := c.leader().AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
 				t.Fatal(err)
 			}
+
 			held := c.leader().View().Provinces[foreign]
 			if _, missing := held.Subjects(nil, "x"); missing > len(held.List.SubjectKeys()) != step.dropped {
 				t.Errorf("list %d: %d keys are missing, want the dropped one among them: %t",

@@ -20,9 +20,11 @@ func TestLeaderEvaluatesLists(t *testing.T) {
 		next := c.world.Provinces[own].NextList(func(l *list.List) {
 			l.Anchors[1].CredentialTypes = []string{"another"}
 		})
+
 		if err := f.PublishList(t.Context(), next.Raw); err != nil {
 			t.Fatal(err)
 		}
+
 		for _, m := range c.nodes {
 			c.eventually("the list", func() bool { return m.View().Provinces[own].List.Digest == next.Digest })
 			held := m.View().Provinces[own].List
@@ -31,6 +33,7 @@ func TestLeaderEvaluatesLists(t *testing.T) {
 				t.Errorf("%s refuses %v, want the anchor that claims too much", m.id, refused)
 			}
 		}
+
 		stranger := next.List
 		stranger.Number++
 		stranger.Previous = next.Digest
@@ -56,14 +59,17 @@ func TestNationalListBringsFindings(t *testing.T) {
 			if err := m.AcceptNational(t.Context(), [][]byte{next.Raw}); err != nil {
 				t.Fatal(err)
 			}
+
 			for _, m := range c.nodes {
 				c.eventually("the national list", func() bool { return m.View().National.Digest == next.Digest })
 			}
 		}
+
 		accept(func(l *national.List) { l.Operator = "another name" })
 		if m.View().Provinces[own].List != before {
 			t.Error("the trust list was evaluated again, though nothing changed that it rests on")
 		}
+
 		accept(func(l *national.List) {
 			for i := range l.Provinces {
 				if l.Provinces[i].Code == own {
@@ -71,6 +77,7 @@ func TestNationalListBringsFindings(t *testing.T) {
 				}
 			}
 		})
+
 		for _, m := range c.nodes {
 			held := m.View().Provinces[own].List
 			if held.Counting != 0 ||

@@ -41,6 +41,7 @@ func FuzzForwarded(f *testing.F) {
 			Body:   consensustest.Must(transport.Marshal(s.q)),
 		})))
 	}
+
 	closed := closedRegistry(Config{})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		reply, err := closed.core.Calls().Table().Serve(context.Background(), "n2", callForward, b)

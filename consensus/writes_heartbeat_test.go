@@ -26,6 +26,7 @@ func TestHeadsFollowOverdueHeartbeats(t *testing.T) {
 				}
 			}
 		}).Raw), "")
+
 		c.settle()
 		sign := func() {
 			s := statuslog.Heartbeat{
@@ -41,6 +42,7 @@ func TestHeadsFollowOverdueHeartbeats(t *testing.T) {
 				"",
 			)
 		}
+
 		start := o.View().Provinces[own].Head.Sequence
 		wantAfter := func(wait time.Duration, heads uint64, overdue bool) {
 			t.Helper()
@@ -50,10 +52,12 @@ func TestHeadsFollowOverdueHeartbeats(t *testing.T) {
 				t.Fatalf("%d heads, overdue %t; want %d, overdue %t", h.Sequence-start, got, heads, overdue)
 			}
 		}
+
 		for range 6 {
 			sign()
 			wantAfter(2*time.Second, 1, false)
 		}
+
 		wantAfter(interval*time.Second, 2, true)
 		wantAfter(10*time.Second, 2, true)
 		sign()

@@ -27,19 +27,23 @@ func TestDroppedListKeys(t *testing.T) {
 		if err := c.leader().AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
 			t.Fatal(err)
 		}
+
 		is := func(m *node, want registry.Freshness, part registry.Part) {
 			t.Helper()
 			if err := m.Linearize(t.Context()); err != nil { // a restarted node vouches for nothing before that
 				t.Fatal(err)
 			}
+
 			v := m.View()
 			if got := v.Age(foreign, now()); got.Freshness != want || got.Part != part {
 				t.Errorf("the province is %s by its %s, want %s by %s", got.Freshness, got.Part, want, part)
 			}
+
 			if got := v.Provinces[foreign].Counts(); got != (want == registry.Fresh) {
 				t.Errorf("Counts() = %v while it is %s", got, want)
 			}
 		}
+
 		is(c.leader(), registry.Fresh, registry.PartNone)
 
 		other := consensustest.Key("the next list key")
@@ -52,9 +56,11 @@ func TestDroppedListKeys(t *testing.T) {
 				}
 			}
 		})
+
 		if err := c.leader().AcceptNational(t.Context(), c.world.Raws()); err != nil {
 			t.Fatal(err)
 		}
+
 		c.settle()
 		m := c.follower()
 		is(m, registry.Unavailable, registry.PartListKeys)
@@ -70,6 +76,7 @@ func TestDroppedListKeys(t *testing.T) {
 		if err := c.leader().AcceptUpdate(t.Context(), update(p, nil, 1)); err != nil {
 			t.Fatal(err)
 		}
+
 		is(c.leader(), registry.Unavailable, registry.PartListKeys)
 
 		time.Sleep(time.Second)
@@ -80,6 +87,7 @@ func TestDroppedListKeys(t *testing.T) {
 		if err := c.leader().AcceptUpdate(t.Context(), update(p, next, 2)); err != nil {
 			t.Fatal(err)
 		}
+
 		is(c.leader(), registry.Fresh, registry.PartNone)
 		c.checkEqual()
 
@@ -109,12 +117,14 @@ func TestCompleteCopyFixesAList(t *testing.T) {
 				p := &n.Provinces[slices.IndexFunc(n.Provinces, func(p national.Province) bool {
 					return p.Code == code
 				})]
+
 				p.ListKeys = nil
 				for _, k := range keys {
 					p.ListKeys = append(p.ListKeys, consensustest.Must(national.NewKey(k, national.RoleList, code)))
 				}
 			})
 		}
+
 		complete := map[trust.Province]*list.Document{}
 		for code, key := range second {
 			p := c.world.Provinces[code]
@@ -123,6 +133,7 @@ func TestCompleteCopyFixesAList(t *testing.T) {
 				list.Read(consensustest.Must(p.NextList(nil).List.Sign(p.ListKey(), key))),
 			)
 		}
+
 		m := c.leader()
 		accept := func() {
 			t.Helper()
@@ -130,18 +141,22 @@ func TestCompleteCopyFixesAList(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		accept()
 		p := c.world.Provinces[foreign]
 		p.NextHead(now(), nil)
 		if err := m.AcceptUpdate(t.Context(), update(p, p.Lists[0], 0)); err != nil {
 			t.Fatal(err)
 		}
+
 		if err := m.PublishList(t.Context(), c.world.Provinces[own].Lists[0].Raw); err != nil {
 			t.Fatal(err)
 		}
+
 		for code, key := range second {
 			signedBy(code, key)
 		}
+
 		accept()
 		disowned := func(want bool) {
 			t.Helper()
@@ -154,6 +169,7 @@ func TestCompleteCopyFixesAList(t *testing.T) {
 				}
 			}
 		}
+
 		disowned(true)
 
 		time.Sleep(time.Second)
@@ -161,9 +177,11 @@ func TestCompleteCopyFixesAList(t *testing.T) {
 		if err := m.AcceptUpdate(t.Context(), update(p, complete[foreign], 0)); err != nil {
 			t.Fatal(err)
 		}
+
 		if err := m.PublishList(t.Context(), complete[own].Raw); err != nil {
 			t.Fatal(err)
 		}
+
 		disowned(false)
 		f := c.follower()
 		c.stop(f)

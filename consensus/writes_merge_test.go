@@ -39,6 +39,7 @@ func TestBatchesAreMerged(t *testing.T) {
 		if err := m.PublishList(t.Context(), p.NextList(manyAuthorities).Raw); err != nil {
 			t.Fatal(err)
 		}
+
 		c.settle()
 		var mu sync.Mutex
 		receipts := map[int]Receipt{}
@@ -52,10 +53,12 @@ func TestBatchesAreMerged(t *testing.T) {
 				if i%8 == 7 {
 					number = 2 // the wrong number
 				}
+
 				signed := singleOf(i, number)
 				receipt, err := nodes[i%3].AppendBatch(t.Context(), signed)
 				mu.Lock()
 				defer mu.Unlock()
+
 				var wrong *NumberError
 				switch {
 				case number == 2:
@@ -73,22 +76,27 @@ func TestBatchesAreMerged(t *testing.T) {
 				}
 			})
 		}
+
 		group.Wait()
 		positions := map[uint64]bool{}
 		for _, r := range receipts {
 			positions[r.Position] = true
 		}
+
 		if len(receipts) != writers-writers/8 || len(positions) != len(receipts) {
 			t.Fatalf("%d receipts for %d positions, want %d", len(receipts), len(positions), writers-writers/8)
 		}
+
 		if len(entries) > writers/2 {
 			t.Errorf("%d batches went into %d entries, want them gathered", len(receipts), len(entries))
 		}
+
 		again, err := m.AppendBatch(t.Context(), sent[0])
 		again.Index = receipts[0].Index
 		if err != nil || again != receipts[0] {
 			t.Errorf("AppendBatch(repeated) = %+v, %v, want %+v", again, err, receipts[0])
 		}
+
 		c.settle()
 		c.checkEqual()
 	})
@@ -109,32 +117,41 @@ func TestOperatorEventsAreMerged(t *testing.T) {
 				if i == 40 {
 					e.Effective = now() + 3600 // refused: in the future
 				}
+
 				receipt, err := m.AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{e})
 				mu.Lock()
 				defer mu.Unlock()
+
 				if i == 40 {
 					if codeOf(err) == "" {
 						t.Errorf("AppendEvents(an event in the future) = %+v, want a refusal", receipt)
 					}
+
 					return
 				}
+
 				if err != nil {
 					t.Errorf("AppendEvents(%d) = %v", i, err)
 				}
+
 				batches[receipt.Number]++
 			})
 		}
+
 		group.Wait()
 		if got := m.View().Provinces[own].Log.Size; got != uint64(len(batches)) {
 			t.Errorf("the log holds %d batches, receipts name %d", got, len(batches))
 		}
+
 		d := m.ReadTx()
 		defer d.Close()
+
 		for i := range writers {
 			want := 1
 			if i == 40 {
 				want = 0
 			}
+
 			entries, err := d.Events(
 				own,
 				"",
@@ -145,6 +162,7 @@ func TestOperatorEventsAreMerged(t *testing.T) {
 				t.Errorf("events of writer %d = %d, %v, want %d", i, len(entries), err, want)
 			}
 		}
+
 		_, err := m.AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{
 			consensustest.Revoked("one more"),
 		})
@@ -161,12 +179,14 @@ func TestQueueIsBounded(t *testing.T) {
 			cfg.HeartbeatTimeout = 20 * time.Second
 			cfg.MaxQueued = 10
 		})
+
 		c.begin()
 		m := c.leader()
 		p := c.world.Provinces[own]
 		if err := m.PublishList(t.Context(), p.NextList(manyAuthorities).Raw); err != nil {
 			t.Fatal(err)
 		}
+
 		c.settle()
 		const batchLanes = 2        // entries of batches in flight
 		for _, o := range c.nodes { // nothing commits from here on
@@ -174,8 +194,10 @@ func TestQueueIsBounded(t *testing.T) {
 				c.disconnect(o)
 			}
 		}
+
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
+
 		var mu sync.Mutex
 		unknown := 0
 		late := 0
@@ -187,6 +209,7 @@ func TestQueueIsBounded(t *testing.T) {
 				_, err := m.AppendBatch(ctx, singleOf(i, 1))
 				mu.Lock()
 				defer mu.Unlock()
+
 				switch {
 				case errors.Is(err, ErrUnknownOutcome):
 					unknown++
@@ -198,16 +221,20 @@ func TestQueueIsBounded(t *testing.T) {
 					t.Errorf("AppendBatch(writer %d) = %v, want busy or unknown", i, err)
 				}
 			})
+
 			synctest.Wait()
 		}
+
 		group.Wait()
 		if unknown != batchLanes || late != 10 || atOnce != 40-10-batchLanes {
 			t.Errorf("%d under way, %d gave up waiting, %d turned away; want %d, 10, %d",
 				unknown, late, atOnce, batchLanes, 40-10-batchLanes)
 		}
+
 		for _, o := range c.nodes {
 			c.join(o)
 		}
+
 		c.settle()
 		if got := m.View().Provinces[trust.Province(own)].Log.Size; got > batchLanes {
 			t.Errorf("the log holds %d batches, want those at most that were under way", got)
@@ -232,10 +259,12 @@ func manyAuthorities(l *list.List) {
 		a.StatusKeys = []list.StatusKey{{Key: consensustest.Key(writerKey(i)).Public()}}
 		l.Anchors = append(l.Anchors, a)
 	}
+
 	slices.SortFunc(l.Anchors, func(a, b list.Anchor) int {
 		if a.ID < b.ID {
 			return -1
 		}
+
 		return 1
 	})
 }

@@ -40,9 +40,11 @@ func checkOnce(t *testing.T, what string, got Receipt, err error, want Receipt) 
 	if err != nil {
 		t.Fatalf("%s: AppendOnce(repeated) = %v, want the receipt %+v", what, err, want)
 	}
+
 	if got.Index < want.Index {
 		t.Errorf("%s: index %d, want at least %d", what, got.Index, want.Index)
 	}
+
 	got.Index = want.Index
 	if got != want {
 		t.Errorf("%s: AppendOnce(repeated) = %+v, want %+v", what, got, want)
@@ -54,10 +56,12 @@ func (m *node) told(t *testing.T, name string) []statuslog.Entry {
 	t.Helper()
 	d := m.ReadTx()
 	defer d.Close()
+
 	entries, err := d.Events(own, "", statuslog.KindCredential, consensustest.Revoked(name).Subject)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return entries
 }
 
@@ -72,19 +76,24 @@ func TestAppendOnce(t *testing.T) {
 		if codeOf(err) != trust.Malformed {
 			t.Errorf("AppendOnce(a key with blanks) = %+v, %v, want %s", first, err, trust.Malformed)
 		}
+
 		if _, err := f.once(t, strings.Repeat("k", 65), "a"); codeOf(err) != trust.Malformed {
 			t.Errorf("AppendOnce(a key of 65 bytes) = %v, want %s", err, trust.Malformed)
 		}
+
 		if _, err := f.AppendOnce(t.Context(), consensustest.Labour, "empty", nil); codeOf(err) != trust.Malformed {
 			t.Errorf("AppendOnce(no events) = %v, want %s", err, trust.Malformed)
 		}
+
 		key := strings.Repeat("k", 64)
 		if first, err = f.once(t, key, "a"); err != nil || first.First != 0 || first.Count != 1 || first.Number != 1 {
 			t.Fatalf("AppendOnce() = %+v, %v, want event 0 of batch 1", first, err)
 		}
+
 		if e := f.told(t, "a"); len(e) != 1 || e[0].Effective != e[0].Recorded {
 			t.Errorf("events = %+v, want one that speaks from when it was signed", e)
 		}
+
 		for _, m := range c.nodes {
 			time.Sleep(3 * time.Second)
 			again, err := m.once(t, key, "a")
@@ -93,14 +102,17 @@ func TestAppendOnce(t *testing.T) {
 				t.Errorf("AppendOnce(other events) on %s = %+v, %v, want %s", m.id, got, err, trust.KeyReused)
 			}
 		}
+
 		late := revokedNow("b")
 		late[0].Effective = now() + 3600
 		if _, err := f.AppendOnce(t.Context(), consensustest.Labour, "late", late); codeOf(err) != trust.FromFuture {
 			t.Errorf("AppendOnce(from the future) = %v, want %s", err, trust.FromFuture)
 		}
+
 		if second, err := f.once(t, "late", "b"); err != nil || second.Number != 2 {
 			t.Errorf("AppendOnce(the key of what was refused) = %+v, %v, want batch 2", second, err)
 		}
+
 		// A leader that did not know of the key when it signed learns it from the state.
 		leader := c.leader()
 		batch := statuslog.Batch{
@@ -120,9 +132,11 @@ func TestAppendOnce(t *testing.T) {
 		if err != nil || reply.Outcome != state.Stale {
 			t.Errorf("proposing under a used key = %+v, %v, want it answered as moved", reply, err)
 		}
+
 		if got := f.View().Provinces[own].Log.Size; got != 2 {
 			t.Errorf("log size = %d, want 2", got)
 		}
+
 		c.checkEqual()
 	})
 }
@@ -144,17 +158,21 @@ func TestOnceMerged(t *testing.T) {
 				if i == 7 {
 					events = revokedNow("other") // under the key of another's
 				}
+
 				r, err := c.nodes[i%3].AppendOnce(t.Context(), consensustest.Labour, fmt.Sprint("key-", i/2), events)
 				mu.Lock()
 				defer mu.Unlock()
+
 				if codeOf(err) == trust.KeyReused && i/2 == 3 {
 					reused++
 					return
 				}
+
 				if err != nil {
 					t.Errorf("AppendOnce(%d) = %v", i, err)
 					return
 				}
+
 				if before, ok := receipts[name]; ok {
 					before.Index = 0
 					r.Index = 0
@@ -162,32 +180,39 @@ func TestOnceMerged(t *testing.T) {
 						t.Errorf("AppendOnce(%d) = %+v, want %+v, as the same request got", i, r, before)
 					}
 				}
+
 				receipts[name] = r
 				batches[r.Position] = true
 			})
 		}
+
 		group.Wait()
 		if reused != 1 {
 			t.Errorf("%d of two requests with one key were refused, want 1", reused)
 		}
+
 		for name, r := range receipts {
 			if name == "w3" && len(c.nodes[0].told(t, "other")) == 1 {
 				continue // the other request was first
 			}
+
 			for i, subject := range []string{name, name + " too"} {
 				e := c.nodes[0].told(t, subject)
 				if len(e) != 1 || e[0].Ref != (statuslog.EventRef{Position: r.Position, Index: r.First + uint32(i)}) {
 					t.Errorf("events of %s = %+v, want one at %d/%d", subject, e, r.Position, r.First+uint32(i))
 				}
 			}
+
 			if r.Count != 2 {
 				t.Errorf("count of %s = %d, want 2", name, r.Count)
 			}
 		}
+
 		if len(batches) > writers/4 || uint64(len(batches)) != c.nodes[0].View().Provinces[own].Log.Size {
 			t.Errorf("receipts name %d batches, the log has %d; want few",
 				len(batches), c.nodes[0].View().Provinces[own].Log.Size)
 		}
+
 		c.checkEqual()
 	})
 }
@@ -204,6 +229,7 @@ func (l *lossy) Call(ctx context.Context, to, kind string, request []byte) ([]by
 		*l.lose--
 		return nil, errors.New("the answer was lost")
 	}
+
 	return answer, err
 }
 
@@ -220,9 +246,11 @@ func TestOnceAfterALostResponse(t *testing.T) {
 		if err != nil || lose != 0 {
 			t.Fatalf("AppendOnce() = %+v, %v with %d answers still to lose, want a receipt after two", r, err, lose)
 		}
+
 		if n := len(f.told(t, "a")); n != 1 {
 			t.Errorf("%d events, want 1", n)
 		}
+
 		lose = 1
 		if _, err := f.once(t, "", "b"); !errors.Is(err, ErrUnknownOutcome) {
 			t.Errorf("AppendOnce(no key) = %v, want ErrUnknownOutcome", err)
@@ -245,12 +273,14 @@ func TestOnceAcrossLeaders(t *testing.T) {
 			if round%2 == 0 {
 				c.disconnect(old) // before: the entry cannot be agreed
 			}
+
 			group.Go(func() {
 				_, err := old.AppendOnce(ctx, consensustest.Labour, key, revokedNow(name))
 				if round%2 == 0 && err == nil {
 					t.Errorf("AppendOnce() on a leader that is cut off = nil, want an error")
 				}
 			})
+
 			group.Wait()
 			cancel()
 			c.disconnect(old)
@@ -259,6 +289,7 @@ func TestOnceAcrossLeaders(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			c.join(old)
 			c.settle()
 			again, err := old.once(t, key, name)
@@ -267,6 +298,7 @@ func TestOnceAcrossLeaders(t *testing.T) {
 				t.Errorf("%s: %d events, want 1", name, n)
 			}
 		}
+
 		c.checkEqual()
 	})
 }
@@ -279,6 +311,7 @@ func TestOnceSurvives(t *testing.T) {
 			cfg.SnapshotInterval = time.Second
 			cfg.TrailingLogs = 2
 		})
+
 		c.begin()
 		away := c.follower()
 		c.settle()
@@ -287,6 +320,7 @@ func TestOnceSurvives(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for n := range uint64(30) {
 			_, err := c.leader().AppendBatch(
 				t.Context(),
@@ -295,25 +329,31 @@ func TestOnceSurvives(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			time.Sleep(200 * time.Millisecond)
 		}
+
 		c.join(away)
 		c.settle()
 		if away.core.Store().Restored() == 0 {
 			t.Fatalf("the node was not brought up by a snapshot: the test shows nothing")
 		}
+
 		again, err := away.once(t, "kept", "a")
 		checkOnce(t, "after a snapshot", again, err, first)
 		for _, m := range c.nodes {
 			c.stop(m)
 		}
+
 		for _, m := range c.nodes {
 			c.start(m)
 		}
+
 		again, err = c.leader().once(t, "kept", "a")
 		checkOnce(t, "after a restart of all", again, err, first)
 		c.checkEqual()
 	})
+
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
@@ -322,6 +362,7 @@ func TestOnceSurvives(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		saved := backupOf(t, m)
 		c.stop(m)
 		m.logs = raft.NewInmemStore()
@@ -332,6 +373,7 @@ func TestOnceSurvives(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		c.start(m)
 		c.awaitRecovery()
 		again, err := m.once(t, "kept", "a")
@@ -351,6 +393,7 @@ func (m *node) rows(t *testing.T, table byte) int {
 		t.Fatal(err)
 	}
 	defer v.Close()
+
 	n := 0
 	err = v.Scan([]byte{table}, []byte{table + 1}, func(_, _ []byte) error {
 		n++
@@ -359,6 +402,7 @@ func (m *node) rows(t *testing.T, table byte) int {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return n
 }
 
@@ -372,6 +416,7 @@ func TestKeysAreForgotten(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		c.stop(m) // heads of a whole day would take seconds
 		time.Sleep(24*time.Hour - time.Minute)
 		c.start(m)
@@ -382,16 +427,19 @@ func TestKeysAreForgotten(t *testing.T) {
 		if got := m.rows(t, 'k'); got != 1 {
 			t.Errorf("%d keys are kept, want 1: only a write forgets", got)
 		}
+
 		for i := range 3 {
 			if _, err := m.once(t, fmt.Sprint("new-", i), fmt.Sprint("b", i)); err != nil {
 				t.Fatal(err)
 			}
 		}
+
 		keys := m.rows(t, 'k')
 		queue := m.rows(t, 'o')
 		if keys != 3 || queue != 4 {
 			t.Errorf("%d keys in %d rows of the queue, want 3 in 4", keys, queue)
 		}
+
 		anew, err := m.once(t, "old", "a")
 		if err != nil || anew.Position == first.Position {
 			t.Errorf("AppendOnce(a forgotten key) = %+v, %v, want another receipt than %+v", anew, err, first)
@@ -417,6 +465,7 @@ func TestOperatorBatchFromOutside(t *testing.T) {
 		if r, err := m.AppendBatch(t.Context(), signed); codeOf(err) != trust.UnknownKey {
 			t.Errorf("AppendBatch(signed by the operator) = %+v, %v, want %s", r, err, trust.UnknownKey)
 		}
+
 		if got := m.View().Provinces[own].Log.Size; got != 0 {
 			t.Errorf("log size = %d, want 0", got)
 		}

@@ -44,6 +44,7 @@ func permitTestTokens(cfg *Config) {
 		if (authority == "" && token == operatorToken) || (authority != "" && strings.HasPrefix(token, authority+"/")) {
 			return nil
 		}
+
 		return errors.New("unknown")
 	}
 }
@@ -123,24 +124,30 @@ func TestEveryRequestHasARow(t *testing.T) {
 		if numbers[row.number] || unseen[row.body] {
 			t.Errorf("row %d, %s: the number or the type is taken", row.number, row.body)
 		}
+
 		numbers[row.number] = true
 		unseen[row.body] = true
 	}
+
 	delete(unseen, reflect.TypeFor[commitIndex]()) // its handler is in this package
 	for _, part := range []any{&accept.Verifier{}, &members.Manager{}, &leader.Operator{}} {
 		for m := range reflect.TypeOf(part).Methods() {
 			if m.Type.NumIn() != 3 || m.Type.In(2).Kind() != reflect.Struct {
 				continue
 			}
+
 			if !unseen[m.Type.In(2)] {
 				t.Errorf("%T.%s takes %s, which has no row or a second handler", part, m.Name, m.Type.In(2))
 			}
+
 			delete(unseen, m.Type.In(2))
 		}
 	}
+
 	for body := range unseen {
 		t.Errorf("found no handler of %s: the test looks in the wrong place", body)
 	}
+
 	_, err := closedRegistry(Config{}).submit(t.Context(), &state.ResetTime{})
 	if err == nil || !strings.Contains(err.Error(), "no row") {
 		t.Errorf("submit(a command without a row) = %v, want an error about the row", err)
@@ -158,6 +165,7 @@ func TestEveryRowChecksItsSender(t *testing.T) {
 	})
 	consensustest.Must(r.peers.Listen()) // without a port no data directory is checked
 	defer r.peers.Disconnect()
+
 	withoutTokens.peers = r.peers
 
 	accepts := func(r *Registry, token string, q any) bool {
@@ -166,8 +174,10 @@ func TestEveryRowChecksItsSender(t *testing.T) {
 		if !refused && !errors.Is(err, ErrNoLeader) {
 			t.Fatalf("forwarding %T%+[1]v = %v, want a refusal or ErrNoLeader", q, err)
 		}
+
 		return !refused
 	}
+
 	tested := map[uint8]bool{}
 	for _, s := range sampleRequests {
 		row := consensustest.Must(rowOf(s.q))
@@ -176,15 +186,18 @@ func TestEveryRowChecksItsSender(t *testing.T) {
 			if got, want := accepts(r, token, s.q), slices.Contains(s.tokens, token); got != want {
 				t.Errorf("%T%+[1]v with the token %q: accepted = %v, want %v", s.q, token, got, want)
 			}
+
 			if got, want := accepts(withoutTokens, token, s.q), slices.Contains(s.tokens, noToken); got != want {
 				t.Errorf("%T%+[1]v with the token %q, on a leader without tokens: accepted = %v, want %v",
 					s.q, token, got, want)
 			}
 		}
+
 		if got := row.idempotent(s.q); got != s.idempotent {
 			t.Errorf("%T%+[1]v: idempotent = %v, want %v", s.q, got, s.idempotent)
 		}
 	}
+
 	for _, row := range requests {
 		if !tested[row.number] {
 			t.Errorf("sampleRequests has no %s", row.body)

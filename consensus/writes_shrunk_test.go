@@ -25,25 +25,31 @@ func TestListThatEmptiesItselfIsShown(t *testing.T) {
 			if err := c.follower().AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
 				t.Fatal(err)
 			}
+
 			c.checkEqual()
 			return c.leader().View().Provinces[foreign].Shrunk
 		}
+
 		if got := accept(nil); got != "" {
 			t.Errorf("Shrunk after the first list = %q, want nothing", got)
 		}
+
 		whole := p.Lists[0].Anchors
 		if got := accept(func(l *list.List) { l.Anchors = nil }); !strings.Contains(got, "anchor labour was removed") {
 			t.Errorf("Shrunk after an empty list = %q, want the first anchor that vanished", got)
 		}
+
 		got := accept(func(l *list.List) { l.Anchors = whole[1:] })
 		if !strings.Contains(got, "trust list 3 against 1") {
 			t.Errorf("Shrunk after half of it is back = %q, want list 3 compared with list 1", got)
 		}
+
 		c.stop(c.nodes[0])
 		c.start(c.nodes[0])
 		if got := accept(func(l *list.List) { l.Anchors = whole }); got != "" {
 			t.Errorf("Shrunk after all is back = %q, want nothing", got)
 		}
+
 		own := c.world.Provinces[own]
 		empty := own.NextList(func(l *list.List) { l.Anchors = nil })
 		if got := codeOf(c.leader().PublishList(t.Context(), empty.Raw)); got != trust.WrongSuccession {

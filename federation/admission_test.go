@@ -26,12 +26,14 @@ func TestAdmission(t *testing.T) {
 	for _, code := range w.order {
 		ids[code] = w.at[code].id
 	}
+
 	day := must(peer.IDFromPublicKey(identityOf("day").GetPublic()))
 	reg := w.at[sh].reg
 	second := w.publishNational(suspend(gd))
 	if err := reg.AcceptNational(t.Context(), [][]byte{second}); err != nil {
 		t.Fatal(err)
 	}
+
 	doc := must(list.Read(must((&list.List{
 		Version:    1,
 		Province:   zj,
@@ -63,17 +65,21 @@ func TestAdmission(t *testing.T) {
 			t.Errorf("home(%s) = %q, %v; want %q, %v", test.what, home, ok, test.home, test.ok)
 		}
 	}
+
 	if _, ok := admission.Derive(reg.View(), zj, ids[zj]).Home(day); ok {
 		t.Error(
 			"a node that was removed from the own cluster is admitted since a list still names it, want it rejected",
 		)
 	}
+
 	if got := a.ByProvince[zj]; !slices.Equal(got, []peer.ID{ids[zj], day}) {
 		t.Errorf("peers of %s = %v, want the entry peer first", zj, got)
 	}
+
 	if got := len(a.Peers[ids[zj]].Addrs); got != 2 {
 		t.Errorf("addresses of a peer named by both lists = %d, want 2", got)
 	}
+
 	if !slices.Equal(a.Targets, []trust.Province{zj}) {
 		t.Errorf("targets = %v, want %s alone", a.Targets, zj)
 	}
@@ -90,15 +96,19 @@ func TestSourcesAreInOrder(t *testing.T) {
 			for _, code := range order {
 				all = append(all, w.at[code].id)
 			}
+
 			return all
 		}
+
 		if got, want := n.net.Sources(zj, w.at[gd].id), ids(gd, zj, sc); !slices.Equal(got, want) {
 			t.Errorf("sources = %v, want %v", got, want)
 		}
+
 		n.net.Blame(w.at[gd].id, errors.New("lied"))
 		if got, want := n.net.Sources(zj, w.at[gd].id), ids(zj, sc, gd); !slices.Equal(got, want) {
 			t.Errorf("sources after blame = %v, want %v", got, want)
 		}
+
 		later(transport.Probation)
 		if got, want := n.net.Sources(zj, w.at[gd].id), ids(gd, zj, sc); !slices.Equal(got, want) {
 			t.Errorf("sources a minute after blame = %v, want %v", got, want)
@@ -118,6 +128,7 @@ func TestHeadsBeyond(t *testing.T) {
 			Provinces: []wire.ProvinceSummary{{Province: sh, Epoch: d.Epoch, Sequence: d.Sequence, Digest: d.Digest}},
 		}
 	}
+
 	fork := line(second)
 	fork.Provinces[0].Digest = first.Digest
 	newer := line(second)
@@ -128,9 +139,11 @@ func TestHeadsBeyond(t *testing.T) {
 			t.Errorf("headsBeyond of %s = %d heads, want %d", what, len(got), len(want))
 		}
 	}
+
 	if first, second := first.Compact(), second.Compact(); len(first) > 300 || len(second) > 300 {
 		t.Errorf("Compact() = %d and %d bytes, want at most 300", len(first), len(second))
 	}
+
 	check("nothing held", wire.Summary{}, second.Compact())
 	check("an older head", line(first), second.Compact())
 	check("the same head", line(second))
@@ -148,12 +161,14 @@ func TestNationalListComesFromAnySource(t *testing.T) {
 		if err := w.at[sh].reg.AcceptNational(t.Context(), [][]byte{second}); err != nil {
 			t.Fatal(err)
 		}
+
 		w.at[sh].reg.setLeading(false)
 		w.at[zj].reg.setLeading(false)
 		w.at[sh].reg.signHead(leaf(0, 10))
 		for _, code := range w.order {
 			w.at[code].addHost()
 		}
+
 		w.linkAll()
 		w.at[sh].start()
 		w.at[zj].start()
@@ -171,5 +186,6 @@ func prefixes(texts ...string) (all []netip.Prefix) {
 	for _, text := range texts {
 		all = append(all, netip.MustParsePrefix(text))
 	}
+
 	return all
 }

@@ -19,6 +19,7 @@ func TestPeerBudget(t *testing.T) {
 		for _, code := range w.order {
 			w.at[code].addHost()
 		}
+
 		w.linkAll()
 		w.at[sh].start()
 		w.at[zj].start()
@@ -28,8 +29,10 @@ func TestPeerBudget(t *testing.T) {
 				_ = wire.Write(s, &wire.NationalRequest{From: 1})
 				_ = s.CloseWrite()
 			})
+
 			return len(got) > 0
 		}
+
 		const burst = 3000 // 50 streams a second for a minute
 		answered := 0
 		for range burst + 100 {
@@ -37,13 +40,16 @@ func TestPeerBudget(t *testing.T) {
 				answered++
 			}
 		}
+
 		// exchanges took some, and a few met the bound on open streams
 		if spare := answered - burst; spare > 0 || spare < -300 {
 			t.Errorf("answered %d requests at once, want about %v", answered, burst)
 		}
+
 		if got := w.at[sh].counted("rejected_total", "reason=over-budget"); got < 100 {
 			t.Errorf("rejected over budget = %d, want at least 100", got)
 		}
+
 		w.at[zj].reg.signHead(leaf(0, 10))
 		later(100 * time.Millisecond)
 		w.holds(sh, zj)
@@ -59,6 +65,7 @@ func TestBudgetOfTrustLists(t *testing.T) {
 	kept := provinceLists
 	provinceLists = admission.PerMinute(1 << 10) // 60 KiB at once: large lists are slow to sign
 	defer func() { provinceLists = kept }()
+
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)
 		w.startAll()
@@ -71,15 +78,19 @@ func TestBudgetOfTrustLists(t *testing.T) {
 					l.Anchors = append(l.Anchors, anchorNamed(j))
 				}
 			})
+
 			w.at[gd].reg.signHead(leaf(uint64(i), 10))
 			later(200 * time.Millisecond)
 		}
+
 		if got := len(w.at[sh].reg.lists); got < 3 || got > renewals/2 {
 			t.Errorf("of %d trust lists %d were taken in, want some and far from all", renewals, got)
 		}
+
 		if got := w.at[sh].counted("rejected_total", "reason="+admission.ReasonOverBudget); got == 0 {
 			t.Error("no list over the budget was counted")
 		}
+
 		w.at[zj].reg.setList(func(*list.List) {})
 		w.at[zj].reg.signHead(leaf(0, 10))
 		later(time.Second)

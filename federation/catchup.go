@@ -63,11 +63,13 @@ func (c *catchUp) run(ctx context.Context, sources []peer.ID) (registry.Update, 
 	c.track = &tracker{progress: CatchUp{Have: c.held.Size, Of: c.log.Size, Began: time.Now()}}
 	c.fetcher.report.catchingUp(c.update.Province, c.track)
 	defer c.fetcher.report.catchingUp(c.update.Province, nil)
+
 	fetching, cancel := context.WithCancel(ctx)
 	queue := make(chan peer.ID, len(sources))
 	for _, id := range sources {
 		queue <- id
 	}
+
 	close(queue)
 	for range min(workers, len(sources)) {
 		c.begin(func() {
@@ -76,11 +78,13 @@ func (c *catchUp) run(ctx context.Context, sources []peer.ID) (registry.Update, 
 			}
 		})
 	}
+
 	exhausted := make(chan struct{})
 	go func() {
 		c.group.Wait()
 		close(exhausted)
 	}()
+
 	update, err := c.stage(ctx, exhausted)
 	cancel()
 	<-exhausted
@@ -91,6 +95,7 @@ func (c *catchUp) run(ctx context.Context, sources []peer.ID) (registry.Update, 
 	case errors.Is(err, errGap):
 		return update, &fetchError{what: "status log", province: c.update.Province, last: c.last, tried: c.failed}
 	}
+
 	return update, err
 }
 
@@ -98,14 +103,17 @@ func (c *catchUp) run(ctx context.Context, sources []peer.ID) (registry.Update, 
 func (c *catchUp) begin(work func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.working == workers {
 		return
 	}
+
 	c.working++
 	c.group.Go(func() {
 		work()
 		c.mu.Lock()
 		defer c.mu.Unlock()
+
 		c.working--
 	})
 }
@@ -132,6 +140,7 @@ func (c *catchUp) proved(ctx context.Context, id peer.ID) {
 func (c *catchUp) gaveUp(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.last = err
 	c.failed = c.failed + 1
 }
@@ -145,8 +154,10 @@ func (c *catchUp) work(ctx context.Context, id peer.ID) {
 			if c.plan.done() || c.idle(ctx, changed) != nil {
 				return
 			}
+
 			continue
 		}
+
 		short, err := c.fetch(ctx, id, t)
 		if err == nil {
 			failures = 0
@@ -157,13 +168,16 @@ func (c *catchUp) work(ctx context.Context, id peer.ID) {
 				c.gaveUp(err)
 				return
 			}
+
 			c.proved(ctx, id)
 			continue
 		}
+
 		c.plan.failed(t)
 		if ctx.Err() != nil {
 			return
 		}
+
 		c.fetcher.report.blame(id, c.update.Province, err)
 		_, refused := trust.AsRefusal(err)
 		failures++
@@ -171,6 +185,7 @@ func (c *catchUp) work(ctx context.Context, id peer.ID) {
 			c.gaveUp(err)
 			return
 		}
+
 		if delay.Sleep(ctx, retryDelay) != nil {
 			return
 		}
@@ -184,6 +199,7 @@ func (c *catchUp) idle(ctx context.Context, changed <-chan struct{}) error {
 	case <-time.After(hedgeAfter / 4): // a task may be due for a second source
 	case <-ctx.Done():
 	}
+
 	return ctx.Err()
 }
 
@@ -200,6 +216,7 @@ func (c *catchUp) fetch(ctx context.Context, id peer.ID, t *task) (short bool, e
 	if err := c.fetcher.net.Request(ctx, id, wire.LogProtocol, request, &reply); err != nil {
 		return false, err
 	}
+
 	bytes := sizeOf(reply.Leaves)
 	c.fetcher.report.fetched("log", bytes)
 	switch {
@@ -208,6 +225,7 @@ func (c *catchUp) fetch(ctx context.Context, id peer.ID, t *task) (short bool, e
 	case reply.Level > uint64(t.level):
 		return false, trust.Refuse(trust.Malformed, "subtree of level %d, want at most %d", reply.Level, t.level)
 	}
+
 	s := &statuslog.Subtree{
 		Level:  uint(reply.Level),
 		Index:  t.from >> reply.Level,
@@ -218,14 +236,17 @@ func (c *catchUp) fetch(ctx context.Context, id peer.ID, t *task) (short bool, e
 	if err != nil {
 		return false, err
 	}
+
 	if s.Start() == c.held.Size && s.Start() > 0 && !c.held.Root.IsZero() && before.Root() != c.held.Root {
 		c.other.Store(true)
 		c.plan.stop()
 		return false, nil
 	}
+
 	if c.plan.arrived(t, s, bytes) {
 		c.track.received(id, len(reply.Leaves))
 	}
+
 	return s.Level < t.level && bytes < minFill, nil
 }
 
@@ -249,8 +270,10 @@ func (c *catchUp) stage(ctx context.Context, exhausted <-chan struct{}) (registr
 			if err := c.stageRun(ctx, run.take(stageBytes)); err != nil {
 				return c.update, err
 			}
+
 			continue
 		}
+
 		select {
 		case <-changed:
 			continue
@@ -262,15 +285,18 @@ func (c *catchUp) stage(ctx context.Context, exhausted <-chan struct{}) (registr
 				continue // the last worker's last subtree
 			}
 		}
+
 		// Stage the verified leaves, so that the next attempt need not fetch them.
 		if len(run.leaves) > 0 {
 			if err := c.stageRun(context.WithoutCancel(ctx), run.take(stageBytes)); err != nil {
 				return c.update, err
 			}
 		}
+
 		if ctx.Err() != nil {
 			return c.update, ctx.Err()
 		}
+
 		return c.update, errGap
 	}
 }
@@ -293,6 +319,7 @@ func (c *catchUp) stageRun(ctx context.Context, run leafRun) error {
 			c.track.staged(run.end())
 			return nil
 		}
+
 		if refusalCode(err) != "" ||
 			attempt == stageRetries ||
 			delay.Sleep(c.fetcher.net.Context(), pauses.NextBackOff()) != nil {
@@ -313,5 +340,6 @@ func sizeOf(items [][]byte) int {
 	for _, item := range items {
 		size += len(item)
 	}
+
 	return size
 }

@@ -45,6 +45,7 @@ func away(t *testing.T, leaves [][]byte) *absence {
 			w.at[code].reg.acceptAll(truth, w.at[sh].reg)
 		}
 	}
+
 	w.linkAll()
 	return &absence{world: w, late: w.at[zj], truth: w.at[sh].reg}
 }
@@ -53,6 +54,7 @@ func away(t *testing.T, leaves [][]byte) *absence {
 func (r *fakeRegistry) acceptAll(p *registry.Province, from *fakeRegistry) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	tree := from.trees[p.Code].Clone()
 	r.trees[p.Code] = tree
 	r.leaves[p.Code] = from.leaves[p.Code]
@@ -79,8 +81,10 @@ func (a *absence) serves() map[trust.Province]int {
 		if c.reg.served > 0 {
 			served[code] = c.reg.served
 		}
+
 		c.reg.mu.Unlock()
 	}
+
 	return served
 }
 
@@ -98,20 +102,25 @@ func TestCatchUpAmongBadPeers(t *testing.T) {
 				return m
 			}
 		}
+
 		for _, code := range []trust.Province{gd, sc, js, fj, hb} {
 			a.at[code].serveListsOf(a.truth)
 		}
+
 		answerWith(a.at[gd], wire.LogProtocol, alter(func(m *wire.LogResponse) {
 			m.Leaves[len(m.Leaves)-1] = leaf(1, 999)
 		}))
+
 		answerWith(a.at[sc], wire.LogProtocol, func(*wire.LogRequest) wire.Message { return &wire.LogResponse{} })
 		answerWith(a.at[js], wire.LogProtocol, alter(func(m *wire.LogResponse) { slices.Reverse(m.Leaves) }))
 		answerWith(a.at[fj], wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
 			if answers.Add(1) == 3 {
 				go func() { _ = a.at[fj].host.Close() }()
 			}
+
 			return a.truth.answerLog(q)
 		})
+
 		a.at[hb].swallow(wire.LogProtocol)
 		a.at[sh].start()
 		a.late.start()
@@ -121,24 +130,29 @@ func TestCatchUpAmongBadPeers(t *testing.T) {
 		if c.err != nil {
 			t.Fatalf("catching up = %v", c.err)
 		}
+
 		a.holds(zj, sh)
 		for _, code := range []trust.Province{gd, js} {
 			if page := a.late.node.net.State(a.at[code].id); page.BlamedAt.IsZero() {
 				t.Errorf("the liar %s was not blamed", code)
 			}
 		}
+
 		if page := a.late.node.net.State(a.at[sh].id); !page.BlamedAt.IsZero() {
 			t.Errorf("the honest source was blamed: %s", page.LastError)
 		}
+
 		if got := a.late.counted("refusals_total", "code=root-mismatch"); got < 1 || got > 2 {
 			t.Errorf("root mismatches = %d, want one for each of two liars at most", got)
 		}
+
 		// The waste is at most three false subtrees, plus those requested from two sources.
 		fetched := a.late.counted("fetched_bytes_total", "kind=log")
 		log := sizeOf(a.truth.leaves[sh])
 		if fetched > log+8*wire.LeavesBytes {
 			t.Errorf("fetched %d bytes of leaves for a log of %d, want at most 8 subtrees more", fetched, log)
 		}
+
 		if r := a.late.reg; r.largest > stageBytes {
 			t.Errorf("the registry got %d bytes of leaves in one call, want at most %d", r.largest, stageBytes)
 		}
@@ -152,6 +166,7 @@ func TestCatchUpAsksSeveralPeers(t *testing.T) {
 		for _, code := range a.order {
 			a.at[code].start()
 		}
+
 		later(time.Second)
 		c := a.begin(gd)
 		<-c.done
@@ -160,6 +175,7 @@ func TestCatchUpAsksSeveralPeers(t *testing.T) {
 		if len(served) < 2 {
 			t.Errorf("leaves handed out = %v, want by several provinces", served)
 		}
+
 		for code, n := range served {
 			if n == 20_000 {
 				t.Errorf("%s handed out the whole log", code)
@@ -192,15 +208,19 @@ func TestCatchUpResumes(t *testing.T) {
 		answer := func(q *wire.LogRequest) wire.Message {
 			mu.Lock()
 			defer mu.Unlock()
+
 			if q.Index<<q.Level >= limit {
 				return &wire.LogResponse{}
 			}
+
 			m := truth.answerLog(q).(*wire.LogResponse)
 			for i := range uint64(len(m.Leaves)) {
 				asked[q.Index<<q.Level+i]++
 			}
+
 			return m
 		}
+
 		answerWith(w.at[sh], wire.LogProtocol, answer)
 		late.start()
 		later(time.Second)
@@ -209,11 +229,14 @@ func TestCatchUpResumes(t *testing.T) {
 		if c.outcome != wire.Retry {
 			t.Fatalf("result of a fetch from a source that stops = %v, %v, want retry", c.outcome, c.err)
 		}
+
 		staged := late.reg.View().Provinces[sh].Staged
 		if staged.Size < 8000 || staged.Size >= first {
 			t.Fatalf("staged after the first attempt = %d, want most of the %d that could be had", staged.Size, limit)
 		}
+
 		later(maxBackoff)
+
 		// The province goes on meanwhile: another head, over a longer log.
 		mu.Lock()
 		limit = second
@@ -224,12 +247,14 @@ func TestCatchUpResumes(t *testing.T) {
 		if c.err != nil {
 			t.Fatalf("second attempt = %v", c.err)
 		}
+
 		w.holds(zj, sh)
 		for position, n := range asked {
 			if position < staged.Size && n > 1 {
 				t.Fatalf("leaf %d was handed out %d times, want once: it was staged", position, n)
 			}
 		}
+
 		if got := late.reg.stagedUp[sh]; got > second {
 			t.Errorf("leaves staged in all = %d, want at most the log's %d", got, second)
 		}
@@ -243,6 +268,7 @@ func TestStagedLeavesOfAnotherLogAreDropped(t *testing.T) {
 		for _, code := range []trust.Province{sh, gd, zj} {
 			a.at[code].start()
 		}
+
 		later(time.Second)
 		head := a.truth.View().Provinces[sh].Head
 		list := a.truth.View().Provinces[sh].List
@@ -250,11 +276,13 @@ func TestStagedLeavesOfAnotherLogAreDropped(t *testing.T) {
 		if err := a.late.reg.StageLeaves(t.Context(), other); err != nil {
 			t.Fatal(err)
 		}
+
 		c := a.begin(sh)
 		<-c.done
 		if c.err != nil {
 			t.Fatal(c.err)
 		}
+
 		a.holds(zj, sh)
 		if page := a.late.node.net.State(a.at[sh].id); !page.BlamedAt.IsZero() {
 			t.Errorf("the honest source was blamed: %s", page.LastError)
@@ -277,6 +305,7 @@ func TestStagedLeavesOfAnotherLogAreDroppedBehindAHead(t *testing.T) {
 		if err := w.at[zj].reg.StageLeaves(t.Context(), other); err != nil {
 			t.Fatal(err)
 		}
+
 		w.at[sh].reg.setLeading(false)
 		w.at[sh].reg.signHead(all[10:]...)
 		c := w.at[zj].node.receiveRelayed(w.at[sh].id, w.at[sh].reg.View().Provinces[sh].Head.Raw)
@@ -284,6 +313,7 @@ func TestStagedLeavesOfAnotherLogAreDroppedBehindAHead(t *testing.T) {
 		if c.err != nil {
 			t.Errorf("catching up at the first attempt = %v", c.err)
 		}
+
 		w.holds(zj, sh)
 	})
 }
@@ -299,6 +329,7 @@ func TestSourceWithShortResponses(t *testing.T) {
 			s := must(a.truth.Subtree(sh, q.Size, uint(q.Level), q.Index, 1))
 			return &wire.LogResponse{Level: uint64(s.Level), Leaves: s.Leaves, Path: s.Path}
 		})
+
 		a.at[sh].start()
 		a.at[js].start()
 		a.late.start()
@@ -321,16 +352,20 @@ func TestCatchUpIsShown(t *testing.T) {
 		a.at[sh].serveListsOf(a.truth)
 		a.at[sh].host.SetStreamHandler(wire.LogProtocol.ID, func(s network.Stream) {
 			defer s.Close()
+
 			q := new(wire.LogRequest)
 			if wire.Read(s, s.Scope(), q) != nil {
 				return
 			}
+
 			if q.Index<<q.Level >= 6000 {
 				reached.Store(true)
 				<-release
 			}
+
 			_ = wire.Write(s, a.truth.answerLog(q))
 		})
+
 		a.late.start()
 		time.Sleep(time.Second)
 		c := a.begin(sh)
@@ -339,12 +374,14 @@ func TestCatchUpIsShown(t *testing.T) {
 		if !reached.Load() {
 			t.Fatal("the source was not asked for the second half")
 		}
+
 		var progress *CatchUp
 		for _, s := range a.late.node.Status() {
 			if s.Province == sh {
 				progress = s.CatchUp
 			}
 		}
+
 		if progress == nil ||
 			progress.Of != 12_000 ||
 			progress.Have == 0 ||
@@ -353,9 +390,11 @@ func TestCatchUpIsShown(t *testing.T) {
 			!slices.Equal(progress.Sources, []peer.ID{a.at[sh].id}) {
 			t.Errorf("progress = %+v, want some of 12000 leaves from one source", progress)
 		}
+
 		if got := a.late.gauge("catchup_of_leaves", sh); got != 12_000 {
 			t.Errorf("metric of leaves = %v, want 12000", got)
 		}
+
 		close(release)
 		<-c.done
 		a.holds(zj, sh)
@@ -373,16 +412,19 @@ func (c *cluster) gauge(name string, code trust.Province) float64 {
 	if err != nil {
 		c.w.t.Fatal(err)
 	}
+
 	for _, f := range families {
 		if f.GetName() != "hutong_federation_"+name {
 			continue
 		}
+
 		for _, m := range f.GetMetric() {
 			if m.GetLabel()[0].GetValue() == string(code) {
 				return m.GetGauge().GetValue()
 			}
 		}
 	}
+
 	return -1
 }
 
@@ -400,14 +442,17 @@ func TestStagingWaitsForALeader(t *testing.T) {
 			if failures <= 3 {
 				return fmt.Errorf("no leader")
 			}
+
 			return nil
 		}
+
 		a.late.reg.mu.Unlock()
 		c := a.begin(sh)
 		<-c.done
 		if c.err != nil || failures < 4 {
 			t.Errorf("result = %v after %d attempts to stage, want none after more than 3", c.err, failures)
 		}
+
 		a.holds(zj, sh)
 	})
 }

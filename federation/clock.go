@@ -40,6 +40,7 @@ func (n *Node) Clocks() []ClockOffset {
 			all = append(all, ClockOffset{Peer: id, Province: home, Offset: state.Clock})
 		}
 	}
+
 	slices.SortFunc(all, func(x, y ClockOffset) int { return cmp.Compare(x.Peer, y.Peer) })
 	return all
 }
@@ -51,13 +52,16 @@ func (n *Node) ClockOffset() (offset time.Duration, ok bool) {
 	for _, c := range n.Clocks() {
 		byProvince[c.Province] = append(byProvince[c.Province], c.Offset)
 	}
+
 	var medians []time.Duration
 	for _, offsets := range byProvince {
 		medians = append(medians, medianNearestZero(offsets))
 	}
+
 	if len(medians) < minClocks {
 		return 0, false
 	}
+
 	return medianNearestZero(medians), true
 }
 
@@ -72,5 +76,6 @@ func medianNearestZero(offsets []time.Duration) time.Duration {
 	case low.Abs() < high.Abs():
 		return low
 	}
+
 	return high
 }

@@ -22,10 +22,12 @@ func TestClockOffsets(t *testing.T) {
 			if code == sh {
 				want = -40 * time.Second
 			}
+
 			if diff := got - want; !known || diff.Abs() > 100*time.Millisecond {
 				t.Errorf("ClockOffset() of %s = %s, %v, want %s", code, got, known, want)
 			}
 		}
+
 		seen := false
 		for _, c := range w.at[zj].node.Clocks() {
 			if c.Province == sh {
@@ -35,9 +37,11 @@ func TestClockOffsets(t *testing.T) {
 				}
 			}
 		}
+
 		if !seen {
 			t.Errorf("%s has not measured the clock of %s", zj, sh)
 		}
+
 		metrics := prometheus.NewPedanticRegistry()
 		metrics.MustRegister(collector{w.at[sh].node})
 		families, err := metrics.Gather()
@@ -47,6 +51,7 @@ func TestClockOffsets(t *testing.T) {
 			len(families[0].GetMetric()) != 3 {
 			t.Fatalf("Gather() = %v, %v, want one offset for each of three peers", families, err)
 		}
+
 		if got := families[0].GetMetric()[0].GetGauge().GetValue(); got > -39 || got < -41 {
 			t.Errorf("hutong_clock_offset_seconds = %v, want about -40", got)
 		}

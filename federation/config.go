@@ -69,39 +69,50 @@ func (c Config) complete() (Config, error) {
 	if c.Identity == nil || c.Identity.Type() != crypto.Ed25519 {
 		wrong("identity: want an Ed25519 key")
 	}
+
 	if _, _, err := net.SplitHostPort(c.Listen); err != nil {
 		wrong("listen: %q, want host:port", c.Listen)
 	}
+
 	if !c.Own.Valid() {
 		wrong("own: %q is not a province code", string(c.Own))
 	}
+
 	if c.Registry == nil {
 		wrong("registry: not set")
 	}
+
 	if c.Exchange == 0 {
 		c.Exchange = DefaultExchange
 	}
+
 	if c.Exchange < 0 {
 		wrong("exchange: %v, want a positive time", c.Exchange)
 	}
+
 	if c.Logger == nil {
 		c.Logger = slog.Default()
 	}
+
 	if c.Registerer == nil {
 		c.Registerer = prometheus.NewRegistry()
 	}
+
 	if c.Clock == nil {
 		c.Clock = time.Now
 	}
+
 	for i, p := range c.Allow {
 		if !p.IsValid() {
 			wrong("allow[%d]: invalid address range", i)
 		}
 	}
+
 	c.Allow = slices.Clone(c.Allow)
 	c.Via = maps.Clone(c.Via)
 	if err := errors.Join(problems...); err != nil {
 		return Config{}, fmt.Errorf("configuring the federation: %w", err)
 	}
+
 	return c, nil
 }

@@ -14,9 +14,11 @@ func TestConfigIsChecked(t *testing.T) {
 			Registry: newFakeRegistry(sh, newWorld(t, sh).Chain[0].Raw),
 		}
 	}
+
 	if _, err := good().complete(); err != nil {
 		t.Fatalf("complete() of a good configuration = %v", err)
 	}
+
 	for want, spoil := range map[string]func(*Config){
 		"identity":             func(c *Config) { c.Identity = nil },
 		`listen: ""`:           func(c *Config) { c.Listen = "" },

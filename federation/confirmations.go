@@ -28,6 +28,7 @@ func (t *target) confirm(doc *head.Document) {
 			return
 		}
 	}
+
 	confirmations = append(confirmations, confirmation{doc.Epoch, doc.Log.Size, time.Now()})
 	t.confirmations = confirmations[max(0, len(confirmations)-maxConfirmations):]
 }
@@ -37,6 +38,7 @@ func (t *target) confirm(doc *head.Document) {
 func (n *Node) Confirmations(epoch, size uint64) map[trust.Province]time.Time {
 	n.pusher.mu.Lock()
 	defer n.pusher.mu.Unlock()
+
 	pins := func(m confirmation) bool { return m.epoch == epoch && m.size >= size }
 	confirmed := map[trust.Province]time.Time{}
 	for to, t := range n.pusher.targets {
@@ -44,6 +46,7 @@ func (n *Node) Confirmations(epoch, size uint64) map[trust.Province]time.Time {
 			confirmed[to] = t.confirmations[i].at
 		}
 	}
+
 	return confirmed
 }
 
@@ -67,6 +70,7 @@ func (t *target) confirmedSize(epoch uint64) uint64 {
 			return last.size
 		}
 	}
+
 	return 0
 }
 
@@ -77,10 +81,12 @@ func (n *Node) Progress(epoch uint64) (size uint64, provinces int) {
 	if !n.cfg.Registry.Leading() {
 		return 0, 0
 	}
+
 	admitted := n.net.Admitted()
 	var sizes []uint64
 	n.pusher.mu.Lock()
 	defer n.pusher.mu.Unlock()
+
 	for _, code := range admitted.Targets {
 		t := n.pusher.target(code)
 		if (t.owing.IsZero() || time.Since(t.owing) < confirmTimeout) &&
@@ -88,9 +94,11 @@ func (n *Node) Progress(epoch uint64) (size uint64, provinces int) {
 			sizes = append(sizes, t.confirmedSize(epoch))
 		}
 	}
+
 	if len(sizes) == 0 {
 		return 0, 0
 	}
+
 	slices.Sort(sizes)
 	return sizes[(len(sizes)+1)/3], len(sizes)
 }
@@ -101,12 +109,15 @@ func (n *Node) unconfirmed() map[trust.Province]uint64 {
 	if own == nil || own.Head == nil || !n.cfg.Registry.Leading() {
 		return nil
 	}
+
 	n.pusher.mu.Lock()
 	defer n.pusher.mu.Unlock()
+
 	leaves := map[trust.Province]uint64{}
 	log := own.Head.Log
 	for _, code := range n.net.Admitted().Targets {
 		leaves[code] = log.Size - min(log.Size, n.pusher.target(code).confirmedSize(own.Head.Epoch))
 	}
+
 	return leaves
 }

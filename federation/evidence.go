@@ -25,9 +25,11 @@ func (f *fetcher) fetchProofs(ctx context.Context, source peer.ID, docs []*head.
 			first[doc.Province] = doc
 			continue
 		}
+
 		if other.Epoch != doc.Epoch || other.Digest == doc.Digest || !f.wantsProof(doc) {
 			continue
 		}
+
 		if err := f.fetchProof(ctx, source, doc); err != nil {
 			f.log.Info("proof of equivocation not accepted", "peer", source, "province", doc.Province, "error", err)
 		}
@@ -51,21 +53,26 @@ func (f *fetcher) fetchProof(ctx context.Context, source peer.ID, doc *head.Docu
 	if err != nil {
 		return err
 	}
+
 	if len(reply.File) == 0 {
 		return fmt.Errorf("asking %s for a proof: %w", source, ErrNotHeld)
 	}
+
 	f.report.fetched("evidence", len(reply.File))
 	proof, err := oneProof(reply.File, doc.Province)
 	if err != nil {
 		f.report.blameHome(source, err)
 		return err
 	}
+
 	if err := f.acceptProof(ctx, proof); refusalCode(err) != trust.Equivocation {
 		if _, refused := trust.AsRefusal(err); refused {
 			f.report.blameHome(source, err)
 		}
+
 		return err
 	}
+
 	return nil
 }
 
@@ -74,10 +81,12 @@ func oneProof(raw []byte, code trust.Province) (evidence.Proof, error) {
 	if err != nil {
 		return evidence.Proof{}, err
 	}
+
 	if len(file.Proofs) != 1 || file.Proofs[0].Province != code {
 		return evidence.Proof{}, trust.Refuse(trust.Malformed, "evidence of %d proofs, want one about %s",
 			len(file.Proofs), code)
 	}
+
 	return file.Proofs[0], nil
 }
 
@@ -87,6 +96,7 @@ func (f *fetcher) acceptProof(ctx context.Context, proof evidence.Proof) error {
 	if err := f.registry.AcceptProof(ctx, proof); err != nil {
 		return err
 	}
+
 	err := trust.Refuse(trust.Equivocation, "%s contradicted itself, as a proof of kind %s shows",
 		proof.Province, proof.Kind)
 	f.log.Error("a province contradicted itself", "province", proof.Province, "kind", string(proof.Kind))
@@ -107,6 +117,7 @@ func (f *fetcher) proveFork(ctx context.Context, c *candidate) error {
 	if entry == nil || held == nil || held.Head == nil || held.Equivocation != nil || held.Head.Epoch != c.doc.Epoch {
 		return errors.New("there is no held log to compare with")
 	}
+
 	var last error
 	for _, source := range f.net.Sources(entry.Code, c.source) {
 		fork, err := statuslog.FindFork(f.heldLog(held.Head), f.remoteLog(ctx, source, c.doc))
@@ -114,12 +125,15 @@ func (f *fetcher) proveFork(ctx context.Context, c *candidate) error {
 			last = err
 			continue
 		}
+
 		if fork == nil {
 			return nil
 		}
+
 		found := registry.Evidence{A: held.Head, B: c.doc, Fork: fork}
 		return f.acceptProof(ctx, found.Proof())
 	}
+
 	return last
 }
 
@@ -132,9 +146,11 @@ func (f *fetcher) heldLog(doc *head.Document) statuslog.LogSide {
 			if err != nil {
 				return statuslog.Inclusion{}, err
 			}
+
 			if s == nil {
 				return statuslog.Inclusion{}, fmt.Errorf("reading leaf %d of %s: %w", index, doc.Province, ErrNotHeld)
 			}
+
 			return statuslog.Inclusion{Leaf: s.Leaves[0], Path: s.Path}, nil
 		},
 	}
@@ -150,10 +166,12 @@ func (f *fetcher) remoteLog(ctx context.Context, source peer.ID, doc *head.Docum
 			if err := f.net.Request(ctx, source, wire.LogProtocol, request, &reply); err != nil {
 				return statuslog.Inclusion{}, err
 			}
+
 			if len(reply.Leaves) != 1 {
 				return statuslog.Inclusion{}, fmt.Errorf("asking %s for leaf %d of %s: %w",
 					source, index, doc.Province, ErrNotHeld)
 			}
+
 			return statuslog.Inclusion{Leaf: reply.Leaves[0], Path: reply.Path}, nil
 		},
 	}

@@ -54,6 +54,7 @@ func (x *exchanger) summary(view *registry.View) wire.Summary {
 	if x.mirrorsRead != nil {
 		s.Reads = min(s.Reads, cmp.Or(x.mirrorsRead(), s.Reads))
 	}
+
 	return s
 }
 
@@ -63,14 +64,17 @@ func summarize(view *registry.View) wire.Summary {
 		s.NationalSequence = view.National.Sequence
 		s.NationalDigest = view.National.Digest
 	}
+
 	for _, fork := range view.Forks[max(0, len(view.Forks)-wire.MaxRivals):] {
 		s.Rivals = append(s.Rivals, fork.Rival)
 	}
+
 	for _, code := range view.Codes() {
 		doc := view.Provinces[code].Head
 		if doc == nil || len(s.Provinces) == wire.MaxProvinces {
 			continue
 		}
+
 		s.Provinces = append(s.Provinces, wire.ProvinceSummary{
 			Province: code,
 			Epoch:    doc.Epoch,
@@ -79,6 +83,7 @@ func summarize(view *registry.View) wire.Summary {
 			Size:     doc.Log.Size,
 		})
 	}
+
 	return s
 }
 
@@ -89,31 +94,37 @@ func headsBeyond(view *registry.View, theirs *wire.Summary) [][]byte {
 	for _, p := range theirs.Provinces {
 		known[p.Province] = p
 	}
+
 	var heads [][]byte
 	size := 0
 	add := func(doc *head.Document) {
 		if doc == nil || len(heads) == wire.MaxProvinces {
 			return
 		}
+
 		if compact := doc.Compact(); size+len(compact) <= wire.ExchangeBytes {
 			heads = append(heads, compact)
 			size = size + len(compact)
 		}
 	}
+
 	for _, code := range view.Codes() {
 		held := view.Provinces[code]
 		if held.Head == nil {
 			continue
 		}
+
 		their, ok := known[code]
 		if !ok || above(held.Head, their) {
 			add(held.Head)
 		}
+
 		if e := held.Equivocation; e != nil {
 			add(e.A)
 			add(e.B)
 		}
 	}
+
 	return heads
 }
 
@@ -122,9 +133,11 @@ func above(doc *head.Document, line wire.ProvinceSummary) bool {
 	if doc.Epoch != line.Epoch {
 		return doc.Epoch > line.Epoch
 	}
+
 	if doc.Sequence != line.Sequence {
 		return doc.Sequence > line.Sequence
 	}
+
 	return doc.Digest != line.Digest
 }
 
@@ -137,21 +150,26 @@ func (x *exchanger) exchangeWith(ctx context.Context, id peer.ID) (*wire.Exchang
 		if err := wire.Write(s, &mine); err != nil {
 			return err
 		}
+
 		if err := wire.Read(transport.ResponseReader(s, wire.ExchangeProtocol), s.Scope(), &reply); err != nil {
 			return err
 		}
+
 		offset := clockSample(sent, x.clock(), reply.Time)
 		x.net.Update(id, func(p *transport.PeerState) {
 			p.Reads = reply.Summary.Reads
 			p.Clock = offset
 			p.ClockAt = time.Now()
 		})
+
 		if err := wire.Write(s, &wire.ExchangeRest{Heads: headsBeyond(x.registry.View(), &reply.Summary)}); err != nil {
 			return err
 		}
+
 		if err := s.CloseWrite(); err != nil {
 			return err
 		}
+
 		// Wait for the peer to close. Closing first could discard the last frame.
 		_, _ = transport.ResponseReader(s, wire.ExchangeProtocol).Read(make([]byte, 1))
 		return nil
@@ -160,6 +178,7 @@ func (x *exchanger) exchangeWith(ctx context.Context, id peer.ID) (*wire.Exchang
 		x.report.metrics.exchanges.WithLabelValues("failed").Inc()
 		return nil, err
 	}
+
 	x.report.metrics.exchanges.WithLabelValues("answered").Inc()
 	return &reply, nil
 }
@@ -169,6 +188,7 @@ func (x *exchanger) serveExchange(ctx context.Context, from transport.Caller, s 
 	if err := wire.Read(s, s.Scope(), &theirs); err != nil {
 		return err
 	}
+
 	x.net.Update(from.ID, func(p *transport.PeerState) { p.Reads = theirs.Reads })
 	reply := &wire.ExchangeResponse{Current: theirs.Recovering && x.linearize(ctx)}
 	view := x.registry.View()
@@ -178,21 +198,25 @@ func (x *exchanger) serveExchange(ctx context.Context, from transport.Caller, s 
 	if err := wire.Write(s, reply); err != nil {
 		return err
 	}
+
 	var rest wire.ExchangeRest
 	if err := wire.Read(s, s.Scope(), &rest); err != nil {
 		return err
 	}
+
 	// Processing may outlast the stream. If an earlier exchange of the peer is still being processed, this one is dropped.
 	leave, ok := x.backlog.Enter(backlogLimit, from.ID, from.Account)
 	if !ok {
 		return nil
 	}
+
 	if !x.net.Go(func() {
 		defer leave()
 		x.process(x.net.Context(), from.ID, &theirs, rest.Heads)
 	}) {
 		leave()
 	}
+
 	return nil
 }
 
@@ -221,23 +245,28 @@ func (x *exchanger) process(ctx context.Context, source peer.ID, theirs *wire.Su
 			}
 		}
 	}
+
 	docs := make([]*head.Document, 0, len(heads))
 	for _, raw := range heads {
 		if ctx.Err() != nil {
 			return
 		}
+
 		doc, err := head.ReadCompact(raw)
 		if err != nil {
 			x.report.blameHome(source, err)
 			continue
 		}
+
 		docs = append(docs, doc)
 	}
+
 	x.fetcher.fetchProofs(ctx, source, docs)
 	for _, doc := range docs {
 		if ctx.Err() != nil {
 			return
 		}
+
 		if !x.disputed(doc) {
 			x.receiver.consider(ctx, &candidate{doc: doc, source: source})
 		}
@@ -255,7 +284,9 @@ func (x *exchanger) exchangeRandomly(ctx context.Context) {
 	if !x.periodic.CompareAndSwap(false, true) {
 		return
 	}
+
 	defer x.periodic.Store(false)
+
 	a := x.net.Admitted()
 	targets := slices.Clone(a.Targets)
 	rand.Shuffle(len(targets), func(i, j int) { targets[i], targets[j] = targets[j], targets[i] })
@@ -266,8 +297,10 @@ func (x *exchanger) exchangeRandomly(ctx context.Context) {
 		if i := slices.IndexFunc(ids, func(id peer.ID) bool { return x.net.State(id).Reads == 0 }); i >= 0 {
 			id = ids[i] // prefer a peer whose format version is unknown
 		}
+
 		group.Go(func() { x.tryExchange(ctx, code, id) })
 	}
+
 	group.Wait()
 }
 
@@ -280,6 +313,7 @@ func (x *exchanger) exchangeWithAll(ctx context.Context) {
 		if all := x.net.PeersOf(code); len(ids) == 0 && len(all) > 0 {
 			ids = all[:1]
 		}
+
 		for _, id := range ids {
 			group.Go(func() error {
 				x.tryExchange(ctx, code, id)
@@ -287,6 +321,7 @@ func (x *exchanger) exchangeWithAll(ctx context.Context) {
 			})
 		}
 	}
+
 	_ = group.Wait()
 }
 

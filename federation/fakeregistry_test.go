@@ -70,6 +70,7 @@ func newFakeRegistry(own trust.Province, pinned []byte) *fakeRegistry {
 	if err := doc.CheckPinned(doc.Digest); err != nil {
 		panic(err)
 	}
+
 	r.setView(doc, map[trust.Province]*registry.Province{}, false)
 	return r
 }
@@ -95,6 +96,7 @@ func (r *fakeRegistry) setView(
 			clone := *old
 			p = &clone
 		}
+
 		p.Entry = entry
 		p.Local = entry.Code == r.own
 		p.ListKeysRevoked = p.List != nil && p.List.Evaluated().CheckKeys(entry) != nil
@@ -103,6 +105,7 @@ func (r *fakeRegistry) setView(
 			r.trees[entry.Code] = statuslog.NewTree()
 		}
 	}
+
 	r.view = registry.New(registry.View{
 		Own:       r.own,
 		National:  doc,
@@ -146,6 +149,7 @@ func (r *fakeRegistry) Linearize(context.Context) error {
 	if !r.Leading() {
 		return errors.New("no leader")
 	}
+
 	return nil
 }
 
@@ -161,6 +165,7 @@ func (r *fakeRegistry) PeerConfirmed() {
 func (r *fakeRegistry) setLeading(leading bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.leading = leading
 	close(r.changed)
 	r.changed = make(chan struct{})
@@ -169,9 +174,11 @@ func (r *fakeRegistry) setLeading(leading bool) {
 func (r *fakeRegistry) NationalChain(from uint64, maxBytes int) ([][]byte, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if from < 1 || from > uint64(len(r.chain)) || r.chain[from-1] == nil {
 		return nil, nil
 	}
+
 	return wire.Fit(r.chain[from-1:], max(maxBytes, len(r.chain[from-1]))), nil
 }
 
@@ -186,51 +193,63 @@ func (r *fakeRegistry) ListRaw(_ trust.Province, digest trust.Digest) ([]byte, e
 func (r *fakeRegistry) Leaves(p trust.Province, from, to uint64, maxBytes int) ([][]byte, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	held := r.leaves[p]
 	if from >= uint64(len(held)) {
 		return nil, nil
 	}
+
 	return wire.Fit(held[from:min(to, uint64(len(held)))], maxBytes), nil
 }
 
 func (r *fakeRegistry) AcceptNational(_ context.Context, chain [][]byte) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for _, raw := range chain {
 		doc, err := national.Read(raw)
 		if err != nil {
 			return err
 		}
+
 		have := r.view.National
 		if have == nil {
 			if err := doc.CheckPinned(r.pin); err != nil {
 				return err
 			}
+
 			r.chain = append(r.chain, raw)
 			r.setView(doc, nil, false)
 			continue
 		}
+
 		held := must(national.Read(r.chain[min(doc.Sequence, have.Sequence)-1]))
 		if doc.Digest == held.Digest {
 			continue
 		}
+
 		if doc.Contradicts(held) {
 			if err := doc.CheckSignedAfter(must(national.Read(r.chain[max(doc.Sequence, 2)-2]))); err != nil {
 				return err
 			}
+
 			if r.lists[doc.Digest] == nil {
 				r.lists[doc.Digest] = raw
 				r.forks = append(r.forks, registry.Fork{Sequence: held.Sequence, Rival: doc.Digest})
 			}
+
 			r.setView(have, r.view.Provinces, true)
 			return trust.Refuse(trust.Equivocation, "a fork")
 		}
+
 		if err := doc.CheckFollows(have); err != nil {
 			return err
 		}
+
 		r.chain = append(r.chain, raw)
 		r.setView(doc, r.view.Provinces, false)
 	}
+
 	return nil
 }
 
@@ -243,56 +262,71 @@ func (r *fakeRegistry) AcceptUpdate(ctx context.Context, u registry.Update) erro
 			return err
 		}
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	doc, err := head.Read(u.Head)
 	if err != nil {
 		return err
 	}
+
 	held := r.view.Provinces[u.Province]
 	if held == nil {
 		return trust.Refuse(trust.UnknownProvince, "%s", u.Province)
 	}
+
 	if err := doc.CheckSigned(held.Entry); err != nil {
 		return err
 	}
+
 	if held.Head != nil {
 		if why, yes := head.Contradicts(held.Head, doc); yes {
 			r.change(u.Province, func(p *registry.Province) {
 				p.Equivocation = &registry.Evidence{A: held.Head, B: doc, Why: why}
 			})
+
 			return trust.Refuse(trust.Equivocation, "%s", why)
 		}
 	}
+
 	if err := doc.CheckFollows(held.Head, held.Entry, trust.TimeOf(time.Now()), r.view.National.Policy); err != nil {
 		return err
 	}
+
 	evaluated := held.List
 	if u.List != nil {
 		read, err := list.Read(u.List)
 		if err != nil {
 			return err
 		}
+
 		if err := read.CheckSigned(held.Entry); err != nil {
 			return err
 		}
+
 		evaluated = list.Evaluate(read, held.Entry, r.view.National.Roots).Indexed()
 	}
+
 	if evaluated == nil || evaluated.Digest != doc.TrustList.Digest {
 		return trust.Refuse(trust.DigestMismatch, "trust list")
 	}
+
 	run, err := r.run(u.Province, u.From, u.Leaves)
 	if err != nil {
 		return err
 	}
+
 	if have := uint64(len(r.leaves[u.Province])); have+uint64(len(run)) > doc.Log.Size {
 		run = run[:doc.Log.Size-have]
 	}
+
 	tree, err := r.trees[u.Province].Extend(run, doc.Log.Size, doc.Log.Root)
 	if err != nil {
 		delete(r.staged, u.Province)
 		return err
 	}
+
 	r.trees[u.Province] = tree
 	r.leaves[u.Province] = append(r.leaves[u.Province], run...)
 	delete(r.staged, u.Province)
@@ -304,20 +338,24 @@ func (r *fakeRegistry) AcceptUpdate(ctx context.Context, u registry.Update) erro
 		p.Log = registry.LogInfo{Size: tree.Size(), Root: tree.Root()}
 		p.Staged = registry.LogInfo{}
 	})
+
 	return nil
 }
 
 func (r *fakeRegistry) AcceptProof(_ context.Context, proof evidence.Proof) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	held := r.view.Provinces[proof.Province]
 	if held == nil || held.Local || held.Head == nil {
 		return trust.Refuse(trust.Incomplete, "no head of %s", proof.Province)
 	}
+
 	why, err := proof.Check(r.view.National)
 	if err != nil || held.Equivocation != nil {
 		return err
 	}
+
 	r.proved++
 	r.change(proof.Province, func(p *registry.Province) {
 		p.Equivocation = &registry.Evidence{
@@ -327,6 +365,7 @@ func (r *fakeRegistry) AcceptProof(_ context.Context, proof evidence.Proof) erro
 			Why:  why,
 		}
 	})
+
 	return nil
 }
 
@@ -338,12 +377,14 @@ func (r *fakeRegistry) run(p trust.Province, from uint64, leaves [][]byte) ([][]
 	if from < have || from > end {
 		return nil, trust.Refuse(trust.Incomplete, "leaves from %d, held up to %d", from, end)
 	}
+
 	known := min(uint64(len(leaves)), end-from)
 	for i, l := range leaves[:known] {
 		if !bytes.Equal(l, r.staged[p][from-have+uint64(i)]) {
 			return nil, trust.Refuse(trust.RootMismatch, "leaf %d is not the one staged", from+uint64(i))
 		}
 	}
+
 	return append(r.staged[p][:len(r.staged[p]):len(r.staged[p])], leaves[known:]...), nil
 }
 
@@ -352,6 +393,7 @@ func (r *fakeRegistry) measure(leaves [][]byte) {
 	for _, l := range leaves {
 		size += len(l)
 	}
+
 	r.largest = max(r.largest, size)
 }
 
@@ -364,8 +406,10 @@ func (r *fakeRegistry) StageLeaves(ctx context.Context, u registry.Update) error
 			return err
 		}
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.stagings++
 	before := len(r.staged[u.Province])
 	if len(u.Leaves) == 0 {
@@ -375,17 +419,21 @@ func (r *fakeRegistry) StageLeaves(ctx context.Context, u registry.Update) error
 		if err != nil {
 			return err
 		}
+
 		tree := r.trees[u.Province].Clone()
 		if before > 0 {
 			tree = r.stagedTr[u.Province]
 		}
+
 		for _, l := range run[before:] {
 			tree.Append(l)
 		}
+
 		r.staged[u.Province] = run
 		r.stagedTr[u.Province] = tree
 		r.stagedUp[u.Province] += len(run) - before
 	}
+
 	r.change(u.Province, func(p *registry.Province) {
 		p.Staged = registry.LogInfo{}
 		if staged := r.staged[u.Province]; len(staged) > 0 {
@@ -393,6 +441,7 @@ func (r *fakeRegistry) StageLeaves(ctx context.Context, u registry.Update) error
 			p.Staged = registry.LogInfo{Size: tree.Size(), Root: tree.Root()}
 		}
 	})
+
 	return nil
 }
 
@@ -409,12 +458,14 @@ func (r *fakeRegistry) node(p trust.Province, level uint, index uint64) trust.Di
 	if d, known := r.nodes[place]; known {
 		return d
 	}
+
 	var d trust.Digest
 	if level == 0 {
 		d = statuslog.LeafHash(r.leaves[p][index])
 	} else {
 		d = statuslog.NodeHash(r.node(p, level-1, 2*index), r.node(p, level-1, 2*index+1))
 	}
+
 	r.nodes[place] = d
 	return d
 }
@@ -428,18 +479,22 @@ func (r *fakeRegistry) Subtree(
 ) (*statuslog.Subtree, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	held := r.leaves[p]
 	if size > uint64(len(held)) || index >= size>>level {
 		return nil, nil
 	}
+
 	from := index << level
 	leaves := wire.Fit(held[from:from+1<<level], maxBytes)
 	l := statuslog.Largest(from, from+uint64(len(leaves)), level)
 	r.nodesMu.Lock()
 	defer r.nodesMu.Unlock()
+
 	path, err := statuslog.SubtreePath(l, from>>l, size, func(level uint, index uint64) (trust.Digest, error) {
 		return r.node(p, level, index), nil
 	})
+
 	r.served += 1 << l
 	return &statuslog.Subtree{Level: l, Index: from >> l, Leaves: leaves[:1<<l], Path: path}, err
 }
@@ -449,6 +504,7 @@ func (r *fakeRegistry) answerLog(q *wire.LogRequest) wire.Message {
 	if s := must(r.Subtree(q.Province, q.Size, uint(q.Level), q.Index, wire.LeavesBytes)); s != nil {
 		return &wire.LogResponse{Level: uint64(s.Level), Leaves: s.Leaves, Path: s.Path}
 	}
+
 	return &wire.LogResponse{}
 }
 
@@ -456,6 +512,7 @@ func (r *fakeRegistry) answerLog(q *wire.LogRequest) wire.Message {
 func (r *fakeRegistry) setList(edit func(*list.List)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	now := trust.TimeOf(time.Now())
 	held := r.view.Provinces[r.own]
 	l := list.List{Version: 1, Province: r.own, Epoch: held.Entry.Epoch, Number: 1}
@@ -464,6 +521,7 @@ func (r *fakeRegistry) setList(edit func(*list.List)) {
 		l.Number = l.Number + 1
 		l.Previous = held.List.Digest
 	}
+
 	l.Issued = now
 	l.NextUpdate = now.Add(240 * time.Hour)
 	edit(&l)
@@ -477,10 +535,12 @@ func (r *fakeRegistry) setList(edit func(*list.List)) {
 func (r *fakeRegistry) signHead(leaves ...[]byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	tree := r.trees[r.own].Clone()
 	for _, l := range leaves {
 		tree.Append(l)
 	}
+
 	r.trees[r.own] = tree
 	r.leaves[r.own] = append(r.leaves[r.own], leaves...)
 	doc := must(head.Read(issueHead(r.nextHead(), r.own)))
@@ -494,13 +554,16 @@ func (r *fakeRegistry) signHead(leaves ...[]byte) {
 func (r *fakeRegistry) forget(size int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.leaves[r.own] = slices.Clone(r.leaves[r.own][:size])
 	r.trees[r.own] = statuslog.NewTree()
 	for _, l := range r.leaves[r.own] {
 		r.trees[r.own].Append(l)
 	}
+
 	r.nodesMu.Lock()
 	defer r.nodesMu.Unlock()
+
 	maps.DeleteFunc(r.nodes, func(at fakeNode, _ trust.Digest) bool { return at.province == r.own })
 }
 
@@ -521,5 +584,6 @@ func (r *fakeRegistry) nextHead() head.Head {
 	if held.Head != nil {
 		h.Sequence = held.Head.Sequence + 1
 	}
+
 	return h
 }

@@ -60,20 +60,24 @@ func (f *fetcher) fetch(ctx context.Context, c *candidate) result {
 	if c.evidence {
 		return resultOf(f.accept(ctx, registry.Update{Province: c.doc.Province, Head: c.doc.Raw, Verified: c.verified}))
 	}
+
 	entry, held := lookup(f.registry, c.doc.Province)
 	if entry == nil {
 		return resultOf(trust.Refuse(trust.UnknownProvince, "%s left the national list", c.doc.Province))
 	}
+
 	update := registry.Update{Province: entry.Code, Head: c.doc.Raw, Verified: c.verified}
 	var err error
 	if update.List, err = f.missingList(ctx, c, entry, held); err != nil {
 		return resultOf(err)
 	}
+
 	_, held = lookup(f.registry, c.doc.Province)
 	err = f.fetchLeaves(ctx, c, update, firstMissing(c.doc, entry, held))
 	if err != nil && f.holds(c.doc) { // another node of the cluster was faster
 		return result{outcome: wire.Have}
 	}
+
 	return resultOf(err)
 }
 
@@ -88,6 +92,7 @@ func (f *fetcher) accept(ctx context.Context, update registry.Update) error {
 	if err := f.registry.AcceptUpdate(ctx, update); err != nil {
 		return fmt.Errorf("accepting a head of %s: %w", update.Province, err)
 	}
+
 	return nil
 }
 
@@ -97,10 +102,12 @@ func firstMissing(doc *head.Document, entry *national.Province, held *registry.P
 	if held == nil {
 		return 0
 	}
+
 	from := held.Log.Size
 	if held.Head != nil && held.Head.Epoch != doc.Epoch && entry.LogState != nil {
 		from = min(from, entry.LogState.Size)
 	}
+
 	return min(from, doc.Log.Size)
 }
 
@@ -124,12 +131,14 @@ func (f *fetcher) missingList(
 			f.report.metrics.reject(admission.ReasonOverBudget)
 			return nil, errListBudget
 		}
+
 		raw, err = f.fetchList(ctx, c, entry)
 		quota.bytes.Charge(provinceLists, float64(len(raw)), time.Now())
 	case held.ListKeysRevoked && !time.Now().Before(quota.nextCopy):
 		quota.nextCopy = time.Now().Add(copyInterval)
 		raw = f.completeList(ctx, c, entry)
 	}
+
 	return raw, err
 }
 
@@ -142,14 +151,17 @@ func (f *fetcher) fetchList(ctx context.Context, c *candidate, entry *national.P
 		if err == nil {
 			return c.attached.List, nil
 		}
+
 		f.report.blame(c.source, entry.Code, err)
 	}
+
 	failure := &fetchError{what: "trust list", province: entry.Code}
 	for _, source := range f.net.Sources(entry.Code, c.source) {
 		raw, err := f.listFrom(ctx, source, entry, want)
 		if err == nil {
 			return raw, nil
 		}
+
 		f.report.blame(source, entry.Code, err)
 		failure.last = err
 		failure.tried = failure.tried + 1
@@ -157,6 +169,7 @@ func (f *fetcher) fetchList(ctx context.Context, c *candidate, entry *national.P
 			break
 		}
 	}
+
 	return nil, failure
 }
 
@@ -171,9 +184,11 @@ func (f *fetcher) listFrom(
 	if err != nil {
 		return nil, err
 	}
+
 	if len(reply.List) == 0 {
 		return nil, fmt.Errorf("asking %s for a trust list: %w", source, ErrNotHeld)
 	}
+
 	f.report.fetched("list", len(reply.List))
 	return reply.List, checkList(reply.List, want, entry)
 }
@@ -184,11 +199,13 @@ func (f *fetcher) completeList(ctx context.Context, c *candidate, entry *nationa
 	// this delays the province's next head, which may bring a new list
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
+
 	for _, source := range f.net.Sources(entry.Code, c.source) {
 		if raw, err := f.listFrom(ctx, source, entry, c.doc.TrustList.Digest); err == nil {
 			return raw
 		}
 	}
+
 	return nil
 }
 
@@ -197,10 +214,12 @@ func checkList(raw []byte, want trust.Digest, entry *national.Province) error {
 	if err != nil {
 		return err
 	}
+
 	if doc.Digest != want {
 		return trust.Refuse(trust.DigestMismatch, "trust list %s of %s, want %s",
 			doc.Digest.Short(), entry.Code, want.Short())
 	}
+
 	return doc.CheckSigned(entry)
 }
 
@@ -217,6 +236,7 @@ func (e *fetchError) Error() string {
 	if e.last == nil {
 		return fmt.Sprintf("fetching the %s of %s: no peer to ask", e.what, e.province)
 	}
+
 	return fmt.Sprintf("fetching the %s of %s: %d sources tried, the last: %v", e.what, e.province, e.tried, e.last)
 }
 
@@ -227,6 +247,7 @@ func (f *fetcher) fetchLeaves(ctx context.Context, c *candidate, update registry
 	if from == size {
 		return f.accept(ctx, update)
 	}
+
 	if leaves := attachedLeaves(c, from); leaves != nil {
 		complete := update
 		complete.Leaves = leaves
@@ -234,12 +255,15 @@ func (f *fetcher) fetchLeaves(ctx context.Context, c *candidate, update registry
 		if err == nil || !leavesAtFault(err) {
 			return err
 		}
+
 		f.report.blame(c.source, update.Province, err)
 	}
+
 	entry, held := lookup(f.registry, update.Province)
 	if entry == nil {
 		return trust.Refuse(trust.UnknownProvince, "%s left the national list", update.Province)
 	}
+
 	log := beginning(held, from)
 	err := f.catchUp(ctx, c, update, log, f.net.Sources(entry.Code, c.source))
 	if log.Size > from && (errors.Is(err, errOtherLog) || refusalCode(err) == trust.RootMismatch) {
@@ -249,8 +273,10 @@ func (f *fetcher) fetchLeaves(ctx context.Context, c *candidate, update registry
 		if err := f.registry.StageLeaves(ctx, update); err != nil {
 			return stagingFailed(update.Province, err)
 		}
+
 		err = f.catchUp(ctx, c, update, held.Log, f.net.Sources(entry.Code, c.source))
 	}
+
 	return err
 }
 
@@ -262,6 +288,7 @@ func beginning(held *registry.Province, from uint64) registry.LogInfo {
 	case held.Staged.Size > from:
 		return held.Staged
 	}
+
 	return held.Log
 }
 
@@ -278,11 +305,13 @@ func (f *fetcher) catchUp(
 		update.From = log.Size
 		return f.accept(ctx, update)
 	}
+
 	job := &catchUp{fetcher: f, update: update, log: log, held: held}
 	complete, err := job.run(ctx, sources)
 	if err != nil {
 		return err
 	}
+
 	return f.accept(ctx, complete)
 }
 
@@ -292,6 +321,7 @@ func attachedLeaves(c *candidate, from uint64) [][]byte {
 	if len(g.Leaves) == 0 || g.From > from || g.From+uint64(len(g.Leaves)) != c.doc.Log.Size {
 		return nil
 	}
+
 	return g.Leaves[from-g.From:]
 }
 

@@ -74,6 +74,7 @@ func identityOf(name string) crypto.PrivKey {
 	if err != nil {
 		panic(err)
 	}
+
 	return private
 }
 
@@ -95,11 +96,13 @@ func newWorld(t *testing.T, provinces ...trust.Province) *world {
 		w.at[code] = c
 		w.Admit(code).Entry.Peers = []national.Peer{{ID: c.id.String(), Addrs: []string{c.addr}}}
 	}
+
 	w.publishNational(func(*national.List) {})
 	for _, code := range provinces {
 		w.at[code].reg = newFakeRegistry(code, w.Chain[0].Raw)
 		w.at[code].reg.setList(func(*list.List) {})
 	}
+
 	t.Cleanup(func() { _ = w.mn.Close() })
 	return w
 }
@@ -138,6 +141,7 @@ func (w *world) disconnect(a, b trust.Province) {
 			w.t.Fatal(err)
 		}
 	}
+
 	if err := w.mn.DisconnectPeers(ida, idb); err != nil {
 		w.t.Fatal(err)
 	}
@@ -149,6 +153,7 @@ func (c *cluster) addHost() {
 	if err != nil {
 		c.w.t.Fatal(err)
 	}
+
 	c.host = h
 }
 
@@ -177,6 +182,7 @@ func (c *cluster) start() {
 	if c.host == nil {
 		c.addHost()
 	}
+
 	cfg := c.config()
 	cfg.host = c.host
 	c.node = must(New(cfg))
@@ -193,6 +199,7 @@ func (c *cluster) run() {
 			c.w.t.Errorf("Run of %s = %v, want nil", c.code, err)
 		}
 	}()
+
 	c.w.t.Cleanup(c.close)
 }
 
@@ -200,11 +207,13 @@ func (c *cluster) close() {
 	if c.node == nil {
 		return
 	}
+
 	c.stop()
 	<-c.done
 	if err := c.node.Close(); err != nil {
 		c.w.t.Errorf("Close of %s = %v", c.code, err)
 	}
+
 	c.node = nil
 }
 
@@ -213,6 +222,7 @@ func (w *world) startAll() {
 	for _, code := range w.order {
 		w.at[code].addHost()
 	}
+
 	w.linkAll()
 	for _, code := range w.order {
 		w.at[code].start()
@@ -263,21 +273,25 @@ func (c *cluster) counted(name string, labels ...string) int {
 	if err != nil {
 		c.w.t.Fatal(err)
 	}
+
 	sum := 0.0
 	for _, f := range families {
 		if f.GetName() != "hutong_federation_"+name {
 			continue
 		}
+
 		for _, m := range f.GetMetric() {
 			var have []string
 			for _, l := range m.GetLabel() {
 				have = append(have, l.GetName()+"="+l.GetValue())
 			}
+
 			if !slices.ContainsFunc(labels, func(want string) bool { return !slices.Contains(have, want) }) {
 				sum += m.GetCounter().GetValue()
 			}
 		}
 	}
+
 	return int(sum)
 }
 
@@ -293,6 +307,7 @@ func manyLeaves(n, size int) [][]byte {
 	for i := range leaves {
 		leaves[i] = leaf(uint64(i), size+i%7)
 	}
+
 	return leaves
 }
 
@@ -309,5 +324,6 @@ func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
 	}
+
 	return v
 }

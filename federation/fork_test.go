@@ -31,6 +31,7 @@ func TestTwoLogsAreProved(t *testing.T) {
 			t.Fatalf("Equivocation = %v under head %d, want a proof under head %d",
 				held.Equivocation, held.Head.Sequence, first.Sequence)
 		}
+
 		if f := held.Equivocation.Fork; f == nil || f.Index != 1 || f.Check(first.Log, held.Equivocation.B.Log) != nil {
 			t.Errorf("fork = %+v, want one at index 1 that holds", f)
 		}
@@ -52,6 +53,7 @@ func TestForkOfALongLogIsFoundWithFewLeaves(t *testing.T) {
 		for i := range uint64(size) {
 			leaves = append(leaves, leaf(i, 200))
 		}
+
 		liar.signHead(leaves...)
 		later(10 * time.Second)
 		w.holds(zj, sh)
@@ -61,6 +63,7 @@ func TestForkOfALongLogIsFoundWithFewLeaves(t *testing.T) {
 		for i := range uint64(size) {
 			leaves = append(leaves, leaf(at+i, 201))
 		}
+
 		liar.mu.Lock()
 		liar.served = 0
 		liar.mu.Unlock()
@@ -70,19 +73,23 @@ func TestForkOfALongLogIsFoundWithFewLeaves(t *testing.T) {
 		if held.Equivocation == nil || held.Equivocation.Fork == nil {
 			t.Fatalf("Equivocation = %v, want a proof with two leaves", held.Equivocation)
 		}
+
 		if f := held.Equivocation.Fork; f.Index != at || f.Check(first.Log, held.Equivocation.B.Log) != nil {
 			t.Errorf("fork at index %d, Check() = %v, want one at %d that holds",
 				f.Index, f.Check(first.Log, held.Equivocation.B.Log), at)
 		}
+
 		proof := held.Equivocation.Proof()
 		file := must((&evidence.File{Version: 1, Proofs: []evidence.Proof{proof}}).Marshal())
 		if len(file) > 8<<10 {
 			t.Errorf("the proof has %d bytes, want less than 8 KiB: two heads, two leaves of 200 bytes, two paths",
 				len(file))
 		}
+
 		// the failed fetch requested all missing leaves once, before the binary search
 		liar.mu.Lock()
 		defer liar.mu.Unlock()
+
 		if most := 2*size + bits.Len(size); liar.served > most {
 			t.Errorf("%d leaves were served, want at most %d", liar.served, most)
 		}
@@ -116,6 +123,7 @@ func TestForkIsPassedOn(t *testing.T) {
 		if e := w.at[zj].reg.View().Provinces[sh].Equivocation; e == nil || e.Fork == nil {
 			t.Fatalf("Equivocation at %s = %v, want a fork", zj, e)
 		}
+
 		w.disconnect(sh, zj)
 		must(w.mn.LinkPeers(w.at[zj].id, w.at[gd].id)) // sc hears it from gd
 		later(3 * time.Minute)
@@ -125,9 +133,11 @@ func TestForkIsPassedOn(t *testing.T) {
 				t.Errorf("%s knows of %v under head %d, want the fork under head %d",
 					at, p.Equivocation, p.Head.Sequence, honest.Sequence)
 			}
+
 			if got := w.at[at].reg.proved; got != 1 {
 				t.Errorf("%s took %d proofs, want 1", at, got)
 			}
+
 			if got := w.at[at].counted("refusals_total", "code=equivocation"); got < 1 || got > 2 {
 				t.Errorf("equivocation counted %d times at %s, want once or twice", got, at)
 			}
@@ -153,6 +163,7 @@ func TestFalseProofsAreRefused(t *testing.T) {
 		file := func(proofs ...evidence.Proof) []byte {
 			return must((&evidence.File{Version: 1, Proofs: proofs}).Marshal())
 		}
+
 		for name, answer := range map[string][]byte{
 			"nothing":          nil,
 			"no file":          {1},
@@ -176,11 +187,13 @@ func TestFalseProofsAreRefused(t *testing.T) {
 			answerWith(w.at[gd], wire.EvidenceProtocol, func(*wire.EvidenceRequest) wire.Message {
 				return &wire.EvidenceResponse{File: answer}
 			})
+
 			w.at[zj].node.exchanger.fetcher.fetchProofs(t.Context(), w.at[gd].id, docs)
 			if e := w.at[zj].reg.View().Provinces[sh].Equivocation; e != nil {
 				t.Fatalf("%s: Equivocation = %v, want none", name, e.Why)
 			}
 		}
+
 		if got := w.at[zj].counted("refusals_total", "code=malformed"); got == 0 {
 			t.Error("false proofs were refused and not counted")
 		}
@@ -202,9 +215,11 @@ func TestLyingSourceProvesNothing(t *testing.T) {
 				for i := range uint64(1) << q.Level {
 					lies = append(lies, leaf(q.Index<<q.Level+i, size))
 				}
+
 				return &wire.LogResponse{Level: q.Level, Leaves: lies}
 			})
 		}
+
 		w.disconnect(sh, zj)
 		w.at[sh].reg.signHead(leaf(1, 10))
 		head := w.at[sh].reg.View().Provinces[sh].Head
@@ -212,6 +227,7 @@ func TestLyingSourceProvesNothing(t *testing.T) {
 		if doc != nil {
 			<-doc.done
 		}
+
 		later(time.Minute)
 		if held := w.at[zj].reg.View().Provinces[sh]; held.Equivocation != nil {
 			t.Errorf("Equivocation = %v, want none: only the sources lied", held.Equivocation)

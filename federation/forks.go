@@ -21,13 +21,16 @@ func (f *fetcher) holdsNational(named head.NationalRef) bool {
 	if n == nil || named.Sequence > n.Sequence {
 		return false
 	}
+
 	if named.Sequence == n.Sequence {
 		return named.Digest == n.Digest
 	}
+
 	chain, err := f.registry.NationalChain(named.Sequence, 1)
 	if err != nil || len(chain) == 0 {
 		return true
 	}
+
 	d, err := national.ReadTrusted(chain[0])
 	return err != nil || d.Sequence != named.Sequence || d.Digest == named.Digest
 }
@@ -42,23 +45,28 @@ func (f *fetcher) findFork(ctx context.Context, source peer.ID, last uint64) err
 		if err != nil {
 			return err
 		}
+
 		d, err := national.ReadTrusted(lists[0])
 		if err != nil {
 			return err
 		}
+
 		if d.Sequence != middle || f.holdsNational(head.NationalRef{Sequence: middle, Digest: d.Digest}) {
 			low = middle + 1
 			continue
 		}
+
 		first = lists[0]
 		high = middle - 1
 		if f.holdsNational(head.NationalRef{Sequence: high, Digest: d.Previous}) {
 			break
 		}
 	}
+
 	if first == nil {
 		return nil
 	}
+
 	return f.acceptNational(ctx, source, [][]byte{first})
 }
 
@@ -73,6 +81,7 @@ func (f *fetcher) fetchRival(ctx context.Context, source peer.ID, rivals []trust
 			})
 		}
 	}
+
 	return nil
 }
 
@@ -102,11 +111,13 @@ func (s *claimSet) once(source peer.ID, digest trust.Digest, check func() error)
 	if s.has(source, digest) {
 		return nil
 	}
+
 	err := check()
 	if code := refusalCode(err); err == nil || (code != "" && code != trust.NotReady) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.settled = append(s.settled[max(0, len(s.settled)+1-maxClaims):], claim{source, digest})
 	}
+
 	return err
 }

@@ -15,6 +15,7 @@ func forked(w *world) (honest, other [][]byte) {
 	for range 3 {
 		honest = append(honest, w.publishNational(func(*national.List) {}))
 	}
+
 	thief := trusttest.NewKey()
 	l := w.Successor(w.Chain[1], nil).List
 	l.Keys = []national.Key{must(national.NewKey(thief, national.RoleNational, ""))}
@@ -25,6 +26,7 @@ func forked(w *world) (honest, other [][]byte) {
 		l.Previous = must(national.Read(other[len(other)-1])).Digest
 		other = append(other, must(l.Sign(thief)))
 	}
+
 	return honest, other
 }
 
@@ -64,6 +66,7 @@ func TestForkOfTheNationalListIsPassedOn(t *testing.T) {
 		if err := w.at[sh].reg.AcceptNational(t.Context(), other); refusalCode(err) != trust.Equivocation {
 			t.Fatalf("AcceptNational(other branch) = %v, want %s", err, trust.Equivocation)
 		}
+
 		w.startAll()
 		later(time.Minute)
 		w.wantFork(zj, 3)
@@ -90,6 +93,7 @@ func TestHeadThatNamesAnotherListRevealsTheFork(t *testing.T) {
 		doc := w.Provinces[zj].NextHead(w.Now(), func(h *head.Head) {
 			h.NationalList.Digest = must(national.Read(other[2])).Digest
 		})
+
 		w.at[sh].node.exchanger.receiver.consider(t.Context(), &candidate{doc: doc, source: w.at[zj].id})
 		w.wantFork(sh, 3)
 	})

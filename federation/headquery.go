@@ -32,17 +32,22 @@ func (n *Node) QueryHeads(ctx context.Context, connected bool) (all []HeadReport
 		if slots.Acquire(ctx, 1) != nil {
 			return false
 		}
+
 		defer slots.Release(1)
+
 		reply, err := n.exchanger.exchangeWith(ctx, id)
 		if err != nil {
 			return false
 		}
+
 		n.net.Go(func() { n.exchanger.process(n.net.Context(), id, &reply.Summary, reply.Heads) })
 		mu.Lock()
 		defer mu.Unlock()
+
 		all = append(all, HeadReport{Province: code, Heads: enveloped(reply.Heads), Lagging: !reply.Current})
 		return reply.Current
 	}
+
 	var group sync.WaitGroup
 	for _, code := range n.net.Admitted().Targets {
 		group.Go(func() {
@@ -55,13 +60,16 @@ func (n *Node) QueryHeads(ctx context.Context, connected bool) (all []HeadReport
 					if query(code, id) {
 						current.Store(true)
 					}
+
 					return nil
 				})
 			}
+
 			_ = asked.Wait()
 			if connected || current.Load() {
 				return
 			}
+
 			for _, id := range n.net.PeersOf(code) {
 				if !slices.Contains(live, id) && query(code, id) {
 					return
@@ -69,6 +77,7 @@ func (n *Node) QueryHeads(ctx context.Context, connected bool) (all []HeadReport
 			}
 		})
 	}
+
 	group.Wait() // every stream ends with ctx
 	return all
 }
@@ -82,5 +91,6 @@ func enveloped(heads [][]byte) [][]byte {
 			all[i] = doc.Raw
 		}
 	}
+
 	return all
 }

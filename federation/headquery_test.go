@@ -24,10 +24,12 @@ func TestQueryHeads(t *testing.T) {
 			handed = append(handed, u)
 			return errors.New("not yet") // else the first answer could be accepted before the second peer is asked
 		}
+
 		w.at[sh].reg.change(sh, func(p *registry.Province) {
 			p.Head = nil
 			p.Log = registry.LogInfo{}
 		})
+
 		view := *w.at[sh].reg.view
 		view.Recovering = &registry.Recovering{Why: "a test"}
 		w.at[sh].reg.view = registry.New(view)
@@ -39,18 +41,22 @@ func TestQueryHeads(t *testing.T) {
 			if want := heard.Province == gd; heard.Lagging != want {
 				t.Errorf("Lagging of %s = %v, want %v", heard.Province, heard.Lagging, want)
 			}
+
 			for _, raw := range heard.Heads {
 				if string(raw) == string(lost.Raw) {
 					answered[string(heard.Province)] = true
 				}
 			}
 		}
+
 		if !answered[string(zj)] || !answered[string(gd)] {
 			t.Errorf("provinces that told of the lost head = %v, want %s and %s", answered, zj, gd)
 		}
+
 		later(2 * time.Second)
 		w.at[sh].reg.mu.Lock()
 		defer w.at[sh].reg.mu.Unlock()
+
 		if len(handed) == 0 || handed[0].Province != sh || len(handed[0].Leaves) != 1 {
 			t.Errorf("updates handed to the registry = %+v, want the lost head with its leaf", handed)
 		}
@@ -67,10 +73,12 @@ func TestQueryHeadsEndsInTime(t *testing.T) {
 		w.mn.UnlinkPeers(w.at[sh].id, w.at[zj].id)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
+
 		start := time.Now()
 		if heard := w.at[sh].node.QueryHeads(ctx, false); len(heard) != 0 {
 			t.Errorf("QueryHeads() of nobody = %d answers, want none", len(heard))
 		}
+
 		if took := time.Since(start); took > time.Second {
 			t.Errorf("QueryHeads() took %s, want at most the caller's second", took)
 		}

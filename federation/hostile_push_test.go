@@ -24,6 +24,7 @@ func TestStreamsAreBounded(t *testing.T) {
 		for _, code := range w.order {
 			w.at[code].addHost()
 		}
+
 		w.linkAll()
 		w.at[sh].start()
 		w.at[zj].start()
@@ -33,10 +34,12 @@ func TestStreamsAreBounded(t *testing.T) {
 			defer s.Reset()
 			_, _ = s.Write([]byte{0})
 		}
+
 		later(time.Second)
 		if got, want := w.at[sh].counted("rejected_total", "reason=busy"), 50-wire.HeadProtocol.PerPeer; got != want {
 			t.Errorf("streams rejected = %d, want %d", got, want)
 		}
+
 		w.at[zj].reg.signHead(leaf(0, 10))
 		later(time.Second)
 		w.holds(sh, zj)
@@ -46,6 +49,7 @@ func TestStreamsAreBounded(t *testing.T) {
 			defer s.Reset()
 			_, _ = s.Write([]byte{0})
 		}
+
 		later(time.Second)
 		if got, want := w.at[sh].counted("rejected_total", "reason=busy"), 50-wire.HeadProtocol.PerPeer; got != want {
 			t.Errorf("streams rejected after all slots were released = %d, want still %d", got, want)
@@ -60,6 +64,7 @@ func TestPushedHeadIsRefused(t *testing.T) {
 		defer r.mu.Unlock()
 		return r.nextHead()
 	}
+
 	cases := map[string]struct {
 		push func(w *world) []byte
 		from trust.Province
@@ -93,6 +98,7 @@ func TestPushedHeadIsRefused(t *testing.T) {
 			return issueHead(h, "990000")
 		}, sh, trust.UnknownProvince},
 	}
+
 	for name, test := range cases {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
@@ -113,6 +119,7 @@ func TestPushedHeadIsRefused(t *testing.T) {
 				if err != nil || reply.Outcome != wire.Refused || reply.Code != string(test.code) {
 					t.Errorf("answer = %+v, %v; want refused with %s", reply, err, test.code)
 				}
+
 				w.holdsNone(zj, sh)
 				if got := w.at[zj].counted("refusals_total", "code="+string(test.code)); got == 0 {
 					t.Errorf("refusals with %s = 0, want it counted", test.code)
@@ -139,6 +146,7 @@ func TestWrongAttachmentIsReplaced(t *testing.T) {
 		if r.outcome != wire.Accepted {
 			t.Errorf("push with a wrong gift = %d, %v; want accepted", r.outcome, r.err)
 		}
+
 		w.holds(zj, sh)
 	})
 }
@@ -155,18 +163,22 @@ func TestSilentPeerIsHedged(t *testing.T) {
 				l.Provinces[1].Peers...,
 			)
 		})
+
 		for _, code := range w.order {
 			if err := w.at[code].reg.AcceptNational(t.Context(), [][]byte{second}); err != nil {
 				t.Fatal(err)
 			}
+
 			w.at[code].addHost()
 		}
+
 		w.linkAll()
 		w.at[zj].reg.setLeading(false) // nothing but the push shall bring the head
 		w.at[sh].exchange = time.Hour
 		w.at[sh].start()
 		w.at[zj].start()
 		later(20 * time.Second)
+
 		// the one that answered last
 		w.at[sh].node.net.Update(silent.id, func(p *transport.PeerState) { p.LastOK = time.Now().Add(time.Second) })
 		w.at[sh].reg.signHead(leaf(0, 10))
@@ -185,6 +197,7 @@ func TestHeadsThatPinNothingBackOff(t *testing.T) {
 		for _, code := range w.order {
 			w.at[code].addHost()
 		}
+
 		w.linkAll()
 		asked := 0
 		hostile.serveListsOf(hostile.reg)
@@ -192,6 +205,7 @@ func TestHeadsThatPinNothingBackOff(t *testing.T) {
 			asked++
 			return &wire.LogResponse{}
 		})
+
 		w.at[sh].start()
 		w.at[zj].start()
 		for i := range 300 {
@@ -202,9 +216,11 @@ func TestHeadsThatPinNothingBackOff(t *testing.T) {
 			})
 			later(200 * time.Millisecond)
 		}
+
 		if asked == 0 || asked > 15 {
 			t.Errorf("a minute of heads that pin nothing had the log asked for %d times, want 1 to 15", asked)
 		}
+
 		answerWith(hostile, wire.LogProtocol, hostile.reg.answerLog)
 		later(maxBackoff)
 		w.at[sh].node.exchanger.receiver.receivePush(t.Context(), transport.Caller{ID: hostile.id, Home: gd}, wire.Push{
@@ -226,8 +242,10 @@ func TestUndecidedHeadComesAgain(t *testing.T) {
 			if tries < 3 {
 				return errors.New("no leader")
 			}
+
 			return nil
 		}
+
 		w.at[sh].reg.signHead(leaf(0, 10))
 		later(5 * time.Second)
 		w.holds(zj, sh)
@@ -243,6 +261,7 @@ func TestPeerOfALaterProtocol(t *testing.T) {
 		for _, code := range w.order {
 			w.at[code].addHost()
 		}
+
 		w.at[zj].swallow(wire.Protocol{ID: "/hutong/exchange/2"})
 		w.linkAll()
 		w.at[sh].start()

@@ -20,8 +20,10 @@ func relayRows() []hostileRow {
 		for _, raw := range must(x.c.reg.Leaves(gd, 0, 2, 1<<20)) {
 			tree.Append(raw)
 		}
+
 		return &wire.LogResponse{Level: q.Level, Leaves: leaves, Path: []trust.Digest{tree.Root()}}
 	}
+
 	// lure has 310000 ask the peer for a list and two leaves that its next head pins.
 	lure := func(x *hostile, leaves func(q *wire.LogRequest, truth [][]byte) wire.Message) {
 		x.c.reg.setList(func(*list.List) {})
@@ -31,6 +33,7 @@ func relayRows() []hostileRow {
 		answerWith(x.c, wire.LogProtocol, func(q *wire.LogRequest) wire.Message { return leaves(q, truth) })
 		x.pushHead(x.c.reg.View().Provinces[gd].Head.Raw)
 	}
+
 	return []hostileRow{
 		row("leaves in another order", func(x *hostile) {
 			lure(x, func(q *wire.LogRequest, truth [][]byte) wire.Message { return proved(x, q, truth[1], truth[0]) })
@@ -53,6 +56,7 @@ func relayRows() []hostileRow {
 			answerWith(x.c, wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
 				return proved(x, q, leaf(2, 10))
 			})
+
 			x.pushHead(x.forged(func(h *head.Head) {
 				h.Log.Size = 3
 				h.Log.Root = trust.Digest{6}
@@ -67,6 +71,7 @@ func relayRows() []hostileRow {
 					}
 				}
 			})
+
 			x.pinUnknownList()
 		})("heads_total", "outcome=retry"),
 		row("a list one byte a second [slow retrieval]", func(x *hostile) {
@@ -76,9 +81,11 @@ func relayRows() []hostileRow {
 					if _, err := s.Write([]byte{0}); err != nil {
 						return
 					}
+
 					time.Sleep(time.Second)
 				}
 			})
+
 			x.pinUnknownList()
 		})("heads_total", "outcome=retry"),
 		row("a list beyond the limit [endless data]", func(x *hostile) {
@@ -86,6 +93,7 @@ func relayRows() []hostileRow {
 				_ = wire.Read(s, s.Scope(), new(wire.ListRequest))
 				_, _ = s.Write([]byte{255, 255, 255, 255})
 			})
+
 			x.pinUnknownList()
 		})(refusedWith(trust.TooLarge)),
 		row("a query that is not even read", func(x *hostile) {
@@ -106,6 +114,7 @@ func relayRows() []hostileRow {
 				answerWith(x.c, wire.ExchangeProtocol, func(*wire.Summary) wire.Message {
 					return &wire.ExchangeResponse{}
 				})
+
 				for range 10 {
 					x.tell(wire.Summary{})
 				}
@@ -124,6 +133,7 @@ func relayRows() []hostileRow {
 						Size:     1 << 50,
 					})
 				}
+
 				x.tell(mine)
 			},
 		},

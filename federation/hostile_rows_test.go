@@ -99,6 +99,7 @@ func signatureRows() []hostileRow {
 			if err := as.Sign(key(string(gd) + " head")); err != nil {
 				panic(err)
 			}
+
 			as.PayloadType = head.PayloadType
 			x.pushHead(must(as.Marshal()))
 		})(refusedWith(trust.BadSignature)),
@@ -159,8 +160,10 @@ func shapeRows() []hostileRow {
 		if err := changed.Sign(key(string(gd) + " head")); err != nil {
 			panic(err)
 		}
+
 		x.pushHead(must(changed.Marshal()))
 	}
+
 	return []hostileRow{
 		row("an unknown field [custom_fields]", func(x *hostile) {
 			payload(x, func(p []byte) []byte { return append(bytes.TrimSuffix(p, []byte("}")), `,"x":1}`...) })
@@ -204,6 +207,7 @@ func shapeRows() []hostileRow {
 					_, _ = s.Write([]byte{0})
 				}
 			}
+
 			time.Sleep(30 * time.Second)
 		})(turnedWith(admission.ReasonBusy)),
 	}
@@ -219,6 +223,7 @@ func nationalRows() []hostileRow {
 		x.serveChain(lists...)
 		x.tell(wire.Summary{NationalSequence: 3, NationalDigest: trust.Digest{1}})
 	}
+
 	grab := func(l *national.List) { l.Provinces = l.Provinces[2:] } // 440000 alone is left
 	return []hostileRow{
 		row("a national list under one key instead of two [snapshot_does_not_meet_threshold]", func(x *hostile) {
@@ -277,5 +282,6 @@ func (x *hostile) nationalList(edit func(*national.List), signers ...string) []b
 			panic(err)
 		}
 	}
+
 	return must(e.Marshal())
 }

@@ -92,15 +92,19 @@ func fingerprint(view *registry.View) trust.Digest {
 		if code == sh || code == zj {
 			continue
 		}
+
 		fmt.Fprintf(&b, "%s %v %d %s", code, p.Local, p.Log.Size, p.Log.Root)
 		if p.Head != nil {
 			fmt.Fprintf(&b, " %d %s", p.Head.Sequence, p.Head.Digest)
 		}
+
 		if p.List != nil {
 			fmt.Fprintf(&b, " %s", p.List.Digest)
 		}
+
 		b.WriteByte('\n')
 	}
+
 	return sm3.Sum([]byte(b.String()))
 }
 
@@ -118,6 +122,7 @@ func runHostileRow(t *testing.T, row hostileRow) {
 		for _, code := range w.order {
 			w.at[code].addHost()
 		}
+
 		w.linkAll()
 		second := w.publishNational(func(*national.List) {})
 		for _, code := range w.order {
@@ -125,6 +130,7 @@ func runHostileRow(t *testing.T, row hostileRow) {
 				t.Fatal(err)
 			}
 		}
+
 		x.c.reg.setList(func(*list.List) {}) // number 2
 		x.c.reg.signHead(leaf(0, 10))
 		x.c.reg.signHead(leaf(1, 10))
@@ -140,6 +146,7 @@ func runHostileRow(t *testing.T, row hostileRow) {
 				t.Fatal(err)
 			}
 		}
+
 		// only the attack and pushes happen
 		w.at[sh].exchange = time.Hour
 		w.at[zj].exchange = time.Hour
@@ -160,17 +167,21 @@ func runHostileRow(t *testing.T, row hostileRow) {
 		if after := fingerprint(w.at[sh].reg.View()); after != before {
 			t.Errorf("digest of the state = %s, want %s as before", after.Short(), before.Short())
 		}
+
 		if got := w.at[sh].reg.View().Provinces[gd].Equivocation != nil; got != row.evidence {
 			t.Errorf("a proof of contradiction is kept = %v, want %v", got, row.evidence)
 		}
+
 		if got := w.at[sh].counted(row.counter, row.label); !row.silent && got == 0 {
 			t.Errorf("%s{%s} = 0, want it counted", row.counter, row.label)
 		}
+
 		for _, label := range w.at[sh].labels("rejected_total", "reason") {
 			if !slices.Contains(boundedReasons, label) {
 				t.Errorf("rejected_total has reason %q, which is not of the closed set", label)
 			}
 		}
+
 		for _, label := range w.at[sh].labels("refusals_total", "province") {
 			if known := []string{string(sh), string(zj), string(gd), otherLabel}; !slices.Contains(known, label) {
 				t.Errorf("refusals_total has province %q, which a peer made up", label)
@@ -215,10 +226,12 @@ func (c *cluster) labels(name, label string) (values []string) {
 	if err != nil {
 		c.w.t.Fatal(err)
 	}
+
 	for _, f := range families {
 		if f.GetName() != "hutong_federation_"+name {
 			continue
 		}
+
 		for _, m := range f.GetMetric() {
 			for _, l := range m.GetLabel() {
 				if l.GetName() == label {
@@ -227,5 +240,6 @@ func (c *cluster) labels(name, label string) (values []string) {
 			}
 		}
 	}
+
 	return values
 }

@@ -87,11 +87,13 @@ func (w *world) unlisted(name string) *cluster {
 func (c *cluster) try(to *cluster, proto wire.Protocol, send func(network.Stream)) (answered []byte, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
+
 	s, err := c.host.NewStream(ctx, to.id, proto.ID)
 	if err != nil {
 		return nil, err
 	}
 	defer s.Reset()
+
 	send(s)
 	return io.ReadAll(s)
 }
@@ -127,10 +129,12 @@ func TestUnlistedPeerGetsNothing(t *testing.T) {
 				t.Errorf("a stranger's %s gave %d bytes, %v; want none and an error", proto.ID, len(got), err)
 			}
 		}
+
 		later(2 * time.Second)
 		if got := w.at[sh].counted("rejected_total", "reason=not-admitted"); got != len(protocols) {
 			t.Errorf("rejected = %d, want %d", got, len(protocols))
 		}
+
 		if got := w.at[sh].host.Network().Connectedness(mallory.id); got == network.Connected {
 			t.Error("a stranger is still connected after a sweep")
 		}
@@ -145,6 +149,7 @@ func TestSuspendedProvinceIsDisconnected(t *testing.T) {
 		for _, code := range w.order {
 			w.at[code].reg.signHead(leaf(0, 10))
 		}
+
 		later(time.Second)
 		w.holds(sh, gd)
 		conns := func(at trust.Province) []network.Conn { return w.at[at].host.Network().ConnsToPeer(w.at[gd].id) }
@@ -153,9 +158,11 @@ func TestSuspendedProvinceIsDisconnected(t *testing.T) {
 		if err := w.at[sh].reg.AcceptNational(t.Context(), [][]byte{second}); err != nil {
 			t.Fatal(err)
 		}
+
 		if err := w.at[zj].reg.AcceptNational(t.Context(), [][]byte{second}); err != nil {
 			t.Fatal(err)
 		}
+
 		synctest.Wait()
 		for _, at := range []trust.Province{sh, zj} {
 			for _, c := range conns(at) {
@@ -165,6 +172,7 @@ func TestSuspendedProvinceIsDisconnected(t *testing.T) {
 				}
 			}
 		}
+
 		before := w.at[sh].reg.View().Provinces[gd].Head.Sequence
 		w.at[gd].reg.signHead(leaf(1, 10))
 		w.at[sh].reg.signHead(leaf(1, 10))
@@ -172,9 +180,11 @@ func TestSuspendedProvinceIsDisconnected(t *testing.T) {
 		if got := w.at[sh].reg.View().Provinces[gd].Head.Sequence; got != before {
 			t.Errorf("head of a suspended province = %d, want %d: its peers are not heard", got, before)
 		}
+
 		if got := w.at[gd].reg.View().Provinces[sh].Head.Sequence; got != 1 {
 			t.Errorf("suspended province holds head %d of %s, want 1, from before", got, sh)
 		}
+
 		w.holds(zj, sh)
 	})
 }
@@ -187,6 +197,7 @@ func TestLyingSource(t *testing.T) {
 		l.Previous = trust.Digest{1}
 		return must(l.Sign(key(string(sh) + " list")))
 	}
+
 	lies := map[string]func(liar *cluster, truth *fakeRegistry){
 		"leaves altered": func(liar *cluster, truth *fakeRegistry) {
 			answerWith(liar, wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
@@ -252,6 +263,7 @@ func TestLyingSource(t *testing.T) {
 			})
 		},
 	}
+
 	for name, lie := range lies {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
@@ -263,6 +275,7 @@ func TestLyingSource(t *testing.T) {
 				for _, code := range w.order {
 					w.at[code].addHost()
 				}
+
 				w.linkAll()
 				liar.serveListsOf(w.at[sh].reg)
 				lie(liar, w.at[sh].reg)
@@ -273,6 +286,7 @@ func TestLyingSource(t *testing.T) {
 					time.Sleep(hedgeAfter * 3 / 2)
 					return w.at[sh].reg.answerLog(q)
 				})
+
 				later(time.Second)
 				doc := w.at[sh].reg.View().Provinces[sh].Head
 				go func() {
@@ -283,11 +297,13 @@ func TestLyingSource(t *testing.T) {
 						_ = s.CloseWrite()
 					})
 				}()
+
 				later(15 * time.Second) // a silent peer times out twice: for the list and for the leaves
 				w.holds(zj, sh)
 				if w.at[zj].node.net.State(liar.id).BlamedAt.IsZero() {
 					t.Error("the liar was not blamed")
 				}
+
 				if got := w.at[zj].node.net.State(w.at[sh].id).BlamedAt; !got.IsZero() {
 					t.Error("the honest source was blamed")
 				}
@@ -306,12 +322,14 @@ func TestLyingSourceOfALargeLog(t *testing.T) {
 		for i := range 12 {
 			leaves = append(leaves, leaf(uint64(i), 1000<<10))
 		}
+
 		w.at[sh].reg.signHead(leaves...)
 		liar := w.at[gd]
 		truth := w.at[sh].reg
 		for _, code := range w.order {
 			w.at[code].addHost()
 		}
+
 		w.linkAll()
 		liar.serveListsOf(truth)
 		var lied atomic.Bool // two workers may ask the liar
@@ -321,8 +339,10 @@ func TestLyingSourceOfALargeLog(t *testing.T) {
 				m.Leaves = slices.Clone(m.Leaves)
 				m.Leaves[1] = leaf(77, 1000<<10)
 			}
+
 			return m
 		})
+
 		w.at[sh].start()
 		w.at[zj].start()
 		w.disconnect(sh, zj) // the sources race for the first leaves, and the liar must win
@@ -413,6 +433,7 @@ func TestHostileStreams(t *testing.T) {
 				if _, err := s.Write([]byte{0}); err != nil {
 					return
 				}
+
 				time.Sleep(time.Second)
 			}
 		}, admission.ReasonSlow, wire.NationalProtocol.Timeout + 3*time.Second},
@@ -425,6 +446,7 @@ func TestHostileStreams(t *testing.T) {
 			}
 		}, admission.ReasonMalformed, time.Second},
 	}
+
 	for name, test := range cases {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
@@ -433,6 +455,7 @@ func TestHostileStreams(t *testing.T) {
 				for _, code := range w.order {
 					w.at[code].addHost()
 				}
+
 				w.linkAll()
 				w.at[sh].start()
 				w.at[zj].start()
@@ -445,18 +468,22 @@ func TestHostileStreams(t *testing.T) {
 					if len(got) > 0 || err == nil {
 						t.Errorf("answer = %d bytes, %v; want none and a reset", len(got), err)
 					}
+
 					ended <- time.Since(start)
 				}()
+
 				w.at[sh].reg.signHead(leaf(0, 10))
 				later(100 * time.Millisecond)
 				w.holds(zj, sh)
 				if got := <-ended; got > test.within {
 					t.Errorf("stream ended after %v, want at most %v", got, test.within)
 				}
+
 				synctest.Wait()
 				if after := fingerprint(w.at[sh].reg.View()); after != before {
 					t.Errorf("digest of the state = %s, want %s as before", after.Short(), before.Short())
 				}
+
 				if got := w.at[sh].counted("rejected_total", "reason="+test.reason); got != 1 {
 					t.Errorf("rejected as %s = %d, want 1", test.reason, got)
 				}
@@ -470,6 +497,7 @@ func make2(n int, item []byte) [][]byte {
 	for i := range items {
 		items[i] = item
 	}
+
 	return items
 }
 

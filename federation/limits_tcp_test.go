@@ -23,10 +23,12 @@ func (c *cluster) startTCP(change func(*Config)) {
 	if change != nil {
 		change(&cfg)
 	}
+
 	node, err := New(cfg)
 	if err != nil {
 		c.w.t.Fatal(err)
 	}
+
 	c.node = node
 	c.host = node.net.Host()
 	c.run()
@@ -42,6 +44,7 @@ func (w *world) listAddresses(at ...trust.Province) {
 			}
 		}
 	})
+
 	for _, code := range at {
 		if err := w.at[code].reg.AcceptNational(w.t.Context(), [][]byte{raw}); err != nil {
 			w.t.Fatal(err)
@@ -93,6 +96,7 @@ func TestFloodOverTCP(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}, Timeout: testTimeout}
 	var flood []net.Conn
 	defer func() {
@@ -100,17 +104,21 @@ func TestFloodOverTCP(t *testing.T) {
 			_ = c.Close()
 		}
 	}()
+
 	for range 300 {
 		c, err := dialer.Dial("tcp", net.JoinHostPort("127.0.0.1", port))
 		if err != nil {
 			t.Fatalf("dialling from 127.0.0.2: %v", err)
 		}
+
 		flood = append(flood, c)
 	}
+
 	refused := func() int {
 		return w.at[sh].counted("rejected_total", "reason=address-busy") +
 			w.at[sh].counted("rejected_total", "reason=address-rate")
 	}
+
 	want := 300 - 24 // the pending handshakes that one unlisted address may have
 	eventually(t, "the flood's refusals", func() bool { return refused() >= want })
 	w.listAddresses(sh, zj)
@@ -125,11 +133,13 @@ func tcpAddr(t *testing.T, c *cluster) string {
 		if err != nil {
 			continue
 		}
+
 		port, err := a.ValueForProtocol(multiaddr.P_TCP)
 		if err == nil {
 			return net.JoinHostPort(ip, port)
 		}
 	}
+
 	t.Fatal("node listens on no TCP address")
 	return ""
 }
@@ -142,9 +152,11 @@ func TestRangesOverTCP(t *testing.T) {
 	h.Peerstore().AddAddrs(w.at[sh].id, w.at[sh].host.Addrs(), peerstore.PermanentAddrTTL)
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
+
 	if _, err := h.NewStream(ctx, w.at[sh].id, wire.NationalProtocol.ID); err == nil {
 		t.Error("a stream from outside the ranges = nil, want an error")
 	}
+
 	eventually(t, "the refusal in the metrics", func() bool {
 		return w.at[sh].counted("rejected_total", "reason=address") > 0
 	})

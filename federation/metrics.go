@@ -24,6 +24,7 @@ func newMetrics(registerer prometheus.Registerer) *metrics {
 			Help:      help,
 		}, labels)
 	}
+
 	return &metrics{
 		heads: counter("heads_total", "Heads received, by province and outcome.", "province", "outcome"),
 		refusals: counter(
@@ -105,15 +106,18 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	for _, o := range c.node.Clocks() {
 		out <- prometheus.MustNewConstMetric(clockDesc, prometheus.GaugeValue, o.Offset.Seconds(), o.Peer.String())
 	}
+
 	for code, leaves := range c.node.unconfirmed() {
 		out <- prometheus.MustNewConstMetric(unconfirmedDesc, prometheus.GaugeValue, float64(leaves), string(code))
 	}
+
 	for _, s := range c.node.Status() {
 		gauges := map[*prometheus.Desc]uint64{headLagDesc: s.Lag, logLagDesc: s.LogLag}
 		if s.CatchUp != nil {
 			gauges[catchUpHaveDesc] = s.CatchUp.Have
 			gauges[catchUpOfDesc] = s.CatchUp.Of
 		}
+
 		for desc, value := range gauges {
 			out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(value), string(s.Province))
 		}

@@ -21,6 +21,7 @@ func (w *world) names(at, c trust.Province, ids ...peer.ID) {
 	for _, id := range ids {
 		l.Peers = append(l.Peers, national.Peer{ID: id.String()})
 	}
+
 	doc := must(list.Read(must(l.Sign(key(string(c) + " list")))))
 	w.at[at].reg.change(c, func(p *registry.Province) { p.List = (&list.Evaluated{Document: doc}).Indexed() })
 }
@@ -48,6 +49,7 @@ func TestNamingAnothersNodeTakesNothing(t *testing.T) {
 			t.Errorf("account of %s = %s, want %s", test.who, got, test.want)
 		}
 	}
+
 	if !a.IsPeerOf(idOf("of gd"), gd) {
 		t.Error("a node that two provinces name does not speak for its own")
 	}
@@ -64,12 +66,14 @@ func TestListWithRevokedKeysAdmitsNobody(t *testing.T) {
 	if !admits(idOf("of a thief")) {
 		t.Fatal("a node of a trust list is not admitted")
 	}
+
 	for _, code := range w.order {
 		w.at[sh].reg.change(code, func(p *registry.Province) {
 			raw := must(p.List.Evaluated().List.Sign(key("a key that is listed no longer")))
 			p.List = (&list.Evaluated{Document: must(list.Read(raw))}).Indexed()
 		})
 	}
+
 	for _, test := range []struct {
 		who  string
 		id   peer.ID
@@ -103,6 +107,7 @@ func TestOwnNodeIsNoOtherProvince(t *testing.T) {
 		w.at[sh].reg.signHead(leaf(0, 10))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
+
 		if err := w.at[sh].node.AwaitPublished(ctx, 1); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("AwaitPublished() while no other province answers = %v, want a deadline", err)
 		}
@@ -129,9 +134,11 @@ func TestUnlistedOwnNodesDoNotConfirm(t *testing.T) {
 		a.reg.signHead(leaf(0, 10))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
+
 		if err := a.node.AwaitPublished(ctx, 1); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("AwaitPublished() while no other province answers = %v, want a deadline", err)
 		}
+
 		if s := b.node.status(zj, nil); s.Refused[trust.ForeignProvince] == 0 {
 			t.Errorf("the second node refused no push: %+v", s)
 		}
@@ -149,9 +156,11 @@ func TestSuspensionSparesOtherEntryPeers(t *testing.T) {
 			}
 		}
 	})
+
 	if err := w.at[sh].reg.AcceptNational(t.Context(), [][]byte{next}); err != nil {
 		t.Fatal(err)
 	}
+
 	if !admission.Derive(w.at[sh].reg.View(), sh, w.at[sh].id).IsPeerOf(w.at[zj].id, zj) {
 		t.Error("the entry peer of an admitted province is rejected because a suspended province names it")
 	}

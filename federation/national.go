@@ -26,6 +26,7 @@ func (f *fetcher) nationalSequence() uint64 {
 	if view := f.registry.View(); view.National != nil {
 		return view.National.List.Sequence
 	}
+
 	return 0
 }
 
@@ -36,10 +37,12 @@ func (f *fetcher) reachNational(ctx context.Context, c *candidate) error {
 	if f.holdsNational(named) {
 		return nil
 	}
+
 	sources := []peer.ID{c.source}
 	if entry, _ := lookup(f.registry, c.doc.Province); entry != nil && c.verify(entry) == nil {
 		sources = f.net.Sources(entry.Code, c.source)
 	}
+
 	return f.followNational(ctx, named, sources)
 }
 
@@ -49,9 +52,11 @@ func (f *fetcher) followNational(ctx context.Context, named head.NationalRef, so
 	if named.Sequence > f.nationalSequence() {
 		err = f.walkNational(ctx, named.Sequence, sources)
 	}
+
 	if (err != nil && (refusalCode(err) == "" || refusalCode(err) == trust.Equivocation)) || f.holdsNational(named) {
 		return err
 	}
+
 	for _, source := range sources {
 		found := f.claims.once(source, named.Digest, func() error {
 			return f.findFork(ctx, source, min(named.Sequence, f.nationalSequence()))
@@ -59,20 +64,24 @@ func (f *fetcher) followNational(ctx context.Context, named head.NationalRef, so
 		if refusalCode(found) == trust.Equivocation {
 			return found
 		}
+
 		err = cmp.Or(err, found)
 	}
+
 	return err
 }
 
 // walkNational fetches and accepts the lists up to number want from the first sources that have them.
 func (f *fetcher) walkNational(ctx context.Context, want uint64, sources []peer.ID) error {
 	defer f.lockNational(ctx)()
+
 	var last error
 	for _, source := range sources {
 		if last = f.walkFrom(ctx, want, source); last == nil || ctx.Err() != nil {
 			return last
 		}
 	}
+
 	return last
 }
 
@@ -84,6 +93,7 @@ func (f *fetcher) lockNational(ctx context.Context) (unlock func()) {
 	case <-time.After(nationalLockWait):
 	case <-ctx.Done():
 	}
+
 	return func() {}
 }
 
@@ -94,9 +104,11 @@ func (f *fetcher) walkFrom(ctx context.Context, want uint64, source peer.ID) err
 		if have >= want {
 			return nil
 		}
+
 		if err := f.fetchNational(ctx, source, wire.NationalRequest{From: have + 1}); err != nil {
 			return err
 		}
+
 		if err := f.awaitNational(ctx, source, have+1); err != nil {
 			return err
 		}
@@ -109,6 +121,7 @@ func (f *fetcher) awaitNational(ctx context.Context, source peer.ID, want uint64
 		return fmt.Errorf("accepting the national list from %s: number %d is still in force",
 			source, f.nationalSequence())
 	}
+
 	return nil
 }
 
@@ -118,6 +131,7 @@ func (f *fetcher) fetchNational(ctx context.Context, source peer.ID, request wir
 	if err != nil {
 		return err
 	}
+
 	return f.acceptNational(ctx, source, lists)
 }
 
@@ -127,9 +141,11 @@ func (f *fetcher) requestNational(ctx context.Context, source peer.ID, request w
 	if err := f.net.Request(ctx, source, wire.NationalProtocol, &request, &reply); err != nil {
 		return nil, err
 	}
+
 	if len(reply.Lists) == 0 {
 		return nil, fmt.Errorf("asking %s for national list %d: %w", source, request.From, ErrNotHeld)
 	}
+
 	f.report.fetched("national", sizeOf(reply.Lists))
 	return reply.Lists, nil
 }
@@ -141,9 +157,11 @@ func (f *fetcher) acceptNational(ctx context.Context, source peer.ID, lists [][]
 		f.report.count(home, err)
 		f.net.Blame(source, err)
 	}
+
 	if err != nil {
 		return fmt.Errorf("accepting national lists from %s: %w", source, err)
 	}
+
 	return nil
 }
 
@@ -156,6 +174,7 @@ func (f *fetcher) await(ctx context.Context, timeout time.Duration, condition fu
 		if condition() {
 			return true
 		}
+
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -169,6 +188,7 @@ func (f *fetcher) syncNational(ctx context.Context, source peer.ID, theirs *wire
 	if f.nationalSequence() == 0 {
 		return
 	}
+
 	err := f.followNational(
 		ctx,
 		head.NationalRef{Sequence: theirs.NationalSequence, Digest: theirs.NationalDigest},
@@ -177,6 +197,7 @@ func (f *fetcher) syncNational(ctx context.Context, source peer.ID, theirs *wire
 	if err == nil { // a cluster that is behind would accept a rival as its next list
 		err = f.fetchRival(ctx, source, theirs.Rivals)
 	}
+
 	if err != nil {
 		f.log.Info("national list not accepted", "peer", source, "number", theirs.NationalSequence, "error", err)
 	}

@@ -38,6 +38,7 @@ func New(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	m := newMetrics(cfg.Registerer)
 	reg := cfg.Registry
 	log := cfg.Logger
@@ -57,6 +58,7 @@ func New(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	report := &reporter{registry: reg, net: net, metrics: m, clock: cfg.Clock, log: log}
 	fetch := &fetcher{
 		registry: reg,
@@ -108,6 +110,7 @@ func (n *Node) Addrs() (addrs []string) {
 	for _, addr := range n.net.Host().Addrs() {
 		addrs = append(addrs, addr.String())
 	}
+
 	return addrs
 }
 
@@ -122,6 +125,7 @@ const sweepInterval = time.Second
 // continue until Close. Call Run once.
 func (n *Node) Run(ctx context.Context) error {
 	defer n.offerer.offer(nil)
+
 	exchange := time.NewTimer(jitter(n.cfg.Exchange))
 	sweep := time.Tick(sweepInterval)
 	work := n.net.Context()
@@ -136,11 +140,13 @@ func (n *Node) Run(ctx context.Context) error {
 				n.pusher.forgetOffers()
 				n.net.Go(func() { n.exchanger.exchangeWithAll(work) })
 			}
+
 			n.offerer.offer(view.National)
 			n.pusher.pushNew(view)
 		} else {
 			n.offerer.offer(nil)
 		}
+
 		select {
 		case <-ctx.Done():
 		case <-work.Done():
@@ -157,6 +163,7 @@ func (n *Node) Run(ctx context.Context) error {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -171,14 +178,17 @@ func (n *Node) admit(view *registry.View) {
 	if view.National != nil {
 		lists[""] = listVersion{digest: view.National.Digest}
 	}
+
 	for code, p := range view.Provinces {
 		if p.List != nil {
 			lists[code] = listVersion{p.List.Digest, p.ListKeysRevoked}
 		}
 	}
+
 	if maps.Equal(lists, n.lists) {
 		return
 	}
+
 	n.lists = lists
 	a := admission.Derive(view, n.cfg.Own, n.ID())
 	if !a.Listed && !a.Open {
@@ -187,6 +197,7 @@ func (n *Node) admit(view *registry.View) {
 			"peer", n.ID(),
 		)
 	}
+
 	n.net.Admit(a)
 }
 

@@ -46,12 +46,15 @@ func (o *offerer) offer(list *national.Document) {
 		if list != nil && list.Digest == o.offered {
 			return
 		}
+
 		o.stop()
 		o.stop = nil
 	}
+
 	if list == nil {
 		return
 	}
+
 	ctx, stop := context.WithCancel(o.net.Context())
 	o.offered = list.Digest
 	o.stop = stop
@@ -68,16 +71,20 @@ func (o *offerer) keepOffering(ctx context.Context, list *national.Document, to 
 	if to.Status == national.Withdrawn { // its nodes may be gone for ever
 		longest = offerRepeat
 	}
+
 	send := func(ctx context.Context, id peer.ID) error {
 		return o.net.WithStream(ctx, id, wire.OfferProtocol, func(s network.Stream) error { return o.send(s, list) })
 	}
+
 	succeeded := func(err error) bool {
 		if err != nil {
 			o.fetcher.log.Debug("offering the national list",
 				"province", to.Code, "number", list.Sequence, "error", err)
 		}
+
 		return err == nil
 	}
+
 	for pauses := delay.Backoff(offerRetry, longest); ; {
 		wait := pauses.NextBackOff()
 		ids := append(o.net.PeersOf(to.Code), o.net.Admitted().Excluded().ByProvince[to.Code]...)
@@ -85,6 +92,7 @@ func (o *offerer) keepOffering(ctx context.Context, list *national.Document, to 
 			wait = jitter(offerRepeat)
 			pauses.Reset()
 		}
+
 		if delay.Sleep(ctx, wait) != nil {
 			return
 		}
@@ -97,14 +105,17 @@ func (o *offerer) send(s network.Stream, list *national.Document) error {
 	if err := wire.Write(s, &wire.Offer{Sequence: list.Sequence, Digest: list.Digest}); err != nil {
 		return err
 	}
+
 	for sent := uint64(0); ; { // the number of the last list that was sent
 		var held wire.Offer
 		if err := wire.Read(r, s.Scope(), &held); err != nil || held.Sequence >= list.Sequence {
 			return err
 		}
+
 		if held.Sequence < sent {
 			return fmt.Errorf("the peer holds national list %d after it received list %d", held.Sequence, sent)
 		}
+
 		var lists [][]byte
 		from := o.firstLacking(held, list)
 		if from > 0 {
@@ -112,11 +123,14 @@ func (o *offerer) send(s network.Stream, list *national.Document) error {
 			if err != nil {
 				return err
 			}
+
 			lists = wire.Fit(chain, wire.ChainBytes)
 		}
+
 		if err := wire.Write(s, &wire.NationalResponse{Lists: lists}); err != nil || len(lists) == 0 {
 			return err
 		}
+
 		sent = from + uint64(len(lists)) - 1
 	}
 }
@@ -129,19 +143,24 @@ func (o *offerer) firstLacking(held wire.Offer, list *national.Document) uint64 
 			o.fetcher.holdsNational(head.NationalRef{Sequence: held.Sequence, Digest: held.Digest}) {
 			return held.Sequence + 1
 		}
+
 		return 0
 	}
+
 	for list.Digest != held.Digest {
 		chain, err := o.registry.NationalChain(list.Sequence-1, 1)
 		if err != nil || len(chain) == 0 {
 			return 0
 		}
+
 		before, err := national.ReadTrusted(chain[0])
 		if err != nil || before.Digest != list.Previous {
 			return 0
 		}
+
 		list = before
 	}
+
 	return list.Sequence
 }
 
@@ -151,23 +170,28 @@ func (o *offerer) serve(ctx context.Context, from transport.Caller, s network.St
 	if err := wire.Read(s, from.Scope, &offer); err != nil {
 		return err
 	}
+
 	f := o.fetcher
 	if f.nationalSequence() < offer.Sequence { // all provinces offer a new list at once, and one copy suffices
 		defer f.lockNational(ctx)()
 	}
+
 	for {
 		held := wire.Offer{Digest: o.pin}
 		if list := o.registry.View().National; list != nil {
 			held.Sequence = list.Sequence
 			held.Digest = list.Digest
 		}
+
 		if err := wire.Write(s, &held); err != nil || held.Sequence >= offer.Sequence {
 			return err
 		}
+
 		var sent wire.NationalResponse
 		if err := wire.Read(s, from.Scope, &sent); err != nil || len(sent.Lists) == 0 {
 			return err
 		}
+
 		f.report.fetched("national", sizeOf(sent.Lists))
 		first := held.Sequence + 1
 		if held.Sequence == 0 {
@@ -176,9 +200,11 @@ func (o *offerer) serve(ctx context.Context, from transport.Caller, s network.St
 				return err
 			}
 		}
+
 		if err := f.acceptNational(ctx, from.ID, sent.Lists); err != nil {
 			return err
 		}
+
 		if err := f.awaitNational(ctx, from.ID, first+uint64(len(sent.Lists))-1); err != nil {
 			return err
 		}
@@ -192,8 +218,10 @@ func (o *offerer) acceptPinned(ctx context.Context, raw []byte) (sequence uint64
 	if err == nil {
 		err = list.CheckPinned(o.pin)
 	}
+
 	if err != nil {
 		return 0, err
 	}
+
 	return list.Sequence, o.registry.AcceptNational(ctx, [][]byte{raw})
 }

@@ -74,16 +74,20 @@ func TestStrangerOffersOnlyThePinnedList(t *testing.T) {
 				_ = wire.Write(s, &wire.Offer{Sequence: 9})
 				_ = wire.Write(s, &wire.NationalResponse{Lists: lists})
 			})
+
 			return got
 		}
+
 		for _, proto := range protocols {
 			if proto != wire.OfferProtocol {
 				_, _ = mallory.try(to, proto, func(s network.Stream) { _ = wire.Write(s, &wire.Summary{}) })
 			}
 		}
+
 		if got, want := to.counted("rejected_total", "reason=not-admitted"), len(protocols)-1; got != want {
 			t.Errorf("%d streams of other protocols are rejected, want %d", got, want)
 		}
+
 		offer([]byte("junk"))
 		offer(second)
 		offer(bytes.ReplaceAll(first, []byte(`"sig":"ME`), []byte(`"sig":"MF`)))
@@ -94,6 +98,7 @@ func TestStrangerOffersOnlyThePinnedList(t *testing.T) {
 		if got := offer(second); len(got) > 0 {
 			t.Errorf("a node with a list sent %d bytes to a stranger, want none", len(got))
 		}
+
 		w.holdsNational(1, zj)
 	})
 }
@@ -129,6 +134,7 @@ func TestSuspendedProvinceIsTold(t *testing.T) {
 			p.Status = national.Admitted
 			p.Since = l.Issued
 		})
+
 		later(time.Second)
 		w.holdsNational(4, sh, gd)
 		later(time.Minute)
@@ -152,12 +158,14 @@ func TestSuspendedPeerCannotUseAnOffer(t *testing.T) {
 					t.Errorf("%s during an offer gave %d bytes, %v; want none and an error", proto.ID, len(got), err)
 				}
 			}
+
 			_ = wire.Read(s, s.Scope(), new(wire.Offer))
 			for wire.Write(s, &wire.Offer{Sequence: 1, Digest: w.Chain[0].Digest}) == nil &&
 				wire.Read(s, s.Scope(), new(wire.NationalResponse)) == nil {
 				copies++
 			}
 		})
+
 		w.at[sh].addHost()
 		w.linkAll()
 		w.at[sh].start()
@@ -165,6 +173,7 @@ func TestSuspendedPeerCannotUseAnOffer(t *testing.T) {
 		if got := w.at[sh].counted("rejected_total", "reason=not-admitted"); got != len(protocols) || copies != 1 {
 			t.Errorf("%d streams are rejected and %d lists sent, want %d and 1", got, copies, len(protocols))
 		}
+
 		if w.at[sh].node.net.Connected(thief.id) {
 			t.Error("the suspended peer is connected after the offer")
 		}

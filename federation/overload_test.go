@@ -31,6 +31,7 @@ func TestProgress(t *testing.T) {
 				})
 			}
 		}
+
 		for _, step := range []struct {
 			name      string
 			change    func()
@@ -52,6 +53,7 @@ func TestProgress(t *testing.T) {
 			if size, n := home.node.Progress(h.Epoch); size != step.size || n != step.provinces {
 				t.Errorf("%s: Progress = %d, %d, want %d, %d", step.name, size, n, step.size, step.provinces)
 			}
+
 			if got := home.node.unconfirmed()[zj]; step.provinces > 0 && got != leaves-1 {
 				t.Errorf("%s: unconfirmed = %d, want %d", step.name, got, leaves-1)
 			}
@@ -73,15 +75,18 @@ func TestRegistryHearsOfConfirmation(t *testing.T) {
 			size, _ := home.node.Progress(h.Epoch)
 			heard.Store(size)
 		}
+
 		home.reg.mu.Unlock()
 		home.reg.signHead(leaf(0, 100))
 		later(time.Second)
 		if got := heard.Load(); got != 1 {
 			t.Errorf("Progress after a push = %d, want 1", got)
 		}
+
 		w.at[zj].node.net.Serve(wire.HeadProtocol, func(context.Context, transport.Caller, network.Stream) error {
 			return wire.ErrBusy
 		})
+
 		home.reg.signHead(leaf(1, 100))
 		later(4 * DefaultExchange)
 		if got := heard.Load(); got != 2 {
@@ -106,26 +111,32 @@ func TestPieceStopsHalfway(t *testing.T) {
 					if err := wire.Read(s, from.Scope, &q); err != nil {
 						return err
 					}
+
 					if stopped.Swap(true) {
 						return wire.Write(s, home.reg.answerLog(&q))
 					}
+
 					var frame bytes.Buffer
 					_ = wire.Write(&frame, home.reg.answerLog(&q))
 					_, err := s.Write(frame.Bytes()[:frame.Len()/2])
 					if hangs {
 						<-ctx.Done()
 					}
+
 					return err
 				},
 			)
+
 			home.reg.signHead(manyLeaves(1024, 500)...)
 			later(100 * time.Millisecond)
 			if p := w.at[zj].reg.View().Provinces[sh]; p != nil && p.Log.Size+p.Staged.Size > 0 {
 				t.Errorf("after half a piece: %d leaves and %d staged, want no part of it", p.Log.Size, p.Staged.Size)
 			}
+
 			if hangs {
 				later(wire.LogProtocol.Timeout)
 			}
+
 			later(time.Second)
 			w.holds(zj, sh)
 		})

@@ -20,6 +20,7 @@ func (f *fetcher) recoverPinned() {
 	if own == nil || own.MissingLog == nil || !f.pinning.CompareAndSwap(false, true) {
 		return
 	}
+
 	f.net.Go(func() {
 		defer f.pinning.Store(false)
 		if err := f.fetchPinned(f.net.Context(), own); err != nil {
@@ -39,17 +40,20 @@ func (f *fetcher) fetchPinned(ctx context.Context, own *registry.Province) error
 		log:     *own.MissingLog,
 		held:    beginning(own, own.Log.Size),
 	}
+
 	// the registry would have taken enough staged leaves with the pinned root
 	last := job.update
 	err := errOtherLog
 	if job.held.Size < job.log.Size {
 		last, err = job.run(ctx, f.net.Sources(own.Code, ""))
 	}
+
 	switch {
 	case errors.Is(err, errOtherLog) && own.Staged.Size > 0:
 		return f.registry.StageLeaves(ctx, job.update)
 	case err != nil || len(last.Leaves) == 0:
 		return err
 	}
+
 	return f.registry.StageLeaves(ctx, last)
 }

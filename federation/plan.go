@@ -69,11 +69,13 @@ func newPlan(from, size uint64, slots chan struct{}) *plan {
 func (p *plan) next(now time.Time) (t *task, changed <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	if len(p.open) > 0 {
 		from := p.open[0].from
 		if from == p.need {
 			return p.begin(now, false), nil
 		}
+
 		if len(p.inFlight)+len(p.ready) < window {
 			select {
 			case p.slots <- struct{}{}:
@@ -82,12 +84,14 @@ func (p *plan) next(now time.Time) (t *task, changed <-chan struct{}) {
 			}
 		}
 	}
+
 	for _, t := range p.inFlight {
 		if t.sources == 1 && now.Sub(t.since) >= hedgeAfter {
 			t.sources++
 			return t, nil
 		}
 	}
+
 	return nil, p.changed
 }
 
@@ -104,6 +108,7 @@ func (p *plan) begin(now time.Time, slotted bool) *task {
 	if first.from = t.to(); first.from == first.to {
 		p.open = p.open[1:]
 	}
+
 	p.inFlight = append(p.inFlight, t)
 	return t
 }
@@ -112,10 +117,12 @@ func (p *plan) begin(now time.Time, slotted bool) *task {
 func (p *plan) arrived(t *task, s *statuslog.Subtree, bytes int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	t.sources--
 	if t.done {
 		return false
 	}
+
 	t.done = true
 	p.remove(t)
 	p.ready[s.Start()] = &arrival{leaves: s.Leaves, slotted: t.slotted}
@@ -125,6 +132,7 @@ func (p *plan) arrived(t *task, s *statuslog.Subtree, bytes int) bool {
 	} else if 2*bytes <= wire.LeavesBytes {
 		p.level = min(wire.MaxLevel, max(p.level, s.Level+1))
 	}
+
 	p.wake()
 	return true
 }
@@ -133,15 +141,18 @@ func (p *plan) arrived(t *task, s *statuslog.Subtree, bytes int) bool {
 func (p *plan) failed(t *task) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	t.sources--
 	if t.done || t.sources > 0 {
 		return
 	}
+
 	t.done = true
 	p.remove(t)
 	if t.slotted {
 		<-p.slots
 	}
+
 	p.reopen(span{t.from, t.to()})
 	p.wake()
 }
@@ -167,19 +178,23 @@ func (p *plan) wake() {
 func (p *plan) take(run *leafRun, max int) (changed <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	for run.bytes < max {
 		a := p.ready[p.need]
 		if a == nil {
 			break
 		}
+
 		delete(p.ready, p.need)
 		p.need += uint64(len(a.leaves))
 		run.add(a.leaves)
 		if a.slotted {
 			<-p.slots
 		}
+
 		p.wake()
 	}
+
 	return p.changed
 }
 
@@ -187,11 +202,13 @@ func (p *plan) take(run *leafRun, max int) (changed <-chan struct{}) {
 func (p *plan) abandon() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	for _, a := range p.ready {
 		if a.slotted {
 			<-p.slots
 		}
 	}
+
 	clear(p.ready)
 }
 
@@ -217,6 +234,7 @@ func (r *leafRun) take(max int) leafRun {
 		bytes += len(r.leaves[n])
 		n++
 	}
+
 	first := leafRun{from: r.from, leaves: r.leaves[:n:n], bytes: bytes}
 	r.from = r.from + uint64(n)
 	r.leaves = r.leaves[n:]
@@ -235,6 +253,7 @@ func (p *plan) done() bool {
 func (p *plan) stop() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	p.open = nil
 	p.wake()
 }

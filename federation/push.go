@@ -65,6 +65,7 @@ func (p *pusher) target(code trust.Province) *target {
 	if p.targets[code] == nil {
 		p.targets[code] = &target{code: code}
 	}
+
 	return p.targets[code]
 }
 
@@ -74,8 +75,10 @@ func (p *pusher) pushNew(view *registry.View) {
 	if own == nil || own.Head == nil {
 		return
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	for _, to := range p.net.Admitted().Targets {
 		if t := p.target(to); t.offered != own.Head.Digest {
 			t.offered = own.Head.Digest
@@ -83,6 +86,7 @@ func (p *pusher) pushNew(view *registry.View) {
 			if t.owing.IsZero() {
 				t.owing = time.Now()
 			}
+
 			t.running = t.running || p.net.Go(func() { p.run(t) })
 		}
 	}
@@ -127,6 +131,7 @@ func (p *pusher) run(t *target) {
 func (p *pusher) next(t *target) *head.Document {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	doc := t.waiting
 	t.waiting = nil
 	t.running = doc != nil
@@ -137,9 +142,11 @@ func (p *pusher) next(t *target) *head.Document {
 func (p *pusher) putBack(t *target, doc *head.Document) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	if t.waiting != nil {
 		return false
 	}
+
 	t.waiting = doc
 	return true
 }
@@ -154,6 +161,7 @@ func (p *pusher) push(t *target, doc *head.Document) (retry bool) {
 		a.err = p.net.Request(ctx, id, wire.HeadProtocol, p.message(t, doc), &a.reply)
 		return a
 	}
+
 	ids := p.net.PeersOf(t.code)
 	return len(ids) > 0 &&
 		!inTurn(p.net.Context(), ids, hedge, send, func(a attempt) bool { return p.record(t, doc, a) })
@@ -170,8 +178,10 @@ func inTurn[R any](
 ) bool {
 	var group sync.WaitGroup
 	defer group.Wait()
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	ended := make(chan R, len(ids))
 	for tried, pending := 0, 0; tried < len(ids) || pending > 0; {
 		var tryNext <-chan time.Time
@@ -182,6 +192,7 @@ func inTurn[R any](
 			pending = pending + 1
 			tryNext = time.After(hedge)
 		}
+
 		select {
 		case result := <-ended:
 			pending--
@@ -191,6 +202,7 @@ func inTurn[R any](
 		case <-tryNext:
 		}
 	}
+
 	return false
 }
 
@@ -209,10 +221,12 @@ func (p *pusher) record(t *target, doc *head.Document, a attempt) (final bool) {
 		p.log.Debug("pushing a head", "province", t.code, "peer", a.id, "error", a.err)
 		return false
 	}
+
 	detail := a.reply.Detail
 	if a.reply.Code != "" {
 		detail = a.reply.Code + ": " + detail
 	}
+
 	p.report.pushed(t.code, a.reply.Outcome.String(), detail)
 	switch a.reply.Outcome {
 	case wire.Accepted, wire.Have:
@@ -225,6 +239,7 @@ func (p *pusher) record(t *target, doc *head.Document, a attempt) (final bool) {
 		p.log.Warn("a province refused a head", "province", t.code, "peer", a.id,
 			"sequence", doc.Sequence, "code", a.reply.Code, "detail", a.reply.Detail)
 	}
+
 	return a.reply.Outcome != wire.Retry
 }
 
@@ -241,6 +256,7 @@ func (p *pusher) message(t *target, doc *head.Document) *wire.Push {
 		last = preparedPush{doc, has, sync.OnceValue(func() *wire.Push { return p.prepare(doc, has) })}
 		p.prepared = last
 	}
+
 	p.mu.Unlock()
 	return last.message()
 }
@@ -259,40 +275,49 @@ func (p *pusher) prepare(doc *head.Document, has estimate) *wire.Push {
 		if err != nil || len(raw) > maxPushedList {
 			return m
 		}
+
 		m.List = raw
 	}
+
 	missing := doc.Log.Size - min(has.size, doc.Log.Size)
 	if missing == 0 || missing > wire.MaxElements {
 		return m
 	}
+
 	left := wire.MaxAttached - len(m.List)
 	leaves, err := p.registry.Leaves(doc.Province, has.size, doc.Log.Size, left)
 	if err == nil && uint64(len(leaves)) == missing && sizeOf(leaves) <= left {
 		m.From = has.size
 		m.Leaves = leaves
 	}
+
 	return m
 }
 
 // observe updates the estimate for our head from a target's summary.
 func (p *pusher) observe(code trust.Province, ours *head.Document, theirs wire.ProvinceSummary) {
 	defer p.registry.PeerConfirmed() // without the lock
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	t := p.target(code)
 	has := estimate{theirs.Size, t.has.list}
 	if theirs.Digest == ours.Digest {
 		has.list = ours.TrustList.Digest
 		t.confirm(ours)
 	}
+
 	t.has = has
 }
 
 // confirm records that the target holds doc or a later head.
 func (p *pusher) confirm(t *target, doc *head.Document) {
 	defer p.registry.PeerConfirmed() // without the lock
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	t.has = estimate{doc.Log.Size, doc.TrustList.Digest}
 	t.confirm(doc)
 	if p.confirmed == nil || older(p.confirmed, doc) {
@@ -315,11 +340,13 @@ func (n *Node) AwaitPublished(ctx context.Context, size uint64) error {
 	for {
 		doc, changed := n.pusher.lastConfirmed()
 		entry, _ := lookup(n.cfg.Registry, n.cfg.Own)
+
 		// a new epoch may have truncated what an earlier head pinned
 		current := doc != nil && entry != nil && doc.Epoch == entry.Epoch
 		if current && doc.Log.Size >= size {
 			return nil
 		}
+
 		select {
 		case <-changed:
 		case <-ctx.Done():

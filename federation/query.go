@@ -22,17 +22,21 @@ func (n *Node) ServeQueries(answer func(context.Context, *query.Message) (*query
 			if err != nil {
 				return nil, err
 			}
+
 			if !n.net.Admitted().IsPeerOf(from.ID, request.From) {
 				return nil, trust.Refuse(trust.ForeignProvince, "query from %s, which does not list the peer",
 					request.From)
 			}
+
 			reply, err := answer(ctx, request)
 			if err == nil {
 				return &wire.QueryResponse{Answer: reply.Raw}, wire.Reserve(from.Scope, len(reply.Raw))
 			}
+
 			if refusal, ok := trust.AsRefusal(err); ok {
 				return &wire.QueryResponse{Refusal: refusal.Code}, nil
 			}
+
 			return &wire.QueryResponse{Refusal: trust.NotReady}, nil
 		},
 	)
@@ -44,6 +48,7 @@ func (n *Node) SendQuery(ctx context.Context, request *query.Message, turn uint3
 	if entry, _ := lookup(n.cfg.Registry, request.To); entry == nil {
 		return nil, trust.Refuse(trust.UnknownProvince, "the national list has no province %s", request.To)
 	}
+
 	var response wire.QueryResponse
 	err := fmt.Errorf("%s has no admitted peer", request.To)
 	for _, id := range n.net.InTurn(request.To, turn) {
@@ -52,11 +57,14 @@ func (n *Node) SendQuery(ctx context.Context, request *query.Message, turn uint3
 			break
 		}
 	}
+
 	if err != nil {
 		return nil, fmt.Errorf("asking %s: %w", request.To, err)
 	}
+
 	if response.Refusal != "" {
 		return nil, trust.Refuse(response.Refusal, "a node of %s refused the query", request.To)
 	}
+
 	return query.ReadMessage(response.Answer)
 }

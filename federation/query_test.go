@@ -31,23 +31,28 @@ func TestQueries(t *testing.T) {
 			calls.Add(1)
 			return m, nil
 		})
+
 		w.at[gd].node.ServeQueries(func(context.Context, *query.Message) (*query.Message, error) {
 			return nil, trust.Refuse(trust.Expired, "old")
 		})
+
 		later(2 * time.Second)
 		request := encryptedQuery(zj, sh)
 		if _, err := w.at[gd].node.SendQuery(t.Context(), request, 0); err == nil || calls.Load() > 0 {
 			t.Error("a third province can deliver the query")
 		}
+
 		_, err := w.at[zj].node.SendQuery(t.Context(), encryptedQuery(zj, gd), 0)
 		if r, ok := trust.AsRefusal(err); !ok || r.Code != trust.Expired {
 			t.Errorf("SendQuery = %v, want the home's refusal", err)
 		}
+
 		for turn := range uint32(3100) { // more than the burst of the other protocols
 			if _, err := w.at[zj].node.SendQuery(t.Context(), request, turn); err != nil {
 				t.Fatalf("query %d: %v", turn, err)
 			}
 		}
+
 		if _, err := w.at[zj].node.SendUses(t.Context(), sh, []wire.Use{sampleUse}); err != nil {
 			t.Errorf("another protocol after many queries: %v", err)
 		}

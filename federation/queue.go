@@ -34,6 +34,7 @@ func (q *queue) offer(c *candidate, start func() bool) *candidate {
 			return known
 		}
 	}
+
 	switch {
 	case time.Now().Before(q.notBefore):
 		c.finish(resultOf(errBackoff))
@@ -49,6 +50,7 @@ func (q *queue) offer(c *candidate, start func() bool) *candidate {
 		q.next.finish(resultOf(errSuperseded))
 		q.next = c
 	}
+
 	return c
 }
 
@@ -61,6 +63,7 @@ func (q *queue) advance(r result) *candidate {
 		q.current.finish(resultOf(errBackoff))
 		q.current = nil
 	}
+
 	return q.current
 }
 
@@ -72,8 +75,10 @@ func (q *queue) backOff(err error) {
 		q.notBefore = time.Time{}
 		return
 	}
+
 	if q.pauses == nil {
 		q.pauses = delay.Backoff(minBackoff, maxBackoff)
 	}
+
 	q.notBefore = time.Now().Add(q.pauses.NextBackOff())
 }

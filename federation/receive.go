@@ -61,9 +61,11 @@ func resultOf(err error) result {
 	if err == nil {
 		return result{outcome: wire.Accepted}
 	}
+
 	if _, refused := trust.AsRefusal(err); refused {
 		return result{wire.Refused, err}
 	}
+
 	return result{wire.Retry, err}
 }
 
@@ -97,6 +99,7 @@ func (r *receiver) serveHead(ctx context.Context, from transport.Caller, m *wire
 	} else if res.err != nil {
 		reply.Detail = wire.Clip(res.err.Error(), wire.MaxDetail)
 	}
+
 	return reply, nil
 }
 
@@ -104,11 +107,13 @@ func (r *receiver) serveHead(ctx context.Context, from transport.Caller, m *wire
 func (r *receiver) receivePush(ctx context.Context, from transport.Caller, m wire.Push) result {
 	ctx, cancel := context.WithTimeout(ctx, acceptTimeout)
 	defer cancel()
+
 	doc, err := head.ReadCompact(m.Head)
 	if err != nil {
 		r.report.failed(from.Home, err)
 		return resultOf(err)
 	}
+
 	// Only the signing cluster may push a head; others relay it by exchange. Otherwise a peer could delay a province by pushing its heads
 	// and stalling the fetches.
 	code := doc.Province
@@ -117,11 +122,13 @@ func (r *receiver) receivePush(ctx context.Context, from transport.Caller, m wir
 		r.report.failed(from.Home, err)
 		return resultOf(err)
 	}
+
 	c := r.consider(ctx, &candidate{doc: doc, source: from.ID, attached: m})
 	select {
 	case <-c.done:
 	case <-ctx.Done():
 	}
+
 	select { // a result takes precedence over the timeout
 	case <-c.done:
 		return c.result
@@ -137,12 +144,14 @@ func (r *receiver) consider(ctx context.Context, c *candidate) (queued *candidat
 	if err := r.fetcher.reachNational(ctx, c); err != nil {
 		r.log.Debug("walking the national chain", "named_by", c.doc.Province, "error", err)
 	}
+
 	c.done = make(chan struct{})
 	if res, done := r.screen(c); done {
 		r.report.received(c, res)
 		c.finish(res)
 		return c
 	}
+
 	start := func() bool { return r.net.Go(func() { r.drain(c) }) }
 	r.queues.with(c.doc.Province, func(q *queue) { queued = q.offer(c, start) })
 	return queued
@@ -165,19 +174,23 @@ func (r *receiver) pull(ctx context.Context, c *candidate) result {
 	if !done {
 		res = r.fetcher.fetch(ctx, c)
 	}
+
 	r.queues.with(code, func(q *queue) { q.backOff(res.err) })
 	r.report.received(c, res)
 	if res.err != nil {
 		r.log.Info("head not accepted",
 			"province", code, "epoch", c.doc.Epoch, "sequence", c.doc.Sequence, "peer", c.source, "error", res.err)
 	}
+
 	if rootDiffers(res.err) {
 		err := r.fetcher.proveFork(ctx, c)
 		if refusalCode(err) == trust.Equivocation {
 			return resultOf(err)
 		}
+
 		r.log.Info("comparing the status logs of two heads", "province", code, "sequence", c.doc.Sequence, "error", err)
 	}
+
 	return res
 }
 
@@ -187,6 +200,7 @@ func (r *receiver) screen(c *candidate) (res result, done bool) {
 	if err != nil {
 		return resultOf(err), true
 	}
+
 	return result{outcome: wire.Have}, !isNew
 }
 
@@ -199,36 +213,45 @@ func (r *receiver) check(c *candidate) (isNew bool, err error) {
 	if entry == nil {
 		return false, trust.Refuse(trust.UnknownProvince, "%s is not in the national list", code)
 	}
+
 	var prev *head.Document
 	if held != nil {
 		prev = held.Head
 	}
+
 	if prev != nil && prev.Digest == c.doc.Digest {
 		return false, nil
 	}
+
 	if err := c.verify(entry); err != nil {
 		return false, err
 	}
+
 	if entry.InCompromisedEpoch() { // its other heads prove neither a contradiction nor a loss
 		err := c.follow(nil, entry, trust.TimeOf(r.clock()), r.registry.View().National.Policy)
 		return held == nil || !held.Local, err
 	}
+
 	r.report.saw(c.doc)
 	if held != nil && held.Local {
 		return r.checkLocal(c, prev)
 	}
+
 	if prev != nil && prev.Epoch == c.doc.Epoch && c.doc.Epoch == entry.Epoch {
 		if why, yes := head.Contradicts(prev, c.doc); yes {
 			if held.Equivocation != nil {
 				return false, trust.Refuse(trust.Equivocation, "%s", why)
 			}
+
 			c.evidence = true // the second half of a proof
 			return true, nil
 		}
+
 		if c.doc.Sequence < prev.Sequence {
 			return false, nil
 		}
 	}
+
 	policy := r.registry.View().National.List.Policy
 	return true, c.follow(prev, entry, trust.TimeOf(r.clock()), policy)
 }
@@ -239,16 +262,19 @@ func (r *receiver) checkLocal(c *candidate, prev *head.Document) (isNew bool, er
 	if !r.registry.Leading() {
 		return false, nil // a follower's view may simply be behind
 	}
+
 	if prev != nil {
 		if _, contradicts := head.Contradicts(prev, c.doc); !contradicts && older(c.doc, prev) {
 			return false, nil
 		}
 	}
+
 	if view := r.registry.View(); view.Recovering != nil {
 		if entry, _ := lookup(r.registry, c.doc.Province); entry != nil { // recovery accepts it like a foreign head
 			return true, c.follow(prev, entry, trust.TimeOf(r.clock()), view.National.List.Policy)
 		}
 	}
+
 	r.log.Warn("a peer holds one of this cluster's heads that the cluster lacks", "province", c.doc.Province,
 		"epoch", c.doc.Epoch, "sequence", c.doc.Sequence, "peer", c.source)
 	c.evidence = true
@@ -260,5 +286,6 @@ func older(a, b *head.Document) bool {
 	if a.Epoch != b.Epoch {
 		return a.Epoch < b.Epoch
 	}
+
 	return a.Sequence < b.Sequence
 }

@@ -81,9 +81,11 @@ func lookup(r Viewer, code trust.Province) (*national.Province, *registry.Provin
 	if view.National == nil {
 		return nil, nil
 	}
+
 	entry, ok := view.National.Province(code)
 	if !ok {
 		return nil, nil
 	}
+
 	return entry, view.Provinces[code]
 }

@@ -25,12 +25,15 @@ type table[V any] struct {
 func (t *table[V]) with(code trust.Province, fn func(*V)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if t.rows == nil {
 		t.rows = make(map[trust.Province]*V)
 	}
+
 	if t.rows[code] == nil {
 		t.rows[code] = new(V)
 	}
+
 	fn(t.rows[code])
 }
 
@@ -57,6 +60,7 @@ func (r *reporter) label(code trust.Province) string {
 	if entry, _ := lookup(r.registry, code); entry == nil {
 		return otherLabel
 	}
+
 	return string(code)
 }
 
@@ -77,6 +81,7 @@ func (r *reporter) received(c *candidate, res result) {
 	} else if res.outcome == wire.Accepted {
 		r.provinces.with(code, func(p *provinceReport) { p.status.Source = c.source })
 	}
+
 	r.metrics.heads.WithLabelValues(r.label(code), res.outcome.String()).Inc()
 }
 
@@ -109,6 +114,7 @@ func (r *reporter) failed(code trust.Province, err error) {
 	if r.label(code) == otherLabel {
 		return
 	}
+
 	r.provinces.with(code, func(p *provinceReport) {
 		s := &p.status
 		s.LastError = wire.Clip(err.Error(), transport.MaxError)
@@ -117,6 +123,7 @@ func (r *reporter) failed(code trust.Province, err error) {
 			if s.Refused == nil {
 				s.Refused = make(map[trust.RefusalCode]uint64)
 			}
+
 			s.Refused[reason]++
 		}
 	})
@@ -146,5 +153,6 @@ func refusalCode(err error) trust.RefusalCode {
 	if refusal, ok := trust.AsRefusal(err); ok {
 		return refusal.Code
 	}
+
 	return ""
 }

@@ -27,10 +27,12 @@ func (n *Node) SubjectKey(
 		case failure != nil:
 			err = fmt.Errorf("fetching the subject key of %s: %w", code, failure)
 		}
+
 		if ctx.Err() != nil {
 			break
 		}
 	}
+
 	return nil, err
 }
 
@@ -51,9 +53,11 @@ func (n *Node) subjectKeyFrom(
 	if err != nil {
 		return nil, err
 	}
+
 	if len(reply.Key) == 0 {
 		return nil, nil
 	}
+
 	key, err := statuslog.ReadSubjectKey(reply.Key)
 	if err != nil || key.Digest() != digest {
 		err = trust.Refuse(trust.Contradiction, "the key from peer %s does not match SM3 %s in the trust list",
@@ -61,6 +65,7 @@ func (n *Node) subjectKeyFrom(
 		n.report.count(code, err)
 		return nil, err
 	}
+
 	return key, nil
 }
 
@@ -70,15 +75,18 @@ func (n *Node) SendUses(ctx context.Context, home trust.Province, uses []wire.Us
 	if entry, _ := lookup(n.cfg.Registry, home); entry == nil {
 		return 0, fmt.Errorf("sending records of use: the national list has no province %s", home)
 	}
+
 	err = fmt.Errorf("%s has no admitted peer", home)
 	for _, id := range n.net.PeersOf(home) {
 		var reply wire.UseResponse
 		if err = n.net.Request(ctx, id, wire.UseProtocol, &wire.UseRequest{Uses: uses}, &reply); err == nil {
 			return int(reply.Kept), nil
 		}
+
 		if ctx.Err() != nil {
 			break
 		}
 	}
+
 	return 0, fmt.Errorf("sending records of use to %s: %w", home, err)
 }

@@ -20,12 +20,14 @@ func TestCompleteCopyIsFetched(t *testing.T) {
 					p := &l.Provinces[slices.IndexFunc(l.Provinces, func(p national.Province) bool {
 						return p.Code == sh
 					})]
+
 					p.ListKeys = nil
 					for _, name := range names {
 						p.ListKeys = append(p.ListKeys, proved(name, national.RoleList, sh))
 					}
 				}
 			}
+
 			old := string(sh) + " list"
 			next := "next list key"
 			publish := func(raw []byte) {
@@ -35,6 +37,7 @@ func TestCompleteCopyIsFetched(t *testing.T) {
 					}
 				}
 			}
+
 			publish(w.publishNational(listKeys(old, next)))
 			w.startAll()
 			later(time.Second)
@@ -49,6 +52,7 @@ func TestCompleteCopyIsFetched(t *testing.T) {
 				home.lists[held.Digest] = must(held.Evaluated().List.Sign(key(old), key(next)))
 				home.mu.Unlock()
 			}
+
 			publish(w.publishNational(listKeys(next)))
 			home.signHead(leaf(1, 10))
 			later(time.Second)
@@ -56,6 +60,7 @@ func TestCompleteCopyIsFetched(t *testing.T) {
 			if got := w.at[zj].reg.View().Provinces[sh].ListKeysRevoked; got == exists {
 				t.Errorf("ListKeysRevoked = %v where a complete copy exists: %v", got, exists)
 			}
+
 			if got := w.at[zj].counted("refusals_total"); got != 0 {
 				t.Errorf("%d refusals were counted, want none", got)
 			}

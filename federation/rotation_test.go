@@ -22,9 +22,11 @@ func TestPeerKeyIsReplaced(t *testing.T) {
 			c.reg = w.at[sh].reg
 			c.addr = "/ip4/10.9.9.9/tcp/4001"
 		}
+
 		for _, code := range w.order {
 			w.at[code].addHost()
 		}
+
 		w.linkAll()
 		w.at[sh].start()
 		w.at[zj].start()
@@ -38,10 +40,12 @@ func TestPeerKeyIsReplaced(t *testing.T) {
 			if served(w.at[sh]) {
 				t.Errorf("%s is served by its own cluster over libp2p", c.id)
 			}
+
 			if got := served(w.at[zj]); got != want {
 				t.Errorf("%s is served by %s = %v, want %v", c.id, zj, got, want)
 			}
 		}
+
 		names := func(ids ...peer.ID) {
 			w.at[sh].reg.setList(func(l *list.List) {
 				l.Peers = nil
@@ -49,6 +53,7 @@ func TestPeerKeyIsReplaced(t *testing.T) {
 					l.Peers = append(l.Peers, national.Peer{ID: id.String(), Addrs: []string{old.addr}})
 				}
 			})
+
 			w.at[sh].reg.signHead()
 			later(2 * time.Second)
 			w.holds(zj, sh)
@@ -71,6 +76,7 @@ func TestPeerKeyIsReplaced(t *testing.T) {
 		if a := leader.net.Admitted(); a.Peers[old.id] != nil {
 			t.Error("the old peer is still admitted by its own cluster")
 		}
+
 		if w.at[zj].node.net.Admitted().Peers[old.id] != nil {
 			t.Errorf("the old peer is still admitted by %s", zj)
 		}

@@ -28,8 +28,10 @@ func (s *server) national(_ context.Context, _ transport.Caller, q *wire.Nationa
 		if raw == nil {
 			return &wire.NationalResponse{}, err
 		}
+
 		return &wire.NationalResponse{Lists: [][]byte{raw}}, nil
 	}
+
 	lists, err := s.registry.NationalChain(q.From, wire.ChainBytes)
 	return &wire.NationalResponse{Lists: wire.Fit(lists, wire.ChainBytes)}, err
 }
@@ -43,10 +45,12 @@ func (s *server) log(_ context.Context, from transport.Caller, q *wire.LogReques
 	if err := wire.Reserve(from.Scope, wire.LeavesBytes); err != nil {
 		return nil, err
 	}
+
 	subtree, err := s.registry.Subtree(q.Province, q.Size, uint(q.Level), q.Index, wire.LeavesBytes)
 	if err != nil || subtree == nil {
 		return &wire.LogResponse{}, err
 	}
+
 	return &wire.LogResponse{Level: uint64(subtree.Level), Leaves: subtree.Leaves, Path: subtree.Path}, nil
 }
 
@@ -55,6 +59,7 @@ func (s *server) evidence(_ context.Context, from transport.Caller, q *wire.Evid
 	if held == nil || held.Equivocation == nil || held.Equivocation.A.Epoch != q.Epoch {
 		return &wire.EvidenceResponse{}, nil
 	}
+
 	file := evidence.File{Version: evidence.FormatVersion, Proofs: []evidence.Proof{held.Equivocation.Proof()}}
 	raw, err := file.Marshal()
 	return &wire.EvidenceResponse{File: raw}, cmp.Or(err, wire.Reserve(from.Scope, len(raw)))
@@ -68,6 +73,7 @@ func (s *server) subjectKey(_ context.Context, _ transport.Caller, q *wire.Subje
 			return &wire.SubjectKeyResponse{Key: key.Bytes()}, nil
 		}
 	}
+
 	return &wire.SubjectKeyResponse{}, nil
 }
 
@@ -78,14 +84,17 @@ func (s *server) use(ctx context.Context, from transport.Caller, q *wire.UseRequ
 			return nil, trust.Refuse(trust.ForeignProvince, "record of use from %s, which does not list the peer",
 				u.Verifier)
 		}
+
 		if u.Home != s.own {
 			return nil, trust.Refuse(trust.ForeignProvince, "record of use for %s, which this cluster does not serve",
 				u.Home)
 		}
 	}
+
 	if s.records == nil {
 		return &wire.UseResponse{}, nil
 	}
+
 	kept, err := s.records.Receive(ctx, q.Uses)
 	return &wire.UseResponse{Kept: uint64(kept)}, err
 }

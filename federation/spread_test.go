@@ -35,6 +35,7 @@ func TestPushSpreads(t *testing.T) {
 		for _, at := range []trust.Province{zj, gd, sc} {
 			w.holds(at, sh)
 		}
+
 		w.at[sh].reg.signHead(leaf(2, 100))
 		later(100 * time.Millisecond)
 		for _, at := range []trust.Province{zj, gd, sc} {
@@ -43,6 +44,7 @@ func TestPushSpreads(t *testing.T) {
 				t.Errorf("%s fetched %d bytes of leaves, want those of the second head to come with the push", at, got)
 			}
 		}
+
 		if got := w.at[sh].counted("pushes_total", "answer=accepted"); got != 6 {
 			t.Errorf("pushes accepted = %d, want 6: two heads, three provinces", got)
 		}
@@ -76,16 +78,19 @@ func TestNewLeaderCatchesUpAtOnce(t *testing.T) {
 		for _, code := range w.order {
 			w.at[code].addHost()
 		}
+
 		w.linkAll()
 		for _, at := range []trust.Province{sh, zj} {
 			w.at[at].exchange = time.Hour // only the new node starts exchanges
 			w.at[at].start()
 		}
+
 		later(time.Second)
 		for i := range 30 {
 			w.at[sh].reg.signHead(leaf(uint64(i), 1000))
 			later(time.Second)
 		}
+
 		later(time.Minute) // no push is tried again
 		w.at[gd].reg.setLeading(false)
 		w.at[gd].start()
@@ -107,6 +112,7 @@ func TestOnlyTheLeaderPushes(t *testing.T) {
 		if got := w.at[zj].counted("exchanges_total", "outcome=answered"); got == 0 {
 			t.Error("a node that does not lead answered no exchange")
 		}
+
 		w.at[sh].reg.signHead(leaf(0, 10))
 		later(2 * time.Second)
 		w.holdsNone(zj, sh)
@@ -125,14 +131,17 @@ func TestNationalListTravelsFirst(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)
 		w.startAll()
 		later(time.Second)
+
 		// From number 2 on, 上海 has another head key; 3 changes nothing.
 		second := w.publishNational(func(l *national.List) {
 			l.Provinces[0].HeadKeys = []national.Key{proved("h-second", national.RoleHead, sh)}
 		})
+
 		third := w.publishNational(func(*national.List) {})
 		if err := w.at[sh].reg.AcceptNational(t.Context(), [][]byte{second, third}); err != nil {
 			t.Fatal(err)
 		}
+
 		w.at[sh].reg.mu.Lock()
 		h := w.at[sh].reg.nextHead()
 		doc := must(head.Read(must(h.Sign(key("h-second")))))
@@ -162,12 +171,14 @@ func TestRivalNationalListIsShown(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		w.startAll()
 		later(2 * time.Minute)
 		for _, at := range w.order {
 			if !w.at[at].reg.View().Contested {
 				t.Errorf("national list at %s is not contested", at)
 			}
+
 			before := w.at[at].counted("fetched_bytes_total", "kind=national")
 			later(2 * time.Minute)
 			if got := w.at[at].counted("fetched_bytes_total", "kind=national") - before; got > 0 {
@@ -187,6 +198,7 @@ func TestLargeLogIsStaged(t *testing.T) {
 		for i := range 20 {
 			leaves = append(leaves, leaf(uint64(i), 600<<10))
 		}
+
 		w.at[sh].reg.signHead(leaves...)
 		later(time.Second)
 		w.holds(zj, sh)
@@ -212,6 +224,7 @@ func TestNewestHeadWins(t *testing.T) {
 				return ctx.Err()
 			}
 		}
+
 		var pushed [][]byte
 		for i := range 5 {
 			w.at[sh].reg.mu.Lock()
@@ -220,6 +233,7 @@ func TestNewestHeadWins(t *testing.T) {
 			h.Sequence = uint64(i + 1)
 			pushed = append(pushed, issueHead(h, sh))
 		}
+
 		results := make(chan result, len(pushed))
 		for _, raw := range pushed {
 			go func() {
@@ -229,17 +243,21 @@ func TestNewestHeadWins(t *testing.T) {
 					wire.Push{Head: raw},
 				)
 			}()
+
 			synctest.Wait()
 		}
+
 		close(release)
 		synctest.Wait()
 		if got, want := w.at[zj].reg.accepted, []uint64{1, 5}; len(got) != 2 || got[0] != want[0] || got[1] != want[1] {
 			t.Errorf("sequences accepted = %v, want %v", got, want)
 		}
+
 		counts := make(map[wire.Outcome]int)
 		for range pushed {
 			counts[(<-results).outcome]++
 		}
+
 		if counts[wire.Accepted] != 2 || counts[wire.Retry] != 3 {
 			t.Errorf("answers = %v, want 2 accepted and 3 retry", counts)
 		}
@@ -261,14 +279,17 @@ func TestStuckProvinceDelaysNobody(t *testing.T) {
 		for _, code := range []trust.Province{sh, gd, sc} {
 			w.at[code].addHost()
 		}
+
 		w.linkAll()
 		for _, code := range []trust.Province{sh, gd, sc} {
 			w.at[code].start()
 		}
+
 		w.at[gd].reg.hold = func(ctx context.Context, _ registry.Update) error {
 			<-ctx.Done()
 			return ctx.Err()
 		}
+
 		later(time.Minute)
 		w.at[sh].reg.signHead(leaf(0, 10))
 		later(200 * time.Millisecond)
@@ -299,6 +320,7 @@ func TestEquivocationIsPassedOn(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		w.at[zj].addHost()
 		w.at[gd].addHost()
 		w.linkAll()
@@ -309,6 +331,7 @@ func TestEquivocationIsPassedOn(t *testing.T) {
 			if w.at[at].reg.View().Provinces[sh].Equivocation == nil {
 				t.Errorf("%s does not know that %s signed two heads %d", at, sh, h.Sequence)
 			}
+
 			if got := w.at[at].counted("refusals_total", "code=equivocation"); got < 1 || got > 2 {
 				t.Errorf("equivocation counted %d times at %s in a minute, want once or twice", got, at)
 			}
@@ -331,11 +354,13 @@ func TestLostOwnHeadIsReported(t *testing.T) {
 			handed = append(handed, u)
 			return trust.Refuse(trust.ForeignProvince, "own head")
 		}
+
 		w.at[sh].reg.change(sh, func(p *registry.Province) { p.Head = nil })
 		w.at[sh].reg.mu.Unlock()
 		later(time.Minute)
 		w.at[sh].reg.mu.Lock()
 		defer w.at[sh].reg.mu.Unlock()
+
 		if len(handed) == 0 || handed[0].Province != sh || handed[0].Leaves != nil {
 			t.Errorf("updates handed to the registry = %d, want the bare head of %s", len(handed), sh)
 		}
@@ -349,24 +374,29 @@ func TestAwaitPublished(t *testing.T) {
 		later(time.Second)
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
+
 		if err := w.at[sh].node.AwaitPublished(ctx, 1); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("AwaitPublished before any head = %v, want a deadline", err)
 		}
+
 		done := make(chan error)
 		go func() { done <- w.at[sh].node.AwaitPublished(t.Context(), 1) }()
 		w.at[sh].reg.signHead(leaf(0, 10))
 		if err := <-done; err != nil {
 			t.Errorf("AwaitPublished after a push = %v, want nil", err)
 		}
+
 		w.holds(zj, sh)
 
 		w.publishNational(func(l *national.List) {
 			l.Provinces[0].Epoch = 2
 			l.Provinces[0].LogState = &national.LogState{Root: statuslog.NewTree().Root()}
 		})
+
 		if err := w.at[sh].reg.AcceptNational(t.Context(), w.Raws()[1:]); err != nil {
 			t.Fatal(err)
 		}
+
 		later(3 * time.Second)
 		if err := w.at[sh].node.AwaitPublished(ctx, 1); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("AwaitPublished after a new epoch = %v, want a deadline", err)
@@ -388,6 +418,7 @@ func TestStatus(t *testing.T) {
 		if len(all) != 3 || all[0].Province != sh || all[1].Province != zj || all[2].Province != gd {
 			t.Fatalf("Status() = %+v, want one line each in order of code", all)
 		}
+
 		s := all[0]
 		if s.Sequence != 1 ||
 			s.Age != 61*time.Second ||
@@ -397,9 +428,11 @@ func TestStatus(t *testing.T) {
 			!s.Peers[0].Connected {
 			t.Errorf("status of %s = %+v, want sequence 1, 61 s old, from its own connected peer", sh, s)
 		}
+
 		if !all[1].Local || all[1].Age >= 0 {
 			t.Errorf("status of the own province = %+v, want local and without a head", all[1])
 		}
+
 		if p := all[2].Peers[0]; p.Connected || p.LastError == "" {
 			t.Errorf("peer that cannot be reached = %+v, want not connected and why", p)
 		}
@@ -415,6 +448,7 @@ func TestLargeListIsFetched(t *testing.T) {
 				l.Anchors = append(l.Anchors, anchorNamed(i))
 			}
 		})
+
 		w.startAll()
 		later(time.Second)
 		w.at[sh].reg.signHead()

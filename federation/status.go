@@ -55,9 +55,11 @@ func (n *Node) Status() (all []ProvinceStatus) {
 	if view.National == nil {
 		return nil
 	}
+
 	for _, entry := range view.National.Provinces {
 		all = append(all, n.status(entry.Code, view.Provinces[entry.Code]))
 	}
+
 	slices.SortFunc(all, func(x, y ProvinceStatus) int { return cmp.Compare(x.Province, y.Province) })
 	return all
 }
@@ -72,6 +74,7 @@ func (n *Node) status(code trust.Province, held *registry.Province) (s ProvinceS
 			s.CatchUp = p.catchUp.snapshot(time.Now())
 		}
 	})
+
 	held = cmp.Or(held, new(registry.Province))
 	s.Province = code
 	s.Local = held.Local
@@ -81,6 +84,7 @@ func (n *Node) status(code trust.Province, held *registry.Province) (s ProvinceS
 		s.Sequence = held.Head.Sequence
 		s.Age = held.Head.Age(trust.TimeOf(n.cfg.Clock()))
 	}
+
 	if seen != nil && (held.Head == nil || older(held.Head, seen)) {
 		s.Lag = seen.Sequence
 		s.LogLag = seen.Log.Size - min(seen.Log.Size, held.Log.Size)
@@ -88,6 +92,7 @@ func (n *Node) status(code trust.Province, held *registry.Province) (s ProvinceS
 			s.Lag -= s.Sequence
 		}
 	}
+
 	a := n.net.Admitted()
 	for _, id := range a.ByProvince[code] {
 		p := n.net.State(id)
@@ -100,6 +105,7 @@ func (n *Node) status(code trust.Province, held *registry.Province) (s ProvinceS
 			Undialable: len(a.Peers[id].Addrs) == 0,
 		})
 	}
+
 	return s
 }
 
@@ -110,6 +116,7 @@ func (n *Node) Connected() (count int) {
 			count++
 		}
 	}
+
 	return count
 }
 
@@ -137,6 +144,7 @@ type tracker struct {
 func (t *tracker) received(from peer.ID, leaves int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	t.fetched += leaves
 	if at, known := slices.BinarySearch(t.progress.Sources, from); !known {
 		t.progress.Sources = slices.Insert(t.progress.Sources, at, from)
@@ -152,10 +160,12 @@ func (t *tracker) staged(have uint64) {
 func (t *tracker) snapshot(now time.Time) *CatchUp {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	shown := t.progress
 	shown.Sources = slices.Clone(shown.Sources)
 	if took := now.Sub(shown.Began); took > 0 {
 		shown.LeavesPerSecond = float64(t.fetched) / took.Seconds()
 	}
+
 	return &shown
 }

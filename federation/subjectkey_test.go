@@ -26,6 +26,7 @@ func (h heldKeys) SubjectKey(d trust.Digest) *statuslog.SubjectKey {
 			return k
 		}
 	}
+
 	return nil
 }
 
@@ -49,12 +50,15 @@ func TestSubjectKeyIsFetched(t *testing.T) {
 		if got, err := w.at[zj].node.SubjectKey(t.Context(), sh, one.Digest()); err != nil || *got != *one {
 			t.Errorf("SubjectKey of %s = %v, %v, want %v", sh, got, err, one)
 		}
+
 		if got, err := w.at[zj].node.SubjectKey(t.Context(), sh, secret.Digest()); !errors.Is(err, ErrNotHeld) {
 			t.Errorf("SubjectKey that no list names = %v, %v, want %v", got, err, ErrNotHeld)
 		}
+
 		if got, err := w.at[zj].node.SubjectKey(t.Context(), gd, one.Digest()); !errors.Is(err, ErrNotHeld) {
 			t.Errorf("SubjectKey of another province = %v, %v, want %v", got, err, ErrNotHeld)
 		}
+
 		w.at[sh].close()
 		later(2 * time.Second)
 		if got, err := w.at[zj].node.SubjectKey(t.Context(), sh, one.Digest()); err != nil || *got != *one {
@@ -77,23 +81,28 @@ func TestWrongSubjectKey(t *testing.T) {
 			answerWith(w.at[sh], wire.SubjectKeyProtocol, func(*wire.SubjectKeyRequest) wire.Message {
 				return &wire.SubjectKeyResponse{Key: answer}
 			})
+
 			key, err := w.at[zj].node.SubjectKey(t.Context(), sh, one.Digest())
 			if key != nil || err == nil || strings.Contains(fmt.Sprint(err), fmt.Sprintf("%x", answer[:4])) {
 				t.Errorf("SubjectKey from a liar = %v, %v, want an error without the key in it", key, err)
 			}
 		}
+
 		got := w.at[zj].counted("refusals_total", "province="+string(sh), "code="+string(trust.Contradiction))
 		if got != 2 {
 			t.Errorf("refusals = %d, want 2", got)
 		}
+
 		w.at[sh].swallow(wire.SubjectKeyProtocol)
 		start := time.Now()
 		if key, err := w.at[zj].node.SubjectKey(t.Context(), sh, one.Digest()); key != nil || err == nil {
 			t.Errorf("SubjectKey from who never answers = %v, %v, want an error", key, err)
 		}
+
 		if took := time.Since(start); took > wire.SubjectKeyProtocol.Timeout {
 			t.Errorf("SubjectKey took %s, want at most %s", took, wire.SubjectKeyProtocol.Timeout)
 		}
+
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		if _, err := w.at[zj].node.SubjectKey(ctx, sh, one.Digest()); err == nil {
@@ -116,15 +125,18 @@ func TestSubjectKeyOfSuspended(t *testing.T) {
 			got, _ := w.at[zj].try(w.at[sh], wire.SubjectKeyProtocol, func(s network.Stream) {
 				_ = wire.Write(s, &wire.SubjectKeyRequest{Province: sh, Digest: one.Digest()})
 			})
+
 			return got
 		}
 		if !bytes.Contains(asked(), one.Bytes()) {
 			t.Fatal("an admitted peer is not given the key")
 		}
+
 		w.publishNational(suspend(zj))
 		if err := w.at[sh].reg.AcceptNational(t.Context(), w.Raws()); err != nil {
 			t.Fatal(err)
 		}
+
 		later(3 * time.Second)
 		if got := asked(); len(got) != 0 {
 			t.Errorf("a suspended province's peer is given %d bytes, want none", len(got))

@@ -33,6 +33,7 @@ func eventually(t *testing.T, what string, condition func() bool) {
 		if time.Now().After(deadline) {
 			t.Fatalf("%s: not within %v", what, testTimeout)
 		}
+
 		time.Sleep(5 * time.Millisecond)
 	}
 }
@@ -47,10 +48,12 @@ func TestOverTCP(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		c.node = node
 		c.host = node.net.Host()
 		c.run()
 	}
+
 	// The list names where the nodes really listen.
 	second := w.publishNational(func(l *national.List) {
 		for i := range l.Provinces {
@@ -58,6 +61,7 @@ func TestOverTCP(t *testing.T) {
 			l.Provinces[i].Peers = []national.Peer{{ID: c.id.String(), Addrs: c.node.Addrs()}}
 		}
 	})
+
 	accept := func(raw []byte) {
 		for _, code := range w.order {
 			if err := w.at[code].reg.AcceptNational(t.Context(), [][]byte{raw}); err != nil {
@@ -65,12 +69,14 @@ func TestOverTCP(t *testing.T) {
 			}
 		}
 	}
+
 	accept(second)
 	w.at[sh].reg.signHead(leaf(0, 1000), leaf(1, 1000))
 	holds := func() bool {
 		p := w.at[zj].reg.View().Provinces[sh]
 		return p.Head != nil && p.Log.Size == 2
 	}
+
 	eventually(t, "head of 310000 at 330000", holds)
 	w.holds(zj, sh)
 
@@ -79,6 +85,7 @@ func TestOverTCP(t *testing.T) {
 			t.Errorf("node serves %s, want nothing but its own protocols and identify", id)
 		}
 	}
+
 	unlistedGetsNothing(t, w.at[sh])
 
 	accept(w.publishNational(suspend(zj)))
@@ -111,6 +118,7 @@ func unlistedGetsNothing(t *testing.T, c *cluster) {
 	h := bareHost(t, "tcp stranger", c)
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
+
 	before := c.counted("rejected_total", "reason=not-admitted")
 	s, err := h.NewStream(ctx, c.id, wire.NationalProtocol.ID)
 	if err == nil {
@@ -120,9 +128,11 @@ func unlistedGetsNothing(t *testing.T, c *cluster) {
 			t.Errorf("stranger over TCP got %d bytes, %v; want none and an error", len(got), err)
 		}
 	}
+
 	eventually(t, "the stranger's refusal in the metrics", func() bool {
 		return c.counted("rejected_total", "reason=not-admitted") > before
 	})
+
 	if slices.Contains(c.host.Network().Peers(), h.ID()) {
 		t.Error("stranger is connected over TCP")
 	}
@@ -137,6 +147,7 @@ func TestPortInUse(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer first.Close()
+
 	second := w.at[zj].config()
 	second.Listen = tcpAddr(t, &cluster{host: first.net.Host()})
 	if node, err := New(second); err == nil {

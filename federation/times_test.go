@@ -43,6 +43,7 @@ func TestFortyDaysAway(t *testing.T) {
 		for _, code := range w.order {
 			w.at[code].reg.signHead(leaf(0, 100))
 		}
+
 		for _, at := range w.order {
 			for _, of := range w.order {
 				if at != of {
@@ -50,6 +51,7 @@ func TestFortyDaysAway(t *testing.T) {
 				}
 			}
 		}
+
 		gone := w.at[gd].reg.View()
 		second := "h-second"
 		for day := range uint64(40) {
@@ -60,15 +62,18 @@ func TestFortyDaysAway(t *testing.T) {
 						l.Provinces[0].HeadKeys = []national.Key{proved(second, national.RoleHead, sh)}
 					}
 				})
+
 				for _, code := range []trust.Province{sh, zj} {
 					if err := w.at[code].reg.AcceptNational(t.Context(), [][]byte{raw}); err != nil {
 						t.Fatal(err)
 					}
 				}
 			}
+
 			w.at[zj].reg.setList(func(*list.List) {})
 			w.at[zj].reg.signHead(leaf(day+1, 1000))
 		}
+
 		r := w.at[sh].reg
 		r.mu.Lock()
 		h := r.nextHead()
@@ -78,9 +83,11 @@ func TestFortyDaysAway(t *testing.T) {
 		if got := gone.NationalAge(trust.TimeOf(time.Now())).Freshness; got != registry.Expired {
 			t.Fatalf("the national list that the absent province holds is %s, want expired", got)
 		}
+
 		for _, code := range w.order { // only now: forty days of a host's housekeeping would take real time
 			w.at[code].addHost()
 		}
+
 		w.linkAll()
 		w.at[sh].start()
 		w.at[zj].start()
@@ -95,9 +102,11 @@ func TestFortyDaysAway(t *testing.T) {
 		if got := w.at[gd].reg.View().National.Sequence; got != 3 {
 			t.Errorf("national list of the province that came back = %d, want 3", got)
 		}
+
 		if got := w.at[gd].reg.View().Age(zj, trust.TimeOf(time.Now())); got.Freshness != registry.Fresh {
 			t.Errorf("what it holds of %s is %s by its %s, want fresh", zj, got.Freshness, got.Part)
 		}
+
 		w.at[gd].reg.setList(func(*list.List) {})
 		w.at[gd].reg.signHead(leaf(1, 10))
 		later(time.Second)
@@ -131,23 +140,28 @@ func TestClockAnHourAhead(t *testing.T) {
 			if got := w.at[at].counted("refusals_total", "code=from-future", "province="+string(gd)); got == 0 {
 				t.Errorf("%s counted no head of %s from the future", at, gd)
 			}
+
 			got := w.at[at].counted("refusals_total") - w.at[at].counted("refusals_total", "province="+string(gd))
 			if got != 0 {
 				t.Errorf("%s counted %d refusals of others, want none", at, got)
 			}
+
 			if offset, known := w.at[at].node.ClockOffset(); !known || offset.Abs() > time.Second {
 				t.Errorf("ClockOffset() of %s = %s, %v, want about 0: one province's clock says nothing of it",
 					at, offset, known)
 			}
 		}
+
 		if offset, known := w.at[gd].node.ClockOffset(); !known || offset > -59*time.Minute {
 			t.Errorf("ClockOffset() of %s = %s, %v, want an hour ahead of the others", gd, offset, known)
 		}
+
 		for _, s := range w.at[zj].node.Status() {
 			if s.Province == gd && (s.LastError == "" || s.Refused[trust.FromFuture] == 0) {
 				t.Errorf("status of %s at %s = %+v, want it to say why nothing is taken", gd, zj, s)
 			}
 		}
+
 		later(time.Hour) // the head's time has come
 		for _, at := range []trust.Province{sh, zj, sc} {
 			w.holds(at, gd)
@@ -165,6 +179,7 @@ func TestClockAnHourBehind(t *testing.T) {
 		for _, code := range []trust.Province{sh, zj, sc} {
 			w.at[code].reg.signHead(leaf(0, 10))
 		}
+
 		later(time.Second)
 		w.holds(sh, zj)
 		w.holds(zj, sc)
@@ -175,9 +190,11 @@ func TestClockAnHourBehind(t *testing.T) {
 				t.Errorf("%s counted no head of %s from the future", gd, of)
 			}
 		}
+
 		if offset, known := w.at[gd].node.ClockOffset(); !known || offset < 59*time.Minute {
 			t.Errorf("ClockOffset() of %s = %s, %v, want an hour behind the others", gd, offset, known)
 		}
+
 		if got := w.at[sh].counted("refusals_total"); got != 0 {
 			t.Errorf("refusals at %s = %d, want none", sh, got)
 		}
@@ -191,12 +208,14 @@ func TestRefreshStorm(t *testing.T) {
 		for i := range 8 {
 			provinces = append(provinces, trust.Province(fmt.Sprintf("%d0000", 11+i)))
 		}
+
 		w := newWorld(t, provinces...)
 		w.startAll()
 		later(time.Second)
 		for _, code := range provinces {
 			w.at[code].reg.signHead(leaf(0, 10))
 		}
+
 		later(2 * time.Second)
 		second := w.publishNational(func(*national.List) {})
 		for _, code := range provinces {
@@ -206,21 +225,26 @@ func TestRefreshStorm(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+
 			reg.setList(func(l *list.List) {
 				for i := range 120 {
 					l.Anchors = append(l.Anchors, anchorNamed(i))
 				}
 			})
+
 			reg.signHead(leaf(1, 10))
 		}
+
 		later(10 * time.Second)
 		for _, at := range provinces {
 			for _, of := range provinces {
 				w.holds(at, of)
 			}
+
 			if got := w.at[at].reg.View().National.Sequence; got != 2 {
 				t.Errorf("national list at %s = %d, want 2", at, got)
 			}
+
 			if got := w.at[at].counted("rejected_total"); got != 0 {
 				t.Errorf("%s turned %d streams away, want none: %v",
 					at, got, w.at[at].labels("rejected_total", "reason"))
@@ -237,6 +261,7 @@ func TestListExpiresAtNight(t *testing.T) {
 		for _, code := range w.order {
 			w.at[code].exchange = time.Hour
 		}
+
 		w.startAll()
 		later(time.Second)
 		w.at[sh].reg.setList(func(l *list.List) { l.NextUpdate = l.Issued.Add(time.Hour) })
@@ -250,10 +275,12 @@ func TestListExpiresAtNight(t *testing.T) {
 					t.Errorf("%s holds %s %s by its %s, want %s by its %s", at, sh, got.Freshness, got.Part, want, part)
 				}
 			}
+
 			if got := w.at[gd].reg.View().Age(zj, trust.TimeOf(time.Now())); got.Freshness != registry.Fresh {
 				t.Errorf("%s holds %s %s by its %s, want fresh", gd, zj, got.Freshness, got.Part)
 			}
 		}
+
 		live := func(d time.Duration) { // both provinces sign heads as in production
 			for end := time.Now().Add(d); time.Now().Before(end); {
 				w.at[sh].reg.signHead(leaf(position, 10))
@@ -261,8 +288,10 @@ func TestListExpiresAtNight(t *testing.T) {
 				position++
 				time.Sleep(4 * time.Minute)
 			}
+
 			synctest.Wait()
 		}
+
 		live(30 * time.Minute)
 		is(registry.Fresh, registry.PartNone)
 		live(time.Hour)
@@ -288,6 +317,7 @@ func TestNationalListIsEverywhereAtOnce(t *testing.T) {
 			w.at[code].exchange = time.Hour
 			w.at[code].reg.setLeading(code == sh)
 		}
+
 		w.startAll()
 		later(time.Minute)
 		w.accept(sh, func(l *national.List) {
@@ -300,6 +330,7 @@ func TestNationalListIsEverywhereAtOnce(t *testing.T) {
 				}
 			}
 		})
+
 		w.at[sh].node.net.Update(w.at[zj].id, func(p *transport.PeerState) { p.LastOK = time.Time{} })
 		later(2 * time.Second)
 		w.holdsNational(2, w.order...)

@@ -22,10 +22,12 @@ type fakeRecords struct {
 func (f *fakeRecords) Receive(_ context.Context, told []wire.Use) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	if err := f.err; err != nil {
 		f.err = nil
 		return 0, err
 	}
+
 	f.taken = append(f.taken, told...)
 	return len(told), nil
 }
@@ -56,19 +58,24 @@ func TestUsesAreSent(t *testing.T) {
 		if kept, err := w.at[zj].node.SendUses(t.Context(), sh, []wire.Use{sampleUse}); err == nil {
 			t.Errorf("SendUses to a full disk = %d, nil, want an error", kept)
 		}
+
 		if kept, err := w.at[zj].node.SendUses(t.Context(), sh, []wire.Use{sampleUse}); kept != 1 || err != nil {
 			t.Errorf("SendUses = %d, %v, want 1", kept, err)
 		}
+
 		if home.count() != 1 || other.count() != 0 {
 			t.Errorf("%d records at home and %d elsewhere, want 1 and 0", home.count(), other.count())
 		}
+
 		ofZhejiang := changedUse(func(u *wire.Use) {
 			u.Verifier = sh
 			u.Home = zj
 		})
+
 		if kept, err := w.at[sh].node.SendUses(t.Context(), zj, []wire.Use{ofZhejiang}); kept != 0 || err != nil {
 			t.Errorf("SendUses to a province that keeps none = %d, %v, want 0 and no error", kept, err)
 		}
+
 		if _, err := w.at[zj].node.SendUses(t.Context(), "650000", []wire.Use{sampleUse}); err == nil {
 			t.Error("SendUses to a province that is in no list = no error")
 		}
@@ -94,9 +101,11 @@ func TestUsesOfOthersAreRefused(t *testing.T) {
 				t.Errorf("a record %s: %d kept, want an error", name, kept)
 			}
 		}
+
 		if got := home.count(); got != 0 {
 			t.Errorf("%d records were kept, want none", got)
 		}
+
 		if got := w.at[sh].counted("rejected_total", "reason=malformed"); got != 4 {
 			t.Errorf("rejected = %d, want 4", got)
 		}

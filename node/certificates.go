@@ -43,6 +43,7 @@ func openClusterCertificate(
 			Logger:      log.With("part", "consensus"),
 		})
 	}
+
 	return c, err
 }
 
@@ -65,6 +66,7 @@ func (c clusterCertificate) checkValidity() error {
 	} else if c.tls != nil {
 		return c.tls.CheckValidity()
 	}
+
 	return nil
 }
 
@@ -75,6 +77,7 @@ func (c clusterCertificate) Expires() time.Time {
 	} else if c.tls != nil {
 		return c.tls.Expires()
 	}
+
 	return time.Time{}
 }
 
@@ -85,6 +88,7 @@ func (c clusterCertificate) Deadlines() []expiry.Deadline {
 	} else if c.tls != nil {
 		return c.tls.Deadlines()
 	}
+
 	return nil
 }
 
@@ -99,6 +103,7 @@ func (n *Node) openFederationTLCP() (err error) {
 			accepted,
 		)
 	}
+
 	return err
 }
 
@@ -107,6 +112,7 @@ func checkFederationTLCP(cfg *config.Config, protector keyfile.Protector) error 
 	if cfg.Federation.TLCP == nil {
 		return nil
 	}
+
 	channel, err := tlcpnodes.OpenFederation(
 		server.Pair(cfg, cfg.Federation.TLCP, protector, nil),
 		cfg.Code(),
@@ -116,6 +122,7 @@ func checkFederationTLCP(cfg *config.Config, protector keyfile.Protector) error 
 	if err != nil {
 		return err
 	}
+
 	return cmp.Or(channel.CheckValidity(), channel.CheckIssuer())
 }
 
@@ -125,6 +132,7 @@ func (n *Node) pairDeadlines() (all []expiry.Deadline) {
 	if n.federationTLCP != nil {
 		all = append(all, n.federationTLCP.Deadlines(n.server.Config.Code())...)
 	}
+
 	return all
 }
 

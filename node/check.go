@@ -22,56 +22,71 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 	if cfg.Mirror != nil {
 		return false, ErrMirror
 	}
+
 	if err := cfg.CheckSignature(); err != nil {
 		return false, err
 	}
+
 	if cfg, err = livesettings.Configure(cfg); err != nil {
 		return false, err
 	}
+
 	if err := errors.Join(checkDataDir(cfg), server.CheckNational(cfg)); err != nil {
 		return false, err
 	}
+
 	protector, noProtector := server.Protector(cfg)
 	if noProtector == nil {
 		defer protector.Close()
 	}
+
 	if err := server.CheckKeyServer(protector, server.SecretFiles(cfg)); err != nil {
 		return false, err
 	}
+
 	signIn := server.CheckSignIn(cfg, protector)
 	// a bundle's secrets are encrypted like its keys
 	if noProtector != nil && errors.Is(signIn, keyfile.ErrNoPassphrase) {
 		signIn = nil
 	}
+
 	if err := errors.Join(readable(cfg), signIn); err != nil {
 		return false, err
 	}
+
 	if address := cfg.Records.Postgres; address != "" {
 		if err := postgres.Check(address); err != nil {
 			return false, fmt.Errorf("records.postgres: %w", err)
 		}
 	}
+
 	if errors.Is(noProtector, keyfile.ErrNoPassphrase) && cfg.Keys.PassphraseFile == "" {
 		return false, nil
 	}
+
 	if noProtector != nil {
 		return false, fmt.Errorf("reading %s: %w", cfg.Keys.PassphraseFile, noProtector)
 	}
+
 	if held, _, err := openKeys(cfg, protector); err != nil {
 		return false, err
 	} else if err := checkStorage(cfg, held.Storage); err != nil {
 		return false, err
 	}
+
 	if err := server.CheckPairs(cfg, protector); err != nil {
 		return false, err
 	}
+
 	if err := checkFederationTLCP(cfg, protector); err != nil {
 		return false, err
 	}
+
 	certificate, err := openClusterCertificate(cfg, protector, slog.New(slog.DiscardHandler))
 	if err == nil {
 		err = certificate.checkValidity()
 	}
+
 	return err == nil, err
 }
 
@@ -80,6 +95,7 @@ func checkDataDir(cfg *config.Config) error {
 	if err := datadir.CheckPlace(cfg.DataDir); err != nil {
 		return err
 	}
+
 	return datadir.Check(
 		cfg.DataDir,
 		registryConfig(cfg, feature.Keys{}, &federationRef{}, slog.New(slog.DiscardHandler)).Identity(),
@@ -99,18 +115,21 @@ func readable(cfg *config.Config) error {
 		secret = append(secret, t.Key)
 		open = []string{t.Certificate, t.CA}
 	}
+
 	for _, t := range []*config.TLCP{cfg.Cluster.TLCP, cfg.Federation.TLCP} {
 		if t != nil {
 			secret = append(secret, t.SignKey, t.EncryptKey)
 			open = append(open, t.Certificate)
 		}
 	}
+
 	for _, s := range cfg.HTTPOverTLCP() {
 		secret = append(secret, s.SignKey, s.EncryptKey)
 		open = append(open, slices.DeleteFunc([]string{s.Certificate, s.CA}, func(file string) bool {
 			return file == ""
 		})...)
 	}
+
 	var errs []error
 	for _, file := range secret {
 		if file != "" {
@@ -118,9 +137,11 @@ func readable(cfg *config.Config) error {
 			errs = append(errs, err)
 		}
 	}
+
 	for _, file := range open {
 		_, err := os.ReadFile(file)
 		errs = append(errs, err)
 	}
+
 	return errors.Join(errs...)
 }

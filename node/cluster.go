@@ -39,9 +39,11 @@ func (n *Node) registryFeature(tokens access.Authenticator, mirrors func(*regist
 		if err != nil {
 			return err
 		}
+
 		s.SetRegistry(opened)
 		return s.Metrics.Register(opened.Collector())
 	})
+
 	f.Run = func(ctx context.Context) error { return s.Registry.Run(ctx) }
 	return f
 }
@@ -81,6 +83,7 @@ func registryConfig(cfg *config.Config, held feature.Keys, w *federationRef, log
 	for _, m := range cfg.Cluster.Members {
 		c.Members = append(c.Members, consensus.Member{ID: m.ID, Address: m.Address, Joined: m.Joined})
 	}
+
 	return c
 }
 
@@ -89,9 +92,11 @@ func (n *Node) admit(from string) error {
 	if !n.serving.Load() {
 		return errors.New("the node is still starting")
 	}
+
 	if !slices.Contains(n.server.Members.Others(), from) {
 		return trust.Refuse(trust.UnknownMember, "%.100q is not a member of the cluster", from)
 	}
+
 	return nil
 }
 
@@ -108,6 +113,7 @@ func permit(tokens access.Authenticator) func(token, authority string) error {
 		case authority != who.Authority:
 			return errors.New("it belongs to another authority")
 		}
+
 		return nil
 	}
 }

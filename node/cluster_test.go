@@ -28,6 +28,7 @@ func TestSubjectKeySpreadsInsideTheCluster(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		f := nodetest.Ready(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 			{Province: "310000", Nodes: 3},
 			{Province: "330000"},
@@ -59,9 +60,11 @@ func TestSubjectKeySpreadsInsideTheCluster(t *testing.T) {
 		request := func(from string) ([]byte, error) {
 			return transport.Ask[[]byte](ctx, holder.LinkFrom(from), cfg.Node, "subject-key", key.Digest())
 		}
+
 		if got, err := request(member.Node); err != nil || len(got) != 0 {
 			t.Errorf("request for an unlisted key = %d bytes, %v, want none", len(got), err)
 		}
+
 		next := f.Provinces["310000"].DraftList()
 		next.SubjectKeyDigest = key.Digest()
 		check(f.Publish(ctx, next))
@@ -69,9 +72,11 @@ func TestSubjectKeySpreadsInsideTheCluster(t *testing.T) {
 			_, err := os.Stat(filepath.Join(member.DataDir, "subject-keys", key.Digest().String()+".pem"))
 			return err == nil, nil
 		}))
+
 		if got, err := request(member.Node); err != nil || !bytes.Equal(got, key.Bytes()) {
 			t.Errorf("request of a member = %d bytes, %v, want the key", len(got), err)
 		}
+
 		_, err = request("removed")
 		if refusal, ok := trust.AsRefusal(err); !ok || refusal.Code != trust.UnknownMember {
 			t.Errorf("request of a non-member = %v, want %s", err, trust.UnknownMember)

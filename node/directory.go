@@ -17,6 +17,7 @@ func directoryFeature() feature.Feature {
 			if host.Config.Federation.Directory == "" {
 				return feature.ErrOff
 			}
+
 			d = directory{host, files.Dir(host.Config.Federation.Directory), host.Log.With("part", "directory")}
 			return nil
 		},
@@ -46,6 +47,7 @@ func (d *directory) follow(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+
 		recovering := r.View().Recovering != nil
 		err = feature.Together(ctx, follower.Run, func(ctx context.Context) error {
 			return r.Wait(ctx, func(v *registry.View) bool { return (v.Recovering != nil) != recovering })
@@ -54,5 +56,6 @@ func (d *directory) follow(ctx context.Context) error {
 			<-ctx.Done() // the node or its registry is stopping, and the registry reports why
 		}
 	}
+
 	return nil
 }

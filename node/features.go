@@ -58,6 +58,7 @@ func (n *Node) features() []feature.Feature {
 	if !s.Config.Records.Off {
 		recorder = uses
 	}
+
 	return []feature.Feature{
 		feature.Step("checking dataDir", s.CheckDataDir),
 		feature.Step("checking the signed files", s.EnforceSignature),

@@ -51,9 +51,11 @@ func (n *Node) federationFeature(
 			if n.federationTLCP != nil {
 				c.TLCP = n.federationTLCP
 			}
+
 			if n.peers.Node, err = federation.New(c); err != nil {
 				return err
 			}
+
 			n.peers.federationRef.Store(n.peers.Node)
 			return nil
 		},
@@ -66,6 +68,7 @@ func (p *peers) unlistedWarning(v *registry.View) string {
 	if v.Recovering.NoOtherProvince || v.National == nil || admission.Derive(v, v.Own, p.ID()).Listed {
 		return ""
 	}
+
 	return "no restored list names this node, so other provinces may refuse it and the recovery waits; " +
 		"send request.json to the coordinator, who must publish the new national list in another province"
 }
@@ -87,6 +90,7 @@ func (p *peers) Provinces() []operate.ProvinceSync {
 		for code, n := range s.Refused {
 			sync.Refusals[string(code)] = n
 		}
+
 		for _, q := range s.Peers {
 			peer := api.PeerState{
 				ID:            q.ID.String(),
@@ -98,11 +102,14 @@ func (p *peers) Provinces() []operate.ProvinceSync {
 			if !q.LastOK.IsZero() {
 				peer.LastOK = trust.TimeOf(q.LastOK)
 			}
+
 			sync.Peers = append(sync.Peers, peer)
 		}
+
 		if s.Source != "" {
 			sync.Source = s.Source.String()
 		}
+
 		if c := s.CatchUp; c != nil {
 			sync.CatchUp = &api.CatchUp{
 				Have:            c.Have,
@@ -114,8 +121,10 @@ func (p *peers) Provinces() []operate.ProvinceSync {
 				sync.CatchUp.Sources = append(sync.CatchUp.Sources, id.String())
 			}
 		}
+
 		all = append(all, sync)
 	}
+
 	return all
 }
 
@@ -129,6 +138,7 @@ func (w *federationRef) peerClock() (behind time.Duration, known bool) {
 	if f := w.Load(); f != nil {
 		return f.ClockOffset()
 	}
+
 	return 0, false
 }
 
@@ -137,6 +147,7 @@ func (w *federationRef) peerProgress(epoch uint64) (size uint64, provinces int) 
 	if f := w.Load(); f != nil {
 		return f.Progress(epoch)
 	}
+
 	return 0, 0
 }
 
@@ -147,5 +158,6 @@ func (w *federationRef) QueryHeads(ctx context.Context, connected bool) (all []c
 			all = append(all, consensus.HeadReport(t))
 		}
 	}
+
 	return all
 }

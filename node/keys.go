@@ -36,25 +36,30 @@ func openKeys(cfg *config.Config, protector keyfile.Protector) (held feature.Key
 		if cfg.Keys.Audit != "" {
 			held.Audit, err = keyfile.LoadSM2(cfg.Keys.Audit, protector)
 		}
+
 		return err
 	}, func() (err error) {
 		if cfg.Keys.Operator != "" {
 			held.Operator, err = keyfile.LoadSM2(cfg.Keys.Operator, protector)
 		}
+
 		return err
 	}, func() (err error) {
 		identity, err = keyfile.LoadIdentity(cfg.Federation.Identity, cfg.Node, protector)
 		return err
 	})
+
 	errs := make([]error, len(tasks))
 	var group sync.WaitGroup
 	for i, task := range tasks {
 		group.Go(func() { errs[i] = task() })
 	}
+
 	group.Wait()
 	if err := cmp.Or(errs...); err != nil {
 		return held, identity, err
 	}
+
 	if slices.ContainsFunc(held.Head, func(k *sm2sig.PrivateKey) bool {
 		return k.Public().Equal(held.Secret.Public())
 	}) {
@@ -62,6 +67,7 @@ func openKeys(cfg *config.Config, protector keyfile.Protector) (held feature.Key
 			"the newest secret-N.pem is also a head key; run `hutong province key rotate secret`",
 		)
 	}
+
 	held.Storage, err = server.OpenStorageKeys(cfg, protector)
 	return held, identity, err
 }
@@ -80,5 +86,6 @@ func loadLater[K any](
 			return err
 		})
 	}
+
 	return all
 }

@@ -15,6 +15,7 @@ import (
 func TestCallsAreForMembersOnly(t *testing.T) {
 	p := trusttest.Must(sample.Open(t.Context(), sample.Config{Dir: filepath.Join(t.TempDir(), "data"), Issuers: 1}))
 	defer p.Close()
+
 	n := newNode(Environment{}, new(config.Config), nil)
 	n.server.SetRegistry(p.Registry)
 	n.serving.Store(true)

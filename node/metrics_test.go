@@ -13,42 +13,52 @@ func TestMetricsAreDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	page, err := os.ReadFile("../docs/reference/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	names := regexp.MustCompile(`counter\("([a-z_]+)"`).FindAllStringSubmatch(string(code), -1)
 	if len(names) == 0 {
 		t.Fatal("found no metric in federation/metrics.go: the test looks for the wrong thing")
 	}
+
 	known, err := os.ReadFile("server/knownkeys/manager.go")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	whole := regexp.MustCompile(`"(hutong_known_[a-z_]+)"`).FindAllStringSubmatch(string(known), -1)
 	if len(whole) == 0 {
 		t.Fatal("found no metric in knownkeys/manager.go: the test looks for the wrong thing")
 	}
+
 	uses, err := os.ReadFile("records/metrics.go")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ofUses := regexp.MustCompile(`"(hutong_use_[a-z_]+)"`).FindAllStringSubmatch(string(uses), -1)
 	if len(ofUses) == 0 {
 		t.Fatal("found no metric in records/metrics.go: the test looks for the wrong thing")
 	}
+
 	whole = append(whole, ofUses...)
 	for _, name := range append(whole, []string{"", "hutong_clock_offset_seconds"}) {
 		if !strings.Contains(string(page), "`"+name[1]+"`") {
 			t.Errorf("docs/reference/metrics.md does not list %s", name[1])
 		}
 	}
+
 	if !strings.Contains(string(page), "`hutong_verdicts_total`") {
 		t.Error("docs/reference/metrics.md does not list hutong_verdicts_total")
 	}
+
 	if !strings.Contains(string(page), "`hutong_subject_keys_missing`") {
 		t.Error("docs/reference/metrics.md does not list hutong_subject_keys_missing")
 	}
+
 	for _, name := range names {
 		if !strings.Contains(string(page), "`hutong_federation_"+name[1]+"`") {
 			t.Errorf("docs/reference/metrics.md does not list hutong_federation_%s", name[1])

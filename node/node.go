@@ -60,11 +60,13 @@ func (n *Node) Close() error {
 		if n.peers.Node == nil {
 			return nil
 		}
+
 		return n.peers.Close()
 	}, func() error {
 		if n.server.Registry == nil {
 			return nil
 		}
+
 		return n.server.Registry.Close()
 	})
 }
@@ -79,6 +81,7 @@ func Run(ctx context.Context, cfg *config.Config, log *slog.Logger, changes <-ch
 		if err != nil {
 			return nil, err
 		}
+
 		return n.server, nil
 	})
 }

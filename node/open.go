@@ -27,15 +27,18 @@ func OpenIn(env Environment, cfg *config.Config, log *slog.Logger) (*Node, error
 	if cfg.Mirror != nil {
 		return nil, ErrMirror
 	}
+
 	n := newNode(env, cfg, log)
 	if err := n.server.OpenSettings(); err != nil {
 		return nil, err
 	}
+
 	all := n.features()
 	n.calls = feature.Table(all, n.admit)
 	if err := n.server.OpenFeatures(all); err != nil {
 		return nil, errors.Join(err, n.Close())
 	}
+
 	n.serving.Store(true)
 	return n, nil
 }
@@ -49,11 +52,13 @@ func newNode(env Environment, cfg *config.Config, log *slog.Logger) *Node {
 		Probe: func() {
 			tx := n.server.Registry.ReadTx()
 			defer tx.Close()
+
 			n.server.Registry.Leader()
 			n.peers.Connected()
 		},
 		Details: func() []any { return []any{"p2p", n.peers.Addrs(), "peer", n.peers.ID().String()} },
 	})
+
 	return n
 }
 
@@ -65,5 +70,6 @@ func (n *Node) listen() error {
 			err,
 		)
 	}
+
 	return err
 }

@@ -37,13 +37,16 @@ func Restore(
 	if err != nil {
 		return backup.Label{}, err
 	}
+
 	if _, err := file.Seek(0, io.SeekStart); err != nil { // a pipe must fail before anything changes
 		return backup.Label{}, err
 	}
+
 	label, err := repair.Restore(registry, file, how)
 	if err != nil {
 		return label, err
 	}
+
 	uses := records.Config{
 		Dir:    filepath.Join(cfg.DataDir, records.Folder),
 		Own:    cfg.Code(),
@@ -58,12 +61,14 @@ func Restore(
 			"records", before, "error", err)
 		return label, nil
 	}
+
 	if err := restoreRecords(uses, file); err != nil {
 		return label, fmt.Errorf(
 			"the state is restored, but not the backup's records of use; restore again before you start the node: %w",
 			err,
 		)
 	}
+
 	return label, nil
 }
 
@@ -71,10 +76,12 @@ func restoreRecords(cfg records.Config, file io.ReadSeeker) error {
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
+
 	saved, err := backup.OpenRecords(file, cfg.Keys)
 	if err != nil || saved == nil {
 		return err
 	}
+
 	return records.Restore(cfg, saved)
 }
 
@@ -85,21 +92,26 @@ func CheckListed(cfg *config.Config, saved *registry.View, newer *national.Docum
 	if err != nil {
 		return err
 	}
+
 	key, err := keyfile.LoadIdentity(cfg.Federation.Identity, cfg.Node, protector)
 	if err != nil {
 		return err
 	}
+
 	self, err := peer.IDFromPrivateKey(key)
 	if err != nil {
 		return err
 	}
+
 	lists := &registry.View{National: saved.National, Provinces: saved.Provinces}
 	if newer != nil && (saved.National == nil || newer.Sequence > saved.National.Sequence) {
 		if err := newer.CheckPinned(newer.Digest); err != nil { // it still lacks signatures
 			return err
 		}
+
 		lists.National = newer
 	}
+
 	if !admission.Derive(lists, saved.Own, self).Listed {
 		return fmt.Errorf(
 			"no list names the new node %s, so other provinces would refuse it; keep the old ids (`hutong province node move`), "+
@@ -107,6 +119,7 @@ func CheckListed(cfg *config.Config, saved *registry.View, newer *national.Docum
 			cfg.Node,
 		)
 	}
+
 	return nil
 }
 
@@ -121,6 +134,7 @@ func Recover(
 	if err != nil {
 		return repair.Inspection{}, err
 	}
+
 	return repair.Recover(ctx, registry, how)
 }
 
@@ -130,14 +144,17 @@ func Resync(ctx context.Context, cfg *config.Config, from string, log *slog.Logg
 	if err != nil {
 		return repair.Resynced{}, err
 	}
+
 	protector, err := server.Protector(cfg)
 	if err != nil {
 		return repair.Resynced{}, err
 	}
+
 	certificate, err := openClusterCertificate(cfg, protector, log)
 	if err != nil {
 		return repair.Resynced{}, err
 	}
+
 	certificate.protect(&registry)
 	return repair.Resync(ctx, registry, from)
 }
@@ -148,6 +165,7 @@ func Inspect(cfg *config.Config, log *slog.Logger) (repair.Inspection, error) {
 	if err != nil {
 		return repair.Inspection{}, err
 	}
+
 	return repair.Inspect(registry)
 }
 
@@ -156,5 +174,6 @@ func replaceableRegistry(cfg *config.Config, log *slog.Logger) (consensus.Config
 	if err := datadir.CheckPlace(cfg.DataDir); err != nil {
 		return consensus.Config{}, err
 	}
+
 	return stoppedRegistry(cfg, log)
 }

@@ -27,6 +27,7 @@ func TestStopWhileAFeatureHangs(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		stopping := f.Nodes()[0]
 		other := f.Nodes()[1]
 		check(stopping.Stop())
@@ -40,6 +41,7 @@ func TestStopWhileAFeatureHangs(t *testing.T) {
 		closing := make(chan struct{})
 		thawed := make(chan struct{})
 		defer close(thawed)
+
 		check(n.AddFeature(feature.Feature{
 			Run: func(context.Context) error {
 				<-thawed
@@ -51,8 +53,10 @@ func TestStopWhileAFeatureHangs(t *testing.T) {
 				return nil
 			},
 		}))
+
 		running, stop := context.WithCancel(ctx)
 		defer stop()
+
 		ended := make(chan error, 1)
 		go func() { ended <- n.Run(running) }()
 		check(nodetest.Until(ctx, "the node leads", func() (bool, error) {
@@ -66,6 +70,7 @@ func TestStopWhileAFeatureHangs(t *testing.T) {
 		if n.Leads() {
 			t.Error("while its features close, the node still leads")
 		}
+
 		select {
 		case err := <-ended:
 			if err == nil || !strings.Contains(err.Error(), "closing the features") {
@@ -74,6 +79,7 @@ func TestStopWhileAFeatureHangs(t *testing.T) {
 		case <-limit:
 			t.Fatal("Run() has not returned after ten seconds")
 		}
+
 		check(stopping.Start()) // the data directory is free
 		check(nodetest.WaitReady(ctx, stopping))
 	})

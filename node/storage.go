@@ -30,11 +30,13 @@ func StorageKeys(cfg *config.Config) (*atrest.Keys, error) {
 	if len(cfg.Keys.Storage) == 0 {
 		return nil, nil
 	}
+
 	protector, err := server.Protector(cfg)
 	if err != nil {
 		return nil, err
 	}
 	defer protector.Close()
+
 	return server.OpenStorageKeys(cfg, protector)
 }
 
@@ -76,6 +78,7 @@ func checkStorage(cfg *config.Config, keys *atrest.Keys) error {
 	if err := cmp.Or(state.Check(state.dir), uses.Check(uses.dir)); cryptfs.IsMismatch(err) {
 		return err
 	}
+
 	return nil
 }
 
@@ -93,9 +96,11 @@ func SurveyStorage(cfg *config.Config) (r StorageReport, err error) {
 			r.Copies = append(r.Copies, dir)
 		}
 	}
+
 	if r.State, err = state.Count(state.dir); err == nil {
 		r.Records, err = uses.Count(uses.dir)
 	}
+
 	return r, err
 }
 
@@ -113,9 +118,11 @@ func EncryptStorage(cfg *config.Config, fromPlain bool) (StorageReport, error) {
 		if err := repair.EncryptLog(registry, fromPlain); err != nil {
 			return err
 		}
+
 		if err := uses.Encrypt(uses.dir, fromPlain); err != nil {
 			return err
 		}
+
 		return state.Encrypt(state.dir, fromPlain) // last, so that the node refuses to start while anything is plain
 	})
 }
@@ -125,16 +132,19 @@ func verifyAfter(cfg *config.Config, change func(consensus.Config) error) (r Sto
 	if registry.Storage == nil {
 		return r, cmp.Or(err, ErrNoStorageKey)
 	}
+
 	state, uses := databasesOf(cfg, registry.Storage)
 	err = repair.WhileStopped(registry, func() error {
 		if err := change(registry); err != nil {
 			return err
 		}
+
 		entries, logErr := repair.VerifyLog(registry)
 		r, err = SurveyStorage(cfg)
 		r.RaftLog = entries
 		return cmp.Or(logErr, state.Verify(state.dir), uses.Verify(uses.dir), err)
 	})
+
 	return r, err
 }
 

@@ -25,18 +25,22 @@ func (e Extensions) Check() error {
 	if e == nil {
 		return nil
 	}
+
 	if len(e) < 1 || len(e) > MaxExtensions {
 		return BadField("extensions", "%d, want 1 to %d", len(e), MaxExtensions)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(e)) { // so that all replicas name the same fault
 		if !characters.Only(name, characters.Lower+characters.Digits+".-", MaxExtensionNameBytes) {
 			return BadField("extensions", "name %.70q, want 1 to %d of a-z, 0-9, '.' and '-'",
 				name, MaxExtensionNameBytes)
 		}
+
 		if n := len(e[name]); n < 1 || n > MaxExtensionBytes {
 			return BadField("extensions."+name, "%d bytes, want 1 to %d", n, MaxExtensionBytes)
 		}
 	}
+
 	return nil
 }
 
@@ -46,5 +50,6 @@ func (e Extensions) Lines() (lines []string) {
 	for _, name := range slices.Sorted(maps.Keys(e)) {
 		lines = append(lines, fmt.Sprintf("%s %x", name, e[name]))
 	}
+
 	return lines
 }

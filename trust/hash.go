@@ -73,11 +73,13 @@ func unhex(dst *[HashSize]byte, text []byte, what string) error {
 	if len(text) != 2*HashSize {
 		return fmt.Errorf("reading a %s: %d characters, want %d", what, len(text), 2*HashSize)
 	}
+
 	for _, c := range text {
 		if (c < '0' || c > '9') && (c < 'a' || c > 'f') {
 			return fmt.Errorf("reading a %s: %q is not a lower-case hexadecimal digit", what, c)
 		}
 	}
+
 	_, err := hex.Decode(dst[:], text)
 	return err
 }

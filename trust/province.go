@@ -15,6 +15,7 @@ func ParseProvince(s string) (Province, error) {
 	if !p.Valid() {
 		return "", fmt.Errorf("reading a province code: %.20q is not six digits ending in 0000", s)
 	}
+
 	return p, nil
 }
 

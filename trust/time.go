@@ -48,6 +48,7 @@ func appendDigits(dst []byte, n, digits int) []byte {
 	if digits == 1 || n < 0 {
 		return strconv.AppendInt(dst, int64(n), 10)
 	}
+
 	return append(appendDigits(dst, n/10, digits-1), byte('0'+n%10))
 }
 
@@ -77,6 +78,7 @@ func ParseTime(s string) (Time, error) {
 			numbers[at] = 10*numbers[at] + int(c-'0')
 		}
 	}
+
 	n := numbers
 	t := TimeOf(time.Date(n[0], time.Month(n[1]), n[2], n[3], n[4], n[5], 0, time.UTC))
 	if !ok || n[0] < 1 || t.String() != s { // time.Date normalizes 30 February to 2 March
@@ -85,6 +87,7 @@ func ParseTime(s string) (Time, error) {
 			s,
 		)
 	}
+
 	return t, nil
 }
 

@@ -18,10 +18,12 @@ func TestParseTime(t *testing.T) {
 		if got, err := trust.ParseTime(s); err != nil || got != want || got.String() != s {
 			t.Errorf("ParseTime(%s) = %d (%s), %v, want %d", s, got, got, err, want)
 		}
+
 		if got := want.Std().Format(time.RFC3339); got != s {
 			t.Errorf("%d is %s for the standard library, want %s", want, got, s)
 		}
 	}
+
 	for _, s := range []string{
 		"", "2026-11-22", "2026-11-22T08:00:00", "2026-11-22t08:00:00z", "2026-11-22 08:00:00Z",
 		"2026-11-22T08:00:00+00:00", "2026-11-22T08:00:00.0Z", "2026-11-22T08:00:60Z", "2026-11-22T24:00:00Z",

@@ -16,6 +16,7 @@ func CheckVersion[N ~int | ~uint8 | ~uint32 | ~uint64](what string, version, sup
 	case version < supported:
 		return Refuse(Malformed, "%s: format version %d, want %d", what, version, supported)
 	}
+
 	return nil
 }
 

@@ -34,9 +34,11 @@ With --issuers or --events, it instead measures how the cost of a verdict grows 
 		if o.Duration < 100*time.Millisecond || o.Duration > time.Hour {
 			return nil, fmt.Errorf("--duration %s, want 100ms to 1h", o.Duration)
 		}
+
 		if len(o.Issuers)+len(o.Events) > 0 {
 			return bench.Growth(ctx, o)
 		}
+
 		return bench.Verify(ctx, o.Duration, *format)
 	})
 }
@@ -55,6 +57,7 @@ As a baseline, it times a 4 KiB append with fsync on the same disk. Progress goe
 		if o.Binary, err = os.Executable(); err != nil {
 			return nil, fmt.Errorf("finding this program: %w", err)
 		}
+
 		return bench.Registry(ctx, o)
 	})
 }
@@ -95,6 +98,7 @@ per event. It then compares a province's catch-up rate with its own write rate.
 				Progress:  progress,
 			})
 		}
+
 		return bench.Federation(ctx, o)
 	})
 }
@@ -112,6 +116,7 @@ two inputs are in flight. It runs for at most three minutes.`,
 		if err != nil {
 			return nil, fmt.Errorf("finding this program: %w", err)
 		}
+
 		return bench.Hostile(ctx, binary, progress)
 	})
 }
@@ -140,13 +145,16 @@ figure. PROGRAM is another hutong-bench, or etcd. etcd runs only the writes of r
 			if err == nil {
 				err = command.ParseFlags(flags)
 			}
+
 			if err != nil {
 				return nil, fmt.Errorf("--bench %q: %w", line, err)
 			}
 		}
+
 		if o.This, err = os.Executable(); err != nil {
 			return nil, fmt.Errorf("finding this program: %w", err)
 		}
+
 		return bench.Compare(ctx, o)
 	})
 }
@@ -160,6 +168,7 @@ func node() *cobra.Command {
 		if err != nil {
 			return err
 		}
+
 		return hutong.Run(
 			c.Context(),
 			cfg,
@@ -167,5 +176,6 @@ func node() *cobra.Command {
 			nil,
 		)
 	}
+
 	return c
 }

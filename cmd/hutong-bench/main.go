@@ -21,6 +21,7 @@ func main() {
 	if len(os.Args) > 1 && os.Args[1] == asHutong {
 		os.Exit(runHutong(os.Args[2:]))
 	}
+
 	ctx, _ := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := root().ExecuteContext(ctx)
 	switch {
@@ -29,6 +30,7 @@ func main() {
 	case errors.Is(err, context.Canceled):
 		err = errors.New("interrupted")
 	}
+
 	fmt.Fprintln(os.Stderr, "hutong-bench:", err)
 	os.Exit(3) // hutong's exit code for a command that could not run
 }
@@ -41,8 +43,10 @@ func root() *cobra.Command {
 		if o := c.Flag("output").Value.String(); o != "table" && o != "json" {
 			return fmt.Errorf("-o %.20q, want table or json", o)
 		}
+
 		return nil
 	}
+
 	c.AddCommand(
 		verify(), registry(), federation(), mirrorCommand(), hostile(), recordsCommand(), syncCommand(),
 		compare(), soakCommand(), node(), soakNode(), issuerProcess(),
@@ -61,17 +65,21 @@ func measuring(c *cobra.Command, measure func(context.Context) (report, error)) 
 		if err != nil {
 			return err
 		}
+
 		flag := func(name string) string { return c.Flag(name).Value.String() }
 		if flag("json") == "false" && flag("output") == "table" {
 			r.Print(os.Stdout)
 			return nil
 		}
+
 		text, err := strictjson.Marshal(r)
 		if err == nil {
 			_, err = fmt.Printf("%s\n", text)
 		}
+
 		return err
 	}
+
 	return c
 }
 

@@ -41,6 +41,7 @@ The mirror runs in a memory cgroup, which needs root or a delegated cgroup. With
 		if err != nil {
 			return nil, fmt.Errorf("finding this program: %w", err)
 		}
+
 		o.Hutong = []string{self, asHutong}
 		return bench.Mirror(ctx, o)
 	})

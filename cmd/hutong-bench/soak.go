@@ -30,21 +30,26 @@ temporary directory (TMPDIR). See docs/evidence/faults.md.`,
 		if o.Binary, err = os.Executable(); err != nil {
 			return nil, fmt.Errorf("finding this program: %w", err)
 		}
+
 		if o.Dir, err = os.MkdirTemp("", "hutong-soak-"); err != nil {
 			return nil, err
 		}
+
 		r, err := soak.Run(ctx, o)
 		if err == nil {
 			if err = r.Err(); err != nil {
 				r.Print(os.Stderr)
 			}
 		}
+
 		if err == nil && !*keep {
 			return r, os.RemoveAll(o.Dir)
 		}
+
 		if os.Remove(o.Dir) != nil { // it is not empty
 			fmt.Fprintln(os.Stderr, "logs and profiles are in", o.Dir)
 		}
+
 		return r, err
 	})
 }

@@ -29,6 +29,7 @@ func syncCommand() *cobra.Command {
 		if o.Binary, err = os.Executable(); err != nil {
 			return nil, fmt.Errorf("finding this program: %w", err)
 		}
+
 		return bench.Sync(ctx, o)
 	})
 }

@@ -48,6 +48,7 @@ func (s status) of(function string) error {
 	if s == 0 {
 		return nil
 	}
+
 	return fmt.Errorf("%s: %w", function, s)
 }
 
@@ -78,6 +79,7 @@ func (l *library) load(path string, short bool) error {
 	if err != nil {
 		return err
 	}
+
 	var decrypt any = &l.decrypt
 	if short {
 		decrypt = &l.shortDecrypt
@@ -85,6 +87,7 @@ func (l *library) load(path string, short bool) error {
 			return l.shortDecrypt(session, index, in, out, length)
 		}
 	}
+
 	for name, function := range map[string]any{
 		"SDF_OpenDevice":                   &l.openDevice,
 		"SDF_CloseDevice":                  &l.closeDevice,
@@ -102,8 +105,10 @@ func (l *library) load(path string, short bool) error {
 		if err != nil {
 			return err
 		}
+
 		purego.RegisterFunc(function, address)
 	}
+
 	return nil
 }
 
@@ -119,13 +124,16 @@ func open(path string, pin []byte, short bool) (*session, error) {
 	if err := s.lib.load(path, short); err != nil {
 		return nil, err
 	}
+
 	if err := s.lib.openDevice(&s.device).of("SDF_OpenDevice"); err != nil {
 		return nil, err
 	}
+
 	if err := s.lib.openSession(s.device, &s.handle).of("SDF_OpenSession"); err != nil {
 		s.lib.closeDevice(s.device)
 		return nil, err
 	}
+
 	return s, nil
 }
 
@@ -133,6 +141,7 @@ func (s *session) close() {
 	for _, index := range s.rights {
 		s.lib.releaseRight(s.handle, index)
 	}
+
 	s.lib.closeSession(s.handle)
 	s.lib.closeDevice(s.device)
 }
@@ -143,14 +152,17 @@ func (s *session) respond(request frame.Frame) frame.Frame {
 	if len(request.Key) != 4 {
 		return failure(frame.Failed, errRequest)
 	}
+
 	index := binary.BigEndian.Uint32(request.Key)
 	if index != 0 && !slices.Contains(s.rights, index) {
 		// The zero byte is for libraries that ignore the length.
 		if result := s.lib.getRight(s.handle, index, append(s.pin, 0), uint32(len(s.pin))); result != 0 {
 			return failure(s.blame(result), fmt.Errorf("SDF_GetPrivateKeyAccessRight(%d): %w", index, result))
 		}
+
 		s.rights = append(s.rights, index)
 	}
+
 	data, err := s.execute(request.Code, index, request.Data)
 	switch {
 	case err == nil:
@@ -158,6 +170,7 @@ func (s *session) respond(request frame.Frame) frame.Frame {
 	case request.Code == sdf.OpDecrypt:
 		return failure(frame.BadCiphertext, err)
 	}
+
 	return failure(frame.Failed, err)
 }
 
@@ -166,6 +179,7 @@ func (s *session) blame(result status) frame.Code {
 	if result == commFail || result == hardFail || result == keyNotExist || s.lib.info(s.handle, new(deviceInfo)) != 0 {
 		return frame.Failed
 	}
+
 	return frame.Refused
 }
 
@@ -190,6 +204,7 @@ func (s *session) execute(op frame.Code, index uint32, data []byte) ([]byte, err
 	case sdf.OpDecrypt:
 		return s.decrypt(index, data)
 	}
+
 	return nil, errRequest
 }
 
@@ -198,6 +213,7 @@ func (s *session) decrypt(index uint32, data []byte) ([]byte, error) {
 	if size < 1 || size > sdf.MaxPlaintext {
 		return nil, errRequest
 	}
+
 	in := cipher{c3: [32]byte(data[65:]), length: uint32(size)}
 	copy(in.c1[0][32:], data[1:])
 	copy(in.c1[1][32:], data[33:])

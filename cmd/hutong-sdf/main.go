@@ -29,6 +29,7 @@ func main() {
 		fmt.Fprintln(os.Stderr, "hutong-sdf is started by `hutong keys serve`. 本程序由 `hutong keys serve` 启动。")
 		os.Exit(3)
 	}
+
 	signal.Ignore(os.Interrupt, syscall.SIGTERM)     // the key server closes the pipe, so the session ends in order
 	_ = unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0) // a core dump would contain the PIN; these arguments cannot fail
 	requests := os.NewFile(3, "requests")
@@ -37,17 +38,20 @@ func main() {
 	if err != nil || first.Code != sdf.OpOpen {
 		os.Exit(3)
 	}
+
 	s, err := open(flag.Arg(0), first.Data, *short)
 	if err != nil {
 		_ = frame.Write(responses, failure(frame.Failed, err))
 		os.Exit(3)
 	}
 	defer s.close()
+
 	for response := success(nil); frame.Write(responses, response) == nil; {
 		request, err := frame.Read(requests)
 		if err != nil {
 			return
 		}
+
 		response = s.respond(request)
 	}
 }

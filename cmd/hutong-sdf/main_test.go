@@ -31,6 +31,7 @@ func TestMain(m *testing.M) {
 		main()
 		return
 	}
+
 	m.Run()
 }
 
@@ -69,12 +70,15 @@ func start(t *testing.T, short bool) rig {
 	if short {
 		gcc.Args = append(gcc.Args, "-DSHORT_DECRYPT")
 	}
+
 	if out, err := gcc.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
+
 	if err := keyserver.CreateWith(dir, pin, s); err != nil {
 		t.Fatal(err)
 	}
+
 	return rig{
 		keyservertest.Serve(t, keyserver.Config{Dir: dir, Passphrase: pin, Indexes: []uint32{1, 2, 3}}),
 		t,
@@ -135,10 +139,12 @@ func TestKeysInTheDevice(t *testing.T) {
 			!bytes.Equal(must(node.Unwrap(wrapped)), secret) {
 			t.Error("the device returned another secret")
 		}
+
 		for _, at := range []int{100, 10} { // C2, then C1
 			ciphertext[at] ^= 1
 			r.want("a changed ciphertext", errOf(encryption.Decrypt(ciphertext, sm2sig.C1C3C2)), sm2sig.ErrDecryption)
 		}
+
 		if got := must(r.Client.Report()).Device; got != "Hutong double 1" {
 			t.Errorf("Device = %q", got)
 		}
@@ -166,14 +172,17 @@ func TestFaultsOfTheDevice(t *testing.T) {
 				t.Errorf("%s = %v, want unavailable with %q", fault, err, reason)
 			}
 		})
+
 		r.want("the same number after "+fault, keyservertest.SignHead(head, "310000", 1, number, 1), nil)
 	}
+
 	for _, fault := range []string{"pull", "other"} {
 		r.during(fault, func() {
 			r.want("Decrypt", errOf(encryption.Decrypt(ciphertext, sm2sig.C1C3C2)), unavailable)
 			r.want("Unwrap", errOf(r.Client.Unwrap(wrapped)), unavailable)
 			r.want("Check", r.Client.Check(file), unavailable)
 		})
+
 		r.want("Decrypt after "+fault, errOf(encryption.Decrypt(ciphertext, sm2sig.C1C3C2)), nil)
 	}
 
@@ -184,9 +193,11 @@ func TestFaultsOfTheDevice(t *testing.T) {
 		for range 5 {
 			r.want("a wrong PIN", r.Client.Check(file), unavailable)
 		}
+
 		if attempts := len(must(os.ReadFile(filepath.Join(r.device, "new-pin")))); attempts != 1 {
 			t.Errorf("the key server tried a wrong PIN %d times, want 1", attempts)
 		}
+
 		r.want(
 			"a wrong PIN at the start",
 			errOf(keyserver.Open(keyserver.Config{Dir: clone, Passphrase: pin})),
@@ -207,10 +218,12 @@ func TestHeadsAreSignedSideBySide(t *testing.T) {
 	)
 	arrivals := must(os.OpenFile(fifo, os.O_RDWR, 0))
 	defer arrivals.Close()
+
 	var group sync.WaitGroup
 	for _, province := range []trust.Province{"110000", "310000", "440000"} {
 		group.Go(func() { r.want("a head", keyservertest.SignHead(head, province, 1, 1, 0), nil) })
 	}
+
 	arrivals.SetDeadline(time.Now().Add(time.Minute))
 	r.want("three signatures inside the device", errOf(io.ReadFull(arrivals, make([]byte, 3))), nil)
 	gate.Close()

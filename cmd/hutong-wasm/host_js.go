@@ -20,6 +20,7 @@ func (store) Get(name trust.Digest) ([]byte, error) {
 	if err != nil || !content.Truthy() {
 		return nil, err
 	}
+
 	return goBytes(content), nil
 }
 
@@ -35,13 +36,16 @@ func askStore(method string, args ...any) (value js.Value, err error) {
 		close(settled)
 		return nil
 	})
+
 	rejected := js.FuncOf(func(js.Value, []js.Value) any {
 		err = errStorage
 		close(settled)
 		return nil
 	})
+
 	defer resolved.Release()
 	defer rejected.Release()
+
 	js.Global().Get("hutongStore").Call(method, args...).Call("then", resolved, rejected)
 	<-settled
 	return value, err
@@ -70,6 +74,7 @@ func answerOf(value any, err error) answer {
 	if err == nil {
 		return answer{Value: value}
 	}
+
 	a := answer{Code: "failed", Detail: err.Error()}
 	if errors.Is(err, errStorage) {
 		a.Code = "storage"
@@ -79,6 +84,7 @@ func answerOf(value any, err error) answer {
 	} else if refusal, ok := trust.AsRefusal(err); ok {
 		a.Code = string(refusal.Code)
 	}
+
 	return a
 }
 
@@ -90,8 +96,10 @@ func export(f func(js.Value) (any, error)) js.Func {
 			if err != nil {
 				text = []byte(`{"code":"failed"}`)
 			}
+
 			args[1].Invoke(string(text))
 		}()
+
 		return nil
 	})
 }

@@ -39,11 +39,13 @@ func receive(arg js.Value) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for name, part := range arrived {
 		if err := (store{}).Put(name, part); err != nil {
 			return nil, err
 		}
 	}
+
 	return map[string]any{"manifest": manifest, "pinned": pinned, "arrived": len(arrived)}, nil
 }
 
@@ -54,9 +56,11 @@ func (e *engine) stage(arg js.Value) (any, error) {
 	if err == nil && e.current != nil {
 		err = v.CheckFollows(e.current)
 	}
+
 	if err != nil {
 		return nil, err
 	}
+
 	e.staged = v
 	return v.Uses(), nil
 }
@@ -71,6 +75,7 @@ func (e *engine) commit(js.Value) (any, error) {
 	if e.staged == nil {
 		return nil, errNoPack
 	}
+
 	*e = engine{current: e.staged}
 	return nil, nil
 }
@@ -85,6 +90,7 @@ func (e *engine) summary(arg js.Value) (any, error) {
 	if e.current == nil {
 		return nil, errNoPack
 	}
+
 	return e.current.Summary(clockOf(arg)), nil
 }
 
@@ -93,6 +99,7 @@ func (e *engine) judge(arg js.Value) (any, error) {
 	if e.current == nil {
 		return nil, errNoPack
 	}
+
 	return e.verdict(arg, false)
 }
 
@@ -101,10 +108,12 @@ func (e *engine) show(arg js.Value) (any, error) {
 	if e.current == nil {
 		return nil, errNoPack
 	}
+
 	v, err := e.verdict(arg, true)
 	if err != nil {
 		return nil, err
 	}
+
 	return map[string]any{"shown": disclosure.Show(v, arg.Get("page").Int(), 0), "record": disclosure.RecordOf(v)}, nil
 }
 
@@ -113,6 +122,7 @@ func (e *engine) verdict(arg js.Value, disclose bool) (*verdict.Verdict, error) 
 	if at := arg.Get("validAt"); at.Truthy() {
 		r.ValidAt = trust.Time(at.Int())
 	}
+
 	return e.current.Judge(r, clockOf(arg))
 }
 

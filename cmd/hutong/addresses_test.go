@@ -38,6 +38,7 @@ func renumber(ts *testscript.TestScript, _ bool, args []string) {
 			ts.Check(err)
 		}
 	}
+
 	_, err = p.Pack(protector, time.Now(), nil)
 	ts.Check(err)
 }

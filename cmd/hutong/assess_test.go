@@ -28,6 +28,7 @@ func TestAssessmentRecipe(t *testing.T) {
 	if err := exec.Command(tier.Need(t, "tcpdump"), "-i", "lo", "-d", "tcp").Run(); err != nil {
 		tier.Lacks(t, "the right to capture: "+err.Error())
 	}
+
 	script := string(trusttest.Must(os.ReadFile("testdata/assess.txtar")))
 	base := freeBase(t.Fatalf, 3)
 	for i, block := range pageBlock.FindAllStringSubmatch(string(trusttest.Must(os.ReadFile(assessmentPage))), -1) {
@@ -35,8 +36,10 @@ func TestAssessmentRecipe(t *testing.T) {
 		if block[1] == "text" {
 			commands = "stdout '" + strings.ReplaceAll(patternOf(block[2]).String(), "\n", `\n`) + "'\n"
 		}
+
 		script = strings.ReplaceAll(script, fmt.Sprintf("\nstep %d\n", i+1), "\n"+commands)
 	}
+
 	script = strings.ReplaceAll(
 		script,
 		"before-start",
@@ -68,5 +71,6 @@ func TestAssessmentRecipe(t *testing.T) {
 	if err := os.WriteFile(file, []byte(strings.NewReplacer(changes...).Replace(script)), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	testscript.RunT(atOnce{t}, testscript.Params{Files: []string{file}, Cmds: scriptCommands(), Setup: english})
 }

@@ -17,7 +17,9 @@ func TestBatchAborted(t *testing.T) {
 		const problem = `{"type":"about:blank","title":"x","status":400,"code":"malformed"}`
 		fmt.Fprintf(w, `{"line":1,"error":%s}`+"\n"+`{"line":2,"error":%[1]s,"aborted":true}`+"\n", problem)
 	}))
+
 	defer node.Close()
+
 	var out strings.Builder
 	c := verify.Command()
 	c.Flags().String("output", "", "")

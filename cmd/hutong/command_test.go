@@ -18,18 +18,22 @@ func TestStoppedNodeWantsItsUser(t *testing.T) {
 	if os.Geteuid() != 0 {
 		tier.Lacks(t, "root, to change the owner of files")
 	}
+
 	text, err := os.ReadFile("../../configs/node.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	dir := t.TempDir()
 	file := filepath.Join(dir, "node.yaml")
 	if err := os.WriteFile(file, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := os.Chown(dir, 54321, 54321); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, args := range []string{
 		"backup restore " + file,
 		"cluster recover --inspect",
@@ -48,6 +52,7 @@ func TestStoppedNodeWantsItsUser(t *testing.T) {
 			t.Errorf("hutong %s = %d, %q, want %d and runuser", args, code, errs.String(), cli.ExitCouldNotRun)
 		}
 	}
+
 	if left, err := os.ReadDir(dir); err != nil || len(left) != 1 {
 		t.Errorf("%d files in the directory, %v, want the configuration alone", len(left), err)
 	}

@@ -30,6 +30,7 @@ func readUnit(t *testing.T, path string) map[string][]string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	settings := map[string][]string{}
 	section := ""
 	for i, line := range strings.Split(string(data), "\n") {
@@ -44,6 +45,7 @@ func readUnit(t *testing.T, path string) map[string][]string {
 			settings[section+"."+key] = append(settings[section+"."+key], value)
 		}
 	}
+
 	return settings
 }
 
@@ -90,23 +92,28 @@ func TestUnit(t *testing.T) {
 			t.Errorf("%s of the unit = %q, want %q once", key, got, want)
 		}
 	}
+
 	if got, want := unit["Service.SystemCallFilter"], []string{
 		"@system-service",
 		"~@privileged",
 	}; !slices.Equal(got, want) {
 		t.Errorf("SystemCallFilter of the unit = %q, want %q", got, want)
 	}
+
 	if got := unit["Install.WantedBy"]; !slices.Equal(got, []string{"multi-user.target"}) {
 		t.Errorf("WantedBy = %q, want multi-user.target", got)
 	}
+
 	seconds := func(key string) time.Duration {
 		values := append(unit["Service."+key], "")
 		d, err := time.ParseDuration(values[0] + "s")
 		if err != nil {
 			t.Errorf("%s of the unit = %q, want seconds", key, values[0])
 		}
+
 		return d
 	}
+
 	// The node first asks for more time when it starts to open. A watchdog check must fit into a third of the interval.
 	for key, least := range map[string]time.Duration{
 		"TimeoutStartSec": 30 * time.Second,
@@ -118,6 +125,7 @@ func TestUnit(t *testing.T) {
 			t.Errorf("%s of the unit = %s, want at least %s", key, got, least)
 		}
 	}
+
 	want := fmt.Sprintf(
 		"%d %d %d %d %d %d %d %d",
 		consensus.ExitStorage,
@@ -141,10 +149,12 @@ func TestUnitStarts(t *testing.T) {
 	if len(start) != 1 {
 		t.Fatalf("ExecStart stands %d times in the unit, want once", len(start))
 	}
+
 	args := strings.Fields(start[0])
 	if args[0] != "/usr/bin/hutong" || !slices.Contains(args, "/etc/hutong/node.yaml") {
 		t.Fatalf("ExecStart = %q, want /usr/bin/hutong with /etc/hutong/node.yaml", start[0])
 	}
+
 	mustRun(t, append(args[1:], "--help"))
 }
 
@@ -188,10 +198,12 @@ func TestCompose(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var c compose
 	if err := yaml.Unmarshal(data, &c); err != nil {
 		t.Fatal(err)
 	}
+
 	const between = "between"
 	nodes := map[string]int{}
 	addresses := map[string]string{}
@@ -207,34 +219,42 @@ func TestCompose(t *testing.T) {
 				name, s.User, s.Image, s.ReadOnly, s.Privileged, s.CapDrop, s.SecurityOpt,
 			)
 		}
+
 		province, _, _ := strings.Cut(name, "-")
 		nodes[province]++
 		want := []string{"${HUTONG_FOLDER}/" + name + ":/etc/hutong:ro", name + ":/var/lib/hutong"}
 		if !slices.Equal(s.Volumes, want) {
 			t.Errorf("%s: volumes %q, want %q", name, s.Volumes, want)
 		}
+
 		if _, named := c.Volumes[name]; !named {
 			t.Errorf("%s: no volume of its name", name)
 		}
+
 		networks := []string{between, province}
 		if name == "mirror" {
 			networks = networks[:1]
 		} else if !c.Networks[province].Internal {
 			t.Errorf("%s: the network %s has a way out", name, province)
 		}
+
 		if len(s.Networks) != len(networks) || s.Ports != nil {
 			t.Errorf("%s: networks %v and ports %q, want %v and none", name, s.Networks, s.Ports, networks)
 		}
+
 		for _, network := range networks {
 			address := s.Networks[network].Address
 			if other, twice := addresses[address]; twice || address == "" {
 				t.Errorf("%s: address %q in %s, want one of its own (%s)", name, address, network, other)
 			}
+
 			addresses[address] = name
 		}
+
 		if !slices.Equal(s.Command, []string{"node", "run", "--config", "/etc/hutong/node.yaml"}) {
 			t.Errorf("%s: command %q, want the node with /etc/hutong/node.yaml", name, s.Command)
 		}
+
 		check := s.Healthcheck.Test
 		if len(check) < 3 ||
 			check[0] != "CMD" ||
@@ -242,11 +262,14 @@ func TestCompose(t *testing.T) {
 			check[len(check)-1] != "http://127.0.0.1:8102" {
 			t.Fatalf("%s: health check %q, want the image's own program without a shell", name, check)
 		}
+
 		mustRun(t, append(check[2:], "--help"))
 	}
+
 	if want := map[string]int{"shanghai": 3, "zhejiang": 3, "guangdong": 3, "mirror": 1}; !maps.Equal(nodes, want) {
 		t.Errorf("nodes of the provinces: %v, want %v", nodes, want)
 	}
+
 	if len(c.Networks) != 4 {
 		t.Errorf("%d networks, want one a province and one between them", len(c.Networks))
 	}
@@ -258,12 +281,14 @@ func TestImage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var got []string
 	for line := range strings.Lines(string(data)) {
 		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
 			got = append(got, line)
 		}
 	}
+
 	want := []string{
 		"FROM scratch", "ARG UID=65532", "COPY hutong /hutong", "COPY --chown=${UID}:${UID} data /var/lib/hutong",
 		"USER ${UID}:${UID}", `ENTRYPOINT ["/hutong"]`, `CMD ["help"]`,

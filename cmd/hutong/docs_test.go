@@ -30,6 +30,7 @@ func commandsOn(text, prefix string) (all []string) {
 			)
 		}
 	}
+
 	return all
 }
 
@@ -53,6 +54,7 @@ func TestJourneysAreShort(t *testing.T) {
 			t.Errorf("the %s may type %d commands with %d flags, and types\n%s",
 				journey.role, journey.commands, journey.flags, text)
 		}
+
 		for _, line := range journey.lines {
 			if !slices.Contains(commandsOn(day, "hutong "), line) {
 				t.Errorf("no test runs %q, because the first day lacks it", line)
@@ -70,10 +72,12 @@ func TestAssessmentNamesWhatExists(t *testing.T) {
 	) {
 		text = append(text, trusttest.Must(os.ReadFile(file))...)
 	}
+
 	settings := regexp.MustCompile("`(\\w+\\.\\w+)`").FindAllStringSubmatch(string(text), -1)
 	if len(settings) < 8 {
 		t.Fatalf("found only %d settings", len(settings))
 	}
+
 	for _, m := range settings {
 		if !isSetting(m[1]) {
 			t.Errorf("there is no setting %s", m[0])

@@ -28,12 +28,15 @@ func TestEvidenceIsVerifiedOffline(t *testing.T) {
 		if err := os.WriteFile(path, raw, 0o600); err != nil {
 			t.Fatal(err)
 		}
+
 		return path
 	}
+
 	file := func(b []byte) string {
 		f := &proof.File{Version: 1, Proofs: []proof.Proof{{Kind: proof.Heads, Province: p.Code, A: first.Raw, B: b}}}
 		return write("evidence.json", consensustest.Must(f.Marshal()))
 	}
+
 	sign := func(h head.Head) []byte { return consensustest.Must(h.Sign(p.HeadKey())) }
 	list := write("national.json", w.National().Raw)
 	for _, test := range []struct {
@@ -62,6 +65,7 @@ func TestEvidenceIsVerifiedOffline(t *testing.T) {
 				test.name, got, out.String(), errs.String(), test.code, test.want)
 		}
 	}
+
 	var out, errs bytes.Buffer
 	clitest.Run(
 		operate.EvidenceCommand(),

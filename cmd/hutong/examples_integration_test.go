@@ -44,12 +44,15 @@ func TestExamples(t *testing.T) {
 			case "exec ": // in the background, where signals must reach the program
 				line = "exec " + line
 			}
+
 			return prefix + "sh -c '" + strings.ReplaceAll(line, "'", "''") + "'"
 		})
+
 		if err := os.WriteFile(filepath.Join(dir, file), []byte(script+"-- yes --\ny\n"), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	testscript.Run(t, testscript.Params{
 		Dir:                 dir,
 		RequireExplicitExec: true,
@@ -60,6 +63,7 @@ func TestExamples(t *testing.T) {
 				env.Setenv(name, strconv.Itoa(base))
 				env.Setenv(name+"_API", fmt.Sprint("http://127.0.0.1:", base+1001))
 			}
+
 			env.Setenv("STORE", fmt.Sprint("127.0.0.1:", freeBase(env.T().(testing.TB).Fatalf, 1)+1))
 			return setup(env)
 		},

@@ -29,6 +29,7 @@ func allCommands(c *cobra.Command) []*cobra.Command {
 	for _, sub := range c.Commands() {
 		all = append(all, allCommands(sub)...)
 	}
+
 	return all
 }
 
@@ -44,11 +45,13 @@ func examplesByName() map[string]string {
 			if strings.Contains(c.Example, "\n") {
 				name += fmt.Sprint(" ", i+1)
 			}
+
 			if line != "" {
 				named[name] = strings.TrimSpace(line)
 			}
 		}
 	}
+
 	return named
 }
 
@@ -90,14 +93,17 @@ func readStories(t *testing.T) map[string]string {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		return string(text)
 	}
+
 	stories := map[string]string{}
 	for _, path := range trusttest.Must(filepath.Glob("testdata/examples/*.txtar")) {
 		stories[filepath.Base(path)] = includeLine.ReplaceAllStringFunc(read(path), func(line string) string {
 			return read("testdata/examples/" + strings.Fields(line)[1] + ".txt")
 		})
 	}
+
 	return stories
 }
 
@@ -112,6 +118,7 @@ func TestEveryExampleIsInAStory(t *testing.T) {
 			}
 		}
 	}
+
 	for name := range examples {
 		if told[name] == (onlyParsed[name] != "") {
 			t.Errorf("want %q either in a story in testdata/examples or in onlyParsed", "example "+name)

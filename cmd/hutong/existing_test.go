@@ -32,6 +32,7 @@ func existing(ts *testscript.TestScript, _ bool, args []string) {
 	for name, x := range map[string]*pkitest.Party{"root.pem": p.Root, "cas/ca.pem": p.CA, "renewed.pem": renewed} {
 		ts.Check(os.WriteFile(ts.MkAbs(name), []byte(ts.ReadFile(x.File)), 0o600))
 	}
+
 	for name, l := range map[string]pkitest.Licence{
 		"old.ofd":             old,
 		"new.ofd":             {Signer: renewed, Serial: 2, Sealed: time.Now()},
@@ -39,6 +40,7 @@ func existing(ts *testscript.TestScript, _ bool, args []string) {
 	} {
 		ts.Check(os.WriteFile(ts.MkAbs(name), p.Seal(l).Zip(t), 0o600))
 	}
+
 	ts.Setenv("OFFICE", office.Code)
 	ts.Setenv("ID", p.Identifier(old))
 }

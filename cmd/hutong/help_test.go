@@ -20,10 +20,12 @@ func TestHelp(t *testing.T) {
 				t.Errorf("%s --%s: %s", c.CommandPath(), f.Name, f.Usage)
 			}
 		})
+
 		for _, sub := range c.Commands() {
 			walk(sub)
 		}
 	}
+
 	walk(rootCommand())
 }
 
@@ -39,15 +41,18 @@ func TestHelpInChinese(t *testing.T) {
 		if err := root.Execute(); err != nil || out.Len() == 0 {
 			t.Fatalf("%s has no help: %v", c.CommandPath(), err)
 		}
+
 		for line := range strings.Lines(out.String()) {
 			isExample := strings.Contains(c.Example+"\n", line)
 			if !isExample && (!translated.MatchString(line) || strings.Contains(line, " the ")) {
 				t.Errorf("%s: %s", c.CommandPath(), line)
 			}
 		}
+
 		for _, sub := range c.Commands() {
 			walk(sub)
 		}
 	}
+
 	walk(rootCommand())
 }

@@ -57,6 +57,7 @@ func makeCRL(ts *testscript.TestScript, _ bool, args []string) {
 			t.Entries = append(t.Entries, revokedEntry(ts, name, value, now))
 		}
 	}
+
 	der, err := certs.MakeCRL(t, ca[0], key)
 	ts.Check(err)
 	switch spoil {
@@ -67,6 +68,7 @@ func makeCRL(ts *testscript.TestScript, _ bool, args []string) {
 	case "huge":
 		der = append([]byte{0x30, 0x84, 0x17, 0xd7, 0x84, 0}, bytes.TrimPrefix(der, der[:4])...)
 	}
+
 	ts.Check(os.WriteFile(out, der, 0o600))
 }
 
@@ -80,6 +82,7 @@ func revokedEntry(ts *testscript.TestScript, reason, file string, now trust.Time
 			return certs.RevokedEntry{SerialDER: c[0].SerialDER, Revoked: now - 600, Reason: r}
 		}
 	}
+
 	ts.Fatalf("%s is no reason of a CRL", reason)
 	return certs.RevokedEntry{}
 }

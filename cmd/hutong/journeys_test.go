@@ -43,13 +43,16 @@ func TestJourneys(t *testing.T) {
 			path := filepath.Join(p.dir, config.File)
 			j.must(os.WriteFile(path, asOnWindows(string(trusttest.Must(os.ReadFile(path)))), 0o600))
 		}
+
 		j.firstDay()
 		j.seeOverdue()
 		j.routine("workstation", "")
+
 		// All disks are lost, so only the key directory knows of the removal.
 		j.restore("*", func(string) {})
 		j.maintain()
 	})
+
 	t.Run("gm", func(t *testing.T) {
 		t.Parallel()
 		j := newJourney(t, 4)
@@ -63,9 +66,11 @@ func TestJourneys(t *testing.T) {
 				p.env = append(p.env, keyfile.KeyServerVariable+"="+keyServer.Sibling(t, keyclient.NodeRoles).Socket)
 			}
 		}
+
 		j.firstDay()
 		j.line("laptop", "hutong keys request --name laptop --out laptop.pem", "")
 		j.routine("laptop", "--certificate laptop.pem")
+
 		// The key directory has not heard of the removal, so only the nodes' own copies know of it.
 		j.restore("", func(string) { j.checkToken(refused) })
 		j.maintain()
@@ -97,6 +102,7 @@ func newJourney(t *testing.T, authorities int) *journey {
 	for partition := range j.pki.Partitions {
 		j.must(j.directory.PutCRL(j.pki.DN(partition), j.pki.CRL(partition)))
 	}
+
 	j.pki.WriteLicences(j.path("workstation", "licences"), 3)
 	var statements [2]strings.Builder
 	for i, a := range j.pki.Authorities {
@@ -110,9 +116,11 @@ func newJourney(t *testing.T, authorities int) *journey {
 			j.newest[licenceOf(a, n+1)] = j.path("workstation", licenceOf(a, n+1))
 		}
 	}
+
 	for i, db := range j.databases {
 		j.must(db.Exec(t.Context(), statements[i].String()))
 	}
+
 	return j
 }
 
@@ -125,6 +133,7 @@ func tableOf(authority int) string {
 	if authority < 2 {
 		return "licences"
 	}
+
 	return fmt.Sprint("licences", authority)
 }
 
@@ -150,6 +159,7 @@ func (j *journey) firstDay() {
 		j.put(who, "database.url", []byte(j.databases[i%2].Address))
 		j.put(who, "licences.sql", asOnWindows(query+" "+tableOf(i)+"\n"))
 	}
+
 	prepare("police", 0)
 	j.steps = map[string]func(string){
 		"running": j.awaitNodes,
@@ -160,6 +170,7 @@ func (j *journey) firstDay() {
 				j.line(a.Code, "hutong use "+a.Code+".profile", "")
 				j.line(a.Code, "hutong issuer sync database.url licences.sql --once", "")
 			}
+
 			j.verifyAll()
 		},
 		"sql": func(statement string) { j.must(j.databases[0].Exec(j.Context(), statement)) },
@@ -168,6 +179,7 @@ func (j *journey) firstDay() {
 			j.must(j.directory.PutCRL(j.pki.DN(third.Partition), j.pki.CRL(third.Partition, third)))
 		},
 	}
+
 	j.play("", page)
 	j.verifyAtMirror()
 }
@@ -180,6 +192,7 @@ func (j *journey) editInExcel(string) {
 			row[slices.Index(rows[0], "interval")] = "10s"
 		}
 	}
+
 	var saved bytes.Buffer
 	w := csv.NewWriter(simplifiedchinese.GB18030.NewEncoder().Writer(&saved))
 	w.UseCRLF = true
@@ -200,6 +213,7 @@ func (j *journey) verifyAll() {
 		for _, a := range j.pki.Authorities {
 			command += " " + licenceOf(a, n+1)
 		}
+
 		out := j.expect(j.person("Zhejiang"), command, n/2, "")
 		if strings.Count(out, "\n"+want+"\n") != len(j.pki.Authorities) {
 			j.Fatalf("want licence %d of every authority to be %s:\n%s", n+1, want, out)
@@ -299,6 +313,7 @@ func (j *journey) restore(suffix string, restored func(string)) {
 			j.must(os.RemoveAll(path))
 		}
 	}
+
 	j.steps["restored"] = restored
 	j.play("workstation", section(j.T, backupPage, "All data is lost"))
 	j.checkToken(refused)

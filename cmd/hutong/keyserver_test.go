@@ -25,6 +25,7 @@ func TestScriptsWithAKeyServer(t *testing.T) {
 	} {
 		files = append(files, "testdata/script/"+name+".txtar")
 	}
+
 	testscript.Run(t, testscript.Params{
 		Files: files,
 		Cmds:  scriptCommands(),
@@ -47,6 +48,7 @@ func TestKeyServerProcess(t *testing.T) {
 	if err := keyserver.Create(dir, passphrase); err != nil {
 		t.Fatal(err)
 	}
+
 	h := localnet.NewKeyServer("hutong", dir, dir+"/socket", "all", passphrase)
 	for range 2 {
 		if err := errors.Join(h.Start(t.Context()), h.Protector.KeyServer.Ping(), h.Stop()); err != nil {

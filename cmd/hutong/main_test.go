@@ -34,10 +34,12 @@ func TestMain(m *testing.M) {
 	if _, set := os.LookupEnv("HUTONG_LANG"); !set { // a script may choose another
 		os.Setenv("HUTONG_LANG", "en")
 	}
+
 	// a script sets its own
 	if name := strings.TrimSuffix(filepath.Base(os.Args[0]), ".exe"); name != "hutong" && name != "node-tomorrow" {
 		os.Setenv("XDG_CONFIG_HOME", noProfile)
 	}
+
 	testscript.Main(m, map[string]func(){"hutong": main, "node-tomorrow": nodeTomorrow})
 }
 
@@ -171,6 +173,7 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 			if len(found) != 2 {
 				ts.Fatalf("no match of %q with one group", args[1])
 			}
+
 			ts.Setenv(args[0], found[1])
 		},
 		// picture FILE TEXTFILE…: draws the codes side by side, or a blank image.
@@ -191,6 +194,7 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 			for _, name := range args[1:] {
 				all.WriteString(strings.TrimRight(ts.ReadFile(name), "\n") + "\n")
 			}
+
 			ts.Check(os.WriteFile(ts.MkAbs(args[0]), []byte(all.String()), 0o600))
 		},
 		// hangup: sends SIGHUP to the background commands.
@@ -207,6 +211,7 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 			if before == after {
 				ts.Fatalf("%s does not hold %q", args[0], args[1])
 			}
+
 			ts.Check(os.WriteFile(path, []byte(after), 0o600))
 		},
 	}
@@ -222,6 +227,7 @@ func picture(ts *testscript.TestScript, _ bool, args []string) {
 		ts.Check(err)
 		draw.Draw(desk, code.Bounds().Add(image.Pt(800*i, 0)), code, image.Point{}, draw.Src)
 	}
+
 	var b bytes.Buffer
 	ts.Check(png.Encode(&b, desk))
 	ts.Check(os.WriteFile(ts.MkAbs(args[0]), b.Bytes(), 0o600))
@@ -241,6 +247,7 @@ func exitOf(err error) int {
 	case errors.As(err, &exit):
 		return exit.ExitCode()
 	}
+
 	return -1
 }
 
@@ -252,12 +259,15 @@ func within(limit time.Duration, met func() bool) bool {
 	if d, err := time.ParseDuration(os.Getenv("HUTONG_SCRIPT_WAIT")); err == nil {
 		limit = min(limit, d)
 	}
+
 	end := time.Now().Add(limit)
 	for pause := 100 * time.Millisecond; !met(); pause = min(2*pause, time.Second) {
 		if time.Now().After(end) {
 			return false
 		}
+
 		time.Sleep(pause)
 	}
+
 	return true
 }

@@ -27,9 +27,11 @@ func TestPagesNameWhatExists(t *testing.T) {
 			t.Errorf("%s: %s", name, fault)
 		}
 	}
+
 	if len(pages) < 50 {
 		t.Errorf("found %d pages, want at least 50", len(pages))
 	}
+
 	for text, want := range map[string]int{
 		"`--dry-run`, `api.allow`, `dataDir`, `POST /v1/verify`, `/v1/verify/pages/2`, `no-code`, `node.yaml`": 0,
 		"`GET /v1/files/latest`, `hutong/v1/storage`, `log.size`":                                              0,
@@ -82,12 +84,14 @@ func readNames(t *testing.T) (known names, pages map[string]string) {
 		c.InitDefaultHelpFlag()
 		c.LocalFlags().VisitAll(func(f *pflag.Flag) { known.words["--"+f.Name] = true })
 	}
+
 	repository := os.DirFS("../..")
 	err := fs.WalkDir(repository, ".", func(file string, entry fs.DirEntry, err error) error {
 		if err != nil ||
 			(entry.IsDir() && slices.Contains([]string{".git", "testdata", "bin", "findings"}, entry.Name())) {
 			return cmp.Or(err, fs.SkipDir)
 		}
+
 		extension := path.Ext(file)
 		known.words[strings.TrimSuffix(entry.Name(), extension)] = true
 		text := func() []byte { return trusttest.Must(fs.ReadFile(repository, file)) }
@@ -103,11 +107,13 @@ func readNames(t *testing.T) (known names, pages map[string]string) {
 			slices.Contains(strings.Fields(".js .html .java .py .sh .yml .yaml .service"), extension):
 			known.addWords(string(text()))
 		}
+
 		return nil
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return known, pages
 }
 
@@ -123,6 +129,7 @@ func (n *names) addAPI(t *testing.T, text []byte) {
 	if err := json.Unmarshal(text, &api); err != nil {
 		t.Fatal(err)
 	}
+
 	for pattern, methods := range api.Paths {
 		for method := range methods {
 			n.routes = append(n.routes, strings.ToUpper(method)+" "+pattern)
@@ -157,12 +164,14 @@ func (n *names) faults(page string) (faults []string) {
 			faults = append(faults, "there is no route "+m[0])
 		}
 	}
+
 	for _, m := range codeSpan.FindAllStringSubmatch(page, -1) {
 		name := singleName.FindString(m[1])
 		if name != "" && !n.words[name] &&
 			!n.words[strings.TrimPrefix(name, metricPrefix)] && !n.words[strings.TrimPrefix(name, "hutong_")] {
 			faults = append(faults, "nothing is named "+name)
 		}
+
 		name = m[1]
 		if !slices.Contains(headMembers, name) &&
 			dottedName.MatchString(name) &&
@@ -172,6 +181,7 @@ func (n *names) faults(page string) (faults []string) {
 			faults = append(faults, "there is no setting "+name)
 		}
 	}
+
 	return faults
 }
 
@@ -181,9 +191,11 @@ func servesRoute(route, method, path string) bool {
 	if !found || (method != "" && method != ownMethod) {
 		return false
 	}
+
 	if strings.HasSuffix(path, "/") {
 		return strings.HasPrefix(pattern, path)
 	}
+
 	return slices.EqualFunc(strings.Split(pattern, "/"), strings.Split(path, "/"), func(own, named string) bool {
 		return own == named || strings.HasPrefix(own, "{")
 	})

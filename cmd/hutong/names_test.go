@@ -33,10 +33,12 @@ func TestTextsNameWhatExists(t *testing.T) {
 		case !entry.Type().IsRegular() || !readByUsers(path):
 			return nil
 		}
+
 		text, err := fs.ReadFile(repository, path)
 		mentions += eachWrongName(root, string(text), func(line int, fault string) {
 			t.Errorf("%s:%d: %s", path, line, fault)
 		})
+
 		return err
 	})
 	if err != nil || mentions < 300 {
@@ -81,16 +83,20 @@ func eachWrongName(root *cobra.Command, text string, report func(line int, fault
 			if (!isLine && !strings.HasSuffix(before, " ")) || strings.HasSuffix(before, `[]byte("`) {
 				continue
 			}
+
 			for next := i + 1; strings.HasSuffix(rest, `\`) && next < len(lines); next++ {
 				rest = strings.TrimSuffix(rest, `\`) + lines[next]
 			}
+
 			if end := commandEnd.FindStringIndex(rest); end != nil {
 				rest = rest[:end[0]]
 			}
+
 			words := strings.Fields(rest)
 			if len(words) == 0 || (!isLine && subcommand(root, commandWord.FindString(words[0])) == nil) {
 				continue
 			}
+
 			mentions++
 			fault := wrongName(root, words, strings.HasSuffix(before, "`") || strings.TrimLeft(before, " \t$") == "")
 			if fault != "" {
@@ -98,6 +104,7 @@ func eachWrongName(root *cobra.Command, text string, report func(line int, fault
 			}
 		}
 	}
+
 	return mentions
 }
 
@@ -105,6 +112,7 @@ func subcommand(c *cobra.Command, name string) *cobra.Command {
 	if i := slices.IndexFunc(c.Commands(), func(sub *cobra.Command) bool { return sub.Name() == name }); i >= 0 {
 		return c.Commands()[i]
 	}
+
 	return nil
 }
 
@@ -113,6 +121,7 @@ func wrongName(c *cobra.Command, words []string, code bool) string {
 	if words[0] == "help" || words[0] == "completion" { // cobra adds them when it runs
 		return ""
 	}
+
 	for ; len(words) > 0; words = words[1:] {
 		name := commandWord.FindString(words[0])
 		if sub := subcommand(c, name); sub != nil {
@@ -120,22 +129,28 @@ func wrongName(c *cobra.Command, words []string, code bool) string {
 			if name != words[0] { // punctuation ends the command line
 				return ""
 			}
+
 			continue
 		}
+
 		if name != "" && (isGroup(c) || (code && name == words[0] && takesNoArguments(c))) {
 			return fmt.Sprintf("%s has no command %s", c.CommandPath(), name)
 		}
+
 		break
 	}
+
 	for _, word := range words {
 		m := flagWord.FindStringSubmatch(word)
 		if m != nil && c.Flag(m[1]) == nil && m[1] != "help" && (m[1] != "version" || c.HasParent()) {
 			return fmt.Sprintf("%s has no flag --%s", c.CommandPath(), m[1])
 		}
+
 		if m == nil && !code && commandWord.FindString(word) == word {
 			break
 		}
 	}
+
 	return ""
 }
 

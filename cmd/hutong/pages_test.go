@@ -35,15 +35,18 @@ func TestPages(t *testing.T) {
 	for _, dir := range strings.Fields("verify issue operate coordinate integrate secure reference") {
 		files = append(files, trusttest.Must(filepath.Glob("../../docs/"+dir+"/*.md"))...)
 	}
+
 	t.Run("README", func(t *testing.T) {
 		t.Parallel()
 		playPage(t, withSetup(section(t, "../../README.md", "One check")), english)
 	})
+
 	for _, file := range files {
 		page := string(trusttest.Must(os.ReadFile(file)))
 		if !strings.Contains(page, "```sh\n") || slices.Contains(journeyPages, file) {
 			continue
 		}
+
 		t.Run(filepath.Base(filepath.Dir(file))+"/"+filepath.Base(file), func(t *testing.T) {
 			t.Parallel()
 			playPage(t, withSetup(page), withExistingRoot)
@@ -59,6 +62,7 @@ func section(t *testing.T, page, heading string) string {
 	if !found {
 		t.Fatalf("%s has no section %q", page, heading)
 	}
+
 	return text
 }
 
@@ -76,6 +80,7 @@ func withSetup(page string) string {
 			),
 		)
 	})
+
 	return hiddenLine.ReplaceAllString(page, "```sh\n$1\n```")
 }
 
@@ -98,13 +103,16 @@ func playPage(t *testing.T, page string, setup func(*testscript.Env) error) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if len(shown) == 0 {
 		t.Fatal("the page shows no output of its commands")
 	}
+
 	file := filepath.Join(t.TempDir(), "page.txtar")
 	if err := os.WriteFile(file, []byte(script), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	commands := scriptCommands()
 	var again []string // the last command, if it only reads from a node
 	eventually := commands["eventually"]
@@ -113,10 +121,12 @@ func playPage(t *testing.T, page string, setup func(*testscript.Env) error) {
 		again = args
 		eventually(ts, neg, args)
 	}
+
 	commands["code"] = func(ts *testscript.TestScript, neg bool, args []string) {
 		again = nil
 		code(ts, neg, args)
 	}
+
 	commands["shows"] = func(ts *testscript.TestScript, neg bool, args []string) {
 		want := shown[number(ts, args[0])]
 		printed := func() string { return ts.ReadFile("stdout") + ts.ReadFile("stderr") }
@@ -124,12 +134,14 @@ func playPage(t *testing.T, page string, setup func(*testscript.Env) error) {
 			if matches(want, printed()) || again == nil {
 				return true
 			}
+
 			eventually(ts, neg, again)
 			return false
 		})
 		if got := printed(); !met || !matches(want, got) {
 			ts.Fatalf("the page shows\n%s\nthe command printed\n%s", want, got)
 		}
+
 		pattern := patternOf(want)
 		for i, value := range pattern.FindStringSubmatch(printed()) {
 			if name := pattern.SubexpNames()[i]; name != "" {
@@ -137,6 +149,7 @@ func playPage(t *testing.T, page string, setup func(*testscript.Env) error) {
 			}
 		}
 	}
+
 	testscript.RunT(atOnce{t}, testscript.Params{
 		Files:               []string{file},
 		RequireExplicitExec: true,
@@ -186,11 +199,13 @@ func scriptOf(page string) (script string, shown []string, err error) {
 			}
 		}
 	}
+
 	for n, runs := range slices.Backward(jobs) {
 		if runs {
 			fmt.Fprintf(&b, "kill -INT job%d\n", n+1)
 		}
 	}
+
 	return b.String() + "wait\n" + files.String(), shown, nil
 }
 
@@ -203,19 +218,23 @@ func scriptLine(b *strings.Builder, line string, jobs *[]bool) error {
 		line = m[1]
 		code = m[2]
 	}
+
 	if m := assignment.FindStringSubmatch(line); m != nil {
 		fmt.Fprintf(b, "env '%s=%s'\n", m[1], strings.Trim(m[2], "'"))
 		return nil
 	}
+
 	if m := captured.FindStringSubmatch(line); m != nil {
 		fmt.Fprintf(b, "exec %s\nsetenv %s\n", m[2], m[1])
 		return nil
 	}
+
 	if m := background.FindStringSubmatch(line); m != nil {
 		*jobs = append(*jobs, true)
 		fmt.Fprintf(b, "exec %s &job%d&\n", m[1], len(*jobs))
 		return nil
 	}
+
 	if job, found := strings.CutPrefix(line, "kill %"); found {
 		if n, _ := strconv.Atoi(job); n >= 1 && n <= len(*jobs) {
 			(*jobs)[n-1] = false
@@ -223,39 +242,48 @@ func scriptLine(b *strings.Builder, line string, jobs *[]bool) error {
 			return nil
 		}
 	}
+
 	if m := intoFile.FindStringSubmatch(line); m != nil {
 		fmt.Fprintf(b, "exec %s\ncp stdout %s\n", m[1], m[2])
 		if strings.Contains(b.String(), "# "+private) {
 			fmt.Fprintf(b, "chmod 600 %s\n", m[2])
 		}
+
 		return nil
 	}
+
 	if line == private {
 		fmt.Fprintf(b, "# %s\n", line)
 		return nil
 	}
+
 	if strings.HasPrefix(line, "seal ") { // in a setup, for an OFD original, which no command of hutong makes
 		fmt.Fprintln(b, line)
 		return nil
 	}
+
 	if strings.HasPrefix(line, "curl ") {
 		fmt.Fprintf(b, "need curl\ncode %s sh -c '%s'\n", code, strings.ReplaceAll(line, "'", "''"))
 		return nil
 	}
+
 	if dir, found := strings.CutPrefix(line, "cd "); found && onFiles.MatchString(line) {
 		fmt.Fprintf(b, "cd %s\n", dir)
 		return nil
 	}
+
 	plain := variable.ReplaceAllString(line, "")
 	if !onFiles.MatchString(line) &&
 		(!strings.HasPrefix(line, "hutong ") || strings.ContainsAny(plain, "$&|;<>\"\\`")) {
 		return fmt.Errorf("the page has the command %q, which this test cannot run", line)
 	}
+
 	if readOnly.MatchString(line) {
 		// Changes from another province take a moment to arrive.
 		fmt.Fprintf(b, "eventually %s %s\n", code, line)
 		return nil
 	}
+
 	fmt.Fprintf(b, "code %s %s\n", code, line)
 	return nil
 }
@@ -275,12 +303,15 @@ func patternOf(shown string) *regexp.Regexp {
 			pattern.WriteString(`(.*\n)*?`)
 			continue
 		}
+
 		parts := strings.Split(line, "…")
 		for i := range parts {
 			parts[i] = shownVariable.ReplaceAllString(regexp.QuoteMeta(parts[i]), "(?P<$1>[0-9a-f]{12,})")
 		}
+
 		pattern.WriteString(strings.Join(parts, ".*") + "\n")
 	}
+
 	return regexp.MustCompile(pattern.String())
 }
 
@@ -294,6 +325,7 @@ func onFreePorts(t *testing.T, text string) string {
 		if bases[base] == 0 {
 			bases[base] = freeBase(t.Fatalf, 3)
 		}
+
 		return strconv.Itoa(port - base + bases[base])
 	})
 }
@@ -305,14 +337,17 @@ func TestPageIsRead(t *testing.T) {
 	if err != nil || script != want || len(shown) != 1 {
 		t.Errorf("scriptOf() = %q, %q, %v, want %q", script, shown, err, want)
 	}
+
 	for _, bad := range []string{"```sh\nrm -rf x\n```\n", "```sh\nhutong a | b\n```\n"} {
 		if _, _, err := scriptOf(bad); err == nil {
 			t.Errorf("scriptOf(%q) = nil, want an error", bad)
 		}
 	}
+
 	if !matches(shown[0], "INVALID 无效\n  a\n  b\n  8 status\nmore\n") {
 		t.Error("matches() = false for what the page shows")
 	}
+
 	for _, printed := range []string{
 		"VALID 有效\n  8 status\n",
 		"INVALID 无效\n",
@@ -323,6 +358,7 @@ func TestPageIsRead(t *testing.T) {
 			t.Errorf("matches(%q, %q) = true, want false", shown[0], printed)
 		}
 	}
+
 	if within(time.Millisecond, func() bool { return false }) {
 		t.Error("within() = true for what never happens")
 	}

@@ -35,6 +35,7 @@ func TestPDFPage(t *testing.T) {
 	for name, content := range pdfSamples(t) {
 		s.put("workstation", name, content)
 	}
+
 	s.steps = map[string]func(string){
 		"running": s.awaitNodes,
 		"consent": func(string) {
@@ -47,6 +48,7 @@ func TestPDFPage(t *testing.T) {
 				if *cell("roles") == "sealMaker" {
 					name = "maker.pem"
 				}
+
 				s.put("workstation", name, []byte(*cell("certificate")))
 			})
 		},
@@ -55,12 +57,14 @@ func TestPDFPage(t *testing.T) {
 				if *cell("authority") == "" {
 					*cell("authority") = centreCode
 				}
+
 				if *cell("authority") != companyCode {
 					*cell("consent") = "yes"
 				}
 			})
 		},
 	}
+
 	s.play("", section(t, firstDayPage, "1. "))
 	s.play("workstation", string(trusttest.Must(os.ReadFile(filesPage))))
 }
@@ -75,10 +79,12 @@ func pdfSamples(t *testing.T) map[string][]byte {
 		template.NotAfter = until
 		return by.Issue(t, template)
 	}
+
 	signed := func(line string, s pdftest.Signing) []byte {
 		s.Value.Time = now - trusttest.Day
 		return pdftest.Seal(t, pdfbuild.New(pdfbuild.Page{Lines: []string{line}}), s).Data
 	}
+
 	sealedBy := func(signer, maker ofdtest.Holder) pdftest.Signing {
 		seal := ofdtest.Seal{
 			Version: 4,
@@ -94,6 +100,7 @@ func pdfSamples(t *testing.T) map[string][]byte {
 			Place: pdfbuild.Signature{Annotation: true},
 		}
 	}
+
 	root := ofdtest.Root(t, "Test ROOTCA")
 	ownCA := ofdtest.Root(t, "The office's CA")
 	ca := issue(root, certs.Template{CommonName: "Test Licensed CA", CA: true})
@@ -106,6 +113,7 @@ func pdfSamples(t *testing.T) map[string][]byte {
 			CRLs:         []string{"ldap:///cn=crl1,c=cn"},
 		})
 	}
+
 	centre := ofdtest.NewRSA(t, "中国版权保护中心", 2048, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth)
 	return map[string][]byte{
 		"root.pem":   pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate.Raw}),
@@ -125,6 +133,7 @@ func (s *stage) editRows(file string, edit func(cell func(column string) *string
 	for _, row := range rows[1:] {
 		edit(func(column string) *string { return &row[slices.Index(rows[0], column)] })
 	}
+
 	var saved bytes.Buffer
 	s.must(csv.NewWriter(&saved).WriteAll(rows))
 	s.put("workstation", file, saved.Bytes())

@@ -19,15 +19,18 @@ var given = struct {
 func freeBase(fatal func(string, ...any), n int) int {
 	given.Lock()
 	defer given.Unlock()
+
 	for range 1000 {
 		base := 10_000 + rand.IntN(8_900) // from 20,000 on they are those of freeports
 		if ports := portsOf(base, n); allFree(ports) {
 			for _, port := range ports {
 				given.ports[port] = true
 			}
+
 			return base
 		}
 	}
+
 	fatal("no free ports found")
 	return 0
 }
@@ -38,6 +41,7 @@ func portsOf(base, n int) (ports []int) {
 			ports = append(ports, base+offset+i)
 		}
 	}
+
 	return ports
 }
 
@@ -47,11 +51,14 @@ func allFree(ports []int) bool {
 		if given.ports[port] {
 			return false
 		}
+
 		l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
 		if err != nil {
 			return false
 		}
+
 		l.Close()
 	}
+
 	return true
 }

@@ -20,6 +20,7 @@ func TestConformanceRoots(t *testing.T) {
 	if _, err := os.Stat(pki); err != nil {
 		tier.Lacks(t, "the real roots: "+err.Error())
 	}
+
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/conformance",
 		RequireExplicitExec: true,

@@ -20,9 +20,11 @@ func foundIn(t *testing.T, path, pattern string) (found []string) {
 	for _, m := range regexp.MustCompile(pattern).FindAllSubmatch(text, -1) {
 		found = append(found, string(m[1]))
 	}
+
 	if len(found) == 0 {
 		t.Fatalf("%s has no match for %s (error: %v)", path, pattern, err)
 	}
+
 	return found
 }
 
@@ -30,6 +32,7 @@ func TestRunbookCoversAlertsAndExitCodes(t *testing.T) {
 	for _, alert := range foundIn(t, "deploy/prometheus/rules.yml", `alert: (\w+)`) {
 		foundIn(t, "docs/operate/runbook.md", "(`"+alert+"`)")
 	}
+
 	for _, code := range foundIn(t, "consensus/internal/replica/stop.go", `Exit\w+ += (\d+)`) {
 		foundIn(t, "docs/operate/runbook.md", `(\| exit code `+code+` \|)`)
 	}
@@ -45,6 +48,7 @@ func TestRunbookCommandsParse(t *testing.T) {
 			t.Errorf("hutong %s: %v", line, err)
 		}
 	}
+
 	for _, line := range []string{
 		"cluster mend",
 		"status --mend",
@@ -63,14 +67,18 @@ func parseCommandLine(line string) error {
 	if err != nil {
 		return err
 	}
+
 	if err := c.ParseFlags(rest); err != nil {
 		return err
 	}
+
 	if isGroup(c) && c.Flags().NArg() > 0 {
 		return errors.New("unknown subcommand")
 	}
+
 	if err := c.Root().PersistentPreRunE(c, nil); err != nil { // applies HUTONG_NODE
 		return err
 	}
+
 	return errors.Join(c.ValidateArgs(c.Flags().Args()), c.ValidateRequiredFlags(), c.ValidateFlagGroups())
 }

@@ -60,6 +60,7 @@ func sealingOf(
 ) (_ ofdtest.Signing, metadata []string) {
 	protector := protectorOf(ts)
 	defer protector.Close()
+
 	signer := holderOf(ts, protector, args[1], args[2])
 	maker := holderOf(ts, protector, args[1], args[3])
 	now := trust.TimeOf(time.Now())
@@ -78,6 +79,7 @@ func sealingOf(
 
 func protectorOf(ts *testscript.TestScript) keyfile.Protector {
 	protector := keyfile.Under(ts.Getenv(keyfile.PassphraseVariable))
+
 	// only wrapped files need it
 	protector.KeyServer = keyclient.New(keyclient.Config{Socket: ts.Getenv(keyfile.KeyServerVariable)})
 	return protector
@@ -99,6 +101,7 @@ func bareOFD(ts *testscript.TestScript, _ bool, args []string) {
 	protector := protectorOf(ts)
 	t := fatal{ts}
 	defer protector.Close()
+
 	value := ofdtest.Value{
 		Form:   ofdtest.Message,
 		Signer: holderOf(ts, protector, args[1], args[2]),
@@ -115,10 +118,12 @@ func sealedPDF(ts *testscript.TestScript, _ bool, args []string) {
 	protector := protectorOf(ts)
 	t := fatal{ts}
 	defer protector.Close()
+
 	by := func(id string) pdftest.Signing {
 		value := ofdtest.Value{Signer: holderOf(ts, protector, args[1], id), Time: trust.TimeOf(time.Now())}
 		return pdftest.Signing{Value: value, Place: pdfbuild.Signature{Room: 2048}}
 	}
+
 	f := pdftest.Seal(t, pdfbuild.New(pdfbuild.Page{Lines: []string{args[0]}}), by(args[2]))
 	ts.Check(os.WriteFile(ts.MkAbs(args[0]), f.Data, 0o600))
 	from, to := pdftest.Gap(f.Data)

@@ -16,10 +16,12 @@ import (
 func TestDeployScripts(t *testing.T) {
 	tier.Need(t, "bash")
 	dir := t.TempDir()
+
 	// This docker always fails, as it does without an engine.
 	if err := os.WriteFile(filepath.Join(dir, "docker"), []byte("#!/bin/sh\nexit 1\n"), 0o700); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, test := range []struct {
 		args []string
 		code int
@@ -41,6 +43,7 @@ func TestDeployScripts(t *testing.T) {
 			t.Errorf("%q = %d and\n%s\nwant %d and %q", test.args, code, out, test.code, test.says)
 		}
 	}
+
 	if _, err := os.Stat(filepath.Join(dir, "made")); err == nil {
 		t.Error("without an engine up.sh made a directory")
 	}

@@ -34,6 +34,7 @@ func TestFilesThatChangeAfterTheFirstCheckAreRefused(t *testing.T) {
 	store := trusttest.Must(licencestore.Open(dir, nodetest.Protector))
 	log := slog.New(slog.DiscardHandler)
 	defer store.Close()
+
 	store.UseVerifier(v)
 	trusttest.Must(store.Handler(log))
 

@@ -61,6 +61,7 @@ func newStage(t *testing.T) *stage {
 		newest: map[string]string{},
 		steps:  map[string]func(string){},
 	}
+
 	// Only a loaded machine needs longer than the default.
 	s.flags = map[string]string{"hutong province publish": "--wait 3m", "hutong province access remove": "--wait 3m"}
 	for s.addresses == nil {
@@ -71,6 +72,7 @@ func newStage(t *testing.T) *stage {
 				"10.31.0.", network, "10.31.5.", network+"5", "10.33.0.", network+"3")
 		}
 	}
+
 	return s
 }
 
@@ -85,6 +87,7 @@ func (s *stage) person(name string) *person {
 	if name == "workstation" {
 		name = "Shanghai"
 	}
+
 	if s.people[name] == nil {
 		dir := filepath.Join(s.dir, strings.ReplaceAll(name, " ", "-"))
 		s.must(os.MkdirAll(dir, 0o700))
@@ -104,6 +107,7 @@ func (s *stage) person(name string) *person {
 			s.arrive(s.people[name])
 		}
 	}
+
 	return s.people[name]
 }
 
@@ -129,6 +133,7 @@ func (s *stage) offer(p *person) {
 			if name == "request.json" || name == "signer.json" {
 				name = strings.ToLower(p.name) + ".json"
 			}
+
 			s.newest[name] = path
 		}
 	}
@@ -160,6 +165,7 @@ func (s *stage) play(who, text string) {
 				if n == len(lines)-1 && i+1 < len(blocks) && blocks[i+1][1] == "text" {
 					shown = blocks[i+1][2]
 				}
+
 				s.line(who, line, shown)
 			}
 		default:
@@ -167,6 +173,7 @@ func (s *stage) play(who, text string) {
 			if step == nil {
 				s.Fatalf("there is no step for %s", block[0])
 			}
+
 			step(content)
 		}
 	}
@@ -184,11 +191,13 @@ func (s *stage) line(who, line, shown string) {
 	if m[2] == "each machine" {
 		names = s.cluster()
 	}
+
 	for start, flags := range s.flags {
 		if strings.HasPrefix(command, start) {
 			command += " " + flags
 		}
 	}
+
 	for _, name := range names {
 		switch p := s.person(name); {
 		case command == "kill %1" || command == "systemctl stop hutong":
@@ -215,6 +224,7 @@ func (s *stage) cluster() (names []string) {
 			names = append(names, name)
 		}
 	}
+
 	return names
 }
 
@@ -229,16 +239,20 @@ func (s *stage) expect(p *person, command string, code int, shown string) (out s
 		out, got = s.run(p, command)
 		return met() || !readOnly.MatchString(command+" ")
 	})
+
 	s.Logf("%s$ %s\n%.3000s", p.name, command, out)
 	if !met() {
 		s.Fatalf("exit code %d, want %d and\n%s", got, code, shown)
 	}
+
 	if m := printedPassphrase.FindStringSubmatch(out); m != nil {
 		s.bundles = m[1]
 	}
+
 	if !p.isMachine() {
 		s.offer(p)
 	}
+
 	return out
 }
 
@@ -247,6 +261,7 @@ func (s *stage) command(p *person, command string) *exec.Cmd {
 	for _, arg := range args {
 		s.carry(p, arg)
 	}
+
 	c := exec.Command(args[0], args[1:]...)
 	c.Dir = p.dir
 	c.Env = slices.Clone(p.env)
@@ -257,10 +272,12 @@ func (s *stage) command(p *person, command string) *exec.Cmd {
 func (s *stage) run(p *person, command string) (string, int) {
 	keyboard := trusttest.Must(os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0))
 	defer keyboard.Close()
+
 	s.must(unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0))
 	n := trusttest.Must(unix.IoctlGetInt(int(keyboard.Fd()), unix.TIOCGPTN))
 	terminal := trusttest.Must(os.OpenFile(fmt.Sprint("/dev/pts/", n), os.O_RDWR|unix.O_NOCTTY, 0))
 	defer terminal.Close()
+
 	c := s.command(p, command)
 	out := &screen{keyboard: keyboard, passphrase: p.passphrase}
 	c.Stdin = terminal
@@ -283,6 +300,7 @@ var passphrasePrompt = regexp.MustCompile(`^(Passphrase of the \w+|Once more): $
 func (s *screen) Write(b []byte) (n int, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.text = append(s.text, b...)
 	switch line := s.text[bytes.LastIndexByte(s.text, '\n')+1:]; {
 	case s.keyboard == nil:
@@ -292,6 +310,7 @@ func (s *screen) Write(b []byte) (n int, err error) {
 		s.text = append(s.text, "y\n"...)
 		_, err = s.keyboard.WriteString("y\n")
 	}
+
 	return len(b), err
 }
 
@@ -310,6 +329,7 @@ func (s *stage) installBundle(p *person, command string) {
 		s.must(os.MkdirAll(p.dir+"-disk/lost+found", 0o700))
 		command = strings.TrimSuffix(command, "/data") + p.dir + "-disk"
 	}
+
 	p.passphrase = s.bundles
 	m := installed.FindStringSubmatch(s.expect(p, command+" --dir .", 0, "start or restart it with …\n"))
 	p.data = m[1]
@@ -317,9 +337,11 @@ func (s *stage) installBundle(p *person, command string) {
 	if m[2] != "" {
 		p.env = append(p.env, m[2])
 	}
+
 	if s.install != nil {
 		s.install(p)
 	}
+
 	s.startService(p)
 }
 
@@ -341,6 +363,7 @@ func (s *stage) start(p *person, command string, env ...string) {
 		defer close(j.ended)
 		j.Wait()
 	}()
+
 	s.Cleanup(func() {
 		j.Process.Kill()
 		<-j.ended
@@ -357,11 +380,13 @@ func (s *stage) startService(p *person) {
 	socket := fmt.Sprint("@hutong-test-", rand.Uint64())
 	systemd := trusttest.Must(net.ListenPacket("unixgram", socket))
 	defer systemd.Close()
+
 	s.start(p, "hutong node run", "NOTIFY_SOCKET="+socket)
 	go func(j *job) {
 		<-j.ended
 		systemd.Close()
 	}(p.job)
+
 	s.must(systemd.SetDeadline(time.Now().Add(3 * time.Minute)))
 	for message := make([]byte, 1024); !bytes.Contains(message, []byte("READY=1")); {
 		if _, _, err := systemd.ReadFrom(message); err != nil {

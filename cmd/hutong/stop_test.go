@@ -29,6 +29,7 @@ func stops(ts *testscript.TestScript, _ bool, args []string) {
 		if i == 5*stopMoments {
 			ts.Fatalf("%d of %d starts came far enough to end in order: the test shows nothing", inOrder, i)
 		}
+
 		ts.Check(os.RemoveAll(data))
 		after := firstMoments * time.Duration(i+i*i/3)
 		said, exit := stopAfter(ts, config, after, i%2 == 1)
@@ -64,10 +65,13 @@ func stopAfter(
 		_ = c.Wait() // the exit status is in c.ProcessState
 		close(ended)
 	}()
+
 	late := time.AfterFunc(time.Minute, func() { _ = c.Process.Kill() })
 	defer late.Stop()
+
 	next := time.NewTimer(after)
 	defer next.Stop()
+
 	for {
 		select {
 		case <-ended:

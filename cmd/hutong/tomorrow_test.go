@@ -19,6 +19,7 @@ import (
 func nodeTomorrow() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+
 	cfg, err := config.Load(os.Args[1])
 	if err == nil {
 		var n *node.Node
@@ -27,6 +28,7 @@ func nodeTomorrow() {
 			err = n.Run(ctx)
 		}
 	}
+
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
@@ -37,5 +39,6 @@ func tomorrow() time.Time {
 	if _, err := os.Stat("tomorrow"); err != nil {
 		return time.Now()
 	}
+
 	return time.Now().Add(25 * time.Hour)
 }

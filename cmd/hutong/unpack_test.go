@@ -33,12 +33,15 @@ func unpack(ts *testscript.TestScript, _ bool, args []string) {
 	if len(args) > 1 {
 		files = nil
 	}
+
 	for _, name := range args[1:] {
 		files = append(files, filepath.Join(dir, name+".tar"))
 	}
+
 	if len(files) == 0 {
 		ts.Fatalf("%s has no bundles", args[0])
 	}
+
 	for _, file := range files {
 		b, err := bundle.Open(file)
 		ts.Check(err)
@@ -46,12 +49,14 @@ func unpack(ts *testscript.TestScript, _ bool, args []string) {
 		if b.Mirror || keyfile.ProtectionOf(b.Files[config.PeerKey]) != keyfile.ByKeyServer {
 			providePassphrase(ts, dir, b, ts.MkAbs(filepath.Join("secrets", filepath.Base(target))))
 		}
+
 		old, _ := os.ReadDir(target) // there is none the first time
 		for _, e := range old {
 			if config.IsFile(e.Name()) && b.Files[e.Name()] == nil {
 				ts.Check(os.Remove(filepath.Join(target, e.Name())))
 			}
 		}
+
 		ts.Check(b.Unpack(target))
 	}
 }
@@ -64,6 +69,7 @@ func providePassphrase(ts *testscript.TestScript, dir string, b *bundle.Bundle, 
 		protector = protectorOf(ts)
 		defer protector.Close()
 	}
+
 	p, err := province.Load(dir)
 	ts.Check(err)
 	passphrase, err := p.Passphrase(mirror, protector)

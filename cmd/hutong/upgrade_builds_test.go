@@ -123,19 +123,24 @@ func buildLater(t *testing.T) (program string) {
 		if err := os.WriteFile(path, content, 0o600); err != nil {
 			t.Fatal(err)
 		}
+
 		return path
 	}
+
 	for _, e := range laterEdits {
 		source := string(trusttest.Must(os.ReadFile(filepath.Join(sourceRoot, e.file))))
 		if n := strings.Count(source, e.after); n != 1 || replace[e.file] != "" {
 			t.Fatalf("%s has %q %d times, want it once and no other edit of the file; update laterEdits",
 				e.file, e.after, n)
 		}
+
 		replace[e.file] = write(e.file, []byte(strings.Replace(source, e.after, e.after+e.insert, 1)))
 	}
+
 	for file, source := range laterFiles {
 		replace[file] = write(file, []byte(source))
 	}
+
 	overlay := write("overlay.json", trusttest.Must(json.Marshal(map[string]any{"Replace": replace})))
 
 	var major, minor int
@@ -161,9 +166,11 @@ func buildOld(t *testing.T) (program, verifier string) {
 		if line == nil {
 			t.Fatalf("%s has %q, want one line with a version and a full commit hash", lastRelease, text)
 		}
+
 		version = line[1]
 		commit = line[2]
 	}
+
 	if err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
 		t.Fatalf(
 			"this clone lacks commit %s of the last release (%v); fetch the whole history, for example with `git fetch --unshallow`",
@@ -171,6 +178,7 @@ func buildOld(t *testing.T) (program, verifier string) {
 			err,
 		)
 	}
+
 	dir := t.TempDir()
 	program = filepath.Join(dir, "hutong-old")
 	verifier = filepath.Join(dir, "verifier")
@@ -181,6 +189,7 @@ func buildOld(t *testing.T) (program, verifier string) {
 	if version != "" {
 		checkVersion(t, program, version)
 	}
+
 	return program, verifier
 }
 
@@ -202,5 +211,6 @@ func runIn(t *testing.T, dir, program string, args ...string) string {
 	if err != nil {
 		t.Fatalf("%s: %v\n%s", cmd, err, out)
 	}
+
 	return string(out)
 }

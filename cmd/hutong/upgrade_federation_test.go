@@ -53,6 +53,7 @@ func foundUpgrade(t *testing.T) *upgrade {
 			t.Error(err)
 		}
 	})
+
 	old := func(line string) string {
 		t.Helper()
 		return u.run(u.old, strings.Fields(line)...)
@@ -81,6 +82,7 @@ func foundUpgrade(t *testing.T) *upgrade {
 			old(fmt.Sprintf("province access add %s --dir %s --authority %s --out -", a.id, a.dir, a.code)),
 		)
 	}
+
 	u.write("operator.token", old("province access add li --dir shanghai --operator --out -"))
 
 	// start installs and starts a bundle. packed is empty for a node, and otherwise the mirror's name.
@@ -92,19 +94,23 @@ func foundUpgrade(t *testing.T) *upgrade {
 		n := &localnet.Node{Binary: u.old, ConfigFile: filepath.Join(u.dir, name, config.File)}
 		n.Env = []string{keyfile.PassphraseVariable + "=" + strings.TrimSpace(passphrase)}
 		u.must(n.Load())
+
 		// The nodes share one disk, so a slow sync must not terminate a process.
 		u.must(n.Config.Tune("diskLimit=2m reserveMiB=1 exchange=500ms reportEvery=1s"))
 		u.must(n.Start())
 		u.servers = append(u.servers, n)
 		return n
 	}
+
 	for _, bundle := range []string{"node-1", "node-2", "node-3"} {
 		u.shanghai.Nodes = append(u.shanghai.Nodes, start("shanghai", bundle, ""))
 	}
+
 	u.zhejiang = start("zhejiang", "node-1", "")
 	for _, n := range u.servers {
 		old("status --wait 3m --node " + n.URL())
 	}
+
 	old("province node add pudong http://" + freeports.Address() + " --dir shanghai --mirror --subject-keys")
 	old("province publish --dir shanghai --yes")
 	old("province publish --dir zhejiang --yes")
@@ -113,6 +119,7 @@ func foundUpgrade(t *testing.T) *upgrade {
 	for _, n := range u.servers {
 		u.eventually("readiness", n.Ready)
 	}
+
 	return u
 }
 
@@ -123,6 +130,7 @@ func (u *upgrade) lead(n *localnet.Node) {
 		if leader, err := u.shanghai.Leader(ctx); err != nil || leader == n {
 			return err
 		}
+
 		_, err := u.try(
 			ctx, u.old, "cluster", "transfer-leader", n.Name, "--node", n.URL(),
 			"--token-file", "operator.token",
@@ -152,6 +160,7 @@ func (u *upgrade) try(ctx context.Context, program string, args ...string) (stri
 	if err != nil {
 		err = fmt.Errorf("%s %s: %w\n%s%s", filepath.Base(program), strings.Join(args, " "), err, out, &stderr)
 	}
+
 	return string(out), err
 }
 
@@ -186,6 +195,7 @@ func (u *upgrade) read(pattern string) []byte {
 	if len(files) == 0 {
 		u.t.Fatalf("no file matches %s", pattern)
 	}
+
 	return trusttest.Must(os.ReadFile(files[len(files)-1]))
 }
 

@@ -61,11 +61,13 @@ func startUpgradeLoad(u *upgrade) *upgradeLoad {
 	open := func(id string) *authority.Authority {
 		return trusttest.Must(authority.Load(filepath.Join(u.dir, id), keyfile.Under(upgradePassphrase)))
 	}
+
 	l := &upgradeLoad{upgrade: u, welfare: open("welfare")}
 	for _, a := range slices.Repeat([]*authority.Authority{l.welfare, open("traffic")}, 50) {
 		text, _ := issueNow(a)
 		l.valid = append(l.valid, text)
 	}
+
 	running, cancel := context.WithCancel(ctx)
 	var group sync.WaitGroup
 	l.began = time.Now()
@@ -73,6 +75,7 @@ func startUpgradeLoad(u *upgrade) *upgradeLoad {
 		cancel()
 		group.Wait()
 	}
+
 	for _, n := range u.shanghai.Nodes {
 		b := &backend{Client: trusttest.Must(client.New(n.URL(), client.Config{}))}
 		l.backends = append(l.backends, b)
@@ -86,6 +89,7 @@ func startUpgradeLoad(u *upgrade) *upgradeLoad {
 			}
 		})
 	}
+
 	group.Go(func() {
 		for delay.Sleep(running, 100*time.Millisecond) == nil {
 			if err := l.revokeOne(ctx, token); err != nil {
@@ -93,6 +97,7 @@ func startUpgradeLoad(u *upgrade) *upgradeLoad {
 			}
 		}
 	})
+
 	var next atomic.Int64
 	for range 32 {
 		group.Go(func() {
@@ -101,6 +106,7 @@ func startUpgradeLoad(u *upgrade) *upgradeLoad {
 			}
 		})
 	}
+
 	return l
 }
 
@@ -117,10 +123,12 @@ func (l *upgradeLoad) pick() (best *backend) {
 		if b.failures.Load() < probeFailures {
 			return b
 		}
+
 		if best == nil || b.failures.Load() < best.failures.Load() {
 			best = b
 		}
 	}
+
 	return best
 }
 
@@ -135,6 +143,7 @@ func (l *upgradeLoad) revokeOne(ctx context.Context, token string) error {
 			defer l.mu.Unlock()
 			l.revoked = append(l.revoked, verdict.Request{Credential: text, Index: receipt.Index})
 		}
+
 		return err
 	})
 }
@@ -153,10 +162,12 @@ func (l *upgradeLoad) ask(ctx context.Context) {
 		in = l.revoked[rand.N(len(l.revoked))]
 		want = verdict.Invalid
 	}
+
 	l.mu.Unlock()
 	v, err := to.Verify(ctx, in)
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	l.asked++
 	switch {
 	case err != nil:
@@ -184,6 +195,7 @@ func (l *upgradeLoad) report() {
 	if l.wrong > 0 || len(l.refused) > 0 || l.asked == 0 {
 		l.t.Error("want verdicts, and none that is wrong or refused")
 	}
+
 	signed := map[bool]int{} // batches by whether they have the addition
 	for page := (api.OwnBatches{More: true}); page.More; {
 		page = trusttest.Must(l.pick().OwnBatches(l.t.Context(), l.token("welfare"), page.Next))
@@ -191,6 +203,7 @@ func (l *upgradeLoad) report() {
 			signed[bytes.Contains(b.Signed, []byte(addition))]++
 		}
 	}
+
 	if signed[false] == 0 || signed[true] == 0 {
 		l.t.Errorf("the leaders signed %d batches with the addition and %d without, want some of each",
 			signed[true], signed[false])

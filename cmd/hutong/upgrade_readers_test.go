@@ -49,14 +49,17 @@ func (u *upgrade) compareReaders(when, writer string) {
 			u.revoke(program, "police", nodes[2]),
 		)
 	}
+
 	nationalList, trustList := u.awaitLists()
 	if writer == u.later { // the old commands may keep the extensions of the list before
 		u.checkSigned("the national list", nationalList, true)
 		u.checkSigned("the trust list", trustList, true)
 	}
+
 	for _, n := range u.servers {
 		u.eventually("the revocations", func(ctx context.Context) error { return haveRevoked(ctx, n, revoked) })
 	}
+
 	// The head that carried the revocations to Zhejiang is new, and every reader must have it or a later one.
 	newHead := u.headAt(u.zhejiang)
 	u.checkSigned("the head", newHead.Raw, u.finalized)
@@ -65,6 +68,7 @@ func (u *upgrade) compareReaders(when, writer string) {
 			if got := u.headAt(n).Sequence; got < newHead.Sequence {
 				return fmt.Errorf("%s has head %d, want %d", n.Name, got, newHead.Sequence)
 			}
+
 			return nil
 		})
 	}
@@ -73,6 +77,7 @@ func (u *upgrade) compareReaders(when, writer string) {
 	for _, c := range u.credentials {
 		files = append(files, c.file)
 	}
+
 	for _, n := range u.servers {
 		u.checkResponses(n)
 		for _, program := range []string{u.old, u.later} {
@@ -84,10 +89,12 @@ func (u *upgrade) compareReaders(when, writer string) {
 			if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != cli.ExitRefused {
 				u.t.Fatalf("verifying at %s: %v, want the exit code of an invalid credential", n.Name, err)
 			}
+
 			u.compareVerdicts(filepath.Base(program)+" at "+n.Name, out, newHead, false)
 			u.run(program, "status", "--node", n.URL())
 		}
 	}
+
 	script := trusttest.Must(filepath.Abs("testdata/offline-page.js"))
 	out := u.run(u.nodeJS, slices.Concat([]string{script, u.verifier, nodes[0].URL(), "phone.json"}, files)...)
 	u.compareVerdicts("the offline page", out, newHead, true)
@@ -109,6 +116,7 @@ func (u *upgrade) compareReaders(when, writer string) {
 					u.t.Error(err)
 				}
 			}
+
 			u.run(program, "verify", "evidence", "evidence.json", "--national-list", "national/national.json")
 		}
 	}
@@ -152,11 +160,14 @@ func (u *upgrade) awaitLists() (nationalList, trustList []byte) {
 				if err == nil && !bytes.Equal(u.payload(got), u.payload(want)) {
 					err = errors.New("it has another list")
 				}
+
 				return err
 			})
 		}
+
 		return want
 	}
+
 	await("/v1/trust-lists/330000", "zhejiang/published/*.json")
 	return await("/v1/national-list", "national/national.json"),
 		await("/v1/trust-lists/310000", "shanghai/published/*.json")
@@ -178,19 +189,23 @@ func (u *upgrade) compareVerdicts(reader, output string, since *head.Document, o
 	if json.Unmarshal([]byte(output), &out) != nil || len(out.Answers) != len(u.credentials) {
 		u.t.Fatalf("%s gave no %d answers: %s", reader, len(u.credentials), output)
 	}
+
 	for i, c := range u.credentials {
 		v := out.Answers[i].Verdict
 		want := verdict.Valid
 		if v == nil {
 			u.t.Fatalf("%s gave no verdict on %s: %s", reader, c.file, output)
 		}
+
 		findings := fmt.Sprint(v.Result, v.StatusSince)
 		for _, r := range v.Reasons {
 			findings += " " + string(r.Code)
 		}
+
 		if c.first == "" {
 			c.first = findings
 		}
+
 		same := findings == c.first
 		if c.revoked && offline { // a pack never makes a credential invalid
 			want = verdict.Indeterminate
@@ -198,6 +213,7 @@ func (u *upgrade) compareVerdicts(reader, output string, since *head.Document, o
 		} else if c.revoked {
 			want = verdict.Invalid
 		}
+
 		if v.Result != want || !same {
 			u.t.Errorf("%s on %s: %s, want %s; the first verdict was %s", reader, c.file, findings, want, c.first)
 		} else if e := v.Evidence; v.Issuer.Province == since.Province &&
@@ -216,6 +232,7 @@ func (u *upgrade) checkResponses(n *localnet.Node) {
 	for _, path := range []string{"/v1/verify", "/v1/verify/batch", "/v1/no-such-route"} {
 		u.checkAddition(path+" of "+n.Name, u.post(n, path, code), n.Binary == u.later)
 	}
+
 	for _, path := range []string{"/v1/node", "/v1/heads"} {
 		u.checkAddition(path+" of "+n.Name, trusttest.Must(n.Client.Raw(u.t.Context(), path)), n.Binary == u.later)
 	}
@@ -225,6 +242,7 @@ func (u *upgrade) post(n *localnet.Node, path string, text []byte) []byte {
 	response, err := n.HTTP.Post(n.URL()+path, "text/plain", bytes.NewReader(text))
 	u.must(err)
 	defer response.Body.Close()
+
 	return trusttest.Must(io.ReadAll(response.Body))
 }
 
@@ -254,5 +272,6 @@ func haveRevoked(ctx context.Context, n *localnet.Node, credentials []verdict.Re
 			return fmt.Errorf("%s lacks revocation %d: %v", n.Name, i, err)
 		}
 	}
+
 	return nil
 }

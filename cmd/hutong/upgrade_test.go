@@ -34,10 +34,12 @@ func TestRollingUpgrade(t *testing.T) {
 		)
 		return err
 	}
+
 	longToken := func(ctx context.Context) error {
 		_, err := first.Client.NewJoinToken(ctx, u.token("operator"), 2*time.Hour)
 		return err
 	}
+
 	refused := func(code string, try func(context.Context) error) {
 		t.Helper()
 		u.eventually("the refusal "+code, func(ctx context.Context) error {
@@ -46,17 +48,21 @@ func TestRollingUpgrade(t *testing.T) {
 			} else if !strings.Contains(err.Error(), code) {
 				return err
 			}
+
 			return nil
 		})
 	}
+
 	inForce := func() uint64 {
 		return trusttest.Must(first.Client.Upgrade(t.Context(), u.token("operator"), false)).InForce
 	}
+
 	u.eventually("the old release's version", finalize)
 	before := inForce()
 
 	load := startUpgradeLoad(u)
 	defer load.stop()
+
 	u.compareReaders("before the upgrade", u.old)
 	for _, program := range []string{u.later, u.old, u.later} {
 		for i, n := range nodes {
@@ -68,15 +74,18 @@ func TestRollingUpgrade(t *testing.T) {
 			if i < len(nodes)-1 {
 				refused("behind", finalize)
 			}
+
 			if got := inForce(); got != before {
 				t.Fatalf("a restart changed the cluster version from %d to %d", before, got)
 			}
+
 			if n == first {
 				u.lead(n)
 				u.compareReaders(filepath.Base(program)+" leads two nodes of the other release", program)
 			}
 		}
 	}
+
 	u.eventually("the later release's version", finalize)
 	refused("bad-token", longToken)
 	u.finalized = true
@@ -92,9 +101,11 @@ func TestRollingUpgrade(t *testing.T) {
 	if old.ProcessState.ExitCode() != consensus.ExitNewer {
 		t.Errorf("the old release on newer data: %v, want exit code %d\n%s", err, consensus.ExitNewer, out)
 	}
+
 	if !maps.Equal(files, fingerprints(t, first.DataDir())) {
 		t.Error("the old release changed the data directory")
 	}
+
 	u.must(first.Start())
 	for _, n := range u.servers {
 		u.eventually("readiness", n.Ready)
@@ -110,10 +121,12 @@ func fingerprints(t *testing.T, dir string) map[string]string {
 			content, _ := os.ReadFile(path) // a directory has none
 			all[path] = fmt.Sprint(info.Mode(), info.ModTime(), sha256.Sum256(content))
 		}
+
 		return err
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return all
 }

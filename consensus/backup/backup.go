@@ -87,11 +87,13 @@ func Write(w io.Writer, s *store.Store, label Label, records *Records, log *slog
 	if err != nil {
 		return Label{}, err
 	}
+
 	defer func() {
 		if err := c.Remove(); err != nil {
 			log.Warn("the files of a backup were not removed", "error", err)
 		}
 	}()
+
 	h := c.Header()
 	label.Cluster = h.Cluster
 	label.Index = h.Index
@@ -99,23 +101,29 @@ func Write(w io.Writer, s *store.Store, label Label, records *Records, log *slog
 	if s.Keys() != nil {
 		label.StorageKey = s.Keys().Current()
 	}
+
 	if records != nil {
 		label.Records = true
 		label.RecordsMissing = records.Missing
 	}
+
 	head, err := label.bytes()
 	if err == nil {
 		_, err = w.Write(head)
 	}
+
 	if err == nil && records != nil {
 		err = records.writeTo(w, s.Keys(), head)
 	}
+
 	if err == nil {
 		err = writeArchive(w, c, s.Keys(), head)
 	}
+
 	if err != nil {
 		return label, fmt.Errorf("writing a backup: %w", err)
 	}
+
 	return label, nil
 }
 
@@ -124,10 +132,12 @@ func writeArchive(w io.Writer, c *store.Checkpoint, keys *atrest.Keys, head []by
 		_, err := c.WriteTo(w)
 		return err
 	}
+
 	encrypted := keys.NewWriter(w, purpose(head))
 	if _, err := c.WriteTo(encrypted); err != nil {
 		return err
 	}
+
 	return encrypted.Close()
 }
 
@@ -141,6 +151,7 @@ func Open(r io.Reader, keys *atrest.Keys, fromPlain bool) (Label, io.Reader, err
 	if err == nil {
 		err = skipRecords(r, label)
 	}
+
 	switch {
 	case err != nil:
 	case label.StorageKey != "":
@@ -151,6 +162,7 @@ func Open(r io.Reader, keys *atrest.Keys, fromPlain bool) (Label, io.Reader, err
 		err = fmt.Errorf("%w: %w; if it predates the key and you trust its origin, restore it with --from-plain",
 			ErrInvalid, atrest.ErrPlain)
 	}
+
 	return label, r, err
 }
 
@@ -159,6 +171,7 @@ func (l Label) bytes() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	b := binary.BigEndian.AppendUint32([]byte(backupMagic), uint32(len(text)))
 	b = append(b, text...)
 	sum := sm3.Sum(b)
@@ -171,27 +184,34 @@ func ReadLabel(r io.Reader) (l Label, err error) {
 	if _, err := io.ReadFull(r, head); err != nil {
 		return l, fmt.Errorf("%w: reading its beginning: %v", ErrInvalid, err)
 	}
+
 	const versionAt = len(backupMagic) - 4
 	if string(head[:versionAt]) != backupMagic[:versionAt] {
 		return l, fmt.Errorf("%w: it does not start with the magic bytes", ErrInvalid)
 	}
+
 	if err := trust.CheckVersion("backup", binary.BigEndian.Uint32(head[versionAt:]), Version); err != nil {
 		return l, fmt.Errorf("%w: %v", ErrInvalid, err)
 	}
+
 	n := binary.BigEndian.Uint32(head[len(backupMagic):])
 	if n > maxLabel {
 		return l, fmt.Errorf("%w: a label of %d bytes, want at most %d", ErrInvalid, n, maxLabel)
 	}
+
 	rest := make([]byte, int(n)+trust.HashSize)
 	if _, err := io.ReadFull(r, rest); err != nil {
 		return l, fmt.Errorf("%w: reading its label: %v", ErrInvalid, err)
 	}
+
 	if sum := sm3.Sum(head, rest[:n]); string(sum[:]) != string(rest[n:]) {
 		return l, fmt.Errorf("%w: the digest of its label does not match", ErrInvalid)
 	}
+
 	if err := strictjson.Unmarshal(rest[:n], &l); err != nil {
 		return l, fmt.Errorf("%w: reading its label: %v", ErrInvalid, err)
 	}
+
 	return l, nil
 }
 
@@ -201,22 +221,28 @@ func Verify(r io.Reader) (Label, error) {
 	if err == nil {
 		err = skipRecords(r, label)
 	}
+
 	if err != nil {
 		return label, err
 	}
+
 	if label.StorageKey != "" {
 		if err := atrest.Scan(r); err != nil {
 			return label, fmt.Errorf("%w: %w", ErrInvalid, err)
 		}
+
 		return label, nil
 	}
+
 	h, err := store.Verify(r)
 	if err == nil && (h.Cluster != label.Cluster || h.Index != label.Index || h.Term != label.Term) {
 		err = errors.New("label and archive do not belong together")
 	}
+
 	if err != nil {
 		return label, fmt.Errorf("%w: %v", ErrInvalid, err)
 	}
+
 	return label, nil
 }
 
@@ -227,15 +253,18 @@ func Inspect(r io.Reader, disk vfs.FS, dir string, keys *atrest.Keys) (Label, *r
 	if err != nil {
 		return label, nil, err
 	}
+
 	s, err := Unpack(r, label, store.Config{FS: disk, Dir: dir, Keys: keys})
 	if err != nil {
 		return label, nil, err
 	}
 	defer s.Close()
+
 	view, err := LoadView(s, label.Province)
 	if err != nil {
 		return label, nil, fmt.Errorf("%w: %v", ErrInvalid, err)
 	}
+
 	return label, view, nil
 }
 
@@ -251,6 +280,7 @@ func Unpack(r io.Reader, label Label, at store.Config) (*store.Store, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err = s.Restore(r); err != nil {
 		err = fmt.Errorf("%w: %v", ErrInvalid, err)
 	} else if index, term, e := s.Applied(); e != nil {
@@ -259,9 +289,11 @@ func Unpack(r io.Reader, label Label, at store.Config) (*store.Store, error) {
 		err = fmt.Errorf("%w: its label says entry %d of term %d, its archive %d of %d",
 			ErrInvalid, label.Index, label.Term, index, term)
 	}
+
 	if err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
+
 	return s, nil
 }
 
@@ -272,9 +304,11 @@ func LoadView(s *store.Store, own trust.Province) (*registry.View, error) {
 		return nil, err
 	}
 	defer v.Close()
+
 	m, err := state.Load(own, v)
 	if err != nil {
 		return nil, err
 	}
+
 	return m.View(), nil
 }

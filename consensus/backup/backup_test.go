@@ -15,6 +15,7 @@ func FuzzReadLabel(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
+
 	f.Add(label)
 	f.Add([]byte(backupMagic))
 	f.Fuzz(func(t *testing.T, file []byte) {
@@ -22,10 +23,12 @@ func FuzzReadLabel(f *testing.F) {
 		if err != nil {
 			return
 		}
+
 		again, err := l.bytes()
 		if err != nil {
 			t.Fatalf("bytes() of what was read = %v, want no error", err)
 		}
+
 		if back, err := ReadLabel(io.MultiReader(bytes.NewReader(again))); err != nil || back != l {
 			t.Errorf("ReadLabel(what was read and written) = %+v, %v; want %+v", back, err, l)
 		}

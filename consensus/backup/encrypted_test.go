@@ -24,6 +24,7 @@ func TestEncryptedBackup(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
 	s := trusttest.Must(store.Open(store.Config{FS: vfs.NewMem(), Dir: "state", Logger: log, Keys: keys}))
 	defer s.Close()
+
 	var out bytes.Buffer
 	label := trusttest.Must(Write(&out, s, Label{Province: "310000", Made: 1_800_000_000}, nil, log))
 	file := out.Bytes()
@@ -32,11 +33,14 @@ func TestEncryptedBackup(t *testing.T) {
 		if err != nil {
 			return err
 		}
+
 		return s.Restore(archive)
 	}
+
 	if err := restore(file); err != nil {
 		t.Fatal(err)
 	}
+
 	_, r, _ := Open(bytes.NewReader(file), keys, false)
 	archive := trusttest.Must(io.ReadAll(r))
 	redated := label
@@ -61,6 +65,7 @@ func TestEncryptedBackup(t *testing.T) {
 			t.Errorf("restore(%s) = %v, want %v", what, err, test.want)
 		}
 	}
+
 	if _, err := Verify(bytes.NewReader(changed)); !errors.Is(err, ErrInvalid) {
 		t.Errorf("Verify(changed) = %v, want ErrInvalid", err)
 	}
@@ -79,6 +84,7 @@ func TestRecordsInABackup(t *testing.T) {
 	for _, keys := range []*atrest.Keys{nil, trusttest.Must(atrest.NewKeys(trusttest.NewKey()))} {
 		s := trusttest.Must(store.Open(store.Config{FS: vfs.NewMem(), Dir: "state", Logger: log, Keys: keys}))
 		defer s.Close()
+
 		var out bytes.Buffer
 		trusttest.Must(Write(&out, s, Label{Province: "310000", Made: 1_800_000_000}, &Records{
 			Missing: "n2",
@@ -87,18 +93,22 @@ func TestRecordsInABackup(t *testing.T) {
 				return err
 			},
 		}, log))
+
 		file := out.Bytes()
 		label, err := Verify(bytes.NewReader(file))
 		if err != nil || label.RecordsMissing != "n2" || bytes.Contains(file, records[:99]) != (keys == nil) {
 			t.Errorf("Verify = %+v, %v, want n2 missing, and readable records only without a key", label, err)
 		}
+
 		got, err := io.ReadAll(trusttest.Must(OpenRecords(bytes.NewReader(file), keys)))
 		if err != nil || !bytes.Equal(got, records) {
 			t.Errorf("OpenRecords gives %d bytes, %v, want %d", len(got), err, len(records))
 		}
+
 		if _, archive, err := Open(bytes.NewReader(file), keys, false); err != nil || s.Restore(archive) != nil {
 			t.Errorf("Open = %v, want an archive that can be restored", err)
 		}
+
 		changed := bytes.Clone(file)
 		changed[len(records)/2] ^= 1
 		for _, bad := range [][]byte{changed, file[:len(records)/2]} {

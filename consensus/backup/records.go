@@ -33,9 +33,11 @@ func (r *Records) writeTo(w io.Writer, keys *atrest.Keys, head []byte) (err erro
 		encrypted := keys.NewWriter(chunks, recordsPurpose(head))
 		err = cmp.Or(r.Write(encrypted), encrypted.Close())
 	}
+
 	if err = cmp.Or(err, chunks.Flush()); err == nil {
 		_, err = w.Write(sum.Sum(make([]byte, 4)))
 	}
+
 	return err
 }
 
@@ -46,6 +48,7 @@ func (c chunkWriter) Write(b []byte) (int, error) {
 	if err := binary.Write(c.w, binary.BigEndian, uint32(len(b))); err != nil {
 		return 0, err
 	}
+
 	return c.w.Write(b)
 }
 
@@ -61,6 +64,7 @@ func (c *chunkReader) Read(b []byte) (n int, _ error) {
 	if c.err == nil && c.left == 0 {
 		c.err = c.next()
 	}
+
 	if c.err == nil {
 		b = b[:min(uint64(len(b)), uint64(c.left))]
 		if c.err = c.read(b); c.err == nil {
@@ -69,6 +73,7 @@ func (c *chunkReader) Read(b []byte) (n int, _ error) {
 			c.sum.Write(b)
 		}
 	}
+
 	return n, c.err
 }
 
@@ -78,10 +83,12 @@ func (c *chunkReader) next() error {
 	if c.left = binary.BigEndian.Uint32(length[:]); err != nil || c.left > 0 {
 		return err
 	}
+
 	want := make([]byte, c.sum.Size())
 	if err = c.read(want); err == nil && !bytes.Equal(want, c.sum.Sum(nil)) {
 		err = errors.New("their digest does not match")
 	}
+
 	return cmp.Or(err, io.EOF)
 }
 
@@ -90,6 +97,7 @@ func (c *chunkReader) read(b []byte) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
 	}
+
 	return err
 }
 
@@ -98,9 +106,11 @@ func skipRecords(r io.Reader, l Label) error {
 	if !l.Records {
 		return nil
 	}
+
 	if _, err := io.Copy(io.Discard, &chunkReader{r: r, sum: sm3.New()}); err != nil {
 		return fmt.Errorf("%w: reading its records of use: %v", ErrInvalid, err)
 	}
+
 	return nil
 }
 
@@ -112,9 +122,11 @@ func OpenRecords(r io.Reader, keys *atrest.Keys) (io.Reader, error) {
 	if err != nil || !label.Records {
 		return nil, err
 	}
+
 	chunks := &chunkReader{r: r, sum: sm3.New()}
 	if label.StorageKey == "" {
 		return chunks, nil
 	}
+
 	return keys.NewReader(chunks, recordsPurpose(head.Bytes()))
 }

@@ -20,28 +20,35 @@ func Save(disk vfs.FS, path string, write func(io.Writer) (int64, error)) (label
 	if _, err := disk.Stat(path); err == nil {
 		return fail(fmt.Errorf("%w: %s; name a new file", fs.ErrExist, path))
 	}
+
 	part := path + "." + rand.Text()
 	f, err := disk.Create(part, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return fail(err)
 	}
+
 	n, err = write(f)
 	if err == nil {
 		err = f.Sync()
 	}
+
 	if err = errors.Join(err, f.Close()); err == nil {
 		label, err = verifyFile(disk, part)
 	}
+
 	if err == nil {
 		err = disk.Link(part, path)
 	}
+
 	err = errors.Join(err, disk.Remove(part))
 	if err == nil {
 		err = store.SyncDir(disk, store.ParentDir(disk, path))
 	}
+
 	if err != nil {
 		return fail(err)
 	}
+
 	return label, n, nil
 }
 
@@ -51,5 +58,6 @@ func verifyFile(disk vfs.FS, path string) (Label, error) {
 		return Label{}, err
 	}
 	defer f.Close()
+
 	return Verify(f)
 }

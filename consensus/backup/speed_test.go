@@ -31,10 +31,12 @@ func BenchmarkSnapshots(b *testing.B) {
 					if s.prepare != nil {
 						check(b, s.prepare())
 					}
+
 					before := cpuTime()
 					for b.Loop() {
 						check(b, s.run())
 					}
+
 					b.ReportMetric(float64(b.N)*size/1e6/(cpuTime()-before).Seconds(), "MB/cpu-s")
 				})
 			}
@@ -71,12 +73,14 @@ func snapshotSteps(t testing.TB, cipher string, mib uint32) (steps []step, size 
 		cfg.Keys = trusttest.Must(atrest.NewKeys(trusttest.NewKey()))
 		check(t, cfg.Files().Encrypt(cfg.Dir, true))
 	}
+
 	open := func(name string) *store.Store {
 		cfg.Dir = filepath.Join(dir, name)
 		s := trusttest.Must(store.Open(cfg))
 		t.Cleanup(func() { check(t, s.Close()) })
 		return s
 	}
+
 	from, to := open("state"), open("copy")
 	c := trusttest.Must(from.Checkpoint())
 	t.Cleanup(func() { c.Remove() })
@@ -87,22 +91,27 @@ func snapshotSteps(t testing.TB, cipher string, mib uint32) (steps []step, size 
 			return cmp.Or(work(f), f.Close())
 		}
 	}
+
 	send := withArchive(os.Create, func(f *os.File) error {
 		_, err := c.WriteTo(f)
 		return err
 	})
+
 	receive := withArchive(os.Open, func(f *os.File) error { return to.Restore(f) })
 	save := withArchive(os.Create, func(f *os.File) error {
 		_, err := Write(f, from, Label{Province: "310000", Made: 1_800_000_000}, nil, cfg.Logger)
 		return err
 	})
+
 	restore := withArchive(os.Open, func(f *os.File) error {
 		_, archive, err := Open(f, cfg.Keys, false)
 		if err != nil {
 			return err
 		}
+
 		return to.Restore(archive)
 	})
+
 	return []step{
 		{"send", nil, send},
 		{"receive", send, receive},

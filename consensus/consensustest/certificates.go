@@ -56,6 +56,7 @@ func (ca *CA) Issue(name *url.URL, change func(*x509.Certificate)) *Credentials 
 	if change != nil {
 		change(template)
 	}
+
 	der := Must(x509.CreateCertificate(rand.Reader, template, ca.Certificate, key.Public(), ca.key))
 	roots := x509.NewCertPool()
 	roots.AddCert(ca.Certificate)
@@ -66,6 +67,7 @@ func (ca *CA) Issue(name *url.URL, change func(*x509.Certificate)) *Credentials 
 func (c *Credentials) Current() (*tls.Certificate, *x509.CertPool, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	shown := c.certificate
 	return &shown, c.roots, nil
 }
@@ -88,6 +90,7 @@ func (c *Credentials) Trust(ca *CA) {
 func (c *Credentials) TrustOnly(ca *CA) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.roots = x509.NewCertPool()
 	c.roots.AddCert(ca.Certificate)
 }

@@ -61,10 +61,12 @@ func (fs *FaultyFS) do(kind, path string, change func() error) error {
 	if fault == Failed {
 		return fmt.Errorf("%s: %w", op, ErrInjected)
 	}
+
 	err := change()
 	if err == nil && fault == FailedButDone {
 		err = fmt.Errorf("%s: %w", op, ErrInjected)
 	}
+
 	return err
 }
 
@@ -78,8 +80,10 @@ func (fs *FaultyFS) file(kind, path string, open func() (vfs.File, error)) (vfs.
 		if f != nil {
 			f.Close()
 		}
+
 		return nil, err
 	}
+
 	return &faultyFile{File: f, fs: fs, path: path}, nil
 }
 
@@ -104,6 +108,7 @@ func (fs *FaultyFS) OpenDir(name string) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return &faultyFile{File: f, fs: fs, path: name + "/"}, nil
 }
 
@@ -147,6 +152,7 @@ func (f *faultyFile) Write(p []byte) (n int, err error) {
 		n, err = f.File.Write(p)
 		return err
 	})
+
 	return n, err
 }
 
@@ -156,6 +162,7 @@ func (f *faultyFile) WriteAt(p []byte, off int64) (n int, err error) {
 		n, err = f.File.WriteAt(p, off)
 		return err
 	})
+
 	return n, err
 }
 
@@ -171,6 +178,7 @@ func (f *faultyFile) SyncTo(length int64) (full bool, err error) {
 		full, err = f.File.SyncTo(length)
 		return err
 	})
+
 	return full, err
 }
 
@@ -188,6 +196,7 @@ func (fs HeldCompactions) Create(name string, category vfs.DiskWriteCategory) (v
 	if category == "pebble-compaction" {
 		<-fs.Proceed
 	}
+
 	return fs.FS.Create(name, category)
 }
 

@@ -30,11 +30,13 @@ func WriteLogs(logs []KeptLog) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var b bytes.Buffer
 	z := Must(gzip.NewWriterLevel(&b, gzip.BestCompression))
 	if _, err := z.Write(text); err != nil {
 		return nil, err
 	}
+
 	err = z.Close()
 	return b.Bytes(), err
 }
@@ -45,9 +47,11 @@ func ReadLogs(data []byte) (logs []KeptLog, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	text, err := io.ReadAll(z)
 	if err != nil {
 		return nil, err
 	}
+
 	return logs, cbor.Unmarshal(text, &logs)
 }

@@ -57,6 +57,7 @@ func New() *World {
 			{ID: "labour", Code: Labour, Types: types, Operated: true},
 		} {
 			authority := p.AddAuthority(g)
+
 			// Tests rely on these dates and serial numbers.
 			t := certs.Template{
 				CommonName:       g.ID,
@@ -73,6 +74,7 @@ func New() *World {
 			a.StatusCoverage.Since = Start - 40*day
 		}
 	}
+
 	w.NextNational(nil)
 	return w
 }

@@ -88,18 +88,22 @@ func Claim(disk vfs.FS, path string, want Identity) (*Dir, error) {
 	if err := store.MakeDir(disk, path); err != nil {
 		return nil, fmt.Errorf("creating the data directory: %w", err)
 	}
+
 	if disk == store.Disk {
 		if err := checkPrivate(path); err != nil {
 			return nil, err
 		}
 	}
+
 	d, err := open(disk, path, want)
 	if !errors.Is(err, fs.ErrNotExist) {
 		return d, err
 	}
+
 	if err := checkUnused(disk, path); err != nil {
 		return nil, err
 	}
+
 	want.Format = identityFormat
 	want.Version = 0
 	rand.Read(want.Incarnation[:])
@@ -107,6 +111,7 @@ func Claim(disk vfs.FS, path string, want Identity) (*Dir, error) {
 	if err := d.write(want); err != nil {
 		return nil, err
 	}
+
 	return d, store.SyncDir(disk, store.ParentDir(disk, path)) // the directory itself must survive a crash
 }
 
@@ -116,11 +121,13 @@ func checkUnused(disk vfs.FS, path string) error {
 	if err != nil {
 		return fmt.Errorf("listing the data directory: %w", err)
 	}
+
 	names = slices.DeleteFunc(names, func(n string) bool { return n == identityFile+".new" })
 	if len(names) > 0 {
 		return fmt.Errorf("%w: %s contains %s and %d more, but no %s; name an empty directory, or this node's",
 			ErrWrong, path, names[0], len(names)-1, identityFile)
 	}
+
 	return checkNotInterrupted(path, disk)
 }
 
@@ -132,6 +139,7 @@ func Load(disk vfs.FS, path string, want Identity) (*Dir, error) {
 			return nil, err
 		}
 	}
+
 	return d, err
 }
 
@@ -146,22 +154,26 @@ func readIdentity(disk vfs.FS, path string, newest uint64) (have Identity, _ err
 	if err != nil {
 		return have, fmt.Errorf("reading the identity of the data directory: %w", err)
 	}
+
 	// A later version may have members that the strict parser rejects. That parser also reports a missing format.
 	later := struct{ Format, ClusterVersion uint64 }{Format: identityFormat}
 	if json.Unmarshal(raw, &later) == nil {
 		if err := trust.CheckVersion(path, later.Format, identityFormat); err != nil {
 			return have, fmt.Errorf("%w: %v", ErrFormat, err)
 		}
+
 		if err := state.CheckVersion(later.ClusterVersion, newest); err != nil {
 			return have, fmt.Errorf("%s: %w", path, err)
 		}
 	}
+
 	if err := strictjson.Unmarshal(raw, &have); err != nil {
 		return have, fmt.Errorf(
 			"%w: %s in %s: %v; restore the file, or start this node with an empty directory under a new id",
 			ErrWrong, identityFile, path, err,
 		)
 	}
+
 	return have, nil
 }
 
@@ -170,9 +182,11 @@ func open(disk vfs.FS, path string, want Identity) (*Dir, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err := have.check(want, path); err != nil {
 		return nil, err
 	}
+
 	d := &Dir{disk: disk, path: path}
 	d.identity.Store(&have)
 	return d, nil
@@ -189,9 +203,11 @@ func checkNotInterrupted(dir string, disk vfs.FS) error {
 		} else if err != nil {
 			return fmt.Errorf("checking for an interrupted %s %s: %w", op.what, dir, err)
 		}
+
 		return fmt.Errorf("%w: a %s %s was interrupted; run it again, or move %s back, if it exists, and remove %s",
 			ErrWrong, op.what, dir, dir+op.before, dir+op.made)
 	}
+
 	return nil
 }
 
@@ -216,6 +232,7 @@ func (have Identity) check(want Identity, dir string) error {
 			remedy,
 		)
 	}
+
 	return nil
 }
 
@@ -226,6 +243,7 @@ func (d *Dir) Identity() Identity { return *d.identity.Load() }
 func (d *Dir) Change(f func(*Identity)) error {
 	d.changing.Lock()
 	defer d.changing.Unlock()
+
 	next := d.Identity()
 	f(&next)
 	return d.write(next)
@@ -236,6 +254,7 @@ func (d *Dir) RaiseVersion(version uint64) error {
 	if version <= max(1, d.Identity().Version) {
 		return nil
 	}
+
 	return d.Change(func(id *Identity) { id.Version = version })
 }
 
@@ -244,9 +263,11 @@ func (d *Dir) write(id Identity) error {
 	if err != nil {
 		return fmt.Errorf("writing the identity of the data directory: %w", err)
 	}
+
 	if err := store.WriteFile(d.disk, d.path, identityFile, append(raw, '\n')); err != nil {
 		return err
 	}
+
 	d.identity.Store(&id)
 	return nil
 }

@@ -22,9 +22,11 @@ func CheckPlace(path string) error {
 		if err != nil {
 			return fmt.Errorf("%w: %s is a link to nothing; mount its disk, or remove the link", ErrWrong, path)
 		}
+
 		if isMountPoint(target) {
 			return CheckPlace(target)
 		}
+
 		return fmt.Errorf(
 			"%w: %s is a link, which a restore would replace; set `dataDir: %s`, and move all files whose names start with %s beside that",
 			ErrWrong,
@@ -37,18 +39,22 @@ func CheckPlace(path string) error {
 	case isMountPoint(path):
 		return fmt.Errorf("%w: %s is a mount point, which a restore cannot rename; %s", ErrWrong, path, moveInto(path))
 	}
+
 	parent := filepath.Dir(path)
 	for _, err := os.Stat(parent); errors.Is(err, fs.ErrNotExist) &&
 		parent != filepath.Dir(parent); _, err = os.Stat(parent) {
 		parent = filepath.Dir(parent)
 	}
+
 	if isWritable(parent) {
 		return nil
 	}
+
 	home := filepath.Dir(path)
 	if home == parent { // such as /srv, which must keep its owner
 		home = path
 	}
+
 	return fmt.Errorf("%w: the audit log and a restore need room beside %s, but %s is not writable; %s",
 		ErrWrong, path, parent, moveInto(home))
 }
@@ -69,11 +75,14 @@ func Check(path string, want Identity) error {
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		return checkNotInterrupted(path, store.Disk)
 	}
+
 	if err := checkPrivate(path); err != nil {
 		return err
 	}
+
 	if _, err := open(store.Disk, path, want); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+
 	return checkUnused(store.Disk, path)
 }

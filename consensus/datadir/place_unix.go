@@ -17,6 +17,7 @@ func isMountPoint(dir string) bool {
 	if err != nil {
 		return false
 	}
+
 	// Only Linux's table shows a bind mount within one file system.
 	if table, err := os.ReadFile("/proc/self/mountinfo"); err == nil {
 		escaped := strings.NewReplacer(`\`, `\134`, " ", `\040`, "\t", `\011`, "\n", `\012`).Replace(dir)
@@ -25,8 +26,10 @@ func isMountPoint(dir string) bool {
 				return true
 			}
 		}
+
 		return false
 	}
+
 	var own, parent unix.Stat_t
 	return unix.Stat(dir, &own) == nil && unix.Stat(filepath.Dir(dir), &parent) == nil && own.Dev != parent.Dev
 }
@@ -37,5 +40,6 @@ func userName() string {
 	if u, err := user.Current(); err == nil {
 		return u.Username
 	}
+
 	return strconv.Itoa(os.Getuid())
 }

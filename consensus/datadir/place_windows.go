@@ -14,6 +14,7 @@ func isWritable(dir string) bool {
 	if err != nil {
 		return !os.IsPermission(err)
 	}
+
 	_ = os.Remove(probe) // an empty directory does no harm
 	return true
 }

@@ -13,8 +13,10 @@ func checkPrivate(dir string) error {
 	if err != nil {
 		return fmt.Errorf("checking the data directory: %w", err)
 	}
+
 	if mode := info.Mode().Perm(); mode&0o077 != 0 {
 		return fmt.Errorf("%w: %s can be read by others (mode %04o); run chmod 0700 %s", ErrWrong, dir, mode, dir)
 	}
+
 	return nil
 }

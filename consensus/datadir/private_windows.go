@@ -15,10 +15,12 @@ func checkPrivate(dir string) error {
 		defer d.Close()
 		err = osfile.CheckACL(d)
 	}
+
 	if errors.Is(err, osfile.ErrExposed) {
 		return fmt.Errorf("%w: %s: %w", ErrWrong, dir, err)
 	} else if err != nil {
 		return fmt.Errorf("checking the data directory: %w", err)
 	}
+
 	return nil
 }

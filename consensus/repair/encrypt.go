@@ -15,13 +15,16 @@ func WhileStopped(cfg replica.Config, f func() error) error {
 	if _, err := datadir.Load(cfg.Disk(), cfg.Dir, cfg.Identity()); err != nil {
 		return err
 	}
+
 	lock, err := store.Lock(cfg.Disk(), cfg.Store().Dir)
 	if inUse(err) {
 		return ErrRunning
 	}
+
 	if err != nil {
 		return err
 	}
+
 	return errors.Join(f(), lock.Close())
 }
 
@@ -31,9 +34,11 @@ func EncryptLog(cfg replica.Config, fromPlain bool) error {
 	if err != nil {
 		return err
 	}
+
 	if err = errors.Join(raftlog.Encrypted{Log: file, Keys: cfg.Storage}.Encrypt(fromPlain), file.Close()); err == nil {
 		_, err = raftlog.Compact(replica.LogFile(cfg.Dir))
 	}
+
 	return err
 }
 
@@ -44,5 +49,6 @@ func VerifyLog(cfg replica.Config) (cryptfs.KeyCounts, error) {
 		return nil, err
 	}
 	defer file.Close()
+
 	return raftlog.Encrypted{Log: file, Keys: cfg.Storage}.Verify()
 }

@@ -35,6 +35,7 @@ func Inspect(cfg replica.Config) (Inspection, error) {
 	if err := cfg.Fill(); err != nil {
 		return Inspection{}, err
 	}
+
 	return inspect(cfg, func([]raft.Server) error { return nil })
 }
 
@@ -45,25 +46,32 @@ func inspect(cfg replica.Config, then func([]raft.Server) error) (Inspection, er
 	if err != nil {
 		return found, err
 	}
+
 	if id := dir.Identity(); !id.Begun || !id.Admitted {
 		return found, fmt.Errorf("%w: the node of %s has never participated in its cluster", ErrRecover, cfg.Dir)
 	}
+
 	var logs *raftlog.Log
 	at, err := readState(cfg, replica.Describe)
 	if err == nil {
 		logs, err = raftlog.Open(replica.LogFile(cfg.Dir))
 	}
+
 	if inUse(err) {
 		return found, fmt.Errorf("%w: the node of %s is running; stop it first", ErrRecover, cfg.Dir)
 	}
+
 	if err != nil {
 		return found, fmt.Errorf("opening %s: %w", cfg.Dir, err)
 	}
+
 	defer logs.Close()
+
 	servers, err := found.read(raftlog.Encrypted{Log: logs, Keys: cfg.Storage}, at)
 	if err != nil {
 		return found, fmt.Errorf("reading the Raft log of %s: %w", cfg.Dir, err)
 	}
+
 	return found, then(servers)
 }
 
@@ -75,24 +83,29 @@ func (f *Inspection) read(logs raft.LogStore, at *raft.SnapshotMeta) (servers []
 		f.LastTerm = at.Term
 		servers = at.Configuration.Servers
 	}
+
 	first, last, err := replica.Bounds(logs)
 	if err != nil {
 		return nil, err
 	}
+
 	for i := last; i >= first && i > 0; i-- {
 		var l raft.Log
 		if err := logs.GetLog(i, &l); err != nil {
 			return nil, err
 		}
+
 		if i > f.LastIndex {
 			f.LastIndex = l.Index
 			f.LastTerm = l.Term
 		}
+
 		if l.Type == raft.LogConfiguration {
 			servers = raft.DecodeConfiguration(l.Data).Servers
 			break
 		}
 	}
+
 	slices.SortFunc(servers, func(a, b raft.Server) int { return cmp.Compare(a.ID, b.ID) })
 	for _, s := range servers {
 		f.Members = append(f.Members, Inspected{
@@ -101,5 +114,6 @@ func (f *Inspection) read(logs raft.LogStore, at *raft.SnapshotMeta) (servers []
 			Voter:   s.Suffrage == raft.Voter,
 		})
 	}
+
 	return servers, nil
 }

@@ -42,27 +42,33 @@ func Recover(ctx context.Context, cfg replica.Config, how RecoverOptions) (Inspe
 	if err := cfg.Fill(); err != nil {
 		return Inspection{}, err
 	}
+
 	if err := undoInterrupted(cfg.Disk(), cfg.Dir); err != nil {
 		return Inspection{}, fmt.Errorf("undoing an interrupted recovery: %w", err)
 	}
+
 	return inspect(cfg, func(servers []raft.Server) error {
 		err := cmp.Or(how.check(cfg.NodeID, replica.IDs(servers)), checkSilent(ctx, cfg.NodeID, servers, ErrRecover))
 		if err != nil {
 			return err
 		}
+
 		files := cfg.Disk()
 		before := cfg.Dir + datadir.BeforeRecover
 		copied := cfg
 		if _, err := files.Stat(before); err == nil {
 			return fmt.Errorf("%w: %s is left from an earlier recovery; move it away first", ErrRecover, before)
 		}
+
 		copied.Dir += datadir.Recovering
 		if err := recoverCopy(ctx, cfg.Dir, copied, how); err != nil {
 			return errors.Join(fmt.Errorf("recovering a copy of %s: %w", cfg.Dir, err), files.RemoveAll(copied.Dir))
 		}
+
 		if err := store.MoveDir(files, cfg.Dir, before); err != nil {
 			return err
 		}
+
 		return store.MoveDir(files, copied.Dir, cfg.Dir)
 	})
 }
@@ -73,6 +79,7 @@ func undoInterrupted(files vfs.FS, dir string) error {
 	if len(names) > 0 || (err != nil && !errors.Is(err, fs.ErrNotExist)) {
 		return err
 	}
+
 	for _, suffix := range []string{datadir.Recovering, datadir.BeforeRecover} {
 		if _, err := files.Stat(dir + suffix); errors.Is(err, fs.ErrNotExist) {
 			return nil
@@ -80,6 +87,7 @@ func undoInterrupted(files vfs.FS, dir string) error {
 			return err
 		}
 	}
+
 	return replaceDir(files, dir+datadir.BeforeRecover, dir)
 }
 
@@ -88,6 +96,7 @@ func replaceDir(files vfs.FS, from, to string) error {
 	if err := files.RemoveAll(to); err != nil {
 		return err
 	}
+
 	return store.MoveDir(files, from, to)
 }
 
@@ -111,6 +120,7 @@ func (how RecoverOptions) check(self string, ids []string) error {
 			ErrRecover, unnamed[0], strings.Join(others, ","),
 		)
 	}
+
 	return nil
 }
 
@@ -119,6 +129,7 @@ func (how RecoverOptions) check(self string, ids []string) error {
 func checkSilent(ctx context.Context, self string, servers []raft.Server, refusal error) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
+
 	running := make([]error, len(servers))
 	var dials sync.WaitGroup
 	for i, s := range servers {
@@ -126,6 +137,7 @@ func checkSilent(ctx context.Context, self string, servers []raft.Server, refusa
 			if string(s.ID) == self {
 				return
 			}
+
 			if conn, err := new(net.Dialer).DialContext(ctx, "tcp", string(s.Address)); err == nil {
 				_ = conn.Close()
 				running[i] = fmt.Errorf(
@@ -137,6 +149,7 @@ func checkSilent(ctx context.Context, self string, servers []raft.Server, refusa
 			}
 		})
 	}
+
 	dials.Wait()
 	return cmp.Or(running...)
 }
@@ -146,10 +159,12 @@ func recoverCopy(ctx context.Context, from string, cfg replica.Config, how Recov
 	if err := cfg.Disk().RemoveAll(cfg.Dir); err != nil {
 		return err
 	}
+
 	err := store.CopyDir(cfg.Disk(), from, cfg.Dir, func(name string) bool { return name == disk.ReserveFile })
 	if err != nil {
 		return err
 	}
+
 	self, _ := replica.Find(cfg.Servers(), cfg.NodeID)
 	alone := raft.Configuration{Servers: []raft.Server{self}}
 	_, offline := raft.NewInmemTransport(self.Address)
@@ -157,6 +172,7 @@ func recoverCopy(ctx context.Context, from string, cfg replica.Config, how Recov
 		if err := core.CheckLog(); err != nil {
 			return err
 		}
+
 		fsm := recoveryFSM{core.FSM(), func() error { return how.mark(cfg, core, alone) }}
 		err := cmp.Or(
 			raft.RecoverCluster(cfg.Raft(), fsm, core.Log(), core.Log(), core.Snapshots(), offline, alone),
@@ -165,6 +181,7 @@ func recoverCopy(ctx context.Context, from string, cfg replica.Config, how Recov
 		if err != nil {
 			return err
 		}
+
 		const unlimited = 1 << 30
 		auditor := audit.New(audit.Config{
 			View:   core.Store().View,
@@ -178,11 +195,13 @@ func recoverCopy(ctx context.Context, from string, cfg replica.Config, how Recov
 		if err := auditor.Check(ctx); err != nil {
 			return fmt.Errorf("the state does not verify: %w", err)
 		}
+
 		return nil
 	})
 	if err != nil {
 		return err
 	}
+
 	return trialRun(ctx, cfg, offline)
 }
 
@@ -194,12 +213,14 @@ func (how RecoverOptions) mark(cfg replica.Config, core *replica.Replica, alone 
 		b.Drop()
 		return err
 	}
+
 	why := fmt.Sprintf("its cluster permanently lost %s and was recovered from this node alone",
 		strings.Join(how.Lost, ", "))
 	if err := state.MarkRecovering(b, core.Source().View(), cfg.Now(), why, how.NoOtherProvince); err != nil {
 		b.Drop()
 		return err
 	}
+
 	return b.Commit()
 }
 
@@ -217,6 +238,7 @@ func (f recoveryFSM) Snapshot() (raft.FSMSnapshot, error) {
 	if err := f.replayed(); err != nil {
 		return nil, err
 	}
+
 	return f.FSM.Snapshot()
 }
 
@@ -225,27 +247,34 @@ func trialRun(ctx context.Context, cfg replica.Config, offline raft.Transport) e
 	if _, err := replica.Claim(cfg); err != nil {
 		return err
 	}
+
 	cfg.HeartbeatTimeout = 200 * time.Millisecond
 	cfg.ElectionTimeout = 200 * time.Millisecond
 	return withReplica(cfg, func(core *replica.Replica, _ *datadir.Dir) error {
 		if err := core.CheckLog(); err != nil {
 			return err
 		}
+
 		if err := core.Start(offline); err != nil {
 			return err
 		}
+
 		defer core.Supervisor().Drain(cfg.Timeout())
+
 		ctx, cancel := context.WithTimeout(ctx, time.Minute)
 		defer cancel()
+
 		select {
 		case <-core.Raft().LeaderCh():
 		case <-ctx.Done():
 			return ctx.Err()
 		}
+
 		err := core.Barrier(ctx)
 		if err == nil && core.Source().View().Recovering == nil {
 			err = errors.New("the state is not marked as recovering")
 		}
+
 		return err
 	})
 }

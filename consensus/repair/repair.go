@@ -49,6 +49,7 @@ func loadDir(cfg replica.Config) (*datadir.Dir, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%w: %s contains no node", ErrRecover, cfg.Dir)
 	}
+
 	return dir, err
 }
 
@@ -58,12 +59,14 @@ func withReplica(cfg replica.Config, f func(*replica.Replica, *datadir.Dir) erro
 	if err != nil {
 		return err
 	}
+
 	// the node's previous state is intact
 	cfg.Exit = func(code int) { panic(fmt.Sprintf("the disk failed, exit code %d", code)) }
 	core := replica.New(cfg)
 	if err = core.Open(dir); err == nil {
 		err = f(core, dir)
 	}
+
 	return errors.Join(err, core.Close(nil))
 }
 
@@ -73,6 +76,7 @@ func readState[T any](cfg replica.Config, f func(*store.Store) (T, error)) (v T,
 	if err != nil {
 		return v, err
 	}
+
 	v, err = f(s)
 	return v, errors.Join(err, s.Close())
 }
@@ -84,10 +88,12 @@ func markVersion(cfg replica.Config, dir *datadir.Dir, s *store.Store) error {
 		return err
 	}
 	defer v.Close()
+
 	version, err := state.ClusterVersion(v)
 	if err != nil {
 		return err
 	}
+
 	return errors.Join(dir.RaiseVersion(version), state.CheckVersion(version, cfg.NewestVersion()))
 }
 
@@ -97,13 +103,16 @@ func CompactLog(dir string) (sizes raftlog.Sizes, err error) {
 	if _, err := datadir.ReadIdentity(store.Disk, dir); err != nil {
 		return sizes, err
 	}
+
 	lock, err := store.Lock(store.Disk, filepath.Join(dir, "state"))
 	if err == nil {
 		sizes, err = raftlog.Compact(replica.LogFile(dir))
 		err = errors.Join(err, lock.Close())
 	}
+
 	if inUse(err) {
 		return sizes, fmt.Errorf("compacting the Raft log in %s: %w", dir, ErrRunning)
 	}
+
 	return sizes, replica.WithRemedy(err)
 }

@@ -52,12 +52,15 @@ func Restore(cfg replica.Config, file io.Reader, how RestoreOptions) (label back
 	if err := cfg.Fill(); err != nil {
 		return label, err
 	}
+
 	if label, file, err = backup.Open(file, cfg.Storage, how.FromPlain); err != nil {
 		return label, err
 	}
+
 	if err := how.checkLabel(cfg, label); err != nil {
 		return label, err
 	}
+
 	files := cfg.Disk()
 	fresh := cfg
 	fresh.Dir += datadir.Restoring
@@ -66,22 +69,27 @@ func Restore(cfg replica.Config, file io.Reader, how RestoreOptions) (label back
 		return label, err
 	}
 	defer unlock()
+
 	err = how.build(fresh, file, label)
 	existing, listErr := files.List(cfg.Dir)
 	if err == nil && !errors.Is(listErr, fs.ErrNotExist) {
 		err = listErr
 	}
+
 	if err == nil && len(existing) > 0 {
 		err = how.checkExisting(cfg, fresh, existing)
 	}
+
 	if err != nil {
 		return label, errors.Join(err, files.RemoveAll(fresh.Dir))
 	}
+
 	if len(existing) > 0 {
 		if err := replaceDir(files, cfg.Dir, cfg.Dir+datadir.BeforeRestore); err != nil {
 			return label, fmt.Errorf("restoring a backup: %w", err)
 		}
 	}
+
 	return label, replaceDir(files, fresh.Dir, cfg.Dir)
 }
 
@@ -90,12 +98,14 @@ func lockBeside(files vfs.FS, dir string) (unlock func(), _ error) {
 	if err := files.MkdirAll(files.PathDir(dir), 0o700); err != nil {
 		return nil, err
 	}
+
 	lock, err := files.Lock(dir + ".lock")
 	if inUse(err) {
 		return nil, fmt.Errorf("%w: another restore of %s is running", ErrRestore, dir)
 	} else if err != nil {
 		return nil, err
 	}
+
 	return func() {
 		_ = files.Remove(dir + ".lock")
 		_ = lock.Close()
@@ -118,6 +128,7 @@ func (how RestoreOptions) checkLabel(cfg replica.Config, l backup.Label) error {
 			cfg.ClusterID().Short(),
 		)
 	}
+
 	return nil
 }
 
@@ -127,31 +138,39 @@ func (how RestoreOptions) build(cfg replica.Config, file io.Reader, label backup
 	if err := cfg.Disk().RemoveAll(cfg.Dir); err != nil {
 		return err
 	}
+
 	dir, err := datadir.Claim(cfg.Disk(), cfg.Dir, cfg.Identity())
 	if err != nil {
 		return err
 	}
+
 	s, err := backup.Unpack(file, label, cfg.Store())
 	if err != nil {
 		return err
 	}
+
 	var origin trust.Digest
 	if err = markVersion(cfg, dir, s); err == nil {
 		err = how.mark(cfg, s, label)
 	}
+
 	if err == nil {
 		origin, err = how.origin(s, label)
 	}
+
 	if err := errors.Join(err, s.Close()); err != nil {
 		return err
 	}
+
 	log, err := replica.OpenLog(cfg)
 	if err == nil {
 		err = errors.Join(log.RaiseTerm(label.Term), log.Close())
 	}
+
 	if err != nil {
 		return fmt.Errorf("creating the Raft log of the restored state: %w", err)
 	}
+
 	// Restored nodes admit each other like the founders of a new cluster.
 	return dir.Change(func(id *datadir.Identity) {
 		id.Begun = true
@@ -166,9 +185,11 @@ func (how RestoreOptions) origin(s *store.Store, label backup.Label) (trust.Dige
 	if err != nil {
 		return trust.Digest{}, err
 	}
+
 	servers := slices.SortedFunc(slices.Values(at.Configuration.Servers), func(a, b raft.Server) int {
 		return cmp.Compare(a.ID, b.ID)
 	})
+
 	return sm3.Sum(fmt.Appendln(nil, label.Term, label.Index, label.Made, servers, how.NoOtherProvince)), nil
 }
 
@@ -178,23 +199,28 @@ func (how RestoreOptions) mark(cfg replica.Config, s *store.Store, label backup.
 	if at == nil {
 		return cmp.Or(err, fmt.Errorf("%w: it contains no entry", backup.ErrInvalid))
 	}
+
 	view, err := backup.LoadView(s, cfg.Own)
 	if err != nil {
 		return fmt.Errorf("%w: %v; restore it with the version of hutong that wrote it", backup.ErrInvalid, err)
 	}
+
 	next, gone, err := replaceMembers(at.Configuration, how.Members)
 	if err := cmp.Or(err, how.checkSelf(cfg, next.Servers)); err != nil {
 		return err
 	}
+
 	_, unknown := replica.Find(at.Configuration.Servers, cfg.NodeID)
 	if unknown != nil && how.CheckNewNode != nil && !how.NoOtherProvince {
 		if err := how.CheckNewNode(view); err != nil {
 			return fmt.Errorf("%w: %w", ErrRestore, err)
 		}
 	}
+
 	if err := how.checkOmitted(cfg.NodeID, at.Configuration.Servers, next.Servers); err != nil {
 		return err
 	}
+
 	b := s.NewBatch()
 	replica.SetMembers(b, label.Index, raft.EncodeConfiguration(next))
 	err = state.MarkRecovering(
@@ -215,9 +241,11 @@ func (how RestoreOptions) mark(cfg replica.Config, s *store.Store, label backup.
 		b.Drop()
 		return err
 	}
+
 	if err := b.Commit(); err != nil {
 		return err
 	}
+
 	return s.Sync()
 }
 
@@ -241,6 +269,7 @@ func (how RestoreOptions) checkSelf(cfg replica.Config, servers []raft.Server) e
 			want,
 		)
 	}
+
 	return fmt.Errorf("%w: it has %s at %s, the configuration at %s; if nodes have moved, %s",
 		ErrRestore, self.ID, self.Address, want, remedy)
 }
@@ -256,9 +285,11 @@ func (how RestoreOptions) checkOmitted(self string, old, next []raft.Server) err
 			strings.Join(omitted, ", "),
 		)
 	}
+
 	left := slices.DeleteFunc(slices.Clone(old), func(s raft.Server) bool {
 		return slices.ContainsFunc(next, func(n raft.Server) bool { return n.ID == s.ID || n.Address == s.Address })
 	})
+
 	return checkSilent(context.Background(), self, left, ErrRestore)
 }
 
@@ -270,27 +301,33 @@ func replaceMembers(
 	if len(given) == 0 {
 		return old, nil, nil
 	}
+
 	for _, m := range given {
 		s := m.Server()
 		if was, err := replica.Find(old.Servers, m.ID); err == nil {
 			s.Suffrage = was.Suffrage
 			s.Address = cmp.Or(s.Address, was.Address)
 		}
+
 		if s.Address == "" {
 			return next, nil, fmt.Errorf("%w: it does not know %s; give its address: %s=HOST:PORT",
 				ErrRestore, m.ID, m.ID)
 		}
+
 		for _, other := range next.Servers {
 			if other.ID == s.ID || other.Address == s.Address {
 				return next, nil, fmt.Errorf("%w: the members %s at %s and %s at %s share an id or an address",
 					ErrRestore, other.ID, other.Address, s.ID, s.Address)
 			}
 		}
+
 		next.Servers = append(next.Servers, s)
 	}
+
 	if len(replica.Voters(next.Servers)) == 0 {
 		return next, nil, fmt.Errorf("%w: none of the members has a vote", ErrRestore)
 	}
+
 	return next, replica.Without(replica.IDs(old.Servers), replica.IDs(next.Servers)...), nil
 }
 
@@ -302,6 +339,7 @@ func checkNotRemoved(v store.Reader, ids []string) error {
 			return fmt.Errorf("%w: %s had been removed from the cluster, and its id cannot be reused", ErrRestore, m.ID)
 		}
 	}
+
 	return err
 }
 
@@ -312,6 +350,7 @@ func (how RestoreOptions) checkExisting(cfg, fresh replica.Config, names []strin
 	if err != nil && (!how.Force || errors.Is(err, datadir.ErrFormat)) {
 		return err
 	}
+
 	if err == nil && !dir.Identity().Origin.IsZero() && !dir.Identity().Admitted {
 		before := cfg.Dir + datadir.BeforeRestore // has the last data that this node really had
 		if _, err := cfg.Disk().Stat(before); err == nil {
@@ -319,9 +358,11 @@ func (how RestoreOptions) checkExisting(cfg, fresh replica.Config, names []strin
 				ErrRestore, cfg.Dir, before)
 		}
 	}
+
 	if !slices.Contains(names, "state") {
 		return nil
 	}
+
 	view := func(s *store.Store) (*registry.View, error) { return backup.LoadView(s, cfg.Own) }
 	current, err := readState(cfg, view)
 	switch {
@@ -332,13 +373,16 @@ func (how RestoreOptions) checkExisting(cfg, fresh replica.Config, names []strin
 	case err != nil:
 		return fmt.Errorf("%w: the state in %s cannot be read; --force moves it away: %w", ErrRestore, cfg.Dir, err)
 	}
+
 	restored, err := readState(fresh, view)
 	if err != nil {
 		return err
 	}
+
 	if why := rollback(current, restored); why != "" && !how.Force {
 		return fmt.Errorf("%w: %s; --force restores it anyway", ErrRestore, why)
 	}
+
 	return nil
 }
 
@@ -347,6 +391,7 @@ func rollback(current, next *registry.View) string {
 	if current.National != nil && (next.National == nil || next.National.Sequence < current.National.Sequence) {
 		return fmt.Sprintf("it would lower the national list below %d", current.National.Sequence)
 	}
+
 	for _, code := range current.Codes() {
 		c := current.Provinces[code]
 		n := cmp.Or(next.Provinces[code], &registry.Province{})
@@ -363,5 +408,6 @@ func rollback(current, next *registry.View) string {
 			return fmt.Sprintf("it would drop leaves of the log of %s from %d on", code, n.Log.Size)
 		}
 	}
+
 	return ""
 }

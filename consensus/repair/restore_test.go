@@ -38,8 +38,10 @@ func TestRestoredMembers(t *testing.T) {
 			if !errors.Is(err, ErrRestore) {
 				t.Errorf("%s: replaceMembers() = %v, want ErrRestore", test.name, err)
 			}
+
 			continue
 		}
+
 		if err != nil || !slices.Equal(next.Servers, test.want) || !slices.Equal(gone, test.gone) {
 			t.Errorf("%s: replaceMembers() = %v, gone %v, %v; want %v, gone %v",
 				test.name, next.Servers, gone, err, test.want, test.gone)

@@ -49,22 +49,27 @@ func Resync(ctx context.Context, cfg replica.Config, from string) (Resynced, err
 	if err := cfg.Fill(); err != nil {
 		return done, err
 	}
+
 	err := withReplica(cfg, func(core *replica.Replica, dir *datadir.Dir) error {
 		core.Supervisor().Drain(cfg.Timeout()) // the node must not serve the others
 		at, err := replica.Describe(core.Store())
 		if err != nil {
 			return err
 		}
+
 		servers, err := new(Inspection).read(core.Log(), at)
 		if err != nil {
 			return err
 		}
+
 		defer ServeState(core, cfg.Logger)() // a port sends only the kinds of calls that are registered
+
 		network := members.OpenPeers(core, members.PeersConfig{Config: cfg, Data: dir, Offline: servers})
 		if _, err := network.Listen(); err != nil {
 			return err
 		}
 		defer network.Disconnect()
+
 		if from == "" {
 			if done.From, err = findMajority(ctx, core.Agreement(), cfg.NodeID, replica.Voters(servers)); err != nil {
 				return err
@@ -72,19 +77,24 @@ func Resync(ctx context.Context, cfg replica.Config, from string) (Resynced, err
 		} else if from == cfg.NodeID || !slices.Contains(replica.IDs(network.Servers()), from) {
 			return fmt.Errorf("%w: %.100q is not another node of its cluster", ErrResync, from)
 		}
+
 		if done.From != "" {
 			if err := fetchState(ctx, core, done.From); err != nil {
 				return fmt.Errorf("copying the state of %s: %w", done.From, err)
 			}
 		}
+
 		if err := markVersion(cfg, dir, core.Store()); err != nil {
 			return err
 		}
+
 		if done.Entry, _, err = core.Store().Applied(); err != nil {
 			return err
 		}
+
 		return dir.Change(func(id *datadir.Identity) { id.Diverged = "" })
 	})
+
 	return done, err
 }
 
@@ -95,31 +105,38 @@ func findMajority(ctx context.Context, a *replica.Agreement, self string, voters
 	if err != nil {
 		return "", err
 	}
+
 	var responses map[string]state.Decided
 	for _, common := range []uint64{own.Index, replica.Latest} {
 		responses = a.Poll(ctx, voters, state.Decided{Index: common})
 		for _, r := range responses {
 			common = min(common, r.Index)
 		}
+
 		if own, err = a.DecidedAt(common); err != nil {
 			return "", err
 		}
+
 		sides := map[state.Decided][]string{}
 		for id, r := range a.Poll(ctx, voters, state.Decided{Index: common}) {
 			sides[r] = append(sides[r], id)
 		}
+
 		if slices.Contains(voters, self) {
 			sides[own] = append(sides[own], self)
 		}
+
 		if len(sides[own]) >= replica.Majority(voters) {
 			return "", nil
 		}
+
 		for _, ids := range sides {
 			if len(ids) >= replica.Majority(voters) {
 				return slices.Min(ids), nil
 			}
 		}
 	}
+
 	return "", fmt.Errorf(
 		"%w: %d of %d voters respond, and no majority agrees; choose the node whose state is right with --from",
 		ErrResync, len(responses), len(voters),
@@ -134,31 +151,39 @@ func fetchState(ctx context.Context, core *replica.Replica, from string) error {
 		if err == nil {
 			_, err = in.Write(r.Piece)
 		}
+
 		if err != nil {
 			in.Drop()
 			return err
 		}
+
 		more = len(r.Piece) == statePiece
 	}
+
 	h, err := in.Finish()
 	if err != nil {
 		return err
 	}
+
 	first, err := core.Log().FirstIndex()
 	if err == nil && first > h.Index+1 {
 		err = fmt.Errorf("%w: that node is at entry %d, and the local Raft log begins with %d",
 			ErrResync, h.Index, first)
 	}
+
 	if err == nil {
 		err = core.Log().RaiseTerm(h.Term)
 	}
+
 	if err != nil {
 		in.Drop()
 		return err
 	}
+
 	if err := core.Store().Install(in); err != nil {
 		return err
 	}
+
 	return core.CheckLog()
 }
 
@@ -184,12 +209,14 @@ type stateSender struct {
 func (s *stateSender) serve(_ context.Context, from string, q stateRequest) (stateResponse, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if q.Offset == 0 {
 		s.releaseLocked()
 		c, err := s.store.Checkpoint()
 		if err != nil {
 			return stateResponse{}, s.supervisor.CheckDisk(err)
 		}
+
 		s.log.Info("sending the state to a node that diverged",
 			"member", from, "applied", c.Header().Index, "bytes", c.Header().Size)
 		s.to = from
@@ -197,10 +224,12 @@ func (s *stateSender) serve(_ context.Context, from string, q stateRequest) (sta
 		s.archive = c.Reader()
 		s.idle = time.AfterFunc(stateIdle, s.release)
 	}
+
 	if s.archive == nil || s.to != from || s.offset != q.Offset {
 		return stateResponse{}, trust.Refuse(trust.Incomplete, "no transfer to %s is at byte %d; start again",
 			from, q.Offset)
 	}
+
 	s.idle.Reset(stateIdle)
 	piece := make([]byte, statePiece)
 	n, err := io.ReadFull(s.archive, piece)
@@ -209,6 +238,7 @@ func (s *stateSender) serve(_ context.Context, from string, q stateRequest) (sta
 		s.releaseLocked()
 		err = nil
 	}
+
 	return stateResponse{Piece: piece[:n]}, err
 }
 

@@ -23,6 +23,7 @@ func (r *Registry) AcceptNational(ctx context.Context, chain [][]byte) error {
 			return fmt.Errorf("accepting a national list: %w", err)
 		}
 	}
+
 	return nil
 }
 
@@ -31,6 +32,7 @@ func (r *Registry) AcceptUpdate(ctx context.Context, u registry.Update) error {
 	if _, err := r.verifier.AcceptUpdate(ctx, accept.UpdateOf(u)); err != nil {
 		return fmt.Errorf("accepting an update of %s: %w", u.Province, err)
 	}
+
 	return nil
 }
 
@@ -39,6 +41,7 @@ func (r *Registry) StageLeaves(ctx context.Context, u registry.Update) error {
 	if _, err := r.verifier.StageLeaves(ctx, accept.Leaves(accept.UpdateOf(u))); err != nil {
 		return fmt.Errorf("staging leaves of %s: %w", u.Province, err)
 	}
+
 	return nil
 }
 
@@ -47,6 +50,7 @@ func (r *Registry) AcceptProof(ctx context.Context, proof evidence.Proof) error 
 	if _, err := r.verifier.AcceptProof(ctx, proof); err != nil {
 		return fmt.Errorf("accepting a proof against %s: %w", proof.Province, err)
 	}
+
 	return nil
 }
 
@@ -57,6 +61,7 @@ func (r *Registry) ImportTruncated(ctx context.Context, code trust.Province, eve
 	if err := r.importTruncated(ctx, code, events); err != nil {
 		return fmt.Errorf("importing the truncated events of %s: %w", code, err)
 	}
+
 	return nil
 }
 
@@ -65,22 +70,26 @@ func (r *Registry) importTruncated(ctx context.Context, code trust.Province, eve
 	if err != nil {
 		return err
 	}
+
 	unlock, err := r.verifier.Lock(ctx, code)
 	if err != nil {
 		return err
 	}
 	defer unlock()
+
 	tx := r.ReadTx()
 	stored, err := report.Stored(tx.Store())
 	tx.Close()
 	if stored || err != nil {
 		return err
 	}
+
 	reply, err := r.write((*store.Batch).CommitDurably, func(b *store.Batch, index uint64) (state.Reply, error) {
 		return r.machine.Report(b, index, term, report)
 	})
 	if err != nil {
 		return err
 	}
+
 	return reply.Err()
 }

@@ -43,6 +43,7 @@ func (c *Config) fill() {
 	if c.Clock == nil {
 		c.Clock = time.Now
 	}
+
 	if c.Exit == nil {
 		c.Exit = os.Exit
 	}
@@ -80,6 +81,7 @@ func (c Config) checkNoNode() error {
 	case have.Node == "":
 		return fmt.Errorf("%w: %s is a part of a mirror's folder; name the folder above it", datadir.ErrWrong, c.Dir)
 	}
+
 	return fmt.Errorf("%w: %s belongs to node %q of %s, want the folder of a mirror",
 		datadir.ErrWrong, c.Dir, have.Node, have.Province)
 }

@@ -50,6 +50,7 @@ func (r *Registry) Health() Health {
 	if r.full.Load() {
 		h.Disk = "the disk is nearly full, so the mirror stores no new data"
 	}
+
 	return h
 }
 
@@ -58,6 +59,7 @@ func (r *Registry) Health() Health {
 func (r *Registry) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer context.AfterFunc(r.running, cancel)()
+
 	var auditing sync.WaitGroup
 	auditing.Go(func() { r.audit(ctx) })
 	for recorded := r.View().Applied; ctx.Err() == nil; {
@@ -70,11 +72,13 @@ func (r *Registry) Run(ctx context.Context) error {
 			}
 		}
 	}
+
 	cancel()
 	auditing.Wait()
 	if err := context.Cause(r.running); !errors.Is(err, state.ErrClosed) {
 		return err
 	}
+
 	return nil
 }
 
@@ -99,9 +103,11 @@ func (r *Registry) audit(ctx context.Context) {
 func (r *Registry) recordChecksums() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if r.prepare() != nil {
 		return
 	}
+
 	if err := r.store.Load().Sync(); err != nil && !disk.IsFull(err) {
 		r.stop(err)
 	}
@@ -113,6 +119,7 @@ func (r *Registry) free() uint64 {
 	if err != nil {
 		return math.MaxUint64
 	}
+
 	return usage.AvailBytes
 }
 
@@ -123,16 +130,20 @@ func (r *Registry) checkRoom() error {
 	if free < want {
 		want = min(want, leastRoom+r.store.Load().Size().DiskBytes)
 	}
+
 	if free >= want {
 		if r.full.Swap(false) {
 			r.cfg.Logger.Info("the disk has room again")
 		}
+
 		return nil
 	}
+
 	if !r.full.Swap(true) {
 		r.cfg.Logger.Error("the disk is nearly full: the mirror stores no new data, and its answers become stale",
 			"free", free, "want", want)
 	}
+
 	return fmt.Errorf("%w: %d MiB are free, want %d", ErrFull, free>>20, want>>20)
 }
 
@@ -142,6 +153,7 @@ func withRemedy(err error) error {
 	if stop, ok := err.(*replica.StopError); ok {
 		stop.Remedy = remedies[stop.Code]
 	}
+
 	return err
 }
 
@@ -150,6 +162,7 @@ func stopError(err error) *replica.StopError {
 	if stop, ok := withRemedy(err).(*replica.StopError); ok {
 		return stop
 	}
+
 	return &replica.StopError{Code: replica.ExitStorage, Err: err, Remedy: remedies[replica.ExitStorage]}
 }
 

@@ -54,6 +54,7 @@ func Open(cfg Config) (*Registry, error) {
 			"opening the mirror's registry: the folder or the digest of the first national list is missing",
 		)
 	}
+
 	r := assemble(cfg)
 	r.mu.Lock()
 	err := r.open()
@@ -62,6 +63,7 @@ func Open(cfg Config) (*Registry, error) {
 		r.Close()
 		return nil, fmt.Errorf("opening the mirror's registry: %w", withRemedy(err))
 	}
+
 	return r, nil
 }
 
@@ -76,6 +78,7 @@ func Read(dir string, cfg Config) (*Registry, error) {
 		r.Close()
 		return nil, fmt.Errorf("reading the mirror's folder %s: %w", dir, withRemedy(err))
 	}
+
 	return r, nil
 }
 
@@ -95,17 +98,21 @@ func (r *Registry) read() error {
 	if err := r.cfg.checkNoNode(); err != nil {
 		return err
 	}
+
 	want := r.cfg.identity()
 	if want.Pin.IsZero() {
 		have, err := datadir.ReadIdentity(r.cfg.FS, r.cfg.path())
 		if err != nil {
 			return err
 		}
+
 		want.Pin = have.Pin
 	}
+
 	if _, err := datadir.Load(r.cfg.FS, r.cfg.path(), want); err != nil {
 		return err
 	}
+
 	return r.load(store.OpenReadOnly(r.cfg.store()))
 }
 
@@ -113,12 +120,15 @@ func (r *Registry) open() error {
 	if err := r.cfg.checkNoNode(); err != nil {
 		return err
 	}
+
 	if _, err := datadir.Claim(r.cfg.FS, r.cfg.path(), r.cfg.identity()); err != nil {
 		if errors.Is(err, datadir.ErrWrong) && r.correctPin() {
 			return nil
 		}
+
 		return err
 	}
+
 	if free := r.free(); free < mostRoom { // opening for writes may need much of it
 		r.access = awaitRoom
 		c := r.cfg.store()
@@ -129,6 +139,7 @@ func (r *Registry) open() error {
 			return err
 		}
 	}
+
 	return r.openWritable()
 }
 
@@ -139,6 +150,7 @@ func (r *Registry) correctPin() bool {
 	if err != nil {
 		return false
 	}
+
 	old := r.cfg.identity()
 	old.Pin = have.Pin
 	dir, err := datadir.Load(r.cfg.FS, r.cfg.path(), old)
@@ -146,6 +158,7 @@ func (r *Registry) correctPin() bool {
 	if err != nil || r.openWritable() != nil || r.machine.View().National != nil {
 		return false
 	}
+
 	return dir.Change(func(id *datadir.Identity) { id.Pin = r.cfg.Pin }) == nil
 }
 
@@ -154,15 +167,18 @@ func (r *Registry) openWritable() error {
 	c := r.cfg.store()
 	c.Fatal = r.diskFailed
 	c.Damaged = r.diskFailedLater
+
 	// Pebble retries flushes and compactions; on a full disk that would exhaust the memory
 	c.Background = func(err error) {
 		if disk.IsFull(err) {
 			r.diskFailedLater(err)
 		}
 	}
+
 	if err := r.load(store.Open(c)); err != nil {
 		return err
 	}
+
 	r.access = writable
 	return nil
 }
@@ -172,17 +188,21 @@ func (r *Registry) load(s *store.Store, err error) error {
 	if err != nil {
 		return err
 	}
+
 	if old := r.store.Swap(s); old != nil {
 		defer old.Close() // read-only; open read transactions keep it
 	}
+
 	v, err := s.View()
 	if err != nil {
 		return err
 	}
 	defer v.Close()
+
 	if r.machine, err = state.Load("", v); err != nil {
 		return err
 	}
+
 	return r.publish()
 }
 
@@ -192,12 +212,14 @@ func (r *Registry) publish() error {
 	if err != nil {
 		return err
 	}
+
 	view := r.machine.View()
 	view.Reads = r.cfg.Reads
 	view.Newest = min(view.Newest, newestHead(view))
 	if err := r.readings.Publish(view, v); err != nil {
 		r.cfg.Logger.Error("an old view of the state was not closed", "error", err)
 	}
+
 	return nil
 }
 
@@ -206,6 +228,7 @@ func (r *Registry) show(v *registry.View) (own, published *registry.View) {
 	if r.running.Err() != nil {
 		v = registry.New(registry.View{})
 	}
+
 	return v, v
 }
 
@@ -217,6 +240,7 @@ func newestHead(v *registry.View) (newest trust.Time) {
 			newest = max(newest, p.Head.Issued)
 		}
 	}
+
 	return newest
 }
 
@@ -234,5 +258,6 @@ func (r *Registry) shutDown() error {
 	if s != nil {
 		err = errors.Join(err, s.Close())
 	}
+
 	return err
 }

@@ -30,16 +30,19 @@ func (p proposer) Write(ctx context.Context, verify func(*state.ReadTx) (any, er
 		if err := cmp.Or(context.Cause(p.r.running), ctx.Err()); err != nil {
 			return state.Reply{}, err
 		}
+
 		tx := p.r.ReadTx()
 		command, err := verify(tx)
 		tx.Close()
 		if err != nil || command == nil {
 			return state.Reply{}, err
 		}
+
 		if reply, err := p.r.apply(command); err != nil || reply.Outcome != state.Stale {
 			return reply, cmp.Or(err, reply.Err())
 		}
 	}
+
 	return state.Reply{}, fmt.Errorf("%w: the state changed %d times", state.ErrBusy, maxAttempts)
 }
 
@@ -53,11 +56,13 @@ func (r *Registry) apply(command any) (state.Reply, error) {
 	if err != nil {
 		return state.Reply{}, err
 	}
+
 	commit := (*store.Batch).CommitDurably
 	switch command.(type) {
 	case *state.StageLeaves, *state.MarkLeaves: // no verdict depends on them before the next durable commit
 		commit = (*store.Batch).Commit
 	}
+
 	return r.write(commit, func(b *store.Batch, index uint64) (state.Reply, error) {
 		return r.machine.Apply(b, index, term, data)
 	})
@@ -71,9 +76,11 @@ func (r *Registry) write(
 ) (state.Reply, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if err := r.prepare(); err != nil {
 		return state.Reply{}, err
 	}
+
 	b := r.store.Load().NewBatch()
 	reply, err := change(b, r.machine.AppliedIndex()+1)
 	if err != nil {
@@ -81,9 +88,11 @@ func (r *Registry) write(
 	} else if err = commit(b); err == nil {
 		err = r.publish()
 	}
+
 	if err != nil {
 		return state.Reply{}, r.stop(err)
 	}
+
 	return reply, nil
 }
 
@@ -92,14 +101,18 @@ func (r *Registry) prepare() error {
 	if err := context.Cause(r.running); err != nil {
 		return err
 	}
+
 	if r.access == readOnly {
 		return ErrReadOnly
 	}
+
 	if err := cmp.Or(replica.Outdated(r.View()), r.checkRoom()); err != nil || r.access == writable {
 		return err
 	}
+
 	if err := r.openWritable(); err != nil {
 		return r.stop(err)
 	}
+
 	return nil
 }

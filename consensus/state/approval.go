@@ -42,6 +42,7 @@ func Unapproved(r store.Reader, authority string, now trust.Time) (int, error) {
 	if _, err := loadOptional(r, unapprovedKey(authority), &count); err != nil || count.Day != dayOf(now) {
 		return 0, err
 	}
+
 	return count.Events, nil
 }
 
@@ -58,6 +59,7 @@ func (p *province) checkOfficers(
 		if err != nil {
 			continue
 		}
+
 		switch proposal, events, err := ProposalOf(b, s.Authority, id); {
 		case err != nil:
 			return nil, err
@@ -68,11 +70,13 @@ func (p *province) checkOfficers(
 			}, p.checkApproved(b, s, proposal, events)
 		}
 	}
+
 	limit := int(p.list.ApprovalAbove)
 	// no officer speaks for a reserved name, such as statuslog.DisputeAuthority
 	if limit == 0 || strings.HasPrefix(s.Authority, " ") {
 		return func(Receipt) {}, nil
 	}
+
 	changes := slices.DeleteFunc(slices.Clone(s.Events), func(e statuslog.Event) bool {
 		return e.Kind == statuslog.KindIssuance
 	})
@@ -82,9 +86,11 @@ func (p *province) checkOfficers(
 			"a final status, a correction, an expiry date, a certificate or a seal needs a second officer; propose the change in the console",
 		)
 	}
+
 	if err := p.checkNoVoidFinal(b, s.Authority, changes); err != nil {
 		return nil, err
 	}
+
 	before, err := Unapproved(b, s.Authority, now)
 	count := dayCount{Day: dayOf(now), Events: before + len(changes)}
 	if err == nil && count.Events > limit {
@@ -94,6 +100,7 @@ func (p *province) checkOfficers(
 			limit, before,
 		)
 	}
+
 	return func(Receipt) { b.Set(unapprovedKey(s.Authority), encode(count)) }, err
 }
 
@@ -107,12 +114,14 @@ func (p *province) checkNoVoidFinal(b *store.Batch, authority string, events []s
 	if len(notCounting) == 0 && p.log.truncated == 0 {
 		return nil
 	}
+
 	hidden := func(position uint64) bool { return !notCounting.Why(position).Voids() }
 	for _, e := range events {
 		void, err := truncatedAbout(b, p.code, authority, e.Kind, e.Subject)
 		if err != nil {
 			return err
 		}
+
 		found := slices.ContainsFunc(void, VoidFinal)
 		examined := 0
 		lower, upper := store.AuthorityEvents(p.code, uint8(e.Kind), e.Subject, authority)
@@ -123,11 +132,13 @@ func (p *province) checkNoVoidFinal(b *store.Batch, authority string, events []s
 			if err == nil && (found || examined > maxExamined) { // no valid event decides so long a history
 				return errEnough
 			}
+
 			return err
 		})
 		if err != nil && err != errEnough {
 			return err
 		}
+
 		if found {
 			return trust.Refuse(
 				ApprovalRequired,
@@ -135,6 +146,7 @@ func (p *province) checkNoVoidFinal(b *store.Batch, authority string, events []s
 			)
 		}
 	}
+
 	return nil
 }
 
@@ -148,6 +160,7 @@ func (p *province) checkApproved(
 	if stage := proposal.StatusAt(s.Time); stage != ProposalApproved {
 		return trust.Refuse(Conflict, "the proposal is %s", stage)
 	}
+
 	same := func(proposed, signed statuslog.Event) bool {
 		proposed.Effective = cmp.Or(proposed.Effective, s.Time)
 		return bytes.Equal(canon(nil).event(&proposed), canon(nil).event(&signed))
@@ -155,10 +168,12 @@ func (p *province) checkApproved(
 	if !slices.EqualFunc(events, s.Events, same) { // if the leader has merged several requests, it now tries each alone
 		return trust.Refuse(trust.KeyReused, "the idempotency key belongs to a proposal with other events")
 	}
+
 	history, err := p.historyOf(b, s.Authority, events)
 	if err != nil || history == proposal.History {
 		return err
 	}
+
 	proposal.moveTo(b, s.Authority, ProposalOutdated)
 	return trust.Refuse(
 		Conflict,
@@ -177,6 +192,7 @@ func (p *province) historyOf(b *store.Batch, authority string, events []statuslo
 			if !ok || last.Subject != e.Subject || last.Authority != authority {
 				return err
 			}
+
 			text = text.number(last.Number).number(uint64(last.Ref.Index)).event(&last.Event)
 			return errEnough
 		})
@@ -184,5 +200,6 @@ func (p *province) historyOf(b *store.Batch, authority string, events []statuslo
 			return trust.Digest{}, err
 		}
 	}
+
 	return sm3.Sum(text), nil
 }

@@ -26,6 +26,7 @@ func LogOf(v store.Reader, p trust.Province) (l Log, ok bool, err error) {
 	if found, err := loadOptional(v, store.ProvinceKey(p), &r); err != nil || !found {
 		return Log{Tree: statuslog.NewTree()}, false, fault(err)
 	}
+
 	l = Log{Epoch: r.Epoch, StagedList: r.StagedList, db: logStore{p}}
 	l.Tree, l.Staged, err = r.trees()
 	return l, err == nil, fault(err)
@@ -41,17 +42,21 @@ func CheckStored(v store.Reader, p trust.Province, index uint64, raw []byte) (*s
 	if err != nil {
 		return nil, false, fault(err)
 	}
+
 	if leaf.Position < index {
 		return nil, false, fmt.Errorf("the leaf says position %d, want at least %d", leaf.Position, index)
 	}
+
 	var k leafMetadata
 	if err := loadInto(v, store.LeafMetadataKey(p, index), &k); err != nil {
 		return nil, false, fmt.Errorf("reading its metadata: %w", err)
 	}
+
 	if k != metadataOf(s, leaf.Position, k.Verified) {
 		return nil, false, fmt.Errorf("its metadata says batch %d of %s, the leaf has %d of %s",
 			k.Number, k.Authority, s.Number, s.Authority)
 	}
+
 	check := func(what string, n int, key, want []byte) {
 		same := false
 		if err == nil {
@@ -60,10 +65,12 @@ func CheckStored(v store.Reader, p trust.Province, index uint64, raw []byte) (*s
 				return nil
 			})
 		}
+
 		if err == nil && !same {
 			err = fmt.Errorf("%s %d is stored differently from the leaf", what, n)
 		}
 	}
+
 	StoreLeaf(p, leaf, raw, s, func(key, value []byte) { check("part", int(key[len(key)-1]), key, value) })
 	eventKeys(p, leaf.Position, s, func(i int, key []byte) { check("event", i, key, nil) })
 	return s, k.Verified, err
@@ -74,10 +81,12 @@ func CheckStoredNode(v store.Reader, p trust.Province, want statuslog.Node) erro
 	if want.Level < minStoredLevel {
 		return nil
 	}
+
 	got, err := logStore{p}.nodes(v)(want.Level, want.Index)
 	if err == nil && got != want.Hash {
 		err = fmt.Errorf("it is stored as %s, its leaves hash to %s", got.Short(), want.Hash.Short())
 	}
+
 	return err
 }
 
@@ -87,9 +96,11 @@ func Proof(v store.Reader, p trust.Province) ([]*head.Document, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var heads []*head.Document
 	for _, e := range proofs {
 		heads = append(heads, e.A, e.B)
 	}
+
 	return heads, nil
 }

@@ -14,17 +14,21 @@ func (m *Machine) appendBatches(b *store.Batch, c *AppendBatches) error {
 	if err != nil {
 		return err
 	}
+
 	for _, signed := range c.Batches {
 		s, err := statuslog.ReadBatch(signed)
 		if err != nil {
 			return err
 		}
+
 		r, err := p.appendBatch(b, s, c.Now, m.national.skew())
 		if err != nil {
 			return err
 		}
+
 		m.receipts = append(m.receipts, r)
 	}
+
 	return nil
 }
 
@@ -34,9 +38,11 @@ func (m *Machine) appendable() (*province, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err := p.checkWritable(); err != nil {
 		return nil, err
 	}
+
 	if p.log.diverged {
 		return nil, trust.Refuse(
 			trust.NotReady,
@@ -44,9 +50,11 @@ func (m *Machine) appendable() (*province, error) {
 			m.own, p.epoch,
 		)
 	}
+
 	if p.list == nil {
 		return nil, trust.Refuse(trust.NotReady, "%s has not published a trust list", m.own)
 	}
+
 	return p, nil
 }
 
@@ -60,12 +68,15 @@ func (p *province) appendBatch(
 	if earlier, found, err := p.log.db().receipt(b, s.Digest); err != nil || found {
 		return earlier, err
 	}
+
 	if err := p.checkBatch(s, now, skew); err != nil {
 		return Receipt{}, err
 	}
+
 	if err := p.checkCRLs(b, s); err != nil {
 		return Receipt{}, err
 	}
+
 	r, err := p.log.append(b, s, p.log.nextPosition(), max(now, p.lastIssued()), true)
 	p.log.checkpointCount(b)
 	return r, err
@@ -78,22 +89,28 @@ func (p *province) checkBatch(s *statuslog.SignedBatch, now trust.Time, skew tim
 	if s.Province != p.code {
 		return trust.Refuse(trust.ForeignProvince, "status batch of %s, this is the registry of %s", s.Province, p.code)
 	}
+
 	counter, err := p.log.leafCount.counting()
 	if err != nil {
 		return err
 	}
+
 	if err := counter.CheckSigner(s.Meta(position)); err != nil {
 		return err
 	}
+
 	if err := s.CheckTime(now, skew); err != nil {
 		return err
 	}
+
 	if err := s.CheckPosition(position); err != nil {
 		return err
 	}
+
 	if want := counter.Expected(s.Authority); s.Number != want {
 		return &NumberError{Authority: s.Authority, Got: s.Number, Expected: want}
 	}
+
 	return nil
 }
 
@@ -105,23 +122,28 @@ func (p *province) checkCRLs(b *store.Batch, s *statuslog.SignedBatch) error {
 		if next.Kind != statuslog.KindCRL {
 			continue
 		}
+
 		before, known := last[next.Subject]
 		if !known {
 			logged, err := lastCRL(b, p.code, next.Subject, p.log.leafCount.notCounting.Has)
 			if err != nil {
 				return err
 			}
+
 			if len(logged) > 0 {
 				before = &logged[0].Event
 			}
 		}
+
 		if before != nil {
 			if err := statuslog.CheckCRLFollows(before, next); err != nil {
 				return err
 			}
 		}
+
 		last[next.Subject] = next
 	}
+
 	return nil
 }
 
@@ -144,12 +166,14 @@ func lastCRL(
 		if !ok || e.Subject != subject {
 			return err
 		}
+
 		last = append(last, e)
 		return errEnough
 	})
 	if err == errEnough {
 		err = nil
 	}
+
 	return last, err
 }
 

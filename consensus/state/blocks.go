@@ -21,6 +21,7 @@ func newBlocks(payload []byte) io.ReaderAt {
 	for block := range slices.Chunk(payload, blockSize) {
 		all = append(all, bytes.Clone(s2.EncodeBetter(buffer, block)))
 	}
+
 	return all
 }
 
@@ -32,13 +33,17 @@ func (b blocks) ReadAt(p []byte, offset int64) (n int, err error) {
 		if at < 0 || at/blockSize >= int64(len(b)) {
 			return n, io.EOF
 		}
+
 		if block, err = s2.Decode(block, b[at/blockSize]); err != nil {
 			return n, fmt.Errorf("decompressing a block of a trust list: %w", err)
 		}
+
 		if at%blockSize >= int64(len(block)) {
 			return n, io.EOF
 		}
+
 		n += copy(p[n:], block[at%blockSize:])
 	}
+
 	return n, nil
 }

@@ -30,6 +30,7 @@ func (c canon) flag(yes bool) canon {
 	if yes {
 		return append(c, 1)
 	}
+
 	return append(c, 0)
 }
 
@@ -39,6 +40,7 @@ func (c canon) log(t *statuslog.Tree, e logEnd) canon {
 	if t == nil {
 		return c.flag(false)
 	}
+
 	return c.flag(true).number(t.Size()).digest(t.Root()).end(e)
 }
 
@@ -52,6 +54,7 @@ func (c canon) reply(r *Reply) canon {
 		c = c.text(t.Authority).number(t.Number).number(t.Position).time(t.Recorded).
 			digest(t.Digest).number(t.Leaf).number(uint64(t.First)).number(uint64(t.Count))
 	}
+
 	return c
 }
 
@@ -60,6 +63,7 @@ func (c canon) anchors(l *storedList) canon {
 	if l == nil {
 		return c.flag(false)
 	}
+
 	f := &l.Findings
 	return c.flag(true).number(f.Version).digest(
 		f.InputDigest,
@@ -77,6 +81,7 @@ func sumOfBatch(before Digest, s *statuslog.SignedBatch) (sum Digest) {
 			c = c[:0]
 		}
 	}
+
 	h.Write(c)
 	h.Sum(sum[:0])
 	return sum
@@ -93,13 +98,16 @@ func (c canon) event(e *statuslog.Event) canon {
 			c = c.text(string(l.Province)).digest(l.Subject)
 		}
 	}
+
 	c = c.flag(e.Corrects != nil)
 	if e.Corrects != nil {
 		c = c.number(e.Corrects.Position).number(uint64(e.Corrects.Index))
 	}
+
 	if e.Kind == statuslog.KindAffirmation {
 		c = c.digest(*cmp.Or(e.Licence, &trust.Subject{}))
 	}
+
 	return c
 }
 

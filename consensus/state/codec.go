@@ -29,6 +29,7 @@ func encode(v any) []byte {
 	if err != nil {
 		panic(fmt.Sprintf("state: encoding a %T: %v", v, err))
 	}
+
 	return b
 }
 
@@ -47,10 +48,12 @@ func Encode(body any) ([]byte, error) {
 	if def == nil {
 		return nil, fmt.Errorf("encoding a command: %T is not a command", body)
 	}
+
 	b := encode([]any{Version, def.kind, body}) // a command, without a second copy of the body
 	if len(b) > MaxCommandBytes {
 		return nil, trust.Refuse(trust.TooLarge, "a command of %d bytes, want at most %d", len(b), MaxCommandBytes)
 	}
+
 	return b, nil
 }
 
@@ -59,6 +62,7 @@ func Decode(b []byte) (any, error) {
 	if len(b) > MaxCommandBytes {
 		return nil, fmt.Errorf("reading a command: %d bytes, want at most %d", len(b), MaxCommandBytes)
 	}
+
 	var c command
 	if kind := kindAt(b); kind != 0 {
 		// saves a copy of a large trust list
@@ -68,17 +72,21 @@ func Decode(b []byte) (any, error) {
 	} else if err := decode(b, &c); err != nil {
 		return nil, fmt.Errorf("reading a command: %w", err)
 	}
+
 	if c.Version != Version {
 		return nil, fmt.Errorf("reading a command of version %d, want %d: %w", c.Version, Version, ErrUnknown)
 	}
+
 	def := c.Kind.definition()
 	if def == nil {
 		return nil, fmt.Errorf("reading a command of kind %d: %w", c.Kind, ErrUnknown)
 	}
+
 	body := reflect.New(def.body.Elem()).Interface()
 	if err := decode(c.Body, body); err != nil {
 		return nil, fmt.Errorf("reading a command of kind %d: %w", c.Kind, err)
 	}
+
 	return body, nil
 }
 
@@ -88,5 +96,6 @@ func kindAt(b []byte) Kind {
 	if len(b) > 3 && b[0] == array3 && b[1] == Version && b[2] < 24 {
 		return Kind(b[2])
 	}
+
 	return 0
 }

@@ -24,6 +24,7 @@ func TestDecodeRefuses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	newer := bytes.Clone(good)
 	kind := bytes.Clone(good)
 	newer[1] = 2
@@ -44,6 +45,7 @@ func TestDecodeRefuses(t *testing.T) {
 			t.Errorf("Decode(%s) = %v, %v, want an error, ErrUnknown: %v", name, body, err, tc.unknown)
 		}
 	}
+
 	if _, err := Encode("text"); err == nil {
 		t.Errorf("Encode(a string) = nil, want an error")
 	}
@@ -71,6 +73,7 @@ func TestReplyRoundTrip(t *testing.T) {
 			t.Errorf("DecodeReply(Encode(%+v)) = %+v, %v", want, got, err)
 		}
 	}
+
 	wrong := Reply{Outcome: NumberWrong, Detail: "A", Got: 3, Expected: 2}.Err()
 	var number *NumberError
 	refusal, ok := trust.AsRefusal(wrong)
@@ -99,9 +102,11 @@ func TestCommandTable(t *testing.T) {
 		if def.kind.definition() != def || definitionOf(body) != def {
 			t.Errorf("command %d, a %T, shares its number or type with another", def.kind, body)
 		}
+
 		if piece, ok := body.(*Piece); ok {
 			piece.Count = 2
 		}
+
 		if !p.apply(body) {
 			t.Errorf("two machines disagree about a %T", body)
 		}

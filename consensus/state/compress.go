@@ -24,6 +24,7 @@ func CompressList(raw []byte) []byte {
 		panic(fmt.Sprintf("state: compressing a trust list: %v", err)) // the options are constant
 	}
 	defer e.Close()
+
 	return e.EncodeAll(raw, nil)
 }
 
@@ -33,15 +34,18 @@ func DecompressList(compressed []byte) ([]byte, error) {
 	if !bytes.HasPrefix(compressed, zstdMagic) {
 		return compressed, nil
 	}
+
 	d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(list.MaxBytes))
 	if err != nil {
 		return nil, fmt.Errorf("decompressing a trust list: %w", err)
 	}
 	defer d.Close()
+
 	raw, err := d.DecodeAll(compressed, nil)
 	if err != nil {
 		return nil, fmt.Errorf("decompressing a trust list: %w", err)
 	}
+
 	return raw, nil
 }
 
@@ -51,6 +55,7 @@ func ReadList(compressed []byte) (*list.Document, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return list.Read(raw)
 }
 
@@ -60,8 +65,10 @@ func ListRaw(v store.Reader, p trust.Province, d trust.Digest) ([]byte, error) {
 	if err == nil && raw != nil {
 		raw, err = DecompressList(raw)
 	}
+
 	if err != nil {
 		return nil, fmt.Errorf("reading trust list %s of %s: %w", d.Short(), p, err)
 	}
+
 	return raw, nil
 }

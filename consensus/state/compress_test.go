@@ -13,12 +13,15 @@ func TestCompressedList(t *testing.T) {
 	if len(compressed) >= len(raw)/2 {
 		t.Errorf("CompressList(%d bytes) = %d bytes, want less than half", len(raw), len(compressed))
 	}
+
 	if again, err := DecompressList(compressed); err != nil || !bytes.Equal(again, raw) {
 		t.Errorf("DecompressList(CompressList(l)) = %d bytes, %v, want l", len(again), err)
 	}
+
 	if again, err := DecompressList(raw); err != nil || !bytes.Equal(again, raw) {
 		t.Errorf("DecompressList of a list as carried = %d bytes, %v, want it as it is", len(again), err)
 	}
+
 	for name, bad := range map[string][]byte{
 		"cut off":                       compressed[:len(compressed)-1],
 		"its beginning":                 compressed[:4],

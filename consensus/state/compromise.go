@@ -39,16 +39,19 @@ func PastHeads(r store.Reader, code trust.Province, epoch uint64, skip, limit in
 			if len(heads) == limit {
 				return errEnough
 			}
+
 			skip--
 			if skip < 0 {
 				heads = append(heads, bytes.Clone(raw))
 			}
+
 			return nil
 		},
 	)
 	if err != nil && err != errEnough {
 		return nil, fmt.Errorf("reading the earlier heads of %s: %w", code, err)
 	}
+
 	return heads, nil
 }
 
@@ -65,15 +68,18 @@ func NextListHead(r store.Reader, code trust.Province, epoch, number uint64) (be
 				last = append(last[:0], raw...)
 				return nil
 			}
+
 			if next, err = head.Read(raw); err == nil && last != nil {
 				before, err = head.Read(last)
 			}
+
 			return cmp.Or(err, errEnough)
 		},
 	)
 	if err != nil && err != errEnough {
 		return nil, nil, fmt.Errorf("reading the earlier heads of %s: %w", code, err)
 	}
+
 	return before, next, nil
 }
 
@@ -84,14 +90,17 @@ func (m *Machine) rollBackCompromised(b *store.Batch, n *national.Document) erro
 		if !listed || !entry.InCompromisedEpoch() {
 			continue
 		}
+
 		old, _ := m.national.list.Province(p.code)
 		if old != nil && old.Compromised != nil && *old.Compromised == *entry.Compromised {
 			continue
 		}
+
 		if err := rollBack(b, p, entry.Compromised, p.code == m.own); err != nil {
 			return fmt.Errorf("rolling %s back to head %d: %w", p.code, entry.Compromised.Head.Sequence, err)
 		}
 	}
+
 	return nil
 }
 
@@ -100,10 +109,12 @@ func rollBack(b *store.Batch, p *province, c *national.Compromise, own bool) err
 	if err := dropUnaccepted(b, p); err != nil {
 		return err
 	}
+
 	p.log.leafCount.facts = nil // no list lets the removed leaves count
 	if err := truncateToPin(b, p, c.Log, own); err != nil {
 		return err
 	}
+
 	p.minHead = nil
 	p.heartbeats.lost = true
 	b.Delete(store.MinHeadKey(p.code))
@@ -111,6 +122,7 @@ func rollBack(b *store.Batch, p *province, c *national.Compromise, own bool) err
 		p.head = nil
 		b.Delete(store.HeadKey(p.code))
 	}
+
 	if p.list != nil && p.list.Digest == c.TrustList {
 		p.log.leafCount.facts = p.list.facts
 	} else {
@@ -120,6 +132,7 @@ func rollBack(b *store.Batch, p *province, c *national.Compromise, own bool) err
 		p.keyDropped = false
 		b.Delete(store.FactsKey(p.code))
 	}
+
 	return p.log.recount(b)
 }
 
@@ -130,23 +143,28 @@ func truncateToPin(b *store.Batch, p *province, want national.LogState, own bool
 	if !own {
 		return l.rewind(b, want, false)
 	}
+
 	if err := l.reservePositions(b); err != nil {
 		return err
 	}
+
 	size := l.tree.Size()
 	if size < want.Size { // a recovery may have saved pinned leaves as unpublished
 		if err := l.appendUnpublished(b, 0, math.MaxInt64); err != nil {
 			return err
 		}
 	}
+
 	b.DeleteRange(store.UnpublishedKeys(l.code))
 	pinned, err := l.beginsWith(b, want)
 	if err == nil && !pinned && l.tree.Size() > size {
 		err = l.truncate(b, size)
 	}
+
 	if err != nil {
 		return err
 	}
+
 	return l.rewind(b, want, !pinned) // rewind keeps an own log that never had the state
 }
 
@@ -161,10 +179,12 @@ func pinnedList(r store.Reader, entry *national.Province) (*storedList, error) {
 	if err != nil || raw == nil {
 		return nil, err
 	}
+
 	d, err := ReadList(raw)
 	if err != nil {
 		return nil, fault(err)
 	}
+
 	return newStoredList(raw, FactsOf(d, list.Findings{}), nil), nil
 }
 
@@ -173,25 +193,30 @@ func restorePinned(b *store.Batch, p *province) error {
 	if p.entry == nil || !p.entry.InCompromisedEpoch() || p.list == nil {
 		return nil
 	}
+
 	if !p.log.leafCount.under(p.list.Digest) {
 		p.log.leafCount.facts = p.list.facts
 		if err := p.log.recount(b); err != nil {
 			return err
 		}
 	}
+
 	if p.head != nil || p.log.state() != p.entry.Compromised.Log {
 		return nil
 	}
+
 	heads, err := PastHeads(b, p.code, p.epoch, 0, math.MaxInt)
 	for _, raw := range heads {
 		d, err := head.Read(raw)
 		if err != nil {
 			return fault(err)
 		}
+
 		if d.Compromise() == *p.entry.Compromised {
 			p.head = d
 			b.Set(store.HeadKey(p.code), raw)
 		}
 	}
+
 	return err
 }

@@ -35,10 +35,12 @@ func DecidedAt(r store.Reader, index uint64) (d Decided, ok bool, err error) {
 		if err != nil {
 			return d, false, fmt.Errorf("reading the digest of entry %d: %w", at, err)
 		}
+
 		if found && d.Index == at {
 			return d, true, nil
 		}
 	}
+
 	return Decided{}, false, nil
 }
 
@@ -87,11 +89,14 @@ func (f *digestChain) load(v *store.View, applied uint64) error {
 		if err != nil {
 			return err
 		}
+
 		if !ok || d.Index != applied {
 			return fmt.Errorf("the database lacks the digest of entry %d", applied)
 		}
+
 		f.last = d.Digest
 	}
+
 	return f.summarizeMembers(v)
 }
 
@@ -113,6 +118,7 @@ func (f *digestChain) append(
 			}
 		}
 	}
+
 	c := f.buffer[:0].number(digestForm).digest(f.last).number(entry.Index).number(
 		uint64(entry.Kind),
 	).digest(sha256.Sum256(command)).reply(reply)
@@ -136,13 +142,16 @@ func (m *Machine) summary(c canon) canon {
 			p.log.read = Digest{}
 		}
 	}
+
 	c = c.time(m.newest).flag(m.national.contested()).flag(m.national.list != nil)
 	for _, f := range m.national.forks {
 		c = c.digest(f.Rival)
 	}
+
 	if m.national.list != nil {
 		c = c.digest(m.national.list.Digest)
 	}
+
 	if u := m.recovery.status; u == nil {
 		c = c.flag(false)
 	} else {
@@ -151,13 +160,16 @@ func (m *Machine) summary(c canon) canon {
 			c = c.text(string(code))
 		}
 	}
+
 	c = c.digest(m.digests.members).number(uint64(len(m.order)))
 	for _, p := range m.order {
 		c = c.digest(p.sum)
 	}
+
 	if m.version > 1 {
 		c = c.number(m.version)
 	}
+
 	return c
 }
 
@@ -169,6 +181,7 @@ func (p *province) summary(c canon) canon {
 		p.anchors.of = p.list
 		p.anchors.sum = canon(nil).anchors(p.list).sum()
 	}
+
 	c = c.text(string(p.code)).flag(p.entry != nil).number(p.epoch).number(p.log.given).flag(p.log.diverged)
 	c = c.log(
 		p.log.tree,
@@ -181,19 +194,24 @@ func (p *province) summary(c canon) canon {
 	if p.list != nil {
 		documents[0] = p.list.Digest
 	}
+
 	if p.head != nil {
 		documents[1] = p.head.Digest
 	}
+
 	if p.minHead != nil {
 		documents[2] = p.minHead.Digest
 	}
+
 	if p.evidence != nil {
 		documents[3] = p.evidence.A.Digest
 		documents[4] = p.evidence.B.Digest
 	}
+
 	for _, d := range documents {
 		c = c.digest(d)
 	}
+
 	return c
 }
 
@@ -217,27 +235,33 @@ func (f *digestChain) summarizeMembers(r store.Reader) error {
 	if err != nil {
 		return err
 	}
+
 	registrations, err := Registrations(r)
 	if err != nil {
 		return err
 	}
+
 	var c canon
 	c = c.number(uint64(len(members)))
 	for i := range members {
 		c = c.member(&members[i])
 	}
+
 	c = c.number(uint64(len(registrations)))
 	for _, s := range registrations {
 		c = append(c.text(s.ID), s.Incarnation[:]...).flag(s.Reader)
 	}
+
 	lower, upper := store.AllTokens()
 	err = scan(r, lower, upper, func(key []byte, t *token) error {
 		c = append(c, key[1:]...).time(t.Expires).flag(t.UsedBy != nil)
 		if t.UsedBy != nil {
 			c = c.member(t.UsedBy)
 		}
+
 		return nil
 	})
+
 	f.members = c.sum()
 	return err
 }

@@ -27,6 +27,7 @@ func TestSummaryHasEveryField(t *testing.T) {
 		tree.Append([]byte{1})
 		return tree
 	}
+
 	changes := map[string]func(p *province){
 		"code":       func(p *province) { p.code = "330000" },
 		"entry":      func(p *province) { p.entry = &national.Province{} },
@@ -52,6 +53,7 @@ func TestSummaryHasEveryField(t *testing.T) {
 		},
 		"leafCount": func(p *province) { p.log.leafCount.sum = Digest{7} },
 	}
+
 	other := map[string]string{
 		"log":          "its fields are listed here",
 		"local":        "it follows from the entry",
@@ -75,19 +77,23 @@ func TestSummaryHasEveryField(t *testing.T) {
 		p.log.staged = longer()
 		return p
 	}
+
 	plain := before().summary(nil).sum()
 	var fields []reflect.StructField
 	for _, part := range []any{province{}, statusLog{}, leafCount{}} {
 		fields = append(fields, reflect.VisibleFields(reflect.TypeOf(part))...)
 	}
+
 	for _, f := range fields {
 		change := changes[f.Name]
 		if change == nil {
 			if other[f.Name] == "" {
 				t.Errorf("the summary of a province has no %s: add it there, or the reason why not here", f.Name)
 			}
+
 			continue
 		}
+
 		p := before()
 		change(p)
 		if p.summary(nil).sum() == plain {
@@ -112,10 +118,12 @@ func newPair(t *testing.T) *pair {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		t.Cleanup(func() { s.Close() })
 		p.stores[i] = s
 		p.load(i)
 	}
+
 	return p
 }
 
@@ -123,6 +131,7 @@ func (p *pair) load(i int) {
 	p.t.Helper()
 	v := consensustest.Must(p.stores[i].View())
 	defer v.Close()
+
 	p.nodes[i] = consensustest.Must(Load(consensustest.Own, v))
 }
 
@@ -136,10 +145,12 @@ func (p *pair) apply(body any) (same bool) {
 		if p.reply, err = m.Apply(b, p.index, 1, consensustest.Must(Encode(body))); err != nil {
 			p.t.Fatal(err)
 		}
+
 		if err := b.Commit(); err != nil {
 			p.t.Fatal(err)
 		}
 	}
+
 	return p.nodes[0].Digest() == p.nodes[1].Digest()
 }
 
@@ -151,12 +162,15 @@ func TestDigestTellsDecisionsApart(t *testing.T) {
 	if !p.apply(&AcceptNational{Now: consensustest.Start, Pin: basis.National, Raws: w.Raws()}) {
 		t.Fatal("two nodes decided alike and have different digests")
 	}
+
 	p.nodes[1].Judge(func(command any) error {
 		if _, publishes := command.(*PublishList); publishes {
 			return trust.Refuse(trust.Malformed, "a character that this build does not know")
 		}
+
 		return nil
 	})
+
 	if p.apply(&PublishList{
 		Now:   consensustest.Start,
 		Basis: basis,
@@ -164,6 +178,7 @@ func TestDigestTellsDecisionsApart(t *testing.T) {
 	}) {
 		t.Fatal("one node took a trust list that the other refused, and their digests are equal")
 	}
+
 	for range 3 {
 		p.load(0)
 		p.load(1)
@@ -171,6 +186,7 @@ func TestDigestTellsDecisionsApart(t *testing.T) {
 			t.Error("the digests of two nodes that differ became equal")
 		}
 	}
+
 	for index := range p.index + 1 {
 		var kept [2]Decided
 		for i, s := range p.stores {
@@ -179,9 +195,11 @@ func TestDigestTellsDecisionsApart(t *testing.T) {
 			if err != nil || ok != (index > 0) || d.Index != index {
 				t.Errorf("DecidedAt(%d) = %+v, %v, %v, want the digest of that entry", index, d, ok, err)
 			}
+
 			kept[i] = d
 			v.Close()
 		}
+
 		if same := kept[0] == kept[1]; same != (index < 2) {
 			t.Errorf("the digests of entry %d are equal: %v, want that until entry 1", index, same)
 		}
@@ -193,6 +211,7 @@ func TestDigestCoversTables(t *testing.T) {
 	p := newPair(t)
 	b := p.stores[0].NewBatch()
 	defer b.Drop()
+
 	b.Set([]byte("X a new table"), nil)
 	if err := p.nodes[0].Skip(b, 1, 1, nil); err == nil || !strings.Contains(err.Error(), "does not cover") {
 		t.Errorf("after an entry that wrote to a table that is not covered: %v, want an error", err)
@@ -208,11 +227,14 @@ func TestMinimumHeadSurvivesRestart(t *testing.T) {
 		if err := MarkRecovering(b, &registry.View{}, consensustest.Start, "restored", false); err != nil {
 			t.Fatal(err)
 		}
+
 		if err := b.Commit(); err != nil {
 			t.Fatal(err)
 		}
+
 		p.load(i)
 	}
+
 	basis := Basis{National: w.Chain[0].Digest}
 	foreign := w.Provinces[consensustest.Foreign]
 	foreign.NextList(nil)
@@ -225,6 +247,7 @@ func TestMinimumHeadSurvivesRestart(t *testing.T) {
 	if p.nodes[0].provinces[foreign.Code].minHead == nil {
 		t.Fatal("recovery has set no minimum head")
 	}
+
 	p.load(1)
 	if !p.apply(&ResetTime{Now: consensustest.Start}) {
 		t.Error("the restarted node has a different digest")

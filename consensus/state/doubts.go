@@ -25,29 +25,36 @@ func CountDoubts(v *store.View, p *registry.Province, stop func() error) (n int,
 		if yes {
 			n++
 		}
+
 		return errors.Join(err, stop())
 	}
+
 	for _, u := range p.NotCounting {
 		if !statuslog.Why(u.Why).Voids() {
 			continue
 		}
+
 		raw, err := leafAt(v, p.Code, u.Position)
 		if err != nil {
 			return 0, err
 		}
+
 		leaf, signed, err := readLeaf(raw)
 		if err != nil {
 			return 0, fault(err)
 		}
+
 		for _, e := range signed.Entries(leaf.Position, leaf.Recorded) {
 			if !e.CanBeVoid() {
 				continue
 			}
+
 			if err := count(&e); err != nil {
 				return 0, err
 			}
 		}
 	}
+
 	err = EachTruncated(v, p, 0, count)
 	return n, err
 }

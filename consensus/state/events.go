@@ -30,15 +30,18 @@ func Events(
 			return nil, fault(err)
 		}
 	}
+
 	if kind == statuslog.KindCRL {
 		return lastCRL(v, p.Code, subject, func(position uint64) bool {
 			return hidden(p, position) || p.NotCounting.Has(position)
 		})
 	}
+
 	logged, err := loggedEvents(v, p, authority, kind, subject)
 	if err != nil {
 		return nil, err
 	}
+
 	return withTruncated(v, p, authority, kind, subject, logged)
 }
 
@@ -56,6 +59,7 @@ func loggedEvents(
 	} else {
 		prefix = store.AuthorityPrefix(p.Code, uint8(kind), subject, authority)
 	}
+
 	h := histories{v: v, p: p, authority: authority, kind: kind, subject: subject}
 	err := v.ScanPrefix(prefix, h.add)
 	for err == errEnough {
@@ -63,9 +67,11 @@ func loggedEvents(
 			err = v.Scan(store.After(h.prefix), store.After(prefix), h.add)
 		}
 	}
+
 	if err != nil {
 		return nil, fmt.Errorf("reading the events of a subject of %s: %w", p.Code, err)
 	}
+
 	statuslog.SortEntries(h.entries) // the database orders them by authority
 	return h.entries, nil
 }
@@ -93,17 +99,21 @@ func (h *histories) add(key, _ []byte) error {
 		h.keys = 0
 		h.counting = 0
 	}
+
 	e, found, err := h.read(key)
 	if found {
 		h.entries = append(h.entries, e)
 	}
+
 	if found && !e.Void {
 		h.counting++
 	}
+
 	h.keys++
 	if err == nil && (h.keys > maxExamined || h.counting > statuslog.MaxHistory) {
 		return errEnough
 	}
+
 	return err
 }
 
@@ -121,25 +131,30 @@ func (h *histories) overflow() error {
 		if found = found && !e.Void; found {
 			last = &e
 		}
+
 		h.keys++
 		if err == nil && (found || h.keys > maxExamined) {
 			return errEnough
 		}
+
 		return err
 	})
 	if err != nil && err != errEnough {
 		return err
 	}
+
 	first := statuslog.Entry{Authority: h.authority}
 	if len(h.entries) > h.start {
 		first = h.entries[h.start]
 	} else if last != nil {
 		first = *last
 	}
+
 	h.entries = h.entries[:h.start]
 	if first.Authority != "" {
 		h.entries = append(h.entries, statuslog.Overflow(first.Authority, h.kind, h.subject, first.Ref, last)...)
 	}
+
 	return nil
 }
 
@@ -169,6 +184,7 @@ func eventKeys(p trust.Province, position uint64, s *statuslog.SignedBatch, f fu
 	for i := range order {
 		order[i] = binary.BigEndian.Uint64(s.Events[i].Subject[:])&^0xffff | uint64(i)
 	}
+
 	slices.Sort(order)
 	keys := store.NewLeafIndex(p, s.Authority, position)
 	key := make([]byte, 0, 40)

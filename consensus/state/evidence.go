@@ -30,6 +30,7 @@ func forkOf(f *statuslog.Fork) *fork {
 	if f == nil {
 		return nil
 	}
+
 	return &fork{Index: f.Index, LeafA: f.A.Leaf, LeafB: f.B.Leaf, PathA: f.A.Path, PathB: f.B.Path}
 }
 
@@ -37,6 +38,7 @@ func (f *fork) value() *statuslog.Fork {
 	if f == nil {
 		return nil
 	}
+
 	return &statuslog.Fork{
 		Index: f.Index,
 		A:     statuslog.Inclusion{Leaf: f.LeafA, Path: f.PathA},
@@ -49,10 +51,12 @@ func (e *proof) read() (*registry.Evidence, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	b, err := head.Read(e.B)
 	if err != nil {
 		return nil, err
 	}
+
 	why, err := evidence.Contradiction(a, b, e.Fork.value())
 	return &registry.Evidence{A: a, B: b, Fork: e.Fork.value(), Why: why}, err
 }
@@ -61,6 +65,7 @@ func contradicts(a, b *head.Document) (why string, yes bool) {
 	if a == nil {
 		return "", false
 	}
+
 	return head.Contradicts(a, b)
 }
 
@@ -75,6 +80,7 @@ func (p *province) recordProof(b *store.Batch, c *RecordProof) error {
 	if p.head == nil {
 		return trust.Refuse(trust.Incomplete, "no head of %s is stored", c.Province)
 	}
+
 	return p.record(b, &proof{A: c.A, B: c.B, Fork: c.Fork})
 }
 
@@ -90,6 +96,7 @@ func (p *province) record(b *store.Batch, proven *proof) error {
 		return trust.Refuse(trust.WrongEpoch, "heads of epoch %d of %s, which is in %d",
 			e.A.Epoch, p.code, p.entry.Epoch)
 	}
+
 	p.setEvidence(b, e)
 	return nil
 }
@@ -99,6 +106,7 @@ func (p *province) setEvidence(b *store.Batch, e *registry.Evidence) {
 	if p.evidence != nil {
 		return
 	}
+
 	p.evidence = e
 	p.dirty = true
 	stored := encode(proof{A: e.A.Raw, B: e.B.Raw, Fork: forkOf(e.Fork)})
@@ -118,5 +126,6 @@ func proofsOf(v store.Reader, code trust.Province) ([]*registry.Evidence, error)
 	if err != nil {
 		return nil, fmt.Errorf("reading the proofs of contradiction of %s: %w", code, fault(err))
 	}
+
 	return all, nil
 }

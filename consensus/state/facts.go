@@ -74,10 +74,12 @@ func StoredFacts(r store.Reader, p trust.Province) (*Facts, error) {
 	if err != nil || raw == nil {
 		return nil, err
 	}
+
 	f := new(Facts)
 	if err := decode(raw, f); err != nil {
 		return nil, fmt.Errorf("reading the facts about the trust list of %s: %w", p, err)
 	}
+
 	return f, nil
 }
 
@@ -87,9 +89,11 @@ func CheckFacts(stored, again *Facts) error {
 		string(stored.Signers) != string(again.Signers) {
 		return fmt.Errorf("the stored facts do not match the list")
 	}
+
 	if stored.Findings.InputDigest != again.Findings.InputDigest {
 		return fmt.Errorf("it was evaluated under another national list")
 	}
+
 	return stored.Findings.Check(&again.Findings)
 }
 
@@ -99,5 +103,6 @@ func LastComplete(v store.Reader, p trust.Province) ([]byte, error) {
 	if err := loadInto(v, store.ProvinceKey(p), &r); err != nil {
 		return nil, err
 	}
+
 	return ListRaw(v, p, r.LastComplete)
 }

@@ -21,6 +21,7 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
+
 	own := consensustest.Own
 	w := consensustest.New()
 	index := uint64(0)
@@ -29,6 +30,7 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 		defer v.Close()
 		return consensustest.Must(Load(own, v))
 	}
+
 	m := load()
 	apply := func(body any, want Outcome) *registry.View {
 		t.Helper()
@@ -38,11 +40,14 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 		if err != nil || reply.Outcome != want {
 			t.Fatalf("applying a %T = %+v, %v, want outcome %d", body, reply, err, want)
 		}
+
 		if err := b.Commit(); err != nil {
 			t.Fatal(err)
 		}
+
 		return m.View()
 	}
+
 	unsigned := func(d *national.Document) [][]byte { return [][]byte{consensustest.Must(d.List.Sign())} }
 
 	first := w.National()
@@ -74,6 +79,7 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 	if after.Provinces[own].List != held {
 		t.Error("a national list that changes nothing of what was found out about a trust list replaced it")
 	}
+
 	last := w.NextNational(func(l *national.List) {
 		for i := range l.Provinces {
 			if l.Provinces[i].Code == own {
@@ -81,10 +87,12 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 			}
 		}
 	})
+
 	change := &AcceptNational{Now: consensustest.Start, Raws: unsigned(last), Before: next.Digest}
 	if v := apply(change, Stale); v.National.Digest != next.Digest {
 		t.Error("a national list that changes what is known of a trust list was accepted without the new findings")
 	}
+
 	entry, _ = last.Province(own)
 	again := NewFacts(doc, entry, last.Roots)
 	change.Findings = []NewFindings{{Province: own, List: trust.Digest{1}, Findings: again.Findings}}
@@ -96,6 +104,7 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 		t.Errorf("%d anchors count and %d do not, want %d and %d, as the leader found out anew",
 			got.Counting, got.Refused, again.Findings.Counting, again.Findings.Refused)
 	}
+
 	change.Before = first.Digest
 	apply(change, Stale)
 }

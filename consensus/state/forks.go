@@ -25,9 +25,11 @@ func FindFork(r store.Reader, inForce, d *national.Document) (fork *registry.For
 	if inForce != nil && d.Sequence < inForce.Sequence {
 		held, err = StoredNational(r, d.Sequence)
 	}
+
 	if held == nil || !d.Contradicts(held) {
 		return nil, err
 	}
+
 	signers, err := d.SignersAmong(inForce.Keys, len(inForce.Keys))
 	return &registry.Fork{Sequence: held.Sequence, Rival: d.Digest, Signers: signers}, err
 }
@@ -47,6 +49,7 @@ func (n *nationalChain) recordFork(b *store.Batch, f *registry.Fork, rival *nati
 		b.Set(forksKey, encode(n.forks))
 		b.Set(store.RivalKey(f.Rival), rival.Raw)
 	}
+
 	return ForkRefusal(f)
 }
 
@@ -60,8 +63,10 @@ func forkProof(r store.Reader, f registry.Fork) (proof evidence.Proof, err error
 	if proof.A, err = r.Load(store.NationalKey(f.Sequence)); err == nil {
 		proof.B, err = r.Load(store.RivalKey(f.Rival))
 	}
+
 	if err != nil {
 		return proof, fmt.Errorf("reading the fork of national list %d: %w", f.Sequence, err)
 	}
+
 	return proof, nil
 }

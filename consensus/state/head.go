@@ -15,9 +15,11 @@ func (m *Machine) prepareHead(b *store.Batch, c *PrepareHead) error {
 	if err != nil {
 		return err
 	}
+
 	if err := p.mayPrepareHead(); err != nil {
 		return err
 	}
+
 	h := head.Head{
 		Version:      head.FormatVersion,
 		Province:     m.own,
@@ -31,11 +33,13 @@ func (m *Machine) prepareHead(b *store.Batch, c *PrepareHead) error {
 	if p.head != nil && p.head.Epoch == p.entry.Epoch {
 		h.Sequence = p.head.Sequence + 1
 	}
+
 	h.Heartbeats = p.encodeHeartbeats(h.Issued)
 	payload, err := h.Payload()
 	if err != nil {
 		return err
 	}
+
 	p.pending = payload
 	p.pendingEntry = m.entry
 	b.Set(store.PendingKey(p.code), payload)
@@ -60,6 +64,7 @@ func (p *province) mayPrepareHead() error {
 	case p.pending != nil:
 		return trust.Refuse(trust.NotReady, "a head of %s waits for its signature", p.code)
 	}
+
 	return nil
 }
 
@@ -68,20 +73,25 @@ func (m *Machine) signHead(b *store.Batch, c *SignHead) error {
 	if err != nil {
 		return err
 	}
+
 	d, err := head.Read(c.Raw)
 	if err != nil {
 		return err
 	}
+
 	if p.head != nil && p.head.Digest == d.Digest {
 		return nil // another leader's signature over the same bytes came first
 	}
+
 	if p.pending == nil {
 		return trust.Refuse(trust.NotReady, "no head of %s waits for a signature", p.code)
 	}
+
 	if want := sm3.Sum(p.pending); d.Digest != want {
 		return trust.Refuse(trust.DigestMismatch, "the signed head of %s has digest %s, want %s, which was agreed",
 			p.code, d.Digest.Short(), want.Short())
 	}
+
 	p.setHead(b, d)
 	p.pending = nil
 	p.headEntry = p.pendingEntry
@@ -112,6 +122,7 @@ func (p *province) headSize() uint64 {
 	case p.head != nil:
 		return p.head.Log.Size
 	}
+
 	return 0
 }
 
@@ -121,6 +132,7 @@ func (p *province) publishedUntil() (issued trust.Time) {
 	if p.head != nil && p.head.Epoch == p.epoch {
 		issued = p.head.Issued
 	}
+
 	return issued
 }
 
@@ -129,14 +141,17 @@ func (p *province) dropPending(b *store.Batch, h *head.Document) error {
 	if p.pending == nil {
 		return nil
 	}
+
 	agreed, err := head.ReadPayload(p.pending)
 	if err != nil {
 		return fault(err)
 	}
+
 	if agreed.Epoch == h.Epoch && agreed.Sequence <= h.Sequence {
 		p.pending = nil
 		b.Delete(store.PendingKey(p.code))
 	}
+
 	return nil
 }
 
@@ -148,6 +163,7 @@ func (p *province) lastIssued() trust.Time {
 			t = max(t, h.Issued)
 		}
 	}
+
 	return t
 }
 
@@ -156,5 +172,6 @@ func (p *province) earliestLeaf() trust.Time {
 	if p.log.tree.Size() == 0 && p.head != nil && p.head.Log.Size > 0 { // the log is fetched again from the start
 		return 0
 	}
+
 	return p.publishedUntil()
 }

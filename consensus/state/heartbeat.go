@@ -46,6 +46,7 @@ func (l *heartbeats) intervals() []list.HeartbeatInterval {
 	if l.facts == nil {
 		return nil
 	}
+
 	return l.facts.Summary.HeartbeatIntervals
 }
 
@@ -53,6 +54,7 @@ func (p *province) listFacts() *Facts {
 	if p.list == nil {
 		return nil
 	}
+
 	return p.list.facts
 }
 
@@ -63,11 +65,13 @@ func (p *province) loadHeartbeats(r store.Reader) error {
 		if err := loadInto(r, heartbeatKey(interval.Authority), &s); err != nil {
 			return fmt.Errorf("reading the issuer heartbeats of %s: %w", interval.Authority, err)
 		}
+
 		p.heartbeats.times = append(p.heartbeats.times, registry.OwnHeartbeats{
 			HeartbeatTimes: head.HeartbeatTimes{First: s.First, Latest: s.Latest},
 			Generation:     s.Generation,
 		})
 	}
+
 	return nil
 }
 
@@ -76,21 +80,25 @@ func (m *Machine) recordHeartbeat(b *store.Batch, c *RecordHeartbeat) error {
 	if err != nil {
 		return err
 	}
+
 	hb := &c.Heartbeat
 	i, err := p.checkHeartbeat(c)
 	if err != nil {
 		return err
 	}
+
 	if hb.Time > c.Now.Add(m.national.skew()) {
 		return trust.Refuse(trust.FromFuture, "time %s of the issuer heartbeat is later than %s, want at most %s ahead",
 			hb.Time, c.Now, m.national.skew())
 	}
+
 	latest := min(hb.Time, c.Now)
 	s := p.heartbeats.times[i]
 	proposals, err := Proposals(b, hb.Authority)
 	if err != nil {
 		return err
 	}
+
 	// A program proposes what it has read from the source, so its open proposal is a change that the log lacks. A person's proposal does
 	// not count, or one officer could make the authority's heartbeat overdue.
 	for _, held := range proposals {
@@ -98,16 +106,20 @@ func (m *Machine) recordHeartbeat(b *store.Batch, c *RecordHeartbeat) error {
 			if s.First.IsZero() {
 				return nil // the first load is not complete
 			}
+
 			latest = min(latest, held.Proposed)
 		}
 	}
+
 	if latest <= s.Latest {
 		return nil
 	}
+
 	s.Latest = latest
 	if s.First.IsZero() {
 		s.First = c.Now
 	}
+
 	putHeartbeats(b, hb.Authority, s)
 	p.heartbeats.times = slices.Clone(p.heartbeats.times)
 	p.heartbeats.times[i] = s
@@ -122,10 +134,12 @@ func (p *province) checkHeartbeat(c *RecordHeartbeat) (int, error) {
 		return 0, trust.Refuse(trust.ForeignProvince, "issuer heartbeat of %s, this is the registry of %s",
 			hb.Province, p.code)
 	}
+
 	counter, err := p.log.leafCount.counting()
 	if err != nil {
 		return 0, err
 	}
+
 	if c.Key != (trust.KeyID{}) {
 		err = counter.CheckSigner(statuslog.LeafMeta{
 			Position:  p.log.nextPosition(),
@@ -140,6 +154,7 @@ func (p *province) checkHeartbeat(c *RecordHeartbeat) (int, error) {
 			hb.Authority,
 		)
 	}
+
 	i, hasInterval := p.list.HeartbeatIndex(hb.Authority)
 	switch last := counter.Expected(hb.Authority) - 1; {
 	case err != nil:
@@ -158,6 +173,7 @@ func (p *province) checkHeartbeat(c *RecordHeartbeat) (int, error) {
 			hb.Batch, last,
 		)
 	}
+
 	return i, nil
 }
 
@@ -169,6 +185,7 @@ func (p *province) followHeartbeats(b *store.Batch, now trust.Time) error {
 	if !old.lost && old.facts == p.heartbeats.facts {
 		return nil
 	}
+
 	var voided map[string]bool
 	if old.uncounted != p.heartbeats.uncounted && len(old.times) > 0 && p.list != nil {
 		var err error
@@ -176,11 +193,13 @@ func (p *province) followHeartbeats(b *store.Batch, now trust.Time) error {
 			return err
 		}
 	}
+
 	before := map[string]registry.OwnHeartbeats{}
 	for i, interval := range old.intervals() {
 		before[interval.Authority] = old.times[i]
 		b.Delete(heartbeatKey(interval.Authority))
 	}
+
 	p.heartbeats.times = nil
 	p.unseen = true
 	for _, interval := range p.heartbeats.intervals() {
@@ -190,9 +209,11 @@ func (p *province) followHeartbeats(b *store.Batch, now trust.Time) error {
 			s.Latest = 0
 			s.Generation = max(uint64(now), s.Generation+1)
 		}
+
 		putHeartbeats(b, interval.Authority, s)
 		p.heartbeats.times = append(p.heartbeats.times, s)
 	}
+
 	return nil
 }
 
@@ -205,9 +226,11 @@ func (p *province) forgetHeartbeatsAfter(b *store.Batch, now trust.Time) {
 		if s.Latest > now {
 			s.Latest = 0
 		}
+
 		if s.First > now {
 			s.HeartbeatTimes = head.HeartbeatTimes{}
 		}
+
 		putHeartbeats(b, interval.Authority, *s)
 	}
 }
@@ -220,19 +243,23 @@ func changedSigners(old, next *Facts) (map[string]bool, error) {
 		if err := decode(f.Signers, &s); err != nil {
 			return nil, fmt.Errorf("reading the status signers of %s: %w", f.Summary.Province, err)
 		}
+
 		keys[i] = map[string][]byte{}
 		for _, a := range s.Authorities {
 			if a.Operated {
 				a.Keys = append(a.Keys, s.Operator...)
 			}
+
 			keys[i][a.Code] = encode(a.Keys)
 		}
 	}
+
 	changed := map[string]bool{}
 	for _, interval := range next.Summary.HeartbeatIntervals {
 		code := interval.Authority
 		changed[code] = !bytes.Equal(keys[0][code], keys[1][code])
 	}
+
 	return changed, nil
 }
 
@@ -242,5 +269,6 @@ func (p *province) encodeHeartbeats(issued trust.Time) []byte {
 	for i, s := range p.heartbeats.times {
 		all[i] = s.HeartbeatTimes
 	}
+
 	return head.EncodeHeartbeats(issued, all)
 }

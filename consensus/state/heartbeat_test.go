@@ -53,9 +53,11 @@ func (r *replicas) heartbeatCommand(authority string, at trust.Time) *RecordHear
 	if i, hasInterval := r.own().List.HeartbeatIndex(authority); hasInterval {
 		c.Heartbeat.Generation = r.own().OwnHeartbeats[i].Generation
 	}
+
 	if authority == police {
 		c.Key = r.world.Provinces[consensustest.Own].Authorities[0].StatusKey.Public().ID()
 	}
+
 	return c
 }
 
@@ -127,6 +129,7 @@ func TestHeartbeatsTakeNoRoom(t *testing.T) {
 			if table == 'a' { // the ring of digests, which every entry writes to
 				continue
 			}
+
 			err := v.Scan([]byte{table}, []byte{table + 1}, func(key, value []byte) error {
 				bytes += len(key) + len(value)
 				return nil
@@ -135,8 +138,10 @@ func TestHeartbeatsTakeNoRoom(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		return bytes
 	}
+
 	r.apply(r.heartbeatCommand(police, later))
 	r.issueHead(later)
 	before := size()
@@ -144,6 +149,7 @@ func TestHeartbeatsTakeNoRoom(t *testing.T) {
 	for i := range trust.Time(500) {
 		r.apply(r.heartbeatCommand(police, later+1+i))
 	}
+
 	if after := size(); after != before || r.own().Log != log || r.heartbeat(police).Latest != later+500 {
 		t.Errorf("after 500 heartbeats: %d bytes of state, log %+v, %+v; want %d bytes, %+v and the last heartbeat",
 			after, r.own().Log, r.heartbeat(police), before, log)
@@ -162,6 +168,7 @@ func TestLostChangesEndTheGeneration(t *testing.T) {
 			}, later+1)
 		}
 	}
+
 	for name, c := range map[string]struct {
 		happen         func(*replicas)
 		police, labour bool // whether its heartbeats stop counting
@@ -181,6 +188,7 @@ func TestLostChangesEndTheGeneration(t *testing.T) {
 				consensustest.Must(0, b.Commit())
 				m.reload()
 			}
+
 			r.apply(&FinishRecovery{Now: later + 1, Basis: r.basis()})
 		}, true, true},
 		"a new epoch": {func(r *replicas) {
@@ -188,6 +196,7 @@ func TestLostChangesEndTheGeneration(t *testing.T) {
 				l.Provinces[0].Epoch = 2
 				l.Provinces[0].LogState = new(r.own().Head.Log)
 			})
+
 			r.apply(&AcceptNational{Now: later + 1, Before: r.basis().National, Raws: [][]byte{next.Raw}})
 		}, true, true},
 	} {
@@ -205,6 +214,7 @@ func TestLostChangesEndTheGeneration(t *testing.T) {
 				t.Errorf("replay: %+v; police %+v, want overdue %t; labour %+v, want overdue %t",
 					reply, r.heartbeat(police), c.police, r.heartbeat(labour), c.labour)
 			}
+
 			r.apply(r.heartbeatCommand(labour, later+2))
 			if r.heartbeat(labour).Overdue {
 				t.Errorf("after a heartbeat in the current generation: %+v", r.heartbeat(labour))
@@ -222,6 +232,7 @@ func TestClosedKeySignsNoHeartbeat(t *testing.T) {
 			}
 		}
 	}, later)
+
 	if reply := r.try(r.heartbeatCommand(police, later)); reply.Code != trust.UnknownKey {
 		t.Errorf("reply %+v, want %s", reply, trust.UnknownKey)
 	}
@@ -241,6 +252,7 @@ func TestOnlyAProgramsProposalHoldsSignsBack(t *testing.T) {
 			r.apply(&DecideProposal{Now: at, Authority: labour, Officer: by, ID: c.ID(), Status: ProposalRejected})
 		}
 	}
+
 	signAt := func(at, want trust.Time) {
 		t.Helper()
 		r.apply(r.heartbeatCommand(labour, at))
@@ -248,6 +260,7 @@ func TestOnlyAProgramsProposalHoldsSignsBack(t *testing.T) {
 			t.Errorf("after a heartbeat of %s, the latest is %s, want %s", at, r.heartbeat(labour).Latest, want)
 		}
 	}
+
 	reject := propose(Officer{Name: "first load", Machine: true}, later)
 	signAt(later+1, 0)
 	reject()

@@ -84,10 +84,12 @@ func priorResult(
 	if err != nil || !found {
 		return nil, err
 	}
+
 	receipt, held, err := db.receipt(r, u.Batch)
 	if err != nil || !held || notCounting.Has(receipt.Position) {
 		return nil, err
 	}
+
 	receipt.First = u.First
 	receipt.Count = u.Count
 	return &PriorResult{Content: u.Content, Receipt: receipt}, nil
@@ -104,27 +106,33 @@ func (m *Machine) appendEvents(b *store.Batch, c *AppendEvents) error {
 	if err != nil {
 		return err
 	}
+
 	s, err := statuslog.ReadBatch(c.Signed)
 	if err != nil {
 		return err
 	}
+
 	if err := checkParts(b, &p.log, s, c.Parts); err != nil {
 		return err
 	}
+
 	appended, err := p.checkOfficers(b, s, c.Parts, m.newest)
 	if err != nil {
 		return err
 	}
+
 	r, err := p.appendBatch(b, s, c.Now, m.national.skew())
 	if err != nil {
 		return err
 	}
+
 	appended(r)
 	for _, part := range c.Parts {
 		r.Count = part.Count
 		m.receipts = append(m.receipts, r)
 		r.First += part.Count
 	}
+
 	kept, err := keyRetention{maxKeys, m.newest}.record(b, s, c.Parts)
 	m.digests.noted = m.digests.noted.text(s.Authority).number(kept)
 	return err
@@ -137,26 +145,32 @@ func checkParts(b *store.Batch, l *statusLog, s *statuslog.SignedBatch, parts []
 		if part.Count == 0 {
 			return trust.Refuse(trust.Malformed, "a request without events")
 		}
+
 		total += uint64(part.Count)
 		if part.Key == "" {
 			continue
 		}
+
 		if keys[part.Key] {
 			return trust.Refuse(trust.Malformed, "an idempotency key occurs twice in a batch")
 		}
+
 		keys[part.Key] = true
 		before, err := priorResult(b, l.db(), l.leafCount.notCounting, s.Authority, part.Key)
 		if err != nil {
 			return err
 		}
+
 		if before != nil {
 			return errStale
 		}
 	}
+
 	if total != uint64(len(s.Events)) {
 		return trust.Refuse(trust.Malformed, "the requests have %d events together, want the batch's %d",
 			total, len(s.Events))
 	}
+
 	return nil
 }
 
@@ -173,6 +187,7 @@ func (k keyRetention) record(b *store.Batch, s *statuslog.SignedBatch, parts []P
 	if _, err := loadOptional(b, store.KeyQueueKey(authority), &q); err != nil {
 		return 0, err
 	}
+
 	added := usedKeys{At: k.now}
 	first := uint32(0)
 	for _, part := range parts {
@@ -187,19 +202,24 @@ func (k keyRetention) record(b *store.Batch, s *statuslog.SignedBatch, parts []P
 			}))
 			added.Keys = append(added.Keys, d)
 		}
+
 		first += part.Count
 	}
+
 	if len(added.Keys) > 0 {
 		b.Set(store.KeyQueueEntry(authority, q.Next), encode(added))
 		q.Next = q.Next + 1
 		q.Held = q.Held + uint64(len(added.Keys))
 	}
+
 	if err := k.expire(b, authority, &q); err != nil {
 		return 0, err
 	}
+
 	if q.Next > 0 {
 		b.Set(store.KeyQueueKey(authority), encode(q))
 	}
+
 	return q.Held, nil
 }
 
@@ -210,19 +230,24 @@ func (k keyRetention) expire(b *store.Batch, authority trust.Digest, q *keyQueue
 		if err := loadInto(b, entry, &old); err != nil {
 			return err
 		}
+
 		if q.Held <= k.limit {
 			if expired == expireAtOnce || old.At+keysKept >= k.now {
 				return nil
 			}
+
 			expired++
 		}
+
 		if err := deleteUses(b, q.Oldest, old.Keys); err != nil {
 			return err
 		}
+
 		b.Delete(entry)
 		q.Oldest = q.Oldest + 1
 		q.Held = q.Held - uint64(len(old.Keys))
 	}
+
 	return nil
 }
 
@@ -234,9 +259,11 @@ func deleteUses(b *store.Batch, serial uint64, keys []trust.Digest) error {
 		if err != nil {
 			return err
 		}
+
 		if found && u.Serial == serial {
 			b.Delete(store.UsedKey(d))
 		}
 	}
+
 	return nil
 }

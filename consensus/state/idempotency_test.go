@@ -20,21 +20,26 @@ func TestKeysAreBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
+
 	m := keyRetention{limit: 10, now: 1000}
 	used := func(authority, key string) (found bool) {
 		t.Helper()
 		b := s.NewBatch()
 		defer b.Drop()
+
 		var u use
 		if found, err = loadOptional(b, store.UsedKey(keyDigest(authority, key)), &u); err != nil {
 			t.Fatal(err)
 		}
+
 		return found
 	}
+
 	rows := func(table byte) (n int) {
 		t.Helper()
 		b := s.NewBatch()
 		defer b.Drop()
+
 		err := b.Scan([]byte{table}, []byte{table + 1}, func(_, _ []byte) error {
 			n++
 			return nil
@@ -42,8 +47,10 @@ func TestKeysAreBounded(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		return n
 	}
+
 	next := 0
 	write := func(authority string, keys int) {
 		t.Helper()
@@ -52,37 +59,45 @@ func TestKeysAreBounded(t *testing.T) {
 			parts[i] = Part{Key: fmt.Sprint("key-", next), Count: 1}
 			next++
 		}
+
 		b := s.NewBatch()
 		signed := &statuslog.SignedBatch{Batch: statuslog.Batch{Authority: authority}, Digest: trust.Digest{byte(next)}}
 		if _, err := m.record(b, signed, parts); err != nil {
 			t.Fatal(err)
 		}
+
 		if err := b.Commit(); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	write("B", 2) // key-0, key-1
 	for range 12 {
 		write("A", 1) // key-2 to key-13
 	}
+
 	if used("A", "key-3") || !used("A", "key-4") || rows('k') != 12 || rows('o') != 13 {
 		t.Errorf(
 			"of 12 keys of A the second is kept: %v, the third: %v; %d and %d rows; want the last ten, 12 and 13 rows",
 			used("A", "key-3"), used("A", "key-4"), rows('k'), rows('o'),
 		)
 	}
+
 	write("A", 8) // key-14 to key-21
 	if used("A", "key-11") || !used("A", "key-12") || rows('k') != 12 {
 		t.Errorf("key 11 is kept: %v, key 12: %v, %d rows; want the last ten of A and two of B",
 			used("A", "key-11"), used("A", "key-12"), rows('k'))
 	}
+
 	write("A", 11) // one batch above the limit
 	if rows('k') != 2 {
 		t.Errorf("%d keys are kept, want B's two: a batch is forgotten as a whole", rows('k'))
 	}
+
 	if !used("B", "key-0") || !used("B", "key-1") {
 		t.Errorf("keys of B are gone, want them kept")
 	}
+
 	m.now += keysKept + 1
 	write("B", 0) // a batch without keys also triggers expiry
 	if rows('k') != 0 || rows('o') != 2 {

@@ -25,6 +25,7 @@ func TestKeptLogs(t *testing.T) {
 		applyKept(t, &l)
 		entries += len(l.Entries)
 	}
+
 	if len(logs) < 20 || entries < 300 {
 		t.Errorf("%d logs of %d entries were kept, want at least 20 of 300", len(logs), entries)
 	}
@@ -41,12 +42,14 @@ func applyKept(t *testing.T, l *consensustest.KeptLog) {
 		t.Fatal(err)
 	}
 	defer s.Close()
+
 	v := consensustest.Must(s.View())
 	m, err := Load(consensustest.Own, v)
 	v.Close()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, e := range l.Entries {
 		b := s.NewBatch()
 		if e.Command {
@@ -54,12 +57,15 @@ func applyKept(t *testing.T, l *consensustest.KeptLog) {
 		} else {
 			err = m.Skip(b, e.Index, e.Term, e.Data)
 		}
+
 		if err != nil {
 			t.Fatalf("%s: entry %d: %v", l.Name, e.Index, err)
 		}
+
 		if err := b.Commit(); err != nil {
 			t.Fatal(err)
 		}
+
 		if got := m.Digest(); !bytes.Equal(got[:len(e.Digest)], e.Digest[:]) {
 			kind, _ := Decode(e.Data)
 			t.Errorf("%s: this build decides otherwise about entry %d, a %T", l.Name, e.Index, kind)

@@ -38,8 +38,10 @@ func TestStagedLeavesAreDroppedInParts(t *testing.T) {
 				for i := range statuslog.MaxEvents {
 					events = append(events, consensustest.Revoked(fmt.Sprint(number, " ", i)))
 				}
+
 				p.Append(consensustest.Start, p.Batch(number+2, events...))
 			}
+
 			most := 0 // bytes written for the largest leaf
 			for i, leaf := range p.Leaves {
 				r.apply(&StageLeaves{
@@ -51,11 +53,13 @@ func TestStagedLeavesAreDroppedInParts(t *testing.T) {
 				})
 				most = max(most, r.last)
 			}
+
 			var command any = &StageLeaves{Now: later, Province: p.Code, List: doc.Digest}
 			if c.accepts {
 				if c.issued == 0 {
 					first = p.Batch(1, consensustest.Revoked("other"))
 				}
+
 				p.Restart().Append(consensustest.Start, first)
 				entry, _ := r.world.National().Province(p.Code)
 				update := &AcceptUpdate{
@@ -71,23 +75,28 @@ func TestStagedLeavesAreDroppedInParts(t *testing.T) {
 				if c.issued > 0 {
 					update.Basis.Size = 1 // the first leaf is staged
 				}
+
 				command = update
 			}
+
 			commands := 0
 			for done := false; !done; commands++ {
 				reply := r.try(command)
 				if r.last > most {
 					t.Errorf("command %d writes %d bytes, want at most %d", commands, r.last, most)
 				}
+
 				r.all[1].reload() // the remainder must be on disk
 				done = r.all[0].provinces[p.Code].log.staged == nil
 				if want := map[bool]Outcome{true: Applied, false: Stale}[done || !c.accepts]; reply.Outcome != want {
 					t.Fatalf("command %d = %+v, want outcome %d", commands, reply, want)
 				}
 			}
+
 			if commands < large {
 				t.Errorf("%d leaves went with %d commands", large, commands)
 			}
+
 			r.checkEqual("afterwards")
 		})
 	}
@@ -105,8 +114,10 @@ func TestRestartCountsFewLeaves(t *testing.T) {
 			held++
 			batches = append(batches, p.Batch(held, consensustest.Revoked(fmt.Sprint(held))))
 		}
+
 		r.apply(&AppendBatches{Now: later, Batches: batches})
 	}
+
 	key := store.CountKey(code)
 	v := consensustest.Must(m.store.View())
 	kept := consensustest.Must(v.Load(key))
@@ -118,6 +129,7 @@ func TestRestartCountsFewLeaves(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	damaged := bytes.Clone(kept)
 	damaged[len(damaged)/2]++
 	change(func(b *store.Batch) { b.Set(key, damaged) })
@@ -131,6 +143,7 @@ func TestRestartCountsFewLeaves(t *testing.T) {
 		b.Set(key, kept)
 		b.DeleteRange(store.LeafMetadataKey(code, 0), store.LeafMetadataKey(code, countStep)) // reading them now fails
 	})
+
 	m.reload()
 	r.issueHead(later + 2)
 	if m.Digest() != r.all[1].Digest() {

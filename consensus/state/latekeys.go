@@ -19,23 +19,28 @@ func NowVerifiable(v store.Reader, p *registry.Province, l *list.List, bad *BadL
 	if p.List == nil { // after a rollback nothing has counted the leaves
 		return db.verifiable(v, counter, 0, p.Log.Size, bad)
 	}
+
 	gaps := p.Log.End - p.Log.Size // a position exceeds its index by at most this
 	for _, leaf := range p.NotCounting {
 		index, k, err := db.find(v, leaf.Position, leaf.Position-min(leaf.Position, gaps), p.Log.Size)
 		if err != nil {
 			return nil, err
 		}
+
 		if k == nil {
 			return nil, fmt.Errorf("the log of %s has no leaf at position %d", p.Code, leaf.Position)
 		}
+
 		good, err := bad.verify(v, p.Code, k, counter)
 		if err != nil {
 			return nil, err
 		}
+
 		if good {
 			indexes = append(indexes, index)
 		}
 	}
+
 	return indexes, nil
 }
 
@@ -55,8 +60,10 @@ func (db logStore) verifiable(
 		if good {
 			indexes = append(indexes, index)
 		}
+
 		return err
 	})
+
 	return indexes, err
 }
 
@@ -77,10 +84,12 @@ func (b *BadLeaves) verify(v store.Reader, code trust.Province, k *leafMetadata,
 	if k.Verified || key == nil {
 		return false, nil
 	}
+
 	raw, err := leafAt(v, code, k.Position)
 	if err != nil {
 		return false, err
 	}
+
 	leaf := Digest(sha256.Sum256(raw))
 	b.mu.Lock()
 	_, known := b.known[leaf]
@@ -88,20 +97,25 @@ func (b *BadLeaves) verify(v store.Reader, code trust.Province, k *leafMetadata,
 	if known {
 		return false, nil
 	}
+
 	_, s, err := readLeaf(raw)
 	if err != nil {
 		return false, fault(err)
 	}
+
 	good := s.Verify(key)
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	b.verified++
 	if good || s.KeyID != key.ID() {
 		return good, nil
 	}
+
 	if b.known == nil || len(b.known) == maxBadLeaves {
 		b.known = map[Digest]struct{}{}
 	}
+
 	b.known[leaf] = struct{}{}
 	return false, nil
 }
@@ -111,10 +125,12 @@ func (m *Machine) markLeaves(b *store.Batch, c *MarkLeaves) error {
 	if p == nil {
 		return errStale
 	}
+
 	stored, _ := p.log.stagedTree()
 	if err := checkIndexes(c.Verified, max(p.log.tree.Size(), stored.Size())); err != nil {
 		return err
 	}
+
 	return p.log.setVerified(b, c.Verified)
 }
 
@@ -124,11 +140,13 @@ func checkIndexes(indexes []uint64, size uint64) error {
 		return trust.Refuse(trust.Malformed, "%d leaves verified with one command, want at most %d",
 			len(indexes), MaxVerifiedLeaves)
 	}
+
 	for _, index := range indexes {
 		if index >= size {
 			return trust.Refuse(trust.Malformed, "leaf %d verified of a log of %d", index, size)
 		}
 	}
+
 	return nil
 }
 
@@ -140,9 +158,11 @@ func (l *statusLog) setVerified(b *store.Batch, indexes []uint64) error {
 		if err := loadInto(b, key, &k); err != nil {
 			return err
 		}
+
 		k.Verified = true
 		b.Set(key, encode(k))
 	}
+
 	return nil
 }
 
@@ -151,5 +171,6 @@ func checkVerified(basis Basis, size uint64, indexes []uint64) error {
 	if basis.Size != size {
 		return errStale
 	}
+
 	return checkIndexes(indexes, basis.Size)
 }

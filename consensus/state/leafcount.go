@@ -31,8 +31,10 @@ func (t *leafCount) counting() (*statuslog.Counter, error) {
 		if err := decode(t.facts.Signers, s); err != nil {
 			return nil, fmt.Errorf("reading the status signers of %s: %w", t.facts.Summary.Province, err)
 		}
+
 		t.counter = statuslog.CounterOf(s, t.last)
 	}
+
 	return t.counter, nil
 }
 
@@ -41,20 +43,24 @@ func (t *leafCount) add(k *leafMetadata) error {
 	if t.facts == nil {
 		return nil
 	}
+
 	counter, err := t.counting()
 	if err != nil {
 		return err
 	}
+
 	var why statuslog.Why
 	if k.Verified {
 		_, why = counter.Next(k.meta())
 	} else if _, why = counter.Key(k.meta()); why == statuslog.Counts {
 		why = statuslog.NotVerified
 	}
+
 	if why != statuslog.Counts {
 		t.notCounting = append(t.notCounting, registry.UncountedLeaf{Position: k.Position, Why: string(why)})
 		t.sum = canon(nil).digest(t.sum).number(k.Position).text(string(why)).sum()
 	}
+
 	return nil
 }
 
@@ -63,6 +69,7 @@ func (t *leafCount) addStored(r store.Reader, db logStore, from, to uint64) erro
 	if t.facts == nil {
 		return nil
 	}
+
 	return db.eachMetadata(r, from, to, func(_ uint64, k *leafMetadata) error { return t.add(k) })
 }
 
@@ -105,11 +112,13 @@ func Count(v store.Reader, p *registry.Province, f *Facts, verified []uint64) (*
 	if p.Log.Size == 0 {
 		return nil, nil
 	}
+
 	t := leafCount{facts: f}
 	added := make(map[uint64]bool, len(verified))
 	for _, index := range verified {
 		added[index] = true
 	}
+
 	err := logStore{p.Code}.eachMetadata(v, 0, p.Log.Size, func(index uint64, k *leafMetadata) error {
 		k.Verified = k.Verified || added[index]
 		return t.add(k)
@@ -117,6 +126,7 @@ func Count(v store.Reader, p *registry.Province, f *Facts, verified []uint64) (*
 	if err != nil {
 		return nil, err
 	}
+
 	return t.export(p.Log.Size, p.Log.Root), nil
 }
 
@@ -126,9 +136,11 @@ func (t *leafCount) lastNumbers() map[string]uint64 {
 	if t.counter != nil {
 		numbers = t.counter.Last()
 	}
+
 	if len(numbers) == 0 {
 		return nil
 	}
+
 	return numbers
 }
 
@@ -139,6 +151,7 @@ func (t *leafCount) export(size uint64, root trust.Digest) *Counted {
 	for _, authority := range slices.Sorted(maps.Keys(numbers)) {
 		c.Last = append(c.Last, lastNumber{Authority: authority, Number: numbers[authority]})
 	}
+
 	last := uint64(0)
 	for _, leaf := range t.notCounting {
 		at := slices.Index(c.Whys, leaf.Why)
@@ -146,12 +159,15 @@ func (t *leafCount) export(size uint64, root trust.Digest) *Counted {
 			at = len(c.Whys)
 			c.Whys = append(c.Whys, leaf.Why)
 		}
+
 		c.Not = binary.AppendUvarint(c.Not, (leaf.Position-last)<<4|uint64(at))
 		last = leaf.Position
 	}
+
 	if len(c.Not) > maxUncounted {
 		return nil
 	}
+
 	return c
 }
 
@@ -160,6 +176,7 @@ func (c *Counted) uncounted() (registry.Uncounted, error) {
 	if c.Count == 0 {
 		return nil, nil
 	}
+
 	all := make(registry.Uncounted, 0, min(c.Count, maxUncounted))
 	last := uint64(0)
 	for rest := c.Not; len(rest) > 0; {
@@ -167,10 +184,12 @@ func (c *Counted) uncounted() (registry.Uncounted, error) {
 		if size <= 0 || n&15 >= uint64(len(c.Whys)) {
 			return nil, fmt.Errorf("reading which leaves do not count: byte %d of %d", len(c.Not)-len(rest), len(c.Not))
 		}
+
 		last += n >> 4
 		all = append(all, registry.UncountedLeaf{Position: last, Why: c.Whys[n&15]})
 		rest = rest[size:]
 	}
+
 	return all, nil
 }
 
@@ -179,9 +198,11 @@ func (l *statusLog) checkCounted(r store.Reader, c *Counted) error {
 	if c == nil {
 		return nil
 	}
+
 	if c.Size > l.tree.Size() {
 		return errStale
 	}
+
 	counted := l.tree
 	if c.Size < l.tree.Size() {
 		var err error
@@ -189,9 +210,11 @@ func (l *statusLog) checkCounted(r store.Reader, c *Counted) error {
 			return err
 		}
 	}
+
 	if counted.Root() != c.Root {
 		return errStale
 	}
+
 	return nil
 }
 
@@ -200,10 +223,12 @@ func (l *statusLog) restoreCount(r store.Reader, c *Counted) error {
 	if c == nil {
 		return l.recount(r)
 	}
+
 	not, err := c.uncounted()
 	if err != nil {
 		return err
 	}
+
 	l.leafCount = leafCount{
 		facts:       l.leafCount.facts,
 		notCounting: not,
@@ -213,6 +238,7 @@ func (l *statusLog) restoreCount(r store.Reader, c *Counted) error {
 	for _, n := range c.Last {
 		l.leafCount.last[n.Authority] = n.Number
 	}
+
 	return l.countFrom(r, c.Size)
 }
 
@@ -231,6 +257,7 @@ func (l *statusLog) checkpointCount(b *store.Batch) {
 	if l.leafCount.facts == nil || l.tree.Size() < l.leafCount.saved+countStep {
 		return
 	}
+
 	l.leafCount.saved = l.tree.Size()
 	if c := l.leafCount.export(l.leafCount.saved, l.tree.Root()); c != nil {
 		value := encode(countCheckpoint{List: l.leafCount.facts.Summary.Digest, Counted: *c})
@@ -245,15 +272,18 @@ func (l *statusLog) loadCount(v store.Reader) error {
 	if err != nil {
 		return err
 	}
+
 	var k countCheckpoint
 	at := len(raw) - sha256.Size
 	if at < 0 || sha256.Sum256(raw[:at]) != [sha256.Size]byte(raw[at:]) || decode(raw[:at], &k) != nil ||
 		!l.leafCount.under(k.List) || l.checkCounted(v, &k.Counted) != nil {
 		return l.recount(v)
 	}
+
 	if err := l.restoreCount(v, &k.Counted); err != nil {
 		return err
 	}
+
 	l.leafCount.saved = k.Counted.Size
 	return nil
 }

@@ -23,12 +23,14 @@ func TestNewListIsCountedBeforehand(t *testing.T) {
 			}
 		}
 	})
+
 	national := r.world.National()
 	entry, _ := national.Province(code)
 	held := m.View().Provinces[code]
 	news := &NewList{Facts: *NewFacts(doc, entry, national.Roots), Before: held.List.Digest}
 	v := consensustest.Must(m.store.View())
 	defer v.Close()
+
 	news.Counted = consensustest.Must(Count(v, held, &news.Facts, nil))
 	basis := r.basis()
 	basis.Size = held.Log.Size
@@ -52,11 +54,13 @@ func TestNewListIsCountedBeforehand(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	b := m.store.NewBulkBatch()
 	b.DeleteRange(first, last) // reading them now fails
 	if err := b.Commit(); err != nil {
 		t.Fatal(err)
 	}
+
 	r.apply(&PublishList{Now: later, Basis: basis, Raw: CompressList(doc.Raw), New: news})
 	not := m.View().Provinces[code].NotCounting
 	if len(not) != int(held.Log.Size)-4+1 || not[0].Position != 4 {
@@ -67,9 +71,11 @@ func TestNewListIsCountedBeforehand(t *testing.T) {
 	for key, value := range metadata {
 		b.Set([]byte(key), value)
 	}
+
 	if err := b.Commit(); err != nil {
 		t.Fatal(err)
 	}
+
 	m.reload()
 	r.issueHead(later + 1)
 	if m.Digest() != r.all[1].Digest() {

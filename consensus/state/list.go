@@ -10,49 +10,62 @@ func (m *Machine) publishList(b *store.Batch, c *PublishList) error {
 	if c.New == nil {
 		return errStale // a leader always evaluates a list before proposing it
 	}
+
 	d := &c.New.Facts.Summary
 	p, err := m.local(d.Province)
 	if err != nil {
 		return err
 	}
+
 	if d.Epoch != p.entry.Epoch {
 		return trust.Refuse(trust.WrongEpoch, "trust list of %s in epoch %d, want %d",
 			d.Province, d.Epoch, p.entry.Epoch)
 	}
+
 	if p.list != nil && p.list.Digest == d.Digest {
 		p.replaceEnvelope(b, c.Raw, c.New, m.national.list.Roots)
 		return nil
 	}
+
 	if err := m.recovery.check(); err != nil {
 		return err
 	}
+
 	if err := p.checkWritable(); err != nil {
 		return err
 	}
+
 	if err := c.New.check(b, p); err != nil {
 		return err
 	}
+
 	if p.list != nil {
 		if err := d.CheckFollows(&p.list.Summary); err != nil {
 			return err
 		}
 	}
+
 	if c.New.Forgets != "" {
 		return trust.Refuse(trust.WrongSuccession, "%s", c.New.Forgets)
 	}
+
 	if err := d.CheckTime(c.Now, m.national.list.Policy.Skew); err != nil {
 		return err
 	}
+
 	size := p.log.tree.Size()
 	if n := c.New.Counted; n != nil {
 		size = n.Size // later leaves were verified on arrival
 	}
+
 	if err := checkVerified(c.Basis, size, c.Verified); err != nil {
 		return err
 	}
+
 	if err := p.log.setVerified(b, c.Verified); err != nil {
 		return err
 	}
+
 	return p.setList(b, c.Raw, c.New, m.national.list.Roots)
 }
 
@@ -62,9 +75,11 @@ func (n *NewList) check(r store.Reader, p *province) error {
 	if p.list != nil {
 		held = p.list.Digest
 	}
+
 	if n == nil || n.Before != held {
 		return errStale
 	}
+
 	return p.log.checkCounted(r, n.Counted)
 }
 
@@ -81,6 +96,7 @@ func (p *province) setList(b *store.Batch, raw []byte, n *NewList, roots []*cert
 	if err := p.log.restoreCount(b, n.Counted); err != nil {
 		return err
 	}
+
 	p.log.checkpointCount(b)
 	return nil
 }
@@ -91,6 +107,7 @@ func (p *province) replaceEnvelope(b *store.Batch, raw []byte, n *NewList, roots
 	if !p.list.ListKeysRevoked || n.Facts.Findings.ListKeysRevoked {
 		return
 	}
+
 	p.list = newStoredList(raw, &n.Facts, roots)
 	p.dirty = true
 	p.list.put(b)

@@ -75,6 +75,7 @@ func (l *statusLog) putLeaves(b *store.Batch, leaves []newLeaf, unverified []uin
 	for _, index := range unverified {
 		failed[index] = true
 	}
+
 	for i := range leaves {
 		l.putLeaf(b, &leaves[i], !failed[leaves[i].index])
 	}
@@ -105,10 +106,12 @@ func (l *statusLog) truncate(b *store.Batch, size uint64) (err error) {
 			return err
 		}
 	}
+
 	l.db().dropNodes(b, size, l.tree.Size())
 	if l.tree, l.end, err = l.db().prefix(b, size); err != nil {
 		return err
 	}
+
 	return l.recount(b)
 }
 
@@ -117,6 +120,7 @@ func (l *statusLog) clear(b *store.Batch) {
 	for _, bounds := range store.WholeLog(l.code) {
 		b.DeleteRange(bounds[0], bounds[1])
 	}
+
 	l.tree = statuslog.NewTree()
 	l.end = logEnd{}
 	l.staged = nil
@@ -130,6 +134,7 @@ func (l *statusLog) beginsWith(r store.Reader, s national.LogState) (bool, error
 	if l.tree.Size() <= s.Size {
 		return l.state() == s, nil
 	}
+
 	tree, err := l.db().tree(r, s.Size)
 	return err == nil && tree.Root() == s.Root, err
 }
@@ -144,9 +149,11 @@ func (l *statusLog) rewind(b *store.Batch, want national.LogState, own bool) err
 			return err
 		}
 	}
+
 	if l.state() == want {
 		return nil
 	}
+
 	switch longer, err := l.beginsWith(b, want); {
 	case err != nil:
 		return err
@@ -156,15 +163,19 @@ func (l *statusLog) rewind(b *store.Batch, want national.LogState, own bool) err
 		if err := keepTruncated(b, l, want.Size); err != nil {
 			return err
 		}
+
 		return l.truncate(b, want.Size)
 	}
+
 	if own {
 		l.diverged = true
 		return nil
 	}
+
 	if err := keepRecent(b, l); err != nil {
 		return err
 	}
+
 	l.clear(b)
 	return l.recount(b)
 }

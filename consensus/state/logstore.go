@@ -62,6 +62,7 @@ func readLeaf(raw []byte) (statuslog.Leaf, *statuslog.SignedBatch, error) {
 	if err != nil {
 		return leaf, nil, err
 	}
+
 	s, err := statuslog.ReadBatch(leaf.Signed)
 	return leaf, s, err
 }
@@ -72,6 +73,7 @@ func (s logStore) leaf(r store.Reader, index uint64) (statuslog.Leaf, error) {
 	if err != nil {
 		return statuslog.Leaf{}, err
 	}
+
 	leaf, err := statuslog.ReadLeaf(raw)
 	return leaf, fault(err)
 }
@@ -82,6 +84,7 @@ func (s logStore) batch(r store.Reader, index uint64) (statuslog.Leaf, *statuslo
 	if err != nil {
 		return leaf, nil, err
 	}
+
 	signed, err := statuslog.ReadBatch(leaf.Signed)
 	return leaf, signed, fault(err)
 }
@@ -92,6 +95,7 @@ func (s logStore) prefix(r store.Reader, size uint64) (*statuslog.Tree, logEnd, 
 	if err != nil || size == 0 {
 		return tree, logEnd{}, err
 	}
+
 	last, err := s.leaf(r, size-1)
 	return tree, endAfter(last), err
 }
@@ -101,6 +105,7 @@ func (s logStore) eachMetadata(r store.Reader, from, to uint64, f func(index uin
 	if from == to {
 		return nil
 	}
+
 	index := from
 	err := scan(r, s.metadataKey(from), s.metadataKey(to), func(_ []byte, k *leafMetadata) error {
 		index++
@@ -109,6 +114,7 @@ func (s logStore) eachMetadata(r store.Reader, from, to uint64, f func(index uin
 	if err == nil && index != to {
 		err = fmt.Errorf("the database has leaf metadata of %s up to %d, want %d", s.code, index, to)
 	}
+
 	return err
 }
 
@@ -129,6 +135,7 @@ func (s logStore) find(r store.Reader, position, low, size uint64) (uint64, *lea
 			return index, &k, nil
 		}
 	}
+
 	return 0, nil, nil
 }
 
@@ -141,14 +148,17 @@ func (s logStore) receipt(r store.Reader, digest trust.Digest) (Receipt, bool, e
 	if err != nil || !found {
 		return Receipt{}, false, err
 	}
+
 	index, k, err := s.find(r, position, 0, anySize)
 	if err != nil || k == nil {
 		return Receipt{}, false, err
 	}
+
 	leaf, signed, err := s.batch(r, index)
 	if err != nil {
 		return Receipt{}, false, err
 	}
+
 	return receipt(index, leaf, signed), true, nil
 }
 
@@ -158,11 +168,13 @@ func (s logStore) dropLeaf(b *store.Batch, index uint64) (keys int, err error) {
 	if err != nil {
 		return 0, err
 	}
+
 	b.Delete(s.metadataKey(index))
 	b.Delete(store.BatchKey(s.code, signed.Digest))
 	for n := range partsOf(signed) {
 		b.Delete(store.PartKey(s.code, leaf.Position, uint8(n)))
 	}
+
 	eventKeys(s.code, leaf.Position, signed, func(_ int, key []byte) { b.Delete(key) })
 	return 3 + len(signed.Events), nil
 }
@@ -174,11 +186,13 @@ func (s logStore) checkSame(r store.Reader, from uint64, raws [][]byte) error {
 		if err != nil {
 			return err
 		}
+
 		if !bytes.Equal(held, raw) {
 			return trust.Refuse(trust.RootMismatch, "leaf %d of %s is not the one that is staged",
 				from+uint64(i), s.code)
 		}
 	}
+
 	return nil
 }
 
@@ -202,6 +216,7 @@ func LeafAt(r store.Reader, p *registry.Province, position uint64) (index uint64
 	if err != nil || k == nil {
 		return 0, nil, err
 	}
+
 	leaf, err := s.leaf(r, index)
 	return index, &leaf, err
 }

@@ -34,12 +34,15 @@ func beginLoss(b *store.Batch, u *registry.Recovering, own *registry.Province) e
 		if p.Status == ProposalPending || p.Status == ProposalApproved {
 			open[string(key)] = new(*p)
 		}
+
 		return nil
 	})
+
 	for _, key := range slices.Sorted(maps.Keys(open)) {
 		open[key].Status = ProposalExpired
 		b.Set([]byte(key), encode(open[key]))
 	}
+
 	return err
 }
 
@@ -47,6 +50,7 @@ func extentOf(p *registry.Province) (e registry.Extent) {
 	if p == nil {
 		return e
 	}
+
 	if h := p.Head; h != nil {
 		e.Epoch = h.Epoch
 		e.Head = h.Sequence
@@ -55,9 +59,11 @@ func extentOf(p *registry.Province) (e registry.Extent) {
 		e.TrustList = h.TrustList.Number
 		e.ListDigest = h.TrustList.Digest
 	}
+
 	for _, authority := range slices.Sorted(maps.Keys(p.LastBatches)) {
 		e.Batches = append(e.Batches, registry.LastBatch{Authority: authority, Number: p.LastBatches[authority]})
 	}
+
 	return e
 }
 
@@ -66,6 +72,7 @@ func (m *Machine) ownView() *registry.Province {
 	if p := m.provinces[m.own]; p != nil && p.entry != nil {
 		return p.view(nil)
 	}
+
 	return nil
 }
 
@@ -87,6 +94,7 @@ func (m *Machine) reportLoss(b *store.Batch, mirrors []string) {
 		l.UnpublishedSince = min(l.UnpublishedSince, old.UnpublishedSince)
 		l.Mirrors = slices.Compact(slices.Sorted(slices.Values(slices.Concat(mirrors, old.Mirrors))))
 	}
+
 	m.recovery.setLoss(b, l)
 }
 
@@ -107,5 +115,6 @@ func acknowledgeLoss(m *Machine, b *store.Batch, c *AcknowledgeLoss) error {
 		read.By = c.By
 		m.recovery.setLoss(b, read)
 	}
+
 	return nil
 }

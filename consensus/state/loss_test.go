@@ -28,6 +28,7 @@ func TestEveryKindOfStateDeclaresItsRestore(t *testing.T) {
 	if len(kinds) < 30 {
 		t.Fatalf("found %d kinds of state: the test looks for the wrong thing", len(kinds))
 	}
+
 	for _, kind := range kinds {
 		if n := strings.Count(section, "`"+kind[1]+"`"); n != 1 {
 			t.Errorf("the page names %s %d times, want once", kind[1], n)
@@ -53,11 +54,14 @@ func TestRecoveryVoidsAndReports(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			p.load(i)
 		}
+
 		p.apply(&FinishRecovery{Now: now, Basis: basis})
 		p.load(1)
 	}
+
 	want := func(command any, code trust.RefusalCode) {
 		t.Helper()
 		p.apply(command)
@@ -65,6 +69,7 @@ func TestRecoveryVoidsAndReports(t *testing.T) {
 			t.Errorf("%T %+[1]v: got %q, want %q", command, got, code)
 		}
 	}
+
 	p.apply(&AcceptNational{Now: start, Pin: basis.National, Raws: w.Raws()})
 	recoverAt(start-100, start+10)
 
@@ -87,8 +92,10 @@ func TestRecoveryVoidsAndReports(t *testing.T) {
 			Value: []byte{1},
 		}, "")
 	}
+
 	v := trusttest.Must(p.stores[0].View())
 	defer v.Close()
+
 	if token := trusttest.Must(v.Load(store.TokenKey(sm3.Sum(nil)))); token != nil {
 		t.Error("a join token from before the restore is kept")
 	}

@@ -47,22 +47,28 @@ func Load(own trust.Province, v *store.View) (*Machine, error) {
 	if m.applied, _, err = v.Applied(); err != nil {
 		return nil, fmt.Errorf("loading the registry: %w", err)
 	}
+
 	if m.version, err = ClusterVersion(v); err != nil {
 		return nil, fmt.Errorf("loading the registry: %w", err)
 	}
+
 	clock, err := v.Load(clockKey)
 	if err != nil {
 		return nil, fmt.Errorf("loading the registry: %w", err)
 	}
+
 	if len(clock) == 8 {
 		m.newest = trust.Time(binary.BigEndian.Uint64(clock))
 	}
+
 	if err := m.national.load(v); err != nil {
 		return nil, fmt.Errorf("loading the national list: %w", err)
 	}
+
 	if err := m.recovery.load(v); err != nil {
 		return nil, fmt.Errorf("loading the recovery state: %w", err)
 	}
+
 	lower, upper := store.AllProvinces()
 	err = scan(v, lower, upper, func(key []byte, r *record) error {
 		p := m.addProvince(store.ProvinceOf(key))
@@ -71,23 +77,28 @@ func Load(own trust.Province, v *store.View) (*Machine, error) {
 		if err := p.load(v, r, m.national.list); err != nil {
 			return fmt.Errorf("loading province %s: %w", p.code, err)
 		}
+
 		if p.local {
 			if err := p.loadHeartbeats(v); err != nil {
 				return err
 			}
 		}
+
 		if m.national.list != nil {
 			p.setEntry(m.national.list)
 		}
+
 		p.summarize()
 		return nil
 	})
 	if err != nil {
 		return nil, fmt.Errorf("loading the provinces: %w", err)
 	}
+
 	if err := m.digests.load(v, m.applied); err != nil {
 		return nil, fmt.Errorf("loading the digest of decisions: %w", err)
 	}
+
 	return m, nil
 }
 
@@ -99,6 +110,7 @@ func (m *Machine) FormatVersion() int {
 	if m.national.list == nil {
 		return 1
 	}
+
 	return m.national.list.Policy.FormatVersion
 }
 
@@ -111,24 +123,29 @@ func (m *Machine) Apply(b *store.Batch, index, term uint64, data []byte) (Reply,
 	if index <= m.applied {
 		return Reply{}, fmt.Errorf("applying entry %d after %d", index, m.applied)
 	}
+
 	body, err := Decode(data)
 	if err != nil {
 		return Reply{}, fmt.Errorf("applying entry %d: %w", index, err)
 	}
+
 	m.entry = index
 	m.receipts = nil
 	reply, err := replyTo(m.apply(b, body))
 	if err != nil {
 		return Reply{}, fmt.Errorf("applying entry %d, a %T: %w", index, body, err)
 	}
+
 	reply.Receipts = m.receipts
 	if err := m.finish(b, index, term, definitionOf(body).kind, data, &reply); err != nil {
 		return Reply{}, err
 	}
+
 	reply.Index = index
 	for i := range reply.Receipts {
 		reply.Receipts[i].Index = index
 	}
+
 	return reply, nil
 }
 
@@ -143,15 +160,18 @@ func (m *Machine) finish(b *store.Batch, index, term uint64, kind Kind, data []b
 			return fmt.Errorf("applying entry %d: %w", index, err)
 		}
 	}
+
 	for _, p := range m.order {
 		if p.dirty || p.log.dirty {
 			p.save(b)
 			p.summarize()
 		}
 	}
+
 	if err := m.digests.append(b, Decided{Index: index, Kind: kind}, data, reply, m.summary); err != nil {
 		return fmt.Errorf("computing the digest of entry %d: %w", index, err)
 	}
+
 	m.applied = index
 	b.SetApplied(index, term)
 	return nil
@@ -164,22 +184,27 @@ func (m *Machine) apply(b *store.Batch, body any) error {
 			return err
 		}
 	}
+
 	if piece, ok := body.(*Piece); ok {
 		whole, err := addPiece(b, piece)
 		if err != nil || whole == nil {
 			return err
 		}
+
 		return m.apply(b, whole)
 	}
+
 	if _, resets := body.(*ResetTime); !resets {
 		m.setTime(b, max(m.newest, TimeOf(body))) // even if the command is rejected
 	}
+
 	def := definitionOf(body)
 	for _, check := range def.checks {
 		if err := check(m, b, body); err != nil {
 			return err
 		}
 	}
+
 	return def.apply(m, b, body)
 }
 
@@ -196,6 +221,7 @@ func (m *Machine) resetTime(b *store.Batch, c *ResetTime) error {
 	if p := m.provinces[m.own]; p != nil {
 		p.forgetHeartbeatsAfter(b, m.newest)
 	}
+
 	return nil
 }
 
@@ -204,10 +230,12 @@ func (m *Machine) member(code trust.Province) (*province, error) {
 	if m.national.list == nil {
 		return nil, trust.Refuse(trust.NotReady, "no national list has been accepted")
 	}
+
 	p := m.provinces[code]
 	if p == nil || p.entry == nil {
 		return nil, trust.Refuse(trust.UnknownProvince, "%s is not in national list %d", code, m.national.list.Sequence)
 	}
+
 	return p, nil
 }
 
@@ -221,6 +249,7 @@ func (m *Machine) local(code trust.Province) (*province, error) {
 			code, m.own,
 		)
 	}
+
 	return p, err
 }
 
@@ -230,6 +259,7 @@ func (m *Machine) foreign(code trust.Province) (*province, error) {
 	if err == nil && p.local {
 		err = trust.Refuse(trust.ForeignProvince, "the heads of %s are signed here and not accepted from outside", code)
 	}
+
 	return p, err
 }
 
@@ -240,6 +270,7 @@ func (m *Machine) addProvince(code trust.Province) *province {
 	at, _ := slices.BinarySearchFunc(m.order, code, func(p *province, code trust.Province) int {
 		return cmp.Compare(p.code, code)
 	})
+
 	m.provinces[code] = p
 	m.order = slices.Insert(m.order, at, p)
 	return p

@@ -90,13 +90,16 @@ func (r roster) addToken(c *AddToken) error {
 	if err != nil {
 		return err
 	}
+
 	// The command may be a retry, and a node may have used the token since.
 	if raw, err := r.batch.Load(store.TokenKey(c.Token)); err != nil || raw != nil {
 		return err
 	}
+
 	if held >= maxTokens {
 		return trust.Refuse(trust.BadToken, "%d join tokens are unused, the limit is %d", held, maxTokens)
 	}
+
 	r.batch.Set(store.TokenKey(c.Token), encode(token{Expires: c.Expires}))
 	return nil
 }
@@ -111,11 +114,14 @@ func (r roster) expireTokens() (held int, err error) {
 		} else if t.Expires >= r.now && t.UsedBy == nil {
 			held++
 		}
+
 		return nil
 	})
+
 	for _, key := range old {
 		r.batch.Delete(key)
 	}
+
 	return held, err
 }
 
@@ -126,22 +132,28 @@ func (r roster) enroll(c *Enroll) error {
 	if err != nil {
 		return err
 	}
+
 	if !found {
 		return trust.Refuse(trust.BadToken, "this cluster made no such join token")
 	}
+
 	all, err := Members(r.batch)
 	if err != nil {
 		return err
 	}
+
 	if t.UsedBy != nil {
 		if *t.UsedBy == c.Member && slices.Contains(all, c.Member) {
 			return nil // a retry by the same node
 		}
+
 		return trust.Refuse(trust.BadToken, "the join token was used by %s; each admits one node", t.UsedBy.ID)
 	}
+
 	if t.Expires < r.now {
 		return trust.Refuse(trust.BadToken, "the join token expired %s", t.Expires)
 	}
+
 	for _, other := range all {
 		switch {
 		case other.ID == c.Member.ID:
@@ -154,6 +166,7 @@ func (r roster) enroll(c *Enroll) error {
 			return trust.Refuse(trust.MemberExists, "peer or address are those of %s", other.ID)
 		}
 	}
+
 	t.UsedBy = &c.Member
 	r.batch.Set(key, encode(t))
 	r.batch.Set(store.MemberKey(c.Member.ID), encode(c.Member))
@@ -166,6 +179,7 @@ func (r roster) relocate(c *Relocate) error {
 	if found, err := loadOptional(r.batch, store.MemberKey(c.ID), &m); err != nil || !found {
 		return err
 	}
+
 	m.Address = c.Address
 	m.P2P = cmp.Or(c.P2P, m.P2P)
 	r.batch.Set(store.MemberKey(c.ID), encode(m))
@@ -177,6 +191,7 @@ func (r roster) retire(c *Retire) error {
 	if _, err := loadOptional(r.batch, store.MemberKey(c.ID), &m); err != nil {
 		return err
 	}
+
 	m.Removed = true
 	r.batch.Set(store.MemberKey(c.ID), encode(m))
 	return nil

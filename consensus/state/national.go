@@ -25,12 +25,15 @@ func (n *nationalChain) load(v *store.View) (err error) {
 	if found, err := loadOptional(v, nationalKey, &sequence); err != nil || !found {
 		return err
 	}
+
 	if n.list, err = loadDocument(v, store.NationalKey(sequence), national.ReadTrusted); err != nil {
 		return err
 	}
+
 	if n.list == nil {
 		return fmt.Errorf("the database lacks national list %d", sequence)
 	}
+
 	_, err = loadOptional(v, forksKey, &n.forks)
 	return err
 }
@@ -46,9 +49,11 @@ func (n *nationalChain) checkBasis(b Basis) error {
 	if n.list == nil {
 		return trust.Refuse(trust.NotReady, "no national list has been accepted")
 	}
+
 	if b.National != n.list.Digest {
 		return errStale
 	}
+
 	return nil
 }
 
@@ -56,6 +61,7 @@ func (n *nationalChain) digest() trust.Digest {
 	if n.list == nil {
 		return trust.Digest{}
 	}
+
 	return n.list.Digest
 }
 
@@ -67,9 +73,11 @@ func (m *Machine) acceptNational(b *store.Batch, c *AcceptNational) error {
 	if len(c.Raws) == 0 {
 		return nil
 	}
+
 	if c.Before != m.national.digest() {
 		return errStale
 	}
+
 	docs := make([]*national.Document, len(c.Raws))
 	for i, raw := range c.Raws {
 		var err error
@@ -77,42 +85,52 @@ func (m *Machine) acceptNational(b *store.Batch, c *AcceptNational) error {
 			return err
 		}
 	}
+
 	if fork, err := FindFork(b, m.national.list, docs[0]); err != nil {
 		return err
 	} else if fork != nil {
 		return m.national.recordFork(b, fork, docs[0])
 	}
+
 	last := m.national.list
 	for _, d := range docs {
 		if err := checkNational(last, d, c); err != nil {
 			return err
 		}
+
 		last = d
 	}
+
 	lists, err := listsUnder(b, m.order, last, c.Findings)
 	if err != nil {
 		return err
 	}
+
 	for _, d := range docs {
 		if err := m.rollBackCompromised(b, d); err != nil {
 			return err
 		}
+
 		m.national.append(b, d)
 		if err := m.follow(b); err != nil {
 			return err
 		}
 	}
+
 	for _, p := range m.order {
 		p.setEntry(last)
+
 		// else a rollback dropped it
 		if l := lists[p.code]; l != nil && (p.list != nil || p.entry.InCompromisedEpoch()) {
 			p.list = l
 			l.putFacts(b)
 		}
+
 		if err := restorePinned(b, p); err != nil {
 			return err
 		}
 	}
+
 	return m.recoverMissingLog(b, c.Now)
 }
 
@@ -125,6 +143,7 @@ func checkNational(last, d *national.Document, c *AcceptNational) error {
 	case d.Digest != c.Pin:
 		return trust.Refuse(trust.NotPinned, "national list %d has digest %s, want %s", d.Sequence, d.Digest, c.Pin)
 	}
+
 	return d.CheckTime(c.Now, d.Policy.Skew)
 }
 
@@ -143,24 +162,29 @@ func listsUnder(
 		if !listed {
 			continue
 		}
+
 		if entry.InCompromisedEpoch() && (held == nil || held.Digest != entry.Compromised.TrustList) {
 			var err error
 			if held, err = pinnedList(r, entry); err != nil {
 				return nil, err
 			}
 		}
+
 		grounds := list.InputDigest(entry, n.Roots)
 		if held == nil || grounds == held.InputDigest {
 			continue
 		}
+
 		at := slices.IndexFunc(found, func(f NewFindings) bool {
 			return f.Province == code && f.List == held.Digest && f.Findings.InputDigest == grounds
 		})
 		if at < 0 {
 			return nil, errStale
 		}
+
 		changed[code] = held.under(&found[at].Findings, n.Roots)
 	}
+
 	return changed, nil
 }
 
@@ -172,13 +196,16 @@ func (m *Machine) follow(b *store.Batch) error {
 		if p == nil {
 			p = m.addProvince(entry.Code)
 		}
+
 		if entry.Epoch == p.epoch {
 			continue
 		}
+
 		if err := m.startEpoch(b, p, entry); err != nil {
 			return fmt.Errorf("starting epoch %d of %s: %w", entry.Epoch, entry.Code, err)
 		}
 	}
+
 	return nil
 }
 
@@ -202,21 +229,26 @@ func (m *Machine) startEpoch(b *store.Batch, p *province, entry *national.Provin
 			From:            u.From,
 		})
 	}
+
 	if err := dropUnaccepted(b, p); err != nil {
 		return err
 	}
+
 	if m.recovery.active() && p.local {
 		p.log.skipUnknown(m.newest)
 	}
+
 	if entry.LogState != nil {
 		if p.local {
 			if err := p.approach(b, *entry.LogState); err != nil {
 				return err
 			}
 		}
+
 		if err := p.log.rewind(b, *entry.LogState, p.local); err != nil {
 			return err
 		}
+
 		if p.local && !m.recovery.active() && !p.log.diverged { // otherwise finishRecovery appends them
 			// A leaf that kept a future time from a wrong clock would date the new epoch's heads in the future too.
 			if err := p.log.appendUnpublished(b, p.publishedUntil(), m.newest); err != nil {
@@ -224,6 +256,7 @@ func (m *Machine) startEpoch(b *store.Batch, p *province, entry *national.Provin
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -237,5 +270,6 @@ func dropUnaccepted(b *store.Batch, p *province) (err error) {
 	for done := false; !done && err == nil; {
 		done, err = p.log.dropStaged(b)
 	}
+
 	return err
 }

@@ -72,13 +72,16 @@ func claimNote(m *Machine, b *store.Batch, c *ClaimNote) error {
 		return trust.Refuse(trust.Malformed, "a note needs a known space, a lifetime of at most %d s and 1 to %d bytes",
 			maxNoteLifetime, MaxNoteBytes)
 	}
+
 	held, err := Note(b, c.Key)
 	if err != nil {
 		return err
 	}
+
 	if c.Key.MayBeLost(m.recovery.loss) || c.Key.Expires < m.newest || (held != nil && !bytes.Equal(held, c.Value)) {
 		return trust.Refuse(Conflict, "the note has expired or has another value")
 	}
+
 	b.Set(c.Key.bytes(), c.Value)
 	return sweepNotes(b, m.newest)
 }
@@ -90,13 +93,16 @@ func countNotes(m *Machine, b *store.Batch, c *CountNotes) error {
 				maxCounters, maxNoteLifetime)
 		}
 	}
+
 	for _, key := range c.Keys {
 		n, err := Counter(b, key)
 		if err != nil {
 			return err
 		}
+
 		b.Set(key.bytes(), encode(n+1))
 	}
+
 	return sweepNotes(b, m.newest)
 }
 
@@ -107,9 +113,11 @@ func sweepNotes(b *store.Batch, now trust.Time) error {
 	if _, err := loadOptional(b, notesSweptKey, &swept); err != nil || swept == minute {
 		return err
 	}
+
 	for space := range noteSpaces {
 		b.DeleteRange(NoteKey{Space: space}.bytes(), NoteKey{Space: space, Expires: now}.bytes())
 	}
+
 	b.Set(notesSweptKey, encode(minute))
 	return nil
 }
@@ -129,10 +137,12 @@ func NotesAfter(r store.Reader, key NoteKey, f func(value []byte) bool) error {
 		if !f(value) {
 			return errEnough
 		}
+
 		return nil
 	})
 	if errors.Is(err, errEnough) {
 		return nil
 	}
+
 	return err
 }

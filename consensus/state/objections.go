@@ -31,6 +31,7 @@ func (o *Objection) weight() int {
 	if o.Refused || len(o.Value) == 0 {
 		return 0
 	}
+
 	return 1
 }
 
@@ -55,14 +56,17 @@ func putObjection(_ *Machine, b *store.Batch, c *PutObjection) error {
 	case o.Revision != held.Revision+1, held.Revision > 0 && (o.From != held.From || o.Filer != held.Filer):
 		return trust.Refuse(Conflict, "the objection has changed; read it again")
 	}
+
 	if err := countObjection(b, c, o.weight()-held.weight()); err != nil {
 		return err
 	}
+
 	if len(o.Value) == 0 {
 		b.Delete(store.ObjectionKey(o.ID))
 	} else {
 		b.Set(store.ObjectionKey(o.ID), encode(o))
 	}
+
 	writes, err := ObjectionWrites(b)
 	b.Set(objectionWritesKey, encode(writes+1))
 	return err
@@ -77,11 +81,13 @@ func countObjection(b *store.Batch, c *PutObjection, change int) error {
 		if _, err := loadOptional(b, keys[i], &counts[i]); err != nil {
 			return err
 		}
+
 		if counts[i] += change; change > 0 && counts[i] > limit {
 			return trust.Refuse(QuotaUsed, "the filer or its province has %d stored objections; see objections.quota",
 				limit)
 		}
 	}
+
 	for i, key := range keys {
 		if counts[i] == 0 {
 			b.Delete(key)
@@ -89,6 +95,7 @@ func countObjection(b *store.Batch, c *PutObjection, change int) error {
 			b.Set(key, encode(counts[i]))
 		}
 	}
+
 	return nil
 }
 
@@ -111,6 +118,7 @@ func Objections(r store.Reader, f func(Objection) error) error {
 		if err := decode(value, &o); err != nil {
 			return err
 		}
+
 		return f(o)
 	})
 }

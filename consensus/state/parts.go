@@ -47,10 +47,12 @@ func StoreLeaf(
 		if s.Operator {
 			flags |= partOperator
 		}
+
 		if end == len(s.Events) {
 			flags = flags | partLast
 			to = len(s.Raw)
 		}
+
 		v = append(v[:0], flags, byte(end-first))
 		v = binary.BigEndian.AppendUint64(v, uint64(leaf.Recorded))
 		v = binary.BigEndian.AppendUint64(v, s.Number)
@@ -61,6 +63,7 @@ func StoreLeaf(
 			from, to := s.EventSpan(i)
 			v = binary.BigEndian.AppendUint16(v, uint16(to-from))
 		}
+
 		v = append(v, raw[done:shift+to]...)
 		done = shift + to
 		put(store.PartKey(p, leaf.Position, uint8(n)), v)
@@ -74,11 +77,13 @@ func readPart(v []byte) (part, error) {
 	if len(v) < partHeader {
 		return part{}, errPart
 	}
+
 	lengths := partHeader + int(binary.BigEndian.Uint16(v[20:]))
 	piece := lengths + 2*int(v[1])
 	if len(v) < piece {
 		return part{}, errPart
 	}
+
 	return part{v[:partHeader], v[partHeader:lengths], v[lengths:piece], v[piece:]}, nil
 }
 
@@ -91,9 +96,11 @@ func (p *part) entry(ref statuslog.EventRef) (statuslog.Entry, error) {
 	if 2*before >= len(p.lengths) {
 		return statuslog.Entry{}, errPart
 	}
+
 	for i := range before {
 		at += int(binary.BigEndian.Uint16(p.lengths[2*i:]))
 	}
+
 	event, _, err := statuslog.ReadEvent(p.piece[min(at, len(p.piece)):])
 	return statuslog.Entry{
 		Ref:       ref,
@@ -117,16 +124,19 @@ func readEvent(
 	if err != nil || hidden(position) {
 		return e, false, err
 	}
+
 	err = r.Peek(store.PartKey(code, position, uint8(index/partEvents)), func(value []byte) error {
 		p, err := readPart(value)
 		if err == nil {
 			e, err = p.entry(statuslog.EventRef{Position: position, Index: index})
 		}
+
 		return err
 	})
 	if err == nil && !store.EventFits(key, uint8(e.Kind), e.Subject) {
 		err = fmt.Errorf("the database lacks event %d at position %d of %s", index, position, code)
 	}
+
 	return e, err == nil, err
 }
 
@@ -135,19 +145,23 @@ func joinParts(r store.Reader, code trust.Province, from, to uint64, f func(raw 
 	if from == to {
 		return nil
 	}
+
 	var raw []byte
 	next := uint8(0)
 	missing := func() error {
 		return fmt.Errorf("the database lacks part %d of the leaf at position %d of %s", next, from, code)
 	}
+
 	err := r.Scan(store.PartKey(code, from, 0), store.PartKey(code, to, 0), func(key, value []byte) error {
 		if string(key) != string(store.PartKey(code, from, next)) {
 			return missing()
 		}
+
 		p, err := readPart(value)
 		if err != nil {
 			return err
 		}
+
 		raw = append(raw, p.piece...)
 		next = next + 1
 		if p.last() {
@@ -156,11 +170,13 @@ func joinParts(r store.Reader, code trust.Province, from, to uint64, f func(raw 
 			next = 0
 			from = from + 1
 		}
+
 		return err
 	})
 	if err == nil && from != to {
 		return missing()
 	}
+
 	return err
 }
 
@@ -170,6 +186,7 @@ func leafAt(r store.Reader, code trust.Province, position uint64) (leaf []byte, 
 		leaf = raw
 		return nil
 	})
+
 	return leaf, err
 }
 
@@ -181,6 +198,7 @@ func EachLeaf(r store.Reader, code trust.Province, from, to uint64, f func(raw [
 	if from >= to {
 		return nil
 	}
+
 	var first, end uint64 // consecutive positions, which one scan reads
 	err := scan(
 		r,
@@ -190,11 +208,13 @@ func EachLeaf(r store.Reader, code trust.Province, from, to uint64, f func(raw [
 			if string(key) != string(store.LeafMetadataKey(code, from)) {
 				return fmt.Errorf("the database lacks the metadata of leaf %d of %s", from, code)
 			}
+
 			from++
 			if k.Position != end || end-first == metadataAhead {
 				err = joinParts(r, code, first, end, f)
 				first = k.Position
 			}
+
 			end = k.Position + 1
 			return err
 		},
@@ -202,6 +222,7 @@ func EachLeaf(r store.Reader, code trust.Province, from, to uint64, f func(raw [
 	if err != nil {
 		return err
 	}
+
 	return joinParts(r, code, first, end, f)
 }
 
@@ -211,5 +232,6 @@ func Leaf(r store.Reader, code trust.Province, index uint64) ([]byte, error) {
 	if err := loadInto(r, store.LeafMetadataKey(code, index), &k); err != nil {
 		return nil, err
 	}
+
 	return leafAt(r, code, k.Position)
 }

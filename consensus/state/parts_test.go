@@ -35,6 +35,7 @@ func (r *replicas) revoke(subjects ...trust.Subject) *statuslog.SignedBatch {
 		events[i].Reason = strings.Repeat("r", i%(statuslog.MaxReasonBytes+1))
 		events[i].Effective -= trust.Time(i) // a batch may repeat a subject only with another time
 	}
+
 	signed := r.world.Provinces[consensustest.Own].Batch(
 		r.all[0].View().Provinces[consensustest.Own].Log.End+1,
 		events...,
@@ -67,12 +68,14 @@ func TestLeavesInParts(t *testing.T) {
 		for range size {
 			all = append(all, numbered(uint64(len(all)+1)))
 		}
+
 		s := r.revoke(all[len(all)-size:]...)
 		v, p := r.read()
 		leaf := statuslog.Leaf{Position: p.Log.End - 1, Recorded: later, Signed: s.Raw}
 		if got, err := Leaf(v, p.Code, leaf.Position); err != nil || !bytes.Equal(got, leaf.Marshal()) {
 			t.Errorf("Leaf(%d events) = %d bytes, %v, want it unchanged", size, len(got), err)
 		}
+
 		for _, want := range s.Entries(leaf.Position, later) {
 			c := &peekCounter{Reader: v}
 			var got []statuslog.Entry
@@ -87,6 +90,7 @@ func TestLeavesInParts(t *testing.T) {
 			}
 		}
 	}
+
 	v, p := r.read()
 	var got []trust.Subject
 	err := Subjects(v, p, statuslog.KindCredential, all[100], func(s trust.Subject, _ []statuslog.Entry) error {
@@ -113,6 +117,7 @@ func TestPartsKeepExtensions(t *testing.T) {
 		for i := range size {
 			b.Events = append(b.Events, consensustest.Revoked(fmt.Sprint(size, "-", i)))
 		}
+
 		signed := consensustest.Must(b.Sign(own.Authorities[0].StatusKey))
 		r.apply(&AppendBatches{Now: later, Batches: [][]byte{signed}})
 		v, p := r.read()
@@ -120,6 +125,7 @@ func TestPartsKeepExtensions(t *testing.T) {
 		if got, err := Leaf(v, p.Code, leaf.Position); err != nil || !bytes.Equal(got, leaf.Marshal()) {
 			t.Errorf("Leaf(%d events) = %d bytes, %v, want it unchanged", size, len(got), err)
 		}
+
 		last := b.Events[size-1]
 		if got, err := Events(v, p, "", last.Kind, last.Subject); err != nil || len(got) != 1 || got[0].Event != last {
 			t.Errorf("Events(the last of %d) = %+v, %v, want %+v", size, got, err, last)
@@ -132,6 +138,7 @@ func TestSubjectsWithOneKey(t *testing.T) {
 	if !bytes.Equal(store.EventPrefix("", 1, twins[0]), store.EventPrefix("", 1, twins[1])) {
 		t.Fatal("the twins have different keys")
 	}
+
 	r := newReplicas(t, 1, 0)
 	var want [2][]statuslog.Entry
 	for step, revoked := range []int{1, 0, 1} {
@@ -145,6 +152,7 @@ func TestSubjectsWithOneKey(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for i, s := range twins {
 			for name, got := range map[string][]statuslog.Entry{
 				"one authority":   consensustest.Must(Events(v, p, consensustest.Police, kind, s)),
@@ -168,12 +176,14 @@ func TestLongHistoryIsNotRead(t *testing.T) {
 	if err != nil || len(got) != statuslog.MaxHistory {
 		t.Fatalf("Events() = %d events, %v, want %d", len(got), err, statuslog.MaxHistory)
 	}
+
 	r.revoke(slices.Repeat([]trust.Subject{numbered(1)}, 3*partEvents)...)
 	b := r.all[0].store.NewBatch()
 	b.Delete(store.PartKey(consensustest.Own, p.Log.End, 1))
 	if err := b.Commit(); err != nil {
 		t.Fatal(err)
 	}
+
 	v, p = r.read()
 	for _, authority := range []string{"", consensustest.Police} {
 		got, err := Events(v, p, authority, statuslog.KindCredential, numbered(1))
@@ -193,6 +203,7 @@ func TestMissingPartIsAnError(t *testing.T) {
 	for i := range uint64(3 * partEvents) {
 		subjects = append(subjects, numbered(i+1))
 	}
+
 	r := newReplicas(t, 1, 0)
 	for n := range uint8(3) {
 		r.revoke(subjects...)
@@ -201,6 +212,7 @@ func TestMissingPartIsAnError(t *testing.T) {
 		if err := b.Commit(); err != nil {
 			t.Fatal(err)
 		}
+
 		v, p := r.read()
 		_, lookUp := Events(v, p, "", statuslog.KindCredential, subjects[n*partEvents])
 		if _, err := Leaf(v, p.Code, uint64(n+1)); err == nil || lookUp == nil {
@@ -219,6 +231,7 @@ func FuzzReadPart(f *testing.F) {
 	StoreLeaf("", leaf, leaf.Marshal(), consensustest.Must(statuslog.ReadBatch(signed)), func(_, value []byte) {
 		f.Add(value, uint32(1))
 	})
+
 	f.Fuzz(func(t *testing.T, value []byte, index uint32) {
 		if p, err := readPart(value); err == nil {
 			e, err := p.entry(statuslog.EventRef{Index: index})
@@ -236,6 +249,7 @@ func TestSurveyAgreesWithLookUps(t *testing.T) {
 	for i := range 150 {
 		subjects = append(subjects, consensustest.Revoked(fmt.Sprint(i)).Subject)
 	}
+
 	r.revoke(subjects...)
 	r.revoke(subjects[60:70]...)
 	r.revoke(subjects[5], trust.Subject{9})
@@ -249,6 +263,7 @@ func TestSurveyAgreesWithLookUps(t *testing.T) {
 		steps++
 		return []error{errEnough, nil}[steps%2]
 	}
+
 	err := errEnough
 	for err == errEnough {
 		err = survey.Continue(v, &p, pay, func(got []statuslog.Entry) {
@@ -257,9 +272,11 @@ func TestSurveyAgreesWithLookUps(t *testing.T) {
 			if seen[s] || !slices.Equal(got, want) {
 				t.Errorf("subject %s (seen before: %v) has %+v, want %+v", s, seen[s], got, want)
 			}
+
 			seen[s] = true
 		})
 	}
+
 	if want := len(subjects) + 4; err != nil || len(seen) != want {
 		t.Errorf("Continue() = %v after %d subjects, want %d", err, len(seen), want)
 	}
@@ -274,6 +291,7 @@ func TestMissingLeafMetadataIsAnError(t *testing.T) {
 		if err := b.Commit(); err != nil {
 			t.Fatal(err)
 		}
+
 		v, p := r.read()
 		if NewCredentialScan(p).Continue(v, p, func(_, _ int) error { return nil }, func([]statuslog.Entry) {}) == nil {
 			t.Errorf("Continue() without the metadata of leaf %d succeeds, want an error", index)

@@ -29,6 +29,7 @@ func Pieces(command []byte) []*Piece {
 		data := command[i*PieceBytes : min(len(command), (i+1)*PieceBytes)]
 		all[i] = &Piece{Of: of, Index: uint64(i), Count: uint64(count), Data: data}
 	}
+
 	return all
 }
 
@@ -48,14 +49,17 @@ func addPiece(b *store.Batch, c *Piece) (any, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		if !found || before.Of != c.Of {
 			return nil, errStale
 		}
 	}
+
 	if c.Index+1 < c.Count {
 		b.Set(store.PieceKey(c.Index), encode(storedPiece{Of: c.Of, Data: c.Data}))
 		return nil, nil
 	}
+
 	var command []byte
 	lower, upper := store.AllPieces()
 	err := scan(b, lower, upper, func(_ []byte, p *storedPiece) error {
@@ -65,13 +69,16 @@ func addPiece(b *store.Batch, c *Piece) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	b.DeleteRange(lower, upper)
 	body, err := Decode(append(command, c.Data...))
 	if err != nil {
 		return nil, fault(err)
 	}
+
 	if _, nested := body.(*Piece); nested {
 		return nil, fmt.Errorf("a piece that is made of pieces: %w", ErrUnknown)
 	}
+
 	return body, nil
 }

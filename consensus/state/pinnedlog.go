@@ -19,13 +19,16 @@ func (p *province) missingLog() *national.LogState {
 	if !p.log.diverged || p.entry == nil {
 		return nil
 	}
+
 	want := p.entry.LogState
 	if p.entry.InCompromisedEpoch() {
 		want = &p.entry.Compromised.Log
 	}
+
 	if want == nil || want.Size <= p.log.tree.Size() {
 		return nil
 	}
+
 	return want
 }
 
@@ -37,17 +40,21 @@ func (p *province) approach(b *store.Batch, want national.LogState) error {
 	if p.head != nil {
 		published = min(published, p.head.Log.Size)
 	}
+
 	if published >= want.Size {
 		return nil
 	}
+
 	if l.tree.Size() < want.Size {
 		if err := l.appendUnpublished(b, 0, math.MaxInt64); err != nil {
 			return err
 		}
 	}
+
 	if reached, err := l.beginsWith(b, want); err != nil || reached {
 		return err
 	}
+
 	return l.saveUnpublished(b, published)
 }
 
@@ -57,6 +64,7 @@ func (m *Machine) recoverMissingLog(b *store.Batch, now trust.Time) error {
 	if p == nil || p.missingLog() == nil || m.recovery.active() {
 		return nil
 	}
+
 	p.log.skipUnknown(m.newest)
 	why := fmt.Sprintf("the national list pins %d leaves of %s, and this cluster has lost some of them",
 		p.missingLog().Size, p.code)
@@ -68,15 +76,18 @@ func (l *statusLog) reachPinned(b *store.Batch, want national.LogState) error {
 	if l.staged == nil || l.staged.Size() < want.Size {
 		return nil
 	}
+
 	tree, end, err := l.db().prefix(b, want.Size)
 	if err != nil || tree.Root() != want.Root {
 		return err
 	}
+
 	from := l.tree.Size()
 	l.extend(b, &tail{tree: tree, end: end, stays: l.staged.Size() > want.Size}, nil)
 	if err := l.countFrom(b, from); err != nil {
 		return err
 	}
+
 	l.checkpointCount(b)
 	return nil
 }

@@ -73,6 +73,7 @@ func (p *Proposal) StatusAt(now trust.Time) ProposalStatus {
 		(p.Status == ProposalApproved && now > p.Decided+approvedLifetime) {
 		return ProposalExpired
 	}
+
 	return p.Status
 }
 
@@ -97,6 +98,7 @@ func (c *OpenProposal) ID() trust.Digest {
 	for i := range c.Events {
 		text = text.event(&c.Events[i])
 	}
+
 	return sm3.Sum(text)
 }
 
@@ -115,10 +117,12 @@ func openProposal(m *Machine, b *store.Batch, c *OpenProposal) error {
 	if err != nil {
 		return err
 	}
+
 	history, err := p.historyOf(b, c.Authority, c.Events)
 	if err != nil {
 		return err
 	}
+
 	return storeProposal(b, c, history)
 }
 
@@ -126,10 +130,12 @@ func storeProposal(b *store.Batch, c *OpenProposal, history trust.Digest) error 
 	if n := len(c.Events); n < 1 || n > statuslog.MaxEvents || c.Officer.Name == "" {
 		return trust.Refuse(trust.Malformed, "a proposal needs an officer and 1 to %d events", statuslog.MaxEvents)
 	}
+
 	all, err := Proposals(b, c.Authority)
 	if err != nil {
 		return err
 	}
+
 	next := Proposal{
 		ID:       c.ID(),
 		Status:   ProposalPending,
@@ -143,19 +149,23 @@ func storeProposal(b *store.Batch, c *OpenProposal, history trust.Digest) error 
 	if same >= 0 && (all[same].open(c.Now) || all[same].Status == ProposalRecorded) {
 		return nil
 	}
+
 	rival := func(p Proposal) bool { return p.open(c.Now) && p.Count == 1 && p.First.Subject == next.First.Subject }
 	if next.Count == 1 && slices.ContainsFunc(all, rival) {
 		return trust.Refuse(Conflict, "another proposal about this credential is open")
 	}
+
 	authority := sm3.Sum([]byte(c.Authority))
 	if same < 0 && len(all) >= MaxProposals {
 		oldest := slices.IndexFunc(all, func(p Proposal) bool { return !p.open(c.Now) })
 		if oldest < 0 {
 			return trust.Refuse(trust.TooLarge, "%d proposals are open; decide some first", len(all))
 		}
+
 		b.Delete(store.ProposalKey(authority, all[oldest].ID))
 		b.Delete(store.ProposedKey(all[oldest].ID))
 	}
+
 	b.Set(store.ProposalKey(authority, next.ID), encode(next))
 	b.Set(store.ProposedKey(next.ID), encode(c.Events))
 	return nil
@@ -169,6 +179,7 @@ func decideProposal(_ *Machine, b *store.Batch, c *DecideProposal) error {
 	} else if !found {
 		return trust.Refuse(Conflict, "the proposal does not exist")
 	}
+
 	from, to := p.StatusAt(c.Now), c.Status
 	switch {
 	case from == to, from == ProposalRecorded && to == ProposalApproved:
@@ -178,6 +189,7 @@ func decideProposal(_ *Machine, b *store.Batch, c *DecideProposal) error {
 	case to == ProposalApproved && (c.Officer.Is(p.Proposer) || c.Officer.Name == "" || c.Officer.Machine):
 		return trust.Refuse(SameOfficer, "an officer other than the proposer must approve")
 	}
+
 	p.Decider = c.Officer.Name
 	p.Decided = c.Now
 	p.moveTo(b, c.Authority, c.Status)
@@ -190,6 +202,7 @@ func (p *Proposal) moveTo(b *store.Batch, authority string, stage ProposalStatus
 	if stage != ProposalApproved {
 		b.Delete(store.ProposedKey(p.ID))
 	}
+
 	b.Set(store.ProposalKey(sm3.Sum([]byte(authority)), p.ID), encode(p))
 }
 
@@ -207,6 +220,7 @@ func ProposalOf(r store.Reader, authority string, id trust.Digest) (p *Proposal,
 	if found, err := loadOptional(r, store.ProposalKey(sm3.Sum([]byte(authority)), id), p); err != nil || !found {
 		return nil, nil, err
 	}
+
 	_, err = loadOptional(r, store.ProposedKey(id), &events)
 	return p, events, err
 }

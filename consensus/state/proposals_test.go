@@ -19,6 +19,7 @@ func TestProposalsExpireAndAreBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
+
 	b := s.NewBatch()
 	proposal := func(n int) *OpenProposal {
 		return &OpenProposal{
@@ -28,6 +29,7 @@ func TestProposalsExpireAndAreBounded(t *testing.T) {
 			Events:    []statuslog.Event{{Subject: trust.Subject{byte(n), byte(n >> 8)}}},
 		}
 	}
+
 	decide := func(n int, stage ProposalStatus, now trust.Time) error {
 		return decideProposal(nil, b, &DecideProposal{
 			Now:       now,
@@ -37,15 +39,18 @@ func TestProposalsExpireAndAreBounded(t *testing.T) {
 			Status:    stage,
 		})
 	}
+
 	want := func(what string, err error, code trust.RefusalCode) {
 		t.Helper()
 		if reply, fatal := Refusal(err); fatal != nil || reply.Code != code {
 			t.Fatalf("%s = %v, want %q", what, err, code)
 		}
 	}
+
 	for n := range MaxProposals {
 		want("opening", storeProposal(b, proposal(n), trust.Digest{}), "")
 	}
+
 	want("opening one too many", storeProposal(b, proposal(MaxProposals), trust.Digest{}), trust.TooLarge)
 	want("recording without approval", decide(0, ProposalRecorded, 1), Conflict)
 	want("approving too late", decide(0, ProposalApproved, 2+pendingLifetime), Conflict)

@@ -32,6 +32,7 @@ func (r *record) trees() (tree, staged *statuslog.Tree, err error) {
 	if tree, err = statuslog.UnmarshalTree(r.Tree); err == nil && len(r.Staged) > 0 {
 		staged, err = statuslog.UnmarshalTree(r.Staged)
 	}
+
 	return tree, staged, err
 }
 
@@ -74,10 +75,12 @@ func (p *province) checkWritable() error {
 		return trust.Refuse(trust.WrongSuccession, "%s is withdrawn, so a change would count in no other province",
 			p.code)
 	}
+
 	if p.entry.InCompromisedEpoch() {
 		return trust.Refuse(trust.NotReady, "epoch %d of %s is compromised; changes count again in its next epoch",
 			p.epoch, p.code)
 	}
+
 	return nil
 }
 
@@ -98,9 +101,11 @@ func (p *province) save(b *store.Batch) {
 	if l.staged != nil {
 		r.Staged, _ = l.staged.MarshalBinary()
 	}
+
 	if p.list != nil {
 		r.List = p.list.Digest
 	}
+
 	b.Set(store.ProvinceKey(p.code), encode(r))
 }
 
@@ -121,17 +126,21 @@ func (p *province) load(v *store.View, r *record, n *national.Document) (err err
 	if p.log.tree, p.log.staged, err = r.trees(); err != nil {
 		return err
 	}
+
 	if p.log.truncated, err = countTruncated(v, p.code); err != nil {
 		return err
 	}
+
 	if !r.List.IsZero() {
 		if err := p.loadList(v, r.List, n); err != nil {
 			return err
 		}
 	}
+
 	if err := p.loadHeads(v); err != nil {
 		return err
 	}
+
 	return p.log.loadCount(v)
 }
 
@@ -141,13 +150,16 @@ func (p *province) loadList(v *store.View, digest trust.Digest, n *national.Docu
 	if err != nil {
 		return err
 	}
+
 	facts, err := StoredFacts(v, p.code)
 	if err != nil {
 		return err
 	}
+
 	if raw == nil || facts == nil || facts.Summary.Digest != digest || n == nil {
 		return fmt.Errorf("the database lacks trust list %s or its facts", digest.Short())
 	}
+
 	p.list = newStoredList(raw, facts, n.Roots)
 	p.log.leafCount.facts = facts
 	return nil
@@ -157,16 +169,20 @@ func (p *province) loadHeads(v *store.View) (err error) {
 	if p.head, err = loadDocument(v, store.HeadKey(p.code), head.Read); err != nil {
 		return fmt.Errorf("reading the head: %w", err)
 	}
+
 	if p.minHead, err = loadDocument(v, store.MinHeadKey(p.code), head.Read); err != nil {
 		return fmt.Errorf("reading the minimum head: %w", err)
 	}
+
 	if p.pending, err = Pending(v, p.code); err != nil {
 		return fmt.Errorf("reading the pending head: %w", err)
 	}
+
 	var e proof
 	if found, err := loadOptional(v, store.EvidenceKey(p.code), &e); err != nil || !found {
 		return err
 	}
+
 	p.evidence, err = e.read()
 	return err
 }

@@ -34,6 +34,7 @@ func (w *Publisher) Publish(applied *registry.View, v *store.View) error {
 	if old == nil {
 		return nil
 	}
+
 	return old.release()
 }
 
@@ -50,6 +51,7 @@ func limitGarbage(v *registry.View) {
 			anchors += p.List.Counting + p.List.Refused
 		}
 	}
+
 	if anchors >= manyAnchors {
 		store.LimitGarbage(garbageWithMany)
 	}
@@ -69,11 +71,13 @@ func (w *Publisher) CaughtUp() {
 	if w.s.CaughtUp() {
 		return
 	}
+
 	w.s.mu.Lock()
 	w.s.caughtUp.Store(true)
 	if w.s.newest != nil {
 		w.s.derive()
 	}
+
 	w.s.mu.Unlock()
 	w.Announce()
 }
@@ -97,5 +101,6 @@ func (w *Publisher) Close() error {
 	if old == nil {
 		return nil
 	}
+
 	return old.release()
 }

@@ -18,6 +18,7 @@ func loadOptional(r store.Reader, key []byte, v any) (bool, error) {
 	if err != nil || raw == nil {
 		return false, err
 	}
+
 	return true, decode(raw, v)
 }
 
@@ -27,6 +28,7 @@ func loadInto(r store.Reader, key []byte, v any) error {
 	if err == nil && !found {
 		err = fmt.Errorf("the database lacks key %q", key)
 	}
+
 	return err
 }
 
@@ -36,6 +38,7 @@ func loadDocument[D any](r store.Reader, key []byte, read func([]byte) (*D, erro
 	if err != nil || raw == nil {
 		return nil, err
 	}
+
 	d, err := read(raw)
 	return d, fault(err)
 }
@@ -47,6 +50,7 @@ func scan[T any](r store.Reader, lower, upper []byte, f func(key []byte, v *T) e
 		if err := decode(value, &v); err != nil {
 			return err
 		}
+
 		return f(key, &v)
 	})
 }
@@ -57,6 +61,7 @@ func loadAll[T any](r store.Reader, lower, upper []byte) (all []T, err error) {
 		all = append(all, *v)
 		return nil
 	})
+
 	return all, err
 }
 
@@ -65,9 +70,11 @@ func fault(err error) error {
 	if err == nil {
 		return nil
 	}
+
 	if _, ok := trust.AsRefusal(err); ok {
 		return errors.New("the database contains unreadable data: " + err.Error())
 	}
+
 	return fmt.Errorf("reading the database: %w", err)
 }
 
@@ -77,6 +84,7 @@ func collect(maxBytes int, each func(f func(value []byte) error) error) (values 
 		if len(values) > 0 && len(value) > maxBytes {
 			return errEnough
 		}
+
 		maxBytes -= len(value)
 		values = append(values, bytes.Clone(value))
 		return nil
@@ -84,6 +92,7 @@ func collect(maxBytes int, each func(f func(value []byte) error) error) (values 
 	if err == errEnough {
 		err = nil
 	}
+
 	return values, err
 }
 
@@ -95,6 +104,7 @@ func readNationalChain(v store.Reader, from uint64, maxBytes int) ([][]byte, err
 	if err != nil {
 		return nil, fmt.Errorf("reading the national lists from %d: %w", from, err)
 	}
+
 	return lists, nil
 }
 
@@ -104,5 +114,6 @@ func Leaves(v store.Reader, p trust.Province, from, to uint64, maxBytes int) ([]
 	if err != nil {
 		return nil, fmt.Errorf("reading leaves %d to %d of %s: %w", from, to, p, err)
 	}
+
 	return leaves, nil
 }

@@ -52,6 +52,7 @@ func (m *snapshot) release() error {
 	if m.users.Add(-1) > 0 {
 		return nil
 	}
+
 	return m.store.Close()
 }
 
@@ -78,6 +79,7 @@ func (tx *ReadTx) Published() *registry.View {
 	if tx.published == nil {
 		return tx.View
 	}
+
 	return tx.published
 }
 
@@ -86,6 +88,7 @@ func (tx *ReadTx) Close() error {
 	if tx.snapshot == nil || tx.closed.Swap(true) {
 		return nil
 	}
+
 	return tx.snapshot.release()
 }
 
@@ -108,13 +111,16 @@ func (tx *ReadTx) Events(
 	if province == nil {
 		return nil, nil
 	}
+
 	v, err := tx.Database()
 	if err != nil {
 		return nil, err
 	}
+
 	if kind == statuslog.KindCertificate || kind == statuslog.KindSeal || kind == statuslog.KindCRL {
 		return tx.snapshot.certificateEvents(v, province, authority, kind, s)
 	}
+
 	return Events(v, province, authority, kind, s)
 }
 
@@ -130,6 +136,7 @@ func (tx *ReadTx) Subjects(
 	if province == nil {
 		return nil
 	}
+
 	return Subjects(tx.Store(), province, kind, from, f)
 }
 
@@ -147,15 +154,19 @@ func (m *snapshot) certificateEvents(
 	if known {
 		return entries, nil
 	}
+
 	entries, err := Events(v, p, authority, kind, subject)
 	if err != nil {
 		return nil, err
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	if len(m.certificates) < maxCertificates {
 		m.certificates[c] = entries
 	}
+
 	return entries, nil
 }
 
@@ -164,6 +175,7 @@ func (tx *ReadTx) Database() (*store.View, error) {
 	if tx.snapshot == nil || tx.closed.Load() {
 		return nil, ErrClosed
 	}
+
 	return tx.snapshot.store, nil
 }
 
@@ -172,6 +184,7 @@ func (tx *ReadTx) Store() store.Reader {
 	if v, err := tx.Database(); err == nil {
 		return v
 	}
+
 	return closedStore{}
 }
 
@@ -188,21 +201,26 @@ func (tx *ReadTx) Evidence() (*evidence.File, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for _, fork := range tx.View.Forks {
 		proof, err := forkProof(v, fork)
 		if err != nil {
 			return nil, err
 		}
+
 		f.Proofs = append(f.Proofs, proof)
 	}
+
 	for _, code := range tx.View.Codes() {
 		proofs, err := proofsOf(v, code)
 		if err != nil {
 			return nil, err
 		}
+
 		for _, e := range proofs {
 			f.Proofs = append(f.Proofs, e.Proof())
 		}
 	}
+
 	return f, nil
 }

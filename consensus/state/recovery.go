@@ -71,13 +71,16 @@ func (r *recovery) load(v *store.View) error {
 			From:            u.From,
 		}
 	}
+
 	if err != nil {
 		return err
 	}
+
 	var l registry.Loss
 	if found, err = loadOptional(v, lossKey, &l); found {
 		r.loss = &l
 	}
+
 	return err
 }
 
@@ -107,6 +110,7 @@ func (r *recovery) check() error {
 	if !r.active() {
 		return nil
 	}
+
 	return trust.Refuse(trust.NotReady, "the cluster is recovering: %s", r.status.Why)
 }
 
@@ -117,6 +121,7 @@ func (m *Machine) acceptableProvince(code trust.Province) (*province, error) {
 	if !m.recovery.active() {
 		return m.foreign(code)
 	}
+
 	p, err := m.member(code)
 	if err == nil && p.local && p.log.tree.Size() != p.headSize() {
 		err = trust.Refuse(
@@ -125,6 +130,7 @@ func (m *Machine) acceptableProvince(code trust.Province) (*province, error) {
 			code,
 		)
 	}
+
 	return p, err
 }
 
@@ -135,13 +141,16 @@ func (p *province) checkMinHead(h *head.Document) error {
 	if p.minHead == nil || p.minHead.Epoch != h.Epoch || p.minHead.Digest == h.Digest {
 		return nil
 	}
+
 	if why, yes := head.Contradicts(p.minHead, h); yes {
 		return trust.Refuse(trust.Equivocation, "%s: %s", p.code, why)
 	}
+
 	if h.Sequence < p.minHead.Sequence {
 		return trust.Refuse(trust.Rollback, "head %d of %s, below %d, which was seen before",
 			h.Sequence, p.code, p.minHead.Sequence)
 	}
+
 	return nil
 }
 
@@ -154,17 +163,21 @@ func (m *Machine) startRecovery(b *store.Batch, c *StartRecovery) error {
 			return err
 		}
 	}
+
 	if !m.recovery.active() {
 		return nil
 	}
+
 	if u := *m.recovery.status; !u.Stuck && (u.Problem != c.Problem || c.Stuck) {
 		u.Problem = c.Problem
 		u.Stuck = c.Stuck
 		m.recovery.set(b, u)
 	}
+
 	if p := m.provinces[m.own]; p != nil && p.entry != nil {
 		return p.log.saveUnpublished(b, p.headSize())
 	}
+
 	return nil
 }
 
@@ -174,22 +187,27 @@ func (m *Machine) checkLost(b *store.Batch, c *StartRecovery) error {
 	if err := m.national.checkBasis(c.Basis); err != nil {
 		return err
 	}
+
 	h, err := head.Read(c.Head)
 	if err != nil {
 		return err
 	}
+
 	p, err := m.local(h.Province)
 	if err != nil {
 		return err
 	}
+
 	if h.Epoch != p.entry.Epoch {
 		return trust.Refuse(trust.WrongEpoch, "head of %s in epoch %d, want %d", h.Province, h.Epoch, p.entry.Epoch)
 	}
+
 	if p.head != nil && p.head.Epoch == h.Epoch && p.head.Sequence >= h.Sequence {
 		if _, conflict := head.Contradicts(p.head, h); !conflict {
 			return nil // stored meanwhile, or superseded
 		}
 	}
+
 	return m.recovery.begin(b, registry.Recovering{
 		Since: c.Now,
 		Why:   fmt.Sprintf("a peer has head %d of %s, which this cluster signed and has lost", h.Sequence, h.Province),
@@ -202,13 +220,16 @@ func giveUp(m *Machine, b *store.Batch, c *GiveUp) error {
 	if _, err := m.member(c.Province); err != nil && c.Province != m.own {
 		return err
 	}
+
 	if !m.recovery.active() {
 		return trust.Refuse(Conflict, "the cluster is not recovering")
 	}
+
 	if u := *m.recovery.status; !slices.Contains(u.Without, c.Province) {
 		u.Without = append(slices.Clip(u.Without), c.Province)
 		m.recovery.set(b, u)
 	}
+
 	return nil
 }
 
@@ -222,28 +243,35 @@ func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
 	if !m.recovery.active() {
 		return nil
 	}
+
 	if err := m.national.checkBasis(c.Basis); err != nil {
 		return err
 	}
+
 	if m.recovery.status.Stuck {
 		return trust.Refuse(trust.NotReady, "%s", m.recovery.status.Problem)
 	}
+
 	if p := m.provinces[m.own]; p != nil && p.missingLog() != nil {
 		return trust.Refuse(trust.NotReady, "the log of %s that the national list pins has not been recovered", p.code)
 	}
+
 	for _, raw := range c.HighestHeads {
 		h, err := head.Read(raw)
 		if err != nil {
 			return err
 		}
+
 		p, err := m.member(h.Province)
 		if err != nil {
 			return err
 		}
+
 		if err := p.raiseMinHead(b, h); err != nil {
 			return err
 		}
 	}
+
 	if p := m.provinces[m.own]; p != nil && p.entry != nil {
 		p.heartbeats.lost = true
 		for done := false; !done; { // a source may have stopped halfway
@@ -252,10 +280,12 @@ func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
 				return err
 			}
 		}
+
 		if err := p.log.appendUnpublished(b, p.publishedUntil(), math.MaxInt64); err != nil {
 			return err
 		}
 	}
+
 	m.reportLoss(b, c.Mirrors)
 	m.recovery.status = nil
 	b.Delete(recoveryKey)
@@ -269,16 +299,20 @@ func (p *province) raiseMinHead(b *store.Batch, h *head.Document) error {
 	if h.Epoch != p.entry.Epoch || p.entry.InCompromisedEpoch() {
 		return nil
 	}
+
 	held := p.head != nil && p.head.Epoch == h.Epoch && p.head.Sequence >= h.Sequence
 	if p.local {
 		if _, conflict := contradicts(p.head, h); !held || conflict {
 			return trust.Refuse(trust.NotReady, "head %d of %s has not been recovered", h.Sequence, h.Province)
 		}
+
 		return nil
 	}
+
 	if held || (p.minHead != nil && p.minHead.Epoch == h.Epoch && p.minHead.Sequence >= h.Sequence) {
 		return nil
 	}
+
 	p.minHead = h
 	p.dirty = true
 	b.Set(store.MinHeadKey(p.code), h.Raw)

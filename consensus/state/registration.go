@@ -23,6 +23,7 @@ func (i *Incarnation) UnmarshalText(text []byte) error {
 	if err != nil || len(b) != len(i) || hex.EncodeToString(b) != string(text) {
 		return fmt.Errorf("reading an incarnation: %.40q, want %d lower-case hexadecimal digits", text, 2*len(i))
 	}
+
 	copy(i[:], b)
 	return nil
 }
@@ -71,9 +72,11 @@ func (r roster) register(c *Register) error {
 	if err != nil {
 		return err
 	}
+
 	if !s.Incarnation.IsZero() && s.Incarnation != c.Incarnation {
 		return trust.Refuse(trust.MemberExists, "%s took part with another data directory", c.ID)
 	}
+
 	s.Incarnation = c.Incarnation
 	saveRegistration(r.batch, s)
 	return nil
@@ -84,6 +87,7 @@ func (r roster) setReader(c *SetReader) error {
 	if err != nil {
 		return err
 	}
+
 	s.Reader = c.Reader
 	saveRegistration(r.batch, s)
 	return nil
@@ -96,6 +100,7 @@ func ForgetIncarnations(b *store.Batch) error {
 		s.Incarnation = Incarnation{}
 		saveRegistration(b, s)
 	}
+
 	return err
 }
 
@@ -104,6 +109,7 @@ func MarkAlone(b *store.Batch, id string, gone []string) error {
 	if err := (roster{batch: b}).setReader(&SetReader{ID: id}); err != nil {
 		return err
 	}
+
 	return MarkGone(b, gone)
 }
 
@@ -114,5 +120,6 @@ func MarkGone(b *store.Batch, gone []string) error {
 			return err
 		}
 	}
+
 	return nil
 }

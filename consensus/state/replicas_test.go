@@ -32,6 +32,7 @@ func (r *replica) reload() {
 	r.t.Helper()
 	v := consensustest.Must(r.store.View())
 	defer v.Close()
+
 	r.Machine = consensustest.Must(Load(consensustest.Own, v))
 }
 
@@ -57,11 +58,13 @@ func newReplicas(t *testing.T, n, batches int) *replicas {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		t.Cleanup(func() { s.Close() })
 		one := &replica{t: t, store: s}
 		one.reload()
 		r.all = append(r.all, one)
 	}
+
 	p := r.world.Provinces[consensustest.Own]
 	r.apply(&AcceptNational{Now: consensustest.Start, Pin: r.basis().National, Raws: r.world.Raws()})
 	r.publish(nil, consensustest.Start)
@@ -71,6 +74,7 @@ func newReplicas(t *testing.T, n, batches int) *replicas {
 		e.Effective = e.Effective + trust.Time(i%2)
 		r.apply(&AppendBatches{Now: consensustest.Start, Batches: [][]byte{p.Batch(uint64(i+1), e)}})
 	}
+
 	r.apply(&AppendBatches{
 		Now:     consensustest.Start,
 		Batches: [][]byte{p.Batch(uint64(batches+1), consensustest.Revoked("stays"))},
@@ -93,6 +97,7 @@ func (r *replicas) publish(change func(*list.List), now trust.Time) {
 	if held.List != nil {
 		facts.Before = held.List.Digest
 	}
+
 	r.apply(&PublishList{Now: now, Basis: basis, Raw: doc.Raw, New: facts})
 }
 
@@ -121,13 +126,16 @@ func (r *replicas) try(body any) (reply Reply) {
 		if reply, err = m.Apply(b, r.index, 1, consensustest.Must(Encode(body))); err != nil {
 			r.t.Fatal(err)
 		}
+
 		if i == 0 {
 			r.last = b.Bytes()
 		}
+
 		if err := b.Commit(); err != nil {
 			r.t.Fatal(err)
 		}
 	}
+
 	return reply
 }
 
@@ -139,6 +147,7 @@ func (r *replicas) checkEqual(what string) {
 			r.t.Errorf("%s: the state of replica %d is %s, want %s as on the first",
 				what, i+1, got.Short(), want.Short())
 		}
+
 		m.reload()
 	}
 }

@@ -68,6 +68,7 @@ func DecodeReply(b []byte) (r Reply, err error) {
 	if err = decode(b, &r); err != nil {
 		err = fmt.Errorf("reading a reply: %w", err)
 	}
+
 	return r, err
 }
 
@@ -79,6 +80,7 @@ func (r Reply) Err() error {
 	case NumberWrong:
 		return &NumberError{Authority: r.Detail, Got: r.Got, Expected: r.Expected}
 	}
+
 	return nil
 }
 
@@ -87,9 +89,11 @@ func replyTo(err error) (Reply, error) {
 	if number, ok := err.(*NumberError); ok {
 		return Reply{Outcome: NumberWrong, Detail: number.Authority, Got: number.Got, Expected: number.Expected}, nil
 	}
+
 	if err == errStale {
 		return Reply{Outcome: Stale}, nil
 	}
+
 	return Refusal(err)
 }
 
@@ -98,6 +102,7 @@ func Refusal(err error) (Reply, error) {
 	if refused, ok := trust.AsRefusal(err); ok {
 		return Reply{Outcome: Refused, Code: refused.Code, Detail: refused.Detail}, nil
 	}
+
 	return Reply{}, err
 }
 
@@ -106,5 +111,6 @@ func (r Reply) Receipt() (Receipt, error) {
 	if len(r.Receipts) != 1 {
 		return Receipt{}, fmt.Errorf("appending a batch: the cluster's response has %d receipts", len(r.Receipts))
 	}
+
 	return r.Receipts[0], nil
 }

@@ -39,6 +39,7 @@ func NewTruncationReport(code trust.Province, events []statuslog.Entry) (*Trunca
 	if len(events) > MaxReportedEvents {
 		return nil, trust.Refuse(trust.TooLarge, "%d truncated events, want at most %d", len(events), MaxReportedEvents)
 	}
+
 	r := &TruncationReport{code: code, events: events}
 	sum := sha256.New()
 	size := 0
@@ -51,14 +52,18 @@ func NewTruncationReport(code trust.Province, events []statuslog.Entry) (*Trunca
 				i,
 			)
 		}
+
 		if size += len(value); size > maxReportedRows {
 			return nil, trust.Refuse(trust.TooLarge, "the truncated events have more than %d bytes", maxReportedRows)
 		}
+
 		sum.Write(value)
 	}
+
 	if len(events) > 0 {
 		r.digest = sum.Sum(nil)
 	}
+
 	return r, nil
 }
 
@@ -68,6 +73,7 @@ func couldBeTruncated(code trust.Province, row []byte) bool {
 	if decode(row, &c) != nil || c.Authority == "" {
 		return false
 	}
+
 	e := c.entry().Event
 	b := statuslog.Batch{Province: code, Authority: "any", Number: 1, Time: c.Recorded, Events: []statuslog.Event{e}}
 	return e.CanBeVoid() && b.Check() == nil
@@ -86,6 +92,7 @@ func (m *Machine) Report(b *store.Batch, index, term uint64, r *TruncationReport
 	if err == nil {
 		err = m.finish(b, index, term, 0, r.digest, &reply)
 	}
+
 	reply.Index = index
 	return reply, err
 }
@@ -95,24 +102,29 @@ func (m *Machine) report(b *store.Batch, r *TruncationReport) error {
 	if err != nil {
 		return err
 	}
+
 	lower, upper := store.AllTruncatedKeys(r.code)
 	err = b.Scan(lower, upper, func(key, _ []byte) error {
 		if store.IsReportedTruncated(key) {
 			b.Delete(key)
 		}
+
 		return nil
 	})
 	if err != nil {
 		return err
 	}
+
 	for i := range r.events {
 		key, value := truncatedRow(r.code, &r.events[i], false)
 		b.Set(store.ReportedTruncatedKey(key, uint32(i)), value)
 	}
+
 	b.Delete(reportedKey(r.code))
 	if r.digest != nil {
 		b.Set(reportedKey(r.code), r.digest)
 	}
+
 	p.log.dirty = true
 	p.log.truncated, err = countTruncated(b, r.code)
 	return err
@@ -127,6 +139,7 @@ func (tx *ReadTx) TruncatedEvents(p trust.Province, logSize uint64) (events []st
 	if err != nil {
 		return nil, err
 	}
+
 	held := tx.View.Provinces[p]
 	long := held != nil && held.Truncated > MaxReportedEvents/2 // the other half is for the union of several reports
 	lower, upper := store.AllTruncatedKeys(p)
@@ -136,6 +149,7 @@ func (tx *ReadTx) TruncatedEvents(p trust.Province, logSize uint64) (events []st
 		if c.Settled || *c == last { // a reported row follows the own one of the same event
 			return nil
 		}
+
 		last = *c
 		e := c.entry()
 		if long {
@@ -146,15 +160,18 @@ func (tx *ReadTx) TruncatedEvents(p trust.Province, logSize uint64) (events []st
 				return err
 			}
 		}
+
 		if events = append(events, e); len(events) > MaxReportedEvents {
 			return trust.Refuse(trust.TooLarge, "%d truncated events, want at most %d",
 				held.Truncated, MaxReportedEvents)
 		}
+
 		return nil
 	})
 	if err != nil {
 		return nil, fmt.Errorf("reading the truncated events of %s: %w", p, err)
 	}
+
 	return events, nil
 }
 
@@ -173,6 +190,7 @@ func (tx *ReadTx) TruncatedVersion(p trust.Province) (TruncatedVersion, error) {
 	if held == nil || held.Truncated == 0 {
 		return TruncatedVersion{}, nil
 	}
+
 	reported, err := tx.Store().Load(reportedKey(p))
 	return TruncatedVersion{held.Truncated, tx.View.National.Sequence, string(reported)}, err
 }

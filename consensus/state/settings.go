@@ -63,6 +63,7 @@ func (s *Settings) Of(signer trust.Digest) SettingsDocument {
 	if i := slices.IndexFunc(s.Documents, func(d SettingsDocument) bool { return d.Signer == signer }); i >= 0 {
 		return s.Documents[i]
 	}
+
 	return SettingsDocument{}
 }
 
@@ -85,13 +86,16 @@ func putSettings(_ *Machine, b *store.Batch, c *PutSettings) error {
 		slices.ContainsFunc(c.Removals, malformed) {
 		return trust.Refuse(trust.Malformed, "the province settings or their removals are too large")
 	}
+
 	return changeSettings(b, func(s *Settings) {
 		if d := c.Document; d.Number > s.Of(d.Signer).Number {
 			others := slices.DeleteFunc(s.Documents, func(held SettingsDocument) bool {
 				return held.Signer == d.Signer
 			})
+
 			s.Documents = append([]SettingsDocument{d}, others[:min(len(others), maxSigners-1)]...)
 		}
+
 		s.Removals = MergeRemovals(s.Removals, c.Removals)
 		if s.Restored == c.Heals {
 			s.Restored = 0
@@ -110,6 +114,7 @@ func changeSettings(b *store.Batch, change func(*Settings)) error {
 	if err := cmp.Or(err, writesErr); err != nil {
 		return err
 	}
+
 	change(&s)
 	b.Set(settingsKey, encode(s))
 	b.Set(settingsWritesKey, encode(writes+1))
@@ -128,12 +133,14 @@ func MergeRemovals(a, b []Removal) []Removal {
 			strings.Compare(x.Name, y.Name),
 		)
 	})
+
 	seen := map[string]bool{}
 	all = slices.DeleteFunc(all, func(r Removal) bool {
 		repeated := seen[r.Entry]
 		seen[r.Entry] = true
 		return repeated
 	})
+
 	return all[max(0, len(all)-MaxRemovals):]
 }
 

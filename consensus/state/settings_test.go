@@ -21,21 +21,26 @@ func TestPutSettings(t *testing.T) {
 		Logger:  slog.New(slog.DiscardHandler),
 	}))
 	defer db.Close()
+
 	b := db.NewBatch()
 	defer b.Drop()
+
 	put := func(signer byte, number uint64, digest byte) Settings {
 		d := SettingsDocument{Signer: trust.Digest{signer}, Number: number, Digest: trust.Digest{digest}}
 		if err := putSettings(nil, b, &PutSettings{Document: d}); err != nil {
 			t.Fatal(err)
 		}
+
 		return consensustest.Must(LoadSettings(b))
 	}
+
 	put(1, 5, 1)
 	for _, number := range []uint64{4, 5} {
 		if s := put(1, number, 2); s.Of(trust.Digest{1}).Digest != (trust.Digest{1}) {
 			t.Errorf("document %d has replaced document 5", number)
 		}
 	}
+
 	for signer := range byte(2 * maxSigners) {
 		if s := put(2+signer, 1, 3); s.Of(trust.Digest{2 + signer}).Number != 1 || len(s.Documents) > maxSigners {
 			t.Errorf("after a new signer the state has %+v, want its document among at most %d",
@@ -49,6 +54,7 @@ func TestMergeRemovals(t *testing.T) {
 	for i := range MaxRemovals {
 		a = append(a, Removal{Entry: fmt.Sprint(i), At: trust.Time(i)})
 	}
+
 	b := []Removal{{Entry: "new", At: MaxRemovals}, {Entry: "7", At: MaxRemovals}}
 	got := MergeRemovals(a, b)
 	if !slices.Equal(got, append(a[1:], b[0])) || !slices.Equal(got, MergeRemovals(b, a)) {

@@ -42,9 +42,11 @@ func NewSource(
 func (s *Source) ReadTx() *ReadTx {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.newest == nil {
 		return &ReadTx{View: registry.New(registry.View{Own: s.own})}
 	}
+
 	s.newest.users.Add(1)
 	return &ReadTx{View: s.newest.view, published: s.newest.published, snapshot: s.newest}
 }
@@ -67,6 +69,7 @@ func (s *Source) derive() {
 		v = new(*v)
 		v.CatchingUp = true
 	}
+
 	s.newest.view, s.newest.published = s.show(v)
 }
 
@@ -84,6 +87,7 @@ func (s *Source) WaitApplied(ctx context.Context, index uint64) error {
 	if err != nil && ctx.Err() != nil {
 		return fmt.Errorf("%w: this node has not applied entry %d yet", ErrBusy, index)
 	}
+
 	return err
 }
 
@@ -96,6 +100,7 @@ func (s *Source) Wait(ctx context.Context, done func(*registry.View) bool) error
 		if done(tx.View) {
 			return nil
 		}
+
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -133,14 +138,17 @@ func (s *Source) ListRaw(p trust.Province, digest trust.Digest) ([]byte, error) 
 func (s *Source) Leaves(p trust.Province, from, to uint64, maxBytes int) ([][]byte, error) {
 	tx := s.ReadTx()
 	defer tx.Close()
+
 	v, err := tx.Database()
 	if err != nil {
 		return nil, err
 	}
+
 	province := tx.View.Provinces[p]
 	if province == nil {
 		return nil, nil
 	}
+
 	return Leaves(v, p, from, min(to, province.Log.Size), maxBytes)
 }
 
@@ -155,14 +163,17 @@ func (s *Source) Subtree(
 ) (*statuslog.Subtree, error) {
 	tx := s.ReadTx()
 	defer tx.Close()
+
 	v, err := tx.Database()
 	if err != nil {
 		return nil, err
 	}
+
 	province := tx.View.Provinces[p]
 	if province == nil || province.Log.Size < size {
 		return nil, nil
 	}
+
 	return readSubtree(v, p, size, level, index, maxBytes)
 }
 
@@ -171,10 +182,12 @@ func (s *Source) Subtree(
 func (s *Source) SubtreeRoot(p trust.Province, level uint, index uint64) (trust.Digest, error) {
 	tx := s.ReadTx()
 	defer tx.Close()
+
 	province := tx.View.Provinces[p]
 	if province == nil || index >= province.Log.Size>>level {
 		return trust.Digest{}, nil
 	}
+
 	return logStore{p}.nodes(tx.Store())(level, index)
 }
 

@@ -14,6 +14,7 @@ func (l *statusLog) stagedTree() (*statuslog.Tree, logEnd) {
 	if l.staged == nil {
 		return l.tree, l.end
 	}
+
 	return l.staged, l.stagedEnd
 }
 
@@ -24,9 +25,11 @@ func (m *Machine) stageLeaves(b *store.Batch, c *StageLeaves) error {
 	if err != nil {
 		return err
 	}
+
 	if err := p.log.stage(b, c, p.earliestLeaf(), c.Now.Add(m.national.skew())); err != nil || p.missingLog() == nil {
 		return err
 	}
+
 	return p.log.reachPinned(b, *p.missingLog())
 }
 
@@ -36,34 +39,41 @@ func (l *statusLog) stage(b *store.Batch, c *StageLeaves, notBefore, until trust
 		_, err := l.dropStaged(b) // the leader repeats the command until none is left
 		return err
 	}
+
 	base, end := l.stagedTree()
 	if c.From > base.Size() {
 		return trust.Refuse(trust.Incomplete, "leaves of %s from %d, the log is stored up to %d",
 			l.code, c.From, base.Size())
 	}
+
 	held := min(uint64(len(c.Leaves)), base.Size()-c.From)
 	if err := l.db().checkSame(b, c.From, c.Leaves[:held]); err != nil {
 		return err
 	}
+
 	raws := c.Leaves[held:]
 	if len(raws) == 0 {
 		return nil
 	}
+
 	leaves, end, err := l.readLeaves(raws, base.Size(), end, notBefore, until)
 	if err != nil {
 		return err
 	}
+
 	l.putLeaves(b, leaves, c.Unverified)
 	longer := base.Clone()
 	for _, raw := range raws {
 		longer.AppendNoting(raw, l.db().putNodes(b))
 	}
+
 	switch {
 	case l.staged == nil:
 		l.stagedList = c.List
 	case l.stagedList != c.List:
 		l.stagedList = trust.Digest{}
 	}
+
 	l.staged = longer
 	l.stagedEnd = end
 	return nil
@@ -74,35 +84,43 @@ func (l *statusLog) withinStaged(b *store.Batch, h *head.Document) (*tail, error
 	if h.Log.Size < l.tree.Size() {
 		return nil, nil
 	}
+
 	tree, err := l.db().tree(b, h.Log.Size)
 	if err != nil {
 		return nil, err
 	}
+
 	if tree.Root() != h.Log.Root {
 		return nil, nil
 	}
+
 	end := l.end
 	if h.Log.Size > l.tree.Size() {
 		last, err := l.db().leaf(b, h.Log.Size-1)
 		if err != nil {
 			return nil, err
 		}
+
 		end = endAfter(last)
 	}
+
 	if end.Recorded > h.Issued {
 		return nil, trust.Refuse(trust.FromFuture, "leaf %d of %s recorded %s, after its head (%s)",
 			h.Log.Size-1, l.code, end.Recorded, h.Issued)
 	}
+
 	next, err := l.db().leaf(b, h.Log.Size)
 	if err != nil {
 		return nil, err
 	}
+
 	stays := next.Recorded >= h.Issued
 	if !stays { // a leaf must not predate a head that lacks it
 		if done, err := l.trimStaged(b, h.Log.Size); err != nil || !done {
 			return nil, cmp.Or(err, errStale)
 		}
 	}
+
 	return &tail{base: h.Log.Size, tree: tree, end: end, stays: stays}, nil
 }
 
@@ -120,6 +138,7 @@ func (l *statusLog) trimStaged(b *store.Batch, size uint64) (done bool, err erro
 	if l.staged == nil || l.staged.Size() <= size {
 		return true, nil
 	}
+
 	to := l.staged.Size()
 	from := to
 	for keys := 0; from > size && keys < trimKeys; from-- {
@@ -127,8 +146,10 @@ func (l *statusLog) trimStaged(b *store.Batch, size uint64) (done bool, err erro
 		if err != nil {
 			return false, err
 		}
+
 		keys += n
 	}
+
 	l.db().dropNodes(b, from, to)
 	l.dirty = true
 	if from == l.tree.Size() {
@@ -137,6 +158,7 @@ func (l *statusLog) trimStaged(b *store.Batch, size uint64) (done bool, err erro
 		l.stagedList = trust.Digest{}
 		return true, nil
 	}
+
 	l.staged, l.stagedEnd, err = l.db().prefix(b, from)
 	return from == size, err
 }

@@ -16,6 +16,7 @@ func TestBadSignaturesAreVerifiedOnce(t *testing.T) {
 		signed[len(signed)-1] ^= 1
 		p.Append(consensustest.Start, signed)
 	}
+
 	entry, _ := r.world.National().Province(p.Code)
 	r.apply(&AcceptUpdate{
 		Now:        later,
@@ -31,11 +32,13 @@ func TestBadSignaturesAreVerifiedOnce(t *testing.T) {
 	for range 3 { // lists
 		v := consensustest.Must(r.all[0].store.View())
 		defer v.Close()
+
 		now := consensustest.Must(NowVerifiable(v, r.all[0].View().Provinces[p.Code], &doc.List, &bad))
 		if len(now) > 0 {
 			t.Errorf("leaves %v verify, want none", now)
 		}
 	}
+
 	if bad.verified != len(p.Leaves) {
 		t.Errorf("%d signatures were looked at, want %d", bad.verified, len(p.Leaves))
 	}

@@ -25,13 +25,16 @@ func Subjects(
 	if err != nil {
 		return err
 	}
+
 	visit := func(s trust.Subject, logged []statuslog.Entry) error {
 		entries, err := withTruncated(v, p, "", kind, s, logged)
 		if err != nil || len(entries) == 0 || bytes.Compare(s[:], from[:]) < 0 {
 			return err
 		}
+
 		return f(s, entries)
 	}
+
 	err = eachGroup(v, p.Code, kind, from, func(keys [][]byte) error {
 		return readGroup(v, p, keys, func(entries []statuslog.Entry) error {
 			s := entries[0].Subject
@@ -39,19 +42,24 @@ func Subjects(
 				if truncated[0] == s {
 					continue
 				}
+
 				if err := visit(truncated[0], nil); err != nil {
 					return err
 				}
 			}
+
 			return visit(s, entries)
 		})
 	})
+
 	for ; err == nil && len(truncated) > 0; truncated = truncated[1:] {
 		err = visit(truncated[0], nil)
 	}
+
 	if err != nil {
 		return fmt.Errorf("reading the events of %s of kind %s: %w", p.Code, kind, err)
 	}
+
 	return nil
 }
 
@@ -70,12 +78,14 @@ func eachGroup(
 			err = f(keys)
 			keys = keys[:0]
 		}
+
 		keys = append(keys, bytes.Clone(key))
 		return err
 	})
 	if err != nil || len(keys) == 0 {
 		return err
 	}
+
 	return f(keys)
 }
 
@@ -89,18 +99,22 @@ func readGroup(v store.Reader, p *registry.Province, keys [][]byte, f func(entri
 			entries = append(entries, e)
 		}
 	}
+
 	slices.SortFunc(entries, func(a, b statuslog.Entry) int {
 		return cmp.Or(bytes.Compare(a.Subject[:], b.Subject[:]), a.Ref.Compare(b.Ref))
 	})
+
 	first := 0
 	for i := range entries {
 		if i+1 == len(entries) || entries[i+1].Subject != entries[i].Subject {
 			if err := f(entries[first : i+1 : i+1]); err != nil {
 				return err
 			}
+
 			first = i + 1
 		}
 	}
+
 	return nil
 }
 
@@ -135,11 +149,13 @@ func (s *CredentialScan) Continue(
 		if err != nil {
 			return err
 		}
+
 		s.truncated = map[trust.Subject][]statuslog.Entry{}
 		for _, subject := range subjects {
 			s.truncated[subject] = nil
 		}
 	}
+
 	err := s.readLog(v, p, pay, func(entries []statuslog.Entry) {
 		if _, has := s.truncated[entries[0].Subject]; has {
 			s.truncated[entries[0].Subject] = slices.Clone(entries)
@@ -150,19 +166,23 @@ func (s *CredentialScan) Continue(
 	if err != nil {
 		return err
 	}
+
 	for subject, logged := range s.truncated {
 		if err := pay(0, 1); err != nil {
 			return err
 		}
+
 		entries, err := withTruncated(v, p, "", statuslog.KindCredential, subject, logged)
 		if err != nil {
 			return err
 		}
+
 		delete(s.truncated, subject)
 		if len(entries) > 0 {
 			f(entries)
 		}
 	}
+
 	return nil
 }
 
@@ -176,20 +196,25 @@ func (s *CredentialScan) readLog(
 		if err := s.readKeys(v, p, pay, f); err != nil {
 			return err
 		}
+
 		s.keysRead = true
 	}
+
 	err := EachLeaf(v, p.Code, s.index, s.size, func(raw []byte) error {
 		leaf, signed, err := readLeaf(raw)
 		if err != nil {
 			return fault(err)
 		}
+
 		if err := pay(len(signed.Events), 0); err != nil {
 			return err
 		}
+
 		s.index++
 		if hidden(p, leaf.Position) {
 			return nil
 		}
+
 		entries := signed.Entries(leaf.Position, leaf.Recorded)
 		for i := range entries {
 			word, bit := bitOf(entries[i].Ref)
@@ -197,11 +222,13 @@ func (s *CredentialScan) readLog(
 				f(entries[i : i+1])
 			}
 		}
+
 		return nil
 	})
 	if err == nil && s.index != s.size {
 		return fmt.Errorf("the database has %d leaves of %s, want %d", s.index, p.Code, s.size)
 	}
+
 	return err
 }
 
@@ -216,14 +243,17 @@ func (s *CredentialScan) readKeys(
 		if len(keys) == 1 {
 			return pay(1, 0)
 		}
+
 		if err := pay(0, len(keys)); err != nil {
 			return err
 		}
+
 		return readGroup(v, p, keys, func(entries []statuslog.Entry) error {
 			for i := range entries {
 				word, bit := bitOf(entries[i].Ref)
 				s.visited[word] |= bit
 			}
+
 			f(entries)
 			return nil
 		})

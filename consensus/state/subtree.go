@@ -43,15 +43,19 @@ func (s logStore) nodes(r store.Reader) statuslog.Nodes {
 				err = fmt.Errorf("the database has %d leaves of %s from %d on, want %d",
 					tree.Size(), s.code, index<<level, 1<<level)
 			}
+
 			return tree.Root(), err
 		}
+
 		raw, err := r.Load(store.NodeKey(s.code, level, index))
 		if err == nil && len(raw) != trust.HashSize {
 			err = fmt.Errorf("the database lacks root %d of level %d of %s", index, level, s.code)
 		}
+
 		if err != nil {
 			return trust.Digest{}, err
 		}
+
 		return trust.Digest(raw), nil
 	}
 }
@@ -74,15 +78,18 @@ func readSubtree(
 	if level > statuslog.MaxLevel || index >= (size+1<<level-1)>>level {
 		return nil, nil
 	}
+
 	from := index << level
 	leaves, err := Leaves(v, p, from, min(from+1<<level, size), maxBytes)
 	if err != nil || len(leaves) == 0 {
 		return nil, err
 	}
+
 	l := statuslog.Largest(from, from+uint64(len(leaves)), level)
 	s := &statuslog.Subtree{Level: l, Index: from >> l, Leaves: leaves[:1<<l]}
 	if s.Path, err = statuslog.SubtreePath(s.Level, s.Index, size, logStore{p}.nodes(v)); err != nil {
 		return nil, fmt.Errorf("reading the path of leaves %d to %d of %s: %w", s.Start(), s.End(), p, err)
 	}
+
 	return s, nil
 }

@@ -73,6 +73,7 @@ func onProvince[C any](
 		if err != nil {
 			return err
 		}
+
 		return apply(p, b, c)
 	}
 }
@@ -91,6 +92,7 @@ func fewBatches(_ *Machine, _ store.Reader, body any) error {
 	if n := len(body.(*AppendBatches).Batches); n > MaxBatches {
 		return trust.Refuse(trust.TooLarge, "%d batches in a command, want at most %d", n, MaxBatches)
 	}
+
 	return nil
 }
 
@@ -99,6 +101,7 @@ func notRemoved(_ *Machine, r store.Reader, body any) error {
 	if _, err := loadOptional(r, store.MemberKey(field[string](body, "ID")), &m); err != nil || !m.Removed {
 		return err
 	}
+
 	return trust.Refuse(trust.UnknownMember, "%s was removed", m.ID)
 }
 
@@ -107,6 +110,7 @@ func field[T any](body any, name string) (value T) {
 	if f := reflect.Indirect(reflect.ValueOf(body)).FieldByName(name); f.IsValid() {
 		value = f.Interface().(T)
 	}
+
 	return value
 }
 
@@ -118,6 +122,7 @@ func definitionOf(body any) *definition {
 	if i := slices.IndexFunc(commands, func(d definition) bool { return d.body == reflect.TypeOf(body) }); i >= 0 {
 		return &commands[i]
 	}
+
 	return nil
 }
 
@@ -129,6 +134,7 @@ func (k Kind) definition() *definition {
 	if i := slices.IndexFunc(commands, func(d definition) bool { return d.kind == k }); i >= 0 {
 		return &commands[i]
 	}
+
 	return nil
 }
 
@@ -137,5 +143,6 @@ func (k Kind) String() string {
 	if def := k.definition(); def != nil {
 		return def.body.Elem().Name()
 	}
+
 	return "configuration"
 }

@@ -36,6 +36,7 @@ func (c *truncatedEvent) entry() statuslog.Entry {
 	if !c.Licence.IsZero() {
 		licence = new(c.Licence)
 	}
+
 	return statuslog.Entry{
 		Ref:       statuslog.EventRef{Position: c.Position, Index: c.Index},
 		Authority: c.Authority,
@@ -60,6 +61,7 @@ func truncatedRow(code trust.Province, e *statuslog.Entry, settled bool) (key, v
 	if e.Status == statuslog.StatusValid {
 		end = e.Expires
 	}
+
 	return store.TruncatedKey(lower, e.Ref.Position, e.Ref.Index, e.Recorded), encode(truncatedEvent{
 		Position:  e.Ref.Position,
 		Index:     e.Ref.Index,
@@ -90,8 +92,10 @@ func truncatedAbout(
 		if !c.Settled {
 			entries = append(entries, c.entry())
 		}
+
 		return nil
 	})
+
 	return entries, err
 }
 
@@ -101,6 +105,7 @@ func countTruncated(r store.Reader, code trust.Province) (n uint64, err error) {
 		n++
 		return nil
 	})
+
 	return n, err
 }
 
@@ -119,13 +124,16 @@ func keepTruncated(b *store.Batch, l *statusLog, from uint64) (err error) {
 		if err := loadInto(b, l.db().metadataKey(index), &k); err != nil {
 			return err
 		}
+
 		if !k.Verified || k.Province != l.code {
 			continue
 		}
+
 		leaf, signed, err := l.db().batch(b, index)
 		if err != nil {
 			return err
 		}
+
 		// after a compromise, no later lift counts
 		counts := l.leafCount.facts != nil && !l.leafCount.notCounting.Has(leaf.Position)
 		for _, e := range signed.Entries(leaf.Position, leaf.Recorded) {
@@ -133,17 +141,20 @@ func keepTruncated(b *store.Batch, l *statusLog, from uint64) (err error) {
 			if n := lengths[h]; n > statuslog.MaxHistory || (n == statuslog.MaxHistory && !e.Adverse()) {
 				continue
 			}
+
 			lengths[h]++
 			if counts && (e.Status == statuslog.StatusValid || e.Corrects != nil) {
 				if err := markSettled(b, l.code, &e); err != nil {
 					return err
 				}
 			}
+
 			if e.CanBeVoid() {
 				b.Set(truncatedRow(l.code, &e, false))
 			}
 		}
 	}
+
 	l.truncated, err = countTruncated(b, l.code)
 	return err
 }
@@ -160,8 +171,10 @@ func keepRecent(b *store.Batch, l *statusLog) error {
 		if err != nil {
 			return err
 		}
+
 		events += 4 + len(signed.Events) // a leaf costs as much as four events
 	}
+
 	return keepTruncated(b, l, from)
 }
 
@@ -178,6 +191,7 @@ func markSettled(b *store.Batch, code trust.Province, e *statuslog.Entry) error 
 			void.Expires = 0 // its link stays void
 			b.Set(truncatedRow(code, &void, void.Licence == nil))
 		}
+
 		return nil
 	})
 }
@@ -195,16 +209,19 @@ func withTruncated(
 	if p.Truncated == 0 {
 		return logged, nil
 	}
+
 	rows, err := truncatedAbout(r, p.Code, authority, kind, subject)
 	if err != nil || len(rows) == 0 {
 		return logged, err
 	}
+
 	all := slices.Clip(logged)
 	for _, void := range rows {
 		if !slices.ContainsFunc(logged, func(e statuslog.Entry) bool { return e.Repeats(&void) }) {
 			all = append(all, void)
 		}
 	}
+
 	statuslog.SortEntries(all)
 	return all, nil
 }
@@ -219,8 +236,10 @@ func truncatedSubjects(
 		if e.Kind == kind {
 			subjects = append(subjects, e.Subject)
 		}
+
 		return nil
 	})
+
 	return slices.Compact(subjects), err
 }
 
@@ -230,16 +249,19 @@ func EachTruncated(r store.Reader, p *registry.Province, skip uint64, f func(e *
 	if skip >= p.Truncated {
 		return nil
 	}
+
 	lower, upper := store.AllTruncatedKeys(p.Code)
 	return r.Scan(lower, upper, func(_, value []byte) error {
 		if skip > 0 {
 			skip--
 			return nil
 		}
+
 		var c truncatedEvent
 		if err := decode(value, &c); err != nil {
 			return err
 		}
+
 		return f(new(c.entry()))
 	})
 }

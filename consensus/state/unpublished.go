@@ -19,17 +19,21 @@ func (l *statusLog) saveUnpublished(b *store.Batch, from uint64) error {
 	if from >= l.tree.Size() {
 		return nil
 	}
+
 	for index := from; index < l.tree.Size(); index++ {
 		raw, err := Leaf(b, l.code, index)
 		if err != nil {
 			return err
 		}
+
 		var k leafMetadata
 		if err := loadInto(b, l.db().metadataKey(index), &k); err != nil {
 			return err
 		}
+
 		b.Set(store.UnpublishedKey(l.code, k.Position), encode(unpublishedLeaf{Raw: raw, Verified: k.Verified}))
 	}
+
 	return l.truncate(b, from)
 }
 
@@ -42,6 +46,7 @@ func (l *statusLog) reservePositions(b *store.Batch) error {
 		if err != nil {
 			return fault(err)
 		}
+
 		l.given = max(l.given, leaf.Position+1)
 		return nil
 	})
@@ -64,11 +69,13 @@ func (l *statusLog) appendUnpublished(b *store.Batch, notBefore, notAfter trust.
 	if err != nil {
 		return err
 	}
+
 	for _, a := range saved {
 		old, s, err := readLeaf(a.Raw)
 		if err != nil {
 			return fault(err)
 		}
+
 		b.Delete(store.UnpublishedKey(l.code, old.Position))
 		_, found, err := l.db().receipt(b, s.Digest)
 		if err == nil && !found {
@@ -76,11 +83,14 @@ func (l *statusLog) appendUnpublished(b *store.Batch, notBefore, notAfter trust.
 			if position < l.end.Position {
 				position = l.nextPosition()
 			}
+
 			_, err = l.append(b, s, position, max(min(old.Recorded, notAfter), notBefore), a.Verified)
 		}
+
 		if err != nil {
 			return err
 		}
 	}
+
 	return nil
 }

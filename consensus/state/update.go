@@ -29,50 +29,64 @@ func (m *Machine) acceptUpdate(b *store.Batch, c *AcceptUpdate) error {
 	if err != nil {
 		return err
 	}
+
 	h, err := head.Read(c.Head)
 	if err != nil {
 		return err
 	}
+
 	if err := h.CheckFollows(p.head, p.entry, c.Now, m.national.list.Policy); err != nil {
 		if why, yes := contradicts(p.head, h); yes && !p.local {
 			p.setEvidence(b, &registry.Evidence{A: p.head, B: h, Why: why})
 		}
+
 		return err
 	}
+
 	if p.evidence != nil {
 		return trust.Refuse(trust.Equivocation, "%s contradicted itself in epoch %d; a new epoch is needed: %s",
 			p.code, p.epoch, p.evidence.Why)
 	}
+
 	if p.head != nil && p.head.Digest == h.Digest {
 		return nil
 	}
+
 	if err := p.checkMinHead(h); err != nil {
 		return err
 	}
+
 	var attached *list.Summary
 	if c.List != nil {
 		if err := c.New.check(b, p); err != nil {
 			return err
 		}
+
 		attached = &c.New.Facts.Summary
 	}
+
 	d, err := p.pinnedList(attached, h)
 	if err != nil {
 		return err
 	}
+
 	if err := d.CheckTime(c.Now, m.national.list.Policy.Skew); err != nil {
 		return err
 	}
+
 	tail, err := p.log.pinnedLeaves(b, c, h, p.earliestLeaf())
 	if err != nil {
 		return err
 	}
+
 	if err := checkVerified(c.Basis, tail.base, c.Verified); err != nil {
 		return err
 	}
+
 	if p.log.staged != nil && c.StagedList != p.log.stagedList {
 		return errStale
 	}
+
 	return p.applyUpdate(b, c, h, tail, m.national.list.Roots)
 }
 
@@ -87,21 +101,26 @@ func (p *province) applyUpdate(
 	if err := p.log.setVerified(b, c.Verified); err != nil {
 		return err
 	}
+
 	from := p.log.tree.Size()
 	p.log.extend(b, tail, c.Unverified)
 	p.setHead(b, h)
 	if err := p.dropPending(b, h); err != nil {
 		return err
 	}
+
 	if c.List != nil && (p.list == nil || p.list.Digest != c.New.Facts.Summary.Digest) {
 		return p.setList(b, c.List, c.New, roots)
 	}
+
 	if c.List != nil {
 		p.replaceEnvelope(b, c.List, c.New, roots)
 	}
+
 	if err := p.log.countFrom(b, from); err != nil {
 		return err
 	}
+
 	p.log.checkpointCount(b)
 	return nil
 }
@@ -112,6 +131,7 @@ func (p *province) pinnedList(attached *list.Summary, h *head.Document) (*list.S
 	if p.list != nil {
 		held = &p.list.Summary
 	}
+
 	d := cmp.Or(attached, held)
 	switch {
 	case d == nil:
@@ -130,6 +150,7 @@ func (p *province) pinnedList(attached *list.Summary, h *head.Document) (*list.S
 		return nil, trust.Refuse(trust.DigestMismatch, "trust list %s of %s is version %d, the head says %d",
 			d.Digest.Short(), p.code, d.Number, h.TrustList.Number)
 	}
+
 	return d, d.CheckFollows(held)
 }
 
@@ -158,6 +179,7 @@ func (l *statusLog) pinnedLeaves(
 			return t, err
 		}
 	}
+
 	if l.staged != nil &&
 		(h.Log.Size < l.staged.Size() ||
 			(h.Log.Size == base.Size() && base.Root() != h.Log.Root) ||
@@ -166,26 +188,32 @@ func (l *statusLog) pinnedLeaves(
 		if done, err := l.dropStaged(b); err != nil || !done {
 			return nil, cmp.Or(err, errStale)
 		}
+
 		base = l.tree
 		end = l.end
 	}
+
 	if c.From > base.Size() {
 		return nil, trust.Refuse(trust.Incomplete, "leaves of %s from %d, the log is stored up to %d",
 			l.code, c.From, base.Size())
 	}
+
 	raws := c.Leaves[min(uint64(len(c.Leaves)), base.Size()-c.From):]
 	leaves, end, err := l.readLeaves(raws, base.Size(), end, notBefore, h.Issued)
 	if err != nil {
 		return nil, err
 	}
+
 	var nodes []statuslog.Node
 	tree, err := base.ExtendNoting(raws, h.Log.Size, h.Log.Root, func(n statuslog.Node) { nodes = append(nodes, n) })
 	if err != nil {
 		if _, e := l.dropStaged(b); e != nil {
 			return nil, e
 		}
+
 		return nil, err
 	}
+
 	return &tail{base: base.Size(), tree: tree, end: end, store: leaves, nodes: nodes}, nil
 }
 
@@ -205,6 +233,7 @@ func (l *statusLog) readLeaves(
 		if err != nil {
 			return nil, end, err
 		}
+
 		index := from + uint64(i)
 		switch {
 		case leaf.Position < end.Position:
@@ -217,10 +246,12 @@ func (l *statusLog) readLeaves(
 			return nil, end, trust.Refuse(trust.FromFuture, "leaf %d of %s recorded %s, after its head (%s)",
 				index, l.code, leaf.Recorded, until)
 		}
+
 		end = endAfter(leaf)
 		last = end
 		leaves = append(leaves, newLeaf{Leaf: leaf, index: index, raw: raw, signed: s})
 	}
+
 	return leaves, last, nil
 }
 
@@ -230,6 +261,7 @@ func (l *statusLog) extend(b *store.Batch, tail *tail, unverified []uint64) {
 	for _, n := range tail.nodes {
 		l.db().putNodes(b)(n)
 	}
+
 	l.tree = tail.tree
 	l.end = tail.end
 	l.diverged = false // a recovered log is the one that peers have

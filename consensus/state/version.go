@@ -31,6 +31,7 @@ func (m *Machine) raiseVersion(b *store.Batch, c *RaiseVersion) error {
 		m.version = c.To
 		b.Set(versionKey, encode(c.To))
 	}
+
 	return nil
 }
 
@@ -49,5 +50,6 @@ func CheckVersion(version, newest uint64) error {
 	if version > newest {
 		return fmt.Errorf("%w: it has cluster version %d, this build supports up to %d", ErrNewer, version, newest)
 	}
+
 	return nil
 }

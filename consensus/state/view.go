@@ -23,17 +23,21 @@ func (m *Machine) View() *registry.View {
 	if m.view != nil {
 		v.Provinces = maps.Clone(m.view.Provinces)
 	}
+
 	for _, p := range m.order {
 		if p.entry == nil {
 			delete(v.Provinces, p.code)
 			continue
 		}
+
 		if !p.unseen && v.Provinces[p.code] != nil {
 			continue
 		}
+
 		v.Provinces[p.code] = p.view(v.Provinces[p.code])
 		p.unseen = false
 	}
+
 	m.view = registry.New(v)
 	return m.view
 }
@@ -44,6 +48,7 @@ func (p *province) view(before *registry.Province) *registry.Province {
 	if before != nil {
 		q = *before
 	}
+
 	state := p.log.state()
 	q.Code = p.code
 	q.Entry = p.entry
@@ -54,17 +59,20 @@ func (p *province) view(before *registry.Province) *registry.Province {
 		q.List = p.list.Indexed
 		q.ListKeysRevoked = p.list.ListKeysRevoked
 	}
+
 	q.Local = p.local
 	q.OwnHeartbeats = p.heartbeats.times
 	q.LastBatches = nil
 	if p.local {
 		q.LastBatches = p.log.leafCount.lastNumbers()
 	}
+
 	q.Log = registry.LogInfo{Size: state.Size, Root: state.Root, End: p.log.nextPosition()}
 	q.Staged = registry.LogInfo{}
 	if p.log.staged != nil {
 		q.Staged = registry.LogInfo{Size: p.log.staged.Size(), Root: p.log.staged.Root()}
 	}
+
 	q.Equivocation = p.evidence
 	q.NotCounting = p.log.leafCount.notCounting
 	q.Truncated = p.log.truncated

@@ -72,6 +72,7 @@ func OpenCalls(t *Table, connect func(id string, timeout time.Duration) (net.Con
 			IdleConnTimeout:     idleTimeout,
 		}
 	}
+
 	p.server = http.Server{
 		Handler:           p,
 		ReadHeaderTimeout: StepTimeout,
@@ -82,10 +83,12 @@ func OpenCalls(t *Table, connect func(id string, timeout time.Duration) (net.Con
 			return context.WithValue(ctx, callerKey{}, c.(*callerConn))
 		},
 	}
+
 	go func() {
 		defer close(p.ended)
 		_ = p.server.Serve(p.listener) // until Close
 	}()
+
 	return p
 }
 
@@ -93,9 +96,11 @@ func OpenCalls(t *Table, connect func(id string, timeout time.Duration) (net.Con
 func (p *CallPort) Close(timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
+
 	if p.server.Shutdown(ctx) != nil {
 		_ = p.server.Close()
 	}
+
 	<-p.ended
 	for _, c := range p.clients {
 		c.CloseIdleConnections()
@@ -108,8 +113,10 @@ func (p *CallPort) Call(ctx context.Context, to, kind string, request []byte) ([
 	if client == nil {
 		return nil, fmt.Errorf("%w: there is no call %q", ErrNotReached, kind)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, callTimeout+time.Duration(len(request)/minBandwidth)*time.Second)
 	defer cancel()
+
 	q, err := http.NewRequestWithContext(
 		ctx,
 		http.MethodPost,
@@ -119,11 +126,13 @@ func (p *CallPort) Call(ctx context.Context, to, kind string, request []byte) ([
 	if err != nil {
 		return nil, fmt.Errorf("%w: %v", ErrNotReached, err)
 	}
+
 	resp, err := client.RoundTrip(q)
 	if err != nil {
 		return nil, err
 	}
 	defer resp.Body.Close()
+
 	response, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse+1))
 	switch {
 	case err != nil:
@@ -135,6 +144,7 @@ func (p *CallPort) Call(ctx context.Context, to, kind string, request []byte) ([
 	case resp.StatusCode == http.StatusUnprocessableEntity:
 		return nil, &trust.Refusal{Code: trust.RefusalCode(resp.Header.Get(refusalHeader)), Detail: string(response)}
 	}
+
 	return nil, fmt.Errorf("%s says: %.1000s", to, response)
 }
 
@@ -148,10 +158,12 @@ func (p *CallPort) dial(_ context.Context, _, address string) (net.Conn, error) 
 	if err != nil {
 		return nil, err
 	}
+
 	conn, err := p.connect(string(id), StepTimeout)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNotReached, err)
 	}
+
 	return conn, nil
 }
 
@@ -179,11 +191,13 @@ func (p *CallPort) ServeConn(conn net.Conn, from string) error {
 		g = &quota{conns: semaphore.NewWeighted(maxCallerConns), bytes: semaphore.NewWeighted(maxCallerBytes)}
 		p.quotas[from] = g
 	}
+
 	p.mu.Unlock()
 	if !g.conns.TryAcquire(1) {
 		conn.Close()
 		return fmt.Errorf("%s has %d connections for calls already", from, maxCallerConns)
 	}
+
 	c := &callerConn{Conn: conn, from: from, quota: g, leave: sync.OnceFunc(func() { g.conns.Release(1) })}
 	select {
 	case p.listener.conns <- c:
@@ -233,6 +247,7 @@ func (p *CallPort) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 		status = http.StatusInternalServerError
 		response = []byte(err.Error())
 	}
+
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(callTimeout))
 	w.WriteHeader(status)
 	_, _ = w.Write(response) // the caller sees the failure itself
@@ -243,30 +258,39 @@ func (p *CallPort) serve(control *http.ResponseController, q *http.Request, call
 	if err := control.SetReadDeadline(time.Now().Add(StepTimeout)); err != nil {
 		return nil, err
 	}
+
 	if q.ContentLength < 0 || q.ContentLength > MaxRequest {
 		return nil, trust.Refuse(trust.TooLarge, "a call of %d bytes, want at most %d", q.ContentLength, MaxRequest)
 	}
+
 	if err := caller.quota.bytes.Acquire(q.Context(), q.ContentLength); err != nil {
 		return nil, err
 	}
+
 	defer caller.quota.bytes.Release(q.ContentLength)
+
 	request := make([]byte, q.ContentLength)
 	for rest := request; len(rest) > 0; {
 		piece := rest[:min(len(rest), pieceBytes)]
 		if err := control.SetReadDeadline(time.Now().Add(StepTimeout)); err != nil {
 			return nil, err
 		}
+
 		if _, err := io.ReadFull(q.Body, piece); err != nil {
 			return nil, fmt.Errorf("reading a call: %w", err)
 		}
+
 		rest = rest[len(piece):]
 	}
+
 	// From here on the server reads in the background to detect cancellation, however long the handler takes.
 	if err := control.SetReadDeadline(time.Time{}); err != nil {
 		return nil, err
 	}
+
 	if _, err := q.Body.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 		return nil, trust.Refuse(trust.Malformed, "a call is longer than its declared length")
 	}
+
 	return p.table.Serve(q.Context(), caller.from, strings.TrimPrefix(q.URL.Path, "/"), request)
 }

@@ -40,15 +40,18 @@ func newCallers(t *testing.T, answer func(ctx context.Context, from string, q wo
 		if id != "n2" || c.down.Load() {
 			return nil, errors.New("nobody is there")
 		}
+
 		c.dialled.Add(1)
 		near, far := net.Pipe()
 		go c.port.ServeConn(far, "n1")
 		return near, nil
 	}, log)
+
 	t.Cleanup(func() {
 		c.caller.Close(time.Second)
 		c.port.Close(time.Second)
 	})
+
 	return c
 }
 
@@ -69,19 +72,23 @@ func TestCallOutcomes(t *testing.T) {
 			case "long":
 				return word{Text: strings.Repeat("x", maxResponse)}, nil
 			}
+
 			return word{Text: from + " said " + q.Text}, nil
 		})
+
 		large := strings.Repeat("y", maxResponse-100)
 		for _, said := range []string{"hello", "", large} {
 			if got, err := c.say(t.Context(), said); err != nil || got != "n1 said "+said {
 				t.Errorf("say(%.20q) = %.40q, %v, want it answered", said, got, err)
 			}
 		}
+
 		_, err := c.say(t.Context(), "refuse")
 		refusal, _ := trust.AsRefusal(err)
 		if refusal == nil || *refusal != (trust.Refusal{Code: trust.KeyReused, Detail: "as asked for 拒绝"}) {
 			t.Errorf("say(refuse) = %v, want the refusal itself", err)
 		}
+
 		for said, says := range map[string]string{"fail": "no luck", "long": "bytes"} {
 			_, err := c.say(t.Context(), said)
 			_, refused := trust.AsRefusal(err)
@@ -89,18 +96,23 @@ func TestCallOutcomes(t *testing.T) {
 				t.Errorf("say(%s) = %v, want an error with %q whose effect is not known", said, err, says)
 			}
 		}
+
 		if n := c.dialled.Load(); n != 1 {
 			t.Errorf("%d connections for calls in turn, want 1", n)
 		}
+
 		if _, err := c.say(t.Context(), strings.Repeat("z", MaxRequest)); codeOf(err) != trust.TooLarge {
 			t.Errorf("say(more than the largest request) = %v, want %s", err, trust.TooLarge)
 		}
+
 		if _, err := Ask[word](t.Context(), c.caller, "n7", "say", word{}); !errors.Is(err, ErrNotReached) {
 			t.Errorf("calling a node that is not there = %v, want ErrNotReached", err)
 		}
+
 		if _, err := c.table.Serve(t.Context(), "n1", "unknown", nil); codeOf(err) != trust.Malformed {
 			t.Errorf("Answer(a kind that there is not) = %v, want %s", err, trust.Malformed)
 		}
+
 		if _, err := c.table.Serve(t.Context(), "n1", "say", []byte{0x81}); codeOf(err) != trust.Malformed {
 			t.Errorf("Answer(half a request) = %v, want %s", err, trust.Malformed)
 		}
@@ -116,20 +128,25 @@ func TestCallEndsWithItsCaller(t *testing.T) {
 			ended <- time.Now()
 			return word{}, ctx.Err()
 		})
+
 		start := time.Now()
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
+
 		if _, err := c.say(ctx, "wait"); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("say() = %v, want the caller's deadline", err)
 		}
+
 		if worked := (<-ended).Sub(start); worked != 3*time.Second {
 			t.Errorf("the other node worked for %s, want 3s", worked)
 		}
+
 		start = time.Now()
 		if _, err := c.say(t.Context(), "wait"); err == nil || time.Since(start) != callTimeout {
 			t.Errorf("say() without a deadline = %v after %s, want an error after %s",
 				err, time.Since(start), callTimeout)
 		}
+
 		<-ended
 	})
 }
@@ -145,8 +162,10 @@ func TestCallsOfOneKindHoldUpNoOther(t *testing.T) {
 				<-release
 				now.Add(-1)
 			}
+
 			return q, nil
 		})
+
 		var waiting sync.WaitGroup
 		for range 3 * MaxConnsPerKind {
 			waiting.Go(func() {
@@ -155,18 +174,22 @@ func TestCallsOfOneKindHoldUpNoOther(t *testing.T) {
 				}
 			})
 		}
+
 		synctest.Wait()
 		if a, err := Ask[word](t.Context(), c.caller, "n2", "other", word{Text: "x"}); err != nil || a.Text != "x" {
 			t.Errorf("a call of another kind = %q, %v, want its answer", a.Text, err)
 		}
+
 		close(release)
 		waiting.Wait()
 		if most.Load() != MaxConnsPerKind {
 			t.Errorf("%d calls at a time, want %d", most.Load(), MaxConnsPerKind)
 		}
+
 		time.Sleep(idleTimeout + time.Second)
 		c.port.mu.Lock()
 		defer c.port.mu.Unlock()
+
 		if !c.port.quotas["n1"].conns.TryAcquire(maxCallerConns) {
 			t.Error("connections are open after a minute without a call, want none")
 		}
@@ -183,6 +206,7 @@ func TestHostileCallerIsBounded(t *testing.T) {
 			open = append(open, near)
 			return near, c.port.ServeConn(far, "n3")
 		}
+
 		head := "POST /say HTTP/1.1\r\nHost: x\r\nContent-Length: "
 		for _, test := range []struct{ name, sent, want string }{
 			{"a length above the limit", head + "99999999999\r\n\r\n", "422"},
@@ -196,14 +220,17 @@ func TestHostileCallerIsBounded(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			go conn.Write([]byte(test.sent))
 			answer := make([]byte, 64)
 			n, _ := conn.Read(answer)
 			if !bytes.HasPrefix(answer[:n], []byte("HTTP/1.1 "+test.want)) {
 				t.Errorf("%s: answer %q, want status %s", test.name, answer[:n], test.want)
 			}
+
 			conn.Close()
 		}
+
 		time.Sleep(time.Second) // of fake time: net/http keeps a connection with unread input open for half a second
 		synctest.Wait()
 		for range maxCallerConns {
@@ -211,12 +238,15 @@ func TestHostileCallerIsBounded(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		if _, err := dial(); err == nil {
 			t.Errorf("connection %d of one member was taken, want at most %d", maxCallerConns+1, maxCallerConns)
 		}
+
 		if _, err := c.say(t.Context(), "x"); err != nil {
 			t.Errorf("another member's call = %v, want its answer", err)
 		}
+
 		for _, conn := range open {
 			conn.Close()
 		}
@@ -228,9 +258,11 @@ func codeOf(err error) trust.RefusalCode {
 	if err == nil {
 		return ""
 	}
+
 	if r, ok := trust.AsRefusal(err); ok {
 		return r.Code
 	}
+
 	return "error"
 }
 
@@ -242,6 +274,7 @@ func TestRemovedNodeIsNotServed(t *testing.T) {
 		served++
 		return served, nil
 	})
+
 	table.Exclude(func(id string) bool { return id == removed })
 	for _, removed = range []string{"b", "a"} {
 		_, err := table.Serve(t.Context(), "a", "count", []byte{0x80})

@@ -51,15 +51,18 @@ func Handle[Q, A any](t *Table, kind string, handle func(ctx context.Context, fr
 	if t.handlers == nil {
 		t.handlers = map[string]handler{}
 	}
+
 	t.handlers[kind] = func(ctx context.Context, from string, request []byte) ([]byte, error) {
 		var q Q
 		if err := Unmarshal(request, &q); err != nil {
 			return nil, trust.Refuse(trust.Malformed, "a call %q: %v", kind, err)
 		}
+
 		a, err := handle(ctx, from, q)
 		if err != nil {
 			return nil, err
 		}
+
 		return Marshal(a)
 	}
 }
@@ -70,13 +73,16 @@ func Ask[A any](ctx context.Context, link Link, to, kind string, q any) (a A, er
 	if err != nil {
 		return a, fmt.Errorf("%w: encoding a call %q: %v", ErrNotReached, kind, err)
 	}
+
 	response, err := link.Call(ctx, to, kind, request)
 	if err != nil {
 		return a, fmt.Errorf("calling %.100q for %s: %w", to, kind, err)
 	}
+
 	if err := Unmarshal(response, &a); err != nil {
 		return a, fmt.Errorf("reading the response of %.100q to a call %q: %v", to, kind, err)
 	}
+
 	return a, nil
 }
 
@@ -85,19 +91,23 @@ func (t *Table) Serve(ctx context.Context, from, kind string, request []byte) ([
 	if t.removed != nil && t.removed(from) {
 		return nil, trust.Refuse(trust.NotReady, "%s was removed from the cluster", from)
 	}
+
 	handle := t.handlers[kind]
 	if handle == nil {
 		return nil, trust.Refuse(trust.Malformed, "there is no call %.100q", kind)
 	}
+
 	if len(request) > MaxRequest {
 		return nil, trust.Refuse(trust.TooLarge, "a call %q of %d bytes, want at most %d",
 			kind, len(request), MaxRequest)
 	}
+
 	response, err := handle(ctx, from, request)
 	if err == nil && len(response) > maxResponse {
 		return nil, fmt.Errorf("the response to a call %q has %d bytes, want at most %d",
 			kind, len(response), maxResponse)
 	}
+
 	return response, err
 }
 
@@ -123,6 +133,7 @@ func (e *Endpoint) Call(ctx context.Context, to, kind string, request []byte) ([
 	if e.link == nil {
 		return nil, fmt.Errorf("%w: there is no link to other nodes", ErrNotReached)
 	}
+
 	return e.link.Call(ctx, to, kind, request)
 }
 
@@ -133,6 +144,7 @@ const PollTimeout = 2 * time.Second
 func Poll[A any](ctx context.Context, ids []string, ask func(ctx context.Context, id string) (A, error)) map[string]A {
 	ctx, cancel := context.WithTimeout(ctx, PollTimeout)
 	defer cancel()
+
 	var wg sync.WaitGroup
 	var mu sync.Mutex
 	results := map[string]A{}
@@ -145,6 +157,7 @@ func Poll[A any](ctx context.Context, ids []string, ask func(ctx context.Context
 			}
 		})
 	}
+
 	wg.Wait()
 	return results
 }

@@ -26,6 +26,7 @@ func TestExchange(t *testing.T) {
 			for i := range c.entries {
 				q.Entries = append(q.Entries, &raft.Log{Index: i + 1, Term: 2 * (i + 1), Data: data})
 			}
+
 			err := exchange(q, func(p *raft.AppendEntriesRequest) (bool, error) {
 				end := last + uint64(len(p.Entries))
 				if p.PrevLogEntry != last ||
@@ -34,6 +35,7 @@ func TestExchange(t *testing.T) {
 					(end > last && p.Entries[0].Index != last+1) {
 					t.Errorf("%s: the part after %d = %+v", name, last, p)
 				}
+
 				last = end
 				time.Sleep(c.delay)
 				return last <= c.accepted, nil

@@ -58,23 +58,28 @@ func (m *mutual) Dial(ctx context.Context, to raft.ServerAddress) (net.Conn, err
 	if err != nil {
 		return nil, err
 	}
+
 	raw, err := OrTCP(m.network).Dial(ctx, string(to))
 	if err != nil {
 		return nil, fmt.Errorf("connecting to %s: %w", want, err)
 	}
+
 	conn, err := m.client(raw, func(id string) error {
 		if id != want {
 			return fmt.Errorf("%w: %s is at %s, want %s", ErrWrongPeer, id, to, want)
 		}
+
 		return nil
 	})
 	if err == nil {
 		err = conn.HandshakeContext(ctx)
 	}
+
 	if err != nil {
 		raw.Close()
 		return nil, fmt.Errorf("connecting to %s: %w", want, err)
 	}
+
 	return conn, nil
 }
 
@@ -84,6 +89,7 @@ func (m *mutual) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	a := &accepted{from: m}
 	a.SecureConn = m.server(raw, func(id string) error {
 		a.id = id
@@ -91,9 +97,11 @@ func (m *mutual) Accept() (net.Conn, error) {
 		if m.removed != nil && m.removed(id) {
 			return nil
 		}
+
 		_, err := m.members.ServerAddr(raft.ServerID(id))
 		return err
 	})
+
 	return a, nil
 }
 
@@ -101,10 +109,12 @@ func (m *mutual) client(raw net.Conn, check func(id string) error) (SecureConn, 
 	if m.channel != nil {
 		return m.channel.Secure(raw, false, m.inProvince(check)), nil
 	}
+
 	c, err := m.settings(x509.ExtKeyUsageServerAuth, check)
 	if err != nil {
 		return nil, err
 	}
+
 	return tls.Client(raw, c), nil
 }
 
@@ -112,6 +122,7 @@ func (m *mutual) server(raw net.Conn, check func(id string) error) SecureConn {
 	if m.channel != nil {
 		return m.channel.Secure(raw, true, m.inProvince(check))
 	}
+
 	return tls.Server(raw, &tls.Config{
 		MinVersion: tls.VersionTLS13,
 		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
@@ -127,6 +138,7 @@ func (m *mutual) inProvince(check func(id string) error) func(trust.Province, st
 			return fmt.Errorf("%w: its certificate is for %.100q, want %s",
 				ErrWrongPeer, NodeURI(p, id), NodeURI(m.own, "…"))
 		}
+
 		return check(id)
 	}
 }
@@ -137,6 +149,7 @@ func (m *mutual) settings(usage x509.ExtKeyUsage, check func(id string) error) (
 	if err != nil {
 		return nil, fmt.Errorf("opening the certificate of the cluster: %w", err)
 	}
+
 	return &tls.Config{
 		MinVersion:             tls.VersionTLS13,
 		Certificates:           []tls.Certificate{*certificate},
@@ -148,6 +161,7 @@ func (m *mutual) settings(usage x509.ExtKeyUsage, check func(id string) error) (
 			if err != nil {
 				return err
 			}
+
 			return check(id)
 		},
 	}, nil
@@ -158,10 +172,12 @@ func (m *mutual) verify(chain []*x509.Certificate, roots *x509.CertPool, usage x
 	if len(chain) == 0 {
 		return "", fmt.Errorf("%w: it presents no certificate", ErrWrongPeer)
 	}
+
 	between := x509.NewCertPool()
 	for _, c := range chain[1:] {
 		between.AddCert(c)
 	}
+
 	_, err := chain[0].Verify(x509.VerifyOptions{
 		Roots:         roots,
 		Intermediates: between,
@@ -170,6 +186,7 @@ func (m *mutual) verify(chain []*x509.Certificate, roots *x509.CertPool, usage x
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", ErrWrongPeer, err)
 	}
+
 	return nodeOf(chain[0], m.own)
 }
 
@@ -178,11 +195,13 @@ func nodeOf(c *x509.Certificate, own trust.Province) (string, error) {
 	if len(c.URIs) != 1 {
 		return "", fmt.Errorf("%w: its certificate has %d names, want 1", ErrWrongPeer, len(c.URIs))
 	}
+
 	u := c.URIs[0]
 	id := strings.TrimPrefix(u.Path, "/")
 	if id == "" || *u != *NodeURI(own, id) {
 		return "", fmt.Errorf("%w: its certificate is for %.100q, want %s", ErrWrongPeer, u, NodeURI(own, "…"))
 	}
+
 	return id, nil
 }
 
@@ -203,21 +222,27 @@ func (a *accepted) Read(b []byte) (int, error) {
 	if !a.handshaken {
 		ctx, cancel := context.WithTimeout(context.Background(), StepTimeout)
 		defer cancel()
+
 		if err := a.HandshakeContext(ctx); err != nil {
 			return 0, err
 		}
+
 		a.handshaken = true
 	}
+
 	n, err := a.SecureConn.Read(b)
 	if err != nil {
 		return n, err
 	}
+
 	// The read may have blocked for a long time, so check afterwards that the peer is still a member.
 	if now := time.Now(); now.Sub(a.checked) >= a.from.recheck {
 		if _, err := a.from.members.ServerAddr(raft.ServerID(a.id)); err != nil {
 			return 0, err
 		}
+
 		a.checked = now
 	}
+
 	return n, nil
 }

@@ -30,6 +30,7 @@ func end(t testing.TB, c Credentials, members *[]raft.Server) *mutual {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	t.Cleanup(func() { l.Close() })
 	return &mutual{Listener: l, own: own, credentials: c, members: func() []raft.Server { return *members }}
 }
@@ -45,20 +46,25 @@ func talk(t testing.TB, from, to *mutual) (dialled, accepted error) {
 			return
 		}
 		defer c.Close()
+
 		b := make([]byte, 1)
 		if _, err = io.ReadFull(c, b); err == nil {
 			_, err = c.Write(b)
 		}
+
 		done <- err
 	}()
+
 	c, err := from.Dial(t.Context(), raft.ServerAddress(to.Listener.Addr().String()))
 	if err == nil {
 		_, err = c.Write([]byte{7})
 		if err == nil {
 			_, err = io.ReadFull(c, make([]byte, 1))
 		}
+
 		c.Close()
 	}
+
 	return err, <-done
 }
 
@@ -69,6 +75,7 @@ func TestMutualRefuses(t *testing.T) {
 	named := func(uris ...*url.URL) func(*x509.Certificate) {
 		return func(c *x509.Certificate) { c.URIs = uris }
 	}
+
 	for _, test := range []struct {
 		name string
 		bad  *consensustest.Credentials
@@ -126,10 +133,12 @@ func TestMutualRefuses(t *testing.T) {
 			if !errors.Is(err, ErrWrongPeer) || !strings.Contains(err.Error(), test.says) {
 				t.Errorf("Dial(a node with %s) = %v, want ErrWrongPeer with %q", test.name, err, test.says)
 			}
+
 			dialled, accepted := talk(t, bad, good)
 			if !errors.Is(accepted, ErrWrongPeer) || !strings.Contains(accepted.Error(), test.says) {
 				t.Errorf("reading from a node with %s = %v, want ErrWrongPeer with %q", test.name, accepted, test.says)
 			}
+
 			if dialled == nil {
 				t.Errorf("a node with %s had an answer", test.name)
 			}
@@ -149,14 +158,17 @@ func TestMutualRefusesAnotherMember(t *testing.T) {
 	if dialled, accepted := talk(t, n1, n2); dialled != nil || accepted != nil {
 		t.Errorf("talk(n1, n2) = %v, %v, want no error", dialled, accepted)
 	}
+
 	members[1].Address = at(n3)
 	members[2].Address = at(n2)
 	if err, _ := talk(t, n1, n2); !errors.Is(err, ErrWrongPeer) || !strings.Contains(err.Error(), "want n3") {
 		t.Errorf("Dial(the address of n3, where n2 is) = %v, want ErrWrongPeer that names n3", err)
 	}
+
 	if _, err := n1.Dial(t.Context(), "127.0.0.1:1"); !errors.Is(err, ErrWrongPeer) {
 		t.Errorf("Dial(nobody's address) = %v, want ErrWrongPeer", err)
 	}
+
 	members = members[:2] // n2, with a good certificate, was removed
 	members[1] = raft.Server{ID: "n3", Address: at(n3)}
 	if _, accepted := talk(t, n2, n1); !errors.Is(accepted, ErrWrongPeer) || !strings.Contains(accepted.Error(), "n2") {
@@ -177,6 +189,7 @@ func TestMutualEndsWithTheMembership(t *testing.T) {
 		defer mu.Unlock()
 		return slices.Clone(members)
 	}
+
 	heard := make(chan error)
 	go func() {
 		c, err := n1.Accept()
@@ -185,20 +198,25 @@ func TestMutualEndsWithTheMembership(t *testing.T) {
 			heard <- err
 		}
 	}()
+
 	c, err := n2.Dial(t.Context(), members[0].Address)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
+
 	say := func() error {
 		if _, err := c.Write([]byte{7}); err != nil {
 			t.Fatal(err)
 		}
+
 		return <-heard
 	}
+
 	if err := say(); err != nil {
 		t.Errorf("reading from a member = %v, want no error", err)
 	}
+
 	mu.Lock()
 	members = members[:1]
 	mu.Unlock()
@@ -235,13 +253,16 @@ func TestMutualRefusesPlainClients(t *testing.T) {
 				defer c.Close()
 				_, err = io.ReadFull(c, make([]byte, 1))
 			}
+
 			done <- err
 		}()
+
 		if c, err := dial(); err == nil {
 			_, _ = c.Write([]byte("\x00an AppendEntries of Raft"))
 			_, _ = io.ReadAll(c)
 			c.Close()
 		}
+
 		if err := <-done; err == nil {
 			t.Errorf("a client with %s was heard, want an error", name)
 		}
@@ -265,6 +286,7 @@ func TestMutualTakesUpNewCertificates(t *testing.T) {
 	if err, _ := talk(t, n1, n2); !errors.Is(err, ErrWrongPeer) {
 		t.Errorf("Dial(a node under a new CA) = %v, want ErrWrongPeer", err)
 	}
+
 	first.Trust(next)
 	if err, accepted := talk(t, n1, n2); err != nil || accepted != nil {
 		t.Errorf("talk() with both CAs believed = %v, %v, want no error", err, accepted)

@@ -66,6 +66,7 @@ func exchange(q *raft.AppendEntriesRequest, send func(*raft.AppendEntriesRequest
 			q.Entries = q.Entries[:sent]
 			return err
 		}
+
 		part.PrevLogEntry = q.Entries[sent-1].Index
 		part.PrevLogTerm = q.Entries[sent-1].Term
 	}
@@ -79,5 +80,6 @@ func fitting(entries []*raft.Log) []*raft.Log {
 			return entries[:i]
 		}
 	}
+
 	return entries
 }

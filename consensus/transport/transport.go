@@ -41,6 +41,7 @@ func OrTCP(n Network) Network {
 	if n == nil {
 		return tcp{}
 	}
+
 	return n
 }
 
@@ -75,6 +76,7 @@ func (m Members) At(address raft.ServerAddress) (string, error) {
 			return string(s.ID), nil
 		}
 	}
+
 	return "", fmt.Errorf("%w: no member is at %s", ErrWrongPeer, address)
 }
 
@@ -85,6 +87,7 @@ func (m Members) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 			return s.Address, nil
 		}
 	}
+
 	return "", fmt.Errorf("%w: %.100q is not a member of the cluster", ErrWrongPeer, string(id))
 }
 
@@ -112,9 +115,11 @@ func Listen(c Config) (*Port, error) {
 			err,
 		)
 	}
+
 	if c.Credentials == nil && c.Channel == nil {
 		return Over(plain{Listener: l, network: c.Network, advertise: c.Advertise}), nil
 	}
+
 	return Over(&mutual{
 		Listener:    l,
 		network:     c.Network,
@@ -139,10 +144,12 @@ func Over(l Layer) *Port {
 func (p *Port) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(p.connected, timeout)
 	defer cancel()
+
 	conn, err := p.Layer.Dial(ctx, to)
 	if err != nil {
 		return nil, err
 	}
+
 	return &dialed{Conn: conn, release: context.AfterFunc(p.connected, func() { conn.Close() })}, nil
 }
 
@@ -173,12 +180,14 @@ func (c *dialed) Write(b []byte) (sent int, err error) {
 		case soon.After(c.until):
 			err = c.Conn.SetDeadline(soon)
 		}
+
 		if err == nil {
 			var n int
 			n, err = c.Conn.Write(b[sent:min(len(b), sent+pieceBytes)])
 			sent += n
 		}
 	}
+
 	return sent, err
 }
 

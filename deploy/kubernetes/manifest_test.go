@@ -50,6 +50,7 @@ func run(t *testing.T, program string, args ...string) string {
 	if err != nil {
 		t.Fatalf("%s %v: %v\n%s%s", program, args, err, out, &stderr)
 	}
+
 	return strings.TrimSpace(string(out))
 }
 
@@ -89,6 +90,7 @@ func TestKubernetes(t *testing.T) {
 	} {
 		hutong(t, line)
 	}
+
 	var secrets struct{ Items []secret }
 	var raw struct{ Items []json.RawMessage }
 	text := trusttest.Must(os.ReadFile("shanghai/secrets.json"))
@@ -108,6 +110,7 @@ func TestKubernetes(t *testing.T) {
 			}
 		}
 	}
+
 	documents := strings.Split(manifest, "\n---\n")
 	var set workload
 	decode(t, documents[0], &set)
@@ -117,6 +120,7 @@ func TestKubernetes(t *testing.T) {
 		for _, d := range slices.Concat(documents, mirrorDocuments, []string{string(raw.Items[0])}) {
 			must(t, validate(d))
 		}
+
 		for from, to := range map[string]string{
 			"fsGroup:":                     "fsgroup:",
 			"replicas: 3":                  "replicas: three",
@@ -128,6 +132,7 @@ func TestKubernetes(t *testing.T) {
 			}
 		}
 	})
+
 	t.Run("the Secrets are the bundles", func(t *testing.T) {
 		for i, name := range []string{"node-1", "node-2", "node-3", "pudong"} {
 			dir := t.TempDir()
@@ -136,11 +141,13 @@ func TestKubernetes(t *testing.T) {
 			for _, f := range trusttest.Must(os.ReadDir(dir)) {
 				files[f.Name()] = trusttest.Must(os.ReadFile(filepath.Join(dir, f.Name())))
 			}
+
 			if s := secrets.Items[i]; !maps.EqualFunc(s.Data, files, bytes.Equal) {
 				t.Errorf("the Secret %s differs from %s.tar", s.Metadata.Name, name)
 			}
 		}
 	})
+
 	t.Run("the same as Compose", func(t *testing.T) {
 		var compose struct {
 			Services map[string]struct {
@@ -156,6 +163,7 @@ func TestKubernetes(t *testing.T) {
 			t.Errorf("the pod runs %+v, Compose runs %+v", got, want)
 		}
 	})
+
 	t.Run("pods", func(t *testing.T) {
 		testPods(t, set, slices.Concat(secrets.Items, passphrases), deploy+"/Dockerfile")
 	})
@@ -179,17 +187,20 @@ func schemas(t *testing.T) func(document string) error {
 	if module.Sum != schemaSum {
 		t.Fatalf("%s has the checksum %s, want %s", schemaModule, module.Sum, schemaSum)
 	}
+
 	var api struct{ Definitions map[string]*jsonschema.Schema }
 	must(t, json.Unmarshal(trusttest.Must(os.ReadFile(module.Dir+"/api/openapi-spec/swagger.json")), &api))
 	for _, s := range api.Definitions {
 		if s.Properties != nil {
 			s.AdditionalProperties = &jsonschema.Schema{Not: &jsonschema.Schema{}}
 		}
+
 		if s.Format == "int-or-string" {
 			s.Type = ""
 			s.Types = []string{"integer", "string"}
 		}
 	}
+
 	return func(document string) error {
 		var o map[string]any
 		decode(t, document, &o)
@@ -197,6 +208,7 @@ func schemas(t *testing.T) func(document string) error {
 		if group == "v1" {
 			group = "core.v1"
 		}
+
 		root := jsonschema.Schema{
 			Definitions: api.Definitions,
 			Ref:         "#/definitions/io.k8s.api." + group + "." + o["kind"].(string),
@@ -205,6 +217,7 @@ func schemas(t *testing.T) func(document string) error {
 		if err != nil {
 			return err
 		}
+
 		return resolved.Validate(o)
 	}
 }

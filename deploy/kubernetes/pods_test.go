@@ -53,6 +53,7 @@ func testPods(t *testing.T, set workload, secrets []secret, dockerfile string) {
 	if os.Geteuid() != 0 || exec.Command("docker", "version").Run() != nil {
 		tier.Lacks(t, "root and a Docker engine")
 	}
+
 	spec := set.Spec.Template.Spec
 	id := "hutong-pods-" + strings.ToLower(rand.Text()[:8])
 	container := spec.Containers[0]
@@ -74,14 +75,17 @@ func testPods(t *testing.T, set workload, secrets []secret, dockerfile string) {
 		for _, arg := range container.Args {
 			args = append(args, strings.ReplaceAll(arg, "$(POD)", pod))
 		}
+
 		run(t, "docker", args...)
 		return run(t, "docker", "inspect", "-f", "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}", id+pod)
 	}
+
 	passes := func(p probe, pods ...string) {
 		for _, pod := range pods {
 			eventually(t, "docker", append([]string{"exec", id + pod}, p.Exec.Command...)...)
 		}
 	}
+
 	var before []string
 	for _, pod := range pods {
 		t.Cleanup(func() { remove(t, id+pod) })
@@ -89,6 +93,7 @@ func testPods(t *testing.T, set workload, secrets []secret, dockerfile string) {
 		passes(container.StartupProbe, pod) // the first pod is alone and not ready, and must not be killed for that
 		passes(container.LivenessProbe, pod)
 	}
+
 	out := run(
 		t, "docker", "exec", id+pods[0], "/hutong", "node", "run", "--config", "/etc/hutong/hutong-0/node.yaml",
 		"--check", "-o", "json",
@@ -96,13 +101,16 @@ func testPods(t *testing.T, set workload, secrets []secret, dockerfile string) {
 	if strings.Contains(out, "warnings") {
 		t.Errorf("the check of a pod's files = %s, want no passphrase beside the keys", out)
 	}
+
 	passes(container.ReadinessProbe, pods...)
 
 	run(t, "docker", "rm", "-f", id+pods[0], id+pods[1])
 	if start(pods[1]) == before[1] || start(pods[0]) == before[0] {
 		t.Fatal("a new pod has the address of its predecessor, so the test shows nothing")
 	}
+
 	passes(container.ReadinessProbe, pods...)
+
 	// The operator's machine knows only the addresses of the Services.
 	eventually(
 		t, "docker", "run", "--rm", "--network", id, "--user", "0", "-e", "HUTONG_PASSPHRASE",
@@ -144,6 +152,7 @@ func (s podSpec) flags(t *testing.T, pod string, secrets []secret) []string {
 	for _, m := range s.Containers[0].VolumeMounts {
 		all = append(all, "-v", s.volume(t, pod, m.Name, secrets)+":"+m.MountPath)
 	}
+
 	return all
 }
 
@@ -153,6 +162,7 @@ func remove(t *testing.T, name string) {
 	if t.Failed() {
 		t.Logf("%s:\n%s", name, log)
 	}
+
 	run(t, "docker", "rm", "-f", name)
 }
 
@@ -165,6 +175,7 @@ func (s podSpec) volume(t *testing.T, pod, name string, secrets []secret) string
 		if v.Name != name || v.Secret.SecretName == "" {
 			continue
 		}
+
 		must(t, errors.Join(os.RemoveAll(dir), os.MkdirAll(filepath.Join(dir, "..data"), 0o755)))
 		for file, content := range secrets[slices.IndexFunc(secrets, func(s secret) bool {
 			return s.Metadata.Name == v.Secret.SecretName
@@ -181,6 +192,7 @@ func (s podSpec) volume(t *testing.T, pod, name string, secrets []secret) string
 			)
 		}
 	}
+
 	return dir
 }
 
@@ -190,6 +202,7 @@ func eventually(t *testing.T, program string, args ...string) {
 		if out, err := exec.Command(program, args...).CombinedOutput(); err != nil {
 			return fmt.Errorf("%w: %s", err, out)
 		}
+
 		return nil
 	}))
 }

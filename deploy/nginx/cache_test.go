@@ -31,6 +31,7 @@ func TestMirrorsShareTheCache(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	check(errors.Join(f.PublishAll(ctx), f.WaitLists(ctx, f.Nodes()[0])))
 	police := f.Provinces["310000"].Authorities[0]
 	nginx := startNginx(t, f, "/hutong")
@@ -39,10 +40,12 @@ func TestMirrorsShareTheCache(t *testing.T) {
 		m := trusttest.Must(f.StartMirror(fmt.Sprint("mirror-", i), func(m *nodetest.Node) {
 			m.Config.Mirror.CA = nginx.Certificate
 		}, nginx.URL))
+
 		t.Cleanup(func() { _ = m.Stop() })
 		check(nodetest.WaitReady(ctx, m))
 		all = append(all, m)
 	}
+
 	for range 3 {
 		code, handle := police.Issue()
 		trusttest.Must(f.Nodes()[0].Client.PushBatch(
@@ -72,10 +75,12 @@ func TestMirrorsShareTheCache(t *testing.T) {
 				t.Errorf("the node sent %s again", name)
 			}
 		}
+
 		if strings.HasSuffix(name, ".doc") {
 			document = "/v1/files/" + name
 		}
 	}
+
 	if fromCache[".doc"] < 2*(mirrors-1) || fromCache[".delta"] < mirrors-1 {
 		t.Fatalf("the cache sent %v, want both lists and deltas for all mirrors but one:\n%s", fromCache, log)
 	}
@@ -94,6 +99,7 @@ func TestMirrorsShareTheCache(t *testing.T) {
 		if c.token != "" {
 			header = append(header, "Authorization", "Bearer "+c.token)
 		}
+
 		if got := nginx.get(c.address, document, header...).StatusCode; got != c.want {
 			t.Errorf("%s gets status %d, want %d", c.who, got, c.want)
 		}

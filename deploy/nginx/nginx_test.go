@@ -63,6 +63,7 @@ func startNodes(t *testing.T, nodes int, rate config.Rate) *nodetest.Federation 
 			},
 		}},
 	}))
+
 	t.Cleanup(func() { _ = f.Close() })
 	return f
 }
@@ -78,6 +79,7 @@ func startNginx(t *testing.T, f *nodetest.Federation, path string) front {
 	for _, n := range f.Nodes() {
 		site.Nodes = append(site.Nodes, n.API())
 	}
+
 	return front{servers.ForTest(t, site.Start), t}
 }
 
@@ -101,6 +103,7 @@ func (f front) get(address, path string, header ...string) *http.Response {
 	for i := 0; i < len(header); i += 2 {
 		req.Header.Set(header[i], header[i+1])
 	}
+
 	resp := trusttest.Must(f.from(address).Do(req))
 	_ = resp.Body.Close()
 	return resp
@@ -115,11 +118,13 @@ func photo(text string) string {
 	for i := range picture.Pix {
 		picture.Pix[i] |= 0xf0
 	}
+
 	for y := range side {
 		for x := range side {
 			picture.Set(700+x, 400+y, code.At(x*code.Bounds().Dx()/side, y*code.Bounds().Dy()/side))
 		}
 	}
+
 	var file bytes.Buffer
 	_ = (&png.Encoder{CompressionLevel: png.NoCompression}).Encode(&file, picture) // a buffer takes everything
 	return file.String()
@@ -129,6 +134,7 @@ func photo(text string) string {
 func wantValid(t *testing.T, responses io.ReadCloser, lines int) {
 	t.Helper()
 	defer responses.Close()
+
 	scan := bufio.NewScanner(responses)
 	n := 0
 	for scan.Scan() {
@@ -137,6 +143,7 @@ func wantValid(t *testing.T, responses io.ReadCloser, lines int) {
 			t.Fatalf("response %d = %.300s, want valid", n, scan.Text())
 		}
 	}
+
 	if n != lines || scan.Err() != nil {
 		t.Errorf("%d responses and %v, want %d", n, scan.Err(), lines)
 	}
@@ -148,6 +155,7 @@ func TestBehindNginx(t *testing.T) {
 	if err := f.PublishAll(ctx); err != nil {
 		t.Fatal(err)
 	}
+
 	police := f.Provinces["310000"].Authorities[0]
 	code, _ := police.Issue()
 	keys := filepath.Join(t.TempDir(), "li.pem")
@@ -155,6 +163,7 @@ func TestBehindNginx(t *testing.T) {
 	if err := f.Nodes()[0].Enrol(access.Principal{Name: "li", Role: access.RoleOperator}, certificate); err != nil {
 		t.Fatal(err)
 	}
+
 	signing := client.WithSigner(ctx, trusttest.Must(login.Load(keys, "310000", nodetest.Protector)))
 	for _, n := range f.Nodes() {
 		err := nodetest.Until(ctx, "the node knows the list and the officer", func() (bool, error) {
@@ -177,11 +186,13 @@ func TestBehindNginx(t *testing.T) {
 				t.Errorf("Verify(a photo of %d bytes) = %+v, %v, want valid", len(file), v, err)
 			}
 		})
+
 		t.Run(name+"/signed request", func(t *testing.T) {
 			if _, err := c.Federation(signing, client.ByCertificate); err != nil {
 				t.Error(err)
 			}
 		})
+
 		t.Run(name+"/redirects", func(t *testing.T) {
 			for _, path := range []string{"", "/", "/console"} {
 				resp := nginx.get(workstation, path, "Accept", "text/html")
@@ -190,6 +201,7 @@ func TestBehindNginx(t *testing.T) {
 				}
 			}
 		})
+
 		t.Run(name+"/address filter", func(t *testing.T) {
 			for _, claimed := range []string{"", workstation, "127.0.0.1", workstation + ", 127.0.0.1"} {
 				got := nginx.get(stranger, "/v1/node", "X-Forwarded-For", claimed).StatusCode
@@ -198,6 +210,7 @@ func TestBehindNginx(t *testing.T) {
 				}
 			}
 		})
+
 		t.Run(name+"/long poll", func(t *testing.T) {
 			feed := client.Feed{Client: c, Token: police.Token, Province: "310000"}
 			next := trusttest.Must(feed.Page(ctx, "", 0)).Next
@@ -208,6 +221,7 @@ func TestBehindNginx(t *testing.T) {
 				_, err := c.PushBatch(ctx, police.Token, police.NextBatch(event))
 				pushed <- err
 			}()
+
 			page, err := feed.Page(ctx, next, api.MaxFeedWait)
 			err = errors.Join(err, <-pushed)
 			if err != nil || len(page.Changes) != 1 || page.Changes[0].Subject != event.Subject {
@@ -225,15 +239,18 @@ func TestBehindNginx(t *testing.T) {
 			transport.DialContext = memnet.Slow(transport.DialContext, kbits)
 			return trusttest.Must(client.New(root.URL, client.Config{HTTP: line}))
 		}
+
 		lines.Go(func() { // about 35 s, which is more than any limit of a whole request
 			v, err := over(1000).VerifyAs(signing, client.ByCertificate, verdict.Request{Credential: file})
 			if err != nil || v.Result != verdict.Valid {
 				t.Errorf("VerifyAs(a photo at 1 Mbit/s) = %+v, %v, want valid", v, err)
 			}
 		})
+
 		if _, err := over(24).Verify(ctx, verdict.Request{Credential: file}); !errors.Is(err, api.ErrStalled) {
 			t.Errorf("Verify(a photo at 24 kbit/s) = %v, want %v", err, api.ErrStalled)
 		}
+
 		lines.Wait()
 	})
 
@@ -248,6 +265,7 @@ func TestBehindNginx(t *testing.T) {
 		))
 		wantValid(t, resp.Body, lines)
 	})
+
 	t.Run("batch of the command line", func(t *testing.T) {
 		cmd := exec.Command(
 			tier.Program(t), "verify", "--batch", "-", "--node", below.URL, "--cacert", below.Certificate,
@@ -259,6 +277,7 @@ func TestBehindNginx(t *testing.T) {
 			t.Errorf("hutong verify --batch: %v\n%.500s", err, out)
 		}
 	})
+
 	t.Run("a request that is too large harms nobody else", func(t *testing.T) {
 		for range f.Nodes() {
 			resp, err := root.from(otherWorkstation).Post(
@@ -270,23 +289,28 @@ func TestBehindNginx(t *testing.T) {
 				t.Error("17 MiB were accepted")
 			}
 		}
+
 		wantValid(t, trusttest.Must(root.client().VerifyBatch(ctx, verdict.Request{}, strings.NewReader(code))), 1)
 	})
+
 	t.Run("no query in the log", func(t *testing.T) {
 		log := string(trusttest.Must(os.ReadFile(below.AccessLog)))
 		if !strings.Contains(log, "/v1/feed/") || strings.Contains(log, "after=") {
 			t.Errorf("the access log is\n%.2000s", log)
 		}
 	})
+
 	t.Run("nodes stop", func(t *testing.T) {
 		for _, n := range f.Nodes()[1:] {
 			if err := n.Stop(); err != nil {
 				t.Fatal(err)
 			}
 		}
+
 		for _, address := range []string{"127.0.0.1", workstation, otherWorkstation} {
 			ctx, cancel := context.WithTimeout(ctx, time.Minute)
 			defer cancel()
+
 			c := trusttest.Must(client.New(below.URL, client.Config{HTTP: below.from(address)}))
 			if _, err := c.Verify(ctx, verdict.Request{Credential: code}); err != nil {
 				t.Errorf("Verify() from %s with one node left: %v", address, err)
@@ -309,6 +333,7 @@ func TestRateLimitBehindNginx(t *testing.T) {
 			served++
 		}
 	}
+
 	if other := nginx.get(otherWorkstation, "/v1/node").StatusCode; served != burst || other != http.StatusOK {
 		t.Errorf("%d requests were served and another client gets %d, want %d and 200", served, other, burst)
 	}

@@ -29,6 +29,7 @@ func (b build) image(w io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	var layer bytes.Buffer
 	err = b.archive(&layer, []entry{
 		{"hutong", 0o755, 0, program},
@@ -44,6 +45,7 @@ func (b build) image(w io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	type object = map[string]any
 	config, err := json.Marshal(object{
 		"os":           "linux",
@@ -62,6 +64,7 @@ func (b build) image(w io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	manifest, err := json.Marshal([]object{{
 		"Config":   "config.json",
 		"RepoTags": []string{"hutong:" + b.version},
@@ -70,6 +73,7 @@ func (b build) image(w io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	compressed := gzip.NewWriter(w)
 	err = b.archive(compressed, []entry{
 		{"manifest.json", 0o644, 0, manifest},
@@ -93,9 +97,11 @@ func (b build) archive(w io.Writer, entries []entry) error {
 		if err := archive.WriteHeader(header); err != nil {
 			return err
 		}
+
 		if _, err := archive.Write(e.data); err != nil {
 			return err
 		}
 	}
+
 	return archive.Close()
 }

@@ -44,19 +44,24 @@ func (b build) inventory() ([]*part, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	goroot, goVersion, _ := strings.Cut(strings.TrimSpace(string(env)), "\n")
+
 	// debug/buildinfo does not read WebAssembly, so only the source tree describes the verifier.
 	packages, err := listPackages([]string{"GOOS=js", "GOARCH=wasm"}, "./cmd/hutong-wasm")
 	if err != nil {
 		return nil, err
 	}
+
 	for _, binary := range []string{b.binary, b.binary + "-sdf"} {
 		linked, err := linkedPackages(binary, goVersion)
 		if err != nil {
 			return nil, fmt.Errorf("listing the packages of %s: %w", binary, err)
 		}
+
 		packages = append(packages, linked...)
 	}
+
 	program := packages[len(packages)-1].Module // a program is listed after its imports
 	parts, err := group(
 		packages,
@@ -66,6 +71,7 @@ func (b build) inventory() ([]*part, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return parts, readAllTerms(parts)
 }
 
@@ -98,6 +104,7 @@ func group(packages []goPackage, own, standard *part) ([]*part, error) {
 			owner = cmp.Or(others[m.Path], newPart(m.Path, m.Version, m.Sum, m.Dir))
 			others[m.Path] = owner
 		}
+
 		owners[p.ImportPath] = owner
 		owner.packages["."+strings.TrimPrefix(p.Dir, owner.dir)] = true
 		for _, name := range p.Imports {
@@ -106,6 +113,7 @@ func group(packages []goPackage, own, standard *part) ([]*part, error) {
 			}
 		}
 	}
+
 	return append([]*part{own}, slices.SortedFunc(maps.Values(others), func(a, b *part) int {
 		return cmp.Compare(a.path, b.path)
 	})...), nil
@@ -118,34 +126,41 @@ func linkedPackages(binary, goVersion string) ([]goPackage, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	settings := map[string]string{}
 	for _, s := range info.Settings {
 		settings[s.Key] = s.Value
 	}
+
 	var env []string
 	for _, name := range []string{"GOOS", "GOARCH", "CGO_ENABLED"} {
 		env = append(env, name+"="+settings[name])
 	}
+
 	packages, err := listPackages(env, "-tags="+settings["-tags"], info.Path)
 	if err != nil {
 		return nil, err
 	}
+
 	recorded := map[string]string{standardLibrary: info.GoVersion}
 	listed := map[string]string{standardLibrary: goVersion}
 	for _, m := range info.Deps {
 		recorded[m.Path] = m.Version
 	}
+
 	for _, p := range packages {
 		if m := p.Module; m != nil && !m.Main {
 			listed[m.Path] = m.Version
 		}
 	}
+
 	for _, path := range slices.AppendSeq(slices.Collect(maps.Keys(recorded)), maps.Keys(listed)) {
 		if recorded[path] != listed[path] {
 			return nil, fmt.Errorf("the binary has version %q of %s, and the source tree %q",
 				recorded[path], path, listed[path])
 		}
 	}
+
 	return packages, nil
 }
 
@@ -155,13 +170,16 @@ func listPackages(env []string, args ...string) (packages []goPackage, err error
 	if err != nil {
 		return nil, err
 	}
+
 	for decoder := json.NewDecoder(bytes.NewReader(out)); decoder.More(); {
 		var p goPackage
 		if err := decoder.Decode(&p); err != nil {
 			return nil, err
 		}
+
 		packages = append(packages, p)
 	}
+
 	return packages, nil
 }
 
@@ -173,5 +191,6 @@ func goCommand(env []string, args ...string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("running go %s: %w", args[0], err)
 	}
+
 	return out, nil
 }

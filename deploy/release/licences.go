@@ -50,6 +50,7 @@ func conjunction(licences []string) string {
 			all[i] = "(" + licence + ")"
 		}
 	}
+
 	return strings.Join(all, " AND ")
 }
 
@@ -62,6 +63,7 @@ func readAllTerms(parts []*part) error {
 			refusals = append(refusals, fmt.Errorf("reading the licence of %s %s: %w", p.path, p.version, err))
 		}
 	}
+
 	return errors.Join(refusals...)
 }
 
@@ -72,11 +74,13 @@ func readTerms(source fs.FS, module string, packages []string) (terms, error) {
 	if err != nil {
 		return terms{}, err
 	}
+
 	if !slices.ContainsFunc(names, func(name string) bool {
 		return path.Dir(name) == "." && licenceName.MatchString(name)
 	}) {
 		return terms{}, errors.New("its root has no licence file")
 	}
+
 	t := terms{texts: map[string]string{}}
 	found := map[string][]string{} // by directory
 	for _, name := range names {
@@ -84,16 +88,20 @@ func readTerms(source fs.FS, module string, packages []string) (terms, error) {
 		if err != nil {
 			return terms{}, err
 		}
+
 		t.texts[name] = string(text)
 		if noticeName.MatchString(path.Base(name)) {
 			continue
 		}
+
 		licences, err := classify(text)
 		if err != nil {
 			return terms{}, fmt.Errorf("%s: %w", name, err)
 		}
+
 		found[path.Dir(name)] = append(found[path.Dir(name)], licences...)
 	}
+
 	for _, licences := range found {
 		for _, licence := range licences {
 			// The texts that stand beside a choice are its alternatives, and no further conditions.
@@ -105,6 +113,7 @@ func readTerms(source fs.FS, module string, packages []string) (terms, error) {
 			}
 		}
 	}
+
 	slices.Sort(t.licences)
 	t.licences = slices.Compact(t.licences)
 	return t, nil
@@ -118,15 +127,18 @@ func termFiles(source fs.FS, module string, packages []string) ([]string, error)
 		if name, ok := misplaced[path.Join(module, dir)]; ok {
 			names[name] = true
 		}
+
 		for dir = path.Clean(dir); !dirs[dir]; dir = path.Dir(dir) {
 			dirs[dir] = true
 		}
 	}
+
 	for dir := range dirs {
 		entries, err := fs.ReadDir(source, dir)
 		if err != nil {
 			return nil, err
 		}
+
 		for _, e := range entries {
 			if name := e.Name(); !e.IsDir() &&
 				path.Ext(name) != ".go" &&
@@ -135,6 +147,7 @@ func termFiles(source fs.FS, module string, packages []string) ([]string, error)
 			}
 		}
 	}
+
 	return slices.Sorted(maps.Keys(names)), nil
 }
 
@@ -144,12 +157,14 @@ func classify(text []byte) (licences []string, err error) {
 	for _, match := range coverage.Match {
 		licences = append(licences, match.ID)
 	}
+
 	if choice := choiceLine.FindSubmatch(text); choice != nil {
 		licences = append(licences, string(choice[1]))
 	} else if coverage.Percent < minRecognized {
 		return nil, fmt.Errorf("%.0f%% of the text belongs to known licences, want at least %d%%",
 			coverage.Percent, minRecognized)
 	}
+
 	for _, licence := range licences {
 		for id := range strings.SplitSeq(licence, " OR ") {
 			if !slices.Contains(allowed, id) {
@@ -157,5 +172,6 @@ func classify(text []byte) (licences []string, err error) {
 			}
 		}
 	}
+
 	return licences, nil
 }

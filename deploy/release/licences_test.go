@@ -40,6 +40,7 @@ func termsOf(files tree) (terms, error) {
 	for name, text := range files {
 		source[name] = &fstest.MapFile{Data: []byte(text)}
 	}
+
 	return readTerms(source, "example.org/m", []string{"./a/b"})
 }
 

@@ -38,9 +38,11 @@ func (b build) run() (err error) {
 	if b.parts, err = b.inventory(); err != nil {
 		return err
 	}
+
 	if err := os.WriteFile(b.noticesFile(), b.notices(), 0o644); err != nil {
 		return err
 	}
+
 	return errors.Join(write(b.binary+".cdx.json", b.sbom), write(b.binary+".image.tar.gz", b.image), b.packages())
 }
 
@@ -51,5 +53,6 @@ func write(path string, content func(io.Writer) error) error {
 	if err := content(&data); err != nil {
 		return err
 	}
+
 	return os.WriteFile(path, data.Bytes(), 0o644)
 }

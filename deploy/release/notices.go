@@ -34,15 +34,18 @@ func (b build) notices() []byte {
 	for _, p := range b.parts {
 		fmt.Fprintf(&w, "%s %s: %s\n", p.path, p.version, conjunction(p.licences))
 	}
+
 	for _, p := range b.parts {
 		licence := conjunction(p.licences)
 		fmt.Fprintf(&w, "\n%s\n%s %s\nLicence 许可证: %s\n", strings.Repeat("=", 100), p.path, p.version, licence)
 		if strings.Contains(licence, "MPL-") {
 			fmt.Fprintf(&w, sourceNotice, p.path, p.version)
 		}
+
 		for _, name := range slices.Sorted(maps.Keys(p.texts)) {
 			fmt.Fprintf(&w, "\n----- %s -----\n\n%s\n", name, strings.Trim(p.texts[name], "\r\n"))
 		}
 	}
+
 	return w.Bytes()
 }

@@ -15,6 +15,7 @@ func (b build) packages() error {
 	if err := b.pack(deb.Default, "/lib/systemd/system", "systemd", "passwd", "procps", "openssl"); err != nil {
 		return err
 	}
+
 	// The RPM distributions disagree on the name of useradd's package.
 	return b.pack(rpm.DefaultRPM, "/usr/lib/systemd/system", "systemd", "/usr/sbin/useradd", "util-linux", "openssl")
 }
@@ -28,6 +29,7 @@ func (b build) pack(format nfpm.Packager, units string, depends ...string) error
 	for _, p := range b.parts {
 		licences = append(licences, p.licences...)
 	}
+
 	info := &nfpm.Info{
 		Name:        "hutong",
 		Version:     b.version,
@@ -42,6 +44,7 @@ func (b build) pack(format nfpm.Packager, units string, depends ...string) error
 	}
 	info.Depends = depends
 	info.RPM.BuildHost = "hutong"
+
 	// every rpm and dpkg reads it
 	info.RPM.Compression = "gzip"
 	info.Deb.Compression = "gzip"

@@ -16,6 +16,7 @@ func (b build) sbom(w io.Writer) error {
 	for _, p := range b.parts {
 		urls[p.path] = "pkg:golang/" + p.path + "@" + strings.ReplaceAll(p.version, "+", "%2B")
 	}
+
 	var components []cdx.Component
 	var dependencies []cdx.Dependency
 	for _, p := range b.parts {
@@ -23,6 +24,7 @@ func (b build) sbom(w io.Writer) error {
 		if !strings.Contains(licence.Expression, " ") {
 			licence = cdx.LicenseChoice{License: &cdx.License{ID: licence.Expression}}
 		}
+
 		component := cdx.Component{
 			BOMRef:     urls[p.path],
 			Type:       cdx.ComponentTypeLibrary,
@@ -34,13 +36,16 @@ func (b build) sbom(w io.Writer) error {
 		if p.sum != "" {
 			component.Properties = &[]cdx.Property{{Name: "go.sum", Value: p.sum}}
 		}
+
 		imported := []string{}
 		for _, path := range slices.Sorted(maps.Keys(p.imports)) {
 			imported = append(imported, urls[path])
 		}
+
 		components = append(components, component)
 		dependencies = append(dependencies, cdx.Dependency{Ref: component.BOMRef, Dependencies: &imported})
 	}
+
 	program := components[0]
 	libraries := components[1:]
 	program.Type = cdx.ComponentTypeApplication

@@ -46,6 +46,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
+
 	dot := exec.Command("dot", "-Tsvg", "-o", image)
 	dot.Stdin = strings.NewReader(g.dot())
 	dot.Stderr = os.Stderr
@@ -62,6 +63,7 @@ func load() (graph, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listing imports: %w", err)
 	}
+
 	g := graph{}
 	for line := range strings.Lines(string(out)) {
 		paths := strings.Fields(line)
@@ -69,15 +71,18 @@ func load() (graph, error) {
 		if !own {
 			continue
 		}
+
 		parts := strings.Split(dir, "/")
 		from := parts[0]
 		if _, known := g[from]; !known {
 			g[from] = layer{imports: map[string]bool{}}
 		}
+
 		if l := g[from]; len(parts) > 2 && !slices.Contains(l.groups, parts[1]) {
 			l.groups = slices.Sorted(slices.Values(append(l.groups, parts[1])))
 			g[from] = l
 		}
+
 		for _, path := range paths[1:] {
 			dir, own := strings.CutPrefix(path, module)
 			if to, _, _ := strings.Cut(dir, "/"); own && to != from {
@@ -85,6 +90,7 @@ func load() (graph, error) {
 			}
 		}
 	}
+
 	order, err := nodeOrder()
 	g["node"] = layer{groups: order, imports: g["node"].imports}
 	return g.reduced(), err
@@ -96,6 +102,7 @@ func nodeOrder() (order []string, err error) {
 	for _, row := range regexp.MustCompile(`(?m)^\| \[node/?(\w*)\]`).FindAllStringSubmatch(string(text), -1) {
 		order = append(order, cmp.Or(row[1], "*.go"))
 	}
+
 	return order, err
 }
 
@@ -106,8 +113,10 @@ func (g graph) reduced() graph {
 		for between := range l.imports {
 			maps.DeleteFunc(direct, func(to string, _ bool) bool { return g[between].imports[to] })
 		}
+
 		result[name] = layer{groups: l.groups, imports: direct}
 	}
+
 	return result
 }
 
@@ -126,6 +135,7 @@ func (g graph) dot() string {
 			between = "</td></tr><tr>" + cell
 			columns = 1
 		}
+
 		fmt.Fprintf(
 			&b,
 			`%q [label=<<table bgcolor=%q color="#999999" cellborder="0" cellspacing="3" cellpadding="3"><tr><td colspan="%d"><b>%s</b></td></tr>`,
@@ -137,10 +147,12 @@ func (g graph) dot() string {
 		if len(groups) > 0 {
 			b.WriteString("<tr>" + cell + strings.Join(groups, between) + "</td></tr>")
 		}
+
 		b.WriteString("</table>>]\n")
 		for _, to := range slices.Sorted(maps.Keys(g[name].imports)) {
 			fmt.Fprintf(&b, "%q -> %q\n", name, to)
 		}
 	}
+
 	return b.String() + "}\n"
 }

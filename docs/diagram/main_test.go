@@ -16,10 +16,12 @@ func TestImageShowsTheImports(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	data, err := os.ReadFile(image)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var svg struct {
 		Parts []struct {
 			Title string   `xml:"title"`
@@ -29,17 +31,20 @@ func TestImageShowsTheImports(t *testing.T) {
 	if err := xml.Unmarshal(data, &svg); err != nil {
 		t.Fatal(err)
 	}
+
 	got := map[string]string{}
 	want := map[string]string{}
 	for _, part := range svg.Parts {
 		got[part.Title] = strings.Join(part.Texts, " ")
 	}
+
 	for name, l := range g {
 		want[name] = strings.Join(append([]string{name}, l.groups...), " ")
 		for to := range l.imports {
 			want[name+"->"+to] = ""
 		}
 	}
+
 	if len(want) == 0 || !maps.Equal(got, want) {
 		t.Errorf("the image shows\n%q, want\n%q: run go generate ./docs/diagram", got, want)
 	}

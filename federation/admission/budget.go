@@ -52,6 +52,7 @@ func (p *Bucket) spend(a Rate, amount float64, now time.Time) bool {
 	if p.spent+amount > a.Burst {
 		return false
 	}
+
 	p.spent += amount
 	return true
 }
@@ -84,6 +85,7 @@ func (a Account) with(cluster trust.Province) Account {
 	case slices.Contains(strings.Split(string(a), "+"), string(cluster)):
 		return a
 	}
+
 	return a + "+" + Account(cluster)
 }
 
@@ -111,17 +113,20 @@ type budget struct {
 func (b *Budgets) Begin(id peer.ID, account Account, now time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	both := b.both(id, account)
 	for _, one := range both {
 		if one.bytes.Empty(peerBytes.times(one.share), now) {
 			return false
 		}
 	}
+
 	for _, one := range both {
 		if !one.streams.spend(cmp.Or(b.Streams, peerStreams).times(one.share), 1, now) {
 			return false
 		}
 	}
+
 	return true
 }
 
@@ -139,12 +144,15 @@ func (b *Budgets) both(id peer.ID, account Account) [2]*budget {
 	if b.of == nil {
 		b.of = make(map[budgetKey]*budget)
 	}
+
 	get := func(key budgetKey, share float64) *budget {
 		if b.of[key] == nil {
 			b.of[key] = &budget{share: share}
 		}
+
 		return b.of[key]
 	}
+
 	return [2]*budget{get(budgetKey{id: id}, 1), get(budgetKey{account: account}, provinceShare)}
 }
 
@@ -154,8 +162,10 @@ func (b *Budgets) Prune(a *Set) {
 	for _, m := range a.Peers {
 		inUse[m.Account] = true
 	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	for key := range b.of {
 		if (key.id != "" && a.Peers[key.id] == nil) || (key.id == "" && !inUse[key.account]) {
 			delete(b.of, key)
@@ -180,12 +190,15 @@ func (s *StreamCounts) Enter(c wire.Protocol, id peer.ID, on Account) (leave fun
 	byAccount := streamKey{c.ID, budgetKey{account: on}}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.open[byPeer] >= c.PerPeer || s.open[byAccount] >= c.PerAccount {
 		return nil, false
 	}
+
 	if s.open == nil {
 		s.open = make(map[streamKey]int)
 	}
+
 	s.open[byPeer]++
 	s.open[byAccount]++
 	return func() {

@@ -50,6 +50,7 @@ func newConnLimiter(rejected func(reason string)) *connLimiter {
 func (l *connLimiter) resize(peers int, known map[netip.Addr]int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	l.peers = max(peers, minPeers)
 	l.known = known
 }
@@ -62,6 +63,7 @@ func (l *connLimiter) bounds(n int) (open, pending int, rate Rate) {
 	if n > 0 {
 		return 16 + 8*n, 16 + 4*n, Rate{8 + float64(n), float64(32 + 8*n)}
 	}
+
 	return 16 + 2*l.peers, maxPending(l.peers) / 4, Rate{8 + float64(l.peers)/4, float64(32 + 2*l.peers)}
 }
 
@@ -70,23 +72,28 @@ func (l *connLimiter) enter(addr netip.Addr, now time.Time) *inbound {
 	addr = addr.Unmap().WithZone("")
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	key := ipgroup.Of(addr)
 	n := l.known[addr]
 	if n > 0 {
 		key = netip.PrefixFrom(addr, addr.BitLen())
 	}
+
 	a := l.addrs[key]
 	if a == nil {
 		if len(l.addrs) >= maxAddrs {
 			l.forget(now)
 		}
+
 		if len(l.addrs) >= maxAddrs && n == 0 {
 			l.rejected(ReasonAddressBusy)
 			return nil
 		}
+
 		a = new(addrState)
 		l.addrs[key] = a
 	}
+
 	a.known = n
 	open, pending, rate := l.bounds(n)
 	switch {
@@ -97,11 +104,13 @@ func (l *connLimiter) enter(addr netip.Addr, now time.Time) *inbound {
 		l.rejected(ReasonAddressRate)
 		return nil
 	}
+
 	a.open++
 	a.pending++
 	if n == 0 {
 		l.unlisted++
 	}
+
 	return &inbound{limiter: l, addr: a, unlisted: n == 0, pending: true}
 }
 
@@ -111,17 +120,20 @@ func (l *connLimiter) enter(addr netip.Addr, now time.Time) *inbound {
 func (l *connLimiter) enterGateway(now time.Time) (c *inbound, evicted io.Closer) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	_, _, each := l.bounds(1)
 	if n := float64(l.peers); !l.gateway.rate.spend(Rate{n * each.PerSecond, n * each.Burst}, 1, now) {
 		l.rejected(ReasonAddressRate)
 		return nil, nil
 	}
+
 	l.waiting = slices.DeleteFunc(l.waiting, func(c *inbound) bool { return !c.pending })
 	if len(l.waiting) >= 16+l.peers { // every peer at once, and fewer than the unlisted addresses leave free
 		l.rejected(ReasonAddressBusy)
 		l.waiting[0].endPending()
 		evicted = l.waiting[0].closer
 	}
+
 	l.gateway.open++
 	l.gateway.pending++
 	c = &inbound{limiter: l, addr: &l.gateway, pending: true}
@@ -159,6 +171,7 @@ func (c *inbound) authenticated() {
 func (c *inbound) leave() {
 	c.limiter.mu.Lock()
 	defer c.limiter.mu.Unlock()
+
 	c.endPending()
 	if !c.closed {
 		c.closed = true
@@ -170,6 +183,7 @@ func (c *inbound) endPending() {
 	if !c.pending {
 		return
 	}
+
 	c.pending = false
 	c.addr.pending--
 	if c.unlisted {

@@ -38,9 +38,11 @@ func TestManyPeersBehindOneAddress(t *testing.T) {
 				in++
 			}
 		}
+
 		if in != peers || len(counts) != 0 {
 			t.Errorf("of %d peers behind one address %d came in, refused %v; want all", peers, in, counts)
 		}
+
 		again := 0
 		for range peers { // a second connection each, as when both sides dial
 			if p := d.enter(gateway, now.Add(time.Minute)); p != nil {
@@ -48,6 +50,7 @@ func TestManyPeersBehindOneAddress(t *testing.T) {
 				again++
 			}
 		}
+
 		if again != peers {
 			t.Errorf("of %d second connections %d came in, refused %v; want all", peers, again, counts)
 		}
@@ -65,19 +68,24 @@ func TestConnLimiterFollowsTheLists(t *testing.T) {
 				p.authenticated()
 				in++
 			}
+
 			now = now.Add(time.Second)
 		}
+
 		return in
 	}
+
 	few, _, _ := d.bounds(0)
 	if got := come(1000); got != few {
 		t.Errorf("with no peers %d connections of one address came in, want %d", got, few)
 	}
+
 	d.resize(400, nil)
 	many, _, _ := d.bounds(0)
 	if got := come(1000); got != many-few || many <= few {
 		t.Errorf("with 400 peers %d more came in, want %d more", got, many-few)
 	}
+
 	if counts[ReasonAddressBusy] != 2000-many {
 		t.Errorf("refused = %v, want %d as %s", counts, 2000-many, ReasonAddressBusy)
 	}
@@ -95,27 +103,34 @@ func TestFloodLeavesRoom(t *testing.T) {
 		if d.enter(at(0), now) != nil {
 			one++
 		}
+
 		now = now.Add(10 * time.Millisecond)
 	}
+
 	if want := maxPending(20) / 4; one != want {
 		t.Errorf("one address holds %d handshakes, want %d", one, want)
 	}
+
 	all := one
 	for i := range 10_000 {
 		if d.enter(at(i+1), now) != nil {
 			all++
 		}
 	}
+
 	if want := maxPending(20) / 2; all != want {
 		t.Errorf("all unknown addresses hold %d handshakes, want %d", all, want)
 	}
+
 	p := d.enter(listed, now)
 	if p == nil {
 		t.Fatalf("a listed address was turned away during a flood: %v", counts)
 	}
+
 	if len(d.addrs) > maxAddrs {
 		t.Errorf("addresses = %d, want at most %d", len(d.addrs), maxAddrs)
 	}
+
 	if len(counts) != 1 || counts[ReasonAddressBusy] == 0 {
 		t.Errorf("refused = %v, want all as %s", counts, ReasonAddressBusy)
 	}
@@ -133,11 +148,14 @@ func TestFloodFromAListedAddress(t *testing.T) {
 		if d.enter(bad, now) != nil {
 			held++
 		}
+
 		now = now.Add(time.Second)
 	}
+
 	if _, want, _ := d.bounds(1); held != want {
 		t.Errorf("handshakes held from a listed address = %d, want %d", held, want)
 	}
+
 	if d.enter(good, now) == nil || d.enter(at(1), now) == nil {
 		t.Error("another address was turned away")
 	}
@@ -156,16 +174,20 @@ func TestConnLimiterRate(t *testing.T) {
 			p.leave() // libp2p ends a connection more than once
 		}
 	}
+
 	_, _, rate := d.bounds(0)
 	if in != int(rate.Burst) || counts[ReasonAddressRate] != 1000-in {
 		t.Errorf("of 1000 connections at once %d came in, refused %v; want %v", in, counts, rate.Burst)
 	}
+
 	if d.enter(at(1), now) == nil {
 		t.Error("another address was turned away")
 	}
+
 	if d.enter(at(0), now.Add(time.Second)) == nil {
 		t.Error("an address was turned away a second after its burst")
 	}
+
 	if w := d.addrs[ipgroup.Of(at(0))]; w.open != 1 || w.pending != 1 {
 		t.Errorf("address has %d open, %d pending, want 1 and 1", w.open, w.pending)
 	}
@@ -178,9 +200,11 @@ func TestConnLimiterForgets(t *testing.T) {
 	for i := range maxAddrs {
 		d.enter(netip.AddrFrom4([4]byte{20, byte(i >> 16), byte(i >> 8), byte(i)}), now).leave()
 	}
+
 	if d.enter(at(0), now) != nil {
 		t.Errorf("one more than %d addresses at once came in", maxAddrs)
 	}
+
 	if p := d.enter(at(0), now.Add(time.Hour)); p == nil || len(d.addrs) != 1 {
 		t.Errorf("an hour later: %v with %d addresses, want in and 1", p, len(d.addrs))
 	}
@@ -197,18 +221,23 @@ func TestResourcesFollowTheLists(t *testing.T) {
 				Addrs: []multiaddr.Multiaddr{multiaddr.StringCast(fmt.Sprintf("/ip4/10.0.%d.%d/tcp/1", i/250, i%250))},
 			}
 		}
+
 		return a
 	}
+
 	counts := rejections{}
 	a := listed(25)
 	r, err := NewResources(false, nil, counts.count)
 	if err == nil {
 		err = r.Resize(a)
 	}
+
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	defer r.Close()
+
 	var scopes []network.ConnManagementScope
 	connect := func(a *Set) (in int) {
 		for id := range a.Peers {
@@ -221,43 +250,55 @@ func TestResourcesFollowTheLists(t *testing.T) {
 				if err != nil {
 					continue
 				}
+
 				if err := scope.SetPeer(id); err != nil {
 					t.Fatal(err)
 				}
+
 				scopes = append(scopes, scope)
 				in++
 			}
 		}
+
 		return in
 	}
+
 	if got := connect(a); got != 50 || len(counts) != 0 {
 		t.Errorf("25 peers behind one address have %d connections, refused %v; want 50", got, counts)
 	}
+
 	for _, s := range scopes {
 		s.Done()
 	}
+
 	many := listed(600)
 	if err := r.Resize(many); err != nil {
 		t.Fatal(err)
 	}
+
 	systemLimit := func() (n int) {
 		_ = r.ViewSystem(func(s network.ResourceScope) error {
 			n = s.(rcmgr.ResourceScopeLimiter).Limit().GetConnLimit(network.DirInbound)
 			return nil
 		})
+
 		return n
 	}
+
 	if got := systemLimit(); got != 4*600 {
 		t.Errorf("limit of connections after the list grew = %d, want %d", got, 4*600)
 	}
+
 	if w := r.limiter.addrs[ipgroup.Of(netip.MustParseAddr("198.51.100.7"))]; w.open != 0 || w.pending != 0 {
 		t.Errorf("address after all ended: %d open, %d pending, want none", w.open, w.pending)
 	}
+
 	scopes = nil
 	if got := connect(many); got < 600 {
 		t.Errorf("600 peers behind one address have %d connections at once, want at least one each; refused %v",
 			got, counts)
 	}
+
 	for _, s := range scopes {
 		s.Done()
 	}

@@ -15,15 +15,18 @@ func CheckDialable(at string, peers []national.Peer) error {
 		if _, err := peer.Decode(p.ID); err != nil {
 			return trust.Refuse(trust.Malformed, "%s: %.80q is not a peer id: %v", at, p.ID, err)
 		}
+
 		if len(p.Addrs) == 0 {
 			return trust.Refuse(trust.Malformed, "%s: peer %s has no address", at, p.ID)
 		}
+
 		for _, text := range p.Addrs {
 			if err := checkAddress(text); err != "" {
 				return trust.Refuse(trust.Malformed, "%s: peer %s: address %.120q: %s", at, p.ID, text, err)
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -33,17 +36,21 @@ func checkAddress(text string) (why string) {
 	if err != nil {
 		return err.Error()
 	}
+
 	protocols := addr.Protocols()
 	if len(protocols) != 2 || protocols[1].Code != multiaddr.P_TCP {
 		return "want one such as /dns4/node.example/tcp/7201"
 	}
+
 	switch protocols[0].Code {
 	case multiaddr.P_IP4, multiaddr.P_IP6, multiaddr.P_DNS, multiaddr.P_DNS4, multiaddr.P_DNS6:
 	default:
 		return "want an IP address or a DNS name"
 	}
+
 	if port, err := addr.ValueForProtocol(multiaddr.P_TCP); err != nil || port == "0" {
 		return "port 0 cannot be dialed"
 	}
+
 	return ""
 }

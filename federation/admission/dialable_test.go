@@ -47,6 +47,7 @@ func TestPeersThatCannotBeDialed(t *testing.T) {
 		if refusal, refused := trust.AsRefusal(err); refused {
 			got = refusal.Code
 		}
+
 		if got != test.want || (err == nil) != (test.want == "") {
 			t.Errorf("CheckDialable(%s) = %v, want %q", test.name, err, test.want)
 		}

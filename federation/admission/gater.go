@@ -49,6 +49,7 @@ func (g *Gater) InterceptAccept(conn network.ConnMultiaddrs) bool {
 	if !allowed {
 		g.rejected(ReasonAddress)
 	}
+
 	return allowed
 }
 
@@ -56,6 +57,7 @@ func (g *Gater) allows(addr multiaddr.Multiaddr) bool {
 	if len(g.allow) == 0 {
 		return true
 	}
+
 	ip, ok := addressOf(addr)
 	return ok && slices.ContainsFunc(g.allow, func(p netip.Prefix) bool { return p.Contains(ip) })
 }
@@ -66,6 +68,7 @@ func (g *Gater) InterceptSecured(direction network.Direction, id peer.ID, _ netw
 	if !admitted && direction == network.DirInbound {
 		g.rejected(ReasonNotAdmitted)
 	}
+
 	return admitted
 }
 

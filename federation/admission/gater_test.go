@@ -17,6 +17,7 @@ func TestGate(t *testing.T) {
 	if g.InterceptSecured(network.DirOutbound, listed, nil) {
 		t.Error("a gate without an admission admits somebody")
 	}
+
 	g.Swap(&Set{Peers: map[peer.ID]*Peer{listed: {Addrs: []multiaddr.Multiaddr{addr}}}})
 	stranger := peer.ID("stranger")
 	for _, test := range []struct {
@@ -27,16 +28,20 @@ func TestGate(t *testing.T) {
 		if got := g.InterceptPeerDial(test.id); got != test.want {
 			t.Errorf("InterceptPeerDial(%s) = %v, want %v", test.who, got, test.want)
 		}
+
 		if got := g.InterceptAddrDial(test.id, addr); got != test.want {
 			t.Errorf("InterceptAddrDial(%s) = %v, want %v", test.who, got, test.want)
 		}
+
 		if got := g.InterceptSecured(network.DirInbound, test.id, nil); got != test.want {
 			t.Errorf("InterceptSecured(%s) = %v, want %v", test.who, got, test.want)
 		}
+
 		if got, _ := g.InterceptUpgraded(connOf{id: test.id}); got != test.want {
 			t.Errorf("InterceptUpgraded(%s) = %v, want %v", test.who, got, test.want)
 		}
 	}
+
 	if refused != 1 {
 		t.Errorf("strangers counted = %d, want 1", refused)
 	}
@@ -49,8 +54,10 @@ func TestDialledWhereListed(t *testing.T) {
 		for _, text := range texts {
 			all = append(all, multiaddr.StringCast(text))
 		}
+
 		return all
 	}
+
 	for _, test := range []struct {
 		listed []multiaddr.Multiaddr
 		addr   string
@@ -96,10 +103,12 @@ func TestAllowedRanges(t *testing.T) {
 		if got := g.InterceptAccept(connOf{remote: addr}); got != test.want {
 			t.Errorf("InterceptAccept(%s) within %v = %v, want %v", test.addr, test.allow, got, test.want)
 		}
+
 		if got := g.InterceptAddrDial(id, addr); got != test.want {
 			t.Errorf("InterceptAddrDial(%s) within %v = %v, want %v", test.addr, test.allow, got, test.want)
 		}
 	}
+
 	if refused[ReasonAddress] != 3 || len(refused) != 1 {
 		t.Errorf("connections counted = %v, want 3 as %s", refused, ReasonAddress)
 	}
@@ -120,5 +129,6 @@ func prefixes(texts ...string) (all []netip.Prefix) {
 	for _, text := range texts {
 		all = append(all, netip.MustParsePrefix(text))
 	}
+
 	return all
 }

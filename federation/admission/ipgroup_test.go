@@ -20,6 +20,7 @@ func TestOf(t *testing.T) {
 			t.Errorf("Of(%s) = %s, want %s", c.addr, got, c.want)
 		}
 	}
+
 	if got := ipgroup.Of(netip.Addr{}); got != (netip.Prefix{}) {
 		t.Errorf("Of(no address) = %s, want none", got)
 	}

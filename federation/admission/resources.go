@@ -49,6 +49,7 @@ func NewResources(limitLoopback bool, via Via, rejected func(reason string)) (*R
 	everything := func(prefix string) []rcmgr.NetworkPrefixLimit {
 		return []rcmgr.NetworkPrefixLimit{{Network: netip.MustParsePrefix(prefix), ConnCount: math.MaxInt}}
 	}
+
 	manager, err := rcmgr.NewResourceManager(rcmgr.NewFixedLimiter(concreteLimits(0)),
 		rcmgr.WithMetricsDisabled(), // libp2p's other metrics suffice
 		rcmgr.WithNetworkPrefixLimit(everything("0.0.0.0/0"), everything("::/0")),
@@ -57,6 +58,7 @@ func NewResources(limitLoopback bool, via Via, rejected func(reason string)) (*R
 	if err != nil {
 		return nil, fmt.Errorf("setting the limits of libp2p: %w", err)
 	}
+
 	return &Resources{
 		ResourceManager: manager,
 		limiter:         newConnLimiter(rejected),
@@ -133,10 +135,12 @@ func (r *Resources) Resize(a *Set) error {
 			if !ok {
 				return fmt.Errorf("setting the limits of libp2p: scope %T has no adjustable limit", scope)
 			}
+
 			bounded.SetLimit(limit)
 			return nil
 		}
 	}
+
 	return errors.Join(r.ViewSystem(set(limiter.GetSystemLimits())), r.ViewTransient(set(limiter.GetTransientLimits())))
 }
 
@@ -149,10 +153,12 @@ func (r *Resources) OpenConnection(
 	if direction != network.DirInbound {
 		return r.ResourceManager.OpenConnection(direction, usesFD, endpoint)
 	}
+
 	addr, ok := addressOf(endpoint)
 	if !ok {
 		return nil, fmt.Errorf("connection from %s: it has no IP address", endpoint)
 	}
+
 	var conn *inbound
 	switch {
 	case r.via.isGateway(addr):
@@ -165,15 +171,18 @@ func (r *Resources) OpenConnection(
 	default:
 		conn = r.limiter.enter(addr, time.Now())
 	}
+
 	if conn == nil {
 		return nil, errConnLimit
 	}
+
 	scope, err := r.ResourceManager.OpenConnection(direction, usesFD, endpoint)
 	if err != nil {
 		r.limiter.rejected(ReasonAddressBusy)
 		conn.leave()
 		return nil, err
 	}
+
 	return &inboundScope{scope, conn}, nil
 }
 
@@ -189,6 +198,7 @@ func (s *inboundScope) SetPeer(id peer.ID) error {
 	if err == nil {
 		s.conn.authenticated()
 	}
+
 	return err
 }
 
@@ -204,6 +214,7 @@ func addressOf(addr multiaddr.Multiaddr) (netip.Addr, bool) {
 	if err != nil {
 		return netip.Addr{}, false
 	}
+
 	parsed, ok := netip.AddrFromSlice(ip)
 	return parsed.Unmap(), ok
 }

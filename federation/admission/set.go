@@ -54,6 +54,7 @@ func (a *Set) Dialed(id peer.ID) *Set {
 	if a.Peers[id] != nil {
 		return a
 	}
+
 	return a.Excluded()
 }
 
@@ -62,6 +63,7 @@ func (a *Set) Connects(id peer.ID, direction network.Direction) bool {
 	if direction == network.DirOutbound {
 		return a.Dialed(id).Peers[id] != nil
 	}
+
 	return a.Open || a.Peers[id] != nil
 }
 
@@ -87,6 +89,7 @@ func Derive(view *registry.View, own trust.Province, self peer.ID) *Set {
 	if view.National == nil {
 		return &Set{Open: true}
 	}
+
 	a := newSet()
 	a.excluded = newSet()
 	barred := map[peer.ID]bool{self: true}
@@ -98,6 +101,7 @@ func Derive(view *registry.View, own trust.Province, self peer.ID) *Set {
 			}
 		}
 	}
+
 	var foreign, excluded []*national.Province
 	for i := range view.National.Provinces {
 		entry := &view.National.Provinces[i]
@@ -110,28 +114,35 @@ func Derive(view *registry.View, own trust.Province, self peer.ID) *Set {
 			excluded = append(excluded, entry)
 		}
 	}
+
 	for _, entry := range foreign {
 		a.addListed(entry.Peers, entry.Code, barred)
 	}
+
 	for _, m := range a.Peers {
 		m.entry = true
 	}
+
 	for _, entry := range excluded { // only now: it may name another province's entry peer in a different spelling
 		a.excluded.addListed(entry.Peers, entry.Code, barred)
 		bar(entry.Code, entry.Peers)
 	}
+
 	if p := view.Provinces[own]; p != nil && p.List != nil {
 		bar(own, p.List.Peers)
 	}
+
 	for _, entry := range foreign {
 		// A list whose keys the coordinator revoked may come from a thief.
 		if p := view.Provinces[entry.Code]; p != nil && p.List != nil && !p.ListKeysRevoked {
 			a.addListed(p.List.Peers, entry.Code, barred)
 		}
+
 		if len(a.ByProvince[entry.Code]) > 0 {
 			a.Targets = append(a.Targets, entry.Code)
 		}
 	}
+
 	slices.Sort(a.Targets)
 	return a
 }
@@ -143,12 +154,14 @@ func (a *Set) addListed(peers []national.Peer, code trust.Province, barred map[p
 		if err != nil || barred[id] {
 			continue // an unreadable id does not affect the others
 		}
+
 		var addrs []multiaddr.Multiaddr
 		for _, text := range listed.Addrs {
 			if addr, err := multiaddr.NewMultiaddr(text); err == nil {
 				addrs = append(addrs, addr)
 			}
 		}
+
 		a.add(id, addrs, code)
 	}
 }
@@ -160,14 +173,17 @@ func (a *Set) add(id peer.ID, addrs []multiaddr.Multiaddr, code trust.Province) 
 		m = new(Peer)
 		a.Peers[id] = m
 	}
+
 	for _, addr := range addrs {
 		if !multiaddr.Contains(m.Addrs, addr) {
 			m.Addrs = append(m.Addrs, addr)
 		}
 	}
+
 	if !m.entry {
 		m.Account = m.Account.with(code)
 	}
+
 	if !slices.Contains(m.Provinces, code) {
 		m.Provinces = append(m.Provinces, code)
 		a.ByProvince[code] = append(a.ByProvince[code], id)
@@ -180,6 +196,7 @@ func (a *Set) Home(id peer.ID) (trust.Province, bool) {
 	if m == nil {
 		return "", false
 	}
+
 	return m.Provinces[0], true
 }
 
@@ -195,6 +212,7 @@ func (a *Set) addresses() map[netip.Addr]int {
 			}
 		}
 	}
+
 	return known
 }
 
@@ -205,15 +223,18 @@ func (a *Set) mayDial(id peer.ID, addr multiaddr.Multiaddr) bool {
 	if m == nil {
 		return false
 	}
+
 	_, port := multiaddr.SplitFirst(addr)
 	for _, listed := range m.Addrs {
 		if listed.Equal(addr) {
 			return true
 		}
+
 		if name, rest := multiaddr.SplitFirst(listed); isName(name) && rest.Equal(port) {
 			return true
 		}
 	}
+
 	return false
 }
 
@@ -221,10 +242,12 @@ func isName(c *multiaddr.Component) bool {
 	if c == nil {
 		return false
 	}
+
 	switch c.Protocol().Code {
 	case multiaddr.P_DNS, multiaddr.P_DNS4, multiaddr.P_DNS6:
 		return true
 	}
+
 	return false
 }
 

@@ -20,18 +20,22 @@ func (v Via) Apply(a *Set) *Set {
 	if len(v) == 0 {
 		return a
 	}
+
 	gateways := make(map[string]multiaddr.Multiaddr, len(v))
 	for listed, gateway := range v {
 		if ip, err := netip.ParseAddrPort(listed); err == nil {
 			listed = ip.String()
 		}
+
 		// an invalid one is never dialed
 		gateways[strings.ToLower(listed)], _ = manet.FromNetAddr(net.TCPAddrFromAddrPort(gateway))
 	}
+
 	routed := *a
 	if a.excluded != nil {
 		routed.excluded = v.Apply(a.excluded)
 	}
+
 	routed.Peers = make(map[peer.ID]*Peer, len(a.Peers))
 	for id, listed := range a.Peers {
 		p := *listed
@@ -41,10 +45,13 @@ func (v Via) Apply(a *Set) *Set {
 			if gateway, ok := gateways[strings.ToLower(hostPort)]; ok {
 				addr = gateway
 			}
+
 			p.Addrs = append(p.Addrs, addr)
 		}
+
 		routed.Peers[id] = &p
 	}
+
 	return &routed
 }
 
@@ -55,6 +62,7 @@ func (v Via) isGateway(addr netip.Addr) bool {
 			return true
 		}
 	}
+
 	return false
 }
 

@@ -26,6 +26,7 @@ func TestViaReplacesListedAddresses(t *testing.T) {
 	if got != want {
 		t.Errorf("Apply() = %s, want %s", got, want)
 	}
+
 	if a.mayDial("p", name) || !listed.mayDial("p", name) {
 		t.Error("the listed address must be dialable only in the original set")
 	}
@@ -38,6 +39,7 @@ func TestGatewayIsBounded(t *testing.T) {
 	for range 1000 {
 		l.enterGateway(now)
 	}
+
 	if l.gateway.pending != 32 || counts[ReasonAddressRate] != 1000-16*40 {
 		t.Errorf("%d pending and rejections %v, want 32 and a burst of 640", l.gateway.pending, counts)
 	}

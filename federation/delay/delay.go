@@ -15,6 +15,7 @@ func Sleep(ctx context.Context, d time.Duration) error {
 	case <-time.After(d):
 	case <-ctx.Done():
 	}
+
 	return ctx.Err()
 }
 

@@ -12,10 +12,12 @@ func TestSleep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
+
 		start := time.Now()
 		if err := Sleep(ctx, time.Second); err != nil || time.Since(start) != time.Second {
 			t.Errorf("Sleep(1s) = %v after %v, want nil after 1s", err, time.Since(start))
 		}
+
 		err := Sleep(ctx, time.Hour)
 		if !errors.Is(err, context.DeadlineExceeded) || time.Since(start) != 3*time.Second {
 			t.Errorf("Sleep(1h) = %v after %v, want the context's error after 3s", err, time.Since(start))
@@ -34,6 +36,7 @@ func TestBackoffKeepsItsBounds(t *testing.T) {
 					t.Fatalf("pause %d of Backoff(%v, 5s) = %v, want the last quarter of %v", i, first, got, most)
 				}
 			}
+
 			pauses.Reset()
 		}
 	}

@@ -67,17 +67,21 @@ func (d *Directory) Fetch(ctx context.Context, name string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if n.Kind == delta.KindPointer {
 		base, err := d.newestBase(ctx)
 		if err != nil {
 			return nil, err
 		}
+
 		return (&delta.Pointer{Series: base.Series, Base: base.Number, Written: base.Written}).Marshal(), nil
 	}
+
 	raw, err := d.read(name, name)
 	if err == nil || n.Kind == delta.KindDelta { // a delta has no copies
 		return raw, err
 	}
+
 	d.mu.Lock()
 	failed := d.list(ctx)
 	copies := slices.Clone(d.copies[name])
@@ -87,6 +91,7 @@ func (d *Directory) Fetch(ctx context.Context, name string) ([]byte, error) {
 			return raw, ctx.Err()
 		}
 	}
+
 	return nil, cmp.Or(failed, err)
 }
 
@@ -96,15 +101,18 @@ func (d *Directory) read(file, name string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	raw, err := readRegular(filepath.Join(d.path, file), n.Limit())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, ErrMissing
 	} else if err != nil {
 		return nil, err
 	}
+
 	if delta.Check(name, raw) != nil {
 		return nil, fmt.Errorf("%w: it is incomplete or damaged", ErrMissing)
 	}
+
 	return raw, nil
 }
 
@@ -114,22 +122,27 @@ func readRegular(path string, limit int) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if !info.Mode().IsRegular() || info.Size() > int64(limit) {
 		return nil, fmt.Errorf("%w: want a regular file of at most %d bytes", ErrMissing, limit)
 	}
+
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
+
 	if opened, err := f.Stat(); err != nil || !opened.Mode().IsRegular() || !os.SameFile(info, opened) {
 		return nil, cmp.Or(err, ErrMissing)
 	}
+
 	raw := make([]byte, info.Size())
 	n, err := io.ReadFull(f, raw)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		err = nil // the check of the content tells
 	}
+
 	return raw[:n], err
 }
 
@@ -142,6 +155,7 @@ func contentOf(file string) (n delta.Name, ok bool) {
 			return n, false
 		}
 	}
+
 	n, err := delta.ParseName(file)
 	return n, err == nil && n.Kind != delta.KindPointer
 }
@@ -153,6 +167,7 @@ func (d *Directory) list(ctx context.Context) error {
 		return err
 	}
 	defer dir.Close()
+
 	d.lists++
 	for now := time.Now(); err == nil; err = cmp.Or(err, ctx.Err()) {
 		var entries []fs.DirEntry
@@ -163,19 +178,23 @@ func (d *Directory) list(ctx context.Context) error {
 			}
 		}
 	}
+
 	if !errors.Is(err, io.EOF) {
 		return err
 	}
+
 	for file, f := range d.files {
 		if f.seen == d.lists {
 			continue
 		}
+
 		delete(d.files, file)
 		d.copies[f.name] = slices.DeleteFunc(d.copies[f.name], func(c *listed) bool { return c == f })
 		if len(d.copies[f.name]) == 0 {
 			delete(d.copies, f.name)
 		}
 	}
+
 	return nil
 }
 
@@ -185,10 +204,12 @@ func (d *Directory) note(file string, now time.Time) {
 		f.seen = d.lists
 		return
 	}
+
 	n, ok := contentOf(file)
 	if !ok || len(d.files) >= maxListed {
 		return
 	}
+
 	f := &listed{file: file, name: n.String(), arrived: now, seen: d.lists, pending: n.Kind == delta.KindBase}
 	d.files[file] = f
 	d.copies[f.name] = append(d.copies[f.name], f)
@@ -201,34 +222,41 @@ func (d *Directory) note(file string, now time.Time) {
 func (d *Directory) newestBase(ctx context.Context) (*delta.Manifest, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	if err := d.list(ctx); err != nil {
 		return nil, err
 	}
+
 	if d.base != nil && d.copies[d.base.Name()] == nil { // such as on another memory stick
 		d.base = nil
 		for _, f := range d.files {
 			f.pending = strings.HasSuffix(f.name, ".base")
 		}
 	}
+
 	var best *delta.Manifest
 	var failure error
 	for _, f := range d.files {
 		if !f.pending || ctx.Err() != nil {
 			continue
 		}
+
 		if m, err := d.readBase(f); m != nil && later(m, best) {
 			best = m
 		} else if err != nil && !errors.Is(err, ErrMissing) {
 			failure = err
 		}
 	}
+
 	if best != nil && (later(best, d.base) || time.Since(d.baseAt) >= baseTenure) {
 		d.base = best
 		d.baseAt = time.Now()
 	}
+
 	if d.base == nil {
 		return nil, cmp.Or(ctx.Err(), failure, fmt.Errorf("%w: the directory has no intact base", ErrMissing))
 	}
+
 	return d.base, nil
 }
 
@@ -238,13 +266,16 @@ func (d *Directory) readBase(f *listed) (*delta.Manifest, error) {
 	if err != nil || (f.failed != nil && info.Size() == f.failed.Size() && info.ModTime().Equal(f.failed.ModTime())) {
 		return nil, ErrMissing
 	}
+
 	raw, err := d.read(f.file, f.name)
 	if errors.Is(err, ErrMissing) {
 		f.failed = info
 	}
+
 	if err != nil {
 		return nil, err
 	}
+
 	f.pending = false
 	f.failed = nil
 	return delta.ReadManifest(raw)
@@ -258,5 +289,6 @@ func later(a, b *delta.Manifest) bool {
 	case a.Series == b.Series:
 		return a.Number > b.Number
 	}
+
 	return a.Written >= b.Written
 }

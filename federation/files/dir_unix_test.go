@@ -23,6 +23,7 @@ func TestDirectoryReadsOnlyIntactRegularFiles(t *testing.T) {
 	if err := os.WriteFile(elsewhere, good, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	for what, put := range map[string]func(path string) error{
 		"a link":      func(path string) error { return os.Symlink(elsewhere, path) },
 		"a FIFO":      func(path string) error { return syscall.Mkfifo(path, 0o600) },
@@ -44,19 +45,23 @@ func TestDirectoryReadsOnlyIntactRegularFiles(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		d := Dir(dir)
 		for _, wanted := range []string{name, delta.PointerName} {
 			if _, err := d.Fetch(t.Context(), wanted); !errors.Is(err, ErrMissing) {
 				t.Errorf("%s: Fetch(%s) = %v, want ErrMissing", what, wanted, err)
 			}
 		}
+
 		if err := os.WriteFile(filepath.Join(dir, "again-1-"+name), good, 0o600); err != nil {
 			t.Fatal(err)
 		}
+
 		if got, err := d.Fetch(t.Context(), name); !bytes.Equal(got, good) {
 			t.Errorf("%s: Fetch() = %q, %v, want the intact copy", what, got, err)
 		}
 	}
+
 	if got, err := Dir(t.TempDir()).Fetch(t.Context(), "../"+name); err == nil {
 		t.Errorf("Fetch(a path) = %q", got)
 	}
@@ -70,6 +75,7 @@ func TestFilesWithinAMissingSubtreeAreNeeded(t *testing.T) {
 		n.Node.Index = index
 		return n
 	}
+
 	n := needs{gaps: []delta.Name{subtree("310000", 4, 1)}}
 	for name, want := range map[delta.Name]bool{
 		subtree("310000", 4, 1):    true,

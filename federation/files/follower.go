@@ -63,9 +63,11 @@ func NewFollower(cfg FollowerConfig) (*Follower, error) {
 	if len(cfg.Sources) == 0 || cfg.Registry == nil {
 		return nil, errors.New("a follower needs an upstream and a registry")
 	}
+
 	if cfg.Clock == nil {
 		cfg.Clock = time.Now
 	}
+
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	f := &Follower{cfg: cfg, provinces: map[trust.Province]*province{}}
 	for _, s := range cfg.Sources {
@@ -77,6 +79,7 @@ func NewFollower(cfg FollowerConfig) (*Follower, error) {
 			offers:   map[trust.Province]*offer{},
 		})
 	}
+
 	return f, nil
 }
 
@@ -92,6 +95,7 @@ func (f *Follower) Run(ctx context.Context) error {
 			})
 		})
 	}
+
 	group.Wait()
 	return nil
 }
@@ -104,9 +108,11 @@ func (f *Follower) Once(ctx context.Context) error {
 			failures = append(failures, fmt.Errorf("following %s: %w", u.source, err))
 		}
 	}
+
 	if len(failures) < len(f.upstreams) {
 		return ctx.Err()
 	}
+
 	return errors.Join(failures...)
 }
 
@@ -114,12 +120,14 @@ func (f *Follower) Once(ctx context.Context) error {
 func (f *Follower) idleProvinces() (idle []*province) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	for _, p := range f.provinces {
 		if o, _ := p.next(); o != nil && !p.working {
 			p.working = true
 			idle = append(idle, p)
 		}
 	}
+
 	return idle
 }
 
@@ -129,6 +137,7 @@ func (f *Follower) drain(ctx context.Context) {
 	for _, p := range f.idleProvinces() {
 		group.Go(func() { p.work(ctx, false) })
 	}
+
 	group.Wait()
 }
 
@@ -155,11 +164,13 @@ func (r *retry) failed(err error, began, now time.Time) (first bool) {
 		r.since = now
 		r.pauses = delay.Backoff(minRetry, cheapRetry)
 	}
+
 	r.err = err
 	r.delay = r.pauses.NextBackOff()
 	r.at = time.Now().Add(r.delay)
 	if !first {
 		r.at = time.Now().Add(min(max(r.delay, 10*time.Since(began)), maxRetry))
 	}
+
 	return first
 }

@@ -52,6 +52,7 @@ func HTTP(base string, client *http.Client, token string) Source {
 	if client != nil {
 		s.client.Transport = client.Transport
 	}
+
 	s.client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return s
 }
@@ -61,6 +62,7 @@ func (s *httpSource) String() string {
 	if err != nil {
 		return "a malformed address"
 	}
+
 	return u.Redacted()
 }
 
@@ -71,6 +73,7 @@ func (s *httpSource) Fetch(ctx context.Context, name string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for attempt := 0; ; attempt++ {
 		raw, status, err := s.get(ctx, n)
 		switch {
@@ -94,40 +97,51 @@ func (s *httpSource) Fetch(ctx context.Context, name string) ([]byte, error) {
 func (s *httpSource) get(ctx context.Context, n delta.Name) (raw []byte, status int, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+
 	stall := time.AfterFunc(stallTimeout, func() { cancel(errStalled) })
 	defer stall.Stop()
+
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.base+Path+n.String(), nil)
 	if err != nil {
 		return nil, 0, err
 	}
+
 	request.Header.Set("Accept-Encoding", "identity")
 	if s.token != "" {
 		request.Header.Set("Authorization", "Bearer "+s.token)
 	}
+
 	response, err := s.client.Do(request)
 	if failed, ok := errors.AsType[*url.Error](err); ok {
 		err = failed.Err // the caller names the file
 	}
+
 	if err != nil {
 		return nil, 0, err
 	}
+
 	defer response.Body.Close()
+
 	if response.Header.Get("Age") == "" { // not from a cache
 		date, _ := http.ParseTime(response.Header.Get("Date")) // zero if absent
 		s.last.Store(&answer{date, response.Header.Get(NotFreshHeader) != ""})
 	}
+
 	if response.StatusCode != http.StatusOK {
 		_, _ = io.CopyN(io.Discard, response.Body, 4<<10) // keeps the connection
 		return nil, response.StatusCode, nil
 	}
+
 	for len(raw) <= n.Limit() {
 		chunk, err := io.ReadAll(io.LimitReader(response.Body, stallBytes))
 		raw = append(raw, chunk...)
 		if err != nil || len(chunk) < stallBytes {
 			return raw, http.StatusOK, err
 		}
+
 		stall.Reset(stallTimeout)
 	}
+
 	return nil, 0, fmt.Errorf("%w: more than %d bytes", errDamaged, n.Limit())
 }
 
@@ -138,6 +152,7 @@ func (p *Publisher) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err == nil {
 		raw, err = p.Fetch(r.Context(), name.String())
 	}
+
 	w.Header().Set("Cache-Control", "no-store")
 	switch {
 	case err == nil:

@@ -31,6 +31,7 @@ func (b *endlessBody) Read(p []byte) (int, error) {
 	case <-b.request.Context().Done():
 		return 0, b.request.Context().Err()
 	}
+
 	n := min(len(p), b.size)
 	b.read += n
 	return n, nil
@@ -47,6 +48,7 @@ func TestEndlessResponsesEnd(t *testing.T) {
 				body.request = r
 				return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(body)}, nil
 			})}
+
 			raw, err := files.HTTP(
 				"https://upstream.example",
 				client,
@@ -82,6 +84,7 @@ func TestStatusesOfAnUpstream(t *testing.T) {
 					t.Errorf("%v: an unexpected request for %s", test.statuses, r.URL)
 					return nil, errors.ErrUnsupported
 				}
+
 				response := &http.Response{
 					StatusCode: left[0],
 					Header:     http.Header{"Location": {"https://stranger.example"}},
@@ -90,6 +93,7 @@ func TestStatusesOfAnUpstream(t *testing.T) {
 				left = left[1:]
 				return response, nil
 			})}
+
 			_, err := files.HTTP("https://upstream.example/", client, "secret").Fetch(t.Context(), name)
 			if (err == nil) != (test.want == "") || (err != nil && !strings.Contains(err.Error(), test.want)) {
 				t.Errorf("%v: Fetch() = %v, want %q", test.statuses, err, test.want)

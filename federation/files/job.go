@@ -38,9 +38,11 @@ func (j *job) run(ctx context.Context, steps []*step) (err error) {
 			break
 		}
 	}
+
 	if j.fetching {
 		<-j.from.slots
 	}
+
 	return err
 }
 
@@ -51,11 +53,13 @@ func (j *job) Fetch(ctx context.Context, name string) ([]byte, error) {
 	if j.slow {
 		return nil, errSlow
 	}
+
 	if !j.fetching {
 		var turnOver <-chan time.Time
 		if j.hasAlternative {
 			turnOver = time.After(minTimeout)
 		}
+
 		select {
 		case j.from.slots <- struct{}{}:
 			j.fetching = true
@@ -67,17 +71,21 @@ func (j *job) Fetch(ctx context.Context, name string) ([]byte, error) {
 			return nil, ctx.Err()
 		}
 	}
+
 	if !j.hasAlternative {
 		return j.from.source.Fetch(ctx, name)
 	}
+
 	began := time.Now()
 	ctx, cancel := context.WithTimeoutCause(ctx, j.timeout-j.waited, errSlow)
 	defer cancel()
+
 	raw, err := j.from.source.Fetch(ctx, name)
 	j.waited += time.Since(began)
 	if err != nil && errors.Is(context.Cause(ctx), errSlow) {
 		j.slow = true
 	}
+
 	return raw, err
 }
 
@@ -93,34 +101,41 @@ func (j *job) accept(ctx context.Context) error {
 	if j.step.err != nil {
 		return j.step.err
 	}
+
 	view := j.cfg.Registry.View()
 	h := j.head
 	entry, held, err := view.Member(j.code)
 	if err != nil {
 		return err
 	}
+
 	j.seen = held
 	j.update = registry.Update{Province: j.code, Head: h.Raw}
 	isHeld := held.Head != nil && held.Head.Digest == h.Digest
 	if held.MissingLog != nil && h.Epoch < entry.Epoch {
 		return j.stagePinned(ctx, held)
 	}
+
 	if (held.Local && view.Recovering == nil) || h.Epoch < entry.Epoch {
 		return nil
 	}
+
 	if !isHeld {
 		if j.update.Verified, err = h.Verify(entry, nil); err != nil {
 			return err
 		}
 	}
+
 	// A head must not count without the proof and the truncated events that come with it.
 	proof, err := j.fetchProof(ctx, held)
 	if err != nil {
 		return err
 	}
+
 	if err := j.importTruncated(ctx, held); err != nil {
 		return err
 	}
+
 	switch {
 	case isHeld || held.Equivocation != nil || precedes(h, held.Head):
 	case h.CheckFollows(held.Head, entry, trust.TimeOf(j.cfg.Clock()), view.National.Policy) != nil:
@@ -131,9 +146,11 @@ func (j *job) accept(ctx context.Context) error {
 			err = j.importTruncated(ctx, j.held()) // the source's earlier report can go now
 		}
 	}
+
 	if now := j.held().Head; proof != nil && now != nil && now.Epoch == h.Epoch { // no head is accepted after the proof
 		err = cmp.Or(j.cfg.Registry.AcceptProof(ctx, *proof), err)
 	}
+
 	return err
 }
 
@@ -142,6 +159,7 @@ func precedes(h, held *head.Document) bool {
 	if held == nil || h.Epoch != held.Epoch || h.Sequence >= held.Sequence {
 		return false
 	}
+
 	_, contradicts := head.Contradicts(h, held)
 	return !contradicts
 }
@@ -152,6 +170,7 @@ func (j *job) acceptHead(ctx context.Context, held *registry.Province) (err erro
 			return err
 		}
 	}
+
 	return j.acceptLog(ctx)
 }
 
@@ -160,16 +179,20 @@ func (j *job) fetchProof(ctx context.Context, held *registry.Province) (*evidenc
 	if len(j.Proof) == 0 || held.Equivocation != nil || held.Local {
 		return nil, nil
 	}
+
 	raw, err := fetchDocument(ctx, j, j.Proof[0])
 	if err != nil {
 		return nil, err
 	}
+
 	file, err := evidence.Read(raw)
 	if err != nil {
 		return nil, err
 	}
+
 	if len(file.Proofs) != 1 || file.Proofs[0].Province != j.code {
 		return nil, trust.Refuse(trust.Malformed, "evidence of %d proofs, want one about %s", len(file.Proofs), j.code)
 	}
+
 	return &file.Proofs[0], nil
 }

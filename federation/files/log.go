@@ -27,19 +27,23 @@ func (j *job) acceptLog(ctx context.Context) error {
 		}
 		// Subtrees tell whether the source or the province is at fault.
 	}
+
 	remote := j.remote()
 	if held.Staged.Size > held.Log.Size {
 		if err := j.extend(ctx, remote, held.Staged); refusalCode(err) != trust.RootMismatch {
 			return err
 		}
+
 		if err := j.cfg.Registry.StageLeaves(ctx, j.update); err != nil { // they belong to another log
 			return err
 		}
 	}
+
 	err := j.extend(ctx, remote, held.Log)
 	if refusalCode(err) == trust.RootMismatch && held.Head != nil && !held.Local && held.Head.Epoch == j.head.Epoch {
 		return errors.Join(j.proveFork(ctx, remote, held), err)
 	}
+
 	return err
 }
 
@@ -52,14 +56,17 @@ func (j *job) extend(ctx context.Context, remote *remoteLog, have registry.LogIn
 		if err != nil {
 			return err
 		}
+
 		if before.Root() != have.Root {
 			return trust.Refuse(trust.RootMismatch, "the log that head %d pins does not start with the %d held leaves",
 				j.head.Sequence, have.Size)
 		}
 	}
+
 	if err := j.download(ctx, remote, &run); err != nil {
 		return err
 	}
+
 	return j.cfg.Registry.AcceptUpdate(ctx, run)
 }
 
@@ -71,6 +78,7 @@ func (j *job) download(ctx context.Context, remote *remoteLog, run *registry.Upd
 		if err != nil {
 			return errors.Join(err, j.stage(ctx, run)) // the next attempt need not fetch them
 		}
+
 		run.Leaves = append(run.Leaves, leaves...)
 		from = from + uint64(len(leaves))
 		size = size + leaves.Bytes()
@@ -81,9 +89,11 @@ func (j *job) download(ctx context.Context, remote *remoteLog, run *registry.Upd
 			if err := j.stage(ctx, run); err != nil {
 				return err
 			}
+
 			size = 0
 		}
 	}
+
 	return nil
 }
 
@@ -92,6 +102,7 @@ func (j *job) stage(ctx context.Context, run *registry.Update) error {
 	if len(run.Leaves) == 0 {
 		return nil
 	}
+
 	err := j.cfg.Registry.StageLeaves(ctx, *run)
 	run.From = run.From + uint64(len(run.Leaves))
 	run.Leaves = nil
@@ -106,22 +117,27 @@ func (j *job) stagePinned(ctx context.Context, held *registry.Province) error {
 	if j.head.Log.Size < want.Size {
 		return nil
 	}
+
 	for size, root := range map[uint64]trust.Digest{held.Log.Size: held.Log.Root, want.Size: want.Root} {
 		if tree, err := remote.nodes(ctx).Tree(0, size); err != nil || tree.Root() != root {
 			return err
 		}
 	}
+
 	for from := held.Log.Size; from < want.Size; {
 		leaves, err := remote.leavesFrom(ctx, from)
 		if err != nil {
 			return err
 		}
+
 		run := registry.Update{Province: j.code, From: from, Leaves: leaves[:min(uint64(len(leaves)), want.Size-from)]}
 		if err := j.cfg.Registry.StageLeaves(ctx, run); err != nil {
 			return err
 		}
+
 		from += uint64(len(run.Leaves))
 	}
+
 	return nil
 }
 
@@ -135,9 +151,11 @@ func (j *job) proveFork(ctx context.Context, remote *remoteLog, held *registry.P
 			if err != nil || s == nil {
 				return none, errors.Join(fmt.Errorf("reading leaf %d", index), err)
 			}
+
 			return statuslog.Inclusion{Leaf: s.Leaves[0], Path: s.Path}, nil
 		},
 	}
+
 	theirs := statuslog.LogSide{
 		Log: j.head.Log,
 		Leaf: func(index uint64) (none statuslog.Inclusion, _ error) {
@@ -145,18 +163,22 @@ func (j *job) proveFork(ctx context.Context, remote *remoteLog, held *registry.P
 			if err != nil {
 				return none, err
 			}
+
 			path, err := statuslog.SubtreePath(0, index, j.head.Log.Size, remote.nodes(ctx))
 			return statuslog.Inclusion{Leaf: leaves[0], Path: path}, err
 		},
 	}
+
 	fork, err := statuslog.FindFork(ours, theirs)
 	if err != nil || fork == nil {
 		return err
 	}
+
 	found := registry.Evidence{A: held.Head, B: j.head, Fork: fork}
 	if err := j.cfg.Registry.AcceptProof(ctx, found.Proof()); err != nil {
 		return err
 	}
+
 	return trust.Refuse(trust.Equivocation, "two logs differ in leaf %d", fork.Index)
 }
 
@@ -181,6 +203,7 @@ func (r *remoteLog) descend(ctx context.Context, leaf uint64, level int) (openSu
 		if int(n.Level) <= level {
 			return openSubtree{Node: n}, nil
 		}
+
 		if depth == len(r.path) || r.path[depth].Node != n {
 			name := delta.SubtreeName(r.code, n)
 			file, err := fetch(ctx, r, name, func(raw []byte) (*delta.Subtree, error) {
@@ -189,8 +212,10 @@ func (r *remoteLog) descend(ctx context.Context, leaf uint64, level int) (openSu
 			if err != nil {
 				return openSubtree{}, err
 			}
+
 			r.path = append(r.path[:depth], openSubtree{n, file})
 		}
+
 		s := r.path[depth]
 		if nodes = s.file.Children(n); len(nodes) == 0 || int(nodes[0].Level) <= level {
 			return s, nil
@@ -204,6 +229,7 @@ func (r *remoteLog) leavesFrom(ctx context.Context, index uint64) (delta.Leaves,
 	if err != nil {
 		return nil, err
 	}
+
 	return s.file.Leaves[index-s.Start():], nil
 }
 
@@ -214,6 +240,7 @@ func (r *remoteLog) nodes(ctx context.Context) statuslog.Nodes {
 		if err != nil || s.file == nil {
 			return s.Hash, err
 		}
+
 		return s.file.Root(s.Node, level, index), nil
 	}
 }

@@ -72,18 +72,22 @@ func (o *offer) add(s *step) {
 			o.steps = o.steps[:n-1]
 		}
 	}
+
 	o.steps = append(o.steps, s)
 	size := 0
 	for _, s := range o.steps {
 		size += s.Leaves.Bytes()
 	}
+
 	for len(o.steps) > maxSteps || (len(o.steps) > 2 && size > maxStepBytes) {
 		size -= o.steps[1].Leaves.Bytes()
 		o.steps = slices.Delete(o.steps, 1, 2)
 	}
+
 	if s.err == nil {
 		o.issued = s.head.Issued
 	}
+
 	select {
 	case o.wake <- struct{}{}:
 	default:
@@ -113,6 +117,7 @@ func (f *Follower) province(code trust.Province) *province {
 		f.provinces[code] = &province{Follower: f, code: code, wake: make(chan struct{}, 1)}
 		f.provinces[code].resetTimeout()
 	}
+
 	return f.provinces[code]
 }
 
@@ -129,6 +134,7 @@ func (p *province) next() (first *offer, wait time.Duration) {
 			wait = due
 		}
 	}
+
 	return first, wait
 }
 
@@ -142,25 +148,30 @@ func (p *province) work(ctx context.Context, persistent bool) {
 			delete(p.provinces, p.code)
 		}
 	}()
+
 	if !persistent {
 		for _, o := range slices.Clone(p.offers) {
 			if len(o.steps) > 0 {
 				p.try(ctx, o, false)
 			}
 		}
+
 		return
 	}
+
 	for o, wait := p.next(); o != nil && ctx.Err() == nil; o, wait = p.next() {
 		if wait == 0 {
 			p.try(ctx, o, len(p.upstreams) > 1)
 			continue
 		}
+
 		p.mu.Unlock()
 		select {
 		case <-time.After(wait):
 		case <-p.wake:
 		case <-ctx.Done():
 		}
+
 		p.mu.Lock()
 	}
 }
@@ -184,9 +195,11 @@ func (p *province) try(ctx context.Context, o *offer, hasAlternative bool) {
 			o.add(s)
 		}
 	}
+
 	if i := slices.Index(p.offers, o); i >= 0 { // no source can keep the turn
 		p.offers = append(slices.Delete(p.offers, i, i+1), o)
 	}
+
 	switch {
 	case ctx.Err() != nil:
 		return
@@ -196,12 +209,14 @@ func (p *province) try(ctx context.Context, o *offer, hasAlternative bool) {
 		if j.fetching {
 			p.timeout = p.timeouts.NextBackOff()
 		}
+
 		return
 	case o.failed(fmt.Errorf("%s: %w", p.code, err), j.began, p.cfg.Clock()) && j.held() != nil:
 		// a source can invent provinces
 		p.cfg.Logger.Warn("the data of a province is not accepted",
 			"upstream", o.from.source.String(), "province", p.code, "error", err)
 	}
+
 	o.tried = true
 	o.from.settle()
 }

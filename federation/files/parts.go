@@ -17,19 +17,24 @@ func makePart(s Store, kept []*edition, n delta.Name) ([]byte, error) {
 	if n.Kind == delta.KindSubtree {
 		return makeSubtree(s, n)
 	}
+
 	for _, e := range slices.Backward(kept) {
 		document, err := e.document(s, n.Digest)
 		if err != nil {
 			return nil, err
 		}
+
 		if document == nil {
 			continue
 		}
+
 		if sm3.Sum(document) != n.Digest {
 			break // it has been replaced
 		}
+
 		return delta.MarshalDocument(document), nil
 	}
+
 	return nil, ErrMissing
 }
 
@@ -39,20 +44,25 @@ func (s *state) document(store Store, digest trust.Digest) ([]byte, error) {
 		raw, _, err := storedNational(store, s.national.First+uint64(i))
 		return raw, err
 	}
+
 	if i := slices.Index(s.national.Rivals, digest); i >= 0 {
 		return store.Rival(s.national.rivals[i].Rival)
 	}
+
 	for _, e := range s.provinces {
 		if e.List == digest {
 			return store.ListRaw(e.Code, e.head.TrustList.Digest)
 		}
+
 		if i := slices.Index(e.Truncated, digest); i >= 0 {
 			return e.truncated[i], nil
 		}
+
 		if slices.Contains(e.Proof, digest) {
 			return e.proof, nil
 		}
 	}
+
 	return nil, nil
 }
 
@@ -64,18 +74,22 @@ func makeSubtree(s Store, n delta.Name) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if root != node.Hash || root.IsZero() {
 		return nil, ErrMissing
 	}
+
 	var fitting [][]byte
 	if node.Level <= delta.MaxRunLevel {
 		if fitting, err = s.Leaves(n.Province, node.Start(), end(node), delta.MaxRunBytes); err != nil {
 			return nil, err
 		}
+
 		if len(fitting) == 0 {
 			return nil, ErrMissing
 		}
 	}
+
 	if uint64(len(fitting)) == 1<<node.Level {
 		file.Leaves = fitting
 	} else {
@@ -83,16 +97,20 @@ func makeSubtree(s Store, n delta.Name) ([]byte, error) {
 		if level == 0 {
 			level = uint(bits.Len(uint(len(fitting))) - 1)
 		}
+
 		for index := node.Start() >> level; index < end(node)>>level; index++ {
 			if root, err = s.SubtreeRoot(n.Province, level, index); err != nil {
 				return nil, err
 			}
+
 			file.Roots = append(file.Roots, root)
 		}
 	}
+
 	if file.Root(node, node.Level, node.Index) != node.Hash {
 		return nil, ErrMissing
 	}
+
 	return file.Marshal(), nil
 }
 
@@ -124,35 +142,43 @@ func (c *partCache) get(ctx context.Context, name string, build func() ([]byte, 
 	if raw := c.find(name); raw != nil {
 		return raw, nil
 	}
+
 	select {
 	case c.turn <- struct{}{}:
 		defer func() { <-c.turn }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+
 	if raw := c.find(name); raw != nil {
 		return raw, nil
 	}
+
 	raw, err := build()
 	if err != nil {
 		return nil, err
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.parts = append(c.parts, cachedPart{name, raw})
 	c.bytes = c.bytes + len(raw)
 	for len(c.parts) > cachedParts || c.bytes > cachedBytes {
 		c.bytes -= len(c.parts[0].raw)
 		c.parts = slices.Delete(c.parts, 0, 1)
 	}
+
 	return raw, nil
 }
 
 func (c *partCache) find(name string) []byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if i := slices.IndexFunc(c.parts, func(p cachedPart) bool { return p.name == name }); i >= 0 {
 		return c.parts[i].raw
 	}
+
 	return nil
 }

@@ -104,6 +104,7 @@ func NewPublisher(cfg PublisherConfig) *Publisher {
 	if cfg.Clock == nil {
 		cfg.Clock = time.Now
 	}
+
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	p := &Publisher{cfg: cfg, wanted: make(chan struct{}), stopped: make(chan struct{}), changed: make(chan struct{})}
 	p.want = sync.OnceFunc(func() { close(p.wanted) })
@@ -121,11 +122,13 @@ func (p *Publisher) lastAnswer() answer { return answer{date: p.cfg.Clock()} }
 // Run makes deltas until ctx ends, and then returns nil. It must be called once.
 func (p *Publisher) Run(ctx context.Context) error {
 	defer close(p.stopped)
+
 	select {
 	case <-p.wanted:
 	case <-ctx.Done():
 		return nil
 	}
+
 	seen := new(state)
 	published := new(state)
 	var due <-chan time.Time // set while heads or a failure wait
@@ -135,6 +138,7 @@ func (p *Publisher) Run(ctx context.Context) error {
 		if err == nil {
 			seen = next
 		}
+
 		switch news := seen.since(published); {
 		case news == urgent || (news == headsOnly && overdue):
 			p.publish(published, seen)
@@ -143,11 +147,13 @@ func (p *Publisher) Run(ctx context.Context) error {
 		case due == nil && (news == headsOnly || err != nil):
 			due = time.After(headDelay)
 		}
+
 		p.setFailure(err)
 		close(current.done)
 		if delay.Sleep(ctx, deltaInterval) != nil {
 			return nil
 		}
+
 		select {
 		case <-current.outdated:
 			overdue = false
@@ -164,6 +170,7 @@ func (p *Publisher) beginLook() look {
 	outdated := p.cfg.Registry.Changed()
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	p.look = look{outdated, p.nextDone}
 	p.nextDone = make(chan struct{})
 	return p.look
@@ -178,6 +185,7 @@ func (p *Publisher) awaitLook(ctx context.Context) error {
 	if isClosed(p.look.outdated) {
 		done = p.nextDone
 	}
+
 	p.mu.Unlock()
 	select {
 	case <-done:
@@ -185,9 +193,11 @@ func (p *Publisher) awaitLook(ctx context.Context) error {
 	case <-time.After(maxWait):
 	case <-ctx.Done():
 	}
+
 	if !isClosed(done) {
 		return ErrNotReady
 	}
+
 	return nil
 }
 
@@ -210,14 +220,17 @@ func (p *Publisher) publish(before, now *state) {
 		m.National, m.Provinces = now.changes(p.cfg.Registry, before)
 		e.delta = m.Marshal()
 	}
+
 	from := len(kept)
 	for size := len(e.delta); from > 0 && len(kept)-from < keptDeltas-1; from-- {
 		if size += len(kept[from-1].delta); size > keptBytes {
 			break
 		}
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	p.kept = append(kept[from:len(kept):len(kept)], e)
 	p.announce()
 }
@@ -229,9 +242,11 @@ func (p *Publisher) manifest(e *edition) *delta.Manifest {
 func (p *Publisher) setFailure(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	if err != nil && p.failure == nil {
 		p.cfg.Logger.Warn("no new files are published", "error", err)
 	}
+
 	p.failure = err
 	if err != nil && len(p.kept) == 0 {
 		p.announce()
@@ -257,6 +272,7 @@ func (p *Publisher) await(ctx context.Context, number uint64) ([]*edition, error
 	if number == 0 { // the first edition, which may take long
 		wait = maxWait
 	}
+
 	for timeout := time.After(wait); ; {
 		kept, changed, failure := p.editions()
 		switch {
@@ -268,6 +284,7 @@ func (p *Publisher) await(ctx context.Context, number uint64) ([]*edition, error
 		case number > kept[len(kept)-1].number+1:
 			return nil, ErrMissing
 		}
+
 		select {
 		case <-changed:
 			continue
@@ -276,9 +293,11 @@ func (p *Publisher) await(ctx context.Context, number uint64) ([]*edition, error
 		case <-timeout:
 		case <-ctx.Done():
 		}
+
 		if len(kept) == 0 {
 			return nil, ErrNotReady
 		}
+
 		return nil, ErrNotYet
 	}
 }
@@ -290,6 +309,7 @@ func (p *Publisher) Fetch(ctx context.Context, name string) ([]byte, error) {
 	if err != nil || (manifest && n.Series != p.series) {
 		return nil, ErrMissing
 	}
+
 	kept, err := p.await(ctx, n.Number)
 	switch {
 	case err != nil:
@@ -301,16 +321,19 @@ func (p *Publisher) Fetch(ctx context.Context, name string) ([]byte, error) {
 	case n.Number < kept[0].number || (n.Kind == delta.KindDelta && n.Number == 0):
 		return nil, ErrMissing
 	}
+
 	e := kept[n.Number-kept[0].number]
 	if n.Kind == delta.KindDelta {
 		return e.delta, nil
 	}
+
 	m := p.manifest(e)
 	m.Base = true
 	m.National = &e.national.National
 	for _, entry := range e.provinces {
 		m.Provinces = append(m.Provinces, entry.Province)
 	}
+
 	return m.Marshal(), nil
 }
 
@@ -319,6 +342,7 @@ func (p *Publisher) pointer(ctx context.Context) ([]byte, error) {
 	if err := p.awaitLook(ctx); err != nil {
 		return nil, err
 	}
+
 	kept, _, _ := p.editions()
 	return (&delta.Pointer{
 		Series:  p.series,

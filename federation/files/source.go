@@ -54,9 +54,11 @@ func fetch[T any](ctx context.Context, s Source, name string, read func([]byte) 
 	if err != nil {
 		return v, fmt.Errorf("fetching %s: %w", name, err)
 	}
+
 	if v, err = read(raw); err != nil {
 		return v, fmt.Errorf("reading %s: %w: %v", name, errDamaged, err)
 	}
+
 	return v, nil
 }
 
@@ -74,5 +76,6 @@ func refusalCode(err error) trust.RefusalCode {
 	if refusal, ok := trust.AsRefusal(err); ok {
 		return refusal.Code
 	}
+
 	return ""
 }

@@ -48,13 +48,16 @@ func describe(s Store, before *state, now trust.Time) (*state, error) {
 	if v.National == nil {
 		return nil, errors.New("no national list has been accepted")
 	}
+
 	if err := v.CheckState(); err != nil {
 		return nil, err
 	}
+
 	lists, err := describeChain(s, v, before.national)
 	if err != nil {
 		return nil, err
 	}
+
 	next := &state{national: lists, described: map[trust.Province]*registry.Province{}}
 	for _, code := range v.Codes() {
 		p := v.Provinces[code]
@@ -69,11 +72,13 @@ func describe(s Store, before *state, now trust.Time) (*state, error) {
 				return nil, fmt.Errorf("describing %s: %w", code, err)
 			}
 		}
+
 		next.described[code] = last
 		if e != nil {
 			next.provinces = append(next.provinces, e)
 		}
 	}
+
 	before.described = nil // old states must not keep trust lists in memory
 	return next, nil
 }
@@ -87,6 +92,7 @@ func (s *state) entry(code trust.Province) *entry {
 	if i := slices.IndexFunc(s.provinces, func(e *entry) bool { return e.Code == code }); i >= 0 {
 		return s.provinces[i]
 	}
+
 	return nil
 }
 
@@ -97,15 +103,18 @@ func describeChain(s Store, v *registry.View, before *chain) (*chain, error) {
 		if before.forks == c.forks && before.Payloads[len(before.Payloads)-1] == v.National.Digest {
 			return before, nil
 		}
+
 		c.First = before.First
 		c.Lists = slices.Clone(before.Lists)
 		c.Payloads = slices.Clone(before.Payloads)
 	}
+
 	for c.First+uint64(len(c.Lists)) <= v.National.Sequence {
 		raw, doc, err := storedNational(s, c.First+uint64(len(c.Lists)))
 		if err != nil {
 			return nil, err
 		}
+
 		c.Lists = append(c.Lists, sm3.Sum(raw))
 		c.Payloads = append(c.Payloads, doc.Digest)
 		old := max(0, len(c.Lists)-delta.MaxNational)
@@ -113,13 +122,16 @@ func describeChain(s Store, v *registry.View, before *chain) (*chain, error) {
 		c.Payloads = c.Payloads[old:]
 		c.First = doc.Sequence + 1 - uint64(len(c.Lists))
 	}
+
 	for _, fork := range c.rivals {
 		raw, err := s.Rival(fork.Rival)
 		if err != nil {
 			return nil, err
 		}
+
 		c.Rivals = append(c.Rivals, sm3.Sum(raw))
 	}
+
 	return c, nil
 }
 
@@ -133,9 +145,11 @@ func storedNational(r nationalReader, from uint64) ([]byte, *national.Document, 
 	if err != nil {
 		return nil, nil, err
 	}
+
 	if len(lists) == 0 {
 		return nil, nil, fmt.Errorf("national list %d is not stored", from)
 	}
+
 	doc, err := national.ReadTrusted(lists[0])
 	return lists[0], doc, err
 }
@@ -146,6 +160,7 @@ func describeProvince(s Store, p, last *registry.Province, before *entry) (*entr
 	if before != nil {
 		*e = *before
 	}
+
 	fresh := last == nil || before == nil
 	e.Code = p.Code
 	e.head = p.Head
@@ -162,13 +177,16 @@ func describeProvince(s Store, p, last *registry.Province, before *entry) (*entr
 		if !step.needed {
 			continue
 		}
+
 		if err := step.do(s, p); err != nil {
 			return nil, err
 		}
 	}
+
 	if before != nil && e.head.Digest == before.head.Digest && slices.Equal(e.Documents(), before.Documents()) {
 		return before, nil
 	}
+
 	return e, nil
 }
 
@@ -177,6 +195,7 @@ func (e *entry) describeList(s Store, p *registry.Province) error {
 	if err == nil && raw == nil {
 		return errStale
 	}
+
 	e.List = sm3.Sum(raw)
 	return err
 }
@@ -188,11 +207,14 @@ func (e *entry) describeLog(s Store, p *registry.Province) error {
 		if err != nil {
 			return err
 		}
+
 		e.Edge = append(e.Edge, root)
 	}
+
 	if _, _, err := e.Open(); err != nil {
 		return errStale
 	}
+
 	return nil
 }
 
@@ -206,6 +228,7 @@ func (e *entry) describeProof(_ Store, p *registry.Province) (err error) {
 		}).Marshal()
 		e.Proof = delta.Digests{sm3.Sum(e.proof)}
 	}
+
 	return err
 }
 
@@ -214,18 +237,21 @@ func (e *entry) describeTruncated(s Store, p *registry.Province) error {
 	if err != nil || version == e.truncatedFrom {
 		return err
 	}
+
 	events, err := s.TruncatedEvents(p.Code, p.Head.Log.Size)
 	if refusalCode(err) == trust.TooLarge {
 		return errStale // a head without its truncated events could make a revoked credential valid
 	} else if err != nil {
 		return err
 	}
+
 	e.Truncated = nil
 	e.truncated = delta.MarshalTruncated(events)
 	e.truncatedFrom = version
 	for _, document := range e.truncated {
 		e.Truncated = append(e.Truncated, sm3.Sum(document))
 	}
+
 	return nil
 }
 
@@ -242,6 +268,7 @@ func (s *state) since(before *state) (n news) {
 	if s.national != before.national {
 		return urgent
 	}
+
 	for _, e := range s.provinces {
 		switch old := before.entry(e.Code); {
 		case old == e:
@@ -254,6 +281,7 @@ func (s *state) since(before *state) (n news) {
 			n = headsOnly
 		}
 	}
+
 	return n
 }
 
@@ -262,6 +290,7 @@ func (s *state) changes(store Store, before *state) (lists *delta.National, prov
 	if s.national != before.national {
 		lists = &s.national.National
 	}
+
 	room := delta.MaxInlineBytes
 	for _, e := range s.provinces {
 		old := before.entry(e.Code)
@@ -270,9 +299,11 @@ func (s *state) changes(store Store, before *state) (lists *delta.National, prov
 		if old == e {
 			continue
 		}
+
 		if old != nil && old.head.Epoch == e.head.Epoch {
 			p.From = min(old.head.Log.Size, log.Size)
 		}
+
 		if count := log.Size - p.From; count > 0 && count <= delta.MaxElements {
 			// After an error the followers fetch subtrees.
 			leaves, _ := store.Leaves(e.Code, p.From, log.Size, room)
@@ -281,7 +312,9 @@ func (s *state) changes(store Store, before *state) (lists *delta.National, prov
 				room = room - size
 			}
 		}
+
 		provinces = append(provinces, p)
 	}
+
 	return lists, provinces
 }

@@ -56,6 +56,7 @@ func (f *Follower) Status() Status {
 	view := f.cfg.Registry.View()
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	s := Status{Loaded: f.loaded, Synced: f.synced, Confirmed: f.confirmed, Refused: map[trust.Province]string{}}
 	for _, u := range f.upstreams {
 		one := UpstreamStatus{
@@ -68,26 +69,31 @@ func (f *Follower) Status() Status {
 		if failure := u.failure(); failure != nil {
 			one.Error = failure.err.Error()
 		}
+
 		s.Upstreams = append(s.Upstreams, one)
 		if u.contact.After(s.Contact) {
 			s.Contact = u.contact
 		}
 	}
+
 	best := slices.MinFunc(f.upstreams, func(a, b *upstream) int { return cmp.Compare(a.rank(view), b.rank(view)) })
 	s.Source = best.source.String()
 	if failure := best.failure(); failure != nil {
 		s.Error = failure.err.Error()
 		s.ErrorAt = failure.since
 	}
+
 	for _, code := range slices.Sorted(maps.Keys(f.provinces)) {
 		p := f.provinces[code]
 		if p.progress != nil {
 			s.Progress = append(s.Progress, *p.progress)
 		}
+
 		if err := p.refusal(); err != nil {
 			s.Refused[code] = err.Error()
 		}
 	}
+
 	return s
 }
 
@@ -101,6 +107,7 @@ func (p *province) refusal() error {
 			return o.err
 		}
 	}
+
 	return nil
 }
 
@@ -116,6 +123,7 @@ func (u *upstream) rank(view *registry.View) int {
 	case u.failure() != nil:
 		return 1
 	}
+
 	return 0
 }
 
@@ -126,6 +134,7 @@ func (u *upstream) stale(view *registry.View) bool {
 			return true
 		}
 	}
+
 	return false
 }
 
@@ -135,9 +144,11 @@ func (u *upstream) failure() *retry {
 	for _, code := range slices.Sorted(maps.Keys(u.offers)) {
 		all = append(all, &u.offers[code].retry)
 	}
+
 	if i := slices.IndexFunc(all, func(r *retry) bool { return r.err != nil }); i >= 0 {
 		return all[i]
 	}
+
 	return nil
 }
 
@@ -149,10 +160,12 @@ func (u *upstream) settle() {
 		tried = tried && o.tried
 		done = done && !o.trying && len(o.steps) == 0
 	}
+
 	u.loaded = u.loaded || tried
 	if tried && done && u.contact.After(u.synced) {
 		u.synced = u.contact
 	}
+
 	if tried && done && !u.notFresh && u.contact.After(u.confirmed) {
 		u.confirmed = u.contact
 	}

@@ -38,14 +38,17 @@ func (d *Directory) Tidy(ctx context.Context, log *slog.Logger) error {
 		if quiet {
 			continue
 		}
+
 		n := needsOf(ctx, d, base, children)
 		children = n.parts
 		err := s.sweep(ctx, n.has, keepFiles)
 		if err != nil && !failing && ctx.Err() == nil {
 			log.Warn("old files stay in the directory", "directory", d.path, "error", err)
 		}
+
 		failing = err != nil
 	}
+
 	return nil
 }
 
@@ -61,6 +64,7 @@ func needsOf(ctx context.Context, src Source, base *delta.Manifest, known map[st
 	if base == nil {
 		return n
 	}
+
 	n.parts[base.Name()] = nil
 	documents := slices.Concat(base.National.Lists, base.National.Rivals)
 	for i := range base.Provinces {
@@ -70,9 +74,11 @@ func needsOf(ctx context.Context, src Source, base *delta.Manifest, known map[st
 			n.addSubtrees(ctx, src, delta.Name{Kind: delta.KindSubtree, Province: p.Code}, edge, known)
 		}
 	}
+
 	for _, digest := range documents {
 		n.parts[delta.DocumentName(digest)] = nil
 	}
+
 	return n
 }
 
@@ -93,8 +99,10 @@ func (n *needs) addSubtrees(
 				n.gaps = append(n.gaps, name)
 				continue
 			}
+
 			children = s.Children(name.Node)
 		}
+
 		n.parts[name.String()] = children
 		n.addSubtrees(ctx, src, name, children, known)
 	}
@@ -104,6 +112,7 @@ func (n *needs) has(name string) bool {
 	if _, ok := n.parts[name]; ok {
 		return true
 	}
+
 	f, _ := delta.ParseName(name) // it was listed
 	return slices.ContainsFunc(n.gaps, func(gap delta.Name) bool {
 		return f.Province == gap.Province && gap.Node.Start() <= f.Node.Start() && end(f.Node) <= end(gap.Node)
@@ -126,10 +135,12 @@ func (s *sweeper) sweep(ctx context.Context, needs func(name string) bool, keep 
 			return time.Since(f.arrived) < keep
 		})
 	}
+
 	s.dir.mu.Unlock()
 	if err != nil {
 		return err
 	}
+
 	before := s.needed
 	now := time.Now()
 	s.needed = map[string]time.Time{}
@@ -141,12 +152,14 @@ func (s *sweeper) sweep(ctx context.Context, needs func(name string) bool, keep 
 			s.needed[name] = at
 			old = s.spare(old)
 		}
+
 		for _, f := range old {
 			if failed := os.Remove(filepath.Join(s.dir.path, f.file)); !errors.Is(failed, fs.ErrNotExist) {
 				err = cmp.Or(err, failed)
 			}
 		}
 	}
+
 	return err
 }
 
@@ -155,12 +168,15 @@ func (s *sweeper) spare(copies []*listed) []*listed {
 	if len(copies) < 2 {
 		return nil
 	}
+
 	slices.SortFunc(copies, func(a, b *listed) int {
 		return cmp.Or(len(a.file)-len(b.file), cmp.Compare(a.file, b.file))
 	})
+
 	intact := slices.IndexFunc(copies, func(f *listed) bool {
 		_, err := s.dir.read(f.file, f.name)
 		return err == nil
 	})
+
 	return slices.Delete(copies, max(intact, 0), max(intact, 0)+1)
 }

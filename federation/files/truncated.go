@@ -40,6 +40,7 @@ func sizeOf(events []statuslog.Entry) (n int) {
 	for i := range events {
 		n += perEvent + len(events[i].Authority)
 	}
+
 	return n
 }
 
@@ -48,6 +49,7 @@ func totalBytes(documents ...[][]byte) (n int64) {
 	for _, document := range slices.Concat(documents...) {
 		n += int64(len(document))
 	}
+
 	return n
 }
 
@@ -64,23 +66,28 @@ func (j *job) importTruncated(ctx context.Context, held *registry.Province) erro
 	case len(j.Truncated) > 0 && held.Entry.Epoch == 1 && !held.Entry.InCompromisedEpoch():
 		return trust.Refuse(trust.Malformed, "truncated events in the first epoch")
 	}
+
 	if j.reports == nil {
 		stored, err := importer.TruncatedEvents(j.code, held.Log.Size)
 		// no union has room for so many, and the log that repeats them must be fetched
 		if err != nil && refusalCode(err) != trust.TooLarge {
 			return err
 		}
+
 		inherited := truncationReport{documents: delta.MarshalTruncated(stored), size: sizeOf(stored)}
 		j.reports = map[*upstream]truncationReport{}
 		for _, u := range j.upstreams {
 			j.reports[u] = inherited
 		}
+
 		last = inherited
 	}
+
 	var replaced int64
 	if last.heard {
 		replaced = totalBytes(last.documents, last.earlier)
 	}
+
 	others := j.from.truncatedBytes.Load() - replaced
 	switch {
 	case unchanged:
@@ -90,21 +97,25 @@ func (j *job) importTruncated(ctx context.Context, held *registry.Province) erro
 	case behind:
 		report.earlier = last.documents
 	}
+
 	for _, digest := range j.Truncated[len(report.documents):] {
 		document, err := fetchDocument(ctx, j, digest)
 		if err != nil {
 			return err
 		}
+
 		report.documents = append(report.documents, document)
 		if others+totalBytes(report.documents) > maxTruncatedBytes {
 			return trust.Refuse(trust.TooLarge, "the upstream reports truncated events of more than %d bytes",
 				maxTruncatedBytes)
 		}
 	}
+
 	events, err := readReports(report)
 	if err != nil {
 		return err
 	}
+
 	report.size = sizeOf(events)
 	reports := maps.Clone(j.reports)
 	reports[j.from] = report
@@ -112,6 +123,7 @@ func (j *job) importTruncated(ctx context.Context, held *registry.Province) erro
 		j.reports = reports
 		j.from.truncatedBytes.Add(totalBytes(report.documents, report.earlier) - replaced)
 	}
+
 	return err
 }
 
@@ -129,12 +141,14 @@ func (j *job) importUnion(
 	for _, u := range j.upstreams {
 		chosen = append(chosen, reports[u])
 	}
+
 	slices.SortStableFunc(chosen, func(a, b truncationReport) int { return b.size - a.size })
 	for ; ; chosen = chosen[1:] {
 		events, err := readReports(chosen...)
 		if err != nil {
 			return err
 		}
+
 		err = importer.ImportTruncated(ctx, j.code, events)
 		if refusalCode(err) != trust.TooLarge || chosen[0].size <= reports[j.from].size {
 			return err
@@ -148,6 +162,7 @@ func readReports(reports ...truncationReport) ([]statuslog.Entry, error) {
 	for _, r := range reports {
 		documents = slices.Concat(documents, r.documents, r.earlier)
 	}
+
 	var all []statuslog.Entry
 	type value struct {
 		statuslog.Entry // without the pointer to its licence
@@ -159,17 +174,20 @@ func readReports(reports ...truncationReport) ([]statuslog.Entry, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		for _, e := range events {
 			key := value{Entry: e}
 			if e.Licence != nil {
 				key.Licence = nil
 				key.licence = *e.Licence
 			}
+
 			if !seen[key] {
 				seen[key] = true
 				all = append(all, e)
 			}
 		}
 	}
+
 	return all, nil
 }

@@ -26,6 +26,7 @@ func (r *roomForTen) ImportTruncated(_ context.Context, _ trust.Province, events
 	if len(events) > 10 {
 		return trust.Refuse(trust.TooLarge, "too many")
 	}
+
 	r.events = events
 	return nil
 }
@@ -68,6 +69,7 @@ func TestALargeReportDoesNotKeepOutASmallOne(t *testing.T) {
 					slots:    make(chan struct{}, len(offers)),
 				})
 			}
+
 			p := &province{Follower: f}
 			held := &registry.Province{Entry: &national.Province{Epoch: 2}, Head: &head.Document{}}
 			var want []statuslog.Entry
@@ -85,6 +87,7 @@ func TestALargeReportDoesNotKeepOutASmallOne(t *testing.T) {
 						},
 					}
 				}
+
 				j := &job{province: p, from: f.upstreams[o.from], step: &step{head: &head.Document{}}}
 				j.head.Log.Size = o.leaves
 				for _, document := range delta.MarshalTruncated(events) {
@@ -92,14 +95,17 @@ func TestALargeReportDoesNotKeepOutASmallOne(t *testing.T) {
 					j.Truncated = append(j.Truncated, digest)
 					j.from.source.(reportFiles)[delta.DocumentName(digest)] = delta.MarshalDocument(document)
 				}
+
 				err := j.importTruncated(t.Context(), held)
 				if err != nil && (o.from != hostile || refusalCode(err) != trust.TooLarge) {
 					t.Fatalf("offer %d: importTruncated() = %v", n, err)
 				}
+
 				if o.from == honest {
 					want = events
 				}
 			}
+
 			for _, e := range want {
 				if !slices.ContainsFunc(stored.events, func(s statuslog.Entry) bool { return s.Subject == e.Subject }) {
 					t.Fatalf("the registry has %d events, and lacks one of the honest source", len(stored.events))

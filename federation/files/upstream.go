@@ -74,17 +74,21 @@ func (u *upstream) once(ctx context.Context) error {
 		if err != nil && n == 0 {
 			return err
 		}
+
 		u.drain(ctx)
 		if !advanced || live {
 			break
 		}
 	}
+
 	u.mu.Lock()
 	defer u.mu.Unlock()
+
 	failures := []error{ctx.Err(), u.reading.err, u.chain.err}
 	for _, code := range slices.Sorted(maps.Keys(u.offers)) {
 		failures = append(failures, u.offers[code].err)
 	}
+
 	return errors.Join(failures...)
 }
 
@@ -96,18 +100,23 @@ func (u *upstream) advance(ctx context.Context) (advanced bool, err error) {
 		u.lastAt = time.Now()
 		u.national = cmp.Or(m.National, u.national)
 	}
+
 	if u.national != nil && !time.Now().Before(u.chain.at) {
 		u.tryNational(ctx)
 	}
+
 	if ctx.Err() != nil {
 		u.last = nil // its offers are lost
 		return false, ctx.Err()
 	}
+
 	u.mu.Lock()
 	defer u.mu.Unlock()
+
 	if m != nil {
 		err = u.offer(m)
 	}
+
 	u.note(m != nil, err)
 	return m != nil, err
 }
@@ -124,17 +133,21 @@ func (u *upstream) next(ctx context.Context) (*delta.Manifest, error) {
 			return m, err
 		}
 	}
+
 	pointer, err := fetch(ctx, u.source, delta.PointerName, delta.ReadPointer)
 	if err != nil {
 		return nil, err
 	}
+
 	if !u.wants(pointer) {
 		return nil, damage
 	}
+
 	m, err := fetchManifest(ctx, u.source, delta.BaseName(pointer.Series, pointer.Base))
 	if err == nil {
 		u.pointer = *pointer
 	}
+
 	return m, err
 }
 
@@ -152,6 +165,7 @@ func (u *upstream) wants(p *delta.Pointer) bool {
 	case p.Base > u.last.Number:
 		return true
 	}
+
 	return p.Base > u.pointer.Base && u.failing() // a later base may name parts that have arrived
 }
 
@@ -172,18 +186,22 @@ func (u *upstream) offer(m *delta.Manifest) error {
 			}
 		}
 	}
+
 	for _, entry := range m.Provinces {
 		o := u.offers[entry.Code]
 		if o == nil {
 			if len(u.offers) == national.MaxProvinces {
 				return fmt.Errorf("reading %s: more than %d provinces", m.Name(), national.MaxProvinces)
 			}
+
 			o = &offer{from: u, province: u.province(entry.Code)}
 			u.offers[entry.Code] = o
 			o.offers = append(o.offers, o)
 		}
+
 		o.add(newStep(entry))
 	}
+
 	return nil
 }
 
@@ -204,26 +222,32 @@ func (u *upstream) note(advanced bool, err error) {
 	if isLive {
 		said = live.lastAnswer()
 	}
+
 	if advanced || (isLive && err == nil) {
 		// an old file in a directory does not show that its source is running
 		u.contact = now
 		u.notFresh = said.notFresh
 	}
+
 	if err != nil {
 		if u.reading.failed(err, time.Now(), now) {
 			u.cfg.Logger.Warn("an upstream cannot be read", "upstream", u.source.String(), "error", err)
 		}
+
 		u.settle()
 		return
 	}
+
 	if u.reading.err != nil {
 		u.cfg.Logger.Info("an upstream can be read again", "upstream", u.source.String())
 	}
+
 	u.reading = (retry{})
 	if !said.date.IsZero() {
 		u.clock = said.date.Round(0)
 		u.clockAt = now
 	}
+
 	u.settle()
 }
 
@@ -232,6 +256,7 @@ func (u *upstream) tryNational(ctx context.Context) {
 	err := u.acceptNational(ctx, u.national)
 	u.mu.Lock()
 	defer u.mu.Unlock()
+
 	if err == nil {
 		u.national = nil
 		u.chain = retry{}
@@ -247,16 +272,19 @@ func (u *upstream) acceptNational(ctx context.Context, n *delta.National) error 
 	if err != nil {
 		return err
 	}
+
 	for i := from; i < len(n.Lists); i++ {
 		if err := u.acceptList(ctx, n.Lists[i]); err != nil {
 			return fmt.Errorf("accepting national list %d: %w", n.First+uint64(i), err)
 		}
 	}
+
 	for _, rival := range n.Rivals { // only now: a registry that is behind would accept a rival as its next list
 		if err := u.acceptList(ctx, rival); err != nil && refusalCode(err) != trust.Equivocation {
 			return fmt.Errorf("accepting the proof of a fork of the national list: %w", err)
 		}
 	}
+
 	return nil
 }
 
@@ -265,6 +293,7 @@ func (u *upstream) acceptList(ctx context.Context, digest trust.Digest) error {
 	if err != nil {
 		return err
 	}
+
 	return u.cfg.Registry.AcceptNational(ctx, [][]byte{raw})
 }
 
@@ -275,6 +304,7 @@ func (u *upstream) firstLacking(n *delta.National) (int, error) {
 		if i := slices.Index(n.Payloads, u.cfg.Pin); i >= 0 {
 			return i, nil
 		}
+
 		return 0, trust.Refuse(
 			trust.NotPinned,
 			"none of the upstream's national lists %d to %d has digest %s: it belongs to another federation, "+
@@ -284,6 +314,7 @@ func (u *upstream) firstLacking(n *delta.National) (int, error) {
 			u.cfg.Pin,
 		)
 	}
+
 	i := int(min(uint64(len(n.Lists)), max(held.Sequence+1, n.First)-n.First))
 	for ; i > 0; i-- {
 		sequence := n.First + uint64(i-1)
@@ -291,10 +322,12 @@ func (u *upstream) firstLacking(n *delta.National) (int, error) {
 		if err != nil {
 			return 0, err
 		}
+
 		// the own chain starts later, or they agree up to here
 		if own.Sequence != sequence || own.Digest == n.Payloads[i-1] {
 			break
 		}
 	}
+
 	return i, nil
 }

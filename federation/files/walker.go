@@ -25,30 +25,36 @@ func (w *Walker) EachPart(
 	if m.Base || w.children == nil {
 		w.children, w.earlier = map[string][]statuslog.Node{}, w.children
 	}
+
 	var documents delta.Digests
 	if m.National != nil {
 		documents = slices.Concat(m.National.Lists, m.National.Rivals)
 	}
+
 	for i := range m.Provinces {
 		documents = append(documents, m.Provinces[i].Documents()...)
 	}
+
 	for _, digest := range documents {
 		name := delta.DocumentName(digest)
 		if err := visit(name, func() ([]byte, error) { return src.Fetch(ctx, name) }); err != nil {
 			return err
 		}
 	}
+
 	for i := range m.Provinces {
 		p := &m.Provinces[i]
 		_, edge, err := p.Open()
 		if err != nil {
 			return err
 		}
+
 		nameOf := func(n statuslog.Node) string { return delta.SubtreeName(p.Code, n) }
 		if err := (&walk{w, src, nameOf, p.From + uint64(len(p.Leaves)), visit}).each(ctx, edge); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -66,12 +72,14 @@ func (w *walk) each(ctx context.Context, nodes []statuslog.Node) error {
 		if end(n) <= w.from {
 			continue
 		}
+
 		name := w.nameOf(n)
 		file := func() ([]byte, error) { return w.src.Fetch(ctx, name) }
 		children, known := w.children[name]
 		if !known {
 			children, known = w.earlier[name]
 		}
+
 		if !known {
 			s, err := fetch(ctx, w.src, name, func(raw []byte) (*delta.Subtree, error) {
 				file = func() ([]byte, error) { return raw, nil }
@@ -80,15 +88,19 @@ func (w *walk) each(ctx context.Context, nodes []statuslog.Node) error {
 			if err != nil {
 				return err
 			}
+
 			children = s.Children(n)
 		}
+
 		w.children[name] = children
 		if err := w.each(ctx, children); err != nil {
 			return err
 		}
+
 		if err := w.visit(name, file); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }

@@ -74,12 +74,15 @@ func (w *Writer) Once(ctx context.Context) error {
 	if err == nil {
 		err = w.syncNames()
 	}
+
 	if err == nil {
 		err = w.sweeper.sweep(ctx, w.needs, 0)
 	}
+
 	if err != nil {
 		return fmt.Errorf("publishing to %s: %w", w.cfg.Dir, err)
 	}
+
 	return nil
 }
 
@@ -94,17 +97,21 @@ func (w *Writer) Run(ctx context.Context) error {
 			swept = now
 			err = errors.Join(err, w.sweeper.sweep(ctx, w.needs, keepFiles))
 		}
+
 		err = errors.Join(err, w.writeDeltas(ctx, time.Now().Add(baseInterval)))
 		if errors.Is(err, ErrNotReady) || ctx.Err() != nil {
 			continue // the publisher says why
 		}
+
 		if err != nil && !failing {
 			w.cfg.Logger.Warn("the directory gets no new files", "directory", w.cfg.Dir, "error", err)
 		} else if err == nil && failing {
 			w.cfg.Logger.Info("the directory gets new files again", "directory", w.cfg.Dir)
 		}
+
 		failing = err != nil
 	}
+
 	return nil
 }
 
@@ -116,10 +123,12 @@ func (w *Writer) syncNames() error {
 	if runtime.GOOS == "windows" {
 		return nil
 	}
+
 	dir, err := os.Open(w.cfg.Dir)
 	if err != nil {
 		return err
 	}
+
 	return cmp.Or(dir.Sync(), dir.Close())
 }
 
@@ -129,25 +138,31 @@ func (w *Writer) writeBase(ctx context.Context, now time.Time) error {
 	if err != nil {
 		return err
 	}
+
 	base := delta.Name{Kind: delta.KindBase, Series: p.Series, Number: p.Base}
 	if base != w.base {
 		if err := os.MkdirAll(w.cfg.Dir, 0o755); err != nil {
 			return err
 		}
+
 		named, err := w.writeManifest(ctx, base.String(), now)
 		if err == nil {
 			err = w.write(delta.PointerName, p.Marshal())
 		}
+
 		if err != nil {
 			return err
 		}
+
 		w.sent[base.String()] = &sending{base.String(), now, now}
 		named[base.String()] = true
 		maps.DeleteFunc(w.sent, func(name string, _ *sending) bool { return !named[name] })
 	}
+
 	if w.next == 0 || base.Series != w.base.Series {
 		w.next = base.Number + 1
 	}
+
 	w.base = base
 	return nil
 }
@@ -156,6 +171,7 @@ func (w *Writer) writeBase(ctx context.Context, now time.Time) error {
 func (w *Writer) writeDeltas(ctx context.Context, deadline time.Time) (err error) {
 	waiting, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
+
 	for w.next != 0 && waiting.Err() == nil {
 		name := delta.DeltaName(w.base.Series, w.next)
 		if _, err = w.cfg.Source.Fetch(waiting, name); err != nil && waiting.Err() != nil {
@@ -163,15 +179,18 @@ func (w *Writer) writeDeltas(ctx context.Context, deadline time.Time) (err error
 		} else if err == nil {
 			_, err = w.writeManifest(ctx, name, time.Now())
 		}
+
 		w.next++
 		if err != nil {
 			w.next = 0
 		}
 	}
+
 	<-waiting.Done()
 	if errors.Is(err, ErrMissing) {
 		return nil // the publisher has moved on, and the next base bridges the gap
 	}
+
 	return err
 }
 
@@ -181,27 +200,32 @@ func (w *Writer) writeManifest(ctx context.Context, name string, now time.Time) 
 	if err != nil {
 		return nil, err
 	}
+
 	named = map[string]bool{}
 	err = w.walker.EachPart(ctx, w.cfg.Source, m, func(part string, fetch func() ([]byte, error)) error {
 		named[part] = true
 		if w.sent[part] != nil {
 			return ctx.Err()
 		}
+
 		if _, err := w.sweeper.dir.read(part, part); err != nil { // otherwise an earlier run wrote it
 			raw, err := fetch()
 			if err == nil {
 				err = w.write(part, raw)
 			}
+
 			if err != nil {
 				return err
 			}
 		}
+
 		w.sent[part] = &sending{part, now, now}
 		return ctx.Err()
 	})
 	if err != nil {
 		return nil, fmt.Errorf("writing the parts of %s: %w", name, err)
 	}
+
 	return named, w.write(name, m.Marshal())
 }
 
@@ -219,18 +243,22 @@ func (w *Writer) writeCopies(ctx context.Context, now time.Time) error {
 		if !due || w.allowance <= 0 || (i < len(young) && w.allowance <= share/2) {
 			continue
 		}
+
 		raw, err := w.cfg.Source.Fetch(ctx, s.name)
 		if errors.Is(err, ErrMissing) {
 			continue // the next base no longer names it
 		} else if err == nil {
 			err = w.write(fmt.Sprintf("%s%d-%s", copyPrefix, now.Unix(), s.name), raw)
 		}
+
 		if err != nil {
 			return err
 		}
+
 		s.last = now
 		w.allowance = w.allowance - int64(len(raw))
 	}
+
 	return nil
 }
 
@@ -240,14 +268,17 @@ func (w *Writer) write(name string, raw []byte) error {
 	if err := os.Remove(temporary); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+
 	// a gate or a web server reads it as another user
 	f, err := os.OpenFile(temporary, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if err != nil {
 		return err
 	}
+
 	_, err = f.Write(raw)
 	if err = cmp.Or(err, f.Sync(), f.Close()); err != nil {
 		return errors.Join(err, os.Remove(temporary))
 	}
+
 	return os.Rename(temporary, filepath.Join(w.cfg.Dir, name))
 }

@@ -18,6 +18,7 @@ func Of(addr netip.Addr) netip.Prefix {
 	if addr.Is6() {
 		bits = bits6
 	}
+
 	p, _ := addr.Prefix(bits) // only fails for bits out of range; drops the zone
 	return p
 }

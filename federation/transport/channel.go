@@ -50,6 +50,7 @@ func (w wrapper) wrap(raw manet.Conn, server bool) manet.Conn {
 	if w.cfg.TLCP == nil {
 		return &bareConn{Conn: raw, log: w.cfg.Logger}
 	}
+
 	c := &channelConn{ConnMultiaddrs: raw, gate: w.gate}
 	secure := w.cfg.TLCP.Secure(raw, server, func(p trust.Province) { c.province = p })
 	c.Conn = secure
@@ -59,13 +60,16 @@ func (w wrapper) wrap(raw manet.Conn, server bool) manet.Conn {
 		if err == nil || errors.Is(err, net.ErrClosed) || (server && errors.Is(err, io.EOF)) {
 			return err
 		}
+
 		if server {
 			w.cfg.Rejected(admission.ReasonTLCP)
 		}
+
 		w.cfg.Logger.Warn("the TLCP handshake with another province failed",
 			"address", raw.RemoteAddr().String(), "error", err, "remedy", remedyMixed)
 		return err
 	})
+
 	return c
 }
 
@@ -80,6 +84,7 @@ func (l wrappingListener) Accept() (manet.Conn, network.ConnManagementScope, err
 	if err != nil {
 		return nil, nil, err
 	}
+
 	admission.CloseOnEviction(scope, raw)
 	return l.wrapper.wrap(raw, true), scope, nil
 }
@@ -102,10 +107,12 @@ func (c *channelConn) Read(b []byte) (int, error) {
 	if err := c.handshake(); err != nil {
 		return 0, err
 	}
+
 	n, err := c.Conn.Read(b)
 	if c.province == "" && !c.gate.Admitted().Open {
 		return 0, errUnverified
 	}
+
 	return n, err
 }
 
@@ -114,6 +121,7 @@ func (c *channelConn) Write(b []byte) (int, error) {
 	if err := c.handshake(); err != nil {
 		return 0, err
 	}
+
 	return c.Conn.Write(b)
 }
 
@@ -129,6 +137,7 @@ func (g channelGate) InterceptSecured(dir network.Direction, id peer.ID, conn ne
 	if !ok || c.handshake() != nil || !g.Gater.InterceptSecured(dir, id, conn) {
 		return false
 	}
+
 	if a := g.Admitted(); a.Open {
 		c.province = "" // no list ties the peer to the certificates
 	} else if !a.Dialed(id).InCluster(id, c.province) {
@@ -137,6 +146,7 @@ func (g channelGate) InterceptSecured(dir network.Direction, id peer.ID, conn ne
 			"peer", id, "certified", string(c.province))
 		return false
 	}
+
 	return true
 }
 
@@ -162,5 +172,6 @@ func (c *bareConn) Read(b []byte) (int, error) {
 				"address", c.RemoteAddr().String(), "remedy", remedyMixed)
 		}
 	}
+
 	return n, err
 }

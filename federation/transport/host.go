@@ -48,6 +48,7 @@ func newHost(cfg Config, g *admission.Gater, r *admission.Resources) (host.Host,
 		out <- prometheus.MustNewConstMetric(wireDesc, prometheus.CounterValue, float64(totals.TotalOut), "sent")
 		out <- prometheus.MustNewConstMetric(wireDesc, prometheus.CounterValue, float64(totals.TotalIn), "received")
 	}))
+
 	rcmgr.MustRegisterWith(cfg.Registerer)
 	bus := eventbus.NewBus(
 		eventbus.WithMetricsTracer(eventbus.NewMetricsTracer(eventbus.WithRegisterer(cfg.Registerer))),
@@ -56,13 +57,16 @@ func newHost(cfg Config, g *admission.Gater, r *admission.Resources) (host.Host,
 	if err != nil {
 		return nil, err
 	}
+
 	transport, err := newTCP(cfg, g, r)
 	if err == nil {
 		err = s.AddTransport(transport)
 	}
+
 	if err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
+
 	h, err := basichost.NewHost(s, &basichost.HostOpts{
 		EventBus: bus,
 		// The gate and the resource manager bound the connections. Idle ones must stay open for the next push.
@@ -74,10 +78,12 @@ func newHost(cfg Config, g *admission.Gater, r *admission.Resources) (host.Host,
 	if err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
+
 	h.Start()
 	if err := listen(s, cfg.Listen); err != nil {
 		return nil, errors.Join(fmt.Errorf("listening on %s (federation.listen): %w", cfg.Listen, err), h.Close())
 	}
+
 	return h, nil
 }
 
@@ -86,13 +92,16 @@ func listen(s *swarm.Swarm, hostPort string) error {
 	if err != nil {
 		return err
 	}
+
 	if resolved.IP == nil {
 		resolved.IP = net.IPv4zero
 	}
+
 	addr, err := manet.FromNetAddr(resolved)
 	if err != nil {
 		return err
 	}
+
 	return s.AddListenAddr(addr) // unlike Listen, it neither logs nor wraps the error
 }
 
@@ -107,14 +116,17 @@ func newSwarm(
 	if err != nil {
 		return nil, err
 	}
+
 	peers, err := pstoremem.NewPeerstore()
 	if err != nil {
 		return nil, err
 	}
+
 	err = errors.Join(peers.AddPrivKey(id, cfg.Identity), peers.AddPubKey(id, cfg.Identity.GetPublic()))
 	if err != nil {
 		return nil, err
 	}
+
 	return swarm.NewSwarm(id, peers, bus,
 		swarm.WithConnectionGater(g),
 		swarm.WithResourceManager(r),
@@ -134,17 +146,21 @@ func newTCP(cfg Config, g *admission.Gater, r *admission.Resources) (libtranspor
 	if err != nil {
 		return nil, err
 	}
+
 	var gate connmgr.ConnectionGater = g
 	if cfg.TLCP != nil {
 		gate = channelGate{g, cfg}
 	}
+
 	u, err := upgrader.New([]sec.SecureTransport{secure}, muxers, nil, r, gate)
 	if err != nil {
 		return nil, err
 	}
+
 	if cfg.Network != nil {
 		return &overNetwork{cfg.Network, wrapper{u, cfg, g}, r}, nil
 	}
+
 	// With port reuse, a second process could listen on the same port and take half of the connections, unnoticed.
 	return tcp.NewTCPTransport(wrapper{u, cfg, g}, r, nil, tcp.DisableReuseport())
 }

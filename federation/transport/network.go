@@ -34,19 +34,23 @@ func (t *overNetwork) Dial(ctx context.Context, to multiaddr.Multiaddr, id peer.
 	if err != nil {
 		return nil, err
 	}
+
 	raw, err := t.network.Dial(ctx, address)
 	if err != nil {
 		return nil, err
 	}
+
 	conn, err := manet.WrapNetConn(raw)
 	var scope network.ConnManagementScope
 	if err == nil {
 		scope, err = t.resources.OpenConnection(network.DirOutbound, true, to)
 	}
+
 	if err != nil {
 		_ = raw.Close()
 		return nil, err
 	}
+
 	return t.upgrader.Upgrade(ctx, t, conn, network.DirOutbound, id, scope)
 }
 
@@ -55,14 +59,17 @@ func (t *overNetwork) Listen(at multiaddr.Multiaddr) (libtransport.Listener, err
 	if err != nil {
 		return nil, err
 	}
+
 	raw, err := t.network.Listen(address)
 	if err != nil {
 		return nil, err
 	}
+
 	l, err := manet.WrapNetListener(raw)
 	if err != nil {
 		_ = raw.Close()
 		return nil, err
 	}
+
 	return t.upgrader.UpgradeGatedMaListener(t, t.upgrader.GateMaListener(l)), nil
 }

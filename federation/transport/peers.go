@@ -46,6 +46,7 @@ func (t *Transport) State(id peer.ID) PeerState {
 func (t *Transport) Update(id peer.ID, change func(*PeerState)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	p := t.peers[id]
 	change(&p)
 	t.peers[id] = p
@@ -56,6 +57,7 @@ func (t *Transport) record(id peer.ID, err error) {
 	if t.Admitted().Peers[id] == nil {
 		return
 	}
+
 	t.Update(id, func(p *PeerState) {
 		if err == nil {
 			p.LastOK = time.Now()
@@ -90,6 +92,7 @@ func (t *Transport) PeersOf(code trust.Province) []peer.ID {
 			responded[id] = p.LastOK
 		}
 	}
+
 	slices.SortStableFunc(ids, func(x, y peer.ID) int { return responded[y].Compare(responded[x]) })
 	return ids
 }
@@ -102,6 +105,7 @@ func (t *Transport) InTurn(code trust.Province, turn uint32) []peer.ID {
 		p := t.State(id)
 		return p.LastFailure.After(p.LastOK) && time.Since(p.LastFailure) < Probation
 	})
+
 	return append(good, failed...)
 }
 
@@ -129,6 +133,7 @@ func (t *Transport) Holders(code trust.Province) []peer.ID {
 	for _, other := range t.Admitted().Targets {
 		ids = append(ids, t.ConnectedOf(other)...)
 	}
+
 	return t.limitSources(ids)
 }
 
@@ -139,6 +144,7 @@ func (t *Transport) limitSources(ids []peer.ID) (first []peer.ID) {
 			first = append(first, id)
 		}
 	}
+
 	return first
 }
 
@@ -150,5 +156,6 @@ func splitPeers(ids []peer.ID, match func(peer.ID) bool) (yes, no []peer.ID) {
 			no = append(no, id)
 		}
 	}
+
 	return yes, no
 }

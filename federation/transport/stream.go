@@ -52,10 +52,12 @@ func Handle[Q any, P interface {
 		if err := wire.Read(s, from.Scope, request); err != nil {
 			return err
 		}
+
 		response, err := respond(ctx, from, request)
 		if err != nil {
 			return err
 		}
+
 		return wire.Write(s, response)
 	})
 }
@@ -70,6 +72,7 @@ func (t *Transport) Serve(p wire.Protocol, handle Handler) {
 			_ = s.Reset()
 			return
 		}
+
 		defer t.running.Done()
 		if reason := t.serve(p, s, handle); reason != "" {
 			t.rejected(reason)
@@ -91,21 +94,27 @@ func (t *Transport) serve(p wire.Protocol, s network.Stream, handle Handler) (re
 	} else if !a.Open || p.ID != wire.OfferProtocol.ID {
 		return admission.ReasonNotAdmitted
 	}
+
 	budgets := &t.budgets
 	if p.ID == wire.QueryProtocol.ID {
 		budgets = &t.queries
 	}
+
 	if !budgets.Begin(payer, from.Account, time.Now()) {
 		return admission.ReasonOverBudget
 	}
+
 	leave, ok := t.streams.Enter(p, id, from.Account)
 	if !ok {
 		return admission.ReasonBusy
 	}
+
 	defer leave()
+
 	ctx, cancel := context.WithTimeout(t.ctx, p.Timeout)
 	defer cancel()
 	defer resetWhenDone(ctx, s)()
+
 	counted := &metered{Stream: s}
 	err := handle(ctx, from, counted)
 	budgets.Charge(payer, from.Account, counted.bytes, time.Now())
@@ -115,6 +124,7 @@ func (t *Transport) serve(p wire.Protocol, s network.Stream, handle Handler) (re
 			"protocol", p.ID, "peer", id, "province", home, "reason", reason, "error", err)
 		return reason
 	}
+
 	_ = s.Close()
 	t.record(id, nil)
 	return ""
@@ -125,14 +135,17 @@ func reasonFor(ctx context.Context, err error) string {
 		if refusal.Code == trust.TooLarge {
 			return admission.ReasonOversize
 		}
+
 		return admission.ReasonMalformed
 	}
+
 	switch {
 	case errors.Is(err, wire.ErrBusy):
 		return admission.ReasonBusy
 	case errors.Is(ctx.Err(), context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
 		return admission.ReasonSlow
 	}
+
 	return admission.ReasonBroken
 }
 
@@ -149,27 +162,34 @@ func (t *Transport) WithStream(ctx context.Context, id peer.ID, p wire.Protocol,
 	if !t.begin() {
 		return ErrClosed
 	}
+
 	defer t.running.Done()
+
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
 	defer context.AfterFunc(t.ctx, cancel)()
+
 	a := t.Admitted()
 	if p.ID == wire.OfferProtocol.ID {
 		a = a.Dialed(id)
 		defer t.disconnectUnlessAdmitted(id)
 	}
+
 	home, admitted := a.Home(id)
 	if !admitted {
 		return fmt.Errorf("calling %s: peer is not admitted", id)
 	}
+
 	err := t.runStream(ctx, id, p, fn)
 	if errors.Is(err, ErrNoHandshake) && t.Admitted().Peers[id] != nil {
 		t.log.Warn("a province cannot be reached", "province", home, "why", ErrNoHandshake.Error())
 	}
+
 	t.record(id, err)
 	if err != nil {
 		return fmt.Errorf("calling %s for %s: %w", id, p.ID, err)
 	}
+
 	return nil
 }
 
@@ -178,6 +198,7 @@ func (t *Transport) runStream(ctx context.Context, id peer.ID, p wire.Protocol, 
 	if net, ok := t.host.Network().(*swarm.Swarm); ok && !t.Connected(id) {
 		net.Backoff().Clear(id)
 	}
+
 	// The extra second lets the dial fail first, with a more specific error.
 	s, err := t.host.NewStream(network.WithDialPeerTimeout(ctx, DialTimeout+time.Second), id, p.ID)
 	if err != nil {
@@ -188,16 +209,20 @@ func (t *Transport) runStream(ctx context.Context, id peer.ID, p wire.Protocol, 
 			served, _ := t.host.Peerstore().GetProtocols(id)
 			err = cmp.Or(p.CheckServed(served), err)
 		}
+
 		return fmt.Errorf("%w: %w", ErrNoStream, err)
 	}
 	defer resetWhenDone(ctx, s)()
+
 	if err := fn(s); err != nil {
 		_ = s.Reset()
 		if ctx.Err() != nil {
 			err = fmt.Errorf("%w: %w", ctx.Err(), err)
 		}
+
 		return err
 	}
+
 	_ = s.Close()
 	return nil
 }
@@ -209,9 +234,11 @@ func (t *Transport) Request(ctx context.Context, id peer.ID, p wire.Protocol, re
 		if err := wire.Write(s, request); err != nil {
 			return err
 		}
+
 		if err := s.CloseWrite(); err != nil {
 			return err
 		}
+
 		return wire.Read(r, s.Scope(), response)
 	})
 }
@@ -221,6 +248,7 @@ func ResponseReader(s network.Stream, p wire.Protocol) io.Reader {
 	if p.FirstByte == 0 {
 		return s
 	}
+
 	return timedReader{s, time.AfterFunc(p.FirstByte, func() { _ = s.Reset() })}
 }
 

@@ -84,10 +84,12 @@ func Open(cfg Config) (t *Transport, err error) {
 		if t.resources, err = admission.NewResources(cfg.LimitLoopback, cfg.Via, cfg.Rejected); err != nil {
 			return nil, err
 		}
+
 		if t.host, err = newHost(cfg, t.gate, t.resources); err != nil {
 			return nil, errors.Join(err, t.resources.Close())
 		}
 	}
+
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	return t, nil
 }
@@ -112,9 +114,11 @@ func (t *Transport) Close() error {
 func (t *Transport) begin() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if t.ctx.Err() != nil {
 		return false
 	}
+
 	t.running.Add(1)
 	return true
 }
@@ -124,10 +128,12 @@ func (t *Transport) Go(fn func()) bool {
 	if !t.begin() {
 		return false
 	}
+
 	go func() {
 		defer t.running.Done()
 		fn()
 	}()
+
 	return true
 }
 
@@ -147,16 +153,19 @@ func (t *Transport) Admit(a *admission.Set) {
 			}
 		}
 	}
+
 	for _, set := range []*admission.Set{a, a.Excluded()} {
 		for id, p := range set.Peers {
 			store.AddAddrs(id, p.Addrs, peerstore.PermanentAddrTTL)
 		}
 	}
+
 	if t.resources != nil {
 		if err := t.resources.Resize(a); err != nil {
 			t.log.Error("cannot adjust the network limits to the lists", "error", err)
 		}
 	}
+
 	t.budgets.Prune(a)
 	t.queries.Prune(a)
 	for id := range before.Peers {
@@ -165,9 +174,11 @@ func (t *Transport) Admit(a *admission.Set) {
 			t.disconnectUnlessAdmitted(id)
 		}
 	}
+
 	t.Sweep()
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	maps.DeleteFunc(t.peers, func(id peer.ID, _ PeerState) bool { return a.Peers[id] == nil })
 }
 

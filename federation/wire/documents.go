@@ -70,6 +70,7 @@ func (m *LogRequest) check() error {
 	if err := checkIntegers(m.Size, m.Index); err != nil {
 		return err
 	}
+
 	if m.Level > MaxLevel || m.Index >= m.Size>>m.Level {
 		return trust.Refuse(
 			trust.Malformed,
@@ -77,6 +78,7 @@ func (m *LogRequest) check() error {
 			m.Index, m.Level, m.Size, MaxLevel,
 		)
 	}
+
 	return checkProvince(m.Province)
 }
 
@@ -99,14 +101,18 @@ func (m *LogResponse) check() error {
 			return trust.Refuse(trust.Malformed, "response without leaves has level %d and a path of %d hashes",
 				m.Level, len(m.Path))
 		}
+
 		return nil
 	}
+
 	if m.Level > MaxLevel || len(m.Leaves) != 1<<m.Level {
 		return trust.Refuse(trust.Malformed, "%d leaves in a subtree of level %d", len(m.Leaves), m.Level)
 	}
+
 	if len(m.Path) > maxPath {
 		return trust.Refuse(trust.Malformed, "path of %d hashes, want at most %d", len(m.Path), maxPath)
 	}
+
 	return checkItems("leaf", m.Leaves, maxLeaf)
 }
 
@@ -149,6 +155,7 @@ func (m *SubjectKeyRequest) check() error {
 	if m.Digest.IsZero() {
 		return trust.Refuse(trust.Malformed, "digest of a subject key is all zero")
 	}
+
 	return checkProvince(m.Province)
 }
 
@@ -164,5 +171,6 @@ func (m *SubjectKeyResponse) check() error {
 	if n := len(m.Key); n != 0 && n != statuslog.SubjectKeySize {
 		return trust.Refuse(trust.Malformed, "subject key of %d bytes, want %d", n, statuslog.SubjectKeySize)
 	}
+
 	return nil
 }

@@ -44,6 +44,7 @@ func mustMode[M any](mode M, err error) M {
 	if err != nil {
 		panic(err) // the options are constant
 	}
+
 	return mode
 }
 
@@ -66,13 +67,16 @@ func encode(m Message) ([]byte, error) {
 	if err := m.check(); err != nil {
 		return nil, fmt.Errorf("writing a message: %w", err)
 	}
+
 	body, err := encoding.Marshal(m)
 	if err != nil {
 		return nil, fmt.Errorf("writing a message: %w", err)
 	}
+
 	if len(body) > m.limit() {
 		return nil, trust.Refuse(trust.TooLarge, "message of %d bytes, want at most %d", len(body), m.limit())
 	}
+
 	return body, nil
 }
 
@@ -81,22 +85,28 @@ func decode(body []byte, m Message) error {
 	if len(body) > m.limit() {
 		return trust.Refuse(trust.TooLarge, "message of %d bytes, want at most %d", len(body), m.limit())
 	}
+
 	if err := decoding.Unmarshal(body, m); err != nil {
 		return trust.Refuse(trust.Malformed, "reading a message: %.200s", err)
 	}
+
 	if err := m.check(); err != nil {
 		return err
 	}
+
 	again := scratch.Get().(*bytes.Buffer)
 	defer scratch.Put(again)
+
 	again.Reset()
 	again.Grow(len(body))
 	if err := encoding.MarshalToBuffer(m, again); err != nil {
 		return trust.Refuse(trust.Malformed, "reading a message: %.200s", err)
 	}
+
 	if !bytes.Equal(again.Bytes(), body) {
 		return trust.Refuse(trust.Malformed, "message is not in deterministic encoding")
 	}
+
 	return nil
 }
 
@@ -117,12 +127,14 @@ func Write(w io.Writer, m Message) error {
 	if err != nil {
 		return err
 	}
+
 	prefix := binary.BigEndian.AppendUint32(nil, uint32(len(body)))
 	if len(body) <= smallFrame {
 		body = append(prefix, body...)
 	} else if _, err := w.Write(prefix); err != nil {
 		return err
 	}
+
 	_, err = w.Write(body)
 	return err
 }
@@ -134,20 +146,25 @@ func Read(r io.Reader, scope Scope, m Message) error {
 	if _, err := io.ReadFull(r, prefix[:]); err != nil {
 		return fmt.Errorf("reading a frame's length: %w", err)
 	}
+
 	size := int64(binary.BigEndian.Uint32(prefix[:]))
 	if size == 0 || size > int64(m.limit()) {
 		return trust.Refuse(trust.TooLarge, "frame of %d bytes, want 1 to %d", size, m.limit())
 	}
+
 	if err := Reserve(scope, frameCopies*int(size)); err != nil {
 		return err
 	}
+
 	body, err := readGrowing(r, int(size))
 	if err != nil {
 		if errors.Is(err, io.EOF) {
 			err = io.ErrUnexpectedEOF
 		}
+
 		return fmt.Errorf("reading a frame of %d bytes: %w", size, err)
 	}
+
 	return decode(body, m)
 }
 
@@ -159,6 +176,7 @@ func readGrowing(r io.Reader, size int) (body []byte, err error) {
 			return nil, err
 		}
 	}
+
 	body = make([]byte, size)
 	_, err = io.ReadFull(r, body[copy(body, start):])
 	return body, err
@@ -172,5 +190,6 @@ func Reserve(scope Scope, size int) error {
 	if err := scope.ReserveMemory(size, memoryPriority); err != nil {
 		return fmt.Errorf("reserving %d bytes for a frame: %w", size, errors.Join(ErrBusy, err))
 	}
+
 	return nil
 }

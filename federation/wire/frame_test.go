@@ -81,14 +81,17 @@ func TestMessagesRoundTrip(t *testing.T) {
 			t.Errorf("writeFrame(%T) = %v", s.m, err)
 			continue
 		}
+
 		if got := hex.EncodeToString(wire.Bytes()[prefixSize:]); got != s.want {
 			t.Errorf("bytes of %T = %s, want %s", s.m, got, s.want)
 		}
+
 		back := reflect.New(reflect.TypeOf(s.m).Elem()).Interface().(Message)
 		if err := Read(&wire, noScope{}, back); err != nil {
 			t.Errorf("readFrame(%T) = %v", s.m, err)
 			continue
 		}
+
 		again, err := encode(back)
 		if err != nil || hex.EncodeToString(again) != s.want {
 			t.Errorf("bytes of %T read and written = %x, %v; want %s", s.m, again, err, s.want)
@@ -102,11 +105,13 @@ func TestPageHasTheBytes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	page := strings.NewReplacer(" ", "", "\n", "").Replace(string(raw))
 	for _, s := range samples {
 		if !strings.Contains(page, s.want) {
 			t.Errorf("docs/formats/federation.md lacks the bytes of %T: %s", s.m, s.want)
 		}
+
 		if limit := grouped(s.m.limit()); !strings.Contains(string(raw), "at most "+limit+" bytes") {
 			t.Errorf("docs/formats/federation.md lacks the limit of %T: %s bytes", s.m, limit)
 		}
@@ -118,6 +123,7 @@ func grouped(n int) string {
 	if n < 1000 {
 		return strconv.Itoa(n)
 	}
+
 	return fmt.Sprintf("%s,%03d", grouped(n/1000), n%1000)
 }
 
@@ -139,9 +145,11 @@ func TestMessagesHaveOneEncoding(t *testing.T) {
 				t.Errorf("decode(%T cut to %d bytes) = nil, want an error", s.m, i)
 			}
 		}
+
 		if err := decode(append(body[:len(body):len(body)], 0), fresh()); err == nil {
 			t.Errorf("decode(%T and a byte) = nil, want an error", s.m)
 		}
+
 		for i := range body {
 			for bit := range 8 {
 				changed := bytes.Clone(body)
@@ -150,6 +158,7 @@ func TestMessagesHaveOneEncoding(t *testing.T) {
 				if decode(changed, m) != nil {
 					continue
 				}
+
 				if again, err := encode(m); err != nil || !bytes.Equal(again, changed) {
 					t.Errorf("decode(%x) as %T is taken and written as %x, %v", changed, m, again, err)
 				}
@@ -235,6 +244,7 @@ func TestMessagesAreChecked(t *testing.T) {
 		if _, refused := trust.AsRefusal(err); !refused {
 			t.Errorf("check of %s = %v, want a refusal", name, err)
 		}
+
 		if body, err := encoding.Marshal(m); err == nil {
 			fresh := reflect.New(reflect.TypeOf(m).Elem()).Interface().(Message)
 			if decode(body, fresh) == nil {
@@ -255,6 +265,7 @@ func TestLongUsesFit(t *testing.T) {
 		u.Case = strings.Repeat("x", MaxUseText)
 		u.Purpose = strings.Repeat("x", maxPurpose)
 	})
+
 	if _, err := encode(&UseRequest{Uses: slices.Repeat([]Use{long}, MaxUses)}); err != nil {
 		t.Errorf("encode of %d records of the largest size = %v", MaxUses, err)
 	}
@@ -267,6 +278,7 @@ func TestFrameSizeIsCheckedFirst(t *testing.T) {
 	if refusal, ok := trust.AsRefusal(err); !ok || refusal.Code != trust.TooLarge || r.n != prefixSize {
 		t.Errorf("readFrame of 2 GiB = %v after %d bytes, want too-large after %d", err, r.n, prefixSize)
 	}
+
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	err = Read(bytes.NewReader([]byte{0, 0xf0, 0, 0, 1}), noScope{}, new(ListResponse))
@@ -278,6 +290,7 @@ func TestFrameSizeIsCheckedFirst(t *testing.T) {
 			got,
 		)
 	}
+
 	err = Read(bytes.NewReader([]byte{0, 0, 0, 2, 0x81, 3}), fullScope{}, new(NationalRequest))
 	if !errors.Is(err, ErrBusy) {
 		t.Errorf("readFrame without memory left = %v, want ErrBusy", err)
@@ -300,12 +313,14 @@ func FuzzMessages(f *testing.F) {
 	for i, s := range samples {
 		f.Add(byte(i), must(encode(s.m)))
 	}
+
 	f.Add(byte(0), bytes.Repeat([]byte{0x81}, 1000))
 	f.Fuzz(func(t *testing.T, kind byte, body []byte) {
 		m := reflect.New(reflect.TypeOf(samples[int(kind)%len(samples)].m).Elem()).Interface().(Message)
 		if decode(body, m) != nil {
 			return
 		}
+
 		if again, err := encode(m); err != nil || !bytes.Equal(again, body) {
 			t.Errorf("decode(%x) as %T is taken and written as %x, %v", body, m, again, err)
 		}
@@ -318,6 +333,7 @@ func FuzzReadFrame(f *testing.F) {
 		_ = Write(&wire, s.m)
 		f.Add(wire.Bytes())
 	}
+
 	f.Fuzz(func(t *testing.T, wire []byte) {
 		for _, s := range samples {
 			m := reflect.New(reflect.TypeOf(s.m).Elem()).Interface().(Message)
@@ -391,6 +407,7 @@ func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
 	}
+
 	return v
 }
 
@@ -399,5 +416,6 @@ func make2(n int, item []byte) [][]byte {
 	for i := range items {
 		items[i] = item
 	}
+
 	return items
 }

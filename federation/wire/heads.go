@@ -37,16 +37,20 @@ func (m *Push) check() error {
 	if len(m.Head) == 0 || len(m.Head) > head.MaxBytes {
 		return trust.Refuse(trust.TooLarge, "pushed head of %d bytes, want 1 to %d", len(m.Head), head.MaxBytes)
 	}
+
 	extras := len(m.List)
 	for _, leaf := range m.Leaves {
 		if len(leaf) == 0 {
 			return trust.Refuse(trust.Malformed, "pushed leaf is empty")
 		}
+
 		extras += len(leaf)
 	}
+
 	if extras > MaxAttached {
 		return trust.Refuse(trust.TooLarge, "pushed list and leaves of %d bytes, want at most %d", extras, MaxAttached)
 	}
+
 	return checkIntegers(m.From)
 }
 
@@ -64,6 +68,7 @@ func (m *PushResponse) check() error {
 	if m.Outcome < Accepted || m.Outcome > Retry {
 		return trust.Refuse(trust.Malformed, "push outcome %d, want 1 to 4", m.Outcome)
 	}
+
 	return checkReason(m.Code, m.Detail)
 }
 
@@ -97,21 +102,26 @@ func (m *Summary) check() error {
 	if len(m.Rivals) > MaxRivals {
 		return trust.Refuse(trust.TooLarge, "summary of %d forks, want at most %d", len(m.Rivals), MaxRivals)
 	}
+
 	if len(m.Provinces) > MaxProvinces {
 		return trust.Refuse(trust.TooLarge, "summary of %d provinces, want at most %d", len(m.Provinces), MaxProvinces)
 	}
+
 	for i, p := range m.Provinces {
 		if !p.Province.Valid() {
 			return trust.Refuse(trust.Malformed, "summary names %.20q, which is not a province code",
 				string(p.Province))
 		}
+
 		if i > 0 && m.Provinces[i-1].Province >= p.Province {
 			return trust.Refuse(trust.Malformed, "summary is not in ascending order of province")
 		}
+
 		if err := checkIntegers(p.Epoch, p.Sequence, p.Size); err != nil {
 			return err
 		}
 	}
+
 	return checkIntegers(m.NationalSequence, m.Reads)
 }
 
@@ -135,6 +145,7 @@ func (m *ExchangeResponse) check() error {
 	if err := m.Summary.check(); err != nil {
 		return err
 	}
+
 	return cmp.Or(checkHeads(m.Heads), checkIntegers(m.Time))
 }
 
@@ -155,11 +166,13 @@ func checkReason(code, detail string) error {
 		return trust.Refuse(trust.TooLarge, "reason of %d and %d bytes, want at most %d and %d",
 			len(code), len(detail), maxCode, MaxDetail)
 	}
+
 	for _, c := range []byte(code) {
 		if c != '-' && (c < 'a' || c > 'z') {
 			return trust.Refuse(trust.Malformed, "code %.40q, want lowercase letters and hyphens", code)
 		}
 	}
+
 	return nil
 }
 
@@ -167,5 +180,6 @@ func checkHeads(heads [][]byte) error {
 	if len(heads) > MaxProvinces {
 		return trust.Refuse(trust.TooLarge, "%d heads, want at most %d", len(heads), MaxProvinces)
 	}
+
 	return checkItems("head", heads, head.MaxBytes)
 }

@@ -31,6 +31,7 @@ func checkIntegers(numbers ...uint64) error {
 	if largest := slices.Max(numbers); largest > maxInteger {
 		return trust.Refuse(trust.Malformed, "number %d, want at most 2^53 − 1", largest)
 	}
+
 	return nil
 }
 
@@ -38,6 +39,7 @@ func checkProvince(p trust.Province) error {
 	if !p.Valid() {
 		return trust.Refuse(trust.Malformed, "%.20q is not a province code", string(p))
 	}
+
 	return nil
 }
 
@@ -47,6 +49,7 @@ func checkItems(what string, items [][]byte, max int) error {
 			return trust.Refuse(trust.TooLarge, "%s of %d bytes, want 1 to %d", what, len(item), max)
 		}
 	}
+
 	return nil
 }
 
@@ -63,5 +66,6 @@ func Fit(items [][]byte, max int) [][]byte {
 			return items[:i]
 		}
 	}
+
 	return items
 }

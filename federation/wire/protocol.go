@@ -35,15 +35,18 @@ func (p Protocol) CheckServed(served []protocol.ID) error {
 		if id == p.ID {
 			return nil
 		}
+
 		if number, ok := strings.CutPrefix(string(id), name); ok {
 			if version, err := strconv.Atoi(number); err == nil {
 				newest = max(newest, version)
 			}
 		}
 	}
+
 	if newest == own {
 		return nil
 	}
+
 	return fmt.Errorf(
 		"the peer serves only version %d of this protocol, and this node version %d; install a newer release",
 		newest, own,

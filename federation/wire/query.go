@@ -31,8 +31,10 @@ func (m *QueryResponse) check() error {
 	if m.Refusal == "" {
 		return checkItems("answer", [][]byte{m.Answer}, query.MaxAnswerBytes)
 	}
+
 	if len(m.Answer) > 0 || !characters.Only(string(m.Refusal), characters.Lower+"-", maxCode) {
 		return trust.Refuse(trust.Malformed, "want either an answer or the code of a refusal")
 	}
+
 	return nil
 }

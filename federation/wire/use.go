@@ -80,9 +80,11 @@ func (u *Use) Check() error {
 	if u.Time <= 0 || u.Time > maxInteger {
 		return trust.Refuse(trust.Malformed, "record of use at time %d", u.Time)
 	}
+
 	if u.Result < UseValid || u.Result > UseIndeterminate {
 		return trust.Refuse(trust.Malformed, "result %d of a record of use, want 1 to 3", u.Result)
 	}
+
 	if u.Authority == "" || len(u.Authority) > maxAuthority || len(u.Requester) > maxAuthority || u.Subject.IsZero() {
 		return trust.Refuse(
 			trust.Malformed,
@@ -90,21 +92,26 @@ func (u *Use) Check() error {
 			maxAuthority,
 		)
 	}
+
 	if len(u.Reasons) > MaxUseReasons {
 		return trust.Refuse(trust.TooLarge, "record of use with %d reasons, want at most %d",
 			len(u.Reasons), MaxUseReasons)
 	}
+
 	if len(u.Matter) > MaxUseText || len(u.Case) > MaxUseText {
 		return trust.Refuse(trust.TooLarge, "record of use with a matter or case of over %d bytes", MaxUseText)
 	}
+
 	if len(u.Purpose) > maxPurpose {
 		return trust.Refuse(trust.TooLarge, "record of use with a purpose of over %d bytes", maxPurpose)
 	}
+
 	for _, code := range u.Reasons {
 		if err := checkUseReason(code); err != nil {
 			return err
 		}
 	}
+
 	return cmp.Or(checkProvince(u.Verifier), checkProvince(u.Home))
 }
 
@@ -113,6 +120,7 @@ func checkUseReason(code string) error {
 	for _, c := range []byte(code) {
 		ok = ok && (c == '-' || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9'))
 	}
+
 	if !ok {
 		return trust.Refuse(
 			trust.Malformed,
@@ -120,6 +128,7 @@ func checkUseReason(code string) error {
 			maxCode,
 		)
 	}
+
 	return nil
 }
 
@@ -128,11 +137,13 @@ func CheckUses(uses []Use) error {
 	if len(uses) > MaxUses {
 		return trust.Refuse(trust.TooLarge, "%d records of use, want at most %d", len(uses), MaxUses)
 	}
+
 	for i := range uses {
 		if err := uses[i].Check(); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -152,13 +163,16 @@ func (q *UseQuery) Check() error {
 	if n := len(q.Subjects); n == 0 || n > maxSubjects {
 		return trust.Refuse(trust.Malformed, "query for %d subjects, want 1 to %d", n, maxSubjects)
 	}
+
 	if q.Limit == 0 || q.Limit > MaxUses {
 		return trust.Refuse(trust.Malformed, "query for %d records of use, want 1 to %d", q.Limit, MaxUses)
 	}
+
 	if q.From < 0 || q.From > maxInteger || len(q.Authority) > maxAuthority {
 		return trust.Refuse(trust.Malformed, "query for records of use from time %d, with an authority of %d bytes",
 			q.From, len(q.Authority))
 	}
+
 	return checkProvince(q.Home)
 }
 
@@ -174,6 +188,7 @@ func (m *UseRequest) check() error {
 	if len(m.Uses) == 0 {
 		return trust.Refuse(trust.Malformed, "no records of use")
 	}
+
 	return CheckUses(m.Uses)
 }
 
@@ -189,5 +204,6 @@ func (m *UseResponse) check() error {
 	if m.Kept > MaxUses {
 		return trust.Refuse(trust.Malformed, "%d records kept, want at most %d", m.Kept, MaxUses)
 	}
+
 	return nil
 }

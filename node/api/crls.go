@@ -36,6 +36,7 @@ func (p *CRLPartition) Gap() (symptom, remedy phrase.Text, ok bool) {
 	onlyDeltas := !slices.ContainsFunc(p.Addresses, func(a CRLAddress) bool {
 		return !a.Delta || a.Complete || a.Error != ""
 	})
+
 	switch {
 	case onlyDeltas && p.Health.NeedsAttention():
 		return phrase.New("the addresses of anchor %s serve only delta CRLs", p.Anchors[0]),
@@ -56,6 +57,7 @@ func (p *CRLPartition) Gap() (symptom, remedy phrase.Text, ok bool) {
 			"Ask the CA for the address of its current delta CRL, and add it with `hutong province anchor change --add-crl`.",
 		)
 	}
+
 	return phrase.New(
 		"a delta CRL or a further distribution point of anchor %s is not read, so revocations since %s may be missing",
 		p.Anchors[0], p.ThisUpdate,

@@ -25,6 +25,7 @@ func ExampleEvents() {
 	if err != nil {
 		log.Fatal(err)
 	}
+
 	fmt.Println(string(body))
 	// Output: {"authority":"11310000002420084Y","events":[{"handle":"000102030405060708090a0b0c0d0e0f","status":"revoked"}]}
 }
@@ -52,6 +53,7 @@ func ExampleSigner_Sign() {
 	if err := signer.Sign(r, nil, challenge, now); err != nil {
 		log.Fatal(err)
 	}
+
 	covered, _, _ := strings.Cut(r.Header.Get(api.InputHeader), ";")
 	fmt.Println(covered)
 	// Output: hutong=("@method" "@path" "@query" "content-digest")

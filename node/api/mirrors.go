@@ -97,5 +97,6 @@ func (m AdmittedMirror) Problem() string {
 	case m.RecordsLost > 0:
 		return fmt.Sprintf("mirror %s has lost %d records of use since it started", m.Name, m.RecordsLost)
 	}
+
 	return ""
 }

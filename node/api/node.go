@@ -186,6 +186,7 @@ func (m MissingNode) String() string {
 	if !m.Since.IsZero() {
 		text += " since " + m.Since.String()
 	}
+
 	return text
 }
 

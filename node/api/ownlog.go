@@ -33,6 +33,7 @@ func (b *OwnBatch) Entries() ([]statuslog.Entry, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	all := batch.Entries(b.Position, b.Recorded)
 	kept := all[:0]
 	for _, e := range all {
@@ -40,6 +41,7 @@ func (b *OwnBatch) Entries() ([]statuslog.Entry, error) {
 			kept = append(kept, e)
 		}
 	}
+
 	return kept, nil
 }
 
@@ -71,8 +73,10 @@ func EventOf(e *statuslog.Event) Event {
 	if !e.Effective.IsZero() {
 		out.Effective = &e.Effective
 	}
+
 	if e.Corrects != nil {
 		out.Corrects = &Position{Position: e.Corrects.Position, Index: e.Corrects.Index}
 	}
+
 	return out
 }

@@ -71,6 +71,7 @@ func (s *SettingsState) Differing() (all []string) {
 			)
 		}
 	}
+
 	return all
 }
 
@@ -81,6 +82,7 @@ func (s *SettingsState) Waiting(node string) (all []string) {
 			all = append(all, fmt.Sprintf("%s needs a restart to apply %s", p.Name, strings.Join(p.Has.Restart, ", ")))
 		}
 	}
+
 	return all
 }
 

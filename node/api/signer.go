@@ -59,11 +59,13 @@ func (s *Signer) Sign(r *http.Request, body []byte, challenge string, now time.T
 	if !challengeSyntax.MatchString(challenge) || !inputSyntax.MatchString(input) {
 		return fmt.Errorf("signing a request: the challenge %.40q or the province is malformed", challenge)
 	}
+
 	r.Header.Set(InputHeader, input)
 	value, err := s.Key.SignRaw(SignatureBase(r))
 	if err != nil {
 		return fmt.Errorf("signing a request: %w", err)
 	}
+
 	r.Header.Set(SignatureHeader, label+byteSequence(value))
 	return nil
 }
@@ -87,6 +89,7 @@ func components(r *http.Request) [][2]string {
 			all = append(all, [2]string{name, strings.Trim(value, " \t")})
 		}
 	}
+
 	return all
 }
 
@@ -95,6 +98,7 @@ func componentList(r *http.Request) string {
 	for _, c := range components(r) {
 		names = append(names, strconv.Quote(c[0]))
 	}
+
 	return strings.Join(names, " ")
 }
 
@@ -103,6 +107,7 @@ func SignatureBase(r *http.Request) (base []byte) {
 	for _, c := range components(r) {
 		base = fmt.Appendf(base, "%q: %s\n", c[0], c[1])
 	}
+
 	return fmt.Appendf(base, `"@signature-params": %s`, strings.TrimPrefix(r.Header.Get(InputHeader), label))
 }
 
@@ -138,6 +143,7 @@ func ParseSignature(r *http.Request) (*Signature, error) {
 			"want the components and parameters of docs/formats/signed-request.md, in that order",
 		)
 	}
+
 	s := &Signature{Challenge: m[4], Random: m[5], Audience: trust.Province(m[6])}
 	s.Created, _ = strconv.ParseInt(m[2], 10, 64) // inputSyntax has checked both
 	s.Certificate, _ = trust.ParseDigest(m[3])
@@ -146,5 +152,6 @@ func ParseSignature(r *http.Request) (*Signature, error) {
 	if len(s.Value) != 64 || text != label+byteSequence(s.Value) {
 		return nil, trust.BadField(SignatureHeader, "want r and s in 64 bytes")
 	}
+
 	return s, nil
 }

@@ -17,9 +17,11 @@ func (p *ProvinceState) Suspension() phrase.Text {
 	case p.Compromised:
 		text = phrase.New("%s is suspended since %s because its keys were stolen", p.Province, p.StatusSince)
 	}
+
 	if p.StatusReason == "" {
 		return text
 	}
+
 	return phrase.New("%s; the coordinator's reason: %s", text, p.StatusReason)
 }
 
@@ -31,5 +33,6 @@ func (s *NodeState) Suspended() *ProvinceState {
 			return p
 		}
 	}
+
 	return nil
 }

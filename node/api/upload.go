@@ -52,6 +52,7 @@ func WatchUpload(ctx context.Context, limit time.Duration) (context.Context, *Up
 	if limit > 0 {
 		u.timer = time.AfterFunc(limit, u.expire)
 	}
+
 	return ctx, u
 }
 
@@ -62,6 +63,7 @@ func TrackUpload(r *http.Request) bool {
 	if !ok || r.ContentLength <= UploadChunk {
 		return false
 	}
+
 	r.Body = &trackedBody{r.Body, u, 0, r.ContentLength}
 	if again := r.GetBody; again != nil {
 		r.GetBody = func() (io.ReadCloser, error) {
@@ -69,6 +71,7 @@ func TrackUpload(r *http.Request) bool {
 			return &trackedBody{body, u, 0, r.ContentLength}, err
 		}
 	}
+
 	return true
 }
 
@@ -100,6 +103,7 @@ func (u *Upload) expire() {
 func (u *Upload) moved(sent, size int64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+
 	inTransit := min(time.Duration(sent)*time.Second/UploadChunk, maxInTransit)
 	u.sent = sent
 	u.size = size

@@ -54,5 +54,6 @@ func VerifyURLQuery(in verdict.Request) string {
 			query.Set(name, fmt.Sprint(value))
 		}
 	}
+
 	return query.Encode()
 }

@@ -22,17 +22,22 @@ func CheckHost(host string) (why string) {
 		case ip.Zone() != "":
 			return "an address with a zone is valid on one machine only"
 		}
+
 		return ""
 	}
+
 	if strings.ContainsAny(host, "[]") {
 		return "write an IPv6 address without brackets"
 	}
+
 	if strings.Contains(host, ":") {
 		return "name the host alone, without a port"
 	}
+
 	if !dnsName.MatchString(host) || len(host) > 253 {
 		return "it is neither an IP address nor a DNS name"
 	}
+
 	return ""
 }
 
@@ -46,6 +51,7 @@ func CheckAddress(address string) error {
 	if why := checkDial(address); why != "" {
 		return fmt.Errorf("%.100q, want host:port with a fixed port: %s", address, why)
 	}
+
 	return nil
 }
 
@@ -55,9 +61,11 @@ func checkDial(address string) (why string) {
 	if err != nil {
 		return err.Error()
 	}
+
 	if why := CheckHost(host); why != "" {
 		return why
 	}
+
 	return fixedPort(port)
 }
 
@@ -70,6 +78,7 @@ func checkListen(address string) (why string) {
 	case port == "0":
 		return ""
 	}
+
 	return fixedPort(port)
 }
 
@@ -77,6 +86,7 @@ func fixedPort(port string) (why string) {
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
 		return fmt.Sprintf("port %.20q, want 1 to 65535", port)
 	}
+
 	return ""
 }
 
@@ -90,6 +100,7 @@ func (a API) checkPublic(p *problems) {
 			"want an address in lower case such as https://node.example:8101, without a user, a query or a final slash",
 		)
 	}
+
 	if a.Region != "" && !regionCode.MatchString(a.Region) {
 		p.add("api.region", "%.20q, want a GB/T 2260 code in quotes, such as \"330100\"", a.Region)
 	}

@@ -30,6 +30,7 @@ func (a *Audit) ReaderKeys() (keys []*sm2sig.PublicKey) {
 			keys = append(keys, key)
 		}
 	}
+
 	return keys
 }
 
@@ -49,6 +50,7 @@ func (c *Config) checkAuditReaders(p *problems) {
 	if n := len(a.Readers); n > 8 || len(a.ReaderKeys()) != n {
 		p.add("audit.readers", "want 1 to 8 SM2 public keys in base64")
 	}
+
 	within(p, "audit.keepDays", a.KeepDays, 180, 3650, "180 to 3650")
 }
 
@@ -62,5 +64,6 @@ func (c *Config) CheckAudit() error {
 	case c.Keys.Audit != "" && n == 0:
 		p.add("audit.readers", "want 1 to 8 SM2 public keys in base64")
 	}
+
 	return p.err()
 }

@@ -17,6 +17,7 @@ func (c *Config) checkNode(p *problems) {
 	if _, err := trust.ParseProvince(c.Province); err != nil {
 		p.add("province", "%.20q, want the cluster's code in quotes, such as \"310000\"", c.Province)
 	}
+
 	c.checkCommon(p)
 	c.checkCluster(p)
 	c.checkGateways(p)
@@ -34,28 +35,35 @@ func (c *Config) checkCommon(p *problems) {
 			err,
 		)
 	}
+
 	if _, err := trust.ParseDigest(c.Cluster.ID); c.Cluster.ID != "" && err != nil {
 		p.add("cluster.id", "%v", err)
 	}
+
 	if m := c.Disk.CacheMiB; m != 0 && (m < 8 || m > 1<<16) {
 		p.add("disk.cacheMiB", "%d, want 8 to 65536, or 0: as much as the state needs", m)
 	}
+
 	a := c.AuditSettings()
 	if inside, err := filepath.Rel(a.Dir, a.Checkpoint); err == nil && filepath.IsLocal(inside) {
 		p.add("audit.checkpoint", "want a file outside audit.dir")
 	}
+
 	if c.Records.MaxMiB != 0 {
 		within(p, "records.maxMiB", c.Records.MaxMiB, 64, 1<<20, "64 to 1048576; records.off: true keeps none")
 	}
+
 	if why := checkListen(c.API.Listen); why != "" {
 		p.add("api.listen", "%.60q, want host:port: %s", c.API.Listen, why)
 	}
+
 	c.API.checkPublic(p)
 	c.API.checkListeners(p)
 	within(p, "api.drain", time.Duration(c.API.Drain), 0, 30*time.Second, "0s to 30s")
 	if !slices.Contains([]string{"debug", "info", "warn", "error"}, c.Log.Level) {
 		p.add("log.level", "%.20q, want debug, info, warn or error", c.Log.Level)
 	}
+
 	c.checkShared(p)
 }
 
@@ -102,9 +110,11 @@ func (c *Config) checkCluster(p *problems) {
 	} else if !slices.ContainsFunc(c.Cluster.Members, func(m Member) bool { return m.ID == c.Node }) {
 		p.add("node", "%.40q is not among cluster.members[].id", c.Node)
 	}
+
 	if n := len(c.Cluster.Members); n < 1 || n > maxMembers {
 		p.add("cluster.members", "%d members, want 1 to %d (3 or 5 voters survive a loss)", n, maxMembers)
 	}
+
 	if _, err := netip.ParseAddrPort(c.Cluster.Listen); c.Cluster.Listen != "" && err != nil {
 		p.add(
 			"cluster.listen",
@@ -112,19 +122,23 @@ func (c *Config) checkCluster(p *problems) {
 			c.Cluster.Listen,
 		)
 	}
+
 	seen := map[string]string{}
 	for i, m := range c.Cluster.Members {
 		at := fmt.Sprintf("cluster.members[%d]", i)
 		if m.ID == "" {
 			p.add(at+".id", "missing")
 		}
+
 		if why := checkDial(m.Address); why != "" {
 			p.add(at+".address", "%.60q, want host:port with a fixed port: %s", m.Address, why)
 		}
+
 		for _, v := range []string{m.ID, m.Address} {
 			if other, twice := seen[v]; twice && v != "" {
 				p.add(at, "%.60q also appears in %s", v, other)
 			}
+
 			seen[v] = at
 		}
 	}
@@ -135,6 +149,7 @@ func (c *Config) checkAPI(p *problems) {
 	if c.API.Followers != nil {
 		p.ranges("api.followers", *c.API.Followers)
 	}
+
 	c.API.checkSignIn(p)
 	c.API.Sharing.check(p)
 	if r := c.API.Rate; r.PerSecond < 0 || r.Burst < 0 || (r.PerSecond > 0 && r.Burst == 0) {

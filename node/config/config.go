@@ -146,6 +146,7 @@ func ranges(texts []string) []netip.Prefix {
 			ranges = append(ranges, p)
 		}
 	}
+
 	return ranges
 }
 
@@ -154,6 +155,7 @@ func (a API) FollowerRanges() []netip.Prefix {
 	if a.Followers == nil {
 		return ranges(nearby)
 	}
+
 	return ranges(*a.Followers)
 }
 
@@ -268,6 +270,7 @@ func (d *Duration) UnmarshalYAML(node ast.Node) error {
 	if err != nil {
 		return fmt.Errorf("line %d: %.20q is not a duration such as 10s or 24h", at.Position.Line, at.Value)
 	}
+
 	*d = Duration(v)
 	return nil
 }
@@ -299,5 +302,6 @@ func (c *Config) Self() Member {
 			return m
 		}
 	}
+
 	return Member{}
 }

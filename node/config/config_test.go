@@ -14,21 +14,26 @@ func TestExamplesLoad(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatalf("configs/*.yaml: %d files, %v", len(files), err)
 	}
+
 	for _, file := range files {
 		if filepath.Base(file) == "settings.yaml" {
 			continue // see TestShared
 		}
+
 		cfg, err := Load(file)
 		if err != nil {
 			t.Errorf("Load(%s) = %v", file, err)
 			continue
 		}
+
 		if cfg.Mirror != nil {
 			continue // see TestMirror
 		}
+
 		if !filepath.IsAbs(cfg.DataDir) || !filepath.IsAbs(cfg.Keys.Head[0]) {
 			t.Errorf("Load(%s): paths are not absolute: %s, %s", file, cfg.DataDir, cfg.Keys.Head[0])
 		}
+
 		if cfg.Self().ID != cfg.Node {
 			t.Errorf("Load(%s).Self() = %q, want %q", file, cfg.Self().ID, cfg.Node)
 		}
@@ -40,6 +45,7 @@ func good(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return string(text)
 }
 
@@ -79,6 +85,7 @@ func TestRefusals(t *testing.T) {
 		if !strings.Contains(text, c.old) {
 			t.Fatalf("%s: the example does not hold %q", c.name, c.old)
 		}
+
 		_, err := Parse([]byte(strings.Replace(text, c.old, c.new, 1)))
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: Parse = %v, want an error that names %q", c.name, err, c.want)
@@ -128,6 +135,7 @@ func TestAllProblemsAtOnce(t *testing.T) {
 	if err == nil {
 		t.Fatal("Parse = nil")
 	}
+
 	for _, want := range []string{"province:", "log.level:", "node:"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("Parse = %v, want it to name %s too", err, want)
@@ -142,6 +150,7 @@ func TestDefaults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	got := fmt.Sprint(
 		time.Duration(cfg.Cluster.RaftHeartbeat), " ", cfg.Log.Level, " ", cfg.Federation.Listen, " ",
 		cfg.API.Listen, " ", cfg.API.Allow[2:], cfg.Cluster.Bootstrap,
@@ -149,10 +158,12 @@ func TestDefaults(t *testing.T) {
 	if want := "1s info 10.31.0.1:7200 10.31.0.1:8100 [10.31.0.1/32 10.31.0.2/32 10.31.0.3/32] true"; got != want {
 		t.Errorf("defaults = %s, want %s", got, want)
 	}
+
 	cfg, err = Parse([]byte(strings.Replace(good(t), `.1:7100"}`, `.1:7100", joined: true}`, 1)))
 	if err != nil || cfg.Cluster.Bootstrap {
 		t.Errorf("Parse(a joined member) = %v, want no bootstrap", err)
 	}
+
 	if got := defaultDataDir(InstallDir); got != InstallDataDir {
 		t.Errorf("dataDir of an installed node = %s, want %s", got, InstallDataDir)
 	}
@@ -171,6 +182,7 @@ func TestTuning(t *testing.T) {
 		cfg.Disk.AuditShare != 0.00001 {
 		t.Fatalf("Load() with %q = %+v, %v", tuned.Tuning(), cfg, err)
 	}
+
 	for _, bad := range []string{"pulse=1s", "heartbeat", "heartbeat=1", "heartbeat=-1s"} {
 		if err := cfg.Tune(bad); err == nil {
 			t.Errorf("Tune(%q) = nil, want an error", bad)
@@ -182,6 +194,7 @@ func TestSizeLimit(t *testing.T) {
 	if _, err := Parse(make([]byte, MaxBytes+1)); err == nil {
 		t.Error("Parse of a file over the limit = nil, want an error")
 	}
+
 	if _, err := Parse(nil); err == nil || !strings.Contains(err.Error(), "empty") {
 		t.Errorf("Parse of nothing = %v, want \"the file is empty\"", err)
 	}
@@ -192,6 +205,7 @@ func FuzzParse(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
+
 	f.Add(text)
 	f.Fuzz(func(t *testing.T, data []byte) { _, _ = Parse(data) })
 }

@@ -21,6 +21,7 @@ func defaultDataDir(dir string) string {
 	if filepath.ToSlash(dir) == InstallDir {
 		return InstallDataDir
 	}
+
 	return filepath.Join(dir, "data")
 }
 
@@ -31,6 +32,7 @@ func (c *Config) fill() {
 		c.Cluster.Bootstrap = !c.Self().Joined
 		c.fillListeners()
 	}
+
 	c.fillConstants()
 	setDefault(&c.Log.Level, "info")
 	c.fillShared()
@@ -43,6 +45,7 @@ func (c *Config) fillShared() {
 	if c.API.Allow == nil {
 		c.API.Allow = DefaultAllow(c.Cluster.Members)
 	}
+
 	for i, s := range c.Stores {
 		if s.UseTLCP && s.TLCP == nil {
 			c.Stores[i].TLCP = new(c.storeOptions)
@@ -58,6 +61,7 @@ func (c *Config) fillListeners() {
 	if err != nil || n > 65535-(APIPort-ClusterPort) {
 		n = ClusterPort
 	}
+
 	setDefault(&c.Federation.Listen, net.JoinHostPort(host, strconv.Itoa(n+FederationPort-ClusterPort)))
 	setDefault(&c.API.Listen, net.JoinHostPort(host, strconv.Itoa(n+APIPort-ClusterPort)))
 }
@@ -73,6 +77,7 @@ func DefaultAllow(members []Member) []string {
 			all = append(all, own)
 		}
 	}
+
 	return all
 }
 

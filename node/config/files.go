@@ -36,6 +36,7 @@ func (c *Config) slots() []slot {
 	} else {
 		all = append(all, required(&c.Federation.Identity, PeerKey))
 	}
+
 	if t := c.Cluster.TLS; t != nil {
 		all = append(
 			all,
@@ -44,12 +45,15 @@ func (c *Config) slots() []slot {
 			required(&t.CA, ClusterCA),
 		)
 	}
+
 	if t := c.API.TLS; t != nil {
 		all = append(all, required(&t.Certificate, HTTPSCertificate), required(&t.Key, HTTPSKey))
 	}
+
 	if o := c.API.OIDC; o != nil {
 		all = append(all, optional(&o.ClientSecretFile, OIDCSecret), optional(&o.CA, OIDCCA))
 	}
+
 	pair := func(t *TLCP, needed bool, ca slot, connections ...Connection) {
 		certificate := slot{&t.Certificate, nil, needed}
 		sign := slot{&t.SignKey, nil, needed}
@@ -60,17 +64,22 @@ func (c *Config) slots() []slot {
 			sign.names = append(sign.names, p.SignKey)
 			encrypt.names = append(encrypt.names, p.EncryptKey)
 		}
+
 		all = append(all, certificate, sign, encrypt, ca)
 	}
+
 	if t := c.Cluster.TLCP; t != nil {
 		pair(t, true, required(&t.CA, ClusterConnection.CA(), TLCPCA), ClusterConnection)
 	}
+
 	if t := c.Federation.TLCP; t != nil {
 		pair(t, true, optional(&t.CA, FederationConnection.CA()), FederationConnection)
 	}
+
 	if t := c.API.TLCP; t != nil {
 		pair(t, true, slot{&t.CA, []string{APIConnection.CA(), TLCPCA}, c.API.RequireClientCertificate}, APIConnection)
 	}
+
 	if k := c.API.Console; k != nil && k.TLCP != nil {
 		pair(
 			k.TLCP,
@@ -80,6 +89,7 @@ func (c *Config) slots() []slot {
 			APIConnection,
 		)
 	}
+
 	for i := range c.Stores {
 		s := &c.Stores[i]
 		all = append(all, required(&s.TokenFile, s.File(i, ".token")), optional(&s.Key, s.File(i, "-key.pem")))
@@ -89,6 +99,7 @@ func (c *Config) slots() []slot {
 			all = append(all, optional(&s.CA, s.File(i, "-ca.pem")))
 		}
 	}
+
 	return all
 }
 
@@ -108,20 +119,25 @@ func (c *Config) findFiles() error {
 	if c.Mirror == nil && c.Cluster.TLCP == nil && (c.Has(ClusterCertificate) || c.Has(ClusterKey) || !c.OnLoopback()) {
 		c.Cluster.TLS = new(TLS)
 	}
+
 	if c.API.TLCP == nil && (c.Has(HTTPSCertificate) || c.Has(HTTPSKey)) {
 		c.API.TLS = new(HTTPS)
 	}
+
 	found := map[KeyKind][]string{}
 	for kind := range c.Keys.numbered() {
 		paths, err := kind.Find(c.Dir)
 		if err != nil {
 			return fmt.Errorf("listing the keys: %w", err)
 		}
+
 		if len(paths) == 0 && c.Mirror == nil && (kind == HeadKey || kind == SecretKey) {
 			paths = []string{c.Path(kind.File(1))} // required, like a slot
 		}
+
 		found[kind] = paths
 	}
+
 	k := &c.Keys
 	k.Head = found[HeadKey]
 	k.Subject = found[SubjectKey]
@@ -138,6 +154,7 @@ func splitNewest(paths []string) (earlier []string, newest string) {
 	if len(paths) == 0 {
 		return nil, ""
 	}
+
 	return append(earlier, paths[:len(paths)-1]...), paths[len(paths)-1]
 }
 
@@ -151,9 +168,11 @@ func (k *Keys) findProtector(passphraseFile, socket string) {
 	) != "" {
 		return
 	}
+
 	if _, err := os.Stat(passphraseFile); err == nil {
 		k.PassphraseFile = passphraseFile
 	}
+
 	if _, err := os.Stat(socket); err == nil {
 		k.Server = socket
 	}
@@ -174,6 +193,7 @@ func (k *Keys) numbered() map[KeyKind][]string {
 	for kind, paths := range all {
 		all[kind] = slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return path == "" })
 	}
+
 	return all
 }
 
@@ -188,12 +208,14 @@ func (c *Config) Named() map[string]string {
 			all[s.names[0]] = *s.field
 		}
 	}
+
 	if m := c.Mirror; m != nil && m.TLCPCertificate != "" {
 		names := tlcpcert.Beside(MirrorPair, "")
 		paths := tlcpcert.Beside(m.TLCPCertificate, "")
 		all[names.SignKey] = paths.SignKey
 		all[names.EncryptKey] = paths.EncryptKey
 	}
+
 	for kind, paths := range c.Keys.numbered() {
 		n := 0
 		for _, path := range paths {
@@ -201,6 +223,7 @@ func (c *Config) Named() map[string]string {
 			all[kind.File(n)] = path
 		}
 	}
+
 	return all
 }
 
@@ -211,11 +234,13 @@ func (c *Config) Files() []*string {
 	for _, s := range c.slots() {
 		all = append(all, s.field)
 	}
+
 	for _, keys := range [][]string{k.Head, k.EarlierSecrets, k.Encryption, k.Storage, k.Subject} {
 		for i := range keys {
 			all = append(all, &keys[i])
 		}
 	}
+
 	return slices.DeleteFunc(all, func(p *string) bool { return *p == "" })
 }
 
@@ -226,5 +251,6 @@ func (c *Config) CAFiles() (files []string) {
 			files = append(files, *s.field)
 		}
 	}
+
 	return files
 }

@@ -21,6 +21,7 @@ func loadWith(t *testing.T, text string, names ...string) (*Config, error) {
 	for _, name := range names {
 		trusttest.Must(0, os.WriteFile(filepath.Join(dir, name), nil, 0o600))
 	}
+
 	trusttest.Must(0, os.WriteFile(filepath.Join(dir, File), []byte(text), 0o600))
 	return Load(filepath.Join(dir, File))
 }
@@ -43,11 +44,13 @@ func TestLoadFindsFiles(t *testing.T) {
 	if !reflect.DeepEqual(c.Keys, want) {
 		t.Errorf("Keys = %+v, want %+v", c.Keys, want)
 	}
+
 	got := slices.Sorted(maps.Keys(c.Named()))
 	if !slices.Equal(got, slices.Sorted(slices.Values(used))) ||
 		slices.ContainsFunc(got, func(n string) bool { return !IsFile(n) }) {
 		t.Errorf("Named() = %q, want %q, all known to IsFile", got, used)
 	}
+
 	if c = trusttest.Must(loadWith(t, good(t), HTTPSKey)); c.API.TLS == nil || c.Cluster.TLS == nil {
 		t.Errorf(
 			"with missing certificates HTTPS is %v and the cluster's TLS %v, want both on, so that the start fails",
@@ -74,6 +77,7 @@ func TestTLCPSection(t *testing.T) {
 		t.Errorf("api = %+v and cluster = %+v, want TLCP alone, client certificates on both listeners and one option",
 			c.API, c.Cluster)
 	}
+
 	got := []string{
 		c.Cluster.TLCP.CA,
 		c.Federation.TLCP.CA,
@@ -85,9 +89,11 @@ func TestTLCPSection(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Errorf("files = %q, want %q", got, want)
 	}
+
 	if got, want := c.CAFiles(), []string{c.Path(TLCPCA), c.Path("tlcp-console-ca.pem")}; !slices.Equal(got, want) {
 		t.Errorf("CAFiles() = %q, want %q", got, want)
 	}
+
 	trusttest.Must(0, Write(c.Path(File), trusttest.Must(c.Render())))
 	again := trusttest.Must(Load(c.Path(File)))
 	again.Source = c.Source
@@ -102,9 +108,11 @@ func TestRenderOmitsDefaults(t *testing.T) {
 	if text := string(trusttest.Must(c.Render())); strings.Count(text, "\n") != 9 {
 		t.Errorf("Render() =\n%s\nwant province, node, the cluster's id and members, and the pin", text)
 	}
+
 	if err := c.Override([]byte("api: {drain: 5s}\ncluster: {listen: '0.0.0.0:7100'}")); err != nil {
 		t.Fatal(err)
 	}
+
 	next := trusttest.Must(Parse(trusttest.Must(c.Render())))
 	if next.API.Drain == 0 || next.API.Listen != c.API.Listen || len(next.Cluster.Members) != 3 {
 		t.Errorf("after Override api = %+v and cluster = %+v, want the new and the old settings",
@@ -132,8 +140,10 @@ func TestSavedOnWindows(t *testing.T) {
 		for _, unit := range utf16.Encode([]rune("\ufeff" + text)) {
 			b = order.AppendUint16(b, unit)
 		}
+
 		return b
 	}
+
 	for name, data := range map[string][]byte{
 		"UTF-8":    []byte("\ufeff" + text),
 		"UTF-16LE": wide(binary.LittleEndian),
@@ -145,6 +155,7 @@ func TestSavedOnWindows(t *testing.T) {
 			t.Errorf("ParseShared(%s) = %+v, %v", name, s, err)
 		}
 	}
+
 	if _, err := Text(wide(binary.LittleEndian)[2:]); err == nil || !strings.Contains(err.Error(), "save it as UTF-8") {
 		t.Errorf("Text(UTF-16 without its mark) = %v, want advice", err)
 	}

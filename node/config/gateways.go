@@ -11,6 +11,7 @@ func (f Federation) Gateways() map[string]netip.AddrPort {
 	for listed, text := range f.Via {
 		gateways[listed], _ = netip.ParseAddrPort(text) // checkGateways has checked it
 	}
+
 	return gateways
 }
 

@@ -23,6 +23,7 @@ func (o *Objections) HolidaysKnownUntil(t trust.Time) trust.Time {
 	}) {
 		year++
 	}
+
 	return trust.TimeOf(time.Date(year, time.January, 1, 0, 0, 0, 0, trust.China))
 }
 
@@ -31,6 +32,7 @@ func (c *Config) HolidayDeadlines(now trust.Time) []expiry.Deadline {
 	if len(c.Objections.Holidays) == 0 {
 		return nil
 	}
+
 	until := c.Objections.HolidaysKnownUntil(now)
 	return []expiry.Deadline{
 		{

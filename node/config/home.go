@@ -14,6 +14,7 @@ func ValidHome(address string) bool {
 	if err != nil || u.Hostname() == "" || u.User != nil || u.RawQuery+u.Fragment != "" {
 		return false
 	}
+
 	return u.Scheme == "https" ||
 		(u.Scheme == "http" && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()))
 }
@@ -27,6 +28,7 @@ func (m *Mirror) checkHome(p *problems) {
 			)
 		}
 	}
+
 	if m.TokenFile != "" && len(m.Home) == 0 {
 		p.add("mirror.home", "missing: name the nodes that the mirror's token is for")
 	}
@@ -39,5 +41,6 @@ func (m *Mirror) TokenFileFor(upstream string) string {
 	if m.TokenFile != "" && slices.ContainsFunc(m.Home, same) {
 		return m.TokenFile
 	}
+
 	return m.UpstreamTokenFile
 }

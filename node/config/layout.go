@@ -82,6 +82,7 @@ func (k KeyKind) Number(path string) int {
 	if n < 1 || k.File(n) != name {
 		return 0
 	}
+
 	return n
 }
 
@@ -91,11 +92,13 @@ func (k KeyKind) Find(dir string) (paths []string, err error) {
 	if err != nil && !os.IsNotExist(err) {
 		return nil, err
 	}
+
 	for _, e := range entries {
 		if k.Number(e.Name()) > 0 {
 			paths = append(paths, filepath.Join(dir, e.Name()))
 		}
 	}
+
 	slices.SortFunc(paths, func(a, b string) int { return k.Number(a) - k.Number(b) })
 	return paths, nil
 }

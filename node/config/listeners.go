@@ -32,9 +32,11 @@ func (c *Config) HTTPOverTLCP() []TLCPSetting {
 	if c.API.Console != nil {
 		all = append(all, TLCPSetting{ConsoleTLCP, c.API.Console.TLCP})
 	}
+
 	for i, s := range c.Stores {
 		all = append(all, TLCPSetting{StoreTLCP(i), s.TLCP})
 	}
+
 	return slices.DeleteFunc(all, func(s TLCPSetting) bool { return s.TLCP == nil })
 }
 
@@ -42,15 +44,18 @@ func (a API) checkListeners(p *problems) {
 	if at, _ := netip.ParseAddrPort(a.Monitor); a.Monitor != "" && !at.Addr().IsLoopback() {
 		p.add("api.monitor", "%.60q, want a loopback address and a port, such as 127.0.0.1:8102", a.Monitor)
 	}
+
 	c := a.Console
 	if c == nil {
 		return
 	}
+
 	if why := checkListen(c.Listen); why != "" {
 		p.add("tlcp.console", "%.60q, want host:port: %s", c.Listen, why)
 	} else if c.Listen == a.Listen && !strings.HasSuffix(c.Listen, ":0") {
 		p.add("tlcp.console", "%.60q also appears in %s", c.Listen, "api.listen")
 	}
+
 	if a.TLCP == nil {
 		p.add("tlcp.console", "needs api in tlcp.connections")
 	}

@@ -21,6 +21,7 @@ func Load(path string) (*Config, error) {
 	if _, err := os.Lstat(filepath.Join(dir, IncompleteFile)); err == nil {
 		return nil, fmt.Errorf("an installation into %s has not finished; repeat `hutong node install`", dir)
 	}
+
 	return LoadFor(path, dir)
 }
 
@@ -31,29 +32,36 @@ func LoadFor(path, final string) (*Config, error) {
 		if errors.Is(err, fs.ErrNotExist) {
 			err = fmt.Errorf("%w; name it with --config, or install a bundle with `hutong node install`", err)
 		}
+
 		return nil, fmt.Errorf("opening the configuration: %w", err)
 	}
 	defer f.Close()
+
 	data, err := io.ReadAll(io.LimitReader(f, MaxBytes+1))
 	if err != nil {
 		return nil, fmt.Errorf("reading the configuration: %w", err)
 	}
+
 	dir, err := filepath.Abs(filepath.Dir(path))
 	if err != nil {
 		return nil, err
 	}
+
 	cfg, err := parse(data, dir)
 	if err != nil {
 		return nil, fmt.Errorf("reading %s: %w", path, err)
 	}
+
 	if final, err = filepath.Abs(final); err != nil {
 		return nil, err
 	}
+
 	if cfg.DataDir == defaultDataDir(dir) {
 		if cfg.DataDir, err = cfg.localDataDir(final); err != nil {
 			return nil, err
 		}
 	}
+
 	for _, p := range append(
 		cfg.Mirror.directories(),
 		&cfg.DataDir,
@@ -67,9 +75,11 @@ func LoadFor(path, final string) (*Config, error) {
 			*p = filepath.Join(final, *p)
 		}
 	}
+
 	if err := cfg.Tune(os.Getenv(TuningVariable)); err != nil {
 		return nil, err
 	}
+
 	cfg.Keys.findProtector(PassphraseFile, KeyServerSocket)
 	cfg.Source = Source{Path: path, Text: data, Pin: os.Getenv(signedfile.PinVariable)}
 	return cfg, nil
@@ -81,10 +91,12 @@ func (c *Config) localDataDir(dir string) (string, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return defaultDataDir(dir), nil
 	}
+
 	home := strings.TrimSpace(string(text))
 	if err == nil && !filepath.IsAbs(home) {
 		err = fmt.Errorf("%s names no directory; repeat `hutong node install` with --data-dir", c.Path(DataHomeFile))
 	}
+
 	return filepath.Join(home, "data"), err
 }
 
@@ -104,21 +116,26 @@ func parse(data []byte, dir string) (*Config, error) {
 	if err := Decode(data, &f); err != nil {
 		return nil, err
 	}
+
 	if reflect.ValueOf(f).IsZero() {
 		return nil, errors.New("the file is empty")
 	}
+
 	c, err := f.config()
 	if err := errors.Join(err, c.refuseShared()); err != nil {
 		return nil, err
 	}
+
 	c.Dir = dir
 	setDefault(&c.DataDir, defaultDataDir(c.Dir))
 	if err := c.findFiles(); err != nil {
 		return nil, err
 	}
+
 	if err := c.Complete(); err != nil {
 		return nil, err
 	}
+
 	return c, nil
 }
 
@@ -129,19 +146,23 @@ func (c *Config) Override(text []byte) error {
 	if err := Decode(text, &only); err != nil {
 		return err
 	}
+
 	if c.Mirror == nil {
 		if err := only.refuseShared(); err != nil {
 			return err
 		}
 	}
+
 	f := c.file()
 	if err := Decode(text, f); err != nil {
 		return err
 	}
+
 	next, err := f.config()
 	if err == nil {
 		*c = *next
 	}
+
 	return err
 }
 
@@ -151,6 +172,7 @@ func (c *Config) Complete() error {
 	if c.Mirror != nil {
 		c.refuseNodeSettings(p) // before the defaults
 	}
+
 	c.fill()
 	c.fillSlots()
 	if c.Mirror != nil {
@@ -158,5 +180,6 @@ func (c *Config) Complete() error {
 	} else {
 		c.checkNode(p)
 	}
+
 	return p.err()
 }

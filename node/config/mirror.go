@@ -60,11 +60,13 @@ func (c *Config) checkMirror(p *problems) {
 	if _, err := trust.ParseProvince(c.Province); c.Province != "" && err != nil {
 		p.add("province", "%.20q, want the cluster's code in quotes, such as \"310000\"", c.Province)
 	}
+
 	c.checkCommon(p)
 	c.Mirror.checkHome(p)
 	if n := len(c.Mirror.Upstreams); n < 1 || n > maxUpstreams {
 		p.add("mirror.upstreams", "want 1 to %d addresses or directories", maxUpstreams)
 	}
+
 	for i, upstream := range c.Mirror.Upstreams {
 		if !validUpstream(upstream) { // not quoted: it may contain a password
 			p.add(
@@ -78,9 +80,11 @@ func (c *Config) checkMirror(p *problems) {
 			)
 		}
 	}
+
 	if c.Mirror.PublishRateKiB < 0 || c.Mirror.PublishRateKiB > maxPublishRate {
 		p.add("mirror.publishRateKiB", "%d, want 1 to %d", c.Mirror.PublishRateKiB, maxPublishRate)
 	}
+
 	out := c.Mirror.Publish
 	if out != "" &&
 		slices.ContainsFunc(c.Mirror.Upstreams, func(in string) bool {
@@ -97,6 +101,7 @@ func validUpstream(upstream string) bool {
 	if !IsAddress(upstream) {
 		return upstream != "" && !hostAndPort.MatchString(upstream)
 	}
+
 	u, err := url.Parse(upstream)
 	return err == nil &&
 		(u.Scheme == "http" || u.Scheme == "https") &&
@@ -118,13 +123,16 @@ func (c *Config) fillMirror() {
 	if len(c.Mirror.Upstreams) == 0 {
 		c.Mirror.Upstreams = slices.Clone(c.Mirror.Home)
 	}
+
 	setDefault(&c.API.Listen, MirrorListen)
+
 	// all of a node's in 512 MB, since they decide its rate
 	setDefault(&c.Verify.TablesMiB, new(limit.Memory(64<<20, 5)>>20))
 	const ample = 192 << 20
 	if cache := limit.Memory(ample, 4); cache < ample {
 		setDefault(&c.Disk.CacheMiB, max(cache>>20, 8))
 	}
+
 	if c.API.Allow == nil {
 		c.API.Allow = slices.Clone(nearby)
 	}
@@ -153,6 +161,7 @@ func (c *Config) refuseNodeSettings(p *problems) {
 			p.add(s.key, "only a node has this setting; remove it from a mirror")
 		}
 	}
+
 	for _, file := range slices.Concat(
 		k.Head,
 		k.Subject,
@@ -171,10 +180,12 @@ func (m *Mirror) directories() (all []*string) {
 	if m == nil {
 		return nil
 	}
+
 	for i, upstream := range m.Upstreams {
 		if !IsAddress(upstream) {
 			all = append(all, &m.Upstreams[i])
 		}
 	}
+
 	return append(all, &m.Publish)
 }

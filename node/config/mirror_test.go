@@ -14,21 +14,25 @@ func mirrorText(more string) []byte {
 
 func TestMirror(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(400 << 20))
+
 	dir := t.TempDir()
 	file := filepath.Join(dir, "mirror.yaml")
 	if err := os.WriteFile(file, mirrorText("mirror: {upstreams: ['https://a.example', gate]}"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	cfg, err := Load(file)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	up := cfg.Mirror.Upstreams
 	if up[0] != "https://a.example" ||
 		up[1] != filepath.Join(dir, "gate") ||
 		cfg.DataDir != filepath.Join(dir, "data") {
 		t.Errorf("upstreams %q and dataDir %s, want only the directories resolved", up, cfg.DataDir)
 	}
+
 	if cfg.Disk.CacheMiB != 100 || *cfg.Verify.TablesMiB != 64 {
 		t.Errorf("with 400 MiB the caches have %d and %d MiB, want 100 and 64",
 			cfg.Disk.CacheMiB, *cfg.Verify.TablesMiB)

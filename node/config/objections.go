@@ -23,9 +23,11 @@ func (o *Objections) check(p *problems) {
 	if o.KeepDays != 0 {
 		within(p, "objections.keepDays", o.KeepDays, 30, 3650, "30 to 3650")
 	}
+
 	if o.Quota != 0 {
 		within(p, "objections.quota", o.Quota, 2, 100_000, "2 to 100000")
 	}
+
 	checkDates(p, "objections.holidays", o.Holidays)
 	checkDates(p, "objections.workdays", o.Workdays)
 	for _, day := range o.Workdays {

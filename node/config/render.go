@@ -19,6 +19,7 @@ func (c *Config) render(wanted func(setting) bool) ([]byte, error) {
 		f.Mirror = new(*m)
 		f.Mirror.Upstreams = nil
 	}
+
 	defaults := slices.Collect(settings(c.defaults()))
 	var tree, pin yaml.MapSlice
 	for i, s := range slices.Collect(settings(f)) {
@@ -32,9 +33,11 @@ func (c *Config) render(wanted func(setting) bool) ([]byte, error) {
 			tree = insert(tree, s.path, value)
 		}
 	}
+
 	if tree = append(tree, pin...); len(tree) == 0 {
 		return nil, nil
 	}
+
 	return yaml.MarshalWithOptions(tree, yaml.IndentSequence(true))
 }
 
@@ -45,6 +48,7 @@ func (c *Config) defaults() *file {
 		d.Mirror = new(Mirror)
 		d.Node = ""
 	}
+
 	d.DataDir = defaultDataDir(d.Dir)
 	d.fill()
 	if d.Mirror == nil {
@@ -52,6 +56,7 @@ func (c *Config) defaults() *file {
 		d.Node = ""
 		d.API.Allow = nil
 	}
+
 	d.Cluster = Cluster{}
 	d.Mirror = nil
 	return &file{Config: d}
@@ -63,9 +68,11 @@ func insert(tree yaml.MapSlice, path string, value any) yaml.MapSlice {
 	if !nested {
 		return append(tree, yaml.MapItem{Key: key, Value: value})
 	}
+
 	if len(tree) == 0 || tree[len(tree)-1].Key != key {
 		tree = append(tree, yaml.MapItem{Key: key, Value: yaml.MapSlice{}})
 	}
+
 	last := &tree[len(tree)-1]
 	last.Value = insert(last.Value.(yaml.MapSlice), rest, value)
 	return tree
@@ -83,5 +90,6 @@ func oneLineEach(members []Member) (all []oneLine) {
 	for _, m := range members {
 		all = append(all, oneLine(m))
 	}
+
 	return all
 }

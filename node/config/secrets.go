@@ -11,15 +11,19 @@ func (c *Config) ForeignSecrets() []string {
 	if t := c.API.TLS; t != nil {
 		all = append(all, t.Key)
 	}
+
 	if m := c.Mirror; m != nil {
 		all = append(all, m.UpstreamTokenFile, m.TokenFile)
 	}
+
 	for _, s := range c.Stores {
 		all = append(all, s.TokenFile)
 	}
+
 	if o := c.API.OIDC; o != nil {
 		all = append(all, o.ClientSecretFile)
 	}
+
 	return slices.DeleteFunc(all, func(file string) bool { return file == "" })
 }
 
@@ -29,6 +33,7 @@ func (c *Config) PassphraseBesideKeys() bool {
 		rel, err := filepath.Rel(realDir(a), realDir(b))
 		return err == nil && filepath.IsLocal(rel)
 	}
+
 	file := c.Keys.PassphraseFile
 	return file != "" &&
 		slices.ContainsFunc(append([]string{c.Federation.Identity}, c.Keys.Head...), func(key string) bool {
@@ -43,5 +48,6 @@ func realDir(file string) string {
 			file = resolved
 		}
 	}
+
 	return filepath.Dir(file)
 }

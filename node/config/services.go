@@ -51,14 +51,17 @@ func (s *Services) checkCodes(p *problems) {
 			slices.ContainsFunc(s.Codes[:i], func(other CodeRelease) bool { return other.Pattern == c.Pattern }) {
 			p.add(key+".pattern", "%.40q, want the id of a pattern that no other entry has", c.Pattern)
 		}
+
 		for _, t := range c.Types {
 			if len(t) != 21 {
 				p.add(key+".types", "%.40q, want a type code of 21 characters", t)
 			}
 		}
+
 		if slices.ContainsFunc(c.HolderCode, func(op string) bool { return op != "info" && op != "copy" }) {
 			p.add(key+".holderCode", "%.20q, want info, copy or both", c.HolderCode)
 		}
+
 		if c.MatchOnly && len(c.Fields)+len(c.HolderCode) > 0 {
 			p.add(key+".matchOnly", "excludes fields and holderCode")
 		}
@@ -87,24 +90,29 @@ func (s *Services) check(p *problems) {
 				code, query.MaxName)
 		}
 	}
+
 	within(p, "services.missesPerPerson", s.MissesPerPerson, 0, 1_000_000, "1 to 1000000")
 	within(p, "services.missesPerRequester", s.MissesPerRequester, 0, 1_000_000, "1 to 1000000")
 	if n := len(s.IdentityType); n != 0 && n != 21 {
 		p.add("services.identityType", "%.40q, want a type code of 21 characters", s.IdentityType)
 	}
+
 	for i, t := range s.OpenTypes {
 		if len(t) != 21 {
 			p.add(fmt.Sprintf("services.openTypes[%d]", i), "%.40q, want a type code of 21 characters", t)
 		}
 	}
+
 	for i, r := range s.Rights {
 		key := fmt.Sprintf("services.rights[%d]", i)
 		if _, err := trust.ParseProvince(r.Province); err != nil && (r.Province != "*" || r.Authority != "*") {
 			p.add(key+".province", "%.20q, want a code in quotes, such as \"310000\"", r.Province)
 		}
+
 		if _, err := identifier.ParseUSCC(r.Authority); err != nil && r.Authority != "*" {
 			p.add(key+".authority", "%.40q, want a 统一社会信用代码 or \"*\"", r.Authority)
 		}
+
 		unknown := func(op string) bool {
 			return !slices.Contains([]string{"status", "compare", "identity", "search", "info", "copy"}, op)
 		}
@@ -112,6 +120,7 @@ func (s *Services) check(p *problems) {
 			p.add(key+".operations", "%.20q, want some of status, compare, identity, search, info and copy",
 				r.Operations)
 		}
+
 		if r.Law == "" {
 			p.add(key+".law", "missing: name the law that allows this without the holder's consent")
 		}

@@ -39,6 +39,7 @@ func walk(v reflect.Value, prefix string, shared bool, yield func(setting) bool)
 			return false
 		}
 	}
+
 	return true
 }
 
@@ -50,9 +51,11 @@ func copyShared(to, from *Config) {
 			s.value.Set(values[i].value)
 		}
 	}
+
 	if to.API.OIDC != nil {
 		to.API.OIDC = new(*to.API.OIDC)
 	}
+
 	to.Stores = slices.Clone(to.Stores)
 	for i, s := range to.Stores {
 		if s.TLCP != nil {
@@ -68,12 +71,14 @@ func ParseShared(text []byte) (*Shared, error) {
 	if err := Decode(text, &f); err != nil {
 		return nil, err
 	}
+
 	p := new(problems)
 	for s := range settings(&f) {
 		if !s.shared && !s.value.IsZero() {
 			p.add(s.path, "each node has its own value; in settings.yaml, put it under `nodes:` and the node's id")
 		}
 	}
+
 	if u, err := url.Parse(f.Records.Postgres); err == nil {
 		if _, has := u.User.Password(); has || u.Query().Has("password") || u.Query().Has("sslpassword") {
 			p.add(
@@ -82,12 +87,14 @@ func ParseShared(text []byte) (*Shared, error) {
 			)
 		}
 	}
+
 	filled := (*Config)(f.Shared()) // a copy: the result has no defaults
 	filled.fillShared()
 	filled.checkShared(p)
 	if err := p.err(); err != nil {
 		return nil, err
 	}
+
 	return f.Shared(), nil
 }
 
@@ -119,10 +126,12 @@ func (c *Config) Apply(s *Shared) error {
 		next.fillSlots()
 		next.checkGateways(p)
 	}
+
 	next.checkShared(p)
 	if err := p.err(); err != nil {
 		return err
 	}
+
 	*c = next
 	return nil
 }
@@ -140,6 +149,7 @@ func (s *Shared) Differences(other *Shared) (paths []string) {
 			paths = append(paths, own.path)
 		}
 	}
+
 	return paths
 }
 
@@ -154,5 +164,6 @@ func (c *Config) refuseShared() error {
 			)
 		}
 	}
+
 	return p.err()
 }

@@ -54,13 +54,16 @@ func TestShared(t *testing.T) {
 	if err := errors.Join(cfg.Apply(shared), again.Apply(trusttest.Must(ParseShared(text)))); err != nil {
 		t.Fatal(err)
 	}
+
 	if differ := cfg.Shared().Differences(again.Shared()); len(differ) > 0 {
 		t.Errorf("Render() loses %q:\n%s", differ, text)
 	}
+
 	differ := own.Shared().Differences(cfg.Shared())
 	if !slices.Contains(differ, "stores") || slices.Contains(differ, "records.keep") {
 		t.Errorf("Differences() = %q, want stores and no default", differ)
 	}
+
 	housing := cfg.Stores[0]
 	library := cfg.Stores[1]
 	if *housing.TLCP != (TLCP{CA: cfg.Path(TLCPCA), SignMessages: true}) ||
@@ -69,9 +72,11 @@ func TestShared(t *testing.T) {
 		cfg.API.OIDC.ClientSecretFile != cfg.Path(OIDCSecret) {
 		t.Errorf("after Apply the files are %+v, %+v and %+v", housing.TLCP, library, cfg.API.OIDC)
 	}
+
 	if shared.Stores[0].TokenFile+shared.API.OIDC.ClientSecretFile != "" {
 		t.Error("Apply changed its argument")
 	}
+
 	err := cfg.Apply(trusttest.Must(ParseShared(nil)))
 	if err != nil || len(cfg.Shared().Differences(own.Shared())) > 0 {
 		t.Errorf("Apply(nothing) = %v and leaves %q, want the defaults", err, cfg.Shared().Differences(own.Shared()))

@@ -38,6 +38,7 @@ func (k RecipientKey) Parse() (*sm2sig.PublicKey, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return sm2sig.FromPoint(point)
 }
 
@@ -45,6 +46,7 @@ func (s *Sharing) check(p *problems) {
 	if s == nil {
 		return
 	}
+
 	if s.Prefix != "" &&
 		(s.Prefix[0] != '/' ||
 			path.Clean(s.Prefix) != s.Prefix ||
@@ -52,24 +54,30 @@ func (s *Sharing) check(p *problems) {
 		p.add("api.sharing.prefix", "%.60q, want a path such as /license/national; /CertShare is always served",
 			s.Prefix)
 	}
+
 	if s.Errors != "" && s.Errors != "status" && s.Errors != "message" {
 		p.add("api.sharing.errors", "%.20q, want status or message", s.Errors)
 	}
+
 	if s.Query != "" && s.Query != "list" && s.Query != "object" {
 		p.add("api.sharing.query", "%.20q, want list or object", s.Query)
 	}
+
 	if s.PublicURL != "" && BaseURL(s.PublicURL) == nil {
 		p.add("api.sharing.publicURL", "want an http or https address without user or query")
 	}
+
 	checkKey := func(name string, key RecipientKey) {
 		if _, err := key.Parse(); err != nil && key != "" {
 			p.add("api.sharing."+name, "want an SM2 public key as 130 hexadecimal digits that start with 04")
 		}
 	}
+
 	checkKey("publicKey", s.PublicKey)
 	for name, key := range s.ClientKeys {
 		checkKey("clientKeys."+name, key)
 	}
+
 	for name, label := range s.ClientCharsets {
 		checkCharset(p, "api.sharing.clientCharsets."+name, label)
 	}
@@ -91,5 +99,6 @@ func BaseURL(text string) *url.URL {
 		strings.ContainsAny(text, "?#") {
 		return nil
 	}
+
 	return u
 }

@@ -32,6 +32,7 @@ func (c *Config) CheckSignature() (err error) {
 	if s.NoSerials {
 		serials = ""
 	}
+
 	s.Signed, err = signedfile.Open(signedfile.Config{
 		Path:    s.Path,
 		Subject: c.Subject(),
@@ -42,6 +43,7 @@ func (c *Config) CheckSignature() (err error) {
 	if err != nil {
 		return err
 	}
+
 	return c.checkComplete()
 }
 
@@ -51,20 +53,24 @@ func (c *Config) checkComplete() error {
 	if !c.Has(ManifestFile) {
 		return nil
 	}
+
 	raw, err := os.ReadFile(c.Path(ManifestFile))
 	if err != nil {
 		return err
 	}
+
 	var manifest struct{ Files []struct{ Name string } }
 	if envelope, err := dsse.Parse(raw, len(raw)); err != nil || json.Unmarshal(envelope.Payload, &manifest) != nil {
 		return fmt.Errorf("%s is damaged; delete it, and run `hutong node install BUNDLE` again", c.Path(ManifestFile))
 	}
+
 	for _, f := range manifest.Files {
 		if !c.Has(f.Name) {
 			return fmt.Errorf("%s of the installed bundle is missing; run `hutong node install BUNDLE` again",
 				c.Path(f.Name))
 		}
 	}
+
 	return nil
 }
 
@@ -77,9 +83,11 @@ func LoadChecked(path string) (*Config, error) {
 	if err == nil {
 		err = cfg.CheckSignature()
 	}
+
 	if err != nil {
 		return nil, err
 	}
+
 	return cfg, nil
 }
 
@@ -88,16 +96,20 @@ func (c *Config) ReadRoots(setting, file string) (*x509.CertPool, error) {
 	if file == "" {
 		return nil, nil
 	}
+
 	text, err := os.ReadFile(file)
 	if err == nil {
 		err = c.Source.Signed.CheckCovered(file, text)
 	}
+
 	if err != nil {
 		return nil, fmt.Errorf("reading %s: %w", setting, err)
 	}
+
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(text) {
 		return nil, fmt.Errorf("reading %s: %s contains no usable PEM certificate", setting, file)
 	}
+
 	return roots, nil
 }

@@ -42,6 +42,7 @@ func (a API) checkSignIn(p *problems) {
 			p.add("api.trustedProxies", "%s lets every client choose its address; list only the proxies", prefix)
 		}
 	}
+
 	if a.OIDC != nil {
 		a.OIDC.check(p)
 	}
@@ -52,9 +53,11 @@ func (o *OIDC) check(p *problems) {
 	if u, err := url.Parse(o.Issuer); err != nil || u.Scheme != "https" || u.Host == "" {
 		p.add("api.oidc.issuer", "%.60q, want an https address", o.Issuer)
 	}
+
 	if o.ClientID == "" {
 		p.add("api.oidc.clientID", "missing")
 	}
+
 	u, err := url.Parse(o.RedirectURL)
 	if err != nil ||
 		u.Host == "" ||
@@ -62,9 +65,11 @@ func (o *OIDC) check(p *problems) {
 		(u.Scheme != "https" && (u.Scheme != "http" || u.Hostname() != "localhost")) {
 		p.add("api.oidc.redirectURL", "%.60q, want https://HOST%s", o.RedirectURL, callback)
 	}
+
 	if len(o.Roles) == 0 {
 		p.add("api.oidc.roles", "missing: nobody could sign in")
 	}
+
 	seen := map[string]bool{}
 	for _, g := range o.Roles {
 		if !g.Valid() || seen[g.Group] {
@@ -74,6 +79,7 @@ func (o *OIDC) check(p *problems) {
 				g.Group,
 			)
 		}
+
 		seen[g.Group] = true
 	}
 }

@@ -82,6 +82,7 @@ func (s *Store) covers(other *Store) bool {
 		return len(all) == 0 ||
 			(len(some) > 0 && !slices.ContainsFunc(some, func(one string) bool { return !slices.Contains(all, one) }))
 	}
+
 	return includes(s.Types, other.Types) && includes(s.Authorities, other.Authorities)
 }
 
@@ -94,14 +95,17 @@ func (c *Config) checkStores(p *problems) {
 			p.add(key+".name", "%.40q, want ASCII letters, digits and hyphens, because it names the store's files",
 				s.Name)
 		}
+
 		for j, earlier := range c.Stores[:i] {
 			if earlier.File(j, "") == s.File(i, "") {
 				p.add(key+".name", "%.60q also appears in %s", s.Name, StoreSetting(j))
 			}
+
 			if earlier.covers(&s) && len(s.Patterns) == 0 {
 				p.add(key, "never asked, because %s keeps all its licences; put the narrower store first",
 					StoreSetting(j))
 			}
+
 			if slices.ContainsFunc(s.Patterns, func(id string) bool { return slices.Contains(earlier.Patterns, id) }) {
 				p.add(key+".patterns", "%s has one of them too; a code goes to one store", StoreSetting(j))
 			}
@@ -117,14 +121,17 @@ func (s *Store) checkChoice(p *problems, key string) {
 			p.add(key+".types", "%.40q, want a type code of 21 characters", t)
 		}
 	}
+
 	for _, a := range s.Authorities {
 		if !characters.Only(a, alphabet, 32) {
 			p.add(key+".authorities", "%.40q, want the issuer's code as its identifiers have it", a)
 		}
 	}
+
 	if s.Dialect != AdapterDialect && (len(s.Patterns) > 0 || s.LocalNumbers || s.AllIdentifiers) {
 		p.add(key+".dialect", "patterns, localNumbers and allIdentifiers need the dialect adapter")
 	}
+
 	if s.Dialect == AdapterDialect && (s.AccessID != "" || s.Key != "" || s.Charset != "" || len(s.Fields) > 0) {
 		p.add(key+".dialect", "an adapter takes no accessId, key, charset or fields")
 	}
@@ -134,12 +141,15 @@ func (s *Store) checkConnection(p *problems, key string) {
 	if !slices.Contains([]string{AdapterDialect, "gbt36906", "certshare"}, s.Dialect) {
 		p.add(key+".dialect", "%.20q, want adapter, gbt36906 or certshare", s.Dialect)
 	}
+
 	if s.Charset != "" {
 		checkCharset(p, key+".charset", s.Charset)
 	}
+
 	if s.TLCP != nil && !strings.HasPrefix(s.Address, "https://") {
 		p.add(key+".address", "TLCP needs an https address with a host")
 	}
+
 	if BaseURL(s.Address) == nil {
 		p.add(key+".address", "want an http or https address without user or query")
 	} else if InClear(s.Address) && !s.PlainHTTP {
@@ -156,6 +166,7 @@ func InClear(address string) bool {
 	if u == nil {
 		return false
 	}
+
 	ip, _ := netip.ParseAddr(u.Hostname())
 	return u.Scheme == "http" && !ip.IsLoopback() && u.Hostname() != "localhost"
 }

@@ -23,6 +23,7 @@ func Text(data []byte) ([]byte, error) {
 	if len(data) > MaxBytes {
 		return nil, fmt.Errorf("the file is over %d bytes", MaxBytes)
 	}
+
 	var text string
 	var ok bool
 	switch {
@@ -33,9 +34,11 @@ func Text(data []byte) ([]byte, error) {
 	default:
 		text, ok = charset.Decode(data)
 	}
+
 	if !ok || strings.ContainsRune(text, 0) {
 		return nil, errors.New("the file is not text in UTF-8, UTF-16 or GBK; save it as UTF-8")
 	}
+
 	return []byte(strings.ReplaceAll(strings.TrimPrefix(text, "\ufeff"), "\r\n", "\n")), nil
 }
 
@@ -46,19 +49,23 @@ func Decode(data []byte, v any) error {
 	if err != nil {
 		return err
 	}
+
 	if at := quotedWindowsPath.FindIndex(text); at != nil { // the library would take its backslashes for escapes
 		return invalidLine(bytes.Count(text[:at[0]], []byte("\n")) + 1)
 	}
+
 	dec := yaml.NewDecoder(bytes.NewReader(text), yaml.Strict())
 	if err := dec.Decode(v); errors.Is(err, io.EOF) {
 		return nil
 	} else if err != nil {
 		return explain(err, text)
 	}
+
 	// A second document after "---" would be silently ignored.
 	if err := dec.Decode(new(any)); !errors.Is(err, io.EOF) {
 		return errors.New("the file holds more than one YAML document; remove the line ---")
 	}
+
 	return nil
 }
 
@@ -68,11 +75,13 @@ func explain(err error, text []byte) error {
 	if !ok || at.GetToken() == nil {
 		return err // of an UnmarshalYAML method
 	}
+
 	n := at.GetToken().Position.Line
 	var line string
 	if lines := strings.Split(string(text), "\n"); n >= 1 && n <= len(lines) {
 		line = lines[n-1]
 	}
+
 	indent := line[:len(line)-len(strings.TrimLeft(line, " \t\u3000\u00a0"))]
 	key, _, _ := strings.Cut(line, ":")
 	_, unknown := errors.AsType[*yaml.UnknownFieldError](err)
@@ -99,6 +108,7 @@ func explain(err error, text []byte) error {
 			n,
 		)
 	}
+
 	return invalidLine(n)
 }
 

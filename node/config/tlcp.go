@@ -39,6 +39,7 @@ func (t *tlcpSection) add(c Connection, pair *TLCP, requireClient bool) bool {
 	if pair == nil {
 		return false
 	}
+
 	for list, on := range map[*[]Connection]bool{
 		&t.RequireClientCertificate: requireClient,
 		&t.OneClientCertificate:     pair.OneClientCertificate,
@@ -48,6 +49,7 @@ func (t *tlcpSection) add(c Connection, pair *TLCP, requireClient bool) bool {
 			*list = append(*list, c)
 		}
 	}
+
 	return true
 }
 
@@ -69,13 +71,16 @@ func (c *Config) file() *file {
 			t.Connections = append(t.Connections, name)
 		}
 	}
+
 	if k := c.API.Console; k != nil && t.add(ConsoleConnection, k.TLCP, k.RequireClientCertificate) {
 		t.Console = k.Listen
 	}
+
 	t.add(StoresConnection, &c.storeOptions, false)
 	for _, s := range c.Stores {
 		t.add(StoresConnection, s.TLCP, false)
 	}
+
 	return f
 }
 
@@ -89,6 +94,7 @@ func (f *file) config() (*Config, error) {
 			p.add(key, "%.20q, want some of %q", list, want)
 		}
 	}
+
 	all := []Connection{ClusterConnection, FederationConnection, APIConnection, ConsoleConnection, StoresConnection}
 	among("tlcp.connections", t.Connections, all[:3]...)
 	among("tlcp.requireClientCertificate", t.RequireClientCertificate, APIConnection, ConsoleConnection)
@@ -102,27 +108,33 @@ func (f *file) config() (*Config, error) {
 			next.EncryptKey = old.EncryptKey
 			next.CA = old.CA
 		}
+
 		return next
 	}
+
 	for name, field := range c.pairs() {
 		*field = pair(name, *field)
 		if !slices.Contains(t.Connections, name) {
 			*field = nil
 		}
 	}
+
 	c.API.RequireClientCertificate = slices.Contains(t.RequireClientCertificate, APIConnection)
 	if len(t.RequireClientCertificate) > 0 && c.API.TLCP == nil {
 		p.add("tlcp.requireClientCertificate", "needs api in tlcp.connections")
 	}
+
 	var console *TLCP
 	if c.API.Console != nil {
 		console = c.API.Console.TLCP
 	}
+
 	c.API.Console = nil
 	if t.Console != "" {
 		// it serves the API too
 		c.API.Console = &Console{t.Console, pair(ConsoleConnection, console), len(t.RequireClientCertificate) > 0}
 	}
+
 	c.storeOptions = *t.pair(StoresConnection)
 	return c, p.err()
 }

@@ -48,6 +48,7 @@ func (c *Config) constants() map[string]any {
 	if c.Mirror != nil {
 		all["reportEvery"] = &c.Mirror.ReportEvery
 	}
+
 	return all
 }
 
@@ -60,9 +61,11 @@ func (c *Config) Tuning() string {
 			if d, ok := value.(Duration); ok {
 				value = time.Duration(d)
 			}
+
 			pairs = append(pairs, fmt.Sprint(name, "=", value))
 		}
 	}
+
 	slices.Sort(pairs)
 	return strings.Join(pairs, " ")
 }
@@ -77,6 +80,7 @@ func (c *Config) Tune(text string) error {
 				TuningVariable, pair, strings.Join(slices.Sorted(maps.Keys(all)), ", "))
 		}
 	}
+
 	c.fillConstants() // a timer of 0 would spin
 	return nil
 }
@@ -94,6 +98,7 @@ func scan(text string, field any) bool {
 		*field = new(int)
 		return scan(text, *field)
 	}
+
 	_, err := fmt.Sscanln(text, field)
 	return err == nil
 }

@@ -55,6 +55,7 @@ func (n *node) open() {
 			if err := errors.Join(n.failure, d.CheckFollows(n.inForce)); err != nil {
 				return err
 			}
+
 			n.inForce = d
 			return nil
 		},
@@ -75,6 +76,7 @@ func (n *node) mustPost(d *national.Document, key *sm2sig.PrivateKey, inForce ui
 	for _, d := range n.Waiting().Drafts {
 		got = append(got, d.Missing)
 	}
+
 	if err != nil || n.inForce.Sequence != inForce || fmt.Sprint(got) != fmt.Sprint(missing) {
 		n.t.Fatalf("Post() = %v, with list %d in force and %v missing, want list %d and %v",
 			err, n.inForce.Sequence, got, inForce, missing)
@@ -97,6 +99,7 @@ func TestLastSignaturePublishes(t *testing.T) {
 	if err := n.post(second, n.NationalKeys[2]); !errors.Is(err, n.failure) {
 		t.Fatalf("Post() = %v, want the failure to accept", err)
 	}
+
 	n.failure = nil
 	n.mustPost(second, n.NationalKeys[2], 3)
 }
@@ -116,9 +119,11 @@ func TestPublishedDuringPost(t *testing.T) {
 					n.inForce = lists[last]
 				}
 			}
+
 			if err := n.post(second, n.NationalKeys[:2]...); err != nil {
 				t.Errorf("Post() = %v when list %d takes effect at step %d, want nil", err, lists[last].Sequence, step)
 			}
+
 			reached = left < 0
 		}
 	}
@@ -132,9 +137,11 @@ func TestNewKeysSignToo(t *testing.T) {
 		l.Keys[0] = trusttest.Must(national.NewKey(a, national.RoleNational, ""))
 		l.Keys[1] = trusttest.Must(national.NewKey(b, national.RoleNational, ""))
 	})
+
 	if err := n.post(d, a, b); err == nil || n.stored() > 0 {
 		t.Fatalf("Post() = %v for a list that only its own new keys have signed", err)
 	}
+
 	n.mustPost(d, n.NationalKeys[0], 1, 2)
 	n.mustPost(d, a, 1, 1)
 	n.mustPost(d, b, 1, 1)
@@ -179,9 +186,11 @@ func TestSignerFillsOnlyTheirOwnSlot(t *testing.T) {
 			1,
 		)
 	}
+
 	if n.stored() != 2 {
 		t.Errorf("%d signatures are stored, want 2", n.stored())
 	}
+
 	n.mustPost(honest, n.NationalKeys[2], 2)
 }
 
@@ -196,6 +205,7 @@ func TestSlotKeepsTheLatestList(t *testing.T) {
 			t.Errorf("%s: %s waits, want %s", when, got, d.Digest)
 		}
 	}
+
 	n.mustPost(earlier, key, 1, 1)
 	n.mustPost(later, key, 1, 1)
 	n.mustPost(earlier, key, 1, 1)
@@ -205,6 +215,7 @@ func TestSlotKeepsTheLatestList(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(n.dir, "2-"+key.Public().ID().String()), []byte("zzz"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	n.open()
 	n.mustPost(earlier, key, 1, 1)
 	want("over a damaged file", earlier)
@@ -219,10 +230,12 @@ func TestObsoleteSlotsAreDeleted(t *testing.T) {
 		n.mustPost(d, n.NationalKeys[0], d.Sequence-1, 1)
 		n.mustPost(d, n.NationalKeys[1], d.Sequence)
 	}
+
 	added := trusttest.Must(sm2sig.Generate(nil))
 	fourth := n.Successor(third, func(l *national.List) {
 		l.Keys[2] = trusttest.Must(national.NewKey(added, national.RoleNational, ""))
 	})
+
 	n.mustPost(fourth, n.NationalKeys[0], 3, 1)
 	n.mustPost(fourth, added, 3, 1)
 	if n.stored() != 2 {

@@ -42,6 +42,7 @@ func newScene() *scene {
 		p.ListLifetime = 90 * trusttest.Day
 		p.AddAuthority(trusttest.Grant{ID: "police", Types: []string{"licence"}})
 	}
+
 	s.NextNational(nil)
 	n := s.NextNational(nil)
 	s.view = registry.View{Own: own, National: n, Provinces: map[trust.Province]*registry.Province{}}
@@ -57,6 +58,7 @@ func newScene() *scene {
 			List:  list.NewIndexed(source, d.Summary(), new(list.FindLazily(d, entry, n.Roots)), n.Roots),
 		}
 	}
+
 	s.config.Node = s
 	return s
 }
@@ -123,11 +125,13 @@ func TestWhatIsDue(t *testing.T) {
 			for _, code := range d.Members {
 				d.Kind += " " + string(code)
 			}
+
 			due = append(due, d.Kind)
 			if strings.Contains(d.Title.ZH+d.Title.EN+d.Text.ZH+d.Text.EN, "%!") {
 				t.Errorf("%s: a text is garbled: %+v", name, d)
 			}
 		}
+
 		if got := strings.Join(due, ", "); got != c.want || state.Level != c.level {
 			t.Errorf("%s: got %s with %q, want %s with %q", name, state.Level, got, c.level, c.want)
 		}

@@ -48,6 +48,7 @@ func TestBadBatches(t *testing.T) {
 			Body:   string(apitest.Must[[]byte](t)(b.Sign(w.Own.StatusKey))),
 		}
 	}
+
 	events := func(change func(e []api.Event)) apitest.Request {
 		all := []api.Event{
 			{Handle: fmt.Sprintf("%x", one), Status: "revoked"},
@@ -63,6 +64,7 @@ func TestBadBatches(t *testing.T) {
 			Body:   string(body),
 		}
 	}
+
 	handle := fmt.Sprintf("%x", one)
 	nullDate := events(func(e []api.Event) { e[1].Effective = new(trust.Time(1)) }) // Marshal would omit zero
 	nullDate.Body = strings.Replace(nullDate.Body, "00:00:01Z", "00:00:00Z", 1)
@@ -198,15 +200,18 @@ func TestBadBatches(t *testing.T) {
 		if c.name == "one number too low" && number == 1 {
 			continue // there is none below 1
 		}
+
 		before := w.Held()
 		f.Log.Reset()
 		p := apitest.WantProblem(t, f.Send(c.in).Result(), c.status, c.code)
 		if !strings.Contains(p.Detail, c.detail) {
 			t.Errorf("%s: detail %q, want it to name %q", c.name, p.Detail, c.detail)
 		}
+
 		if after := w.Held(); after != before {
 			t.Errorf("%s: the registry holds %+v, want what it held: %+v", c.name, after, before)
 		}
+
 		if f.Log.Len() > 0 {
 			t.Errorf("%s: bad input was logged: %s", c.name, f.Log)
 		}
@@ -248,12 +253,14 @@ func TestRedundantEvents(t *testing.T) {
 				in.Token = w.OwnToken
 				in.Body = string(is.Batch(number, e))
 			}
+
 			var r api.Receipt
 			apitest.Read(t, f.Send(in), &r)
 			if r.Count != 1 || r.Index == 0 {
 				t.Errorf("receipt %+v, want one of one event", r)
 			}
 		}
+
 		want := func(what string, status statuslog.Status, since trust.Time) {
 			t.Helper()
 			var s api.CredentialStatus
@@ -264,6 +271,7 @@ func TestRedundantEvents(t *testing.T) {
 				t.Errorf("%s: status %+v, want %s since %s", what, s.Statuses, status, since)
 			}
 		}
+
 		at := now.Add(-time.Hour)
 		say(statuslog.StatusValid, at)
 		want("a suspension that is not there was lifted", statuslog.StatusValid, at)

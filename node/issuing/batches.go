@@ -40,16 +40,19 @@ func (h *Handler) push(c *route.Call) error {
 	if wait && c.R.URL.Query().Encode() != "wait=published" {
 		return trust.Refuse(trust.Malformed, "the only allowed query is wait=published")
 	}
+
 	receipt, ch, err := h.appendBatch(c)
 	if err != nil {
 		return err
 	}
+
 	resp := h.receiptOf(c.Log, receipt)
 	resp.Warnings = ch.warnings
 	if resp.Overruled, err = h.overruled(c.R.Context(), receipt, ch.stated); err != nil {
 		// Not wrapped: the client must see an unknown outcome, never a rejection.
 		return fmt.Errorf("looking up the effect of the batch at position %d: %v", receipt.Position, err)
 	}
+
 	if wait {
 		if err := h.awaitPublished(c.R.Context(), receipt); err != nil {
 			c.Log.Info("a batch is durable but no other province has confirmed it",
@@ -57,6 +60,7 @@ func (h *Handler) push(c *route.Call) error {
 			return notPublished(resp)
 		}
 	}
+
 	return c.WriteJSON(resp)
 }
 
@@ -74,24 +78,29 @@ func (h *Handler) overruled(
 	if !slices.ContainsFunc(events, reversible) {
 		return nil, nil
 	}
+
 	log, err := h.Source.OwnLogAt(ctx, "", receipt.Index, h.Now())
 	if err != nil {
 		return nil, err
 	}
 	defer log.Close()
+
 	for i, e := range events {
 		if !reversible(e) {
 			continue
 		}
+
 		entries, err := log.Events(receipt.Authority, e.Kind, e.Subject)
 		if err != nil {
 			return nil, err
 		}
+
 		end := sort.Search(len(entries), func(n int) bool { return entries[n].Ref.Position > receipt.Position })
 		if statuslog.Fold(entries[:end], cmp.Or(e.Effective, receipt.Recorded)).Final {
 			indexes = append(indexes, i)
 		}
 	}
+
 	return indexes, nil
 }
 
@@ -100,9 +109,11 @@ func (h *Handler) awaitPublished(ctx context.Context, receipt consensus.Receipt)
 	if h.cfg.Publication == nil {
 		return errors.New("this node has no federation")
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, h.publishTimeout)
 	defer cancel()
 	defer context.AfterFunc(h.Stopping, cancel)()
+
 	return h.cfg.Publication.AwaitPublished(ctx, receipt)
 }
 
@@ -134,10 +145,12 @@ func (h *Handler) receiptOf(log *slog.Logger, r consensus.Receipt) api.Receipt {
 	if n := h.Source.View().National; n != nil {
 		envelope, err = statement.Sign(&n.List, h.HeadKeys)
 	}
+
 	// a node without a listed key cannot sign heads either, which has its own alarm
 	if err != nil && err != receipt.ErrNoKey {
 		log.Warn("the receipt of a batch is unsigned", "position", r.Position, "error", err)
 	}
+
 	return api.Receipt{
 		Province:  h.Province,
 		Authority: r.Authority,
@@ -157,25 +170,31 @@ func (h *Handler) appendBatch(c *route.Call) (none consensus.Receipt, _ *change,
 	if err != nil {
 		return none, nil, err
 	}
+
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
+
 	key, err := route.IdempotencyKey(c.R)
 	if err != nil {
 		return none, nil, err
 	}
+
 	switch c.MediaType() {
 	case api.BatchType:
 		batch, err := statuslog.ReadBatch(body)
 		if err != nil {
 			return none, nil, err
 		}
+
 		if batch.Authority != c.Principal.Authority {
 			return none, nil, route.ErrOtherAuthority
 		}
+
 		c.Audit.NoteEvents(batch.Events)
 		if err := h.checkRoom(ctx, batch.Authority, batch.Events, batch.Digest, ""); err != nil {
 			return none, nil, err
 		}
+
 		receipt, err := h.cfg.StatusLog.AppendSigned(ctx, batch)
 		return receipt, &change{stated: batch.Events}, err
 	case route.JSONType:
@@ -183,20 +202,25 @@ func (h *Handler) appendBatch(c *route.Call) (none consensus.Receipt, _ *change,
 		if err != nil {
 			return none, nil, err
 		}
+
 		ch, err := h.readEvents(c, in, key, true)
 		if err != nil {
 			return none, nil, err
 		}
+
 		if err := h.checkRoom(ctx, c.Principal.Authority, ch.events, trust.Digest{}, ch.key); err != nil {
 			return none, nil, err
 		}
+
 		if in.Number != 0 {
 			receipt, err := h.cfg.StatusLog.AppendAs(ctx, c.Principal.Authority, in.Number, ch.events)
 			return receipt, ch, err
 		}
+
 		receipt, err := h.cfg.StatusLog.AppendOnce(ctx, c.Principal.Authority, ch.key, ch.events)
 		return receipt, ch, err
 	}
+
 	return none, nil, errMediaType
 }
 

@@ -29,6 +29,7 @@ func (h *Handler) profileOf(v *registry.View, authority string) api.AuthorityPro
 			out.Operated = out.Operated || a.StatusSigner == list.SignerOperator
 			out.SealMaker = out.SealMaker || a.HasRole(list.RoleSealMaker)
 		}
+
 		heartbeat := v.Heartbeat(own, authority)
 		out.LastBatch = own.LastBatches[authority]
 		out.Interval = heartbeat.Interval
@@ -38,6 +39,7 @@ func (h *Handler) profileOf(v *registry.View, authority string) api.AuthorityPro
 			out.Generation = own.OwnHeartbeats[i].Generation
 		}
 	}
+
 	return out
 }
 
@@ -46,6 +48,7 @@ func (h *Handler) approvalAbove(v *registry.View) int {
 	if own := v.Provinces[h.Province]; own != nil && own.List != nil {
 		return int(own.List.ApprovalAbove)
 	}
+
 	return 0
 }
 
@@ -55,10 +58,12 @@ func readRequest(c *route.Call, body []byte) (*api.Events, error) {
 	if err := strictjson.Unmarshal(body, in); err != nil {
 		return nil, route.Malformed("", err)
 	}
+
 	noteBody(c, in)
 	if in.Authority != c.Principal.Authority {
 		return nil, route.ErrOtherAuthority
 	}
+
 	return in, nil
 }
 
@@ -69,41 +74,49 @@ func (h *Handler) readEvents(c *route.Call, in *api.Events, key string, direct b
 		return nil, trust.Refuse(trust.Malformed, "number: not allowed in a proposal, with a revision or with an %s",
 			api.IdempotencyKey)
 	}
+
 	level := ""
 	conditional := in.Revision != trust.Digest{}
 	if slices.ContainsFunc(in.Events, mayImply) {
 		level = route.Linearizable
 	}
+
 	log, err := h.Source.OwnLogAt(c.R.Context(), level, 0, h.Now())
 	if err != nil {
 		return nil, err
 	}
 	defer log.Close()
+
 	own := h.statesOf(log, in.Authority)
 	ch := &change{in: in, key: key}
 	if ch.stated, err = convertEvents(in, own.names); err != nil {
 		return nil, err
 	}
+
 	for i := range ch.stated {
 		// the others have their subject in the entry
 		if in.Events[i].Identifier != "" || in.Events[i].File != (trust.Digest{}) {
 			c.Audit.NoteSubjects(ch.stated[i].Subject)
 		}
 	}
+
 	if conditional {
 		if len(ch.stated) != 1 || (key != "" && key != in.Revision.String()) {
 			return nil, trust.Refuse(trust.Malformed, "revision: want one event, and no other %s", api.IdempotencyKey)
 		}
+
 		ch.key = in.Revision.String()
 		if err := h.checkRevision(c.R.Context(), in.Authority, ch.stated[0], in.Revision, direct); err != nil {
 			return nil, err
 		}
 	}
+
 	if direct {
 		err = own.expandBatch(ch)
 	} else {
 		err = own.expandProposal(ch)
 	}
+
 	ch.warnings = translated(c, ch.warnings)
 	return ch, err
 }
@@ -122,16 +135,19 @@ func (h *Handler) checkRevision(
 		return err
 	}
 	defer log.Close()
+
 	entries, err := log.Events(authority, e.Kind, e.Subject)
 	if err != nil || revisionOf(e.Subject, entries) == revision {
 		return err
 	}
+
 	if direct {
 		prior, err := state.PriorResultOf(log.ReadTx.Store(), log.Province, authority, revision.String())
 		if err != nil || prior != nil { // possibly a repeated request; the key decides
 			return err
 		}
 	}
+
 	return trust.Refuse(state.Conflict, "the credential's history has changed; read it again")
 }
 
@@ -140,6 +156,7 @@ func (h *Handler) checkEvents(v *registry.View, authority string, events ...stat
 	if v.National == nil {
 		return trust.Refuse(trust.NotReady, "no national list has been accepted")
 	}
+
 	b := statuslog.Batch{
 		Province:  h.Province,
 		Authority: authority,
@@ -150,6 +167,7 @@ func (h *Handler) checkEvents(v *registry.View, authority string, events ...stat
 	for i := range b.Events {
 		b.Events[i].Effective = cmp.Or(b.Events[i].Effective, b.Time)
 	}
+
 	return cmp.Or(b.Check(), b.CheckNew(), b.CheckTime(b.Time, time.Duration(v.National.Policy.Skew)*time.Second))
 }
 
@@ -158,21 +176,26 @@ func (h *Handler) preview(c *route.Call) error {
 	if err := c.ReadJSON(h.TokenBodies, statuslog.MaxBatchBytes, &in); err != nil {
 		return err
 	}
+
 	if in.Authority != c.Principal.Authority {
 		return route.ErrOtherAuthority
 	}
+
 	if len(in.Events) > statuslog.MaxEvents {
 		return trust.Refuse(trust.Malformed, "events: %d, want at most %d", len(in.Events), statuslog.MaxEvents)
 	}
+
 	log, err := h.Source.OwnLogAt(c.R.Context(), route.Linearizable, 0, h.Now())
 	if err != nil {
 		return err
 	}
 	defer log.Close()
+
 	unapproved, err := state.Unapproved(log.ReadTx.Store(), in.Authority, log.Now)
 	if err != nil {
 		return err
 	}
+
 	resp := make([]api.EventPreview, len(in.Events))
 	lower := 0
 	total := 0
@@ -180,19 +203,23 @@ func (h *Handler) preview(c *route.Call) error {
 		if lower += max(statement.Version(in.Events[i].Identifier)-1, 0); lower >= statuslog.MaxEvents {
 			return statement.ErrTooMany
 		}
+
 		resp[i], err = h.previewOne(log, &api.Events{Authority: in.Authority, Events: in.Events[i : i+1]})
 		if r, refused := trust.AsRefusal(err); refused && r.Code != trust.NotReady {
 			resp[i].Fault = r.Detail
 		} else if err := cmp.Or(err, c.R.Context().Err()); err != nil {
 			return err
 		}
+
 		resp[i].Warnings = translated(c, resp[i].Warnings)
 		total = total + 1 + resp[i].Implied
 	}
+
 	limit := h.approvalAbove(log.View)
 	for i := range resp {
 		resp[i].Approval = resp[i].Fault == "" && limit > 0 && (resp[i].Approval || unapproved+total > limit)
 	}
+
 	return c.WritePrivateJSON(resp)
 }
 
@@ -202,17 +229,21 @@ func (h *Handler) previewOne(log *route.OwnLog, in *api.Events) (out api.EventPr
 	if ch.stated, err = convertEvents(in, own.names); err != nil {
 		return out, err
 	}
+
 	if err := own.expand(ch); err != nil {
 		return out, err
 	}
+
 	if err := h.checkEvents(log.View, in.Authority, ch.events...); err != nil {
 		return out, err
 	}
+
 	var entries []statuslog.Entry // at the end, those of the stated event
 	for _, e := range slices.Backward(ch.events) {
 		if entries, err = log.Events(in.Authority, e.Kind, e.Subject); err != nil {
 			return api.EventPreview{}, err
 		}
+
 		if limited(e) && statuslog.HistoryLength(entries) >= statuslog.MaxHistory {
 			return api.EventPreview{}, trust.Refuse(
 				state.Conflict,
@@ -220,8 +251,10 @@ func (h *Handler) previewOne(log *route.OwnLog, in *api.Events) (out api.EventPr
 				statuslog.MaxHistory,
 			)
 		}
+
 		out.Approval = out.Approval || state.NeedsApproval(e) || slices.ContainsFunc(entries, state.VoidFinal)
 	}
+
 	e := ch.events[0]
 	now := log.Now
 	e.Effective = cmp.Or(e.Effective, now)
@@ -236,6 +269,7 @@ func (h *Handler) previewOne(log *route.OwnLog, in *api.Events) (out api.EventPr
 	out.Logged = slices.ContainsFunc(entries, func(l statuslog.Entry) bool {
 		return !l.Void && l.Status == e.Status && l.Effective == e.Effective
 	})
+
 	out.Implied = len(ch.events) - 1
 	out.Warnings = ch.warnings
 	return out, nil

@@ -19,35 +19,44 @@ func (h *Handler) importCRL(c *route.Call) error {
 	if c.MediaType() != api.CRLType {
 		return errMediaType
 	}
+
 	if !h.importing.TryLock() {
 		return fmt.Errorf("%w: another CRL is being imported", consensus.ErrBusy)
 	}
+
 	defer h.importing.Unlock()
+
 	body, err := c.ReadBody(h.crlBodies, certs.MaxCRLSize)
 	if err != nil {
 		return err
 	}
+
 	crl, err := certs.ParseCRL(body)
 	if err != nil {
 		return err
 	}
+
 	reading, err := h.Source.OwnLogAt(c.R.Context(), route.Linearizable, 0, h.Now())
 	if err != nil {
 		return err
 	}
 	defer reading.Close()
+
 	log, err := crlimport.Open(reading.ReadTx, h.Now())
 	if err != nil {
 		return err
 	}
+
 	in, err := log.Delivered(crl, c.Principal.Authority)
 	if err != nil {
 		return err
 	}
+
 	p, receipts, err := log.Import(c.R.Context(), h.cfg.StatusLog, in, maxCRLEvents)
 	if err != nil {
 		return err
 	}
+
 	resp := api.CRLImport{
 		Issuer:     crl.IssuerText,
 		Number:     crl.Number,
@@ -66,5 +75,6 @@ func (h *Handler) importCRL(c *route.Call) error {
 	for _, r := range receipts {
 		resp.Receipts = append(resp.Receipts, h.receiptOf(c.Log, r))
 	}
+
 	return c.WriteJSON(resp)
 }

@@ -36,6 +36,7 @@ func TestImportCRL(t *testing.T) {
 			Reason:    certs.KeyCompromise,
 		})
 	}
+
 	for i := range statuslog.MaxEvents + 10 { // more events than fit in one batch
 		entries = append(entries, certs.RevokedEntry{
 			SerialDER: serialOf(1<<20 + i),
@@ -43,6 +44,7 @@ func TestImportCRL(t *testing.T) {
 			Reason:    certs.CertificateHold,
 		})
 	}
+
 	first := crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, crl(5, now-100, entries...))
 	var a api.CRLImport
 	busy := w.FrontWith(t, func(c *apitest.Config) { c.Issuing.StatusLog = &busyLog{c.Issuing.StatusLog, 1} })
@@ -51,9 +53,11 @@ func TestImportCRL(t *testing.T) {
 		t.Fatalf("busy after one batch: complete %v, %d new, %d receipts, want that batch",
 			a.Complete, a.New, len(a.Receipts))
 	}
+
 	if got := busy.Send(first).Code; got != http.StatusServiceUnavailable {
 		t.Fatalf("busy without progress: status %d, want 503", got)
 	}
+
 	apitest.Read(t, f.Send(first), &a)
 	if a.Complete ||
 		a.New != issuing.MaxCRLEvents ||
@@ -63,15 +67,18 @@ func TestImportCRL(t *testing.T) {
 		t.Fatalf("first answer: complete %v, %d new, %d receipts, %d entries",
 			a.Complete, a.New, len(a.Receipts), a.Entries)
 	}
+
 	apitest.Read(t, f.Send(first), &a)
 	if !a.Complete || a.New != 10 || len(a.Receipts) != 1 || a.Receipts[0].Count != 11 {
 		t.Fatalf("second answer: %+v, want the last 10 and the crl event", a)
 	}
+
 	before := w.Held()
 	apitest.Read(t, f.Send(first), &a)
 	if !a.Complete || a.New+a.Changed+a.Lifted != 0 || len(a.Receipts) != 0 || w.Held() != before {
 		t.Errorf("the same again: %+v, want nothing", a)
 	}
+
 	second := crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, crl(6, now-50, entries[:len(entries)-5]...))
 	apitest.Read(t, f.Send(second), &a)
 	if !a.Complete || a.New+a.Changed != 0 || a.Lifted != 5 {
@@ -99,6 +106,7 @@ func TestImportCRL(t *testing.T) {
 		c.Extra = []pkix.Extension{{Id: []int{2, 5, 29, last}, Critical: true, Value: value}}
 		return c
 	}
+
 	expired := crl(7, now-10)
 	expired.NextUpdate = now - 1
 	huge := crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, crl(7, now))
@@ -116,6 +124,7 @@ func TestImportCRL(t *testing.T) {
 			Body:   string(apitest.Must[[]byte](t)(json.Marshal(in))),
 		}
 	}
+
 	for _, c := range []struct {
 		name   string
 		in     apitest.Request
@@ -193,12 +202,14 @@ func TestImportCRL(t *testing.T) {
 			t.Errorf("%s: the registry holds %+v, want what it held: %+v", c.name, after, before)
 		}
 	}
+
 	f.Issuing.Importing().Lock()
 	apitest.WantProblem(t, f.Send(second).Result(), http.StatusServiceUnavailable, "busy")
 	f.Issuing.Importing().Unlock()
 	if held, _ := f.Issuing.CRLBodies().Used(); held != 0 {
 		t.Errorf("%d bytes are held after the answers, want none", held)
 	}
+
 	if f.Log.Len() > 0 {
 		t.Errorf("bad input was logged: %s", f.Log)
 	}
@@ -232,5 +243,6 @@ func (l *busyLog) AppendOnce(
 	if l.room < 0 {
 		return consensus.Receipt{}, consensus.ErrBusy
 	}
+
 	return l.StatusLog.AppendOnce(ctx, authority, key, events)
 }

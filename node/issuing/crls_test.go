@@ -45,6 +45,7 @@ func TestOldOrForgedCRLIsRefused(t *testing.T) {
 		Issuers: 2,
 	}))
 	defer p.Close()
+
 	w := *apitest.Open(t)
 	w.Province = p
 	f := w.Front(t)
@@ -53,11 +54,13 @@ func TestOldOrForgedCRLIsRefused(t *testing.T) {
 		entry := certs.RevokedEntry{SerialDER: serialOf(0), Revoked: now - 1000, Reason: certs.KeyCompromise}
 		return crlRequest(t, &w, apitest.CRLsPath, w.OperatedToken, crl(number, made, entry))
 	}
+
 	var a api.CRLImport
 	apitest.Read(t, f.Send(request(6, now-50)), &a)
 	if !a.Complete || a.New != 1 {
 		t.Fatalf("the first import = %+v, want one new entry", a)
 	}
+
 	apitest.WantProblem(t, f.Send(request(5, now)).Result(), http.StatusConflict, "rollback")
 	apitest.WantProblem(t, f.Send(request(7, now-60)).Result(), http.StatusConflict, "rollback")
 	forged := request(7, now)

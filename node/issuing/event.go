@@ -16,14 +16,17 @@ func convertEvents(in *api.Events, names route.Names) ([]statuslog.Event, error)
 	if len(in.Events) == 0 || len(in.Events) > statuslog.MaxEvents {
 		return nil, trust.Refuse(trust.Malformed, "events: %d, want 1 to %d", len(in.Events), statuslog.MaxEvents)
 	}
+
 	events := make([]statuslog.Event, len(in.Events))
 	for i := range in.Events {
 		e, err := convertEvent(&in.Events[i], names)
 		if err != nil {
 			return nil, faultAt(i, err)
 		}
+
 		events[i] = e
 	}
+
 	return events, nil
 }
 
@@ -34,6 +37,7 @@ func faultAt(i int, err error) error {
 		errors.Is(err, consensus.ErrClosed) {
 		return err
 	}
+
 	return route.Malformed(fmt.Sprintf("events[%d]", i), err)
 }
 
@@ -45,23 +49,29 @@ func convertEvent(in *api.Event, names route.Names) (e statuslog.Event, err erro
 	} else if in.Kind == "" {
 		in.Kind = statuslog.KindCredential.String()
 	}
+
 	if e.Kind, err = statuslog.ParseKind(in.Kind); err != nil {
 		return e, err
 	}
+
 	named := *in
 	if e.Kind == statuslog.KindAffirmation && in.Licence == nil { // the identifier names its licence; see statementOf
 		named.Identifier = ""
 	}
+
 	if e.Subject, err = route.EventSubject(&named, e.Kind, names); err != nil {
 		return e, err
 	}
+
 	parse := statuslog.ParseStatus
 	if e.Kind == statuslog.KindSeal {
 		parse = statuslog.ParseSealStatus
 	}
+
 	if e.Status, err = parse(in.Status); err != nil {
 		return e, err
 	}
+
 	e.Reason = in.Reason
 	e.SourceCode = in.SourceCode
 	e.Expires = in.Expires
@@ -72,11 +82,13 @@ func convertEvent(in *api.Event, names route.Names) (e statuslog.Event, err erro
 			return e, errors.New("effective is before 1970-01-02; leave it out where there is no such date")
 		}
 	}
+
 	e.Predecessor = convertLink(in.Predecessor)
 	e.Successor = convertLink(in.Successor)
 	if in.Corrects != nil {
 		e.Corrects = &statuslog.EventRef{Position: in.Corrects.Position, Index: in.Corrects.Index}
 	}
+
 	return e, nil
 }
 
@@ -84,5 +96,6 @@ func convertLink(l *api.Link) *statuslog.Link {
 	if l == nil {
 		return nil
 	}
+
 	return &statuslog.Link{Province: l.Province, Subject: l.Subject}
 }

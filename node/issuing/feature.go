@@ -50,6 +50,7 @@ func Feature(cfg FeatureConfig) feature.Feature {
 				c.Publication = p
 				c.Confirmations = p
 			}
+
 			return nil
 		},
 		Routes: func(s *route.Shared) []route.Route { return New(s, c).Routes() },
@@ -74,12 +75,14 @@ func (p *publication) AwaitPublished(ctx context.Context, receipt consensus.Rece
 		if published {
 			return nil
 		}
+
 		last = cmp.Or(err, last)
 		select {
 		case <-ctx.Done():
 		case <-time.After(100 * time.Millisecond): // an election may be in progress
 		}
 	}
+
 	return fmt.Errorf("waiting until another province holds leaf %d: %w", receipt.Position, cmp.Or(last, ctx.Err()))
 }
 
@@ -90,6 +93,7 @@ func (p *publication) askPublished(ctx context.Context, receipt consensus.Receip
 	if held == nil || held.Log.Size <= receipt.Leaf {
 		return false, consensus.ErrBusy // this node has not applied the leaf yet
 	}
+
 	size := receipt.Leaf + 1
 	leader, _, self := p.host.Registry.Leader()
 	switch {
@@ -98,6 +102,7 @@ func (p *publication) askPublished(ctx context.Context, receipt consensus.Receip
 	case leader == "":
 		return false, consensus.ErrNoLeader
 	}
+
 	return feature.Ask[bool](ctx, p.host.Members, leader, callPublished, size)
 }
 
@@ -117,10 +122,12 @@ func (p *publication) Confirmed(ctx context.Context, q LogPrefix) (map[trust.Pro
 	case leader == "":
 		return nil, consensus.ErrNoLeader
 	}
+
 	confirmed, err := feature.Ask[map[trust.Province]int64](ctx, p.host.Members, leader, callConfirmations, q)
 	if err != nil {
 		return nil, fmt.Errorf("%w: asking %s for confirmations: %v", consensus.ErrNoLeader, leader, err)
 	}
+
 	return confirmed, nil
 }
 
@@ -129,5 +136,6 @@ func (p *publication) serveConfirmations(_ context.Context, q LogPrefix) (map[tr
 	for code, at := range p.federation.Confirmations(q.Epoch, q.Size) {
 		confirmed[code] = at.UnixMilli()
 	}
+
 	return confirmed, nil
 }

@@ -28,12 +28,15 @@ func TestStatusOfAFile(t *testing.T) {
 			Body:   string(apitest.Must[[]byte](t)(strictjson.Marshal(body))),
 		}
 	}
+
 	says := func(events ...api.Event) apitest.Request {
 		return post(apitest.BatchesPath, k.OperatedToken, api.Events{Authority: k.Operated.Code, Events: events})
 	}
+
 	asks := func(token string) apitest.Request {
 		return post(apitest.StatusPath, token, api.StatusRequest{Province: sample.Code, File: file})
 	}
+
 	k.name(k.one)
 	f := k.holding(k.one, k.two)
 	apitest.Read(t, f.Send(says(api.Event{File: file, Status: "suspended"})), new(api.Receipt))
@@ -48,6 +51,7 @@ func TestStatusOfAFile(t *testing.T) {
 		own.Subject != k.one.File(file) {
 		t.Errorf("the authority's lookup = %+v, want a suspension under the earlier key, and an affirmation", own)
 	}
+
 	apitest.Read(t, f.Send(asks(k.OwnToken)), &other)
 	if len(other.Statuses)+len(other.Affirmations) != 0 {
 		t.Errorf("another authority's lookup = %+v, want no statement", other)
@@ -57,6 +61,7 @@ func TestStatusOfAFile(t *testing.T) {
 	for _, in := range []apitest.Request{asks(k.OperatedToken), says(api.Event{File: file, Status: "revoked"})} {
 		apitest.WantProblem(t, k.holding(k.two).Send(in).Result(), http.StatusServiceUnavailable, "subject-key-missing")
 	}
+
 	for _, e := range []api.Event{
 		{File: file, Kind: "credential", Status: "revoked"},
 		{File: file, Kind: "affirmation", Status: "revoked"},

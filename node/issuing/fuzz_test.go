@@ -36,26 +36,32 @@ func FuzzEvents(f *testing.F) {
 	} {
 		f.Add([]byte(`{"authority":"A","events":[` + event + `]}`))
 	}
+
 	f.Add([]byte(`{"authority":"A","events":[]}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		var in api.Events
 		if err := strictjson.Unmarshal(body, &in); err != nil {
 			return
 		}
+
 		events, err := convertEvents(&in, unkeyed{})
 		if err != nil {
 			if p, log := route.ProblemOf(err); log || p.Status != 400 {
 				t.Errorf("read = %v, want a refusal as malformed", err)
 			}
+
 			return
 		}
+
 		if len(events) != len(in.Events) || len(events) == 0 || len(events) > statuslog.MaxEvents {
 			t.Fatalf("read %d events of %d", len(events), len(in.Events))
 		}
+
 		for i, e := range events {
 			if !e.Kind.Known() || !e.Status.Known() || e.Effective != *cmp.Or(in.Events[i].Effective, new(trust.Time)) {
 				t.Errorf("event %d is %+v, want a known kind and status and the time that was given", i, e)
 			}
+
 			if in.Events[i].Handle != "" && e.Subject.IsZero() {
 				t.Errorf("event %d has no subject", i)
 			}

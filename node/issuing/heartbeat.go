@@ -20,10 +20,12 @@ func (h *Handler) heartbeat(c *route.Call) error {
 	if err := h.recordHeartbeat(c); err != nil {
 		return err
 	}
+
 	after := h.profileOf(h.Source.View(), c.Principal.Authority)
 	if before.Overdue == after.Overdue {
 		c.Audit.Routine()
 	}
+
 	return c.WritePrivateJSON(after)
 }
 
@@ -32,27 +34,34 @@ func (h *Handler) recordHeartbeat(c *route.Call) error {
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
+
 	switch c.MediaType() {
 	case api.EnvelopeType:
 		s, err := statuslog.ReadHeartbeat(body)
 		if err != nil {
 			return err
 		}
+
 		if s.Authority != c.Principal.Authority {
 			return route.ErrOtherAuthority
 		}
+
 		return h.cfg.Heartbeats.RecordSignedHeartbeat(ctx, body)
 	case route.JSONType:
 		var s api.IssuerHeartbeat
 		if err := strictjson.Unmarshal(body, &s); err != nil {
 			return route.Malformed("", err)
 		}
+
 		if s.Authority != c.Principal.Authority {
 			return route.ErrOtherAuthority
 		}
+
 		return h.cfg.Heartbeats.RecordHeartbeat(ctx, s)
 	}
+
 	return errMediaType
 }

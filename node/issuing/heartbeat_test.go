@@ -40,6 +40,7 @@ func TestHeartbeats(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	f := w.FrontWith(t, func(c *apitest.Config) { c.Audit = audit })
 	post := func(path, token, kind string, body []byte) *httptest.ResponseRecorder {
 		return f.Send(apitest.Request{
@@ -50,6 +51,7 @@ func TestHeartbeats(t *testing.T) {
 			Body:   string(body),
 		})
 	}
+
 	sign := func(token string) api.IssuerHeartbeat {
 		var p api.AuthorityProfile
 		apitest.Read(t, f.Send(apitest.Request{Path: "/v1/authority", Token: token}), &p)
@@ -62,11 +64,13 @@ func TestHeartbeats(t *testing.T) {
 			Batch:      p.LastBatch,
 		}
 	}
+
 	code, _ := w.Own.Issue()
 	judge := func() (v verdict.Verdict) {
 		apitest.Read(t, post("/v1/verify", "", "text/plain", []byte(code)), &v)
 		return v
 	}
+
 	const path = "/v1/issuer-heartbeats"
 	own := sign(w.OwnToken)
 	operated := sign(w.OperatedToken)
@@ -82,11 +86,13 @@ func TestHeartbeats(t *testing.T) {
 	for kind, body := range map[string][]byte{route.JSONType: plain, api.EnvelopeType: signed} {
 		apitest.WantProblem(t, post(path, w.OperatedToken, kind, body).Result(), http.StatusForbidden, "forbidden")
 	}
+
 	var profile api.AuthorityProfile
 	apitest.Read(t, post(path, w.OperatedToken, route.JSONType, trusttest.Must(strictjson.Marshal(operated))), &profile)
 	if profile.Overdue || profile.AsOf != operated.Time {
 		t.Errorf("profile after a heartbeat = %+v", profile)
 	}
+
 	var state api.NodeState
 	apitest.Read(t, f.Send(apitest.Request{Path: "/v1/node"}), &state)
 	want := []api.OverdueAuthority{{Authority: w.Own.Code, Name: state.Provinces[0].Overdue[0].Name, Interval: 3600}}
@@ -98,9 +104,11 @@ func TestHeartbeats(t *testing.T) {
 	for range 3 {
 		apitest.Read(t, post(path, w.OwnToken, api.EnvelopeType, signed), &profile)
 	}
+
 	if n := audit.entries - before; n != 1 {
 		t.Errorf("three signs left %d audit entries, want one for the first", n)
 	}
+
 	if v := judge(); v.Result != verdict.Valid || v.Evidence.Authority.AsOf != own.Time {
 		t.Errorf("after the first heartbeat: %s %v, %+v", v.Result, v.Reasons, v.Evidence.Authority)
 	}

@@ -22,30 +22,37 @@ func (h *Handler) history(c *route.Call) error {
 	if err := c.ReadJSON(h.VerifyBodies, route.MaxSmallBody, &in); err != nil {
 		return err
 	}
+
 	log, err := h.Source.OwnLogAt(c.R.Context(), route.Linearizable, 0, h.Now())
 	if err != nil {
 		return err
 	}
 	defer log.Close()
+
 	resp := api.History{Events: []api.LoggedEvent{}}
 	authority := c.Principal.Authority
 	if err := h.identify(c, log, in, &resp); err != nil {
 		return err
 	}
+
 	if resp.Subject.IsZero() {
 		return c.WritePrivateJSON(resp)
 	}
+
 	entries, err := log.Events(authority, statuslog.KindCredential, resp.Subject)
 	if err != nil {
 		return err
 	}
+
 	if len(entries) == 0 && resp.Verdict == nil {
 		others, err := log.Events("", statuslog.KindCredential, resp.Subject)
 		if err != nil {
 			return err
 		}
+
 		resp.Foreign = len(others) > 0
 	}
+
 	resp.Revision = revisionOf(resp.Subject, entries)
 	now := log.Now
 	subjects := []trust.Subject{resp.Subject}
@@ -54,11 +61,13 @@ func (h *Handler) history(c *route.Call) error {
 			return err
 		}
 	}
+
 	if resp.Verdict != nil {
 		resp.DisputedSince = resp.Verdict.DisputedSince
 	} else if resp.DisputedSince, err = log.DisputedSince(subjects, now); err != nil {
 		return err
 	}
+
 	current := statuslog.Fold(entries, now).At(now)
 	for i := range entries {
 		e := &entries[i]
@@ -70,6 +79,7 @@ func (h *Handler) history(c *route.Call) error {
 			Void:     e.Void,
 		})
 	}
+
 	return c.WritePrivateJSON(resp)
 }
 
@@ -86,14 +96,18 @@ func (h *Handler) identify(c *route.Call, log *route.OwnLog, in api.HistoryReque
 			resp.Subject = events[0].Subject
 			resp.Identifier = in.Identifier
 		}
+
 		if statement.IsLocal(in.Identifier) {
 			resp.Warnings = translated(c, []string{statement.LocalOnly})
 		}
+
 		return err
 	}
+
 	if named != (api.Event{}) || formats.IsFile(in.Credential) {
 		return trust.Refuse(trust.Malformed, "give exactly one of credential (as text), handle, identifier and subject")
 	}
+
 	work := budget.New(verdict.MaxWork, c.R.Context().Done())
 	parsed, parseErr := formats.Read(in.Credential, work)
 	verifier := verify.Verifier{
@@ -111,11 +125,13 @@ func (h *Handler) identify(c *route.Call, log *route.OwnLog, in api.HistoryReque
 			h.cfg.Records.Judged(resp.Verdict, c.Principal.Authority)
 		}
 	}
+
 	if !resp.Subject.IsZero() && parsed.Identifier != "" { // its events may be under an earlier subject key
 		resp.Identifier = identifier.Verbatim + parsed.Identifier
 		resp.LocalNumber = statement.LocalNumber(parsed.Identifier, c.Principal.Authority, parsed.Face)
 		resp.Subject, err = h.Keys.Resolver(log, c.Principal.Authority).Identifier(resp.Identifier)
 	}
+
 	return err
 }
 
@@ -125,5 +141,6 @@ func revisionOf(subject trust.Subject, entries []statuslog.Entry) trust.Digest {
 	if len(entries) > 0 {
 		last = entries[len(entries)-1].Ref
 	}
+
 	return sm3.Sum(subject[:], fmt.Appendf(nil, "%d %d %d", len(entries), last.Position, last.Index))
 }

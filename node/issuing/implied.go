@@ -47,6 +47,7 @@ func (s states) Named(name string) (trust.Subject, statuslog.State, error) {
 	if err != nil {
 		return subject, statuslog.State{}, err
 	}
+
 	folded, err := s.State(subject)
 	return subject, folded, err
 }
@@ -62,6 +63,7 @@ func (s states) fold(kind statuslog.Kind, subjects ...trust.Subject) (statuslog.
 	if i := slices.IndexFunc(entries, func(e statuslog.Entry) bool { return e.Ref.Position >= s.before }); i >= 0 {
 		entries = entries[:i]
 	}
+
 	return statuslog.Fold(entries, math.MaxInt64), err
 }
 
@@ -73,6 +75,7 @@ func (s states) expand(ch *change) (err error) {
 			return faultAt(i, err)
 		}
 	}
+
 	ch.events, ch.warnings, err = statement.Expand(all, s, s.log.Now)
 	return err
 }
@@ -83,16 +86,20 @@ func (s states) statementOf(in *api.Event, e statuslog.Event) (out statement.Sta
 	if in.LocalNumber != "" {
 		out.Local, err = statement.LocalName(in.Identifier, s.authority, in.LocalNumber)
 	}
+
 	if err != nil || in.File == (trust.Digest{}) {
 		return out, err
 	}
+
 	subjects, err := s.keys.FileSubjects(s.log.View, s.log.Province.Code, in.File)
 	if err != nil {
 		return out, err
 	}
+
 	if out.Own, err = s.fold(statuslog.KindFile, subjects...); err != nil {
 		return out, err
 	}
+
 	affirmed, err := s.fold(statuslog.KindAffirmation, subjects...)
 	out.Linked = affirmed.Licence
 	return out, err
@@ -106,10 +113,12 @@ func (s states) expandBatch(ch *change) error {
 		if err != nil {
 			return err
 		}
+
 		if prior != nil {
 			s.before = prior.Receipt.Position
 		}
 	}
+
 	return s.expand(ch)
 }
 
@@ -119,11 +128,13 @@ func (s states) expandProposal(ch *change) error {
 	if err != nil {
 		return err
 	}
+
 	first := ch.stated[0]
 	for _, p := range all {
 		if p.Status != state.ProposalRecorded || p.First.Subject != first.Subject {
 			continue
 		}
+
 		then := s
 		then.before = p.Position
 		if then.expand(ch) == nil &&
@@ -131,6 +142,7 @@ func (s states) expandProposal(ch *change) error {
 			return nil
 		}
 	}
+
 	return s.expand(ch)
 }
 
@@ -139,5 +151,6 @@ func translated(c *route.Call, warnings []string) []string {
 	for i := range warnings {
 		route.Translate(c.W, c.R, &warnings[i])
 	}
+
 	return warnings
 }

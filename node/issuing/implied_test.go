@@ -25,9 +25,11 @@ func TestImpliedEvents(t *testing.T) {
 		c.SubjectKeys = heldKeys{k.one, k.two}
 		c.Issuing.Proposals = k.Registry
 	})
+
 	id := func(serial string, version int) string {
 		return apitest.Must[identifier.Licence](t)(identifier.NewLicence(kind, k.Operated.Code, serial, version)).Text()
 	}
+
 	post := func(path, key string, body any) apitest.Request {
 		in := apitest.Request{
 			Method: http.MethodPost,
@@ -39,14 +41,17 @@ func TestImpliedEvents(t *testing.T) {
 		if key != "" {
 			in.Header = http.Header{api.IdempotencyKey: {key}}
 		}
+
 		return in
 	}
+
 	of := func(events ...api.Event) api.Events { return api.Events{Authority: k.Operated.Code, Events: events} }
 	push := func(key string, in api.Events) (r api.Receipt) {
 		t.Helper()
 		apitest.Read(t, f.Send(post(apitest.BatchesPath, key, in)), &r)
 		return r
 	}
+
 	want := func(name, want string) {
 		t.Helper()
 		var found api.CredentialStatus
@@ -70,6 +75,7 @@ func TestImpliedEvents(t *testing.T) {
 			!slices.Equal(again.Overruled, []int{0}) {
 			t.Errorf("receipts %+v and %+v, want twice one batch of 4 events, the first overruled", first, again)
 		}
+
 		want(id("A", 1), "superseded")
 		want(id("A", 2), "superseded")
 		want(identifier.LocalName(kind, k.Operated.Code, "N1"), "suspended")
@@ -96,6 +102,7 @@ func TestImpliedEvents(t *testing.T) {
 		if previews[0].Implied != 1 {
 			t.Errorf("the preview = %+v, want one implied event", previews)
 		}
+
 		var first, again api.Proposal
 		apitest.Read(t, f.Send(post("/v1/status-proposals", "c", in)), &first)
 		approval := post("/v1/status-proposals/"+first.ID.String()+"/approve", "", struct{}{})
@@ -155,6 +162,7 @@ func TestImpliedEvents(t *testing.T) {
 		if linked := byFile.Affirmations[0].Licence; linked == nil || *linked != byName.Subject {
 			t.Errorf("the file is linked to %v, want %s, which the licence's next event gets", linked, byName.Subject)
 		}
+
 		push("", of(api.Event{File: file, Status: "suspended"}))
 		want(id("D", 1), "suspended")
 		push("", of(api.Event{File: file, Status: "valid"}))

@@ -28,6 +28,7 @@ func TestNumberedRequest(t *testing.T) {
 			Header: header,
 		}
 	}
+
 	apitest.WantProblem(
 		t,
 		f.Send(request(next, http.Header{api.IdempotencyKey: {"key"}})).Result(),
@@ -40,6 +41,7 @@ func TestNumberedRequest(t *testing.T) {
 	if receipt.Number != next {
 		t.Errorf("the batch has the number %d, want %d", receipt.Number, next)
 	}
+
 	p := apitest.WantProblem(t, f.Send(request(next, nil)).Result(), http.StatusConflict, "wrong-number")
 	if p.Expected != next+1 {
 		t.Errorf("a repetition is told to use %d, want %d", p.Expected, next+1)

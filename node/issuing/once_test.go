@@ -29,12 +29,14 @@ func TestIdempotencyKey(t *testing.T) {
 			Header: http.Header{api.IdempotencyKey: keys},
 		}
 	}
+
 	body := func(events ...api.Event) string {
 		return string(apitest.Must[[]byte](t)(strictjson.Marshal(api.Events{
 			Authority: w.Operated.Code,
 			Events:    events,
 		})))
 	}
+
 	_, one := apitest.Issue(t, w.Operated)
 	_, two := apitest.Issue(t, w.Operated)
 	event := func(handle any) api.Event { return api.Event{Handle: fmt.Sprintf("%x", handle), Status: "suspended"} }
@@ -45,15 +47,18 @@ func TestIdempotencyKey(t *testing.T) {
 	if first.First != 0 || first.Count != 2 || first.Index == 0 {
 		t.Errorf("receipt %+v, want events 0 and 1 of a batch and an index", first)
 	}
+
 	before := w.Held()
 	apitest.Read(t, f.Send(push(key, in)), &again)
 	if again.Index < first.Index {
 		t.Errorf("index of the repetition %d, want at least %d", again.Index, first.Index)
 	}
+
 	again.Index = first.Index
 	if !reflect.DeepEqual(again, first) {
 		t.Errorf("receipt of the repetition %+v, want %+v", again, first)
 	}
+
 	for _, c := range []struct {
 		name   string
 		keys   []string
@@ -80,11 +85,14 @@ func TestIdempotencyKey(t *testing.T) {
 		if strings.Contains(answer.Body.String(), apitest.Secret) {
 			t.Errorf("%s: the answer repeats the key: %s", c.name, answer.Body)
 		}
+
 		apitest.WantProblem(t, answer.Result(), c.status, c.code)
 	}
+
 	if after := w.Held(); after != before {
 		t.Errorf("the registry holds %+v, want what it held: %+v", after, before)
 	}
+
 	var next api.Receipt
 	apitest.Read(t, f.Send(push([]string{"new"}, body(event(one)))), &next)
 	if next.Number != first.Number+1 {

@@ -45,36 +45,44 @@ func (h *Handler) progress(c *route.Call) error {
 	if err != nil {
 		return trust.Refuse(trust.Malformed, "position: want the position of a receipt")
 	}
+
 	tx := h.Source.ReadTx()
 	defer tx.Close()
+
 	missing := route.NotFound("This node's log has no batch at this position")
 	own := tx.View.Provinces[h.Province]
 	if own == nil || own.Head == nil {
 		return missing
 	}
+
 	index, leaf, err := state.LeafAt(tx.Store(), own, position)
 	if err != nil {
 		return err
 	} else if leaf == nil {
 		return missing
 	}
+
 	prefix := LogPrefix{Epoch: own.Head.Epoch, Size: index + 1}
 	confirmed, err := h.cfg.Confirmations.Confirmed(c.R.Context(), prefix)
 	if err != nil {
 		return err
 	}
+
 	resp := Progress{Position: position, Recorded: leaf.Recorded, Provinces: []ProvinceProgress{}}
 	for _, code := range slices.Sorted(maps.Keys(tx.View.Provinces)) {
 		e := tx.View.Provinces[code].Entry
 		if e == nil || code == h.Province || len(e.Peers) == 0 || e.Status == national.Withdrawn {
 			continue
 		}
+
 		p := ProvinceProgress{Province: code}
 		if at, ok := confirmed[code]; ok {
 			p.Confirmed = true
 			p.Within = max(1, at-1000*int64(leaf.Recorded))
 		}
+
 		resp.Provinces = append(resp.Provinces, p)
 	}
+
 	return c.WritePrivateJSON(resp)
 }

@@ -29,38 +29,48 @@ func (h *Handler) propose(c *route.Call) error {
 	if err != nil {
 		return err
 	}
+
 	q := &state.OpenProposal{Authority: c.Principal.Authority, Officer: OfficerOf(c.Principal)}
 	if q.Key, err = route.IdempotencyKey(c.R); err != nil {
 		return err
 	}
+
 	in, err := readRequest(c, body)
 	if err != nil {
 		return err
 	}
+
 	ch, err := h.readEvents(c, in, q.Key, false)
 	if err != nil {
 		return err
 	}
+
 	q.Events = ch.events
 	q.Key = ch.key
 	if q.Key == "" {
 		return trust.Refuse(trust.Malformed, "a proposal needs a revision or an %s", api.IdempotencyKey)
 	}
+
 	view := h.Source.View()
 	if err := h.checkEvents(view, q.Authority, q.Events...); err != nil {
 		return err
 	}
+
 	if !h.profileOf(view, q.Authority).Operated {
 		return trust.Refuse(trust.UnknownKey, "the cluster does not sign for this authority")
 	}
+
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
+
 	if err := h.checkRoom(ctx, q.Authority, q.Events, trust.Digest{}, ""); err != nil {
 		return err
 	}
+
 	if err := h.cfg.Proposals.OpenProposal(ctx, q); err != nil {
 		return err
 	}
+
 	return h.writeProposal(c, q.ID(), ch.warnings...)
 }
 
@@ -70,14 +80,17 @@ func (h *Handler) listProposals(c *route.Call) error {
 		return err
 	}
 	defer tx.Close()
+
 	all, err := state.Proposals(tx.Store(), c.Principal.Authority)
 	if err != nil {
 		return err
 	}
+
 	resp := []api.Proposal{}
 	for _, p := range slices.Backward(all) {
 		resp = append(resp, h.proposalOf(c, &p, nil))
 	}
+
 	return c.WritePrivateJSON(resp)
 }
 
@@ -86,6 +99,7 @@ func (h *Handler) showProposal(c *route.Call) error {
 	if err != nil {
 		return route.Malformed("id", err)
 	}
+
 	return h.writeProposal(c, id)
 }
 
@@ -95,15 +109,19 @@ func (h *Handler) decide(stage state.ProposalStatus) func(*route.Call) error {
 		if c.Principal.Machine {
 			return session.ErrMachine
 		}
+
 		id, err := trust.ParseDigest(c.R.PathValue("id"))
 		if err != nil {
 			return route.Malformed("id", err)
 		}
+
 		if _, _, err := h.loadProposal(c, id); err != nil {
 			return err
 		}
+
 		ctx, cancel := c.ProposalContext()
 		defer cancel()
+
 		q := state.DecideProposal{
 			Authority: c.Principal.Authority,
 			Officer:   OfficerOf(c.Principal),
@@ -113,9 +131,11 @@ func (h *Handler) decide(stage state.ProposalStatus) func(*route.Call) error {
 		if err := h.cfg.Proposals.DecideProposal(ctx, &q); err != nil {
 			return err
 		}
+
 		if err := h.appendApproved(ctx, c, q); err != nil {
 			return err
 		}
+
 		return h.writeProposal(c, id)
 	}
 }
@@ -127,10 +147,12 @@ func (h *Handler) appendApproved(ctx context.Context, c *route.Call, q state.Dec
 	if err != nil || p.Status != state.ProposalApproved {
 		return err
 	}
+
 	receipt, err := h.cfg.StatusLog.AppendOnce(ctx, q.Authority, q.ID.String(), events)
 	if err != nil {
 		return err
 	}
+
 	c.Log.Info("appended an approved proposal",
 		"proposer", p.Proposer.Name, "approver", p.Decider, "position", receipt.Position)
 	return nil
@@ -142,10 +164,12 @@ func (h *Handler) loadProposal(c *route.Call, id trust.Digest) (*state.Proposal,
 		return nil, nil, err
 	}
 	defer tx.Close()
+
 	p, events, err := state.ProposalOf(tx.Store(), c.Principal.Authority, id)
 	if err == nil && p == nil {
 		err = route.NotFound("This authority has no such proposal")
 	}
+
 	return p, events, err
 }
 
@@ -154,6 +178,7 @@ func (h *Handler) writeProposal(c *route.Call, id trust.Digest, warnings ...stri
 	if err != nil {
 		return err
 	}
+
 	out := h.proposalOf(c, p, events)
 	out.Warnings = warnings
 	return c.WritePrivateJSON(out)
@@ -174,8 +199,10 @@ func (h *Handler) proposalOf(c *route.Call, p *state.Proposal, events []statuslo
 	for i := 1; i < len(events); i++ {
 		out.Events = append(out.Events, api.EventOf(&events[i]))
 	}
+
 	if p.Status == state.ProposalRecorded {
 		out.Position = &p.Position
 	}
+
 	return out
 }

@@ -37,9 +37,11 @@ func (l *shakyLog) AppendOnce(
 	if l.calls > 1 {
 		r, err = l.StatusLog.AppendOnce(ctx, authority, key, events)
 	}
+
 	if l.calls <= 2 {
 		err = consensus.ErrUnknownOutcome
 	}
+
 	return r, err
 }
 
@@ -61,12 +63,14 @@ func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	f := w.FrontWith(t, func(c *apitest.Config) {
 		c.Tokens = trusttest.Must(access.OpenTokens(file))
 		c.Issuing.StatusLog = &shakyLog{StatusLog: c.Issuing.StatusLog}
 		c.Issuing.Proposals = w.Registry
 		c.Issuing.Confirmations = noConfirmations{}
 	})
+
 	get := func(path string, out any) { apitest.Read(t, f.Send(apitest.Request{Path: path, Token: li}), out) }
 	post := func(token, path string, in any) *httptest.ResponseRecorder {
 		return f.Send(apitest.Request{
@@ -77,11 +81,13 @@ func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 			Body:   string(trusttest.Must(strictjson.Marshal(in))),
 		})
 	}
+
 	var profile api.AuthorityProfile
 	get("/v1/authority", &profile)
 	if !profile.Operated || !profile.SecondOfficer {
 		t.Errorf("profile = %+v, want operated, with a second officer", profile)
 	}
+
 	code, _ := w.Operated.Issue()
 	var before, after api.History
 	apitest.Read(t, post(li, "/v1/credentials/history", api.HistoryRequest{Credential: code}), &before)
@@ -95,6 +101,7 @@ func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 	if !previews[0].Approval {
 		t.Errorf("previews = %+v, want a need for approval", previews)
 	}
+
 	suspend := api.Events{
 		Authority: in.Authority,
 		Events: []api.Event{
@@ -110,6 +117,7 @@ func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 			t.Errorf("previews of %d suspensions = %+v, want approval above 1", n, previews)
 		}
 	}
+
 	var p api.Proposal
 	apitest.Read(t, post(li, "/v1/status-proposals", in), &p)
 	path := "/v1/status-proposals/" + p.ID.String()
@@ -126,11 +134,13 @@ func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 			t.Errorf("stage = %s, want %s", p.Stage, stage)
 		}
 	}
+
 	get("/v1/status-proposals", new([]api.Proposal))
 	apitest.Read(t, post(li, path+"/approve", ""), &p) // the proposer may finish what another officer has approved
 	apitest.Read(t, post(li, "/v1/credentials/history", api.HistoryRequest{Credential: code}), &after)
 	if len(after.Events) != 1 || p.Stage != "recorded" || p.Decider != "wang" {
 		t.Fatalf("events = %+v, proposal = %+v, want one event that wang approved", after.Events, p)
 	}
+
 	get(fmt.Sprint("/v1/status-progress/", *p.Position), new(issuing.Progress))
 }

@@ -30,12 +30,14 @@ func TestWaitPublished(t *testing.T) {
 			return nil
 		})
 	})
+
 	_, handle := apitest.Issue(t, w.Own)
 	var number *consensus.NumberError // tests share the authority
 	_, err := w.Registry.AppendBatch(t.Context(), w.Own.Batch(1<<40, apitest.Revoked(handle)...))
 	if !errors.As(err, &number) {
 		t.Fatalf("AppendBatch(far ahead) = %v, want the number expected", err)
 	}
+
 	signed := w.Own.Batch(number.Expected, apitest.Revoked(handle)...)
 	push := apitest.Request{
 		Method: http.MethodPost,
@@ -56,6 +58,7 @@ func TestWaitPublished(t *testing.T) {
 			return ctx.Err()
 		})
 	})
+
 	nobody.Issuing.SetPublishTimeout(10 * time.Millisecond)
 	alone := w.Front(t)
 	for _, f := range []*apitest.Front{nobody, alone} {
@@ -64,6 +67,7 @@ func TestWaitPublished(t *testing.T) {
 			t.Errorf("receipt in the problem = %+v, want %+v", p.Receipt, first)
 		}
 	}
+
 	before := w.Held()
 	for _, query := range []string{
 		"?wait=durable",
@@ -76,6 +80,7 @@ func TestWaitPublished(t *testing.T) {
 		bad.Path = "/v1/status-batches" + query
 		apitest.WantProblem(t, confirmed.Send(bad).Result(), http.StatusBadRequest, "malformed")
 	}
+
 	if got := w.Held(); got != before {
 		t.Errorf("after refused requests the registry holds %+v, want %+v", got, before)
 	}

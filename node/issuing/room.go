@@ -29,21 +29,26 @@ func (h *Handler) checkRoom(
 	if !slices.ContainsFunc(events, func(e statuslog.Event) bool { return !e.Status.Final() }) {
 		return nil
 	}
+
 	log, err := h.Source.OwnLogAt(ctx, "", 0, h.Now())
 	if err != nil {
 		return err
 	}
 	defer log.Close()
+
 	refusal := cmp.Or(checkHistories(&log.Log, authority, events), checkCorrections(&log.Log, authority, events))
 	if refusal == nil {
 		return nil
 	}
+
 	if _, found, err := state.PositionOf(log.ReadTx.Store(), h.Province, batch); err != nil || found {
 		return err
 	}
+
 	if prior, err := state.PriorResultOf(log.ReadTx.Store(), log.Province, authority, key); err != nil || prior != nil {
 		return err
 	}
+
 	return refusal
 }
 
@@ -60,12 +65,15 @@ func checkHistories(log *registry.Log, authority string, events []statuslog.Even
 		if _, known := lengths[key{e.Kind, e.Subject}]; known || !limited(*e) {
 			continue
 		}
+
 		entries, err := log.Events(authority, e.Kind, e.Subject)
 		if err != nil {
 			return err
 		}
+
 		lengths[key{e.Kind, e.Subject}] = statuslog.HistoryLength(entries)
 	}
+
 	var refused []int
 	for i := range events {
 		k := key{events[i].Kind, events[i].Subject}
@@ -75,9 +83,11 @@ func checkHistories(log *registry.Log, authority string, events []statuslog.Even
 			lengths[k]++
 		}
 	}
+
 	if refused == nil {
 		return nil
 	}
+
 	p := route.NewProblem(http.StatusConflict, TooManyEvents, "A credential has too many events; nothing was appended",
 		fmt.Sprintf("event %d: its subject has %d events, so only a final status is accepted",
 			refused[0], statuslog.MaxHistory))
@@ -93,10 +103,12 @@ func checkCorrections(log *registry.Log, authority string, events []statuslog.Ev
 		if e.Corrects == nil || e.Status != statuslog.StatusValid {
 			continue
 		}
+
 		entries, err := log.Events(authority, e.Kind, e.Subject)
 		if err != nil {
 			return err
 		}
+
 		if e.DropsEnd(entries) {
 			return trust.Refuse(
 				trust.Malformed,
@@ -105,5 +117,6 @@ func checkCorrections(log *registry.Log, authority string, events []statuslog.Ev
 			)
 		}
 	}
+
 	return nil
 }

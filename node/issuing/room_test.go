@@ -28,6 +28,7 @@ func history(handle trusttest.Handle, n int) (events []api.Event) {
 			Effective: new(trust.TimeOf(time.Now()) - trust.Time(1000-i)),
 		})
 	}
+
 	return events
 }
 
@@ -48,22 +49,27 @@ func TestAFullHistoryAcceptsOnlyAFinalStatus(t *testing.T) {
 		_ = strictjson.Unmarshal(got.Body.Bytes(), &p) // fails for a receipt
 		return got.Code, p
 	}
+
 	all := history(handle, statuslog.MaxHistory+1)
 	status, p := push("too-many", append(history(other, 1), all...)...)
 	if status != http.StatusConflict || !slices.Equal(p.Events, []int{len(all)}) {
 		t.Fatalf("one event too many = %d %+v, want 409 that names event %d", status, p, len(all))
 	}
+
 	for _, attempt := range []string{"first", "repeated"} {
 		if status, p := push("full", all[1:]...); status != http.StatusOK {
 			t.Fatalf("a full history, %s = %d %+v, want 200", attempt, status, p)
 		}
 	}
+
 	if _, p := push("further", all[0]); p.Code != issuing.TooManyEvents {
 		t.Errorf("a further event = %+v, want %s", p, issuing.TooManyEvents)
 	}
+
 	if status, p := push("final", api.Event{Handle: all[0].Handle, Status: "revoked"}); status != http.StatusOK {
 		t.Fatalf("a revocation = %d %+v, want 200", status, p)
 	}
+
 	if v := apitest.Judged(f, text); !v.Has(verdict.CredentialRevoked) {
 		t.Errorf("the verdict = %s %v, want revoked", v.Result, v.Reasons)
 	}
@@ -90,6 +96,7 @@ func TestACorrectionOfAnEndStatesAnEnd(t *testing.T) {
 			t.Fatalf("%s = %d %s, want %d", key, got.Code, got.Body, want)
 		}
 	}
+
 	e := history(handle, 1)[0]
 	logged := new(api.Position)
 	end := trust.TimeOf(time.Now()) + trusttest.Day

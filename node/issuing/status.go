@@ -23,9 +23,11 @@ func (h *Handler) statusByQuery(c *route.Call) (err error) {
 	if in.Province, err = trust.ParseProvince(query.Get("province")); err != nil {
 		return route.Malformed("", err)
 	}
+
 	if in.Index, err = route.ParseIndex(query.Get("index")); err != nil {
 		return err
 	}
+
 	return h.lookUp(c, in, route.NotFound("The national list has no such province"))
 }
 
@@ -34,16 +36,19 @@ func (h *Handler) statusByBody(c *route.Call) error {
 	if err := c.ReadJSON(h.VerifyBodies, route.MaxSmallBody, &in); err != nil {
 		return err
 	}
+
 	file := in.File != (trust.Digest{})
 	if (in.Handle != "" && in.Identifier != "") || file == (in.Handle != "" || in.Identifier != "") {
 		return trust.Refuse(trust.Malformed, "give exactly one of handle, identifier and file")
 	}
+
 	// Without a token any client could enumerate identifiers or files, which subject keys exist to prevent.
 	if in.Handle == "" {
 		if err := route.AuthorityOrOperator(c); err != nil {
 			return err
 		}
 	}
+
 	c.W.Header().Set("Cache-Control", "no-store")
 	return h.lookUp(c, in, trust.Refuse(trust.UnknownProvince, "the national list has no such province"))
 }
@@ -55,44 +60,55 @@ func (h *Handler) lookUp(c *route.Call, in api.StatusRequest, unknownProvince er
 	if in.File != (trust.Digest{}) {
 		kind = statuslog.KindFile
 	}
+
 	keyed := in.Identifier != "" || kind == statuslog.KindFile
 	own := keyed && c.Principal.Authority != "" // such a caller sees only its own statements
 	if !keyed {
 		subjects[0], err = route.HandleSubject(in.Handle)
 	}
+
 	if err := cmp.Or(err, route.CheckConsistency(in.Consistency)); err != nil {
 		return err
 	}
+
 	tx, err := h.Source.ReadTxAt(c.R.Context(), in.Consistency, in.Index)
 	if err != nil {
 		return err
 	}
 	defer tx.Close()
+
 	p := tx.View.Provinces[in.Province]
 	if p == nil || p.Entry == nil {
 		return unknownProvince
 	}
+
 	if own && in.Province != h.Province {
 		return errAskHome
 	}
+
 	if own && p.NamesOtherAuthority(in.Identifier, c.Principal.Authority) {
 		return route.ErrOthersIdentifier
 	}
+
 	log, err := tx.Log(c.R.Context(), in.Province, h.Now())
 	if err != nil {
 		return err
 	}
+
 	if kind == statuslog.KindFile {
 		subjects, err = h.Keys.FileSubjects(tx.View, in.Province, in.File)
 	} else if keyed {
 		subjects, err = h.Keys.Subjects(tx.View, in.Province, in.Identifier)
 	}
+
 	if err != nil {
 		return err
 	}
+
 	if keyed {
 		c.Audit.NoteSubjects(subjects...)
 	}
+
 	out := api.CredentialStatus{
 		Province: in.Province,
 		Standing: log.Standing,
@@ -104,23 +120,29 @@ func (h *Handler) lookUp(c *route.Call, in api.StatusRequest, unknownProvince er
 	if own {
 		authority = c.Principal.Authority
 	}
+
 	if out.Statuses, err = statusesOf(&log, authority, kind, subjects); err == nil && kind == statuslog.KindFile {
 		out.Affirmations, err = statusesOf(&log, authority, statuslog.KindAffirmation, subjects)
 	}
+
 	if err != nil {
 		return err
 	}
+
 	if out.DisputedSince, err = log.DisputedSince(subjects, log.Now); err != nil {
 		return err
 	}
+
 	if own {
 		if out.Subject, err = route.SubjectInUse(&log, authority, kind, subjects); err != nil {
 			return err
 		}
+
 		if handle, ok := p.Handle(h.Keys.Held, in.Identifier); ok && statuslog.HandleSubject(handle[:]) == out.Subject {
 			out.Handle = hex.EncodeToString(handle[:])
 		}
 	}
+
 	return c.WriteJSON(out)
 }
 
@@ -139,16 +161,20 @@ func statusesOf(
 		if _, seen := byAuthority[e.Authority]; !seen {
 			order = append(order, e.Authority)
 		}
+
 		byAuthority[e.Authority] = append(byAuthority[e.Authority], e)
 	}
+
 	for _, authority := range order {
 		state, err := log.State(byAuthority[authority], log.Now)
 		if err != nil {
 			return nil, err
 		}
+
 		if state.Entry == nil {
 			continue
 		}
+
 		e := state.Entry
 		all = append(all, api.AuthorityStatus{
 			Authority: authority,
@@ -164,5 +190,6 @@ func statusesOf(
 			Operator:  e.Operator,
 		})
 	}
+
 	return all, err
 }

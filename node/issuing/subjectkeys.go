@@ -12,9 +12,11 @@ func (h *Handler) subjectKeys(c *route.Call) error {
 	if err != nil {
 		return err
 	}
+
 	resp := api.SubjectKeys{Province: h.Province, Keys: []api.SubjectKey{}}
 	for _, k := range keys {
 		resp.Keys = append(resp.Keys, api.SubjectKey{Digest: k.Digest(), Key: hex.EncodeToString(k.Bytes())})
 	}
+
 	return c.WritePrivateJSON(resp)
 }

@@ -37,6 +37,7 @@ func TestEventsByIdentifier(t *testing.T) {
 	if err := k.WaitHead(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
 	var status api.CredentialStatus
 	apitest.Read(t, f.Send(k.asked(apitest.Licence, k.OperatedToken)), &status)
 	if len(status.Statuses) != 1 ||
@@ -44,10 +45,12 @@ func TestEventsByIdentifier(t *testing.T) {
 		status.Subject != k.one.Subject(apitest.Licence) {
 		t.Errorf("status = %+v, want suspended under the subject of the key", status)
 	}
+
 	apitest.Read(t, f.Send(k.asked(apitest.Licence, k.OwnToken)), &status)
 	if len(status.Statuses) != 0 {
 		t.Errorf("status for another authority = %+v, want none", status)
 	}
+
 	apitest.Read(t, f.Send(k.asked(apitest.OtherLicence, k.OperatedToken)), &status)
 	if len(status.Statuses) != 0 || status.Subject != k.one.Subject(apitest.OtherLicence) {
 		t.Errorf("status of another credential = %+v, want none", status)
@@ -60,13 +63,16 @@ func TestEventsByIdentifier(t *testing.T) {
 	if len(status.Statuses) != 1 || status.Statuses[0].Status != statuslog.StatusValid {
 		t.Errorf("status after the lift = %+v, want valid", status)
 	}
+
 	// the next version, so it supersedes under that subject too
 	apitest.Read(t, f.Send(k.said(apitest.OtherLicence, "revoked")), &receipt)
 	if err := k.WaitHead(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
 	tx := k.Registry.ReadTx()
 	defer tx.Close()
+
 	for subject, want := range map[trust.Subject]int{
 		k.one.Subject(apitest.Licence):      3,
 		k.two.Subject(apitest.Licence):      0,
@@ -108,6 +114,7 @@ func TestHandleAndIdentifierShareAStatus(t *testing.T) {
 		}), &status)
 		return status
 	}
+
 	var ids, handles [2]string
 	for i := range ids {
 		ids[i] = apitest.Must[identifier.Licence](t)(identifier.NewLicence(
@@ -118,13 +125,16 @@ func TestHandleAndIdentifierShareAStatus(t *testing.T) {
 		)).Text()
 		handles[i] = lookUp(api.StatusRequest{Identifier: ids[i]}).Handle
 	}
+
 	k.name(k.two, k.one)
 	if got := lookUp(api.StatusRequest{Identifier: ids[0]}).Handle; got != handles[0] || got == "" {
 		t.Fatalf("handle after the rotation = %q, want %q", got, handles[0])
 	}
+
 	if got := lookUp(api.StatusRequest{Identifier: apitest.Licence}).Handle; got != "" {
 		t.Errorf("handle of a type without codes = %q, want none", got)
 	}
+
 	body := apitest.Must[[]byte](t)(strictjson.Marshal(api.Events{
 		Authority: k.Operated.Code,
 		Events: []api.Event{
@@ -148,6 +158,7 @@ func TestHandleAndIdentifierShareAStatus(t *testing.T) {
 			t.Errorf("statuses of %+v = %+v, want revoked", other, got)
 		}
 	}
+
 	apitest.WantProblem(t, f.Send(k.said("JY23101010000002", "revoked")).Result(), http.StatusBadRequest, "malformed")
 	apitest.WantProblem(
 		t,

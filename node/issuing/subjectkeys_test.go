@@ -28,6 +28,7 @@ func (h heldKeys) SubjectKey(d trust.Digest) *statuslog.SubjectKey {
 			return k
 		}
 	}
+
 	return nil
 }
 
@@ -53,6 +54,7 @@ func newKeyed(t *testing.T) *keyed {
 			t.Error(err)
 		}
 	})
+
 	tokens := filepath.Join(t.TempDir(), "access.yaml")
 	w := &apitest.World{Province: p, Own: p.Issuers[0], Operated: p.Issuers[1]}
 	w.OwnToken = apitest.Must[string](t)(access.AddToken(tokens, "own", w.Own.Code))
@@ -64,6 +66,7 @@ func newKeyed(t *testing.T) *keyed {
 			statuslog.ReadSubjectKey(bytes.Repeat([]byte{b}, statuslog.SubjectKeySize)),
 		)
 	}
+
 	return &keyed{w, t, key(0xA1), key(0xB2), second}
 }
 
@@ -79,9 +82,11 @@ func (k *keyed) name(keys ...*statuslog.SubjectKey) {
 			l.EarlierSubjectKeys = append(l.EarlierSubjectKeys, earlier.Digest())
 		}
 	})
+
 	if err := k.Registry.PublishList(k.t.Context(), raw); err != nil {
 		k.t.Fatal(err)
 	}
+
 	if err := k.WaitHead(k.t.Context()); err != nil {
 		k.t.Fatal(err)
 	}
@@ -130,6 +135,7 @@ func TestStatusByIdentifierIsRefused(t *testing.T) {
 			Body:   text,
 		}
 	}
+
 	const handle = "00112233445566778899aabbccddeeff"
 	for _, test := range []struct {
 		name   string
@@ -183,6 +189,7 @@ func TestStatusByIdentifierIsRefused(t *testing.T) {
 			t.Errorf("%s: the problem %+v repeats the identifier", test.name, p)
 		}
 	}
+
 	var status api.CredentialStatus
 	in := body(fmt.Sprintf(`{"province":"310000","handle":"%s"}`, handle))
 	in.Token = ""
@@ -204,6 +211,7 @@ func TestSubjectKeysForAuthorities(t *testing.T) {
 		answer.Keys[1].Digest != k.one.Digest() {
 		t.Errorf("keys = %+v, want the present one and the earlier one", answer)
 	}
+
 	if got := out.Header().Get("Cache-Control"); got != "no-store" {
 		t.Errorf("Cache-Control = %q, want no-store", got)
 	}

@@ -15,20 +15,25 @@ func (m *Mirror) addressSources() (all []*client.Client, _ error) {
 	if len(sources) == 0 {
 		sources = m.cfg.Mirror.Upstreams
 	}
+
 	for _, address := range sources {
 		if !config.IsAddress(address) {
 			continue
 		}
+
 		link, err := m.client(address)
 		if err != nil {
 			return nil, err
 		}
+
 		source, err := client.New(address, client.Config{HTTP: link})
 		if err != nil {
 			return nil, err
 		}
+
 		all = append(all, source)
 	}
+
 	return all, nil
 }
 
@@ -52,6 +57,7 @@ func (m *Mirror) fresh() bool {
 		m.server.Clock().Sub(m.follower.Status().Confirmed) > files.MaxSilence {
 		return false
 	}
+
 	state := m.State()
 	national := m.registry.View().National
 	return m.operate.Ready() &&
@@ -71,5 +77,6 @@ func (m *Mirror) homeContradicted() bool {
 			return true
 		}
 	}
+
 	return false
 }

@@ -56,9 +56,11 @@ func (w *clockWatch) doubt() string {
 	if f := w.cached.Load(); f != nil && f.at == trust.TimeOf(now) {
 		return f.doubt
 	}
+
 	status := w.upstream()
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	contradiction, suspicion := w.find(now, w.view(), status)
 	f := &finding{trust.TimeOf(now), cmp.Or(contradiction, suspicion)}
 	w.cached.Store(f)
@@ -70,6 +72,7 @@ func (w *clockWatch) contradiction() string {
 	status := w.upstream()
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	contradiction, _ := w.find(w.now(), w.view(), status)
 	return contradiction
 }
@@ -88,6 +91,7 @@ func (w *clockWatch) find(now time.Time, v *registry.View, status files.Status) 
 		skew = time.Duration(n.Policy.Skew) * time.Second
 		maxHeadAge = time.Duration(n.Policy.Clocks.MaxHeadAge) * time.Second
 	}
+
 	wall := now.Round(0)
 	signed := max(v.Newest, w.outvoted(trust.TimeOf(now), v, maxHeadAge))
 	if signed.Std().Sub(wall) > skew || signed > v.Newest {
@@ -96,6 +100,7 @@ func (w *clockWatch) find(now time.Time, v *registry.View, status files.Status) 
 			trust.TimeOf(now), signed,
 		), ""
 	}
+
 	for _, u := range status.Upstreams {
 		// now.Sub uses the monotonic clock, so a step of this machine's clock since the contact shows as a difference.
 		switch theirs := u.Clock.Add(now.Sub(u.ClockAt)); {
@@ -109,9 +114,11 @@ func (w *clockWatch) find(now time.Time, v *registry.View, status files.Status) 
 			)
 		}
 	}
+
 	if contradiction != "" {
 		return contradiction, ""
 	}
+
 	if time.Since(w.arrived) < maxHeadAge && wall.Sub(v.Newest.Std()) > max(lateBy, maxHeadAge) {
 		return "", fmt.Sprintf(
 			"this mirror's clock shows %s, and the head that has just arrived is from %s: the clock is ahead, or the files are late",
@@ -119,6 +126,7 @@ func (w *clockWatch) find(now time.Time, v *registry.View, status files.Status) 
 			v.Newest,
 		)
 	}
+
 	return "", ""
 }
 
@@ -137,9 +145,11 @@ func (w *clockWatch) outvoted(now trust.Time, v *registry.View, maxHeadAge time.
 			votes--
 		}
 	}
+
 	if votes <= 0 {
 		return 0
 	}
+
 	return latest
 }
 
@@ -149,14 +159,17 @@ func (w *clockWatch) observe(u registry.Update, write func() error) error {
 	err := write()
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	if w.view().Newest > before {
 		w.arrived = time.Now()
 	}
+
 	if r, refused := trust.AsRefusal(err); refused && r.Code == trust.FromFuture {
 		if h, err := u.ReadHead(); err == nil {
 			w.ahead[u.Province] = max(w.ahead[u.Province], h.Issued)
 		}
 	}
+
 	w.cached.Store(nil)
 	return err
 }

@@ -20,6 +20,7 @@ func TestClockEvidence(t *testing.T) {
 	for _, code := range codes {
 		world.Admit(code)
 	}
+
 	held := registry.View{
 		National:  world.NextNational(nil),
 		Newest:    world.Now(),
@@ -29,6 +30,7 @@ func TestClockEvidence(t *testing.T) {
 		p.NextList(nil)
 		held.Provinces[code] = &registry.Province{Code: code, Head: p.NextHead(held.Newest, nil)}
 	}
+
 	view := registry.New(held)
 	signed := view.Newest.Std()
 	for name, c := range map[string]struct {
@@ -65,15 +67,19 @@ func TestClockEvidence(t *testing.T) {
 		for _, theirs := range c.upstream {
 			status.Upstreams = append(status.Upstreams, files.UpstreamStatus{Clock: signed.Add(theirs), ClockAt: now})
 		}
+
 		w := newClockWatch(func() time.Time { return now }, func() *registry.View { return view }, func() files.Status {
 			return status
 		})
+
 		for _, code := range codes[:c.future] {
 			w.ahead[code] = view.Newest.Add(day)
 		}
+
 		if c.arrived {
 			w.arrived = time.Now()
 		}
+
 		if got := w.doubt(); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s: doubt() = %q, want %q", name, got, c.want)
 		}

@@ -93,10 +93,12 @@ func (m *Mirror) openKeys() (err error) {
 	if m.server.Keys.Storage, err = server.OpenStorageKeys(m.cfg, m.server.Protector); err != nil {
 		return err
 	}
+
 	m.server.HideNames()
 	if file := m.cfg.Keys.Audit; file != "" {
 		m.server.Keys.Audit, err = keyfile.LoadSM2(file, m.server.Protector)
 	}
+
 	return err
 }
 
@@ -117,9 +119,11 @@ func (m *Mirror) registryFeature() feature.Feature {
 		} else if err != nil {
 			return err
 		}
+
 		m.server.Source = m.registry.Source
 		return m.loadCaughtUp()
 	})
+
 	f.Run = func(ctx context.Context) error { return m.registry.Run(ctx) }
 	return f
 }

@@ -41,8 +41,10 @@ func (m *Mirror) followerFeature() feature.Feature {
 		for _, dir := range m.dirs {
 			loops = append(loops, func(ctx context.Context) error { return dir.Tidy(ctx, m.server.Log) })
 		}
+
 		return feature.Together(ctx, loops...)
 	}
+
 	return f
 }
 
@@ -51,6 +53,7 @@ func (m *Mirror) openFollower() error {
 	if err != nil {
 		return err
 	}
+
 	m.clock = newClockWatch(m.server.Clock, m.registry.View, func() files.Status { return m.follower.Status() })
 	m.follower, err = files.NewFollower(files.FollowerConfig{
 		Sources:  sources,
@@ -70,16 +73,20 @@ func (m *Mirror) sources() (all []files.Source, err error) {
 			m.dirs = append(m.dirs, dir)
 			continue
 		}
+
 		client, err := m.client(upstream)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", upstream, err)
 		}
+
 		token, err := m.token(m.cfg.Mirror.TokenFileFor(upstream))
 		if err != nil {
 			return nil, err
 		}
+
 		all = append(all, files.HTTP(upstream, client, token))
 	}
+
 	return all, nil
 }
 
@@ -88,6 +95,7 @@ func (m *Mirror) token(file string) (string, error) {
 	if file == "" {
 		return "", nil
 	}
+
 	token, err := keyfile.LoadSecret(file, m.server.Protector)
 	return strings.TrimSpace(string(token)), err
 }
@@ -103,10 +111,12 @@ func (m *Mirror) client(address string) (*http.Client, error) {
 	if network := m.server.Network; network != nil {
 		c.Dial = func(ctx context.Context, _, address string) (net.Conn, error) { return network.Dial(ctx, address) }
 	}
+
 	transport, err := connect.Transport(address, c)
 	if err != nil {
 		return nil, err
 	}
+
 	client := &http.Client{Transport: transport}
 	m.clients = append(m.clients, client)
 	return client, nil
@@ -124,6 +134,7 @@ func (m *Mirror) loadCaughtUp() error {
 	case m.registry.View().National == nil:
 		return os.Remove(mark)
 	}
+
 	m.caughtUp.Store(true)
 	return nil
 }
@@ -132,6 +143,7 @@ func (m *Mirror) markCaughtUp() error {
 	if m.caughtUp.Swap(true) {
 		return nil
 	}
+
 	return atomicfile.Replace(filepath.Join(m.cfg.DataDir, caughtUpFile), nil, func(string) error { return nil })
 }
 
@@ -145,17 +157,20 @@ func (m *Mirror) watchCatchUp(ctx context.Context) error {
 		if !status.Loaded || len(status.Progress) > 0 {
 			busy = time.Now()
 		}
+
 		if !m.registry.View().Newest.IsZero() && (!status.Synced.IsZero() || time.Since(busy) > lastProvincesWithin) {
 			if err := m.markCaughtUp(); err != nil {
 				log.Warn("marking the folder as complete: after a restart the mirror needs an upstream to become ready",
 					"error", err)
 			}
+
 			log.Info("the mirror has its first data and gives verdicts", "upstream", status.Source)
 		} else if time.Since(reported) >= progressEvery {
 			reported = time.Now()
 			logProgress(log, status)
 		}
 	}
+
 	<-ctx.Done()
 	return nil
 }
@@ -169,8 +184,10 @@ func (m *Mirror) watchClock(ctx context.Context) error {
 		} else if doubt == "" && before != "" {
 			m.server.Log.Info("the clock is no longer in doubt")
 		}
+
 		before = doubt
 	}
+
 	return nil
 }
 
@@ -180,6 +197,7 @@ func logProgress(log *slog.Logger, status files.Status) {
 		have = have + p.Have
 		of = of + p.Of
 	}
+
 	log.Info("the mirror is fetching its first data and is not ready",
 		"upstream", status.Source, "leaves", have, "of", of, "error", status.Error)
 }

@@ -23,11 +23,13 @@ func (m *Mirror) homeFeature() feature.Feature {
 			if err != nil {
 				return err
 			}
+
 			if recorder = m.openRecords(c); recorder != nil {
 				c.Records = recorder
 				m.verifying.Records = recorder
 				h.Metrics.MustRegister(recorder)
 			}
+
 			m.home = home.New(c)
 			m.verifying.Relay = m.home
 			return nil
@@ -38,6 +40,7 @@ func (m *Mirror) homeFeature() feature.Feature {
 			if recorder == nil {
 				return nil
 			}
+
 			return recorder.Close()
 		},
 	}
@@ -59,8 +62,10 @@ func (m *Mirror) homeConfig() (c home.Config, err error) {
 		if err != nil {
 			return c, fmt.Errorf("%s: %w", address, err)
 		}
+
 		c.Nodes = append(c.Nodes, home.Node{Address: strings.TrimRight(address, "/"), Transport: client.Transport})
 	}
+
 	file := m.cfg.Mirror.TokenFile
 	c.Token, err = m.token(file)
 	if err == nil &&
@@ -68,6 +73,7 @@ func (m *Mirror) homeConfig() (c home.Config, err error) {
 		(!strings.HasPrefix(c.Token, access.TokenPrefix) || strings.ContainsAny(c.Token, " \r\n")) {
 		err = fmt.Errorf("%s does not hold an access token", file)
 	}
+
 	return c, err
 }
 
@@ -77,6 +83,7 @@ func (m *Mirror) openRecords(link home.Config) *records.Manager {
 	if off != nil || link.Token == "" {
 		return nil
 	}
+
 	c.Registry = m.registry
 	c.SendEvery = link.Every
 	return records.Open(c)

@@ -63,6 +63,7 @@ func open(cfg Config, list func(*Mirror) []feature.Feature) (*Mirror, error) {
 	if cfg.Settings.Mirror == nil {
 		return nil, ErrNode
 	}
+
 	m := &Mirror{cfg: cfg.Settings}
 	m.server = server.New(cfg.Environment, m.cfg, cfg.Logger, server.Owner{
 		Close:     m.Close,
@@ -73,10 +74,12 @@ func open(cfg Config, list func(*Mirror) []feature.Feature) (*Mirror, error) {
 	if err := m.server.OpenSettings(); err != nil {
 		return nil, err
 	}
+
 	m.cfg = m.server.Config
 	if err := m.server.OpenFeatures(list(m)); err != nil {
 		return nil, errors.Join(err, m.Close())
 	}
+
 	return m, nil
 }
 
@@ -92,11 +95,13 @@ func (m *Mirror) Close() error {
 		for _, c := range m.clients {
 			c.CloseIdleConnections()
 		}
+
 		return nil
 	}, func() error {
 		if m.registry == nil {
 			return nil
 		}
+
 		return m.registry.Close()
 	})
 }
@@ -108,6 +113,7 @@ func Run(ctx context.Context, cfg Config, changes <-chan *config.Config) error {
 		if err != nil {
 			return nil, err
 		}
+
 		return m.server, nil
 	})
 }
@@ -120,15 +126,18 @@ func Once(ctx context.Context, cfg Config) (state api.MirrorState, err error) {
 		return state, err
 	}
 	defer func() { err = errors.Join(err, m.Close()) }()
+
 	if err = m.follower.Once(ctx); err == nil && m.registry.View().Newest.IsZero() {
 		err = errors.New("the upstream has no head of any province yet")
 	} else if err == nil {
 		err = m.markCaughtUp()
 	}
+
 	err = errors.Join(err, m.publishOnce(ctx)) // one refused province must not hold back the others
 	if doubt := m.clock.contradiction(); doubt != "" {
 		err = errors.Join(errors.New(doubt), err)
 	}
+
 	return m.State(), err
 }
 
@@ -137,19 +146,23 @@ func Check(cfg *config.Config) error {
 	if cfg.Mirror == nil {
 		return ErrNode
 	}
+
 	if err := cfg.CheckSignature(); err != nil {
 		return err
 	}
+
 	m, err := open(Config{Settings: cfg, Logger: slog.New(slog.DiscardHandler)}, func(m *Mirror) []feature.Feature {
 		return []feature.Feature{m.server.ProtectorFeature(false), feature.Step("opening the keys", m.openKeys)}
 	})
 	if err != nil {
 		return err
 	}
+
 	_, err = m.sources()
 	if err == nil { // both may read the same token
 		_, err = m.homeConfig()
 	}
+
 	return errors.Join(
 		err,
 		m.server.CheckDataDir(),

@@ -15,12 +15,14 @@ func (m *Mirror) publishFeature() feature.Feature {
 	if m.cfg.Mirror.Publish == "" {
 		return feature.Feature{}
 	}
+
 	return feature.Feature{Run: func(ctx context.Context) error {
 		for !m.caughtUp.Load() { // a follower would take a part of the data for all
 			if delay.Sleep(ctx, 100*time.Millisecond) != nil {
 				return nil
 			}
 		}
+
 		return m.publish(ctx, (*files.Writer).Run)
 	}}
 }
@@ -30,6 +32,7 @@ func (m *Mirror) publishOnce(ctx context.Context) error {
 	if m.cfg.Mirror.Publish == "" || !m.caughtUp.Load() {
 		return nil
 	}
+
 	return m.publish(ctx, (*files.Writer).Once)
 }
 

@@ -34,6 +34,7 @@ func only(f feature.Feature, patterns ...string) feature.Feature {
 			return !slices.Contains(patterns, r.Pattern)
 		})
 	}
+
 	return f
 }
 
@@ -45,8 +46,10 @@ func around(f feature.Feature, handle func(c *route.Call, next func(*route.Call)
 		for i, r := range routes {
 			routes[i].Handle = func(c *route.Call) error { return handle(c, r.Handle) }
 		}
+
 		return routes
 	}
+
 	return f
 }
 
@@ -55,6 +58,7 @@ func (m *Mirror) afterCatchUp(c *route.Call, next func(*route.Call) error) error
 	if !m.caughtUp.Load() {
 		return errCatchingUp
 	}
+
 	return next(c)
 }
 
@@ -72,6 +76,7 @@ func unknownTokenIsForNodes(c *route.Call, next func(*route.Call) error) error {
 	if errors.Is(err, access.ErrUnknownToken) {
 		return ErrNodeOnly
 	}
+
 	return err
 }
 
@@ -122,6 +127,7 @@ func (r reader) Linearize(context.Context) error {
 	if !r.CaughtUp() {
 		return errCatchingUp
 	}
+
 	return ErrNodeOnly
 }
 

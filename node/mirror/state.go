@@ -20,12 +20,15 @@ func (m *Mirror) State() api.MirrorState {
 	if state.CatchingUp || disconnected(status) {
 		state.LastError = status.Error
 	}
+
 	if !status.Contact.IsZero() {
 		state.LastContact = trust.TimeOf(status.Contact)
 	}
+
 	if !state.AsOf.IsZero() {
 		state.AgeSeconds = max(0, int64(m.server.Now()-state.AsOf))
 	}
+
 	return state
 }
 
@@ -43,15 +46,18 @@ func (m *Mirror) Warnings() (all []string) {
 	if disk := m.registry.Health().Disk; disk != "" {
 		all = append(all, disk)
 	}
+
 	all = append(all, m.home.Warnings()...)
 	for _, u := range status.Upstreams {
 		if u.Error != "" && (u.Name != status.Source || disconnected(status)) {
 			all = append(all, fmt.Sprintf("this mirror cannot follow the upstream %s: %s", u.Name, u.Error))
 		}
 	}
+
 	for _, code := range slices.Sorted(maps.Keys(status.Refused)) {
 		all = append(all, fmt.Sprintf("this mirror has refused data of %s: %s", code, status.Refused[code]))
 	}
+
 	return all
 }
 
@@ -91,6 +97,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 			)
 		}
 	}
+
 	state := c.m.State()
 	for condition, holds := range map[string]bool{
 		"catching-up":    state.CatchingUp,
@@ -103,6 +110,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 		if holds {
 			value = 1
 		}
+
 		out <- prometheus.MustNewConstMetric(conditionMetric, prometheus.GaugeValue, value, condition)
 	}
 }

@@ -37,12 +37,14 @@ func TestFeedEndsWithItsToken(t *testing.T) {
 		c.Tokens = tokens
 		c.Reader = polledReader{c.Reader, func() { tokens.Set(access.Source{}, nil) }}
 	})
+
 	page := api.Page{More: true}
 	for page.More {
 		path := "/v1/feed/310000?after=" + page.Next
 		page = api.Page{}
 		apitest.Read(t, f.Send(apitest.Request{Path: path, Token: w.OwnToken}), &page)
 	}
+
 	got := f.Send(apitest.Request{Path: "/v1/feed/310000?wait=1&after=" + page.Next, Token: w.OwnToken})
 	if got.Code != http.StatusUnauthorized {
 		t.Errorf("status %d after the token was removed during the wait, want 401", got.Code)
@@ -54,23 +56,28 @@ func TestFeedWaitsForAChange(t *testing.T) {
 	_, handle := apitest.Issue(t, w.Operated)
 	var writer sync.WaitGroup
 	defer writer.Wait()
+
 	revoke := func() {
 		if _, err := w.SetStatus(t.Context(), w.Operated, statuslog.StatusRevoked, handle); err != nil {
 			t.Error(err)
 		}
 	}
+
 	f := w.FrontWith(t, func(c *apitest.Config) {
 		apitest.With(t, feed.Feature(), w.Host())(c)
 		c.Reader = polledReader{c.Reader, sync.OnceFunc(func() { writer.Go(revoke) })}
 	})
+
 	get := func(query string) (p api.Page) {
 		apitest.Read(t, f.Send(apitest.Request{Path: "/v1/feed/310000?" + query, Token: w.OwnToken}), &p)
 		return p
 	}
+
 	page := get("")
 	for page.More {
 		page = get("after=" + page.Next)
 	}
+
 	page = get("wait=30&after=" + page.Next)
 	c := page.Changes
 	if len(c) != 1 ||
@@ -79,9 +86,11 @@ func TestFeedWaitsForAChange(t *testing.T) {
 		page.Reset != "" {
 		t.Errorf("page %+v, want only the revocation", page)
 	}
+
 	if err := f.Shutdown(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
 	if end := get("wait=30&after=" + page.Next); len(end.Changes) != 0 || end.Next != page.Next {
 		t.Errorf("page during a shutdown %+v, want an empty one", end)
 	}
@@ -102,10 +111,12 @@ func TestEmptyPollsAreNotAudited(t *testing.T) {
 	if _, err := w.SetStatus(t.Context(), w.Operated, statuslog.StatusRevoked, handle); err != nil {
 		t.Fatal(err)
 	}
+
 	f := w.FrontWith(t, func(c *apitest.Config) {
 		apitest.With(t, feed.Feature(), w.Host())(c)
 		c.Audit = audit
 	})
+
 	var page api.OwnBatches
 	for range 3 {
 		apitest.Read(t, f.Send(apitest.Request{
@@ -113,6 +124,7 @@ func TestEmptyPollsAreNotAudited(t *testing.T) {
 			Token: w.OperatedToken,
 		}), &page)
 	}
+
 	if audit.entries != 1 {
 		t.Errorf("three polls left %d audit entries, want one for the batch", audit.entries)
 	}
@@ -128,6 +140,7 @@ func TestFeedRejections(t *testing.T) {
 		apitest.With(t, feed.Feature(), w.Host())(c)
 		c.Consistency = busyLeader{c.Consistency}
 	})
+
 	for path, want := range map[string]int{
 		"310000?limit=0":    http.StatusBadRequest,
 		"310000?limit=1001": http.StatusBadRequest,
@@ -141,6 +154,7 @@ func TestFeedRejections(t *testing.T) {
 		if got := f.Send(apitest.Request{Path: "/v1/feed/" + path, Token: w.OwnToken}); got.Code != want {
 			t.Errorf("%s: status %d %s, want %d", path, got.Code, got.Body, want)
 		}
+
 		apitest.WantProblem(
 			t,
 			f.Send(apitest.Request{Path: "/v1/feed/" + path}).Result(),

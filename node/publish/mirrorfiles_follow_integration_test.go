@@ -26,15 +26,19 @@ func TestADownloadResumesFromAnotherSource(t *testing.T) {
 					if runs == 3 && !slices.Contains(got, files.Progress{Province: w.a.Code, Have: 8, Of: 17}) {
 						t.Errorf("Progress = %v, want 8 of 17 leaves", got)
 					}
+
 					return raw[:len(raw)/2], nil
 				}
 			}
+
 			return raw, nil
 		})
+
 		if err := f.Once(t.Context()); err == nil || !m.has(w.b)() || m.View().Provinces[w.a.Code].Staged.Size != 8 {
 			t.Fatalf("Once() = %v with %+v staged; want an error, 8 leaves, and the other province",
 				err, m.View().Provinces[w.a.Code].Staged)
 		}
+
 		s := f.Status()
 		if !s.Loaded || !s.Synced.IsZero() || len(s.Refused) != 1 || !strings.Contains(s.Refused[w.a.Code], "damaged") {
 			t.Errorf("Status() = %+v, want one damaged province", s)
@@ -45,6 +49,7 @@ func TestADownloadResumesFromAnotherSource(t *testing.T) {
 		if !m.has(w.a)() || link.count(".log") != 4 || link.count(".doc") != 1 {
 			t.Errorf("the second attempt fetched %v, want one list, the roots and the three missing runs", link.fetched)
 		}
+
 		w.check(m.once(link.set(w.origin.publisher, nil)))
 		if got := link.count(".log") + link.count(".doc"); got != 0 {
 			t.Errorf("a restart fetched %v, want no part", link.fetched)

@@ -32,6 +32,7 @@ func TestChangesPassAlongAChain(t *testing.T) {
 			w.await("a revocation", time.Second, county.has(w.a))
 			county.wantStatus(w.a, handle, statuslog.StatusRevoked)
 		}
+
 		if got := link.count(""); got != link.count(".delta") {
 			t.Errorf("three revocations took %v, want only deltas", link.fetched)
 		}
@@ -63,6 +64,7 @@ func TestHeadsThatPinNothingNewShareADelta(t *testing.T) {
 			w.revoke(w.b)
 			pass(time.Second)
 		}
+
 		w.await("the last heads", 3*time.Second, m.has(w.a, w.b))
 		if got := link.count(".delta"); got > 5 {
 			t.Errorf("20 heads in 10 s took %d deltas, want at most 5", got)
@@ -86,6 +88,7 @@ func TestRequestsForThePointerCauseNoDelta(t *testing.T) {
 		base := func() uint64 {
 			return must(delta.ReadPointer(must(w.origin.publisher.Fetch(t.Context(), delta.PointerName)))).Base
 		}
+
 		first := base()
 		for range 10 { // about one second
 			w.revoke(w.a) // a head that pins nothing new
@@ -121,8 +124,10 @@ func TestDeltasWaitForThePartsOfTheirBase(t *testing.T) {
 			if strings.HasSuffix(name, ".log") {
 				return nil, files.ErrMissing
 			}
+
 			return raw, nil
 		})
+
 		m.follow(link)
 		for _, change := range []func(){
 			func() { w.revoke(w.a, "a") },
@@ -133,6 +138,7 @@ func TestDeltasWaitForThePartsOfTheirBase(t *testing.T) {
 			change()
 			dir.put(w, false)
 		}
+
 		pass(time.Second)
 		link.set(dir, nil)
 		w.await("all deltas", 3*time.Second, m.has(w.a, w.b))
@@ -176,6 +182,7 @@ func TestTheLogGrowsWhileAway(t *testing.T) {
 			lifted.Status = statuslog.StatusValid
 			w.a.log(lifted)
 		}
+
 		w.revoke(w.a)
 		w.skipped.Add(29 * day)
 		w.revoke(w.a, "kept")
@@ -186,6 +193,7 @@ func TestTheLogGrowsWhileAway(t *testing.T) {
 			w.skipped.Add(3600)
 			w.await("a revocation", 2*time.Second, present.has(w.a))
 		}
+
 		w.revoke(w.a, "last")
 		for name, m := range map[string]*site{
 			"a month":                 month,
@@ -196,6 +204,7 @@ func TestTheLogGrowsWhileAway(t *testing.T) {
 			if err := m.once(w.origin.publisher); err != nil || !m.has(w.a)() {
 				t.Errorf("after %s: Once() = %v, want the newest head", name, err)
 			}
+
 			for _, handle := range []string{"first", "kept", "b", "last"} {
 				m.wantStatus(w.a, handle, statuslog.StatusRevoked)
 			}
@@ -215,11 +224,13 @@ func TestANewEpochWhileAway(t *testing.T) {
 			e.Epoch = 2
 			e.LogState = &national.LogState{Root: w.a.Tree.Root()}
 		})
+
 		w.a.NextList(func(l *list.List) {
 			l.Epoch = 2
 			l.Number = 1
 			l.Previous = trust.Digest{}
 		})
+
 		w.revoke(w.a, "again")
 
 		withoutTruncated := new(tap).set(
@@ -229,12 +240,15 @@ func TestANewEpochWhileAway(t *testing.T) {
 					m.Provinces[0].Truncated[0][0]++
 					return m.Marshal(), nil
 				}
+
 				return raw, nil
 			},
 		)
+
 		if err := away.once(withoutTruncated); err == nil || away.has(w.a)() {
 			t.Errorf("Once() = %v without the truncated events, want an error and no head", err)
 		}
+
 		behind := w.site()
 		w.check(away.once(w.origin.publisher))
 		w.check(behind.once(away.publisher))
@@ -259,6 +273,7 @@ func TestANewEpochWhileAway(t *testing.T) {
 		if err := behind.once(withoutLeaves); err == nil || behind.has(w.a)() {
 			t.Errorf("Once() = %v without the leaves, want an error and no new head", err)
 		}
+
 		behind.wantStatus(w.a, "lost", statuslog.StatusInDoubt)
 		w.check(behind.once(omitting))
 		behind.wantStatus(w.a, "lost", 0)

@@ -36,9 +36,11 @@ func TestEveryFaultOfAGateHeals(t *testing.T) {
 					if i == 10 {
 						b.province.NextList(nil)
 					}
+
 					b.revoke(1 + i%3)
 					time.Sleep(2 * time.Second)
 				}
+
 				b.agree(c.within)
 				stop()
 				if n := g.Counts(); c.gate.Lose > 0 && min(n.Lost, n.Repeated, n.Delayed, n.Truncated) == 0 {

@@ -77,10 +77,12 @@ func (b *border) start(run func(context.Context) error) (stop func()) {
 			b.t.Error(err)
 		}
 	})
+
 	stop = func() {
 		cancel()
 		loop.Wait()
 	}
+
 	b.t.Cleanup(stop)
 	return stop
 }
@@ -113,6 +115,7 @@ func (b *border) revoke(n int) {
 	for i := from; i < from+n; i++ {
 		p.Append(now, p.Batch(uint64(i+1), consensustest.Revoked(fmt.Sprint(i))))
 	}
+
 	b.check(b.outer.AcceptUpdate(b.t.Context(), registry.Update{
 		Province: p.Code,
 		Head:     p.NextHead(now, nil).Raw,
@@ -127,6 +130,7 @@ func (b *border) agree(within time.Duration) {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(b.t.Context(), within)
 	defer cancel()
+
 	want := b.outer.View().Provinces[b.province.Code].Head
 	err := b.inner.Wait(ctx, func(v *registry.View) bool {
 		p := v.Provinces[b.province.Code]
@@ -142,6 +146,7 @@ func names(dir string) (all []string) {
 	for _, e := range trusttest.Must(os.ReadDir(dir)) {
 		all = append(all, e.Name())
 	}
+
 	return all
 }
 
@@ -159,6 +164,7 @@ func TestCopiesFillAnEmptyDirectory(t *testing.T) {
 		if got == 0 || got > most {
 			t.Errorf("copies of %d bytes in a minute, want 1 to %d", got, most)
 		}
+
 		_, stop := b.gate(filestest.GateConfig{Lose: 1, Move: true})
 		time.Sleep(11 * time.Minute)
 		stop()
@@ -172,6 +178,7 @@ func bytesIn(dir string) (n int64) {
 	for _, name := range names(dir) {
 		n += trusttest.Must(os.Stat(filepath.Join(dir, name))).Size()
 	}
+
 	return n
 }
 
@@ -187,16 +194,19 @@ func TestOldFilesAreDeletedOnBothSides(t *testing.T) {
 			time.Sleep(10 * time.Second)
 			b.revoke(1)
 		}
+
 		time.Sleep(10 * time.Second)
 		early := slices.DeleteFunc(names(b.in), func(name string) bool {
 			return !strings.HasSuffix(name, ".delta") &&
 				!strings.HasPrefix(name, "again-") &&
 				!strings.HasSuffix(name, "-0.base")
 		})
+
 		for range 4 {
 			time.Sleep(4 * time.Minute)
 			b.revoke(1)
 		}
+
 		time.Sleep(10 * time.Second)
 		stopWriter()
 		stopGate()
@@ -214,6 +224,7 @@ func TestOldFilesAreDeletedOnBothSides(t *testing.T) {
 		if after := names(b.in); !slices.Equal(before, after) || !slices.Contains(after, "gate.log") {
 			t.Errorf("the directory had %q and has %q", before, after)
 		}
+
 		b.check(b.follower(dir).Once(t.Context()))
 		b.agree(time.Second)
 	})
@@ -236,6 +247,7 @@ func TestForgedBaseDoesNotLast(t *testing.T) {
 			if !sameSeries {
 				forged.Series = delta.Series{1}
 			}
+
 			b.check(os.WriteFile(filepath.Join(b.in, forged.Name()), forged.Marshal(), 0o600))
 			b.start(b.writer(0).Run)
 			b.gate(filestest.GateConfig{})
@@ -244,6 +256,7 @@ func TestForgedBaseDoesNotLast(t *testing.T) {
 				time.Sleep(10 * time.Second)
 				b.revoke(1)
 			}
+
 			b.agree(3 * time.Second)
 		})
 	}
@@ -262,12 +275,14 @@ func TestStickHasOnlyTheNewestBase(t *testing.T) {
 		if err := b.follower(files.Dir(b.out)).Once(t.Context()); err == nil {
 			t.Error("Once(a stick with a cut file) = nil")
 		}
+
 		b.revoke(11) // 32 leaves are one subtree
 		time.Sleep(time.Second)
 		b.check(b.writer(0).Once(t.Context()))
 		if got := names(b.out); len(got) != 5 {
 			t.Errorf("the stick has %q, want the pointer, a base, two lists and a subtree", got)
 		}
+
 		b.check(b.follower(files.Dir(b.out)).Once(t.Context()))
 		b.agree(time.Second)
 	})

@@ -26,9 +26,11 @@ func forging(edit func(*delta.Province)) change {
 		if err != nil {
 			return raw, nil
 		}
+
 		for i := range m.Provinces {
 			edit(&m.Provinces[i])
 		}
+
 		return m.Marshal(), nil
 	}
 }
@@ -38,6 +40,7 @@ func flipping(suffix string) change {
 		if strings.HasSuffix(name, suffix) {
 			raw[len(raw)/2] ^= 1
 		}
+
 		return raw, nil
 	}
 }
@@ -95,6 +98,7 @@ func TestABadUpstreamOnlyMakesStale(t *testing.T) {
 			if strings.HasSuffix(name, ".log") {
 				<-ctx.Done()
 			}
+
 			return raw, ctx.Err()
 		}, ""},
 	} {
@@ -109,6 +113,7 @@ func TestABadUpstreamOnlyMakesStale(t *testing.T) {
 				if !strings.Contains(got, test.want) || m.has(w.a)() || m.has(w.b)() {
 					t.Errorf("error %q, want %q and no head", got, test.want)
 				}
+
 				good.set(w.origin.publisher, nil)
 				w.await("the other upstream", 10*time.Second, m.has(w.a, w.b))
 				w.revoke(w.a, "a")
@@ -128,6 +133,7 @@ func TestAStallingUpstreamDoesNotStarveAnother(t *testing.T) {
 		for _, code := range codes {
 			w.Admit(code)
 		}
+
 		w.NextNational(nil)
 		w.check(w.origin.AcceptNational(t.Context(), w.Raws()))
 		for _, code := range codes {
@@ -135,6 +141,7 @@ func TestAStallingUpstreamDoesNotStarveAnother(t *testing.T) {
 			p.NextList(nil)
 			w.revoke(p)
 		}
+
 		never := trust.Digest{1}
 		liar := &stalling{
 			name: delta.DocumentName(never),
@@ -144,6 +151,7 @@ func TestAStallingUpstreamDoesNotStarveAnother(t *testing.T) {
 				}
 			})),
 		}
+
 		m := w.site()
 		m.follow(liar, w.origin.publisher)
 		pass(5 * time.Minute)
@@ -164,6 +172,7 @@ func (s *stalling) Fetch(ctx context.Context, name string) ([]byte, error) {
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}
+
 	return s.Source.Fetch(ctx, name)
 }
 
@@ -205,6 +214,7 @@ func TestAnotherFederationIsRefused(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "another federation") || m.View().National != nil {
 			t.Errorf("Once() = %v, want that it names another federation", err)
 		}
+
 		w.check(m.once(w.origin.publisher))
 		if err := m.once(other.origin.publisher); err == nil || !m.has(w.a, w.b)() || m.View().Contested {
 			t.Errorf("Once() = %v with data, want an error and no change", err)
@@ -235,16 +245,19 @@ func TestForksAreProvedAndPassedOn(t *testing.T) {
 				for _, handle := range []string{"a", "b", "x", "d", "e"} {
 					p.log(consensustest.Revoked(handle))
 				}
+
 				w.check(twin.AcceptUpdate(t.Context(), p.sign()))
 				refusal, _ := trust.AsRefusal(m.once(twin.publisher))
 				if refusal == nil || refusal.Code != trust.Equivocation {
 					t.Errorf("Once() = %v, want %s", refusal, trust.Equivocation)
 				}
+
 				behind := w.site()
 				w.check(behind.once(m.publisher))
 				if v := behind.View(); v.Provinces[w.a.Code].Equivocation == nil || !behind.has(w.a, w.b)() {
 					t.Error("a follower of the witness lacks the proof or the first head")
 				}
+
 				behind.wantStatus(w.a, "x", 0)
 			})
 		})
@@ -263,6 +276,7 @@ func TestAForkOfTheNationalListIsProvedAndPassedOn(t *testing.T) {
 		if err := m.once(twin.publisher); err == nil {
 			t.Error("Once() = nil for another chain")
 		}
+
 		w.check(behind.once(m.publisher))
 		if v := behind.View(); !v.Contested || v.National.Digest != w.National().Digest {
 			t.Errorf("contested %t with list %s, want true with %s",
@@ -299,6 +313,7 @@ func TestAHeadFromTheFutureIsTriedAgain(t *testing.T) {
 		w.await("the refusal", 5*time.Second, func() bool {
 			return strings.Contains(f.Status().Refused[w.a.Code], string(trust.FromFuture))
 		})
+
 		w.await("the other province", time.Second, m.has(w.b))
 		w.skipped.Store(day)
 		w.await("the head", 3*time.Second, m.has(w.a))
@@ -320,6 +335,7 @@ func TestANameKeepsItsContent(t *testing.T) {
 			if n.Kind != delta.KindPointer && string(got) != string(want.([]byte)) {
 				t.Errorf("%s has changed: %v", n, err)
 			}
+
 			switch got, err := m.publisher.Fetch(t.Context(), n.String()); n.Kind {
 			case delta.KindBase, delta.KindDelta:
 				if !errors.Is(err, files.ErrMissing) {

@@ -53,9 +53,11 @@ func TestWhoMayRead(t *testing.T) {
 			if test.token != "" {
 				r.Header.Set("Authorization", "Bearer "+test.token)
 			}
+
 			if test.want != http.StatusOK {
 				want = test.want
 			}
+
 			f.ServeHTTP(out, r)
 			if out.Code != want {
 				t.Errorf("%s from %s, token %t, followers %v: status %d, want %d",
@@ -100,8 +102,10 @@ func TestOnlyImmutableFilesMayBeCached(t *testing.T) {
 		if got := out.Header().Get("Cache-Control"); out.Code != status || got != cache {
 			t.Fatalf("%s: status %d with %q, want %d with %q", name, out.Code, got, status, cache)
 		}
+
 		return out.Body.Bytes()
 	}
+
 	p := must(delta.ReadPointer(get(closed, delta.PointerName, http.StatusOK, "private, no-store")))
 	get(closed, delta.BaseName(p.Series, p.Base), http.StatusOK, "private, max-age=31536000, immutable")
 	get(open, delta.BaseName(p.Series, p.Base), http.StatusNotFound, "no-store")
@@ -125,9 +129,11 @@ func TestAMirrorFollowsANodeOverHTTPS(t *testing.T) {
 	w := apitest.Open(t)
 	server := httptest.NewTLSServer(serve(t, w, nil))
 	defer server.Close()
+
 	pin := w.Registry.View().National.Digest
 	m := must(standalone.Open(standalone.Config{Dir: "/mirror", Pin: pin, FS: consensustest.MemFS()}))
 	defer m.Close()
+
 	f := must(files.NewFollower(files.FollowerConfig{
 		Sources:  []files.Source{files.HTTP(server.URL, server.Client(), "")},
 		Registry: m,
@@ -136,6 +142,7 @@ func TestAMirrorFollowsANodeOverHTTPS(t *testing.T) {
 	if err := f.Once(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
 	if p := m.View().Provinces[sample.Code]; p.Head == nil || !p.Counts() || f.Status().Upstreams[0].Clock.IsZero() {
 		t.Errorf("head %v, Status() = %+v; want the node's head, list and clock", p.Head, f.Status())
 	}

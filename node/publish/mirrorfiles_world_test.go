@@ -60,6 +60,7 @@ func inWorld(t *testing.T, test func(*testing.T, *world)) {
 			p.NextList(nil)
 			w.revoke(p, "first")
 		}
+
 		test(t, w)
 	})
 }
@@ -80,10 +81,12 @@ func (w *world) run(f func(context.Context) error) (stop func()) {
 			w.t.Error(err)
 		}
 	})
+
 	stop = func() {
 		cancel()
 		group.Wait()
 	}
+
 	w.t.Cleanup(stop)
 	return stop
 }
@@ -133,6 +136,7 @@ func (w *world) revoke(p *province, handles ...string) {
 	for _, handle := range handles {
 		p.log(consensustest.Revoked(handle))
 	}
+
 	w.check(w.origin.AcceptUpdate(w.t.Context(), p.sign()))
 }
 
@@ -146,8 +150,10 @@ func (w *world) grow(p *province, batches int) {
 			events[i].Reason = strings.Repeat("r", statuslog.MaxReasonBytes)
 			events[i].SourceCode = strings.Repeat("s", statuslog.MaxSourceCodeBytes)
 		}
+
 		p.log(events...)
 	}
+
 	w.revoke(p)
 }
 
@@ -156,6 +162,7 @@ func (w *world) nextEntry(p *province, change func(*national.Province)) {
 	w.NextNational(func(l *national.List) {
 		change(&l.Provinces[slices.IndexFunc(l.Provinces, func(e national.Province) bool { return e.Code == p.Code })])
 	})
+
 	w.check(w.origin.AcceptNational(w.t.Context(), w.Raws()))
 }
 
@@ -219,6 +226,7 @@ func (s *site) wantStatus(p *province, handle string, want statuslog.Status) {
 	s.w.t.Helper()
 	d := s.ReadTx()
 	defer d.Close()
+
 	entries := must(d.Events(
 		p.Code,
 		consensustest.Police,
@@ -245,6 +253,7 @@ func (t *tap) String() string { return t.name }
 func (t *tap) set(from files.Source, change func(ctx context.Context, name string, raw []byte) ([]byte, error)) *tap {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	t.from = from
 	t.change = change
 	t.fetched = nil
@@ -262,11 +271,14 @@ func (t *tap) Fetch(ctx context.Context, name string) ([]byte, error) {
 	if err == nil && change != nil {
 		raw, err = change(ctx, name, slices.Clone(raw))
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if err == nil {
 		t.fetched = append(t.fetched, name)
 	}
+
 	return raw, err
 }
 
@@ -274,11 +286,13 @@ func (t *tap) Fetch(ctx context.Context, name string) ([]byte, error) {
 func (t *tap) count(suffix string) (n int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for _, name := range t.fetched {
 		if strings.HasSuffix(name, suffix) {
 			n++
 		}
 	}
+
 	return n
 }
 
@@ -294,6 +308,7 @@ func (s *memoryDir) Fetch(_ context.Context, name string) ([]byte, error) {
 	if raw, ok := s.files.Load(name); ok {
 		return raw.([]byte), nil
 	}
+
 	return nil, files.ErrMissing
 }
 
@@ -309,6 +324,7 @@ func (s *memoryDir) put(w *world, base bool) {
 		name = delta.BaseName(p.Series, p.Base)
 		defer s.files.Store(delta.PointerName, pointer)
 	}
+
 	raw := must(from.Fetch(ctx, name))
 	w.check(s.walker.EachPart(
 		ctx,
@@ -320,5 +336,6 @@ func (s *memoryDir) put(w *world, base bool) {
 			return cmp.Or(err, delta.Check(name, part))
 		},
 	))
+
 	s.files.Store(name, raw)
 }

@@ -37,6 +37,7 @@ func (m *Manager) Backup(ctx context.Context) *backup.Records {
 	if m.cfg.Database != nil {
 		return nil
 	}
+
 	responses, missing := m.exchange(ctx, nil)
 	ids := slices.Sorted(maps.Keys(responses))
 	if m.store.Err() == nil {
@@ -44,9 +45,11 @@ func (m *Manager) Backup(ctx context.Context) *backup.Records {
 	} else {
 		missing = append(missing, m.cfg.Node)
 	}
+
 	if len(missing) > 0 {
 		m.cfg.Logger.Warn("a backup lacks the records of queries of some nodes", "nodes", missing)
 	}
+
 	return &backup.Records{
 		Missing: strings.Join(missing, ", "),
 		Write: func(w io.Writer) error {
@@ -55,6 +58,7 @@ func (m *Manager) Backup(ctx context.Context) *backup.Records {
 					return fmt.Errorf("copying the records of queries of %s: %w", id, err)
 				}
 			}
+
 			return nil
 		},
 	}
@@ -66,6 +70,7 @@ func (m *Manager) writeQueries(ctx context.Context, id string, to *cbor.Encoder)
 		if err == nil && len(p.Uses) > 0 {
 			err = to.Encode(p.Uses)
 		}
+
 		if cursor = p.Next; err != nil || len(cursor) == 0 {
 			return err
 		}
@@ -75,8 +80,10 @@ func (m *Manager) writeQueries(ctx context.Context, id string, to *cbor.Encoder)
 // Restore durably adds the records of a backup to the store of a stopped node. It uses Dir, Own, Logger, FS and Keys of cfg.
 func Restore(cfg Config, from io.Reader) (err error) {
 	store := local.Open(cfg.Files(), cfg.Dir, cfg.Logger)
+
 	// a crash before the restore still leaves its gap
 	defer func() { err = cmp.Or(err, store.Sync(), store.Close(store.Clean())) }()
+
 	for in := cbor.NewDecoder(from); err == nil; {
 		var uses []wire.Use
 		if err = in.Decode(&uses); errors.Is(err, io.EOF) {
@@ -87,5 +94,6 @@ func Restore(cfg Config, from io.Reader) (err error) {
 			err = store.Write(row.Queries, uses, cfg.senderOf)
 		}
 	}
+
 	return err
 }

@@ -24,10 +24,12 @@ func (m *Manager) maintain(ctx context.Context) {
 		if m.cfg.Database != nil {
 			m.moveAndReport(ctx)
 		}
+
 		if time.Since(cleaned) >= cleanupInterval {
 			if err := m.Cleanup(ctx); err != nil && ctx.Err() == nil {
 				m.cfg.Logger.Warn("cannot remove old records of use", "error", err)
 			}
+
 			cleaned = time.Now()
 		}
 	})
@@ -40,6 +42,7 @@ func (m *Manager) Cleanup(ctx context.Context) error {
 	if m.cfg.ClockInDoubt() {
 		return nil
 	}
+
 	m.mu.Lock()
 	maps.DeleteFunc(m.gapCounts, func(s gapSource, _ int) bool { return s.day.Last() < m.start(row.Gaps) })
 	m.mu.Unlock()
@@ -53,6 +56,7 @@ func (m *Manager) Cleanup(ctx context.Context) error {
 	if m.cfg.Database != nil {
 		err = errors.Join(err, m.expireDatabase(ctx))
 	}
+
 	return err
 }
 
@@ -62,6 +66,7 @@ func partitionsOf(usage map[local.Share]local.Usage) []row.Partition {
 	for s := range usage {
 		all[s.Kind.Partition(s.Day)] = true
 	}
+
 	return slices.SortedFunc(maps.Keys(all), func(a, b row.Partition) int { return cmp.Compare(a.Last(), b.Last()) })
 }
 
@@ -82,14 +87,17 @@ func (m *Manager) expire(ctx context.Context) (err error) {
 	for s := range usage {
 		last[s.Kind] = max(last[s.Kind], s.Day)
 	}
+
 	for _, p := range partitionsOf(usage) {
 		if err = m.noteExpiry(p.Kind, last[p.Kind]); err == nil {
 			err = m.remove(ctx, p, func(s local.Share) bool { return s.Day <= last[p.Kind] }, nil)
 		}
+
 		if err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -112,14 +120,17 @@ func (m *Manager) shrink(ctx context.Context, kind row.Kind) error {
 		if total <= m.cfg.MaxBytes {
 			return nil
 		}
+
 		verifier, _, _ := strings.Cut(victim.Sender, "/")
 		if err := m.addNow(m.gap(trust.Province(verifier), m.cfg.Own, wholeDay(victim.Day), gapEvicted)); err != nil {
 			return err
 		}
+
 		err := m.remove(ctx, kind.Partition(victim.Day), func(s local.Share) bool { return s == victim }, nil)
 		if err != nil {
 			return err
 		}
+
 		m.metrics.lose(lostSize, int(usage[victim].Rows))
 		m.cfg.Logger.Warn("removed records of use early because they exceed records.maxMiB", "sender", victim.Sender)
 	}
@@ -134,14 +145,17 @@ func oldestOfLargest(usage map[local.Share]local.Usage, kind row.Kind) (_ local.
 		if s.Kind != kind {
 			continue
 		}
+
 		if was, seen := oldest[s.Sender]; !seen || s.Day < was.Day {
 			oldest[s.Sender] = s
 		}
+
 		sizes[s.Sender] = sizes[s.Sender] + u.Bytes
 		total = total + u.Bytes
 		if sizes[s.Sender] > sizes[largest] {
 			largest = s.Sender
 		}
 	}
+
 	return oldest[largest], total
 }

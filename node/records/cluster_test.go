@@ -52,6 +52,7 @@ func startCluster(t *testing.T, own trust.Province, to Provinces, change func(*C
 	for _, id := range c.members {
 		c.start(id)
 	}
+
 	return c
 }
 
@@ -79,6 +80,7 @@ func (c *testCluster) start(id string) {
 		cfg.Members = member{c, id}
 		c.change(cfg)
 	})
+
 	c.locked(func() { c.running[id] = d })
 	d.run(c.to)
 }
@@ -107,6 +109,7 @@ func (c *testCluster) isolate(id string, cut bool) { c.locked(func() { c.cut[id]
 func (c *testCluster) remove(by, id string, lose bool) error {
 	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
 	defer cancel()
+
 	err := c.at(by).HandOver(ctx, id, lose, func() error {
 		c.locked(func() { c.members = slices.DeleteFunc(c.members, func(m string) bool { return m == id }) })
 		return nil
@@ -114,6 +117,7 @@ func (c *testCluster) remove(by, id string, lose bool) error {
 	if err == nil && c.at(id) != nil {
 		c.wipe(id)
 	}
+
 	return err
 }
 
@@ -139,12 +143,15 @@ func (m member) Call(ctx context.Context, to, kind string, request []byte) ([]by
 			d = m.running[to]
 		}
 	})
+
 	if d == nil {
 		return nil, transport.ErrNotReached
 	}
+
 	table := feature.Table([]feature.Feature{{Calls: Calls(func() *Manager { return d.Manager })}}, func(string) error {
 		return nil
 	})
+
 	return table.Serve(ctx, m.id, kind, request)
 }
 
@@ -172,6 +179,7 @@ func TestQueryAsksAllMembers(t *testing.T) {
 		if len(b.ask(sh, one, 9)) != 1 {
 			t.Error("a node has another's record")
 		}
+
 		c.isolate("a", true)
 		got := b.find(one)
 		if !slices.Equal(got.Missing, []string{"a"}) ||
@@ -179,6 +187,7 @@ func TestQueryAsksAllMembers(t *testing.T) {
 			got.names(zj, then-1, "") {
 			t.Errorf("the answer is %+v, want a missing, and a gap from its oldest record on", got)
 		}
+
 		c.isolate("a", false)
 		wantAll(t, b.find(one), 2)
 	})
@@ -192,6 +201,7 @@ func TestLostDisk(t *testing.T) {
 		c := startCluster(t, sh, &provinces{at: map[trust.Province]*testManager{zj: abroad}}, func(c *Config) {
 			c.Registry = lists
 		})
+
 		lists.Store(true)
 		later(time.Hour)
 		now := present()
@@ -204,8 +214,10 @@ func TestLostDisk(t *testing.T) {
 			if len(got.Missing) != 0 || !got.names(zj, now-9*aDay, gapLost) || got.names(zj, now-10*aDay, "") {
 				t.Errorf("the answer is %+v, want a gap from the lost record on", got)
 			}
+
 			later(time.Minute)
 		}
+
 		got := trusttest.Must(abroad.Find(t.Context(), about(zj, two, 9)))
 		if !got.names(sh, now, gapLost) || got.names(sh, now-600, "") {
 			t.Errorf("the other province has the gaps %v, want the last moments", got.Gaps)
@@ -220,6 +232,7 @@ func (f *founding) View() *registry.View {
 	if f.Load() {
 		return twoProvinces{}.View()
 	}
+
 	return noLists{}.View()
 }
 
@@ -256,6 +269,7 @@ func TestRemovalSaysWhatItLoses(t *testing.T) {
 				t.Error("the node refuses verdicts although it stays")
 			}
 		}
+
 		later(time.Hour)
 		trusttest.Must(0, c.remove("c", "c", true))
 		later(time.Minute)
@@ -263,6 +277,7 @@ func TestRemovalSaysWhatItLoses(t *testing.T) {
 		if len(got.Missing) != 0 || !got.names(sh, then, gapLost) || got.names(sh, present(), "") {
 			t.Errorf("the answer is %+v, want a gap that has ended", got)
 		}
+
 		wantAll(t, trusttest.Must(abroad.Find(t.Context(), about(zj, two, 9))), 1)
 
 		c.stop("d")
@@ -280,6 +295,7 @@ func TestCutOffAfterTheHandover(t *testing.T) {
 			c.isolate("c", true)
 			return refusal
 		})
+
 		ask := func() error {
 			_, err := c.at("c").StoreQuery([]wire.Use{told(zj, one, 1, present())})
 			return err
@@ -287,6 +303,7 @@ func TestCutOffAfterTheHandover(t *testing.T) {
 		if !errors.Is(err, refusal) || !c.at("c").Leaving() || !errors.Is(ask(), wire.ErrBusy) {
 			t.Errorf("HandOver = %v, want the refusal, and a node that takes no records", err)
 		}
+
 		later(leavingFor)
 		if err := ask(); err != nil || !c.at("a").find(one).names(zj, present(), gapUnavailable) {
 			t.Errorf("Asked = %v, want a node that goes on, and a gap for it", err)
@@ -301,29 +318,35 @@ func TestBackupHasTheQueriesOfAllMembers(t *testing.T) {
 		for i := range many {
 			many[i] = told(zj, two, 0, present()-trust.Time(i))
 		}
+
 		trusttest.Must(c.at("b").StoreQuery(many))
 		for i, id := range c.members {
 			trusttest.Must(c.at(id).StoreQuery([]wire.Use{told(zj, one, byte(i), present())}))
 			c.at(id).receive(told(gd, one, 9, present()))
 		}
+
 		c.stop("c")
 		var file bytes.Buffer
 		part := c.at("a").Backup(t.Context())
 		if err := part.Write(&file); err != nil || part.Missing != "c" {
 			t.Fatalf("the backup lacks %q, %v, want c", part.Missing, err)
 		}
+
 		cfg := Config{Dir: "records", Own: sh, Logger: discard, FS: vfs.NewMem()}
 		for range 2 {
 			trusttest.Must(0, Restore(cfg, bytes.NewReader(file.Bytes())))
 		}
+
 		restored := open(t, sh, func(c *Config) {
 			listed(c)
 			c.FS = cfg.FS
 		})
+
 		rows := int64(0)
 		for _, usage := range restored.store.Usage() {
 			rows += usage.Rows
 		}
+
 		got := restored.find(one)
 		if len(got.Uses) != 2 || rows != int64(2+len(many)) || !got.names(gd, present(), gapLost) {
 			t.Errorf("%d rows and the answer %+v, want the queries of a and b once, and a gap for the rest", rows, got)
@@ -349,6 +372,7 @@ func TestFloodOfGaps(t *testing.T) {
 			at := present() - 1 - i%10*aDay - 10*i
 			d.receive(gapRecord(zj, sh, period{at, at}, fmt.Sprint("cause-", int(i))))
 		}
+
 		stored := trusttest.Must(d.held(t.Context(), about(sh, one, 1))).Gaps
 		if a := d.find(one); len(stored) != 10*(exactGaps+1) || len(a.Gaps) != 1 || a.Gaps[0].Province != zj {
 			t.Errorf("%d gaps are stored and %v shown, want few, and one of the sender", len(stored), a.Gaps)
@@ -366,6 +390,7 @@ func TestOutgoingIsBounded(t *testing.T) {
 		for range 500 {
 			abroad.Judged(judged(sh, one, verdict.Valid), "")
 		}
+
 		later(3 * cleanupInterval)
 		to.fail(nil)
 		later(time.Minute)

@@ -42,10 +42,12 @@ func (m *Manager) moveAndReport(ctx context.Context) {
 	err := m.move(ctx)
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	if err != nil && m.database.err == nil && ctx.Err() == nil {
 		m.database.failing = time.Now()
 		m.cfg.Logger.Warn("PostgreSQL fails; the records of use wait on the nodes", "error", err)
 	}
+
 	m.changed = m.changed || (err == nil && !m.database.reached) // the flush updates State
 	m.database.err = err
 	m.database.reached = m.database.reached || err == nil
@@ -57,11 +59,13 @@ func (m *Manager) move(ctx context.Context) error {
 	if err := m.checkDatabase(ctx); err != nil {
 		return err
 	}
+
 	start := time.Now()
 	for _, p := range slices.Backward(partitionsOf(m.store.Usage())) {
 		if time.Since(start) >= moveInterval {
 			break
 		}
+
 		err := m.remove(ctx, p, func(local.Share) bool { return true }, func(uses []wire.Use) error {
 			return m.moveGroup(ctx, p, uses)
 		})
@@ -69,6 +73,7 @@ func (m *Manager) move(ctx context.Context) error {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -79,13 +84,16 @@ func (m *Manager) move(ctx context.Context) error {
 func (m *Manager) checkDatabase(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, connectWithin)
 	defer cancel()
+
 	if err := cmp.Or(m.store.Err(), m.cfg.Database.Prepare(ctx)); err != nil {
 		return err
 	}
+
 	writes, err := m.cfg.Database.Writes(ctx, m.summary().Store)
 	if err != nil || writes >= m.moved.Writes {
 		return err
 	}
+
 	m.cfg.Logger.Error("PostgreSQL has lost records of use; answers name their days as gaps",
 		"writes", m.moved.Writes-writes)
 	var gaps []wire.Use
@@ -94,9 +102,11 @@ func (m *Manager) checkDatabase(ctx context.Context) error {
 			gaps = append(gaps, m.gap(m.cfg.Own, m.cfg.Own, wholeDay(day), gapLost)...)
 		}
 	}
+
 	if err := m.addNow(gaps); err != nil {
 		return err
 	}
+
 	return m.saveMoved(func(next *moved) {
 		next.Writes = writes
 		for day, last := range next.Days {
@@ -108,10 +118,12 @@ func (m *Manager) checkDatabase(ctx context.Context) error {
 func (m *Manager) moveGroup(ctx context.Context, p row.Partition, uses []wire.Use) error {
 	ctx, cancel := context.WithTimeout(ctx, writeWithin)
 	defer cancel()
+
 	writes, err := m.cfg.Database.Write(ctx, postgres.Writer{ID: m.summary().Store, Writes: m.moved.Writes}, p, uses)
 	if err != nil {
 		return err
 	}
+
 	return m.saveMoved(func(next *moved) {
 		next.Writes = writes
 		for i := range uses {
@@ -136,9 +148,11 @@ func (m *Manager) saveMoved(change func(*moved)) error {
 func (m *Manager) expireDatabase(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, connectWithin)
 	defer cancel()
+
 	dropped, err := m.cfg.Database.Expire(ctx, m.now(), m.retention)
 	for _, p := range dropped {
 		err = cmp.Or(err, m.noteExpiry(p.Kind, p.Last()))
 	}
+
 	return err
 }

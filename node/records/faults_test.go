@@ -33,6 +33,7 @@ func TestCrash(t *testing.T) {
 		if kept != 1 || err != nil {
 			t.Fatalf("Take = %d, %v", kept, err)
 		}
+
 		crashed := fs.CrashClone(vfs.CrashCloneCfg{})
 		again := open(t, sh, func(cfg *Config) { cfg.FS = crashed })
 		if got := again.ask(sh, one, 10); len(got) != 2 {
@@ -49,20 +50,25 @@ func TestFailingDisk(t *testing.T) {
 		if failing.Load() && op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
 			return errorfs.ErrInjected
 		}
+
 		return nil
 	}))
+
 	d := open(t, sh, func(cfg *Config) { cfg.FS = fs })
 	failing.Store(true)
 	for range 3 {
 		d.Judged(judged(sh, one, verdict.Valid), "")
 		d.flush(false)
 	}
+
 	if got := d.counted("hutong_use_records_lost_total", lostDisk); got != 3 {
 		t.Errorf("%v records are lost for the disk, want 3", got)
 	}
+
 	if kept, err := d.Receive(t.Context(), []wire.Use{told(zj, one, 1, trust.TimeOf(time.Now()))}); err == nil {
 		t.Errorf("Take on a disk that fails = %d, nil: it would count as kept", kept)
 	}
+
 	if _, err := d.Held(t.Context(), about(sh, one, 1)); err == nil {
 		t.Error("Held of a broken store = no error")
 	}
@@ -88,24 +94,29 @@ func TestFullDisk(t *testing.T) {
 		if kept, err := d.Receive(t.Context(), []wire.Use{told(zj, one, 1, now)}); kept != 1 || err != nil {
 			t.Fatalf("Take = %d, %v, want 1", kept, err)
 		}
+
 		free--
 		if kept, err := d.Receive(t.Context(), []wire.Use{told(zj, one, 2, now)}); err == nil {
 			t.Errorf("Take on a full disk = %d, nil: it would count as kept", kept)
 		}
+
 		if got := d.ask(sh, one, 10); len(got) != 1 {
 			t.Errorf("%d records are shown on a full disk, want 1", len(got))
 		}
+
 		d.close()
 		full := open(t, sh, func(cfg *Config) { cfg.FS = fs })
 		if kept, err := full.Receive(t.Context(), []wire.Use{told(zj, one, 3, now)}); err == nil {
 			t.Errorf("Take of a store that was not opened = %d, nil", kept)
 		}
+
 		full.close()
 		free++
 		again := open(t, sh, func(cfg *Config) { cfg.FS = fs })
 		if got := again.ask(sh, one, 10); len(got) != 1 {
 			t.Errorf("%d records once there is room again, want 1", len(got))
 		}
+
 		if a := again.find(one); !a.names(sh, now, "") {
 			t.Errorf("gaps = %v, want the run without a store", a.Gaps)
 		}
@@ -121,6 +132,7 @@ func TestRoomyDiskIsExaminedOnceASecond(t *testing.T) {
 		if _, err := d.StoreQuery(uses); err != nil {
 			t.Errorf("Asked within the second = %v, want no new examination", err)
 		}
+
 		later(time.Second)
 		if _, err := d.StoreQuery(uses); !errors.Is(err, local.ErrNoSpace) {
 			t.Errorf("Asked a second later = %v, want %v", err, local.ErrNoSpace)
@@ -136,14 +148,17 @@ func TestMoreThanTheDiskTakes(t *testing.T) {
 		for range maxPending + 5 {
 			d.Judged(v, "")
 		}
+
 		if got := len(d.pending); got != maxPending {
 			t.Errorf("%d records wait, want %d", got, maxPending)
 		}
+
 		d.pending = d.pending[:1] // writing them all takes its time
 		d.flush(false)
 		if got := d.counted("hutong_use_records_lost_total", lostQueue); got != 5 {
 			t.Errorf("%v records are lost for the queue, want 5", got)
 		}
+
 		if a := d.find(two); !a.names(sh, v.EvaluatedAt, gapNotWritten) {
 			t.Errorf("gaps = %v, want the lost records' second", a.Gaps)
 		}
@@ -158,16 +173,19 @@ func TestDamagedStore(t *testing.T) {
 		if _, err := d.Receive(t.Context(), []wire.Use{told(zj, one, 1, trust.TimeOf(time.Now()))}); err != nil {
 			t.Fatal(err)
 		}
+
 		locked := open(t, sh, func(cfg *Config) { cfg.FS = fs })
 		kept, err := locked.Receive(t.Context(), []wire.Use{told(zj, one, 2, trust.TimeOf(time.Now()))})
 		if err == nil {
 			t.Errorf("Take of a store that another one holds = %d, nil, want an error", kept)
 		}
+
 		d.close()
 		names, err := fs.List("records")
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for _, name := range names {
 			if strings.HasPrefix(name, "MANIFEST") {
 				if err := fs.Remove(fs.PathJoin("records", name)); err != nil {
@@ -175,11 +193,13 @@ func TestDamagedStore(t *testing.T) {
 				}
 			}
 		}
+
 		anew := open(t, sh, func(cfg *Config) { cfg.FS = fs })
 		kept, err = anew.Receive(t.Context(), []wire.Use{told(zj, one, 3, trust.TimeOf(time.Now()))})
 		if kept != 1 || err != nil {
 			t.Errorf("Take of a store begun anew = %d, %v\n%s", kept, err, anew.log)
 		}
+
 		if _, err := fs.Stat("records.damaged"); err != nil {
 			t.Errorf("the damaged store is not aside: %v", err)
 		}
@@ -193,6 +213,7 @@ func TestDamagedStore(t *testing.T) {
 			if err := anew.store.ExpireDamaged(c.at.Add(-anew.cfg.Keep)); err != nil {
 				t.Fatal(err)
 			}
+
 			if _, err := fs.Stat("records.damaged"); (err == nil) != c.there {
 				t.Errorf("the damaged store after %v: %v, want it there: %t", c.at.Sub(now), err, c.there)
 			}
@@ -211,19 +232,23 @@ func TestRetention(t *testing.T) {
 		if _, err := d.Receive(t.Context(), []wire.Use{old, recent}); err != nil {
 			t.Fatal(err)
 		}
+
 		later(time.Minute)
 		if got := d.ask(sh, one, 10); len(got) != 1 || got[0].ID[0] != 2 {
 			t.Errorf("records %v, want the recent one alone: the other is past its time", got)
 		}
+
 		d.cfg.Clock = func() time.Time { return time.Now().Add(24 * time.Hour) }
 		d.cleanup()
 		if usage := d.store.Usage(); len(usage) != 1 || len(d.find(one).Gaps) != 0 {
 			t.Errorf("usage %v, gaps %v, want one day and no gap", usage, d.find(one).Gaps)
 		}
+
 		d.cfg.Keep *= 2
 		if !d.find(one).names(zj, old.Time, gapLost) {
 			t.Error("with a longer retention, no gap names the expired record")
 		}
+
 		if got := d.counted("hutong_use_records_lost_total", lostAge); got != 0 {
 			t.Errorf("%v records count as lost, want none: they had reached their age at home", got)
 		}
@@ -239,6 +264,7 @@ func TestFlood(t *testing.T) {
 		if _, err := d.Receive(t.Context(), []wire.Use{told(gd, one, 1, now-100*aDay)}); err != nil {
 			t.Fatal(err)
 		}
+
 		for day := range trust.Time(10) {
 			flood := make([]wire.Use, wire.MaxUses)
 			for i := range flood {
@@ -249,29 +275,36 @@ func TestFlood(t *testing.T) {
 					now-day*aDay,
 				)
 			}
+
 			if _, err := d.Receive(t.Context(), flood); err != nil {
 				t.Fatal(err)
 			}
 		}
+
 		bytes := func() int64 {
 			d.cleanup()
 			d.flush(true)
 			return d.State().Bytes
 		}
+
 		d.cfg.MaxBytes = bytes() * 11 / 20
 		if after := bytes(); after > d.cfg.MaxBytes || after == 0 {
 			t.Errorf("%d bytes are left, want some and at most %d", after, d.cfg.MaxBytes)
 		}
+
 		if room := d.State().CapacityDays; room < 3 || room > 6 {
 			t.Errorf("CapacityDays = %d, want about half of ten", room)
 		}
+
 		if got := d.ask(sh, one, 10); len(got) != 1 {
 			t.Errorf("%d records of another province are left, want its one", len(got))
 		}
+
 		a := d.find(one)
 		if !a.names(zj, now-9*aDay, gapEvicted) || a.names(gd, now-9*aDay, "") || a.names(zj, now, "") {
 			t.Errorf("gaps = %v, want the flood's oldest days", a.Gaps)
 		}
+
 		if d.counted("hutong_use_records_lost_total", lostSize) == 0 {
 			t.Error("no record counts as lost")
 		}
@@ -288,18 +321,23 @@ func TestQueriesHaveTheirOwnQuota(t *testing.T) {
 		if _, err := d.Receive(t.Context(), flood); err != nil {
 			t.Fatal(err)
 		}
+
 		if _, err := d.Receive(t.Context(), flood); !errors.Is(err, wire.ErrBusy) {
 			t.Fatalf("Receive beyond the quota = %v, want %v", err, wire.ErrBusy)
 		}
+
 		if kept, err := d.StoreQuery(flood); kept != len(flood) || err != nil {
 			t.Errorf("Asked after a flood of verdicts = %d, %v, want %d", kept, err, len(flood))
 		}
+
 		if _, err := d.StoreQuery(flood); !errors.Is(err, wire.ErrBusy) {
 			t.Errorf("Asked beyond the quota = %v, want %v", err, wire.ErrBusy)
 		}
+
 		if err := d.Cleanup(t.Context()); err != nil {
 			t.Fatal(err)
 		}
+
 		if _, err := d.StoreQuery(flood); err != nil {
 			t.Errorf("Asked after a cleanup = %v", err)
 		}
@@ -315,6 +353,7 @@ func TestFloodBetweenCleanups(t *testing.T) {
 		for i := range flood {
 			flood[i] = told(zj, trust.Subject{byte(i), byte(i >> 8)}, byte(i), now)
 		}
+
 		var err error
 		var taken int64
 		for err == nil && taken <= d.cfg.MaxBytes {
@@ -322,15 +361,19 @@ func TestFloodBetweenCleanups(t *testing.T) {
 				taken += int64(len(flood)) * size(&flood[0])
 			}
 		}
+
 		if !errors.Is(err, wire.ErrBusy) || taken == 0 {
 			t.Errorf("Take after %d bytes of a flood = %v, want %v", taken, err, wire.ErrBusy)
 		}
+
 		if kept, err := d.Receive(t.Context(), []wire.Use{told(gd, one, 1, now)}); kept != 1 || err != nil {
 			t.Errorf("Take of another province's record = %d, %v, want 1", kept, err)
 		}
+
 		if err := d.Cleanup(t.Context()); err != nil {
 			t.Fatal(err)
 		}
+
 		if kept, err := d.Receive(t.Context(), flood); kept != len(flood) || err != nil {
 			t.Errorf("Take after the tidying = %d, %v, want %d", kept, err, len(flood))
 		}
@@ -349,16 +392,19 @@ func TestInventedAuthority(t *testing.T) {
 			binary.BigEndian.PutUint32(flood[i].ID[:], uint32(i))
 			flood[i].Authority = welfare
 		}
+
 		for _, uses := range [][]wire.Use{flood, {told(zj, one, 1, now-1), told(gd, one, 2, now-1)}} {
 			if _, err := d.Receive(t.Context(), uses); err != nil {
 				t.Fatal(err)
 			}
 		}
+
 		q := about(sh, one, 10)
 		q.Authority = police
 		if a, err := d.Find(t.Context(), q); err != nil || !a.names(gd, now-1, gapUnavailable) {
 			t.Errorf("Find = %v, %v, want a gap", a, err)
 		}
+
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		if _, err := d.Held(ctx, q); !errors.Is(err, context.Canceled) {
@@ -375,6 +421,7 @@ func TestRemove(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	for range 2 { // the second time there is nothing to remove
 		local.Remove(fs, "data/records", discard)
 		if left, err := fs.List("data"); err != nil || !slices.Equal(left, []string{"state"}) {
@@ -392,17 +439,20 @@ func TestFloodErasesNoQuery(t *testing.T) {
 		if kept, err := d.StoreQuery([]wire.Use{told(zj, one, 1, now-aDay)}); kept != 1 || err != nil {
 			t.Fatal(kept, err)
 		}
+
 		for round := 0; d.counted("hutong_use_records_lost_total", lostSize) == 0; round++ {
 			flood := make([]wire.Use, wire.MaxUses)
 			for i := range flood {
 				flood[i] = told(zj, two, 0, now)
 				_, _ = rand.Read(flood[i].Subject[:])
 			}
+
 			_, err := d.Receive(t.Context(), flood)
 			if err := errors.Join(err, d.Cleanup(t.Context())); err != nil || round > 100 {
 				t.Fatalf("round %d of the flood: %v", round, err)
 			}
 		}
+
 		if len(d.ask(sh, one, 10)) == 0 {
 			t.Error("the record of yesterday's query is gone")
 		}

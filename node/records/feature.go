@@ -33,6 +33,7 @@ func (m *Manager) Feature(cfg FeatureConfig) feature.Feature {
 			if m.store == nil {
 				return nil
 			}
+
 			return m
 		}),
 		Run:   func(ctx context.Context) error { return m.Run(ctx, cfg.Federation) },
@@ -57,6 +58,7 @@ func ConfigOf(h *feature.Host) (Config, error) {
 		local.Remove(c.FS, c.Dir, c.Logger)
 		return c, feature.ErrOff
 	}
+
 	return c, nil
 }
 
@@ -65,9 +67,11 @@ func (m *Manager) openAtNode(h *feature.Host) error {
 	if err != nil {
 		return err
 	}
+
 	if c.Database, err = databaseOf(h); err != nil {
 		return fmt.Errorf("records.postgres: %w", err)
 	}
+
 	c.Own = h.Config.Code()
 	c.Node = h.Config.Node
 	c.Joined = h.Config.Self().Joined
@@ -79,6 +83,7 @@ func (m *Manager) openAtNode(h *feature.Host) error {
 	if err := h.Metrics.Register(m); err != nil {
 		return errors.Join(err, m.Close())
 	}
+
 	return nil
 }
 
@@ -87,13 +92,16 @@ func databaseOf(h *feature.Host) (*postgres.Store, error) {
 	if h.Config.Records.Postgres == "" {
 		return nil, nil
 	}
+
 	keys, err := h.ClusterKeys("records")
 	if err != nil {
 		return nil, err
 	}
+
 	var secrets [][sm4.KeySize]byte
 	for _, key := range keys {
 		secrets = append(secrets, [sm4.KeySize]byte(key[:]))
 	}
+
 	return postgres.New(h.Config.Records.Postgres, secrets)
 }

@@ -33,6 +33,7 @@ func (m *Manager) search(q wire.UseQuery) *row.Search {
 	if latest := wire.UsesUntil(m.now().Add(maxSkew)); q.Before.Compare(latest) > 0 {
 		q.Before = latest
 	}
+
 	return &row.Search{Query: q, Since: m.start(row.Verdicts)}
 }
 
@@ -41,6 +42,7 @@ func (m *Manager) held(ctx context.Context, q wire.UseQuery) (row.Found, error) 
 	if err := q.Check(); err != nil {
 		return row.Found{}, err
 	}
+
 	m.noteRemovals()
 	m.mu.Lock()
 	losses := maps.Clone(m.losses)
@@ -53,6 +55,7 @@ func (m *Manager) held(ctx context.Context, q wire.UseQuery) (row.Found, error) 
 	for kind, until := range expired {
 		search.Gaps = append(search.Gaps, m.gap(m.cfg.Own, m.cfg.Own, period{m.start(kind), until}, gapLost)...)
 	}
+
 	return search.Found, err
 }
 
@@ -68,6 +71,7 @@ func (m *Manager) Find(ctx context.Context, q wire.UseQuery) (a Answer, _ error)
 		return a, err
 	}
 	defer done()
+
 	search := m.search(q)
 	q = search.Query
 	a.Since = search.Since
@@ -75,17 +79,20 @@ func (m *Manager) Find(ctx context.Context, q wire.UseQuery) (a Answer, _ error)
 
 	bounded, cancel := context.WithTimeout(ctx, findWithin)
 	defer cancel()
+
 	responses, missing := m.exchange(bounded, &q)
 	if own, err := m.held(ctx, q); err == nil {
 		responses[m.cfg.Node] = usesResponse{Summary: m.summary(), Found: own}
 	} else {
 		missing = append(missing, m.cfg.Node)
 	}
+
 	database := m.cfg.Database != nil
 	for _, r := range responses {
 		m.take(&a, r.Found)
 		database = database || r.Summary.Database
 	}
+
 	if database && m.findInDatabase(ctx, search) {
 		m.take(&a, search.Found)
 	} else if database {
@@ -99,6 +106,7 @@ func (m *Manager) Find(ctx context.Context, q wire.UseQuery) (a Answer, _ error)
 	if q.Before == wire.UsesUntil(within.until-1) {
 		within.until--
 	}
+
 	a.Gaps = joinGaps(append(a.Gaps, m.unaccounted(missing)...), within)
 	return a, ctx.Err()
 }
@@ -108,12 +116,15 @@ func (m *Manager) findInDatabase(ctx context.Context, search *row.Search) bool {
 	if m.cfg.Database == nil {
 		return false
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, findWithin)
 	defer cancel()
+
 	err := m.cfg.Database.Find(ctx, search)
 	if err != nil {
 		m.cfg.Logger.Debug("querying records of use", "store", DatabaseName, "error", err)
 	}
+
 	return err == nil
 }
 
@@ -127,8 +138,10 @@ func (m *Manager) take(a *Answer, f row.Found) {
 		} else if cause != gapEvicted { // it concerns only verdicts, and expires with them
 			p.from = max(p.from, a.Since)
 		}
+
 		a.Gaps = append(a.Gaps, api.UseGap{From: p.from, Until: p.until, Province: u.Verifier, Cause: cause})
 	}
+
 	for _, p := range f.Unread {
 		a.Gaps = append(a.Gaps, api.UseGap{From: p.First.First(), Until: p.Last().Last(), Cause: gapUnavailable})
 	}
@@ -139,14 +152,17 @@ func (m *Manager) take(a *Answer, f row.Found) {
 func (m *Manager) unaccounted(missing []string) (gaps []api.UseGap) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	cause := gapLost
 	for _, id := range missing {
 		last := m.others[id] // zero for the database and for a node that was never heard, which may have anything
 		gaps = append(gaps, api.UseGap{From: last.from(m.cfg.Own), Until: m.now(), Cause: gapUnavailable})
 		cause = gapUnavailable
 	}
+
 	if m.since > 0 {
 		gaps = append(gaps, api.UseGap{Until: m.since, Cause: cause})
 	}
+
 	return gaps
 }

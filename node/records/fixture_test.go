@@ -87,6 +87,7 @@ func (d *testManager) run(to Provinces) {
 		if err := <-ended; err != nil {
 			d.t.Errorf("Run = %v", err)
 		}
+
 		d.stop = func() {}
 	}
 }
@@ -107,6 +108,7 @@ func (d *testManager) counted(name, label string) float64 {
 	if err != nil {
 		d.t.Fatal(err)
 	}
+
 	for _, f := range families {
 		for _, m := range f.GetMetric() {
 			if f.GetName() == name && (label == "" || m.GetLabel()[0].GetValue() == label) {
@@ -114,6 +116,7 @@ func (d *testManager) counted(name, label string) float64 {
 			}
 		}
 	}
+
 	return 0
 }
 
@@ -125,24 +128,29 @@ func (d *testManager) files(holding []byte) bool {
 	if err != nil {
 		d.t.Fatal(err)
 	}
+
 	for _, name := range names {
 		if !strings.HasSuffix(name, ".sst") && !strings.HasSuffix(name, ".log") {
 			continue
 		}
+
 		f, err := fs.Open(fs.PathJoin(d.cfg.Dir, name))
 		if errors.Is(err, os.ErrNotExist) {
 			continue // Pebble removes obsolete files in the background
 		} else if err != nil {
 			d.t.Fatal(err)
 		}
+
 		text, err := io.ReadAll(f)
 		if err = errors.Join(err, f.Close()); err != nil {
 			d.t.Fatal(err)
 		}
+
 		if bytes.Contains(text, holding) {
 			return true
 		}
 	}
+
 	return false
 }
 
@@ -153,6 +161,7 @@ func (d *testManager) ask(home trust.Province, subject trust.Subject, limit uint
 	if err != nil {
 		d.t.Fatal(err)
 	}
+
 	return held
 }
 
@@ -171,6 +180,7 @@ func (d *testManager) find(subject trust.Subject) Answer {
 	if err != nil {
 		d.t.Fatal(err)
 	}
+
 	return a
 }
 
@@ -206,6 +216,7 @@ func (d *testManager) outgoing() (uses []wire.Use) {
 			return true
 		}))
 	}
+
 	return uses
 }
 
@@ -229,6 +240,7 @@ func judged(home trust.Province, subject trust.Subject, result verdict.Result) *
 	if result == verdict.Invalid {
 		v.Reasons = []verdict.Reason{{Code: "credential-revoked", Detail: "not to be repeated"}}
 	}
+
 	return v
 }
 
@@ -259,6 +271,7 @@ func (p *provinces) SendUses(ctx context.Context, home trust.Province, uses []wi
 	if err != nil {
 		return 0, err
 	}
+
 	return p.at[home].Receive(ctx, uses)
 }
 

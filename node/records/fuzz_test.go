@@ -24,18 +24,22 @@ func FuzzUsesRequest(f *testing.F) {
 	} {
 		f.Add([]byte(body))
 	}
+
 	f.Fuzz(func(t *testing.T, body []byte) {
 		var in api.UsesRequest
 		if err := strictjson.Unmarshal(body, &in); err != nil {
 			return
 		}
+
 		before, limit, err := usesPage(&in, 1_800_000_000)
 		if err != nil {
 			if p, log := route.ProblemOf(err); log || p.Status != 400 {
 				t.Errorf("page = %v, want a refusal as malformed", err)
 			}
+
 			return
 		}
+
 		if limit < 1 || limit > wire.MaxUses || before.Compare(wire.UsesUntil(max(in.Until, 1_800_000_000))) > 0 {
 			t.Errorf("page = %x, %d, want a place up to now and 1 to %d records", before, limit, wire.MaxUses)
 		}

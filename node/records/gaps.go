@@ -63,6 +63,7 @@ func (m *Manager) gap(verifier, home trust.Province, p period, cause string) (us
 		_, _ = rand.Read(u.ID[:])
 		uses = append(uses, u)
 	}
+
 	return uses
 }
 
@@ -86,10 +87,12 @@ func gapIn(u *wire.Use) (p period, cause string) {
 		if slices.Contains([]string{gapCrash, gapNotWritten, gapNotDelivered, gapMisdated, gapEvicted}, r[0]) {
 			cause = r[0]
 		}
+
 		if seconds, err := strconv.ParseUint(r[1], 10, 32); err == nil {
 			p.until = min(p.until, p.from+trust.Time(seconds))
 		}
 	}
+
 	return p, cause
 }
 
@@ -97,6 +100,7 @@ func (m *Manager) gapsOf(losses map[loss]period) (uses []wire.Use) {
 	for l, p := range losses {
 		uses = append(uses, m.gap(m.cfg.Own, l.home, p, l.cause)...)
 	}
+
 	return uses
 }
 
@@ -107,9 +111,11 @@ func (m *Manager) homes() (all []trust.Province) {
 			all = append(all, national.Provinces[i].Code)
 		}
 	}
+
 	if m.cfg.Own != "" && !slices.Contains(all, m.cfg.Own) {
 		all = append(all, m.cfg.Own)
 	}
+
 	return all
 }
 
@@ -130,11 +136,14 @@ func (m *Manager) bounded(u wire.Use) wire.Use {
 	if m.gapCounts[source] > exactGaps {
 		p = wholeDay(source.day)
 	}
+
 	m.mu.Unlock()
+
 	// a mirror speaks only of its own verdicts
 	if name, _ := mirrorIn(&u); name != "" && cause != gapCrash && cause != gapNotDelivered {
 		cause = gapNotWritten
 	}
+
 	u = gapRecord(u.Verifier, u.Home, p, cause)
 	id := sm3.Sum(row.AppendValue(nil, &u))
 	u.ID = [16]byte(id[:])
@@ -147,10 +156,12 @@ func joinGaps(gaps []api.UseGap, within period) []api.UseGap {
 		gaps[i].From = max(g.From, within.from)
 		gaps[i].Until = min(g.Until, within.until)
 	}
+
 	gaps = slices.DeleteFunc(gaps, func(g api.UseGap) bool { return g.From > g.Until })
 	slices.SortFunc(gaps, func(a, b api.UseGap) int {
 		return cmp.Or(cmp.Compare(a.Province, b.Province), cmp.Compare(a.Cause, b.Cause), cmp.Compare(a.From, b.From))
 	})
+
 	for apart := trust.Time(1); apart == 1 || (len(gaps) > maxGaps && apart < 1<<32); apart *= 16 {
 		var joined []api.UseGap
 		for _, g := range gaps {
@@ -164,8 +175,10 @@ func joinGaps(gaps []api.UseGap, within period) []api.UseGap {
 				joined = append(joined, g)
 			}
 		}
+
 		gaps = joined
 	}
+
 	slices.SortStableFunc(gaps, func(a, b api.UseGap) int { return cmp.Compare(b.Until, a.Until) })
 	return gaps
 }

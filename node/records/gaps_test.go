@@ -42,6 +42,7 @@ func TestDoubtedClockDeletesNothing(t *testing.T) {
 	if _, err := d.Receive(t.Context(), []wire.Use{told(zj, one, 2, present())}); !errors.Is(err, wire.ErrBusy) {
 		t.Errorf("Receive = %v, want %v", err, wire.ErrBusy)
 	}
+
 	d.cfg.Clock = time.Now
 	wantAll(t, d.find(one), 1)
 }
@@ -85,6 +86,7 @@ func TestDamagedBlock(t *testing.T) {
 		c.FS = fs
 		c.Logger = discard
 	})
+
 	d.receive(told(zj, one, 2, now))
 	d.close()
 	open(t, sh, func(c *Config) { c.FS = fs }).close() // turns the write-ahead log into a table
@@ -95,15 +97,18 @@ func TestDamagedBlock(t *testing.T) {
 			f.Close()
 		}
 	}
+
 	open(t, sh, func(c *Config) {
 		listed(c)
 		c.FS = fs
 		c.Logger = discard
 	}).find(one)
+
 	again := open(t, sh, func(c *Config) {
 		listed(c)
 		c.FS = fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
 	})
+
 	if a := again.find(one); len(a.Uses) != 0 || len(a.Missing) != 0 || !a.names(zj, now, gapLost) {
 		t.Errorf("after a restart the answer is %+v, want a gap", a)
 	}

@@ -30,6 +30,7 @@ func (m *Manager) HandOver(ctx context.Context, id string, lose bool, remove fun
 	if others := m.otherIDs(); len(others) == 0 || (id != m.cfg.Node && !slices.Contains(others, id)) {
 		return remove() // the last node and an unknown one are refused; one that never started has no records
 	}
+
 	left, err := call(ctx, m, id, callLeave, (*Manager).serveLeave, true)
 	m.note(left)
 	switch {
@@ -55,12 +56,15 @@ func (m *Manager) HandOver(ctx context.Context, id string, lose bool, remove fun
 			id,
 		)
 	}
+
 	if err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*announceWithin)
 		defer cancel()
+
 		left, _ = call(ctx, m, id, callLeave, (*Manager).serveLeave, false) // or else it goes on after leavingFor
 		m.note(left)
 	}
+
 	return err
 }
 
@@ -71,10 +75,12 @@ func (m *Manager) serveLeave(ctx context.Context, leave bool) (summary, error) {
 	if leave {
 		m.leavingUntil = time.Now().Add(leavingFor)
 	}
+
 	m.mu.Unlock()
 	if leave {
 		m.drain(ctx)
 	}
+
 	m.announce(ctx)
 	return m.summary(), m.store.Err()
 }
@@ -92,6 +98,7 @@ func (m *Manager) drain(ctx context.Context) {
 				return
 			}
 		}
+
 		cancel()
 	})
 }

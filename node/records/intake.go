@@ -25,17 +25,21 @@ type intake struct {
 func (i *intake) admit(uses []wire.Use, sender func(*wire.Use) string, quota int64) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
+
 	for n := range uses {
 		if i.bytes[sender(&uses[n])] >= quota {
 			return false
 		}
 	}
+
 	if i.bytes == nil {
 		i.bytes = map[string]int64{}
 	}
+
 	for n := range uses {
 		i.bytes[sender(&uses[n])] += size(&uses[n])
 	}
+
 	return true
 }
 
@@ -51,6 +55,7 @@ func size(u *wire.Use) int64 {
 	for _, reason := range u.Reasons {
 		n += len(reason)
 	}
+
 	return int64(n)
 }
 
@@ -63,5 +68,6 @@ func (c *Config) senderOf(u *wire.Use) string {
 	case u.Verifier == c.Own:
 		return string(c.Own) + "/" + name
 	}
+
 	return string(u.Verifier) + "/"
 }

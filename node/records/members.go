@@ -61,6 +61,7 @@ func serve[Q, A any](
 		if m := manager(); m != nil {
 			return handleOpen(ctx, m, handle, q)
 		}
+
 		return none, errClosed
 	})
 }
@@ -76,6 +77,7 @@ func handleOpen[Q, A any](
 		return none, err
 	}
 	defer done()
+
 	return handle(m, ctx, q)
 }
 
@@ -90,6 +92,7 @@ func call[Q, A any](
 	if id == m.cfg.Node {
 		return handleOpen(ctx, m, handle, q)
 	}
+
 	return transport.Ask[A](ctx, m.cfg.Members, id, kind, q)
 }
 
@@ -145,15 +148,19 @@ func (m *Manager) note(s summary) {
 	if s.Number == 0 || s.Node == m.cfg.Node || m.cfg.Members.Gone(s.Node) {
 		return
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	was, known := m.others[s.Node]
 	if was.Run == s.Run && was.Number >= s.Number {
 		return
 	}
+
 	if known && was.Run != s.Run && (was.Store != s.Store || was.Number > s.Resumed) {
 		m.loseStore(&was)
 	}
+
 	m.changed = m.changed || was.Run != s.Run || s.Since < m.since || s.from(m.cfg.Own) < was.from(m.cfg.Own)
 	m.others[s.Node] = s
 	m.since = min(m.since, s.Since)
@@ -178,6 +185,7 @@ func (m *Manager) noteRemovals() {
 	ids := slices.DeleteFunc(m.heard(), func(id string) bool { return !m.cfg.Members.Gone(id) })
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	for _, id := range ids {
 		if was, known := m.others[id]; known {
 			m.loseStore(&was)
@@ -218,6 +226,7 @@ func (m *Manager) serveUses(ctx context.Context, r usesRequest) (response usesRe
 	if r.Query != nil {
 		response.Found, err = m.held(ctx, *r.Query)
 	}
+
 	response.Summary = m.summary()
 	return response, cmp.Or(err, m.store.Err())
 }
@@ -236,6 +245,7 @@ func (m *Manager) exchange(
 	for i, id := range ids {
 		group.Go(func() { all[i], errs[i] = transport.Ask[usesResponse](ctx, m.cfg.Members, id, callUses, request) })
 	}
+
 	group.Wait()
 	responses = map[string]usesResponse{}
 	for i, id := range ids {
@@ -244,9 +254,11 @@ func (m *Manager) exchange(
 			missing = append(missing, id)
 			continue
 		}
+
 		m.note(all[i].Summary)
 		responses[id] = all[i]
 	}
+
 	return responses, missing
 }
 
@@ -255,5 +267,6 @@ func (m *Manager) announce(ctx context.Context) {
 	m.flush(true)
 	ctx, cancel := context.WithTimeout(ctx, announceWithin)
 	defer cancel()
+
 	m.exchange(ctx, nil)
 }

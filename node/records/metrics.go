@@ -52,6 +52,7 @@ func newMetrics() *metrics {
 	for _, reason := range []string{lostQueue, lostDisk, lostAge, lostSize, lostRefused} {
 		m.lost.WithLabelValues(reason)
 	}
+
 	m.stock.Store(new(api.RecordsState))
 	return m
 }
@@ -102,10 +103,12 @@ func (m *Manager) State() api.RecordsState {
 	s.KeepQueriesDays = int64(m.retention(row.Queries) / (24 * time.Hour))
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	if d := m.database; d.err != nil {
 		s.DatabaseError = d.err.Error()
 		s.FailingSeconds = int64(time.Since(d.failing).Seconds()) + 1
 	}
+
 	return s
 }
 
@@ -117,6 +120,7 @@ func (m *Manager) measure() (oldest map[trust.Province]trust.Time, _ error) {
 	for q, t := range queues {
 		note(q.Home, t)
 	}
+
 	m.mu.Lock()
 	reached := m.database.reached
 	m.mu.Unlock()
@@ -132,15 +136,18 @@ func (m *Manager) measure() (oldest map[trust.Province]trust.Time, _ error) {
 			daily[share.Day] += usage.Bytes
 			busiest = max(busiest, daily[share.Day])
 		}
+
 		// under load, the database is always some seconds behind
 		if m.cfg.Database != nil && (!reached || usage.Oldest < now.Add(-lateness)) {
 			toMove[share.Day] = true
 		}
 	}
+
 	s.DaysToMove = len(toMove)
 	if busiest > 0 && m.cfg.Database == nil {
 		s.CapacityDays = min(max(1, m.cfg.MaxBytes/busiest), 9999)
 	}
+
 	m.metrics.stock.Store(&s)
 	return oldest, err
 }
@@ -152,6 +159,7 @@ func (m *Manager) Describe(to chan<- *prometheus.Desc) {
 	for desc := range gauges {
 		to <- desc
 	}
+
 	to <- waitingDesc
 	to <- databaseDesc
 }
@@ -164,6 +172,7 @@ func (m *Manager) Collect(to chan<- prometheus.Metric) {
 	for desc, value := range gauges {
 		to <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(value(&state)))
 	}
+
 	if m.cfg.Own != "" {
 		to <- prometheus.MustNewConstMetric(
 			databaseDesc,
@@ -171,6 +180,7 @@ func (m *Manager) Collect(to chan<- prometheus.Metric) {
 			map[bool]float64{true: 1}[state.Database],
 		)
 	}
+
 	for home, seconds := range m.waiting() {
 		to <- prometheus.MustNewConstMetric(waitingDesc, prometheus.GaugeValue, float64(seconds), string(home))
 	}
@@ -185,6 +195,7 @@ func (m *Manager) waiting() map[trust.Province]int64 {
 			ages[home] = int64(now - oldest)
 		}
 	}
+
 	return ages
 }
 
@@ -193,5 +204,6 @@ func (m *Manager) Backlog() (seconds int64, lost uint64) {
 	for _, age := range m.waiting() {
 		seconds = max(seconds, age)
 	}
+
 	return seconds, m.metrics.allLost.Load()
 }

@@ -18,6 +18,7 @@ func mirrorIn(u *wire.Use) (name string, reasons []string) {
 	if r := u.Reasons; len(r) >= 2 && r[0] == mirrorTag {
 		return r[1], r[2:]
 	}
+
 	return "", u.Reasons
 }
 
@@ -31,12 +32,14 @@ func (m *Manager) FromMirror(name string, uses []wire.Use) (int, error) {
 	if national == nil {
 		return 0, wire.ErrBusy
 	}
+
 	good := make([]wire.Use, 0, len(uses))
 	for _, u := range uses {
 		_, listed := national.Province(u.Home)
 		if _, query := queries.RecordedIn(&u); query || !listed || u.Requester+u.Matter+u.Case+u.Purpose != "" {
 			continue
 		}
+
 		// with an id of its choice, a mirror could replace the record of another
 		id := sm3.Sum(append(u.ID[:], name...))
 		u.ID = [16]byte(id[:])
@@ -44,5 +47,6 @@ func (m *Manager) FromMirror(name string, uses []wire.Use) (int, error) {
 		u.Reasons = slices.Concat([]string{mirrorTag, name}, u.Reasons[:min(len(u.Reasons), wire.MaxUseReasons-2)])
 		good = append(good, u)
 	}
+
 	return m.keep(context.Background(), good, row.Verdicts, &m.verdicts, mirrorShare)
 }

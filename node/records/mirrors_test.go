@@ -41,6 +41,7 @@ func (l *lossyLink) SendUses(_ context.Context, _ trust.Province, uses []wire.Us
 	if l.lose >= 0 {
 		return 0, errors.New("the answer is lost")
 	}
+
 	return kept, err
 }
 
@@ -57,6 +58,7 @@ func TestMirrorRecordReachesHolderOnce(t *testing.T) {
 		if seconds, lost := mirror.Backlog(); seconds != 35 || lost != 0 {
 			t.Errorf("Backlog() = %d s, %d lost, want 35, 0", seconds, lost)
 		}
+
 		mirror.close()
 		restarted := open(t, "", func(c *Config) { c.FS = mirror.cfg.FS })
 		restarted.run(&lossyLink{node, 0})
@@ -65,10 +67,12 @@ func TestMirrorRecordReachesHolderOnce(t *testing.T) {
 		if got := restarted.counted("hutong_use_records_total", eventHandedOver); got != 1 {
 			t.Errorf("the restarted mirror handed over %v records, want 1", got)
 		}
+
 		held := home.ask(sh, subject, 10)
 		if len(held) != 1 {
 			t.Fatalf("the holder's province has %+v, want one record", held)
 		}
+
 		u := showUse(&held[0])
 		if u.Province != zj || u.Mirror != "hangzhou" || len(u.Reasons) != 1 || u.Result != verdict.Invalid {
 			t.Errorf("the holder sees %+v, want an invalid verdict of zj's mirror hangzhou with one reason", u)
@@ -101,10 +105,12 @@ func TestMirrorForgesNothing(t *testing.T) {
 	if _, err2 := node.FromMirror("pudong", []wire.Use{forged}); err != nil || err2 != nil {
 		t.Fatal(err, err2)
 	}
+
 	seen := map[string]trust.Province{}
 	for _, u := range node.ask(sh, genuine.Subject, 10) {
 		seen[showUse(&u).Mirror] = u.Verifier
 	}
+
 	if len(seen) != 2 || seen[""] != sh || seen["pudong"] != sh {
 		t.Errorf("verifiers by mirror = %v, want sh's own record and one of its mirror pudong", seen)
 	}
@@ -117,23 +123,28 @@ func TestMirrorFloodHarmsOnlyItself(t *testing.T) {
 		listed(c)
 		c.MaxBytes = 64 << 10
 	})
+
 	flood := make([]wire.Use, wire.MaxUses*4)
 	for i := range flood {
 		flood[i] = told(sh, trust.Subject{}, 0, now)
 		_, _ = rand.Read(flood[i].Subject[:])
 		_, _ = rand.Read(flood[i].ID[:])
 	}
+
 	if _, err := node.FromMirror("stolen", flood); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := node.FromMirror("stolen", flood[:1]); !errors.Is(err, wire.ErrBusy) {
 		t.Errorf("beyond its quota: FromMirror = %v, want ErrBusy", err)
 	}
+
 	_, err := node.FromMirror("pudong", []wire.Use{told(sh, subject, 1, now-aDay)})
 	_, err2 := node.Receive(t.Context(), []wire.Use{told(sh, subject, 2, now-aDay)})
 	if err := errors.Join(err, err2, node.Cleanup(t.Context())); err != nil {
 		t.Fatal(err)
 	}
+
 	others := node.ask(sh, subject, 10)
 	own := node.ask(sh, flood[0].Subject, 10)
 	if len(others) != 2 || len(own) != 0 {

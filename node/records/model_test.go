@@ -29,6 +29,7 @@ func (c *testCluster) SendUses(ctx context.Context, _ trust.Province, uses []wir
 			}
 		}
 	}
+
 	return 0, wire.ErrBusy
 }
 
@@ -53,12 +54,14 @@ func TestHistories(t *testing.T) {
 				h.clusters[0] = startCluster(t, sh, &provinces{err: wire.ErrBusy}, func(c *Config) {
 					c.Registry = lists
 				})
+
 				h.clusters[1] = startCluster(t, zj, h.clusters[0], func(c *Config) { c.Registry = lists })
 				lists.Store(true)
 				later(3 * time.Second)
 				for step := range 40 {
 					h.step(step, seed%2 == 0)
 				}
+
 				h.heal()
 				t.Logf("%d records, %d of them in gaps", len(h.made), h.check(true))
 			})
@@ -73,6 +76,7 @@ func (h *history) step(n int, calm bool) {
 	for _, u := range h.made[early:] {
 		h.safe[u.Requester] = calm
 	}
+
 	h.traffic(calm)
 	later(time.Duration(h.IntN(1500)) * time.Millisecond)
 	c := h.clusters[h.IntN(2)]
@@ -87,11 +91,14 @@ func (h *history) step(n int, calm bool) {
 				h.t.Fatal(err)
 			}
 		}}
+
 		if calm {
 			faults = faults[:3]
 		}
+
 		faults[h.IntN(len(faults))](id)
 	}
+
 	later(time.Second)
 	h.check(false)
 	if calm || h.IntN(4) == 0 {
@@ -121,12 +128,15 @@ func (h *history) traffic(calm bool) {
 			if len(c.running) == 3 && !slices.Contains(slices.Collect(maps.Values(c.cut)), true) {
 				u.Time -= trust.Time(h.IntN(5)) * 7 * aDay
 			}
+
 			_, err = d.Receive(h.t.Context(), []wire.Use{u})
 		}
+
 		h.safe[u.Requester] = calm && u.Verifier == gd
 		if err != nil {
 			u.Verifier = "" // it may or may not be stored
 		}
+
 		h.made = append(h.made, u)
 	}
 }
@@ -140,6 +150,7 @@ func (h *history) heal() {
 			}
 		}
 	}
+
 	later(40 * time.Second)
 }
 
@@ -151,11 +162,13 @@ func (h *history) check(delivered bool) (lacking int) {
 		for _, u := range a.Uses {
 			times[u.Requester]++
 		}
+
 		lacking = 0
 		for _, u := range h.made {
 			if n := times[u.Requester]; n == 1 || (n == 0 && (u.Verifier == "" || (u.Verifier == zj && !delivered))) {
 				continue
 			}
+
 			lacking++
 			if times[u.Requester] > 1 ||
 				(delivered && h.safe[u.Requester]) ||
@@ -164,9 +177,11 @@ func (h *history) check(delivered bool) (lacking int) {
 					present(), id, u.Requester, u.Verifier, u.Time, times[u.Requester], a.Gaps)
 			}
 		}
+
 		if delivered && a.names(sh, present(), "") {
 			h.t.Fatalf("a healthy cluster names the present as a gap: %v", a.Gaps)
 		}
 	}
+
 	return lacking
 }

@@ -26,6 +26,7 @@ func withDatabase(t *testing.T, server *servers.Database) suite {
 	s.testManager = open(t, sh, func(c *Config) {
 		c.Database = trusttest.Must(postgres.New(server.Address, [][16]byte{secret}))
 	})
+
 	s.sql(`DROP TABLE IF EXISTS hutong_records, hutong_records_schema, hutong_records_writers`)
 	return s
 }
@@ -48,14 +49,17 @@ func refusing(fault, remedy, message string) func(*testing.T, suite) {
 			s.cfg.Database.Close()
 			s.cfg.Database = trusttest.Must(postgres.New(s.server.Address, [][16]byte{secret}))
 		}
+
 		s.sql(fault)
 		reconnect()
 		if err := s.move(t.Context()); err == nil || !strings.Contains(err.Error(), message) {
 			t.Errorf("writing = %v, want %q", err, message)
 		}
+
 		if a := s.find(one); len(a.Uses) != 2 && (len(a.Uses) != 1 || !a.names(zj, present(), gapUnavailable)) {
 			t.Errorf("the answer is %+v, want a record or a gap for each of two", a)
 		}
+
 		s.sql(remedy)
 		reconnect()
 		wantAll(t, s.settled().find(one), 2)
@@ -90,12 +94,15 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		if before.DaysToMove != 2 || s.State().DaysToMove != 0 || len(s.ask(sh, subject, 9)) != 0 {
 			t.Errorf("from %+v to %+v, want two days moved", before, s.State())
 		}
+
 		wantAll(t, s.find(subject), 2)
 		if s.Backup(t.Context()) != nil {
 			t.Error("a backup has records although the database has them")
 		}
+
 		database := s.cfg.Database
 		defer database.Close()
+
 		s.cfg.Database = nil
 		s.flush(true)
 		if a := s.find(subject); len(a.Missing) != 1 || !a.names(zj, present()-9*aDay, gapUnavailable) {
@@ -117,6 +124,7 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		if !errors.Is(err, postgres.ErrBehind) {
 			t.Errorf("a write = %v, want %v: it would hide the loss", err, postgres.ErrBehind)
 		}
+
 		s.receive(late...)
 		a := s.settled().find(one)
 		if len(a.Uses) != 2 || len(a.Gaps) != 1 || !a.names(zj, lost, gapLost) || a.names(zj, kept, "") {
@@ -128,11 +136,13 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		c := startCluster(t, sh, nil, func(c *Config) {
 			c.Database = trusttest.Must(postgres.New(s.server.Address, [][16]byte{secret}))
 		})
+
 		repeated := told(zj, one, 1, present())
 		for _, id := range []string{"a", "b", "c"} {
 			c.join(id + "2")
 			c.at(id).Judged(judged(sh, one, verdict.Valid), "")
 			c.at(id).receive(repeated)
+
 			// each call waits two seconds for the database
 			for start := time.Now(); c.remove(id+"2", id, false) != nil; {
 				if time.Since(start) > time.Minute {
@@ -140,6 +150,7 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 				}
 			}
 		}
+
 		wantAll(t, c.at("c2").find(one), 4)
 	},
 	"the database hangs": func(t *testing.T, s suite) {
@@ -147,11 +158,13 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		s.settled().run(nil)
 		resume := trusttest.Must(s.server.Pause(t.Context()))
 		defer resume()
+
 		s.receive(told(zj, one, 2, present()))
 		wake(s.moveNow)
 		if a := s.find(one); len(a.Uses) != 1 || len(a.Missing) != 1 || !a.names(zj, present()-aDay, gapUnavailable) {
 			t.Errorf("the answer is %+v, want the spooled record, and the database missing", a)
 		}
+
 		s.Judged(judged(sh, one, verdict.Valid), "")
 		closed := make(chan error, 1)
 		go func() { closed <- s.Close() }()
@@ -161,11 +174,13 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		case <-time.After(10 * time.Second): // a node must end within that time
 			t.Fatal("Close waits for the database")
 		}
+
 		resume()
 		s.testManager = open(t, sh, func(c *Config) {
 			c.FS = s.cfg.FS
 			c.Database = trusttest.Must(postgres.New(s.server.Address, [][16]byte{secret}))
 		})
+
 		wantAll(t, s.settled().find(one), 3)
 	},
 	"the administrator reads and alters": func(t *testing.T, s suite) {
@@ -183,6 +198,7 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		if err != nil || tags != 2 || lengths != 1 || regexp.MustCompile("subject|revoked|310000|330000").Match(all) {
 			t.Errorf("%d tags, %d lengths, %q, %v, want 2, 1 and nothing readable", tags, lengths, all, err)
 		}
+
 		s.sql(`UPDATE hutong_records SET ciphertext = ciphertext || 'x'`)
 		if a := s.find(subject); len(a.Uses) != 0 || !a.names(zj, then, "") {
 			t.Errorf("with altered rows the answer is %+v, want gaps", a)
@@ -192,6 +208,7 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		trusttest.Must(0, s.move(t.Context()))
 		backup := trusttest.Must(s.server.DB.Begin())
 		defer backup.Rollback()
+
 		trusttest.Must(backup.Exec(`LOCK TABLE hutong_records IN ACCESS SHARE MODE`))
 		s.receive(told(zj, one, 1, present()))
 		wantAll(t, s.settled().find(one), 1)
@@ -204,6 +221,7 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 				uses[i].Case = strings.Repeat("x", wire.MaxUseText)
 			}
 		}
+
 		s.receive(uses...)
 		var correlation float64
 		err := s.settled().server.DB.QueryRow(
@@ -219,6 +237,7 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		for i := range uses {
 			uses[i] = told(zj, trust.Subject{1, byte(i >> 16), byte(i >> 8), byte(i)}, 1, present()-aDay)
 		}
+
 		s.receive(uses...)
 		var rows int
 		err := s.settled().server.DB.QueryRow(`SELECT count(*) FROM hutong_records`).Scan(&rows)
@@ -231,9 +250,11 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		address := strings.Replace(s.server.Address, ":"+servers.DatabasePassword, "", 1) + "?passfile=" + file
 		store := trusttest.Must(postgres.New(address, [][16]byte{secret}))
 		defer store.Close()
+
 		if postgres.Check(address) == nil || store.Prepare(t.Context()) == nil {
 			t.Error("no error without the file")
 		}
+
 		err := errors.Join(
 			os.WriteFile(file, []byte("*:*:*:*:"+servers.DatabasePassword), 0o600),
 			postgres.Check(address),
@@ -259,6 +280,7 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 				t.Errorf("step %d: %v", i, err)
 			}
 		}
+
 		wantAll(t, s.find(one), 1)
 	},
 }

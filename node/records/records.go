@@ -142,15 +142,19 @@ func (m *Manager) open(cfg Config) {
 	if cfg.FS == nil {
 		cfg.FS = vfs.Default
 	}
+
 	if cfg.Clock == nil {
 		cfg.Clock = time.Now
 	}
+
 	if cfg.ClockInDoubt == nil {
 		cfg.ClockInDoubt = func() bool { return false }
 	}
+
 	if cfg.Members == nil {
 		cfg.Members = alone{}
 	}
+
 	*m = Manager{
 		cfg:       cfg,
 		store:     local.Open(cfg.Files(), cfg.Dir, cfg.Logger),
@@ -166,6 +170,7 @@ func (m *Manager) open(cfg Config) {
 		usage, _ := cfg.FS.GetDiskUsage(cfg.Dir) // zero if unknown
 		m.cfg.MaxBytes = cmp.Or(int64(usage.TotalBytes/4), 4<<30)
 	}
+
 	m.resume()
 	m.flush(true)
 }
@@ -189,6 +194,7 @@ func (m *Manager) resume() {
 		m.cfg.Logger.Error("cannot read the summaries of the record store", "error", err)
 		last = saved{Others: map[string]summary{}}
 	}
+
 	m.own = last.Own
 	m.others = last.Others
 	if m.own.Number == 0 {
@@ -201,6 +207,7 @@ func (m *Manager) resume() {
 			m.losses[loss{home, gapCrash}] = period{min(m.own.Made, m.now()).Add(-verdictTime), m.now()}
 		}
 	}
+
 	m.own.Node = m.cfg.Node
 	m.own.Run = rand.Int64()
 	m.own.Resumed = m.own.Number
@@ -214,6 +221,7 @@ func (m *Manager) retention(kind row.Kind) time.Duration {
 	if kind == row.Verdicts {
 		return m.cfg.Keep
 	}
+
 	return max(m.cfg.Keep, m.cfg.KeepQueries)
 }
 
@@ -225,9 +233,11 @@ func (m *Manager) start(kind row.Kind) trust.Time { return m.now().Add(-m.retent
 func (m *Manager) begin(ctx context.Context) (_ context.Context, done func(), _ error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	if m.closing.Err() != nil {
 		return nil, nil, errClosed
 	}
+
 	m.running.Add(1)
 	ctx, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(m.closing, cancel)
@@ -244,6 +254,7 @@ func (m *Manager) Run(ctx context.Context, to Provinces) error {
 	ctx, done, closed := m.begin(ctx)
 	if closed == nil {
 		defer done()
+
 		var group sync.WaitGroup
 		group.Go(func() { m.sendAll(ctx, to) })
 		group.Go(func() { m.maintain(ctx) })
@@ -253,12 +264,15 @@ func (m *Manager) Run(ctx context.Context, to Provinces) error {
 				m.flush(false)
 			})
 		})
+
 		_ = feature.Poll(ctx, exchangeInterval, func(ctx context.Context) bool { // it returns nil
 			responses, missing := m.exchange(ctx, nil)
 			return len(responses) > 0 && len(missing) == 0
 		})
+
 		group.Wait()
 	}
+
 	return nil
 }
 
@@ -273,6 +287,7 @@ func every(ctx context.Context, interval time.Duration, early <-chan struct{}, f
 		case <-ctx.Done():
 			return
 		}
+
 		f()
 	}
 }
@@ -294,16 +309,20 @@ func (m *Manager) Close() error {
 	if was != nil {
 		return nil
 	}
+
 	if m.cfg.Database != nil {
 		defer m.cfg.Database.Close()
 	}
+
 	idle := make(chan bool, 1)
 	go func() {
 		m.running.Wait()
 		idle <- m.flush(true)
 	}()
+
 	late := time.NewTimer(closeWithin)
 	defer late.Stop()
+
 	select {
 	case clean := <-idle:
 		return m.store.Close(clean)

@@ -25,6 +25,7 @@ func TestAVerdictLeavesARecord(t *testing.T) {
 		d.Judged(judged(sh, one, verdict.Invalid), welfare)
 		d.Judged(judged(sh, two, verdict.Valid), "")
 		d.Judged(&verdict.Verdict{Result: verdict.Invalid, Subject: one}, "") // no proven issuer
+
 		// it has no subject
 		d.Judged(&verdict.Verdict{Result: verdict.Valid, Issuer: &verdict.Issuer{Province: sh}}, "")
 		now := trust.TimeOf(time.Now())
@@ -34,6 +35,7 @@ func TestAVerdictLeavesARecord(t *testing.T) {
 		if len(got) != 1 {
 			t.Fatalf("%d records, want 1", len(got))
 		}
+
 		u := got[0]
 		if u.Time != now ||
 			u.Verifier != sh ||
@@ -45,12 +47,15 @@ func TestAVerdictLeavesARecord(t *testing.T) {
 			u.ID == [16]byte{} {
 			t.Errorf("record %+v", u)
 		}
+
 		if got := d.ask(sh, two, 10); len(got) != 1 || got[0].Requester != "" || got[0].Result != wire.UseValid {
 			t.Errorf("records %+v, want one of a valid credential that nobody named asked about", got)
 		}
+
 		if got := d.ask(zj, one, 10); len(got) != 0 {
 			t.Errorf("records of another province's credential: %+v, want none", got)
 		}
+
 		q := about(sh, one, 10)
 		q.Authority = welfare
 		if got, err := d.Held(t.Context(), q); len(got) != 0 || err != nil {
@@ -69,6 +74,7 @@ func TestStoppingLosesNothing(t *testing.T) {
 		if _, err := d.Receive(t.Context(), []wire.Use{told(zj, one, 1, d.Since()+1)}); !errors.Is(err, errClosed) {
 			t.Errorf("Take after Close = %v, want %v", err, errClosed)
 		}
+
 		again := open(t, sh, func(cfg *Config) { cfg.FS = d.cfg.FS })
 		if got := again.ask(sh, one, 10); len(got) != 1 {
 			t.Errorf("%d records after a restart, want 1", len(got))
@@ -86,27 +92,33 @@ func TestDelivery(t *testing.T) {
 		for range many {
 			abroad.Judged(judged(sh, one, verdict.Valid), welfare)
 		}
+
 		later(time.Minute)
 		if got := home.ask(sh, one, 10); len(got) != 0 {
 			t.Errorf("%d records at home, want none yet", len(got))
 		}
+
 		if got := abroad.counted("hutong_use_records_waiting_seconds", string(sh)); got != 60 {
 			t.Errorf("the oldest record waits for %v s, want 60", got)
 		}
+
 		to.fail(nil)
 		later(20 * time.Second)
 		if got := home.counted("hutong_use_records_total", eventReceived); got != many {
 			t.Errorf("%v records came home, want %d", got, many)
 		}
+
 		if got := home.ask(sh, one, 1); len(got) != 1 || got[0].Verifier != zj || got[0].Requester != welfare {
 			t.Errorf("record %+v, want one of %s", got, zj)
 		}
+
 		// The province that judged keeps nothing of another's credentials.
 		left := abroad.outgoing()
 		shares := abroad.store.Usage()
 		if len(left)+len(shares) != 0 {
 			t.Errorf("%d records and %d shares are left", len(left), len(shares))
 		}
+
 		if got := abroad.counted("hutong_use_records_waiting_seconds", string(sh)); got != 0 {
 			t.Errorf("a record waits for %v s, want none", got)
 		}
@@ -127,6 +139,7 @@ func TestNothingStaysAbroad(t *testing.T) {
 		if !abroad.files(subject[:]) {
 			t.Fatal("the record is in no file before it is handed over: the test looks for the wrong thing")
 		}
+
 		to.fail(nil)
 		later(20 * time.Second)
 		later(cleanupInterval)
@@ -184,6 +197,7 @@ func TestNothingElseIsWritten(t *testing.T) {
 		if len(uses) != 1 {
 			t.Fatalf("%d records wait, want 1", len(uses))
 		}
+
 		uses[0].ID = [16]byte{}
 		want := wire.Use{
 			Time:      v.EvaluatedAt,
@@ -201,6 +215,7 @@ func TestNothingElseIsWritten(t *testing.T) {
 			got.Requester != "" {
 			t.Errorf("record %+v, want %+v", got, want)
 		}
+
 		if strings.Contains(d.log.String(), one.String()) {
 			t.Errorf("the log names the subject: %s", d.log)
 		}

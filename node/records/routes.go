@@ -75,16 +75,19 @@ func (h *handler) find(c *route.Call) error {
 	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &in); err != nil {
 		return err
 	}
+
 	q, err := h.query(&in, c.Principal.Authority)
 	if err != nil {
 		return err
 	}
+
 	// The log names the token, but not the credential.
 	c.Log.Info("looking up records of use", "token", c.Principal.Name)
 	answer, err := h.records.Find(c.R.Context(), q)
 	if err != nil {
 		return err
 	}
+
 	found := answer.Uses
 	resp := api.Uses{
 		Province:     q.Home,
@@ -97,10 +100,12 @@ func (h *handler) find(c *route.Call) error {
 	for i := range found {
 		resp.Uses[i] = showUse(&found[i])
 	}
+
 	if len(found) == int(q.Limit) {
 		last := found[len(found)-1].Position()
 		resp.Next = hex.EncodeToString(last[:])
 	}
+
 	return c.WritePrivateJSON(resp)
 }
 
@@ -124,6 +129,7 @@ func showUse(u *wire.Use) api.Use {
 		shown.Case = u.Case
 		return shown
 	}
+
 	var reasons []string
 	shown.Mirror, reasons = mirrorIn(u)
 	for _, code := range reasons {
@@ -131,9 +137,11 @@ func showUse(u *wire.Use) api.Use {
 			shown.Disclosed = true
 			continue
 		}
+
 		zh, en, _ := verdict.Message(verdict.Code(code))
 		shown.Reasons = append(shown.Reasons, api.UseReason{Code: code, ZH: zh, EN: en})
 	}
+
 	return shown
 }
 
@@ -143,16 +151,19 @@ func (h *handler) query(in *api.UsesRequest, issuer string) (q wire.UseQuery, er
 	if q.Before, q.Limit, err = usesPage(in, h.Now()); err != nil {
 		return q, err
 	}
+
 	if q.Home != h.Province {
 		return q, trust.Refuse(
 			trust.ForeignProvince,
 			"the credential's home province stores its records of use: ask a node there",
 		)
 	}
+
 	// subjects are public in the status log, so they do not prove possession of the credential
 	if issuer == "" && !in.Subject.IsZero() {
 		return q, trust.Refuse(trust.Malformed, "subject: only an authority may use it; give handle or identifier")
 	}
+
 	q.Subjects, err = h.subjects(in)
 	return q, err
 }
@@ -162,17 +173,21 @@ func usesPage(in *api.UsesRequest, now trust.Time) (before wire.UsePosition, lim
 	if limit = cmp.Or(in.Limit, defaultUses); limit > wire.MaxUses {
 		return before, 0, trust.Refuse(trust.Malformed, "limit: want 1 to %d", wire.MaxUses)
 	}
+
 	before = wire.UsesUntil(max(cmp.Or(in.Until, now), 0))
 	if in.Before == "" {
 		return before, limit, nil
 	}
+
 	next, err := hex.DecodeString(in.Before)
 	if err != nil || len(next) != len(before) {
 		return before, 0, trust.Refuse(trust.Malformed, "before: want the value of next in the previous page")
 	}
+
 	if place := wire.UsePosition(next); place.Compare(before) < 0 {
 		before = place
 	}
+
 	return before, limit, nil
 }
 
@@ -184,6 +199,7 @@ func (h *handler) subjects(in *api.UsesRequest) ([]trust.Subject, error) {
 			given++
 		}
 	}
+
 	switch {
 	case given != 1:
 		return nil, trust.Refuse(trust.Malformed, "give exactly one of handle, identifier and subject")
@@ -193,5 +209,6 @@ func (h *handler) subjects(in *api.UsesRequest) ([]trust.Subject, error) {
 		subject, err := route.HandleSubject(in.Handle)
 		return []trust.Subject{subject}, err
 	}
+
 	return []trust.Subject{in.Subject}, nil
 }

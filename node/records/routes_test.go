@@ -44,6 +44,7 @@ func (n *fakeRecords) Judged(v *verdict.Verdict, requester string) {
 func (n *fakeRecords) Find(_ context.Context, q wire.UseQuery) (records.Answer, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	n.asked = append(n.asked, q)
 	return records.Answer{Uses: n.found, Missing: n.missing, Since: 1_800_000_000, QueriesSince: 1_700_000_000}, nil
 }
@@ -78,6 +79,7 @@ func TestVerdictsLeaveRecords(t *testing.T) {
 			t.Errorf("verdict with token %.6q is %s, want valid", token, v.Result)
 		}
 	}
+
 	subject := statuslog.HandleSubject(handle[:])
 	want := []string{
 		fmt.Sprintf("valid %q %s", "", subject),
@@ -87,6 +89,7 @@ func TestVerdictsLeaveRecords(t *testing.T) {
 	if !slices.Equal(notes.judged, want) {
 		t.Errorf("noted %q, want %q", notes.judged, want)
 	}
+
 	// Responses omit the subject, which would make uses linkable.
 	out := f.Send(apitest.Request{Method: http.MethodPost, Path: "/v1/verify", Body: text})
 	if strings.Contains(out.Body.String(), subject.String()) {
@@ -107,6 +110,7 @@ func TestUsesAccess(t *testing.T) {
 		with(notes)(cfg)
 		cfg.Tokens = tokens
 	})
+
 	handle := trusttest.Handle{1, 2, 3}
 	byHandle := `{"handle":"` + hex.EncodeToString(handle[:]) + `"}`
 	bySubject := `{"subject":"` + statuslog.HandleSubject(handle[:]).String() + `"}`
@@ -119,6 +123,7 @@ func TestUsesAccess(t *testing.T) {
 			Body:   body,
 		}).Result()
 	}
+
 	for _, c := range []struct {
 		who, token, body string
 		issuer           string // the query must be limited to this issuer
@@ -140,12 +145,15 @@ func TestUsesAccess(t *testing.T) {
 			if len(notes.asked) > 0 {
 				t.Errorf("%s: the records were asked all the same", c.who)
 			}
+
 			continue
 		}
+
 		if resp.StatusCode != http.StatusOK || len(notes.asked) != 1 {
 			t.Errorf("%s: status %d after %d queries, want 200 after one", c.who, resp.StatusCode, len(notes.asked))
 			continue
 		}
+
 		q := notes.asked[0]
 		if q.Authority != c.issuer ||
 			q.Home != sample.Code ||
@@ -153,10 +161,12 @@ func TestUsesAccess(t *testing.T) {
 			t.Errorf("%s: asked %+v", c.who, q)
 		}
 	}
+
 	log := f.Log.String()
 	if !strings.Contains(log, "token=platform") || strings.Contains(log, hex.EncodeToString(handle[:])) {
 		t.Errorf("the log should say who looked, and not at whose records: %s", log)
 	}
+
 	// The platform's token is valid for no other route.
 	for _, r := range []apitest.Request{
 		{Path: "/v1/subject-keys"},
@@ -206,6 +216,7 @@ func TestUsesResponse(t *testing.T) {
 	if out.Body.String() != want {
 		t.Errorf("answer %s\nwant %s", out.Body, want)
 	}
+
 	if got := out.Header().Get("Cache-Control"); got != "no-store" {
 		t.Errorf("Cache-Control %q, want no-store", got)
 	}
@@ -239,6 +250,7 @@ func TestUsesBadRequests(t *testing.T) {
 			t.Errorf("%s = %d %s, want %d", body, out.Code, out.Body, status)
 		}
 	}
+
 	out := w.Front(t).Send(apitest.Request{Method: http.MethodPost, Path: askUses, Token: w.OwnToken})
 	if out.Code != http.StatusNotFound {
 		t.Errorf("without records = %d, want 404", out.Code)

@@ -24,12 +24,14 @@ func (m *Manager) sendAll(ctx context.Context, to Provinces) {
 	var group sync.WaitGroup
 	var sending sync.Map
 	defer group.Wait()
+
 	every(ctx, m.cfg.SendEvery, m.sendNow, func() {
 		queues, _ := m.store.Queues() // a store that fails has logged why
 		for q := range queues {
 			if _, busy := sending.LoadOrStore(q, true); busy {
 				continue
 			}
+
 			group.Go(func() {
 				defer sending.Delete(q)
 				if err := m.send(ctx, q, to); err != nil {
@@ -51,22 +53,27 @@ func (m *Manager) send(ctx context.Context, q local.Queue, to Provinces) error {
 				batches = append(batches, b)
 				uses = append(uses, b.Uses...)
 			}
+
 			return !more
 		})
 		if err != nil || len(uses) == 0 {
 			return err
 		}
+
 		kept, err := to.SendUses(ctx, q.Home, uses)
 		if err == nil {
 			err = m.store.Dequeue(batches)
 		}
+
 		if err != nil {
 			return err
 		}
+
 		m.noteChange()
 		m.metrics.events.WithLabelValues(eventHandedOver).Add(float64(kept))
 		m.metrics.lose(lostRefused, len(uses)-kept)
 	}
+
 	return nil
 }
 
@@ -80,6 +87,7 @@ func (m *Manager) limitOutgoing() error {
 		if oldest < m.start(row.Verdicts) {
 			err = errors.Join(err, m.giveUp(q, lostAge, m.hasExpired))
 		}
+
 		size := m.store.QueueBytes(q)
 		total += size
 		if size > most {
@@ -87,14 +95,17 @@ func (m *Manager) limitOutgoing() error {
 			largest = q
 		}
 	}
+
 	if total <= m.cfg.MaxBytes/4 {
 		return err
 	}
+
 	left := 0
 	err = errors.Join(err, m.store.Batches(largest, func(local.Batch) bool {
 		left++
 		return true
 	}))
+
 	return errors.Join(err, m.giveUp(largest, lostSize, func([]wire.Use) bool {
 		left -= 2
 		return left >= -1
@@ -120,15 +131,18 @@ func (m *Manager) giveUp(q local.Queue, reason string, unwanted func([]wire.Use)
 			b.Uses = nil
 			batches = append(batches, b)
 		}
+
 		return true
 	})
 	if err != nil || len(batches) == 0 {
 		return err
 	}
+
 	lost.until = row.DayOf(lost.until).Last() // the batches may include gaps, which end with their day
 	if err := m.addNow(m.gap(m.cfg.Own, q.Home, lost, gapNotDelivered)); err != nil {
 		return err
 	}
+
 	m.noteChange()
 	m.metrics.lose(reason, count)
 	return m.store.Dequeue(batches)

@@ -38,6 +38,7 @@ func (s suite) settled() suite {
 			s.t.Fatalf("move = %v, and leaves %v", err, s.store.Usage())
 		}
 	}
+
 	return s
 }
 
@@ -53,6 +54,7 @@ var forBothStores = map[string]func(*testing.T, suite){
 		if got := s.settled().find(u.Subject).Uses; !reflect.DeepEqual(got, []wire.Use{u}) {
 			t.Errorf("Find = %+v, want %+v", got, u)
 		}
+
 		q := about(sh, u.Subject, 9)
 		q.Authority = welfare
 		for _, q := range []wire.UseQuery{q, about(gd, u.Subject, 9), about(sh, one, 9)} {
@@ -68,6 +70,7 @@ var forBothStores = map[string]func(*testing.T, suite){
 				told([]trust.Province{zj, gd, "820000"}[i%3], one, byte(60-i), now-trust.Time(i/4)*3*aDay),
 			)
 		}
+
 		s.receive(all[:42]...)
 		s.settled().receive(all[20:]...) // some come twice, and some a month late
 		for _, settle := range []bool{false, true} {
@@ -75,15 +78,18 @@ var forBothStores = map[string]func(*testing.T, suite){
 			if settle {
 				s.settled()
 			}
+
 			for q, more := about(sh, one, 7), true; more; q.Before = got[len(got)-1].Position() {
 				page := trusttest.Must(s.Find(t.Context(), q)).Uses
 				got = append(got, page...)
 				more = len(page) == 7
 			}
+
 			if !slices.EqualFunc(got, all, func(a, b wire.Use) bool { return a.Position() == b.Position() }) {
 				t.Errorf("the pages have %d records, want all 60, the newest first", len(got))
 			}
 		}
+
 		q := about(sh, one, 100)
 		q.From = now - 9*aDay
 		q.Before = wire.UsesUntil(now - 3*aDay)
@@ -108,12 +114,14 @@ var forBothStores = map[string]func(*testing.T, suite){
 			trusttest.Must(s.StoreQuery([]wire.Use{told(zj, one, byte(id), now-age*aDay)}))
 			s.receive(told(gd, one, 9, now-age*aDay))
 		}
+
 		s.cfg.Clock = time.Now
 		s.settled().cleanup()
 		a := s.find(one)
 		if len(a.Uses) != 1 || a.Uses[0].Verifier != zj || len(a.Gaps) != 0 || a.QueriesSince > now-1090*aDay {
 			t.Errorf("the answer is %+v, want only the query of less than three years ago", a)
 		}
+
 		s.cfg.Keep = 1200 * 24 * time.Hour
 		if a := s.find(one); len(a.Uses) != 1 {
 			t.Errorf("with a longer retention the answer is %+v, want the others deleted", a)

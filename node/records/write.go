@@ -26,6 +26,7 @@ func (m *Manager) Judged(v *verdict.Verdict, requester string) {
 	if v.Issuer == nil || v.Subject.IsZero() {
 		return
 	}
+
 	u := wire.Use{
 		Time:      v.EvaluatedAt,
 		Verifier:  m.cfg.Own,
@@ -39,18 +40,23 @@ func (m *Manager) Judged(v *verdict.Verdict, requester string) {
 		u.Verifier = u.Home
 		u.Requester = ""
 	}
+
 	if v.Disclosed() {
 		u.Reasons = []string{disclosureTag}
 	}
+
 	for _, r := range v.Reasons[:min(len(v.Reasons), wire.MaxUseReasons-len(u.Reasons))] {
 		u.Reasons = append(u.Reasons, string(r.Code))
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	if len(m.pending) >= maxPending {
 		m.lose(&u, lostQueue)
 		return
 	}
+
 	m.pending = append(m.pending, u)
 }
 
@@ -87,11 +93,13 @@ func (m *Manager) noteChange() {
 func (m *Manager) flush(evenIfIdle bool) bool {
 	m.flushing.Lock()
 	defer m.flushing.Unlock()
+
 	m.mu.Lock()
 	if len(m.pending)+len(m.losses) == 0 && !m.changed && !evenIfIdle && time.Since(m.lastFlush) < idleFlush {
 		m.mu.Unlock()
 		return true
 	}
+
 	// A member's summary is replaced under the same lock that notes its loss, so the old one is never forgotten without the gap.
 	group := m.pending
 	losses := maps.Clone(m.losses)
@@ -103,9 +111,11 @@ func (m *Manager) flush(evenIfIdle bool) bool {
 		clear(group)
 		m.spare = group[:0]
 	}()
+
 	for i := range group {
 		_, _ = rand.Read(group[i].ID[:]) // never fails: crypto/rand stops the program instead
 	}
+
 	// one would block all deliveries to its province
 	good := slices.DeleteFunc(group, func(u wire.Use) bool { return u.Check() != nil })
 	m.metrics.lose(lostRefused, len(group)-len(good))
@@ -113,23 +123,29 @@ func (m *Manager) flush(evenIfIdle bool) bool {
 	if err == nil {
 		next.Own.Oldest, err = m.measure()
 	}
+
 	if err == nil {
 		m.lastFlush = time.Now()
 		err = cmp.Or(m.store.Save(savedName, next), m.store.Sync())
 	}
+
 	if err == nil && len(good) > 0 {
 		m.metrics.events.WithLabelValues(eventWritten).Add(float64(len(good)))
 	} else if len(good) > 0 {
 		m.cfg.Logger.Warn("records of use are lost; no verdict is affected", "records", len(good), "error", err)
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	if err != nil {
 		for i := range good {
 			m.lose(&good[i], lostDisk)
 		}
+
 		return false
 	}
+
 	m.own = next.Own
 	maps.DeleteFunc(m.losses, func(l loss, p period) bool { return losses[l] == p })
 	return true
@@ -146,6 +162,7 @@ func (m *Manager) nextSummary() summary {
 	if time.Now().Before(m.leavingUntil) {
 		s.Next = s.Made.Add(time.Until(m.leavingUntil))
 	}
+
 	return s
 }
 
@@ -164,10 +181,12 @@ func (m *Manager) add(uses []wire.Use, kind row.Kind) error {
 			rows = append(rows, u)
 		}
 	}
+
 	err := cmp.Or(m.store.Write(row.Gaps, gaps, m.cfg.senderOf), m.store.Write(kind, rows, m.cfg.senderOf))
 	for q, waiting := range queues {
 		err = cmp.Or(err, m.store.Enqueue(q, waiting))
 	}
+
 	return err
 }
 
@@ -195,22 +214,27 @@ func (m *Manager) keep(ctx context.Context, uses []wire.Use, kind row.Kind, quot
 		return 0, err
 	}
 	defer done()
+
 	// a wrong clock would take good records for misdated
 	if m.Leaving() || (kind == row.Verdicts && m.cfg.ClockInDoubt()) {
 		return 0, wire.ErrBusy
 	}
+
 	if !quota.admit(uses, m.cfg.senderOf, m.cfg.MaxBytes/share) {
 		return 0, fmt.Errorf("%w: the province has exceeded its quota of records of use", wire.ErrBusy)
 	}
+
 	good, gaps := m.timely(uses)
 	all := append(gaps, good...)
 	if err := cmp.Or(m.add(all, kind), m.store.Sync()); err != nil {
 		return 0, errors.Join(wire.ErrBusy, err)
 	}
+
 	// The sender now deletes its copies. If this store is lost next, the members' gap must cover them.
 	if own := m.summary(); slices.ContainsFunc(all, func(u wire.Use) bool { return u.Time < own.from(u.Home) }) {
 		m.announce(ctx)
 	}
+
 	m.metrics.events.WithLabelValues(eventReceived).Add(float64(len(good)))
 	return len(good), nil
 }
@@ -233,5 +257,6 @@ func (m *Manager) timely(uses []wire.Use) (good, gaps []wire.Use) {
 			)
 		}
 	}
+
 	return good, gaps
 }

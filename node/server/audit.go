@@ -34,10 +34,12 @@ func (s *Server) OpenAudit(r Audited) error {
 	if err := s.Config.CheckAudit(); err != nil || s.Keys.Audit == nil {
 		return err
 	}
+
 	mark, err := auditHighWaterMark(s.Config)
 	if err != nil {
 		return err
 	}
+
 	a := s.Config.AuditSettings()
 	s.Audit, err = auditlog.Open(auditlog.Config{
 		Dir:           a.Dir,
@@ -60,12 +62,14 @@ func (s *Server) OpenAudit(r Audited) error {
 			if usage, err := store.Disk.GetDiskUsage(a.Dir); err == nil {
 				return usage.AvailBytes
 			}
+
 			return math.MaxUint64
 		},
 	})
 	if err != nil {
 		return err
 	}
+
 	s.Tokens.Observe(s.auditAccess)
 	s.auditOwn("start", s.Config)
 	return s.Metrics.Register(s.Audit)
@@ -77,12 +81,15 @@ func auditHighWaterMark(cfg *config.Config) (mark auditlog.Witness, err error) {
 	if err != nil || !keyclient.IsFile(file) {
 		return mark, err
 	}
+
 	keyServer := keyclient.New(keyclient.Config{Socket: KeyServerSocket(cfg)})
 	defer keyServer.Close()
+
 	key, err := keyServer.Open(file)
 	if err != nil {
 		return mark, err
 	}
+
 	held, err := keyclient.HighWaterMarkOf(key, "audit/"+auditName(cfg))
 	return auditlog.Witness{Number: held.Number, Digest: held.Payload}, err
 }
@@ -95,10 +102,12 @@ func AuditCheck(cfg *config.Config, trusted []*sm2sig.PublicKey) (auditlog.Check
 	if cfg.Keys.Audit == "" {
 		return c, errors.New("the node has no audit log, because its directory has no audit-N.pem")
 	}
+
 	kept, err := auditlog.ReadCheckpoint(a.Checkpoint)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return c, fmt.Errorf("reading %s: %w", a.Checkpoint, err)
 	}
+
 	mark, err := auditHighWaterMark(cfg)
 	c.Witnesses = []auditlog.Witness{kept, mark}
 	return c, err
@@ -130,6 +139,7 @@ func (s *Server) auditAccess(change access.Change) {
 			}
 		}
 	}
+
 	note("withdrawn", change.Withdrawn)
 	note("granted", change.Granted)
 	s.Audit.Announce(e)

@@ -8,5 +8,6 @@ func (s *Server) CheckDataDir() error {
 	if c := s.Config; c.Mirror != nil && c.Keys.Audit == "" && c.Source.Pin == "" {
 		return nil
 	}
+
 	return datadir.CheckPlace(s.Config.DataDir)
 }

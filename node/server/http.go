@@ -17,6 +17,7 @@ func (s *Server) HTTPFeature(complete func(*route.Config, *httpapi.Config)) feat
 		s.openHTTP(complete)
 		return nil
 	})
+
 	f.Run = func(context.Context) error { return s.api.Serve(s.listener) }
 	return f
 }
@@ -32,6 +33,7 @@ func (s *Server) openHTTP(complete func(*route.Config, *httpapi.Config)) {
 	if s.Audit != nil {
 		common.Audit = s.Audit
 	}
+
 	c := httpapi.Config{
 		Tokens:  s.Tokens,
 		Logger:  s.Log,
@@ -42,6 +44,7 @@ func (s *Server) openHTTP(complete func(*route.Config, *httpapi.Config)) {
 	if s.https != nil {
 		c.TLS = s.https.ServerConfig()
 	}
+
 	complete(&common, &c)
 	c.Shared = route.NewShared(common)
 	c.Routes = feature.Routes(s.features, c.Shared)

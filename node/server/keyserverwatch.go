@@ -44,8 +44,10 @@ func newKeyServerWatch(log *slog.Logger, metrics prometheus.Registerer) *keyServ
 		if w.failing.Load() {
 			return 1
 		}
+
 		return 0
 	}))
+
 	return w
 }
 
@@ -58,9 +60,11 @@ func (w *keyServerWatch) observe(operation string, took time.Duration, err error
 	} else if err != nil {
 		outcome = "refused"
 	}
+
 	if errors.Is(err, keyclient.ErrDoubleSign) {
 		w.fail(err)
 	}
+
 	w.calls.WithLabelValues(operation, outcome).Observe(took.Seconds())
 }
 
@@ -72,6 +76,7 @@ func (w *keyServerWatch) warning() string {
 	case w.doubleSign.Load():
 		return operate.DoubleSignWarning
 	}
+
 	return operate.KeyServerWarning
 }
 
@@ -89,6 +94,7 @@ func (w *keyServerWatch) run(ctx context.Context) error {
 		if delay.Sleep(ctx, keyServerProbeEvery) != nil {
 			return nil
 		}
+
 		if err := w.probe(); err != nil {
 			w.fail(err)
 		} else if w.failures.Load() == before && w.failing.Swap(false) {

@@ -22,26 +22,32 @@ func (s *Server) Run(ctx context.Context) error {
 	// The components get their own context, so that they stop in order and their exit is not mistaken for a failure.
 	work, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
+
 	var parts []func() error
 	for _, f := range s.features {
 		if f.Run != nil {
 			parts = append(parts, func() error { return f.Run(work) })
 		}
 	}
+
 	for _, side := range s.sides {
 		parts = append(parts, func() error { return side.serve(s.api, side.Listener) })
 	}
+
 	ended := make(chan error, len(parts))
 	for _, part := range parts {
 		go func() { ended <- part() }()
 	}
+
 	watch, unwatch := context.WithCancel(ctx)
 	defer unwatch()
+
 	watching := make(chan struct{})
 	go func() {
 		s.service.Serving(watch, s.alive)
 		close(watching)
 	}()
+
 	s.Log.Info("serving", append([]any{"http", s.Addr()}, s.owner.Details()...)...)
 
 	var failure error
@@ -54,6 +60,7 @@ func (s *Server) Run(ctx context.Context) error {
 			failure = errors.New("a component of the node stopped unexpectedly")
 		}
 	}
+
 	unwatch()
 	notice := time.Duration(s.Config.API.Drain)
 	s.service.Stopping(notice + stopWithin)
@@ -62,6 +69,7 @@ func (s *Server) Run(ctx context.Context) error {
 	} else if notice > 0 {
 		s.api.Drain()
 	}
+
 	noticed := time.After(notice)
 	s.stop.begin(notice)
 	if s.owner.StepDown != nil {
@@ -73,6 +81,7 @@ func (s *Server) Run(ctx context.Context) error {
 			s.Log.Warn("stopping as the leader", "error", err)
 		}
 	}
+
 	if notice > 0 {
 		select {
 		case <-noticed:
@@ -80,24 +89,30 @@ func (s *Server) Run(ctx context.Context) error {
 			running--
 		}
 	}
+
 	drain, stop := context.WithTimeout(context.WithoutCancel(ctx), s.stop.left(requestsBy))
 	defer stop()
+
 	if err := s.api.Shutdown(drain); err != nil {
 		s.Log.Warn("draining HTTP requests", "error", err)
 	}
+
 	cancel()
 	await := func() error {
 		return s.stop.await("stopping the components", featuresBy, func() (all error) {
 			for range running {
 				all = errors.Join(all, <-ended)
 			}
+
 			<-watching
 			return all
 		})
 	}
+
 	if s.owner.CloseLast {
 		return errors.Join(failure, await(), s.owner.Close())
 	}
+
 	return errors.Join(failure, s.owner.Close(), await())
 }
 
@@ -121,12 +136,14 @@ func Serve(ctx context.Context, log *slog.Logger, changes <-chan *config.Config,
 		return err
 	}
 	defer service.Close()
+
 	opened := service.Starting()
 	s, err := open()
 	opened()
 	if err != nil {
 		return err
 	}
+
 	s.service = service
 	following, stop := context.WithCancel(ctx)
 	var group sync.WaitGroup
@@ -141,11 +158,13 @@ func Serve(ctx context.Context, log *slog.Logger, changes <-chan *config.Config,
 					log.Error("reloading the configuration: keeping the current one", "error", err)
 					continue
 				}
+
 				restart := s.Reconfigure(changed)
 				log.Info("reloaded the configuration", "restartForTheRest", restart)
 			}
 		}
 	})
+
 	err = s.Run(ctx)
 	stop()
 	group.Wait()
@@ -158,6 +177,7 @@ func (s *Server) alive(ctx context.Context) error {
 	if err := s.probeHTTP(ctx); err != nil {
 		return fmt.Errorf("probing this node: %w", err)
 	}
+
 	s.owner.Probe()
 	return nil
 }
@@ -166,19 +186,23 @@ func (s *Server) probeHTTP(ctx context.Context) error {
 	if s.Config.API.TLCP != nil {
 		return probePort(ctx, s.Addr())
 	}
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+s.Addr()+"/livez", nil)
 	if err != nil {
 		return err
 	}
+
 	transport := &http.Transport{DisableKeepAlives: true}
 	if s.https != nil { // the probe carries no data, and a restart would not fix a bad certificate
 		req.URL.Scheme = "https"
 		transport.TLSClientConfig = &tls.Config{InsecureSkipVerify: true}
 	}
+
 	// A new connection also tests the listener. Any status counts, because api.allow may exclude the node's own address.
 	resp, err := transport.RoundTrip(req)
 	if err != nil {
 		return err
 	}
+
 	return resp.Body.Close()
 }

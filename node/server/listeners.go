@@ -27,8 +27,10 @@ func openPairs(cfg *config.Config, protector keyfile.Protector, log *slog.Logger
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", s.Name, err)
 		}
+
 		pairs[s.Name] = files
 	}
+
 	return pairs, nil
 }
 
@@ -48,6 +50,7 @@ func CheckPairs(cfg *config.Config, protector keyfile.Protector) error {
 	for _, files := range pairs {
 		err = errors.Join(err, files.CheckValidity())
 	}
+
 	return err
 }
 
@@ -61,6 +64,7 @@ func CheckHTTPS(cfg *config.Config, protector keyfile.Protector) (err error) {
 			Logger:      slog.New(slog.DiscardHandler),
 		})
 	}
+
 	return err
 }
 
@@ -69,6 +73,7 @@ func (s *Server) PairDeadlines() (all []expiry.Deadline) {
 	for _, setting := range s.Config.HTTPOverTLCP() {
 		all = append(all, s.Pairs[setting.Name].Deadlines(s.Config.Code())...)
 	}
+
 	return all
 }
 
@@ -77,6 +82,7 @@ func (s *Server) HTTPSDeadlines() []expiry.Deadline {
 	if s.https == nil {
 		return nil
 	}
+
 	return []expiry.Deadline{s.https.Deadline(s.Config.Code())}
 }
 
@@ -102,6 +108,7 @@ func (s *Server) OpenHTTPS() (err error) {
 			Logger:      s.Log,
 		})
 	}
+
 	return err
 }
 
@@ -110,20 +117,25 @@ func (s *Server) OpenListeners() (err error) {
 	if s.Pairs, err = openPairs(s.Config, s.Protector, s.Log); err != nil {
 		return err
 	}
+
 	listen := func(address string, serve func(*httpapi.Server, net.Listener) error) error {
 		l, err := transport.OrTCP(s.Network).Listen(address)
 		if err == nil {
 			s.sides = append(s.sides, sideListener{l, serve})
 		}
+
 		return err
 	}
+
 	if c := s.Config.API.Console; c != nil {
 		settings := s.Pairs[config.ConsoleTLCP].ServerConfig(c.RequireClientCertificate)
 		err = listen(c.Listen, func(api *httpapi.Server, l net.Listener) error { return api.ServeConsole(l, settings) })
 	}
+
 	if err == nil && s.Config.API.Monitor != "" {
 		err = listen(s.Config.API.Monitor, (*httpapi.Server).ServeMonitor)
 	}
+
 	return err
 }
 
@@ -131,11 +143,13 @@ func (s *Server) closeListeners() error {
 	for _, side := range s.sides {
 		_ = side.Close() // Shutdown may have closed it
 	}
+
 	if s.listener != nil {
 		if err := s.listener.Close(); !errors.Is(err, net.ErrClosed) {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -148,9 +162,11 @@ func probePort(ctx context.Context, address string) error {
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+
 	if err := conn.(*net.TCPConn).CloseWrite(); err != nil {
 		return err
 	}
+
 	_, err = io.Copy(io.Discard, conn)
 	return err
 }

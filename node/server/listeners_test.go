@@ -43,6 +43,7 @@ func TestTLCPWithoutTheKeyServer(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	// the key server must recognize this form too
 	pair.OneClientCertificate = true
 	pair.SignMessages = true
@@ -52,6 +53,7 @@ func TestTLCPWithoutTheKeyServer(t *testing.T) {
 			return keyServer.Client.Open(trusttest.Must(os.ReadFile(path)))
 		},
 	}))
+
 	l := trusttest.Must(net.Listen("tcp", "127.0.0.1:0"))
 	server := &http.Server{
 		ConnContext: tlcp.NewContext,
@@ -61,14 +63,17 @@ func TestTLCPWithoutTheKeyServer(t *testing.T) {
 			}
 		}),
 	}
+
 	go server.Serve(tlcp.NewListener(l, held.ServerConfig(false)))
 	defer server.Close()
+
 	c := trusttest.Must(connect.TLCP("https://"+l.Addr().String(), held.ClientConfig()))
 	works := func(when string) {
 		if name, err := c.Raw(t.Context(), "/"); !strings.Contains(string(name), "CN=node") {
 			t.Errorf("%s: the handler sees %q, %v", when, name, err)
 		}
 	}
+
 	works("with the key server")
 	keyServer.Stop()
 	works("on the open connection")
@@ -77,16 +82,20 @@ func TestTLCPWithoutTheKeyServer(t *testing.T) {
 	if !errors.Is(err, tlcp.ErrHandshake) || !strings.Contains(err.Error(), "internal_error") {
 		t.Errorf("a new connection = %v, want internal_error", err)
 	}
+
 	if err := probePort(t.Context(), l.Addr().String()); err != nil {
 		t.Errorf("the probe = %v", err)
 	}
+
 	keyServer.Restart()
 	works("after the key server's restart")
 
 	hung := trusttest.Must(net.Listen("tcp", "127.0.0.1:0"))
 	defer hung.Close()
+
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
+
 	if probePort(ctx, hung.Addr().String()) == nil {
 		t.Error("the probe passes a server that accepts nothing")
 	}

@@ -27,10 +27,12 @@ func (s *Server) NationalFeature(accept func(ctx context.Context, chain [][]byte
 			if s.Source.View().National != nil || !s.Config.Has(config.NationalFile) {
 				return feature.ErrOff
 			}
+
 			if pinned, err = readPinned(s.Config); err != nil { // other provinces can still supply the list
 				s.Log.Warn("the national list in the directory is not used", "error", err)
 				return feature.ErrOff
 			}
+
 			return nil
 		},
 		Run: func(ctx context.Context) error {
@@ -41,8 +43,10 @@ func (s *Server) NationalFeature(accept func(ctx context.Context, chain [][]byte
 				} else if attempt == warnAfterAttempts {
 					s.Log.Warn("the pinned national list is not accepted yet", "error", err)
 				}
+
 				_ = delay.Sleep(ctx, acceptEvery) // the loop checks ctx
 			}
+
 			<-ctx.Done()
 			return nil
 		},
@@ -55,13 +59,16 @@ func readPinned(cfg *config.Config) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	d, err := national.ReadTrusted(raw)
 	if err == nil {
 		err = d.CheckPinned(cfg.Pin())
 	}
+
 	if err != nil {
 		return nil, fmt.Errorf("%s is not the list that nationalPin names; install the bundle again: %w", path, err)
 	}
+
 	return raw, nil
 }
 
@@ -70,5 +77,6 @@ func CheckNational(cfg *config.Config) (err error) {
 	if cfg.Has(config.NationalFile) {
 		_, err = readPinned(cfg)
 	}
+
 	return err
 }

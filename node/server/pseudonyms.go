@@ -27,6 +27,7 @@ func (p pseudonyms) hide(a slog.Attr) slog.Attr {
 	if slices.Contains(personal, a.Key) {
 		return slog.String(a.Key, p.keys.Pseudonym(a.Value.String()))
 	}
+
 	return a
 }
 
@@ -35,6 +36,7 @@ func (p pseudonyms) Handle(ctx context.Context, r slog.Record) error {
 	for a := range r.Attrs {
 		hidden.AddAttrs(p.hide(a))
 	}
+
 	return p.Handler.Handle(ctx, hidden)
 }
 
@@ -42,6 +44,7 @@ func (p pseudonyms) WithAttrs(attrs []slog.Attr) slog.Handler {
 	for i, a := range attrs { // the handler owns the slice
 		attrs[i] = p.hide(a)
 	}
+
 	return pseudonyms{p.Handler.WithAttrs(attrs), p.keys}
 }
 

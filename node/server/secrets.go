@@ -25,11 +25,13 @@ func (s *Server) ProtectorFeature(required bool) feature.Feature {
 		if err != nil && (required || !errors.Is(err, keyfile.ErrNoPassphrase)) {
 			return err
 		}
+
 		s.Protector.Rounds = s.keyRounds
 		files := SecretFiles(s.Config)
 		s.keyServer.probe = func() error { return CheckKeyServer(s.Protector, files) }
 		return nil
 	})
+
 	f.Run = func(ctx context.Context) error { return s.keyServer.run(ctx) }
 	return f
 }
@@ -44,10 +46,12 @@ func observedProtector(
 	if protector.Passphrase = cfg.Keys.Passphrase; protector.Passphrase == nil {
 		protector.Passphrase, err = keyfile.Passphrase(cfg.Keys.PassphraseFile)
 	}
+
 	if socket := KeyServerSocket(cfg); socket != "" && (err == nil || errors.Is(err, keyfile.ErrNoPassphrase)) {
 		protector.KeyServer = keyclient.New(keyclient.Config{Socket: socket, Observe: observe})
 		err = nil
 	}
+
 	return protector, err
 }
 
@@ -70,12 +74,14 @@ func SecretFiles(cfg *config.Config) (all []SecretFile) {
 		if err != nil || slices.ContainsFunc(all, func(f SecretFile) bool { return f.Path == *path }) {
 			continue
 		}
+
 		if p := keyfile.ProtectionOf(content); p != keyfile.InClear {
 			all = append(all, SecretFile{*path, p, content})
 		} else if slices.Contains(cfg.ForeignSecrets(), *path) {
 			all = append(all, SecretFile{Path: *path, Protection: p})
 		}
 	}
+
 	return all
 }
 
@@ -84,11 +90,13 @@ func SecretWarnings(cfg *config.Config) (all []string) {
 	if cfg.PassphraseBesideKeys() {
 		all = append(all, fmt.Sprintf("the passphrase lies in clear beside the keys, in %s", cfg.Keys.PassphraseFile))
 	}
+
 	for _, f := range SecretFiles(cfg) {
 		if f.Protection != keyfile.ByKeyServer && KeyServerSocket(cfg) != "" {
 			all = append(all, fmt.Sprintf("the key server does not protect %s", f.Path))
 		}
 	}
+
 	return all
 }
 
@@ -101,6 +109,7 @@ func CheckKeyServer(protector keyfile.Protector, files []SecretFile) error {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -112,6 +121,7 @@ func OpenStorageKeys(cfg *config.Config, protector keyfile.Protector) (_ *atrest
 			return nil, err
 		}
 	}
+
 	return atrest.NewKeys(all...)
 }
 

@@ -73,6 +73,7 @@ func New(env Environment, cfg *config.Config, log *slog.Logger, owner Owner) *Se
 	if env.Clock == nil {
 		env.Clock = time.Now
 	}
+
 	s := &Server{keyRounds: env.KeyRounds, owner: owner}
 	s.Host = feature.Host{
 		Config:  cfg,
@@ -85,6 +86,7 @@ func New(env Environment, cfg *config.Config, log *slog.Logger, owner Owner) *Se
 		log.Warn("constants are replaced, which is meant for tests only",
 			"variable", config.TuningVariable, "value", tuning)
 	}
+
 	s.Metrics.MustRegister(
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
@@ -102,6 +104,7 @@ func (s *Server) OpenFeatures(all []feature.Feature) error {
 		if f.Open != nil {
 			err = f.Open(&s.Host)
 		}
+
 		switch {
 		case err == nil:
 			s.features = append(s.features, f)
@@ -109,6 +112,7 @@ func (s *Server) OpenFeatures(all []feature.Feature) error {
 			return fmt.Errorf("%s: %w", cmp.Or(f.Step, "opening a feature"), err)
 		}
 	}
+
 	return nil
 }
 
@@ -118,9 +122,11 @@ func (s *Server) OpenSettings() (err error) {
 	if err := s.Config.CheckSignature(); err != nil {
 		return fmt.Errorf("checking the signed files: %w", err)
 	}
+
 	if s.Settings, err = livesettings.Open(s.Config, s.Clock, s.Log.With("part", "settings")); err != nil {
 		return fmt.Errorf("reading the province settings: %w", err)
 	}
+
 	s.own = s.Config
 	s.Config = s.Settings.Config()
 	s.Tokens = s.Settings.Tokens
@@ -136,6 +142,7 @@ func (s *Server) KnownKeysFeature() feature.Feature {
 		s.known = knownkeys.New(s.Source, s.Config.Verify.Tables(), s.Log.With("part", "knownkeys"))
 		return s.known.Register(s.Metrics)
 	})
+
 	f.Run = func(ctx context.Context) error { return s.known.Run(ctx) }
 	return f
 }

@@ -58,6 +58,7 @@ func (s *SignIn) open(h *feature.Host) error {
 	if err != nil {
 		return err
 	}
+
 	c := session.Config{
 		Key:      key,
 		Tokens:   h.Tokens,
@@ -70,13 +71,16 @@ func (s *SignIn) open(h *feature.Host) error {
 		if err != nil {
 			return err
 		}
+
 		if provider.Key, err = h.ClusterKey("oidc"); err != nil {
 			return err
 		}
+
 		provider.Clock = h.Clock
 		s.oidc = openid.New(provider)
 		c.Grants = o.Roles
 	}
+
 	s.Manager = session.New(c)
 	s.host = h
 	s.nonces = login.NewNonces(h.Config.Node)
@@ -90,8 +94,10 @@ func (s *SignIn) Complete(c *httpapi.Config) {
 		if err != nil {
 			return nil, err
 		}
+
 		return p.Enrolled().SM2Key(), nil
 	}
+
 	c.Sessions = s.Manager
 	c.OIDC = s.oidc
 	c.Challenge = s.nonces.Challenge()
@@ -123,12 +129,14 @@ func (s *SignIn) spendNonce(ctx context.Context, nonce login.Nonce) error {
 	if !slices.Contains(s.host.Members.Others(), nonce.Node()) {
 		return s.nonces.Spend(nonce, s.host.Clock())
 	}
+
 	_, err := feature.Ask[bool](ctx, s.host.Members, nonce.Node(), callNonce, nonce)
 	r, refused := trust.AsRefusal(err)
 	if err == nil ||
 		(refused && slices.Contains([]trust.RefusalCode{api.Replayed, api.WrongTime, api.LoginLimited}, r.Code)) {
 		return err
 	}
+
 	return login.ErrStale
 }
 
@@ -152,8 +160,10 @@ func readOIDC(cfg *config.Config, protector keyfile.Protector) (c openid.Config,
 		if err != nil {
 			return c, err
 		}
+
 		c.ClientSecret = strings.TrimSpace(string(secret))
 	}
+
 	c.Roots, err = cfg.ReadRoots("oidc-ca.pem", o.CA)
 	return c, err
 }
@@ -164,5 +174,6 @@ func CheckSignIn(cfg *config.Config, protector keyfile.Protector) error {
 	if cfg.API.OIDC != nil {
 		_, oidcErr = readOIDC(cfg, protector)
 	}
+
 	return errors.Join(oidcErr, CheckHTTPS(cfg, protector))
 }

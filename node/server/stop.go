@@ -66,7 +66,9 @@ func (s *Server) Close(sources, registry func() error) error {
 				errs = append(errs, f.Close())
 			}
 		}
+
 		return errors.Join(errs...)
 	})
+
 	return errors.Join(err, s.stop.await("closing the registry", registryBy, registry))
 }

@@ -38,37 +38,46 @@ func (h *Handler) batch(c *route.Call) error {
 	default:
 		return errFileInBatch
 	}
+
 	defaults, err := withQuery(verdict.Request{}, c.R.URL.RawQuery)
 	if err != nil {
 		return err
 	}
+
 	var whole io.Reader
 	if api.Signed(c.R) || proxied(c.R) {
 		body, err := c.ReadBody(h.batchBodies, maxWholeBatch)
 		if err != nil {
 			return err
 		}
+
 		whole = bytes.NewReader(body)
 	}
+
 	ctx, cancel := context.WithCancelCause(c.R.Context())
 	defer cancel(nil)
+
 	slot := h.batches.Acquire(c.R.RemoteAddr, func() { cancel(consensus.ErrBusy) })
 	if slot == nil {
 		return fmt.Errorf("%w: all slots for batches are in use", consensus.ErrBusy)
 	}
+
 	defer h.batches.Release(slot)
 
 	d := c.Duplex(ctx, cancel, func(lines int) { h.batches.Delivered(slot, lines) })
 	stop := context.AfterFunc(ctx, d.Interrupt)
 	defer stop() // runs before cancel, so that the connection stays usable after a complete batch
+
 	unwatch := context.AfterFunc(h.Stopping, func() { cancel(consensus.ErrClosed) })
 	defer unwatch()
+
 	_ = http.NewResponseController(c.W).EnableFullDuplex() // fails only without a real connection
 
 	c.W.Header().Set("Content-Type", api.LinesType)
 	if err := ndjson.Process(ctx, cmp.Or(whole, io.Reader(d)), d, h.lineHandler(c, defaults)); err != nil {
 		c.Log.Debug("a batch was interrupted", "route", c.R.Pattern, "error", err)
 	}
+
 	return nil
 }
 
@@ -86,9 +95,11 @@ func (h *Handler) lineHandler(c *route.Call, defaults verdict.Request) *lineHand
 			if err == nil && authority != "" { // a batch may stay open for days
 				err = standing()
 			}
+
 			if err != nil {
 				return Verifier{}, func() { <-h.cores }, err
 			}
+
 			tx := h.Source.ReadTx()
 			return h.verifier(tx, authority, c.Audit), func() {
 				_ = tx.Close()

@@ -22,25 +22,30 @@ func TestSwitchInTraffic(t *testing.T) {
 	ended := make(chan struct{})
 	go func() { // one change for each round, at any moment of it
 		defer close(ended)
+
 		n := int64(0)
 		for range begun {
 			n++
 			w.Known.SetBudget(n % 2 * knownkeys.DefaultBudget)
 		}
+
 		w.Known.SetBudget(knownkeys.DefaultBudget)
 	}()
+
 	for range 20 {
 		begun <- struct{}{}
 		answer := f.Send(apitest.Request{Method: http.MethodPost, Path: verifyLines, Body: body})
 		if got := strings.Count(answer.Body.String(), `"verdict":{"result":"valid"`); got != 100 {
 			t.Errorf("%d of 100 credentials are valid: %.300s", got, answer.Body)
 		}
+
 		var v verdict.Verdict
 		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Body: good}), &v)
 		if v.Result != verdict.Valid {
 			t.Errorf("a good credential is %s", v.Result)
 		}
 	}
+
 	close(begun)
 	<-ended
 }

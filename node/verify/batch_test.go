@@ -42,8 +42,10 @@ func answers(t testing.TB, body []byte) []api.LineResponse {
 		if err := strictjson.Unmarshal(bytes.TrimSuffix(line, []byte("\n")), &a); err != nil {
 			t.Fatalf("%v in %s", err, line)
 		}
+
 		all = append(all, a)
 	}
+
 	return all
 }
 
@@ -52,6 +54,7 @@ func short(a *api.LineResponse) string {
 	if a.Error != nil {
 		return a.Error.Code
 	}
+
 	return string(a.Verdict.Result)
 }
 
@@ -64,9 +67,11 @@ func TestVerifyBatch(t *testing.T) {
 	if _, err := w.SetStatus(t.Context(), w.Operated, statuslog.StatusRevoked, handle); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := w.WaitHead(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
 	long := strings.Repeat("x", ndjson.MaxLine+1)
 	before := trust.TimeOf(time.Now()).Add(-48 * time.Hour).String()
 	var body strings.Builder
@@ -96,6 +101,7 @@ func TestVerifyBatch(t *testing.T) {
 		body.WriteString(c.line + "\n")
 		want = append(want, c.id+" "+c.want)
 	}
+
 	answer := f.Send(apitest.Request{
 		Method: http.MethodPost,
 		Path:   verifyLines,
@@ -105,18 +111,22 @@ func TestVerifyBatch(t *testing.T) {
 	if got := answer.Header().Get("Content-Type"); answer.Code != http.StatusOK || got != api.LinesType {
 		t.Errorf("status %d, Content-Type %q", answer.Code, got)
 	}
+
 	all := answers(t, answer.Body.Bytes())
 	if len(all) != len(want) {
 		t.Fatalf("%d answers to %d lines", len(all), len(want))
 	}
+
 	for i := range all {
 		if got := string(all[i].ID) + " " + short(&all[i]); got != want[i] || all[i].Line != uint64(i+1) {
 			t.Errorf("line %d: answer %d is %s, want %s", i+1, all[i].Line, got, want[i])
 		}
 	}
+
 	if strings.Contains(answer.Body.String(), "姓名") {
 		t.Error("face claims are told that nobody asked for")
 	}
+
 	answer = f.Send(apitest.Request{
 		Method: http.MethodPost,
 		Path:   verifyLines + "?disclose=true&validAt=" + before,
@@ -126,6 +136,7 @@ func TestVerifyBatch(t *testing.T) {
 	if len(all) != 1 || short(&all[0]) != "invalid" || len(all[0].Verdict.Credential.Face) == 0 {
 		t.Errorf("with parameters in the query: %s", answer.Body)
 	}
+
 	apitest.WantProblem(
 		t,
 		f.Send(apitest.Request{Method: http.MethodPost, Path: verifyLines + "?validAt=today", Body: good}).Result(),
@@ -164,8 +175,10 @@ func TestPanicInALine(t *testing.T) {
 		if calls == 2 {
 			panic("test")
 		}
+
 		return now()
 	}
+
 	out := h.Handle(t.Context(), []ndjson.Line{
 		{Number: 1, Text: []byte(good)},
 		{Number: 2, Text: []byte(good)},
@@ -175,6 +188,7 @@ func TestPanicInALine(t *testing.T) {
 	if len(all) != 3 || short(&all[0]) != "valid" || short(&all[1]) != "internal" || short(&all[2]) != "valid" {
 		t.Errorf("answers %s", out)
 	}
+
 	if !strings.Contains(f.Log.String(), "panic") {
 		t.Error("nothing is logged of the panic")
 	}
@@ -185,11 +199,13 @@ func TestPanicInALine(t *testing.T) {
 func TestProvokedCollisions(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
 	defer cancel()
+
 	p, err := sample.Open(ctx, sample.Config{Dir: filepath.Join(t.TempDir(), "data"), Issuers: 2})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer p.Close()
+
 	generator := apitest.Must[*sm2sig.PublicKey](t)(sm2sig.FromPoint(apitest.Must[[]byte](t)(hex.DecodeString(
 		"0432c4ae2c1f1981195f9904466a39c9948fe30bbff2660be1715a4589334c74c7bc3736a2f4f6779c59bdcee36b692153d0a9877cc62a474002df32e52139f0a0",
 	))))
@@ -203,16 +219,19 @@ func TestProvokedCollisions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for s := p.Known.Stats(); s.Tables < 4; s = p.Known.Stats() { // CA, two issuers, the generator
 		for a := range p.Registry.View().Provinces[sample.Code].List.Flagged(list.RoleIssuer.Flag()).Anchors() {
 			a.Certificate.Verify(certs.SM2, nil, make([]byte, sm2sig.RawSize)) // a key gets its table through use
 		}
+
 		select {
 		case <-ctx.Done():
 			t.Fatalf("%d of %d keys have tables", s.Tables, s.Known)
 		case <-time.After(time.Millisecond):
 		}
 	}
+
 	w := &apitest.World{Province: p, Tokens: apitest.Open(t).Tokens}
 	f := w.Front(t)
 	order, _ := new(big.Int).SetString("fffffffeffffffffffffffffffffffff7203df6b21c6052b53bbf40939d54123", 16)
@@ -228,6 +247,7 @@ func TestProvokedCollisions(t *testing.T) {
 		s.Mod(s, order).FillBytes(cose[len(cose)-32:])
 		return qrcodetest.Pack(cose)
 	}
+
 	var body strings.Builder
 	var want []string
 	for i := range int64(96) {
@@ -237,12 +257,14 @@ func TestProvokedCollisions(t *testing.T) {
 			want = append(want, "valid")
 			continue
 		}
+
 		j := big.NewInt(i + 1)
 		far := new(big.Int).Lsh(j, uint(8+i)) // t = s + r begins with the same digits as s
 		text := forge(far, new(big.Int).Set(j))
 		if i%4 == 2 { // s·G = −t·P: the sum is infinity
 			text = forge(new(big.Int).Lsh(j, 1), new(big.Int).Neg(j))
 		}
+
 		var v verdict.Verdict
 		apitest.Read(t, f.Send(apitest.Request{
 			Method: http.MethodPost,
@@ -253,9 +275,11 @@ func TestProvokedCollisions(t *testing.T) {
 		if v.Result != verdict.Invalid || !v.Has(verdict.SignatureInvalid) {
 			t.Fatalf("a forged signature alone is %s %v", v.Result, v.Reasons)
 		}
+
 		fmt.Fprintln(&body, text)
 		want = append(want, "invalid")
 	}
+
 	all := answers(
 		t,
 		f.Send(apitest.Request{Method: http.MethodPost, Path: verifyLines, Body: body.String()}).Body.Bytes(),
@@ -263,6 +287,7 @@ func TestProvokedCollisions(t *testing.T) {
 	if len(all) != len(want) {
 		t.Fatalf("%d answers to %d lines", len(all), len(want))
 	}
+
 	for i := range all {
 		if got := short(&all[i]); got != want[i] {
 			t.Errorf("line %d is %s, want %s", i+1, got, want[i])
@@ -283,6 +308,7 @@ func BenchmarkMarshalVerdict(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	for name, marshal := range map[string]func() ([]byte, error){
 		"short": func() ([]byte, error) { return verify.MarshalVerdict(v) },
 		"usual": func() ([]byte, error) { return strictjson.Marshal(v) },

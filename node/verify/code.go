@@ -39,6 +39,7 @@ func (h *Handler) askHome(
 	p := scan.Home.Pattern
 	in.HolderName = names.Tidy(in.HolderName)
 	in.HolderNumber = names.Tidy(in.HolderNumber)
+
 	// in logs
 	kept := strings.Join([]string{
 		in.Purpose, in.Clerk, in.Matter, in.MatterName, in.Case, in.HolderName, in.HolderNumber,
@@ -49,6 +50,7 @@ func (h *Handler) askHome(
 	case view.Patterns().HoldsLive(kept) || (p.Kind == pattern.Live && strings.Contains(kept, code)):
 		return nil, errStrayScan
 	}
+
 	q := query.CodeRequest{Code: []byte(code), Pattern: p.ID, Disclose: in.Disclose}.Query(query.Query{
 		Home:      scan.Home.Province,
 		Authority: identifier.USCC(authority),
@@ -66,6 +68,7 @@ func (h *Handler) askHome(
 	if err := checked.Check(); err != nil { // the client's fault must not look like the home's
 		return nil, err
 	}
+
 	a := t.Asked(&q, func() query.Answer { return h.sender.Ask(ctx, q) })
 	about := verdict.HomeAnswer{Pattern: p.ID, Name: p.Name, Printed: p.Kind != pattern.Live}
 	v := verdict.OfHome(view, verdict.Input{Request: in, Now: h.Now()}, about, &q, &a)

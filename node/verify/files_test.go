@@ -24,6 +24,7 @@ func TestCodesPassFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	file := string(costly.OFD(t, 1, 100))
 	waiting := make(chan *httptest.ResponseRecorder, 1)
 	go func() {
@@ -34,6 +35,7 @@ func TestCodesPassFiles(t *testing.T) {
 			Body:   file,
 		})
 	}()
+
 	good, _ := apitest.Issue(t, w.Own)
 	var v verdict.Verdict
 	apitest.Read(t, f.Send(apitest.Request{
@@ -45,11 +47,13 @@ func TestCodesPassFiles(t *testing.T) {
 	if v.Result != verdict.Valid {
 		t.Errorf("a code is %s %v meanwhile", v.Result, v.Reasons)
 	}
+
 	select {
 	case <-waiting:
 		t.Error("a file was judged with all slots in use")
 	default:
 	}
+
 	(*f.Verifying.Parts().Files).Release()
 	apitest.Read(t, <-waiting, &v)
 }
@@ -68,6 +72,7 @@ func TestCostlyFile(t *testing.T) {
 	if v.Result != verdict.Indeterminate || !v.Has(verdict.TooCostly) {
 		t.Errorf("a costly picture is %s %v, want %s", v.Result, v.Reasons, verdict.TooCostly)
 	}
+
 	ctx, hangUp := context.WithCancel(t.Context())
 	hangUp()
 	r := httptest.NewRequestWithContext(ctx, http.MethodPost, apitest.VerifyPath, strings.NewReader(""))

@@ -38,6 +38,7 @@ func readForm(body []byte, boundary string) (in verdict.Request, err error) {
 	if boundary == "" {
 		return in, trust.Refuse(trust.Malformed, "the form has no boundary")
 	}
+
 	form := multipart.NewReader(bytes.NewReader(body), boundary)
 	rest := url.Values{}
 	found := false
@@ -46,6 +47,7 @@ func readForm(body []byte, boundary string) (in verdict.Request, err error) {
 		if errors.Is(err, io.EOF) {
 			break
 		}
+
 		switch {
 		case err != nil:
 			return verdict.Request{}, trust.Refuse(trust.Malformed, "the form cannot be read")
@@ -59,12 +61,14 @@ func readForm(body []byte, boundary string) (in verdict.Request, err error) {
 				"a part of the form has a transfer encoding; send parts unencoded",
 			)
 		}
+
 		most := int64(maxFormValue)
 		var value strings.Builder
 		if part.FormName() == "credential" {
 			most = api.MaxFile
 			value.Grow(len(body)) // allocate once: the quota covers only one copy of the body
 		}
+
 		size, err := io.Copy(&value, io.LimitReader(part, most+1))
 		switch {
 		case err != nil:
@@ -77,14 +81,17 @@ func readForm(body []byte, boundary string) (in verdict.Request, err error) {
 			rest.Add(part.FormName(), value.String())
 			continue
 		}
+
 		found = true
 		kind, _, _ := strings.Cut(part.Header.Get("Content-Type"), ";")
 		in.Credential = value.String()
 		in.As = cmp.Or(strings.TrimPrefix(path.Ext(part.FileName()), "."), declaredKinds[kind])
 	}
+
 	if !found {
 		return verdict.Request{}, trust.Refuse(trust.Malformed, "the form has no part named credential")
 	}
+
 	return withParameters(in, rest)
 }
 
@@ -94,5 +101,6 @@ func plainEncoding(name string) bool {
 	case "", "7bit", "8bit", "binary":
 		return true
 	}
+
 	return false
 }

@@ -86,6 +86,7 @@ func blank(t *testing.T) string {
 	if err := png.Encode(&b, image.NewGray(image.Rect(0, 0, 64, 64))); err != nil {
 		t.Fatal(err)
 	}
+
 	return b.String()
 }
 
@@ -101,18 +102,22 @@ func form(t *testing.T, parts ...part) (kind, body string) {
 		if p.file != "" {
 			disposition += `; filename="` + p.file + `"`
 		}
+
 		header := textproto.MIMEHeader{"Content-Disposition": {disposition}}
 		if p.encoding != "" {
 			header.Set("Content-Transfer-Encoding", p.encoding)
 		}
+
 		_, err := apitest.Must[io.Writer](t)(w.CreatePart(header)).Write([]byte(p.value))
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	if err := w.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	return w.FormDataContentType(), b.String()
 }
 
@@ -163,10 +168,12 @@ func TestVerifyForm(t *testing.T) {
 			t.Errorf("%s: %s %v, want %s %s", c.name, v.Result, v.Reasons, c.want, c.has)
 		}
 	}
+
 	many := make([]part, verify.MaxFormParts)
 	for i := range many {
 		many[i] = part{name: "x"}
 	}
+
 	for _, c := range []struct {
 		name  string
 		parts []part
@@ -195,6 +202,7 @@ func TestVerifyForm(t *testing.T) {
 			if c.code == "too-large" {
 				status = http.StatusRequestEntityTooLarge
 			}
+
 			apitest.WantProblem(
 				t,
 				f.Send(apitest.Request{
@@ -208,6 +216,7 @@ func TestVerifyForm(t *testing.T) {
 			)
 		})
 	}
+
 	kind, body := form(t, credential)
 	for _, r := range []apitest.Request{
 		{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: kind, Body: body[:len(body)-8]},

@@ -16,13 +16,16 @@ func (h *Handler) frame(c *route.Call) error {
 	if err != nil {
 		return err
 	}
+
 	if err := h.awaitFileSlot(c.R); err != nil {
 		return err
 	}
+
 	sighting, err := h.sight(c.R.Context(), frame)
 	if err != nil {
 		return route.Malformed("", err)
 	}
+
 	c.Audit.Routine()
 	return c.WriteJSON(sighting)
 }
@@ -30,7 +33,9 @@ func (h *Handler) frame(c *route.Call) error {
 // sight releases the slot, so that a slow client does not hold it.
 func (h *Handler) sight(ctx context.Context, frame []byte) (formats.Detection, error) {
 	defer h.files.Release()
+
 	ctx, cancel := context.WithTimeout(ctx, maxJudging)
 	defer cancel()
+
 	return formats.Detect(frame, budget.New(verdict.MaxWork, ctx.Done()))
 }

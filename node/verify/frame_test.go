@@ -28,10 +28,12 @@ func frameOf(t *testing.T, texts ...string) string {
 		draw.Draw(frame, code.Bounds().Add(image.Pt(right, 0)), code, image.Point{}, draw.Src)
 		right += code.Bounds().Dx()
 	}
+
 	var file strings.Builder
 	if err := jpeg.Encode(&file, frame, nil); err != nil {
 		t.Fatal(err)
 	}
+
 	return file.String()
 }
 
@@ -70,6 +72,7 @@ func TestFrame(t *testing.T) {
 		if response.Code == http.StatusOK {
 			apitest.Read(t, response, &got)
 		}
+
 		if response.Code != c.status || got.Codes != c.codes {
 			t.Errorf("%s: status %d with codes %q, want %d with %q",
 				c.name, response.Code, got.Codes, c.status, c.codes)
@@ -82,5 +85,6 @@ func qrPNG(text string) []byte {
 	if file, err := qrcode.PNG(text); err == nil {
 		return file
 	}
+
 	return trusttest.Must(qr.Encode(text, qr.M)).PNG()
 }

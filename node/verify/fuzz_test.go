@@ -30,6 +30,7 @@ func FuzzReadVerify(f *testing.F) {
 		f.Add(route.JSONType, "", []byte(body))
 		f.Add(formats.TextType, "validAt=2026-01-01T00:00:00Z&disclose=true", []byte(body))
 	}
+
 	f.Add("", "disclose=1&%zz", []byte("HT1:"))
 	f.Add(formats.TextType, "consistency=linearizable&index=7", []byte("HT1:"))
 	f.Add("image/png", "", []byte("\x89PNG\r\n\x1a\n"))
@@ -46,16 +47,20 @@ func FuzzReadVerify(f *testing.F) {
 			if !reflect.ValueOf(in).IsZero() {
 				t.Errorf("readVerify = %+v with %v, want nothing with an error", in, err)
 			}
+
 			if p, log := route.ProblemOf(err); log || (p.Status != 400 && p.Status != 413 && p.Status != 415) {
 				t.Errorf("readVerify = %v, want a refusal as malformed, too large or of the media type, got status %d",
 					err, p.Status)
 			}
+
 			return
 		}
+
 		raw, err := strictjson.Marshal(in)
 		if err != nil {
 			return // invalid UTF-8 has no JSON form
 		}
+
 		again, err := readVerify(route.JSONType, "", raw)
 		if err != nil || again != in {
 			t.Errorf("readVerify(%s) = %+v, %v, want %+v", raw, again, err, in)
@@ -77,6 +82,7 @@ func FuzzReadLine(f *testing.F) {
 	} {
 		f.Add([]byte(line))
 	}
+
 	f.Fuzz(func(t *testing.T, line []byte) {
 		in, id, err := readLine(line, verdict.Request{As: "a"})
 		if err != nil {
@@ -84,6 +90,7 @@ func FuzzReadLine(f *testing.F) {
 				t.Errorf("readLine(%q) = %+v, %v", line, in, err)
 			}
 		}
+
 		var text []byte
 		text = appendResponse(text, 1, &id, nil, route.ErrInternal.Problem)
 		var a api.LineResponse

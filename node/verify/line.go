@@ -22,15 +22,18 @@ func readLine(text []byte, defaults verdict.Request) (in verdict.Request, id str
 	if len(text) == 0 {
 		return verdict.Request{}, id, trust.Refuse(trust.Malformed, "the line is empty")
 	}
+
 	if text[0] != '{' {
 		in.Credential = string(text)
 		return rejectFile(in, id)
 	}
+
 	var buf [8]strictjson.Member
 	fields, err := strictjson.ReadFlat(text, buf[:0])
 	if err != nil {
 		return verdict.Request{}, id, route.Malformed("", err)
 	}
+
 	found := false
 	for i := range fields {
 		m := &fields[i]
@@ -43,14 +46,17 @@ func readLine(text []byte, defaults verdict.Request) (in verdict.Request, id str
 			}
 		}
 	}
+
 	if !found {
 		return verdict.Request{}, id, trust.Refuse(trust.Malformed, "credential: is missing")
 	}
+
 	for i := range fields {
 		if in, err = withField(in, &fields[i]); err != nil {
 			return verdict.Request{}, id, err
 		}
 	}
+
 	return rejectFile(in, id)
 }
 
@@ -58,6 +64,7 @@ func checkID(v *strictjson.Value) error {
 	if (v.Kind != strictjson.String && v.Kind != strictjson.Number) || len(v.Text) > maxID {
 		return trust.Refuse(trust.Malformed, "id: want a string or a number of at most %d bytes", maxID)
 	}
+
 	return nil
 }
 
@@ -72,17 +79,21 @@ func withField(in verdict.Request, m *strictjson.Member) (verdict.Request, error
 	case m.Name == "credential":
 		return in, trust.Refuse(trust.Malformed, "credential: wrong JSON type")
 	}
+
 	p, err := lineParameters.find(m.Name)
 	if err != nil {
 		return in, err
 	}
+
 	want := strictjson.String
 	if p.kind == reflect.Bool {
 		want = strictjson.Boolean
 	}
+
 	if m.Value.Kind != want {
 		return in, trust.Refuse(trust.Malformed, "%s: wrong JSON type", p.name)
 	}
+
 	return p.set(in, m.Value.Text)
 }
 
@@ -91,6 +102,7 @@ func rejectFile(in verdict.Request, id strictjson.Value) (verdict.Request, stric
 	if formats.IsFile(in.Credential) {
 		return verdict.Request{}, id, trust.Refuse(trust.Malformed, "credential: send files to POST /v1/verify")
 	}
+
 	return in, id, nil
 }
 
@@ -102,16 +114,20 @@ func appendResponse(dst []byte, number uint64, id *strictjson.Value, v *verdict.
 	if id.Kind != 0 {
 		dst = id.AppendTo(append(dst, `,"id":`...))
 	}
+
 	if v != nil {
 		out, err := appendVerdict(append(dst, `,"verdict":`...), v)
 		if err == nil {
 			return append(out, "}\n"...)
 		}
+
 		p = route.ErrInternal.Problem
 	}
+
 	text, err := strictjson.Marshal(p)
 	if err != nil {
 		return dst[:start] // unreachable: a Problem always encodes
 	}
+
 	return append(append(append(dst, `,"error":`...), text...), "}\n"...)
 }

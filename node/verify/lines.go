@@ -52,7 +52,9 @@ func (h *lineHandler) End(number uint64, err error, out []byte) []byte {
 	default:
 		err = trust.Refuse(trust.Malformed, "the body was truncated or paused for too long")
 	}
+
 	cause := route.LoggedProblem(h.log, h.route, err)
+
 	// a Problem always encodes
 	text, _ := strictjson.Marshal(api.LineResponse{Line: number, Error: &cause, Aborted: true})
 	return append(append(out, text...), '\n')
@@ -62,6 +64,7 @@ func (h *lineHandler) End(number uint64, err error, out []byte) []byte {
 func (h *lineHandler) Handle(ctx context.Context, lines []ndjson.Line, out []byte) []byte {
 	verifier, done, openErr := h.open(ctx)
 	defer done()
+
 	parsed := make([]parsedLine, len(lines))
 	credentials := make([]*credential.Credential, len(lines))
 	signatures := make([]verdict.Signature, len(lines))
@@ -70,12 +73,14 @@ func (h *lineHandler) Handle(ctx context.Context, lines []ndjson.Line, out []byt
 		l.err = route.ErrInternal // remains if parse panics
 		h.guard(func() { credentials[i], l.err = l.parse(&lines[i], h.defaults) })
 	}
+
 	h.guard(func() { verdict.VerifyTogether(verifier.View, credentials, signatures) })
 	for i := range parsed {
 		// the client is gone; after a shutdown it still gets these lines
 		if errors.Is(context.Cause(ctx), context.Canceled) {
 			break
 		}
+
 		l := &parsed[i]
 		l.in.Signature = signatures[i]
 		var v *verdict.Verdict
@@ -85,8 +90,10 @@ func (h *lineHandler) Handle(ctx context.Context, lines []ndjson.Line, out []byt
 		} else {
 			h.guard(func() { v = verifier.Conclude(l.in, credentials[i], l.parseErr) })
 		}
+
 		out = appendResponse(out, lines[i].Number, &l.id, v, p)
 	}
+
 	return out
 }
 
@@ -115,5 +122,6 @@ func (l *parsedLine) parse(line *ndjson.Line, defaults verdict.Request) (c *cred
 	} else if l.in.Request, l.id, err = readLine(line.Text, defaults); err == nil {
 		c, l.parseErr = formats.ReadAs(l.in.Credential, l.in.As, l.in.Budget)
 	}
+
 	return c, err
 }

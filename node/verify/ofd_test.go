@@ -24,6 +24,7 @@ func TestVerifyOFD(t *testing.T) {
 	if len(file) <= route.MaxSmallBody {
 		t.Fatalf("the file has %d bytes, want more than %d", len(file), route.MaxSmallBody)
 	}
+
 	for _, c := range []struct {
 		name, body string
 		want       verdict.Finding

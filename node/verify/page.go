@@ -35,14 +35,17 @@ func readPageOptions(rawQuery string) (o pageOptions, rest string, err error) {
 	if err != nil {
 		return o, "", trust.Refuse(trust.Malformed, "the query cannot be read")
 	}
+
 	for name, option := range map[string]*bool{"receipt": &o.receipt, "ifSmall": &o.ifSmall} {
 		if query.Has(name) {
 			if *option, err = parseBool(name, query.Get(name)); err != nil {
 				return o, "", err
 			}
 		}
+
 		query.Del(name)
 	}
+
 	return o, query.Encode(), nil
 }
 
@@ -53,14 +56,17 @@ func (h *Handler) page(c *route.Call) error {
 	if err != nil || number == 0 {
 		return trust.Refuse(trust.Malformed, "number: want a page from 1 to 65535")
 	}
+
 	options, query, err := readPageOptions(c.R.URL.RawQuery)
 	if err != nil {
 		return err
 	}
+
 	q, err := inquiryOf(h.readRequest(c, query))
 	if err != nil {
 		return err
 	}
+
 	var shown *disclosure.Showing
 	q.requester, _ = requester(c)
 	q.Disclose = true
@@ -68,30 +74,37 @@ func (h *Handler) page(c *route.Call) error {
 	if _, _, err := h.judgeHere(c.R, c.Audit, q); err != nil {
 		return err
 	}
+
 	if len(shown.Pages) > 0 {
 		first := &shown.Pages[0]
 		if formats.MediaType(q.Credential) == formats.PDFType { // not wrapped, so the client has the signed revision
 			first.PDF = nil
 		}
+
 		if options.ifSmall && first.Size() > maxPageBytes {
 			shown.Pages = nil
 		}
 	}
+
 	if options.receipt {
 		shown.Receipt = h.optionalReceipt(c, shown.Verdict)
 	}
+
 	body, err := strictjson.Marshal(shown)
 	if err != nil {
 		return err
 	}
+
 	if c.Claim == nil {
 		c.Claim = h.VerifyBodies.Claim(c.R)
 	}
+
 	c.W.Header().Set("Cache-Control", "no-store")
 	c.W.Header().Set("Content-Type", route.JSONType)
 	if c.Claim.Send(c.W, body) == nil { // a small file can have a large page, and a slow client keeps it in memory
 		return nil
 	}
+
 	// The check is on record, so an error would make the client repeat it. It gets the verdict, and asks for a page when it needs one.
 	shown.Pages = nil
 	return c.WriteJSON(shown)
@@ -101,12 +114,15 @@ func (h *Handler) page(c *route.Call) error {
 func (h *Handler) optionalReceipt(c *route.Call, v *verdict.Verdict) *disclosure.SignedReceipt {
 	ctx, cancel := context.WithTimeout(c.R.Context(), maxReceiptWait)
 	defer cancel()
+
 	envelope, png, err := h.signReceipt(c.R.WithContext(ctx), v)
 	if err != nil {
 		if !errors.Is(err, errNoReceiptKey) {
 			c.Log.Warn("cannot sign the receipt for a file", "error", err)
 		}
+
 		return nil
 	}
+
 	return &disclosure.SignedReceipt{Province: h.signer.province, Node: h.signer.node, Envelope: envelope, PNG: png}
 }

@@ -27,6 +27,7 @@ func TestPage(t *testing.T) {
 			Body:   body,
 		}
 	}
+
 	for body, want := range map[string]bool{code: true, unlisted: false, "no credential": false} {
 		var shown disclosure.Showing
 		response := f.Send(post("/pages/1", body))
@@ -35,13 +36,16 @@ func TestPage(t *testing.T) {
 		if v.Disclosed() != want || (want && v.Credential.Face == nil) || shown.Pages != nil || shown.PageCount != 0 {
 			t.Errorf("%.4q: disclosed = %v with %d pages, want %v and none", body, v.Disclosed(), shown.PageCount, want)
 		}
+
 		if got := response.Header().Get("Cache-Control"); got != "no-store" {
 			t.Errorf("%.4q: Cache-Control = %q, want no-store", body, got)
 		}
 	}
+
 	if got := f.Send(post("?disclose=true", code)).Header().Get("Cache-Control"); got != "no-store" {
 		t.Errorf("disclose: Cache-Control = %q, want no-store", got)
 	}
+
 	for _, number := range []string{"0", "-1", "65536", "x", "1?receipt=1", "1?ifSmall="} {
 		apitest.WantProblem(t, f.Send(post("/pages/"+number, code)).Result(), http.StatusBadRequest, "malformed")
 	}
@@ -72,6 +76,7 @@ func TestPagesComeWithAReceiptIfTheNodeCanSign(t *testing.T) {
 			t.Fatalf("%s with %d keys: %s with the receipt %v, want valid, and a receipt: %v",
 				r.query, len(r.keys), shown.Verdict.Result, shown.Receipt, r.want)
 		}
+
 		if r.want {
 			d, err := receipt.Read(shown.Receipt.PNG, nil)
 			if err != nil || d.Result != verdict.Valid || d.Credential != shown.Verdict.Credential.Digest {

@@ -103,15 +103,19 @@ func TestDemandsOnEveryRoute(t *testing.T) {
 			t.Errorf("%s = %s, %v, want indeterminate for demand-not-met", path, body, err)
 		}
 	}
+
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		f.ServeHTTP(w, r)
 		if r.URL.RawQuery != "" {
 			t.Errorf("the client sent the query %q, want none", r.URL.RawQuery)
 		}
 	}))
+
 	defer server.Close()
+
 	c := trusttest.Must(client.New(server.URL, client.Config{}))
 	defer c.Close()
+
 	v, err := c.Verify(t.Context(), verdict.Request{
 		Credential: string(trusttest.Must(qrcode.PNG(good))),
 		HolderName: "李四",

@@ -37,12 +37,14 @@ func (h *Handler) receipt(c *route.Call) error {
 	if err != nil {
 		return err
 	}
+
 	signed := api.SignedVerdict{Verdict: v, Province: h.signer.province, Node: h.signer.node}
 	if signed.Envelope, signed.PNG, err = h.signReceipt(c.R, v); err != nil && v.Home == nil {
 		return err
 	} else if err != nil { // the code may be spent, so the client must get the verdict and not try again
 		c.Log.Warn("cannot sign the receipt for a code", "error", err)
 	}
+
 	return c.WritePrivateJSON(signed)
 }
 
@@ -51,20 +53,25 @@ func (h *Handler) signReceipt(r *http.Request, v *verdict.Verdict) (text string,
 	if view.National == nil {
 		return "", nil, errNoReceiptKey
 	}
+
 	if err := view.CheckState(); err != nil {
 		return "", nil, err
 	}
+
 	envelope, err := h.signer.sign(r, &view.National.List, v)
 	if errors.Is(err, receipt.ErrNoKey) {
 		return "", nil, errNoReceiptKey
 	} else if err != nil {
 		return "", nil, err
 	}
+
 	// Drawing the code costs far more than judging one, so receipts share the cores that files may use.
 	if err := h.awaitFileSlot(r); err != nil {
 		return "", nil, err
 	}
+
 	defer h.files.Release()
+
 	png, err = receipt.PNG(envelope)
 	return string(envelope), png, err
 }
@@ -72,10 +79,13 @@ func (h *Handler) signReceipt(r *http.Request, v *verdict.Verdict) (text string,
 func (s receiptSigner) sign(r *http.Request, l *national.List, v *verdict.Verdict) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), route.MaxWaiting)
 	defer cancel()
+
 	if s.turns.Acquire(ctx, limit.Address(r.RemoteAddr)) != nil {
 		return nil, consensus.ErrBusy
 	}
+
 	defer s.turns.Release()
+
 	return receipt.New(s.province, s.node, v).Sign(l, s.keys)
 }
 
@@ -87,13 +97,16 @@ func (h *Handler) checkReceipt(c *route.Call) error {
 	if err != nil {
 		return err
 	}
+
 	if in != (verdict.Request{Credential: in.Credential, As: in.As}) {
 		return trust.Refuse(trust.Malformed, "the check of a receipt has no parameters")
 	}
+
 	found, err := h.examine(c.R, in.Credential)
 	if err != nil {
 		return err
 	}
+
 	return c.WritePrivateJSON(found)
 }
 
@@ -103,16 +116,21 @@ func (h *Handler) examine(r *http.Request, input string) (none receipt.Finding, 
 		if err := h.awaitFileSlot(r); err != nil {
 			return none, err
 		}
+
 		defer h.files.Release()
 	}
+
 	view := h.Source.View()
 	if view.National == nil {
 		return none, errNoNational
 	}
+
 	if err := view.CheckNational(h.Now()); err != nil {
 		return none, err
 	}
+
 	ctx, cancel := context.WithTimeout(r.Context(), maxJudging)
 	defer cancel()
+
 	return receipt.Check([]byte(input), &view.National.List, budget.New(verdict.MaxWork, ctx.Done())), nil
 }

@@ -32,11 +32,13 @@ func TestReceiptsQueueWithFiles(t *testing.T) {
 			Body:   "HT1:",
 		}).Code
 	}()
+
 	for ; queue.Waiting(from) == 0; runtime.Gosched() {
 		if len(status) > 0 {
 			t.Fatalf("status %d without waiting for a slot", <-status)
 		}
 	}
+
 	queue.Release()
 	<-status
 	now, cancel := context.WithCancel(t.Context())
@@ -54,6 +56,7 @@ func TestAReceiptIsNoCredential(t *testing.T) {
 		t.Helper()
 		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: path, Kind: kind, Body: body}), out)
 	}
+
 	var signed api.SignedVerdict
 	post("/v1/verify/receipt", "text/plain", "HT1:", &signed)
 	for kind, body := range map[string]string{
@@ -66,6 +69,7 @@ func TestAReceiptIsNoCredential(t *testing.T) {
 		if v.Result != verdict.NotRead || !v.Has(verdict.IsAReceipt) {
 			t.Errorf("the verdict on a receipt as %s = %s %v, want not-read, is-a-receipt", kind, v.Result, v.Reasons)
 		}
+
 		var found receipt.Finding
 		post("/v1/receipts/check", kind, body, &found)
 		if found.Outcome != receipt.Confirmed || len(found.Reasons) != 1 {
@@ -126,6 +130,7 @@ func TestNoResponseHoldsTheSlotOfAFile(t *testing.T) {
 				queue.Release()
 			}
 		}}
+
 		f.ServeHTTP(response, httptest.NewRequest(http.MethodPost, path, strings.NewReader(frame)))
 		if !free || response.Code != http.StatusOK {
 			t.Errorf("%s: status %d, and free = %v while it is sent, want 200 and true", path, response.Code, free)

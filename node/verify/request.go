@@ -32,12 +32,14 @@ var allParameters, lineParameters = func() (all, line parameters) {
 		if name == "credential" || name == "-" {
 			continue
 		}
+
 		p := parameter{name, f.Index[0], f.Type.Kind()}
 		all = append(all, p)
 		if f.Tag.Get("batch") != "shared" {
 			line = append(line, p)
 		}
 	}
+
 	return all, line
 }()
 
@@ -46,6 +48,7 @@ func (ps parameters) find(name string) (parameter, error) {
 	if i := slices.IndexFunc(ps, func(p parameter) bool { return p.name == name }); i >= 0 {
 		return ps[i], nil
 	}
+
 	return parameter{}, trust.Refuse(trust.Malformed, "unknown parameter; want one of %v", ps)
 }
 
@@ -67,6 +70,7 @@ func (p parameter) set(in verdict.Request, value string) (_ verdict.Request, err
 	default:
 		err = fmt.Errorf("parameter %s has the unsupported type %T", p.name, field)
 	}
+
 	return in, err
 }
 
@@ -74,6 +78,7 @@ func parseBool(name, value string) (bool, error) {
 	if value != "true" && value != "false" {
 		return false, trust.Refuse(trust.Malformed, "%s: want true or false", name)
 	}
+
 	return value == "true", nil
 }
 
@@ -103,11 +108,13 @@ func readVerify(contentType, rawQuery string, body []byte) (verdict.Request, err
 		kind, params, _ = mime.ParseMediaType(contentType)
 		boundary = params["boundary"]
 	}
+
 	switch kind {
 	case formType:
 		if rawQuery != "" {
 			return verdict.Request{}, errParameters
 		}
+
 		return readForm(body, boundary)
 	case route.JSONType:
 		var in verdict.Request
@@ -115,14 +122,18 @@ func readVerify(contentType, rawQuery string, body []byte) (verdict.Request, err
 		if err != nil && (formats.IsSharingResponse(body) || formats.IsReceipt(string(body))) {
 			break // JSON that is the input itself
 		}
+
 		if rawQuery != "" {
 			return verdict.Request{}, errParameters
 		}
+
 		if err := cmp.Or(route.Malformed("", err), checkParameters(in)); err != nil {
 			return verdict.Request{}, err
 		}
+
 		return in, nil
 	}
+
 	return withQuery(verdict.Request{Credential: string(body), As: declaredKinds[kind]}, rawQuery)
 }
 
@@ -131,10 +142,12 @@ func withQuery(in verdict.Request, rawQuery string) (verdict.Request, error) {
 	if rawQuery == "" {
 		return in, nil
 	}
+
 	query, err := url.ParseQuery(rawQuery)
 	if err != nil {
 		return verdict.Request{}, trust.Refuse(trust.Malformed, "the query cannot be read")
 	}
+
 	return withParameters(in, query)
 }
 
@@ -144,17 +157,21 @@ func withParameters(in verdict.Request, given url.Values) (verdict.Request, erro
 		if len(values) != 1 {
 			return verdict.Request{}, trust.Refuse(trust.Malformed, "a parameter appears twice")
 		}
+
 		p, err := allParameters.find(name)
 		if err == nil {
 			in, err = p.set(in, values[0])
 		}
+
 		if err != nil {
 			return verdict.Request{}, err
 		}
 	}
+
 	if err := checkParameters(in); err != nil {
 		return verdict.Request{}, err
 	}
+
 	return in, nil
 }
 
@@ -162,5 +179,6 @@ func checkParameters(in verdict.Request) error {
 	if in.NumberType != "" && strings.TrimSpace(in.HolderNumber) == "" {
 		return trust.BadField("numberType", "want holderNumber with it")
 	}
+
 	return route.CheckConsistency(in.Consistency)
 }

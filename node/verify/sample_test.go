@@ -15,6 +15,7 @@ import (
 func TestProvince(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
+
 	p, err := sample.Open(ctx, sample.Config{
 		Dir:        t.TempDir() + "/data",
 		Issuers:    2,
@@ -23,26 +24,32 @@ func TestProvince(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	t.Cleanup(func() {
 		if err := p.Close(); err != nil {
 			t.Errorf("Close() = %v, want nil", err)
 		}
 	})
+
 	for _, is := range p.Issuers {
 		text, handle := is.Issue()
 		if got := judge(t, p, text); got.Result != verdict.Valid {
 			t.Errorf("a fresh credential of %s is %s %v, want valid", is.ID, got.Result, got.Reasons)
 		}
+
 		if _, err := p.SetStatus(ctx, is, statuslog.StatusRevoked, handle); err != nil {
 			t.Fatal(err)
 		}
+
 		if got := judge(t, p, text); got.Result != verdict.Invalid || !got.Has(verdict.CredentialRevoked) {
 			t.Errorf("a revoked credential of %s is %s %v, want invalid", is.ID, got.Result, got.Reasons)
 		}
 	}
+
 	if err := p.WaitHead(ctx); err != nil {
 		t.Error(err)
 	}
+
 	raw := p.NextNational()
 	if err := p.Registry.AcceptNational(ctx, [][]byte{raw}); err != nil {
 		t.Errorf("AcceptNational(next) = %v, want nil", err)
@@ -55,8 +62,10 @@ func judge(t *testing.T, p *sample.Province, text string) *verdict.Verdict {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	tx := p.Registry.ReadTx()
 	defer tx.Close()
+
 	return verdict.Judge(tx.View, tx, c, verdict.Input{Now: trust.TimeOf(time.Now())})
 }
 
@@ -64,30 +73,36 @@ func judge(t *testing.T, p *sample.Province, text string) *verdict.Verdict {
 func TestCertificateRevoked(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
+
 	p, err := sample.Open(ctx, sample.Config{Dir: t.TempDir() + "/data", Issuers: 2})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	t.Cleanup(func() {
 		if err := p.Close(); err != nil {
 			t.Errorf("Close() = %v, want nil", err)
 		}
 	})
+
 	is := p.Issuers[0]
 	text, _ := is.Issue()
 	before := p.Registry.ReadTx()
 	defer before.Close()
+
 	for range 2 { // looked up, then cached
 		if got := judge(t, p, text); got.Result != verdict.Valid {
 			t.Fatalf("a fresh credential is %s %v, want valid", got.Result, got.Reasons)
 		}
 	}
+
 	var subject trust.Subject
 	for _, a := range before.View.Provinces[sample.Code].List.Evaluated().Anchors {
 		if a.ID == is.ID {
 			subject = statuslog.CertificateSubject(a.Certificate.Issuer(), a.Certificate.SerialDER)
 		}
 	}
+
 	signed := is.Batch(1, statuslog.Event{
 		Kind:      statuslog.KindCertificate,
 		Subject:   subject,
@@ -97,11 +112,13 @@ func TestCertificateRevoked(t *testing.T) {
 	if _, err := p.Registry.AppendBatch(ctx, signed); err != nil {
 		t.Fatal(err)
 	}
+
 	for range 2 {
 		if got := judge(t, p, text); got.Result != verdict.Invalid || !got.Has(verdict.CertificateRevoked) {
 			t.Errorf("with its issuer's certificate revoked it is %s %v, want invalid", got.Result, got.Reasons)
 		}
 	}
+
 	entries, err := before.Events(sample.Code, "", statuslog.KindCertificate, subject)
 	if err != nil || len(entries) != 0 {
 		t.Errorf("the earlier reading has %d events, %v, want none", len(entries), err)

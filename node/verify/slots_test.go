@@ -35,32 +35,40 @@ func TestSlowBatchesYield(t *testing.T) {
 			streaming(t, admitAll, func(t *testing.T, s *stream) {
 				var clients sync.WaitGroup
 				defer clients.Wait()
+
 				startSlow := func(host int) net.Conn {
 					slow := s.from(host)
 					if c.reads {
 						clients.Go(func() { _, _ = io.Copy(io.Discard, slow.conn) })
 					}
+
 					clients.Go(func() {
 						_, _ = io.WriteString(slow.conn, strings.Replace(streamHead, "batch", "batch"+c.query, 1))
 						for slow.say(strings.Repeat("a\n", c.lines)) == nil {
 							time.Sleep(c.pause)
 						}
 					})
+
 					time.Sleep(10 * time.Millisecond)
 					return slow.conn
 				}
+
 				for host := range verify.MaxBatches {
 					defer startSlow(host).Close()
 				}
+
 				honest := s.from(255)
 				defer honest.conn.Close()
+
 				honest.begin(t, "a\n")
 				honest.expect(t, 1, `"result":"not-read"`)
 				for i := range 2 * verify.MaxBatches {
 					defer startSlow(verify.MaxBatches + i).Close()
+
 					if err := honest.say("a\na\n"); err != nil {
 						t.Fatal(err)
 					}
+
 					honest.expect(t, 2*i+2, `"result":"not-read"`)
 					honest.expect(t, 2*i+3, `"result":"not-read"`)
 				}

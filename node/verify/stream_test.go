@@ -47,6 +47,7 @@ func streaming(t *testing.T, g func(t testing.TB) *access.AddressFilter, f func(
 			c.Consistency = never{}
 			c.Tokens = tokens
 		})
+
 		*front.Verifying.Parts().Cores = make(chan struct{}, 1) // a batch that kept its core would block all others
 		l := trusttest.Must(memnet.New().Listen("127.0.0.1:0"))
 		s := &stream{
@@ -65,6 +66,7 @@ func streaming(t *testing.T, g func(t testing.TB) *access.AddressFilter, f func(
 		if err := errors.Join(s.Shutdown(t.Context()), <-s.ended); err != nil {
 			t.Errorf("ending the server: %v", err)
 		}
+
 		if (*s.Verifying.Parts().Batches).Used() != 0 || len(*s.Verifying.Parts().Cores) != 0 {
 			t.Errorf("%d batches and %d parts are still counted",
 				(*s.Verifying.Parts().Batches).Used(), len(*s.Verifying.Parts().Cores))
@@ -86,13 +88,16 @@ func (s *stream) begin(t *testing.T, text string) {
 	if _, err := io.WriteString(s.conn, s.head); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := s.say(text); err != nil {
 		t.Fatal(err)
 	}
+
 	resp, err := http.ReadResponse(bufio.NewReader(s.conn), nil)
 	if err != nil || resp.StatusCode != http.StatusOK {
 		t.Fatalf("the answer begins with %v, %v", resp, err)
 	}
+
 	s.answer = bufio.NewReader(resp.Body)
 }
 
@@ -118,14 +123,17 @@ func TestLongBatch(t *testing.T) {
 			if err := s.say("a\n"); err != nil {
 				t.Fatal(err)
 			}
+
 			s.expect(t, i+2, `"result":"not-read"`)
 			if waited := time.Since(begun); waited > 0 {
 				t.Fatalf("an answer came after %s, want at once", waited)
 			}
 		}
+
 		if _, err := io.WriteString(s.conn, "0\r\n\r\n"); err != nil {
 			t.Fatal(err)
 		}
+
 		if rest, err := io.ReadAll(s.answer); len(rest) > 0 || err != nil {
 			t.Errorf("after the last answer came %q, %v", rest, err)
 		}
@@ -153,15 +161,18 @@ func TestSlowLines(t *testing.T) {
 						case <-stop:
 							return
 						}
+
 						if s.say(c.piece) != nil {
 							return
 						}
 					}
 				}()
+
 				s.expect(t, 2, "the body was truncated or paused for too long")
 				if took := time.Since(begun); took < c.within-2*time.Second || took > c.within+2*time.Second {
 					t.Errorf("it ended after %s, want about %s", took, c.within)
 				}
+
 				close(stop)
 				_ = s.conn.Close()
 				<-stopped
@@ -176,15 +187,18 @@ func TestNeverReads(t *testing.T) {
 		if _, err := io.WriteString(s.conn, streamHead); err != nil {
 			t.Fatal(err)
 		}
+
 		begun := time.Now()
 		sent := 0
 		piece := strings.Repeat("a\n", 1000)
 		for s.say(piece) == nil {
 			sent += len(piece)
 		}
+
 		if took := time.Since(begun); took < route.WriteTimeout-time.Second || took > route.WriteTimeout+2*time.Second {
 			t.Errorf("the connection ended after %s, want %s", took, route.WriteTimeout)
 		}
+
 		if sent > 256<<10 {
 			t.Errorf("%d bytes were read of a client that takes no answers", sent)
 		}
@@ -199,6 +213,7 @@ func TestStopDuringBatch(t *testing.T) {
 		s.expect(t, 2, `"result":"not-read"`)
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
+
 		down := make(chan error, 1)
 		go func() { down <- s.Shutdown(ctx) }()
 		s.expect(t, 3, `"code":"stopping"`)
@@ -208,16 +223,20 @@ func TestStopDuringBatch(t *testing.T) {
 			t.Errorf("Shutdown = %v, want that it need not wait", err)
 		}
 	})
+
 	streaming(t, admitAll, func(t *testing.T, s *stream) { // a client that does not read must not delay it either
 		if _, err := io.WriteString(s.conn, streamHead); err != nil {
 			t.Fatal(err)
 		}
+
 		if err := s.say("a\n"); err != nil {
 			t.Fatal(err)
 		}
+
 		synctest.Wait()
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
+
 		if err := s.Shutdown(ctx); err != nil {
 			t.Errorf("Shutdown = %v, want that it need not wait", err)
 		}
@@ -233,6 +252,7 @@ func TestBatchEndsWithItsToken(t *testing.T) {
 		if err := s.say("b\n"); err != nil {
 			t.Fatal(err)
 		}
+
 		s.expect(t, 2, `"status":401`)
 	})
 }
@@ -242,6 +262,7 @@ func TestBatchRate(t *testing.T) {
 	limited := func(t testing.TB) *access.AddressFilter {
 		return apitest.AddressFilter(t, []string{"127.0.0.0/8"}, 10, 40)
 	}
+
 	streaming(t, limited, func(t *testing.T, s *stream) {
 		begun := time.Now()
 		s.begin(t, strings.Repeat("a\n", 220))
@@ -257,12 +278,14 @@ func TestBatchRate(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
+
 				r.RemoteAddr = "127.0.0.1:7"
 				if status := s.Shared.AddressFilter.Admit(r); status != 0 {
 					t.Errorf("a single query beside the batch is refused with %d", status)
 				}
 			}
 		}
+
 		if took := time.Since(begun); took < 19*time.Second || took > 22*time.Second {
 			t.Errorf("220 credentials at 10 a second after 20 at once took %s, want about 20 s", took)
 		}
@@ -278,14 +301,17 @@ func TestBatchEviction(t *testing.T) {
 		same := (*s.Verifying.Parts().Batches).Acquire("127.0.0.1:2", func() {
 			t.Error("the later batch of the address was ended, want the longest")
 		})
+
 		other := (*s.Verifying.Parts().Batches).Acquire("192.0.2.9:1", func() {})
 		if same == nil || other == nil {
 			t.Fatalf("enter() = %v for the same address, %v for another one, want a place for both", same, other)
 		}
+
 		s.expect(t, 2, `"code":"busy"`)
 		if rest, err := io.ReadAll(s.answer); len(rest) > 0 {
 			t.Errorf("after the last answer came %q, %v", rest, err)
 		}
+
 		(*s.Verifying.Parts().Batches).Release(same)
 		(*s.Verifying.Parts().Batches).Release(other)
 	})

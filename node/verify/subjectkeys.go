@@ -48,6 +48,7 @@ func (k *SubjectKeys) open(h *feature.Host) (err error) {
 	if err != nil {
 		return err
 	}
+
 	return h.Metrics.Register(k.cache.Collector())
 }
 
@@ -65,6 +66,7 @@ func (k *SubjectKeys) Listed(_ context.Context, digest trust.Digest) ([]byte, er
 			return key.Bytes(), nil
 		}
 	}
+
 	return nil, nil
 }
 
@@ -83,12 +85,15 @@ func (s keySource) SubjectKey(
 	if err == nil {
 		return key, nil
 	}
+
 	for _, id := range s.members.Others() {
 		raw, callErr := feature.Ask[[]byte](ctx, s.members, id, callSubjectKey, digest)
 		if key, err := statuslog.ReadSubjectKey(raw); err == nil && key.Digest() == digest {
 			return key, nil
 		}
+
 		err = errors.Join(err, callErr)
 	}
+
 	return nil, err
 }

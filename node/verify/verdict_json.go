@@ -24,6 +24,7 @@ func appendVerdict(dst []byte, v *verdict.Verdict) ([]byte, error) {
 	if !w.needsEscaping {
 		return w.b, nil
 	}
+
 	text, err := strictjson.Marshal(v)
 	return append(dst, text...), err
 }
@@ -46,11 +47,14 @@ func (w *writer) text(name, s string) {
 		if c < 0x20 || c == '"' || c == '\\' {
 			w.needsEscaping = true
 		}
+
 		ascii = ascii && c < utf8.RuneSelf
 	}
+
 	if !ascii && !utf8.ValidString(s) {
 		w.needsEscaping = true
 	}
+
 	w.raw(s)
 	w.b = append(w.b, '"')
 }
@@ -99,16 +103,19 @@ func (w *writer) verdict(v *verdict.Verdict) {
 		w.comma(i)
 		w.reason(&v.Reasons[i])
 	}
+
 	w.raw(`],"checks":[`)
 	for i := range v.Checks {
 		w.comma(i)
 		w.check(&v.Checks[i])
 	}
+
 	w.raw(`]`)
 	w.textUnlessEmpty(`,"basis":`, string(v.Basis))
 	if v.Credential != nil {
 		w.credential(v.Credential)
 	}
+
 	if is := v.Issuer; is != nil {
 		w.text(`,"issuer":{"province":`, string(is.Province))
 		w.text(`,"provinceZh":`, is.ProvinceZH)
@@ -119,6 +126,7 @@ func (w *writer) verdict(v *verdict.Verdict) {
 		w.text(`,"status":`, is.Status)
 		w.raw(`}`)
 	}
+
 	if c := v.Claimed; c != nil {
 		w.raw(
 			`,"claimed":{"signed":` + strconv.FormatBool(c.Signed) + `,"chainsToRoot":` +
@@ -131,11 +139,13 @@ func (w *writer) verdict(v *verdict.Verdict) {
 		w.textUnlessEmpty(`,"lastSigner":`, c.LastSigner)
 		w.raw(`}`)
 	}
+
 	if s := v.Successor; s != nil {
 		w.text(`,"successor":{"province":`, string(s.Province))
 		w.hash(`,"subject":`, s.Subject)
 		w.raw(`}`)
 	}
+
 	w.timeUnlessZero(`,"statusSince":`, v.StatusSince)
 	w.timeUnlessZero(`,"disputedSince":`, v.DisputedSince)
 	w.time(`,"evaluatedAt":`, v.EvaluatedAt)
@@ -144,6 +154,7 @@ func (w *writer) verdict(v *verdict.Verdict) {
 	if v.NotFresh {
 		w.raw(`,"notFresh":true`)
 	}
+
 	w.raw(`}`)
 }
 
@@ -179,6 +190,7 @@ func (w *writer) credential(c *verdict.Credential) {
 	if c.Identified {
 		w.raw(`,"identified":true`)
 	}
+
 	w.textUnlessEmpty(`,"identifier":`, c.Identifier)
 	w.textUnlessEmpty(`,"province":`, string(c.Province))
 	w.hash(`,"digest":`, c.Digest)
@@ -195,11 +207,14 @@ func (w *writer) credential(c *verdict.Credential) {
 			w.comma(len(w.b) - first)
 			w.text(`"cause":`, marks.Cause)
 		}
+
 		w.raw(`}`)
 	}
+
 	if c.SealedBytes != 0 {
 		w.number(`,"sealedBytes":`, c.SealedBytes)
 	}
+
 	if c.Defects != nil {
 		w.raw(`,"defects":[`)
 		for i, d := range c.Defects {
@@ -208,15 +223,19 @@ func (w *writer) credential(c *verdict.Credential) {
 			w.text(`,"detail":`, d.Detail)
 			w.raw(`}`)
 		}
+
 		w.raw(`]`)
 	}
+
 	if c.Intact {
 		w.raw(`,"intact":true`)
 	}
+
 	w.claims(`,"counter":[`, c.Counter)
 	if c.Disclosed {
 		w.raw(`,"disclosed":true`)
 	}
+
 	w.claims(`,"face":[`, c.Face)
 	w.raw(`}`)
 }
@@ -225,6 +244,7 @@ func (w *writer) claims(opening string, claims []verdict.Claim) {
 	if claims == nil {
 		return
 	}
+
 	w.raw(opening)
 	for i, f := range claims {
 		w.comma(i)
@@ -232,6 +252,7 @@ func (w *writer) claims(opening string, claims []verdict.Claim) {
 		w.text(`,"value":`, f.Value)
 		w.raw(`}`)
 	}
+
 	w.raw(`]`)
 }
 
@@ -242,12 +263,14 @@ func (w *writer) evidence(e *verdict.Evidence) {
 	if e.NationalList != 0 {
 		w.number(`"nationalList":`, e.NationalList)
 	}
+
 	if l := e.TrustList; l != nil {
 		part()
 		w.number(`"trustList":{"epoch":`, l.Epoch)
 		w.number(`,"version":`, l.Version)
 		w.raw(`}`)
 	}
+
 	if h := e.Head; h != nil {
 		part()
 		w.number(`"head":{"sequence":`, h.Sequence)
@@ -255,14 +278,17 @@ func (w *writer) evidence(e *verdict.Evidence) {
 		w.b = strconv.AppendInt(w.b, h.AgeSeconds, 10)
 		w.raw(`}`)
 	}
+
 	if l := e.Log; l != nil {
 		part()
 		w.number(`"log":{"size":`, l.Size)
 		if l.Position != nil {
 			w.number(`,"position":`, *l.Position)
 		}
+
 		w.raw(`}`)
 	}
+
 	if a := e.Authority; a != nil {
 		part()
 		w.number(`"authority":{"intervalSeconds":`, uint64(a.IntervalSeconds))
@@ -271,7 +297,9 @@ func (w *writer) evidence(e *verdict.Evidence) {
 			w.raw(`,"ageSeconds":`)
 			w.b = strconv.AppendInt(w.b, *a.AgeSeconds, 10)
 		}
+
 		w.raw(`}`)
 	}
+
 	w.raw(`}`)
 }

@@ -23,17 +23,20 @@ func TestMarshalVerdict(t *testing.T) {
 			v.Home = nil
 			v.Candidates = nil
 		}
+
 		want, wantErr := strictjson.Marshal(&v)
 		got, err := marshalVerdict(&v)
 		if (err != nil) != (wantErr != nil) || !bytes.Equal(got, want) {
 			t.Fatalf("marshalVerdict(%+v) =\n%s, %v, want\n%s, %v", v, got, err, want, wantErr)
 		}
+
 		w := writer{}
 		w.verdict(&v)
 		if !w.needsEscaping {
 			short++
 		}
 	}
+
 	if short < 300 || short > 2700 {
 		t.Errorf("%d of 3000 verdicts went the short way: the test tries only one of the two", short)
 	}
@@ -49,6 +52,7 @@ func fill(random *rand.Rand, v reflect.Value) {
 	if random.IntN(4) > 0 {
 		usual = 9 // none of those that need escaping
 	}
+
 	fillFrom(random, v, texts[:usual])
 }
 
@@ -56,10 +60,12 @@ func fillFrom(random *rand.Rand, v reflect.Value, texts []string) {
 	if v.Type() == reflect.TypeFor[trust.Time]() {
 		v.SetInt(random.Int64N(4_000_000_000))
 	}
+
 	if random.IntN(5) == 0 {
 		v.SetZero()
 		return
 	}
+
 	switch v.Kind() {
 	case reflect.String:
 		v.SetString(texts[random.IntN(len(texts))])

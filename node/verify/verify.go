@@ -51,10 +51,12 @@ func (v *Verifier) Conclude(in verdict.Input, c *credential.Credential, parseErr
 		if c != nil {
 			format = c.Format
 		}
+
 		if v.Records != nil {
 			v.Records.Judged(out, v.requester)
 		}
 	}
+
 	out.NotFresh = v.notFresh
 	v.Audit.Judged(c, out)
 	v.usage.Judged(out.Result, format, time.Since(start))
@@ -66,16 +68,20 @@ func (h *Handler) single(c *route.Call) error {
 	if kept, ok := c.R.Body.(keptBody); ok && errors.Is(err, errForHome) {
 		return h.relay.Pass(c, kept.bytes)
 	}
+
 	if err != nil {
 		return err
 	}
+
 	body, err := marshalVerdict(v)
 	if err != nil {
 		return err
 	}
+
 	if about := v.Credential; v.Home != nil || (about != nil && (about.Disclosed || about.Counter != nil)) {
 		c.W.Header().Set("Cache-Control", "no-store")
 	}
+
 	c.W.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	return c.Write(route.JSONType, body)
 }
@@ -94,6 +100,7 @@ func inquiryOf(in verdict.Request, err error) (inquiry, error) {
 	if large, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return inquiry{parseErr: trust.Refuse(trust.TooLarge, "more than %d bytes", large.Limit)}, nil
 	}
+
 	return inquiry{Request: in}, err
 }
 
@@ -103,6 +110,7 @@ func (h *Handler) answer(c *route.Call) (*verdict.Verdict, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return h.judge(c, q.Request, q.parseErr)
 }
 
@@ -113,6 +121,7 @@ func (h *Handler) judge(c *route.Call, in verdict.Request, parseErr error) (*ver
 	if err == nil && refused != nil && v.Candidates != nil { // the token decides whether the code is checked
 		return nil, refused
 	}
+
 	return v, err
 }
 
@@ -129,6 +138,7 @@ func (h *Handler) JudgeFor(
 	if scan != nil {
 		return h.askHome(r.Context(), t, requester, in, scan)
 	}
+
 	return v, err
 }
 
@@ -137,6 +147,7 @@ func (h *Handler) await(ctx context.Context, consistency string, index uint64) e
 	if h.leaving != nil && h.leaving() {
 		return trust.Refuse(trust.NotReady, "this node is being removed from its cluster: ask another")
 	}
+
 	return h.Source.Await(ctx, consistency, index)
 }
 
@@ -147,37 +158,46 @@ func (h *Handler) judgeHere(r *http.Request, t *route.AuditEntry, q inquiry) (*v
 	if err := h.await(r.Context(), in.Consistency, in.Index); err != nil {
 		return nil, nil, err
 	}
+
 	if formats.IsFile(in.Credential) {
 		if err := h.awaitFileSlot(r); err != nil {
 			return nil, nil, err
 		}
+
 		defer h.files.Release()
 	}
+
 	ctx, cancel := context.WithTimeout(r.Context(), maxJudging)
 	defer cancel()
+
 	work := budget.New(verdict.MaxWork, ctx.Done())
 	var parsed *credential.Credential
 	if parseErr == nil {
 		parsed, parseErr = formats.ReadAs(in.Credential, in.As, work)
 	}
+
 	tx := h.Source.ReadTx()
 	defer tx.Close()
+
 	if parseErr != nil && q.requester != "" && h.sender != nil && q.then == nil {
 		if scan, ok := verdict.ScanOf(tx.View, parseErr, in); ok {
 			return nil, &scan, nil
 		}
 	}
+
 	if parseErr != nil &&
 		q.then == nil &&
 		h.mayRelay(r) &&
 		verdict.Unreadable(tx.View, parseErr, verdict.Input{Request: in, Now: h.Now()}).Candidates != nil {
 		return nil, nil, errForHome
 	}
+
 	v := h.verifier(tx, q.requester, t)
 	out := v.Conclude(verdict.Input{Request: in, Budget: work}, parsed, parseErr)
 	if q.then != nil {
 		q.then(out)
 	}
+
 	return out, nil, nil
 }
 
@@ -197,19 +217,23 @@ func requester(c *route.Call) (authority string, refused error) {
 	if route.BearerToken(c.R) == "" {
 		return "", nil
 	}
+
 	if err := route.RequestersOnly(c); err != nil {
 		return "", err
 	}
+
 	return c.Principal.Requester(), nil
 }
 
 func (h *Handler) awaitFileSlot(r *http.Request) error {
 	ctx, cancel := context.WithTimeout(r.Context(), route.MaxWaiting)
 	defer cancel()
+
 	err := h.files.Acquire(ctx, limit.Address(r.RemoteAddr))
 	if err != nil && r.Context().Err() == nil {
 		return fmt.Errorf("%w: other files are being judged", consensus.ErrBusy)
 	}
+
 	return err
 }
 
@@ -223,28 +247,35 @@ func (h *Handler) readRequest(c *route.Call, query string) (verdict.Request, err
 		body := smallBodies.Get().(*bytes.Buffer)
 		body.Reset()
 		defer smallBodies.Put(body)
+
 		if _, err := body.ReadFrom(http.MaxBytesReader(c.W, c.R.Body, route.MaxSmallBody)); err != nil {
 			return verdict.Request{}, route.ReadError(err)
 		}
+
 		if h.mayRelay(c.R) {
 			c.R.Body = keptBody{c.R.Body, bytes.Clone(body.Bytes())}
 		}
+
 		return readVerify(contentType, query, body.Bytes())
 	}
+
 	body, err := c.ReadBody(h.VerifyBodies, api.MaxFile+MaxFormFrame)
 	if err == nil && h.mayRelay(c.R) {
 		// it stays beside the request's copy
 		c.R.Body = keptBody{c.R.Body, body}
 		err = c.Claim.Add(len(body))
 	}
+
 	if err != nil {
 		return verdict.Request{}, err
 	}
+
 	copied, err := c.Claim.Copy(len(body))
 	if err != nil {
 		return verdict.Request{}, err
 	}
 	defer copied()
+
 	return readVerify(contentType, query, body)
 }
 

@@ -39,20 +39,24 @@ func TestBatchWaitsAlone(t *testing.T) {
 				begun := time.Now()
 				waiting := s.dial()
 				defer waiting.Close()
+
 				head := strings.Replace(streamHead, "batch", "batch?"+wish, 1)
 				if _, err := io.WriteString(waiting, head+"2\r\na\n\r\n"); err != nil {
 					t.Fatal(err)
 				}
+
 				synctest.Wait()
 				s.begin(t, "a\n")
 				s.expect(t, 1, `"result":"not-read"`)
 				if took := time.Since(begun); took > 0 {
 					t.Errorf("beside a batch with %s another one was answered after %s, want at once", wish, took)
 				}
+
 				resp, err := http.ReadResponse(bufio.NewReader(waiting), nil)
 				if err != nil {
 					t.Fatal(err)
 				}
+
 				line, err := bufio.NewReader(resp.Body).ReadString('\n')
 				took := time.Since(begun)
 				if err != nil || !strings.Contains(line, `"code":"busy"`) || took != route.CatchUpTimeout {
@@ -72,6 +76,7 @@ func TestFilesWaitAlone(t *testing.T) {
 			c.Reader = apitest.FixedView{View: registry.New(registry.View{})}
 			c.Consistency = never{}
 		})
+
 		file := apitest.Request{
 			Method: http.MethodPost,
 			Path:   apitest.VerifyPath,
@@ -89,12 +94,14 @@ func TestFilesWaitAlone(t *testing.T) {
 				}
 			})
 		}
+
 		synctest.Wait()
 		got := f.Send(file)
 		took := time.Since(begun)
 		if got.Code != http.StatusOK || took > 0 {
 			t.Errorf("beside files that wait another one got %d after %s, want 200 at once", got.Code, took)
 		}
+
 		all.Wait()
 	})
 }

@@ -56,12 +56,15 @@ func (b *Budget) Take(n int, price Work) error {
 	if b == nil {
 		return nil
 	}
+
 	if err := b.Err(); err != nil {
 		return err
 	}
+
 	if b.left.Add(-int64(n)*int64(price)) < 0 {
 		return ErrSpent
 	}
+
 	return nil
 }
 
@@ -70,6 +73,7 @@ func (b *Budget) Verify(n int) error {
 	if err := b.Take(n, Byte); err != nil {
 		return err
 	}
+
 	return b.Take(1, Signature)
 }
 
@@ -78,14 +82,17 @@ func (b *Budget) Err() error {
 	if b == nil {
 		return nil
 	}
+
 	select {
 	case <-b.ended:
 		return ErrEnded
 	default:
 	}
+
 	if b.left.Load() < 0 {
 		return ErrSpent
 	}
+
 	return nil
 }
 
@@ -94,5 +101,6 @@ func (b *Budget) Left() Work {
 	if b == nil {
 		return 1<<63 - 1
 	}
+
 	return Work(max(0, b.left.Load()))
 }

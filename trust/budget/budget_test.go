@@ -13,12 +13,15 @@ func TestTake(t *testing.T) {
 	if err := b.Take(2, Signature); err != nil || b.Left() != Signature {
 		t.Fatalf("Take(2) of 3 = %v, %d left", err, b.Left())
 	}
+
 	if err := b.Take(2, Signature); err != ErrSpent {
 		t.Errorf("Take(2) of 1 = %v, want ErrSpent", err)
 	}
+
 	if err := b.Take(1, Byte); err != ErrSpent || b.Err() != ErrSpent || b.Left() != 0 {
 		t.Errorf("after that Take = %v, Err = %v, %d left", err, b.Err(), b.Left())
 	}
+
 	if err := New(Byte, nil).Take(1<<32, Signature); err != ErrSpent {
 		t.Errorf("Take of the most = %v, want ErrSpent", err)
 	}
@@ -31,6 +34,7 @@ func TestEnded(t *testing.T) {
 	if err := b.Take(1, Element); err != nil {
 		t.Fatal(err)
 	}
+
 	close(ended)
 	if err := b.Take(0, Element); err != ErrEnded || !errors.Is(err, ErrSpent) {
 		t.Errorf("Take = %v, want ErrEnded", err)
@@ -57,6 +61,7 @@ func TestConcurrentTake(t *testing.T) {
 			}
 		})
 	}
+
 	wait.Wait()
 	if done.Load() != 100 {
 		t.Errorf("%d elements were read, want 100", done.Load())

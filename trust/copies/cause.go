@@ -14,6 +14,7 @@ func CauseOf(q *query.Query) string {
 	if q.AuthorityName != "" {
 		receiver = fmt.Sprintf("%s（%s，%s）", q.AuthorityName, q.Authority, q.From)
 	}
+
 	return fmt.Sprintf("仅供%s用于：%s；编号%s", receiver, q.Purpose, q.ID)
 }
 
@@ -24,6 +25,7 @@ func splitCause(cause string) (receiver, purpose, number string) {
 	if m := causeText.FindStringSubmatch(cause); m != nil {
 		return m[1], m[2], m[3]
 	}
+
 	return "", cause, ""
 }
 
@@ -42,5 +44,6 @@ func watermarkText(o Order) []string {
 			"编号 " + number,
 		}
 	}
+
 	return append(watermark, "有效期至 Valid until "+chinaTime(o.Until))
 }

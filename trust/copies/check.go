@@ -34,28 +34,35 @@ func Check(v *registry.View, s registry.StatusReader, q *query.Query, file []byt
 	if q.Format == PDF {
 		read = pdf.Read
 	}
+
 	c, err := read(file, in.Budget)
 	if err != nil || (c.File != nil && c.File.Flaw != nil) {
 		return ErrFormat // err may quote a path in the file
 	}
+
 	if err := checkAnnotations(c, q, in.Now); err != nil {
 		return err
 	}
+
 	found := verdict.Judge(v, s, c, in)
 	if found.Result == verdict.Invalid {
 		return fmt.Errorf("%w: %s", ErrInvalid, found.Reasons[0].Finding)
 	}
+
 	for _, step := range found.Checks[:verdict.StepDates] {
 		if step.Outcome != verdict.Passed {
 			return fmt.Errorf("%w: %s %s", ErrUndecided, step.Name, step.Code)
 		}
 	}
+
 	if found.Has(verdict.LaterSignature) { // its files are unsigned, and could contain the original
 		return fmt.Errorf("%w: %s", ErrUndecided, verdict.LaterSignature)
 	}
+
 	if found.Issuer.Province != q.Home && !found.Has(verdict.SeveralIssuers) {
 		return ErrOtherLicence
 	}
+
 	return nil
 }
 
@@ -68,12 +75,15 @@ func checkAnnotations(c *credential.Credential, q *query.Query, now trust.Time) 
 	case len(c.CopyCauses) > 1:
 		return ErrCopyOfCopy
 	}
+
 	if c.CopyCauses[0] != CauseOf(q) {
 		return ErrOtherCause
 	}
+
 	if !q.Until.IsZero() && c.CopyUntil > endOfDay(q.Until) {
 		return ErrExpiry
 	}
+
 	return checkLifetime(c.CopyUntil, now)
 }
 
@@ -81,6 +91,7 @@ func checkLifetime(until, now trust.Time) error {
 	if until <= now || until > endOfDay(now.Add(MaxLifetime)) {
 		return ErrExpiry
 	}
+
 	return nil
 }
 

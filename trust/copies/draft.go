@@ -48,12 +48,14 @@ func newDraft(p *ofd.Package, lock *ofd.Signature, watermark []string) (*draft, 
 		entry.FindElement("DocBody/Versions/Version") != nil {
 		return nil, errStructure
 	}
+
 	d.body = entry.SelectElement("DocBody")
 	child(d.body, "Signatures").SetText("/" + ofdbuild.ListFile)
 	for _, stamp := range signature.FindElements("SignedInfo/StampAnnot") {
 		stamp.Space = "ofd"
 		d.stamps = append(d.stamps, string(serialize(stamp)))
 	}
+
 	return d, d.watermarkPages(watermark)
 }
 
@@ -65,11 +67,14 @@ func (d *draft) parse(path string) *etree.Element {
 		if _, known := charset.Named(label); !known {
 			return r, nil // the decoder rejects invalid UTF-8
 		}
+
 		return charset.Reader(label, r)
 	}
+
 	if doc.ReadFromBytes(data) != nil {
 		return nil
 	}
+
 	return doc.Root()
 }
 
@@ -79,9 +84,11 @@ func (d *draft) edit(base, ref string) (*etree.Element, string) {
 	if !found || !slices.Contains(d.paths, path) {
 		return nil, ""
 	}
+
 	if d.edited[path] == nil {
 		d.edited[path] = d.parse(path)
 	}
+
 	return d.edited[path], path
 }
 
@@ -97,30 +104,37 @@ func (d *draft) seal(items []ofd.Item, s Sealer, now trust.Time) ([]byte, error)
 			old.Parent().RemoveChild(old)
 		}
 	}
+
 	metadata := child(child(d.body, "DocInfo"), "CustomDatas")
 	for _, item := range items {
 		add(metadata, "CustomData", "Name", item.Name).SetText(item.Value)
 	}
+
 	files := ofdbuild.Files{}
 	for _, path := range d.paths {
 		data, _ := d.original.File(path)
 		if root := d.edited[path]; root != nil {
 			data = append([]byte(xml.Header), serialize(root)...)
 		}
+
 		files = append(files, ofdbuild.File{Name: path[1:], Data: data})
 	}
+
 	files = files.With(ofdbuild.ListFile, []byte(`<ofd:Signatures xmlns:ofd="`+namespace+`"></ofd:Signatures>`))
 	files, err := files.Seal(s.Seal, s.Key, s.Certificate, now, d.stamps...)
 	if err != nil {
 		return nil, err
 	}
+
 	file, err := files.Zip()
 	if err != nil {
 		return nil, err
 	}
+
 	if _, r, err := inspect(file, now); err != nil || len(r.Signatures) != 1 || !locks(&r.Signatures[0]) {
 		return nil, ErrSealer
 	}
+
 	return file, nil
 }
 
@@ -137,6 +151,7 @@ func add(parent *etree.Element, name string, attributes ...string) *etree.Elemen
 	for pair := range slices.Chunk(attributes, 2) {
 		e.CreateAttr(pair[0], pair[1])
 	}
+
 	return e
 }
 
@@ -145,5 +160,6 @@ func child(parent *etree.Element, name string) *etree.Element {
 	if e := parent.SelectElement(name); e != nil {
 		return e
 	}
+
 	return add(parent, name)
 }

@@ -81,30 +81,37 @@ func Make(original []byte, o Order, s Sealer) ([]byte, error) {
 	if err := o.check(); err != nil {
 		return nil, err
 	}
+
 	p, report, err := inspect(original, o.Now)
 	if err != nil {
 		return nil, fmt.Errorf("%w: it is not a readable OFD file", ErrOriginal)
 	}
+
 	issued, err := ofd.Read(original, budget.New(verdict.MaxWork, nil))
 	if err != nil || issued.Issued <= 0 || issued.Issued > o.Now.Add(maxSkew) {
 		return nil, fmt.Errorf("%w: want consistent metadata and a signature with a time in the past", ErrOriginal)
 	}
+
 	lock, err := s.accept(report, issued.Signer)
 	if err != nil {
 		return nil, err
 	}
+
 	if !namesAll(report, lock) {
 		return nil, fmt.Errorf(
 			"%w: an earlier signature has another key or seal, whose revocation would not reach the copy",
 			ErrOriginal,
 		)
 	}
+
 	if s.Certificate == nil {
 		s.Certificate = lock.Signer.Raw
 	}
+
 	if s.Seal == nil && lock.Seal != nil {
 		s.Seal = lock.Seal.Raw
 	}
+
 	m := report.Metadata
 	marks := []ofd.Item{
 		{Name: "加注件制作时间", Value: chinaTime(o.Now)},
@@ -113,16 +120,19 @@ func Make(original []byte, o Order, s Sealer) ([]byte, error) {
 		{Name: "加注件有效期截止时间", Value: chinaTime(o.Until)},
 		ofd.OriginalItem(lock),
 	}
+
 	// An original may have these fields as placeholders.
 	items := slices.DeleteFunc(slices.Clone(m.Items), func(i ofd.Item) bool { return copyField.MatchString(i.Name) })
 	items = append(items, marks...)
 	if o.Format == PDF {
 		return makePDF(original, lock, items, o, s)
 	}
+
 	d, err := newDraft(p, lock, watermarkText(o))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrOriginal, err)
 	}
+
 	return d.seal(items, s, o.Now)
 }
 
@@ -130,6 +140,7 @@ func (o Order) check() error {
 	if o.Format != "" && o.Format != OFD && o.Format != PDF {
 		return trust.BadField("format", "want ofd or pdf")
 	}
+
 	hidden := func(r rune) bool { return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) }
 	if strings.TrimSpace(o.Cause) == "" ||
 		!utf8.ValidString(o.Cause) ||
@@ -137,6 +148,7 @@ func (o Order) check() error {
 		strings.ContainsFunc(o.Cause, hidden) {
 		return trust.BadField("cause", "want 1 to %d characters without control characters", MaxCause)
 	}
+
 	return checkLifetime(o.Until, o.Now)
 }
 
@@ -148,6 +160,7 @@ func inspect(file []byte, now trust.Time) (*ofd.Package, *ofd.Report, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+
 	report, err := p.Verify(sealcheck.Trust{Now: now})
 	return p, report, err
 }
@@ -164,14 +177,17 @@ func (s Sealer) accept(r *ofd.Report, issuer *certs.Certificate) (lock *ofd.Sign
 	case r.Unsupported != "":
 		return nil, fmt.Errorf("%w: it uses GM/T 0099", ErrOriginal)
 	}
+
 	for i := range r.Signatures {
 		signature := &r.Signatures[i]
 		if !passes(&signature.Signature, sealcheck.StepSignature, sealcheck.StepContent) {
 			return nil, fmt.Errorf("%w: it was altered, or a seal is invalid", ErrOriginal)
 		}
+
 		if !s.knows(signature.Signer) {
 			return nil, fmt.Errorf("%w: another key signed it", ErrOriginal)
 		}
+
 		if lock == nil &&
 			signature.Signer.Subject() == issuer.Subject() &&
 			locks(signature) &&
@@ -179,9 +195,11 @@ func (s Sealer) accept(r *ofd.Report, issuer *certs.Certificate) (lock *ofd.Sign
 			lock = signature
 		}
 	}
+
 	if lock == nil {
 		return nil, fmt.Errorf("%w: the issuer's signature does not cover all of it", ErrOriginal)
 	}
+
 	return lock, nil
 }
 
@@ -193,12 +211,14 @@ func namesAll(r *ofd.Report, lock *ofd.Signature) bool {
 		if s == lock {
 			break
 		}
+
 		if s.Signer == nil ||
 			s.Signer.Digest() != lock.Signer.Digest() ||
 			(s.Seal != nil && (lock.Seal == nil || !bytes.Equal(s.Seal.Raw, lock.Seal.Raw))) {
 			return false
 		}
 	}
+
 	return true
 }
 
@@ -233,8 +253,10 @@ func passes(s *sealcheck.Signature, steps ...sealcheck.Step) bool {
 			return false
 		}
 	}
+
 	if stamped := s.StampTime(); s.Seal != nil && stamped > s.Seal.Until {
 		return false
 	}
+
 	return s.Outcome() != sealcheck.Failed && !s.Has(sealcheck.CodeZoneUnclear) && s.Signer.InForce(s.SigningTime)
 }

@@ -36,6 +36,7 @@ func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
 	}
+
 	return v
 }
 
@@ -121,11 +122,13 @@ func TestSealersAndOrders(t *testing.T) {
 			t.Errorf("Make with another signer's seal = %v, want ErrSealer", err)
 		}
 	}
+
 	for _, version := range []int{1, 5} {
 		s := newSealer(t, version)
 		must(Make(must(issue(s, document()).Zip()), order, s))
 		must(Make(must(issue(s, document()).Zip()), asPDF(order), s))
 	}
+
 	for name, change := range map[string]func(*Order){
 		"no cause":             func(o *Order) { o.Cause = " " },
 		"reversed text":        func(o *Order) { o.Cause += "\u202e" },
@@ -139,6 +142,7 @@ func TestSealersAndOrders(t *testing.T) {
 		if _, err := Make(original, o, s); err == nil {
 			t.Errorf("%s: Make succeeded", name)
 		}
+
 		if _, err := Make(original, asPDF(o), s); err == nil && o.Format == "" {
 			t.Errorf("%s: Make of a PDF succeeded", name)
 		}
@@ -172,6 +176,7 @@ func TestEveryPageIsMarked(t *testing.T) {
 			}
 		}
 	}
+
 	const value = "Doc_0/Signs/Sign_0/SignedValue.dat"
 	if data, _ := p.File("/" + value); bytes.Equal(data, files.Data(value)) {
 		t.Error("the copy contains the original's signature")
@@ -217,6 +222,7 @@ func TestCopyHidesNothingOfItsOriginal(t *testing.T) {
 		seal := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{by.Certificate.Raw}, Until: until}
 		return ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.V4, Signer: by, Seal: seal.Make(t), Stamp: stamp}}
 	}
+
 	plain := ofdtest.Files(document())
 	own := ofdtest.Holder{Certificate: must(certs.Parse(s.Certificate)), Key: s.Key}
 	cosigning := signing(a.Signer, ofdtest.End, nil)
@@ -250,6 +256,7 @@ func FuzzOriginalField(f *testing.F) {
 	for _, value := range []string{item.Value, "0" + item.Value[1:], "1 AAAA", ""} {
 		f.Add(value)
 	}
+
 	f.Fuzz(func(t *testing.T, value string) {
 		c, err := ofd.Read(must(issue(s, document("JZJZZSY", "贷款", item.Name, html.EscapeString(value))).Zip()), nil)
 		if err == nil && (c.Original == nil || c.Original.Issued <= 0) {

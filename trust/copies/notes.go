@@ -18,6 +18,7 @@ func labelOf(item ofd.Item) string {
 	if f := fields.Of(item.Name); f.Standard() {
 		return f.Chinese()
 	}
+
 	return item.Name
 }
 
@@ -30,10 +31,12 @@ func claimsUnder(items []ofd.Item, labels ...string) (found []credential.Claim) 
 				found = append(found, claim)
 			}
 		}
+
 		if found != nil {
 			break
 		}
 	}
+
 	return found
 }
 
@@ -42,6 +45,7 @@ func issuerName(items []ofd.Item, lock *ofd.Signature) string {
 	if stated := claimsUnder(items, "证照颁发机构"); stated != nil {
 		return stated[0].Value
 	}
+
 	return lock.Signer.DisplayName()
 }
 
@@ -103,6 +107,7 @@ func (n *notes) write(doc *pdfdraw.Document) {
 	for _, o := range n.omitted {
 		n.row("未能绘出 Not drawn", fmt.Sprintf("第 %d 页：%s", o.page, o.ZH), o.EN)
 	}
+
 	n.rule()
 	n.writeCode()
 	n.rule()
@@ -111,6 +116,7 @@ func (n *notes) write(doc *pdfdraw.Document) {
 			n.row(labelOf(item), item.Value)
 		}
 	}
+
 	if doc.StandIns() > 0 {
 		n.rule()
 		n.row("缺字 Missing glyphs", aboutBoxes...)
@@ -143,6 +149,7 @@ func (n *notes) row(label string, paragraphs ...string) {
 	if strings.Join(paragraphs, "") == "" {
 		return
 	}
+
 	names := wrap(n.doc.Ems, (valueLeft-left-2)/textSize, label)
 	values := wrap(n.doc.Ems, (right-valueLeft)/textSize, paragraphs...)
 	size := textSize
@@ -152,16 +159,20 @@ func (n *notes) row(label string, paragraphs ...string) {
 			size = fitted
 		}
 	}
+
 	for i := range max(len(names), len(values)) {
 		n.room(0)
 		if i < len(names) {
 			n.page.Text(left, n.y, textSize, names[i])
 		}
+
 		if i < len(values) {
 			n.page.Text(valueLeft, n.y, size, values[i])
 		}
+
 		n.y += lineHeight
 	}
+
 	n.y += lineHeight / 4
 }
 
@@ -176,6 +187,7 @@ func (n *notes) writeCode() {
 		n.row(label, withoutCode...)
 		return
 	}
+
 	n.row(label, aboutCode...)
 	side := float64(n.code.Size) * module
 	n.room(side + quietZone)
@@ -185,6 +197,7 @@ func (n *notes) writeCode() {
 			if !n.code.Black(x, y) {
 				continue
 			}
+
 			if n.code.Black(x-1, y) {
 				dark[len(dark)-1][2] += module
 			} else {
@@ -192,6 +205,7 @@ func (n *notes) writeCode() {
 			}
 		}
 	}
+
 	n.page.Rectangles(dark...)
 	n.y += side + quietZone + lineHeight
 }

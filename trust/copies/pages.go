@@ -32,22 +32,27 @@ func drawPages(doc *pdfdraw.Document, original []byte, watermark []string) (omit
 	if err != nil {
 		return []omission{{1, laterPages}}
 	}
+
 	for n := 1; n <= licence.Pages(); n++ {
 		list, err := licence.Page(n)
 		if err != nil {
 			return append(omitted, omission{n, laterPages})
 		}
+
 		page := doc.AddPage(list.Width, list.Height)
 		if !page.Draw(list.Elements, b) {
 			omitted = append(omitted, omission{n, badPicture})
 		}
+
 		for _, o := range list.Omitted {
 			if o.Code != "private-character" { // the store's fonts may have it, and the copy explains its own boxes
 				omitted = append(omitted, omission{n, o})
 			}
 		}
+
 		watermarkPage(doc, page, box{0, 0, list.Width, list.Height}, watermark)
 	}
+
 	return omitted
 }
 
@@ -72,6 +77,7 @@ func codesOf(omitted []omission) (codes []string) {
 	for _, o := range omitted {
 		codes = append(codes, o.Code)
 	}
+
 	slices.Sort(codes)
 	return slices.Compact(codes)
 }

@@ -35,10 +35,12 @@ func makePDF(original []byte, lock *ofd.Signature, items []ofd.Item, o Order, s 
 	if err != nil {
 		return nil, err
 	}
+
 	n := notes{order: o, items: items, issuer: issuerName(items, lock), authority: claims.Authority}
 	if n.code, err = printoutCode(claims, s); err != nil {
 		return nil, err
 	}
+
 	doc := pdfdraw.New(s.Fonts)
 	n.omitted = drawPages(doc, original, watermarkText(o))
 	n.write(doc)
@@ -46,10 +48,12 @@ func makePDF(original []byte, lock *ofd.Signature, items []ofd.Item, o Order, s 
 	if err != nil {
 		return nil, err
 	}
+
 	gaps := (Gaps{doc.StandIns(), codesOf(n.omitted), n.code == nil})
 	if o.Warn != nil && (gaps.StandIns > 0 || gaps.Omitted != nil || gaps.NoCode) {
 		o.Warn(gaps)
 	}
+
 	return file, nil
 }
 
@@ -72,11 +76,13 @@ func (s Sealer) sealValue(signed []byte, now trust.Time) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	b := budget.New(verdict.MaxWork, nil)
 	read, err := sealcheck.Read(value, eseal.NewContent(b, signed), now, b)
 	if err != nil ||
 		!passes(read.Verify(sealcheck.Trust{Now: now}, false), sealcheck.StepSignature, sealcheck.StepContent) {
 		return nil, ErrSealer
 	}
+
 	return value, nil
 }

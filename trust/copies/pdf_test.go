@@ -42,6 +42,7 @@ func TestPDFStatesTheLicenceAndHidesTheOriginal(t *testing.T) {
 		c.Original.Issued != original.Issued {
 		t.Errorf("the copy states %+v, want the claims of %+v", c, original)
 	}
+
 	for _, part := range [][]byte{
 		[]byte("PK\x03\x04"),
 		[]byte("EmbeddedFile"),
@@ -51,6 +52,7 @@ func TestPDFStatesTheLicenceAndHidesTheOriginal(t *testing.T) {
 			t.Errorf("the copy contains %q", part)
 		}
 	}
+
 	if n := bytes.Count(data, []byte("%%EOF")); n != 1 {
 		t.Errorf("the copy has %d revisions, want 1", n)
 	}
@@ -61,10 +63,12 @@ func TestPDFReportsItsGaps(t *testing.T) {
 	if _, gaps := pdfOf(s, document(), order); gaps.StandIns == 0 || gaps.NoCode {
 		t.Errorf("without fonts: gaps = %+v, want stand-ins and a code", gaps)
 	}
+
 	_, gaps := pdfOf(s, document().With(ofdbuild.PageFile, []byte("<")), order)
 	if !slices.Equal(gaps.Omitted, []string{laterPages.Code}) {
 		t.Errorf("with an unreadable page: gaps = %+v, want it reported", gaps)
 	}
+
 	_, gaps = pdfOf(s, ofdbuild.Document("ZZBS", "local-1", "ZZLXDM", strings.Repeat("9", 65)), order)
 	if !gaps.NoCode {
 		t.Errorf("with a type that no code can hold: gaps = %+v, want no code", gaps)
@@ -76,6 +80,7 @@ func TestLongestCauseFits(t *testing.T) {
 	for i := range query.MaxPurpose {
 		text = append(text, 0x4e00+rune(i*7919%20000))
 	}
+
 	q := &query.Query{
 		From:          "310000",
 		Authority:     authority,
@@ -86,6 +91,7 @@ func TestLongestCauseFits(t *testing.T) {
 	if _, gaps := pdfOf(newSealer(t, 4), document(), Order{Cause: CauseOf(q), Now: order.Now}); gaps.NoCode {
 		t.Error("the copy has no code")
 	}
+
 	receiver, purpose, number := splitCause(CauseOf(q))
 	if receiver != fmt.Sprintf("%s（%s，310000）", q.AuthorityName, authority) ||
 		purpose != q.Purpose ||
@@ -149,10 +155,12 @@ func TestPrintoutNamesTheHolderAlone(t *testing.T) {
 		for pair := range slices.Chunk(append(row.fields, "ZZBS", licence, "JZJZZSY", "入学"), 2) {
 			items = append(items, ofd.Item{Name: pair[0], Value: pair[1]})
 		}
+
 		if got := fmt.Sprint(must(claimsOf(items, order.Now, newSealer(t, 4))).Face); got != row.want {
 			t.Errorf("%s: the code has %s, want %s", name, got, row.want)
 		}
 	}
+
 	if got := labelOf(ofd.Item{Name: "姓名"}); got != "姓名" {
 		t.Errorf("the page labels 姓名 as %s", got)
 	}

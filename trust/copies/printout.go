@@ -25,15 +25,18 @@ func claimsOf(items []ofd.Item, now trust.Time, s Sealer) (*credential.Credentia
 	if err != nil || sealErr != nil {
 		return nil, ErrSealer
 	}
+
 	own := credential.Seal{Subject: statuslog.SealSubject(seal.ID, seal.Name), Made: seal.Created}
 	if own.Maker, err = certs.Parse(seal.Maker); err != nil {
 		return nil, ErrSealer
 	}
+
 	c := &credential.Credential{Issued: now, Signer: signer, Seals: []credential.Seal{own}}
 	if err := ofd.MetadataOf(items).Describe(c); err != nil || c.Identifier == "" || len(c.CopyCauses) != 1 {
 		return nil, fmt.Errorf("%w: want consistent metadata with an identifier, and a cause that is no placeholder",
 			ErrOriginal)
 	}
+
 	// The code has what a clerk compares with the paper. Only the whole face tells whether a title names somebody.
 	title := []ofd.Item{{Name: "证照类型名称", Value: verdict.TypeName(c.Face)}}
 	c.Face = slices.Concat(
@@ -52,5 +55,6 @@ func printoutCode(c *credential.Credential, s Sealer) (*qr.Code, error) {
 	} else if err != nil {
 		return nil, nil
 	}
+
 	return qrcode.Symbol(text)
 }

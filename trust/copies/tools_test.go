@@ -34,6 +34,7 @@ func (dir workDir) run(t *testing.T, line string) string {
 	if err != nil && words[0] != "pdfsig" { // it fails for a signature that it cannot verify
 		t.Fatalf("%s: %v\n%s", line, err, out)
 	}
+
 	return string(out)
 }
 
@@ -54,6 +55,7 @@ func TestPDFInOtherPrograms(t *testing.T) {
 	if dir == "" {
 		dir = workDir(t.TempDir())
 	}
+
 	a := ofdtest.NewAuthority(t, authority)
 	o := asPDF(order)
 	gaps := Gaps{}
@@ -86,6 +88,7 @@ func TestPDFInOtherPrograms(t *testing.T) {
 			}
 		}
 	}
+
 	for _, page := range []string{"1", "2"} {
 		for _, line := range []string{
 			"pdftotext -f " + page + " -l " + page + " copy.pdf -",
@@ -97,6 +100,7 @@ func TestPDFInOtherPrograms(t *testing.T) {
 			}
 		}
 	}
+
 	out := dir.run(t, "pdffonts copy.pdf")
 	if !regexp.MustCompile(`-\n[A-Z]{6}\+.* yes yes yes .*\n$`).MatchString(out) {
 		t.Errorf("pdffonts = %s, want one embedded subset with Unicode", out)
@@ -109,6 +113,7 @@ func TestPDFInOtherPrograms(t *testing.T) {
 		if out := dir.run(t, line); strings.Contains(strings.ToLower(out), "error") {
 			t.Errorf("%s: %s", line, out)
 		}
+
 		picture := string(must(os.ReadFile(filepath.Join(string(dir), prefix+"-2.png"))))
 		for _, shown := range []string{picture, dir.run(t, "ZXingReader -format QRCode -bytes "+prefix+"-2.png")} {
 			c, err := formats.Read(shown, nil)

@@ -16,6 +16,7 @@ func (d *draft) watermarkPages(watermark []string) error {
 	if document == nil || document.FindElement("Pages/Page") == nil {
 		return errStructure
 	}
+
 	common := child(document, "CommonData")
 	maxID := child(common, "MaxUnitID")
 	stated, _ := strconv.ParseUint(strings.TrimSpace(maxID.Text()), 10, 31)
@@ -24,6 +25,7 @@ func (d *draft) watermarkPages(watermark []string) error {
 	if resources == nil {
 		return errStructure
 	}
+
 	font := d.newID()
 	add(child(resources, "Fonts"), "Font", "ID", font, "FontName", "宋体", "FamilyName", "宋体")
 	for _, listed := range document.FindElements("Pages/Page") {
@@ -31,6 +33,7 @@ func (d *draft) watermarkPages(watermark []string) error {
 		if page == nil {
 			return errStructure
 		}
+
 		area := box{0, 0, 210, 297}
 		if e := cmp.Or(page.FindElement("Area/PhysicalBox"), common.FindElement("PageArea/PhysicalBox")); e != nil {
 			_, err := fmt.Sscan(e.Text(), &area.x, &area.y, &area.width, &area.height)
@@ -38,8 +41,10 @@ func (d *draft) watermarkPages(watermark []string) error {
 				return errStructure
 			}
 		}
+
 		d.draw(add(child(page, "Content"), "Layer", "ID", d.newID(), "Type", "Foreground"), area, font, watermark)
 	}
+
 	maxID.SetText(strconv.FormatUint(d.lastID, 10))
 	return nil
 }
@@ -51,6 +56,7 @@ func (d *draft) resources(common *etree.Element, document string) *etree.Element
 	if root, path := d.edit(document, named.Text()); path != "" {
 		return root
 	}
+
 	const path = "/CopyRes.xml"
 	named.SetText(path)
 	root := etree.NewElement("ofd:Res")
@@ -91,6 +97,7 @@ func (d *draft) draw(layer *etree.Element, page box, font string, watermark []st
 		for _, r := range line {
 			advances = append(advances, size*ems(string(r)))
 		}
+
 		y := watermarkLeading * size * float64(i-len(lines)/2)
 		add(
 			text, "TextCode", "X", numbers(-size*ems(line)/2), "Y", numbers(y), "DeltaX", numbers(advances...),
@@ -109,6 +116,7 @@ func ems(text string) (width float64) {
 			width++
 		}
 	}
+
 	return width
 }
 
@@ -124,15 +132,19 @@ func wrap(ems func(string) float64, width float64, paragraphs ...string) (lines 
 			if used += ems(string(r)); used <= width || r == ' ' {
 				continue
 			}
+
 			end := i
 			if space := strings.LastIndexByte(text[start:i], ' '); space > 0 && i-start-space <= longestWord {
 				end = start + space + 1
 			}
+
 			lines = append(lines, strings.TrimSpace(text[start:end]))
 			start = end
 			used = ems(text[end:i] + string(r))
 		}
+
 		lines = append(lines, text[start:])
 	}
+
 	return lines
 }

@@ -9,8 +9,10 @@ func ValueIn(face []Claim, field fields.Field) (value string, ok bool) {
 			if value != "" && value != claim.Value {
 				return "", false
 			}
+
 			value = claim.Value
 		}
 	}
+
 	return value, true
 }

@@ -36,6 +36,7 @@ func (c *Credential) Extend(issuers func(next *Credential) bool) *Credential {
 			c = next
 		}
 	}
+
 	return c
 }
 

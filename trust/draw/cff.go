@@ -8,14 +8,17 @@ func cffGlyphs(data []byte) (count int, byCID map[int]int) {
 		for i := at; i < at+min(size, 4) && i >= 0 && i < len(data); i++ {
 			v = v<<8 | int(data[i])
 		}
+
 		return v
 	}
+
 	index := func(at int) (start, end int) { // the data of all entries
 		count := read(at, 2)
 		size := read(at+2, 1)
 		start = at + 3 + (count+1)*size
 		return start, start - 1 + read(start-size, size)
 	}
+
 	_, names := index(int(data[2]))
 	at, end := index(names)
 	charset := 0
@@ -44,11 +47,13 @@ func cffGlyphs(data []byte) (count int, byCID map[int]int) {
 			last = c - 139
 		}
 	}
+
 	form := read(charset, 1) // also the size of a range's length
 	for glyph, at := 1, charset+1; byCID != nil && glyph < count; at += 2 + form {
 		for i := 0; i <= read(at+2, form) && glyph < count; i, glyph = i+1, glyph+1 {
 			byCID[read(at, 2)+i] = glyph
 		}
 	}
+
 	return count, byCID
 }

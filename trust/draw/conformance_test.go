@@ -27,6 +27,7 @@ func TestConformancePages(t *testing.T) {
 			t.Logf("%s is not readable: %v", name, err)
 			continue
 		}
+
 		b := budget.New(verdict.MaxWork, nil)
 		d, err := draw.OpenOwn(file, b)
 		if err == nil {
@@ -35,10 +36,12 @@ func TestConformancePages(t *testing.T) {
 			t.Logf("%s is drawn as if unsigned: %v", name, err)
 			d, err = draw.OpenUnsigned(file, b)
 		}
+
 		if err != nil {
 			t.Errorf("opening %s: %v", name, err)
 			continue
 		}
+
 		files++
 		for n := 1; n <= d.Pages(); n++ {
 			p, err := d.Page(n)
@@ -46,15 +49,18 @@ func TestConformancePages(t *testing.T) {
 				t.Errorf("%s: Page(%d) = %v", name, n, err)
 				continue
 			}
+
 			checkPage(t, p)
 			keep(t, fmt.Sprintf("%s-%d", name, n), p)
 			pages++
 			if len(p.Omitted) == 0 {
 				complete++
 			}
+
 			t.Logf("%s, page %d: %d characters, %d seals, %d bytes of SVG, omitted %v",
 				name, n, len([]rune(textOf(p))), seals(p), len(p.SVG()), codes(p))
 		}
 	}
+
 	t.Logf("%d files, %d under their signature; %d pages, %d without an omission", files, signed, pages, complete)
 }

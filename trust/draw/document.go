@@ -50,16 +50,19 @@ func Open(c *credential.Credential, v *verdict.Verdict, b *budget.Budget) (*Docu
 		!passed(v, verdict.StepSignature) {
 		return nil, ErrNotJudged
 	}
+
 	d, err := openSigned(c, b)
 	if err != nil {
 		return nil, err
 	}
+
 	issuers, others := sealsPassed(v)
 	for _, s := range d.stamps {
 		if (s.Issuers && !issuers) || (!s.Issuers && !others) {
 			s.Picture = nil
 		}
 	}
+
 	return d, nil
 }
 
@@ -71,6 +74,7 @@ func OpenOwn(file []byte, b *budget.Budget) (*Document, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return openSigned(c.Extend(func(*credential.Credential) bool { return true }), b)
 }
 
@@ -89,6 +93,7 @@ func sealsPassed(v *verdict.Verdict) (issuers, others bool) {
 			return r.Outcome != verdict.Passed &&
 				(strings.HasPrefix(string(r.Finding), "seal-") || r.Finding == verdict.TimeStampInvalid)
 		})
+
 	return issuers, issuers && passed(v, verdict.StepFormat)
 }
 
@@ -97,6 +102,7 @@ func openSigned(c *credential.Credential, b *budget.Budget) (*Document, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return open(files, b)
 }
 
@@ -112,6 +118,7 @@ func open(files *ofd.Shown, b *budget.Budget) (*Document, error) {
 	for _, s := range files.Stamps {
 		d.stamps = append(d.stamps, &stamp{Stamp: s, places: parse("", s.XML, b).all("SignedInfo", "StampAnnot")})
 	}
+
 	d.root = d.load(&node{}, files.Root)
 	d.pages = d.root.all("Pages", "Page")
 	for _, n := range d.root.all("CommonData", "*") {
@@ -122,12 +129,14 @@ func open(files *ofd.Shown, b *budget.Budget) (*Document, error) {
 			d.shared[resourceID{n.name, n.attr("ID")}] = n
 		}
 	}
+
 	if len(d.pages) == 0 || b.Err() != nil {
 		return nil, cmp.Or(
 			b.Err(),
 			trust.Refuse(trust.Malformed, "the root of the document is unreadable or names no page"),
 		)
 	}
+
 	return d, nil
 }
 
@@ -139,10 +148,12 @@ func (d *Document) load(from *node, ref string) *node {
 	if from == nil || d.budget.Take(1, budget.Lookup) != nil {
 		return nil
 	}
+
 	file, data := d.files.File(from.file, ref)
 	if _, seen := d.trees[file]; !seen && file != "" {
 		d.trees[file] = parse(file, data, d.budget)
 	}
+
 	return d.trees[file]
 }
 
@@ -158,6 +169,7 @@ func (d *Document) use(n *node) *node {
 	if n == nil || d.budget.Take(n.size, 2*budget.Byte) != nil {
 		return nil
 	}
+
 	return n
 }
 
@@ -166,11 +178,13 @@ func (d *Document) resourceFile(ref *node) (file string, data []byte) {
 	if ref == nil {
 		return "", nil
 	}
+
 	base := d.trees[ref.file].attr("BaseLoc")
 	if !strings.HasPrefix(ref.value(), "/") && d.budget.Take(len(base), budget.Byte) == nil {
 		if file, data = d.files.File(ref.file, path.Join(base, ref.value())); file != "" {
 			return file, data
 		}
 	}
+
 	return d.files.File(ref.file, ref.value())
 }

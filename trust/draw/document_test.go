@@ -45,6 +45,7 @@ func newProvince(t *testing.T) *province {
 		anchor.Formats = []string{ofd.Format}
 		return ofdtest.Holder{Certificate: a.Certificate, Key: a.Key}
 	}
+
 	x := &province{T: t, stranger: ofdtest.NewAuthority(t, "")}
 	x.issuer = listed("issuer", list.RoleIssuer)
 	x.second = listed("second", list.RoleIssuer)
@@ -91,6 +92,7 @@ func (x *province) page(f ofdtest.Files) (*draw.Page, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return d.Page(1)
 }
 
@@ -176,6 +178,7 @@ func TestOnlyTheIssuersPartIsDrawn(t *testing.T) {
 			t.Errorf("%s: %v", c.name, err)
 			continue
 		}
+
 		pictures := len(all[*draw.Picture](p.Elements))
 		if textOf(p) != c.text || pictures != c.pictures || seals(p) != c.seals || codes(p) != c.omitted {
 			t.Errorf("%s: text %q, %d pictures, %d seals, omitted %q; want %q, %d, %d, %q",
@@ -237,10 +240,12 @@ func TestOpenNeedsTheFilesVerdict(t *testing.T) {
 			t.Errorf("case %d: Open() = %v, want ErrNotJudged", i, err)
 		}
 	}
+
 	d := must(draw.OpenOwn(unlisted.Zip(t), nil))
 	if p := must(d.Page(1)); seals(p) != 1 {
 		t.Errorf("OpenOwn: %d seals, want 1", seals(p))
 	}
+
 	for _, n := range []int{0, 2} {
 		if _, err := d.Page(n); refusal(err) != trust.Malformed {
 			t.Errorf("Page(%d) = %v, want malformed", n, err)
@@ -273,6 +278,7 @@ func TestSealsDoNotNest(t *testing.T) {
 	for _, text := range []string{"丙", "乙", "甲"} {
 		file = document(label(1, text), "").Sign(t, x.signing(x.issuer, x.maker, file)).Zip(t)
 	}
+
 	if p := must(must(draw.OpenOwn(file, nil)).Page(1)); textOf(p) != "甲乙" || seals(p) != 1 {
 		t.Errorf("text %q with %d seals, want the page and its own seal", textOf(p), seals(p))
 	}
@@ -298,6 +304,7 @@ func TestPlaceOfASeal(t *testing.T) {
 		if seal.Clip != nil {
 			got += rounded(seal.Clip[2].Points...)
 		}
+
 		if got != want || len(p.Elements) != 1 || !seal.Multiply {
 			t.Errorf("%s: %d elements, the seal at %s; want one at %s", attributes, len(p.Elements), got, want)
 		}
@@ -332,6 +339,7 @@ func keep(t *testing.T, name string, p *draw.Page) {
 	if *pictures == "" {
 		return
 	}
+
 	if err := os.WriteFile(filepath.Join(*pictures, name+".svg"), p.SVG(), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -11,5 +11,6 @@ func OpenUnsigned(file []byte, b *budget.Budget) (*Document, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return open(files, b)
 }

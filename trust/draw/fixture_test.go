@@ -39,6 +39,7 @@ func grey(width, height int) []byte {
 	if err := png.Encode(&b, image.NewGray(image.Rect(0, 0, width, height))); err != nil {
 		panic(err)
 	}
+
 	return b.Bytes()
 }
 
@@ -73,6 +74,7 @@ func edit(f ofdtest.Files, name, old, new string) ofdtest.Files {
 	if !bytes.Contains(f.Data(name), []byte(old)) {
 		panic(name + " lacks " + old)
 	}
+
 	return f.With(name, bytes.Replace(f.Data(name), []byte(old), []byte(new), 1))
 }
 
@@ -83,10 +85,12 @@ func firstPage(t *testing.T, f ofdtest.Files) (*draw.Page, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	p, err := d.Page(1)
 	if err == nil {
 		checkPage(t, p)
 	}
+
 	return p, err
 }
 
@@ -94,9 +98,11 @@ func refusal(err error) trust.RefusalCode {
 	if r, ok := trust.AsRefusal(err); ok {
 		return r.Code
 	}
+
 	if errors.Is(err, budget.ErrSpent) {
 		return trust.TooCostly
 	}
+
 	return ""
 }
 
@@ -106,10 +112,12 @@ func all[M draw.Element](elements []draw.Element) (found []M) {
 		if m, ok := element.(M); ok {
 			found = append(found, m)
 		}
+
 		if g, ok := element.(*draw.Group); ok {
 			found = append(found, all[M](g.Elements)...)
 		}
 	}
+
 	return found
 }
 
@@ -120,6 +128,7 @@ func glyphs(p *draw.Page) (found []draw.Glyph) {
 			found = append(found, g)
 		}
 	}
+
 	return found
 }
 
@@ -128,6 +137,7 @@ func textOf(p *draw.Page) string {
 	for _, g := range glyphs(p) {
 		s.WriteString(g.Chars)
 	}
+
 	return s.String()
 }
 
@@ -140,6 +150,7 @@ func codes(p *draw.Page) string {
 	for _, o := range p.Omitted {
 		list = append(list, o.Code)
 	}
+
 	return strings.Join(list, " ")
 }
 
@@ -149,6 +160,7 @@ func rounded(values ...float64) string {
 	for _, v := range values {
 		list = append(list, fmt.Sprint(math.Round(v*100)/100))
 	}
+
 	return strings.ReplaceAll(strings.Join(list, " ")+" ", "-0 ", "0 ")
 }
 
@@ -170,11 +182,13 @@ func checkPage(t *testing.T, p *draw.Page) {
 			t.Fatalf("a path is %v, want one that starts with a move", s.Path)
 		}
 	}
+
 	for _, g := range glyphs(p) {
 		if g.Outline == nil && len([]rune(g.Chars)) != 1 {
 			t.Fatalf("a glyph without an outline has the characters %q, want one", g.Chars)
 		}
 	}
+
 	for d := xml.NewDecoder(bytes.NewReader(p.SVG())); ; {
 		token, err := d.Token()
 		if errors.Is(err, io.EOF) {
@@ -182,10 +196,12 @@ func checkPage(t *testing.T, p *draw.Page) {
 		} else if err != nil {
 			t.Fatalf("the SVG is not well-formed: %v", err)
 		}
+
 		e, isElement := token.(xml.StartElement)
 		if isElement && !slices.Contains(allowedElements, e.Name.Local) {
 			t.Fatalf("the SVG has the element %s", e.Name.Local)
 		}
+
 		for _, a := range e.Attr {
 			if !allowedValue.MatchString(a.Value[:min(len(a.Value), 500)]) ||
 				(strings.Contains(a.Value, "NaN") && a.Name.Local != "href") {

@@ -36,9 +36,11 @@ func (m *meter) ReadAt(p []byte, offset int64) (int, error) {
 	if m.left -= call + len(p); m.left < 0 {
 		return 0, errors.New("the glyph is too large")
 	}
+
 	if err := m.budget.Take(call+len(p), budget.Byte); err != nil {
 		return 0, err
 	}
+
 	return m.data.ReadAt(p, offset)
 }
 
@@ -64,6 +66,7 @@ func (f *font) index(number int, char rune) sfnt.GlyphIndex {
 	case f.byCID != nil:
 		return sfnt.GlyphIndex(f.byCID[number])
 	}
+
 	return sfnt.GlyphIndex(number)
 }
 
@@ -72,6 +75,7 @@ func (f *font) advance(index sfnt.GlyphIndex) float64 {
 	if len(f.metrics) < 4 {
 		return 0
 	}
+
 	return float64(be.Uint16(f.metrics[min(4*int(index), len(f.metrics)&^3-4):])) / float64(f.UnitsPerEm())
 }
 
@@ -80,23 +84,28 @@ func (f *font) outline(index sfnt.GlyphIndex) (p Path) {
 	if index == 0 {
 		return nil
 	}
+
 	if known, seen := f.outlines[index]; seen {
 		return known
 	}
+
 	f.file.left = f.file.perGlyph
 	em := float64(f.UnitsPerEm())
 	segments, err := f.LoadGlyph(&f.buffer, index, fixed.Int26_6(em), nil)
 	if err != nil && f.file.left < 0 { // it may have made a million points before it was stopped
 		_ = f.file.budget.Take(1, budget.Second/10) // Page returns the budget's error
 	}
+
 	if f.file.budget.Take(len(segments), budget.Element/2) != nil || len(segments) > maxGlyphSegments {
 		segments = nil
 	}
+
 	for _, s := range segments {
 		v := make([]float64, 0, 6)
 		for _, point := range s.Args {
 			v = append(v, float64(point.X)/em, float64(point.Y)/em)
 		}
+
 		switch {
 		case s.Op == sfnt.SegmentOpMoveTo:
 			p = append(p, Segment{Move, v[:2]})
@@ -109,9 +118,11 @@ func (f *font) outline(index sfnt.GlyphIndex) (p Path) {
 			p = append(p, Segment{Curve, v})
 		}
 	}
+
 	if e := p.extent(identity); e.right <= e.left || e.bottom <= e.top {
 		p = nil
 	}
+
 	f.outlines[index] = p
 	return p
 }
@@ -123,6 +134,7 @@ func readFont(data []byte, b *budget.Budget) *font {
 	if len(data) < 12 || b.Take(len(data), 2*budget.Look) != nil || b.Take(0x10000, budget.Byte) != nil {
 		return nil
 	}
+
 	f := &font{file: &meter{budget: b, perGlyph: maxTrueTypeRead}, outlines: map[sfnt.GlyphIndex]Path{}}
 	tables := readTables(data)
 	if data[0] == 1 { // the version of CFF
@@ -131,23 +143,28 @@ func readFont(data []byte, b *budget.Budget) *font {
 		if b.Take(len(f.byCID), 5*budget.Byte) != nil {
 			return nil
 		}
+
 		tables = map[string][]byte{
 			"CFF ": data,
 			"head": table(54, map[int]int{18: 1000}),
 			"maxp": table(6, map[int]int{2: 0x5000, 4: count}),
 		}
 	}
+
 	if len(tables["maxp"]) < 6 {
 		return nil
 	}
+
 	if tables["CFF "] != nil {
 		f.file.perGlyph = maxCFFRead
 	}
+
 	hhea := tables["hhea"]
 	hmtx := tables["hmtx"]
 	if len(hhea) >= 36 {
 		f.metrics = hmtx[:min(len(hmtx), 4*int(be.Uint16(hhea[34:])))]
 	}
+
 	tables["hhea"] = table(36, map[int]int{34: 1})
 	tables["post"] = table(32, map[int]int{0: 3})
 	tables["hmtx"] = make([]byte, 2+2*int(be.Uint16(tables["maxp"][4:])))
@@ -161,6 +178,7 @@ func readFont(data []byte, b *budget.Budget) *font {
 			return f
 		}
 	}
+
 	return nil
 }
 
@@ -176,6 +194,7 @@ func readTables(data []byte) map[string][]byte {
 			tables[tag] = data[from:min(from+size, int64(len(data)))]
 		}
 	}
+
 	return tables
 }
 
@@ -185,6 +204,7 @@ func joinTables(tables map[string][]byte) []byte {
 	if tables["CFF "] != nil {
 		copy(file, "OTTO")
 	}
+
 	for i, tag := range slices.Sorted(maps.Keys(tables)) {
 		entry := file[12+16*i:]
 		copy(entry, tag)
@@ -192,6 +212,7 @@ func joinTables(tables map[string][]byte) []byte {
 		be.PutUint32(entry[12:], uint32(len(tables[tag])))
 		file = append(append(file, tables[tag]...), make([]byte, -len(tables[tag])&3)...)
 	}
+
 	return file
 }
 
@@ -201,5 +222,6 @@ func table(size int, values map[int]int) []byte {
 	for at, v := range values {
 		be.PutUint16(b[at:], uint16(v))
 	}
+
 	return b
 }

@@ -21,6 +21,7 @@ func readMatrix(s string, otherwise Matrix) Matrix {
 	if v := numbers(s, 6); len(v) == 6 {
 		return Matrix(v)
 	}
+
 	return otherwise
 }
 
@@ -89,5 +90,6 @@ func (m Matrix) inverse() (Matrix, bool) {
 	if math.Abs(det) < 1e-12 {
 		return m, false
 	}
+
 	return shift(-m[4], -m[5]).Then(Matrix{m[3] / det, -m[1] / det, -m[2] / det, m[0] / det, 0, 0}), true
 }

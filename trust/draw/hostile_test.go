@@ -139,12 +139,15 @@ func TestBudget(t *testing.T) {
 		if err == nil {
 			_, err = d.Page(1)
 		}
+
 		return err
 	}
+
 	b := budget.New(verdict.MaxWork, nil)
 	if err := drawn(b); err != nil {
 		t.Fatal(err)
 	}
+
 	cost := verdict.MaxWork - b.Left()
 	for short := budget.Work(1); short < cost; short += short/2 + 1 {
 		if err := drawn(budget.New(cost-short, nil)); refusal(err) != trust.TooCostly {
@@ -171,6 +174,7 @@ func FuzzPage(f *testing.F) {
 	for i, name := range names {
 		f.Add(i, files.Data(name))
 	}
+
 	f.Add(slices.Index(names, fontFile), goRegular[:20_000])
 	f.Add(slices.Index(names, photoFile), jbig2(52, 44, make([]byte, 30)))
 	f.Fuzz(func(t *testing.T, which int, data []byte) {

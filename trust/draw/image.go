@@ -33,26 +33,33 @@ func readImage(data []byte, b *budget.Budget) *Image {
 	if b.Take(len(data), budget.Look) != nil {
 		return nil
 	}
+
 	for _, t := range imageTypes {
 		if !bytes.HasPrefix(data, []byte(t.magic)) {
 			continue
 		}
+
 		c, err := t.header(bytes.NewReader(data))
 		if err != nil || c.Width <= 0 || c.Height <= 0 || c.Width > MaxPixels/c.Height {
 			return nil
 		}
+
 		if t.decode == nil {
 			return &Image{t.name, data, c.Width, c.Height}
 		}
+
 		if b.Take(len(data), budget.Byte) != nil || b.Take(c.Width*c.Height, 5*budget.Pixel) != nil {
 			return nil
 		}
+
 		m, err := t.decode(bytes.NewReader(data))
 		if err != nil {
 			return nil
 		}
+
 		return asPNG(m)
 	}
+
 	return asPNG(readJBIG2(data, b))
 }
 
@@ -62,6 +69,7 @@ func asPNG(m image.Image) *Image {
 	if m == nil || (&png.Encoder{CompressionLevel: png.BestSpeed}).Encode(&out, m) != nil {
 		return nil
 	}
+
 	return &Image{"png", out.Bytes(), m.Bounds().Dx(), m.Bounds().Dy()}
 }
 
@@ -69,17 +77,21 @@ func (d *drawing) imageObject(n *node, at place) []Element {
 	if n.attr("ImageMask") != "" || n.one("Border") != nil {
 		d.omit(imageEffect)
 	}
+
 	if n.attr("ResourceID") == "" { // an empty frame of a form
 		return nil
 	}
+
 	file, data := d.resourceFile(d.resource("MultiMedia", n.attr("ResourceID")).one("MediaFile"))
 	if _, seen := d.images[file]; !seen {
 		d.images[file] = readImage(data, d.budget)
 	}
+
 	if d.images[file] == nil {
 		d.omit(missingImage)
 		return nil
 	}
+
 	return d.picture(d.images[file], at)
 }
 
@@ -93,9 +105,11 @@ func (d *drawing) picture(m *Image, at place) []Element {
 			return nil
 		}
 	}
+
 	p := &Picture{Matrix: at.matrix, Image: m, Alpha: at.alpha}
 	if !d.paper.meets(p.extent()) && !at.repeated {
 		d.omit(misplaced)
 	}
+
 	return []Element{p}
 }

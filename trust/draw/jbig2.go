@@ -21,6 +21,7 @@ func readJBIG2(data []byte, b *budget.Budget) image.Image {
 		data[region+4]&^1 != 38 {
 		return nil
 	}
+
 	r := data[region+11:]
 	w := int64(be.Uint32(r))
 	h := int64(be.Uint32(r[4:]))
@@ -35,6 +36,7 @@ func readJBIG2(data []byte, b *budget.Budget) image.Image {
 		b.Take(int(w*h), 5*budget.Pixel) != nil { // only the ends of page and file may follow
 		return nil
 	}
+
 	at := func(i int) [2]int { return [2]int{int(int8(r[18+2*i])), int(int8(r[19+2*i]))} }
 	template := [16][2]int{
 		at(3), {-1, -2}, {0, -2}, {1, -2}, at(2), at(1), {-2, -1}, {-1, -1}, {0, -1}, {1, -1}, {2, -1}, at(0),
@@ -47,21 +49,26 @@ func readJBIG2(data []byte, b *budget.Budget) image.Image {
 		if r[17] == 8 {
 			same ^= q.bit(0x9b25)
 		}
+
 		for x := range int(w) {
 			if same == 1 {
 				m.SetGray(x, y, m.GrayAt(x, y-1))
 				continue
 			}
+
 			context := 0
 			for _, t := range template {
 				context = context<<1 | int(m.GrayAt(x+t[0], y+t[1]).Y)
 			}
+
 			m.Pix[y*m.Stride+x] = byte(q.bit(context))
 		}
 	}
+
 	for i := range m.Pix {
 		m.Pix[i]-- // 1 is black, 0 is white
 	}
+
 	return m
 }
 
@@ -125,6 +132,7 @@ func (q *arithmetic) bit(context int) int {
 			return bit
 		}
 	}
+
 	q.state[context] = uint8(e[1])
 	if unlikely {
 		bit = 1 - bit
@@ -133,10 +141,12 @@ func (q *arithmetic) bit(context int) int {
 			q.more[context] ^= 1
 		}
 	}
+
 	for ; q.a&0x8000 == 0; q.a, q.c, q.left = q.a<<1, q.c<<1, q.left-1 {
 		if q.left == 0 {
 			q.fill()
 		}
 	}
+
 	return bit
 }

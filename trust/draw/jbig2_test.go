@@ -14,6 +14,7 @@ func TestArithmeticDecoder(t *testing.T) {
 	for i := range 8 * len(got) {
 		got[i/8] = got[i/8]<<1 | byte(q.bit(0))
 	}
+
 	if hex.EncodeToString(got) != want {
 		t.Errorf("decoded %x, want %s", got, want)
 	}

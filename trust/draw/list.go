@@ -104,6 +104,7 @@ func (g *Group) extent() extent {
 	if g.Clip != nil {
 		return g.Clip.extent(identity)
 	}
+
 	return extentOf(g.Elements)
 }
 
@@ -118,6 +119,7 @@ func (t *Text) extent() extent {
 			e = e.with(g.Matrix.Then(t.Matrix).Apply(g.Width/2, -0.35))
 		}
 	}
+
 	return e
 }
 
@@ -128,5 +130,6 @@ func extentOf(elements []Element) extent {
 			e = e.with(own.left, own.top).with(own.right, own.bottom)
 		}
 	}
+
 	return e
 }

@@ -27,6 +27,7 @@ func parse(file string, data []byte, b *budget.Budget) *node {
 		for _, a := range attrs {
 			n.size += 16 + len(a.Value)
 		}
+
 		open = append(open, n)
 	}, func(text string) {
 		n := open[len(open)-1]
@@ -40,6 +41,7 @@ func parse(file string, data []byte, b *budget.Budget) *node {
 	if err != nil {
 		return nil
 	}
+
 	return open[0].kids[0]
 }
 
@@ -47,11 +49,13 @@ func (n *node) attr(name string) string {
 	if n == nil {
 		return ""
 	}
+
 	for _, a := range n.attrs {
 		if a.Name.Local == name && a.Name.Space != "xmlns" {
 			return strings.TrimSpace(a.Value)
 		}
 	}
+
 	return ""
 }
 
@@ -60,6 +64,7 @@ func (n *node) flag(name string, otherwise bool) bool {
 	if v, err := strconv.ParseBool(n.attr(name)); err == nil {
 		return v
 	}
+
 	return otherwise
 }
 
@@ -68,14 +73,17 @@ func (n *node) all(names ...string) (found []*node) {
 	if n == nil {
 		return nil
 	}
+
 	if len(names) == 0 {
 		return []*node{n}
 	}
+
 	for _, k := range n.kids {
 		if k.name == names[0] || names[0] == "*" {
 			found = append(found, k.all(names[1:]...)...)
 		}
 	}
+
 	return found
 }
 
@@ -84,6 +92,7 @@ func (n *node) one(names ...string) *node {
 	if found := n.all(names...); len(found) > 0 {
 		return found[0]
 	}
+
 	return nil
 }
 
@@ -91,6 +100,7 @@ func (n *node) value() string {
 	if n == nil {
 		return ""
 	}
+
 	return strings.TrimSpace(n.text)
 }
 
@@ -101,6 +111,7 @@ func first(name string, chain ...*node) string {
 			return v
 		}
 	}
+
 	return ""
 }
 
@@ -109,12 +120,15 @@ func number(s string, otherwise float64) float64 {
 	if digits, hex := strings.CutPrefix(s, "#"); hex {
 		s = "0x" + digits + "p0"
 	}
+
 	if s == "" || len(s) > 40 {
 		return otherwise
 	}
+
 	if v, err := strconv.ParseFloat(s, 64); err == nil && math.Abs(v) < 1e7 {
 		return v
 	}
+
 	return otherwise
 }
 
@@ -135,9 +149,11 @@ func numbers(s string, limit int) (list []float64) {
 			for v := number(word, 0); repeat > 0 && len(list) < limit; repeat-- {
 				list = append(list, v)
 			}
+
 			repeat = 1
 		}
 	}
+
 	return list
 }
 

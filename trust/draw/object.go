@@ -26,9 +26,11 @@ func (d *drawing) params(n *node) (chain []*node) {
 		if p == nil {
 			break
 		}
+
 		chain = append(chain, p)
 		id = p.attr("Relative")
 	}
+
 	return chain
 }
 
@@ -38,6 +40,7 @@ func (d *drawing) block(block *node, at place) (elements []Element) {
 	if at.depth > maxNesting {
 		d.tooDeep = true
 	}
+
 	for _, n := range block.all("*") {
 		switch {
 		case !d.addElement():
@@ -49,6 +52,7 @@ func (d *drawing) block(block *node, at place) (elements []Element) {
 			elements = append(elements, d.object(n, at)...)
 		}
 	}
+
 	return elements
 }
 
@@ -71,18 +75,22 @@ func (d *drawing) object(n *node, around place) (elements []Element) {
 		if content == nil {
 			d.omit(missingPart)
 		}
+
 		elements = d.block(content, at)
 	default:
 		d.omit(unknown)
 	}
+
 	elements = d.confine(elements, boundary, around.matrix)
 	if !n.one("Clips").flag("TransFlag", true) {
 		at = corner
 	}
+
 	elements = d.clip(elements, n.all("Clips", "Clip"), at.matrix)
 	if blend := n.attr("BlendMode"); len(elements) > 0 && (blend == "Darken" || blend == "Multiply") {
 		return []Element{&Group{Multiply: true, Elements: elements}}
 	}
+
 	return elements
 }
 
@@ -92,6 +100,7 @@ func (d *drawing) confine(elements []Element, boundary box, m Matrix) []Element 
 	if len(elements) == 0 || boundary.empty() {
 		return elements
 	}
+
 	room := 0.1
 	last := elements[len(elements)-1]
 	switch element := last.(type) {
@@ -100,12 +109,14 @@ func (d *drawing) confine(elements []Element, boundary box, m Matrix) []Element 
 	case *Text:
 		room += stretch(element.Glyphs[0].Matrix.Then(element.Matrix)) / stretch(m) / 2
 	}
+
 	clip := boundary.grown(bounded(room)).path().Moved(m)
 	inside := clip.extent(identity)
 	all := extentOf(elements)
 	if inside.contains(all) {
 		return elements
 	}
+
 	switch last.(type) {
 	case *Text:
 		d.omit(misplaced)
@@ -115,6 +126,7 @@ func (d *drawing) confine(elements []Element, boundary box, m Matrix) []Element 
 			d.omit(misplaced)
 		}
 	}
+
 	d.addSegments(len(clip))
 	return []Element{&Group{Clip: clip, Elements: elements}}
 }
@@ -127,16 +139,19 @@ func (d *drawing) clip(elements []Element, clips []*node, m Matrix) []Element {
 	if len(clips) > maxNesting {
 		d.tooDeep = true
 	}
+
 	for _, clip := range clips {
 		g := &Group{Elements: elements}
 		for _, area := range clip.all("Area") {
 			if len(elements) == 0 || !d.addElement() {
 				return nil
 			}
+
 			p := area.one("Path")
 			if p == nil {
 				d.omit(textClip)
 			}
+
 			own := readMatrix(
 				p.attr("CTM"),
 				identity,
@@ -144,10 +159,12 @@ func (d *drawing) clip(elements []Element, clips []*node, m Matrix) []Element {
 			g.Clip = append(g.Clip, d.path(p).Moved(own.Then(m))...)
 			g.EvenOdd = p.attr("Rule") == "Even-Odd"
 		}
+
 		if len(g.Clip) > 0 {
 			elements = []Element{g}
 		}
 	}
+
 	return elements
 }
 
@@ -156,11 +173,13 @@ func (d *drawing) shape(n *node, at place) (elements []Element) {
 	if len(s.Path) == 0 {
 		return nil
 	}
+
 	style := d.style(n, at)
 	s.Paint = style.line()
 	if n.flag("Stroke", true) {
 		s.Paint.Stroke = d.plain(style.child("StrokeColor"), black, at)
 	}
+
 	fill := style.child("FillColor")
 	if n.flag("Fill", false) {
 		if elements = d.shading(fill, s.Path.extent(identity), at); elements == nil {
@@ -169,8 +188,10 @@ func (d *drawing) shape(n *node, at place) (elements []Element) {
 			elements = []Element{&Group{Clip: s.Path.Moved(s.Matrix), EvenOdd: s.Paint.EvenOdd, Elements: elements}}
 		}
 	}
+
 	if s.Paint.Fill.A > 0 || s.Paint.Stroke.A > 0 {
 		elements = append(elements, s)
 	}
+
 	return elements
 }

@@ -21,6 +21,7 @@ func describe(p draw.Path) (s string) {
 	for _, segment := range p {
 		s += string(segment.Op) + rounded(segment.Points...)
 	}
+
 	return strings.TrimSpace(s)
 }
 
@@ -39,6 +40,7 @@ func TestPaths(t *testing.T) {
 			t.Errorf("%s = %s, want %s", data, got, want)
 		}
 	}
+
 	for flags, want := range map[string]string{"0 1": "5 -5 ", "0 0": "5 5 "} { // the middle of a half circle
 		p := must(firstPage(
 			t,
@@ -48,6 +50,7 @@ func TestPaths(t *testing.T) {
 			t.Errorf("an arc with the flags %s passes %s, want %s", flags, got, want)
 		}
 	}
+
 	long := `<PathObject><AbbreviatedData>M 0 0` + strings.Repeat(" L 10.000 10.000", 11_000) +
 		`</AbbreviatedData></PathObject>`
 	if p, err := firstPage(t, document(long, "")); err != nil || len(p.Elements) != 1 {
@@ -66,12 +69,14 @@ func TestClips(t *testing.T) {
 		if strings.Contains(object, "Clips") {
 			object += clips
 		}
+
 		got := ""
 		for _, g := range all[*draw.Group](
 			must(firstPage(t, document(`<PathObject `+object+square+`</PathObject>`, ""))).Elements,
 		) {
 			got += rounded(g.Clip[2].Points...)
 		}
+
 		if got != want {
 			t.Errorf("%.70s is clipped at %q, want %q", object, got, want)
 		}
@@ -163,6 +168,7 @@ func TestImageTypes(t *testing.T) {
 		if err := encode(&data, image.NewGray(image.Rect(0, 0, 5, 7))); err != nil {
 			t.Fatal(err)
 		}
+
 		m := must(firstPage(t, document(photo, "").With(photoFile, data.Bytes()))).Elements[0].(*draw.Picture).Image
 		c, kind, err := image.DecodeConfig(bytes.NewReader(m.Data))
 		if err != nil || kind != m.Type || !strings.HasSuffix(name, kind) || c.Width != 5 || m.Height != 7 {
@@ -204,6 +210,7 @@ func TestSampler(t *testing.T) {
 	at := func(x, y, object string) string {
 		return strings.Replace(object, " ", ` Boundary="`+x+" "+y+` 20 20" CTM="2 0 0 2 0 0" `, 1)
 	}
+
 	dot := `<PathObject Fill="true" Stroke="false"><FillColor Value="0 128 0"/><AbbreviatedData>M 0 1 A 1 1 0 1 1 1 2 C</AbbreviatedData></PathObject>`
 	p := must(firstPage(t, document(label(1, "&#xe863;&#xf0123;&#x85;&#x10abcd;&#xf5679;𠅤&#x2fff0;&#x3fff0; WAX wax")+
 		at(

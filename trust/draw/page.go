@@ -68,17 +68,20 @@ func (d *Document) Page(n int) (*Page, error) {
 	if n < 1 || n > len(d.pages) {
 		return nil, trust.Refuse(trust.Malformed, "page %d, want 1 to %d", n, len(d.pages))
 	}
+
 	w := &drawing{d, &pageTotals{omitted: map[Omission]bool{}, shown: map[*Image]bool{}}, resources{}}
 	entry := d.pages[n-1]
 	content, area, err := w.sheet(entry)
 	if err != nil {
 		return nil, cmp.Or(d.budget.Err(), err)
 	}
+
 	w.paper = extent{0, 0, area[2], area[3]}
 	elements := w.page(entry, content, place{matrix: shift(-area[0], -area[1]), alpha: 1})
 	if err := d.budget.Err(); err != nil {
 		return nil, err
 	}
+
 	if w.tooLarge() {
 		return nil, trust.Refuse(
 			trust.TooLarge,
@@ -86,12 +89,15 @@ func (d *Document) Page(n int) (*Page, error) {
 			n, maxElements, maxSegments, MaxPixels, maxImageBytes, maxNesting,
 		)
 	}
+
 	if d.files.Partial {
 		w.omit(unsignedPart)
 	}
+
 	if d.files.Later {
 		w.omit(laterSeal)
 	}
+
 	omitted := slices.SortedFunc(maps.Keys(w.omitted), func(a, b Omission) int { return cmp.Compare(a.Code, b.Code) })
 	return &Page{Width: area[2], Height: area[3], Elements: elements, Omitted: omitted}, nil
 }
@@ -101,12 +107,15 @@ func (d *drawing) sheet(entry *node) (content *node, area box, err error) {
 	if content = d.use(d.load(entry, entry.attr("BaseLoc"))); content == nil {
 		return nil, area, trust.Refuse(trust.Incomplete, "the page is missing, unsigned or unreadable")
 	}
+
 	if area = readBox(content.one("Area", "PhysicalBox").value()); area.empty() {
 		area = readBox(d.use(d.root).one("CommonData", "PageArea", "PhysicalBox").value())
 	}
+
 	if min(area[2], area[3]) < 1 || max(area[2], area[3]) > maxSide {
 		return nil, area, trust.Refuse(trust.Malformed, "the page has no size between 1 and %d mm", maxSide)
 	}
+
 	return content, area, nil
 }
 
@@ -114,6 +123,7 @@ func (d *drawing) page(entry, content *node, at place) []Element {
 	for _, ref := range content.all("PageRes") {
 		d.addResources(d.own, ref)
 	}
+
 	elements := slices.Concat(d.templates(content, false, at), d.layers(content, at), d.templates(content, true, at))
 	return slices.Concat(elements, d.annotations(entry.attr("ID"), at), d.seals(entry.attr("ID"), at))
 }
@@ -125,15 +135,19 @@ func (d *drawing) templates(page *node, front bool, at place) (elements []Elemen
 		if (first("ZOrder", use, t) == "Foreground") != front || !d.addElement() {
 			continue
 		}
+
 		content := d.use(d.load(t, t.attr("BaseLoc")))
 		if content == nil || content.one("Template") != nil {
 			d.omit(missingPart)
 		}
+
 		for _, ref := range content.all("PageRes") {
 			d.addResources(d.own, ref)
 		}
+
 		elements = append(elements, d.layers(content, at)...)
 	}
+
 	return elements
 }
 
@@ -149,6 +163,7 @@ func (d *drawing) layers(page *node, at place) (elements []Element) {
 			}
 		}
 	}
+
 	return elements
 }
 
@@ -158,19 +173,23 @@ func (d *drawing) annotations(pageID string, at place) (elements []Element) {
 	if index == nil && ref.value() != "" {
 		d.omit(missingPart)
 	}
+
 	for _, p := range index.all("Page") {
 		if p.attr("PageID") != pageID || !d.addElement() {
 			continue
 		}
+
 		list := d.use(d.load(p, p.one("FileLoc").value()))
 		if list == nil {
 			d.omit(missingPart)
 		}
+
 		for _, a := range list.all("Annot") {
 			if look := a.one("Appearance"); look != nil && a.flag("Visible", true) {
 				elements = append(elements, d.block(look, at.within(readBox(look.attr("Boundary")).origin()))...)
 			}
 		}
 	}
+
 	return elements
 }

@@ -15,6 +15,7 @@ func (d *drawing) style(n *node, at place) style {
 	for _, p := range at.params {
 		s = append(s, d.use(p))
 	}
+
 	return s
 }
 
@@ -24,6 +25,7 @@ func (s style) child(name string) *node {
 			return c
 		}
 	}
+
 	return nil
 }
 
@@ -37,11 +39,13 @@ func (s style) line() Paint {
 		MiterLimit: max(1, number(first("MiterLimit", s...), 3.528)),
 		DashOffset: number(first("DashOffset", s...), 0),
 	}
+
 	// Finer dashes look like a solid line, and cost the viewer without bound.
 	dashes := numbers(first("DashPattern", s...), 16)
 	if len(dashes) > 0 && slices.Min(dashes) >= 0 && slices.Max(dashes) >= 0.01 {
 		p.Dashes = dashes
 	}
+
 	return p
 }
 
@@ -51,6 +55,7 @@ func (d *drawing) plain(c *node, otherwise Color, at place) Color {
 	if c != nil {
 		color = d.color(c, otherwise)
 	}
+
 	if c.one("*") != nil {
 		d.omit(plainColor)
 		if stops := d.stops(c.one("*")); stops != nil {
@@ -58,6 +63,7 @@ func (d *drawing) plain(c *node, otherwise Color, at place) Color {
 			color.A *= c.opacity()
 		}
 	}
+
 	color.A *= at.alpha
 	return color
 }
@@ -73,11 +79,13 @@ func (d *drawing) color(c *node, otherwise Color) Color {
 			value = palette[i].value()
 		}
 	}
+
 	v := numbers(value, 4)
 	full := math.Exp2(min(16, max(1, number(space.attr("BitsPerComponent"), 8)))) - 1
 	for i := range v {
 		v[i] = unit(v[i] / full)
 	}
+
 	switch len(v) {
 	case 1:
 		return Color{v[0], v[0], v[0], c.opacity()}
@@ -86,9 +94,11 @@ func (d *drawing) color(c *node, otherwise Color) Color {
 	case 4:
 		return Color{(1 - v[0]) * (1 - v[3]), (1 - v[1]) * (1 - v[3]), (1 - v[2]) * (1 - v[3]), c.opacity()}
 	}
+
 	if value != "" || c.attr("Index") != "" {
 		d.omit(plainColor)
 	}
+
 	otherwise.A *= c.opacity()
 	return otherwise
 }

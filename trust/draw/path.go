@@ -34,8 +34,10 @@ func (p Path) Moved(m Matrix) Path {
 		for j := 0; j < len(v); j += 2 {
 			v[j], v[j+1] = m.Apply(s.Points[j], s.Points[j+1])
 		}
+
 		to[i] = Segment{s.Op, v}
 	}
+
 	return to
 }
 
@@ -47,6 +49,7 @@ func (p Path) extent(m Matrix) extent {
 			e = e.with(m.Apply(s.Points[j], s.Points[j+1]))
 		}
 	}
+
 	return e
 }
 
@@ -59,6 +62,7 @@ func (p Path) pen() (x, y float64) {
 			return s.Points[len(s.Points)-2], s.Points[len(s.Points)-1]
 		}
 	}
+
 	return 0, 0
 }
 
@@ -80,6 +84,7 @@ func (p Path) arc(v []float64) Path {
 	if rx < 1e-9 || ry < 1e-9 || math.Hypot(dx, dy) < 1e-9 {
 		return append(p, Segment{Line, v[5:]})
 	}
+
 	grow := max(1, math.Hypot(dx/rx, dy/ry))
 	rx = rx * grow
 	ry = ry * grow
@@ -88,6 +93,7 @@ func (p Path) arc(v []float64) Path {
 	if (v[3] != 0) == (v[4] != 0) {
 		k = -k
 	}
+
 	cx := k * dy
 	cy := -k * dx
 	from := math.Atan2(dy-cy, dx-cx)
@@ -95,6 +101,7 @@ func (p Path) arc(v []float64) Path {
 	if v[4] == 0 {
 		sweep -= 2 * math.Pi
 	}
+
 	back := shift(cx, cy).Then(scale(rx, ry)).Then(turn(tilt)).Then(shift((x+v[5])/2, (y+v[6])/2))
 	t := 4. / 3 * math.Tan(sweep/16)
 	sin, cos := math.Sincos(sweep / 4)
@@ -102,6 +109,7 @@ func (p Path) arc(v []float64) Path {
 	for i := range 4 {
 		p = append(p, quarter.Moved(turn(from+float64(i)*sweep/4).Then(back))...)
 	}
+
 	return p
 }
 
@@ -123,13 +131,16 @@ func steps(data string) iter.Seq2[string, []float64] {
 				yield("", nil)
 				return
 			}
+
 			if len(v) == operands[op] {
 				if !yield(op, v) {
 					return
 				}
+
 				op = ""
 			}
 		}
+
 		if op != "" {
 			yield("", nil)
 		}
@@ -144,6 +155,7 @@ func (d *drawing) path(n *node) (p Path) {
 			x, y := p.pen()
 			p = append(p, Segment{Move, []float64{x, y}})
 		}
+
 		switch op {
 		case "S", "M":
 			p = append(p, Segment{Move, v})
@@ -160,9 +172,11 @@ func (d *drawing) path(n *node) (p Path) {
 		default:
 			d.omit(brokenPath)
 		}
+
 		if !d.addSegments(len(p) - before) {
 			return nil
 		}
 	}
+
 	return p
 }

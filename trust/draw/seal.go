@@ -21,23 +21,28 @@ func (d *drawing) seals(pageID string, at place) (elements []Element) {
 			if d.use(a).attr("PageRef") != pageID || !d.addElement() {
 				continue
 			}
+
 			if s.Picture == nil {
 				d.omit(sealNotPassed)
 				break
 			}
+
 			boundary := readBox(a.attr("Boundary"))
 			corner := boundary.origin().Then(at.matrix)
 			seal := &Group{Seal: true, Multiply: true, Elements: d.impression(s, sealMatrix(a, boundary).Then(corner))}
 			if clip := readBox(a.attr("Clip")); !clip.empty() { // a seal across the edges of several pages
 				seal.Clip = clip.path().Moved(corner)
 			}
+
 			if len(seal.Elements) == 0 {
 				d.omit(sealPicture)
 				continue
 			}
+
 			elements = append(elements, seal)
 		}
 	}
+
 	return elements
 }
 
@@ -48,6 +53,7 @@ func sealMatrix(annot *node, boundary box) Matrix {
 	if stretch(ctm) > 2 {
 		return ctm
 	}
+
 	return scale(boundary[2], boundary[3]).Then(ctm)
 }
 
@@ -61,18 +67,22 @@ func (d *drawing) impression(s *stamp, m Matrix) []Element {
 			s.document, _ = open(files, d.budget) // the caller reports an unreadable picture
 		}
 	}
+
 	if s.image != nil {
 		return d.picture(s.image, place{matrix: m, alpha: 1})
 	}
+
 	if s.document == nil {
 		return nil
 	}
+
 	inner := &drawing{s.document, d.pageTotals, resources{}}
 	entry := s.document.pages[0]
 	content, area, err := inner.sheet(entry)
 	if err != nil {
 		return nil
 	}
+
 	at := place{matrix: shift(-area[0], -area[1]).Then(scale(1/area[2], 1/area[3])).Then(m), alpha: 1}
 	return []Element{&Group{Clip: area.path().Moved(at.matrix), Elements: inner.page(entry, content, at)}}
 }

@@ -25,6 +25,7 @@ func (d *drawing) stops(gradient *node) (all stops) {
 		even := float64(i) / float64(max(1, len(segments)-1))
 		all = append(all, stop{unit(number(s.attr("Position"), even)), d.color(s.one("Color"), Color{})})
 	}
+
 	return all
 }
 
@@ -36,6 +37,7 @@ func (s stops) at(t float64) Color {
 	case 0:
 		return s[0].color
 	}
+
 	a := s[i-1].color
 	b := s[i].color
 	k := (t - s[i-1].position) / (s[i].position - s[i-1].position)
@@ -50,15 +52,18 @@ func (d *drawing) shading(c *node, e extent, at place) []Element {
 	if d.elements > maxElements/2 || d.segments > maxSegments/2 { // the rest is for the content
 		return nil
 	}
+
 	at.alpha *= c.opacity()
 	if pattern := c.one("Pattern"); pattern != nil {
 		return d.pattern(pattern, e, at)
 	}
+
 	g := c.one("*")
 	colors := d.stops(g)
 	if colors == nil {
 		return nil
 	}
+
 	from := readBox(g.attr("StartPoint"))
 	to := readBox(g.attr("EndPoint"))
 	var band func(t0, t1 float64) Path
@@ -70,12 +75,15 @@ func (d *drawing) shading(c *node, e extent, at place) []Element {
 		to[2] = number(g.attr("EndRadius"), 0)
 		band = radial(from, to, e)
 	}
+
 	if band == nil {
 		return nil
 	}
+
 	if mapping := g.attr("MapType"); (mapping != "" && mapping != "Direct") || number(g.attr("Eccentricity"), 0) != 0 {
 		d.omit(plainColor)
 	}
+
 	// A band is about half a millimetre wide.
 	count := int(min(maxBands, max(4, 2*reach(box{e.left, e.top}, e)*stretch(at.matrix))))
 	return d.bands(band, colors, count, int(number(g.attr("Extend"), 0)), at)
@@ -92,22 +100,27 @@ func (d *drawing) bands(
 	for i := 0; i <= count; i++ {
 		edges = append(edges, float64(i)/float64(count))
 	}
+
 	if extend&1 != 0 {
 		edges = slices.Insert(edges, 0, math.Inf(-1))
 	}
+
 	if extend&2 != 0 {
 		edges = append(edges, math.Inf(1))
 	}
+
 	for i := 0; i+1 < len(edges) && d.addElement(); i++ {
 		color := colors.at((edges[i] + edges[i+1]) / 2)
 		end := edges[i+1]
 		if color.A *= at.alpha; color.A == 1 { // the next band covers the overlap; without it, viewers show seams
 			end = edges[min(i+2, len(edges)-1)]
 		}
+
 		if p := band(edges[i], end); d.addSegments(len(p)) {
 			elements = append(elements, &Shape{Matrix: at.matrix, Path: p, Paint: Paint{Fill: color, EvenOdd: true}})
 		}
 	}
+
 	return elements
 }
 
@@ -123,6 +136,7 @@ func axial(from, to box, e extent) func(t0, t1 float64) Path {
 	if length < 1e-6 {
 		return nil
 	}
+
 	far := reach(from, e)/length + 1
 	return func(t0, t1 float64) Path {
 		t0 = max(t0, -far)
@@ -136,10 +150,12 @@ func radial(from, to box, e extent) func(t0, t1 float64) Path {
 	if from[2] < 0 || to[2] <= from[2] || math.Hypot(to[0]-from[0], to[1]-from[1]) > to[2]-from[2] {
 		return nil
 	}
+
 	circle := func(t float64) Path {
 		if math.IsInf(t, -1) {
 			return nil
 		}
+
 		k := unit(t)
 		x := mix(from[0], to[0], k)
 		y := mix(from[1], to[1], k)
@@ -147,6 +163,7 @@ func radial(from, to box, e extent) func(t0, t1 float64) Path {
 		if t > 1 {
 			r += reach(to, e)
 		}
+
 		return append(
 			Path{{
 				Move,
@@ -155,6 +172,7 @@ func radial(from, to box, e extent) func(t0, t1 float64) Path {
 			Segment{Op: Close},
 		)
 	}
+
 	return func(t0, t1 float64) Path { return append(circle(t0), circle(t1)...) }
 }
 
@@ -167,11 +185,13 @@ func (d *drawing) pattern(p *node, e extent, at place) (elements []Element) {
 	if p.attr("RelativeTo") == "Page" {
 		at.matrix = identity
 	}
+
 	at = at.within(readMatrix(p.attr("CTM"), identity))
 	back, ok := at.matrix.inverse()
 	if cell.empty() || !ok {
 		return nil
 	}
+
 	e = area.extent(back)
 	left := math.Floor(e.left / dx)
 	top := math.Floor(e.top / dy)
@@ -180,9 +200,11 @@ func (d *drawing) pattern(p *node, e extent, at place) (elements []Element) {
 	if !(columns >= 1 && rows >= 1 && columns*rows <= maxCells) {
 		return nil
 	}
+
 	if reflect := p.attr("ReflectMethod"); reflect != "" && reflect != "Normal" {
 		d.omit(plainColor)
 	}
+
 	at.params = nil
 	at.repeated = true
 	for i := 0; i < int(columns*rows) && d.addElement(); i++ {
@@ -192,5 +214,6 @@ func (d *drawing) pattern(p *node, e extent, at place) (elements []Element) {
 			Elements: d.block(d.use(p).one("CellContent"), here),
 		})
 	}
+
 	return elements
 }

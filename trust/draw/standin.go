@@ -21,6 +21,7 @@ func standIn(char rune) Path {
 	if len(digits) == 5 {
 		digits = "0" + digits
 	}
+
 	p := frame.path()
 	columns := len(digits) / 2
 	pitch := 0.78 / float64(columns)
@@ -34,5 +35,6 @@ func standIn(char rune) Path {
 			op = Line
 		}
 	}
+
 	return p
 }

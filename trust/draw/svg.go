@@ -67,6 +67,7 @@ func (s *svg) group(g *Group) {
 			s.clips, g.Clip.svg(3), when(g.EvenOdd, ` clip-rule="evenodd"`))
 		attributes = fmt.Sprintf(` clip-path="url(#c%d)"`, s.clips)
 	}
+
 	fmt.Fprintf(s, "<g%s%s>", attributes, when(g.Multiply, ` style="mix-blend-mode:multiply"`))
 	s.elements(g.Elements)
 	s.WriteString("</g>")
@@ -83,6 +84,7 @@ func (s *svg) picture(p *Picture) {
 		s.Write(base64.StdEncoding.AppendEncode(s.AvailableBuffer(), m.Data))
 		s.WriteString(`"/></defs>`)
 	}
+
 	fmt.Fprintf(s, `<use href="#p%d"%s%s/>`,
 		s.images[p.Image], p.Matrix.svg(), when(p.Alpha < 1, ` opacity="`+format(3, p.Alpha)+`"`))
 }
@@ -92,10 +94,12 @@ func (s *svg) text(t *Text) {
 	if len(t.Glyphs) == 0 {
 		return
 	}
+
 	ink := t.Paint.Fill
 	if ink.A == 0 {
 		ink = t.Paint.Stroke
 	}
+
 	fmt.Fprintf(
 		s,
 		`<g%s font-size="100" font-family="%s"%s%s%s>`,
@@ -125,10 +129,12 @@ func (s *svg) text(t *Text) {
 			}
 		}
 	}
+
 	if outlines != nil {
 		fmt.Fprintf(s, `<path d="%s"%s/>`,
 			outlines.svg(digitsUnder(t.Matrix)), when(t.Paint.Stroke.A > 0, t.Paint.svg(1)))
 	}
+
 	s.WriteString("</g>")
 }
 
@@ -152,6 +158,7 @@ func when(condition bool, s string) string {
 	if condition {
 		return s
 	}
+
 	return ""
 }
 
@@ -166,6 +173,7 @@ func (p Path) svg(digits int) (b []byte) {
 	for _, s := range p {
 		b = appendNumbers(append(b, byte(s.Op)), digits, s.Points)
 	}
+
 	return b
 }
 
@@ -173,6 +181,7 @@ func (c Color) svg() string {
 	if c.A == 0 {
 		return "none"
 	}
+
 	return fmt.Sprintf("#%02x%02x%02x%02x", int(c.R*255+.5), int(c.G*255+.5), int(c.B*255+.5), int(c.A*255+.5))
 }
 
@@ -182,6 +191,7 @@ func (p Paint) svg(factor float64) string {
 	if p.Stroke.A == 0 {
 		return s
 	}
+
 	s += fmt.Sprintf(
 		` stroke="%s" stroke-width="%s" stroke-linejoin="%s" stroke-linecap="%s" stroke-miterlimit="%s"`,
 		p.Stroke.svg(),
@@ -193,10 +203,12 @@ func (p Paint) svg(factor float64) string {
 	if p.Dashes == nil {
 		return s
 	}
+
 	dashes := make([]float64, len(p.Dashes))
 	for i, dash := range p.Dashes {
 		dashes[i] = dash * factor
 	}
+
 	return s +
 		fmt.Sprintf(` stroke-dasharray="%s" stroke-dashoffset="%s"`,
 			format(3, dashes...), format(3, p.DashOffset*factor))
@@ -211,7 +223,9 @@ func appendNumbers(b []byte, digits int, values []float64) []byte {
 		if i > 0 {
 			b = append(b, ' ')
 		}
+
 		b = strconv.AppendFloat(b, math.Round(bounded(v)*scale)/scale, 'f', -1, 64)
 	}
+
 	return b
 }

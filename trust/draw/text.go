@@ -36,6 +36,7 @@ func (f Family) width(char rune) float64 {
 	case f == Courier:
 		return 0.6
 	}
+
 	return 0.5
 }
 
@@ -75,9 +76,11 @@ func (d *drawing) text(n *node, at place) []Element {
 	if n.flag("Fill", true) {
 		run.Paint.Fill = d.plain(style.child("FillColor"), black, at)
 	}
+
 	if n.flag("Stroke", false) {
 		run.Paint.Stroke = d.plain(style.child("StrokeColor"), black, at)
 	}
+
 	direction := func(name string) Matrix { return turn(number(n.attr(name), 0) * math.Pi / 180) }
 	em := scale(size*number(n.attr("HScale"), 1), size)
 	t := &typesetter{
@@ -92,13 +95,16 @@ func (d *drawing) text(n *node, at place) []Element {
 	if len(run.Glyphs) == 0 {
 		return nil
 	}
+
 	if size <= 0 || em[0] == 0 {
 		d.omit(misplaced)
 		return nil
 	}
+
 	if !d.paper.contains(run.extent()) && !at.repeated {
 		d.omit(misplaced)
 	}
+
 	return []Element{run}
 }
 
@@ -108,13 +114,16 @@ func (d *drawing) embedded(entry *node) *font {
 	if ref.value() == "" {
 		return nil
 	}
+
 	file, data := d.resourceFile(ref)
 	if _, seen := d.fonts[file]; !seen {
 		d.fonts[file] = readFont(data, d.budget)
 	}
+
 	if d.fonts[file] == nil {
 		d.omit(substitute)
 	}
+
 	return d.fonts[file]
 }
 
@@ -136,26 +145,33 @@ func (t *typesetter) codes(n *node) (all []code) {
 		for _, transform := range pending {
 			t.transforms[offset+position(transform)] = transform
 		}
+
 		pending = nil
 	}
+
 	count := 0
 	for _, k := range n.kids {
 		if k.name == "CGTransform" {
 			pending = append(pending, k)
 		}
+
 		if k.name != "TextCode" || t.budget.Take(len(k.text), 20*budget.Byte) != nil {
 			continue
 		}
+
 		if len(pending) > 0 && position(pending[0]) < count {
 			flush(count)
 		}
+
 		flush(0)
 		chars := []rune(escape.ReplaceAllStringFunc(strings.Trim(k.text, "\r\n\t"), func(s string) string {
 			return string(rune(number("#"+s[3:], ' ')))
 		}))
+
 		all = append(all, code{k, chars})
 		count = count + len(chars)
 	}
+
 	flush(0)
 	return all
 }
@@ -176,12 +192,14 @@ func (t *typesetter) set(codes []code) {
 			if !t.addElement() {
 				return
 			}
+
 			width := t.put(c, t.look.Then(shift(x, y)), len(dx) > 0)
 			stepX, stepY := t.forward.Apply(width, 0)
 			if len(dx)+len(dy) > 0 {
 				stepX = delta(dx, i, true)
 				stepY = delta(dy, i, len(dx) == 0)
 			}
+
 			x, y = x+stepX, y+stepY
 		}
 	}
@@ -192,6 +210,7 @@ func delta(steps []float64, i int, along bool) float64 {
 	if len(steps) == 0 || (i >= len(steps) && !along) {
 		return 0
 	}
+
 	return steps[min(i, len(steps)-1)]
 }
 
@@ -205,16 +224,20 @@ func (t *typesetter) cells(chars []rune, position int) (cells []cell) {
 			glyphs = []float64{-1}
 			count = 1
 		}
+
 		for i, glyph := range glyphs {
 			own := chars[min(i, count):min(i+1, count)]
 			if i == len(glyphs)-1 {
 				own = chars[min(i, count):count]
 			}
+
 			cells = append(cells, cell{own, int(glyph)})
 		}
+
 		chars = chars[count:]
 		position = position + count
 	}
+
 	return cells
 }
 
@@ -225,32 +248,39 @@ func (t *typesetter) put(c cell, at Matrix, spaced bool) (width float64) {
 	if len(c.chars) > 0 {
 		lead = c.chars[0]
 	}
+
 	index := t.font.index(c.glyph, lead)
 	if outline := t.font.outline(index); outline != nil {
 		if t.run.Italic {
 			at = Matrix{1, 0, -0.2, 1, 0, 0}.Then(at)
 		}
+
 		width = cmp.Or(t.font.advance(index), t.run.Family.width(lead))
 		t.run.Glyphs = append(t.run.Glyphs, Glyph{Chars: string(c.chars), Matrix: at, Outline: outline, Width: width})
 		t.addSegments(len(outline))
 		return width
 	}
+
 	for i, char := range c.chars {
 		if i > 0 && !t.addElement() {
 			break
 		}
+
 		if shapeless(char) {
 			t.omit(privateChar)
 			t.addSegments(standInSegments)
 		} else if c.glyph >= 0 && !unicode.IsSpace(char) {
 			t.omit(substitute)
 		}
+
 		g := Glyph{Chars: string(char), Matrix: shift(width, 0).Then(at), Width: t.run.Family.width(char)}
 		width += g.Width
 		if spaced && t.run.Family > Courier { // the steps are those of a proportional font
 			g.Width = 1
 		}
+
 		t.run.Glyphs = append(t.run.Glyphs, g)
 	}
+
 	return width
 }

@@ -35,10 +35,12 @@ func TestPlacesOfGlyphs(t *testing.T) {
 		for _, g := range glyphs(must(firstPage(t, document(`<TextObject Size="4" `+object+`</TextObject>`, "")))) {
 			got += rounded(g.Matrix[4:]...)
 		}
+
 		if got != want {
 			t.Errorf("%s stands at %s, want %s", object, got, want)
 		}
 	}
+
 	turned := must(firstPage(
 		t,
 		document(`<TextObject Size="4" CharDirection="90"><TextCode>甲</TextCode></TextObject>`, ""),
@@ -75,6 +77,7 @@ func withoutTables(font []byte, tags ...string) []byte {
 	for _, tag := range tags {
 		font = bytes.Replace(font, []byte(tag), []byte("zzzz"), 1)
 	}
+
 	return font
 }
 
@@ -86,20 +89,25 @@ func cidFont(charstring []byte, subroutines ...[]byte) []byte {
 		if len(entries) == 0 {
 			return b
 		}
+
 		b = append(b, 2, 0, 1)
 		for _, e := range entries {
 			end += len(e)
 			b = be.AppendUint16(b, uint16(end))
 		}
+
 		return append(b, bytes.Join(entries, nil)...)
 	}
+
 	head := func(start int) []byte { // charset, FDSelect, FDArray and CharStrings follow it
 		top := []byte{139, 139, 139, 12, 30}
 		for _, entry := range [][]byte{{0, 15}, {3, 12, 37}, {6, 12, 36}, {16, 17}} {
 			top = append(be.AppendUint16(append(top, 28), uint16(start+int(entry[0]))), entry[1:]...)
 		}
+
 		return bytes.Join([][]byte{{1, 0, 4, 2}, index([]byte("F")), index(top), index(), index(subroutines...)}, nil)
 	}
+
 	return bytes.Join([][]byte{
 		head(len(head(0))),
 		{0, 700 >> 8, 700 & 255},
@@ -128,6 +136,7 @@ func TestEmbeddedFonts(t *testing.T) {
 	for _, g := range glyphs(must(firstPage(t, document(label(3, "AB"), "").With(fontFile, goRegular)))) {
 		names[describe(g.Outline)] = g.Chars
 	}
+
 	a := index('A')
 	b := index('B')
 	subset := withoutTables(goRegular, "cmap", "post", "hmtx", "name")
@@ -157,6 +166,7 @@ func TestEmbeddedFonts(t *testing.T) {
 		for _, g := range glyphs(p) {
 			got += g.Chars + ":" + names[describe(g.Outline)] + " "
 		}
+
 		if got += codes(p); got != c.want {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
 		}

@@ -16,16 +16,20 @@ func Holders(stated query.Holder) (all []query.Holder) {
 	if len(numbers) < 2 {
 		return []query.Holder{stated}
 	}
+
 	for i, number := range numbers {
 		h := query.Holder{Number: strings.TrimSpace(number)}
 		if len(holders) == len(numbers) {
 			h.Name = strings.TrimSpace(holders[i])
 		}
+
 		if len(types) > 0 {
 			h.NumberType = strings.TrimSpace(types[min(i, len(types)-1)])
 		}
+
 		all = append(all, h)
 	}
+
 	return all
 }
 
@@ -46,19 +50,23 @@ func HeldBy(stated query.Holder, holders []query.Holder) query.Match {
 			otherPapers(stated, own) {
 			continue
 		}
+
 		match := query.Same
 		if Tidy(stated.Number) != "" {
 			match = CompareNumbers(stated.Number, own.Number)
 		}
+
 		if Tidy(stated.Name) != "" {
 			match = match.And(compareName(stated.Name, own))
 		}
+
 		if match == query.Same {
 			return match
 		} else if match == query.CannotTell {
 			best = match
 		}
 	}
+
 	return best
 }
 
@@ -70,6 +78,7 @@ func compareName(stated string, own query.Holder) query.Match {
 	some := func(m query.Match) bool {
 		return slices.ContainsFunc(items, func(item string) bool { return Compare(stated, item) == m })
 	}
+
 	switch {
 	case whole == query.Same || len(items) < 2:
 		return whole
@@ -78,5 +87,6 @@ func compareName(stated string, own query.Holder) query.Match {
 	case some(query.Same) || some(query.CannotTell):
 		return query.CannotTell
 	}
+
 	return whole
 }

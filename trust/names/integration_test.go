@@ -38,6 +38,7 @@ func output(t *testing.T, command ...string) string {
 	if err != nil || len(out) < 1000 {
 		t.Fatalf("%s wrote %d bytes: %v", command[0], len(out), err)
 	}
+
 	return string(out)
 }
 
@@ -47,6 +48,7 @@ func TestTableAgainstOtherPrograms(t *testing.T) {
 	if err := os.WriteFile(java, []byte(javaPairs), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, command := range [][]string{
 		{"java", java},
 		{"python3", "-X", "utf8", "-c", pythonPairs},

@@ -62,9 +62,11 @@ var equivalents = sync.OnceValue(func() map[rune][]rune {
 				n, _ := strconv.ParseInt(code, 16, 32) // the tests check each entry
 				codes = append(codes, rune(n))
 			}
+
 			all[codes[0]] = codes[1:]
 		}
 	}
+
 	return all
 })
 
@@ -73,12 +75,14 @@ func plain(r rune) rune {
 	if 0xff01 <= r && r <= 0xff5e {
 		r -= 0xff01 - '!'
 	}
+
 	switch {
 	case 'a' <= r && r <= 'z':
 		return r - 'a' + 'A'
 	case spaces.has(r) || selectors.has(r) || formatting.has(r):
 		return -1
 	}
+
 	return r
 }
 
@@ -92,6 +96,7 @@ func letters(name string) (all []letter) {
 			runes = append(runes, r)
 		}
 	}
+
 	for len(runes) > 0 {
 		n := 1
 		switch {
@@ -103,11 +108,14 @@ func letters(name string) (all []letter) {
 			for n < len(runes) && accents.has(runes[n]) {
 				n++
 			}
+
 			slices.SortStableFunc(runes[1:n], func(a, b rune) int { return place(a) - place(b) })
 			all = append(all, letter(runes[:n]))
 		}
+
 		runes = runes[n:]
 	}
+
 	return all
 }
 
@@ -121,6 +129,7 @@ func place(accent rune) int {
 	case 0x323, 0x324, 0x325, 0x326, 0x32d, 0x32e, 0x330, 0x331:
 		return 220
 	}
+
 	return 230
 }
 

@@ -33,6 +33,7 @@ func Compare(stated, stored string) query.Match {
 	case max(len(a), len(b)) <= query.MaxText && mayAgree(a, b):
 		return query.CannotTell
 	}
+
 	return query.Different
 }
 
@@ -49,8 +50,10 @@ func Key(name string) string {
 		if l.unknown() {
 			l = lost
 		}
+
 		key.WriteString(string(l))
 	}
+
 	return key.String()
 }
 
@@ -76,10 +79,12 @@ func Tidy(text string) string {
 	if !utf8.ValidString(text) {
 		return text // for the caller's check to refuse
 	}
+
 	return cmp.Or(strings.TrimFunc(strings.Map(func(r rune) rune {
 		if formatting.has(r) {
 			return -1
 		}
+
 		return r
 	}, text), spaces.has), text)
 }
@@ -91,25 +96,30 @@ func mayAgree(stated, stored []letter) bool {
 	for i := range agree {
 		agree[i] = make([]bool, len(stored)+1)
 	}
+
 	agree[0][0] = true
 	for i, a := range stated {
 		for j, b := range stored {
 			if !agree[i][j] {
 				continue
 			}
+
 			if a == b || (a.unknown() && b.rare()) || (b.unknown() && !a.ascii()) {
 				agree[i+1][j+1] = true
 			}
+
 			for _, marks := range []int{2, 4} { // one for each UTF-16 unit, or for each byte
 				if b.wide() && startsLost(stated[i:], marks) {
 					agree[i+marks][j+1] = true
 				}
+
 				if a.wide() && startsLost(stored[j:], marks) {
 					agree[i+1][j+marks] = true
 				}
 			}
 		}
 	}
+
 	return agree[len(stated)][len(stored)]
 }
 

@@ -86,6 +86,7 @@ func TestCompare(t *testing.T) {
 			}
 		}
 	}
+
 	for _, dot := range ".．\u0387\u2022\u2027\u2219\u22c5\u30fb\uff65" {
 		if got := names.Compare("买买提"+string(dot)+"艾力", "买买提·艾力"); got != query.Same {
 			t.Errorf("Compare with %U = %s, want same", dot, got)
@@ -97,6 +98,7 @@ func TestTidy(t *testing.T) {
 	if got, want := names.Tidy("\u202d Ann\u200b \ue863\U000e0100\u3000\u202c"), "Ann \ue863\U000e0100"; got != want {
 		t.Errorf("Tidy = %+q, want %+q", got, want)
 	}
+
 	if names.Tidy(" \u200b") == "" {
 		t.Error("Tidy turns an invisible name into none")
 	}
@@ -140,6 +142,7 @@ func TestSpellings(t *testing.T) {
 		for _, form := range names.Spellings(h) {
 			got = append(got, strings.TrimSuffix(form.Number+"/"+form.NumberType, "/"))
 		}
+
 		if !slices.Equal(got, want) {
 			t.Errorf("Spellings(%v) = %q, want %q", h, got, want)
 		}
@@ -185,6 +188,7 @@ func FuzzCompare(f *testing.F) {
 		if again := names.Key(key); again != key {
 			t.Errorf("Key(Key(%+q)) = %+q, want %+q", a, again, key)
 		}
+
 		equal := key == names.Key(b)
 		sure := key != "" && !names.Doubtful(a) && !names.Masked(a)
 		if got := names.Compare(a, b); (got == query.Same && !equal) || (got != query.Same && equal && sure) {

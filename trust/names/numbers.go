@@ -29,6 +29,7 @@ func NumberKey(number string) string {
 			}
 		}
 	}
+
 	return number
 }
 
@@ -45,6 +46,7 @@ func CompareNumbers(stated, stored string) query.Match {
 	case key == NumberKey(stated):
 		return query.Same
 	}
+
 	return query.Different
 }
 
@@ -63,6 +65,7 @@ func Spellings(h query.Holder) (all []query.Holder) {
 	if Partial(h.Number) {
 		return nil
 	}
+
 	stated := strings.Map(plain, h.Number)
 	numbers := []string{stated}
 	if long := NumberKey(h.Number); mayBeCitizen(h) && isCitizen(long) {
@@ -71,16 +74,20 @@ func Spellings(h query.Holder) (all []query.Holder) {
 			numbers = append(numbers, long[:6]+long[8:17])
 		}
 	}
+
 	for _, number := range numbers {
 		form := query.Holder{Name: h.Name, Number: number, NumberType: h.NumberType}
 		if number != stated {
 			form.NumberType = CitizenType
 		}
+
 		all = append(all, form)
 	}
+
 	if stated != h.Number {
 		all = append(all, h)
 	}
+
 	return all
 }
 
@@ -90,13 +97,16 @@ func Impossible(h query.Holder) bool {
 	if Partial(h.Number) {
 		return true
 	}
+
 	number := NumberKey(h.Number)
 	if !characters.Only(strings.TrimSuffix(number, "X"), characters.Digits, len(number)) || isCitizen(number) {
 		return false
 	}
+
 	if _, err := identifier.ParseUSCC(number); err == nil {
 		return false
 	}
+
 	return (h.NumberType == CitizenType && len(number) != taiwanLength) ||
 		(h.NumberType == "" && len(number) == citizenLength)
 }

@@ -13,6 +13,7 @@ import (
 func TestHanAgainstNorm(t *testing.T) {
 	for r := rune(0x2e80); r < 0x40000; r++ {
 		s := string(r)
+
 		// not Hangzhou numerals
 		if (unicode.Is(unicode.Ideographic, r) && (r < 0x3038 || r > 0x303a)) || unicode.Is(unicode.Radical, r) {
 			if got, want := names.Key(s), norm.NFKC.String(s); got != want {

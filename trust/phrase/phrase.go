@@ -26,6 +26,7 @@ func New(format string, args ...any) Text {
 	if false {
 		_ = fmt.Sprintf(format, args...) // makes go vet check the callers
 	}
+
 	return Text{format, args}
 }
 
@@ -38,8 +39,10 @@ func Join(parts ...Text) (all Text) {
 		if i > 0 {
 			part = New("%s, %s", all, part)
 		}
+
 		all = part
 	}
+
 	return all
 }
 
@@ -48,6 +51,7 @@ func (t Text) Note(remark string) Text {
 	if remark == "" {
 		return t
 	}
+
 	return New("%s (%s)", t, remark)
 }
 
@@ -58,12 +62,14 @@ func SetChanges[E string | Text](name string, old, new []E) (lines []Text) {
 		for _, e := range others {
 			has[fmt.Sprint(e)] = true
 		}
+
 		for _, e := range these {
 			if !has[fmt.Sprint(e)] {
 				lines = append(lines, New("%s %s %s", sign, Word(name), e))
 			}
 		}
 	}
+
 	only("+", new, old)
 	only("−", old, new)
 	return lines

@@ -87,6 +87,7 @@ func (a *Answer) Check() error {
 	code := func(s string) bool {
 		return s == "" || characters.Only(s, characters.Digits+characters.Lower+"-", maxCode)
 	}
+
 	return cmp.Or(
 		require(
 			slices.Contains([]Outcome{
@@ -111,6 +112,7 @@ func require(ok bool, member, want string) error {
 	if ok {
 		return nil
 	}
+
 	return trust.BadField(member, "want %s", want)
 }
 
@@ -126,5 +128,6 @@ func checkText(member string, limit int, texts ...string) error {
 			return trust.BadField(member, "want at most %d characters of UTF-8 without control characters", limit)
 		}
 	}
+
 	return nil
 }

@@ -65,6 +65,7 @@ func (s *Cipher) EncryptQuery(q *Query, home *list.List) (*Message, error) {
 	if err := q.checkBetween(s.own, home.Province); err != nil {
 		return nil, err
 	}
+
 	return s.encrypt(q, trust.Digest{}, home)
 }
 
@@ -73,6 +74,7 @@ func (s *Cipher) OpenQuery(m *Message, requester *list.List) (q Query, err error
 	if err := s.open(m, trust.Digest{}, requester, &q); err != nil {
 		return q, err
 	}
+
 	return q, q.checkBetween(m.From, m.To)
 }
 
@@ -81,6 +83,7 @@ func (s *Cipher) EncryptAnswer(a *Answer, request *Message, requester *list.List
 	if err := a.Check(); err != nil {
 		return nil, err
 	}
+
 	return s.encrypt(a, request.digest(), requester)
 }
 
@@ -89,6 +92,7 @@ func (s *Cipher) OpenAnswer(m, request *Message, home *list.List) (a Answer, err
 	if err := s.open(m, request.digest(), home, &a); err != nil {
 		return a, err
 	}
+
 	return a, a.Check()
 }
 
@@ -96,6 +100,7 @@ func (q *Query) checkBetween(from, home trust.Province) error {
 	if q.From != from || q.Home != home {
 		return trust.Refuse(trust.ForeignProvince, "want a query from %s to %s", from, home)
 	}
+
 	return q.Check()
 }
 
@@ -104,15 +109,18 @@ func (s *Cipher) encrypt(content any, answers trust.Digest, to *list.List) (*Mes
 		return nil, trust.Refuse(trust.UnknownKey, "want an operator key of %s and an encryption key of %s",
 			s.own, to.Province)
 	}
+
 	plain, err := strictjson.Marshal(content)
 	if err != nil {
 		return nil, trust.Refuse(trust.Malformed, "the content has no JSON form") // err may quote the content
 	}
+
 	plain = append(plain, bytes.Repeat([]byte{' '}, paddingBlock-len(plain)%paddingBlock)...)
 	key, err := s.keyFor(to)
 	if err != nil {
 		return nil, err
 	}
+
 	h := header{Answers: answers, Signer: s.signer.Public().ID(), Recipient: key.recipient, Key: key.wrapped}
 	copy(h.Magic[:], magic)
 	copy(h.From[:], s.own)
@@ -121,12 +129,14 @@ func (s *Cipher) encrypt(content any, answers trust.Digest, to *list.List) (*Mes
 	if err != nil {
 		return nil, err
 	}
+
 	// The header is the context, so another province cannot sign an intercepted ciphertext as its own.
 	raw = append(raw, key.cipher.Encrypt(plain, raw)...)
 	signature, err := s.signer.SignRaw(raw)
 	if err != nil {
 		return nil, err
 	}
+
 	return ReadMessage(append(raw, signature...))
 }
 
@@ -134,16 +144,20 @@ func (s *Cipher) open(m *Message, answers trust.Digest, sender *list.List, conte
 	if m.To != s.own {
 		return trust.Refuse(trust.ForeignProvince, "message to %s, want to %s", m.To, s.own)
 	}
+
 	if m.header.Answers != answers {
 		return trust.Refuse(trust.DigestMismatch, "the message belongs to another exchange")
 	}
+
 	if err := m.checkSigned(sender); err != nil {
 		return err
 	}
+
 	cipher, err := s.unwrap(&m.header)
 	if err != nil {
 		return err
 	}
+
 	plain, err := cipher.Decrypt(m.signed()[headerSize:], m.Raw[:headerSize])
 	if err != nil {
 		s.mu.Lock()
@@ -151,12 +165,15 @@ func (s *Cipher) open(m *Message, answers trust.Digest, sender *list.List, conte
 		s.mu.Unlock()
 		return trust.Refuse(trust.Malformed, "%v", err)
 	}
+
 	if bytes.Count(plain, []byte(",")) > maxCommas {
 		return trust.Refuse(trust.Malformed, "the content has more than %d commas", maxCommas)
 	}
+
 	if strictjson.Unmarshal(plain, content) != nil {
 		return trust.Refuse(trust.Malformed, "the content is not the expected JSON") // the error may quote the content
 	}
+
 	return nil
 }
 
@@ -164,6 +181,7 @@ func (s *Cipher) open(m *Message, answers trust.Digest, sender *list.List, conte
 func (s *Cipher) keyFor(to *list.List) (*sendingKey, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	k := s.sending[to.Province]
 	if k == nil || k.uses == keyUses || k.recipient != to.EncryptionKey.ID() {
 		var secret [sm4.KeySize]byte
@@ -172,9 +190,11 @@ func (s *Cipher) keyFor(to *list.List) (*sendingKey, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		k = &sendingKey{recipient: to.EncryptionKey.ID(), wrapped: wrappedKey(wrapped), cipher: sm4.New(secret)}
 		s.sending[to.Province] = k
 	}
+
 	k.uses++
 	return k, nil
 }
@@ -185,25 +205,31 @@ func (s *Cipher) unwrap(h *header) (*sm4.Cipher, error) {
 		return nil, trust.Refuse(trust.UnknownKey, "encryption key %s of %s is not configured",
 			h.Recipient.Short(), s.own)
 	}
+
 	s.mu.Lock()
 	cipher := s.unwrapped[h.Key]
 	s.mu.Unlock()
 	if cipher != nil {
 		return cipher, nil
 	}
+
 	secret, err := private.Decrypt(h.Key[:], sm2sig.C1C3C2)
 	if errors.Is(err, sm2sig.ErrDecryption) {
 		return nil, trust.Refuse(trust.Malformed, "%v", err)
 	}
+
 	if err != nil { // the key server failed, so the sender is not at fault
 		return nil, trust.Refuse(trust.NotReady, "%v", sm2sig.ErrUnavailable)
 	}
+
 	cipher = sm4.New([sm4.KeySize]byte(secret))
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if len(s.unwrapped) >= maxUnwrapped {
 		clear(s.unwrapped)
 	}
+
 	s.unwrapped[h.Key] = cipher
 	return cipher, nil
 }
@@ -212,5 +238,6 @@ func (s *Cipher) decrypter(id trust.KeyID) *sm2sig.PrivateKey {
 	if i := slices.IndexFunc(s.decrypters, func(k *sm2sig.PrivateKey) bool { return k.Public().ID() == id }); i >= 0 {
 		return s.decrypters[i]
 	}
+
 	return nil
 }

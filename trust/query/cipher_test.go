@@ -57,11 +57,13 @@ func TestRoundTrip(t *testing.T) {
 	if got, err := home.OpenQuery(m, requester.list); err != nil || !reflect.DeepEqual(&got, q) {
 		t.Fatalf("OpenQuery = %+v, %v, want %+v", got, err, q)
 	}
+
 	for _, secret := range []string{q.ID, q.Purpose, q.Holder.Name, q.Holder.Number, string(q.Operation)} {
 		if bytes.Contains(m.Raw, []byte(secret)) {
 			t.Errorf("the message shows %s", secret)
 		}
 	}
+
 	for _, a := range []Answer{
 		{Outcome: Answered, Match: Same},
 		{Outcome: Answered, Match: Different},
@@ -72,6 +74,7 @@ func TestRoundTrip(t *testing.T) {
 		if got, err := requester.OpenAnswer(reply, m, home.list); err != nil || !reflect.DeepEqual(got, a) {
 			t.Errorf("OpenAnswer = %s, %v, want the encrypted answer", got.Outcome, err)
 		}
+
 		if a.File == nil && len(reply.Raw) != 1351 {
 			t.Errorf("a short answer has %d bytes, want 1351", len(reply.Raw))
 		}
@@ -84,6 +87,7 @@ func TestForgeries(t *testing.T) {
 		_, err := by.OpenQuery(m, from)
 		return err
 	}
+
 	answer := func(by party, to *Message) error {
 		_, err := requester.OpenAnswer(
 			trusttest.Must(by.EncryptAnswer(&Answer{Outcome: NotFound}, to, requester.list)),
@@ -92,6 +96,7 @@ func TestForgeries(t *testing.T) {
 		)
 		return err
 	}
+
 	h := m.header
 	h.From = [6]byte([]byte(third.own))
 	h.Signer = third.signer.Public().ID()
@@ -129,6 +134,7 @@ func TestForgeries(t *testing.T) {
 			t.Errorf("%s: %v, want %s without content", name, c.err, c.want)
 		}
 	}
+
 	for i := 0; i < len(m.Raw); i += 5 {
 		raw := slices.Clone(m.Raw)
 		raw[i] ^= 1
@@ -150,6 +156,7 @@ func TestRotation(t *testing.T) {
 			t.Errorf("with both keys: %v", err)
 		}
 	}
+
 	if _, err := home.OpenQuery(after, requester.list); err == nil || after.header.Key == before.header.Key {
 		t.Error("the old key opens a message that was encrypted under the new list")
 	}
@@ -185,6 +192,7 @@ func FuzzOpen(f *testing.F) {
 				t.Error("a forged query opens")
 			}
 		}
+
 		var q Query
 		if strictjson.Unmarshal(raw, &q) == nil {
 			_, _ = requester.EncryptQuery(&q, home.list)

@@ -68,10 +68,12 @@ func (a *Answer) Shown() ([]Shown, error) {
 	if a.Outcome != Answered {
 		return nil, nil
 	}
+
 	var body CodeAnswer
 	if strictjson.Unmarshal(a.Body, &body) != nil {
 		return nil, trust.BadField("body", "want the licences of a code")
 	}
+
 	n := len(body.Licences)
 	err := require(
 		n <= MaxShown && (n > 0) == (a.Match == "" || a.Match == Same),
@@ -81,9 +83,11 @@ func (a *Answer) Shown() ([]Shown, error) {
 	for _, l := range body.Licences {
 		err = cmp.Or(err, l.check())
 	}
+
 	if err != nil {
 		return nil, err
 	}
+
 	return body.Licences, nil
 }
 

@@ -53,21 +53,26 @@ func ReadMessage(raw []byte) (*Message, error) {
 	if padded <= 0 || padded%paddingBlock != 0 {
 		return nil, trust.Refuse(trust.Malformed, "an encrypted message cannot have %d bytes", len(raw))
 	}
+
 	if _, err := binary.Decode(raw, binary.BigEndian, &m.header); err != nil || string(m.header.Magic[:]) != magic {
 		return nil, trust.Refuse(trust.Malformed, "the encrypted message does not start with %s", magic)
 	}
+
 	limit := MaxAnswerBytes
 	if m.header.Answers.IsZero() {
 		limit = MaxQueryBytes
 	}
+
 	if len(raw) > limit {
 		return nil, trust.Refuse(trust.TooLarge, "encrypted message of %d bytes, want at most %d", len(raw), limit)
 	}
+
 	m.From = trust.Province(m.header.From[:])
 	m.To = trust.Province(m.header.To[:])
 	if !m.From.Valid() || !m.To.Valid() {
 		return nil, trust.Refuse(trust.Malformed, "encrypted message from %q to %q, want province codes", m.From, m.To)
 	}
+
 	return m, nil
 }
 
@@ -77,13 +82,16 @@ func (m *Message) checkSigned(sender *list.List) error {
 	if m.From != sender.Province {
 		return trust.Refuse(trust.ForeignProvince, "message from %s, want from %s", m.From, sender.Province)
 	}
+
 	key := openKey(sender, m.header.Signer)
 	if key == nil {
 		return trust.Refuse(trust.UnknownKey, "%s is not an open operator key of %s", m.header.Signer.Short(), m.From)
 	}
+
 	if !key.VerifyRaw(m.signed(), m.Raw[len(m.signed()):]) {
 		return trust.Refuse(trust.BadSignature, "message from %s", m.From)
 	}
+
 	return nil
 }
 
@@ -94,6 +102,7 @@ func openKey(l *list.List, id trust.KeyID) *sm2sig.PublicKey {
 			return k.Key
 		}
 	}
+
 	return nil
 }
 

@@ -100,6 +100,7 @@ func (m Match) And(other Match) Match {
 	if m == Same || other == Different {
 		return other
 	}
+
 	return m
 }
 

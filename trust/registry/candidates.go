@@ -25,11 +25,13 @@ func (v *View) Searched(c *credential.Credential) (found []*Province) {
 	if c.Province != "" {
 		codes = []trust.Province{c.Province}
 	}
+
 	for _, code := range codes {
 		if p := v.Provinces[code]; p.Counts() {
 			found = append(found, p)
 		}
 	}
+
 	return found
 }
 
@@ -53,6 +55,7 @@ func (p *Province) Candidates(s Search) []*list.Anchored {
 			found = append(found, a)
 		}
 	}
+
 	return found
 }
 
@@ -78,6 +81,7 @@ func (p *Province) hinted(c *credential.Credential) list.Selection {
 	case len(c.KID) >= list.HintSize:
 		return p.List.Select(list.ByKey(c.KID))
 	}
+
 	return p.List.Select()
 }
 
@@ -87,10 +91,12 @@ func (p *Province) coveringCAs(s Search) list.Selection {
 	for i, name := range s.Issuers {
 		terms[i] = list.ByName(name)
 	}
+
 	cas := p.List.Select(terms...).Flagged(list.CoveringCA)
 	if id := s.Credential.Anchor; id != "" && len(terms) > 0 {
 		return cas.And(p.List.Select(list.ByID(id)))
 	}
+
 	return cas
 }
 
@@ -123,21 +129,27 @@ func (p *Province) Refused(c *credential.Credential, signed func(*certs.Certific
 	if c.Anchor == "" && len(c.KID) == 0 {
 		return list.RefusedAnchor{}, false
 	}
+
 	tried := map[trust.KeyID]bool{} // a list may repeat a key any number of times
 	for r := range p.hinted(c).Refused() {
 		if c.Anchor != "" {
 			if r.ID == c.Anchor {
 				return *r, true
 			}
+
 			continue
 		}
+
 		if r.Certificate == nil || tried[r.Certificate.KeyID()] || !HintFits(c, r.Certificate) {
 			continue
 		}
+
 		if signed(r.Certificate) {
 			return *r, true
 		}
+
 		tried[r.Certificate.KeyID()] = true
 	}
+
 	return list.RefusedAnchor{}, false
 }

@@ -12,6 +12,7 @@ func (v *View) Types() national.Catalogue {
 	if v == nil {
 		return nil
 	}
+
 	return v.National.Types()
 }
 
@@ -24,6 +25,7 @@ func (v *View) Closed(home trust.Province, credentialType string) bool {
 	if t, _ := v.Types().Find(credentialType); !t.Sensitive {
 		return false
 	}
+
 	p := v.Provinces[home]
 	return !p.Counts() || !slices.Contains(p.List.WithoutAnchors().OpenedTypes, credentialType)
 }

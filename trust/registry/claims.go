@@ -17,11 +17,13 @@ func (v *View) Homes(authority string) (homes []trust.Province) {
 			return []trust.Province{code}
 		}
 	}
+
 	for i := range v.National.Provinces {
 		if p := &v.National.Provinces[i]; authority != "" && p.Granted(authority) {
 			homes = append(homes, p.Code)
 		}
 	}
+
 	return homes
 }
 

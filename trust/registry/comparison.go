@@ -20,6 +20,7 @@ func (v *View) CompareNationalList(p *Province) (uint64, ListComparison) {
 	if p.Head == nil || v.National == nil {
 		return 0, ListUnknown
 	}
+
 	switch named := p.Head.NationalList; {
 	case named.Sequence < v.National.Sequence:
 		return named.Sequence, ListOlder
@@ -28,6 +29,7 @@ func (v *View) CompareNationalList(p *Province) (uint64, ListComparison) {
 	case named.Digest != v.National.Digest:
 		return named.Sequence, ListRival
 	}
+
 	return v.National.Sequence, ListSame
 }
 

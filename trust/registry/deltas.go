@@ -27,19 +27,23 @@ func (l *Log) MissesDelta(c *certs.Certificate, complete *statuslog.Entry, at tr
 		err = cmp.Or(err, failure)
 		return e
 	}
+
 	delta := last(statuslog.DeltaSubject(complete.Subject))
 	if at < complete.Effective || (delta != nil && at <= delta.Expires) {
 		return false, err
 	}
+
 	named := last(statuslog.DeltaNamedSubject(complete.Subject))
 	if c.NamesDelta() ||
 		(named != nil && named.Effective >= complete.Effective) ||
 		(delta != nil && delta.Expires >= complete.Effective) {
 		return true, err
 	}
+
 	served := func(address string) bool {
 		return last(statuslog.ServedSubject(complete.Subject, crladdress.PointOf(address))) != nil
 	}
+
 	groups := c.CRLAlternatives()
 	misses = len(groups) > 1 &&
 		slices.ContainsFunc(groups, func(group []string) bool { return !slices.ContainsFunc(group, served) })

@@ -32,6 +32,7 @@ func TestExtensions(t *testing.T) {
 			if err != nil {
 				return nil, err
 			}
+
 			return trusttest.Must(national.Read(raw)).Extensions, nil
 		},
 		"indexed trust list": func(e trust.Extensions) (trust.Extensions, error) {
@@ -41,6 +42,7 @@ func TestExtensions(t *testing.T) {
 			if err != nil {
 				return nil, err
 			}
+
 			return list.Open(trusttest.Must(list.Read(raw)), entry, n.Roots).WithoutAnchors().Extensions, nil
 		},
 		"head between peers": func(e trust.Extensions) (trust.Extensions, error) {
@@ -50,6 +52,7 @@ func TestExtensions(t *testing.T) {
 			if err != nil {
 				return nil, err
 			}
+
 			return trusttest.Must(head.ReadCompact(trusttest.Must(head.Read(raw)).Compact())).Extensions, nil
 		},
 		"status batch": func(e trust.Extensions) (trust.Extensions, error) {
@@ -72,22 +75,27 @@ func TestExtensions(t *testing.T) {
 			if err != nil {
 				return nil, err
 			}
+
 			return trusttest.Must(statuslog.ReadBatch(raw)).Extensions, nil
 		},
 	}
+
 	full := func(members int) trust.Extensions {
 		e := trust.Extensions{}
 		for i := range members {
 			e[fmt.Sprintf("%064d", i)] = bytes.Repeat([]byte{1}, 512)
 		}
+
 		return e
 	}
+
 	for format, carry := range formats {
 		for _, e := range []trust.Extensions{nil, {"b": {0}, "a.z-9": {1}}, full(8)} {
 			if got, err := carry(e); err != nil || !reflect.DeepEqual(got, e) {
 				t.Errorf("%s with %d extensions: got %d, %v, want them unchanged", format, len(e), len(got), err)
 			}
 		}
+
 		for name, e := range map[string]trust.Extensions{
 			"no member":     {},
 			"nine members":  full(9),

@@ -29,6 +29,7 @@ func (f Freshness) String() string {
 	case Expired:
 		return "expired"
 	}
+
 	return "unavailable"
 }
 
@@ -83,6 +84,7 @@ func (p Part) String() string {
 	case PartDiverged:
 		return "the log differs from the one that the national list names"
 	}
+
 	return "none"
 }
 
@@ -104,17 +106,21 @@ func (v *View) NationalAge(now trust.Time) Age {
 	if v.National == nil {
 		return Age{Freshness: Unavailable, Part: PartNationalList}
 	}
+
 	if v.UnreadFormat() > 0 {
 		return Age{Freshness: Unavailable, Part: PartFormat}
 	}
+
 	l := &v.National.List
 	age := aged(PartNationalList, l.NextUpdate, l.Policy.Clocks.Grace, now)
 	if v.Contested {
 		age.worsen(Age{Freshness: Stale, Part: PartNationalFork})
 	}
+
 	if v.nationalAhead {
 		age.worsen(Age{Freshness: Stale, Part: PartNationalHead})
 	}
+
 	return age
 }
 
@@ -133,13 +139,16 @@ func (v *View) Age(code trust.Province, now trust.Time) Age {
 		age.worsen(Age{Freshness: Unavailable, Part: PartTrustList})
 		return age
 	}
+
 	if part := v.gap(p); part != PartNone {
 		return Age{Freshness: Unavailable, Part: part}
 	}
+
 	age.worsen(p.ownAge(v.National.List.Policy, now))
 	if p.Head != nil && p.namesNewerList(p.Head, v.National) {
 		age.worsen(Age{Freshness: Stale, Part: PartNationalHead})
 	}
+
 	return age
 }
 
@@ -148,27 +157,34 @@ func (p *Province) ownAge(policy national.Policy, now trust.Time) Age {
 	if p.List == nil {
 		return Age{Freshness: Unavailable, Part: PartTrustList}
 	}
+
 	if p.Head == nil {
 		return Age{Freshness: Unavailable, Part: PartHead}
 	}
+
 	if !p.Counts() {
 		return Age{Freshness: Unavailable, Part: PartListKeys}
 	}
+
 	if p.Head.Epoch != p.Entry.Epoch {
 		return Age{Freshness: Unavailable, Part: PartEpoch}
 	}
+
 	if p.lacksLeaves() {
 		return Age{Freshness: Unavailable, Part: PartHead}
 	}
+
 	if p.atLastHead() || (p.Equivocation == nil && p.passedLastHead()) {
 		return Age{}
 	}
+
 	clocks := p.Entry.ClocksOf(policy)
 	age := aged(PartTrustList, p.List.NextUpdate, clocks.Grace, now)
 	age.worsen(aged(PartHead, p.Head.Head.Issued.Add(seconds(clocks.MaxHeadAge)), clocks.Grace, now))
 	if p.Equivocation != nil {
 		age.worsen(Age{Freshness: Stale, Part: PartEquivocation})
 	}
+
 	return age
 }
 
@@ -186,6 +202,7 @@ func (p *Province) atLastHead() bool {
 	if p.Entry.InCompromisedEpoch() {
 		last = &p.Entry.Compromised.Head
 	}
+
 	return p.Entry.Status == national.Withdrawn && last != nil && last.Digest == p.Head.Digest
 }
 
@@ -208,6 +225,7 @@ func aged(part Part, until trust.Time, grace int, now trust.Time) Age {
 	case now <= until.Add(seconds(grace)):
 		return Age{Freshness: Stale, Part: part, Since: until}
 	}
+
 	return Age{Freshness: Expired, Part: part, Since: until}
 }
 
@@ -219,5 +237,6 @@ func (v *View) UnreadFormat() int {
 	if v == nil || v.National == nil || v.National.Policy.FormatVersion <= cmp.Or(v.Reads, national.NewestFormat) {
 		return 0
 	}
+
 	return v.National.Policy.FormatVersion
 }

@@ -27,10 +27,12 @@ func (v *View) Heartbeat(p *Province, authority string) HeartbeatState {
 	if p.List == nil {
 		return HeartbeatState{}
 	}
+
 	i, found := p.List.HeartbeatIndex(authority)
 	if !found {
 		return HeartbeatState{}
 	}
+
 	return v.heartbeat(p, i)
 }
 
@@ -39,11 +41,13 @@ func (v *View) Overdue(p *Province) (overdue []HeartbeatState) {
 	if p.List == nil {
 		return nil
 	}
+
 	for i := range p.List.HeartbeatIntervals {
 		if l := v.heartbeat(p, i); l.Overdue {
 			overdue = append(overdue, l)
 		}
 	}
+
 	return overdue
 }
 
@@ -57,6 +61,7 @@ func (v *View) heartbeat(p *Province, i int) HeartbeatState {
 		l.HeartbeatTimes = times[i]
 		at = p.Head.Issued
 	}
+
 	l.Overdue = l.OverdueAt(l.Interval, at)
 	return l
 }
@@ -70,6 +75,7 @@ func (p *Province) HeadHeartbeats() []head.HeartbeatTimes {
 		len(p.Head.HeartbeatTimes) != len(p.List.HeartbeatIntervals) {
 		return nil
 	}
+
 	return p.Head.HeartbeatTimes
 }
 
@@ -90,5 +96,6 @@ func (l *Log) Overdue() (codes []string) {
 	for _, heartbeat := range l.view.Overdue(l.Province) {
 		codes = append(codes, heartbeat.Authority)
 	}
+
 	return codes
 }

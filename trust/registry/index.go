@@ -49,6 +49,7 @@ func (x *index) findCAs() map[certs.Name]sameNameCAs {
 			all[ca.Subject()] = sameNameCAs{append(known.certificates, ca), append(known.crls, subject)}
 		}
 	}
+
 	return all
 }
 
@@ -57,6 +58,7 @@ func (x *index) named(name certs.Name) sameNameCAs {
 	if x == nil || !x.of.MayHaveCA(name) {
 		return sameNameCAs{}
 	}
+
 	return x.cas()[name]
 }
 
@@ -71,5 +73,6 @@ func (p *Province) Checks() *certs.SignatureCache {
 	if p.index == nil {
 		return nil
 	}
+
 	return &p.index.checks
 }

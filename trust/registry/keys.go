@@ -25,37 +25,46 @@ func (p *Province) ListedKey(c *certs.Certificate) (key ListedKey) {
 	if p.index == nil {
 		return key
 	}
+
 	id := c.SigningKey()
 	encoded := c.KeyID()
 	if known, ok := p.index.keys.Load(encoded); ok {
 		return known.(ListedKey)
 	}
+
 	found := p.List.Select(list.ByKey(id[:]))
 	entries := 0
 	if encoded != id {
 		found = found.Or(p.List.Select(list.ByKey(encoded[:])))
 	}
+
 	add := func(a *list.Anchor, of *certs.Certificate) bool {
 		if of == nil || of.SigningKey() != id {
 			return false
 		}
+
 		entries++
 		if !a.CompromisedSince.IsZero() {
 			key.Stolen = append(key.Stolen, a)
 		}
+
 		return true
 	}
+
 	for r := range found.Refused() {
 		add(r.Entry, r.Certificate)
 	}
+
 	for a := range found.Anchors() {
 		if add(&a.Anchor, a.Certificate) {
 			key.list(a)
 		}
 	}
+
 	if entries > 1 && p.List.Damage() == nil {
 		p.index.keys.Store(encoded, key)
 	}
+
 	return key
 }
 
@@ -67,6 +76,7 @@ func (k *ListedKey) list(a *list.Anchored) {
 		i = len(k.Certificates)
 		k.Certificates = append(k.Certificates, ListedCertificate{Certificate: a.Certificate})
 	}
+
 	c := &k.Certificates[i]
 	if at, has := slices.BinarySearch(c.Authorities, a.Authority); !has {
 		c.Authorities = slices.Insert(c.Authorities, at, a.Authority)

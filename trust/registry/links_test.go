@@ -26,6 +26,7 @@ func (s takenBack) Events(
 			found = append(found, e)
 		}
 	}
+
 	return found, nil
 }
 
@@ -42,6 +43,7 @@ func TestVoidLinksLeaveAFileInDoubt(t *testing.T) {
 	event := func(kind statuslog.Kind, subject trust.Subject, s statuslog.Status, link *trust.Subject) E {
 		return E{Event: statuslog.Event{Kind: kind, Subject: subject, Status: s, Effective: now - 100, Licence: link}}
 	}
+
 	affirm := func(link *trust.Subject) E { return event(statuslog.KindAffirmation, file, valid, link) }
 	pin := func(link *trust.Subject) E { return event(statuslog.KindCredential, licence, valid, link) }
 	revoke := func(s trust.Subject) E { return event(statuslog.KindCredential, s, statuslog.StatusRevoked, nil) }
@@ -49,10 +51,12 @@ func TestVoidLinksLeaveAFileInDoubt(t *testing.T) {
 		e.Void = true
 		return e
 	}
+
 	ended := func(e E) E {
 		e.Expires = now - 1
 		return e
 	}
+
 	for name, test := range map[string]struct {
 		entries []E
 		want    statuslog.Status
@@ -79,6 +83,7 @@ func TestVoidLinksLeaveAFileInDoubt(t *testing.T) {
 		if got := must(log.State(must(log.Events("", statuslog.KindAffirmation, file)), now)).Status; got != test.want {
 			t.Errorf("%s: the file is %s, want %s", name, got, test.want)
 		}
+
 		if got := must(log.State(must(log.Events("", statuslog.KindCredential, licence)), now)).Status; got == inDoubt {
 			t.Errorf("%s: the licence itself is in doubt", name)
 		}
@@ -125,8 +130,10 @@ func TestTheGravestNameDecides(t *testing.T) {
 				e.Status = valid
 				e.Expires = now - 1
 			}
+
 			return statuslog.Entry{Event: e}
 		}
+
 		log := must(view(func(*registry.View, *registry.Province) {}).Log(takenBack{entries: []statuslog.Entry{
 			event(statuslog.KindAffirmation, file, test.file, &licence),
 			event(statuslog.KindCredential, licence, valid, &local),

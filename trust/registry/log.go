@@ -30,6 +30,7 @@ func (v *View) Log(store StatusReader, code trust.Province, now trust.Time, b *b
 	if err := v.CheckLog(code, now); err != nil {
 		return Log{}, err
 	}
+
 	return Log{
 		Province: v.Provinces[code],
 		Standing: v.Standing(code, now),
@@ -47,15 +48,18 @@ func (v *View) CheckLog(code trust.Province, now trust.Time) error {
 	if err != nil {
 		return err
 	}
+
 	part := v.gap(p)
 	if part == PartNone && (!p.Local || p.List == nil) { // a cluster needs no head to know its own log
 		if age := p.ownAge(v.National.Policy, now); age.Freshness == Unavailable {
 			part = age.Part
 		}
 	}
+
 	if part != PartNone {
 		return trust.Refuse(trust.NotReady, "this node has no complete status log of %s: %s", code, part)
 	}
+
 	return nil
 }
 
@@ -64,6 +68,7 @@ func (v *View) CheckState() error {
 	if part := v.gap(nil); part != PartNone {
 		return trust.Refuse(trust.NotReady, "this node cannot vouch for its registry: %s", part)
 	}
+
 	return nil
 }
 
@@ -73,9 +78,11 @@ func (v *View) CheckNational(now trust.Time) error {
 	if err := v.CheckState(); err != nil {
 		return err
 	}
+
 	if age := v.NationalAge(now); age.Freshness != Fresh {
 		return trust.Refuse(trust.NotReady, "the national list is not fresh, so it may not be the newest")
 	}
+
 	return nil
 }
 
@@ -97,6 +104,7 @@ func (v *View) gap(p *Province) Part {
 	case p.Diverged:
 		return PartDiverged
 	}
+
 	return PartNone
 }
 
@@ -119,10 +127,12 @@ func (l *Log) Events(
 		if err := l.budget.Take(1, budget.Lookup); err != nil {
 			return nil, err
 		}
+
 		entries, err := l.store.Events(l.Province.Code, authority, kind, subject)
 		if err == nil {
 			err = l.budget.Take(len(entries), budget.Lookup)
 		}
+
 		switch {
 		case err != nil:
 			return nil, err
@@ -133,6 +143,7 @@ func (l *Log) Events(
 			statuslog.SortEntries(all)
 		}
 	}
+
 	return all, nil
 }
 
@@ -144,6 +155,7 @@ func (l *Log) State(entries []statuslog.Entry, at trust.Time) (statuslog.State, 
 	if state.Status != statuslog.StatusValid || state.Entry.Kind != statuslog.KindAffirmation {
 		return state.At(at), nil
 	}
+
 	// A link says what the file has always been, so the latest one applies to earlier times too.
 	last := statuslog.Fold(entries, math.MaxInt64)
 	state.Licence = last.Licence
@@ -154,13 +166,16 @@ func (l *Log) State(entries []statuslog.Entry, at trust.Time) (statuslog.State, 
 		if err != nil || gravity(linked) >= max(gravity(state.At(at)), undecided) {
 			return linked, err
 		}
+
 		state.VoidLink = cmp.Or(state.VoidLink, linked.VoidLink)
 	}
+
 	if state = state.At(at); state.Status == statuslog.StatusValid && state.VoidLink != nil {
 		state.Status = statuslog.StatusInDoubt
 		state.Since = state.VoidLink.Recorded
 		state.Entry = state.VoidLink
 	}
+
 	return state, nil
 }
 
@@ -174,10 +189,12 @@ func (l *Log) licenceState(authority string, licence trust.Subject, at trust.Tim
 	if err != nil || last.Licence == nil || state.Final {
 		return state, err
 	}
+
 	entries, err = l.Events(authority, statuslog.KindCredential, *last.Licence)
 	if local := l.NumberState(entries, at); gravity(local) > gravity(state) {
 		state = local
 	}
+
 	state.VoidLink = last.VoidLink
 	return state, err
 }
@@ -200,6 +217,7 @@ func gravity(s statuslog.State) int {
 	case statuslog.StatusSuspended:
 		return suspended
 	}
+
 	return notInForce
 }
 
@@ -212,8 +230,10 @@ func (l *Log) NumberState(entries []statuslog.Entry, at trust.Time) statuslog.St
 		voidEnds := slices.DeleteFunc(slices.Clone(entries), func(v statuslog.Entry) bool {
 			return !v.Void || !v.Limits() || statement.OfVersion(v) || v.Effective < e.Effective || e.Settles(&v)
 		})
+
 		return statuslog.Fold(voidEnds, at).At(at)
 	}
+
 	// it reads nothing for this kind
 	state, _ := l.State(slices.DeleteFunc(slices.Clone(entries), statement.OfVersion), at)
 	return state

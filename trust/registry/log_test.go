@@ -23,6 +23,7 @@ func TestOnlyACompleteLogOpens(t *testing.T) {
 			p.Local = local
 		}
 	}
+
 	for name, c := range map[string]struct {
 		change  func(*V, *P)
 		refusal string // empty: it opens
@@ -58,6 +59,7 @@ func TestOnlyACompleteLogOpens(t *testing.T) {
 			(log.Standing == registry.StandingFresh) != c.current {
 			t.Errorf("%s: Log() = %s, %v, want fresh %t, refusal %q", name, log.Standing, err, c.current, c.refusal)
 		}
+
 		if age := v.Age(here, now); err != nil && age.Freshness != registry.Unavailable {
 			t.Errorf("%s: Age() = %s for an incomplete log, want unavailable", name, age.Freshness)
 		}
@@ -82,11 +84,13 @@ func TestReadsAreChargedAndEndWithTheRequest(t *testing.T) {
 		_, err := log.Events("a", statuslog.KindCredential, trust.Subject{1})
 		return err
 	}
+
 	short := read(9, budget.New(10*budget.Lookup, ended))
 	long := read(10, budget.New(10*budget.Lookup, ended))
 	if short != nil || !errors.Is(long, budget.ErrSpent) {
 		t.Errorf("Events() = %v within the budget and %v beyond it, want nil and %v", short, long, budget.ErrSpent)
 	}
+
 	close(ended)
 	if err := read(0, budget.New(budget.Second, ended)); !errors.Is(err, budget.ErrEnded) {
 		t.Errorf("Events() after the request = %v, want %v", err, budget.ErrEnded)

@@ -17,29 +17,35 @@ func (v *View) NewerList(heads []*head.Document) uint64 {
 	if v.National == nil {
 		return 0
 	}
+
 	admitted := 0
 	for _, p := range v.Provinces {
 		if p.Entry != nil && p.Entry.Status == national.Admitted {
 			admitted++
 		}
 	}
+
 	named := map[head.NationalRef]map[trust.Province]bool{}
 	for _, h := range heads {
 		p := v.Provinces[h.Province]
 		if p == nil || !p.namesNewerList(h, v.National) || h.Province == v.Own {
 			continue
 		}
+
 		if named[h.NationalList] == nil {
 			named[h.NationalList] = map[trust.Province]bool{}
 		}
+
 		named[h.NationalList][h.Province] = true
 	}
+
 	var newest uint64
 	for list, by := range named {
 		if len(by) >= minWitnesses && 3*len(by) > admitted {
 			newest = max(newest, list.Sequence)
 		}
 	}
+
 	return newest
 }
 

@@ -24,11 +24,14 @@ func TestNewerList(t *testing.T) {
 				Head:  headOf(code(i), now),
 			}
 		}
+
 		for _, i := range naming {
 			all[code(i)].Head.NationalList = head.NationalRef{Sequence: 9, Digest: trust.Digest{9}}
 		}
+
 		return all
 	}
+
 	for _, r := range []struct {
 		name      string
 		provinces map[trust.Province]*registry.Province
@@ -64,18 +67,22 @@ func TestNewerList(t *testing.T) {
 		if r.change != nil {
 			r.change(r.provinces)
 		}
+
 		v := registry.New(registry.View{Own: code(0), National: doc(), Provinces: r.provinces})
 		var heads []*head.Document
 		for _, p := range r.provinces {
 			heads = append(heads, p.Head)
 		}
+
 		if got := v.NewerList(heads); got != r.want {
 			t.Errorf("%s: NewerList = %d, want %d", r.name, got, r.want)
 		}
+
 		want := registry.Fresh
 		if r.want > 0 {
 			want = registry.Stale
 		}
+
 		if got := v.NationalAge(now).Freshness; got != want {
 			t.Errorf("%s: the national list is %s, want %s", r.name, got, want)
 		}

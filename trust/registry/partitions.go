@@ -32,6 +32,7 @@ func (p *CRLPartition) Covers(crl *certs.CRL) bool {
 			points = append(points, crladdress.PointOf(address))
 		}
 	}
+
 	return crl.Issuer() == p.CA &&
 		!slices.ContainsFunc(p.Anchors, func(a *list.Anchored) bool { return !crl.Scope.Covers(a.Certificate, points) })
 }
@@ -59,10 +60,12 @@ func (x *index) partition(id partitionID) *CRLPartition {
 	if p, known := x.series.Load(id); known {
 		return p.(*CRLPartition)
 	}
+
 	p := &CRLPartition{CA: id.ca, Point: id.point}
 	for _, key := range x.named(id.ca).certificates {
 		p.Series = append(p.Series, statuslog.CRLPartitionSubject(key, id.point))
 	}
+
 	x.series.Store(id, p)
 	return p
 }
@@ -77,6 +80,7 @@ func (x *index) findPartitions() (found partitions) {
 	if !x.of.HasFlagged(list.WithCRLs) {
 		return found
 	}
+
 	found.whole = x.of.Evaluated()
 	byID := map[partitionID]*CRLPartition{}
 	named := map[*CRLPartition]map[string]bool{}
@@ -84,6 +88,7 @@ func (x *index) findPartitions() (found partitions) {
 		if len(a.CRLs) == 0 {
 			continue
 		}
+
 		id := idOf(a)
 		p := byID[id]
 		if p == nil {
@@ -92,6 +97,7 @@ func (x *index) findPartitions() (found partitions) {
 			byID[id] = p
 			named[p] = map[string]bool{}
 		}
+
 		p.Anchors = append(p.Anchors, a)
 		for _, address := range a.CRLs {
 			if !named[p][address] {
@@ -100,6 +106,7 @@ func (x *index) findPartitions() (found partitions) {
 			}
 		}
 	}
+
 	findForeign(found.all)
 	return found
 }
@@ -115,6 +122,7 @@ func findForeign(all []*CRLPartition) {
 			}
 		}
 	}
+
 	for _, p := range all {
 		for _, address := range p.Addresses {
 			point := crladdress.PointOf(address)
@@ -132,6 +140,7 @@ func (p *Province) CRLPartitions() []*CRLPartition {
 	if p.index == nil {
 		return nil
 	}
+
 	return p.index.partitions().all
 }
 
@@ -141,25 +150,30 @@ func (p *Province) CRLPartitionOf(c *certs.Certificate) *CRLPartition {
 	if p.index == nil || !p.List.HasFlagged(list.WithCRLs) {
 		return nil
 	}
+
 	listed := false
 	for a := range p.List.Select(list.BySerial(c)).Anchors() {
 		if !a.Certificate.SameSerial(c) {
 			continue
 		}
+
 		listed = true
 		if len(a.CRLs) > 0 {
 			return p.index.partition(idOf(a))
 		}
 	}
+
 	if listed {
 		return nil
 	}
+
 	points := c.CRLPoints()
 	for _, point := range slices.Insert(points, 0, list.JoinPoints(points)) {
 		if id, found := p.index.atPoint(partitionID{c.Issuer(), point}); found {
 			return p.index.partition(id)
 		}
 	}
+
 	return nil
 }
 
@@ -171,9 +185,11 @@ func (x *index) atPoint(at partitionID) (id partitionID, found bool) {
 	if first != nil && len(first.CRLs) > 0 && idOf(first) == at {
 		return at, true
 	}
+
 	if first != nil || x.of.Select(list.ByCRLAddress(at.ca, at.point)).Count(0) > 0 {
 		id, found = x.points()[at]
 	}
+
 	return id, found
 }
 
@@ -188,10 +204,12 @@ func (x *index) findPoints() map[partitionID]partitionID {
 			ids = append(ids, id)
 			points[id] = a.CRLPoints()
 		}
+
 		for _, address := range a.CRLs {
 			addressed[[2]partitionID{id, {id.ca, crladdress.PointOf(address)}}] = true
 		}
 	}
+
 	found := map[partitionID]partitionID{}
 	for _, id := range ids {
 		found[id] = id
@@ -202,6 +220,7 @@ func (x *index) findPoints() map[partitionID]partitionID {
 			}
 		}
 	}
+
 	return found
 }
 
@@ -213,6 +232,7 @@ func (l *Log) CRLOf(p *CRLPartition, ca certs.Name) (own *statuslog.Entry, err e
 			return own, err
 		}
 	}
+
 	return l.NewestCRL(l.Province.CRLs(ca))
 }
 
@@ -224,9 +244,11 @@ func (l *Log) NewestCRL(series []trust.Subject) (newest *statuslog.Entry, err er
 		if err != nil {
 			return nil, err
 		}
+
 		if n := len(entries); n > 0 && (newest == nil || entries[n-1].Effective >= newest.Effective) {
 			newest = &entries[n-1]
 		}
 	}
+
 	return newest, nil
 }

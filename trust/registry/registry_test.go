@@ -27,6 +27,7 @@ func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
 	}
+
 	return v
 }
 
@@ -61,6 +62,7 @@ func evaluated(code trust.Province, anchors ...list.Anchor) *list.Indexed {
 	for _, a := range anchors {
 		roots = append(roots, must(certs.Parse(a.Certificate)))
 	}
+
 	return list.Evaluate(&list.Document{List: l}, entry(code), roots).Indexed()
 }
 
@@ -279,9 +281,11 @@ func TestAge(t *testing.T) {
 			t.Errorf("%s: Age = %s by %s, want %s by %s", r.name, got.Freshness, got.Part, r.want, r.part)
 		}
 	}
+
 	if got := view(func(*registry.View, *registry.Province) {}).Age(they, now); got.Freshness != registry.Unavailable {
 		t.Errorf("Age of a province not in the view = %s, want unavailable", got.Freshness)
 	}
+
 	stale := view(func(_ *registry.View, p *registry.Province) { p.Head.Issued = now - 400 })
 	if got := stale.Age(here, now); got.Since != now-100 {
 		t.Errorf("Age.Since = %s, want %s", got.Since, now-100)
@@ -292,6 +296,7 @@ func ids(anchors []*list.Anchored) (found []string) {
 	for _, a := range anchors {
 		found = append(found, string(a.Province)+"/"+a.ID)
 	}
+
 	return found
 }
 
@@ -394,6 +399,7 @@ func TestCandidates(t *testing.T) {
 			t.Errorf("%s: Candidates = %v, want %v", r.name, got, r.want)
 		}
 	}
+
 	if !shanghai.HasAuthority("A-a") || shanghai.HasAuthority("A-c") {
 		t.Error("HasAuthority does not tell a listed authority from another one")
 	}
@@ -408,8 +414,10 @@ func candidates(v *registry.View, c *credential.Credential) (found []*list.Ancho
 				s.Issuers = append(s.Issuers, ca.Subject())
 			}
 		}
+
 		found = append(found, p.Candidates(s)...)
 	}
+
 	return found
 }
 
@@ -437,6 +445,7 @@ func TestChainedCA(t *testing.T) {
 	if got := candidates(v, &credential.Credential{Province: here}); got != nil {
 		t.Errorf("Candidates of a credential without a chain = %v, want none", ids(got))
 	}
+
 	got := candidates(v, &credential.Credential{Province: here, Chain: [][]byte{{1}}})
 	if len(got) != 1 || registry.Signs(got[0], &credential.Credential{}) {
 		t.Errorf("Candidates of a credential with a chain = %v, want the CA, which does not sign itself", ids(got))
@@ -497,12 +506,14 @@ func TestNextView(t *testing.T) {
 	if len(a) != 1 || len(b) != 1 || a[0] != b[0] {
 		t.Errorf("Candidates of a copied province = %v, want those before it, %v", ids(b), ids(a))
 	}
+
 	third := next
 	third.List = evaluated(here, anchorOf("z", certificate(key, "z")))
 	v := registry.New(registry.View{National: doc(), Provinces: map[trust.Province]*registry.Province{here: &third}})
 	if got := ids(candidates(v, c)); !slices.Equal(got, []string{"310000/z"}) {
 		t.Errorf("Candidates after a new list = %v, want 310000/z", got)
 	}
+
 	if got := ids(candidates(first, c)); !slices.Equal(got, []string{"310000/a"}) {
 		t.Errorf("Candidates of the view before = %v, want 310000/a", got)
 	}
@@ -527,6 +538,7 @@ func TestReadHead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	h := head.Head{
 		Version:      1,
 		Province:     they,
@@ -541,17 +553,21 @@ func TestReadHead(t *testing.T) {
 	if u.Head, err = h.Sign(key); err != nil {
 		t.Fatal(err)
 	}
+
 	doc, err := u.ReadHead()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	u.Verified, err = doc.Verify(&national.Province{Code: they, HeadKeys: []national.Key{{Key: key.Public()}}}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if d, err := u.ReadHead(); d != doc || err != nil {
 		t.Errorf("ReadHead() = %v, %v, want the document of these bytes", d, err)
 	}
+
 	u.Head = []byte("no head")
 	if _, err := u.ReadHead(); err == nil {
 		t.Error("ReadHead() of bytes that are no head = nil, want a refusal")

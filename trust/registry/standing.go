@@ -35,5 +35,6 @@ func (v *View) Standing(code trust.Province, now trust.Time) Standing {
 	case p.Diverged:
 		return StandingDiverged
 	}
+
 	return Standing(v.Age(code, now).Freshness.String()) // the remaining standings are named after the freshness
 }

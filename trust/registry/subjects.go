@@ -17,6 +17,7 @@ func (p *Province) Subjects(held SubjectKeys, id string) (subjects []trust.Subje
 	if len(digests) > 1 && p.grantsCodes(id) {
 		slices.Reverse(digests) // a code keeps its handle across a rotation, so the oldest key stays in use
 	}
+
 	return p.derive(held, digests, func(k *statuslog.SubjectKey) trust.Subject { return k.Subject(id) })
 }
 
@@ -37,9 +38,11 @@ func (p *Province) derive(
 			subjects = append(subjects, under(key))
 		}
 	}
+
 	if p.KeyDropped {
 		missing++
 	}
+
 	return subjects, missing + len(digests) - len(subjects)
 }
 
@@ -57,6 +60,7 @@ func (p *Province) Handle(held SubjectKeys, id string) (handle [statuslog.Handle
 			return key.Handle(id), true
 		}
 	}
+
 	return handle, false
 }
 
@@ -76,5 +80,6 @@ func subjectKey(held SubjectKeys, digest trust.Digest) *statuslog.SubjectKey {
 	if held == nil {
 		return nil
 	}
+
 	return held.SubjectKey(digest)
 }

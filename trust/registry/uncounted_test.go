@@ -15,10 +15,12 @@ func TestUncountedGrowsBehindViews(t *testing.T) {
 		views = append(views, newest)
 		newest = append(newest, registry.UncountedLeaf{Position: 3 * position, Why: "no-key"})
 	}
+
 	for i, view := range views {
 		if len(view) != i || !slices.Equal(view, newest[:i]) {
 			t.Errorf("view %d = %v, want the first %d", i, view, i)
 		}
+
 		if last := uint64(3 * i); view.Has(last) || view.Has(last+1) || (i > 0 && !view.Has(last-3)) {
 			t.Errorf("view %d does not end before position %d", i, last)
 		}

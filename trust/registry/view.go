@@ -63,6 +63,7 @@ func (f Fork) Contests(n *national.Document) bool {
 			listed++
 		}
 	}
+
 	return listed >= n.Threshold
 }
 
@@ -141,6 +142,7 @@ func (u Uncounted) Why(position uint64) statuslog.Why {
 	if !found {
 		return statuslog.Counts
 	}
+
 	return statuslog.Why(u[i].Why)
 }
 
@@ -168,6 +170,7 @@ func (e *Evidence) Proof() evidence.Proof {
 	if e.Fork != nil {
 		kind = evidence.Leaves
 	}
+
 	return evidence.Proof{Kind: kind, Province: e.A.Province, A: e.A.Raw, B: e.B.Raw, Fork: e.Fork}
 }
 
@@ -188,6 +191,7 @@ func (u *Update) ReadHead() (*head.Document, error) {
 	if u.Verified != nil && bytes.Equal(u.Verified.Document().Raw, u.Head) {
 		return u.Verified.Document(), nil
 	}
+
 	return head.Read(u.Head)
 }
 
@@ -196,6 +200,7 @@ func (u *Update) ReadList() (*list.Document, error) {
 	if u.List == nil {
 		return nil, nil
 	}
+
 	return list.Read(u.List)
 }
 
@@ -209,13 +214,16 @@ func New(v View) *View {
 		if p.List != nil && (p.index == nil || p.index.of != p.List) {
 			p.index = newIndex(p.List)
 		}
+
 		if p.List == nil && p.index != nil {
 			p.index = nil
 		}
+
 		if p.Head != nil {
 			heads = append(heads, p.Head)
 		}
 	}
+
 	v.nationalAhead = v.NewerList(heads) > 0
 	return &v
 }
@@ -228,10 +236,12 @@ func (v *View) Member(code trust.Province) (*national.Province, *Province, error
 	if v.National == nil {
 		return nil, nil, trust.Refuse(trust.NotReady, "no national list has been accepted")
 	}
+
 	p := v.Provinces[code]
 	if p == nil || p.Entry == nil {
 		return nil, nil, trust.Refuse(trust.UnknownProvince, "%s is not in national list %d", code, v.National.Sequence)
 	}
+
 	return p.Entry, p, nil
 }
 
@@ -243,6 +253,7 @@ func (v *View) OtherProvinces() int {
 			n++
 		}
 	}
+
 	return n
 }
 

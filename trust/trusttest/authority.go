@@ -40,6 +40,7 @@ func (p *Province) AddAuthority(g Grant) *Authority {
 	if g.Code == "" {
 		g.Code = AuthorityCode(p.Code, len(p.Authorities)+1)
 	}
+
 	a := &Authority{
 		Grant:     g,
 		Province:  p.Code,
@@ -55,6 +56,7 @@ func (p *Province) AddAuthority(g Grant) *Authority {
 	} else {
 		anchor.StatusKeys = []list.StatusKey{{Key: a.StatusKey.Public()}}
 	}
+
 	p.Authorities = append(p.Authorities, a)
 	p.NewAnchors = append(p.NewAnchors, anchor)
 	return a

@@ -65,11 +65,13 @@ func (p *Province) DraftList() *list.List {
 		l = p.Lists[n-1].List
 		l.Previous = p.Lists[n-1].Digest
 	}
+
 	l.Number++
 	if now := p.world.Now(); now > l.Issued {
 		l.Issued = now
 		l.NextUpdate = now + p.ListLifetime
 	}
+
 	l.Anchors = slices.Concat(l.Anchors, p.NewAnchors)
 	slices.SortFunc(l.Anchors, func(a, b list.Anchor) int { return cmp.Compare(a.ID, b.ID) })
 	return &l
@@ -81,6 +83,7 @@ func (p *Province) NextList(change func(*list.List)) *list.Document {
 	if change != nil {
 		change(l)
 	}
+
 	return p.RecordList(Must(l.Sign(p.ListKey())))
 }
 
@@ -117,9 +120,11 @@ func (p *Province) NextHead(issued trust.Time, change func(*head.Head)) *head.Do
 	if n := len(p.Heads); n > 0 && p.Heads[n-1].Epoch == h.Epoch {
 		h.Sequence = p.Heads[n-1].Sequence + 1
 	}
+
 	if change != nil {
 		change(&h)
 	}
+
 	d := Must(head.Read(Must(h.Sign(p.HeadKey()))))
 	p.Heads = append(p.Heads, d)
 	return d

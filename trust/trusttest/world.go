@@ -30,6 +30,7 @@ func Must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
 	}
+
 	return v
 }
 
@@ -39,6 +40,7 @@ func English(texts []phrase.Text) []string {
 	for i, t := range texts {
 		all[i] = t.String()
 	}
+
 	return all
 }
 
@@ -51,6 +53,7 @@ func (r *Keyring) Key(name string) *sm2sig.PrivateKey {
 	if !ok {
 		key, _ = r.keys.LoadOrStore(name, NewKey())
 	}
+
 	return key.(*sm2sig.PrivateKey)
 }
 
@@ -87,9 +90,11 @@ func NewWorld(cfg Config) *World {
 	if cfg.Roots == nil {
 		w.cfg.Roots = [][]byte{w.Root.Certificate.Raw}
 	}
+
 	for i := range 3 {
 		w.NationalKeys = append(w.NationalKeys, cfg.Keys.Key(fmt.Sprint("national ", i)))
 	}
+
 	return w
 }
 
@@ -126,6 +131,7 @@ func (w *World) Raws() (raws [][]byte) {
 	for _, d := range w.Chain {
 		raws = append(raws, d.Raw)
 	}
+
 	return raws
 }
 
@@ -136,6 +142,7 @@ func (w *World) NextNational(change func(*national.List)) *national.Document {
 	if len(w.Chain) > 0 {
 		prev = w.National()
 	}
+
 	return w.RecordNational(w.Successor(prev, change))
 }
 
@@ -157,6 +164,7 @@ func (w *World) Successor(prev *national.Document, change func(*national.List)) 
 	if change != nil {
 		change(l)
 	}
+
 	return Must(national.Read(Must(l.Sign(w.NationalKeys[:nationalThreshold]...))))
 }
 
@@ -179,14 +187,17 @@ func (w *World) DraftNational(prev *national.Document) *national.List {
 		l.Provinces = slices.Clone(l.Provinces)
 		l.Keys = slices.Clone(l.Keys)
 	}
+
 	l.Sequence++
 	if now := w.Now(); now > l.Issued {
 		l.Issued = now
 		l.NextUpdate = now + 30*Day
 	}
+
 	for _, p := range w.admitted {
 		l.Provinces = append(l.Provinces, p.Entry)
 	}
+
 	slices.SortFunc(l.Provinces, func(a, b national.Province) int { return cmp.Compare(a.Code, b.Code) })
 	return &l
 }

@@ -23,6 +23,7 @@ func (j *judgement) unchecked() *Verdict {
 	if j.view == nil || j.view.National == nil {
 		return v
 	}
+
 	o := &unlistedCredential{judgement: j, claim: j.readClaim(), v: v}
 	o.judgeRevocations()
 	for _, p := range j.view.Searched(j.cred) {
@@ -30,9 +31,11 @@ func (j *judgement) unchecked() *Verdict {
 			o.judgeEntry(a.Province, &a.Anchor)
 		}
 	}
+
 	if v.conclude().Result != Invalid && o.doubted != "" {
 		v.report(IssuerInDoubt, o.doubted)
 	}
+
 	return v.conclude()
 }
 

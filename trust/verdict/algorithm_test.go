@@ -41,6 +41,7 @@ func rsaSignedWith(
 				x509.ExtKeyUsageClientAuth,
 			)
 		}
+
 		by := rsaSigners[bits]
 		w.sealed(func(x *sealing) {
 			x.after = func(ofdtest.Files) ofdtest.Files {
@@ -52,9 +53,11 @@ func rsaSignedWith(
 				if after != nil {
 					return after(files)
 				}
+
 				return files
 			}
 		})
+
 		w.police().Certificate = by.Certificate.Raw
 		w.national.Roots = append(w.national.Roots, by.Certificate.Raw)
 		if granted {

@@ -36,12 +36,14 @@ func TestOFDWithoutAnIdentifier(t *testing.T) {
 		slices.Reverse(f)
 		return f.With(ofdbuild.ListFile, append(bytes.Clone(f.Data(ofdbuild.ListFile)), '\n'))
 	}
+
 	again := func(f ofdtest.Files) ofdtest.Files { return f.Sign(t, signing) }
 	byHarbour := func(f ofdtest.Files) ofdtest.Files {
 		return f.Sign(t, ofdtest.Signing{
 			Value: ofdtest.Value{Form: ofdtest.Message, Signer: byHarbour().Value.Signer, Time: issued},
 		})
 	}
+
 	for name, row := range map[string]struct {
 		files  ofdtest.Files
 		status statuslog.Status
@@ -139,18 +141,22 @@ func TestOFDWithoutAnIdentifier(t *testing.T) {
 			if row.status != 0 {
 				affirms(police, rangeOfSignature(row.files, 0))(w)
 			}
+
 			if row.status == revoked {
 				states(police, rangeOfSignature(row.files, 0), revoked)(w)
 			}
+
 			files := row.files
 			if row.change != nil {
 				files = row.change(files)
 			}
+
 			v := w.present(files.Zip(t))
 			if v.Result != row.want || !slices.Equal(findingsOf(v), row.codes) {
 				t.Errorf("%s, coverage %s: verdict = %s %v, want %s %v",
 					name, coverage.Kind, v.Result, findingsOf(v), row.want, row.codes)
 			}
+
 			if slices.ContainsFunc(v.Credential.Face, func(c verdict.Claim) bool { return c.Value == "x" }) {
 				t.Errorf("%s: face = %v, want no unsigned field", name, v.Credential.Face)
 			}

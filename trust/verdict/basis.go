@@ -58,11 +58,13 @@ func OfHome(view *registry.View, in Input, code HomeAnswer, q *query.Query, a *q
 			v.Evidence.TrustList = &ListVersion{Epoch: p.List.Epoch, Version: p.List.Number}
 		}
 	}
+
 	v.pass(StepStructure)
 	licences, err := a.Shown()
 	if view != nil {
 		nameShown(view.National, licences)
 	}
+
 	switch detail := strings.TrimSpace(string(a.Outcome) + " " + a.Reason); {
 	case a.Outcome == query.NotFound && code.Printed:
 		v.report(RegisterShowsNothing, "")
@@ -88,6 +90,7 @@ func OfHome(view *registry.View, in Input, code HomeAnswer, q *query.Query, a *q
 		code.Licences = licences
 		v.judgeShown()
 	}
+
 	return v.conclude()
 }
 
@@ -98,6 +101,7 @@ func stated(q *query.Query) (names []string) {
 			names = append(names, m[0])
 		}
 	}
+
 	return names
 }
 
@@ -113,6 +117,7 @@ func (v *Verdict) judgeShown() {
 			barred++
 		}
 	}
+
 	v.pass(StepStanding)
 	v.pass(StepGrant)
 	switch {
@@ -120,6 +125,7 @@ func (v *Verdict) judgeShown() {
 		for _, l := range all {
 			v.once(barredBy[l.Status], "")
 		}
+
 		return
 	case active+barred == 0:
 		for _, l := range all {
@@ -136,6 +142,7 @@ func (v *Verdict) judgeShown() {
 		v.pass(StepStatus)
 		v.pass(StepFreshness)
 	}
+
 	if v.Home.Printed {
 		v.report(RegisterHasRecord, "")
 	} else if active == len(all) {

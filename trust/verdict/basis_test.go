@@ -23,6 +23,7 @@ func showing(match query.Match, statuses ...string) query.Answer {
 			Reason:    reason,
 		})
 	}
+
 	return query.Answer{Outcome: query.Answered, Match: match, Body: trusttest.Must(json.Marshal(body))}
 }
 
@@ -193,6 +194,7 @@ func TestOfHome(t *testing.T) {
 				name, v.Result, findingsOf(v), v.Basis, r.want, r.codes)
 		}
 	}
+
 	if v := newWorld(t).judge(); v.Basis != verdict.BySignature {
 		t.Errorf("the basis of a signed credential = %q, want signature", v.Basis)
 	}

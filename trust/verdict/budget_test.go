@@ -25,6 +25,7 @@ func TestSpentAnywhere(t *testing.T) {
 			return f
 		}
 	})
+
 	files := w.shown()
 	for _, c := range []struct {
 		name  string
@@ -41,29 +42,35 @@ func TestSpentAnywhere(t *testing.T) {
 		if whole.Result != c.want || whole.Has(verdict.TooCostly) {
 			t.Fatalf("%s: %s %v, want %s", c.name, whole.Result, findingsOf(whole), c.want)
 		}
+
 		spent := 0
 		step := budget.Work(20 * 1000) // a fifth of a signature
 		if photo.Kind(c.text) != "" {
 			step *= 100
 		}
+
 		for work := budget.Work(0); ; work += step {
 			v := judgeWithin(c.shown, c.text, work)
 			if v.Has(verdict.NoCode) { // the reader of photos skips what it cannot pay for, until it has a code
 				continue
 			}
+
 			if !v.Has(verdict.TooCostly) {
 				if v.Result != whole.Result || !slices.Equal(findingsOf(v), findingsOf(whole)) {
 					t.Errorf("%s: after %d of work %s %v, want %s %v",
 						c.name, work, v.Result, findingsOf(v), whole.Result, findingsOf(whole))
 				}
+
 				break
 			}
+
 			spent++
 			if v.Result != verdict.Indeterminate || len(v.Reasons) != 1 || v.Issuer != nil {
 				t.Errorf("%s: after %d of work %s %v, want only that it costs too much",
 					c.name, work, v.Result, findingsOf(v))
 			}
 		}
+
 		if spent < 3 {
 			t.Errorf("%s: spent at %d points, want several", c.name, spent)
 		}
@@ -77,5 +84,6 @@ func judgeWithin(s *shown, text string, work budget.Work) *verdict.Verdict {
 	if err != nil {
 		return verdict.Unreadable(nil, err, q)
 	}
+
 	return verdict.Judge(s.view, s.log, c, q)
 }

@@ -71,6 +71,7 @@ func TestTheCatalogueNamesTheType(t *testing.T) {
 			t.Errorf("%d entries, face %q: %s, named %q with %v, want valid and %q",
 				len(r.entries), r.face, v.Result, got, findingsOf(v), r.want)
 		}
+
 		if got := receipt.New(shanghai, "node", v).Type; got != v.Credential.TypeName {
 			t.Errorf("face %q: the receipt's type = %q, want %q", r.face, got, v.Credential.TypeName)
 		}
@@ -110,6 +111,7 @@ func TestTheCatalogueNamesWhatAHomeShows(t *testing.T) {
 	shown := func(code, name string) query.Shown {
 		return query.Shown{Type: code, TypeName: name, TypeNameEN: "Passport", Authority: "440100", Status: "active"}
 	}
+
 	body := query.CodeAnswer{
 		Licences: []query.Shown{shown(listed, "护照"), shown(local, "居民身份证"), shown(local, "借书证")},
 	}
@@ -125,6 +127,7 @@ func TestTheCatalogueNamesWhatAHomeShows(t *testing.T) {
 	for _, l := range v.Home.Licences {
 		got = append(got, l.TypeName+"/"+l.TypeNameEN)
 	}
+
 	if want := []string{"居民身份证/Identity card", "/", "借书证/"}; !slices.Equal(got, want) {
 		t.Errorf("names = %q, want %q", got, want)
 	}

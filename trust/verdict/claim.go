@@ -62,23 +62,27 @@ func (j *judgement) readClaim() claim {
 		c.signed = search.verifyUnder(c.leaf)
 		j.findRoot(&c, chain.certificates)
 	}
+
 	licence, _, _ := identifier.ParseLicence(identifier.Canonical(j.cred.Identifier))
 	for _, code := range []string{j.cred.Authority, licence.Issuer, c.code} {
 		if code != "" && !slices.Contains(c.codes, code) {
 			c.codes = append(c.codes, code)
 		}
 	}
+
 	c.placed = j.cred.Province != ""
 	if p := listedProvince(j.view, j.cred.Province); p != nil {
 		c.homes = []trust.Province{p.Code}
 		if len(c.codes) == 0 {
 			c.owners = c.homes
 		}
+
 		if a := p.Anchor(j.cred.Anchor); a != nil && p.Counts() {
 			c.anchors = append(c.anchors, a)
 			c.named = append(c.named, a)
 		}
 	}
+
 	for i, code := range c.codes {
 		homes := j.homesOf(code)
 		_, placed := identifier.Home(code)
@@ -86,18 +90,22 @@ func (j *judgement) readClaim() claim {
 		if i == 0 {
 			c.owners = homes
 		}
+
 		for _, home := range homes {
 			if !slices.Contains(c.homes, home) {
 				c.homes = append(c.homes, home)
 			}
+
 			if p := listedProvince(j.view, home); p.Counts() {
 				c.anchors = slices.AppendSeq(c.anchors, p.Known(code))
 			}
 		}
+
 		if i == 0 {
 			c.named = slices.Clone(c.anchors)
 		}
 	}
+
 	return c
 }
 
@@ -107,6 +115,7 @@ func (j *judgement) homesOf(authority string) []trust.Province {
 	if _, placed := identifier.Home(authority); !placed && listedProvince(j.view, j.cred.Province) != nil {
 		return []trust.Province{j.cred.Province}
 	}
+
 	return j.view.Homes(authority)
 }
 
@@ -119,6 +128,7 @@ func (j *judgement) findRoot(c *claim, carried []*certs.Certificate) {
 		if seen[name] {
 			continue
 		}
+
 		seen[name] = true
 		for _, code := range j.view.Codes() {
 			if p := j.view.Provinces[code]; p.Counts() {
@@ -126,21 +136,26 @@ func (j *judgement) findRoot(c *claim, carried []*certs.Certificate) {
 			}
 		}
 	}
+
 	pool := certs.NewPool(j.view.National.Roots, between[1:])
 	path, _ := pool.Path(c.leaf, certs.PathOptions{}, j.in.Budget)
 	if c.rooted = len(path) > 1 || (len(path) == 1 && !c.leaf.CA); c.rooted { // the latter is a single signer
 		c.path = path
 		return
 	}
+
 	c.path = carried[:1]
+
 	// Anybody can carry a CA, so only a root or a listed one is known. A signature whose algorithm is not checked shows nothing.
 	known := slices.Concat(j.view.National.Roots, between[len(carried):])
 	namesKnown := func(below *certs.Certificate) bool {
 		return slices.ContainsFunc(known, func(ca *certs.Certificate) bool { return ca.Subject() == below.Issuer() })
 	}
+
 	unchecked := func(below *certs.Certificate) bool {
 		return below.SignatureError() == certs.ErrAlgorithm && below.Issuer() != below.Subject()
 	}
+
 	c.miscertified = pool.Top(c.leaf) == nil &&
 		slices.ContainsFunc(carried, namesKnown) &&
 		!slices.ContainsFunc(carried, unchecked)
@@ -155,6 +170,7 @@ func creditCode(c *certs.Certificate) string {
 			return string(u)
 		}
 	}
+
 	return ""
 }
 
@@ -163,6 +179,7 @@ func (c *claim) belongsTo(a *list.Anchored) bool {
 	if a.Covers(c.leaf) || c.code == a.Authority {
 		return true
 	}
+
 	return !a.Certificate.CA &&
 		(a.Certificate.Subject() == c.leaf.Subject() || (c.code != "" && c.code == creditCode(a.Certificate)))
 }
@@ -174,6 +191,7 @@ func (c *claim) authoritiesIn(code trust.Province) (authorities []string) {
 			authorities = append(authorities, a.Authority)
 		}
 	}
+
 	return authorities
 }
 
@@ -184,9 +202,11 @@ func (c *claim) describe(cred *credential.Credential) *Claimed {
 		d.CertifiedBy = printable(c.leaf.IssuerText)
 		d.Signed = c.signed == nil
 	}
+
 	if len(cred.Seals) > 0 && cred.Seals[0].Additional == nil {
 		d.Seal = printable(cred.Seals[0].Name)
 	}
+
 	return d
 }
 
@@ -196,7 +216,9 @@ func printable(s string) string {
 		if !unicode.IsPrint(r) {
 			return -1
 		}
+
 		return r
 	}, s))
+
 	return string(runes[:min(len(runes), 64)])
 }

@@ -9,11 +9,14 @@ func TestConcludeFailsClosed(t *testing.T) {
 		for step := StepStructure; int(step) <= steps; step++ {
 			v.pass(step)
 		}
+
 		return v
 	}
+
 	if got := all().conclude().Result; got != Valid {
 		t.Fatalf("all steps passed: %s, want valid", got)
 	}
+
 	for step := StepStructure; int(step) <= steps; step++ {
 		v := all()
 		v.Checks[step-1].Outcome = Skipped
@@ -21,13 +24,16 @@ func TestConcludeFailsClosed(t *testing.T) {
 		if step == StepFormat {
 			want = Valid
 		}
+
 		if got := v.conclude().Result; got != want {
 			t.Errorf("step %s skipped: %s, want %s", step, got, want)
 		}
+
 		v.Checks[step-1].Outcome = Unknown
 		if got := v.conclude().Result; got != Indeterminate {
 			t.Errorf("step %s unknown: %s, want indeterminate", step, got)
 		}
+
 		v.Checks[step-1].Outcome = Failed
 		if got := v.conclude().Result; got != Invalid {
 			t.Errorf("step %s failed: %s, want invalid", step, got)

@@ -30,6 +30,7 @@ func TestConformanceLapses(t *testing.T) {
 	if _, err := os.Stat(dir); err != nil {
 		t.Fatal(err)
 	}
+
 	read := func(name string) []byte { return must(os.ReadFile(filepath.Join(dir, name))) }
 	certificate := func(name string) []byte { return must(certs.ParsePEM(read("anchors/" + name + ".pem")))[0].Raw }
 	for file, want := range map[string]struct {
@@ -56,6 +57,7 @@ func TestConformanceLapses(t *testing.T) {
 			t.Errorf("%s, nobody listed: %v %+v, want only issuer-not-enrolled, signed and chained",
 				file, findingsOf(v), v.Claimed)
 		}
+
 		for _, name := range []string{"maker", "maker-code", "maker-ended", "maker-server", "signer", "stamper-plain"} {
 			a := anchor(name, c.Authority, certificate(name))
 			a.Since = must(trust.ParseTime("2024-01-01T00:00:00Z"))
@@ -69,9 +71,11 @@ func TestConformanceLapses(t *testing.T) {
 			}[name[:2]]
 			w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, a)
 		}
+
 		if v := w.judge(); v.Result != want.result || !v.Has(want.code) {
 			t.Errorf("%s: %s %v, want %v", file, v.Result, v.Reasons, want)
 		}
+
 		for _, a := range w.view().Provinces[shanghai].List.Evaluated().Anchors {
 			if err := a.CheckRoles(); err != nil {
 				t.Errorf("an import would refuse %s: %v", a.ID, err)
@@ -90,6 +94,7 @@ func TestConformanceUnlisted(t *testing.T) {
 			if err != nil {
 				continue
 			}
+
 			w := newWorld(t)
 			w.c = c
 			v := w.judge()
@@ -104,6 +109,7 @@ func TestConformanceUnlisted(t *testing.T) {
 			}
 		}
 	}
+
 	if claimed < 5 {
 		t.Errorf("%d files were judged, want at least 5", claimed)
 	}
@@ -121,16 +127,19 @@ func TestConformanceSealStatus(t *testing.T) {
 	if err := json.Unmarshal(must(os.ReadFile(filepath.Join(dir, "expected.json"))), &samples); err != nil {
 		t.Fatal(err)
 	}
+
 	judged := 0
 	for _, f := range samples.Files {
 		c, err := ofd.Read(must(os.ReadFile(filepath.Join(dir, f.File))), nil)
 		if err != nil || len(c.Seals) == 0 {
 			continue
 		}
+
 		for _, s := range f.Signatures {
 			if s.Seal == nil {
 				continue
 			}
+
 			subject := must(statuslog.NamedSeal(s.Seal.EsID, s.Seal.Name))
 			for _, row := range []struct {
 				event change
@@ -144,6 +153,7 @@ func TestConformanceSealStatus(t *testing.T) {
 				w := newWorld(t)
 				w.c = c
 				w.q.Now = max(now, c.Issued+day)
+
 				// They are single signers, because the CAs of the real documents are not available.
 				w.national.Roots = slices.CompactFunc([][]byte{c.Signer.Raw, c.Seals[0].Maker.Raw}, bytes.Equal)
 				issuer := anchor("police", police, c.Signer.Raw)
@@ -157,6 +167,7 @@ func TestConformanceSealStatus(t *testing.T) {
 				if before.Issuer == nil { // the sample's signature is broken
 					continue
 				}
+
 				row.event(w)
 				added := slices.Compact(slices.DeleteFunc(findingsOf(w.judge()), before.Has))
 				judged++
@@ -166,6 +177,7 @@ func TestConformanceSealStatus(t *testing.T) {
 			}
 		}
 	}
+
 	t.Logf("%d verdicts", judged)
 	if judged < 4*6 {
 		t.Errorf("%d verdicts, want those on at least 6 seals", judged)
@@ -178,6 +190,7 @@ func TestConformanceProvincialCAs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var roots [][]byte
 	var cas []*certs.Certificate
 	for _, file := range files {
@@ -190,9 +203,11 @@ func TestConformanceProvincialCAs(t *testing.T) {
 			}
 		}
 	}
+
 	if len(roots) == 0 || len(cas) == 0 {
 		t.Fatal("no genuine root and CA certificates")
 	}
+
 	for _, ca := range cas {
 		for _, subjects := range [][]string{{}, {police}} {
 			w := newWorld(t)
@@ -210,6 +225,7 @@ func TestConformanceProvincialCAs(t *testing.T) {
 						ca.SubjectText, len(subjects), len(chain), v.Result, findingsOf(v))
 				}
 			}
+
 			if v := newWorldJudged(w); v.Result != verdict.Valid {
 				t.Errorf("another anchor beside %s: %s %v, want valid", ca.SubjectText, v.Result, findingsOf(v))
 			}
@@ -230,8 +246,10 @@ func TestConformanceMakersHabits(t *testing.T) {
 		if err != nil {
 			t.Fatalf("no such case: %v", err)
 		}
+
 		return data
 	}
+
 	certificate := func(name string) []byte { return must(certs.ParsePEM(read("anchors/" + name + ".pem")))[0].Raw }
 	for name, defect := range map[string]string{
 		"ofd-two-digit-year/licence.ofd":                  "time-kind-unusual",
@@ -245,6 +263,7 @@ func TestConformanceMakersHabits(t *testing.T) {
 			t.Errorf("Read(%s) = %v", name, err)
 			continue
 		}
+
 		w := newWorld(t)
 		w.sealed(plain)
 		w.c = c
@@ -261,6 +280,7 @@ func TestConformanceMakersHabits(t *testing.T) {
 		for _, d := range c.Defects {
 			defects = append(defects, d.Detail)
 		}
+
 		if v := w.judge(); v.Result != verdict.Valid || !strings.Contains(strings.Join(defects, " "), defect) {
 			t.Errorf("%s is %s %v with the defects %q, want valid with %q", name, v.Result, v.Reasons, defects, defect)
 		}
@@ -275,6 +295,7 @@ func TestConformanceSealedPDF(t *testing.T) {
 	certificate := func(name string) []byte {
 		return must(certs.ParseFile(must(os.ReadFile(filepath.Join(cases, "anchors", name+".pem")))))[0].Raw
 	}
+
 	w.national.Roots = [][]byte{certificate("ca"), certificate("rsa-signer")}
 	w.lists[shanghai].Anchors = nil
 	for _, name := range []string{"maker", "rsa-signer", "signer"} {
@@ -285,8 +306,10 @@ func TestConformanceSealedPDF(t *testing.T) {
 			a.Roles = []list.Role{list.RoleSealMaker}
 			a.CredentialTypes = []string{}
 		}
+
 		w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, a)
 	}
+
 	check := func(name string, result verdict.Result, code verdict.Finding) {
 		t.Helper()
 		v := w.shown().verdictOn(must(os.ReadFile(filepath.Join(cases, "sealed-pdf", name+".pdf"))))
@@ -294,6 +317,7 @@ func TestConformanceSealedPDF(t *testing.T) {
 			t.Errorf("%s: %s %v, want %s %s", name, v.Result, findingsOf(v), result, code)
 		}
 	}
+
 	for _, name := range []string{
 		"seal-z-digest-no-form",
 		"seal-plain-digest",
@@ -303,6 +327,7 @@ func TestConformanceSealedPDF(t *testing.T) {
 	} {
 		check(name, verdict.Indeterminate, verdict.FileStatusNotStated)
 	}
+
 	check("seal-z-digest-saved-by-viewer", verdict.Indeterminate, verdict.ChangedAfterSealing)
 	check("seal-z-digest-rewritten", verdict.Indeterminate, verdict.FileRewritten)
 	check("cms-sm2-altered", verdict.Invalid, verdict.ContentAltered)
@@ -342,6 +367,7 @@ func TestConformanceCodes(t *testing.T) {
 			}
 		}
 	}
+
 	recognized := 0
 	for line := range strings.Lines(
 		string(must(os.ReadFile(filepath.Join(conformance.Dir(t), "..", "cases", "real", "codes.tsv")))),
@@ -350,12 +376,14 @@ func TestConformanceCodes(t *testing.T) {
 		if len(row) != 4 || homeOf[row[0]] == "" {
 			continue
 		}
+
 		name := row[0]
 		kind := pattern.Kind(row[2])
 		text := row[3]
 		if v, _ := newWorld(t).scan(text); v.Result != verdict.NotRead {
 			t.Errorf("%s without a grant = %s, want not-read", name, v.Result)
 		}
+
 		for _, input := range []string{text, photoOf(text)} {
 			v, _ := w.scan(input)
 			c := v.Candidates
@@ -368,8 +396,10 @@ func TestConformanceCodes(t *testing.T) {
 					name, v.Result, findingsOf(v), c, homeOf[name])
 			}
 		}
+
 		recognized++
 	}
+
 	if recognized != 9 {
 		t.Errorf("found %d shapes, want 9", recognized)
 	}

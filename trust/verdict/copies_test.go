@@ -54,6 +54,7 @@ func allCopies(original []byte, now trust.Time, s copies.Sealer) map[string][]by
 	for _, format := range []string{copies.OFD, copies.PDF} {
 		all[format] = must(copies.Make(original, copies.Order{Cause: "入学", Format: format, Now: now}, s))
 	}
+
 	all["printout"] = []byte(must(qrcode.EncodeCopy(must(pdf.Read(all[copies.PDF], nil)), s.Key)))
 	return all
 }
@@ -63,6 +64,7 @@ func (c *copying) verify(file []byte) *verdict.Verdict {
 	if err != nil {
 		return verdict.Unreadable(c.view(), err, c.q)
 	}
+
 	return verdict.Judge(c.view(), &c.log, read, c.q)
 }
 
@@ -119,6 +121,7 @@ func TestCopyIsJudgedAndChecked(t *testing.T) {
 			if v := c.verify(c.copy); v.Result != row.result || !v.Has(row.code) {
 				t.Errorf("%s, %s: verdict = %s %v, want %s %s", name, format, v.Result, v.Reasons, row.result, row.code)
 			}
+
 			if err := c.check(); !errors.Is(err, row.err) {
 				t.Errorf("%s, %s: Check = %v, want %v", name, format, err, row.err)
 			}
@@ -135,9 +138,11 @@ func TestCopyMustAnswerTheQuery(t *testing.T) {
 					marks...,
 				)
 			})
+
 			c.copy = c.file
 		}
 	}
+
 	lastDay := newCopying(t, copies.OFD).query.Until.Std().In(trust.China).Format("20060102")
 	for name, row := range map[string]struct {
 		change func(*copying)
@@ -249,6 +254,7 @@ func TestCopyMakerSealsOnlyCopies(t *testing.T) {
 	of := func(signer []byte) string {
 		return fmt.Sprint(int64(issued), " ", strings.Repeat("1", 64), " ", base64.StdEncoding.EncodeToString(signer))
 	}
+
 	inDays := func(n trust.Time) string { return (issued + n*day).Std().In(trust.China).Format("20060102") }
 	marks := []string{"JZJZZSY", "入学", "JZJYXQJZSJ", inDays(90), "HutongOriginal", of(k.police)}
 	id := []string{"ZZBS", must(identifier.NewLicence(residence, police, "20260001", 1)).Text()}
@@ -340,6 +346,7 @@ func TestCopyMakerSealsOnlyCopies(t *testing.T) {
 			x.carried = true
 			x.metadata = row.metadata
 		})
+
 		w.police().StatusCoverage = list.Coverage{Kind: list.CoverageLog, Since: grant}
 		maker := w.anchor(shanghai, "ca")
 		maker.Roles = []list.Role{list.RoleCopyMaker}
@@ -347,6 +354,7 @@ func TestCopyMakerSealsOnlyCopies(t *testing.T) {
 		if row.change != nil {
 			row.change(w)
 		}
+
 		v := verdict.Judge(w.view(), &w.log, w.c, w.q)
 		if v.Result != row.result ||
 			!v.Has(row.code) ||

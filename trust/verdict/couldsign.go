@@ -50,17 +50,20 @@ func (j *judgement) couldSign(v *Verdict, use *keyUse) {
 	if use.entry != nil {
 		j.judgeEntryGrant(v, use)
 	}
+
 	var key registry.ListedKey
 	if len(use.path) > 0 {
 		j.judgePath(v, use)
 		j.judgeTheftElsewhere(v, use)
 		key = use.province.ListedKey(use.path[0])
 	}
+
 	j.judgeTheft(v, use, key)
 	for i, c := range use.path {
 		if i == len(use.path)-1 && i > use.carried {
 			break // the national list governs its roots
 		}
+
 		for entries, state := range j.statements(v, use, c) {
 			j.judgeSigning(
 				v,
@@ -71,10 +74,12 @@ func (j *judgement) couldSign(v *Verdict, use *keyUse) {
 				state,
 			)
 		}
+
 		if use.logOpen {
 			j.judgeCRL(v, use, i)
 		}
 	}
+
 	j.judgeSameKey(v, use, key)
 }
 
@@ -94,10 +99,12 @@ func (j *judgement) judgePath(v *Verdict, use *keyUse) {
 		purpose = certs.StampTime
 		named = false
 	}
+
 	err := path[0].CanSign(purpose)
 	if err == nil {
 		err = certs.CheckPath(path, certs.PathOptions{Use: purpose})
 	}
+
 	switch {
 	case err == nil:
 	case named &&
@@ -107,10 +114,12 @@ func (j *judgement) judgePath(v *Verdict, use *keyUse) {
 	default:
 		v.report(CertificateMayNotSign, err.Error())
 	}
+
 	bad, ok := certs.AllInForce(path, use.at)
 	if ok {
 		return
 	}
+
 	code := CertificateNotInForce
 	if maker && use.at > bad.NotAfter {
 		code = CertificateUsageUnusual
@@ -119,6 +128,7 @@ func (j *judgement) judgePath(v *Verdict, use *keyUse) {
 	}) {
 		code = TimeZoneUnclear
 	}
+
 	v.report(
 		code,
 		fmt.Sprintf("certificate %d of the path runs from %s to %s, used %s",
@@ -136,6 +146,7 @@ func (j *judgement) judgeEntryGrant(v *Verdict, use *keyUse) {
 			v.report(AnchorSuspendedLater, sinceText(since, use.granted))
 		}
 	}
+
 	if use.stated != 0 {
 		grantedAt(v, use.entry, use.stated)
 	}
@@ -153,6 +164,7 @@ func grantedAt(v *Verdict, a *list.Anchor, at trust.Time) bool {
 	default:
 		v.report(AnchorNotYetGranted, fmt.Sprintf("issue %s", at))
 	}
+
 	return false
 }
 
@@ -167,6 +179,7 @@ func (j *judgement) judgeTheft(v *Verdict, use *keyUse, key registry.ListedKey) 
 	if use.entry != nil && !use.entry.CompromisedSince.IsZero() {
 		marked = append(marked, use.entry)
 	}
+
 	for i := 1; i < len(use.path); i++ {
 		for _, a := range use.province.ListedKey(use.path[i]).Stolen {
 			if i <= use.carried || namedAmong(use.path[0], a.Subjects) {
@@ -174,9 +187,11 @@ func (j *judgement) judgeTheft(v *Verdict, use *keyUse, key registry.ListedKey) 
 			}
 		}
 	}
+
 	if len(marked) == 0 {
 		return
 	}
+
 	first := marked[0]
 	trusted := *marked[0].LastTrustedIndex
 	for _, a := range marked {
@@ -185,6 +200,7 @@ func (j *judgement) judgeTheft(v *Verdict, use *keyUse, key registry.ListedKey) 
 			first = a
 		}
 	}
+
 	code := KeyCompromisedUnproven
 	switch since := first.CompromisedSince; {
 	case use.at >= since:
@@ -194,6 +210,7 @@ func (j *judgement) judgeTheft(v *Verdict, use *keyUse, key registry.ListedKey) 
 	case j.registered(&use.signing, func(e statuslog.Entry) bool { return e.Ref.Position <= trusted }):
 		code = KeyCompromisedLater
 	}
+
 	v.report(code, fmt.Sprintf("%s, says anchor %s", sinceText(first.CompromisedSince, use.at), first.ID))
 }
 
@@ -204,11 +221,13 @@ func (j *judgement) judgeTheftElsewhere(v *Verdict, use *keyUse) {
 	if j.in.Offline {
 		j.statement(v, use, trust.Subject(use.path[0].SigningKey()), TheftsAuthority) // reports a hit
 	}
+
 	for _, code := range j.view.Codes() {
 		p := j.view.Provinces[code]
 		if p == use.province || !p.List.HasFlagged(list.Stolen) || !p.Counts() {
 			continue
 		}
+
 		for _, a := range p.ListedKey(use.path[0]).Stolen {
 			theft := statuslog.State{Status: statuslog.StatusRevoked, Since: a.CompromisedSince}
 			j.judgeSigning(v, &use.signing, &sameKeyCodes, "the key, according to "+string(code), nil, theft)
@@ -235,11 +254,13 @@ func (j *judgement) judgeSameKey(v *Verdict, use *keyUse, key registry.ListedKey
 				}
 			}
 		}
+
 		for _, authority := range otherAuthorities(use, c) {
 			codes := &sameKeyCodes
 			if own && authority == c.OrganizationCode() {
 				codes = &certificateCodes
 			}
+
 			entries, state := j.statement(v, use, statuslog.CertificateSubject(c.Issuer(), c.SerialDER), authority)
 			if mayBeStolen(state.Status) {
 				j.judgeSigning(v, &use.signing, codes, "the key, according to "+authority, entries, state)
@@ -268,6 +289,7 @@ func (j *judgement) judgeCRL(v *Verdict, use *keyUse, i int) {
 			return
 		}
 	}
+
 	switch moment := min(j.validAt, c.NotAfter); {
 	case newest == nil && partition != nil:
 		v.report(CRLNotLoaded, fmt.Sprintf("certificate %d of the path: no CRL of its CA has arrived", i+1))
@@ -281,6 +303,7 @@ func (j *judgement) judgeCRL(v *Verdict, use *keyUse, i int) {
 		if moment > newest.Expires+trust.Time(p.Entry.ClocksOf(j.view.National.Policy).Grace) {
 			code = CRLPastGrace
 		}
+
 		v.report(
 			code,
 			fmt.Sprintf("certificate %d of the path: the last CRL of its CA was valid until %s", i+1, newest.Expires),

@@ -153,6 +153,7 @@ func sharedPDF(other string, statements map[string]statuslog.Status, then ...cha
 		} else {
 			w.listAlso(keys().police)
 		}
+
 		for by, status := range statements {
 			if status == statuslog.StatusValid {
 				affirms(by, rangeOf(w.file))(w)
@@ -160,6 +161,7 @@ func sharedPDF(other string, statements map[string]statuslog.Status, then ...cha
 				states(by, rangeOf(w.file), status)(w)
 			}
 		}
+
 		steps(then...)(w)
 	}
 }
@@ -422,6 +424,7 @@ func TestCarriedCACastsNoDoubt(t *testing.T) {
 	foreign := certify("a stranger", k.leafKey, k.foreignCA, k.foreignCAKey, func(t *certs.Template) {
 		t.OrganizationCode = ""
 	}).Raw
+
 	for name, chain := range map[string][][]byte{
 		"its own CA, not checked":  {bytes.ReplaceAll(foreign, withSM3, withSHA1), k.foreignCA.Raw},
 		"a listed CA, not checked": {bytes.ReplaceAll(listed, withSM3, withSHA1)},

@@ -14,6 +14,7 @@ func (j *judgement) judgeDates(v *Verdict) {
 		v.reportIn(StepDates, ClockInDoubt, "")
 		return
 	}
+
 	v.pass(StepDates)
 	j.judgeIssueTime(v)
 	switch c := j.cred; {
@@ -36,6 +37,7 @@ func (j *judgement) judgeFreshness(v *Verdict, code trust.Province) {
 		v.reportIn(StepFreshness, ClockInDoubt, "")
 		return
 	}
+
 	age := j.view.Age(code, j.in.Now)
 	switch age.Freshness {
 	case registry.Fresh:
@@ -45,6 +47,7 @@ func (j *judgement) judgeFreshness(v *Verdict, code trust.Province) {
 			v.report(StaleAccepted, ageText(age))
 			return
 		}
+
 		v.report(staleFinding(age.Part), ageText(age))
 	case registry.Expired:
 		v.report(PastGrace, ageText(age))
@@ -66,6 +69,7 @@ func staleFinding(part registry.Part) Finding {
 	case registry.PartEquivocation:
 		return ProvinceEquivocating
 	}
+
 	return StaleHead
 }
 
@@ -73,5 +77,6 @@ func ageText(age registry.Age) string {
 	if age.Since.IsZero() {
 		return age.Part.String()
 	}
+
 	return fmt.Sprintf("%s, since %s", age.Part, age.Since)
 }

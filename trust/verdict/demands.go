@@ -18,6 +18,7 @@ func (v *Verdict) judgeDemands(c *credential.Credential, r Request) {
 	if cmp.Or(r.HolderName, r.HolderNumber, r.NumberType, r.Type, r.Province, r.Pattern) == "" || v.Credential == nil {
 		return
 	}
+
 	holder := query.Holder{Name: names.Tidy(r.HolderName), Number: names.Tidy(r.HolderNumber), NumberType: r.NumberType}
 	var holders []query.Holder
 	var signedType, province string
@@ -30,10 +31,12 @@ func (v *Verdict) judgeDemands(c *credential.Credential, r Request) {
 	} else if v.Result == Invalid {
 		return // advice to read the credential would contradict the rejection
 	}
+
 	held := query.CannotTell
 	if holders != nil && holder.Check() == nil { // its length bounds the work
 		held = names.HeldBy(holder, holders)
 	}
+
 	v.reportDemand("holder", holder.Name+holder.Number+holder.NumberType, held)
 	v.reportDemand("type", r.Type, compareCode(r.Type, signedType))
 	v.reportDemand("province", r.Province, compareCode(r.Province, province))
@@ -58,6 +61,7 @@ func compareCode(stated, signed string) query.Match {
 	case strings.TrimSpace(stated):
 		return query.Same
 	}
+
 	return query.Different
 }
 
@@ -72,6 +76,7 @@ func signedHolders(face []credential.Claim) []query.Holder {
 	if !oneName || !oneNumber || !oneType {
 		return nil
 	}
+
 	personName, _ := credential.ValueIn(face, fields.PersonName)
 	personNumber, _ := credential.ValueIn(face, fields.PersonNumber)
 	if name+number == "" ||
@@ -80,5 +85,6 @@ func signedHolders(face []credential.Claim) []query.Holder {
 		name = cmp.Or(name, personName)
 		number = cmp.Or(number, personNumber)
 	}
+
 	return names.Holders(query.Holder{Name: name, Number: number, NumberType: numberType})
 }

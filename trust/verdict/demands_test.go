@@ -14,6 +14,7 @@ func demanding(r verdict.Request, changes ...func(*world)) func(*world) {
 		for _, change := range changes {
 			change(w)
 		}
+
 		w.q.Request = r
 	}
 }
@@ -26,6 +27,7 @@ func codeWithFace(face ...string) func(*world) {
 		for pair := range slices.Chunk(face, 2) {
 			c.Face = append(c.Face, credential.Claim{Name: pair[0], Value: pair[1]})
 		}
+
 		w.c = w.issue(c, keys().policeKey)
 	}
 }

@@ -44,28 +44,35 @@ func (v *Verdict) disclose(view *registry.View, c *credential.Credential, in Inp
 	if !v.intact() {
 		return
 	}
+
 	d := v.Credential
 	id := licenceIdentifier(c)
 	d.Intact = true
 	d.Identified = id != ""
+
 	// offline, the status of a genuine licence is often unknown
 	if v.Result != Invalid && v.Outcome(StepGrant) == Passed && !view.Closed(v.Issuer.Province, c.Type) {
 		d.Counter = claimsNamed(c.Face, view.Provinces[v.Issuer.Province].List.WithoutAnchors().CounterFieldsOf(c.Type))
 	}
+
 	if !in.Disclose || (in.CauseOnly && len(c.CopyCauses) == 0) {
 		return
 	}
+
 	d.Disclosed = true
 	if c.IsCopy() {
 		d.Copy.Cause = strings.Join(c.CopyCauses, "\n")
 	}
+
 	if in.CauseOnly {
 		return
 	}
+
 	d.Identifier = id
 	for _, claim := range c.Face {
 		d.Face = append(d.Face, Claim(claim))
 	}
+
 	if c.Sealed != nil {
 		v.document = &Document{c, in.Budget}
 	}
@@ -76,10 +83,12 @@ func licenceIdentifier(c *credential.Credential) string {
 	if c.Identifier == "" {
 		return ""
 	}
+
 	id := identifier.Canonical(c.Identifier)
 	if _, _, err := identifier.ParseLicence(id); err != nil {
 		return ""
 	}
+
 	return id
 }
 
@@ -92,6 +101,7 @@ func claimsNamed(face []credential.Claim, names []string) (found []Claim) {
 			}
 		}
 	}
+
 	return found
 }
 

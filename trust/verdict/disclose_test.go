@@ -30,6 +30,7 @@ func TestOnlyIntactFilesAreDisclosed(t *testing.T) {
 			x.after = func(f ofdtest.Files) ofdtest.Files { return f.With(file, content(f.Data(file))) }
 		}
 	}
+
 	longer := func(old []byte) []byte { return append(slices.Clone(old), ' ') }
 	for _, r := range []struct {
 		name  string
@@ -63,10 +64,12 @@ func TestOnlyIntactFilesAreDisclosed(t *testing.T) {
 			x.metadata = append(x.metadata, "持证主体", name)
 			r.seal(x)
 		})
+
 		w.q.Disclose = true
 		if r.after != nil {
 			r.after(w)
 		}
+
 		v := w.judge()
 		shown := disclosure.Show(v, 1, 0)
 		got := []bool{
@@ -78,6 +81,7 @@ func TestOnlyIntactFilesAreDisclosed(t *testing.T) {
 		if slices.Contains(got, !r.want) {
 			t.Errorf("%s (%v): name, mark, pages and record = %v, want all %v", r.name, v.Reasons, got, r.want)
 		}
+
 		v.Withhold()
 		if v.Disclosed() ||
 			bytes.Contains(must(strictjson.Marshal(disclosure.Show(v, 1, 0))), []byte(name)) ||
@@ -125,6 +129,7 @@ func TestAPageThatIsNotDrawnIsSaid(t *testing.T) {
 		if r.spent {
 			_ = w.q.Budget.Take(1, w.q.Budget.Left())
 		}
+
 		s := disclosure.Show(v, r.page, 0).Pages[0]
 		if s.SVG != "" || len(s.Omitted) != 1 || s.Omitted[0].Code != r.want || v.Result != verdict.Valid {
 			t.Errorf("Show(page %d) omits %v of a verdict that is %s, want %s and valid",
@@ -138,6 +143,7 @@ func TestFollowingPagesAreDrawnWhileTheyFit(t *testing.T) {
 	w.sealed(plain)
 	signing := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: policeHolder(), Time: issued}}
 	file := ofdtest.Files(specimen.Document("ZZBS", licenceID)).WithSecondPage().Sign(t, signing).Zip(t)
+
 	// show leaves so much work for drawing, unless that is 0, and returns how much was used.
 	show := func(number, maxBytes int, work budget.Work) ([]disclosure.ShownPage, budget.Work) {
 		b := budget.New(verdict.MaxWork, nil)
@@ -148,15 +154,18 @@ func TestFollowingPagesAreDrawnWhileTheyFit(t *testing.T) {
 		if work > 0 {
 			_ = b.Take(1, b.Left()-work)
 		}
+
 		before := b.Left()
 		return disclosure.Show(v, number, maxBytes).Pages, before - b.Left()
 	}
+
 	first, work := show(1, 0, 0)
 	second, _ := show(2, 0, 0)
 	both := slices.Concat(first, second)
 	if len(both) != 2 || both[0].SVG == "" || both[1].SVG == "" {
 		t.Fatalf("alone, the two pages are %.200v", both)
 	}
+
 	size := both[0].Size() + both[1].Size()
 	for _, r := range []struct {
 		name             string
@@ -252,6 +261,7 @@ func TestCounterFields(t *testing.T) {
 		if got := fmt.Sprint(v.Credential.Counter); got != r.want || v.Credential.Face != nil || v.Disclosed() {
 			t.Errorf("%s: counter = %s, face = %v, want %s and no disclosure", r.name, got, v.Credential.Face, r.want)
 		}
+
 		w.q.Disclose = true
 		v = w.judge()
 		kept := fmt.Sprint(receipt.New(shanghai, "node", v), disclosure.RecordOf(v), v.Reasons, v.Checks)

@@ -19,12 +19,14 @@ func TestDisputeChangesOnlyItsField(t *testing.T) {
 		if status != 0 {
 			w.state(status, now-9)
 		}
+
 		want := newWorldJudged(w)
 		check := func(when string) {
 			if got := w.judge(); !reflect.DeepEqual(got, want) {
 				t.Errorf("%s, %s: Judge() = %+v, want %+v", status, when, got, want)
 			}
 		}
+
 		e := statuslog.Event{Kind: statuslog.KindDispute, Status: statuslog.StatusDisputed, Effective: now - 5}
 		w.say(zhejiang, statuslog.DisputeAuthority, 1, e)
 		check("disputed by another province")

@@ -30,10 +30,12 @@ func TestDocs(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		head, got, found := strings.Cut(string(page), tablesMarker)
 		if stampLine.ReplaceAllString(got, "") == want {
 			continue
 		}
+
 		if *update && found {
 			if err := os.WriteFile(path, []byte(head+tablesMarker+want), 0o644); err != nil {
 				t.Fatal(err)
@@ -60,8 +62,10 @@ func codeTables(pick func(zh, en string) string) string {
 			fmt.Fprintf(&b, "\n## %s\n\n%s\n|---|---|---|\n",
 				titles[outcome], pick("| 代码 | 含义 | 怎么办 |", "| code | meaning | what to do |"))
 		}
+
 		zh, en, _ := verdict.Message(r.Code)
 		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", r.Code, pick(zh, en), pick(r.Advice.ZH, r.Advice.EN))
 	}
+
 	return b.String()
 }

@@ -46,15 +46,18 @@ func TestInvalidNeedsEvidence(t *testing.T) {
 		at := slices.IndexFunc(evidence, func(e proof) bool {
 			return slices.Contains(strings.Fields(e.codes), string(r.Finding))
 		})
+
 		failing[string(r.Finding)] = r.Outcome == verdict.Failed
 		if r.Outcome == verdict.Failed && at < 0 {
 			t.Errorf("%s makes a credential invalid: name its evidence in this test, or make it Unknown", r.Finding)
 		}
+
 		accuses := strings.Contains(r.Advice.EN, "suspected forger") || strings.Contains(r.Advice.ZH, "涉嫌伪造")
 		if accuses && (at < 0 || !evidence[at].forgery) {
 			t.Errorf("the advice of %s suspects a forgery without evidence of one", r.Finding)
 		}
 	}
+
 	for _, e := range evidence {
 		for code := range strings.FieldsSeq(e.codes) {
 			if !failing[code] {

@@ -14,6 +14,7 @@ func (v *Verdict) judgeEnd(f *credential.File) {
 	if v.Credential == nil || f.Sealed == f.Size {
 		return
 	}
+
 	v.Credential.SealedBytes = uint64(f.Sealed)
 	v.report(ChangedAfterSealing, fmt.Sprintf("the sealed version is the first %d of %d bytes", f.Sealed, f.Size))
 	v.conclude()
@@ -32,6 +33,7 @@ func (v *Verdict) dropGenuine() {
 	if !slices.ContainsFunc(v.Reasons, func(r Reason) bool { return r.Outcome != Passed && r.Code != code }) {
 		return
 	}
+
 	v.Reasons = slices.DeleteFunc(v.Reasons, func(r Reason) bool { return r.Code == code })
 	if c := &v.Checks[StepStatus-1]; c.Code == code {
 		c.Outcome = Skipped

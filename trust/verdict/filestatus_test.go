@@ -52,14 +52,17 @@ func fileEvent(by string, signedRange trust.Digest, e statuslog.Event) func(*wor
 			p = zhejiang
 			key = harbourFileKey
 		}
+
 		for _, entries := range w.log.entries {
 			position += len(entries)
 		}
+
 		event := e
 		event.Effective = issued + trust.Time(position)
 		if event.Subject.IsZero() {
 			event.Subject = key.File(signedRange)
 		}
+
 		w.say(p, by, uint64(position), event)
 	}
 }
@@ -96,6 +99,7 @@ var fileStatusRows = func() []row {
 	ofLicence := func(by string, s statuslog.Status) func(*world) {
 		return fileEvent(by, lastRange, statuslog.Event{Subject: credentialSubject(), Status: s})
 	}
+
 	return []row{
 		{"no statement", asFile(), verdict.Indeterminate, notStated},
 		{

@@ -14,12 +14,14 @@ const MaxPresentation = 24 * time.Hour
 func (j *judgement) judgeFormat(v *Verdict, s *signer) {
 	if j.cred.Presentation {
 		v.pass(StepFormat)
+
 		// Compare seconds, because a time.Duration could overflow.
 		lifetime := j.cred.Expires - j.cred.Issued
 		if j.cred.Expires.IsZero() || j.cred.Issued.IsZero() || lifetime > trust.Time(MaxPresentation/time.Second) {
 			v.report(PresentationUnbounded, fmt.Sprintf("at most %v from issue to expiry", MaxPresentation))
 		}
 	}
+
 	if j.cred.Sealed != nil {
 		j.judgeSeals(v, s)
 	} else {

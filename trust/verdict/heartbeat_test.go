@@ -112,6 +112,7 @@ func TestVerdictHasTheAgeOfTheAuthority(t *testing.T) {
 	if got := w.judge().Evidence.Authority; got != nil {
 		t.Errorf("without an interval, Evidence.Authority = %+v, want nil", got)
 	}
+
 	w.heartbeatAgo(45)
 	if got := w.judge().Evidence.Authority; got.IntervalSeconds != 60 || got.AsOf != now-55 || *got.AgeSeconds != 55 {
 		t.Errorf("Evidence.Authority = %+v, want an interval of 60 s and an age of 55 s", got)

@@ -16,30 +16,36 @@ func (s *signerSearch) preferHome(found []signer, dropped map[trust.Province]boo
 	if s.cred.Province != "" {
 		return found, "", ""
 	}
+
 	var home []signer
 	for _, match := range found {
 		if slices.Contains(s.homesOf(&match), match.anchor.Province) {
 			home = append(home, match)
 		}
 	}
+
 	if len(home) > 0 {
 		return home, "", ""
 	}
+
 	for _, match := range found {
 		homes := s.homesOf(&match)
 		if len(homes) == 0 && len(dropped) > 0 {
 			return nil, TooManyCandidates, "in the province of the authority " + quote(match.anchor.Authority)
 		}
+
 		for _, code := range homes {
 			if dropped[code] {
 				return nil, TooManyCandidates, "in the province of the authority " + quote(match.anchor.Authority)
 			}
+
 			if !listedProvince(s.view, code).Counts() {
 				return nil, TrustListUnavailable, fmt.Sprintf("province %s, the home of the authority %s",
 					code, quote(match.anchor.Authority))
 			}
 		}
 	}
+
 	return found, "", ""
 }
 
@@ -54,11 +60,13 @@ func (s *signerSearch) homesOf(match *signer) []trust.Province {
 	if _, placed := identifier.Home(s.cred.Authority); placed {
 		return s.view.Homes(s.cred.Authority)
 	}
+
 	for _, authority := range [...]string{match.owner(), match.anchor.Authority} {
 		if _, placed := identifier.Home(authority); placed {
 			return s.view.Homes(authority)
 		}
 	}
+
 	return nil
 }
 
@@ -70,5 +78,6 @@ func (s *signer) owner() string {
 	if strings.HasPrefix(code, "9") && s.province.Entry.Granted(s.anchor.Authority) {
 		return s.anchor.Authority
 	}
+
 	return code
 }

@@ -25,6 +25,7 @@ func (h heldKeys) SubjectKey(d trust.Digest) *statuslog.SubjectKey {
 			return k
 		}
 	}
+
 	return nil
 }
 
@@ -46,6 +47,7 @@ func identified(named, held []*statuslog.SubjectKey) func(*world) {
 				w.lists[shanghai].EarlierSubjectKeys = append(w.lists[shanghai].EarlierSubjectKeys, k.Digest())
 			}
 		}
+
 		w.q.SubjectKeys = heldKeys(held)
 	}
 }
@@ -207,6 +209,7 @@ func TestCodeThatStatesAnIdentifier(t *testing.T) {
 				Effective: issued,
 			})
 		}
+
 		if v := w.judge(); v.Result != test.result || (test.reason != "" && !v.Has(test.reason)) {
 			t.Errorf("%s: verdict = %s %v, want %s %s", name, v.Result, v.Reasons, test.result, test.reason)
 		}

@@ -44,6 +44,7 @@ func (j *judgement) inForce(v *Verdict, p *registry.Province, l *licence) {
 	if len(names.own) > 0 {
 		v.Subject = names.own[0]
 	}
+
 	v.pass(StepStatus)
 	log, err := j.log(p.Code)
 	if err == errNoStatusLogs {
@@ -53,21 +54,25 @@ func (j *judgement) inForce(v *Verdict, p *registry.Province, l *licence) {
 		v.report(StatusUnavailable, err.Error())
 		return
 	}
+
 	j.judgeHeartbeat(v, &log, log.Heartbeat(l.authority))
 	stated, err := j.judgeNames(v, &log, l, &names)
 	if err != nil {
 		v.report(statusErrorFinding(err), "")
 		return
 	}
+
 	// A dispute must not change the result, even if its events are unreadable.
 	v.DisputedSince, _ = log.DisputedSince(names.own, j.validAt)
 
 	if j.validAt > log.Now+j.skew {
 		v.report(ValidAtInFuture, fmt.Sprintf("requested time %s, now %s", j.validAt, j.in.Now))
 	}
+
 	if j.validAt < p.Log.HistoryFrom {
 		v.report(HistoryNotHeld, fmt.Sprintf("requested time %s, history starts at %s", j.validAt, p.Log.HistoryFrom))
 	}
+
 	if names.missingKeys > 0 && j.in.Offline {
 		v.report(NotKnownOffline, "the status is found with a subject key, and those stay on the nodes")
 	} else if names.missingKeys > 0 { // whatever the coverage, the log may have a revocation under that key
@@ -76,12 +81,15 @@ func (j *judgement) inForce(v *Verdict, p *registry.Province, l *licence) {
 			fmt.Sprintf("%d subject keys of %s are not available here", names.missingKeys, p.Code),
 		)
 	}
+
 	if names.strayHandle {
 		v.report(HandleMismatch, "")
 	}
+
 	if l.unlinked {
 		v.report(IdentifierNotLinked, "")
 	}
+
 	if !stated {
 		j.judgeCoverage(v, p, l, &names)
 	}
@@ -108,9 +116,11 @@ func (j *judgement) judgePeriod(v *Verdict, l *licence) {
 			}
 		}
 	}
+
 	if j.validAt+j.skew < from && !j.clockInDoubt {
 		v.once(NotYetValid, fmt.Sprintf("from %s, requested time %s", from, j.validAt))
 	}
+
 	j.judgeExpiry(v, until)
 }
 
@@ -119,6 +129,7 @@ func (j *judgement) judgeExpiry(v *Verdict, until trust.Time) {
 	if c := v.Credential; c != nil {
 		c.Expires = earlier(c.Expires, until)
 	}
+
 	if !until.IsZero() && j.validAt > until && !j.clockInDoubt {
 		v.once(Expired, fmt.Sprintf("until %s, requested time %s", until, j.validAt))
 	}
@@ -132,10 +143,12 @@ func (j *judgement) judgeHeartbeat(v *Verdict, log *registry.Log, heartbeat regi
 	if heartbeat.Interval == 0 {
 		return
 	}
+
 	data := &AuthorityData{IntervalSeconds: heartbeat.Interval, AsOf: heartbeat.Latest}
 	if !heartbeat.Latest.IsZero() && !j.clockInDoubt {
 		data.AgeSeconds = new(int64(max(0, j.in.Now-heartbeat.Latest)))
 	}
+
 	v.Evidence.Authority = data
 	switch {
 	case heartbeat.Latest.IsZero():
@@ -159,18 +172,22 @@ func (j *judgement) judgeNames(v *Verdict, log *registry.Log, l *licence, n *lic
 		if err != nil {
 			return false, err
 		}
+
 		if state.Status == 0 ||
 			(state.Status == statuslog.StatusValid && statement.IsPin(state.Entry) && state.Expires.IsZero()) {
 			continue
 		}
+
 		if i == 0 || state.Status != statuslog.StatusValid {
 			stated = true
 			if v.Evidence.Log != nil {
 				v.Evidence.Log.Position = new(state.Entry.Ref.Position)
 			}
 		}
+
 		j.judgeState(v, log, l, n, state)
 	}
+
 	return stated, nil
 }
 
@@ -180,20 +197,24 @@ func (j *judgement) stateOf(log *registry.Log, l *licence, n name) (statuslog.St
 	if l.unlisted {
 		author = "" // some identifiers have a region code in place of the issuer
 	}
+
 	entries, err := log.Events(author, n.kind, n.subjects...)
 	if err != nil || len(entries) == 0 {
 		return statuslog.State{}, err
 	}
+
 	state, err := log.State(entries, j.validAt)
 	if n.local && statement.Version(l.identifier) > 0 {
 		state = log.NumberState(entries, j.validAt)
 	}
+
 	switch adverse := state.Status != 0 && state.Status != statuslog.StatusValid; {
 	case n.shared && !adverse:
 		state = statuslog.State{}
 	case n.shared, l.unlisted && !fromSoleIssuer(log.Province, l.credentialType, entries):
 		state = statuslog.State{Status: statuslog.StatusOther, Since: entries[0].Effective, Entry: &entries[0]}
 	}
+
 	return state, err
 }
 
@@ -208,6 +229,7 @@ func fromSoleIssuer(p *registry.Province, credentialType string, entries []statu
 			}
 		}
 	}
+
 	return granted && !slices.ContainsFunc(entries, func(e statuslog.Entry) bool { return e.Authority != author })
 }
 
@@ -238,6 +260,7 @@ func (j *judgement) judgeState(v *Verdict, log *registry.Log, l *licence, n *lic
 		if taken == statuslog.StatusValid { // its end was taken back
 			taken = statuslog.StatusExpired
 		}
+
 		v.once(StatusInDoubt, fmt.Sprintf("%s since %s", taken, state.Since))
 		return
 	case code == CredentialSuspended &&
@@ -249,6 +272,7 @@ func (j *judgement) judgeState(v *Verdict, log *registry.Log, l *licence, n *lic
 	case code == CredentialTransferred || code == CredentialSuperseded:
 		v.Successor = cmp.Or(v.Successor, successor(state.Successor))
 	}
+
 	v.StatusSince = earlier(v.StatusSince, state.Since)
 	v.once(code, fmt.Sprintf("%s since %s", state.Status, state.Since))
 }
@@ -277,21 +301,25 @@ func (j *judgement) transferConfirmed(from trust.Province, subjects []trust.Subj
 	if to == nil {
 		return false
 	}
+
 	log, err := j.log(to.Province)
 	if err != nil {
 		return false
 	}
+
 	all, _ := log.Events("", statuslog.KindCredential, to.Subject) // none after an error
 	byAuthority := map[string][]statuslog.Entry{}
 	for _, e := range all {
 		byAuthority[e.Authority] = append(byAuthority[e.Authority], e)
 	}
+
 	for _, entries := range byAuthority {
 		link := statuslog.Fold(entries, j.validAt).Predecessor
 		if link != nil && link.Province == from && slices.Contains(subjects, link.Subject) {
 			return true
 		}
 	}
+
 	return false
 }
 
@@ -311,6 +339,7 @@ func (j *judgement) log(code trust.Province) (registry.Log, error) {
 	if j.status == nil {
 		return registry.Log{}, errNoStatusLogs
 	}
+
 	return j.view.Log(j.status, code, j.in.Now, j.in.Budget)
 }
 

@@ -36,6 +36,7 @@ func codeShowing(face ...string) func(*world) {
 				c.Handle = one.Handle(licenceID)
 			}
 		}
+
 		w.lists[shanghai].SubjectKeyDigest = one.Digest()
 		w.q.SubjectKeys = heldKeys{one}
 		w.c = w.issue(c, keys().policeKey)
@@ -68,13 +69,16 @@ var nameRows = func() []row {
 			SourceCode: "sync:" + statement.SourceCode(1),
 		})
 	}
+
 	pinned := func(w *world) {
 		w.say(shanghai, police, 0, *statement.Pin(one.Subject(licenceID), statuslog.State{}, nil))
 	}
+
 	offline := func(w *world) {
 		w.q.SubjectKeys = nil
 		w.q.Offline = true
 	}
+
 	return []row{
 		{"a file with both names", file, verdict.Valid, nil},
 		{

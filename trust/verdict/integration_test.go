@@ -39,8 +39,10 @@ func TestNeverValidPDF(t *testing.T) {
 				for _, w := range []*world{good, revoked} {
 					affirms(police, rangeOf(f.Data))(w)
 				}
+
 				states(police, rangeOf(f.Data), statuslog.StatusRevoked)(revoked)
 			}
+
 			inForce := good.shown()
 			ended := revoked.shown()
 			a := inForce.verdictOn(f.Data)
@@ -48,6 +50,7 @@ func TestNeverValidPDF(t *testing.T) {
 			if a.Result != verdict.Valid || !b.Has(verdict.CredentialRevoked) {
 				t.Fatalf("the file itself is %v if affirmed, and %v if revoked", findingsOf(a), findingsOf(b))
 			}
+
 			from, to := pdftest.Gap(f.Data)
 			file := bytes.Clone(f.Data)
 			for at := 0; at < len(file); at++ {
@@ -57,9 +60,11 @@ func TestNeverValidPDF(t *testing.T) {
 				if (signed && passesOrIsGenuine(inForce.verdictOn(file))) || passesOrIsGenuine(v) {
 					t.Errorf("byte %d of %d is changed, and the file passes", at, len(file))
 				}
+
 				if !signed && v.Issuer != nil && !v.Has(verdict.CredentialRevoked) {
 					t.Errorf("unsigned byte %d hides the revocation: %v", at, findingsOf(v))
 				}
+
 				file[at] = f.Data[at]
 				if at%7 == 0 && passesOrIsGenuine(ended.verdictOn(file[:at])) {
 					t.Errorf("the first %d bytes of the revoked file pass", at)
@@ -83,11 +88,13 @@ func TestNeverValidOFD(t *testing.T) {
 				return f
 			}
 		})
+
 		s := w.shown()
 		for _, file := range files {
 			if strings.HasSuffix(file.Name, "Signatures.xml") {
 				continue // not signed: it only says where the signatures are
 			}
+
 			s.never(t, fmt.Sprint(form, " ", file.Name), file.Data, 7, func(b []byte) string {
 				return string(files.With(file.Name, b).Zip(t))
 			})

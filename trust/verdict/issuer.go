@@ -22,6 +22,7 @@ func (j *judgement) judgeSigner(v *Verdict, s *signer) {
 	if j.issueAssumed {
 		v.report(IssueTimeAbsent, "")
 	}
+
 	use := keyUse{
 		signing:     j.issuersSigning(s),
 		role:        list.RoleIssuer,
@@ -34,11 +35,13 @@ func (j *judgement) judgeSigner(v *Verdict, s *signer) {
 	if j.proved && j.cred.Issued < j.issued {
 		use.stated = j.cred.Issued
 	}
+
 	j.couldSign(v, &use)
 	j.judgeProvinceStanding(v, s.province.Entry, j.issued)
 	if then, _, _ := s.province.Entry.StatusAt(use.stated); then == national.Suspended || then == national.Withdrawn {
 		j.judgeProvinceStanding(v, s.province.Entry, use.stated)
 	}
+
 	j.judgeGrant(v, s)
 	j.judgeSealStatuses(v, s, use.signing)
 }
@@ -61,6 +64,7 @@ func (j *judgement) judgeProvinceStanding(v *Verdict, p *national.Province, at t
 			now = p.Status
 			since = p.Since
 		}
+
 		switch now {
 		case national.Withdrawn:
 			v.report(ProvinceWithdrawnLater, sinceText(since, at))
@@ -84,6 +88,7 @@ func (j *judgement) judgeGrant(v *Verdict, s *signer) {
 	case !j.typeGranted(a):
 		v.report(TypeNotGranted, "type "+typeLabel(j.view.National, j.cred.Type))
 	}
+
 	if (v.Has(RoleNotGranted) || v.Has(TypeNotGranted)) &&
 		j.rulesOut(s.province) &&
 		slices.Contains(j.homesOf(a.Authority), a.Province) {
@@ -94,18 +99,22 @@ func (j *judgement) judgeGrant(v *Verdict, s *signer) {
 				a.Province, typeLabel(j.view.National, j.cred.Type)),
 		)
 	}
+
 	if !a.AllowsFormat(j.neededFormat()) {
 		v.report(FormatNotGranted, "format "+quote(j.neededFormat()))
 	}
+
 	// The anchor's own key was checked when its list was evaluated, but a carried certificate was not.
 	if !s.province.Entry.MayUse(certs.Algorithm(j.cred.Algorithm)) {
 		v.reportIn(StepGrant, AlgorithmNotAccepted, "algorithm "+quote(j.cred.Algorithm))
 	}
+
 	if j.cred.Authority != "" && j.cred.Authority != a.Authority {
 		code := AuthorityNonStandard
 		if j.namesOtherAuthority(*s) {
 			code = AuthorityMismatch
 		}
+
 		v.report(code, fmt.Sprintf("credential %s, issuer %s", quote(j.cred.Authority), a.Authority))
 	} else if j.cred.Handle != nil &&
 		j.cred.Identifier != "" &&
@@ -120,6 +129,7 @@ func (j *judgement) namesOtherAuthority(s signer) bool {
 	if j.cred.Authority == "" || j.cred.Authority == s.anchor.Authority {
 		return false
 	}
+
 	_, err := identifier.ParseUSCC(j.cred.Authority)
 	return err == nil || s.province.HasAuthority(j.cred.Authority)
 }
@@ -138,10 +148,12 @@ func (j *judgement) judgeIssueTime(v *Verdict) {
 	if ahead <= 0 {
 		return
 	}
+
 	code := NotYetValid
 	if j.hasZonedTimes() && ahead <= credential.ZoneError {
 		code = TimeZoneUnclear
 	}
+
 	v.once(code, fmt.Sprintf("from %s, requested time %s", j.cred.Issued, j.validAt))
 }
 

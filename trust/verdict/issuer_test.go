@@ -260,6 +260,7 @@ func crowd(w *world, n int) {
 	for i := range n {
 		anchors = append(anchors, anchor(fmt.Sprintf("z%03d", i), cityHall, keys().harbour))
 	}
+
 	w.lists[shanghai].Anchors = anchors
 }
 
@@ -382,6 +383,7 @@ var severalIssuersRows = []row{
 		for i := range 128 {
 			double(w, fmt.Sprintf("z%03d", i), police)
 		}
+
 		twin(w).Authority = police
 		w.c.Province = ""
 		w.c.Anchor = ""
@@ -447,9 +449,11 @@ func everFresh(w *world) {
 	for _, l := range w.lists {
 		l.NextUpdate = w.q.Now + day
 	}
+
 	for _, h := range w.heads {
 		h.Issued = w.q.Now
 	}
+
 	w.newest = w.q.Now
 }
 
@@ -955,6 +959,7 @@ var grantRows = []row{
 		if police[17:] == last {
 			last = "1"
 		}
+
 		w.c.Authority = police[:17] + last
 	}, verdict.Valid, codes{verdict.AuthorityNonStandard}},
 	{"another authority's code of no standard form", func(w *world) {

@@ -38,20 +38,25 @@ func Judge(v *registry.View, s registry.StatusReader, c *credential.Credential, 
 	if c != nil && c.File != nil {
 		found.judgeEnd(c.File)
 	}
+
 	if c != nil && c.IsBareFile() {
 		found.dropGenuine()
 	}
+
 	if err := in.Budget.Err(); err != nil {
 		return Unreadable(v, err, in)
 	}
+
 	if found.Credential != nil && c.PartOf != "" {
 		found.report(PartJudged, "found inside "+c.PartOf)
 		found.conclude()
 	}
+
 	found.judgeDemands(c, in.Request)
 	if found.Result == Valid && c.Sealed != nil {
 		c.Sealed.CacheSharedParts()
 	}
+
 	found.nameByCatalogue(v.Types())
 	found.disclose(v, c, in)
 	return found
@@ -70,29 +75,36 @@ func judge(v *registry.View, s registry.StatusReader, c *credential.Credential, 
 	if c == nil {
 		return Unreadable(v, trust.Refuse(trust.Malformed, "no credential"), in)
 	}
+
 	if unjudged := outdated(v, in); unjudged != nil {
 		return unjudged
 	}
+
 	if in.ValidAt.IsZero() && v != nil {
 		in.ValidAt = max(in.Now, v.Newest) // committed events count even if this node's clock lags
 	}
+
 	if c.File != nil && c.File.Flaw != nil {
 		return Unreadable(v, c.File.Flaw, in)
 	}
+
 	j := &judgement{view: v, status: s, cred: c, in: in, validAt: in.validAt()}
 	j.readTimes()
 	if v != nil && v.Split != "" {
 		return j.withoutSigner(ClusterDisagrees, v.Split)
 	}
+
 	if neverAccepted(c) {
 		return j.unchecked()
 	}
+
 	search := signerSearch{view: v, cred: c, budget: in.Budget, verified: in.Signature}
 	signers, why, detail := search.run()
 	if len(signers) > 0 && !slices.ContainsFunc(signers, func(s signer) bool { return !j.listedForOthers(s) }) {
 		why = IssuerNotEnrolled
 		detail = onlyForOthers
 	}
+
 	var found *Verdict
 	switch {
 	case why == IssuerNotEnrolled:
@@ -104,15 +116,18 @@ func judge(v *registry.View, s registry.StatusReader, c *credential.Credential, 
 	default:
 		found = j.amongSigners(signers, search.all)
 	}
+
 	for _, s := range signers {
 		if !s.province.Counts() { // an anchor with evidence against the credential may have been unreadable
 			return j.withoutSigner(TrustListUnavailable, "province "+string(s.province.Code))
 		}
 	}
+
 	if in.Offline && found.Result == Valid && !search.hasOneHome(&signers[0]) {
 		found.report(NotKnownOffline, "a province outside the pack may list its signer too")
 		found.conclude()
 	}
+
 	return found
 }
 
@@ -127,10 +142,12 @@ func (j *judgement) readTimes() {
 		j.issued = j.validAt
 		j.issueAssumed = true
 	}
+
 	j.clockInDoubt = j.in.ClockInDoubt
 	if j.view != nil && j.view.National != nil {
 		j.skew = trust.Time(j.view.National.Policy.Skew)
 	}
+
 	if j.view != nil && j.view.Newest > j.in.Now+j.skew {
 		j.clockInDoubt = true // the cluster has committed a time that this clock has not reached
 	}
@@ -146,6 +163,7 @@ func (j *judgement) withoutSigner(why Finding, detail string) *Verdict {
 		j.cite(v, p)
 		j.judgeFreshness(v, j.cred.Province)
 	}
+
 	return v.conclude()
 }
 
@@ -177,6 +195,7 @@ func (j *judgement) assess(s *signer) *Verdict {
 	if !a.HasRole(list.RoleCopyMaker) { // otherwise the original's anchor decides
 		j.inForce(v, s.province, licenceOf(j.cred, &a.Anchor))
 	}
+
 	j.judgeOriginal(v, s)
 	j.judgeDates(v)
 	j.judgeFreshness(v, a.Province)
@@ -188,9 +207,11 @@ func listedProvince(view *registry.View, code trust.Province) *registry.Province
 	if view == nil || view.National == nil || code == "" {
 		return nil
 	}
+
 	if p := view.Provinces[code]; p != nil && p.Entry != nil {
 		return p
 	}
+
 	return nil
 }
 
@@ -200,6 +221,7 @@ func (j *judgement) cite(v *Verdict, p *registry.Province) {
 	if p.List != nil {
 		v.Evidence.TrustList = &ListVersion{Epoch: p.List.Epoch, Version: p.List.Number}
 	}
+
 	if p.Head != nil {
 		v.Evidence.Head = &HeadVersion{Sequence: p.Head.Sequence, AgeSeconds: max(0, int64(j.in.Now-p.Head.Issued))}
 		v.Evidence.Log = &LogVersion{Size: p.Log.Size}

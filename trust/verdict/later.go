@@ -33,14 +33,17 @@ func judgeSignatures(
 	if c == nil || len(c.Later) == 0 || first.Credential == nil {
 		return c, first
 	}
+
 	// forRange returns v, the verdict under a signature, as it would be if that signature had the range of f.
 	forRange := func(f *credential.File, signed credential.Credential, v *Verdict) *Verdict {
 		if signed.File == f {
 			return v
 		}
+
 		signed.File = f
 		return judge(view, s, &signed, in)
 	}
+
 	issuers := listing(view, c, in)
 	stated := ifStated(c, first)
 	last := c
@@ -51,6 +54,7 @@ func judgeSignatures(
 		if next.Signer.KeyID() != c.Signer.KeyID() && !shareAuthority(issuers, listing(view, next, in)) {
 			return false
 		}
+
 		v := judge(view, s, next, in)
 		another := stated != nil && !(sameIssuer(stated, v) && !stated.Has(SeveralIssuers) && !v.Has(SeveralIssuers))
 		stated = cmp.Or(stated, ifStated(next, v))
@@ -58,13 +62,16 @@ func judgeSignatures(
 			faults = append(faults, string(added[0].Finding))
 			return false
 		}
+
 		if !another {
 			last = next
 			found = v
 			ignored = ignored - 1
 		}
+
 		return !another
 	})
+
 	found.addFindings(forRange(last.File, *c, first).Reasons, "the first signature: %s", aboutCoverage...)
 	if ignored > 0 {
 		detail := fmt.Sprintf("%d of %d later signatures", ignored, len(c.Later))
@@ -72,11 +79,14 @@ func judgeSignatures(
 			detail = fmt.Sprintf("%d of %d later signatures; under a key of the issuer: %s",
 				ignored, len(c.Later), strings.Join(slices.Compact(faults), ", "))
 		}
+
 		found.report(LaterSignature, detail)
 	}
+
 	if signer := c.Later[len(c.Later)-1]; found.Claimed != nil && signer != nil && signer.KeyID() != c.Signer.KeyID() {
 		found.Claimed.LastSigner = printable(signer.DisplayName())
 	}
+
 	return last, found.conclude()
 }
 
@@ -86,6 +96,7 @@ func ifStated(c *credential.Credential, v *Verdict) *Verdict {
 	if c.IsBareFile() && !statesNothing(v) && (v.Issuer != nil || v.Has(IssuersDisagree)) {
 		return v
 	}
+
 	return nil
 }
 

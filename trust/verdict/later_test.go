@@ -68,10 +68,12 @@ func TestLaterSignatures(t *testing.T) {
 			w.say(shanghai, statuslog.CRLAuthority, 0, e)
 		}
 	}
+
 	stolenLater := func(w *world) {
 		further(w).CompromisedSince = issued + day
 		further(w).LastTrustedIndex = new(uint64)
 	}
+
 	for name, row := range map[string]struct {
 		authority string
 		change    func(*world)
@@ -135,6 +137,7 @@ func TestLaterSignatures(t *testing.T) {
 				s.Value.Time = at
 				return s
 			}
+
 			id := must(identifier.NewLicence(residence, police, "20260001", 1)).Text()
 			once := ofdtest.Files(specimen.Document("ZZBS", id)).Sign(t, signing(policeHolder(), issued))
 			twice := once.Sign(t, signing(w.furtherKey(row.authority), row.at))
@@ -145,12 +148,14 @@ func TestLaterSignatures(t *testing.T) {
 			if v.Result != verdict.Valid || v.Has(verdict.LaterSignature) == row.counts {
 				t.Errorf("verdict = %s %v, want valid, with a note: %v", v.Result, v.Reasons, !row.counts)
 			}
+
 			named := len(shown.Omitted) == 1 && shown.Omitted[0].Code == "later-signature"
 			if drawn := shown.SVG != asIssued.SVG; shown.SVG == "" || drawn != row.counts || named == row.counts {
 				t.Errorf("the later seal is drawn: %v, omitted %v, want it drawn: %v, and otherwise named",
 					drawn, shown.Omitted, row.counts)
 			}
 		})
+
 		t.Run(name+"/PDF", func(t *testing.T) {
 			w := newWorld(t)
 			w.pdfWorld()
@@ -166,6 +171,7 @@ func TestLaterSignatures(t *testing.T) {
 				want = verdict.Valid
 				sealed = twice
 			}
+
 			v := w.present(twice)
 			shown := disclosure.Show(v, 1, 0).Pages[0].PDF
 			if v.Result != want || v.Has(verdict.ChangedAfterSealing) == row.counts || len(shown) != len(sealed) {
@@ -183,6 +189,7 @@ func TestRevokedCosignerCannotBeDropped(t *testing.T) {
 	sign := func(by ofdtest.Holder, cover func(string) bool) ofdtest.Signing {
 		return ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: by, Time: issued}, Cover: cover}
 	}
+
 	notList := func(name string) bool { return name != ofdbuild.ListFile }
 	content := func(name string) bool { return notList(name) && name != "OFD.xml" }
 	files := ofdtest.Document("ZZBS", licenceID).Sign(
@@ -193,6 +200,7 @@ func TestRevokedCosignerCannotBeDropped(t *testing.T) {
 	if v := w.present(files.Zip(t)); !v.Has(verdict.OtherSignatureRevoked) {
 		t.Errorf("as issued: verdict = %s %v, want other-signature-revoked", v.Result, findingsOf(v))
 	}
+
 	entries := strings.SplitAfter(string(files.Data(ofdbuild.ListFile)), "<ofd:Signature ")
 	v := w.present(files.With(ofdbuild.ListFile, []byte(entries[0]+entries[2])).Zip(t))
 	if !v.Has(verdict.OtherSignatureOpen) {
@@ -222,6 +230,7 @@ func TestOrdersOfSignatures(t *testing.T) {
 			s.Place.Room = 2000
 			f = pdftest.Seal(t, f, s)
 		}
+
 		affirms(police, rangeOf(f.Data))(w)
 		if v := w.present(f.Data); v.Result != want {
 			t.Errorf("%s: verdict = %s %v, want %s", order, v.Result, v.Reasons, want)
@@ -250,6 +259,7 @@ func TestUnlistedFileNamesItsLastSigner(t *testing.T) {
 	if v.Claimed.Name != "anybody" || v.Claimed.LastSigner != "further" {
 		t.Errorf("claimed = %+v, want both signers", v.Claimed)
 	}
+
 	v = w.present(pdftest.Seal(t, once, byAnybody()).Data)
 	if v.Claimed.LastSigner != "" || v.Has(verdict.ChangedAfterSealing) {
 		t.Errorf("signed twice with one key: %v, claimed %+v, want one signer of the whole file",
@@ -292,6 +302,7 @@ func TestLaterSignerTakesNothingOver(t *testing.T) {
 			seal.Maker = by
 			row.change(x, ofdtest.Signing{Value: sealedValue(w, by.Certificate, by.Key, seal)})
 		})
+
 		if v := w.judge(); v.Result != row.want || v.Issuer.Authority != police || !v.Has(verdict.LaterSignature) {
 			t.Errorf("%s: verdict = %s %v by %s, want %s by the police",
 				name, v.Result, v.Reasons, v.Issuer.Anchor, row.want)

@@ -45,9 +45,11 @@ func licenceOf(c *credential.Credential, a *list.Anchor) *licence {
 	if !c.Presentation { // the end of a presentation code is its own
 		l.until = c.Expires
 	}
+
 	if c.IsBareFile() {
 		l.file = c.File
 	}
+
 	return l
 }
 
@@ -81,12 +83,14 @@ func (l *licence) names(p *registry.Province, keys registry.SubjectKeys) licence
 	} else if l.identifier != "" {
 		n.own, n.missingKeys = p.Subjects(keys, l.identifier)
 	}
+
 	if len(l.handle) == statuslog.HandleSize {
 		if subject := statuslog.HandleSubject(l.handle); !slices.Contains(n.own, subject) {
 			n.strayHandle = len(n.own) > 0 && n.missingKeys == 0
 			n.own = append(n.own, subject)
 		}
 	}
+
 	var seen []string
 	add := func(text string, shared bool) {
 		text = identifier.Canonical(text)
@@ -102,17 +106,20 @@ func (l *licence) names(p *registry.Province, keys registry.SubjectKeys) licence
 			})
 		}
 	}
+
 	for _, number := range l.numbers() {
 		stated, _ := identifier.ParseName(identifier.Canonical(l.identifier)) // zero after an error
 		for _, issuer := range [...]string{l.authority, cmp.Or(stated.Issuer, l.authority)} {
 			// no event can have any other
 			if local := identifier.LocalName(l.credentialType, issuer, number); identifier.Check(local) == nil {
 				add(local, false)
+
 				// a file that has the number in place of an identifier is revoked under the number alone
 				add(number, true)
 			}
 		}
 	}
+
 	return n
 }
 
@@ -121,13 +128,16 @@ func (l *licence) numbers() (all []string) {
 	if l.localNumber != "" {
 		all = append(all, l.localNumber)
 	}
+
 	if l.identifier != "" && !strings.Contains(l.identifier, ".") {
 		all = append(all, l.identifier[strings.LastIndexByte(l.identifier, ':')+1:])
 	}
+
 	for _, claim := range l.face {
 		if fields.Of(claim.Name) == fields.Number && !fields.Empty(claim.Value) {
 			all = append(all, strings.TrimSpace(claim.Value))
 		}
 	}
+
 	return all
 }

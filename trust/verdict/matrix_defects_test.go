@@ -68,6 +68,7 @@ func deepChain() [][]byte {
 		above = must(certs.Parse(must(certs.Issue(rand.Reader, t, next.Public(), above, key))))
 		key = next
 	}
+
 	t := certs.Template{CommonName: "deep leaf", OrganizationCode: police, NotBefore: begin, NotAfter: end}
 	return [][]byte{must(certs.Issue(rand.Reader, t, k.leafKey.Public(), above, key)), above.Raw}
 }
@@ -154,6 +155,7 @@ func defects() []defect {
 	seal := func(name string, timed bool, change func(x *sealing)) defect {
 		return defect{name: name, timed: timed, not: onlyOFD, make: sealedWith(change)}
 	}
+
 	return []defect{
 		{name: "#Signature and issuer"},
 		{name: "none"},

@@ -69,10 +69,12 @@ func TestMatrix(t *testing.T) {
 			lines = append(lines, fmt.Sprintf("\n## %s\n\n| defect | times | HT1 | OFD |\n|---|---|---|---|", title))
 			continue
 		}
+
 		times := untimed
 		if d.timed {
 			times = timings
 		}
+
 		names := []string{}
 		cells := ""
 		flush := func() {
@@ -80,32 +82,40 @@ func TestMatrix(t *testing.T) {
 			if len(names) == len(timings) {
 				when = "any"
 			}
+
 			lines = append(lines, fmt.Sprintf("| %s | %s |%s", d.name, when, cells))
 		}
+
 		for _, at := range times { // timings with equal results share a row
 			own := ""
 			for i := range columns {
 				own += " " + matrixCell(t, part, &d, at, &columns[i]) + " |"
 			}
+
 			if len(names) > 0 && own != cells {
 				flush()
 				names = names[:0]
 			}
+
 			names = append(names, at.name)
 			cells = own
 		}
+
 		flush()
 	}
+
 	want := matrixIntro + strings.Join(lines, "\n") + "\n" + pdfMatrix()
 	if *update {
 		if err := os.WriteFile(matrixFile, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	page, err := os.ReadFile(matrixFile)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	held := strings.Split(string(page), "\n")
 	for i, line := range strings.Split(want, "\n") {
 		if i >= len(held) || held[i] != line {
@@ -119,33 +129,40 @@ func matrixCell(t *testing.T, part string, d *defect, at timing, f *column) stri
 	if slices.Contains(strings.Fields(d.not), f.format) {
 		return "–"
 	}
+
 	cell := ""
 	t.Run(part+"/"+d.name+"/"+at.name+"/"+f.format, func(t *testing.T) {
 		w := newWorld(t)
 		if d.before != nil {
 			d.before(w, f)
 		}
+
 		create := d.make
 		if create == nil {
 			create = func(w *world, f *column, at trust.Time) { f.make(w, at) }
 		}
+
 		create(w, f, at.issued)
 		w.q.ValidAt = at.validAt
 		if d.after != nil {
 			d.after(w, f)
 		}
+
 		v := w.judge()
 		checkConsistent(t, v)
 		cell = string(v.Result)
+
 		// Omit the note that every OFD verdict has here, because no log covers its issuer.
 		said := slices.DeleteFunc(findingsOf(v), func(c verdict.Finding) bool {
 			return c == verdict.StatusNotPublished && f.format == "OFD"
 		})
+
 		cell += listed(said)
 		if v.Successor != nil {
 			cell += fmt.Sprintf(" → %s", v.Successor.Province)
 		}
 	})
+
 	return cell
 }
 
@@ -158,8 +175,10 @@ func listed(findings []verdict.Finding) (text string) {
 		if code != string(f) {
 			text += "/" + string(f)
 		}
+
 		separator = ", "
 	}
+
 	return text
 }
 

@@ -30,6 +30,7 @@ func (s *shown) result(text string) verdict.Result {
 	if err != nil {
 		return verdict.Unreadable(nil, err, s.q).Result
 	}
+
 	return verdict.Judge(s.view, s.log, c, s.q).Result
 }
 
@@ -39,16 +40,19 @@ func (s *shown) never(t *testing.T, what string, data []byte, step int, text fun
 	if got := s.result(text(data)); got != verdict.Valid {
 		t.Fatalf("%s: the credential itself is %s", what, got)
 	}
+
 	bad := bytes.Clone(data)
 	for at := 0; at < len(data); at += step {
 		// A signed value ends in the signature's BIT STRING. Its count of unused bits is not signed, and may mark trailing zeros as unused.
 		if strings.HasSuffix(what, ".dat") && at >= 2 && data[at-2] == 0x03 && int(data[at-1]) == len(data)-at {
 			continue
 		}
+
 		bad[at] ^= 1 << (at % 8)
 		if s.result(text(bad)) == verdict.Valid {
 			t.Errorf("%s: valid with byte %d of %d flipped", what, at, len(data))
 		}
+
 		bad[at] = data[at]
 	}
 }
@@ -119,6 +123,7 @@ func TestCaches(t *testing.T) {
 					t.Fatalf("before: %s %v, want valid", v.Result, findingsOf(v))
 				}
 			}
+
 			row.change(w)
 			if !row.same {
 				next := w.view()
@@ -129,11 +134,13 @@ func TestCaches(t *testing.T) {
 					own.List = next.Provinces[code].List
 					all[code] = &own
 				}
+
 				copied := *view
 				copied.National = next.National
 				copied.Provinces = all
 				view = registry.New(copied)
 			}
+
 			if v := verdict.Judge(view, &w.log, w.c, w.q); v.Result == verdict.Valid || !v.Has(row.want) {
 				t.Errorf("after: %s %v, want it to say %s", v.Result, findingsOf(v), row.want)
 			}

@@ -22,5 +22,6 @@ func statusErrorFinding(err error) Finding {
 	case errors.Is(err, ErrNotKnownOffline):
 		return NotKnownOffline
 	}
+
 	return StatusUnavailable
 }

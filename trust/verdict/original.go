@@ -21,6 +21,7 @@ func (j *judgement) fitsRole(a *list.Anchored) bool {
 	if !a.HasRole(list.RoleCopyMaker) {
 		return a.HasRole(list.RoleIssuer)
 	}
+
 	return !j.ofOriginal &&
 		c.Original != nil &&
 		c.Identifier != "" &&
@@ -34,6 +35,7 @@ func (j *judgement) neededFormat() string {
 	if j.cred.Original != nil {
 		return originalFormat
 	}
+
 	return j.cred.Format
 }
 
@@ -47,6 +49,7 @@ func (j *judgement) judgeOriginal(v *Verdict, sealer *signer) {
 	if o == nil {
 		return
 	}
+
 	cred := *j.cred
 	own := *j
 	keyID := o.Signer.KeyID()
@@ -67,22 +70,26 @@ func (j *judgement) judgeOriginal(v *Verdict, sealer *signer) {
 		why = IssuerNotEnrolled
 		detail = onlyForOthers
 	}
+
 	copyMaker := sealer.anchor.HasRole(list.RoleCopyMaker)
 	if copyMaker && len(signers) > 0 {
 		signers = slices.DeleteFunc(signers, func(s signer) bool { return !s.sameAuthority(*sealer) })
 		why = AuthorityMismatch
 		detail = "its issuer is not the copy maker's authority"
 	}
+
 	if len(signers) == 0 {
 		v.once(why, "the original's signature: "+detail)
 		return
 	}
+
 	signers = own.preferGranting(signers)
 	for _, own.issued = range slices.Compact([]trust.Time{o.Issued, cmp.Or(o.Stamped, o.Issued)}) {
 		for _, found := range underEach(signers, own.assessOriginal) {
 			v.addFindings(found.Reasons, "the original's signature: %s")
 		}
 	}
+
 	if copyMaker {
 		j.inForce(v, signers[0].province, licenceOf(j.cred, &signers[0].anchor.Anchor))
 	}

@@ -29,11 +29,13 @@ func (j *judgement) partyStatus(issuer *signer, k credential.KeyUse) (best crede
 	use.existed = min(j.issued, cmp.Or(k.Stamped, j.issued))
 	if k.Part == credential.MadeSeal {
 		role = list.RoleSealMaker
+
 		// real seals carry the date of an order or of an earlier certificate
 		if k.At < c.NotBefore && c.NotBefore <= j.issued {
 			use.at = c.NotBefore
 		}
 	}
+
 	best = credential.Undecided
 	detail = "no anchor with the role " + string(role) + " covers the certificate"
 	covered := false
@@ -47,18 +49,22 @@ func (j *judgement) partyStatus(issuer *signer, k credential.KeyUse) (best crede
 			if err != nil {
 				continue
 			}
+
 			s.path = slices.Concat([]*certs.Certificate{c}, a.Path)
 			s.carried = 1
 		}
+
 		if status, why := j.statusUnder(s, issuer, role, use, j.issued); !covered || status < best {
 			best = status
 			detail = why
 			covered = true
 		}
+
 		if best <= credential.Unusual {
 			break
 		}
 	}
+
 	return best, detail
 }
 
@@ -72,11 +78,13 @@ func (j *judgement) timeStamper(issuer *signer, at trust.Time, named func(*certs
 		if !use.logOpen || a.Certificate.CA || !named(a.Certificate) {
 			continue
 		}
+
 		s := &signer{anchor: a, province: issuer.province, path: a.Path}
 		if status, _ := j.statusUnder(s, issuer, list.RoleTimeStamp, use, at); status == credential.Good {
 			return a.Certificate
 		}
 	}
+
 	return nil
 }
 
@@ -110,11 +118,13 @@ func (j *judgement) statusUnder(
 		case r.Outcome == Failed:
 			status = credential.Barred
 		}
+
 		if status > worst {
 			worst = status
 			detail = strings.TrimSuffix(string(r.Finding)+": "+r.Detail, ": ")
 		}
 	}
+
 	return worst, detail
 }
 

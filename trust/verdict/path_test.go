@@ -23,6 +23,7 @@ func certify(
 	if by == nil {
 		return must(certs.Parse(must(certs.SelfSigned(rand.Reader, t, of))))
 	}
+
 	return must(certs.Parse(must(certs.Issue(rand.Reader, t, of.Public(), by, byKey))))
 }
 

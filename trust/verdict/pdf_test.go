@@ -133,9 +133,11 @@ func shownPDF(status statuslog.Status, change pdfChange) func(*world) {
 		if status != 0 {
 			affirms(police, rangeOf(f.Data))(w)
 		}
+
 		if status != 0 && status != statuslog.StatusValid {
 			states(police, rangeOf(f.Data), status)(w)
 		}
+
 		w.file = change(w, f)
 		w.c = must(formats.Read(string(w.file), budget.New(verdict.MaxWork, nil)))
 	}
@@ -160,6 +162,7 @@ var pdfRows = func() []row {
 			return f.Data
 		}
 	}
+
 	return []row{
 		{"no statement of its authority", shownPDF(0, asIssued), open, genuine},
 		{"a seal signature in an annotation, over Z and the range", shownPDF(0, patent), open, genuine},
@@ -284,6 +287,7 @@ func pdfMatrix() string {
 	for _, r := range pdfRows {
 		text += fmt.Sprintf("| %s | %s%s |\n", r.name, r.want, listed(r.codes))
 	}
+
 	return text
 }
 
@@ -292,6 +296,7 @@ func (s *shown) verdictOn(file []byte) *verdict.Verdict {
 	if err != nil {
 		return verdict.Unreadable(nil, err, s.q)
 	}
+
 	return verdict.Judge(s.view, s.log, c, s.q)
 }
 
@@ -306,6 +311,7 @@ func TestSealedVersionOfAChangedPDF(t *testing.T) {
 		t.Errorf("the sealed version of %s's file is %s %v, want the police's, valid, with its own digest",
 			changed.Issuer.Anchor, sealed.Result, findingsOf(sealed))
 	}
+
 	if c := sealed.Credential; c.Type != "" || c.SealedBytes != 0 {
 		t.Errorf("credential = %+v, want neither the anchor's type nor a length", c)
 	}

@@ -27,6 +27,7 @@ func TestCopyDamagedInTransport(t *testing.T) {
 	for _, lost := range []int{1, 2, 8, 100} {
 		files = append(files, c.copy[:len(c.copy)-lost])
 	}
+
 	for _, file := range files {
 		if v := c.verify(file); v.Result != verdict.NotRead {
 			t.Errorf("%d of %d bytes: verdict = %s %v, want not-read", len(file), len(c.copy), v.Result, findingsOf(v))
@@ -40,6 +41,7 @@ func TestCopyWithLaterBytes(t *testing.T) {
 	if v.Result != verdict.Indeterminate || v.Reasons[0].Finding != verdict.ChangedAfterSealing {
 		t.Errorf("an update: verdict = %s %v, want changed-after-sealing", v.Result, findingsOf(v))
 	}
+
 	w := newWorld(t)
 	w.pdfWorld()
 	attached := pdftest.Document().Update(pdfbuild.Objects{40: "<<>>stream\n" + string(c.copy) + "endstream"})
@@ -65,6 +67,7 @@ func TestPDFCopyThatWasChanged(t *testing.T) {
 			t.Errorf("%s: verdict = %s %v, want content-altered", name, v.Result, v.Reasons)
 		}
 	}
+
 	under(subjectKey(1), police, 1, statuslog.StatusRevoked)(c.world)
 	for _, update := range []string{"startxref\n7\n%%EOF\n", "9 0 obj\n<</HutongCopy[]>>\nendobj\n%%EOF\n"} {
 		if v := c.verify(append(bytes.Clone(c.copy), update...)); !v.Has(verdict.CredentialRevoked) {
@@ -95,6 +98,7 @@ func TestForeignPDFGainsNothingByTheFields(t *testing.T) {
 			},
 		})).Data
 	}
+
 	for name, row := range map[string]struct {
 		file    []byte
 		formats []string
@@ -145,6 +149,7 @@ func TestCopyMakersFormsShareOneVerdict(t *testing.T) {
 		a.Formats = []string{"OFD"}
 		return c
 	}
+
 	first := newMaking()
 	all := allCopies(first.file, now, maker)
 	for name, row := range map[string]struct {
@@ -187,6 +192,7 @@ func TestCopyMakersFormsShareOneVerdict(t *testing.T) {
 			}
 		}
 	}
+
 	for name, forge := range map[string]func(*credential.Credential){
 		"its own original": func(c *credential.Credential) { c.Original.Signer = c.Signer },
 		"a late expiry":    func(c *credential.Credential) { c.CopyUntil = now + trust.Time(92*day) },
@@ -212,6 +218,7 @@ func TestPrintoutMustAgreeWithItsIdentifier(t *testing.T) {
 			t.Errorf("%s: the code is read, and %s", name, c.verify([]byte(text)).Result)
 		}
 	}
+
 	claims := must(pdf.Read(c.copy, nil))
 	claims.Identifier = must(identifier.NewLicence(residence, cityHall, "20260001", 1)).Text()
 	claims.Authority = ""

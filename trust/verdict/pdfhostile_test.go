@@ -38,6 +38,7 @@ func affirmingPDF(t *testing.T, file []byte) *world {
 			affirms(police, r.Digest)(w)
 		}
 	}
+
 	return w
 }
 
@@ -49,6 +50,7 @@ func (w *world) judgePDF(file []byte) *verdict.Verdict {
 	if err != nil {
 		return verdict.Unreadable(w.view(), err, q)
 	}
+
 	return verdict.Judge(w.view(), &w.log, c, q)
 }
 
@@ -58,23 +60,27 @@ func TestHostilePDFs(t *testing.T) {
 		seal := func(f pdfbuild.File, place pdfbuild.Signature) []byte {
 			return pdftest.Seal(t, f, policeSigning(place)).Data
 		}
+
 		withRange := func(change func(r *[4]int)) []byte {
 			return seal(blank, pdfbuild.Signature{Range: func(r [4]int) [4]int {
 				change(&r)
 				return r
 			}})
 		}
+
 		withPages := func(pages string) []byte {
 			return seal(blank, pdfbuild.Signature{
 				Annotation: true,
 				With:       pdfbuild.Objects{pdfbuild.PagesObject: pages},
 			})
 		}
+
 		good := pdftest.Seal(t, blank, policeSigning(pdfbuild.Signature{}))
 		edited := func(old, new string) []byte { // the last occurrence
 			at := bytes.LastIndex(good.Data, []byte(old))
 			return slices.Concat(good.Data[:at], []byte(new), good.Data[at+len(old):])
 		}
+
 		type hostile struct {
 			file []byte
 			want verdict.Finding // "": valid
@@ -126,9 +132,11 @@ func TestHostilePDFs(t *testing.T) {
 				verdict.ChangedAfterSealing,
 			},
 		}
+
 		if layout != pdfbuild.Table {
 			all["a damaged object stream"] = hostile{edited("/First", "/Burst"), verdict.Malformed}
 		}
+
 		for name, update := range map[string]pdfbuild.Objects{
 			"page":       {pdfbuild.ContentObject: pdfbuild.Content("别的证书")},
 			"font":       {pdfbuild.FontObject: "<</Type/Font/Subtype/Type1/BaseFont/Symbol>>"},
@@ -149,6 +157,7 @@ func TestHostilePDFs(t *testing.T) {
 				}
 			}
 		}
+
 		for name, c := range all {
 			name = fmt.Sprintf("layout %d, %s", layout, name)
 			w := affirmingPDF(t, c.file)

@@ -81,6 +81,7 @@ func TestPDFTools(t *testing.T) {
 	for name := range strings.FieldsSeq("pdfbox2 fontbox2 commons-logging bcprov bcpkix bcutil") {
 		jars = append(jars, tier.Need(t, "/usr/share/java/"+name+".jar"))
 	}
+
 	tier.Need(t, "javac")
 	dir := workshop(t.TempDir())
 	dir.run(
@@ -103,10 +104,12 @@ func TestPDFTools(t *testing.T) {
 				if v := w.judgePDF(file); v.Result != verdict.Valid || !slices.Equal(findingsOf(v), want) {
 					t.Errorf("verdict = %s %v, want valid %v", v.Result, v.Reasons, want)
 				}
+
 				v := w.judgePDF(bytes.Replace(file, []byte("612.0"), []byte("613.0"), 1))
 				if v.Result != verdict.Invalid {
 					t.Errorf("verdict with a wider page = %s %v, want invalid", v.Result, v.Reasons)
 				}
+
 				w.province(shanghai).Algorithms = []string{"SM2"}
 				if v := w.judgePDF(file); algorithm == "RSA" && v.Result != verdict.Indeterminate {
 					t.Errorf("verdict without a grant of RSA = %s %v, want indeterminate", v.Result, v.Reasons)
@@ -137,6 +140,7 @@ func TestPDFTools(t *testing.T) {
 		dir.run(t, "qpdf", "--check", name)
 		worlds[name] = affirmingPDF(t, dir.read(name))
 	}
+
 	for name, w := range worlds {
 		dir.write(t, "in.pdf", dir.read(name))
 		for command, want := range rewriters {
@@ -157,6 +161,7 @@ func wantReadable(t *testing.T, name string, file []byte) {
 		t.Errorf("%s: objects.Open = %v, or the file does not end with a revision", name, err)
 		return
 	}
+
 	for number := range int(must(objects.As[int64](f, f.Trailer().Get("Size")))) {
 		if _, err := f.Resolve(objects.Ref{Number: number}); err != nil {
 			t.Errorf("%s: object %d: %v", name, number, err)

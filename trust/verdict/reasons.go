@@ -28,6 +28,7 @@ func define(code Code, outcome Outcome, zh, en string, advice Advice) *definitio
 	if codes[code] != nil {
 		panic("verdict: code " + code + " is defined twice")
 	}
+
 	codes[code] = &definition{Code: code, Outcome: outcome, ZH: zh, EN: en, Advice: advice}
 	return codes[code]
 }
@@ -37,6 +38,7 @@ func (d *definition) finding(f Finding, step Step, zh, en string) Finding {
 	if _, exists := reasons[f]; exists {
 		panic("verdict: finding " + f + " is defined twice")
 	}
+
 	reasons[f] = Reason{Code: d.Code, Finding: f, Step: step, Outcome: d.Outcome, ZH: zh, EN: en, Advice: d.Advice}
 	return f
 }
@@ -54,6 +56,7 @@ func Message(code Code) (zh, en string, ok bool) {
 	if !ok {
 		return "", "", false
 	}
+
 	return d.ZH, d.EN, true
 }
 

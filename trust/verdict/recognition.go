@@ -38,6 +38,7 @@ func ScanOf(view *registry.View, err error, r Request) (Scan, bool) {
 	if !ok || !home.Served || view.UnreadFormat() > 0 {
 		return Scan{}, false
 	}
+
 	return Scan{Code: code, Home: home}, true
 }
 
@@ -46,6 +47,7 @@ func recognize(view *registry.View, err error) (claimed credential.Foreign, foun
 	if code, ok := errors.AsType[credential.Foreign](err); ok {
 		return code, view.Patterns().Recognize(code.Text())
 	}
+
 	codes, _ := errors.AsType[credential.ManyForeign](err)
 	for _, code := range codes {
 		switch r := view.Patterns().Recognize(code.Text()); {
@@ -56,6 +58,7 @@ func recognize(view *registry.View, err error) (claimed credential.Foreign, foun
 			found = r
 		}
 	}
+
 	return claimed, found
 }
 
@@ -65,6 +68,7 @@ func recognized(view *registry.View, err error, in Input) *Verdict {
 	if len(found.Candidates) == 0 && !found.Several {
 		return nil
 	}
+
 	v := newVerdict(in)
 	v.Basis = ""
 	v.Evidence.NationalList = view.National.Sequence
@@ -75,6 +79,7 @@ func recognized(view *registry.View, err error, in Input) *Verdict {
 		)
 		return v.conclude()
 	}
+
 	code := CodeAmbiguous
 	if home, ok := found.Home(trust.Province(in.Province), in.Pattern); ok {
 		code = whyUnsent(home)
@@ -83,8 +88,10 @@ func recognized(view *registry.View, err error, in Input) *Verdict {
 			// the pack does not cover the province
 			code = whyUnsent(pattern.Candidate{Pattern: home.Pattern, Served: true})
 		}
+
 		v.pass(StepStructure)
 	}
+
 	var names []string
 	for _, c := range found.Candidates {
 		is := Candidate{
@@ -101,9 +108,11 @@ func recognized(view *registry.View, err error, in Input) *Verdict {
 			is.ProvinceZH = entry.NameZH
 			is.ProvinceEN = entry.NameEN
 		}
+
 		v.Candidates = append(v.Candidates, is)
 		names = append(names, is.String())
 	}
+
 	v.report(code, strings.Join(names, "; "))
 	return v.conclude()
 }
@@ -117,6 +126,7 @@ func whyUnsent(home pattern.Candidate) Finding {
 	case home.Pattern.Kind == pattern.Printed:
 		return CodePrinted
 	}
+
 	return CodeNeedsHome
 }
 
@@ -126,5 +136,6 @@ func (c Candidate) String() string {
 	if c.App != "" {
 		text += " → " + c.App
 	}
+
 	return text
 }

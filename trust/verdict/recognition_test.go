@@ -77,6 +77,7 @@ func (w *world) scan(input string) (*verdict.Verdict, verdict.Scan) {
 	if err == nil {
 		w.t.Fatal("the input is a credential")
 	}
+
 	sent, _ := verdict.ScanOf(view, err, w.q.Request)
 	return verdict.Unreadable(view, err, w.q), sent
 }
@@ -89,6 +90,7 @@ func photoOf(texts ...string) string {
 		code := must(png.Decode(bytes.NewReader(must(qr.Encode(text, qr.M)).PNG())))
 		draw.Draw(photo, code.Bounds().Add(image.Pt(side*i, 0)), code, image.Point{}, draw.Src)
 	}
+
 	var file strings.Builder
 	return must(&file, png.Encode(&file, photo)).String()
 }
@@ -276,6 +278,7 @@ func TestRecognition(t *testing.T) {
 		if r.change != nil {
 			r.change(w)
 		}
+
 		v, sent := w.scan(r.input)
 		if !slices.Equal(findingsOf(v), codes{r.code}) ||
 			sent.Home.Province != r.sentTo ||
@@ -283,15 +286,18 @@ func TestRecognition(t *testing.T) {
 			t.Errorf("%s: %v with candidates %v, sent to %q; want %s with %d, sent to %q",
 				name, findingsOf(v), v.Candidates, sent.Home.Province, r.code, r.among, r.sentTo)
 		}
+
 		want := map[bool]verdict.Result{true: verdict.Indeterminate, false: verdict.NotRead}[r.among > 0]
 		if v.Result != want {
 			t.Errorf("%s: result %s, want %s", name, v.Result, want)
 		}
+
 		if r.sentTo != "" &&
 			(!sent.Home.Pattern.Fits(sent.Code.Text()) ||
 				(sent.Home.Pattern.Kind == pattern.Printed) != (r.code == verdict.CodePrinted)) {
 			t.Errorf("%s: sent as %+v, which does not fit %s", name, sent.Home.Pattern, r.code)
 		}
+
 		shown := fmt.Sprintf(
 			"%s %s %v %+v %#v",
 			must(json.Marshal(v)),
@@ -303,6 +309,7 @@ func TestRecognition(t *testing.T) {
 		if r.sentTo == "" {
 			shown = string(must(json.Marshal(v)))
 		}
+
 		if strings.Contains(strings.ToLower(shown), strings.ToLower(secret)) ||
 			strings.Contains(shown, number) ||
 			v.Credential != nil {

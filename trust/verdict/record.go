@@ -49,6 +49,7 @@ func InForce(
 	if err != nil {
 		return RecordStatus{}, err
 	}
+
 	l := &licence{
 		credentialType: r.Name.Type,
 		authority:      r.Name.Issuer,
@@ -60,7 +61,9 @@ func InForce(
 	for name, value := range r.Fields {
 		l.face = append(l.face, credential.Claim{Name: name, Value: value})
 	}
+
 	issues := func(a *list.Anchored) bool { return a.IssuesType(l.credentialType) }
+
 	// or nobody can log a status
 	l.unlinked = r.Unlinked &&
 		(!l.unlisted || list.First(p.List.Select(list.ByType(l.credentialType)).Anchors(), issues) != nil)
@@ -78,15 +81,18 @@ func InForce(
 			}
 		}
 	}
+
 	if v.Has(StatusUnavailable) {
 		return RecordStatus{}, cmp.Or(in.Budget.Err(), errors.New("the status log cannot be read"))
 	}
+
 	var found RecordStatus
 	if log.Standing != registry.StandingFresh {
 		found.Status = query.Unknown
 	} else if v.Evidence.Log.Position != nil {
 		found.Status = query.Active
 	}
+
 	gravity := []string{
 		"", query.Active, query.Unknown, query.NotYetValid, query.Suspended, query.Expired, query.Revoked,
 	}
@@ -99,6 +105,7 @@ func InForce(
 			found = RecordStatus{word, reason.Finding}
 		}
 	}
+
 	return found, nil
 }
 
@@ -115,5 +122,6 @@ func (s RecordStatus) With(stored string) string {
 	case stored == query.Active && s.Status != query.Unknown:
 		return query.Active
 	}
+
 	return query.Unknown
 }

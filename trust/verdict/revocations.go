@@ -54,12 +54,14 @@ func (j *judgement) statements(
 			!yield(nil, statuslog.State{Status: revocation.StatusOf(r.Reason), Since: r.Since}) {
 			return
 		}
+
 		subject := statuslog.CertificateSubject(c.Issuer(), c.SerialDER)
 		for i := range len(use.authorities) + 1 {
 			authority := statuslog.CRLAuthority
 			if i < len(use.authorities) {
 				authority = use.authorities[i]
 			}
+
 			if entries, state := j.statement(v, use, subject, authority); len(entries) > 0 && !yield(entries, state) {
 				return
 			}
@@ -77,13 +79,16 @@ func (j *judgement) statement(
 	if !use.logOpen {
 		return nil, statuslog.State{}
 	}
+
 	entries, err := use.log.Events(authority, statuslog.KindCertificate, subject)
 	if err != nil {
 		v.once(statusErrorFinding(err), "")
 	}
+
 	if len(entries) == 0 {
 		return nil, statuslog.State{}
 	}
+
 	return entries, j.signingState(entries, use.log.Now)
 }
 
@@ -93,6 +98,7 @@ func otherAuthorities(use *keyUse, c registry.ListedCertificate) (others []strin
 	if !use.logOpen || (len(c.Authorities) == 1 && slices.Contains(use.authorities, c.Authorities[0])) {
 		return nil
 	}
+
 	all, err := use.log.Events("", statuslog.KindCertificate, statuslog.CertificateSubject(c.Issuer(), c.SerialDER))
 	for _, authority := range c.Authorities {
 		spoke := err != nil ||
@@ -101,5 +107,6 @@ func otherAuthorities(use *keyUse, c registry.ListedCertificate) (others []strin
 			others = append(others, authority)
 		}
 	}
+
 	return others
 }

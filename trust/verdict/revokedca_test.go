@@ -56,6 +56,7 @@ func makerCAs(revokeNamesake bool) func(*world) {
 			authorityOf(begin, end, -1)(t)
 			t.Organization = "Hutong test"
 		})
+
 		maker := w.anchor(shanghai, "second")
 		maker.Certificate = k.ca.Raw
 		maker.Subjects = []string{stranger}
@@ -168,11 +169,13 @@ var revokedCARows = []row{
 		c := certify("stamper", k.harbourKey, k.ca, k.caKey, func(t *certs.Template) {
 			t.ExtendedKeyUsage = []string{certs.TimeStamping}
 		})
+
 		stampedAt(issued+3600, func(s *ofdtest.Stamp) { s.By.Certificate = c })(w)
 		w.anchor(shanghai, "stamper").Certificate = c.Raw
 		if !w.judge().Has(verdict.TimeStamped) {
 			w.t.Error("the stamp does not count without the revocation")
 		}
+
 		w.rootRevokes(k.ca, certs.CACompromise, now-1)
 	}, verdict.Valid, codes{verdict.TimeStampIgnored, verdict.StatusNotPublished}},
 

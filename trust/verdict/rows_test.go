@@ -59,10 +59,12 @@ func TestJudge(t *testing.T) {
 				if r.change != nil {
 					r.change(w)
 				}
+
 				v := w.judge()
 				if v.Result != r.want || !slices.Equal(findingsOf(v), r.codes) {
 					t.Errorf("Judge = %s %v, want %s %v", v.Result, findingsOf(v), r.want, r.codes)
 				}
+
 				checkConsistent(t, v)
 			})
 		}
@@ -73,6 +75,7 @@ func findingsOf(v *verdict.Verdict) (found codes) {
 	for _, reason := range v.Reasons {
 		found = append(found, reason.Finding)
 	}
+
 	return found
 }
 
@@ -84,6 +87,7 @@ func checkConsistent(t *testing.T, v *verdict.Verdict) {
 		if int(c.Step) != i+1 || c.Name != c.Step.String() {
 			t.Errorf("check %d is step %d %q", i, c.Step, c.Name)
 		}
+
 		switch {
 		case c.Outcome == verdict.Unread:
 			worst = verdict.Unread
@@ -94,14 +98,17 @@ func checkConsistent(t *testing.T, v *verdict.Verdict) {
 			(c.Step != verdict.StepFormat || c.Outcome != verdict.Skipped):
 			worst = verdict.Unknown
 		}
+
 		if c.Step == verdict.StepStructure && c.Outcome == verdict.Failed {
 			t.Error("what was not read was called bad")
 		}
+
 		if (c.Outcome == verdict.Failed || c.Outcome == verdict.Unread || c.Outcome == verdict.Unknown) &&
 			c.Code == "" {
 			t.Errorf("step %s ended %s without a code", c.Name, c.Outcome)
 		}
 	}
+
 	want := map[verdict.Outcome]verdict.Result{
 		verdict.Passed:  verdict.Valid,
 		verdict.Unknown: verdict.Indeterminate,
@@ -111,10 +118,12 @@ func checkConsistent(t *testing.T, v *verdict.Verdict) {
 	if v.Result != want {
 		t.Errorf("result %s from checks %v, want %s", v.Result, v.Checks, want)
 	}
+
 	if (v.Has(verdict.IssuerNotEnrolled) && v.Issuer == nil && v.Claimed == nil) ||
 		(v.Claimed != nil && v.Issuer != nil) {
 		t.Errorf("issuer %v and claimed %v with the reasons %v", v.Issuer, v.Claimed, findingsOf(v))
 	}
+
 	for _, reason := range v.Reasons {
 		if reason.ZH == "" || reason.EN == "" || reason.Advice.ZH == "" || reason.Advice.EN == "" {
 			t.Errorf("reason %s has no message, or no advice", reason.Finding)
@@ -132,17 +141,21 @@ func TestEveryFindingHasARow(t *testing.T) {
 			}
 		}
 	}
+
 	for _, r := range homeRows {
 		for _, code := range r.codes {
 			seen[code] = true
 		}
 	}
+
 	for _, r := range scanRows {
 		seen[r.code] = true
 	}
+
 	for _, r := range unreadableRows {
 		seen[r.code] = true
 	}
+
 	for _, reason := range verdict.Table() {
 		code := reason.Finding
 		if !seen[code] {
@@ -156,11 +169,13 @@ func TestAllWell(t *testing.T) {
 	if v.Result != verdict.Valid || len(v.Reasons) != 0 {
 		t.Fatalf("Judge of a good credential = %s %v, want valid without reasons", v.Result, findingsOf(v))
 	}
+
 	for _, c := range v.Checks {
 		want := verdict.Passed
 		if c.Step == verdict.StepFormat {
 			want = verdict.Skipped
 		}
+
 		if c.Outcome != want {
 			t.Errorf("step %s = %s, want %s", c.Name, c.Outcome, want)
 		}
@@ -205,6 +220,7 @@ func TestStepOutcomes(t *testing.T) {
 		for _, c := range v.Checks {
 			got = append(got, c.Outcome)
 		}
+
 		if !slices.Equal(got, r.want) {
 			t.Errorf("%s: steps ended %v, want %v", r.name, got, r.want)
 		}
@@ -250,6 +266,7 @@ func TestCheckNamesTheFirstWorstFinding(t *testing.T) {
 		if i := slices.Index(findingsOf(v), r.want); i >= 0 {
 			want = v.Reasons[i]
 		}
+
 		if got := v.Checks[r.step-1]; want.Finding != r.want || got.Code != want.Code || got.Detail != want.Detail {
 			t.Errorf("%s: check = %+v among %v, want the code and detail of %q", r.name, got, findingsOf(v), r.want)
 		}
@@ -270,6 +287,7 @@ func TestOutcomeOfAStep(t *testing.T) {
 			t.Errorf("Outcome(%d) = %s, want %s", step, got, want)
 		}
 	}
+
 	if got := verdict.Step(10).String() + verdict.Step(0).String(); got != "nonenone" {
 		t.Errorf("names of steps that do not exist = %s, want none", got)
 	}

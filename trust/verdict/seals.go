@@ -33,10 +33,12 @@ func (j *judgement) stamped(s *signer) *judgement {
 	if j.cred.Sealed == nil {
 		return j
 	}
+
 	at := j.cred.Sealed.Stamped(func() credential.SealTrust { return j.sealTrust(s) })
 	if at == 0 {
 		return j
 	}
+
 	own := *j
 	own.issued = at
 	own.proved = true

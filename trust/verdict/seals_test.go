@@ -57,15 +57,19 @@ func (w *world) sealed(change func(*sealing)) {
 	if x.carried {
 		by = ofdtest.Holder{Certificate: holderOf(k.leaf), Key: k.leafKey}
 	}
+
 	if x.by.Key != nil {
 		by = x.by
 	}
+
 	if x.seal.Maker.Key == nil {
 		x.seal.Maker = ofdtest.Holder{Certificate: holderOf(k.second), Key: k.secondKey}
 	}
+
 	if x.seal.Signers == nil {
 		x.seal.Signers = [][]byte{by.Certificate.Raw}
 	}
+
 	x.signing.Value = ofdtest.Value{
 		Stamp:     x.signing.Value.Stamp,
 		Form:      cmp.Or(x.form, ofdtest.V4),
@@ -81,6 +85,7 @@ func (w *world) sealed(change func(*sealing)) {
 		x.before(&older)
 		files = files.Sign(w.t, older)
 	}
+
 	files = files.Sign(w.t, x.signing)
 	if x.again != nil {
 		other := x.signing
@@ -88,9 +93,11 @@ func (w *world) sealed(change func(*sealing)) {
 		x.again(&other)
 		files = files.Sign(w.t, other)
 	}
+
 	if x.after != nil {
 		files = x.after(files)
 	}
+
 	w.file = files.Zip(w.t)
 	w.c = must(ofd.Read(w.file, nil))
 }
@@ -131,6 +138,7 @@ func makerUnderCA(w *world) {
 	w.sealed(func(x *sealing) {
 		x.seal.Maker = ofdtest.Holder{Certificate: holderOf(keys().unlisted), Key: keys().leafKey}
 	})
+
 	w.anchor(shanghai, "second").Certificate = keys().unlisted
 }
 
@@ -164,6 +172,7 @@ func stampedAt(at trust.Time, change func(*ofdtest.Stamp)) func(*world) {
 			}
 			change(x.signing.Value.Stamp)
 		})
+
 		stamper := anchor("stamper", cityHall, k.stamper)
 		stamper.Roles = []list.Role{list.RoleTimeStamp}
 		stamper.CredentialTypes = []string{}
@@ -185,6 +194,7 @@ func TestUnsignedPartsChooseNothing(t *testing.T) {
 				`</CustomData><CustomData Name="ZZYXQJZRQ">` + until + `</CustomData></CustomDatas>`,
 		)
 	}
+
 	base := ofdtest.Document().With(side, metadata("20270101"))
 	twoRoots := base.With(
 		"Doc_0/Old.bin",
@@ -195,6 +205,7 @@ func TestUnsignedPartsChooseNothing(t *testing.T) {
 			return f.With("OFD.xml", bytes.Replace(f.Data("OFD.xml"), []byte(document), []byte(name), 1))
 		}
 	}
+
 	for name, test := range map[string]struct {
 		files      ofdtest.Files
 		coverEntry bool
@@ -218,15 +229,18 @@ func TestUnsignedPartsChooseNothing(t *testing.T) {
 		x.signing.Cover = func(name string) bool {
 			return name != ofdbuild.ListFile && (test.coverEntry || name != "OFD.xml")
 		}
+
 		files := test.files.Sign(t, x.signing)
 		if test.after != nil {
 			files = test.after(files)
 		}
+
 		got := verdict.NotRead
 		if c, err := ofd.Read(files.Zip(t), nil); err == nil {
 			w.c = c
 			got = w.judge().Result
 		}
+
 		if got != test.want {
 			t.Errorf("%s: verdict = %s, want %s", name, got, test.want)
 		}

@@ -31,6 +31,7 @@ func (j *judgement) judgeSealStatuses(v *Verdict, s *signer, own signing) {
 	if !own.logOpen {
 		return
 	}
+
 	for i := range j.cred.Seals {
 		seal := &j.cred.Seals[i]
 		for _, authority := range j.sealAuthorities(s, seal) {
@@ -41,6 +42,7 @@ func (j *judgement) judgeSealStatuses(v *Verdict, s *signer, own signing) {
 					fmt.Sprintf("seal %d: the heartbeat of the authority %s is overdue", i+1, authority),
 				)
 			}
+
 			entries, err := own.log.Events(authority, statuslog.KindSeal, seal.Subject)
 			if err != nil {
 				v.once(statusErrorFinding(err), "")
@@ -64,12 +66,15 @@ func (j *judgement) sealAuthorities(s *signer, seal *credential.Seal) []string {
 			}
 		}
 	}
+
 	if seal.Maker != nil {
 		add(seal.Maker, list.RoleSealMaker)
 	}
+
 	if a := seal.Additional; a != nil && a.Signer != nil {
 		add(a.Signer, list.RoleIssuer)
 	}
+
 	return authorities
 }
 
@@ -82,18 +87,22 @@ func ownerOf(p *registry.Province, c *certs.Certificate, role list.Role, at trus
 		if then, _, _ := a.StatusAt(at); then != list.Granted {
 			continue
 		}
+
 		if a.Authority == named {
 			return named
 		}
+
 		several = several || (owner != "" && owner != a.Authority)
 		owner = a.Authority
 		if several && !p.HasAuthority(named) {
 			break
 		}
 	}
+
 	if several {
 		return ""
 	}
+
 	return owner
 }
 
@@ -103,12 +112,14 @@ func (j *judgement) sealing(s *signer, seal *credential.Seal, use signing) signi
 	if a == nil {
 		return use
 	}
+
 	use.at = seal.Time
 	use.undated = false
 	if own := a.Stamped(func() credential.SealTrust { return j.sealTrust(s) }); own != 0 {
 		use.at = own
 		use.existed = own
 	}
+
 	return use
 }
 
@@ -121,10 +132,12 @@ func (j *judgement) sealState(entries []statuslog.Entry, now, stated, stamped tr
 	if statuslog.HistoryLength(entries) > statuslog.MaxHistory || (state.Final && state.Since <= stamped) {
 		return state
 	}
+
 	for _, at := range [...]trust.Time{stamped, stated} {
 		if then := statuslog.Fold(uncorrected, at); then.Final || then.Status == statuslog.StatusSuspended {
 			return then
 		}
 	}
+
 	return state
 }

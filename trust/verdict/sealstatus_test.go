@@ -117,6 +117,7 @@ func withLibrarySeal(covered bool, stamp trust.Time) change {
 					}
 				}
 			}
+
 			if covered {
 				x.before = byLibrary
 			} else {

@@ -20,8 +20,10 @@ func (j *judgement) amongSigners(signers, all []signer) *Verdict {
 		others := slices.DeleteFunc(slices.Clone(all), func(s signer) bool {
 			return !s.anchor.HasRole(list.RoleIssuer) || slices.ContainsFunc(signers, s.sameAuthority)
 		})
+
 		verdicts = withoutSilent(append(verdicts, slices.DeleteFunc(underEach(others, j.assess), statesNothing)...))
 	}
+
 	first := verdicts[0]
 	agree := true
 	oneIssuer := true
@@ -32,8 +34,10 @@ func (j *judgement) amongSigners(signers, all []signer) *Verdict {
 		if i > 0 {
 			summary.WriteString("; ")
 		}
+
 		fmt.Fprintf(&summary, "%s/%s: %s", v.Issuer.Province, v.Issuer.Anchor, v.Result)
 	}
+
 	if !agree {
 		v := newVerdict(j.in)
 		v.Credential = describe(j.cred)
@@ -43,14 +47,18 @@ func (j *judgement) amongSigners(signers, all []signer) *Verdict {
 		if statesNothing(first) {
 			v.report(FileStatusNotStated, "") // for judgeSignatures; dropGenuine removes it
 		}
+
 		return v.conclude()
 	}
+
 	for _, v := range verdicts[1:] {
 		first.addFindings(v.Reasons, "under another anchor with the same key: %s", FileStatusNotStated)
 	}
+
 	if !oneIssuer {
 		first.report(SeveralIssuers, summary.String())
 	}
+
 	return first.conclude()
 }
 
@@ -74,12 +82,15 @@ func (j *judgement) preferGranting(signers []signer) (granted []signer) {
 			granted = append(granted, s)
 		}
 	}
+
 	if len(granted) > 0 {
 		return granted
 	}
+
 	if own := slices.DeleteFunc(slices.Clone(signers), j.listedForOthers); len(own) > 0 {
 		return own
 	}
+
 	return signers
 }
 
@@ -94,16 +105,19 @@ func withoutSilent(verdicts []*Verdict) []*Verdict {
 	if len(stated) == 0 {
 		return verdicts
 	}
+
 	first := stated[0]
 	if slices.ContainsFunc(first.Reasons, func(r Reason) bool {
 		return r.Outcome != Passed && !slices.Contains(aboutCoverage, r.Finding)
 	}) {
 		return stated
 	}
+
 	return append(stated, slices.DeleteFunc(verdicts, func(v *Verdict) bool {
 		objects := slices.ContainsFunc(v.findingsBeyond(first), func(r Reason) bool {
 			return r.Finding != FileStatusNotStated
 		})
+
 		return !statesNothing(v) || !objects || v.Issuer.Province == first.Issuer.Province
 	})...)
 }
@@ -115,15 +129,18 @@ func underEach(signers []signer, assess func(*signer) *Verdict) (kept []*Verdict
 	for i := range signers {
 		verdicts[i] = assess(&signers[i])
 	}
+
 	for i, v := range verdicts {
 		yields := false
 		for k, other := range verdicts {
 			yields = yields || yieldsTo(&signers[i], v, &signers[k], other)
 		}
+
 		if !yields {
 			kept = append(kept, v)
 		}
 	}
+
 	return kept
 }
 
@@ -139,6 +156,7 @@ func yieldsTo(s *signer, v *Verdict, other *signer, others *Verdict) bool {
 	if !renewal || s.anchor.Status == list.Suspended || !coversIssue(others) {
 		return false
 	}
+
 	return a.NotAfter < b.NotAfter || (!coversIssue(v) && !v.Outcome(StepStatus).worseThan(others.Outcome(StepStatus)))
 }
 

@@ -44,6 +44,7 @@ func (p platform) shared(authority string) *list.Anchor {
 	if authority == police {
 		return p.police()
 	}
+
 	return p.anchor(shanghai, "shared")
 }
 
@@ -54,6 +55,7 @@ func (p platform) sign(t *testing.T, order string) (revisions [][]byte) {
 		f = pdftest.Seal(t, f, messageBy(p.keys[key]))
 		revisions = append(revisions, f.Data)
 	}
+
 	return revisions
 }
 
@@ -81,6 +83,7 @@ func TestSharedKeyCountsForTheIssuer(t *testing.T) {
 						changed = p.issuer
 						want = row.ofIssuer
 					}
+
 					row.change(p.shared(changed))
 					file := p.sign(t, order)[len(order)-1]
 					affirms(p.issuer, rangeOf(file))(p.world)
@@ -108,6 +111,7 @@ func TestSharedKeyTakesNoFileOver(t *testing.T) {
 					for _, r := range revisions[:affirmed] {
 						affirms(p.other, rangeOf(r))(p.world)
 					}
+
 					if v := p.present(revisions[0]); v.Result == verdict.Valid {
 						t.Errorf("%s by %s until %s, %d ranges affirmed by the other: verdict = valid %v",
 							order, p.issuer, end, affirmed, findingsOf(v))
@@ -157,6 +161,7 @@ func TestOtherProvinceObjectsToTheFirstKey(t *testing.T) {
 			if withdrawn {
 				withdraw(elsewhere, issued-day)
 			}
+
 			first := ofdtest.Signing{
 				Value: ofdtest.Value{Form: ofdtest.Message, Signer: policeHolder(), Time: issued},
 				Cover: row.cover,
@@ -171,6 +176,7 @@ func TestOtherProvinceObjectsToTheFirstKey(t *testing.T) {
 			if row.ended {
 				fileEvent(police, ranges[0].Digest, ended)(w)
 			}
+
 			if v := w.present(file); v.Result != want {
 				t.Errorf("%s, withdrawn %v: verdict = %s %v, want %s", name, withdrawn, v.Result, findingsOf(v), want)
 			}
@@ -239,6 +245,7 @@ func TestWhoJudgesACosigner(t *testing.T) {
 					Cover: cover,
 				})
 			}
+
 			sign(cosigner, "OFD.xml")
 			switch signedWith {
 			case shared:
@@ -249,6 +256,7 @@ func TestWhoJudgesACosigner(t *testing.T) {
 				sign(policeHolder(), "Content.xml")
 				sign(further, "")
 			}
+
 			file := files.Zip(t)
 			ranges := must(formats.Read(string(file), nil)).File.Ranges
 			affirms(police, ranges[len(ranges)-1].Digest)(w)
@@ -275,11 +283,13 @@ func TestSharedFirstKeyCoversTooLittle(t *testing.T) {
 		first.Cover = func(name string) bool {
 			return !strings.HasSuffix(name, "Content.xml") && name != ofdbuild.ListFile
 		}
+
 		second.Value.Signer = w.furtherKey(issuer)
 		file := ofdtest.Document("ZZBS", "L-1", "证照类型代码", residence).Sign(t, first).Sign(t, second).Zip(t)
 		if v := w.present(file); v.Result != verdict.Valid {
 			t.Errorf("by %s: verdict = %s %v, want valid", issuer, v.Result, findingsOf(v))
 		}
+
 		suspend(map[string]*list.Anchor{police: w.police(), library: w.anchor(shanghai, "shared")}[issuer], issued-day)
 		if v := w.present(file); !v.Has(verdict.AnchorSuspended) {
 			t.Errorf("by %s during a suspension: verdict = %s %v, want anchor-suspended",
@@ -311,6 +321,7 @@ func TestSharedFirstKeyLiftsNothing(t *testing.T) {
 		if row.ownKey {
 			s.Value.Signer = w.furtherKey(library)
 		}
+
 		twice := once.Sign(t, s).Zip(t)
 		ranges := must(formats.Read(string(twice), nil)).File.Ranges
 		fileEvent(police, ranges[0].Digest, statuslog.Event{
@@ -322,6 +333,7 @@ func TestSharedFirstKeyLiftsNothing(t *testing.T) {
 		if row.both {
 			affirms(library, ranges[0].Digest)(w)
 		}
+
 		if v := w.present(twice); v.Result != row.want {
 			t.Errorf("%s: verdict = %s %v, want %s", name, v.Result, findingsOf(v), row.want)
 		}

@@ -40,6 +40,7 @@ func (s *signer) at(n *national.Document, t trust.Time) *signer {
 	if slices.Equal(above, s.path[s.carried:]) {
 		return s
 	}
+
 	own := *s
 	own.path = slices.Concat(s.path[:s.carried], above)
 	return &own
@@ -76,6 +77,7 @@ func (s *signerSearch) run() (found []signer, why Finding, detail string) {
 	if code, detail := s.cannotSearch(); code != "" {
 		return nil, code, detail
 	}
+
 	chain := readCarried(s.cred.Chain, s.cred.Signer)
 	candidates, all, dropped := s.candidates(&chain)
 	var wrongAlgorithm, wrongSignature, notListed bool
@@ -94,12 +96,15 @@ func (s *signerSearch) run() (found []signer, why Finding, detail string) {
 				wrongSignature = true
 			}
 		}
+
 		if len(chain.certificates) == 0 || !registry.HintFits(s.cred, chain.certificates[0]) {
 			continue
 		}
+
 		if s.verifyCarried(&chain) != nil {
 			continue
 		}
+
 		leaf := chain.certificates[0]
 		if ca == nil || ca.Digest() != a.Certificate.Digest() { // authorities under one CA have an anchor each
 			ca = a.Certificate
@@ -108,6 +113,7 @@ func (s *signerSearch) run() (found []signer, why Finding, detail string) {
 				chain.certificates[1:],
 			).Path(leaf, certs.PathOptions{}, s.budget)
 		}
+
 		switch {
 		case len(path) < 2:
 		case !a.Covers(leaf):
@@ -118,13 +124,16 @@ func (s *signerSearch) run() (found []signer, why Finding, detail string) {
 			if certs.CheckPath(whole, certs.PathOptions{}) != nil { // a higher CA may limit the path length
 				continue
 			}
+
 			found = append(found, signer{anchor: a, province: p, path: whole, carried: below})
 		}
 	}
+
 	s.all = found
 	if len(found) > 0 {
 		return s.preferHome(found, dropped)
 	}
+
 	switch {
 	case len(dropped) > 0:
 		return nil, TooManyCandidates, fmt.Sprintf("%d candidates, at most %d are tried", all, maxCandidates)
@@ -140,6 +149,7 @@ func (s *signerSearch) run() (found []signer, why Finding, detail string) {
 	case len(chain.certificates) > 0:
 		return nil, IssuerNotEnrolled, "no anchor covers the carried certificate"
 	}
+
 	return nil, IssuerNotEnrolled, "no anchor has its key, so the signature could not be checked"
 }
 
@@ -153,6 +163,7 @@ func (s *signerSearch) candidates(
 	for _, c := range chain.certificates {
 		search.Issuers = append(search.Issuers, c.Issuer())
 	}
+
 	of := map[trust.Province]int{}
 	for _, p := range provinces {
 		if n := p.CountCandidates(search, maxCandidates); n > 0 {
@@ -160,12 +171,14 @@ func (s *signerSearch) candidates(
 			all = all + n
 		}
 	}
+
 	dropped = withinBound(of, all)
 	for _, p := range provinces {
 		if !dropped[p.Code] {
 			kept = append(kept, p.Candidates(search)...)
 		}
 	}
+
 	return kept, all, dropped
 }
 
@@ -175,15 +188,18 @@ func withinBound(of map[trust.Province]int, all int) (dropped map[trust.Province
 	if all <= maxCandidates {
 		return nil
 	}
+
 	dropped = map[trust.Province]bool{}
 	for left := all; left > maxCandidates; {
 		most := slices.MaxFunc(slices.Sorted(maps.Keys(of)), func(a, b trust.Province) int {
 			return cmp.Compare(of[a], of[b])
 		})
+
 		left -= of[most]
 		delete(of, most)
 		dropped[most] = true
 	}
+
 	return dropped
 }
 
@@ -191,6 +207,7 @@ func codeOf(err error) Finding {
 	if err == errWrongAlgorithm {
 		return AlgorithmMismatch
 	}
+
 	return SignatureInvalid
 }
 
@@ -204,6 +221,7 @@ func (s *signerSearch) verifyUnder(c *certs.Certificate) error {
 	if !c.Can(algorithm) {
 		return errWrongAlgorithm
 	}
+
 	good := s.verified.good
 	if s.attested {
 		good = c.KeyID() == s.cred.Signer.KeyID()
@@ -211,11 +229,14 @@ func (s *signerSearch) verifyUnder(c *certs.Certificate) error {
 		if s.budget.Verify(len(s.cred.Message)) != nil {
 			return errWrongSignature // Judge sees that the budget is spent
 		}
+
 		good = c.Verify(algorithm, s.cred.Message, s.cred.Signature)
 	}
+
 	if !good {
 		return errWrongSignature
 	}
+
 	return nil
 }
 
@@ -225,6 +246,7 @@ func (s *signerSearch) verifyCarried(chain *carriedChain) error {
 		chain.checked = true
 		chain.signed = s.verifyUnder(chain.certificates[0])
 	}
+
 	return chain.signed
 }
 
@@ -233,18 +255,22 @@ func readCarried(chain [][]byte, leaf *certs.Certificate) carriedChain {
 	if len(chain) > maxChain {
 		return carriedChain{err: fmt.Errorf("%d certificates carried, want at most %d", len(chain), maxChain)}
 	}
+
 	var read carriedChain
 	for i, der := range chain {
 		if leaf != nil && bytes.Equal(leaf.Raw, der) {
 			read.certificates = append(read.certificates, leaf)
 			continue
 		}
+
 		c, err := certs.Parse(der)
 		if err != nil {
 			return carriedChain{err: fmt.Errorf("reading carried certificate %d: %w", i, err)}
 		}
+
 		read.certificates = append(read.certificates, c)
 	}
+
 	return read
 }
 
@@ -253,16 +279,20 @@ func (s *signerSearch) cannotSearch() (Finding, string) {
 	if s.view == nil || s.view.National == nil {
 		return NotConfigured, ""
 	}
+
 	code := s.cred.Province
 	if code == "" {
 		return "", ""
 	}
+
 	if _, ok := s.view.National.Province(code); !ok {
 		return IssuerNotEnrolled, "province " + quote(string(code)) + " is not in the national list"
 	}
+
 	if !listedProvince(s.view, code).Counts() {
 		return TrustListUnavailable, "province " + string(code)
 	}
+
 	return "", ""
 }
 

@@ -57,6 +57,7 @@ func (j *judgement) issuersSigning(s *signer) signing {
 	if j.proved {
 		use.existed = j.issued
 	}
+
 	return use
 }
 
@@ -70,6 +71,7 @@ func (j *judgement) signingState(entries []statuslog.Entry, now trust.Time) stat
 		(latest.Status == statuslog.StatusInDoubt && inForce) {
 		return latest
 	}
+
 	return state
 }
 
@@ -85,6 +87,7 @@ func (j *judgement) judgeSigning(
 	if state.Status == 0 || state.Status == statuslog.StatusValid {
 		return
 	}
+
 	detail := fmt.Sprintf("%s: %s since %s", what, state.Status, state.Since)
 	byProof := func(proven, unproven Finding) {
 		switch {
@@ -98,6 +101,7 @@ func (j *judgement) judgeSigning(
 			v.report(unproven, detail)
 		}
 	}
+
 	later := !use.undated && !use.at.IsZero() && use.at < state.Since
 	suspended := state.Status == statuslog.StatusSuspended
 	stolen := state.Status == statuslog.StatusRevoked
@@ -133,10 +137,12 @@ func (j *judgement) registered(use *signing, early func(statuslog.Entry) bool) b
 	if !use.logOpen || use.issuer == "" {
 		return false
 	}
+
 	subject := statuslog.IssuanceSubject(j.cred.Message, j.cred.Signature)
 	if j.ofOriginal {
 		subject = j.cred.Original.Issuance
 	}
+
 	entries, err := use.log.Events(use.issuer, statuslog.KindIssuance, subject)
 	return err == nil && slices.ContainsFunc(entries, func(e statuslog.Entry) bool {
 		return e.Status == statuslog.StatusValid && early(e) // the entry of a statuslog.Overflow has made-up dates
@@ -152,6 +158,7 @@ func hidesDoubt(entries []statuslog.Entry, at trust.Time) bool {
 				((e.Status == statuslog.StatusValid && e.Settles(&void)) ||
 					(e.Status == void.Status && e.Effective <= void.Effective))
 		}
+
 		return void.Void &&
 			(void.Status == statuslog.StatusRevoked || void.Effective <= at) &&
 			!slices.ContainsFunc(entries, settles)

@@ -69,6 +69,7 @@ func TestSignersOfPDFs(t *testing.T) {
 		a.Formats = []string{pdf.Format}
 		return a
 	}
+
 	refused := codes{verdict.AnchorRefused}
 	for name, row := range map[string]struct {
 		by     signer

@@ -877,6 +877,7 @@ func TestLookupsDoNotGrowWithTheAuthorities(t *testing.T) {
 			x.carried = true
 			x.seal.Maker = ofdtest.Holder{Certificate: holderOf(keys().leaf), Key: keys().leafKey}
 		})
+
 		for i := range authorities {
 			a := anchor(
 				fmt.Sprint("z", i),
@@ -888,12 +889,15 @@ func TestLookupsDoNotGrowWithTheAuthorities(t *testing.T) {
 			a.Subjects = []string{police}
 			w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, a)
 		}
+
 		counted := &countedLogs{logs: &w.log}
 		if v := verdict.Judge(w.view(), counted, w.c, w.q); v.Result != verdict.Valid {
 			t.Fatalf("with %d authorities: %s %v, want valid", authorities, v.Result, v.Reasons)
 		}
+
 		return counted.lookups
 	}
+
 	few := lookups(1)
 	many := lookups(8)
 	if many > few {

@@ -30,6 +30,7 @@ func VerifyTogether(v *registry.View, credentials []*credential.Credential, foun
 			at = append(at, i)
 		}
 	}
+
 	good := make([]bool, len(signed))
 	sm2sig.VerifyBatch(signed, good)
 	for i, ok := range good {
@@ -42,15 +43,18 @@ func likelySigner(v *registry.View, c *credential.Credential) *certs.Certificate
 	if v == nil || c == nil || c.Algorithm != string(certs.SM2) {
 		return nil
 	}
+
 	for _, p := range v.Searched(c) {
 		if p.CountCandidates(registry.Search{Credential: c}, maxCandidates) > maxCandidates {
 			continue // Judge does not try them either
 		}
+
 		for a := range p.Signers(c) {
 			if a.Certificate.SM2Key() != nil {
 				return a.Certificate
 			}
 		}
 	}
+
 	return nil
 }

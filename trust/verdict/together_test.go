@@ -39,6 +39,7 @@ func TestTogether(t *testing.T) {
 			}
 		}
 	}
+
 	verdict.VerifyTogether(nil, all, found)
 	got := verdict.Judge(nil, nil, good, verdict.Input{Now: now, Signature: found[1]})
 	if got.Result != verdict.Indeterminate {

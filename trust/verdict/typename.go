@@ -23,9 +23,11 @@ func TypeName(face []credential.Claim) string {
 					strings.Contains(c.Value, h.Value) &&
 					slices.Contains([]fields.Field{fields.HolderName, fields.PersonName}, fields.Of(h.Name))
 			}
+
 			if fields.Of(c.Name) != field {
 				continue
 			}
+
 			n := utf8.RuneCountInString(c.Value)
 			if n > 0 &&
 				n <= maxTypeName &&
@@ -33,9 +35,11 @@ func TypeName(face []credential.Claim) string {
 				!slices.ContainsFunc(face, namesHolder) {
 				return c.Value
 			}
+
 			break
 		}
 	}
+
 	return ""
 }
 
@@ -45,6 +49,7 @@ func (v *Verdict) nameByFace(n *national.Document, face []credential.Claim) {
 	if v.Outcome(StepChain) != Passed || v.Outcome(StepFormat).worseThan(Passed) {
 		return
 	}
+
 	c := v.Credential
 	name := TypeName(face)
 	if other, poses := n.NameCollision(c.Type, name); poses && v.Outcome(StepGrant) == Passed {
@@ -54,6 +59,7 @@ func (v *Verdict) nameByFace(n *national.Document, face []credential.Claim) {
 		)
 		return
 	}
+
 	c.TypeName = name
 }
 
@@ -75,6 +81,7 @@ func nameShown(n *national.Document, licences []query.Shown) {
 		if _, poses := n.NameCollision(l.Type, l.TypeName); found || poses {
 			l.TypeName = t.NameZH
 		}
+
 		l.TypeNameEN = t.NameEN
 	}
 }
@@ -84,5 +91,6 @@ func typeLabel(n *national.Document, code string) string {
 	if _, found := n.Types().Find(code); found {
 		return n.Types().Label(code)
 	}
+
 	return quote(code)
 }

@@ -32,6 +32,7 @@ func (j *judgement) unlisted(detail string) *Verdict {
 	if o.signed == errWrongSignature {
 		return j.withoutSigner(SignatureInvalid, "under the certificate that the credential carries")
 	}
+
 	v := o.v
 	v.Credential = describe(j.cred)
 	v.Claimed = o.describe(j.cred)
@@ -46,23 +47,28 @@ func (j *judgement) unlisted(detail string) *Verdict {
 	} else if !refused {
 		o.judgeClaim()
 	}
+
 	if o.unreadable != nil {
 		v.report(ChainUnreadable, o.unreadable.Error())
 	}
+
 	failed := slices.ContainsFunc(v.Reasons, func(r Reason) bool { return r.Outcome == Failed })
 	if !failed && o.doubted != "" {
 		v.report(IssuerInDoubt, o.doubted)
 	}
+
 	if !failed && !v.Has(AnchorRefused) && !v.Has(AlgorithmNotAccepted) {
 		v.report(IssuerNotEnrolled, detail)
 		if !o.current() {
 			v.report(IssuerUnknownInOldList, "")
 		}
 	}
+
 	if p := listedProvince(j.view, j.cred.Province); p != nil {
 		j.cite(v, p)
 		j.judgeFreshness(v, j.cred.Province)
 	}
+
 	return v.conclude()
 }
 
@@ -75,6 +81,7 @@ func (o *unlistedCredential) judgeContent() {
 	if o.cred.Sealed == nil {
 		return
 	}
+
 	for _, f := range o.cred.Sealed.CheckSeals(credential.SealTrust{Now: o.in.Now, Skew: o.skew}) {
 		r := reasons[Finding(f.Code)]
 		if r.Code == signatureInvalid.Code ||
@@ -97,6 +104,7 @@ func (o *unlistedCredential) judgeListedKey() {
 	if o.cred.Province != "" {
 		probes = append(probes, &anyKey)
 	}
+
 	for _, probe := range probes {
 		search := signerSearch{view: o.view, cred: probe, budget: o.in.Budget}
 		signers, _, _ := search.run()
@@ -108,6 +116,7 @@ func (o *unlistedCredential) judgeListedKey() {
 				o.shared = true
 				continue
 			}
+
 			o.doubt("its signer is listed as %s of %s, which does not cover this credential",
 				s.anchor.ID, s.anchor.Province)
 			if home {
@@ -116,6 +125,7 @@ func (o *unlistedCredential) judgeListedKey() {
 				})
 			}
 		}
+
 		if len(signers) > 0 {
 			return
 		}
@@ -128,6 +138,7 @@ func (o *unlistedCredential) keep(found *Verdict, wanted func(Reason) bool) {
 			o.v.once(r.Finding, r.Detail)
 		}
 	}
+
 	o.v.StatusSince = max(o.v.StatusSince, found.StatusSince)
 }
 
@@ -147,12 +158,14 @@ func (o *unlistedCredential) judgeRevocations() {
 			}
 		}
 	}
+
 	seen := map[[2]string]bool{}
 	for _, a := range o.anchors {
 		key := [2]string{string(a.Province), a.Authority}
 		if seen[key] {
 			continue
 		}
+
 		seen[key] = true
 		s := &signer{anchor: a, province: o.view.Provinces[a.Province]}
 		found := newVerdict(o.in)
@@ -160,11 +173,13 @@ func (o *unlistedCredential) judgeRevocations() {
 		if !use.logOpen {
 			continue
 		}
+
 		l := licenceOf(o.cred, &a.Anchor)
 		names := l.names(s.province, o.in.SubjectKeys)
 		if _, err := o.judgeNames(found, &use.log, l, &names); err != nil {
 			found.report(statusErrorFinding(err), "")
 		}
+
 		o.judgeSealStatuses(found, s, use)
 		o.keep(found, func(r Reason) bool { return r.Outcome != Passed && r.Finding != NotKnownOffline })
 	}
@@ -178,27 +193,33 @@ func (o *unlistedCredential) judgeRefused() (found bool) {
 		if !p.Counts() {
 			continue
 		}
+
 		refused, ok := p.Refused(o.cred, func(c *certs.Certificate) bool { return search.verifyUnder(c) == nil })
 		if !ok && o.leaf != nil {
 			refused, ok = o.refusedCA(p)
 		}
+
 		if !ok {
 			continue
 		}
+
 		found = true
 		if o.rsaUngranted(code) {
 			o.v.once(AlgorithmNotAccepted, rsaDetail)
 		} else {
 			o.v.once(AnchorRefused, fmt.Sprintf("anchor %s of %s: %s", refused.ID, code, refused.Code))
 		}
+
 		o.judgeEntry(code, refused.Entry)
 	}
+
 	return found
 }
 
 // judgeEntry keeps what an entry that was not used says against its signer. Removing a stolen signer's root must not hide the theft.
 func (o *unlistedCredential) judgeEntry(code trust.Province, a *list.Anchor) {
 	p := o.view.Provinces[code]
+
 	// an operator corrects an entry by withdrawing it and listing the certificate again
 	replaces := func(other *list.Anchor) bool {
 		return other.Status == list.Granted &&
@@ -246,6 +267,7 @@ func (o *unlistedCredential) refusedCA(p *registry.Province) (list.RefusedAnchor
 			return *r, true
 		}
 	}
+
 	return list.RefusedAnchor{}, false
 }
 
@@ -260,6 +282,7 @@ func (o *unlistedCredential) judgeClaim() {
 			return
 		}
 	}
+
 	for _, code := range o.owners {
 		p := listedProvince(o.view, code)
 		listed := renewed &&
@@ -273,6 +296,7 @@ func (o *unlistedCredential) judgeClaim() {
 			return
 		}
 	}
+
 	for _, a := range o.anchors {
 		switch {
 		case a.Status != list.Granted || !a.CompromisedSince.IsZero():
@@ -282,11 +306,13 @@ func (o *unlistedCredential) judgeClaim() {
 			o.doubt("it claims to be from the authority of %s of %s, which has listed other keys", a.ID, a.Province)
 		}
 	}
+
 	for _, code := range o.searched() {
 		if p := listedProvince(o.view, code); p != nil && (p.Shrunk != "" || p.Entry.Compromised != nil) {
 			o.doubt("entries of %s were dropped, or discarded after a theft of its keys", code)
 		}
 	}
+
 	if o.leaf != nil && !renewed && !o.shared {
 		o.judgeLikeness()
 	}
@@ -297,11 +323,13 @@ func (o *unlistedCredential) judgeLikeness() {
 	if o.miscertified {
 		o.doubt("its certificate names a known CA, but no path leads through it")
 	}
+
 	for _, code := range o.view.Codes() {
 		p := o.view.Provinces[code]
 		if !p.Counts() {
 			continue
 		}
+
 		for _, text := range append([]string{o.leaf.DisplayName(), o.leaf.SubjectDigest().String()}, o.codes...) {
 			for known := range p.Known(text) {
 				o.doubt("its signer has the name or the code of %s of %s, under another certificate", known.ID, code)
@@ -326,9 +354,11 @@ func (o *unlistedCredential) searched() (codes []trust.Province) {
 	if o.placed {
 		return o.homes
 	}
+
 	for i := range o.view.National.Provinces {
 		codes = append(codes, o.view.National.Provinces[i].Code)
 	}
+
 	return codes
 }
 

@@ -54,6 +54,7 @@ func (w *world) paper(authority string, by ofdtest.Holder, more ...func(*sealing
 		if authority != "" {
 			x.metadata = []string{"ZZBS", must(identifier.NewLicence(residence, authority, "20260001", 1)).Text()}
 		}
+
 		for _, change := range more {
 			change(x)
 		}
@@ -394,13 +395,16 @@ func TestClaimed(t *testing.T) {
 		!strings.Contains(c.CertifiedBy, "test CA") {
 		t.Errorf("claimed = %+v, want the certificate's name and CA, the code and the seal, signed and chained", c)
 	}
+
 	if v.Issuer != nil || v.Credential.Face != nil || v.Credential.TypeName != "" {
 		t.Errorf("issuer %v, credential %+v; want nothing shown as verified", v.Issuer, v.Credential)
 	}
+
 	w.paper(stranger, selfMade("a\x1b[2Jb\u202ec", "", keys().leafKey))
 	if c := w.judge().Claimed; strings.ContainsAny(c.Name+c.CertifiedBy, "\x1b\u202e") || !c.Signed || c.ChainsToRoot {
 		t.Errorf("claimed = %+v, want printable names, signed and not chained", c)
 	}
+
 	w.codeOfNewKey(shanghai, unenrolled)
 	if c := w.judge().Claimed; *c != (verdict.Claimed{Authority: unenrolled}) {
 		t.Errorf("claimed = %+v, want only the authority", c)

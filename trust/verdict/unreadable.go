@@ -18,14 +18,17 @@ func Unreadable(view *registry.View, err error, in Input) *Verdict {
 	if v := outdated(view, in); v != nil {
 		return v
 	}
+
 	if v := recognized(view, err, in); v != nil {
 		return v
 	}
+
 	v := newVerdict(in)
 	code, detail := structureFinding(err)
 	if reasons[code].Step != StepStructure {
 		v.pass(StepStructure)
 	}
+
 	v.report(code, detail)
 	return v.conclude()
 }
@@ -34,26 +37,33 @@ func structureFinding(err error) (code Finding, detail string) {
 	if errors.Is(err, budget.ErrSpent) { // overrides any finding made before the budget ran out
 		return TooCostly, err.Error()
 	}
+
 	var coded *qrcode.Error
 	if errors.As(err, &coded) {
 		code := Finding(coded.Stage)
 		if reasons[code].Step != StepStructure {
 			code = Malformed
 		}
+
 		return code, coded.Detail
 	}
+
 	if form, ok := errors.AsType[credential.UnacceptedForm](err); ok {
 		if form == credential.ErrBareRSA {
 			return AlgorithmNotAccepted, string(form)
 		}
+
 		return FormNotAccepted, string(form)
 	}
+
 	if refusal, ok := trust.AsRefusal(err); ok {
 		if refusal.Code == trust.TooLarge {
 			return TooLarge, refusal.Detail
 		}
+
 		return Malformed, refusal.Detail
 	}
+
 	var foreign credential.NotCredential
 	var image credential.UnsupportedImage
 	switch {
@@ -78,6 +88,7 @@ func structureFinding(err error) (code Finding, detail string) {
 	case errors.Is(err, credential.ErrUnknown):
 		return NotACredential, ""
 	}
+
 	return ReadingFailed, ""
 }
 
@@ -87,6 +98,7 @@ func outdated(view *registry.View, in Input) *Verdict {
 	if version == 0 {
 		return nil
 	}
+
 	v := newVerdict(in)
 	v.Evidence.NationalList = view.National.Sequence
 	v.report(FormatNotRead, fmt.Sprintf("national list %d asks for format version %d", view.National.Sequence, version))

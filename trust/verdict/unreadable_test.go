@@ -97,9 +97,11 @@ func TestUnreadable(t *testing.T) {
 			if v.Result != r.want || !slices.Equal(findingsOf(v), codes{r.code}) {
 				t.Errorf("Unreadable(%v) = %s %v, want %s %v", r.err, v.Result, findingsOf(v), r.want, r.code)
 			}
+
 			checkConsistent(t, v)
 		})
 	}
+
 	// Every stage of the QR reader has its own code.
 	for _, stage := range []qrcode.Stage{
 		qrcode.StageSize, qrcode.StagePayload, qrcode.StagePrefix, qrcode.StageBase45, qrcode.StageCompression,

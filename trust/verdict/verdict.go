@@ -47,6 +47,7 @@ func (o Outcome) rank() int {
 	case Unread:
 		return 3
 	}
+
 	return 4
 }
 
@@ -77,6 +78,7 @@ func (s Step) String() string {
 	if s < 1 || int(s) > steps {
 		return "none"
 	}
+
 	return stepNames[s]
 }
 
@@ -310,6 +312,7 @@ var skipped = func() (checks [steps]Check) {
 		step := Step(i + 1)
 		checks[i] = Check{Step: step, Name: step.String(), Outcome: Skipped}
 	}
+
 	return checks
 }()
 
@@ -317,6 +320,7 @@ func (in Input) validAt() trust.Time {
 	if in.ValidAt.IsZero() {
 		return in.Now
 	}
+
 	return in.ValidAt
 }
 
@@ -347,6 +351,7 @@ func (v *Verdict) reportIn(step Step, f Finding, detail string) {
 		c.Code = r.Code
 		c.Detail = detail
 	}
+
 	v.Reasons = append(v.Reasons, r)
 }
 
@@ -363,9 +368,11 @@ func (v *Verdict) conclude() *Verdict {
 			v.Result = Indeterminate
 		}
 	}
+
 	slices.SortStableFunc(v.Reasons, func(a, b Reason) int {
 		return cmp.Or(b.Outcome.rank()-a.Outcome.rank(), cmp.Compare(a.Step, b.Step))
 	})
+
 	return v
 }
 
@@ -384,6 +391,7 @@ func (v *Verdict) Outcome(step Step) Outcome {
 	if step < 1 || int(step) > len(v.Checks) {
 		return Skipped
 	}
+
 	return v.Checks[step-1].Outcome
 }
 
@@ -401,12 +409,15 @@ func describe(c *credential.Credential) *Credential {
 	if c.IsCopy() {
 		d.Copy = &Copy{Until: c.CopyUntil}
 	}
+
 	if !c.CopyUntil.IsZero() && (c.Expires.IsZero() || c.CopyUntil < c.Expires) {
 		d.Expires = c.CopyUntil
 	}
+
 	for _, defect := range c.Defects {
 		d.Defects = append(d.Defects, Defect(defect))
 	}
+
 	return d
 }
 
@@ -414,5 +425,6 @@ func successor(l *statuslog.Link) *Successor {
 	if l == nil {
 		return nil
 	}
+
 	return &Successor{Province: l.Province, Subject: l.Subject}
 }

@@ -26,6 +26,7 @@ func TestJSON(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	want := `{"result":"invalid",` +
 		`"reasons":[` +
 		`{"code":"credential-revoked","finding":"credential-revoked","step":8,"outcome":"failed","zh":"证照已被吊销","en":"The credential has been revoked.","detail":"revoked since 2026-05-31T00:00:00Z",` +
@@ -54,14 +55,17 @@ func TestJSON(t *testing.T) {
 	if string(data) != want {
 		t.Errorf("verdict as JSON = %s\nwant %s", data, want)
 	}
+
 	// The standard library writes the same fields, and the JSON can be read back.
 	std, err := json.Marshal(w.judge())
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if string(std) != want {
 		t.Errorf("verdict by encoding/json = %s\nwant %s", std, want)
 	}
+
 	var again verdict.Verdict
 	if err := strictjson.Unmarshal(data, &again); err != nil {
 		t.Errorf("reading a verdict: %v", err)
@@ -76,13 +80,16 @@ func TestEvidenceAndTimes(t *testing.T) {
 	if v.EvaluatedAt != now || v.ValidAt != now-day {
 		t.Errorf("evaluatedAt, validAt = %s, %s, want %s, %s", v.EvaluatedAt, v.ValidAt, now, now-day)
 	}
+
 	if l := v.Evidence.Log; l == nil || l.Position == nil || *l.Position != 7 {
 		t.Errorf("evidence.log = %+v, want position 7", l)
 	}
+
 	w = newWorld(t)
 	if l := w.judge().Evidence.Log; l == nil || l.Position != nil {
 		t.Errorf("evidence.log of an absent subject = %+v, want no position", l)
 	}
+
 	// A list that was searched without success is evidence too.
 	w.c.Anchor = "nobody"
 	got := w.judge().Reasons[0].Detail
@@ -90,6 +97,7 @@ func TestEvidenceAndTimes(t *testing.T) {
 	if got != want {
 		t.Errorf("detail of an unknown anchor = %s, want %s", got, want)
 	}
+
 	if e := w.judge().Evidence; e.NationalList != 1 || e.TrustList == nil || e.Head == nil {
 		t.Errorf("evidence of an unknown issuer = %+v, want the lists that were searched", e)
 	}
@@ -117,6 +125,7 @@ func TestSuccessorIsTold(t *testing.T) {
 			t.Errorf("%s: successor = %+v, want %+v", name, v.Successor, link)
 		}
 	}
+
 	w := newWorld(t)
 	transferOut(w)
 	if v := w.judge(); v.Successor != nil {
@@ -143,11 +152,13 @@ func TestNoPersonalData(t *testing.T) {
 		if r.change != nil {
 			r.change(w)
 		}
+
 		w.q.Disclose = r.disclose
 		data := must(strictjson.Marshal(w.judge()))
 		if got := bytes.Contains(data, []byte(name)); got != r.want {
 			t.Errorf("%s: the answer holds the name: %v, want %v", r.name, got, r.want)
 		}
+
 		if bytes.Contains(data, []byte(credentialSubject().String())) {
 			t.Errorf("%s: the answer holds the credential's subject", r.name)
 		}
@@ -170,11 +181,13 @@ func TestNeverPanics(t *testing.T) {
 	if v := verdict.Judge(nil, nil, nil, verdict.Input{}); v.Result == verdict.Valid {
 		t.Errorf("Judge of nothing = %s, want not valid", v.Result)
 	}
+
 	w := newWorld(t)
 	view := w.view()
 	if v := verdict.Judge(view, &w.log, &credential.Credential{}, w.q); v.Result == verdict.Valid {
 		t.Errorf("Judge of an empty credential = %s, want not valid", v.Result)
 	}
+
 	if v := verdict.Judge(nil, &w.log, w.c, w.q); !v.Has(verdict.NotConfigured) {
 		t.Errorf("Judge without a view = %v, want %s", findingsOf(v), verdict.NotConfigured)
 	}
@@ -247,12 +260,15 @@ func TestCodes(t *testing.T) {
 		case strings.Trim(string(code), "abcdefghijklmnopqrstuvwxyz0123456789-") != "":
 			t.Errorf("code %q is not kebab-case", code)
 		}
+
 		zhSeen[reason.ZH] = true
 		enSeen[reason.EN] = true
 	}
+
 	if len(slices.Compact(slices.Clone(all))) != len(all) || len(all) != len(maps.Collect(maps.All(zhSeen))) {
 		t.Errorf("Table() has %d findings with %d messages, want each once", len(all), len(zhSeen))
 	}
+
 	if _, _, ok := verdict.Message("nobody"); ok {
 		t.Error("Message of an unknown code is there")
 	}
@@ -288,6 +304,7 @@ func TestAgeOfAHeadFromAClockAhead(t *testing.T) {
 	if v.Result != verdict.Valid {
 		t.Fatalf("Judge with a head 3 s ahead = %s %v, want valid", v.Result, v.Reasons)
 	}
+
 	if got := v.Evidence.Head.AgeSeconds; got != 0 {
 		t.Errorf("Evidence.Head.AgeSeconds = %d, want 0", got)
 	}

@@ -46,6 +46,7 @@ func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
 	}
+
 	return v
 }
 
@@ -87,6 +88,7 @@ var keys = sync.OnceValue(func() *keyring {
 		k.listKey[i] = key()
 		k.headKey[i] = key()
 	}
+
 	parse := func(der []byte) *certs.Certificate { return must(certs.Parse(der)) }
 	ca := func(name string, pathLen int) certs.Template {
 		return certs.Template{
@@ -98,12 +100,15 @@ var keys = sync.OnceValue(func() *keyring {
 			PathLen:      pathLen,
 		}
 	}
+
 	leaf := func(name, code string) certs.Template {
 		return certs.Template{CommonName: name, OrganizationCode: code, NotBefore: begin, NotAfter: end}
 	}
+
 	issue := func(t certs.Template, of *sm2sig.PrivateKey, by *certs.Certificate, byKey *sm2sig.PrivateKey) []byte {
 		return must(certs.Issue(rand.Reader, t, of.Public(), by, byKey))
 	}
+
 	k.root = parse(must(certs.SelfSigned(rand.Reader, ca("test root", -1), k.rootKey)))
 	k.ca = parse(issue(ca("test CA", -1), k.caKey, k.root, k.rootKey))
 	k.subCA = parse(issue(ca("test sub CA", 0), k.subCAKey, k.ca, k.caKey))
@@ -206,6 +211,7 @@ func newWorld(t testing.TB) *world {
 			Log:          national.LogState{Size: 9},
 		}
 	}
+
 	ca := anchor("ca", police, k.ca.Raw)
 	ca.Subjects = []string{police}
 	w.lists[shanghai].Anchors = []list.Anchor{
@@ -262,6 +268,7 @@ func (w *world) issue(c qrcode.Claims, key *sm2sig.PrivateKey, chain ...[]byte) 
 	if err != nil {
 		w.t.Fatal(err)
 	}
+
 	return must(qrcode.Decode(text))
 }
 
@@ -278,6 +285,7 @@ func (w *world) anchor(code trust.Province, id string) *list.Anchor {
 			return &w.lists[code].Anchors[i]
 		}
 	}
+
 	w.t.Fatalf("no anchor %s of %s", id, code)
 	return nil
 }
@@ -291,6 +299,7 @@ func (w *world) province(code trust.Province) *national.Province {
 			return &w.national.Provinces[i]
 		}
 	}
+
 	w.t.Fatalf("no province %s", code)
 	return nil
 }
@@ -304,14 +313,17 @@ func (w *world) view() *registry.View {
 	if w.noNational {
 		return registry.New(registry.View{Own: zhejiang, Newest: w.newest})
 	}
+
 	raw, err := w.national.Sign(keys().national[3])
 	if err != nil {
 		w.t.Fatal(err)
 	}
+
 	doc, err := national.Read(raw)
 	if err != nil {
 		w.t.Fatal(err)
 	}
+
 	v := registry.View{
 		Own:       zhejiang,
 		National:  doc,
@@ -328,22 +340,28 @@ func (w *world) view() *registry.View {
 			if err != nil {
 				w.t.Fatal(err)
 			}
+
 			d := must(list.Read(raw)) // held as in a browser, with room for one anchor
 			source := list.Source{Read: func() ([]byte, error) { return raw, nil }, Cache: list.NewCache(1)}
 			p.List = list.NewIndexed(source, d.Summary(), new(list.FindLazily(d, entry, doc.Roots)), doc.Roots)
 		}
+
 		if h := w.heads[entry.Code]; h != nil {
 			p.Head = &head.Document{Head: *h, Digest: trust.Digest{1, byte(i)}}
 			p.Log = registry.LogInfo{Size: h.Log.Size, HistoryFrom: w.historyFrom}
 		}
+
 		if w.equivocating[entry.Code] {
 			p.Equivocation = &registry.Evidence{A: p.Head, B: p.Head, Why: "test"}
 		}
+
 		v.Provinces[entry.Code] = p
 	}
+
 	if w.adjust != nil {
 		w.adjust(&v)
 	}
+
 	return registry.New(v)
 }
 
@@ -353,8 +371,10 @@ func (w *world) judge() *verdict.Verdict {
 	if !w.noReader {
 		reader = &w.log
 	}
+
 	view := w.view()
 	alone := verdict.Judge(view, reader, w.c, w.q)
+
 	// Repeat every case with the signature verified in advance, as in a batch.
 	var found [1]verdict.Signature
 	verdict.VerifyTogether(view, []*credential.Credential{w.c}, found[:])
@@ -363,6 +383,7 @@ func (w *world) judge() *verdict.Verdict {
 	if together := verdict.Judge(view, reader, w.c, q); !reflect.DeepEqual(together, alone) {
 		w.t.Errorf("Judge after VerifyTogether = %+v, want what it says without: %+v", together, alone)
 	}
+
 	return alone
 }
 
@@ -388,11 +409,13 @@ func (l *logs) Events(
 	if err := l.broken[at]; err != nil {
 		return nil, err
 	}
+
 	for _, e := range l.entries[at] {
 		if authority == "" || e.Authority == authority {
 			found = append(found, e)
 		}
 	}
+
 	return found, nil
 }
 
@@ -401,9 +424,11 @@ func (w *world) say(p trust.Province, authority string, position uint64, e statu
 	if e.Kind == 0 {
 		e.Kind = statuslog.KindCredential
 	}
+
 	if e.Subject.IsZero() {
 		e.Subject = credentialSubject()
 	}
+
 	at := subjectOf{p, e.Kind, e.Subject}
 	w.log.entries[at] = append(w.log.entries[at], statuslog.Entry{
 		Ref:       statuslog.EventRef{Position: position},

@@ -47,25 +47,30 @@ func run(dir string, fast bool) error {
 	if err != nil {
 		return err
 	}
+
 	goroot, gomod, _ := strings.Cut(strings.TrimSpace(env), "\n")
 	support, err := os.ReadFile(filepath.Join(goroot, "lib/wasm/wasm_exec.js"))
 	if err != nil {
 		return err
 	}
+
 	program, err := build()
 	if err != nil {
 		return err
 	}
+
 	options := brotli.WriterOptions{Quality: brotli.BestCompression, LGWin: 24}
 	if fast {
 		options.Quality = 4
 	}
+
 	var packed bytes.Buffer
 	w := brotli.NewWriterOptions(&packed, options)
 	_, err = w.Write(program)
 	if err := errors.Join(err, w.Close()); err != nil {
 		return err
 	}
+
 	log.Printf("verdict.wasm: %d bytes, %d compressed", len(program), packed.Len())
 	dir = cmp.Or(dir, filepath.Join(filepath.Dir(gomod), "node/server/console/built"))
 	return errors.Join(os.MkdirAll(dir, 0o755),
@@ -79,14 +84,17 @@ func build() ([]byte, error) {
 		return nil, err
 	}
 	defer os.RemoveAll(dir)
+
 	out := filepath.Join(dir, "verdict.wasm")
 	args := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w -buildid=", "-o", out, "-gcflags=all=-l"}
 	for _, pattern := range inlined {
 		args = append(args, "-gcflags="+pattern+"=")
 	}
+
 	if _, err := goCommand(append(args, module+"/cmd/hutong-wasm")...); err != nil {
 		return nil, err
 	}
+
 	return os.ReadFile(out)
 }
 
@@ -100,5 +108,6 @@ func goCommand(args ...string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("running go %s: %w", args[0], err)
 	}
+
 	return string(out), nil
 }

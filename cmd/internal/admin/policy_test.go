@@ -78,6 +78,7 @@ func samples() (all []sample) {
 	} {
 		add(roles, "", envelope(payloadType, "{ }"))
 	}
+
 	add(
 		"audit",
 		"audit/310000/a",
@@ -146,10 +147,12 @@ func TestEachRoleSignsOnlyItsStatements(t *testing.T) {
 			if want := slices.Contains(strings.Fields(s.roles), string(role)); (err == nil) != want {
 				t.Errorf("Sign(%s, %.70q) = %v, want allowed: %t", role, s.message, err, want)
 			}
+
 			m := got.HighWaterMark
 			if err == nil && ((m == nil && s.series != "") || (m != nil && (m.Series != s.series || m.Number == 0))) {
 				t.Errorf("the high-water mark of %s = %v, want one of %q", got.Kind, m, s.series)
 			}
+
 			if longer := slices.Concat(s.message, []byte("\n!")); err == nil {
 				if _, err := policy.Sign(role, longer); err == nil {
 					t.Errorf("%s signs %s with trailing bytes", role, got.Kind)
@@ -164,6 +167,7 @@ func FuzzSign(f *testing.F) {
 	for _, s := range samples() {
 		f.Add(s.message)
 	}
+
 	prefix := strings.TrimSuffix(string(dsse.PAE(head.PayloadType, nil)), "0 ")
 	f.Fuzz(func(t *testing.T, message []byte) {
 		for _, role := range keyclient.AllRoles {

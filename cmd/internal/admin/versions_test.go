@@ -37,6 +37,7 @@ func TestLaterVersionsAreRefused(t *testing.T) {
 	encode := func(v any) []byte {
 		return trusttest.Must(trusttest.Must(cbor.CoreDetEncOptions().EncMode()).Marshal(v))
 	}
+
 	array := encode([]any{2, "unknown"})
 	sum := sm3.Sum(array)
 	summed := slices.Concat(array, sum[:])
@@ -54,6 +55,7 @@ func TestLaterVersionsAreRefused(t *testing.T) {
 	if err := os.WriteFile(file, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	_, _, ofProvince := province.ReadRequest(enveloped(province.RequestType))
 	_, _, ofAuthority := authority.ReadRequest(enveloped(authority.RequestType))
 	for name, err := range map[string]error{

@@ -36,6 +36,7 @@ func algorithms(cfg *config.Config) []Algorithm {
 	either := func(place string, on bool, uses, otherwise string) Algorithm {
 		return Algorithm{Place: place, Uses: pick(on, uses, otherwise), SM: on}
 	}
+
 	all := []Algorithm{
 		either("接口和控制台通道", cfg.API.TLCP != nil, tlcp, pick(cfg.API.TLS != nil, tls, none)),
 		either("集群通道", cfg.Cluster.TLCP != nil, tlcp, pick(cfg.Cluster.TLS != nil, tls, none)),
@@ -64,10 +65,12 @@ func algorithms(cfg *config.Config) []Algorithm {
 			all = append(all, a)
 		}
 	}
+
 	files := server.SecretFiles(cfg)
 	protects := func(p keyfile.Protection) bool {
 		return slices.ContainsFunc(files, func(f server.SecretFile) bool { return f.Protection == p })
 	}
+
 	add(protects(keyfile.ByKeyServer), Algorithm{
 		"密钥服务器的文件",
 		"SM4-GCM、HMAC-SM3；PBKDF2-HMAC-SM3 或设备的 SM2",

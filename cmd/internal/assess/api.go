@@ -34,6 +34,7 @@ func (c *collector) principals() {
 			"从 settings.yaml 删除 api.oidc，再运行 hutong province publish",
 		).setting(false, "已设置 api.oidc，其通道和令牌不使用 SM2")
 	}
+
 	p := c.check(
 		"login/certificates-only",
 		"人员只能用 SM2 证书登录",
@@ -49,6 +50,7 @@ func (c *collector) principals() {
 			machines++
 		}
 	}
+
 	p.setting(api.MachineTokensOnly, "设置 api.machineTokensOnly 为 %t。证书 %d 张，机器令牌 %d 个，人员令牌 %d 个",
 		api.MachineTokensOnly, enrolled, machines, len(all)-enrolled-machines)
 }
@@ -59,10 +61,12 @@ func (c *collector) connect() (*client.Client, error) {
 	if l.tlcp == nil {
 		return doctor.Connect(c.cfg, "", connect.Config{})
 	}
+
 	config, err := c.clientOf(l)
 	if err != nil {
 		return nil, err
 	}
+
 	return connect.TLCP("https://"+l.address, config)
 }
 
@@ -70,6 +74,7 @@ func (c *collector) connect() (*client.Client, error) {
 func (c *collector) api(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()
+
 	c.check("batches/signer", "状态变更由签发机关自己签名", "").manual("请抽查已签名的批次。" +
 		pick(
 			c.cfg.Keys.Operator != "",
@@ -85,9 +90,11 @@ func (c *collector) api(ctx context.Context) {
 		return
 	}
 	defer n.Close()
+
 	get := func(path string) ([]byte, error) {
 		return client.WhileBusy(ctx, func() ([]byte, error) { return n.Raw(ctx, path) })
 	}
+
 	_, err = get("/v1/cluster/members")
 	problem, ok := errors.AsType[*client.ProblemError](err)
 	if err == nil || (ok && problem.Status == http.StatusUnauthorized) {
@@ -95,6 +102,7 @@ func (c *collector) api(ctx context.Context) {
 	} else {
 		login.skipped(notReached + say(err))
 	}
+
 	if d := c.nationalList(lists, get); d != nil {
 		c.describe("国家清单的根证书", d.Roots)
 		c.ownStatements(d, get)
@@ -110,21 +118,25 @@ func (c *collector) nationalList(p pending, get func(string) ([]byte, error)) (n
 			p.skipped(say(err))
 			return nil
 		}
+
 		d, err := national.Read(raw)
 		if later == nil {
 			newest = d
 		} else if err == nil {
 			err = later.CheckFollows(d)
 		}
+
 		if err == nil && d.Sequence == 1 {
 			err = d.CheckPinned(c.cfg.Pin())
 		}
+
 		later = d
 		if err != nil {
 			p.observed(false, "%s", say(err))
 			return nil
 		}
 	}
+
 	return pick(p.envelope(newest.Raw, national.PayloadType, newest.Keys, newest.Threshold), newest, nil)
 }
 
@@ -135,17 +147,20 @@ func (c *collector) ownStatements(d *national.Document, get func(string) ([]byte
 		p.skipped("国家清单中没有本省")
 		return
 	}
+
 	if raw, err := get("/v1/trust-lists/" + c.cfg.Province); err != nil {
 		p.skipped(say(err))
 	} else {
 		p.envelope(raw, list.PayloadType, own.ListKeys, own.ListThreshold)
 	}
+
 	p = c.check("lists/head", "本省声明的 SM2 签名有效", incident)
 	var heads []api.HeadState
 	raw, err := get("/v1/heads")
 	if err == nil {
 		err = json.Unmarshal(raw, &heads)
 	}
+
 	if i := slices.IndexFunc(heads, func(h api.HeadState) bool { return h.Province == own.Code }); err != nil || i < 0 {
 		p.skipped("节点未返回本省的声明")
 	} else {
@@ -159,6 +174,7 @@ func (p pending) envelope(raw []byte, payloadType string, keys []national.Key, t
 		p.observed(false, "签名信封格式错误")
 		return false
 	}
+
 	return p.verified(
 		fmt.Sprintf("摘要 %s，门限 %d/%d", e.Digest(), threshold, len(keys)),
 		e.Payload,

@@ -53,14 +53,17 @@ func Collect(ctx context.Context, cfg *config.Config, o Options) (*Report, error
 	if err != nil {
 		return nil, err
 	}
+
 	cfg = settings.Config()
 	scratch, err := os.MkdirTemp("", "hutong-assess-")
 	if err != nil {
 		return nil, err
 	}
 	defer os.RemoveAll(scratch)
+
 	protector, _ := server.Protector(cfg) // each check that needs a key reports its absence
 	defer protector.Close()
+
 	c := &collector{
 		cfg:       cfg,
 		settings:  settings,
@@ -90,6 +93,7 @@ func Collect(ctx context.Context, cfg *config.Config, o Options) (*Report, error
 	if err := c.capture(ctx, o.Capture); err != nil {
 		return nil, err
 	}
+
 	c.report.link()
 	return c.report, ctx.Err()
 }
@@ -136,6 +140,7 @@ func (p pending) verified(what string, data []byte, at int, verify func([]byte) 
 		p.observed(false, "原件验证失败：%s", say(err))
 		return false
 	}
+
 	changed := slices.Clone(data)
 	changed[at] ^= 1
 	if err := verify(changed); unreadable(err) {
@@ -145,6 +150,7 @@ func (p pending) verified(what string, data []byte, at int, verify func([]byte) 
 	} else {
 		p.observed(true, "%s。原件验证成功，改动一位的副本被拒绝", what)
 	}
+
 	return true
 }
 
@@ -156,5 +162,6 @@ func pick[T any](condition bool, yes, no T) T {
 	if condition {
 		return yes
 	}
+
 	return no
 }

@@ -32,6 +32,7 @@ func resultsOf(run func(*collector, pending)) (all []Result) {
 	for _, check := range c.report.Checks {
 		all = append(all, check.Result)
 	}
+
 	return all
 }
 
@@ -49,11 +50,13 @@ func TestPlainNode(t *testing.T) {
 		Clusters: []nodetest.ClusterPlan{{Province: "310000", TLS: true}},
 	}))
 	defer f.Close()
+
 	cfg := trusttest.Must(config.LoadChecked(f.Nodes()[0].ConfigFile))
 	r := trusttest.Must(Collect(t.Context(), cfg, Options{}))
 	find := func(id string) Check {
 		return r.Checks[slices.IndexFunc(r.Checks, func(c Check) bool { return c.ID == id })]
 	}
+
 	for id, detail := range map[string]string{
 		"http/api":                "明文 HTTP",
 		"nodes/cluster":           "TLS 握手",
@@ -67,6 +70,7 @@ func TestPlainNode(t *testing.T) {
 			t.Errorf("got %+v, want a high risk with %q and a command", c, detail)
 		}
 	}
+
 	for id, want := range map[string]Result{
 		"files/signed":      Gap,
 		"audit/on":          Gap,
@@ -78,17 +82,20 @@ func TestPlainNode(t *testing.T) {
 			t.Errorf("got %+v, want %s", c, want)
 		}
 	}
+
 	for _, c := range r.Checks {
 		if len(c.Clauses) == 0 {
 			t.Errorf("%s belongs to no item", c.ID)
 		}
 	}
+
 	var html strings.Builder
 	r.Node = "<script>"
 	err := r.WriteHTML(&html)
 	if err != nil || regexp.MustCompile(`<script|src=|href="[^#]|%!|`+nodetest.Passphrase).MatchString(html.String()) {
 		t.Errorf("WriteHTML = %v, want a self-contained page without secrets:\n%s", err, &html)
 	}
+
 	cfg.NationalPin = r.Configuration.String()
 	r = trusttest.Must(Collect(t.Context(), cfg, Options{}))
 	if find("lists/national").Result != Gap {
@@ -107,6 +114,7 @@ func TestProbesDistrustSettings(t *testing.T) {
 		l.address = s.Listener.Addr().String()
 		start(s)
 		defer s.Close()
+
 		expect(t, name, func(c *collector, p pending) {
 			c.protector.Passphrase = []byte(tlcpcerttest.Passphrase)
 			c.probeTLCP(t.Context(), l)
@@ -114,12 +122,14 @@ func TestProbesDistrustSettings(t *testing.T) {
 			l.refuses(t.Context(), p, sendPlain)
 		}, want...)
 	}
+
 	with := func(identity func() *tlcp.Identity) func(*httptest.Server) {
 		return func(s *httptest.Server) {
 			s.Listener = tlcp.NewListener(s.Listener, &tlcp.Config{Identity: identity})
 			s.Start()
 		}
 	}
+
 	var owner collector
 	owner.protector.Passphrase = []byte(tlcpcerttest.Passphrase)
 	probe("anonymous clients", with(trusttest.Must(owner.clientOf(l)).Identity), Observed, Gap, Observed, Observed)
@@ -144,9 +154,11 @@ func TestJudgeCapture(t *testing.T) {
 	group := func(p capture.Protocol, suite string, own int) capture.Group {
 		return capture.Group{Kind: capture.Kind{Protocol: p, Suite: suite}, Connections: 1, Own: own}
 	}
+
 	of := func(g ...capture.Group) func(*collector, pending) {
 		return func(c *collector, p pending) { c.judgeCapture(p, g) }
 	}
+
 	good := group(capture.TLCP, "0xe053", 1)
 	expect(t, "empty", of(), NotChecked)
 	expect(t, "of another node", of(group(capture.TLCP, "0xe053", 0)), NotChecked)
@@ -162,6 +174,7 @@ func TestJudgeDevice(t *testing.T) {
 			judgeDevice(p, "device", []Key{{File: "a", Role: keyclient.RoleHead, Made: 1, Index: 2}, k})
 		}
 	}
+
 	expect(t, "a secret", with(Key{File: "b", Role: keyclient.RoleSecret}), Observed)
 	expect(t, "an imported key", with(Key{File: "b", Role: keyclient.RoleAudit, Made: 1}), Gap)
 	expect(t, "a passphrase", with(Key{File: "b"}), Gap)
@@ -199,9 +212,11 @@ func TestOtherAlgorithmsAreDeclared(t *testing.T) {
 				other.Match(trusttest.Must(fs.ReadFile(root, file))) {
 				found[path.Dir(file)] = true
 			}
+
 			return nil
 		})
 	}
+
 	if got := slices.Sorted(maps.Keys(found)); !slices.Equal(got, declared) {
 		t.Errorf("other algorithms than SM are in %v, want %v; update algorithms.go and this list", got, declared)
 	}

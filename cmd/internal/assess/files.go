@@ -35,16 +35,19 @@ func (c *collector) program(o Options) {
 	} else {
 		unit.manual("未找到 " + verifyUnit + "。请安装该文件，或出示容器平台的镜像验签记录")
 	}
+
 	p := c.check("program/signature", "程序文件带有发布者的 SM2 签名", "重新安装经 hutong verify-release 验证的版本")
 	if o.ReleaseKey == nil {
 		p.skipped("未提供 --release 和 --release-key")
 		return
 	}
+
 	program, err := os.ReadFile(o.Program)
 	if err != nil {
 		p.skipped(say(err))
 		return
 	}
+
 	p.verified(
 		fmt.Sprintf("文件 %s（未核对运行中的进程），摘要 %s，发布密钥 %s",
 			o.Program, sm3.Sum(program), o.ReleaseKey.ID()),
@@ -62,6 +65,7 @@ func (c *collector) signedFiles() {
 		c.check("files/access", "省级设置（含访问权限）的 SM2 签名有效", incident).
 			verified(fmt.Sprintf("第 %d 号", d.Number), d.Raw, len(d.Raw)/2, c.settings.Check)
 	}
+
 	source := c.cfg.Source
 	if source.Signed == nil {
 		c.check(
@@ -71,22 +75,26 @@ func (c *collector) signedFiles() {
 		).setting(false, "文件没有签名")
 		return
 	}
+
 	p := c.check("files/pin", "配置的签名密钥与固定值一致", "")
 	if source.Pin == "" {
 		p.skipped("未设置环境变量 " + signedfile.PinVariable)
 	} else {
 		p.observed(true, "加载配置时已比对 %s", source.Pin)
 	}
+
 	verify := func(p pending, path, subject string) {
 		text, err := os.ReadFile(path)
 		if err != nil {
 			p.skipped(say(err))
 			return
 		}
+
 		p.verified("密钥 "+source.Signed.Key().String(), text, len(text)-1, func(b []byte) error {
 			return source.Signed.Check(path, subject, b)
 		})
 	}
+
 	verify(c.check("files/configuration", "配置及其 CA 文件的 SM2 签名有效", incident), source.Path, c.cfg.Subject())
 }
 
@@ -99,22 +107,26 @@ func (c *collector) auditLog(o Options) {
 		).setting(false, "节点没有审计密钥 audit-N.pem")
 		return
 	}
+
 	c.check("audit/on", "记录带签名的审计日志", "").setting(true, "保留 %d 天", c.cfg.AuditSettings().KeepDays)
 	p := c.check("audit/chain", "审计日志的 SM3 链和 SM2 签名有效", incident)
 	if len(o.AuditKeys) == 0 {
 		p.skipped("未提供 --audit-trust")
 		return
 	}
+
 	log, err := server.AuditCheck(c.cfg, o.AuditKeys)
 	if err != nil {
 		p.skipped(say(err))
 		return
 	}
+
 	log.Witnesses = append(log.Witnesses, o.Checkpoints...)
 	r, err := auditlog.Verify(log)
 	if err == nil {
 		err = r.Err()
 	}
+
 	switch {
 	case os.IsPermission(err):
 		p.skipped(say(err))
@@ -141,17 +153,21 @@ func (c *collector) tamperWithLog(log auditlog.Check) {
 		p.skipped("最新的日志段不可读或不足三行，请稍后重试")
 		return
 	}
+
 	log.Dir, err = os.MkdirTemp(c.scratch, "")
 	finds := func(code auditlog.Code, content []byte) bool {
 		var r *auditlog.Report
 		if err == nil {
 			err = os.WriteFile(filepath.Join(log.Dir, name), content, 0o600)
 		}
+
 		if err == nil {
 			r, err = auditlog.Verify(log)
 		}
+
 		return err == nil && slices.ContainsFunc(r.Findings, func(f auditlog.Finding) bool { return f.Code == code })
 	}
+
 	changed := slices.Clone(text)
 	third := len(lines[0]) + len(lines[1])
 	changed[third-2] ^= 1
@@ -163,10 +179,12 @@ func (c *collector) tamperWithLog(log auditlog.Check) {
 	found := slices.DeleteFunc(slices.Sorted(maps.Keys(damages)), func(code auditlog.Code) bool {
 		return finds(code, text) || !finds(code, damages[code])
 	})
+
 	if err != nil {
 		p.skipped(say(err))
 		return
 	}
+
 	p.observed(len(found) == len(damages), "日志段 %s 的三份副本报告 %v", name, found)
 }
 
@@ -181,6 +199,7 @@ func (c *collector) storage() {
 			total += n
 		}
 	}
+
 	switch {
 	case plain == 0 && len(c.cfg.Keys.Storage) == 0:
 		p.setting(false, "节点没有存储密钥 storage-N.pem")
@@ -191,12 +210,15 @@ func (c *collector) storage() {
 	default:
 		p.observed(plain == 0, "读取 %d 个数据文件的文件头，其中明文 %d 个", total, plain)
 	}
+
 	if len(survey.Copies) > 0 {
 		c.check("storage/copies", "修复留下的目录不含明文", "").skipped("未读取 " + strings.Join(survey.Copies, "、"))
 	}
+
 	if len(c.cfg.Keys.Storage) == 0 {
 		return
 	}
+
 	c.check("storage/all", "全部数据、Raft 日志和备份完好", "").manual(
 		"停止节点后运行 hutong node encrypt --verify；对备份运行 hutong backup inspect",
 	)
@@ -227,8 +249,10 @@ func sample(dir string) string {
 		case strings.HasPrefix(info.Name(), "MANIFEST-"):
 			manifest = cmp.Or(manifest, path)
 		}
+
 		return nil
 	})
+
 	return cmp.Or(table, manifest)
 }
 
@@ -240,6 +264,7 @@ func (c *collector) tamperWithData(p pending, db cryptfs.Database, path string) 
 		p.skipped("无法复制抽样文件，请重试")
 		return
 	}
+
 	p.verified(fmt.Sprintf("文件 %s，%d 字节", filepath.Base(path), len(data)), data, at, func(b []byte) error {
 		return cmp.Or(os.WriteFile(filepath.Join(dir, filepath.Base(path)), b, 0o600), db.Verify(dir))
 	})

@@ -23,6 +23,7 @@ func (c *collector) keys() {
 			"hutong node install BUNDLE",
 		).setting(false, "设置 keys.passphraseFile 指向密钥旁的明文文件")
 	}
+
 	var outside, unread []string
 	for _, f := range server.SecretFiles(c.cfg) {
 		key := Key{File: filepath.Base(f.Path), Protection: f.Protection}
@@ -33,18 +34,22 @@ func (c *collector) keys() {
 		} else {
 			outside = append(outside, key.File)
 		}
+
 		c.report.Keys = append(c.report.Keys, key)
 	}
+
 	for _, path := range c.cfg.Files() { // SecretFiles omits a file that is missing or exposed
 		content, err := os.ReadFile(*path)
 		secret := keyfile.ProtectionOf(content) != keyfile.InClear || slices.Contains(c.cfg.ForeignSecrets(), *path)
 		if err == nil && secret {
 			_, err = keyfile.Read(*path)
 		}
+
 		if err != nil {
 			unread = append(unread, say(err))
 		}
 	}
+
 	switch p := c.check("keys/held", "节点的密钥均由密钥服务器保护", "hutong keys import --key-server SOCKET DIR"); {
 	case len(outside) > 0:
 		p.observed(false, "未受其保护：%s", strings.Join(outside, "、"))
@@ -53,6 +58,7 @@ func (c *collector) keys() {
 	default:
 		p.observed(true, "读取 %d 个密钥文件，均为密钥服务器的格式", len(c.report.Keys))
 	}
+
 	c.check("keys/offline", "离线密钥的生命周期有记录", "").manual(
 		"清单、CA 和配置密钥应保存在节点之外。请在其所在机器运行 hutong keys report",
 	)
@@ -65,6 +71,7 @@ func (c *collector) register() {
 		device.setting(false, "没有使用密钥服务器，私钥在节点进程内")
 		return
 	}
+
 	record := c.check("keys/record", "密钥使用日志的 HMAC-SM3 链完好", incident)
 	r, err := c.protector.KeyServer.Report()
 	if err != nil {
@@ -72,6 +79,7 @@ func (c *collector) register() {
 		record.skipped(say(err))
 		return
 	}
+
 	record.observed(r.UsageLog.Problem == "", "密钥服务器验证了自 %s 起的 %d 行，末行校验值 %s %s",
 		r.UsageLog.Since, r.UsageLog.Lines, r.UsageLog.Last, r.UsageLog.Problem)
 	c.check("keys/roles", "节点不能使用离线密钥", "hutong keys serve --dir DIR --socket SOCKET --roles node").
@@ -83,11 +91,13 @@ func (c *collector) register() {
 			i = len(keys)
 			keys = append(keys, Key{})
 		}
+
 		keys[i] = Key{
 			keys[i].File, keyfile.ByKeyServer, k.ID, k.Role, k.Origin.Made, k.Origin.Imported, k.Origin.Index,
 			k.Uses, k.Failures, k.LastUsed, k.Destroyed,
 		}
 	}
+
 	c.report.Keys = keys
 	judgeDevice(device, r.Device, keys)
 }
@@ -136,15 +146,19 @@ func (c *collector) certificates() {
 			files = append(files, l.tlcp.Certificate)
 		}
 	}
+
 	for _, s := range c.cfg.HTTPOverTLCP() {
 		files = append(files, s.Certificate)
 	}
+
 	if t := c.cfg.Cluster.TLS; t != nil {
 		files = append(files, t.Certificate)
 	}
+
 	if t := c.cfg.API.TLS; t != nil {
 		files = append(files, t.Certificate)
 	}
+
 	files = slices.DeleteFunc(files, func(file string) bool { return file == "" })
 	slices.Sort(files)
 	for _, file := range slices.Compact(files) {
@@ -160,6 +174,7 @@ func (c *collector) certificates() {
 			p.skipped(say(err))
 			continue
 		}
+
 		c.describe(name, all)
 		_, inForce := certs.AllInForce(all, c.report.Time)
 		p.observed(

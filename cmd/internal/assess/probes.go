@@ -51,6 +51,7 @@ func listenersOf(cfg *config.Config) []listener {
 	if c := api.Console; c != nil {
 		all = append(all, listener{"http/console", "控制台", c.Listen, c.TLCP, c.RequireClientCertificate, false})
 	}
+
 	return all
 }
 
@@ -60,6 +61,7 @@ func (l listener) dial(ctx context.Context) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return conn, conn.SetDeadline(time.Now().Add(probeTimeout))
 }
 
@@ -71,6 +73,7 @@ func (c *collector) listeners(ctx context.Context) {
 			l.refuses(ctx, c.check(l.id+"-plain", l.name+"端口拒绝明文", restart), sendPlain)
 			continue
 		}
+
 		p := c.check(l.id, l.name+"端口只使用 TLCP", enableTLCP)
 		if reply, _ := l.reply(ctx, sendTLS); reply != "" && !l.gateway {
 			p.observed(false, "未配置 TLCP。%s 以%s应答", l.address, protocolOf(reply))
@@ -88,6 +91,7 @@ func (c *collector) clientOf(l listener) (*tlcp.Config, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	client := &tlcp.Config{VerifyPeer: func(p *tlcp.Peer) error {
 		return pick(
 			p.Sign.Digest() == own.Sign.Digest() && p.Encrypt.Digest() == own.Encrypt.Digest(),
@@ -95,14 +99,17 @@ func (c *collector) clientOf(l listener) (*tlcp.Config, error) {
 			errOtherCertificate,
 		)
 	}}
+
 	if l.mutual {
 		load := func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, c.protector) }
 		files, err := tlcpcert.Open(tlcpcert.Config{Paths: *l.tlcp, Setting: l.id, LoadKey: load})
 		if err != nil {
 			return nil, err
 		}
+
 		client.Identity = files.Identity
 	}
+
 	return client, nil
 }
 
@@ -111,12 +118,14 @@ func (l listener) handshake(ctx context.Context, client *tlcp.Config, suite tlcp
 	if err != nil {
 		return err
 	}
+
 	conn := tlcp.Client(raw, &tlcp.Config{
 		Identity:   client.Identity,
 		VerifyPeer: client.VerifyPeer,
 		Suites:     []tlcp.Suite{suite},
 	})
 	defer conn.Close()
+
 	return conn.HandshakeContext(ctx)
 }
 
@@ -127,6 +136,7 @@ func (c *collector) probeTLCP(ctx context.Context, l listener) {
 		p.skipped(say(err))
 		return
 	}
+
 	switch err := cmp.Or(l.handshake(ctx, client, tlcp.GCM), l.handshake(ctx, client, tlcp.CBC)); {
 	case errors.Is(err, tlcp.ErrNotTLCP), errors.Is(err, errOtherCertificate):
 		p.observed(false, "%s", say(err))
@@ -135,11 +145,13 @@ func (c *collector) probeTLCP(ctx context.Context, l listener) {
 		p.skipped(notReached + say(err))
 		return
 	}
+
 	p.observed(true, "地址 %s，版本 0x0101，套件 %s（%#x）和 %s（%#x），%s鉴别，双证书与配置一致",
 		l.address, tlcp.GCM, uint16(tlcp.GCM), tlcp.CBC, uint16(tlcp.CBC), pick(l.mutual, "双向", "单向"))
 	if !l.mutual {
 		return
 	}
+
 	p = c.check(l.id+"-anonymous", l.name+"端口拒绝没有证书的对端", restart)
 	if err := l.handshake(ctx, &tlcp.Config{VerifyPeer: client.VerifyPeer}, tlcp.GCM); err == nil {
 		p.observed(false, "握手成功")
@@ -166,6 +178,7 @@ func (l listener) reply(ctx context.Context, send func(net.Conn)) (string, error
 		return "", err
 	}
 	defer conn.Close()
+
 	send(conn)
 	var first bytes.Buffer
 	_, err = io.CopyN(&first, conn, 7)
@@ -179,6 +192,7 @@ func (writeOnly) Read([]byte) (int, error) { return 0, io.EOF }
 
 // A failure to send shows in the reply.
 func sendPlain(conn net.Conn) { _, _ = conn.Write([]byte("GET /livez HTTP/1.0\r\n\r\n")) }
+
 func sendTLS(conn net.Conn) {
 	_ = tls.Client(writeOnly{conn}, &tls.Config{ServerName: "localhost", MinVersion: tls.VersionTLS10}).Handshake()
 }
@@ -195,6 +209,7 @@ func protocolOf(reply string) string {
 			return name
 		}
 	}
+
 	return "其他协议"
 }
 
@@ -221,20 +236,24 @@ func (c *collector) capture(ctx context.Context, file string) error {
 		p.skipped("未提供 --capture")
 		return nil
 	}
+
 	var own []trust.Digest
 	for _, l := range listenersOf(c.cfg) {
 		if l.tlcp == nil {
 			continue
 		}
+
 		if pair, err := tlcpcert.ReadPair(l.tlcp.Certificate); err == nil { // certificates reports the error
 			own = append(own, pair.Sign.Digest())
 		}
 	}
+
 	s, err := capture.Read(ctx, file, own)
 	if err == nil {
 		c.report.Capture = s
 		c.judgeCapture(p, s.Groups)
 	}
+
 	return err
 }
 
@@ -253,6 +272,7 @@ func (c *collector) judgeCapture(p pending, groups []capture.Group) {
 			ports = append(ports, g.Port)
 		}
 	}
+
 	switch {
 	case len(ports) > 0:
 		p.observed(false, "端口 %v 上有其他协议或套件", slices.Compact(ports))
@@ -261,6 +281,7 @@ func (c *collector) judgeCapture(p pending, groups []capture.Group) {
 	default:
 		p.observed(true, "共 %d 个 TLCP 连接，其中 %d 个带本节点的证书", good, own)
 	}
+
 	if unknown > 0 {
 		c.check(
 			"capture/incomplete",

@@ -137,6 +137,7 @@ func items() (all []Item) {
 		force, risk := strings.CutSuffix(f[2], "!")
 		all = append(all, Item{f[1], force, risk, f[3], f[4], f[5], map[Result][]int{}, strings.Fields(f[0])})
 	}
+
 	return all
 }
 
@@ -153,6 +154,7 @@ func (r *Report) link() {
 			}
 		}
 	}
+
 	rank := func(c Check) int { return pick(c.HighRisk, -1, slices.Index(results, c.Result)) }
 	slices.SortStableFunc(r.Checks, func(a, b Check) int { return rank(a) - rank(b) })
 	for i, c := range r.Checks {

@@ -27,14 +27,17 @@ func WithNode(
 		if err != nil {
 			return err
 		}
+
 		n, err := nodeclient.Open(*address)
 		if err != nil {
 			return err
 		}
 		defer n.Close()
+
 		if changes(c) {
 			SayNode(c, *address)
 		}
+
 		return action(n, token, args)
 	})
 }
@@ -46,6 +49,7 @@ func CallNode[T any](address string, fn func(*client.Client) (T, error)) (result
 		return result, err
 	}
 	defer n.Close()
+
 	return fn(n)
 }
 
@@ -60,10 +64,12 @@ func NationalListOf(ctx context.Context, n *client.Client) (*national.List, erro
 	if err != nil {
 		return nil, err
 	}
+
 	d, err := national.Read(raw)
 	if err != nil {
 		return nil, err
 	}
+
 	return &d.List, nil
 }
 
@@ -73,10 +79,12 @@ func TypeCode(ctx context.Context, n *client.Client, text string) (string, error
 	if text == "" || national.ValidType(text) {
 		return text, nil
 	}
+
 	l, err := NationalListOf(ctx, n)
 	if err != nil {
 		return "", err
 	}
+
 	return l.Catalogue.Resolve(text)
 }
 
@@ -87,10 +95,12 @@ func TrustListAt(ctx context.Context, node string, code trust.Province, digest t
 	if err != nil {
 		return nil, err
 	}
+
 	d, err := list.Read(raw)
 	if err == nil && d.Digest != digest {
 		return nil, trust.Refuse(trust.DigestMismatch, "trust list of %s has digest %s, the head pins %s",
 			code, d.Digest.Short(), digest.Short())
 	}
+
 	return d, err
 }

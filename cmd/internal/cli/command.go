@@ -14,6 +14,7 @@ func annotate(c *cobra.Command, name string) *cobra.Command {
 	if c.Annotations == nil {
 		c.Annotations = map[string]string{}
 	}
+
 	c.Annotations[name] = "yes"
 	return c
 }
@@ -29,6 +30,7 @@ func Group(use, short string, commands ...*cobra.Command) *cobra.Command {
 			g.AddGroup(&cobra.Group{ID: title, Title: title})
 		}
 	}
+
 	g.AddCommand(commands...)
 	makeGroup(g, commands)
 	return g
@@ -50,6 +52,7 @@ func makeGroup(g *cobra.Command, commands []*cobra.Command) {
 	for _, c := range commands {
 		names = append(names, c.Name())
 	}
+
 	g.Args = cobra.ArbitraryArgs
 	g.Annotations = map[string]string{isGroup: "yes"}
 	unknown := func(name string) error {
@@ -59,23 +62,29 @@ func makeGroup(g *cobra.Command, commands []*cobra.Command) {
 					g.CommandPath(), name, strings.Join(meant, ", "))
 			}
 		}
+
 		if elsewhere := pathsOf(g.Root(), name); len(elsewhere) > 0 {
 			return fmt.Errorf("%s has no command %.40q; did you mean %s?",
 				g.CommandPath(), name, strings.Join(elsewhere, ", "))
 		}
+
 		return fmt.Errorf("%s has no command %.40q; there are %s", g.CommandPath(), name, strings.Join(names, ", "))
 	}
+
 	g.RunE = func(c *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			return c.Help()
 		}
+
 		return unknown(args[0])
 	}
+
 	// The flags after a misspelled subcommand are unknown to the group, but they are not the mistake.
 	g.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		if c == g && c.Flags().NArg() > 0 {
 			return unknown(c.Flags().Arg(0))
 		}
+
 		return err
 	})
 }
@@ -86,8 +95,10 @@ func pathsOf(c *cobra.Command, name string) (paths []string) {
 		if sub.Name() == name && !sub.Hidden {
 			paths = append(paths, sub.CommandPath())
 		}
+
 		paths = append(paths, pathsOf(sub, name)...)
 	}
+
 	return paths
 }
 
@@ -96,6 +107,7 @@ func Section(title string, commands ...*cobra.Command) []*cobra.Command {
 	for _, c := range commands {
 		c.GroupID = title
 	}
+
 	return commands
 }
 

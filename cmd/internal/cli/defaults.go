@@ -43,9 +43,11 @@ func given(c *cobra.Command, name string) string {
 	if f == nil || !f.Changed {
 		return os.Getenv(variables[name])
 	}
+
 	if list, ok := f.Value.(pflag.SliceValue); ok {
 		return strings.Join(list.GetSlice(), ",")
 	}
+
 	return f.Value.String()
 }
 
@@ -55,6 +57,7 @@ func SetVariables() []string {
 	if all = slices.DeleteFunc(all, func(name string) bool { return os.Getenv(name) == "" }); len(all) == 0 {
 		return nil
 	}
+
 	return all
 }
 
@@ -112,10 +115,12 @@ func findProfile(c *cobra.Command) (f found, err error) {
 		f.Profile, f.path, err = profile.Find(dir.Value.String())
 		return f, err
 	}
+
 	f.Profile, f.path, err = profile.Find()
 	if !operator || !province.Exists(".") || (err != nil && group != "province") {
 		return f, err
 	}
+
 	here, path, err := profile.Find(".")
 	switch {
 	case group == "province":
@@ -125,6 +130,7 @@ func findProfile(c *cobra.Command) (f found, err error) {
 	case err == nil && here != nil && here.CA == f.CA && f.Owns(strings.Join(here.Nodes, ",")):
 		return found{here, path, false}, nil
 	}
+
 	return f, nil
 }
 
@@ -134,6 +140,7 @@ func (in *invocation) refuseStray() error {
 	if f, _ := in.find(); in.named || !f.stray || f.Profile == nil {
 		return nil
 	}
+
 	return errors.New("only hutong.profile in this directory names the nodes, so they get no other token or log-in; " +
 		"if you trust it, run `hutong use hutong.profile`, or else pass --node URL")
 }
@@ -152,8 +159,10 @@ func begin(c *cobra.Command) error {
 		if err != nil {
 			Stderr(c).Printf("warning: %s\n", Stderr(c).Message(Message(err), f.path))
 		}
+
 		return f.Profile
 	})
+
 	running.Store(in)
 	nodeclient.Set(connect.Config{
 		CAFile:      given(c, "cacert"),
@@ -167,6 +176,7 @@ func begin(c *cobra.Command) error {
 	if node == nil || node.Changed || (!required(node) && node.Annotations[takesDefault] == nil) {
 		return nil
 	}
+
 	nodes, err := Nodes(c)
 	switch {
 	case err != nil:
@@ -176,6 +186,7 @@ func begin(c *cobra.Command) error {
 	case len(nodes) == 0:
 		return nil
 	}
+
 	node.Changed = required(node) // cobra checks it next
 	return node.Value.Set(strings.Join(nodes, ","))
 }
@@ -199,10 +210,12 @@ func Nodes(c *cobra.Command) ([]string, error) {
 	if nodes := SplitList(given(c, "node")); len(nodes) > 0 {
 		return nodes, nil
 	}
+
 	p, _, err := Profile()
 	if p == nil {
 		return nil, err
 	}
+
 	return p.Nodes, nil
 }
 
@@ -211,6 +224,7 @@ func (in *invocation) ownProfile() *profile.Profile {
 	if nodes, err := Nodes(in.c); err == nil && in.usable().Owns(strings.Join(nodes, ",")) {
 		return in.usable()
 	}
+
 	return nil
 }
 
@@ -255,5 +269,6 @@ func SayDir(c *cobra.Command, dir string) {
 	if absolute, err := filepath.Abs(dir); err == nil {
 		dir = absolute
 	}
+
 	Stderr(c).Printf("in directory %s\n", dir)
 }

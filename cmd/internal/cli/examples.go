@@ -13,6 +13,7 @@ func AddExamples(root *cobra.Command, text string) {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}
+
 		_, words, _ := strings.Cut(line, root.Name()+" ")
 		c := root
 		for word := range strings.FieldsSeq(words) {
@@ -20,8 +21,10 @@ func AddExamples(root *cobra.Command, text string) {
 			if i < 0 {
 				break
 			}
+
 			c = c.Commands()[i]
 		}
+
 		c.Example = strings.TrimPrefix(c.Example+"\n  "+line, "\n")
 	}
 }

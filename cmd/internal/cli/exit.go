@@ -42,6 +42,7 @@ func ResultOf(r verdict.Result) error {
 	case verdict.NotRead:
 		return ResultError(ExitNotRead)
 	}
+
 	return ResultError(ExitIndeterminate)
 }
 
@@ -63,6 +64,7 @@ func ExitCode(err error) int {
 			problem.Status == http.StatusRequestTimeout {
 			return ExitCouldNotRun
 		}
+
 		return ExitRefused
 	case errors.Is(err, backup.ErrInvalid), errors.Is(err, repair.ErrRestore), errors.Is(err, repair.ErrRecover),
 		errors.Is(err, repair.ErrResync),
@@ -71,9 +73,11 @@ func ExitCode(err error) int {
 		errors.Is(err, sdf.ErrPIN):
 		return ExitRefused
 	}
+
 	if _, ok := trust.AsRefusal(err); ok {
 		return ExitRefused
 	}
+
 	return ExitCouldNotRun
 }
 
@@ -82,5 +86,6 @@ func Usage(err error, code trust.RefusalCode) error {
 	if r, ok := trust.AsRefusal(err); ok && r.Code == code {
 		return fmt.Errorf("%s", r.Detail)
 	}
+
 	return err
 }

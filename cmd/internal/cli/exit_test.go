@@ -26,6 +26,7 @@ func TestExitCodes(t *testing.T) {
 			Problem: api.Problem{Status: status, Code: "x", Title: "Refused"},
 		})
 	}
+
 	for _, test := range []struct {
 		err  error
 		want int
@@ -69,6 +70,7 @@ func TestExitCodes(t *testing.T) {
 		if got := ExitCode(test.err); got != test.want {
 			t.Errorf("exitCode(%v) = %d, want %d", test.err, got, test.want)
 		}
+
 		if got := Message(test.err); !strings.Contains(got, test.text) || (test.text == "") != (got == "") {
 			t.Errorf("message(%v) = %q, want %q in it", test.err, got, test.text)
 		}

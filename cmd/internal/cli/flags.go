@@ -51,11 +51,14 @@ func ParsedFlag[T any](c *cobra.Command, p *T, parse func(string) (T, error), na
 		if text = cmp.Or(text, defaultText); text != "" {
 			*p, err = parse(text)
 		}
+
 		return err
 	}
+
 	if err := set(""); err != nil {
 		panic(err) // the default is invalid: a bug in this program
 	}
+
 	c.Flags().Func(name, usage, set)
 	c.Flag(name).DefValue = defaultText
 }
@@ -69,10 +72,12 @@ func TimeFlag(c *cobra.Command, p *trust.Time, name, usage string) {
 				"want a time such as 2026-11-22T08:00:00Z or 2026-11-22T16:00:00+08:00, or 2026-11-22 or 2026-11-22 16:00 in China",
 			)
 		}
+
 		// zero would be an absent flag
 		if trust.TimeOf(t).IsZero() || t.Format(time.DateTime) == "1970-01-01 00:00:00" {
 			return 0, errors.New("this is a null date; give the real time or omit the flag")
 		}
+
 		return trust.TimeOf(t), nil
 	}, name, "", usage)
 }
@@ -86,6 +91,7 @@ func EndFlag(c *cobra.Command, p *trust.Time, name, usage string) {
 				"want a last day such as 2031-11-22, or a time such as 2031-11-22T08:00:00Z; 长期 if there is no end",
 			)
 		}
+
 		return t, nil
 	}, name, "", usage)
 }
@@ -96,6 +102,7 @@ func OneOf[T ~string](words ...T) func(string) (T, error) {
 		if !slices.Contains(words, T(text)) {
 			return "", fmt.Errorf("want one of %v", words)
 		}
+
 		return T(text), nil
 	}
 }

@@ -24,5 +24,6 @@ func LoadFonts(c *cobra.Command, paths []string) (*fonts.Set, error) {
 			"warning: no font has Chinese characters, so PDF copies show boxes; install Noto Serif CJK or name a font with --font\n",
 		)
 	}
+
 	return set, err
 }

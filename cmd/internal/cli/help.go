@@ -23,6 +23,7 @@ func (l *languageFlag) Set(value string) error {
 	if value != string(i18n.ZH) && value != string(i18n.EN) {
 		return errors.New("want zh or en")
 	}
+
 	*l = languageFlag(value)
 	return nil
 }
@@ -32,6 +33,7 @@ func language(c *cobra.Command) i18n.Language {
 	if f := c.Flag("lang"); f != nil && f.Changed {
 		return i18n.Language(f.Value.String())
 	}
+
 	return i18n.Choose(os.Getenv)
 }
 
@@ -45,6 +47,7 @@ func languageOf(args []string) i18n.Language {
 			_ = l.Set(args[i+1])
 		}
 	}
+
 	return i18n.Language(l)
 }
 
@@ -57,6 +60,7 @@ func installHelp(root *cobra.Command) {
 			english(c, args)
 			return
 		}
+
 		_, _ = io.WriteString(c.OutOrStdout(), chineseHelp(c))
 	})
 }
@@ -71,23 +75,28 @@ func chineseHelp(c *cobra.Command) string {
 	if c.Long != "" {
 		about = strings.Join(i18n.Paragraphs(c.Long), "\n")
 	}
+
 	for _, sub := range c.Commands() {
 		sub.Short = zh.Text(sub.Short)
 	}
+
 	translate := func(f *pflag.Flag) {
 		f.Usage = zh.Text(f.Usage)
 		if f.Name == "help" {
 			f.Usage = zh.Sprintf("help for %s", c.Name())
 		}
 	}
+
 	c.LocalFlags().VisitAll(translate)
 	c.InheritedFlags().VisitAll(translate)
 	usage := frame.ReplaceAllStringFunc(c.UsageString(), func(part string) string {
 		if value := frame.FindStringSubmatch(part)[1]; value != "" {
 			return zh.Sprintf("(default %s)", value)
 		}
+
 		return zh.Text(part)
 	})
+
 	more := phrase.New("Use %q for more information about a command.", c.CommandPath()+" [command] --help")
 	usage = strings.Replace(usage, more.String(), zh.Sprintf("%s", more), 1)
 	return zh.Text(about) + "\n\n" +

@@ -34,17 +34,21 @@ func CredentialText(c *cobra.Command, argument string) (string, error) {
 	if argument == "-" {
 		return readCredential(c.InOrStdin())
 	}
+
 	f, err := os.Open(argument)
 	if err == nil {
 		defer f.Close()
 		return readCredential(f)
 	}
+
 	if IsText(argument) {
 		return argument, nil
 	}
+
 	if !IsFileName(argument) { // it may be a live code
 		argument = "…"
 	}
+
 	return "", fmt.Errorf("%.60q is neither a file nor the text of a credential, such as HT1:…; - reads standard input",
 		argument)
 }
@@ -63,6 +67,7 @@ func IsText(argument string) bool {
 		(len(argument) >= pattern.MinCode && strings.Trim(argument, "0123456789") == "") {
 		return true
 	}
+
 	return len(argument) > 3 && (argument[3] == ':' || strings.HasPrefix(argument[3:], "："))
 }
 
@@ -71,12 +76,15 @@ func readCredential(r io.Reader) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("reading the credential: %w", err)
 	}
+
 	if len(data) > maxCredential {
 		return "", trust.Refuse(trust.TooLarge, "the credential has more than %d bytes", maxCredential)
 	}
+
 	if formats.IsFile(string(data)) {
 		return string(data), nil
 	}
+
 	return strings.TrimRight(strings.TrimPrefix(string(data), "\ufeff"), "\r\n"), nil // editors add both
 }
 
@@ -94,10 +102,12 @@ func askProtector(c *cobra.Command, twice bool) (protector keyfile.Protector, er
 		protector.Passphrase, err = AskPassphrase(c, twice)
 		return protector, err
 	}
+
 	// Some files may not be held yet.
 	if protector.Passphrase, err = keyfile.Passphrase(PassphraseFile(c)); errors.Is(err, keyfile.ErrNoPassphrase) {
 		err = nil
 	}
+
 	return protector, err
 }
 
@@ -106,6 +116,7 @@ func KeyServerProtector() (protector keyfile.Protector) {
 	if socket := os.Getenv(keyfile.KeyServerVariable); socket != "" {
 		protector.KeyServer = keyclient.New(keyclient.Config{Socket: socket})
 	}
+
 	return protector
 }
 
@@ -125,6 +136,7 @@ func askPassphrase(c *cobra.Command, prompt string, twice bool) ([]byte, error) 
 	if missing == nil || PassphraseFile(c) != "" || !ok || !term.IsTerminal(int(terminal.Fd())) {
 		return given, missing
 	}
+
 	return PromptPassphrase(c, terminal, prompt, twice, missing)
 }
 
@@ -137,20 +149,25 @@ func PromptPassphrase(c *cobra.Command, terminal *os.File, prompt string, twice 
 			return nil, err
 		}
 		defer term.Restore(fd, before) // after an interruption, the echo is still off
+
 		Stderr(c).Printf("%s", phrase.Word(question))
 		defer fmt.Fprintln(c.ErrOrStderr())
+
 		return Interruptible(c.Context(), func() ([]byte, error) { return term.ReadPassword(fd) })
 	}
+
 	typed, err := ask(prompt)
 	if err != nil || len(typed) == 0 {
 		return nil, errors.Join(missing, err)
 	}
+
 	if twice {
 		again, err := ask("Once more: ")
 		if err != nil || !bytes.Equal(typed, again) {
 			return nil, errors.Join(errors.New("the two passphrases differ; nothing was created"), err)
 		}
 	}
+
 	return typed, nil
 }
 
@@ -159,6 +176,7 @@ func NodeProtector(c *cobra.Command, cfg *config.Config) (err error) {
 	if (cfg.Keys.PassphraseFile == "" && server.KeyServerSocket(cfg) == "") || PassphraseFile(c) != "" {
 		cfg.Keys.Passphrase, err = AskPassphrase(c, false)
 	}
+
 	return err
 }
 
@@ -171,6 +189,7 @@ func Interruptible[T any](ctx context.Context, read func() (T, error)) (none T, 
 		value, err = read()
 		done <- err
 	}()
+
 	select {
 	case err := <-done:
 		return value, err
@@ -188,11 +207,13 @@ func Confirm(c *cobra.Command, yes bool, question string) error {
 	if yes {
 		return nil
 	}
+
 	if f, ok := c.InOrStdin().(*os.File); ok {
 		if info, err := f.Stat(); err != nil || info.Mode()&os.ModeCharDevice == 0 {
 			return errUnconfirmed
 		}
 	}
+
 	fmt.Fprintf(c.ErrOrStderr(), "%s [y/N] ", Stderr(c).Text(question))
 	answer, err := Interruptible(c.Context(), func() (string, error) {
 		return bufio.NewReader(io.LimitReader(c.InOrStdin(), 100)).ReadString('\n')
@@ -201,8 +222,10 @@ func Confirm(c *cobra.Command, yes bool, question string) error {
 		fmt.Fprintln(c.ErrOrStderr())
 		return cmp.Or(c.Context().Err(), errUnconfirmed)
 	}
+
 	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" && answer != "是" {
 		return errors.New("not confirmed; nothing was changed")
 	}
+
 	return nil
 }

@@ -26,15 +26,18 @@ func (k KeyDir[T]) Change(dir string, action func(T) error) error {
 		_, err := k.Load(dir) // the error names the command that creates the directory
 		return err
 	}
+
 	unlock, err := keydir.Lock(dir)
 	if err != nil {
 		return err
 	}
 	defer unlock()
+
 	loaded, err := k.Load(dir)
 	if err != nil {
 		return err
 	}
+
 	return action(loaded)
 }
 
@@ -43,6 +46,7 @@ func (k KeyDir[T]) run(c *cobra.Command, dir string, action func(T) error) error
 	if changes(c) && keydir.Exists(dir) {
 		SayDir(c, dir)
 	}
+
 	return k.Change(dir, action)
 }
 
@@ -65,6 +69,7 @@ func (k KeyDir[T]) WithKeys(
 		if err != nil {
 			return err
 		}
+
 		return k.run(c, *dir, func(loaded T) error { return action(loaded, protector, args) })
 	})
 }

@@ -22,6 +22,7 @@ func printError(c *cobra.Command, args []string, err error) {
 	if english == "" {
 		return
 	}
+
 	text := languageOf(args).Message(english, append(typed(c, args), i18n.Paths(err)...)...)
 	fmt.Fprintln(c.ErrOrStderr(), "hutong:", text)
 	if text != english {
@@ -37,13 +38,16 @@ func typed(c *cobra.Command, args []string) (values []string) {
 			path = path[1:]
 			continue
 		}
+
 		if strings.HasPrefix(arg, "-") {
 			_, arg, _ = strings.Cut(arg, "=")
 		}
+
 		if arg != "" {
 			values = append(values, arg)
 		}
 	}
+
 	return values
 }
 

@@ -41,9 +41,11 @@ func (in *invocation) identity() identity {
 	if !c.Flags().Changed("login") {
 		id.token = os.Getenv(TokenVariable)
 	}
+
 	if id.token == "" && id.login == "" {
 		id.token = p.Token
 		id.login = p.Login
+
 		// The profile knows a mirror that --node names without the prefix, which would keep the token from it.
 		nodes, _ := Nodes(c)
 		if slices.ContainsFunc(nodes, func(a string) bool {
@@ -52,10 +54,12 @@ func (in *invocation) identity() identity {
 			id.token = ""
 		}
 	}
+
 	if c.Annotations[onlyLogin] != "" {
 		id.token = ""
 		id.login = cmp.Or(id.login, p.Login)
 	}
+
 	return id
 }
 
@@ -68,13 +72,16 @@ func ReadToken(file string) (string, error) {
 			return "", err
 		}
 	}
+
 	if file != "" {
 		data, err := keyfile.LoadSecret(file, KeyServerProtector())
 		if text := strings.TrimSpace(strings.TrimPrefix(string(data), "\ufeff")); err != nil || text != "" {
 			return text, err
 		}
+
 		return "", fmt.Errorf("%s is empty; name a file with an access token", file)
 	}
+
 	switch id := in.identity(); {
 	case strings.TrimSpace(id.token) != "":
 		data, err := keyfile.NewSecret(profile.File, KeyServerProtector()).Open([]byte(id.token))
@@ -85,6 +92,7 @@ func ReadToken(file string) (string, error) {
 		return "", fmt.Errorf("%w: that of the profile %s goes only to its own nodes; pass --token-file",
 			ErrNoToken, in.usable().Name)
 	}
+
 	return "", fmt.Errorf(
 		"%w: run `hutong use FILE` with a profile from `hutong province access add`, pass --token-file or set HUTONG_TOKEN",
 		ErrNoToken,
@@ -113,21 +121,26 @@ func LoginFlags(c *cobra.Command) {
 		if nodes, _ := Nodes(c); len(nodes) == 0 || c.Flags().Changed("token-file") {
 			return nil
 		}
+
 		id := running.Load().identity()
 		if id.token != "" || id.login == "" {
 			return nil
 		}
+
 		if err := running.Load().refuseStray(); err != nil && given(c, "login") != "" {
 			return err
 		}
+
 		audience, err := trust.ParseProvince(id.audience)
 		if err != nil {
 			return errors.New("--login needs the code of the node's province in --login-province")
 		}
+
 		protector, err := ReadProtector(c)
 		if err != nil {
 			return err
 		}
+
 		signer, err := login.Load(id.login, audience, protector)
 		c.SetContext(client.WithSigner(c.Context(), signer))
 		return err

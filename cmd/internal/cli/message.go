@@ -28,16 +28,20 @@ func Message(err error) string {
 	if err == nil || errors.As(err, new(ResultError)) {
 		return ""
 	}
+
 	if errors.Is(err, context.Canceled) {
 		return "interrupted"
 	}
+
 	text := err.Error()
 	if foreign, plain := reword(err); foreign != nil {
 		text = strings.Replace(text, foreign.Error(), plain.Error(), 1)
 	}
+
 	if r := remedy(err); r != nil {
 		text += "; " + r.Error()
 	}
+
 	return strings.ReplaceAll(text, "\n", "\n  ")
 }
 
@@ -48,22 +52,28 @@ func reword(err error) (foreign, plain error) {
 			return e, fmt.Errorf("%s: %w", u.Scheme+"://"+u.Host, connectionFault(e))
 		}
 	}
+
 	if e, ok := errors.AsType[*fs.PathError](err); ok {
 		return e, fmt.Errorf("%s: %w", e.Path, e.Err)
 	}
+
 	if e, ok := errors.AsType[*os.LinkError](err); ok {
 		return e, fmt.Errorf("%s: %w", e.New, e.Err)
 	}
+
 	if e, ok := errors.AsType[*net.OpError](err); ok && e.Addr != nil {
 		return e, fmt.Errorf("%s: %w", e.Addr.String(), innermost(e))
 	}
+
 	if e, ok := errors.AsType[*yaml.SyntaxError](err); ok && e.Token != nil {
 		return e, fmt.Errorf("line %d is not valid YAML; check its indentation and quotation marks",
 			e.Token.Position.Line)
 	}
+
 	if e, ok := errors.AsType[*json.SyntaxError](err); ok {
 		return e, fmt.Errorf("not valid JSON at byte %d; check that it is the right file", e.Offset)
 	}
+
 	switch {
 	case errors.Is(err, tar.ErrHeader):
 		return tar.ErrHeader, errors.New("not a tar archive; check that it is the right file")
@@ -72,6 +82,7 @@ func reword(err error) (foreign, plain error) {
 	case errors.Is(err, context.DeadlineExceeded):
 		return context.DeadlineExceeded, errors.New("no answer in time")
 	}
+
 	return nil, nil
 }
 
@@ -82,9 +93,11 @@ func connectionFault(e *url.Error) error {
 		for _, ip := range wrong.Certificate.IPAddresses {
 			names = append(names[:len(names):len(names)], ip.String())
 		}
+
 		return fmt.Errorf("its certificate is for %.200q, not for this host; use one of those in the address",
 			strings.Join(names, " "))
 	}
+
 	invalid, isInvalid := errors.AsType[x509.CertificateInvalidError](e)
 	switch text := e.Err.Error(); {
 	case errors.Is(e, tlcp.ErrHandshake):
@@ -115,6 +128,7 @@ func connectionFault(e *url.Error) error {
 	case errors.As(e, new(*os.SyscallError)):
 		return innermost(e)
 	}
+
 	return e.Err
 }
 
@@ -122,6 +136,7 @@ func innermost(err error) error {
 	for errors.Unwrap(err) != nil {
 		err = errors.Unwrap(err)
 	}
+
 	return err
 }
 
@@ -159,5 +174,6 @@ func remedy(err error) error {
 	case unexplained && errors.Is(file, fs.ErrPermission):
 		return errors.New("run the command as the user who owns it")
 	}
+
 	return nil
 }

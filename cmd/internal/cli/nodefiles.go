@@ -34,12 +34,15 @@ func ConfigFile(given string) (string, error) {
 	if given != "" {
 		return given, nil
 	}
+
 	if _, err := os.Lstat("node.yaml"); err == nil {
 		return "node.yaml", nil
 	}
+
 	if _, err := os.Lstat(InstalledConfig); !errors.Is(err, fs.ErrNotExist) { // loading reports a lack of permission
 		return InstalledConfig, nil
 	}
+
 	return "", ErrNoConfig
 }
 
@@ -49,6 +52,7 @@ func LoadConfig(given string) (*config.Config, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return config.LoadChecked(path)
 }
 
@@ -72,26 +76,33 @@ func WithNodeData(
 		if err != nil {
 			return err
 		}
+
 		if cfg.Mirror != nil {
 			return errors.New(
 				"this command is not for a mirror, which can fetch its data again (docs/operate/mirrors.md)",
 			)
 		}
+
 		if cfg.Dir != config.InstallDir {
 			err = keydir.CheckUser(cfg.DataDir)
 		}
+
 		if err == nil && unlock != nil {
 			err = unlock(c, cfg)
 		}
+
 		if err == nil {
 			err = keydir.BecomeOwner(cfg.DataDir)
 		}
+
 		if err != nil {
 			return err
 		}
+
 		if changes(c) {
 			SayDir(c, cfg.DataDir)
 		}
+
 		return action(cfg, args)
 	})
 }
@@ -108,22 +119,28 @@ func StorageKeysFlags(c *cobra.Command) func() (*atrest.Keys, error) {
 			if err != nil {
 				return nil, err
 			}
+
 			slices.Reverse(own)
 			return server.OpenStorageKeys(&config.Config{Keys: config.Keys{Storage: own}}, protector)
 		}
+
 		if c.Flags().Changed("dir") {
 			*file = filepath.Join(*dir, config.File)
 		}
+
 		cfg, err := LoadConfig(*file)
 		if errors.Is(err, ErrNoConfig) {
 			return nil, nil
 		}
+
 		if err == nil {
 			err = unlockStorage(c, cfg)
 		}
+
 		if err != nil {
 			return nil, err
 		}
+
 		return node.StorageKeys(cfg)
 	}
 }
@@ -133,5 +150,6 @@ func unlockStorage(c *cobra.Command, cfg *config.Config) error {
 	if len(cfg.Keys.Storage) == 0 {
 		return nil
 	}
+
 	return NodeProtector(c, cfg)
 }

@@ -21,10 +21,12 @@ func Emit(c *cobra.Command, v any, table func(w i18n.Printer)) error {
 		table(Stdout(c))
 		return nil
 	}
+
 	text, err := strictjson.Marshal(v)
 	if err != nil {
 		return err
 	}
+
 	_, err = fmt.Fprintf(c.OutOrStdout(), "%s\n", text)
 	return err
 }
@@ -45,6 +47,7 @@ func (t *Table) Header(labels ...string) {
 	for i, label := range labels {
 		cells[i] = phrase.Word(label)
 	}
+
 	t.Row(cells...)
 }
 
@@ -59,30 +62,37 @@ func (t *Table) Print(w i18n.Printer) {
 		for _, cell := range cells {
 			rows[n] = append(rows[n], w.Sprintf("%v", cell))
 		}
+
 		for i, cell := range rows[n][:len(cells)-1] {
 			if i == len(widths) {
 				widths = append(widths, 0)
 			}
+
 			widths[i] = max(widths[i], Columns(cell))
 		}
 	}
+
 	for _, row := range rows {
 		var line strings.Builder
 		last := len(row) - 1
 		for i, cell := range row[:last] {
 			line.WriteString(pad(cell, widths[i]) + "  ")
 		}
+
 		indent := Columns(line.String())
 		parts := row[last:]
 		if !t.Unwrapped {
 			parts = wrap(row[last], max(Screen-indent, 20))
 		}
+
 		for i, part := range parts {
 			if i > 0 {
 				line.WriteString("\n" + strings.Repeat(" ", indent))
 			}
+
 			line.WriteString(part)
 		}
+
 		w.Printf("%s\n", strings.TrimRight(line.String(), " "))
 	}
 }
@@ -100,6 +110,7 @@ func Hanging(w i18n.Printer, spaces int, format string, args ...any) {
 		if i > 0 {
 			line = "    " + line
 		}
+
 		w.Printf("%s\n", strings.Repeat(" ", spaces)+line)
 	}
 }
@@ -109,6 +120,7 @@ func PreviewWriter(c *cobra.Command) i18n.Printer {
 	if WantsJSON(c) {
 		return Stderr(c)
 	}
+
 	return Stdout(c)
 }
 
@@ -130,5 +142,6 @@ func ResultWord(r verdict.Result) phrase.Text {
 	case verdict.NotRead:
 		return phrase.New("NOT READ")
 	}
+
 	return phrase.New("INDETERMINATE")
 }

@@ -27,8 +27,10 @@ func (p *typist) Write(text []byte) (int, error) {
 		if _, err := p.keyboard.WriteString(p.lines[0] + "\n"); err != nil {
 			return 0, err
 		}
+
 		p.lines = p.lines[1:]
 	}
+
 	return len(text), nil
 }
 
@@ -40,17 +42,21 @@ func terminal(t *testing.T) (keyboard, program *os.File) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		t.Cleanup(func() { _ = f.Close() })
 		return f
 	}
+
 	keyboard = open("/dev/ptmx")
 	if err := unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0); err != nil {
 		t.Fatal(err)
 	}
+
 	n, err := unix.IoctlGetInt(int(keyboard.Fd()), unix.TIOCGPTN)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return keyboard, open(fmt.Sprintf("/dev/pts/%d", n))
 }
 
@@ -94,6 +100,7 @@ func TestNodePromptsUntilInterrupted(t *testing.T) {
 	if err := NodeProtector(root, &cfg); err != nil || string(cfg.Keys.Passphrase) != "one" {
 		t.Errorf("nodeProtector = %q, %v", cfg.Keys.Passphrase, err)
 	}
+
 	interrupt()
 	root.SetErr(io.Discard)
 	for _, err := range []error{NodeProtector(root, &cfg), Confirm(root, false, "Sign this?")} {

@@ -31,6 +31,7 @@ func Start(c *cobra.Command) (string, error) {
 			"give --start with what the codes begin with, or --no-start if they have no fixed beginning",
 		)
 	}
+
 	return start, nil
 }
 
@@ -65,12 +66,15 @@ func PatternFlags(c *cobra.Command) func(id string) (pattern.Pattern, error) {
 		if !isRange {
 			most = least
 		}
+
 		if p.MinLength, err = strconv.Atoi(least); err == nil {
 			p.MaxLength, err = strconv.Atoi(most)
 		}
+
 		if err != nil {
 			return p, errors.New("--length: want a number such as 63, or a range such as 100-400")
 		}
+
 		p.ID = id
 		p.Start, err = start()
 		return p, err

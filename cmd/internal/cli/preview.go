@@ -22,6 +22,7 @@ func PrintPreview(w i18n.Printer, p *signing.Preview) {
 	} else {
 		w.Printf("%s\n", title)
 	}
+
 	dangerous := 0
 	shortened := false
 	for _, s := range p.Summary {
@@ -30,18 +31,23 @@ func PrintPreview(w i18n.Printer, p *signing.Preview) {
 		} else {
 			w.Printf("%s\n", s.Heading)
 		}
+
 		for _, line := range s.Lines {
 			Hanging(w, 2, "%s", line)
 		}
+
 		dangerous = dangerous + s.Dangerous
 		shortened = shortened || s.Shortened
 	}
+
 	for _, line := range p.Warnings {
 		Hanging(w, 0, "! %s", line)
 	}
+
 	if shortened {
 		w.Printf("--all shows every change and every new certificate.\n")
 	}
+
 	if p.Summary != nil {
 		w.Printf("Dangerous changes: %d\n", dangerous)
 	}
@@ -56,6 +62,7 @@ func (f *SignFlags) page(c *cobra.Command, print func(i18n.Printer)) error {
 			_, height, _ = term.GetSize(int(out.Fd())) // 0 unless it is a terminal
 		}
 	}
+
 	var text strings.Builder
 	print(w.To(&text))
 	return inScreens(c, w, text.String(), height)
@@ -73,6 +80,7 @@ func inScreens(c *cobra.Command, w i18n.Printer, text string, height int) error 
 			return err
 		}
 	}
+
 	w.Printf("%s", strings.Join(lines, ""))
 	return nil
 }

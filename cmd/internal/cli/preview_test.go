@@ -45,6 +45,7 @@ func TestFirstListFitsAScreen(t *testing.T) {
 	for i := range 2 {
 		trusttest.Must(c.Sign(c.KeyFile(i), protector, now, 30))
 	}
+
 	trusttest.Must(p.ImportNational(trusttest.Must(c.ToPublish()).Raw))
 
 	root := trusttest.NewWorld(trusttest.Config{}).Root
@@ -58,9 +59,11 @@ func TestFirstListFitsAScreen(t *testing.T) {
 			a.Formats = nil
 			a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 		}
+
 		p.List.Draft.Anchors = append(p.List.Draft.Anchors, a)
 		return &p.List.Draft.Anchors[len(p.List.Draft.Anchors)-1]
 	}
+
 	cas := []*trusttest.CA{root.Subordinate("上海市数字证书认证中心"), root.Subordinate("北京数字认证")}
 	for i := range 200 {
 		a := add(
@@ -73,6 +76,7 @@ func TestFirstListFitsAScreen(t *testing.T) {
 		a.StatusSigner = list.SignerOperator
 		a.StatusCoverage.Interval = 600
 	}
+
 	add("ca-1", 900, list.RoleCA, cas[0].Certificate)
 	add("ca-2", 900, list.RoleCA, cas[1].Certificate)
 	add("maker", 900, list.RoleSealMaker, cas[0].Certify(certs.Template{CommonName: "上海市电子印章系统"}, key))
@@ -92,6 +96,7 @@ func TestFirstListFitsAScreen(t *testing.T) {
 			t.Errorf("the summary has %d lines", lines)
 		}
 	}
+
 	var all strings.Builder
 	preview.Summary = nil
 	PrintPreview(i18n.EN.To(&all), preview)

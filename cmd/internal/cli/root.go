@@ -24,10 +24,12 @@ func Run(root *cobra.Command, args []string, in io.Reader, out, errs io.Writer) 
 	if len(args) > 0 && args[0] == "help" { // one way to the help, so that it too names a misspelled command
 		args = append(slices.Clone(args[1:]), "--help")
 	}
+
 	i := slices.Index(args, "--version")
 	if i >= 0 && !slices.ContainsFunc(args[:i], func(arg string) bool { return !strings.HasPrefix(arg, "--") }) {
 		args = slices.Concat([]string{"version"}, args[:i], args[i+1:])
 	}
+
 	root.SetArgs(args)
 	root.SetIn(in)
 	root.SetOut(out)
@@ -37,6 +39,7 @@ func Run(root *cobra.Command, args []string, in io.Reader, out, errs io.Writer) 
 	if err == nil && misspelled(c) { // cobra answers --help before it runs anything
 		err = c.RunE(c, c.Flags().Args())
 	}
+
 	err = usageError(c, err)
 	printError(c, args, err)
 	return ExitCode(err)
@@ -54,6 +57,7 @@ func Root(commands ...*cobra.Command) *cobra.Command {
 			show(c, args)
 		}
 	})
+
 	root.SilenceErrors = true
 	root.SilenceUsage = true
 	flags := root.PersistentFlags()
@@ -72,8 +76,10 @@ func Root(commands ...*cobra.Command) *cobra.Command {
 		if *output != "table" && *output != "json" {
 			return fmt.Errorf("-o %.20q, want table or json", *output)
 		}
+
 		return begin(c)
 	}
+
 	return root
 }
 

@@ -25,6 +25,7 @@ func AddSignFlags(c *cobra.Command, isList bool) *SignFlags {
 	if isList {
 		c.Flags().IntVar(&f.Days, "days", signing.DefaultDays, "number of days for which the list is valid")
 	}
+
 	return f
 }
 
@@ -34,6 +35,7 @@ func (f *SignFlags) Approve(c *cobra.Command) (keyfile.Protector, error) {
 	if err != nil {
 		return protector, err
 	}
+
 	return protector, f.Confirm(c)
 }
 
@@ -54,10 +56,12 @@ func PrintProgress(w i18n.Printer, p *signing.Progress, nextStep phrase.Text) {
 	if p.Again {
 		w.Printf("this key has already signed and counts once\n")
 	}
+
 	w.Printf("%d of %d signatures\n", p.Signatures, p.Threshold)
 	if p.BeforeThreshold > 0 {
 		w.Printf("%d of %d signatures of the previous list's keys\n", p.Before, p.BeforeThreshold)
 	}
+
 	w.Printf("digest %s\n", p.Digest)
 	if p.Complete {
 		w.Printf("complete: %s\n", nextStep)
@@ -70,6 +74,7 @@ func PrintChanges(w i18n.Printer, heading phrase.Text, changes []phrase.Text) {
 	if len(changes) == 0 {
 		w.Printf("  only the dates change\n")
 	}
+
 	for _, line := range changes {
 		Hanging(w, 2, "%s", line)
 	}

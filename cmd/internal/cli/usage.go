@@ -29,39 +29,50 @@ func usageError(c *cobra.Command, err error) error {
 	if err == nil {
 		return nil
 	}
+
 	help := c.CommandPath() + " --help"
 	syntax := strings.TrimSuffix(c.UseLine(), " [flags]")
 	if e, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		return unknownFlag(c, e)
 	}
+
 	if e, ok := errors.AsType[*pflag.ValueRequiredError](err); ok {
 		return fmt.Errorf("--%s needs a value; see `%s`", e.GetFlag().Name, help)
 	}
+
 	if e, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
 		return fmt.Errorf("--%s cannot be %.80q: %w", e.GetFlag().Name, e.GetValue(), wanted(e))
 	}
+
 	if _, ok := errors.AsType[*pflag.InvalidSyntaxError](err); ok {
 		return fmt.Errorf("a flag is written --name VALUE; see `%s`", help)
 	}
+
 	text := err.Error()
 	if m := strayWord.FindStringSubmatch(text); m != nil {
 		return fmt.Errorf("%s has no command %.40q; type `%s`", c.CommandPath(), m[1], syntax)
 	}
+
 	if strings.HasPrefix(text, `unknown command "`) || wrongCount.MatchString(text) {
 		return fmt.Errorf("wrong number of arguments (%d); type `%s`", c.Flags().NArg(), syntax)
 	}
+
 	if m := notSet.FindStringSubmatch(text); m != nil {
 		return fmt.Errorf("this command needs %s; see `%s`", flagList(m[1]), help)
 	}
+
 	if m := noneOf.FindStringSubmatch(text); m != nil {
 		return fmt.Errorf("this command needs one of %s; see `%s`", flagList(m[1]), help)
 	}
+
 	if m := notAllOf.FindStringSubmatch(text); m != nil {
 		return fmt.Errorf("%s work only together; add %s", flagList(m[1]), flagList(m[2]))
 	}
+
 	if m := severalOf.FindStringSubmatch(text); m != nil {
 		return fmt.Errorf("%s exclude each other; give only one of them", flagList(m[1]))
 	}
+
 	return err
 }
 
@@ -77,15 +88,18 @@ func unknownFlag(c *cobra.Command, e *pflag.NotExistError) error {
 		name, _, _ = strings.Cut(e.GetSpecifiedShortnames(), "=")
 		typed = "-" + e.GetSpecifiedName()
 	}
+
 	var meant []string
 	c.Flags().VisitAll(func(f *pflag.Flag) {
 		if !f.Hidden && len(name) > 2 && (strings.HasPrefix(f.Name, name) || strings.HasPrefix(name, f.Name)) {
 			meant = append(meant, "--"+f.Name)
 		}
 	})
+
 	if len(meant) > 0 {
 		return fmt.Errorf("%s has no flag %.40s; did you mean %s?", c.CommandPath(), typed, strings.Join(meant, ", "))
 	}
+
 	return fmt.Errorf("%s has no flag %.40s; --help lists them", c.CommandPath(), typed)
 }
 
@@ -107,5 +121,6 @@ func wanted(e *pflag.InvalidValueError) error {
 	case strings.HasPrefix(kind, "float"):
 		return errors.New("want a number such as 0.5")
 	}
+
 	return errors.New(Message(e.Unwrap())) // not wrapped: a refusal would change the exit code
 }

@@ -21,6 +21,7 @@ func sampleRoot() *cobra.Command {
 	for _, name := range []string{"reason", "left", "right", "user", "group"} {
 		c.Flags().String(name, "", "")
 	}
+
 	c.Flags().Int("days", 0, "")
 	c.Flags().Duration("wait", 0, "")
 	ParsedFlag(c, new(string), OneOf("a", "b"), "kind", "", "")
@@ -54,6 +55,7 @@ func TestUsageErrors(t *testing.T) {
 	} {
 		var errs strings.Builder
 		code := Run(sampleRoot(), append([]string{"--lang=zh"}, strings.Fields(line)...), nil, io.Discard, &errs)
+
 		// present only after a translation
 		_, english, _ := strings.Cut(strings.TrimSpace(errs.String()), "\nEnglish: ")
 		if english != want || (code == ExitCouldNotRun) != (want != "") {

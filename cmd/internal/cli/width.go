@@ -14,6 +14,7 @@ func runeWidth(r rune) int {
 	case kind == width.EastAsianWide || kind == width.EastAsianFullwidth: // UAX #11
 		return 2
 	}
+
 	return 1
 }
 
@@ -23,6 +24,7 @@ func Columns(s string) int {
 	for _, r := range s {
 		n += runeWidth(r)
 	}
+
 	return n
 }
 
@@ -39,9 +41,11 @@ func wrap(s string, width int) []string {
 		if cut == 0 { // not even one character fits
 			break
 		}
+
 		lines = append(lines, strings.TrimRight(s[:cut], " "))
 		s = strings.TrimLeft(s[cut:], " ")
 	}
+
 	return append(lines, s)
 }
 
@@ -55,15 +59,19 @@ func breakAt(s string, width int) int {
 		if r == ' ' || w == 2 || wideBefore {
 			best = i
 		}
+
 		if used+w > width {
 			if best > 0 {
 				return best
 			}
+
 			return i
 		}
+
 		used = used + w
 		wideBefore = w == 2
 	}
+
 	return len(s)
 }
 
@@ -72,11 +80,13 @@ func Truncate(s string, width int) string {
 	if Columns(s) <= width {
 		return s
 	}
+
 	used := 1 // of …
 	for i, r := range s {
 		if used += runeWidth(r); used > width {
 			return s[:i] + "…"
 		}
 	}
+
 	return s
 }

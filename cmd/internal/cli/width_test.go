@@ -26,6 +26,7 @@ func TestColumns(t *testing.T) {
 			t.Errorf("columns(%q) = %d, want %d", s, got, want)
 		}
 	}
+
 	if got := pad("上海", 6); got != "上海  " {
 		t.Errorf("pad(上海, 6) = %q, want two spaces", got)
 	}

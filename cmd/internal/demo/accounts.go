@@ -29,14 +29,17 @@ func (w *world) newVault(ctx context.Context, root, name string) (vault, error) 
 			env:       []string{keyfile.PassphraseVariable + "=" + w.passphrase, keyfile.KeyServerVariable + "="},
 		}, nil
 	}
+
 	dir := filepath.Join(root, "keyservers", name)
 	if err := keyserver.Create(dir, w.gm.passphrase); err != nil {
 		return vault{}, err
 	}
+
 	h, err := w.gm.startKeyServer(ctx, dir, "all")
 	if err != nil {
 		return vault{}, err
 	}
+
 	return vault{protector: h.Protector, env: []string{keyfile.KeyServerVariable + "=" + h.Socket}, dir: dir}, nil
 }
 
@@ -59,15 +62,18 @@ func (w *world) newAccount(m *member, who access.Principal) (a account, err erro
 		a.token, err = access.Add(m.TokensFile(), who)
 		return a, err
 	}
+
 	who.Name = w.gm.nextStaffNumber()
 	file := m.path(who.Name + ".pem")
 	certificate, err := login.Create(file, who.Name, loginDays, m.users.protector)
 	if err != nil {
 		return a, err
 	}
+
 	if a.signer, err = login.Load(file, m.Code, m.users.protector); err != nil {
 		return a, err
 	}
+
 	a.token = client.ByCertificate
 	return a, access.Enrol(m.TokensFile(), who, certificate)
 }

@@ -63,6 +63,7 @@ func (a app) Requests(ctx context.Context) ([]phone.Request, error) {
 			})
 		}
 	}
+
 	return requests, err
 }
 
@@ -76,6 +77,7 @@ func (v *visit) liveCode(ctx context.Context, p pattern.Pattern, identifier stri
 	if err != nil {
 		return "", err
 	}
+
 	code, err := licencestore.RequestCode(ctx, "http://"+v.storeAddress, string(token), licencestore.CodeRequest{
 		Start:       p.Start,
 		Identifiers: []string{identifier},

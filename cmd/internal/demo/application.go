@@ -33,14 +33,17 @@ func (s *story) applied(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("sealing a PDF: %w", err)
 	}
+
 	p := issued{from: from, text: string(file.Data)}
 	if err := s.keepDocument("sealed.pdf", p.text); err != nil {
 		return err
 	}
+
 	err = s.judge(ctx, phrase.New("sealed PDF, no status"), p, at, expect{"indeterminate", "file-status-not-stated"})
 	if err != nil {
 		return err
 	}
+
 	state := func(step phrase.Text, kind, status string, expected expect) error {
 		a := from.sealer
 		events := []api.Event{{Kind: kind, File: sm3.Sum(signedRange), Status: status}}
@@ -52,9 +55,11 @@ func (s *story) applied(ctx context.Context) error {
 			return err
 		})
 	}
+
 	if err := state(phrase.New("%s affirms it", from.short), "affirmation", "valid", expect{"valid", ""}); err != nil {
 		return err
 	}
+
 	header := len("%PDF-1.7\n")
 	for _, c := range []struct {
 		step     phrase.Text
@@ -81,6 +86,7 @@ func (s *story) applied(ctx context.Context) error {
 			return err
 		}
 	}
+
 	return state(phrase.New("%s revokes", from.short), "file", "revoked", expect{"invalid", "credential-revoked"})
 }
 
@@ -90,9 +96,11 @@ func (m *member) sealValue(signed []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	seal, err := m.makeSeal(m.sealer)
 	if err != nil {
 		return nil, err
 	}
+
 	return ofdbuild.Sign(ofdbuild.ToSign(seal, now(), signed, "PDF"), key, m.sealer.certificate)
 }

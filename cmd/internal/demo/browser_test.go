@@ -35,18 +35,21 @@ func serving(t *testing.T) (c Console) {
 		done <- Run(ctx, o)
 		out.Close()
 	}()
+
 	t.Cleanup(func() {
 		stop()
 		if err := <-done; err != nil {
 			t.Error(err)
 		}
 	})
+
 	for s := bufio.NewScanner(lines); s.Scan(); {
 		var line struct{ URL, Phone, Documents, Tokens string }
 		if json.Unmarshal(s.Bytes(), &line) == nil && line.Phone != "" {
 			return Console{URL: line.URL, Phone: line.Phone, Documents: line.Documents, Tokens: line.Tokens}
 		}
 	}
+
 	t.Fatal("the demo ended early")
 	return c
 }
@@ -78,6 +81,7 @@ func TestFirstMinute(t *testing.T) {
 	phone.Wait(`location.search === "" && document.querySelector("#counter a").search === "?lang=en"`)
 	phone.Audit("demo-phone-english")
 	defer phone.Intercept("*/requests", http.StatusBadGateway, "{}")()
+
 	phone.WaitText("#problem", "The demo does not answer")
 	phone.Audit("demo-phone-unanswered")
 }
@@ -89,6 +93,7 @@ func checkLicence(t *testing.T, counter *browsertest.Page, c Console, state, wan
 	if strings.Contains(counter.Text("#result"), holder) {
 		t.Error("the name is shown before F2")
 	}
+
 	counter.Audit(state + "-result")
 	counter.Keys(kb.F2)
 	counter.WaitText(".viewer .signed", holder)
@@ -98,6 +103,7 @@ func checkLicence(t *testing.T, counter *browsertest.Page, c Console, state, wan
 	if ends := labels[0] + " … " + labels[len(labels)-1]; ends != wantLabels {
 		t.Errorf("the fields are %q, want %s", labels, wantLabels)
 	}
+
 	counter.Audit(state)
 }
 
@@ -112,6 +118,7 @@ func checkLiveCodes(t *testing.T, phone, counter *browsertest.Page, c Console) {
 	if err := os.WriteFile(file, first.PNG, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	drop(counter, c, file)
 	counter.Wait(`document.querySelector(".verdict.ok")`)
 
@@ -141,10 +148,12 @@ func checkSamples(t *testing.T, counter *browsertest.Page, c Console) {
 		if err := os.WriteFile(file, content, 0o600); err != nil || status != http.StatusOK {
 			t.Fatalf("saving %s: status %d, %v", s.File, status, err)
 		}
+
 		drop(counter, c, file)
 		counter.Wait(fmt.Sprintf(`document.querySelector(".verdict.%s")`,
 			map[bool]string{true: "ok", false: "no"}[s.Valid]))
 	}
+
 	root := "http://" + must(url.Parse(c.Phone)).Host
 	for _, hidden := range []string{root + "/", root + "/config", c.Phone + "samples/..%2frequester.token"} {
 		if status, _ := get(t, hidden); status != http.StatusNotFound {
@@ -171,6 +180,7 @@ func checkConsent(t *testing.T, phone, counter *browsertest.Page, c Console) {
 		for _, text := range []string{hallName, drivingTitle, "政务服务事项办理"} {
 			phone.WaitText(".asked", text)
 		}
+
 		phone.Audit("demo-phone-asked")
 		phone.Press(step.button)
 		counter.WaitText(".follow-up", step.atCounter)

@@ -36,6 +36,7 @@ func isolated(t *testing.T) bool {
 	if os.Getenv(variable) != "" {
 		return true
 	}
+
 	cmd := exec.Command("unshare", "--map-root-user", "--net", "sh", "-c", `ip link set lo up && exec "$@"`, "sh",
 		os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$", "-capture.keep="+*keepCaptures)
 	cmd.Env = append(os.Environ(), variable+"=1", "HUTONG_BINARY="+tier.Program(t))
@@ -44,6 +45,7 @@ func isolated(t *testing.T) bool {
 	if err := cmd.Run(); err != nil {
 		t.Fatal(err)
 	}
+
 	return false
 }
 
@@ -51,6 +53,7 @@ func isolated(t *testing.T) bool {
 func capture(t *testing.T, file string, action func()) {
 	out := must(os.Create(file))
 	defer out.Close()
+
 	var log bytes.Buffer
 	cmd := exec.Command("dumpcap", "-q", "-i", "lo", "-B", "128", "-w", "-")
 	cmd.Stdout = out
@@ -58,26 +61,31 @@ func capture(t *testing.T, file string, action func()) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	defer func() {
 		err := errors.Join(cmd.Process.Signal(os.Interrupt), cmd.Wait())
 		if err != nil || !regexp.MustCompile(`received/dropped .*: \d+/0 `).Match(log.Bytes()) {
 			t.Errorf("dumpcap = %v, want no dropped packet: %s", err, &log)
 		}
 	}()
+
 	socket := must(net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: markerPort}))
 	defer socket.Close()
+
 	mark := func(text string) {
 		err := localnet.Retry(t.Context(), text, localnet.Timeout, func(context.Context) error {
 			must(socket.WriteTo([]byte(text), socket.LocalAddr()))
 			if !bytes.Contains(must(os.ReadFile(file)), []byte(text)) {
 				return errors.New("not captured yet")
 			}
+
 			return nil
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	mark("the start of the capture")
 	action()
 	mark("the end of the capture")
@@ -99,6 +107,7 @@ func tshark(file, filter string, fields ...string) string {
 	for _, f := range fields {
 		args = append(args, "-e", f)
 	}
+
 	return string(must(exec.Command("tshark", args...).Output()))
 }
 
@@ -107,6 +116,7 @@ func readStreams(t *testing.T, file string) map[string]*stream {
 	if other := tshark(file, fmt.Sprintf("!tcp && !(udp.dstport == %d)", markerPort), "frame.protocols"); other != "" {
 		t.Errorf("packets other than TCP:\n%s", other)
 	}
+
 	all := map[string]*stream{}
 	packets := tshark(
 		file,
@@ -124,6 +134,7 @@ func readStreams(t *testing.T, file string) map[string]*stream {
 		if all[f[0]] == nil {
 			all[f[0]] = &stream{sent: map[string][]byte{}, versions: map[string]bool{}}
 		}
+
 		s := all[f[0]]
 		port := f[1]
 		offset := must(strconv.Atoi(f[2])) - 1
@@ -133,10 +144,12 @@ func readStreams(t *testing.T, file string) map[string]*stream {
 		for version := range strings.FieldsFuncSeq(f[4], func(r rune) bool { return r == ',' }) {
 			s.versions[version] = true
 		}
+
 		if first, _, _ := strings.Cut(f[5], ","); first == "2" && s.suite == "" {
 			s.suite = f[6]
 		}
 	}
+
 	return all
 }
 
@@ -150,6 +163,7 @@ func (s *stream) checkTLCP() error {
 	if len(s.versions) != 1 || !s.versions["0x0101"] {
 		return fmt.Errorf("record versions = %v, want only 0x0101", s.versions)
 	}
+
 	for port, b := range s.sent {
 		for encrypted := false; len(b) >= header; b = b[min(len(b), header+int(binary.BigEndian.Uint16(b[3:]))):] {
 			switch {
@@ -162,5 +176,6 @@ func (s *stream) checkTLCP() error {
 			}
 		}
 	}
+
 	return nil
 }

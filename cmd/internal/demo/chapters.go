@@ -32,6 +32,7 @@ func (s *story) chapters() []chapter {
 			},
 		)
 	}
+
 	all = append(all,
 		chapter{s.applied, phrase.New("A sealed PDF is valid once its issuer affirms it, and until it is revoked.")},
 		chapter{s.leaderKilled, phrase.New("The leading node of Zhejiang is killed. Its counters go on verifying.")},
@@ -46,6 +47,7 @@ func (s *story) chapters() []chapter {
 			phrase.New("An assessor tampers with settings, audit log and data. Each change is noticed."),
 		})
 	}
+
 	return all
 }
 
@@ -54,12 +56,15 @@ func (s *story) tell(ctx context.Context) error {
 	if s.form == Short {
 		s.out.Printf("Three provinces run on this machine. All people and licences are invented.\n\n")
 	}
+
 	for _, c := range s.chapters() {
 		before := len(s.wrongs)
 		if err := c.play(ctx); err != nil {
 			return err
 		}
+
 		s.conclude(c.moral, len(s.wrongs) == before)
 	}
+
 	return nil
 }

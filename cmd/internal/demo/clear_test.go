@@ -45,6 +45,7 @@ func TestNothingInClear(t *testing.T) {
 	if !isolated(t) {
 		return
 	}
+
 	t.Run("gm", func(t *testing.T) {
 		r := record(t, true)
 		r.checkConnections(t)
@@ -52,14 +53,18 @@ func TestNothingInClear(t *testing.T) {
 		if held == 0 || others != nil {
 			t.Errorf("%d key files are held, and these are not: %v", held, others)
 		}
+
 		for place, found := range r.secrets.InDir(t, r.dir) {
 			t.Errorf("%s contains %.60q", place, found)
 		}
+
 		if found := r.inStreams(); found != nil {
 			t.Errorf("the traffic contains %.60q", found)
 		}
+
 		t.Logf("searched for the contents of %d held key files", held)
 	})
+
 	t.Run("plain", func(t *testing.T) { // the control
 		r := record(t, false)
 		for number, s := range r.streams {
@@ -67,9 +72,11 @@ func TestNothingInClear(t *testing.T) {
 				t.Errorf("stream %s passes for TLCP", number)
 			}
 		}
+
 		if _, others := r.addKeys(t); others == nil {
 			t.Error("the search misses the keys outside a key server")
 		}
+
 		onDisk := slices.Concat(slices.Collect(maps.Values(r.secrets.InDir(t, r.dir)))...)
 		wantFound(t, "files", onDisk, licencestore.NodeTokenFile)
 		wantFound(
@@ -99,6 +106,7 @@ type recording struct {
 func record(t *testing.T, gm bool) *recording {
 	var out bytes.Buffer
 	o := Options{Binary: tier.Program(t), GM: gm, Out: i18n.EN.To(&out)}
+
 	// too long for a socket
 	r := &recording{story: newStory(o), dir: must(os.MkdirTemp(t.TempDir(), strings.Repeat("x", 100)))}
 	file := filepath.Join(cmp.Or(*keepCaptures, t.TempDir()), filepath.Base(t.Name())+".pcapng")
@@ -108,9 +116,11 @@ func record(t *testing.T, gm bool) *recording {
 			t.Fatalf("%v\n%s", err, &out)
 		}
 	})
+
 	r.streams = readStreams(t, file)
 	r.secrets = search.For(holder, impostor, holderNumber, purpose, r.visit.kept, r.visit.revoked, r.passphrase)
 	r.secrets.Add("machine token", []byte(r.visit.holdersToken))
+
 	// A subject in a status log is public. This credential's status never changes, so its subject would reveal a use.
 	subject := statuslog.HandleSubject(r.valid[r.members[0]].handle)
 	r.secrets.Add("subject", subject[:])
@@ -118,6 +128,7 @@ func record(t *testing.T, gm bool) *recording {
 		r.secrets.Add("handle", p.handle)
 		r.secrets.Add("credential", []byte(p.text))
 	}
+
 	return r
 }
 
@@ -127,6 +138,7 @@ func (r *recording) inStreams() (found []string) {
 			found = append(found, r.secrets.In(data)...)
 		}
 	}
+
 	return found
 }
 
@@ -142,20 +154,25 @@ func (r *recording) checkConnections(t *testing.T) {
 			c.API.Console.Listen: "console",
 		})
 	}
+
 	counts := map[string]int{}
 	for number, s := range r.streams {
 		if err := s.checkTLCP(); err != nil {
 			t.Errorf("stream %s: %v", number, err)
 		}
+
 		var connection string
 		for port := range s.sent {
 			connection = cmp.Or(connection, connections[net.JoinHostPort("127.0.0.1", port)])
 		}
+
 		counts[connection+" "+cmp.Or(suites[s.suite], "unanswered")]++
 	}
+
 	for _, kind := range slices.Sorted(maps.Keys(counts)) {
 		t.Logf("%4d streams: %s", counts[kind], kind)
 	}
+
 	const (
 		gcm = " ECC_SM4_GCM_SM3"
 		cbc = " ECC_SM4_CBC_SM3"
@@ -181,6 +198,7 @@ func (r *recording) addKeys(t *testing.T) (held int, others []string) {
 			others = append(others, path)
 		}
 	}
+
 	err := filepath.WalkDir(r.dir, func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil || !d.Type().IsRegular():
@@ -192,11 +210,13 @@ func (r *recording) addKeys(t *testing.T) (held int, others []string) {
 		default:
 			add(path, must(os.ReadFile(path)))
 		}
+
 		return nil
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return held, others
 }
 
@@ -210,9 +230,11 @@ func (r *recording) addMasterKeys(t *testing.T) (ciphers []*sm4.Cipher) {
 		if err := json.Unmarshal(must(os.ReadFile(path)), &f); err != nil {
 			t.Fatal(err)
 		}
+
 		if f.Offline == nil { // a clone
 			continue
 		}
+
 		outer := must(pbkdf2.Key(sm3.New, r.passphrase, f.Salt, f.Rounds, sm4.KeySize))
 		for _, wrapped := range [][]byte{f.Node, f.Offline} {
 			master := must(sm4.New([sm4.KeySize]byte(outer)).Decrypt(wrapped, nil))
@@ -220,9 +242,11 @@ func (r *recording) addMasterKeys(t *testing.T) (ciphers []*sm4.Cipher) {
 			for _, key := range [][]byte{outer, master, inner[:sm4.KeySize]} {
 				r.secrets.Add(path, key)
 			}
+
 			ciphers = append(ciphers, sm4.New([sm4.KeySize]byte(inner[:])))
 		}
 	}
+
 	return ciphers
 }
 
@@ -233,18 +257,22 @@ func (r *recording) unwrap(t *testing.T, f *keyclient.File, masters []*sm4.Ciphe
 		if text, err := master.Decrypt(f.Encrypted, f.Context()); err != nil || json.Unmarshal(text, &content) != nil {
 			continue
 		}
+
 		if f.Public == nil {
 			return bare(t, content.Secret[keyclient.SaltSize:])
 		}
+
 		key := must(sm2sig.FromScalar(content.Secret))
 		if f.Role == keyclient.RoleStorage {
 			derived := must(key.DeriveKey("hutong/v1/storage"))
 			r.secrets.Add("storage secret", derived[:])
 		}
+
 		if key.Public().Equal(f.Public) {
 			return content.Secret
 		}
 	}
+
 	t.Fatalf("no master key opens the %s key %s", f.Role, f.ID)
 	return nil
 }
@@ -257,12 +285,14 @@ func bare(t *testing.T, secret []byte) []byte {
 	case *ecdsa.PrivateKey:
 		return must(key.Bytes())
 	}
+
 	switch text := strings.TrimSpace(string(secret)); {
 	case len(secret) == 32: // a subject key
 		return secret
 	case strings.HasPrefix(text, access.TokenPrefix):
 		return []byte(text)
 	}
+
 	t.Fatalf("a secret of %d bytes has an unknown form", len(secret))
 	return nil
 }

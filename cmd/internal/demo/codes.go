@@ -36,6 +36,7 @@ func (w *world) patternsOf(m *member) []pattern.Pattern {
 	case w.visit.away:
 		return nil
 	}
+
 	return []pattern.Pattern{bareCode}
 }
 
@@ -69,6 +70,7 @@ func (t *visitStory) show(ctx context.Context, p pattern.Pattern, identifier str
 		q.Credential, err = t.visit.liveCode(ctx, p, identifier)
 		return err
 	})
+
 	return q
 }
 

@@ -32,6 +32,7 @@ func (w *world) writeTokens(m *member, dir string) error {
 	if err != nil {
 		return err
 	}
+
 	return errors.Join(
 		keyfile.Write(filepath.Join(dir, "requester.token"), []byte(w.visit.clerk.token+"\n")),
 		keyfile.Write(filepath.Join(dir, "holders.token"), []byte(w.visit.holdersToken+"\n")),
@@ -67,9 +68,11 @@ func (s *story) showSharing(tokens string) error {
 			Number:     holderNumber,
 		})
 	}
+
 	if s.form == Short {
 		return nil
 	}
+
 	s.out.Printf(`
 Ask Shanghai in GB/T 36906 about %s %s from Guangdong:
   curl -s %s/license/national/queryinfo \
@@ -98,12 +101,15 @@ func (s *story) showConsole(m *member, tokens, phone string) error {
 			Tokens:    tokens,
 		})
 	}
+
 	if s.form == Table {
 		s.out.Printf("\nTokens to sign in with: %s\n  operator.token, officer.token, requester.token\n", tokens)
 	}
+
 	if set, err := fontfiles.Load(); err == nil && !fontfiles.HasChinese(set) { // the store looks in the same places
 		s.out.Printf("This machine has no well-known Chinese font, so PDF copies show boxes.\n")
 	}
+
 	s.out.Printf(`
 Now try it, in a minute. Ctrl-C stops the demo.
   1. Open the holder's phone: %s
@@ -125,6 +131,7 @@ func (s *story) showGM(m *member) error {
 			Documents: s.keep,
 		})
 	}
+
 	s.out.Printf(
 		`
 Try:

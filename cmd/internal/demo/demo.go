@@ -46,10 +46,12 @@ func Run(ctx context.Context, o Options) error {
 	if o.GM && runtime.GOOS != "linux" {
 		return errors.New("--gm needs Linux, because the key server runs only there")
 	}
+
 	dir, err := osfile.MkdirTemp("hutong-demo-")
 	if err != nil {
 		return fmt.Errorf("creating a directory for the demo: %w", err)
 	}
+
 	return errors.Join(newStory(o).play(ctx, dir, o), os.RemoveAll(dir))
 }
 
@@ -58,6 +60,7 @@ func newStory(o Options) *story {
 	if o.GM {
 		w.gm = &gm{binary: o.Binary, passphrase: []byte(w.passphrase)}
 	}
+
 	return &story{world: w, report: &report{out: o.Out, form: o.Form}, valid: map[*member]issued{}, keep: o.Keep}
 }
 
@@ -67,6 +70,7 @@ func (s *story) play(ctx context.Context, dir string, o Options) (err error) {
 		if s.mirror != nil {
 			_ = s.mirror.Stop()
 		}
+
 		_ = s.Close() // after an interrupt, nodes that are still starting do not exit cleanly
 		_ = s.visit.store.Stop()
 		if s.gm != nil {
@@ -75,33 +79,40 @@ func (s *story) play(ctx context.Context, dir string, o Options) (err error) {
 			err = errors.Join(err, os.RemoveAll(s.gm.sockets))
 		}
 	}()
+
 	if err := s.create(ctx, dir, o.Binary, nodesEach); err != nil {
 		return err
 	}
+
 	stopBuilder, err := s.offerVerifier(o)
 	if err != nil {
 		return err
 	}
-	defer stopBuilder()  // before the nodes, which would wait for a request that waits for the build
+	defer stopBuilder() // before the nodes, which would wait for a request that waits for the build
+
 	host := s.members[0] // the story leaves its nodes and its authority intact
 	host.operated = true
 	if o.Serve {
 		s.keep = cmp.Or(o.Keep, filepath.Join(dir, "documents"))
 	}
+
 	if o.Serve && !o.GM {
 		if err := s.writeTokens(host, dir); err != nil {
 			return err
 		}
 	}
+
 	start := time.Now()
 	if err := s.tell(ctx); err != nil {
 		return err
 	}
+
 	if err = s.summary(time.Since(start)); err == nil && o.Serve {
 		err = s.serve(ctx, host, dir)
 	} else if !o.GM && s.form != JSON {
 		s.out.Printf("\nTo try the console in a browser: hutong demo --serve\n")
 	}
+
 	return errors.Join(s.outcome(), err)
 }
 
@@ -110,6 +121,7 @@ func (s *story) serve(ctx context.Context, host *member, tokens string) (err err
 	if s.form != Short {
 		s.printNodes()
 	}
+
 	if s.gm != nil {
 		err = s.showGM(host)
 	} else {
@@ -117,12 +129,16 @@ func (s *story) serve(ctx context.Context, host *member, tokens string) (err err
 		if failure != nil {
 			return failure
 		}
+
 		defer page.Close()
+
 		err = errors.Join(s.showSharing(tokens), s.showConsole(host, tokens, page.URL))
 	}
+
 	for err == nil && delay.Sleep(ctx, time.Second) == nil {
 		err = errors.Join(s.Exited(), s.visit.store.Exited())
 	}
+
 	return err
 }
 
@@ -130,6 +146,7 @@ func (s *story) outcome() error {
 	if n := len(s.wrongs); n > 0 {
 		return fmt.Errorf("%w: %d of %d lines", ErrDiffers, n, s.lines)
 	}
+
 	return nil
 }
 
@@ -171,6 +188,7 @@ A change reached the other provinces in %.0f ms (median).
 `, sum.Lines-sum.Wrong, sum.Lines, took.Seconds(), sum.P50))
 		return err
 	}
+
 	_, err := io.WriteString(s.out.Out, s.out.Sprintf(`
 From the acknowledgement to the verdict in another province:
   p50 %.0f ms, worst %.0f ms, %d changes
@@ -193,21 +211,25 @@ func (s *story) printNodes() {
 					a.Dir = m.Dir()
 					a.Env = m.operatorEnv(n)
 				}
+
 				_ = json.NewEncoder(s.out.Out).Encode(a)
 			default:
 				s.out.Printf("  %s  %s  %s\n", m.short, n.Name, n.Client.Base())
 			}
 		}
 	}
+
 	if s.form == JSON || s.gm != nil {
 		return
 	}
+
 	s.out.Printf("  %s  %s  %s\n", s.members[0].short, s.mirror.Name, s.mirror.URL())
 	s.heading("Try:")
 	at := s.Clusters[2].Nodes[0].Client.Base()
 	if s.keep != "" {
 		s.out.Printf("  hutong verify --node %s %s/*\n", at, s.keep)
 	}
+
 	s.out.Printf("  curl -s '%s/readyz?verbose'\n  curl -s %s/v1/node\n", at, at)
 	s.out.Printf("  curl -s -H 'Content-Type: text/plain' %s/v1/verify --data-raw \\\n    '%s'\n",
 		at, s.valid[s.members[0]].text)

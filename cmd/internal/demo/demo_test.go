@@ -32,6 +32,7 @@ func TestLinesFit80Columns(t *testing.T) {
 		for _, c := range strings.TrimRight(line, "\n") {
 			width += columns(c)
 		}
+
 		if width != 80 {
 			t.Errorf("a line takes %d columns, want 80: %q", width, line)
 		}
@@ -108,13 +109,16 @@ func TestReportCountsWhatDiffers(t *testing.T) {
 	if err := s.outcome(); err != nil {
 		t.Errorf("outcome after an expected verdict = %v, want nil", err)
 	}
+
 	s.delayed(Line{Step: phrase.Word("b"), Verdict: "valid", Expected: "invalid", MS: 30})
 	if err := s.outcome(); err == nil {
 		t.Error("outcome after an unexpected verdict = nil, want an error")
 	}
+
 	if got := s.percentile(1); got != 30 {
 		t.Errorf("percentile(1) = %v, want 30", got)
 	}
+
 	dec := json.NewDecoder(&out)
 	for i := range 2 {
 		var l struct{ Step string }
@@ -129,6 +133,7 @@ func TestForgedCredentialReadsAndDoesNotVerify(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	expiry := now() - 1
 	text, err := qrcode.Encode(qrcode.Claims{
 		Province:  "310000",
@@ -142,17 +147,21 @@ func TestForgedCredentialReadsAndDoesNotVerify(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	forged, err := prolong(text, expiry)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c, err := formats.Read(forged, nil)
 	if err != nil {
 		t.Fatalf("Read(forged) = %v, want a readable credential", err)
 	}
+
 	if c.Expires != expiry.Add(year) {
 		t.Errorf("the forged credential ends at %v, want %v", c.Expires, expiry.Add(year))
 	}
+
 	if key.Public().VerifyRaw(c.Message, c.Signature) {
 		t.Error("the forged credential verifies")
 	}

@@ -27,9 +27,11 @@ func (s *story) documents(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	if err := s.keepDocument("photo.jpg", photo); err != nil {
 		return err
 	}
+
 	err = s.verify(
 		ctx,
 		phrase.New("photo of a code"),
@@ -41,6 +43,7 @@ func (s *story) documents(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	err = s.verify(
 		ctx,
 		phrase.New("only a link"),
@@ -52,10 +55,12 @@ func (s *story) documents(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	good, altered, err := s.sealedDocuments(from)
 	if err != nil {
 		return err
 	}
+
 	err = errors.Join(
 		s.awaitSubjectKey(ctx, from, good),
 		s.keepDocument("sealed.ofd", good),
@@ -64,6 +69,7 @@ func (s *story) documents(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	err = s.verify(
 		ctx,
 		phrase.New("sealed OFD"),
@@ -75,6 +81,7 @@ func (s *story) documents(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	return s.verify(
 		ctx,
 		phrase.New("OFD, page altered"),
@@ -90,9 +97,11 @@ func (s *story) keepDocument(name, content string) error {
 	if s.keep == "" {
 		return nil
 	}
+
 	if err := os.MkdirAll(s.keep, 0o700); err != nil {
 		return err
 	}
+
 	return os.WriteFile(filepath.Join(s.keep, name), []byte(content), 0o600)
 }
 
@@ -102,10 +111,12 @@ func photograph(text string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	code, err := png.Decode(bytes.NewReader(drawn))
 	if err != nil {
 		return "", err
 	}
+
 	size := code.Bounds().Size()
 	desk := image.NewRGBA(image.Rect(0, 0, size.X+400, size.Y+300))
 	draw.Draw(desk, desk.Bounds(), image.NewUniform(color.RGBA{206, 196, 180, 255}), image.Point{}, draw.Src)
@@ -114,5 +125,6 @@ func photograph(text string) (string, error) {
 	if err := jpeg.Encode(&b, desk, &jpeg.Options{Quality: 70}); err != nil {
 		return "", fmt.Errorf("taking a photo: %w", err)
 	}
+
 	return b.String(), nil
 }

@@ -35,23 +35,28 @@ func (s *story) found(ctx context.Context) (err error) {
 		if err != nil {
 			return
 		}
+
 		start := time.Now()
 		if err = do(); err == nil {
 			s.add(Line{Step: name, At: string(at), MS: ms(time.Since(start))})
 		}
 	}
+
 	for _, m := range s.members {
 		step(phrase.New("admit %s %s", m.short, m.Code), m.Code, func() error { return s.admit(m) })
 	}
+
 	step(phrase.New("national list, 2 of 3 keys"), "", s.signNational)
 	step(phrase.New("the nodes run"), "", func() error { return s.launch(ctx) })
 	step(phrase.New("national list accepted"), "", func() error { return s.AwaitNational(ctx, 1) })
 	for _, m := range s.members {
 		step(phrase.New("%s signs its trust list", m.short), m.Code, func() error { return s.publishFirstList(ctx, m) })
 	}
+
 	step(phrase.New("all nodes in sync"), "", func() error {
 		return s.Await(ctx, "to know every province", localnet.Timeout, knowsAll)
 	})
+
 	return err
 }
 
@@ -60,12 +65,14 @@ func (w *world) admit(m *member) error {
 	if m == w.visit.home {
 		types = []string{typeIdentity, typeDriving, m.typeCode}
 	}
+
 	err := w.coordinator.AdmitProvince(m.Province, coordinator.Terms{Types: types})
 	for _, p := range w.patternsOf(m) {
 		if err == nil {
 			err = w.coordinator.GrantStart(m.Code, pattern.Grant{Start: p.Start, Kind: p.Kind}, false, now())
 		}
 	}
+
 	return err
 }
 
@@ -86,6 +93,7 @@ func (w *world) signNational() (err error) {
 	if err := w.coordinator.PutTypes(catalogue, now()); err != nil {
 		return err
 	}
+
 	_, err = w.coordinator.SignList(nationalDays)
 	return err
 }
@@ -95,28 +103,34 @@ func (w *world) configure(ctx context.Context, m *member) error {
 	if err := w.coordinator.Deliver(m.Province); err != nil {
 		return err
 	}
+
 	var shared config.Config
 	own := founding.Section{}
 	if err := w.visit.configure(m, &shared); err != nil {
 		return err
 	}
+
 	if w.gm != nil {
 		if err := w.gm.protect(ctx, m, &shared, own); err != nil {
 			return err
 		}
 	}
+
 	if err := m.WriteSettings(&shared, own); err != nil {
 		return err
 	}
+
 	err := m.InstallNodes(m.cluster.Nodes)
 	for _, n := range m.cluster.Nodes {
 		n.Config.Cluster.RaftHeartbeat = config.Duration(raftHeartbeat)
 		n.Config.Federation.Exchange = config.Duration(exchange)
+
 		// Each process would test and build its SM2 tables, which pays only after thousands of verdicts. SelfTest keeps them.
 		if n.Binary != "" {
 			n.Config.Verify.TablesMiB = new(0)
 		}
 	}
+
 	return err
 }
 
@@ -127,19 +141,23 @@ func (w *world) launch(ctx context.Context) error {
 			return err
 		}
 	}
+
 	if w.gm != nil {
 		if err := w.gm.protectStore(ctx, &w.visit); err != nil {
 			return err
 		}
 	}
+
 	if err := w.Start(); err != nil {
 		return err
 	}
+
 	return w.Await(ctx, "to know its leader", localnet.Timeout, func(n *localnet.Node, ctx context.Context) error {
 		state, err := n.Client.Node(ctx)
 		if err == nil && state.Leader == "" {
 			err = errors.New("no leader yet")
 		}
+
 		return err
 	})
 }
@@ -157,6 +175,7 @@ func (w *world) publishFirstList(ctx context.Context, m *member) error {
 			Coverage: list.CoverageNone,
 		}
 	}
+
 	if m == w.visit.home {
 		grants[m.sealer] = province.AnchorGrant{Types: types, Formats: sealed, Signer: list.SignerOperator}
 		grants[w.visit.police] = province.AnchorGrant{Types: []string{typeIdentity, typeDriving}, Formats: sealed}
@@ -164,28 +183,34 @@ func (w *world) publishFirstList(ctx context.Context, m *member) error {
 			grants[a.copyMaker] = province.AnchorGrant{Types: grants[a].Types, Roles: []list.Role{list.RoleCopyMaker}}
 		}
 	}
+
 	for a, g := range grants {
 		if m.operated && a == m.authority {
 			g.Signer = list.SignerOperator
 		}
+
 		g.Since = now().Add(-10 * time.Minute)
 		anchor, err := m.Grant(a.ID, g)
 		if err != nil {
 			return err
 		}
+
 		a.certificate = anchor.Certificate
 	}
+
 	for _, p := range w.patternsOf(m) {
 		if err := m.List.AddCode(p, now()); err != nil {
 			return err
 		}
 	}
+
 	if m == w.visit.home {
 		err := m.List.SetCounterFields(list.CounterFields{Type: typeDriving, Fields: []string{vehicleClass}}, now())
 		if err != nil {
 			return err
 		}
 	}
+
 	return w.publishList(ctx, m)
 }
 
@@ -206,5 +231,6 @@ func knowsAll(n *localnet.Node, ctx context.Context) error {
 			return localnet.Permanent(fmt.Errorf("an anchor of %s is rejected: %s", p.Province, p.Refused[0].Detail))
 		}
 	}
+
 	return nil
 }

@@ -51,6 +51,7 @@ func (g *gm) startKeyServer(ctx context.Context, dir, roles string) (*localnet.K
 	if err != nil {
 		return nil, err
 	}
+
 	h := localnet.NewKeyServer(g.binary, dir, socket, roles, g.passphrase)
 	g.keyServers = append(g.keyServers, h)
 	return h, h.Start(ctx)
@@ -62,9 +63,11 @@ func (g *gm) socketFor(dir string) (socket string, err error) {
 	if socket = filepath.Join(dir, "socket"); len(socket) <= maxBytes {
 		return socket, nil
 	}
+
 	if g.sockets == "" {
 		g.sockets, err = os.MkdirTemp("/tmp", "hutong-sockets-")
 	}
+
 	return filepath.Join(g.sockets, fmt.Sprint(len(g.keyServers))), err
 }
 
@@ -72,6 +75,7 @@ func (g *gm) socketFor(dir string) (socket string, err error) {
 func (g *gm) run(ctx context.Context, env []string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, localnet.Timeout)
 	defer cancel()
+
 	cmd := exec.CommandContext(ctx, g.binary, args...)
 	inherited := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "HUTONG_") })
 	cmd.Env = slices.Concat(inherited, env, []string{"HUTONG_LANG=en"})
@@ -79,6 +83,7 @@ func (g *gm) run(ctx context.Context, env []string, args ...string) (string, err
 	if err != nil {
 		err = fmt.Errorf("hutong %s: %w: %s", args[0], err, out)
 	}
+
 	return string(out), err
 }
 
@@ -95,10 +100,12 @@ func (g *gm) addKeys(m *member) error {
 	if err := errors.Join(err, m.issuePair(counterPair, "counter"), m.issuePair(operatorPair, "operator")); err != nil {
 		return err
 	}
+
 	certificate, err := login.ReadCertificate(m.path(operatorPair))
 	if err != nil {
 		return err
 	}
+
 	return access.Enrol(m.TokensFile(), access.Principal{
 		Name: g.nextStaffNumber(),
 		Role: access.RoleOperator,
@@ -129,6 +136,7 @@ func (m *member) receive(source, name string) error {
 	if err != nil {
 		return err
 	}
+
 	return keyfile.SaveSecret(m.path(name), secret, m.own.protector)
 }
 
@@ -137,6 +145,7 @@ func (g *gm) protect(ctx context.Context, m *member, shared *config.Config, own 
 	if err := g.addKeys(m); err != nil {
 		return err
 	}
+
 	counter, err := tlcpcert.Open(tlcpcert.Config{
 		Paths:   tlcpcert.Beside(m.path(counterPair), m.path(province.TLCPCAFile)),
 		LoadKey: func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, m.users.protector) },
@@ -144,12 +153,14 @@ func (g *gm) protect(ctx context.Context, m *member, shared *config.Config, own 
 	if err != nil {
 		return err
 	}
+
 	shared.API.MachineTokensOnly = true
 	for i := range shared.Stores {
 		s := &shared.Stores[i]
 		s.Address = strings.Replace(s.Address, "http:", "https:", 1)
 		s.UseTLCP = true
 	}
+
 	for i, n := range m.cluster.Nodes {
 		id := m.Nodes[i].ID
 		n.TLCP = counter.ClientConfig()
@@ -158,6 +169,7 @@ func (g *gm) protect(ctx context.Context, m *member, shared *config.Config, own 
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -167,14 +179,17 @@ func (g *gm) protectNode(ctx context.Context, m *member, id string) (founding.Se
 	if err := keyserver.Clone(m.own.dir, dir); err != nil {
 		return nil, err
 	}
+
 	h, err := g.startKeyServer(ctx, dir, "node")
 	if err != nil {
 		return nil, err
 	}
+
 	ports, err := freeports.Take(1)
 	if err != nil {
 		return nil, err
 	}
+
 	return founding.Section{
 		"keys": founding.Section{"server": h.Socket},
 		"api":  founding.Section{"monitor": fmt.Sprint("127.0.0.1:", ports[0])},
@@ -192,6 +207,7 @@ func (g *gm) protectStore(ctx context.Context, v *visit) error {
 	if err != nil {
 		return err
 	}
+
 	v.store.Args = append(
 		v.store.Args, "--tlcp-server-cert", m.path(storePair), "--tlcp-client-ca", m.path(province.TLCPCAFile),
 	)

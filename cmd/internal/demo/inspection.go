@@ -37,6 +37,7 @@ var accepted = expect{"accepted", ""}
 func (s *story) inspected(ctx context.Context) error {
 	m := s.visit.home
 	t := inspection{sequence: sequence{story: s}, at: m, backup: m.path("backup.snapshot")}
+
 	// not every node has received records of use
 	records := largest(m.path(founding.InstallDir + "/node-*/data/records/*.log"))
 	for _, t.node = range m.cluster.Nodes {
@@ -44,6 +45,7 @@ func (s *story) inspected(ctx context.Context) error {
 			break
 		}
 	}
+
 	s.heading(
 		"Signing in with SM2 certificates over TLCP\n  The access list is signed but not secret, so it has staff numbers",
 	)
@@ -51,10 +53,12 @@ func (s *story) inspected(ctx context.Context) error {
 	if t.err != nil {
 		return t.err
 	}
+
 	s.heading("Tampering with the files of a node")
 	t.step(phrase.New("stop node %s", t.node.Name), m, expect{}, func() (expect, error) {
 		return expect{}, t.node.Stop()
 	})
+
 	t.tamperWithSettings(ctx)
 	t.tamperWithAuditLog(ctx)
 	t.tamperWithData(ctx)
@@ -62,8 +66,10 @@ func (s *story) inspected(ctx context.Context) error {
 		if err := t.node.Start(); err != nil {
 			return expect{}, err
 		}
+
 		return accepted, s.retry(ctx, "node "+t.node.Name, localnet.Timeout, t.node.Ready)
 	})
+
 	return t.err
 }
 
@@ -74,8 +80,10 @@ func (t *inspection) signIn(ctx context.Context) {
 		if p, ok := errors.AsType[*client.ProblemError](err); ok {
 			return expect{"refused", p.Code}, nil
 		}
+
 		return accepted, err
 	})
+
 	t.step(phrase.New("console, with SM4-CBC"), t.at, accepted, func() (expect, error) {
 		older := *t.node.TLCP
 		older.Suites = []tlcp.Suite{tlcp.CBC}
@@ -84,6 +92,7 @@ func (t *inspection) signIn(ctx context.Context) {
 			return expect{}, err
 		}
 		defer browser.Close()
+
 		_, err = browser.Raw(ctx, console.Path)
 		return accepted, err
 	})
@@ -170,9 +179,11 @@ func (t *inspection) refuses(ctx context.Context, command []string, all ...tampe
 			if err != nil {
 				return expect{}, err
 			}
+
 			if err := os.WriteFile(c.file, c.change(bytes.Clone(original)), 0o600); err != nil {
 				return expect{}, err
 			}
+
 			got, err := c.result(t.gm.run(ctx, t.at.operatorEnv(t.node), command...))
 			return got, errors.Join(err, os.WriteFile(c.file, original, 0o600))
 		})
@@ -185,6 +196,7 @@ func (c tampering) result(output string, err error) (expect, error) {
 	if failed && exit.ExitCode() == 1 && strings.Contains(output, c.reason) {
 		return expect{"refused", c.reason}, nil
 	}
+
 	return accepted, err
 }
 
@@ -198,6 +210,7 @@ func promoteHolders(signed []byte) []byte {
 	if err != nil {
 		return signed // the node then accepts it, and the step fails
 	}
+
 	envelope.Payload = replace(`"role":"holders"`, `"role":"operator"`)(envelope.Payload)
 	changed, _ := envelope.Marshal()
 	return changed
@@ -223,5 +236,6 @@ func largest(pattern string) string {
 			size = info.Size()
 		}
 	}
+
 	return found
 }

@@ -31,11 +31,13 @@ func (s *story) mirrored(ctx context.Context) error {
 	if err := s.startMirror(ctx, home); err != nil {
 		return fmt.Errorf("starting the mirror: %w", err)
 	}
+
 	s.add(Line{Step: phrase.New("the mirror has all data"), At: mirrorRegion, MS: ms(time.Since(start))})
 	p, err := s.issue(from, authority.Claims{})
 	if err != nil {
 		return err
 	}
+
 	judge := func(step phrase.Text, expected expect) error {
 		start := time.Now()
 		line, err := s.poll(ctx, p, s.mirror.Client, Line{Step: step, At: mirrorRegion}, expected)
@@ -43,11 +45,14 @@ func (s *story) mirrored(ctx context.Context) error {
 		if err == nil {
 			s.add(line)
 		}
+
 		return err
 	}
+
 	if err := judge(phrase.New("%s %s → mirror", from.short, from.title), expect{"valid", ""}); err != nil {
 		return err
 	}
+
 	event := statuslog.Event{
 		Kind:      statuslog.KindCredential,
 		Subject:   statuslog.HandleSubject(p.handle),
@@ -57,6 +62,7 @@ func (s *story) mirrored(ctx context.Context) error {
 	if err := s.push(ctx, from, event); err != nil {
 		return err
 	}
+
 	return judge(phrase.New("%s revokes → mirror", from.short), expect{"invalid", "credential-revoked"})
 }
 
@@ -66,22 +72,27 @@ func (w *world) startMirror(ctx context.Context, m *member) error {
 	if err != nil {
 		return err
 	}
+
 	who := access.Principal{Name: mirrorName, Region: mirrorRegion, Address: fmt.Sprint("http://127.0.0.1:", ports[0])}
 	if _, err := m.PutMirror(who, m.own.protector); err != nil {
 		return err
 	}
+
 	like := m.cluster.Nodes[slices.IndexFunc(m.cluster.Nodes, (*localnet.Node).Running)]
 	if err := m.PublishSettings(ctx, like); err != nil {
 		return err
 	}
+
 	mirror := &localnet.Node{Binary: like.Binary, Env: m.own.env, Logger: slog.New(slog.DiscardHandler)}
 	if err := m.Install(map[string]*localnet.Node{mirrorName: mirror}); err != nil {
 		return err
 	}
+
 	mirror.Config.Mirror.ReportEvery = config.Duration(exchange)
 	w.mirror = mirror
 	if err := mirror.Start(); err != nil {
 		return err
 	}
+
 	return localnet.Retry(ctx, "the mirror to be ready", localnet.Timeout, mirror.Ready, mirror)
 }

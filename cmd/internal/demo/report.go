@@ -88,25 +88,30 @@ func (r *report) add(l Line) {
 	if l.wrong() {
 		r.wrongs = append(r.wrongs, l)
 	}
+
 	if r.form == JSON {
 		l.Step = phrase.Word(strings.TrimSpace(l.Step.String()))
 		_ = json.NewEncoder(r.out.Out).Encode(l) // writing the summary reports a broken pipe
 		return
 	}
+
 	if r.form == Short && !l.wrong() {
 		return
 	}
+
 	mark := " "
 	if l.wrong() {
 		mark = "✗"
 	} else if l.Expected != "" {
 		mark = "✓"
 	}
+
 	step := r.out.Sprintf("%s", l.Step)
 	reason := l.Reason
 	if reason == altered { // the only reason that is no code
 		reason = r.out.Text(reason)
 	}
+
 	r.out.Printf("%s %s  %s %s %8.1f\n",
 		mark, pad(step, stepWidth), pad(r.out.Text(l.Verdict), verdictWidth), pad(reason, reasonWidth), l.MS)
 	if l.wrong() {
@@ -119,10 +124,12 @@ func (r *report) conclude(moral phrase.Text, right bool) {
 	if r.form != Short {
 		return
 	}
+
 	mark := "✓"
 	if !right {
 		mark = "✗"
 	}
+
 	r.out.Printf("%s %s\n", mark, moral)
 }
 
@@ -137,6 +144,7 @@ func (r *report) percentile(p float64) float64 {
 	if len(r.delays) == 0 {
 		return 0
 	}
+
 	sorted := slices.Sorted(slices.Values(r.delays))
 	return sorted[int(p*float64(len(sorted)-1)+0.5)]
 }
@@ -149,8 +157,10 @@ func pad(s string, width int) string {
 		if used+w > width {
 			return s[:i] + strings.Repeat(" ", width-used)
 		}
+
 		used += w
 	}
+
 	return s + strings.Repeat(" ", width-used)
 }
 
@@ -166,6 +176,7 @@ func columns(c rune) int {
 		(c >= 0x20000 && c <= 0x3fffd)) {
 		return 2
 	}
+
 	return 1
 }
 

@@ -18,10 +18,12 @@ func (m *member) makeSeal(owner *issuer) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	picture, err := specimen.Seal(owner.Request.Name)
 	if err != nil {
 		return nil, err
 	}
+
 	start := now().Add(-time.Minute)
 	info := ofdbuild.SealInfo{
 		Version: 4,
@@ -49,14 +51,17 @@ func (m *member) seal(l licence, serial int) (ofdbuild.Files, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	number, err := identifier.NewLicence(l.typeCode, by.Request.Authority, fmt.Sprint(20260000+serial), 1)
 	if err != nil {
 		return nil, err
 	}
+
 	seal, err := m.makeSeal(by)
 	if err != nil {
 		return nil, err
 	}
+
 	metadata := slices.Concat(
 		[]string{"ZZBS", number.Text(), "证照名称", l.title, "持证主体", holder, "持证主体代码", holderNumber},
 		l.fields,
@@ -78,10 +83,12 @@ func (s *story) sealedDocuments(m *member) (good, altered string, err error) {
 	if err != nil {
 		return "", "", fmt.Errorf("sealing a document: %w", err)
 	}
+
 	original, err := files.Zip()
 	if err != nil {
 		return "", "", err
 	}
+
 	page := bytes.Replace(files.Data(ofdbuild.PageFile), []byte(holder), []byte(impostor), 1)
 	changed, err := files.With(ofdbuild.PageFile, page).Zip()
 	return string(original), string(changed), err

@@ -24,18 +24,23 @@ func SelfTest(ctx context.Context, out i18n.Printer) (err error) {
 			return fmt.Errorf("%s gives a wrong result on this processor; do not run a node here", name)
 		}
 	}
+
 	dir, err := osfile.MkdirTemp("hutong-self-test-")
 	if err != nil {
 		return err
 	}
+
 	s := newStory(Options{Out: out, Form: Table})
 	defer func() { err = errors.Join(err, s.Close(), os.RemoveAll(dir)) }()
+
 	if err := s.create(ctx, dir, "", 1); err != nil {
 		return err
 	}
+
 	for _, n := range s.Nodes() {
 		n.Logger = slog.New(slog.DiscardHandler)
 	}
+
 	for _, chapter := range []func(context.Context) error{
 		s.found,
 		s.judgedEverywhere,
@@ -47,5 +52,6 @@ func SelfTest(ctx context.Context, out i18n.Printer) (err error) {
 			return err
 		}
 	}
+
 	return s.outcome()
 }

@@ -53,6 +53,7 @@ func (w *world) createVisit() (err error) {
 	if v.police, err = w.createIssuer(v.home, 3, "police", "示例市公安局"); err != nil {
 		return err
 	}
+
 	var sealers []string
 	for _, a := range v.issuers() {
 		id := a.ID + "-copies"
@@ -65,9 +66,11 @@ func (w *world) createVisit() (err error) {
 			return err
 		}
 	}
+
 	if v.hall, err = identifier.MakeUSCC("12", string(v.away.Code), "00000009"); err != nil {
 		return err
 	}
+
 	v.clerk, err = w.newAccount(v.away, access.Principal{
 		Name:   "hall",
 		Role:   access.RoleRequester,
@@ -76,14 +79,17 @@ func (w *world) createVisit() (err error) {
 	if err != nil {
 		return err
 	}
+
 	platform := access.Principal{Name: "holders", Role: access.RoleHolders, Machine: w.gm != nil}
 	if v.holdersToken, err = access.Add(v.home.TokensFile(), platform); err != nil {
 		return err
 	}
+
 	ports, err := freeports.Take(1)
 	if err != nil {
 		return err
 	}
+
 	v.storeDir = filepath.Join(v.home.Dir(), "store")
 	v.storeAddress = fmt.Sprint("127.0.0.1:", ports[0])
 	node := v.home.cluster.Nodes[0]
@@ -105,9 +111,11 @@ func (v *visit) configure(m *member, cfg *config.Config) error {
 	if m == v.away {
 		cfg.Services.Offices = map[string]string{string(v.hall): hallName}
 	}
+
 	if m != v.home {
 		return nil
 	}
+
 	cfg.Stores = licencestore.NodeConfig(v.storeDir, "http://"+v.storeAddress, config.AdapterDialect)
 	cfg.Stores[0].Patterns = []string{appCode.ID, bareCode.ID}
 	cfg.Services = config.Services{
@@ -135,6 +143,7 @@ func (s *story) fillStore(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
+
 	var file []byte
 	v.titles = map[string]string{}
 	for i, l := range []struct {
@@ -160,19 +169,24 @@ func (s *story) fillStore(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
+
 		if file, err = files.Zip(); err != nil {
 			return err
 		}
+
 		added, err := store.Add(file)
 		if err == nil && l.keepAs != "" {
 			err = s.keepDocument(l.keepAs, string(file))
 		}
+
 		if err != nil {
 			return err
 		}
+
 		*l.identifier = added.Identifier()
 		v.titles[identifier.Canonical(added.Identifier())] = l.title
 	}
+
 	return s.awaitSubjectKey(ctx, v.home, string(file))
 }
 
@@ -187,6 +201,7 @@ func (s *story) awaitSubjectKey(ctx context.Context, m *member, file string) err
 			if err == nil && judged.Result != verdict.Valid {
 				err = fmt.Errorf("the file is %s", judged.Result)
 			}
+
 			return err
 		},
 	)
@@ -199,6 +214,7 @@ func (v *visit) equipCopyMaker(a *issuer) error {
 	if err != nil {
 		return err
 	}
+
 	return errors.Join(
 		keydir.Write(filepath.Join(dir, authority.SealFile), seal),
 		keydir.WriteCertificate(filepath.Join(dir, authority.CertificateFile), a.copyMaker.certificate),
@@ -212,14 +228,17 @@ func (v *visit) startStore(ctx context.Context) error {
 			return err
 		}
 	}
+
 	if err := v.store.Start(); err != nil {
 		return err
 	}
+
 	return localnet.Retry(ctx, "the licence store", localnet.Timeout, func(ctx context.Context) error {
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", v.storeAddress)
 		if err != nil {
 			return err
 		}
+
 		return conn.Close()
 	}, &v.store)
 }

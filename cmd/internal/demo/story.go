@@ -59,6 +59,7 @@ func (s *story) issue(m *member, c authority.Claims) (issued, error) {
 	if err != nil {
 		return issued{}, fmt.Errorf("issuing in %s: %w", m.Code, err)
 	}
+
 	return issued{from: m, text: text, handle: handle[:]}, nil
 }
 
@@ -82,6 +83,7 @@ func (s *story) verify(
 	if err != nil {
 		return fmt.Errorf("judging at %s: %w", at.Code, err)
 	}
+
 	line := Line{
 		Step:           step,
 		From:           string(from.Code),
@@ -111,6 +113,7 @@ func (s *story) judgedEverywhere(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+
 		s.valid[m] = p
 		for _, at := range s.others(m) {
 			err := s.judge(ctx, phrase.New("%s %s → %s", m.short, m.title, at.short), p, at, expect{"valid", ""})
@@ -119,6 +122,7 @@ func (s *story) judgedEverywhere(ctx context.Context) error {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -132,18 +136,22 @@ func (s *story) rejected(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	expiry := now() - 1
 	expired, err := s.issue(zhejiang, authority.Claims{Issued: now() - 60, Expires: expiry})
 	if err != nil {
 		return err
 	}
+
 	forged, err := s.issue(shanghai, authority.Claims{Issued: now() - 60, Expires: expiry})
 	if err != nil {
 		return err
 	}
+
 	if forged.text, err = prolong(forged.text, expiry); err != nil {
 		return err
 	}
+
 	for _, c := range []struct {
 		step     phrase.Text
 		p        issued
@@ -158,6 +166,7 @@ func (s *story) rejected(ctx context.Context) error {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -168,6 +177,7 @@ func prolong(text string, expiry trust.Time) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("forging a code: %w", err)
 	}
+
 	// RFC 8949, 3.1
 	inCBOR := func(t trust.Time) []byte { return binary.BigEndian.AppendUint32([]byte{0x1a}, uint32(t)) }
 	return qrcode.Pack(prefix, bytes.Replace(signed, inCBOR(expiry), inCBOR(expiry.Add(year)), 1)), nil
@@ -197,6 +207,7 @@ func (s *story) spread(ctx context.Context, step phrase.Text, p issued, expected
 	if err := push(); err != nil {
 		return err
 	}
+
 	acknowledged := time.Now()
 	s.add(Line{Step: step, From: string(p.from.Code), At: string(p.from.Code), MS: ms(acknowledged.Sub(start))})
 
@@ -206,9 +217,11 @@ func (s *story) spread(ctx context.Context, step phrase.Text, p issued, expected
 		line.MS = ms(time.Since(acknowledged))
 		reporting.Lock()
 		defer reporting.Unlock()
+
 		if err == nil {
 			s.delayed(line)
 		}
+
 		return err
 	})
 }
@@ -228,15 +241,18 @@ func (s *story) poll(ctx context.Context, p issued, counter *client.Client, line
 		if err != nil {
 			return err
 		}
+
 		line.setVerdict(v)
 		if line.wrong() {
 			return errors.New("unexpected verdict")
 		}
+
 		return nil
 	})
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
 		err = nil
 	}
+
 	return line, err
 }
 
@@ -251,6 +267,7 @@ func (s *story) push(ctx context.Context, m *member, event statuslog.Event) erro
 			if _, refused := trust.AsRefusal(err); refused {
 				return localnet.Permanent(err)
 			}
+
 			return err
 		},
 	)
@@ -263,6 +280,7 @@ func (s *story) revoked(ctx context.Context) error {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -271,15 +289,18 @@ func (s *story) revokeNew(ctx context.Context, m *member) error {
 	if err != nil {
 		return err
 	}
+
 	if m == s.members[1] {
 		photo, err := photograph(p.text)
 		if err != nil {
 			return err
 		}
+
 		if err := s.keepDocument("revoked.jpg", photo); err != nil {
 			return err
 		}
 	}
+
 	return s.change(
 		ctx,
 		phrase.New("%s revokes", m.short),
@@ -299,6 +320,7 @@ func (s *story) suspendedAndReinstated(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	return s.change(ctx, phrase.New("%s reinstates", p.from.short), p, statuslog.StatusValid, expect{"valid", ""})
 }
 
@@ -311,20 +333,25 @@ func (s *story) leaderKilled(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	if err := leader.Kill(); err != nil {
 		return err
 	}
+
 	killed := time.Now()
 	s.add(Line{Step: phrase.New("kill -9 %s", leader.Name), At: string(m.Code)})
 	err = s.judge(ctx, phrase.New("%s still verifies", m.short), s.valid[other], m, expect{"valid", ""})
 	if err != nil {
 		return err
 	}
+
 	electing, cancel := context.WithTimeout(ctx, spreadWithin)
 	defer cancel()
+
 	if _, err := m.cluster.WaitLeader(electing); err != nil {
 		return err
 	}
+
 	s.add(Line{Step: phrase.New("%s has a new leader", m.short), At: string(m.Code), MS: ms(time.Since(killed))})
 	return s.revokeNew(ctx, m)
 }
@@ -339,19 +366,23 @@ func (s *story) issuerWithdrawn(ctx context.Context) error {
 	s.heading("An issuer is withdrawn")
 	m := s.members[2]
 	at := s.members[0]
+
 	// Signed times are whole seconds. Wait for the next one, so that the withdrawal is later than the earlier credential.
 	if err := delay.Sleep(ctx, time.Until((now() + 1).Std())); err != nil {
 		return err
 	}
+
 	since := now()
 	start := time.Now()
 	change := province.AnchorChange{Status: list.Withdrawn, Since: since, Reason: "demo"}
 	if _, err := m.List.ChangeAnchor(m.authority.ID, change, since); err != nil {
 		return err
 	}
+
 	if err := s.publishList(ctx, m); err != nil {
 		return err
 	}
+
 	published := time.Now()
 	s.add(Line{
 		Step: phrase.New("%s withdraws %s", m.short, m.authority.ID),
@@ -362,10 +393,12 @@ func (s *story) issuerWithdrawn(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	line, err := s.await(ctx, later, at, expect{"invalid", "signer-revoked"})
 	if err != nil {
 		return err
 	}
+
 	line.Step = phrase.New("  issued after → %s", at.short)
 	line.MS = ms(time.Since(published))
 	s.delayed(line)

@@ -28,16 +28,19 @@ func (s *story) used(ctx context.Context) error {
 		for _, u := range uses.Uses {
 			verdicts[string(u.Province)] = string(u.Result)
 		}
+
 		for _, at := range s.members[1:] {
 			if err == nil && verdicts[string(at.Code)] == "" {
 				err = fmt.Errorf("no record from %s", at.short)
 			}
 		}
+
 		return err
 	})
 	if err != nil && (!errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil) {
 		return err
 	}
+
 	for _, at := range s.members[1:] {
 		s.add(Line{
 			Step:     phrase.New("used in %s", at.short),
@@ -48,5 +51,6 @@ func (s *story) used(ctx context.Context) error {
 			MS:       ms(time.Since(start)),
 		})
 	}
+
 	return nil
 }

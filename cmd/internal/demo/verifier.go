@@ -13,6 +13,7 @@ func (s *story) offerVerifier(o Options) (stop func(), err error) {
 	if !o.Serve || console.HasVerifier() {
 		return func() {}, nil
 	}
+
 	b, err := builder.Open(func(err error) {
 		if o.Errors.Out != nil {
 			o.Errors.Printf("hutong: %v\n", err)
@@ -21,8 +22,10 @@ func (s *story) offerVerifier(o Options) (stop func(), err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for _, n := range s.Nodes() {
 		n.Env = append(slices.Clip(n.Env), console.BuilderVariable+"="+b.Port())
 	}
+
 	return func() { _ = b.Close() }, nil
 }

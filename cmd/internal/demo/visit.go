@@ -37,8 +37,10 @@ func (s *story) visited(ctx context.Context) error {
 		if err := s.fillStore(ctx); err != nil {
 			return expect{}, err
 		}
+
 		return expect{}, v.startStore(ctx)
 	})
+
 	t.checkIdentity(ctx, phrase.New("identity check"), holder, query.Same)
 	t.checkIdentity(ctx, phrase.New("with another name"), impostor, query.Different)
 
@@ -51,6 +53,7 @@ func (s *story) visited(ctx context.Context) error {
 		a := t.ask(ctx, phrase.New("%s copy archived", q.Format), q, expect{"answered", ""})
 		archive[q.Format] = issued{from: v.home, text: string(a.File)}
 	}
+
 	t.ask(ctx, phrase.New("code used again"), q, expect{"not-allowed", "code-used"})
 	for _, format := range formats {
 		t.do(func() error {
@@ -62,11 +65,14 @@ func (s *story) visited(ctx context.Context) error {
 				expect{"valid", "annotated-copy"},
 			)
 		})
+
 		t.do(func() error { return s.keepCopy(ctx, format) })
 	}
+
 	t.step(phrase.New("holder sees the uses"), v.home, expect{"complete", ""}, func() (expect, error) {
 		return expect{"complete", ""}, s.retry(ctx, "the holder's records of use", recordsWithin, t.checkUses)
 	})
+
 	t.step(phrase.New("Guangdong revokes the title"), v.home, expect{}, func() (expect, error) {
 		a := v.home.sealer
 		events := api.Events{
@@ -76,6 +82,7 @@ func (s *story) visited(ctx context.Context) error {
 		_, err := v.home.counter(ctx).PushEvents(a.signing(ctx), a.token, events)
 		return expect{}, err
 	})
+
 	worthless := expect{"invalid", "credential-revoked"}
 	for _, at := range s.members {
 		for _, format := range formats {
@@ -85,6 +92,7 @@ func (s *story) visited(ctx context.Context) error {
 			})
 		}
 	}
+
 	return t.err
 }
 
@@ -102,6 +110,7 @@ func (t *sequence) step(name phrase.Text, at *member, want expect, action func()
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
+
 		t.add(Line{
 			Step:           name,
 			From:           string(t.visit.home.Code),
@@ -120,6 +129,7 @@ func resultOf(a api.Answer) expect {
 	if a.Consent != nil {
 		return expect{a.Consent.State, ""}
 	}
+
 	return expect{cmp.Or(string(a.Match), string(a.Outcome)), a.Reason}
 }
 
@@ -138,9 +148,11 @@ func (t *visitStory) ask(ctx context.Context, step phrase.Text, q api.Query, wan
 		a, err = v.away.counter(ctx).Query(v.clerk.signing(ctx), v.clerk.token, q)
 		return resultOf(a), err
 	})
+
 	if q.Operation == query.Copy {
 		t.asked = append(t.asked, a.ID)
 	}
+
 	return a
 }
 
@@ -152,6 +164,7 @@ func (t *visitStory) consent(ctx context.Context) (code string) {
 	if begun.Consent == nil {
 		return ""
 	}
+
 	q.Consent.ID = begun.Consent.ID
 	t.do(func() error { return app{v}.Decide(ctx, q.Consent.ID, true) })
 	t.step(
@@ -165,12 +178,15 @@ func (t *visitStory) consent(ctx context.Context) (code string) {
 				if err != nil || a.Consent == nil || len(a.Consent.Grants) == 0 {
 					return cmp.Or(err, fmt.Errorf("the answer is %v", got))
 				}
+
 				code = a.Consent.Grants[0].HolderCode
 				return nil
 			})
+
 			return got, err
 		},
 	)
+
 	return code
 }
 
@@ -181,6 +197,7 @@ func (t *visitStory) checkUses(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	for _, id := range t.asked {
 		if !slices.ContainsFunc(seen.Uses, func(u api.Use) bool {
 			return u.Query == id && u.Requester == string(v.hall)
@@ -188,10 +205,12 @@ func (t *visitStory) checkUses(ctx context.Context) error {
 			return fmt.Errorf("no record of query %s", id)
 		}
 	}
+
 	third := t.members[1]
 	if !slices.ContainsFunc(seen.Uses, func(u api.Use) bool { return u.Province == third.Code }) {
 		return fmt.Errorf("no record from %s", third.short)
 	}
+
 	return nil
 }
 
@@ -203,5 +222,6 @@ func (s *story) keepCopy(ctx context.Context, format string) error {
 	if err != nil || a.Outcome != query.Answered {
 		return cmp.Or(err, fmt.Errorf("asking for a copy by law: %s", a.EN))
 	}
+
 	return s.keepDocument("copy."+format, string(a.File))
 }

@@ -85,11 +85,13 @@ func (w *world) create(ctx context.Context, dir, binary string, nodes int) (err 
 	if err != nil {
 		return err
 	}
+
 	options := coordinator.Options{Operator: "Hutong demo", Keys: 3, Threshold: 2}
 	w.coordinator, err = founding.CreateCoordinator(filepath.Join(dir, "national"), national.protector, options, now)
 	if err != nil {
 		return err
 	}
+
 	for _, c := range cast {
 		cluster := &localnet.Cluster{Province: c.code, Dir: filepath.Join(dir, string(c.code))}
 		m := &member{
@@ -104,27 +106,34 @@ func (w *world) create(ctx context.Context, dir, binary string, nodes int) (err 
 		if m.own, err = w.newVault(ctx, dir, string(c.code)); err != nil {
 			return err
 		}
+
 		if m.users, err = w.newVault(ctx, dir, string(c.code)+"-users"); err != nil {
 			return err
 		}
+
 		for range nodes {
 			cluster.Nodes = append(cluster.Nodes, &localnet.Node{Binary: binary, Env: m.own.env})
 		}
+
 		if m.Province, err = w.coordinator.CreateProvince(cluster.Dir, m.own.protector, c.code, nodes); err != nil {
 			return err
 		}
+
 		if m.authority, err = w.createIssuer(m, 0, "issuer-1", c.name); err != nil {
 			return err
 		}
 	}
+
 	for _, m := range []*member{w.members[0], w.members[2]} {
 		if m.sealer, err = w.createIssuer(m, 1, "issuer-2", "示例市行政审批局"); err != nil {
 			return err
 		}
+
 		if m.sealMaker, err = w.createIssuer(m, 2, "seal-maker", "电子印章制章机构"); err != nil {
 			return err
 		}
 	}
+
 	return w.createVisit()
 }
 
@@ -134,6 +143,7 @@ func (w *world) createIssuer(m *member, number int, id, name string) (a *issuer,
 	if a.Authority, err = m.CreateAuthority(m.users.protector, number, id, name); err != nil {
 		return nil, err
 	}
+
 	a.account, err = w.newAccount(m, access.Principal{Name: id, Authority: a.Request.Authority})
 	return a, err
 }
@@ -164,9 +174,11 @@ func (m *member) send(ctx context.Context, e statuslog.Event) error {
 		})
 		return err
 	}
+
 	_, err := a.Push([]statuslog.Event{e}, now(), func(signed []byte) error {
 		_, err := counter.PushBatch(a.signing(ctx), a.token, signed)
 		return authority.Outcome(err)
 	})
+
 	return err
 }

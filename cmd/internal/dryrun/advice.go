@@ -14,6 +14,7 @@ func (g *Group) advise() {
 	if g.Change != StopsPassing && g.Change != StillNot {
 		return
 	}
+
 	for _, r := range g.Reasons {
 		text := g.correction(r.Finding)
 		if text.Format != "" &&
@@ -47,6 +48,7 @@ func (g *Group) correction(f verdict.Finding) phrase.Text {
 				"the samples state an identifier but no type, which no list can grant; the authority must add the type code to its files",
 			)
 		}
+
 		return phrase.New(
 			"if the authority may issue them, add the types %.40q with `hutong province anchor change --add-type`",
 			g.kinds,
@@ -75,5 +77,6 @@ func (g *Group) correction(f verdict.Finding) phrase.Text {
 	case verdict.SignatureInvalid, verdict.SealInvalid, verdict.OtherSignatureBad, verdict.ContentAltered:
 		return phrase.New("do not change the list for this: the sample may be forged")
 	}
+
 	return phrase.Text{}
 }

@@ -42,12 +42,15 @@ func Run(ctx context.Context, cfg Config, paths []string) (*Report, error) {
 		return nil, trust.Refuse(trust.UnknownProvince, "%s is not in national list %d",
 			cfg.Draft.Province, cfg.National.Sequence)
 	}
+
 	files, err := findFiles(paths)
 	if err != nil {
 		return nil, err
 	}
+
 	draft := suppose(cfg.National, cfg.Draft, cfg.Now)
 	var inForce *supposition
+
 	// as on a node, a list counts only while its signers are listed
 	if cfg.InForce != nil && cfg.InForce.CheckKeys(entry) == nil {
 		inForce = suppose(cfg.National, cfg.InForce, cfg.Now)
@@ -63,18 +66,23 @@ func Run(ctx context.Context, cfg Config, paths []string) (*Report, error) {
 			if samples[i], err = try(ctx, cfg.Read, file, inForce, draft); err != nil {
 				return err
 			}
+
 			mu.Lock()
 			defer mu.Unlock()
+
 			done++
 			if cfg.Progress != nil {
 				cfg.Progress(done, len(files))
 			}
+
 			return nil
 		})
 	}
+
 	if err := group.Wait(); err != nil {
 		return nil, err
 	}
+
 	return report(cfg, inForce, draft, samples), nil
 }
 
@@ -93,16 +101,19 @@ func try(
 	if err := ctx.Err(); err != nil {
 		return sample{}, err
 	}
+
 	content, err := read(file)
 	if _, refused := trust.AsRefusal(err); refused {
 		return sample{file: file, after: unread(err)}, nil
 	} else if err != nil {
 		return sample{}, err
 	}
+
 	s := sample{file: file, before: withoutList, after: draft.judge(ctx, file, content)}
 	if inForce != nil && s.after.outcome != Unread {
 		s.before = inForce.judge(ctx, file, content)
 	}
+
 	return s, ctx.Err()
 }
 
@@ -113,20 +124,24 @@ func findFiles(paths []string) (files []string, _ error) {
 		if info, err := os.Stat(root); err == nil && info.IsDir() {
 			root += string(filepath.Separator) // follows a link
 		}
+
 		err := filepath.WalkDir(root, func(path string, _ fs.DirEntry, err error) error {
 			if err != nil {
 				return err
 			}
+
 			info, err := os.Stat(path)
 			if path = filepath.Clean(path); err == nil && info.Mode().IsRegular() && !seen[path] {
 				seen[path] = true
 				files = append(files, path)
 			}
+
 			return err
 		})
 		if err != nil {
 			return nil, fmt.Errorf("looking for samples: %w", err)
 		}
 	}
+
 	return files, nil
 }

@@ -47,6 +47,7 @@ func newWorld(t *testing.T) *world {
 		code, _ := w.home.AddAuthority(trusttest.Grant{ID: id, Types: []string{licence}}).Issue()
 		w.sample(id+"/1.txt", code)
 	}
+
 	w.NextNational(nil)
 	w.inForce = w.home.NextList(nil)
 	return w
@@ -60,6 +61,7 @@ func (w *world) anchor(id string, role list.Role, c *certs.Certificate) list.Anc
 		a.Formats = nil
 		a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 	}
+
 	return a
 }
 
@@ -92,6 +94,7 @@ func (w *world) try(change func(*list.List)) *dryrun.Report {
 	if err != nil || done != r.Samples {
 		w.t.Fatalf("Run() = %+v, %v, with progress %d", r, err, done)
 	}
+
 	return r
 }
 
@@ -103,12 +106,14 @@ func (w *world) want(r *dryrun.Report, groups ...string) {
 		for _, reason := range g.Reasons {
 			findings = append(findings, reason.Finding)
 		}
+
 		got = append(
 			got,
 			fmt.Sprintf("%s %s %v %s %d %s",
 				g.Change, g.After, findings, g.Anchor, g.Count, filepath.ToSlash(g.Example[len(w.dir)+1:])),
 		)
 	}
+
 	if !slices.Equal(got, groups) {
 		w.t.Errorf("the groups are\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(groups, "\n"))
 	}
@@ -135,6 +140,7 @@ func TestWorstFirst(t *testing.T) {
 		find(l, "police").CredentialTypes = []string{"other"}
 		find(l, "trade").StatusCoverage.Interval = 60
 	})
+
 	w.want(r,
 		"stops-passing indeterminate [type-not-granted] police 2 police/1.txt",
 		"starts-passing passes [issuer-not-enrolled] new 1 new.txt",
@@ -198,6 +204,7 @@ func TestSealedLicence(t *testing.T) {
 			ExtendedKeyUsage: usage,
 		})
 	}
+
 	signer := issue("signer")
 	maker := issue("maker")
 	stamper := issue("stamper", certs.TimeStamping)
@@ -235,6 +242,7 @@ func TestSealedLicence(t *testing.T) {
 		l.Anchors = append(l.Anchors, issuer)
 		l.SubjectKeyDigest = trust.Digest{}
 	})
+
 	w.want(
 		r,
 		append([]string{
@@ -247,10 +255,12 @@ func TestSealedLicence(t *testing.T) {
 		l.Anchors = append(append(l.Anchors, issuer), helpers...)
 		l.SubjectKeyDigest = trust.Digest{1}
 	})
+
 	w.want(r, append([]string{"starts-passing passes [issuer-not-enrolled] signer 1 licence.ofd"}, unchanged...)...)
 	if !slices.Equal(r.Untried, []string{"other-maker"}) {
 		t.Errorf("Untried = %q, want only the other seal maker", r.Untried)
 	}
+
 	text = strings.ReplaceAll(text+string(trusttest.Must(strictjson.Marshal(r))), w.dir, "")
 	for _, secret := range []string{holder, number, `"valid"`, `"result"`} {
 		if strings.Contains(text, secret) {

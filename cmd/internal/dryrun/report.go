@@ -95,6 +95,7 @@ func (r *Report) Count(c Change) (n int) {
 			n += g.Count
 		}
 	}
+
 	return n
 }
 
@@ -118,6 +119,7 @@ func report(cfg Config, inForce, draft *supposition, samples []sample) *Report {
 		before = append(before, s.before)
 		after = append(after, s.after)
 	}
+
 	used := map[string]bool{}
 	was := map[string]string{}
 	rejected := map[string]bool{}
@@ -128,19 +130,23 @@ func report(cfg Config, inForce, draft *supposition, samples []sample) *Report {
 		for _, a := range cfg.InForce.Anchors {
 			was[a.ID] = encoded(a)
 		}
+
 		for _, a := range inForce.list.Refused {
 			rejected[a.ID] = true
 		}
 	}
+
 	for _, a := range draft.list.Refused {
 		r.Rejected = append(r.Rejected, Rejected{a, rejected[a.ID]})
 		used[a.ID] = true
 	}
+
 	for _, a := range cfg.Draft.Anchors {
 		if !used[a.ID] && was[a.ID] != encoded(a) {
 			r.Untried = append(r.Untried, a.ID)
 		}
 	}
+
 	return r
 }
 
@@ -161,16 +167,20 @@ func groups(samples []sample) []Group {
 			at[key] = len(all)
 			all = append(all, first)
 		}
+
 		all[at[key]].add(s.after)
 		sizes[alike(first)]++
 	}
+
 	for i := range all {
 		all[i].advise()
 	}
+
 	slices.SortStableFunc(all, func(a, b Group) int {
 		return cmp.Or(slices.Index(Changes, a.Change)-slices.Index(Changes, b.Change),
 			sizes[alike(b)]-sizes[alike(a)], cmp.Compare(alike(a), alike(b)), b.Count-a.Count)
 	})
+
 	return all
 }
 
@@ -198,6 +208,7 @@ func (s sample) group() Group {
 	default:
 		g.Change = StillNot
 	}
+
 	return g
 }
 
@@ -206,9 +217,11 @@ func (g *Group) add(f finding) {
 	if f.kind != "" && !slices.Contains(g.kinds, f.kind) {
 		g.kinds = append(g.kinds, f.kind)
 	}
+
 	if !slices.Contains(g.formats, f.format) {
 		g.formats = append(g.formats, f.format)
 	}
+
 	if !f.issued.IsZero() && (g.earliest.IsZero() || f.issued < g.earliest) {
 		g.earliest = f.issued
 	}

@@ -39,16 +39,19 @@ func suppose(n *national.Document, d *list.Document, now trust.Time) *suppositio
 		if entry.Code == d.Province {
 			own = *d
 		}
+
 		own.NextUpdate = now
 		own.Anchors = slices.Clone(own.Anchors)
 		for i := range own.Anchors { // issuer heartbeats and CRLs are supposed to arrive
 			own.Anchors[i].StatusCoverage.Interval = 0
 			own.Anchors[i].CRLs = nil
 		}
+
 		evaluated := list.Evaluate(&own, entry, fresh.Roots)
 		if entry.Code == d.Province {
 			s.list = evaluated
 		}
+
 		provinces[entry.Code] = &registry.Province{
 			Code:  entry.Code,
 			Entry: entry,
@@ -56,6 +59,7 @@ func suppose(n *national.Document, d *list.Document, now trust.Time) *suppositio
 			Head:  &head.Document{Head: head.Head{Province: entry.Code, Epoch: entry.Epoch, Issued: now}},
 		}
 	}
+
 	s.view = registry.New(registry.View{National: &fresh, Provinces: provinces})
 	return s
 }
@@ -96,9 +100,11 @@ func (s *supposition) judge(ctx context.Context, file, content string) (f findin
 	if err != nil {
 		return unread(err)
 	}
+
 	if c.Sealed != nil {
 		c.Sealed = watchedSeals{c.Sealed, &f.helpers}
 	}
+
 	v := verdict.Judge(s.view, noEvents{}, c, in)
 	f.format = c.Format
 	f.issued = c.Issued
@@ -109,10 +115,12 @@ func (s *supposition) judge(ctx context.Context, file, content string) (f findin
 	} else if _, err := identifier.ParseUSCC(c.Authority); err == nil {
 		f.authority = c.Authority
 	}
+
 	if v.Issuer == nil && s.foreign(c) {
 		f.outcome = Foreign
 		return f
 	}
+
 	unknowable := false
 	for _, r := range v.Reasons {
 		r = r.Finding.Reason()
@@ -126,6 +134,7 @@ func (s *supposition) judge(ctx context.Context, file, content string) (f findin
 			f.reasons = append(f.reasons, r)
 		}
 	}
+
 	switch {
 	case v.Result == verdict.Invalid:
 		f.outcome = Fails
@@ -136,6 +145,7 @@ func (s *supposition) judge(ctx context.Context, file, content string) (f findin
 	default:
 		f.outcome = Indeterminate
 	}
+
 	return f
 }
 
@@ -150,6 +160,7 @@ func (s *supposition) foreign(c *credential.Credential) bool {
 	if home == "" {
 		home, _ = identifier.Home(c.Authority)
 	}
+
 	return home != s.list.Province && s.view.Provinces[home] != nil
 }
 
@@ -165,6 +176,7 @@ func (w watchedSeals) WithLater(c *credential.Credential, i int) *credential.Cre
 		*w.seen = append(*w.seen, c.Signer, next.Signer)
 		next.Sealed = watchedSeals{next.Sealed, w.seen}
 	}
+
 	return next
 }
 
@@ -172,19 +184,23 @@ func (w watchedSeals) CheckSeals(t credential.SealTrust) []credential.SealFindin
 	if t.KeyStatus == nil { // no anchor covers the issuer
 		return w.Sealed.CheckSeals(t)
 	}
+
 	standing := t.KeyStatus
 	stamper := t.TimeStamper
 	t.KeyStatus = func(k credential.KeyUse) (credential.KeyStatus, string) {
 		*w.seen = append(*w.seen, k.Certificate)
 		return standing(k)
 	}
+
 	t.TimeStamper = func(at trust.Time, named func(*certs.Certificate) bool) *certs.Certificate {
 		c := stamper(at, named)
 		if c != nil {
 			*w.seen = append(*w.seen, c)
 		}
+
 		return c
 	}
+
 	return w.Sealed.CheckSeals(t)
 }
 
@@ -198,16 +214,19 @@ func (s *supposition) exercise(used map[string]bool, findings []finding) {
 			helpers[c.Digest()] = c
 		}
 	}
+
 	for _, a := range s.list.Anchors {
 		for _, c := range helpers {
 			used[a.ID] = used[a.ID] || a.Covers(c)
 		}
+
 		if used[a.ID] {
 			for _, c := range a.Path[1:] {
 				above[c.Digest()] = true
 			}
 		}
 	}
+
 	for _, a := range s.list.Anchors {
 		// a CA with subjects needs a sample of its own
 		used[a.ID] = used[a.ID] || (above[a.Certificate.Digest()] && len(a.Subjects) == 0)

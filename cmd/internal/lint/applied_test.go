@@ -155,6 +155,7 @@ var harmless = map[string]string{
 // upgrade, and a different result would split the cluster.
 func TestApplyRestsOnStateAndCommand(t *testing.T) {
 	t.Chdir(repository)
+
 	// the database and its files
 	r := loadReach(
 		t,
@@ -172,6 +173,7 @@ func TestApplyRestsOnStateAndCommand(t *testing.T) {
 				t.Errorf("%s: %s: %s\n\tit is reached from apply: %s", r.files.Position(n.Pos()), what, why, r.path(in))
 			}
 		}
+
 		switch n := n.(type) {
 		case *ast.CallExpr:
 			f, ok := n.Fun.(*ast.SelectorExpr)
@@ -202,6 +204,7 @@ func TestApplyRestsOnStateAndCommand(t *testing.T) {
 			}
 		}
 	})
+
 	for _, name := range []string{
 		"trust/registry/national.checkText",
 		"trust/encoding/characters.ValidHTTPS",
@@ -213,6 +216,7 @@ func TestApplyRestsOnStateAndCommand(t *testing.T) {
 		for o := range r.from {
 			found = found || short(o) == name
 		}
+
 		if !found {
 			t.Errorf("%s is not reached from apply: the test looks in the wrong place", name)
 		}
@@ -224,11 +228,13 @@ func whyForbidden(used types.Object, own map[string]*types.Package) string {
 	if used == nil || used.Pkg() == nil || own[used.Pkg().Path()] != nil {
 		return ""
 	}
+
 	switch used.(type) {
 	case *types.Func, *types.Var:
 	default:
 		return "" // a type or a constant decides nothing
 	}
+
 	return why(short(used), used.Pkg().Path())
 }
 
@@ -236,13 +242,16 @@ func why(name, path string) string {
 	if why := forbidden[name]; why != "" {
 		return why
 	}
+
 	if why := forbidden[path]; why != "" {
 		return why
 	}
+
 	if slices.Contains(deterministic, path) ||
 		strings.HasPrefix(name, "(encoding/asn1.") ||
 		name == "encoding/asn1.NullBytes" {
 		return ""
 	}
+
 	return "not reviewed; check that it behaves the same in every build and add its package to `deterministic`"
 }

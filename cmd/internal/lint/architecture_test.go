@@ -21,25 +21,30 @@ func TestArchitecture(t *testing.T) {
 		if store == nil {
 			t.Fatal("the program lacks the package: the test looks in the wrong place")
 		}
+
 		for _, o := range program.info.Defs {
 			if o == nil || o.Pkg() != store {
 				continue
 			}
+
 			v, ok := o.(*types.Var)
 			if ok && v.Embedded() && store.Scope().Lookup("deleter").(*types.Func).Scope().Contains(o.Pos()) {
 				continue // local to a function that is not inlined, so no importer reaches it
 			}
+
 			fieldOrMethod := o.Parent() == nil && o.Name() != "_"
 			if fieldOrMethod && strings.Contains(o.Type().String(), "pebble/v2.") {
 				t.Errorf("%s names a type of Pebble, which slows the build of every importer", o)
 			}
 		}
 	})
+
 	t.Run("every group has its sentence and is on the map", func(t *testing.T) { checkGroups(t, program) })
 	page, err := os.ReadFile("docs/architecture.md")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, title := range []string{"A revocation", "A check"} {
 		_, section, _ := strings.Cut(string(page), "\n## "+title+"\n")
 		section, _, _ = strings.Cut(section, "\n## ")
@@ -53,6 +58,7 @@ func checkGroups(t *testing.T, program *reach) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	groups := map[string]bool{}
 	for path := range program.packages {
 		parts := strings.Split(strings.TrimPrefix(path, module+"/"), "/")
@@ -61,18 +67,22 @@ func checkGroups(t *testing.T, program *reach) {
 			groups[parts[0]+"/"+parts[1]] = true
 		}
 	}
+
 	for dir := range groups {
 		if !strings.Contains(string(page), "["+dir+"](../"+dir+")") {
 			t.Errorf("docs/architecture.md has no row for %s", dir)
 		}
+
 		if p, err := build.ImportDir(dir, 0); err != nil || p.Doc == "" {
 			t.Errorf("%s has no package comment that says what belongs there: add a doc.go", dir)
 		}
 	}
+
 	var rows []string
 	for _, m := range regexp.MustCompile(`(?m)^\| \[node/?(\w*)\]`).FindAllStringSubmatch(string(page), -1) {
 		rows = append(rows, m[1])
 	}
+
 	if !slices.Equal(rows, nodeOrder) {
 		t.Errorf("docs/architecture.md lists the directories of node as %q, want %q", rows, nodeOrder)
 	}
@@ -87,6 +97,7 @@ func checkJourney(t *testing.T, program *reach, section string) {
 	if items := strings.Count(section, "- ["); len(steps) < 5 || len(steps) != items {
 		t.Fatalf("recognized %d of %d steps, want all and at least 5", len(steps), items)
 	}
+
 	var parents []types.Object
 	files := map[string]bool{}
 	for _, step := range steps {
@@ -97,12 +108,15 @@ func checkJourney(t *testing.T, program *reach, section string) {
 		if f == nil {
 			t.Fatalf("%s does not declare %s", file, name)
 		}
+
 		if depth > 0 && !program.calls(parents[depth-1], f, 3) {
 			t.Errorf("%s does not call %s, directly or through two other functions", short(parents[depth-1]), short(f))
 		}
+
 		parents = append(parents[:depth], f)
 		files[file] = true
 	}
+
 	t.Logf("%d functions in %d files", len(steps), len(files))
 }
 
@@ -114,6 +128,7 @@ func (r *reach) declared(file, name string) types.Object {
 			return o
 		}
 	}
+
 	return nil
 }
 
@@ -131,9 +146,11 @@ func (r *reach) calls(from, to types.Object, n int) bool {
 				}
 			}
 		}
+
 		if slices.Contains(r.queue, to) {
 			return true
 		}
 	}
+
 	return false
 }

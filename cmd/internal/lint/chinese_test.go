@@ -36,11 +36,13 @@ func TestChinesePages(t *testing.T) {
 		more, _ := filepath.Glob("docs/" + dir + "/*.md")
 		pages = append(pages, more...)
 	}
+
 	for _, source := range pages {
 		name := strings.TrimPrefix(source, "docs/")
 		if slices.Contains(englishOnly, strings.TrimSuffix(filepath.Base(name), ".md")) {
 			continue
 		}
+
 		t.Run(name, func(t *testing.T) {
 			target := "docs/zh-CN/" + name
 			english := readSections(t, source)
@@ -48,6 +50,7 @@ func TestChinesePages(t *testing.T) {
 			if len(english) != len(chinese) {
 				t.Fatalf("%s has %d sections, want %d", target, len(chinese), len(english))
 			}
+
 			for i, en := range english {
 				en = bilingualTable.ReplaceAllString(en, "") // the Chinese page links to it
 				en = testComment.ReplaceAllString(en, "")
@@ -55,10 +58,12 @@ func TestChinesePages(t *testing.T) {
 				if *stamp {
 					chinese[i] = title + "\n" + stampOf(en) + stampLine.ReplaceAllString(body, "")
 				}
+
 				for _, fault := range translationFaults(en, chinese[i]) {
 					t.Errorf("%s, %s: %s", target, title, fault)
 				}
 			}
+
 			if *stamp && !t.Failed() {
 				if err := os.WriteFile(target, []byte(strings.Join(chinese, "")), 0o644); err != nil {
 					t.Fatal(err)
@@ -96,16 +101,20 @@ func readSections(t *testing.T, path string) (sections []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	inCode := false
 	for line := range strings.Lines(string(text)) {
 		if strings.HasPrefix(line, "```") {
 			inCode = !inCode
 		}
+
 		if sections == nil || (!inCode && heading.MatchString(line)) {
 			sections = append(sections, "")
 		}
+
 		sections[len(sections)-1] += line
 	}
+
 	return sections
 }
 
@@ -116,18 +125,22 @@ func translationFaults(en, zh string) (faults []string) {
 			"the English section changed; translate it, then run go test ./cmd/internal/lint -run TestChinesePages -stamp",
 		)
 	}
+
 	if !hanCharacter.MatchString(zh) {
 		faults = append(faults, "has no Chinese text")
 	}
+
 	if got, want := len(rowOrItem.FindAllString(zh, -1)), len(rowOrItem.FindAllString(en, -1)); got != want {
 		faults = append(faults, fmt.Sprintf("has %d table rows and list items, want %d", got, want))
 	}
+
 	translated := codeIn(zh)
 	for _, code := range codeIn(en) {
 		if !slices.Contains(translated, code) {
 			faults = append(faults, "lacks "+code)
 		}
 	}
+
 	return faults
 }
 
@@ -139,6 +152,7 @@ func codeIn(section string) []string {
 			code = append(code, unwrapped(codeComment.ReplaceAllString(m[2], "")))
 		}
 	}
+
 	return code
 }
 

@@ -26,9 +26,11 @@ func TestPagesReferToWhatExists(t *testing.T) {
 		if err != nil {
 			return err
 		}
+
 		if path == ".git" && d.IsDir() {
 			return filepath.SkipDir
 		}
+
 		exists[path] = true
 		var text []byte
 		switch {
@@ -47,21 +49,25 @@ func TestPagesReferToWhatExists(t *testing.T) {
 					strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-")] = true
 			}
 		}
+
 		return err
 	})
 	if err != nil || len(pages) < 10 {
 		t.Fatalf("found %d pages, want at least 10: %v", len(pages), err)
 	}
+
 	for path, text := range pages {
 		for _, m := range relativeLink.FindAllStringSubmatch(text, -1) {
 			target := path
 			if m[1] != "" {
 				target = filepath.Join(filepath.Dir(path), m[1])
 			}
+
 			if target = strings.TrimSuffix(target+"#"+m[2], "#"); !exists[target] {
 				t.Errorf("%s links to %s, which does not exist", path, target)
 			}
 		}
+
 		for _, m := range citedTest.FindAllStringSubmatch(text, -1) {
 			if !exists[m[1]] {
 				t.Errorf("%s cites %s, which does not exist", path, m[1])
@@ -78,6 +84,7 @@ func TestIndexesListEveryPage(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		pages, _ := filepath.Glob(dir + "/*.md")
 		for _, page := range pages {
 			if name := filepath.Base(page); name != "README.md" && !strings.Contains(string(index), "]("+name+")") {

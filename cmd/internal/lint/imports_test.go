@@ -108,15 +108,19 @@ func eachGoFile(t *testing.T, visit func(path string)) {
 		if err != nil {
 			return err
 		}
+
 		if d.IsDir() {
 			if name := d.Name(); path != "." && (strings.HasPrefix(name, ".") || name == "testdata") {
 				return filepath.SkipDir
 			}
+
 			return nil
 		}
+
 		if !strings.HasSuffix(path, ".go") {
 			return nil
 		}
+
 		files++
 		visit(filepath.ToSlash(path))
 		return nil
@@ -124,6 +128,7 @@ func eachGoFile(t *testing.T, visit func(path string)) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if files < 10 {
 		t.Fatalf("walked %d Go files: the test looks in the wrong place", files)
 	}
@@ -134,6 +139,7 @@ func checkFile(t *testing.T, path string) error {
 	if err != nil {
 		return err
 	}
+
 	dir := filepath.ToSlash(filepath.Dir(path))
 	layer, _, _ := strings.Cut(dir, "/")
 	allowed, known := layers[layer]
@@ -141,32 +147,40 @@ func checkFile(t *testing.T, path string) error {
 		t.Errorf("%s: %q is not a known top-level directory; see docs/architecture.md", path, layer)
 		return nil
 	}
+
 	if layer == "node" && nodeRank(dir) < 0 {
 		t.Errorf("%s: its directory is not in nodeOrder; see docs/architecture.md", path)
 	}
+
 	for _, imp := range parsed.Imports {
 		name, err := strconv.Unquote(imp.Path.Value)
 		if err != nil {
 			return err
 		}
+
 		if rest, own := strings.CutPrefix(name, module+"/"); own {
 			if dir == "node/testbed/model" && !strings.HasSuffix(path, "_test.go") {
 				t.Errorf("%s imports %s: the reference model shares no code with the product", path, name)
 			}
+
 			target, _, _ := strings.Cut(rest, "/")
 			if !slices.Contains(allowed, target) {
 				t.Errorf("%s imports %s: %s may import %v", path, name, layer, allowed)
 			}
+
 			if layer == "node" &&
 				target == "node" &&
 				!strings.HasSuffix(path, "_test.go") &&
 				nodeRank(rest) < nodeRank(dir) {
 				t.Errorf("%s imports %s, which stands above it; see docs/architecture.md", path, name)
 			}
+
 			continue
 		}
+
 		checkLibrary(t, path, dir, name)
 	}
+
 	return nil
 }
 
@@ -175,14 +189,17 @@ func checkLibrary(t *testing.T, path, dir, name string) {
 		if name != library && !strings.HasPrefix(name, library+"/") {
 			continue
 		}
+
 		open := false
 		for _, owner := range owners {
 			open = open || dir == owner || strings.HasPrefix(dir, owner+"/")
 		}
+
 		if !open {
 			t.Errorf("%s imports %s: only %v may", path, name, owners)
 		}
 	}
+
 	inTest := strings.HasSuffix(path, "_test.go") || strings.HasPrefix(dir, "trust/trusttest")
 	if strings.HasPrefix(dir, "trust") && !inTest && slices.Contains(ioPackages, name) {
 		t.Errorf("%s imports %s: trust does no I/O", path, name)
@@ -198,10 +215,12 @@ func TestWhatShips(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	packages := strings.Split(strings.TrimSpace(string(out)), "\n")
 	if len(packages) < 100 {
 		t.Fatalf("go list -deps names %d packages: the test looks for the wrong thing", len(packages))
 	}
+
 	unwanted := []string{"github.com/quic-go/", "github.com/pion/", "go.uber.org/fx", "github.com/tjfoc/"}
 	for _, part := range []string{
 		"cmd/hutong-bench",
@@ -211,6 +230,7 @@ func TestWhatShips(t *testing.T) {
 	} {
 		unwanted = append(unwanted, module+"/"+part)
 	}
+
 	for _, line := range packages {
 		name, imports, _ := strings.Cut(line, " ")
 		for _, prefix := range unwanted {
@@ -218,10 +238,12 @@ func TestWhatShips(t *testing.T) {
 				t.Errorf("the program imports %s", name)
 			}
 		}
+
 		if slices.Contains(strings.Fields(imports), module+"/node/testbed/builder") &&
 			name != module+"/cmd/internal/demo" {
 			t.Errorf("%s imports the builder: only the demo may run the Go tool", name)
 		}
+
 		own := strings.HasPrefix(name, module+"/")
 		if own && (strings.HasSuffix(name, "test") || slices.Contains(strings.Fields(imports), "testing")) {
 			t.Errorf("the program imports %s, which is for tests", name)
@@ -236,19 +258,23 @@ func TestDirectDependenciesAreDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	page, err := os.ReadFile("docs/dependencies.md")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	direct := regexp.MustCompile(`(?m)^\t(\S+) (v\S+)$`).FindAllStringSubmatch(string(mod), -1)
 	if len(direct) < 10 {
 		t.Fatalf("found %d direct dependencies in go.mod: the test looks for the wrong thing", len(direct))
 	}
+
 	for _, d := range direct {
 		line := "| " + d[1] + " " + d[2] + " |"
 		if strings.HasPrefix(d[2], "v0.0.0-") { // an untagged module, pinned by its commit
 			line = "| " + d[1] + " (pinned commit) |"
 		}
+
 		if !strings.Contains(string(page), line) {
 			t.Errorf("docs/dependencies.md has no line that starts %q", line)
 		}

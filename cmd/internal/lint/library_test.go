@@ -23,6 +23,7 @@ func TestLibraryStaysSmall(t *testing.T) {
 		if err != nil {
 			t.Fatalf("listing what %s imports: %v", dir, err)
 		}
+
 		modules := map[string]bool{}
 		for line := range strings.Lines(string(out)) {
 			fields := strings.Fields(line)
@@ -33,18 +34,22 @@ func TestLibraryStaysSmall(t *testing.T) {
 			if layer, _, _ := strings.Cut(own, "/"); isOwn && layer != "trust" && !slices.Contains(beyondTrust, own) {
 				t.Errorf("%s links %s, want only trust and %v", dir, own, beyondTrust)
 			}
+
 			if isOwn && slices.Contains(imports, "os") {
 				t.Errorf("%s imports os: files and the environment belong to the program that uses %s", own, dir)
 			}
+
 			for _, server := range []string{"raft", "pebble", "libp2p"} {
 				if strings.Contains(name, server) {
 					t.Errorf("%s links %s", dir, name)
 				}
 			}
 		}
+
 		if len(modules) < 2 || len(modules) > maxLibraryModules {
 			t.Errorf("%s links %d modules, want 2 to %d: %v", dir, len(modules), maxLibraryModules, modules)
 		}
+
 		t.Logf("%s links %d modules", dir, len(modules))
 	}
 }

@@ -27,6 +27,7 @@ func TestFewHeavyPrograms(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var heavy, light []string
 	for line := range strings.Lines(string(out)) {
 		paths := strings.Fields(line)
@@ -40,11 +41,13 @@ func TestFewHeavyPrograms(t *testing.T) {
 			light = append(light, name)
 		}
 	}
+
 	if !slices.Contains(heavy, "consensus") ||
 		!slices.Contains(heavy, "federation") ||
 		!slices.Contains(light, "trust/verdict") {
 		t.Fatalf("heavy programs %q, light programs %q: the test looks for the wrong thing", heavy, light)
 	}
+
 	if len(heavy) > maxHeavyPrograms || len(light) > maxLightPrograms {
 		t.Errorf(
 			"go test ./... links %d heavy and %d light programs, want at most %d and %d; see CONTRIBUTING.md. The heavy ones: %q",
@@ -69,23 +72,28 @@ func TestEveryTestHasOneTier(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		first, _, _ := strings.Cut(string(source), "\n")
 		if !constraint.IsGoBuild(first) || !declares.Match(source) {
 			return
 		}
+
 		tagged++
 		condition, err := constraint.Parse(first)
 		if err != nil {
 			t.Fatalf("%s: %v", path, err)
 		}
+
 		builds := func(tier string) bool {
 			return condition.Eval(func(tag string) bool { return tag == tier || tag == "linux" || tag == "unix" })
 		}
+
 		runs := slices.DeleteFunc(slices.Clone(tiers), func(tier string) bool { return !builds(tier) })
 		if !builds("") && len(runs) != 1 {
 			t.Errorf("%s: %q puts its tests into the tiers %q, want one of %q", path, first, runs, tiers)
 		}
 	})
+
 	if tagged < 10 {
 		t.Fatalf("found %d files with a build constraint and tests: the test looks for the wrong thing", tagged)
 	}

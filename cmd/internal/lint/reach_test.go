@@ -45,6 +45,7 @@ func loadReach(t *testing.T, root string, beyond ...string) *reach {
 	if err != nil {
 		t.Fatalf("listing what %s imports: %v", root, err)
 	}
+
 	exports := map[string]string{}
 	r := &reach{
 		files:    token.NewFileSet(),
@@ -61,12 +62,15 @@ func loadReach(t *testing.T, root string, beyond ...string) *reach {
 	compiled := importer.ForCompiler(r.files, "gc", func(path string) (io.ReadCloser, error) {
 		return os.Open(exports[path])
 	})
+
 	config := types.Config{Importer: importerFunc(func(path string) (*types.Package, error) {
 		if p := r.packages[path]; p != nil {
 			return p, nil
 		}
+
 		return compiled.Import(path)
 	})}
+
 	for line := range strings.Lines(string(out)) { // what is imported comes before who imports it
 		part := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
 		path := part[0]
@@ -75,24 +79,30 @@ func loadReach(t *testing.T, root string, beyond ...string) *reach {
 		if !own {
 			continue
 		}
+
 		var files []*ast.File
 		for name := range strings.SplitSeq(part[3], ",") {
 			file, err := parser.ParseFile(r.files, filepath.Join(part[2], name), nil, parser.SkipObjectResolution)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			files = append(files, file)
 		}
+
 		if r.packages[path], err = config.Check(path, r.files, files, r.info); err != nil {
 			t.Fatal(err)
 		}
+
 		if slices.Contains(beyond, dir) {
 			continue
 		}
+
 		for _, file := range files {
 			r.addFile(file)
 		}
 	}
+
 	return r
 }
 
@@ -126,9 +136,11 @@ func (r *reach) add(o, by types.Object) {
 	if f, ok := o.(*types.Func); ok {
 		o = f.Origin()
 	}
+
 	if r.bodies[o] == nil {
 		return
 	}
+
 	if _, known := r.from[o]; !known {
 		r.from[o] = by
 		r.queue = append(r.queue, o)
@@ -144,6 +156,7 @@ func (r *reach) start(t *testing.T, name string) {
 			return
 		}
 	}
+
 	t.Fatalf("there is no %s: the test looks in the wrong place", name)
 }
 
@@ -156,10 +169,12 @@ func (r *reach) walk(visit func(in types.Object, n ast.Node)) {
 			if n == nil {
 				return false
 			}
+
 			visit(o, n)
 			if id, ok := n.(*ast.Ident); ok && r.info.Uses[id] != nil {
 				r.use(r.info.Uses[id], o)
 			}
+
 			return true
 		})
 	}
@@ -181,6 +196,7 @@ func (r *reach) use(used, by types.Object) {
 				if pointer, ok := receiver.(*types.Pointer); ok {
 					receiver = pointer.Elem()
 				}
+
 				if types.Identical(receiver, used.Type()) {
 					r.add(m, by)
 				}
@@ -195,6 +211,7 @@ func (r *reach) path(o types.Object) string {
 	for o = r.from[o]; o != nil; o = r.from[o] {
 		steps = append(steps, short(o))
 	}
+
 	slices.Reverse(steps)
 	return strings.Join(steps, " → ")
 }
@@ -207,5 +224,6 @@ func short(o types.Object) string {
 	} else if o.Pkg() != nil {
 		name = o.Pkg().Path() + "." + name
 	}
+
 	return strings.ReplaceAll(name, module+"/", "")
 }

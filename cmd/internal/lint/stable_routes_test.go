@@ -43,6 +43,7 @@ func (r *release) routes() {
 	if err := json.Unmarshal(r.read(openAPIFile), &d); err != nil {
 		r.t.Fatal(err)
 	}
+
 	for _, route := range stableRoutes {
 		method, at, _ := strings.Cut(route, " ")
 		op := d.Paths[at][strings.ToLower(method)]
@@ -50,23 +51,28 @@ func (r *release) routes() {
 			r.add("route %s is missing", route)
 			continue
 		}
+
 		var required []string
 		for _, p := range op.Parameters {
 			if !isProvisional("Request", p.Name) {
 				r.add("route %s takes %s in the %s", route, p.Name, p.In)
 			}
+
 			if p.Required {
 				required = append(required, p.Name)
 			}
 		}
+
 		r.add("route %s requires the parameters %v", route, slices.Sorted(slices.Values(required)))
 		if op.Security == nil ||
 			slices.ContainsFunc(op.Security, func(way map[string]any) bool { return len(way) == 0 }) {
 			r.add("route %s works without a token", route)
 		}
+
 		for kind, c := range op.RequestBody.Content {
 			r.add("route %s accepts %s: %s", route, kind, r.schema(&d, "request", c.Schema))
 		}
+
 		for _, status := range []string{"200", "default"} {
 			for kind, c := range op.Responses[status].Content {
 				r.add("route %s responds %s with %s: %s",
@@ -86,26 +92,32 @@ func (r *release) schema(d *openAPI, side string, s *schema) string {
 		for _, one := range s.OneOf {
 			all = append(all, r.schema(d, side, one))
 		}
+
 		return strings.Join(all, " or ")
 	case s.Ref == "":
 		return strings.TrimSpace(cmp.Or(s.Type, "any") + " " + s.Format + s.Pattern)
 	}
+
 	name := path.Base(s.Ref)
 	s = d.Components.Schemas[name]
 	if !r.first(side + " " + name) {
 		return name
 	}
+
 	for member, p := range s.Properties {
 		if isProvisional(name, member) {
 			continue
 		}
+
 		r.add("%s %s.%s is %s", side, name, member, r.schema(d, side, p))
 		if side == "response" && slices.Contains(s.Required, member) {
 			r.add("response %s.%s is always present", name, member)
 		}
 	}
+
 	if side == "request" {
 		r.add("request %s requires %v", name, slices.Sorted(slices.Values(s.Required)))
 	}
+
 	return name
 }

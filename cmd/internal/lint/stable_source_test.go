@@ -40,6 +40,7 @@ func describe(t *testing.T, tree fs.FS, parts ...func(*release)) []string {
 	for _, part := range parts {
 		part(r)
 	}
+
 	slices.Sort(r.facts)
 	return slices.Compact(r.facts)
 }
@@ -60,6 +61,7 @@ func (r *release) read(name string) []byte {
 	if err != nil {
 		r.t.Fatal(err)
 	}
+
 	return text
 }
 
@@ -70,6 +72,7 @@ func (r *release) declarations(dir string) map[string]declaration {
 	if all := r.packages[dir]; all != nil {
 		return all
 	}
+
 	all := map[string]declaration{}
 	names, _ := fs.Glob(r.tree, dir+"/*.go") // the pattern is well-formed
 	for _, name := range slices.DeleteFunc(names, func(name string) bool {
@@ -82,8 +85,10 @@ func (r *release) declarations(dir string) map[string]declaration {
 			if file, err = parser.ParseFile(token.NewFileSet(), name, text, parser.SkipObjectResolution); err != nil {
 				r.t.Fatal(err)
 			}
+
 			parsedFiles[text] = file
 		}
+
 		ast.Inspect(file, func(n ast.Node) bool {
 			switch n := n.(type) {
 			case *ast.TypeSpec:
@@ -95,13 +100,16 @@ func (r *release) declarations(dir string) map[string]declaration {
 				if n.Recv != nil {
 					receiver = strings.TrimPrefix(types.ExprString(n.Recv.List[0].Type), "*") + "."
 				}
+
 				all[receiver+n.Name.Name] = declaration{n, dir, file}
 			default:
 				return true
 			}
+
 			return false
 		})
 	}
+
 	r.packages[dir] = all
 	return all
 }
@@ -113,6 +121,7 @@ func (r *release) find(name string) declaration {
 	if d.node == nil {
 		r.t.Fatalf("%s no longer declares %s", dir, name)
 	}
+
 	return d
 }
 
@@ -130,6 +139,7 @@ func (r *release) resolve(in declaration, x ast.Expr) (d declaration, spec *ast.
 			}
 		}
 	}
+
 	spec, _ = d.node.(*ast.TypeSpec)
 	return d, spec
 }
@@ -145,6 +155,7 @@ func (r *release) constants(dir, typeName string) map[string]string {
 			}
 		}
 	}
+
 	return all
 }
 
@@ -154,6 +165,7 @@ func tagOf(f *ast.Field) reflect.StructTag {
 	if f.Tag == nil {
 		return ""
 	}
+
 	return reflect.StructTag(strings.Trim(f.Tag.Value, "`"))
 }
 
@@ -161,11 +173,13 @@ func (r *release) codes() {
 	for value := range maps.Values(r.constants("trust/verdict", "Result")) {
 		r.add("result %s", value)
 	}
+
 	outcomes := r.constants("trust/verdict", "Outcome")
 	for _, d := range r.declarations("trust/verdict") {
 		if _, ok := d.node.(*ast.ValueSpec); !ok {
 			continue
 		}
+
 		for n := range ast.Preorder(d.node) {
 			if call, ok := n.(*ast.CallExpr); ok && types.ExprString(call.Fun) == "define" {
 				r.add("reason %s has the outcome %s",
@@ -173,6 +187,7 @@ func (r *release) codes() {
 			}
 		}
 	}
+
 	for _, name := range []string{"ExitDone", "ExitRefused", "ExitIndeterminate", "ExitCouldNotRun", "ExitNotRead"} {
 		r.add("exit code %s is %s", types.ExprString(r.value("cmd/internal/cli."+name)), name)
 	}
@@ -196,10 +211,12 @@ func (r *release) goTypes(in declaration, fields *ast.FieldList) string {
 	if fields == nil {
 		return ""
 	}
+
 	var all []string
 	for _, f := range fields.List {
 		all = append(all, slices.Repeat([]string{r.goType(in, f.Type)}, max(len(f.Names), 1))...)
 	}
+
 	return strings.Join(all, ", ")
 }
 
@@ -213,32 +230,39 @@ func (r *release) goType(in declaration, x ast.Expr) string {
 			return "[]" + r.goType(in, x.Elt)
 		}
 	}
+
 	d, spec := r.resolve(in, x)
 	if spec == nil {
 		return types.ExprString(x)
 	}
+
 	name := d.dir + "." + spec.Name.Name
 	if !r.first("go " + name) {
 		return name
 	}
+
 	form, ok := spec.Type.(*ast.StructType)
 	if !ok {
 		r.add("go type %s %s", name, r.goType(d, spec.Type))
 		for constant, value := range r.constants(d.dir, spec.Name.Name) {
 			r.add("go const %s.%s = %s", d.dir, constant, value)
 		}
+
 		return name
 	}
+
 	for _, f := range form.Fields.List {
 		if f.Names == nil {
 			r.add("go type %s embeds %s", name, r.goType(d, f.Type))
 		}
+
 		for _, field := range f.Names {
 			if field.IsExported() && tagOf(f).Get("json") != "-" && !isProvisional(spec.Name.Name, field.Name) {
 				r.add("go field %s.%s %s", name, field.Name, r.goType(d, f.Type))
 			}
 		}
 	}
+
 	return name
 }
 
@@ -247,6 +271,7 @@ func (r *release) formats() {
 		d := r.find(name)
 		r.encoding("format "+format, d, d.node.(*ast.TypeSpec).Name)
 	}
+
 	for _, name := range []string{
 		"registry/national.",
 		"registry/list.",
@@ -284,6 +309,7 @@ func (r *release) encoding(at string, in declaration, x ast.Expr) {
 		r.add("%s has %d members", at, r.members(at, in, x))
 		return
 	}
+
 	switch d, spec := r.resolve(in, x); {
 	case spec == nil:
 		r.add("%s is %s", at, types.ExprString(x))
@@ -301,21 +327,26 @@ func (r *release) members(at string, in declaration, form *ast.StructType) (coun
 		if d, spec := r.resolve(in, f.Type); f.Names == nil && spec != nil {
 			count += r.members(at, d, spec.Type.(*ast.StructType))
 		}
+
 		for _, field := range f.Names {
 			if !field.IsExported() || name == "-" {
 				continue
 			}
+
 			member := name
 			if name == "" || types.ExprString(form.Fields.List[0].Type) == "struct{}" { // toarray
 				member = strconv.Itoa(count) + "-" + field.Name
 			}
+
 			if strings.Contains(options, "omit") {
 				member += "?"
 			}
+
 			r.encoding(at+"."+member, in, f.Type)
 			count++
 		}
 	}
+
 	return count
 }
 

@@ -96,9 +96,11 @@ func TestStable(t *testing.T) {
 	if len(text) == 0 && !*update {
 		t.Fatalf("%s promises nothing: %v", stableFile, err)
 	}
+
 	for _, line := range broken(strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' }), facts) {
 		t.Errorf("no longer true, but promised through 1.x: %s", line)
 	}
+
 	if *update && !t.Failed() {
 		if err := os.WriteFile(stableFile, []byte(strings.Join(facts, "\n")+"\n"), 0o644); err != nil {
 			t.Fatal(err)
@@ -117,6 +119,7 @@ func (e edited) ReadFile(path string) ([]byte, error) {
 	if err != nil || path != e.path {
 		return text, err
 	}
+
 	start, rest, _ := bytes.Cut(text, []byte(e.after))
 	return slices.Concat(start, []byte(e.after), bytes.Replace(rest, []byte(e.old), []byte(e.new), 1)), nil
 }

@@ -32,13 +32,16 @@ func TestOneSourceOfStatus(t *testing.T) {
 		if !ok || f.Pkg() == nil {
 			continue
 		}
+
 		at := r.files.Position(name.Pos())
 		file := filepath.Base(filepath.Dir(at.Filename)) + "/" + filepath.Base(at.Filename)
 		if allowed, raw := rawReaders[short(f)]; raw && !slices.Contains(allowed, file) {
 			t.Errorf("%s calls %s; open a registry.Log instead", at, short(f))
 		}
+
 		used[short(f)] = true
 	}
+
 	for name, allowed := range rawReaders {
 		if allowed != nil && !used[name] {
 			t.Errorf("nothing calls %s: the test looks in the wrong place", name)

@@ -18,6 +18,7 @@ func (a *addresses) Set(text string) error {
 	if *a != "" {
 		text = string(*a) + "," + text
 	}
+
 	*a = addresses(text)
 	return nil
 }

@@ -51,12 +51,15 @@ func complete(cfg connect.Config, p *profile.Profile, addresses string) connect.
 	if !p.Owns(addresses) {
 		return cfg
 	}
+
 	if cfg.CAFile == "" {
 		cfg.CA = []byte(p.CA)
 	}
+
 	if len(cfg.Discover) == 0 {
 		cfg.Discover = p.Discover
 	}
+
 	cfg.Certificate = cmp.Or(cfg.Certificate, p.TLCPCertificate)
 	cfg.Region = cmp.Or(cfg.Region, p.Region)
 	return cfg

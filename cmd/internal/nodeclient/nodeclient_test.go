@@ -24,6 +24,7 @@ func TestProfileSelectsTLCP(t *testing.T) {
 	)
 	s.Start()
 	defer s.Close()
+
 	address := strings.Replace(s.URL, "http:", "https:", 1)
 	pair := ca.Issue(t, tlcpcert.Subject{Name: "wang", Client: true}).Certificate
 	for name, test := range map[string]struct {
@@ -43,10 +44,12 @@ func TestProfileSelectsTLCP(t *testing.T) {
 				return &profile.Profile{Nodes: []string{test.node}, CA: string(test.ca), TLCPCertificate: pair}
 			},
 		)
+
 		n := trusttest.Must(Open(address))
 		if _, err := n.Raw(t.Context(), "/"); (err == nil) != test.works {
 			t.Errorf("%s: got %v, want success = %v", name, err, test.works)
 		}
+
 		n.Close()
 	}
 }

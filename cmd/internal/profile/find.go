@@ -21,6 +21,7 @@ func Remembered() (string, error) {
 			)
 		}
 	}
+
 	return filepath.Join(dir, "hutong", File), nil
 }
 
@@ -30,9 +31,11 @@ func Remember(p *Profile) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return "", err
 	}
+
 	return path, Write(path, p)
 }
 
@@ -42,12 +45,14 @@ func Forget() (bool, error) {
 	if err != nil {
 		return false, err
 	}
+
 	atomicfile.RemoveTemporary(path) // an interrupted Remember may have left a token there
 	if err := os.Remove(path); errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	} else if err != nil {
 		return false, err
 	}
+
 	return true, atomicfile.SyncDir(filepath.Dir(path))
 }
 
@@ -59,14 +64,17 @@ func Find(dirs ...string) (*Profile, string, error) {
 	if path, err := Remembered(); err == nil {
 		dirs = append(dirs[:len(dirs):len(dirs)], filepath.Dir(path))
 	}
+
 	for _, dir := range dirs {
 		path, err := filepath.Abs(filepath.Join(dir, File))
 		if err != nil {
 			continue // the current directory was removed
 		}
+
 		if _, err := os.Lstat(path); err != nil {
 			continue // also in a directory that this user cannot search, as after runuser
 		}
+
 		p, err := read(path, func(info os.FileInfo) error {
 			if othersCanWrite(info) {
 				return fmt.Errorf(
@@ -75,9 +83,12 @@ func Find(dirs ...string) (*Profile, string, error) {
 					path,
 				)
 			}
+
 			return nil
 		})
+
 		return p, path, err
 	}
+
 	return nil, "", nil
 }

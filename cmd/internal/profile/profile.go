@@ -60,11 +60,13 @@ func (p *Profile) Owns(addresses string) bool {
 	if p == nil {
 		return false
 	}
+
 	for address := range strings.SplitSeq(addresses, ",") {
 		if !slices.ContainsFunc(p.Nodes, func(own string) bool { return base(own) == base(address) }) {
 			return false
 		}
 	}
+
 	return true
 }
 
@@ -94,10 +96,12 @@ func (p *Profile) Check() error {
 	case strings.ContainsFunc(p.TLCPCertificate+p.Login+strings.Join(p.Nodes, ""), unprintable):
 		return errors.New("an address or a path has unprintable characters")
 	}
+
 	c, err := client.New(strings.Join(p.Nodes, ","), client.Config{Region: p.Region, Discover: p.Discover})
 	if err == nil {
 		c.Close()
 	}
+
 	return err
 }
 
@@ -113,30 +117,37 @@ func read(path string, admit func(os.FileInfo) error) (*Profile, error) {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() { // opening a pipe would block
 		return nil, fmt.Errorf("%s is not a profile; ask the province's operator for one", path)
 	}
+
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
+
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err
 	}
+
 	if err := admit(info); err != nil {
 		return nil, err
 	}
+
 	data, err := io.ReadAll(io.LimitReader(f, maxBytes+1))
 	if err != nil {
 		return nil, err
 	}
+
 	p := new(Profile)
 	// The parser's error is dropped, because it may quote the token.
 	if len(data) > maxBytes || strictjson.Unmarshal(bytes.TrimPrefix(data, []byte("\ufeff")), p) != nil {
 		return nil, fmt.Errorf("%s is not a profile; ask the province's operator for one", path)
 	}
+
 	if err := p.Check(); err != nil {
 		return nil, fmt.Errorf("reading the profile %s: %w; ask the province's operator for a new one", path, err)
 	}
+
 	for _, file := range []*string{&p.TLCPCertificate, &p.Login} {
 		if *file != "" && !filepath.IsAbs(*file) {
 			if *file, err = filepath.Abs(filepath.Join(filepath.Dir(path), *file)); err != nil {
@@ -144,6 +155,7 @@ func read(path string, admit func(os.FileInfo) error) (*Profile, error) {
 			}
 		}
 	}
+
 	return p, nil
 }
 
@@ -152,6 +164,7 @@ func Marshal(p *Profile) ([]byte, error) {
 	if err := p.Check(); err != nil {
 		return nil, err
 	}
+
 	data, err := json.MarshalIndent(p, "", "  ")
 	return append(data, '\n'), err
 }
@@ -162,6 +175,7 @@ func Write(path string, p *Profile) error {
 	if err != nil {
 		return err
 	}
+
 	return atomicfile.Write(path, func(f *os.File) error {
 		_, err := f.Write(data)
 		return err

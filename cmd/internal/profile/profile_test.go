@@ -16,9 +16,11 @@ func put(t *testing.T, path, text string, mode os.FileMode) string {
 	if err := os.WriteFile(path, []byte(text), mode); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := os.Chmod(path, mode); err != nil {
 		t.Fatal(err)
 	}
+
 	return path
 }
 
@@ -38,9 +40,11 @@ func TestRoundTrip(t *testing.T) {
 	if err := Write(path, want); err != nil {
 		t.Fatal(err)
 	}
+
 	if mode := trusttest.Must(os.Stat(path)).Mode().Perm(); mode != 0o600 && runtime.GOOS != "windows" {
 		t.Errorf("mode %v, want 0600", mode)
 	}
+
 	put(t, path, "\ufeff"+strings.ReplaceAll(string(trusttest.Must(os.ReadFile(path))), "\n", "\r\n"), 0o666)
 	want.Login = filepath.Join(dir, "me.pem")
 	if got, err := Read(path); err != nil || !reflect.DeepEqual(got, want) {
@@ -94,12 +98,14 @@ func TestFindRefusesWhatOthersCouldWrite(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("modes do not say who may write")
 	}
+
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	trusttest.Must(Remember(&Profile{Name: "remembered", Nodes: []string{"http://r"}}))
 	dir := t.TempDir()
 	if p, _, err := Find(dir); err != nil || p.Name != "remembered" {
 		t.Fatalf("Find() = %+v, %v, want the remembered profile", p, err)
 	}
+
 	path := filepath.Join(dir, File)
 	for mode, usable := range map[os.FileMode]bool{0o600: true, 0o644: true, 0o664: false, 0o606: false} {
 		put(t, path, `{"name":"here","nodes":["http://h"]}`, mode)
@@ -107,6 +113,7 @@ func TestFindRefusesWhatOthersCouldWrite(t *testing.T) {
 			t.Errorf("mode %v: Find() = %+v, %v, want usable = %v", mode, p, err, usable)
 		}
 	}
+
 	if os.Chmod(path, 0o644) == nil && os.Chown(path, 54321, 54321) == nil { // only root can
 		if p, _, err := Find(dir); err == nil {
 			t.Errorf("Find() = %+v for a file of another user, want an error", p)

@@ -48,6 +48,7 @@ func (f cborFields) putInto(m map[any]any) map[any]any {
 			delete(m, k)
 		}
 	}
+
 	return m
 }
 
@@ -81,6 +82,7 @@ func (w *world) offerEdited(expect trust.RefusalCode, edits []func(*batchDraft))
 			}
 		}),
 	)
+
 	w.head(expect)
 }
 
@@ -277,6 +279,7 @@ func reservedBatch(expect trust.RefusalCode, authority string, operator bool, f 
 				f.putInto(b.event(0))
 			}),
 		)
+
 		w.head(expect)
 		w.wantStanding("fresh")
 	}

@@ -109,6 +109,7 @@ func isCA(pathLen ...int) []byte {
 	for _, n := range pathLen {
 		parts = append(parts, der.Int(n))
 	}
+
 	return extension(19, true, der.Sequence(parts...))
 }
 
@@ -214,6 +215,7 @@ func issuerNames() []definition {
 			return [][]byte{root.named(subject).root(), root.named(issuer).certify(sm2Party("signer"))}
 		})
 	}
+
 	cn := func(text string) []byte { return commonName(utf8String(text)) }
 	a := attribute(3, utf8String("a"))
 	b := attribute(10, utf8String("b"))
@@ -268,9 +270,11 @@ func paths() []definition {
 				ca := sm2Party(fmt.Sprint("ca ", i+1))
 				issuer, path = ca, append(path, issuer.certify(ca, isCA()))
 			}
+
 			return append(path, issuer.certify(signer))
 		}
 	}
+
 	return []definition{
 		chain(accepted, "C3-longest", "The path has 6 certificates.", ofLength(6)),
 		chain(notChained, "C3-too-long", "The path has 7 certificates.", ofLength(7)),
@@ -315,15 +319,18 @@ func constraints() []definition {
 			return [][]byte{root.certify(root, ofRoot), root.certify(ca, ofCA...), ca.certify(signer)}
 		}
 	}
+
 	signerWith := func(extensions ...[]byte) func() [][]byte {
 		return func() [][]byte { return [][]byte{root.root(), root.certify(signer, extensions...)} }
 	}
+
 	keyCertSign := extension(15, true, []byte{3, 2, 2, 0x04})
 	digitalSignature := extension(15, true, []byte{3, 2, 7, 0x80})
 	host := []byte("\x82\x0aexample.cn") // a GeneralName
 	unknown := func(critical bool) []byte {
 		return der.Sequence(der.OID(2, 999, 1), der.If(critical, der.True()), der.Octets(asn1.NullBytes))
 	}
+
 	return []definition{
 		chain(
 			accepted,

@@ -73,9 +73,11 @@ func codeLayers() []definition {
 	notRead := func(reason string, text func(cose []byte) []byte) func(*world) {
 		return shown("not-read", reason, func(s *showing) { s.query.Credential = text(s.code.sign()) })
 	}
+
 	inStream := func(edit func(stream []byte) []byte) func(*world) {
 		return notRead("scan-incomplete", func(cose []byte) []byte { return codeText(edit(storedBlock(cose))) })
 	}
+
 	return []definition{
 		passes("V1-ht1-deflated", "The zlib stream is compressed.", shownValid(func(s *showing) {
 			s.states("备注", strings.Repeat("a", 200))
@@ -128,6 +130,7 @@ func codeClaims() []definition {
 			}
 		}
 	}
+
 	return []definition{
 		passes(
 			"V1-ht1-largest-face",

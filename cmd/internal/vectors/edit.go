@@ -40,6 +40,7 @@ func sign(payloadType string, content any, keys []*sm2sig.PrivateKey, edits ...e
 	for _, key := range d.keys {
 		e.Signatures = append(e.Signatures, signature(key, dsse.PAE(e.PayloadType, e.Payload)))
 	}
+
 	return document{edited(e, d.after...), sm3.Sum(d.text)}
 }
 
@@ -77,6 +78,7 @@ func change[T any](f func(*T)) edit {
 		if err := strictjson.Unmarshal(d.text, v); err != nil {
 			panic(err)
 		}
+
 		f(v)
 		d.text = must(strictjson.Marshal(v))
 	}
@@ -94,6 +96,7 @@ func replaced(text []byte, old, with string) []byte {
 	if !bytes.Contains(text, []byte(old)) {
 		panic(fmt.Sprintf("the text has no %q", old))
 	}
+
 	return bytes.Replace(text, []byte(old), []byte(with), 1)
 }
 
@@ -106,6 +109,7 @@ func set(path string, value any) edit {
 	if !ok {
 		text = literal(must(strictjson.Marshal(value)))
 	}
+
 	return rewrite(func(old []byte) []byte { return setAt(old, strings.Split(path, "."), []byte(text)) })
 }
 
@@ -119,6 +123,7 @@ func setAt(text []byte, path []string, value []byte) []byte {
 	if len(path) == 0 {
 		return value
 	}
+
 	dec := json.NewDecoder(bytes.NewReader(text))
 	isObject := must(dec.Token()) == json.Delim('{')
 	var names []string
@@ -128,13 +133,16 @@ func setAt(text []byte, path []string, value []byte) []byte {
 		if isObject {
 			name = must(dec.Token()).(string)
 		}
+
 		var v json.RawMessage
 		if err := dec.Decode(&v); err != nil {
 			panic(err)
 		}
+
 		names = append(names, name)
 		values = append(values, v)
 	}
+
 	switch i := slices.Index(names, path[0]); {
 	case i >= 0:
 		values[i] = setAt(values[i], path[1:], value)
@@ -144,6 +152,7 @@ func setAt(text []byte, path []string, value []byte) []byte {
 	default:
 		panic(fmt.Sprintf("the text has no %q", path[0]))
 	}
+
 	var parts [][]byte
 	for i, v := range values {
 		if v != nil && isObject {
@@ -152,5 +161,6 @@ func setAt(text []byte, path []string, value []byte) []byte {
 			parts = append(parts, v)
 		}
 	}
+
 	return slices.Concat(text[:1], bytes.Join(parts, []byte{','}), text[len(text)-1:])
 }

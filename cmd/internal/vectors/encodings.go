@@ -292,6 +292,7 @@ func cborEncoding() []definition {
 	swap := func(old, with string) func(*batchDraft) {
 		return encoded(func(payload []byte) []byte { return replaced(payload, old, with) })
 	}
+
 	return []definition{
 		firstBatch(
 			accepted,
@@ -374,11 +375,14 @@ func extensions() []definition {
 		for i := range n {
 			e[fmt.Sprint("example.", i)] = []byte{1}
 		}
+
 		return e
 	}
+
 	one := func(name string, size int) edit {
 		return set("extensions", map[string][]byte{name: make([]byte, size)})
 	}
+
 	return []definition{
 		firstNational(accepted, "J8-eight", "A national list has 8 extensions.", set("extensions", numbered(8))),
 		firstList(

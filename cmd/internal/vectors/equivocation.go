@@ -26,9 +26,11 @@ func contradictingHeads() []definition {
 			w.wantStatus("revoked", start, standing)
 		})
 	}
+
 	contradicting := func(name, description string, edits ...edit) definition {
 		return after(trust.Equivocation, name, description, "equivocating", func(*world) edit { return all(edits...) })
 	}
+
 	return []definition{
 		after(accepted, "E1-consistent", "The next head pins the same trust list and log.", "fresh", func(*world) edit {
 			return all()
@@ -142,6 +144,7 @@ func evidenceFiles() []definition {
 			w.wantStanding("fresh")
 		})
 	}
+
 	return []definition{
 		padded(accepted, "E2-largest", "A file without proofs has 32 MiB.", 32<<20),
 		padded(trust.TooLarge, "E2-too-large", "A file has one byte more than 32 MiB.", 32<<20+1),
@@ -181,6 +184,7 @@ func proofs() []definition {
 			w.wantAnchor(anchorID, vector.Counts, "")
 		})
 	}
+
 	other := set("operator", "another")
 	return []definition{
 		proving(accepted, "E3-heads", "Two heads have the same sequence.", ofHeads()),

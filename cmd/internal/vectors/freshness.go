@@ -98,6 +98,7 @@ func agesOfData() []definition {
 			w.wantStanding(standing)
 		}
 	}
+
 	due := []edit{set("nextUpdate", start+100)}
 	ownClocks := []edit{set("provinces.0.clocks", national.Clocks{HeadInterval: 30, MaxHeadAge: 600, Grace: 0})}
 	return []definition{
@@ -158,6 +159,7 @@ func agesOfData() []definition {
 
 func staleCauses() []definition {
 	others := []trust.Province{"320000", zhejiang, "340000", "350000", "360000"}
+
 	// among admits n provinces with Shanghai. One of the others names a higher list for each text. then, which may be nil, gets the first.
 	among := func(n int, standing string, then func(*province), texts ...string) func(*world) {
 		return func(w *world) {
@@ -165,16 +167,20 @@ func staleCauses() []definition {
 			for _, code := range others[:n-1] {
 				admitted = append(admitted, w.admit(code))
 			}
+
 			w.begin()
 			for i, text := range texts {
 				admitted[i].head(accepted, namesHigherList(text))
 			}
+
 			if then != nil {
 				then(admitted[0])
 			}
+
 			w.wantStanding(standing)
 		}
 	}
+
 	standsAs := func(standing string, steps func(*world)) func(*world) {
 		return func(w *world) {
 			w.begin()
@@ -182,6 +188,7 @@ func staleCauses() []definition {
 			w.wantStanding(standing)
 		}
 	}
+
 	return []definition{
 		passes(
 			"F3-one-of-two",
@@ -260,6 +267,7 @@ func versionsInForce() []definition {
 
 func issuerHeartbeats() []definition {
 	const overdue = "status-not-reported"
+
 	// The second authority's code is the lower one, although its anchor is the later one.
 	withSecond := func(s *showing) {
 		s.secondAuthority()
@@ -267,6 +275,7 @@ func issuerHeartbeats() []definition {
 		s.NewAnchors[1].StatusCoverage.Interval = 60
 		s.anchor().StatusCoverage.Interval = 60
 	}
+
 	return []definition{
 		passes(
 			"F5-in-time",

@@ -43,8 +43,10 @@ func headForms() []definition {
 		for _, n := range numbers {
 			b = binary.AppendUvarint(b, uint64(n))
 		}
+
 		return set("heartbeats", b)
 	}
+
 	return []definition{
 		firstHead(
 			accepted,
@@ -156,6 +158,7 @@ func (w *world) pin() (document, national.Compromise) {
 
 func lastHeads() []definition {
 	const wrong = trust.WrongSuccession
+
 	// The second national list limits the heads of a province of which the reader has none. It names head 2; without edits, that head is offered.
 	limited := func(
 		code trust.RefusalCode,
@@ -169,6 +172,7 @@ func lastHeads() []definition {
 			if len(edits) > 0 {
 				offered = w.signHead(edits...)
 			}
+
 			w.national(accepted, limit(c))
 			w.offerHead(code, offered)
 			if code == accepted {
@@ -178,6 +182,7 @@ func lastHeads() []definition {
 			}
 		})
 	}
+
 	withdrawn := func(c national.Compromise) edit { return withdrawal(start, c.Head) }
 	return []definition{
 		limited(accepted, "H4-pinned", "In a compromised epoch, the pinned head arrives.", "suspended", theft),
@@ -238,6 +243,7 @@ func lastHeads() []definition {
 
 func headSuccession() []definition {
 	const firstRise = 10 * (365*24*60*60 + 1) // since the province joined
+
 	// An earlier period shows that the rise does not count from the current one.
 	first := func(code trust.RefusalCode, name, description string, sequence int) definition {
 		return expecting(code, name, description, func(w *world) {
@@ -246,6 +252,7 @@ func headSuccession() []definition {
 			w.wantFreshIf(code)
 		})
 	}
+
 	return []definition{
 		nextHead(accepted, "H5-same-second", "The next head has the same issued.", set("issued", start)),
 		passes("H5-again", "The accepted head arrives again, which does not make it fresh.", func(w *world) {
@@ -406,6 +413,7 @@ func epochs() []definition {
 		w.head(accepted)
 		return between
 	}
+
 	// stolen offers the pinned data, the thief's next head, the national list that pins the former, and that data again.
 	stolen := func(w *world, thief func()) {
 		w.national(accepted)
@@ -420,6 +428,7 @@ func epochs() []definition {
 		w.pending = l
 		w.offerHead(accepted, h)
 	}
+
 	return []definition{
 		passes("H9-log-kept", "A new epoch begins with the whole log.", func(w *world) {
 			twoLeaves(w)

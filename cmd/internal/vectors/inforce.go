@@ -23,6 +23,7 @@ func licenceDates() []definition {
 			s.code.expires = end
 		}
 	}
+
 	const lastOfDay10 = 8*hour - 1 // after onDay(10), which is 16:00 in China
 	untilDay10 := func(at trust.Time) func(*showing) {
 		return func(s *showing) {
@@ -31,6 +32,7 @@ func licenceDates() []definition {
 			s.query.ValidAt = at
 		}
 	}
+
 	return []definition{
 		passes("V10-last-second", "Now is the credential's last second.", shownValid(ending(start))),
 		passes(
@@ -96,6 +98,7 @@ func licenceStatuses() []definition {
 			s.clock += age
 		}
 	}
+
 	// The anchor lacks the format, so that step 5 has the first reason unless step 8 fails. Otherwise two reasons of step 8 could be first.
 	silentFor := func(seconds trust.Time) func(*showing) {
 		return func(s *showing) {
@@ -104,6 +107,7 @@ func licenceStatuses() []definition {
 			s.anchor().Formats = []string{"OFD"}
 		}
 	}
+
 	// transferred lets Zhejiang log the successor, with a subject of Shanghai as its predecessor.
 	transferred := func(predecessor trust.Subject) func(*showing) {
 		return func(s *showing) {
@@ -118,6 +122,7 @@ func licenceStatuses() []definition {
 			z.head(accepted)
 		}
 	}
+
 	return []definition{
 		passes("V11-lifted", "A suspension was lifted.", shownValid(func(s *showing) {
 			s.log(dayEvent(isSuspended, 8), dayEvent(isValid, 9))
@@ -210,6 +215,7 @@ func licenceNames() []definition {
 			s.log(events...)
 		}
 	}
+
 	ofVersion := namedEvent(newSubjectKey, usualLocalName, isRevoked, onDay(8))
 	ofVersion.SourceCode = "of-version:001"
 	return []definition{
@@ -276,9 +282,11 @@ func absentEvents() []definition {
 			s.query.ValidAt = onDay(10)
 		}
 	}
+
 	coveredFrom := func(since trust.Time) func(*showing) {
 		return func(s *showing) { s.anchor().StatusCoverage.Since = since }
 	}
+
 	uncovered := func(s *showing) { s.anchor().StatusCoverage = list.Coverage{Kind: list.CoverageNone} }
 	return []definition{
 		passes(
@@ -390,15 +398,18 @@ func agedVerdicts() []definition {
 			if then != nil {
 				then(s)
 			}
+
 			s.clock += seconds
 		}
 	}
+
 	accepting := func(steps func(*showing)) func(*showing) {
 		return func(s *showing) {
 			s.query.AcceptStale = true
 			steps(s)
 		}
 	}
+
 	const stale = usualMaxHeadAge + 1
 	contested := func(s *showing) { s.contestNational() }
 	equivocated := func(s *showing) { s.contradictHead() }

@@ -15,6 +15,7 @@ func expectations(v *vector.Vector) string {
 	for _, in := range v.Inputs {
 		inputs = append(inputs, in.Expect)
 	}
+
 	return fmt.Sprintf("%q, passes %t, inputs %q, at %s: %s, %q, since %s",
 		v.Description, v.Passes, inputs, v.Clock, v.Result, v.Reason, v.Since)
 }
@@ -28,8 +29,10 @@ func TestDefinitionsAndFilesCorrespond(t *testing.T) {
 		} else if got, want := expectations(file), expectations(v); got != want {
 			t.Errorf("%s has\n%s\nits definition has\n%s", path, got, want)
 		}
+
 		delete(left, path)
 	}
+
 	for path := range left {
 		t.Errorf("%s has no definition", path)
 	}

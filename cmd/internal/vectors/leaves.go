@@ -25,6 +25,7 @@ func (p *province) logSigned(k *sm2sig.PrivateKey, edit func(*statuslog.Batch), 
 	if edit != nil {
 		edit(b)
 	}
+
 	p.Append(p.w.clock, must(b.Sign(k)))
 }
 
@@ -95,6 +96,7 @@ func leafForms() []definition {
 			}
 		}
 	}
+
 	first := event(isSuspended, start)
 	second := event(isRevoked, start)
 	return []definition{
@@ -142,6 +144,7 @@ func leafForms() []definition {
 
 func merkleRoots() []definition {
 	node := func(left, right trust.Digest) trust.Digest { return sm3.Sum([]byte{1}, left[:], right[:]) }
+
 	// root gets the hashes of n leaves, of which the last revokes the licence.
 	gives := func(expect trust.RefusalCode, n int, root func(w *world, h []trust.Digest) trust.Digest) func(*world) {
 		return func(w *world) {
@@ -149,11 +152,13 @@ func merkleRoots() []definition {
 			for range n - 1 {
 				w.log(event(isValid, start))
 			}
+
 			w.log(event(isRevoked, start))
 			var hashes []trust.Digest
 			for _, leaf := range w.Leaves {
 				hashes = append(hashes, sm3.Sum([]byte{0}, leaf))
 			}
+
 			w.head(expect, set("log.root", root(w, hashes)))
 			if expect == accepted {
 				w.wantStatus("revoked", start, "fresh")
@@ -162,9 +167,11 @@ func merkleRoots() []definition {
 			}
 		}
 	}
+
 	return []definition{
 		passes("L2-no-leaves", "The root of no leaves is the digest of the empty string.", func(w *world) {
 			w.national(accepted)
+
 			// the SM3 of no bytes
 			w.head(accepted, set("log.root", "1ab21d8355cfa17f8e61194831e81a8f22bec8c728fefb747ed035eb5082aa2b"))
 			w.wantStanding("fresh")
@@ -188,6 +195,7 @@ func merkleRoots() []definition {
 
 func leafSigners() []definition {
 	e := event(isValid, start)
+
 	// underSecondAnchor logs e under the status key of a further anchor of the same authority.
 	underSecondAnchor := func(edit func(*list.Anchor)) func(*world) {
 		return validOnce(func(w *world) {
@@ -196,6 +204,7 @@ func leafSigners() []definition {
 			w.logBy(a, e)
 		})
 	}
+
 	return []definition{
 		passes("L3-withdrawn-anchor", "The status key belongs to a withdrawn anchor of the authority.",
 			underSecondAnchor(func(a *list.Anchor) { a.Status = list.Withdrawn })),
@@ -280,6 +289,7 @@ func keySpans() []definition {
 			w.logAtPosition(position, start, e)
 		}
 	}
+
 	return []definition{
 		passes("L4-in-span", "The leaf is at the only position of its key's span.", validOnce(at(5))),
 		passes("L4-skipped-numbers", "Batch 7 follows batch 1.", validOnce(func(w *world) {

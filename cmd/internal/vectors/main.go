@@ -70,6 +70,7 @@ func (d definition) build() (v *vector.Vector, path string) {
 			panic(fmt.Sprintf("building %s: %v", d.name, cause))
 		}
 	}()
+
 	w := newWorld()
 	d.steps(w)
 	rule, name, _ := strings.Cut(d.name, "-")
@@ -92,15 +93,18 @@ func writeMissing(dir, pattern string) error {
 	if err != nil {
 		return err
 	}
+
 	for _, d := range definitions() {
 		if !selected.MatchString(d.name) {
 			continue
 		}
+
 		v, path := d.build()
 		if err := create(filepath.Join(dir, path), v); err != nil && !errors.Is(err, fs.ErrExist) {
 			return fmt.Errorf("writing %s: %w", d.name, err)
 		}
 	}
+
 	return nil
 }
 
@@ -109,10 +113,12 @@ func create(path string, v *vector.Vector) error {
 	if err != nil {
 		return err
 	}
+
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if err != nil {
 		return err
 	}
+
 	_, err = f.Write(data)
 	return errors.Join(err, f.Close())
 }

@@ -16,6 +16,7 @@ func files(t *testing.T) map[string]*vector.Vector {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return all
 }
 
@@ -26,20 +27,25 @@ func TestEveryRulePassesAndRefuses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	rules := map[string]map[bool]int{} // the numbers of vectors by Passes
 	for _, m := range ruleStart.FindAllStringSubmatch(string(spec), -1) {
 		if rules[m[1]] != nil {
 			t.Errorf("the specification has two rules %s", m[1])
 		}
+
 		rules[m[1]] = map[bool]int{}
 	}
+
 	for path, v := range files(t) {
 		if rules[v.Rule] == nil {
 			t.Errorf("%s: the specification has no rule %s", path, v.Rule)
 			continue
 		}
+
 		rules[v.Rule][v.Passes]++
 	}
+
 	for rule, n := range rules {
 		if n[true] == 0 || n[false] == 0 {
 			t.Errorf("%s has %d vectors that pass and %d that are refused, want at least one of each",

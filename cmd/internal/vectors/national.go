@@ -309,6 +309,7 @@ func revokedCertificates() []definition {
 			set("revokedCertificates.0.entries", entries),
 		)
 	}
+
 	serial := func(text string) entry { return entry{text, start, "keyCompromise"} }
 	return []definition{
 		firstNational(
@@ -451,6 +452,7 @@ func nationalSuccession() []definition {
 
 func entrySuccession() []definition {
 	const wrong = trust.WrongSuccession
+
 	// The reader has no head, so only the code of the second list shows the rule.
 	two := func(code trust.RefusalCode, name, description string, first edit, second ...edit) definition {
 		return expecting(code, name, description, func(w *world) {
@@ -459,10 +461,12 @@ func entrySuccession() []definition {
 			w.wantUnavailable()
 		})
 	}
+
 	stolen := theft(national.Compromise{Head: someHead, TrustList: someDigest, Log: someLog})
 	newKey := func(role national.Role) edit {
 		return inEntry(fmt.Sprint(role, "Keys.0"), proved(fmt.Sprint("new ", role), role, shanghai))
 	}
+
 	newListKey := newKey(national.RoleList)
 	newHeadKey := newKey(national.RoleHead)
 	return []definition{
@@ -559,6 +563,7 @@ func nationalForks() []definition {
 	const fork = trust.Equivocation
 	other := set("operator", "another")
 	rotation := all(newKeys(), signedBy(nationalKey(0), nationalKey(1), key("new")))
+
 	// rival offers list 2, then lists with the edits in later, and then another list 2.
 	rival := func(w *world, code trust.RefusalCode, edits edit, later ...edit) {
 		w.begin()
@@ -567,8 +572,10 @@ func nationalForks() []definition {
 		for _, e := range later {
 			w.national(accepted, e)
 		}
+
 		w.offerNational(code, second)
 	}
+
 	return []definition{
 		refused(
 			"N11-same-number",

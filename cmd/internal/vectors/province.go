@@ -39,6 +39,7 @@ func (w *world) admit(code trust.Province) *province {
 	p.authority.Certificate = shared("certificate of "+string(code), func() *certs.Certificate {
 		return p.authority.Certificate
 	})
+
 	p.NewAnchors[0].Certificate = p.authority.Certificate.Raw
 	return p
 }
@@ -48,6 +49,7 @@ func (p *province) epoch() uint64 {
 	if entry, ok := p.w.National().Province(p.Code); ok {
 		return entry.Epoch
 	}
+
 	return p.Entry.Epoch
 }
 
@@ -61,10 +63,12 @@ func (p *province) list(edits ...edit) document {
 		l.Number = 1
 		l.Previous = trust.Digest{}
 	}
+
 	p.pending = &pendingList{sign(list.PayloadType, l, []*sm2sig.PrivateKey{p.ListKey()}, edits...), l.Number}
 	if read, err := list.Read(p.pending.raw); err == nil { // an edit may have changed the number
 		p.pending.number = read.Number
 	}
+
 	return p.pending.document
 }
 
@@ -73,6 +77,7 @@ func (p *province) signHead(edits ...edit) document {
 	if n := len(p.Lists); p.pending == nil && (n == 0 || p.Lists[n-1].Epoch != p.epoch()) {
 		p.list()
 	}
+
 	n := p.w.National()
 	h := head.Head{
 		Version:      head.FormatVersion,
@@ -88,9 +93,11 @@ func (p *province) signHead(edits ...edit) document {
 	} else {
 		h.TrustList = head.ListRef{Number: p.Lists[len(p.Lists)-1].Number, Digest: p.Lists[len(p.Lists)-1].Digest}
 	}
+
 	if n := len(p.Heads); n > 0 && p.Heads[n-1].Epoch == h.Epoch {
 		h.Sequence = p.Heads[n-1].Sequence + 1
 	}
+
 	return sign(head.PayloadType, &h, []*sm2sig.PrivateKey{p.HeadKey()}, edits...)
 }
 
@@ -112,16 +119,20 @@ func (p *province) offerHead(expect trust.RefusalCode, d document) {
 		in.TrustList = p.pending.raw
 		p.pending = nil
 	}
+
 	if len(p.Leaves) > p.stored {
 		in.Leaves = slices.Clone(p.Leaves[p.stored:])
 	}
+
 	p.w.offer(expect, in)
 	if expect != accepted {
 		return
 	}
+
 	if in.TrustList != nil {
 		p.RecordList(in.TrustList)
 	}
+
 	p.Heads = append(p.Heads, must(head.Read(d.raw)))
 	p.stored = len(p.Leaves)
 }
@@ -162,6 +173,7 @@ func (p *province) truncate(size int) {
 	for _, leaf := range kept {
 		p.appendLeaf(leaf)
 	}
+
 	p.stored = min(p.stored, size)
 }
 
@@ -190,6 +202,7 @@ func signBatch(batch *statuslog.Batch, key *sm2sig.PrivateKey, f func(*batchDraf
 	if b.rewrite != nil {
 		payload = b.rewrite(payload)
 	}
+
 	signature := must(key.SignRaw(encodeCBOR([]any{"Signature1", protected, []byte(b.externalAAD), payload})))
 	return encodeCBOR(cbor.Tag{Number: 18, Content: []any{protected, b.unprotected, payload, signature}})
 }
@@ -201,5 +214,6 @@ func decodeCBOR[T any](data []byte) (v T) {
 	if err := cbor.Unmarshal(data, &v); err != nil {
 		panic(err)
 	}
+
 	return v
 }

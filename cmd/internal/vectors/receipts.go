@@ -61,6 +61,7 @@ func signedReceipts() []definition {
 			)...,
 		)
 	}
+
 	retired := func(until trust.Time) func(*world) {
 		return func(w *world) {
 			firstList(w)
@@ -70,6 +71,7 @@ func signedReceipts() []definition {
 			}}))
 		}
 	}
+
 	laterStatus := func(status national.Status) func(*world) {
 		return func(w *world) {
 			w.begin()
@@ -77,11 +79,13 @@ func signedReceipts() []definition {
 			w.changeMembership(status, w.clock)
 		}
 	}
+
 	padded := func(size int) edit {
 		return inEnvelope(rewrite(func(text []byte) []byte {
 			return fmt.Appendf(text[:len(text)-1], "%*s", size-len(text)+1, "}")
 		}))
 	}
+
 	altered := inEnvelope(set(
 		"payload",
 		edited(

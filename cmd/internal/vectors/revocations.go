@@ -39,6 +39,7 @@ func certificateStates() []definition {
 	has := func(status statuslog.Status, since trust.Time) func(*showing) {
 		return func(s *showing) { s.log(certificateEvent(s.authority.Certificate, status, since)) }
 	}
+
 	// The certificate has the status from day 8.
 	issuanceRecorded := func(recorded trust.Time, status statuslog.Status) func(*showing) {
 		return func(s *showing) {
@@ -46,15 +47,18 @@ func certificateStates() []definition {
 			has(status, onDay(8))(s)
 		}
 	}
+
 	askedBefore := func(status statuslog.Status) func(*showing) {
 		return func(s *showing) {
 			has(status, onDay(8))(s)
 			s.query.ValidAt = onDay(7)
 		}
 	}
+
 	voidRevocation := func(s *showing) {
 		s.logSigned(key("stranger"), nil, certificateEvent(s.authority.Certificate, isRevoked, onDay(8)))
 	}
+
 	return []definition{
 		passes(
 			"V13-revoked-later-proven",
@@ -152,6 +156,7 @@ func revocationSources() []definition {
 	byRoot := func(reason certs.Reason, since trust.Time) func(*showing) {
 		return func(s *showing) { s.rootRevokes(s.authority.Certificate, reason, since) }
 	}
+
 	otherCertificate := func(status statuslog.Status) func(*showing) {
 		return func(s *showing) {
 			c := s.Root.Certify(certs.Template{CommonName: anchorID}, s.authority.Key.Public())
@@ -159,6 +164,7 @@ func revocationSources() []definition {
 			s.log(certificateEvent(c, status, onDay(1)))
 		}
 	}
+
 	byNeighbour := func(listsIt bool) func(*showing) {
 		return func(s *showing) {
 			s.logBy(s.secondAuthority(), certificateEvent(s.authority.Certificate, isRevoked, onDay(1)))
@@ -167,6 +173,7 @@ func revocationSources() []definition {
 			}
 		}
 	}
+
 	return []definition{
 		passes("V13-root", "An event revokes the root above the anchor.", shownValid(func(s *showing) {
 			s.log(certificateEvent(s.Root.Certificate, isRevoked, onDay(1)))
@@ -240,6 +247,7 @@ func crlAges() []definition {
 			}
 		}
 	}
+
 	return []definition{
 		passes(
 			"V14-current",

@@ -92,10 +92,12 @@ func sealedOFDs() []definition {
 			}
 		}
 	}
+
 	logging := func(e statuslog.Event) func(*showing) { return licence(func(s *showing, _ ofdtest.Files) { s.log(e) }) }
 	ofSeal := func(status statuslog.Status, since trust.Time) func(*showing) {
 		return logging(eventAbout(statuslog.KindSeal, subjectOfSeal(sealCode), status, since))
 	}
+
 	return []definition{
 		passes(
 			"V1-ofd-valid",
@@ -197,9 +199,11 @@ func sealedPDFs() []definition {
 			}
 		}
 	}
+
 	changed := func(change func([]byte) []byte) func(*showing) {
 		return affirmed(func(s *showing, _ trust.Subject) { s.query.Credential = change(s.query.Credential) })
 	}
+
 	return []definition{
 		passes("V1-pdf-valid", "A listed issuer has sealed a PDF, and the log affirms it.", shownValid(affirmed(nil))),
 		passes(

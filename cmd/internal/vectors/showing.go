@@ -76,9 +76,11 @@ func shown(result, reason string, steps func(*showing)) func(*world) {
 		if !s.published {
 			s.publish()
 		}
+
 		if s.query.Credential == nil {
 			s.query.Credential = codeText(storedBlock(s.code.sign()))
 		}
+
 		s.query.Format = cmp.Or(s.query.Format, "HT1")
 		w.want(s.query, result, reason)
 	}
@@ -206,20 +208,24 @@ func (c *codeDraft) sign() []byte {
 	if c.cose != nil {
 		return c.cose
 	}
+
 	id := c.key.Public().ID()
 	if c.kid == nil {
 		c.kid = id[:8]
 	}
+
 	header := cborFields{1: -70001, 4: c.kid, 16: codeMediaType}
 	var chain [][]byte
 	for _, certificate := range c.carried {
 		chain = append(chain, certificate.Raw)
 	}
+
 	if len(chain) == 1 {
 		header[33] = chain[0]
 	} else if len(chain) > 1 {
 		header[33] = chain
 	}
+
 	claims := map[any]any{
 		uint64(1): c.province,
 		-70001:    []any{c.version, c.kind, c.anchor, c.licenceType, c.claimed, c.handle[:], c.face},
@@ -229,6 +235,7 @@ func (c *codeDraft) sign() []byte {
 			claims[k] = int64(t)
 		}
 	}
+
 	protected := encodeCBOR(c.protected.putInto(header.putInto(map[any]any{})))
 	payload := encodeCBOR(c.payload.putInto(claims))
 	c.signed = encodeCBOR([]any{"Signature1", protected, []byte(c.externalAAD), payload})

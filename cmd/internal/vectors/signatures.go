@@ -26,6 +26,7 @@ func signedByNational(indexes ...int) edit {
 	for _, i := range indexes {
 		keys = append(keys, nationalKey(i))
 	}
+
 	return signedBy(keys...)
 }
 
@@ -52,6 +53,7 @@ func keysAndSignatures() []definition {
 		spki[2:prefix-3],
 		der.Bits(slices.Concat([]byte{2 + spki[len(spki)-1]&1}, spki[prefix+1:prefix+33])),
 	)
+
 	// GB/T 32918.5
 	n, _ := new(big.Int).SetString("fffffffeffffffffffffffffffffffff7203df6b21c6052b53bbf40939d54123", 16)
 	const bad = trust.BadSignature
@@ -100,6 +102,7 @@ func envelopes() []definition {
 			w.wantFreshIf(code)
 		})
 	}
+
 	signatureCount := func(n int) edit {
 		return afterSigning(func(e *dsse.Envelope) {
 			e.Signatures = append(
@@ -108,6 +111,7 @@ func envelopes() []definition {
 			)
 		})
 	}
+
 	return []definition{
 		padded(accepted, "S3-largest-head", "The envelope of a head has 48 KiB.", 48<<10),
 		padded(trust.TooLarge, "S3-head-too-large", "The envelope of a head has one byte more than 48 KiB.", 48<<10+1),

@@ -49,13 +49,16 @@ func issuerSignatures() []definition {
 			ca = ca.Subordinate(name)
 			chain = slices.Insert(chain, 0, ca.Certificate)
 		}
+
 		s.carry(key("signer"), slices.Insert(chain, 0, s.certify(ca, "signer"))...)
 	}
+
 	forged := func(s *showing) {
 		id := s.code.key.Public().ID()
 		s.code.key = key("stranger")
 		s.code.kid = id[:8]
 	}
+
 	return []definition{
 		passes(
 			"V2-carried",
@@ -118,6 +121,7 @@ func coveredSigners() []definition {
 			s.anchor().Subjects = subjects
 		}
 	}
+
 	// The carried certificate has no organization code.
 	ofClerk := func(subjects func(*certs.Certificate) []string) func(*showing) {
 		return func(s *showing) {
@@ -126,6 +130,7 @@ func coveredSigners() []definition {
 			s.anchor().Subjects = subjects(c)
 		}
 	}
+
 	return []definition{
 		passes("V3-subject-digest", "The subjects have the digest of the signer's name.",
 			shownValid(ofClerk(func(c *certs.Certificate) []string {
@@ -319,6 +324,7 @@ func anchorStandings() []definition {
 	from := func(status list.Status, since trust.Time) func(*showing) {
 		return func(s *showing) { s.beginsPeriod(status, since) }
 	}
+
 	return []definition{
 		passes("V6-first-second", "The anchor is granted from the time of issue.", shownValid(func(s *showing) {
 			s.anchor().Since = timeOfIssue
@@ -358,12 +364,14 @@ func provinceStandings() []definition {
 			s.changeMembership(status, since)
 		}
 	}
+
 	interrupted := func(since, until trust.Time) func(*showing) {
 		return func(s *showing) {
 			from(national.Suspended, since)(s)
 			s.changeMembership(national.Admitted, until)
 		}
 	}
+
 	return []definition{
 		passes(
 			"V7-admitted-again",
@@ -415,6 +423,7 @@ func stolenKeys() []definition {
 		stolen   = "signer-revoked"
 	)
 	later := timeOfIssue + 1
+
 	// loggedAt has the issuance at a position, and 3 as the last trusted one.
 	loggedAt := func(position uint64, since trust.Time) func(*showing) {
 		return func(s *showing) {
@@ -422,6 +431,7 @@ func stolenKeys() []definition {
 			s.logAtPosition(position, start, s.issuance())
 		}
 	}
+
 	// A CA above the usual anchor is an issuer too, with a theft before the time of issue.
 	higherCA := func(subject string) func(*showing) {
 		return func(s *showing) {
@@ -432,6 +442,7 @@ func stolenKeys() []definition {
 			markStolen(a, timeOfIssue, 0)
 		}
 	}
+
 	// Zhejiang lists the signer's key as stolen from day 8.
 	elsewhere := func(issuanceRecorded trust.Time) func(*showing) {
 		return func(s *showing) {
@@ -443,6 +454,7 @@ func stolenKeys() []definition {
 			z.head(accepted)
 		}
 	}
+
 	return []definition{
 		passes(
 			"V8-issuance-trusted",

@@ -21,6 +21,7 @@ func firstNational(code trust.RefusalCode, name, description string, edits ...ed
 			w.wantUnavailable()
 			return
 		}
+
 		w.head(accepted)
 		w.wantStanding("fresh")
 	})

@@ -47,6 +47,7 @@ func stateAt(at trust.Time, status string, since trust.Time, events ...statuslog
 		for _, e := range events {
 			w.log(e)
 		}
+
 		w.begin()
 		w.wantStatus(status, since, "fresh")
 		w.v.Query.ValidAt = at
@@ -159,6 +160,7 @@ func finalEvents() []definition {
 			w.wantSubject(kind, anotherSubject, "revoked", onDay(5))
 		}
 	}
+
 	staysFinal := func(word string, status statuslog.Status) definition {
 		return refused(
 			"L7-"+word,
@@ -166,6 +168,7 @@ func finalEvents() []definition {
 			stateAt(0, word, onDay(5), dayEvent(status, 5), dayEvent(isValid, 8)),
 		)
 	}
+
 	return []definition{
 		passes(
 			"L7-not-final",
@@ -270,19 +273,23 @@ func licenceEnds() []definition {
 
 func voidEvents() []definition {
 	revocation := dayEvent(isRevoked, 5)
+
 	// around logs a void revocation of day 5 between two lists of events that count.
 	around := func(before, after []statuslog.Event, at trust.Time, status string, since trust.Time) func(*world) {
 		return func(w *world) {
 			for _, e := range before {
 				w.log(e)
 			}
+
 			w.logSigned(key("stranger"), nil, revocation)
 			stateAt(at, status, since, after...)(w)
 		}
 	}
+
 	only := func(status statuslog.Status, n trust.Time) []statuslog.Event {
 		return []statuslog.Event{dayEvent(status, n)}
 	}
+
 	// removed logs events, which a new epoch removes. again, which may be nil, then appends to the new log.
 	removed := func(again func(*world), status string, since trust.Time, events ...statuslog.Event) func(*world) {
 		return func(w *world) {
@@ -292,22 +299,27 @@ func voidEvents() []definition {
 			if again != nil {
 				again(w)
 			}
+
 			w.head(accepted)
 		}
 	}
+
 	end := onDay(10)
 	limited := expiring(end, dayEvent(isValid, 5))
 	renewal := expiring(onDay(20), dayEvent(isValid, 8))
+
 	// endTakenBack logs limited as a void event between two lists of events that count.
 	endTakenBack := func(before, after []statuslog.Event, at trust.Time, status string, since trust.Time) func(*world) {
 		return func(w *world) {
 			for _, e := range before {
 				w.log(e)
 			}
+
 			w.logSigned(key("stranger"), nil, limited)
 			stateAt(at, status, since, after...)(w)
 		}
 	}
+
 	affirmedTwice := func(status string, since trust.Time, later ...statuslog.Event) func(*world) {
 		return func(w *world) {
 			w.log(eventAbout(statuslog.KindAffirmation, anotherSubject, isValid, onDay(1)))
@@ -319,10 +331,12 @@ func voidEvents() []definition {
 			for _, e := range later {
 				w.log(e)
 			}
+
 			w.begin()
 			w.wantSubject(statuslog.KindAffirmation, anotherSubject, status, since)
 		}
 	}
+
 	return []definition{
 		passes(
 			"L10-end-not-passed",
@@ -476,6 +490,7 @@ func (w *world) wantName(name, status string, since trust.Time, keys ...[]byte) 
 	if status == vector.Unavailable {
 		w.wantUnavailable()
 	}
+
 	w.v.Query.Status.Handle = ""
 	w.v.Query.Status.Identifier = name
 	w.v.SubjectKeys = keys
@@ -501,6 +516,7 @@ func licenceSubjects() []definition {
 			w.wantName(spelling, "revoked", start, newSubjectKey)
 		}
 	}
+
 	return []definition{
 		passes("L11-identifier", "The subject is derived from a 证照标识.", spelled(usualIdentifier, usualIdentifier)),
 		passes("L11-spelling", "The identifier is asked for in lower case and without its root.",
@@ -535,20 +551,24 @@ func licenceSubjects() []definition {
 
 func longHistories() []definition {
 	const overflowSince = day // 1970-01-02T00:00:00Z
+
 	// logMany logs n events in one batch: valid ones, and then last.
 	logMany := func(w *world, n int, last statuslog.Event) {
 		var events []statuslog.Event
 		for i := range trust.Time(n - 1) {
 			events = append(events, eventAbout(last.Kind, last.Subject, isValid, onDay(1)+i))
 		}
+
 		w.log(append(events, last)...)
 	}
+
 	gives := func(n int, last statuslog.Status, at trust.Time, status string, since trust.Time) func(*world) {
 		return func(w *world) {
 			logMany(w, n, dayEvent(last, 5))
 			stateAt(at, status, since)(w)
 		}
 	}
+
 	return []definition{
 		passes("L12-64-events", "The history has 64 events.", gives(64, isValid, 0, "valid", onDay(5))),
 		refused("L12-65-events", "The history has 65 valid events.", gives(65, isValid, 0, "other", overflowSince)),

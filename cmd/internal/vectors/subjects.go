@@ -75,8 +75,10 @@ func namesSubjectKeys(current []byte, earlier ...[]byte) edit {
 	for _, k := range earlier {
 		digests = append(digests, sm3.Sum(k))
 	}
+
 	if digests != nil {
 		edits = append(edits, set("earlierSubjectKeys", digests))
 	}
+
 	return func(d *draft) { d.apply(edits) }
 }

@@ -85,6 +85,7 @@ func listContradictions() []definition {
 	earlier := func(since trust.Time) edit {
 		return all(inAnchor("since", start), inAnchor("history.0", list.Period{Status: list.Withdrawn, Since: since}))
 	}
+
 	return []definition{
 		firstList(
 			accepted,
@@ -157,6 +158,7 @@ func listSignatures() []definition {
 	const missed = trust.ThresholdMissed
 	second := proved("second list key", national.RoleList, shanghai)
 	twoKeys := all(inEntry("listKeys.1", second), inEntry("listThreshold", 2))
+
 	// later offers the usual data, and then a national list with an edit.
 	later := func(name, description string, e edit, result string) definition {
 		return definition{name, result == vector.Counts, description, func(w *world) {
@@ -165,6 +167,7 @@ func listSignatures() []definition {
 			w.wantAnchor(anchorID, result, "")
 		}}
 	}
+
 	return []definition{
 		passes(
 			"T3-signed",
@@ -234,6 +237,7 @@ func listSignatures() []definition {
 
 func listSuccession() []definition {
 	const added = "police-2"
+
 	// next offers the usual data, and then a trust list with a further anchor.
 	next := func(code trust.RefusalCode, name, description string, edits ...edit) definition {
 		return expecting(code, name, description, func(w *world) {
@@ -247,6 +251,7 @@ func listSuccession() []definition {
 			}
 		})
 	}
+
 	return []definition{
 		next(accepted, "T4-next", "Version 2 names version 1, and has the same issued."),
 		next(

@@ -45,6 +45,7 @@ func shared[T any](name string, create func() T) T {
 	if _, ok := made[name]; !ok {
 		made[name] = create()
 	}
+
 	return made[name].(T)
 }
 
@@ -62,6 +63,7 @@ func newWorld() *world {
 	root := shared("root", func() *trusttest.CA {
 		return trusttest.NewWorld(trusttest.Config{Time: start, Keys: &keyring}).Root
 	})
+
 	w := &world{
 		World: trusttest.NewWorld(trusttest.Config{Time: start, Keys: &keyring, Roots: [][]byte{root.Certificate.Raw}}),
 		clock: start,
@@ -83,6 +85,7 @@ func (w *world) signNational(edits ...edit) document {
 	if len(w.Chain) > 0 {
 		prev = w.National()
 	}
+
 	return w.signAfter(prev, edits...)
 }
 
@@ -94,6 +97,7 @@ func (w *world) signAfter(prev *national.Document, edits ...edit) document {
 	if prev == nil {
 		l.Keys = shared("national keys", func() []national.Key { return l.Keys })
 	}
+
 	return sign(national.PayloadType, l, w.NationalKeys[:2], edits...)
 }
 
@@ -109,10 +113,12 @@ func (w *world) offerNational(expect trust.RefusalCode, d document) {
 	if w.v.Pin.IsZero() {
 		w.v.Pin = d.digest
 	}
+
 	w.offer(expect, vector.Input{NationalList: d.raw})
 	if expect != accepted {
 		return
 	}
+
 	if read := must(national.Read(d.raw)); len(w.Chain) == 0 || read.Sequence > w.National().Sequence {
 		w.RecordNational(read)
 	}
@@ -170,5 +176,6 @@ func (w *world) finish() *vector.Vector {
 			in.Clock = 0
 		}
 	}
+
 	return &w.v
 }

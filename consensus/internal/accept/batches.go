@@ -18,6 +18,7 @@ func (a *Verifier) AppendBatch(ctx context.Context, q Batch) (_ state.Reply, err
 			return state.Reply{}, err
 		}
 	}
+
 	if s.Operator {
 		return state.Reply{}, trust.Refuse(
 			trust.UnknownKey,
@@ -25,13 +26,16 @@ func (a *Verifier) AppendBatch(ctx context.Context, q Batch) (_ state.Reply, err
 			s.Number, s.Authority,
 		)
 	}
+
 	verify := func(tx *state.ReadTx) (any, error) {
 		verified, err := leader.VerifyBatch(tx.View, s, a.cfg.Now())
 		if err != nil {
 			return nil, err
 		}
+
 		return &state.AppendBatches{Now: a.cfg.Now(), Batches: [][]byte{verified.Raw()}}, nil
 	}
+
 	return a.cfg.Backlog.Do(ctx, backlog.Signed(s), func(ctx context.Context) (state.Reply, error) {
 		return a.cfg.Proposer.Write(ctx, verify)
 	})

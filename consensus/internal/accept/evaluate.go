@@ -39,16 +39,19 @@ func (e *evaluator) find(
 	case <-ctx.Done():
 		return list.Findings{}, fmt.Errorf("%w: another trust list is being evaluated: %v", state.ErrBusy, ctx.Err())
 	}
+
 	this := findingsKey{d.Digest, list.InputDigest(entry, n.Roots)}
 	if f, known := e.known[this]; known {
 		f.ListKeysRevoked = d.CheckKeys(entry) != nil // copies of one list differ in their signatures
 		return f, nil
 	}
+
 	f := list.Find(d, entry, n.Roots)
 	if len(e.order) == maxEvaluated {
 		delete(e.known, e.order[0])
 		e.order = e.order[1:]
 	}
+
 	e.known[this] = f
 	e.order = append(e.order, this)
 	return f, nil
@@ -67,19 +70,23 @@ func (a *Verifier) NewList(
 	if err != nil {
 		return nil, err
 	}
+
 	n := &state.NewList{Facts: *state.FactsOf(doc, findings)}
 	if p.List != nil {
 		n.Before = p.List.Digest
 		if n.Before == doc.Digest {
 			return n, nil
 		}
+
 		if err := compare(tx, p, doc, n); err != nil {
 			return nil, err
 		}
 	}
+
 	if n.Counted, err = state.Count(tx.Store(), p, &n.Facts, verified); err != nil {
 		return nil, fmt.Errorf("counting the log of %s under trust list %d: %w", p.Code, doc.Number, err)
 	}
+
 	if n.Counted == nil && p.Log.Size > 0 && !p.Local { // counting them in apply would block all writes
 		return nil, trust.Refuse(
 			trust.TooCostly,
@@ -87,6 +94,7 @@ func (a *Verifier) NewList(
 			p.Code, doc.Number,
 		)
 	}
+
 	return n, nil
 }
 
@@ -96,24 +104,29 @@ func compare(tx *state.ReadTx, p *registry.Province, doc *list.Document, n *stat
 	if err != nil {
 		return fmt.Errorf("reading the trust list of %s: %v", p.Code, cmp.Or(p.List.Damage(), err))
 	}
+
 	if refusal, shrunk := trust.AsRefusal(doc.CheckKeeps(held)); shrunk {
 		n.Forgets = refusal.Detail
 	}
+
 	kept := held
 	if p.Shrunk != "" {
 		raw, err := state.LastComplete(tx.Store(), p.Code)
 		if err != nil {
 			return err
 		}
+
 		if kept, err = list.Read(raw); err != nil {
 			return fmt.Errorf("reading an earlier trust list of %s: %v", p.Code, err)
 		}
 	}
+
 	if refusal, shrunk := trust.AsRefusal(doc.CheckKeeps(kept)); shrunk {
 		n.Shrunk = fmt.Sprintf("trust list %d against %d: %s", doc.Number, kept.Number, refusal.Detail)
 		n.LastComplete = kept.Digest
 		n.KeyDropped = doc.CheckKeepsSubjectKeys(&kept.List) != nil
 	}
+
 	return nil
 }
 
@@ -138,17 +151,22 @@ func (a *Verifier) newFindings(
 				return nil, fmt.Errorf("reading the trust list of %s: %v", code, cmp.Or(held.Damage(), err))
 			}
 		}
+
 		if doc == nil {
 			continue
 		}
+
 		f, err := a.evaluator.find(ctx, doc, entry, n)
 		if err != nil {
 			return nil, err
 		}
+
 		if held != nil && held.Digest == doc.Digest { // the indexes of all lists would not fit into a command
 			f = f.WithoutIndex()
 		}
+
 		all = append(all, state.NewFindings{Province: code, List: doc.Digest, Findings: f})
 	}
+
 	return all, nil
 }

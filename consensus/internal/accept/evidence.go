@@ -18,9 +18,11 @@ func (a *Verifier) AcceptProof(ctx context.Context, proof evidence.Proof) (state
 		if err != nil {
 			return nil, err
 		}
+
 		if err := checkProof(tx.View.National, entry, p, &proof); err != nil || p.Equivocation != nil {
 			return nil, err
 		}
+
 		return state.NewRecordProof(a.cfg.Now(), state.BasisOf(tx.View), &proof), nil
 	})
 }
@@ -33,16 +35,20 @@ func checkProof(n *national.Document, entry *national.Province, p *registry.Prov
 	case p.Head == nil:
 		return trust.Refuse(trust.Incomplete, "no head of %s is stored", entry.Code)
 	}
+
 	if _, err := proof.Check(n); err != nil {
 		return err
 	}
+
 	first, err := head.Read(proof.A)
 	if err != nil {
 		return err
 	}
+
 	if first.Epoch != entry.Epoch {
 		return trust.Refuse(trust.WrongEpoch, "heads of epoch %d of %s, which is in %d",
 			first.Epoch, entry.Code, entry.Epoch)
 	}
+
 	return nil
 }

@@ -20,11 +20,13 @@ func (a *Verifier) RecordSignedHeartbeat(ctx context.Context, q SignedHeartbeat)
 	if err != nil {
 		return state.Reply{}, err
 	}
+
 	return a.cfg.Proposer.Write(ctx, func(tx *state.ReadTx) (any, error) {
 		own := tx.View.Provinces[a.cfg.Own]
 		if own == nil || own.List == nil {
 			return nil, trust.Refuse(trust.NotReady, "%s has not published a trust list", a.cfg.Own)
 		}
+
 		key, err := s.VerifyUnder(own.List.Part(s.Authority))
 		return &state.RecordHeartbeat{Now: a.cfg.Now(), Heartbeat: s.Heartbeat, Key: key}, err
 	})
@@ -35,5 +37,6 @@ func (a *Verifier) RecordHeartbeat(ctx context.Context, s statuslog.Heartbeat) (
 	if err := s.Check(); err != nil {
 		return state.Reply{}, err
 	}
+
 	return a.cfg.Proposer.Commit(ctx, &state.RecordHeartbeat{Now: a.cfg.Now(), Heartbeat: s})
 }

@@ -35,24 +35,29 @@ func (a *Verifier) verifyLeaves(
 	if len(leaves) == 0 {
 		return nil, nil
 	}
+
 	checked, err := checkLeaves(l.signers(), leaves)
 	if err == nil && l.held != nil {
 		err = l.held.Damage() // an unreadable key must not make a revocation count for nothing
 	}
+
 	if err != nil {
 		return nil, err
 	}
+
 	if h != nil {
 		if err := a.checkQuota(tx, p, h, checked); err != nil {
 			return nil, err
 		}
 	}
+
 	var unverified []uint64
 	for i, leaf := range checked {
 		if !leaf.signed {
 			unverified = append(unverified, from+uint64(i))
 		}
 	}
+
 	return unverified, nil
 }
 
@@ -73,6 +78,7 @@ func (l *pinnedList) signers() signersOf {
 		all := statuslog.NewCounter(&l.brought.List)
 		return func(string) *statuslog.Counter { return all }
 	}
+
 	var known sync.Map
 	return func(authority string) *statuslog.Counter {
 		counter, found := known.Load(authority)
@@ -80,6 +86,7 @@ func (l *pinnedList) signers() signersOf {
 			counter = statuslog.NewCounter(l.held.Part(authority))
 			known.Store(authority, counter)
 		}
+
 		return counter.(*statuslog.Counter)
 	}
 }
@@ -89,6 +96,7 @@ func (l *pinnedList) allSigners() (*statuslog.Counter, error) {
 	if l.brought != nil {
 		return statuslog.NewCounter(&l.brought.List), nil
 	}
+
 	return statuslog.NewCounter(&l.held.Evaluated().List), l.held.Damage()
 }
 
@@ -105,10 +113,12 @@ func checkLeaves(signers signersOf, leaves [][]byte) ([]checkedLeaf, error) {
 			checked[i], errs[share] = checkLeaf(signers, leaves[i])
 		}
 	}
+
 	var group sync.WaitGroup
 	for share := 1; share < shares; share++ {
 		group.Go(func() { check(share) })
 	}
+
 	check(0)
 	group.Wait()
 	return checked, cmp.Or(errs...)
@@ -119,10 +129,12 @@ func checkLeaf(of signersOf, raw []byte) (none checkedLeaf, _ error) {
 	if err != nil {
 		return none, err
 	}
+
 	s, err := statuslog.ReadBatch(leaf.Signed)
 	if err != nil {
 		return none, err
 	}
+
 	key := of(s.Authority).Signer(s.Meta(leaf.Position))
 	return checkedLeaf{
 		position: leaf.Position,

@@ -18,6 +18,7 @@ func (a *Verifier) AcceptNational(ctx context.Context, q National) (state.Reply,
 	if len(q.Chain) == 0 {
 		return state.Reply{}, trust.Refuse(trust.Malformed, "the request is empty")
 	}
+
 	docs := make([]*national.Document, len(q.Chain))
 	for i, raw := range q.Chain {
 		var err error
@@ -25,6 +26,7 @@ func (a *Verifier) AcceptNational(ctx context.Context, q National) (state.Reply,
 			return state.Reply{}, err
 		}
 	}
+
 	return a.cfg.Proposer.Write(ctx, func(tx *state.ReadTx) (any, error) { return a.VerifyNational(ctx, tx, docs) })
 }
 
@@ -36,14 +38,17 @@ func (a *Verifier) VerifyNational(ctx context.Context, tx *state.ReadTx, docs []
 	if last != nil {
 		c.Before = last.Digest
 	}
+
 	for _, doc := range docs {
 		held, err := tx.Store().Load(store.NationalKey(doc.Sequence))
 		if err != nil {
 			return nil, fmt.Errorf("reading national list %d: %w", doc.Sequence, err)
 		}
+
 		if held != nil && sameNational(held, doc) {
 			continue
 		}
+
 		if len(c.Raws) == 0 {
 			if forks, err := provesFork(tx, doc); err != nil {
 				return nil, err
@@ -52,15 +57,19 @@ func (a *Verifier) VerifyNational(ctx context.Context, tx *state.ReadTx, docs []
 				return c, nil
 			}
 		}
+
 		if err := a.checkNext(last, doc); err != nil {
 			return nil, err
 		}
+
 		last = doc
 		c.Raws = append(c.Raws, doc.Raw)
 	}
+
 	if len(c.Raws) == 0 {
 		return nil, nil
 	}
+
 	var err error
 	c.Findings, err = a.newFindings(ctx, tx, last)
 	return c, err
@@ -73,12 +82,15 @@ func (a *Verifier) checkNext(last, doc *national.Document) (err error) {
 	} else {
 		err = doc.CheckFollows(last)
 	}
+
 	if err != nil {
 		return err
 	}
+
 	if err := doc.CheckTime(a.cfg.Now(), doc.Policy.Skew); err != nil {
 		return err
 	}
+
 	return doc.CheckProofs()
 }
 
@@ -89,20 +101,25 @@ func provesFork(tx *state.ReadTx, doc *national.Document) (bool, error) {
 	if err != nil || fork == nil {
 		return false, err
 	}
+
 	before, err := state.StoredNational(tx.Store(), doc.Sequence-1)
 	if err == nil && before == nil { // the fork is at the cluster's first list
 		before, err = state.StoredNational(tx.Store(), doc.Sequence)
 	}
+
 	if err != nil {
 		return false, fmt.Errorf("reading national list %d: %w", doc.Sequence-1, err)
 	}
+
 	if err := doc.CheckSignedAfter(before); err != nil {
 		return false, err
 	}
+
 	known := slices.ContainsFunc(tx.View.Forks, func(f registry.Fork) bool { return f.Sequence == fork.Sequence })
 	if known && (tx.View.Contested || !fork.Contests(tx.View.National)) {
 		return false, state.ForkRefusal(fork)
 	}
+
 	return true, doc.CheckProofs()
 }
 
@@ -117,11 +134,13 @@ func (a *Verifier) PublishList(ctx context.Context, q List) (state.Reply, error)
 	if err != nil {
 		return state.Reply{}, err
 	}
+
 	return a.cfg.Proposer.Write(ctx, func(tx *state.ReadTx) (any, error) {
 		entry, p, err := tx.View.Member(doc.Province)
 		if err != nil {
 			return nil, err
 		}
+
 		if !p.Local {
 			return nil, trust.Refuse(
 				trust.ForeignProvince,
@@ -129,17 +148,21 @@ func (a *Verifier) PublishList(ctx context.Context, q List) (state.Reply, error)
 				doc.Province, a.cfg.Own,
 			)
 		}
+
 		if err := doc.CheckSigned(entry); err != nil {
 			return nil, err
 		}
+
 		basis, verified, err := a.BasisOf(tx, p, doc)
 		if err != nil {
 			return nil, err
 		}
+
 		c := &state.PublishList{Now: a.cfg.Now(), Basis: basis, Raw: state.CompressList(q.Raw)}
 		if c.New, err = a.NewList(ctx, tx, p, doc, verified); err != nil {
 			return nil, err
 		}
+
 		c.Verified, err = a.markExcess(ctx, p, verified)
 		return c, err
 	})
@@ -151,6 +174,7 @@ func (a *Verifier) BasisOf(tx *state.ReadTx, p *registry.Province, l *list.Docum
 	if l == nil || (p.List != nil && p.List.Digest == l.Digest) {
 		return basis, nil, nil
 	}
+
 	positions, err := state.NowVerifiable(tx.Store(), p, &l.List, &a.badLeaves)
 	return basis, positions, err
 }
@@ -165,7 +189,9 @@ func (a *Verifier) markExcess(ctx context.Context, p *registry.Province, verifie
 		if err != nil {
 			return nil, fmt.Errorf("marking verified leaves of %s: %w", p.Code, err)
 		}
+
 		verified = verified[state.MaxVerifiedLeaves:]
 	}
+
 	return verified, nil
 }

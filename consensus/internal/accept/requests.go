@@ -23,6 +23,7 @@ func SplitChain(chain [][]byte) (all []National) {
 	for _, run := range split(chain, commandTarget) {
 		all = append(all, National{Chain: run})
 	}
+
 	return all
 }
 

@@ -16,11 +16,13 @@ func (a *Verifier) StageLeaves(ctx context.Context, q Leaves) (state.Reply, erro
 	if len(q.Head) > 0 {
 		return state.Reply{}, a.withUpdate(ctx, Update(q), nil, a.stageLeaves)
 	}
+
 	unlock, err := a.Lock(ctx, q.Province)
 	if err != nil {
 		return state.Reply{}, err
 	}
 	defer unlock()
+
 	return state.Reply{}, a.stageLeaves(ctx, &parsedUpdate{Update: Update(q).value()})
 }
 
@@ -28,6 +30,7 @@ func (a *Verifier) stageLeaves(ctx context.Context, u *parsedUpdate) error {
 	if len(u.Leaves) == 0 {
 		return a.dropStaged(ctx, u)
 	}
+
 	return a.stageRuns(ctx, u, u.From, split(u.Leaves, stageBytes))
 }
 
@@ -40,9 +43,11 @@ func (a *Verifier) dropStaged(ctx context.Context, u *parsedUpdate) error {
 		if err == nil {
 			err = a.cfg.Source.WaitApplied(ctx, reply.Index)
 		}
+
 		if err != nil {
 			return err
 		}
+
 		tx := a.cfg.Source.ReadTx()
 		tx.Close()
 		if p := tx.View.Provinces[u.Province]; p == nil || p.Staged.Size == 0 {
@@ -67,6 +72,7 @@ func (a *Verifier) stageRuns(ctx context.Context, u *parsedUpdate, from uint64, 
 	ahead, cancel := context.WithCancel(ctx)
 	ready := make(chan verified, 1)
 	var group sync.WaitGroup
+
 	// the goroutine owns u and next
 	retry := *u
 	next := from
@@ -83,8 +89,10 @@ func (a *Verifier) stageRuns(ctx context.Context, u *parsedUpdate, from uint64, 
 			}
 		}
 	})
+
 	defer group.Wait()
 	defer cancel()
+
 	for _, run := range runs {
 		first := true
 		_, err := a.cfg.Proposer.Write(ctx, func(tx *state.ReadTx) (any, error) {
@@ -97,13 +105,16 @@ func (a *Verifier) stageRuns(ctx context.Context, u *parsedUpdate, from uint64, 
 					return nil, ctx.Err()
 				}
 			}
+
 			return a.verifyStage(tx, &retry, from, run)
 		})
 		if err != nil {
 			return err
 		}
+
 		from += uint64(len(run))
 	}
+
 	return nil
 }
 
@@ -112,10 +123,12 @@ func (a *Verifier) verifyStage(tx *state.ReadTx, u *parsedUpdate, from uint64, l
 	if err != nil {
 		return nil, err
 	}
+
 	unverified, err := a.verifyLeaves(tx, p, u.head, pinned, from, leaves)
 	if err != nil {
 		return nil, err
 	}
+
 	return &state.StageLeaves{
 		Now:        a.cfg.Now(),
 		Province:   u.Province,
@@ -143,15 +156,19 @@ func (a *Verifier) verifyPin(tx *state.ReadTx, u *parsedUpdate, size uint64) (*r
 		case p.List == nil:
 			return p, &pinnedList{brought: new(list.Document)}, nil
 		}
+
 		return p, &pinnedList{Digest: p.List.Digest, held: p.List}, nil
 	}
+
 	p, contradiction, err := a.verifyHead(tx, u)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	if contradiction != nil {
 		return nil, nil, trust.Refuse(trust.Equivocation, "the head contradicts the accepted one")
 	}
+
 	pinned, err := a.verifyList(tx, p, u.head, u.list)
 	return p, pinned, err
 }
@@ -165,8 +182,10 @@ func split(documents [][]byte, limit int) (runs [][][]byte) {
 			size += len(documents[n]) + documentBytes
 			n++
 		}
+
 		runs = append(runs, documents[:n])
 		documents = documents[n:]
 	}
+
 	return runs
 }

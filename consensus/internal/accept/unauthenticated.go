@@ -42,6 +42,7 @@ type unauthenticatedUsage struct {
 func (b *unauthenticatedQuota) charge(code trust.Province, bytes int64, now trust.Time) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	usage := b.used[code]
 	usage.bytes = max(0, usage.bytes-unauthenticatedRate*max(0, int64(now-usage.at)))
 	if usage.bytes+bytes > UnauthenticatedBurst {
@@ -51,9 +52,11 @@ func (b *unauthenticatedQuota) charge(code trust.Province, bytes int64, now trus
 			code,
 		)
 	}
+
 	if b.used == nil {
 		b.used = make(map[trust.Province]unauthenticatedUsage)
 	}
+
 	b.used[code] = unauthenticatedUsage{bytes + usage.bytes, now}
 	return nil
 }
@@ -64,13 +67,16 @@ func (a *Verifier) checkQuota(tx *state.ReadTx, p *registry.Province, h *head.Do
 	if p.Local || p.Head == nil || p.Head.Epoch != h.Epoch || len(leaves) == 0 {
 		return nil
 	}
+
 	bytes, err := unauthenticatedBytes(tx.Store(), p.Code, leaves)
 	if err != nil {
 		return fmt.Errorf("looking for replayed batches in the log of %s: %w", p.Code, err)
 	}
+
 	if bytes == 0 {
 		return nil
 	}
+
 	return a.unauthenticated.charge(p.Code, bytes, a.cfg.Now())
 }
 
@@ -84,6 +90,7 @@ func unauthenticatedBytes(v store.Reader, code trust.Province, leaves []checkedL
 		if sampled {
 			next += step
 		}
+
 		switch {
 		case !leaf.signed || seen[leaf.batch]:
 			bytes += int64(leaf.size)
@@ -92,11 +99,14 @@ func unauthenticatedBytes(v store.Reader, code trust.Province, leaves []checkedL
 			if err != nil {
 				return 0, err
 			}
+
 			if held && position != leaf.position {
 				bytes += int64(step * leaf.size)
 			}
 		}
+
 		seen[leaf.batch] = true
 	}
+
 	return bytes, nil
 }

@@ -19,6 +19,7 @@ func TestUnauthenticatedQuota(t *testing.T) {
 	if err := b.charge(foreign, UnauthenticatedBurst, 1000); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, test := range []struct {
 		code  trust.Province
 		bytes int64
@@ -41,5 +42,6 @@ func codeOf(err error) trust.RefusalCode {
 	if refusal, ok := trust.AsRefusal(err); ok {
 		return refusal.Code
 	}
+
 	return ""
 }

@@ -17,6 +17,7 @@ func (a *Verifier) ClaimNote(ctx context.Context, c state.ClaimNote) (state.Repl
 	if err := checkEncoding(c, 2*state.MaxNoteBytes); err != nil {
 		return state.Reply{}, err
 	}
+
 	c.Now = a.cfg.Now()
 	return a.cfg.Proposer.Commit(ctx, &c)
 }
@@ -26,6 +27,7 @@ func (a *Verifier) CountNotes(ctx context.Context, c state.CountNotes) (state.Re
 	if err := checkEncoding(c, 2*state.MaxNoteBytes); err != nil {
 		return state.Reply{}, err
 	}
+
 	c.Now = a.cfg.Now()
 	return a.cfg.Proposer.Commit(ctx, &c)
 }
@@ -35,6 +37,7 @@ func (a *Verifier) PutObjection(ctx context.Context, c state.PutObjection) (stat
 	if err := checkEncoding(c, 2*state.MaxObjectionBytes); err != nil {
 		return state.Reply{}, err
 	}
+
 	return a.cfg.Proposer.Commit(ctx, &c)
 }
 
@@ -43,6 +46,7 @@ func (a *Verifier) PutSettings(ctx context.Context, c state.PutSettings) (state.
 	if err := checkEncoding(c, math.MaxInt); err != nil { // Propose bounds every command
 		return state.Reply{}, err
 	}
+
 	return a.cfg.Proposer.Commit(ctx, &c)
 }
 
@@ -51,6 +55,7 @@ func (a *Verifier) OpenProposal(ctx context.Context, c state.OpenProposal) (stat
 	if err := checkProposal(c, c.Authority); err != nil {
 		return state.Reply{}, err
 	}
+
 	c.Now = a.cfg.Now()
 	return a.cfg.Proposer.Commit(ctx, &c)
 }
@@ -60,6 +65,7 @@ func (a *Verifier) DecideProposal(ctx context.Context, c state.DecideProposal) (
 	if err := checkProposal(c, c.Authority); err != nil {
 		return state.Reply{}, err
 	}
+
 	c.Now = a.cfg.Now()
 	return a.cfg.Proposer.Commit(ctx, &c)
 }
@@ -68,6 +74,7 @@ func checkProposal[C any](c C, authority string) error {
 	if authority == "" {
 		return trust.Refuse(trust.Malformed, "the request names no authority")
 	}
+
 	return checkEncoding(c, math.MaxInt) // Propose bounds every command
 }
 
@@ -77,5 +84,6 @@ func checkEncoding[C any](c C, limit int) error {
 	if err != nil || len(raw) > limit || transport.Unmarshal(raw, new(C)) != nil {
 		return trust.Refuse(trust.Malformed, "the request is malformed or too large")
 	}
+
 	return nil
 }

@@ -34,18 +34,22 @@ func (a *Verifier) withUpdate(
 		return err
 	}
 	defer unlock()
+
 	u := &parsedUpdate{Update: q.value()}
 	if u.head, err = u.ReadHead(); err != nil {
 		return err
 	}
+
 	if onHead != nil {
 		if err := onHead(ctx, u.head); err != nil {
 			return err
 		}
 	}
+
 	if u.list, err = u.ReadList(); err != nil {
 		return err
 	}
+
 	return process(ctx, u)
 }
 
@@ -60,10 +64,12 @@ func (a *Verifier) acceptUpdate(ctx context.Context, u *parsedUpdate) error {
 	if err := a.stageExcess(ctx, u); err != nil {
 		return err
 	}
+
 	_, err := a.cfg.Proposer.Write(ctx, func(tx *state.ReadTx) (any, error) { return a.verifyUpdate(ctx, tx, u) })
 	if err != nil {
 		return err
 	}
+
 	return a.stillRefused(u.head)
 }
 
@@ -72,10 +78,12 @@ func (a *Verifier) acceptUpdate(ctx context.Context, u *parsedUpdate) error {
 func (a *Verifier) stillRefused(h *head.Document) error {
 	tx := a.cfg.Source.ReadTx()
 	defer tx.Close()
+
 	p := tx.View.Provinces[h.Province]
 	if p == nil || p.Equivocation == nil || (p.Head != nil && p.Head.Digest == h.Digest) {
 		return nil
 	}
+
 	return trust.Refuse(trust.Equivocation, "%s: %s", h.Province, p.Equivocation.Why)
 }
 
@@ -103,33 +111,41 @@ func (a *Verifier) verifyUpdate(ctx context.Context, tx *state.ReadTx, u *parsed
 	if err != nil {
 		return nil, err
 	}
+
 	if contradiction != nil {
 		return contradiction, nil
 	}
+
 	if p.Head != nil && p.Head.Digest == h.Digest {
 		return nil, nil
 	}
+
 	pinned, err := a.verifyList(tx, p, h, l)
 	if err != nil {
 		return nil, err
 	}
+
 	t, err := tailOf(tx, u.Update, h)
 	if err != nil {
 		return nil, err
 	}
+
 	unverified, err := a.verifyLeaves(tx, p, h, pinned, t.from, t.leaves)
 	if err != nil {
 		return nil, err
 	}
+
 	basis, verified, err := a.BasisOf(tx, p, l)
 	if err != nil {
 		return nil, err
 	}
+
 	basis.Size = t.from
 	staged, err := t.nowVerifiable(tx, pinned, &a.badLeaves)
 	if err != nil {
 		return nil, err
 	}
+
 	verified = append(verified, staged...)
 	c := &state.AcceptUpdate{
 		Now:        a.cfg.Now(),
@@ -147,6 +163,7 @@ func (a *Verifier) verifyUpdate(ctx context.Context, tx *state.ReadTx, u *parsed
 			return nil, err
 		}
 	}
+
 	c.Verified, err = a.markExcess(ctx, p, verified)
 	return c, err
 }
@@ -163,6 +180,7 @@ func (a *Verifier) verifyHead(
 	if err != nil {
 		return nil, nil, err
 	}
+
 	if p.Local && tx.View.Recovering == nil {
 		return nil, nil, trust.Refuse(
 			trust.ForeignProvince,
@@ -170,14 +188,17 @@ func (a *Verifier) verifyHead(
 			u.Province,
 		)
 	}
+
 	if u.Verified, err = h.Verify(entry, u.Verified); err != nil {
 		return nil, nil, err
 	}
+
 	now := a.cfg.Now()
 	u.Verified, err = u.Verified.Follow(p.Head, entry, now, tx.View.National.Policy)
 	if err == nil {
 		return p, nil, nil
 	}
+
 	if p.Head != nil && p.Equivocation == nil && !p.Local && h.Epoch == entry.Epoch {
 		if _, yes := head.Contradicts(p.Head, h); yes {
 			return p, &state.RecordEquivocation{
@@ -189,6 +210,7 @@ func (a *Verifier) verifyHead(
 			}, nil
 		}
 	}
+
 	return p, nil, err
 }
 
@@ -204,20 +226,25 @@ func (a *Verifier) verifyList(
 			return nil, trust.Refuse(trust.Incomplete, "the head of %s pins trust list %d (%s), which is not stored",
 				p.Code, h.TrustList.Number, h.TrustList.Digest.Short())
 		}
+
 		return &pinnedList{Digest: p.List.Digest, held: p.List}, nil
 	}
+
 	if l.Digest != h.TrustList.Digest {
 		return nil, trust.Refuse(trust.DigestMismatch, "trust list of %s has digest %s, the head pins %s",
 			p.Code, l.Digest.Short(), h.TrustList.Digest.Short())
 	}
+
 	if err := l.CheckSigned(p.Entry); err != nil {
 		return nil, err
 	}
+
 	if p.List != nil {
 		if err := l.Summary().CheckFollows(&p.List.Summary); err != nil {
 			return nil, err
 		}
 	}
+
 	return &pinnedList{Digest: l.Digest, brought: l}, l.CheckTime(a.cfg.Now(), tx.View.National.Policy.Skew)
 }
 
@@ -236,6 +263,7 @@ func tailOf(tx *state.ReadTx, u registry.Update, h *head.Document) (*tail, error
 	if err != nil {
 		return nil, fmt.Errorf("reading the log of %s: %w", u.Province, err)
 	}
+
 	base := stage.Tree
 	if stage.Staged != nil {
 		base = stage.Staged
@@ -245,10 +273,12 @@ func tailOf(tx *state.ReadTx, u registry.Update, h *head.Document) (*tail, error
 			}
 		}
 	}
+
 	if u.From > base.Size() {
 		return nil, trust.Refuse(trust.Incomplete, "leaves of %s from %d, the log is stored up to %d",
 			u.Province, u.From, base.Size())
 	}
+
 	t := &tail{stage: stage, from: base.Size(), leaves: after(u, base)}
 	_, err = base.Extend(t.leaves, h.Log.Size, h.Log.Root)
 	if err != nil && stage.Staged != nil && u.From <= stage.Tree.Size() {
@@ -257,6 +287,7 @@ func tailOf(tx *state.ReadTx, u registry.Update, h *head.Document) (*tail, error
 		t.other = true
 		_, err = stage.Tree.Extend(t.leaves, h.Log.Size, h.Log.Root)
 	}
+
 	return t, err
 }
 
@@ -265,10 +296,12 @@ func (t *tail) nowVerifiable(tx *state.ReadTx, pinned *pinnedList, bad *state.Ba
 	if t.stage.Staged == nil || t.other || t.stage.StagedList == pinned.Digest {
 		return nil, nil
 	}
+
 	signers, err := pinned.allSigners()
 	if err != nil {
 		return nil, err
 	}
+
 	return t.stage.StagedVerifiable(tx.Store(), signers, t.from, bad)
 }
 
@@ -285,20 +318,24 @@ func (a *Verifier) stageExcess(ctx context.Context, u *parsedUpdate) error {
 		tx.Close()
 		return nil
 	}
+
 	t, err := tailOf(tx, u.Update, u.head)
 	tx.Close()
 	if err != nil {
 		return nil // the following write reports the error, after making sure that this node is not just behind
 	}
+
 	if t.other {
 		if err := a.dropStaged(ctx, u); err != nil {
 			return err
 		}
 	}
+
 	runs := split(t.leaves, stageBytes)
 	if len(runs) <= 1 {
 		return nil
 	}
+
 	u.Leaves = runs[len(runs)-1]
 	u.From = t.from + uint64(len(t.leaves)-len(u.Leaves))
 	return a.stageRuns(ctx, u, t.from, runs[:len(runs)-1])

@@ -24,6 +24,7 @@ func (o *fairness) admitted(w Write) {
 	if o.last == nil || len(o.last) >= maxAuthorities {
 		o.last = map[string]uint64{}
 	}
+
 	o.count++
 	o.last[w.authority] = o.count
 	if w.rank() == bulkOther {
@@ -45,8 +46,10 @@ func (o *fairness) sort(all []*pendingWrite) {
 		if revocationsFirst && !t.revokes {
 			return 1
 		}
+
 		return 0
 	}
+
 	slices.SortStableFunc(all, func(t, u *pendingWrite) int {
 		return cmp.Or(class(t)-class(u), cmp.Compare(o.last[t.authority], o.last[u.authority]), t.rank()-u.rank())
 	})

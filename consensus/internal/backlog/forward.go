@@ -51,6 +51,7 @@ func (r *ForwardLimiter) Enter(ctx context.Context, w Write) (leave func(), err 
 		r.count(from, -1)
 		return nil, errBacklog
 	}
+
 	return func() {
 		<-slots
 		r.count(from, -1)
@@ -64,13 +65,16 @@ func (r *ForwardLimiter) acquire(ctx context.Context, isFirst, isUrgent bool) ch
 		return r.shared
 	default:
 	}
+
 	var first, urgent chan struct{}
 	if isFirst {
 		first = r.first
 	}
+
 	if isUrgent {
 		urgent = r.urgent
 	}
+
 	select {
 	case r.shared <- struct{}{}:
 		return r.shared
@@ -81,6 +85,7 @@ func (r *ForwardLimiter) acquire(ctx context.Context, isFirst, isUrgent bool) ch
 	case <-time.After(maxWait):
 	case <-ctx.Done():
 	}
+
 	return nil
 }
 
@@ -90,8 +95,10 @@ func (r *ForwardLimiter) queue(w *Write) (isNext bool) {
 	if w.number == 0 {
 		return true
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.signed = append(r.signed, w)
 	return !slices.ContainsFunc(r.signed, func(o *Write) bool {
 		return o.authority == w.authority && o.number < w.number
@@ -108,8 +115,10 @@ func (r *ForwardLimiter) dequeue(w *Write) {
 func (r *ForwardLimiter) count(from source, n int) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if r.writes[from] += n; r.writes[from] == 0 {
 		delete(r.writes, from)
 	}
+
 	return r.writes[from]
 }

@@ -17,6 +17,7 @@ func TestForwardLimiterKeepsAnAuthoritysOrder(t *testing.T) {
 			leave, _ := r.Enter(t.Context(), Write{authority: "police"})
 			leaves = append(leaves, leave)
 		}
+
 		entered := make(chan uint64, 3)
 		for _, w := range []Write{
 			{authority: "police", number: 1},
@@ -27,14 +28,18 @@ func TestForwardLimiterKeepsAnAuthoritysOrder(t *testing.T) {
 				if _, err := r.Enter(t.Context(), w); err != nil {
 					t.Errorf("Enter(%+v) = %v", w, err)
 				}
+
 				entered <- w.number
 			}()
+
 			synctest.Wait()
 		}
+
 		for _, leave := range leaves[:2] {
 			leave()
 			synctest.Wait()
 		}
+
 		if got, want := []uint64{<-entered, <-entered, <-entered}, []uint64{9, 1, 2}; !slices.Equal(got, want) {
 			t.Errorf("the batches entered in the order %v, want %v", got, want)
 		}

@@ -80,6 +80,7 @@ func (g *Limiter) Do(
 	if err := ctx.Err(); err != nil {
 		return reply, fmt.Errorf("%w: %v", state.ErrBusy, err)
 	}
+
 	t := &pendingWrite{Write: w, ready: make(chan struct{})}
 	if g.enter(t) {
 		select {
@@ -88,12 +89,15 @@ func (g *Limiter) Do(
 		case <-ctx.Done():
 		}
 	}
+
 	defer func() { g.leave(t, reply.Receipts) }()
+
 	select {
 	case <-t.ready:
 		deadline, _ := ctx.Deadline()
 		ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), cmp.Or(deadline, time.Now().Add(expiry)))
 		defer cancel()
+
 		return commit(ctx)
 	default:
 		return reply, errBacklog
@@ -104,10 +108,12 @@ func (g *Limiter) Do(
 func (g *Limiter) enter(t *pendingWrite) (queued bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	g.poll()
 	if g.tryAdmit(t) { // waiting writes do not fit, or they would have been admitted
 		return false
 	}
+
 	writes := 0
 	bytes := 0
 	room := 2
@@ -120,9 +126,11 @@ func (g *Limiter) enter(t *pendingWrite) (queued bool) {
 			}
 		}
 	}
+
 	if writes >= room*maxWaiting || bytes >= room*maxWaitingBytes {
 		return false
 	}
+
 	g.queue = append(g.queue, t)
 	g.keepPolling()
 	return true
@@ -132,6 +140,7 @@ func (g *Limiter) tryAdmit(t *pendingWrite) bool {
 	if !g.window.fits(t.Write) || (t.number > 0 && slices.ContainsFunc(g.queue, t.follows)) {
 		return false
 	}
+
 	g.window.count(t.Write, 1)
 	g.window.committing += t.bytes
 	t.admitted = time.Now()
@@ -144,6 +153,7 @@ func (g *Limiter) tryAdmit(t *pendingWrite) bool {
 func (g *Limiter) leave(t *pendingWrite, receipts []state.Receipt) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	g.queue = slices.DeleteFunc(g.queue, func(u *pendingWrite) bool { return u == t })
 	n := &g.window
 	if t.admitted.IsZero() {
@@ -155,6 +165,7 @@ func (g *Limiter) leave(t *pendingWrite, receipts []state.Receipt) {
 			n.count(t.Write, -1)
 		}
 	}
+
 	g.release()
 	g.keepPolling()
 }
@@ -169,11 +180,13 @@ func (g *Limiter) release() {
 		if blocked(t) {
 			continue
 		}
+
 		for _, u := range g.queue {
 			if t.follows(u) {
 				t = u
 			}
 		}
+
 		if t.admitted.IsZero() {
 			g.tryAdmit(t)
 		}
@@ -184,6 +197,7 @@ func (g *Limiter) release() {
 func (g *Limiter) Confirmed() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	g.stale = true
 	g.keepPolling()
 }
@@ -204,10 +218,12 @@ func (g *Limiter) keepPolling() {
 	if g.stale || len(g.queue) > 0 {
 		wait = pollInterval
 	}
+
 	due := time.Now().Add(wait)
 	if len(g.window.flights) == 0 || (!g.due.IsZero() && g.due.Before(due)) {
 		return
 	}
+
 	g.due = due
 	if g.timer == nil {
 		g.timer = time.AfterFunc(wait, g.tick)
@@ -219,6 +235,7 @@ func (g *Limiter) keepPolling() {
 func (g *Limiter) tick() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	g.due = time.Time{}
 	g.poll()
 	g.keepPolling()
@@ -228,11 +245,13 @@ func (g *Limiter) tick() {
 func (g *Limiter) Delay() (longest time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	for _, d := range g.window.deliveries {
 		if time.Since(d.at) < horizon {
 			longest = max(longest, d.delay)
 		}
 	}
+
 	return longest
 }
 
@@ -250,12 +269,14 @@ type Status struct {
 func (g *Limiter) Status() Status {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	g.poll()
 	n := &g.window
 	s := Status{Bytes: n.bytes, Refused: g.refused, Age: n.age()}
 	if n.progress.Provinces > 0 {
 		s.Limit = n.limit()
 	}
+
 	left := n.bytes
 	for _, t := range g.queue {
 		if t.admitted.IsZero() {
@@ -263,9 +284,11 @@ func (g *Limiter) Status() Status {
 			left = left + t.bytes
 		}
 	}
+
 	if n.delivered > 0 {
 		s.Drain = time.Duration(float64(horizon) * float64(left) / float64(n.delivered))
 	}
+
 	s.Drain = cmp.Or(s.Drain, s.Age)
 	return s
 }

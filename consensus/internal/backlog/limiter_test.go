@@ -33,8 +33,10 @@ func run(t *testing.T, test func(*testing.T, *fixture)) {
 				p = f.p
 				f.polls = f.polls + 1
 			})
+
 			return p
 		})
+
 		test(t, f)
 	})
 }
@@ -51,8 +53,10 @@ func (f *fixture) write(w Write) error {
 			r.Receipts = []state.Receipt{{Leaf: uint64(len(f.log))}}
 			f.log = append(f.log, w)
 		})
+
 		return r, nil
 	})
+
 	return err
 }
 
@@ -83,11 +87,13 @@ func TestOrder(t *testing.T) {
 			go f.write(w)
 			synctest.Wait()
 		}
+
 		for range writes { // a new epoch empties the window without widening it
 			f.locked(func() { f.p.Epoch++ })
 			time.Sleep(2 * pollInterval)
 			synctest.Wait()
 		}
+
 		if want := []Write{bulk, writes[5], writes[3], writes[4], writes[2], writes[1]}; !slices.Equal(f.log, want) {
 			t.Errorf("log = %v, want %v", f.log, want)
 		}
@@ -107,14 +113,17 @@ func TestFullWindowOpens(t *testing.T) {
 			if first != nil || !errors.Is(second, state.ErrBusy) {
 				t.Fatalf("two large writes = %v, %v, want nil, busy", first, second)
 			}
+
 			n := 0
 			for n < 1000 && f.write(batch("flood", 0, 1, revoked)) == nil {
 				n++
 			}
+
 			if err := f.write(batch("other", 0, 1, valid)); n != 15 || err != nil {
 				t.Errorf("%d small revocations passed, then another authority got %v, want 15 (one share) and nil",
 					n, err)
 			}
+
 			open(f)
 			time.Sleep(2 * pollInterval)
 			s := f.Status()
@@ -150,6 +159,7 @@ func TestQuietUntilConfirmed(t *testing.T) {
 				t.Errorf("%d polls in %v, want one for the write and two more", f.polls, quiet)
 			}
 		})
+
 		f.Confirmed()
 		time.Sleep(quietInterval / 2)
 		if got := f.Delay(); got != quiet+pollInterval {
@@ -166,14 +176,17 @@ func TestPollRate(t *testing.T) {
 				if f.polls < least || f.polls > most {
 					t.Errorf("%d polls %s, want %d to %d", f.polls, when, least, most)
 				}
+
 				f.polls = 0
 			})
 		}
+
 		f.write(bulk)
 		for range 1000 {
 			f.Confirmed()
 			time.Sleep(time.Millisecond)
 		}
+
 		expect("in a second of confirmations", 19, 22)
 		time.Sleep(3 * quietInterval)
 		expect("in three seconds without", 2, 5)
@@ -191,6 +204,7 @@ func TestConfirmationBeforeTheReceipt(t *testing.T) {
 			f.Confirmed()
 			return state.Reply{Receipts: []state.Receipt{{}}}, nil
 		})
+
 		time.Sleep(2 * quietInterval)
 		if got := f.Delay(); got != pollInterval {
 			t.Errorf("Delay() = %v, want %v", got, pollInterval)
@@ -219,6 +233,7 @@ func TestSlowRaft(t *testing.T) {
 				return state.Reply{}, nil
 			})
 		}
+
 		synctest.Wait()
 		s := f.Status()
 		err := f.write(batch("a", 1, 1, revoked))
@@ -242,6 +257,7 @@ func TestTwiceTheCapacity(t *testing.T) {
 						f.p.Size = uint64(done)
 						size = len(f.log)
 					})
+
 					f.Confirmed()
 					select {
 					case <-time.After(max(time.Second, time.Duration(size-done)*perWrite)):
@@ -249,6 +265,7 @@ func TestTwiceTheCapacity(t *testing.T) {
 					}
 				}
 			}()
+
 			w := batch("", 0, events, revoked)
 			for i := range writes {
 				w.authority = fmt.Sprint(i % 4)
@@ -258,9 +275,11 @@ func TestTwiceTheCapacity(t *testing.T) {
 					t.Fatalf("batches of %d: status %+v, want an age below 10 s", events, s)
 				}
 			}
+
 			if s := f.Status(); s.Refused == 0 || s.Drain == 0 {
 				t.Errorf("batches of %d: status %+v, want refusals and an estimate", events, s)
 			}
+
 			time.Sleep(10 * time.Second)
 			if s := f.Status(); s.Bytes+s.Waiting != 0 || writes-s.Refused < writes/4 {
 				t.Errorf("batches of %d: status %+v, want no backlog and half of the capacity used", events, s)
@@ -294,18 +313,23 @@ func TestGreedyAuthority(t *testing.T) {
 				for i := 1; i < c.attempts && err != nil; i++ {
 					err = f.write(c.other)
 				}
+
 				done <- err
 			}()
+
 			for len(done) == 0 {
 				for range 300 {
 					go f.write(c.greedy)
 				}
+
 				time.Sleep(time.Second)
 				f.locked(func() { f.p.Epoch++ })
 			}
+
 			if err := <-done; err != nil {
 				t.Errorf("%s: the other authority got %v, want nil", c.name, err)
 			}
+
 			time.Sleep(maxWait)
 		})
 	}
@@ -325,17 +349,21 @@ func TestWriteCountsOnce(t *testing.T) {
 			w := batch("a", 0, 9, revoked)
 			request, cancel := context.WithCancel(t.Context())
 			defer cancel()
+
 			for _, first := range c.firsts {
 				f.Do(request, w, func(ctx context.Context) (state.Reply, error) {
 					if c.hangsUp {
 						cancel()
 					}
+
 					if ctx.Err() != nil {
 						return state.Reply{}, state.ErrUnknownOutcome
 					}
+
 					return state.Reply{Receipts: []state.Receipt{{First: first}}}, nil
 				})
 			}
+
 			if got := f.Status().Bytes; got != c.want*w.bytes {
 				t.Errorf("%s: backlog of %d bytes, want %d", name, got, c.want*w.bytes)
 			}

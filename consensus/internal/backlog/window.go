@@ -66,6 +66,7 @@ func (n *window) limit() int {
 	if n.late {
 		return max(1, n.delivered)
 	}
+
 	return max(n.share(), n.delivered)
 }
 
@@ -75,6 +76,7 @@ func (n *window) fits(w Write) bool {
 		(w.rank() == smallRevocation && n.urgent < n.share()) {
 		return true
 	}
+
 	return n.committing < maxCommitting && (n.progress.Provinces == 0 || (n.bytes < n.limit() && n.age() < horizon))
 }
 
@@ -84,6 +86,7 @@ func (n *window) count(w Write, sign int) {
 	if w.rank() == smallRevocation {
 		n.urgent += sign * w.bytes
 	}
+
 	if w.small {
 		if n.small[w.authority] += sign; n.small[w.authority] == 0 {
 			delete(n.small, w.authority)
@@ -97,6 +100,7 @@ func (n *window) await(f flight) bool {
 	if n.progress.Provinces == 0 || f.leaf < n.progress.Size || n.logged[f.place] {
 		return false
 	}
+
 	n.flights = append(n.flights, f)
 	n.logged[f.place] = true
 	return true
@@ -112,22 +116,27 @@ func (n *window) advance(p Progress, now time.Time) {
 			if f.leaf >= p.Size {
 				return false
 			}
+
 			// A late confirmation proves a lower rate.
 			d.bytes += int(float64(f.bytes) * horizon.Seconds() / max(age, horizon).Seconds())
 			d.delay = max(d.delay, age)
 		}
+
 		n.count(f.Write, -1)
 		delete(n.logged, f.place)
 		return true
 	})
+
 	if d.bytes > 0 {
 		n.deliveries = append(n.deliveries, d)
 		n.delivered = n.delivered + d.bytes
 		n.late = d.delay > horizon
 	}
+
 	for len(n.deliveries) > 0 && now.Sub(n.deliveries[0].at) >= horizon {
 		n.deliveries, n.delivered = n.deliveries[1:], n.delivered-n.deliveries[0].bytes
 	}
+
 	if n.bytes == 0 && len(n.deliveries) == 0 {
 		n.late = false
 	}
@@ -138,5 +147,6 @@ func (n *window) age() time.Duration {
 	if len(n.flights) == 0 {
 		return 0
 	}
+
 	return time.Since(n.flights[0].admitted)
 }

@@ -36,6 +36,7 @@ func Unsigned(authority string, events []statuslog.Event) Write {
 		w.bytes += eventBytes + len(e.Reason) + len(e.SourceCode)
 		w.revokes = w.revokes || e.Status.Final() || e.Status == statuslog.StatusSuspended
 	}
+
 	return w
 }
 
@@ -56,5 +57,6 @@ func (w Write) rank() int {
 	case w.small:
 		return smallOther
 	}
+
 	return bulkOther
 }

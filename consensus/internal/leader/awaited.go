@@ -30,18 +30,21 @@ func (s *Recoverer) awaited(
 		since = own.Head.Issued.String()
 		then = s.nationalList(v, own.Head.NationalList.Sequence)
 	}
+
 	var missing []string
 	for _, code := range v.Codes() {
 		p := v.Provinces[code]
 		if p.Local || p.Entry == nil || !admittedSince(p.Entry, then) || slices.Contains(v.Recovering.Without, code) {
 			continue
 		}
+
 		// A newer national list may admit a further province, so an answer counts only once this cluster has that list.
 		h := cmp.Or(highest[code], p.Head)
 		if !responded[code] || (h != nil && h.NationalList.Sequence > v.National.Sequence) {
 			missing = append(missing, string(code))
 		}
 	}
+
 	switch {
 	case missing != nil:
 		return fmt.Sprintf(
@@ -54,6 +57,7 @@ func (s *Recoverer) awaited(
 		!slices.ContainsFunc(v.Recovering.Without, func(code trust.Province) bool { return code != v.Own }):
 		return "the national list names no other admitted province; restore with --no-other-province to state that there is none"
 	}
+
 	return ""
 }
 
@@ -74,6 +78,7 @@ func (s *Recoverer) awaitedMirrors(v *registry.View) (names []string, waiting st
 	if s.cfg.Mirrors == nil || own == nil {
 		return nil, ""
 	}
+
 	now := progress{
 		since:    v.Recovering.Since,
 		national: v.National.Sequence,
@@ -83,14 +88,17 @@ func (s *Recoverer) awaitedMirrors(v *registry.View) (names []string, waiting st
 	if own.Head != nil {
 		now.head = own.Head.Digest
 	}
+
 	if now != s.progress {
 		s.progress = now
 		s.progressAt = time.Now()
 	}
+
 	if names = s.cfg.Mirrors(v); len(names) > 0 && time.Since(s.progressAt) < mirrorTimeout {
 		waiting = fmt.Sprintf("waiting up to %s for the mirrors %s, which may have the last changes",
 			mirrorTimeout, strings.Join(names, ", "))
 	}
+
 	return names, waiting
 }
 
@@ -99,14 +107,17 @@ func (s *Recoverer) nationalList(v *registry.View, sequence uint64) *national.Do
 	if sequence == v.National.Sequence {
 		return v.National
 	}
+
 	chain, err := s.source.NationalChain(sequence, 1)
 	if err != nil || len(chain) == 0 {
 		return nil
 	}
+
 	d, err := national.ReadTrusted(chain[0])
 	if err != nil || d.Sequence != sequence {
 		return nil
 	}
+
 	return d
 }
 
@@ -118,6 +129,7 @@ func admittedSince(entry *national.Province, then *national.Document) bool {
 			periods = periods[min(len(old.History), len(periods)):]
 		}
 	}
+
 	return entry.Status == national.Admitted ||
 		slices.ContainsFunc(periods, func(p national.Period) bool { return p.Status == national.Admitted })
 }

@@ -21,11 +21,14 @@ func VerifyBatch(v *registry.View, s *statuslog.SignedBatch, now trust.Time) (no
 	case own == nil || own.List == nil:
 		return none, trust.Refuse(trust.NotReady, "%s has not published a trust list", v.Own)
 	}
+
 	if err := s.CheckTime(now, time.Duration(v.National.Policy.Skew)*time.Second); err != nil {
 		return none, err
 	}
+
 	if err := s.CheckNew(); err != nil { // apply omits this check, or replicas of earlier builds would diverge
 		return none, err
 	}
+
 	return s.VerifyUnder(own.List.Part(s.Authority))
 }

@@ -35,9 +35,11 @@ type clockReading struct {
 func (k *samples) record(id string, theirs, own, sent, received time.Time) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+
 	if k.readings == nil {
 		k.readings = map[string]clockReading{}
 	}
+
 	k.readings[id] = clockReading{theirs: theirs, own: own, at: sent.Add(received.Sub(sent) / 2)}
 }
 
@@ -45,18 +47,21 @@ func (k *samples) record(id string, theirs, own, sent, received time.Time) {
 func (k *samples) offsets(self string, members []string, now time.Time) map[string]time.Duration {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+
 	ahead := map[string]time.Duration{}
 	for _, id := range members {
 		if id == self {
 			ahead[id] = 0
 			continue
 		}
+
 		r, ok := k.readings[id]
 		passed := time.Since(r.at)
 		if moved := now.Round(0).Sub(r.own.Round(0)) - passed; ok && passed < ReadingLifetime && moved.Abs() < maxJump {
 			ahead[id] = r.theirs.Add(passed).Round(0).Sub(now.Round(0))
 		}
 	}
+
 	return ahead
 }
 
@@ -78,9 +83,11 @@ func (q *clockComparison) winner() string {
 	ids := slices.SortedFunc(maps.Keys(q.ahead), func(a, b string) int {
 		return cmp.Or(q.agreeing(b)-q.agreeing(a), cmp.Compare(a, b))
 	})
+
 	if _, votes := q.ahead[q.self]; votes {
 		ids = slices.Insert(ids, 0, q.self)
 	}
+
 	if q.voters > 1 {
 		for _, id := range ids {
 			if 2*q.agreeing(id) > q.voters {
@@ -88,17 +95,21 @@ func (q *clockComparison) winner() string {
 			}
 		}
 	}
+
 	if !q.known {
 		if q.voters == 1 {
 			return q.self // nobody contradicts it
 		}
+
 		return ""
 	}
+
 	for _, id := range ids {
 		if (q.ahead[id] - q.behind).Abs() <= q.limit {
 			return id
 		}
 	}
+
 	return ""
 }
 
@@ -110,6 +121,7 @@ func (q *clockComparison) agreeing(id string) int {
 			n++
 		}
 	}
+
 	return n
 }
 
@@ -119,6 +131,7 @@ func (q *clockComparison) text() string {
 	for id, ahead := range q.ahead {
 		all = append(all, fmt.Sprintf("%s %+.0f s", id, ahead.Seconds()))
 	}
+
 	slices.Sort(all)
 	return strings.Join(all, ", ")
 }

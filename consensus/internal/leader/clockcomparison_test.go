@@ -61,9 +61,11 @@ func TestOffsets(t *testing.T) {
 		if got := k.offsets("a", []string{"a", "b", "c"}, time.Now()); got["b"] != time.Hour || len(got) != 2 {
 			t.Errorf("offsets = %v, want 0 of a and an hour of b", got)
 		}
+
 		if got := k.offsets("a", []string{"a", "b"}, time.Now().Add(time.Hour)); len(got) != 1 {
 			t.Errorf("offsets after this clock was put forward = %v, want that of a alone", got)
 		}
+
 		time.Sleep(ReadingLifetime)
 		if got := k.offsets("a", []string{"a", "b"}, time.Now()); len(got) != 1 {
 			t.Errorf("offsets after %s more = %v, want that of a alone", ReadingLifetime, got)

@@ -59,6 +59,7 @@ func newClocks(cfg replica.Config, core *replica.Replica) *Clocks {
 			return clockResponse{UnixMilli: cfg.Clock().UnixMilli()}, nil
 		},
 	)
+
 	return &Clocks{cfg: cfg, core: core, opened: time.Now()}
 }
 
@@ -68,14 +69,17 @@ func (c *Clocks) Doubt(v *registry.View) string {
 	if v.National == nil {
 		return ""
 	}
+
 	behind, known := c.peerClock()
 	if !known || behind.Abs() <= limitOf(v) {
 		return ""
 	}
+
 	word := "behind"
 	if behind < 0 {
 		word = "ahead of"
 	}
+
 	return fmt.Sprintf("this node's clock is %s %s the median of the other provinces'; it signs nothing",
 		behind.Abs().Round(time.Second), word)
 }
@@ -84,6 +88,7 @@ func (c *Clocks) peerClock() (behind time.Duration, known bool) {
 	if c.cfg.PeerClock == nil {
 		return 0, false
 	}
+
 	return c.cfg.PeerClock()
 }
 
@@ -93,6 +98,7 @@ func limitOf(v *registry.View) time.Duration {
 	if v.National != nil {
 		skew = v.National.Policy.Skew
 	}
+
 	return time.Duration(skew) * time.Second / 2
 }
 
@@ -106,6 +112,7 @@ func (c *Clocks) Check(ctx context.Context) error {
 		c.readClocks(ctx, begun)
 		q, winner = c.vote(v)
 	}
+
 	switch {
 	case q.known && q.behind < -q.limit:
 		return trust.Refuse(
@@ -125,6 +132,7 @@ func (c *Clocks) Check(ctx context.Context) error {
 	case 2*len(q.ahead) <= q.voters:
 		return fmt.Errorf("%w: %d of %d nodes have reported their time", state.ErrNoLeader, len(q.ahead), q.voters)
 	}
+
 	return trust.Refuse(
 		trust.NotReady,
 		"the clocks of this cluster differ by more than %s, and neither a majority of them nor the other provinces say which is right: %s",
@@ -140,9 +148,11 @@ func (c *Clocks) checkStamp(body any) error {
 	if stamped == 0 {
 		return nil
 	}
+
 	if ago := time.Duration(c.cfg.Now()-stamped) * time.Second; ago.Abs() > limitOf(c.core.Source().View()) {
 		return fmt.Errorf("%w: the leader's clock jumped by %s during the write", state.ErrNoLeader, ago)
 	}
+
 	return nil
 }
 
@@ -167,6 +177,7 @@ func (c *Clocks) awaitsPeers(v *registry.View) bool {
 		c.cfg.Now() < v.Newest+trust.Time(maxIdle/time.Second) {
 		return false
 	}
+
 	return time.Since(c.opened) < peerWait
 }
 
@@ -174,9 +185,11 @@ func (c *Clocks) awaitsPeers(v *registry.View) bool {
 func (c *Clocks) readClocks(ctx context.Context, since time.Time) {
 	c.asking.Lock()
 	defer c.asking.Unlock()
+
 	if c.asked.After(since) {
 		return
 	}
+
 	c.asked = time.Now()
 	c.poll(ctx)
 }
@@ -195,6 +208,7 @@ func (c *Clocks) poll(ctx context.Context) {
 				c.samples.record(id, time.UnixMilli(r.UnixMilli), own, sent, time.Now())
 				c.judge()
 			}
+
 			return r, err
 		},
 	)
@@ -205,7 +219,9 @@ func (c *Clocks) resign(ctx context.Context, to string, ahead time.Duration) {
 	if !c.resigning.TryLock() {
 		return
 	}
+
 	defer c.resigning.Unlock()
+
 	c.cfg.Logger.Error("this node's clock is wrong: it transfers leadership",
 		"to", to, "their_clock_ahead", ahead.Round(time.Second))
 	if err := c.core.Transfer(ctx, to); err != nil {
@@ -221,11 +237,14 @@ func (c *Clocks) stateInFuture(ctx context.Context, v *registry.View) (future, m
 		c.futureSince = time.Time{}
 		return false, false
 	}
+
 	if c.futureSince.IsZero() {
 		c.futureSince = time.Now()
 	}
+
 	if c.cfg.PeerClock != nil && v.OtherProvinces() >= enoughPeers && time.Since(c.futureSince) < peerWait {
 		return true, false
 	}
+
 	return true, c.Doubt(v) == "" && c.Check(ctx) == nil
 }

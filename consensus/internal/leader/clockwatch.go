@@ -16,6 +16,7 @@ func (c *Clocks) Run(ctx context.Context) error {
 			polled = time.Now()
 			c.poll(ctx)
 		}
+
 		select {
 		case <-ctx.Done():
 			return nil
@@ -29,6 +30,7 @@ func (c *Clocks) Contradiction() string {
 	if why := c.contradiction.Load(); why != nil {
 		return *why
 	}
+
 	return ""
 }
 
@@ -37,6 +39,7 @@ func (c *Clocks) Contradiction() string {
 func (c *Clocks) judge() (confirmed bool) {
 	c.judging.Lock()
 	defer c.judging.Unlock()
+
 	q, _ := c.vote(c.core.Source().View())
 	confirmed, contradicted := q.onSelf()
 	switch {
@@ -48,6 +51,7 @@ func (c *Clocks) judge() (confirmed bool) {
 			c.cfg.Logger.Error("verdicts are indeterminate", "why", why)
 		}
 	}
+
 	return confirmed
 }
 
@@ -61,11 +65,14 @@ func (q *clockComparison) onSelf() (confirmed, contradicted bool) {
 			against++
 		}
 	}
+
 	if 2*(len(q.ahead)-against) > q.voters {
 		return true, false
 	}
+
 	if q.winner() == q.self { // by the other provinces, whose offsets may predate a jump: trust them only after a poll
 		return 2*len(q.ahead) > q.voters, false
 	}
+
 	return false, 2*against > q.voters || (against > 0 && q.known && q.behind.Abs() > skew)
 }

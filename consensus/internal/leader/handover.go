@@ -19,6 +19,7 @@ func (l *loop) handOver(ctx context.Context, unavailable time.Duration) {
 	if t := l.cfg.ElectionTimeout; unavailable < handOverAfter*t || time.Since(l.handedOver) < handOverEvery*t {
 		return
 	}
+
 	l.handedOver = time.Now()
 	voters := slices.Sorted(slices.Values(l.core.Voters()))
 	self := slices.Index(voters, l.cfg.NodeID)
@@ -28,6 +29,7 @@ func (l *loop) handOver(ctx context.Context, unavailable time.Duration) {
 			l.cfg.Logger.Warn("leadership is not handed to a node that cannot connect to a majority", "to", next)
 			continue
 		}
+
 		err := l.core.Transfer(ctx, next)
 		l.cfg.Logger.Warn("handing over leadership because the key server is unavailable", "to", next, "error", err)
 		if err == nil || !l.core.Leads() {

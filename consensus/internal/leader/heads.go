@@ -66,6 +66,7 @@ func (s *signer) collect() (unavailable time.Duration) {
 		}
 	default:
 	}
+
 	return 0
 }
 
@@ -80,10 +81,12 @@ func (s *signer) finish(err error) {
 	} else if s.unavailable.IsZero() {
 		s.unavailable = s.last
 	}
+
 	if err == nil {
 		s.failure = ""
 		return
 	}
+
 	if why := err.Error(); why != s.failure {
 		s.failure = why
 		s.cfg.Logger.Warn("a head was not signed", "province", s.cfg.Own, "error", err)
@@ -97,10 +100,12 @@ func (s *signer) signIfDue(ctx context.Context, tx *state.ReadTx) time.Duration 
 	if p == nil || s.result != nil {
 		return idle
 	}
+
 	key, in := s.due(tx, p)
 	if key == nil || in > 0 {
 		return min(idle, in)
 	}
+
 	wait := s.spacing
 	s.next(time.Now())
 	result := make(chan error, 1)
@@ -112,6 +117,7 @@ func (s *signer) signIfDue(ctx context.Context, tx *state.ReadTx) time.Duration 
 		default:
 		}
 	})
+
 	return wait
 }
 
@@ -120,6 +126,7 @@ func (s *signer) next(now time.Time) {
 	if now.Sub(s.last) >= 2*s.spacing {
 		s.spacings.Reset()
 	}
+
 	s.last = now
 	s.spacing = s.spacings.NextBackOff()
 }
@@ -131,18 +138,22 @@ func (s *signer) due(tx *state.ReadTx, p *registry.Province) (*sm2sig.PrivateKey
 	if why != "" && why != s.obstacle {
 		s.cfg.Logger.Warn("no heads are signed for a province", "province", p.Code, "why", why)
 	}
+
 	s.obstacle = why
 	if why != "" {
 		return nil, idle
 	}
+
 	// Heads are also half as far apart as the other provinces recently needed to confirm a write.
 	soonest := max(s.spacing, min(s.backlog.Delay()/2, overloadSpacing)) - time.Since(s.last)
 	if behind(tx.View, p) { // before the read, which visits every earlier payload in the memtable
 		return key, soonest
 	}
+
 	if pending, err := s.pending(tx); err != nil || pending != nil {
 		return key, soonest
 	}
+
 	interval := time.Duration(p.Entry.ClocksOf(tx.View.National.Policy).HeadInterval) * time.Second
 	age := s.cfg.Clock().Sub(p.Head.Issued.Std())
 	return key, max(soonest, min(interval-age, untilOverdueChanges(p, s.cfg.Clock())))
@@ -156,6 +167,7 @@ func untilOverdueChanges(p *registry.Province, now time.Time) time.Duration {
 	if len(published) != len(p.OwnHeartbeats) {
 		return wait
 	}
+
 	at := max(trust.TimeOf(now), p.Head.Issued)
 	for i, s := range p.OwnHeartbeats {
 		interval := p.List.HeartbeatIntervals[i].Interval
@@ -164,10 +176,12 @@ func untilOverdueChanges(p *registry.Province, now time.Time) time.Duration {
 			s.Latest.IsZero() != published[i].Latest.IsZero() {
 			return 0
 		}
+
 		if !late {
 			wait = min(wait, (s.Latest + trust.Time(interval) + 1).Std().Sub(now))
 		}
 	}
+
 	return wait
 }
 
@@ -183,6 +197,7 @@ func obstacle(p *registry.Province, key *sm2sig.PrivateKey) string {
 	case p.List == nil || p.List.Epoch != p.Entry.Epoch:
 		return "it has no trust list in the current epoch"
 	}
+
 	return ""
 }
 
@@ -202,6 +217,7 @@ func (s *signer) headKey(entry *national.Province) *sm2sig.PrivateKey {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -210,6 +226,7 @@ func (s *signer) pending(tx *state.ReadTx) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return state.Pending(v, s.cfg.Own)
 }
 
@@ -217,6 +234,7 @@ func (s *signer) pending(tx *state.ReadTx) ([]byte, error) {
 func (s *signer) signHead(ctx context.Context, key *sm2sig.PrivateKey) error {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout())
 	defer cancel()
+
 	tx := s.core.Source().ReadTx()
 	payload, err := s.pending(tx)
 	made := tx.View.Applied
@@ -224,20 +242,24 @@ func (s *signer) signHead(ctx context.Context, key *sm2sig.PrivateKey) error {
 	if err != nil {
 		return err
 	}
+
 	if payload == nil {
 		if payload, made, err = s.commitPayload(ctx); err != nil || payload == nil {
 			return err
 		}
 	}
+
 	// The entry with the signature tells the followers that the payload is committed, so their responses add no latency.
 	s.core.Supervisor().Go(func() error {
 		s.core.Agreement().Compare(context.WithoutCancel(ctx), made)
 		return nil
 	})
+
 	raw, err := head.SignPayload(payload, key)
 	if err != nil {
 		return err
 	}
+
 	return s.proposeSigned(ctx, raw)
 }
 
@@ -247,11 +269,14 @@ func (s *signer) commitPayload(ctx context.Context) (payload []byte, made uint64
 	if err != nil {
 		return nil, 0, err
 	}
+
 	if err := s.core.Source().WaitApplied(ctx, reply.Index); err != nil {
 		return nil, 0, err
 	}
+
 	tx := s.core.Source().ReadTx()
 	defer tx.Close()
+
 	payload, err = s.pending(tx)
 	return payload, reply.Index, err
 }
@@ -262,15 +287,18 @@ func (s *signer) proposeSigned(ctx context.Context, raw []byte) error {
 	if err != nil {
 		return err
 	}
+
 	v := s.core.Source().View()
 	entry, _, err := v.Member(s.cfg.Own)
 	if err != nil {
 		return err
 	}
+
 	verified, err := h.Verify(entry, nil)
 	if err != nil {
 		return err
 	}
+
 	_, err = s.Proposer.Commit(ctx, state.NewSignHead(state.BasisOf(v), verified))
 	return err
 }

@@ -72,12 +72,14 @@ func (l *loop) run(ctx context.Context) error {
 		select {
 		case leads := <-l.core.Raft().LeaderCh():
 			l.core.Announce()
+
 			// no election signals the end of a transient failure
 			for ; leads; leads = l.core.LeadsAfter(ctx, RetryInterval) {
 				err := l.lead(ctx)
 				if err == nil {
 					break
 				}
+
 				l.cfg.Logger.Warn("leading ended early", "error", err)
 			}
 		case <-ctx.Done():
@@ -91,29 +93,37 @@ func (l *loop) run(ctx context.Context) error {
 // lead returns nil when this node loses leadership or ends.
 func (l *loop) lead(ctx context.Context) error {
 	defer l.Proposer.setReady(false)
+
 	var wg sync.WaitGroup
 	defer wg.Wait()
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	startAutopilot := sync.OnceFunc(func() { wg.Go(func() { l.members.RunAutopilot(ctx) }) })
 	signer := newSigner(l.Leader)
 	defer signer.wait()
+
 	for l.core.Leads() && ctx.Err() == nil && l.core.Supervisor().Usable() == nil {
 		if err := replica.Outdated(l.core.Source().View()); err != nil {
 			l.cfg.Logger.Error("this node leads its cluster and accepts no writes", "error", err)
 			for l.core.LeadsAfter(ctx, 10*l.cfg.ElectionTimeout) { // not at once: the others may be outdated too
 				l.core.StepDown()
 			}
+
 			break
 		}
+
 		if !l.Proposer.Ready() {
 			signer.wait()
 			if err := l.Barrier(ctx); err != nil {
 				return fmt.Errorf("waiting for the entries of earlier leaders: %w", err)
 			}
+
 			l.Proposer.setReady(true)
 			l.Recoverer.checkPeers(ctx) // before anything is signed
 		}
+
 		startAutopilot()
 		l.handOver(ctx, signer.collect())
 		changed := l.core.Source().Changed()
@@ -129,6 +139,7 @@ func (l *loop) lead(ctx context.Context) error {
 		case <-l.core.Supervisor().Context().Done():
 		}
 	}
+
 	return nil
 }
 
@@ -136,29 +147,36 @@ func (l *loop) lead(ctx context.Context) error {
 func (l *loop) step(ctx context.Context, signer *signer) time.Duration {
 	tx := l.core.Source().ReadTx()
 	defer tx.Close()
+
 	if tx.View.Recovering != nil {
 		signer.wait()
 		return l.Recoverer.step(ctx, tx)
 	}
+
 	if tx.View.National == nil {
 		return time.Minute
 	}
+
 	why := l.Clocks.Doubt(tx.View)
 	if why != "" && !l.clockDoubt {
 		l.cfg.Logger.Error("no heads are signed", "why", why)
 	}
+
 	if l.clockDoubt = why != ""; l.clockDoubt {
 		return RetryInterval
 	}
+
 	if future, mayReset := l.Clocks.stateInFuture(ctx, tx.View); future {
 		if !mayReset {
 			return RetryInterval
 		}
+
 		signer.wait()
 		now := l.cfg.Now()
 		_, err := l.Proposer.Commit(ctx, &state.ResetTime{Now: now})
 		l.cfg.Logger.Warn("the registry's time was in the future and has been reset",
 			"was", tx.View.Newest, "is", now, "error", err)
 	}
+
 	return signer.signIfDue(ctx, tx)
 }

@@ -45,9 +45,11 @@ func (o *Operator) nextNumber(authority string) uint64 {
 func (o *Operator) usedNumber(authority string, number uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	if len(o.last) >= maxNumbers {
 		clear(o.last)
 	}
+
 	o.last[authority] = number
 }
 
@@ -69,16 +71,20 @@ func (o *Operator) Append(ctx context.Context, q Events) (state.Reply, error) {
 	if len(events) == 0 {
 		return state.Refusal(trust.Refuse(trust.Malformed, "no events"))
 	}
+
 	if o.cfg.OperatorKey == nil {
 		return state.Refusal(trust.Refuse(trust.NotReady, "the leader has no operator key"))
 	}
+
 	if doubt := o.proposer.clocks.Doubt(o.proposer.core.Source().View()); doubt != "" {
 		return state.Refusal(trust.Refuse(trust.NotReady, "%s", doubt))
 	}
+
 	w := &write{events: events, key: key, items: len(events)}
 	for _, e := range events {
 		w.size += 128 + len(e.Reason) + len(e.SourceCode)
 	}
+
 	l := mergeGroup{
 		name:     "operator " + authority,
 		width:    1,
@@ -90,6 +96,7 @@ func (o *Operator) Append(ctx context.Context, q Events) (state.Reply, error) {
 		l.name = fmt.Sprint(l.name, " ", q.Number)
 		l.flush = func(all []*write) { o.flushAs(authority, partsOf(all), q.Number) }
 	}
+
 	return o.backlog.Do(ctx, backlog.Unsigned(authority, events), func(ctx context.Context) (state.Reply, error) {
 		return o.proposer.queue.do(ctx, l, w)
 	})
@@ -115,6 +122,7 @@ func partsOf(all []*write) (parts []*part) {
 		if w.key != "" {
 			p.Content = contentOf(w.events)
 		}
+
 		switch same := byKey[w.key]; {
 		case w.key == "" || same == nil:
 			byKey[w.key] = p
@@ -125,6 +133,7 @@ func partsOf(all []*write) (parts []*part) {
 			finish(p.writes, keyReused, nil)
 		}
 	}
+
 	return parts
 }
 
@@ -134,6 +143,7 @@ func contentOf(events []statuslog.Event) trust.Digest {
 	if err != nil {
 		panic("leader: encoding events: " + err.Error()) // their types are fixed and plain
 	}
+
 	return sm3.Sum(b)
 }
 
@@ -145,6 +155,7 @@ func (o *Operator) flush(authority string, parts []*part) {
 		if len(parts) == 0 {
 			return
 		}
+
 		reply, err := o.appendNumbered(authority, parts, number)
 		switch {
 		case err != nil:
@@ -166,8 +177,10 @@ func (o *Operator) flush(authority string, parts []*part) {
 				finish(p.writes, receiptOf(reply, i), nil)
 			}
 		}
+
 		return
 	}
+
 	failParts(
 		parts,
 		state.Reply{},
@@ -183,6 +196,7 @@ func (o *Operator) flushAs(authority string, parts []*part, number uint64) {
 			failParts([]*part{p}, reply, err)
 			continue
 		}
+
 		o.usedNumber(authority, number)
 		finish(p.writes, receiptOf(reply, 0), nil)
 	}
@@ -201,13 +215,16 @@ func (o *Operator) finishRepeated(authority string, p *part) bool {
 	if p.Key == "" {
 		return false
 	}
+
 	tx := o.proposer.core.Source().ReadTx()
 	defer tx.Close()
+
 	var prior *state.PriorResult
 	v, err := tx.Database()
 	if own := tx.View.Provinces[o.cfg.Own]; err == nil && own != nil {
 		prior, err = state.PriorResultOf(v, own, authority, p.Key)
 	}
+
 	switch {
 	case err != nil:
 		finish(p.writes, state.Reply{}, err)
@@ -219,6 +236,7 @@ func (o *Operator) finishRepeated(authority string, p *part) bool {
 		prior.Receipt.Index = tx.View.Applied
 		finish(p.writes, state.Reply{Index: tx.View.Applied, Receipts: []state.Receipt{prior.Receipt}}, nil)
 	}
+
 	return true
 }
 
@@ -233,18 +251,22 @@ func (o *Operator) appendNumbered(authority string, parts []*part, number uint64
 			batch.Events = append(batch.Events, e)
 		}
 	}
+
 	if c.Signed, err = batch.Sign(o.cfg.OperatorKey); errors.Is(err, sm2sig.ErrUnavailable) {
 		// not a refusal, or flush would try each part
 		return state.Reply{}, fmt.Errorf("%w: %v", state.ErrBusy, sm2sig.ErrUnavailable)
 	} else if err != nil {
 		return state.Refusal(err)
 	}
+
 	s, err := statuslog.ReadBatch(c.Signed)
 	if err != nil {
 		return state.Refusal(err)
 	}
+
 	if _, err := VerifyBatch(o.proposer.core.Source().View(), s, o.cfg.Now()); err != nil {
 		return state.Refusal(err)
 	}
+
 	return o.proposer.proposeMerged(c)
 }

@@ -64,6 +64,7 @@ func (p *Proposer) Write(ctx context.Context, verify func(*state.ReadTx) (any, e
 		if err := p.core.Supervisor().Usable(); err != nil {
 			return state.Reply{}, err
 		}
+
 		tx := p.core.Source().ReadTx()
 		body, err := verify(tx)
 		tx.Close()
@@ -74,20 +75,25 @@ func (p *Proposer) Write(ctx context.Context, verify func(*state.ReadTx) (any, e
 					e, err,
 				)
 			}
+
 			caughtUp = true
 			continue
 		}
+
 		if err != nil || body == nil {
 			return state.Reply{}, err
 		}
+
 		reply, err := p.proposeGrouped(ctx, body)
 		if err != nil || reply.Outcome != state.Stale {
 			return reply, cmp.Or(err, reply.Err())
 		}
+
 		if err := p.core.Source().WaitApplied(ctx, reply.Index); err != nil {
 			return reply, fmt.Errorf("%w: waiting for entry %d: %v", state.ErrBusy, reply.Index, err)
 		}
 	}
+
 	return state.Reply{}, fmt.Errorf("%w: the state changed %d times", state.ErrBusy, maxAttempts)
 }
 
@@ -107,8 +113,10 @@ func (p *Proposer) proposeGrouped(ctx context.Context, body any) (state.Reply, e
 		if err := p.updates.wait(ctx); err != nil {
 			return state.Reply{}, err
 		}
+
 		defer p.updates.accepted(time.Now())
 	}
+
 	return p.Propose(ctx, body)
 }
 
@@ -121,15 +129,18 @@ func (p *Proposer) flushBatches(all []*write) {
 			c.Now = max(c.Now, w.batch.Now)
 			c.Batches = append(c.Batches, w.batch.Batches[0])
 		}
+
 		reply, err := p.proposeMerged(&c)
 		if err != nil {
 			finish(all, reply, err)
 			return
 		}
+
 		done := min(len(reply.Receipts), len(all))
 		for i := range done {
 			finish(all[i:i+1], receiptOf(reply, i), nil)
 		}
+
 		if all = all[done:]; len(all) > 0 { // even if the reply gives no reason, so that the loop ends
 			reply.Receipts = nil
 			finish(all[:1], reply, nil)
@@ -148,8 +159,10 @@ func (p *Proposer) proposeMerged(body any) (state.Reply, error) {
 	if err := p.core.Supervisor().Usable(); err != nil {
 		return state.Reply{}, err
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), p.timeout)
 	defer cancel()
+
 	return p.Propose(ctx, body)
 }
 
@@ -159,6 +172,7 @@ func (p *Proposer) Commit(ctx context.Context, body any) (state.Reply, error) {
 	if err == nil && reply.Outcome == state.Stale {
 		err = errors.New("the national list changed meanwhile")
 	}
+
 	return reply, cmp.Or(err, reply.Err())
 }
 
@@ -169,15 +183,19 @@ func (p *Proposer) Propose(ctx context.Context, body any) (state.Reply, error) {
 	if err != nil {
 		return state.Reply{}, err
 	}
+
 	if split := p.core.Agreement().Split(); split != "" {
 		return state.Reply{}, trust.Refuse(trust.NotReady, "the nodes of the cluster disagree: %s", split)
 	}
+
 	if err := cmp.Or(p.clocks.Check(ctx), p.clocks.checkStamp(body)); err != nil {
 		return state.Reply{}, err
 	}
+
 	if len(command) > maxEntry {
 		return p.proposePieces(ctx, command)
 	}
+
 	return p.core.Apply(ctx, command)
 }
 
@@ -186,20 +204,25 @@ func (p *Proposer) proposePieces(ctx context.Context, command []byte) (reply sta
 	if err := p.large.Acquire(ctx, 1); err != nil {
 		return reply, fmt.Errorf("%w: another large write is in progress: %v", state.ErrBusy, err)
 	}
+
 	defer p.large.Release(1)
+
 	for _, piece := range state.Pieces(command) {
 		entry, err := state.Encode(piece)
 		if err != nil {
 			return state.Reply{}, err
 		}
+
 		reply, err = p.core.Apply(ctx, entry)
 		if piece.Index+1 < piece.Count && errors.Is(err, state.ErrUnknownOutcome) { // only the last piece has an effect
 			err = fmt.Errorf("%w: piece %d of %d of a large write: %v",
 				state.ErrNoLeader, piece.Index+1, piece.Count, err)
 		}
+
 		if err != nil || reply.Outcome != state.Applied {
 			return reply, err
 		}
 	}
+
 	return reply, nil
 }

@@ -66,17 +66,21 @@ func (q *queue) do(ctx context.Context, spec mergeGroup, w *write) (state.Reply,
 	if err != nil {
 		return state.Reply{}, err
 	}
+
 	select {
 	case <-w.done:
 		return w.reply, w.err
 	case <-ctx.Done():
 	}
+
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	i := slices.Index(l.waiting, w)
 	if i < 0 { // in flight
 		return state.Reply{}, fmt.Errorf("%w: %v", state.ErrUnknownOutcome, ctx.Err())
 	}
+
 	l.waiting = slices.Delete(l.waiting, i, i+1)
 	q.queued = q.queued - 1
 	q.bytes = q.bytes - w.size
@@ -87,15 +91,18 @@ func (q *queue) do(ctx context.Context, spec mergeGroup, w *write) (state.Reply,
 func (q *queue) add(spec mergeGroup, w *write) (*mergeGroup, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	if q.queued >= q.limit || q.bytes+w.size > maxQueuedBytes {
 		return nil, fmt.Errorf("%w: %d writes are waiting", state.ErrBusy, q.queued)
 	}
+
 	l := cmp.Or(q.groups[spec.name], &spec)
 	if l.running < l.width {
 		leave, err := q.supervisor.Enter()
 		if err != nil {
 			return nil, err
 		}
+
 		l.running++
 		q.groups[l.name] = l
 		go func() {
@@ -105,6 +112,7 @@ func (q *queue) add(spec mergeGroup, w *write) (*mergeGroup, error) {
 			}
 		}()
 	}
+
 	w.done = make(chan struct{})
 	l.waiting = append(l.waiting, w)
 	q.queued = q.queued + 1
@@ -116,13 +124,16 @@ func (q *queue) add(spec mergeGroup, w *write) (*mergeGroup, error) {
 func (q *queue) next(l *mergeGroup) []*write {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	if len(l.waiting) == 0 {
 		l.running--
 		if l.running == 0 {
 			delete(q.groups, l.name)
 		}
+
 		return nil
 	}
+
 	n := 0
 	items := 0
 	size := 0
@@ -130,10 +141,12 @@ func (q *queue) next(l *mergeGroup) []*write {
 		if n > 0 && (items+w.items > l.maxItems || size+w.size > l.maxBytes) {
 			break
 		}
+
 		n = n + 1
 		items = items + w.items
 		size = size + w.size
 	}
+
 	next := l.waiting[:n:n]
 	l.waiting = l.waiting[n:]
 	q.queued = q.queued - n

@@ -51,14 +51,17 @@ func (s *Recoverer) checkPeers(ctx context.Context) {
 	if s.cfg.Federation == nil {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
+
 	for _, t := range s.cfg.Federation.QueryHeads(ctx, true) {
 		for _, raw := range t.Heads {
 			h, err := head.Read(raw)
 			if err != nil {
 				continue // the federation records the sender
 			}
+
 			if err := s.NoticeLost(context.WithoutCancel(ctx), h); err != nil {
 				s.cfg.Logger.Warn("checking a peer's heads of this province", "peer_of", t.Province, "error", err)
 			}
@@ -70,15 +73,19 @@ func (s *Recoverer) checkPeers(ctx context.Context) {
 func (s *Recoverer) NoticeLost(ctx context.Context, h *head.Document) error {
 	tx := s.source.ReadTx()
 	defer tx.Close()
+
 	if tx.View.Recovering != nil || tx.View.National == nil || !s.lost(tx.View, h) {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout())
 	defer cancel()
+
 	_, err := s.proposer.Commit(ctx, &state.StartRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(tx.View), Head: h.Raw})
 	if err != nil {
 		return fmt.Errorf("a peer has head %d of %s, which this cluster lacks: %w", h.Sequence, h.Province, err)
 	}
+
 	s.cfg.Logger.Error("this cluster is recovering: a peer has a head that it signed and lacks", "province", h.Province,
 		"epoch", h.Epoch, "sequence", h.Sequence)
 	return nil
@@ -91,15 +98,19 @@ func (s *Recoverer) lost(v *registry.View, h *head.Document) bool {
 	if err != nil || !p.Local || h.Epoch != entry.Epoch || entry.InCompromisedEpoch() || h.CheckSigned(entry) != nil {
 		return false
 	}
+
 	if p.Head == nil {
 		return true
 	}
+
 	if p.Head.Digest == h.Digest {
 		return false
 	}
+
 	if _, conflict := head.Contradicts(p.Head, h); conflict {
 		return true
 	}
+
 	return h.CheckFollows(p.Head, entry, s.cfg.Now(), v.National.Policy) == nil
 }
 
@@ -111,17 +122,20 @@ func (s *Recoverer) step(ctx context.Context, tx *state.ReadTx) time.Duration {
 	if tx.View.National == nil {
 		return roundInterval // an operator has to publish it
 	}
+
 	var responses []replica.HeadReport
 	if s.cfg.Federation != nil {
 		asking, cancel := context.WithTimeout(ctx, queryTimeout)
 		responses = s.cfg.Federation.QueryHeads(asking, false)
 		cancel()
 	}
+
 	found := s.Evaluate(tx.View, responses)
 	mirrors, waiting := s.awaitedMirrors(tx.View)
 	found.Problem = cmp.Or(found.Problem, waiting)
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout())
 	defer cancel()
+
 	var err error
 	switch {
 	case u.Stuck:
@@ -145,9 +159,11 @@ func (s *Recoverer) step(ctx context.Context, tx *state.ReadTx) time.Duration {
 		})
 		s.cfg.Logger.Warn("this cluster is recovering", "why", u.Why, "waits_for", found.Problem, "stuck", found.Stuck)
 	}
+
 	if err != nil {
 		s.cfg.Logger.Warn("a round of recovery failed", "error", err)
 	}
+
 	return roundInterval
 }
 
@@ -160,6 +176,7 @@ func hasUnpublishedLeaves(v *registry.View) bool {
 	case p.Head != nil && p.Head.Epoch == p.Entry.Epoch:
 		return p.Log.Size > p.Head.Log.Size
 	}
+
 	s := p.Entry.LogState
 	return s != nil && s.Size < p.Log.Size
 }
@@ -186,6 +203,7 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.HeadReport) (
 		)
 		return f
 	}
+
 	responded := map[trust.Province]bool{}
 	highest := map[trust.Province]*head.Document{}
 	dropped := ""
@@ -197,11 +215,13 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.HeadReport) (
 			if err != nil || pinnedHere(v, h.Province) {
 				continue
 			}
+
 			if why, conflict := s.conflicting(v, h, highest[h.Province]); conflict {
 				f.Problem = "two own heads conflict, so only a new epoch of the national list helps: " + why
 				f.Stuck = true
 				return f
 			}
+
 			if underDroppedKey(v, h) && !slices.Contains(v.Recovering.Without, t.Province) {
 				dropped = fmt.Sprintf(
 					"%s has head %d of %s under a key that is no longer listed; unless the coordinator lists that key until the recovery ends, only a new epoch from the log of that province helps",
@@ -210,6 +230,7 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.HeadReport) (
 					h.Province,
 				)
 			}
+
 			if pinsTruncatedLeaves(v, h) && !slices.Contains(v.Recovering.Without, v.Own) {
 				truncated = fmt.Sprintf(
 					"a new epoch has truncated published leaves that this cluster has lost. Their revocations are unknown here; `hutong issuer show --doubts` "+
@@ -218,22 +239,26 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.HeadReport) (
 					v.Own,
 				)
 			}
+
 			err = s.follows(v, h)
 			refusal, _ := trust.AsRefusal(err)
 			if refusal != nil && refusal.Code == trust.FromFuture && h.Province == v.Own {
 				f.Problem = "an own head cannot be recovered until this node's clock is right: " + refusal.Detail
 				return f
 			}
+
 			if err == nil && (highest[h.Province] == nil || highest[h.Province].Sequence < h.Sequence) {
 				highest[h.Province] = h
 			}
 		}
 	}
+
 	for _, code := range v.Codes() {
 		h := highest[code]
 		if h == nil {
 			continue
 		}
+
 		f.HighestHeads = append(f.HighestHeads, h.Raw)
 		if code == v.Own {
 			f.Problem = fmt.Sprintf(
@@ -244,9 +269,11 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.HeadReport) (
 			)
 		}
 	}
+
 	if f.Problem == "" && !v.Recovering.NoOtherProvince {
 		f.Problem = cmp.Or(dropped, s.awaited(v, responded, highest), truncated)
 	}
+
 	if own := v.Provinces[v.Own]; f.Problem == "" && own != nil && own.MissingLog != nil {
 		f.Problem = fmt.Sprintf(
 			"the %d leaves that the national list pins are being fetched; if they do not continue the %d of this cluster, "+
@@ -255,6 +282,7 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.HeadReport) (
 			own.Log.Size,
 		)
 	}
+
 	return f
 }
 
@@ -272,6 +300,7 @@ func underDroppedKey(v *registry.View, h *head.Document) bool {
 	if err != nil || !p.Local || h.Epoch != entry.Epoch {
 		return false
 	}
+
 	return (p.Head == nil || p.Head.Epoch != h.Epoch || p.Head.Sequence < h.Sequence) && h.CheckSigned(entry) != nil
 }
 
@@ -282,6 +311,7 @@ func pinsTruncatedLeaves(v *registry.View, h *head.Document) bool {
 	if err != nil || h.Province != v.Own || h.Epoch >= entry.Epoch || entry.LogState == nil {
 		return false
 	}
+
 	return h.Log.Size > entry.LogState.Size &&
 		(p.Head == nil || (p.Head.Epoch < entry.Epoch && h.Log.Size > p.Head.Log.Size))
 }
@@ -296,16 +326,20 @@ func LaterNational(v *registry.View, responses []replica.HeadReport) uint64 {
 			if err != nil || h.NationalList.Sequence <= v.National.Sequence {
 				continue
 			}
+
 			entry, p, err := v.Member(h.Province)
 			if err != nil || h.CheckSigned(entry) != nil {
 				continue
 			}
+
 			if p.Local {
 				return h.NationalList.Sequence
 			}
+
 			signed = append(signed, h)
 		}
 	}
+
 	return v.NewerList(signed)
 }
 
@@ -315,12 +349,15 @@ func (s *Recoverer) follows(v *registry.View, h *head.Document) error {
 	if err != nil {
 		return err
 	}
+
 	if err := h.CheckSigned(entry); err != nil {
 		return err
 	}
+
 	if p.Head != nil && p.Head.Digest == h.Digest {
 		return errHeld
 	}
+
 	return h.CheckFollows(p.Head, entry, s.cfg.Now(), v.National.Policy)
 }
 
@@ -332,13 +369,16 @@ func (s *Recoverer) conflicting(v *registry.View, h, other *head.Document) (stri
 	if err != nil || !p.Local || h.Epoch != entry.Epoch || h.CheckSigned(entry) != nil {
 		return "", false
 	}
+
 	for _, known := range []*head.Document{p.Head, other} {
 		if known == nil {
 			continue
 		}
+
 		if why, yes := head.Contradicts(known, h); yes {
 			return why, true
 		}
 	}
+
 	return "", false
 }

@@ -41,6 +41,7 @@ func (b *updateBatcher) wait(ctx context.Context) error {
 	} else if since >= 0 {
 		b.release = b.release.Add(gap)
 	}
+
 	delay := b.release.Sub(now)
 	b.mu.Unlock()
 	select {

@@ -27,8 +27,10 @@ func TestUpdateBatcher(t *testing.T) {
 					}
 				}()
 			}
+
 			synctest.Wait()
 		}
+
 		expect := func(at time.Duration, n int) {
 			t.Helper()
 			for range n {
@@ -36,10 +38,12 @@ func TestUpdateBatcher(t *testing.T) {
 					t.Errorf("one went after %v, want %v", got, at)
 				}
 			}
+
 			if len(went) > 0 {
 				t.Errorf("%d more went than the %d after %v", len(went), n, at)
 			}
 		}
+
 		arrive(1, t.Context())
 		expect(0, 1) // immediately after a pause
 		time.Sleep(updateGap / 4)
@@ -60,6 +64,7 @@ func TestUpdateBatcher(t *testing.T) {
 		if err := c.wait(cancellable); !errors.Is(err, state.ErrBusy) {
 			t.Errorf("wait with an ended context = %v, want ErrBusy", err)
 		}
+
 		time.Sleep(2 * updateGap)
 		arrive(1, t.Context())
 		expect(6*updateGap, 1)

@@ -50,15 +50,18 @@ func (a *addressBook) load(dir *datadir.Dir, log *slog.Logger) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
+
 	var stored storedAddresses
 	if err == nil {
 		err = strictjson.Unmarshal(raw, &stored)
 	}
+
 	if err != nil {
 		log.Warn("the member addresses of the last start cannot be read; using those that the cluster committed",
 			"error", err)
 		return
 	}
+
 	a.stored = stored
 }
 
@@ -66,11 +69,13 @@ func (a *addressBook) load(dir *datadir.Dir, log *slog.Logger) {
 func (a *addressBook) follow(dir *datadir.Dir, configured, agreed []raft.Server) (moved map[string]move, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	next := storedAddresses{Configured: map[string]string{}, Moved: map[string]move{}}
 	moved = map[string]move{}
 	for _, s := range configured {
 		next.Configured[string(s.ID)] = string(s.Address)
 	}
+
 	for _, s := range agreed {
 		id := string(s.ID)
 		now := next.Configured[id]
@@ -78,6 +83,7 @@ func (a *addressBook) follow(dir *datadir.Dir, configured, agreed []raft.Server)
 		if m, ok := a.stored.Moved[id]; ok && m.From == s.Address {
 			next.Moved[id] = m
 		}
+
 		// Nothing has changed on the first start. Later, a member that the last configuration lacked counts as changed.
 		if now != "" && now != was && a.stored.Configured != nil {
 			delete(next.Moved, id)
@@ -87,9 +93,11 @@ func (a *addressBook) follow(dir *datadir.Dir, configured, agreed []raft.Server)
 			}
 		}
 	}
+
 	if maps.Equal(next.Configured, a.stored.Configured) && maps.Equal(next.Moved, a.stored.Moved) {
 		return moved, nil
 	}
+
 	a.stored = next
 	return moved, next.write(dir)
 }
@@ -99,12 +107,15 @@ func (k storedAddresses) write(dir *datadir.Dir) error {
 	if err == nil && len(raw) > maxAddresses {
 		err = fmt.Errorf("%d bytes, want at most %d", len(raw), maxAddresses)
 	}
+
 	if err == nil {
 		err = dir.Write(addressesFile, raw)
 	}
+
 	if err != nil {
 		return fmt.Errorf("storing the addresses of the members: %w", err)
 	}
+
 	return nil
 }
 
@@ -113,18 +124,22 @@ func (k storedAddresses) write(dir *datadir.Dir) error {
 func (a *addressBook) of(s raft.Server) raft.ServerAddress {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	m, ok := a.stored.Moved[string(s.ID)]
 	if ok && m.From == s.Address {
 		if a.met[string(s.ID)] == m.From {
 			return m.From
 		}
+
 		return m.To
 	}
+
 	if ok {
 		a.stored.Moved = maps.Clone(a.stored.Moved)
 		delete(a.stored.Moved, string(s.ID))
 		a.dirty = true
 	}
+
 	return s.Address
 }
 
@@ -133,8 +148,10 @@ func (a *addressBook) mayBeAt(s raft.Server, at raft.ServerAddress) bool {
 	if a.of(s) == at {
 		return true
 	}
+
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	m, ok := a.stored.Moved[string(s.ID)]
 	return ok && (at == m.From || at == m.To)
 }
@@ -147,6 +164,7 @@ func (a *addressBook) meet(id string, at raft.ServerAddress) {
 		if a.met == nil {
 			a.met = map[string]raft.ServerAddress{}
 		}
+
 		a.met[id] = at
 	}
 }
@@ -168,6 +186,7 @@ func (a *addressBook) flush(dir *datadir.Dir) error {
 	if !dirty {
 		return nil
 	}
+
 	return stored.write(dir)
 }
 
@@ -182,6 +201,7 @@ func (n *Peers) FollowConfiguration() error {
 			"now", string(m.To),
 		)
 	}
+
 	return err
 }
 
@@ -192,12 +212,14 @@ func (n *Peers) commitMoves(ctx context.Context) {
 		if at == s.Address || (string(s.ID) != n.cfg.NodeID && !n.addresses.wasMetAt(string(s.ID), at)) {
 			continue
 		}
+
 		s.Address = at
 		if err := n.core.SetServer(ctx, s); err != nil {
 			n.cfg.Logger.Warn("the cluster has not agreed on a member's new address yet",
 				"member", string(s.ID), "address", string(at), "error", err)
 			return
 		}
+
 		n.cfg.Logger.Info("the cluster agreed on a member's new address", "member", string(s.ID), "address", string(at))
 	}
 }

@@ -48,6 +48,7 @@ func TestAddressesOfTheConfiguration(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			if got := book.of(server); string(got) != s.want {
 				t.Errorf("%s: at start %d n1 is looked for at %s, want %s (moved: %v)",
 					name, i+1, got, s.want, maps.Collect(maps.All(moved)))
@@ -70,10 +71,12 @@ func TestWhereAMemberIsMet(t *testing.T) {
 		if got := book.of(server); got != step.want {
 			t.Errorf("step %d: met at %q, n1 is looked for at %s, want %s", i, step.met, got, step.want)
 		}
+
 		if got, want := book.wasMetAt("n1", to), step.met == to; got != want {
 			t.Errorf("step %d: wasMetAt(n1, %s) = %v, want %v", i, to, got, want)
 		}
 	}
+
 	for at, want := range map[raft.ServerAddress]bool{from: true, to: true, other: false} {
 		if got := book.mayBeAt(server, at); got != want {
 			t.Errorf("mayBeAt(n1, %s) = %v, want %v", at, got, want)
@@ -94,11 +97,13 @@ func TestStoppedNodeKnowsWhoMoved(t *testing.T) {
 		}
 		return OpenPeers(replica.New(cfg), PeersConfig{Config: cfg, Offline: member(from), Data: dir})
 	}
+
 	for _, configured := range []raft.ServerAddress{from, to} {
 		if err := open(configured).FollowConfiguration(); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	if got := open(to).Servers(); len(got) != 1 || got[0].Address != to {
 		t.Errorf("Servers() = %v, want n2 at %s", got, to)
 	}

@@ -40,6 +40,7 @@ func (n *Peers) hello(p purpose) hello {
 	if s, err := replica.Find(n.agreed(), h.ID); err == nil && string(s.Address) == h.Address {
 		h.Agreed = n.agreedIndex()
 	}
+
 	return h
 }
 
@@ -81,6 +82,7 @@ func (n *Peers) decide(h hello, since uint64) result {
 	case n.processes.observe(h.ID, h.Process, since):
 		return resultf(statusDuplicate, "two processes run as %s", h.ID)
 	}
+
 	n.addresses.meet(h.ID, at)
 	switch {
 	case h.Purpose != forCheck && (!n.Participates() || n.core.Supervisor().Usable() != nil):
@@ -92,12 +94,14 @@ func (n *Peers) decide(h hello, since uint64) result {
 	case h.Purpose != forCheck || h.Admitted:
 		return result{Status: statusAccepted}
 	}
+
 	s, err := n.admit(h, own)
 	if refusal, ok := trust.AsRefusal(err); ok && refusal.Code == trust.MemberExists {
 		return result{Status: statusWiped, Text: refusal.Detail}
 	} else if err != nil {
 		return resultf(statusLater, "%s cannot decide yet: %v", own.Node, err)
 	}
+
 	return result{Status: s}
 }
 
@@ -113,8 +117,10 @@ func (n *Peers) admit(h hello, own datadir.Identity) (status, error) {
 	case !member: // the configuration may name a node that has not joined yet
 		return statusLater, fmt.Errorf("%s has not joined the cluster, as far as %s knows", h.ID, own.Node)
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), checkTimeout)
 	defer cancel()
+
 	return statusRegistered, n.cfg.Register(ctx, Register{ID: h.ID, Incarnation: h.Incarnation})
 }
 
@@ -129,14 +135,17 @@ func (n *Peers) note(id string, i state.Incarnation) error {
 		if err != nil {
 			return err
 		}
+
 		select {
 		case n.wake <- struct{}{}:
 		default:
 		}
 	}
+
 	if n.cfg.Data.Identity().Met[id] != i {
 		return trust.Refuse(trust.MemberExists, "%s knows %s with another data directory", n.cfg.NodeID, id)
 	}
+
 	return nil
 }
 
@@ -145,16 +154,20 @@ func (n *Peers) Confirm(id string, i state.Incarnation) error {
 	if n.port == nil {
 		return nil // without handshakes no directory is checked
 	}
+
 	s, err := replica.Find(n.Servers(), id)
 	if err != nil {
 		return err
 	}
+
 	_, theirs, _, err := n.dial(s.Address, forCheck, checkTimeout)
 	if err != nil {
 		return fmt.Errorf("asking %s for its data directory: %w", id, err)
 	}
+
 	if theirs.Incarnation != i {
 		return trust.Refuse(trust.Contradiction, "%s reports another data directory", id)
 	}
+
 	return nil
 }

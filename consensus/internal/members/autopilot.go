@@ -82,12 +82,15 @@ func (d *delegate) FetchServerStats(
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(d.ctx, cancel)()
+
 	reports := d.monitor.reports(ctx, replica.IDs(d.core.Servers()))
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	for id, r := range reports {
 		d.last[id] = timedReport{r, time.Now()}
 	}
+
 	stats := map[raft.ServerID]*autopilot.ServerStats{}
 	for id := range servers {
 		stats[id] = &autopilot.ServerStats{LastContact: never}
@@ -99,6 +102,7 @@ func (d *delegate) FetchServerStats(
 			}
 		}
 	}
+
 	return stats
 }
 
@@ -114,6 +118,7 @@ func (d *delegate) KnownServers() map[raft.ServerID]*autopilot.Server {
 			IsLeader:   string(s.ID) == d.cfg.NodeID,
 		}
 	}
+
 	return known
 }
 
@@ -134,6 +139,7 @@ func (p *promoter) CalculatePromotionsAndDemotions(c *autopilot.Config, s *autop
 			return autopilot.RaftChanges{Promotions: []raft.ServerID{id}}
 		}
 	}
+
 	return autopilot.RaftChanges{}
 }
 

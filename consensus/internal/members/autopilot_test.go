@@ -23,12 +23,14 @@ func TestPromoter(t *testing.T) {
 			Health: autopilot.ServerHealth{Healthy: healthy, StableSince: now.Add(-since)},
 		}
 	}
+
 	conf := (&delegate{
 		cfg: replica.Config{Autopilot: replica.Autopilot{Stabilization: 10 * time.Second}},
 	}).AutopilotConfig()
 	if conf.CleanupDeadServers {
 		t.Error("dead nodes are removed by themselves, want never")
 	}
+
 	for _, test := range []struct {
 		name   string
 		server *autopilot.ServerState

@@ -28,6 +28,7 @@ func (n *Peers) Run(ctx context.Context) error {
 	if n.port == nil {
 		return nil
 	}
+
 	others := replica.Without(replica.IDs(n.cfg.Servers()), n.cfg.NodeID)
 	if stale := slices.DeleteFunc(others, func(id string) bool { return !n.records.Removed(id) }); len(stale) > 0 {
 		n.cfg.Logger.Warn(
@@ -36,6 +37,7 @@ func (n *Peers) Run(ctx context.Context) error {
 			"remedy", "`hutong province pack` writes a bundle with the current members; install it",
 		)
 	}
+
 	n.core.Supervisor().Go(func() error { return n.logUnreachable(ctx) })
 	n.core.Supervisor().Go(func() error { return n.stayConnected(ctx) })
 	pauses := backoff.ExponentialBackOff{InitialInterval: minBackoff, MaxInterval: checkTimeout, Multiplier: 2}
@@ -44,17 +46,21 @@ func (n *Peers) Run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+
 		if err := n.addresses.flush(n.cfg.Data); err != nil {
 			n.cfg.Logger.Warn("a member's earlier address is still on the disk", "error", err)
 		}
+
 		if text := strings.Join(unmet, ", "); text != logged && !n.cfg.Data.Identity().Admitted {
 			n.cfg.Logger.Info("this node is waiting to be admitted", "has_not_met", text)
 			logged = text
 		}
+
 		pause := n.cfg.MembershipCheck
 		if !n.Participates() {
 			pause = min(pause, pauses.NextBackOff())
 		}
+
 		select {
 		case <-time.After(pause):
 		case <-n.wake:
@@ -72,6 +78,7 @@ func (n *Peers) checkMembership(ctx context.Context) (unmet []string, err error)
 	if n.records.Removed(self) {
 		return nil, excluded(replica.ExitRemoved, "%s was removed from the cluster", self)
 	}
+
 	results := transport.Poll(
 		ctx,
 		replica.Without(replica.IDs(servers), self),
@@ -81,18 +88,23 @@ func (n *Peers) checkMembership(ctx context.Context) (unmet []string, err error)
 			if err != nil {
 				n.cfg.Logger.Debug("membership check failed", "member", id, "error", err)
 			}
+
 			return res, err
 		},
 	)
+
 	if err := n.checkExclusion(results); err != nil {
 		return nil, err
 	}
+
 	unmet = slices.DeleteFunc(n.founders(), func(id string) bool {
 		return id == self || results[id].Status == statusNoted
 	})
+
 	registered := slices.ContainsFunc(servers, func(s raft.Server) bool {
 		return results[string(s.ID)].Status == statusRegistered
 	})
+
 	switch own := n.cfg.Data.Identity(); {
 	case n.core.Supervisor().Usable() != nil:
 	case own.Admitted && n.core.Leads():
@@ -103,8 +115,10 @@ func (n *Peers) checkMembership(ctx context.Context) (unmet []string, err error)
 			n.core.Supervisor().DiskFailed(err)
 			return nil, err
 		}
+
 		n.cfg.Logger.Info("this node was admitted", "registered", registered)
 	}
+
 	return unmet, nil
 }
 
@@ -112,15 +126,18 @@ func (n *Peers) checkMembership(ctx context.Context) (unmet []string, err error)
 func (n *Peers) registerFounders(ctx context.Context, own datadir.Identity) {
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.Timeout())
 	defer cancel()
+
 	registrations := n.records.Registrations()
 	for _, id := range n.founders() {
 		i := own.Met[id]
 		if id == own.Node {
 			i = own.Incarnation
 		}
+
 		if i.IsZero() || !registrations[id].Incarnation.IsZero() || n.records.Removed(id) {
 			continue
 		}
+
 		err := n.cfg.Register(ctx, Register{ID: id, Incarnation: i})
 		if err != nil && n.core.Supervisor().Usable() == nil {
 			n.cfg.Logger.Warn("the data directory of a node was not registered", "member", id, "error", err)

@@ -16,8 +16,10 @@ func (n *Peers) electable(ctx context.Context, id string) bool {
 	if n.cfg.TLCP == nil {
 		return true
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, 3*checkTimeout)
 	defer cancel()
+
 	electable, err := transport.Ask[bool](ctx, n.core.Calls(), id, callElectable, true)
 	return err == nil && electable
 }
@@ -34,6 +36,7 @@ func (n *Peers) reachesMajority(ctx context.Context) bool {
 			return res, err
 		},
 	)
+
 	return 1+len(reached) > len(voters)/2
 }
 
@@ -51,5 +54,6 @@ func (n *Peers) stayConnected(ctx context.Context) error {
 			)
 		}
 	}
+
 	return nil
 }

@@ -55,6 +55,7 @@ func countVotes(self string, voters []string, results map[string]result) (exitCo
 			}
 		}
 	}
+
 	return 0, len(excluding) > 0 && accepting < replica.Majority(voters)
 }
 
@@ -71,11 +72,13 @@ func (n *Peers) checkExclusion(results map[string]result) error {
 			against = append(against, fmt.Sprintf("%s says: %s", id, results[id].Text))
 		}
 	}
+
 	text := strings.Join(against, "; ")
 	voters := replica.Voters(n.agreed())
 	if len(voters) == 0 { // no leader has contacted this node yet
 		voters = replica.IDs(n.cfg.Servers())
 	}
+
 	code, apart := countVotes(n.cfg.NodeID, voters, results)
 	if code == replica.ExitWiped && n.cfg.Data.Identity().Admitted {
 		// this directory was admitted, so the others must come from an earlier cluster with the same identity
@@ -83,6 +86,7 @@ func (n *Peers) checkExclusion(results map[string]result) error {
 	} else if code != 0 {
 		return excluded(code, "a majority of the %d voters excludes this node: %s", len(voters), text)
 	}
+
 	switch now := (objections{text, apart}); {
 	case *n.objections.Swap(&now) == now:
 	case apart:
@@ -96,6 +100,7 @@ func (n *Peers) checkExclusion(results map[string]result) error {
 	default:
 		n.cfg.Logger.Info("no other node excludes this one any more")
 	}
+
 	return nil
 }
 

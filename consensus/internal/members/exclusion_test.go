@@ -48,9 +48,11 @@ func TestCountVotes(t *testing.T) {
 				answers[id] = result{Status: a}
 			}
 		}
+
 		if stop, apart := countVotes("n1", voters, answers); stop != test.stop || apart != test.apart {
 			t.Errorf("%s: countVotes() = %d, %v, want %d, %v", test.name, stop, apart, test.stop, test.apart)
 		}
+
 		answers["n9"] = result{Status: no} // non-voters are ignored
 		if stop, apart := countVotes("n1", voters, answers); stop != test.stop || apart != test.apart {
 			t.Errorf("%s, and a node without a vote excludes: countVotes() = %d, %v, want %d, %v",

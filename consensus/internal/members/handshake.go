@@ -108,6 +108,7 @@ func sendFrame(w io.Writer, v any) error {
 	if err == nil {
 		_, err = w.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(body))), body...))
 	}
+
 	return err
 }
 
@@ -117,13 +118,16 @@ func readFrame(r io.Reader, v any) error {
 	if err := binary.Read(r, binary.BigEndian, &n); err != nil {
 		return err
 	}
+
 	if n > maxFrame {
 		return fmt.Errorf("%w: a handshake frame of %d bytes, want at most %d", transport.ErrWrongPeer, n, maxFrame)
 	}
+
 	body := make([]byte, n)
 	if _, err := io.ReadFull(r, body); err != nil {
 		return err
 	}
+
 	return transport.Unmarshal(body, v)
 }
 
@@ -131,6 +135,7 @@ func roundTrip(conn net.Conn, send, receive any) error {
 	if err := sendFrame(conn, send); err != nil {
 		return err
 	}
+
 	return readFrame(conn, receive)
 }
 
@@ -140,15 +145,18 @@ func readHello(r io.Reader) (h hello, err error) {
 	if err := readFrame(r, &raw); err != nil {
 		return h, err
 	}
+
 	var fields [10]cbor.RawMessage
 	if err := cmp.Or(transport.Unmarshal(raw, &fields), transport.Unmarshal(fields[0], &h.Version)); err != nil {
 		return h, err
 	}
+
 	if h.Version == protocolVersion {
 		err = transport.Unmarshal(raw, &h)
 	} else {
 		err = cmp.Or(transport.Unmarshal(fields[3], &h.ID), transport.Unmarshal(fields[9], &h.Nonce))
 	}
+
 	return h, err
 }
 
@@ -158,6 +166,7 @@ func (n *Peers) Connect(id string, timeout time.Duration) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return n.connect(at, forCall, timeout)
 }
 
@@ -165,14 +174,17 @@ func (n *Peers) connect(to raft.ServerAddress, p purpose, timeout time.Duration)
 	if !n.Participates() {
 		return nil, errApart
 	}
+
 	conn, _, res, err := n.dial(to, p, timeout)
 	if err != nil {
 		return nil, err
 	}
+
 	if res.Status != statusAccepted {
 		conn.Close()
 		return nil, fmt.Errorf("connecting to %s: %s", to, res.Text)
 	}
+
 	return &outbound{conn, n}, nil
 }
 
@@ -187,15 +199,18 @@ func (n *Peers) dial(
 		return nil, theirs, res, err
 	}
 	defer func() { n.unreached.record(to, res, err) }()
+
 	conn, err := n.port.Dial(to, timeout)
 	if err != nil {
 		return nil, theirs, res, err
 	}
+
 	defer func() {
 		if err != nil || p == forCheck {
 			conn.Close()
 		}
 	}()
+
 	conn.SetDeadline(time.Now().Add(timeout))
 	ours := n.hello(p)
 	since := n.processes.now()
@@ -209,9 +224,11 @@ func (n *Peers) dial(
 	default:
 		err = roundTrip(conn, confirmation{Echo: theirs.Nonce}, &res)
 	}
+
 	if err != nil {
 		return nil, theirs, res, fmt.Errorf("handshake with %s: %w", want, err)
 	}
+
 	n.processes.observe(want, theirs.Process, since)
 	n.addresses.meet(want, to)
 	return conn, theirs, res, conn.SetDeadline(time.Time{})
@@ -220,14 +237,17 @@ func (n *Peers) dial(
 // accept performs the listener's side of the handshake. If no traffic follows, it returns io.EOF, which Raft treats as a clean close.
 func (n *Peers) accept(conn net.Conn) (hello, error) {
 	defer n.pending.leave(conn)
+
 	conn.SetDeadline(time.Now().Add(transport.StepTimeout))
 	theirs, err := readHello(conn)
 	if err != nil {
 		return theirs, err
 	}
+
 	if c, ok := conn.(interface{ PeerID() string }); ok && c.PeerID() != theirs.ID {
 		return theirs, fmt.Errorf("%w: %.100q claims to be %.100q", transport.ErrWrongPeer, c.PeerID(), theirs.ID)
 	}
+
 	ours := helloReply{
 		ID:          n.cfg.NodeID,
 		Incarnation: n.cfg.Data.Identity().Incarnation,
@@ -240,19 +260,23 @@ func (n *Peers) accept(conn net.Conn) (hello, error) {
 	if err := roundTrip(conn, ours, &c); err != nil {
 		return theirs, err
 	}
+
 	if c.Echo != ours.Nonce {
 		return theirs, fmt.Errorf("%w: it does not echo the nonce", transport.ErrWrongPeer)
 	}
+
 	res := n.decide(theirs, since)
 	if res.Status.accepts() {
 		n.core.Met(theirs.ID)
 	} else if res.Status != statusLater {
 		n.cfg.Logger.Warn("a node was rejected", "member", theirs.ID, "why", res.Text)
 	}
+
 	err = sendFrame(conn, res)
 	if err != nil || res.Status != statusAccepted || (theirs.Purpose != forRaft && theirs.Purpose != forCall) {
 		return theirs, cmp.Or(err, io.EOF)
 	}
+
 	return theirs, conn.SetDeadline(time.Time{})
 }
 
@@ -273,6 +297,7 @@ func (s streamLayer) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s.n.pending.enter(conn)
 	return &inbound{Conn: conn, n: s.n}, nil
 }
@@ -287,6 +312,7 @@ func (c *outbound) Write(b []byte) (int, error) {
 	if !c.n.Participates() {
 		return 0, errApart
 	}
+
 	return c.Conn.Write(b)
 }
 
@@ -302,6 +328,7 @@ func (c *inbound) Close() error {
 	if c.purpose == forCall {
 		return nil
 	}
+
 	c.n.pending.leave(c.Conn)
 	return c.Conn.Close()
 }
@@ -313,13 +340,16 @@ func (c *inbound) Read(b []byte) (int, error) {
 		if err != nil {
 			return 0, err
 		}
+
 		if c.purpose = theirs.Purpose; c.purpose == forCall {
 			return 0, cmp.Or(c.n.calls.ServeConn(c.Conn, theirs.ID), io.EOF)
 		}
 	}
+
 	n, err := c.Conn.Read(b)
 	if err == nil && !c.n.Participates() { // checked afterwards, because the read may block for a long time
 		return 0, io.EOF
 	}
+
 	return n, err
 }

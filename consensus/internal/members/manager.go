@@ -45,6 +45,7 @@ func (m *Manager) Join(ctx context.Context, q Join) error {
 	if err := m.checkJoin(ctx, q); err != nil {
 		return err
 	}
+
 	return m.change(ctx, func() error { return m.join(ctx, q.Token, q.Member) })
 }
 
@@ -97,6 +98,7 @@ func (m *Manager) AddToken(ctx context.Context, q AddToken) error {
 			return trust.Refuse(trust.Malformed, "the join token expires at %s, want at most %s from now",
 				q.Expires, MaxTokenLifetime)
 		}
+
 		return m.commit(ctx, &state.AddToken{Now: now, Token: q.Token, Expires: q.Expires})
 	})
 }
@@ -111,10 +113,13 @@ func (m *Manager) change(ctx context.Context, f func() error) error {
 	if err := m.changing.Acquire(ctx, 1); err != nil {
 		return fmt.Errorf("%w: another membership change is in progress: %v", state.ErrBusy, err)
 	}
+
 	defer m.changing.Release(1)
+
 	if err := m.core.VerifyLeader(ctx); err != nil {
 		return err
 	}
+
 	return f()
 }
 
@@ -129,26 +134,33 @@ func (m *Manager) checkJoin(ctx context.Context, q Join) error {
 	if !nodeID.MatchString(q.Member.ID) {
 		return trust.Refuse(trust.Malformed, "the id: want up to 64 letters, digits, dots, dashes")
 	}
+
 	if err := m.checkAddress(q.Member.Address); err != nil {
 		return err
 	}
+
 	err := m.core.VerifyLeader(ctx)
 	if err == nil && !m.proposer.Ready() { // the previous leader may have issued the token
 		err = m.core.Barrier(ctx)
 	}
+
 	if err != nil {
 		return err
 	}
+
 	tx := m.core.Source().ReadTx()
 	defer tx.Close()
+
 	v, err := tx.Database()
 	if err != nil {
 		return err
 	}
+
 	raw, err := v.Load(store.TokenKey(q.Token))
 	if err == nil && raw == nil {
 		err = trust.Refuse(trust.BadToken, "this cluster issued no such join token")
 	}
+
 	return err
 }
 
@@ -162,6 +174,7 @@ func (m *Manager) checkAddress(address string) error {
 		return trust.Refuse(trust.Malformed, "a cluster without TLS cannot have a node on another machine; %s",
 			replica.RemedyNoTLS)
 	}
+
 	return nil
 }
 
@@ -179,13 +192,16 @@ func (m *Manager) join(ctx context.Context, token trust.Digest, n NewMember) err
 			)
 		}
 	}
+
 	if len(servers) >= maxServers {
 		return trust.Refuse(trust.MemberExists, "the cluster has %d nodes, the limit is %d", len(servers), maxServers)
 	}
+
 	err := m.commit(ctx, &state.Enroll{Now: m.cfg.Now(), Token: token, Member: record, Reader: n.ReadOnly})
 	if err != nil {
 		return err
 	}
+
 	return m.core.SetServer(ctx, s)
 }
 
@@ -194,15 +210,18 @@ func (m *Manager) move(ctx context.Context, id, address string) error {
 	if err := cmp.Or(err, m.checkAddress(address)); err != nil {
 		return err
 	}
+
 	s.Address = raft.ServerAddress(address)
 	for _, other := range m.core.Servers() {
 		if other.ID != s.ID && other.Address == s.Address {
 			return trust.Refuse(trust.MemberExists, "%s is the address of %s", address, other.ID)
 		}
 	}
+
 	if err := m.commit(ctx, &state.Relocate{Now: m.cfg.Now(), ID: id, Address: address}); err != nil {
 		return err
 	}
+
 	return m.core.SetServer(ctx, s)
 }
 
@@ -211,20 +230,24 @@ func (m *Manager) promote(ctx context.Context, id string, force bool) error {
 	if err != nil || s.Suffrage == raft.Voter {
 		return err
 	}
+
 	if !force {
 		here := m.core.Source().View().Applied
 		there, reachable := m.monitor.reports(ctx, []string{id})[id]
 		if !reachable {
 			return trust.Refuse(trust.Behind, "%s does not respond: is it running?", id)
 		}
+
 		if there.Applied+replica.MaxLag < here {
 			return trust.Refuse(trust.Behind, "%s has applied %d of %d entries; try again later",
 				id, there.Applied, here)
 		}
 	}
+
 	if err := m.setReadOnly(ctx, id, false); err != nil {
 		return err
 	}
+
 	s.Suffrage = raft.Voter
 	return m.core.SetServer(ctx, s)
 }
@@ -234,10 +257,13 @@ func (m *Manager) autoPromote(ctx context.Context, id string) error {
 	if err := m.changing.Acquire(ctx, 1); err != nil {
 		return err
 	}
+
 	defer m.changing.Release(1)
+
 	if m.records.Registrations()[id].Reader {
 		return fmt.Errorf("%s is read-only", id)
 	}
+
 	m.cfg.Logger.Info("promoting a node that has caught up", "member", id)
 	return m.promote(ctx, id, true)
 }
@@ -247,12 +273,15 @@ func (m *Manager) demote(ctx context.Context, id string, force bool) error {
 	if err != nil || s.Suffrage != raft.Voter {
 		return err
 	}
+
 	if err := m.releaseVoter(ctx, id, force); err != nil {
 		return err
 	}
+
 	if err := m.setReadOnly(ctx, id, true); err != nil {
 		return err
 	}
+
 	return m.core.Await(ctx, func(r *raft.Raft) raft.Future { return r.DemoteVoter(s.ID, 0, m.cfg.Timeout()) })
 }
 
@@ -260,6 +289,7 @@ func (m *Manager) setReadOnly(ctx context.Context, id string, readOnly bool) err
 	if m.records.Registrations()[id].Reader == readOnly {
 		return nil
 	}
+
 	return m.commit(ctx, &state.SetReader{Now: m.cfg.Now(), ID: id, Reader: readOnly})
 }
 
@@ -277,11 +307,13 @@ func (m *Manager) remove(ctx context.Context, id string, force bool) error {
 				return err
 			}
 		}
+
 		err := m.core.Await(ctx, func(r *raft.Raft) raft.Future { return r.RemoveServer(s.ID, 0, m.cfg.Timeout()) })
 		if err != nil {
 			return err
 		}
 	}
+
 	return m.commit(ctx, &state.Retire{Now: m.cfg.Now(), ID: id, Address: configured})
 }
 
@@ -303,5 +335,6 @@ func (m *Manager) releaseVoter(ctx context.Context, id string, force bool) error
 			fmt.Errorf("%w: leadership has just been transferred", state.ErrNoLeader),
 		)
 	}
+
 	return nil
 }

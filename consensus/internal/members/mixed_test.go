@@ -12,6 +12,7 @@ import (
 func TestRemedyWhenTLSMeetsTLCP(t *testing.T) {
 	ours, theirs := net.Pipe()
 	defer ours.Close()
+
 	go io.Copy(io.Discard, theirs)
 	go theirs.Write([]byte{21, 1, 1, 0, 2, 2, 70}) // TLCP's alert protocol_version
 	err := tls.Client(ours, &tls.Config{ServerName: "node"}).Handshake()

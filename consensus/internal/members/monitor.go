@@ -69,6 +69,7 @@ func NewMonitor(cfg replica.Config, core *replica.Replica, p *Peers) *Monitor {
 			return m.ownReport(), core.Supervisor().Usable()
 		},
 	)
+
 	transport.Handle(
 		core.Calls().Table(),
 		callHealth,
@@ -86,16 +87,19 @@ func (m *Monitor) ownReport() report {
 	node := m.core.Raft()
 	r := report{Applied: m.core.Source().View().Applied, LastIndex: node.LastIndex(), Contact: never}
 	stats := node.Stats()
+
 	// after a snapshot is installed, the log has no newer entry
 	for _, name := range [...]string{"last_log_term", "last_snapshot_term"} {
 		term, _ := strconv.ParseUint(stats[name], 10, 64)
 		r.LastTerm = max(r.LastTerm, term)
 	}
+
 	if node.State() == raft.Leader {
 		r.Contact = 0
 	} else if last := node.LastContact(); !last.IsZero() {
 		r.Contact = time.Since(last)
 	}
+
 	return r
 }
 
@@ -105,6 +109,7 @@ func (m *Monitor) reports(ctx context.Context, ids []string) map[string]report {
 		if id == m.cfg.NodeID {
 			return m.ownReport(), nil
 		}
+
 		return transport.Ask[report](ctx, m.core.Calls(), id, callReport, transport.Nothing{})
 	})
 }
@@ -122,6 +127,7 @@ func (m *Monitor) ownHealth() (all []NodeHealth) {
 			})
 		}
 	}
+
 	return all
 }
 
@@ -131,12 +137,15 @@ func (m *Monitor) health(ctx context.Context) []NodeHealth {
 	if self || leader == "" {
 		return m.ownHealth()
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, transport.PollTimeout)
 	defer cancel()
+
 	all, err := transport.Ask[[]NodeHealth](ctx, m.core.Calls(), leader, callHealth, transport.Nothing{})
 	if err != nil {
 		m.cfg.Logger.Debug("asking the leader for the health of the nodes", "error", err)
 	}
+
 	return all
 }
 
@@ -164,8 +173,10 @@ func (m *Monitor) Members(ctx context.Context) (all []Info) {
 		if i := slices.IndexFunc(health, func(h NodeHealth) bool { return h.ID == id }); i >= 0 {
 			info.Health = &health[i]
 		}
+
 		all = append(all, info)
 	}
+
 	slices.SortFunc(all, func(a, b Info) int { return strings.Compare(a.ID, b.ID) })
 	return all
 }
@@ -176,11 +187,13 @@ func (m *Monitor) Missing(ctx context.Context) (missing []NodeHealth) {
 	if leader, _, _ := m.core.Leader(); leader != "" {
 		return slices.DeleteFunc(m.health(ctx), func(h NodeHealth) bool { return h.Healthy })
 	}
+
 	for _, u := range m.peers.Unreached() {
 		if u.Remedy == RemedyDown {
 			missing = append(missing, NodeHealth{ID: u.ID})
 		}
 	}
+
 	return missing
 }
 
@@ -195,5 +208,6 @@ func (m *Monitor) Others() (link transport.Link, ids []string) {
 			ids = append(ids, id)
 		}
 	}
+
 	return m.core.Calls(), ids
 }

@@ -63,6 +63,7 @@ func OpenPeers(core *replica.Replica, c PeersConfig) *Peers {
 			return try && n.reachesMajority(ctx), nil
 		},
 	)
+
 	return n
 }
 
@@ -72,6 +73,7 @@ func (n *Peers) Listen() (_ raft.Transport, err error) {
 	if c.Transport != nil {
 		return c.Transport, nil
 	}
+
 	n.port, err = transport.Listen(transport.Config{
 		Bind:        c.Bind,
 		Advertise:   c.Advertise,
@@ -85,6 +87,7 @@ func (n *Peers) Listen() (_ raft.Transport, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	n.core.Calls().Table().Exclude(n.records.Removed)
 	n.calls = transport.OpenCalls(n.core.Calls().Table(), n.Connect, c.Logger)
 	n.core.Calls().SetLink(n.calls)
@@ -109,6 +112,7 @@ func (n *Peers) agreedIndex() uint64 {
 	if running := n.core.Raft(); running != nil {
 		return running.GetConfiguration().Index()
 	}
+
 	return 0
 }
 
@@ -119,12 +123,14 @@ func (n *Peers) Servers() []raft.Server {
 	for i, s := range known {
 		known[i].Address = n.addresses.of(s)
 	}
+
 	for _, s := range n.cfg.Servers() {
 		same := func(k raft.Server) bool { return k.ID == s.ID || k.Address == s.Address }
 		if !slices.ContainsFunc(known, same) && !n.records.Removed(string(s.ID)) {
 			known = append(known, s)
 		}
 	}
+
 	return known
 }
 
@@ -133,6 +139,7 @@ func (n *Peers) founders() []string {
 	if servers := n.agreed(); len(servers) > 0 {
 		return replica.IDs(servers)
 	}
+
 	return replica.IDs(n.cfg.Founders())
 }
 
@@ -161,17 +168,21 @@ func (r Records) Registrations() map[string]state.Registration {
 func byID[T any](r Records, load func(store.Reader) ([]T, error), id func(T) string) map[string]T {
 	tx := r.source.ReadTx()
 	defer tx.Close()
+
 	v, err := tx.Database()
 	if err != nil {
 		return nil
 	}
+
 	all, err := load(v)
 	if err != nil {
 		r.log.Error("the records of the members cannot be read", "error", err)
 	}
+
 	found := map[string]T{}
 	for _, record := range all {
 		found[id(record)] = record
 	}
+
 	return found
 }

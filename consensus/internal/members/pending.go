@@ -36,6 +36,7 @@ func (u *pendingConns) enter(conn net.Conn) {
 func (u *pendingConns) note(w waiting) (oldest net.Conn) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+
 	first := 0
 	own := 0
 	for i, o := range u.conns {
@@ -43,9 +44,11 @@ func (u *pendingConns) note(w waiting) (oldest net.Conn) {
 			if own == 0 {
 				first = i
 			}
+
 			own++
 		}
 	}
+
 	switch {
 	case own >= maxPendingPerAddress:
 	case len(u.conns) >= maxPending:
@@ -54,6 +57,7 @@ func (u *pendingConns) note(w waiting) (oldest net.Conn) {
 		u.conns = append(u.conns, w)
 		return nil
 	}
+
 	oldest = u.conns[first].conn
 	u.conns = append(slices.Delete(u.conns, first, first+1), w)
 	return oldest

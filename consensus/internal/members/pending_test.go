@@ -19,6 +19,7 @@ func TestSilentClientsAreBounded(t *testing.T) {
 	address := freeports.Address()
 	port := consensustest.Must(transport.Listen(transport.Config{Bind: address}))
 	defer port.Close()
+
 	g := streamLayer{port, &Peers{}}
 	connect := func(from string) net.Conn {
 		t.Helper()
@@ -29,17 +30,21 @@ func TestSilentClientsAreBounded(t *testing.T) {
 		t.Cleanup(func() { came.Close() })
 		return conn
 	}
+
 	node := connect("127.0.0.1")
 	var strangers []net.Conn
 	for range maxPendingPerAddress + 1 {
 		strangers = append(strangers, connect("127.0.0.2"))
 	}
+
 	if open := len(g.n.pending.conns); open != maxPendingPerAddress+1 {
 		t.Errorf("connections that wait for a greeting = %d, want %d", open, maxPendingPerAddress+1)
 	}
+
 	if _, err := strangers[0].Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("reading from the stranger's first connection = %v, want that it was closed", err)
 	}
+
 	for _, c := range []net.Conn{node, strangers[1]} {
 		_ = c.SetReadDeadline(time.Now())
 		if _, err := c.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
@@ -58,9 +63,11 @@ func TestPendingConnsAreBounded(t *testing.T) {
 			t.Fatalf("connection %d of %d took another one's place", i, maxPending)
 		}
 	}
+
 	if out := u.note(waiting{&net.TCPConn{}, "z"}); out != conns[0] {
 		t.Errorf("one more took the place of %v, want that of the first", out)
 	}
+
 	u.leave(conns[5])
 	if out := u.note(waiting{&net.TCPConn{}, "z"}); out != nil {
 		t.Errorf("after one had greeted the next took the place of %v, want a free one", out)

@@ -36,9 +36,11 @@ func (p *processes) now() uint64 {
 func (p *processes) observe(id string, seen process, since uint64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	if !slices.ContainsFunc(p.runs[id], func(o run) bool { return o.process != seen && o.first > since }) {
 		p.record(id, seen)
 	}
+
 	runs := p.runs[id]
 	at := slices.IndexFunc(runs, func(o run) bool { return o.process == seen })
 	return at >= 0 && runs[at].returned &&
@@ -52,6 +54,7 @@ func (p *processes) record(id string, seen process) {
 	if p.runs == nil {
 		p.runs = map[string][]run{}
 	}
+
 	p.sightings++
 	others := p.runs[id]
 	r := run{process: seen, first: p.sightings}
@@ -62,6 +65,7 @@ func (p *processes) record(id string, seen process) {
 	} else if len(others) == maxProcesses {
 		others = slices.Delete(others, 0, 1)
 	}
+
 	r.last = p.sightings
 	p.runs[id] = append(others, r)
 }

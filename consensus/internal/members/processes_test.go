@@ -30,18 +30,22 @@ func TestProcesses(t *testing.T) {
 			if p.observe("n1", run, p.now()) && got < 0 {
 				got = i
 			}
+
 			if p.observe("n2", process{9}, p.now()) {
 				t.Errorf("%s: n2, which runs once, is one of two", test.name)
 			}
 		}
+
 		if got != test.want {
 			t.Errorf("%s: two processes noticed at %d, want %d", test.name, got, test.want)
 		}
 	}
+
 	var p processes
 	for i := range 1000 {
 		p.observe("n1", process{byte(i), byte(i >> 8)}, p.now())
 	}
+
 	if got := len(p.runs["n1"]); got > maxProcesses {
 		t.Errorf("remembers %d runs, want at most %d", got, maxProcesses)
 	}

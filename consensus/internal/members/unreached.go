@@ -49,15 +49,19 @@ func (s *unreached) record(at raft.ServerAddress, end result, err error) {
 	if err == nil && end.Status == statusUnknown {
 		err = fmt.Errorf("%w: %s", errRefused, end.Text)
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if err == nil {
 		delete(s.why, at)
 		return
 	}
+
 	if s.why == nil {
 		s.why = map[raft.ServerAddress]error{}
 	}
+
 	s.why[at] = err
 }
 
@@ -72,6 +76,7 @@ func (n *Peers) Unreached() []UnreachableMember {
 	expired := n.certificateExpired()
 	n.unreached.mu.Lock()
 	defer n.unreached.mu.Unlock()
+
 	var all []UnreachableMember
 	for _, s := range n.Servers() {
 		if why := n.unreached.why[s.Address]; why != nil && string(s.ID) != n.cfg.NodeID {
@@ -82,6 +87,7 @@ func (n *Peers) Unreached() []UnreachableMember {
 			})
 		}
 	}
+
 	slices.SortFunc(all, func(a, b UnreachableMember) int { return strings.Compare(a.ID, b.ID) })
 	return all
 }
@@ -90,6 +96,7 @@ func (n *Peers) Unreached() []UnreachableMember {
 func remedyFor(why error, expired bool) string {
 	var invalid x509.CertificateInvalidError
 	var network *net.OpError
+
 	// a TLS alert
 	refused := errors.Is(why, errRefused) ||
 		errors.Is(why, transport.ErrRejected) ||
@@ -106,6 +113,7 @@ func remedyFor(why error, expired bool) string {
 	case refused:
 		return remedyRefused
 	}
+
 	return RemedyDown
 }
 
@@ -114,13 +122,16 @@ func (n *Peers) certificateExpired() bool {
 	if n.cfg.TLCP != nil {
 		return time.Now().After(n.cfg.TLCP.Expires())
 	}
+
 	if n.cfg.TLS == nil {
 		return false
 	}
+
 	own, _, err := n.cfg.TLS.Current()
 	if err != nil {
 		return false // each connection logs this error
 	}
+
 	c, err := x509.ParseCertificate(own.Certificate[0])
 	return err == nil && time.Now().After(c.NotAfter)
 }
@@ -132,6 +143,7 @@ func (n *Peers) logUnreachable(ctx context.Context) error {
 		if leader, _, _ := n.core.Leader(); leader != "" {
 			continue
 		}
+
 		var texts, advice []string
 		for _, m := range n.Unreached() {
 			texts = append(texts, m.Text)
@@ -139,11 +151,13 @@ func (n *Peers) logUnreachable(ctx context.Context) error {
 				advice = append(advice, m.Remedy)
 			}
 		}
+
 		if len(texts) > 0 {
 			pause = repeatWarning
 			n.cfg.Logger.Warn("the cluster has no leader, and some of its nodes are unreachable",
 				"unreached", strings.Join(texts, "; "), "remedy", strings.Join(advice, "; "))
 		}
 	}
+
 	return nil
 }

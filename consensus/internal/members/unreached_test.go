@@ -57,6 +57,7 @@ func talk(t *testing.T, members []raft.Server, own, theirs transport.Credentials
 		t.Cleanup(func() { port.Close() })
 		return port
 	}
+
 	near := open(0, own, members)
 	far := open(1, theirs, members[1:])
 	go func() {
@@ -65,10 +66,12 @@ func talk(t *testing.T, members []raft.Server, own, theirs transport.Credentials
 			conn.Close()
 		}
 	}()
+
 	conn, err := near.Dial(members[1].Address, 5*time.Second)
 	if err == nil {
 		_, err = conn.Read(make([]byte, 1))
 		conn.Close()
 	}
+
 	return err
 }

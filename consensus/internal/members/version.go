@@ -35,6 +35,7 @@ func (v Versions) Target() (version uint64, err error) {
 			oldest = n
 		}
 	}
+
 	switch {
 	case oldest.Newest == 0:
 		err = trust.Refuse(trust.Behind, "%s does not respond; start it or remove it from the cluster", oldest.ID)
@@ -42,6 +43,7 @@ func (v Versions) Target() (version uint64, err error) {
 		err = trust.Refuse(trust.Behind, "%s supports cluster version %d, other nodes support %d; upgrade it first",
 			oldest.ID, oldest.Newest, version)
 	}
+
 	return version, err
 }
 
@@ -53,17 +55,22 @@ func (m *Monitor) Versions(ctx context.Context) (v Versions, err error) {
 		if id == m.cfg.NodeID {
 			return m.cfg.NewestVersion(), nil
 		}
+
 		return transport.Ask[uint64](ctx, m.core.Calls(), id, callVersion, transport.Nothing{})
 	})
+
 	for _, id := range ids {
 		v.Nodes = append(v.Nodes, NodeVersion{id, newest[id]})
 	}
+
 	tx := m.core.Source().ReadTx()
 	defer tx.Close()
+
 	db, err := tx.Database()
 	if err == nil {
 		v.InForce, err = state.ClusterVersion(db)
 	}
+
 	return v, err
 }
 
@@ -73,9 +80,11 @@ func (m *Manager) finalize(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	target, err := v.Target()
 	if err != nil {
 		return err
 	}
+
 	return m.commit(ctx, &state.RaiseVersion{To: target})
 }

@@ -40,6 +40,7 @@ func (t delayingTransport) AppendEntries(
 		for t.awaits(string(id), q.Term) && t.of.supervisor.Sleep(context.Background(), absentPoll) {
 		}
 	}
+
 	return err
 }
 
@@ -49,6 +50,7 @@ func (t delayingTransport) awaits(id string, term uint64) bool {
 	if _, absent := t.of.absent.Load(id); !absent || running == nil || t.of.transferTerm.Load() == term {
 		return false
 	}
+
 	_, err := t.of.Server(id)
 	return err == nil && t.of.Leads() && running.CurrentTerm() == term
 }

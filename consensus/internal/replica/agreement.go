@@ -39,6 +39,7 @@ func (a *Agreement) confirmed() uint64 {
 	for _, id := range a.voters {
 		entries = append(entries, a.matched[id])
 	}
+
 	slices.Sort(entries)
 	return entries[len(entries)-Majority(a.voters)]
 }
@@ -97,10 +98,12 @@ func (a *Agreement) update(change func()) {
 func (a *Agreement) show(applied *registry.View) (own, published *registry.View) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	if own = applied; own.Split != a.split {
 		own = new(*applied)
 		own.Split = a.split
 	}
+
 	published = own
 	switch p := own.Provinces[own.Own]; {
 	case p == nil || p.Head == nil || a.head == p.Head:
@@ -112,6 +115,7 @@ func (a *Agreement) show(applied *registry.View) (own, published *registry.View)
 		published.Provinces[p.Code] = new(*p)
 		published.Provinces[p.Code].Head = a.head
 	}
+
 	a.withheld = published != own
 	return own, published
 }

@@ -9,6 +9,7 @@ func boundCommit(q *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	if confirmed := q.PrevLogEntry + uint64(len(q.Entries)); q.LeaderCommitIndex > confirmed {
 		q.LeaderCommitIndex = confirmed
 	}
+
 	return q
 }
 

@@ -32,11 +32,13 @@ type digestRequest struct {
 func (a *Agreement) serve(ctx context.Context, from string, q digestRequest) (state.Decided, error) {
 	ctx, cancel := context.WithTimeout(ctx, applyWait)
 	defer cancel()
+
 	_ = a.core.source.WaitApplied(ctx, q.Index)
 	own, err := a.DecidedAt(q.Index)
 	if err == nil && own.Index == q.Index && own.Digest == q.Digest {
 		a.recordMatch(from, q.Index)
 	}
+
 	return own, err
 }
 
@@ -45,10 +47,12 @@ func (a *Agreement) serve(ctx context.Context, from string, q digestRequest) (st
 func (a *Agreement) DecidedAt(index uint64) (state.Decided, error) {
 	tx := a.core.source.ReadTx()
 	defer tx.Close()
+
 	v, err := tx.Database()
 	if err != nil {
 		return state.Decided{}, err
 	}
+
 	own, _, err := state.DecidedAt(v, min(index, tx.View.Applied))
 	return own, err
 }
@@ -62,6 +66,7 @@ func (a *Agreement) Run(ctx context.Context) error {
 		if a.withholds() {
 			interval = min(interval, minInterval)
 		}
+
 		select {
 		case <-changed:
 		case <-time.After(interval - min(interval, time.Since(last))):
@@ -81,6 +86,7 @@ func (a *Agreement) Compare(ctx context.Context, index uint64) {
 	if err != nil || own.Index == 0 {
 		return
 	}
+
 	matching := 0
 	firstMismatch := Latest
 	for _, theirs := range a.Poll(ctx, voters, own) {
@@ -92,9 +98,11 @@ func (a *Agreement) Compare(ctx context.Context, index uint64) {
 			matching++
 		}
 	}
+
 	if slices.Contains(voters, a.core.cfg.NodeID) {
 		matching++
 	}
+
 	if firstMismatch != Latest {
 		a.resolve(ctx, voters, firstMismatch)
 	} else if matching >= Majority(voters) {
@@ -120,11 +128,13 @@ func (a *Agreement) Poll(ctx context.Context, voters []string, own state.Decided
 			case theirs.Index < own.Index:
 				mine, err = a.DecidedAt(theirs.Index)
 			}
+
 			if err != nil {
 				a.core.cfg.Logger.Debug("comparing digests", "member", id, "error", err)
 			} else if mine.Index == theirs.Index && mine.Digest == theirs.Digest {
 				a.recordMatch(id, theirs.Index) // immediately, because a head may be waiting
 			}
+
 			return theirs, err
 		},
 	)
@@ -137,6 +147,7 @@ func (a *Agreement) resolve(ctx context.Context, voters []string, index uint64) 
 	if err != nil || own.Index != index {
 		return
 	}
+
 	digests := a.Poll(ctx, voters, own)
 	digests[a.core.cfg.NodeID] = own
 	groups := map[state.Digest][]string{}
@@ -149,16 +160,20 @@ func (a *Agreement) resolve(ctx context.Context, voters []string, index uint64) 
 			}
 		}
 	}
+
 	if opponent == "" {
 		return // the node that differed no longer responds
 	}
+
 	bySize := slices.SortedFunc(maps.Values(groups), func(x, y []string) int {
 		return cmp.Or(len(y)-len(x), slices.Compare(x, y))
 	})
+
 	var sides []string
 	for _, ids := range bySize {
 		sides = append(sides, strings.Join(ids, ", "))
 	}
+
 	switch largest := bySize[0]; {
 	case len(groups[own.Digest]) >= Majority(voters):
 		a.setSplit("")
@@ -191,6 +206,7 @@ func (a *Agreement) firstDifference(ctx context.Context, id string, differs stat
 			)
 			cancel()
 		}
+
 		switch {
 		case err != nil:
 			exact = false
@@ -207,8 +223,10 @@ func (a *Agreement) firstDifference(ctx context.Context, id string, differs stat
 			differs = own
 		}
 	}
+
 	if !exact {
 		return fmt.Sprintf("at or before entry %d", differs.Index)
 	}
+
 	return fmt.Sprintf("first about entry %d, a command %s", differs.Index, differs.Kind)
 }

@@ -143,6 +143,7 @@ func (c *Config) Fill() error {
 			problems = append(problems, fmt.Errorf(format, args...))
 		}
 	}
+
 	require(c.Dir != "", "Dir: is empty")
 	require(c.Own.Valid(), "Own: %q is not a province code", c.Own)
 	require(!c.Pin.IsZero(), "Pin: the digest of the first national list is missing")
@@ -154,6 +155,7 @@ func (c *Config) Fill() error {
 		seen[m.ID] = true
 		seen[m.Address] = true
 	}
+
 	require(slices.Contains(IDs(c.Servers()), c.NodeID), "NodeID: %q is not among the %d members",
 		c.NodeID, len(c.Members))
 	require(
@@ -164,6 +166,7 @@ func (c *Config) Fill() error {
 	if err := errors.Join(problems...); err != nil {
 		return fmt.Errorf("checking the configuration of the registry: %w", err)
 	}
+
 	return nil
 }
 
@@ -172,10 +175,12 @@ func (c Config) CheckNetwork() error {
 	if c.Transport != nil {
 		return nil
 	}
+
 	var problems []error
 	if _, _, err := net.SplitHostPort(c.Bind); err != nil {
 		problems = append(problems, fmt.Errorf("reading Bind: %w", err))
 	}
+
 	for _, m := range c.Members {
 		if c.TLS == nil && c.TLCP == nil && m.Address != "" && !transport.Loopback(m.Address) {
 			problems = append(
@@ -185,6 +190,7 @@ func (c Config) CheckNetwork() error {
 			)
 		}
 	}
+
 	return errors.Join(problems...)
 }
 
@@ -192,9 +198,11 @@ func (c *Config) setDefaults() {
 	if c.Clock == nil {
 		c.Clock = time.Now
 	}
+
 	if c.Exit == nil {
 		c.Exit = os.Exit
 	}
+
 	set(&c.Advertise, c.Bind)
 	set(&c.HeartbeatTimeout, time.Second)
 	set(&c.ElectionTimeout, c.HeartbeatTimeout)
@@ -240,6 +248,7 @@ func (c Config) ClusterID() trust.Digest {
 			parts = append(parts, []byte(id), []byte{0})
 		}
 	}
+
 	return sm3.Sum(parts...)
 }
 

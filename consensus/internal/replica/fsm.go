@@ -33,16 +33,20 @@ func (f *FSM) load() error {
 		return err
 	}
 	defer v.Close()
+
 	version, err := state.ClusterVersion(v)
 	if err == nil {
 		err = f.enterVersion(version)
 	}
+
 	if err != nil {
 		return err
 	}
+
 	if f.machine, err = state.Load(f.core.cfg.Own, v); err != nil {
 		return err
 	}
+
 	f.machine.Judge(f.core.cfg.Judge)
 	f.core.agreement.forget()
 	f.publish()
@@ -57,6 +61,7 @@ func (f *FSM) enterVersion(version uint64) error {
 			return err
 		}
 	}
+
 	return state.CheckVersion(version, f.core.cfg.NewestVersion())
 }
 
@@ -65,6 +70,7 @@ func (f *FSM) fail(err error) {
 	if errors.Is(err, state.ErrNewer) {
 		err = WithRemedy(err)
 	}
+
 	f.core.supervisor.fail(err)
 }
 
@@ -75,6 +81,7 @@ func (f *FSM) publish() {
 		f.core.supervisor.fail(fmt.Errorf("opening a view of the state: %w", err))
 		return
 	}
+
 	f.view = f.machine.View()
 	f.view.Reads = f.core.cfg.Reads
 	if err := f.core.publisher.Publish(f.view, v); err != nil {
@@ -93,10 +100,12 @@ func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 	if err == nil {
 		err = f.apply(logs, replies)
 	}
+
 	if err != nil {
 		f.fail(f.core.supervisor.CheckDisk(err))
 		return slices.Repeat([]any{state.ErrStopped}, len(logs))
 	}
+
 	return replies
 }
 
@@ -117,25 +126,32 @@ func (f *FSM) apply(logs []*raft.Log, replies []any) (err error) {
 		default:
 			replies[i], err = f.machine.Apply(batch, l.Index, l.Term, l.Data)
 		}
+
 		if err == nil {
 			err = f.enterVersion(f.machine.ClusterVersion())
 		}
+
 		if err != nil {
 			break
 		}
+
 		changed = true
 	}
+
 	if err != nil || !changed {
 		batch.Drop()
 		return err
 	}
+
 	if err = batch.Commit(); err != nil {
 		return err
 	}
+
 	f.publish()
 	if f.retention == nil || f.machine.AppliedIndex() != logs[len(logs)-1].Index {
 		return nil
 	}
+
 	return f.retention.applied(logs)
 }
 
@@ -145,6 +161,7 @@ func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 	if err := cmp.Or(f.core.supervisor.Failure(), Outdated(f.view)); err != nil {
 		return nil, err
 	}
+
 	return localSnapshot{f.core.snapshots}, nil
 }
 
@@ -154,26 +171,32 @@ func (f *FSM) Restore(archive io.ReadCloser) error {
 	if wrapped, ok := archive.(raft.ReadCloserWrapper); ok {
 		archive = wrapped.WrappedReadCloser()
 	}
+
 	in, ok := archive.(received)
 	if !ok {
 		return fmt.Errorf("restoring the state: %T is not a received snapshot", archive)
 	}
+
 	if err := f.core.supervisor.Failure(); err != nil {
 		return err
 	}
+
 	if err := f.core.snapshots.install(in.incoming); err != nil {
 		f.core.supervisor.DiskFailed(err)
 		return err
 	}
+
 	if err := f.load(); err != nil {
 		f.fail(fmt.Errorf("loading the restored state: %w", err))
 		return err
 	}
+
 	f.core.cfg.Logger.Info("restored the state from a snapshot",
 		"applied", f.machine.AppliedIndex(), "duration", time.Since(start))
 	index, term, err := f.core.store.Applied()
 	if err != nil || f.retention == nil {
 		return err
 	}
+
 	return f.retention.log.snapshotInstalled(index, term)
 }

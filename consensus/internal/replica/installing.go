@@ -37,6 +37,7 @@ func (s *Snapshots) Installing() *Installing {
 	if t == nil {
 		return nil
 	}
+
 	received, expected := t.incoming.Progress()
 	return &Installing{Phase: t.phase, Received: received, Expected: expected, Entry: t.meta.Index, Since: t.since}
 }
@@ -53,6 +54,7 @@ func (s *Snapshots) install(in *store.Incoming) error {
 	if err := s.store.Install(in); err != nil {
 		return err
 	}
+
 	s.pending.Store(nil)
 	s.installed.Add(1)
 	s.markSynced()
@@ -82,12 +84,14 @@ func (s *sink) Write(b []byte) (int, error) {
 		s.of.log.Info("receiving a snapshot: the leader's log no longer has the entries that this node lacks",
 			"entry", s.meta.Index)
 	}
+
 	n, err := s.incoming.Write(b)
 	if time.Since(s.logged) >= logEvery {
 		s.logged = time.Now()
 		received, expected := s.incoming.Progress()
 		s.of.log.Info("receiving a snapshot", "entry", s.meta.Index, "received", received, "expected", expected)
 	}
+
 	return n, s.of.supervisor.CheckDisk(err)
 }
 
@@ -96,6 +100,7 @@ func (s *sink) Close() error {
 	if s.incoming == nil {
 		return nil
 	}
+
 	s.of.pending.Store(s.in("verifying"))
 	h, err := s.incoming.Finish()
 	if err == nil && (h.Index != s.meta.Index || h.Term != s.meta.Term) {
@@ -103,11 +108,13 @@ func (s *sink) Close() error {
 		err = fmt.Errorf("the leader announced entry %d of term %d, its archive has %d of %d",
 			s.meta.Index, s.meta.Term, h.Index, h.Term)
 	}
+
 	if err != nil {
 		s.of.pending.Store(nil)
 		s.incoming = nil
 		return s.of.supervisor.CheckDisk(fmt.Errorf("verifying a snapshot: %w", err))
 	}
+
 	s.of.pending.Store(s.in("installing"))
 	s.of.log.Info("received and verified a snapshot", "entry", h.Index, "bytes", h.Size)
 	return nil
@@ -119,5 +126,6 @@ func (s *sink) Cancel() error {
 		s.of.replace(nil)
 		s.incoming = nil
 	}
+
 	return nil
 }

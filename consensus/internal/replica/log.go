@@ -28,6 +28,7 @@ func number(s raft.StableStore, key []byte) (uint64, error) {
 	if err != nil && err.Error() != "not found" { // Raft matches the same text
 		return 0, fmt.Errorf("reading %s of the Raft log: %w", key, err)
 	}
+
 	return n, nil
 }
 
@@ -36,6 +37,7 @@ func Bounds(s raft.LogStore) (first, last uint64, err error) {
 	if first, err = s.FirstIndex(); err == nil {
 		last, err = s.LastIndex()
 	}
+
 	return first, last, err
 }
 
@@ -54,26 +56,32 @@ func OpenLog(cfg Config) (*Log, error) {
 	if cfg.Logs != nil {
 		return &Log{LogStore: cfg.Logs, cfg: cfg}, nil
 	}
+
 	dir := filepath.Dir(LogFile(cfg.Dir))
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("creating the directory of the Raft log: %w", err)
 	}
+
 	file, err := raftlog.Open(LogFile(cfg.Dir))
 	if err != nil {
 		return nil, fmt.Errorf("opening the Raft log: %w", err)
 	}
+
 	if cfg.FS == nil { // bbolt syncs its file, but not the directory entries that lead to it
 		if err := cmp.Or(store.SyncDir(store.Disk, dir), store.SyncDir(store.Disk, cfg.Dir)); err != nil {
 			return nil, errors.Join(err, file.Close())
 		}
 	}
+
 	encrypted := raftlog.Encrypted{Log: file, Keys: cfg.Storage}
 	if _, err := encrypted.Verify(); err != nil { // later, a missing key would look like a failed disk
 		return nil, errors.Join(err, file.Close())
 	}
+
 	if cfg.Storage == nil {
 		return &Log{file, cfg, file}, nil
 	}
+
 	return &Log{encrypted, cfg, file}, nil
 }
 
@@ -82,6 +90,7 @@ func (l *Log) Close() error {
 	if l.file == nil {
 		return nil
 	}
+
 	return l.file.Close()
 }
 
@@ -91,6 +100,7 @@ func (l *Log) RaiseTerm(term uint64) error {
 	if err != nil || known >= term {
 		return err
 	}
+
 	return l.SetUint64(keyCurrentTerm, term)
 }
 
@@ -108,6 +118,7 @@ func (l *Log) LastApplicable(index, applied uint64) (uint64, error) {
 			return index, nil
 		}
 	}
+
 	return index, nil
 }
 
@@ -118,10 +129,12 @@ func (l *Log) check(s *store.Store, begun bool, guarded *guardedLog) error {
 	if err != nil {
 		return err
 	}
+
 	term, err := number(l, keyCurrentTerm)
 	if err != nil {
 		return err
 	}
+
 	first, last, err := Bounds(l)
 	switch {
 	case err != nil:
@@ -134,9 +147,11 @@ func (l *Log) check(s *store.Store, begun bool, guarded *guardedLog) error {
 			fmt.Errorf("its term is %d, the state has an entry of term %d", term, appliedTerm),
 		)
 	}
+
 	if last, err = l.dropUnconfirmed(applied, appliedTerm, last); err != nil {
 		return err
 	}
+
 	for index := applied + 1; index <= last; index++ {
 		if err := l.GetLog(index, new(raft.Log)); err != nil {
 			return disk.Damaged(
@@ -146,10 +161,12 @@ func (l *Log) check(s *store.Store, begun bool, guarded *guardedLog) error {
 			)
 		}
 	}
+
 	// Raft counts entries towards a snapshot from its own start, so a node that restarts often would never truncate its log.
 	if keep := l.cfg.TrailingLogs; first > 0 && last > keep && last-first >= keep+l.cfg.SnapshotThreshold {
 		return guarded.DeleteRange(first, min(applied, last-keep))
 	}
+
 	return nil
 }
 
@@ -159,16 +176,19 @@ func (l *Log) dropUnconfirmed(applied, term, last uint64) (uint64, error) {
 	if applied == 0 || last == 0 {
 		return last, nil
 	}
+
 	if last >= applied {
 		var at raft.Log
 		err := l.GetLog(applied, &at)
 		if errors.Is(err, raft.ErrLogNotFound) || (err == nil && at.Term == term) {
 			return last, nil
 		}
+
 		if err != nil {
 			return 0, fmt.Errorf("reading the Raft log: %w", err)
 		}
 	}
+
 	l.cfg.Logger.Warn("removing entries of the Raft log that do not lead to the state",
 		"applied", applied, "last", last)
 	return 0, l.DeleteRange(1, last)
@@ -183,14 +203,17 @@ func bootstrap(cfg Config, begun bool, logs LogStore, snapshots raft.SnapshotSto
 			err = logs.SetUint64(keyCurrentTerm, 0)
 		}
 	}
+
 	if err == nil && !exists {
 		err = raft.BootstrapCluster(
 			cfg.Raft(), logs, logs, snapshots, traffic, raft.Configuration{Servers: cfg.Founders()},
 		)
 	}
+
 	if err != nil {
 		return fmt.Errorf("bootstrapping the cluster: %w", err)
 	}
+
 	return nil
 }
 
@@ -224,16 +247,20 @@ func (g *guardedLog) snapshotInstalled(index, term uint64) error {
 	if err := g.GetLog(index, &at); err == nil && at.Term == term {
 		return nil
 	}
+
 	first, last, err := Bounds(g)
 	if err != nil || first == 0 {
 		return g.guard(err)
 	}
+
 	if last > index {
 		g.installed.Store(&raft.Log{Index: index, Term: term, Type: raft.LogNoop})
 	}
+
 	if first > index {
 		return nil
 	}
+
 	return g.guard(g.LogStore.DeleteRange(first, min(index, last)))
 }
 
@@ -242,6 +269,7 @@ func (g *guardedLog) guard(err error) error {
 		err = fmt.Errorf("writing the Raft log: %w", err)
 		g.failed(err)
 	}
+
 	return err
 }
 
@@ -251,6 +279,7 @@ func (g *guardedLog) GetLog(index uint64, l *raft.Log) error {
 		*l = *at
 		return nil
 	}
+
 	err := g.LogStore.GetLog(index, l)
 	if err == nil {
 		g.pins.advance(l, g.LogStore)
@@ -258,6 +287,7 @@ func (g *guardedLog) GetLog(index uint64, l *raft.Log) error {
 		err = fmt.Errorf("reading the Raft log: %w", err)
 		g.failed(err)
 	}
+
 	return err
 }
 
@@ -280,12 +310,15 @@ func (g *guardedLog) DeleteRange(low, high uint64) error {
 	if err != nil {
 		return g.guard(err)
 	}
+
 	if high < last {
 		high = g.pins.deletable(min(high, g.durable()))
 	}
+
 	if low > high || low == 0 { // 0 is the first index of an empty log
 		return nil
 	}
+
 	return g.guard(g.LogStore.DeleteRange(low, high))
 }
 

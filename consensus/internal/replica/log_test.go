@@ -20,6 +20,7 @@ func TestFoundingAgainNeedsAnUntouchedLog(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		if has, err := hasMembers(logs, raft.NewInmemSnapshotStore()); !has || err != nil {
 			t.Errorf("hasMembers(%s) = %v, %v, want true", what, has, err)
 		}
@@ -37,6 +38,7 @@ func TestCommitIndexIsBounded(t *testing.T) {
 		if got := rpc.Command.(*raft.AppendEntriesRequest).LeaderCommitIndex; got != want {
 			t.Errorf("commit index with %d entries after 10 = %d, want %d", entries, got, want)
 		}
+
 		rpc.Respond(new(raft.AppendEntriesResponse), nil)
 	}
 }
@@ -56,9 +58,11 @@ func TestStartDropsUnconfirmedEntries(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer l.Close()
+
 		if err := l.StoreLogs([]*raft.Log{{Index: 3, Term: 1}, {Index: 4, Term: 1}, {Index: 5, Term: 1}}); err != nil {
 			t.Fatal(err)
 		}
+
 		_, err = l.dropUnconfirmed(c.applied, c.term, 5)
 		if first, last, _ := Bounds(l); err != nil || first != c.first || last != c.last {
 			t.Errorf("%s: entries %d to %d remain, %v, want %d to %d", name, first, last, err, c.first, c.last)

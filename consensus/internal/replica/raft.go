@@ -27,6 +27,7 @@ func (r *Replica) Leader() (id, address string, self bool) {
 	if role == raft.Candidate { // the target of a leadership transfer names the old leader until it is elected
 		return "", "", false
 	}
+
 	a, i := r.Raft().LeaderWithID()
 	return string(i), string(a), role == raft.Leader
 }
@@ -44,6 +45,7 @@ func (r *Replica) Servers() []raft.Server {
 	if running := r.Raft(); running != nil {
 		return running.GetConfiguration().Configuration().Servers
 	}
+
 	return nil
 }
 
@@ -66,6 +68,7 @@ func (r *Replica) await(ctx context.Context, start func(*raft.Raft) raft.Future,
 		completed()
 		return err
 	}
+
 	future := start(r.Raft())
 	result := make(chan error, 1)
 	go func() {
@@ -73,6 +76,7 @@ func (r *Replica) await(ctx context.Context, start func(*raft.Raft) raft.Future,
 		result <- future.Error()
 		completed()
 	}()
+
 	select {
 	case err = <-result:
 	case <-ctx.Done():
@@ -80,6 +84,7 @@ func (r *Replica) await(ctx context.Context, start func(*raft.Raft) raft.Future,
 	case <-r.supervisor.whenStopped():
 		return fmt.Errorf("%w: %w", state.ErrUnknownOutcome, state.ErrStopped)
 	}
+
 	switch {
 	case err == nil:
 		return nil
@@ -88,6 +93,7 @@ func (r *Replica) await(ctx context.Context, start func(*raft.Raft) raft.Future,
 	case errors.Is(err, raft.ErrEnqueueTimeout):
 		return fmt.Errorf("%w: %v", state.ErrBusy, err)
 	}
+
 	return fmt.Errorf("%w: %v", state.ErrUnknownOutcome, err) // the entry may be in the log
 }
 
@@ -96,6 +102,7 @@ func (r *Replica) Apply(ctx context.Context, entry []byte) (state.Reply, error) 
 	if err := r.acquireSlot(ctx); err != nil {
 		return state.Reply{}, err
 	}
+
 	var future raft.ApplyFuture
 	err := r.await(ctx, func(running *raft.Raft) raft.Future {
 		future = running.Apply(entry, r.cfg.Timeout())
@@ -104,12 +111,14 @@ func (r *Replica) Apply(ctx context.Context, entry []byte) (state.Reply, error) 
 	if err != nil {
 		return state.Reply{}, err
 	}
+
 	switch response := future.Response().(type) {
 	case state.Reply:
 		return response, nil
 	case error:
 		return state.Reply{}, fmt.Errorf("%w: %w", state.ErrUnknownOutcome, response)
 	}
+
 	return state.Reply{}, fmt.Errorf("%w: Raft returned a %T", state.ErrUnknownOutcome, future.Response())
 }
 
@@ -119,6 +128,7 @@ func (r *Replica) acquireSlot(ctx context.Context) error {
 	if r.queued.Add(1) > int64(r.cfg.MaxQueued) {
 		return fmt.Errorf("%w: %d writes are waiting", state.ErrBusy, r.cfg.MaxQueued)
 	}
+
 	select {
 	case r.slots <- struct{}{}:
 		return nil
@@ -139,6 +149,7 @@ func noLeader(err error) error {
 	if err != nil {
 		return fmt.Errorf("%w: %v", state.ErrNoLeader, err)
 	}
+
 	return nil
 }
 
@@ -157,13 +168,16 @@ func (r *Replica) CommitIndex(ctx context.Context) (uint64, error) {
 			return 0, err
 		}
 	}
+
 	index := r.Raft().CommitIndex()
 	if err := r.VerifyLeader(ctx); err != nil {
 		return 0, err
 	}
+
 	if now := r.Raft().CurrentTerm(); now != term {
 		return 0, fmt.Errorf("%w: the term changed from %d to %d", state.ErrNoLeader, term, now)
 	}
+
 	r.readyTerm.Store(term)
 	return index, nil
 }
@@ -174,6 +188,7 @@ func (r *Replica) SetServer(ctx context.Context, s raft.Server) error {
 		if s.Suffrage == raft.Voter {
 			return running.AddVoter(s.ID, s.Address, 0, r.cfg.Timeout())
 		}
+
 		return running.AddNonvoter(s.ID, s.Address, 0, r.cfg.Timeout())
 	})
 }
@@ -186,13 +201,16 @@ func (r *Replica) Transfer(ctx context.Context, id string) error {
 	case "":
 		return r.Await(ctx, func(*raft.Raft) raft.Future { return r.beginTransfer().LeadershipTransfer() })
 	}
+
 	s, err := r.Server(id)
 	if err != nil {
 		return err
 	}
+
 	if s.Suffrage != raft.Voter {
 		return trust.Refuse(trust.NoQuorum, "%s has no vote and cannot lead", id)
 	}
+
 	return r.Await(ctx, func(*raft.Raft) raft.Future {
 		return r.beginTransfer().LeadershipTransferToServer(s.ID, s.Address)
 	})
@@ -210,6 +228,7 @@ func (r *Replica) StepDown() {
 	if len(r.Servers()) < 2 || !r.Leads() {
 		return
 	}
+
 	if err := r.beginTransfer().LeadershipTransfer().Error(); err != nil {
 		r.cfg.Logger.Info("leadership was not transferred", "error", err)
 	}

@@ -67,6 +67,7 @@ func (r *Replica) stopDiverged(why string) {
 	if err := r.dir.Change(func(id *datadir.Identity) { id.Diverged = why }); err != nil {
 		r.supervisor.DiskFailed(err)
 	}
+
 	r.supervisor.fail(divergedError(why))
 }
 
@@ -80,6 +81,7 @@ func Claim(cfg Config) (*datadir.Dir, error) {
 	if err == nil && dir.Identity().Diverged != "" {
 		return nil, divergedError(dir.Identity().Diverged)
 	}
+
 	return dir, err
 }
 
@@ -89,6 +91,7 @@ func (r *Replica) Open(dir *datadir.Dir) (err error) {
 	if err := r.openStore(); err != nil { // it locks the directory
 		return err
 	}
+
 	var logErr error
 	var opening sync.WaitGroup
 	opening.Go(func() { r.log, logErr = OpenLog(r.cfg) })
@@ -102,6 +105,7 @@ func (r *Replica) OpenState() error {
 	if err := r.openStore(); err != nil {
 		return err
 	}
+
 	return r.fsm.load()
 }
 
@@ -109,17 +113,20 @@ func (r *Replica) openStore() (err error) {
 	c := r.cfg.Store()
 	c.Fatal = r.supervisor.DiskFailed
 	c.Damaged = func(err error) { go r.supervisor.DiskFailed(err) }
+
 	// Pebble retries flushes and compactions; on a full disk that would exhaust the memory
 	c.Background = func(err error) {
 		if disk.IsFull(err) {
 			go r.supervisor.DiskFailed(err)
 		}
 	}
+
 	if r.store, err = store.Open(c); cryptfs.IsMismatch(err) {
 		return err
 	} else if err != nil {
 		return fmt.Errorf("%w (is another process using the directory?)", err)
 	}
+
 	r.snapshots = &Snapshots{store: r.store, supervisor: r.supervisor, log: r.cfg.Logger, clock: r.cfg.Clock}
 	r.fsm = &FSM{core: r}
 	return nil
@@ -145,19 +152,23 @@ func (r *Replica) Start(traffic raft.Transport) error {
 	if !ok {
 		return fmt.Errorf("starting Raft: %T lacks RequestPreVote or Close", traffic)
 	}
+
 	log := r.guardedLog()
 	if r.cfg.Bootstrap {
 		if err := bootstrap(r.cfg, r.dir.Identity().Begun, log, r.snapshots, traffic); err != nil {
 			return err
 		}
 	}
+
 	term, err := number(log, keyCurrentTerm)
 	if err == nil && term > 0 {
 		err = r.dir.Change(func(id *datadir.Identity) { id.Begun = true })
 	}
+
 	if err != nil {
 		return err
 	}
+
 	r.fsm.retention = &retention{log: log, limit: r.cfg.LogBytes, sync: r.snapshots.sync}
 	full = stampingTransport{full, r}
 	running, err := raft.NewRaft(r.cfg.Raft(), r.fsm, log, log, r.snapshots, delayingTransport{
@@ -167,6 +178,7 @@ func (r *Replica) Start(traffic raft.Transport) error {
 	if err != nil {
 		return fmt.Errorf("starting Raft: %w", err)
 	}
+
 	r.running.Store(running)
 	return nil
 }
@@ -178,21 +190,26 @@ func (r *Replica) Close(disconnect func()) (err error) {
 	if running := r.Raft(); running != nil {
 		down = running.Shutdown()
 	}
+
 	if disconnect != nil {
 		disconnect()
 	}
+
 	if down != nil {
 		err = down.Error()
 	}
+
 	r.supervisor.disarm()
 	err = errors.Join(err, r.publisher.Close())
 	if r.log != nil {
 		err = errors.Join(err, r.log.Close())
 	}
+
 	if r.store != nil {
 		r.snapshots.replace(nil)
 		err = errors.Join(err, r.store.Close())
 	}
+
 	return err
 }
 
@@ -207,6 +224,7 @@ func Outdated(v *registry.View) error {
 			version,
 		)
 	}
+
 	return nil
 }
 

@@ -43,30 +43,37 @@ func (r *retention) applied(logs []*raft.Log) error {
 		r.bytes = r.bytes + e.bytes
 		r.fresh = r.fresh + e.bytes
 	}
+
 	step := r.limit / retentionSteps
 	if r.fresh < step {
 		return nil
 	}
+
 	r.log.pins.charge(r.fresh)
 	r.fresh = 0
 	if err := r.scan(); err != nil {
 		return err
 	}
+
 	first, err := r.log.FirstIndex()
 	if err != nil {
 		return err
 	}
+
 	over := r.bytes > r.limit-step
 	for len(r.entries) > 1 && (r.bytes > r.limit-step || r.entries[0].index < first) {
 		r.bytes = r.bytes - r.entries[0].bytes
 		r.entries = r.entries[1:]
 	}
+
 	if !over || r.entries[0].index <= first {
 		return nil
 	}
+
 	if err := r.sync(); err != nil {
 		return err
 	}
+
 	return r.log.DeleteRange(first, r.entries[0].index-1)
 }
 
@@ -80,9 +87,11 @@ func (r *retention) scan() error {
 		} else if err != nil {
 			return err
 		}
+
 		older = append(older, sizeOf(&l))
 		r.bytes = r.bytes + sizeOf(&l).bytes
 	}
+
 	slices.Reverse(older)
 	r.entries = slices.Insert(r.entries, 0, older...)
 	r.scanned = true
@@ -113,6 +122,7 @@ const (
 func (s *pins) add(meta *raft.SnapshotMeta, archive io.ReadCloser) io.ReadCloser {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	p := &pin{start: meta.Index, index: meta.Index, budget: max(pinBytes, meta.Size)}
 	s.all = append(s.live(), p)
 	return &pinnedArchive{ReadCloser: archive, pins: s, pin: p, unread: meta.Size}
@@ -123,6 +133,7 @@ func (s *pins) live() []*pin {
 	s.all = slices.DeleteFunc(s.all, func(p *pin) bool {
 		return p.budget <= 0 || (!p.moved.IsZero() && time.Since(p.moved) > pinIdle)
 	})
+
 	return s.all
 }
 
@@ -144,6 +155,7 @@ func (s *pins) advance(read *raft.Log, log raft.LogStore) {
 		if p.moved.IsZero() || read.Index != p.index+1 {
 			continue
 		}
+
 		p.index = read.Index
 		p.budget = p.budget + sizeOf(read).bytes
 		if !p.caughtUp {
@@ -158,9 +170,11 @@ func (s *pins) advance(read *raft.Log, log raft.LogStore) {
 func (s *pins) deletable(high uint64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for _, p := range s.live() {
 		high = min(high, p.index-min(pinMargin, p.index-p.start)-1)
 	}
+
 	return high
 }
 
@@ -176,6 +190,7 @@ func (a *pinnedArchive) Read(b []byte) (int, error) {
 	n, err := a.ReadCloser.Read(b)
 	a.pins.mu.Lock()
 	defer a.pins.mu.Unlock()
+
 	a.unread -= int64(n)
 	return n, err
 }
@@ -186,6 +201,7 @@ func (a *pinnedArchive) Close() error {
 	if a.unread > 0 {
 		a.pin.budget = 0
 	}
+
 	a.pins.mu.Unlock()
 	return a.ReadCloser.Close()
 }

@@ -27,6 +27,7 @@ func TestLogFileStaysSmall(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer file.Close()
+
 	var last, durable uint64
 	var r *retention
 	log := &guardedLog{
@@ -41,8 +42,10 @@ func TestLogFileStaysSmall(t *testing.T) {
 			last++
 			logs = append(logs, &raft.Log{Index: last, Term: 1, Data: make([]byte, limit/entries-entryOverhead)})
 		}
+
 		return errors.Join(log.StoreLogs(logs), r.applied(logs))
 	}
+
 	for i := range 8 * retentionSteps {
 		if i%20 == 0 {
 			r = &retention{
@@ -54,16 +57,20 @@ func TestLogFileStaysSmall(t *testing.T) {
 				},
 			}
 		}
+
 		if err := write(); err != nil {
 			t.Fatal(err)
 		}
+
 		if first, _ := log.FirstIndex(); last-first+1 != min(last, entries-entries/retentionSteps) {
 			t.Fatalf("the log has entries %d to %d, want seven eighths of %d", first, last, entries)
 		}
 	}
+
 	if info, _ := os.Stat(path); info.Size() > 3*limit {
 		t.Errorf("the file has %d bytes, want at most %d", info.Size(), 3*limit)
 	}
+
 	before, _ := log.FirstIndex()
 	r.sync = func() error { return io.ErrShortWrite }
 	err = write()
@@ -101,10 +108,12 @@ func TestPins(t *testing.T) {
 			if c.closed {
 				archive.Close()
 			}
+
 			s.charge(c.gained)
 			for index := range c.read {
 				s.advance(&raft.Log{Index: index + 1}, log)
 			}
+
 			time.Sleep(c.wait)
 			if got := s.deletable(last); got != c.want {
 				t.Errorf("deletable(%s) = %d, want %d", name, got, c.want)

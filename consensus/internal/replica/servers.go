@@ -28,6 +28,7 @@ func (c Config) Servers() (all []raft.Server) {
 	for _, m := range c.Members {
 		all = append(all, m.Server())
 	}
+
 	return all
 }
 
@@ -50,6 +51,7 @@ func Find(servers []raft.Server, id string) (raft.Server, error) {
 			return s, nil
 		}
 	}
+
 	return raft.Server{}, trust.Refuse(trust.UnknownMember, "the cluster has no node %.100q", id)
 }
 
@@ -58,6 +60,7 @@ func IDs(servers []raft.Server) (ids []string) {
 	for _, s := range servers {
 		ids = append(ids, string(s.ID))
 	}
+
 	return ids
 }
 

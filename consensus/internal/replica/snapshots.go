@@ -46,6 +46,7 @@ func stateMeta(index, term, size uint64, members []byte) (_ *raft.SnapshotMeta, 
 		return nil, fmt.Errorf("reading the members of the cluster in the state: %d bytes, want more than 8",
 			len(members))
 	}
+
 	defer func() {
 		if p := recover(); p != nil { // raft.DecodeConfiguration panics on malformed input
 			err = fmt.Errorf("reading the members of the cluster in the state: %v", p)
@@ -69,14 +70,17 @@ func Describe(s *store.Store) (*raft.SnapshotMeta, error) {
 		return nil, err
 	}
 	defer v.Close()
+
 	index, term, err := v.Applied()
 	if err != nil || index == 0 {
 		return nil, err
 	}
+
 	members, err := v.Load(membersKey)
 	if err != nil {
 		return nil, err
 	}
+
 	return stateMeta(index, term, 0, members)
 }
 
@@ -86,6 +90,7 @@ func (s *Snapshots) List() ([]*raft.SnapshotMeta, error) {
 	if meta == nil {
 		return nil, err
 	}
+
 	return []*raft.SnapshotMeta{meta}, nil
 }
 
@@ -97,19 +102,23 @@ func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 		if t == nil || t.meta.ID != id {
 			return nil, nil, fmt.Errorf("opening snapshot %s: not found", id)
 		}
+
 		meta := t.meta
 		return &meta, received{io.NopCloser(strings.NewReader("")), t.incoming}, nil
 	}
+
 	c, err := s.store.Checkpoint(membersKey)
 	if err != nil {
 		return nil, nil, s.supervisor.CheckDisk(err)
 	}
+
 	h := c.Header()
 	meta, err := stateMeta(h.Index, h.Term, h.Size, c.Load(membersKey))
 	if err != nil {
 		c.Remove()
 		return nil, nil, err
 	}
+
 	s.log.Info("sending the state as a snapshot", "applied", h.Index, "bytes", h.Size)
 	return meta, s.pins.add(meta, c.Reader()), nil
 }
@@ -131,6 +140,7 @@ func (s *Snapshots) Create(
 	if version != raft.SnapshotVersionMax {
 		return nil, fmt.Errorf("beginning a snapshot: version %d, want %d", version, raft.SnapshotVersionMax)
 	}
+
 	meta := raft.SnapshotMeta{
 		Version:            version,
 		ID:                 fmt.Sprintf("received-%d-%d", term, index),
@@ -153,6 +163,7 @@ func (s *Snapshots) sync() error {
 	if err == nil {
 		s.markSynced()
 	}
+
 	return err
 }
 
@@ -167,6 +178,7 @@ func (s localSnapshot) Persist(sink raft.SnapshotSink) error {
 		sink.Cancel()
 		return s.of.supervisor.CheckDisk(err)
 	}
+
 	return sink.Close()
 }
 

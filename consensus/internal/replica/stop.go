@@ -63,6 +63,7 @@ func stopFor(err error) *StopError {
 	case disk.IsDamaged(err):
 		return &StopError{ExitState, err, remedyDamaged}
 	}
+
 	return &StopError{ExitStorage, err, remedyStorage}
 }
 
@@ -72,8 +73,10 @@ func WithRemedy(err error) error {
 	if errors.Is(err, state.ErrNewer) {
 		return &StopError{ExitNewer, err, remedyNewer}
 	}
+
 	if err != nil && (disk.IsFull(err) || disk.IsDamaged(err) || disk.IsOutOfFiles(err)) {
 		return stopFor(err)
 	}
+
 	return err
 }

@@ -53,6 +53,7 @@ func (s *Supervisor) Usable() error {
 	case s.open.Err() != nil:
 		return state.ErrClosed
 	}
+
 	return state.ErrStopped
 }
 
@@ -64,6 +65,7 @@ func (s *Supervisor) Sleep(ctx context.Context, d time.Duration) bool {
 	case <-ctx.Done():
 	case <-s.running.Done():
 	}
+
 	return false
 }
 
@@ -71,9 +73,11 @@ func (s *Supervisor) Sleep(ctx context.Context, d time.Duration) bool {
 func (s *Supervisor) Enter() (leave func(), err error) {
 	s.entry.RLock()
 	defer s.entry.RUnlock()
+
 	if s.open.Err() != nil {
 		return nil, state.ErrClosed
 	}
+
 	s.tasks.Add(1)
 	return s.tasks.Done, nil
 }
@@ -111,6 +115,7 @@ func done(wg *sync.WaitGroup) <-chan struct{} {
 		wg.Wait()
 		close(c)
 	}()
+
 	return c
 }
 
@@ -118,9 +123,11 @@ func done(wg *sync.WaitGroup) <-chan struct{} {
 func (s *Supervisor) fail(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.failure != nil {
 		return
 	}
+
 	s.failure = err
 	s.endRunning()
 	close(s.stopped)
@@ -133,6 +140,7 @@ func (s *Supervisor) fail(err error) {
 		)
 		return
 	}
+
 	s.core.cfg.Logger.Error("the node stops", "error", err)
 }
 
@@ -155,6 +163,7 @@ func (s *Supervisor) CheckDisk(err error) error {
 	if err != nil && (disk.IsFull(err) || disk.IsDamaged(err)) {
 		s.DiskFailed(err)
 	}
+
 	return err
 }
 
@@ -166,6 +175,7 @@ func (s *Supervisor) exit(err error, stepDown func()) {
 	if s.disarmed.Load() {
 		return
 	}
+
 	stop := stopFor(err)
 	s.exiting.Do(func() {
 		var wg sync.WaitGroup
@@ -175,6 +185,7 @@ func (s *Supervisor) exit(err error, stepDown func()) {
 		case <-done(&wg):
 		case <-time.After(2 * s.core.cfg.ElectionTimeout):
 		}
+
 		s.core.cfg.Exit(stop.Code)
 	})
 }

@@ -31,6 +31,7 @@ func (t stampingTransport) AppendEntries(
 	if err == nil && r.Success && isHeartbeat(q) {
 		t.of.accepted.Store(string(id), stamp)
 	}
+
 	return err
 }
 
@@ -54,6 +55,7 @@ func (r *Replica) VerifyLeader(ctx context.Context) error {
 		if err != nil || r.acceptedSince(heartbeatStamp{r.Raft().CurrentTerm(), call}) {
 			return noLeader(err)
 		}
+
 		if attempt > 0 {
 			r.supervisor.Sleep(ctx, verifyPause) // if that ends early, Await says why
 		}
@@ -70,5 +72,6 @@ func (r *Replica) acceptedSince(want heartbeatStamp) bool {
 			votes++
 		}
 	}
+
 	return votes >= Majority(voters)
 }

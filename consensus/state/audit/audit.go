@@ -81,21 +81,26 @@ func (a *Auditor) Passes() uint64 { return a.passes.Load() }
 func (a *Auditor) Run(ctx context.Context) error {
 	a.at = a.load()
 	defer a.save()
+
 	pause := time.NewTimer(min(a.cfg.Every, time.Minute))
 	defer pause.Stop()
+
 	for {
 		select {
 		case <-pause.C:
 		case <-ctx.Done():
 			return nil
 		}
+
 		err := a.pass(ctx)
 		if ctx.Err() != nil || errors.Is(err, store.ErrClosed) {
 			return nil
 		}
+
 		if err != nil {
 			return err
 		}
+
 		a.passes.Add(1)
 		a.cfg.Logger.Info("the state was audited", "signatures", a.Signatures())
 		a.at = progress{}
@@ -116,17 +121,21 @@ func (a *Auditor) pass(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	for _, code := range codes {
 		if code < a.at.Province {
 			continue
 		}
+
 		if code != a.at.Province {
 			a.at = progress{Province: code}
 		}
+
 		if err := a.log(ctx, code); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -142,8 +151,10 @@ func (a *Auditor) wait(ctx context.Context, n int) error {
 		if err := a.limit.WaitN(ctx, step); err != nil {
 			return err
 		}
+
 		n -= step
 	}
+
 	return nil
 }
 
@@ -153,12 +164,15 @@ func (a *Auditor) throttle(ctx context.Context, worked time.Duration) error {
 	if a.cfg.Share <= 0 || a.cfg.Share >= 1 {
 		return nil
 	}
+
 	a.owed += time.Duration(float64(worked) * (1 - a.cfg.Share) / a.cfg.Share)
 	if a.owed < minPause {
 		return nil
 	}
+
 	pause := time.NewTimer(a.owed)
 	defer pause.Stop()
+
 	a.owed = 0
 	select {
 	case <-pause.C:
@@ -178,10 +192,12 @@ func (a *Auditor) documents(ctx context.Context) ([]trust.Province, error) {
 		return nil, err
 	}
 	defer v.Close()
+
 	entries, national, err := a.nationalChain(ctx, v)
 	if err != nil {
 		return nil, err
 	}
+
 	var codes []trust.Province
 	lower, upper := store.AllProvinces()
 	err = v.Scan(lower, upper, func(key, _ []byte) error {
@@ -191,17 +207,21 @@ func (a *Auditor) documents(ctx context.Context) ([]trust.Province, error) {
 	if err != nil {
 		return nil, faulty(err, "the records of the provinces")
 	}
+
 	for _, code := range codes {
 		if err := a.lists(ctx, v, code, entries[code]); err != nil {
 			return nil, err
 		}
+
 		if err := a.findings(ctx, v, code, national); err != nil {
 			return nil, err
 		}
+
 		if err := a.heads(ctx, v, code, entries[code]); err != nil {
 			return nil, err
 		}
 	}
+
 	return codes, nil
 }
 
@@ -218,17 +238,21 @@ func (a *Auditor) nationalChain(
 		if err != nil {
 			return faulty(err, "the national list after number %d", numberOf(last))
 		}
+
 		if last == nil {
 			err = d.CheckPinned(a.cfg.Pin)
 		} else {
 			err = d.CheckFollows(last)
 		}
+
 		if err == nil && string(key) != string(store.NationalKey(d.Sequence)) {
 			err = errors.New("it is stored under another number")
 		}
+
 		if err != nil {
 			return faulty(err, "national list %d", d.Sequence)
 		}
+
 		last = d
 		for i := range d.Provinces {
 			p := &d.Provinces[i]
@@ -236,15 +260,19 @@ func (a *Auditor) nationalChain(
 				entries[p.Code] = append(held, p)
 			}
 		}
+
 		return a.verified(ctx, 2*d.Threshold)
 	})
+
 	var fault *Fault
 	if err != nil && !errors.As(err, &fault) && ctx.Err() == nil {
 		err = faulty(err, "the national lists")
 	}
+
 	for _, held := range entries {
 		slices.Reverse(held)
 	}
+
 	return entries, last, err
 }
 
@@ -252,6 +280,7 @@ func numberOf(d *national.Document) uint64 {
 	if d == nil {
 		return 0
 	}
+
 	return d.Sequence
 }
 

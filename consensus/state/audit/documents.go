@@ -22,10 +22,12 @@ func underAny(entries []*national.Province, check func(*national.Province) error
 		if err == nil {
 			return nil
 		}
+
 		if i == 0 {
 			first = err
 		}
 	}
+
 	return first
 }
 
@@ -35,6 +37,7 @@ func (a *Auditor) lists(ctx context.Context, v *store.View, code trust.Province,
 		if err := underAny(entries, l.CheckSigned); err != nil {
 			return faulty(err, "trust list %d of %s (%s)", l.Number, code, l.Digest.Short())
 		}
+
 		return a.verified(ctx, entries[0].ListThreshold)
 	})
 }
@@ -49,17 +52,20 @@ func eachList(v *store.View, code trust.Province, f func(*list.Document) error) 
 			inner = faulty(err, "a trust list of %s", code)
 			return inner
 		}
+
 		if string(key) != string(store.ListKey(code, l.Digest)) || l.Province != code {
 			inner = faulty(errors.New("it is stored under another digest or province"), "trust list %d of %s (%s)",
 				l.Number, code, l.Digest.Short())
 			return inner
 		}
+
 		inner = f(l)
 		return inner
 	})
 	if err != nil && inner == nil {
 		return faulty(err, "the trust lists of %s", code)
 	}
+
 	return inner
 }
 
@@ -69,6 +75,7 @@ func (a *Auditor) heads(ctx context.Context, v *store.View, code trust.Province,
 	if err != nil {
 		return faulty(err, "the proof of a contradiction of %s", code)
 	}
+
 	raw, err := v.Load(store.HeadKey(code))
 	if err == nil && raw != nil {
 		var d *head.Document
@@ -76,17 +83,21 @@ func (a *Auditor) heads(ctx context.Context, v *store.View, code trust.Province,
 			docs = append(docs, d)
 		}
 	}
+
 	if err != nil {
 		return faulty(err, "the head of %s", code)
 	}
+
 	for _, d := range docs {
 		if err := underAny(entries, d.CheckSigned); err != nil {
 			return faulty(err, "head %d of %s in epoch %d", d.Sequence, code, d.Epoch)
 		}
+
 		if err := a.verified(ctx, 1); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -97,8 +108,10 @@ func statusKeys(v *store.View, code trust.Province) (map[trust.KeyID]*sm2sig.Pub
 		for _, key := range l.StatusSigners() {
 			keys[key.ID()] = key
 		}
+
 		return nil
 	})
+
 	return keys, err
 }
 
@@ -109,28 +122,35 @@ func (a *Auditor) findings(ctx context.Context, v *store.View, code trust.Provin
 	if err != nil || stored == nil || n == nil {
 		return err
 	}
+
 	entry, listed := n.Province(code)
 	if !listed {
 		return nil
 	}
+
 	raw, err := v.Load(store.ListKey(code, stored.Summary.Digest))
 	if err == nil && raw == nil {
 		err = errors.New("the list is missing")
 	}
+
 	begun := time.Now()
 	var l *list.Document
 	if err == nil {
 		l, err = state.ReadList(raw)
 	}
+
 	if err == nil {
 		err = state.CheckFacts(stored, state.NewFacts(l, entry, n.Roots))
 	}
+
 	if err != nil {
 		return faulty(err, "the findings of trust list %d of %s (%s)",
 			stored.Summary.Number, code, stored.Summary.Digest.Short())
 	}
+
 	if err := a.throttle(ctx, time.Since(begun)); err != nil {
 		return err
 	}
+
 	return a.verified(ctx, len(l.List.Anchors))
 }

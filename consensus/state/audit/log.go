@@ -23,11 +23,13 @@ func (a *Auditor) log(ctx context.Context, code trust.Province) error {
 		if err != nil {
 			return err
 		}
+
 		done, err := a.leaves(ctx, v, code, &keys)
 		v.Close()
 		if err != nil || done {
 			return err
 		}
+
 		if time.Since(a.saved) >= saveEvery {
 			a.save()
 		}
@@ -45,31 +47,38 @@ func (a *Auditor) leaves(
 	if err != nil {
 		return false, faulty(err, "the record of %s", code)
 	}
+
 	if !ok {
 		return true, nil
 	}
+
 	a.at.follow(log)
 	if *keys == nil {
 		if *keys, err = statusKeys(v, code); err != nil {
 			return false, err
 		}
 	}
+
 	end := min(log.Tree.Size(), a.at.tree.Size()+chunk)
 	for index := a.at.tree.Size(); index < end; index++ {
 		begun := time.Now()
 		if err := a.leaf(v, code, index, keys); err != nil {
 			return false, err
 		}
+
 		if err := a.throttle(ctx, time.Since(begun)); err != nil {
 			return false, err
 		}
+
 		if err := a.wait(ctx, 1); err != nil {
 			return false, err
 		}
 	}
+
 	if end < log.Tree.Size() {
 		return false, nil
 	}
+
 	return true, a.checkRoot(v, code, log)
 }
 
@@ -85,26 +94,32 @@ func (a *Auditor) leaf(
 	if err != nil {
 		return faulty(err, "%s", entry)
 	}
+
 	s, verified, err := state.CheckStored(v, code, index, raw)
 	if err != nil {
 		return faulty(err, "%s", entry)
 	}
+
 	if verified {
 		key := (*keys)[s.KeyID]
 		if key == nil { // a new list may have been accepted since the keys were read
 			if *keys, err = statusKeys(v, code); err != nil {
 				return err
 			}
+
 			key = (*keys)[s.KeyID]
 		}
+
 		switch {
 		case key == nil:
 			return faulty(fmt.Errorf("no trust list of %s ever named its key %s", code, s.KeyID.Short()), "%s", entry)
 		case !s.Verify(key):
 			return faulty(fmt.Errorf("the signature of key %s does not verify", s.KeyID.Short()), "%s", entry)
 		}
+
 		a.signatures.Add(1)
 	}
+
 	return a.grow(v, code, raw)
 }
 
@@ -117,15 +132,18 @@ func (a *Auditor) grow(v *store.View, code trust.Province, raw []byte) error {
 		if state.CheckStoredNode(v, code, n) == nil {
 			continue
 		}
+
 		again, err := treeOver(v, code, n.Start(), n.Start()+1<<n.Level)
 		if err == nil {
 			n.Hash = again.Root()
 			err = state.CheckStoredNode(v, code, n)
 		}
+
 		if err != nil {
 			return faulty(err, "root %d of level %d of the log of %s", n.Index, n.Level, code)
 		}
 	}
+
 	return nil
 }
 
@@ -139,6 +157,7 @@ func treeOver(v *store.View, code trust.Province, from, to uint64) (*statuslog.T
 	if err == nil && tree.Size() != to-from {
 		err = fmt.Errorf("the database has %d leaves from %d on, want %d", tree.Size(), from, to-from)
 	}
+
 	return tree, err
 }
 
@@ -148,12 +167,15 @@ func (a *Auditor) checkRoot(v *store.View, code trust.Province, log state.Log) e
 	if a.at.tree.Root() == log.Tree.Root() {
 		return nil
 	}
+
 	again, err := treeOver(v, code, 0, log.Tree.Size())
 	if err == nil && again.Root() != log.Tree.Root() {
 		err = fmt.Errorf("%d leaves have root %s, want %s", again.Size(), again.Root().Short(), log.Tree.Root().Short())
 	}
+
 	if err != nil {
 		return faulty(err, "the tree of the log of %s", code)
 	}
+
 	return nil
 }

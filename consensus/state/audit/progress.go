@@ -34,6 +34,7 @@ func (p *progress) follow(log state.Log) {
 			p.tree = tree
 		}
 	}
+
 	if p.tree == nil || p.Epoch != log.Epoch || p.tree.Size() > log.Tree.Size() {
 		p.Epoch = log.Epoch
 		p.tree = statuslog.NewTree()
@@ -46,14 +47,17 @@ func (a *Auditor) load() progress {
 	if errors.Is(err, fs.ErrNotExist) {
 		return progress{}
 	}
+
 	var p progress
 	if err == nil {
 		err = strictjson.Unmarshal(raw, &p)
 	}
+
 	if err != nil {
 		a.cfg.Logger.Warn("the audit starts over: its progress cannot be read", "error", err)
 		return progress{}
 	}
+
 	return p
 }
 
@@ -67,10 +71,12 @@ func (a *Auditor) save() {
 			p.Tree = tree
 		}
 	}
+
 	raw, err := strictjson.Marshal(p)
 	if err == nil {
 		err = store.WriteChecked(a.cfg.FS, a.cfg.Dir, progressFile, raw)
 	}
+
 	if err != nil {
 		a.cfg.Logger.Warn("the audit's progress was not saved", "error", err)
 	}

@@ -33,6 +33,7 @@ func (d Database) FS() vfs.FS {
 	if d.Keys == nil {
 		return d.Disk
 	}
+
 	return &encrypted{d.Disk, d}
 }
 
@@ -54,6 +55,7 @@ func (d Database) encrypt(f vfs.File, path string) (vfs.File, error) {
 			return nil, errors.Join(err, f.Close())
 		}
 	}
+
 	return w, nil
 }
 
@@ -63,18 +65,22 @@ func (d Database) decrypt(f vfs.File, path string) (*io.SectionReader, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if !d.isJournal(path) {
 		return d.Keys.NewTable(f, info.Size(), d.purpose(path))
 	}
+
 	data := make([]byte, info.Size())
 	if _, err := io.ReadFull(f, data); err != nil {
 		return nil, err
 	}
+
 	if len(data) <= atrest.HeaderSize && atrest.Unfinished(data) {
 		data = nil
 	} else {
 		data, err = d.Keys.OpenJournal(data, d.purpose(path))
 	}
+
 	return io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data))), err
 }
 
@@ -90,6 +96,7 @@ func (e *encrypted) Create(path string, c vfs.DiskWriteCategory) (vfs.File, erro
 	if err != nil || !e.of.hasData(path) {
 		return f, err
 	}
+
 	return e.of.encrypt(f, path)
 }
 
@@ -98,6 +105,7 @@ func (e *encrypted) ReuseForWrite(old, path string, c vfs.DiskWriteCategory) (vf
 	if err := e.Remove(old); err != nil {
 		return nil, err
 	}
+
 	return e.Create(path, c)
 }
 
@@ -110,11 +118,13 @@ func (e *encrypted) Open(path string, opts ...vfs.OpenOption) (vfs.File, error) 
 	if err != nil || !e.of.hasData(path) {
 		return f, err
 	}
+
 	plain, err := e.of.decrypt(f, path)
 	if err != nil {
 		f.Close()
 		return nil, damage(path, err)
 	}
+
 	return &reader{f, plain, path}, nil
 }
 
@@ -123,14 +133,17 @@ func (e *encrypted) Stat(path string) (vfs.FileInfo, error) {
 	if err != nil || info.IsDir() || !e.of.hasData(path) {
 		return info, err
 	}
+
 	if !e.of.isJournal(path) {
 		return sized{info, atrest.PlainSize(info.Size())}, nil
 	}
+
 	f, err := e.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
+
 	return f.Stat()
 }
 
@@ -144,6 +157,7 @@ func damage(path string, err error) error {
 	if errors.Is(err, atrest.ErrAltered) || IsMismatch(err) {
 		return disk.Damaged(path, corruption{err})
 	}
+
 	return err
 }
 

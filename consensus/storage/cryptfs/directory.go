@@ -25,6 +25,7 @@ func Refusal(path string, err error) error {
 			err,
 		)
 	}
+
 	return damage(path, err)
 }
 
@@ -34,12 +35,14 @@ func (d Database) walk(dir string, f func(path string, header []byte) error) err
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
+
 	slices.Sort(names)
 	for _, name := range names {
 		if err := d.visit(d.Disk.PathJoin(dir, name), f); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
+
 	return err
 }
 
@@ -48,16 +51,20 @@ func (d Database) visit(path string, f func(path string, header []byte) error) e
 		if info, err := d.Disk.Stat(path); err != nil || !info.IsDir() {
 			return err
 		}
+
 		return d.walk(path, f)
 	}
+
 	file, err := d.Disk.Open(path)
 	if err != nil {
 		return err
 	}
+
 	header, err := io.ReadAll(io.LimitReader(file, int64(atrest.HeaderSize)))
 	if err = cmp.Or(err, file.Close()); err != nil {
 		return err
 	}
+
 	return f(path, header)
 }
 
@@ -68,6 +75,7 @@ func (d Database) Check(dir string) error {
 		if err := d.Keys.Check(header); IsMismatch(err) && !atrest.Unfinished(header) {
 			return Refusal(path, err)
 		}
+
 		return nil
 	})
 }
@@ -91,6 +99,7 @@ func (d Database) Count(dir string) (KeyCounts, error) {
 		if !atrest.Unfinished(header) {
 			c.Add(header)
 		}
+
 		return nil
 	})
 }
@@ -100,6 +109,7 @@ func (d Database) Verify(dir string) error {
 	if err := d.Check(dir); err != nil {
 		return err
 	}
+
 	return d.walk(dir, func(path string, _ []byte) error { return copyFrom(d.FS(), path, io.Discard) })
 }
 
@@ -128,18 +138,23 @@ func (d Database) rewrite(from vfs.FS, path string) error {
 	if err == nil {
 		f, err = d.encrypt(f, path)
 	}
+
 	if err != nil {
 		return err
 	}
+
 	if err := cmp.Or(copyFrom(from, path, f), f.Sync(), f.Close()); err != nil {
 		return errors.Join(err, d.Disk.Remove(part))
 	}
+
 	if err := d.Disk.Rename(part, path); err != nil {
 		return err
 	}
+
 	if f, err = d.Disk.OpenDir(dir); err != nil {
 		return err
 	}
+
 	return cmp.Or(f.Sync(), f.Close())
 }
 
@@ -149,6 +164,7 @@ func copyFrom(files vfs.FS, path string, to io.Writer) error {
 		return err
 	}
 	defer f.Close()
+
 	_, err = io.Copy(to, f)
 	return err
 }

@@ -24,6 +24,7 @@ func (w *writer) Write(b []byte) (int, error) {
 	if err == nil && w.journal {
 		err = w.to.Flush()
 	}
+
 	return n, err
 }
 
@@ -43,9 +44,11 @@ func (w *writer) sync(sync func() error) error {
 	if !w.journal {
 		return nil
 	}
+
 	if err := cmp.Or(w.to.Flush(), sync()); err != nil {
 		return err
 	}
+
 	return w.to.WriteMarker()
 }
 
@@ -53,6 +56,7 @@ func (w *writer) Close() error {
 	if w.journal {
 		return w.File.Close()
 	}
+
 	return cmp.Or(w.to.Close(), w.File.Sync(), w.File.Close())
 }
 
@@ -84,6 +88,7 @@ func stat(f vfs.File, size int64) (vfs.FileInfo, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return sized{info, size}, nil
 }
 

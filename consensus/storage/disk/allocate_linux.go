@@ -12,5 +12,6 @@ func allocate(f *os.File, size int64) error {
 	if errors.Is(err, syscall.EOPNOTSUPP) || errors.Is(err, syscall.ENOSYS) {
 		return fill(f, size)
 	}
+
 	return err
 }

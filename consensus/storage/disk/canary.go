@@ -68,6 +68,7 @@ func New(cfg Config) *Canary { return &Canary{cfg: cfg} }
 func (c *Canary) Run(ctx context.Context) error {
 	pause := time.NewTimer(0)
 	defer pause.Stop()
+
 	var bad time.Time // start of the first write since the last success
 	for {
 		select {
@@ -75,10 +76,12 @@ func (c *Canary) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
+
 		now := time.Now()
 		if bad.IsZero() {
 			bad = now
 		}
+
 		done := make(chan error, 1)
 		c.begin(now)
 		go func() { done <- c.write() }()
@@ -90,6 +93,7 @@ func (c *Canary) Run(ctx context.Context) error {
 			return fmt.Errorf("%w: a write of %d bytes has not been synced for %s",
 				ErrHung, canaryBytes, time.Since(now).Round(time.Millisecond))
 		}
+
 		c.end(now, err)
 		switch {
 		case IsFull(err):
@@ -101,6 +105,7 @@ func (c *Canary) Run(ctx context.Context) error {
 		case time.Since(bad) >= c.cfg.Limit:
 			return fmt.Errorf("%w: %w", ErrFailing, err)
 		}
+
 		pause.Reset(min(c.cfg.Every, c.cfg.Limit/2))
 	}
 }
@@ -114,6 +119,7 @@ func (c *Canary) await(ctx context.Context, done <-chan error, limit time.Durati
 	case <-time.After(limit):
 	case <-ctx.Done():
 	}
+
 	select {
 	case err = <-done:
 		return true, err
@@ -128,6 +134,7 @@ func (c *Canary) write() error {
 	if err := WriteSynced(c.cfg.FS, next, bytes.NewReader(bytes.Repeat([]byte{0xca}, canaryBytes))); err != nil {
 		return err
 	}
+
 	return c.cfg.FS.Rename(next, c.cfg.FS.PathJoin(c.cfg.Dir, canaryFile))
 }
 
@@ -140,6 +147,7 @@ func (c *Canary) begin(now time.Time) {
 func (c *Canary) end(begun time.Time, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.begun = time.Time{}
 	c.last = err
 	if err == nil {
@@ -151,9 +159,11 @@ func (c *Canary) end(begun time.Time, err error) {
 func (c *Canary) Latency() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.begun.IsZero() {
 		return c.took
 	}
+
 	return max(c.took, time.Since(c.begun))
 }
 
@@ -161,12 +171,14 @@ func (c *Canary) Latency() time.Duration {
 func (c *Canary) Doubt() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	switch {
 	case c.last != nil:
 		return "its last test write failed: " + c.last.Error()
 	case !c.begun.IsZero() && time.Since(c.begun) > c.cfg.Limit/2:
 		return fmt.Sprintf("a test write has been under way for %s", time.Since(c.begun).Round(time.Millisecond))
 	}
+
 	return ""
 }
 
@@ -176,8 +188,10 @@ func WriteSynced(fs vfs.FS, path string, content io.Reader) error {
 	if err != nil {
 		return err
 	}
+
 	if _, err = io.Copy(f, content); err == nil {
 		err = f.Sync()
 	}
+
 	return cmp.Or(err, f.Close())
 }

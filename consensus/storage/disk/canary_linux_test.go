@@ -20,28 +20,34 @@ func TestCanaryOnAFullDisk(t *testing.T) {
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=256k"); err != nil {
 		tier.Lacks(t, "root, to mount a small disk: "+err.Error())
 	}
+
 	t.Cleanup(func() {
 		if err := syscall.Unmount(dir, 0); err != nil {
 			t.Error(err)
 		}
 	})
+
 	c := New(Config{FS: vfs.Default, Dir: dir})
 	for range 2 {
 		if err := c.write(); err != nil {
 			t.Fatalf("write() with room = %v", err)
 		}
 	}
+
 	filler, err := os.Create(filepath.Join(dir, "filler"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer filler.Close()
+
 	for err == nil {
 		_, err = filler.Write(make([]byte, 4096))
 	}
+
 	if !errors.Is(err, syscall.ENOSPC) {
 		t.Fatal(err)
 	}
+
 	if err := c.write(); !IsFull(err) {
 		t.Errorf("write() on a full disk = %v, want that it is full", err)
 	}

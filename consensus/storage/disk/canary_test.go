@@ -31,17 +31,22 @@ func watch(t *testing.T, f fault) (at time.Duration, doubt string, err error) {
 			if op.Kind != errorfs.OpFileSync {
 				return nil
 			}
+
 			if s := time.Since(start); s < f.after || (f.until > 0 && s >= f.until) {
 				return nil
 			}
+
 			if f.err == nil {
 				<-release
 			}
+
 			return f.err
 		}))
+
 		c := New(Config{FS: fs, Dir: "", Every: time.Second, Limit: 5 * time.Second})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
+
 		time.AfterFunc(f.after+4500*time.Millisecond, func() { doubt = c.Doubt() })
 		err = c.Run(ctx)
 		at = time.Since(start)
@@ -49,6 +54,7 @@ func watch(t *testing.T, f fault) (at time.Duration, doubt string, err error) {
 		synctest.Wait()
 		time.Sleep(time.Minute)
 	})
+
 	return at, doubt, err
 }
 
@@ -109,9 +115,11 @@ func TestCanary(t *testing.T) {
 			if !errors.Is(err, test.want) || (test.want == nil) != (err == nil) {
 				t.Errorf("Run() = %v, want %v", err, test.want)
 			}
+
 			if at < test.from || at > test.till {
 				t.Errorf("Run() gave up after %s, want between %s and %s", at, test.from, test.till)
 			}
+
 			if !strings.Contains(doubt, test.doubt) || ((doubt == "") != (test.doubt == "") && test.want != ErrFull) {
 				t.Errorf("Doubt() shortly before = %q, want %q in it", doubt, test.doubt)
 			}
@@ -126,8 +134,10 @@ func TestLatency(t *testing.T) {
 			if op.Kind == errorfs.OpFileSync {
 				time.Sleep(3 * time.Second)
 			}
+
 			return nil
 		}))
+
 		c := New(Config{FS: fs, Every: time.Second, Limit: 5 * time.Second})
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
@@ -136,14 +146,17 @@ func TestLatency(t *testing.T) {
 		if got := c.Latency(); got != 2*time.Second {
 			t.Errorf("Latency() two seconds into a write = %s, want 2s", got)
 		}
+
 		time.Sleep(1500 * time.Millisecond)
 		if got := c.Latency(); got != 3*time.Second {
 			t.Errorf("Latency() after the write = %s, want 3s", got)
 		}
+
 		cancel()
 		if err := <-ended; err != nil {
 			t.Errorf("Run() = %v after its context ended, want no error", err)
 		}
+
 		time.Sleep(time.Minute)
 	})
 }
@@ -158,18 +171,23 @@ func TestReserve(t *testing.T) {
 			if !errors.Is(err, os.ErrNotExist) {
 				t.Errorf("after %s: %v, %v, want no reserve", what, info, err)
 			}
+
 			return
 		}
+
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if allocated := info.Sys().(*syscall.Stat_t).Blocks * 512; info.Size() != want || allocated < want {
 			t.Errorf("after %s: a reserve of %d bytes with %d allocated, want %d", what, info.Size(), allocated, want)
 		}
+
 		if info.Mode().Perm() != 0o600 {
 			t.Errorf("after %s: mode %04o, want 0600", what, info.Mode().Perm())
 		}
 	}
+
 	for _, step := range []struct {
 		size, want int64
 	}{{1 << 20, 1 << 20}, {1 << 20, 1 << 20}, {2 << 20, 2 << 20}, {0, 0}, {1 << 60, 0}, {1 << 20, 1 << 20}} {
@@ -177,18 +195,23 @@ func TestReserve(t *testing.T) {
 		if err != nil || got != step.want {
 			t.Errorf("KeepReserve(%d) = %d, %v, want %d", step.size, got, err, step.want)
 		}
+
 		held("KeepReserve", step.want)
 	}
+
 	for _, want := range []int64{1 << 20, 0} {
 		if got, err := FreeReserve(dir); got != want || err != nil {
 			t.Errorf("FreeReserve() = %d, %v, want %d", got, err, want)
 		}
+
 		held("FreeReserve", 0)
 	}
+
 	// A crash during creation leaves an empty file.
 	if err := os.WriteFile(path, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	if got, err := KeepReserve(dir, 1<<20); got != 1<<20 || err != nil {
 		t.Errorf("KeepReserve() beside an empty file = %d, %v, want %d", got, err, 1<<20)
 	}

@@ -16,6 +16,7 @@ func Damaged(path string, err error) error {
 	if IsDamaged(err) {
 		return err
 	}
+
 	return &DamagedError{path, err}
 }
 

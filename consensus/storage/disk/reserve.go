@@ -21,25 +21,32 @@ func KeepReserve(dir string, size int64) (int64, error) {
 	if err != nil {
 		return 0, fmt.Errorf("inspecting the reserve: %w", err)
 	}
+
 	if held == size {
 		return held, nil
 	}
+
 	if _, err := FreeReserve(dir); err != nil { // also removes an empty file left by a crash
 		return held, err
 	}
+
 	if size == 0 {
 		return 0, nil
 	}
+
 	usage, err := vfs.Default.GetDiskUsage(dir)
 	if err != nil {
 		return 0, fmt.Errorf("reading the free space of %s: %w", dir, err)
 	}
+
 	if usage.AvailBytes < 2*uint64(size) {
 		return 0, nil
 	}
+
 	if err := makeReserve(path, size); err != nil {
 		return 0, errors.Join(fmt.Errorf("making the reserve of %d bytes: %w", size, err), os.Remove(path))
 	}
+
 	return size, nil
 }
 
@@ -50,12 +57,15 @@ func FreeReserve(dir string) (int64, error) {
 	if err == nil {
 		err = os.Remove(path)
 	}
+
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
 	}
+
 	if err != nil {
 		return 0, fmt.Errorf("removing the reserve: %w", err)
 	}
+
 	return held, nil
 }
 
@@ -64,9 +74,11 @@ func sizeOf(path string) (int64, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
 	}
+
 	if err != nil {
 		return 0, err
 	}
+
 	return info.Size(), nil
 }
 
@@ -75,10 +87,12 @@ func makeReserve(path string, size int64) error {
 	if err != nil {
 		return err
 	}
+
 	err = allocate(f, size)
 	if err == nil {
 		err = f.Sync()
 	}
+
 	return errors.Join(err, f.Close())
 }
 
@@ -90,7 +104,9 @@ func fill(f *os.File, size int64) error {
 		if err != nil {
 			return err
 		}
+
 		size -= int64(n)
 	}
+
 	return nil
 }

@@ -26,5 +26,6 @@ func MkdirTemp(prefix string) (string, error) {
 	if err := mkdir(dir); err != nil {
 		return "", err
 	}
+
 	return dir, nil
 }

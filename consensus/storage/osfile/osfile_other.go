@@ -18,5 +18,6 @@ func SyncDir(dir string) error {
 		return err
 	}
 	defer d.Close()
+
 	return d.Sync()
 }

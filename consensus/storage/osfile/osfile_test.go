@@ -17,20 +17,25 @@ func TestCreate(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer os.RemoveAll(dir)
+
 	f, err := osfile.CreateTemp(dir, "key.")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
+
 	if _, err := osfile.Create(f.Name()); !errors.Is(err, fs.ErrExist) {
 		t.Errorf("Create(existing file) = %v, want ErrExist", err)
 	}
+
 	if err := osfile.SyncDir(dir); err != nil {
 		t.Errorf("SyncDir = %v", err)
 	}
+
 	if err := osfile.SyncDir(filepath.Join(dir, "missing")); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("SyncDir(missing) = %v, want ErrNotExist", err)
 	}
+
 	for _, path := range []string{dir, f.Name()} {
 		if info, err := os.Stat(path); err != nil {
 			t.Error(err)

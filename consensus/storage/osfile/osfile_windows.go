@@ -24,9 +24,11 @@ func Create(path string) (*os.File, error) {
 			0,
 		)
 	}
+
 	if err != nil {
 		return nil, &os.PathError{Op: "open", Path: path, Err: err}
 	}
+
 	return os.NewFile(uintptr(h), path), nil
 }
 
@@ -35,9 +37,11 @@ func mkdir(path string) error {
 	if err == nil {
 		err = windows.CreateDirectory(name, attributes)
 	}
+
 	if err != nil {
 		return &os.PathError{Op: "mkdir", Path: path, Err: err}
 	}
+
 	return nil
 }
 
@@ -47,14 +51,17 @@ func private(path, inheritance string) (*uint16, *windows.SecurityAttributes, er
 	if err != nil {
 		return nil, nil, err
 	}
+
 	sddl := "D:P"
 	for _, who := range []string{user.String(), "SY", "BA"} {
 		sddl += "(A;" + inheritance + ";FA;;;" + who + ")"
 	}
+
 	descriptor, err := windows.SecurityDescriptorFromString(sddl)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	attributes := &windows.SecurityAttributes{SecurityDescriptor: descriptor}
 	attributes.Length = uint32(unsafe.Sizeof(*attributes))
 	name, err := windows.UTF16PtrFromString(path)
@@ -66,6 +73,7 @@ func currentUser() (*windows.SID, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return user.User.Sid, nil
 }
 
@@ -76,6 +84,7 @@ func SyncDir(dir string) error {
 		return err
 	}
 	defer d.Close()
+
 	return d.Sync()
 }
 
@@ -90,17 +99,21 @@ func CheckACL(f *os.File) error {
 	if err != nil {
 		return err
 	}
+
 	user, err := currentUser()
 	if err != nil {
 		return err
 	}
+
 	if isPrivate(descriptor, user) {
 		return nil
 	}
+
 	grant := "*" + user.String() + ":F"
 	if info, err := f.Stat(); err == nil && info.IsDir() {
 		grant = "*" + user.String() + ":(OI)(CI)F"
 	}
+
 	return fmt.Errorf(`%w; on an NTFS disk, run icacls "%s" /reset, then icacls "%s" /inheritance:r /grant:r "%s"`,
 		ErrExposed, f.Name(), f.Name(), grant)
 }
@@ -110,10 +123,12 @@ func isPrivate(descriptor *windows.SECURITY_DESCRIPTOR, user *windows.SID) bool 
 	if descriptor == nil {
 		return false
 	}
+
 	list, _, err := descriptor.DACL()
 	if err != nil || list == nil { // no list admits everyone
 		return false
 	}
+
 	roles := []windows.WELL_KNOWN_SID_TYPE{
 		windows.WinLocalSystemSid,
 		windows.WinBuiltinAdministratorsSid,
@@ -125,6 +140,7 @@ func isPrivate(descriptor *windows.SECURITY_DESCRIPTOR, user *windows.SID) bool 
 		if windows.GetAce(list, i, &entry) != nil {
 			return false
 		}
+
 		switch entry.Header.AceType {
 		case windows.ACCESS_DENIED_ACE_TYPE:
 		case windows.ACCESS_ALLOWED_ACE_TYPE:
@@ -136,5 +152,6 @@ func isPrivate(descriptor *windows.SECURITY_DESCRIPTOR, user *windows.SID) bool 
 			return false
 		}
 	}
+
 	return true
 }

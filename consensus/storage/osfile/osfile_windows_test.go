@@ -12,6 +12,7 @@ func TestIsPrivate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for sddl, want := range map[string]bool{
 		"D:P(A;;FA;;;" + me + ")(A;;FA;;;SY)(A;;FA;;;BA)": true,
 		"D:(D;;FA;;;WD)":                  true,
@@ -25,6 +26,7 @@ func TestIsPrivate(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if got := isPrivate(descriptor, user); got != want {
 			t.Errorf("isPrivate(%s) = %v, want %v", sddl, got, want)
 		}

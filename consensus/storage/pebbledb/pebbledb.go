@@ -38,10 +38,12 @@ func Open(dir string, o *pebble.Options, delay time.Duration) (*pebble.DB, error
 		s.failed()
 		report(err)
 	}
+
 	db, err := pebble.Open(dir, o)
 	if err != nil {
 		return nil, err
 	}
+
 	s.mu.Lock()
 	s.db = db
 	s.mu.Unlock()
@@ -50,6 +52,7 @@ func Open(dir string, o *pebble.Options, delay time.Duration) (*pebble.DB, error
 	} else {
 		s.start()
 	}
+
 	return db, nil
 }
 
@@ -80,9 +83,11 @@ func (s *scheduler) failed() {
 func (s *scheduler) wake() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.db != nil {
 		_ = s.db.NewSnapshot().Close() // closing the oldest snapshot schedules compactions
 	}
+
 	if s.wakes.Add(-1) > 0 {
 		time.AfterFunc(wakeEvery, s.wake)
 	}
@@ -101,6 +106,7 @@ func (s *scheduler) TrySchedule() (bool, pebble.CompactionGrantHandle) {
 	if !s.started.Load() {
 		return false, nil
 	}
+
 	return s.CompactionScheduler.TrySchedule()
 }
 

@@ -47,5 +47,6 @@ func guarded[T any](l *Log, f func() (T, error)) (result T, err error) {
 		result, err = f()
 		return err
 	})
+
 	return result, err
 }

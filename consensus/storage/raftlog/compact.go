@@ -43,31 +43,39 @@ func Compact(path string) (s Sizes, err error) {
 	if s.Before, err = fileSize(path); err != nil {
 		return s, err
 	}
+
 	l := &Log{path: path}
 	if s.Content, err = l.verify(); err != nil {
 		return s, err
 	}
+
 	copied, err := l.copyTo(compacting(path))
 	if err == nil && copied != s.Content {
 		err = fmt.Errorf("the copy has %d records from %d to %d with digest %s, want %d from %d to %d with %s",
 			copied.Records, copied.First, copied.Last,
 			copied.Digest.Short(), s.Content.Records, s.Content.First, s.Content.Last, s.Content.Digest.Short())
 	}
+
 	if err == nil {
 		err = compactStep("rename")
 	}
+
 	if err == nil {
 		err = os.Rename(compacting(path), path)
 	}
+
 	if err == nil {
 		err = compactStep("sync")
 	}
+
 	if err == nil {
 		err = syncParent(path)
 	}
+
 	if err != nil {
 		return s, fmt.Errorf("compacting the Raft log: %w", err)
 	}
+
 	s.After, err = fileSize(path)
 	return s, err
 }
@@ -77,6 +85,7 @@ func fileSize(path string) (int64, error) {
 	if err != nil {
 		return 0, fmt.Errorf("inspecting the Raft log: %w", err)
 	}
+
 	return info.Size(), nil
 }
 
@@ -86,11 +95,13 @@ func (l *Log) verify() (c Content, err error) {
 	if err != nil {
 		return c, err
 	}
+
 	first, err := log.FirstIndex()
 	last := log.last.Load()
 	if err := errors.Join(err, log.Close()); err != nil {
 		return c, err
 	}
+
 	var indexes []uint64
 	err = l.readOnly(l.path, func(db *bbolt.DB) error {
 		return walk(db, &c, func(index uint64) { indexes = append(indexes, index) })
@@ -98,21 +109,25 @@ func (l *Log) verify() (c Content, err error) {
 	if err != nil {
 		return c, err
 	}
+
 	if c.First != first || c.Last != last {
 		return c, disk.Damaged(
 			l.path,
 			fmt.Errorf("it contains entries %d to %d, want %d to %d", c.First, c.Last, first, last),
 		)
 	}
+
 	if log, err = Open(l.path); err != nil {
 		return c, err
 	}
+
 	for _, index := range indexes {
 		var e raft.Log
 		if err := log.GetLog(index, &e); err != nil {
 			return c, errors.Join(err, log.Close())
 		}
 	}
+
 	return c, log.Close()
 }
 
@@ -123,6 +138,7 @@ func (l *Log) readOnly(path string, f func(*bbolt.DB) error) error {
 		if err != nil {
 			return err
 		}
+
 		return errors.Join(f(db), db.Close())
 	})
 }
@@ -137,6 +153,7 @@ func walk(db *bbolt.DB, c *Content, entry func(index uint64)) error {
 			h.Write(p)
 		}
 	}
+
 	err := db.View(func(tx *bbolt.Tx) error {
 		return tx.ForEach(func(name []byte, b *bbolt.Bucket) error {
 			add(name)
@@ -145,6 +162,7 @@ func walk(db *bbolt.DB, c *Content, entry func(index uint64)) error {
 				if string(name) != "logs" || len(k) != 8 {
 					return nil
 				}
+
 				if key := binary.BigEndian.Uint64(k); key == endKey {
 					c.Records++
 				} else if index := key / keysPerEntry; key == keyOf(index) { // not padding
@@ -152,13 +170,16 @@ func walk(db *bbolt.DB, c *Content, entry func(index uint64)) error {
 					if c.First == 0 {
 						c.First = index
 					}
+
 					c.Last = index
 					entry(index)
 				}
+
 				return nil
 			})
 		})
 	})
+
 	h.Sum(c.Digest[:0])
 	return err
 }
@@ -168,30 +189,37 @@ func (l *Log) copyTo(path string) (c Content, err error) {
 	if err := compactStep("copy"); err != nil {
 		return c, err
 	}
+
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return c, err
 	}
+
 	err = l.readOnly(l.path, func(from *bbolt.DB) error {
 		to, err := bbolt.Open(path, 0o600, options())
 		if err != nil {
 			return err
 		}
+
 		err = bbolt.Compact(to, from, compactTx)
 		if err == nil {
 			err = to.Sync()
 		}
+
 		return errors.Join(err, to.Close())
 	})
 	if err == nil {
 		err = compactStep("verify")
 	}
+
 	if err == nil {
 		err = checkStructure(path)
 	}
+
 	if err == nil {
 		err = l.readOnly(path, func(db *bbolt.DB) error {
 			return walk(db, &c, func(uint64) {})
 		})
 	}
+
 	return c, err
 }

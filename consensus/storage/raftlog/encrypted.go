@@ -24,6 +24,7 @@ func (l Encrypted) GetLog(index uint64, e *raft.Log) error {
 	if err := l.Log.GetLog(index, e); err != nil {
 		return err
 	}
+
 	return l.decrypt(e)
 }
 
@@ -31,6 +32,7 @@ func (l Encrypted) decrypt(e *raft.Log) (err error) {
 	if e.Data, err = l.Keys.Decrypt(e.Data, purpose(e)); err != nil {
 		return cryptfs.Refusal(l.path, fmt.Errorf("reading entry %d: %w", e.Index, err))
 	}
+
 	return nil
 }
 
@@ -44,6 +46,7 @@ func (l Encrypted) StoreLogs(entries []*raft.Log) error {
 		encrypted[i] = new(*e)
 		encrypted[i].Data = l.Keys.Encrypt(e.Data, purpose(e))
 	}
+
 	return l.Log.StoreLogs(encrypted)
 }
 
@@ -58,6 +61,7 @@ func (l Encrypted) each(f func(*raft.Log) error) error {
 			err = nil
 		}
 	}
+
 	return err
 }
 
@@ -67,6 +71,7 @@ func (l Encrypted) Verify() (cryptfs.KeyCounts, error) {
 	if last := l.last.Load(); l.Keys == nil && last > 0 {
 		return c, l.GetLog(last, new(raft.Log))
 	}
+
 	return c, l.each(func(e *raft.Log) error {
 		c.Add(e.Data)
 		return l.decrypt(e)
@@ -82,10 +87,12 @@ func (l Encrypted) Encrypt(fromPlain bool) error {
 		if fromPlain && errors.Is(l.Keys.Check(e.Data), atrest.ErrPlain) {
 			return nil
 		}
+
 		return l.decrypt(e)
 	})
 	if err != nil {
 		return err
 	}
+
 	return l.StoreLogs(all)
 }

@@ -18,16 +18,19 @@ import (
 func TestEncryptedRefusesForgedEntries(t *testing.T) {
 	file := trusttest.Must(Open(filepath.Join(t.TempDir(), "log.db")))
 	defer file.Close()
+
 	l := Encrypted{file, trusttest.Must(atrest.NewKeys(trusttest.Must(sm2sig.Generate(rand.Reader))))}
 	var stored raft.Log
 	err := errors.Join(l.StoreLog(&raft.Log{Index: 1, Term: 1, Data: []byte("x")}), file.GetLog(1, &stored))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for want, data := range map[error][]byte{atrest.ErrAltered: stored.Data, atrest.ErrPlain: []byte("x")} {
 		if err := file.StoreLog(&raft.Log{Index: 2, Term: 1, Data: data}); err != nil {
 			t.Fatal(err)
 		}
+
 		_, verified := l.Verify()
 		for _, err := range []error{verified, l.Encrypt(false)} {
 			if !errors.Is(err, want) || !strings.Contains(err.Error(), "entry 2") {

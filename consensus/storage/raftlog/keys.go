@@ -22,6 +22,7 @@ func keyOf(index uint64) uint64 {
 	if index > maxIndex {
 		return endKey
 	}
+
 	return index * keysPerEntry
 }
 
@@ -30,6 +31,7 @@ func appendPadding(records []*raft.Log, index uint64) []*raft.Log {
 	for i := range uint64(keysPerEntry - 1) {
 		records = append(records, &raft.Log{Index: keyOf(index) + 1 + i})
 	}
+
 	return records
 }
 

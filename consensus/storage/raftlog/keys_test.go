@@ -19,16 +19,20 @@ func TestLargeEntriesAreWrittenOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	stats := l.bolt.Stats()
 	if ratio := float64(stats.TxStats.GetPageAlloc()) / float64(entries*len(data)); ratio > 1.2 {
 		t.Errorf("bbolt wrote %.1f times the entries, want at most 1.2", ratio)
 	}
+
 	if l.StoreLog(&raft.Log{Index: maxIndex + 1}) == nil {
 		t.Error("an entry replaced the end record")
 	}
+
 	if err := errors.Join(l.DeleteRange(1, 3), l.DeleteRange(8, endKey), l.Close()); err != nil {
 		t.Fatal(err)
 	}
+
 	// Compact compares the bounds with the file and verifies every entry.
 	if s, err := Compact(path); err != nil || s.Content.First != 4 || s.Content.Last != 7 || s.Content.Records != 5 {
 		t.Errorf("Compact() = %+v, %v, want entries 4 to 7 and the end record", s, err)

@@ -48,15 +48,18 @@ func openSynced(path string, synced bool) (*Log, error) {
 	if err := os.Remove(compacting(path)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("removing an unfinished compaction: %w", err)
 	}
+
 	info, err := os.Stat(path)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("inspecting %s: %w", path, err)
 	}
+
 	if err == nil && info.Size() > 0 {
 		if err := checkStructure(path); err != nil {
 			return nil, err
 		}
 	}
+
 	l := &Log{path: path}
 	err = l.guard(func() (err error) {
 		l.bolt, err = raftboltdb.New(raftboltdb.Options{
@@ -71,12 +74,15 @@ func openSynced(path string, synced bool) (*Log, error) {
 		if errors.Is(err, bbolterrors.ErrTimeout) {
 			err = fmt.Errorf("opening %s: %w", path, ErrInUse)
 		}
+
 		return nil, err
 	}
+
 	if err := l.load(); err != nil {
 		l.bolt.Close()
 		return nil, err
 	}
+
 	return l, syncParent(path)
 }
 
@@ -92,16 +98,20 @@ func (l *Log) load() error {
 	if err != nil {
 		return err
 	}
+
 	known, err := l.loadStable()
 	if err != nil {
 		return err
 	}
+
 	if last == 0 && len(l.values) == 0 { // a crash may have come between the two writes; a used log has a term
 		if err := l.storeStable(nil); err != nil {
 			return err
 		}
+
 		return l.store(nil, 0)
 	}
+
 	if last != endKey || !known {
 		return disk.Damaged(
 			l.path,
@@ -110,6 +120,7 @@ func (l *Log) load() error {
 			),
 		)
 	}
+
 	return l.loadEnd()
 }
 
@@ -121,9 +132,11 @@ func (l *Log) loadEnd() error {
 	} else if err != nil {
 		return err
 	}
+
 	if len(record.Data) != 12 {
 		return disk.Damaged(l.path, fmt.Errorf("the record of its last entry has %d bytes, want 12", len(record.Data)))
 	}
+
 	last := binary.BigEndian.Uint64(record.Data)
 	sum := binary.BigEndian.Uint32(record.Data[8:])
 	if last > 0 {
@@ -132,6 +145,7 @@ func (l *Log) loadEnd() error {
 		} else if err != nil {
 			return err
 		}
+
 		if got := checksum(&entry); got != sum {
 			return disk.Damaged(
 				l.path,
@@ -139,6 +153,7 @@ func (l *Log) loadEnd() error {
 			)
 		}
 	}
+
 	l.last.Store(last)
 	return l.deleteEntries(last+1, maxIndex)
 }
@@ -155,6 +170,7 @@ func (l *Log) FirstIndex() (first uint64, err error) {
 	if first /= keysPerEntry; first > l.last.Load() {
 		return 0, err
 	}
+
 	return first, err
 }
 
@@ -166,9 +182,11 @@ func (l *Log) GetLog(index uint64, entry *raft.Log) error {
 	if index > l.last.Load() {
 		return raft.ErrLogNotFound
 	}
+
 	if l.recent.load(index, entry) {
 		return nil
 	}
+
 	return l.read(index, entry)
 }
 
@@ -178,8 +196,10 @@ func (l *Log) read(index uint64, entry *raft.Log) error {
 		if errors.Is(err, raft.ErrLogNotFound) || disk.IsDamaged(err) {
 			return err
 		}
+
 		return disk.Damaged(l.path, fmt.Errorf("reading entry %d: %w", index, err))
 	}
+
 	key := entry.Index
 	entry.Index = index
 	switch sum := entry.Extensions; {
@@ -193,6 +213,7 @@ func (l *Log) read(index uint64, entry *raft.Log) error {
 			fmt.Errorf("entry %d has the checksum %08x, want %08x", index, checksum(entry), sum[1:]),
 		)
 	}
+
 	entry.Extensions = nil
 	return nil
 }
@@ -205,6 +226,7 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 	if len(entries) == 0 {
 		return nil
 	}
+
 	last := entries[len(entries)-1].Index
 	for _, e := range entries {
 		if e.Index == 0 || e.Index > min(last, maxIndex) || len(e.Extensions) > 0 {
@@ -214,6 +236,7 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 			)
 		}
 	}
+
 	return l.store(entries, last)
 }
 
@@ -231,14 +254,17 @@ func (l *Log) store(entries []*raft.Log, last uint64) error {
 		stored = append(stored, &encrypted)
 		size = size + len(e.Data)
 	}
+
 	if size > padAbove {
 		stored = appendPadding(stored, last)
 	}
+
 	record := raft.Log{Index: endKey, Type: raft.LogNoop, Data: binary.BigEndian.AppendUint32(end, sum)}
 	record.Extensions = extension(checksum(&record))
 	if err := l.guard(func() error { return l.bolt.StoreLogs(append(stored, &record)) }); err != nil {
 		return err
 	}
+
 	l.recent.add(entries)
 	l.last.Store(last)
 	return nil
@@ -254,6 +280,7 @@ func (l *Log) DeleteRange(low, high uint64) error {
 			return err
 		}
 	}
+
 	return l.deleteEntries(low, high)
 }
 
@@ -264,8 +291,10 @@ func (l *Log) endBefore(low uint64) error {
 	if errors.Is(err, raft.ErrLogNotFound) {
 		return l.store(nil, 0)
 	}
+
 	if err != nil {
 		return err
 	}
+
 	return l.store([]*raft.Log{&e}, low-1)
 }

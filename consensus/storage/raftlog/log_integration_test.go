@@ -30,6 +30,7 @@ func TestDamagedLog(t *testing.T) {
 		if !tier.Long && at%page >= 32 && at%197 != 0 {
 			continue
 		}
+
 		bad := bytes.Clone(content)
 		bad[at] ^= 1 << random.IntN(8)
 		tried++
@@ -37,9 +38,11 @@ func TestDamagedLog(t *testing.T) {
 			refused++
 		}
 	}
+
 	if refused < 100 {
 		t.Errorf("%d of %d flipped bits were noticed: the test shows nothing", refused, tried)
 	}
+
 	for size := 1; size < len(content); size += 4093 {
 		if !checkDamaged(t, fmt.Sprintf("%d of %d bytes", size, len(content)), path, content[:size], high) &&
 			size < len(content)/2 {
@@ -54,17 +57,21 @@ func checkDamaged(t *testing.T, what, path string, content []byte, high uint64) 
 	if err := os.WriteFile(path, content, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	l, err := openSynced(path, false)
 	if err != nil {
 		if !disk.IsDamaged(err) || !strings.Contains(err.Error(), path) {
 			t.Errorf("Open(%s) = %v, want a damaged file with its name", what, err)
 		}
+
 		return true
 	}
 	defer l.Close()
+
 	if last, err := l.LastIndex(); last != high || err != nil {
 		t.Errorf("LastIndex() with %s = %d, %v, want %d or a refusal", what, last, err, high)
 	}
+
 	for key, want := range map[string]string{
 		"CurrentTerm":  "\x00\x00\x00\x00\x00\x00\x00\x03",
 		"LastVoteTerm": "\x00\x00\x00\x00\x00\x00\x00\x03",
@@ -74,6 +81,7 @@ func checkDamaged(t *testing.T, what, path string, content []byte, high uint64) 
 			t.Errorf("Get(%s) with %s = %q, %v, want %q or a refusal", key, what, got, err, want)
 		}
 	}
+
 	for index := uint64(1); index <= high; index++ {
 		var got raft.Log
 		err := l.GetLog(index, &got)
@@ -92,6 +100,7 @@ func checkDamaged(t *testing.T, what, path string, content []byte, high uint64) 
 			t.Errorf("GetLog(%d) with %s = %v, want the entry or a damaged file", index, what, err)
 		}
 	}
+
 	return refused
 }
 
@@ -103,48 +112,60 @@ func TestCompact(t *testing.T) {
 	if err := l.DeleteRange(1, 290); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := Compact(path); !errors.Is(err, ErrInUse) {
 		t.Errorf("Compact(a log that is open) = %v, want ErrInUse", err)
 	}
+
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	defer func(f func(string) error) { compactStep = f }(compactStep)
+
 	crash := errors.New("the power is gone")
 	for _, at := range []string{"copy", "verify", "rename", "sync"} {
 		compactStep = func(name string) error {
 			if name == at {
 				return crash
 			}
+
 			return nil
 		}
+
 		if _, err := Compact(path); !errors.Is(err, crash) {
 			t.Fatalf("Compact(cut off before %s) = %v, want that", at, err)
 		}
+
 		l := open(t, path)
 		wantEntries(t, l, 291, 300)
 		if err := l.Close(); err != nil {
 			t.Fatal(err)
 		}
+
 		if _, err := os.Stat(compacting(path)); !errors.Is(err, os.ErrNotExist) {
 			t.Errorf("after a start there is still %s: %v", compacting(path), err)
 		}
 	}
+
 	compactStep = func(string) error { return nil }
 	l = open(t, path)
 	fill(t, l, 301, 600, 1)
 	if err := l.DeleteRange(1, 590); err != nil {
 		t.Fatal(err)
 	}
+
 	l.Close()
 	s, err := Compact(path)
 	if err != nil || s.Content.First != 591 || s.Content.Last != 600 || s.Content.Records != 11 {
 		t.Errorf("Compact() = %+v, %v, want entries 591 to 600", s, err)
 	}
+
 	info, err := os.Stat(path)
 	if err != nil || info.Size() != s.After || s.After*2 > s.Before || info.Mode().Perm() != 0o600 {
 		t.Errorf("Compact() from %d bytes left %d, %v with mode %v, want less than half of it, for the owner alone",
 			s.Before, s.After, err, info.Mode())
 	}
+
 	wantEntries(t, open(t, path), 591, 600)
 }

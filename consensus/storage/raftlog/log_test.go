@@ -22,6 +22,7 @@ func open(t testing.TB, path string) *Log {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	t.Cleanup(func() { l.Close() })
 	return l
 }
@@ -51,10 +52,12 @@ func wantEntries(t *testing.T, l *Log, low, high uint64) {
 	if err != nil || first != low {
 		t.Errorf("FirstIndex() = %d, %v, want %d", first, err, low)
 	}
+
 	last, err := l.LastIndex()
 	if err != nil || last != high {
 		t.Errorf("LastIndex() = %d, %v, want %d", last, err, high)
 	}
+
 	for index := max(low, 1); index <= high; index++ {
 		var got raft.Log
 		if err := l.GetLog(index, &got); err != nil {
@@ -66,6 +69,7 @@ func wantEntries(t *testing.T, l *Log, low, high uint64) {
 				index, got.Index, len(got.Data), len(want.Data))
 		}
 	}
+
 	var none raft.Log
 	for _, index := range []uint64{0, high + 1, endKey} {
 		if err := l.GetLog(index, &none); !errors.Is(err, raft.ErrLogNotFound) {
@@ -82,6 +86,7 @@ func TestLogSurvivesReopening(t *testing.T) {
 	if _, err := l.GetUint64([]byte("CurrentTerm")); err == nil || err.Error() != "not found" {
 		t.Errorf("GetUint64(a term never set) = %v, want what Raft takes for nothing", err)
 	}
+
 	steps := []struct {
 		name      string
 		do        func(*Log) error
@@ -106,23 +111,29 @@ func TestLogSurvivesReopening(t *testing.T) {
 			return nil
 		}, 1000, 1010},
 	}
+
 	for _, step := range steps {
 		if err := step.do(l); err != nil {
 			t.Fatalf("%s: %v", step.name, err)
 		}
+
 		wantEntries(t, l, step.low, step.high)
 		if err := l.Close(); err != nil {
 			t.Fatal(err)
 		}
+
 		l = open(t, path)
 		wantEntries(t, l, step.low, step.high)
 	}
+
 	if term, err := l.GetUint64([]byte("CurrentTerm")); err != nil || term != 7 {
 		t.Errorf("CurrentTerm = %d, %v, want 7", term, err)
 	}
+
 	if vote, err := l.Get([]byte("LastVoteCand")); err != nil || string(vote) != "n2" {
 		t.Errorf("LastVoteCand = %q, %v, want n2", vote, err)
 	}
+
 	if err := l.StoreLogs([]*raft.Log{{Index: 1011, Extensions: []byte("x")}}); err == nil {
 		t.Error("StoreLogs(an entry with extensions) = nil, want an error: they would be lost")
 	}
@@ -136,14 +147,17 @@ func TestCrashWhileTheEndIsRemoved(t *testing.T) {
 	if err := l.endBefore(11); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	l = open(t, path)
 	wantEntries(t, l, 1, 10)
 	if last, _ := guarded(l, l.bolt.LastIndex); last != endKey {
 		t.Fatalf("the record of the last entry is gone")
 	}
+
 	var e raft.Log
 	if err := l.bolt.GetLog(keyOf(11), &e); !errors.Is(err, raft.ErrLogNotFound) {
 		t.Errorf("entry 11 below = %v, want none", err)
@@ -164,14 +178,17 @@ func sample(t testing.TB, high uint64) (path string, content []byte) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	fill(t, l, high+1, high+1, 3)
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	content, err = os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return path, content
 }
 
@@ -182,12 +199,15 @@ func TestLogWithoutChecksumsIsRefused(t *testing.T) {
 	if err := l.bolt.DeleteRange(endKey, endKey); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := l.bolt.StoreLog(entry(1, 1)); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := Open(path); !disk.IsDamaged(err) {
 		t.Errorf("Open(a log without checksums) = %v, want a damaged file", err)
 	}
@@ -210,9 +230,11 @@ func TestLogWithHiddenRecordsIsRefused(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if err := errors.Join(db.Update(damage), db.Close()); err != nil {
 			t.Fatal(err)
 		}
+
 		if _, err := Open(path); !disk.IsDamaged(err) {
 			t.Errorf("Open(%s) = %v, want a damaged file", name, err)
 		}
@@ -226,9 +248,11 @@ func TestLogWithoutTransactionsIsNew(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if err := db.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	open(t, path)
 }
 
@@ -239,11 +263,13 @@ func TestLogWithoutTermAndEntriesIsNew(t *testing.T) {
 	if err := errors.Join(l.bolt.DeleteRange(endKey, endKey), l.Close()); err != nil {
 		t.Fatal(err)
 	}
+
 	l = open(t, path)
 	err := errors.Join(l.SetUint64([]byte("CurrentTerm"), 1), l.bolt.DeleteRange(endKey, endKey), l.Close())
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := Open(path); !disk.IsDamaged(err) {
 		t.Errorf("Open(a term without an end record) = %v, want a damaged file", err)
 	}
@@ -260,6 +286,7 @@ func TestLogOfALaterFormatIsRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for range 2 { // the first attempt must not replace the record
 		_, err := Open(path)
 		want := "format version 2, but this program reads only version 1"
@@ -278,9 +305,11 @@ func TestCompactRefusesDamage(t *testing.T) {
 	if err := os.WriteFile(path, bad, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := Compact(path); !disk.IsDamaged(err) {
 		t.Errorf("Compact(a damaged log) = %v, want that", err)
 	}
+
 	if now, err := os.ReadFile(path); err != nil || len(now) != len(bad) {
 		t.Errorf("the file has %d bytes after it, %v, want %d", len(now), err, len(bad))
 	}

@@ -23,9 +23,11 @@ type recent struct {
 func (r *recent) load(index uint64, entry *raft.Log) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if len(r.entries) == 0 || index < r.entries[0].Index || index > r.entries[len(r.entries)-1].Index {
 		return false
 	}
+
 	*entry = r.entries[index-r.entries[0].Index]
 	return true
 }
@@ -38,6 +40,7 @@ func (r *recent) add(entries []*raft.Log) {
 			r.entries = nil
 			r.bytes = 0
 		}
+
 		r.entries = append(r.entries, *e)
 		r.bytes = r.bytes + len(e.Data)
 		for len(r.entries) > recentEntries || r.bytes > recentBytes {

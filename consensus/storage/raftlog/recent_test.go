@@ -15,6 +15,7 @@ func TestCacheAgreesWithFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
+
 	random := rand.New(rand.NewPCG(1, 2))
 	for term := uint64(1); term < 200; term++ {
 		last := l.last.Load()
@@ -29,9 +30,11 @@ func TestCacheAgreesWithFile(t *testing.T) {
 		default:
 			fill(t, l, last+1, last+3, term)
 		}
+
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for index := range l.last.Load() + 5 {
 			var got, want raft.Log
 			err := l.GetLog(index, &got)
@@ -51,6 +54,7 @@ func TestCacheIsBounded(t *testing.T) {
 		for index := range uint64(2 * recentEntries) {
 			r.add([]*raft.Log{{Index: index + 1, Data: data}})
 		}
+
 		if len(r.entries) != want || r.load(2*recentEntries, new(raft.Log)) != (want > 0) {
 			t.Errorf("the cache has %d entries of %d bytes, want the last %d", len(r.entries), size, want)
 		}
@@ -64,9 +68,11 @@ func TestReusedTargetLeavesCacheIntact(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
+
 	if err := l.StoreLogs([]*raft.Log{{Index: 1, Data: []byte("one")}, {Index: 2, Data: []byte("two")}}); err != nil {
 		t.Fatal(err)
 	}
+
 	l.recent.dropThrough(1)
 	var e raft.Log
 	for i, want := range []string{"one", "two", "one", "two"} {

@@ -31,15 +31,18 @@ func (l *Log) loadStable() (known bool, err error) {
 	if errors.Is(err, raftboltdb.ErrKeyNotFound) {
 		return false, nil
 	}
+
 	if err != nil {
 		return false, err
 	}
+
 	values, err := parseStable(raw)
 	if trust.IsNewer(err) {
 		return false, fmt.Errorf("%s: %v", l.path, err)
 	} else if err != nil {
 		return false, disk.Damaged(l.path, fmt.Errorf("reading its term and vote: %w", err))
 	}
+
 	l.values = values
 	return true, nil
 }
@@ -49,22 +52,27 @@ func parseStable(raw []byte) (map[string][]byte, error) {
 	if n < 1 || binary.BigEndian.Uint32(raw[n:]) != crc32.Checksum(raw[:n], castagnoli) {
 		return nil, fmt.Errorf("checksum mismatch in %d bytes", len(raw))
 	}
+
 	if err := trust.CheckVersion("Raft log", raw[0], format); err != nil {
 		return nil, err
 	}
+
 	values := map[string][]byte{}
 	for rest := raw[1:n]; len(rest) > 0; {
 		k := 1 + int(rest[0])
 		if len(rest) < k+2 {
 			return nil, errors.New("a key is truncated")
 		}
+
 		v := k + 2 + int(binary.BigEndian.Uint16(rest[k:]))
 		if len(rest) < v {
 			return nil, errors.New("a value is truncated")
 		}
+
 		values[string(rest[1:k])] = rest[k+2 : v]
 		rest = rest[v:]
 	}
+
 	return values, nil
 }
 
@@ -74,9 +82,11 @@ func (l *Log) storeStable(values map[string][]byte) error {
 		if len(key) > 255 || len(values[key]) > 1<<16-1 {
 			return fmt.Errorf("storing %q: %d bytes are too many", key, len(values[key]))
 		}
+
 		raw = append(append(raw, byte(len(key))), key...)
 		raw = append(binary.BigEndian.AppendUint16(raw, uint16(len(values[key]))), values[key]...)
 	}
+
 	raw = binary.BigEndian.AppendUint32(raw, crc32.Checksum(raw, castagnoli))
 	return l.guard(func() error { return l.bolt.Set(stableKey, raw) })
 }
@@ -85,14 +95,17 @@ func (l *Log) storeStable(values map[string][]byte) error {
 func (l *Log) Set(key, value []byte) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	next := maps.Clone(l.values)
 	if next == nil {
 		next = map[string][]byte{}
 	}
+
 	next[string(key)] = slices.Clone(value)
 	if err := l.storeStable(next); err != nil {
 		return err
 	}
+
 	l.values = next
 	return nil
 }
@@ -101,10 +114,12 @@ func (l *Log) Set(key, value []byte) error {
 func (l *Log) Get(key []byte) ([]byte, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	value, known := l.values[string(key)]
 	if !known {
 		return nil, raftboltdb.ErrKeyNotFound
 	}
+
 	return slices.Clone(value), nil
 }
 
@@ -119,8 +134,10 @@ func (l *Log) GetUint64(key []byte) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	if len(value) != 8 {
 		return 0, fmt.Errorf("reading %s: %d bytes, want 8", key, len(value))
 	}
+
 	return binary.BigEndian.Uint64(value), nil
 }

@@ -28,6 +28,7 @@ func TestEveryWriteIsSynced(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer l.Close()
+
 			// Free pages spare bbolt from growing the file, which would fail too.
 			err = errors.Join(
 				l.StoreLogs([]*raft.Log{entry(5, 1), entry(6, 1), {Index: 7, Data: make([]byte, 256<<10)}}),
@@ -36,6 +37,7 @@ func TestEveryWriteIsSynced(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			failSyncs(t, path)
 			if err := write(l); !errors.Is(err, want) {
 				t.Errorf("%s() = %v, want %v", name, err, want)
@@ -54,14 +56,17 @@ func failSyncs(t *testing.T, path string) {
 		t.Fatal(err)
 	}
 	defer null.Close()
+
 	for _, link := range descriptors {
 		if info, err := os.Stat(link); err == nil && os.SameFile(info, file) {
 			fd, _ := strconv.Atoi(filepath.Base(link))
 			if err := syscall.Dup3(int(null.Fd()), fd, syscall.O_CLOEXEC); err != nil {
 				t.Fatal(err)
 			}
+
 			return
 		}
 	}
+
 	t.Fatalf("%s is not open", path)
 }

@@ -46,6 +46,7 @@ func (h Header) newHash() hash.Hash {
 	if h.crc {
 		return crc32.New(castagnoli)
 	}
+
 	return sm3.New()
 }
 
@@ -63,14 +64,17 @@ func ReadHeader(r io.Reader) (h Header, err error) {
 	if _, err := io.ReadFull(r, b[:]); err != nil {
 		return h, fmt.Errorf("reading the header of an archive: %w", err)
 	}
+
 	if last := len(magic) - 1; string(b[:last]) == magic[:last] || string(b[:last]) == crcMagic[:last] {
 		if err := trust.CheckVersion("archive", b[last], magic[last]); err != nil {
 			return h, errors.New(err.Error()) // not a refusal of a caller's input
 		}
 	}
+
 	if h.crc = string(b[:len(magic)]) == crcMagic; !h.crc && string(b[:len(magic)]) != magic {
 		return h, fmt.Errorf("reading the header of an archive: it starts with %q, want %q", b[:len(magic)], magic)
 	}
+
 	rest := b[len(magic):]
 	copy(h.Cluster[:], rest)
 	h.Index = binary.BigEndian.Uint64(rest[trust.HashSize:])
@@ -84,6 +88,7 @@ func (h Header) bytes() []byte {
 	if h.crc {
 		copy(b, crcMagic)
 	}
+
 	b = binary.BigEndian.AppendUint64(b, h.Index)
 	b = binary.BigEndian.AppendUint64(b, h.Term)
 	return binary.BigEndian.AppendUint64(b, h.Size)
@@ -95,6 +100,7 @@ func Verify(r io.Reader) (Header, error) {
 	if err != nil {
 		return head, err
 	}
+
 	err = in.eachFile(func(_ string, content io.Reader) error {
 		_, err := io.Copy(io.Discard, content)
 		return err
@@ -102,6 +108,7 @@ func Verify(r io.Reader) (Header, error) {
 	if err != nil {
 		return head, fmt.Errorf("reading an archive: %w", err)
 	}
+
 	return head, nil
 }
 
@@ -117,6 +124,7 @@ func (d *digestWriter) Write(b []byte) (int, error) {
 	if d.err != nil {
 		return 0, d.err
 	}
+
 	d.h.Write(b)
 	var n int
 	n, d.err = d.w.Write(b)
@@ -143,27 +151,33 @@ func (d *digestReader) eachFile(f func(name string, content io.Reader) error) er
 		if err := binary.Read(d, binary.BigEndian, &n); err != nil {
 			return err
 		}
+
 		if n == 0 {
 			return d.checkEnd()
 		}
+
 		entry := make([]byte, int(n)+8)
 		if _, err := io.ReadFull(d, entry); err != nil {
 			return err
 		}
+
 		name := string(entry[:n])
 		size := binary.BigEndian.Uint64(entry[n:])
 		if size > math.MaxInt64 {
 			return fmt.Errorf("a file of %d bytes", size)
 		}
+
 		content := &io.LimitedReader{R: d, N: int64(size)}
 		err := f(name, content)
 		if err == nil && content.N > 0 {
 			err = io.ErrUnexpectedEOF
 		}
+
 		if err != nil {
 			return fmt.Errorf("file %.255q of %d bytes: %w", name, size, err)
 		}
 	}
+
 	return fmt.Errorf("more than %d files", maxFiles)
 }
 
@@ -174,11 +188,14 @@ func (d *digestReader) checkEnd() error {
 	if _, err := io.ReadFull(d.r, want[:]); err != nil {
 		return fmt.Errorf("reading the digest of an archive: %w", err)
 	}
+
 	if got != want {
 		return fmt.Errorf("the archive's digest is %s, its content gives %s", want.Short(), got.Short())
 	}
+
 	if n, _ := d.r.Read(make([]byte, 1)); n != 0 {
 		return errTrailing
 	}
+
 	return nil
 }

@@ -67,6 +67,7 @@ func (b *Batch) Tables() (tables []byte) {
 			tables = append(tables, byte(table))
 		}
 	}
+
 	b.wrote = [256]bool{}
 	return tables
 }
@@ -93,6 +94,7 @@ func (b *Batch) Peek(key []byte, f func(value []byte) error) error {
 	if err != nil || value == nil {
 		return err
 	}
+
 	return f(value)
 }
 
@@ -125,13 +127,16 @@ func (b *Batch) CommitDurably() error { return b.commit(true) }
 
 func (b *Batch) commit(sync bool) error {
 	defer batchOf(b).Close()
+
 	if b.err != nil {
 		return fmt.Errorf("collecting a batch: %w", b.err)
 	}
+
 	b.flushUnindexed(false)
 	if err := batchOf(b).Commit(&pebble.WriteOptions{Sync: sync}); err != nil {
 		return fmt.Errorf("committing a batch: %w", damage(err))
 	}
+
 	return nil
 }
 
@@ -143,12 +148,15 @@ func loadApplied(r pebble.Reader) (index, term uint64, err error) {
 	if err != nil {
 		return 0, 0, fmt.Errorf("reading the applied index: %w", err)
 	}
+
 	if v == nil {
 		return 0, 0, nil
 	}
+
 	if len(v) != 16 {
 		return 0, 0, fmt.Errorf("reading the applied index: %d bytes, want 16", len(v))
 	}
+
 	return binary.BigEndian.Uint64(v[:8]), binary.BigEndian.Uint64(v[8:]), nil
 }
 
@@ -157,9 +165,11 @@ func load(r pebble.Reader, key []byte) ([]byte, error) {
 	if errors.Is(err, pebble.ErrNotFound) {
 		return nil, nil
 	}
+
 	if err != nil {
 		return nil, damage(err)
 	}
+
 	return append(make([]byte, 0, len(v)), v...), closer.Close()
 }
 
@@ -168,11 +178,13 @@ func damage(err error) error {
 	if err == nil || !pebble.IsCorruptionError(err) {
 		return err
 	}
+
 	path := "the state"
 	if info := pebble.ExtractDataCorruptionInfo(err); info != nil {
 		path = info.Path
 		err = info.Details
 	}
+
 	return disk.Damaged(path, err)
 }
 
@@ -190,10 +202,12 @@ func walk(
 	if err != nil {
 		return err
 	}
+
 	for ok := first(it); ok; ok = next(it) {
 		if err = f(it.Key(), it.Value()); err != nil {
 			break
 		}
 	}
+
 	return damage(cmp.Or(err, it.Error(), it.Close()))
 }

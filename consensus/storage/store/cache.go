@@ -20,6 +20,7 @@ func defaultCache(stateBytes int64, small bool) int64 {
 	if small {
 		return max(smallCache, spareCache/2+stateBytes/stateByCache)
 	}
+
 	return max(minCache, spareCache+stateBytes/stateByCache)
 }
 

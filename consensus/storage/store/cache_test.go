@@ -21,11 +21,13 @@ func TestCacheHasItsShards(t *testing.T) {
 		for _, state := range []int64{0, 5 * gib, 20 * gib} {
 			cache := pebble.NewCache(defaultCache(state, false))
 			shards := int64(reflect.ValueOf(cache).Elem().FieldByName("shards").Len())
+
 			// Pebble takes the memtables out of the cache
 			if room := (cache.MaxSize() - 2*memTableSize) / shards; room < minShard {
 				t.Errorf("on %d cores with a state of %d bytes: %d shards of %d bytes, want at least %d bytes",
 					cores, state, shards, room, minShard)
 			}
+
 			cache.Unref()
 		}
 	}
@@ -37,11 +39,13 @@ func TestDatabaseHasItsOptions(t *testing.T) {
 	if got, want := o.FieldByName("Cache").Elem().FieldByName("maxSize").Int(), int64(minCache); got != want {
 		t.Errorf("the cache has %d bytes, want %d", got, want)
 	}
+
 	for level, size := range o.FieldByName("TargetFileSizes").Seq2() {
 		if size.Int() > tableSize {
 			t.Errorf("tables of level %v have %d bytes, want at most %d", level, size.Int(), tableSize)
 		}
 	}
+
 	if got := o.FieldByName("MaxOpenFiles").Int(); got != int64(openTables()) {
 		t.Errorf("%d files may be open, want %d", got, openTables())
 	}
@@ -61,13 +65,16 @@ func settled(t *testing.T, s *Store) *View {
 	if err := s.compact(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
 	for dbOf(s.db).Metrics().Table.PendingStatsCollectionCount > 0 {
 		runtime.Gosched()
 	}
+
 	v, err := s.View()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	t.Cleanup(func() { v.Close() })
 	return v
 }
@@ -79,9 +86,11 @@ func TestPeekReadsOneDataBlock(t *testing.T) {
 	for position := range uint64(parts) {
 		b.Set(PartKey("310000", position, 0), make([]byte, 4000)) // fills a block
 	}
+
 	if err := b.Commit(); err != nil {
 		t.Fatal(err)
 	}
+
 	v := settled(t, s)
 	found := 0
 	asked, _ := blocksRead(s, func() {

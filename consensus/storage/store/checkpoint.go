@@ -31,6 +31,7 @@ func (s *Store) Checkpoint(keys ...[]byte) (*Checkpoint, error) {
 		return nil, err
 	}
 	defer v.Close()
+
 	s.mu.Lock()
 	s.checkpoints++
 	dir := s.cfg.FS.PathJoin(s.cfg.Dir, fmt.Sprintf("checkpoint-%d", s.checkpoints))
@@ -44,13 +45,16 @@ func (s *Store) Checkpoint(keys ...[]byte) (*Checkpoint, error) {
 	if err := s.cfg.FS.RemoveAll(dir); err != nil {
 		return nil, fmt.Errorf("making a checkpoint: %w", err)
 	}
+
 	if err = dbOf(v.handle).Checkpoint(dir, pebble.WithFlushedWAL()); err == nil {
 		err = c.inspect(keys)
 	}
+
 	if err != nil {
 		c.Remove()
 		return nil, fmt.Errorf("making a checkpoint: %w", err)
 	}
+
 	return c, nil
 }
 
@@ -63,16 +67,19 @@ func (c *Checkpoint) inspect(keys [][]byte) error {
 	if err != nil {
 		return err
 	}
+
 	c.head.Index, c.head.Term, err = loadApplied(db)
 	for _, key := range keys {
 		if err == nil {
 			c.values[string(key)], err = load(db, key)
 		}
 	}
+
 	err = cmp.Or(err, db.Close())
 	if err == nil {
 		err = c.measure()
 	}
+
 	return err
 }
 
@@ -83,6 +90,7 @@ func (c *Checkpoint) measure() error {
 	if err != nil {
 		return err
 	}
+
 	sort.Strings(names)
 	size := uint64(headerSize + 2 + trust.HashSize)
 	for _, name := range names {
@@ -90,8 +98,10 @@ func (c *Checkpoint) measure() error {
 		if err != nil {
 			return err
 		}
+
 		size += uint64(2+len(name)+8) + uint64(info.Size())
 	}
+
 	c.names = names
 	c.head.Size = size
 	return nil
@@ -115,6 +125,7 @@ func (c *Checkpoint) WriteTo(w io.Writer) (int64, error) {
 			return out.n, fmt.Errorf("writing %s to an archive: %w", name, err)
 		}
 	}
+
 	out.Write([]byte{0, 0})
 	var sum trust.Digest
 	out.h.Sum(sum[:0])
@@ -122,12 +133,15 @@ func (c *Checkpoint) WriteTo(w io.Writer) (int64, error) {
 	if out.err == nil && out.n != int64(c.head.Size) {
 		out.err = fmt.Errorf("%d bytes, want %d", out.n, c.head.Size)
 	}
+
 	if out.err == nil {
 		out.err = out.w.Flush()
 	}
+
 	if out.err != nil {
 		return out.n, fmt.Errorf("writing an archive: %w", out.err)
 	}
+
 	return out.n, nil
 }
 
@@ -138,10 +152,12 @@ func (c *Checkpoint) writeFile(out *digestWriter, name string) error {
 		return err
 	}
 	defer f.Close()
+
 	info, err := f.Stat()
 	if err != nil {
 		return err
 	}
+
 	head := binary.BigEndian.AppendUint16(nil, uint16(len(name)))
 	head = append(head, name...)
 	out.Write(binary.BigEndian.AppendUint64(head, uint64(info.Size())))
@@ -149,6 +165,7 @@ func (c *Checkpoint) writeFile(out *digestWriter, name string) error {
 	if err == nil && n != info.Size() {
 		err = fmt.Errorf("%d bytes, want %d", n, info.Size())
 	}
+
 	return err
 }
 
@@ -161,6 +178,7 @@ func (c *Checkpoint) Reader() io.ReadCloser {
 		_, err := c.WriteTo(w)
 		w.CloseWithError(err)
 	}()
+
 	return &archiveReader{PipeReader: r, checkpoint: c, done: done}
 }
 

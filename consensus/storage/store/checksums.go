@@ -40,6 +40,7 @@ const (
 func (s *Store) recordChecksums(closed bool) error {
 	s.checksumMu.Lock()
 	defer s.checksumMu.Unlock()
+
 	s.mu.Lock()
 	number := s.number
 	s.mu.Unlock()
@@ -47,17 +48,21 @@ func (s *Store) recordChecksums(closed bool) error {
 	if err != nil {
 		return fmt.Errorf("recording the checksums of the state: %w", err)
 	}
+
 	now := checksums{Directory: directory(number), Closed: closed}
 	for _, name := range coveredFiles(names, closed) {
 		f, err := s.fileChecksum(number, name)
 		if errors.Is(err, fs.ErrNotExist) && !closed {
 			continue // a manifest that was replaced just now
 		}
+
 		if err != nil {
 			return fmt.Errorf("computing the checksum of %s: %w", name, err)
 		}
+
 		now.Files = append(now.Files, f)
 	}
+
 	return s.writeChecksums(now)
 }
 
@@ -66,6 +71,7 @@ func (s *Store) writeChecksums(content checksums) error {
 	if err != nil {
 		return fmt.Errorf("recording the checksums of the state: %w", err)
 	}
+
 	return WriteChecked(s.cfg.FS, s.cfg.Dir, checksumFile, raw)
 }
 
@@ -82,10 +88,12 @@ func coveredFiles(names []string, closed bool) []string {
 			files = append(files, name)
 		}
 	}
+
 	slices.Sort(files)
 	if !closed && len(files) > 1 {
 		files = files[len(files)-1:]
 	}
+
 	return files
 }
 
@@ -98,13 +106,16 @@ func (s *Store) fileChecksum(number uint64, name string) (fileChecksum, error) {
 		return covered, err
 	}
 	defer f.Close()
+
 	info, err := f.Stat()
 	if err != nil {
 		return covered, err
 	}
+
 	if err := f.Sync(); err != nil {
 		return covered, err
 	}
+
 	covered.Size = info.Size()
 	covered.Sum, err = checksum(f, covered.Size)
 	return covered, err
@@ -116,6 +127,7 @@ func checksum(r io.Reader, size int64) (uint32, error) {
 	if err == nil && n != size {
 		err = fmt.Errorf("%d bytes, want %d", n, size)
 	}
+
 	return h.Sum32(), err
 }
 
@@ -127,35 +139,44 @@ func (s *Store) verifyChecksums(number uint64) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
+
 	if err != nil {
 		return err
 	}
+
 	var was checksums
 	if err := strictjson.Unmarshal(raw, &was); err != nil {
 		return disk.Damaged(path, err)
 	}
+
 	if was.Directory != directory(number) {
 		return nil
 	}
+
 	names, err := s.cfg.FS.List(s.path(number))
 	if err != nil {
 		return disk.Damaged(s.path(number), err)
 	}
+
 	for _, f := range was.Files {
 		path := s.cfg.FS.PathJoin(s.path(number), f.Name)
 		if !slices.Contains(names, f.Name) {
 			if newest := coveredFiles(names, false); !was.Closed && len(newest) == 1 && newest[0] > f.Name {
 				continue // Pebble has started a newer manifest
 			}
+
 			return disk.Damaged(path, os.ErrNotExist)
 		}
+
 		if err := compareChecksum(s.cfg.FS, path, f, was.Closed); err != nil {
 			return disk.Damaged(path, err)
 		}
 	}
+
 	if was.Closed && s.frozen == nil {
 		return s.clearClosed(was)
 	}
+
 	return nil
 }
 
@@ -166,6 +187,7 @@ func (s *Store) clearClosed(was checksums) error {
 	was.Files = slices.DeleteFunc(was.Files, func(f fileChecksum) bool {
 		return !strings.HasPrefix(f.Name, "MANIFEST-")
 	})
+
 	return s.writeChecksums(was)
 }
 
@@ -175,16 +197,20 @@ func compareChecksum(fs vfs.FS, path string, want fileChecksum, closed bool) err
 		return err
 	}
 	defer f.Close()
+
 	info, err := f.Stat()
 	if err != nil {
 		return err
 	}
+
 	if size := info.Size(); size < want.Size || (closed && size != want.Size) {
 		return fmt.Errorf("it has %d bytes, want %d", size, want.Size)
 	}
+
 	sum, err := checksum(f, want.Size)
 	if err == nil && sum != want.Sum {
 		err = fmt.Errorf("its first %d bytes have the checksum %08x, want %08x", want.Size, sum, want.Sum)
 	}
+
 	return err
 }

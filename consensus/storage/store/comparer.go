@@ -17,6 +17,7 @@ func split(key []byte) int {
 	if len(key) > eventPrefix && key[0] == tableEvent {
 		return eventPrefix
 	}
+
 	return len(key)
 }
 
@@ -25,11 +26,13 @@ func immediateSuccessor(dst, a []byte) []byte {
 	if len(a) != eventPrefix || a[0] != tableEvent {
 		return append(append(dst, a...), 0)
 	}
+
 	// A longer key would have the prefix a. Increment a and drop the bytes that overflow; the first byte never does.
 	end := len(a)
 	for a[end-1] == 0xff {
 		end--
 	}
+
 	dst = append(dst, a[:end]...)
 	dst[len(dst)-1]++
 	return dst

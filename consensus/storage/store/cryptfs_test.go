@@ -26,6 +26,7 @@ func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
 	}
+
 	return v
 }
 
@@ -64,6 +65,7 @@ func fill(d cryptfs.Database, durable func(int)) {
 			must(0, db.Flush())
 		}
 	}
+
 	must(0, db.Close())
 }
 
@@ -71,21 +73,25 @@ func read(d cryptfs.Database, n int) error {
 	if err := d.Check("/db"); err != nil {
 		return err
 	}
+
 	db, err := open(d)
 	if err != nil {
 		return err
 	}
 	defer db.Close()
+
 	for i := range n {
 		got, closer, err := db.Get(key(i))
 		if err != nil {
 			return err
 		}
 		defer closer.Close()
+
 		if !bytes.Equal(got, value) {
 			return fmt.Errorf("row %d differs", i)
 		}
 	}
+
 	return nil
 }
 
@@ -104,6 +110,7 @@ func crashing(mem *vfs.MemFS, f func(crash func() cryptfs.Database)) cryptfs.Dat
 					})
 				}
 			}
+
 			return nil
 		})),
 		Keys: keys,
@@ -121,6 +128,7 @@ func TestACrashLosesNoSyncedWrite(t *testing.T) {
 			}
 		}
 	}), func(n int) { durable.Store(int64(n)) })
+
 	if crashes.Load() < 50 {
 		t.Errorf("%d crashes, want at least 50", crashes.Load())
 	}
@@ -135,15 +143,18 @@ func TestEncryptResumesAfterACrash(t *testing.T) {
 			t.Errorf("plain files: %v, want ErrPlain and no damage", err)
 		}
 	}
+
 	must(0, crashing(mem, func(crash func() cryptfs.Database) {
 		d := crash()
 		if err := errors.Join(d.Encrypt("/db", true), d.Verify("/db"), read(d, rows)); err != nil {
 			t.Error(err)
 		}
 	}).Encrypt("/db", true))
+
 	if err := read(cryptfs.Database{Disk: mem}, rows); !errors.Is(err, atrest.ErrKey) || disk.IsDamaged(err) {
 		t.Errorf("without keys: %v, want ErrKey and no damage", err)
 	}
+
 	must(0, read(d, rows))
 }
 
@@ -156,6 +167,7 @@ func TestTamperingIsRefusedByName(t *testing.T) {
 	for _, name := range slices.Sorted(slices.Values(must(mem.List("/db")))) {
 		newest[strings.Trim(name, "0123456789")] = "/db/" + name
 	}
+
 	for _, kind := range []string{".sst", ".log", "MANIFEST-"} {
 		path := newest[kind]
 		changed := content(mem, path)
@@ -163,6 +175,7 @@ func TestTamperingIsRefusedByName(t *testing.T) {
 		if secret := []byte("a secret key"); bytes.Contains(changed, secret) || !bytes.Contains(plain, secret) {
 			t.Errorf("%s: want a key in its plaintext and none on the disk", path)
 		}
+
 		changed[len(changed)/2] ^= 1
 		for what, bad := range map[string][]byte{
 			"changed": changed,

@@ -25,40 +25,50 @@ func TestDamagedBlock(t *testing.T) {
 		for j := range v {
 			v[j] = byte(random.Uint32())
 		}
+
 		b.Set(NationalKey(i), v)
 	}
+
 	b.SetApplied(1, 1)
 	if err := b.Commit(); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := dbOf(s.db).Flush(); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	table := ""
 	names, err := fs.List("state/000001")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, name := range names {
 		if strings.HasSuffix(name, ".sst") {
 			table = "state/000001/" + name
 		}
 	}
+
 	content, err := ReadFile(fs, table, 1<<30)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	content[len(content)/2] ^= 1
 	f, err := fs.Create(table, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := f.Write(content); err != nil {
 		t.Fatal(err)
 	}
+
 	f.Close()
 	told := make(chan error, 100)
 	s, err = Open(Config{
@@ -77,17 +87,20 @@ func TestDamagedBlock(t *testing.T) {
 		t.Fatalf("Open(a table with a damaged block) = %v, want it open until the block is read", err)
 	}
 	defer s.Close()
+
 	v, err := s.View()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer v.Close()
+
 	failed := 0
 	for i := range uint64(2000) {
 		value, err := v.Load(NationalKey(i))
 		if err == nil && value == nil {
 			t.Errorf("Load(%d) = absent, want the value or an error", i)
 		}
+
 		if err != nil {
 			failed++
 			if !disk.IsDamaged(err) || !strings.Contains(err.Error(), table) {
@@ -95,12 +108,15 @@ func TestDamagedBlock(t *testing.T) {
 			}
 		}
 	}
+
 	if failed == 0 {
 		t.Error("no read failed: the test shows nothing")
 	}
+
 	if err := v.Scan(nil, nil, func(_, _ []byte) error { return nil }); !disk.IsDamaged(err) {
 		t.Errorf("Scan() = %v, want a damaged file", err)
 	}
+
 	if err := <-told; !strings.Contains(err.Error(), table) {
 		t.Errorf("Damaged was told %v, want the name %s", err, table)
 	}

@@ -20,6 +20,7 @@ func (fs dirSyncFS) OpenDir(name string) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return dirSyncFile{f, name, fs.fatal}, nil
 }
 
@@ -38,5 +39,6 @@ func (f dirSyncFile) Sync() error {
 		f.fatal(fmt.Errorf("syncing the state directory %s: %w", f.name, err))
 		runtime.Goexit()
 	}
+
 	return nil
 }

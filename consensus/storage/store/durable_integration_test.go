@@ -20,24 +20,30 @@ func TestEachStepFails(t *testing.T) {
 			l := newDiskRun(archive, func(l *diskRun, op consensustest.Op) consensustest.Fault {
 				l.mu.Lock()
 				defer l.mu.Unlock()
+
 				if op.N != k {
 					return consensustest.None
 				}
+
 				l.op = op
 				return fault
 			})
+
 			clones := l.run()
 			if l.op.N == 0 {
 				break // the run has fewer than k operations
 			}
+
 			hits++
 			select {
 			case <-l.dead:
 				ended++
 			default:
 			}
+
 			c.check(fmt.Sprintf("%s %s", l.op, fault), clones, l.promised)
 		}
+
 		c.enough()
 		if hits < 50 || ended == 0 || ended == hits {
 			t.Errorf("%s: %d operations failed, %d ended the process; want many, and some of each", fault, hits, ended)

@@ -55,6 +55,7 @@ func (l *diskRun) crash(seed int) []*vfs.MemFS {
 			RNG:                 newRNG(seed + percent),
 		}))
 	}
+
 	return clones
 }
 
@@ -65,6 +66,7 @@ func (l *diskRun) fatal(error) {
 		l.clones = l.crash(l.op.N)
 		close(l.dead)
 	}
+
 	l.mu.Unlock()
 	runtime.Goexit()
 }
@@ -88,6 +90,7 @@ func (l *diskRun) live() {
 		return
 	}
 	defer s.Close()
+
 	l.commit(s, 1, runFirst)
 	l.snapshot(s)
 	l.commit(s, runFirst+1, runSecond)
@@ -96,6 +99,7 @@ func (l *diskRun) live() {
 		l.promise(runArchive)
 		next = runArchive + 1
 	}
+
 	l.commit(s, next, next+2)
 	l.snapshot(s)
 	l.commit(s, next+3, next+runLast-runArchive-1)
@@ -106,10 +110,12 @@ func (l *diskRun) snapshot(s *Store) {
 	if err != nil {
 		return
 	}
+
 	index := c.Header().Index
 	if _, err := c.WriteTo(io.Discard); err == nil {
 		l.promise(index)
 	}
+
 	c.Remove()
 }
 
@@ -131,15 +137,19 @@ func (l *diskRun) run() []*vfs.MemFS {
 		defer close(ended)
 		l.live()
 	}()
+
 	select {
 	case <-ended:
 	case <-l.dead:
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if l.clones == nil {
 		l.clones = l.crash(l.op.N)
 	}
+
 	return l.clones
 }
 
@@ -166,38 +176,47 @@ func (c *checker) checkOne(what string, fs vfs.FS, promised uint64, mayRefuse bo
 		c.refused++
 		return
 	}
+
 	if err != nil {
 		t.Fatalf("%s: Open() = %v, want the state", what, err)
 	}
+
 	defer s.Close()
+
 	index := appliedOf(t, s)
 	if index < promised {
 		t.Fatalf("%s: the state stands at entry %d, want at least %d, which was promised", what, index, promised)
 	}
+
 	v, err := s.View()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer v.Close()
+
 	mark, err := v.Load(fromArchive)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	n := uint64(0)
 	err = v.Scan(NationalKey(0), NationalEnd(), func(key, value []byte) error {
 		n++
 		if want := fmt.Sprintf("v%d", n); string(key) != string(NationalKey(n)) || string(value) != want {
 			return fmt.Errorf("key %x holds %q, want %q", key, value, want)
 		}
+
 		return nil
 	})
 	if err != nil || n != index {
 		t.Fatalf("%s: the state at entry %d holds %d entries, %v", what, index, n, err)
 	}
+
 	restored := mark != nil
 	if (restored && index < runArchive) || (!restored && index > runSecond+runLast-runArchive) {
 		t.Fatalf("%s: the state stands at entry %d, restored=%v: half of a restore is seen", what, index, restored)
 	}
+
 	if restored {
 		c.restored++
 	} else {
@@ -225,6 +244,7 @@ func runArchiveBytes(t *testing.T) []byte {
 			t.Fatal(err)
 		}
 	}
+
 	return archiveOf(t, from)
 }
 
@@ -239,15 +259,18 @@ func TestCrashAtEachStep(t *testing.T) {
 	l := newDiskRun(runArchiveBytes(t), func(l *diskRun, op consensustest.Op) consensustest.Fault {
 		l.mu.Lock()
 		defer l.mu.Unlock()
+
 		l.op = op
 		moments = append(moments, moment{op, l.promised, l.crash(op.N)})
 		return consensustest.None
 	})
+
 	l.run()
 	c := &checker{t: t}
 	for _, m := range moments {
 		c.check(fmt.Sprintf("power lost before %s", m.op), m.clones, m.promised)
 	}
+
 	c.enough()
 }
 
@@ -262,12 +285,15 @@ func TestLostDatabaseIsNotRecreated(t *testing.T) {
 		if err := s.Restore(bytes.NewReader(runArchiveBytes(t))); err != nil {
 			t.Fatal(err)
 		}
+
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}
+
 		if err := damage(fs); err != nil {
 			t.Fatal(err)
 		}
+
 		if s, err := Open(s.cfg); err == nil {
 			index := appliedOf(t, s)
 			s.Close()

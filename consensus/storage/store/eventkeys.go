@@ -63,6 +63,7 @@ func NewLeafIndex(p trust.Province, authority string, position uint64) LeafIndex
 	for i := size - 1; i >= 0; i-- {
 		place = append(place, byte(position>>(8*i)))
 	}
+
 	return LeafIndex{p, place}
 }
 
@@ -101,9 +102,11 @@ func EventPosition(key []byte) (position uint64, index uint32, err error) {
 		return 0, 0, fmt.Errorf("a key of %d bytes in table %q is not that of an event",
 			len(key), key[:min(1, len(key))])
 	}
+
 	for _, b := range key[at+1 : len(key)-2] {
 		position = position<<8 | uint64(b)
 	}
+
 	return position, uint32(binary.BigEndian.Uint16(key[len(key)-2:])), nil
 }
 

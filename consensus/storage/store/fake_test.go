@@ -20,6 +20,7 @@ func (c *crashingReader) Read(b []byte) (int, error) {
 		c.crash()
 		return 0, errors.New("the archive was cut off")
 	}
+
 	n, err := c.r.Read(b[:min(len(b), c.left)])
 	c.left -= n
 	return n, err

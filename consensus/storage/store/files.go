@@ -47,10 +47,12 @@ func (fs privateFS) Lock(name string) (io.Closer, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err := os.Chmod(name, fs.fileMode); err != nil {
 		l.Close()
 		return nil, err
 	}
+
 	return l, nil
 }
 
@@ -59,10 +61,12 @@ func (fs privateFS) private(name string) func(vfs.File, error) (vfs.File, error)
 		if err != nil {
 			return nil, err
 		}
+
 		if err := os.Chmod(name, fs.fileMode); err != nil {
 			f.Close()
 			return nil, err
 		}
+
 		return f, nil
 	}
 }
@@ -74,12 +78,15 @@ func WriteFile(fs vfs.FS, dir, name string, content []byte) error {
 	if err == nil {
 		err = fs.Rename(tmp, fs.PathJoin(dir, name))
 	}
+
 	if err == nil {
 		err = SyncDir(fs, dir)
 	}
+
 	if err != nil {
 		return fmt.Errorf("writing %s: %w", name, err)
 	}
+
 	return nil
 }
 
@@ -90,10 +97,12 @@ func ReadFile(fs vfs.FS, name string, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
+
 	b, err := io.ReadAll(io.LimitReader(f, limit+1))
 	if err == nil && int64(len(b)) > limit {
 		err = fmt.Errorf("reading %s: more than %d bytes", name, limit)
 	}
+
 	return b, err
 }
 
@@ -103,9 +112,11 @@ func SyncDir(fs vfs.FS, dir string) error {
 	if err == nil {
 		err = cmp.Or(d.Sync(), d.Close())
 	}
+
 	if err != nil {
 		return fmt.Errorf("syncing the directory %s: %w", dir, err)
 	}
+
 	return nil
 }
 
@@ -115,6 +126,7 @@ func ParentDir(fs vfs.FS, dir string) string {
 	if _, memory := vfs.Root(fs).(*vfs.MemFS); memory && parent == "." {
 		return ""
 	}
+
 	return parent
 }
 
@@ -124,14 +136,17 @@ func MakeDir(fs vfs.FS, dir string) error {
 	if _, err := fs.Stat(dir); err == nil || parent == dir {
 		return nil
 	}
+
 	if parent != "" {
 		if err := MakeDir(fs, parent); err != nil {
 			return err
 		}
 	}
+
 	if err := fs.MkdirAll(dir, dirMode); err != nil {
 		return err
 	}
+
 	return SyncDir(fs, parent)
 }
 
@@ -145,6 +160,7 @@ func MoveDir(fs vfs.FS, from, to string) error {
 	if err := fs.Rename(from, to); err != nil {
 		return fmt.Errorf("moving %s to %s: %w", from, to, err)
 	}
+
 	return SyncDir(fs, ParentDir(fs, to))
 }
 
@@ -164,15 +180,18 @@ func ReadChecked(fs vfs.FS, path string, limit int64) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	n := len(b) - checkSize
 	if n < 0 || b[n] != '\n' || b[len(b)-1] != '\n' {
 		return nil, disk.Damaged(path, errors.New("it does not end with its checksum"))
 	}
+
 	content := b[:n]
 	got := string(b[n+1 : len(b)-1])
 	if want := fmt.Sprintf("%08x", crc32.Checksum(content, castagnoli)); got != want {
 		return nil, disk.Damaged(path, fmt.Errorf("its content has the checksum %s, want %q", want, got))
 	}
+
 	return content, nil
 }
 
@@ -181,29 +200,35 @@ func CopyDir(fs vfs.FS, from, to string, skip func(name string) bool) error {
 	if err := fs.MkdirAll(to, dirMode); err != nil {
 		return fmt.Errorf("copying %s: %w", from, err)
 	}
+
 	names, err := fs.List(from)
 	if err != nil {
 		return fmt.Errorf("copying %s: %w", from, err)
 	}
+
 	for _, name := range names {
 		if skip != nil && skip(name) {
 			continue
 		}
+
 		source := fs.PathJoin(from, name)
 		target := fs.PathJoin(to, name)
 		info, err := fs.Stat(source)
 		if err != nil {
 			return fmt.Errorf("copying %s: %w", source, err)
 		}
+
 		if info.IsDir() {
 			err = CopyDir(fs, source, target, nil)
 		} else {
 			err = copyFile(fs, source, target)
 		}
+
 		if err != nil {
 			return err
 		}
 	}
+
 	return SyncDir(fs, to)
 }
 
@@ -213,9 +238,11 @@ func copyFile(fs vfs.FS, from, to string) error {
 		defer in.Close()
 		err = disk.WriteSynced(fs, to, in)
 	}
+
 	if err != nil {
 		return fmt.Errorf("copying %s: %w", from, err)
 	}
+
 	return nil
 }
 
@@ -224,5 +251,6 @@ func syncDirAndParent(fs vfs.FS, dir string) error {
 	if err := SyncDir(fs, dir); err != nil {
 		return err
 	}
+
 	return SyncDir(fs, ParentDir(fs, dir))
 }

@@ -16,6 +16,7 @@ func (fs privateFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) 
 	if err != nil {
 		return nil, err
 	}
+
 	return readOnlyFile{f, name}, nil
 }
 
@@ -30,5 +31,6 @@ func (f readOnlyFile) Sync() error {
 	if err != nil {
 		return err
 	}
+
 	return cmp.Or(w.Sync(), w.Close())
 }

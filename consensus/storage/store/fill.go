@@ -25,6 +25,7 @@ func (s *Store) Fill(name string, f func(put func(key, value []byte))) (err erro
 			w = nil
 		}
 	}
+
 	f(func(key, value []byte) {
 		if w == nil && err == nil {
 			paths = append(paths, s.cfg.FS.PathJoin(s.cfg.Dir, fmt.Sprint(name, "-", len(paths))))
@@ -36,19 +37,24 @@ func (s *Store) Fill(name string, f func(put func(key, value []byte))) (err erro
 				)
 			}
 		}
+
 		if err == nil {
 			err = w.Set(key, value)
 		}
+
 		if err == nil && w.Raw().EstimatedSize() >= tableSize {
 			finish()
 		}
 	})
+
 	finish()
 	if err == nil {
 		err = db.Ingest(context.Background(), paths)
 	}
+
 	if err != nil {
 		return fmt.Errorf("filling the state: %w", err)
 	}
+
 	return nil
 }

@@ -22,25 +22,31 @@ func TestAbsentSubjectsReadNoData(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
+
 	subject := func(kind string, i int) trust.Subject {
 		return trust.Subject(sm3.Sum(fmt.Appendf(nil, "%s %d", kind, i)))
 	}
+
 	b := s.NewBatch()
 	for i := range subjects {
 		b.Set(EventKey("310000", 1, subject("present", i), "police", uint64(i), 0), make([]byte, 100))
 	}
+
 	if err := b.Commit(); err != nil {
 		t.Fatal(err)
 	}
+
 	db := dbOf(s.db)
 	if err := db.Compact(t.Context(), []byte{0}, []byte{0xff}, false); err != nil {
 		t.Fatal(err)
 	}
+
 	v, err := s.View()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer v.Close()
+
 	// ask looks subjects up and returns the number of events found, filter exclusions and filter passes.
 	ask := func(kind string) (found int, excluded, passed int64) {
 		t.Helper()
@@ -54,14 +60,17 @@ func TestAbsentSubjectsReadNoData(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		after := db.Metrics().Filter
 		return found, after.Hits - before.Hits, after.Misses - before.Misses
 	}
+
 	for level, l := range db.Metrics().Levels {
 		if last := level == len(db.Metrics().Levels)-1; last != (l.TablesCount > 0) {
 			t.Fatalf("level %d has %d tables, want all in the last level", level, l.TablesCount)
 		}
 	}
+
 	found, excluded, passed := ask("absent")
 	if found != 0 || excluded+passed != asked || passed > asked/20 {
 		t.Errorf(
@@ -72,6 +81,7 @@ func TestAbsentSubjectsReadNoData(t *testing.T) {
 			passed,
 		)
 	}
+
 	found, excluded, passed = ask("present")
 	if found != asked || excluded != 0 || passed != asked {
 		t.Errorf("%d present subjects: %d found, %d excluded by the filter, %d passed it; want all found and passed",

@@ -36,6 +36,7 @@ func checkGaps(s *Store, dir string) error {
 	if s.cfg.Keys == nil {
 		return nil
 	}
+
 	o := optionsOf(s)
 	o.FS = withoutLogs{o.FS}
 	o.ReadOnly = true
@@ -45,14 +46,17 @@ func checkGaps(s *Store, dir string) error {
 		return err
 	}
 	defer tables.Close() // its lock keeps other processes away from the logs
+
 	applied, _, err := loadApplied(tables)
 	if err != nil {
 		return err
 	}
+
 	logs, err := wal.Scan(wal.Dir{FS: s.cfg.FS, Dirname: dir})
 	for i := 0; err == nil && i < len(logs); i++ {
 		applied, err = followLog(logs[i], applied)
 	}
+
 	return err
 }
 
@@ -66,11 +70,13 @@ func followLog(log wal.LogicalLog, applied uint64) (uint64, error) {
 		if err == nil {
 			batch, err = io.ReadAll(next)
 		}
+
 		if errors.Is(err, io.EOF) || record.IsInvalidRecord(err) { // Pebble decides whether a crash explains the end
 			return applied, nil
 		} else if err != nil {
 			return 0, err
 		}
+
 		for writes := batchrepr.Read(batch); len(writes) > 0; {
 			switch kind, key, value, _, err := writes.Next(); {
 			case err != nil:
@@ -93,6 +99,7 @@ func indexIn(value []byte) uint64 {
 	if len(value) < 8 {
 		return 0
 	}
+
 	return binary.BigEndian.Uint64(value)
 }
 

@@ -24,6 +24,7 @@ func TestAnEncryptedStateSkipsNoEntry(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	fs := vfs.NewMem()
 	cfg := Config{
 		FS:     fs,
@@ -47,9 +48,11 @@ func TestAnEncryptedStateSkipsNoEntry(t *testing.T) {
 		!strings.Contains(err.Error(), "it continues entry 1, but the earlier files end at entry 0") {
 		t.Fatalf("Open with a shortened manifest = %v, want a gap", err)
 	}
+
 	check(disk.WriteSynced(fs, manifest, bytes.NewReader(whole)))
 	s = trusttest.Must(Open(cfg))
 	defer s.Close()
+
 	if got := appliedOf(t, s); got != 4 {
 		t.Errorf("applied index with the whole manifest = %d, want 4", got)
 	}

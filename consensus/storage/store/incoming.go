@@ -41,6 +41,7 @@ func (s *Store) Receive() *Incoming {
 		in.err = in.unpack(bufio.NewReaderSize(r, 1<<20))
 		r.CloseWithError(cmp.Or(in.err, errTrailing))
 	}()
+
 	return in
 }
 
@@ -67,18 +68,22 @@ func (in *Incoming) Finish() (Header, error) {
 	if err == nil && in.received.Load() != in.head.Size {
 		err = fmt.Errorf("%d bytes, the archive says %d", in.received.Load(), in.head.Size)
 	}
+
 	var db *pebble.DB
 	if err == nil {
 		db, err = openDB(in.store, in.number, true)
 	}
+
 	if err == nil {
 		in.db = newHandle(db)
 		err = checkRestored(db, in.head)
 	}
+
 	if err != nil {
 		in.Drop()
 		return in.head, fmt.Errorf("restoring the state: %w", err)
 	}
+
 	return in.head, nil
 }
 
@@ -92,10 +97,12 @@ func (in *Incoming) Drop() {
 	if installed {
 		return
 	}
+
 	if in.db != nil {
 		in.db.release()
 		in.db = nil
 	}
+
 	in.store.cfg.FS.RemoveAll(in.store.path(in.number))
 }
 
@@ -108,6 +115,7 @@ func (s *Store) Install(in *Incoming) error {
 		s.cfg.Fatal(err)
 		return err
 	}
+
 	s.mu.Lock()
 	old := s.db
 	oldPath := s.path(s.number)
@@ -120,11 +128,13 @@ func (s *Store) Install(in *Incoming) error {
 	if err := old.release(); err != nil { // the new database is in use regardless
 		s.cfg.Logger.Warn("the replaced database was not closed cleanly", "error", err)
 	}
+
 	// fatal, because after a plain error the caller would assume the old state
 	if err := s.recordChecksums(false); err != nil {
 		s.cfg.Fatal(err)
 		return err
 	}
+
 	return nil
 }
 
@@ -135,9 +145,11 @@ func (s *Store) Restore(r io.Reader) error {
 		in.Drop()
 		return fmt.Errorf("restoring the state: %w", err)
 	}
+
 	if _, err := in.Finish(); err != nil {
 		return err
 	}
+
 	return s.Install(in)
 }
 
@@ -154,6 +166,7 @@ func checkRestored(db *pebble.DB, head Header) error {
 		err = fmt.Errorf("the archive says entry %d of term %d, its database %d of %d",
 			head.Index, head.Term, index, term)
 	}
+
 	return err
 }
 
@@ -165,29 +178,36 @@ func (in *Incoming) unpack(r io.Reader) error {
 	if err != nil {
 		return err
 	}
+
 	in.head = head
 	in.expected.Store(head.Size)
 	if own := in.store.cfg.Cluster; head.Cluster != own {
 		return fmt.Errorf("the archive is of cluster %s, this is cluster %s", head.Cluster.Short(), own.Short())
 	}
+
 	if usage, err := fs.GetDiskUsage(in.store.cfg.Dir); err == nil && usage.AvailBytes < head.Size {
 		return fmt.Errorf("the archive has %d bytes, but only %d are free: %w",
 			head.Size, usage.AvailBytes, syscall.ENOSPC)
 	}
+
 	if err := fs.RemoveAll(dir); err != nil {
 		return err
 	}
+
 	if err := fs.MkdirAll(dir, dirMode); err != nil {
 		return err
 	}
+
 	err = archive.eachFile(func(name string, content io.Reader) error {
 		if !validName(name) {
 			return errors.New("invalid file name")
 		}
+
 		return disk.WriteSynced(fs, fs.PathJoin(dir, name), content)
 	})
 	if err != nil {
 		return err
 	}
+
 	return syncDirAndParent(fs, dir)
 }

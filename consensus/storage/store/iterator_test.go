@@ -20,10 +20,12 @@ func TestIteratorsAreSharedAndClosed(t *testing.T) {
 			write(t, s, uint64(i+1), EventKey("310000", 1, subjects[i], "police", uint64(i), 0))
 		}
 	}
+
 	v, err := s.View()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	write(t, s, 99, EventKey("310000", 1, subjects[1], "police", 1, 0)) // which the view must not show
 	scan := func(i int) {
 		n := 0
@@ -31,6 +33,7 @@ func TestIteratorsAreSharedAndClosed(t *testing.T) {
 			if position, _, err := EventPosition(key); err != nil || position != uint64(i) {
 				t.Errorf("subject %d: event at %d, %v", i, position, err)
 			}
+
 			n++
 			return nil
 		})
@@ -38,11 +41,13 @@ func TestIteratorsAreSharedAndClosed(t *testing.T) {
 			t.Errorf("subject %d: %d events, %v, want %d", i, n, err, want)
 		}
 	}
+
 	stop := errors.New("enough")
 	err = v.ScanPrefix(EventPrefix("310000", 1, subjects[0]), func(_, _ []byte) error { return stop })
 	if !errors.Is(err, stop) {
 		t.Errorf("ScanPrefix = %v, want what the callback returned", err)
 	}
+
 	var group sync.WaitGroup
 	for range 3 * maxIdle {
 		group.Go(func() {
@@ -51,7 +56,9 @@ func TestIteratorsAreSharedAndClosed(t *testing.T) {
 			}
 		})
 	}
+
 	group.Wait()
+
 	// Nested scans take all slots, and then iterators that are not kept.
 	var nest func(depth int) error
 	nest = func(depth int) error {
@@ -59,21 +66,27 @@ func TestIteratorsAreSharedAndClosed(t *testing.T) {
 		if depth == 0 {
 			return stop
 		}
+
 		return v.ScanPrefix(EventPrefix("310000", 1, subjects[0]), func(_, _ []byte) error { return nest(depth - 1) })
 	}
+
 	if err := nest(maxIdle + 2); !errors.Is(err, stop) {
 		t.Errorf("nested scans = %v, want what the innermost returned", err)
 	}
+
 	scan(0)
 	if err := v.Peek(PartKey("310000", 0, 0), func([]byte) error { return stop }); err != nil {
 		t.Errorf("Peek(an absent part) = %v, want nil", err)
 	}
+
 	if err := v.Close(); err != nil {
 		t.Errorf("Close() = %v, want nil", err)
 	}
+
 	if err := v.Peek(PartKey("310000", 0, 0), nil); !errors.Is(err, ErrClosed) {
 		t.Errorf("Peek after Close = %v, want ErrClosed", err)
 	}
+
 	// Pebble refuses to close while an iterator is open.
 	if err := s.Close(); err != nil {
 		t.Errorf("closing the state: %v, want nil", err)

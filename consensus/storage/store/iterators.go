@@ -29,12 +29,14 @@ var lastSlot = sync.Pool{New: func() any { return new(int) }}
 func (p *iteratorPool) lock() *slot {
 	last := lastSlot.Get().(*int)
 	defer lastSlot.Put(last)
+
 	for i := range p {
 		if at := (*last + i) % len(p); p[at].mu.TryLock() {
 			*last = at
 			return &p[at]
 		}
 	}
+
 	return nil
 }
 
@@ -45,6 +47,7 @@ func (p *iteratorPool) close() (err error) {
 		err = cmp.Or(err, p[i].clear())
 		p[i].mu.Unlock()
 	}
+
 	return err
 }
 
@@ -54,6 +57,7 @@ func (s *slot) clear() error {
 	if !ok {
 		return nil
 	}
+
 	return it.Close()
 }
 
@@ -64,6 +68,7 @@ func (v *View) seek(prefix []byte, onlyFirst bool, f func(key, value []byte) err
 	if prefix[0] == tableLeaf {
 		pool = &v.leaves
 	}
+
 	s := pool.lock()
 	pooled := true
 	if s == nil {
@@ -72,24 +77,30 @@ func (v *View) seek(prefix []byte, onlyFirst bool, f func(key, value []byte) err
 	} else {
 		defer s.mu.Unlock()
 	}
+
 	if v.closed.Load() {
 		return ErrClosed
 	}
+
 	it, ok := s.iter.(*pebble.Iterator)
 	if !ok {
 		if it, err = snapshotOf(v).NewIter(iteratorOptions(prefix[0])); err != nil {
 			return err
 		}
+
 		s.iter = it
 	}
+
 	for ok := it.SeekPrefixGE(prefix); ok && bytes.HasPrefix(it.Key(), prefix); ok = it.Next() {
 		if err = f(it.Key(), it.Value()); err != nil || onlyFirst {
 			break
 		}
 	}
+
 	if err = cmp.Or(err, it.Error()); err != nil || !pooled {
 		err = cmp.Or(err, s.clear())
 	}
+
 	return damage(err)
 }
 
@@ -99,5 +110,6 @@ func iteratorOptions(table byte) *pebble.IterOptions {
 	if table == tableLeaf {
 		return &pebble.IterOptions{LowerBound: []byte{tableLeaf}, UpperBound: []byte{tableLeaf + 1}}
 	}
+
 	return &pebble.IterOptions{UseL6Filters: true}
 }

@@ -177,6 +177,7 @@ func WholeLog(p trust.Province) (all [][2][]byte) {
 		upper := append(provinceKey(table, p), bytes.Repeat([]byte{0xff}, maxEventKey)...)
 		all = append(all, [2][]byte{lower, upper})
 	}
+
 	return all
 }
 
@@ -205,6 +206,7 @@ func TruncatedKeys(p trust.Province, kind uint8, s trust.Subject, authority stri
 		sum := sha256.Sum256([]byte(authority))
 		lower = append(lower, sum[:]...)
 	}
+
 	return lower, append(bytes.Clone(lower), bytes.Repeat([]byte{0xff}, sha256.Size+1)...)
 }
 
@@ -247,6 +249,7 @@ func padded(p trust.Province) []byte {
 	if copy(code[:], p) != len(p) {
 		panic("store: a province code of more than six bytes: " + string(p))
 	}
+
 	return code[:]
 }
 

@@ -24,6 +24,7 @@ func TestSmallCacheStillCaches(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	t.Cleanup(func() { s.Close() })
 	for position := range uint64(3 * memTableSize / 4000) { // lets the memtables reach their full size
 		b := s.NewBatch()
@@ -32,6 +33,7 @@ func TestSmallCacheStillCaches(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	v := settled(t, s)
 	_, missed := blocksRead(s, func() {
 		for i := range uint64(1000) {
@@ -56,6 +58,7 @@ func TestFiltersStayInTheCache(t *testing.T) {
 		binary.BigEndian.PutUint64(s[:], n*(math.MaxUint64/(2*events)))
 		return s
 	}
+
 	err := s.Fill("events", func(put func(key, value []byte)) {
 		for n := range uint64(events) {
 			put(EventKey("310000", 1, subject(2*n), "police", n, 0), nil)
@@ -64,6 +67,7 @@ func TestFiltersStayInTheCache(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	v := settled(t, s)
 	ask := func() {
 		for i := range uint64(asked) {
@@ -78,6 +82,7 @@ func TestFiltersStayInTheCache(t *testing.T) {
 			}
 		}
 	}
+
 	ask()
 	if _, missed := blocksRead(s, ask); missed > asked/100 {
 		t.Errorf("repeating %d look-ups missed the cache %d times, want hardly ever", asked, missed)
@@ -95,9 +100,11 @@ func TestLargeValuesDoNotSlowOtherKeys(t *testing.T) {
 		b.Set([]byte{table - 1, 1}, []byte{1})
 		b.Set([]byte{table, 1}, large)
 	}
+
 	if err := b.Commit(); err != nil {
 		t.Fatal(err)
 	}
+
 	v := settled(t, s)
 	for _, table := range tables {
 		ask := func() {
@@ -107,6 +114,7 @@ func TestLargeValuesDoNotSlowOtherKeys(t *testing.T) {
 				}
 			}
 		}
+
 		ask()
 		if _, missed := blocksRead(s, ask); missed > 10 {
 			t.Errorf("repeating 99 reads before table %c missed the cache %d times, want hardly ever", table, missed)
@@ -127,22 +135,28 @@ func TestArchiveInConstantMemory(t *testing.T) {
 			for j := range subject {
 				subject[j] = byte(random.Uint32())
 			}
+
 			for j := range value {
 				value[j] = byte(random.Uint32())
 			}
+
 			b.Set(EventKey("310000", 1, subject, "police", index, i), value)
 		}
+
 		b.SetApplied(index, 1)
 		if err := b.Commit(); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	c, err := from.Checkpoint()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	archive := c.Reader()
 	defer archive.Close()
+
 	var before runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&before)
@@ -150,12 +164,15 @@ func TestArchiveInConstantMemory(t *testing.T) {
 	if err := to.Restore(in); err != nil {
 		t.Fatal(err)
 	}
+
 	if size := c.Header().Size; size < 20<<20 {
 		t.Fatalf("the archive has %d bytes: the test shows nothing", size)
 	}
+
 	if most := uint64(16 << 20); in.most > most {
 		t.Errorf("restoring %d bytes took %d of memory, want %d at most", c.Header().Size, in.most, most)
 	}
+
 	if got, want := appliedOf(t, to), uint64(200); got != want {
 		t.Errorf("applied after the restore = %d, want %d", got, want)
 	}
@@ -179,6 +196,7 @@ func (p *peak) Read(b []byte) (int, error) {
 			p.most = max(p.most, now.HeapAlloc-p.from)
 		}
 	}
+
 	return n, err
 }
 

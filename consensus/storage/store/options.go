@@ -38,11 +38,13 @@ func optionsOf(s *Store) *pebble.Options {
 	if s.cfg.Small {
 		o.MemTableSize /= 2
 	}
+
 	for i := range o.Levels {
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(filterBits)
 		o.Levels[i].FilterType = pebble.TableFilter
 		o.TargetFileSizes[i] = tableSize
 	}
+
 	o.TargetFileSizes[0] = tableSize / 2 // Pebble's default for flushes
 	o.Experimental.SpanPolicyFunc = spanPolicy
 	o.EventListener = listenerOf(s)
@@ -73,5 +75,6 @@ func spanPolicy(start []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
 			return pebble.SpanPolicy{}, []byte{table}, nil
 		}
 	}
+
 	return pebble.SpanPolicy{}, nil, nil
 }

@@ -27,14 +27,17 @@ func TestWritesResumeAfterAFailedCompaction(t *testing.T) {
 		defer close(done)
 		overwrite(t, db, 6)
 	}()
+
 	select {
 	case <-done:
 	case <-time.After(2 * time.Minute):
 		t.Fatal("the writes are still stalled")
 	}
+
 	if fs.fail.Load() {
 		t.Error("no compaction has failed")
 	}
+
 	check(t, db.Close())
 }
 
@@ -48,5 +51,6 @@ func (f *failingCompaction) Create(name string, category vfs.DiskWriteCategory) 
 	if category == "pebble-compaction" && f.fail.CompareAndSwap(true, false) {
 		return nil, syscall.EIO
 	}
+
 	return f.FS.Create(name, category)
 }

@@ -60,10 +60,12 @@ func TestWhoWaitsForACompaction(t *testing.T) {
 				db, err = c.open("db", &pebble.Options{FS: fs})
 				opened <- err
 			}()
+
 			synctest.Wait()
 			if waits := len(opened) == 0; waits != c.waits {
 				t.Errorf("%s waits for the compaction: %v, want %v", c.name, waits, c.waits)
 			}
+
 			close(fs.Proceed)
 			check(t, <-opened)
 			check(t, db.Close())
@@ -78,15 +80,18 @@ func TestCompactionsRunAfterOpen(t *testing.T) {
 		db, err := pebbledb.Open("db", &pebble.Options{FS: fs}, 0)
 		check(t, err)
 		defer db.Close()
+
 		synctest.Wait()
 		if n := db.Metrics().Compact.NumInProgress; n != 1 {
 			t.Errorf("after Open, %d compactions run, want 1", n)
 		}
+
 		if value, closer, err := db.Get([]byte("key")); err != nil || string(value) != "last" {
 			t.Errorf("during the compaction, Get() = %q, %v, want last", value, err)
 		} else {
 			closer.Close()
 		}
+
 		close(fs.Proceed)
 		for _, writes := range []int{0, 6} {
 			overwrite(t, db, writes)
@@ -105,6 +110,7 @@ func TestCompactionsStartAfterTheDelay(t *testing.T) {
 		check(t, err)
 		defer db.Close()
 		defer close(fs.Proceed)
+
 		for want := range int64(2) {
 			time.Sleep(2 * time.Second)
 			if n := db.Metrics().Compact.NumInProgress; n != want {

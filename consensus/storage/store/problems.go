@@ -59,6 +59,7 @@ func listenerOf(s *Store) *pebble.EventListener {
 				t.LastError = err.Error()
 				t.ErrorAt = time.Now()
 			})
+
 			s.cfg.Logger.Error("the state's background work failed", "error", err)
 			if s.cfg.Background != nil {
 				s.cfg.Background(err)
@@ -70,6 +71,7 @@ func listenerOf(s *Store) *pebble.EventListener {
 			if s.cfg.Damaged != nil {
 				s.cfg.Damaged(err)
 			}
+
 			if damages.Add(1) > promptDamages {
 				time.Sleep(damagePause)
 			}
@@ -79,6 +81,7 @@ func listenerOf(s *Store) *pebble.EventListener {
 				t.Stalls++
 				t.Stalled = true
 			})
+
 			s.cfg.Logger.Warn("writes of the state are stalled", "reason", info.Reason)
 		},
 		WriteStallEnd: func() { s.problems.note(func(t *Problems) { t.Stalled = false }) },
@@ -93,6 +96,7 @@ func (s *Store) diskSlow(info vfs.DiskSlowInfo) {
 		t.SlowDisk++
 		t.SlowAt = time.Now()
 	})
+
 	s.cfg.Logger.Warn("the disk is slow",
 		"file", info.Path, "operation", info.OpType.String(), "duration", info.Duration)
 }
@@ -113,9 +117,11 @@ func (s *Store) Size() Size {
 		s.mu.Unlock()
 		return Size{}
 	}
+
 	db.users.Add(1)
 	s.mu.Unlock()
 	defer db.release()
+
 	m := dbOf(db).Metrics()
 	return Size{
 		DiskBytes:      m.DiskSpaceUsage(),

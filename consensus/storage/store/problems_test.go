@@ -21,8 +21,10 @@ func TestBackgroundErrorsAreReported(t *testing.T) {
 		if full.Load() && op.Kind == errorfs.OpCreate && strings.HasSuffix(op.Path, ".sst") {
 			return &errnoError{syscall.ENOSPC}
 		}
+
 		return nil
 	}))
+
 	causes := make(chan error, 64)
 	s, err := Open(Config{
 		FS:     fs,
@@ -33,6 +35,7 @@ func TestBackgroundErrorsAreReported(t *testing.T) {
 			case causes <- err:
 			default:
 			}
+
 			full.Store(false)
 		},
 	})
@@ -40,15 +43,18 @@ func TestBackgroundErrorsAreReported(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
+
 	full.Store(true)
 	b := s.NewBatch()
 	b.Set([]byte("mx"), []byte("1"))
 	if err := b.Commit(); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := dbOf(s.db).Flush(); err != nil {
 		t.Fatal(err)
 	}
+
 	select {
 	case err := <-causes:
 		if !errors.Is(err, syscall.ENOSPC) {
@@ -57,10 +63,12 @@ func TestBackgroundErrorsAreReported(t *testing.T) {
 	case <-time.After(time.Minute):
 		t.Fatal("no background error was reported within a minute")
 	}
+
 	got := s.Problems()
 	if got.BackgroundErrors == 0 || !strings.Contains(got.LastError, "no space") || got.ErrorAt.IsZero() {
 		t.Errorf("Problems() = %+v, want the error", got)
 	}
+
 	if got := s.Size(); got.DiskBytes == 0 {
 		t.Errorf("Size() = %+v, want bytes on the disk", got)
 	}
@@ -80,6 +88,7 @@ func TestFatalKeepsTheCause(t *testing.T) {
 		defer close(done)
 		l.Fatalf("fatal commit error: %v", fmt.Errorf("appending: %w", syscall.ENOSPC))
 	}()
+
 	<-done
 	if !errors.Is(got, syscall.ENOSPC) || strings.Count(got.Error(), "appending") != 1 {
 		t.Errorf("Fatal was told %q, want ENOSPC in it and its text once", got)

@@ -18,10 +18,12 @@ func OpenReadOnly(cfg Config) (*Store, error) {
 	if cfg.FS == nil {
 		cfg.FS = Disk
 	}
+
 	frozen, err := freeze(cfg.FS, cfg.Dir)
 	if err != nil {
 		return nil, fmt.Errorf("reading the state in %s: %w", cfg.Dir, err)
 	}
+
 	cfg.FS = frozen
 	s := newStore(cfg)
 	s.frozen = frozen
@@ -30,6 +32,7 @@ func OpenReadOnly(cfg Config) (*Store, error) {
 		frozen.close()
 		return nil, fmt.Errorf("reading the state in %s: %w", cfg.Dir, err)
 	}
+
 	return s, nil
 }
 
@@ -37,16 +40,20 @@ func (s *Store) loadFrozen() (err error) {
 	if s.number, err = s.readPointer(); err != nil {
 		return err
 	}
+
 	if s.number == 0 {
 		return fs.ErrNotExist
 	}
+
 	if err := s.files.Check(s.path(s.number)); err != nil {
 		return err
 	}
+
 	db, err := openDB(s, s.number, true)
 	if err != nil {
 		return err
 	}
+
 	s.db = newHandle(db)
 	s.db.onClose = s.frozen.close
 	return nil
@@ -79,21 +86,26 @@ func freeze(disk vfs.FS, dir string) (*frozenFS, error) {
 	if _, err := disk.Stat(dir); err != nil {
 		return nil, err
 	}
+
 	for range freezeAttempts {
 		f := &frozenFS{FS: disk, dirs: map[string][]string{}, files: map[string]heldFile{}}
 		err := f.hold(dir)
 		if err == nil {
 			err = f.checkUnchanged()
 		}
+
 		if err == nil {
 			return f, nil
 		}
+
 		f.close()
 		if err != errChanging && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
+
 		time.Sleep(freezePause)
 	}
+
 	return nil, errChanging
 }
 
@@ -103,6 +115,7 @@ func (f *frozenFS) hold(dir string) error {
 	if err != nil {
 		return err
 	}
+
 	slices.Sort(names)
 	f.dirs[dir] = names
 	for _, name := range slices.Backward(names) { // letters before numbers
@@ -115,10 +128,12 @@ func (f *frozenFS) hold(dir string) error {
 		case name != "LOCK": // closing it would release the lock of a writer in this process
 			err = f.holdFile(path)
 		}
+
 		if err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -127,10 +142,12 @@ func (f *frozenFS) holdFile(path string) error {
 	if err != nil {
 		return err
 	}
+
 	info, err := file.Stat()
 	if err != nil {
 		return errors.Join(err, file.Close())
 	}
+
 	f.files[path] = heldFile{file, info}
 	return nil
 }
@@ -143,13 +160,16 @@ func (f *frozenFS) checkUnchanged() error {
 		if err != nil {
 			return err
 		}
+
 		slices.Sort(names)
 		if !slices.Equal(names, held) {
 			return errChanging
 		}
+
 		logs := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 			return !strings.HasSuffix(name, ".log")
 		})
+
 		for _, name := range append(coveredFiles(names, false), logs[:max(0, len(logs)-1)]...) {
 			path := f.PathJoin(dir, name)
 			if info, err := f.FS.Stat(path); err != nil {
@@ -159,6 +179,7 @@ func (f *frozenFS) checkUnchanged() error {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -174,6 +195,7 @@ func (f *frozenFS) List(dir string) ([]string, error) {
 	if !held {
 		return nil, &fs.PathError{Op: "list", Path: dir, Err: fs.ErrNotExist}
 	}
+
 	return slices.Clone(names), nil
 }
 
@@ -182,6 +204,7 @@ func (f *frozenFS) Stat(path string) (vfs.FileInfo, error) {
 	if file, held := f.files[path]; held {
 		return file.info, nil
 	}
+
 	return f.FS.Stat(path)
 }
 
@@ -191,6 +214,7 @@ func (f *frozenFS) Open(path string, _ ...vfs.OpenOption) (vfs.File, error) {
 	if !held {
 		return nil, &fs.PathError{Op: "open", Path: path, Err: fs.ErrNotExist}
 	}
+
 	return frozenFile{file, io.NewSectionReader(file, 0, file.info.Size())}, nil
 }
 

@@ -28,45 +28,55 @@ func TestCrashWhileOpeningAgain(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	config := func(fs vfs.FS) Config {
 		return Config{FS: fs, Dir: "state", Cluster: trust.Digest{7}, Logger: slog.New(slog.DiscardHandler)}
 	}
+
 	var mu sync.Mutex
 	var clones []*vfs.MemFS
 	watched := consensustest.NewFaultyFS(fs, func(consensustest.Op) consensustest.Fault {
 		mu.Lock()
 		defer mu.Unlock()
+
 		clones = append(clones, fs.CrashClone(vfs.CrashCloneCfg{}), fs.CrashClone(vfs.CrashCloneCfg{
 			UnsyncedDataPercent: 100,
 			RNG:                 rand.New(rand.NewPCG(1, 1)),
 		}))
 		return consensustest.None
 	})
+
 	again, err := Open(config(watched))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	mu.Lock()
 	opened := clones
 	mu.Unlock()
 	if err := again.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	if len(opened) < 20 {
 		t.Fatalf("opening again made %d changes, want more: the test shows nothing", len(opened)/2)
 	}
+
 	for i, clone := range opened {
 		s, err := Open(config(clone))
 		if err != nil {
 			t.Errorf("after a crash at change %d: Open() = %v", i/2, err)
 			continue
 		}
+
 		if got := appliedOf(t, s); got != entries {
 			t.Errorf("after a crash at change %d: entry %d, want %d", i/2, got, entries)
 		}
+
 		s.Close()
 	}
 }
@@ -83,6 +93,7 @@ func TestOpenDoesNotWaitForACompaction(t *testing.T) {
 			if !release.Stop() {
 				t.Fatalf("start %d waited for a compaction", index)
 			}
+
 			running += dbOf(s.db).Metrics().Compact.NumInProgress
 			close(fs.Proceed)
 			write(t, s, index, NationalKey(1))
@@ -90,6 +101,7 @@ func TestOpenDoesNotWaitForACompaction(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		if running == 0 {
 			t.Error("no compaction ran after a start: the test shows nothing")
 		}
@@ -108,12 +120,14 @@ func TestCompactionDelay(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer s.Close()
+
 		for index := uint64(1); index <= 4; index++ {
 			write(t, s, index, NationalKey(1))
 			if err := dbOf(s.db).Flush(); err != nil {
 				t.Fatal(err)
 			}
 		}
+
 		for _, want := range []bool{false, true} {
 			time.Sleep(40 * time.Second)
 			if got := dbOf(s.db).Metrics().Compact.Count > 0; got != want {

@@ -21,6 +21,7 @@ func TestDiskFillsWhileTablesAreRewritten(t *testing.T) {
 	for fillDuringRewrite(t, failed) {
 		failed++
 	}
+
 	if failed < 4 {
 		t.Errorf("the rewrite failed at %d writes, want at least 4", failed)
 	}
@@ -34,14 +35,17 @@ func fillDuringRewrite(t *testing.T, writes int64) bool {
 			t.Fatalf("full after %d writes: %v", writes, err)
 		}
 	}
+
 	digest := func(s *Store) trust.Digest {
 		v, err := s.View()
 		check(err)
 		defer v.Close()
+
 		d, err := v.Digest()
 		check(err)
 		return d
 	}
+
 	var left atomic.Int64
 	var told atomic.Bool
 	left.Store(1 << 40)
@@ -57,8 +61,10 @@ func fillDuringRewrite(t *testing.T, writes int64) bool {
 			left.Add(-1) < 0 {
 			return &errnoError{syscall.ENOSPC}
 		}
+
 		return nil
 	}))
+
 	s, err := Open(cfg)
 	check(err)
 	for round := range uint64(2) { // the second tables overlap the first
@@ -68,8 +74,10 @@ func fillDuringRewrite(t *testing.T, writes int64) bool {
 			b.Set(PartKey("310000", 2*i+round, 0), []byte("part"))
 			b.SetUnindexed(EventKey("310000", 1, trust.Subject{byte(i)}, "police", 2*i+round, 0))
 		}
+
 		check(errors.Join(b.Commit(), dbOf(s.db).Flush(), s.Sync()))
 	}
+
 	want := digest(s)
 	left.Store(writes)
 	failure := s.compact(t.Context())
@@ -79,13 +87,16 @@ func fillDuringRewrite(t *testing.T, writes int64) bool {
 	if failure != nil && !told.Load() {
 		t.Errorf("full after %d writes: Background was not told of %v", writes, failure)
 	}
+
 	s, err = Open(cfg)
 	check(err)
 	defer s.Close()
+
 	check(s.compact(t.Context()))
 	if running != want || digest(s) != want {
 		t.Errorf("full after %d writes: the data has changed", writes)
 	}
+
 	return failure != nil
 }
 

@@ -94,6 +94,7 @@ func Open(cfg Config) (*Store, error) {
 		s.unwatch.Close()
 		return nil, err
 	}
+
 	return s, nil
 }
 
@@ -101,9 +102,11 @@ func newStore(cfg Config) *Store {
 	if cfg.FS == nil {
 		cfg.FS = Disk
 	}
+
 	if cfg.Fatal == nil {
 		cfg.Fatal = func(err error) { panic(err) }
 	}
+
 	files := cfg.Files()
 	cfg.FS = files.FS()
 	s := &Store{cfg: cfg, files: files}
@@ -116,10 +119,12 @@ func (s *Store) load() error {
 	if err := MakeDir(cfg.FS, cfg.Dir); err != nil {
 		return fmt.Errorf("creating the state directory %s: %w", cfg.Dir, err)
 	}
+
 	number, err := s.readPointer()
 	if err != nil {
 		return fmt.Errorf("opening the state in %s: %w", cfg.Dir, err)
 	}
+
 	fresh := number == 0
 	if fresh {
 		number = first
@@ -127,19 +132,23 @@ func (s *Store) load() error {
 			return fmt.Errorf("creating the state in %s: %w", cfg.Dir, err)
 		}
 	}
+
 	if err := s.files.Check(s.path(number)); err != nil {
 		return err
 	}
+
 	db, err := openDB(s, number, !fresh)
 	if err != nil {
 		return fmt.Errorf("opening the state in %s: %w", s.path(number), err)
 	}
+
 	s.db = newHandle(db)
 	s.number = number
 	if err := s.finishOpen(fresh); err != nil {
 		db.Close()
 		return fmt.Errorf("opening the state in %s: %w", cfg.Dir, err)
 	}
+
 	return nil
 }
 
@@ -151,6 +160,7 @@ func (s *Store) finishOpen(fresh bool) error {
 		if err != nil {
 			return err
 		}
+
 		if index != 0 {
 			return disk.Damaged(
 				s.cfg.FS.PathJoin(s.cfg.Dir, current),
@@ -158,18 +168,22 @@ func (s *Store) finishOpen(fresh bool) error {
 			)
 		}
 	}
+
 	// CURRENT must be durable before old databases are removed
 	if err := syncDirAndParent(s.cfg.FS, s.cfg.Dir); err != nil {
 		return err
 	}
+
 	if err := s.Sync(); err != nil {
 		return err
 	}
+
 	if fresh {
 		if err := s.writePointer(s.number); err != nil {
 			return err
 		}
 	}
+
 	return s.sweep(s.number)
 }
 
@@ -180,6 +194,7 @@ func (s *Store) create() error {
 	if err != nil {
 		return err
 	}
+
 	made := false
 	for _, name := range names {
 		number, err := strconv.ParseUint(name, 10, 64)
@@ -189,24 +204,30 @@ func (s *Store) create() error {
 				fmt.Errorf("it is missing, but database %s exists", name),
 			)
 		}
+
 		made = made || err == nil
 	}
+
 	if !made {
 		unfinished := s.cfg.FS.PathJoin(s.cfg.Dir, "creating") // Pebble cannot open one that a crash left unfinished
 		if err := s.cfg.FS.RemoveAll(unfinished); err != nil {
 			return err
 		}
+
 		db, err := pebble.Open(unfinished, optionsOf(s))
 		if err != nil {
 			return err
 		}
+
 		if err := db.Close(); err != nil {
 			return err
 		}
+
 		if err := MoveDir(s.cfg.FS, unfinished, s.path(first)); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -217,16 +238,20 @@ func (s *Store) Sync() error {
 		return err
 	}
 	defer v.Close()
+
 	index, _, err := v.Applied()
 	if err != nil {
 		return err
 	}
+
 	if err := dbOf(v.handle).LogData(nil, pebble.Sync); err != nil {
 		return fmt.Errorf("syncing the state: %w", err)
 	}
+
 	if err := s.recordChecksums(false); err != nil {
 		return err
 	}
+
 	for {
 		was := s.durable.Load()
 		if index <= was || s.durable.CompareAndSwap(was, index) {
@@ -248,16 +273,20 @@ func (s *Store) Close() error {
 		s.mu.Unlock()
 		return nil
 	}
+
 	s.closed = true
 	db := s.db
 	s.mu.Unlock()
 	defer s.unwatch.Close()
+
 	if err := db.release(); err != nil {
 		return err
 	}
+
 	if db.users.Load() > 0 || s.frozen != nil {
 		return nil // a reader keeps the database open, so it may still change
 	}
+
 	return s.recordChecksums(true)
 }
 
@@ -268,6 +297,7 @@ func (s *Store) Applied() (index, term uint64, err error) {
 		return 0, 0, err
 	}
 	defer v.Close()
+
 	return v.Applied()
 }
 
@@ -284,11 +314,13 @@ func (s *Store) size(path string) (total int64) {
 	if err != nil {
 		return 0
 	}
+
 	for _, name := range names {
 		if info, err := s.cfg.FS.Stat(s.cfg.FS.PathJoin(path, name)); err == nil {
 			total += info.Size()
 		}
 	}
+
 	return total
 }
 
@@ -301,23 +333,28 @@ func openDB(s *Store, number uint64, verify bool) (db *pebble.DB, err error) {
 			err = disk.Damaged(path, fmt.Errorf("opening it: %v", p))
 		}
 	}()
+
 	if verify {
 		if err := s.verifyChecksums(number); err != nil {
 			return nil, err
 		}
 	}
+
 	o := optionsOf(s)
 	cache := max(cmp.Or(s.cfg.Cache, defaultCache(s.size(path), s.cfg.Small)), pebbledb.LeastCache(o.MemTableSize))
 	o.Cache = pebble.NewCache(cache)
 	defer o.Cache.Unref() // the database has its own reference
+
 	LimitGarbage(garbageFor(cache))
 	o.ErrorIfNotExists = true // see create
 	if err = checkGaps(s, path); err == nil {
 		db, err = pebbledb.Open(path, o, s.cfg.CompactionDelay)
 	}
+
 	if err != nil && verify && !isSystemError(err) && !disk.IsDamaged(err) {
 		err = disk.Damaged(path, err)
 	}
+
 	return db, err
 }
 
@@ -339,18 +376,22 @@ func (s *Store) readPointer() (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	if !slices.Contains(names, current) {
 		return 0, nil
 	}
+
 	path := s.cfg.FS.PathJoin(s.cfg.Dir, current)
 	b, err := ReadChecked(s.cfg.FS, path, 64)
 	if err != nil {
 		return 0, err
 	}
+
 	number, err := strconv.ParseUint(string(b), 10, 64)
 	if err != nil || number == 0 {
 		return 0, disk.Damaged(path, fmt.Errorf("%q is not a directory number", b))
 	}
+
 	return number, nil
 }
 
@@ -364,14 +405,17 @@ func (s *Store) sweep(keep uint64) error {
 	if err != nil {
 		return err
 	}
+
 	for _, name := range names {
 		if name == current || name == checksumFile || name == directory(keep) {
 			continue
 		}
+
 		if err := s.cfg.FS.RemoveAll(s.cfg.FS.PathJoin(s.cfg.Dir, name)); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -403,6 +447,7 @@ func errorOf(format string, args []any) error {
 			return fmt.Errorf("%s: %w", strings.TrimSuffix(strings.TrimSuffix(text, err.Error()), ": "), err)
 		}
 	}
+
 	return errors.New(text)
 }
 
@@ -413,12 +458,15 @@ func Lock(fs vfs.FS, dir string) (io.Closer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("locking the state in %s: %w", dir, err)
 	}
+
 	if number == 0 {
 		return nil, fmt.Errorf("locking the state in %s: there is none", dir)
 	}
+
 	l, err := pebble.LockDirectory(s.path(number), fs)
 	if err != nil {
 		return nil, fmt.Errorf("locking the state in %s: %w", dir, err)
 	}
+
 	return l, nil
 }

@@ -23,6 +23,7 @@ func openAt(t *testing.T, fs vfs.FS, dir ...string) *Store {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	t.Cleanup(func() { s.Close() })
 	return s
 }
@@ -33,6 +34,7 @@ func write(t *testing.T, s *Store, index uint64, keys ...[]byte) {
 	for _, k := range keys {
 		b.Set(k, fmt.Appendf(nil, "v%d", index))
 	}
+
 	b.SetApplied(index, 1)
 	if err := b.Commit(); err != nil {
 		t.Fatal(err)
@@ -46,10 +48,12 @@ func digestOf(t *testing.T, s *Store) trust.Digest {
 		t.Fatal(err)
 	}
 	defer v.Close()
+
 	d, err := v.Digest()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return d
 }
 
@@ -59,6 +63,7 @@ func appliedOf(t *testing.T, s *Store) uint64 {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return index
 }
 
@@ -69,6 +74,7 @@ func TestScanPrefixFindsOneSubject(t *testing.T) {
 	for i := range subjects[2][1:] {
 		subjects[2][i+1] = 0xff
 	}
+
 	var keys [][]byte
 	for _, subject := range subjects {
 		for _, p := range []trust.Province{"310000", "320000", "820000"} {
@@ -77,6 +83,7 @@ func TestScanPrefixFindsOneSubject(t *testing.T) {
 			}
 		}
 	}
+
 	for i := len(keys) - 1; i >= 0; i-- {
 		write(t, s, uint64(len(keys)-i), keys[i])
 		if i%7 == 0 { // several tables on disk, so that filters are read
@@ -85,11 +92,13 @@ func TestScanPrefixFindsOneSubject(t *testing.T) {
 			}
 		}
 	}
+
 	v, err := s.View()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer v.Close()
+
 	for _, subject := range append(subjects, trust.Subject{2}) {
 		for _, p := range []trust.Province{"310000", "320000", "820000", "810000"} {
 			var got []uint64
@@ -101,10 +110,12 @@ func TestScanPrefixFindsOneSubject(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			want := "[0 1 2]"
 			if p == "810000" || subject == (trust.Subject{2}) {
 				want = "[]"
 			}
+
 			if fmt.Sprint(got) != want {
 				t.Errorf("ScanPrefix(%s, %s) = %v, want %s", p, subject, got, want)
 			}
@@ -121,9 +132,11 @@ func TestImmediateSuccessorIsTheNextPrefix(t *testing.T) {
 		if bytes.Compare(a, b) >= 0 {
 			t.Errorf("immediateSuccessor(%x) = %x, want a larger key", a, b)
 		}
+
 		if split(b) != len(b) {
 			t.Errorf("immediateSuccessor(%x) = %x, want a prefix", a, b)
 		}
+
 		if bytes.HasPrefix(b, a) && split(b) == split(a) {
 			t.Errorf("immediateSuccessor(%x) = %x, which has the same prefix", a, b)
 		}
@@ -143,26 +156,31 @@ func TestCrashKeepsIndexAndDataTogether(t *testing.T) {
 					if err != nil {
 						t.Fatal(err)
 					}
+
 					if err := c.Remove(); err != nil {
 						t.Fatal(err)
 					}
 				}
 			}
+
 			crashed := fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: newRNG(stop)})
 			again := openAt(t, crashed)
 			index := appliedOf(t, again)
 			if stop >= 10 && index < 10 {
 				t.Fatalf("applied after a crash at %d%% = %d, want at least 10, which was synced", percent, index)
 			}
+
 			v, err := again.View()
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			n := uint64(0)
 			err = v.Scan(NationalKey(0), NationalKey(1<<40), func(_, _ []byte) error {
 				n++
 				return nil
 			})
+
 			v.Close()
 			if err != nil || n != index {
 				t.Fatalf("%d values after a crash at %d%%, want %d as the applied index says (%v)",
@@ -178,31 +196,38 @@ func TestArchiveRoundTrip(t *testing.T) {
 	for i := range uint64(200) {
 		write(t, from, i+1, NationalKey(i), EventKey("310000", 1, trust.Subject{byte(i)}, "police", i, 0))
 	}
+
 	write(t, to, 5, MetaKey("gone"))
 	before, err := to.View()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	archive := archiveOf(t, from)
 	write(t, from, 201, MetaKey("later"))
 	if err := to.Restore(bytes.NewReader(archive)); err != nil {
 		t.Fatal(err)
 	}
+
 	if got := appliedOf(t, to); got != 200 {
 		t.Errorf("applied after a restore = %d, want 200", got)
 	}
+
 	if b, err := before.Load(MetaKey("gone")); err != nil || b == nil {
 		t.Errorf("an older view's value = %q, %v, want what it was", b, err)
 	}
+
 	before.Close()
 	names, err := to.cfg.FS.List("state")
 	if err != nil || len(names) != 3 {
 		t.Errorf("files after a restore = %v, %v, want CURRENT, CHECKSUMS and one database", names, err)
 	}
+
 	again := openAt(t, vfs.NewMem())
 	if err := again.Restore(bytes.NewReader(archiveOf(t, to))); err != nil {
 		t.Fatal(err)
 	}
+
 	if got, want := digestOf(t, again), digestOf(t, to); got != want {
 		t.Errorf("digest of a restored state = %s, want %s", got, want)
 	}
@@ -215,6 +240,7 @@ func TestRestoreRefuses(t *testing.T) {
 	for i := range uint64(20) {
 		write(t, from, i+1, NationalKey(i))
 	}
+
 	write(t, to, 3, MetaKey("kept"))
 	want := digestOf(t, to)
 	archive := archiveOf(t, from)
@@ -225,6 +251,7 @@ func TestRestoreRefuses(t *testing.T) {
 		cases[fmt.Sprintf("bit flipped at %d", i)] = flipped
 		cases[fmt.Sprintf("cut at %d", i)] = archive[:i]
 	}
+
 	name := bytes.Clone(archive)
 	copy(name[headerSize+2:], "../")
 	cases["a path out"] = name
@@ -235,10 +262,12 @@ func TestRestoreRefuses(t *testing.T) {
 	if !strings.Contains(fmt.Sprint(err), "version 2, but this program reads only version 1") {
 		t.Errorf("ReadHeader(a later version) = %v, want both versions", err)
 	}
+
 	for what, b := range cases {
 		if err := to.Restore(bytes.NewReader(b)); err == nil {
 			t.Errorf("Restore(%s) = nil, want an error", what)
 		}
+
 		if got := digestOf(t, to); got != want {
 			t.Fatalf("the state changed after Restore(%s)", what)
 		}
@@ -251,6 +280,7 @@ func TestCrashDuringRestore(t *testing.T) {
 	for i := range uint64(50) {
 		write(t, from, i+1, NationalKey(i))
 	}
+
 	archive := archiveOf(t, from)
 	fs := vfs.NewCrashableMem()
 	to := openAt(t, fs)
@@ -260,6 +290,7 @@ func TestCrashDuringRestore(t *testing.T) {
 	} else if err := c.Remove(); err != nil {
 		t.Fatal(err)
 	}
+
 	seen := map[uint64]int{}
 	for cut := 0; cut <= len(archive); cut += 1 + len(archive)/20 {
 		r := &crashingReader{
@@ -270,13 +301,16 @@ func TestCrashDuringRestore(t *testing.T) {
 				seen[appliedOf(t, openAt(t, clone))]++
 			},
 		}
+
 		if cut < len(archive)-40 {
 			to.Restore(r)
 		}
 	}
+
 	if err := to.Restore(bytes.NewReader(archive)); err != nil {
 		t.Fatal(err)
 	}
+
 	seen[appliedOf(t, openAt(t, fs.CrashClone(vfs.CrashCloneCfg{})))]++
 	if len(seen) != 2 || seen[3] == 0 || seen[50] == 0 {
 		t.Errorf("applied after crashes = %v, want only 3 and 50, each seen", seen)
@@ -290,10 +324,12 @@ func archiveOf(t *testing.T, s *Store) []byte {
 		t.Fatal(err)
 	}
 	defer c.Remove()
+
 	var b bytes.Buffer
 	if _, err := c.WriteTo(&b); err != nil {
 		t.Fatal(err)
 	}
+
 	return b.Bytes()
 }
 
@@ -308,14 +344,17 @@ func FuzzRestore(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
+
 	c, err := from.Checkpoint()
 	if err != nil {
 		f.Fatal(err)
 	}
+
 	var archive bytes.Buffer
 	if _, err := c.WriteTo(&archive); err != nil {
 		f.Fatal(err)
 	}
+
 	from.Close()
 	f.Add(archive.Bytes())
 	f.Add(archive.Bytes()[:headerSize])
@@ -325,6 +364,7 @@ func FuzzRestore(f *testing.F) {
 		if err := s.Restore(bytes.NewReader(b)); err == nil && !bytes.Equal(b, archive.Bytes()) {
 			t.Errorf("Restore(%d other bytes) = nil, want an error", len(b))
 		}
+
 		if appliedOf(t, s) != 0 {
 			t.Errorf("applied after Restore(%d bytes) = %d, want 0", len(b), appliedOf(t, s))
 		}
@@ -338,11 +378,13 @@ func TestScanPrefixOfOneAuthority(t *testing.T) {
 	for i := range uint64(30) {
 		write(t, s, i+1, EventKey("310000", 1, subject, []string{"police", "harbour", "labour"}[i%3], i, 0))
 	}
+
 	v, err := s.View()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer v.Close()
+
 	for authority, want := range map[string]string{"harbour": "[1 4 7 10 13 16 19 22 25 28]", "nobody": "[]"} {
 		var got []uint64
 		err := v.ScanPrefix(AuthorityPrefix("310000", 1, subject, authority), func(key, _ []byte) error {

@@ -22,10 +22,12 @@ func (b *Batch) SetUnindexed(key []byte) {
 	if len(k.data) >= 1<<offsetBits {
 		b.flushUnindexed(true)
 	}
+
 	if cap(k.data)-len(k.data) <= len(key) { // append grows a large slice by only a quarter
 		k.data = slices.Grow(k.data, 2*len(k.data))
 		k.order = slices.Grow(k.order, 2*len(k.order))
 	}
+
 	b.wrote[key[0]] = true
 	k.order = append(k.order, binary.BigEndian.Uint64(key[kindPrefix:])>>offsetBits<<offsetBits|uint64(len(k.data)))
 	k.data = append(append(k.data, byte(len(key))), key...)
@@ -53,6 +55,7 @@ func (b *Batch) flushUnindexed(indexed bool) {
 			b.err = op.Finish()
 		}
 	}
+
 	k.data = k.data[:0]
 	k.order = k.order[:0]
 }

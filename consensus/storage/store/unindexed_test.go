@@ -30,6 +30,7 @@ func TestUnindexedKeysKeepTheirOrderWithDeletions(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if digestOf(t, s) != digestOf(t, want) {
 		t.Error("SetUnindexed and Set give different databases")
 	}
@@ -39,6 +40,7 @@ func TestUnindexedKeysKeepTheirOrderWithDeletions(t *testing.T) {
 func TestABatchReadsItsUnindexedKeys(t *testing.T) {
 	b := openAt(t, vfs.NewMem()).NewBatch()
 	defer b.Drop()
+
 	lower, upper := AuthorityEvents("310000", 1, trust.Subject{1}, "A")
 	for i, scan := range []func(lower, upper []byte, f func(key, value []byte) error) error{b.Scan, b.ScanBack} {
 		b.SetUnindexed(EventKey("310000", 1, trust.Subject{1}, "A", uint64(i), 0))

@@ -33,10 +33,12 @@ func (h *handle) release() error {
 	if h.users.Add(-1) > 0 {
 		return nil
 	}
+
 	err := dbOf(h).Close()
 	if h.onClose != nil {
 		h.onClose()
 	}
+
 	return err
 }
 
@@ -55,9 +57,11 @@ type View struct {
 func (s *Store) View() (*View, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.closed {
 		return nil, ErrClosed
 	}
+
 	s.db.users.Add(1)
 	return &View{handle: s.db, snap: dbOf(s.db).NewSnapshot()}, nil
 }
@@ -67,6 +71,7 @@ func (v *View) Close() error {
 	if v.closed.Swap(true) {
 		return nil
 	}
+
 	err := cmp.Or(v.leaves.close(), v.others.close())
 	return cmp.Or(err, snapshotOf(v).Close(), v.handle.release())
 }
@@ -102,11 +107,13 @@ func (v *View) HasEvents(p trust.Province, kind uint8) (bool, error) {
 	if has, known := v.kinds.Load(key); known {
 		return has.(bool), nil
 	}
+
 	lower, upper := EventKeys(p, kind, trust.Subject{})
 	err := v.Scan(lower, upper, func(_, _ []byte) error { return errFound })
 	if err != nil && err != errFound {
 		return false, err
 	}
+
 	v.kinds.Store(key, err == errFound)
 	return err == errFound, nil
 }
@@ -119,6 +126,7 @@ func (v *View) Peek(key []byte, f func(value []byte) error) error {
 		if len(found) != len(key) {
 			return nil
 		}
+
 		return f(value)
 	})
 }
@@ -133,8 +141,10 @@ func (v *View) Digest() (d trust.Digest, err error) {
 			h.Write(n[:])
 			h.Write(b)
 		}
+
 		return nil
 	})
+
 	h.Sum(d[:0])
 	return d, err
 }

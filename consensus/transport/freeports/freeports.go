@@ -30,13 +30,16 @@ var ports struct {
 func Take(n int) ([]int, error) {
 	ports.Lock()
 	defer ports.Unlock()
+
 	for tries := 0; len(ports.free) < n; tries++ {
 		if tries == 1000 {
 			return nil, fmt.Errorf("looking for %d free ports between %d and %d: found %d",
 				n, firstPort, lastPort, len(ports.free))
 		}
+
 		takeBlock(firstPort + portsOfBlock*rand.IntN((lastPort-firstPort)/portsOfBlock))
 	}
+
 	given := ports.free[:n:n]
 	ports.free = ports.free[n:]
 	return given, nil
@@ -48,6 +51,7 @@ func takeBlock(first int) {
 	if err != nil {
 		return
 	}
+
 	ports.held = append(ports.held, l)
 	for port := first + 1; port < first+portsOfBlock; port++ {
 		if l, err := listen(port); err == nil {
@@ -67,5 +71,6 @@ func Address() string {
 	if err != nil {
 		panic(err)
 	}
+
 	return fmt.Sprintf("127.0.0.1:%d", port[0])
 }

@@ -9,16 +9,19 @@ func TestTake(t *testing.T) {
 		if err != nil || len(given) != portsOfBlock+5 {
 			t.Fatalf("Take(%d) = %v, %v", portsOfBlock+5, given, err)
 		}
+
 		for _, port := range given {
 			if seen[port] {
 				t.Errorf("port %d was given twice", port)
 			}
+
 			seen[port] = true
 			l, err := listen(port)
 			if err != nil {
 				t.Errorf("a port that was given is not free: %v", err)
 				continue
 			}
+
 			l.Close()
 		}
 	}

@@ -39,6 +39,7 @@ func NewBase(p Province) *Base {
 	for _, n := range delta.EdgeOf(uint64(len(p.Leaves))) {
 		entry.Edge = append(entry.Edge, b.addSubtree(p, n))
 	}
+
 	b.Manifest = delta.Manifest{
 		Version:   delta.FormatVersion,
 		Number:    p.Head.Sequence,
@@ -73,6 +74,7 @@ func (b *Base) addSubtree(p Province, n statuslog.Node) trust.Digest {
 			}))
 		}
 	}
+
 	n.Hash = file.Root(n, n.Level, n.Index)
 	b.parts[delta.SubtreeName(p.Head.Province, n)] = file.Marshal()
 	return n.Hash
@@ -83,6 +85,7 @@ func (b *Base) Size() (n int) {
 	for _, raw := range b.parts {
 		n += len(raw)
 	}
+
 	return n
 }
 
@@ -91,10 +94,12 @@ func (b *Base) Write(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
+
 	for name, raw := range b.parts {
 		if err := os.WriteFile(filepath.Join(dir, name), raw, 0o644); err != nil {
 			return err
 		}
 	}
+
 	return os.WriteFile(filepath.Join(dir, b.Manifest.Name()), b.Manifest.Marshal(), 0o644)
 }

@@ -70,6 +70,7 @@ func (g *Gate) Run(ctx context.Context, interval time.Duration) error {
 		if err := g.Step(); err != nil {
 			return err
 		}
+
 		select {
 		case <-ctx.Done():
 			return nil
@@ -83,16 +84,19 @@ func (g *Gate) Step() error {
 	if err := g.collect(); err != nil {
 		return err
 	}
+
 	var left []fileInTransit
 	for _, p := range g.transit {
 		done, err := g.advance(&p)
 		if err != nil {
 			return err
 		}
+
 		if !done {
 			left = append(left, p)
 		}
 	}
+
 	g.transit = left
 	return nil
 }
@@ -102,6 +106,7 @@ func (g *Gate) collect() error {
 	if err != nil {
 		return err
 	}
+
 	seen := map[string]bool{}
 	for _, e := range entries {
 		name := e.Name()
@@ -110,16 +115,19 @@ func (g *Gate) collect() error {
 		if g.seen[name] || !e.Type().IsRegular() || strings.HasPrefix(name, ".") {
 			continue
 		}
+
 		data, err := os.ReadFile(path)
 		if err == nil && g.cfg.Move {
 			err = os.Remove(path)
 		}
+
 		if err == nil {
 			g.send(name, data)
 		} else if !errors.Is(err, fs.ErrNotExist) { // the sender deletes old files
 			return err
 		}
 	}
+
 	g.seen = seen
 	return nil
 }
@@ -129,13 +137,16 @@ func (g *Gate) send(name string, data []byte) {
 	if g.strikes(g.cfg.Lose, &g.counts.Lost) {
 		return
 	}
+
 	p := fileInTransit{name: name, data: data}
 	if len(data) > 0 && g.strikes(g.cfg.Truncate, &g.counts.Truncated) {
 		p.data = data[:g.random.IntN(len(data))]
 	}
+
 	if g.strikes(g.cfg.Delay, &g.counts.Delayed) {
 		p.wait = 1 + g.random.IntN(maxDelay)
 	}
+
 	g.transit = append(g.transit, p)
 	if g.strikes(g.cfg.Repeat, &g.counts.Repeated) {
 		p.wait += 2 + g.random.IntN(maxDelay)
@@ -147,6 +158,7 @@ func (g *Gate) strikes(rate float64, count *int) bool {
 	if g.random.Float64() >= rate {
 		return false
 	}
+
 	*count++
 	return true
 }
@@ -157,18 +169,21 @@ func (g *Gate) advance(p *fileInTransit) (done bool, err error) {
 		p.wait--
 		return false, nil
 	}
+
 	flag := os.O_APPEND
 	part := p.data
 	if !p.begun {
 		flag = os.O_CREATE | os.O_EXCL
 		part = p.data[:len(p.data)/2]
 	}
+
 	f, err := os.OpenFile(filepath.Join(g.cfg.To, p.name), os.O_WRONLY|flag, 0o644)
 	if errors.Is(err, fs.ErrExist) || (p.begun && errors.Is(err, fs.ErrNotExist)) {
 		return true, nil
 	} else if err != nil {
 		return false, err
 	}
+
 	_, err = f.Write(part)
 	done = p.begun
 	p.begun = true

@@ -35,16 +35,19 @@ func parseAddresses(text string) (all []*address, _ error) {
 		if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
 			return nil, fmt.Errorf("reading a node's address: %.80q, want https://host:port or http://host:port", part)
 		}
+
 		a := &address{base: strings.TrimRight(base, "/"), scheme: u.Scheme, given: true, untrusted: mirror}
 		if len(all) > 0 && a.scheme != all[0].scheme {
 			return nil, fmt.Errorf("reading a node's address: %.80q, want https in all addresses or in none", part)
 		}
+
 		if same := find(all, a.base); same != nil {
 			same.untrusted = same.untrusted || mirror
 		} else {
 			all = append(all, a)
 		}
 	}
+
 	return all, nil
 }
 
@@ -52,6 +55,7 @@ func find(all []*address, base string) *address {
 	if i := slices.IndexFunc(all, func(a *address) bool { return a.base == base }); i >= 0 {
 		return all[i]
 	}
+
 	return nil
 }
 
@@ -80,6 +84,7 @@ func parseFence(texts []string) (f fence, _ error) {
 				text)
 		}
 	}
+
 	return f, nil
 }
 
@@ -91,10 +96,12 @@ func (f fence) admits(scheme, base string) bool {
 	if parts == nil || parts[1] != scheme {
 		return false
 	}
+
 	host := parts[2]
 	if ip, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil {
 		return slices.ContainsFunc(f.ranges, func(p netip.Prefix) bool { return p.Contains(ip) })
 	}
+
 	return slices.ContainsFunc(f.domains, func(d string) bool { return host == d || strings.HasSuffix(host, "."+d) })
 }
 
@@ -106,11 +113,14 @@ func (b *book) learn(source *address, list api.AddressList, now time.Time) {
 	if !source.given || !expires.After(now) || (!fromNode && b.fromNode && b.expires.After(now)) {
 		return
 	}
+
 	b.fromNode = fromNode
 	b.expires = now.Add(min(expires.Sub(now), api.AddressListLifetime))
 	named := list.Addresses
+
 	// equal addresses share the clients
 	rand.Shuffle(len(named), func(i, j int) { named[i], named[j] = named[j], named[i] })
+
 	// the limit drops far mirrors first
 	slices.SortStableFunc(named, func(x, y api.Address) int {
 		return cmp.Or(
@@ -118,16 +128,19 @@ func (b *book) learn(source *address, list api.AddressList, now time.Time) {
 			cmp.Compare(distance(b.region, x.Region), distance(b.region, y.Region)),
 		)
 	})
+
 	all := slices.Clone(b.given)
 	for _, n := range named {
 		if len(all) == len(b.given)+maxLearnt || !b.fence.admits(source.scheme, n.URL) || find(all, n.URL) != nil {
 			continue
 		}
+
 		a := cmp.Or(find(b.all, n.URL), &address{base: n.URL})
 		a.untrusted = n.Mirror || !fromNode
 		a.region = n.Region
 		all = append(all, a)
 	}
+
 	// Known addresses keep their order, so that the client stays with the one that it uses.
 	kept := slices.DeleteFunc(slices.Clone(b.all), func(a *address) bool { return !slices.Contains(all, a) })
 	b.all = append(kept, slices.DeleteFunc(all, func(a *address) bool { return slices.Contains(kept, a) })...)
@@ -143,6 +156,7 @@ func distance(own, other string) int {
 	case strings.HasPrefix(other, own[:4]):
 		return 1
 	}
+
 	return 3
 }
 
@@ -153,5 +167,6 @@ func falseFirst(x, y bool) int {
 	case y:
 		return -1
 	}
+
 	return 1
 }

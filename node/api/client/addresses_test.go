@@ -61,11 +61,13 @@ func FuzzFence(f *testing.F) {
 			f.Errorf("admits(%q) = %v", base, !want)
 		}
 	}
+
 	f.Fuzz(func(t *testing.T, base string) {
 		u, err := url.Parse(base + "/v1/verify")
 		if err != nil || !fence.admits("https", base) {
 			return
 		}
+
 		ip, _ := netip.ParseAddr(u.Hostname())
 		if u.Scheme != "https" ||
 			(!strings.HasSuffix("."+u.Hostname(), ".zj.example") &&
@@ -92,12 +94,14 @@ func TestDiscovery(t *testing.T) {
 		t.Errorf("the first call made %d requests to the near mirror and %d to the far node, want 1 and 0",
 			mirror.contacts(), node.contacts())
 	}
+
 	c.Close()
 	seed.kill()
 	_, err := c.VerifyAs(t.Context(), "token", verdict.Request{})
 	if err != nil || node.called() != 1 || mirror.tokens != 0 {
 		t.Errorf("VerifyAs() without the seed = %v, want the verdict of the discovered node", err)
 	}
+
 	c.book.mu.Lock()
 	c.book.expires = time.Now().Add(-time.Second)
 	c.book.mu.Unlock()
@@ -113,6 +117,7 @@ func TestStrangerGetsNothing(t *testing.T) {
 	redirects := func(w http.ResponseWriter, r *http.Request) {
 		http.Redirect(w, r, stranger.URL, http.StatusTemporaryRedirect)
 	}
+
 	for name, c := range map[string]*Client{
 		"outside the fence": open(t, Config{Discover: loopback}, newNode(t).names(time.Hour, outside).does(resets)),
 		"no discovery": open(
@@ -149,6 +154,7 @@ func TestLyingMirrorGetsNoToken(t *testing.T) {
 			t.Errorf("Ask(by %s) = %v, want no node", seed, err)
 		}
 	}
+
 	if n := liar.called() + honest.called() + accomplice.called(); n != 0 {
 		t.Errorf("mirrors got %d queries", n)
 	}
@@ -160,6 +166,7 @@ func TestOnlyAddressGetsNoTokenIfItIsMarked(t *testing.T) {
 	if _, err := marked.PushBatch(t.Context(), "token", nil); !errors.Is(err, ErrNoNode) || mirror.contacts() != 0 {
 		t.Errorf("PushBatch() = %v with %d requests, want ErrNoNode and none", err, mirror.contacts())
 	}
+
 	verifies(t, marked, verdict.Valid)
 	if _, err := open(t, Config{}, mirror).VerifyAs(t.Context(), "token", verdict.Request{}); err != nil {
 		t.Errorf("VerifyAs(without the mark) = %v, want a verdict", err)

@@ -34,6 +34,7 @@ func (c *Client) PushNumbered(ctx context.Context, token string, in api.Events) 
 	if in.Number == 0 {
 		return api.Receipt{}, errors.New("pushing events: the batch number is 0")
 	}
+
 	return call[api.Receipt](ctx, c, request{path: "/v1/status-batches", token: token, json: in, again: idempotent})
 }
 

@@ -45,6 +45,7 @@ func (c *Client) VerifyBatch(ctx context.Context, defaults verdict.Request, line
 		cancel()
 		return nil, err
 	}
+
 	return stream, nil
 }
 
@@ -78,19 +79,24 @@ func (b *batch) run(ctx context.Context, lines io.Reader) error {
 		if atEOF && parts.Err() == nil {
 			n = len(data) // the last line needs no newline, unless an error has cut it
 		}
+
 		if n == 0 {
 			return 0, nil, nil
 		}
+
 		return n, data[:n], nil
 	})
+
 	for parts.Scan() {
 		if err := b.send(ctx, parts.Bytes()); err != nil {
 			return err
 		}
 	}
+
 	if err := parts.Err(); err != nil {
 		return fmt.Errorf("reading line %d: %w", b.answered+1, err)
 	}
+
 	return nil
 }
 
@@ -108,17 +114,20 @@ func (b *batch) send(ctx context.Context, part []byte) error {
 	for text := range bytes.Lines(part) {
 		b.open = append(b.open, &line{text: text})
 	}
+
 	r := request{path: b.path, contentType: api.LinesType, timeout: noTimeout, to: b.to, again: harmless}
 	for start := time.Now(); ; {
 		err := b.client.do(ctx, r, func(ctx context.Context, a *address) error { return b.sendTo(ctx, a, r) })
 		if err := b.flush(true); err != nil || len(b.open) == 0 {
 			return err
 		}
+
 		if b.begun ||
 			(!IsBusy(err) && statusOf(err) != http.StatusTooManyRequests) ||
 			time.Since(start) >= busyTimeout {
 			return err
 		}
+
 		select {
 		case <-time.After(time.Second): // the node's Retry-After
 		case <-ctx.Done():
@@ -134,13 +143,16 @@ func (b *batch) sendTo(ctx context.Context, a *address, r request) error {
 	for _, l := range asked {
 		part = append(part, l.text...)
 	}
+
 	r.body = bytes.NewReader(part)
 	body, err := b.client.open(ctx, a, r)
 	b.begun = err == nil
 	if err != nil {
 		return err
 	}
+
 	defer body.Close()
+
 	in := bufio.NewReaderSize(body, 64<<10)
 	var outcome error // errLacking if any line lacks data, or else errNotFresh if any is not final
 	for n, l := range asked {
@@ -148,27 +160,33 @@ func (b *batch) sendTo(ctx context.Context, a *address, r request) error {
 		if err != nil {
 			return fmt.Errorf("reading the response of %s: %w", a.base, err)
 		}
+
 		rest, ok := cutNumber(response, n+1)
 		if !ok {
 			return fmt.Errorf("calling %s: %w: no response to line %d", a.base, ErrResponse, b.answered+1)
 		}
+
 		if cause := aborted(response); cause != nil {
 			return cause
 		}
+
 		q := lineQuality(response)
 		if q.replaces(l.quality) {
 			l.response = rest
 			l.quality = q
 			l.final = b.client.book.single() || q.final()
 		}
+
 		err = b.client.book.weigh(a, q)
 		if outcome == nil || q.grade == lacking {
 			outcome = err
 		}
+
 		if err := b.flush(false); err != nil {
 			return err
 		}
 	}
+
 	_, _ = in.Peek(1) // the end of the body frees the connection for the next part
 	return outcome
 }
@@ -178,6 +196,7 @@ func cutNumber(response []byte, number int) (rest []byte, ok bool) {
 	if rest, ok = bytes.CutPrefix(response, fmt.Appendf(nil, `{"line":%d,`, number)); ok { // as this release writes it
 		return rest, true
 	}
+
 	v, err := strictjson.ReadValue(response)
 	i := slices.IndexFunc(v.Members, func(m strictjson.Member) bool {
 		return m.Name == "line" && m.Value.Kind == strictjson.Number && m.Value.Text == strconv.Itoa(number)
@@ -185,6 +204,7 @@ func cutNumber(response []byte, number int) (rest []byte, ok bool) {
 	if err != nil || i < 0 || len(v.Members) == 1 {
 		return nil, false
 	}
+
 	v.Members = slices.Delete(v.Members, i, i+1)
 	return append(v.AppendTo(nil)[1:], '\n'), true
 }
@@ -195,8 +215,10 @@ func (b *batch) flush(all bool) error {
 		if _, err := fmt.Fprintf(b.out, `{"line":%d,%s`, b.answered+1, b.open[0].response); err != nil {
 			return err
 		}
+
 		b.answered++
 	}
+
 	return nil
 }
 
@@ -207,6 +229,7 @@ func lineQuality(response []byte) quality {
 	if plain || strictjson.UnmarshalResponse(response, &r) != nil {
 		return verdictQuality(nil)
 	}
+
 	return verdictQuality(r.Verdict)
 }
 
@@ -221,6 +244,7 @@ func readResponse(in *bufio.Reader) (line []byte, _ error) {
 			return line, err
 		}
 	}
+
 	return nil, bufio.ErrTooLong
 }
 
@@ -233,5 +257,6 @@ func aborted(response []byte) error {
 		r.Error == nil {
 		return nil
 	}
+
 	return &ProblemError{*r.Error}
 }

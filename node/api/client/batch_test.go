@@ -30,6 +30,7 @@ func answers(lines int) string {
 	for n := range lines {
 		fmt.Fprintf(&all, `{"line":%d,"verdict":{}}`+"\n", n+1)
 	}
+
 	return all.String()
 }
 
@@ -40,6 +41,7 @@ func verifyBatch(t *testing.T, node fakeNode, lines io.Reader) (string, error) {
 		return "", err
 	}
 	defer stream.Close()
+
 	all, err := io.ReadAll(stream)
 	return string(all), err
 }
@@ -54,6 +56,7 @@ func TestBatchInParts(t *testing.T) {
 				fmt.Fprint(w, `{"type":"about:blank","title":"x","status":429,"code":"too-many-requests"}`)
 				return
 			}
+
 			fmt.Fprint(w, answers(lines))
 		}, strings.NewReader(strings.Repeat(strings.Repeat("x", 999)+"\n", 1200)+"\nlast"))
 		if err != nil || got != answers(1202) || requests < 4 {
@@ -83,6 +86,7 @@ func TestBatchAborted(t *testing.T) {
 			t.Errorf("%s: VerifyBatch() = %q, %v, want two responses and an error", name, got, err)
 		}
 	}
+
 	broken := io.MultiReader(strings.NewReader("a\nb\nhalf"), iotest.ErrReader(io.ErrClosedPipe))
 	got, err := verifyBatch(t, func(w http.ResponseWriter, lines int) { fmt.Fprint(w, answers(lines)) }, broken)
 	if got != answers(2) || !errors.Is(err, io.ErrClosedPipe) {

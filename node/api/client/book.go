@@ -92,6 +92,7 @@ type search struct {
 func (b *book) pick(ctx context.Context, s *search) (*address, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	b.survey(s, time.Now())
 	for entered := time.Now(); ; {
 		now := time.Now()
@@ -111,6 +112,7 @@ func (b *book) pick(ctx context.Context, s *search) (*address, error) {
 		default: // nothing works, so look again at what failed earlier
 			b.probeFailed(s, now)
 		}
+
 		if err := b.wait(ctx, s.probeTimeout/2); err != nil {
 			return nil, err
 		}
@@ -127,6 +129,7 @@ func (b *book) survey(s *search, now time.Time) {
 	if now.After(b.expires) {
 		b.all = b.given
 	}
+
 	for _, a := range b.all {
 		if (!a.due.IsZero() && !now.Before(a.due)) || (a.checked.IsZero() && (b.locates() || s.to != anywhere)) {
 			b.probe(a, now)
@@ -150,6 +153,7 @@ func (b *book) offers(s *search, a *address) bool {
 	if s.onlyFresh && a.health != fresh && time.Since(a.probing) >= s.probeTimeout { // no probe runs, or it is late
 		return false
 	}
+
 	return !slices.Contains(s.tried, a) && (s.to == anywhere || !a.isMirror()) && (s.to != firstNode || a == b.first())
 }
 
@@ -167,6 +171,7 @@ func (b *book) best(s *search, now time.Time) (best *address) {
 			best = a
 		}
 	}
+
 	return best
 }
 
@@ -188,6 +193,7 @@ func (b *book) rank(s *search, a *address, now time.Time) health {
 	case !probing && !a.usableFor(s):
 		return down
 	}
+
 	return a.health
 }
 
@@ -195,6 +201,7 @@ func (b *book) rank(s *search, a *address, now time.Time) health {
 func (b *book) hasOther(s *search, a *address) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	b.survey(s, time.Now())
 	return slices.ContainsFunc(b.all, func(o *address) bool { return o != a && o.health != down && b.offers(s, o) })
 }
@@ -204,10 +211,12 @@ func (b *book) wait(ctx context.Context, limit time.Duration) error {
 	changed := b.changed
 	b.mu.Unlock()
 	defer b.mu.Lock()
+
 	select {
 	case <-changed:
 	case <-time.After(limit):
 	case <-ctx.Done():
 	}
+
 	return ctx.Err()
 }

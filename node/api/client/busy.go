@@ -24,6 +24,7 @@ func WhileBusy[T any](ctx context.Context, send func() (T, error)) (T, error) {
 		if !IsBusy(err) || time.Since(start) >= busyTimeout {
 			return out, err
 		}
+
 		select {
 		case <-time.After(time.Second + rand.N(time.Second/2)):
 		case <-ctx.Done():

@@ -19,6 +19,7 @@ func TestWhileBusy(t *testing.T) {
 				if calls <= c.failures {
 					return calls, &ProblemError{api.Problem{Code: c.code}}
 				}
+
 				return calls, nil
 			})
 			if got < c.least || got > c.most || (err == nil) != (got > c.failures) {

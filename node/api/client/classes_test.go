@@ -42,11 +42,13 @@ func exportedCalls() (names []string) {
 				f.Name.Name == "WithSigner" {
 				continue
 			}
+
 			if params := f.Type.Params.List; len(params) > 0 && params[0].Names[0].Name == "ctx" {
 				names = append(names, f.Name.Name)
 			}
 		}
 	}
+
 	return names
 }
 
@@ -58,6 +60,7 @@ func invoke(ctx context.Context, c *Client, name string) {
 			f = m
 		}
 	}
+
 	values := []any{
 		WithSigner(ctx, &api.Signer{}),
 		c,
@@ -78,8 +81,10 @@ func invoke(ctx context.Context, c *Client, name string) {
 		}); i >= 0 {
 			arg = reflect.ValueOf(values[i])
 		}
+
 		args = append(args, arg)
 	}
+
 	f.Call(args)
 }
 
@@ -93,6 +98,7 @@ func TestEveryCallIsClassified(t *testing.T) {
 	reaches := func(name string) (toMirror, toSecond bool) {
 		c := openAt(t, Config{Region: "330100"}, MirrorPrefix+mirror.URL, first.URL, second.URL)
 		defer c.Close()
+
 		m := mirror.called()
 		f := first.contacts()
 		s := second.called()
@@ -100,8 +106,10 @@ func TestEveryCallIsClassified(t *testing.T) {
 		if first.contacts() == f {
 			t.Errorf("%s sent nothing", name)
 		}
+
 		return mirror.called() > m, second.called() > s
 	}
+
 	for _, name := range exportedCalls() {
 		first.does(resets)
 		toMirror, repeated := reaches(name)
@@ -117,6 +125,7 @@ func TestEveryCallIsClassified(t *testing.T) {
 			t.Errorf("%s behaves as %q, and classes does not list it there", name, class)
 		}
 	}
+
 	if mirror.tokens != 0 {
 		t.Errorf("the mirror got %d tokens", mirror.tokens)
 	}

@@ -49,6 +49,7 @@ func (e *ProblemError) Error() string {
 	if e.Detail != "" {
 		text += ": " + e.Detail
 	}
+
 	return fmt.Sprintf("%s (%d %s)", text, e.Status, e.Code)
 }
 
@@ -93,17 +94,22 @@ func New(addresses string, cfg Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	fence, err := parseFence(cfg.Discover)
 	if err != nil {
 		return nil, err
 	}
+
 	if cfg.Region != "" && !regionCode.MatchString(cfg.Region) {
 		return nil, fmt.Errorf("reading the region: %.20q, want six digits such as 330100", cfg.Region)
 	}
+
 	if cfg.HTTP == nil {
 		cfg.HTTP = &http.Client{Transport: NewTransport()}
 	}
+
 	c := &Client{http: *cfg.HTTP, signer: cfg.Signer}
+
 	// it could lead to a stranger
 	c.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	c.book = &book{
@@ -126,6 +132,7 @@ func NewTransport() *http.Transport {
 	if standard, ok := http.DefaultTransport.(*http.Transport); ok { // a program may have replaced it
 		t = standard.Clone()
 	}
+
 	t.MaxIdleConns = 512
 	t.MaxIdleConnsPerHost = 512
 	t.Proxy = nil
@@ -168,6 +175,7 @@ func (c *Client) ShowPage(
 			out.Pages[i].PDF = []byte(in.Credential[:page.PDFBytes])
 		}
 	}
+
 	return out, err
 }
 
@@ -192,6 +200,7 @@ func callVerify[T any](
 		return new(T), trust.Refuse(trust.TooLarge, "the file has %d bytes, and a node takes at most %d",
 			len(in.Credential), api.MaxFile)
 	}
+
 	out, err := callFor(ctx, c, r, qualityOf)
 	return &out, err
 }
@@ -201,6 +210,7 @@ func verifyRequest(path, token string, in verdict.Request) request {
 	if in.Purpose == "" { // otherwise the home may spend a live code
 		r.again = harmless
 	}
+
 	switch kind := formats.MediaType(in.Credential); {
 	case kind == formats.TextType:
 		r.json = in
@@ -211,6 +221,7 @@ func verifyRequest(path, token string, in verdict.Request) request {
 		r.contentType = kind
 		r.body = bytes.NewReader([]byte(in.Credential))
 	}
+
 	return r
 }
 
@@ -222,6 +233,7 @@ func verifyForm(in verdict.Request, kind string) (contentType string, _ *bytes.R
 	for name := range parameters {
 		_ = form.WriteField(name, parameters.Get(name))
 	}
+
 	file, _ := form.CreatePart(textproto.MIMEHeader{
 		"Content-Disposition": {`form-data; name="credential"`},
 		"Content-Type":        {kind},
@@ -235,6 +247,7 @@ func verifyTarget(in verdict.Request) target {
 	if in.Purpose != "" || in.Index != 0 || in.Consistency == "linearizable" {
 		return anyNode
 	}
+
 	return anywhere
 }
 
@@ -276,6 +289,7 @@ func (c *Client) PushEventsOnce(ctx context.Context, token, key string, in api.E
 	if key == "" {
 		return api.Receipt{}, errors.New("pushing events: the idempotency key is empty")
 	}
+
 	return call[api.Receipt](ctx, c, request{
 		path:  "/v1/status-batches",
 		token: token,
@@ -366,6 +380,7 @@ func (c *Client) Raw(ctx context.Context, path string) ([]byte, error) {
 	if strings.HasPrefix(path, "/v1/national-list") || strings.HasPrefix(path, "/v1/trust-lists/") {
 		return c.read(ctx, request{path: path, again: harmless})
 	}
+
 	return c.read(ctx, request{path: path, to: firstNode})
 }
 
@@ -377,6 +392,7 @@ func (c *Client) Ready(ctx context.Context) (ready bool, text string, err error)
 	if err != nil {
 		return false, "", err
 	}
+
 	body, err := readAndClose(a, r, resp.Body)
 	return resp.StatusCode == http.StatusOK, string(body), err
 }

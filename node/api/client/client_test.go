@@ -33,6 +33,7 @@ func TestNew(t *testing.T) {
 			t.Errorf("New(%q) = %s, want an error", base, c.Base())
 		}
 	}
+
 	c, err := client.New("http://127.0.0.1:8101/", client.Config{})
 	if err != nil || c.Base() != "http://127.0.0.1:8101" {
 		t.Errorf("New = %v, %v, want the address without the slash", c, err)
@@ -43,6 +44,7 @@ func TestNew(t *testing.T) {
 func TestClient(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
+
 	p, c, tokens := serve(t, ctx)
 	own := p.Issuers[0]
 	operated := p.Issuers[1]
@@ -52,6 +54,7 @@ func TestClient(t *testing.T) {
 	if err != nil || v.Result != verdict.Valid {
 		t.Fatalf("Verify = %+v, %v, want valid", v, err)
 	}
+
 	if v, err = c.Verify(ctx, verdict.Request{Credential: "HT1:"}); err != nil || v.Result != verdict.NotRead {
 		t.Errorf("Verify(no credential) = %+v, %v, want the verdict not-read", v, err)
 	}
@@ -61,6 +64,7 @@ func TestClient(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer lines.Close()
+
 	var got []api.LineResponse
 	for line := range bytes.Lines(trusttest.Must(io.ReadAll(lines))) {
 		got = append(got, api.LineResponse{})
@@ -68,6 +72,7 @@ func TestClient(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if len(got) != 2 ||
 		got[0].Verdict.Result != verdict.Valid ||
 		got[1].Line != 2 ||
@@ -81,9 +86,11 @@ func TestClient(t *testing.T) {
 	if err != nil || receipt.Number != 1 || receipt.Authority != own.Code {
 		t.Errorf("PushBatch = %+v, %v, want the receipt of batch 1", receipt, err)
 	}
+
 	if v, err = c.Verify(ctx, verdict.Request{Credential: good}); err != nil || !v.Has(verdict.CredentialRevoked) {
 		t.Errorf("Verify(revoked) = %+v, %v, want the reason", v, err)
 	}
+
 	events := api.Events{
 		Authority: operated.Code,
 		Events:    []api.Event{{Handle: fmt.Sprintf("%x", handle), Status: "suspended"}},
@@ -91,19 +98,23 @@ func TestClient(t *testing.T) {
 	if receipt, err = c.PushEvents(ctx, tokens[1], events); err != nil || receipt.Authority != operated.Code {
 		t.Errorf("PushEvents = %+v, %v, want a receipt", receipt, err)
 	}
+
 	once, err := c.PushEventsOnce(ctx, tokens[1], "a key", events)
 	if !isProblem(err, "malformed") {
 		t.Errorf("PushEventsOnce(a key with a blank) = %+v, %v, want malformed", once, err)
 	}
+
 	key := client.NewKey()
 	if once, err = c.PushEventsOnce(ctx, tokens[1], key, events); err != nil || once.Number != receipt.Number+1 {
 		t.Fatalf("PushEventsOnce = %+v, %v, want batch %d", once, err, receipt.Number+1)
 	}
+
 	again, err := c.PushEventsOnce(ctx, tokens[1], key, events)
 	again.Index = once.Index
 	if err != nil || !reflect.DeepEqual(again, once) {
 		t.Errorf("PushEventsOnce(repeated) = %+v, %v, want %+v", again, err, once)
 	}
+
 	status, err := c.Status(ctx, sample.Code, fmt.Sprintf("%x", handle))
 	if err != nil || len(status.Statuses) != 2 {
 		t.Errorf("Status = %+v, %v, want what both authorities said", status, err)
@@ -114,13 +125,16 @@ func TestClient(t *testing.T) {
 	if err != nil || accepted.Number != 2 {
 		t.Errorf("PublishNational = %+v, %v, want number 2", accepted, err)
 	}
+
 	if got, err := c.Raw(ctx, "/v1/national-list"); err != nil || string(got) != string(raw) {
 		t.Errorf("Raw = %d bytes, %v, want the list as published", len(got), err)
 	}
+
 	doc, err := national.Read(raw)
 	if err != nil || doc.Digest != accepted.Digest {
 		t.Errorf("digest %s, %v, want %s", doc.Digest, err, accepted.Digest)
 	}
+
 	tx := p.Registry.ReadTx()
 	list := tx.View.Provinces[sample.Code].List
 	_ = tx.Close()
@@ -128,6 +142,7 @@ func TestClient(t *testing.T) {
 	if accepted, err = c.PublishList(ctx, raw); err != nil || accepted.Number != 2 {
 		t.Errorf("PublishList = %+v, %v, want number 2", accepted, err)
 	}
+
 	state, err := c.Node(ctx)
 	if err != nil ||
 		state.National == nil ||
@@ -136,9 +151,11 @@ func TestClient(t *testing.T) {
 		state.Provinces[0].List != 2 {
 		t.Errorf("Node = %+v, %v, want both new lists", state, err)
 	}
+
 	if ready, text, err := c.Ready(ctx); err != nil || !ready || !strings.Contains(text, "[+] leader ok") {
 		t.Errorf("Ready = %v %q, %v, want ready", ready, text, err)
 	}
+
 	refusals(t, ctx, c, tokens, signed)
 }
 
@@ -166,6 +183,7 @@ func refusals(t *testing.T, ctx context.Context, c *client.Client, tokens [2]str
 			t.Errorf("error %v, want a problem %d %s", r.err, r.status, r.code)
 			continue
 		}
+
 		if !strings.Contains(p.Error(), r.code) {
 			t.Errorf("Error() = %q, want the code %s in it", p.Error(), r.code)
 		}
@@ -179,11 +197,13 @@ func serve(t *testing.T, ctx context.Context) (*sample.Province, *client.Client,
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	t.Cleanup(func() {
 		if err := p.Close(); err != nil {
 			t.Errorf("Close() = %v, want nil", err)
 		}
 	})
+
 	var issued [2]string
 	path := filepath.Join(dir, "access.yaml")
 	for i, is := range p.Issuers {
@@ -191,10 +211,12 @@ func serve(t *testing.T, ctx context.Context) (*sample.Province, *client.Client,
 			t.Fatal(err)
 		}
 	}
+
 	tokens, err := access.OpenTokens(path)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	server := httptest.NewServer(apitest.Later(apitest.ServerOf(p, tokens), nil))
 	t.Cleanup(server.Close)
 	return p, connect(t, server.URL), issued
@@ -206,6 +228,7 @@ func connect(t *testing.T, base string) *client.Client {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	t.Cleanup(c.Close)
 	return c
 }
@@ -231,11 +254,13 @@ func TestForeignServers(t *testing.T) {
 				w.WriteHeader(s.status)
 				_, _ = w.Write([]byte(s.body))
 			}))
+
 			t.Cleanup(server.Close)
 			v, err := connect(t, server.URL).Verify(t.Context(), verdict.Request{Credential: "HT1:"})
 			if !errors.Is(err, client.ErrResponse) {
 				t.Errorf("Verify = %+v, %v, want ErrAnswer", v, err)
 			}
+
 			if err != nil && v != nil && v.Result == verdict.Valid {
 				t.Errorf("Verify returns %s beside the error %v", v.Result, err)
 			}
@@ -253,6 +278,7 @@ func TestReadsAVerdict(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write([]byte(verdictWith("")))
 	}))
+
 	t.Cleanup(server.Close)
 	v, err := connect(t, server.URL).Verify(t.Context(), verdict.Request{Credential: "HT1:"})
 	if err != nil ||
@@ -271,12 +297,14 @@ func TestUnknownStatus(t *testing.T) {
 			Statuses: []api.AuthorityStatus{{Status: statuslog.StatusValid, Since: 1, Recorded: 1}},
 		})))
 	})
+
 	server := httptest.NewServer(apitest.Later(node, map[string]any{"status": "probation", "standing": "resting"}))
 	t.Cleanup(server.Close)
 	got, err := connect(t, server.URL).Status(t.Context(), sample.Code, "")
 	if err != nil || got.Standing != "resting" || got.Statuses[0].Status != statuslog.StatusUnknown {
 		t.Errorf("Status = %+v, %v, want the standing as sent, and the status unknown", got, err)
 	}
+
 	if s, err := statuslog.ParseStatus(statuslog.StatusUnknown.String()); err == nil {
 		t.Errorf("ParseStatus(unknown) = %s, want an error: no event may state it", s)
 	}
@@ -289,6 +317,7 @@ func TestUnreachable(t *testing.T) {
 	if _, err := connect(t, server.URL).Node(t.Context()); err == nil {
 		t.Error("Node of nobody = nil, want an error")
 	}
+
 	release := make(chan struct{})
 	hanging := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-release }))
 	t.Cleanup(hanging.Close)

@@ -22,11 +22,14 @@ func TestConfig(t *testing.T) {
 			_, _ = io.WriteString(w, string(s.Audience))
 		}
 	}))
+
 	defer server.Close()
+
 	root := trusttest.NewWorld(trusttest.Config{}).Root
 	signer := func(p trust.Province) *api.Signer {
 		return &api.Signer{Certificate: root.Certificate, Key: root.Key, Audience: p}
 	}
+
 	c := trusttest.Must(client.New(server.URL, client.Config{HTTP: server.Client(), Signer: signer("310000")}))
 	for want, ctx := range map[string]context.Context{
 		"310000": t.Context(),

@@ -29,11 +29,13 @@ func Example() {
 		log.Fatal(err)
 	}
 	defer c.Close()
+
 	for _, credential := range []string{n.credential, "a shopping list"} {
 		v, err := c.Verify(context.Background(), verdict.Request{Credential: credential})
 		if err != nil {
 			log.Fatal(err) // no verdict
 		}
+
 		fmt.Println(v.Result)
 	}
 	// Output:
@@ -53,6 +55,7 @@ func ExampleClient_PushEventsOnce() {
 		log.Fatal(err)
 	}
 	defer c.Close()
+
 	key := client.NewKey()
 	events := api.Events{Authority: n.authority, Events: []api.Event{{Handle: n.handle, Status: "revoked"}}}
 	receipt, err := client.WhileBusy(ctx, func() (api.Receipt, error) {
@@ -61,10 +64,12 @@ func ExampleClient_PushEventsOnce() {
 	if err != nil {
 		log.Fatal(err)
 	}
+
 	v, err := c.Verify(ctx, verdict.Request{Credential: n.credential, Index: receipt.Index})
 	if err != nil {
 		log.Fatal(err)
 	}
+
 	fmt.Println(v.Result, v.HasCode("credential-revoked"))
 	// Output: invalid true
 }
@@ -78,6 +83,7 @@ func ExampleProblemError() {
 		log.Fatal(err)
 	}
 	defer c.Close()
+
 	_, err = c.PushEvents(context.Background(), "ht_guessed", api.Events{})
 	if p, refused := errors.AsType[*client.ProblemError](err); refused {
 		fmt.Println(p.Status, p.Code)
@@ -97,6 +103,7 @@ type exampleNode struct {
 func startNode() exampleNode {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
+
 	dir := trusttest.Must(os.MkdirTemp("", "client"))
 	p := trusttest.Must(sample.Open(ctx, sample.Config{Dir: filepath.Join(dir, "data"), Issuers: 1}))
 	issuer := p.Issuers[0]
@@ -117,5 +124,6 @@ func startNode() exampleNode {
 			log.Fatal(err)
 		}
 	}
+
 	return n
 }

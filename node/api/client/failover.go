@@ -37,6 +37,7 @@ func keyed(key string) repetition {
 	if key == "" {
 		return ifUnsent
 	}
+
 	return idempotent
 }
 
@@ -62,19 +63,24 @@ func (c *Client) do(ctx context.Context, r request, try attempt) error {
 	if r.token != "" && c.book.single() && c.book.first().untrusted { // New has set it, and no list changes it
 		return ErrNoNode
 	}
+
 	if c.book.single() || (r.to == firstNode && r.token == "") {
 		ctx, upload := c.watchUpload(ctx, r)
 		defer upload.Stop()
+
 		if err := try(ctx, c.book.first()); !errors.Is(err, errLacking) {
 			return err
 		}
+
 		return nil
 	}
+
 	if limit := c.timeLimit(r); limit > 0 && !r.large() {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, limit)
 		defer cancel()
 	}
+
 	f := &failover{
 		client:  c,
 		book:    c.book,
@@ -84,9 +90,11 @@ func (c *Client) do(ctx context.Context, r request, try attempt) error {
 	if r.token != "" && r.to == anywhere {
 		f.to = anyNode
 	}
+
 	if end, ok := ctx.Deadline(); ok {
 		f.probeTimeout = min(f.probeTimeout, time.Until(end)/8)
 	}
+
 	return f.run(ctx, try)
 }
 
@@ -110,15 +118,19 @@ func (f *failover) run(ctx context.Context, try attempt) error {
 		if a == nil {
 			return f.result(cmp.Or(f.refusal, f.failure, err, ErrNoNode))
 		}
+
 		unsent, err := f.watched(ctx, a, try)
 		if err == nil {
 			return nil
 		}
+
 		if ctx.Err() != nil || !f.goesOn(a, unsent, err) {
 			return f.result(err)
 		}
+
 		f.answered = f.lacking || f.refusal != nil
 	}
+
 	return f.result(fmt.Errorf("calling a node: %w", ctx.Err()))
 }
 
@@ -127,9 +139,11 @@ func (f *failover) result(err error) error {
 	if p, ok := errors.AsType[*ProblemError](err); ok && p.Receipt != nil {
 		return err
 	}
+
 	if f.lacking {
 		return nil
 	}
+
 	return cmp.Or(f.doubt, err)
 }
 
@@ -141,6 +155,7 @@ func (f *failover) goesOn(a *address, unsent bool, err error) bool {
 	} else {
 		f.tried = append(f.tried, a)
 	}
+
 	p, refused := errors.AsType[*ProblemError](err)
 	switch {
 	case errors.Is(err, errNotFresh):
@@ -152,6 +167,7 @@ func (f *failover) goesOn(a *address, unsent bool, err error) bool {
 		if f.book.isNode(a) {
 			f.lackingNodes++
 		}
+
 		f.lacking = true
 		f.nodesNext = true
 		return f.lackingNodes < 2 // if two nodes lack it, the province does
@@ -167,9 +183,11 @@ func (f *failover) goesOn(a *address, unsent bool, err error) bool {
 		f.failure = cmp.Or(f.failure, err)
 		f.book.demote(a, down, err)
 	}
+
 	if !unsent && f.request.again != harmless {
 		f.doubt = cmp.Or(f.doubt, err)
 	}
+
 	return unsent || f.request.again != ifUnsent
 }
 
@@ -184,6 +202,7 @@ func (f *failover) concernsAddress(p api.Problem) bool {
 func (f *failover) watched(ctx context.Context, a *address, try attempt) (unsent bool, err error) {
 	ctx, upload := f.client.watchUpload(ctx, f.request)
 	defer upload.Stop()
+
 	ctx, abandon := context.WithCancelCause(ctx)
 	var dialled, connected atomic.Bool // a transport that reports neither proves nothing
 	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
@@ -201,15 +220,18 @@ func (f *failover) watched(ctx context.Context, a *address, try attempt) (unsent
 			}
 		})
 	})
+
 	err = try(traced, a)
 	abandon(nil)
 	if !timer.Stop() {
 		<-watching
 	}
+
 	cause := context.Cause(ctx)
 	if err != nil && (errors.Is(cause, errSilent) || errors.Is(cause, errSlow)) && !errors.Is(err, errLacking) {
 		err = fmt.Errorf("calling %s: %w", a.base, cause)
 	}
+
 	return isUnsent(), err
 }
 
@@ -219,10 +241,12 @@ func (f *failover) watch(ctx context.Context, a *address, giveUp func(cause erro
 	if end, ok := ctx.Deadline(); ok {
 		halfTime = time.After((time.Until(end) + f.request.wait) / 2)
 	}
+
 	for pause := f.probeTimeout; ; pause = min(2*pause, 8*f.probeTimeout) {
 		if !f.book.responds(ctx, a, f.probeTimeout) && ctx.Err() == nil {
 			giveUp(errSilent)
 		}
+
 		select {
 		case <-time.After(pause):
 		case <-halfTime:

@@ -41,6 +41,7 @@ func TestVerifyFailsOver(t *testing.T) {
 	} {
 		failures[name] = func(s *site) { s.does(h) }
 	}
+
 	for name, fail := range failures {
 		t.Run(name, func(t *testing.T) {
 			inFakeTime(t, func(t *testing.T) {
@@ -63,6 +64,7 @@ func TestCallThatHangsGetsHalfOfTheTime(t *testing.T) {
 		c := near(t, Config{}, newNode(t).does(hangs), newNode(t))
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
+
 		if _, err := c.Verify(ctx, verdict.Request{}); err != nil {
 			t.Errorf("Verify() = %v, want the second node's verdict", err)
 		}
@@ -78,8 +80,10 @@ func TestSlowCallIsNotRepeated(t *testing.T) {
 			for before := slow.contacts(); slow.contacts() < before+2 && r.Context().Err() == nil; {
 				<-time.After(hasty)
 			}
+
 			judges(verdict.Valid)(w, r)
 		})
+
 		verifies(t, near(t, Config{ProbeTimeout: 400 * time.Millisecond}, slow, other), verdict.Valid)
 		if other.called() != 0 {
 			t.Error("a call to a slow node went to another one too")
@@ -108,12 +112,14 @@ func TestStaleEverywhere(t *testing.T) {
 	for _, s := range sites {
 		s.does(judges(verdict.Indeterminate, verdict.StaleHead))
 	}
+
 	verifies(t, near(t, Config{}, sites...), verdict.Indeterminate)
 	mirror := sites[1].called()
 	nodes := sites[2].called() + sites[3].called() + sites[4].called()
 	if mirror != 0 || nodes != 2 {
 		t.Errorf("the client went on to %d mirrors and %d nodes, want two nodes", mirror, nodes)
 	}
+
 	sites[1].kill()
 	verifies(t, near(t, Config{}, sites[:2]...), verdict.Indeterminate)
 }
@@ -140,6 +146,7 @@ func TestPrefersNearAndFresh(t *testing.T) {
 		if city.called() != 1 {
 			t.Error("the fresh address in the caller's city was not chosen")
 		}
+
 		far.with(func() { far.delay = 500 * time.Millisecond })
 		c := open(t, Config{Discover: loopback}, far, city)
 		settle(t, c)
@@ -161,6 +168,7 @@ func TestRecoveredAddressIsUsedAgain(t *testing.T) {
 			own.hung = false
 			own.calls = nil
 		})
+
 		eventually(t, c, func() bool { return own.called() > 0 })
 	})
 }
@@ -184,6 +192,7 @@ func TestFreshnessComesWithTheVerdict(t *testing.T) {
 				node.contacts(),
 			)
 		}
+
 		mirror.does(judges(verdict.Valid))
 		time.Sleep(time.Minute)
 		verifies(t, running, verdict.Invalid) // starts the probe
@@ -239,12 +248,14 @@ func TestCloseEndsTheProbes(t *testing.T) {
 	c := open(t, Config{Region: "330100"}, newSite(t, api.Responder{Region: "330100", Fresh: true}), hole.with(func() {
 		hole.hung = true
 	}))
+
 	verifies(t, c, verdict.Valid)
 	running := func() int {
 		c.book.mu.Lock()
 		defer c.book.mu.Unlock()
 		return len(c.book.probes)
 	}
+
 	before := running()
 	c.Close()
 	if before == 0 || running() != 0 {
@@ -258,6 +269,7 @@ func TestNoCallFailsWhileOneIsLeft(t *testing.T) {
 		for range 16 {
 			sites = append(sites, newMirror(t))
 		}
+
 		c := near(t, Config{ProbeTimeout: 10 * hasty}, sites...)
 		for i, s := range sites[:15] {
 			var callers sync.WaitGroup
@@ -268,11 +280,13 @@ func TestNoCallFailsWhileOneIsLeft(t *testing.T) {
 					}
 				})
 			}
+
 			if i%7 == 0 {
 				s.with(func() { s.hung = true })
 			} else {
 				s.kill()
 			}
+
 			callers.Wait()
 		}
 	})
@@ -341,10 +355,12 @@ func TestBatchFailsOver(t *testing.T) {
 				} else if weak && text == "fatal" {
 					resets(w, r)
 				}
+
 				fmt.Fprintf(w, `{"line":%d,"id":%q,"verdict":%s}`+"\n", n+1, text, bytes.TrimSpace(v))
 			}
 		})
 	}
+
 	good := batchSite(false)
 	texts := []string{"a", "old", "b", "late", "fatal", "c"}
 	want := ""
@@ -356,12 +372,14 @@ func TestBatchFailsOver(t *testing.T) {
 			bytes.TrimSpace(verdictJSON(verdict.Valid)),
 		)
 	}
+
 	stream := trusttest.Must(near(t, Config{}, batchSite(true), good).VerifyBatch(
 		t.Context(),
 		verdict.Request{},
 		strings.NewReader(strings.Join(texts, "\n")+"\n"),
 	))
 	defer stream.Close()
+
 	got, err := io.ReadAll(stream)
 	if err != nil || string(got) != want || !slices.Equal(good.calls, []string{"old\nlate\nfatal\nc\n"}) {
 		t.Errorf("VerifyBatch() = %s, %v after sending on %q, want six valid lines and only the open ones sent on",

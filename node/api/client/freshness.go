@@ -39,5 +39,6 @@ func (c *Client) StatusAt(
 	if f.query == nil {
 		r.to = anywhere
 	}
+
 	return callFor(ctx, c, r, statusQuality)
 }

@@ -13,5 +13,6 @@ func (c *Client) CountryChanges(ctx context.Context, province trust.Province) (a
 	if province != "" {
 		path += "?province=" + string(province)
 	}
+
 	return call[api.CountryChanges](ctx, c, request{path: path, again: harmless})
 }

@@ -38,11 +38,13 @@ func (c *Client) open(ctx context.Context, a *address, r request) (io.ReadCloser
 	if !refused || r.token != ByCertificate || c.signerOf(ctx) == nil {
 		return body, err
 	}
+
 	// The transport itself replays a GET on a broken connection.
 	if p.Code == string(api.StaleChallenge) || (p.Code == string(api.Replayed) && r.body == nil) {
 		a.challenge.Store(nil)
 		return openOnce(ctx, c, a, r)
 	}
+
 	return nil, err
 }
 
@@ -61,21 +63,26 @@ func authorize(c *Client, a *address, req *http.Request, r request) error {
 			if err != nil {
 				return err
 			}
+
 			challenge = &out.Challenge
 			a.challenge.Store(challenge)
 		}
+
 		// The signature covers the path that the node sees, without the prefix that a proxy removes. The copy shares the headers.
 		atNode := *req
 		var err error
 		if atNode.URL, err = url.ParseRequestURI(r.path); err != nil {
 			return err
 		}
+
 		var content []byte
 		if r.body != nil {
 			content, _ = io.ReadAll(r.content()) // it reads memory
 		}
+
 		return signer.Sign(&atNode, content, *challenge, time.Now())
 	}
+
 	return nil
 }
 
@@ -85,15 +92,18 @@ func ConsoleCode(ctx context.Context, c *Client) (string, error) {
 	if c.signerOf(ctx) == nil {
 		return "", errors.New("a sign-in code needs a log-in certificate; pass --login")
 	}
+
 	a := c.book.first()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, a.base+"/v1/session", nil)
 	if err != nil {
 		return "", err
 	}
+
 	a.challenge.Store(nil)
 	if err := authorize(c, a, req, request{path: "/v1/session", token: ByCertificate}); err != nil {
 		return "", err
 	}
+
 	lines := []string{
 		req.Header.Get(api.DigestHeader),
 		req.Header.Get(api.InputHeader),

@@ -45,6 +45,7 @@ func (c *Client) Upgrade(ctx context.Context, token string, finalize bool) (api.
 	if finalize {
 		r.json = struct{}{}
 	}
+
 	return call[api.Versions](ctx, c, r)
 }
 

@@ -19,24 +19,30 @@ func TestRequestWithAKeyIsSentOnce(t *testing.T) {
 			w.WriteHeader(http.StatusServiceUnavailable)
 			return
 		}
+
 		posts.Add(1)
 		conn, _, err := http.NewResponseController(w).Hijack()
 		if err != nil {
 			t.Error(err)
 			return
 		}
+
 		conn.Close() // it may have taken effect
 	}))
+
 	defer server.Close()
+
 	c, err := New(server.URL, Config{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
+
 	_, _ = c.Raw(t.Context(), "/livez") // open a connection for reuse
 	if _, err := c.PushEventsOnce(t.Context(), "token", "key", api.Events{Authority: "a"}); err == nil {
 		t.Error("PushEventsOnce() on a connection that ended = nil, want an error")
 	}
+
 	if n := posts.Load(); n != 1 {
 		t.Errorf("the request was sent %d times, want once", n)
 	}

@@ -24,6 +24,7 @@ func TestProgramsOfThePage(t *testing.T) {
 	if len(programs) != 2 {
 		t.Fatalf("the page has %d programs, want 2", len(programs))
 	}
+
 	// The requirements spare a download. The replacements are left out, because they do not reach an importer: it has those of the page.
 	const library = "github.com/hutong-project/hutong"
 	mod := regexp.MustCompile(`(?m)^(module|replace|tool) .*`).ReplaceAllString(read("go.mod"), "")
@@ -32,6 +33,7 @@ func TestProgramsOfThePage(t *testing.T) {
 	).FindAllStringSubmatch(read("docs/integrate/clients.md"), -1) {
 		mod += "\nreplace " + r[1] + " => " + strconv.Quote(root+r[2])
 	}
+
 	files := map[string]string{
 		"go.mod": "module example.com/counter\n" + mod + "\nrequire " + library + " v0.0.0\nreplace " +
 			library + " => " + strconv.Quote(root) + "\n",
@@ -45,12 +47,14 @@ func TestProgramsOfThePage(t *testing.T) {
 		if strings.HasSuffix(name, ".go") && lines > 20 {
 			t.Errorf("%s has %d lines that are not blank, want at most 20", name, lines)
 		}
+
 		path := filepath.Join(dir, name)
 		err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600))
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	run := func(program string, args ...string) string {
 		t.Helper()
 		c := exec.CommandContext(t.Context(), program, args...)
@@ -60,8 +64,10 @@ func TestProgramsOfThePage(t *testing.T) {
 		if err != nil {
 			t.Fatalf("running %s: %v\n%s", program, err, out)
 		}
+
 		return string(out)
 	}
+
 	run("go", "build", "-buildvcs=false", "-o", "bin/", "./...")
 
 	ctx := t.Context()
@@ -75,6 +81,7 @@ func TestProgramsOfThePage(t *testing.T) {
 		}},
 	}))
 	defer f.Close()
+
 	address := f.Nodes()[0].URL()
 	err := errors.Join(f.PublishAll(ctx), nodetest.Until(ctx, "the folder has a head", func() (bool, error) {
 		return f.FillFolder(ctx, address, f.Chain[0].Digest, folder) == nil, nil
@@ -82,11 +89,13 @@ func TestProgramsOfThePage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	licence, _ := f.Provinces["310000"].Authorities[0].Issue()
 	for credential, want := range map[string]string{licence: "valid\n", "a shopping list": "not-read\n"} {
 		if got := run(filepath.Join(dir, "bin/online"), address, credential); got != want {
 			t.Errorf("online(%.15q) = %q, want %q", credential, got, want)
 		}
+
 		if got := run(filepath.Join(dir, "bin/offline"), folder, credential); got != want {
 			t.Errorf("offline(%.15q) = %q, want %q", credential, got, want)
 		}

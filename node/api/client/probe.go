@@ -29,6 +29,7 @@ func (b *book) probe(a *address, now time.Time) {
 	if !a.probing.IsZero() {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), probeLimit*b.probeTimeout)
 	a.probing = now
 	b.probes[a] = cancel
@@ -38,9 +39,11 @@ func (b *book) probe(a *address, now time.Time) {
 		cancel()
 		b.mu.Lock()
 		defer b.mu.Unlock()
+
 		if !closed {
 			b.record(a, list, trip, err)
 		}
+
 		a.probing = time.Time{}
 		delete(b.probes, a)
 		close(b.changed)
@@ -56,11 +59,13 @@ func (b *book) record(a *address, list api.AddressList, trip time.Duration, err 
 		if b.locates() {
 			a.trip = min(trip, cmp.Or(a.trip+a.trip/2, trip)) // one slow probe does not make an address far
 		}
+
 		if list.Self.Fresh {
 			b.set(a, fresh, nil)
 		} else {
 			b.set(a, stale, nil)
 		}
+
 		b.learn(a, list, time.Now())
 	case status == http.StatusTooManyRequests && a.self != nil && a.health != down:
 		b.set(a, a.health, nil)
@@ -106,15 +111,18 @@ func (b *book) doubtAll() {
 func (b *book) responds(ctx context.Context, a *address, limit time.Duration) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	start := time.Now()
 	if start.Sub(a.checked) >= limit || a.health == down {
 		b.probe(a, start)
 	}
+
 	for !a.probing.IsZero() {
 		if left := limit - time.Since(start); left <= 0 || b.wait(ctx, left) != nil {
 			return false
 		}
 	}
+
 	return a.health != down
 }
 
@@ -132,6 +140,7 @@ func (b *book) close() {
 		for _, cancel := range b.probes {
 			cancel()
 		}
+
 		_ = b.wait(context.Background(), b.probeTimeout) // this context never ends
 	}
 }

@@ -34,12 +34,14 @@ func (b *book) weigh(a *address, q quality) error {
 	if q.notFresh {
 		b.demote(a, stale, nil)
 	}
+
 	switch {
 	case q.grade == lacking:
 		return errLacking
 	case !q.final():
 		return errNotFresh
 	}
+
 	return nil
 }
 
@@ -64,6 +66,7 @@ func verdictQuality(v *verdict.Verdict) quality {
 	case slices.ContainsFunc(lackCodes, v.HasCode):
 		return quality{lacking, v.NotFresh}
 	}
+
 	return quality{decided, v.NotFresh}
 }
 
@@ -74,5 +77,6 @@ func statusQuality(s *api.CredentialStatus) quality {
 	case slices.ContainsFunc(s.Statuses, func(a api.AuthorityStatus) bool { return a.Status != statuslog.StatusValid }):
 		return quality{adverse, s.NotFresh}
 	}
+
 	return quality{decided, s.NotFresh}
 }

@@ -48,23 +48,28 @@ func callFor[T any](ctx context.Context, c *Client, r request, qualityOf func(*T
 	if r, err = r.encoded(); err != nil {
 		return out, err
 	}
+
 	var kept quality
 	err = c.do(ctx, r, func(ctx context.Context, a *address) error {
 		got, err := callAt[T](ctx, c, a, r)
 		if err != nil {
 			return err
 		}
+
 		q := qualityOf(&got)
 		if q.replaces(kept) {
 			out = got
 			kept = q
 		}
+
 		err = c.book.weigh(a, q)
 		if r.again == harmless {
 			return err
 		}
+
 		return nil
 	})
+
 	return out, err
 }
 
@@ -73,9 +78,11 @@ func callAt[T any](ctx context.Context, c *Client, a *address, r request) (out T
 	if err != nil {
 		return out, err
 	}
+
 	if err := strictjson.UnmarshalResponse(body, &out); err != nil {
 		return out, fmt.Errorf("calling %s: %w: %v", a.base, ErrResponse, err)
 	}
+
 	return out, nil
 }
 
@@ -84,10 +91,12 @@ func (c *Client) read(ctx context.Context, r request) (body []byte, err error) {
 	if r, err = r.encoded(); err != nil {
 		return nil, err
 	}
+
 	err = c.do(ctx, r, func(ctx context.Context, a *address) (err error) {
 		body, err = c.readAt(ctx, a, r)
 		return err
 	})
+
 	return body, err
 }
 
@@ -96,6 +105,7 @@ func (c *Client) readAt(ctx context.Context, a *address, r request) ([]byte, err
 	if err != nil {
 		return nil, err
 	}
+
 	return readAndClose(a, r, body)
 }
 
@@ -109,11 +119,14 @@ func download(ctx context.Context, c *Client, r request, w io.Writer) (n int64, 
 			return err
 		}
 		defer body.Close()
+
 		if n, err = io.Copy(w, body); err != nil {
 			err = fmt.Errorf("reading %s of %s: %w", r.path, a.base, err)
 		}
+
 		return err
 	})
+
 	return n, err
 }
 
@@ -122,6 +135,7 @@ func (r request) encoded() (request, error) {
 	if r.json == nil {
 		return r, nil
 	}
+
 	body, err := strictjson.Marshal(r.json)
 	r.body = bytes.NewReader(body)
 	return r, err
@@ -135,6 +149,7 @@ func (c *Client) watchUpload(ctx context.Context, r request) (context.Context, *
 	if !r.large() {
 		return api.WatchUpload(ctx, 0)
 	}
+
 	return api.WatchUpload(ctx, c.timeLimit(r))
 }
 
@@ -143,6 +158,7 @@ func (r request) content() io.Reader {
 	if r.body == nil {
 		return nil
 	}
+
 	return new(*r.body)
 }
 
@@ -160,6 +176,7 @@ func statusOf(err error) int {
 	if p, ok := errors.AsType[*ProblemError](err); ok {
 		return p.Status
 	}
+
 	e, _ := errors.AsType[statusError](err)
 	return e.status
 }
@@ -170,22 +187,27 @@ func openOnce(ctx context.Context, c *Client, a *address, r request) (io.ReadClo
 	if err != nil {
 		return nil, err
 	}
+
 	if resp.StatusCode == http.StatusOK {
 		return resp.Body, nil
 	}
+
 	body, err := readAndClose(a, r, resp.Body)
 	if err != nil {
 		return nil, err
 	}
+
 	var p api.Problem
 	if err := strictjson.UnmarshalResponse(body, &p); err != nil {
 		if resp.StatusCode >= http.StatusBadGateway && resp.StatusCode <= http.StatusGatewayTimeout {
 			return nil, fmt.Errorf("calling %s: a proxy responds, but cannot reach the node: status %d",
 				a.base, resp.StatusCode)
 		}
+
 		if resp.StatusCode == http.StatusRequestTimeout {
 			return nil, statusError{fmt.Errorf("calling %s: %w", a.base, api.ErrStalled), resp.StatusCode}
 		}
+
 		// Go and nginx
 		if resp.StatusCode == http.StatusBadRequest && a.scheme == "http" && bytes.Contains(body, []byte("HTTPS")) {
 			return nil, statusError{
@@ -193,11 +215,13 @@ func openOnce(ctx context.Context, c *Client, a *address, r request) (io.ReadClo
 				resp.StatusCode,
 			}
 		}
+
 		return nil, statusError{
 			fmt.Errorf("calling %s: %w: status %s", a.base, ErrResponse, resp.Status),
 			resp.StatusCode,
 		}
 	}
+
 	return nil, &ProblemError{p}
 }
 
@@ -206,27 +230,34 @@ func (c *Client) send(ctx context.Context, a *address, r request) (*http.Respons
 	if err != nil {
 		return nil, err
 	}
+
 	if r.body != nil {
 		req.Method = http.MethodPost
 		req.Header.Set("Content-Type", cmp.Or(r.contentType, "application/json"))
 	}
+
 	if r.key != "" {
 		req.Header.Set(api.IdempotencyKey, r.key)
+
 		// Go's transport retries requests with this header and reports only the last attempt, for example "connection refused"
 		// after an attempt that took effect. Without its retries, the client knows when an outcome is unknown.
 		req.GetBody = nil
 	}
+
 	if err := authorize(c, a, req, r); err != nil {
 		return nil, err
 	}
+
 	client := c.http
 	if !api.TrackUpload(req) {
 		client.Timeout = c.timeLimit(r)
 	}
+
 	resp, err := client.Do(req)
 	if err != nil {
 		return nil, fmt.Errorf("calling a node: %w", err)
 	}
+
 	return resp, nil
 }
 
@@ -237,9 +268,11 @@ func (c *Client) timeLimit(r request) time.Duration {
 
 func readAndClose(a *address, r request, body io.ReadCloser) ([]byte, error) {
 	defer body.Close()
+
 	data, err := io.ReadAll(io.LimitReader(body, cmp.Or(r.limit, maxResponse)))
 	if err != nil {
 		return nil, fmt.Errorf("reading the response of %s: %w", a.base, err)
 	}
+
 	return data, nil
 }

@@ -52,6 +52,7 @@ func newSite(t *testing.T, self api.Responder) *site {
 		s.Server = network.Server(s)
 		s.Start()
 	}
+
 	t.Cleanup(s.kill)
 	return s
 }
@@ -69,6 +70,7 @@ func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Header.Get("Authorization") != "" {
 		s.tokens++
 	}
+
 	if r.URL.Path == "/v1/addresses" {
 		s.probes++
 		handle = func(w http.ResponseWriter, _ *http.Request) {
@@ -78,9 +80,11 @@ func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	} else {
 		s.calls = append(s.calls, string(body))
 	}
+
 	if s.hung {
 		handle = hangs
 	}
+
 	s.mu.Unlock()
 	handle(w, r)
 }
@@ -94,6 +98,7 @@ func (s *site) kill() {
 func (s *site) with(change func()) *site {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	change()
 	return s
 }
@@ -152,6 +157,7 @@ func verdictJSON(result verdict.Result, findings ...verdict.Finding) []byte {
 	for _, f := range findings {
 		v.Reasons = append(v.Reasons, f.Reason())
 	}
+
 	return trusttest.Must(strictjson.Marshal(v))
 }
 
@@ -172,6 +178,7 @@ func open(t *testing.T, cfg Config, sites ...*site) *Client {
 	for _, s := range sites {
 		all = append(all, s.URL)
 	}
+
 	return openAt(t, cfg, all...)
 }
 
@@ -179,9 +186,11 @@ func openAt(t *testing.T, cfg Config, addresses ...string) *Client {
 	if cfg.ProbeTimeout == 0 {
 		cfg.ProbeTimeout = unhurried
 	}
+
 	if network != nil {
 		cfg.HTTP = &http.Client{Transport: &http.Transport{DialContext: network.DialContext}}
 	}
+
 	c := trusttest.Must(New(strings.Join(addresses, ","), cfg))
 	t.Cleanup(c.Close)
 	return c
@@ -201,6 +210,7 @@ func settle(t *testing.T, c *Client) {
 	b := c.book
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	all := &search{to: anyNode}
 	for b.survey(all, time.Now()); len(b.probes) > 0; b.survey(all, time.Now()) {
 		if err := b.wait(t.Context(), time.Second); err != nil {

@@ -40,6 +40,7 @@ func TestMovingUploadIsNotAbandoned(t *testing.T) {
 					time.Sleep(c.answer)
 					judges(verdict.Valid)(w, r)
 				})
+
 				client := openWith(t, memnet.Slow(network.DialContext, c.kbits), first.URL+","+second.URL)
 				settle(t, client)
 				first.with(func() { first.delay = 3 * time.Second })
@@ -48,6 +49,7 @@ func TestMovingUploadIsNotAbandoned(t *testing.T) {
 					t.Errorf("Verify() = %s, %v with %d calls of the second node, want valid from the first",
 						v.Result, err, second.called())
 				}
+
 				time.Sleep(time.Minute) // the last probe ends
 			})
 		})
@@ -67,6 +69,7 @@ func (c *deadLine) Write(b []byte) (int, error) {
 		<-c.closed.Done()
 		return 0, net.ErrClosed
 	}
+
 	return c.Conn.Write(b)
 }
 
@@ -84,10 +87,12 @@ func TestStalledUpload(t *testing.T) {
 			if err != nil || !strings.HasSuffix(dead.URL, address) {
 				return conn, err
 			}
+
 			line := &deadLine{Conn: conn, left: 512 << 10}
 			line.closed, line.close = context.WithCancel(context.Background())
 			return line, nil
 		}
+
 		for name, address := range map[string]string{
 			"no byte moves":  dead.URL,
 			"the node's 408": newNode(t).does(refuses(408, api.UploadStalled)).URL,
@@ -98,16 +103,19 @@ func TestStalledUpload(t *testing.T) {
 				t.Errorf("%s: Verify() = %q, %v, want %v", name, v.Result, err, api.ErrStalled)
 			}
 		}
+
 		_, err := openWith(t, dial, newNode(t).does(hangs).URL).Verify(t.Context(), fileOf(1<<20))
 		if !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("Verify() without a response = %v, want %v", err, context.DeadlineExceeded)
 		}
+
 		c := openWith(t, dial, dead.URL+","+good.URL)
 		settle(t, c)
 		before := dead.called()
 		if v, err := c.Verify(t.Context(), fileOf(1<<20)); err != nil || v.Result != verdict.Valid {
 			t.Errorf("Verify() with a second address = %q, %v, want valid", v.Result, err)
 		}
+
 		time.Sleep(time.Second)
 		if dead.called() != before+1 {
 			t.Errorf("the first address got %d uploads, want 1", dead.called()-before)

@@ -39,15 +39,19 @@ func replace(path string, read func(path string) error, write func(*os.File) err
 		return writing(path, err)
 	}
 	defer os.Remove(tmp.Name()) // no effect after the rename
+
 	if err := cmp.Or(write(tmp), writing(path, tmp.Sync()), writing(path, tmp.Close())); err != nil {
 		return err
 	}
+
 	if err := read(tmp.Name()); err != nil {
 		return fmt.Errorf("writing %s: nothing was changed, because the new content would be unreadable: %w", path, err)
 	}
+
 	if err = os.Rename(tmp.Name(), path); err == nil {
 		err = SyncDir(dir)
 	}
+
 	return writing(path, err)
 }
 
@@ -56,6 +60,7 @@ func writing(path string, err error) error {
 	if err == nil {
 		return nil
 	}
+
 	return fmt.Errorf("writing %s: %w", path, err)
 }
 

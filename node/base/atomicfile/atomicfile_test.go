@@ -16,8 +16,10 @@ func TestReplace(t *testing.T) {
 		if err == nil && len(data) > 3 {
 			err = errors.New("too long")
 		}
+
 		return err
 	}
+
 	for _, step := range []struct {
 		data, want string
 		good       bool
@@ -25,18 +27,22 @@ func TestReplace(t *testing.T) {
 		if err := Replace(path, []byte(step.data), short); (err == nil) != step.good {
 			t.Errorf("Replace(%q) = %v, want good: %v", step.data, err, step.good)
 		}
+
 		if got, _ := os.ReadFile(path); string(got) != step.want {
 			t.Errorf("after Replace(%q) the file holds %q, want %q", step.data, got, step.want)
 		}
+
 		if step.want == "abc" {
 			if err := os.Chmod(path, 0o640); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
+
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o640 {
 		t.Errorf("the mode is %v, %v, want 0640 as before", info.Mode(), err)
 	}
+
 	if left, _ := os.ReadDir(filepath.Dir(path)); len(left) != 1 {
 		t.Errorf("%d files are left, want the one", len(left))
 	}
@@ -60,9 +66,11 @@ func TestFailedWriteAndCrashLeaveOnlyTheOldFile(t *testing.T) {
 			t.Fatalf("Write(%q) = %v, want %v", step.text, err, step.err)
 		}
 	}
+
 	if err := os.WriteFile(temporary, []byte("as after a crash"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	RemoveTemporary(path)
 	entries, _ := os.ReadDir(dir)
 	if got, err := os.ReadFile(path); string(got) != "old" || len(entries) != 1 {

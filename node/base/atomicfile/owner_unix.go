@@ -15,13 +15,16 @@ func keepOwner(f *os.File, path string) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
+
 	if err != nil {
 		return err
 	}
+
 	now, err := f.Stat()
 	if err != nil {
 		return err
 	}
+
 	from := now.Sys().(*syscall.Stat_t)
 	to := was.Sys().(*syscall.Stat_t)
 	if from.Uid != to.Uid || from.Gid != to.Gid {
@@ -29,5 +32,6 @@ func keepOwner(f *os.File, path string) error {
 			return err
 		}
 	}
+
 	return f.Chmod(was.Mode().Perm())
 }

@@ -16,6 +16,7 @@ func TestContentIsSyncedBeforeTheRename(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer null.Close()
+
 	path := filepath.Join(t.TempDir(), "file")
 	err = Write(path, func(f *os.File) error { return syscall.Dup3(int(null.Fd()), int(f.Fd()), syscall.O_CLOEXEC) })
 	if _, missing := os.Stat(path); !errors.Is(err, syscall.EINVAL) || !errors.Is(missing, fs.ErrNotExist) {

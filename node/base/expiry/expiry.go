@@ -56,6 +56,7 @@ func (d *Deadline) Text(now trust.Time) string {
 	case d.Due(now):
 		return fmt.Sprintf("%s expires at %s, in %s; %s", d.Name, d.Until, left(d.Until-now), d.Remedy)
 	}
+
 	return fmt.Sprintf("%s until %s", d.Name, d.Until)
 }
 
@@ -64,6 +65,7 @@ func left(seconds trust.Time) string {
 	if seconds >= 2*day {
 		return fmt.Sprintf("%d days", seconds/day)
 	}
+
 	return (time.Duration(seconds) * time.Second).String()
 }
 
@@ -73,6 +75,7 @@ func Of(v *registry.View, now trust.Time) []Deadline {
 	if v.National == nil {
 		return nil
 	}
+
 	n := &v.National.List
 	all := []Deadline{{
 		Kind:   NationalList,
@@ -85,6 +88,7 @@ func Of(v *registry.View, now trust.Time) []Deadline {
 	if p == nil || p.Entry == nil || p.Entry.Status != national.Admitted {
 		return all
 	}
+
 	if h := p.Head; h != nil {
 		maxAge := trust.Time(p.Entry.ClocksOf(n.Policy).MaxHeadAge)
 		all = append(all, Deadline{
@@ -96,6 +100,7 @@ func Of(v *registry.View, now trust.Time) []Deadline {
 			Remedy:   "the cluster signs none: see `/readyz?verbose` and the leader's log",
 		})
 	}
+
 	if l := p.List; l != nil {
 		all = append(all, Deadline{
 			Kind:     TrustList,
@@ -109,6 +114,7 @@ func Of(v *registry.View, now trust.Time) []Deadline {
 			all = append(all, *first)
 		}
 	}
+
 	return all
 }
 
@@ -125,6 +131,7 @@ func firstAnchor(l *list.Indexed, now trust.Time) *Deadline {
 				next.Authority == a.Authority &&
 				next.HasRole(list.RoleCopyMaker) == a.HasRole(list.RoleCopyMaker)
 		}
+
 		return onDuty(a) &&
 			list.First(
 				l.Select(list.ByAuthority(a.Authority)).Flagged(signers).Ending(a.End()+1, math.MaxInt64),
@@ -134,6 +141,7 @@ func firstAnchor(l *list.Indexed, now trust.Time) *Deadline {
 	if a == nil {
 		return nil
 	}
+
 	first := slices.MinFunc(a.Path, func(a, b *certs.Certificate) int { return cmp.Compare(a.NotAfter, b.NotAfter) })
 	return &Deadline{
 		Kind:     Anchor,

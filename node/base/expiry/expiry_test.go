@@ -19,6 +19,7 @@ func TestDue(t *testing.T) {
 		if got := d.Due(now); got != want {
 			t.Errorf("Due(%d) of a lifetime from %d to %d = %v, want %v", now, d.From, d.Until, got, want)
 		}
+
 		if got := strings.Contains(d.Text(now), d.Remedy); got != want {
 			t.Errorf("Text(%d) = %q, want the remedy in it: %v", now, d.Text(now), want)
 		}
@@ -49,6 +50,7 @@ func TestWatch(t *testing.T) {
 				Until:    now() + 36*day,
 			})
 		}
+
 		renew()
 		ctx, stop := context.WithCancel(t.Context())
 		ended := make(chan error)
@@ -60,6 +62,7 @@ func TestWatch(t *testing.T) {
 				slog.New(slog.NewTextHandler(&log, nil)),
 			)
 		}()
+
 		for _, step := range []struct {
 			days int
 			want int // lines
@@ -70,12 +73,14 @@ func TestWatch(t *testing.T) {
 				t.Errorf("after %d more days the log has %d lines, want about %d", step.days, got, step.want)
 			}
 		}
+
 		renew()
 		time.Sleep(10 * 24 * time.Hour)
 		synctest.Wait()
 		if got := log.Load(); got > 0 {
 			t.Errorf("after the renewal the log has %d lines, want none", got)
 		}
+
 		stop()
 		if err := <-ended; err != nil {
 			t.Errorf("Watch() = %v, want nil", err)

@@ -24,11 +24,13 @@ func Watch(ctx context.Context, deadlines func() []Deadline, now func() trust.Ti
 		if delay.Sleep(ctx, pause) != nil {
 			return nil
 		}
+
 		for _, d := range deadlines() {
 			key := string(d.Kind) + string(d.Province)
 			if d.Kind == TLCPCertificate { // a node has several
 				key += d.Name
 			}
+
 			switch last, known := logged[key]; {
 			case !d.Due(now()):
 				delete(logged, key)
@@ -64,6 +66,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 			earliest[labels] = d.Until
 		}
 	}
+
 	for labels, until := range earliest {
 		out <- prometheus.MustNewConstMetric(c.until, prometheus.GaugeValue, float64(until), labels[:]...)
 	}

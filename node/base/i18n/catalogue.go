@@ -30,6 +30,7 @@ func Entries() (all []Entry, faults []error) {
 		all = append(all, entries...)
 		faults = append(faults, bad...)
 	}
+
 	return all, faults
 }
 
@@ -42,6 +43,7 @@ var translations = sync.OnceValue(func() map[string]string {
 			chinese[e.EN] = e.ZH
 		}
 	}
+
 	return chinese
 })
 
@@ -63,6 +65,7 @@ func pairs(text string) iter.Seq2[int, Entry] {
 			if line, rest, _ = strings.Cut(rest, "\n"); line == "" || line[0] == '#' {
 				continue
 			}
+
 			first := number
 			e := Entry{}
 			if en, ok := strings.CutPrefix(line, "en "); ok && strings.HasPrefix(rest, "zh ") {
@@ -71,6 +74,7 @@ func pairs(text string) iter.Seq2[int, Entry] {
 				e.ZH = strings.TrimSpace(line)
 				number++
 			}
+
 			if !yield(first, e) {
 				return
 			}
@@ -91,6 +95,7 @@ func parse(name, text string) (entries []Entry, faults []error) {
 			)
 		}
 	}
+
 	return entries, faults
 }
 
@@ -114,6 +119,7 @@ func Key(text string) string {
 			return strings.Join(strings.Fields(text), " ")
 		}
 	}
+
 	return text // nearly every entry, so reading the catalogue copies little
 }
 
@@ -127,8 +133,10 @@ func Paragraphs(text string) (parts []string) {
 		} else {
 			parts = append(parts, line)
 		}
+
 		open = flush
 	}
+
 	return parts
 }
 
@@ -151,6 +159,7 @@ func (v verb) kind() byte {
 	if v.letter == 'v' || v.letter == 'w' {
 		return 's'
 	}
+
 	return v.letter
 }
 
@@ -165,14 +174,17 @@ func parseFormat(text string) (f format) {
 		if letter == '%' {
 			continue
 		}
+
 		argument++
 		if m[4] >= 0 {
 			argument, _ = strconv.Atoi(text[m[4]:m[5]]) // an overflow yields a number that no argument has
 		}
+
 		literal(m[0])
 		f.verbs = append(f.verbs, verb{argument, text[m[2]:m[3]], letter})
 		from = m[1]
 	}
+
 	literal(len(text))
 	return f
 }
@@ -183,6 +195,7 @@ func (f format) arguments() map[int]byte {
 	for _, v := range f.verbs {
 		kinds[v.argument] = v.kind()
 	}
+
 	return kinds
 }
 

@@ -33,6 +33,7 @@ func TestChineseHasNoEnglish(t *testing.T) {
 			t.Errorf("%s: translate %q, or put a field or a value in “”: %s", e.Place, english, e.ZH)
 		}
 	}
+
 	got := englishIn("用 --dir 和 SM2 核对 id，应为“ofd”（Raft crash）")
 	if !slices.Equal(got, []string{"id", "crash"}) {
 		t.Errorf("englishIn() = %q, want id and crash", got)
@@ -47,6 +48,7 @@ func TestTermsOfTheTrade(t *testing.T) {
 		if token.MatchString(e.EN) && e.EN != e.ZH && !strings.Contains(e.ZH, "令牌") {
 			t.Errorf("%s: want 令牌 for a token: %s", e.Place, e.ZH)
 		}
+
 		if strings.Contains(e.ZH, "口令") && !strings.Contains(strings.ToLower(e.EN), "passphrase") {
 			t.Errorf("%s: want 口令 only for a passphrase: %s", e.Place, e.ZH)
 		}

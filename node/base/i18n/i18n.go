@@ -31,6 +31,7 @@ func Choose(getenv func(string) string) Language {
 	case "en", "c", "posix":
 		return EN
 	}
+
 	return ZH
 }
 
@@ -39,6 +40,7 @@ func Accepted(header string) Language {
 	if primary(header) == "zh" {
 		return ZH
 	}
+
 	return EN
 }
 

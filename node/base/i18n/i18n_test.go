@@ -29,6 +29,7 @@ func TestChoose(t *testing.T) {
 			name, value, _ := strings.Cut(pair, "=")
 			values[name] = value
 		}
+
 		if got := Choose(func(name string) string { return values[name] }); got != want {
 			t.Errorf("Choose(%q) = %s, want %s", env, got, want)
 		}
@@ -94,6 +95,7 @@ func TestCatalogue(t *testing.T) {
 	if len(faults) > 0 || len(entries) == 0 {
 		t.Errorf("%d entries, faults:\n%v", len(entries), errors.Join(faults...))
 	}
+
 	for _, e := range entries {
 		f := parseFormat(e.EN)
 		text := f.literals[0]
@@ -103,13 +105,16 @@ func TestCatalogue(t *testing.T) {
 			if v.letter == 'q' {
 				value = `"` + value + `"`
 			}
+
 			text = text + value + f.literals[n+1]
 			values = append(values, value)
 		}
+
 		got := ZH.Message(text)
 		if got == text && e.EN != e.ZH && letters(text) > 0 {
 			t.Errorf("%s: %q stays English", e.Place, text)
 		}
+
 		for _, value := range values {
 			if !strings.Contains(got, value) {
 				t.Errorf("%s: Message(%q) = %q, which lacks %s", e.Place, text, got, value)

@@ -27,11 +27,14 @@ func (h handler) Handle(ctx context.Context, r slog.Record) error {
 				zh += "：" + ZH.Message(a.Value.Resolve().String())
 			}
 		}
+
 		out.AddAttrs(slog.String("zh", zh))
 	}
+
 	for a := range r.Attrs {
 		out.AddAttrs(a)
 	}
+
 	out.AddAttrs(slog.Time("utc", r.Time.UTC()))
 	return h.Handler.Handle(ctx, out)
 }

@@ -17,9 +17,11 @@ func (l Language) Message(text string, names ...string) string {
 	if l != ZH {
 		return text
 	}
+
 	if len(names) == 0 || strings.Contains(text, "\x00") {
 		return catalogue().translate(text)
 	}
+
 	var hide, show []string
 	for i, name := range slices.SortedFunc(slices.Values(names), func(a, b string) int { return len(b) - len(a) }) {
 		mask := "\x00" + strconv.Itoa(i) + "\x00"
@@ -30,6 +32,7 @@ func (l Language) Message(text string, names ...string) string {
 			hide = append(hide, "\n"+name+":", "\n"+mask+":", ": "+name+":", ": "+mask+":")
 		}
 	}
+
 	hidden := strings.NewReplacer(hide...).Replace("\n" + text)
 	return strings.NewReplacer(show...).Replace(catalogue().translate(hidden))[1:]
 }
@@ -51,6 +54,7 @@ func Paths(err error) (all []string) {
 			all = append(all, Paths(e)...)
 		}
 	}
+
 	return all
 }
 
@@ -96,6 +100,7 @@ func newIndex(entries []Entry) *index {
 				p.longest = literal
 			}
 		}
+
 		switch {
 		case e.EN == e.ZH:
 		case len(p.en.verbs) == 0:
@@ -105,6 +110,7 @@ func newIndex(entries []Entry) *index {
 			x.patterns = append(x.patterns, p)
 		}
 	}
+
 	// The first of two equal readings wins, so a whole sentence must precede the patterns that could assemble it.
 	slices.SortStableFunc(x.patterns, func(a, b *pattern) int { return b.length - a.length })
 	return x
@@ -116,6 +122,7 @@ func letters(s string) (n int) {
 			n++
 		}
 	}
+
 	return n
 }
 
@@ -131,10 +138,13 @@ func (x *index) translate(text string) string {
 			if key != core {
 				best.consider(s.line(key))
 			}
+
 			zh = best.text
 		}
+
 		out.WriteString(strings.Replace(line, core, zh, 1))
 	}
+
 	return out.String()
 }
 
@@ -161,6 +171,7 @@ func (s *search) line(text string) reading {
 	if len(text) > maxLine || s.steps <= 0 || !strings.Contains(text, " ") {
 		return reading{text: text}
 	}
+
 	s.steps -= lineCost + len(text)
 	s.candidates = nil
 	s.seen = map[string]reading{}
@@ -169,6 +180,7 @@ func (s *search) line(text string) reading {
 			s.candidates = append(s.candidates, p)
 		}
 	}
+
 	return s.read(text)
 }
 
@@ -178,12 +190,15 @@ func (s *search) read(text string) reading {
 	if !strings.Contains(text, " ") {
 		return best
 	}
+
 	if zh, ok := s.fixed[text]; ok {
 		return reading{zh, letters(text)}
 	}
+
 	if r, ok := s.seen[text]; ok {
 		return r
 	}
+
 	s.steps -= 1 + (len(text)+len(s.candidates))/16
 	for _, p := range s.candidates {
 		rest, ok := strings.CutPrefix(text, p.en.literals[0])
@@ -191,10 +206,12 @@ func (s *search) read(text string) reading {
 			s.match(p, rest, nil, &best)
 		}
 	}
+
 	for i := 0; i+2 < len(text) && s.steps > 0; i++ {
 		if text[i+1] != ' ' || separators[text[i:i+2]] == "" || !balanced(text[:i]) {
 			continue
 		}
+
 		s.steps--
 		left := reading{text: separators[text[:2]]}
 		rest := text[2:]
@@ -202,9 +219,11 @@ func (s *search) read(text string) reading {
 			left = s.read(text[:i])
 			rest = text[i:]
 		}
+
 		right := s.read(rest)
 		best.consider(reading{left.text + right.text, left.letters + right.letters})
 	}
+
 	s.seen[text] = best
 	return best
 }
@@ -216,22 +235,27 @@ func (s *search) match(p *pattern, rest string, args []string, best *reading) {
 		if rest == "" {
 			best.consider(s.fill(p, args))
 		}
+
 		return
 	}
+
 	next := p.en.literals[n+1]
 	end := 0
 	if n == len(p.en.verbs)-1 {
 		end = max(0, len(rest)-len(next))
 	}
+
 	for ; end <= len(rest) && s.steps > 0; end++ {
 		skip := strings.Index(rest[end:], next)
 		if skip < 0 {
 			return
 		}
+
 		end += skip
 		if next == "" && end < len(rest) && !strings.ContainsRune(" ,;:", rune(rest[end])) {
 			continue // adjacent verbs do not divide a word
 		}
+
 		s.steps--
 		if p.en.fits(n, rest[:end]) {
 			s.match(p, rest[end+len(next):], append(args, rest[:end]), best)
@@ -247,6 +271,7 @@ func (f format) fits(n int, arg string) bool {
 	case 'q':
 		return balanced(arg) && strings.IndexAny(arg, `"'[…`) == 0
 	}
+
 	return balanced(arg) && (f.isClause(n) || (!strings.Contains(arg, ": ") && !strings.Contains(arg, "; ")))
 }
 
@@ -276,16 +301,20 @@ func (s *search) fill(p *pattern, args []string) reading {
 			if p.zh.isMessage(v.argument) {
 				r = s.read(args[n])
 			}
+
 			unknownProse := strings.Count(args[n], " ") > 1 && r.letters == 0 && letters(args[n]) > len(args[n])/2
 			if unknownProse && p.letters < distinctive && !p.en.isClause(n) && !p.en.isObject(n) {
 				return reading{}
 			}
 		}
+
 		values[v.argument] = r.text
 		out.letters += r.letters
 	}
+
 	for n, v := range p.zh.verbs {
 		out.text += values[v.argument] + p.zh.literals[n+1]
 	}
+
 	return out
 }

@@ -36,13 +36,16 @@ func (l Language) Sprintf(format string, args ...any) string {
 	if false {
 		_ = fmt.Sprintf(format, args...) // makes go vet check the callers
 	}
+
 	shown := make([]any, len(args))
 	for i, arg := range args {
 		shown[i] = l.argument(arg)
 	}
+
 	if l == ZH {
 		return fmt.Sprintf(chineseFormat(translations(), format), shown...)
 	}
+
 	return fmt.Sprintf(singulars(format, args), shown...)
 }
 
@@ -61,6 +64,7 @@ func (l Language) argument(arg any) any {
 			return local + " (" + arg.String() + ")"
 		}
 	}
+
 	return arg
 }
 
@@ -75,6 +79,7 @@ func Printable(s string) string {
 		if !unicode.IsGraphic(r) {
 			return unicode.ReplacementChar
 		}
+
 		return r
 	}, s)
 }
@@ -89,6 +94,7 @@ func (l Language) Pick(zh, en string) string {
 	if l == ZH {
 		return zh
 	}
+
 	return en
 }
 
@@ -102,10 +108,12 @@ func chineseFormat(chinese map[string]string, english string) string {
 		if !ok {
 			zh = en
 		}
+
 		numbered := map[int]string{}
 		for n, v := range en.verbs {
 			numbered[v.argument] = "%" + v.flags + "[" + strconv.Itoa(verbs[n].argument) + "]" + string(v.letter)
 		}
+
 		verbs = verbs[len(en.verbs):]
 		text := ""
 		for n, literal := range zh.literals {
@@ -114,7 +122,9 @@ func chineseFormat(chinese map[string]string, english string) string {
 				text += numbered[zh.verbs[n].argument]
 			}
 		}
+
 		out.WriteString(strings.Replace(line, core, text, 1))
 	}
+
 	return out.String()
 }

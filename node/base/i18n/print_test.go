@@ -61,6 +61,7 @@ func TestNamesStayUnchanged(t *testing.T) {
 			name == "is a directory" {
 			continue
 		}
+
 		missing := &fs.PathError{Op: "open", Path: name, Err: fs.ErrNotExist}
 		for _, c := range []struct{ got, want string }{
 			{ZH.Sprintf("wrote %s", name), "已写入 " + name},

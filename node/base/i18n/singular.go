@@ -46,6 +46,7 @@ func singulars(format string, args []any) string {
 	if !strings.Contains(format, "%d ") || strings.Contains(format, "%[") || strings.Contains(format, "*") {
 		return format
 	}
+
 	var out strings.Builder
 	done := 0
 	for _, at := range anyVerb.FindAllStringIndex(format, -1) {
@@ -53,6 +54,7 @@ func singulars(format string, args []any) string {
 		if verb == "%%" || len(args) == 0 {
 			continue
 		}
+
 		one := verb == "%d" && fmt.Sprintf("%d", args[0]) == "1" && !strings.HasSuffix(format[:at[0]], "%d of ")
 		args = args[1:]
 		if m := counted.FindStringSubmatch(format[at[1]:]); one && m != nil && singular[m[1]] != "" {
@@ -60,5 +62,6 @@ func singulars(format string, args []any) string {
 			done = at[1] + len(m[0])
 		}
 	}
+
 	return out.String() + format[done:]
 }

@@ -59,6 +59,7 @@ func (h *Handler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	for _, a := range attrs {
 		about += keyOf(a)
 	}
+
 	return &Handler{next: h.next.WithAttrs(attrs), about: about, seen: h.seen}
 }
 
@@ -72,20 +73,24 @@ func (h *Handler) Handle(ctx context.Context, r slog.Record) error {
 	if r.Level < slog.LevelWarn {
 		return h.next.Handle(ctx, r)
 	}
+
 	var about strings.Builder
 	about.WriteString(h.about + r.Message)
 	r.Attrs(func(a slog.Attr) bool {
 		about.WriteString(keyOf(a))
 		return true
 	})
+
 	emit, omitted := h.seen.allow(about.String(), r.Time)
 	if !emit {
 		return nil
 	}
+
 	if omitted > 0 {
 		r = r.Clone()
 		r.AddAttrs(slog.Int("omitted", omitted))
 	}
+
 	return h.next.Handle(ctx, r)
 }
 
@@ -97,14 +102,17 @@ func keyOf(a slog.Attr) string {
 		if a.Key == "error" {
 			return ""
 		}
+
 		return "\x00" + v.String()
 	case slog.KindAny:
 		switch v.Any().(type) {
 		case error, []any:
 			return ""
 		}
+
 		return "\x00" + fmt.Sprint(v.Any())
 	}
+
 	return ""
 }
 
@@ -112,12 +120,14 @@ func keyOf(a slog.Attr) string {
 func (s *seen) allow(about string, now time.Time) (emit bool, omitted int) {
 	s.Lock()
 	defer s.Unlock()
+
 	w := s.warnings[about]
 	switch {
 	case w == nil:
 		if len(s.warnings) >= maxKept {
 			clear(s.warnings)
 		}
+
 		w = &warning{
 			pauses: backoff.ExponentialBackOff{InitialInterval: minPause, MaxInterval: maxPause, Multiplier: 2},
 		}
@@ -126,10 +136,12 @@ func (s *seen) allow(about string, now time.Time) (emit bool, omitted int) {
 		w.omitted++
 		return false, 0
 	}
+
 	omitted = w.omitted
 	if omitted == 0 { // the condition is new, or had cleared
 		w.pauses.Reset()
 	}
+
 	w.from = now
 	w.pause = w.pauses.NextBackOff()
 	w.omitted = 0

@@ -22,6 +22,7 @@ func TestHandler(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	// An hour in which a node is down: two warnings a second about it, each with its own error and pause.
 	for i := range 7200 {
 		log(
@@ -36,10 +37,12 @@ func TestHandler(t *testing.T) {
 			fmt.Errorf("port %d", i),
 		)
 	}
+
 	lines := strings.Count(out.String(), "\n")
 	if lines < 2 || lines > 8 || !strings.Contains(out.String(), "omitted=119") {
 		t.Errorf("an hour of one warning: %d lines, want 2 to 8 with how many were left out:\n%s", lines, out.String())
 	}
+
 	for _, c := range []struct {
 		what string
 		log  func()
@@ -55,9 +58,11 @@ func TestHandler(t *testing.T) {
 			t.Errorf("%s: %q, want one line", c.what, out.String())
 		}
 	}
+
 	for i := range 2 * maxKept {
 		log(slog.LevelWarn, time.Hour, "no answer", "peer", fmt.Sprint(i))
 	}
+
 	if n := len(h.(*Handler).seen.warnings); n > maxKept {
 		t.Errorf("%d warnings are kept, want at most %d", n, maxKept)
 	}

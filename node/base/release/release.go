@@ -43,6 +43,7 @@ func ParseKey(data []byte) (*sm2sig.PublicKey, error) {
 	if block == nil || block.Type != "PUBLIC KEY" {
 		return nil, errors.New("not a public key in PEM")
 	}
+
 	return sm2sig.ParsePublicKey(block.Bytes)
 }
 
@@ -53,6 +54,7 @@ func Verify(dir fs.FS, key *sm2sig.PublicKey) (names []string, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for _, e := range entries {
 		if !e.Type().IsRegular() { // before any is opened, because a pipe would block
 			return nil, trust.Refuse(
@@ -61,30 +63,37 @@ func Verify(dir fs.FS, key *sm2sig.PublicKey) (names []string, err error) {
 				e.Name(),
 			)
 		}
+
 		if e.Name() != sumsFile && e.Name() != signatureFile {
 			names = append(names, e.Name())
 		}
 	}
+
 	sums, err := signedSums(dir, key)
 	if err != nil {
 		return nil, err
 	}
+
 	if len(names) == 0 {
 		return nil, trust.Refuse(trust.Incomplete, "the directory has the checksums but no file to check")
 	}
+
 	for _, name := range names {
 		want, listed := sums[name]
 		if !listed {
 			return nil, trust.Refuse(trust.DigestMismatch, "%q is not part of the release; remove it", name)
 		}
+
 		got, err := digest(dir, name)
 		if err != nil {
 			return nil, err
 		}
+
 		if got != want {
 			return nil, trust.Refuse(trust.DigestMismatch, "%s was changed or is damaged; do not install it", name)
 		}
 	}
+
 	return names, nil
 }
 
@@ -94,12 +103,14 @@ func Identify(dir fs.FS, key *sm2sig.PublicKey, content []byte) (string, error) 
 	if err != nil {
 		return "", err
 	}
+
 	sum := sm3.Sum(content)
 	for name, listed := range sums {
 		if listed == hex.EncodeToString(sum[:]) {
 			return name, nil
 		}
 	}
+
 	return "", trust.Refuse(trust.DigestMismatch, "the program is not part of the release")
 }
 
@@ -108,16 +119,19 @@ func signedSums(dir fs.FS, key *sm2sig.PublicKey) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	signature, err := readSmall(dir, signatureFile)
 	if err != nil {
 		return nil, err
 	}
+
 	if !key.Verify(sums, signature) {
 		return nil, trust.Refuse(
 			trust.BadSignature,
 			"this key did not sign these checksums; install nothing from the directory",
 		)
 	}
+
 	return parseSums(string(sums))
 }
 
@@ -130,8 +144,10 @@ func parseSums(text string) (map[string]string, error) {
 			return nil, trust.Refuse(trust.Malformed, "line %d of the checksums is malformed or repeats a name",
 				len(sums)+1)
 		}
+
 		sums[m[2]] = m[1]
 	}
+
 	return sums, nil
 }
 
@@ -141,10 +157,12 @@ func readSmall(dir fs.FS, name string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
+
 	data, err := io.ReadAll(io.LimitReader(f, maxSumsBytes+1))
 	if len(data) > maxSumsBytes {
 		return nil, trust.Refuse(trust.TooLarge, "%s is over %d bytes", name, maxSumsBytes)
 	}
+
 	return data, err
 }
 
@@ -154,9 +172,11 @@ func digest(dir fs.FS, name string) (string, error) {
 		return "", err
 	}
 	defer f.Close()
+
 	h := sm3.New()
 	if _, err := io.Copy(h, f); err != nil {
 		return "", fmt.Errorf("reading %s: %w", name, err)
 	}
+
 	return hex.EncodeToString(h.Sum(nil)), nil
 }

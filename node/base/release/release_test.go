@@ -25,10 +25,12 @@ func signed(t *testing.T, sums string) (fstest.MapFS, *sm2sig.PublicKey) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	signature, err := key.Sign([]byte(sums))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return fstest.MapFS{
 		sumsFile:      {Data: []byte(sums)},
 		signatureFile: {Data: signature},
@@ -41,6 +43,7 @@ func TestEveryChangedByteIsRefused(t *testing.T) {
 	if names, err := Verify(dir, key); !slices.Equal(names, []string{"a.deb"}) {
 		t.Fatalf("Verify = %q, %v, want a.deb", names, err)
 	}
+
 	for name, file := range dir {
 		for i := range file.Data {
 			file.Data[i] ^= 1
@@ -48,6 +51,7 @@ func TestEveryChangedByteIsRefused(t *testing.T) {
 			if _, refused := trust.AsRefusal(err); !refused {
 				t.Errorf("Verify with byte %d of %s changed = %v, want a refusal", i, name, err)
 			}
+
 			file.Data[i] ^= 1
 		}
 	}

@@ -46,10 +46,12 @@ func (w *Watch) Changed() (changed bool, err error) {
 		if statErr == nil {
 			now = stamp{info.ModTime(), info.Size(), info.Mode()}
 		}
+
 		changed = changed || now != w.seen[i]
 		err = cmp.Or(err, statErr)
 		w.seen[i] = now
 	}
+
 	return changed, err
 }
 

@@ -16,6 +16,7 @@ func TestWatchReportsEachChangeOnce(t *testing.T) {
 	write := func(path, text string) error { // always with the same time
 		return errors.Join(os.WriteFile(path, []byte(text), 0o600), os.Chtimes(path, time.Unix(1, 0), time.Unix(1, 0)))
 	}
+
 	w := NewWatch(a, b)
 	for _, step := range []struct {
 		name string
@@ -33,6 +34,7 @@ func TestWatchReportsEachChangeOnce(t *testing.T) {
 		if err := step.do(); err != nil {
 			t.Fatal(err)
 		}
+
 		for _, want := range []bool{true, false} {
 			if got, err := w.Changed(); got != want || !errors.Is(err, step.want) {
 				t.Errorf("%s: Changed() = %v, %v, want %v, %v", step.name, got, err, want, step.want)
@@ -51,6 +53,7 @@ func TestThrottleAdmitsOneCheckPerInterval(t *testing.T) {
 				t.Errorf("%s: checked = %v, want %v", when, got, want)
 			}
 		}
+
 		expect("before Start", false)
 		p.Start()
 		time.Sleep(Interval - 1) // fake time
@@ -60,6 +63,7 @@ func TestThrottleAdmitsOneCheckPerInterval(t *testing.T) {
 			time.Sleep(2 * Interval)
 			expect("during a slow check", false)
 		})
+
 		expect("right after a slow check", false)
 		time.Sleep(Interval)
 		expect("after the interval", true)

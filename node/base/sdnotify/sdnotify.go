@@ -40,17 +40,21 @@ func Connect(getenv func(string) string, pid int, log *slog.Logger) (*Service, e
 	if socket == "" {
 		return nil, nil
 	}
+
 	if socket[0] != '/' && socket[0] != '@' {
 		return nil, fmt.Errorf("reading NOTIFY_SOCKET: %.108q, want an absolute path or @ and an abstract name", socket)
 	}
+
 	watchdog, err := watchdogOf(getenv, pid)
 	if err != nil {
 		return nil, err
 	}
+
 	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: socket, Net: "unixgram"})
 	if err != nil {
 		return nil, fmt.Errorf("connecting to the service manager at NOTIFY_SOCKET: %w", err)
 	}
+
 	return &Service{conn: conn, watchdog: watchdog, log: log}, nil
 }
 
@@ -59,14 +63,17 @@ func watchdogOf(getenv func(string) string, pid int) (time.Duration, error) {
 	if text == "" {
 		return 0, nil
 	}
+
 	if meant := getenv("WATCHDOG_PID"); meant != "" && meant != strconv.Itoa(pid) {
 		return 0, nil
 	}
+
 	const most = int64(24 * time.Hour / time.Microsecond)
 	usec, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || usec <= 0 || usec > most {
 		return 0, fmt.Errorf("reading WATCHDOG_USEC: %.20q, want microseconds from 1 to %d", text, most)
 	}
+
 	return time.Duration(usec) * time.Microsecond, nil
 }
 
@@ -75,6 +82,7 @@ func (s *Service) Starting() (opened func()) {
 	if s == nil {
 		return func() {}
 	}
+
 	return s.starting(startStep, startExtra, startLimit)
 }
 
@@ -89,6 +97,7 @@ func (s *Service) starting(step, extra, most time.Duration) (opened func()) {
 			}
 		}
 	})
+
 	return func() {
 		cancel()
 		done.Wait()
@@ -101,19 +110,23 @@ func (s *Service) Serving(ctx context.Context, alive func(context.Context) error
 	if s == nil {
 		return
 	}
+
 	every := retryInterval
 	if s.watchdog > 0 {
 		every = min(every, s.watchdog/3)
 	}
+
 	for !s.check(ctx, max(every, retryInterval), alive) {
 		if delay.Sleep(ctx, every) != nil {
 			return
 		}
 	}
+
 	s.send("READY=1", "STATUS=serving", "WATCHDOG=1")
 	if s.watchdog == 0 {
 		return
 	}
+
 	every = s.watchdog / 3
 	for delay.Sleep(ctx, every) == nil {
 		if s.check(ctx, every, alive) {
@@ -125,10 +138,12 @@ func (s *Service) Serving(ctx context.Context, alive func(context.Context) error
 func (s *Service) check(ctx context.Context, within time.Duration, alive func(context.Context) error) bool {
 	bounded, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
+
 	err := alive(bounded)
 	if err != nil && ctx.Err() == nil {
 		s.log.Warn("the liveness check failed; the service manager is not notified", "error", err)
 	}
+
 	return err == nil && ctx.Err() == nil
 }
 
@@ -144,6 +159,7 @@ func (s *Service) Close() error {
 	if s == nil {
 		return nil
 	}
+
 	return s.conn.Close()
 }
 
@@ -157,6 +173,7 @@ func (s *Service) send(lines ...string) {
 	if err == nil {
 		_, err = s.conn.Write([]byte(strings.Join(lines, "\n")))
 	}
+
 	if err != nil {
 		s.log.Warn("the service manager could not be notified", "what", lines[0], "error", err)
 	}

@@ -29,6 +29,7 @@ func newManager(t *testing.T, name string) *manager {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	t.Cleanup(func() { conn.Close() })
 	return &manager{t, conn, map[string]string{"NOTIFY_SOCKET": name}}
 }
@@ -40,6 +41,7 @@ func inFolder(t *testing.T) *manager {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	return newManager(t, filepath.Join(dir, "s"))
 }
@@ -50,9 +52,11 @@ func (m *manager) connect() *Service {
 	if err != nil {
 		m.t.Fatalf("Connect(%v) = %v, want nil", m.env, err)
 	}
+
 	if s == nil {
 		m.t.Fatalf("Connect(%v) = nil, want a service", m.env)
 	}
+
 	m.t.Cleanup(func() { s.Close() })
 	return s
 }
@@ -63,14 +67,17 @@ func (m *manager) next(within time.Duration) string {
 	if err := m.conn.SetReadDeadline(time.Now().Add(within)); err != nil {
 		m.t.Fatal(err)
 	}
+
 	data := make([]byte, 4096)
 	n, err := m.conn.Read(data)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return ""
 	}
+
 	if err != nil {
 		m.t.Fatal(err)
 	}
+
 	return string(data[:n])
 }
 
@@ -89,6 +96,7 @@ func serve(t *testing.T, s *Service, alive func(context.Context) error) (stop fu
 		s.Serving(ctx, alive)
 		close(done)
 	}()
+
 	stop = func() {
 		cancel()
 		select {
@@ -97,6 +105,7 @@ func serve(t *testing.T, s *Service, alive func(context.Context) error) (stop fu
 			t.Error("Serving() still runs 10s after its context ended")
 		}
 	}
+
 	t.Cleanup(stop)
 	return stop
 }
@@ -112,6 +121,7 @@ func TestLife(t *testing.T) {
 			} else {
 				m = newManager(t, fmt.Sprintf("@hutong-notify-%d-%d", os.Getpid(), time.Now().UnixNano()))
 			}
+
 			m.env["WATCHDOG_USEC"] = "60000"
 			m.env["WATCHDOG_PID"] = fmt.Sprint(pid)
 			s := m.connect()
@@ -125,6 +135,7 @@ func TestLife(t *testing.T) {
 			stop()
 			for m.next(time.Millisecond) != "" { // what was sent before stop
 			}
+
 			s.Stopping(20 * time.Second)
 			m.want("STOPPING=1\nSTATUS=stopping\nEXTEND_TIMEOUT_USEC=20000000\nWATCHDOG=1")
 		})
@@ -144,6 +155,7 @@ func TestReadyAfterCheck(t *testing.T) {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
+
 		select {
 		case err := <-answers:
 			return err
@@ -151,20 +163,24 @@ func TestReadyAfterCheck(t *testing.T) {
 			return t.Context().Err()
 		}
 	})
+
 	sick := errors.New("no answer")
 	answer := func(err error) {
 		t.Helper()
 		<-asked
 		answers <- err
 	}
+
 	silent := func(when string) {
 		t.Helper()
 		<-asked // the previous check's datagram has been sent
 		if got := m.next(time.Millisecond); got != "" {
 			t.Errorf("%s the manager heard %q, want nothing", when, got)
 		}
+
 		answers <- sick
 	}
+
 	answer(sick)
 	silent("after a check that failed")
 	silent("after a second check that failed")
@@ -191,8 +207,10 @@ func TestHungCheck(t *testing.T) {
 			close(hung)
 			<-hang
 		}
+
 		return nil
 	})
+
 	t.Cleanup(func() { close(hang) }) // before serve's own, which waits
 	m.want("READY=1\nSTATUS=serving\nWATCHDOG=1")
 	<-hung
@@ -208,9 +226,11 @@ func TestStartingAsksAgainUpToItsLimit(t *testing.T) {
 		defer s.starting(time.Second, time.Minute, 2500*time.Millisecond)()
 		time.Sleep(5 * time.Second)
 	})
+
 	for range 3 {
 		m.want("STATUS=opening the registry\nEXTEND_TIMEOUT_USEC=60000000")
 	}
+
 	s.send("END")
 	m.want("END")
 }
@@ -226,6 +246,7 @@ func TestUnwatched(t *testing.T) {
 			for k, v := range env {
 				m.env[k] = v
 			}
+
 			m.connect().Serving(t.Context(), well) // returns by itself
 			m.want("READY=1\nSTATUS=serving\nWATCHDOG=1")
 			if got := m.next(time.Millisecond); got != "" {
@@ -240,11 +261,13 @@ func TestNobodyListens(t *testing.T) {
 	if s != nil || err != nil {
 		t.Fatalf("Connect(no NOTIFY_SOCKET) = %v, %v, want nil, nil", s, err)
 	}
+
 	s.Starting()()
 	s.Serving(t.Context(), func(context.Context) error {
 		t.Error("a check nobody asked for")
 		return nil
 	})
+
 	s.Stopping(time.Second)
 	if err := s.Close(); err != nil {
 		t.Errorf("Close() = %v, want nil", err)

@@ -73,18 +73,22 @@ func (r *response) write(c *route.Call, version string, build func() api.Credent
 	if c.NotModified(version) {
 		return nil
 	}
+
 	r.mu.Lock()
 	if r.version != version {
 		if r.body, err = strictjson.Marshal(build()); err != nil {
 			version = ""
 		}
+
 		r.version = version
 	}
+
 	body := r.body
 	r.mu.Unlock()
 	if err != nil {
 		return err
 	}
+
 	return c.Write(route.JSONType, body)
 }
 
@@ -93,6 +97,7 @@ func (h *handler) types(c *route.Call) error {
 	if v.National == nil {
 		return trust.Refuse(trust.NotReady, "no national list has been accepted")
 	}
+
 	switch c.R.URL.Query().Get("issuers") {
 	case "false":
 		return h.names.write(c, v.National.Digest.String(), func() api.CredentialTypes { return namesOf(v.National) })
@@ -100,12 +105,14 @@ func (h *handler) types(c *route.Call) error {
 	default:
 		return trust.Refuse(trust.Malformed, "issuers: want true or false")
 	}
+
 	editions := map[trust.Province]listVersion{}
 	for code, p := range v.Provinces {
 		if p.Counts() && p.Entry.Status != national.Withdrawn {
 			editions[code] = editionOf(p.List)
 		}
 	}
+
 	version := sm3.Sum(v.National.Digest[:], fmt.Append(nil, editions)) // fmt sorts a map
 	return h.whole.write(c, version.String(), func() api.CredentialTypes { return survey(v, h.read(v, editions)) })
 }
@@ -122,9 +129,11 @@ func (h *handler) read(v *registry.View, editions map[trust.Province]listVersion
 				continue
 			}
 		}
+
 		byMember[code] = types
 		kept[e] = types
 	}
+
 	h.issued = kept
 	return byMember
 }
@@ -148,6 +157,7 @@ func namesOf(n *national.Document) api.CredentialTypes {
 			Nationwide: t.NationwideKind(),
 		}
 	}
+
 	return out
 }
 
@@ -159,6 +169,7 @@ func survey(v *registry.View, issued map[trust.Province][]string) api.Credential
 		if p.Status == national.Withdrawn {
 			continue
 		}
+
 		types, known := issued[p.Code]
 		out.Members = append(out.Members, api.TypeMember{
 			Code:   p.Code,
@@ -175,9 +186,11 @@ func survey(v *registry.View, issued map[trust.Province][]string) api.Credential
 					continue
 				}
 			}
+
 			issuers[code] = append(issuers[code], p.Code)
 		}
 	}
+
 	for i := range out.Types {
 		t := &out.Types[i]
 		t.IssuedIn = issuers[t.Code]
@@ -188,12 +201,15 @@ func survey(v *registry.View, issued map[trust.Province][]string) api.Credential
 			}
 		}
 	}
+
 	for _, code := range slices.Sorted(maps.Keys(issuers)) {
 		out.Uncatalogued = append(out.Uncatalogued, api.CredentialType{Code: code, IssuedIn: issuers[code]})
 	}
+
 	for i, name := range national.Nationwide {
 		out.Nationwide = append(out.Nationwide, kindOf(api.Sentence{ZH: name, EN: kindsInEnglish[i]}, out.Types))
 	}
+
 	return out
 }
 
@@ -205,6 +221,7 @@ func kindOf(name api.Sentence, types []api.CredentialType) api.NationwideKind {
 			kind.IssuedIn = append(kind.IssuedIn, t.IssuedIn...)
 		}
 	}
+
 	slices.Sort(kind.IssuedIn)
 	kind.IssuedIn = slices.Compact(kind.IssuedIn)
 	return kind

@@ -26,15 +26,18 @@ func TestRoute(t *testing.T) {
 		apitest.Read(t, sent, &got)
 		return got, sent.Header().Get("ETag")
 	}
+
 	before, tag := get("")
 	if len(before.Nationwide) != 10 ||
 		len(before.Uncatalogued) == 0 ||
 		!slices.Contains(before.Uncatalogued[0].IssuedIn, "310000") {
 		t.Fatalf("response = %+v, want the ten kinds and the types of 310000", before)
 	}
+
 	if names, _ := get("?issuers=false"); len(names.Members)+len(names.Uncatalogued) > 0 {
 		t.Errorf("without issuers = %+v, want only the catalogue", names)
 	}
+
 	apitest.WantProblem(t, f.Send(apitest.Request{Path: "/v1/credential-types?issuers=x"}).Result(), 400, "malformed")
 
 	const added = "11990000000000001G777"
@@ -48,6 +51,7 @@ func TestRoute(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	after, newTag := get("")
 	if newTag == tag ||
 		!slices.ContainsFunc(after.Uncatalogued, func(c api.CredentialType) bool { return c.Code == added }) {
@@ -72,6 +76,7 @@ func TestSurvey(t *testing.T) {
 			{Code: "marriage", NameZH: "结婚证", DefinedBy: "部", Kind: "结（离）婚证"},
 		}
 	})
+
 	v := registry.View{National: n, Provinces: map[trust.Province]*registry.Province{}}
 	editions := map[trust.Province]listVersion{}
 	hold := func(p *trusttest.Province, change func(*list.List)) {
@@ -84,6 +89,7 @@ func TestSurvey(t *testing.T) {
 		}
 		editions[p.Entry.Code] = editionOf(held)
 	}
+
 	hold(shanghai, func(l *list.List) { l.OpenedTypes = []string{"card"} })
 	hold(zhejiang, func(l *list.List) {
 		l.Anchors[1].Status = list.Suspended
@@ -91,12 +97,14 @@ func TestSurvey(t *testing.T) {
 		broken[len(broken)-1] ^= 1
 		l.Anchors[2].Certificate = broken
 	})
+
 	h := &handler{}
 	got := survey(&v, h.read(&v, editions))
 	var types []string
 	for _, c := range slices.Concat(got.Types, got.Uncatalogued) {
 		types = append(types, fmt.Sprint(c.Code, c.IssuedIn, c.OpenedIn))
 	}
+
 	want := []string{
 		"birth[] []",
 		"card[310000 330000] [310000]",
@@ -107,11 +115,13 @@ func TestSurvey(t *testing.T) {
 	if !slices.Equal(types, want) {
 		t.Errorf("types = %q, want %q", types, want)
 	}
+
 	for i, want := range map[int]string{0: "[birth] []", 2: "[] []", 7: "[divorce marriage] [310000 330000]"} {
 		if k := got.Nationwide[i]; fmt.Sprint(k.Types, k.IssuedIn) != want {
 			t.Errorf("%s = %v in %v, want %s", k.Name.ZH, k.Types, k.IssuedIn, want)
 		}
 	}
+
 	if m := got.Members; len(m) != 3 || !m[1].Known || m[2].Known {
 		t.Errorf("members = %v, want the last of three unknown", m)
 	}
@@ -120,6 +130,7 @@ func TestSurvey(t *testing.T) {
 	for i := range maxUncatalogued + 5 {
 		h.issued[editions["310000"]] = append(h.issued[editions["310000"]], fmt.Sprint("invented", i))
 	}
+
 	if got := survey(&v, h.read(&v, editions)); len(got.Uncatalogued) != maxUncatalogued || got.MoreUncatalogued != 5 {
 		t.Errorf("a flood in the cached types gave %d and %d more, want %d and 5",
 			len(got.Uncatalogued), got.MoreUncatalogued, maxUncatalogued)
@@ -136,6 +147,7 @@ func BenchmarkIssuedTypes(b *testing.B) {
 			Types: []string{fmt.Sprintf("11990000000000001G%03d", i%500)},
 		})
 	}
+
 	held := list.Evaluate(p.NextList(nil), &p.Entry, w.NextNational(nil).Roots).Indexed()
 	for b.Loop() {
 		if types, err := issuedTypes(held); len(types) != 500 {

@@ -21,6 +21,7 @@ func editionOf(h *list.Indexed) listVersion {
 	for _, r := range h.Refusals() {
 		ids = append(ids, r.ID)
 	}
+
 	return listVersion{h.Digest, strings.Join(ids, " ")}
 }
 
@@ -41,14 +42,17 @@ func issuedTypes(h *list.Indexed) ([]string, error) {
 	if err := json.Unmarshal(h.Raw(), &envelope); err != nil {
 		return nil, err
 	}
+
 	if err := json.Unmarshal(envelope.Payload, &l); err != nil {
 		return nil, err
 	}
+
 	refused := map[string]bool{}
 	types := map[string]bool{}
 	for _, r := range h.Refusals() {
 		refused[r.ID] = true
 	}
+
 	for _, a := range l.Anchors {
 		if a.Status == list.Granted && slices.Contains(a.Roles, list.RoleIssuer) && !refused[a.ID] {
 			for _, t := range a.CredentialTypes {
@@ -56,5 +60,6 @@ func issuedTypes(h *list.Indexed) ([]string, error) {
 			}
 		}
 	}
+
 	return slices.Sorted(maps.Keys(types)), nil
 }

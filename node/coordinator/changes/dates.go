@@ -25,6 +25,7 @@ func changesOfThePast(old, next *list.List, appeared trust.Time) (found []findin
 	for _, a := range old.Anchors {
 		granted[a.Authority] = granted[a.Authority] || a.Status == list.Granted
 	}
+
 	for i := range next.Anchors {
 		a := &next.Anchors[i]
 		past := appeared - signingTime
@@ -40,17 +41,20 @@ func changesOfThePast(old, next *list.List, appeared trust.Time) (found []findin
 				past = min(past, max(c.NotBefore, appeared-renewalTime))
 			}
 		}
+
 		if t, ok := firstGain(was, a, past); ok {
 			found = append(found, finding{api.WarnBackdated,
 				phrase.New("anchor %s (%s) is granted from %s on, %d days before the list appeared",
 					a.ID, a.Name, t, (appeared-t)/day)})
 		}
+
 		if t, ok := firstGain(a, was, past); ok {
 			found = append(found, finding{api.WarnClosedKey,
 				phrase.New("anchor %s (%s) loses its grant from %s on, %d days before the list appeared",
 					a.ID, a.Name, t, (appeared-t)/day)})
 		}
 	}
+
 	for _, a := range old.Anchors {
 		if gone[a.ID] != nil {
 			found = append(found, finding{
@@ -59,6 +63,7 @@ func changesOfThePast(old, next *list.List, appeared trust.Time) (found []findin
 			})
 		}
 	}
+
 	return found
 }
 
@@ -75,6 +80,7 @@ func changeOfTheft(old, next *list.Anchor) []finding {
 			phrase.New("the key of anchor %s (%s) is declared stolen since %s", next.ID, next.Name, is),
 		}}
 	}
+
 	return []finding{{
 		api.WarnBackdated,
 		phrase.New("the key of anchor %s (%s) counts again at %s, when it was declared stolen",
@@ -88,6 +94,7 @@ func firstGain(a, b *list.Anchor, limit trust.Time) (trust.Time, bool) {
 	for _, p := range slices.Concat(a.History, b.History) {
 		starts = append(starts, p.Since)
 	}
+
 	slices.Sort(starts)
 	for _, t := range slices.Compact(starts) {
 		was, _, _ := a.StatusAt(t)
@@ -95,6 +102,7 @@ func firstGain(a, b *list.Anchor, limit trust.Time) (trust.Time, bool) {
 			return t, true
 		}
 	}
+
 	return 0, false
 }
 
@@ -103,5 +111,6 @@ func byID(l *list.List) map[string]*list.Anchor {
 	for i := range l.Anchors {
 		anchors[l.Anchors[i].ID] = &l.Anchors[i]
 	}
+
 	return anchors
 }

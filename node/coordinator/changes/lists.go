@@ -56,22 +56,27 @@ func (x *examination) nextList(ctx context.Context) error {
 	if !x.lacksList(x.member) {
 		return nil
 	}
+
 	before, h, err := state.NextListHead(x.tx.Store(), x.member.Code, x.Epoch, x.List)
 	if err != nil {
 		return err
 	}
+
 	if h == nil { // a head that the coordinator has pinned is not among the remembered ones
 		before = nil
 		h = x.member.Head
 	}
+
 	old, err := x.read(x.predecessor(h))
 	if err != nil {
 		return err
 	}
+
 	next, err := x.read(h.TrustList.Digest)
 	if err != nil {
 		return err
 	}
+
 	e := api.HistoryEntry{
 		Province: h.Province,
 		Epoch:    h.Epoch,
@@ -92,10 +97,12 @@ func (x *examination) nextList(ctx context.Context) error {
 			}
 		}
 	}
+
 	found, err := x.inspect(ctx, old, next, h.Issued)
 	if err != nil {
 		return err
 	}
+
 	e.Title = oneLine(title(e, old))
 	e.Warnings = len(found)
 	e.Lines = x.describe(old, next)
@@ -113,6 +120,7 @@ func (x *examination) predecessor(h *head.Document) trust.Digest {
 	if c := x.member.Entry.Compromised; c != nil && c.Head.Epoch == x.Epoch && h.Epoch > x.Epoch {
 		return c.TrustList
 	}
+
 	return x.Digest
 }
 
@@ -122,10 +130,12 @@ func (x *examination) read(digest trust.Digest) (*list.List, error) {
 	if err != nil || raw == nil {
 		return new(list.List), err
 	}
+
 	d, err := list.Read(raw)
 	if err != nil {
 		return nil, err
 	}
+
 	return &d.List, nil
 }
 
@@ -135,6 +145,7 @@ func (x *examination) inspect(ctx context.Context, old, next *list.List, appeare
 	if old.Number == 0 {
 		return found, nil
 	}
+
 	found = append(found, changesOfThePast(old, next, appeared)...)
 	was := statuslog.NewCounter(old)
 	is := statuslog.NewCounter(next)
@@ -153,15 +164,18 @@ func (x *examination) inspect(ctx context.Context, old, next *list.List, appeare
 					first = m
 				}
 			}
+
 			return ctx.Err()
 		},
 	)
+
 	if lost > 0 {
 		found = slices.Insert(found, 0, finding{api.WarnClosedKey, phrase.New(
 			"status key %s of %s is closed from log position %d on; logged batches that no longer count: %d",
 			first.KeyID.Short(), first.Authority, first.Position, lost,
 		)})
 	}
+
 	return found, err
 }
 
@@ -173,6 +187,7 @@ func (x *examination) raiseAll(found []finding, e api.HistoryEntry) {
 			if i == maxOfList-1 {
 				w.More = len(same) - maxOfList
 			}
+
 			x.raise(w, f.text)
 		}
 	}
@@ -191,6 +206,7 @@ func title(e api.HistoryEntry, old *list.List) phrase.Text {
 		return phrase.New("trust list %d, compared with list %d; this cluster never had those between",
 			e.List, old.Number)
 	}
+
 	return phrase.New("trust list %d", e.List)
 }
 
@@ -202,19 +218,24 @@ func (x *examination) describe(old, next *list.List) (sentences []api.Sentence) 
 			if s.Dangerous > 0 {
 				line = phrase.New("%s: %s", s.Heading, line)
 			}
+
 			lines = append(lines, line)
 		}
 	}
+
 	if len(lines) == 0 {
 		lines = append(lines, phrase.New("nothing changes but the dates of the list"))
 	} else if len(lines) > maxLines {
 		lines = append(lines[:maxLines-1], phrase.New("further lines: %d", len(lines)-maxLines+1))
 	}
+
 	for i := range lines {
 		lines[i] = pruned(lines[i], maxDepth)
 	}
+
 	for _, line := range review.NameTypes(x.tx.View.Types(), lines) {
 		sentences = append(sentences, oneLine(line))
 	}
+
 	return sentences
 }

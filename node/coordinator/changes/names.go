@@ -29,6 +29,7 @@ func foreignNames(member *national.Province, old, next *list.List) []finding {
 		if was := listed[a.ID]; was != nil && sameIdentity(was, a) {
 			continue
 		}
+
 		switch owner, what := foreignOwner(member, a); owner {
 		case "":
 		case identifier.CentralBodies:
@@ -44,6 +45,7 @@ func foreignNames(member *national.Province, old, next *list.List) []finding {
 			})
 		}
 	}
+
 	return append(ministries, others...)
 }
 
@@ -60,6 +62,7 @@ func foreignOwner(member *national.Province, a *list.Anchor) (trust.Province, ph
 	if member.Granted(a.Authority) { // the coordinator lets it list this outside authority
 		allowed, _ = identifier.Home(a.Authority)
 	}
+
 	foreign := func(owner trust.Province) bool { return owner != "" && owner != member.Code && owner != allowed }
 	name := phrase.New("the name %s", a.Name)
 	if !issues(a) { // CAs, time stampers and seal makers serve the whole country
@@ -67,23 +70,29 @@ func foreignOwner(member *national.Province, a *list.Anchor) (trust.Province, ph
 			slices.Contains(centralBodies, strings.TrimPrefix(plain(a.Name), republic)) {
 			return identifier.CentralBodies, name
 		}
+
 		return "", phrase.Text{}
 	}
+
 	if owner := ownerOfName(a.Name, member.Code); foreign(owner) {
 		return owner, name
 	}
+
 	codes := append([]string{a.Authority}, a.Subjects...)
 	if c, err := certs.Parse(a.Certificate); err == nil && !c.CA {
 		if owner := ownerOfName(c.DisplayName(), member.Code); foreign(owner) {
 			return owner, phrase.New("a certificate for %s", c.DisplayName())
 		}
+
 		codes = append(codes, review.OwnerOf(c).Code)
 	}
+
 	for _, code := range codes {
 		if owner, _ := identifier.Home(code); owner != "" && owner != member.Code && !member.Granted(code) {
 			return owner, phrase.New("the code %s", code)
 		}
 	}
+
 	return "", phrase.Text{}
 }
 
@@ -101,6 +110,7 @@ func plain(name string) string {
 		if !unicode.IsLetter(r) || unicode.Is(unicode.Other_Default_Ignorable_Code_Point, r) {
 			return -1
 		}
+
 		return unicode.ToLower(r)
 	}, norm.NFKC.String(name)))
 }
@@ -117,9 +127,11 @@ func ownerOfName(name string, lister trust.Province) trust.Province {
 	if lister == identifier.CentralBodies { // its bodies are all over the country, as 北京大学 is
 		return placeAtStart(name, false)
 	}
+
 	if strings.Contains(name, "ministryof") {
 		return identifier.CentralBodies
 	}
+
 	for _, body := range centralBodies {
 		_, rest, found := strings.Cut(name, body)
 		switch {
@@ -133,15 +145,18 @@ func ownerOfName(name string, lister trust.Province) trust.Province {
 			return identifier.CentralBodies
 		}
 	}
+
 	if p := placeAtStart(strings.TrimPrefix(name, "中国"), true); p != "" {
 		return p
 	}
+
 	for at := range name { // a prefix must not hide a province's name
 		p := placeAtStart(name[at:], false)
 		if zh, _, _ := identifier.ProvinceName(p); p != "" && strings.HasPrefix(name[at:], zh) {
 			return p
 		}
 	}
+
 	return ""
 }
 
@@ -158,12 +173,14 @@ func placeAtStart(name string, short bool) trust.Province {
 		if p := places()[start]; p != "" && !startsWithAny(rest, "场") { // 朝阳市场监督管理所 is not in 朝阳市
 			return p
 		}
+
 		// 海南藏族自治州 and 河南蒙古族自治县 are in 青海, and 河北区 is in 天津.
 		p := shortProvinces()[start]
 		if p != "" && short && office.MatchString(rest) && !startsWithAny(rest, "藏蒙州县区镇乡路街") {
 			return p
 		}
 	}
+
 	return ""
 }
 
@@ -177,10 +194,12 @@ var places = sync.OnceValue(func() map[string]trust.Province {
 		if p != identifier.CentralBodies {
 			all[zh] = p
 		}
+
 		for city := range strings.FieldsSeq(cities[p]) {
 			all[city+"市"] = p
 		}
 	}
+
 	return all
 })
 
@@ -193,5 +212,6 @@ var shortProvinces = sync.OnceValue(func() map[string]trust.Province {
 			all[suffix.ReplaceAllString(zh, "")] = p
 		}
 	}
+
 	return all
 })

@@ -52,6 +52,7 @@ func start(t *testing.T, ctx context.Context) *country {
 	for _, code := range []trust.Province{centre, shanghai, zhejiang} {
 		c.examined(c.other, code)
 	}
+
 	return c
 }
 
@@ -85,6 +86,7 @@ func (c *country) await(
 	if err != nil {
 		c.t.Fatalf("%v; %s answers %+v, %v", err, n.Name, got, last)
 	}
+
 	return got
 }
 
@@ -106,6 +108,7 @@ func (c *country) publish(change func(police *list.Anchor)) api.CountryChanges {
 		police.StatusKeys = slices.Clone(police.StatusKeys)
 		change(police)
 	}
+
 	c.check(c.Publish(c.ctx, l))
 	return c.examined(c.other, shanghai)
 }
@@ -116,6 +119,7 @@ func (c *country) revoke(a *trusttest.Authority, n int) {
 	for i := range events {
 		events[i] = trusttest.Event(trusttest.Handle{byte(a.Number), byte(i), 1}, statuslog.StatusRevoked)
 	}
+
 	_, err := c.home.Client.PushPublished(c.ctx, a.Token, a.NextBatch(events...))
 	c.check(err)
 }
@@ -125,6 +129,7 @@ func kindsOf(got api.CountryChanges) string {
 	for _, w := range got.Warnings {
 		kinds = append(kinds, string(w.Kind))
 	}
+
 	return strings.Join(kinds, " ")
 }
 
@@ -139,6 +144,7 @@ func TestHonestWorkAndThenEveryWarning(t *testing.T) {
 			a.StatusKeys[0].Until = new(uint64(2))
 			a.StatusKeys = append(a.StatusKeys, list.StatusKey{Key: trusttest.NewKey().Public()})
 		})
+
 		all := c.await(c.other, "", func(got api.CountryChanges) bool { return got.Behind == nil })
 		if len(all.Warnings) != 0 ||
 			len(all.History) != 4 ||
@@ -154,6 +160,7 @@ func TestHonestWorkAndThenEveryWarning(t *testing.T) {
 		if kindsOf(got) != "foreign-name backdated closed-key revocations" || got.History[0].Warnings != 3 {
 			t.Fatalf("warnings = %+v, want one of each kind", got.Warnings)
 		}
+
 		w := got.Warnings[0]
 		if !strings.Contains(w.Text.ZH, "名称“公安部”") ||
 			w.List != 3 ||
@@ -162,11 +169,13 @@ func TestHonestWorkAndThenEveryWarning(t *testing.T) {
 			w.Before.Leaves != 2 {
 			t.Errorf("the first warning = %+v, with the rollback point %+v", w, w.Before)
 		}
+
 		metrics, err := c.other.Client.Raw(c.ctx, "/metrics")
 		want := `hutong_change_warnings{kind="foreign-name",province="310000"} 1`
 		if err != nil || !strings.Contains(string(metrics), want) {
 			t.Errorf("the metrics lack %s: %v", want, err)
 		}
+
 		c.check(nodetest.Until(c.ctx, "the warning is due", func() (bool, error) {
 			state, err := c.other.Client.Raw(c.ctx, "/v1/country")
 			return strings.Contains(string(state), "名称“公安部”"), err
@@ -178,6 +187,7 @@ func TestHonestWorkAndThenEveryWarning(t *testing.T) {
 		if !reflect.DeepEqual(again, got) {
 			t.Errorf("after a restart: %+v, want %+v", again, got)
 		}
+
 		for _, code := range []trust.Province{"990000", "340000", "../x"} {
 			if _, err := c.other.Client.CountryChanges(c.ctx, code); err == nil {
 				t.Errorf("CountryChanges(%q) succeeds", code)
@@ -200,6 +210,7 @@ func TestRemovedAnchorStaysInTheHistory(t *testing.T) {
 		for range 30 {
 			p.NextList(func(l *list.List) { l.Anchors = first })
 		}
+
 		c.SignHead(p, nil)
 		c.check(os.WriteFile(filepath.Join(c.other.DataDir(), "changes", string(centre)), []byte("{"), 0o600))
 		c.check(c.other.Start())

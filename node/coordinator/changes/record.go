@@ -69,14 +69,17 @@ func (r *record) warn(w api.ChangeWarning) {
 			same = append(same, i)
 		}
 	}
+
 	if len(same) >= maxOfKind {
 		at := same[0]
 		if isRecent(r.Warnings[at], w.Time) {
 			at = same[len(same)-1]
 			w.More += 1 + r.Warnings[at].More
 		}
+
 		r.Warnings = slices.Delete(r.Warnings, at, at+1)
 	}
+
 	r.Warnings = append(r.Warnings, w)
 }
 

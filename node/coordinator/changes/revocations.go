@@ -47,8 +47,10 @@ func (c *logCount) follow(p *registry.Province) {
 		if s := p.Entry.LogState; s != nil {
 			kept = s.Size
 		}
+
 		c.Index = min(c.Index, kept)
 	}
+
 	c.Epoch = p.Entry.Epoch
 }
 
@@ -60,10 +62,12 @@ func (c *logCount) add(recorded trust.Time, n uint64) (limit uint64, crossed boo
 		c.Today = today
 		c.Days = days
 	}
+
 	var past uint64
 	for _, count := range c.Days[1:] {
 		past += count
 	}
+
 	limit = max(fewRevocations, unusualFactor*past/usualDays)
 	c.Days[0] = c.Days[0] + n
 	return limit, c.Days[0] > limit && c.Days[0]-n <= limit
@@ -74,26 +78,32 @@ func (x *examination) nextLeaves() error {
 	c := &x.Log
 	p := x.member
 	defer func() { c.backlog = c.lacksLeaves(p) }()
+
 	if !c.lacksLeaves(p) {
 		return nil
 	}
+
 	c.follow(p)
 	if c.Began.IsZero() {
 		c.Began = x.now
 	}
+
 	leaves, err := state.Leaves(x.tx.Store(), p.Code, c.Index, p.Log.Size, stepBytes)
 	if err != nil {
 		return err
 	}
+
 	for _, raw := range leaves {
 		leaf, err := statuslog.ReadLeaf(raw)
 		if err != nil {
 			return err
 		}
+
 		c.Index++
 		if leaf.Recorded < c.Began-recent-usualDays*day {
 			continue
 		}
+
 		if limit, crossed := c.add(leaf.Recorded, adverseEvents(leaf)); crossed && leaf.Recorded > c.Began-recent {
 			x.raise(
 				api.ChangeWarning{Kind: api.WarnRevocations},
@@ -102,6 +112,7 @@ func (x *examination) nextLeaves() error {
 			)
 		}
 	}
+
 	return nil
 }
 
@@ -110,10 +121,12 @@ func adverseEvents(leaf statuslog.Leaf) (n uint64) {
 	if err != nil {
 		return 0 // it revokes nothing
 	}
+
 	for i := range batch.Events {
 		if batch.Events[i].Adverse() {
 			n++
 		}
 	}
+
 	return n
 }

@@ -36,16 +36,19 @@ func (w *Watcher) serve(c *route.Call) error {
 	if v.National == nil {
 		return trust.Refuse(trust.NotReady, "no national list has been accepted")
 	}
+
 	var only trust.Province
 	if text := c.R.URL.Query().Get("province"); text != "" {
 		var err error
 		if only, err = trust.ParseProvince(text); err != nil {
 			return route.Malformed("province", err)
 		}
+
 		if _, _, err := v.Member(only); err != nil {
 			return err
 		}
 	}
+
 	return c.WriteJSON(w.report(v, only))
 }
 
@@ -60,23 +63,28 @@ func (w *Watcher) report(v *registry.View, only trust.Province) api.CountryChang
 		} else {
 			out.Dropped = r.Dropped
 		}
+
 		for _, e := range slices.Backward(entries) {
 			e.Name = nameOf(p)
 			out.History = append(out.History, e)
 		}
+
 		if r.lacksList(p) || (r.Log.backlog && r.Log.lacksLeaves(p)) {
 			out.Behind = append(out.Behind, p.Code)
 		}
 	}
+
 	if only == "" {
 		slices.SortStableFunc(out.History, func(a, b api.HistoryEntry) int { return cmp.Compare(b.Time, a.Time) })
 	}
+
 	due := 0
 	for _, warning := range out.Warnings {
 		if warning.Recent {
 			due += 1 + warning.More
 		}
 	}
+
 	switch {
 	case due > 0:
 		out.Summary = oneLine(phrase.New("Warnings in the last seven days: %d.", due))
@@ -85,6 +93,7 @@ func (w *Watcher) report(v *registry.View, only trust.Province) api.CountryChang
 	default:
 		out.Summary = oneLine(phrase.New("No warning in the last seven days."))
 	}
+
 	return out
 }
 
@@ -104,12 +113,14 @@ func (w *Watcher) warnings(v *registry.View, only trust.Province) []api.ChangeWa
 			}
 		}
 	}
+
 	slices.SortStableFunc(all, func(a, b api.ChangeWarning) int {
 		return cmp.Or(
 			cmp.Compare(slices.Index(kinds, a.Kind), slices.Index(kinds, b.Kind)),
 			cmp.Compare(b.Time, a.Time),
 		)
 	})
+
 	return all
 }
 
@@ -127,6 +138,7 @@ func members(v *registry.View, only trust.Province) (all []*registry.Province) {
 			all = append(all, p)
 		}
 	}
+
 	return all
 }
 
@@ -147,6 +159,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	for _, w := range c.Recent() {
 		counts[[2]string{string(w.Province), string(w.Kind)}] += 1 + w.More
 	}
+
 	for labels, n := range counts {
 		to <- prometheus.MustNewConstMetric(warningsMetric, prometheus.GaugeValue, float64(n), labels[:]...)
 	}

@@ -65,6 +65,7 @@ func kindsOf(found []finding) (all []api.WarningKind) {
 	for _, f := range found {
 		all = append(all, f.kind)
 	}
+
 	return all
 }
 
@@ -76,6 +77,7 @@ func TestForeignNames(t *testing.T) {
 	certificate := func(name, code string) []byte {
 		return p.CA.Certify(certs.Template{CommonName: name, OrganizationCode: code}, trusttest.NewKey().Public()).Raw
 	}
+
 	old := trusttest.BareAnchor("a", certificate("上海市公安局", own))
 	old.Authority = own
 	stamper := []list.Role{list.RoleTimeStamp}
@@ -125,6 +127,7 @@ func TestForeignNames(t *testing.T) {
 			(len(found) > 0 && !strings.Contains(found[0].text.String(), c.want)) {
 			t.Errorf("%s: found %v, want %q", name, found, c.want)
 		}
+
 		if again := foreignNames(member, next, next); again != nil {
 			t.Errorf("%s: the next list repeats %v", name, again)
 		}
@@ -144,12 +147,14 @@ func TestChangesOfThePast(t *testing.T) {
 		a.Since = now - granted*day
 		return a
 	}
+
 	become := func(a list.Anchor, s list.Status, daysAgo trust.Time) list.Anchor {
 		a.History = append(slices.Clone(a.History), list.Period{Status: a.Status, Since: a.Since})
 		a.Status = s
 		a.Since = now - daysAgo*day
 		return a
 	}
+
 	a := anchor("a", "police", 300, 300)
 	suspended := become(a, list.Suspended, 100)
 	earlier := a
@@ -206,8 +211,10 @@ func TestUnusualDays(t *testing.T) {
 				}
 			}
 		}
+
 		return unusual
 	}
+
 	for _, step := range []struct {
 		from, to, n int
 		want        []int
@@ -246,6 +253,7 @@ func TestFloodHidesNoWarning(t *testing.T) {
 			Lines:    []api.Sentence{{ZH: strings.Repeat("长", 10_000)}},
 		})
 	}
+
 	last := r.Warnings[len(r.Warnings)-1]
 	if len(r.Warnings) != 1+maxOfKind ||
 		r.Warnings[0].List != 1 ||
@@ -254,10 +262,12 @@ func TestFloodHidesNoWarning(t *testing.T) {
 		last.More != 1000-maxOfKind {
 		t.Errorf("warnings = %+v, want the first ones and the last, which counts the others", r.Warnings)
 	}
+
 	size := len(trusttest.Must(json.Marshal(r.History)))
 	if size > maxHistoryBytes || int(r.Dropped)+len(r.History) != 1000 {
 		t.Errorf("%d entries in %d bytes, and %d dropped", len(r.History), size, r.Dropped)
 	}
+
 	r.warn(api.ChangeWarning{Kind: api.WarnForeignName, Time: recent})
 	if r.Warnings[1].List != 3 || r.Warnings[maxOfKind].More != 0 {
 		t.Errorf("a week later, warnings = %+v, want the oldest of the kind replaced", r.Warnings)
@@ -284,6 +294,7 @@ func TestHostileText(t *testing.T) {
 	for i := range parts {
 		parts[i] = phrase.New("%s", fmt.Sprintf("%064d", i))
 	}
+
 	s := oneLine(pruned(phrase.New("%s %s", "a\x1b[2J\n\u202eb", phrase.Join(parts...)), maxDepth))
 	if !strings.HasPrefix(s.EN, "a�[2J��b …") || len([]rune(s.ZH)) != maxRunes+1 {
 		t.Errorf("sentence = %q", s)

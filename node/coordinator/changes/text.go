@@ -20,8 +20,10 @@ func oneLine(t phrase.Text) api.Sentence {
 		if runes := []rune(*text); len(runes) > maxRunes {
 			*text = string(runes[:maxRunes]) + "…"
 		}
+
 		*text = i18n.Printable(*text)
 	}
+
 	return s
 }
 
@@ -30,11 +32,13 @@ func pruned(t phrase.Text, depth int) phrase.Text {
 	if depth == 0 {
 		return phrase.Text{Format: "…"}
 	}
+
 	t.Args = slices.Clone(t.Args)
 	for i, arg := range t.Args {
 		if inner, ok := arg.(phrase.Text); ok {
 			t.Args[i] = pruned(inner, depth-1)
 		}
 	}
+
 	return t
 }

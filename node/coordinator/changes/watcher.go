@@ -76,15 +76,18 @@ func (w *Watcher) open(h *feature.Host) error {
 	if err := os.MkdirAll(w.dir, 0o700); err != nil {
 		return err
 	}
+
 	files, err := os.ReadDir(w.dir)
 	if err != nil {
 		return err
 	}
+
 	for _, f := range files {
 		if code := trust.Province(f.Name()); code.Valid() {
 			w.load(code)
 		}
 	}
+
 	return h.Metrics.Register(collector{w})
 }
 
@@ -95,10 +98,12 @@ func (w *Watcher) load(code trust.Province) {
 	if err == nil {
 		err = json.Unmarshal(raw, r)
 	}
+
 	if err != nil {
 		w.log.Warn("the history of a member is unreadable, and is made again", "province", code, "error", err)
 		return
 	}
+
 	w.records[code] = r
 }
 
@@ -107,6 +112,7 @@ func (w *Watcher) save(code trust.Province, r *record) error {
 	if err != nil {
 		return err
 	}
+
 	return atomicfile.Replace(filepath.Join(w.dir, string(code)), raw, func(string) error { return nil })
 }
 
@@ -116,9 +122,11 @@ func (w *Watcher) now() trust.Time { return trust.TimeOf(w.clock()) }
 func (w *Watcher) record(code trust.Province) *record {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	if r := w.records[code]; r != nil {
 		return r
 	}
+
 	return new(record)
 }
 
@@ -131,10 +139,12 @@ func (w *Watcher) run(ctx context.Context) error {
 			return nil
 		case <-ticker.C:
 		}
+
 		for _, code := range w.source.View().Codes() {
 			if w.progress[code] == nil {
 				w.progress[code] = new(progress)
 			}
+
 			for w.step(ctx, code, w.progress[code]) {
 			}
 		}
@@ -145,16 +155,19 @@ func (w *Watcher) run(ctx context.Context) error {
 func (w *Watcher) step(ctx context.Context, code trust.Province, p *progress) bool {
 	tx := w.source.ReadTx()
 	defer tx.Close()
+
 	member := tx.View.Provinces[code]
 	old := w.record(code)
 	start := time.Now()
 	if ctx.Err() != nil || tx.View.CatchingUp || member == nil || member.Entry == nil || start.Before(p.due) {
 		return false
 	}
+
 	if !old.behind(member) {
 		p.behindSince = 0
 		return false
 	}
+
 	x := examination{tx: tx, member: member, record: old.clone(), now: w.now()}
 	err := errors.Join(x.nextList(ctx), x.nextLeaves())
 	x.noteBacklog(p)
@@ -162,6 +175,7 @@ func (w *Watcher) step(ctx context.Context, code trust.Province, p *progress) bo
 		err = w.save(code, x.record)
 		p.saved = start
 	}
+
 	w.mu.Lock()
 	w.records[code] = x.record // also if the disk is full: the warnings are true
 	w.mu.Unlock()
@@ -169,12 +183,14 @@ func (w *Watcher) step(ctx context.Context, code trust.Province, p *progress) bo
 	if earliest := start.Add(-burst); p.due.Before(earliest) {
 		p.due = earliest
 	}
+
 	p.due = p.due.Add(share * time.Since(start))
 	if err != nil && ctx.Err() == nil {
 		w.log.Error("examining the changes of a member", "province", code, "error", err)
 		p.due = time.Now().Add(retry)
 		p.saved = time.Time{}
 	}
+
 	return err == nil && x.record.behind(member)
 }
 

@@ -63,17 +63,21 @@ func (m *Manager) Waiting() api.NationalDrafts { return m.state().waiting }
 func (m *Manager) state() *state {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	s := &state{inForce: m.cfg.InForce(), waiting: api.NationalDrafts{Drafts: []api.NationalDraft{}}}
 	if s.inForce == nil {
 		return s
 	}
+
 	if m.last != nil && m.last.inForce.Digest == s.inForce.Digest {
 		return m.last
 	}
+
 	envelopes, err := m.store.all()
 	if err != nil {
 		m.cfg.Log.Warn("cannot read a draft of the national list", "error", err)
 	}
+
 	s.drafts = draft.Collect(s.inForce, envelopes)
 	s.keys = national.PublicKeys(s.inForce.Keys)
 	s.waiting.InForce = s.inForce.Sequence
@@ -85,9 +89,11 @@ func (m *Manager) state() *state {
 			}
 		}
 	}
+
 	if err == nil { // otherwise the next call reads the store again
 		m.last = s
 	}
+
 	return s
 }
 
@@ -104,6 +110,7 @@ func (s *state) check(e *dsse.Envelope, key *sm2sig.PublicKey) (*national.Docume
 	if !key.Verify(dsse.PAE(e.PayloadType, e.Payload), signature.Sig) {
 		return nil, trust.Refuse(trust.BadSignature, "the draft's signature by key %s is invalid", key.ID().Short())
 	}
+
 	raw, err := (&dsse.Envelope{
 		PayloadType: e.PayloadType,
 		Payload:     e.Payload,
@@ -112,13 +119,16 @@ func (s *state) check(e *dsse.Envelope, key *sm2sig.PublicKey) (*national.Docume
 	if err != nil {
 		return nil, err
 	}
+
 	d, err := national.ReadTrusted(raw)
 	if err != nil || d.Sequence == s.inForce.Sequence+2 { // its predecessor may arrive later
 		return d, err
 	}
+
 	if d.Sequence == s.inForce.Sequence {
 		return nil, trust.Refuse(trust.Rollback, "national list %d is already in force", d.Sequence)
 	}
+
 	return d, d.CheckContinues(s.inForce)
 }
 
@@ -130,25 +140,31 @@ func (m *Manager) Post(ctx context.Context, raw []byte) error {
 	if s.inForce == nil {
 		return trust.Refuse(trust.NotReady, "no national list has been accepted")
 	}
+
 	e, err := draft.Format.Parse(raw)
 	if err != nil {
 		return err
 	}
+
 	digest := e.Digest()
 	if digest == s.inForce.Digest {
 		return nil
 	}
+
 	listed, err := m.add(s, e, digest)
 	if err == nil && !listed {
 		err = trust.Refuse(trust.UnknownKey, "no key of the coordinator has signed the draft")
 	}
+
 	if err == nil {
 		_, err = m.add(m.state(), e, digest) // the keys that this draft adds have slots only now
 	}
+
 	// Run or another node may have published the list meanwhile, and even its successor. The list is then refused as old.
 	if now := m.cfg.InForce(); err != nil && digest != now.Digest && digest != now.Previous {
 		return err
 	}
+
 	return m.publish(ctx)
 }
 
@@ -159,18 +175,22 @@ func (m *Manager) add(s *state, e *dsse.Envelope, digest trust.Digest) (listed b
 		if _, signed := draft.SignatureOf(e, key.ID()); !signed {
 			continue
 		}
+
 		listed = true
 		if known != nil && slices.Contains(known.Signed, key.ID()) {
 			continue
 		}
+
 		d, err := s.check(e, key)
 		if err == nil {
 			err = m.put(s, d, key)
 		}
+
 		if err != nil {
 			return true, err
 		}
 	}
+
 	return listed, nil
 }
 
@@ -178,20 +198,24 @@ func (m *Manager) add(s *state, e *dsse.Envelope, digest trust.Digest) (listed b
 func (m *Manager) put(s *state, d *national.Document, key *sm2sig.PublicKey) error {
 	m.writing.Lock()
 	defer m.writing.Unlock()
+
 	at := slot{d.Sequence, key.ID()}
 	held, err := m.store.get(at)
 	if err != nil {
 		return err
 	}
+
 	// What the slot has loses to any list if it is damaged, or if it does not follow the list that has taken effect since.
 	if e, err := draft.Format.Parse(held); err == nil {
 		if old, err := s.check(e, key); err == nil && draft.Compare(old, d) > 0 {
 			return nil
 		}
 	}
+
 	if err := m.store.put(at, d.Raw); err != nil {
 		return err
 	}
+
 	m.mu.Lock()
 	m.last = nil
 	m.mu.Unlock()
@@ -202,6 +226,7 @@ func (s *state) find(digest trust.Digest) *draft.Draft {
 	if at := slices.IndexFunc(s.drafts, func(d *draft.Draft) bool { return d.Digest == digest }); at >= 0 {
 		return s.drafts[at]
 	}
+
 	return nil
 }
 
@@ -211,10 +236,12 @@ func (m *Manager) publish(ctx context.Context) error {
 		if d.Missing() > 0 || d.Previous != m.cfg.InForce().Digest {
 			continue
 		}
+
 		if err := m.cfg.Accept(ctx, [][]byte{d.Raw}); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -227,10 +254,12 @@ func (m *Manager) Run(ctx context.Context) error {
 			return nil
 		case <-tick:
 		}
+
 		err := m.publish(ctx)
 		if err != nil && !failing && ctx.Err() == nil {
 			m.cfg.Log.Warn("cannot publish a fully signed national list", "error", err)
 		}
+
 		failing = err != nil
 	}
 }

@@ -80,10 +80,12 @@ func (h handler) read(c *route.Call) error {
 	if err != nil {
 		return trust.Refuse(trust.Malformed, "digest: want the digest of a national list")
 	}
+
 	d := h.manager.state().find(digest)
 	if d == nil {
 		return route.NotFound("This node has no such national list")
 	}
+
 	return c.Write(route.JSONType, d.Raw)
 }
 
@@ -92,11 +94,14 @@ func (h handler) post(c *route.Call) error {
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
+
 	if err := h.manager.Post(ctx, raw); err != nil {
 		return err
 	}
+
 	return h.list(c)
 }
 
@@ -120,5 +125,6 @@ func sentences(texts []phrase.Text) []api.Sentence {
 	for i, t := range texts {
 		out[i] = i18n.Sentence("%s", t)
 	}
+
 	return out
 }

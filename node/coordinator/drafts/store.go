@@ -29,6 +29,7 @@ func openStore(dir string) (store, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return store{}, err
 	}
+
 	return store{dir}, atomicfile.SyncDir(filepath.Dir(dir))
 }
 
@@ -46,6 +47,7 @@ func (st store) slots() (filled []slot, _ error) {
 			filled = append(filled, slot{number, key})
 		}
 	}
+
 	return filled, err
 }
 
@@ -55,6 +57,7 @@ func (st store) get(s slot) ([]byte, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
+
 	return raw, err
 }
 
@@ -66,6 +69,7 @@ func (st store) all() (envelopes [][]byte, _ error) {
 		envelopes = append(envelopes, raw)
 		failure = cmp.Or(failure, err)
 	}
+
 	return envelopes, failure
 }
 
@@ -82,5 +86,6 @@ func (st store) prune(obsolete func(slot) bool) error {
 			err = cmp.Or(err, os.Remove(st.path(s)))
 		}
 	}
+
 	return err
 }

@@ -25,6 +25,7 @@ func authoritiesOf(v *registry.View, p *registry.Province, now trust.Time) []aut
 	for _, heartbeat := range v.Overdue(p) {
 		overdue[list.ByAuthority(heartbeat.Authority)] = true
 	}
+
 	issuers := p.List.Issuers()
 	all := make([]authority, 0, len(issuers))
 	for _, is := range issuers {
@@ -32,6 +33,7 @@ func authoritiesOf(v *registry.View, p *registry.Province, now trust.Time) []aut
 			all = append(all, authority{is, overdue[is.Term], is.Until < now+warning})
 		}
 	}
+
 	return all
 }
 
@@ -44,6 +46,7 @@ func count(all []authority) (n api.AuthorityCounts) {
 		n.Log = n.Log + one(!a.Uncovered)
 		n.FirstEnd = earlier(n.FirstEnd, a.Until)
 	}
+
 	return n
 }
 
@@ -51,6 +54,7 @@ func one(b bool) int {
 	if b {
 		return 1
 	}
+
 	return 0
 }
 
@@ -58,6 +62,7 @@ func (a *authority) coverage() string {
 	if a.Uncovered {
 		return "none"
 	}
+
 	return "log"
 }
 
@@ -83,16 +88,19 @@ func (l *labels) fill(d *api.MemberDetail, v *registry.View, from int) {
 	if p.List == nil {
 		return
 	}
+
 	all := authoritiesOf(v, p, d.Now)
 	slices.SortFunc(all, func(a, b authority) int {
 		return cmp.Or(one(b.overdue)-one(a.overdue), one(b.ending)-one(a.ending), one(b.Uncovered)-one(a.Uncovered),
 			cmp.Compare(a.Until, b.Until), cmp.Compare(a.Term, b.Term))
 	})
+
 	page := all[min(from, len(all)):]
 	if len(page) > api.MaxAuthorities {
 		page = page[:api.MaxAuthorities]
 		d.Next = from + api.MaxAuthorities
 	}
+
 	for i, named := range l.read(p, page) {
 		a := &page[i]
 		heartbeat := v.Heartbeat(p, named.code)
@@ -108,6 +116,7 @@ func (l *labels) fill(d *api.MemberDetail, v *registry.View, from int) {
 			AsOf:      heartbeat.Latest,
 		})
 	}
+
 	refused := p.List.Refusals()
 	for _, r := range refused[:min(len(refused), api.MaxAuthorities)] {
 		d.Refused = append(d.Refused, api.RefusedAnchor{ID: r.ID, Code: string(r.Code), Detail: r.Detail})
@@ -118,23 +127,29 @@ func (l *labels) fill(d *api.MemberDetail, v *registry.View, from int) {
 func (l *labels) read(p *registry.Province, page []authority) (all []label) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if l.of == nil {
 		l.of = map[trust.Province]*listLabels{}
 	}
+
 	known := l.of[p.Code]
 	if known == nil || known.list != p.List.Digest || known.grounds != p.List.InputDigest {
 		known = &listLabels{p.List.Digest, p.List.InputDigest, map[list.Term]label{}}
 		l.of[p.Code] = known
 	}
+
 	for _, a := range page {
 		if _, found := known.byTerm[a.Term]; !found {
 			anchor := p.List.Longest(a.Issuer)
 			if anchor == nil {
 				break
 			}
+
 			known.byTerm[a.Term] = label{anchor.Authority, anchor.Name}
 		}
+
 		all = append(all, known.byTerm[a.Term])
 	}
+
 	return all
 }

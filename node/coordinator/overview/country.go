@@ -26,20 +26,24 @@ func (c Config) Country(v *registry.View, now trust.Time) api.Country {
 	if v.National != nil {
 		out.National = listOf(v)
 	}
+
 	own, unreliable := c.doubt(v, now)
 	if unreliable {
 		out.Due = append(out.Due, own)
 		members = withoutBlame(members)
 	}
+
 	out.Due = append(out.Due, forkDue(v)...)
 	if !unreliable {
 		out.Due = slices.Concat(out.Due, c.draftsDue(), c.warningsDue(members), listDue(out.National, now))
 	}
+
 	out.Due = append(out.Due, membersDue(members)...)
 	slices.SortStableFunc(out.Due, func(a, b api.Due) int { return cmp.Compare(rank(b.Level), rank(a.Level)) })
 	for _, m := range members {
 		out.Members = append(out.Members, m.judged(unreliable))
 	}
+
 	out.Level = api.LevelOK
 	out.Headline = i18n.Sentence("All is well; nothing is due")
 	out.Summary = summary(&out)
@@ -47,11 +51,13 @@ func (c Config) Country(v *registry.View, now trust.Time) api.Country {
 		out.Level = out.Due[0].Level
 		out.Headline = out.Due[0].Title
 	}
+
 	if unreliable {
 		out.Summary = i18n.Sentence(
 			"So it does not judge the other members, and its figures may be old. Ask another node.",
 		)
 	}
+
 	return out
 }
 
@@ -59,11 +65,13 @@ func (c Config) members(v *registry.View, now trust.Time) (all []*member) {
 	if v.National == nil {
 		return nil
 	}
+
 	formats := c.Node.FormatVersions(v)
 	for i := range v.National.Provinces {
 		code := v.National.Provinces[i].Code
 		all = append(all, examine(v, provinceOf(v, code), formats[code], now))
 	}
+
 	return all
 }
 
@@ -72,6 +80,7 @@ func provinceOf(v *registry.View, code trust.Province) *registry.Province {
 	if p := v.Provinces[code]; p != nil && p.Entry != nil {
 		return p
 	}
+
 	entry, _ := v.National.Province(code)
 	return &registry.Province{Code: code, Entry: entry}
 }
@@ -90,9 +99,11 @@ func listOf(v *registry.View) *api.CountryList {
 	for _, f := range v.Forks {
 		l.Forks = append(l.Forks, f.Sequence)
 	}
+
 	for _, root := range n.Roots {
 		l.Roots = append(l.Roots, api.RootEnd{Name: root.DisplayName(), Until: root.NotAfter})
 	}
+
 	slices.SortStableFunc(l.Roots, func(a, b api.RootEnd) int { return cmp.Compare(a.Until, b.Until) })
 	return l
 }
@@ -101,17 +112,20 @@ func summary(c *api.Country) api.Sentence {
 	if c.National == nil {
 		return api.Sentence{}
 	}
+
 	var admitted, holding, authorities int
 	for _, m := range c.Members {
 		if m.Standing == registry.StandingSuspended || m.Standing == registry.StandingWithdrawn {
 			continue
 		}
+
 		admitted = admitted + 1
 		authorities = authorities + m.Authorities.Total
 		if m.Holds == registry.ListSame {
 			holding++
 		}
 	}
+
 	return i18n.Sentence("National list %d is held by %d of %d admitted members, with %d authorities in all.",
 		c.National.Sequence, holding, admitted, authorities)
 }
@@ -123,6 +137,7 @@ func (c Config) doubt(v *registry.View, now trust.Time) (d api.Due, unreliable b
 	if err := v.CheckState(); reason == "" && err != nil {
 		reason = err.Error()
 	}
+
 	own := v.Provinces[v.Own]
 	switch {
 	case reason != "":
@@ -152,6 +167,7 @@ func (c Config) doubt(v *registry.View, now trust.Time) (d api.Due, unreliable b
 	default:
 		return api.Due{}, false
 	}
+
 	return d, true
 }
 
@@ -161,6 +177,7 @@ func headsOf(v *registry.View) (heads []*head.Document) {
 			heads = append(heads, p.Head)
 		}
 	}
+
 	return heads
 }
 
@@ -173,13 +190,16 @@ func disconnected(v *registry.View, now trust.Time) bool {
 		if p.Local || p.Entry == nil || p.Entry.Status != national.Admitted || p.Head == nil {
 			continue
 		}
+
 		clocks := p.Entry.ClocksOf(v.National.Policy)
 		age := int(now - p.Head.Issued)
 		if age <= (clocks.MaxHeadAge+clocks.HeadInterval)/2 {
 			return false
 		}
+
 		others = others + 1
 		stale = stale || age > clocks.MaxHeadAge
 	}
+
 	return stale && others > 1
 }

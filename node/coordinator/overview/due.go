@@ -24,6 +24,7 @@ func renewal(from, until, now trust.Time) api.Level {
 	case until-now < 12*day:
 		return api.LevelWarning
 	}
+
 	return api.LevelNotice
 }
 
@@ -32,6 +33,7 @@ func earlier(a, b trust.Time) trust.Time {
 	if a == 0 || (b != 0 && b < a) {
 		return b
 	}
+
 	return a
 }
 
@@ -51,9 +53,11 @@ func membersDue(members []*member) (all []api.Due) {
 					}
 				}
 			}
+
 			if len(concerned) == 1 {
 				d.Command = strings.Replace(d.Command, "CODE", string(d.Members[0]), 1)
 			}
+
 			if len(concerned) > 0 {
 				d.Title = i18n.Sentence("%s: %s", namesOf(concerned), t.title)
 				d.Text = both(t.text)
@@ -62,6 +66,7 @@ func membersDue(members []*member) (all []api.Due) {
 			}
 		}
 	}
+
 	return all
 }
 
@@ -69,6 +74,7 @@ func forkDue(v *registry.View) []api.Due {
 	if !v.Contested {
 		return nil
 	}
+
 	return []api.Due{{
 		Kind:    "fork",
 		Level:   api.LevelUrgent,
@@ -101,8 +107,10 @@ func listDue(l *api.CountryList, now trust.Time) (all []api.Due) {
 		if now > l.NextUpdate {
 			d.Title = i18n.Sentence("National list %d has expired", l.Sequence)
 		}
+
 		all = append(all, d)
 	}
+
 	for _, root := range l.Roots {
 		if now <= root.Until && root.Until < now+rootNotice {
 			all = append(all, api.Due{
@@ -120,6 +128,7 @@ func listDue(l *api.CountryList, now trust.Time) (all []api.Due) {
 			})
 		}
 	}
+
 	return all
 }
 
@@ -127,6 +136,7 @@ func (c Config) draftsDue() (all []api.Due) {
 	if c.Drafts == nil {
 		return nil
 	}
+
 	for _, draft := range c.Drafts() {
 		d := api.Due{
 			Kind:    "draft",
@@ -142,12 +152,15 @@ func (c Config) draftsDue() (all []api.Due) {
 			d.Level = api.LevelUrgent
 			d.Title = i18n.Sentence("Emergency. %s", d.Title)
 		}
+
 		if len(draft.Changes) > 0 {
 			d.Text = andMore(draft.Changes[0], len(draft.Changes)-1)
 		}
+
 		d.Command += " --digest " + draft.Digest.String()[:16]
 		all = append(all, d)
 	}
+
 	return all
 }
 
@@ -155,6 +168,7 @@ func andMore(first api.Sentence, more int) api.Sentence {
 	if more == 0 {
 		return first
 	}
+
 	return i18n.Sentence("%s (and %d more)", first, more)
 }
 
@@ -163,6 +177,7 @@ func (c Config) warningsDue(members []*member) []api.Due {
 	if c.Warnings == nil {
 		return nil
 	}
+
 	warnings := c.Warnings()
 	d := api.Due{
 		Kind:    suspect.kind,
@@ -177,10 +192,12 @@ func (c Config) warningsDue(members []*member) []api.Due {
 		if at < 0 {
 			continue
 		}
+
 		m := members[at]
 		if total == 0 {
 			d.Text = i18n.Sentence("%s: %s", m.Name, w.Text)
 		}
+
 		total = total + 1 + w.More
 		d.Since = earlier(d.Since, w.Time)
 		if !slices.Contains(d.Members, m.Province) {
@@ -191,9 +208,11 @@ func (c Config) warningsDue(members []*member) []api.Due {
 			}
 		}
 	}
+
 	if total == 0 {
 		return nil
 	}
+
 	d.Title = i18n.Sentence("%s: a recent change looks wrong", namesOf(concerned))
 	d.Text = andMore(d.Text, total-1)
 	return []api.Due{d}

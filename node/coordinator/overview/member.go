@@ -42,33 +42,40 @@ func examine(v *registry.View, p *registry.Province, format uint64, now trust.Ti
 		m.Issued = p.Head.Issued
 		m.AgeSeconds = max(0, int64(now-p.Head.Issued))
 	}
+
 	if l := p.List; l != nil {
 		m.TrustList = l.Number
 		m.TrustListUntil = l.NextUpdate
 		m.Anchors = int(l.Counting)
 		m.Authorities = count(authoritiesOf(v, p, now))
 	}
+
 	m.Evidence = evidenceOf(p, m.Holds)
 	if p.Entry.Status != national.Admitted { // the coordinator has acted, and its data no longer arrives
 		m.Standing = registry.Standing(p.Entry.Status)
 		if t := proven[m.Evidence[0].Kind]; t != nil {
 			m.find(t, p.Entry.Since, 0)
 		}
+
 		return m
 	}
+
 	for _, e := range m.Evidence {
 		if t := proven[e.Kind]; t != nil {
 			m.find(t, e.Since, 0)
 		}
 	}
+
 	m.examineData(v, p, now)
 	m.examineBuild(v)
 	if m.Authorities.Overdue > 0 {
 		m.find(overdue, 0, 0)
 	}
+
 	if m.Authorities.Ending > 0 {
 		m.find(ending, 0, m.Authorities.FirstEnd)
 	}
+
 	return m
 }
 
@@ -77,20 +84,24 @@ func (m *member) examineData(v *registry.View, p *registry.Province, now trust.T
 	if p.Equivocation != nil { // its later heads are not accepted
 		return
 	}
+
 	if v.OwnAge(p, now).Freshness == registry.Unavailable {
 		m.find(noData, 0, 0)
 	} else {
 		if int(m.AgeSeconds) > p.Entry.ClocksOf(v.National.Policy).MaxHeadAge {
 			m.find(stale, m.Issued, 0)
 		}
+
 		if level := renewal(p.List.Issued, p.List.NextUpdate, now); level != api.LevelOK {
 			t := listEnding
 			if now > p.List.NextUpdate {
 				t = listExpired
 			}
+
 			m.findings = append(m.findings, finding{t, level, 0, p.List.NextUpdate})
 		}
 	}
+
 	switch m.Holds {
 	case registry.ListOlder:
 		m.find(olderList, 0, 0)
@@ -122,12 +133,14 @@ func (m *member) judged(unreliable bool) api.Member {
 		out.Level = api.LevelUnknown
 		out.State = api.Sentence{ZH: "无法判断", EN: "unknown"}
 	}
+
 	for _, f := range m.findings {
 		if rank(f.level) > rank(out.Level) {
 			out.Level = f.level
 			out.State = both(f.word)
 		}
 	}
+
 	return out
 }
 
@@ -136,6 +149,7 @@ func withoutBlame(members []*member) []*member {
 	for _, m := range members {
 		m.findings = slices.DeleteFunc(m.findings, func(f finding) bool { return proven[f.kind] == nil })
 	}
+
 	return members
 }
 
@@ -154,9 +168,11 @@ func exclusion(e *national.Province) api.MemberEvidence {
 		out.Text = i18n.Sentence("Its keys were stolen, and nothing after its head %d counts.",
 			e.Compromised.Head.Sequence)
 	}
+
 	if e.Reason != "" {
 		out.Text = i18n.Sentence("%s Reason: %s", out.Text, e.Reason)
 	}
+
 	return out
 }
 
@@ -166,12 +182,14 @@ func evidenceOf(p *registry.Province, holds registry.ListComparison) (all []api.
 	if p.Entry.Status != national.Admitted {
 		all = append(all, exclusion(p.Entry))
 	}
+
 	if e := p.Equivocation; e != nil {
 		add(
 			equivocation.kind,
 			i18n.Sentence("It signed two heads that contradict each other: %s", phrase.Message(e.Why)),
 		)
 	}
+
 	if holds == registry.ListRival {
 		ref := p.Head.NationalList
 		add(
@@ -179,17 +197,21 @@ func evidenceOf(p *registry.Province, holds registry.ListComparison) (all []api.
 			i18n.Sentence("Its head names another national list %d, with digest %s.", ref.Sequence, ref.Digest.Short()),
 		)
 	}
+
 	if p.Diverged {
 		add(
 			diverged.kind,
 			i18n.Sentence("Its status log at this node differs from the one that the national list names."),
 		)
 	}
+
 	if p.Shrunk != "" {
 		add(shrunk.kind, i18n.Sentence("Its trust list dropped earlier content: %s", phrase.Message(p.Shrunk)))
 	}
+
 	if p.List != nil && p.List.Refused > 0 { // nothing is due, because no list can remove an anchor
 		add("refused-anchors", i18n.Sentence("In its trust list, %d anchors are rejected.", p.List.Refused))
 	}
+
 	return all
 }

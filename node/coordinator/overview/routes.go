@@ -75,6 +75,7 @@ type handler struct {
 func (h *handler) current(v *registry.View) (*api.Country, []byte, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	if now := h.Now(); h.state == nil || h.state.Now != now || h.applied != v.Applied {
 		state := h.cfg.Country(v, now)
 		state.Node = h.Node
@@ -82,10 +83,12 @@ func (h *handler) current(v *registry.View) (*api.Country, []byte, error) {
 		if err != nil {
 			return nil, nil, err
 		}
+
 		h.state = &state
 		h.body = body
 		h.applied = v.Applied
 	}
+
 	return h.state, h.body, nil
 }
 
@@ -94,6 +97,7 @@ func (h *handler) country(c *route.Call) error {
 	if err != nil {
 		return err
 	}
+
 	return c.Write(route.JSONType, body)
 }
 
@@ -102,27 +106,32 @@ func (h *handler) member(c *route.Call) error {
 	if err != nil {
 		return route.Malformed("province", err)
 	}
+
 	var from uint64
 	if text := c.R.URL.Query().Get("from"); text != "" {
 		if from, err = strconv.ParseUint(text, 10, 31); err != nil {
 			return route.Malformed("from", errors.New("not a number"))
 		}
 	}
+
 	v := h.Source.View()
 	state, _, err := h.current(v)
 	if err != nil {
 		return err
 	}
+
 	at := slices.IndexFunc(state.Members, func(m api.Member) bool { return m.Province == code })
 	if at < 0 {
 		return route.NotFound("The national list has no such member")
 	}
+
 	detail := api.MemberDetail{Now: state.Now, Member: state.Members[at], Due: []api.Due{}}
 	for _, d := range state.Due {
 		if d.Level == api.LevelUnknown || slices.Contains(d.Members, code) {
 			detail.Due = append(detail.Due, d)
 		}
 	}
+
 	h.labels.fill(&detail, v, int(from))
 	return c.WriteJSON(detail)
 }

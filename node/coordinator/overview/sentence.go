@@ -15,10 +15,12 @@ func namesOf(members []*api.Member) api.Sentence {
 	for _, m := range members[1:min(len(members), named)] {
 		names = api.Sentence{ZH: names.ZH + "、" + m.Name.ZH, EN: names.EN + ", " + m.Name.EN}
 	}
+
 	if len(members) > named {
 		// the indexes select an entry that counts members
 		return i18n.Sentence("%[1]s and %[2]d more", names, len(members)-named)
 	}
+
 	return names
 }
 

@@ -45,6 +45,7 @@ func Open(r *consensus.ReadTx, now trust.Time) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return &Log{
 		Province: log.Province,
 		tx:       r,
@@ -65,6 +66,7 @@ func (l *Log) Fetched(crl *certs.CRL, part *registry.CRLPartition, address strin
 	if err != nil {
 		return nil, err
 	}
+
 	return in, in.ServedAt(address, l)
 }
 
@@ -80,11 +82,13 @@ func (l *Log) Import(
 	if err != nil {
 		return nil, nil, err
 	}
+
 	receipts, err := appendEvents(ctx, to, p.Events)
 	// busy means that nothing changed, so report the appended part
 	if errors.Is(err, consensus.ErrBusy) && len(receipts) > 0 {
 		p, err = in.Plan(l, len(receipts)*statuslog.MaxEvents)
 	}
+
 	return p, receipts, err
 }
 
@@ -97,8 +101,10 @@ func appendEvents(ctx context.Context, to Appender, events []statuslog.Event) (r
 		if err != nil {
 			return receipts, err
 		}
+
 		receipts = append(receipts, receipt)
 	}
+
 	return receipts, nil
 }
 
@@ -112,8 +118,10 @@ func keyOf(events []statuslog.Event) string {
 		if e.Corrects != nil {
 			b = fmt.Appendf(b, " %d %d", e.Corrects.Position, e.Corrects.Index)
 		}
+
 		b = append(b, 0)
 	}
+
 	sum := sm3.Sum(b)
 	return fmt.Sprintf("crl-%x", sum[:20])
 }
@@ -136,6 +144,7 @@ func (l *Log) Certificates(f func(s trust.Subject, entries []statuslog.Entry) er
 			if len(imported) == 0 {
 				return nil
 			}
+
 			return f(s, imported)
 		},
 	)

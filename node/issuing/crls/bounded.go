@@ -41,14 +41,17 @@ func newBoundedConn(ctx context.Context, conn net.Conn, large chan struct{}) *bo
 func (c *boundedConn) Read(p []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if err := c.ctx.Err(); err != nil {
 		return 0, err
 	}
+
 	if c.message.Len() == 0 {
 		if err := c.next(); err != nil {
 			return 0, err
 		}
 	}
+
 	return c.message.Read(p)
 }
 
@@ -56,9 +59,11 @@ func (c *boundedConn) Read(p []byte) (int, error) {
 func (c *boundedConn) finish() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.holdsLarge {
 		<-c.large
 	}
+
 	return c.refusal
 }
 
@@ -74,17 +79,21 @@ func (c *boundedConn) next() error {
 	case length > int64(maxBytes-c.bytes):
 		c.refusal = trust.Refuse(trust.TooLarge, "the response has more than %d bytes", maxBytes)
 	}
+
 	if c.refusal != nil {
 		return c.refusal
 	}
+
 	whole := append(message.Bytes(), make([]byte, length)...)
 	if _, err := io.ReadFull(c.Conn, whole[message.Len():]); err != nil {
 		return err
 	}
+
 	if !c.cheap(whole, 1) {
 		c.refusal = errMalformed
 		return c.refusal
 	}
+
 	if c.bytes += len(whole); c.bytes > largeBytes && !c.holdsLarge {
 		select {
 		case c.large <- struct{}{}:
@@ -93,6 +102,7 @@ func (c *boundedConn) next() error {
 			return c.ctx.Err()
 		}
 	}
+
 	c.message.Reset(whole)
 	return nil
 }
@@ -106,13 +116,16 @@ func (c *boundedConn) cheap(b []byte, depth int) bool {
 		if err != nil || length > int64(r.Len()) || c.elements > maxElements || depth > maxDepth {
 			return false
 		}
+
 		b = b[len(b)-r.Len():]
 		constructed := tag&0x20 != 0
 		if (constructed && !c.cheap(b[:length], depth+1)) || (!constructed && !ldapPrimitive(tag)) {
 			return false
 		}
+
 		b = b[length:]
 	}
+
 	return true
 }
 
@@ -133,6 +146,7 @@ func readHeader(r io.Reader) (tag byte, length int64, err error) {
 	if _, err := io.ReadFull(r, b[:2]); err != nil {
 		return 0, 0, err
 	}
+
 	tag = b[0]
 	more := int(b[1]) - 0x80
 	switch {
@@ -141,9 +155,11 @@ func readHeader(r io.Reader) (tag byte, length int64, err error) {
 	case more < 0:
 		return tag, int64(b[1]), nil
 	}
+
 	_, err = io.ReadFull(r, b[2:2+more])
 	for _, digit := range b[2 : 2+more] {
 		length = length<<8 | int64(digit)
 	}
+
 	return tag, length, err
 }

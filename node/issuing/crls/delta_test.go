@@ -30,7 +30,9 @@ func TestDeltaCRLs(t *testing.T) {
 			http.NotFound(out, r)
 		}
 	}))
+
 	defer web.Close()
+
 	uri := func(name string) string { return "URI:" + web.URL + "/" + name }
 	for id, extensions := range map[string][]string{
 		"two-points": {"crlDistributionPoints = " + uri("1") + "," + uri("1-delta")},
@@ -42,11 +44,13 @@ func TestDeltaCRLs(t *testing.T) {
 		w.ca.with(extensions...)
 		w.enrol(id)
 	}
+
 	w.enrol("directory", w.slapd.URL(taxDN))
 	plain := w.ca.crl("", 1, nil)
 	for _, name := range []string{"1", "2", "4"} {
 		files.Store(name, plain)
 	}
+
 	files.Store("3", w.ca.with("freshestCRL = "+uri("3-delta")).crl("", 1, nil))
 	files.Store("5-delta", w.ca.with(isDelta).crl("", 2, nil))
 	w.must(w.slapd.PutCRL(taxDN, w.ca.with("freshestCRL = point").crl(taxDN, 1, nil)))
@@ -59,11 +63,13 @@ func TestDeltaCRLs(t *testing.T) {
 		_, err := n.Client.Federation(w.ctx, operator)
 		return err == nil, nil
 	}))
+
 	var all map[string]api.CRLPartition
 	fetch := func() {
 		trusttest.Must(n.Client.FetchCRLs(w.ctx, operator))
 		all = w.settled(n, partitions)
 	}
+
 	want := func(id string, health api.CRLHealth, remedy string, result verdict.Result, code verdict.Finding) {
 		t.Helper()
 		p := all[id]
@@ -71,8 +77,10 @@ func TestDeltaCRLs(t *testing.T) {
 		if p.Health != health || gap != (remedy != "") || (gap && !strings.Contains(got.String(), remedy)) {
 			t.Errorf("the CRL of %s = %+v with the remedy %q, want %s and %q", id, p, got, health, remedy)
 		}
+
 		w.wantVerdict(id, result, code)
 	}
+
 	fetch()
 	for id, remedy := range map[string]string{
 		"two-points": "Mend",
@@ -83,6 +91,7 @@ func TestDeltaCRLs(t *testing.T) {
 	} {
 		want(id, api.CRLPartial, remedy, verdict.Valid, verdict.CRLNotChecked)
 	}
+
 	want("only-delta", api.CRLNotLoaded, "the complete CRL", verdict.Indeterminate, verdict.CRLNotLoaded)
 	w.wantPack("by-the-crl", 0, verdict.CRLNotChecked)
 
@@ -100,6 +109,7 @@ func TestDeltaCRLs(t *testing.T) {
 	for _, name := range []string{"1-delta", "2", "4"} {
 		files.Delete(name)
 	}
+
 	fetch()
 	want("two-points", api.CRLFailing, "", verdict.Valid, "")
 	want("freshest", api.CRLFailing, "", verdict.Valid, "")
@@ -108,6 +118,7 @@ func TestDeltaCRLs(t *testing.T) {
 	revoking := func(id, point string) []byte {
 		return w.ca.with(isDelta).crl(point, 3, reasons{w.certificates[id]: "keyCompromise"})
 	}
+
 	files.Store("1-delta", revoking("two-points", ""))
 	files.Store("2-delta", revoking("freshest", web.URL+"/2-delta"))
 	files.Store("2", plain)
@@ -116,6 +127,7 @@ func TestDeltaCRLs(t *testing.T) {
 	for _, id := range []string{"two-points", "freshest", "directory"} {
 		want(id, api.CRLFresh, "", verdict.Invalid, verdict.CertificateRevoked)
 	}
+
 	size := func() uint64 { return trusttest.Must(n.Client.Node(w.ctx)).Provinces[0].Log.Size }
 	before := size()
 	fetch()

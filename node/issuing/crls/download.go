@@ -79,13 +79,16 @@ func (g restrictedDialer) Dial(ctx context.Context, network, address string) (ne
 			if err != nil {
 				return err
 			}
+
 			a := to.Addr().Unmap().WithZone("")
 			if !public(a) && !slices.ContainsFunc(g.Allow, func(p netip.Prefix) bool { return p.Contains(a) }) {
 				return fmt.Errorf("%w; add the range of %s to crls.allow", errNotPublic, a)
 			}
+
 			return nil
 		},
 	}
+
 	conn, err := dialer.DialContext(ctx, network, address)
 	var failed *net.OpError
 	switch {
@@ -94,6 +97,7 @@ func (g restrictedDialer) Dial(ctx context.Context, network, address string) (ne
 	case errors.As(err, &failed):
 		return nil, dialError{failed.Err}
 	}
+
 	return conn, err
 }
 
@@ -105,8 +109,10 @@ func (g restrictedDialer) Client() *http.Client {
 		if len(via) > maxRedirects || r.URL.User != nil || !sameServer(via[len(via)-1].URL, r.URL) {
 			return errRedirect
 		}
+
 		return nil
 	}
+
 	return client
 }
 
@@ -115,6 +121,7 @@ func sameServer(from, to *url.URL) bool {
 	port := func(u *url.URL) string {
 		return u.Scheme + ":" + cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
 	}
+
 	return strings.EqualFold(from.Hostname(), to.Hostname()) &&
 		(port(from) == port(to) || (from.Scheme == "http" && port(to) == "https:443"))
 }
@@ -132,6 +139,7 @@ func ownWords(ctx context.Context, err error) error {
 	case errors.As(err, new(*tls.CertificateVerificationError)):
 		return errCertificate
 	}
+
 	return errResponse
 }
 
@@ -141,21 +149,26 @@ func download(ctx context.Context, client *http.Client, address, accept string, 
 	if err != nil {
 		return nil, err
 	}
+
 	r.Header.Set("Accept", accept)
 	resp, err := client.Do(r)
 	if err != nil {
 		return nil, ownWords(ctx, err)
 	}
 	defer resp.Body.Close()
+
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("fetching %s: status %d, want 200", address, resp.StatusCode)
 	}
+
 	raw, err := io.ReadAll(io.LimitReader(resp.Body, int64(limit)+1))
 	if err != nil {
 		return nil, ownWords(ctx, err)
 	}
+
 	if len(raw) > limit {
 		return nil, trust.Refuse(trust.TooLarge, "%s has more than %d bytes", address, limit)
 	}
+
 	return raw, nil
 }

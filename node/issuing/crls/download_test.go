@@ -67,6 +67,7 @@ func TestGet(t *testing.T) {
 			if got := r.Header.Get("Accept"); got != mediaType {
 				t.Errorf("Accept = %q, want %s", got, mediaType)
 			}
+
 			_, _ = w.Write([]byte("content"))
 		case "/moved":
 			http.Redirect(w, r, "/crl", http.StatusFound)
@@ -85,9 +86,11 @@ func TestGet(t *testing.T) {
 			http.NotFound(w, r)
 		}
 	}))
+
 	server.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
 	server.StartTLS()
 	defer server.Close()
+
 	roots := x509.NewCertPool()
 	roots.AddCert(server.Certificate())
 	get := func(g restrictedDialer, roots *x509.CertPool, address string) ([]byte, error) {
@@ -104,11 +107,13 @@ func TestGet(t *testing.T) {
 			t.Errorf("download(%s) = %q, %v, want the content", path, got, err)
 		}
 	}
+
 	for _, path := range []string{"/circle", "/plain", "/endless", "/none"} {
 		if got, err := get(loopback, roots, server.URL+path); err == nil {
 			t.Errorf("download(%s) = %d bytes, want an error", path, len(got))
 		}
 	}
+
 	// Private addresses are rejected, whether literal or resolved, unless the configuration allows them.
 	port := server.URL[strings.LastIndex(server.URL, ":"):]
 	for _, inside := range []string{
@@ -121,6 +126,7 @@ func TestGet(t *testing.T) {
 			t.Errorf("download(%s) = %q, %v, want %v", inside, got, err, errNotPublic)
 		}
 	}
+
 	if got, err := get(loopback, x509.NewCertPool(), server.URL+"/crl"); !errors.Is(err, errCertificate) {
 		t.Errorf("download from a server with an untrusted certificate = %q, %v, want %v", got, err, errCertificate)
 	}

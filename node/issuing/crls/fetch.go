@@ -42,14 +42,17 @@ func (f *fetcher) fetch(ctx context.Context, a crladdress.Address) ([]found, err
 	if a.URL == "" {
 		return f.within(ctx, a, f.search)
 	}
+
 	all, err := f.within(ctx, a, f.get)
 	if err == nil || !a.LDAP {
 		return all, err
 	}
+
 	all, ldapErr := f.within(ctx, a, f.search)
 	if ldapErr != nil {
 		return nil, fmt.Errorf("over LDAP: %w; over HTTP: %w", ldapErr, err)
 	}
+
 	return all, nil
 }
 
@@ -60,10 +63,12 @@ func (f *fetcher) within(
 ) ([]found, error) {
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
+
 	all, err := fetch(ctx, a)
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return nil, fmt.Errorf("the server sent no complete response within %s", f.timeout)
 	}
+
 	return all, err
 }
 
@@ -72,6 +77,7 @@ func (f *fetcher) get(ctx context.Context, a crladdress.Address) ([]found, error
 	if err != nil {
 		return nil, err
 	}
+
 	var h crlCollector
 	h.add(found{}, raw)
 	return h.result()
@@ -89,6 +95,7 @@ func (h *crlCollector) add(f found, raw []byte) {
 	if err == nil {
 		f.crl, err = certs.ParseCRL(der)
 	}
+
 	h.first = cmp.Or(h.first, err)
 	if err == nil {
 		h.all = append(h.all, f)
@@ -101,5 +108,6 @@ func (h *crlCollector) result() ([]found, error) {
 	if len(h.all) == 0 {
 		return nil, cmp.Or(h.first, errNoCRL)
 	}
+
 	return h.all, nil
 }

@@ -32,10 +32,12 @@ func serve(t *testing.T, response func(io.Writer)) string {
 			return
 		}
 		defer conn.Close()
+
 		_, _ = conn.Read(make([]byte, 1024))
 		response(conn)
 		_, _ = io.Copy(io.Discard, conn)
 	}()
+
 	return "ldap://" + l.Addr().String() + "/cn=crl1,c=cn"
 }
 
@@ -63,6 +65,7 @@ func fetchFrom(t *testing.T, g restrictedDialer, timeout time.Duration, address 
 	if len(f.large) > 0 {
 		t.Errorf("fetch(%s) has kept the slot for large responses", address)
 	}
+
 	return err
 }
 
@@ -71,6 +74,7 @@ func TestHostileServers(t *testing.T) {
 	for range 50 {
 		nested = der.Sequence(nested)
 	}
+
 	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/gigabyte":
@@ -85,7 +89,9 @@ func TestHostileServers(t *testing.T) {
 			_, _ = io.WriteString(w, "<html>")
 		}
 	}))
+
 	defer web.Close()
+
 	large := entryMessage(der.Octets(make([]byte, 2<<20)))
 	for _, c := range []struct {
 		name, address, want string
@@ -168,6 +174,7 @@ func TestGuard(t *testing.T) {
 			Cluster: config.Cluster{Members: []config.Member{{Address: address}}},
 		}
 	}
+
 	for _, c := range []struct {
 		cfg     *config.Config
 		allowed bool
@@ -202,11 +209,13 @@ func TestSchedule(t *testing.T) {
 			t.Errorf("refreshAfter(%d bytes, %d, %s) = %s, want %s", c.size, c.now, c.interval, got, c.want)
 		}
 	}
+
 	for failures, most := range map[int]time.Duration{1: firstRetry, 2: 2 * firstRetry, 1000: maxRetry} {
 		var a attempt
 		for range failures - 1 {
 			a.failed(day)
 		}
+
 		if got := a.failed(day); got > most || got <= most*3/4 {
 			t.Errorf("the wait after %d failures = %s, want the last quarter of %s", failures, got, most)
 		}

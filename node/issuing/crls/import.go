@@ -35,15 +35,18 @@ func choose(p *registry.CRLPartition, all []found) ([]found, error) {
 			return nil, errOnlyCAs
 		}
 	}
+
 	all = prefer(all, func(f found) bool { return f.crl.Issuer() == p.CA })
 	if all = prefer(all, func(f found) bool { return p.Covers(f.crl) }); !p.Covers(all[0].crl) {
 		return all[:1], nil
 	}
+
 	all = prefer(all, func(f found) bool { return f.crl.Scope.Named })
 	all = prefer(all, func(f found) bool { return f.ofCAs })
 	if !all[0].crl.Scope.Named && slices.ContainsFunc(all, func(f found) bool { return f.entry != all[0].entry }) {
 		return nil, errAmbiguous
 	}
+
 	return all, nil
 }
 
@@ -52,6 +55,7 @@ func prefer(all []found, good func(found) bool) []found {
 	if !slices.ContainsFunc(all, good) {
 		return all
 	}
+
 	return slices.DeleteFunc(slices.Clone(all), func(f found) bool { return !good(f) })
 }
 
@@ -68,16 +72,19 @@ func (s *scheduler) importFor(ctx context.Context, u use, all []found) (got impo
 		foreign = slices.Contains(u.partition.Foreign, u.address)
 		got.complete, err = s.importKind(ctx, u, complete, foreign)
 		own, _ := choose(u.partition, complete)
+
 		// a search below a base also finds those of other partitions
 		deltas = slices.DeleteFunc(deltas, func(f found) bool {
 			return !u.partition.Covers(f.crl) || (!f.crl.Scope.Named && (len(own) == 0 || f.entry != own[0].entry))
 		})
 	}
+
 	if len(deltas) > 0 {
 		var deltaErr error
 		got.delta, deltaErr = s.importKind(ctx, u, deltas, foreign)
 		err = cmp.Or(err, deltaErr)
 	}
+
 	return got, err
 }
 
@@ -94,9 +101,11 @@ func (s *scheduler) importKind(ctx context.Context, u use, all []found, foreign 
 			newest = f.crl
 		}
 	}
+
 	if newest == nil {
 		return nil, first
 	}
+
 	return newest, nil
 }
 
@@ -107,18 +116,22 @@ func (s *scheduler) importOne(ctx context.Context, u use, crl *certs.CRL) (err e
 			if complete = err != nil || in.Done(); complete {
 				return err
 			}
+
 			plan, _, err := log.Import(ctx, s.host.Registry, in, maxEvents)
 			if err != nil {
 				return err
 			}
+
 			complete = plan.Complete
 			if len(plan.Events) > 0 {
 				s.host.Log.Info("a fetched CRL was imported",
 					"issuer", crl.IssuerText, "number", crl.Number, "events", len(plan.Events), "complete", complete)
 			}
+
 			return nil
 		})
 	}
+
 	return err
 }
 
@@ -126,16 +139,21 @@ func (s *scheduler) importOne(ctx context.Context, u use, crl *certs.CRL) (err e
 func (s *scheduler) withLog(ctx context.Context, change func(*crlimport.Log) error) error {
 	s.importing.Lock()
 	defer s.importing.Unlock()
+
 	ctx, cancel := context.WithTimeout(ctx, route.CatchUpTimeout)
 	defer cancel()
+
 	if err := s.host.Registry.Linearize(ctx); err != nil {
 		return err
 	}
+
 	tx := s.host.Registry.ReadTx()
 	defer tx.Close()
+
 	log, err := crlimport.Open(tx, s.now())
 	if err != nil {
 		return err
 	}
+
 	return change(log)
 }

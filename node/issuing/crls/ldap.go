@@ -35,6 +35,7 @@ func (f *fetcher) search(ctx context.Context, a crladdress.Address) (_ []found, 
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	context.AfterFunc(ctx, func() { _ = raw.Close() })
 	bounded := newBoundedConn(ctx, raw, f.large)
@@ -44,12 +45,14 @@ func (f *fetcher) search(ctx context.Context, a crladdress.Address) (_ []found, 
 		if p := recover(); p != nil { // go-ldap trusts the shape of a response in places
 			err = errMalformed
 		}
+
 		cancel()
 		_ = conn.Close()
 		if refusal := bounded.finish(); err != nil && refusal != nil {
 			err = refusal
 		}
 	}()
+
 	all, err := read(conn, a.DN, ldap.ScopeBaseObject, "(objectClass=*)")
 	if errors.Is(err, errNoCRL) {
 		return read(
@@ -59,6 +62,7 @@ func (f *fetcher) search(ctx context.Context, a crladdress.Address) (_ []found, 
 			"(|(certificateRevocationList=*)(authorityRevocationList=*)(deltaRevocationList=*))",
 		)
 	}
+
 	return all, err
 }
 
@@ -86,6 +90,7 @@ func read(conn *ldap.Conn, dn string, scope int, filter string) ([]found, error)
 	case err != nil:
 		return nil, errMalformed
 	}
+
 	var h crlCollector
 	for _, entry := range result.Entries {
 		for _, attribute := range entry.Attributes {
@@ -98,5 +103,6 @@ func read(conn *ldap.Conn, dn string, scope int, filter string) ([]found, error)
 			}
 		}
 	}
+
 	return h.result()
 }

@@ -48,6 +48,7 @@ func (ca *opensslCA) run(args ...string) []byte {
 	if err != nil {
 		ca.t.Fatalf("openssl %s: %v\n%s", strings.Join(args, " "), err, &complaints)
 	}
+
 	return out
 }
 
@@ -66,12 +67,14 @@ func pointSection(names []string) string {
 			text += fmt.Sprintf("URI.%d = %s\n", i, name)
 			continue
 		}
+
 		text += "dirName = directory\n"
 		for n, part := range strings.Split(name, ",") {
 			kind, value, _ := strings.Cut(part, "=")
 			directory = fmt.Sprintf("%d.%s = %s\n", n, strings.ToUpper(kind), value) + directory
 		}
 	}
+
 	return text + "[directory]\n" + directory
 }
 
@@ -89,6 +92,7 @@ func (ca *opensslCA) certify(name string, key *sm2sig.PublicKey, point ...string
 	if len(point) > 0 {
 		config += "crlDistributionPoints = point\n" + pointSection(point)
 	}
+
 	ca.write("leaf.cnf", config)
 	return trusttest.Must(
 		certs.Parse(ca.run(
@@ -107,6 +111,7 @@ func (ca *opensslCA) crl(point string, number int, revoked map[*certs.Certificat
 		index += fmt.Sprintf("R\t491231000000Z\t%s,%s\t%s\tunknown\t/CN=%[3]s\n",
 			ca.start.UTC().Format("060102150405Z"), reason, strings.ToUpper(strings.TrimPrefix(c.SerialText, "00")))
 	}
+
 	ca.write("index.txt", index)
 	ca.write("number", fmt.Sprintf("%04X\n", number))
 	config := "[ca]\ndefault_ca = c\n[c]\ndatabase = index.txt\ncrlnumber = number\ncrl_extensions = e\n[e]\nauthorityKeyIdentifier = keyid\n" +
@@ -115,6 +120,7 @@ func (ca *opensslCA) crl(point string, number int, revoked map[*certs.Certificat
 	if point != "" {
 		config += "issuingDistributionPoint = critical,@point\n" + pointSection([]string{point})
 	}
+
 	ca.write("ca.cnf", config)
 	made := ca.start.Add(time.Duration(ca.issued) * time.Second).UTC().Format("20060102150405Z")
 	return trusttest.Must(

@@ -34,12 +34,14 @@ func (s *scheduler) serveResults(_ context.Context, fetchNow bool) (leaderResult
 	if !s.leading() {
 		return leaderResults{}, consensus.ErrNoLeader
 	}
+
 	results := map[target]result{}
 	s.mu.Lock()
 	if fetchNow {
 		s.round++
 		s.wakeUp()
 	}
+
 	for t, a := range s.attempts {
 		results[t] = result{
 			At:             int64(a.at),
@@ -51,6 +53,7 @@ func (s *scheduler) serveResults(_ context.Context, fetchNow bool) (leaderResult
 			DeltaAddresses: a.deltaAddresses,
 		}
 	}
+
 	s.mu.Unlock()
 	return leaderResults{Applied: s.host.Registry.View().Applied, Results: results}, nil
 }
@@ -59,23 +62,27 @@ func (s *scheduler) serveResults(_ context.Context, fetchNow bool) (leaderResult
 func (s *scheduler) partitions(results map[target]result) ([]api.CRLPartition, error) {
 	tx := s.host.Registry.ReadTx()
 	defer tx.Close()
+
 	all := []api.CRLPartition{}
 	view := tx.View
 	own := view.Provinces[view.Own]
 	if own == nil || len(own.CRLPartitions()) == 0 {
 		return all, nil
 	}
+
 	now := s.now()
 	log, err := view.Log(tx, view.Own, now, nil)
 	if err != nil {
 		return nil, err
 	}
+
 	grace := time.Duration(own.Entry.ClocksOf(view.National.Policy).Grace) * time.Second
 	for _, p := range own.CRLPartitions() {
 		newest, err := log.CRLOf(p, p.CA)
 		if err != nil {
 			return nil, err
 		}
+
 		state := describe(p, results)
 		misses := false
 		if newest != nil {
@@ -86,12 +93,15 @@ func (s *scheduler) partitions(results map[target]result) ([]api.CRLPartition, e
 				return nil, err
 			}
 		}
+
 		state.Health = health(p, &state, misses, now)
 		all = append(all, state)
 	}
+
 	slices.SortStableFunc(all, func(a, b api.CRLPartition) int {
 		return slices.Index(api.CRLHealthValues, a.Health) - slices.Index(api.CRLHealthValues, b.Health)
 	})
+
 	return all, nil
 }
 
@@ -100,6 +110,7 @@ func describe(p *registry.CRLPartition, results map[target]result) api.CRLPartit
 	for _, a := range p.Anchors {
 		state.Anchors = append(state.Anchors, a.ID)
 	}
+
 	named := p.Certificate().CRLAddresses()
 	for _, address := range p.Addresses {
 		r, tried := results[targetOf(p, address)]
@@ -114,12 +125,14 @@ func describe(p *registry.CRLPartition, results map[target]result) api.CRLPartit
 		})
 		named = append(named, r.DeltaAddresses...)
 	}
+
 	for _, address := range named {
 		listed := func(other string) bool { return crladdress.PointOf(other) == crladdress.PointOf(address) }
 		if !slices.ContainsFunc(p.Addresses, listed) && !slices.ContainsFunc(state.Unlisted, listed) {
 			state.Unlisted = append(state.Unlisted, printable(address))
 		}
 	}
+
 	return state
 }
 
@@ -134,9 +147,11 @@ func describeDelta(
 	if err != nil {
 		return false, err
 	}
+
 	if delta != nil {
 		state.DeltaNextUpdate = delta.Expires
 	}
+
 	return log.MissesDelta(p.Certificate(), complete, log.Now)
 }
 
@@ -146,6 +161,7 @@ func health(p *registry.CRLPartition, state *api.CRLPartition, missesDelta bool,
 	for _, a := range p.Anchors {
 		needed = max(needed, min(now, a.Certificate.NotAfter))
 	}
+
 	some := func(is func(api.CRLAddress) bool) bool { return slices.ContainsFunc(state.Addresses, is) }
 	untried := some(func(a api.CRLAddress) bool { return a.LastAttempt.IsZero() })
 	deltaFails := now <= state.DeltaNextUpdate && some(func(a api.CRLAddress) bool { return a.Error != "" }) &&
@@ -167,6 +183,7 @@ func health(p *registry.CRLPartition, state *api.CRLPartition, missesDelta bool,
 	case failing:
 		return api.CRLFailing
 	}
+
 	return api.CRLFresh
 }
 
@@ -207,10 +224,12 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	if err != nil {
 		return
 	}
+
 	all, err := c.partitions(results.Results)
 	if err != nil {
 		return // a node without its log is not ready, which has its own alert
 	}
+
 	count := map[api.CRLHealth]int{}
 	labelled := map[string]bool{}
 	for _, p := range all {
@@ -233,6 +252,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 			}
 		}
 	}
+
 	for _, s := range api.CRLHealthValues {
 		out <- prometheus.MustNewConstMetric(partitionsMetric, prometheus.GaugeValue, float64(count[s]), string(s))
 	}

@@ -48,6 +48,7 @@ func prefixes(texts ...string) (all []netip.Prefix) {
 	for _, text := range texts {
 		all = append(all, netip.MustParsePrefix(text))
 	}
+
 	return all
 }
 
@@ -62,6 +63,7 @@ func guardOf(cfg *config.Config) restrictedDialer {
 	if !slices.ContainsFunc(cfg.Cluster.Members, remote) {
 		g.Allow = append(g.Allow, loopback...)
 	}
+
 	return g
 }
 
@@ -98,6 +100,7 @@ func (s *scheduler) report(c *route.Call, fetchNow bool) error {
 	if err != nil && fetchNow {
 		return err
 	}
+
 	if err == nil { // the log must include what the leader says that it has imported
 		ctx, cancel := context.WithTimeout(ctx, route.CatchUpTimeout)
 		defer cancel()
@@ -105,15 +108,18 @@ func (s *scheduler) report(c *route.Call, fetchNow bool) error {
 			return err
 		}
 	}
+
 	partitions, err := s.partitions(results.Results)
 	if err != nil {
 		return err
 	}
+
 	for _, p := range partitions {
 		for i := range p.Addresses {
 			route.Translate(c.W, c.R, &p.Addresses[i].Error)
 		}
 	}
+
 	return c.WriteJSON(api.CRLs{Leader: leader, Partitions: partitions})
 }
 
@@ -128,8 +134,10 @@ func (s *scheduler) askLeader(ctx context.Context, fetchNow bool) (leader string
 		leader = id
 		results, err = feature.Ask[leaderResults](ctx, s.host.Members, id, callResults, fetchNow)
 	}
+
 	if err != nil {
 		return "", leaderResults{}, fmt.Errorf("%w: asking %s about the CRLs: %v", consensus.ErrNoLeader, leader, err)
 	}
+
 	return leader, results, nil
 }

@@ -104,13 +104,16 @@ func (s *scheduler) now() trust.Time { return trust.TimeOf(s.host.Clock()) }
 func (s *scheduler) run(ctx context.Context) error {
 	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
+
 	var servers sync.WaitGroup
 	defer servers.Wait()
+
 	for {
 		s.plan()
 		for server, jobs := range s.claimDue() {
 			servers.Go(func() { s.fetchFrom(ctx, server, jobs) })
 		}
+
 		select {
 		case <-ctx.Done():
 			return nil
@@ -135,22 +138,27 @@ func (s *scheduler) plan() {
 	if own != nil && s.leading() {
 		held = own.List
 	}
+
 	if held == s.list {
 		return
 	}
+
 	s.list = held
 	s.jobs = nil
 	if held != nil {
 		s.jobs = jobsOf(own.CRLPartitions())
 	}
+
 	listed := map[target]bool{}
 	for _, j := range s.jobs {
 		for _, u := range j.uses {
 			listed[u.target] = true
 		}
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	maps.DeleteFunc(s.attempts, func(t target, _ attempt) bool { return !listed[t] })
 }
 
@@ -163,9 +171,11 @@ func jobsOf(partitions []*registry.CRLPartition) (jobs []*job) {
 				byAddress[address] = &job{address: address}
 				jobs = append(jobs, byAddress[address])
 			}
+
 			byAddress[address].uses = append(byAddress[address].uses, use{targetOf(p, text), p, text})
 		}
 	}
+
 	return jobs
 }
 
@@ -173,6 +183,7 @@ func jobsOf(partitions []*registry.CRLPartition) (jobs []*job) {
 func (s *scheduler) claimDue() map[string][]*job {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	due := map[string][]*job{}
 	now := time.Now()
 	for _, j := range s.jobs {
@@ -180,6 +191,7 @@ func (s *scheduler) claimDue() map[string][]*job {
 		if s.busy[server] && due[server] == nil {
 			continue
 		}
+
 		for _, u := range j.uses {
 			if last := s.attempts[u.target]; last.round < s.round || !now.Before(last.next) {
 				due[server] = append(due[server], j)
@@ -188,6 +200,7 @@ func (s *scheduler) claimDue() map[string][]*job {
 			}
 		}
 	}
+
 	return due
 }
 
@@ -200,15 +213,19 @@ func (s *scheduler) fetchFrom(ctx context.Context, server string, jobs []*job) {
 		group.Go(func() error {
 			s.slots <- struct{}{}
 			defer func() { <-s.slots }()
+
 			if ctx.Err() == nil && s.leading() {
 				s.do(ctx, j)
 			}
+
 			return nil
 		})
 	}
+
 	_ = group.Wait() // always nil
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	delete(s.busy, server)
 	s.wakeUp()
 }
@@ -225,9 +242,11 @@ func (s *scheduler) do(ctx context.Context, j *job) {
 		if err == nil {
 			got, err = s.importFor(ctx, u, found)
 		}
+
 		if ctx.Err() != nil || !s.leading() {
 			return
 		}
+
 		s.record(u, round, got, err)
 	}
 }
@@ -242,6 +261,7 @@ func (s *scheduler) record(u use, round int, got imported, err error) {
 	if a.complete {
 		a.deltaAddresses = got.complete.DeltaAddresses
 	}
+
 	a.at = now
 	a.round = round
 	if err == nil {
@@ -253,6 +273,7 @@ func (s *scheduler) record(u use, round int, got imported, err error) {
 		a.fault = faultText(err)
 		a.next = time.Now().Add(a.failed(s.interval))
 	}
+
 	s.attempts[u.target] = a
 	s.mu.Unlock()
 	if a.failures == 1 {
@@ -266,6 +287,7 @@ func refreshAfter(crl *certs.CRL, now trust.Time, interval time.Duration) time.D
 	if left <= 0 {
 		left = (crl.NextUpdate - now) / 2
 	}
+
 	wait := max(interval, time.Duration(len(crl.Raw)/meanRate)*time.Second)
 	return max(time.Second, min(wait, (now+left).Std().Sub(now.Std()))) // Sub does not overflow
 }
@@ -276,6 +298,7 @@ func (a *attempt) failed(interval time.Duration) time.Duration {
 	if a.failures == 1 {
 		a.pauses = delay.Backoff(firstRetry, min(maxRetry, interval))
 	}
+
 	return a.pauses.NextBackOff()
 }
 
@@ -287,6 +310,7 @@ func printable(text string) string {
 		if characters.Printable(r) {
 			return r
 		}
+
 		return ' '
 	}, text)
 }

@@ -153,8 +153,10 @@ func (w *world) settled(n *nodetest.Node, partitions int) map[string]api.CRLPart
 				byAnchor[id] = p
 			}
 		}
+
 		return done, nil
 	}))
+
 	return byAnchor
 }
 
@@ -178,7 +180,9 @@ func TestSlapd(t *testing.T) {
 		downloads.Add(1)
 		_, _ = out.Write(webCRL)
 	}))
+
 	defer web.Close()
+
 	server := w.slapd.Address
 	query := "?certificateRevocationList,*?base?cn=crl1603"
 	tax := w.enrol("tax", "ldap://"+server+"/"+taxDN+query)
@@ -196,6 +200,7 @@ func TestSlapd(t *testing.T) {
 		anchors := w.f.Provinces[home].NewAnchors
 		anchors[len(anchors)-1].CRLs = []string{address}
 	}
+
 	w.enrol("wrong-address", w.slapd.URL("cn=crl8,c=cn"))
 	listAt(w.slapd.URL(otherDN))
 	w.enrol("wrong-address-no-name", w.slapd.URL("cn=crl9,c=cn"))
@@ -220,14 +225,17 @@ func TestSlapd(t *testing.T) {
 		w.wantHealth(all, id, api.CRLFresh, "")
 		w.wantVerdict(id, verdict.Valid, "")
 	}
+
 	w.wantHealth(all, "alternatives", api.CRLFresh, "no such entry")
 	both := all["http-in-ldap-syntax"].Addresses
 	if len(both) != 2 || both[0].Error+both[1].Error != "" || downloads.Load() != 1 {
 		t.Errorf("addresses = %+v after %d downloads, want two that work and one download", both, downloads.Load())
 	}
+
 	if got := all["referral"]; got.ThisUpdate != 0 || !strings.Contains(got.Addresses[0].Error, "refers") {
 		t.Errorf("a referral = %+v, want no CRL", got)
 	}
+
 	w.wantVerdict("referral", verdict.Indeterminate, verdict.CRLNotLoaded)
 	w.wantHealth(w.settled(n, partitions), "wide-base", api.CRLNotLoaded, "several entries")
 	for _, id := range []string{"wrong-address", "wrong-address-no-name"} {
@@ -240,12 +248,14 @@ func TestSlapd(t *testing.T) {
 		_, err := n.Client.Federation(w.ctx, operator)
 		return err == nil, nil
 	}))
+
 	fetch := func(dn string, crl []byte) map[string]api.CRLPartition {
 		t.Helper()
 		w.must(w.slapd.PutCRL(dn, crl))
 		trusttest.Must(n.Client.FetchCRLs(w.ctx, operator))
 		return w.settled(n, partitions)
 	}
+
 	size := func() uint64 { return trusttest.Must(n.Client.Node(w.ctx)).Provinces[0].Log.Size }
 	before := size()
 	fetch(taxDN, old)
@@ -266,6 +276,7 @@ func TestSlapd(t *testing.T) {
 	if size() != before {
 		t.Errorf("refused CRLs: %d leaves, want %d", size(), before)
 	}
+
 	w.wantHealth(fetch(taxDN, w.ca.crl(taxDN, 7, nil)), "tax", api.CRLFresh, "")
 	w.wantVerdict("tax", verdict.Valid, "")
 
@@ -307,6 +318,7 @@ func (w *world) wantMetrics(sample string) {
 	for _, n := range w.f.Nodes() {
 		all += string(trusttest.Must(n.Client.Raw(w.ctx, "/metrics")))
 	}
+
 	if got := strings.Count(all, sample); got != 1 {
 		w.Errorf("%d nodes report %s, want one", got, sample)
 	}
@@ -317,15 +329,18 @@ func TestNewCRLCountsWhileAServerHangs(t *testing.T) {
 	w := start(t, 1, time.Second)
 	silent := trusttest.Must(net.Listen("tcp", "127.0.0.1:0"))
 	defer silent.Close()
+
 	for i := range 20 {
 		w.enrol(fmt.Sprint("hangs-", i), fmt.Sprintf("ldap://%s/cn=crl%d,c=cn", silent.Addr(), i))
 	}
+
 	tax := w.enrol("tax", w.slapd.URL(taxDN))
 	w.enrol("other", w.slapd.URL(taxDN))
 	w.f.Provinces[home].NewAnchors[0].CRLs = []string{w.slapd.URL(rootDN)} // of the role ca
 	rootCRL := func(made trust.Time, entries ...certs.RevokedEntry) []byte {
 		return w.f.Root.CRL(certs.CRLTemplate{ThisUpdate: made, NextUpdate: made + trusttest.Day, Entries: entries})
 	}
+
 	w.must(errors.Join(w.slapd.PutCRL(taxDN, w.ca.crl(taxDN, 1, nil)), w.slapd.PutCRL(rootDN, rootCRL(w.f.Now()-10))))
 	w.publish()
 	w.wantVerdict("tax", verdict.Valid, "")

@@ -49,12 +49,14 @@ func Open(dir string, cfg Config) (*Registry, error) {
 			dir,
 		)
 	}
+
 	db, err := standalone.Read(dir, standalone.Config{Pin: cfg.Pin})
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, noMirror(dir)
 	} else if err != nil {
 		return nil, err
 	}
+
 	r := &Registry{db: db, tx: db.ReadTx(), keys: cfg.SubjectKeys}
 	if r.View().National == nil {
 		return nil, errors.Join(
@@ -62,6 +64,7 @@ func Open(dir string, cfg Config) (*Registry, error) {
 			r.Close(),
 		)
 	}
+
 	return r, nil
 }
 
@@ -74,6 +77,7 @@ func noMirror(dir string) error {
 			dir,
 		)
 	}
+
 	return fmt.Errorf(
 		"%s is not the folder of a mirror; make one with `hutong node run --once --upstream URL --national DIGEST --dir DIR`",
 		dir,
@@ -89,6 +93,7 @@ func (r *Registry) Judge(credential string, q verdict.Input) *verdict.Verdict {
 	if err != nil {
 		return verdict.Unreadable(r.View(), err, q)
 	}
+
 	return verdict.Judge(r.View(), r.tx, read, q)
 }
 
@@ -106,6 +111,7 @@ func (r *Registry) Signed() (oldest, newest trust.Time) {
 			newest = max(newest, p.Head.Issued)
 		}
 	}
+
 	return oldest, newest
 }
 

@@ -20,12 +20,15 @@ func (g *keyGrant) set(ctx context.Context, granted bool) {
 		g.cache.Drop()
 		return
 	}
+
 	if g.cancel != nil {
 		return
 	}
+
 	if protector := g.link.cfg.Protector; len(protector.Passphrase) == 0 && protector.KeyServer == nil {
 		g.link.cfg.Logger.Warn("without a passphrase the subject keys stay in memory, and a restart needs a home node")
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan error)
 	go func() { ended <- g.cache.Run(ctx, homeSource{g.link}) }()

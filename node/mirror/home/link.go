@@ -77,6 +77,7 @@ func New(cfg Config) *Link {
 			Logger:    cfg.Logger,
 		})
 	})
+
 	return l
 }
 
@@ -86,6 +87,7 @@ func (l *Link) SubjectKey(digest trust.Digest) *statuslog.SubjectKey {
 	if err != nil { // Run returns it
 		return nil
 	}
+
 	return cache.SubjectKey(digest)
 }
 
@@ -94,6 +96,7 @@ func (l *Link) Run(ctx context.Context) error {
 	if l.cfg.Records == nil {
 		return l.keepInTouch(ctx)
 	}
+
 	return feature.Together(ctx, l.keepInTouch, func(ctx context.Context) error {
 		return l.cfg.Records.Run(ctx, homeSource{l})
 	})
@@ -106,24 +109,30 @@ func (l *Link) keepInTouch(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	if l.cfg.Token == "" {
 		cache.Drop()
 		<-ctx.Done()
 		return nil
 	}
+
 	keys := keyGrant{link: l, cache: cache}
 	defer keys.stop()
+
 	for {
 		grant, err := l.report(ctx)
 		if l.followSettings(ctx, grant.Settings) {
 			grant, err = l.report(ctx)
 		}
+
 		if err == nil || errors.Is(err, errNotAdmitted) { // a mirror that is only cut off keeps its keys
 			keys.set(ctx, grant.SubjectKeys)
 		}
+
 		if err := l.sendCopies(ctx, grant.Recovered); err != nil && ctx.Err() == nil {
 			l.cfg.Logger.Warn("the recovering cluster does not take the mirror's copy", "error", err)
 		}
+
 		if delay.Sleep(ctx, l.cfg.Every) != nil {
 			return nil
 		}
@@ -141,9 +150,11 @@ func (l *Link) report(ctx context.Context) (grant api.MirrorGrant, err error) {
 	if v.National != nil {
 		r.NationalList = v.National.Sequence
 	}
+
 	if l.cfg.Records != nil {
 		r.WaitingSeconds, r.RecordsLost = l.cfg.Records.Backlog()
 	}
+
 	err = l.callJSON(ctx, tracker.ReportPath, r, &grant)
 	switch {
 	case ctx.Err() != nil:
@@ -152,6 +163,7 @@ func (l *Link) report(ctx context.Context) (grant api.MirrorGrant, err error) {
 	case err != nil && l.problem.Swap(new(warning(err))) == nil:
 		l.cfg.Logger.Warn("no home node takes the mirror's report", "error", err)
 	}
+
 	return grant, err
 }
 
@@ -159,6 +171,7 @@ func warning(err error) string {
 	if errors.Is(err, errNotAdmitted) {
 		return "the home nodes do not know this mirror's token: records of use wait, and subject keys are deleted"
 	}
+
 	return "no home node answers: queries and live codes fail, and records of use wait"
 }
 
@@ -167,6 +180,7 @@ func (l *Link) Warnings() []string {
 	if text := l.problem.Load(); text != nil {
 		return []string{*text}
 	}
+
 	return nil
 }
 
@@ -179,14 +193,17 @@ func (c homeSource) SendUses(ctx context.Context, _ trust.Province, uses []wire.
 	if err := wire.Write(&frame, &wire.UseRequest{Uses: uses}); err != nil {
 		return 0, err
 	}
+
 	answer, err := c.link.call(ctx, tracker.UsesPath, tracker.BytesType, frame.Bytes())
 	if err != nil {
 		return 0, err
 	}
+
 	var out api.StoredUses
 	if err := strictjson.UnmarshalResponse(answer, &out); err != nil || out.Kept < 0 || out.Kept > len(uses) {
 		return 0, cmp.Or(err, fmt.Errorf("%d of %d records kept", out.Kept, len(uses)))
 	}
+
 	return out.Kept, nil
 }
 
@@ -200,5 +217,6 @@ func (c homeSource) SubjectKey(
 	if err != nil {
 		return nil, err
 	}
+
 	return statuslog.ReadSubjectKey(raw)
 }

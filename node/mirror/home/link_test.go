@@ -91,6 +91,7 @@ func startCity(t *testing.T, ctx context.Context) *city {
 		m.Config.Keys.PassphraseFile = c.node.Config.Keys.PassphraseFile
 		m.Logger = slog.New(slog.NewJSONHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	}, c.node.URL())
+
 	check(t, err)
 	t.Cleanup(func() { check(t, c.mirror.Stop(), log.Close()) })
 	check(t, nodetest.WaitReady(ctx, c.mirror))
@@ -132,6 +133,7 @@ func (c *city) tokenOpensNothing(t *testing.T) {
 			path == "/v1/cluster/join" {
 			continue
 		}
+
 		r := trusttest.Must(http.NewRequestWithContext(
 			c.ctx,
 			method,
@@ -145,6 +147,7 @@ func (c *city) tokenOpensNothing(t *testing.T) {
 			t.Errorf("%s with a mirror's token = %d, want 403, or 404 if it is off", rt.Pattern, resp.StatusCode)
 		}
 	}
+
 	_, err := c.node.Client.LookupStatus(c.ctx, c.token, api.StatusRequest{Province: province, Identifier: c.id})
 	wantProblem(t, "a look-up by identifier", err, "forbidden")
 }
@@ -171,21 +174,25 @@ func (c *city) relay(t *testing.T) {
 		if a, err := c.mirror.Client.Query(signing, token, c.query()); err != nil || a.Outcome != query.Answered {
 			t.Errorf("Ask = %+v, %v, want an answer", a, err)
 		}
+
 		code := c.liveCode()
 		secrets = append(secrets, code.Credential)
 		if v, err := c.mirror.Client.Verify(c.ctx, code); err != nil || v.Result == verdict.Valid || v.Home != nil {
 			t.Errorf("a live code without a credential = %+v, %v, want it unsent", v, err)
 		}
+
 		if v, err := c.mirror.Client.VerifyAs(signing, token, code); err != nil || v.Result != verdict.Valid {
 			t.Errorf("a live code = %+v, %v, want valid", v, err)
 		}
 	}
+
 	for token, code := range map[string]string{"ht_wrong": "unauthorized", c.token: "forbidden"} {
 		_, err := c.mirror.Client.Query(c.ctx, token, c.query())
 		wantProblem(t, "a query", err, code)
 		_, err = c.mirror.Client.VerifyAs(c.ctx, token, c.liveCode())
 		wantProblem(t, "a live code", err, code)
 	}
+
 	c.likeTheCheckPage(t)
 
 	for _, dir := range []string{c.mirror.DataDir(), c.logs} {
@@ -205,11 +212,13 @@ func (c *city) likeTheCheckPage(t *testing.T) {
 		r.Header.Set(header, value)
 		resp := trusttest.Must(browser.Do(r))
 		defer resp.Body.Close()
+
 		text := trusttest.Must(io.ReadAll(resp.Body))
 		if resp.StatusCode != http.StatusOK || json.Unmarshal(text, out) != nil {
 			t.Fatalf("%s %s = %d %s", method, path, resp.StatusCode, text)
 		}
 	}
+
 	var state api.SessionState
 	var signed api.SignedVerdict
 	send("POST", "/v1/session", "Authorization", "Bearer "+c.Requesters[province].Token, nil, new(api.SessionState))
@@ -217,6 +226,7 @@ func (c *city) likeTheCheckPage(t *testing.T) {
 	if state.User == nil {
 		t.Fatal("nobody is signed in")
 	}
+
 	send("POST", "/v1/verify/receipt", api.SessionHeader, state.User.ID, c.liveCode(), &signed)
 	if signed.Verdict.Result != verdict.Valid || signed.Envelope == "" {
 		t.Errorf("a live code in a session = %+v, want valid with the node's receipt", signed.Verdict)
@@ -234,6 +244,7 @@ func (c *city) lag(t *testing.T) {
 			m[0].FormatVersion == national.NewestFormat &&
 			m[1].Health == api.MirrorNeverReported, err
 	}))
+
 	findings := doctor.Examine(c.ctx, doctor.Options{
 		Node:   c.node.URL(),
 		Client: connect.Config{Dial: c.Network.DialContext},
@@ -254,6 +265,7 @@ func (c *city) awaitKeys(t *testing.T, held bool) {
 		if err != nil || held {
 			return v.Result == verdict.Valid && len(stored) == 1 && strings.HasSuffix(stored[0].Name(), ".pem"), err
 		}
+
 		return v.Result == verdict.Indeterminate && v.Has(verdict.SubjectKeyMissing) && len(stored) == 0, nil
 	}))
 }
@@ -264,9 +276,11 @@ func (c *city) subjectKeys(t *testing.T) {
 		trusttest.Must(access.ChangeMirror(c.node.Settings.Draft, pudong, func(p *access.Principal) {
 			p.SubjectKeys = held
 		}))
+
 		check(t, c.node.PublishSettings())
 		c.awaitKeys(t, held)
 	}
+
 	dir := filepath.Join(c.mirror.DataDir(), subjectkeys.Folder)
 	digest := trusttest.Must(trust.ParseDigest(strings.TrimSuffix(trusttest.Must(os.ReadDir(dir))[0].Name(), ".pem")))
 	wrong := subjectkeys.Read(dir, func() (keyfile.Protector, error) { return keyfile.Under("wrong"), nil })
@@ -300,6 +314,7 @@ func (c *city) disconnected(t *testing.T) {
 		})
 		return len(uses.Uses) > 0, err
 	}))
+
 	if len(uses.Uses) != 1 || uses.Uses[0].Mirror != pudong || uses.Uses[0].Province != province {
 		t.Errorf("the authority sees %+v, want one record from the mirror", uses.Uses)
 	}
@@ -331,9 +346,11 @@ func TestEveryNodeShowsAReport(t *testing.T) {
 		r.Header.Set("Authorization", "Bearer "+token)
 		resp := trusttest.Must(f.HTTP.Do(r))
 		defer resp.Body.Close()
+
 		if resp.StatusCode != http.StatusOK {
 			t.Fatalf("the report = %d %s, want 200", resp.StatusCode, trusttest.Must(io.ReadAll(resp.Body)))
 		}
+
 		check(t, nodetest.Until(ctx, "the other node shows the mirror without data as behind", func() (bool, error) {
 			state, err := f.Nodes()[1].Client.Node(ctx)
 			return len(state.Mirrors) == 1 &&

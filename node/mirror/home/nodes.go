@@ -51,14 +51,17 @@ func (n Node) send(ctx context.Context, r request) (*http.Response, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	late := time.AfterFunc(connectWithin, cancel)
 	defer late.Stop()
+
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) {
 		connected.Store(true)
 		late.Stop()
 	}})
+
 	req, err := http.NewRequestWithContext(ctx, r.method, n.Address+r.target, bytes.NewReader(r.body))
 	if err != nil {
 		return nil, errUnsent
 	}
+
 	// with GetBody the transport could repeat the request
 	req.Header = r.header
 	req.GetBody = nil
@@ -67,6 +70,7 @@ func (n Node) send(ctx context.Context, r request) (*http.Response, error) {
 	if err != nil && !connected.Load() {
 		return nil, fmt.Errorf("%w: %w", errUnsent, err)
 	}
+
 	return resp, err
 }
 
@@ -85,6 +89,7 @@ func (n *nodes) inTurn(yield func(Node) bool) {
 		if !yield(n.all[at]) {
 			return
 		}
+
 		n.first.CompareAndSwap(int32(at), int32((at+1)%len(n.all)))
 	}
 }
@@ -98,32 +103,39 @@ func (l *Link) call(ctx context.Context, path, contentType string, body []byte) 
 		r.method = http.MethodPost
 		r.header.Set("Content-Type", contentType)
 	}
+
 	for node := range l.nodes.inTurn {
 		answer, err := node.call(ctx, r)
 		if err == nil || ctx.Err() != nil {
 			return answer, err
 		}
+
 		all = errors.Join(all, fmt.Errorf("calling the home node %s: %w", node.Address, err))
 	}
+
 	return nil, all
 }
 
 func (n Node) call(ctx context.Context, r request) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, callWithin)
 	defer cancel()
+
 	resp, err := n.send(ctx, r)
 	if err != nil {
 		return nil, err
 	}
 	defer resp.Body.Close()
+
 	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxOwnAnswer))
 	if err != nil || resp.StatusCode == http.StatusOK {
 		return answer, err
 	}
+
 	var p api.Problem
 	if strictjson.UnmarshalResponse(answer, &p) == nil && p.Code == "unauthorized" {
 		return nil, errNotAdmitted
 	}
+
 	return nil, fmt.Errorf("the node answers with status %d %.40s", resp.StatusCode, p.Code)
 }
 
@@ -133,8 +145,10 @@ func (l *Link) callJSON(ctx context.Context, path string, in, out any) error {
 	if err == nil {
 		body, err = l.call(ctx, path, route.JSONType, body)
 	}
+
 	if err != nil {
 		return err
 	}
+
 	return strictjson.UnmarshalResponse(body, out)
 }

@@ -31,15 +31,19 @@ func (l *Link) sendCopies(ctx context.Context, has *api.Recovered) error {
 		if err != nil || next == nil {
 			return err
 		}
+
 		var grant api.MirrorGrant
 		if err := l.callJSON(ctx, tracker.CopyPath, next, &grant); err != nil {
 			return err
 		}
+
 		if grant.Recovered != nil && *grant.Recovered == *has {
 			return nil
 		}
+
 		has = grant.Recovered
 	}
+
 	return nil
 }
 
@@ -53,8 +57,10 @@ func nextCopy(s Store, has *api.Recovered) (_ *api.MirrorCopy, err error) {
 		if err != nil || len(lists) == 0 {
 			return nil, err
 		}
+
 		return &api.MirrorCopy{NationalList: lists[0]}, nil
 	}
+
 	p := v.Provinces[has.Province]
 	size := has.Pinned
 	switch {
@@ -66,17 +72,20 @@ func nextCopy(s Store, has *api.Recovered) (_ *api.MirrorCopy, err error) {
 		if p.Head.TrustList.Digest != has.TrustList {
 			next.TrustList, err = s.ListRaw(p.Code, p.Head.TrustList.Digest)
 		}
+
 		if err != nil || has.Leaves >= size {
 			return next, err
 		}
 	case has.Leaves >= size:
 		return nil, nil
 	}
+
 	level := statuslog.Largest(has.Leaves, size, copyLevel)
 	subtree, err := s.Subtree(p.Code, size, level, has.Leaves>>level, copyBytes)
 	if err != nil || subtree == nil {
 		return nil, err
 	}
+
 	next.Level = uint64(subtree.Level)
 	next.Index = subtree.Index
 	next.Leaves = subtree.Leaves

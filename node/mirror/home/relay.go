@@ -81,14 +81,17 @@ func (l *Link) Routes(shared *route.Shared) []route.Route {
 			routes = append(routes, rt)
 		}
 	}
+
 	for i := range routes {
 		routes[i].Policy = claimsCredential
 	}
+
 	for _, rt := range httpapi.Routes() { // their policies check the browser's connection, which only the mirror sees
 		if strings.Contains(rt.Pattern, "/v1/session") && !strings.Contains(rt.Pattern, "/oidc") {
 			routes = append(routes, rt)
 		}
 	}
+
 	for i := range routes {
 		rt := &routes[i]
 		rt.Off = false
@@ -104,6 +107,7 @@ func (l *Link) Routes(shared *route.Shared) []route.Route {
 			rt.Handle = l.passing(shared.TokenBodies, route.MaxSmallBody)
 		}
 	}
+
 	return routes
 }
 
@@ -115,6 +119,7 @@ func officesOnly(c *route.Call) error {
 	if !api.HasCredential(c.R) {
 		return errReceipt
 	}
+
 	return nil
 }
 
@@ -125,6 +130,7 @@ func (l *Link) passing(quota *route.BodyQuota, limit int64) func(*route.Call) er
 		if err != nil {
 			return err
 		}
+
 		return l.Pass(c, body)
 	}
 }
@@ -134,6 +140,7 @@ func claimsCredential(c *route.Call) error {
 	if !api.HasCredential(c.R) {
 		return access.ErrUnknownToken
 	}
+
 	return nil
 }
 
@@ -145,10 +152,12 @@ func (l *Link) Pass(c *route.Call, body []byte) error {
 				c.W.Header()[name] = values
 			}
 		}
+
 		for _, cookie := range resp.Cookies() {
 			cookie.Secure = cookie.Secure || access.HTTPS(c.R) // a node on the same machine may see plain HTTP
 			http.SetCookie(c.W, cookie)
 		}
+
 		c.W.Header().Set("Cache-Control", "no-store")
 		c.W.WriteHeader(resp.StatusCode)
 		_, _ = io.Copy(c.W, io.LimitReader(resp.Body, maxAnswer)) // the client notices an answer that is cut off
@@ -168,28 +177,35 @@ func (l *Link) relay(c *route.Call, body []byte, use func(*http.Response) error)
 		// it would hide the client from the node's address filter, and could loop
 		return errSecondHop
 	}
+
 	ctx, upload := api.WatchUpload(c.R.Context(), relayWithin)
 	defer upload.Stop()
+
 	r := request{c.R.Method, c.R.URL.RequestURI(), relayedHeader(c.R), body}
 	failure := errUnreachable
 	for node := range l.nodes.inTurn {
 		if failure == errUnanswered { // the loop has come this far, so the next request prefers this node
 			break
 		}
+
 		resp, err := node.send(ctx, r)
+
 		// a file may have taken longer
 		_ = http.NewResponseController(c.W).SetWriteDeadline(time.Now().Add(route.WriteTimeout))
 		if err == nil {
 			defer resp.Body.Close()
 			return use(resp)
 		}
+
 		if !errors.Is(err, errUnsent) && r.method != http.MethodGet {
 			failure = errUnanswered
 		}
+
 		if c.R.Context().Err() != nil { // the client has gone, which says nothing about the node
 			break
 		}
 	}
+
 	return failure
 }
 
@@ -202,9 +218,11 @@ func relayedHeader(r *http.Request) http.Header {
 			h[name] = values
 		}
 	}
+
 	if cookies := sessionCookies(r); cookies != "" {
 		h.Set("Cookie", cookies)
 	}
+
 	return h
 }
 
@@ -217,6 +235,7 @@ func sessionCookies(r *http.Request) string {
 			kept = append(kept, c.String())
 		}
 	}
+
 	return strings.Join(kept, "; ")
 }
 
@@ -230,11 +249,13 @@ func (l *Link) session(c *route.Call) error {
 			if err != nil || resp.StatusCode != http.StatusOK || strictjson.UnmarshalResponse(body, &atNode) != nil {
 				return errUnreachable
 			}
+
 			return nil
 		})
 		if err != nil {
 			return err
 		}
 	}
+
 	return c.WritePrivateJSON(api.SessionState{Secure: access.SecureContext(c.R), User: atNode.User})
 }

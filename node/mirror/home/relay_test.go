@@ -40,6 +40,7 @@ func startNode(t *testing.T, handle http.HandlerFunc) *fakeNode {
 		n.calls.Add(1)
 		handle(w, r)
 	}))
+
 	t.Cleanup(n.Close)
 	return n
 }
@@ -56,6 +57,7 @@ func front(t *testing.T, nodes ...*fakeNode) http.Handler {
 			t.Errorf("the mirror logged %s", &log)
 		}
 	})
+
 	cfg := Config{
 		Token:  mirrorToken,
 		Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})),
@@ -63,6 +65,7 @@ func front(t *testing.T, nodes ...*fakeNode) http.Handler {
 	for _, n := range nodes {
 		cfg.Nodes = append(cfg.Nodes, Node{n.URL, n.Client().Transport})
 	}
+
 	l := New(cfg)
 	l.nodes.first.Store(0)
 	shared := route.NewShared(route.Config{
@@ -84,9 +87,11 @@ func send(h http.Handler, method, url string, header ...string) *httptest.Respon
 	if method == http.MethodPost {
 		r = httptest.NewRequest(method, url, strings.NewReader(query))
 	}
+
 	for i := 0; i < len(header); i += 2 {
 		r.Header.Set(header[i], header[i+1])
 	}
+
 	h.ServeHTTP(w, r)
 	return w
 }
@@ -116,9 +121,11 @@ func TestRelayCarriesOnlyTheOfficesCredential(t *testing.T) {
 				t.Errorf("the node got %s: %q, want %q", name, got, value)
 			}
 		}
+
 		w.WriteHeader(http.StatusForbidden)
 		_, _ = io.Copy(w, r.Body)
 	})
+
 	w := send(
 		front(t, node),
 		http.MethodPost,
@@ -142,8 +149,10 @@ func TestRelayOfAFileOnASlowLink(t *testing.T) {
 			n, _ := io.Copy(io.Discard, r.Body)
 			fmt.Fprint(w, n)
 		}))
+
 		node.Start()
 		defer node.Close()
+
 		link := &http.Transport{DialContext: memnet.Slow(network.DialContext, 1000)}
 		node.Client().Transport = link
 		r := httptest.NewRequest(
@@ -164,6 +173,7 @@ func TestRelayKeepsASessionOffPlainHTTP(t *testing.T) {
 	h := front(t, startNode(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Set-Cookie", fmt.Sprintf(cookie, ""))
 	}))
+
 	for mirror, added := range map[string]string{"https://mirror": "Secure; ", "http://localhost": ""} {
 		got := send(h, "POST", mirror+"/v1/session/end").Header().Get("Set-Cookie")
 		if got != fmt.Sprintf(cookie, added) {
@@ -223,6 +233,7 @@ func TestFailoverRepeatsNoQuery(t *testing.T) {
 	if m != 1 || w != 1 {
 		t.Errorf("the nodes got %d and %d requests, want 1 and only the earlier one", m, w)
 	}
+
 	want(t, "the next query", ask(h), 200, "{}")
 	want(t, "a GET", send(front(t, mute, well), "GET", "https://mirror/v1/session/challenge"), 200, "{}")
 }
@@ -241,13 +252,16 @@ func TestLaterHomeNode(t *testing.T) {
 		if r.URL.Path == "/refused" {
 			w.WriteHeader(http.StatusUnauthorized)
 		}
+
 		_, _ = io.WriteString(w, `{"subjectKeys":true,"type":"","title":"","status":401,"code":"unauthorized"}`)
 	}), nil).ServeHTTP)
+
 	l := New(Config{Token: mirrorToken, Nodes: []Node{{n.URL, n.Client().Transport}}})
 	var grant api.MirrorGrant
 	if err := l.callJSON(t.Context(), "/report", api.MirrorReport{}, &grant); err != nil || !grant.SubjectKeys {
 		t.Errorf("the grant = %+v, %v, want the subject keys", grant, err)
 	}
+
 	if _, err := l.call(t.Context(), "/refused", "", nil); !errors.Is(err, errNotAdmitted) {
 		t.Errorf("call(refused) = %v, want errNotAdmitted", err)
 	}

@@ -17,16 +17,20 @@ func (l *Link) followSettings(ctx context.Context, atNode api.SettingsStamp) (ch
 	if atNode.Number == 0 || atNode.Same(before.Stamp) {
 		return false
 	}
+
 	var in api.Settings
 	raw, err := l.call(ctx, settingsync.Path, "", nil)
 	if err == nil {
 		err = strictjson.UnmarshalResponse(raw, &in)
 	}
+
 	if err == nil {
 		err = own.Merge(in.Envelope, livesettings.Stored(in.Removals))
 	}
+
 	if err != nil && ctx.Err() == nil {
 		l.cfg.Logger.Warn("taking the province settings of a home node", "error", err)
 	}
+
 	return own.Current() != before
 }

@@ -54,5 +54,6 @@ func reportsOf(ctx context.Context, members feature.Members) (all [][]byte) {
 			all = append(all, reports)
 		}
 	})
+
 	return all
 }

@@ -43,6 +43,7 @@ func (t *Tracker) Collect(to chan<- prometheus.Metric) {
 		set := func(d *prometheus.Desc, value float64) {
 			to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, m.Name, m.Region)
 		}
+
 		set(contactDesc, float64(m.LastContact))
 		if m.Health != api.MirrorNeverReported {
 			set(lagDesc, float64(m.LagSeconds))

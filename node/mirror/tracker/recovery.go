@@ -31,27 +31,34 @@ func recovered(v *registry.View) *api.Recovered {
 	if v.Recovering == nil {
 		return nil
 	}
+
 	r := &api.Recovered{Province: v.Own}
 	if v.National != nil {
 		r.NationalList = v.National.Sequence
 	}
+
 	entry, own, err := v.Member(v.Own)
 	if err != nil {
 		return r
 	}
+
 	r.Leaves = storedLog(own).Size
 	if !entry.InCompromisedEpoch() {
 		r.Epoch = entry.Epoch
 	}
+
 	if own.Head != nil && own.Head.Epoch == r.Epoch {
 		r.Head = own.Head.Sequence
 	}
+
 	if own.List != nil {
 		r.TrustList = own.List.Digest
 	}
+
 	if own.MissingLog != nil {
 		r.Pinned = own.MissingLog.Size
 	}
+
 	return r
 }
 
@@ -60,6 +67,7 @@ func storedLog(p *registry.Province) registry.LogInfo {
 	if p.Staged.Size > 0 {
 		return p.Staged
 	}
+
 	return p.Log
 }
 
@@ -70,6 +78,7 @@ func (t *Tracker) Awaited(v *registry.View) (names []string) {
 	admitted := t.cfg.Admitted()
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for _, p := range admitted {
 		r := t.last[p.Name]
 		if r.Recovery != v.Recovering.Since ||
@@ -79,6 +88,7 @@ func (t *Tracker) Awaited(v *registry.View) (names []string) {
 			names = append(names, p.Name)
 		}
 	}
+
 	return names
 }
 
@@ -87,15 +97,19 @@ func (h handler) copy(c *route.Call) error {
 	if err := c.ReadJSON(h.ListBodies, list.MaxBytes, &in); err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(c.R.Context(), route.ProposeTimeout)
 	defer cancel()
+
 	r := h.tracker.cfg.Registry
 	if err := takeCopy(ctx, r, &in); err != nil {
 		return err
 	}
+
 	if err := r.Linearize(ctx); err != nil { // a follower may not show the copy yet
 		return err
 	}
+
 	return h.grant(c, r.View())
 }
 
@@ -106,13 +120,16 @@ func takeCopy(ctx context.Context, r Registry, in *api.MirrorCopy) error {
 	if v.Recovering == nil {
 		return trust.Refuse(state.Conflict, "the cluster is not recovering")
 	}
+
 	if len(in.NationalList) > 0 {
 		return r.AcceptNational(ctx, [][]byte{in.NationalList})
 	}
+
 	_, own, err := v.Member(v.Own)
 	if err != nil {
 		return err
 	}
+
 	u := registry.Update{Province: v.Own, Head: in.Head, List: in.TrustList}
 	log := own.MissingLog
 	if len(in.Head) > 0 || log == nil {
@@ -120,12 +137,14 @@ func takeCopy(ctx context.Context, r Registry, in *api.MirrorCopy) error {
 		if err != nil {
 			return err
 		}
+
 		log = &h.Log
 		u.From = h.Log.Size
 		if len(in.Leaves) == 0 {
 			return r.AcceptUpdate(ctx, u)
 		}
 	}
+
 	s := statuslog.Subtree{
 		Level:  uint(min(in.Level, statuslog.MaxLevel+1)),
 		Index:  in.Index,
@@ -136,6 +155,7 @@ func takeCopy(ctx context.Context, r Registry, in *api.MirrorCopy) error {
 	if err != nil {
 		return err
 	}
+
 	switch stored := storedLog(own); {
 	case stored.Size != s.Start(): // another source was faster
 		return nil
@@ -143,10 +163,12 @@ func takeCopy(ctx context.Context, r Registry, in *api.MirrorCopy) error {
 		return trust.Refuse(trust.RootMismatch, "the mirror's log of %s does not start with the %d stored leaves",
 			v.Own, stored.Size)
 	}
+
 	u.From = s.Start()
 	u.Leaves = s.Leaves
 	if len(in.Head) > 0 && s.End() == log.Size {
 		return r.AcceptUpdate(ctx, u)
 	}
+
 	return r.StageLeaves(ctx, u)
 }

@@ -105,10 +105,12 @@ func (h handler) report(c *route.Call) error {
 	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &in); err != nil {
 		return err
 	}
+
 	if in.FormatVersion < 1 ||
 		!characters.Only(in.Release, characters.Lower+characters.Upper+characters.Digits+".+-~", maxRelease) {
 		return trust.Refuse(trust.Malformed, "want the mirror's release and format version")
 	}
+
 	h.tracker.Note(c.Principal.Name, &in)
 	c.Audit.Routine()
 	return h.grant(c, h.tracker.cfg.View())
@@ -127,6 +129,7 @@ func (h handler) uses(c *route.Call) error {
 	if err != nil {
 		return err
 	}
+
 	var in wire.UseRequest
 	rest := bytes.NewReader(body)
 	if err := wire.Read(rest, claimScope{c.Claim}, &in); errors.Is(err, wire.ErrBusy) {
@@ -134,12 +137,14 @@ func (h handler) uses(c *route.Call) error {
 	} else if err != nil || rest.Len() > 0 {
 		return trust.Refuse(trust.Malformed, "want one frame with records of use")
 	}
+
 	kept := len(in.Uses) // records.off: the mirror must not keep them either
 	if h.Records != nil {
 		if kept, err = h.Records.FromMirror(c.Principal.Name, in.Uses); err != nil {
 			return fmt.Errorf("%w: %w", consensus.ErrBusy, err)
 		}
 	}
+
 	c.Audit.Routine()
 	return c.WriteJSON(api.StoredUses{Kept: kept})
 }
@@ -154,13 +159,16 @@ func (h handler) subjectKey(c *route.Call) error {
 	if err != nil {
 		return route.Malformed("id", err)
 	}
+
 	key, err := h.SubjectKey(c.R.Context(), digest)
 	if err != nil {
 		return err
 	}
+
 	if key == nil {
 		return route.ErrSubjectKeyMissing
 	}
+
 	c.W.Header().Set("Cache-Control", "no-store")
 	return c.Write(BytesType, key)
 }

@@ -109,8 +109,10 @@ func (t *Tracker) Note(name string, r *api.MirrorReport) {
 			m.Own = r.Heads[i]
 		}
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	t.last[name] = m
 }
 
@@ -122,6 +124,7 @@ func Heads(v *registry.View) []api.MirrorHead {
 			heads = append(heads, HeadOf(p.Head))
 		}
 	}
+
 	return heads
 }
 
@@ -143,6 +146,7 @@ func lag(ours, theirs []api.MirrorHead, now trust.Time) (seconds int64, lacking 
 	for _, h := range theirs {
 		held[h.Province] = h
 	}
+
 	for _, want := range ours {
 		switch got, ok := held[want.Province]; {
 		case !ok:
@@ -154,6 +158,7 @@ func lag(ours, theirs []api.MirrorHead, now trust.Time) (seconds int64, lacking 
 			seconds = max(seconds, int64(now-got.Issued))
 		}
 	}
+
 	return seconds, lacking
 }
 
@@ -163,6 +168,7 @@ func (t *Tracker) States() (all []api.AdmittedMirror) {
 	now := t.cfg.Now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for _, p := range admitted {
 		m, heard := t.last[p.Name]
 		m.Name = p.Name
@@ -177,8 +183,10 @@ func (t *Tracker) States() (all []api.AdmittedMirror) {
 		default:
 			m.Health = api.MirrorCurrent
 		}
+
 		all = append(all, m.AdmittedMirror)
 	}
+
 	return all
 }
 
@@ -190,6 +198,7 @@ func (t *Tracker) FormatVersion() (lowest uint64) {
 			lowest = m.FormatVersion
 		}
 	}
+
 	return lowest
 }
 
@@ -198,6 +207,7 @@ func (t *Tracker) Settings() (all []api.SettingsPeer) {
 	admitted := t.cfg.Admitted()
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for _, p := range admitted {
 		all = append(all, api.SettingsPeer{
 			Name:        p.Name,
@@ -206,6 +216,7 @@ func (t *Tracker) Settings() (all []api.SettingsPeer) {
 			Has:         t.last[p.Name].Settings,
 		})
 	}
+
 	return all
 }
 
@@ -222,11 +233,13 @@ func (t *Tracker) merge(data []byte) {
 	if json.Unmarshal(data, &theirs) != nil {
 		return
 	}
+
 	admitted := t.cfg.Admitted()
 	latest := t.cfg.Now() + maxLag
 	merged := map[string]report{}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for _, p := range admitted {
 		for _, m := range []report{t.last[p.Name], theirs[p.Name]} {
 			if m.after(merged[p.Name]) && m.LastContact <= latest {
@@ -234,6 +247,7 @@ func (t *Tracker) merge(data []byte) {
 			}
 		}
 	}
+
 	t.last = merged
 }
 
@@ -244,13 +258,16 @@ func (t *Tracker) Run(ctx context.Context) error {
 		if len(t.cfg.Admitted()) == 0 {
 			return true
 		}
+
 		for _, data := range t.cfg.Others(ctx) {
 			t.merge(data)
 		}
+
 		if time.Since(saved) >= saveEvery {
 			saved = time.Now()
 			t.save()
 		}
+
 		return true
 	})
 }
@@ -260,6 +277,7 @@ func (t *Tracker) save() {
 	if err == nil {
 		err = atomicfile.Replace(t.cfg.File, data, func(string) error { return nil })
 	}
+
 	if err != nil {
 		t.cfg.Logger.Warn("cannot save the reports of the mirrors", "error", err)
 	}

@@ -27,6 +27,7 @@ func TestLag(t *testing.T) {
 	head := func(epoch, sequence uint64, issued trust.Time) []api.MirrorHead {
 		return []api.MirrorHead{{Province: "310000", Epoch: epoch, Sequence: sequence, Issued: issued}}
 	}
+
 	for name, c := range map[string]struct {
 		theirs  []api.MirrorHead
 		seconds int64
@@ -63,6 +64,7 @@ func wantHealth(t *testing.T, b *Tracker, want ...api.MirrorHealth) {
 	for _, m := range b.States() {
 		got = append(got, m.Health)
 	}
+
 	if !slices.Equal(got, want) {
 		t.Errorf("health = %v, want %v", got, want)
 	}
@@ -79,6 +81,7 @@ func TestReportsReachOtherNodesAndSurviveRestart(t *testing.T) {
 		cfg.Others = func(context.Context) [][]byte {
 			return [][]byte{trusttest.Must(first.Marshal()), trusttest.Must(wrongClock.Marshal()), []byte("{")}
 		}
+
 		second := Open(cfg)
 		go func() { _ = second.Run(t.Context()) }()
 
@@ -100,6 +103,7 @@ func TestMetricsOfRulesAndPageExist(t *testing.T) {
 	for _, f := range trusttest.Must(all.Gather()) {
 		exported = append(exported, f.GetName())
 	}
+
 	for _, path := range []string{"deploy/prometheus/rules.yml", "docs/reference/metrics.md"} {
 		named := regexp.MustCompile(`hutong_mirrors_\w+`).FindAllString(
 			string(trusttest.Must(os.ReadFile("../../../"+path))),

@@ -20,9 +20,11 @@ func routes(shared *route.Shared, list func() api.AddressList) []route.Route {
 		if out.Addresses == nil {
 			out.Addresses = []api.Address{}
 		}
+
 		c.W.Header().Set("Cache-Control", "no-store")
 		return c.WriteJSON(out)
 	}
+
 	return []route.Route{{
 		Pattern: "GET /v1/addresses",
 		Policy:  route.Anyone,

@@ -53,6 +53,7 @@ func (m *mirror) load(host *feature.Host) {
 	if raw, err := os.ReadFile(m.path()); err != nil || strictjson.Unmarshal(raw, &m.saved) != nil {
 		m.saved = api.AddressList{} // the next fetch replaces a damaged file
 	}
+
 	m.held.Store(new(m.saved))
 }
 
@@ -72,11 +73,14 @@ func (m *mirror) fetch(ctx context.Context) bool {
 		if list, err := source.Addresses(ctx); err == nil && m.current(&list) && list.Expires > newest.Expires {
 			newest = api.AddressList{Expires: list.Expires, Addresses: list.Addresses}
 		}
+
 		cancel()
 	}
+
 	if held := m.held.Load(); newest.Expires.IsZero() || (m.current(held) && newest.Expires < held.Expires) {
 		return len(m.sources) == 0
 	}
+
 	m.save(newest)
 	m.held.Store(&newest)
 	return true
@@ -88,14 +92,17 @@ func (m *mirror) save(list api.AddressList) {
 		list.Expires-m.saved.Expires < trust.Time(slack/time.Second) {
 		return
 	}
+
 	raw, err := strictjson.Marshal(list)
 	if err == nil {
 		err = atomicfile.Replace(m.path(), raw, func(string) error { return nil })
 	}
+
 	if err != nil {
 		m.host.Log.Warn("saving the address list", "error", err)
 		return
 	}
+
 	m.saved = list
 }
 
@@ -103,6 +110,7 @@ func (m *mirror) list() (list api.AddressList) {
 	if held := m.held.Load(); m.current(held) {
 		list = *held
 	}
+
 	list.Self = api.Responder{Mirror: true, Region: m.host.Config.API.Region}
 	return list
 }

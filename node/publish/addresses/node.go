@@ -57,6 +57,7 @@ func ownURL(cfg *config.Config, listening string) string {
 	if cfg.API.URL != "" {
 		return cfg.API.URL
 	}
+
 	host, port, _ := net.SplitHostPort(listening) // a listener's address
 	if !net.ParseIP(host).IsLoopback() {
 		member, _, _ := net.SplitHostPort(cfg.Self().Address)
@@ -64,9 +65,11 @@ func ownURL(cfg *config.Config, listening string) string {
 			host = member
 		}
 	}
+
 	if cfg.API.TLS != nil || cfg.API.TLCP != nil {
 		return "https://" + net.JoinHostPort(host, port)
 	}
+
 	return "http://" + net.JoinHostPort(host, port)
 }
 
@@ -76,11 +79,14 @@ func (n *node) askOthers(ctx context.Context) bool {
 	feature.AskAll(ctx, n.host.Members, callAddress, struct{}{}, func(id string, m member, err error) {
 		n.mu.Lock()
 		defer n.mu.Unlock()
+
 		if err == nil {
 			n.others[id] = m
 		}
+
 		complete = complete && n.others[id] != member{}
 	})
+
 	return complete
 }
 
@@ -93,6 +99,7 @@ func (n *node) list() api.AddressList {
 			all = append(all, api.Address{Name: id, URL: m.URL, Region: m.Region})
 		}
 	}
+
 	n.mu.Unlock()
 	slices.SortFunc(all, func(a, b api.Address) int { return cmp.Compare(a.Name, b.Name) })
 	for _, m := range n.host.Tokens.Mirrors() {
@@ -100,6 +107,7 @@ func (n *node) list() api.AddressList {
 			all = append(all, api.Address{Name: m.Name, URL: m.Address, Mirror: true, Region: m.Region})
 		}
 	}
+
 	return api.AddressList{
 		Self:      api.Responder{Region: n.own.Region},
 		Expires:   trust.TimeOf(n.host.Clock().Add(api.AddressListLifetime)),

@@ -32,6 +32,7 @@ func (c cursor) String() string {
 	if c.truncations != 0 {
 		text += fmt.Sprintf("-%x", c.truncations)
 	}
+
 	return text
 }
 
@@ -39,6 +40,7 @@ func parseCursor(text string) (c cursor, err error) {
 	if text == "" {
 		return c, nil
 	}
+
 	place, truncations, _ := strings.Cut(text, "-")
 	c.truncations, _ = strconv.ParseUint(truncations, 16, 64) // a bad one gives another spelling
 	_, err = fmt.Sscanf(place, cursorFormat, &c.epoch, &c.subjectKeys, &c.position, &c.events, &c.check)
@@ -50,6 +52,7 @@ func parseCursor(text string) (c cursor, err error) {
 		(c.check == 0 && c.events != 0) {
 		return c, trust.Refuse(trust.Malformed, "after: want the value of next from an earlier page")
 	}
+
 	return c, nil
 }
 
@@ -59,12 +62,14 @@ func (l *Log) cursorAt(leaf *statuslog.Leaf, events int) cursor {
 	if leaf == nil {
 		return c
 	}
+
 	covered := leaf.Marshal()
 	for _, u := range l.province.NotCounting {
 		if u.Position <= leaf.Position {
 			covered = binary.BigEndian.AppendUint64(covered, u.Position)
 		}
 	}
+
 	sum := sm3.Sum(covered)
 	c.position = leaf.Position
 	c.events = events
@@ -86,6 +91,7 @@ func (l *Log) resume(c cursor) (index uint64, _ api.Reset, _ error) {
 	case c.check == 0:
 		return 0, "", nil
 	}
+
 	index, leaf, err := l.leaves.find(c.position)
 	switch {
 	case err != nil:
@@ -93,5 +99,6 @@ func (l *Log) resume(c cursor) (index uint64, _ api.Reset, _ error) {
 	case leaf == nil || l.cursorAt(leaf, 0).check != c.check:
 		return 0, api.ResetRewritten, nil
 	}
+
 	return index, "", nil
 }

@@ -33,14 +33,17 @@ func (l *Log) Page(after string, limit int) (*api.Page, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	index, reset, err := l.resume(at)
 	if err != nil {
 		return nil, err
 	}
+
 	if reset != "" {
 		index = 0
 		at = cursor{}
 	}
+
 	w := walk{log: l, histories: map[row][]statuslog.Entry{}, changes: []api.Change{}, limit: limit}
 	truncated := l.province.Truncated
 	if at.check == 0 {
@@ -48,22 +51,27 @@ func (l *Log) Page(after string, limit int) (*api.Page, error) {
 			return nil, fmt.Errorf("reading the truncated events of %s: %w", l.province.Code, err)
 		}
 	}
+
 	var last *statuslog.Leaf
 	for skip := at.events; index < l.province.Log.Size && !w.full(); index, skip = index+1, 0 {
 		if last, err = l.leaves.leaf(index); err != nil {
 			return nil, err
 		}
+
 		if at.events, err = w.read(last, skip); err != nil {
 			return nil, fmt.Errorf("reading position %d of %s: %w", last.Position, l.province.Code, err)
 		}
+
 		if at.events != wholeLeaf {
 			break
 		}
 	}
+
 	next := l.cursorAt(last, at.events)
 	if last == nil {
 		next.position = truncated
 	}
+
 	return &api.Page{
 		Province: l.province.Code,
 		Standing: l.standing,
@@ -101,6 +109,7 @@ func (w *walk) readTruncated(skip uint64) (passed uint64, err error) {
 		if w.full() {
 			return errFull
 		}
+
 		passed = passed + 1
 		w.work = w.work + 1
 		after, err := w.stateAfter(e, statuslog.EventRef{Position: math.MaxUint64})
@@ -108,11 +117,13 @@ func (w *walk) readTruncated(skip uint64) (passed uint64, err error) {
 			e.Ref = statuslog.EventRef{}
 			w.add(e, after)
 		}
+
 		return err
 	})
 	if err == errFull {
 		err = nil
 	}
+
 	return passed, err
 }
 
@@ -124,26 +135,32 @@ func (w *walk) read(leaf *statuslog.Leaf, skip int) (int, error) {
 	if skip == wholeLeaf || (why != statuslog.Counts && !void) {
 		return wholeLeaf, nil
 	}
+
 	batch, err := statuslog.ReadBatch(leaf.Signed)
 	if err != nil {
 		return 0, err
 	}
+
 	for i, e := range batch.Entries(leaf.Position, leaf.Recorded) {
 		if i < skip || e.Kind == statuslog.KindCRL || e.Kind == statuslog.KindIssuance || (void && !e.CanBeVoid()) {
 			continue
 		}
+
 		if w.full() {
 			return i, nil
 		}
+
 		after, err := w.stateAfter(&e, e.Ref)
 		if err != nil {
 			return 0, err
 		}
+
 		e.Void = void
 		if !void || (after.Doubt() != nil && after.Doubt().Adverse() == e.Adverse()) {
 			w.add(&e, after)
 		}
 	}
+
 	return wholeLeaf, nil
 }
 
@@ -152,6 +169,7 @@ func (w *walk) add(e *statuslog.Entry, after statuslog.State) {
 	if after.VoidEnd != nil {
 		voidEnd = after.VoidEnd.Expires
 	}
+
 	w.changes = append(w.changes, api.Change{
 		Province:     w.log.province.Code,
 		Position:     e.Ref.Position,
@@ -185,20 +203,25 @@ func (w *walk) stateAfter(e *statuslog.Entry, last statuslog.EventRef) (_ status
 		if history, err = w.log.leaves.events(key); err != nil {
 			return statuslog.State{}, err
 		}
+
 		w.histories[key] = history
 	}
+
 	w.work += max(len(history), statuslog.HistoryLength(history))
 	if !slices.ContainsFunc(history, func(h statuslog.Entry) bool { return h.Ref == e.Ref }) {
 		return statuslog.State{}, nil
 	}
+
 	history = slices.DeleteFunc(slices.Clone(history), func(h statuslog.Entry) bool {
 		return !h.Void && last.Before(h.Ref)
 	})
+
 	if e.Kind == statuslog.KindDispute {
 		return statuslog.State{
 			Status: e.Status,
 			Since:  cmp.Or(statuslog.DisputedSince(history, math.MaxInt64), e.Effective),
 		}, nil
 	}
+
 	return statuslog.Fold(history, math.MaxInt64), nil
 }

@@ -32,6 +32,7 @@ func (m *memory) find(position uint64) (uint64, *statuslog.Leaf, error) {
 	if i := slices.IndexFunc(m.all, func(l statuslog.Leaf) bool { return l.Position == position }); i >= 0 {
 		return uint64(i), &m.all[i], nil
 	}
+
 	return 0, nil, nil
 }
 
@@ -44,11 +45,13 @@ func (m *memory) events(of row) (entries []statuslog.Entry, _ error) {
 			}
 		}
 	}
+
 	for _, e := range m.truncated {
 		if e.Subject == of.subject {
 			entries = append(entries, e)
 		}
 	}
+
 	return entries, nil
 }
 
@@ -58,6 +61,7 @@ func (m *memory) eachTruncated(skip uint64, f func(*statuslog.Entry) error) erro
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -77,6 +81,7 @@ func (m *memory) add(status statuslog.Status, subjects ...byte) {
 			Effective: trust.Time(1e6 + n),
 		})
 	}
+
 	m.all = append(m.all, statuslog.Leaf{
 		Position: n,
 		Recorded: trust.Time(1000 + n),
@@ -101,6 +106,7 @@ func newMemory(leaves byte) *memory {
 	for i := range leaves {
 		m.add(statuslog.StatusRevoked, i+1)
 	}
+
 	return m
 }
 
@@ -125,10 +131,12 @@ func TestPagesOfAnySizeHaveEachStatusOnce(t *testing.T) {
 			if p = m.page(p.Next, limit); p.Reset != "" || len(p.Changes) > limit {
 				t.Fatalf("limit %d: page %+v", limit, p)
 			}
+
 			for _, c := range p.Changes {
 				got = append(got, c.Status)
 			}
 		}
+
 		if end := m.page(p.Next, limit); !slices.Equal(got, want) || len(end.Changes) > 0 || end.Next != p.Next {
 			t.Errorf("limit %d: %v and then %+v, want %v and then nothing", limit, got, end, want)
 		}
@@ -222,6 +230,7 @@ func TestDoubtsReachTheTable(t *testing.T) {
 		})
 		m.Truncated = m.Truncated + 1
 	}
+
 	for limit := 1; limit < 9; limit++ {
 		var table [7]statuslog.Status
 		for p := (&api.Page{More: true}); p.More; {
@@ -230,6 +239,7 @@ func TestDoubtsReachTheTable(t *testing.T) {
 				table[c.Subject[0]] = c.Status
 			}
 		}
+
 		if want := [7]statuslog.Status{0, doubt, doubt, valid, valid, doubt, doubt}; table != want {
 			t.Errorf("limit %d: table %v, want %v", limit, table, want)
 		}
@@ -252,6 +262,7 @@ func TestDisputesHaveTheirOwnRow(t *testing.T) {
 		}
 		m.all = append(m.all, statuslog.Leaf{Position: n, Recorded: 1000, Signed: trusttest.Must(b.Sign(key))})
 	}
+
 	c := m.page("", MaxPage).Changes
 	if c[2].Kind != "dispute" ||
 		c[2].Status != statuslog.StatusDisputed ||

@@ -40,6 +40,7 @@ func Of(ctx context.Context, r *state.ReadTx, code trust.Province, now trust.Tim
 	if err != nil {
 		return nil, err
 	}
+
 	l := &Log{
 		province:    log.Province,
 		standing:    log.Standing,
@@ -51,6 +52,7 @@ func Of(ctx context.Context, r *state.ReadTx, code trust.Province, now trust.Tim
 	if digest := version.Reported(); len(digest) >= 8 {
 		l.reported = binary.BigEndian.Uint64(digest) | 1
 	}
+
 	return l, err
 }
 
@@ -65,9 +67,11 @@ func (s stored) leaf(index uint64) (*statuslog.Leaf, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if len(raw) == 0 {
 		return nil, fmt.Errorf("reading leaf %d of %s: it is missing", index, s.p.Code)
 	}
+
 	leaf, err := statuslog.ReadLeaf(raw[0])
 	return &leaf, err
 }

@@ -26,9 +26,11 @@ func (h *handler) own(c *route.Call) error {
 	if err != nil {
 		return err
 	}
+
 	if len(page.Batches) == 0 { // a connector asks every second
 		c.Audit.Routine()
 	}
+
 	return c.WritePrivateJSON(page)
 }
 
@@ -37,21 +39,28 @@ func (h *handler) readOwn(c *route.Call) (*api.OwnBatches, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(c.R.Context(), route.MaxWaiting)
 	defer cancel()
+
 	if err := h.Source.Await(ctx, route.Linearizable, 0); err != nil {
 		return nil, err
 	}
+
 	if h.core.Acquire(ctx, limit.Address(c.R.RemoteAddr)) != nil {
 		return nil, fmt.Errorf("%w: other pages are being read", consensus.ErrBusy)
 	}
+
 	defer h.core.Release()
+
 	tx := h.Source.ReadTx()
 	defer tx.Close()
+
 	log, err := Of(c.R.Context(), tx, h.Province, h.Now())
 	if err != nil {
 		return nil, err
 	}
+
 	return log.batchesOf(tx, c.Principal.Authority, at)
 }
 
@@ -61,9 +70,11 @@ func (l *Log) batchesOf(r *state.ReadTx, authority string, at cursor) (*api.OwnB
 	if err != nil {
 		return nil, err
 	}
+
 	if reset == "" && at.check != 0 {
 		next++
 	}
+
 	p := l.province
 	size := 0
 	page := &api.OwnBatches{
@@ -78,6 +89,7 @@ func (l *Log) batchesOf(r *state.ReadTx, authority string, at cursor) (*api.OwnB
 	if reset == "" && next == p.Log.Size {
 		return page, nil
 	}
+
 	err = state.EachLeafMeta(
 		r.Store(),
 		p,
@@ -87,14 +99,17 @@ func (l *Log) batchesOf(r *state.ReadTx, authority string, at cursor) (*api.OwnB
 			if size >= maxOwnBytes {
 				return errFull
 			}
+
 			next = index + 1
 			if m.Authority != authority {
 				return nil
 			}
+
 			leaf, err := l.leaves.leaf(index)
 			if err != nil {
 				return err
 			}
+
 			if why := p.NotCounting.Why(leaf.Position); why == statuslog.Counts || why.Voids() {
 				page.Batches = append(page.Batches, api.OwnBatch{
 					Position: leaf.Position,
@@ -103,6 +118,7 @@ func (l *Log) batchesOf(r *state.ReadTx, authority string, at cursor) (*api.OwnB
 					Signed:   leaf.Signed,
 				})
 			}
+
 			size += len(leaf.Signed)
 			return nil
 		},
@@ -110,12 +126,14 @@ func (l *Log) batchesOf(r *state.ReadTx, authority string, at cursor) (*api.OwnB
 	if err != nil && !errors.Is(err, errFull) {
 		return nil, err
 	}
+
 	var last *statuslog.Leaf
 	if next > 0 {
 		if last, err = l.leaves.leaf(next - 1); err != nil {
 			return nil, err
 		}
 	}
+
 	page.Next = l.cursorAt(last, wholeLeaf).String()
 	page.More = next < p.Log.Size
 	return page, nil

@@ -75,18 +75,22 @@ func (h *handler) page(c *route.Call) error {
 	if err != nil || size < 1 || size > MaxPage {
 		return trust.Refuse(trust.Malformed, "limit: want 1 to %d", MaxPage)
 	}
+
 	seconds, err := strconv.ParseUint(cmp.Or(query.Get("wait"), "0"), 10, 8)
 	wait := time.Duration(seconds) * time.Second
 	if err != nil || wait > api.MaxFeedWait {
 		return trust.Refuse(trust.Malformed, "wait: want 0 to %.0f seconds", api.MaxFeedWait.Seconds())
 	}
+
 	err = route.IfSupported(http.NewResponseController(c.W).SetWriteDeadline(time.Now().Add(wait + route.WriteTimeout)))
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(c.R.Context(), wait)
 	defer cancel()
 	defer context.AfterFunc(h.Stopping, cancel)()
+
 	code := trust.Province(c.R.PathValue("province"))
 	for {
 		before := h.Source.View().Provinces[code]
@@ -94,9 +98,11 @@ func (h *handler) page(c *route.Call) error {
 		if err := cmp.Or(err, c.AccessCheck()()); err != nil {
 			return err
 		}
+
 		if len(page.Changes) > 0 || page.More || page.Reset != "" || ctx.Err() != nil {
 			return c.WritePrivateJSON(page)
 		}
+
 		// A View shares the provinces that did not change.
 		for changed := h.Source.Changed(); ctx.Err() == nil &&
 			h.Source.View().Provinces[code] == before; changed = h.Source.Changed() {
@@ -114,6 +120,7 @@ func (h *handler) read(c *route.Call, size int) (*api.Page, error) {
 	if err == nil && !h.alone && page.Reset != "" && page.Reset != api.ResetStart {
 		return h.readAt(c, route.Linearizable, size)
 	}
+
 	return page, err
 }
 
@@ -122,20 +129,27 @@ func (h *handler) readAt(c *route.Call, consistency string, size int) (*api.Page
 	if err != nil {
 		return nil, route.Malformed("", err)
 	}
+
 	ctx, cancel := context.WithTimeout(c.R.Context(), route.MaxWaiting)
 	defer cancel()
+
 	if err := h.Source.Await(ctx, consistency, 0); err != nil {
 		return nil, err
 	}
+
 	if h.core.Acquire(ctx, limit.Address(c.R.RemoteAddr)) != nil {
 		return nil, fmt.Errorf("%w: other pages are being read", consensus.ErrBusy)
 	}
+
 	defer h.core.Release()
+
 	tx := h.Source.ReadTx()
 	defer tx.Close()
+
 	log, err := Of(c.R.Context(), tx, code, h.Now())
 	if err != nil {
 		return nil, err
 	}
+
 	return log.Page(c.R.URL.Query().Get("after"), size)
 }

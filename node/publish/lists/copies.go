@@ -34,23 +34,27 @@ func (c *copies) open(
 	if c.all == nil {
 		c.all = map[copyID]*listCopy{}
 	}
+
 	shared := c.all[id]
 	if shared == nil {
 		shared = &listCopy{read: sync.OnceValues(read)}
 		c.all[id] = shared
 	}
+
 	shared.users++
 	c.mu.Unlock()
 	if raw, err = shared.read(); raw == nil || err != nil {
 		c.release(id, shared) // the list may arrive before the response has been sent
 		return nil, func() {}, err
 	}
+
 	return raw, func() { c.release(id, shared) }, nil
 }
 
 func (c *copies) release(id copyID, shared *listCopy) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	shared.users--
 	if shared.users == 0 {
 		delete(c.all, id)

@@ -16,11 +16,14 @@ func TestRequestsShareOneCopy(t *testing.T) {
 			reads++
 			return []byte("list"), nil
 		})
+
 		return done
 	}
+
 	for _, done := range []func(){open(1), open(1), open(2)} {
 		done()
 	}
+
 	if reads != 2 || len(c.all) != 0 {
 		t.Errorf("three requests for two lists read %d and left %d, want 2 and 0", reads, len(c.all))
 	}

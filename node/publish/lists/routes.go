@@ -30,6 +30,7 @@ func Feature() feature.Feature {
 			if h.Registry != nil {
 				lists = h.Registry
 			}
+
 			return nil
 		},
 		Routes: func(s *route.Shared) []route.Route { return New(s, lists).Routes() },

@@ -61,6 +61,7 @@ func (s *Service) Publisher() *files.Publisher { return s.publisher }
 func (s *Service) routes(shared *route.Shared) []route.Route {
 	h := &handler{Shared: shared, Service: s, sending: limit.NewQueue(maxSending)}
 	const token = "any, unless the address is in api.followers"
+
 	// The audit log records who starts to follow. Each follower then reads a delta every few seconds.
 	return []route.Route{
 		{
@@ -95,6 +96,7 @@ func (s *Service) Admit(c *route.Call) error {
 	if s.listed(c.R) {
 		return nil
 	}
+
 	return anyToken(c)
 }
 
@@ -103,6 +105,7 @@ func (s *Service) listed(r *http.Request) bool {
 	if access.Proxied(r) {
 		return false
 	}
+
 	from, err := netip.ParseAddrPort(r.RemoteAddr)
 	followers := s.settings.Config().API.FollowerRanges()
 	return err == nil &&
@@ -123,27 +126,34 @@ func (h *handler) serve(c *route.Call) error {
 	if err != nil {
 		return route.NotFound("No such resource")
 	}
+
 	ctx, cancel := context.WithCancel(c.R.Context())
 	defer cancel()
 	defer context.AfterFunc(h.Stopping, cancel)()
+
 	if name.Kind != delta.KindDelta && name.Kind != delta.KindPointer { // all clients share the bytes of a delta
 		var stop context.CancelFunc
 		ctx, stop = context.WithTimeout(ctx, route.MaxWaiting)
 		defer stop()
+
 		if h.sending.Acquire(ctx, limit.Address(c.R.RemoteAddr)) != nil {
 			return fmt.Errorf("%w: other files are being sent", consensus.ErrBusy)
 		}
+
 		defer h.sending.Release()
 	}
+
 	raw, err := h.publisher.Fetch(ctx, name.String())
 	if err := route.IfSupported(
 		http.NewResponseController(c.W).SetWriteDeadline(time.Now().Add(route.WriteTimeout)),
 	); err != nil {
 		return err
 	}
+
 	if !h.Fresh() {
 		c.W.Header().Set(files.NotFreshHeader, "true")
 	}
+
 	switch {
 	case errors.Is(err, files.ErrNotYet):
 		c.W.WriteHeader(http.StatusNoContent)
@@ -156,6 +166,7 @@ func (h *handler) serve(c *route.Call) error {
 	default:
 		h.send(c, name, raw)
 	}
+
 	return nil
 }
 
@@ -164,6 +175,7 @@ func (h *handler) send(c *route.Call, name delta.Name, raw []byte) {
 	if !h.listed(c.R) { // a cache must not pass on what a token has opened
 		c.W.Header().Set("Cache-Control", "private, "+c.W.Header().Get("Cache-Control"))
 	}
+
 	out := c.Download()
 	for chunk := range slices.Chunk(raw, route.DownloadChunk) {
 		if _, err := out.Write(chunk); err != nil || h.Stopping.Err() != nil {

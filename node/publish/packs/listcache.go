@@ -28,15 +28,18 @@ func (m *Maker) listPart(code trust.Province, digest trust.Digest) (part, error)
 		if m.budget.Err() != nil {
 			return part{}, fmt.Errorf("%w: many trust lists are new; ask again to continue", state.ErrBusy)
 		}
+
 		if _, err := m.compressList(code, digest); err != nil {
 			return part{}, err
 		}
 	}
+
 	ref := m.listCache[code].ref
 	return part{ref, func() ([]byte, error) {
 		if content, err := os.ReadFile(m.cacheFile(code)); err == nil && pack.RefOf(content) == ref {
 			return content, nil
 		}
+
 		return m.compressList(code, digest)
 	}}, nil
 }
@@ -48,14 +51,17 @@ func (m *Maker) compressList(code trust.Province, digest trust.Digest) ([]byte, 
 	if err != nil {
 		return nil, err
 	}
+
 	content, err := pack.ListPart(raw)
 	if err != nil {
 		return nil, err
 	}
+
 	_ = m.budget.Take(len(raw), compressByte) // stops the next list, so that every request advances
 	m.listCache[code] = cachedList{digest, pack.RefOf(content)}
 	if err := errors.Join(os.MkdirAll(m.cfg.Dir, 0o700), os.WriteFile(m.cacheFile(code), content, 0o600)); err != nil {
 		m.cfg.Logger.Warn("cannot keep a compressed trust list for offline packs", "province", code, "error", err)
 	}
+
 	return content, nil
 }

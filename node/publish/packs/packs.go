@@ -78,23 +78,29 @@ func (m *Maker) Make(ctx context.Context, in *api.PackRequest) ([]byte, error) {
 	case <-ctx.Done():
 		return nil, trust.Refuse(trust.NotReady, "other offline packs are being made")
 	}
+
 	m.budget = budget.New(budget.Second, nil)
 	m.partCollector = newPartCollector(in.Have)
 	defer func() { m.partCollector = nil }()
+
 	r := m.cfg.Source.ReadTx()
 	defer r.Close()
+
 	key, err := m.signingKey(r.View)
 	if err != nil {
 		return nil, err
 	}
+
 	manifest, err := m.manifest(r, in)
 	if err != nil {
 		return nil, err
 	}
+
 	signed, err := manifest.Sign(key)
 	if err != nil {
 		return nil, err
 	}
+
 	return pack.Answer(signed, m.partCollector.parts)
 }
 
@@ -105,22 +111,27 @@ func (m *Maker) manifest(r *state.ReadTx, in *api.PackRequest) (*pack.Manifest, 
 	if err != nil {
 		return nil, err
 	}
+
 	for _, raw := range chain {
 		out.National = append(out.National, m.partCollector.offer(partOf(raw)))
 	}
+
 	byCode := func(a, b api.PackChoice) int { return cmp.Compare(a.Province, b.Province) }
 	for _, choice := range slices.SortedFunc(slices.Values(in.Provinces), byCode) {
 		p, err := m.province(r, choice.Province, choice.Authorities)
 		if err := cmp.Or(err, m.partCollector.err); err != nil {
 			return nil, fmt.Errorf("packing %s: %w", choice.Province, err)
 		}
+
 		if p != nil {
 			out.Provinces = append(out.Provinces, *p)
 		}
 	}
+
 	if err := m.addThefts(r.View, out.Provinces); err != nil {
 		return nil, fmt.Errorf("packing the thefts that other provinces state: %w", err)
 	}
+
 	out.Issued = m.now(r.View) // after the scans, because the phone compares its clock with it
 	return out, nil
 }
@@ -141,20 +152,25 @@ func (m *Maker) signingKey(v *registry.View) (*sm2sig.PrivateKey, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err := v.CheckState(); err != nil {
 		return nil, err
 	}
+
 	if part := v.NationalAge(m.now(v)).Part; part == registry.PartNationalHead {
 		return nil, trust.Refuse(trust.NotReady, "this node cannot vouch for its registry: %s", part)
 	}
+
 	if entry.InCompromisedEpoch() {
 		return nil, trust.Refuse(trust.NotReady, "the head keys of %s are compromised", entry.Code)
 	}
+
 	for _, key := range m.cfg.HeadKeys {
 		if slices.ContainsFunc(entry.HeadKeys, func(k national.Key) bool { return k.Key.ID() == key.Public().ID() }) {
 			return key, nil
 		}
 	}
+
 	return nil, trust.Refuse(trust.NotReady, "this node has no head key that the national list names")
 }
 
@@ -167,12 +183,14 @@ func (m *Maker) chain(from, last uint64) ([][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if uint64(len(chain)) <= last-from {
 		from = last // the client will see that the pack does not continue its list, and can start anew
 		if chain, err = m.cfg.Source.NationalChain(last, 1); err != nil {
 			return nil, err
 		}
 	}
+
 	return chain[:min(uint64(len(chain)), last-from+1)], nil
 }
 
@@ -182,6 +200,7 @@ func (m *Maker) province(r *state.ReadTx, code trust.Province, authorities []str
 	if err != nil {
 		return nil, err
 	}
+
 	now := m.now(r.View)
 	p := r.Published().Provinces[code]
 	if !p.Counts() ||
@@ -189,31 +208,38 @@ func (m *Maker) province(r *state.ReadTx, code trust.Province, authorities []str
 		pack.CheckHead(p.Head, entry, r.View.National.Policy, now) != nil {
 		return nil, nil
 	}
+
 	if p.KeyDropped { // a device would not know that revocations may be under that key
 		return nil, nil
 	}
+
 	if p.List.Digest != p.Head.TrustList.Digest {
 		return nil, trust.Refuse(trust.NotReady, "no head pins the new trust list yet")
 	}
+
 	if len(authorities) > 0 {
 		if authorities = listed(p, authorities); len(authorities) == 0 {
 			return nil, nil
 		}
 	}
+
 	trustList, err := m.listPart(code, p.List.Digest)
 	if err != nil {
 		return nil, err
 	}
+
 	s, err := m.scanned(r, p, now)
 	if err != nil {
 		return nil, err
 	}
+
 	status := s.whole
 	if len(authorities) > 0 {
 		if status, err = layersOf(s.sets, s.crls, authorities); err != nil {
 			return nil, err
 		}
 	}
+
 	out := &pack.Province{
 		Code:         code,
 		Head:         s.head,
@@ -225,6 +251,7 @@ func (m *Maker) province(r *state.ReadTx, code trust.Province, authorities []str
 	for _, layer := range status.parts {
 		out.Layers = append(out.Layers, m.partCollector.offer(layer))
 	}
+
 	return out, nil
 }
 

@@ -31,6 +31,7 @@ func newPartCollector(have []trust.Digest) *partCollector {
 	for _, digest := range have {
 		p.has[digest] = true
 	}
+
 	return p
 }
 
@@ -43,6 +44,7 @@ func (p *partCollector) offer(x part) pack.Ref {
 		p.size = p.size + len(content)
 		p.has[x.ref.Digest] = true
 	}
+
 	return x.ref
 }
 
@@ -62,19 +64,23 @@ func layersOf(sets [][]pack.Set, crls []pack.CRL, authorities []string) (out sta
 			return s.Kind == statuslog.KindCredential && !wanted(authorities, s.Authority)
 		})})
 	}
+
 	for _, l := range append(layers, pack.Layer{CRLs: crls}) {
 		if len(l.Sets)+len(l.CRLs) == 0 {
 			continue
 		}
+
 		content, err := l.Marshal()
 		if err != nil {
 			return out, err
 		}
+
 		out.parts = append(out.parts, part{pack.RefOf(content), l.Marshal})
 		for i := range l.Sets {
 			out.subjects += l.Sets[i].Growth()
 		}
 	}
+
 	return out, nil
 }
 

@@ -15,15 +15,18 @@ func TestAnswersAreBounded(t *testing.T) {
 	for i := range byte(5) {
 		all = append(all, partOf(bytes.Repeat([]byte{i}, pack.AnswerBytes/2)))
 	}
+
 	var have []trust.Digest
 	for request, want := range []int{2, 2, 1, 0} {
 		p := newPartCollector(have)
 		for _, x := range append(all, all[4]) {
 			p.offer(x)
 		}
+
 		if len(p.parts) != want {
 			t.Fatalf("answer %d has %d parts, want %d", request, len(p.parts), want)
 		}
+
 		for _, content := range p.parts {
 			have = append(have, pack.RefOf(content).Digest)
 		}

@@ -81,52 +81,66 @@ func (h *handler) download(c *route.Call) error {
 	if err := c.ReadJSON(nil, maxPackRequest, &in); err != nil {
 		return err
 	}
+
 	chosen := map[trust.Province]bool{}
 	authorities := 0
 	for _, choice := range in.Provinces {
 		chosen[choice.Province] = true
 		authorities += len(choice.Authorities)
 	}
+
 	if len(chosen) == 0 || len(chosen) != len(in.Provinces) {
 		return trust.Refuse(trust.Malformed, "provinces: want at least one, and each once")
 	}
+
 	if authorities > maxAuthorities {
 		return trust.Refuse(trust.TooLarge, "authorities: %d, want at most %d; name none to get all",
 			authorities, maxAuthorities)
 	}
+
 	raw, err := h.make(c, &in)
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithCancelCause(c.R.Context())
 	defer cancel(nil)
+
 	slot := h.sending.Acquire(c.R.RemoteAddr, func() { cancel(consensus.ErrBusy) })
 	if slot == nil {
 		return fmt.Errorf("%w: other offline packs are being sent", consensus.ErrBusy)
 	}
+
 	defer h.sending.Release(slot)
+
 	c.W.Header().Set("Content-Type", pack.MediaType)
 	c.W.Header().Set("Content-Length", strconv.Itoa(len(raw)))
 	c.W.Header().Set("Cache-Control", "no-store")
 	out := c.Duplex(ctx, cancel, func(int) { h.sending.Delivered(slot, route.DownloadChunk/bytesPerLine) })
 	defer context.AfterFunc(ctx, out.Interrupt)()
+
 	for chunk := range slices.Chunk(raw, route.DownloadChunk) {
 		if _, err := out.Write(chunk); err != nil || ctx.Err() != nil {
 			break // the client is gone or evicted
 		}
 	}
+
 	return nil
 }
 
 func (h *handler) make(c *route.Call, in *api.PackRequest) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(c.R.Context(), route.MaxWaiting)
 	defer cancel()
+
 	if err := h.Source.Await(ctx, "", 0); err != nil {
 		return nil, err
 	}
+
 	if h.making.Acquire(ctx, limit.Address(c.R.RemoteAddr)) != nil {
 		return nil, fmt.Errorf("%w: other offline packs are being sent", consensus.ErrBusy)
 	}
+
 	defer h.making.Release()
+
 	return h.makePack(ctx, in)
 }

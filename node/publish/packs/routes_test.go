@@ -41,11 +41,13 @@ func TestSlowAddressesCannotTakeAllPacks(t *testing.T) {
 	f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) {
 		c.More = func(f *apitest.Front) []route.Route { return packs.Routes(f.Shared, smallPack) }
 	})
+
 	statuses := make(chan int)
 	resume := make(chan struct{})
 	var group sync.WaitGroup
 	defer group.Wait()
 	defer close(resume)
+
 	download := func(address, want int) {
 		t.Helper()
 		group.Go(func() {
@@ -58,13 +60,16 @@ func TestSlowAddressesCannotTakeAllPacks(t *testing.T) {
 			r.Header.Set("Content-Type", route.JSONType)
 			f.ServeHTTP(stalledClient{httptest.NewRecorder(), statuses, resume}, r)
 		})
+
 		if got := <-statuses; got != want {
 			t.Errorf("address %d: status %d, want %d", address, got, want)
 		}
 	}
+
 	for i := range packs.MaxPacks {
 		download(1+i/2, http.StatusOK)
 	}
+
 	download(1, http.StatusServiceUnavailable)
 	for address := range packs.MaxPacks { // at first four addresses have two slots each, and then eight have one
 		download(10+address, http.StatusOK)

@@ -59,9 +59,11 @@ func (m *Maker) scanned(r *state.ReadTx, published *registry.Province, now trust
 		last.head = published.Head.Raw
 		return last, nil
 	}
+
 	if reusable && m.cfg.Clock().Before(last.pauseEnd) {
 		return last, nil
 	}
+
 	s := m.unfinished[p.Code]
 	delete(m.unfinished, p.Code)
 	if s == nil || s.lists != lists || m.cfg.Clock().Sub(s.advanced) > maxScanPause {
@@ -75,6 +77,7 @@ func (m *Maker) scanned(r *state.ReadTx, published *registry.Province, now trust
 			kinds:       append(slices.Clone(pack.SetKinds), statuslog.KindCRL),
 		}
 	}
+
 	for s.advanced = m.cfg.Clock(); len(s.kinds) > 0; {
 		switch err := s.read(r, p.Code, now, m.budget); {
 		case errors.Is(err, budget.ErrSpent):
@@ -82,16 +85,19 @@ func (m *Maker) scanned(r *state.ReadTx, published *registry.Province, now trust
 			if reusable && m.cfg.Clock().Before(last.pauseEnd.Add(maxScanPause)) {
 				return last, nil
 			}
+
 			return nil, fmt.Errorf("%w: the log is long; ask again to continue", state.ErrBusy)
 		case err != nil:
 			return nil, err
 		}
 	}
+
 	var err error
 	s.sets = s.history.Layers()
 	if s.whole, err = layersOf(s.sets, s.crls, nil); err != nil {
 		return nil, err
 	}
+
 	s.pauseEnd = m.cfg.Clock().Add(min(time.Duration(s.events)*scanPausePerEvent, maxScanPause))
 	m.scans[p.Code] = s
 	s.credentials = nil
@@ -107,6 +113,7 @@ func (s *scan) read(r *state.ReadTx, code trust.Province, now trust.Time, b *bud
 		_ = b.Take(sequential+randomRead*random, budget.Element) // stops the next step, so that every request advances
 		return err
 	}
+
 	add := func(all []statuslog.Entry) {
 		s.events += len(all)
 		byAuthority := map[string][]statuslog.Entry{}
@@ -114,11 +121,13 @@ func (s *scan) read(r *state.ReadTx, code trust.Province, now trust.Time, b *bud
 			byAuthority[e.Authority] = append(byAuthority[e.Authority], e)
 			s.pending = s.pending || e.Effective > now
 		}
+
 		for authority, entries := range byAuthority {
 			if kind != statuslog.KindCRL {
 				s.record(authority, all[0].Subject, entries, now)
 				continue
 			}
+
 			last := &entries[len(entries)-1]
 			s.crls = append(s.crls, pack.CRL{
 				Subject:    last.Subject,
@@ -127,6 +136,7 @@ func (s *scan) read(r *state.ReadTx, code trust.Province, now trust.Time, b *bud
 			})
 		}
 	}
+
 	var err error
 	if kind == statuslog.KindCredential {
 		err = s.credentials.Continue(r.Store(), r.View.Provinces[code], pay, add)
@@ -136,13 +146,16 @@ func (s *scan) read(r *state.ReadTx, code trust.Province, now trust.Time, b *bud
 			if err := pay(0, len(all)); err != nil {
 				return err
 			}
+
 			add(all)
 			return nil
 		})
 	}
+
 	if err != nil {
 		return err
 	}
+
 	s.kinds = s.kinds[1:]
 	s.next = trust.Subject{}
 	return nil
@@ -159,17 +172,21 @@ func (s *scan) record(authority string, subject trust.Subject, entries []statusl
 			is = statuslog.HistoryLength(entries) > statuslog.MaxHistory || // a node would not read it
 				!staysValid(entries, now) || (kind == statuslog.KindSeal && everOutOfUse(entries, now))
 		}
+
 		if is != was {
 			s.history.Record(authority, kind, subject, is, entries[i].Recorded)
 		}
+
 		was = is
 	}
+
 	// Sets have no dates, so a credential must be in the set of every pack that may still be in use when the credential ends.
 	last := statuslog.Fold(entries, math.MaxInt64)
 	end := last.Expires
 	if last.VoidEnd != nil {
 		end = last.VoidEnd.Expires
 	}
+
 	if !was && !end.IsZero() {
 		if due := end - s.lifetime; now >= due {
 			s.history.Record(authority, kind, subject, true, max(due, entries[len(entries)-1].Recorded))
@@ -185,6 +202,7 @@ func staysValid(entries []statuslog.Entry, now trust.Time) bool {
 		status := statuslog.Fold(entries, at).Status
 		return status == 0 || status == statuslog.StatusValid
 	}
+
 	return valid(now) &&
 		!slices.ContainsFunc(entries, func(e statuslog.Entry) bool { return e.Effective > now && !valid(e.Effective) })
 }

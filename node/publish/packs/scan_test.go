@@ -22,11 +22,14 @@ import (
 func TestLongScanSpansRequests(t *testing.T) {
 	p := trusttest.Must(sample.Open(t.Context(), sample.Config{Dir: t.TempDir() + "/data", Issuers: 2}))
 	defer p.Close()
+
 	for i := range 10 {
 		trusttest.Must(p.SetStatus(t.Context(), p.Issuers[0], statuslog.StatusRevoked, trusttest.Handle{byte(i + 1)}))
 	}
+
 	r := p.Registry.ReadTx()
 	defer r.Close()
+
 	scanWith := func(work budget.Work) (*scan, int) {
 		m := New(Config{Clock: time.Now})
 		for requests := 1; ; requests++ {
@@ -35,11 +38,13 @@ func TestLongScanSpansRequests(t *testing.T) {
 			if err == nil {
 				return s, requests
 			}
+
 			if !errors.Is(err, state.ErrBusy) || requests > 10 {
 				t.Fatalf("request %d: %v", requests, err)
 			}
 		}
 	}
+
 	want, _ := scanWith(budget.Second)
 	got, requests := scanWith(5 * budget.Element)
 	if requests != 4 || got.events != 10 || got.whole.subjects != 10 || !reflect.DeepEqual(got.sets, want.sets) {
@@ -50,6 +55,7 @@ func TestLongScanSpansRequests(t *testing.T) {
 func TestAnEndInTheLogJoinsTheSetBeforeItPasses(t *testing.T) {
 	p := trusttest.Must(sample.Open(t.Context(), sample.Config{Dir: t.TempDir() + "/data", Issuers: 1}))
 	defer p.Close()
+
 	now := time.Now()
 	end := trust.TimeOf(now.AddDate(1, 0, 0))
 	event := statuslog.Event{
@@ -61,6 +67,7 @@ func TestAnEndInTheLogJoinsTheSetBeforeItPasses(t *testing.T) {
 	trusttest.Must(p.Registry.AppendOnce(t.Context(), p.Issuers[0].Code, "", []statuslog.Event{event}))
 	r := p.Registry.ReadTx()
 	defer r.Close()
+
 	m := New(Config{Clock: func() time.Time { return now }})
 	for want, at := range []time.Time{now.Add(time.Minute), end.Std().Add(-time.Hour)} {
 		now = at
@@ -101,6 +108,7 @@ func TestAHistoryThatIsTooLongJoinsTheSet(t *testing.T) {
 				Effective: trust.Time(i + 1),
 			}
 		}
+
 		s := scan{kinds: []statuslog.Kind{statuslog.KindCredential}}
 		s.record("A", trust.Subject{1}, entries, 1000)
 		if got := trusttest.Must(layersOf(s.history.Layers(), nil, nil)).subjects; got != want {
@@ -113,8 +121,10 @@ func TestAHistoryThatIsTooLongJoinsTheSet(t *testing.T) {
 func TestAProvinceThatDroppedASubjectKeyIsOmitted(t *testing.T) {
 	p := trusttest.Must(sample.Open(t.Context(), sample.Config{Dir: t.TempDir() + "/data", Issuers: 1}))
 	defer p.Close()
+
 	r := p.Registry.ReadTx()
 	defer r.Close()
+
 	for _, dropped := range []bool{false, true} {
 		view := *r.View
 		own := *r.View.Provinces[sample.Code]

@@ -26,10 +26,12 @@ func (m *Maker) addThefts(v *registry.View, packed []pack.Province) error {
 		if !p.Counts() || slices.ContainsFunc(packed, func(in pack.Province) bool { return in.Code == code }) {
 			continue
 		}
+
 		keys, err := m.stolenIn(p)
 		if err != nil {
 			return err
 		}
+
 		for _, key := range keys {
 			if !seen[key] {
 				seen[key] = true
@@ -37,15 +39,18 @@ func (m *Maker) addThefts(v *registry.View, packed []pack.Province) error {
 			}
 		}
 	}
+
 	thefts, err := layersOf(history.Layers(), nil, nil)
 	if err != nil {
 		return err
 	}
+
 	for i := range packed {
 		for _, layer := range thefts.parts {
 			packed[i].Layers = append(packed[i].Layers, m.partCollector.offer(layer))
 		}
 	}
+
 	return m.partCollector.err
 }
 
@@ -54,19 +59,23 @@ func (m *Maker) stolenIn(p *registry.Province) ([]trust.KeyID, error) {
 	if known := m.stolen[p.Code]; known.list == p.List.Digest {
 		return known.keys, nil
 	}
+
 	var keys []trust.KeyID
 	marked := p.List.Flagged(list.Stolen)
 	for a := range marked.Anchors() {
 		keys = append(keys, a.Certificate.SigningKey())
 	}
+
 	for r := range marked.Refused() {
 		if r.Certificate != nil {
 			keys = append(keys, r.Certificate.SigningKey())
 		}
 	}
+
 	if err := p.List.Damage(); err != nil {
 		return nil, err
 	}
+
 	m.stolen[p.Code] = stolenKeys{p.List.Digest, keys}
 	return keys, nil
 }

@@ -85,17 +85,21 @@ func (h handler) publish(c *route.Call) error {
 	if err != nil {
 		return err
 	}
+
 	d, err := h.own.Accept(raw)
 	if d != nil {
 		c.Audit.Note("document", d.Digest.String())
+
 		// Anybody may send a document that the backup lacks. Only a newly signed one shows that the key directory has seen the restore.
 		if d.Issued >= h.own.Created() {
 			h.renewed.Store(int64(h.compared.Load().held.Restored))
 		}
 	}
+
 	if err := h.spread(c.R.Context(), err); err != nil {
 		return err
 	}
+
 	return c.WriteJSON(h.State())
 }
 
@@ -104,16 +108,20 @@ func (h handler) remove(c *route.Call) error {
 	if err := c.ReadJSON(h.shared.TokenBodies, route.MaxSmallBody, &in); err != nil {
 		return err
 	}
+
 	removals, err := h.own.Remove(in.NameOrDigest, c.Principal.Name)
 	if errors.Is(err, livesettings.ErrNoEntry) {
 		return errNoEntry
 	}
+
 	for _, r := range removals {
 		c.Audit.Note("removed", r.Entry)
 	}
+
 	if err := h.spread(c.R.Context(), err); err != nil {
 		return err
 	}
+
 	return c.WritePrivateJSON(api.Removed{Removals: livesettings.APIRemovals(removals), State: h.State()})
 }
 
@@ -123,14 +131,17 @@ func (s *Service) spread(ctx context.Context, changeErr error) error {
 	if changeErr != nil && !errors.Is(changeErr, livesettings.ErrNotSaved) {
 		return changeErr
 	}
+
 	var group sync.WaitGroup
 	group.Go(func() { s.exchange(ctx, true) })
 	if err := s.propose(ctx); err != nil {
 		s.log.Warn("the province settings are not replicated yet", "error", err)
 	}
+
 	group.Wait()
 	if changeErr != nil && !s.State().Replicated {
 		return errNotSaved
 	}
+
 	return nil
 }

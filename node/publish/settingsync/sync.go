@@ -104,15 +104,18 @@ func (s *Service) merge(envelope []byte, removals []state.Removal) {
 func (s *Service) read() error {
 	s.reading.Lock()
 	defer s.reading.Unlock()
+
 	var c comparison
 	last := s.compared.Load()
 	err := s.host.Published.ReadNotes(func(r store.Reader) (err error) {
 		if c.writes, err = state.SettingsWrites(r); err != nil || (last != nil && c.writes == last.writes) {
 			return err
 		}
+
 		c.held, err = state.LoadSettings(r)
 		return err
 	})
+
 	switch {
 	case err != nil:
 		return err
@@ -123,6 +126,7 @@ func (s *Service) read() error {
 	default:
 		c.held = last.held
 	}
+
 	c.own = s.own.Current()
 	d := c.own.Document
 	held := c.held.Of(s.own.Signer())
@@ -134,9 +138,11 @@ func (s *Service) read() error {
 			Raw:    d.Raw,
 		}
 	}
+
 	if !slices.Equal(c.own.Removals, c.held.Removals) {
 		c.lacking.Removals = c.own.Removals
 	}
+
 	c.replicated = d.Digest == held.Digest && c.lacking.Removals == nil
 	s.compared.Store(&c)
 	return nil
@@ -150,11 +156,13 @@ func (s *Service) follow(ctx context.Context) error {
 		if err := s.read(); err != nil && ctx.Err() == nil {
 			s.log.Warn("reading the replicated province settings", "error", err)
 		}
+
 		select {
 		case <-changed:
 		case <-replaced:
 		case <-ctx.Done():
 		}
+
 		if delay.Sleep(ctx, readEvery) != nil {
 			return nil
 		}
@@ -166,19 +174,24 @@ func (s *Service) propose(ctx context.Context) error {
 	if err := s.read(); err != nil {
 		return err
 	}
+
 	c := s.compared.Load()
 	put := c.lacking
 	if backup := c.held.Restored; s.own.Predates(backup) || int64(backup) == s.renewed.Load() {
 		put.Heals = backup
 	}
+
 	if put.Document.Number == 0 && put.Removals == nil && put.Heals == 0 {
 		return nil
 	}
+
 	if leader, _, _ := s.host.Registry.Leader(); leader == "" {
 		return state.ErrNoLeader
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, proposeWait)
 	defer cancel()
+
 	return errors.Join(s.host.Registry.PutSettings(ctx, put), s.read())
 }
 
@@ -189,6 +202,7 @@ func (s *Service) keepProposing(ctx context.Context) error {
 		if err := s.own.Save(); err != nil {
 			s.log.Error("a restart would lose province settings", "error", err)
 		}
+
 		return s.host.Source.CaughtUp() && s.propose(ctx) == nil
 	})
 }
@@ -201,8 +215,10 @@ func (s *Service) exchange(ctx context.Context, send bool) {
 		t.Envelope = own.Document.Raw
 		t.Removals = own.Removals
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, exchangeWait)
 	defer cancel()
+
 	feature.AskAll(ctx, s.host.Members, callSettings, t, func(from string, has api.SettingsStamp, err error) {
 		if err == nil { // the next round tries again
 			s.members.Store(from, api.SettingsPeer{Name: from, LastContact: s.host.Now(), Has: has})
@@ -216,12 +232,14 @@ func (s *Service) keepExchanging(ctx context.Context) error {
 		s.exchange(ctx, slices.ContainsFunc(s.peers(), func(p api.SettingsPeer) bool {
 			return p.LastContact.IsZero() || !p.Has.Same(own.Stamp)
 		}))
+
 		select {
 		case <-own.Replaced:
 		case <-time.After(exchangeEvery):
 		case <-ctx.Done():
 		}
 	}
+
 	return nil
 }
 
@@ -232,8 +250,10 @@ func (s *Service) peers() (all []api.SettingsPeer) {
 		if heard, ok := s.members.Load(id); ok {
 			p = heard.(api.SettingsPeer)
 		}
+
 		all = append(all, p)
 	}
+
 	return all
 }
 
@@ -249,5 +269,6 @@ func (s *Service) State() api.SettingsState {
 		m.Following = !m.Has.Same(own.Stamp) && s.host.Now() < own.Since+trust.Time(mirrorDelay)
 		out.Peers = append(out.Peers, m)
 	}
+
 	return out
 }

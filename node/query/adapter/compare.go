@@ -20,6 +20,7 @@ func (l *Licence) AllFields() map[string]string {
 		holders = append(holders, h.Name)
 		numbers = append(numbers, h.Number)
 	}
+
 	all := map[string]string{}
 	maps.Copy(all, l.Fields)
 	for name, value := range map[string]string{
@@ -34,6 +35,7 @@ func (l *Licence) AllFields() map[string]string {
 			all[name] = value
 		}
 	}
+
 	return all
 }
 

@@ -27,9 +27,11 @@ func (l *Licence) Names() (all []string) {
 	if l.Identifier != "" {
 		all = append(all, identifier.Canonical(strings.TrimSpace(l.Identifier)))
 	}
+
 	if l.LocalNumber != "" {
 		all = append(all, l.LocalName())
 	}
+
 	return all
 }
 
@@ -38,6 +40,7 @@ func (l *Licence) LocalName() string {
 	if l.LocalNumber == "" {
 		return ""
 	}
+
 	return identifier.LocalName(l.Type, l.Authority, l.LocalNumber)
 }
 
@@ -55,6 +58,7 @@ func (l *Licence) Check() error {
 			return broken("identifier, localNumber", "well-formed numbers of this type and authority")
 		}
 	}
+
 	switch stated := l.Fields[dialect.Identifier]; {
 	case len(names) == 0 || l.Authority == "":
 		return broken("identifier, localNumber, authority", "a number and its issuer")
@@ -69,6 +73,7 @@ func (l *Licence) Check() error {
 	case len(l.Fields) > query.MaxFields:
 		return broken("fields", "at most 256")
 	}
+
 	return nil
 }
 
@@ -76,18 +81,22 @@ func checkAll(licences []Licence) error {
 	if len(licences) > MaxLicences {
 		return broken("licences", "at most 256")
 	}
+
 	seen := map[string]bool{}
 	for _, l := range licences {
 		if err := l.Check(); err != nil {
 			return err
 		}
+
 		for _, name := range l.Names() {
 			if seen[name] {
 				return broken("licences", "each number once")
 			}
+
 			seen[name] = true
 		}
 	}
+
 	return nil
 }
 
@@ -96,9 +105,11 @@ func (r *Resolution) Check() error {
 	if !slices.Contains([]State{Good, Expired, Used, Unknown}, r.State) {
 		return broken("state", "good, expired, used or unknown")
 	}
+
 	if (r.State == Good) != (len(r.Licences) > 0) {
 		return broken("licences", "some if the state is good, and otherwise none")
 	}
+
 	holdsAll := func(h query.Holder) bool {
 		// the name may have lost a character
 		return h.Number != "" && !slices.ContainsFunc(r.Licences, func(l Licence) bool {
@@ -106,10 +117,12 @@ func (r *Resolution) Check() error {
 				l.HeldBy(h) == query.Different
 		})
 	}
+
 	err := checkAll(r.Licences)
 	if err != nil || len(r.Licences) < 2 || slices.ContainsFunc(r.Licences[0].Holders, holdsAll) {
 		return err
 	}
+
 	return broken("holders", "one person who holds all licences of the code")
 }
 
@@ -118,11 +131,13 @@ func (f *Found) Check(r *FindRequest) error {
 	if f.Licences == nil {
 		return broken("licences", "a list")
 	}
+
 	for _, l := range f.Licences {
 		asked := r.Identifier
 		if r.LocalNumber != "" {
 			asked = identifier.LocalName(l.Type, l.Authority, r.LocalNumber)
 		}
+
 		switch {
 		case l.Type != r.Type ||
 			l.Authority != cmp.Or(r.Authority, l.Authority) ||
@@ -133,6 +148,7 @@ func (f *Found) Check(r *FindRequest) error {
 			return broken("holders", "the whole number of the request, with its type")
 		}
 	}
+
 	return checkAll(f.Licences)
 }
 
@@ -141,5 +157,6 @@ func CheckLocalNumbers(licences []Licence, required bool) error {
 	if required && slices.ContainsFunc(licences, func(l Licence) bool { return l.LocalNumber == "" }) {
 		return broken("localNumber", "one in every licence of a store with local numbers")
 	}
+
 	return nil
 }

@@ -41,22 +41,26 @@ func (p Probe) Run(ctx context.Context) []Finding {
 	if err != nil {
 		return all
 	}
+
 	for _, text := range sample.Names() {
 		if name, _ := identifier.ParseName(text); (name.LocalNumber() == "") != (own.LocalNumber == "") {
 			l, err := p.only(ctx, p.request(name))
 			all = append(all, Finding{"other-number", cmp.Or(err, agrees(sample, l))})
 		}
 	}
+
 	all = append(all, Finding{"holders", p.holders(ctx, sample)}, Finding{"absent", required(p.absent(ctx, sample))})
 	if p.Pattern != "" {
 		all = append(all, Finding{"unknown-code", required(p.state(ctx, []byte(rand.Text()), Unknown))})
 	}
+
 	if p.Code != nil {
 		all = append(all, Finding{"good-code", required(p.goodCode(ctx, sample))}, Finding{
 			"used-code",
 			required(p.state(ctx, p.Code, Used, Expired)),
 		})
 	}
+
 	return all
 }
 
@@ -64,6 +68,7 @@ func expect(ok bool, otherwise error) error {
 	if ok {
 		return nil
 	}
+
 	return otherwise
 }
 
@@ -71,6 +76,7 @@ func required(err error) error {
 	if errors.Is(err, ErrNotOffered) {
 		return errors.New("HTTP status 501, but this call is needed")
 	}
+
 	return err
 }
 
@@ -79,6 +85,7 @@ func (p Probe) request(n identifier.Name) FindRequest {
 	if r.LocalNumber == "" {
 		r.Identifier = n.Text()
 	}
+
 	return r
 }
 
@@ -87,6 +94,7 @@ func (p Probe) find(ctx context.Context, r FindRequest) ([]Licence, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return found.Licences, found.Check(&r)
 }
 
@@ -95,6 +103,7 @@ func (p Probe) only(ctx context.Context, r FindRequest) (Licence, error) {
 	if err != nil || len(found) != 1 {
 		return Licence{}, cmp.Or(err, fmt.Errorf("%d licences have the sample's number, want 1", len(found)))
 	}
+
 	return found[0], nil
 }
 
@@ -112,11 +121,13 @@ func (p Probe) holders(ctx context.Context, sample Licence) error {
 		if h.Number == "" || sample.HeldBy(h) != query.Same {
 			return errors.New("a holder of the sample is masked or has no number")
 		}
+
 		found, err := p.find(ctx, FindRequest{Use: p.Use, Type: sample.Type, Holder: h})
 		if err = cmp.Or(err, agrees(sample, found...)); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -132,14 +143,17 @@ func (p Probe) absent(ctx context.Context, sample Licence) error {
 		if err != nil {
 			return err
 		}
+
 		requests[0].Identifier = l.Text()
 		requests = requests[:1]
 	}
+
 	for _, r := range requests {
 		if _, err := p.find(ctx, r); err != nil { // Found.Check refuses any other licence
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -148,6 +162,7 @@ func (p Probe) resolve(ctx context.Context, code []byte, want ...State) ([]Licen
 	if err = cmp.Or(err, r.Check()); err != nil {
 		return nil, err
 	}
+
 	return r.Licences, expect(slices.Contains(want, r.State), fmt.Errorf("the state is %s, want %s", r.State, want[0]))
 }
 

@@ -32,6 +32,7 @@ func Handler(a Adapter, isNode func(token string) bool, log *slog.Logger) http.H
 			w.WriteHeader(http.StatusUnauthorized)
 			return
 		}
+
 		mux.ServeHTTP(w, r)
 	})
 }
@@ -44,6 +45,7 @@ func serving[R, A any](call func(context.Context, R) (A, error), log *slog.Logge
 			w.WriteHeader(http.StatusBadRequest)
 			return
 		}
+
 		answer, err := call(r.Context(), request)
 		status := http.StatusServiceUnavailable
 		switch {
@@ -59,6 +61,7 @@ func serving[R, A any](call func(context.Context, R) (A, error), log *slog.Logge
 		case errors.Is(err, ErrBadAnswer):
 			status = http.StatusBadGateway
 		}
+
 		log.Warn("a call to the licence store failed", "operation", r.URL.Path, "error", err)
 		w.WriteHeader(status)
 	}
@@ -76,10 +79,12 @@ func Serve(ctx context.Context, l net.Listener, h http.Handler, log *slog.Logger
 		ConnContext:    tlcp.NewContext,
 	}
 	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
+
 	log.Info("serving", "address", l.Addr().String())
 	err = server.Serve(l)
 	if ctx.Err() != nil {
 		err = nil
 	}
+
 	return errors.Join(err, server.Shutdown(context.WithoutCancel(ctx))) // httpTimeout bounds it
 }

@@ -26,6 +26,7 @@ func (c calendar) due(steps []api.ObjectionStep) trust.Time {
 	case api.ObjectionChecking:
 		return c.after(steps[1].Time, max(decide, cmp.Or(c.CheckingDays, 10)))
 	}
+
 	return 0
 }
 
@@ -45,6 +46,7 @@ func (c calendar) after(start trust.Time, days int) trust.Time {
 			days--
 		}
 	}
+
 	return trust.TimeOf(day)
 }
 
@@ -52,5 +54,6 @@ func (c calendar) works(day time.Time) bool {
 	if day.Weekday() == time.Saturday || day.Weekday() == time.Sunday {
 		return slices.Contains(c.Workdays, day.Format(time.DateOnly))
 	}
+
 	return !slices.Contains(c.Holidays, day.Format(time.DateOnly))
 }

@@ -35,13 +35,16 @@ func readProgress(body []byte) (p progress, ok bool) {
 	if len(body) > query.MaxBody || strictjson.Unmarshal(body, &p) != nil || len(p.Steps) == 0 {
 		return p, false
 	}
+
 	last := api.ObjectionSending
 	for _, step := range p.Steps {
 		if !leadsTo(last, step.State) || checkDecision(decisionOf(step)) != nil || step.Time <= 0 {
 			return p, false
 		}
+
 		last = step.State
 	}
+
 	return p, isOpen(last) != p.Due.IsZero()
 }
 
@@ -51,6 +54,7 @@ func (s *Service) newRecord(from trust.Province, filer string, f filing) (*recor
 		(filer == "" || !characters.Only(filer, characters.Digits+characters.Upper, statuslog.MaxAuthorityBytes)) {
 		return nil, trust.BadField("authority", "want the code of an authority")
 	}
+
 	issuer, err := checkComplaint(f.Claim)
 	now := s.cfg.Now()
 	return &record{
@@ -68,18 +72,22 @@ func (s *Service) Ask(ctx context.Context, q query.Query) query.Answer {
 	if q.From == s.cfg.Own || strictjson.Unmarshal(q.Body, &f) != nil {
 		return query.Answer{Outcome: query.Malformed}
 	}
+
 	incoming, err := s.newRecord(q.From, string(q.Authority), f)
 	if err != nil {
 		return query.Answer{Outcome: query.Malformed}
 	}
+
 	r, err := s.storage.load(ctx, incoming.id)
 	if errors.Is(err, ErrNotFound) {
 		if a := s.admit(ctx, incoming); a.Outcome != query.Answered {
 			return a
 		}
+
 		incoming.Steps[0].State = api.ObjectionFiled
 		r, err = s.storage.create(ctx, incoming)
 	}
+
 	switch {
 	case refusedAs(err, state.QuotaUsed):
 		return query.Answer{Outcome: query.Limited}
@@ -88,10 +96,12 @@ func (s *Service) Ask(ctx context.Context, q query.Query) query.Answer {
 	case r.Filing != f:
 		return query.Answer{Outcome: query.Malformed}
 	}
+
 	body, err := strictjson.Marshal(progress{r.Steps, s.due(r), s.holidaysUnknown(r)})
 	if err != nil {
 		return query.Answer{Outcome: query.TryLater}
 	}
+
 	return query.Answer{Outcome: query.Answered, Body: body}
 }
 
@@ -103,6 +113,7 @@ func (s *Service) admit(ctx context.Context, r *record) query.Answer {
 	} else if !own.HasAuthority(r.Issuer) {
 		return query.Answer{Outcome: query.NotProvided, Reason: "wrong-home"}
 	}
+
 	a := s.cfg.AskOwn(ctx, query.Query{
 		ID:         query.NewID(),
 		Time:       s.cfg.Now(),
@@ -115,6 +126,7 @@ func (s *Service) admit(ctx context.Context, r *record) query.Answer {
 	if a.Outcome == query.Answered || a.Outcome == query.NotProvided || a.Outcome == query.NotAllowed {
 		return query.Answer{Outcome: query.Answered}
 	}
+
 	return query.Answer{Outcome: a.Outcome, Reason: a.Reason}
 }
 
@@ -138,11 +150,13 @@ func (s *Service) exchange(ctx context.Context, r *record) query.Outcome {
 			p.Steps = []api.ObjectionStep{r.Steps[0], {State: api.ObjectionRefused, Time: s.cfg.Now()}}
 		}
 	}
+
 	if !slices.Equal(p.Steps, r.Steps) {
 		r.Changed = s.cfg.Now()
 	} else if p.Due == r.Due && p.HolidaysUnknown == r.HolidaysUnknown && reason == r.Reason {
 		return a.Outcome
 	}
+
 	r.Steps = p.Steps
 	r.Due = p.Due
 	r.HolidaysUnknown = p.HolidaysUnknown
@@ -155,10 +169,12 @@ func (s *Service) send(ctx context.Context, r *record) (none progress, _ query.A
 	if r.Home == s.cfg.Own {
 		return progress{Steps: []api.ObjectionStep{{State: api.ObjectionFiled, Time: s.cfg.Now()}}}, s.admit(ctx, r)
 	}
+
 	body, err := strictjson.Marshal(r.Filing)
 	if err != nil {
 		return none, query.Answer{Outcome: query.Malformed}
 	}
+
 	a := s.cfg.Send(ctx, query.Query{
 		Home:      r.Home,
 		Operation: query.Objection,
@@ -169,5 +185,6 @@ func (s *Service) send(ctx context.Context, r *record) (none progress, _ query.A
 	if a.Outcome == query.Answered && !ok {
 		return none, query.Answer{Outcome: query.NotProvided, Reason: "answer-unusable"}
 	}
+
 	return p, a
 }

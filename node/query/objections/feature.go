@@ -23,6 +23,7 @@ func (s *Service) Feature(cfg FeatureConfig) feature.Feature {
 			if err != nil {
 				return err
 			}
+
 			s.open(Config{
 				Settings:    func() *config.Objections { return &h.Settings.Config().Objections },
 				Own:         h.Config.Code(),

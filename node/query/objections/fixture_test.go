@@ -100,11 +100,13 @@ func (w *world) newProvince(code trust.Province) *province {
 	db := trusttest.Must(store.Open(store.Config{FS: store.Disk, Dir: w.TempDir(), Logger: log}))
 	empty := trusttest.Must(db.View())
 	defer empty.Close()
+
 	p := &province{w: w, machine: trusttest.Must(state.Load(code, empty)), batch: db.NewBatch()}
 	w.Cleanup(func() {
 		p.batch.Drop()
 		db.Close()
 	})
+
 	settings := new(config.Objections)
 	p.Service = New(Config{
 		Settings:    func() *config.Objections { return settings },
@@ -122,6 +124,7 @@ func (w *world) newProvince(code trust.Province) *province {
 			return *cmp.Or(w.forged, new(w.home.Ask(ctx, q)))
 		},
 	})
+
 	return p
 }
 
@@ -150,6 +153,7 @@ func (w *world) wantLog(want string) {
 	for _, e := range w.home.log {
 		got += e.Status.String() + ";"
 	}
+
 	if got != want {
 		w.Fatalf("status log = %q, want %q", got, want)
 	}
@@ -185,6 +189,7 @@ func (p *province) PutObjection(_ context.Context, put *state.PutObjection) erro
 	for range 2 { // a change of leader can repeat a command
 		reply = trusttest.Must(p.machine.Apply(p.batch, p.machine.AppliedIndex()+1, 1, data))
 	}
+
 	return reply.Err()
 }
 
@@ -199,9 +204,11 @@ func (p *province) AppendOnce(
 			p.log = append(p.log, statuslog.Entry{Authority: authority, Event: e})
 		}
 	}
+
 	if p.onAppend != nil {
 		return none, p.onAppend(write)
 	}
+
 	write()
 	return none, nil
 }
@@ -217,5 +224,6 @@ func (p *province) Events(
 			found = append(found, e)
 		}
 	}
+
 	return found, nil
 }

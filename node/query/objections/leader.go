@@ -27,6 +27,7 @@ const (
 func (s *Service) Run(ctx context.Context) error {
 	var group sync.WaitGroup
 	defer group.Wait()
+
 	group.Go(func() {
 		for delay.Sleep(ctx, roundEvery) == nil {
 			if s.writesAsLeader() > 0 {
@@ -34,6 +35,7 @@ func (s *Service) Run(ctx context.Context) error {
 			}
 		}
 	})
+
 	var seen uint64
 	var last time.Time
 	for delay.Sleep(ctx, watchEvery) == nil {
@@ -45,8 +47,10 @@ func (s *Service) Run(ctx context.Context) error {
 			s.report("maintaining objections", s.maintain(ctx))
 			_ = delay.Sleep(ctx, min(restFactor*time.Since(last), roundEvery))
 		}
+
 		seen = writes
 	}
+
 	return nil
 }
 
@@ -58,6 +62,7 @@ func (s *Service) writesAsLeader() (n uint64) {
 			return err
 		}))
 	}
+
 	return n
 }
 
@@ -75,12 +80,14 @@ func (s *Service) report(work string, err error) {
 func (s *Service) exchangeAll(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, roundEvery)
 	defer cancel()
+
 	homes := map[trust.Province][]*record{}
 	err := s.storage.scan(ctx, func(r *record) {
 		if r.Active && r.from == s.cfg.Own && s.storage.open(r) == nil && s.awaitsHome(r) {
 			homes[r.Home] = append(homes[r.Home], r)
 		}
 	})
+
 	var group sync.WaitGroup
 	for _, records := range homes {
 		group.Go(func() {
@@ -91,6 +98,7 @@ func (s *Service) exchangeAll(ctx context.Context) error {
 			}
 		})
 	}
+
 	group.Wait()
 	return err
 }
@@ -99,6 +107,7 @@ func (s *Service) exchangeAll(ctx context.Context) error {
 func (s *Service) maintain(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, roundEvery)
 	defer cancel()
+
 	oldest := s.cfg.Now().Add(-time.Duration(cmp.Or(s.cfg.Settings().KeepDays, 180)) * 24 * time.Hour)
 	counts := objectionCounts{}
 	credentials := map[string][]*record{}
@@ -111,6 +120,7 @@ func (s *Service) maintain(ctx context.Context) error {
 		if r.Home != s.cfg.Own {
 			side = sideFiling
 		}
+
 		switch {
 		case r.Changed < oldest && (!r.Active || unreadable || (side == sideFiling && r.Reason != "")):
 			expired = append(expired, r)
@@ -122,9 +132,11 @@ func (s *Service) maintain(ctx context.Context) error {
 			counts.add(side, "old-key", true)
 			outdated = append(outdated, r)
 		}
+
 		if filer := [2]string{string(r.from), r.filer}; r.refused && !r.Active {
 			refused[filer] = append(refused[filer], r)
 		}
+
 		if r.Active {
 			counts.add(side, "open", isOpen(r.state()))
 			counts.add(side, "overdue", s.overdue(r))
@@ -137,20 +149,25 @@ func (s *Service) maintain(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	s.publish(counts)
 	for _, records := range credentials {
 		err = cmp.Or(err, s.flag(ctx, records))
 	}
+
 	for _, r := range outdated {
 		err = cmp.Or(err, s.storage.save(ctx, r))
 	}
+
 	for _, records := range refused { // no quota bounds them, so the oldest make room
 		slices.SortFunc(records, func(a, b *record) int { return cmp.Compare(b.Changed, a.Changed) })
 		expired = append(expired, records[min(len(records), s.storage.quota()/2):]...)
 	}
+
 	for _, r := range expired {
 		err = cmp.Or(err, s.storage.remove(ctx, r))
 	}
+
 	return err
 }
 

@@ -26,6 +26,7 @@ func TestAcrossProvinces(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		f := nodetest.Ready(t, ctx, nodetest.Plan{
 			Queries: true,
 			Clusters: []nodetest.ClusterPlan{
@@ -45,23 +46,28 @@ func TestAcrossProvinces(t *testing.T) {
 			i := slices.IndexFunc(home.Nodes, func(n *nodetest.Node) bool { return n != leader && n.Running() })
 			return client.Objections{Client: home.Nodes[i].Client, Token: token}
 		}
+
 		reach := func(want api.ObjectionState, call func() (api.Objection, error)) (o api.Objection) {
 			t.Helper()
 			check(nodetest.Until(ctx, string(want), func() (_ bool, err error) {
 				o, err = call()
 				return o.State == want, err
 			}))
+
 			return o
 		}
+
 		object := func(at client.Objections, id string, want api.ObjectionState) api.Objection {
 			key := client.NewKey()
 			return reach(want, func() (api.Objection, error) {
 				return at.File(ctx, key, api.Complaint{Identifier: id, Item: "姓名", Ground: "有误"})
 			})
 		}
+
 		if o := object(hall, unissued, api.ObjectionRefused); o.Reason != "not-found" {
 			t.Errorf("an objection to an unknown credential has the reason %q", o.Reason)
 		}
+
 		object(follower(store.HoldersToken), id, api.ObjectionFiled)
 		filed := object(hall, id, api.ObjectionFiled).ID.String()
 		decide := func(d api.Decision, result string, disputed bool) {
@@ -69,12 +75,14 @@ func TestAcrossProvinces(t *testing.T) {
 			reach(d.State, func() (api.Objection, error) {
 				return follower(store.Authority.Token).Decide(ctx, filed, d)
 			})
+
 			reach(d.State, func() (api.Objection, error) { return hall.Find(ctx, filed) })
 			check(nodetest.Until(ctx, "上海 says "+result, func() (bool, error) {
 				v, err := counter.Client.Verify(ctx, verdict.Request{Credential: string(file)})
 				return err == nil && string(v.Result) == result && v.DisputedSince.IsZero() != disputed, err
 			}))
 		}
+
 		decide(api.Decision{State: api.ObjectionAccepted}, "valid", true)
 
 		correction := api.Decision{State: api.ObjectionCorrected, Successor: unissued, Supersede: true}
@@ -83,11 +91,13 @@ func TestAcrossProvinces(t *testing.T) {
 			draft.ApprovalAbove = above
 			check(f.Publish(ctx, draft))
 		}
+
 		setRule(1)
 		_, err = follower(store.Authority.Token).Decide(ctx, filed, correction)
 		if err == nil || !strings.Contains(err.Error(), "approval-required") {
 			t.Errorf("superseding without the second officer = %v", err)
 		}
+
 		setRule(0)
 
 		leader := trusttest.Must(home.WaitLeader(ctx))

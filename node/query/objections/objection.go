@@ -65,9 +65,11 @@ var states = map[api.ObjectionState]struct {
 }
 
 func isOpen(s api.ObjectionState) bool { return len(states[s].next) > 0 }
+
 func disputes(s api.ObjectionState) bool {
 	return s == api.ObjectionAccepted || s == api.ObjectionChecking
 }
+
 func leadsTo(s, next api.ObjectionState) bool { return slices.Contains(states[s].next, next) }
 
 func decisionOf(s api.ObjectionStep) api.Decision {
@@ -89,6 +91,7 @@ func checkComplaint(c api.Complaint) (issuer string, _ error) {
 	if err != nil {
 		return "", trust.BadField("identifier", "want an identifier of GB/T 36904")
 	}
+
 	return licence.Issuer, cmp.Or(checkText("item", c.Item, maxItem), checkText("ground", c.Ground, maxText))
 }
 
@@ -96,6 +99,7 @@ func checkDecision(d api.Decision) error {
 	if _, known := states[d.State]; !known {
 		return trust.BadField("state", "want accepted, refused, checking, corrected, upheld or unsettled")
 	}
+
 	_, _, err := identifier.ParseLicence(d.Successor)
 	if (d.State == api.ObjectionCorrected && err != nil) ||
 		(d.State != api.ObjectionCorrected && (d.Successor != "" || d.Supersede)) {
@@ -104,12 +108,14 @@ func checkDecision(d api.Decision) error {
 			"want an identifier of GB/T 36904 with the state corrected, and none otherwise",
 		)
 	}
+
 	if d.Note != "" ||
 		d.State == api.ObjectionRefused ||
 		d.State == api.ObjectionUpheld ||
 		d.State == api.ObjectionUnsettled {
 		return checkText("note", d.Note, maxText)
 	}
+
 	return nil
 }
 
@@ -121,5 +127,6 @@ func checkText(member, s string, limit int) error {
 		strings.ContainsFunc(s, control) {
 		return trust.BadField(member, "want one line of 1 to %d characters", limit)
 	}
+
 	return nil
 }

@@ -100,12 +100,15 @@ func (h *handler) file(c *route.Call) error {
 	if err := cmp.Or(err, c.ReadJSON(h.TokenBodies, query.MaxBody, &claim)); err != nil {
 		return err
 	}
+
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
+
 	o, err := h.service.File(ctx, callerOf(c), key, claim)
 	if err != nil {
 		return err
 	}
+
 	return c.WritePrivateJSON(o)
 }
 
@@ -116,12 +119,15 @@ func (h *handler) list(c *route.Call) (err error) {
 			return route.Malformed("before", err)
 		}
 	}
+
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
+
 	page, err := h.service.List(ctx, callerOf(c), before)
 	if err != nil {
 		return err
 	}
+
 	return c.WritePrivateJSON(page)
 }
 
@@ -130,12 +136,15 @@ func (h *handler) show(c *route.Call) error {
 	if err != nil {
 		return route.Malformed("id", err)
 	}
+
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
+
 	o, err := h.service.Find(ctx, callerOf(c), id)
 	if err != nil {
 		return err
 	}
+
 	return c.WritePrivateJSON(o)
 }
 
@@ -145,12 +154,15 @@ func (h *handler) decide(c *route.Call) error {
 	if err := cmp.Or(route.Malformed("id", err), c.ReadJSON(h.TokenBodies, query.MaxBody, &d)); err != nil {
 		return err
 	}
+
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
+
 	o, err := h.service.Decide(ctx, callerOf(c), id, d)
 	if err != nil {
 		return err
 	}
+
 	c.Log.Info("stored a step of an objection", "objection", id, "state", d.State, "officer", c.Principal.Name)
 	return c.WritePrivateJSON(o)
 }

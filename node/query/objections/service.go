@@ -77,6 +77,7 @@ func (s *Service) open(cfg Config) {
 	for _, key := range cfg.Keys {
 		s.storage.keys = append(s.storage.keys, sm4.New([sm4.KeySize]byte(key[:])))
 	}
+
 	s.counts = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "hutong_objections",
 		Help: "Objections by side and condition. Only the leader counts them.",
@@ -93,11 +94,13 @@ func (s *Service) File(ctx context.Context, who Caller, key string, claim api.Co
 	if s.cfg.Registry.View().Patterns().HoldsLive(claim.Identifier + "\n" + claim.Item + "\n" + claim.Ground) {
 		return none, trust.Refuse(trust.Malformed, "the objection contains a live code; remove it")
 	}
+
 	claim.Identifier = identifier.Canonical(claim.Identifier)
 	r, err := s.newRecord(s.cfg.Own, who.Filer, filing{Nonce: sm3.Sum([]byte(cmp.Or(key, rand.Text()))), Claim: claim})
 	if err != nil {
 		return none, err
 	}
+
 	if r.Home, err = queries.HomeOf(s.cfg.Registry.View(), claim.Identifier); queries.Temporary(err) {
 		return none, trust.Refuse(trust.NotReady, "the trust list of the credential's province is unusable now")
 	} else if err != nil {
@@ -106,12 +109,15 @@ func (s *Service) File(ctx context.Context, who Caller, key string, claim api.Co
 			"the usable trust lists name no single province for the credential's issuer",
 		)
 	}
+
 	if r, err = s.storage.create(ctx, r); err != nil {
 		return none, err
 	}
+
 	if r.Filing.Claim != claim {
 		return none, trust.Refuse(trust.KeyReused, "the idempotency key belongs to another objection")
 	}
+
 	return s.refreshed(ctx, who, r)
 }
 
@@ -121,6 +127,7 @@ func (s *Service) Find(ctx context.Context, who Caller, id trust.Digest) (api.Ob
 	if err != nil || !s.visible(who, r) {
 		return api.Objection{}, cmp.Or(err, ErrNotFound)
 	}
+
 	return s.refreshed(ctx, who, r)
 }
 
@@ -131,6 +138,7 @@ func (s *Service) refreshed(ctx context.Context, who Caller, r *record) (_ api.O
 			return api.Objection{}, err
 		}
 	}
+
 	return s.show(who, r), nil
 }
 
@@ -148,16 +156,20 @@ func (s *Service) List(ctx context.Context, who Caller, before trust.Digest) (pa
 			all = append(all, entry{r.Created, r.id})
 		}
 	})
+
 	slices.SortFunc(all, func(a, b entry) int {
 		return cmp.Or(cmp.Compare(b.created, a.created), bytes.Compare(a.id[:], b.id[:]))
 	})
+
 	start := slices.IndexFunc(all, func(e entry) bool { return e.id == before }) + 1
 	if err != nil || (start == 0 && before != (trust.Digest{})) {
 		return page, cmp.Or(err, ErrNotFound)
 	}
+
 	if all = all[start:]; len(all) > pageSize {
 		all, page.Next = all[:pageSize], all[pageSize-1].id
 	}
+
 	for _, e := range all {
 		switch r, err := s.storage.local(e.id); {
 		case err == nil:
@@ -168,6 +180,7 @@ func (s *Service) List(ctx context.Context, who Caller, before trust.Digest) (pa
 			return page, err
 		}
 	}
+
 	return page, nil
 }
 
@@ -182,11 +195,13 @@ func (s *Service) Decide(
 	if err := checkDecision(d); err != nil {
 		return o, err
 	}
+
 	for range 3 { // the leader may write the same record to note its flag
 		if o, err = s.decideOnce(ctx, who, id, d); !refusedAs(err, state.Conflict) {
 			break
 		}
 	}
+
 	return o, err
 }
 
@@ -211,12 +226,14 @@ func (s *Service) decideOnce(
 			return none, err
 		}
 	}
+
 	r.Changed = s.cfg.Now()
 	r.FlagPending = r.FlagPending || disputes(r.state()) != disputes(d.State)
 	r.Steps = append(r.Steps, api.ObjectionStep{State: d.State, Time: r.Changed, Note: d.Note, Successor: d.Successor})
 	if err := s.storage.save(ctx, r); err != nil {
 		return none, err
 	}
+
 	return s.show(who, r), nil
 }
 
@@ -238,6 +255,7 @@ func (s *Service) holidaysUnknown(r *record) bool {
 	if !r.Due.IsZero() {
 		return r.HolidaysUnknown
 	}
+
 	return calendar(*s.cfg.Settings()).incomplete(r.Steps)
 }
 
@@ -266,8 +284,10 @@ func (s *Service) show(who Caller, r *record) api.Objection {
 		o.ZH = o.ZH + "（" + zh + "）"
 		o.EN = o.EN + " (" + en + ")"
 	}
+
 	if s.issues(who, r) && o.State != api.ObjectionSending {
 		o.Next = slices.Clone(current.next)
 	}
+
 	return o
 }

@@ -41,6 +41,7 @@ func TestWorkingDays(t *testing.T) {
 				Time:  trusttest.Must(trust.ParseTime(row.start)) + trust.Time(i*day),
 			})
 		}
+
 		if got := c.due(steps).String(); got != row.want+"T15:59:59Z" {
 			t.Errorf("due(%v from %s) = %s, want the end of %s", row.states, row.start, got, row.want)
 		}
@@ -125,14 +126,18 @@ func TestFlagSurvivesFailures(t *testing.T) {
 			if row.decided {
 				w.want(w.decide(o, uphold), "")
 			}
+
 			if row.written {
 				write()
 			}
+
 			return row.err
 		}
+
 		if w.home.maintain(t.Context()) == nil || !w.home.all(w.police)[0].FlagPending {
 			t.Errorf("%+v: want an error and a pending flag", row)
 		}
+
 		w.home.restart(w.home.cfg.Keys...)
 		w.wantLog(row.want)
 		if w.home.all(w.police)[0].FlagPending {
@@ -212,6 +217,7 @@ func TestQuotasDeadlinesAndExpiry(t *testing.T) {
 		})
 		return err
 	}
+
 	w.want(file("A", "1", strings.Repeat("误", 501)), trust.Malformed)
 	w.want(errors.Join(file("A", "1", "x"), file("A", "1", "x")), "")
 	w.want(file("A", "1", "y"), trust.KeyReused)
@@ -231,9 +237,11 @@ func TestQuotasDeadlinesAndExpiry(t *testing.T) {
 			}
 		}
 	}
+
 	if left := w.home.all(w.police); len(left) != 1 || !left[0].Overdue {
 		t.Errorf("after expiry: %+v, want only the open one", left)
 	}
+
 	w.want(file("C", "1", "x"), "")
 }
 
@@ -246,16 +254,19 @@ func TestRefusedObjectionsLeaveTheQuotaFree(t *testing.T) {
 		w.now++
 		last = w.file()
 	}
+
 	w.want(w.away.maintain(t.Context()), "")
 	if kept := w.away.all(hall); len(kept) != 2 || kept[0].ID != last.ID || kept[0].State != api.ObjectionRefused {
 		t.Errorf("kept %+v, want the last two refusals", kept)
 	}
+
 	w.stored = query.NotAllowed // a filer without the right to a status learns nothing, and the authority checks
 	for range 2 {
 		if o := w.file(); o.State != api.ObjectionFiled {
 			t.Errorf("the next objection is %s, want filed", o.State)
 		}
 	}
+
 	_, err := w.away.File(t.Context(), hall, "", w.claim)
 	w.want(err, state.QuotaUsed)
 }
@@ -267,6 +278,7 @@ func TestPagesAndKeyRotation(t *testing.T) {
 	for range pageSize {
 		w.file()
 	}
+
 	w.home.restart([32]byte{2})
 	w.wantLog("")
 	first := trusttest.Must(w.home.List(t.Context(), w.police, trust.Digest{}))
@@ -289,6 +301,7 @@ func FuzzBodies(f *testing.F) {
 		if ok && (len(p.Steps) > 4 || (calendar{}).due(p.Steps).IsZero() != p.Due.IsZero()) {
 			t.Errorf("readProgress accepts %+v", p)
 		}
+
 		a := w.home.Ask(t.Context(), query.Query{From: shanghai, Authority: Holders, Body: body})
 		if _, ok := readProgress(a.Body); ok != (a.Outcome == query.Answered) {
 			t.Errorf("Ask = %+v", a)

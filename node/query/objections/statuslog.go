@@ -28,6 +28,7 @@ func (s *Service) subjects(id string) ([]trust.Subject, error) {
 			return all, nil
 		}
 	}
+
 	return nil, errNoSubject
 }
 
@@ -41,22 +42,26 @@ func (s *Service) flag(ctx context.Context, records []*record) error {
 	sure := slices.DeleteFunc(slices.Clone(records), func(r *record) bool {
 		return loss != nil && r.Changed < loss.Finished
 	})
+
 	disputing := func(r *record) bool { return disputes(r.state()) }
 	disputed := slices.ContainsFunc(records, disputing)
 	events, err := s.missingFlags(records[0].Filing.Claim.Identifier, disputed)
 	if len(events) > 0 && (len(sure) == 0 || (disputed && !slices.ContainsFunc(sure, disputing))) {
 		return nil
 	}
+
 	if err == nil && len(events) > 0 {
 		// a repeated flag has no effect
 		_, err = s.cfg.StatusLog.AppendOnce(ctx, statuslog.DisputeAuthority, "", events)
 	}
+
 	for _, r := range records {
 		if err == nil && r.FlagPending {
 			r.FlagPending = false
 			err = s.storage.save(ctx, r)
 		}
 	}
+
 	return err
 }
 
@@ -71,14 +76,17 @@ func (s *Service) missingFlags(id string, disputed bool) (events []statuslog.Eve
 				events = append(events, statuslog.DisputeEvent(subject, false))
 			}
 		}
+
 		return nil
 	}))
+
 	switch {
 	case err != nil || (disputed && len(events) > 0):
 		return nil, err
 	case disputed:
 		return []statuslog.Event{statuslog.DisputeEvent(subjects[0], true)}, nil
 	}
+
 	return events, nil
 }
 
@@ -88,11 +96,13 @@ func (s *Service) correct(ctx context.Context, r *record, d api.Decision) error 
 	if d.Successor == id {
 		return trust.BadField("successor", "want another credential")
 	}
+
 	old, entries, err := s.history(r.Issuer, id)
 	successors, _, failure := s.history(r.Issuer, d.Successor)
 	if err := cmp.Or(err, failure); err != nil {
 		return err
 	}
+
 	now := statuslog.Fold(entries, endOfTime)
 	switch link := now.Successor; {
 	case link != nil && link.Province == s.cfg.Own && slices.Contains(successors, link.Subject):
@@ -110,6 +120,7 @@ func (s *Service) correct(ctx context.Context, r *record, d api.Decision) error 
 			successors[0],
 		)
 	}
+
 	events, _, err := statement.Expand([]statement.Statement{{
 		Name: id,
 		Event: statuslog.Event{
@@ -122,6 +133,7 @@ func (s *Service) correct(ctx context.Context, r *record, d api.Decision) error 
 	if err == nil {
 		_, err = s.cfg.StatusLog.AppendOnce(ctx, r.Issuer, r.id.String(), events)
 	}
+
 	return err
 }
 
@@ -137,6 +149,7 @@ func (n namedStates) Named(name string) (trust.Subject, statuslog.State, error) 
 	if err != nil {
 		return trust.Subject{}, statuslog.State{}, err
 	}
+
 	return subjects[0], statuslog.Fold(entries, endOfTime), nil
 }
 
@@ -150,13 +163,16 @@ func (s *Service) history(issuer, id string) (subjects []trust.Subject, entries 
 	if subjects, err = s.subjects(id); err != nil {
 		return nil, nil, err
 	}
+
 	err = s.read(func(log *registry.Log) (err error) {
 		entries, err = log.Events(issuer, statuslog.KindCredential, subjects...)
 		return err
 	})
+
 	if len(entries) > 0 {
 		subjects = slices.Insert(subjects, 0, entries[len(entries)-1].Subject)
 	}
+
 	return subjects, entries, err
 }
 
@@ -168,5 +184,6 @@ func (s *Service) read(f func(*registry.Log) error) (err error) {
 			err = f(&log)
 		}
 	})
+
 	return err
 }

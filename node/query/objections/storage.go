@@ -68,6 +68,7 @@ func (s *storage) load(ctx context.Context, id trust.Digest) (*record, error) {
 	if err := s.raftState.Linearize(ctx); err != nil {
 		return nil, err
 	}
+
 	return s.local(id)
 }
 
@@ -78,11 +79,14 @@ func (s *storage) local(id trust.Digest) (r *record, _ error) {
 		if err != nil || o.Revision == 0 {
 			return cmp.Or(err, ErrNotFound)
 		}
+
 		if r, err = recordOf(o); err != nil {
 			return err
 		}
+
 		return s.open(r)
 	})
+
 	return r, err
 }
 
@@ -91,12 +95,14 @@ func (s *storage) scan(ctx context.Context, f func(*record)) error {
 	if err := s.raftState.Linearize(ctx); err != nil {
 		return err
 	}
+
 	return s.raftState.ReadNotes(func(db store.Reader) error {
 		return state.Objections(db, func(o state.Objection) error {
 			r, err := recordOf(o)
 			if err == nil {
 				f(r)
 			}
+
 			return cmp.Or(err, ctx.Err())
 		})
 	})
@@ -109,6 +115,7 @@ func (r *record) contentKey(key *sm4.Cipher) []byte {
 			return raw
 		}
 	}
+
 	return nil
 }
 
@@ -121,6 +128,7 @@ func (s *storage) open(r *record) error {
 			}
 		}
 	}
+
 	return errUnreadable
 }
 
@@ -137,16 +145,19 @@ func (s *storage) save(ctx context.Context, r *record) error {
 	if err != nil {
 		return err
 	}
+
 	r.Active = isOpen(r.state()) || r.FlagPending
 	r.Keys = nil
 	r.Sealed = sm4.New(raw).Encrypt(plain, r.id[:])
 	for _, key := range s.keys {
 		r.Keys = append(r.Keys, key.Encrypt(raw[:], r.id[:]))
 	}
+
 	value, err := transport.Marshal(r.envelope)
 	if err != nil {
 		return err
 	}
+
 	return s.put(ctx, r, value)
 }
 
@@ -155,6 +166,7 @@ func (s *storage) create(ctx context.Context, r *record) (*record, error) {
 	if err := s.save(ctx, r); !refusedAs(err, state.Conflict) {
 		return r, err
 	}
+
 	return s.load(ctx, r.id)
 }
 
@@ -173,6 +185,7 @@ func (s *storage) put(ctx context.Context, r *record, value []byte) error {
 	if err == nil {
 		r.revision++
 	}
+
 	return err
 }
 

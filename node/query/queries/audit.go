@@ -29,6 +29,7 @@ func (h auditedHome) Ask(ctx context.Context, q query.Query) query.Answer {
 	if auditlog.Changes(&q) && h.log.Begin(e) != nil {
 		return later
 	}
+
 	a := h.Home.Ask(ctx, q)
 	e.NoteAnswer(&a)
 	if !auditlog.Changes(&q) {
@@ -36,5 +37,6 @@ func (h auditedHome) Ask(ctx context.Context, q query.Query) query.Answer {
 	} else if h.log.Commit(e) != nil {
 		return later
 	}
+
 	return a
 }

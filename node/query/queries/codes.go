@@ -52,13 +52,16 @@ func (h *Home) checkPermission(p *Permission) error {
 	if r, ok := errors.AsType[*refusal](checkQuery(&q)); ok {
 		return trust.Refuse(trust.Malformed, "%s", messages[r.reason].en)
 	}
+
 	// a local name without its issuer could be another person's licence
 	if err := identifier.Check(p.Identifier); err != nil {
 		return err
 	}
+
 	if !needsCode(p.Operation) || p.CopyDays < 0 || p.CopyDays > maxCopyDays {
 		return trust.Refuse(trust.Malformed, "want the operation info or copy, and at most %d days", maxCopyDays)
 	}
+
 	return nil
 }
 
@@ -69,6 +72,7 @@ func (h *Home) IssueCode(p Permission) (code string, expires trust.Time, err err
 	if err := h.checkPermission(&p); err != nil {
 		return "", 0, err
 	}
+
 	expires = h.cfg.Now() + codeLifetime
 	return h.makeCode(&p, expires, random()), expires, nil
 }
@@ -98,10 +102,12 @@ func (h *Home) openCode(q *query.Query, operations ...query.Operation) (code ope
 	if identifier.Check(q.Identifier) != nil {
 		return code, errIssuerNeeded
 	}
+
 	raw, err := base32.StdEncoding.DecodeString(strings.ToUpper(strings.Join(strings.Fields(q.HolderCode), "")))
 	if err != nil || len(raw) != codeHead+codeMAC {
 		return code, errWrongCode
 	}
+
 	fits := func(op query.Operation) bool {
 		p := Permission{
 			Identifier: q.Identifier,
@@ -115,6 +121,7 @@ func (h *Home) openCode(q *query.Query, operations ...query.Operation) (code ope
 	if !fits("") && !slices.ContainsFunc(operations, fits) {
 		return code, errWrongCode
 	}
+
 	code = openedCode{
 		h.cfg.noteKey(state.SpentCodes, trust.Time(binary.BigEndian.Uint32(raw)), "spent", string(raw)),
 		int(raw[4]),
@@ -122,10 +129,12 @@ func (h *Home) openCode(q *query.Query, operations ...query.Operation) (code ope
 	if h.cfg.Now() > code.key.Expires {
 		return code, errCodeExpired
 	}
+
 	spent, err := h.cfg.note(code.key)
 	if spent != nil || code.key.MayBeLost(h.cfg.Registry.View().Loss) {
 		return code, errCodeUsed
 	}
+
 	return code, err
 }
 
@@ -138,5 +147,6 @@ func (h *Home) spend(ctx context.Context, code openedCode) error {
 	case h.cfg.Now() > code.key.Expires:
 		return errCodeExpired
 	}
+
 	return errCodeUsed
 }

@@ -25,6 +25,7 @@ func consentKey(space state.NoteSpace, id string) (state.NoteKey, bool) {
 	if err != nil || len(raw) != 4+16 {
 		return state.NoteKey{Space: space}, false
 	}
+
 	return state.NoteKey{Space: space, Expires: trust.Time(binary.BigEndian.Uint32(raw)), Name: [16]byte(raw[4:])}, true
 }
 
@@ -42,6 +43,7 @@ func (h *Home) consent(ctx context.Context, q *query.Query) (a query.Answer, _ e
 	case q.Purpose == "":
 		return a, errPurpose
 	}
+
 	q.Holder = query.Holder{} // the limit per identifier protects the holder's phone
 	return h.guesses.limit(ctx, q, func(ctx context.Context) (query.Answer, error) {
 		key := state.NoteKey{Space: state.ConsentRequests, Expires: h.cfg.Now() + codeLifetime, Name: random()}
@@ -57,6 +59,7 @@ func (h *Home) consent(ctx context.Context, q *query.Query) (a query.Answer, _ e
 		if err := h.saveEncrypted(ctx, key, p); err != nil {
 			return a, err
 		}
+
 		return consentAnswer(query.ConsentState{ID: p.ID, State: query.ConsentPending, Expires: p.Expires})
 	})
 }
@@ -73,6 +76,7 @@ func (h *Home) pollConsent(ctx context.Context, q *query.Query, id string) (quer
 	if ok && h.cfg.Now() > key.Expires {
 		return consentAnswer(s)
 	}
+
 	p, d, err := h.loadConsent(ctx, key)
 	switch {
 	case err != nil:
@@ -91,6 +95,7 @@ func (h *Home) pollConsent(ctx context.Context, q *query.Query, id string) (quer
 			HolderCode: h.makeCode(permissionFor(p, d), key.Expires, key.Name),
 		}}
 	}
+
 	return consentAnswer(s)
 }
 
@@ -111,12 +116,15 @@ func (h *Home) PendingConsents(ctx context.Context, after string) ([]api.Pending
 	if !ok && after != "" {
 		return nil, trust.BadField("after", "want the id of a request")
 	}
+
 	if now := h.cfg.Now(); from.Expires < now {
 		from = state.NoteKey{Space: state.ConsentRequests, Expires: now}
 	}
+
 	if err := h.cfg.RaftState.Linearize(ctx); err != nil {
 		return nil, err
 	}
+
 	all := []api.PendingConsent{}
 	err := h.cfg.RaftState.ReadNotes(func(r store.Reader) (failed error) {
 		err := state.NotesAfter(r, from, func(encrypted []byte) bool {
@@ -127,10 +135,13 @@ func (h *Home) PendingConsents(ctx context.Context, after string) ([]api.Pending
 					all = append(all, *p)
 				}
 			}
+
 			return failed == nil && len(all) < MaxPending
 		})
+
 		return cmp.Or(err, failed)
 	})
+
 	return all, err
 }
 
@@ -141,20 +152,24 @@ func (h *Home) DecideConsent(ctx context.Context, id string, d api.ConsentDecisi
 	if err != nil {
 		return err
 	}
+
 	if p == nil || h.cfg.Now() > key.Expires {
 		return trust.Refuse(state.Conflict, "the request is unknown or has expired")
 	}
+
 	if !d.Granted {
 		d = api.ConsentDecision{}
 	} else if err := h.checkPermission(permissionFor(p, &d)); err != nil {
 		return err
 	}
+
 	switch {
 	case earlier == nil:
 		return h.saveEncrypted(ctx, key, d)
 	case *earlier != d:
 		return trust.Refuse(state.Conflict, "the holder has decided otherwise")
 	}
+
 	return nil
 }
 
@@ -163,6 +178,7 @@ func (h *Home) loadConsent(ctx context.Context, key state.NoteKey) (*api.Pending
 	if err := h.cfg.RaftState.Linearize(ctx); err != nil {
 		return nil, nil, err
 	}
+
 	key.Space = state.ConsentRequests
 	request, requestErr := h.cfg.note(key)
 	p := decryptNote[api.PendingConsent](h, key, request)
@@ -176,10 +192,12 @@ func (h *Home) saveEncrypted(ctx context.Context, key state.NoteKey, v any) erro
 	if err != nil {
 		return err
 	}
+
 	encrypted := h.cipher.Encrypt(plain, []byte{byte(key.Space)})
 	if len(encrypted) > state.MaxNoteBytes {
 		return errForm
 	}
+
 	return h.cfg.RaftState.ClaimNote(ctx, key, encrypted)
 }
 
@@ -190,5 +208,6 @@ func decryptNote[T any](h *Home, key state.NoteKey, encrypted []byte) *T {
 	if err != nil || strictjson.Unmarshal(plain, v) != nil {
 		return nil
 	}
+
 	return v
 }

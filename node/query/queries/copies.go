@@ -31,6 +31,7 @@ func (c copyChecker) check(ctx context.Context, q *query.Query, file []byte) (er
 	case <-ctx.Done():
 		return errUnavailable
 	}
+
 	in := verdict.Input{
 		Now:         c.cfg.Now(),
 		SubjectKeys: c.cfg.SubjectKeys,
@@ -43,6 +44,7 @@ func (c copyChecker) check(ctx context.Context, q *query.Query, file []byte) (er
 	case ctx.Err() != nil:
 		return errUnavailable
 	}
+
 	c.cfg.Logger.Warn("refused a copy", "home", q.Home, "error", err)
 	return errCopy
 }
@@ -55,5 +57,6 @@ func byIdentifier(q query.Query, a *query.Answer) *query.Query {
 			q.Identifier = l.Text()
 		}
 	}
+
 	return &q
 }

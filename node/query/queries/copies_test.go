@@ -34,6 +34,7 @@ func TestBothNodesCheckCopies(t *testing.T) {
 			trusttest.Must(ofdbuild.Document("ZZBS", id).Seal(seal.Make(t), by.Key, by.Certificate.Raw, f.now)).Zip(),
 		)
 	}
+
 	copyOf := func(by ofdtest.Holder, id string) func(query.Query) []byte {
 		return func(q query.Query) []byte {
 			return trusttest.Must(copies.Make(
@@ -43,6 +44,7 @@ func TestBothNodesCheckCopies(t *testing.T) {
 			))
 		}
 	}
+
 	asking := f.cfg
 	asking.Own = shanghai
 	for name, file := range map[string]func(query.Query) []byte{
@@ -56,12 +58,14 @@ func TestBothNodesCheckCopies(t *testing.T) {
 		f.store = func(q query.Query) query.Answer {
 			return query.Answer{Outcome: query.Answered, Format: "pdf", File: file(q)}
 		}
+
 		want := "bad-copy"
 		format := ""
 		if name == "good" {
 			want = "answered"
 			format = "ofd"
 		}
+
 		for side, node := range map[string]Answerer{"home": f.home, "sender": NewSender(asking, nil, f.store)} {
 			a := node.Ask(t.Context(), f.query(query.Copy))
 			if summary(a) != want || a.Format != format || (a.File != nil) != (name == "good") {
@@ -82,18 +86,22 @@ func TestFilesInMemoryAreBounded(t *testing.T) {
 			fetched.Add(1)
 			return query.Answer{Outcome: query.Answered, File: []byte("a file")}
 		}
+
 		slots := f.home.copies.slots
 		for range cap(slots) { // the checks are busy
 			slots <- struct{}{}
 		}
+
 		var requesters sync.WaitGroup
 		for range 2 * maxFiles {
 			requesters.Go(func() { f.home.Ask(t.Context(), f.query(query.Copy)) })
 		}
+
 		synctest.Wait()
 		if fetched.Load() != maxFiles {
 			t.Errorf("%d files wait for their check, want %d", fetched.Load(), maxFiles)
 		}
+
 		<-slots
 		requesters.Wait()
 		if fetched.Load() != 2*maxFiles {
@@ -117,6 +125,7 @@ func TestTheNodeNamesTheReceiver(t *testing.T) {
 			got = q.AuthorityName
 			return query.Answer{Outcome: query.NotFound}
 		}
+
 		q := f.query(query.Copy)
 		q.Authority = identifier.USCC(code)
 		q.AuthorityName = "chosen by the requester"

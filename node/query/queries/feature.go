@@ -49,6 +49,7 @@ func (s *Service) open(h *feature.Host, cfg FeatureConfig) error {
 	if err != nil {
 		return err
 	}
+
 	c := Config{
 		Own:         h.Config.Code(),
 		Registry:    h.Published,
@@ -67,6 +68,7 @@ func (s *Service) open(h *feature.Host, cfg FeatureConfig) error {
 	if h.Audit != nil {
 		home = auditedHome{home, h.Audit}
 	}
+
 	remote := relay.New(relay.Config{
 		Own:     c.Own,
 		Cipher:  query.NewCipher(c.Own, h.Keys.Operator, h.Keys.Encryption...),

@@ -34,9 +34,11 @@ func (in *inquiry) find(
 			none = errNotFound
 		}
 	}
+
 	if len(all) == 0 {
 		return nil, none
 	}
+
 	return all, nil
 }
 
@@ -51,6 +53,7 @@ func (in *inquiry) findInStore(
 	if s.Adapter != nil {
 		find = in.findInAdapter
 	}
+
 	before := len(in.concerns)
 	for i, form := range names.Spellings(holder) {
 		found, err := find(ctx, s, credentialType, form)
@@ -63,11 +66,13 @@ func (in *inquiry) findInStore(
 		default:
 			return nil, err
 		}
+
 		// the card in force has the newest number
 		if all = append(all, found...); len(all) > 0 && in.q.Operation == query.Identity {
 			break
 		}
 	}
+
 	return all, none
 }
 
@@ -86,19 +91,24 @@ func (in *inquiry) findInDialect(
 	if len(a.Found) == 0 && query.NotInForce(a.Status) {
 		return nil, errNotInForce
 	}
+
 	for i, f := range a.Found {
 		l, _, err := identifier.ParseLicence(f.Identifier)
 		if err != nil || l.Type != credentialType || i == maxFound {
 			return nil, errStoreAnswer
 		}
+
 		if in.home.storeOf(l.Type, l.Issuer) != s || in.has(l.Text()) {
 			continue
 		}
+
 		if err := in.concern(ctx, f.Identifier); err != nil {
 			return nil, err
 		}
+
 		all = append(all, f)
 	}
+
 	return all, err
 }
 
@@ -113,12 +123,15 @@ func (in *inquiry) findInAdapter(
 		if !names.Finds(holder.Name, l.HeldBy(holder)) || in.has(l.Names()[0]) {
 			continue
 		}
+
 		c, err := in.lookUpRecord(ctx, &l)
 		if err != nil {
 			return nil, err
 		}
+
 		in.concerns = append(in.concerns, c)
 		all = append(all, query.Found{Identifier: c.Text(), LocalName: l.LocalName(), Name: l.Fields[dialect.Title]})
 	}
+
 	return all, err
 }

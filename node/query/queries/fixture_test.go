@@ -70,6 +70,7 @@ func newFixture(t testing.TB) *fixture {
 		l.Anchors[0].Formats = []string{"OFD"}
 		l.Anchors[0].Roles = []list.Role{list.RoleIssuer, list.RoleSealMaker}
 	})
+
 	f.view = registry.New(registry.View{
 		Own:      guangdong,
 		National: n,
@@ -89,6 +90,7 @@ func newFixture(t testing.TB) *fixture {
 	db := trusttest.Must(store.Open(store.Config{FS: store.Disk, Dir: t.TempDir(), Logger: log}))
 	empty := trusttest.Must(db.View())
 	defer empty.Close()
+
 	f.machine = trusttest.Must(state.Load(guangdong, empty))
 	f.batch = db.NewBatch()
 	f.store = f.honest
@@ -96,6 +98,7 @@ func newFixture(t testing.TB) *fixture {
 		f.batch.Drop()
 		db.Close()
 	})
+
 	services := &config.Services{
 		IdentityType: cardType,
 		OpenTypes:    []string{cardType, "11990000000000001G002"},
@@ -128,6 +131,7 @@ func (f *fixture) honest(q query.Query) query.Answer {
 	if q.Identifier != f.id && q.Holder.Number != number {
 		return query.Answer{Outcome: query.NotFound}
 	}
+
 	a := query.Answer{
 		Outcome: query.Answered,
 		Status:  active,
@@ -140,6 +144,7 @@ func (f *fixture) honest(q query.Query) query.Answer {
 			a.Match = query.Different
 		}
 	}
+
 	return a
 }
 
@@ -170,6 +175,7 @@ func (f *fixture) withCode(op query.Operation) query.Query {
 	if err != nil {
 		f.Fatal(err)
 	}
+
 	q.HolderCode = code
 	return q
 }
@@ -190,6 +196,7 @@ func (f *fixture) want(q query.Query, want string) query.Answer {
 		(a.Found != nil && q.Operation != query.Search) {
 		f.Errorf("Ask(%s) = %s with %v and %v, want %s", q.Operation, summary(a), a.Fields, a.Found, want)
 	}
+
 	return a
 }
 
@@ -207,6 +214,7 @@ func (f *fixture) Events(
 	if f.loggedCredential == 0 || s != f.key.Subject(f.id) || (authority != "" && authority != f.police.Code) {
 		return nil, nil
 	}
+
 	return []statuslog.Entry{{
 		Authority: f.police.Code,
 		Recorded:  f.now,
@@ -217,6 +225,7 @@ func (f *fixture) Events(
 func (f *fixture) StoreQuery(uses []wire.Use) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	f.uses = append(f.uses, uses...)
 	return len(uses), f.recordsErr
 }
@@ -232,9 +241,11 @@ func (f *fixture) CountNotes(_ context.Context, keys []state.NoteKey) error {
 func (f *fixture) apply(command any) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	if f.raftErr != nil {
 		return f.raftErr
 	}
+
 	data := trusttest.Must(state.Encode(command))
 	f.commands = append(f.commands, data...)
 	reply := trusttest.Must(f.machine.Apply(f.batch, f.machine.AppliedIndex()+1, 1, data))

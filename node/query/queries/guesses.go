@@ -69,9 +69,11 @@ func (g *guesses) quotas(
 		group = "named-searches"
 		about = map[string]string{q.Type: about["number"]}
 	}
+
 	key := func(kind, value string) state.NoteKey {
 		return g.cfg.noteKey(state.Counters, window, group, string(q.From), kind, value)
 	}
+
 	all = map[state.NoteKey]int{}
 	requester := names.NumberKey(string(q.Authority))
 	for kind, value := range about {
@@ -79,6 +81,7 @@ func (g *guesses) quotas(
 			all[key(kind, value)] = cmp.Or(g.cfg.Settings().MissesPerPerson, defaultPerPerson)
 		}
 	}
+
 	personal = slices.Collect(maps.Keys(all))
 	perRequester := cmp.Or(g.cfg.Settings().MissesPerRequester, defaultPerRequester)
 	if q.Operation != query.Search && q.Operation != namedSearch {
@@ -90,6 +93,7 @@ func (g *guesses) quotas(
 			all[failures[1]] = perRequester * failuresPerMiss * requestersPerProvince
 		}
 	}
+
 	return all, personal, failures
 }
 
@@ -101,6 +105,7 @@ func (g *guesses) limit(ctx context.Context, q *query.Query, attempt step) (a qu
 	if err = g.check(quotas, g.reserve(keys, window)); err == nil {
 		a, err = attempt(ctx)
 	}
+
 	var missed []state.NoteKey
 	switch r, refused := errors.AsType[*refusal](err); {
 	case r == errNotFound, err == nil && (q.Operation == query.Consent || (a.Match != "" && a.Match != query.Same)):
@@ -109,15 +114,18 @@ func (g *guesses) limit(ctx context.Context, q *query.Query, attempt step) (a qu
 		// GB/T 36906 has no code for "different", so stores invent one; a broken store must not lock out the requester
 		missed = personal
 	}
+
 	r, _ := errors.AsType[*refusal](err)
 	if slices.Contains([]*refusal{errCodeEnded, errCodeSpent, errStoreRefused, errStoreAnswer}, r) {
 		missed = slices.Concat(missed, failures)
 	}
+
 	if len(missed) > 0 {
 		if err := g.cfg.RaftState.CountNotes(ctx, missed); err != nil {
 			return query.Answer{}, err // this failure reveals the miss, so the reservation stays
 		}
 	}
+
 	g.release(keys, personal, err == nil && len(missed) == 0)
 	return a, err
 }
@@ -134,6 +142,7 @@ func (g *guesses) check(quotas, open map[state.NoteKey]int) error {
 				busy = errUnavailable
 			}
 		}
+
 		return busy
 	})
 }
@@ -142,19 +151,23 @@ func (g *guesses) check(quotas, open map[state.NoteKey]int) error {
 func (g *guesses) reserve(keys []state.NoteKey, window trust.Time) map[state.NoteKey]int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	if g.window != window {
 		g.window = window
 		g.hits = map[state.NoteKey]int{}
 		maps.DeleteFunc(g.open, func(key state.NoteKey, _ int) bool { return key.Expires < window })
 	}
+
 	before := make(map[state.NoteKey]int, len(keys))
 	for _, key := range keys {
 		before[key] = g.open[key]
 		if g.hits[key] >= provenHits {
 			before[key] -= provenOpen
 		}
+
 		g.open[key]++
 	}
+
 	return before
 }
 
@@ -165,6 +178,7 @@ func (g *guesses) release(keys, personal []state.NoteKey, hit bool) {
 		if hit && !slices.Contains(personal, key) {
 			g.hits[key]++
 		}
+
 		g.open[key]--
 		if g.open[key] <= 0 {
 			delete(g.open, key)

@@ -53,6 +53,7 @@ func (h *Home) Ask(ctx context.Context, q query.Query) query.Answer {
 	if err := cmp.Or(Normalize(&q), checkQuery(&q)); err != nil {
 		return h.cfg.conclude(&q, query.Answer{}, err)
 	}
+
 	a, err := h.dispatch(ctx, q)
 	a = h.cfg.conclude(&q, a, err)
 	h.answered.WithLabelValues(string(q.From), string(q.Operation), outcomeOf(&a)).Inc()
@@ -75,6 +76,7 @@ func (h *Home) dispatch(ctx context.Context, q query.Query) (query.Answer, error
 	case q.Operation == query.Consent:
 		return h.consent(ctx, &q)
 	}
+
 	in := inquiry{home: h, cfg: &h.cfg, q: q}
 	a, err := in.answer(ctx)
 	a = h.cfg.conclude(&q, a, err)
@@ -99,6 +101,7 @@ func (in *inquiry) answer(ctx context.Context) (query.Answer, error) {
 			return query.Answer{}, err
 		}
 	}
+
 	run := in.status
 	switch in.q.Operation {
 	case query.Code:
@@ -117,9 +120,11 @@ func (in *inquiry) answer(ctx context.Context) (query.Answer, error) {
 			return query.Answer{}, errNotOffered
 		}
 	}
+
 	if err := in.checkRight(); err != nil {
 		return query.Answer{}, err
 	}
+
 	a, err := in.home.guesses.limit(ctx, &in.q, run)
 	return explainMiss(&in.q, a, err)
 }
@@ -133,18 +138,22 @@ func (in *inquiry) authorized(ctx context.Context, fetch step) (a query.Answer, 
 		if !in.allowedByLaw(in.name.Type, in.q.Operation) {
 			return a, errNeedsCode
 		}
+
 		in.limitExpiry(maxCopyDays)
 		return fetch(ctx)
 	}
+
 	code, err := in.home.openCode(&in.q, in.q.Operation)
 	if err != nil {
 		return a, err
 	}
+
 	in.legalBasis = basisCode
 	in.limitExpiry(code.copyDays)
 	if a, err = fetch(ctx); err != nil {
 		return a, err
 	}
+
 	return a, in.home.spend(ctx, code)
 }
 

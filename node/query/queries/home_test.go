@@ -69,6 +69,7 @@ func TestHolderCode(t *testing.T) {
 			if trusttest.Must(f.cfg.note(code.key)) != nil {
 				f.Error("the expired note remains")
 			}
+
 			f.now -= 700
 		}, "code-used"},
 		"after the store failed": {func(f *fixture, q *query.Query) {
@@ -110,6 +111,7 @@ func TestRights(t *testing.T) {
 	if a := f.want(q, "answered active"); len(a.Fields) != 1 || a.Fields[fieldName] != name {
 		t.Errorf("Fields = %v, want only the name", a.Fields)
 	}
+
 	f.want(f.query(query.Search), "answered")
 	for i, want := range []Recorded{{q.ID, "info", "not-allowed", basisNone}, {q.ID, "info", "answered", basisLaw}} {
 		if got, _ := RecordedIn(&f.uses[i]); got != want || f.uses[i].Subject != f.key.Subject(f.id) {
@@ -125,6 +127,7 @@ func TestStoreAnswersAreChecked(t *testing.T) {
 	only := func(o query.Outcome) func(*query.Answer) {
 		return func(a *query.Answer) { *a = query.Answer{Outcome: o} }
 	}
+
 	unchanged := func(*query.Answer) {}
 	for _, c := range []struct {
 		op               query.Operation
@@ -169,12 +172,15 @@ func TestStoreAnswersAreChecked(t *testing.T) {
 			c.change(&a)
 			return a
 		}
+
 		q := f.query(c.op)
 		if needsCode(c.op) {
 			q = f.withCode(c.op)
 		}
+
 		f.want(q, c.want)
 	}
+
 	// the head is stale
 	f.store = f.honest
 	f.now = f.now + trusttest.Day
@@ -198,14 +204,17 @@ func TestTenThousandGuesses(t *testing.T) {
 			}
 		}
 	}
+
 	for requester := range 49 {
 		group.Go(func() { guess(requester) })
 	}
+
 	group.Wait()
 	guess(49) // alone, because concurrent guesses may all be refused as busy while the last ones are open
 	if answered.Load() != defaultPerPerson {
 		t.Errorf("%d guesses were answered, want %d", answered.Load(), defaultPerPerson)
 	}
+
 	f.restart()
 	disguised := f.query(query.Compare)
 	disguised.Fields = map[string]string{fieldName: "示例乙", "CZZT": name}
@@ -216,6 +225,7 @@ func TestTenThousandGuesses(t *testing.T) {
 	for range 2 * defaultPerPerson {
 		f.want(q, "same")
 	}
+
 	f.now += guessWindow
 	if a := f.home.Ask(t.Context(), f.query(query.Compare)); a.Match != query.Same {
 		t.Errorf("Ask() in the next hour = %s, want same", summary(a))
@@ -236,6 +246,7 @@ func TestMissesOfOneRequester(t *testing.T) {
 			q.Holder = query.Holder{Name: guess, Number: guess}
 			f.want(q, want[0])
 		}
+
 		f.want(f.query(query.Identity), want[1])
 	}
 }
@@ -251,8 +262,10 @@ func TestConsent(t *testing.T) {
 		if err != nil || s.State != want || (len(s.Grants) > 0) != (want == query.ConsentGranted) {
 			t.Fatalf("consent = %+v, %v, want %s", s, err, want)
 		}
+
 		return s
 	}
+
 	yes := query.ConsentRequest{ID: send(query.ConsentRequest{}, query.ConsentPending).ID}
 	no := query.ConsentRequest{ID: send(query.ConsentRequest{}, query.ConsentPending).ID}
 	send(yes, query.ConsentPending)
@@ -261,6 +274,7 @@ func TestConsent(t *testing.T) {
 			t.Errorf("PendingConsents(%q) = %v, %v, want %d", after, all, err, want)
 		}
 	}
+
 	for i, c := range []struct {
 		id string
 		d  api.ConsentDecision
@@ -278,15 +292,18 @@ func TestConsent(t *testing.T) {
 			t.Errorf("decision %d = %v, want success %t", i, err, c.ok)
 		}
 	}
+
 	if all, err := f.home.PendingConsents(ctx, ""); err != nil || len(all) > 0 {
 		t.Errorf("PendingConsents() = %v, %v, want none", all, err)
 	}
+
 	send(no, query.ConsentRefused)
 	for _, want := range []string{"answered active", "code-used"} {
 		info := f.query(query.Info)
 		info.HolderCode = send(yes, query.ConsentGranted).Grants[0].HolderCode
 		f.want(info, want)
 	}
+
 	q.From = "330000"
 	f.want(q, "consent-unknown")
 	f.now += codeLifetime + 1
@@ -302,6 +319,7 @@ func TestSenderFindsOneHome(t *testing.T) {
 	requester := NewSender(f.cfg, answerFunc(func(query.Query) query.Answer {
 		return query.Answer{Reason: "own"}
 	}), f.home)
+
 	unlisted := trusttest.Must(identifier.NewLicence(cardType, trusttest.AuthorityCode(guangdong, 99), "1", 1)).Text()
 	for id, want := range map[string]string{
 		f.id:     "same active",
@@ -365,12 +383,14 @@ func TestBothNodesCheckACopy(t *testing.T) {
 		until = q.Until
 		return query.Answer{Outcome: query.Answered, File: []byte("<html>")}
 	}
+
 	q := f.withCode(query.Copy)
 	q.Until = f.now + 365*trusttest.Day
 	f.want(q, "bad-copy")
 	if until != f.now+defaultCopyDays*trusttest.Day {
 		t.Errorf("the store was asked for a copy until %s, want the code's 30 days", until)
 	}
+
 	f.cfg.Own = shanghai
 	if a := NewSender(f.cfg, nil, f.store).Ask(t.Context(), q); a.Reason != "bad-copy" || a.File != nil {
 		t.Errorf("Ask() = %+v, want bad-copy", a)
@@ -412,6 +432,7 @@ func TestOverdueRefusedAuthority(t *testing.T) {
 	if f.view.Provinces[guangdong].HasAuthority(f.police.Code) {
 		t.Fatal("the anchor is accepted without a root, want it refused")
 	}
+
 	f.makePoliceOverdue()
 	f.want(f.query(query.Status), "answered unknown")
 }
@@ -439,6 +460,7 @@ func TestIncompleteOrOldLogVouchesForNothing(t *testing.T) {
 		if sealed.Outcome != c.info || sealed.Reason != info.Reason {
 			t.Errorf("%s: copy = %s, want %s", name, summary(sealed), summary(info))
 		}
+
 		if status.Outcome != c.status || status.Status == active || info.Outcome != c.info || len(info.Fields) > 0 {
 			t.Errorf("%s: status = %s, info = %s with %d fields, want %s and %s without a status or fields",
 				name, summary(status), summary(info), len(info.Fields), c.status, c.info)

@@ -62,6 +62,7 @@ func TestEveryRevealedMissCounts(t *testing.T) {
 			if q.Identifier == f.other {
 				return query.Answer{Outcome: query.TryLater}
 			}
+
 			return query.Answer{
 				Outcome: query.Answered,
 				Match:   query.Different,
@@ -79,6 +80,7 @@ func TestEveryRevealedMissCounts(t *testing.T) {
 				q.Holder.Number = strconv.Itoa(i)
 				f.want(q, c.want)
 			}
+
 			f.want(q, "too-many-guesses")
 			q.Holder.Name = "示例乙"
 			f.want(q, c.want)
@@ -94,8 +96,10 @@ func TestEndedCredentialHidesNoOther(t *testing.T) {
 		if q.Operation == query.Search {
 			return query.Answer{Outcome: query.Answered, Found: found}
 		}
+
 		return f.honest(q) // denies f.other
 	}
+
 	f.want(f.query(query.Identity), "same")
 
 	f.loggedCredential, found[0], found[1] = statuslog.StatusRevoked, found[1], found[0]

@@ -22,14 +22,17 @@ func (in *inquiry) status(ctx context.Context) (query.Answer, error) {
 	if err := in.identify(ctx); err != nil {
 		return query.Answer{}, err
 	}
+
 	c := in.concerns[0]
 	if c.barred() {
 		return query.Answer{Outcome: query.Answered, Status: c.Status}, nil
 	}
+
 	a, err := in.askStore(ctx, c, query.Query{Operation: query.Status})
 	if err == nil {
 		c, err = in.completed(ctx, c, a.Fields)
 	}
+
 	return query.Answer{Outcome: query.Answered, Status: c.With(a.Status)}, err
 }
 
@@ -45,6 +48,7 @@ func (in *inquiry) completed(
 	case fields[fieldIdentifier] != c.Text():
 		return c, errStoreAnswer
 	}
+
 	return in.lookUp(ctx, verdict.Record{Fields: fields}, c.Text())
 }
 
@@ -56,16 +60,20 @@ func (in *inquiry) fields(ctx context.Context, c loggedCredential) (query.Answer
 			return query.Answer{}, err
 		}
 	}
+
 	if errors.Is(err, errNotFound) && c.barred() { // some stores deny that a revoked licence exists
 		err = nil
 	}
+
 	status := c.With(a.Status)
 	if err == nil && status == query.Unknown && (c.Status == query.Unknown || query.NotInForce(a.Status)) {
 		err = errUnclear // existing clients see no status, and take fields for a credential in force
 	}
+
 	if err == nil && len(a.Fields) == 0 && !query.NotInForce(status) {
 		err = errStoreAnswer
 	}
+
 	return query.Answer{Outcome: query.Answered, Status: status, Fields: maps.Clone(a.Fields)}, err
 }
 
@@ -73,10 +81,12 @@ func (in *inquiry) info(ctx context.Context) (query.Answer, error) {
 	if err := in.identify(ctx); err != nil {
 		return query.Answer{}, err
 	}
+
 	a, err := in.fields(ctx, in.concerns[0])
 	if len(in.q.Wanted) > 0 {
 		maps.DeleteFunc(a.Fields, func(name, _ string) bool { return !slices.Contains(in.q.Wanted, name) })
 	}
+
 	return a, err
 }
 
@@ -84,6 +94,7 @@ func (in *inquiry) copy(ctx context.Context) (a query.Answer, err error) {
 	if err := in.identify(ctx); err != nil {
 		return query.Answer{}, err
 	}
+
 	q := &in.q
 	c := in.concerns[0]
 	switch {
@@ -94,17 +105,22 @@ func (in *inquiry) copy(ctx context.Context) (a query.Answer, err error) {
 	case c.Status == query.Unknown:
 		return a, errUnclear
 	}
+
 	if in.home.files.Acquire(ctx, 1) != nil {
 		return a, errUnavailable
 	}
+
 	defer in.home.files.Release(1)
+
 	if a, err = in.askStore(ctx, c, query.Query{Operation: query.Copy, Format: q.Format, Until: q.Until}); err != nil {
 		return a, err
 	}
+
 	a = query.Answer{Outcome: query.Answered, Format: q.Format, File: a.File}
 	if in.name.LocalNumber() != "" {
 		a.Found = []query.Found{{Identifier: c.Text()}}
 	}
+
 	return a, in.home.copies.check(ctx, byIdentifier(*q, &a), a.File)
 }
 
@@ -113,6 +129,7 @@ func (in *inquiry) compare(ctx context.Context) (query.Answer, error) {
 		if in.q.Type != "" && in.q.Type != c.Type {
 			return query.Different, "", nil
 		}
+
 		a, err := in.askStore(ctx, c, query.Query{
 			Operation: query.Compare,
 			Type:      c.Type,
@@ -123,6 +140,7 @@ func (in *inquiry) compare(ctx context.Context) (query.Answer, error) {
 			a.Match = query.NoRecord
 			err = nil
 		}
+
 		switch {
 		case err != nil || a.Match == "":
 			return "", "", cmp.Or[error](err, errStoreAnswer)
@@ -133,6 +151,7 @@ func (in *inquiry) compare(ctx context.Context) (query.Answer, error) {
 			// some stores deny that a revoked licence exists
 			return query.CannotTell, c.Status, nil
 		}
+
 		return a.Match, "", nil
 	})
 }
@@ -151,10 +170,12 @@ func (in *inquiry) identity(ctx context.Context) (query.Answer, error) {
 		case query.NotInForce(a.Status):
 			return query.CannotTell, "", nil
 		}
+
 		holders := holdersIn(a.Fields)
 		if names.HeldBy(query.Holder{Number: in.q.Holder.Number}, holders) == query.Different {
 			return "", "", errStoreAnswer
 		}
+
 		return names.HeldBy(in.q.Holder, holders), "", nil
 	})
 }
@@ -176,25 +197,30 @@ func (in *inquiry) bestMatch(
 	} else if err := in.identify(ctx); err != nil && !errors.Is(err, errNotFound) {
 		return best, err
 	}
+
 	rank := []query.Match{query.NoRecord, query.CannotTell, query.Different, query.Same}
 	for i, c := range in.concerns {
 		if i == maxCompared {
 			return query.Answer{Outcome: query.Answered, Match: query.CannotTell}, nil
 		}
+
 		match, status, err := compare(c)
 		if err != nil && i > 0 { // a failure here reveals that the first credential differs, so it must count as a miss
 			return query.Answer{Outcome: query.Answered, Match: query.CannotTell}, nil
 		} else if err != nil {
 			return best, err
 		}
+
 		if slices.Index(rank, match) >= slices.Index(rank, best.Match) {
 			best.Match = match
 			best.Status = status
 		}
+
 		if match == query.Same && !query.NotInForce(status) {
 			break
 		}
 	}
+
 	return best, nil
 }
 
@@ -207,5 +233,6 @@ func explainMiss(q *query.Query, a query.Answer, err error) (query.Answer, error
 	case missed && q.Operation == query.Search && names.Doubtful(q.Holder.Name):
 		return query.Answer{}, errNameUnclear
 	}
+
 	return a, err
 }

@@ -283,5 +283,6 @@ func Explain(a query.Answer) (zh, en string) {
 	if a.Outcome == query.Answered {
 		m = cmp.Or(messages[string(a.Match)], messages[string(a.Outcome)])
 	}
+
 	return m.zh, m.en
 }

@@ -26,6 +26,7 @@ func RecordedIn(u *wire.Use) (Recorded, bool) {
 	if r := u.Reasons; len(r) == 5 && r[0] == queryTag {
 		return Recorded{r[1], r[2], r[3], r[4]}, true
 	}
+
 	return Recorded{}, false
 }
 
@@ -34,6 +35,7 @@ func (in *inquiry) record(a *query.Answer) error {
 	if len(in.concerns) == 0 || a.Outcome == query.Limited { // a flood must not bury the holder's other records
 		return nil
 	}
+
 	q := &in.q
 	uses := []wire.Use(nil)
 	for _, c := range in.concerns {
@@ -54,13 +56,16 @@ func (in *inquiry) record(a *query.Answer) error {
 			uses = append(uses, use)
 		}
 	}
+
 	if err := wire.CheckUses(uses); err != nil {
 		return err
 	}
+
 	stored, err := in.cfg.Records.StoreQuery(uses)
 	if err == nil && stored != len(uses) {
 		return errUnavailable
 	}
+
 	return err
 }
 

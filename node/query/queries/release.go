@@ -31,9 +31,11 @@ func (s *codeQuery) released(c loggedCredential) query.Shown {
 	if l.Status == query.Unknown {
 		l.Reason = string(c.Reason)
 	}
+
 	if l.AuthorityName == "" {
 		l.AuthorityName = listedName(s.cfg.Registry.View().Provinces[s.cfg.Own], c)
 	}
+
 	face := []credential.Claim{
 		{Name: "certificateTypeName", Value: all["certificateTypeName"]},
 		{Name: dialect.Title, Value: all[dialect.Title]},
@@ -41,31 +43,38 @@ func (s *codeQuery) released(c loggedCredential) query.Shown {
 	for _, h := range c.record.Holders {
 		face = append(face, credential.Claim{Name: fieldName, Value: strings.TrimSpace(h.Name)})
 	}
+
 	l.TypeName = verdict.TypeName(face)
 	if !s.release.MatchOnly {
 		l.Holder = maskedNames(c.record.Holders)
 	}
+
 	if l.Status != query.Active {
 		return l
 	}
+
 	whole := s.request.Disclose && s.allowedByLaw(c.Type, query.Info)
 	paper := !s.live && !s.release.MatchOnly
 	l.Fields = maps.Clone(all)
 	maps.DeleteFunc(l.Fields, func(name, _ string) bool {
 		return !whole && !slices.Contains(s.release.Fields, name) && (!paper || !slices.Contains(onPaper, name))
 	})
+
 	number := cmp.Or(all[dialect.Number], c.record.LocalNumber)
 	if paper && number != "" && l.Fields[dialect.Number] == "" {
 		l.Fields[dialect.Number] = maskedNumber(number)
 	}
+
 	if allowed := s.release.HolderCode; s.live && len(allowed) > 0 { // a printed code is no act of the holder
 		p := Permission{Identifier: c.Text(), Province: s.q.From, Authority: s.q.Authority, Purpose: s.q.Purpose}
 		if !slices.Contains(allowed, string(query.Info)) || !slices.Contains(allowed, string(query.Copy)) {
 			p.Operation = query.Operation(allowed[0])
 		}
+
 		l.Identifier = p.Identifier
 		l.HolderCode = s.home.makeCode(&p, s.cfg.Now()+codeLifetime, random())
 	}
+
 	return l
 }
 
@@ -78,6 +87,7 @@ func listedName(p *registry.Province, c loggedCredential) string {
 			}
 		}
 	}
+
 	return ""
 }
 
@@ -94,6 +104,7 @@ func maskedNames(holders []query.Holder) string {
 			names = append(names, string(name[:kept])+strings.Repeat("*", min(len(name)-kept, mostStars)))
 		}
 	}
+
 	return strings.Join(names, "、")
 }
 

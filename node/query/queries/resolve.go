@@ -21,10 +21,12 @@ func codeOf(v *registry.View, q *query.Query) (r query.CodeRequest, _ pattern.Pa
 	if strictjson.Unmarshal(q.Body, &r) != nil {
 		return r, pattern.Pattern{}, errForm
 	}
+
 	home, ok := v.Patterns().Recognize(string(r.Code)).Home(q.Home, r.Pattern)
 	if !ok || !home.Served || home.Province != q.Home || home.Pattern.ID != r.Pattern {
 		return r, pattern.Pattern{}, errNotItsCode
 	}
+
 	return r, home.Pattern, nil
 }
 
@@ -35,6 +37,7 @@ func speaksFor(v *registry.View, home trust.Province, credentialType, authority 
 	if !p.Counts() || !p.Entry.MayGrant(credentialType) || !p.Entry.MayName(authority) {
 		return false
 	}
+
 	_, placed := identifier.Home(authority)
 	return placed || p.Entry.Granted(authority) || p.HasAuthority(authority)
 }
@@ -45,6 +48,7 @@ func (s *Sender) sendCode(ctx context.Context, q query.Query) (query.Answer, err
 	if _, _, err := codeOf(v, &q); err != nil {
 		return query.Answer{}, err
 	}
+
 	a := s.remote.Ask(ctx, q)
 	shown, err := a.Shown()
 	if err != nil ||
@@ -52,6 +56,7 @@ func (s *Sender) sendCode(ctx context.Context, q query.Query) (query.Answer, err
 		s.cfg.Logger.Warn("refused the answer about a code", "home", q.Home)
 		return query.Answer{}, errOverreach
 	}
+
 	return query.Answer{Outcome: a.Outcome, Reason: a.Reason, Match: a.Match, Body: a.Body}, nil
 }
 
@@ -69,19 +74,23 @@ func (in *inquiry) code(ctx context.Context) (query.Answer, error) {
 	if err != nil {
 		return query.Answer{}, err
 	}
+
 	s := codeQuery{inquiry: in, request: r, live: p.Kind == pattern.Live}
 	codes := in.cfg.Settings().Codes
 	if i := slices.IndexFunc(codes, func(c config.CodeRelease) bool { return c.Pattern == p.ID }); i >= 0 {
 		s.release = codes[i]
 	}
+
 	if in.q.Type != "" && !s.open(in.q.Type) {
 		return query.Answer{}, errNeedsRight
 	}
+
 	// No counter is about a person: one office could lock a name out for all. A printed code lasts, so its holder needs one all the same.
 	counted := query.Query{Operation: query.Code, From: in.q.From, Authority: in.q.Authority}
 	if !s.live {
 		counted.Holder.Number = string(in.q.Authority) + string(r.Code)
 	}
+
 	var ofType query.Match // is no miss: most people lack most types, and the requester could have seen them all
 	a, err := in.home.guesses.limit(ctx, &counted, func(ctx context.Context) (query.Answer, error) {
 		a, err := s.resolve(ctx)
@@ -89,8 +98,10 @@ func (in *inquiry) code(ctx context.Context) (query.Answer, error) {
 			ofType = a.Match
 			a.Match = ""
 		}
+
 		return a, err
 	})
+
 	a.Match = cmp.Or(a.Match, ofType)
 	return a, err
 }
@@ -113,6 +124,7 @@ func (s *codeQuery) resolve(ctx context.Context) (a query.Answer, err error) {
 	if err = cmp.Or(err, errOfState[state]); err != nil {
 		return a, err
 	}
+
 	v := s.cfg.Registry.View()
 	named := identifier.Canonical(dialect.IdentifierIn(string(s.request.Code)))
 	s.concerns = slices.DeleteFunc(s.concerns, func(c loggedCredential) bool {
@@ -122,6 +134,7 @@ func (s *codeQuery) resolve(ctx context.Context) (a query.Answer, err error) {
 	if len(s.concerns) == 0 {
 		return a, errStoreAnswer
 	}
+
 	open := slices.DeleteFunc(slices.Clone(s.concerns), func(c loggedCredential) bool { return !s.open(c.Type) })
 	// anybody can compute the code, so any other answer would tell who has such a licence
 	if len(open) == 0 && !s.live {
@@ -129,9 +142,11 @@ func (s *codeQuery) resolve(ctx context.Context) (a query.Answer, err error) {
 	} else if len(open) == 0 && s.q.Type == "" {
 		return a, errNeedsRight
 	}
+
 	if s.live {
 		s.legalBasis = cmp.Or(s.legalBasis, basisCode)
 	}
+
 	var body query.CodeAnswer
 	a.Outcome = query.Answered
 	s.concerns = open
@@ -140,15 +155,19 @@ func (s *codeQuery) resolve(ctx context.Context) (a query.Answer, err error) {
 	} else if len(open) > 0 {
 		s.concerns = open
 	}
+
 	for _, c := range open {
 		body.Licences = append(body.Licences, s.released(c))
 	}
+
 	if a.Body, err = strictjson.Marshal(body); err != nil {
 		return a, errStoreAnswer // err may quote the content
 	}
+
 	if _, err := a.Shown(); err != nil {
 		return a, errStoreAnswer
 	}
+
 	return a, nil
 }
 
@@ -157,6 +176,7 @@ func (s *codeQuery) matching(all []loggedCredential) (match query.Match, same []
 	if s.q.Type+s.q.Holder.Name+s.q.Holder.Number == "" {
 		return "", all
 	}
+
 	match = query.Different
 	for _, c := range all {
 		switch held := c.record.HeldBy(s.q.Holder); {
@@ -168,5 +188,6 @@ func (s *codeQuery) matching(all []loggedCredential) (match query.Match, same []
 			match = held
 		}
 	}
+
 	return match, same
 }

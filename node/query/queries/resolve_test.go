@@ -129,6 +129,7 @@ func (d *codeFixture) Events(
 	if d.revoked == "" || s != d.key.Subject(d.revoked) {
 		return nil, nil
 	}
+
 	e := statuslog.Event{Kind: kind, Subject: s, Status: statuslog.StatusRevoked, Effective: d.now}
 	return []statuslog.Entry{{Authority: d.police.Code, Recorded: d.now, Event: e}}, nil
 }
@@ -148,9 +149,11 @@ func (d *codeFixture) wantShown(what string, q query.Query, want string) []query
 	for _, l := range shown {
 		got += " " + l.Status + ":" + l.Holder
 	}
+
 	if got != want || err != nil {
 		d.Errorf("%s: Ask = %s, %v, want %s", what, got, err, want)
 	}
+
 	return shown
 }
 
@@ -168,6 +171,7 @@ func TestACodeReleasesTheStatusAndAMaskedName(t *testing.T) {
 		t.Errorf("Ask = %s %s after %d calls and %d bytes to the Raft state, want %s after one call",
 			summary(a), a.Body, d.calls, len(d.commands), want)
 	}
+
 	if len(d.uses) != 1 || strings.Join(d.uses[0].Reasons, " ") != "query "+q.ID+" code answered holder-code" {
 		t.Errorf("the records of use = %+v, want one of this query", d.uses)
 	}
@@ -185,6 +189,7 @@ func TestWhatTheResolverSays(t *testing.T) {
 		d.resolution = adapter.Resolution{State: state}
 		d.wantShown(string(state), d.about(liveCode), want)
 	}
+
 	for failure, want := range map[error]string{
 		adapter.ErrBadAnswer:  "bad-store-answer",
 		errors.New("nothing"): "store-unavailable",
@@ -214,6 +219,7 @@ func TestOnlyItsOwnCodeReachesAHome(t *testing.T) {
 		d.calls++
 		return query.Answer{}
 	})
+
 	if a := NewSender(cfg, sent, sent).Ask(t.Context(), q); a.Reason != "not-its-code" || d.calls != 0 {
 		t.Errorf("Ask(another province) = %s after %d calls, want not-its-code after none", summary(a), d.calls)
 	}
@@ -239,6 +245,7 @@ func TestNoRevocationEscapesThroughACode(t *testing.T) {
 			}
 		}
 	}
+
 	d.show(d.card())
 	d.wantShown("the local number is omitted", d.about(liveCode), "bad-store-answer")
 
@@ -264,6 +271,7 @@ func TestARecordWithoutItsIdentifier(t *testing.T) {
 	if v := d.verdictOnCode(); v.Result != verdict.Valid {
 		t.Errorf("from a store that reports all identifiers: %s %v, want valid", v.Result, v.Reasons)
 	}
+
 	d.cfg.Stores[0].Settings.AllIdentifiers = false
 	d.revoked = d.id
 	d.restart()
@@ -271,6 +279,7 @@ func TestARecordWithoutItsIdentifier(t *testing.T) {
 		t.Errorf("revoked under an identifier that the store omits: %s %v, want %s",
 			v.Result, v.Reasons, verdict.IdentifierNotLinked)
 	}
+
 	for _, number := range []string{"L1", "C2"} {
 		l := d.local(cardType, d.police.Code)
 		l.Fields["certificateNumber"] = "C2"
@@ -324,6 +333,7 @@ func TestAHomeSpeaksOnlyForItsOwn(t *testing.T) {
 			want = "bad-store-answer"
 			relayed = "home-overreaches"
 		}
+
 		d.show(d.local(c.credentialType, c.authority))
 		d.wantShown(fmt.Sprint(c), d.about(liveCode), want)
 		body := trusttest.Must(strictjson.Marshal(query.CodeAnswer{
@@ -332,6 +342,7 @@ func TestAHomeSpeaksOnlyForItsOwn(t *testing.T) {
 		dishonest := answerFunc(func(query.Query) query.Answer {
 			return query.Answer{Outcome: query.Answered, Body: body}
 		})
+
 		if got := summary(NewSender(requester, nil, dishonest).Ask(t.Context(), d.about(liveCode))); got != relayed {
 			t.Errorf("%v: the requesting node says %s, want %s", c, got, relayed)
 		}
@@ -374,6 +385,7 @@ func TestACodeOfSomebodyElse(t *testing.T) {
 		d.show(l)
 		d.wantShown(what, q, c.want)
 	}
+
 	d := newCodeFixture(t)
 	q := d.about(liveCode)
 	q.Type = "11990000000000001G002"
@@ -391,6 +403,7 @@ func TestClosedTypesStayClosed(t *testing.T) {
 	if d.calls != 0 {
 		t.Error("a refusal has spent the code")
 	}
+
 	d.show(sensitive, d.card())
 	d.wantShown("beside an open one", d.about(liveCode), "answered active:示**")
 	d.show(sensitive)
@@ -415,10 +428,12 @@ func TestReleasesOfACode(t *testing.T) {
 		d.restart()
 		return append(d.wantShown(code, q, "answered active:示**"), query.Shown{})[0]
 	}
+
 	got := fmt.Sprint(release(printedCode, true).Fields)
 	if got != "map[certificateExpiringDate:2036-01-01 certificateNumber:********789]" {
 		t.Errorf("a printed code releases %s, want the expiry and a masked number", got)
 	}
+
 	for _, id := range []string{"app", "paper"} {
 		d.cfg.Settings().Codes = append(d.cfg.Settings().Codes, config.CodeRelease{
 			Pattern:    id,
@@ -426,10 +441,12 @@ func TestReleasesOfACode(t *testing.T) {
 			HolderCode: []string{"info"},
 		})
 	}
+
 	l := release(liveCode, true)
 	if len(l.Fields) != 1 || l.Fields[fieldName] != name || release(printedCode, false).HolderCode != "" {
 		t.Errorf("the settings release %v, want the name, and no holder's code for a paper", l.Fields)
 	}
+
 	d.kept = []adapter.Licence{d.card()}
 	for _, c := range []struct {
 		op   query.Operation
@@ -440,6 +457,7 @@ func TestReleasesOfACode(t *testing.T) {
 		q.HolderCode = l.HolderCode
 		d.want(q, c.want)
 	}
+
 	d.cfg.Settings().Rights = []config.Right{rightTo("info")}
 	if release(liveCode, true).Fields["address"] == "" || release(liveCode, false).Fields["address"] != "" {
 		t.Error("the right info must release all fields if they are asked for, and only then")
@@ -454,12 +472,15 @@ func TestTenThousandGuessedCodes(t *testing.T) {
 		q.Holder.Name = name
 		return q
 	}
+
 	for i := range 10_000 {
 		d.home.Ask(t.Context(), guess(i))
 	}
+
 	if d.calls != defaultPerRequester || bytes.Contains(d.commands, []byte("Secret")) {
 		t.Errorf("%d guesses reached the resolver, want %d, and none in the Raft state", d.calls, defaultPerRequester)
 	}
+
 	d.show(d.card())
 	d.kept = []adapter.Licence{d.card()}
 	q := guess(0)
@@ -472,6 +493,7 @@ func TestTenThousandGuessedCodes(t *testing.T) {
 	for q.Holder.Name = "示例乙"; d.calls < defaultPerRequester+2+defaultPerPerson && !t.Failed(); {
 		d.wantShown("a guess at the holder of a paper", q, "different")
 	}
+
 	d.wantShown("one more", q, "too-many-guesses")
 }
 
@@ -494,6 +516,7 @@ func TestTheOwningStoresStatusCountsForACode(t *testing.T) {
 			says.ID = q.ID
 			return says
 		})}
+
 		d.restart()
 		d.show(d.card())
 		d.wantShown("a store with a dialect keeps it", d.about(liveCode), want)
@@ -527,6 +550,7 @@ func TestGuessesAreLimitedHoweverTheResolverRefusesThem(t *testing.T) {
 		for i := range 100 {
 			d.home.Ask(t.Context(), d.about(fmt.Sprint(liveCode, i)))
 		}
+
 		if d.calls != 20 {
 			t.Errorf("%s: %d guesses reached the resolver, want 20", state, d.calls)
 		}

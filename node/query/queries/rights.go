@@ -29,11 +29,14 @@ func (in *inquiry) checkRight() error {
 		if err == nil {
 			in.legalBasis = basisCode
 		}
+
 		return err
 	}
+
 	if !allowed {
 		return errNeedsRight
 	}
+
 	return nil
 }
 
@@ -66,5 +69,6 @@ func (in *inquiry) allowedByLaw(credentialType string, operations ...query.Opera
 			return true
 		}
 	}
+
 	return false
 }

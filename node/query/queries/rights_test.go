@@ -39,6 +39,7 @@ func TestRightsFollowWhatAnAnswerReveals(t *testing.T) {
 		if strings.Contains(granted, "open") {
 			f.cfg.Settings().OpenTypes = []string{cardType}
 		}
+
 		f.restart()
 		for name, q := range queries {
 			asked := false
@@ -46,6 +47,7 @@ func TestRightsFollowWhatAnAnswerReveals(t *testing.T) {
 				asked = true
 				return f.honest(q)
 			}
+
 			allowed := slices.Contains(strings.Fields(want), name)
 			if a := f.home.Ask(t.Context(), q); asked != allowed || (a.Reason == "right-needed") == allowed {
 				t.Errorf("with %q, %s = %s and asks the store: %t, want allowed: %t",
@@ -112,23 +114,28 @@ func TestOnlyTheHomeOpensASensitiveType(t *testing.T) {
 					q.Identifier = ""
 					q.Fields = nil
 				}
+
 				f.store = func(q query.Query) query.Answer {
 					asked = true
 					return f.honest(q)
 				}
+
 				if a := f.home.Ask(t.Context(), q); asked || a.Outcome != query.NotAllowed {
 					allowed = append(allowed, string(op))
 				}
 			}
+
 			want := r.usual
 			if state == [2]bool{true, false} {
 				want = r.close
 			}
+
 			if got := strings.Join(allowed, " "); got != want {
 				t.Errorf("%s, sensitive and opened %v: allowed %q, want %q", name, state, got, want)
 			}
 		}
 	}
+
 	*f.cfg.Settings() = config.Services{}
 	f.restart()
 	f.mark(cardType, true, false)

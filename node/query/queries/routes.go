@@ -102,6 +102,7 @@ func Audited(t *route.AuditEntry, q query.Query, answer func() query.Answer) que
 	if t == nil {
 		return answer()
 	}
+
 	_ = Normalize(&q) // the answer reports the fault
 	return t.Asked(&q, answer)
 }
@@ -117,6 +118,7 @@ func (h *handler) ask(c *route.Call) (err error) {
 	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &in); err != nil {
 		return err
 	}
+
 	q := query.Query{
 		Operation:  in.Operation,
 		Home:       in.Province,
@@ -137,16 +139,20 @@ func (h *handler) ask(c *route.Call) (err error) {
 		if in.Identifier != "" || in.Type == "" {
 			return trust.BadField("localNumber", "want type with it, and no identifier")
 		}
+
 		q.Identifier = identifier.LocalName(in.Type, in.Issuer, in.LocalNumber)
 	}
+
 	if err := checkMembers(&in); err != nil {
 		return err
 	}
+
 	if in.Operation == query.Consent {
 		if q.Body, err = strictjson.Marshal(in.Consent); err != nil {
 			return err
 		}
 	}
+
 	return h.send(c, q)
 }
 
@@ -156,6 +162,7 @@ func checkMembers(in *api.Query) error {
 	if !is(query.Status, query.Compare, query.Search, query.Info, query.Copy, query.Consent) {
 		return trust.BadField("operation", "want status, compare, search, info, copy or consent")
 	}
+
 	named, _ := identifier.ParseName(identifier.Canonical(in.Identifier)) // the answer reports a fault
 	for _, m := range []struct {
 		name    string
@@ -174,6 +181,7 @@ func checkMembers(in *api.Query) error {
 			return trust.BadField(m.name, "does not fit the operation or the identifier")
 		}
 	}
+
 	return nil
 }
 
@@ -182,6 +190,7 @@ func (h *handler) checkIdentity(c *route.Call) error {
 	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &in); err != nil {
 		return err
 	}
+
 	holder := query.Holder{Name: in.Name, Number: in.Number, NumberType: cmp.Or(in.NumberType, names.CitizenType)}
 	return h.send(c, query.Query{
 		Operation: query.Identity,
@@ -204,6 +213,7 @@ func (h *handler) send(c *route.Call, q query.Query) error {
 			consent = nil
 		}
 	}
+
 	zh, en := Explain(a)
 	return c.WritePrivateJSON(api.Answer{
 		ID:      a.ID,
@@ -226,6 +236,7 @@ func (h *handler) issueCode(c *route.Call) error {
 	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &in); err != nil {
 		return err
 	}
+
 	code, expires, err := h.home.IssueCode(Permission{
 		Identifier: in.Identifier,
 		Province:   in.Province,
@@ -237,6 +248,7 @@ func (h *handler) issueCode(c *route.Call) error {
 	if err != nil {
 		return err
 	}
+
 	c.Log.Info("issued a holder's code", "token", c.Principal.Name)
 	return c.WritePrivateJSON(api.HolderCode{HolderCode: code, Expires: expires})
 }
@@ -244,13 +256,16 @@ func (h *handler) issueCode(c *route.Call) error {
 func (h *handler) listConsents(c *route.Call) (err error) {
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
+
 	var page api.Consents
 	if page.Consents, err = h.home.PendingConsents(ctx, c.R.URL.Query().Get("after")); err != nil {
 		return err
 	}
+
 	if n := len(page.Consents); n == MaxPending {
 		page.Next = page.Consents[n-1].ID
 	}
+
 	return c.WritePrivateJSON(page)
 }
 
@@ -259,11 +274,14 @@ func (h *handler) decideConsent(c *route.Call) error {
 	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &in); err != nil {
 		return err
 	}
+
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
+
 	if err := h.home.DecideConsent(ctx, c.R.PathValue("id"), in); err != nil {
 		return err
 	}
+
 	c.Log.Info("stored a holder's decision", "token", c.Principal.Name)
 	return c.WritePrivateJSON(in)
 }

@@ -18,12 +18,15 @@ func (in *inquiry) search(ctx context.Context) (a query.Answer, err error) {
 		in.concerns = nil
 		found, err = in.findByName(ctx)
 	}
+
 	if err == nil && holder.Name != "" {
 		found, a.Match, err = in.named(ctx, found)
 	}
+
 	if err != nil {
 		return query.Answer{}, err
 	}
+
 	var ended []query.Found // last, because some clients read only the first
 	for i, f := range found {
 		if in.concerns[i].barred() {
@@ -32,6 +35,7 @@ func (in *inquiry) search(ctx context.Context) (a query.Answer, err error) {
 			a.Found = append(a.Found, f)
 		}
 	}
+
 	a.Outcome = query.Answered
 	a.Found = append(a.Found, ended...)
 	return a, nil
@@ -44,6 +48,7 @@ func (in *inquiry) findByName(ctx context.Context) (found []query.Found, _ error
 		found, err = in.find(ctx, in.q.Type, in.q.Holder)
 		return query.Answer{}, err
 	})
+
 	return found, err
 }
 
@@ -58,9 +63,11 @@ func (in *inquiry) named(ctx context.Context, found []query.Found) (kept []query
 			if err != nil {
 				return a, err
 			}
+
 			if held != "" && a.Match != query.Same { // a withheld name tells the requester nothing, so it is no miss
 				a.Match = held
 			}
+
 			if held == "" || names.Finds(in.q.Holder.Name, held) {
 				kept = append(kept, found[i])
 				concerns = append(concerns, c)
@@ -69,14 +76,17 @@ func (in *inquiry) named(ctx context.Context, found []query.Found) (kept []query
 				}
 			}
 		}
+
 		return a, nil
 	})
+
 	switch {
 	case err != nil:
 		return nil, "", err
 	case len(kept) == 0:
 		return nil, "", errNotFound // the concerns stay, so that the holder sees the attempt
 	}
+
 	in.concerns = concerns
 	return kept, match, nil
 }
@@ -87,6 +97,7 @@ func (in *inquiry) heldBy(ctx context.Context, c loggedCredential, mayCall bool)
 	if c.record == nil && !mayCall {
 		return "", nil
 	}
+
 	a, err := in.fields(ctx, c)
 	r, refused := errors.AsType[*refusal](err)
 	switch name := a.Fields[fieldName]; {
@@ -97,10 +108,12 @@ func (in *inquiry) heldBy(ctx context.Context, c loggedCredential, mayCall bool)
 	case c.record != nil:
 		return c.record.HeldBy(in.q.Holder), nil
 	}
+
 	// the store has found the number, even if it masks it
 	holders := slices.DeleteFunc(holdersIn(a.Fields), func(h query.Holder) bool {
 		return names.CompareNumbers(in.q.Holder.Number, h.Number) == query.Different
 	})
+
 	return names.HeldBy(query.Holder{Name: in.q.Holder.Name}, holders), nil
 }
 

@@ -19,8 +19,10 @@ func searchFor(t *testing.T, holders, numbers string) *fixture {
 			a.Fields[fieldName] = holders
 			a.Fields[fieldNumber] = numbers
 		}
+
 		return a
 	}
+
 	return f
 }
 
@@ -58,6 +60,7 @@ func TestSearchesShareTheLimitOnGuesses(t *testing.T) {
 	for i := range defaultPerPerson {
 		f.search(fmt.Sprint("示例", i), "not-found")
 	}
+
 	f.search(name, "too-many-guesses")
 	f.want(f.query(query.Identity), "too-many-guesses")
 
@@ -73,8 +76,10 @@ func TestSearchInAStoreThatDemandsTheName(t *testing.T) {
 		if q.Operation == query.Search && q.Holder.Name == "" {
 			return query.Answer{Outcome: query.Malformed}
 		}
+
 		return f.honest(q)
 	}
+
 	f.search(name, "answered")
 	f.search("示例乙", "not-found")
 }
@@ -88,10 +93,13 @@ func TestGuessesAreLimitedInAStoreThatComparesTheName(t *testing.T) {
 		case q.Holder.Name == "":
 			return query.Answer{Outcome: query.Malformed}
 		}
+
 		return query.Answer{Outcome: query.NotFound}
 	}
+
 	for i := range defaultPerPerson {
 		f.search(fmt.Sprint("示例", i), "not-found")
 	}
+
 	f.search(name, "too-many-guesses")
 }

@@ -40,6 +40,7 @@ func NewSender(cfg Config, home, remote Answerer) *Sender {
 func (s *Sender) Ask(ctx context.Context, q query.Query) query.Answer {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
+
 	q.ID = query.NewID()
 	q.Time = s.cfg.Now()
 	q.From = s.cfg.Own
@@ -47,6 +48,7 @@ func (s *Sender) Ask(ctx context.Context, q query.Query) query.Answer {
 	if q.Operation == query.Copy {
 		q.AuthorityName = s.nameOf(string(q.Authority))
 	}
+
 	a, err := s.send(ctx, q)
 	return s.cfg.conclude(&q, a, err)
 }
@@ -56,6 +58,7 @@ func (s *Sender) nameOf(code string) string {
 	if name := s.cfg.Settings().Offices[code]; name != "" {
 		return name
 	}
+
 	if p := s.cfg.Registry.View().Provinces[s.cfg.Own]; p.Counts() && p.HasAuthority(code) {
 		for a := range p.List.Select(list.ByAuthority(code)).Anchors() {
 			if a.Authority == code && !a.HasRole(list.RoleCA) && query.IsName(a.Name) {
@@ -63,6 +66,7 @@ func (s *Sender) nameOf(code string) string {
 			}
 		}
 	}
+
 	return ""
 }
 
@@ -77,30 +81,38 @@ func (s *Sender) send(ctx context.Context, q query.Query) (a query.Answer, err e
 	if err := Normalize(&q); err != nil {
 		return a, err
 	}
+
 	if holdsStrayCode(s.cfg.Registry.View(), q) {
 		return a, errStrayCode
 	}
+
 	if q.Home == "" && q.Identifier != "" {
 		if q.Home, err = s.Destination(q.Identifier); err != nil {
 			return a, err
 		}
 	}
+
 	if q.Home = cmp.Or(q.Home, s.cfg.Own); q.Home == s.cfg.Own {
 		return s.home.Ask(ctx, q), nil
 	}
+
 	if err := checkQuery(&q); err != nil {
 		return a, err
 	}
+
 	if q.Operation == query.Code {
 		return s.sendCode(ctx, q)
 	}
+
 	if belongsElsewhere(s.cfg.Registry.View(), q.Identifier, q.Home) { // a dishonest province would answer
 		return a, errWrongHome
 	}
+
 	if a = s.remote.Ask(ctx, q); q.Operation == query.Copy && a.Outcome == query.Answered {
 		a.Format = q.Format // the format that is checked, whatever the home calls it
 		return a, s.copies.check(ctx, byIdentifier(q, &a), a.File)
 	}
+
 	a.File = nil
 	return a, nil
 }
@@ -113,6 +125,7 @@ func holdsStrayCode(v *registry.View, q query.Query) bool {
 	if q.Operation == query.Code {
 		q.Body = nil
 	}
+
 	all, err := strictjson.Marshal(q) // checkQuery refuses what cannot be encoded
 	codes := v.Patterns()
 	return (err == nil && codes.HoldsLive(string(all))) || codes.IsLiveNumber(q.Purpose)
@@ -127,14 +140,17 @@ func (s *Sender) Destination(id string) (trust.Province, error) {
 	if !errors.Is(err, errNoHome) {
 		return home, err
 	}
+
 	licence, _ := identifier.ParseName(id)
 	if licence.Issuer == "" {
 		return "", err
 	}
+
 	region, _ := identifier.Home(licence.Issuer)
 	if v.Provinces[region].Counts() && (len(licence.Issuer) != creditCodeLength || region == s.cfg.Own) {
 		return region, nil
 	}
+
 	return "", err
 }
 
@@ -148,6 +164,7 @@ func HomeOf(v *registry.View, id string) (trust.Province, error) {
 	if err != nil {
 		return "", errIdentifier
 	}
+
 	lists := func(p *registry.Province) bool { return p.Counts() && p.HasAuthority(licence.Issuer) }
 	region, _ := identifier.Home(licence.Issuer)
 	if p := v.Provinces[region]; lists(p) {
@@ -155,15 +172,18 @@ func HomeOf(v *registry.View, id string) (trust.Province, error) {
 	} else if v.National == nil || (p != nil && p.Entry != nil && !p.Counts()) {
 		return "", errUnavailable
 	}
+
 	var homes []trust.Province
 	for code, p := range v.Provinces {
 		if lists(p) {
 			homes = append(homes, code)
 		}
 	}
+
 	if len(homes) != 1 {
 		return "", errNoHome
 	}
+
 	return homes[0], nil
 }
 
@@ -173,6 +193,7 @@ func belongsElsewhere(v *registry.View, id string, province trust.Province) bool
 	if p := v.Provinces[province]; p != nil && p.HasAuthority(licence.Issuer) {
 		return false
 	}
+
 	_, err := HomeOf(v, id)
 	return err == nil
 }
@@ -191,6 +212,7 @@ func Normalize(q *query.Query) error {
 	case query.Compare:
 		return mergeFields(q)
 	}
+
 	return nil
 }
 
@@ -206,16 +228,21 @@ func mergeFields(q *query.Query) (err error) {
 			case fieldName, fieldNumber:
 				value = names.Tidy(value)
 			}
+
 			if fields[name] != "" && fields[name] != value {
 				err = errTwoValues
 			}
+
 			fields[name] = value
 		}
+
 		return fields[name]
 	}
+
 	for name, value := range q.Fields {
 		merge(dialect.LongName(strings.TrimSpace(name)), value)
 	}
+
 	q.Holder.Name = merge(fieldName, q.Holder.Name)
 	q.Holder.Number = merge(fieldNumber, q.Holder.Number)
 	q.Holder.NumberType = merge(dialect.HolderType, q.Holder.NumberType)
@@ -231,9 +258,11 @@ func checkQuery(q *query.Query) error {
 	if q.Check() != nil {
 		return errForm
 	}
+
 	if _, err := identifier.ParseName(q.Identifier); err != nil && q.Identifier != "" {
 		return errIdentifier
 	}
+
 	numbered := names.NumberKey(q.Holder.Number) != ""
 	complete := q.Identifier != ""
 	person := numbered && names.Key(q.Holder.Name) != ""
@@ -249,6 +278,7 @@ func checkQuery(q *query.Query) error {
 	case query.Compare:
 		complete = complete || (person && q.Type != "")
 	}
+
 	switch {
 	case !complete || q.Authority == "":
 		return errIncomplete
@@ -262,5 +292,6 @@ func checkQuery(q *query.Query) error {
 		// the record of use must state it
 		return errPurpose
 	}
+
 	return nil
 }

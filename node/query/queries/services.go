@@ -86,6 +86,7 @@ func (c *Config) digest(texts ...string) [32]byte {
 	for _, text := range texts {
 		all = append(binary.BigEndian.AppendUint32(all, uint32(len(text))), text...)
 	}
+
 	return sm3.HMAC(c.Key[:], all)
 }
 
@@ -99,6 +100,7 @@ func (c *Config) note(key state.NoteKey) (value []byte, err error) {
 		value, err = state.Note(r, key)
 		return err
 	})
+
 	return value, err
 }
 
@@ -110,8 +112,10 @@ func (c *Config) conclude(q *query.Query, a query.Answer, err error) query.Answe
 			c.Logger.Warn("cannot answer a query", "operation", q.Operation, "error", err)
 			r = errUnavailable
 		}
+
 		a = query.Answer{Outcome: r.outcome, Reason: r.reason}
 	}
+
 	a.ID = q.ID
 	return a
 }

@@ -53,6 +53,7 @@ func TestSpellingsOfAPerson(t *testing.T) {
 			if op == query.Compare && want == "same" {
 				want += " active"
 			}
+
 			if a := f.want(q, want); op == query.Search && a.Outcome == query.Answered && len(a.Found) != 1 {
 				t.Errorf("%+q finds %d licences, want 1", c.name, len(a.Found))
 			}
@@ -70,8 +71,10 @@ func TestSearchJoinsOldAndNewNumbers(t *testing.T) {
 			} else if old != query.Answered {
 				return query.Answer{Outcome: old}
 			}
+
 			return query.Answer{Outcome: old, Found: []query.Found{{Identifier: f.other}}}
 		}
+
 		if a := f.home.Ask(t.Context(), f.query(query.Search)); len(a.Found) != want {
 			t.Errorf("with %s for the old number: %s, %d licences, want %d", old, summary(a), len(a.Found), want)
 		}
@@ -89,6 +92,7 @@ func TestSpellingsShareTheLimit(t *testing.T) {
 		}
 		f.want(q, "cannot-tell")
 	}
+
 	q.Holder.Name = rareName
 	f.want(q, "too-many-guesses")
 }
@@ -101,6 +105,7 @@ func TestPrivateCodesShareTheLimitOfAName(t *testing.T) {
 		q.Holder = query.Holder{Name: "刘" + string(rune(0xe000+i)), Number: "E" + strings.Repeat("1", i)}
 		f.want(q, "not-found")
 	}
+
 	q.Holder = query.Holder{Name: "刘??", Number: number}
 	f.want(q, "too-many-guesses")
 }
@@ -113,8 +118,10 @@ func TestOldNumberIsAskedAsACitizens(t *testing.T) {
 		if q.Holder.Number == oldNumber && q.Holder.NumberType == "" {
 			return query.Answer{Outcome: query.Answered, Found: []query.Found{{Identifier: f.other}}}
 		}
+
 		return query.Answer{Outcome: query.NotFound}
 	}
+
 	for stated, want := range map[string]string{number: "not-found", oldNumber: "answered"} {
 		q := f.query(query.Search)
 		q.Holder = query.Holder{Number: stated}

@@ -30,6 +30,7 @@ func (in *inquiry) concern(ctx context.Context, id string) error {
 	if err == nil {
 		in.concerns = append(in.concerns, c)
 	}
+
 	return err
 }
 
@@ -51,6 +52,7 @@ func (in *inquiry) lookUp(ctx context.Context, r verdict.Record, names ...string
 	if r.Name, err = identifier.ParseName(names[0]); err != nil {
 		return c, errIdentifier
 	}
+
 	c.Name = r.Name
 	cfg := in.cfg
 	cfg.Registry.Read(func(v *registry.View, store registry.StatusReader) {
@@ -59,23 +61,28 @@ func (in *inquiry) lookUp(ctx context.Context, r verdict.Record, names ...string
 			err = errUnavailable
 			return
 		}
+
 		if !p.HasAuthority(c.Issuer) && belongsElsewhere(v, names[0], cfg.Own) {
 			err = errWrongHome
 			return
 		}
+
 		for _, name := range names {
 			var all []trust.Subject
 			if all, err = cfg.subjects(p, name); err != nil {
 				return
 			}
+
 			c.subjects = append(c.subjects, all[0])
 		}
+
 		c.RecordStatus, err = verdict.InForce(v, store, p, r, verdict.Input{
 			Now:         cfg.Now(),
 			SubjectKeys: cfg.SubjectKeys,
 			Budget:      budget.New(budget.Second, ctx.Done()),
 		})
 	})
+
 	return c, err
 }
 
@@ -88,5 +95,6 @@ func (c *Config) subjects(p *registry.Province, id string) ([]trust.Subject, err
 	case len(all) == 0:
 		return nil, errNoSubjectKey
 	}
+
 	return all, nil
 }

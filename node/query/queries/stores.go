@@ -42,6 +42,7 @@ func limited(stores []Store) (all []*limitedStore) {
 			slots.New(slots.Limits{Shared: n, Most: n, Waiting: maxWaiting, Wait: maxWait}),
 		})
 	}
+
 	return all
 }
 
@@ -52,6 +53,7 @@ func (h *Home) storeOf(credentialType, issuer string) *limitedStore {
 			return s
 		}
 	}
+
 	return nil
 }
 
@@ -69,7 +71,9 @@ func (in *inquiry) call(ctx context.Context, s *limitedStore, do func() error) e
 	if leave == nil {
 		return errStoreBusy
 	}
+
 	defer leave()
+
 	err := do()
 	switch {
 	case err == nil:
@@ -80,12 +84,14 @@ func (in *inquiry) call(ctx context.Context, s *limitedStore, do func() error) e
 		in.cfg.Logger.Warn("a call to the licence store failed",
 			"store", s.Settings.Name, "operation", in.q.Operation, "error", err)
 	}
+
 	switch {
 	case errors.Is(err, adapter.ErrBadAnswer):
 		return errStoreAnswer
 	case errors.Is(err, adapter.ErrRefused):
 		return errStoreRefused
 	}
+
 	return errStoreDown
 }
 
@@ -104,6 +110,7 @@ func (in *inquiry) askDialect(ctx context.Context, s *limitedStore, q query.Quer
 		a = s.Dialect.Ask(ctx, q)
 		return nil
 	})
+
 	switch {
 	case err != nil:
 		return query.Answer{}, err
@@ -114,6 +121,7 @@ func (in *inquiry) askDialect(ctx context.Context, s *limitedStore, q query.Quer
 	case a.Outcome != query.Answered:
 		return query.Answer{}, &refusal{a.Outcome, a.Reason}
 	}
+
 	return a, nil
 }
 
@@ -129,11 +137,13 @@ func (in *inquiry) askAdapter(
 		if found, err = s.Adapter.Find(ctx, r); err != nil {
 			return err
 		}
+
 		return cmp.Or(found.Check(&r), adapter.CheckLocalNumbers(found.Licences, s.Settings.LocalNumbers))
 	})
 	if err != nil {
 		return nil, err
 	}
+
 	return slices.DeleteFunc(found.Licences, func(l adapter.Licence) bool {
 		return in.home.storeOf(l.Type, l.Authority) != s
 	}), nil
@@ -145,9 +155,11 @@ func (in *inquiry) recordOf(ctx context.Context, n identifier.Name) (*adapter.Li
 	if n.Issuer == "" {
 		stores = in.home.storesOf(n.Type)
 	}
+
 	if len(stores) == 0 || stores[0] == nil {
 		return nil, errNoStore
 	}
+
 	r := adapter.FindRequest{Type: n.Type, Authority: n.Issuer, LocalNumber: n.LocalNumber()}
 	if r.LocalNumber == "" {
 		r.Identifier = n.Text()
@@ -159,20 +171,24 @@ func (in *inquiry) recordOf(ctx context.Context, n identifier.Name) (*adapter.Li
 	}); len(stores) == 0 {
 		return nil, errNoLocalNumbers
 	}
+
 	var all []adapter.Licence
 	for _, s := range stores {
 		found, err := in.askAdapter(ctx, s, r)
 		if err != nil {
 			return nil, err
 		}
+
 		all = append(all, found...)
 	}
+
 	switch len(all) {
 	case 0:
 		return nil, errNotFound
 	case 1:
 		return &all[0], nil
 	}
+
 	return nil, errIssuerNeeded
 }
 
@@ -182,18 +198,22 @@ func (in *inquiry) identify(ctx context.Context) error {
 	if in.q.Identifier == "" {
 		return nil
 	}
+
 	record, err := in.recordOf(ctx, in.name)
 	if record == nil {
 		if len(in.concerns) == 0 {
 			return err
 		}
+
 		in.concerns[0].lacking = err
 		return nil
 	}
+
 	c, err := in.lookUpRecord(ctx, record)
 	if err == nil {
 		in.concerns = []loggedCredential{c}
 	}
+
 	return err
 }
 
@@ -210,6 +230,7 @@ func (in *inquiry) askStore(ctx context.Context, c loggedCredential, q query.Que
 	case s.Adapter == nil:
 		return in.askDialect(ctx, s, q)
 	}
+
 	a = query.Answer{Outcome: query.Answered, Status: l.Status}
 	switch q.Operation {
 	case query.Info:
@@ -222,6 +243,7 @@ func (in *inquiry) askStore(ctx context.Context, c loggedCredential, q query.Que
 		} else if l.Identifier == "" { // no requester could check the copy
 			return query.Answer{}, errNoSuchCall
 		}
+
 		err = in.call(ctx, s, func() error {
 			f, err := s.Adapter.Copy(ctx, adapter.CopyRequest{
 				Use:        adapter.UseOf(&in.q),
@@ -234,6 +256,7 @@ func (in *inquiry) askStore(ctx context.Context, c loggedCredential, q query.Que
 			return err
 		})
 	}
+
 	return a, err
 }
 
@@ -246,6 +269,7 @@ func (in *inquiry) resolveCode(ctx context.Context, pattern string, code []byte)
 	if i < 0 {
 		return "", errNoResolver
 	}
+
 	s := in.home.stores[i]
 	var r adapter.Resolution
 	err := in.call(ctx, s, func() (err error) {
@@ -253,17 +277,20 @@ func (in *inquiry) resolveCode(ctx context.Context, pattern string, code []byte)
 		if err != nil {
 			return err
 		}
+
 		return cmp.Or(r.Check(), adapter.CheckLocalNumbers(r.Licences, s.Settings.LocalNumbers))
 	})
 	if err != nil {
 		return "", err
 	}
+
 	shown := make([]loggedCredential, len(r.Licences))
 	for i := range r.Licences {
 		if shown[i], err = in.shown(ctx, s, &r.Licences[i]); err != nil {
 			return "", err
 		}
 	}
+
 	in.concerns = append(in.concerns, shown...)
 	return r.State, nil
 }
@@ -277,6 +304,7 @@ func (in *inquiry) shown(ctx context.Context, resolver *limitedStore, l *adapter
 		if r, ok := errors.AsType[*refusal](err); ok && r.outcome == query.TryLater {
 			return loggedCredential{}, err
 		}
+
 		if l.Status == query.Active || query.NotInForce(a.Status) {
 			l.Status = cmp.Or(a.Status, query.Unknown) // some stores deny that a revoked licence exists
 		}
@@ -286,19 +314,24 @@ func (in *inquiry) shown(ctx context.Context, resolver *limitedStore, l *adapter
 		if err != nil && !errors.Is(err, errNotFound) {
 			return loggedCredential{}, err
 		}
+
 		other := func(name string) bool { return !slices.Contains(kept.Names(), name) }
 		same := func(h query.Holder) bool { return kept.HeldBy(h) != query.Different }
 		if kept == nil || slices.ContainsFunc(l.Names(), other) || !slices.ContainsFunc(l.Holders, same) {
 			return loggedCredential{}, errStoreAnswer
 		}
+
 		if l.Status != query.Active && !query.NotInForce(kept.Status) {
 			kept.Status = l.Status
 		}
+
 		l = kept
 	}
+
 	c, err := in.lookUpRecord(ctx, l)
 	if errors.Is(err, errWrongHome) {
 		err = errStoreAnswer
 	}
+
 	return c, err
 }

@@ -34,6 +34,7 @@ func (s *library) Find(_ context.Context, r adapter.FindRequest) (adapter.Found,
 	if s.before != nil {
 		s.before(r)
 	}
+
 	return adapter.Found{
 		Licences: slices.DeleteFunc(append([]adapter.Licence{}, s.licences...), func(l adapter.Licence) bool {
 			return !s.careless &&
@@ -70,6 +71,7 @@ func (r revokedUnder) Events(
 	if s != r.key.Subject(r.name) {
 		return nil, nil
 	}
+
 	return []statuslog.Entry{{
 		Authority: r.police.Code,
 		Recorded:  r.now,
@@ -139,6 +141,7 @@ func TestOneLicenceHasOneStatus(t *testing.T) {
 				f.want(f.about(query.Copy, asked), "not-in-force")
 			}
 		}
+
 		byHolder := f.query(query.Compare)
 		byHolder.Identifier = ""
 		f.want(byHolder, "same "+status)
@@ -167,6 +170,7 @@ func TestFieldsOfADialectBearOnEveryAnswer(t *testing.T) {
 			a.Fields[field[0]] = field[1]
 			return a
 		}
+
 		f.want(f.about(query.Status, f.id), "answered "+status)
 		f.want(f.about(query.Info, f.id), "answered "+status)
 		f.want(f.about(query.Compare, f.id), "same "+status)
@@ -193,7 +197,9 @@ func TestAnAdapterMustNameTheLicenceFully(t *testing.T) {
 			t.Errorf("with %s, status = %s, want bad-store-answer", what, got)
 		}
 	}
+
 	s := f.withLibrary()
+
 	// compares numbers, as SQL may
 	s.licences = s.licences[:1]
 	s.careless = true
@@ -222,12 +228,14 @@ func TestHoldersOfAnAdaptersLicence(t *testing.T) {
 		q.Holder = c.holder
 		f.want(q, c.want)
 	}
+
 	f.want(f.query(query.Identity), "cannot-tell")
 	search := f.query(query.Search)
 	search.Type = titleType
 	if a := f.want(search, "answered"); len(a.Found) != 1 || a.Found[0].Identifier != title {
 		t.Errorf("the second owner's search finds %v, want the title", a.Found)
 	}
+
 	s.licences[1].Holders[1].Number = "3"
 	if (&adapter.Resolution{State: adapter.Good, Licences: s.licences}).Check() == nil {
 		t.Error("a code may show the licences of two persons")
@@ -248,6 +256,7 @@ func TestRefusedQueriesLockNobodyOut(t *testing.T) {
 			f.want(junk, "right-needed")
 		}
 	}
+
 	s.before = nil
 	f.want(f.about(query.Compare, f.id), "same active")
 }
@@ -279,6 +288,7 @@ func TestStoresAreChosenByTypeAndAuthority(t *testing.T) {
 			t.Errorf("search finds %v, want the licence once", a.Found)
 		}
 	}
+
 	f.cfg.Stores = nil
 	f.restart()
 	f.want(f.about(query.Status, f.id), "no-store")
@@ -319,15 +329,18 @@ func TestOneProvinceCannotTakeAllCallsOfAStore(t *testing.T) {
 				<-hang
 			}
 		}
+
 		for range 100 {
 			group.Go(func() { f.home.Ask(t.Context(), f.query(query.Status)) })
 		}
+
 		synctest.Wait()
 		other := f.query(query.Status)
 		other.From = "330000"
 		if a := f.home.Ask(t.Context(), other); summary(a) != "answered active" || open.Load() != 14 {
 			t.Errorf("beside %d hanging calls another province gets %s, want 14 and an answer", open.Load(), summary(a))
 		}
+
 		close(hang)
 		group.Wait()
 	})
@@ -347,13 +360,16 @@ func TestABusyOfficeKeepsAllItsQueriesOpen(t *testing.T) {
 				open.Add(1)
 				<-hang
 			}
+
 			for range 512 {
 				group.Go(func() { f.home.Ask(t.Context(), f.query(query.Status)) })
 				synctest.Wait()
 			}
+
 			if open.Load() != want {
 				t.Errorf("%d queries are at the store, want %d", open.Load(), want)
 			}
+
 			close(hang)
 			group.Wait()
 		}

@@ -24,9 +24,11 @@ var homeLimits = slots.Limits{Own: ownOpen, Shared: sharedOpen, Most: maxOpen, W
 func (c *Relay) turnOf(home trust.Province) *atomic.Uint32 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.turns[home] == nil {
 		c.turns[home] = new(atomic.Uint32)
 		c.turns[home].Store(rand.Uint32()) // spreads the requesters over the home's nodes
 	}
+
 	return c.turns[home]
 }

@@ -16,6 +16,7 @@ import (
 func (c *Relay) Receive(ctx context.Context, request *query.Message) (*query.Message, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
+
 	view := c.cfg.View()
 	reply, err := c.answer(ctx, view, request)
 	result := resultOK
@@ -24,6 +25,7 @@ func (c *Relay) Receive(ctx context.Context, request *query.Message) (*query.Mes
 	} else if err != nil {
 		result = ReasonUnreachable
 	}
+
 	c.count(view, "received", request.From, result, err)
 	return reply, err
 }
@@ -32,6 +34,7 @@ func (c *Relay) answer(ctx context.Context, view *registry.View, request *query.
 	if request.To != c.cfg.Own {
 		return nil, trust.Refuse(trust.ForeignProvince, "query for %s at a node of %s", request.To, c.cfg.Own)
 	}
+
 	requester, own, err := c.lists(view, request.From, request.To)
 	switch { // Home has effects, so the keys for the answer are checked first
 	case err != nil:
@@ -41,13 +44,16 @@ func (c *Relay) answer(ctx context.Context, view *registry.View, request *query.
 	case requester.EncryptionKey == nil:
 		return nil, trust.Refuse(trust.Incomplete, "the trust list of %s has no encryption key", request.From)
 	}
+
 	q, err := c.cfg.Cipher.OpenQuery(request, requester)
 	if err != nil {
 		return nil, err
 	}
+
 	if err := c.seen.add(&q, trust.TimeOf(c.cfg.Clock()), view.National.Policy.Skew); err != nil {
 		return nil, err
 	}
+
 	a := c.cfg.Home.Ask(ctx, q)
 	a.ID = q.ID
 	reply, err := c.cfg.Cipher.EncryptAnswer(&a, request, requester)
@@ -59,5 +65,6 @@ func (c *Relay) answer(ctx context.Context, view *registry.View, request *query.
 			requester,
 		)
 	}
+
 	return reply, nil
 }

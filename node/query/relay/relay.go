@@ -106,11 +106,13 @@ func (c *Relay) Collect(ch chan<- prometheus.Metric) { c.queries.Collect(ch) }
 func (c *Relay) Ask(ctx context.Context, q query.Query) query.Answer {
 	ctx, cancel := context.WithTimeout(ctx, askWithin)
 	defer cancel()
+
 	view := c.cfg.View()
 	fail := func(outcome query.Outcome, reason string, err error) query.Answer {
 		c.count(view, "sent", q.Home, reason, err)
 		return query.Answer{ID: q.ID, Outcome: outcome, Reason: reason}
 	}
+
 	own, home, err := c.lists(view, c.cfg.Own, q.Home)
 	switch {
 	case err != nil:
@@ -120,24 +122,30 @@ func (c *Relay) Ask(ctx context.Context, q query.Query) query.Answer {
 	case home.EncryptionKey == nil:
 		return fail(query.NotProvided, ReasonNoHomeKey, nil)
 	}
+
 	leave := c.homes.Enter(ctx, q.Home)
 	if leave == nil {
 		return fail(query.TryLater, ReasonBusy, nil)
 	}
+
 	defer leave()
+
 	request, err := c.cfg.Cipher.EncryptQuery(&q, home)
 	if err != nil {
 		return fail(query.Malformed, ReasonMalformed, err)
 	}
+
 	turns := c.turnOf(q.Home)
 	turn := turns.Load()
 	a, reason, err := c.exchange(ctx, request, home, turn)
 	if err != nil || a.Outcome == query.TryLater {
 		turns.CompareAndSwap(turn, turn+1) // that node may be cut off from its cluster or store
 	}
+
 	if err != nil {
 		return fail(query.TryLater, reason, err)
 	}
+
 	c.count(view, "sent", q.Home, resultOK, nil)
 	a.ID = q.ID
 	return a
@@ -154,9 +162,11 @@ func (c *Relay) exchange(
 	if _, refused := trust.AsRefusal(err); refused {
 		return a, ReasonRefused, err
 	}
+
 	if err != nil {
 		return a, ReasonUnreachable, err
 	}
+
 	a, err = c.cfg.Cipher.OpenAnswer(reply, request, home)
 	return a, ReasonUnusableAnswer, err
 }
@@ -174,13 +184,16 @@ func (c *Relay) lists(view *registry.View, from, to trust.Province) (requester, 
 		if err != nil {
 			return nil, nil, err
 		}
+
 		age := view.Age(code, trust.TimeOf(c.cfg.Clock()))
 		if entry.Status != national.Admitted || age.Freshness > registry.Stale {
 			return nil, nil, trust.Refuse(trust.NotReady, "%s is %s and its data is %s",
 				code, entry.Status, age.Freshness)
 		}
+
 		both[i] = p.List.WithoutAnchors()
 	}
+
 	return both[0], both[1], nil
 }
 
@@ -191,6 +204,7 @@ func (c *Relay) count(view *registry.View, direction string, other trust.Provinc
 	if view.Provinces[other] == nil {
 		other = "unknown" // bounds the label
 	}
+
 	c.queries.WithLabelValues(direction, string(other), result).Inc()
 	if err != nil {
 		c.cfg.Logger.Warn("a query failed", "direction", direction, "province", other, "error", err)

@@ -38,6 +38,7 @@ func newWorld() *world {
 	for _, code := range []trust.Province{sh, zj, gd} {
 		keys.Admit(code)
 	}
+
 	view := registry.View{National: keys.NextNational(nil), Provinces: map[trust.Province]*registry.Province{}}
 	for code, p := range keys.Provinces {
 		l := p.NextList(func(l *list.List) { l.EncryptionKey = p.EncryptionKey().Public() })
@@ -59,6 +60,7 @@ func newWorld() *world {
 			Logger:  slog.New(slog.DiscardHandler),
 		})
 	}
+
 	w.view = registry.New(view)
 	return w
 }
@@ -68,6 +70,7 @@ func (w *world) SendQuery(ctx context.Context, m *query.Message, turn uint32) (*
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}
+
 	w.turns = append(w.turns, turn)
 	return w.relays[m.To].Receive(ctx, m)
 }
@@ -153,10 +156,12 @@ func TestHangingHomeDelaysNoOther(t *testing.T) {
 		start := time.Now()
 		var group sync.WaitGroup
 		defer group.Wait()
+
 		for range maxOpen + maxWaiting {
 			group.Go(func() { c.Ask(t.Context(), newQuery(zj)) })
 			synctest.Wait()
 		}
+
 		full := c.Ask(t.Context(), newQuery(zj))
 		other := c.Ask(t.Context(), newQuery(gd))
 		if full.Reason != ReasonBusy || other.Outcome != query.Answered || time.Since(start) != 0 {
@@ -171,6 +176,7 @@ func TestTryLaterSelectsTheNextNode(t *testing.T) {
 	for _, w.outcome = range []query.Outcome{query.Answered, query.TryLater, query.Answered} {
 		w.relays[sh].Ask(t.Context(), newQuery(gd))
 	}
+
 	if w.turns[1] != w.turns[0] || w.turns[2] != w.turns[0]+1 {
 		t.Errorf("turns = %v, want n, n, n+1", w.turns)
 	}

@@ -28,39 +28,49 @@ func (s *seenIDs) add(q *query.Query, now trust.Time, skew int) error {
 	if q.Time < now-maxAge {
 		return trust.Refuse(trust.Expired, "query of %s, now is %s", q.Time, now)
 	}
+
 	if q.Time > now+trust.Time(skew) {
 		return trust.Refuse(trust.FromFuture, "query of %s, now is %s", q.Time, now)
 	}
+
 	var id [16]byte
 	if _, err := hex.Decode(id[:], []byte(q.ID)); err != nil {
 		return err
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.ids == nil {
 		s.ids = map[trust.Province]map[trust.Time]map[[16]byte]struct{}{}
 	}
+
 	if s.ids[q.From] == nil {
 		s.ids[q.From] = map[trust.Time]map[[16]byte]struct{}{}
 	}
+
 	minutes := s.ids[q.From]
 	total := 0
 	for minute, ids := range minutes {
 		if _, seen := ids[id]; seen {
 			return trust.Refuse(trust.KeyReused, "the query's id was used before")
 		}
+
 		if minute < (now-maxAge)/60 {
 			delete(minutes, minute)
 		} else {
 			total += len(ids)
 		}
 	}
+
 	if total >= maxSeen {
 		return trust.Refuse(trust.TooCostly, "%d recent queries from %s", total, q.From)
 	}
+
 	if minutes[q.Time/60] == nil {
 		minutes[q.Time/60] = map[[16]byte]struct{}{}
 	}
+
 	minutes[q.Time/60][id] = struct{}{}
 	return nil
 }

@@ -41,14 +41,17 @@ func encrypted(run operation) operation {
 		if !own {
 			text = x.cfg.Settings.PublicKey
 		}
+
 		data, err := run(x)
 		if err != nil || text == "" {
 			return data, err
 		}
+
 		key, err := text.Parse()
 		if err != nil {
 			return nil, err
 		}
+
 		return dialect.Encrypt(key, data)
 	}
 }
@@ -112,9 +115,11 @@ func byHolder(x *exchange, q query.Query, item func(id string, a query.Answer) (
 			refuse(query.NotProvided, "证照过多，请按证照标识查询 too many licences; ask by identifier"),
 		)
 	}
+
 	if number != "" {
 		q.Operation = query.Info
 	}
+
 	var list []any
 	none := refuse(query.NotFound, "")
 	for _, found := range all.Found {
@@ -128,18 +133,23 @@ func byHolder(x *exchange, q query.Query, item func(id string, a query.Answer) (
 		} else if err != nil {
 			return nil, err
 		}
+
 		if _, barred := dialect.NotInForce[a.Status]; barred || (number != "" && a.Fields[dialect.Number] != number) {
 			continue
 		}
+
 		next, err := item(q.Identifier, a)
 		if err != nil {
 			return nil, err
 		}
+
 		list = append(list, next)
 	}
+
 	if list == nil {
 		return nil, none
 	}
+
 	return list, nil
 }
 
@@ -148,6 +158,7 @@ func verifyContent(x *exchange) (any, error) {
 	if !strings.EqualFold(x.required("contentType"), "base64") {
 		return nil, cmp.Or(x.check(), refuse(query.Malformed, "contentType: want base64"))
 	}
+
 	return verifyFile(x, "content")
 }
 

@@ -56,23 +56,28 @@ func (x *exchange) resolve(q query.Query, code string) (v *verdict.Verdict, inFo
 	if err := x.check(); err != nil || x.resources.Verify == nil {
 		return nil, nil, cmp.Or(err, refuse(query.NotProvided, ""))
 	}
+
 	v, err = x.resources.Verify(x.r.Context(), x.client.Authority, request)
 	if r, ok := trust.AsRefusal(err); ok && r.Code == trust.Malformed {
 		return nil, nil, refuse(query.Malformed, r.Detail)
 	} else if err != nil {
 		return nil, nil, err
 	}
+
 	if v.Home != nil {
 		inForce = slices.DeleteFunc(slices.Clone(v.Home.Licences), func(l query.Shown) bool {
 			return l.Status != "active"
 		})
 	}
+
 	if len(inForce) > 0 {
 		return v, inForce, nil
 	}
+
 	if !isProvincialCode(v) {
 		return v, nil, refuse(query.NotProvided, "不是已登记的省级证照码 the text fits no province's code")
 	}
+
 	r := v.Reasons[0]
 	known := cmp.Or(codeRefusals[r.Finding], &refusal{codes: dialect.Outcomes[query.NotProvided]})
 	return v, nil, &refusal{
@@ -99,9 +104,11 @@ func infoByQRCode(x *exchange) (any, error) {
 	if id != "" && credentialType != "" && !hasType(id, credentialType) {
 		return nil, cmp.Or(x.check(), refuse(query.NotFound, ""))
 	}
+
 	if id != "" && (q.HolderCode != "" || x.resources.Verify == nil) {
 		return info(x, q, id)
 	}
+
 	typed := q
 	typed.Type = credentialType
 	v, inForce, err := x.resolve(typed, code)
@@ -110,6 +117,7 @@ func infoByQRCode(x *exchange) (any, error) {
 	} else if err != nil {
 		return nil, err
 	}
+
 	var list []any
 	for _, l := range inForce {
 		fields := map[string]string{
@@ -125,12 +133,15 @@ func infoByQRCode(x *exchange) (any, error) {
 		if v.Home.Printed {
 			fields["notice"] = verdict.RegisterHasRecord.Reason().ZH
 		}
+
 		maps.DeleteFunc(fields, func(_, value string) bool { return value == "" })
 		list = append(list, dialect.ShortNames(fields))
 	}
+
 	if len(v.Home.Licences) == 1 {
 		return list[0], nil
 	}
+
 	return list, nil
 }
 
@@ -142,11 +153,13 @@ func signInByQRCode(x *exchange) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	name := cards[0].Fields[dialect.HolderName]
 	number := cards[0].Fields[dialect.HolderNumber]
 	other := func(l query.Shown) bool {
 		return names.CompareNumbers(number, l.Fields[dialect.HolderNumber]) != query.Same
 	}
+
 	switch {
 	case v.Home.Printed:
 		return nil, refuse(query.NotAllowed, "印刷的码不能用于登录 a printed code signs nobody in")
@@ -158,5 +171,6 @@ func signInByQRCode(x *exchange) (any, error) {
 	case slices.ContainsFunc(v.Home.Licences, other):
 		return nil, refuse(query.NotProvided, "此码对应不止一人 the code stands for more than one person")
 	}
+
 	return dialect.Object{"userinfo": dialect.Object{"userName": name, "idCard": number}}, nil
 }

@@ -26,12 +26,15 @@ func beginConsent(x *exchange) (any, error) {
 	if q.Identifier = dialect.IdentifierIn(code); q.Identifier == "" {
 		return exchangeCode(x, q, code, types)
 	}
+
 	if !hasType(q.Identifier, types...) {
 		return nil, cmp.Or(x.check(), refuse(query.NotFound, ""))
 	}
+
 	if q.Home == "" && x.cfg.HomeOf != nil {
 		q.Home, _ = x.cfg.HomeOf(q.Identifier) // the Sender reports the failure
 	}
+
 	s, err := consent(x, q, query.ConsentRequest{Operation: query.Info})
 	return dialect.Object{"trxId": string(q.Home) + "-" + s.ID}, err
 }
@@ -41,6 +44,7 @@ func exchangeCode(x *exchange, q query.Query, code string, types []string) (any,
 	if err != nil {
 		return nil, err
 	}
+
 	s := query.ConsentState{
 		ID:      string(v.Home.Province),
 		State:   query.ConsentGranted,
@@ -52,12 +56,14 @@ func exchangeCode(x *exchange, q query.Query, code string, types []string) (any,
 			s.Grants = append(s.Grants, query.ConsentGrant{Identifier: l.Identifier, HolderCode: l.HolderCode})
 		}
 	}
+
 	if s.Grants == nil {
 		return nil, refuse(
 			query.NotAllowed,
 			"发证省不凭此码提供这些证照的信息 the home province does not take this code as consent for these types",
 		)
 	}
+
 	plain, err := json.Marshal(s)
 	return dialect.Object{
 		"trxId": shownPrefix + "-" + base64.RawURLEncoding.EncodeToString(x.links.Encrypt(plain, []byte(shownPrefix))),
@@ -72,10 +78,12 @@ func openShown(x *exchange, id string) (trust.Province, query.ConsentState, erro
 	if badText != nil || err != nil || json.Unmarshal(plain, &s) != nil {
 		return "", s, refuse(query.Malformed, "trxId")
 	}
+
 	if x.cfg.Now() > s.Expires {
 		s.State = query.ConsentExpired
 		s.Grants = nil
 	}
+
 	return trust.Province(s.ID), s, x.check()
 }
 
@@ -83,10 +91,12 @@ func consent(x *exchange, q query.Query, r query.ConsentRequest) (s query.Consen
 	if q.Body, err = json.Marshal(r); err != nil {
 		return s, err
 	}
+
 	a, err := x.ask(q)
 	if err == nil {
 		err = json.Unmarshal(a.Body, &s)
 	}
+
 	return s, err
 }
 
@@ -96,6 +106,7 @@ func pollConsent(x *exchange) (trust.Province, query.ConsentState, error) {
 	if home == shownPrefix {
 		return openShown(x, id)
 	}
+
 	s, err := consent(
 		x,
 		query.Query{Operation: query.Consent, Home: trust.Province(home)},
@@ -120,12 +131,14 @@ func infoByConsent(x *exchange) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var list []any
 	none := refuse(query.NotAllowed, "持证人未授权 the holder has not consented")
 	for _, g := range s.Grants[:min(len(s.Grants), maxByHolder)] {
 		if licence, _ := identifier.ParseName(g.Identifier); licence.Type != credentialType {
 			continue
 		}
+
 		q.Home = home
 		q.Purpose = s.Purpose
 		q.Identifier = g.Identifier
@@ -139,8 +152,10 @@ func infoByConsent(x *exchange) (any, error) {
 			return nil, err
 		}
 	}
+
 	if list == nil {
 		return nil, none
 	}
+
 	return list, nil
 }

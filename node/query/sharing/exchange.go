@@ -49,8 +49,10 @@ func (x *exchange) open(hasFile bool) error {
 		if x.resources.Verify == nil {
 			return refuse(query.NotProvided, "")
 		}
+
 		limit = dialect.MaxFileMessage
 	}
+
 	body, err := x.resources.ReadBody(limit)
 	if _, large := errors.AsType[*http.MaxBytesError](err); large {
 		return refuse(query.Malformed, fmt.Sprintf("请求过大 more than %d bytes", limit))
@@ -61,16 +63,20 @@ func (x *exchange) open(hasFile bool) error {
 	} else if err != nil {
 		return err
 	}
+
 	known := x.read(body, dialect.CharsetOf(x.r.Header))
 	if own := x.cfg.Settings.ClientCharsets[x.client.Name]; own != "" && !strings.EqualFold(own, x.in.Charset) {
 		known = x.read(body, own)
 	}
+
 	if x.in.Err != nil {
 		return x.check()
 	}
+
 	if !known {
 		return &refusal{codes: dialect.BadToken}
 	}
+
 	return nil
 }
 
@@ -82,6 +88,7 @@ func (x *exchange) read(body []byte, charset string) (known bool) {
 			x.useToken(string(m[1])) // only to name the client, for its encoding and in the metric
 		}
 	}
+
 	return known
 }
 
@@ -95,10 +102,12 @@ func (x *exchange) parse(body []byte) dialect.Object {
 		if x.r.Method != http.MethodPost {
 			x.in.Err = errors.New("want POST")
 		}
+
 		head, data := x.in.Message(body)
 		x.data = x.in.Object(data)
 		return head
 	}
+
 	x.in.Note("get", true)
 	x.in.Note("raw-query", utf8.RuneCountInString(x.r.URL.RawQuery) != len(x.r.URL.RawQuery))
 	query, err := url.ParseQuery(x.r.URL.RawQuery)
@@ -109,6 +118,7 @@ func (x *exchange) parse(body []byte) dialect.Object {
 			x.in.Err = errors.New("the query is malformed or repeats a parameter")
 		}
 	}
+
 	x.ignore("accessId", "accessToken", "token", "access_token")
 	return nil
 }
@@ -121,10 +131,12 @@ func (x *exchange) authenticate(head dialect.Object) bool {
 		token = cmp.Or(query.Get("token"), query.Get("access_token"), query.Get("accessToken"))
 		x.in.Note("token-in-query", token != "")
 	}
+
 	if token == "" {
 		token = access.BearerToken(x.r.Header.Get("Authorization"))
 		x.in.Note("token-in-header", token != "")
 	}
+
 	return token != "" && x.useToken(token)
 }
 
@@ -135,6 +147,7 @@ func (x *exchange) useToken(token string) bool {
 		x.client = client
 		x.resources.Auditor.Identified(client)
 	}
+
 	return known
 }
 
@@ -144,6 +157,7 @@ func (x *exchange) take(name string) any {
 		x.in.Note("misspelt-member", true)
 		name = other
 	}
+
 	defer delete(x.data, name)
 	return x.data[name]
 }
@@ -175,6 +189,7 @@ func (x *exchange) check() error {
 	case x.missing != "":
 		return &refusal{dialect.Missing, x.missing}
 	}
+
 	return nil
 }
 
@@ -192,6 +207,7 @@ func (x *exchange) query(op query.Operation) query.Query {
 	if op == query.Copy || op == query.Consent || op == query.Code {
 		q.Purpose = x.purposeOrDefault(q)
 	}
+
 	return q
 }
 
@@ -213,11 +229,13 @@ func (x *exchange) demands(r verdict.Request) verdict.Request {
 		if target == nil {
 			continue
 		}
+
 		value := x.text(name)
 		if *target = cmp.Or(*target, value); value != "" && value != *target {
 			x.in.Err = errors.New("a field has two different values")
 		}
 	}
+
 	return r
 }
 
@@ -226,6 +244,7 @@ func (x *exchange) ask(q query.Query) (query.Answer, error) {
 	if err := x.check(); err != nil {
 		return query.Answer{}, err
 	}
+
 	q.Authority = identifier.USCC(x.client.Authority)
 	a := x.resources.Auditor.Asked(&q, func() query.Answer { return x.cfg.Sender.Ask(x.r.Context(), q) })
 	switch {
@@ -236,6 +255,7 @@ func (x *exchange) ask(q query.Query) (query.Answer, error) {
 	case a.Reason == "" || x.cfg.Explain == nil:
 		return a, refuse(a.Outcome, a.Reason)
 	}
+
 	zh, en := x.cfg.Explain(a)
 	return a, refuse(a.Outcome, fmt.Sprintf("%s %s [%s]", zh, en, a.Reason))
 }
@@ -246,5 +266,6 @@ func (x *exchange) askInForce(q query.Query) (query.Answer, error) {
 	if codes, barred := dialect.NotInForce[a.Status]; barred && err == nil {
 		return a, &refusal{codes: codes}
 	}
+
 	return a, err
 }

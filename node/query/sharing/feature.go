@@ -43,10 +43,12 @@ func open(host *feature.Host, cfg FeatureConfig) (*Handler, error) {
 	if host.Config.API.Sharing == nil {
 		return nil, feature.ErrOff
 	}
+
 	key, err := host.ClusterKey("links")
 	if err != nil {
 		return nil, err
 	}
+
 	h := New(Config{
 		Sender:   cfg.Queries,
 		Settings: *host.Config.API.Sharing,
@@ -60,6 +62,7 @@ func open(host *feature.Host, cfg FeatureConfig) (*Handler, error) {
 			return Client{Name: p.Name, Authority: p.Requester()}, err == nil && p.Requester() != ""
 		},
 	})
+
 	return h, h.Register(host.Metrics)
 }
 
@@ -76,5 +79,6 @@ func (l clusterLinks) spend(ctx context.Context, link [16]byte, expires trust.Ti
 	if r, ok := trust.AsRefusal(err); ok && r.Code == state.Conflict {
 		return false, nil
 	}
+
 	return err == nil, err
 }

@@ -61,6 +61,7 @@ func (f *fixture) Ask(_ context.Context, q query.Query) query.Answer {
 	if err := json.Unmarshal([]byte(f.answer), &a); err != nil {
 		panic(err)
 	}
+
 	return a
 }
 
@@ -72,6 +73,7 @@ func (f *fixture) send(method, target, body string, headers ...string) *httptest
 		name, value, _ := strings.Cut(h, ": ")
 		r.Header.Set(name, value)
 	}
+
 	f.ServeHTTP(w, r)
 	return w
 }
@@ -84,10 +86,12 @@ func (f *fixture) counted(t *testing.T) (all []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, family := range families {
 		for _, m := range family.Metric {
 			all = append(all, m.Label[0].GetValue()+"/"+m.Label[1].GetValue())
 		}
 	}
+
 	return all
 }

@@ -56,6 +56,7 @@ func (x *exchange) checkedLink(q query.Query) (any, error) {
 	if _, err := x.askInForce(statusQuery(q)); err != nil {
 		return nil, err
 	}
+
 	return x.link(q)
 }
 
@@ -77,6 +78,7 @@ func (x *exchange) link(q query.Query) (any, error) {
 	if access.HTTPS(x.r) {
 		base = "https://" + x.r.Host
 	}
+
 	base = cmp.Or(strings.TrimSuffix(x.cfg.Settings.PublicURL, "/"), base)
 	scheme, _, _ := strings.Cut(base, ":")
 	id := base64.RawURLEncoding.EncodeToString(x.links.Encrypt(plain, nil))
@@ -89,20 +91,24 @@ func (x *exchange) serveLink(w http.ResponseWriter) {
 		http.NotFound(w, x.r)
 		return
 	}
+
 	var a query.Answer
 	q, err := x.redeem(x.r.URL.Query().Get("id"))
 	if err == nil {
 		a, err = x.askInForce(q)
 	}
+
 	if err != nil {
 		status := http.StatusForbidden
 		_, refused := errors.AsType[*refusal](err)
 		if !refused || a.Outcome == query.TryLater || a.Outcome == query.Limited {
 			status = http.StatusServiceUnavailable
 		}
+
 		http.Error(w, codeOf(dialect.National, err).Words, status)
 		return
 	}
+
 	w.Header().Set("Content-Type", "application/"+q.Format)
 	w.Header().Set("Content-Disposition", "attachment; filename=copy."+q.Format)
 	w.Header().Set("Content-Length", strconv.Itoa(len(a.File)))
@@ -123,10 +129,12 @@ func (x *exchange) redeem(id string) (query.Query, error) {
 		!x.useToken(t.Token) {
 		return query.Query{}, errLink
 	}
+
 	name := sm3.Sum(encrypted)
 	if first, err := x.cfg.Spend(x.r.Context(), [16]byte(name[:]), t.Expires); err != nil || !first {
 		return query.Query{}, cmp.Or(err, errLink)
 	}
+
 	return query.Query{
 		Operation:  query.Copy,
 		Home:       trust.Province(t.Home),
@@ -152,11 +160,13 @@ type spentLinks struct {
 func (s *spentLinks) spend(_ context.Context, link [16]byte, expires trust.Time) (bool, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	now := s.now()
 	maps.DeleteFunc(s.expiries, func(_ [16]byte, t trust.Time) bool { return t < now })
 	if len(s.expiries) >= maxSpentLinks {
 		return false, errors.New("too many links are in use")
 	}
+
 	_, used := s.expiries[link]
 	s.expiries[link] = expires
 	return !used && now <= expires, nil

@@ -32,13 +32,16 @@ func search(x *exchange) (any, error) {
 	if err != nil || len(a.Found) == 0 {
 		return nil, cmp.Or(err, refuse(query.NotFound, ""))
 	}
+
 	var list []dialect.Object
 	for _, f := range a.Found {
 		list = append(list, dialect.Object{dialect.Identifier: f.Identifier, dialect.Title: f.Name})
 	}
+
 	if x.cfg.Settings.Query == "object" {
 		return list[0], nil
 	}
+
 	return list, nil
 }
 
@@ -51,19 +54,23 @@ func queryInfo(x *exchange) (any, error) {
 	for _, name := range names {
 		q.Wanted = append(q.Wanted, dialect.LongName(name))
 	}
+
 	a, err := x.askInForce(q)
 	if err != nil {
 		return nil, err
 	}
+
 	fields := map[string]string{}
 	if len(names) == 0 {
 		maps.Copy(fields, a.Fields)
 	}
+
 	for i, name := range names {
 		if value, ok := a.Fields[q.Wanted[i]]; ok {
 			fields[name] = value
 		}
 	}
+
 	text, err := json.Marshal(fields)
 	return dialect.Object{"certificateData": string(text)}, err
 }
@@ -76,6 +83,7 @@ func copyQuery(x *exchange, expiry string) query.Query {
 	if q.Format != "ofd" && q.Format != "pdf" {
 		x.in.Err = errors.New("fileType: want ofd or pdf; a picture has no seal")
 	}
+
 	return q
 }
 
@@ -98,5 +106,6 @@ func (x *exchange) content(id, contentType string, content any) dialect.Object {
 	if x.dialect == dialect.CertShare {
 		name = "certIdentifier"
 	}
+
 	return dialect.Object{name: id, "contentType": contentType, "content": content}
 }

@@ -13,10 +13,12 @@ func TestOpenAPIHasEveryOperation(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	paths := slices.AppendSeq([]string{strings.ToLower(linkPath), kioskOperation}, maps.Keys(certShareOperations))
 	for name := range nationalOperations {
 		paths = append(paths, DefaultPrefix+"/"+name)
 	}
+
 	described := strings.ToLower(string(raw))
 	for _, path := range paths {
 		if !strings.Contains(described, path+`": {`) {

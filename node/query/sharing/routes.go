@@ -37,10 +37,12 @@ func resourcesOf(c *route.Call, verifier *verify.Handler) Resources {
 			if limit <= route.MaxSmallBody {
 				return c.ReadBody(nil, limit)
 			}
+
 			body, err := c.ReadBody(verifier.VerifyBodies, limit)
 			if err == nil {
 				err = c.Claim.Add(2 * len(body)) // for the parser's buffer and the decoded text
 			}
+
 			return body, err
 		},
 		Verify: func(ctx context.Context, authority string, in verdict.Request) (*verdict.Verdict, error) {

@@ -50,6 +50,7 @@ func TestVerifyFileGivesTheSameVerdict(t *testing.T) {
 		for _, r := range v.Reasons {
 			want = append(want, string(r.Code))
 		}
+
 		body := fmt.Sprintf(`{"data":{"certificate":%q,"content":%[1]q,"contentType":"base64"}}`,
 			base64.StdEncoding.EncodeToString([]byte(file)))
 		for i, path := range []string{"/license/national/verifyfile", "/CertShare/verifyFile"} {
@@ -110,6 +111,7 @@ func TestChangedPDF(t *testing.T) {
 		if c.kind == "" {
 			r.Token = "T0"
 		}
+
 		got := f.Send(r).Body.String()
 		if !strings.Contains(got, c.want) || !strings.Contains(got, "changed-after-sealing") {
 			t.Errorf("%s as %s = %s, want changed-after-sealing and %s", c.path, c.kind, got, c.want)
@@ -137,11 +139,13 @@ func TestFileOfTwoFormatsIsNeverPlainlyValid(t *testing.T) {
 			if answer.Code != http.StatusBadRequest {
 				apitest.Read(t, answer, &v)
 			}
+
 			want := strings.Contains(readAs, kind)
 			if (v.Result == verdict.Valid) != want || v.Has(verdict.PartJudged) != want {
 				t.Errorf("%.12q as %s = %s %v, want a valid part: %v", file, kind, v.Result, v.Reasons, want)
 			}
 		}
+
 		body := fmt.Sprintf(`{"data":{"certificate":%q}}`, base64.StdEncoding.EncodeToString([]byte(file)))
 		got := f.Send(apitest.Request{
 			Method: http.MethodPost,
@@ -160,6 +164,7 @@ func TestSharingRefusesInItsDialect(t *testing.T) {
 		withSharing(c)
 		c.AddressFilter = apitest.AddressFilter(t, []string{"0.0.0.0/0", "::/0"}, 0.001, 3)
 	})
+
 	for _, c := range []struct {
 		operation string
 		padding   int

@@ -88,12 +88,15 @@ func New(cfg Config) *Handler {
 	if cfg.Now == nil {
 		cfg.Now = func() trust.Time { return trust.TimeOf(time.Now()) }
 	}
+
 	if cfg.LinkKey == [sm4.KeySize]byte{} {
 		_, _ = rand.Read(cfg.LinkKey[:]) // never fails
 	}
+
 	if cfg.Spend == nil {
 		cfg.Spend = (&spentLinks{now: cfg.Now, expiries: map[[16]byte]trust.Time{}}).spend
 	}
+
 	return &Handler{
 		cfg:   cfg,
 		links: sm4.New(cfg.LinkKey),
@@ -139,6 +142,7 @@ func StatusEndpoints() (names []string) {
 			}
 		}
 	}
+
 	return append(names, kioskOperation)
 }
 
@@ -150,12 +154,15 @@ func (h *Handler) route(r *http.Request) (d dialect.Dialect, name string, run op
 			return dialect.CertShare, name[1:], e.run
 		}
 	}
+
 	if path.Base(lower) == kioskOperation {
 		return dialect.National, kioskOperation, signInByQRCode
 	}
+
 	if dir, name := path.Split(lower); strings.HasSuffix(dir, h.cfg.Settings.Prefix+"/") {
 		return dialect.National, name, nationalOperations[name].run
 	}
+
 	return 0, "", nil
 }
 
@@ -179,26 +186,32 @@ func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, resources Resour
 	if resources.Auditor == nil {
 		resources.Auditor = noAuditor{}
 	}
+
 	x := &exchange{cfg: &h.cfg, links: h.links, r: r, resources: resources, dialect: d}
 	var err error
 	if run != nil {
 		err = x.open(path.Base(name) == "verifyfile")
 	}
+
 	ctx, cancel := context.WithTimeout(r.Context(), answerWithin) // only now, because a file may take minutes to arrive
 	defer cancel()
+
 	x.r = r.WithContext(ctx)
 	if run == nil {
 		x.serveLink(w)
 		return
 	}
+
 	var data any
 	if err == nil {
 		data, err = run(x)
 		x.in.Note("unknown-member", err == nil && len(x.data) > 0)
 	}
+
 	for _, oddity := range x.in.Oddities {
 		h.oddities.WithLabelValues(x.client.Name, oddity).Inc()
 	}
+
 	code := codeOf(d, err)
 	resources.Auditor.Concluded(name, code.Number)
 	h.requests.WithLabelValues(x.client.Name, name, strconv.Itoa(code.Number)).Inc()
@@ -206,6 +219,7 @@ func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, resources Resour
 		w.Header().Set("Content-Type", jsonType)
 		w.WriteHeader(http.StatusRequestTimeout)
 	}
+
 	h.write(w, d, name, code, data)
 }
 
@@ -215,6 +229,7 @@ func (h *Handler) Throttle(w http.ResponseWriter, r *http.Request) bool {
 	if run != nil {
 		h.write(w, d, name, dialect.Outcomes[query.Limited][d], nil)
 	}
+
 	return run != nil
 }
 
@@ -233,6 +248,7 @@ func (h *Handler) write(w http.ResponseWriter, d dialect.Dialect, operation stri
 	if code.Number != 0 {
 		m.Data = dialect.Object{}
 	}
+
 	if d == dialect.CertShare {
 		m.Head.Status = code.Number
 	} else if code.Number != 0 && operation == kioskOperation { // kiosks know no other status
@@ -241,6 +257,7 @@ func (h *Handler) write(w http.ResponseWriter, d dialect.Dialect, operation stri
 		m.Head.Status = "1"
 		m.Head.Message = strconv.Itoa(code.Number)
 	}
+
 	w.Header().Set("Content-Type", jsonType)
 	_ = json.NewEncoder(w).Encode(m) // fails only if the client has gone
 }
@@ -263,13 +280,16 @@ func codeOf(d dialect.Dialect, err error) dialect.Code {
 	if err == nil {
 		return dialect.Done[d]
 	}
+
 	r, ok := errors.AsType[*refusal](err)
 	if !ok {
 		return dialect.Outcomes[query.TryLater][d]
 	}
+
 	code := r.codes[d]
 	if r.detail != "" {
 		code.Words += "：" + r.detail
 	}
+
 	return code
 }

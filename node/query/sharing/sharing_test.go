@@ -32,6 +32,7 @@ func TestGoldenExchanges(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var all []string
 	for want := range strings.SplitSeq(strings.TrimSpace(string(text)), "\n\n") {
 		input, _, _ := strings.Cut(want, "\n>")
@@ -41,6 +42,7 @@ func TestGoldenExchanges(t *testing.T) {
 			t.Errorf("got\n%s\nwant\n%s", got, want)
 		}
 	}
+
 	if *update {
 		if err := os.WriteFile(file, []byte(strings.Join(all, "\n\n")+"\n"), 0o644); err != nil {
 			t.Fatal(err)
@@ -74,15 +76,18 @@ func replay(t *testing.T, input string) (out string) {
 			method = word
 			target, body, _ = strings.Cut(placeholders.Replace(rest), " ")
 		}
+
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	w := f.send(method, target, body, headers...)
 	for _, q := range f.asked {
 		text, _ := json.Marshal(q)
 		out += "\n> asked " + string(text)
 	}
+
 	out += fmt.Sprintf("\n> %d %s %v", w.Code, strings.TrimSpace(w.Body.String()), f.counted(t))
 	out = regexp.MustCompile(`\?id=[\w-]+`).ReplaceAllString(out, "?id=…")
 	return strings.NewReplacer(
@@ -97,6 +102,7 @@ func TestEncryptionUsesTheClientsKey(t *testing.T) {
 	text := func(k *sm2sig.PrivateKey) config.RecipientKey {
 		return config.RecipientKey(hex.EncodeToString(k.Public().Point()))
 	}
+
 	for client, key := range map[string]*sm2sig.PrivateKey{"hall": own, "another": common} {
 		f := newFixture(config.Sharing{
 			PublicKey:  text(common),
@@ -106,6 +112,7 @@ func TestEncryptionUsesTheClientsKey(t *testing.T) {
 			if strings.HasSuffix(name, "file") {
 				continue
 			}
+
 			body := f.send(
 				"POST",
 				name,
@@ -116,6 +123,7 @@ func TestEncryptionUsesTheClientsKey(t *testing.T) {
 			if m == nil {
 				t.Fatalf("%s is not sealed: %s", name, body)
 			}
+
 			raw, _ := hex.DecodeString(m[1])
 			if plain, err := key.Decrypt(raw, sm2sig.C1C2C3); err != nil || !json.Valid(plain) {
 				t.Errorf("%s: %q, %v", name, plain, err)
@@ -146,10 +154,12 @@ func TestLinks(t *testing.T) {
 		if err := json.Unmarshal(w.Body.Bytes(), &m); err != nil {
 			t.Fatal(err)
 		}
+
 		c.before(f, m.Data.Content)
 		if w = f.send("GET", m.Data.Content, ""); w.Code != c.want || (w.Body.String() == "copy") != (c.want == 200) {
 			t.Errorf("%s: %d %s", name, w.Code, w.Body)
 		}
+
 		want := query.Query{
 			Operation:  query.Copy,
 			Authority:  "HALL",
@@ -173,6 +183,7 @@ func FuzzRequest(f *testing.F) {
 		for name := range nationalOperations {
 			paths = append(paths, "$N/"+name)
 		}
+
 		for _, p := range paths {
 			w := h.send("POST", p, body)
 			if w.Code != 200 || !json.Valid(w.Body.Bytes()) || strings.Count(w.Body.String(), "\n") != 1 {
@@ -189,6 +200,7 @@ func (first twoLicences) Ask(_ context.Context, q query.Query) query.Answer {
 	if q.Identifier == "OLD" {
 		return query.Answer(first)
 	}
+
 	return query.Answer{
 		Outcome: query.Answered,
 		Found:   []query.Found{{Identifier: "OLD"}, {Identifier: "NEW"}},

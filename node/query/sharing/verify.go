@@ -31,6 +31,7 @@ func compare(x *exchange, member, credentialType string) (any, error) {
 	if licence, _, err := identifier.ParseLicence(q.Identifier); err == nil && q.Type != "" && q.Type != licence.Type {
 		return result(dialect.Matches[query.Different][x.dialect]), x.check()
 	}
+
 	a, err := x.ask(q)
 	code := dialect.Matches[query.CannotTell][x.dialect]
 	ended, barred := dialect.NotInForce[a.Status]
@@ -48,6 +49,7 @@ func compare(x *exchange, member, credentialType string) (any, error) {
 	default:
 		code = cmp.Or(dialect.Matches[a.Match][x.dialect], code)
 	}
+
 	return result(code), nil
 }
 
@@ -58,16 +60,19 @@ func verifyFile(x *exchange, member string) (any, error) {
 	if err := x.check(); err != nil {
 		return nil, err
 	}
+
 	v, err := x.resources.Verify(x.r.Context(), x.client.Authority, request)
 	if err != nil {
 		return nil, err
 	}
+
 	code := fileResult(v)[x.dialect]
 	summary := string(v.Result)
 	for _, r := range v.Reasons {
 		code.Words += "；" + r.ZH
 		summary += " " + string(r.Code)
 	}
+
 	code.Words += remarks(v) + " [" + summary + "]"
 	return result(code), nil
 }
@@ -78,24 +83,30 @@ func remarks(v *verdict.Verdict) (text string) {
 	if !v.DisputedSince.IsZero() {
 		text += "；自" + local(v.DisputedSince) + "起存在异议"
 	}
+
 	if c := v.Claimed; c != nil {
 		text += claimedRemark(c, v.Reasons[0].Advice)
 	}
+
 	// it may be a letter of any authority
 	if c := v.Credential; c != nil && c.Format == pdf.Format && c.Copy == nil && v.Issuer != nil {
 		text += "；盖章机构：" + v.Issuer.ProvinceZH + " " + v.Issuer.Name
 	}
+
 	if c := v.Credential; c != nil && c.SealedBytes != 0 {
 		text += "；签章时的版本是文件的前 " + strconv.FormatUint(c.SealedBytes, 10) + " 字节"
 	}
+
 	if c := v.Credential; c != nil && c.Copy != nil {
 		if !c.Copy.Until.IsZero() {
 			text += "；加注件有效期至" + local(c.Copy.Until)
 		}
+
 		if c.Copy.Cause != "" {
 			text += "；" + strings.NewReplacer("[", "［", "]", "］").Replace(c.Copy.Cause) // brackets are the result's
 		}
 	}
+
 	return text
 }
 
@@ -105,12 +116,15 @@ func claimedRemark(c *verdict.Claimed, advice verdict.Advice) string {
 		if strings.ContainsRune("[]；;“”", r) {
 			return -1
 		}
+
 		return r
 	}, cmp.Or(c.Name, c.Authority))
+
 	root := "未能"
 	if c.ChainsToRoot {
 		root = "可"
 	}
+
 	return "；自称签章者为“" + name + "”，无人担保；其证书" + root + "链至国家根证书；" + advice.ZH
 }
 
@@ -128,8 +142,10 @@ func fileResult(v *verdict.Verdict) dialect.Codes {
 		}) {
 			return dialect.FileInvalid
 		}
+
 		return dialect.FileNotInForce
 	}
+
 	return dialect.FileCannotTell
 }
 

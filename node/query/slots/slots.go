@@ -52,19 +52,23 @@ func (p *Pool) Enter(ctx context.Context, who trust.Province) (leave func()) {
 	if u == nil {
 		return nil
 	}
+
 	leave = func() { p.leave(u) }
 	if granted == nil {
 		return leave
 	}
+
 	select {
 	case <-granted:
 		return leave
 	case <-time.After(p.limits.Wait):
 	case <-ctx.Done():
 	}
+
 	if !p.withdraw(u, granted) {
 		leave()
 	}
+
 	return nil
 }
 
@@ -72,11 +76,13 @@ func (p *Pool) Enter(ctx context.Context, who trust.Province) (leave func()) {
 func (p *Pool) queue(who trust.Province) (*user, chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	u := p.users[who]
 	if u == nil {
 		u = new(user)
 		p.users[who] = u
 	}
+
 	switch {
 	case p.mayTake(u): // then none of its calls waits
 		p.take(u)
@@ -84,6 +90,7 @@ func (p *Pool) queue(who trust.Province) (*user, chan struct{}) {
 	case len(u.waiting) >= p.limits.Waiting:
 		return nil, nil
 	}
+
 	granted := make(chan struct{})
 	u.waiting = append(u.waiting, granted)
 	return u, granted
@@ -93,10 +100,12 @@ func (p *Pool) queue(who trust.Province) (*user, chan struct{}) {
 func (p *Pool) withdraw(u *user, granted chan struct{}) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	i := slices.Index(u.waiting, granted)
 	if i >= 0 {
 		u.waiting = slices.Delete(u.waiting, i, i+1)
 	}
+
 	return i >= 0
 }
 
@@ -109,6 +118,7 @@ func (p *Pool) take(u *user) {
 	if u.held > p.limits.Own {
 		p.free--
 	}
+
 	p.turn++
 	u.served = p.turn
 }
@@ -117,10 +127,12 @@ func (p *Pool) take(u *user) {
 func (p *Pool) leave(u *user) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	u.held--
 	if u.held >= p.limits.Own {
 		p.free++
 	}
+
 	for {
 		var next *user
 		for _, u := range p.users {
@@ -130,9 +142,11 @@ func (p *Pool) leave(u *user) {
 				next = u
 			}
 		}
+
 		if next == nil {
 			return
 		}
+
 		p.take(next)
 		close(next.waiting[0])
 		next.waiting = next.waiting[1:]

@@ -15,6 +15,7 @@ func fill(ctx context.Context, p *Pool, who trust.Province) (held []func()) {
 	for leave := p.Enter(ctx, who); leave != nil; leave = p.Enter(ctx, who) {
 		held = append(held, leave)
 	}
+
 	return held
 }
 
@@ -28,12 +29,15 @@ func TestHungProvincesStarveNoOther(t *testing.T) {
 			t.Errorf("province %d holds %d slots, want 64 to 512, and 512 while the pool lasts", i, len(held))
 		}
 	}
+
 	if len(all) != 31*64+2048 {
 		t.Errorf("all hold %d slots, want %d", len(all), 31*64+2048)
 	}
+
 	for _, leave := range all {
 		leave()
 	}
+
 	if p.free != 2048 {
 		t.Errorf("%d shared slots are free at the end, want 2048", p.free)
 	}
@@ -49,10 +53,13 @@ func TestTheProvinceWithFewestGoesFirst(t *testing.T) {
 				if p.Enter(t.Context(), who) == nil {
 					who = ""
 				}
+
 				served <- who
 			}()
+
 			synctest.Wait()
 		}
+
 		held[0]()
 		got := [4]trust.Province{<-served, <-served, <-served, <-served}
 		if got != [4]trust.Province{"modest"} || len(p.users["greedy"].waiting) != 0 {

@@ -36,14 +36,17 @@ func (s *Store) Copy(ctx context.Context, r adapter.CopyRequest) (a adapter.File
 func (s *Store) callAdapter(ctx context.Context, call string, request, answer any, limit int) error {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
+
 	body, err := json.Marshal(request)
 	if err != nil {
 		return err
 	}
+
 	header := http.Header{"Authorization": {strings.Join([]string{"Bearer", s.currentToken()}, " ")}}
 	if call != "resolve" {
 		header[repeatable] = nil
 	}
+
 	got, err := s.send(ctx, call, header, body, limit+1)
 	status := got.status
 	body = got.body
@@ -64,6 +67,7 @@ func (s *Store) callAdapter(ctx context.Context, call string, request, answer an
 		return fmt.Errorf("%w: want at most %d bytes of JSON with only the contract's members",
 			adapter.ErrBadAnswer, limit)
 	}
+
 	return nil
 }
 

@@ -24,6 +24,7 @@ func (s *Stores) Feature() feature.Feature {
 			for _, u := range s.upstreams {
 				u.Close()
 			}
+
 			return nil
 		},
 	}
@@ -39,26 +40,32 @@ func (s *Stores) open(h *feature.Host) error {
 		if err != nil {
 			return err
 		}
+
 		u, err := Open(cfg, h.Protector)
 		if err != nil {
 			return fmt.Errorf("%s: %w", setting, err)
 		}
+
 		cfg.Name = cmp.Or(cfg.Name, setting)
 		u.Log = h.Log.With("part", "store", "store", cfg.Name)
 		if h.Network != nil {
 			u.DialWith(h.Network.Dial)
 		}
+
 		if files := h.Pairs[config.StoreTLCP(i)]; files != nil {
 			u.UseTLCP(files.ClientConfig())
 		} else if roots != nil {
 			u.UseRoots(roots)
 		}
+
 		store := queries.Store{Settings: cfg, Dialect: u}
 		if cfg.Dialect == config.AdapterDialect {
 			store = queries.Store{Settings: cfg, Adapter: u}
 		}
+
 		s.upstreams = append(s.upstreams, u)
 		s.all = append(s.all, store)
 	}
+
 	return nil
 }

@@ -23,8 +23,10 @@ func TestLogHasTheCauseButNotTheStoresText(t *testing.T) {
 			_, _ = io.Copy(io.Discard, r.Body)
 			conn, _, _ := http.NewResponseController(w).Hijack()
 			defer conn.Close()
+
 			_, _ = io.WriteString(conn, response)
 		})
+
 		var log strings.Builder
 		s.Log = slog.New(slog.NewTextHandler(&log, nil))
 		s.Ask(t.Context(), newQuery(query.Status))

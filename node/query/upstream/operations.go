@@ -22,6 +22,7 @@ const defaultCause = "电子证照核验"
 func (s *Store) Ask(ctx context.Context, q query.Query) (a query.Answer) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
+
 	switch q.Operation {
 	case query.Search:
 		a = s.search(ctx, &q)
@@ -36,6 +37,7 @@ func (s *Store) Ask(ctx context.Context, q query.Query) (a query.Answer) {
 	default:
 		a.Outcome = query.NotProvided
 	}
+
 	a.ID = q.ID
 	return a
 }
@@ -48,6 +50,7 @@ func (s *Store) fields(r *dialect.Reader, v any) map[string]string {
 			fields[long] = cmp.Or(fields[long], value)
 		}
 	}
+
 	return fields
 }
 
@@ -58,6 +61,7 @@ func (s *Store) licenceIn(member, identifier, status string) decoder {
 		if len(fields) == 0 || fields[dialect.Identifier] != identifier {
 			return unusable
 		}
+
 		return query.Answer{Fields: fields, Status: status}
 	}
 }
@@ -76,6 +80,7 @@ func (s *Store) info(ctx context.Context, q *query.Query) query.Answer {
 		request := map[string]string{"certIdentifier": q.Identifier, "useCause": cmp.Or(q.Purpose, defaultCause)}
 		return s.call(ctx, "queryCertInfo", request, s.licenceIn("certData", q.Identifier, "active"))
 	}
+
 	pending := make(chan query.Answer, 1) // queryinfo tells no status
 	go func() { pending <- s.verify(ctx, q, map[string]string{dialect.Identifier: q.Identifier}) }()
 	a := s.queryInfo(ctx, q.Identifier)
@@ -83,8 +88,10 @@ func (s *Store) info(ctx context.Context, q *query.Query) query.Answer {
 		if status.Outcome == query.TryLater {
 			return status
 		}
+
 		a.Status = status.Status
 	}
+
 	return a
 }
 
@@ -93,6 +100,7 @@ func (s *Store) status(ctx context.Context, q *query.Query) query.Answer {
 	if a.Match == query.NoRecord {
 		a.Outcome = query.NotFound
 	}
+
 	a.Match = ""
 	return a
 }
@@ -115,9 +123,11 @@ func (s *Store) compare(ctx context.Context, q *query.Query) (a query.Answer) {
 		a.Fields[dialect.TypeCode] = cmp.Or(a.Fields[dialect.TypeCode], q.Type)
 		a.Match = match(claimed, a.Fields)
 	}
+
 	if a.Outcome == query.Answered {
 		a.Match = cmp.Or(a.Match, query.CannotTell)
 	}
+
 	return a
 }
 
@@ -127,6 +137,7 @@ func (s *Store) verify(ctx context.Context, q *query.Query, claimed map[string]s
 		text, _ := json.Marshal(claimed) // only strings
 		return s.call(ctx, "verifyinfo", map[string]string{"certificateData": string(text)}, decodeResult)
 	}
+
 	a := call()
 	if a.Match == query.Different && claimed[dialect.HolderName]+claimed[dialect.HolderNumber] != "" {
 		stored := s.queryInfo(ctx, q.Identifier)
@@ -134,12 +145,14 @@ func (s *Store) verify(ctx context.Context, q *query.Query, claimed map[string]s
 			// a failure would reveal the miss without counting it
 			return query.Answer{Outcome: query.Answered, Match: query.CannotTell}
 		}
+
 		if holder := respell(claimed, stored.Fields); holder != query.Different {
 			if a = call(); a.Match == "" || (a.Match == query.Same && holder != query.Same) {
 				a = query.Answer{Outcome: query.Answered, Match: query.CannotTell}
 			}
 		}
 	}
+
 	// equal bytes prove nothing if they are masked or lost
 	for _, field := range []string{dialect.HolderName, dialect.HolderNumber} {
 		value := claimed[field]
@@ -148,6 +161,7 @@ func (s *Store) verify(ctx context.Context, q *query.Query, claimed map[string]s
 			a.Status = ""
 		}
 	}
+
 	return a
 }
 
@@ -162,14 +176,17 @@ func respell(claimed, stored map[string]string) query.Match {
 			claimed[field] = own
 		}
 	}
+
 	// a missing type agrees
 	if len(stored) > 0 && stored[dialect.HolderType] == "" && claimed[dialect.HolderType] != "" {
 		delete(claimed, dialect.HolderType)
 		changed = true
 	}
+
 	if !changed {
 		return query.Different
 	}
+
 	return match
 }
 
@@ -179,11 +196,13 @@ func decodeResult(r *dialect.Reader, data any) query.Answer {
 	if status := dialect.National.StatusOf(dialect.Same, code); status != "" {
 		return query.Answer{Match: query.Same, Status: status}
 	}
+
 	for m, codes := range dialect.Matches {
 		if code.Number == codes[dialect.National].Number || code.Number == codes[dialect.CertShare].Number {
 			return query.Answer{Match: m}
 		}
 	}
+
 	return unusable
 }
 
@@ -192,6 +211,7 @@ func match(claimed, stored map[string]string) query.Match {
 	for name, value := range claimed {
 		stated[dialect.LongName(name)] = value
 	}
+
 	return dialect.Match(query.Holder{}, stated, names.Holders(dialect.HolderIn(stored)), stored)
 }
 
@@ -201,12 +221,15 @@ func (s *Store) copy(ctx context.Context, q *query.Query) query.Answer {
 	if s.dialect == dialect.CertShare {
 		operation = "downloadFile"
 	}
+
 	if q.Format != "ofd" { // GB/T 36906 has no such member
 		request["fileType"] = q.Format
 	}
+
 	if !q.Until.IsZero() {
 		request["certificateCopyExpiringTime"] = q.Until.Std().In(trust.China).Format(time.DateTime)
 	}
+
 	a := s.call(ctx, operation, request, func(r *dialect.Reader, data any) query.Answer {
 		object := r.Object(data)
 		file := r.File(object["content"])
@@ -214,11 +237,13 @@ func (s *Store) copy(ctx context.Context, q *query.Query) query.Answer {
 		if len(file) == 0 || id != q.Identifier {
 			return unusable
 		}
+
 		return query.Answer{Format: q.Format, File: file}
 	})
 	if a.Status != "" {
 		a.Outcome = query.NotAllowed
 		a.Reason = "not-in-force"
 	}
+
 	return a
 }

@@ -23,6 +23,7 @@ func (s *Store) search(ctx context.Context, q *query.Query) query.Answer {
 			return s.found(r, r.Decrypt(s.key, r.Object(data)["certData"]), q.Holder)
 		})
 	}
+
 	h := q.Holder
 	return s.call(ctx, "query", map[string]string{
 		"certificateHolder":  h.Name,
@@ -40,6 +41,7 @@ func numberType(h query.Holder) string {
 	if _, err := identifier.ParseUSCC(number); err == nil && notCitizen != nil {
 		return cmp.Or(h.NumberType, "001")
 	}
+
 	return cmp.Or(h.NumberType, names.CitizenType)
 }
 
@@ -49,20 +51,24 @@ func (s *Store) found(r *dialect.Reader, data any, h query.Holder) (a query.Answ
 	if list == nil {
 		return unusable
 	}
+
 	for _, item := range list {
 		f := s.fields(r, item)
 		if !mayInclude(f[dialect.HolderNumber], h.Number) || f[dialect.Identifier] == "" {
 			return unusable
 		}
+
 		stored := f[dialect.HolderName]
 		if stored == "" ||
 			names.Finds(h.Name, names.HeldBy(query.Holder{Name: h.Name}, []query.Holder{{Name: stored}})) {
 			a.Found = append(a.Found, query.Found{Identifier: f[dialect.Identifier], Name: f[dialect.Title]})
 		}
 	}
+
 	if len(a.Found) == 0 {
 		a.Outcome = query.NotFound
 	}
+
 	return a
 }
 
@@ -73,7 +79,9 @@ func mayInclude(holders, number string) bool {
 		for i, word := range all {
 			all[i] = names.NumberKey(word)
 		}
+
 		return " " + strings.Join(all, " ") + " "
 	}
+
 	return names.CompareNumbers(number, holders) != query.Different || strings.Contains(words(holders), words(number))
 }

@@ -25,6 +25,7 @@ func (name byteStore) Ask(_ context.Context, q query.Query) query.Answer {
 			Fields:  map[string]string{dialect.Identifier: "ID", dialect.HolderName: string(name)},
 		}
 	}
+
 	return query.Answer{Outcome: query.Answered, Match: query.Different}
 }
 
@@ -62,6 +63,7 @@ func TestCharsetOfAStore(t *testing.T) {
 			w.Header().Set("Content-Type", "application/json;charset="+c.header)
 			fmt.Fprint(w, `{"head":{"status":0},"data":{"certData":{"zzbs":"ID","czzt":"`+"\xd6\xa3\xce\xb0"+`"}}}`)
 		})
+
 		s.cfg.Charset = c.setting
 		if got := s.Ask(t.Context(), newQuery(query.Info)).Fields[dialect.HolderName]; got != c.want {
 			t.Errorf("header %q, setting %q: the name is %q, want %q", c.header, c.setting, got, c.want)

@@ -63,22 +63,27 @@ func Open(cfg config.Store, protector keyfile.Protector) (_ *Store, err error) {
 	if cfg.Dialect == "certshare" {
 		s.dialect = dialect.CertShare
 	}
+
 	s.tokenFile = keyfile.NewSecret(cfg.TokenFile, protector)
 	s.throttle.Start()
 	if err := s.loadToken(); err != nil {
 		return nil, fmt.Errorf("reading the store's token: %w", err)
 	}
+
 	if cfg.Key != "" {
 		if s.key, err = keyfile.LoadSM2(cfg.Key, protector); err != nil {
 			return nil, fmt.Errorf("reading key: %w", err)
 		}
 	}
+
 	if cfg.TLCP != nil {
 		s.UseTLCP(new(tlcp.Config)) // trusts no server until the caller supplies the files
 	}
+
 	if cfg.CA != "" {
 		s.UseRoots(x509.NewCertPool()) // likewise
 	}
+
 	return s, nil
 }
 
@@ -108,6 +113,7 @@ func (s *Store) loadToken() error {
 	if text = bytes.TrimSpace(text); len(text) == 0 {
 		return cmp.Or(err, errors.New("the file is empty"))
 	}
+
 	s.token.Store(new(string(text)))
 	return nil
 }
@@ -117,6 +123,7 @@ func (s *Store) currentToken() string {
 	if s.tokenFile != nil {
 		s.throttle.Do(func() { _ = s.loadToken() })
 	}
+
 	return *s.token.Load()
 }
 
@@ -140,6 +147,7 @@ func (s *Store) call(
 	if strings.EqualFold(operation, "downloadfile") {
 		limit = dialect.MaxFileMessage
 	}
+
 	got, err := s.post(ctx, operation, request, limit+1)
 	status := got.status
 	body := got.body
@@ -150,6 +158,7 @@ func (s *Store) call(
 				"http", status, "status", code.Number, "error", loggable(err))
 		}
 	}()
+
 	switch {
 	case err != nil, status >= 500, status == http.StatusTooManyRequests, status == http.StatusOK && len(body) == 0:
 		return unreachable
@@ -158,20 +167,24 @@ func (s *Store) call(
 	case len(body) > limit:
 		return unusable
 	}
+
 	r := dialect.Reader{Charset: cmp.Or(s.cfg.Charset, got.charset)}
 	head, data := r.Message(body)
 	code = r.Code(head["status"], head["message"])
 	if r.Err == nil && code.Number != 0 {
 		return s.refusal(code)
 	}
+
 	a = decode(&r, r.Decrypt(s.key, data))
 	if errors.Is(r.Err, sm2sig.ErrUnavailable) {
 		return unreachable
 	}
+
 	a.Outcome = cmp.Or(a.Outcome, query.Answered)
 	if r.Err != nil || a.Check() != nil {
 		return unusable
 	}
+
 	return a
 }
 
@@ -182,6 +195,7 @@ func loggable(err error) error {
 	if err == nil || network || certificate {
 		return err
 	}
+
 	return errors.New("the response is incomplete, or not in the protocol of the store's address")
 }
 
@@ -212,6 +226,7 @@ func (s *Store) send(ctx context.Context, operation string, header http.Header, 
 	if err != nil {
 		return reply{}, err
 	}
+
 	request.Header = header
 	request.Header.Set("Content-Type", "application/json;charset=UTF-8")
 	response, err := s.transport.RoundTrip(request)
@@ -219,6 +234,7 @@ func (s *Store) send(ctx context.Context, operation string, header http.Header, 
 		return reply{}, err
 	}
 	defer response.Body.Close()
+
 	body, err = io.ReadAll(io.LimitReader(response.Body, int64(limit)))
 	return reply{response.StatusCode, dialect.CharsetOf(response.Header), body}, err
 }
@@ -228,16 +244,19 @@ func (s *Store) refusal(code dialect.Code) query.Answer {
 	if cause, err := strconv.Atoi(code.Words); err == nil && code.Number == 1 && s.dialect == dialect.National {
 		code.Number = cause
 	}
+
 	switch code.Number {
 	case dialect.Outcomes[query.NotFound][s.dialect].Number:
 		return query.Answer{Outcome: query.NotFound}
 	case dialect.Outcomes[query.TryLater][s.dialect].Number, dialect.Outcomes[query.Limited][s.dialect].Number:
 		return unreachable
 	}
+
 	status := s.dialect.StatusOf(dialect.NotInForce, code)
 	// its number means "cancelled" in the other dialect
 	if status == "" || code == dialect.BadToken[dialect.CertShare] {
 		return refused
 	}
+
 	return query.Answer{Outcome: query.Answered, Status: status}
 }

@@ -34,10 +34,12 @@ func open(t testing.TB, name string, h http.HandlerFunc) *Store {
 	if err := os.WriteFile(cfg.TokenFile, []byte("T0\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	s, err := Open(cfg, keyfile.Protector{})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return s
 }
 
@@ -97,11 +99,13 @@ func TestRoundTrip(t *testing.T) {
 				want[query.Compare] = "answered same active"
 				want[query.Copy] = "answered pdf 2027-01-15T08:00:00Z"
 			}
+
 			for op := range want {
 				a := s.Ask(t.Context(), newQuery(op))
 				if got := summary(a); got != want[op] {
 					t.Errorf("%s %s: %q, want %q", name, op, got, want[op])
 				}
+
 				if a.Status == query.Active && a.Fields == nil {
 					t.Errorf("%s %s: active without the fields that may contradict it", name, op)
 				}
@@ -162,6 +166,7 @@ func TestOddAndHostileStores(t *testing.T) {
 			w.WriteHeader(c.status)
 			fmt.Fprint(w, c.body)
 		})
+
 		if got := summary(s.Ask(t.Context(), newQuery(c.op))); got != c.want {
 			t.Errorf("%s %s, %d %.90s: %q, want %q", c.dialect, c.op, c.status, c.body, got, c.want)
 		}
@@ -174,6 +179,7 @@ func TestHangingStore(t *testing.T) {
 		giveUp()
 		<-t.Context().Done()
 	})
+
 	if a := s.Ask(ctx, newQuery(query.Info)); a.Outcome != query.TryLater {
 		t.Errorf("got %+v", a)
 	}

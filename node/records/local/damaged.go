@@ -19,10 +19,12 @@ func Remove(disk vfs.FS, dir string, log *slog.Logger) {
 		if _, err := disk.Stat(path); errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
+
 		if err := disk.RemoveAll(path); err != nil {
 			log.Error("cannot remove the records of use although records.off is set", "path", path, "error", err)
 			continue
 		}
+
 		log.Info("records of use were removed: records.off is set", "path", path)
 	}
 }
@@ -34,17 +36,21 @@ func (s *database) ExpireDamaged(last trust.Time) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
+
 	if err != nil {
 		return err
 	}
+
 	for _, name := range names {
 		info, err := s.fs.Stat(s.fs.PathJoin(damaged, name))
 		if err != nil {
 			return err
 		}
+
 		if trust.TimeOf(info.ModTime()) > last {
 			return nil
 		}
 	}
+
 	return s.fs.RemoveAll(damaged)
 }

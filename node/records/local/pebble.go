@@ -57,20 +57,24 @@ func openDatabase(files cryptfs.Database, dir string, log *slog.Logger) *databas
 	} else if err == nil {
 		err = s.open()
 	}
+
 	if err != nil && !isSystemError(err) && !cryptfs.IsMismatch(err) {
 		if s.db != nil { // it met the damage right after opening
 			_ = s.db.Close()
 		}
+
 		damaged := dir + DamagedSuffix
 		log.Error("the record store is damaged; moving it aside and starting a new one",
 			"moved_to", fs.PathBase(damaged), "error", err)
 		s.broken.Store(nil)
 		err = errors.Join(fs.RemoveAll(damaged), fs.Rename(dir, damaged), fs.MkdirAll(dir, 0o700), s.open())
 	}
+
 	if err != nil {
 		log.Error("cannot open the record store; no records of use are kept until a restart", "error", err)
 		s.broken.Store(&err)
 	}
+
 	return s
 }
 
@@ -104,6 +108,7 @@ func (s *database) open() (err error) {
 			EventListener:         &pebble.EventListener{DataCorruption: s.corrupted},
 		}, 0)
 	}()
+
 	<-ended
 	return errors.Join(err, s.Err())
 }
@@ -117,6 +122,7 @@ func (s *database) corrupted(info pebble.DataCorruptionInfo) {
 	if f, err := s.fs.Create(s.fs.PathJoin(s.dir, damagedFile), vfs.WriteCategoryUnspecified); err == nil {
 		_ = f.Close()
 	}
+
 	if s.broken.CompareAndSwap(nil, &errBroken) {
 		s.log.Error("no more records of use are kept until a restart", "error", info.Details)
 	}
@@ -136,6 +142,7 @@ func (s *database) Err() error {
 	if why := s.broken.Load(); why != nil {
 		return *why
 	}
+
 	return nil
 }
 
@@ -145,6 +152,7 @@ func (s *database) checkSpace() error {
 	if last := s.roomy.Load(); last != nil && time.Since(*last) < time.Second {
 		return nil
 	}
+
 	switch usage, err := s.fs.GetDiskUsage(s.dir); {
 	case err != nil:
 	case usage.AvailBytes < minFree:
@@ -152,6 +160,7 @@ func (s *database) checkSpace() error {
 	case usage.AvailBytes >= 2*minFree:
 		s.roomy.Store(new(time.Now()))
 	}
+
 	return nil
 }
 
@@ -160,18 +169,22 @@ func (s *database) commit(how *pebble.WriteOptions, fill func(*pebble.Batch) err
 	if err := s.Err(); err != nil {
 		return err
 	}
+
 	ended := make(chan error, 1)
 	go func() {
 		err := errBroken
 		defer func() { ended <- err }()
+
 		b := s.db.NewBatch()
 		if err = fill(b); err != nil {
 			_ = b.Close()
 			return
 		}
+
 		err = errBroken // until Commit returns
 		err = b.Commit(how)
 	}()
+
 	return <-ended
 }
 
@@ -179,6 +192,7 @@ func (s *database) close() error {
 	if s.Err() != nil {
 		return nil // Close might hang, and the node is stopping
 	}
+
 	return s.db.Close()
 }
 
@@ -192,13 +206,16 @@ func (s *database) scan(lower, upper []byte, f func(key, value []byte) bool) err
 	if err := s.Err(); err != nil {
 		return err
 	}
+
 	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 	if err != nil {
 		return err
 	}
+
 	for ok := it.First(); ok && f(it.Key(), it.Value()); {
 		ok = it.Next()
 	}
+
 	return it.Close()
 }
 
@@ -218,8 +235,10 @@ func (l logger) Fatalf(format string, args ...any) {
 			err = fmt.Errorf("%w: %w", errBroken, cause)
 		}
 	}
+
 	if l.s.broken.CompareAndSwap(nil, &err) {
 		l.s.log.Error("no more records of use are kept until a restart", "error", err)
 	}
+
 	runtime.Goexit() // Pebble relies on Fatalf not returning
 }

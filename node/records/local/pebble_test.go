@@ -24,15 +24,18 @@ func TestOpenDoesNotWaitForACompaction(t *testing.T) {
 			if start > stopWritesFrom {
 				t.Fatal("no compaction ran after a start: the test shows nothing")
 			}
+
 			fs := consensustest.HoldCompactions(vfs.Default)
 			release := time.AfterFunc(time.Second, func() { close(fs.Proceed) }) // when all goroutines are blocked
 			s := openDatabase(cryptfs.Database{Disk: fs}, dir, slog.New(slog.DiscardHandler))
 			if err := s.Err(); err != nil {
 				t.Fatal(err)
 			}
+
 			if !release.Stop() {
 				t.Fatalf("start %d waited for a compaction; Close() = %v", start, s.db.Close())
 			}
+
 			running = s.db.Metrics().Compact.NumInProgress
 			close(fs.Proceed)
 			if err := errors.Join(s.db.Set([]byte("key"), nil, pebble.Sync), s.db.Close()); err != nil {

@@ -26,6 +26,7 @@ func (q Queue) bounds() (lower, upper []byte) {
 	if q.Mirrors {
 		lower[len(lower)-1] = 1
 	}
+
 	return slices.Clip(lower), append(bytes.Clone(lower), 0xff)
 }
 
@@ -40,6 +41,7 @@ func (s *Store) Enqueue(q Queue, uses []wire.Use) error {
 	if err := s.checkSpace(); err != nil {
 		return err
 	}
+
 	slices.SortFunc(uses, func(a, b wire.Use) int { return cmp.Compare(a.Time, b.Time) })
 	prefix, _ := q.bounds()
 	return s.commit(pebble.NoSync, func(b *pebble.Batch) (err error) {
@@ -50,6 +52,7 @@ func (s *Store) Enqueue(q Queue, uses []wire.Use) error {
 			)
 			err = cmp.Or(err, put(b, key, some))
 		}
+
 		return err
 	})
 }
@@ -66,11 +69,13 @@ func (s *Store) Queues() (map[Queue]trust.Time, error) {
 			_, next = q.bounds()
 			return false
 		})
+
 		from = next
 		if err != nil {
 			return nil, err
 		}
 	}
+
 	return oldest, nil
 }
 
@@ -83,6 +88,7 @@ func (s *Store) Batches(q Queue, take func(Batch) bool) error {
 		malformed = cbor.Unmarshal(value, &b.Uses)
 		return malformed == nil && take(b)
 	})
+
 	return cmp.Or(err, malformed)
 }
 
@@ -92,6 +98,7 @@ func (s *Store) Dequeue(batches []Batch) error {
 		for _, batch := range batches {
 			err = cmp.Or(err, b.Delete(batch.key, nil))
 		}
+
 		return err
 	})
 }
@@ -101,6 +108,7 @@ func (s *Store) QueueBytes(q Queue) int64 {
 	if s.Err() != nil {
 		return 0
 	}
+
 	n, _ := s.db.EstimateDiskUsage(q.bounds()) // the next read reports damage
 	return int64(n)
 }

@@ -53,8 +53,10 @@ func (s *Store) loadUsage() error {
 		if malformed = cbor.Unmarshal(value, &u); malformed == nil {
 			s.usage[Share{row.Kind(key[1]), row.Day(binary.BigEndian.Uint32(key[2:])), string(key[6:])}] = u
 		}
+
 		return malformed == nil
 	})
+
 	return cmp.Or(err, malformed)
 }
 
@@ -88,10 +90,12 @@ func (s *Store) Write(kind row.Kind, uses []wire.Use, sender func(*wire.Use) str
 	} else if err := s.checkSpace(); err != nil {
 		return err
 	}
+
 	// Pebble takes sorted keys faster
 	slices.SortFunc(uses, func(a, b wire.Use) int { return bytes.Compare(a.Subject[:], b.Subject[:]) })
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	added := map[Share]Usage{}
 	err := s.commit(pebble.NoSync, func(b *pebble.Batch) (err error) {
 		var value []byte
@@ -103,20 +107,24 @@ func (s *Store) Write(kind row.Kind, uses []wire.Use, sender func(*wire.Use) str
 			added[share] = added[share].plus(Usage{Rows: 1, Bytes: int64(row.KeySize + len(value)), Oldest: u.Time})
 			err = cmp.Or(err, b.Set(key, value, nil))
 		}
+
 		for share, usage := range added {
 			err = cmp.Or(err, put(b, share.key(), s.usage[share].plus(usage)))
 		}
+
 		return err
 	})
 	if err != nil {
 		return err
 	}
+
 	for share, usage := range added {
 		s.usage[share] = s.usage[share].plus(usage)
 		if s.recent != nil {
 			s.recent[share] = s.recent[share].plus(usage)
 		}
 	}
+
 	return nil
 }
 
@@ -127,6 +135,7 @@ func (s *Store) Has(kind row.Kind, u *wire.Use) (has bool) {
 		has = true
 		return false
 	})
+
 	return has
 }
 
@@ -135,19 +144,23 @@ func (s *Store) Find(ctx context.Context, search *row.Search) error {
 	if err := s.Err(); err != nil {
 		return err
 	}
+
 	it, err := s.db.NewIter(nil)
 	if err != nil {
 		return err
 	}
+
 	for r := range search.Ranges() {
 		if err = cmp.Or(ctx.Err(), it.Error()); err != nil {
 			break
 		}
+
 		kind := r.Partition.Kind
 		newest := wire.UsesUntil(min(r.Last.Last(), search.Query.Before.Time()))
 		if kind == row.Gaps { // a gap that began earlier or later on the day may still overlap the period
 			newest = wire.UsesUntil(r.Last.Last())
 		}
+
 		lower := row.KeyAt(r.Subject, newest)
 		upper := row.KeyAt(r.Subject, wire.UsesUntil(r.First.First()-1))
 		it.SetBounds(
@@ -160,6 +173,7 @@ func (s *Store) Find(ctx context.Context, search *row.Search) error {
 			}
 		})
 	}
+
 	return cmp.Or(err, it.Close())
 }
 
@@ -173,11 +187,13 @@ func (s *Store) Page(kind row.Kind, cursor []byte, limit int) (uses []wire.Use, 
 			next = bytes.Clone(key[len(prefix):])
 			return false
 		}
+
 		var u wire.Use
 		u, damage = parse(key, value)
 		uses = append(uses, u)
 		return damage == nil
 	})
+
 	return uses, next, cmp.Or(err, damage)
 }
 
@@ -201,18 +217,22 @@ func (s *Store) Remove(ctx context.Context, r Removal) error {
 	for from := partitionKey(r.Partition); from != nil && err == nil; {
 		from, err = s.removeGroup(ctx, &r, from)
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer func() { s.recent = nil }()
+
 	if err != nil {
 		return err
 	}
+
 	// Of the selected shares, only rows that were written meanwhile can be left.
 	return s.commit(pebble.NoSync, func(b *pebble.Batch) (err error) {
 		for share := range s.usage {
 			if share.Kind.Partition(share.Day) != r.Partition || !r.Selects(share) {
 				continue
 			}
+
 			s.usage[share] = s.recent[share]
 			if s.recent[share].Rows > 0 {
 				err = cmp.Or(err, put(b, share.key(), s.recent[share]))
@@ -221,6 +241,7 @@ func (s *Store) Remove(ctx context.Context, r Removal) error {
 				err = cmp.Or(err, b.Delete(share.key(), nil))
 			}
 		}
+
 		return err
 	})
 }
@@ -240,23 +261,28 @@ func (s *Store) removeGroup(ctx context.Context, r *Removal, from []byte) (next 
 				next = bytes.Clone(key)
 				return false
 			}
+
 			var u wire.Use
 			if u, damage = parse(key, value); damage == nil && r.Selects(Share{kind, row.DayOf(u.Time), r.Sender(&u)}) {
 				group = append(group, u)
 			}
+
 			return damage == nil
 		},
 	)
 	if err = cmp.Or(err, damage, ctx.Err()); err == nil && r.Take != nil && len(group) > 0 {
 		err = r.Take(group)
 	}
+
 	if err != nil {
 		return nil, err
 	}
+
 	return next, s.commit(pebble.NoSync, func(b *pebble.Batch) (err error) {
 		for i := range group {
 			err = cmp.Or(err, b.Delete(rowKey(kind, group[i].Subject, group[i].Position()), nil))
 		}
+
 		return err
 	})
 }
@@ -266,6 +292,7 @@ func (s *Store) Purge(ctx context.Context) error {
 	if err := s.Err(); err != nil {
 		return err
 	}
+
 	err := s.db.Compact(ctx, []byte{spaceQueues}, []byte{spaceQueues + 1}, false)
 	for p := range s.removed {
 		err = cmp.Or(
@@ -281,5 +308,6 @@ func (s *Store) Purge(ctx context.Context) error {
 			delete(s.removed, p)
 		}
 	}
+
 	return err
 }

@@ -56,6 +56,7 @@ type Store struct {
 // Open opens or creates the store in dir. It moves a damaged one aside. After other errors it logs them and returns a store that fails.
 func Open(files cryptfs.Database, dir string, log *slog.Logger) *Store {
 	s := &Store{database: openDatabase(files, dir, log), removed: map[row.Partition]bool{}, usage: map[Share]Usage{}}
+
 	// This also works on a full disk, so that a run without a store counts as a crash.
 	s.clean = s.fs.Remove(s.fs.PathJoin(dir, cleanFile)) == nil && store.SyncDir(s.fs, dir) == nil
 	if err := s.loadUsage(); err != nil && s.Err() == nil {
@@ -63,6 +64,7 @@ func Open(files cryptfs.Database, dir string, log *slog.Logger) *Store {
 			"error", errors.Join(err, s.db.Close()))
 		s.broken.Store(&err)
 	}
+
 	return s
 }
 
@@ -71,10 +73,12 @@ func (s *Store) Close(clean bool) error {
 	if err := s.close(); err != nil || !clean {
 		return err
 	}
+
 	// or else the next run names a gap
 	if f, err := s.fs.Create(s.fs.PathJoin(s.dir, cleanFile), vfs.WriteCategoryUnspecified); err == nil {
 		return cmp.Or(f.Close(), store.SyncDir(s.fs, s.dir))
 	}
+
 	return nil
 }
 
@@ -99,6 +103,7 @@ func (s *Store) Load(name string, v any) error {
 		malformed = cbor.Unmarshal(value, v)
 		return false
 	})
+
 	return cmp.Or(err, malformed)
 }
 

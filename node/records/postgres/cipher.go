@@ -58,6 +58,7 @@ func (s *rowCipher) open(tag [16]byte, encrypted []byte) (wire.Use, error) {
 	if err != nil {
 		return wire.Use{}, row.ErrDamaged
 	}
+
 	var key row.Key
 	n := copy(key[row.SubjectSize:], plain)
 	return row.Parse(key, plain[n:])

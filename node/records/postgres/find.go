@@ -16,16 +16,19 @@ func (s *Store) Find(ctx context.Context, search *row.Search) error {
 		if err != nil {
 			return err
 		}
+
 		var batch pgx.Batch
 		for r := range search.Ranges() {
 			if !existing[r.Partition] {
 				continue
 			}
+
 			cipher := newRowCipher(key, r.Partition)
 			var tags [][16]byte
 			for day := r.First; day <= r.Last; day++ {
 				tags = append(tags, cipher.tag(r.Subject, day))
 			}
+
 			batch.Queue(
 				`SELECT tag, ciphertext FROM hutong_records WHERE part = $1 AND tag = ANY($2) LIMIT $3`,
 				cipher.part,
@@ -34,6 +37,7 @@ func (s *Store) Find(ctx context.Context, search *row.Search) error {
 			).
 				Query(func(rows pgx.Rows) error { return cipher.collect(search, r, rows) })
 		}
+
 		return tx.SendBatch(ctx, &batch).Close()
 	})
 }
@@ -50,16 +54,20 @@ func (s *rowCipher) collect(search *row.Search, r row.Range, from pgx.Rows) erro
 		} else {
 			damaged = true
 		}
+
 		return nil
 	})
+
 	if damaged || len(uses) > row.MaxExamined {
 		search.Unread = append(search.Unread, r.Partition)
 	}
+
 	uses = row.Newest(uses, row.MaxExamined)
 	search.Collect(r, func(yield func(wire.Use, error) bool) {
 		for i := 0; i < len(uses) && yield(uses[i], nil); {
 			i++
 		}
 	})
+
 	return err
 }

@@ -71,22 +71,28 @@ func New(address string, secrets [][sm4.KeySize]byte) (*Store, error) {
 	if err != nil || strings.Contains(cfg.ConnConfig.Database, "@") { // the rest of a password that is not escaped
 		return nil, ErrAddress
 	}
+
 	cfg.BeforeConnect = func(_ context.Context, c *pgx.ConnConfig) error {
 		if again, err := pgx.ParseConfig(address); err == nil { // the passfile may have changed
 			c.Password = again.Password
 		}
+
 		return nil
 	}
+
 	if cfg.ConnConfig.ConnectTimeout == 0 {
 		cfg.ConnConfig.ConnectTimeout = 5 * time.Second
 	}
+
 	s := new(Store)
 	for _, secret := range secrets {
 		s.secrets = append(s.secrets, sm4.New(secret))
 	}
+
 	if s.pool, err = pgxpool.NewWithConfig(context.Background(), cfg); err != nil {
 		return nil, ErrAddress
 	}
+
 	return s, nil
 }
 
@@ -96,10 +102,12 @@ func Check(address string) error {
 	if err != nil {
 		return err
 	}
+
 	s.Close()
 	if u, malformed := url.Parse(address); malformed == nil && u.Query().Has("passfile") {
 		_, err = os.ReadFile(u.Query().Get("passfile")) // the driver would go on without a password
 	}
+
 	return err
 }
 
@@ -110,6 +118,7 @@ func (s *Store) Close() {
 		s.pool.Close()
 		close(closed)
 	}()
+
 	select {
 	case <-closed:
 	case <-time.After(closeWithin):
@@ -126,6 +135,7 @@ func (s *Store) Prepare(ctx context.Context) error {
 		).Scan(&exists); err != nil {
 			return err
 		}
+
 		key := make([]byte, 32)
 		lacking := s.secrets
 		var err error
@@ -138,6 +148,7 @@ func (s *Store) Prepare(ctx context.Context) error {
 				fmt.Sprintf(`%s; INSERT INTO hutong_records_schema VALUES (%d, '{}')`, schema, schemaVersion),
 			)
 		}
+
 		for i := 0; i < len(lacking) && err == nil; i++ {
 			_, err = tx.Exec(
 				ctx,
@@ -145,6 +156,7 @@ func (s *Store) Prepare(ctx context.Context) error {
 				lacking[i].Encrypt(key, nil),
 			)
 		}
+
 		return err
 	})
 }
@@ -157,9 +169,11 @@ func (s *Store) key(ctx context.Context, tx pgx.Tx) (key []byte, lacking []*sm4.
 	if err != nil {
 		return nil, nil, err
 	}
+
 	if err := trust.CheckVersion("hutong_records_schema", version, schemaVersion); err != nil {
 		return nil, nil, fmt.Errorf("%w: %v", ErrSchema, err)
 	}
+
 secrets:
 	for _, secret := range s.secrets {
 		for _, one := range encrypted {
@@ -168,11 +182,14 @@ secrets:
 				continue secrets
 			}
 		}
+
 		lacking = append(lacking, secret)
 	}
+
 	if key == nil {
 		return nil, nil, ErrKey
 	}
+
 	return key, lacking, nil
 }
 
@@ -184,6 +201,7 @@ func (s *Store) transact(ctx context.Context, f func(tx pgx.Tx, key []byte) erro
 		if err != nil {
 			return err
 		}
+
 		return f(tx, key)
 	})
 }
@@ -207,6 +225,7 @@ func partitions(ctx context.Context, tx pgx.Tx) (map[row.Partition]bool, error) 
 			all[p] = true
 		}
 	}
+
 	return all, err
 }
 
@@ -222,6 +241,7 @@ func (s *Store) Expire(
 		if err := tx.QueryRow(ctx, `SELECT now()`).Scan(&theirs); err != nil {
 			return err
 		}
+
 		all, err := partitions(ctx, tx)
 		for p := range all {
 			if err == nil && p.Last().Last() < min(now, trust.TimeOf(theirs)).Add(-keep(p.Kind)) {
@@ -230,10 +250,12 @@ func (s *Store) Expire(
 				dropped = append(dropped, p)
 			}
 		}
+
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
+
 	return dropped, nil
 }

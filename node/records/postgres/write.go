@@ -50,6 +50,7 @@ func (s *Store) Write(ctx context.Context, w Writer, p row.Partition, uses []wir
 			} else if err := attach(ctx, tx, p); err != nil {
 				return err
 			}
+
 			// a row's rank would reveal the start of its subject
 			cipher := newRowCipher(key, p)
 			order := rand.Perm(len(uses))
@@ -58,10 +59,12 @@ func (s *Store) Write(ctx context.Context, w Writer, p row.Partition, uses []wir
 			}))
 		})
 	}
+
 	err := write(copyNew)
 	if refusal, ok := errors.AsType[*pgconn.PgError](err); ok && refusal.Code == uniqueViolation {
 		err = write(copyAny)
 	}
+
 	return writes, err
 }
 
@@ -81,10 +84,12 @@ func attach(ctx context.Context, tx pgx.Tx, p row.Partition) error {
 		if err := tx.QueryRow(ctx, `SELECT to_regclass($1) IS NOT NULL`, table).Scan(&exists); err != nil || exists {
 			return err
 		}
+
 		if _, err := tx.Exec(ctx, statement); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -100,8 +105,10 @@ func copyAny(ctx context.Context, tx pgx.Tx, table string, rows pgx.CopyFromSour
 	if err == nil {
 		err = copyNew(ctx, tx, "hutong_incoming", rows)
 	}
+
 	if err == nil {
 		_, err = tx.Exec(ctx, `INSERT INTO `+table+` SELECT * FROM hutong_incoming ORDER BY 1 ON CONFLICT DO NOTHING`)
 	}
+
 	return err
 }

@@ -45,6 +45,7 @@ func (k Kind) Days() Day {
 	if k == Verdicts {
 		return 7
 	}
+
 	return 28
 }
 

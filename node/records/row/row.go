@@ -33,6 +33,7 @@ func KeyAt(subject trust.Subject, p wire.UsePosition) (k Key) {
 	for i, b := range p[8-timeSize : 8+idSize] {
 		k[SubjectSize+i] = ^b
 	}
+
 	return k
 }
 
@@ -45,6 +46,7 @@ func AppendValue(b []byte, u *wire.Use) []byte {
 	} {
 		b = append(binary.AppendUvarint(b, uint64(len(text))), text...)
 	}
+
 	return b
 }
 
@@ -58,13 +60,16 @@ func Parse(key Key, value []byte) (wire.Use, error) {
 		if n <= 0 || size > uint64(len(rest)-n) {
 			return wire.Use{}, ErrDamaged
 		}
+
 		texts[i] = string(rest[n:][:size])
 		rest = rest[n:][size:]
 	}
+
 	var p wire.UsePosition
 	for i, b := range key[SubjectSize:] {
 		p[8-timeSize+i] = ^b
 	}
+
 	u := wire.Use{
 		ID:        [16]byte(p[8:]),
 		Time:      p.Time(),

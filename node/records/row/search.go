@@ -37,6 +37,7 @@ func (s *Search) from(kind Kind) trust.Time {
 	if kind == Verdicts {
 		return max(s.Query.From, s.Since)
 	}
+
 	return s.Query.From
 }
 
@@ -49,16 +50,19 @@ func (s *Search) Ranges() iter.Seq[Range] {
 			if kind == Gaps {
 				subjects = []trust.Subject{GapSubject}
 			}
+
 			for end := DayOf(s.Query.Before.Time()) + 1; end > first; {
 				p := kind.Partition(end - 1)
 				if n := uint64(len(s.Uses)); n == s.Query.Limit && s.Uses[n-1].Time >= end.First() {
 					break
 				}
+
 				for _, subject := range subjects {
 					if !yield(Range{p, subject, max(p.First, first), end - 1}) {
 						return
 					}
 				}
+
 				end = p.First
 			}
 		}
@@ -77,6 +81,7 @@ func (s *Search) Collect(r Range, rows iter.Seq2[wire.Use, error]) {
 			s.Unread = append(s.Unread, r.Partition)
 			break
 		}
+
 		if r.Partition.Kind == Gaps {
 			s.Gaps = append(s.Gaps, u)
 		} else if u.Time < s.from(r.Partition.Kind) || matches == q.Limit {
@@ -88,6 +93,7 @@ func (s *Search) Collect(r Range, rows iter.Seq2[wire.Use, error]) {
 			matches = matches + 1
 		}
 	}
+
 	if matches > 0 {
 		s.Uses = Newest(s.Uses, q.Limit)
 	}

@@ -25,19 +25,23 @@ func TestManyTokens(t *testing.T) {
 			})
 		}
 	}
+
 	add(1000)
 	if err := writeTokens(path, file); err != nil {
 		t.Fatalf("writeTokens(%d tokens) = %v, want nil", len(file.Tokens), err)
 	}
+
 	token := must(AddToken(path, "one more", "B"))
 	if p, err := must(OpenTokens(path)).Principal(token); err != nil || p.Authority != "B" {
 		t.Errorf("Principal(the last of 1001) = %+v, %v, want authority B", p, err)
 	}
+
 	before := must(os.ReadFile(path))
 	add(10_000)
 	if err := writeTokens(path, file); err == nil || !strings.Contains(err.Error(), "nothing was changed") {
 		t.Errorf("writeTokens(%d tokens) = %v, want an error", len(file.Tokens), err)
 	}
+
 	if after := must(os.ReadFile(path)); !bytes.Equal(after, before) {
 		t.Error("the file has changed all the same")
 	}

@@ -20,29 +20,37 @@ func TestTokens(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if text, err := os.ReadFile(path); err != nil || strings.Contains(string(text), token) {
 		t.Fatalf("the file holds the token itself (%v)", err)
 	}
+
 	tokens, err := OpenTokens(path)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	p, err := tokens.Principal(token)
 	if err != nil || p.Authority != "11310000000013127D" || p.Name != "push" {
 		t.Errorf("Principal(token) = %+v, %v", p, err)
 	}
+
 	if _, err := tokens.Principal(token + "x"); !errors.Is(err, ErrUnknownToken) {
 		t.Errorf("Principal(other) = %v, want ErrUnknownToken", err)
 	}
+
 	if _, err := tokens.Principal(""); !errors.Is(err, ErrUnknownToken) {
 		t.Errorf("Principal(\"\") = %v, want ErrUnknownToken", err)
 	}
+
 	if _, err := AddToken(path, "push", "11310000000013127D"); err == nil {
 		t.Error("AddToken with a name in use = nil, want an error")
 	}
+
 	if err := os.Chmod(path, 0o644); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := OpenTokens(path); err == nil {
 		t.Error("OpenTokens of a file that others can read = nil, want an error")
 	}
@@ -55,6 +63,7 @@ func TestFileFromWindows(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	must(AddToken(path, "second", "B"))
 	if p, err := must(OpenTokens(path)).Principal(token); err != nil || p.Authority != "A" {
 		t.Errorf("Principal() = %+v, %v, want authority A", p, err)
@@ -83,9 +92,11 @@ func TestTokensThatCannotBeRead(t *testing.T) {
 			if err := spoil(); err != nil {
 				t.Fatal(err)
 			}
+
 			if _, err := List(path); err == nil {
 				t.Error("List() of the file = nil, want an error")
 			}
+
 			_ = os.Remove(path)
 			if err := os.WriteFile(path, good, 0o600); err != nil {
 				t.Fatal(err)
@@ -98,6 +109,7 @@ func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
 	}
+
 	return v
 }
 
@@ -113,11 +125,13 @@ func TestAddressFilter(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		ask := func(addr string) int {
 			r := httptest.NewRequest(http.MethodGet, "/", nil)
 			r.RemoteAddr = addr
 			return g.Admit(r)
 		}
+
 		for _, c := range []struct {
 			addr string
 			want int
@@ -136,6 +150,7 @@ func TestAddressFilter(t *testing.T) {
 				t.Errorf("Admit(%s) = %d, want %d", c.addr, got, c.want)
 			}
 		}
+
 		time.Sleep(time.Second) // fake time: two more are let through
 		for i, want := range []int{0, 0, http.StatusTooManyRequests} {
 			if got := ask("127.0.0.1:5"); got != want {
@@ -152,17 +167,20 @@ func TestAddressFilterIPv6(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		ask := func(addr string) int {
 			r := httptest.NewRequest(http.MethodGet, "/", nil)
 			r.RemoteAddr = "[" + addr + "]:1"
 			return g.Admit(r)
 		}
+
 		in := 0
 		for i := range 1000 {
 			if ask(fmt.Sprintf("2001:db8:1:7::%x", i+1)) == 0 {
 				in++
 			}
 		}
+
 		if in != 3 || len(g.clients) != 1 {
 			t.Errorf(
 				"%d of 1000 requests from as many addresses of one network came in, %d are counted; want the burst of 3, and 1",
@@ -170,6 +188,7 @@ func TestAddressFilterIPv6(t *testing.T) {
 				len(g.clients),
 			)
 		}
+
 		for _, c := range []struct {
 			addr string
 			want int

@@ -54,8 +54,10 @@ func (g *AddressFilter) Set(allow []string, perSecond float64, burst int) error 
 		if err != nil {
 			return fmt.Errorf("reading the address range %q: %w", a, err)
 		}
+
 		next.allow = append(next.allow, p)
 	}
+
 	g.rules.Store(next)
 	return nil
 }
@@ -67,14 +69,17 @@ func (g *AddressFilter) Admit(r *http.Request) int {
 	if !ok || !slices.ContainsFunc(rules.allow, func(p netip.Prefix) bool { return p.Contains(addr) }) {
 		return http.StatusForbidden
 	}
+
 	for _, client := range r.Header[RelayHeader] {
 		if !g.Allows(client) {
 			return http.StatusForbidden
 		}
 	}
+
 	if rules.perSecond > 0 && !g.limiter(rules, addr, time.Now()).Allow() {
 		return http.StatusTooManyRequests
 	}
+
 	return 0
 }
 
@@ -91,10 +96,12 @@ func (g *AddressFilter) Wait(ctx context.Context, r *http.Request, n int) error 
 	if rules.perSecond <= 0 {
 		return nil
 	}
+
 	addr, ok := clientOf(r)
 	if !ok {
 		return nil // Admit has rejected such a request
 	}
+
 	kept := rules.burst / 2
 	for n > 0 {
 		now := time.Now()
@@ -105,11 +112,13 @@ func (g *AddressFilter) Wait(ctx context.Context, r *http.Request, n int) error 
 			n -= step
 			continue
 		}
+
 		pause := max(time.Duration(lacking/float64(rules.perSecond)*float64(time.Second)), time.Millisecond)
 		if delay.Sleep(ctx, pause) != nil {
 			return context.Cause(ctx)
 		}
 	}
+
 	return nil
 }
 
@@ -121,15 +130,18 @@ func clientOf(r *http.Request) (netip.Addr, bool) {
 func (g *AddressFilter) limiter(rules *rules, addr netip.Addr, now time.Time) *rate.Limiter {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	from := ipgroup.Of(addr)
 	c := g.clients[from]
 	if c == nil || c.limiter.Limit() != rules.perSecond || c.limiter.Burst() != rules.burst {
 		if len(g.clients) >= maxClients {
 			g.forget(now)
 		}
+
 		c = &client{limiter: rate.NewLimiter(rules.perSecond, rules.burst)}
 		g.clients[from] = c
 	}
+
 	c.seen = now
 	return c.limiter
 }

@@ -29,10 +29,12 @@ func (p *Principal) parseCertificate() error {
 	if p.Certificate == "" {
 		return nil
 	}
+
 	der, err := base64.StdEncoding.DecodeString(p.Certificate)
 	if err != nil {
 		return err
 	}
+
 	c, err := certs.Parse(der)
 	switch {
 	case err != nil:
@@ -42,6 +44,7 @@ func (p *Principal) parseCertificate() error {
 	case c.SM2Key() == nil || c.CA || (c.KeyUsagePresent && c.KeyUsage&certs.DigitalSignature == 0):
 		return errors.New("want an SM2 certificate for signing that is not a CA's")
 	}
+
 	p.enrolled = c
 	return nil
 }
@@ -54,6 +57,7 @@ func (t *Tokens) ByCertificate(digest trust.Digest) (Principal, error) {
 	if p.enrolled == nil {
 		return Principal{}, ErrUnknownCertificate
 	}
+
 	return t.usable(s, p)
 }
 
@@ -64,6 +68,7 @@ func (t *Tokens) usable(s *snapshot, p Principal) (Principal, error) {
 	case p.enrolled == nil && s.MachineTokensOnly && !p.Machine:
 		return Principal{}, ErrCertificateRequired
 	}
+
 	return p, nil
 }
 
@@ -77,6 +82,7 @@ func Enrol(path string, who Principal, c *certs.Certificate) error {
 	if err := cmp.Or(err, who.parseCertificate()); err != nil {
 		return err
 	}
+
 	for _, p := range file.Tokens {
 		switch {
 		case p.Digest == who.Digest,
@@ -87,6 +93,7 @@ func Enrol(path string, who Principal, c *certs.Certificate) error {
 			return fmt.Errorf("%q has another role or authority; choose another name", p.Name)
 		}
 	}
+
 	file.Tokens = append(file.Tokens, who)
 	return writeTokens(path, file)
 }
@@ -97,6 +104,7 @@ func List(path string) ([]Principal, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return file.Tokens, nil
 }
 
@@ -107,9 +115,11 @@ func Remove(path, nameOrDigest string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	kept := slices.DeleteFunc(all, func(p Principal) bool { return p.Name == nameOrDigest || p.Digest == nameOrDigest })
 	if len(kept) == len(all) {
 		return 0, fmt.Errorf("%s has no entry with this name or digest", path)
 	}
+
 	return len(all) - len(kept), writeTokens(path, &tokenFile{Tokens: kept})
 }

@@ -50,6 +50,7 @@ func readTokens(path string) (*tokenFile, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	data = bytes.ReplaceAll(bytes.TrimPrefix(data, []byte("\ufeff")), []byte("\r\n"), []byte("\n")) // saved on Windows
 	if text := bytes.TrimSpace(data); !bytes.HasSuffix(text, []byte(endMarker)) && string(text) != noTokens {
 		return nil, fmt.Errorf(
@@ -57,14 +58,17 @@ func readTokens(path string) (*tokenFile, error) {
 			path,
 		)
 	}
+
 	var file tokenFile
 	dec := yaml.NewDecoder(bytes.NewReader(data), yaml.Strict())
 	if err := dec.Decode(&file); err != nil && !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("reading the access tokens in %s: %w", path, err)
 	}
+
 	if err := Check(file.Tokens); err != nil {
 		return nil, fmt.Errorf("reading the access tokens in %s: tokens%w", path, err)
 	}
+
 	return &file, nil
 }
 
@@ -94,6 +98,7 @@ func Add(path string, who Principal) (token string, err error) {
 		token = made
 		return nil
 	})
+
 	return token, err
 }
 
@@ -106,19 +111,23 @@ func AddAll(path string, all []Principal, deliver func(who Principal, token stri
 			return err
 		}
 	}
+
 	for _, who := range all {
 		if slices.ContainsFunc(file.Tokens, func(p Principal) bool { return p.Name == who.Name }) {
 			return fmt.Errorf("adding a token: there is one named %q; choose another name", who.Name)
 		}
 	}
+
 	for _, who := range all {
 		token, digest := NewToken()
 		who.Digest = digest.String()
 		if err := deliver(who, token); err != nil {
 			return err
 		}
+
 		file.Tokens = append(file.Tokens, who)
 	}
+
 	return writeTokens(path, file)
 }
 
@@ -127,6 +136,7 @@ func writeTokens(path string, file *tokenFile) error {
 	if err != nil {
 		return err
 	}
+
 	text = append(bytes.TrimSpace(text), endMarker+"\n"...)
 	return atomicfile.Replace(path, text, func(path string) error {
 		_, err := readTokens(path)

@@ -27,5 +27,6 @@ func ChooseGrant(grants []Grant, groups []string, preferredRole string) (Grant, 
 	if len(held) == 0 {
 		return Grant{}, ErrNoGrant
 	}
+
 	return held[max(0, slices.IndexFunc(held, func(g Grant) bool { return g.Role == preferredRole }))], nil
 }

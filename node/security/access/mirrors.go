@@ -28,8 +28,10 @@ func (p Principal) CheckMirror() error {
 		if p.Region != "" || p.Address != "" || p.SubjectKeys {
 			return errors.New("only the role mirror has region, address and subjectKeys")
 		}
+
 		return nil
 	}
+
 	switch {
 	case !mirrorName.MatchString(p.Name):
 		return fmt.Errorf("the mirror's name is %.40q, want 1 to 32 lowercase letters, digits and hyphens", p.Name)
@@ -40,6 +42,7 @@ func (p Principal) CheckMirror() error {
 	case !p.Machine || p.Certificate != "":
 		return errors.New("a mirror needs machine: true and a token")
 	}
+
 	return nil
 }
 
@@ -69,6 +72,7 @@ func ChangeMirror(path, name string, change func(*Principal)) (changed Principal
 	if err != nil {
 		return changed, err
 	}
+
 	for i := range all {
 		if p := &all[i]; p.Mirror() && p.Name == name {
 			change(p)
@@ -76,12 +80,15 @@ func ChangeMirror(path, name string, change func(*Principal)) (changed Principal
 			changed = *p
 		}
 	}
+
 	if !changed.Mirror() {
 		return changed, noSuchMirror(path)
 	}
+
 	if err := changed.CheckMirror(); err != nil {
 		return changed, err
 	}
+
 	return changed, writeTokens(path, &tokenFile{Tokens: all})
 }
 
@@ -91,10 +98,12 @@ func RemoveMirror(path, name string) error {
 	if err != nil {
 		return err
 	}
+
 	kept := slices.DeleteFunc(all, func(p Principal) bool { return p.Mirror() && p.Name == name })
 	if len(kept) == len(all) {
 		return noSuchMirror(path)
 	}
+
 	return writeTokens(path, &tokenFile{Tokens: kept})
 }
 

@@ -14,10 +14,12 @@ func TestMirrorEntries(t *testing.T) {
 		who.Machine = true
 		return Add(path, who)
 	}
+
 	token, err := add(Principal{Name: "suzhou", Region: "320500", Address: "https://suzhou.example"})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, bad := range []Principal{
 		{Name: "suzhou", Region: "320500"},
 		{Name: "Wu Xi", Region: "320200"},
@@ -29,13 +31,16 @@ func TestMirrorEntries(t *testing.T) {
 			t.Errorf("Add(%+v) = nil, want an error", bad)
 		}
 	}
+
 	if _, err := Add(path, Principal{Name: "li", Role: RoleOperator, SubjectKeys: true}); err == nil {
 		t.Error("an operator got the choice of subject keys")
 	}
+
 	tokens, err := OpenTokens(path)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	p, err := tokens.Principal(token)
 	if err != nil ||
 		!p.Mirror() ||

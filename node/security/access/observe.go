@@ -10,6 +10,7 @@ type Change struct {
 func (t *Tokens) Observe(f func(Change)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	t.observe = f
 	t.report(nil)
 }
@@ -28,5 +29,6 @@ func without(all, others map[string]Principal) (rest []Principal) {
 			rest = append(rest, p)
 		}
 	}
+
 	return rest
 }

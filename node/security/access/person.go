@@ -18,8 +18,10 @@ func (p Principal) Identities() (all []trust.Digest) {
 			all = append(all, sm3.Sum([]byte("name "+name)))
 		}
 	}
+
 	if c := p.enrolled; c != nil {
 		all = append(all, sm3.Sum(c.RawSubject), sm3.Sum(c.SM2Key().Bytes()))
 	}
+
 	return all
 }

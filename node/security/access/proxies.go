@@ -33,10 +33,12 @@ func (p Proxies) Resolve(r *http.Request) *http.Request {
 	if len(p) == 0 || !p.Contains(r.RemoteAddr) {
 		return r
 	}
+
 	https := encrypted(r)
 	if schemes := listItems(r.Header, "X-Forwarded-Proto"); len(schemes) > 0 {
 		https = strings.EqualFold(schemes[len(schemes)-1], "https")
 	}
+
 	client := r.RemoteAddr
 	further := false
 	for i, hop := range slices.Backward(listItems(r.Header, "X-Forwarded-For")) {
@@ -46,6 +48,7 @@ func (p Proxies) Resolve(r *http.Request) *http.Request {
 			break
 		}
 	}
+
 	r = r.WithContext(context.WithValue(r.Context(), forwarding{}, forwarding{https, further}))
 	r.RemoteAddr = client
 	return r
@@ -58,6 +61,7 @@ func Proxied(r *http.Request) bool {
 	if trusted && r.Header.Get("X-Forwarded-For") != "" {
 		return f.further
 	}
+
 	return slices.ContainsFunc([]string{"X-Forwarded-For", "Forwarded", "X-Real-Ip"}, func(name string) bool {
 		return len(r.Header[name]) > 0
 	})
@@ -68,6 +72,7 @@ func HTTPS(r *http.Request) bool {
 	if f, trusted := r.Context().Value(forwarding{}).(forwarding); trusted {
 		return f.https
 	}
+
 	return encrypted(r)
 }
 
@@ -83,6 +88,7 @@ func listItems(h http.Header, name string) (items []string) {
 			items = append(items, strings.TrimSpace(item))
 		}
 	}
+
 	return items
 }
 
@@ -93,6 +99,7 @@ func parseAddress(text string) netip.Addr {
 	if err != nil {
 		addr, _ = netip.ParseAddr(text)
 	}
+
 	return addr.Unmap().WithZone("")
 }
 

@@ -92,12 +92,14 @@ func (p Principal) complete() bool {
 	if err != nil || p.Name == "" || (p.Office != "") != (p.Role == RoleRequester) {
 		return false
 	}
+
 	switch p.Role {
 	case "", RoleAuthority:
 		return p.Authority != ""
 	case RoleOperator, RoleHolders, RoleRequester, RoleMirror:
 		return p.Authority == ""
 	}
+
 	return false
 }
 
@@ -125,17 +127,21 @@ func Check(all []Principal) error {
 				i,
 			)
 		}
+
 		if seen[p.Digest] {
 			return fmt.Errorf("[%d] has the digest of an earlier entry; delete one of them", i)
 		}
+
 		seen[p.Digest] = true
 		if err := p.CheckMirror(); err != nil {
 			return fmt.Errorf("[%d]: %w", i, err)
 		}
+
 		if err := all[i].parseCertificate(); err != nil {
 			return fmt.Errorf("[%d].certificate: %w", i, err)
 		}
 	}
+
 	return nil
 }
 
@@ -180,6 +186,7 @@ func NewTokens(clock func() time.Time) *Tokens {
 	if clock == nil {
 		clock = time.Now
 	}
+
 	t := &Tokens{clock: clock}
 	t.current.Store(new(snapshot))
 	return t
@@ -191,8 +198,10 @@ func (t *Tokens) Set(from Source, all []Principal) {
 	for _, p := range all {
 		next.principals[p.Digest] = p
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	t.report(t.current.Swap(next).principals)
 }
 
@@ -204,6 +213,7 @@ func (t *Tokens) Principal(token string) (Principal, error) {
 	if !known || p.enrolled != nil { // a certificate is public, so its bytes are no token
 		return Principal{}, ErrUnknownToken
 	}
+
 	return t.usable(s, p)
 }
 
@@ -213,6 +223,7 @@ func (t *Tokens) ByDigest(digest string) (Principal, error) {
 	if p, known := s.principals[digest]; known {
 		return t.usable(s, p)
 	}
+
 	return Principal{}, ErrUnknownToken
 }
 
@@ -222,5 +233,6 @@ func BearerToken(header string) string {
 	if !strings.EqualFold(scheme, "Bearer") {
 		return ""
 	}
+
 	return strings.TrimSpace(token)
 }

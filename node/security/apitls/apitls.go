@@ -43,6 +43,7 @@ func Open(cfg Config) (*Files, error) {
 	if err := f.load(); err != nil {
 		return nil, err
 	}
+
 	f.throttle.Start()
 	return f, nil
 }
@@ -76,6 +77,7 @@ func (f *Files) current() *tls.Certificate {
 			f.cfg.Logger.Error("https.pem or its key is unusable; the previous certificate stays in use", "error", err)
 		}
 	})
+
 	return f.pair.Load()
 }
 
@@ -84,24 +86,29 @@ func (f *Files) load() error {
 	if err != nil {
 		return err
 	}
+
 	key, err := f.key.Load()
 	if err != nil {
 		return err
 	}
+
 	pair, err := tls.X509KeyPair(chain, key)
 	if err != nil {
 		return fmt.Errorf("reading %s and %s: %w", f.cfg.Certificate, f.cfg.Key, err)
 	}
+
 	old := f.pair.Load()
 	leaf := pair.Leaf
 	if old != nil && inForce(old.Leaf) && !inForce(leaf) {
 		return fmt.Errorf("reading %s: it is valid only from %s to %s",
 			f.cfg.Certificate, leaf.NotBefore, leaf.NotAfter)
 	}
+
 	if old == nil || !old.Leaf.Equal(leaf) {
 		f.cfg.Logger.Info("loaded the HTTPS certificate",
 			"sha256", fmt.Sprintf("%x", sha256.Sum256(leaf.Raw)), "expires", leaf.NotAfter)
 	}
+
 	f.pair.Store(&pair)
 	return nil
 }

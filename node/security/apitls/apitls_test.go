@@ -24,10 +24,12 @@ func TestReload(t *testing.T) {
 		if err := httpstest.Write(cfg.Certificate, cfg.Key, "first"); err != nil {
 			t.Fatal(err)
 		}
+
 		f, err := Open(cfg)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		second, secondKey := httpstest.New("second", time.Now())
 		expired, expiredKey := httpstest.New("expired", time.Now().Add(-2*httpstest.Lifetime))
 		for _, step := range []struct {
@@ -50,6 +52,7 @@ func TestReload(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			time.Sleep(reload.Interval) // fake time
 			if got := f.current().Leaf.DNSNames[0]; got != step.want {
 				t.Errorf("%s: the certificate is %s, want %s", step.name, got, step.want)

@@ -57,6 +57,7 @@ func Item(kind, value string) string {
 		value = strings.ToUpper(strings.Join(strings.Fields(value), ""))
 		value = identifier.Canonical(strings.TrimPrefix(value, strings.ToUpper(identifier.Verbatim)))
 	}
+
 	return kind + ":" + clip(value)
 }
 
@@ -85,6 +86,7 @@ func (e *Entry) NoteAnswer(a *query.Answer) {
 	for _, found := range a.Found {
 		e.Note("identifier", found.Identifier)
 	}
+
 	var consent query.ConsentState
 	if len(a.Body) > 0 && strictjson.Unmarshal(a.Body, &consent) == nil {
 		for _, grant := range consent.Grants {
@@ -100,6 +102,7 @@ func (e *Entry) withhold(secret func(kind, value string) bool) {
 		if kind == "name" { // Item wrote its dots as those of a name, but it may be a code that a scanner typed
 			value = strings.ReplaceAll(value, "·", ".")
 		}
+
 		if secret != nil && secret(kind, value) {
 			e.About = slices.Clone(e.About)
 			e.About[i] = kind + ":(withheld)"
@@ -113,6 +116,7 @@ func clip(s string) string {
 		if r < ' ' {
 			return '?'
 		}
+
 		return r
 	}, s[:min(len(s), maxText)])
 }
@@ -123,15 +127,19 @@ func (e Entry) appendParts(parts []Entry) []Entry {
 	for i := range e.About {
 		e.About[i] = clip(e.About[i])
 	}
+
 	for _, s := range []*string{&e.Action, &e.Outcome, &e.Request, &e.Who, &e.Role, &e.Office, &e.Address} {
 		*s = clip(*s)
 	}
+
 	if len(e.About) == 0 {
 		return append(parts, e)
 	}
+
 	for e.About = range slices.Chunk(e.About, maxAbout) {
 		parts = append(parts, e)
 	}
+
 	return parts
 }
 
@@ -142,5 +150,6 @@ func (e *Entry) size() int {
 	for _, item := range e.About {
 		n += len(item) + 4
 	}
+
 	return n * 4 / 3
 }

@@ -41,6 +41,7 @@ func (x *exporter) begin(h *header) {
 	if x == nil {
 		return
 	}
+
 	x.log = h.Log
 	x.cipher = nil
 	x.unpacker = unpacker{}
@@ -49,11 +50,13 @@ func (x *exporter) begin(h *header) {
 			if wrapped.Reader != reader.Public().ID() {
 				continue
 			}
+
 			if key, err := reader.Decrypt(wrapped.Key, sm2sig.C1C3C2); len(key) == sm4.KeySize {
 				x.cipher = sm4.New([sm4.KeySize]byte(key))
 			} else if err != nil && !errors.Is(err, sm2sig.ErrDecryption) {
 				x.err = err
 			}
+
 			break
 		}
 	}
@@ -64,16 +67,19 @@ func (x *exporter) take(line uint64, count int, text []byte) {
 	if x == nil {
 		return
 	}
+
 	var entries []Entry
 	if ciphertext, err := base64.StdEncoding.Strict().AppendDecode(nil, text); err == nil && x.cipher != nil {
 		if block, err := x.cipher.Decrypt(ciphertext, numberBytes(line)); err == nil {
 			entries = x.unpacker.unpack(line, block)
 		}
 	}
+
 	if len(entries) != count {
 		x.unreadable += count
 		return
 	}
+
 	for _, e := range entries {
 		x.waiting = append(x.waiting, &Record{Log: x.log, Line: line, Entry: e})
 	}
@@ -83,12 +89,14 @@ func (x *exporter) release(signed bool) {
 	if x == nil {
 		return
 	}
+
 	for _, r := range x.waiting {
 		r.Signed = signed
 		if x.err == nil {
 			x.err = x.emit(r)
 		}
 	}
+
 	x.waiting = nil
 }
 
@@ -96,5 +104,6 @@ func (x *exporter) failure() error {
 	if x == nil {
 		return nil
 	}
+
 	return x.err
 }

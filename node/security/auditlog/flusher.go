@@ -35,8 +35,10 @@ type flusher struct {
 
 func (f *flusher) run(ctx context.Context) {
 	defer close(f.done)
+
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
+
 	for seconds := 0; ; {
 		select {
 		case <-f.wake:
@@ -55,6 +57,7 @@ func (f *flusher) maintain(seconds int) {
 	if seconds%summaryEvery == 0 {
 		f.summarize()
 	}
+
 	free := f.cfg.Free()
 	f.mu.Lock()
 	f.free = free
@@ -63,11 +66,13 @@ func (f *flusher) maintain(seconds int) {
 	if due {
 		f.flush()
 	}
+
 	if seconds%expiryEvery == 0 && !f.cfg.ClockInDoubt() {
 		if err := f.expire(); err != nil {
 			f.cfg.Logger.Warn("deleting expired segments of the audit log", "error", err)
 		}
 	}
+
 	f.saveCheckpoint()
 }
 
@@ -78,30 +83,36 @@ func (f *flusher) flush() {
 	if displaced {
 		f.cfg.Logger.Error("the audit log was tampered with", "segment", f.w.header.Segment-1)
 	}
+
 	f.mu.Lock()
 	f.state.Tampered = f.state.Tampered || displaced
 	if err == nil {
 		g, f.next = f.next, g
 	}
+
 	f.mu.Unlock()
 	if err == nil {
 		f.w.addEntries(g.entries)
 		err = f.w.write()
 	}
+
 	g.err = err
 	if err == nil && !f.w.signed && !time.Now().Before(f.signAfter) {
 		f.sign()
 		err = f.w.write()
 	}
+
 	if f.set(&f.state.Unwritable, err) {
 		f.cfg.Logger.Error("the audit log cannot be written; this node refuses changes", "error", err)
 	}
+
 	if err == nil {
 		f.mu.Lock()
 		f.latest = f.signature
 		f.state.Line = f.w.number
 		f.mu.Unlock()
 	}
+
 	close(g.done)
 }
 
@@ -111,9 +122,11 @@ func (f *flusher) sign() {
 	if err == nil {
 		f.signature = signature
 	}
+
 	if err != nil || time.Since(begin) > slowSignature {
 		f.signAfter = time.Now().Add(signBackoff)
 	}
+
 	if f.set(&f.state.Unsigned, err) {
 		f.cfg.Logger.Error("the audit log cannot be signed; it continues unsigned", "error", err)
 	}
@@ -123,6 +136,7 @@ func (f *flusher) sign() {
 func (f *flusher) set(failing *bool, err error) (began bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	began = err != nil && !*failing
 	*failing = err != nil
 	return began
@@ -133,6 +147,7 @@ func (f *flusher) saveCheckpoint() {
 	if bytes.Equal(latest, f.saved) {
 		return
 	}
+
 	err := atomicfile.Replace(f.cfg.Checkpoint, latest, func(path string) error {
 		_, err := ReadCheckpoint(path)
 		return err
@@ -140,6 +155,7 @@ func (f *flusher) saveCheckpoint() {
 	if err == nil {
 		f.saved = latest
 	}
+
 	if f.set(&f.state.Unwitnessed, err) {
 		f.cfg.Logger.Error("saving the checkpoint of the audit log", "error", err)
 	}
@@ -150,12 +166,15 @@ func (f *flusher) summarize() {
 	e := Entry{Time: f.cfg.Now(), Action: Omitted}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	if len(f.omitted) == 0 || f.state.Unwritable {
 		return
 	}
+
 	for s, n := range f.omitted {
 		e.Note("count", strings.TrimSpace(fmt.Sprintf("%d %s %s", n, s.action, s.who)))
 	}
+
 	slices.Sort(e.About)
 	clear(f.omitted)
 	f.enqueue(&e, e.size())
@@ -168,14 +187,17 @@ func (f *flusher) expire() error {
 	if err != nil || !f.w.signed || len(f.w.pending) > 0 {
 		return err
 	}
+
 	for _, segment := range old {
 		if err := os.Remove(f.w.path(segment)); err != nil {
 			return err
 		}
+
 		if err := atomicfile.SyncDir(f.cfg.Dir); err != nil { // a crash must leave no gap
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -188,15 +210,18 @@ func (f *flusher) finish() {
 		f.sign()
 		err = f.w.write()
 	}
+
 	f.mu.Lock()
 	f.state.Unwritable = true
 	if err == nil {
 		f.latest = f.signature
 	}
+
 	f.mu.Unlock()
 	if err != nil {
 		f.cfg.Logger.Error("closing the audit log", "error", err)
 	}
+
 	f.saveCheckpoint()
 	f.w.closeFile()
 }

@@ -67,6 +67,7 @@ func parseLine(text []byte) (l line, ok bool) {
 	if !ok || len(fields) != 4 {
 		return l, false
 	}
+
 	number, badNumber := strconv.ParseUint(string(fields[0]), 10, 52)
 	chain, badChain := trust.ParseDigest(string(fields[1]))
 	return line{number, chain, string(fields[2]), fields[3]}, badNumber == nil && badChain == nil && text[0] != '0'
@@ -79,6 +80,7 @@ func parseEntries(body []byte) (count int, block []byte) {
 	if !ok || err != nil || digits[0] == '0' {
 		return 0, nil
 	}
+
 	return int(n), block
 }
 
@@ -115,6 +117,7 @@ func encode(v any) []byte {
 	if err != nil {
 		panic(err)
 	}
+
 	return text
 }
 
@@ -126,11 +129,13 @@ func segments(dir string) (numbers []uint64, err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
+
 	for _, f := range files {
 		n, _ := strconv.ParseUint(strings.TrimSuffix(f.Name(), ".log"), 10, 39)
 		if n > 0 && f.Name() == segmentName(n) {
 			numbers = append(numbers, n)
 		}
 	}
+
 	return numbers, err
 }

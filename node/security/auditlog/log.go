@@ -81,12 +81,15 @@ func Open(cfg Config) (*Log, error) {
 	if cfg.Keep < MinKeep || len(cfg.Readers) == 0 {
 		return nil, errors.New("an audit log needs a reader and a retention of at least 180 days")
 	}
+
 	if cfg.sync == nil {
 		cfg.sync = (*os.File).Sync
 	}
+
 	if err := errors.Join(os.MkdirAll(cfg.Dir, 0o700), atomicfile.SyncDir(filepath.Dir(cfg.Dir))); err != nil {
 		return nil, err
 	}
+
 	daily := func(bytes int64) *rate.Limiter { return rate.NewLimiter(rate.Limit(bytes)/(24*3600), int(bytes/2)) }
 	l := &Log{
 		cfg:      cfg,
@@ -103,9 +106,11 @@ func Open(cfg Config) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if l.state.Tampered = found.Err() != nil; l.state.Tampered {
 		cfg.Logger.Error("the audit log was tampered with", "error", found.Err())
 	}
+
 	f.flush()
 	f.saveCheckpoint()
 	var ctx context.Context
@@ -122,6 +127,7 @@ func (l *Log) Add(e Entry) {
 	size := e.size()
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if l.admit(&e, size) {
 		l.enqueue(&e, size)
 		if l.next.bytes > maxQueued/16 && !l.state.Unwritable {
@@ -144,6 +150,7 @@ func (l *Log) Begin(e Entry) error {
 	case skip:
 		return nil
 	}
+
 	return l.Commit(e)
 }
 
@@ -154,11 +161,13 @@ func (l *Log) Commit(e Entry) error {
 	if !writable {
 		return ErrUnavailable
 	}
+
 	select {
 	case <-g.done:
 		if g.err != nil {
 			return fmt.Errorf("%w: %w", ErrUnavailable, g.err)
 		}
+
 		return nil
 	case <-time.After(commitWithin):
 		return ErrUnavailable
@@ -174,14 +183,17 @@ func (l *Log) submit(e *Entry) (g *group, writable bool) {
 	size := e.size()
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if l.next.bytes >= 2*maxQueued {
 		l.omit(e)
 		return nil, false
 	}
+
 	l.enqueue(e, size)
 	if l.state.Unwritable {
 		return nil, false
 	}
+
 	l.requestFlush()
 	return l.next, true
 }
@@ -194,11 +206,14 @@ func (l *Log) admit(e *Entry, size int) bool {
 		if e.Refused || e.Outcome == Begun {
 			quota = l.refusals
 		}
+
 		ok = l.next.bytes < maxQueued/2 && l.free >= 2*l.cfg.MinFree && quota.AllowN(time.Now(), size)
 	}
+
 	if !ok {
 		l.omit(e)
 	}
+
 	return ok
 }
 

@@ -66,9 +66,11 @@ func newSite(t *testing.T) *site {
 			if s.full.Load() {
 				return errors.Join(syscall.ENOSPC, f.Truncate(must(f.Stat()).Size()-9))
 			}
+
 			return nil
 		},
 	}
+
 	s.rotate()
 	return s
 }
@@ -84,9 +86,11 @@ func (s *site) Sign(message []byte) ([]byte, error) {
 	if s.down.Load() {
 		return nil, sm2sig.ErrUnavailable
 	}
+
 	if old := s.mark.Swap(&Witness{Number: stated.Number, Digest: stated.digest()}); stated.Number <= old.Number {
 		s.t.Errorf("asked to sign line %d after line %d", stated.Number, old.Number)
 	}
+
 	return s.key.SignRaw(message)
 }
 
@@ -105,9 +109,11 @@ var change = Entry{Action: "change", Who: "示例甲", About: []string{"identifi
 func (s *site) run() State {
 	l := s.open()
 	defer l.Close()
+
 	for range 3 {
 		check(l.Commit(change))
 	}
+
 	return l.State()
 }
 
@@ -127,6 +133,7 @@ func (s *site) export() (r *Report, all []*Record) {
 		all = append(all, r)
 		return nil
 	})
+
 	check(err)
 	return r, all
 }
@@ -137,6 +144,7 @@ func (s *site) wantProven() []*Record {
 	if !r.Proven() || r.Crashes != nil || slices.ContainsFunc(all, func(r *Record) bool { return !r.Signed }) {
 		s.t.Fatalf("report = %+v, want a proven log", r)
 	}
+
 	return all
 }
 
@@ -164,6 +172,7 @@ func rechain(lines []string) []string {
 		lines[i] = string(l.appendTo(nil))
 		previous = l
 	}
+
 	return lines
 }
 
@@ -183,8 +192,10 @@ func TestChangesShareWrites(t *testing.T) {
 			if slow.Load() {
 				<-disk
 			}
+
 			return nil
 		}
+
 		l := s.open()
 		slow.Store(true)
 		var group sync.WaitGroup
@@ -194,11 +205,13 @@ func TestChangesShareWrites(t *testing.T) {
 				acknowledged.Add(1)
 			})
 		}
+
 		synctest.Wait()
 		l.Add(change)
 		if acknowledged.Load() > 0 {
 			t.Error("Commit returned before fsync")
 		}
+
 		close(disk)
 		group.Wait()
 		pass(time.Second)
@@ -217,17 +230,20 @@ func TestOutages(t *testing.T) {
 		if _, all := s.export(); !l.State().Unsigned || len(all) != 1 || all[0].Signed {
 			t.Errorf("without the key server: %+v and %v, want one unsigned entry", l.State(), all)
 		}
+
 		s.full.Store(true)
 		for _, err := range []error{l.Commit(change), l.Begin(change), l.Begin(Entry{})} {
 			if !errors.Is(err, ErrUnavailable) {
 				t.Errorf("a change on a full disk = %v", err)
 			}
 		}
+
 		l.Add(change)
 		pass(time.Minute)
 		if len(l.Warnings()) != 2 {
 			t.Errorf("Warnings() = %q, want two", l.Warnings())
 		}
+
 		s.down.Store(false)
 		s.full.Store(false)
 		pass(time.Minute)
@@ -244,6 +260,7 @@ func TestAnonymousFlood(t *testing.T) {
 		for range 100_000 {
 			l.Add(Entry{Action: "flood", Outcome: "200", Address: "192.0.2.1:1"})
 		}
+
 		omitted := l.State().OmittedAnonymous
 		l.Add(Entry{Action: "sign-in", Refused: true})
 		s.free.Store(150)
@@ -259,6 +276,7 @@ func TestAnonymousFlood(t *testing.T) {
 		for _, r := range s.wantProven()[100_000-omitted:] {
 			got = append(append(got, r.Entry.Action), r.Entry.About...)
 		}
+
 		want := []string{
 			"sign-in",
 			"named",
@@ -283,19 +301,23 @@ func TestExpiry(t *testing.T) {
 			s.days.Store(day)
 			check(l.Commit(change))
 		}
+
 		for _, obstacle := range []*atomic.Bool{&s.doubt, &s.down} {
 			obstacle.Store(true)
 			pass(time.Hour)
 			if len(must(segments(s.cfg.Dir))) != 5 {
 				t.Fatal("segments expired without a clock or a signature")
 			}
+
 			obstacle.Store(false)
 		}
+
 		pass(time.Hour)
 		l.Close()
 		if got := must(segments(s.cfg.Dir)); !slices.Equal(got, []uint64{3, 4, 5}) {
 			t.Errorf("segments = %v, want 3 to 5", got)
 		}
+
 		s.run()
 		s.wantProven()
 		s.days.Store(150)
@@ -308,6 +330,7 @@ func TestExpiry(t *testing.T) {
 				string((&line{number: 1, kind: kindExpire, body: encode(expiry{4})}).appendTo(nil)),
 			))
 		})
+
 		s.run()
 		s.want(s.check(), SegmentRemoved)
 	})
@@ -322,6 +345,7 @@ func TestLargeAndOddEntries(t *testing.T) {
 	if all := s.wantProven(); len(all) != 3 || len(all[2].Entry.About) != 1 {
 		t.Errorf("%d entries, want 3", len(all))
 	}
+
 	if _, unreadable, err := Export(s.check(), []*sm2sig.PrivateKey{s.key}, nil); unreadable != 3 || err != nil {
 		t.Errorf("Export with the node's key = %d unreadable, %v, want 3", unreadable, err)
 	}

@@ -34,11 +34,13 @@ func (p *packer) pack(line uint64, entries []Entry) (block []byte, n int) {
 	if p.numbers == nil {
 		p.numbers = map[string]uint64{}
 	}
+
 	block = binary.AppendUvarint(nil, p.line)
 	for previous := trust.Time(0); n < len(entries) && len(block) < blockBytes; n++ {
 		block = p.appendEntry(block, &entries[n], previous)
 		previous = entries[n].Time
 	}
+
 	p.line = line
 	p.blocks = p.blocks + 1
 	p.bytes = p.bytes + len(block)
@@ -50,16 +52,19 @@ func (p *packer) appendEntry(b []byte, e *Entry, previous trust.Time) []byte {
 	for _, s := range []string{e.Action, e.Outcome, e.Who, e.Role, e.Office} {
 		b = p.appendText(b, s)
 	}
+
 	b = appendValue(b, e.Request)
 	b = p.appendPair(b, e.Address, strings.LastIndexByte(e.Address, ':')+1)
 	shape := 2 * uint64(len(e.About))
 	if e.Refused {
 		shape++
 	}
+
 	b = binary.AppendUvarint(b, shape)
 	for _, item := range e.About {
 		b = p.appendPair(b, item, strings.IndexByte(item, ':')+1)
 	}
+
 	return b
 }
 
@@ -68,6 +73,7 @@ func (p *packer) appendPair(b []byte, s string, prefix int) []byte {
 	if prefix > maxPrefix {
 		prefix = 0
 	}
+
 	return appendValue(p.appendText(b, s[:prefix]), s[prefix:])
 }
 
@@ -76,6 +82,7 @@ func (p *packer) appendText(b []byte, s string) []byte {
 	if n, ok := p.numbers[s]; ok {
 		return binary.AppendUvarint(b, n)
 	}
+
 	p.numbers[strings.Clone(s)] = uint64(len(p.numbers) + 1)
 	return appendValue(append(b, 0), s)
 }
@@ -87,5 +94,6 @@ func appendValue(b []byte, s string) []byte {
 			return append(append(b, 0), d[:]...)
 		}
 	}
+
 	return append(binary.AppendUvarint(b, uint64(len(s))+1), s...)
 }

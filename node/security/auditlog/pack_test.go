@@ -35,6 +35,7 @@ func TestKnownBlock(t *testing.T) {
 	if got, _ := new(packer).pack(1, entries); string(got) != exampleBlock {
 		t.Errorf("pack = %x, want %x", got, exampleBlock)
 	}
+
 	if got := new(unpacker).unpack(1, []byte(exampleBlock)); !reflect.DeepEqual(got, entries) {
 		t.Errorf("unpack = %+v, want %+v", got, entries)
 	}
@@ -71,6 +72,7 @@ func TestLengthHidesRepeatedValues(t *testing.T) {
 		block, _ := new(packer).pack(1, []Entry{{About: []string{"holder:1:1"}}, {About: []string{other}}})
 		return len(block)
 	}
+
 	same := length("holder:1:1")
 	different := length("holder:2:2")
 	if same != different {
@@ -95,9 +97,11 @@ func TestEntriesSpanBlocksRunsAndSegments(t *testing.T) {
 			l.Add(e)
 			want = append(want, e)
 		}
+
 		check(l.Commit(want[len(want)-1]))
 		want = append(want, want[len(want)-1])
 	}
+
 	l.Close()
 	r, got := s.export()
 	if !r.Proven() ||
@@ -113,6 +117,7 @@ func TestALostBlockCostsTheRestOfItsRun(t *testing.T) {
 	for i := range runBlocks + 2 {
 		check(l.Commit(Entry{Who: fmt.Sprint(i)}))
 	}
+
 	l.Close()
 	s.edit(1, func(l []string) []string { return slices.Delete(l, 4, 5) }) // the second block
 	var got []string
@@ -120,6 +125,7 @@ func TestALostBlockCostsTheRestOfItsRun(t *testing.T) {
 		got = append(got, r.Entry.Who)
 		return nil
 	})
+
 	want := []string{"0", "256", "257"}
 	if err != nil || r.Err() == nil || unreadable != runBlocks-2 || !slices.Equal(got, want) {
 		t.Errorf("Export = %q, %d unreadable, %v, want %q, the others unreadable, and a finding",
@@ -157,6 +163,7 @@ func FuzzPack(f *testing.F) {
 	} {
 		f.Add(uint32(1), s, s+":"+s)
 	}
+
 	f.Fuzz(func(t *testing.T, at uint32, a, b string) {
 		want := Entry{trust.Time(at), a, b, at%2 == 1, a, b, a, b, a, []string{a, b}}.appendParts(nil)
 		block, _ := new(packer).pack(1, want)

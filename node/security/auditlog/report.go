@@ -94,6 +94,7 @@ func (r *Report) Err() error {
 				f.Segment, f.Line, trust.Refuse(trust.RefusalCode(f.Code), "%s", explanations[f.Code])),
 		)
 	}
+
 	return errors.Join(errs...)
 }
 

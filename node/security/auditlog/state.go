@@ -24,6 +24,7 @@ type State struct {
 func (l *Log) State() State {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	s := l.state
 	s.LowSpace = l.free < 2*l.cfg.MinFree
 	return s
@@ -51,6 +52,7 @@ func (l *Log) Warnings() (warnings []string) {
 			warnings = append(warnings, t.warning)
 		}
 	}
+
 	return warnings
 }
 
@@ -94,6 +96,7 @@ func (l *Log) Collect(out chan<- prometheus.Metric) {
 		if t.present {
 			value = 1
 		}
+
 		out <- prometheus.MustNewConstMetric(problemMetric, prometheus.GaugeValue, value, t.kind)
 	}
 }

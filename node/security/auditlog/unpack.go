@@ -31,17 +31,21 @@ func (u *unpacker) unpack(line uint64, block []byte) (entries []Entry) {
 	if n <= 0 || (previous != 0 && (previous != u.again.line || u.again.full())) {
 		return nil
 	}
+
 	if previous == 0 {
 		*u = unpacker{}
 	}
+
 	var e Entry
 	for u.rest = block[n:]; len(u.rest) > 0 && len(block)-len(u.rest) < blockBytes && !u.bad; {
 		e = u.entry(e.Time)
 		entries = append(entries, e)
 	}
+
 	if same, _ := u.again.pack(line, entries); !u.require(entries != nil && bytes.Equal(same, block)) {
 		return nil
 	}
+
 	return entries
 }
 
@@ -67,6 +71,7 @@ func (u *unpacker) entry(previous trust.Time) (e Entry) {
 	for range shape / 2 {
 		e.About = append(e.About, u.pair())
 	}
+
 	return e
 }
 
@@ -76,6 +81,7 @@ func (u *unpacker) text() string {
 	if n := u.number(uint64(len(u.texts))); n > 0 {
 		return u.texts[n-1]
 	}
+
 	s := u.value()
 	u.texts = append(u.texts, s)
 	return s
@@ -86,6 +92,7 @@ func (u *unpacker) value() string {
 	if n == 0 {
 		return hex.EncodeToString(u.take(len(trust.Digest{})))
 	}
+
 	s := string(u.take(int(n - 1)))
 	u.require(utf8.ValidString(s) && !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' }))
 	return s
@@ -97,6 +104,7 @@ func (u *unpacker) number(limit uint64) uint64 {
 	if !u.require(n > 0 && v <= limit) {
 		return 0
 	}
+
 	u.rest = u.rest[n:]
 	return v
 }
@@ -106,5 +114,6 @@ func (u *unpacker) take(n int) (b []byte) {
 		b = u.rest[:n]
 		u.rest = u.rest[n:]
 	}
+
 	return b
 }

@@ -31,19 +31,23 @@ func verify(c Check, out *exporter) (*Report, error) {
 	if len(c.Keys) == 0 {
 		return nil, errors.New("verifying an audit log needs a trusted key")
 	}
+
 	for _, w := range c.Witnesses {
 		if w.checkpoint != nil && signer(w.checkpoint, c.Keys) < 0 {
 			return nil, trust.Refuse(trust.RefusalCode(UntrustedSignature), "no trusted key signed the checkpoint")
 		}
 	}
+
 	numbers, err := segments(c.Dir)
 	if err != nil {
 		return nil, err
 	}
+
 	s := &scanner{check: c, out: out}
 	if err := s.scan(numbers); err != nil {
 		return nil, err
 	}
+
 	if len(numbers) > 0 && numbers[0] > 1 {
 		if s.expired < numbers[0] {
 			s.Findings = append(s.Findings, Finding{SegmentRemoved, numbers[0] - 1, s.Lines.From})
@@ -51,12 +55,14 @@ func verify(c Check, out *exporter) (*Report, error) {
 			s.Findings = append(s.Findings, Finding{ExpiredEarly, numbers[0] - 1, s.Lines.From})
 		}
 	}
+
 	s.checkStart(numbers)
 	for _, w := range c.Witnesses {
 		if s.foreign(w) {
 			s.Findings = append(s.Findings, Finding{OtherCheckpoint, s.segment, w.Number})
 		}
 	}
+
 	return &s.Report, nil
 }
 
@@ -70,6 +76,7 @@ func (s *scanner) checkStart(numbers []uint64) {
 	if len(numbers) == 0 || (len(s.Findings) > 0 && s.Findings[0].Segment <= numbers[0]) {
 		return
 	}
+
 	missing := numbers[0] == 1 && s.Lines.From > 1
 	for _, w := range s.check.Witnesses {
 		switch {
@@ -80,6 +87,7 @@ func (s *scanner) checkStart(numbers []uint64) {
 			missing = true
 		}
 	}
+
 	if missing {
 		s.Findings = append(s.Findings, Finding{StartTruncated, numbers[0], s.Lines.From})
 	}
@@ -109,11 +117,14 @@ func (s *scanner) scan(numbers []uint64) error {
 		if i > 0 && n != numbers[i-1]+1 {
 			s.find(SegmentRemoved, s.Lines.To+1)
 		}
+
 		if err := s.scanFile(i == len(numbers)-1); err != nil {
 			return err
 		}
+
 		s.Segments++
 	}
+
 	s.endProcess()
 	for _, w := range s.check.Witnesses {
 		if w.last() > s.Lines.To && !s.foreign(w) {
@@ -122,6 +133,7 @@ func (s *scanner) scan(numbers []uint64) error {
 			break
 		}
 	}
+
 	return s.out.failure()
 }
 
@@ -131,12 +143,14 @@ func (s *scanner) scanFile(last bool) error {
 		return err
 	}
 	defer f.Close()
+
 	r := bufio.NewReaderSize(f, maxLine)
 	for s.whole = 0; s.out.failure() == nil; {
 		text, err := r.ReadSlice('\n')
 		if err != nil && err != io.EOF && err != bufio.ErrBufferFull {
 			return err
 		}
+
 		// A power failure leaves part of a line, or zeros in place of some blocks.
 		if last && (err == io.EOF || bytes.IndexByte(text, 0) >= 0) {
 			var rest int64
@@ -145,18 +159,23 @@ func (s *scanner) scanFile(last bool) error {
 					return err
 				}
 			}
+
 			s.Torn = uint64(len(text)) + uint64(rest)
 			break
 		}
+
 		if len(text) == 0 {
 			if s.whole == 0 {
 				s.find(SegmentRemoved, s.Lines.To+1)
 			}
+
 			break
 		}
+
 		s.take(text)
 		s.whole += int64(len(text))
 	}
+
 	return nil
 }
 
@@ -179,11 +198,14 @@ func (s *scanner) take(text []byte) {
 		} else {
 			s.find(EndTruncated, s.Lines.To+1)
 		}
+
 		return
 	}
+
 	if l.kind == kindSegment && s.whole == 0 {
 		s.takeHeader(&l)
 	}
+
 	intact := s.follows(&l)
 	switch l.kind {
 	case kindSegment, kindStop:
@@ -201,13 +223,16 @@ func (s *scanner) take(text []byte) {
 	default:
 		intact = false
 	}
+
 	if !intact || (l.kind == kindSegment) != (s.whole == 0) {
 		s.find(LineChanged, l.number)
 	}
+
 	if l.kind != kindSignature {
 		s.unsigned = cmp.Or(s.unsigned, l.number)
 		s.stopped = l.kind == kindStop
 	}
+
 	s.Lines = Span{cmp.Or(s.Lines.From, l.number), l.number}
 	s.chain = l.chain
 	s.consultWitnesses()
@@ -227,6 +252,7 @@ func (s *scanner) follows(l *line) bool {
 	default:
 		s.find(LinesReordered, l.number)
 	}
+
 	return false
 }
 
@@ -236,6 +262,7 @@ func (s *scanner) takeHeader(l *line) {
 		s.find(LineChanged, l.number)
 		return
 	}
+
 	s.Log = cmp.Or(s.Log, h.Log)
 	switch {
 	case h.Log != s.Log:
@@ -247,14 +274,17 @@ func (s *scanner) takeHeader(l *line) {
 	case h.Start && s.Segments > 0 && (!s.stopped || h.Discarded > 0):
 		s.Crashes = append(s.Crashes, Crash{l.number, h.Time, h.Discarded})
 	}
+
 	if h.Start {
 		s.endProcess()
 	}
+
 	if s.Segments == 0 { // its predecessors may have expired
 		s.Since = h.Time
 		s.Lines.To = l.number - 1
 		s.chain = h.Previous
 	}
+
 	s.out.begin(&h)
 }
 
@@ -263,6 +293,7 @@ func (s *scanner) endProcess() {
 	if s.unsigned > 0 {
 		s.Unsigned = append(s.Unsigned, Span{s.unsigned, s.Lines.To})
 	}
+
 	s.unsigned = 0
 	s.expiring = 0
 	s.out.release(false)
@@ -283,6 +314,7 @@ func (s *scanner) takeSignature(l *line) {
 			s.out.release(true)
 		}
 	}
+
 	s.Signatures++
 	s.unsigned = 0
 }

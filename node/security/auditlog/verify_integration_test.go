@@ -15,6 +15,7 @@ func TestTamperingIsNamed(t *testing.T) {
 	drop := func(n uint64, from, to int) func(*site) {
 		return edit(n, func(l []string) []string { return slices.Delete(l, from, to) })
 	}
+
 	remove := func(n uint64) func(*site) { return func(s *site) { check(os.Remove(s.path(n))) } }
 	for name, c := range map[string]struct {
 		do   func(*site)
@@ -70,6 +71,7 @@ func TestTamperingIsNamed(t *testing.T) {
 			for range 3 {
 				s.run()
 			}
+
 			s.wantProven()
 			c.do(s)
 			s.want(s.check(), c.want)
@@ -77,6 +79,7 @@ func TestTamperingIsNamed(t *testing.T) {
 			if !s.run().Tampered && c.want == EndTruncated {
 				t.Error("the restart did not report the cut")
 			}
+
 			s.run()
 			s.want(s.check(), c.want)
 		})
@@ -90,11 +93,13 @@ func TestEveryByteCounts(t *testing.T) {
 	c := s.check()
 	f := must(os.OpenFile(s.path(1), os.O_WRONLY, 0))
 	defer f.Close()
+
 	for i, b := range text {
 		must(f.WriteAt([]byte{b ^ 1<<(i%8)}, int64(i)))
 		if must(Verify(c)).Err() == nil {
 			t.Errorf("changing byte %d went unnoticed", i)
 		}
+
 		must(f.WriteAt([]byte{b}, int64(i)))
 	}
 }
@@ -115,8 +120,10 @@ func TestCrashIsNotTampering(t *testing.T) {
 						mark = must(ParseCheckpoint(l.body))
 					}
 				}
+
 				return append(lines[:written], rest)
 			})
+
 			s.mark.Store(&Witness{Number: mark.Number, Digest: mark.Digest})
 			check(os.WriteFile(s.cfg.Checkpoint, earlier, 0o600))
 			before := must(Verify(s.check()))

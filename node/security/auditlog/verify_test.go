@@ -21,10 +21,12 @@ func TestWithoutLocalWitnesses(t *testing.T) {
 		check(os.Remove(s.cfg.Checkpoint))
 		check(os.RemoveAll(path))
 	}
+
 	forget(s.path(2))
 	if must(Verify(s.check())).Proven() {
 		t.Error("a log without a witness is proven")
 	}
+
 	s.run()
 	s.want(s.check(), WitnessMissing)
 	forget(s.cfg.Dir)
@@ -48,6 +50,7 @@ func TestRestartSignsNoForgedTail(t *testing.T) {
 	if r.Proven() || !slices.Equal(r.Unsigned, []Span{{11, 13}}) || len(all) != 7 {
 		t.Errorf("report = %+v, want lines 11 to 13 unsigned", r)
 	}
+
 	for _, record := range all {
 		if record.Signed == (record.Entry.Action == "forged") {
 			t.Errorf("record = %+v", record)
@@ -69,6 +72,7 @@ func TestKeyRotation(t *testing.T) {
 	if _, err := Verify(c); err == nil {
 		t.Error("Verify accepted the checkpoint of an unknown key")
 	}
+
 	s.key = old
 	s.run()
 	s.want(s.check(), RetiredKey)
@@ -92,6 +96,7 @@ func FuzzSegment(f *testing.F) {
 			if l, ok := parseLine(text); ok && !bytes.Equal(l.appendTo(nil), text) {
 				t.Errorf("parseLine accepts a second encoding: %q", text)
 			}
+
 			s.take(text)
 			s.whole += int64(len(text))
 		}
@@ -155,6 +160,7 @@ func TestLogBeginsAboveTheCheckpoint(t *testing.T) {
 			c.Witnesses = append(c.Witnesses, kept)
 			return c
 		}
+
 		s.days.Store(179)
 		s.want(with(dated), StartTruncated)
 		s.days.Store(180)

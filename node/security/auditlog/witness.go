@@ -45,10 +45,12 @@ func ParseCheckpoint(text []byte) (Witness, error) {
 	if err != nil {
 		return Witness{}, err
 	}
+
 	var s statement
 	if strictjson.Unmarshal(envelope.Payload, &s) != nil || s.Number == 0 || s.Number >= 1<<51 {
 		return Witness{}, trust.Refuse(trust.Malformed, "the payload is not an audit signature")
 	}
+
 	return Witness{s.Number, envelope.Digest(), envelope, s.Log, 0}, nil
 }
 
@@ -70,10 +72,12 @@ func ReadCheckpoint(path string) (Witness, error) {
 	if err != nil {
 		return Witness{}, err
 	}
+
 	var d dated
 	if strictjson.Unmarshal(text, &d) != nil {
 		return ParseCheckpoint(text)
 	}
+
 	w, err := ParseCheckpoint(d.Signature)
 	w.fetched = d.Fetched
 	return w, err
@@ -84,6 +88,7 @@ func (w Witness) last() uint64 {
 	if w.checkpoint != nil {
 		return w.Number + 1
 	}
+
 	return w.Number
 }
 
@@ -101,16 +106,20 @@ func ReadKeys(path string) (keys []*sm2sig.PublicKey, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		key, err := sm2sig.ParsePublicKey(block.Bytes)
 		if err != nil {
 			return nil, fmt.Errorf("reading %s: %w", path, err)
 		}
+
 		keys = append(keys, key)
 	}
+
 	if keys == nil {
 		return nil, fmt.Errorf("%s contains no PEM public key", path)
 	}
+
 	return keys, nil
 }
 
@@ -121,5 +130,6 @@ func readStart(path string, n int) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
+
 	return io.ReadAll(io.LimitReader(f, int64(n)))
 }

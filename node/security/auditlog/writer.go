@@ -48,14 +48,17 @@ func (w *writer) resume() (*Report, error) {
 	if _, damaged := trust.AsRefusal(err); err != nil && !damaged && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
+
 	s.check.Witnesses = append(s.check.Witnesses, kept)
 	numbers, err := segments(w.cfg.Dir)
 	if err != nil {
 		return nil, err
 	}
+
 	if err := s.scan(w.witnessed(numbers, s.check.Witnesses)); err != nil {
 		return nil, err
 	}
+
 	h := header{Segment: s.segment + 1, Start: true, Found: s.contradicted}
 	switch newest := max(w.cfg.HighWaterMark.Number, kept.Number); {
 	case newest == 0 && s.Signatures > 0:
@@ -65,15 +68,18 @@ func (w *writer) resume() (*Report, error) {
 		h.Found = Rewritten
 		s.find(h.Found, newest)
 	}
+
 	if h.Found == "" && s.Segments > 0 { // otherwise the bytes are evidence
 		if err := keepStart(w.path(s.segment), s.whole); err != nil {
 			return nil, err
 		}
+
 		h.Discarded = s.Torn
 		if s.whole == 0 {
 			h.Segment--
 		}
 	}
+
 	// a key server refuses lower numbers
 	w.number = max(s.Lines.To, w.cfg.HighWaterMark.last(), kept.last())
 	w.chain = s.chain
@@ -88,11 +94,13 @@ func (w *writer) witnessed(numbers []uint64, witnesses []Witness) []uint64 {
 			oldest = n
 		}
 	}
+
 	for i := len(numbers) - 1; i > 0; i-- {
 		if first, _, ok := w.readHeader(numbers[i]); ok && first <= oldest {
 			return numbers[i:]
 		}
 	}
+
 	return numbers
 }
 
@@ -102,6 +110,7 @@ func keepStart(path string, size int64) error {
 	if err != nil {
 		return err
 	}
+
 	return errors.Join(f.Truncate(size), f.Sync(), f.Close())
 }
 
@@ -123,8 +132,10 @@ func (w *writer) begin(h header) error {
 		if err != nil {
 			return err
 		}
+
 		h.Keys = append(h.Keys, wrappedKey{reader.ID(), wrapped})
 	}
+
 	h.Log = w.cfg.Name
 	h.Time = w.cfg.Now()
 	h.Previous = w.chain
@@ -150,10 +161,12 @@ func (w *writer) prepare() (displaced bool, err error) {
 	if err := w.write(); err != nil {
 		return false, err
 	}
+
 	displaced = w.displaced()
 	if displaced || w.durable >= segmentBytes || w.cfg.Now() >= w.header.Time.Add(segmentAge) {
 		err = w.begin(header{Segment: w.header.Segment + 1})
 	}
+
 	return displaced, err
 }
 
@@ -163,6 +176,7 @@ func (w *writer) displaced() bool {
 	if err != nil {
 		return errors.Is(err, fs.ErrNotExist)
 	}
+
 	open, err := w.file.Stat()
 	return err == nil && (!os.SameFile(named, open) || open.Size() != w.durable)
 }
@@ -182,10 +196,12 @@ func (w *writer) addEntries(entries []Entry) {
 	for i := range entries {
 		parts = entries[i].appendParts(parts)
 	}
+
 	for len(parts) > 0 {
 		if w.packer.full() {
 			w.packer = packer{}
 		}
+
 		block, n := w.packer.pack(w.number+1, parts)
 		ciphertext := w.cipher.Encrypt(block, numberBytes(w.number+1))
 		w.add(kindEntries, base64.StdEncoding.AppendEncode(fmt.Appendf(nil, "%d ", n), ciphertext))
@@ -198,22 +214,27 @@ func (w *writer) write() (err error) {
 	if len(w.pending) == 0 {
 		return nil
 	}
+
 	if w.file == nil {
 		if w.file, err = os.OpenFile(w.path(w.header.Segment), os.O_WRONLY|os.O_CREATE, 0o600); err != nil {
 			return err
 		}
 	}
+
 	if _, err := w.file.WriteAt(w.pending, w.durable); err != nil {
 		return err
 	}
+
 	if err := w.cfg.sync(w.file); err != nil {
 		return err
 	}
+
 	if w.durable == 0 {
 		if err := atomicfile.SyncDir(w.cfg.Dir); err != nil {
 			return err
 		}
 	}
+
 	w.durable = w.durable + int64(len(w.pending))
 	w.pending = w.pending[:0]
 	return nil
@@ -225,6 +246,7 @@ func (w *writer) sign() ([]byte, error) {
 	if err == nil {
 		w.add(kindSignature, envelope)
 	}
+
 	return envelope, err
 }
 
@@ -240,8 +262,10 @@ func (w *writer) announceExpiry() ([]uint64, error) {
 			n = i
 		}
 	}
+
 	if n > 0 {
 		w.add(kindExpire, encode(expiry{numbers[n]}))
 	}
+
 	return numbers[:n], err
 }

@@ -59,6 +59,7 @@ func newAuthority(name string, now time.Time) (*Authority, error) {
 	if err != nil {
 		return nil, fmt.Errorf("creating a CA: %w", err)
 	}
+
 	t := template(name, now, now.AddDate(authorityYears, 0, 0))
 	t.IsCA = true
 	t.BasicConstraintsValid = true
@@ -68,6 +69,7 @@ func newAuthority(name string, now time.Time) (*Authority, error) {
 	if err != nil {
 		return nil, fmt.Errorf("creating a CA: %w", err)
 	}
+
 	c, err := x509.ParseCertificate(der)
 	return &Authority{Key: key, Certificate: c}, err
 }
@@ -82,6 +84,7 @@ func (a *Authority) Issue(p trust.Province, id string, public *ecdsa.PublicKey, 
 	if err != nil {
 		return nil, fmt.Errorf("issuing the certificate of node %s: %w", id, err)
 	}
+
 	return encode(der), nil
 }
 
@@ -103,10 +106,12 @@ func (a *Authority) IssueServer(
 			t.DNSNames = append(t.DNSNames, host)
 		}
 	}
+
 	der, err := x509.CreateCertificate(rand.Reader, t, a.Certificate, public, a.Key)
 	if err != nil {
 		return nil, fmt.Errorf("issuing the certificate of node %s: %w", name, err)
 	}
+
 	return encode(der), nil
 }
 
@@ -134,15 +139,19 @@ func Parse(data []byte) ([]*x509.Certificate, error) {
 		if block == nil || block.Type != certificateType {
 			return nil, errNoCertificates
 		}
+
 		c, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
 			return nil, err
 		}
+
 		all = append(all, c)
 		data = rest
 	}
+
 	if len(all) == 0 {
 		return nil, errNoCertificates
 	}
+
 	return all, nil
 }

@@ -58,13 +58,16 @@ func Open(cfg Config) (*Files, error) {
 	if err == nil {
 		err = f.read()
 	}
+
 	if err != nil {
 		return nil, fmt.Errorf("opening the certificate of node %s: %w", cfg.Node, err)
 	}
+
 	if ended := f.checkValidity(); ended != nil {
 		cfg.Logger.Error("the other nodes reject this node's certificate; a new one is loaded without a restart",
 			"error", ended)
 	}
+
 	return f, nil
 }
 
@@ -81,6 +84,7 @@ func (f *Files) checkValidity() error {
 	if nearestValidTime(leaf, now).Equal(now) {
 		return nil
 	}
+
 	return fmt.Errorf(
 		"the certificate in %s is valid from %s to %s, and now it is %s; `hutong province key rotate certificates` issues a new one",
 		f.cfg.Certificate,
@@ -95,9 +99,11 @@ func nearestValidTime(c *x509.Certificate, now time.Time) time.Time {
 	if now.Before(c.NotBefore) {
 		return c.NotBefore
 	}
+
 	if now.After(c.NotAfter) {
 		return c.NotAfter
 	}
+
 	return now
 }
 
@@ -105,6 +111,7 @@ func nearestValidTime(c *x509.Certificate, now time.Time) time.Time {
 func (f *Files) Current() (*tls.Certificate, *x509.CertPool, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	f.refresh()
 	return f.certificate, f.roots, nil
 }
@@ -113,6 +120,7 @@ func (f *Files) Current() (*tls.Certificate, *x509.CertPool, error) {
 func (f *Files) Expires() time.Time {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	f.refresh()
 	return f.certificate.Leaf.NotAfter
 }
@@ -121,11 +129,13 @@ func (f *Files) Expires() time.Time {
 func (f *Files) Deadlines() []expiry.Deadline {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	f.refresh()
 	all := []expiry.Deadline{
 		f.deadline(expiry.ClusterCertificate, f.certificate.Leaf, "certificate of "+f.cfg.Node+" in its cluster",
 			"`hutong province key rotate certificates` issues new ones, which nodes load without a restart"),
 	}
+
 	// Only the CA that expires last matters: the others are being replaced.
 	last := slices.MaxFunc(f.authorities, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
 	return append(
@@ -151,9 +161,11 @@ func (f *Files) refresh() {
 	if !changed && (f.retry.IsZero() || time.Now().Before(f.retry)) {
 		return
 	}
+
 	if err == nil {
 		err = f.read()
 	}
+
 	if err != nil {
 		if changed {
 			f.cfg.Logger.Error("the new certificate of the cluster cannot be used; the old one stays in use",
@@ -162,6 +174,7 @@ func (f *Files) refresh() {
 	} else {
 		f.cfg.Logger.Info("the certificate of the cluster was renewed", "until", f.certificate.Leaf.NotAfter)
 	}
+
 	f.retry = time.Time{}
 	if errors.Is(err, sm2sig.ErrUnavailable) {
 		f.retry = time.Now().Add(time.Minute)
@@ -174,38 +187,47 @@ func (f *Files) read() error {
 	if err != nil {
 		return err
 	}
+
 	authorities, err := readCertificates(f.cfg.CA, f.cfg.Signed)
 	if err != nil {
 		return err
 	}
+
 	key, err := keyfile.LoadECDSA(f.cfg.Key, f.cfg.Protector)
 	if err != nil {
 		return err
 	}
+
 	leaf := chain[0]
 	if public, ok := leaf.PublicKey.(*ecdsa.PublicKey); !ok || !public.Equal(key.Public()) {
 		return fmt.Errorf("the certificate in %s is for another key than the one in %s", f.cfg.Certificate, f.cfg.Key)
 	}
+
 	want := transport.NodeURI(f.cfg.Province, f.cfg.Node)
 	if len(leaf.URIs) != 1 || *leaf.URIs[0] != *want {
 		return fmt.Errorf("the certificate in %s is for %v, want %s", f.cfg.Certificate, leaf.URIs, want)
 	}
+
 	roots := x509.NewCertPool()
 	for _, c := range authorities {
 		roots.AddCert(c)
 	}
+
 	now := time.Now()
 	if err := checkChain(chain, roots, nearestValidTime(leaf, now)); err != nil {
 		return fmt.Errorf("the certificate in %s does not chain to the CA in %s: %w", f.cfg.Certificate, f.cfg.CA, err)
 	}
+
 	if f.certificate != nil && f.checkValidity() == nil && !nearestValidTime(leaf, now).Equal(now) {
 		return fmt.Errorf("the certificate in %s is valid from %s to %s only",
 			f.cfg.Certificate, leaf.NotBefore, leaf.NotAfter)
 	}
+
 	served := &tls.Certificate{PrivateKey: key, Leaf: leaf}
 	for _, c := range chain {
 		served.Certificate = append(served.Certificate, c.Raw)
 	}
+
 	f.certificate = served
 	f.authorities = authorities
 	f.roots = roots
@@ -217,6 +239,7 @@ func checkChain(chain []*x509.Certificate, roots *x509.CertPool, at time.Time) e
 	for _, c := range chain[1:] {
 		between.AddCert(c)
 	}
+
 	_, err := chain[0].Verify(x509.VerifyOptions{
 		Roots:         roots,
 		Intermediates: between,
@@ -232,19 +255,24 @@ func readCertificates(path string, signed *signedfile.Verifier) ([]*x509.Certifi
 		return nil, err
 	}
 	defer file.Close()
+
 	data, err := io.ReadAll(io.LimitReader(file, maxBytes+1))
 	if err != nil {
 		return nil, err
 	}
+
 	if len(data) > maxBytes {
 		return nil, fmt.Errorf("reading %s: over %d bytes", path, maxBytes)
 	}
+
 	if err := signed.CheckCovered(path, data); err != nil {
 		return nil, err
 	}
+
 	all, err := Parse(data)
 	if err != nil {
 		return nil, fmt.Errorf("reading %s: %w", path, err)
 	}
+
 	return all, nil
 }

@@ -37,6 +37,7 @@ func newFiles(t *testing.T) *files {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	f := &files{t: t, ca: ca}
 	f.cfg = Config{
 		Province:    province,
@@ -59,14 +60,17 @@ func (f *files) certify(id string, until time.Time) {
 	if err != nil {
 		f.t.Fatal(err)
 	}
+
 	_ = os.Remove(f.cfg.Key)
 	if err := keyfile.SaveECDSA(f.cfg.Key, keyclient.RoleSecret, key, protector); err != nil {
 		f.t.Fatal(err)
 	}
+
 	text, err := f.ca.Issue(province, id, &key.PublicKey, time.Now(), until)
 	if err != nil {
 		f.t.Fatal(err)
 	}
+
 	f.write(f.cfg.Certificate, text)
 }
 
@@ -75,6 +79,7 @@ func (f *files) write(path string, text []byte) {
 	if err := os.WriteFile(path, text, 0o600); err != nil {
 		f.t.Fatal(err)
 	}
+
 	// Distinguish two writes within one tick of the file system's clock.
 	stamp := time.Now().Add(time.Duration(len(text)) * time.Second)
 	if err := os.Chtimes(path, stamp, stamp); err != nil {
@@ -88,6 +93,7 @@ func (f *files) open() *Files {
 	if err != nil {
 		f.t.Fatal(err)
 	}
+
 	return opened
 }
 
@@ -97,6 +103,7 @@ func serialOf(t *testing.T, f *Files) string {
 	if err != nil || roots == nil {
 		t.Fatalf("Current() = %v, %v", roots, err)
 	}
+
 	return c.Leaf.SerialNumber.String()
 }
 
@@ -120,6 +127,7 @@ func TestOpenRefuses(t *testing.T) {
 			if err != nil {
 				f.t.Fatal(err)
 			}
+
 			f.write(f.cfg.CA, ca.PEM())
 		}, "does not chain to the CA"},
 		{
@@ -144,19 +152,23 @@ func TestRenewedFilesAreLoaded(t *testing.T) {
 	if again := serialOf(t, opened); again != first {
 		t.Errorf("serial of unchanged files = %s, want %s", again, first)
 	}
+
 	until := time.Now().Add(48 * time.Hour).Truncate(time.Second)
 	f.certify(id, until)
 	second := serialOf(t, opened)
 	if second == first {
 		t.Error("the renewed certificate is not used")
 	}
+
 	if got := opened.Expires(); !got.Equal(until) {
 		t.Errorf("Expires() = %s, want %s", got, until)
 	}
+
 	good, err := os.ReadFile(f.cfg.Certificate)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for name, text := range map[string][]byte{"nonsense": []byte("nonsense"), "half a file": good[:len(good)/2]} {
 		f.log.Reset()
 		f.write(f.cfg.Certificate, text)
@@ -165,14 +177,17 @@ func TestRenewedFilesAreLoaded(t *testing.T) {
 				t.Errorf("serial after %s = %s, want the last good one, %s", name, got, second)
 			}
 		}
+
 		if n := strings.Count(f.log.String(), "the old one stays in use"); n != 1 {
 			t.Errorf("the log complains %d times of %s, want once: %s", n, name, f.log.String())
 		}
 	}
+
 	os.Remove(f.cfg.Certificate)
 	if got := serialOf(t, opened); got != second {
 		t.Errorf("serial without a file = %s, want %s", got, second)
 	}
+
 	f.certify(id, until)
 	if got := serialOf(t, opened); got == second {
 		t.Error("the certificate that mends the fault is not used")
@@ -188,18 +203,22 @@ func TestEndedCertificate(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "hutong province key rotate certificates") {
 		t.Errorf("Ended() = %v, want an error with what to do", err)
 	}
+
 	if n := strings.Count(f.log.String(), "reject this node"); n != 1 {
 		t.Errorf("the log says %d times that the others refuse the node, want once: %s", n, f.log.String())
 	}
+
 	all := opened.Deadlines()
 	if len(all) != 2 || !all[0].Due(trust.TimeOf(time.Now())) || all[1].Due(trust.TimeOf(time.Now())) {
 		t.Errorf("Deadlines() = %+v, want the certificate due and the CA not", all)
 	}
+
 	f.certify(id, time.Now().Add(time.Hour))
 	good := serialOf(t, opened)
 	if err := opened.CheckValidity(); err != nil {
 		t.Errorf("Ended() with the new certificate = %v, want nil", err)
 	}
+
 	f.certify(id, time.Now().Add(-time.Minute))
 	if got := serialOf(t, opened); got != good {
 		t.Error("a certificate that has ended took the place of a good one")
@@ -215,6 +234,7 @@ func TestTwoAuthorities(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	f.write(f.cfg.CA, append(old.PEM(), next.PEM()...))
 	first := serialOf(t, opened)
 	f.ca = next
@@ -229,6 +249,7 @@ func TestKeyFileWithoutPassphrase(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	err = keyfile.SaveECDSA(filepath.Join(t.TempDir(), "key.pem"), keyclient.RoleSecret, key, keyfile.Protector{})
 	if !errors.Is(err, keyfile.ErrNoPassphrase) {
 		t.Errorf("SaveECDSA(no passphrase) = %v, want ErrNoPassphrase", err)
@@ -240,6 +261,7 @@ func FuzzParse(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
+
 	f.Add(ca.PEM())
 	f.Add(append(ca.PEM(), ca.PEM()...))
 	f.Add([]byte("-----BEGIN CERTIFICATE-----\n-----END CERTIFICATE-----\n"))

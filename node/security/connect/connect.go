@@ -55,6 +55,7 @@ func Open(addresses string, cfg Config) (*client.Client, error) {
 	if cfg.Dial != nil {
 		transport.DialContext = cfg.Dial
 	}
+
 	c, err := client.New(addresses, client.Config{
 		HTTP:     &http.Client{Transport: transport},
 		Region:   cfg.Region,
@@ -63,10 +64,12 @@ func Open(addresses string, cfg Config) (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	u, _ := url.Parse(c.Base()) // New has checked it
 	if err := cfg.secure(transport, u); err != nil {
 		return nil, err
 	}
+
 	return c, nil
 }
 
@@ -76,10 +79,12 @@ func Transport(base string, cfg Config) (*http.Transport, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	transport := client.NewTransport()
 	if cfg.Dial != nil {
 		transport.DialContext = cfg.Dial
 	}
+
 	return transport, cfg.secure(transport, u)
 }
 
@@ -93,6 +98,7 @@ func (cfg Config) secure(transport *http.Transport, u *url.URL) error {
 	case (cfg.CAFile != "" || len(cfg.CA) > 0) && u.Scheme == "https":
 		transport.TLSClientConfig, err = cfg.tls()
 	}
+
 	return err
 }
 
@@ -115,14 +121,17 @@ func (cfg Config) tls() (*tls.Config, error) {
 		if text, err = os.ReadFile(cfg.CAFile); err == nil {
 			err = cfg.Verifier.CheckCovered(cfg.CAFile, text)
 		}
+
 		if err != nil {
 			return nil, fmt.Errorf("reading the trusted certificates: %w", err)
 		}
 	}
+
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(text) {
 		return nil, fmt.Errorf("%s has no PEM certificate that HTTPS can use", cmp.Or(cfg.CAFile, "hutong.profile"))
 	}
+
 	return &tls.Config{RootCAs: roots}, nil
 }
 
@@ -132,10 +141,12 @@ func (cfg Config) tlcpFor(u *url.URL) (*tlcp.Config, error) {
 	if u.Scheme == "http" && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()) {
 		return nil, nil
 	}
+
 	trusted, err := tlcpcert.ParseTrusted(cfg.CA)
 	if cfg.CAFile != "" {
 		trusted, err = tlcpcert.ReadTrusted(cfg.CAFile)
 	}
+
 	if err != nil ||
 		len(trusted.Roots) == 0 ||
 		slices.ContainsFunc(trusted.Roots, func(c *certs.Certificate) bool { return c.SM2Key() == nil }) {
@@ -144,8 +155,10 @@ func (cfg Config) tlcpFor(u *url.URL) (*tlcp.Config, error) {
 				"a TLCP client certificate needs a readable file with only SM2 CAs in --cacert or HUTONG_CACERT",
 			)
 		}
+
 		return nil, nil // crypto/x509 reads the file by its own rules
 	}
+
 	files, err := tlcpcert.Open(tlcpcert.Config{
 		Paths:   tlcpcert.Beside(cfg.Certificate, cfg.CAFile),
 		Trusted: trusted,
@@ -155,6 +168,7 @@ func (cfg Config) tlcpFor(u *url.URL) (*tlcp.Config, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return files.ClientConfig(), files.CheckValidity()
 }
 
@@ -165,5 +179,6 @@ func (cfg Config) loadKey(path string) (_ *sm2sig.PrivateKey, err error) {
 			return nil, err
 		}
 	}
+
 	return keyfile.LoadSM2(path, protector)
 }

@@ -44,6 +44,7 @@ func NewTransport(cfg Config) *http.Transport {
 	if cfg.Dial == nil {
 		cfg.Dial = (&net.Dialer{Timeout: timeout}).DialContext
 	}
+
 	t := &http.Transport{
 		DialContext:            cfg.Dial,
 		TLSClientConfig:        &tls.Config{RootCAs: cfg.Roots},
@@ -58,6 +59,7 @@ func NewTransport(cfg Config) *http.Transport {
 	if cfg.TLCP != nil {
 		tlcp.ConfigureTransport(t, cfg.TLCP)
 	}
+
 	return t
 }
 

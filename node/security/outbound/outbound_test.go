@@ -32,8 +32,10 @@ func TestLimits(t *testing.T) {
 					_, _ = io.WriteString(far, "HTTP/1.1 "+test.response+"\r\nContent-Length: 0\r\n\r\n")
 				}
 			}()
+
 			return near, nil
 		}
+
 		request, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://server.example/", nil)
 		response, err := NewClient(Config{Dial: dial, TLCP: test.tlcp}).Do(request)
 		got := 0
@@ -41,6 +43,7 @@ func TestLimits(t *testing.T) {
 			got = response.StatusCode
 			err = response.Body.Close()
 		}
+
 		if got != test.want {
 			t.Errorf("%s: status %d, %v, want %d", name, got, err, test.want)
 		}

@@ -53,10 +53,12 @@ func Sign(d Document, key *sm2sig.PrivateKey) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	raw, err := format.Sign(payload, key)
 	if err == nil {
 		_, err = format.Parse(raw) // the size limit is that of the envelope
 	}
+
 	return raw, err
 }
 
@@ -66,6 +68,7 @@ func Read(raw []byte) (*Signed, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return &Signed{*d, envelope.Digest(), raw}, nil
 }
 
@@ -80,9 +83,11 @@ func readPayload(payload []byte) (*Document, error) {
 	case !d.Province.Valid() || d.Number == 0:
 		return nil, trust.BadField(format.Name, "want a province and a number from 1")
 	}
+
 	if err := access.Check(d.Access); err != nil {
 		return nil, trust.BadField(format.Name, "access%v", err)
 	}
+
 	return d, nil
 }
 
@@ -99,6 +104,7 @@ func Verify(raw []byte, pin Pin) (*Signed, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	// The signature comes first, so that a stranger cannot make a node parse certificates.
 	if _, err := envelope.Verify(PayloadType, []*sm2sig.PublicKey{pin.Key}, 1); err != nil {
 		return nil, trust.Refuse(
@@ -107,10 +113,12 @@ func Verify(raw []byte, pin Pin) (*Signed, error) {
 				"publish from this cluster's key directory, or install the bundles of `hutong province pack`",
 		)
 	}
+
 	d, err := readPayload(envelope.Payload)
 	if err != nil {
 		return nil, err
 	}
+
 	if (pin.Province != "" && d.Province != pin.Province) || (pin.Cluster != "" && d.Cluster != pin.Cluster) {
 		return nil, trust.Refuse(
 			trust.BadSignature,
@@ -122,6 +130,7 @@ func Verify(raw []byte, pin Pin) (*Signed, error) {
 			pin.Province,
 		)
 	}
+
 	return &Signed{*d, envelope.Digest(), raw}, nil
 }
 
@@ -131,5 +140,6 @@ func Remaining(entries []access.Principal, removals []api.Removal) []access.Prin
 	for _, r := range removals {
 		removed[r.Entry] = true
 	}
+
 	return slices.DeleteFunc(slices.Clone(entries), func(p access.Principal) bool { return removed[p.Entry()] })
 }

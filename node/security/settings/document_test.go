@@ -63,6 +63,7 @@ func FuzzRead(f *testing.F) {
 		if s, err := Read(data); err == nil && !bytes.Equal(s.Raw, data) {
 			t.Error("Read() has changed the envelope")
 		}
+
 		if d, err := readPayload(data); err == nil && len(data) < MaxBytes/16 {
 			if _, err := Verify(trusttest.Must(Sign(*d, key)), Pin{key.Public(), d.Province, d.Cluster}); err != nil {
 				t.Errorf("Verify(Sign(an accepted payload)) = %v", err)

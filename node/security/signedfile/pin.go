@@ -23,14 +23,17 @@ func ParsePin(text string) (p Pin, err error) {
 	if text == "" {
 		return p, nil
 	}
+
 	key, rest, more := strings.Cut(text, ":")
 	if err = p.Key.UnmarshalText([]byte(key)); err == nil && more {
 		rest, p.Subject, _ = strings.Cut(rest, ":")
 		p.Serial, err = strconv.ParseUint(rest, 10, 64)
 	}
+
 	if err != nil || p.Key.IsZero() {
 		return Pin{}, fmt.Errorf("%s is malformed; `hutong province pack` prints its value", PinVariable)
 	}
+
 	return p, nil
 }
 

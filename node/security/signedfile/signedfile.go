@@ -64,10 +64,12 @@ func Sign(text []byte, s Statement, key *sm2sig.PrivateKey) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	signature, err := key.SignRaw(dsse.PAE(PayloadType, payload))
 	if err != nil {
 		return nil, err
 	}
+
 	return slices.Concat([]byte(line(payload, signature)+"\n"), body), nil
 }
 
@@ -83,6 +85,7 @@ func Body(text []byte) []byte {
 	if IsSigned(text) {
 		_, text, _ = bytes.Cut(text, []byte("\n"))
 	}
+
 	return text
 }
 
@@ -92,10 +95,12 @@ func Parse(name string, text []byte) (*Statement, error) {
 	if !IsSigned(text) {
 		return nil, trust.Refuse(Unsigned, "%s has no signature in its first line", name)
 	}
+
 	first, body, complete := bytes.Cut(text, []byte("\n"))
 	if !complete || len(first) > maxLine {
 		return nil, changed(name)
 	}
+
 	left, right, _ := strings.Cut(string(first[len(prefix):]), ".")
 	payload, _ := base64.StdEncoding.DecodeString(left) // the comparison with line finds all errors
 	signature, _ := base64.StdEncoding.DecodeString(right)
@@ -104,6 +109,7 @@ func Parse(name string, text []byte) (*Statement, error) {
 		!s.Key.VerifyRaw(dsse.PAE(PayloadType, payload), signature) || s.Digest != sm3.Sum(body) {
 		return nil, changed(name)
 	}
+
 	return &s, nil
 }
 
@@ -118,8 +124,10 @@ func Describe(dir string, paths []string) (files []File, err error) {
 		if err != nil {
 			return nil, err
 		}
+
 		files = append(files, File{path, sm3.Sum(content)})
 	}
+
 	return files, nil
 }
 
@@ -128,9 +136,11 @@ func resolve(dir, path string) string {
 	if !filepath.IsAbs(path) {
 		path = filepath.Join(dir, path)
 	}
+
 	if absolute, err := filepath.Abs(path); err == nil {
 		return absolute
 	}
+
 	return path
 }
 
@@ -140,9 +150,11 @@ func read(path string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
+
 	content, err := io.ReadAll(io.LimitReader(f, maxBytes+1))
 	if len(content) > maxBytes {
 		return nil, fmt.Errorf("reading %s: over %d bytes", path, maxBytes)
 	}
+
 	return content, err
 }

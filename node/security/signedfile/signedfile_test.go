@@ -86,11 +86,13 @@ func TestOpen(t *testing.T) {
 		if err := trusttest.Must(Open(cfg)).Remember(); err != nil {
 			t.Fatal(err)
 		}
+
 		c.change(&cfg)
 		v, err := Open(cfg)
 		if err == nil {
 			err = v.Enforce(slog.New(slog.DiscardHandler))
 		}
+
 		if (err == nil) != (c.want == "") ||
 			(err != nil && !strings.HasPrefix(err.Error(), string(c.want)+": node.yaml")) {
 			t.Errorf("%s: got %v, want %q", name, err, c.want)
@@ -109,6 +111,7 @@ func TestCoveredFile(t *testing.T) {
 		}, key))
 		return trusttest.Must(text, os.WriteFile("main", text, 0o600))
 	}
+
 	v := trusttest.Must(Open(Config{Path: "main", Subject: "a", Text: write("one", 1), Serials: "s"}))
 	check := func(path, content string, want bool) {
 		t.Helper()
@@ -116,6 +119,7 @@ func TestCoveredFile(t *testing.T) {
 			t.Errorf("CheckCovered(%s, %s) = %v, want success: %v", path, content, err, want)
 		}
 	}
+
 	check("ca", "one", true)
 	check("ca", "two", false)
 	check("other", "one", false)
@@ -136,6 +140,7 @@ func TestRequiredFile(t *testing.T) {
 	if _, err := Open(cfg); err == nil || !strings.Contains(err.Error(), "was removed") {
 		t.Errorf("Open() without the file = %v, want a refusal", err)
 	}
+
 	trusttest.Must(0, os.WriteFile("https", nil, 0o600))
 	trusttest.Must(Open(cfg))
 }
@@ -148,6 +153,7 @@ func FuzzParse(f *testing.F) {
 		if err == nil && (s.Subject != "a" || s.Serial != 1 || string(Body(text)) != "a: 1\n") {
 			t.Error("Parse accepts a changed file")
 		}
+
 		if p, err := ParsePin(string(text)); err == nil && len(text) > 0 && p.Key.IsZero() {
 			t.Error("a pin switches the checks off")
 		}

@@ -51,17 +51,21 @@ func Open(cfg Config) (*Verifier, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if _, err := os.Lstat(cfg.Serials); err != nil && cfg.Pin == "" && !IsSigned(cfg.Text) {
 		return nil, nil
 	}
+
 	s, err := Parse(cfg.Path, cfg.Text)
 	if err != nil {
 		return nil, err
 	}
+
 	v := &Verifier{cfg: cfg, pin: pin}
 	if v.seen, err = readSerials(cfg.Serials); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("reading %s: %w", cfg.Serials, err)
 	}
+
 	switch {
 	case cfg.Pin != "" && pin.Key != v.seen.Key: // a new key starts new serials
 		v.seen = serials{Key: pin.Key}
@@ -70,12 +74,15 @@ func Open(cfg Config) (*Verifier, error) {
 	default:
 		v.stored = true
 	}
+
 	if pin.Subject != "" && pin.Subject != cfg.Subject {
 		return nil, otherSubject(cfg.Path, cfg.Subject, pin.Subject)
 	}
+
 	if err := v.Check(cfg.Path, cfg.Subject, cfg.Text); err != nil {
 		return nil, err
 	}
+
 	return v, nil
 }
 
@@ -88,6 +95,7 @@ func (v *Verifier) Enforce(log *slog.Logger) error {
 	if v == nil {
 		return nil
 	}
+
 	if v.cfg.Pin == "" {
 		return trust.Refuse(
 			trust.NotPinned,
@@ -95,12 +103,14 @@ func (v *Verifier) Enforce(log *slog.Logger) error {
 			v.cfg.Path, PinVariable,
 		)
 	}
+
 	if !v.stored {
 		log.Warn(
 			"no earlier serials of the signed files are known; this is expected only at the first start with a key",
 			"file", v.cfg.Serials,
 		)
 	}
+
 	return v.Remember()
 }
 
@@ -108,6 +118,7 @@ func (v *Verifier) Enforce(log *slog.Logger) error {
 func (v *Verifier) Remember() error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+
 	v.durable = true
 	return v.store(v.seen.Files)
 }
@@ -118,6 +129,7 @@ func (v *Verifier) Check(path, subject string, text []byte) error {
 	if v == nil {
 		return nil
 	}
+
 	_, err := v.check(path, subject, text)
 	return err
 }
@@ -127,19 +139,23 @@ func (v *Verifier) CheckCovered(path string, content []byte) error {
 	if v == nil {
 		return nil
 	}
+
 	text, err := read(v.cfg.Path)
 	if err != nil {
 		return err
 	}
+
 	s, err := v.check(v.cfg.Path, v.cfg.Subject, text)
 	if err != nil {
 		return err
 	}
+
 	for _, f := range s.Files {
 		if resolve(filepath.Dir(v.cfg.Path), f.Path) == resolve("", path) && f.Digest == sm3.Sum(content) {
 			return nil
 		}
 	}
+
 	return changed(path)
 }
 
@@ -154,6 +170,7 @@ func (v *Verifier) check(path, subject string, text []byte) (*Statement, error) 
 	case s.Subject != subject:
 		return nil, otherSubject(path, s.Subject, subject)
 	}
+
 	for _, f := range s.Files {
 		name := resolve(filepath.Dir(path), f.Path)
 		if content, err := read(name); err != nil {
@@ -162,6 +179,7 @@ func (v *Verifier) check(path, subject string, text []byte) (*Statement, error) 
 			return nil, changed(name)
 		}
 	}
+
 	for _, required := range s.Required {
 		name := resolve(filepath.Dir(path), required)
 		if _, err := os.Stat(name); err != nil {
@@ -169,6 +187,7 @@ func (v *Verifier) check(path, subject string, text []byte) (*Statement, error) 
 				name, path)
 		}
 	}
+
 	return s, v.advance(path, serial{s.Subject, s.Serial})
 }
 
@@ -179,22 +198,26 @@ func otherSubject(path, got, want string) error {
 func (v *Verifier) advance(path string, next serial) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+
 	files := slices.Clone(v.seen.Files)
 	i := slices.IndexFunc(files, func(s serial) bool { return s.Subject == next.Subject })
 	if i < 0 {
 		i = len(files)
 		files = append(files, next)
 	}
+
 	if least := max(files[i].Serial, v.pin.Serial); next.Serial < least {
 		return trust.Refuse(trust.Rollback, "%s is an older version: it has serial %d, want at least %d",
 			path, next.Serial, least)
 	}
+
 	files[i] = next
 	if v.durable {
 		if err := v.store(files); err != nil {
 			return err
 		}
 	}
+
 	v.seen.Files = files
 	return nil
 }
@@ -204,10 +227,12 @@ func (v *Verifier) store(files []serial) error {
 	if old, err := readSerials(v.cfg.Serials); err == nil && old.Key == v.Key() && slices.Equal(old.Files, files) {
 		return nil
 	}
+
 	text, err := strictjson.Marshal(serials{v.Key(), files})
 	if err := errors.Join(err, os.MkdirAll(filepath.Dir(v.cfg.Serials), 0o700)); err != nil {
 		return err
 	}
+
 	return atomicfile.Replace(v.cfg.Serials, text, func(path string) error {
 		_, err := readSerials(path)
 		return err
@@ -219,6 +244,7 @@ func readSerials(path string) (s serials, err error) {
 	if err == nil {
 		err = strictjson.Unmarshal(text, &s)
 	}
+
 	return s, err
 }
 
@@ -228,5 +254,6 @@ func NextSerial(path string, least uint64) uint64 {
 	for _, s := range seen.Files {
 		least = max(least, s.Serial+1)
 	}
+
 	return least
 }

@@ -43,6 +43,7 @@ func (a Alert) Error() string {
 	if !known {
 		name = fmt.Sprint(uint8(a))
 	}
+
 	return fmt.Sprintf("the peer sent the TLCP alert %s", name)
 }
 

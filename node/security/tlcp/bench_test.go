@@ -56,6 +56,7 @@ func BenchmarkHandshake(b *testing.B) {
 			}
 		})
 	}
+
 	run("TLS", func(x, y net.Conn) (handshaker, handshaker) { return tls.Client(x, tc), tls.Server(y, tc) })
 	run("TLCP", func(x, y net.Conn) (handshaker, handshaker) { return Client(x, cc), Server(y, sc) })
 	run("TLCP-first-contact", func(x, y net.Conn) (handshaker, handshaker) {

@@ -50,6 +50,7 @@ func newCBC(key, macKey []byte) *cbc {
 		c.innerKey[i] = b ^ 0x36
 		c.outerKey[i] = b ^ 0x5c
 	}
+
 	return c
 }
 
@@ -59,6 +60,7 @@ func (c *cbc) begin(parts ...[]byte) hash.Hash {
 	for _, part := range parts {
 		c.hash.Write(part)
 	}
+
 	return c.hash
 }
 
@@ -74,6 +76,7 @@ func (c *cbc) encrypt(out []byte, header *macHeader, plain []byte) []byte {
 	for range padding {
 		out = append(out, byte(padding-1))
 	}
+
 	c.encrypter.CryptBlocks(out[start:], out[start:])
 	return out
 }
@@ -82,6 +85,7 @@ func (c *cbc) open(header *macHeader, body []byte) ([]byte, bool) {
 	if len(body)%blockSize != 0 || len(body) <= blockSize+macSize {
 		return nil, false
 	}
+
 	c.decrypter.SetIV(body[:blockSize])
 	body = body[blockSize:]
 	c.decrypter.CryptBlocks(body, body)
@@ -93,17 +97,20 @@ func (c *cbc) open(header *macHeader, body []byte) ([]byte, bool) {
 	for i := 1; i <= longest-shortest; i++ {
 		good &= subtle.ConstantTimeByteEq(body[len(body)-1-i], padding) | subtle.ConstantTimeLessOrEq(int(padding)+1, i)
 	}
+
 	n := longest - subtle.ConstantTimeSelect(good, int(padding), 0)
 
 	var sent [macSize]byte
 	for at := shortest; at <= longest; at++ {
 		subtle.ConstantTimeCopy(equal(at, n), sent[:], body[at:at+macSize])
 	}
+
 	c.begin(c.innerKey[:], header.withLength(n), body[:shortest])
 	inner := c.finishHash(hashBlockSize+len(header)+shortest, body[shortest:longest], n-shortest)
 	if good&subtle.ConstantTimeCompare(sent[:], c.begin(c.outerKey[:], inner).Sum(c.sum[:0])) != 1 {
 		return nil, false
 	}
+
 	return body[:n], true
 }
 
@@ -120,16 +127,21 @@ func (c *cbc) finishHash(written int, tail []byte, n int) []byte {
 			if at-written < len(tail) {
 				b |= subtle.ConstantTimeSelect(subtle.ConstantTimeLessOrEq(end, at), 0, int(tail[at-written]))
 			}
+
 			if left := hashBlockSize - 1 - i; left < 8 {
 				b |= subtle.ConstantTimeSelect(isFinal, end*8>>(8*left), 0)
 			}
+
 			c.block[i] = byte(b)
 		}
+
 		c.hash.Write(c.block[from:])
+
 		// The saved state is a magic of four bytes, then the chaining value. Saving never fails.
 		c.state, _ = c.hash.(encoding.BinaryAppender).AppendBinary(c.state[:0])
 		subtle.ConstantTimeCopy(isFinal, c.sum[:], c.state[4:4+macSize])
 	}
+
 	return c.sum[:]
 }
 

@@ -35,10 +35,12 @@ func (id *Identity) Check() error {
 	if err := checkPair(id.Sign, id.Encrypt); err != nil {
 		return err
 	}
+
 	if id.SignKey == nil || !id.SignKey.Public().Equal(id.Sign.SM2Key()) ||
 		id.EncryptKey == nil || !id.EncryptKey.Public().Equal(id.Encrypt.SM2Key()) {
 		return errors.New("the TLCP keys do not match the certificates")
 	}
+
 	return nil
 }
 
@@ -53,6 +55,7 @@ func (p *Peer) Leaves() []*certs.Certificate {
 	if p.Encrypt == nil {
 		return []*certs.Certificate{p.Sign}
 	}
+
 	return []*certs.Certificate{p.Sign, p.Encrypt}
 }
 
@@ -62,6 +65,7 @@ func (p *Peer) VerifyHostname(host string) error {
 	if err != nil {
 		return err
 	}
+
 	return parsed.VerifyHostname(host)
 }
 
@@ -82,6 +86,7 @@ func checkPair(sign, encrypt *certs.Certificate) error {
 	case !oneOwner(sign, encrypt):
 		return ErrTwoOwners
 	}
+
 	return nil
 }
 
@@ -98,6 +103,7 @@ func NewAuthorities(roots []*certs.Certificate, revoked ...trust.KeyID) *Authori
 	for _, key := range revoked {
 		a.revoked[key] = true
 	}
+
 	return a
 }
 
@@ -114,13 +120,16 @@ func (a *Authorities) Verify(p *Peer, server bool, at time.Time) error {
 	if a == nil {
 		return errNoAuthority
 	}
+
 	if a.Revokes(p) {
 		return ErrRevoked
 	}
+
 	purpose := clientAuth
 	if server {
 		purpose = serverAuth
 	}
+
 	foreign := func(c *certs.Certificate) bool { return c.SM2Key() == nil }
 	pool := a.cache.Pool(a.roots, slices.DeleteFunc(slices.Clone(p.Chain), foreign))
 	for _, leaf := range p.Leaves() {
@@ -128,10 +137,12 @@ func (a *Authorities) Verify(p *Peer, server bool, at time.Time) error {
 		if err != nil {
 			return fmt.Errorf("verifying a TLCP certificate: %w", err)
 		}
+
 		for _, c := range path {
 			if foreign(c) {
 				return errors.New("a TLCP certificate has no SM2 key")
 			}
+
 			if c.ExtendedKeyUsagePresent &&
 				!slices.Contains(c.ExtendedKeyUsage, purpose) &&
 				!slices.Contains(c.ExtendedKeyUsage, anyPurpose) {
@@ -139,6 +150,7 @@ func (a *Authorities) Verify(p *Peer, server bool, at time.Time) error {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -148,6 +160,7 @@ func parsePeer(list [][]byte, single bool) (*Peer, error) {
 	if len(list) == 0 {
 		return nil, errOneCertificate
 	}
+
 	all := make([]*certs.Certificate, len(list))
 	var err error
 	for i, der := range list {
@@ -155,16 +168,20 @@ func parsePeer(list [][]byte, single bool) (*Peer, error) {
 			return nil, err
 		}
 	}
+
 	if !slices.ContainsFunc(all[1:], func(c *certs.Certificate) bool { return !c.CA }) {
 		if sign := all[0]; !single || sign.CA || sign.SM2Key() == nil || sign.KeyUsage&certs.DigitalSignature == 0 {
 			return nil, errOneCertificate
 		}
+
 		return &Peer{Sign: all[0], Chain: all[1:]}, nil
 	}
+
 	// Implementations of the older GM/T 0024 send the encryption certificate after the CAs.
 	if last := len(all) - 1; all[1].CA {
 		all[1], all[last] = all[last], all[1]
 	}
+
 	return &Peer{Sign: all[0], Encrypt: all[1], Chain: all[2:]}, checkPair(all[0], all[1])
 }
 
@@ -174,11 +191,14 @@ func (h *handshake) verifyPeer(list [][]byte) (*Peer, error) {
 	if err == nil && (h.config.Authorities != nil || h.config.VerifyPeer == nil) {
 		err = h.authorities.Verify(peer, h.client, h.config.now())
 	}
+
 	if err == nil && h.client && h.config.ServerName != "" {
 		err = peer.VerifyHostname(h.config.ServerName)
 	}
+
 	if err == nil && h.config.VerifyPeer != nil {
 		err = h.config.VerifyPeer(peer)
 	}
+
 	return peer, err
 }

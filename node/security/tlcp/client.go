@@ -17,12 +17,15 @@ func (h *handshake) readServerHello() error {
 	if err != nil {
 		return err
 	}
+
 	if h.serverRandom, h.state.Suite, err = parseServerHello(body); err != nil {
 		return err
 	}
+
 	if !slices.Contains(h.config.suites(), h.state.Suite) {
 		return errNoSuite
 	}
+
 	return nil
 }
 
@@ -31,9 +34,11 @@ func (h *handshake) readServerKeyExchange() error {
 	if err != nil {
 		return err
 	}
+
 	if peer := h.state.Peer; !peer.Sign.SM2Key().Verify(h.signedParameters(peer.Encrypt), signature) {
 		return errSignature
 	}
+
 	return nil
 }
 
@@ -42,19 +47,23 @@ func (h *handshake) readServerHelloDone() error {
 	if err := h.await(1); err != nil {
 		return err
 	}
+
 	if h.requested = h.unread[0] == typeCertificateRequest; h.requested {
 		body, err := h.read(typeCertificateRequest)
 		if err != nil {
 			return err
 		}
+
 		if err := checkCertificateRequest(body); err != nil {
 			return err
 		}
 	}
+
 	body, err := h.read(typeServerHelloDone)
 	if len(body) > 0 {
 		return errMalformed
 	}
+
 	return err
 }
 
@@ -63,11 +72,13 @@ func (h *handshake) sendClientKeyExchange() error {
 	if h.requested {
 		h.queue(typeCertificate, marshalCertificates(h.clientIdentity()))
 	}
+
 	premaster := newPremaster()
 	ciphertext, err := h.state.Peer.Encrypt.SM2Key().Encrypt(premaster, sm2sig.C1C3C2)
 	if err != nil {
 		return failure{internalError, err}
 	}
+
 	h.queue(typeClientKeyExchange, vector16(marshalCiphertext(ciphertext)))
 	h.deriveKeys(premaster)
 	switch {
@@ -76,6 +87,7 @@ func (h *handshake) sendClientKeyExchange() error {
 	case h.config.SignMessages:
 		return h.queueSignature(typeCertificateVerify, h.transcript)
 	}
+
 	return h.queueSignature(typeCertificateVerify, h.digest())
 }
 
@@ -84,5 +96,6 @@ func (h *handshake) clientIdentity() *Identity {
 	if h.identity != nil && h.config.OneClientCertificate {
 		return &Identity{Sign: h.identity.Sign, Chain: h.identity.Chain}
 	}
+
 	return h.identity
 }

@@ -33,6 +33,7 @@ func (s Suite) String() string {
 	case CBC:
 		return "ECC_SM4_CBC_SM3"
 	}
+
 	return fmt.Sprintf("%#04x", uint16(s))
 }
 
@@ -80,6 +81,7 @@ func (c *Config) suites() []Suite {
 	if len(c.Suites) == 0 {
 		return []Suite{GCM, CBC}
 	}
+
 	return c.Suites
 }
 
@@ -87,6 +89,7 @@ func (c *Config) now() time.Time {
 	if c.Now == nil {
 		return time.Now()
 	}
+
 	return c.Now()
 }
 
@@ -103,5 +106,6 @@ func (l *listener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return Server(conn, l.config), nil
 }

@@ -60,21 +60,26 @@ func (c *Conn) HandshakeContext(ctx context.Context) error {
 	c.once.Do(func() {
 		ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.config.HandshakeTimeout, defaultHandshakeTimeout))
 		defer cancel()
+
 		stop := context.AfterFunc(ctx, func() { _ = c.conn.Close() })
 		err := (&handshake{Conn: c, ctx: ctx}).run()
 		if !stop() {
 			err = ctx.Err()
 		}
+
 		if err == nil {
 			c.established.Store(true)
 			return
 		}
+
 		c.handshakeErr = fmt.Errorf("%w: %w", ErrHandshake, err)
 		if c.config.Failed != nil {
 			c.config.Failed(c.RemoteAddr(), err)
 		}
+
 		c.abort(err)
 	})
+
 	return c.handshakeErr
 }
 
@@ -83,6 +88,7 @@ func (c *Conn) State() State {
 	if !c.established.Load() {
 		return State{}
 	}
+
 	return c.state
 }
 
@@ -94,29 +100,37 @@ func (c *Conn) Read(b []byte) (int, error) {
 	if err := c.Handshake(); err != nil || len(b) == 0 {
 		return 0, err
 	}
+
 	c.in.Lock()
 	defer c.in.Unlock()
+
 	if c.in.err != nil {
 		return 0, c.in.err
 	}
+
 	if len(c.in.data) == 0 {
 		var err error
+
 		// after the wait, which may have been long
 		if c.in.data, err = c.in.record(recordData); err == nil && c.revoked() {
 			c.in.data = nil
 			err = ErrRevoked
 		}
+
 		if err != nil {
 			if e, ok := errors.AsType[net.Error](err); !ok || !e.Timeout() {
 				c.in.err = err
 			}
+
 			switch err.(type) {
 			case failure, Alert:
 				c.abort(err)
 			}
+
 			return 0, err
 		}
 	}
+
 	n := copy(b, c.in.data)
 	c.in.data = c.in.data[n:]
 	return n, nil
@@ -133,14 +147,18 @@ func (c *Conn) Write(b []byte) (int, error) {
 	if err := c.Handshake(); err != nil {
 		return 0, err
 	}
+
 	if c.revoked() {
 		c.abort(ErrRevoked)
 		return 0, ErrRevoked
 	}
+
 	c.out.Lock()
 	defer c.out.Unlock()
+
 	buffer := writeBuffers.Get().(*[]byte)
 	defer writeBuffers.Put(buffer)
+
 	sent := 0
 	for sent < len(b) && c.out.err == nil {
 		n := min(len(b)-sent, maxWrite)
@@ -149,6 +167,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 			sent += n
 		}
 	}
+
 	return sent, c.out.err
 }
 
@@ -157,8 +176,10 @@ func (c *Conn) CloseWrite() error {
 	if err := c.Handshake(); err != nil {
 		return err
 	}
+
 	c.out.Lock()
 	defer c.out.Unlock()
+
 	return c.lastAlert(warning, closeNotify)
 }
 
@@ -168,6 +189,7 @@ func (c *Conn) Close() error {
 		_ = c.lastAlert(warning, closeNotify) // the peer may be gone
 		c.out.Unlock()
 	}
+
 	return c.conn.Close()
 }
 
@@ -177,6 +199,7 @@ func (c *Conn) abort(err error) {
 		_ = c.lastAlert(fatal, f.alert) // the caller reports err
 		c.out.Unlock()
 	}
+
 	_ = c.conn.Close()
 }
 
@@ -185,6 +208,7 @@ func (c *Conn) lastAlert(level byte, alert Alert) error {
 	if c.out.err != nil {
 		return c.out.err
 	}
+
 	c.out.err = net.ErrClosed
 	_ = c.conn.SetWriteDeadline(time.Now().Add(alertTimeout)) // Write reports a closed connection
 	_, err := c.conn.Write(c.out.appendRecords(nil, recordAlert, []byte{level, byte(alert)}))

@@ -41,6 +41,7 @@ func TestOneClientCertificate(t *testing.T) {
 			t.Errorf("%s: Handshake() = %v, want %v", name, err, tt.want)
 		}
 	}
+
 	a, b := sockets(t)
 	cc, sc := configs()
 	cc.OneClientCertificate = true
@@ -60,6 +61,7 @@ func TestSignMessages(t *testing.T) {
 	if err := h.sendClientKeyExchange(); err != nil {
 		t.Fatal(err)
 	}
+
 	peer := &handshake{Conn: Server(script{input: bytes.NewReader(h.flight)}, cc)}
 	must(peer.read(typeCertificate))
 	must(peer.read(typeClientKeyExchange))

@@ -20,6 +20,7 @@ func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
 	}
+
 	return v
 }
 
@@ -46,10 +47,12 @@ func (ca keyPair) certify(name string, usage smx509.KeyUsage, public any, edits 
 	for _, e := range edits {
 		e(t)
 	}
+
 	parent := t
 	if ca.cert != nil {
 		parent = must(smx509.ParseCertificate(ca.cert.Raw))
 	}
+
 	return must(certs.Parse(must(smx509.CreateCertificate(rand.Reader, t, parent, public, ca.key.CryptoSigner()))))
 }
 
@@ -58,6 +61,7 @@ func (ca keyPair) issue(name string, usage smx509.KeyUsage, edits ...edit) keyPa
 	if ca.key == nil {
 		ca.key = key
 	}
+
 	return keyPair{ca.certify(name, usage, key.CryptoSigner().Public(), edits...), key}
 }
 
@@ -93,6 +97,7 @@ func (w *tap) Write(b []byte) (int, error) {
 	if w.change == nil {
 		return w.Conn.Write(b)
 	}
+
 	_, err := w.Conn.Write(w.change(bytes.Clone(b)))
 	return len(b), err
 }
@@ -100,12 +105,14 @@ func (w *tap) Write(b []byte) (int, error) {
 func sockets(t testing.TB) (a, b *tap) {
 	l := must(net.Listen("tcp", "127.0.0.1:0"))
 	defer l.Close()
+
 	a = &tap{Conn: must(net.Dial("tcp", l.Addr().String()))}
 	b = &tap{Conn: must(l.Accept())}
 	t.Cleanup(func() {
 		a.Close()
 		b.Close()
 	})
+
 	return a, b
 }
 
@@ -148,18 +155,22 @@ func echo(t *testing.T, client, server net.Conn) {
 		server.Close()
 		done <- err
 	}()
+
 	go func() {
 		rest := want
 		for n := range 150 {
 			client.Write(rest[:n])
 			rest = rest[n:]
 		}
+
 		client.Write(rest)
 		done <- client.(interface{ CloseWrite() error }).CloseWrite()
 	}()
+
 	if got, err := io.ReadAll(client); err != nil || !bytes.Equal(got, want) {
 		t.Errorf("echo = %d bytes, %v; want the %d that were sent", len(got), err, len(want))
 	}
+
 	client.Close()
 	a := <-done
 	b := <-done

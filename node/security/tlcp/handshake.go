@@ -34,17 +34,21 @@ func (h *handshake) run() error {
 	if slices.ContainsFunc(h.config.Suites, func(s Suite) bool { return s != GCM && s != CBC }) {
 		return errNoSuite
 	}
+
 	if h.config.Identity != nil {
 		h.identity = h.config.Identity()
 	}
+
 	if h.config.Authorities != nil {
 		h.authorities = h.config.Authorities()
 	}
+
 	for _, step := range h.steps() {
 		if err := step(); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -55,6 +59,7 @@ func (h *handshake) steps() []func() error {
 			h.readServerHelloDone, h.sendClientKeyExchange, h.sendFinished, h.readFinished,
 		}
 	}
+
 	return []func() error{
 		h.readClientHello,
 		h.sendServerHello,
@@ -104,8 +109,10 @@ func (h *handshake) await(n int) error {
 		if err != nil {
 			return err
 		}
+
 		h.unread = append(h.unread, fragment...)
 	}
+
 	return nil
 }
 
@@ -114,6 +121,7 @@ func (h *handshake) read(want byte) ([]byte, error) {
 	if err := h.await(4); err != nil {
 		return nil, err
 	}
+
 	n := int(binary.BigEndian.Uint32(h.unread) & 0xffffff)
 	switch {
 	case h.unread[0] != want:
@@ -121,9 +129,11 @@ func (h *handshake) read(want byte) ([]byte, error) {
 	case n > maxMessage:
 		return nil, errTooLarge
 	}
+
 	if err := h.await(4 + n); err != nil {
 		return nil, err
 	}
+
 	message := h.unread[:4+n]
 	h.transcript = append(h.transcript, message...)
 	h.unread = h.unread[4+n:]
@@ -136,6 +146,7 @@ func (h *handshake) readVector(want byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return parseVector16(body)
 }
 
@@ -143,23 +154,29 @@ func (h *handshake) readCertificates() error {
 	if !h.client && !h.requested {
 		return nil
 	}
+
 	body, err := h.read(typeCertificate)
 	if err != nil {
 		return err
 	}
+
 	list, err := parseCertificates(body)
 	if err != nil {
 		return err
 	}
+
 	if !h.client && len(list) == 0 {
 		if h.config.ClientAuth == OptionalClientCert {
 			return nil
 		}
+
 		return errAnonymous
 	}
+
 	if h.state.Peer, err = h.verifyPeer(list); err != nil && !errors.Is(err, ErrRevoked) {
 		return failure{badCertificate, err}
 	}
+
 	return err
 }
 
@@ -177,6 +194,7 @@ func (h *handshake) withKey(use func() ([]byte, error)) ([]byte, error) {
 		}
 		defer done()
 	}
+
 	return use()
 }
 
@@ -185,6 +203,7 @@ func (h *handshake) queueSignature(kind byte, message []byte) error {
 	if err != nil {
 		return failure{internalError, err}
 	}
+
 	h.queue(kind, vector16(signature))
 	return nil
 }
@@ -201,6 +220,7 @@ func (h *handshake) verifyData(ofClient bool) []byte {
 	if ofClient {
 		return prf(finishedSize, h.master, []byte("client finished"), h.digest())
 	}
+
 	return prf(finishedSize, h.master, []byte("server finished"), h.digest())
 }
 
@@ -215,13 +235,16 @@ func (h *handshake) readFinished() error {
 	if len(h.unread) > 0 { // unprotected bytes must not become a part of Finished
 		return errUnexpected
 	}
+
 	change, err := h.in.record(recordChangeCipherSpec)
 	if err != nil {
 		return err
 	}
+
 	if len(change) != 1 || change[0] != 1 {
 		return errMalformed
 	}
+
 	h.in.protection = h.nextIn
 	want := h.verifyData(!h.client)
 	got, err := h.read(typeFinished)
@@ -233,5 +256,6 @@ func (h *handshake) readFinished() error {
 	case len(h.unread) > 0:
 		return errUnexpected
 	}
+
 	return nil
 }

@@ -32,13 +32,16 @@ func TestClientCertificates(t *testing.T) {
 					if c, s := shake(client, server); c == nil || !errors.Is(s, errAnonymous) {
 						t.Errorf("anonymous client: client %v, server %v", c, s)
 					}
+
 					continue
 				}
+
 				mustShake(t, client, server)
 				got := server.State()
 				if got.Suite != suite || (got.Peer != nil) != (id != nil && policy != NoClientCert) {
 					t.Errorf("%v, policy %d, certificate %t: State() = %v", suite, policy, id != nil, got)
 				}
+
 				echo(t, client, server)
 			}
 		}
@@ -55,11 +58,13 @@ func TestPeerCertificates(t *testing.T) {
 		change(&id)
 		return &id
 	}
+
 	below := func(ca keyPair) *Identity {
 		id := ca.identity("server")
 		id.Chain = []*certs.Certificate{ca.cert}
 		return id
 	}
+
 	oldOrder := below(sub)
 	oldOrder.Encrypt, oldOrder.Chain[0] = oldOrder.Chain[0], oldOrder.Encrypt
 	forMail := func(c *smx509.Certificate) { c.ExtKeyUsage = []smx509.ExtKeyUsage{smx509.ExtKeyUsageEmailProtection} }
@@ -110,6 +115,7 @@ func TestPeerCertificates(t *testing.T) {
 				t.Errorf("%s, judged by the client %t: Handshake() = %v, want %q", name, judge.client, err, tt.want)
 			}
 		}
+
 		a, b := sockets(t)
 		cc, sc := configs()
 		cc.Identity = always(tt.id)
@@ -120,6 +126,7 @@ func TestPeerCertificates(t *testing.T) {
 		if tt.id == oldOrder { // this package's server cannot send that order
 			continue
 		}
+
 		a, b = sockets(t)
 		cc, sc = configs()
 		sc.Identity = always(tt.id)
@@ -162,6 +169,7 @@ func TestConfigDecides(t *testing.T) {
 func plainRecord(kind byte, body ...byte) []byte {
 	return append([]byte{kind, 1, 1}, vector16(body)...)
 }
+
 func message(kind byte, body []byte) []byte {
 	return plainRecord(recordHandshake, append([]byte{kind}, vector24(body)...)...)
 }
@@ -182,6 +190,7 @@ func play(toClient bool, input []byte) error {
 	if toClient {
 		return Client(script{input: bytes.NewReader(input)}, cc).Handshake()
 	}
+
 	return Server(script{input: bytes.NewReader(input)}, sc).Handshake()
 }
 
@@ -266,10 +275,13 @@ func TestMessagesInRecordsOfOneByte(t *testing.T) {
 			for _, b := range flight[headerSize:end] {
 				out = append(out, plainRecord(recordHandshake, b)...)
 			}
+
 			flight = flight[end:]
 		}
+
 		return append(out, flight...)
 	}
+
 	a, b := sockets(t)
 	a.change = cut
 	b.change = cut
@@ -284,6 +296,7 @@ func exchange(t *testing.T, ciphertext, premaster []byte) error {
 	done := make(chan error)
 	go func() { done <- Server(b, sc).Handshake() }()
 	defer func() { <-done }()
+
 	h := &handshake{Conn: Client(a, cc), identity: clientID, authorities: cc.Authorities()}
 	steps := h.steps()
 	steps[len(steps)-3] = func() error {
@@ -292,11 +305,13 @@ func exchange(t *testing.T, ciphertext, premaster []byte) error {
 		h.deriveKeys(premaster)
 		return h.queueSignature(typeCertificateVerify, h.transcript)
 	}
+
 	for _, step := range steps {
 		if err := step(); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -307,10 +322,12 @@ func TestBadPremastersLookAlike(t *testing.T) {
 		b[i] ^= 1
 		return b
 	}
+
 	secret := newPremaster()
 	if err := exchange(t, encrypt(secret), secret); err != nil {
 		t.Fatal(err)
 	}
+
 	for name, tt := range map[string][2][]byte{
 		"unknown plaintext": {encrypt(newPremaster()), secret},
 		"wrong version":     {encrypt(flip(secret, 0)), flip(secret, 0)},
@@ -341,6 +358,7 @@ func TestSilentPeer(t *testing.T) {
 		if _, err := Server(a, sc).Read(make([]byte, 1)); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("Read() = %v, want a timeout", err)
 		}
+
 		a, _ = net.Pipe()
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(time.Second, cancel)
@@ -359,15 +377,18 @@ func FuzzHandshake(f *testing.F) {
 			fromClient = append(fromClient, b...)
 			return b
 		}
+
 		b.change = func(b []byte) []byte {
 			fromServer = append(fromServer, b...)
 			return b
 		}
+
 		cc, sc := configs(suite)
 		mustShake(f, Client(a, cc), Server(b, sc))
 		f.Add(false, fromClient)
 		f.Add(true, fromServer)
 	}
+
 	f.Fuzz(func(t *testing.T, toClient bool, input []byte) {
 		// Each fuzzing process has its own CA, so any CA must do.
 		config := &Config{

@@ -16,29 +16,36 @@ func ConfigureTransport(t *http.Transport, config *Config) {
 		if r.URL.Scheme != "https" || r.URL.Hostname() == "" {
 			return nil, errors.New("TLCP needs an https address with a host")
 		}
+
 		return nil, nil
 	}
+
 	t.DialTLSContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		host, _, err := net.SplitHostPort(address)
 		if err != nil {
 			return nil, err
 		}
+
 		named := *config
 		dial := t.DialContext
 		if named.Authorities != nil {
 			named.ServerName = host
 		}
+
 		if dial == nil {
 			dial = (&net.Dialer{Timeout: defaultHandshakeTimeout}).DialContext
 		}
+
 		raw, err := dial(ctx, network, address)
 		if err != nil {
 			return nil, err
 		}
+
 		conn := Client(raw, &named)
 		if err := conn.HandshakeContext(ctx); err != nil {
 			return nil, err
 		}
+
 		return conn, nil
 	}
 }
@@ -56,5 +63,6 @@ func FromContext(ctx context.Context) (State, bool) {
 	if !ok {
 		return State{}, false
 	}
+
 	return conn.State(), true
 }

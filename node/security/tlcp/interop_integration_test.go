@@ -29,11 +29,13 @@ func TestWiresharkDecrypts(t *testing.T) {
 			return func(b []byte) []byte {
 				mu.Lock()
 				defer mu.Unlock()
+
 				fmt.Fprintf(&dump, "%s 000000 % x\n", direction, b)
 				flights = append(flights, b)
 				return b
 			}
 		}
+
 		a, b := sockets(t)
 		a.change = watch("I")
 		b.change = watch("O")
@@ -78,6 +80,7 @@ func TestConformanceTongsuosPairs(t *testing.T) {
 			certs.ParsePEM(must(os.ReadFile(filepath.Join(conformance.Dir(t), "certs", "tongsuo", name+".crt")))),
 		)[0]
 	}
+
 	for _, sign := range []string{"server", "client"} {
 		for _, encrypt := range []string{"server", "client"} {
 			if err := checkPair(read(sign+"_sign"), read(encrypt+"_enc")); (err == nil) != (sign == encrypt) {

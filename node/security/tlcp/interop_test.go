@@ -35,6 +35,7 @@ func gmtlsConfig(name string) *gmtls.Config {
 			PrivateKey:  key,
 		})
 	}
+
 	return config
 }
 
@@ -55,10 +56,12 @@ func TestGmtlsClient(t *testing.T) {
 	cc := gmtlsConfig("client")
 	_, sc := configs()
 	a, b := sockets(t)
+
 	// Given the pair, gmtls sends only the first certificate.
 	if _, err := shake(gmtls.Client(a, cc), Server(b, sc)); !errors.Is(err, errOneCertificate) {
 		t.Errorf("Handshake() = %v, want %v", err, errOneCertificate)
 	}
+
 	cc.Certificates[0].Certificate = append(cc.Certificates[0].Certificate, cc.Certificates[1].Certificate...)
 	for _, sc.ClientAuth = range []ClientAuth{NoClientCert, RequireClientCert} {
 		a, b := sockets(t)

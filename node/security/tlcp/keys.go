@@ -34,6 +34,7 @@ func prf(n int, secret, label []byte, seed ...[]byte) []byte {
 		mac.Write(input)
 		out = mac.Sum(out)
 	}
+
 	return out[:n]
 }
 
@@ -62,11 +63,13 @@ func workingKeys(suite Suite, master, clientRandom, serverRandom []byte) (client
 		block = block[n:]
 		return key
 	}
+
 	if suite == GCM {
 		clientKey := next(keySize)
 		serverKey := next(keySize)
 		return newGCM(clientKey, next(saltSize)), newGCM(serverKey, next(saltSize))
 	}
+
 	clientMAC := next(macSize)
 	serverMAC := next(macSize)
 	return newCBC(next(keySize), clientMAC), newCBC(next(keySize), serverMAC)
@@ -77,6 +80,7 @@ func newSM4(key []byte) cipher.Block {
 	if err != nil {
 		panic(err) // the key size is constant
 	}
+
 	return block
 }
 
@@ -91,6 +95,7 @@ func newGCM(key, salt []byte) *gcm {
 	if err != nil {
 		panic(err) // the block size is constant
 	}
+
 	g := &gcm{aead: aead}
 	copy(g.nonce[:], salt)
 	return g
@@ -106,6 +111,7 @@ func (g *gcm) open(header *macHeader, body []byte) ([]byte, bool) {
 	if n < 0 {
 		return nil, false
 	}
+
 	copy(g.nonce[saltSize:], body)
 	plain, err := g.aead.Open(body[8:8], g.nonce[:], body[8:], header.withLength(n))
 	return plain, err == nil

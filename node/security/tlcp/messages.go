@@ -32,6 +32,7 @@ const (
 
 // vector16 and vector24 prefix b with its length.
 func vector16(b []byte) []byte { return vector24(b)[1:] }
+
 func vector24(b []byte) []byte {
 	return slices.Concat([]byte{byte(len(b) >> 16), byte(len(b) >> 8), byte(len(b))}, b)
 }
@@ -41,6 +42,7 @@ func parseVector16(s cryptobyte.String) ([]byte, error) {
 	if !s.ReadUint16LengthPrefixed(&content) || !s.Empty() {
 		return nil, errMalformed
 	}
+
 	return content, nil
 }
 
@@ -50,6 +52,7 @@ func marshalClientHello(random []byte, suites []Suite) []byte {
 	for _, suite := range suites {
 		list = binary.BigEndian.AppendUint16(list, uint16(suite))
 	}
+
 	return slices.Concat([]byte{version >> 8, version & 0xff}, random, []byte{0}, vector16(list), []byte{1, 0})
 }
 
@@ -67,9 +70,11 @@ func readHelloStart(s *cryptobyte.String) (random []byte, err error) {
 		len(session) > maxSessionID {
 		return nil, errMalformed
 	}
+
 	if v != version {
 		return nil, ErrNotTLCP
 	}
+
 	return random, nil
 }
 
@@ -79,11 +84,13 @@ func onlyExtensions(s cryptobyte.String) bool {
 	if !s.Empty() && !s.ReadUint16LengthPrefixed(&list) {
 		return false
 	}
+
 	for !list.Empty() {
 		if !list.Skip(2) || !list.ReadUint16LengthPrefixed(&content) {
 			return false
 		}
 	}
+
 	return s.Empty()
 }
 
@@ -91,14 +98,17 @@ func parseClientHello(s cryptobyte.String) (random []byte, suites []Suite, err e
 	if random, err = readHelloStart(&s); err != nil {
 		return nil, nil, err
 	}
+
 	var list, compressions cryptobyte.String
 	if !s.ReadUint16LengthPrefixed(&list) || len(list)%2 != 0 || !s.ReadUint8LengthPrefixed(&compressions) ||
 		!slices.Contains(compressions, 0) || !onlyExtensions(s) {
 		return nil, nil, errMalformed
 	}
+
 	for suite := uint16(0); list.ReadUint16(&suite); {
 		suites = append(suites, Suite(suite))
 	}
+
 	return random, suites, nil
 }
 
@@ -106,10 +116,12 @@ func parseServerHello(s cryptobyte.String) (random []byte, suite Suite, err erro
 	if random, err = readHelloStart(&s); err != nil {
 		return nil, 0, err
 	}
+
 	var compression uint8
 	if !s.ReadUint16((*uint16)(&suite)) || !s.ReadUint8(&compression) || compression != 0 || !onlyExtensions(s) {
 		return nil, 0, errMalformed
 	}
+
 	return random, suite, nil
 }
 
@@ -118,13 +130,16 @@ func marshalCertificates(id *Identity) []byte {
 	if id == nil {
 		return vector24(nil)
 	}
+
 	list := vector24(id.Sign.Raw)
 	if id.Encrypt != nil {
 		list = append(list, vector24(id.Encrypt.Raw)...)
 	}
+
 	for _, c := range id.Chain {
 		list = append(list, vector24(c.Raw)...)
 	}
+
 	return vector24(list)
 }
 
@@ -133,14 +148,17 @@ func parseCertificates(s cryptobyte.String) (all [][]byte, err error) {
 	if !s.ReadUint24LengthPrefixed(&list) || !s.Empty() {
 		return nil, errMalformed
 	}
+
 	for !list.Empty() {
 		if !list.ReadUint24LengthPrefixed(&der) {
 			return nil, errMalformed
 		}
+
 		if all = append(all, der); len(all) > maxCertificates {
 			return nil, errTooLarge
 		}
 	}
+
 	return all, nil
 }
 
@@ -153,9 +171,11 @@ func marshalCertificateRequest(a *Authorities) []byte {
 			names = append(names, vector16(root.RawSubject)...)
 		}
 	}
+
 	if len(names) > maxMessage-4 {
 		names = nil
 	}
+
 	return append([]byte{1, ecdsaSign}, vector16(names)...)
 }
 
@@ -166,9 +186,11 @@ func checkCertificateRequest(s cryptobyte.String) error {
 	for ok && !names.Empty() {
 		ok = names.ReadUint16LengthPrefixed(&name)
 	}
+
 	if !ok {
 		return errMalformed
 	}
+
 	return nil
 }
 
@@ -181,6 +203,7 @@ func marshalCiphertext(c []byte) []byte {
 		b.AddASN1OctetString(c[65:sm2sig.CiphertextOverhead])
 		b.AddASN1OctetString(c[sm2sig.CiphertextOverhead:])
 	})
+
 	return b.BytesOrPanic()
 }
 
@@ -201,5 +224,6 @@ func parseCiphertext(s cryptobyte.String) ([]byte, error) {
 		len(c2) != secretSize {
 		return nil, errMalformed
 	}
+
 	return slices.Concat([]byte{4}, make([]byte, 32-len(x)), x, make([]byte, 32-len(y)), y, c3, c2), nil
 }

@@ -25,6 +25,7 @@ func oneOwner(sign, encrypt *certs.Certificate) bool {
 	if sign.Subject() == encrypt.Subject() {
 		return true
 	}
+
 	signName, signRest := splitSubject(sign)
 	encryptName, encryptRest := splitSubject(encrypt)
 	if sign.Issuer() != encrypt.Issuer() ||
@@ -33,6 +34,7 @@ func oneOwner(sign, encrypt *certs.Certificate) bool {
 		!reflect.DeepEqual(signRest, encryptRest) {
 		return false
 	}
+
 	hosts := hostsOf(sign)
 	return differInRole(signName, encryptName) || (len(hosts) > 0 && slices.Equal(hosts, hostsOf(encrypt)))
 }
@@ -44,6 +46,7 @@ func splitSubject(c *certs.Certificate) (name string, rest []pkix.AttributeTypeA
 	if _, err := asn1.Unmarshal([]byte(c.Subject()), &subject); err != nil {
 		return "", nil
 	}
+
 	for _, a := range slices.Concat(subject...) {
 		switch text, _ := a.Value.(string); {
 		case text == "":
@@ -56,6 +59,7 @@ func splitSubject(c *certs.Certificate) (name string, rest []pkix.AttributeTypeA
 			name = text
 		}
 	}
+
 	return name, rest
 }
 
@@ -65,6 +69,7 @@ func differInRole(sign, encrypt string) bool {
 		sign = sign[1:]
 		encrypt = encrypt[1:]
 	}
+
 	return slices.ContainsFunc(
 		[][2]string{{"sign", "enc"}, {"sign", "encrypt"}, {"签名", "加密"}},
 		func(words [2]string) bool {
@@ -80,10 +85,12 @@ func hostsOf(c *certs.Certificate) []string {
 	if err != nil {
 		return nil
 	}
+
 	hosts := parsed.DNSNames
 	for _, ip := range parsed.IPAddresses {
 		hosts = append(hosts, "["+ip.String()+"]")
 	}
+
 	slices.Sort(hosts)
 	return hosts
 }

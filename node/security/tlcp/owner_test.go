@@ -24,11 +24,13 @@ func TestPairWithTwoNames(t *testing.T) {
 			}
 		}
 	}
+
 	twoNames := func(c *smx509.Certificate) {
 		cn := asn1.ObjectIdentifier{2, 5, 4, 3}
 		named("O", "")(c)
 		c.Subject.ExtraNames = []pkix.AttributeTypeAndValue{{Type: cn, Value: "thief"}, {Type: cn, Value: "a enc"}}
 	}
+
 	other := root.issue("sub", smx509.KeyUsageCertSign)
 	for name, c := range map[string]struct {
 		sign, encrypt edit

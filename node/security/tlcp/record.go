@@ -62,9 +62,11 @@ func (d *direction) appendRecords(out []byte, kind byte, data []byte) []byte {
 		} else {
 			out = d.protection.encrypt(out, d.next(kind), data[:n])
 		}
+
 		binary.BigEndian.PutUint16(out[start-2:], uint16(len(out)-start))
 		data = data[n:]
 	}
+
 	return out
 }
 
@@ -82,15 +84,18 @@ func (r *reader) fill(n int) error {
 	if len(r.raw) >= n {
 		return nil
 	}
+
 	if len(r.buffer) < n {
 		r.buffer = make([]byte, max(2*n, 2048))
 	}
+
 	have := copy(r.buffer, r.raw)
 	got, err := io.ReadAtLeast(r.source, r.buffer[have:], n-have)
 	r.raw = r.buffer[:have+got]
 	if err == io.EOF && have > 0 {
 		return io.ErrUnexpectedEOF
 	}
+
 	return err
 }
 
@@ -98,6 +103,7 @@ func (r *reader) anyRecord() (kind byte, body []byte, err error) {
 	if err := r.fill(headerSize); err != nil {
 		return 0, nil, err
 	}
+
 	kind = r.raw[0]
 	n := int(binary.BigEndian.Uint16(r.raw[3:]))
 	switch {
@@ -106,9 +112,11 @@ func (r *reader) anyRecord() (kind byte, body []byte, err error) {
 	case n > maxCiphertext:
 		return 0, nil, errTooLarge
 	}
+
 	if err := r.fill(headerSize + n); err != nil {
 		return 0, nil, err
 	}
+
 	body = r.raw[headerSize : headerSize+n]
 	r.raw = r.raw[headerSize+n:]
 	if r.protection != nil {
@@ -117,9 +125,11 @@ func (r *reader) anyRecord() (kind byte, body []byte, err error) {
 			return 0, nil, errAltered
 		}
 	}
+
 	if len(body) > maxPlaintext {
 		return 0, nil, errTooLarge
 	}
+
 	return kind, body, nil
 }
 
@@ -144,5 +154,6 @@ func (r *reader) record(want byte) ([]byte, error) {
 			return nil, Alert(body[1])
 		}
 	}
+
 	return nil, errUnexpected
 }

@@ -29,12 +29,14 @@ func TestKnownAnswers(t *testing.T) {
 	if err := json.Unmarshal(must(os.ReadFile("testdata/known-answers.json")), &answers); err != nil {
 		t.Fatal(err)
 	}
+
 	known := func(name string) []byte { return must(hex.DecodeString(answers[name])) }
 	check := func(name string, got []byte) {
 		if want := known(name); len(want) == 0 || !bytes.Equal(got, want) {
 			t.Errorf("%s = %x, want %x", name, got, want)
 		}
 	}
+
 	for _, suite := range bothSuites {
 		h := &handshake{
 			Conn:         &Conn{state: State{Suite: suite}},
@@ -69,6 +71,7 @@ func TestCBCPaddings(t *testing.T) {
 		cipher.NewCBCEncrypter(newSM4(key), body[:blockSize]).CryptBlocks(body[blockSize:], content)
 		return c.open(new(macHeader), body)
 	}
+
 	for n := range 330 {
 		plain := bytes.Repeat([]byte{byte(n)}, n)
 		mac := sm3.HMAC(macKey, new(macHeader).withLength(n), plain)
@@ -77,11 +80,13 @@ func TestCBCPaddings(t *testing.T) {
 			if got, ok := open(content); !ok || !bytes.Equal(got, plain) {
 				t.Fatalf("%d bytes with %d of padding are refused", n, padding)
 			}
+
 			for _, at := range []int{max(0, n-1), n + macSize - 1, n + macSize, len(content) - 2, len(content) - 1} {
 				content[at] ^= 0x80
 				if _, ok := open(content); ok {
 					t.Fatalf("%d bytes with %d of padding are accepted with byte %d changed", n, padding, at)
 				}
+
 				content[at] ^= 0x80
 			}
 		}
@@ -102,6 +107,7 @@ func TestCBCHashesTheSameForEachPadding(t *testing.T) {
 		if padding == 0 {
 			want = spy.writes
 		}
+
 		if len(want) == 0 || !slices.Equal(spy.writes, want) {
 			t.Fatalf("padding %d: hashed %v bytes, want %v", padding, spy.writes, want)
 		}
@@ -139,11 +145,13 @@ func TestRecordCutInTwo(t *testing.T) {
 				if err != io.ErrUnexpectedEOF {
 					t.Fatalf("%v, the stream ends after %d bytes: %v", suite, cut, err)
 				}
+
 				go a.Write(record[:cut])
 				server.SetReadDeadline(time.Now().Add(time.Second))
 				if n, err := server.Read(got); n > 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
 					t.Fatalf("%v, the first %d bytes: Read() = %d, %v", suite, cut, n, err)
 				}
+
 				go a.Write(record[cut:])
 				server.SetReadDeadline(time.Time{})
 				if n, err := server.Read(got); string(got[:n]) != "hello" {
@@ -186,6 +194,7 @@ func TestBadRecordsEndTheConnection(t *testing.T) {
 				bad = next(recordHandshake)
 				want = errUnexpected
 			}
+
 			client.conn.Write(slices.Concat(first, bad, next(recordData)))
 			got, err := io.ReadAll(server)
 			_, again := io.ReadAll(server)
@@ -211,6 +220,7 @@ func TestCloseWithAPeerThatDoesNotRead(t *testing.T) {
 				_, err := blocked(client, []byte{0})
 				done <- err
 			}()
+
 			synctest.Wait()
 			client.Close()
 			if <-done == nil {
@@ -225,14 +235,17 @@ func FuzzRecord(f *testing.F) {
 		p, _ := workingKeys(suite, []byte("master"), nil, nil)
 		return p
 	}
+
 	for _, suite := range bothSuites {
 		f.Add((&direction{protection: keys(suite)}).appendRecords(nil, recordData, []byte("hello")))
 	}
+
 	f.Fuzz(func(t *testing.T, input []byte) {
 		for _, suite := range bothSuites {
 			if got, err := readerOf(keys(suite), input).record(recordData); err == nil && string(got) != "hello" {
 				t.Errorf("%v accepts the forgery %q", suite, got)
 			}
+
 			encrypted := (&direction{protection: keys(suite)}).appendRecords(nil, recordData, input)
 			got, err := readerOf(keys(suite), encrypted).record(recordData)
 			if !bytes.Equal(got, input[:min(len(input), maxPlaintext)]) {

@@ -34,6 +34,7 @@ func TestRevokedKeyFailsTheHandshake(t *testing.T) {
 		if c.byClient {
 			owner, other = other, owner
 		}
+
 		if !errors.Is(other, ErrRevoked) || !errors.Is(owner, certificateRevoked) {
 			t.Errorf("revoking %s: its owner gets %v and the other side %v, want the alert and ErrRevoked",
 				name, owner, other)
@@ -59,6 +60,7 @@ func TestRevokedKeyEndsAnOpenConnection(t *testing.T) {
 		if n, err := use(server, make([]byte, 1)); n != 0 || !errors.Is(err, ErrRevoked) {
 			t.Errorf("%s() = %d, %v, want ErrRevoked", name, n, err)
 		}
+
 		server.Close()
 		if n, err := client.Read(make([]byte, 1)); n != 0 || err == nil {
 			t.Errorf("after %s(), the revoked client reads %d, %v, want an error", name, n, err)

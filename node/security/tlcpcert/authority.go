@@ -43,6 +43,7 @@ func NewAuthority(name string, key *sm2sig.PrivateKey, now time.Time) (*Authorit
 	if err != nil {
 		return nil, err
 	}
+
 	c, err := certs.Parse(der)
 	return &Authority{Key: key, Certificate: c}, err
 }
@@ -62,6 +63,7 @@ func (a *Authority) Issue(s Subject, sign, encrypt *sm2sig.PublicKey, now time.T
 	if len(s.Name) > certs.MaxName { // it identifies the owner, so it must not be shortened
 		return nil, fmt.Errorf("the name of a TLCP pair has %d bytes, want at most %d", len(s.Name), certs.MaxName)
 	}
+
 	t := certs.Template{
 		CommonName:       s.Name,
 		Hosts:            s.Hosts,
@@ -73,19 +75,23 @@ func (a *Authority) Issue(s Subject, sign, encrypt *sm2sig.PublicKey, now time.T
 	if s.Client {
 		t.ExtendedKeyUsage = []string{ClientAuth}
 	}
+
 	first, err := certs.Issue(rand.Reader, t, sign, a.Certificate, a.Key)
 	if err != nil {
 		return nil, err
 	}
+
 	t.KeyUsage = certs.KeyEncipherment | certs.DataEncipherment | certs.KeyAgreement
 	second, err := certs.Issue(rand.Reader, t, encrypt, a.Certificate, a.Key)
 	if err != nil {
 		return nil, err
 	}
+
 	text := slices.Concat(encode(first), encode(second))
 	if a.Send || a.Certificate.Subject() != a.Certificate.Issuer() {
 		text = append(text, a.PEM()...)
 	}
+
 	return text, nil
 }
 

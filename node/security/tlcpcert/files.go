@@ -46,6 +46,7 @@ func Beside(certificate, ca string) Paths {
 	if certificate == "" {
 		return Paths{CA: ca}
 	}
+
 	stem := strings.TrimSuffix(certificate, ".pem")
 	return Paths{
 		Certificate: certificate,
@@ -60,6 +61,7 @@ func (p *Paths) Files() []*string {
 	if p == nil {
 		return nil
 	}
+
 	return slices.DeleteFunc([]*string{&p.Certificate, &p.SignKey, &p.EncryptKey, &p.CA}, func(path *string) bool {
 		return *path == ""
 	})
@@ -101,14 +103,17 @@ func Open(cfg Config) (*Files, error) {
 	for _, path := range cfg.Files() {
 		paths = append(paths, *path)
 	}
+
 	f := &Files{cfg: cfg, turns: limit.NewQueue(maxKeyUses), watch: reload.NewWatch(paths...)}
 	_, _ = f.watch.Changed() // load reports a missing file
 	if err := f.load(); err != nil {
 		return nil, err
 	}
+
 	if err := f.CheckValidity(); err != nil {
 		cfg.Logger.Error("peers reject the TLCP certificates; new ones are loaded without a restart", "error", err)
 	}
+
 	f.throttle.Start()
 	return f, nil
 }
@@ -129,6 +134,7 @@ func (f *Files) checkValidity(id *tlcp.Identity) error {
 				f.cfg.Certificate, c.NotBefore, c.NotAfter)
 		}
 	}
+
 	return nil
 }
 
@@ -144,6 +150,7 @@ func (f *Files) Deadlines(own trust.Province) (all []expiry.Deadline) {
 			Remedy:   remedy,
 		})
 	}
+
 	byEnd := func(a, b *certs.Certificate) int { return cmp.Compare(a.NotAfter, b.NotAfter) }
 	c := f.current()
 	if c.identity != nil {
@@ -153,6 +160,7 @@ func (f *Files) Deadlines(own trust.Province) (all []expiry.Deadline) {
 			"`hutong province key rotate certificates` issues new ones, which nodes load without a restart",
 		)
 	}
+
 	if len(c.Roots) > 0 { // the other CAs are being replaced
 		add(
 			slices.MaxFunc(c.Roots, byEnd),
@@ -160,6 +168,7 @@ func (f *Files) Deadlines(own trust.Province) (all []expiry.Deadline) {
 			"docs/operate/assessment.md describes how to replace it",
 		)
 	}
+
 	return all
 }
 
@@ -167,6 +176,7 @@ func certificatesOf(id *tlcp.Identity) []*certs.Certificate {
 	if id == nil {
 		return nil
 	}
+
 	return append([]*certs.Certificate{id.Sign, id.Encrypt}, id.Chain...)
 }
 
@@ -182,12 +192,14 @@ func (f *Files) refresh() {
 	if !changed && !due && (!f.waiting || f.unsigned()) {
 		return
 	}
+
 	f.waiting = f.unsigned()
 	f.retry = time.Time{}
 	if err := f.load(); err != nil {
 		if errors.Is(err, sm2sig.ErrUnavailable) {
 			f.retry = time.Now().Add(time.Minute)
 		}
+
 		f.cfg.Logger.Error("the new TLCP certificates cannot be used; the old ones stay in use", "error", err)
 	} else {
 		f.cfg.Logger.Info("loaded new TLCP certificates")
@@ -198,6 +210,7 @@ func (f *Files) unsigned() bool {
 	if f.cfg.CA == "" {
 		return false
 	}
+
 	_, err := read(f.cfg.CA, f.cfg.Signed)
 	return err != nil
 }
@@ -210,23 +223,29 @@ func (f *Files) load() (err error) {
 			return err
 		}
 	}
+
 	if f.cfg.CA != "" || len(c.Roots) > 0 {
 		c.authorities = tlcp.NewAuthorities(c.Roots, c.Revoked...)
 	}
+
 	// a fault in the own pair or a slow key server must not keep a thief connected
 	if old != nil && len(c.Revoked) > 0 {
 		kept := Trusted{old.Roots, slices.Concat(old.Revoked, c.Revoked)}
 		f.content.Store(&content{kept, old.identity, tlcp.NewAuthorities(kept.Roots, kept.Revoked...)})
 	}
+
 	if f.cfg.Certificate != "" {
 		c.identity, err = f.loadIdentity(c.authorities)
 	}
+
 	if err == nil && old != nil && f.checkValidity(old.identity) == nil {
 		err = f.checkValidity(c.identity)
 	}
+
 	if err == nil {
 		f.content.Store(c)
 	}
+
 	return err
 }
 
@@ -235,22 +254,28 @@ func (f *Files) loadIdentity(authorities *tlcp.Authorities) (*tlcp.Identity, err
 	if err != nil {
 		return nil, err
 	}
+
 	id := &tlcp.Identity{Sign: pair.Sign, Encrypt: pair.Encrypt, Chain: pair.Chain}
 	if id.SignKey, err = f.cfg.LoadKey(f.cfg.SignKey); err != nil {
 		return nil, err
 	}
+
 	if id.EncryptKey, err = f.cfg.LoadKey(f.cfg.EncryptKey); err != nil {
 		return nil, err
 	}
+
 	if err = id.Check(); err == nil && authorities.Revokes(pair) {
 		err = tlcp.ErrRevoked
 	}
+
 	if err == nil && f.cfg.Check != nil {
 		err = f.cfg.Check(id, authorities)
 	}
+
 	if err != nil {
 		return nil, fmt.Errorf("reading %s: %w", f.cfg.Certificate, err)
 	}
+
 	return id, nil
 }
 
@@ -260,9 +285,11 @@ func ReadPair(path string) (*tlcp.Peer, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if len(all) < 2 {
 		return nil, fmt.Errorf("reading %s: want the signing certificate and then the encryption certificate", path)
 	}
+
 	return &tlcp.Peer{Sign: all[0], Encrypt: all[1], Chain: all[2:]}, nil
 }
 

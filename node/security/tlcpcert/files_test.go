@@ -32,6 +32,7 @@ func TestReload(t *testing.T) {
 				t.Fatal("cannot replace the pair")
 			}
 		}
+
 		for name, text := range map[string][]byte{
 			"an empty file":   nil,
 			"one certificate": ca.PEM(),
@@ -43,11 +44,13 @@ func TestReload(t *testing.T) {
 				t.Errorf("%s replaced a good pair", name)
 			}
 		}
+
 		due := func() bool { return f.Deadlines("310000")[0].Due(trust.TimeOf(time.Now())) }
 		time.Sleep(731 * 24 * time.Hour)
 		if f.CheckValidity() == nil || !due() {
 			t.Error("an expired pair is not reported")
 		}
+
 		replace(trusttest.Must(ca.Authority.Issue(s, sign, encrypt, time.Now())))
 		if err := f.CheckValidity(); err != nil || due() {
 			t.Errorf("after a renewal: CheckValidity() = %v, due %v, want neither", err, due())
@@ -65,8 +68,10 @@ func TestCAFileArrivesBeforeItsSignature(t *testing.T) {
 			if err := os.WriteFile(path, text, 0o600); err != nil {
 				t.Fatal(err)
 			}
+
 			return text
 		}
+
 		sign := func(serial uint64) []byte {
 			s := signedfile.Statement{
 				Subject: "node",
@@ -75,6 +80,7 @@ func TestCAFileArrivesBeforeItsSignature(t *testing.T) {
 			}
 			return write(main, trusttest.Must(signedfile.Sign([]byte("a: b\n"), s, key)))
 		}
+
 		v := trusttest.Must(signedfile.Open(signedfile.Config{
 			Path:    main,
 			Subject: "node",
@@ -87,6 +93,7 @@ func TestCAFileArrivesBeforeItsSignature(t *testing.T) {
 		if f.Authorities() != old {
 			t.Error("an unsigned CA file is in use")
 		}
+
 		sign(2)
 		if f.Authorities() == old {
 			t.Error("the signed CA file is not in use")
@@ -106,9 +113,11 @@ func TestRenewalWaitsForTheKeyServer(t *testing.T) {
 				if away {
 					return nil, sm2sig.ErrUnavailable
 				}
+
 				return tlcpcerttest.LoadKey(path)
 			},
 		}))
+
 		first := f.Identity()
 		time.Sleep(time.Second) // fake time
 		renewed := trusttest.Must(ca.Authority.Issue(s, first.SignKey.Public(), first.EncryptKey.Public(), time.Now()))
@@ -123,6 +132,7 @@ func TestRenewalWaitsForTheKeyServer(t *testing.T) {
 		if f.Identity() != first {
 			t.Fatal("the pair changed without its keys")
 		}
+
 		away = false
 		time.Sleep(time.Minute)
 		if f.Identity() == first {

@@ -28,6 +28,7 @@ func MakeRequest(name string, sign *sm2sig.PrivateKey, encrypt *sm2sig.PublicKey
 	if err != nil {
 		return nil, err
 	}
+
 	return slices.Concat(pem.EncodeToMemory(&pem.Block{Type: requestType, Bytes: der}), pem.EncodeToMemory(&pem.Block{
 		Type:  keyType,
 		Bytes: encrypt.Bytes(),
@@ -45,15 +46,19 @@ func ParseRequest(text []byte) (r Request, err error) {
 		len(bytes.TrimSpace(rest)) > 0 {
 		return r, errors.New("want a certificate request and a public key, as `hutong keys request` writes them")
 	}
+
 	if r.Sign, err = certs.RequestKey(first.Bytes); err != nil {
 		return Request{}, err
 	}
+
 	if r.Encrypt, err = sm2sig.ParsePublicKey(second.Bytes); err != nil {
 		return Request{}, err
 	}
+
 	if r.Sign.Equal(r.Encrypt) {
 		return Request{}, errors.New("the request has the same key twice")
 	}
+
 	return r, nil
 }
 

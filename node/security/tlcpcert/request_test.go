@@ -17,9 +17,11 @@ func TestParseRequest(t *testing.T) {
 	if err != nil || !r.Sign.Equal(sign.Public()) || !r.Encrypt.Equal(encrypt) {
 		t.Fatalf("ParseRequest() = %v, %v, want both keys", r, err)
 	}
+
 	if other := (tlcpcert.Request{Sign: r.Sign, Encrypt: trusttest.NewKey().Public()}); other.Digest() == r.Digest() {
 		t.Error("Digest() does not cover the encryption key")
 	}
+
 	block, key := pem.Decode(good)
 	request := pem.EncodeToMemory(block)
 	block.Bytes[len(block.Bytes)-1] ^= 1

@@ -21,6 +21,7 @@ func (f *Files) ClientConfig() *tlcp.Config {
 	if f == nil {
 		return nil
 	}
+
 	return &tlcp.Config{
 		Identity:             f.Identity,
 		Authorities:          f.Authorities,
@@ -42,6 +43,7 @@ func (f *Files) ServerConfig(requireCertificate bool) *tlcp.Config {
 	case f.cfg.CA != "":
 		c.ClientAuth = tlcp.OptionalClientCert
 	}
+
 	// Strangers can cause these lines, so each kind has a limit. Their noise must not hide the server's own fault.
 	own := &rate.Sometimes{Interval: logEvery}
 	others := &rate.Sometimes{First: 10, Interval: logEvery}
@@ -57,6 +59,7 @@ func (f *Files) ServerConfig(requireCertificate bool) *tlcp.Config {
 			})
 		}
 	}
+
 	return c
 }
 
@@ -79,5 +82,6 @@ func (f *Files) acquireKey(ctx context.Context, remote net.Addr) (done func(), e
 	if f.turns.Waiting(from) >= maxWaiting {
 		return nil, errFlood
 	}
+
 	return f.turns.Release, f.turns.Acquire(ctx, from)
 }

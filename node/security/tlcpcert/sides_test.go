@@ -42,15 +42,19 @@ func TestFloodOfHandshakesLocksNobodyElseOut(t *testing.T) {
 		id.SignKey = sm2sig.NewRemote(id.SignKey.Public(), slowKey{key: id.SignKey, busy: make(chan struct{}, 1)})
 		var all sync.WaitGroup
 		defer all.Wait()
+
 		connect := func(host byte) error {
 			a, b := net.Pipe()
 			defer a.Close()
+
 			all.Go(func() { _ = tlcp.Server(connFrom{b, host}, server).Handshake() })
 			return tlcp.Client(a, &tlcp.Config{Authorities: f.Authorities}).Handshake()
 		}
+
 		for range 100 {
 			all.Go(func() { _ = connect(1) })
 		}
+
 		synctest.Wait()
 		if err := connect(2); err != nil {
 			t.Errorf("Handshake() during another address's flood = %v", err)

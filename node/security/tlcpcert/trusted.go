@@ -38,16 +38,19 @@ func Revoke(text []byte, keys []trust.KeyID) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	text = slices.Clone(text)
 	if text[len(text)-1] != '\n' {
 		text = append(text, '\n')
 	}
+
 	for _, key := range keys {
 		if !slices.Contains(t.Revoked, key) {
 			text = fmt.Appendf(text, revokedBlock, key)
 			t.Revoked = append(t.Revoked, key)
 		}
 	}
+
 	_, err = ParseTrusted(text)
 	return text, err
 }
@@ -57,17 +60,21 @@ func ParseTrusted(text []byte) (t Trusted, err error) {
 	if len(text) > maxBytes {
 		return t, fmt.Errorf("over %d bytes", maxBytes)
 	}
+
 	for _, match := range revokedSyntax.FindAllSubmatch(text, -1) {
 		var key trust.KeyID
 		if err := key.UnmarshalText(match[1]); err != nil {
 			return Trusted{}, err
 		}
+
 		t.Revoked = append(t.Revoked, key)
 	}
+
 	// A damaged block remains in the text, and ParsePEM refuses it.
 	if t.Roots, err = certs.ParsePEM(revokedSyntax.ReplaceAll(text, nil)); err != nil {
 		return Trusted{}, err
 	}
+
 	return t, nil
 }
 
@@ -77,15 +84,19 @@ func read(path string, signed *signedfile.Verifier) (t Trusted, err error) {
 		return t, err
 	}
 	defer file.Close()
+
 	data, err := io.ReadAll(io.LimitReader(file, maxBytes+1))
 	if err != nil {
 		return t, err
 	}
+
 	if err := signed.CheckCovered(path, data); err != nil {
 		return t, err
 	}
+
 	if t, err = ParseTrusted(data); err != nil {
 		return t, fmt.Errorf("reading %s: %w", path, err)
 	}
+
 	return t, nil
 }

@@ -45,10 +45,12 @@ func TestRevokedKeysInACAFile(t *testing.T) {
 			t.Errorf("ReadTrusted(%s) = %v, %v, want success %t and both keys", name, got.Revoked, err, c.ok)
 		}
 	}
+
 	many := make([]trust.KeyID, 2000)
 	for i := range many {
 		many[i] = trust.KeyID{byte(i), byte(i >> 8)}
 	}
+
 	if _, err := tlcpcert.Revoke(good, many); err == nil {
 		t.Error("Revoke() returns a file that is too large to be read")
 	}
@@ -64,6 +66,7 @@ func TestRevocationAppliesDespiteABadPair(t *testing.T) {
 		if err := f.Authorities().Verify(thief, false, time.Now()); err != nil {
 			t.Fatal(err)
 		}
+
 		mustWrite(t, ca.File, trusttest.Must(tlcpcert.Revoke(ca.PEM(), []trust.KeyID{
 			thief.Sign.SigningKey(),
 			own.Sign.SigningKey(),
@@ -73,6 +76,7 @@ func TestRevocationAppliesDespiteABadPair(t *testing.T) {
 		if !errors.Is(err, tlcp.ErrRevoked) || f.Identity() != own {
 			t.Errorf("Verify(a revoked pair) = %v, want ErrRevoked and the old identity", err)
 		}
+
 		if _, err := tlcpcert.Open(cfg); !errors.Is(err, tlcp.ErrRevoked) {
 			t.Errorf("Open(a revoked pair) = %v, want ErrRevoked", err)
 		}
@@ -87,6 +91,7 @@ func FuzzRevoke(f *testing.F) {
 		if err != nil {
 			return
 		}
+
 		mustWrite(t, ca.File, text)
 		if got, err := tlcpcert.ReadTrusted(ca.File); err != nil || !slices.Contains(got.Revoked, trust.KeyID{2}) {
 			t.Errorf("ReadTrusted(%q) = %v, %v, want the added key", text, got.Revoked, err)

@@ -19,6 +19,7 @@ func BenchmarkClusterHandshake(b *testing.B) {
 		to := trusttest.Must(nodetest.OpenClusterPort(nodes[1], nil))
 		defer from.Close()
 		defer to.Close()
+
 		for b.Loop() {
 			if err := from.Handshake(to); err != nil {
 				b.Fatal(err)
@@ -35,6 +36,7 @@ func BenchmarkFederationHandshake(b *testing.B) {
 		to := trusttest.Must(f.OpenPort(f.Clusters[1].Nodes[0], nil))
 		defer from.Close()
 		defer to.Close()
+
 		for b.Loop() {
 			if err := from.Handshake(b.Context(), to); err != nil {
 				b.Fatal(err)

@@ -24,10 +24,12 @@ func OpenCluster(cfg tlcpcert.Config, own trust.Province, node string) (*Cluster
 	cfg.Check = func(id *tlcp.Identity, ca *tlcp.Authorities) error {
 		return errors.Join(checkOwn(pairOf(id), own, node), ca.Verify(pairOf(id), true, whileInForce(id)))
 	}
+
 	files, err := tlcpcert.Open(cfg)
 	if err != nil {
 		return nil, err
 	}
+
 	return &Cluster{files}, nil
 }
 
@@ -51,8 +53,10 @@ func (c *Cluster) Secure(raw net.Conn, server bool, check func(trust.Province, s
 		if err != nil {
 			return err
 		}
+
 		return check(province, id)
 	}
+
 	return clusterConn{secure(raw, server, cfg)}
 }
 
@@ -60,6 +64,7 @@ func secure(raw net.Conn, server bool, cfg *tlcp.Config) *tlcp.Conn {
 	if !server {
 		return tlcp.Client(raw, cfg)
 	}
+
 	cfg.ClientAuth = tlcp.RequireClientCert
 	return tlcp.Server(raw, cfg)
 }
@@ -80,5 +85,6 @@ func (c clusterConn) HandshakeContext(ctx context.Context) error {
 	case alerted:
 		return fmt.Errorf("%w: %w", transport.ErrRejected, err)
 	}
+
 	return err
 }

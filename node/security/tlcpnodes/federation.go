@@ -44,6 +44,7 @@ func OpenFederation(
 	if err != nil {
 		return nil, err
 	}
+
 	return &Federation{Files: files, national: accepted}, nil
 }
 
@@ -56,8 +57,10 @@ func (f *Federation) Secure(raw net.Conn, server bool, verified func(trust.Provi
 		if err == nil {
 			verified(province)
 		}
+
 		return err
 	}
+
 	return secure(raw, server, cfg)
 }
 
@@ -68,6 +71,7 @@ func (f *Federation) CheckIssuer() error {
 	if err == nil || f.Authorities().Verify(pairOf(id), true, whileInForce(id)) == nil {
 		return nil
 	}
+
 	return fmt.Errorf(
 		"the issuer of the pair in tlcp-federation.pem is neither in its file nor in tlcp-federation-ca.pem: %w",
 		err,
@@ -79,9 +83,11 @@ func (f *Federation) Warnings() []string {
 	if f == nil || f.national() == nil {
 		return nil
 	}
+
 	if _, err := f.verify(pairOf(f.Identity()), true, time.Now()); err != nil {
 		return []string{fmt.Sprintf("other provinces reject the pair in tlcp-federation.pem: %v", err)}
 	}
+
 	return nil
 }
 
@@ -94,24 +100,29 @@ func (f *Federation) verify(p *tlcp.Peer, server bool, now time.Time) (trust.Pro
 	if err != nil {
 		return "", err
 	}
+
 	list := f.national()
 	if list == nil {
 		if server {
 			return "", errNoList
 		}
+
 		return "", nil
 	}
+
 	entry, ok := list.Province(code)
 	if !ok || (entry.Status != national.Admitted && !server) {
 		return "", fmt.Errorf("the TLCP certificates are for %s, which national list %d does not admit",
 			code, list.Sequence)
 	}
+
 	// A private CA has no CAs below it, so its name says whose nodes it may certify. Paths match issuers by their canonical name,
 	// which is in lower case, so this check must read the same form.
 	issuer := attribute([]byte(p.Sign.Issuer()), commonName)
 	if owner, private := strings.CutPrefix(issuer, PrivateCAPrefix); private && owner != string(code) {
 		return "", fmt.Errorf("the private CA of %.20q cannot certify a node of %s", owner, code)
 	}
+
 	if entry.CAKey != nil {
 		pinned := slices.DeleteFunc(slices.Clone(p.Chain), func(ca *certs.Certificate) bool {
 			return ca.SigningKey() != entry.CAKey.ID()
@@ -120,22 +131,27 @@ func (f *Federation) verify(p *tlcp.Peer, server bool, now time.Time) (trust.Pro
 			return code, nil
 		}
 	}
+
 	if err := list.CheckNotRevoked(slices.Concat(p.Leaves(), p.Chain), trust.TimeOf(now)); err != nil {
 		return "", err
 	}
+
 	// The CAs of all provinces lead to the same roots. The coordinator writes the province's name into each.
 	own := *p
 	name := certs.ShortName(entry.NameZH)
 	own.Chain = slices.DeleteFunc(slices.Clone(p.Chain), func(ca *certs.Certificate) bool {
 		return attribute(ca.RawSubject, organization) != name
 	})
+
 	err = f.rootsOf(list).Verify(&own, server, now)
 	if outside := f.Authorities(); outside != nil && err != nil && outside.Verify(p, server, now) == nil {
 		return code, nil
 	}
+
 	if err != nil {
 		return "", fmt.Errorf("checking the pair against the CA of %s and tlcp-federation-ca.pem: %w", code, err)
 	}
+
 	return code, nil
 }
 
@@ -147,5 +163,6 @@ func (f *Federation) rootsOf(list *national.Document) *tlcp.Authorities {
 		roots = &listedRoots{list.Digest, tlcp.NewAuthorities(cas)}
 		f.roots.Store(roots)
 	}
+
 	return roots.Authorities
 }

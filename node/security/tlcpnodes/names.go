@@ -48,15 +48,18 @@ func nodeOf(p *tlcp.Peer) (trust.Province, string, error) {
 			c.CanSign(certs.StampTime) == nil {
 			return "", "", errPurpose
 		}
+
 		if c.Subject() != p.Sign.Subject() { // nodes are known by their names, so shared hosts do not make a pair
 			return "", "", errName
 		}
 	}
+
 	rest, ok := strings.CutPrefix(NameOf(p.Sign), Prefix)
 	code, id, _ := strings.Cut(rest, "/")
 	if !ok || id == "" || !trust.Province(code).Valid() {
 		return "", "", errName
 	}
+
 	return trust.Province(code), id, nil
 }
 
@@ -69,6 +72,7 @@ func checkOwn(pair *tlcp.Peer, p trust.Province, id string) error {
 	if err == nil && (gotProvince != p || gotID != id) {
 		return fmt.Errorf("the pair is for %.100q, want %s", Subject(gotProvince, gotID).Name, Subject(p, id).Name)
 	}
+
 	return err
 }
 
@@ -87,11 +91,13 @@ func attribute(der []byte, kind asn1.ObjectIdentifier) (text string) {
 	if rest, err := asn1.Unmarshal(der, &name); err != nil || len(rest) > 0 {
 		return ""
 	}
+
 	found := slices.DeleteFunc(slices.Concat(name...), func(a pkix.AttributeTypeAndValue) bool {
 		return !a.Type.Equal(kind)
 	})
 	if len(found) == 1 {
 		text, _ = found[0].Value.(string)
 	}
+
 	return text
 }

@@ -42,14 +42,17 @@ func TestCluster(t *testing.T) {
 	if err := os.WriteFile(other.File, append(other.PEM(), ca.PEM()...), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	as := func(ca *tlcpcerttest.CA, p trust.Province, id string) func(*raftport.Config) {
 		files := ca.Open(t, tlcpnodes.Subject(p, id))
 		return func(c *raftport.Config) { c.Channel = &tlcpnodes.Cluster{Files: files} }
 	}
+
 	tls := func(c *raftport.Config) {
 		c.Channel = nil
 		c.Credentials = consensustest.NewCA().Issue(raftport.NodeURI("310000", "node-1"), nil)
 	}
+
 	one := as(ca, "310000", "node-1")
 	two := as(ca, "310000", "node-2")
 	for _, c := range []struct {
@@ -70,6 +73,7 @@ func TestCluster(t *testing.T) {
 		if err := from.Handshake(to); !errors.Is(err, c.want) {
 			t.Errorf("Handshake(%s) = %v, want %v", c.name, err, c.want)
 		}
+
 		from.Close()
 		to.Close()
 	}
@@ -97,6 +101,7 @@ func (r *transcript) await(t *testing.T, text string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
+
 	err := nodetest.Until(ctx, text, func() (bool, error) { return strings.Contains(r.String(), text), nil })
 	if err != nil {
 		t.Errorf("%v; got %s", err, r)
@@ -113,14 +118,18 @@ func gateway(t *testing.T, to string, channel admission.Channel, seen io.Writer)
 			return
 		}
 		defer in.Close()
+
 		out := trusttest.Must(net.Dial("tcp", to))
 		defer out.Close()
+
 		if channel != nil {
 			out = channel.Secure(out, false, func(trust.Province) {})
 		}
+
 		go io.Copy(in, out)
 		io.Copy(out, io.TeeReader(in, seen))
 	}()
+
 	return admission.Via{to: netip.MustParseAddrPort(l.Addr().String())}
 }
 
@@ -140,9 +149,11 @@ func TestFederation(t *testing.T) {
 			c.Rejected = func(reason string) { io.WriteString(log, reason) }
 			change(c)
 		}))
+
 		t.Cleanup(func() { p.Close() })
 		return p, log
 	}
+
 	unchanged := func(*transport.Config) {}
 	connect := func(t *testing.T, from, to *nodetest.FederationPort, want bool) {
 		t.Helper()
@@ -150,6 +161,7 @@ func TestFederation(t *testing.T) {
 			t.Fatalf("Handshake() = %v, want success %v", err, want)
 		}
 	}
+
 	stall := func(t *testing.T, n int) (first net.Conn) {
 		for i := range n {
 			conn := trusttest.Must(net.Dial("tcp", second))
@@ -159,6 +171,7 @@ func TestFederation(t *testing.T) {
 				first = conn
 			}
 		}
+
 		return first
 	}
 
@@ -172,20 +185,25 @@ func TestFederation(t *testing.T) {
 			if rest[0] < 20 || rest[0] > 23 || rest[1:3] != "\x01\x01" {
 				t.Fatalf("record %d starts with %x, want TLCP", records, rest[:5])
 			}
+
 			rest = rest[min(len(rest), 5+int(rest[3])<<8+int(rest[4])):]
 		}
+
 		if records < 6 {
 			t.Errorf("the gateway saw %d records, want both handshakes", records)
 		}
 	})
+
 	t.Run("a gateway speaks TLCP for its node", func(t *testing.T) {
 		a, _ := open(t, 0, func(c *transport.Config) {
 			c.Via = gateway(t, second, c.TLCP, io.Discard)
 			c.TLCP = nil
 		})
+
 		b, _ := open(t, 1, unchanged)
 		connect(t, a, b, true)
 	})
+
 	t.Run("a mixed pair", func(t *testing.T) {
 		a, without := open(t, 0, func(c *transport.Config) { c.TLCP = nil })
 		b, with := open(t, 1, unchanged)
@@ -194,12 +212,14 @@ func TestFederation(t *testing.T) {
 		with.await(t, "does not speak TLCP")
 		without.await(t, "tlcp.connections of this node lacks federation")
 	})
+
 	t.Run("the pair of another province", func(t *testing.T) {
 		third := f.Nodes()[2].Config
 		files := tlcpcert.Config{Paths: *third.Federation.TLCP, LoadKey: tlcpcerttest.LoadKey}
 		a, _ := open(t, 0, func(c *transport.Config) {
 			c.TLCP = trusttest.Must(tlcpnodes.OpenFederation(files, third.Code(), third.Node, f.National))
 		})
+
 		b, log := open(t, 1, unchanged)
 		connect(t, a, b, false)
 		log.await(t, "certificates of another province")
@@ -207,6 +227,7 @@ func TestFederation(t *testing.T) {
 			t.Errorf("dialing such a peer = %v, want a rejection", err)
 		}
 	})
+
 	t.Run("a node without a list trusts no connection later", func(t *testing.T) {
 		a, _ := open(t, 0, unchanged)
 		own := f.Nodes()[1].Config
@@ -216,16 +237,19 @@ func TestFederation(t *testing.T) {
 				return nil
 			}))
 		})
+
 		listed := b.Admitted()
 		b.Admit(admission.Derive(new(registry.View), own.Code(), b.Host().ID()))
 		if err := offer(t, a, b); err != nil {
 			t.Errorf("an offer to a node without a list = %v", err)
 		}
+
 		b.Admit(listed)
 		if err := offer(t, a, b); err == nil {
 			t.Error("the connection with unverified certificates still works after the node admitted the peer")
 		}
 	})
+
 	t.Run("a suspended province only receives", func(t *testing.T) {
 		list := trusttest.Must(national.Read(f.National().Raw))
 		list.Provinces[1].Status = national.Suspended
@@ -236,20 +260,24 @@ func TestFederation(t *testing.T) {
 				return list
 			}))
 		})
+
 		a.Admit(admission.Derive(&registry.View{National: list}, own.Code(), a.Host().ID()))
 		b, _ := open(t, 1, unchanged)
 		if err := offer(t, b, a); err == nil {
 			t.Error("an offer by a suspended province = nil, want an error")
 		}
+
 		if err := offer(t, a, b); err != nil {
 			t.Errorf("an offer to a suspended province = %v", err)
 		}
 	})
+
 	t.Run("stalled handshakes behind a gateway", func(t *testing.T) {
 		a, _ := open(t, 0, unchanged)
 		b, log := open(t, 1, func(c *transport.Config) {
 			c.Via = admission.Via{"192.0.2.1:1": netip.MustParseAddrPort("127.0.0.1:1")}
 		})
+
 		oldest := stall(t, 60)
 		connect(t, a, b, true)
 		log.await(t, admission.ReasonAddressBusy)
@@ -258,6 +286,7 @@ func TestFederation(t *testing.T) {
 			t.Errorf("the oldest handshake timed out, want it evicted: %s", log)
 		}
 	})
+
 	t.Run("the bounds precede the handshake", func(t *testing.T) {
 		a, _ := open(t, 0, unchanged)
 		seen := new(transcript)
@@ -265,6 +294,7 @@ func TestFederation(t *testing.T) {
 			c.LimitLoopback = true
 			c.TLCP = counted{c.TLCP, seen}
 		})
+
 		stall(t, 60)
 		connect(t, a, b, false)
 		rejections.await(t, admission.ReasonAddressBusy)

@@ -19,6 +19,7 @@ func TestCAKeysAndRevokedCAs(t *testing.T) {
 		ca.Send = true
 		return ca
 	}
+
 	named := selfSigned()
 	key := trusttest.NewKey()
 	w.Admit("310000").Entry.CAKey = named.Key.Public()
@@ -38,6 +39,7 @@ func TestCAKeysAndRevokedCAs(t *testing.T) {
 			t.Errorf("verify(%s) = %v, want success %t", name, err, want)
 		}
 	}
+
 	check("a pair of the named key", issue(named, Subject("310000", "n1")), true)
 	check("its pair for another province", issue(named, Subject("330000", "n1")), false)
 	forged := issue(selfSigned(), Subject("310000", "n1"))
@@ -58,5 +60,6 @@ func TestCAKeysAndRevokedCAs(t *testing.T) {
 			}},
 		}}
 	})
+
 	check("a pair of a revoked CA", pair, false)
 }

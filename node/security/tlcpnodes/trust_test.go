@@ -47,9 +47,11 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 			}, key.Public()),
 		}
 	}
+
 	asCA := func(a *tlcpcert.Authority) *trusttest.CA {
 		return &trusttest.CA{Certificate: a.Certificate, Key: a.Key}
 	}
+
 	shanghai := below(w.Root, w.Admit(sh).Entry.NameZH)
 	zhejiang := below(w.Root, w.Admit(zj).Entry.NameZH)
 	outside := tlcpcerttest.New(t)
@@ -69,6 +71,7 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 			t.Errorf("verify(%s) = %q, %v, want error %q", name, got, err, want)
 		}
 	}
+
 	good := issue(shanghai, node)
 	now := time.Now()
 	check("a pair of its province", good, now, "")
@@ -96,6 +99,7 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 		)
 		check("an authority with a node's name", &authority, now, "purposes")
 	}
+
 	for _, c := range []*certs.Certificate{good.Sign, good.Encrypt} {
 		_, err := certs.NewPool(list.Roots, good.Chain).Path(c, certs.PathOptions{Use: certs.SignDocuments}, nil)
 		if !errors.Is(err, certs.ErrExtendedUsage) {
@@ -111,6 +115,7 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "does not admit") {
 		t.Errorf("verify(a suspended province as the client) = %v, want an error", err)
 	}
+
 	list = nil
 	check("without a national list", issue(outside.Authority, node), now, "no national list")
 	if got, err := f.verify(good, false, now); got != "" || err != nil {
@@ -161,6 +166,7 @@ func TestPrivateCACertifiesOnlyItsOwner(t *testing.T) {
 	if err := os.WriteFile(file, private.PEM(), 0o600); err != nil || private.Certificate.PathLen != 0 {
 		t.Fatalf("writing the CA: %v; path length %d, want 0", err, private.Certificate.PathLen)
 	}
+
 	f := trusttest.Must(OpenFederation(
 		tlcpcert.Config{Paths: tlcpcert.Paths{CA: file}},
 		"",
@@ -172,6 +178,7 @@ func TestPrivateCACertifiesOnlyItsOwner(t *testing.T) {
 			t.Errorf("verify(a node of %s) = %v, want success %t", code, err, want)
 		}
 	}
+
 	// The CA chooses how a certificate spells its issuer, and a path accepts each of these spellings.
 	for _, name := range []string{"HUTONG-TLCP-330000", " hutong-tlcp-330000"} {
 		disguised := issue(

@@ -13,6 +13,7 @@ func TestAPIReference(t *testing.T) {
 	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "440000"}}})
 	p := browsertest.Open(t, browsertest.URL(f.Nodes()[0], "api.html#post-verify"))
 	p.WaitText("details[open]", "application/ofd")
+
 	// Every operation and type has an entry, and every link leads to one.
 	p.Wait(`await fetch("/v1/openapi.json").then((r) => r.json()).then((d) => d.openapi === "3.1.0" &&
 		new Set([...document.querySelectorAll("details")].map((e) => e.id)).size ===

@@ -36,15 +36,18 @@ func TestSummaryShowsALineWhateverItsRow(t *testing.T) {
 	if err := os.CopyFS(dir, os.DirFS("static")); err != nil {
 		t.Fatal(err)
 	}
+
 	for name, text := range map[string]string{"package.json": `{"type":"module"}`, "summary.js": summaryScript} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	out, err := exec.CommandContext(t.Context(), "node", filepath.Join(dir, "summary.js")).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
+
 	for _, want := range []string{
 		"0000 1111", "a certificate", "0000 2222", "71/5", "0000 3333", "520000 …0000 9876", "2031",
 	} {

@@ -57,6 +57,7 @@ func scene(width, height, side int, texts ...string) *image.RGBA {
 			}
 		}
 	}
+
 	return picture
 }
 
@@ -71,6 +72,7 @@ func TestCamera(t *testing.T) {
 			test(t, p)
 		})
 	}
+
 	run("reads", "", c.testCameraReads)
 	run("stops", "", testCameraStops)
 	run("fails", "", c.testCameraFails)
@@ -120,6 +122,7 @@ func testCameraStops(_ *testing.T, p *browsertest.Page) {
 		p.WaitText(".camera", row.want)
 		p.Wait(cameraIsOff)
 	}
+
 	stop := p.Intercept("*/v1/verify/frame", 503, "{}")
 	p.Press("再试一次")
 	p.WaitText(".camera", "核验服务没有应答")
@@ -133,6 +136,7 @@ func (c *counter) testCameraFails(_ *testing.T, p *browsertest.Page) {
 		p.WaitText(".camera", "不允许使用摄像头")
 		p.Audit("camera-refused")
 	}
+
 	p.Eval(`navigator.mediaDevices.getUserMedia = () => Promise.reject(new DOMException("", "NotFoundError")); 0`, nil)
 	p.Press("摄像头扫码")
 	p.WaitText(".camera", "没有找到摄像头")
@@ -170,6 +174,7 @@ func TestSmallCopyFirst(t *testing.T) {
 		if err := jpeg.Encode(&file, photo, nil); err != nil {
 			t.Fatal(err)
 		}
+
 		p.Upload("#photo", counterFile(t, t.TempDir(), fmt.Sprint(side, ".jpg"), file.Bytes()))
 		p.WaitText(".verdict.ok", "有效")
 		p.Keys(kb.F8)
@@ -182,8 +187,10 @@ func TestSmallCopyFirst(t *testing.T) {
 		if got != want {
 			t.Errorf("for a code of %d pixels, the page sends pictures of width %s, want %s", side, got, want)
 		}
+
 		p.Keys(kb.Escape + kb.Escape)
 		p.WaitText(".wait", "请扫描")
 	}
+
 	p.WaitText(".log", "今天 2 次")
 }

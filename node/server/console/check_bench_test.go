@@ -66,10 +66,12 @@ func BenchmarkCheck(b *testing.B) {
 			load = loadCheckPage(p, url)
 			times = append(times, load.Milliseconds)
 		}
+
 		reportTimes(b, times)
 		b.ReportMetric(load.Transferred, "transferred-B")
 		b.ReportMetric(load.Decoded, "decoded-B")
 	})
+
 	for _, scanner := range []struct{ name, suffix string }{{"scan", kb.Enter}, {"scan-without-enter", ""}} {
 		b.Run(scanner.name, func(b *testing.B) {
 			p := browsertest.Open(b, url)
@@ -83,6 +85,7 @@ func BenchmarkCheck(b *testing.B) {
 				p.Eval("latency", &ms)
 				times = append(times, ms)
 			}
+
 			reportTimes(b, times)
 			b.ReportMetric(float64(len(c.valid)), "characters")
 		})

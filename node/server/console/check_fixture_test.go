@@ -48,9 +48,11 @@ func newCounter(t testing.TB) *counter {
 		l.Provinces[0].NameZH = "上海市"
 		l.Provinces[0].NameEN = "Shanghai"
 	})
+
 	if err := f.PublishNational(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
 	police := province.Authorities[0]
 	housing := province.AddAuthority(trusttest.Grant{ID: "housing", Types: types})
 	draft := province.DraftList()
@@ -65,9 +67,11 @@ func newCounter(t testing.TB) *counter {
 			a.StatusCoverage.Since = 0
 		}
 	}
+
 	if err := f.Publish(t.Context(), draft); err != nil {
 		t.Fatal(err)
 	}
+
 	claims := func(a *trusttest.Authority) qrcode.Claims {
 		claims := a.Claims()
 		claims.Face = []credential.Claim{
@@ -77,6 +81,7 @@ func newCounter(t testing.TB) *counter {
 		}
 		return claims
 	}
+
 	withStatus := func(status statuslog.Status) string {
 		claims := claims(police)
 		trusttest.Must(c.node.Client.PushBatch(
@@ -86,9 +91,11 @@ func newCounter(t testing.TB) *counter {
 		))
 		return police.Encode(claims)
 	}
+
 	for !strings.Contains(c.valid, "  ") { // the page must not join spaces
 		c.valid = police.Encode(claims(police))
 	}
+
 	c.revoked = withStatus(statuslog.StatusRevoked)
 	c.indeterminate = withStatus(statuslog.StatusOther)
 	c.warned = housing.Encode(claims(housing))
@@ -96,6 +103,7 @@ func newCounter(t testing.TB) *counter {
 	if err := f.WaitLists(t.Context(), c.node); err != nil {
 		t.Fatal(err)
 	}
+
 	return c
 }
 
@@ -148,10 +156,12 @@ func counterScan(p *browsertest.Page, text string, key func(string) string) {
 		} else if code == "" {
 			code = "Digit" + string(c)
 		}
+
 		event := input.DispatchKeyEvent(input.KeyRawDown).WithCode(code).WithKey(key(string(c)))
 		if letter || strings.ContainsRune("$%*+:", c) {
 			event = event.WithModifiers(input.ModifierShift)
 		}
+
 		p.Run(event)
 	}
 }
@@ -162,8 +172,10 @@ func counterFile(t testing.TB, dir, name string, content []byte) string {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := os.WriteFile(path, content, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	return path
 }

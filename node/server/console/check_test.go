@@ -38,11 +38,13 @@ func TestCheck(t *testing.T) {
 			test(t, p)
 		})
 	}
+
 	run("size", func(t *testing.T, p *browsertest.Page) {
 		if load := loadCheckPage(p, url); load.Transferred < 10_000 || load.Transferred >= 60_000 {
 			t.Errorf("the page transfers %.0f bytes, want 10 to 60 KB", load.Transferred)
 		}
 	})
+
 	run("results", c.testResults)
 	run("scanner", c.testScanner)
 	run("leftovers", c.testLeftovers)
@@ -71,11 +73,14 @@ func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
 		if len(v.Reasons) > 0 && !strings.Contains(got, v.Reasons[0].Advice.ZH) {
 			t.Errorf("%s: the page advises %q, want %q", row.state, got, v.Reasons[0].Advice.ZH)
 		}
+
 		if got := p.Text(".ok .caution"); (got != "") != (row.code == c.warned) {
 			t.Errorf("%s: the page cautions %q", row.state, got)
 		}
+
 		p.Audit("check-" + row.state)
 	}
+
 	withHeartbeat := trusttest.Must(c.node.Client.Verify(t.Context(), verdict.Request{Credential: c.valid}))
 	withHeartbeat.Evidence.Authority = &verdict.AuthorityData{IntervalSeconds: 3600, AgeSeconds: new(int64(2820))}
 	restore := p.Intercept("*/v1/verify*", 200, string(trusttest.Must(json.Marshal(withHeartbeat))))
@@ -91,6 +96,7 @@ func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
 	for _, want := range []string{"“" + counterMarkup + "”", "无人为此担保", "未能链至国家根证书"} {
 		p.WaitText(".verdict.open .facts", want)
 	}
+
 	restore()
 	counterPaste(p, c.revoked)
 	p.Press("核验过程与依据")
@@ -108,6 +114,7 @@ func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
 	if history := p.Text(".log ol"); strings.Contains(history, "上海") {
 		t.Errorf("after the switch to English, the history is %q", history)
 	}
+
 	counterPaste(p, c.indeterminate)
 	p.WaitText(".word", "Indeterminate")
 	p.Audit("check-indeterminate-en")
@@ -136,6 +143,7 @@ func (c *counter) testScanner(t *testing.T, p *browsertest.Page) {
 		p.WaitText(".verdict.ok", "有效")
 		return
 	}
+
 	// A text without the prefix of a code keeps its case.
 	p.Eval(
 		`{ const send = fetch; window.sentBodies = []; fetch = (path, init) => (sentBodies.push(init?.body), send(path, init)); }`,
@@ -196,6 +204,7 @@ func (c *counter) testPrivacy(t *testing.T, p *browsertest.Page) {
 			t.Errorf("%s, the page or its storage has the name or the code", when)
 		}
 	}
+
 	p.Eval("tones.click()", nil)
 	counterPaste(p, c.valid)
 	p.WaitText(".verdict.ok", "有效")
@@ -236,6 +245,7 @@ func (c *counter) testReceipt(t *testing.T, p *browsertest.Page) {
 		if browsertest.In(browsertest.Chromium) { // the others cannot be made to print
 			c.wantPrinted(t, p, want)
 		}
+
 		p.Keys(kb.Escape)
 		p.WaitText(".verdict", "打印回执")
 	}
@@ -250,15 +260,18 @@ func (c *counter) wantPrinted(t *testing.T, p *browsertest.Page, want verdict.Re
 			return err
 		}),
 	)
+
 	pages := bytes.Count(pdf, []byte("/MediaBox"))
 	a5 := bytes.Count(pdf, []byte("/MediaBox [0 0 420"))
 	if pages != 1 || a5 != 1 {
 		t.Errorf("the receipt prints on %d pages, %d of them A5, want one A5 page", pages, a5)
 	}
+
 	d, err := receipt.Read(picture, nil)
 	if err != nil {
 		t.Fatalf("reading a picture of the receipt: %v", err)
 	}
+
 	if err := d.Verify(&c.National().List); err != nil || d.Result != want {
 		t.Errorf("the receipt says %s, Verify() = %v, want %s, nil", d.Result, err, want)
 	}
@@ -274,10 +287,12 @@ func counterPhoto(t *testing.T, text string) []byte {
 			photo.Set(1500+x, 1000+y, code.At(x/2, y/2))
 		}
 	}
+
 	var b bytes.Buffer
 	if err := (&png.Encoder{CompressionLevel: png.BestSpeed}).Encode(&b, photo); err != nil {
 		t.Fatal(err)
 	}
+
 	return b.Bytes()
 }
 
@@ -304,6 +319,7 @@ func (c *counter) testFiles(t *testing.T, p *browsertest.Page) {
 		p.WaitText("h1", "共 205 份，5 份需要处理")
 		p.Audit("check-batch")
 	}
+
 	browsertest.Only(t, "drag a folder", browsertest.Chromium)
 	drag := &input.DragData{Items: []*input.DragDataItem{}, Files: []string{dir}, DragOperationsMask: 1}
 	p.Run(
@@ -370,6 +386,7 @@ func (c *counter) testOutage(t *testing.T, p *browsertest.Page) {
 	if err := c.node.Stop(); err != nil {
 		t.Fatal(err)
 	}
+
 	counterPaste(p, c.valid)
 	p.WaitText(".verdict.open", "没有送到")
 	p.WaitText(".notice.no", "连不上核验服务")
@@ -377,6 +394,7 @@ func (c *counter) testOutage(t *testing.T, p *browsertest.Page) {
 	if err := c.node.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	p.Eval("elapse(5000)", nil)
 	p.WaitText(".notice.ok", "已恢复")
 }

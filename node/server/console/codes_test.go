@@ -48,12 +48,14 @@ func TestAProvincesOwnCode(t *testing.T) {
 		p.Wait(fmt.Sprint("sent === ", sent))
 		p.Audit("code-" + state)
 	}
+
 	code := trusttest.Must(v.store.Show(nodetest.Patterns("440000")[0], id))
 	counterPaste(p, code)
 	see("用办事单位的账号登录", "signed-out", 0)
 	if text := p.Text("#result"); strings.Contains(text, "联网") || strings.Contains(text, "实体") {
 		t.Errorf("the result is %q, want no advice to go online or to ask for paper", text)
 	}
+
 	wantFormInSight(p)
 	p.Press("English")
 	p.WaitText("#result", "The result appears here")
@@ -88,6 +90,7 @@ func TestAProvincesOwnCode(t *testing.T) {
 	if text := p.Text("#result"); !strings.Contains(text, "示**") || strings.Contains(text, citizen) {
 		t.Errorf("the result is %q, want the masked name", text)
 	}
+
 	p.Press("打印回执")
 	see("答复编号", "receipt", 1)
 	counterPaste(p, code)

@@ -68,16 +68,20 @@ func NewWithBuilder(port string) *Handler {
 	if number, err := strconv.ParseUint(port, 10, 16); err == nil {
 		h.builder = uint16(number)
 	}
+
 	// Reading an embedded file system cannot fail.
 	_ = fs.WalkDir(static, "static", func(name string, _ fs.DirEntry, _ error) error {
 		if mediaTypes[path.Ext(name)] != "" {
 			h.files[Path+strings.TrimPrefix(name, "static/")] = sync.OnceValue(func() file { return load(name) })
 		}
+
 		return nil
 	})
+
 	if !HasVerifier() && h.builder == 0 {
 		h.hideOfflineLinks()
 	}
+
 	return h
 }
 
@@ -107,15 +111,18 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if name == Path {
 		name += "check.html"
 	}
+
 	if needsVerifier(name) {
 		h.serveVerifier(w, r)
 		return
 	}
+
 	open, ok := h.files[name]
 	if !ok {
 		http.Error(w, "没有这个页面。No such page.", http.StatusNotFound)
 		return
 	}
+
 	h.send(w, r, name, open())
 }
 
@@ -134,6 +141,7 @@ func (h *Handler) send(w http.ResponseWriter, r *http.Request, name string, f fi
 		w.Header().Set("Content-Encoding", "gzip")
 		body = f.gzipped
 	}
+
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(body))
 }
 
@@ -162,5 +170,6 @@ func acceptsGzip(r *http.Request) bool {
 			return !weighted || q > 0
 		}
 	}
+
 	return false
 }

@@ -29,14 +29,17 @@ func TestHandler(t *testing.T) {
 		if policy := w.Header().Get("Content-Security-Policy"); w.Code != want || policy != console.Policy {
 			t.Fatalf("GET %s = %d with policy %q, want %d with the console's", path, w.Code, policy, want)
 		}
+
 		return w
 	}
+
 	plain := get("", "Accept-Encoding", "gzip;q=0", http.StatusOK)
 	packed := get("", "Accept-Encoding", "deflate, gzip", http.StatusOK)
 	got := trusttest.Must(io.ReadAll(trusttest.Must(gzip.NewReader(packed.Body))))
 	if string(got) != plain.Body.String() {
 		t.Error("the compressed page differs from the plain one")
 	}
+
 	get("", "If-None-Match", plain.Header().Get("ETag"), http.StatusNotModified)
 	get("console.css", "If-None-Match", plain.Header().Get("ETag"), http.StatusOK)
 	for _, path := range []string{"lib/", "../console.go", "missing.html"} {
@@ -53,6 +56,7 @@ func TestScriptsParseNoMarkup(t *testing.T) {
 				t.Errorf("%s uses %s; use lib/dom.js", name, sink)
 			}
 		}
+
 		return err
 	})
 	if err != nil {
@@ -86,10 +90,12 @@ func TestAddressesAreRelative(t *testing.T) {
 		if err != nil || d.IsDir() {
 			return err
 		}
+
 		text, err := fs.ReadFile(files, name)
 		if found := absolute.Find(text); found != nil {
 			t.Errorf("%s has %s; write an address relative to the page, such as ../v1/node", name, found)
 		}
+
 		return err
 	})
 	if err != nil {

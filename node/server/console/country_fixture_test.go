@@ -38,7 +38,9 @@ func newCountry(t *testing.T) *country {
 	standIns := slices.DeleteFunc(identifier.Provinces(), func(p trust.Province) bool {
 		return p == shanghai || p == identifier.CentralBodies
 	})
+
 	policy := national.DefaultPolicy()
+
 	// no head grows stale while the test runs
 	policy.Clocks.HeadInterval = 2
 	policy.Clocks.MaxHeadAge = 3600
@@ -72,6 +74,7 @@ func newCountry(t *testing.T) *country {
 			},
 		}
 	})
+
 	c.publishNational(t)
 	for i, code := range append([]trust.Province{shanghai}, standIns...) {
 		p := c.Provinces[code]
@@ -81,9 +84,11 @@ func newCountry(t *testing.T) *country {
 			c.grant(p, "health", p.Entry.NameZH+"卫生健康委员会", "test-birth")
 		}
 	}
+
 	if err := c.PublishAll(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
 	c.waitLists(t)
 	return c
 }
@@ -103,6 +108,7 @@ func (c *country) publish(t *testing.T, p *trusttest.Province) {
 	if err := c.Publish(t.Context(), p.DraftList()); err != nil {
 		t.Fatal(err)
 	}
+
 	c.waitLists(t)
 }
 
@@ -110,6 +116,7 @@ func (c *country) waitLists(t *testing.T) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
+
 	if err := c.WaitLists(ctx, c.node); err != nil {
 		t.Fatal(err)
 	}
@@ -121,6 +128,7 @@ func (c *country) publishNational(t *testing.T, except ...trust.Province) {
 	if err := c.PublishNational(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, code := range c.standIns {
 		if !slices.Contains(except, code) {
 			c.SignHead(c.Provinces[code], nil)

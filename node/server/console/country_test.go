@@ -72,6 +72,7 @@ func (c *country) testTypes(t *testing.T, p *browsertest.Page) {
 		!strings.Contains(rows[1], "还没有这类证照的代码") {
 		t.Errorf("the ten are %q, want 12 issuers of the first, 34 of the seventh, and no code for the second", rows)
 	}
+
 	p.Audit("country-types")
 	p.Fill("#type", "food")
 	p.Wait(
@@ -100,12 +101,14 @@ func (c *country) testWaiting(t *testing.T, p *browsertest.Page) {
 		// Its heads now go stale within seconds, which the next step needs.
 		entry(l, guizhou).Clocks = &national.Clocks{HeadInterval: 1, MaxHeadAge: 5, Grace: 86400}
 	})
+
 	sign := func(key int) {
 		_, err := c.node.Client.PostNationalDraft(t.Context(), trusttest.Must(next.Sign(c.NationalKeys[key])))
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	sign(0)
 	countryShows(p, ".draft", "第 3 号清单已有 1 个签名，还差 1 个")
 	p.WaitText(".draft", next.Digest.String())
@@ -133,10 +136,12 @@ func (c *country) testFrozen(t *testing.T, p *browsertest.Page) {
 // A thief lists a ministry in Guangdong. The page warns, and names the head to which the coordinator then goes back.
 func (c *country) testCompromised(t *testing.T, p *browsertest.Page) {
 	stolen := c.Provinces[guangdong]
+
 	// A node remembers no head that only repeats the list and the log of the one before.
 	honest := stolen.Heads[slices.IndexFunc(stolen.Heads, func(h *head.Document) bool {
 		return h.TrustList.Number == uint64(len(stolen.Lists))
 	})]
+
 	c.grant(stolen, "thief", "公安部", "test-driving")
 	c.publish(t, stolen)
 	countryShows(p, ".warnings", "公安部")
@@ -157,6 +162,7 @@ func (c *country) testCompromised(t *testing.T, p *browsertest.Page) {
 			Log:       honest.Log,
 		}
 	})
+
 	c.publishNational(t, guangdong)
 	countryGo(p, "")
 	countryShows(p, ".state", "33 个成员中，33 个持有")
@@ -179,6 +185,7 @@ func (c *country) testMarkup(t *testing.T, p *browsertest.Page) {
 	if err := c.Publish(t.Context(), c.Provinces[qinghai].DraftList()); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, screen := range []struct{ fragment, selector, text string }{
 		{"", ".members", countryMarkup},
 		{"changes", ".history", countryMarkup + "<i>"},
@@ -191,6 +198,7 @@ func (c *country) testMarkup(t *testing.T, p *browsertest.Page) {
 			t.Errorf("#%s has turned a name into elements, or has the problems %q", screen.fragment, p.Problems())
 		}
 	}
+
 	p.Audit("country-markup")
 }
 
@@ -199,6 +207,7 @@ func (c *country) testFork(t *testing.T, p *browsertest.Page) {
 	if _, err := c.node.Client.PublishNational(t.Context(), rival.Raw); err != nil {
 		t.Log(err)
 	}
+
 	countryShows(p, ".pairs", "第 6 号，尚未解决")
 	p.Wait(`document.querySelector(".state .sign.no")`)
 	p.WaitText(".todo li:first-child", "分叉")

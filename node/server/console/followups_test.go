@@ -26,6 +26,7 @@ func TestFollowUps(t *testing.T) {
 		c.Services.Rights = []config.Right{{Province: "*", Authority: "*", Operations: []string{"search"}, Law: "test"}}
 		c.Services.Codes = []config.CodeRelease{{Pattern: "app", HolderCode: []string{"copy"}}}
 	}
+
 	f := browsertest.Start(t, nodetest.Plan{
 		Queries: true,
 		Clusters: []nodetest.ClusterPlan{
@@ -79,6 +80,7 @@ func (v *visit) consent(granted bool) {
 	if len(pending) != 1 || pending[0].Identifier != v.identifier || pending[0].Purpose != "政务服务事项办理" {
 		v.Fatalf("the holder is asked %+v, want one request with her licence and the workstation's purpose", pending)
 	}
+
 	v.must(v.home.Client.DecideConsent(
 		v.Context(),
 		v.store.HoldersToken,
@@ -103,6 +105,7 @@ func (v *visit) copyFromFile(token, bare string) {
 	if plain.Credential["identifier"] != nil || disclosed.Credential["identifier"] != v.identifier {
 		v.Errorf("verdicts have %v and %v, want the identifier only with disclose", plain, disclosed)
 	}
+
 	v.checkOriginal()
 	v.seeFollowUp("提出异议", "offered")
 	p.Press("调取加注件")
@@ -119,6 +122,7 @@ func (v *visit) copyFromFile(token, bare string) {
 	if strings.Contains(p.Text(".follow-up"), citizen) || !strings.Contains(text, "按姓名和号码查找") {
 		v.Errorf("the page offers %q beside %q, want the search and a masked name", text, p.Text(".follow-up"))
 	}
+
 	p.WaitText(".follow-up", "不属于上面的结果")
 	v.consent(true)
 	v.seeFollowUp("已收到加注件", "received")
@@ -225,6 +229,7 @@ func (v *visit) search() {
 		p.Eval(`document.querySelector("form").requestSubmit()`, nil)
 		v.seeFollowUp(want, "search-"+state)
 	}
+
 	find("330000", citizen, "本单位没有查找权限", "no-right")
 	find("440000", "示例乙", "没有找到", "other-name")
 	find("440000", citizen, "找到 1 份", "hit")

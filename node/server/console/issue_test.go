@@ -65,9 +65,11 @@ func TestIssue(t *testing.T) {
 	for i := range renamed.Anchors {
 		renamed.Anchors[i].Name = "上海市公安局" + issueMarkup
 	}
+
 	if err := f.Publish(t.Context(), renamed); err != nil {
 		t.Fatal(err)
 	}
+
 	o := &issueOffice{
 		T:         t,
 		f:         f,
@@ -158,6 +160,7 @@ func (o *issueOffice) suspend(code, handle string) {
 		li.Press("向全国声明")
 		li.WaitText(".messages", fault)
 	}
+
 	li.Audit("issue-personal-reason")
 	li.Fill("#reason", "违法待处理"+issueMarkup)
 	li.WaitText(".says .who", issueMarkup)
@@ -219,6 +222,7 @@ func (o *issueOffice) correct(code string) {
 		wang.Press("复核")
 		wang.WaitText("h1", "等待复核")
 	}
+
 	propose()
 	li.Press("撤回")
 	li.WaitText("h1", "已退回")
@@ -253,6 +257,7 @@ func (o *issueOffice) file(text string) string {
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		o.Fatal(err)
 	}
+
 	return path
 }
 
@@ -270,6 +275,7 @@ func (o *issueOffice) uploadFaults() {
 	} {
 		text += fmt.Sprintf("%032x%s\r\n", i, rest)
 	}
+
 	li.Press("批量上传")
 	li.Upload("#file", o.file(text+fmt.Sprintf(",,,\r\n%032x,暂扣,,", 0)))
 	issueSee(li, "8 行中有 7 行写错", "upload-faults")
@@ -297,6 +303,7 @@ func (o *issueOffice) uploadResumes() {
 	for i := range 8200 {
 		text = fmt.Appendf(text, "%032x,暂扣\n", 100+i)
 	}
+
 	li := o.li
 	path := o.file(string(text))
 	for _, p := range []*browsertest.Page{li, o.wang} {
@@ -305,6 +312,7 @@ func (o *issueOffice) uploadResumes() {
 		p.Upload("#file", path)
 		p.Fill("#confirm", "8,200")
 	}
+
 	li.Audit("issue-upload-ready")
 	li.Eval("batches.hold = new Promise((resolve) => batches.release = resolve); batches.pass = 1", nil)
 	li.Press("向全国声明")
@@ -325,6 +333,7 @@ func (o *issueOffice) outages(code string) {
 	if err := o.elsewhere.Stop(); err != nil {
 		o.Fatal(err)
 	}
+
 	li.Press("返回证照状态")
 	issueScan(li, code)
 	li.Press("暂扣")
@@ -333,10 +342,12 @@ func (o *issueOffice) outages(code string) {
 	if err := o.elsewhere.Start(); err != nil {
 		o.Fatal(err)
 	}
+
 	li.WaitText("h1", "全国已生效")
 	if err := o.f.Clusters[0].Nodes[2].Stop(); err != nil {
 		o.Fatal(err)
 	}
+
 	li.Press("返回证照")
 	issueSee(li, "1 个节点没有应答", "uses-missing")
 	li.WaitText("#main", "以下时段的记录可能不全")

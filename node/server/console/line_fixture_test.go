@@ -40,28 +40,33 @@ func newLine(t testing.TB, node string) *line {
 			if err != nil {
 				return
 			}
+
 			far, err := net.Dial("tcp", node)
 			if err != nil {
 				_ = near.Close()
 				continue
 			}
+
 			_ = near.(*net.TCPConn).SetReadBuffer(64 << 10) // or this machine would take a whole file at once
 			context.AfterFunc(t.Context(), func() { _ = near.Close() })
 			carriers.Go(func() { l.carry(0, near, far) })
 			carriers.Go(func() { l.carry(1, far, near) })
 		}
 	})
+
 	t.Cleanup(func() {
 		_ = listener.Close()
 		l.set(0, never)
 		carriers.Wait()
 	})
+
 	return l
 }
 
 func (l *line) set(bitRate float64, stallAt int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	l.bitRate = bitRate
 	l.stallAt = stallAt
 	l.changed.Broadcast()
@@ -71,6 +76,7 @@ func (l *line) set(bitRate float64, stallAt int) {
 func (l *line) take() (crossed, requests int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	crossed = l.crossed
 	requests = l.requests
 	l.crossed = 0
@@ -87,14 +93,17 @@ func (l *line) carry(direction int, from, to net.Conn) {
 		if err != nil {
 			return
 		}
+
 		l.mu.Lock()
 		if bytes.HasPrefix(buffer[:n], []byte("POST /v1/verify")) {
 			l.requests = l.requests + 1
 			carried = 0
 		}
+
 		for carried += n; direction == 0 && carried > l.stallAt; {
 			l.changed.Wait()
 		}
+
 		l.crossed += n
 		due := &l.free[direction]
 		if l.bitRate > 0 {
@@ -102,8 +111,10 @@ func (l *line) carry(direction int, from, to net.Conn) {
 			if earliest := time.Now().Add(-50 * time.Millisecond); due.Before(earliest) {
 				*due = earliest
 			}
+
 			*due = due.Add(time.Duration(float64(8*n) / l.bitRate * float64(time.Second)))
 		}
+
 		transit := time.Until(*due)
 		l.mu.Unlock()
 		time.Sleep(transit)

@@ -61,6 +61,7 @@ func checkViewAndPrint(p *browsertest.Page, path string, pages int) {
 		p.Wait(fmt.Sprintf(`document.querySelector(".viewer img[alt*='第 %d 页']")?.naturalWidth`, number))
 		p.Keys(kb.PageDown)
 	}
+
 	p.Keys(kb.F8)
 	p.Wait(`document.querySelector(".receipt img")?.naturalWidth`)
 }
@@ -96,6 +97,7 @@ func TestFileCrossesOnce(t *testing.T) {
 					limit += page.Size()
 				}
 			}
+
 			t.Logf("%d bytes crossed for a file of %d: %.2f times",
 				crossed, len(r.file), float64(crossed)/float64(len(r.file)))
 			if requests != r.requests || crossed < len(r.file) || crossed > limit {
@@ -117,6 +119,7 @@ func TestWhatIsShownIsWhatWasJudged(t *testing.T) {
 	if err := os.WriteFile(g.longerPDF, bytes.Repeat([]byte("forged"), len(g.pdf)), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	p.Keys(kb.F2)
 	p.Press("保存已签章的内容")
 	p.Wait("window.lastBlob")
@@ -146,12 +149,14 @@ func TestBadLine(t *testing.T) {
 			test(t, p, l)
 		})
 	}
+
 	// Progress that is reported late starts the timer again, so time passes until the page has given up.
 	const givenUp = `(elapse(100_000), audit.find("button", "再试一次"))`
 	wantNoResult := func(p *browsertest.Page) {
 		p.WaitText(".wait", "网络线路")
 		p.Wait(`!document.querySelector(".verdict, .log li")`)
 	}
+
 	run("stalled", func(_ *testing.T, p *browsertest.Page, l *line) {
 		l.set(0, 100_000)
 		p.Upload("#files", large)
@@ -164,6 +169,7 @@ func TestBadLine(t *testing.T) {
 		p.Press("再试一次")
 		p.WaitText(".verdict.ok", "有效")
 	})
+
 	run("408", func(_ *testing.T, p *browsertest.Page, _ *line) {
 		restore := p.Intercept("*/v1/verify*", 408, "{}")
 		p.Upload("#files", g.licence)
@@ -172,6 +178,7 @@ func TestBadLine(t *testing.T) {
 		p.Press("再试一次")
 		p.WaitText(".verdict.ok", "有效")
 	})
+
 	run("evicted", func(_ *testing.T, p *browsertest.Page, _ *line) {
 		restore := p.Intercept("*/v1/verify*", 503, `{"code":"busy"}`)
 		p.Upload("#files", g.licence)
@@ -181,6 +188,7 @@ func TestBadLine(t *testing.T) {
 		p.Press("再试一次")
 		p.WaitText(".verdict.ok", "有效")
 	})
+
 	run("several", func(t *testing.T, p *browsertest.Page, l *line) {
 		l.set(0, 500_000)
 		p.Upload("#files", large, g.altered)
@@ -199,6 +207,7 @@ func TestBadLine(t *testing.T) {
 			t.Errorf("%d requests, want 3: only the stalled file is sent again", requests)
 		}
 	})
+
 	run("slow", func(t *testing.T, p *browsertest.Page, l *line) {
 		l.set(0, 100_000)
 		p.Upload("#files", counterFile(t, dir, "largest.bin", apitest.Noise(api.MaxFile)))
@@ -208,9 +217,11 @@ func TestBadLine(t *testing.T) {
 			p.Wait(`document.querySelector(".wait progress")?.value > reached`)
 			p.Eval(`reached = document.querySelector(".wait progress").value; elapse(29_000)`, nil)
 		}
+
 		l.set(0, never)
 		p.WaitText(".verdict.unread", "没有读到")
 	})
+
 	run("oversized", func(t *testing.T, p *browsertest.Page, l *line) {
 		p.Upload("#files", counterFile(t, dir, "oversized.pdf", make([]byte, api.MaxFile+1)))
 		p.WaitText(".verdict.unread", "大于 16 MB")
@@ -237,13 +248,16 @@ func BenchmarkLine(b *testing.B) {
 					work(p)
 					p.Keys(kb.Escape + kb.Escape)
 				}
+
 				crossed, _ := l.take()
 				b.ReportMetric(float64(crossed)/float64(b.N*files*len(file)), "crossings")
 			})
 		}
+
 		measure("one", 1, func(p *browsertest.Page) { checkViewAndPrint(p, first, 0) })
 		measure("two", 2, func(p *browsertest.Page) {
 			p.Upload("#files", first, second)
+
 			// their issuer states no status
 			p.Wait(`document.querySelectorAll("tr.open").length === 2 && !audit.find("td", "没有给出结果")`)
 		})

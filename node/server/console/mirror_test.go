@@ -16,12 +16,15 @@ func TestCheckPageOnAMirror(t *testing.T) {
 	c := newCounter(t)
 	m := trusttest.Must(c.StartMirror("mirror", nil, c.node.URL()))
 	defer m.Stop()
+
 	if err := c.WaitLists(t.Context(), m); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := nodetest.WaitReady(t.Context(), m); err != nil {
 		t.Fatal(err)
 	}
+
 	p := browsertest.Open(t, browsertest.URL(m, ""))
 	p.WaitText(".bar .node.ok", "上海市镜像节点 数据")
 	counterPaste(p, c.valid)
@@ -33,6 +36,7 @@ func TestCheckPageOnAMirror(t *testing.T) {
 			t.Errorf("the page offers %s", offer)
 		}
 	}
+
 	restore := p.Intercept(
 		"*/v1/verify*",
 		200,
@@ -45,6 +49,7 @@ func TestCheckPageOnAMirror(t *testing.T) {
 	if err := c.node.Stop(); err != nil {
 		t.Fatal(err)
 	}
+
 	p.Wait(`(await (await import("./lib/shell.js")).watchNode(), document.querySelector(".bar .node.open"))`)
 	p.WaitText(".bar .node", "与上游断开 数据")
 	counterPaste(p, c.revoked)

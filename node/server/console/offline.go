@@ -39,6 +39,7 @@ func newOfflinePage(program, support []byte) *offlinePage {
 		fmt.Fprintf(digest, "%s %x\n", name, sha256.Sum256(content))
 		names = append(names, name)
 	}
+
 	for _, pattern := range []string{"console.css", "icon.svg", "lib/*", "patrol.*", "patrol/*"} {
 		found, _ := fs.Glob(static, "static/"+pattern)
 		for _, name := range found {
@@ -46,6 +47,7 @@ func newOfflinePage(program, support []byte) *offlinePage {
 			add(strings.TrimPrefix(name, "static/"), content)
 		}
 	}
+
 	add(programPath, program)
 	add(supportPath, support)
 	page := &offlinePage{version: fmt.Sprintf("%x", digest.Sum(nil)[:8])}
@@ -58,6 +60,7 @@ func newOfflinePage(program, support []byte) *offlinePage {
 				page.version, list)),
 		}
 	}
+
 	return page
 }
 
@@ -67,6 +70,7 @@ func (h *Handler) page() *offlinePage {
 	if fetched := h.offline.Load(); fetched != nil {
 		return fetched
 	}
+
 	return embeddedPage()
 }
 
@@ -80,10 +84,12 @@ func (h *Handler) serveVerifier(w http.ResponseWriter, r *http.Request) {
 		if h.builder != 0 {
 			_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(buildTimeout + time.Minute))
 		}
+
 		if h.fetchVerifier(r.Context()) != nil { // the builder reports its own errors
 			http.Error(w, noVerifier, http.StatusNotFound)
 			return
 		}
 	}
+
 	h.send(w, r, r.URL.Path, h.page().files[r.URL.Path])
 }

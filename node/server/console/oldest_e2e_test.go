@@ -24,12 +24,14 @@ func TestTooOld(t *testing.T) {
 		if page == "forbidden.html" { // has no script
 			continue
 		}
+
 		p.Go(server.URL + console.Path + page)
 		p.WaitText("h1", "浏览器版本太旧")
 		if text := p.Text("body"); !strings.Contains(text, "too old") || strings.Contains(text, "节点") {
 			t.Errorf("%s shows %q, want both languages and nothing about the node", page, text)
 		}
 	}
+
 	p.Audit("too-old")
 }
 

@@ -64,6 +64,7 @@ func TestFilesNeedNoNewerBrowser(t *testing.T) {
 	for _, pattern := range []string{"static/*.*", "static/*/*.*", "../../../cmd/internal/demo/phone/static/*"} {
 		names = append(names, trusttest.Must(filepath.Glob(pattern))...)
 	}
+
 	for _, name := range names {
 		code[name] = comments.ReplaceAllString(string(trusttest.Must(os.ReadFile(name))), "")
 		_, scripts, ok := strings.Cut(code[name], "<script")
@@ -71,12 +72,14 @@ func TestFilesNeedNoNewerBrowser(t *testing.T) {
 			t.Errorf("the first script of %s is not lib/browser.js", name)
 		}
 	}
+
 	for extension, rules := range tooNew {
 		for _, rule := range rules {
 			pattern := regexp.MustCompile(rule.pattern)
 			if !pattern.MatchString(rule.example) {
 				t.Errorf("%s does not find %q", pattern, rule.example)
 			}
+
 			for name, text := range code {
 				if filepath.Ext(name) == extension && pattern.MatchString(text) {
 					t.Errorf("%s has %q, which Chromium 86 lacks", name, pattern.FindString(text))

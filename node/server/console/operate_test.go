@@ -51,12 +51,14 @@ func TestOperateCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	p.WaitText(".ops", "数字是现在") // all nodes reported
 	p.Press("管理节点和备份")
 	operateShows(p, "members-add", "hutong province node add")
 
 	var link struct{ Path string }
 	p.Eval(`import("/console/operate/data.js").then((m) => m.ask("snapshot-links", { method: "POST" }))`, &link)
+
 	// a download manager's probe must not use it up
 	trusttest.Must(http.Head("http://" + nodes[0].API() + link.Path)).Body.Close()
 	for i, want := range []int{200, 404, 404} {
@@ -64,12 +66,14 @@ func TestOperateCluster(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		_, err = io.Copy(io.Discard, response.Body)
 		response.Body.Close()
 		if err != nil || response.StatusCode != want {
 			t.Fatalf("use %d of the link: status %d, %v, want %d", i+1, response.StatusCode, err, want)
 		}
 	}
+
 	operateShows(p, "members-backup", "MiB")
 
 	stop(2)
@@ -88,8 +92,10 @@ func TestOperateCluster(t *testing.T) {
 		if loseRecords {
 			p.Wait(`document.querySelector("#lose-records").checked = true`)
 		}
+
 		p.Press("移除 " + id)
 	}
+
 	remove("tr:not(.no)", true)
 	operateShows(p, "members-no-quorum", "不过半数")
 	remove("tr.no", false)
@@ -113,6 +119,7 @@ func TestOperateStates(t *testing.T) {
 	edit := func(path, script string) {
 		p.Eval(fmt.Sprintf(`void (edits[".." + %q] = (b) => { %s })`, path, script), nil)
 	}
+
 	province := func(fields string) { edit("/v1/federation", `Object.assign(b.provinces[1], {`+fields+`})`) }
 
 	p.Wait(`(await fetch("/v1/verify", { method: "POST", body: "HT1:X" })).ok`)
@@ -171,6 +178,7 @@ func TestOperateStates(t *testing.T) {
 		province(`ageSeconds: 2820, standing: "` + standing + `"`)
 		operateShows(p, "province-"+standing, want)
 	}
+
 	province(`overdue: [{ authority: "x", name: "贵州省公安厅", interval: 60 }]`)
 	operateShows(p, "province-overdue", "1 个签发机关心跳超时")
 	province(
@@ -203,6 +211,7 @@ func TestOperateMirrors(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	operateShows(p, "operate-mirror-new", "从未报告")
 	p.Eval(
 		`edits["../v1/node"] = (body) => body.mirrors.push({ name: "foshan", region: "440600", health: "current", lagSeconds: 0 },

@@ -47,6 +47,7 @@ func TestUnderAPath(t *testing.T) {
 			c.API.TrustedProxies = []string{"127.0.0.1/32"}
 		},
 	}}})
+
 	n := f.Nodes()[0]
 	police := f.Provinces["310000"].Authorities[0]
 	nginx := servers.ForTest(
@@ -69,6 +70,7 @@ func TestUnderAPath(t *testing.T) {
 		)
 		p.Go(base + "/console/" + page)
 	}
+
 	p.WaitText(".node.ok", "节点")
 	p.Upload("input[type=file]", patrolPhoto(t, code))
 	p.WaitText(".verdict.ok", "有效")
@@ -98,9 +100,11 @@ func TestUnderAPath(t *testing.T) {
 	if !strings.Contains(log, "/hutong/console/signin.html 200") || strings.Count(log, "/oidc/callback 303") != 1 {
 		t.Errorf("nginx has logged\n%s\nwant a sign-in through it", log)
 	}
+
 	if err := nginx.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	p.Run(network.ClearBrowserCache())
 	open("patrol.html")
 	p.scan(code, "ok", "")

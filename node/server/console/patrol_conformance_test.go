@@ -41,6 +41,7 @@ func readPatrolCorpus(t *testing.T) *patrolCorpus {
 		if err != nil || d.IsDir() {
 			return err
 		}
+
 		content, err := fs.ReadFile(data, name)
 		c.add(name, string(content))
 		return err
@@ -48,6 +49,7 @@ func readPatrolCorpus(t *testing.T) *patrolCorpus {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return c
 }
 
@@ -58,10 +60,12 @@ func (c *patrolCorpus) add(name, text string) {
 	if err != nil {
 		return
 	}
+
 	c.requests[name] = verdict.Request{Credential: text, ValidAt: read.Issued}
 	if read.Signer == nil {
 		return
 	}
+
 	a := trusttest.BareAnchor(read.Signer.Digest().String(), read.Signer.Raw)
 	a.Formats = []string{read.Format}
 	c.anchors[a.ID] = a
@@ -76,23 +80,29 @@ func (c *patrolCorpus) start(t *testing.T) *nodetest.Node {
 			c.API.Rate.Burst = 10_000
 		},
 	}
+
 	plan := nodetest.Plan{Clusters: []nodetest.ClusterPlan{own}}
 	for _, a := range c.anchors {
 		plan.Roots = append(plan.Roots, a.Certificate)
 	}
+
 	f := browsertest.Start(t, plan)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
+
 	l := f.Provinces[own.Province].DraftList()
 	for _, id := range slices.Sorted(maps.Keys(c.anchors)) {
 		l.Anchors = append(l.Anchors, c.anchors[id])
 	}
+
 	if err := f.Publish(ctx, l); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := f.WaitLists(ctx, f.Nodes()[0]); err != nil {
 		t.Fatal(err)
 	}
+
 	return f.Nodes()[0]
 }
 
@@ -101,9 +111,11 @@ func patrolAskNode(t *testing.T, n *nodetest.Node, r verdict.Request) (v *verdic
 	address := "http://" + n.API() + "/v1/verify?" + api.VerifyURLQuery(r)
 	response := trusttest.Must(http.Post(address, formats.UnknownType, strings.NewReader(r.Credential)))
 	defer response.Body.Close()
+
 	if err := json.NewDecoder(response.Body).Decode(&v); err != nil || response.StatusCode != http.StatusOK {
 		t.Fatalf("POST /v1/verify: %s, %v", response.Status, err)
 	}
+
 	return v
 }
 
@@ -112,9 +124,11 @@ func patrolComparable(v *verdict.Verdict) verdict.Verdict {
 	reasons := slices.DeleteFunc(slices.Clone(v.Reasons), func(r verdict.Reason) bool {
 		return r.Step == verdict.StepStatus
 	})
+
 	checks := slices.DeleteFunc(slices.Clone(v.Checks), func(c verdict.Check) bool {
 		return c.Step == verdict.StepStatus
 	})
+
 	return verdict.Verdict{Credential: v.Credential, Issuer: v.Issuer, Checks: checks, Reasons: reasons}
 }
 
@@ -140,16 +154,20 @@ func TestPatrolEqualsNode(t *testing.T) {
 			t.Errorf("%s:\noffline %s\n   node %s",
 				name, trusttest.Must(json.Marshal(offline)), trusttest.Must(json.Marshal(online)))
 		}
+
 		if offline.Result != online.Result && offline.Result != verdict.Indeterminate {
 			t.Errorf("%s: %s offline, %s at the node", name, offline.Result, online.Result)
 		}
+
 		if online.Credential != nil {
 			read[online.Credential.Format]++
 		}
+
 		if online.Issuer != nil {
 			signed[online.Credential.Format]++
 		}
 	}
+
 	t.Logf("%d files; credentials: %v; through all steps: %v", len(corpus.requests), read, signed)
 	if len(read) == 0 || len(signed) < len(read) {
 		t.Error("a format never got past its signature, so the later steps were not compared")

@@ -32,17 +32,21 @@ func (l *patrolLink) modify(r *http.Response) error {
 	if r.Request.URL.Path != "/v1/offline-pack" || r.StatusCode != http.StatusOK {
 		return nil
 	}
+
 	defer r.Body.Close()
+
 	signed, pinned, arrived, err := pack.Receive(trusttest.Must(io.ReadAll(r.Body)))
 	if err != nil {
 		return err
 	}
+
 	var parts [][]byte
 	l.mu.Lock()
 	if i := slices.IndexFunc(pinned, func(ref pack.Ref) bool { return arrived[ref.Digest] != nil }); i >= 0 {
 		parts = [][]byte{arrived[pinned[i].Digest]}
 		l.sent = append(l.sent, pinned[i].Digest.String())
 	}
+
 	pause := l.pause
 	first := len(l.sent) == 1
 	l.mu.Unlock()
@@ -52,6 +56,7 @@ func (l *patrolLink) modify(r *http.Response) error {
 		case <-r.Request.Context().Done():
 		}
 	}
+
 	r.Body = io.NopCloser(bytes.NewReader(trusttest.Must(pack.Answer(signed, parts))))
 	r.Header.Del("Content-Length")
 	return nil
@@ -61,6 +66,7 @@ func (l *patrolLink) modify(r *http.Response) error {
 func (l *patrolLink) take() (sent []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	sent = l.sent
 	l.sent = nil
 	l.pause = nil
@@ -94,6 +100,7 @@ func TestPatrolFetchesWhatItLacks(t *testing.T) {
 			police.NextBatch(trusttest.Event(h, statuslog.StatusRevoked)),
 		))
 	}
+
 	revoke(trusttest.Handle{1})
 	pause := make(chan struct{})
 	link := &patrolLink{pause: pause}
@@ -114,6 +121,7 @@ func TestPatrolFetchesWhatItLacks(t *testing.T) {
 	if stored := p.storedParts(); len(first) != 4 || len(stored) != 6 {
 		t.Fatalf("%d parts were sent and %d are stored, want 4, and those with 2 indexes", len(first), len(stored))
 	}
+
 	update := func(what string, want int) []string {
 		t.Helper()
 		p.save("立即更新")
@@ -121,8 +129,10 @@ func TestPatrolFetchesWhatItLacks(t *testing.T) {
 		if stored := p.storedParts(); len(sent) != want || len(stored) != 6 {
 			t.Fatalf("%s: %d parts were sent and %d are stored, want %d and 6", what, len(sent), len(stored), want)
 		}
+
 		return sent
 	}
+
 	update("no change", 0)
 
 	revoke(handle)
@@ -136,6 +146,7 @@ func TestPatrolFetchesWhatItLacks(t *testing.T) {
 	if stored := p.storedParts(); len(link.take()) != 1 || len(stored) != 6 || !slices.Contains(stored, first[2]) {
 		t.Errorf("after an update that found no room: %v are stored, want the old ones", stored)
 	}
+
 	p.Go(address)
 	p.scan(good, "ok", "有效")
 	set := update("a revocation", 1)[0]
@@ -143,6 +154,7 @@ func TestPatrolFetchesWhatItLacks(t *testing.T) {
 
 	p.onParts(fmt.Sprintf("put(%q, new Uint8Array(9))", set), nil)
 	p.Go(address)
+
 	// or it would mend itself at once
 	p.Eval(`window.realFetch = fetch; window.fetch = () => Promise.reject(new TypeError()); 0`, nil)
 	p.paste(revoked)
@@ -159,6 +171,7 @@ func TestPatrolFetchesWhatItLacks(t *testing.T) {
 	if err := n.Stop(); err != nil {
 		t.Fatal(err)
 	}
+
 	p.Go(address)
 	p.scan(elsewhere, "ok", "有效")
 	p.scan(revoked, "open", "需要联网核验")

@@ -83,11 +83,14 @@ func patrolPhoto(t *testing.T, text string) string {
 			photo.Set(1000+x, 700+y, code.At(x*code.Bounds().Dx()/side, y*code.Bounds().Dy()/side))
 		}
 	}
+
 	file := trusttest.Must(os.Create(filepath.Join(t.TempDir(), "photo.jpg")))
 	defer file.Close()
+
 	if err := jpeg.Encode(file, photo, nil); err != nil {
 		t.Fatal(err)
 	}
+
 	return file.Name()
 }
 
@@ -108,9 +111,11 @@ func TestPatrolWithTheNodeStopped(t *testing.T) {
 	renamed.Anchors[slices.IndexFunc(renamed.Anchors, func(a list.Anchor) bool {
 		return a.ID == "police"
 	})].Name = markup
+
 	if err := f.Publish(t.Context(), renamed); err != nil {
 		t.Fatal(err)
 	}
+
 	police := shanghai.Authorities[0]
 	good, _ := police.Issue()
 	revoked, handle := police.Issue()
@@ -141,6 +146,7 @@ func TestPatrolWithTheNodeStopped(t *testing.T) {
 	if err := n.Stop(); err != nil {
 		t.Fatal(err)
 	}
+
 	p.Run(network.ClearBrowserCache())
 	p.Go(address)
 	p.WaitText("#stored", "784,931")
@@ -157,6 +163,7 @@ func TestPatrolWithTheNodeStopped(t *testing.T) {
 	if text := p.Text(".verdict"); strings.Contains(text, "吊销") {
 		t.Errorf("a hit is called revoked: %s", text)
 	}
+
 	p.Press("联网核验")
 	p.WaitText("#result .notice", "连不上节点")
 	p.Audit("patrol-ask-online")
@@ -189,12 +196,15 @@ func patrolProxy(t *testing.T, n *nodetest.Node, cut *atomic.Int64) string {
 		if r.Request.URL.Path != "/v1/offline-pack" {
 			return nil
 		}
+
 		defer r.Body.Close()
+
 		body, err := io.ReadAll(io.LimitReader(r.Body, r.ContentLength-cut.Load()))
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		r.Header.Del("Content-Length") // so that the browser notices nothing
 		return err
 	}
+
 	server := httptest.NewServer(proxy)
 	t.Cleanup(server.Close)
 	return server.URL
@@ -213,6 +223,7 @@ func TestPatrolBadInput(t *testing.T) {
 	for i := range byte(199) {
 		events = append(events, trusttest.Event(trusttest.Handle{i}, statuslog.StatusRevoked))
 	}
+
 	trusttest.Must(n.Client.PushBatch(t.Context(), police.Token, police.NextBatch(events...)))
 	var cut atomic.Int64
 	address := patrolProxy(t, n, &cut) + "/console/patrol.html"
@@ -235,6 +246,7 @@ func TestPatrolBadInput(t *testing.T) {
 		p.WaitText("#age .notice", "与节点不一致")
 		p.scan(good, "open", "本机时间不对")
 	}
+
 	p.Audit("patrol-wrong-clock")
 	p.shiftClock(0)
 	p.Go(address)

@@ -33,22 +33,27 @@ func TestPatrolUpgrade(t *testing.T) {
 			r.Out.Header = http.Header{} // neither conditional nor compressed
 		}
 	}}
+
 	proxy.ModifyResponse = func(r *http.Response) error {
 		name := path.Base(r.Request.URL.Path)
 		old := r.Header.Get(console.VersionHeader)
 		if !begun.Load() || (name == "verdict.wasm" && !finished.Load()) {
 			return nil
 		}
+
 		r.Header.Set(console.VersionHeader, "next")
 		if name != "version.js" {
 			return nil
 		}
+
 		defer r.Body.Close()
+
 		body, err := io.ReadAll(r.Body)
 		r.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body, []byte(old), []byte("next"))))
 		r.Header.Del("Content-Length")
 		return err
 	}
+
 	server := httptest.NewServer(proxy)
 	t.Cleanup(server.Close)
 	p := openPatrol(t, server.URL+"/console/patrol.html")
@@ -70,6 +75,7 @@ func TestPatrolUpgrade(t *testing.T) {
 	if err := f.Nodes()[0].Stop(); err != nil {
 		t.Fatal(err)
 	}
+
 	p.Press("立即启用")
 	p.Wait(`!window.candidate`)
 	p.scan(good, "ok", "有效")

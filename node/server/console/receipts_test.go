@@ -50,10 +50,12 @@ func TestReceiptsOnTheCheckPage(t *testing.T) {
 	if !browsertest.In(browsertest.Firefox) { // its driver takes no picture of one element
 		p.Run(chromedp.ScreenshotScale(".receipt", 3, &paper, chromedp.ByQuery))
 	}
+
 	var signed api.SignedVerdict
 	if err := json.Unmarshal(postTo(signer, "/v1/verify/receipt", "text/plain", code), &signed); err != nil {
 		t.Fatal(err)
 	}
+
 	trusttest.Must(signer.Client.PushPublished(
 		t.Context(),
 		police.Token,
@@ -65,12 +67,14 @@ func TestReceiptsOnTheCheckPage(t *testing.T) {
 	if paper == nil {
 		paper = trusttest.Must(receipt.PNG(genuine))
 	}
+
 	for _, kind := range []string{"application/json", "text/plain"} {
 		got := string(postTo(here, "/v1/verify", kind, signed.Envelope))
 		if !strings.HasPrefix(got, `{"result":"not-read","reasons":[{"code":"is-a-receipt"`) {
 			t.Errorf("verifying a receipt as %s = %.200s, want not-read", kind, got)
 		}
 	}
+
 	p.Go(browsertest.URL(here, ""))
 	p.WaitText("#result", "结果会显示在这里")
 	see := func(outcome receipt.Outcome, text, state string) {
@@ -81,6 +85,7 @@ func TestReceiptsOnTheCheckPage(t *testing.T) {
 		p.Keys(kb.Escape)
 		p.WaitText("#result", "结果会显示在这里")
 	}
+
 	p.Upload("#files", counterFile(t, dir, "receipt.json", genuine))
 	see(receipt.Confirmed, "给出的结果是“有效”", "file")
 	p.Upload("#photo", counterFile(t, dir, "paper.png", paper))
@@ -104,10 +109,12 @@ func TestReceiptsOnTheCheckPage(t *testing.T) {
 			trusttest.Must(national.NewKey(trusttest.NewKey(), national.RoleHead, "310000")),
 		}
 	})
+
 	got := postTo(here, "/v1/national-list", "application/json", string(next.Raw))
 	if bytes.Contains(got, []byte(`"title"`)) {
 		t.Fatalf("publishing the national list: %s", got)
 	}
+
 	counterPaste(p, receipt.Code(genuine))
 	see(receipt.Indeterminate, "不能排除冒用", "retired")
 }

@@ -120,6 +120,7 @@ func (v *visit) requestCopy() {
 			api.ConsentDecision{Granted: granted},
 		))
 	}
+
 	decide(false)
 	v.see(p, "持证人没有同意", "declined")
 	decide(true)

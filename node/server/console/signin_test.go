@@ -32,6 +32,7 @@ func signinFile(t *testing.T, content string) string {
 	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	return path
 }
 
@@ -114,6 +115,7 @@ func TestSignInAgainstAnotherOrigin(t *testing.T) {
 			n.API(),
 		)
 	}))
+
 	t.Cleanup(attacker.Close)
 	p := browsertest.Open(t, page)
 	p.SignIn(browsertest.Token(t, n, "duty", ""))
@@ -149,12 +151,14 @@ func TestSignInWithOIDC(t *testing.T) {
 			c.API.TrustedProxies = []string{"127.0.0.1/32"}
 		},
 	}}}).Nodes()
+
 	var turn atomic.Int64
 	proxy.Config.Handler = &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
 		r.SetURL(&url.URL{Scheme: "http", Host: nodes[turn.Add(1)%2].API()})
 		r.SetXForwarded()
 		r.Out.Host = r.In.Host
 	}}
+
 	proxy.StartTLS()
 
 	p := browsertest.Open(t, base+"/console/signin.html")
@@ -184,6 +188,7 @@ func TestSignInWithCode(t *testing.T) {
 	if err := n.Enrol(access.Principal{Name: "值班", Role: access.RoleOperator}, certificate); err != nil {
 		t.Fatal(err)
 	}
+
 	p := browsertest.Open(t, browsertest.URL(n, "signin.html"))
 	code := trusttest.Must(client.ConsoleCode(
 		client.WithSigner(t.Context(), trusttest.Must(login.Load(file, "440000", nodetest.Protector))),

@@ -46,16 +46,20 @@ func (h *Handler) fetchVerifier(ctx context.Context) error {
 	if h.builder == 0 {
 		return errors.ErrUnsupported
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, buildTimeout)
 	defer cancel()
+
 	program, err := h.fetchBuilt(ctx, ProgramFile)
 	if err != nil {
 		return err
 	}
+
 	support, err := h.fetchBuilt(ctx, SupportFile)
 	if err == nil {
 		h.offline.Store(newOfflinePage(program, support))
 	}
+
 	return err
 }
 
@@ -69,14 +73,17 @@ func (h *Handler) fetchBuilt(ctx context.Context, name string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	request.Close = true
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return nil, err
 	}
 	defer response.Body.Close()
+
 	if response.StatusCode != http.StatusOK {
 		return nil, errors.New(response.Status)
 	}
+
 	return io.ReadAll(http.MaxBytesReader(nil, response.Body, maxBuilt))
 }

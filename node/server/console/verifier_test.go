@@ -46,6 +46,7 @@ func TestBuilderWithoutGo(t *testing.T) {
 	var failures atomic.Int32
 	b := trusttest.Must(builder.Open(func(error) { failures.Add(1) }))
 	defer b.Close()
+
 	wantNoVerifier(t, console.NewWithBuilder(b.Port()))
 	if got := failures.Load(); got != 3 {
 		t.Errorf("the builder reported %d failures, want 3: one per request", got)
@@ -59,13 +60,16 @@ func TestVerifierIsFetchedOnFirstUse(t *testing.T) {
 			requests.Add(1)
 			_, _ = w.Write([]byte(build + r.URL.Path))
 		}))
+
 		t.Cleanup(server.Close)
 		return console.NewWithBuilder(trusttest.Must(url.Parse(server.URL)).Port())
 	}
+
 	h := handler("one")
 	if w := fetch(h, "patrol.html"); w.Code != http.StatusOK || requests.Load() != 0 {
 		t.Fatalf("GET patrol.html = %d after %d requests to the builder, want 200 after none", w.Code, requests.Load())
 	}
+
 	script := fetch(h, "patrol/version.js").Body.String()
 	for _, name := range []string{"patrol.html", "patrol/verdict.wasm", "patrol/wasm_exec.js"} {
 		version := fetch(h, name).Header().Get(console.VersionHeader)
@@ -73,13 +77,16 @@ func TestVerifierIsFetchedOnFirstUse(t *testing.T) {
 			t.Errorf("version.js = %s, want version %q and the file %s", script, version, name)
 		}
 	}
+
 	w := fetch(h, "patrol/verdict.wasm")
 	if w.Body.String() != "one/verdict.wasm.br" || w.Header().Get("Content-Encoding") != "br" {
 		t.Errorf("GET verdict.wasm = %q with %v, want the builder's file as Brotli", w.Body, w.Header())
 	}
+
 	if got := requests.Load(); got != 2 {
 		t.Errorf("the builder got %d requests, want 2: one per file", got)
 	}
+
 	if fetch(handler("two"), "patrol/version.js").Body.String() == script {
 		t.Error("another verifier has the same version")
 	}

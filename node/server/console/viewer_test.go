@@ -60,9 +60,11 @@ func newGallery(t testing.TB) *gallery {
 			a.Roles = []list.Role{list.RoleSealMaker}
 		}
 	}
+
 	if err := f.Publish(t.Context(), draft); err != nil {
 		t.Fatal(err)
 	}
+
 	now := f.Now()
 	signer := ofdtest.Holder{Certificate: police.Certificate, Key: police.Key}
 	seal := ofdtest.Seal{
@@ -82,9 +84,11 @@ func newGallery(t testing.TB) *gallery {
 			Value:  ofdtest.Value{Form: ofdtest.V4, Signer: signer, Seal: seal.Make(t), Time: now},
 		})
 	}
+
 	g.sealPDF = func(file pdfbuild.File) []byte {
 		return pdftest.Seal(t, file, pdftest.Signing{Value: ofdtest.Value{Signer: signer, Time: now}}).Data
 	}
+
 	g.unsealed = ofdtest.Files(specimen.Document(
 		"证照名称",
 		"机动车驾驶证",
@@ -120,6 +124,7 @@ func newGallery(t testing.TB) *gallery {
 	if err := f.WaitLists(t.Context(), g.node); err != nil {
 		t.Fatal(err)
 	}
+
 	return g
 }
 
@@ -132,6 +137,7 @@ func TestViewer(t *testing.T) {
 		p.WaitText(".wait", "请扫描")
 		return p
 	}
+
 	t.Run("pages", func(t *testing.T) { g.testPages(t, open(t), "#files", "check") })
 	t.Run("pdf", func(t *testing.T) { g.testPDF(t, open(t)) })
 	t.Run("judged again", func(t *testing.T) { g.testJudgedAgain(t, open(t)) })
@@ -146,18 +152,22 @@ func (g *gallery) testPages(t *testing.T, p *browsertest.Page, input, prefix str
 	if strings.Contains(p.Text("body"), counterHolder) {
 		t.Error("the name is shown before F2")
 	}
+
 	p.Audit(prefix + "-at-once")
 	p.Keys(kb.F2)
 	p.Wait(pageDrawn)
 	p.WaitText(".viewer .signed", counterHolder)
 	p.WaitText(".viewer .signed", counterMarkup)
+
 	// a date, a number, and a day that does not exist
 	for _, want := range []string{"2015年6月18日", "20160719", "20150231"} {
 		p.WaitText(".viewer .signed", want)
 	}
+
 	if advice := p.Text(".do"); strings.Contains(advice, "查看证照") || !strings.Contains(advice, "核对") {
 		t.Errorf("with the licence shown, the page advises %q", advice)
 	}
+
 	p.Wait(`!document.querySelector(".viewer .notice")`)
 	p.Audit(prefix + "-page")
 	p.Press("放大")
@@ -193,6 +203,7 @@ func (g *gallery) testPDF(t *testing.T, p *browsertest.Page) {
 		p.Keys(kb.F2)
 		p.WaitText(".viewer .notice", "签章之后的改动未予显示")
 	}
+
 	var hasViewer bool
 	p.Eval(`Boolean(navigator.mimeTypes["application/pdf"])`, &hasViewer)
 	if hasViewer {
@@ -202,6 +213,7 @@ func (g *gallery) testPDF(t *testing.T, p *browsertest.Page) {
 		if !browsertest.In(browsertest.Firefox) { // its driver has no mouse
 			p.Run(chromedp.Click(".viewer iframe", chromedp.ByQuery))
 		}
+
 		p.Eval(`document.querySelector(".viewer iframe").focus()`, nil)
 		p.Wait(`document.activeElement.tagName !== "IFRAME"`) // or the next scan would be lost
 		p.Audit("check-pdf-shown")
@@ -210,6 +222,7 @@ func (g *gallery) testPDF(t *testing.T, p *browsertest.Page) {
 	} else {
 		t.Log("this browser has no PDF viewer")
 	}
+
 	show("{}")
 	p.WaitText(".viewer", "不能显示 PDF")
 	p.Audit("check-pdf-no-viewer")
@@ -252,6 +265,7 @@ func (g *gallery) testJudgedAgain(t *testing.T, p *browsertest.Page) {
 	if v.Result != verdict.Invalid {
 		t.Fatalf("after its revocation the code is %s", v.Result)
 	}
+
 	p.Wait(`!document.querySelector(".viewer")`)
 	p.Keys(kb.F2)
 	p.WaitText(".verdict.no:not(.viewing)", "吊销")
@@ -267,10 +281,12 @@ func (g *gallery) testOffline(t *testing.T) {
 	if err := g.node.Stop(); err != nil {
 		t.Fatal(err)
 	}
+
 	ready := func() {
 		p.Go(address)
 		p.Wait(`!document.querySelector(".scan").hidden`)
 	}
+
 	ready()
 	g.testPages(t, p.Page, "#file", "patrol")
 
@@ -323,8 +339,10 @@ func BenchmarkPage(b *testing.B) {
 			p.Eval("latency", &ms)
 			times = append(times, ms)
 		}
+
 		reportTimes(b, times)
 	}
+
 	b.Run("online", func(b *testing.B) { measure(b, browsertest.Open(b, browsertest.URL(g.node, "")), "#files") })
 	b.Run("offline", func(b *testing.B) {
 		p := openPatrol(b, browsertest.URL(g.node, "patrol.html"))

@@ -25,6 +25,7 @@ func Serve[Q, A any](kind string, handle func(context.Context, Q) (A, error)) Ca
 			if err := admit(from); err != nil {
 				return none, err
 			}
+
 			return handle(ctx, q)
 		})
 	}}
@@ -37,6 +38,7 @@ func Table(features []Feature, admit func(from string) error) (t transport.Table
 			c.register(&t, admit)
 		}
 	}
+
 	return t
 }
 
@@ -58,6 +60,7 @@ func (m Members) Gone(id string) bool {
 func (m Members) Call(ctx context.Context, to, kind string, request []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+
 	link, _ := m.Registry.Cluster().Others()
 	return link.Call(ctx, to, kind, request)
 }
@@ -83,9 +86,11 @@ func AskAll[A any](
 			response, err := Ask[A](ctx, m, id, kind, request)
 			taking.Lock()
 			defer taking.Unlock()
+
 			take(id, response, err)
 		})
 	}
+
 	group.Wait()
 }
 
@@ -98,6 +103,7 @@ func Poll(ctx context.Context, interval time.Duration, round func(context.Contex
 		if round(ctx) {
 			wait = interval
 		}
+
 		if delay.Sleep(ctx, wait) != nil {
 			return nil
 		}

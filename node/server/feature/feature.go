@@ -44,15 +44,18 @@ func Step(name string, open func() error) Feature {
 func Together(ctx context.Context, loops ...func(context.Context) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	ended := make(chan error, len(loops))
 	for _, loop := range loops {
 		go func() { ended <- loop(ctx) }()
 	}
+
 	var all error
 	for range loops {
 		all = errors.Join(all, <-ended)
 		cancel()
 	}
+
 	return all
 }
 
@@ -63,5 +66,6 @@ func Routes(features []Feature, shared *route.Shared) (routes []route.Route) {
 			routes = append(routes, f.Routes(shared)...)
 		}
 	}
+
 	return routes
 }

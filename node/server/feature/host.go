@@ -87,8 +87,10 @@ func (h *Host) ClusterKeys(purpose string) (all [][32]byte, _ error) {
 		if err != nil {
 			return nil, err
 		}
+
 		all = append(all, key)
 	}
+
 	return all, nil
 }
 

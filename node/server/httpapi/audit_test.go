@@ -61,11 +61,13 @@ func TestGuardOrder(t *testing.T) {
 				return nil
 			},
 		}
+
 		r := httptest.NewRequest(http.MethodPost, "/", nil)
 		r.Header.Set("Authorization", "Bearer "+c.token)
 		if c.loginFails {
 			r = route.WithFailedLogin(r, access.ErrUnknownCertificate, "")
 		}
+
 		route.NewGuard(
 			route.NewShared(route.Config{Audit: log}),
 			w.Tokens,
@@ -88,11 +90,13 @@ type fakeAudit struct {
 func (a *fakeAudit) record(method string, e auditlog.Entry) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	a.calls = append(a.calls, method+"/"+e.Who+"/"+e.Outcome)
 	a.about = e.About
 	if method == a.failing {
 		return auditlog.ErrUnavailable
 	}
+
 	return nil
 }
 
@@ -112,12 +116,14 @@ func TestRequestsReachTheAuditLog(t *testing.T) {
 		c.Audit = log
 		c.More = func(f *apitest.Front) []route.Route { return sharing.Routes(nobody, f.Verifying) }
 	})
+
 	text, handle := apitest.Issue(t, w.Operated)
 	subject := fmt.Sprintf("subject:%x", [32]byte(statuslog.HandleSubject(handle[:])))
 	disclosed := "disclosed:" + apitest.Judged(f, text).Credential.Digest.String()
 	post := func(path, kind, token, body string) apitest.Request {
 		return apitest.Request{Method: http.MethodPost, Path: path, Kind: kind, Token: token, Body: body}
 	}
+
 	revoke := post("/v1/status-batches", route.JSONType, w.OperatedToken,
 		fmt.Sprintf(`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`, w.Operated.Code, handle[:]))
 	replay := post(
@@ -179,11 +185,13 @@ func TestRequestsReachTheAuditLog(t *testing.T) {
 				c.Path, got.Code, log.calls, log.about, c.status, c.calls, c.about)
 		}
 	}
+
 	*log = fakeAudit{}
 	w.FrontWith(t, func(c *apitest.Config) {
 		c.Audit = log
 		c.AddressFilter = apitest.AddressFilter(t, []string{"10.0.0.0/8"}, 0, 0)
 	}).Send(revoke)
+
 	if !slices.Equal(log.calls, []string{"add//403"}) {
 		t.Errorf("a forbidden address left %q", log.calls)
 	}
@@ -203,6 +211,7 @@ func TestAuditNamesWhatARequestNames(t *testing.T) {
 		c.Issuing.Proposals = w.Registry
 		c.More = func(f *apitest.Front) []route.Route { return queries.Routes(f.Shared, silentSender{}, nil) }
 	})
+
 	id := strings.ToLower(apitest.Licence)
 	credential := "identifier:" + apitest.Licence
 	events := fmt.Sprintf(`{"authority":%q,"events":[{"identifier":%q,"status":"suspended"}]}`, w.Operated.Code, id)
@@ -251,6 +260,7 @@ func BenchmarkAuditedVerdict(b *testing.B) {
 		Logger:       slog.Default(),
 	}))
 	defer log.Close()
+
 	for _, audit := range []route.Audit{nil, log} {
 		b.Run(fmt.Sprint("audit=", audit != nil), func(b *testing.B) {
 			f := w.FrontWith(b, func(c *apitest.Config) { c.Audit = audit })

@@ -49,10 +49,12 @@ func TestUnreadable(t *testing.T) {
 			if form == route.JSONType {
 				body = string(apitest.Must[[]byte](t)(strictjson.Marshal(verdict.Request{Credential: c.body})))
 			}
+
 			answer := f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: form, Body: body})
 			if strings.Contains(answer.Body.String(), apitest.Secret) {
 				t.Errorf("%s as %s: the answer repeats the input: %s", c.name, form, answer.Body)
 			}
+
 			var v verdict.Verdict
 			apitest.Read(t, answer, &v)
 			if v.Result != verdict.NotRead || !v.Has(c.want) || v.Outcome(verdict.StepStructure) != verdict.Unread {
@@ -60,6 +62,7 @@ func TestUnreadable(t *testing.T) {
 			}
 		}
 	}
+
 	if f.Log.Len() > 0 {
 		t.Errorf("bad input was logged: %s", f.Log)
 	}
@@ -76,6 +79,7 @@ func TestBadInput(t *testing.T) {
 	events := func(event string) string {
 		return fmt.Sprintf(`{"authority":%q,"events":[%s]}`, w.Operated.Code, event)
 	}
+
 	many := strings.TrimSuffix(strings.Repeat(event+",", statuslog.MaxEvents+1), ",")
 	flipped := func(raw []byte) string {
 		at := bytes.Index(raw, []byte(`"sig":"`)) + len(`"sig":"`) + 20
@@ -85,8 +89,10 @@ func TestBadInput(t *testing.T) {
 		} else {
 			raw[at] = 'B'
 		}
+
 		return string(raw)
 	}
+
 	nextNational := w.NextNational()
 	nextList := w.TrustList(currentList(w).List.Number+1, currentList(w).Digest, nil)
 	otherList := w.TrustList(currentList(w).List.Number, currentList(w).Previous, func(l *list.List) { l.NextUpdate++ })
@@ -94,12 +100,15 @@ func TestBadInput(t *testing.T) {
 	post := func(path, kind, body string) apitest.Request {
 		return apitest.Request{Method: http.MethodPost, Path: path, Kind: kind, Body: body}
 	}
+
 	pushed := func(token, kind, body string) apitest.Request {
 		return apitest.Request{Method: http.MethodPost, Path: apitest.BatchesPath, Kind: kind, Token: token, Body: body}
 	}
+
 	handlePath := func(province, handle string) apitest.Request {
 		return apitest.Request{Path: "/v1/credentials/status?province=" + province + "&handle=" + handle}
 	}
+
 	for _, c := range []struct {
 		name   string
 		in     apitest.Request
@@ -489,10 +498,12 @@ func TestBadInput(t *testing.T) {
 			if strings.Contains(answer.Body.String(), apitest.Secret) {
 				t.Errorf("the answer repeats the input: %s", answer.Body)
 			}
+
 			apitest.WantProblem(t, answer.Result(), c.status, c.code)
 			if f.Log.Len() > 0 {
 				t.Errorf("bad input was logged: %s", f.Log)
 			}
+
 			if after := w.Held(); after != before {
 				t.Errorf("the registry holds %+v, want what it held: %+v", after, before)
 			}

@@ -62,6 +62,7 @@ func (b limitedListener) Accept() (net.Conn, error) {
 		if err != nil || b.connections.admit(conn) {
 			return conn, err
 		}
+
 		_ = conn.Close()
 	}
 }
@@ -72,11 +73,13 @@ func (c *connections) admit(conn net.Conn) bool {
 	direct := !c.proxies.Contains(conn.RemoteAddr().String())
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if direct &&
 		c.counts[from] >= c.limitPerAddress &&
 		!c.evict(c.idle, func(o *connection) bool { return o.from == from }) {
 		return false
 	}
+
 	if len(c.open) >= c.limit &&
 		!c.evict(c.idle, func(o *connection) bool { return c.counts[o.from]+1 >= c.counts[from] }) {
 		largest, ok := limit.AboveFairShare(from, c.counts)
@@ -84,6 +87,7 @@ func (c *connections) admit(conn net.Conn) bool {
 			return false
 		}
 	}
+
 	o := &connection{conn: conn, from: from}
 	o.move(c.idle)
 	c.open[conn] = o
@@ -100,6 +104,7 @@ func (c *connections) evict(in *list.List, fits func(*connection) bool) bool {
 			return true
 		}
 	}
+
 	return false
 }
 
@@ -108,9 +113,11 @@ func (o *connection) move(to *list.List) {
 	if o.in == to {
 		return
 	}
+
 	if o.in != nil {
 		o.in.Remove(o.at)
 	}
+
 	o.in = to
 	o.at = to.PushBack(o)
 }
@@ -130,12 +137,15 @@ func (c *connections) track(conn net.Conn, state http.ConnState) {
 	if encrypted, ok := conn.(interface{ NetConn() net.Conn }); ok {
 		conn = encrypted.NetConn() // the one that admit saw
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	o := c.open[conn]
 	if o == nil {
 		return
 	}
+
 	switch state {
 	case http.StateActive:
 		o.move(c.busy)

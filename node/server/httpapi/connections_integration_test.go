@@ -25,14 +25,17 @@ func TestManyConnections(t *testing.T) {
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
 		t.Fatal(err)
 	}
+
 	files.Cur = files.Max
 	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
 		t.Fatal(err)
 	}
+
 	if room := int(min(files.Max, 1<<20)) - httpapi.MaxConnections - 500; room < many {
 		many = room
 		t.Logf("scaled down to %d connections: this process may open %d files", many, files.Max)
 	}
+
 	w := apitest.Open(t)
 	good, _ := apitest.Issue(t, w.Own)
 	_, at := serve(t, w, func(c *apitest.Config) { c.PerAddress = 500 })
@@ -44,40 +47,49 @@ func TestManyConnections(t *testing.T) {
 			t.Fatalf("%s: %v", when, err)
 		}
 		defer resp.Body.Close()
+
 		body, err := io.ReadAll(resp.Body)
 		if err != nil {
 			t.Fatalf("%s: %v", when, err)
 		}
+
 		var v verdict.Verdict
 		if err := strictjson.Unmarshal(body, &v); err != nil || v.Result != verdict.Valid {
 			t.Errorf("%s: %s, %v, want valid", when, body, err)
 		}
 	}
+
 	conns := make([]net.Conn, 0, many)
 	defer func() {
 		for _, c := range conns {
 			_ = c.Close()
 		}
+
 		client.CloseIdleConnections()
 	}()
+
 	for i := range many {
 		c, err := dialFrom(i%40, at)
 		if err != nil {
 			t.Fatalf("connection %d: %v", i, err)
 		}
+
 		conns = append(conns, c)
 		if i%1000 == 0 {
 			ask(fmt.Sprintf("with %d connections", i))
 		}
 	}
+
 	ask("with all")
 	gone := 0
+
 	// all but the last are closed, in the order in which they came
 	for _, c := range conns[:many-httpapi.MaxConnections] {
 		if closed(c, 10*time.Second) {
 			gone++
 		}
 	}
+
 	if want := many - httpapi.MaxConnections; gone != want {
 		t.Errorf("%d of the first %d connections are closed, want all", gone, want)
 	}

@@ -26,6 +26,7 @@ func serve(t *testing.T, w *apitest.World, change func(*apitest.Config)) (*apite
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ended := make(chan error, 1)
 	go func() { ended <- f.Serve(l) }()
 	t.Cleanup(func() {
@@ -35,6 +36,7 @@ func serve(t *testing.T, w *apitest.World, change func(*apitest.Config)) (*apite
 			t.Errorf("ending the server: %v", err)
 		}
 	})
+
 	return f, l.Addr().String()
 }
 
@@ -44,6 +46,7 @@ func awaitIdle(t *testing.T, f *apitest.Front, n int) {
 	resting := func() int {
 		return f.Connections().Idle()
 	}
+
 	for deadline := time.Now().Add(10 * time.Second); resting() != n; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("%d connections are idle, want %d", resting(), n)
@@ -72,26 +75,32 @@ func TestConnectionsOfOneAddress(t *testing.T) {
 		c.Connections = 100
 		c.PerAddress = 4
 	})
+
 	dial := func(address int) net.Conn {
 		t.Helper()
 		c, err := dialFrom(address, at)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		t.Cleanup(func() { _ = c.Close() })
 		return c
 	}
+
 	ping := func(c net.Conn) error {
 		_ = c.SetDeadline(time.Now().Add(10 * time.Second))
 		if _, err := io.WriteString(c, "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n"); err != nil {
 			return err
 		}
+
 		resp, err := http.ReadResponse(bufio.NewReader(c), nil)
 		if err == nil {
 			_, err = io.Copy(io.Discard, resp.Body)
 		}
+
 		return err
 	}
+
 	other := dial(1)
 	awaitIdle(t, f, 1)
 	var mine []net.Conn
@@ -100,14 +109,17 @@ func TestConnectionsOfOneAddress(t *testing.T) {
 		if err := ping(c); err != nil {
 			t.Fatal(err)
 		}
+
 		mine = append(mine, c)
 		awaitIdle(t, f, 1+min(i+1, 4)) // the other's and mine, in the order in which they came
 	}
+
 	for i, c := range mine {
 		if err := ping(c); (err != nil) != (i < 2) {
 			t.Errorf("connection %d of 6 with a share of 4: %v, want the first two closed and the others good", i, err)
 		}
 	}
+
 	for _, c := range mine[2:] { // each begins a request, so none is idle
 		_, err := io.WriteString(
 			c,
@@ -116,14 +128,17 @@ func TestConnectionsOfOneAddress(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		_ = c.SetReadDeadline(time.Now().Add(10 * time.Second))
 		if _, err := c.Read(make([]byte, 64)); err != nil { // 100 Continue: the server waits for the body
 			t.Fatal(err)
 		}
 	}
+
 	if !closed(dial(0), 10*time.Second) {
 		t.Errorf("a fifth connection of an address whose four are busy is open, want it closed")
 	}
+
 	if err := ping(other); err != nil {
 		t.Errorf("another address: %v, want an answer", err)
 	}
@@ -159,6 +174,7 @@ func TestConnectionsOfOneNetwork(t *testing.T) {
 		if got := c.Admit(conn); got != test.want {
 			t.Errorf("admit(%s) = %t, want %t", test.from, got, test.want)
 		}
+
 		c.Track(conn, http.StateActive) // busy connections are not evicted
 	}
 }
@@ -172,19 +188,23 @@ func TestSlowRequestsYield(t *testing.T) {
 			_ = here.Close()
 			_ = there.Close()
 		})
+
 		conn := &caller{Conn: here, from: address + ":1"}
 		if !c.Admit(conn) {
 			return there, false
 		}
+
 		c.Track(conn, http.StateActive)
 		return there, true
 	}
+
 	few, _ := come("192.0.2.2")
 	var slow []net.Conn
 	for i := range 9 { // three of one address and six of another
 		conn, _ := come([]string{"192.0.2.1", "192.0.2.3", "192.0.2.3"}[i/3])
 		slow = append(slow, conn)
 	}
+
 	for i, test := range []struct {
 		from   string
 		closed int // index in slow
@@ -193,20 +213,25 @@ func TestSlowRequestsYield(t *testing.T) {
 		if _, got := come(test.from); got != test.want {
 			t.Errorf("%d: a connection of %s has a place = %t, want %t", i, test.from, got, test.want)
 		}
+
 		if got := closed(slow[test.closed], 0); got != test.want {
 			t.Errorf("%d: slow request %d was ended = %t, want %t", i, test.closed, got, test.want)
 		}
 	}
+
 	if closed(few, 0) {
 		t.Error("the only request of an address was ended")
 	}
+
 	// A connection is idle until its first request.
 	here, there := net.Pipe()
 	defer here.Close()
 	defer there.Close()
+
 	if !c.Admit(&caller{Conn: here, from: "192.0.2.4:1"}) {
 		t.Error("a connection of a new address has no place")
 	}
+
 	if _, got := come("192.0.2.3"); got || closed(there, 0) {
 		t.Errorf("an address with many has a place = %t, that of one which has just come, want neither", got)
 	}
@@ -258,14 +283,17 @@ func TestOneByteASecond(t *testing.T) {
 						time.Sleep(time.Second)
 					}
 				}()
+
 				answer, _ := io.ReadAll(here)
 				if took := time.Since(begun); took < 5*time.Second || took > 15*time.Second {
 					t.Errorf("the connection ended after %s, want about %s", took, route.ReadTimeout)
 				}
+
 				got := strings.TrimPrefix(string(answer), "HTTP/1.1 ")
 				if (c.want == "" && len(got) > 0 && got[0] != '4') || !strings.HasPrefix(got, c.want) {
 					t.Errorf("answer %.60q, want status %q", answer, c.want)
 				}
+
 				_ = here.Close()
 				<-sent
 			})

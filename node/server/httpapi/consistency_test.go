@@ -53,9 +53,11 @@ func TestConsistency(t *testing.T) {
 			Body:   fmt.Sprintf(`{"credential":%q%s}`, text, more),
 		}
 	}
+
 	asText := func(query string) apitest.Request {
 		return apitest.Request{Method: http.MethodPost, Path: "/v1/verify" + query, Kind: "text/plain", Body: text}
 	}
+
 	for _, test := range []struct {
 		request   apitest.Request
 		linearize int
@@ -87,15 +89,18 @@ func TestConsistency(t *testing.T) {
 		} else if got.Code != http.StatusOK {
 			t.Errorf("%s %s = %d %s, want 200", test.request.Path, test.request.Body, got.Code, got.Body)
 		}
+
 		if seen.linearize != test.linearize || seen.index != test.index {
 			t.Errorf("%s %.0s: asked %d times to linearize and for index %d, want %d and %d",
 				test.request.Path, test.request.Body, seen.linearize, seen.index, test.linearize, test.index)
 		}
+
 		if test.linearize > 0 || test.index > 0 {
 			f = w.FrontWith(t, func(cfg *apitest.Config) { cfg.Consistency = &consistencySpy{err: consensus.ErrBusy} })
 			apitest.WantProblem(t, f.Send(test.request).Result(), http.StatusServiceUnavailable, "busy")
 		}
 	}
+
 	// The real registry grants both.
 	f := w.Front(t)
 	got := f.Send(apitest.Request{Path: status + "&consistency=linearizable&index=1"})
@@ -124,14 +129,17 @@ func TestRequestsBeforeCatchingUp(t *testing.T) {
 			c.Reader = lagging{c.Reader}
 			c.Consistency = &leader
 		})
+
 		if got := f.Send(ask); got.Code != http.StatusOK || leader.linearize != 1 {
 			t.Errorf("%s: status %d after asking the leader %d times, want 200 after once",
 				ask.Path, got.Code, leader.linearize)
 		}
+
 		f = w.FrontWith(t, func(c *apitest.Config) {
 			c.Reader = lagging{c.Reader}
 			c.Consistency = &consistencySpy{err: consensus.ErrNoLeader}
 		})
+
 		got := f.Send(ask)
 		if strings.Contains(got.Body.String(), `"result":"valid"`) ||
 			!strings.Contains(got.Body.String(), "no-leader") {
@@ -166,10 +174,12 @@ func TestRecoveringClusterVouchesForNothing(t *testing.T) {
 			return append(packs.Routes(f.Shared, maker.Make), feed.Feature().Routes(f.Shared)...)
 		}
 	})
+
 	text, handle := w.Own.Issue()
 	if v := apitest.Judged(f, text); v.Result != verdict.Indeterminate {
 		t.Errorf("the verdict = %s, want indeterminate", v.Result)
 	}
+
 	for _, r := range []apitest.Request{
 		{Method: http.MethodPost, Path: "/v1/verify/receipt", Kind: "text/plain", Body: text},
 		{Path: fmt.Sprintf("/v1/credentials/status?province=%s&handle=%x", sample.Code, handle[:])},
@@ -212,6 +222,7 @@ func TestBackupCatchesUp(t *testing.T) {
 				cfg.Reader = lagging{cfg.Reader}
 			}
 		})
+
 		got := f.Send(apitest.Request{Path: "/v1/snapshot", Token: operator}).Code
 		if got != test.want || seen.linearize != 1 {
 			t.Errorf("%+v: status %d after %d calls of Linearize, want %d after one",

@@ -47,5 +47,6 @@ func (s *Server) forbid(w http.ResponseWriter, r *http.Request) {
 		s.console.Forbidden(w)
 		return
 	}
+
 	route.WriteProblem(w, r, errAddressForbidden.Problem)
 }

@@ -25,6 +25,7 @@ func TestConsoleIsForBrowsers(t *testing.T) {
 			c.Console = console.New()
 			c.AddressFilter = apitest.AddressFilter(t, []string{row.allow}, 0, 0)
 		})
+
 		w := f.Send(apitest.Request{
 			Method: http.MethodGet,
 			Path:   row.path,

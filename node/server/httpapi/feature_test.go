@@ -13,6 +13,7 @@ import (
 func TestExampleIsServed(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.FrontWith(t, apitest.With(t, anchors.Feature(), w.Host()))
+
 	// not f.Send, because openapi.json lacks the example
 	get := func(province, token string) *httptest.ResponseRecorder {
 		r := httptest.NewRequest(http.MethodGet, "/v1/trust-lists/"+province+"/count", nil)
@@ -21,11 +22,13 @@ func TestExampleIsServed(t *testing.T) {
 		f.ServeHTTP(out, r)
 		return out
 	}
+
 	var got anchors.AnchorCount
 	apitest.Read(t, get("310000", w.OwnToken), &got)
 	if got != (anchors.AnchorCount{Province: "310000", Anchors: 3}) {
 		t.Errorf("count = %+v, want three anchors of 310000", got)
 	}
+
 	apitest.WantProblem(t, get("650000", w.OwnToken).Result(), http.StatusNotFound, "not-found")
 	apitest.WantProblem(t, get("x", w.OwnToken).Result(), http.StatusBadRequest, "malformed")
 	apitest.WantProblem(t, get("310000", "").Result(), http.StatusUnauthorized, "unauthorized")

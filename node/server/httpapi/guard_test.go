@@ -26,6 +26,7 @@ func TestAddresses(t *testing.T) {
 	f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) {
 		c.AddressFilter = apitest.AddressFilter(t, []string{"10.1.0.0/16", "fd00::/8"}, 0, 0)
 	})
+
 	for _, c := range []struct {
 		from string
 		want int
@@ -41,6 +42,7 @@ func TestAddresses(t *testing.T) {
 		if answer.Code != c.want {
 			t.Errorf("from %q: status %d, want %d", c.from, answer.Code, c.want)
 		}
+
 		if c.want == http.StatusForbidden {
 			apitest.WantProblem(t, answer.Result(), 403, "forbidden")
 		}
@@ -51,6 +53,7 @@ func TestRateLimit(t *testing.T) {
 	f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) {
 		c.AddressFilter = apitest.AddressFilter(t, []string{"0.0.0.0/0"}, 0.001, 2)
 	})
+
 	from := func(address string) *httptest.ResponseRecorder {
 		r := httptest.NewRequest(http.MethodGet, "/livez", nil)
 		r.RemoteAddr = address
@@ -58,11 +61,13 @@ func TestRateLimit(t *testing.T) {
 		f.ServeHTTP(answer, r)
 		return answer
 	}
+
 	for i := range 2 {
 		if got := from("10.0.0.1:1").Code; got != http.StatusOK {
 			t.Fatalf("request %d: status %d, want 200", i+1, got)
 		}
 	}
+
 	apitest.WantProblem(t, from("10.0.0.1:2").Result(), http.StatusTooManyRequests, "too-many-requests")
 	if got := from("10.0.0.2:1").Code; got != http.StatusOK {
 		t.Errorf("another address: status %d, want 200", got)
@@ -74,6 +79,7 @@ func TestPanic(t *testing.T) {
 	f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) {
 		c.Reader = apitest.FixedView{Panics: "index " + apitest.Secret}
 	})
+
 	for range 2 {
 		answer := f.Send(apitest.Request{
 			Method: http.MethodPost,
@@ -86,9 +92,11 @@ func TestPanic(t *testing.T) {
 			t.Errorf("problem %+v, want no detail", p)
 		}
 	}
+
 	if got := strings.Count(f.Log.String(), "handling a request: panic"); got != 2 {
 		t.Errorf("%d log lines about a panic, want 2: %s", got, f.Log)
 	}
+
 	if !strings.Contains(f.Log.String(), "POST /v1/verify") || !strings.Contains(f.Log.String(), "guard_test.go") {
 		t.Errorf("the log does not say where: %s", f.Log)
 	}
@@ -150,9 +158,11 @@ func TestErrors(t *testing.T) {
 		if p.Expected != c.expected {
 			t.Errorf("%v: expected %d, want %d", c.err, p.Expected, c.expected)
 		}
+
 		if strings.Contains(answer.Body.String(), apitest.Secret) {
 			t.Errorf("%v: the answer tells what is wrong inside: %s", c.err, answer.Body)
 		}
+
 		if logged := f.Log.Len() > 0; logged != c.logged {
 			t.Errorf("%v: logged %v, want %v", c.err, logged, c.logged)
 		}
@@ -187,6 +197,7 @@ func TestSlow(t *testing.T) {
 				if _, err := io.WriteString(conn, c.sent); err != nil {
 					t.Fatal(err)
 				}
+
 				resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 				if c.want == "" {
 					if err == nil &&
@@ -194,12 +205,16 @@ func TestSlow(t *testing.T) {
 						resp.StatusCode != http.StatusBadRequest {
 						t.Errorf("status %d for half a header, want the connection cut off", resp.StatusCode)
 					}
+
 					return
 				}
+
 				if err != nil {
 					t.Fatalf("no answer: %v", err)
 				}
+
 				defer resp.Body.Close()
+
 				apitest.WantProblem(t, resp, http.StatusRequestTimeout, c.want)
 			})
 		})
@@ -221,11 +236,13 @@ func TestEndless(t *testing.T) {
 				_, err = io.WriteString(conn, chunk)
 			}
 		}()
+
 		resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 		if err != nil {
 			t.Fatalf("no answer: %v", err)
 		}
 		defer resp.Body.Close()
+
 		if answer, err := io.ReadAll(resp.Body); err != nil || !strings.Contains(string(answer), `"code":"too-large"`) {
 			t.Errorf("the answer is %q, %v, want too-large", answer, err)
 		}
@@ -246,5 +263,6 @@ func dialInBubble(t *testing.T, w *apitest.World) net.Conn {
 			t.Errorf("ending the server: %v", err)
 		}
 	})
+
 	return here
 }

@@ -33,6 +33,7 @@ func inScope(r *http.Request) bool {
 	case route.APIOnly:
 		return !strings.HasPrefix(r.URL.Path+"/", consolePath)
 	}
+
 	return true
 }
 
@@ -50,6 +51,7 @@ func (s *Server) serveScope(l net.Listener, served route.Scope) error {
 	if err := s.http.Serve(scopedListener{l, served}); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
+
 	return nil
 }
 
@@ -71,10 +73,12 @@ func (l filteredListener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		from := conn.RemoteAddr().String()
 		if l.server.shared.AddressFilter.Allows(from) || l.server.proxies.Contains(from) {
 			return conn, nil
 		}
+
 		_ = conn.Close()
 	}
 }

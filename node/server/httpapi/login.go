@@ -31,15 +31,18 @@ func (h *sessionHandler) byCertificate(r *http.Request) *http.Request {
 	if h.signatures == nil || (!api.Signed(r) && r.Header.Get(api.LoginHeader) != "tlcp") {
 		return r
 	}
+
 	r = r.Clone(r.Context())
 	var ticket string
 	certificate, err := h.provenCertificate(r)
 	if err == nil {
 		ticket, err = h.sessions.RequestTicket(certificate)
 	}
+
 	if err != nil {
 		return route.WithFailedLogin(r, err, claimedCertificate(r))
 	}
+
 	r.Header.Set("Authorization", "Bearer "+ticket)
 	return r
 }
@@ -58,6 +61,7 @@ func (h *sessionHandler) provenCertificate(r *http.Request) (none trust.Digest, 
 	case peer == nil:
 		return none, errNoCertificate
 	}
+
 	return peer.Sign.Digest(), nil
 }
 
@@ -66,6 +70,7 @@ func claimedCertificate(r *http.Request) string {
 	if peer := clientCertificate(r); peer != nil && !api.Signed(r) {
 		return peer.Sign.Digest().String()
 	}
+
 	return login.Claimed(r)
 }
 
@@ -74,6 +79,7 @@ func clientCertificate(r *http.Request) *tlcp.Peer {
 	if r.Header.Get("X-Forwarded-For") != "" {
 		return nil
 	}
+
 	state, _ := tlcp.FromContext(r.Context())
 	return state.Peer
 }

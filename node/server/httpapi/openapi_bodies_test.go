@@ -29,6 +29,7 @@ func untyped(kind string) object {
 			"description": "Further parts may have the parameters of the query.",
 		}}
 	}
+
 	return object{"schema": binary}
 }
 
@@ -38,13 +39,16 @@ func contentOf(kinds string, value any, example json.RawMessage) object {
 	for kind := range strings.FieldsSeq(kinds) {
 		content[kind] = untyped(kind)
 	}
+
 	if value != nil {
 		body := object{"schema": refTo(value)}
 		if example != nil {
 			body["example"] = example
 		}
+
 		content[route.JSONType] = body
 	}
+
 	return content
 }
 
@@ -53,6 +57,7 @@ func answerOf(r route.Route, example json.RawMessage) object {
 	if r.Out == nil || cmp.Or(r.Answer, route.JSONType) == route.JSONType {
 		return contentOf(r.Answer, r.Out, example)
 	}
+
 	stream := untyped(r.Answer)
 	stream["x-itemSchema"] = refTo(r.Out) // OpenAPI 3.2 calls it itemSchema
 	return object{r.Answer: stream}
@@ -73,6 +78,7 @@ func TestOnlyResponsesAllowNewMembers(t *testing.T) {
 	if err := json.Unmarshal(httpapi.OpenAPI(), &d); err != nil {
 		t.Fatal(err)
 	}
+
 	for name, want := range map[string]any{
 		"Verdict": nil,
 		"Reason":  nil,
@@ -84,6 +90,7 @@ func TestOnlyResponsesAllowNewMembers(t *testing.T) {
 			t.Errorf("additionalProperties of %s = %v, want %v", name, got, want)
 		}
 	}
+
 	for name, s := range d.Components.Schemas {
 		if text, _ := json.Marshal(s); s["additionalProperties"] == nil && strings.Contains(string(text), `"enum":`) {
 			t.Errorf("%s is part of a response, and forbids new values", name)

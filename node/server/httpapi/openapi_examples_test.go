@@ -47,6 +47,7 @@ func record(t *testing.T) exchanges {
 			r = httptest.NewRequest(http.MethodPost, path, bytes.NewReader(x.Request))
 			r.Header.Set("Content-Type", route.JSONType)
 		}
+
 		r.Header.Set("Authorization", "Bearer "+w.OperatedToken)
 		got := httptest.NewRecorder()
 		f.ServeHTTP(got, r) // Send would check against the document that is being replaced
@@ -54,8 +55,10 @@ func record(t *testing.T) exchanges {
 		if got.Code == http.StatusOK || name == refusal {
 			recorded[name] = x
 		}
+
 		return got.Code
 	}
+
 	text, handle := w.Operated.Issue()
 	name := hex.EncodeToString(handle[:])
 	events := api.Events{
@@ -79,10 +82,12 @@ func record(t *testing.T) exchanges {
 		if c.path == "" {
 			_, c.path, _ = strings.Cut(c.pattern, " ")
 		}
+
 		if status := send(c.pattern, c.path, c.body); status != http.StatusOK {
 			t.Errorf("the example of %s has status %d", c.pattern, status)
 		}
 	}
+
 	send(refusal, "/v1/credentials/status?province=310000&handle=1", nil)
 	for _, r := range node.Routes() {
 		path, isGet := strings.CutPrefix(r.Pattern, "GET ")
@@ -95,6 +100,7 @@ func record(t *testing.T) exchanges {
 			send(r.Pattern, path, nil)
 		}
 	}
+
 	return recorded
 }
 
@@ -104,9 +110,11 @@ func examples(t *testing.T) exchanges {
 	if err := json.Unmarshal(trusttest.Must(os.ReadFile(examplesFile)), &kept); err != nil {
 		t.Fatal(err)
 	}
+
 	if !*writeOpenAPI {
 		return kept
 	}
+
 	described := trusttest.Must(apitest.Describe(openAPI(t, nil)))
 	fresh := record(t)
 	for name := range fresh {
@@ -114,10 +122,12 @@ func examples(t *testing.T) exchanges {
 			fresh[name] = x
 		}
 	}
+
 	err := os.WriteFile(examplesFile, append(trusttest.Must(json.MarshalIndent(fresh, "", " ")), '\n'), 0o644)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return fresh
 }
 
@@ -125,11 +135,13 @@ func (x exchange) fits(d *apitest.Description, name string) error {
 	if name == refusal {
 		return d.FitsResponse("POST /v1/verify", http.StatusBadRequest, problemType, x.Response)
 	}
+
 	if x.Request != nil {
 		if err := d.FitsRequest(name, x.Request); err != nil {
 			return err
 		}
 	}
+
 	return d.FitsResponse(name, http.StatusOK, route.JSONType, x.Response)
 }
 
@@ -142,6 +154,7 @@ func TestOpenAPIExamples(t *testing.T) {
 			t.Errorf("the example of %s does not fit: %v; run go generate ./node/server/httpapi", name, err)
 		}
 	}
+
 	for name, x := range record(t) {
 		if err := x.fits(described, name); err != nil || kept[name].Response == nil {
 			t.Errorf("%s has no example, or its answer does not fit (%v); run go generate ./node/server/httpapi",

@@ -151,12 +151,15 @@ func membersOf(members string) object {
 			if other[name] == "array" {
 				second["items"] = object{}
 			}
+
 			properties[name] = object{"oneOf": []any{properties[name], second}}
 		}
+
 		if needed {
 			required = append(required, name)
 		}
 	}
+
 	return object{"type": "object", "properties": properties, "required": required}
 }
 
@@ -169,6 +172,7 @@ func sharingPaths() object {
 			"properties": object{"head": membersOf(head), "data": data},
 		}}}
 	}
+
 	paths := object{}
 	add := func(method, path, zh, en string, o object) {
 		o["operationId"] = method + strings.ReplaceAll(path, "/", "-")
@@ -177,6 +181,7 @@ func sharingPaths() object {
 		o["tags"] = []string{tagOf(path)}
 		paths[path] = object{method: o}
 	}
+
 	for _, d := range sharingDocs {
 		add("post", d.path, d.zh, d.en, object{
 			"description": "需要 Needs api.sharing (docs/integrate/sharing.md). 访问令牌 Access token: authority or requester, in head.accessToken",
@@ -195,6 +200,7 @@ func sharingPaths() object {
 			},
 		})
 	}
+
 	add("get", "/CertShare/zzgxpt/download", "凭链接下载加注件", "Fetch a copy through a single-use link", object{
 		"parameters": []object{{"name": "id", "in": "query", "required": true, "schema": object{"type": "string"}}},
 		"responses": object{

@@ -38,16 +38,19 @@ func leaves() map[reflect.Type]*jsonschema.Schema {
 	text := func(pattern, description string) *jsonschema.Schema {
 		return &jsonschema.Schema{Type: "string", Pattern: pattern, Description: description}
 	}
+
 	hash := text("^[0-9a-f]{64}$", "SM3, 64 lower-case hexadecimal digits")
 	words := func(all ...any) *jsonschema.Schema { // not enum: a generated client would refuse a later node's value
 		return &jsonschema.Schema{Type: "string", Extra: object{apitest.KnownValues: all}}
 	}
+
 	var statuses []any
 	for s := range statuslog.Status(255) {
 		if s.Known() || s == statuslog.StatusInDoubt || s == statuslog.StatusExpired {
 			statuses = append(statuses, s.String())
 		}
 	}
+
 	return map[reflect.Type]*jsonschema.Schema{
 		reflect.TypeFor[trust.Time](): {
 			Type:        "string",
@@ -91,6 +94,7 @@ func namedTypes(roots []reflect.Type) (named []reflect.Type) {
 		if known[x] != nil {
 			return
 		}
+
 		switch x.Kind() {
 		case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
 			walk(x.Elem())
@@ -98,6 +102,7 @@ func namedTypes(roots []reflect.Type) (named []reflect.Type) {
 			if slices.Contains(named, x) {
 				return
 			}
+
 			named = append(named, x)
 			for i := range x.NumField() {
 				if x.Field(i).IsExported() && x.Field(i).Tag.Get("json") != "-" {
@@ -106,9 +111,11 @@ func namedTypes(roots []reflect.Type) (named []reflect.Type) {
 			}
 		}
 	}
+
 	for _, x := range roots {
 		walk(x)
 	}
+
 	return named
 }
 
@@ -122,6 +129,7 @@ func schemas(t *testing.T, roots []reflect.Type) map[string]*jsonschema.Schema {
 			dirs = append(dirs, "../../"+dir)
 		}
 	}
+
 	slices.Sort(dirs)
 	comments := commentsOf(t, append(slices.Compact(dirs), "../../../trust/verdict")...)
 	all := map[string]*jsonschema.Schema{}
@@ -129,16 +137,19 @@ func schemas(t *testing.T, roots []reflect.Type) map[string]*jsonschema.Schema {
 		if all[x.Name()] != nil {
 			t.Fatalf("two types are called %s", x.Name())
 		}
+
 		others := leaves()
 		for _, y := range named {
 			if y != x {
 				others[y] = &jsonschema.Schema{Ref: "#/$defs/" + y.Name()}
 			}
 		}
+
 		s, err := jsonschema.ForType(x, &jsonschema.ForOptions{TypeSchemas: others})
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		neverNull(s)
 		s.Description = comments[x.Name()]
 		for i := range x.NumField() {
@@ -147,8 +158,10 @@ func schemas(t *testing.T, roots []reflect.Type) map[string]*jsonschema.Schema {
 				p.Description = comments[x.Name()+"."+x.Field(i).Name]
 			}
 		}
+
 		all[x.Name()] = s
 	}
+
 	return all
 }
 
@@ -158,9 +171,11 @@ func neverNull(s *jsonschema.Schema) {
 	if s == nil {
 		return
 	}
+
 	if reflect.ValueOf(*s).IsZero() {
 		s.Description = "any JSON value"
 	}
+
 	s.Types = slices.DeleteFunc(s.Types, func(x string) bool { return x == "null" })
 	switch len(s.Types) {
 	case 0:
@@ -172,12 +187,15 @@ func neverNull(s *jsonschema.Schema) {
 		for _, x := range s.Types {
 			s.OneOf = append(s.OneOf, &jsonschema.Schema{Type: x})
 		}
+
 		s.Types = nil
 	}
+
 	neverNull(s.Items)
 	if a := s.AdditionalProperties; a != nil && a.Not == nil {
 		neverNull(a)
 	}
+
 	for _, p := range s.Properties {
 		neverNull(p)
 	}
@@ -194,21 +212,25 @@ func commentsOf(t *testing.T, dirs ...string) map[string]string {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for _, e := range entries {
 			if !strings.HasSuffix(e.Name(), ".go") ||
 				strings.HasSuffix(e.Name(), "_test.go") ||
 				undescribed[dir+"/"+e.Name()] {
 				continue
 			}
+
 			file, err := parser.ParseFile(token.NewFileSet(), dir+"/"+e.Name(), nil, parser.ParseComments)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			ast.Inspect(file, func(n ast.Node) bool {
 				d, ok := n.(*ast.GenDecl)
 				if !ok || d.Tok != token.TYPE {
 					return true
 				}
+
 				for _, spec := range d.Specs {
 					x := spec.(*ast.TypeSpec)
 					comments[x.Name.Name] = oneLine(d.Doc)
@@ -222,10 +244,12 @@ func commentsOf(t *testing.T, dirs ...string) map[string]string {
 						}
 					}
 				}
+
 				return false
 			})
 		}
 	}
+
 	return comments
 }
 
@@ -239,6 +263,7 @@ func refTo(v any) map[string]any {
 			"items": map[string]any{"$ref": "#/components/schemas/" + x.Elem().Name()},
 		}
 	}
+
 	return map[string]any{"$ref": "#/components/schemas/" + x.Name()}
 }
 
@@ -253,6 +278,7 @@ func openAPI(t *testing.T, shown exchanges) []byte {
 		if r.Match != nil { // see sharingPaths
 			continue
 		}
+
 		method, path, _ := strings.Cut(r.Pattern, " ")
 		id := strings.ToLower(method) +
 			strings.NewReplacer("/v1", "", "/", "-", ".", "-", "{", "", "}", "").Replace(path)
@@ -261,6 +287,7 @@ func openAPI(t *testing.T, shown exchanges) []byte {
 		for _, name := range strings.Fields(r.URLQuery) {
 			parameters = append(parameters, object{"name": name, "in": "query", "schema": object{"type": "string"}})
 		}
+
 		for _, m := range regexp.MustCompile(`\{(\w+)\}`).FindAllStringSubmatch(path, -1) {
 			parameters = append(parameters, object{
 				"name":     m[1],
@@ -269,6 +296,7 @@ func openAPI(t *testing.T, shown exchanges) []byte {
 				"schema":   object{"type": "string"},
 			})
 		}
+
 		if r.Header != "" {
 			parameters = append(parameters, object{
 				"name":   r.Header,
@@ -276,44 +304,56 @@ func openAPI(t *testing.T, shown exchanges) []byte {
 				"schema": object{"type": "string"},
 			})
 		}
+
 		if parameters != nil {
 			operation["parameters"] = parameters
 		}
+
 		if r.In != nil {
 			requests = append(requests, reflect.TypeOf(r.In))
 		}
+
 		if r.Out != nil {
 			answers = append(answers, reflect.TypeOf(r.Out))
 		}
+
 		if body := contentOf(r.Media, r.In, shown[r.Pattern].Request); len(body) > 0 {
 			operation["requestBody"] = object{"required": true, "content": body}
 		}
+
 		operation["responses"] = responses(r, answerOf(r, shown[r.Pattern].Response))
 		if r.Token != "" {
 			operation["security"] = security(r)
 			if r.Token != "session" && r.Token != "join token" {
 				operation["security"] = append(security(r), object{"signature": []string{}}, object{"tlcp": []string{}})
 			}
+
 			operation["description"] = "访问令牌 Access token: " + r.Token
 		}
+
 		if paths[path] == nil {
 			paths[path] = object{}
 		}
+
 		paths[path].(object)[strings.ToLower(method)] = operation
 	}
+
 	all := schemas(t, append(requests, answers...))
 	allowNewMembers(all, answers)
 	if x, found := shown[refusal]; found {
 		all["Problem"].Examples = []any{x.Response}
 	}
+
 	components, err := json.Marshal(all)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var tags []object
 	for _, tag := range openAPITags {
 		tags = append(tags, object{"name": tag.en, "x-name-zh": tag.zh})
 	}
+
 	text, err := json.MarshalIndent(object{
 		"openapi": "3.1.0",
 		"info": object{
@@ -355,6 +395,7 @@ func openAPI(t *testing.T, shown exchanges) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return append(text, '\n')
 }
 
@@ -366,6 +407,7 @@ func TestOpenAPI(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if held, err := os.ReadFile(openAPIFile); err != nil || !bytes.Equal(held, text) {
 		t.Errorf(
 			"openapi.json is out of date (%v); regenerate it: go test ./node/server/httpapi -run TestOpenAPI -openapi",
@@ -390,6 +432,7 @@ func tagOf(path string) string {
 	for !regexp.MustCompile(openAPITags[i].paths).MatchString(path) {
 		i++
 	}
+
 	return openAPITags[i].en
 }
 
@@ -405,6 +448,7 @@ func security(r route.Route) []object {
 	case strings.HasSuffix(r.Token, "by identifier") || strings.HasSuffix(r.Token, "api.followers"):
 		return []object{{}, token, session}
 	}
+
 	return []object{token, session}
 }
 
@@ -421,21 +465,26 @@ func responses(r route.Route, content object) object {
 	} else {
 		all["200"] = object{"description": "OK", "content": content}
 	}
+
 	if r.In != nil || r.Media != "" {
 		all["408"] = object{
 			"description": api.UploadStalled + ": 64 KiB of the body took more than 10 s",
 			"content":     all["default"].(object)["content"],
 		}
 	}
+
 	if r.Header == "If-None-Match" {
 		all["304"] = object{"description": "Not Modified"}
 	}
+
 	if r.Pattern == "GET /v1/files/{name}" {
 		all["204"] = object{"description": "The next delta does not exist yet"}
 	}
+
 	if r.Pattern == "GET /readyz" {
 		all["503"] = object{"description": "Not ready", "content": content}
 	}
+
 	return all
 }
 

@@ -40,20 +40,24 @@ func TestFederationTellsOperatorsMore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	tokens, err := access.OpenTokens(w.Dir + "/access.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	f := w.FrontWith(t, func(c *apitest.Config) {
 		c.Operate.Peers = onePeer{}
 		c.Tokens = tokens
 	})
+
 	var state api.FederationState
 	answer := f.Send(apitest.Request{Path: "/v1/federation"})
 	apitest.Read(t, answer, &state)
 	if len(state.Provinces) == 0 || strings.Contains(answer.Body.String(), "12D3KooW") {
 		t.Fatalf("without a token: %s, want provinces and no peer", answer.Body)
 	}
+
 	p := state.Provinces[0]
 	if p.Standing != registry.StandingFresh ||
 		p.HeadLag != 2 ||
@@ -62,10 +66,12 @@ func TestFederationTellsOperatorsMore(t *testing.T) {
 		p.LastErrorAt != trust.Time(1000) {
 		t.Errorf("province = %+v, want it fresh with its lag, refusals and error", p)
 	}
+
 	apitest.Read(t, f.Send(apitest.Request{Path: "/v1/federation", Token: secret}), &state)
 	if p := state.Provinces[0]; p.Source == "" || len(p.Peers) != 1 || !p.Peers[0].Undialable {
 		t.Errorf("with an operator's token: %+v, want the source and the peers", p)
 	}
+
 	apitest.WantProblem(
 		t,
 		f.Send(apitest.Request{Path: "/v1/federation", Token: w.OwnToken}).Result(),

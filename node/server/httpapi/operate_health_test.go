@@ -57,6 +57,7 @@ func TestReadyAsksTheNode(t *testing.T) {
 			cfg.Clock = func() time.Time { return now.Std() }
 			cfg.Operate.Health = test.health
 		})
+
 		got := f.Send(apitest.Request{Path: "/readyz?verbose"})
 		if got.Code != test.status || !strings.Contains(got.Body.String(), test.line) {
 			t.Errorf("GET /readyz?verbose with %+v = %d %q, want %d and %q",
@@ -83,6 +84,7 @@ func TestWarnings(t *testing.T) {
 				cfg.Reader = apitest.FixedView{View: registry.New(v), LeaderID: "a"}
 				cfg.Clock = now.Std
 			})
+
 			for _, path := range []string{"/readyz?verbose", "/v1/node"} {
 				got := f.Send(apitest.Request{Path: path})
 				for _, text := range []string{"hutong national new-epoch"} {
@@ -104,6 +106,7 @@ func TestVerdictWithClockInDoubt(t *testing.T) {
 		cfg.Clock = func() time.Time { return time.Now().AddDate(30, 0, 0) }
 		cfg.Operate.Health = healthy{Clock: "ahead"}
 	})
+
 	got := f.Send(apitest.Request{
 		Method: http.MethodPost,
 		Path:   "/v1/verify",

@@ -57,6 +57,7 @@ func (c *cluster) Remove(_ context.Context, id string, force, loseRecords bool) 
 	if loseRecords {
 		id += " with its records"
 	}
+
 	return c.note("remove", id, forced(force))
 }
 
@@ -80,6 +81,7 @@ func forced(force bool) string {
 	if force {
 		return "force"
 	}
+
 	return "gently"
 }
 
@@ -94,6 +96,7 @@ func TestMembers(t *testing.T) {
 		cfg.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
 		cfg.Operate.Members = c
 	})
+
 	post := func(path, token, body string) apitest.Request {
 		return apitest.Request{
 			Method: http.MethodPost,
@@ -103,6 +106,7 @@ func TestMembers(t *testing.T) {
 			Body:   body,
 		}
 	}
+
 	for _, test := range []struct {
 		send apitest.Request
 		asks string
@@ -122,6 +126,7 @@ func TestMembers(t *testing.T) {
 			t.Errorf("%s = %d %s and asks for %q, want 200 and %q",
 				test.send.Path, got.Code, got.Body, c.asked, test.asks)
 		}
+
 		c.asked = nil
 		for token, status := range map[string]int{
 			"":          http.StatusUnauthorized,
@@ -133,6 +138,7 @@ func TestMembers(t *testing.T) {
 			code := map[int]string{http.StatusUnauthorized: "unauthorized", http.StatusForbidden: "forbidden"}[status]
 			apitest.WantProblem(t, f.Send(refused).Result(), status, code)
 		}
+
 		if test.send.Method == http.MethodPost {
 			for _, body := range []string{
 				"", "{}", `{"id":7}`, `{"id":"n2","more":1}`, `{"seconds":0}`, `{"seconds":86401}`,
@@ -141,18 +147,22 @@ func TestMembers(t *testing.T) {
 				if test.asks == "finalize" && (body == "" || body == "{}") {
 					continue // it has no parameters
 				}
+
 				bad := test.send
 				bad.Body = body
 				apitest.WantProblem(t, f.Send(bad).Result(), http.StatusBadRequest, "malformed")
 			}
+
 			large := test.send
 			large.Body = `{"id":"` + strings.Repeat("n", 4<<10) + `"}` // the routes accept 4 KiB
 			apitest.WantProblem(t, f.Send(large).Result(), http.StatusRequestEntityTooLarge, "too-large")
 		}
+
 		if c.asked != nil {
 			t.Errorf("%s: what was refused asked for %q", test.send.Path, c.asked)
 		}
 	}
+
 	for code, status := range map[trust.RefusalCode]int{
 		trust.UnknownMember: http.StatusNotFound,
 		trust.NoQuorum:      http.StatusConflict,
@@ -173,6 +183,7 @@ func TestJoin(t *testing.T) {
 		cfg.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
 		cfg.Operate.Members = c
 	})
+
 	send := apitest.Request{
 		Method: http.MethodPost,
 		Path:   "/v1/cluster/join-tokens",
@@ -186,9 +197,11 @@ func TestJoin(t *testing.T) {
 		t.Errorf("the cluster has %s until %s, want the digest of the token, %s, until %s",
 			c.digest, c.expires, want, made.Expires)
 	}
+
 	if left := made.Expires - trust.TimeOf(time.Now()); left < 50 || left > 61 {
 		t.Errorf("the token is good for %d s, want about 60", left)
 	}
+
 	send.Path = "/v1/cluster/join"
 	send.Token = made.Token
 	send.Body = `{"id":"n4","address":"127.0.0.1:1"}`
@@ -201,6 +214,7 @@ func TestJoin(t *testing.T) {
 		t.Errorf("joining asks for %q with %s and answers %+v, want %q, the token's digest and the nodes",
 			c.asked, c.digest, nodes, want)
 	}
+
 	c.err = trust.Refuse(trust.BadToken, "used")
 	apitest.WantProblem(t, f.Send(send).Result(), http.StatusForbidden, "bad-token")
 	c.err = trust.Refuse(trust.MemberExists, "there")

@@ -77,33 +77,40 @@ func TestReady(t *testing.T) {
 				}
 				cfg.Clock = func() time.Time { return now.Std() }
 			})
+
 			status := http.StatusOK
 			word := "ready\n"
 			if c.failed != "" {
 				status = http.StatusServiceUnavailable
 				word = "not ready\n"
 			}
+
 			brief := f.Send(apitest.Request{Path: "/readyz"})
 			if brief.Code != status || brief.Body.String() != word {
 				t.Errorf("GET /readyz = %d %q, want %d %q", brief.Code, brief.Body, status, word)
 			}
+
 			if got := brief.Header().Get("Retry-After"); (got != "") != (c.failed != "") {
 				t.Errorf("Retry-After %q with %q", got, word)
 			}
+
 			verbose := f.Send(apitest.Request{Path: "/readyz?verbose"})
 			if verbose.Code != status || !strings.HasSuffix(verbose.Body.String(), word) {
 				t.Errorf("GET /readyz?verbose = %d %q, want %d and %q at its end",
 					verbose.Code, verbose.Body, status, word)
 			}
+
 			for _, name := range []string{"leader", "caught-up", "clock", "national-list", "federation"} {
 				line := "[+] " + name + " ok\n"
 				if name == c.failed {
 					line = "[-] " + name + ": "
 				}
+
 				if !strings.Contains(verbose.Body.String(), line) {
 					t.Errorf("verbose says %q, want a line %q", verbose.Body, line)
 				}
 			}
+
 			for code := range v.Provinces {
 				if !strings.Contains(verbose.Body.String(), "[i] province "+string(code)+" ") {
 					t.Errorf("verbose says %q, want a line of province %s", verbose.Body, code)
@@ -126,14 +133,17 @@ func TestSuspendedNodeSaysSo(t *testing.T) {
 		cfg.Reader = apitest.FixedView{View: registry.New(v), LeaderID: "a"}
 		cfg.Clock = func() time.Time { return now.Std() }
 	})
+
 	const want = "[!] 310000 is suspended since 2027-01-15T07:00:00Z; the coordinator's reason: trust list\nready\n"
 	if got := f.Send(apitest.Request{Path: "/readyz"}); got.Code != http.StatusOK || got.Body.String() != want {
 		t.Errorf("GET /readyz = %d %q, want 200 %q", got.Code, got.Body, want)
 	}
+
 	got := f.Send(apitest.Request{Path: "/readyz?verbose"}).Body.String()
 	if !strings.Contains(got, "province 330000 stale") {
 		t.Errorf("GET /readyz?verbose = %q, want 330000 stale", got)
 	}
+
 	const chinese = "310000 自 2027-01-15T07:00:00Z 起被暂停；协调方说明的原因：trust list"
 	if got := i18n.ZH.Message(want[4:strings.Index(want, "\n")]); got != chinese {
 		t.Errorf("in Chinese: %q, want %q", got, chinese)
@@ -159,6 +169,7 @@ func healthyView(now trust.Time) registry.View {
 			Local: code == v.Own,
 		}
 	}
+
 	return v
 }
 

@@ -28,18 +28,23 @@ func TestUnsentBackupDoesNotLookComplete(t *testing.T) {
 		c.Tokens = trusttest.Must(access.OpenTokens(file))
 		c.Operate.Backups = brokenBackups{}
 	}))
+
 	defer server.Close()
+
 	send := func(method string) (status int, err error) {
 		r := trusttest.Must(http.NewRequest(method, server.URL+"/v1/snapshot", nil))
 		r.Header.Set("Authorization", "Bearer "+token)
 		response := trusttest.Must(server.Client().Do(r))
 		defer response.Body.Close()
+
 		_, err = io.ReadAll(response.Body)
 		return response.StatusCode, err
 	}
+
 	if status, _ := send(http.MethodHead); status != http.StatusMethodNotAllowed {
 		t.Errorf("HEAD: status %d, want 405", status)
 	}
+
 	if status, err := send(http.MethodGet); err == nil {
 		t.Errorf("GET: status %d and a complete body, want a broken one", status)
 	}

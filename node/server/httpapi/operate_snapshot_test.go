@@ -24,15 +24,18 @@ func TestSnapshot(t *testing.T) {
 		c.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
 		c.Operate.Backups = stateBackups{w.Registry}
 	})
+
 	get := apitest.Request{Path: "/v1/snapshot", Token: operator}
 	answer := f.Send(get)
 	if answer.Code != http.StatusOK {
 		t.Fatalf("status %d %s, want 200", answer.Code, answer.Body)
 	}
+
 	label, err := backup.Verify(bytes.NewReader(answer.Body.Bytes()))
 	if err != nil || label.Province != sample.Code {
 		t.Errorf("VerifyBackup(the answer) = %+v, %v; want a backup of %s", label, err, sample.Code)
 	}
+
 	for token, status := range map[string]int{
 		"":          http.StatusUnauthorized,
 		"ht_nobody": http.StatusUnauthorized,
@@ -42,6 +45,7 @@ func TestSnapshot(t *testing.T) {
 		code := map[int]string{http.StatusUnauthorized: "unauthorized", http.StatusForbidden: "forbidden"}[status]
 		apitest.WantProblem(t, f.Send(get).Result(), status, code)
 	}
+
 	apitest.WantProblem(t, f.Send(apitest.Request{
 		Method: http.MethodPost,
 		Path:   "/v1/status-batches",
@@ -60,6 +64,7 @@ func TestSnapshot(t *testing.T) {
 			apitest.WantProblem(t, slow.Send(get).Result(), http.StatusServiceUnavailable, "busy")
 		})
 	})
+
 	slow.Send(get)
 	if !asked {
 		t.Error("no backup was written, want one during which another is refused")

@@ -44,16 +44,20 @@ func flood(t *testing.T, f *apitest.Front, n int, r apitest.Request, announced, 
 				busy++
 				mu.Unlock()
 			}
+
 			settle()
 		})
 	}
+
 	t.Cleanup(func() {
 		close(end)
 		answered.Wait()
 	})
+
 	settled.Wait()
 	mu.Lock()
 	defer mu.Unlock()
+
 	return busy
 }
 
@@ -110,14 +114,17 @@ func TestFloodOfBodies(t *testing.T) {
 		}
 		apitest.WantProblem(t, f.Send(huge).Result(), http.StatusBadRequest, "malformed")
 	}
+
 	t.Run("announced", func(t *testing.T) {
 		for _, k := range kinds {
 			if busy := flood(t, f, 1000, k.Request, k.size, 1); busy > 0 {
 				t.Errorf("%s: %d of 1000 bodies of one byte were refused", k.Path, busy)
 			}
 		}
+
 		others(t)
 	})
+
 	t.Run("sent", func(t *testing.T) {
 		for _, k := range kinds {
 			n := k.in.Limit()/k.size + 1
@@ -127,8 +134,10 @@ func TestFloodOfBodies(t *testing.T) {
 					k.Path, busy, n, used, k.in.Limit())
 			}
 		}
+
 		others(t)
 	})
+
 	for _, k := range kinds {
 		if used, addresses := k.in.Used(); used != 0 || addresses != 0 {
 			t.Errorf("%s: %d bytes are held after the answers, of %d addresses", k.Path, used, addresses)
@@ -149,6 +158,7 @@ func (s *stalled) Read(b []byte) (int, error) {
 		s.left -= n
 		return n, nil
 	}
+
 	s.resting()
 	<-s.end
 	return 0, io.ErrUnexpectedEOF

@@ -33,6 +33,7 @@ func TestOverload(t *testing.T) {
 		cfg.Lists = writer
 		cfg.Operate.Members = busyCluster{err: busy}
 	})
+
 	_, handle := apitest.Issue(t, w.Own)
 	signed := string(w.Own.Batch(1, apitest.Revoked(handle)...))
 	events := fmt.Sprintf(`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`, w.Operated.Code, handle)
@@ -88,9 +89,11 @@ func TestOverload(t *testing.T) {
 		if c.bound == nil {
 			continue
 		}
+
 		if held, _ := c.bound.Used(); held != 0 {
 			t.Errorf("%s: %d bytes are held after the answer, want none", c.in.Path, held)
 		}
+
 		// the real registry is not busy
 		writer.StatusLog = w.Registry
 		writer.Lists = w.Registry
@@ -100,6 +103,7 @@ func TestOverload(t *testing.T) {
 		if after := w.Held(); after != before {
 			t.Errorf("%s: the registry holds %+v, want what it held: %+v", c.in.Path, after, before)
 		}
+
 		release()
 		writer.StatusLog = writes{busy}
 		writer.Lists = writes{busy}
@@ -122,9 +126,11 @@ func fill(t *testing.T, quota *route.BodyQuota, n int) (release func()) {
 		if err := claim.Add(share); err != nil {
 			t.Fatal(err)
 		}
+
 		claims = append(claims, claim)
 		n = n - share
 	}
+
 	return func() {
 		for _, claim := range claims {
 			claim.Release()

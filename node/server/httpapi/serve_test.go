@@ -142,9 +142,11 @@ func TestVerifyForms(t *testing.T) {
 		if v.Result != c.want {
 			t.Errorf("%s: %s %v, want %s", c.name, v.Result, v.Reasons, c.want)
 		}
+
 		if face := v.Credential != nil && len(v.Credential.Face) > 0; face != c.face {
 			t.Errorf("%s: face claims told: %v, want %v", c.name, face, c.face)
 		}
+
 		if got, want := answer.Header().Get("Content-Length"), fmt.Sprint(answer.Body.Len()); got != want {
 			t.Errorf("%s: Content-Length %q, want %s", c.name, got, want)
 		}
@@ -166,6 +168,7 @@ func TestBatches(t *testing.T) {
 			Body:   string(raw),
 		}
 	}
+
 	n := apitest.WantProblem(t, f.Send(push(1<<40)).Result(), http.StatusConflict, "wrong-number").Expected
 	first := push(n)
 	var receipt, again api.Receipt
@@ -177,24 +180,29 @@ func TestBatches(t *testing.T) {
 		receipt.Recorded.IsZero() {
 		t.Errorf("receipt %+v, want one of batch %d of %s", receipt, n, w.Own.Code)
 	}
+
 	before := w.Held()
 	apitest.Read(t, f.Send(first), &again)
 	if again.Index < receipt.Index {
 		t.Errorf("index of the same bytes %d, want at least %d", again.Index, receipt.Index)
 	}
+
 	again.Index = receipt.Index
 	if !reflect.DeepEqual(again, receipt) {
 		t.Errorf("receipt of the same bytes %+v, want %+v", again, receipt)
 	}
+
 	for _, number := range []uint64{n, n + 2} { // n with another signature, and one that leaves n + 1 out
 		p := apitest.WantProblem(t, f.Send(push(number)).Result(), http.StatusConflict, "wrong-number")
 		if p.Expected != n+1 {
 			t.Errorf("batch %d: expected %d, want %d", number, p.Expected, n+1)
 		}
 	}
+
 	if after := w.Held(); after != before {
 		t.Errorf("the registry holds %+v, want what it held: %+v", after, before)
 	}
+
 	var v verdict.Verdict
 	apitest.Read(t, f.Send(apitest.Request{
 		Method: http.MethodPost,
@@ -205,6 +213,7 @@ func TestBatches(t *testing.T) {
 	if v.Result != verdict.Invalid || !v.Has(verdict.CredentialRevoked) {
 		t.Errorf("a revoked credential is %s %v, want invalid", v.Result, v.Reasons)
 	}
+
 	// A batch under another authority's name, signed with the sender's own listed key.
 	forged := statuslog.Batch{
 		Province:  sample.Code,
@@ -246,26 +255,31 @@ func TestEvents(t *testing.T) {
 		}), &receipt)
 		return receipt
 	}
+
 	status := func() api.CredentialStatus {
 		t.Helper()
 		var s api.CredentialStatus
 		apitest.Read(t, f.Send(apitest.Request{Path: "/v1/credentials/status?province=310000&handle=" + hexHandle}), &s)
 		return s
 	}
+
 	if s := status(); s.Province != sample.Code || len(s.Statuses) != 0 || s.Standing != "fresh" {
 		t.Errorf("status before = %+v, want none", s)
 	}
+
 	first := push(api.Event{Handle: hexHandle, Status: "暂扣", Reason: "查验", SourceCode: "02"})
 	subject := statuslog.HandleSubject(handle[:])
 	second := push(api.Event{Subject: &subject, Status: "valid"})
 	if second.Number != first.Number+1 || second.Position <= first.Position {
 		t.Errorf("receipts %+v and %+v, want rising numbers and positions", first, second)
 	}
+
 	third := push(api.Event{Kind: "credential", Handle: hexHandle, Status: "07"})
 	s := status()
 	if len(s.Statuses) != 1 {
 		t.Fatalf("status = %+v, want one entry", s)
 	}
+
 	got := s.Statuses[0]
 	if got.Authority != w.Operated.Code ||
 		got.Status != statuslog.StatusRevoked ||
@@ -288,10 +302,12 @@ func TestLists(t *testing.T) {
 	if first.Code != http.StatusOK || tag != `"`+w.Held().National+`"` {
 		t.Fatalf("status %d, ETag %s, want 200 and the digest %s", first.Code, tag, w.Held().National)
 	}
+
 	got := f.Send(apitest.Request{Path: held})
 	if got.Code != 200 || !bytes.Equal(got.Body.Bytes(), first.Body.Bytes()) {
 		t.Errorf("the first national list = %d, want what is in force", got.Code)
 	}
+
 	notModified := f.Send(apitest.Request{Path: "/v1/national-list", Header: http.Header{"If-None-Match": {tag}}})
 	if notModified.Code != http.StatusNotModified ||
 		notModified.Body.Len() > 0 ||
@@ -310,10 +326,12 @@ func TestLists(t *testing.T) {
 	if accepted.Number != number+1 || accepted.Index == 0 || accepted.Digest.String() != w.Held().National {
 		t.Errorf("accepted %+v, want the next number and the digest in force", accepted)
 	}
+
 	got = f.Send(apitest.Request{Path: "/v1/national-list", Header: http.Header{"If-None-Match": {tag}}})
 	if got.Code != 200 || !bytes.Equal(got.Body.Bytes(), next) {
 		t.Errorf("with the old tag: status %d, want 200 with the new list", got.Code)
 	}
+
 	got = f.Send(apitest.Request{Path: held})
 	if got.Code != 200 || !bytes.Equal(got.Body.Bytes(), first.Body.Bytes()) {
 		t.Errorf("the first national list = %d, want the old one", got.Code)
@@ -329,15 +347,18 @@ func TestLists(t *testing.T) {
 	if accepted.Number != list+1 || accepted.Index == 0 || accepted.Digest.String() != w.Held().List {
 		t.Errorf("accepted %+v, want the next number and the digest in force", accepted)
 	}
+
 	shown := f.Send(apitest.Request{Path: "/v1/trust-lists/310000"})
 	if shown.Code != http.StatusOK || !bytes.Equal(shown.Body.Bytes(), raw) {
 		t.Errorf("status %d, want the trust list as it was published", shown.Code)
 	}
+
 	tag = shown.Header().Get("ETag")
 	got = f.Send(apitest.Request{Path: "/v1/trust-lists/310000", Header: http.Header{"If-None-Match": {tag}}})
 	if got.Code != http.StatusNotModified {
 		t.Errorf("If-None-Match = %d, want 304", got.Code)
 	}
+
 	var provinces []api.ProvinceState
 	apitest.Read(t, f.Send(apitest.Request{Path: "/v1/trust-lists"}), &provinces)
 	at := slices.IndexFunc(provinces, func(p api.ProvinceState) bool { return p.Province == sample.Code })
@@ -355,11 +376,13 @@ func TestShow(t *testing.T) {
 	if err := w.WaitHead(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
 	f := w.FrontWith(t, func(c *apitest.Config) {
 		c.Operate.Metrics = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			_, _ = w.Write([]byte("hutong_x 1\n"))
 		})
 	})
+
 	var n api.NodeState
 	apitest.Read(t, f.Send(apitest.Request{Path: "/v1/node"}), &n)
 	if n.Node != "sample" ||
@@ -371,6 +394,7 @@ func TestShow(t *testing.T) {
 		len(n.Provinces) != 1 {
 		t.Errorf("node %+v, want the leader of 310000 with a national list and one province", n)
 	}
+
 	var heads []api.HeadState
 	apitest.Read(t, f.Send(apitest.Request{Path: "/v1/heads"}), &heads)
 	if len(heads) != 1 ||
@@ -379,6 +403,7 @@ func TestShow(t *testing.T) {
 		!strings.Contains(string(heads[0].Envelope), `"payload"`) {
 		t.Errorf("heads %+v, want the own one with its envelope", heads)
 	}
+
 	for path, want := range map[string]string{"/livez": "ok\n", "/readyz": "ready\n", "/metrics": "hutong_x 1\n"} {
 		if got := f.Send(apitest.Request{Path: path}); got.Code != http.StatusOK || got.Body.String() != want {
 			t.Errorf("GET %s = %d %q, want 200 %q", path, got.Code, got.Body, want)

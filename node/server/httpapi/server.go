@@ -76,6 +76,7 @@ func New(cfg Config) *Server {
 	if cfg.Sessions != nil {
 		tokens = cfg.Sessions
 	}
+
 	s := &Server{
 		connections: newConnections(cmp.Or(cfg.Connections, maxConnections), cmp.Or(cfg.PerAddress, maxPerAddress)),
 		shared:      cfg.Shared,
@@ -99,6 +100,7 @@ func New(cfg Config) *Server {
 			s.mux.Handle(rt.Pattern, s.guard.Handler(rt))
 		}
 	}
+
 	s.mux.Handle("/", s.guard.Handler(route.Route{
 		Pattern:         "/",
 		Policy:          route.Anyone,
@@ -108,9 +110,11 @@ func New(cfg Config) *Server {
 	}))
 	if s.console = cfg.Console; s.console != nil {
 		s.mux.Handle("GET "+consolePath, s.console)
+
 		// the mux's own redirect is not relative
 		s.mux.HandleFunc("GET "+strings.TrimSuffix(consolePath, "/"), toConsole)
 	}
+
 	s.http = &http.Server{
 		Handler:           s,
 		ReadHeaderTimeout: route.ReadTimeout,
@@ -126,6 +130,7 @@ func New(cfg Config) *Server {
 	if cfg.TLCP != nil {
 		s.http.IdleTimeout = api.TLCPIdleTimeout
 	}
+
 	s.http.RegisterOnShutdown(cfg.Shared.Stop)
 	return s
 }
@@ -135,10 +140,12 @@ func (s *Server) Serve(l net.Listener) error {
 	if s.tlcp != nil {
 		return s.serveScope(s.overTLCP(l, s.tlcp), route.APIOnly)
 	}
+
 	l = limitedListener{l, s.connections}
 	if s.tls != nil {
 		l = tls.NewListener(l, s.tls)
 	}
+
 	return s.serveScope(l, route.APIAndPages)
 }
 
@@ -158,13 +165,16 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			route.WriteProblem(w, r, route.ErrInternal.Problem)
 		}
 	}()
+
 	if s.shared.Draining() {
 		w.Header().Set("Connection", "close")
 	}
+
 	if !inScope(r) {
 		route.WriteProblem(w, r, route.LoggedProblem(s.log, "scope", route.NotFound("No such resource")))
 		return
 	}
+
 	r = s.proxies.Resolve(r)
 	switch s.shared.AddressFilter.Admit(r) {
 	case http.StatusForbidden:
@@ -185,11 +195,13 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			route.WriteProblem(w, r, problem)
 			return
 		}
+
 		r = s.session.byCertificate(authorized)
 		if token := route.BearerToken(r); token != "" {
 			w.Header().Set("Cache-Control", "no-store") // caches do not know that a cookie makes a response private
 			r = r.WithContext(consensus.WithAccess(r.Context(), token))
 		}
+
 		s.mux.ServeHTTP(w, r)
 	}
 }
@@ -207,6 +219,7 @@ func (s *Server) match(r *http.Request) *route.Route {
 			return &s.matching[i]
 		}
 	}
+
 	return nil
 }
 
@@ -216,10 +229,12 @@ func (s *Server) noRoute(c *route.Call) error {
 	if rt := s.match(c.R); rt != nil {
 		return s.guard.Pass(c, rt)
 	}
+
 	if s.opensConsole(c.R) {
 		toConsole(c.W, c.R)
 		return nil
 	}
+
 	var allowed []string
 	for _, method := range []string{http.MethodGet, http.MethodPost} {
 		other := c.R.Clone(c.R.Context())
@@ -228,9 +243,11 @@ func (s *Server) noRoute(c *route.Call) error {
 			allowed = append(allowed, method)
 		}
 	}
+
 	if len(allowed) == 0 {
 		return route.NotFound("No such resource")
 	}
+
 	c.W.Header().Set("Allow", strings.Join(allowed, ", "))
 	return route.ErrMethod
 }

@@ -57,9 +57,11 @@ func ownPages(c *route.Call) error {
 	if !access.SecureContext(c.R) {
 		return errInsecure
 	}
+
 	if new(http.CrossOriginProtection).Check(c.R) != nil {
 		return errCrossOrigin
 	}
+
 	return nil
 }
 
@@ -77,9 +79,11 @@ func (h *sessionHandler) cookie(r *http.Request, kind, value string) *http.Cooki
 		c.Name = "__Host-" + c.Name
 		c.Secure = true
 	}
+
 	if value == "" {
 		c.MaxAge = -1
 	}
+
 	return c
 }
 
@@ -89,6 +93,7 @@ func (h *sessionHandler) cookieValue(r *http.Request, kind string) string {
 	if err != nil || !access.SecureContext(r) {
 		return ""
 	}
+
 	return c.Value
 }
 
@@ -97,10 +102,12 @@ func (h *sessionHandler) current(r *http.Request) (session.Session, error) {
 	if site := r.Header.Get("Sec-Fetch-Site"); site != "" && site != "same-origin" {
 		return session.Session{}, errCrossOrigin
 	}
+
 	s, err := h.sessions.Open(h.cookieValue(r, "session"))
 	if err != nil || s.User != r.Header.Get(api.SessionHeader) {
 		return session.Session{}, session.ErrEnded
 	}
+
 	return s, nil
 }
 
@@ -110,10 +117,12 @@ func (h *sessionHandler) asBearer(r *http.Request) (*http.Request, error) {
 	if h.sessions == nil || r.Header.Get(api.SessionHeader) == "" || r.Header.Get("Authorization") != "" {
 		return r, nil
 	}
+
 	s, err := h.current(r)
 	if err != nil {
 		return nil, err
 	}
+
 	r = r.Clone(r.Context())
 	r.Header.Set("Authorization", "Bearer "+s.Ticket)
 	return r, nil
@@ -129,6 +138,7 @@ func (h *sessionHandler) signIn(c *route.Call) error {
 	if err != nil {
 		return err
 	}
+
 	c.Log.Info("signed in", "token", s.Principal.Name)
 	return h.store(c, s)
 }
@@ -138,9 +148,11 @@ func (h *sessionHandler) renew(c *route.Call) error {
 	if err == nil {
 		s, err = h.sessions.Renew(s)
 	}
+
 	if err != nil {
 		return err
 	}
+
 	return h.store(c, s)
 }
 
@@ -149,9 +161,11 @@ func (h *sessionHandler) signOut(c *route.Call) error {
 	if err != nil {
 		return err
 	}
+
 	if err := h.sessions.End(context.WithoutCancel(c.R.Context()), s); err != nil {
 		return err
 	}
+
 	return h.store(c, session.Session{})
 }
 
@@ -178,5 +192,6 @@ func (h *sessionHandler) describe(c *route.Call, s session.Session) error {
 			SecondsLeft: int(s.Left.Seconds()),
 		}
 	}
+
 	return c.WritePrivateJSON(state)
 }

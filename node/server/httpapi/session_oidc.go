@@ -17,13 +17,16 @@ func (h *sessionHandler) inTurn(handle func(*route.Call) error) func(*route.Call
 	return func(c *route.Call) error {
 		ctx, cancel := context.WithTimeout(c.R.Context(), route.MaxWaiting)
 		defer cancel()
+
 		if err := h.provider.Acquire(ctx, limit.Address(c.R.RemoteAddr)); err != nil {
 			return reportOIDC(
 				c,
 				openid.Busy.Wrap(fmt.Errorf("waiting for a connection to the identity provider: %w", err)),
 			)
 		}
+
 		defer h.provider.Release()
+
 		return handle(c)
 	}
 }
@@ -33,6 +36,7 @@ func (h *sessionHandler) beginOIDC(c *route.Call) error {
 	if err != nil {
 		return reportOIDC(c, err)
 	}
+
 	h.storeAttempt(c, attempt)
 	return seeOther(c, address)
 }
@@ -43,15 +47,18 @@ func (h *sessionHandler) finishOIDC(c *route.Call) error {
 	if err != nil {
 		return reportOIDC(c, err)
 	}
+
 	s, err := h.sessions.StartWithIdentity(id, role)
 	if errors.Is(err, access.ErrNoGrant) {
 		err = h.oidc.ExplainNoRole(id, err)
 	}
+
 	if err == nil {
 		c.Log.Info("signed in", "account", s.Principal.Name)
 		c.Audit.Identify(s.Principal)
 		http.SetCookie(c.W, h.cookie(c.R, "session", s.Ticket))
 	}
+
 	return reportOIDC(c, err)
 }
 
@@ -67,7 +74,9 @@ func reportOIDC(c *route.Call, err error) error {
 	if err == nil {
 		return seeOther(c, page+"done")
 	}
+
 	cause := string(openid.CauseOf(err))
+
 	// the log's limiter tells causes apart, but not errors
 	c.Log.Warn("signing in with OpenID Connect", "cause", cause, "error", err)
 	c.Audit.SetRefused(true)

@@ -40,23 +40,28 @@ func TestCallbacksOfOneAddressCannotStarveSignIn(t *testing.T) {
 		arrived := make(chan string, 100)
 		answer := make(chan struct{})
 		defer close(answer)
+
 		callback := newSessionHandler(Config{Shared: new(route.Shared)}).inTurn(func(c *route.Call) error {
 			arrived <- c.R.RemoteAddr
 			<-answer
 			return nil
 		})
+
 		for _, from := range append(slices.Repeat([]string{flooder}, 3*openid.MaxCalls), person) {
 			r := httptest.NewRequest(http.MethodGet, "/v1/session/oidc/callback", nil)
 			r.RemoteAddr = from
 			go callback(&route.Call{R: r})
 			synctest.Wait()
 		}
+
 		for range openid.MaxCalls {
 			<-arrived
 		}
+
 		if len(arrived) > 0 {
 			t.Fatalf("%d more calls than connections reach the provider", len(arrived))
 		}
+
 		answer <- struct{}{}
 		<-arrived
 		answer <- struct{}{}

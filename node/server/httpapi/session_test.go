@@ -70,10 +70,12 @@ func TestSessionCookie(t *testing.T) {
 		cookie.MaxAge != 0 {
 		t.Errorf("cookie = %v, want __Host-, Secure, HttpOnly, SameSite=Strict and no lifetime", cookie)
 	}
+
 	shown := got.Body.String() + f.Log.String()
 	if strings.Contains(shown, w.OwnToken) || strings.Contains(shown, cookie.Value) {
 		t.Errorf("the response or the log contains a secret: %s", shown)
 	}
+
 	for _, c := range []struct {
 		name, method, path, user, site string
 		want                           int
@@ -108,6 +110,7 @@ func TestLimitsCountTheClientBehindAProxy(t *testing.T) {
 		c.Proxies = recorderProxy
 		c.AddressFilter = apitest.AddressFilter(t, []string{"10.0.0.0/8"}, 1e-6, 1)
 	})
+
 	for _, c := range []struct {
 		client string
 		want   int
@@ -136,11 +139,13 @@ func TestTLSConnectionsOfAProxy(t *testing.T) {
 		c.Connections = 3
 		c.PerAddress = 1
 	}).Connections()
+
 	for i := range 4 {
 		conn := new(proxyConn)
 		if got := c.Admit(conn); got != (i < 3) {
 			t.Errorf("admit(connection %d) = %t, want only the total limit of 3", i+1, got)
 		}
+
 		c.Track(tls.Server(conn, nil), http.StateActive)
 	}
 }

@@ -44,6 +44,7 @@ func withUploadServer(t *testing.T, test func(*testing.T, *uploadServer)) {
 				return append(sharing.Routes(h, f.Verifying), largeResponse(f))
 			}
 		})
+
 		ended := make(chan error)
 		go func() { ended <- s.Serve(s.listener) }()
 		test(t, s)
@@ -51,9 +52,11 @@ func withUploadServer(t *testing.T, test func(*testing.T, *uploadServer)) {
 		if err := errors.Join(s.Shutdown(context.Background()), <-ended); err != nil {
 			t.Error(err)
 		}
+
 		if used, addresses := s.Shared.VerifyBodies.Used(); used != 0 || addresses != 0 {
 			t.Errorf("%d bytes of %d addresses are held at the end, want none", used, addresses)
 		}
+
 		time.Sleep(time.Minute) // for the last pause of a slow connection
 	})
 }
@@ -84,6 +87,7 @@ func (s *uploadServer) download(host byte) (n int64) {
 		if err != nil {
 			return n
 		}
+
 		time.Sleep(time.Second)
 	}
 }
@@ -104,12 +108,14 @@ func (s *uploadServer) verify(host byte, kbits, size int) error {
 	if err == nil && (v.Result != verdict.NotRead || v.Has(verdict.TooLarge)) {
 		return fmt.Errorf("the verdict is %s %v", v.Result, v.Reasons)
 	}
+
 	return err
 }
 
 // post announces a body, sends its first bytes at once and then a piece every nine seconds. It returns the status and the response.
 func (s *uploadServer) post(conn net.Conn, path string, announced, atOnce, piece int) (int, string) {
 	defer conn.Close()
+
 	s.senders.Go(func() {
 		_, err := fmt.Fprintf(conn, "POST %s HTTP/1.1\r\nHost: node\r\nContent-Length: %d\r\n\r\n", path, announced)
 		for n := atOnce; err == nil && n > 0 && announced > 0; n = piece {
@@ -118,11 +124,13 @@ func (s *uploadServer) post(conn net.Conn, path string, announced, atOnce, piece
 			time.Sleep(9 * time.Second)
 		}
 	})
+
 	resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	if err != nil {
 		return 0, err.Error()
 	}
 	defer resp.Body.Close()
+
 	body, _ := io.ReadAll(resp.Body)
 	return resp.StatusCode, string(body)
 }
@@ -142,6 +150,7 @@ func TestSlowUploadGetsItsVerdict(t *testing.T) {
 				}
 			})
 		}
+
 		all.Wait()
 	})
 }
@@ -155,6 +164,7 @@ func TestSlowUploadToSharingGetsItsVerdict(t *testing.T) {
 			strings.NewReader(body),
 		))
 		defer resp.Body.Close()
+
 		got := string(trusttest.Must(io.ReadAll(resp.Body)))
 		if !strings.Contains(got, "[not-read ") || strings.Contains(got, string(verdict.TooCostly)) {
 			t.Errorf("verifyfile = %s, want the verdict not-read", got)
@@ -177,6 +187,7 @@ func TestStalledUpload(t *testing.T) {
 				}
 			}
 		}
+
 		if err := s.verify(1, 16, 1<<20); !errors.Is(err, api.ErrStalled) {
 			t.Errorf("verifying at 16 kbit/s: %v, want %v", err, api.ErrStalled)
 		}
@@ -198,6 +209,7 @@ func TestSlowSendersYield(t *testing.T) {
 				t.Errorf("an ordinary file on a slow line: %v", err)
 			}
 		})
+
 		synctest.Wait()
 		statuses := make(chan int, senders)
 		for host := range byte(senders) {
@@ -205,28 +217,35 @@ func TestSlowSendersYield(t *testing.T) {
 				status, _ := s.post(s.dial(host), "/v1/verify", size, size-20*api.UploadChunk, api.UploadChunk)
 				statuses <- status
 			})
+
 			synctest.Wait()
 		}
+
 		if err := s.verify(101, 1_000_000, api.MaxFile); !client.IsBusy(err) {
 			t.Errorf("the largest file beside new uploads that fill the memory: %v, want busy", err)
 		}
+
 		if err := s.verify(101, 1000, 1000); err != nil {
 			t.Errorf("a small request beside them: %v", err)
 		}
+
 		time.Sleep(route.ReadTimeout)
 		if err := s.verify(101, 1000, api.MaxFile); err != nil {
 			t.Errorf("the largest file beside slow uploads: %v", err)
 		}
+
 		// The largest file and its copy need 32 MiB, of which 7 or 8 were free. The other senders have not finished yet.
 		synctest.Wait()
 		if evicted := len(statuses); evicted < 3 || evicted > 4 {
 			t.Errorf("%d slow senders were evicted, want only the 3 or 4 that were in the way", evicted)
 		}
+
 		for range len(statuses) {
 			if status := <-statuses; status != http.StatusServiceUnavailable {
 				t.Errorf("an evicted sender got the status %d, want 503", status)
 			}
 		}
+
 		all.Wait()
 	})
 }
@@ -243,10 +262,12 @@ func TestSlowResponsesArriveAndYield(t *testing.T) {
 				}
 			})
 		}
+
 		time.Sleep(2 * route.ReadTimeout)
 		if err := s.verify(101, 1000, 1<<20); err != nil {
 			t.Errorf("a file beside slow responses: %v", err)
 		}
+
 		all.Wait()
 		if n := whole.Load(); n != 9 {
 			t.Errorf("%d responses arrived whole, want all but the one that was evicted", n)
@@ -265,14 +286,17 @@ func TestBurstDoesNotEvictOrdinaryUploads(t *testing.T) {
 				}
 			})
 		}
+
 		time.Sleep(route.ReadTimeout + time.Second)
 		for i := range byte(24) {
 			all.Go(func() { s.post(s.dial(1+i/4), "/v1/verify", 8<<20-2, 2<<20+1, 0) })
 			synctest.Wait()
 		}
+
 		if err := s.verify(110, 10_000, 1_300_000); err != nil {
 			t.Errorf("a new file during the burst: %v", err)
 		}
+
 		all.Wait()
 	})
 }

@@ -67,12 +67,15 @@ func (m *Manager) SetBudget(budget int64) {
 	if budget < sm2sig.TableSize {
 		budget = 0
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	m.budget = budget
 	if m.tables != nil {
 		m.tables.SetBudget(budget)
 	}
+
 	select {
 	case m.changed <- struct{}{}:
 	default: // already notified
@@ -94,6 +97,7 @@ func (m *Manager) openTables() *sm2sig.Tables {
 	if m.tested || budget == 0 {
 		return tables
 	}
+
 	m.tested = true
 	tables, err := m.open(budget)
 	if err != nil {
@@ -104,8 +108,10 @@ func (m *Manager) openTables() *sm2sig.Tables {
 		)
 		return nil
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	tables.SetBudget(m.budget) // it may have changed during the test
 	m.tables = tables
 	return tables
@@ -126,12 +132,15 @@ func (m *Manager) Run(ctx context.Context) error {
 			m.follow(m.registry.View())
 			for ctx.Err() == nil && tables.BuildNext() {
 			}
+
 			wake = tables.Wake()
 		}
+
 		loaded := m.loaded
 		if pause != nil {
 			loaded = nil
 		}
+
 		select {
 		case <-ctx.Done():
 			return nil
@@ -155,20 +164,24 @@ func (m *Manager) follow(v *registry.View) {
 			lists[code] = p.List
 		}
 	}
+
 	if m.lists != nil && maps.Equal(lists, m.lists) {
 		return
 	}
+
 	m.lists = lists
 	var keys []*sm2sig.PublicKey
 	for _, code := range v.Codes() {
 		if p := v.Provinces[code]; p != nil && p.Entry != nil {
 			keys = append(keys, national.PublicKeys(p.Entry.HeadKeys)...)
 		}
+
 		if l := lists[code]; l != nil {
 			l.Watch(m.loaded)
 			keys = append(keys, l.Keys()...)
 		}
 	}
+
 	m.currentTables().Admit(keys)
 }
 
@@ -178,6 +191,7 @@ func (m *Manager) Stats() sm2sig.TablesStats {
 	if tables == nil {
 		return sm2sig.TablesStats{}
 	}
+
 	return tables.Stats()
 }
 
@@ -188,6 +202,7 @@ func (m *Manager) Register(r prometheus.Registerer) error {
 			return value(m.Stats())
 		}))
 	}
+
 	return errors.Join(
 		gauge(
 			"hutong_known_keys",

@@ -32,6 +32,7 @@ func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
 	}
+
 	return v
 }
 
@@ -59,6 +60,7 @@ func (f *fake) Changed() <-chan struct{} {
 func (f *fake) set(v *registry.View) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	f.view = v
 	close(f.changed)
 	f.changed = make(chan struct{})
@@ -69,6 +71,7 @@ func view(lists map[trust.Province]*list.Indexed) *registry.View {
 	for code, l := range lists {
 		v.Provinces[code] = &registry.Province{Code: code, List: l}
 	}
+
 	return registry.New(v)
 }
 
@@ -103,6 +106,7 @@ func held(code trust.Province, keys ...*sm2sig.PrivateKey) *list.Indexed {
 			StatusCoverage: list.Coverage{Kind: list.CoverageNone},
 		})
 	}
+
 	entry := &national.Province{Code: code, Status: national.Admitted, Since: 1, Algorithms: []string{"SM2"}}
 	return list.Open(must(list.Read(must(l.Sign(keys[0])))), entry, roots)
 }
@@ -119,6 +123,7 @@ func use(t *testing.T, l *list.Indexed, id string, key *sm2sig.PrivateKey, n int
 			t.Fatal("a good signature does not verify")
 		}
 	}
+
 	synctest.Wait()
 }
 
@@ -126,6 +131,7 @@ func keys(n int) (all []*sm2sig.PrivateKey) {
 	for range n {
 		all = append(all, must(sm2sig.Generate(rand.Reader)))
 	}
+
 	return all
 }
 
@@ -152,6 +158,7 @@ func TestManagerFollowsTheLists(t *testing.T) {
 				t.Errorf("%s: Stats = %+v, want %+v", what, got, want)
 			}
 		}
+
 		check("no lists", 0, 0)
 		home := held(here, all[0], all[1])
 		other := held(they, all[2], all[3], all[4])
@@ -164,6 +171,7 @@ func TestManagerFollowsTheLists(t *testing.T) {
 		for i, key := range all[2:] {
 			use(t, other, fmt.Sprint("a", i), key, 64)
 		}
+
 		check("three busy anchors", 5, 3)
 
 		use(t, home, "a1", all[1], 64)
@@ -212,9 +220,11 @@ func TestManagerOff(t *testing.T) {
 			if got := k.Stats(); got != (sm2sig.TablesStats{}) {
 				t.Errorf("%s: Stats = %+v, want none", c.name, got)
 			}
+
 			cancel()
 			<-ended
 		})
+
 		if got := strings.Contains(logged.String(), "level=ERROR"); got != c.error {
 			t.Errorf("%s: an error was logged: %v, want %v:\n%s", c.name, got, c.error, logged.String())
 		}
@@ -237,10 +247,12 @@ func TestSwitch(t *testing.T) {
 			for i, key := range all {
 				use(t, l, fmt.Sprint("a", i), key, 64)
 			}
+
 			if got := k.Stats(); int64(got.Tables) != c.tables || got.Bytes != c.tables*sm2sig.TableSize {
 				t.Errorf("with room for %d: %+v, want %d tables", c.budget, got, c.tables)
 			}
 		}
+
 		cancel()
 		<-ended
 	})
@@ -252,15 +264,18 @@ func TestMetrics(t *testing.T) {
 	if err := k.Register(r); err != nil {
 		t.Fatal(err)
 	}
+
 	tables := k.openTables()
 	all := keys(3)
 	tables.SetKeys([]*sm2sig.PublicKey{all[0].Public(), all[1].Public(), all[2].Public()})
 	for tables.BuildNext() {
 	}
+
 	families, err := r.Gather()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	want := map[string]float64{
 		"hutong_known_keys":                   3,
 		"hutong_known_key_tables":             2,
@@ -273,8 +288,10 @@ func TestMetrics(t *testing.T) {
 		if got := m.GetGauge().GetValue() + m.GetCounter().GetValue(); got != want[f.GetName()] {
 			t.Errorf("%s = %v, want %v", f.GetName(), got, want[f.GetName()])
 		}
+
 		delete(want, f.GetName())
 	}
+
 	if len(want) > 0 {
 		t.Errorf("metrics missing: %v", want)
 	}

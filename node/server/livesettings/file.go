@@ -34,6 +34,7 @@ func Path(cfg *config.Config) string {
 	if cfg.Mirror != nil {
 		return filepath.Join(cfg.DataDir, "settings-in-force.json")
 	}
+
 	return filepath.Clean(cfg.DataDir) + "-settings.json"
 }
 
@@ -43,6 +44,7 @@ func Open(cfg *config.Config, clock func() time.Time, log *slog.Logger) (s *Stor
 	if clock == nil {
 		clock = time.Now
 	}
+
 	s = &Store{
 		Tokens: access.NewTokens(clock),
 		base:   cfg,
@@ -56,12 +58,15 @@ func Open(cfg *config.Config, clock func() time.Time, log *slog.Logger) (s *Stor
 			return nil, err
 		}
 	}
+
 	if s.started, err = s.configure(first.Document); err != nil {
 		return nil, fmt.Errorf("%w, then install a bundle of `hutong province pack` here", err)
 	}
+
 	if s.AddressFilter, err = access.NewAddressFilter(s.started.API.Allow, 0, 0); err != nil {
 		return nil, err
 	}
+
 	first.Config = s.started
 	s.apply(&first)
 	return s, nil
@@ -73,6 +78,7 @@ func Configure(cfg *config.Config) (*config.Config, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return s.Config(), nil
 }
 
@@ -82,34 +88,42 @@ func (s *Store) read(first *Snapshot) error {
 	if s.pin.Key.UnmarshalText([]byte(s.base.SettingsKey)) != nil {
 		return errors.New("settingsKey is not an SM2 public key in base64; install a bundle of `hutong province pack`")
 	}
+
 	own, err := readCopy(Path(s.base))
 	if err != nil {
 		return err
 	}
+
 	first.Removals = state.MergeRemovals(Stored(own.Removals), nil)
 	s.created = s.now()
 	s.unsaved = true
+
 	// otherwise there is no copy, or the settings key has been replaced
 	if d, err := s.verify(own.Envelope); err == nil {
 		first.Document = d
 		s.created = own.Created
 		s.kept = true
 	}
+
 	path := s.base.Path(config.SettingsFile)
 	raw, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) && (s.base.Mirror != nil || first.Document.Number > 0) {
 		return nil
 	}
+
 	var packed *settings.Signed
 	if err == nil {
 		packed, err = s.verify(raw)
 	}
+
 	if err != nil {
 		return fmt.Errorf("reading %s: %w; install a bundle of `hutong province pack`", path, err)
 	}
+
 	if packed.Number > first.Document.Number {
 		first.Document = packed
 	}
+
 	return nil
 }
 
@@ -124,6 +138,7 @@ func readCopy(path string) (f file, _ error) {
 		return f, fmt.Errorf("%s is damaged; delete it, and the other nodes will supply the province settings again",
 			path)
 	}
+
 	return f, nil
 }
 
@@ -141,13 +156,16 @@ func (s *Store) save() error {
 	if !s.unsaved {
 		return nil
 	}
+
 	now := s.Current()
 	raw, err := strictjson.Marshal(file{s.created, now.Document.Raw, APIRemovals(now.Removals)})
 	if err == nil {
 		err = atomicfile.Replace(Path(s.base), raw, func(string) error { return nil })
 	}
+
 	if s.unsaved = err != nil; s.unsaved {
 		return fmt.Errorf("%w: %w", ErrNotSaved, err)
 	}
+
 	return nil
 }

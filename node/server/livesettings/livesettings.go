@@ -92,9 +92,11 @@ func (s *Store) verify(raw []byte) (*settings.Signed, error) {
 			"node.yaml has no settingsKey; install a bundle of `hutong province pack`",
 		)
 	}
+
 	if d := s.Current().Document; d.Number > 0 && bytes.Equal(raw, d.Raw) {
 		return d, nil
 	}
+
 	return settings.Verify(raw, s.pin)
 }
 
@@ -110,10 +112,12 @@ func (s *Store) configure(d *settings.Signed) (*config.Config, error) {
 	if d.Number == 0 {
 		return &cfg, nil
 	}
+
 	shared, err := config.ParseShared([]byte(d.Shared))
 	if err == nil {
 		err = cfg.Apply(shared)
 	}
+
 	if err != nil {
 		return nil, trust.Refuse(
 			trust.Malformed,
@@ -121,6 +125,7 @@ func (s *Store) configure(d *settings.Signed) (*config.Config, error) {
 			d.Number, err,
 		)
 	}
+
 	return &cfg, nil
 }
 
@@ -131,11 +136,14 @@ func (s *Store) Accept(raw []byte) (*settings.Signed, error) {
 	if err == nil {
 		_, err = s.configure(d)
 	}
+
 	if err != nil {
 		return nil, err
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	switch held := s.Current().Document; {
 	case d.Digest == held.Digest:
 		return nil, s.save()
@@ -152,6 +160,7 @@ func (s *Store) Accept(raw []byte) (*settings.Signed, error) {
 			d.Number,
 		)
 	}
+
 	return d, s.merge(d, nil)
 }
 
@@ -161,8 +170,10 @@ func (s *Store) Merge(raw []byte, removals []state.Removal) (err error) {
 	if len(raw) > 0 {
 		d, err = s.verify(raw)
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	return errors.Join(err, s.merge(d, removals))
 }
 
@@ -170,6 +181,7 @@ func (s *Store) Merge(raw []byte, removals []state.Removal) (err error) {
 func (s *Store) Remove(nameOrDigest, by string) ([]state.Removal, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	var removals []state.Removal
 	matching := map[string]bool{}
 	for _, p := range s.Current().Document.Access {
@@ -183,9 +195,11 @@ func (s *Store) Remove(nameOrDigest, by string) ([]state.Removal, error) {
 			})
 		}
 	}
+
 	if removals == nil {
 		return nil, ErrNoEntry
 	}
+
 	err := s.merge(nil, removals)
 	return slices.DeleteFunc(slices.Clone(s.Current().Removals), func(r state.Removal) bool {
 		return !matching[r.Entry]
@@ -204,6 +218,7 @@ func (s *Store) merge(d *settings.Signed, removals []state.Removal) error {
 		next.Document = d
 		s.reconfigure(&next)
 	}
+
 	next.Removals = state.MergeRemovals(old.Removals, removals)
 	if next.Document != old.Document || !slices.Equal(next.Removals, old.Removals) {
 		s.apply(&next)
@@ -211,6 +226,7 @@ func (s *Store) merge(d *settings.Signed, removals []state.Removal) error {
 		s.log.Info("province settings are in force",
 			"number", next.Stamp.Number, "removals", len(next.Removals), "restartFor", next.Stamp.Restart)
 	}
+
 	return s.save()
 }
 
@@ -223,6 +239,7 @@ func (s *Store) reconfigure(next *Snapshot) {
 		next.Stamp.Restart = []string{Unusable}
 		return
 	}
+
 	cfg := *s.started
 	cfg.API.MachineTokensOnly = wanted.API.MachineTokensOnly
 	cfg.API.Allow = wanted.API.Allow
@@ -259,9 +276,11 @@ func digestOfRemoved(listed, remaining []access.Principal) trust.Digest {
 			text = append(text, p.Entry()+"\n"...)
 		}
 	}
+
 	if text == nil {
 		return trust.Digest{}
 	}
+
 	return sm3.Sum(text)
 }
 
@@ -271,6 +290,7 @@ func APIRemovals(removals []state.Removal) []api.Removal {
 	for i, r := range removals {
 		all[i] = api.Removal{Entry: r.Entry, Name: r.Name, By: r.By, At: r.At}
 	}
+
 	return all
 }
 
@@ -279,6 +299,7 @@ func Stored(removals []api.Removal) (all []state.Removal) {
 	for _, r := range removals {
 		all = append(all, state.Removal{Entry: shorten(r.Entry), Name: shorten(r.Name), By: shorten(r.By), At: r.At})
 	}
+
 	return all
 }
 

@@ -27,6 +27,7 @@ func TestTickets(t *testing.T) {
 	if want := [...]bool{false, false, true, false}; got != want {
 		t.Errorf("Redeem of empty, expired, valid, used = %v, want %v", got, want)
 	}
+
 	if all.Redeem(all.Issue(now, func() error { return access.ErrUnknownToken }), now) {
 		t.Error("Redeem accepts the ticket of a removed operator")
 	}
@@ -39,6 +40,7 @@ func TestJournalKeepsOnlyCompleteBackups(t *testing.T) {
 			_, _ = io.WriteString(w, "abc")
 			return backup.Label{}, failure
 		}, func() trust.Time { return now }, slog.Default())
+
 		_, err := j.WriteBackup(io.Discard)
 		if got := openJournal(path, nil, nil, nil).State(); err != failure || got != want || j.State() != want {
 			t.Errorf("got %+v, %v, want %+v, %v", got, err, want, failure)

@@ -59,6 +59,7 @@ func (w *doubtWatch) run(ctx context.Context) error {
 		if err := w.count(ctx); err != nil && ctx.Err() == nil {
 			w.log.Warn("counting the statuses in doubt", "error", err)
 		}
+
 		if delay.Sleep(ctx, doubtPause+doubtShare*time.Since(start)) != nil {
 			return nil
 		}
@@ -68,10 +69,12 @@ func (w *doubtWatch) run(ctx context.Context) error {
 func (w *doubtWatch) count(ctx context.Context) error {
 	tx := w.source.ReadTx()
 	defer tx.Close()
+
 	db, err := tx.Database()
 	if err != nil {
 		return err
 	}
+
 	var texts []string
 	for _, code := range tx.View.Codes() {
 		p := tx.View.Provinces[code]
@@ -79,6 +82,7 @@ func (w *doubtWatch) count(ctx context.Context) error {
 		if p.List == nil {
 			continue
 		}
+
 		next := doubtCount{
 			last.subjects,
 			doubtCause{p.List.Digest, p.Entry.Epoch, p.Truncated, len(p.NotCounting)},
@@ -89,6 +93,7 @@ func (w *doubtWatch) count(ctx context.Context) error {
 				return err
 			}
 		}
+
 		w.counts[code] = next
 		w.gauge.WithLabelValues(string(code)).Set(float64(next.subjects))
 		if next.subjects > 0 && p.Entry.Status == national.Admitted { // otherwise no new statement would arrive
@@ -103,6 +108,7 @@ func (w *doubtWatch) count(ctx context.Context) error {
 			)
 		}
 	}
+
 	w.texts.Store(&texts)
 	return nil
 }
@@ -112,5 +118,6 @@ func (w *doubtWatch) warnings() []string {
 	if texts := w.texts.Load(); texts != nil {
 		return *texts
 	}
+
 	return nil
 }

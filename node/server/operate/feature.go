@@ -31,6 +31,7 @@ func (h *Handler) Feature(cfg Config) feature.Feature {
 					return host.Settings.Config().HolidayDeadlines(now)
 				}
 			}
+
 			return host.Metrics.Register(expiry.Collector(cfg.Deadlines))
 		},
 		Routes: func(s *route.Shared) []route.Route {
@@ -47,12 +48,15 @@ func keyIDs(keys *feature.Keys) (ids []trust.Digest) {
 	if keys.Operator != nil {
 		ids = append(ids, trust.Digest(keys.Operator.Public().ID()))
 	}
+
 	for _, key := range keys.Encryption {
 		ids = append(ids, trust.Digest(key.Public().ID()))
 	}
+
 	for _, key := range keys.Subject {
 		ids = append(ids, key.Digest())
 	}
+
 	return ids
 }
 
@@ -89,8 +93,10 @@ func (m membership) Nodes(ctx context.Context) ([]api.ClusterNode, error) {
 				n.Health = api.HealthGood
 			}
 		}
+
 		nodes = append(nodes, n)
 	}
+
 	return nodes, nil
 }
 
@@ -99,6 +105,7 @@ func (m membership) Remove(ctx context.Context, id string, force, loseRecords bo
 	if m.records == nil {
 		return m.Cluster.Remove(ctx, id, force)
 	}
+
 	return m.records.HandOver(ctx, id, loseRecords, func() error {
 		// the handover may have used up the time
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), route.ProposeTimeout)

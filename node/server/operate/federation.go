@@ -41,15 +41,18 @@ func (h *Handler) federation(c *route.Call) error {
 	for _, fork := range v.Forks {
 		state.Forks = append(state.Forks, fork.Sequence)
 	}
+
 	for _, code := range v.Codes() {
 		p := v.Provinces[code]
 		if p.Entry == nil {
 			continue
 		}
+
 		f := h.federationProvince(v, p, sync[code], now, c.Principal.Operator())
 		route.Translate(c.W, c.R, &f.LastError)
 		state.Provinces = append(state.Provinces, f)
 	}
+
 	return c.WriteJSON(state)
 }
 
@@ -93,6 +96,7 @@ func (h *Handler) federationProvince(
 		f.LastPushError = sync.LastPushError
 		f.Peers = sync.Peers
 	}
+
 	return f
 }
 
@@ -105,6 +109,7 @@ func (h *Handler) FormatVersions(v *registry.View) map[trust.Province]uint64 {
 			all[code] = h.formatVersion(v, p, sync[code].Peers)
 		}
 	}
+
 	return all
 }
 
@@ -119,11 +124,13 @@ func (h *Handler) formatVersion(v *registry.View, p *registry.Province, peers []
 			}
 		}
 	}
+
 	for _, peer := range peers {
 		if peer.FormatVersion > 0 && (lowest == 0 || peer.FormatVersion < lowest) {
 			lowest = peer.FormatVersion
 		}
 	}
+
 	return lowest
 }
 
@@ -132,9 +139,11 @@ func endingAnchors(p *registry.Province, now trust.Time) []api.EndingAnchor {
 	if p.List == nil {
 		return ending
 	}
+
 	for _, a := range p.List.Expiring(now.Add(list.ExpiryWarning)) {
 		ending = append(ending, api.EndingAnchor{ID: a.ID, NotAfter: a.End()})
 	}
+
 	return ending
 }
 
@@ -142,9 +151,11 @@ func endingAnchors(p *registry.Province, now trust.Time) []api.EndingAnchor {
 func (h *Handler) evidence(c *route.Call) error {
 	tx := h.Source.ReadTx()
 	defer tx.Close()
+
 	f, err := tx.Evidence()
 	if err != nil {
 		return err
 	}
+
 	return c.WriteJSON(f)
 }

@@ -45,6 +45,7 @@ func openJournal(
 	if data, err := os.ReadFile(path); err != nil || json.Unmarshal(data, &j.state) != nil {
 		j.state = BackupState{}
 	}
+
 	return j
 }
 
@@ -63,15 +64,18 @@ func (j *backupWriter) WriteBackup(w io.Writer) (backup.Label, error) {
 		j.state.Last = j.now()
 		j.state.Bytes = j.state.Sending
 	}
+
 	j.state.Sending = 0
 	j.mu.Unlock()
 	if err != nil {
 		return label, err
 	}
+
 	data, _ := json.Marshal(j.State()) // cannot fail
 	if err := atomicfile.Replace(j.path, data, func(string) error { return nil }); err != nil {
 		j.log.Warn("recording a backup", "error", err) // the backup itself is good
 	}
+
 	return label, nil
 }
 
@@ -84,6 +88,7 @@ func (p progress) Write(b []byte) (int, error) {
 	n, err := p.w.Write(b)
 	p.j.mu.Lock()
 	defer p.j.mu.Unlock()
+
 	p.j.state.Sending += int64(n)
 	return n, err
 }

@@ -35,24 +35,29 @@ const maxMemberBody = 4 << 10
 func (h *Handler) listMembers(c *route.Call) error {
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
+
 	nodes, err := h.cfg.Members.Nodes(ctx)
 	if err != nil {
 		return err
 	}
+
 	return c.WriteJSON(api.Cluster{Nodes: nodes})
 }
 
 func (h *Handler) versions(c *route.Call) error {
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
+
 	v, err := h.cfg.Members.Versions(ctx)
 	if err != nil {
 		return err
 	}
+
 	out := api.Versions{InForce: v.InForce}
 	for _, n := range v.Nodes {
 		out.Nodes = append(out.Nodes, api.NodeVersion(n))
 	}
+
 	return c.WriteJSON(out)
 }
 
@@ -62,11 +67,14 @@ func (h *Handler) finalize(c *route.Call) error {
 			return err
 		}
 	}
+
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
+
 	if err := h.cfg.Members.FinalizeUpgrade(ctx); err != nil {
 		return err
 	}
+
 	c.Log.Info("an operator finalized the upgrade")
 	return h.versions(c)
 }
@@ -76,11 +84,14 @@ func (h *Handler) giveUp(c *route.Call) error {
 	if err := c.ReadJSON(nil, maxMemberBody, &in); err != nil {
 		return err
 	}
+
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
+
 	if err := h.cfg.Members.GiveUp(ctx, in.Province); err != nil {
 		return err
 	}
+
 	c.Log.Warn("an operator gave up the published changes that only one other province may have",
 		"province", in.Province)
 	return c.WriteJSON(api.Done{Done: true})
@@ -102,11 +113,14 @@ func (h *Handler) acknowledgeLoss(c *route.Call) error {
 	if err := c.ReadJSON(nil, maxMemberBody, &in); err != nil {
 		return err
 	}
+
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
+
 	if err := h.cfg.Members.AcknowledgeLoss(ctx, in.Finished, c.Principal.Name); err != nil {
 		return err
 	}
+
 	return h.loss(c)
 }
 
@@ -116,8 +130,10 @@ func (h *Handler) changeMember(c *route.Call) (err error) {
 	if err := c.ReadJSON(nil, maxMemberBody, &in); err != nil {
 		return err
 	}
+
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
+
 	name := path.Base(c.R.Pattern)
 	c.Log.Info("changing the members", "change", name, "member", in.ID, "force", in.Force)
 	switch name {
@@ -134,9 +150,11 @@ func (h *Handler) changeMember(c *route.Call) (err error) {
 	default:
 		err = fmt.Errorf("unknown membership change %q", name)
 	}
+
 	if err != nil {
 		return err
 	}
+
 	return c.WriteJSON(api.Done{Done: true})
 }
 
@@ -145,16 +163,20 @@ func (h *Handler) newJoinToken(c *route.Call) error {
 	if err := c.ReadJSON(nil, maxMemberBody, &in); err != nil {
 		return err
 	}
+
 	if limit := int64(consensus.MaxTokenLifetime / time.Second); in.Seconds < 1 || in.Seconds > limit {
 		return trust.Refuse(trust.Malformed, "seconds: want 1 to %d", limit)
 	}
+
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
+
 	token, digest := access.NewToken()
 	out := api.JoinToken{Token: token, Expires: h.Now().Add(time.Duration(in.Seconds) * time.Second)}
 	if err := h.cfg.Members.AddJoinToken(ctx, digest, out.Expires); err != nil {
 		return err
 	}
+
 	return c.WriteJSON(out)
 }
 
@@ -164,15 +186,19 @@ func (h *Handler) join(c *route.Call) error {
 	if token == "" {
 		return access.ErrUnknownToken
 	}
+
 	var in api.Join
 	if err := c.ReadJSON(nil, maxMemberBody, &in); err != nil {
 		return err
 	}
+
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
+
 	if err := h.cfg.Members.Join(ctx, sm3.Sum([]byte(token)), consensus.NewMember(in)); err != nil {
 		return err
 	}
+
 	c.Log.Info("a node joined", "member", in.ID, "address", in.Address)
 	return h.listMembers(c)
 }

@@ -53,6 +53,7 @@ func (h *history) Run(ctx context.Context) error {
 		if delay.Sleep(ctx, now.Truncate(sampleStep).Add(sampleStep).Sub(now)) != nil {
 			return nil
 		}
+
 		h.sample()
 	}
 }
@@ -60,6 +61,7 @@ func (h *history) Run(ctx context.Context) error {
 func (h *history) sample() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	r := h.read()
 	h.samples = append(h.samples, r.since(h.last))
 	h.samples = h.samples[max(0, len(h.samples)-keptSamples):]
@@ -91,6 +93,7 @@ func (h *history) read() reading {
 		if f.GetName() == "hutong_disk_free_bytes" {
 			r.diskFree = uint64(f.Metric[0].GetGauge().GetValue())
 		}
+
 		if sum := histograms[f.GetName()]; sum != nil {
 			sum.buckets = map[float64]uint64{}
 			for _, m := range f.Metric {
@@ -101,6 +104,7 @@ func (h *history) read() reading {
 			}
 		}
 	}
+
 	return r
 }
 
@@ -126,11 +130,13 @@ func (h histogram) p99(old histogram) (micros int64) {
 	if count == 0 {
 		return 0
 	}
+
 	for _, bound := range slices.Sorted(maps.Keys(h.buckets)) {
 		micros = int64(bound * 1e6)
 		if (h.buckets[bound]-old.buckets[bound])*100 >= count*99 {
 			break
 		}
 	}
+
 	return micros
 }

@@ -21,9 +21,11 @@ func TestSamples(t *testing.T) {
 		seconds.Observe(3)
 		h.sample()
 	}
+
 	for range 99 {
 		seconds.Observe(1.5)
 	}
+
 	seconds.Observe(3)
 	all := h.Samples()
 	last := all[len(all)-1]

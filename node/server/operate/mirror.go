@@ -26,5 +26,6 @@ func (h *Handler) mirrorChecks(v *registry.View) []check {
 			caughtUp.failure = fmt.Sprintf("this mirror has not fetched all data yet: %s", state.LastError)
 		}
 	}
+
 	return []check{caughtUp, {name: "clock", failure: h.clockDoubt(v)}, nationalCheck(v, h.Now())}
 }

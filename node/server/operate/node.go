@@ -61,29 +61,37 @@ func (h *Handler) state(c *route.Call) error {
 	if l := v.Loss; l != nil && l.Acknowledged.IsZero() {
 		state.Loss = &api.LossPeriod{Since: min(l.Since, l.UnpublishedSince), Until: l.Finished}
 	}
+
 	if h.cfg.Mirror != nil {
 		state.Kind = api.KindMirror
 		state.Mirror = new(h.cfg.Mirror.State())
 	}
+
 	if h.cfg.Health != nil {
 		state.Excluded = h.cfg.Health.Health().Against
 		state.Missing = h.missing(c.R.Context())
 	}
+
 	if h.cfg.Peers != nil {
 		state.Connected = h.cfg.Peers.Connected()
 	}
+
 	if h.cfg.Settings != nil {
 		state.Settings = new(h.cfg.Settings())
 	}
+
 	if h.cfg.Mirrors != nil {
 		state.Mirrors = h.cfg.Mirrors()
 	}
+
 	if h.cfg.Certificate != nil && !h.cfg.Certificate.Expires().IsZero() {
 		state.CertificateExpires = trust.TimeOf(h.cfg.Certificate.Expires())
 	}
+
 	for i := range state.Warnings {
 		route.Translate(c.W, c.R, &state.Warnings[i])
 	}
+
 	return c.WriteJSON(state)
 }
 
@@ -93,6 +101,7 @@ func nationalState(v *registry.View, now trust.Time) *api.NationalState {
 	if n == nil {
 		return nil
 	}
+
 	return &api.NationalState{
 		Sequence:      n.List.Sequence,
 		FormatVersion: n.Policy.FormatVersion,
@@ -109,6 +118,7 @@ func (h *Handler) syncStates() map[trust.Province]ProvinceSync {
 			states[p.Province] = p
 		}
 	}
+
 	return states
 }
 
@@ -125,6 +135,7 @@ func (h *Handler) provinceStates(v *registry.View) []api.ProvinceState {
 		if p.Entry == nil {
 			continue
 		}
+
 		state := provinceState(v, p, now)
 		state.Overdue = overdueOf(v, p)
 		state.Source = sync[code].Source
@@ -132,6 +143,7 @@ func (h *Handler) provinceStates(v *registry.View) []api.ProvinceState {
 		state.CatchUp = sync[code].CatchUp
 		states = append(states, state)
 	}
+
 	return states
 }
 
@@ -142,12 +154,15 @@ func (h *Handler) deadlines(v *registry.View) []api.DeadlineState {
 	if h.cfg.Certificate != nil {
 		all = append(all, h.cfg.Certificate.Deadlines()...)
 	}
+
 	if h.cfg.Pairs != nil {
 		all = append(all, h.cfg.Pairs()...)
 	}
+
 	if h.cfg.Holidays != nil {
 		all = append(all, h.cfg.Holidays(now)...)
 	}
+
 	return deadlineStates(all, now)
 }
 
@@ -162,6 +177,7 @@ func deadlineStates(all []expiry.Deadline, now trust.Time) []api.DeadlineState {
 			Detail:   d.Text(now),
 		})
 	}
+
 	return states
 }
 
@@ -170,10 +186,12 @@ func (h *Handler) installing() *api.InstallingState {
 	if h.cfg.Health == nil {
 		return nil
 	}
+
 	i := h.cfg.Health.Health().Installing
 	if i == nil {
 		return nil
 	}
+
 	return &api.InstallingState{
 		Phase:    i.Phase,
 		Received: i.Received,
@@ -187,14 +205,17 @@ func (h *Handler) missing(ctx context.Context) []api.MissingNode {
 	if h.cfg.Health == nil {
 		return nil
 	}
+
 	var all []api.MissingNode
 	for _, node := range h.cfg.Health.Missing(ctx) {
 		m := api.MissingNode{ID: node.ID}
 		if !node.Since.IsZero() {
 			m.Since = trust.TimeOf(node.Since)
 		}
+
 		all = append(all, m)
 	}
+
 	return all
 }
 
@@ -215,26 +236,31 @@ func provinceState(v *registry.View, p *registry.Province, now trust.Time) api.P
 		state.StatusReason = p.Entry.Reason
 		state.Compromised = p.Entry.InCompromisedEpoch()
 	}
+
 	if age.Freshness != registry.Fresh {
 		state.Oldest = age.Part.String()
 	}
+
 	if h := p.Head; h != nil {
 		state.Sequence = h.Head.Sequence
 		state.Issued = h.Head.Issued
 		state.AgeSeconds = max(0, int64(now-h.Head.Issued))
 	}
+
 	if l := p.List; l != nil {
 		state.List = l.Number
 		state.ListDigest = l.Digest
 		state.Anchors = int(l.Counting)
 		state.Refused = refusedOf(v, p, now)
 	}
+
 	state.NationalList, state.Holds = v.CompareNationalList(p)
 	state.Diverged = p.Diverged
 	state.Shrunk = p.Shrunk
 	if p.Equivocation != nil {
 		state.Evidence = p.Equivocation.Why
 	}
+
 	return state
 }
 
@@ -244,11 +270,13 @@ func overdueOf(v *registry.View, p *registry.Province) (overdue []api.OverdueAut
 	if !p.Local || len(overdueStates) == 0 {
 		return nil
 	}
+
 	for _, l := range overdueStates {
 		name := ""
 		for _, a := range p.List.Part(l.Authority).Anchors {
 			name = a.Name
 		}
+
 		overdue = append(overdue, api.OverdueAuthority{
 			Authority: l.Authority,
 			Name:      name,
@@ -256,6 +284,7 @@ func overdueOf(v *registry.View, p *registry.Province) (overdue []api.OverdueAut
 			AsOf:      l.Latest,
 		})
 	}
+
 	return overdue
 }
 
@@ -267,15 +296,18 @@ func refusedOf(v *registry.View, p *registry.Province, now trust.Time) (refused 
 	} else if p.List.Refused > 0 {
 		anchors = p.List.Refusals()
 	}
+
 	for _, a := range anchors {
 		refused = append(refused, api.RefusedAnchor{ID: a.ID, Code: string(a.Code), Detail: a.Detail})
 	}
+
 	return refused
 }
 
 func (h *Handler) heads(c *route.Call) error {
 	tx := h.Source.ReadTx()
 	defer tx.Close()
+
 	now := h.Now()
 	heads := []api.HeadState{}
 	view := tx.Published()
@@ -284,6 +316,7 @@ func (h *Handler) heads(c *route.Call) error {
 		if p.Head == nil {
 			continue
 		}
+
 		heads = append(heads, api.HeadState{
 			Province:   code,
 			AgeSeconds: max(0, int64(now-p.Head.Head.Issued)),
@@ -291,5 +324,6 @@ func (h *Handler) heads(c *route.Call) error {
 			Envelope:   p.Head.Raw,
 		})
 	}
+
 	return c.WriteJSON(heads)
 }

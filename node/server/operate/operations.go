@@ -55,9 +55,11 @@ func (h *Handler) followLink(c *route.Call) error {
 	if err := refuseHead(c); err != nil {
 		return err
 	}
+
 	if !h.cfg.Operations.RedeemTicket(c.R.Context(), c.R.PathValue("ticket")) {
 		return route.NotFound("The link is unknown, used or expired")
 	}
+
 	c.W.Header().Set("Content-Disposition", "attachment")
 	return h.snapshot(c)
 }
@@ -67,5 +69,6 @@ func (h *Handler) checkpoint(c *route.Call) error {
 	if checkpoint == nil {
 		return route.ErrAuditUnavailable
 	}
+
 	return c.Write(route.JSONType, checkpoint)
 }

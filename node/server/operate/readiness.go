@@ -31,29 +31,35 @@ const plainText = "text/plain; charset=utf-8"
 func (h *Handler) readyz(c *route.Call) error {
 	v := h.Source.View()
 	checks := h.checks(v)
+
 	// a gateway that asks over an open connection can go on using it
 	if route.ScopeOf(c.R) == route.MonitorOnly && h.cfg.TLCP != nil {
 		checks = append(checks, h.handshakeCheck())
 	}
+
 	c.W.Header().Set("Content-Type", plainText)
 	for i := range checks {
 		route.Translate(c.W, c.R, &checks[i].failure)
 	}
+
 	result := "ready"
 	if slices.ContainsFunc(checks, check.failed) {
 		result = "not ready"
 		c.W.Header().Set("Retry-After", "1")
 		c.W.WriteHeader(http.StatusServiceUnavailable)
 	}
+
 	if c.R.URL.Query().Has("verbose") {
 		h.writeDetails(c.R.Context(), c.W, v, checks)
 	}
+
 	if own := suspendedOwn(v); own != nil {
 		state := provinceState(v, own, h.Now())
 		text := state.Suspension().String()
 		route.Translate(c.W, c.R, &text)
 		fmt.Fprintf(c.W, "[!] %s\n", text)
 	}
+
 	fmt.Fprintln(c.W, result)
 	return nil
 }
@@ -63,6 +69,7 @@ func suspendedOwn(v *registry.View) *registry.Province {
 	if own := v.Provinces[v.Own]; own != nil && own.Entry != nil && own.Entry.Status != national.Admitted {
 		return own
 	}
+
 	return nil
 }
 
@@ -76,6 +83,7 @@ func (h *Handler) Doubt(v *registry.View) string {
 			return c.failure
 		}
 	}
+
 	return ""
 }
 
@@ -91,28 +99,35 @@ func (h *Handler) writeDetails(ctx context.Context, w io.Writer, v *registry.Vie
 			fmt.Fprintf(w, "[-] %s: %s\n", c.name, c.failure)
 		}
 	}
+
 	for _, d := range h.deadlines(v) {
 		sign := "i"
 		if d.Due {
 			sign = "!"
 		}
+
 		fmt.Fprintf(w, "[%s] %s\n", sign, d.Detail)
 	}
+
 	for _, warning := range h.warnings(v) {
 		fmt.Fprintf(w, "[!] %s\n", warning)
 	}
+
 	for _, m := range h.missing(ctx) {
 		fmt.Fprintf(w, "[!] %s\n", m)
 	}
+
 	if h.cfg.Health != nil {
 		if health := h.cfg.Health.Health(); health.Against != "" && health.Apart == "" {
 			fmt.Fprintf(w, "[i] excluded by another node, against a majority: %s\n", health.Against)
 		}
 	}
+
 	if i := h.installing(); i != nil {
 		fmt.Fprintf(w, "[i] installing a snapshot up to entry %d, %s: %d of %d bytes\n",
 			i.Entry, i.Phase, i.Received, i.Expected)
 	}
+
 	for _, p := range h.provinceStates(v) {
 		fmt.Fprintf(w, "[i] province %s %s\n", p.Province, v.Standing(p.Province, h.Now()))
 	}
@@ -123,10 +138,12 @@ func (h *Handler) checks(v *registry.View) []check {
 	if h.cfg.Mirror != nil {
 		own = h.mirrorChecks
 	}
+
 	all := own(v)
 	if h.Draining() {
 		all = append(all, check{name: "shutdown", failure: "this node is about to stop"})
 	}
+
 	return all
 }
 
@@ -136,10 +153,12 @@ func (h *Handler) nodeChecks(v *registry.View) []check {
 	if id, _, _ := h.Source.Leader(); id == "" {
 		leader.failure = "the cluster has no leader"
 	}
+
 	caughtUp := check{name: "caught-up"}
 	if !h.Source.CaughtUp() {
 		caughtUp.failure = "this node has not caught up with the cluster since it started"
 	}
+
 	clock := check{name: "clock", failure: h.clockDoubt(v)}
 	all := []check{
 		leader, caughtUp, {name: "recovery", failure: recoveryReason(v)}, clock, {name: "agreement", failure: v.Split},
@@ -151,8 +170,10 @@ func (h *Handler) nodeChecks(v *registry.View) []check {
 			all[1].failure = fmt.Sprintf("this node is far behind and is installing a snapshot: %s, %d of %d bytes",
 				i.Phase, i.Received, i.Expected)
 		}
+
 		all = append(all, check{name: "disk", failure: health.Disk}, check{name: "membership", failure: health.Apart})
 	}
+
 	return all
 }
 
@@ -165,6 +186,7 @@ func (h *Handler) handshakeCheck() check {
 		(id.SignKey.Remote() != nil || id.EncryptKey.Remote() != nil) {
 		c.failure = "no client can connect while the TLCP keys are unavailable"
 	}
+
 	return c
 }
 
@@ -173,12 +195,15 @@ func (h *Handler) clockDoubt(v *registry.View) string {
 	if h.cfg.Mirror != nil {
 		return h.cfg.Mirror.Clock()
 	}
+
 	if clockBehind(v, h.Now()) {
 		return fmt.Sprintf("this node's clock is behind the newest committed time %s", v.Newest)
 	}
+
 	if h.cfg.Health == nil {
 		return ""
 	}
+
 	return h.cfg.Health.Health().Clock
 }
 
@@ -194,6 +219,7 @@ func (h *Handler) lacksHeadKey(v *registry.View) bool {
 	if len(h.HeadKeys) == 0 || p == nil || p.Entry == nil {
 		return false
 	}
+
 	newest := p.Entry.HeadKeys[len(p.Entry.HeadKeys)-1].Key
 	return !slices.ContainsFunc(h.HeadKeys, func(k *sm2sig.PrivateKey) bool { return k.Public().Equal(newest) })
 }
@@ -203,34 +229,42 @@ func (h *Handler) warnings(v *registry.View) (all []string) {
 	if h.cfg.Mirror != nil {
 		all = h.cfg.Mirror.Warnings()
 	}
+
 	if h.cfg.KeyServerWarning != nil {
 		if warning := h.cfg.KeyServerWarning(); warning != "" {
 			all = append(all, warning)
 		}
 	}
+
 	if h.cfg.RecoveryWarning != nil && v.Recovering != nil {
 		if warning := h.cfg.RecoveryWarning(v); warning != "" {
 			all = append(all, warning)
 		}
 	}
+
 	if h.cfg.PairWarnings != nil {
 		all = append(all, h.cfg.PairWarnings()...)
 	}
+
 	if h.cfg.DoubtWarnings != nil {
 		all = append(all, h.cfg.DoubtWarnings()...)
 	}
+
 	if h.Audit != nil {
 		all = append(all, h.Audit.Warnings()...)
 	}
+
 	if h.lacksHeadKey(v) {
 		all = append(
 			all,
 			"this node lacks the newest head key of the national list; install its newest bundle, or heads stop when the older keys are dropped",
 		)
 	}
+
 	if v.National == nil || h.clockDoubt(v) != "" {
 		return all
 	}
+
 	p := v.Provinces[v.Own]
 	if p != nil && p.Head != nil && p.Head.Issued > h.Now()+trust.Time(v.National.Policy.Skew) {
 		all = append(
@@ -244,6 +278,7 @@ func (h *Handler) warnings(v *registry.View) (all []string) {
 			),
 		)
 	}
+
 	return all
 }
 
@@ -273,6 +308,7 @@ func nationalCheck(v *registry.View, now trust.Time) check {
 	case age.Freshness == registry.Expired:
 		c.failure = "past grace: " + age.Part.String()
 	}
+
 	return c
 }
 
@@ -283,23 +319,28 @@ func othersCheck(v *registry.View, now trust.Time) check {
 	if v.National == nil {
 		return c // nationalCheck reports this
 	}
+
 	if suspendedOwn(v) != nil {
 		return c // no node of the cluster is better connected
 	}
+
 	others := 0
 	for _, code := range v.Codes() {
 		p := v.Provinces[code]
 		if p.Local || p.Entry == nil || p.Entry.Status != national.Admitted {
 			continue
 		}
+
 		others++
 		if p.Head != nil && now <= p.Head.Issued.Add(maxHeadAge(v, p)) {
 			return c
 		}
 	}
+
 	if others > 1 {
 		c.failure = fmt.Sprintf("none of %d other provinces has a fresh head", others)
 	}
+
 	return c
 }
 
@@ -313,6 +354,7 @@ func clockBehind(v *registry.View, now trust.Time) bool {
 	if v.National != nil {
 		skew = trust.Time(v.National.List.Policy.Skew)
 	}
+
 	return now+skew < v.Newest
 }
 

@@ -105,6 +105,7 @@ func (r *Reporter) writeBackup(w io.Writer) (backup.Label, error) {
 	if r.cfg.Records == nil {
 		return r.host.Registry.WriteBackup(w, nil)
 	}
+
 	return r.host.Registry.WriteBackup(w, r.cfg.Records.Backup(context.Background()))
 }
 
@@ -121,6 +122,7 @@ func (r *Reporter) Reports(ctx context.Context) Reports {
 			responses[id] = response
 		}
 	})
+
 	for _, id := range ids {
 		var theirs Report
 		if json.Unmarshal(responses[id], &theirs) == nil {
@@ -129,6 +131,7 @@ func (r *Reporter) Reports(ctx context.Context) Reports {
 			all.Missing = append(all.Missing, id)
 		}
 	}
+
 	return all
 }
 
@@ -148,6 +151,7 @@ func (r *Reporter) report() Report {
 	if all := r.cfg.Deadlines(); len(all) > 0 {
 		own.Deadlines = deadlineStates(all, r.host.Now())
 	}
+
 	return own
 }
 
@@ -162,6 +166,7 @@ func (r *Reporter) RedeemTicket(ctx context.Context, ticket string) bool {
 	if len(secret) > 64 || !slices.Contains(r.host.Members.Others(), issuer) {
 		return issuer == r.host.Config.Node && r.tickets.Redeem(secret, r.host.Now())
 	}
+
 	valid, err := feature.Ask[bool](ctx, r.host.Members, issuer, callTicket, secret)
 	return err == nil && valid
 }
@@ -177,8 +182,10 @@ func (r *Reporter) timePublications(ctx context.Context) error {
 		if p := registry.View().Provinces[r.host.Config.Code()]; p != nil {
 			return p.Log.Size
 		}
+
 		return 0
 	}
+
 	for {
 		changed := registry.Changed()
 		before := logSize()
@@ -187,12 +194,14 @@ func (r *Reporter) timePublications(ctx context.Context) error {
 			return nil
 		case <-changed:
 		}
+
 		if size := logSize(); size > before && registry.Leading() {
 			start := time.Now()
 			wait, cancel := context.WithTimeout(ctx, publicationLimit)
 			if r.cfg.Federation.AwaitPublished(wait, size) == nil || (wait.Err() != nil && registry.Leading()) {
 				r.publications.Observe(time.Since(start).Seconds())
 			}
+
 			cancel()
 		}
 	}

@@ -24,17 +24,22 @@ func (h *Handler) snapshot(c *route.Call) error {
 	if err := refuseHead(c); err != nil {
 		return err
 	}
+
 	if !h.saving.TryLock() {
 		return fmt.Errorf("%w: another snapshot is being written", consensus.ErrBusy)
 	}
+
 	defer h.saving.Unlock()
+
 	// A follower may lack acknowledged writes. A cluster that has lost its majority needs a backup most, so a leader is not required.
 	if err := h.Source.Await(c.R.Context(), route.Linearizable, 0); err != nil {
 		if !h.Source.CaughtUp() {
 			return err
 		}
+
 		c.Log.Warn("a snapshot may lack the newest writes", "error", err)
 	}
+
 	c.W.Header().Set("Content-Type", SnapshotType)
 	out := c.Download()
 	label, err := h.cfg.Backups.WriteBackup(out)
@@ -45,9 +50,11 @@ func (h *Handler) snapshot(c *route.Call) error {
 		return err
 	default:
 		c.Log.Warn("a snapshot was interrupted", "bytes", out.Written, "error", err)
+
 		// Break the connection. A browser does not check the digest, and would report a complete download.
 		_ = http.NewResponseController(c.W).SetWriteDeadline(time.Unix(1, 0))
 	}
+
 	return nil
 }
 
@@ -56,6 +63,7 @@ func refuseHead(c *route.Call) error {
 	if c.R.Method != http.MethodHead {
 		return nil
 	}
+
 	c.W.Header().Set("Allow", http.MethodGet)
 	return route.ErrMethod
 }

@@ -29,6 +29,7 @@ type ticket struct {
 func (t *tickets) Issue(now trust.Time, standing func() error) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	t.next = (t.next + 1) % len(t.ring)
 	t.ring[t.next] = ticket{rand.Text(), now.Add(ticketLifetime), standing}
 	return t.ring[t.next].secret
@@ -38,11 +39,13 @@ func (t *tickets) Issue(now trust.Time, standing func() error) string {
 func (t *tickets) Redeem(secret string, now trust.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for i, held := range t.ring {
 		if now < held.expires && subtle.ConstantTimeCompare([]byte(held.secret), []byte(secret)) == 1 {
 			t.ring[i] = ticket{}
 			return held.standing() == nil
 		}
 	}
+
 	return false
 }

@@ -62,10 +62,12 @@ func (t *AuditEntry) begin() error {
 	if t == nil {
 		return nil
 	}
+
 	t.Identify(t.call.Principal)
 	if t.class != AuditChange || t.entry.Request != "" {
 		return nil
 	}
+
 	t.entry.Request = rand.Text()[:12]
 	e := t.entry
 	e.About = slices.Clone(e.About)
@@ -73,6 +75,7 @@ func (t *AuditEntry) begin() error {
 		t.class = AuditLookup
 		return ErrAuditUnavailable
 	}
+
 	return nil
 }
 
@@ -81,6 +84,7 @@ func (t *AuditEntry) conclude(status int) {
 	if t.concluded {
 		return
 	}
+
 	t.concluded = true
 	e := t.entry
 	e.Outcome = cmp.Or(e.Outcome, strconv.Itoa(status))
@@ -117,6 +121,7 @@ func (t *AuditEntry) Write(b []byte) (int, error) {
 	if t.withheld {
 		return 0, auditlog.ErrUnavailable
 	}
+
 	return t.ResponseWriter.Write(b)
 }
 

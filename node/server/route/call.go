@@ -54,18 +54,22 @@ func (c *Call) ReadBody(quota *BodyQuota, limit int64) ([]byte, error) {
 	if c.R.ContentLength > 2*limit {
 		return nil, &http.MaxBytesError{Limit: limit}
 	}
+
 	if quota == nil {
 		body, err := io.ReadAll(http.MaxBytesReader(c.W, c.R.Body, limit))
 		return body, ReadError(err)
 	}
+
 	c.Claim = quota.Claim(c.R)
 	body, err := c.Claim.read(c.W, c.R, limit)
 	if err == nil && len(body) >= api.UploadChunk { // the caller may have lost its access since the policy was checked
 		err = c.AccessCheck()()
 	}
+
 	if err != nil {
 		return nil, err
 	}
+
 	return body, nil
 }
 
@@ -75,9 +79,11 @@ func (c *Call) ReadJSON(quota *BodyQuota, limit int64, v any) error {
 	if err != nil {
 		return err
 	}
+
 	if err := strictjson.Unmarshal(body, v); err != nil {
 		return Malformed("", err)
 	}
+
 	c.noteBody(v)
 	return nil
 }
@@ -93,9 +99,11 @@ func ReadError(err error) error {
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge || err == nil || errors.Is(err, login.ErrBody) {
 		return err
 	}
+
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return ErrStalled
 	}
+
 	return trust.Refuse(trust.Malformed, "the body was truncated")
 }
 
@@ -124,6 +132,7 @@ func (c *Call) WriteJSON(v any) error {
 	if err != nil {
 		return err
 	}
+
 	return c.Write(JSONType, body)
 }
 
@@ -140,6 +149,7 @@ func (c *Call) NotModified(version string) bool {
 	if c.R.Header.Get("If-None-Match") != tag {
 		return false
 	}
+
 	c.W.WriteHeader(http.StatusNotModified)
 	return true
 }
@@ -150,9 +160,11 @@ func IdempotencyKey(r *http.Request) (string, error) {
 	if len(values) == 0 {
 		return "", nil
 	}
+
 	if len(values) > 1 || values[0] == "" || len(values[0]) > consensus.MaxKeyBytes {
 		return "", trust.Refuse(trust.Malformed, "%s: want one value of 1 to %d visible ASCII characters",
 			api.IdempotencyKey, consensus.MaxKeyBytes)
 	}
+
 	return values[0], nil
 }

@@ -48,6 +48,7 @@ func (g *Guard) record(c *Call, rt *Route) {
 		g.serve(c, rt)
 		return
 	}
+
 	t := &AuditEntry{ResponseWriter: c.W, guard: g, call: c, class: rt.Audit}
 	t.entry = auditlog.Entry{Action: rt.Pattern, Address: c.R.RemoteAddr}
 	if token := BearerToken(c.R); token != "" { // open routes do not check it
@@ -58,16 +59,20 @@ func (g *Guard) record(c *Call, rt *Route) {
 			}
 		}
 	}
+
 	if failed := failedLoginOf(c.R); failed.err != nil {
 		t.Note("claimed", failed.claimed)
 	}
+
 	for _, name := range []string{"id", "province", "number", "position"} {
 		t.Note(name, c.R.PathValue(name))
 	}
+
 	c.W = t
 	c.Audit = t
 	status := http.StatusInternalServerError
 	defer func() { t.conclude(status) }()
+
 	g.serve(c, rt)
 	status = http.StatusOK
 }
@@ -93,15 +98,19 @@ func run(c *Call, rt *Route) error {
 	if err := failedLoginOf(c.R).err; err != nil {
 		return err
 	}
+
 	if err := rt.Policy(c); err != nil {
 		return err
 	}
+
 	if err := rt.checkURLQuery(c.R.URL.RawQuery); err != nil {
 		return err
 	}
+
 	if err := c.Audit.begin(); err != nil {
 		return err
 	}
+
 	c.note = rt.Note
 	return rt.Handle(c)
 }
@@ -112,6 +121,7 @@ func (g *Guard) Pass(c *Call, rt *Route) error {
 		c.Audit.class = rt.Audit
 		c.Audit.entry.Action = rt.Pattern
 	}
+
 	return run(c, rt)
 }
 
@@ -119,15 +129,18 @@ func (g *Guard) commit(e auditlog.Entry) error {
 	if e.Who != "" {
 		return g.audit.Commit(e)
 	}
+
 	key := fmt.Sprint(e.Action, e.About)
 	if _, repeated := g.accepted.Load(key); repeated {
 		g.audit.Add(e)
 		return nil
 	}
+
 	err := g.audit.Commit(e)
 	if err == nil {
 		g.accepted.Store(key, nil)
 	}
+
 	return err
 }
 

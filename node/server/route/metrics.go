@@ -45,10 +45,12 @@ func NewUsage(r prometheus.Registerer) *Usage {
 			Buckets: prometheus.ExponentialBuckets(0.001, 3, 10),
 		}, []string{"route"}),
 	}
+
 	// Alerts need these series to exist before their first increase.
 	for _, result := range []verdict.Result{verdict.Valid, verdict.Invalid, verdict.Indeterminate, verdict.NotRead} {
 		u.verdicts.WithLabelValues(string(result))
 	}
+
 	u.errors.WithLabelValues("500")
 	return u
 }
@@ -73,10 +75,12 @@ func (u *Usage) measure(next http.HandlerFunc) http.HandlerFunc {
 	if u == nil {
 		return next
 	}
+
 	return func(w http.ResponseWriter, r *http.Request) {
 		u.inFlight.Inc()
 		defer u.inFlight.Dec()
 		defer prometheus.NewTimer(u.serving.WithLabelValues(r.Pattern)).ObserveDuration()
+
 		next(w, r)
 	}
 }

@@ -75,14 +75,17 @@ func (t *AuditEntry) Asked(q *query.Query, answer func() query.Answer) query.Ans
 	if t == nil {
 		return answer()
 	}
+
 	t.entry.NoteQuery(q)
 	if auditlog.Changes(q) {
 		t.class = AuditChange
 	}
+
 	a := query.Answer{Outcome: query.TryLater}
 	if t.begin() == nil {
 		a = answer()
 	}
+
 	t.entry.NoteAnswer(&a)
 	return a
 }
@@ -92,6 +95,7 @@ func (t *AuditEntry) Judged(c *credential.Credential, v *verdict.Verdict) {
 	if t == nil {
 		return
 	}
+
 	own := AuditEntry{entry: t.entry}
 	own.entry.Outcome = string(v.Result)
 	own.entry.About = nil
@@ -102,10 +106,12 @@ func (t *AuditEntry) Judged(c *credential.Credential, v *verdict.Verdict) {
 			subject = statuslog.HandleSubject(c.Handle)
 		}
 	}
+
 	own.NoteSubjects(subject)
 	if v.Disclosed() {
 		own.Note("disclosed", v.Credential.Digest.String())
 	}
+
 	t.verdicts.Store(true)
 	t.guard.audit.Add(own.entry)
 }

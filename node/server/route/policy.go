@@ -40,6 +40,7 @@ func AnonymousOrOperator(c *Call) error {
 	if c.R.Header.Get("Authorization") == "" {
 		return nil
 	}
+
 	return OperatorOnly(c)
 }
 
@@ -49,6 +50,7 @@ func RequireToken(allowed func(access.Principal) bool, forbidden error) Policy {
 		if c.Principal, err = c.tokens.Principal(BearerToken(c.R)); err == nil && !allowed(c.Principal) {
 			return forbidden
 		}
+
 		return err
 	}
 }
@@ -60,8 +62,10 @@ func (c *Call) AccessCheck() func() error {
 	if was.Name == "" {
 		return func() error { return nil }
 	}
+
 	find := c.tokens.Principal
 	key := BearerToken(c.R)
+
 	// The ticket that stands for a certificate may expire during a long download.
 	entries, ok := c.tokens.(interface {
 		ByDigest(string) (access.Principal, error)
@@ -70,11 +74,13 @@ func (c *Call) AccessCheck() func() error {
 		find = entries.ByDigest
 		key = was.Digest
 	}
+
 	return func() error {
 		p, err := find(key)
 		if err == nil && (p.Role != was.Role || p.Requester() != was.Requester()) {
 			return access.ErrUnknownToken
 		}
+
 		return err
 	}
 }

@@ -140,6 +140,7 @@ func ProblemOf(err error) (p api.Problem, unexpected bool) {
 		p.Expected = number.Expected
 		return p, false
 	}
+
 	if r, ok := trust.AsRefusal(err); ok {
 		return NewProblem(
 			cmp.Or(refusalStatus[r.Code], http.StatusUnprocessableEntity),
@@ -148,6 +149,7 @@ func ProblemOf(err error) (p api.Problem, unexpected bool) {
 			r.Detail,
 		).Problem, false
 	}
+
 	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		detail := fmt.Sprintf("at most %d bytes", tooLarge.Limit)
 		return NewProblem(
@@ -157,14 +159,17 @@ func ProblemOf(err error) (p api.Problem, unexpected bool) {
 			detail,
 		).Problem, false
 	}
+
 	for _, row := range errorTable {
 		if errors.Is(err, row.err) {
 			return row.response.Problem, false
 		}
 	}
+
 	if own, ok := errors.AsType[*ProblemError](err); ok {
 		return own.Problem, false
 	}
+
 	return ErrInternal.Problem, true
 }
 
@@ -200,13 +205,16 @@ func Malformed(where string, err error) error {
 	if err == nil {
 		return nil
 	}
+
 	text := err.Error()
 	if r, ok := trust.AsRefusal(err); ok {
 		text = r.Detail
 	}
+
 	if where != "" {
 		text = where + ": " + text
 	}
+
 	return trust.Refuse(trust.Malformed, "%s", quoted.ReplaceAllString(text, "…"))
 }
 
@@ -218,13 +226,16 @@ func WriteProblem(w http.ResponseWriter, r *http.Request, p api.Problem) {
 		http.Error(w, p.Title, p.Status)
 		return
 	}
+
 	w.Header().Set("Content-Type", "application/problem+json")
 	if p.Status == http.StatusServiceUnavailable || p.Status == http.StatusTooManyRequests {
 		w.Header().Set("Retry-After", "1")
 	}
+
 	if p.Status == http.StatusUnauthorized {
 		w.Header().Set("WWW-Authenticate", `Bearer realm="hutong"`)
 	}
+
 	w.WriteHeader(p.Status)
 	_, _ = w.Write(body)
 }
@@ -235,5 +246,6 @@ func LoggedProblem(log *slog.Logger, route string, err error) api.Problem {
 	if unexpected {
 		log.Error("handling a request", "route", route, "error", err)
 	}
+
 	return p
 }

@@ -15,10 +15,12 @@ func (rt *Route) checkURLQuery(rawQuery string) error {
 	if rawQuery == "" || rt.ForeignURLQuery || rt.Match != nil {
 		return nil
 	}
+
 	query, err := url.ParseQuery(rawQuery)
 	if err != nil {
 		return trust.Refuse(trust.Malformed, "the query cannot be read")
 	}
+
 	known := strings.Fields(rt.URLQuery)
 	for name, values := range query {
 		if !slices.Contains(known, name) {
@@ -27,5 +29,6 @@ func (rt *Route) checkURLQuery(rawQuery string) error {
 			return trust.Refuse(trust.Malformed, "a parameter appears twice")
 		}
 	}
+
 	return nil
 }

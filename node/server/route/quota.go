@@ -96,12 +96,15 @@ func (c *Claim) Add(n int) error {
 	b := c.quota
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	if b.shares[c.from]+n > b.limitPerAddress {
 		return fmt.Errorf("%w: other bodies from this address fill its %d bytes", consensus.ErrBusy, b.limitPerAddress)
 	}
+
 	if err := c.reserve(n); err != nil {
 		return err
 	}
+
 	b.shares[c.from] += n
 	c.used += n
 	return nil
@@ -113,9 +116,11 @@ func (c *Claim) Copy(n int) (done func(), _ error) {
 	b := c.quota
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	if err := c.reserve(n); err != nil {
 		return nil, err
 	}
+
 	return func() {
 		b.mu.Lock()
 		defer b.mu.Unlock()
@@ -129,16 +134,19 @@ func (c *Claim) reserve(n int) error {
 	if c.evicted {
 		return errEvicted
 	}
+
 	victims, enough := b.victims(c.from, n)
 	if !enough {
 		return fmt.Errorf("%w: the bodies of other requests fill %d bytes", consensus.ErrBusy, b.limit)
 	}
+
 	for _, victim := range victims {
 		_ = b.moving[victim].setDeadline(time.Now()) // its read or write returns at once, and frees the buffer
 		delete(b.moving, victim)
 		victim.evicted = true
 		victim.release()
 	}
+
 	b.used += n
 	return nil
 }
@@ -153,6 +161,7 @@ func (b *BodyQuota) victims(from netip.Prefix, n int) (victims []*Claim, enough 
 	if lacking <= 0 {
 		return nil, true
 	}
+
 	for _, c := range slices.SortedFunc(maps.Keys(b.moving), func(x, y *Claim) int {
 		return b.shares[y.from] - b.shares[x.from]
 	}) {
@@ -165,6 +174,7 @@ func (b *BodyQuota) victims(from netip.Prefix, n int) (victims []*Claim, enough 
 			}
 		}
 	}
+
 	return nil, false
 }
 
@@ -182,6 +192,7 @@ func (c *Claim) release() {
 	if b.shares[c.from] -= c.used; b.shares[c.from] == 0 {
 		delete(b.shares, c.from)
 	}
+
 	c.used = 0
 }
 
@@ -190,6 +201,7 @@ func (c *Claim) read(w http.ResponseWriter, r *http.Request, limit int64) (body 
 	if r.ContentLength >= 0 {
 		limit = min(limit, r.ContentLength) // net/http never delivers more
 	}
+
 	in := http.MaxBytesReader(w, r.Body, limit)
 	control := http.NewResponseController(w)
 	upload := transfer{control.SetReadDeadline, time.Now()}
@@ -199,22 +211,26 @@ func (c *Claim) read(w http.ResponseWriter, r *http.Request, limit int64) (body 
 			err = errEvicted
 		}
 	}()
+
 	for earned := 0; ; {
 		if chunks := len(body) / api.UploadChunk; chunks > earned {
 			earned = chunks
 			c.extend(upload, ReadTimeout)
 			_ = control.SetWriteDeadline(time.Now().Add(WriteTimeout))
 		}
+
 		if len(body) == cap(body) {
 			if body, err = c.grow(body, int(limit)+1); err != nil { // one extra byte to detect the end
 				return nil, err
 			}
 		}
+
 		n, err := in.Read(body[len(body):cap(body)])
 		body = body[:len(body)+n]
 		if err == io.EOF {
 			return body, nil
 		}
+
 		if err != nil {
 			return nil, ReadError(err)
 		}
@@ -227,7 +243,9 @@ func (c *Claim) Send(w http.ResponseWriter, body []byte) error {
 	if err := c.Add(len(body)); err != nil {
 		return err
 	}
+
 	defer c.endTransfer()
+
 	w.Header().Set("Content-Length", strconv.Itoa(len(body))) // so that the client notices an eviction
 	download := transfer{http.NewResponseController(w).SetWriteDeadline, time.Now()}
 	for chunk := range slices.Chunk(body, DownloadChunk) {
@@ -236,6 +254,7 @@ func (c *Claim) Send(w http.ResponseWriter, body []byte) error {
 			break // there is no client to report to
 		}
 	}
+
 	return nil
 }
 
@@ -254,6 +273,7 @@ func (c *Claim) extend(t transfer, timeout time.Duration) {
 func (c *Claim) endTransfer() (evicted bool) {
 	c.quota.mu.Lock()
 	defer c.quota.mu.Unlock()
+
 	delete(c.quota.moving, c)
 	return c.evicted
 }
@@ -264,13 +284,16 @@ func (c *Claim) grow(body []byte, limit int) ([]byte, error) {
 	if limit < 2*capacity {
 		capacity = limit
 	}
+
 	if err := c.Add(capacity - cap(body)); err != nil {
 		return nil, err
 	}
+
 	copied, err := c.Copy(cap(body))
 	if err != nil {
 		return nil, err
 	}
 	defer copied()
+
 	return append(make([]byte, 0, capacity), body...), nil
 }

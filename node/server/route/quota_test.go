@@ -24,6 +24,7 @@ func (w *watched) Read(b []byte) (int, error) {
 	if w.in.used < w.read+len(b) {
 		w.t.Errorf("%d bytes are held for %d and room for %d", w.in.used, w.read, len(b))
 	}
+
 	n, err := w.body.Read(b)
 	w.read += n
 	return n, err
@@ -43,6 +44,7 @@ func TestQuotaCoversBody(t *testing.T) {
 			if announced {
 				r.ContentLength = int64(size)
 			}
+
 			claim := b.Claim(r)
 			done := claim.Release
 			got, err := claim.read(httptest.NewRecorder(), r, limit)
@@ -55,6 +57,7 @@ func TestQuotaCoversBody(t *testing.T) {
 				t.Errorf("reading %d bytes (announced: %t) = %d, %v, with %d held for %d",
 					size, announced, len(got), err, b.used, cap(got))
 			}
+
 			done()
 			if b.used != 0 || len(b.shares) != 0 {
 				t.Errorf("after %d bytes (announced: %t) %d are held", size, announced, b.used)
@@ -80,9 +83,11 @@ func TestQuotaShares(t *testing.T) {
 			t.Errorf("claim %d = %v, want %v", i, err, c.want)
 		}
 	}
+
 	for _, c := range claims {
 		c.Release()
 	}
+
 	if b.used != 0 || len(b.shares) != 0 {
 		t.Errorf("%d bytes are held of %v after all were released", b.used, b.shares)
 	}

@@ -79,6 +79,7 @@ func (rt *Route) Check() error {
 	case rt.Audit == AuditNone && strings.HasPrefix(rt.Pattern, http.MethodPost):
 		return fmt.Errorf("route %q: the audit log must record a POST", rt.Pattern)
 	}
+
 	return nil
 }
 
@@ -87,5 +88,6 @@ func WithNote(note func(c *Call, body any), routes []Route) []Route {
 	for i := range routes {
 		routes[i].Note = note
 	}
+
 	return routes
 }

@@ -90,6 +90,7 @@ func (s *Shared) Fresh() bool {
 		last = &freshness{s.isFresh == nil || s.isFresh(), time.Now()}
 		s.fresh.Store(last)
 	}
+
 	return last.fresh
 }
 

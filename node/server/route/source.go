@@ -48,6 +48,7 @@ func CheckConsistency(level string) error {
 	if level != "" && level != "local" && level != Linearizable {
 		return trust.Refuse(trust.Malformed, "consistency: want local or linearizable")
 	}
+
 	return nil
 }
 
@@ -57,6 +58,7 @@ func ParseIndex(text string) (uint64, error) {
 	if err != nil {
 		return 0, trust.Refuse(trust.Malformed, "index: want the index of a receipt")
 	}
+
 	return index, nil
 }
 
@@ -68,13 +70,16 @@ func (s Source) Await(ctx context.Context, level string, index uint64) error {
 	if !askLeader && index == 0 {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, CatchUpTimeout)
 	defer cancel()
+
 	if askLeader {
 		if err := s.consistency.Linearize(ctx); err != nil {
 			return err
 		}
 	}
+
 	return s.consistency.WaitApplied(ctx, index)
 }
 
@@ -83,6 +88,7 @@ func (s Source) ReadTxAt(ctx context.Context, level string, index uint64) (*cons
 	if err := s.Await(ctx, level, index); err != nil {
 		return nil, err
 	}
+
 	return s.ReadTx(), nil
 }
 
@@ -103,11 +109,13 @@ func (s Source) OwnLogAt(ctx context.Context, level string, index uint64, now tr
 	if err != nil {
 		return nil, err
 	}
+
 	log, err := tx.Log(ctx, tx.View.Own, now)
 	if err != nil {
 		_ = tx.Close()
 		return nil, err
 	}
+
 	return &OwnLog{Log: log, View: tx.View, ReadTx: tx}, nil
 }
 

@@ -25,9 +25,11 @@ func (d *DownloadWriter) Write(b []byte) (int, error) {
 	if err := d.standing(); err != nil {
 		return 0, err
 	}
+
 	if err := IfSupported(http.NewResponseController(d.w).SetWriteDeadline(time.Now().Add(WriteTimeout))); err != nil {
 		return 0, err
 	}
+
 	n, err := d.w.Write(b)
 	d.Written += int64(n)
 	return n, err
@@ -38,6 +40,7 @@ func IfSupported(err error) error {
 	if errors.Is(err, http.ErrNotSupported) {
 		return nil
 	}
+
 	return err
 }
 
@@ -86,11 +89,13 @@ func (d *Duplex) Read(b []byte) (int, error) {
 	if d.midLine {
 		left = ReadTimeout - d.spent
 	}
+
 	begin := time.Now()
 	_ = d.control.SetReadDeadline(begin.Add(left))
 	if d.ctx.Err() != nil { // checked after setting the deadline, which may have overwritten that of Interrupt
 		return 0, context.Cause(d.ctx)
 	}
+
 	n, err := d.body.Read(b)
 	if last := bytes.LastIndexByte(b[:n], '\n'); last >= 0 {
 		d.midLine = last < n-1
@@ -99,11 +104,13 @@ func (d *Duplex) Read(b []byte) (int, error) {
 		d.midLine = d.midLine || n > 0
 		d.spent += time.Since(begin)
 	}
+
 	if err == io.EOF {
 		_ = d.control.SetReadDeadline(time.Time{}) // net/http would mistake a later timeout for a disconnect
 	} else if err != nil && d.ctx.Err() != nil {
 		err = context.Cause(d.ctx) // Interrupt ended the read
 	}
+
 	return n, err
 }
 
@@ -113,14 +120,17 @@ func (d *Duplex) Write(b []byte) (int, error) {
 	if d.ctx.Err() != nil {
 		_ = d.control.SetWriteDeadline(time.Now().Add(drainTimeout))
 	}
+
 	n, err := d.w.Write(b)
 	if err == nil {
 		err = IfSupported(d.control.Flush())
 	}
+
 	if err != nil {
 		d.cancel(err)
 		return n, err
 	}
+
 	d.delivered(bytes.Count(b, []byte("\n")))
 	return n, nil
 }

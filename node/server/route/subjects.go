@@ -20,17 +20,21 @@ func (k Keyring) Of(v *registry.View, code trust.Province) ([]*statuslog.Subject
 	if p == nil || p.List == nil || len(p.List.SubjectKeys()) == 0 {
 		return nil, ErrNoSubjectKey
 	}
+
 	var keys []*statuslog.SubjectKey
 	for _, digest := range p.List.SubjectKeys() {
 		var key *statuslog.SubjectKey
 		if k.Held != nil {
 			key = k.Held.SubjectKey(digest)
 		}
+
 		if key == nil {
 			return nil, ErrSubjectKeyMissing
 		}
+
 		keys = append(keys, key)
 	}
+
 	return keys, nil
 }
 
@@ -39,9 +43,11 @@ func (k Keyring) Subjects(v *registry.View, code trust.Province, id string) ([]t
 	if err := identifier.Check(id); err != nil {
 		return nil, err
 	}
+
 	if _, err := k.Of(v, code); err != nil {
 		return nil, err
 	}
+
 	return complete(v.Provinces[code].Subjects(k.Held, id))
 }
 
@@ -54,6 +60,7 @@ func (k Keyring) FileSubjects(
 	if _, err := k.Of(v, code); err != nil {
 		return nil, err
 	}
+
 	return complete(v.Provinces[code].FileSubjects(k.Held, signedRange))
 }
 
@@ -61,6 +68,7 @@ func complete(subjects []trust.Subject, missing int) ([]trust.Subject, error) {
 	if missing > 0 {
 		return nil, ErrSubjectKeyMissing
 	}
+
 	return subjects, nil
 }
 
@@ -76,14 +84,17 @@ func SubjectInUse(
 		if len(subjects) == 1 {
 			break
 		}
+
 		entries, err := log.Events(authority, kind, subject)
 		if err != nil {
 			return trust.Subject{}, err
 		}
+
 		if len(entries) > 0 {
 			return subject, nil
 		}
 	}
+
 	return subjects[0], nil
 }
 
@@ -116,10 +127,12 @@ func (r *Resolver) Identifier(id string) (trust.Subject, error) {
 	if r.own.Province.NamesOtherAuthority(id, r.authority) {
 		return trust.Subject{}, ErrOthersIdentifier
 	}
+
 	subjects, err := r.keys.Subjects(r.own.View, r.own.Province.Code, id)
 	if err != nil {
 		return trust.Subject{}, err
 	}
+
 	return SubjectInUse(&r.own.Log, r.authority, statuslog.KindCredential, subjects)
 }
 
@@ -129,6 +142,7 @@ func (r *Resolver) File(kind statuslog.Kind, signedRange trust.Digest) (trust.Su
 	if err != nil {
 		return trust.Subject{}, err
 	}
+
 	return SubjectInUse(&r.own.Log, r.authority, kind, subjects)
 }
 
@@ -153,10 +167,12 @@ func EventSubject(in *api.Event, kind statuslog.Kind, names Names) (s trust.Subj
 		if kind != statuslog.KindCredential {
 			return s, errors.New("identifier: only a credential has one")
 		}
+
 		return names.Identifier(in.Identifier)
 	case in.Subject == nil && in.Handle != "" && in.Identifier == "":
 		return HandleSubject(in.Handle)
 	}
+
 	return s, errors.New("subject: give exactly one of handle, identifier and subject")
 }
 
@@ -166,5 +182,6 @@ func HandleSubject(text string) (trust.Subject, error) {
 	if err != nil || len(handle) != statuslog.HandleSize {
 		return trust.Subject{}, trust.Refuse(trust.Malformed, "handle: want 32 hexadecimal digits")
 	}
+
 	return statuslog.HandleSubject(handle), nil
 }

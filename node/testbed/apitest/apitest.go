@@ -48,30 +48,37 @@ func Main(m *testing.M) {
 			_, _ = os.Stderr.WriteString("closing the sample province: " + err.Error() + "\n")
 			code = 1
 		}
+
 		_ = os.RemoveAll(shared.Dir)
 	}
+
 	os.Exit(code)
 }
 
 func newWorld() (*World, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
+
 	dir, err := os.MkdirTemp("", "hutong-httpapi-")
 	if err != nil {
 		return nil, err
 	}
+
 	p, err := sample.Open(ctx, sample.Config{Dir: filepath.Join(dir, "data"), Issuers: 2})
 	if err != nil {
 		return nil, err
 	}
+
 	w := &World{Province: p, Dir: dir, Own: p.Issuers[0], Operated: p.Issuers[1]}
 	path := filepath.Join(dir, "access.yaml")
 	if w.OwnToken, err = access.AddToken(path, "own", w.Own.Code); err != nil {
 		return nil, err
 	}
+
 	if w.OperatedToken, err = access.AddToken(path, "operated", w.Operated.Code); err != nil {
 		return nil, err
 	}
+
 	w.Tokens, err = access.OpenTokens(path)
 	return w, err
 }
@@ -83,6 +90,7 @@ func Open(t testing.TB) *World {
 	if sharedErr != nil {
 		t.Fatal(sharedErr)
 	}
+
 	return shared
 }
 
@@ -98,6 +106,7 @@ func AddressFilter(t testing.TB, allow []string, perSecond float64, burst int) *
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return g
 }
 
@@ -107,9 +116,11 @@ func Read(t testing.TB, w *httptest.ResponseRecorder, v any) {
 	if w.Code != http.StatusOK {
 		t.Fatalf("status %d %s, want 200", w.Code, w.Body)
 	}
+
 	if got := w.Header().Get("Content-Type"); got != "application/json" {
 		t.Errorf("Content-Type %q, want application/json", got)
 	}
+
 	if err := strictjson.Unmarshal(w.Body.Bytes(), v); err != nil {
 		t.Fatalf("%v in %s", err, w.Body)
 	}
@@ -122,24 +133,30 @@ func WantProblem(t testing.TB, resp *http.Response, status int, code string) api
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if resp.StatusCode != status {
 		t.Fatalf("status %d %s, want %d %s", resp.StatusCode, body, status, code)
 	}
+
 	if got := resp.Header.Get("Content-Type"); got != "application/problem+json" {
 		t.Errorf("Content-Type %q, want application/problem+json", got)
 	}
+
 	var p api.Problem
 	if err := strictjson.Unmarshal(body, &p); err != nil {
 		t.Fatalf("%v in %s", err, body)
 	}
+
 	if p.Code != code || p.Status != status || p.Type != "urn:hutong:problem:"+code || p.Title == "" {
 		t.Errorf("problem %+v, want status %d, code %s, its type and a title", p, status, code)
 	}
+
 	retry := resp.Header.Get("Retry-After")
 	wants := status == http.StatusServiceUnavailable || status == http.StatusTooManyRequests
 	if wants != (retry != "") {
 		t.Errorf("Retry-After %q with status %d", retry, status)
 	}
+
 	return p
 }
 
@@ -153,6 +170,7 @@ type Held struct {
 func (w *World) Held() Held {
 	tx := w.Registry.ReadTx()
 	defer tx.Close()
+
 	own := tx.View.Provinces[sample.Code]
 	return Held{National: tx.View.National.Digest.String(), List: own.List.Digest.String(), log: own.Log.Size}
 }
@@ -164,6 +182,7 @@ func Must[T any](t testing.TB) func(v T, err error) T {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		return v
 	}
 }
@@ -181,5 +200,6 @@ func Revoked(handles ...trusttest.Handle) []statuslog.Event {
 	for _, h := range handles {
 		events = append(events, trusttest.Event(h, statuslog.StatusRevoked))
 	}
+
 	return events
 }

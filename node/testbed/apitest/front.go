@@ -78,6 +78,7 @@ func (f *Front) build(cfg Config) {
 	if cfg.Operate.Health != nil {
 		cfg.Verifying.Health = cfg.Operate.Health
 	}
+
 	s := route.NewShared(cfg.sharedConfig)
 	f.Shared = s
 	f.Verifying = verify.New(s, cfg.Verifying)
@@ -92,6 +93,7 @@ func (f *Front) build(cfg Config) {
 	if cfg.More != nil {
 		cfg.Routes = append(cfg.Routes, cfg.More(f)...)
 	}
+
 	f.Server = httpapi.New(cfg.serverConfig)
 }
 
@@ -139,6 +141,7 @@ func With(t testing.TB, added feature.Feature, host *feature.Host) func(*Config)
 			t.Fatal(err)
 		}
 	}
+
 	if added.Close != nil {
 		t.Cleanup(func() {
 			if err := added.Close(); err != nil {
@@ -146,6 +149,7 @@ func With(t testing.TB, added feature.Feature, host *feature.Host) func(*Config)
 			}
 		})
 	}
+
 	return func(c *Config) { c.More = func(f *Front) []route.Route { return added.Routes(f.Shared) } }
 }
 
@@ -163,21 +167,26 @@ func (f *Front) Send(r Request) *httptest.ResponseRecorder {
 	if r.Method == "" {
 		r.Method = http.MethodGet
 	}
+
 	in := httptest.NewRequest(r.Method, r.Path, strings.NewReader(r.Body))
 	if r.Kind != "" {
 		in.Header.Set("Content-Type", r.Kind)
 	}
+
 	if r.Token != "" {
 		in.Header.Set("Authorization", "Bearer "+r.Token)
 	}
+
 	for name, values := range r.Header {
 		in.Header[name] = values
 	}
+
 	out := httptest.NewRecorder()
 	f.ServeHTTP(out, in)
 	pattern := f.PatternOf(in)
 	if err := fitsOpenAPI(pattern, out); err != nil {
 		f.t.Errorf("the response to %s does not fit openapi.json: %v", pattern, err)
 	}
+
 	return out
 }

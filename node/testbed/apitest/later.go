@@ -26,6 +26,7 @@ func Later(node http.Handler, values map[string]any) http.Handler {
 				body = append(append(body, text...), '\n')
 			}
 		}
+
 		maps.Copy(w.Header(), got.Header())
 		w.Header().Del("Content-Length")
 		w.WriteHeader(got.Code)
@@ -47,6 +48,7 @@ func alter(v any, values map[string]any) {
 				alter(member, values)
 			}
 		}
+
 		v["Added"] = json.RawMessage(`{"result":"valid","list":[null,-1.5]}`) // capitals are written first
 		v["Result"] = "valid"
 	}

@@ -57,11 +57,13 @@ func Describe(document []byte) (*Description, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for _, s := range d.Components.Schemas {
 		if s.AdditionalProperties == nil {
 			s.AdditionalProperties = &jsonschema.Schema{Not: new(jsonschema.Schema)}
 		}
 	}
+
 	all := &jsonschema.Schema{Defs: d.Components.Schemas, Properties: map[string]*jsonschema.Schema{}}
 	add := func(content map[string]*bodySchema) {
 		for _, b := range content {
@@ -69,6 +71,7 @@ func Describe(document []byte) (*Description, error) {
 			all.Properties[b.member] = cmp.Or(b.Line, b.Schema)
 		}
 	}
+
 	for _, methods := range d.Paths {
 		for _, operation := range methods {
 			add(operation.RequestBody.Content)
@@ -77,6 +80,7 @@ func Describe(document []byte) (*Description, error) {
 			}
 		}
 	}
+
 	d.bodies, err = all.Resolve(nil)
 	return d, err
 }
@@ -89,6 +93,7 @@ func fitsOpenAPI(pattern string, got *httptest.ResponseRecorder) error {
 	if _, path, isRoute := strings.Cut(pattern, " "); err != nil || !isRoute || path == "/console/" {
 		return err
 	}
+
 	kind, _, _ := mime.ParseMediaType(got.Header().Get("Content-Type"))
 	return d.FitsResponse(pattern, got.Code, kind, got.Body.Bytes())
 }
@@ -100,6 +105,7 @@ func (d *Description) FitsRequest(pattern string, body []byte) error {
 	if schema == nil {
 		return errors.New("no JSON request is described")
 	}
+
 	return schema.validate(d, body)
 }
 
@@ -111,9 +117,11 @@ func (d *Description) FitsResponse(pattern string, code int, kind string, body [
 	if !ok && code >= http.StatusBadRequest {
 		response, ok = responses["default"]
 	}
+
 	if ok && response.Content == nil && len(body) == 0 {
 		return nil
 	}
+
 	switch schema := response.Content[kind]; {
 	case schema == nil:
 		return fmt.Errorf("status %d with media type %q is not described", code, kind)
@@ -132,9 +140,11 @@ func (b *bodySchema) validate(d *Description, texts ...[]byte) error {
 		if err := json.Unmarshal(text, &value); err != nil {
 			return err
 		}
+
 		if err := d.bodies.Validate(map[string]any{b.member: value}); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }

@@ -35,6 +35,7 @@ func (p FixedView) ReadTx() *consensus.ReadTx {
 	if p.Panics != nil {
 		panic(p.Panics)
 	}
+
 	return &consensus.ReadTx{View: p.View}
 }
 
@@ -58,6 +59,7 @@ func Judged(f *Front, text string) (v verdict.Verdict) {
 	if err := strictjson.Unmarshal(got.Body.Bytes(), &v); err != nil {
 		f.t.Fatal(err)
 	}
+
 	return v
 }
 
@@ -83,5 +85,6 @@ func Noise(n int) []byte {
 		x ^= x << 5
 		b[i] = byte(x)
 	}
+
 	return b
 }

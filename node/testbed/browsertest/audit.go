@@ -45,10 +45,12 @@ func (p *Page) Audit(state string) {
 			p.Eval("audit.restoreFocus()", nil)
 			p.savePicture(state+"-"+size.Name+".png", size)
 		}
+
 		for _, problem := range p.Problems() {
 			p.t.Errorf("%s, %s: %s", state, size.Name, problem)
 		}
 	}
+
 	p.Eval("audit.restoreFocus()", nil)
 }
 
@@ -61,16 +63,20 @@ func (p *Page) Problems() []string {
 	if In(Firefox) { // there, Tab leaves the page for the browser's own controls and does not come back
 		return append(problems, p.takeFaults()...)
 	}
+
 	p.Eval("audit.startTabbing()", &unreached)
 	tab := input.DispatchKeyEvent(input.KeyRawDown).WithKey("Tab").WithCode("Tab").WithWindowsVirtualKeyCode(9)
+
 	// Some controls, such as date fields, have several stops. A page that refreshes itself replaces controls that were reached already, so
 	// each round goes once around the page.
 	for round, stops := 0, len(unreached); round < 10 && len(unreached) > 0; round++ {
 		for range stops {
 			p.Run(tab)
 		}
+
 		p.Eval("audit.unreached()", &unreached)
 	}
+
 	return append(append(problems, unreached...), p.takeFaults()...)
 }
 

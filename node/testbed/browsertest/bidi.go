@@ -47,6 +47,7 @@ func dialBidi(ctx context.Context, address string) (*bidi, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	b := &bidi{conn: conn}
 	go b.read()
 	return b, nil
@@ -60,6 +61,7 @@ func (b *bidi) read() {
 		if err != nil || json.Unmarshal(text, &m) != nil {
 			return // later calls fail
 		}
+
 		if answer, ok := b.waiting.Load(m.ID); ok {
 			answer.(chan bidiMessage) <- m
 		} else if listener, ok := b.listeners.Load(cmp.Or(m.Params.Context, m.Params.Source.Context)); ok {
@@ -74,16 +76,19 @@ func (b *bidi) call(ctx context.Context, method string, params object, result an
 	answer := make(chan bidiMessage, 1)
 	b.waiting.Store(id, answer)
 	defer b.waiting.Delete(id)
+
 	text, err := json.Marshal(object{"id": id, "method": method, "params": params})
 	if err != nil {
 		return err
 	}
+
 	b.writing.Lock()
 	err = wsutil.WriteClientText(b.conn, text)
 	b.writing.Unlock()
 	if err != nil {
 		return err
 	}
+
 	select {
 	case <-ctx.Done():
 		return fmt.Errorf("%s: %w", method, ctx.Err())
@@ -91,9 +96,11 @@ func (b *bidi) call(ctx context.Context, method string, params object, result an
 		if m.Error != "" {
 			return fmt.Errorf("%s: %s: %s", method, m.Error, m.Message)
 		}
+
 		if result == nil {
 			return nil
 		}
+
 		return json.Unmarshal(m.Result, result)
 	}
 }
@@ -104,12 +111,14 @@ func plain(remote any) any {
 	if !ok {
 		return remote // the key of a property
 	}
+
 	items, _ := value["value"].([]any)
 	switch value["type"] {
 	case "array":
 		for i, item := range items {
 			items[i] = plain(item)
 		}
+
 		return items
 	case "object":
 		properties := object{}
@@ -117,9 +126,11 @@ func plain(remote any) any {
 			pair := item.([]any)
 			properties[fmt.Sprint(pair[0])] = plain(pair[1])
 		}
+
 		return properties
 	case "string", "number", "boolean":
 		return value["value"]
 	}
+
 	return nil
 }

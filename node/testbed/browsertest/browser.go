@@ -50,6 +50,7 @@ func Require(t testing.TB) {
 	case Firefox:
 		tier.Need(t, "firefox-esr")
 	}
+
 	if _, err := verifier(); err != nil {
 		t.Fatal(err)
 	}
@@ -62,6 +63,7 @@ func Start(t testing.TB, plan nodetest.Plan) *nodetest.Federation {
 	Require(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
+
 	plan.Sockets = true
 	return nodetest.Ready(t, ctx, plan)
 }

@@ -24,6 +24,7 @@ func (p *Page) Film(picture image.Image) {
 	if err := jpeg.Encode(&frame, picture, nil); err != nil {
 		p.t.Fatal(err)
 	}
+
 	if err := os.WriteFile(filmFile(), frame.Bytes(), 0o600); err != nil {
 		p.t.Fatal(err)
 	}
@@ -35,11 +36,13 @@ func (p *Page) AllowCamera() {
 	if !In(Chromium) {
 		return
 	}
+
 	p.Run(chromedp.ActionFunc(func(ctx context.Context) error {
 		info, err := target.GetTargetInfo().Do(ctx)
 		if err != nil {
 			return err
 		}
+
 		allow := browser.SetPermission(&browser.PermissionDescriptor{Name: "camera"}, browser.PermissionSettingGranted)
 		return allow.WithBrowserContextID(info.BrowserContextID).Do(cdp.WithExecutor(
 			ctx,

@@ -41,6 +41,7 @@ var chromium = sync.OnceValues(func() (context.Context, error) {
 		cancel()
 		stop()
 	}
+
 	return ctx, chromedp.Run(ctx)
 })
 
@@ -50,20 +51,24 @@ func openChromium(t testing.TB, fault func(string)) (window, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	process := cdp.WithExecutor(root, chromedp.FromContext(root).Browser)
 	profile, err := target.CreateBrowserContext().Do(process)
 	if err != nil {
 		return nil, err
 	}
+
 	id, err := target.CreateTarget("about:blank").WithBrowserContextID(profile).WithNewWindow(true).Do(process)
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := chromedp.NewContext(root, chromedp.WithTargetID(id))
 	t.Cleanup(func() {
 		cancel()
 		_ = target.DisposeBrowserContext(profile).Do(process)
 	})
+
 	w := chromiumWindow{ctx}
 	return w, w.watch(fault)
 }
@@ -79,6 +84,7 @@ func (w chromiumWindow) watch(fault func(string)) error {
 			fault("policy: " + e.Payload)
 		}
 	})
+
 	return chromedp.Run(w.ctx, runtime.AddBinding("reportViolation"), emulation.SetFocusEmulationEnabled(true))
 }
 
@@ -110,6 +116,7 @@ func (w chromiumWindow) intercept(pattern string, status int, body string) (star
 			go chromedp.Run(ctx, response) // a listener must not block
 		}
 	})
+
 	return fetch.Enable().WithPatterns(
 			[]*fetch.RequestPattern{{URLPattern: pattern}},
 		), chromedp.ActionFunc(func(ctx context.Context) error {

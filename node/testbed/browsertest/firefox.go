@@ -37,6 +37,7 @@ var firefox = sync.OnceValues(func() (*bidi, error) {
 	if err := os.WriteFile(filepath.Join(scratch(), "user.js"), []byte(firefoxSettings), 0o600); err != nil {
 		return nil, err
 	}
+
 	cmd := exec.Command(
 		"firefox-esr", "--headless", "--no-remote", "--profile", scratch(), "--remote-debugging-port", "0",
 	)
@@ -45,13 +46,16 @@ var firefox = sync.OnceValues(func() (*bidi, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	stopBrowser = stop
 	ctx, cancel := context.WithTimeout(context.Background(), *waitTimeout)
 	defer cancel()
+
 	b, err := dialBidi(ctx, address+"/session")
 	if err != nil {
 		return nil, err
 	}
+
 	return b, errors.Join(
 		b.call(ctx, "session.new", object{
 			"capabilities": object{"alwaysMatch": object{"acceptInsecureCerts": true}},
@@ -72,20 +76,24 @@ func openFirefox(t testing.TB, fault func(string)) (window, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var made struct{ UserContext, Context string }
 	if err := b.call(t.Context(), "browser.createUserContext", object{}, &made); err != nil {
 		return nil, err
 	}
+
 	profile := made.UserContext
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), *waitTimeout)
 		defer cancel()
 		_ = b.call(ctx, "browser.removeUserContext", object{"userContext": profile}, nil)
 	})
+
 	err = b.call(t.Context(), "browsingContext.create", object{"type": "window", "userContext": profile}, &made)
 	if err != nil {
 		return nil, err
 	}
+
 	w := &firefoxWindow{bidi: b, id: made.Context}
 	b.listeners.Store(w.id, func(e bidiEvent) {
 		if e.IsBlocked {
@@ -94,6 +102,7 @@ func openFirefox(t testing.TB, fault func(string)) (window, error) {
 			fault(e.Text)
 		}
 	})
+
 	return w, w.run(t.Context(), Script(`window.reportViolation = (text) => console.error("policy: " + text);`))
 }
 
@@ -108,6 +117,7 @@ func (w *firefoxWindow) run(ctx context.Context, actions ...chromedp.Action) err
 			return err
 		}
 	}
+
 	return chromedp.Tasks(actions).Do(cdp.WithExecutor(ctx, w))
 }
 
@@ -132,10 +142,12 @@ func (w *firefoxWindow) Execute(ctx context.Context, method string, params, resu
 	case *input.DispatchKeyEventParams:
 		return w.press(ctx, p)
 	}
+
 	// both are off
 	if method == emulation.CommandSetTouchEmulationEnabled || method == network.CommandClearBrowserCache {
 		return nil
 	}
+
 	return fmt.Errorf("%s has no translation for Firefox; see browsertest.Only", method)
 }
 
@@ -153,6 +165,7 @@ func (w *firefoxWindow) evaluate(ctx context.Context, script string) (object, er
 	if answer.ExceptionDetails != nil {
 		return nil, errors.New(answer.ExceptionDetails.Text)
 	}
+
 	return answer.Result, err
 }
 
@@ -183,10 +196,12 @@ func (w *firefoxWindow) press(ctx context.Context, e *input.DispatchKeyEventPara
 	if !goesDown(e) {
 		return nil
 	}
+
 	key := e.Key
 	if special, ok := webDriverKeys[key]; ok {
 		key = string(special)
 	}
+
 	keys := object{
 		"type":    "key",
 		"id":      "keyboard",
@@ -207,6 +222,7 @@ func (w *firefoxWindow) upload(selector string, paths []string) chromedp.Action 
 		if err != nil {
 			return err
 		}
+
 		return w.call(ctx, "input.setFiles", object{
 			"context": w.id,
 			"element": object{"sharedId": field["sharedId"]},
@@ -239,8 +255,10 @@ func (w *firefoxWindow) intercept(pattern string, status int, body string) (star
 			params["body"] = text(body)
 			params["headers"] = []object{{"name": "Content-Type", "value": text("application/json")}}
 		}
+
 		_ = w.call(context.Background(), method, params, nil) // the page may have dropped the request
 	}))
+
 	var added object
 	start = chromedp.ActionFunc(func(ctx context.Context) error {
 		return w.call(ctx, "network.addIntercept", object{
@@ -248,6 +266,7 @@ func (w *firefoxWindow) intercept(pattern string, status int, body string) (star
 			"contexts": []string{w.id},
 		}, &added)
 	})
+
 	return start, chromedp.ActionFunc(func(ctx context.Context) error {
 		return w.call(ctx, "network.removeIntercept", added, nil)
 	})

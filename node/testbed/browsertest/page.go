@@ -35,10 +35,12 @@ func Open(t testing.TB, url string, before ...chromedp.Action) *Page {
 			t.Error(fault)
 		}
 	})
+
 	var err error
 	if p.window, err = openWindow(t, p.addFault); err != nil {
 		t.Fatalf("opening a browser window: %v", err)
 	}
+
 	p.Run(Script(auditScript))
 	p.Resize(Desktop)
 	p.Run(before...)
@@ -63,6 +65,7 @@ func (p *Page) addFault(fault string) {
 func (p *Page) takeFaults() (faults []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	faults = p.faults
 	p.faults = nil
 	return faults
@@ -73,6 +76,7 @@ func (p *Page) Run(actions ...chromedp.Action) {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.window.context(), *waitTimeout)
 	defer cancel()
+
 	if err := p.window.run(ctx, actions...); err != nil {
 		p.t.Fatal(err)
 	}
@@ -97,15 +101,18 @@ func (p *Page) Wait(expression string) {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.window.context(), *waitTimeout)
 	defer cancel()
+
 	var thrown error
 	err := nodetest.Until(ctx, expression, func() (ok bool, _ error) {
 		if faults := p.takeFaults(); len(faults) > 0 {
 			return false, fmt.Errorf("waiting until %s: %q", expression, faults)
 		}
+
 		err := p.window.run(ctx, chromedp.Evaluate("(async () => Boolean("+expression+"))()", &ok, awaitPromise))
 		if ctx.Err() == nil {
 			thrown = err
 		}
+
 		return err == nil && ok, nil
 	})
 	if err != nil {
@@ -140,10 +147,12 @@ func (p *Page) Keys(keys string) {
 func (p *Page) Press(text string) {
 	p.t.Helper()
 	p.Wait(fmt.Sprintf(`audit.focus("button, a[href], summary", %q)`, text))
+
 	// Keys would send the character as a separate event, which can activate the element that gets the focus next.
 	enter := func(kind input.KeyType) *input.DispatchKeyEventParams {
 		return input.DispatchKeyEvent(kind).WithKey("Enter").WithCode("Enter").WithWindowsVirtualKeyCode(13)
 	}
+
 	p.Run(enter(input.KeyDown).WithText(kb.Enter), enter(input.KeyUp))
 }
 

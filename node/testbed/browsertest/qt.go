@@ -27,6 +27,7 @@ func openQt(t testing.TB, fault func(string)) (window, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	dir := t.TempDir()
 	cmd := exec.Command(
 		"/usr/bin/python3", "-c", qtProgram, dir, // only Debian's Python has Debian's modules
@@ -45,36 +46,43 @@ func openQt(t testing.TB, fault func(string)) (window, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	done, confirm, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
 	defer confirm.Close()
+
 	t.Cleanup(func() { _ = done.Close() })
 	cmd.ExtraFiles = []*os.File{confirm}
 	address, stop, err := startProcess(cmd, dir)
 	if err != nil {
 		return nil, err
 	}
+
 	allocator, _ := chromedp.NewRemoteAllocator(context.Background(), address, chromedp.NoModifyURL)
 	root, disconnect := chromedp.NewContext(allocator, quiet)
 	t.Cleanup(func() {
 		stop()
 		disconnect()
 	})
+
 	ctx, err := firstPage(root)
 	if err != nil {
 		return nil, err
 	}
+
 	w := qtWindow{chromiumWindow{ctx}, orders, done}
 	if err := w.watch(fault); err != nil {
 		return nil, err
 	}
+
 	var agent string
 	err = chromedp.Run(ctx, chromedp.Evaluate("navigator.userAgent", &agent))
 	if err != nil || !strings.Contains(agent, " Chrome/87.") {
 		return nil, fmt.Errorf("the engine of Qt is %q (error %v), want Chromium 87", agent, err)
 	}
+
 	return w, nil
 }
 
@@ -85,6 +93,7 @@ func firstPage(root context.Context) (context.Context, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		if len(targets) > 0 && targets[0].URL == "about:blank" {
 			ctx, _ := chromedp.NewContext(root, chromedp.WithTargetID(targets[0].TargetID)) // ends with root
 			return ctx, nil
@@ -103,6 +112,7 @@ func (w qtWindow) tell(order any) error {
 	if err := json.NewEncoder(w.orders).Encode(order); err != nil {
 		return err
 	}
+
 	_, err := w.done.Read(make([]byte, 1))
 	return err
 }
@@ -127,16 +137,20 @@ func (w qtWindow) run(ctx context.Context, actions ...chromedp.Action) error {
 			if !goesDown(key) {
 				continue
 			}
+
 			if err := w.tell(key); err != nil {
 				return err
 			}
+
 			// does nothing, but returns only after the page has had the key
 			action = input.DispatchMouseEvent(input.MouseReleased, 0, 0)
 		}
+
 		if err := chromedp.Run(ctx, action); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 

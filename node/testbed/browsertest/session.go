@@ -35,17 +35,21 @@ func Token(t testing.TB, n *nodetest.Node, name, authority string, also ...*node
 	} else {
 		token, err = n.AddToken(access.Principal{Name: name, Authority: authority})
 	}
+
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ctx, cancel := context.WithTimeout(t.Context(), *waitTimeout)
 	defer cancel()
+
 	for _, n := range append(also, n) {
 		err := nodetest.Until(ctx, "the node accepts the token", func() (bool, error) { return accepts(ctx, n, token) })
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	return token
 }
 
@@ -54,10 +58,12 @@ func accepts(ctx context.Context, n *nodetest.Node, token string) (bool, error) 
 	if err != nil {
 		return false, err
 	}
+
 	req.Header.Set("Authorization", "Bearer "+token)
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return false, err
 	}
+
 	return resp.StatusCode == http.StatusOK, resp.Body.Close()
 }

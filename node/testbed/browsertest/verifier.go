@@ -16,6 +16,7 @@ var verifier = sync.OnceValues(func() (*builder.Builder, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return b, os.Setenv(console.BuilderVariable, b.Port())
 })
 
@@ -27,6 +28,7 @@ func BuildVerifier(t testing.TB) {
 	if err == nil {
 		_, err = b.Build()
 	}
+
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -60,6 +60,7 @@ func openWindow(t testing.TB, fault func(string)) (window, error) {
 	case Firefox:
 		return openFirefox(t, fault)
 	}
+
 	return nil, fmt.Errorf("unknown browser %q", *chosen)
 }
 
@@ -79,17 +80,21 @@ func startProcess(cmd *exec.Cmd, dir string) (address string, stop func(), err e
 		return "", nil, err
 	}
 	defer log.Close()
+
 	cmd.Stdout = log
 	cmd.Stderr = log
 	if err := cmd.Start(); err != nil {
 		return "", nil, err
 	}
+
 	stop = func() {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), *waitTimeout)
 	defer cancel()
+
 	var output []byte
 	err = nodetest.Until(ctx, "the browser listens", func() (_ bool, err error) {
 		output, err = os.ReadFile(log.Name())
@@ -99,5 +104,6 @@ func startProcess(cmd *exec.Cmd, dir string) (address string, stop func(), err e
 		stop()
 		return "", nil, fmt.Errorf("%w; it printed:\n%s", err, output)
 	}
+
 	return string(listening.FindSubmatch(output)[1]), stop, nil
 }

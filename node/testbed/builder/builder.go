@@ -42,6 +42,7 @@ func Open(failed func(error)) (*Builder, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	b := &Builder{port: l.Addr().(*net.TCPAddr).Port, served: make(chan struct{}), failed: failed}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.server = &http.Server{Handler: http.HandlerFunc(b.serve), ReadHeaderTimeout: 10 * time.Second}
@@ -49,6 +50,7 @@ func Open(failed func(error)) (*Builder, error) {
 		defer close(b.served)
 		_ = b.server.Serve(l) // ends with Close
 	}()
+
 	return b, nil
 }
 
@@ -62,6 +64,7 @@ func (b *Builder) Close() error {
 	<-b.served
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	b.files = nil
 	return err
 }
@@ -70,6 +73,7 @@ func (b *Builder) Close() error {
 func (b *Builder) Build() (files map[string][]byte, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	if b.files == nil {
 		if b.files, err = generate(b.ctx); err != nil {
 			return nil, fmt.Errorf(
@@ -78,6 +82,7 @@ func (b *Builder) Build() (files map[string][]byte, err error) {
 			)
 		}
 	}
+
 	return b.files, nil
 }
 
@@ -86,14 +91,17 @@ func (b *Builder) serve(w http.ResponseWriter, r *http.Request) {
 		http.NotFound(w, r)
 		return
 	}
+
 	files, err := b.Build()
 	if err != nil {
 		if b.ctx.Err() == nil {
 			b.failed(err)
 		}
+
 		w.WriteHeader(http.StatusServiceUnavailable)
 		return
 	}
+
 	_, _ = w.Write(files[r.URL.Path[1:]])
 }
 
@@ -104,19 +112,23 @@ func generate(ctx context.Context) (map[string][]byte, error) {
 		return nil, err
 	}
 	defer os.RemoveAll(dir)
+
 	cmd := exec.CommandContext(ctx, "go", "run", generator, "-fast", "-o", dir)
 	cmd.WaitDelay = time.Second // a compiler may outlive the killed command and keep its output open
 	if out, err := cmd.CombinedOutput(); err != nil {
 		if out = bytes.TrimSpace(out); len(out) > 0 {
 			err = fmt.Errorf("%w: %s", err, out)
 		}
+
 		return nil, err
 	}
+
 	files := map[string][]byte{}
 	for _, name := range []string{console.ProgramFile, console.SupportFile} {
 		if files[name], err = os.ReadFile(filepath.Join(dir, name)); err != nil {
 			return nil, err
 		}
 	}
+
 	return files, nil
 }

@@ -40,6 +40,7 @@ func New(host string, now time.Time) (certificatePEM, keyPEM []byte) {
 	} else {
 		template.DNSNames = []string{host}
 	}
+
 	certificate := trusttest.Must(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key))
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}),
 		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: trusttest.Must(x509.MarshalPKCS8PrivateKey(key))})

@@ -61,6 +61,7 @@ func Serve(t testing.TB, cfg keyserver.Config) *KeyServer {
 		h.Client.Close()
 		h.Stop()
 	})
+
 	h.Restart()
 	return h
 }

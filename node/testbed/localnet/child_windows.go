@@ -16,12 +16,14 @@ func childAttributes() *syscall.SysProcAttr {
 // askToStop sends Ctrl-Break to a child's process group, which Go delivers as os.Interrupt. It fails without a console.
 func askToStop(p *os.Process) error {
 	var inner error
+
 	// The handle keeps the ID from being reused. There is none once the process has been waited for.
 	if err := p.WithHandle(func(uintptr) {
 		inner = windows.GenerateConsoleCtrlEvent(windows.CTRL_BREAK_EVENT, uint32(p.Pid))
 	}); err != nil {
 		return err
 	}
+
 	return inner
 }
 

@@ -34,6 +34,7 @@ func (f *Federation) Nodes() (all []*Node) {
 	for _, c := range f.Clusters {
 		all = append(all, c.Nodes...)
 	}
+
 	return all
 }
 
@@ -62,6 +63,7 @@ func (f *Federation) Await(
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -72,6 +74,7 @@ func (f *Federation) AwaitNational(ctx context.Context, sequence uint64) error {
 		if err == nil && (state.National == nil || state.National.Sequence < sequence) {
 			err = fmt.Errorf("it lacks national list %d", sequence)
 		}
+
 		return err
 	})
 }
@@ -84,14 +87,17 @@ func (c *Cluster) Leader(ctx context.Context) (*Node, error) {
 			if state, err := n.Client.Node(ctx); err != nil || !state.Leading {
 				n = nil
 			}
+
 			found <- n
 		}()
 	}
+
 	for range c.Nodes {
 		if n := <-found; n != nil {
 			return n, nil
 		}
 	}
+
 	return nil, errors.New("no node is the leader")
 }
 
@@ -101,6 +107,7 @@ func (c *Cluster) WaitLeader(ctx context.Context) (leader *Node, err error) {
 		leader, err = c.Leader(ctx)
 		return err
 	}, c.Nodes...)
+
 	return leader, err
 }
 
@@ -130,10 +137,12 @@ func publish[T any](
 			if err != nil {
 				return err
 			}
+
 			_, err = send(leader.Client, ctx, envelope)
 			if p, ok := errors.AsType[*client.ProblemError](err); ok && p.Status != http.StatusServiceUnavailable {
 				return Permanent(err)
 			}
+
 			return err
 		},
 		c.Nodes...,

@@ -38,12 +38,14 @@ func (h *KeyServer) Start(ctx context.Context) error {
 	if err := h.process.Start(); err != nil {
 		return err
 	}
+
 	err := Retry(ctx, h.Socket, time.Minute, func(context.Context) error {
 		return h.Protector.KeyServer.Ping()
 	}, &h.process)
 	if err != nil {
 		return errors.Join(err, h.Stop())
 	}
+
 	return nil
 }
 

@@ -16,16 +16,20 @@ func (n *Node) render() ([]byte, error) {
 		cfg.Cluster.Members = slices.Clone(cfg.Cluster.Members)
 		cfg.Cluster.Members[i].Joined = true
 	}
+
 	if err := link(filepath.Dir(n.ConfigFile), cfg.Named()); err != nil {
 		return nil, err
 	}
+
 	if n.Settings != nil {
 		key, err := n.Settings.Key.Public().MarshalText()
 		if err := errors.Join(err, n.pack()); err != nil {
 			return nil, err
 		}
+
 		cfg.SettingsKey = string(key)
 	}
+
 	return cfg.Render()
 }
 
@@ -36,29 +40,36 @@ func link(dir string, named map[string]string) error {
 	if err != nil {
 		return err
 	}
+
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
+
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return err
 	}
+
 	kept := map[string]bool{}
 	for name, path := range named {
 		if !filepath.IsAbs(path) {
 			named[name] = filepath.Join(dir, path)
 		}
+
 		kept[named[name]] = true
 	}
+
 	for _, e := range entries {
 		if at := filepath.Join(dir, e.Name()); e.Type()&os.ModeSymlink != 0 && config.IsFile(e.Name()) && !kept[at] {
 			err = errors.Join(err, os.Remove(at))
 		}
 	}
+
 	for name, path := range named {
 		if at := filepath.Join(dir, name); at != path {
 			err = errors.Join(err, os.Symlink(path, at))
 		}
 	}
+
 	return err
 }

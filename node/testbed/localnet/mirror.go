@@ -30,5 +30,6 @@ func (n *Node) URL() string {
 	if n.Config.API.TLS != nil || n.Config.API.TLCP != nil {
 		return "https://" + n.API()
 	}
+
 	return "http://" + n.API()
 }

@@ -76,9 +76,11 @@ func (n *Node) Configure() error {
 	if err != nil {
 		return err
 	}
+
 	if err := n.connect(); err != nil {
 		return err
 	}
+
 	return config.Write(n.ConfigFile, text)
 }
 
@@ -88,6 +90,7 @@ func (n *Node) Load() error {
 	if err != nil {
 		return err
 	}
+
 	n.Config = *cfg
 	n.Name = cfg.Node
 	return n.connect()
@@ -98,6 +101,7 @@ func (n *Node) connect() error {
 	if err != nil {
 		return err
 	}
+
 	n.HTTP = &http.Client{Transport: transport}
 	n.Client, err = client.New(n.URL(), client.Config{HTTP: n.HTTP})
 	return err
@@ -108,21 +112,26 @@ func (n *Node) transport() (*http.Transport, error) {
 	if n.Host != nil {
 		t.DialContext = n.Host.Network.DialContext
 	}
+
 	if n.Config.API.TLCP == nil {
 		return t, nil
 	}
+
 	settings := n.TLCP
 	if settings == nil {
 		ca := n.Config.API.TLCP.CA
 		if !filepath.IsAbs(ca) {
 			ca = filepath.Join(filepath.Dir(n.ConfigFile), ca)
 		}
+
 		files, err := tlcpcert.Open(tlcpcert.Config{Paths: tlcpcert.Paths{CA: ca}})
 		if err != nil {
 			return nil, err
 		}
+
 		settings = files.ClientConfig()
 	}
+
 	tlcp.ConfigureTransport(t, settings)
 	t.IdleConnTimeout = api.TLCPIdleTimeout - time.Minute // no request races with the node's close
 	return t, nil
@@ -136,6 +145,7 @@ func (n *Node) DataDir() string {
 	if filepath.IsAbs(n.Config.DataDir) {
 		return n.Config.DataDir
 	}
+
 	return filepath.Join(filepath.Dir(n.ConfigFile), n.Config.DataDir)
 }
 
@@ -150,19 +160,23 @@ func (n *Node) Start() error {
 	if n.Running() {
 		return fmt.Errorf("starting node %s: it is already running", n.Name)
 	}
+
 	start := n.open
 	if n.Binary != "" {
 		start = n.spawn
 	}
+
 	r := &run{done: make(chan struct{})}
 	wait, err := start(r)
 	if err != nil {
 		return fmt.Errorf("starting node %s: %w", n.Name, err)
 	}
+
 	go func() {
 		r.err = wait()
 		close(r.done)
 	}()
+
 	n.current.Store(r)
 	return nil
 }
@@ -172,9 +186,11 @@ func (n *Node) open(r *run) (wait func() error, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err := cfg.Tune(n.Config.Tuning()); err != nil {
 		return nil, err
 	}
+
 	cfg.Reads = n.Reads
 	cfg.Keys.Passphrase = n.Config.Keys.Passphrase
 	cfg.Source.Pin = n.Pin
@@ -182,6 +198,7 @@ func (n *Node) open(r *run) (wait func() error, err error) {
 	if n.Host != nil {
 		env.Network = n.Host
 	}
+
 	var opened interface{ Run(context.Context) error }
 	log := n.Logger.With("node", n.Name)
 	if cfg.Mirror != nil {
@@ -189,9 +206,11 @@ func (n *Node) open(r *run) (wait func() error, err error) {
 	} else {
 		opened, err = node.OpenIn(env, cfg, log)
 	}
+
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	r.stop = cancel
 	r.grace = 30 * time.Second
@@ -204,10 +223,12 @@ func (n *Node) spawn(r *run) (wait func() error, err error) {
 		return nil, err
 	}
 	defer log.Close()
+
 	cmd := exec.Command(n.Binary, "node", "run", "--config", n.ConfigFile)
 	if n.Args != nil {
 		cmd = exec.Command(n.Binary, n.Args...)
 	}
+
 	cmd.Env = append(os.Environ(), n.Env...)
 	cmd.SysProcAttr = childAttributes()
 	cmd.Env = append(cmd.Env, signedfile.PinVariable+"="+n.Pin, config.TuningVariable+"="+n.Config.Tuning())
@@ -217,6 +238,7 @@ func (n *Node) spawn(r *run) (wait func() error, err error) {
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
+
 	r.process = cmd.Process
 	r.grace = 15 * time.Second
 	r.stop = func() { _ = askToStop(cmd.Process) } // it may have exited already
@@ -230,9 +252,11 @@ func (n *Node) Stop() error {
 	if r == nil {
 		return nil
 	}
+
 	if n.Client != nil {
 		n.Client.Close()
 	}
+
 	r.stop()
 	select {
 	case <-r.done:
@@ -240,11 +264,14 @@ func (n *Node) Stop() error {
 		if r.process != nil {
 			r.kill()
 		}
+
 		return fmt.Errorf("stopping node %s: still running after %v", n.Name, r.grace)
 	}
+
 	if r.err != nil {
 		return n.exitError(r)
 	}
+
 	return nil
 }
 
@@ -253,11 +280,13 @@ func (n *Node) Kill() error {
 	if err := n.Exited(); err != nil {
 		return err
 	}
+
 	r := n.current.Swap(nil)
 	r.kill()
 	if exit, ok := errors.AsType[*exec.ExitError](r.err); !ok || !wasKilled(exit) {
 		return n.exitError(r)
 	}
+
 	return nil
 }
 
@@ -275,6 +304,7 @@ func (n *Node) Exited() error {
 		default:
 		}
 	}
+
 	return nil
 }
 
@@ -283,6 +313,7 @@ func (n *Node) exitError(r *run) error {
 	if log, _ := os.ReadFile(n.ConfigFile + ".log"); len(log) > 0 {
 		return fmt.Errorf("%w; the end of its log:\n%s", err, log[max(0, len(log)-2000):])
 	}
+
 	return err
 }
 
@@ -292,6 +323,7 @@ func (n *Node) Ready(ctx context.Context) error {
 	if err == nil && !ready {
 		err = fmt.Errorf("node %s is not ready: %s", n.Name, strings.TrimSpace(text))
 	}
+
 	return err
 }
 
@@ -304,10 +336,12 @@ func (n *Node) ProvinceState(
 	if err != nil {
 		return p, 0, err
 	}
+
 	for _, p := range state.Provinces {
 		if p.Province == code {
 			return p, state.Applied, nil
 		}
 	}
+
 	return p, 0, fmt.Errorf("node %s does not know province %s", n.Name, code)
 }

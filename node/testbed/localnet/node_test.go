@@ -22,6 +22,7 @@ func scripted(t *testing.T, script string) *Node {
 	if err := errors.Join(os.WriteFile(n.Binary, []byte("#!/bin/sh\n"+script), 0o700), n.Start()); err != nil {
 		t.Fatal(err)
 	}
+
 	t.Cleanup(func() { _ = n.Stop() })
 	return n
 }
@@ -33,6 +34,7 @@ func TestRetryReportsAnUnexpectedExit(t *testing.T) {
 	if !ok || exit.ExitCode() != 75 || !strings.Contains(err.Error(), "disk full") {
 		t.Errorf("Retry() = %v, want exit code 75 with the log", err)
 	}
+
 	if n.Kill() == nil || n.Stop() == nil {
 		t.Error("Kill() or Stop() of a failed node = nil, want an error")
 	}
@@ -43,9 +45,11 @@ func TestKillAndRestart(t *testing.T) {
 	if n.Start() == nil {
 		t.Error("Start() of a running node = nil, want an error")
 	}
+
 	if err := errors.Join(n.Kill(), n.Exited(), n.Stop(), n.Start()); err != nil {
 		t.Fatalf("killing and restarting = %v, want nil", err)
 	}
+
 	if n.Stop() == nil {
 		t.Error("Stop() of a process that does not handle SIGTERM = nil, want an error")
 	}
@@ -56,6 +60,7 @@ func TestRetryGivesUp(t *testing.T) {
 	if err != io.EOF {
 		t.Errorf("Retry(a permanent error) = %v, want %v", err, io.EOF)
 	}
+
 	err = Retry(t.Context(), "nothing", time.Millisecond, func(context.Context) error { return io.EOF })
 	if !errors.Is(err, io.EOF) || !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("Retry(a lasting error) = %v, want the timeout and the last error", err)

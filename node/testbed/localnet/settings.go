@@ -44,15 +44,18 @@ func NewSettings(dir string) (*Settings, error) {
 func (s *Settings) sign(n *Node, anew bool) (_ []byte, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	d := s.last
 	if d.Access, err = access.List(s.Draft); err != nil {
 		return nil, err
 	}
+
 	if n.Config.Mirror == nil {
 		shared, err := n.Config.Shared().Render()
 		if err != nil {
 			return nil, err
 		}
+
 		d.Province = n.Config.Code()
 		d.Cluster = n.Config.Cluster.ID
 		d.Shared = string(shared)
@@ -60,6 +63,7 @@ func (s *Settings) sign(n *Node, anew bool) (_ []byte, err error) {
 			s.nodes = append(s.nodes, n)
 		}
 	}
+
 	if anew ||
 		s.raw == nil ||
 		d.Shared != s.last.Shared ||
@@ -70,9 +74,11 @@ func (s *Settings) sign(n *Node, anew bool) (_ []byte, err error) {
 		if n.Clock != nil {
 			d.Issued = trust.TimeOf(n.Clock())
 		}
+
 		s.last = d
 		s.raw, err = settings.Sign(d, s.Key)
 	}
+
 	return s.raw, err
 }
 
@@ -82,6 +88,7 @@ func (n *Node) pack() error {
 	if err != nil {
 		return err
 	}
+
 	return os.WriteFile(filepath.Join(filepath.Dir(n.ConfigFile), config.SettingsFile), raw, 0o600)
 }
 
@@ -95,6 +102,7 @@ func (n *Node) PublishSettings() error {
 	if err != nil {
 		return err
 	}
+
 	n.Settings.mu.Lock()
 	all := append([]*Node{n}, n.Settings.nodes...)
 	n.Settings.mu.Unlock()
@@ -106,8 +114,10 @@ func (n *Node) PublishSettings() error {
 				os.WriteFile(filepath.Join(filepath.Dir(stopped.ConfigFile), config.SettingsFile), raw, 0o600),
 			)
 		}
+
 		return err
 	}
+
 	return Retry(
 		context.Background(),
 		all[i].Name+" to accept the province settings",
@@ -117,6 +127,7 @@ func (n *Node) PublishSettings() error {
 			if p, ok := errors.AsType[*client.ProblemError](err); ok && p.Status != http.StatusServiceUnavailable {
 				return Permanent(err)
 			}
+
 			return err
 		},
 		all[i],
@@ -130,6 +141,7 @@ func (n *Node) AddToken(who access.Principal) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	return token, n.PublishSettings()
 }
 
@@ -143,6 +155,7 @@ func (n *Node) Enrol(who access.Principal, c *certs.Certificate) error {
 	if err := access.Enrol(n.Settings.Draft, who, c); err != nil {
 		return err
 	}
+
 	return n.PublishSettings()
 }
 
@@ -151,5 +164,6 @@ func (n *Node) Withdraw(nameOrDigest string) error {
 	if _, err := access.Remove(n.Settings.Draft, nameOrDigest); err != nil {
 		return err
 	}
+
 	return n.PublishSettings()
 }

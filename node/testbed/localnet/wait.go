@@ -31,12 +31,15 @@ func Retry(
 		if last == nil {
 			return nil
 		}
+
 		if p, ok := errors.AsType[permanent](last); ok {
 			return p.error
 		}
+
 		if err := exited(watched); err != nil {
 			return err
 		}
+
 		if err := delay.Sleep(ctx, 5*time.Millisecond); err != nil {
 			return fmt.Errorf("waiting for %s: %w", what, errors.Join(err, last))
 		}
@@ -47,6 +50,7 @@ func exited(nodes []*Node) (err error) {
 	for _, n := range nodes {
 		err = errors.Join(err, n.Exited())
 	}
+
 	return err
 }
 
@@ -57,6 +61,7 @@ func Parallel[T any](items []T, fn func(T) error) error {
 	for i, item := range items {
 		group.Go(func() { errs[i] = fn(item) })
 	}
+
 	group.Wait()
 	return errors.Join(errs...)
 }

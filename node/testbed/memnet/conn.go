@@ -55,6 +55,7 @@ func (c *conn) Read(b []byte) (int, error) {
 		case !deadline.IsZero():
 			late = time.After(time.Until(deadline))
 		}
+
 		select {
 		case <-p.wake:
 		case <-late:
@@ -71,6 +72,7 @@ func (c *conn) Write(b []byte) (n int, err error) {
 			c.out.data = append(c.out.data, b...)
 		}
 	})
+
 	return n, err
 }
 
@@ -79,9 +81,11 @@ func (c *conn) Close() error {
 		c.in.closed = true
 		c.in.data = nil
 	})
+
 	c.out.close()
 	c.from.Network.mu.Lock()
 	defer c.from.Network.mu.Unlock()
+
 	delete(c.from.Network.conns, c)
 	return nil
 }

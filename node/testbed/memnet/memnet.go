@@ -36,10 +36,12 @@ func New() *Network {
 func (n *Network) Ports(count int) (ports []int, _ error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	for range count {
 		ports = append(ports, firstPort+n.ports)
 		n.ports++
 	}
+
 	return ports, nil
 }
 
@@ -88,9 +90,11 @@ func (h *Host) reaches(other *Host) bool {
 func (n *Network) Move(sides map[*Host]int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	for h, side := range sides {
 		h.side = side
 	}
+
 	for c := range n.conns {
 		if !c.from.reaches(c.to) {
 			c.in.close()
@@ -107,15 +111,19 @@ func (h *Host) Listen(address string) (net.Listener, error) {
 	if err != nil {
 		return nil, &net.OpError{Op: "listen", Net: "tcp", Err: err}
 	}
+
 	if at.Port() == 0 {
 		ports, _ := n.Ports(1)
 		at = netip.AddrPortFrom(at.Addr(), uint16(ports[0])) //nolint:gosec // no test takes 55,000 ports
 	}
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	if n.listeners[at] != nil {
 		return nil, &net.OpError{Op: "listen", Net: "tcp", Addr: net.TCPAddrFromAddrPort(at), Err: syscall.EADDRINUSE}
 	}
+
 	l := &listener{host: h, at: at, queue: make(chan net.Conn, backlog)}
 	n.listeners[at] = l
 	return l, nil
@@ -126,11 +134,13 @@ func (h *Host) Dial(_ context.Context, address string) (net.Conn, error) {
 	n := h.Network
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	at, _ := netip.ParseAddrPort(address) // nobody listens at a malformed address
 	l := n.listeners[at]
 	if l == nil || !h.reaches(l.host) || len(l.queue) == cap(l.queue) {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Addr: net.TCPAddrFromAddrPort(at), Err: syscall.ECONNREFUSED}
 	}
+
 	n.dials++
 	local := &net.TCPAddr{IP: at.Addr().AsSlice(), Port: 32768 + n.dials%32768}
 	there := &pipe{wake: make(chan struct{}, 1)}
@@ -156,6 +166,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	if c, ok := <-l.queue; ok {
 		return c, nil
 	}
+
 	return nil, net.ErrClosed
 }
 
@@ -166,9 +177,11 @@ func (l *listener) Close() error {
 		delete(n.listeners, l.at)
 		close(l.queue)
 	}
+
 	n.mu.Unlock()
 	for c := range l.queue {
 		c.Close()
 	}
+
 	return nil
 }

@@ -17,6 +17,7 @@ func Slow(dial DialFunc, kbits int) DialFunc {
 		if err != nil {
 			return nil, err
 		}
+
 		return slowConn{conn, 8 * time.Millisecond / time.Duration(kbits)}, nil
 	}
 }
@@ -33,7 +34,9 @@ func (c slowConn) Write(b []byte) (sent int, _ error) {
 		if err != nil {
 			return sent, err
 		}
+
 		time.Sleep(time.Duration(n) * c.perByte)
 	}
+
 	return sent, nil
 }

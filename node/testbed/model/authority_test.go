@@ -40,6 +40,7 @@ func (w *world) release(l *licence) {
 			w.sealAgain(l)
 		}
 	}
+
 	w.notef("%s, as codes: %v, as a file: %v", l, l.hasCodes(), l.identifier != "")
 	w.touch(l)
 }
@@ -58,12 +59,15 @@ func describe(f *model.Fact) string {
 	if f.Expires != 0 {
 		text += fmt.Sprint(", expires ", trust.Time(f.Expires))
 	}
+
 	if f.Supersedes != nil {
 		text += fmt.Sprint(", supersedes ", f.Supersedes)
 	}
+
 	if f.Corrects != nil {
 		text += ", corrects (" + describe(f.Corrects) + ")"
 	}
+
 	return text
 }
 
@@ -84,6 +88,7 @@ func (w *world) draftEvent(keep func(*licence) bool) *draft {
 	if l == nil {
 		return nil
 	}
+
 	w.touch(l)
 	l.drafts++
 	f := model.Fact{
@@ -96,6 +101,7 @@ func (w *world) draftEvent(keep func(*licence) bool) *draft {
 	if w.chance("late", 15) {
 		f.Since -= int64(w.number("seconds", 60))
 	}
+
 	if !model.Final(f.Status) && w.chance("expires", 50) && !l.truth.File {
 		f.Expires = int64(pick(w, "end", []trust.Time{
 			now() + 3,
@@ -105,6 +111,7 @@ func (w *world) draftEvent(keep func(*licence) bool) *draft {
 			statuslog.NoEnd,
 		}))
 	}
+
 	d := &draft{by: l.authority(), licence: l, fact: f, name: l.name(w.chance("by identifier", 50))}
 	w.relate(d)
 	return d
@@ -115,6 +122,7 @@ func (w *world) statusEvent() bool {
 	if d != nil {
 		w.submit(d)
 	}
+
 	return d != nil
 }
 
@@ -124,6 +132,7 @@ func (w *world) meanwhile(p *province) {
 	if !w.chance("an event meanwhile", 60) {
 		return
 	}
+
 	if d := w.draftEvent(func(l *licence) bool { return l.home() == p && w.inForce(l) }); d != nil {
 		w.submit(d)
 	}
@@ -144,12 +153,14 @@ func (w *world) correction() bool {
 	final := func(e loggedEvent) bool {
 		return model.Final(e.fact.Status) && w.inLog(e) && !slices.Contains(w.moved, e.fact)
 	}
+
 	d := w.draftEvent(func(l *licence) bool {
 		return l.shows == nil && !l.byNumber && slices.ContainsFunc(l.events, final)
 	})
 	if d == nil {
 		return false
 	}
+
 	wrong := pick(w, "event", where(d.licence.events, final))
 	d.fact.Status = pick(w, "status", []string{"valid", "valid", "suspended"})
 	d.fact.Corrects = wrong.fact
@@ -164,12 +175,15 @@ func (d *draft) json(reason string) object {
 	for name, value := range d.name {
 		e[name] = value
 	}
+
 	if d.fact.Expires != 0 {
 		e["expires"] = trust.Time(d.fact.Expires)
 	}
+
 	if d.target != nil {
 		e["corrects"] = d.target
 	}
+
 	return object{"authority": d.by.Code, "events": []object{e}}
 }
 
@@ -185,6 +199,7 @@ func (d *draft) event(reason string) statuslog.Event {
 	if d.target != nil {
 		e.Corrects = &statuslog.EventRef{Position: d.target.Position, Index: d.target.Index}
 	}
+
 	switch l := d.licence; {
 	case d.name["seal"] != nil:
 		e.Kind = statuslog.KindSeal
@@ -203,6 +218,7 @@ func (d *draft) event(reason string) statuslog.Event {
 	default:
 		e.Subject = statuslog.HandleSubject(l.handle[:])
 	}
+
 	return e
 }
 
@@ -217,10 +233,12 @@ func (w *world) submit(d *draft) {
 	if wait {
 		q.route += "?wait=published"
 	}
+
 	if !a.Operated {
 		q.mediaType = "application/cose"
 		q.body = a.NextBatch(d.event(label(f)))
 	}
+
 	var receipt api.Receipt
 	r := w.write(n, q, &receipt)
 	switch r.problem.Code {
@@ -232,11 +250,14 @@ func (w *world) submit(d *draft) {
 		if p := w.propose(n, d, f); p != nil {
 			w.approve(n, p)
 		}
+
 		return
 	}
+
 	if r.problem.Receipt != nil {
 		receipt = *r.problem.Receipt
 	}
+
 	switch {
 	case r.refused():
 		w.truth.Drop(f)
@@ -250,9 +271,11 @@ func (w *world) logged(n *member, d *draft, f *model.Fact, at api.Position, publ
 	if d.licence != nil {
 		d.licence.events = append(d.licence.events, loggedEvent{f, at})
 	}
+
 	if published {
 		w.truth.Publish(f)
 	}
+
 	w.acknowledge(n, func(other *model.Fact) bool { return other == f })
 	if n.home.oldEpoch {
 		w.truth.Truncate(f)
@@ -278,11 +301,13 @@ func (w *world) propose(n *member, d *draft, f *model.Fact) *proposal {
 	}, &out).ok() {
 		return nil
 	}
+
 	p := &proposal{draft: d, id: out.ID, stated: f}
 	n.home.proposed = append(n.home.proposed, p)
 	if d.licence != nil {
 		p.seen = len(d.licence.events)
 	}
+
 	return p
 }
 
@@ -305,10 +330,12 @@ func (w *world) proposal() bool {
 	if d == nil {
 		return false
 	}
+
 	w.notef("an officer proposes: %s", describe(&d.fact))
 	if p := w.propose(pick(w, "node", running(d.by.home.nodes)), d, w.truth.State(d.fact)); p != nil {
 		w.proposals = append(w.proposals, p)
 	}
+
 	return true
 }
 
@@ -317,6 +344,7 @@ func (w *world) approval() bool {
 	if i < 0 {
 		return false
 	}
+
 	p := w.proposals[i]
 	w.proposals = slices.Delete(w.proposals, i, i+1)
 	w.notef("a second officer approves: %s", describe(p.stated))
@@ -334,6 +362,7 @@ func (w *world) usedAnchor(keep func(*anchor) bool) *anchor {
 	if l == nil {
 		return nil
 	}
+
 	w.touch(l)
 	return l.anchor
 }
@@ -368,6 +397,7 @@ func (w *world) ownCertificateEvent() bool {
 			"revoked",
 		})))
 	}
+
 	return a != nil
 }
 
@@ -377,6 +407,7 @@ func (w *world) foreignCertificateEvent() bool {
 	if a == nil {
 		return false
 	}
+
 	others := where(a.authority.home.authorities, func(other *authority) bool { return other != a.authority })
 	by := others[w.number("authority", 4)/3] // mostly the one that lists the CA
 	d := w.certificateDraft(by, a, "revoked")
@@ -398,12 +429,14 @@ func (w *world) crl() bool {
 	if a == nil {
 		return false
 	}
+
 	p := a.authority.home
 	time.Sleep(time.Second) // CRLs differ in their dates
 	entries := p.crl.Entries
 	i := slices.IndexFunc(entries, func(e certs.RevokedEntry) bool {
 		return slices.Equal(e.SerialDER, a.certificate.SerialDER)
 	})
+
 	switch {
 	case i < 0:
 		reason := pick(w, "reason", []certs.Reason{
@@ -421,6 +454,7 @@ func (w *world) crl() bool {
 		entries[i].Reason = certs.RemoveFromCRL
 		entries[i].Revoked = now()
 	}
+
 	w.affected = p
 	p.crl = certs.CRLTemplate{
 		Number:     big.NewInt(int64(now())),
@@ -435,14 +469,17 @@ func (w *world) crl() bool {
 		same := func(e certs.RevokedEntry) bool { return slices.Equal(e.SerialDER, a.certificate.SerialDER) }
 		published.Base, published.Entries, entries = big.NewInt(1), where(entries, same), where(published.Entries, same)
 	}
+
 	var stated []*model.Fact
 	for _, e := range entries {
 		i := slices.IndexFunc(p.anchors, func(a *anchor) bool {
 			return slices.Equal(e.SerialDER, a.certificate.SerialDER)
 		})
+
 		stated = append(stated, w.state(p, model.CRL, p.anchors[i].keyName(), crlStatuses[e.Reason], e.Revoked))
 		w.notef("the CA states: %s", describe(stated[len(stated)-1]))
 	}
+
 	n := pick(w, "node", running(p.nodes))
 	r := w.write(n, request{
 		route:     "POST /v1/crls",
@@ -460,6 +497,7 @@ func (w *world) crl() bool {
 			w.truth.Restate(f, int64(now())) // this CRL repeats or replaces what was lost
 		}
 	}
+
 	for _, f := range stated {
 		if r.refused() {
 			w.truth.Drop(f)
@@ -467,5 +505,6 @@ func (w *world) crl() bool {
 			w.logged(n, new(draft), f, api.Position{}, false)
 		}
 	}
+
 	return true
 }

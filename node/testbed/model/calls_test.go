@@ -48,6 +48,7 @@ func (r response) String() string {
 	if r.ok() {
 		return "ok"
 	}
+
 	return cmp.Or(string(r.problem.Code), "no-response")
 }
 
@@ -57,32 +58,40 @@ func (w *world) call(n *member, q request, out any) (r response) {
 	if !raw && q.body != nil {
 		body = must(json.Marshal(q.body))
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(q.within, writeWithin))
 	defer cancel()
+
 	method, path, _ := strings.Cut(q.route, " ")
 	req := must(http.NewRequestWithContext(ctx, method, "http://"+n.cfg.API.Listen+path, bytes.NewReader(body)))
 	req.Header.Set("Content-Type", cmp.Or(q.mediaType, "application/json"))
 	if q.token != "" {
 		req.Header.Set("Authorization", "Bearer "+q.token)
 	}
+
 	if q.key != "" {
 		req.Header.Set(api.IdempotencyKey, q.key)
 	}
+
 	resp, err := w.client.RoundTrip(req)
 	if err != nil {
 		return r
 	}
 	defer resp.Body.Close()
+
 	if r.body, err = io.ReadAll(resp.Body); err != nil {
 		return response{}
 	}
+
 	r.status = resp.StatusCode
 	if !r.ok() {
 		out = &r.problem
 	}
+
 	if out != nil && json.Unmarshal(r.body, out) != nil {
 		return response{}
 	}
+
 	return r
 }
 
@@ -93,6 +102,7 @@ func (w *world) write(n *member, q request, out any) response {
 	if parts := strings.Split(route, "/"); len(parts) > 4 {
 		route = strings.Join(append(parts[:3], "{id}", parts[4]), "/")
 	}
+
 	w.outcomes.add("writes", route, r.String())
 	w.notef("%s at %s: %s %s", q.route, n.name, r, r.problem.Detail)
 	return r
@@ -103,6 +113,7 @@ func (w *world) acknowledge(n *member, match func(*model.Fact) bool) {
 	for _, f := range where(w.truth.Facts(), match) {
 		w.truth.Acknowledge(f, n.home.name(), int64(now()))
 	}
+
 	w.catchUp(n)
 }
 
@@ -113,6 +124,7 @@ func (w *world) catchUp(n *member) bool {
 	if ok {
 		w.truth.CatchUp(n.truth)
 	}
+
 	return ok
 }
 
@@ -126,6 +138,7 @@ func provinceIn(s api.NodeState, p *province) api.ProvinceState {
 			return state
 		}
 	}
+
 	return api.ProvinceState{}
 }
 
@@ -147,15 +160,18 @@ func (w *world) sendNational(n *member) {
 	if !ok {
 		return
 	}
+
 	missing := w.Chain
 	if s.National != nil {
 		missing = w.Chain[s.National.Sequence:]
 	}
+
 	for _, d := range missing {
 		if !w.write(n, request{route: "POST /v1/national-list", body: d.Raw}, nil).ok() {
 			return
 		}
 	}
+
 	n.home.oldEpoch = false
 	w.acknowledge(n, func(f *model.Fact) bool { return f.Kind.Record() == model.NationalList })
 }

@@ -51,14 +51,17 @@ func (w *world) anchorStanding() bool {
 	if a == nil || entryIn(&a.authority.home.list().List, a.id).Status == list.Withdrawn {
 		return false
 	}
+
 	w.publishList(a.authority.home, func(l *list.List) {
 		e := entryIn(l, a.id)
 		next := list.Granted
 		if e.Status == list.Granted {
 			next = pick(w, "status", []list.Status{list.Suspended, list.Suspended, list.Withdrawn})
 		}
+
 		w.setStanding(a, e, next)
 	})
+
 	return true
 }
 
@@ -83,6 +86,7 @@ func (w *world) grant() bool {
 			types = append(types, a.ownType)
 		}
 	}
+
 	w.state(p, model.Grant, p.authorities[refused].Code, status, now())
 	w.notef("the anchors of %s are %s", p.authorities[refused].ID, status)
 	w.signNational(p, func(e *national.Province) { e.Types = types })
@@ -95,6 +99,7 @@ func (w *world) setMembership(p *province, status national.Status, change func(*
 	if w.restored != nil {
 		w.heal()
 	}
+
 	w.expelled = true
 	time.Sleep(time.Second) // periods differ in their dates
 	w.signNational(p, func(e *national.Province) {
@@ -103,6 +108,7 @@ func (w *world) setMembership(p *province, status national.Status, change func(*
 		e.Since = now()
 		change(e)
 	})
+
 	w.notef("%s", describe(w.state(p, model.Membership, p.name(), string(status), now())))
 	w.announce()
 }
@@ -112,6 +118,7 @@ func (w *world) outcast() *province {
 	if all := where(w.provinces, func(p *province) bool { return !w.admitted(p) }); len(all) > 0 {
 		return all[0]
 	}
+
 	return nil
 }
 
@@ -123,15 +130,18 @@ func (w *world) membership() bool {
 		p = w.someProvince()
 		next = national.Suspended
 	}
+
 	if w.entry(p).Status == national.Withdrawn {
 		return false
 	}
+
 	w.touchProvince(p)
 	if p.pinned > 0 {
 		w.replaceStolenKeys(p)
 	} else {
 		w.setMembership(p, next, func(*national.Province) {})
 	}
+
 	return true
 }
 
@@ -147,6 +157,7 @@ func (w *world) lastHead(p *province) *head.Document {
 			return must(head.Read(h.Envelope))
 		}
 	}
+
 	return nil
 }
 
@@ -159,11 +170,13 @@ func (w *world) withdrawal() bool {
 	if p == nil || w.entry(p).Status == national.Withdrawn {
 		return false
 	}
+
 	w.heal()
 	h := w.lastHead(p)
 	if h == nil || h.Epoch != w.entry(p).Epoch {
 		return false
 	}
+
 	w.touchProvince(p)
 	w.setMembership(p, national.Withdrawn, func(e *national.Province) { e.LastHead = refOf(h) })
 	return true
@@ -175,16 +188,19 @@ func (w *world) newEpoch() bool {
 	if !w.admitted(p) {
 		return false
 	}
+
 	if w.chance("from the whole log", 40) {
 		w.heal()
 	} else {
 		w.meanwhile(p)
 	}
+
 	w.beginEpoch(p, p.checkpoints[max(0, len(p.checkpoints)-1-w.number("checkpoints back", 3)/2)])
 	w.announce()
 	if nodes := running(p.nodes); len(nodes) > 0 && w.chance("list at once", 50) {
 		w.sendList(nodes[0])
 	}
+
 	w.touchProvince(p)
 	return true
 }
@@ -201,6 +217,7 @@ func (w *world) beginEpoch(p *province, from checkpoint) {
 			}
 		}
 	}
+
 	w.signEpoch(p, from.log)
 }
 
@@ -212,6 +229,7 @@ func (w *world) signEpoch(p *province, from national.LogState) {
 		e.Epoch = e.Epoch + 1
 		e.LogState = &from
 	})
+
 	w.notef("%s begins epoch %d from %d leaves", p.Code, w.entry(p).Epoch, from.Size)
 	w.signFirstList(p)
 }

@@ -51,22 +51,27 @@ func (t *table) Read(_ context.Context, _ time.Time, each func(*rows.Row) error)
 			r.Fields[rows.Identifier] = l.identifier
 			r.Fields[rows.Handle] = l.handleText()
 		}
+
 		r.Fields[rows.LocalNumber] = l.localNumber
 		if l.file != nil {
 			r.Fields[rows.Content] = string(l.file.forms[0].data)
 		}
+
 		if row.Expires != 0 {
 			r.Fields[rows.Expires] = time.Unix(row.Expires, 0).Format(time.RFC3339)
 		}
+
 		if row.Effective != 0 {
 			r.Fields[rows.Effective] = time.Unix(row.Effective, 0).Format(time.RFC3339)
 		}
+
 		r.Fields[rows.Status] = row.Status
 		r.Fields[rows.Changed] = time.Unix(row.Changed, 0).Format(time.RFC3339)
 		if err := each(&r); err != nil {
 			return rows.Result{}, err
 		}
 	}
+
 	return rows.Result{AsOf: time.Now()}, nil
 }
 
@@ -91,6 +96,7 @@ func (t *table) rowOf(l *licence, status string) model.Row {
 			return model.Row{Status: status}
 		}
 	}
+
 	l = cmp.Or(l.shows, l)
 	row, has := t.rows[l]
 	validSince := row.Status == "valid"
@@ -98,11 +104,13 @@ func (t *table) rowOf(l *licence, status string) model.Row {
 		if !has && passed(earlier.Expires) {
 			row.Expires = max(row.Expires, earlier.Expires)
 		}
+
 		// A restore to an older valid row does not take back a reinstatement that an interrupted pass has read.
 		if validSince = validSince && earlier.Status == "valid"; validSince {
 			row.Changed = max(row.Changed, earlier.Changed)
 		}
 	}
+
 	return row
 }
 
@@ -113,6 +121,7 @@ func (w *world) synchronize() bool {
 	if l != nil {
 		w.changeTable(l)
 	}
+
 	return l != nil
 }
 
@@ -129,30 +138,36 @@ func (w *world) changeTable(l *licence) {
 			causes: map[*model.Fact]int64{},
 		}
 	}
+
 	t := a.table
 	dir := filepath.Join(a.home.dir, "sync-"+a.ID)
 	write := func(word string) {
 		if t.rows[l].Status == "valid" {
 			t.backup = maps.Clone(t.rows)
 		}
+
 		row := model.Row{Status: word, Changed: int64(now())}
 		if word == "valid" && !l.truth.File && l.file == nil {
 			row.Expires = pick(w, "end", []int64{0, 0, row.Changed - 5, row.Changed + 20, row.Changed + int64(year)})
 		} else if word == "suspended" && w.chance("backdated", 60) {
 			row.Effective = row.Changed - 60
 		}
+
 		t.rows[l] = row
 		w.notef("the row of %s says %+v", l, row)
 	}
+
 	restore := func() {
 		w.notef("the table of %s is restored", a.ID)
 		t.rows = maps.Clone(t.backup)
 	}
+
 	loseState := func() {
 		w.notef("the connector of %s loses its state", a.ID)
 		check(os.RemoveAll(dir))
 		clear(t.seen)
 	}
+
 	change := func() {
 		switch n := w.number("change", 100); {
 		case n < 20 && t.backup != nil:
@@ -169,14 +184,17 @@ func (w *world) changeTable(l *licence) {
 			}))
 		}
 	}
+
 	steps := []func(){change, change, change}
 	if w.chance("rebuilt", 25) { // one machine has both, and chance would rarely lose them at the right time
 		steps = []func(){func() { write("valid") }, func() { write("suspended") }, func() {
 			restore()
 			loseState()
 		}}
+
 		w.outcomes.add("operations", "rebuilt connector", "run")
 	}
+
 	for _, step := range steps {
 		time.Sleep(time.Second) // rows differ in their times
 		step()
@@ -190,11 +208,14 @@ func (w *world) pass(a *authority, dir string) {
 	node := must(client.New("http://"+n.cfg.API.Listen, client.Config{HTTP: &http.Client{Transport: tap{w, a, n}}}))
 	c := must(connector.Open(connector.Config{Node: node, Token: a.Token, Source: t, Dir: dir, Log: w.log}))
 	defer func() { check(c.Close()) }()
+
 	ctx, cancel := context.WithTimeout(context.Background(), writeWithin)
 	defer cancel()
+
 	for l, row := range t.rows {
 		t.read[l] = append(t.read[l], row)
 	}
+
 	out, err := c.Pass(ctx)
 	w.notef("the connector of %s at %s: %+v, %v", a.ID, n.name, out, err)
 	switch {
@@ -217,13 +238,16 @@ func (w *world) pass(a *authority, dir string) {
 				t.seen[l] = true
 			}
 		}
+
 		for l := range t.seen {
 			if _, has := t.rows[l]; !has && passed(t.read[l][len(t.read[l])-1].Expires) {
 				continue // a connector forgets an expired licence whose row is archived, and an officer may renew it
 			}
+
 			if !w.truth.Reflects(n.truth, l.truth, t.rows[l], int64(now())) {
 				w.failf("%s is valid after a complete pass, and its row is %+v", l, t.rows[l])
 			}
+
 			for lower := l.lower; lower != nil && replaces(t.rows[l]); lower = lower.lower {
 				if !w.truth.Reflects(n.truth, lower.truth, model.Row{}, int64(now())) {
 					w.failf("%s is valid after a complete pass, and the table has the higher version %s", lower, l)
@@ -246,17 +270,21 @@ func (t tap) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Path == "/v1/issuer-heartbeats" {
 		t.truth.IssuerHeartbeat(t.by.Code, int64(now()))
 	}
+
 	if strings.HasPrefix(r.URL.Path, "/v1/trust-lists/") {
 		return t.readList(r)
 	}
+
 	if r.URL.Path != "/v1/status-batches" {
 		return t.client.RoundTrip(r)
 	}
+
 	var in api.Events
 	check(json.NewDecoder(r.Body).Decode(&in))
 	if t.chance("crash before", 10) {
 		return nil, errCrash
 	}
+
 	var licences []*licence
 	var facts []*model.Fact
 	var indexes []uint32
@@ -269,6 +297,7 @@ func (t tap) RoundTrip(r *http.Request) (*http.Response, error) {
 		if len(named) == 0 || *e.Effective == statuslog.FirstEffective {
 			continue // the copy for a local name, which the endpoints check, or the event that only fixes a subject
 		}
+
 		l := named[0]
 		f := model.Fact{
 			Kind:     model.Event,
@@ -284,6 +313,7 @@ func (t tap) RoundTrip(r *http.Request) (*http.Response, error) {
 			f.Links = l.shows != nil
 			about = nil
 		}
+
 		t.notef("the connector states: %s", describe(&f))
 		row := t.by.table.rowOf(l, f.Status)
 		causes := t.by.table.causes
@@ -295,14 +325,17 @@ func (t tap) RoundTrip(r *http.Request) (*http.Response, error) {
 		if row.Status != "valid" { // a deleted row has no time
 			causes[facts[len(facts)-1]] = row.Changed
 		}
+
 		e.Reason = label(facts[len(facts)-1])
 		indexes = append(indexes, uint32(i))
 	}
+
 	var receipt api.Receipt
 	answer := t.write(t.node, request{route: "POST /v1/status-batches", token: t.by.Token, body: in}, &receipt)
 	if answer.ok() && wrong != nil {
 		t.failf("the connector has appended a wrong event: %v", wrong)
 	}
+
 	for i, f := range facts {
 		if answer.refused() {
 			t.truth.Drop(f)
@@ -313,9 +346,11 @@ func (t tap) RoundTrip(r *http.Request) (*http.Response, error) {
 			}, false)
 		}
 	}
+
 	if (!answer.ok() && !answer.refused()) || t.chance("crash after", 15) {
 		return nil, errCrash
 	}
+
 	return &http.Response{StatusCode: answer.status, Body: io.NopCloser(bytes.NewReader(answer.body))}, nil
 }
 
@@ -325,10 +360,12 @@ func (t tap) readList(r *http.Request) (*http.Response, error) {
 	if err != nil || response.StatusCode != http.StatusOK {
 		return response, err
 	}
+
 	raw, err := io.ReadAll(response.Body)
 	if err = errors.Join(err, response.Body.Close()); err != nil {
 		return nil, err
 	}
+
 	t.by.table.anchors = must(list.Read(raw)).Anchors
 	response.Body = io.NopCloser(bytes.NewReader(raw))
 	return response, nil
@@ -343,15 +380,18 @@ func askOwnBatches(v *visit) {
 		if page = (api.OwnBatches{}); !v.send(q, &page).ok() {
 			return
 		}
+
 		for _, b := range page.Batches {
 			entries = append(entries, must(b.Entries())...)
 		}
 	}
+
 	fold := func(affirmations bool, subjects ...trust.Subject) statuslog.State {
 		return statuslog.Fold(where(entries, func(e statuslog.Entry) bool {
 			return slices.Contains(subjects, e.Subject) && (e.Kind == statuslog.KindAffirmation) == affirmations
 		}), now())
 	}
+
 	subjects := v.subjects(v.licence.home().subjectKeys)
 	status := ""
 	states := []statuslog.State{fold(false, subjects...)}
@@ -362,8 +402,10 @@ func askOwnBatches(v *visit) {
 			states = append(states, fold(false, *licence.Licence))
 		}
 	}
+
 	for _, s := range where(states, func(s statuslog.State) bool { return s.Status != 0 }) {
 		status = gravest(status, withEnd(s.Status.String(), s.Expires))
 	}
+
 	v.hearStatus(status, page.Standing == "fresh" && !page.Overdue)
 }

@@ -81,11 +81,14 @@ func (w *world) loseRevocation(history func(w *world, p *province, revoke func()
 			w.approve(p.nodes[0], w.propose(p.nodes[0], d, f))
 			return
 		}
+
 		if !r.ok() {
 			w.failf("the revocation is refused: %s %s", r, r.problem.Detail)
 		}
+
 		w.logged(p.nodes[0], d, f, api.Position{}, false)
 	})
+
 	w.calm = false
 	w.heal()
 	w.expect(l)

@@ -18,6 +18,7 @@ func (v *visit) showCode() string {
 	if p.store == nil {
 		return start + strings.Repeat("0", licencestore.CodeDigits)
 	}
+
 	return must(p.store.NewCode(licencestore.CodeRequest{
 		Start:       start,
 		Identifiers: []string{v.licence.identifier},
@@ -36,12 +37,15 @@ func askCode(v *visit) {
 		body["holderName"] = v.licence.holder
 		body["holderNumber"] = v.licence.number
 	}
+
 	if v.turn%4 == 2 {
 		body["holderName"], body["holderNumber"] = v.demandAnother()
 	}
+
 	if !v.send(request{token: v.node.home.requesterToken, body: body}, &out).ok() {
 		return
 	}
+
 	if out.Envelope != "" {
 		var envelope struct{ Payload []byte }
 		var signed struct{ Result string }
@@ -50,6 +54,7 @@ func askCode(v *visit) {
 		out.judgement = out.Verdict
 		out.Result = signed.Result
 	}
+
 	v.hear(out.judgement)
 	if v.WrongDemand && v.Says == model.Invalid {
 		v.Says = model.Unknown // that may be about the holder, and not about the licence

@@ -17,10 +17,12 @@ func askDemand(v *visit) {
 	if f.isText() {
 		body["credential"] = string(f.data)
 	}
+
 	v.excused = v.licence.truth.File || f.format == pdfCopy || f.format == printout
 	if v.turn/7%2 == 0 {
 		body["holderName"], body["holderNumber"] = v.demandAnother()
 	}
+
 	var j judgement
 	if v.send(request{body: body}, &j).ok() {
 		v.hear(j)

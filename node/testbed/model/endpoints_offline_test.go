@@ -48,6 +48,7 @@ func (c feedChange) status() string {
 	if status != "expired" && !c.InDoubtAfter.IsZero() && c.InDoubtAfter < now() {
 		return "in-doubt"
 	}
+
 	return status
 }
 
@@ -73,26 +74,31 @@ func askFeed(v *visit) {
 		reader = new(feedReader)
 		v.node.feeds[l.home()] = reader
 	}
+
 	page := feedPage{More: true}
 	ok := false
 	for page.More {
 		if page, ok = v.feedPage(reader.cursor); !ok {
 			return
 		}
+
 		reader.cursor = page.Next
 		if page.Reset != "" {
 			reader.rows = map[feedRow]feedChange{}
 			reader.keys = l.home().subjectKeys
 		}
+
 		for _, c := range page.Changes {
 			reader.rows[c.feedRow] = c
 		}
 	}
+
 	last := feedChange{}
 	kind := "credential"
 	if l.truth.File {
 		kind = "file"
 	}
+
 	var linked, local feedChange
 	linkInDoubt := false
 	for _, s := range v.subjects(reader.keys) {
@@ -100,19 +106,23 @@ func askFeed(v *visit) {
 		if affirmed.Licence != nil {
 			linked = reader.rows[feedRow{l.authority().Code, "credential", *affirmed.Licence}]
 		}
+
 		linkInDoubt = linkInDoubt || affirmed.LinkInDoubt || linked.LinkInDoubt
 		if linked.Licence != nil {
 			local = reader.rows[feedRow{l.authority().Code, "credential", *linked.Licence}]
 		}
+
 		if c, ok := reader.rows[feedRow{l.authority().Code, kind, s}]; ok && c.Position >= last.Position {
 			last = c
 		}
 	}
+
 	v.detail += page.Standing
 	status := gravest(last.status(), gravest(linked.status(), local.status()))
 	if linkInDoubt {
 		status = gravest(status, "in-doubt")
 	}
+
 	v.hearStatus(status, page.Standing == "fresh" && !slices.Contains(page.Overdue, l.authority().Code))
 }
 
@@ -131,6 +141,7 @@ func (v *visit) judgeBy(f form, content []byte, read reading) {
 
 func askPack(v *visit) {
 	f := v.choose(v.licence.forms)
+
 	// A phone has no subject keys, and a pack does not say what has happened to a certificate.
 	v.excused = v.Scope >= model.Sealed ||
 		v.licence.localNumber != "" ||
@@ -138,6 +149,7 @@ func askPack(v *visit) {
 			return (f.About == v.licence.anchor.id || f.About == v.licence.truth.Key) &&
 				f.Kind.Record() == model.StatusLog
 		})
+
 	// Nor does it have dates, so it refers to a node for a licence that ends while the pack may be in use.
 	lastUse := int64(now()) + maxHeadAge + int64(v.National().Policy.Clocks.Grace) + hour
 	v.excused = v.excused || v.truth.Healed(v.node.truth, v.licence.truth, model.Status, lastUse)&model.Invalid != 0
@@ -145,6 +157,7 @@ func askPack(v *visit) {
 	if !r.ok() {
 		return
 	}
+
 	var content pack.Manifest
 	manifest, _, _, err := pack.Receive(r.body)
 	check(err)

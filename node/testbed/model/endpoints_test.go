@@ -184,28 +184,34 @@ func (w *world) ask(l *licence, endpoints []*endpoint) []*visit {
 				if n.mirror != nil {
 					w.outcomes.add("endpoints of mirrors", v.endpoint.name, v.Says.String())
 				}
+
 				w.outcomes.add("routes of endpoints", v.endpoint.name+": "+v.route, v.Says.String())
 				if l.truth.File {
 					w.outcomes.add("endpoints, about a PDF", v.endpoint.name, v.Says.String())
 				}
+
 				for _, c := range v.cases() {
 					w.outcomes.add("cases", c, v.Says.String())
 				}
+
 				statements = append(statements, v.Statement)
 				if kind := l.truth.Outsider; kind != 0 {
 					w.outcomes.add("outsiders", outsiders[kind], v.Says.String())
 				}
 			}
+
 			err := w.truth.Check(n.truth, l.truth, statements, int64(now()))
 			if found := model.Contradiction(statements); found != nil && again {
 				err = cmp.Or(err, found)
 			} else if found != nil {
 				contradiction = true
 			}
+
 			if err != nil {
 				w.failf("about %s, at %s: %v\n%v", l, n.name, err, visits)
 			}
 		}
+
 		if !contradiction {
 			return all
 		}
@@ -221,6 +227,7 @@ func (w *world) visitAll(l *licence, endpoints []*endpoint, turn int) (all []*vi
 			if !d.at.has(n) || (!l.enrolled() && d.scope == model.Status) || (d.serves != nil && !d.serves(n, l)) {
 				continue
 			}
+
 			v := &visit{world: w, endpoint: d, node: n, licence: l, turn: turn + i + j}
 			v.route = d.routes[v.turn/3%len(d.routes)]
 			v.Statement = model.Statement{
@@ -233,6 +240,7 @@ func (w *world) visitAll(l *licence, endpoints []*endpoint, turn int) (all []*vi
 			group.Go(func() { d.ask(v) })
 		}
 	}
+
 	group.Wait()
 	return all
 }
@@ -247,6 +255,7 @@ func (v *visit) cases() (names []string) {
 	}) {
 		end, renewed = e.fact.Expires, end != 0 && end < int64(now()) && e.fact.Expires > end
 	}
+
 	for name, applies := range map[string]bool{
 		v.form:                        v.form != "",
 		"another holder":              v.WrongDemand,
@@ -265,6 +274,7 @@ func (v *visit) cases() (names []string) {
 			names = append(names, name)
 		}
 	}
+
 	return names
 }
 
@@ -278,10 +288,12 @@ func (v *visit) send(q request, out any) response {
 	if q.route == "" {
 		q.route = v.route
 	}
+
 	r := v.call(v.node, q, out)
 	if !r.ok() {
 		v.detail += " " + r.String() + " " + r.problem.Detail
 	}
+
 	return r
 }
 
@@ -296,6 +308,7 @@ func (v *visit) choose(forms []form) form {
 	default:
 		v.Scope = model.Sealed
 	}
+
 	return f
 }
 
@@ -316,12 +329,15 @@ func (v *visit) hear(j judgement) {
 	if a, ok := results[j.Result]; ok {
 		v.Says = a
 	}
+
 	if v.Says == model.Valid {
 		v.claimsFresh()
 	}
+
 	if h := j.Evidence.Head; h != nil {
 		v.AsOf = max(v.AsOf, int64(j.EvaluatedAt)-h.AgeSeconds)
 	}
+
 	v.detail += fmt.Sprint(" ", j.Reasons)
 }
 
@@ -349,6 +365,7 @@ func answerOf(status string) model.Answer {
 	case "unknown", "in-doubt", "transferred", "other":
 		return model.Unknown
 	}
+
 	return model.Invalid
 }
 
@@ -357,6 +374,7 @@ func withEnd(status string, end trust.Time) string {
 	if status == "valid" && !end.IsZero() && end < now() {
 		return "expired"
 	}
+
 	return status
 }
 
@@ -412,6 +430,7 @@ func (v *visit) share(national, certShare object) string {
 		route = "POST " + v.route
 		data = certShare
 	}
+
 	var out struct {
 		Head struct{ Message string }
 		Data struct{ Result, Message string }
@@ -455,9 +474,11 @@ func askQuery(v *visit) {
 	if v.detail == "compare" {
 		q["fields"] = object{"certificateHolderName": v.licence.holder}
 	}
+
 	if v.detail == "copy" {
 		q["format"] = []string{"ofd", "pdf"}[v.turn/5%2]
 	}
+
 	v.excused = v.detail == "copy" // a copy has no status, and needs a valid seal
 	var a api.Answer
 	v.send(request{token: v.node.home.requesterToken, body: q}, &a)
@@ -483,6 +504,7 @@ func askIdentity(v *visit) {
 		name = "\u202d" + name + "\ufe00"
 		number = number[:6] + number[8:17]
 	}
+
 	v.send(request{
 		token: v.node.home.requesterToken,
 		body:  object{"province": l.home().Code, "name": name, "number": number, "purpose": "测试"},
@@ -501,9 +523,11 @@ func (l *licence) name(byIdentifier bool) object {
 	if l.truth.File {
 		return object{"file": l.signed}
 	}
+
 	if (byIdentifier && l.identifier != "") || !l.hasCodes() {
 		return object{"identifier": l.identifier}
 	}
+
 	return object{"handle": l.handleText()}
 }
 
@@ -513,11 +537,13 @@ func askStatus(v *visit) {
 	if !l.hasCodes() || v.underNumber() {
 		v.route = "POST /v1/credentials/status"
 	}
+
 	if strings.HasPrefix(v.route, "POST") {
 		body := v.name(v.turn%3 != 0)
 		body["province"] = l.home().Code
 		q = request{token: v.node.home.operatorToken, body: body}
 	}
+
 	var out struct {
 		Standing               string
 		Overdue                []string
@@ -526,12 +552,14 @@ func askStatus(v *visit) {
 	if !v.send(q, &out).ok() {
 		return
 	}
+
 	status := ""
 	for _, s := range append(out.Statuses, out.Affirmations...) {
 		if s.Authority == l.authority().Code {
 			status = gravest(status, s.Status)
 		}
 	}
+
 	v.detail = v.detail + out.Standing
 	v.inDoubt = status == "in-doubt"
 	v.hearStatus(status, out.Standing == "fresh" && !slices.Contains(out.Overdue, l.authority().Code))
@@ -547,21 +575,26 @@ func askHistory(v *visit) {
 	if !v.send(request{token: v.licence.authority().Token, body: v.name(v.turn%2 == 0)}, &h).ok() {
 		return
 	}
+
 	var status string
 	var since, end trust.Time
 	for _, e := range h.Events {
 		if e.InForce && !e.Void {
 			status = e.Event.Status
 		}
+
 		if !e.Void && e.Event.Status == "valid" && !e.Event.Expires.IsZero() && *e.Event.Effective >= since {
 			since = *e.Event.Effective
 			end = e.Event.Expires
 		}
+
 		v.excused = v.excused || e.Void
 	}
+
 	if status = withEnd(status, end); v.excused && (status == "" || status == "valid") {
 		status = "in-doubt" // the officer sees the void event
 	}
+
 	v.EventsOnly = true // the authority reads what it has reported itself
 	v.hearStatus(status, true)
 }

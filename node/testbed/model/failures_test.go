@@ -44,11 +44,13 @@ func (w *world) nextDay() bool {
 	if !w.admitted(p) {
 		return false
 	}
+
 	for range 4 {
 		if d := w.draftEvent(func(l *licence) bool { return l.home() == p }); d != nil {
 			w.submit(d)
 		}
 	}
+
 	w.heal()
 	w.night()
 	w.proposals = nil
@@ -70,6 +72,7 @@ func (w *world) stopNode() bool {
 	if len(nodes) == 0 {
 		return false
 	}
+
 	n := pick(w, "node", nodes)
 	w.notef("%s stops", n.name)
 	w.stop(n)
@@ -87,6 +90,7 @@ func (w *world) startNode() bool {
 	if len(stopped) == 0 {
 		return false
 	}
+
 	w.restart(pick(w, "node", stopped))
 	return true
 }
@@ -103,6 +107,7 @@ func (w *world) restart(n *member) {
 	if w.chance("cut off", 40) {
 		w.isolate(n)
 	}
+
 	w.start(n)
 	w.touchProvince(n.home)
 	w.ask(w.recent[0], endpoints) // before it catches up
@@ -122,6 +127,7 @@ func (w *world) loseSubjectKeys() bool {
 	}) {
 		w.ask(l, cheapEndpoints)
 	}
+
 	return true
 }
 
@@ -134,11 +140,14 @@ func (w *world) partition() bool {
 		if sides[n.home] == 0 || throughCluster {
 			sides[n.home] = 1 + w.number("side", 2)
 		}
+
 		if sides[n.home] == 2 {
 			text = append(text, n.name)
 		}
+
 		return sides[n.home]
 	})
+
 	w.notef("%v are cut off from the others", text)
 	return true
 }
@@ -158,10 +167,12 @@ func (w *world) backUp(n *member) bool {
 	if !w.catchUp(n) {
 		return false
 	}
+
 	facts := n.truth.Knowledge()
 	if r := w.write(n, request{route: "GET /v1/snapshot", token: n.home.operatorToken}, nil); r.ok() {
 		n.home.backups = append(n.home.backups, backup{r.body, facts, now()})
 	}
+
 	return true
 }
 
@@ -177,6 +188,7 @@ func (w *world) disaster() *province {
 	if w.restored != nil || w.expelled || !w.admitted(p) || len(p.backups) == 0 {
 		return nil
 	}
+
 	w.restored = p
 	if w.chance("one neighbour", 50) {
 		neighbour := pick(w, "province", where(w.provinces, func(other *province) bool { return other != p }))
@@ -185,9 +197,11 @@ func (w *world) disaster() *province {
 			if n.home == p || n.home == neighbour {
 				return 2
 			}
+
 			return 1
 		})
 	}
+
 	w.meanwhile(p)
 	w.lose(p)
 	side := p.nodes[0].host.Side()
@@ -197,9 +211,11 @@ func (w *world) disaster() *province {
 			if n.home != p && n.host.Side() == side {
 				return 2
 			}
+
 			return 1
 		})
 	}
+
 	w.touchProvince(p)
 	return p
 }
@@ -209,6 +225,7 @@ func (w *world) restore() bool {
 	if p == nil {
 		return false
 	}
+
 	i := w.number("backup", len(p.backups))
 	w.notef("%s is restored from its backup %d", p.Code, i)
 	w.restoreFrom(p, p.backups[i])
@@ -221,12 +238,14 @@ func (w *world) restoreAfterNewEpoch() bool {
 	if !w.admitted(p) || len(p.backups) == 0 {
 		return false
 	}
+
 	w.meanwhile(p)
 	w.calm = false
 	w.heal() // it may replace the backups
 	if len(p.backups) > 0 {
 		w.newEpochAndRestore(p, pick(w, "backup", p.backups))
 	}
+
 	return true
 }
 
@@ -252,6 +271,7 @@ func (w *world) restoreFrom(p *province, b backup) {
 			w.failf("restoring %s: %v", n.name, err)
 		}
 	}
+
 	w.truth.Restore(p.name(), b.facts)
 	w.start(p.nodes...)
 }
@@ -262,6 +282,7 @@ func (w *world) recoverNode() bool {
 	if p == nil {
 		return false
 	}
+
 	n := pick(w, "node", p.nodes)
 	w.notef("%s is recovered as a cluster of one", n.name)
 	var how repair.RecoverOptions
@@ -269,10 +290,12 @@ func (w *world) recoverNode() bool {
 		how.Lost = append(how.Lost, lost.cfg.Node)
 		p.backups = nil
 	}
+
 	check(os.RemoveAll(n.cfg.DataDir + datadir.BeforeRecover))
 	if _, err := node.Recover(context.Background(), n.cfg, how, w.log); err != nil {
 		w.failf("recovering %s: %v", n.name, err)
 	}
+
 	p.nodes = []*member{n}
 	w.truth.Restore(p.name(), n.truth.Knowledge())
 	w.start(n)

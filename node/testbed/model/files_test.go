@@ -29,12 +29,14 @@ func (w *world) newPDF(a *anchor, twoKeys bool) *licence {
 		}
 		return pdftest.Seal(w.rapid, f, pdftest.Signing{Value: value})
 	}
+
 	file := seal(pdfbuild.New(pdfbuild.Page{Lines: []string{l.truth.Licence}}), a)
 	format := pdf.Format
 	if twoKeys {
 		file = seal(file, a.authority.spare)
 		format = pdfTwoKeys
 	}
+
 	data := file.Data
 	from, to := pdftest.Gap(data)
 	l.truth.File = true
@@ -60,6 +62,7 @@ func (w *world) issuePDFUnder(a *anchor) bool {
 	if len(running(l.home().nodes)) > 0 && w.chance("affirmed", 75) {
 		w.speakOfPDF(l.authority(), l, model.Affirmation, "valid")
 	}
+
 	return true
 }
 
@@ -71,6 +74,7 @@ func (w *world) somePDF() *licence {
 	if l != nil {
 		w.touch(l)
 	}
+
 	return l
 }
 
@@ -80,6 +84,7 @@ func (w *world) affirmation() bool {
 	if l != nil {
 		w.speakOfPDF(l.authority(), l, model.Affirmation, "valid")
 	}
+
 	return l != nil
 }
 
@@ -90,8 +95,10 @@ func (w *world) hearsay() bool {
 		others := where(l.home().authorities, func(other *authority) bool {
 			return other != l.authority() && (unshared(l.anchor) || other != l.anchor.twin.authority)
 		})
+
 		w.speakOfPDF(pick(w, "authority", others), l, model.Hearsay, "revoked")
 	}
+
 	return l != nil
 }
 
@@ -102,6 +109,7 @@ func (w *world) speakOfPDF(by *authority, l *licence, kind model.Kind, status st
 	if kind == model.Affirmation {
 		name["kind"] = "affirmation"
 	}
+
 	if kind == model.Affirmation && l.shows != nil {
 		name["identifier"] = l.shows.identifier
 		f.Links = true
@@ -109,5 +117,6 @@ func (w *world) speakOfPDF(by *authority, l *licence, kind model.Kind, status st
 			name["localNumber"] = l.shows.localNumber
 		}
 	}
+
 	w.submit(&draft{by: by, name: name, fact: f})
 }

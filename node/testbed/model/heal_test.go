@@ -29,9 +29,11 @@ func (w *world) await(obstacle func() string) {
 		if why == "" {
 			return
 		}
+
 		if time.Since(start) > healTimeout {
 			w.failf("%v after all was healed: %s", healTimeout, why)
 		}
+
 		time.Sleep(pause)
 	}
 }
@@ -41,6 +43,7 @@ func (w *world) heal() {
 	if w.calm {
 		return
 	}
+
 	w.notef("all heals")
 	w.readings.Clear() // bounds the memory
 	w.divide(func(*member) int { return 1 })
@@ -53,25 +56,31 @@ func (w *world) heal() {
 			w.newEpochAfterKeyChange(p)
 			start = time.Now()
 		}
+
 		return w.disagreement(admitted, logs)
 	})
+
 	names := w.healMirrors(admitted, logs)
 	for _, p := range admitted {
 		w.settle(p)
 		names = append(names, p.name())
 	}
+
 	w.truth.Agree(names, int64(now()))
 	for _, p := range admitted {
 		log := national.LogState{Size: logs[p].Size, Root: logs[p].Root}
 		p.checkpoints = append(p.checkpoints, checkpoint{log, p.nodes[0].truth.Knowledge()})
 		p.inCeremony = false
 	}
+
 	for _, p := range where(admitted, func(p *province) bool { return p.loss != nil }) {
 		w.checkLoss(p)
 	}
+
 	for _, p := range where(admitted, func(p *province) bool { return p.backups == nil }) {
 		w.backUp(p.nodes[0])
 	}
+
 	w.calm = true
 	w.restored = nil
 	w.expelled = false
@@ -83,6 +92,7 @@ func (w *world) newEpochAfterKeyChange(p *province) {
 	if s, _ := w.stateOf(p.nodes[0]); !strings.Contains(s.Recovering, "only a new epoch") {
 		return
 	}
+
 	var longest api.LogState
 	for _, other := range where(w.provinces, func(other *province) bool { return other != p && w.admitted(other) }) {
 		s, _ := w.stateOf(other.nodes[0])
@@ -90,6 +100,7 @@ func (w *world) newEpochAfterKeyChange(p *province) {
 			longest = log
 		}
 	}
+
 	w.outcomes.add("operations", "new epoch after a restore and a change of keys", "run")
 	w.signEpoch(p, national.LogState{Size: longest.Size, Root: longest.Root})
 	p.checkpoints = nil
@@ -102,6 +113,7 @@ func (w *world) giveUpTruncatedLeaves(n *member) {
 	}) {
 		w.truth.Lose(f)
 	}
+
 	w.outcomes.add("operations", "give up the leaves that an epoch truncated", "run")
 	w.write(n, request{
 		route: "POST /v1/cluster/give-up",
@@ -137,9 +149,11 @@ func (w *world) disagreement(admitted []*province, logs map[*province]api.LogSta
 						body:  object{"province": out.Code},
 					}, nil)
 				}
+
 				if strings.Contains(s.Recovering, "give-up "+p.name()) {
 					w.giveUpTruncatedLeaves(n)
 				}
+
 				why = n.name + " is recovering: " + s.Recovering
 			case !w.catchUp(n):
 				why = fmt.Sprintf("%s serves no linearizable read: %+v", n.name, own)
@@ -151,9 +165,11 @@ func (w *world) disagreement(admitted []*province, logs map[*province]api.LogSta
 			}
 		}
 	}
+
 	for n, s := range states {
 		why = cmp.Or(why, w.behind(n, s, admitted, logs))
 	}
+
 	return why
 }
 
@@ -167,6 +183,7 @@ func (w *world) behind(n *member, s api.NodeState, admitted []*province, logs ma
 			return fmt.Sprintf("%s has %+v, and the home has the log %+v", n.name, got, want)
 		}
 	}
+
 	return ""
 }
 
@@ -179,6 +196,7 @@ func (w *world) settle(p *province) {
 	if len(open) == 0 {
 		return
 	}
+
 	var reasons strings.Builder
 	for page := (api.Page{More: true}); page.More; {
 		q := request{route: "GET /v1/feed/" + p.name() + "?after=" + page.Next, token: p.operatorToken}
@@ -187,12 +205,15 @@ func (w *world) settle(p *province) {
 			if r := w.call(p.nodes[0], q, &page); !r.ok() {
 				return fmt.Sprintf("the feed of %s responds with %s", p.Code, r)
 			}
+
 			return ""
 		})
+
 		for _, c := range page.Changes {
 			reasons.WriteString(c.Reason + "\n")
 		}
 	}
+
 	for _, f := range open {
 		switch {
 		case f.Kind == model.CRL: // open until the next import
@@ -202,6 +223,7 @@ func (w *world) settle(p *province) {
 			if !logged {
 				p.backups = nil // they might bring it back
 			}
+
 			w.moved = append(w.moved, f)
 			w.truth.Settle(f, logged, int64(now()))
 		default:
@@ -216,6 +238,7 @@ func (w *world) divide(side func(*member) int) {
 	for _, n := range w.verifiers() {
 		sides[n.host] = side(n)
 	}
+
 	w.network.Move(sides)
 }
 
@@ -225,6 +248,7 @@ func (w *world) expect(l *licence) {
 		w.ask(l, endpoints) // its news reach nobody
 		return
 	}
+
 	w.await(func() string {
 		maker := l.home().authorities[0] // of the seal
 		for _, a := range slices.Compact([]*authority{l.authority(), maker}) {
@@ -232,28 +256,34 @@ func (w *world) expect(l *licence) {
 				w.heartbeat(a)
 			}
 		}
+
 		visits := w.ask(l, endpoints)
 		if h := w.lostDoubt(visits); h != nil {
 			return fmt.Sprintf("about %s, the upstream has a doubt:%v", l, h)
 		}
+
 		for _, h := range visits {
 			want := w.truth.Healed(h.node.truth, l.truth, h.Scope, int64(now()))
 			if !h.EventsOnly {
 				want = w.truth.WhenOverdue(l.truth, want, int64(now()))
 			}
+
 			// a maker with an overdue heartbeat may not have sent the report of a lost seal; only some forms have one
 			if h.Scope != model.Status {
 				want |= w.truth.WhenOverdue(model.Credential{Authority: maker.Code}, want, int64(now()))
 			}
+
 			// its events no longer bind the store
 			refused := h.endpoint.source == homeState && !w.entry(l.home()).MayGrant(l.authority().ownType)
 			if (h.endpoint.neverInvalid && want&model.Invalid != 0) || refused || h.excused {
 				want |= model.Unknown
 			}
+
 			if w.current(h.node) && h.Says&want == 0 {
 				return fmt.Sprintf("about %s, want %s:%v", l, want, h)
 			}
 		}
+
 		return ""
 	})
 }

@@ -10,6 +10,7 @@ func (w *World) IssuerHeartbeat(authority string, now int64) {
 	if w.heartbeats == nil {
 		w.heartbeats = map[string]int64{}
 	}
+
 	w.heartbeats[authority] = now
 }
 
@@ -20,11 +21,14 @@ func (w *World) overdueInterval(c Credential, t int64) *Fact {
 		if f.Kind != HeartbeatInterval || f.About != c.Authority {
 			continue
 		}
+
 		if sent, ever := w.heartbeats[c.Authority]; f.Status == "made" && (!ever || sent+Interval < t) {
 			return f
 		}
+
 		break
 	}
+
 	return nil
 }
 
@@ -44,10 +48,12 @@ func (w *World) WhenOverdue(c Credential, healed Answer, now int64) Answer {
 	if w.overdueInterval(c, now) == nil {
 		return healed
 	}
+
 	if slices.ContainsFunc(w.facts, func(f *Fact) bool {
 		return (f.About == c.Licence || f.About == c.Shows) && f.Status == "suspended"
 	}) {
 		healed |= Unknown
 	}
+
 	return worst(healed, Unknown)
 }

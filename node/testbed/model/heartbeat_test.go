@@ -16,6 +16,7 @@ func (w *world) coveredAuthority() *authority {
 	if l == nil {
 		return nil
 	}
+
 	w.touch(l)
 	return l.authority()
 }
@@ -28,6 +29,7 @@ func (w *world) toggleInterval(a *authority) {
 		interval = 0
 		status = "dropped"
 	}
+
 	a.reporting = true
 	w.notef("%s", describe(w.state(a.home, model.HeartbeatInterval, a.Code, status, now())))
 	w.publishList(a.home, func(l *list.List) { entryIn(l, a.ID).StatusCoverage.Interval = interval })
@@ -38,6 +40,7 @@ func (w *world) changeInterval() bool {
 	if a != nil {
 		w.toggleInterval(a)
 	}
+
 	return a != nil
 }
 
@@ -47,10 +50,12 @@ func (w *world) changeHeartbeats() bool {
 	if a == nil {
 		return false
 	}
+
 	if !a.hasInterval {
 		w.toggleInterval(a)
 		w.calm = false
 	}
+
 	w.healAndExpect()
 	w.notef("%s stops its heartbeats", a.ID)
 	a.reporting = false
@@ -61,6 +66,7 @@ func (w *world) changeHeartbeats() bool {
 	if w.chance("drops its interval", 50) { // or most of its licences would be unknown from now on
 		w.toggleInterval(a)
 	}
+
 	return true
 }
 
@@ -70,11 +76,13 @@ func (w *world) heartbeat(a *authority) {
 	if len(nodes) == 0 {
 		return
 	}
+
 	n := pick(w, "node", nodes)
 	var profile api.AuthorityProfile
 	if !w.call(n, request{route: "GET /v1/authority", token: a.Token}, &profile).ok() {
 		return
 	}
+
 	sign := api.IssuerHeartbeat{
 		Version:    api.HeartbeatVersion,
 		Province:   a.home.Code,
@@ -88,6 +96,7 @@ func (w *world) heartbeat(a *authority) {
 		q.mediaType = api.EnvelopeType
 		q.body = must(sign.Sign(a.StatusKey))
 	}
+
 	w.truth.IssuerHeartbeat(a.Code, int64(now()))
 	w.write(n, q, nil)
 }

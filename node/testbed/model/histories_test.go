@@ -52,9 +52,11 @@ func TestModel(t *testing.T) {
 	counts := new(outcomes)
 	start := time.Now()
 	defer func() { t.Logf("%d steps in %v\n%s", counts.steps, time.Since(start).Round(time.Second), counts) }()
+
 	for seed := cmp.Or(*firstSeed, uint64(rand.Uint32())); counts.steps < *totalSteps; seed++ {
 		runHistory(t, counts, seed, *length)
 	}
+
 	for name, answers := range requiredCases {
 		for _, a := range answers {
 			if *totalSteps >= 2000 && *only+*without == "" && counts.counts[[3]string{"cases", name, a.String()}] == 0 {
@@ -62,9 +64,11 @@ func TestModel(t *testing.T) {
 			}
 		}
 	}
+
 	if *totalSteps >= 2000 && *only+*without == "" && counts.counts[refusedRevocations] == 0 {
 		t.Error("no removed token was tried")
 	}
+
 	for _, d := range endpoints {
 		for _, route := range d.routes {
 			route = d.name + ": " + route
@@ -73,11 +77,13 @@ func TestModel(t *testing.T) {
 				t.Errorf("%s has never said valid, so nothing about it was checked", route)
 			}
 		}
+
 		if d.at != nodesOnly &&
 			*totalSteps**allEndpoints >= 100*100 &&
 			counts.counts[[3]string{"endpoints of mirrors", d.name, "valid"}] == 0 {
 			t.Errorf("%s has never said valid at a mirror", d.name)
 		}
+
 		takesPDF := d.scope == model.Verdict && d.serves == nil && !d.neverInvalid
 		if takesPDF && *totalSteps**allEndpoints >= 200*100 &&
 			counts.counts[[3]string{"endpoints, about a PDF", d.name, "valid"}] == 0 {
@@ -99,6 +105,7 @@ func TestRemovedTokenStaysRemoved(t *testing.T) {
 				w.heal()
 				w.tryRemovedTokens(p)
 			}
+
 			p.backups = nil
 			heal() // makes a backup
 			w.replaceToken()
@@ -137,11 +144,13 @@ func (w *world) loseDecisions() {
 			w.failf("%s: %s %s", route, r, r.problem.Detail)
 		}
 	}
+
 	var objection struct{ ID string }
 	step := func(state api.ObjectionState, disputed bool) {
 		officer("POST /v1/objections/"+objection.ID+"/steps", api.Decision{State: state, Note: "测试"}, nil)
 		w.expectDisputeFlag(l, disputed)
 	}
+
 	heal := func() {
 		w.calm = false
 		w.heal()
@@ -181,5 +190,6 @@ func (w *world) loseDecisions() {
 	if p.loss != nil {
 		w.failf("the report cannot be acknowledged")
 	}
+
 	w.expect(l)
 }

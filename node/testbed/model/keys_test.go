@@ -17,6 +17,7 @@ func (a *anchor) keyName() string {
 	if a.twin != nil {
 		return "the key of " + a.certificate.DisplayName()
 	}
+
 	return a.id
 }
 
@@ -54,6 +55,7 @@ func (w *world) shareCertificate() bool {
 		p.anchors = append(p.anchors, pair[i])
 		p.NewAnchors = append(p.NewAnchors, w.entryOf(pair[i], now()))
 	}
+
 	pair[0].twin = pair[1]
 	pair[1].twin = pair[0]
 	w.notef("%s and %s are granted with one certificate", pair[0].id, pair[1].id)
@@ -64,6 +66,7 @@ func (w *world) shareCertificate() bool {
 		w.calm = false
 		w.steal(w.recent[0])
 	}
+
 	return true
 }
 
@@ -82,6 +85,7 @@ func (w *world) stranger(l *licence) *anchor {
 			return a != l.authority()
 		})).spare
 	}
+
 	key := trusttest.NewKey()
 	return &anchor{id: "stranger", key: key, certificate: selfMade("stranger", l.authority().Code, key)}
 }
@@ -92,6 +96,7 @@ func (w *world) sealAgain(l *licence) {
 		file := must(l.sealed().Seal(l.seal(by), by.key, by.certificate.Raw, trust.Time(l.truth.Issued)))
 		l.forms = slices.Insert(l.forms, len(l.forms)-1, form{format, must(file.Zip())})
 	}
+
 	add(ofdTwoKeys, l.authority().spare)
 	add(ofdStranger, w.stranger(l))
 }

@@ -105,6 +105,7 @@ func (w *World) Agree(provinces []string, now int64) {
 			}
 		}
 	}
+
 	for _, n := range w.nodes {
 		if slices.Contains(provinces, n.province) {
 			n.lost = nil
@@ -120,6 +121,7 @@ func (w *World) Restore(province string, backup Knowledge) {
 			delete(f.acknowledged, province)
 		}
 	}
+
 	for _, n := range w.nodes {
 		if n.province == province {
 			n.knows = maps.Clone(backup)
@@ -144,6 +146,7 @@ func (w *World) Lose(f *Fact) {
 	if f.Kind == CRL { // Settle does this for the other kinds
 		w.doubted = append(w.doubted, f)
 	}
+
 	for _, n := range w.nodes {
 		delete(n.knows, f)
 	}
@@ -157,6 +160,7 @@ func (w *World) Settle(f *Fact, logged bool, now int64) {
 		w.Acknowledge(f, f.Province, now)
 		return
 	}
+
 	w.doubted = append(w.doubted, f)
 	if !f.published {
 		w.Drop(f)
@@ -195,18 +199,22 @@ func (w *World) split(n *Node, c Credential, s Statement) (facts, optional []*Fa
 		if !f.concerns(c, s.Scope) {
 			continue
 		}
+
 		must := (s.Live && n.knows[f]) || f.AcknowledgedBefore(s.AsOf)
 		if !must || (f.truncated && (s.Says != Valid || w.lifted(f))) {
 			optional = append(optional, f)
 		}
+
 		facts = append(facts, f)
 	}
+
 	for _, f := range n.lost {
 		if f.concerns(c, s.Scope) {
 			facts = append(facts, f)
 			optional = append(optional, f)
 		}
 	}
+
 	slices.SortFunc(facts, func(a, b *Fact) int { return cmp.Compare(a.order, b.order) })
 	return facts, optional
 }
@@ -218,6 +226,7 @@ func (w *World) lifted(f *Fact) bool {
 		if f.Kind == Event && f.Status == "valid" && f.Expires != 0 {
 			return e != f && e.About == f.About && e.Status == "valid" && e.Expires != 0
 		}
+
 		return e.About == f.About && e.Status == "valid" && (e.Kind != Affirmation || e == f)
 	})
 }
@@ -231,15 +240,18 @@ func states(facts, optional []*Fact) iter.Seq[[]*Fact] {
 			if len(rest) == 0 {
 				return yield(known)
 			}
+
 			f := rest[0]
 			must := !slices.Contains(optional, f)
 			ordered := f.Kind.Record() != StatusLog || (!f.Open() && !f.restated)
 			if (must || !ordered || !ended[f.Kind.Record()]) && !walk(append(known, f), rest[1:], ended) {
 				return false
 			}
+
 			ended[f.Kind.Record()] = ended[f.Kind.Record()] || ordered
 			return must || walk(known, rest[1:], ended)
 		}
+
 		walk(nil, facts, [records]bool{})
 	}
 }
@@ -252,24 +264,30 @@ func (w *World) Check(n *Node, c Credential, statements []Statement, now int64) 
 		if s.Says == Unknown {
 			continue
 		}
+
 		if s.WrongDemand && s.Says == Valid {
 			return fmt.Errorf("%s says valid; the request demands another holder", s.Endpoint)
 		}
+
 		if w.hidesOverdue(n, c, s) {
 			return fmt.Errorf("%s says valid; it must know that the authority's heartbeat is overdue", s.Endpoint)
 		}
+
 		needed, explained := w.explain(n, c, s, now)
 		if !explained {
 			return fmt.Errorf("%s says %s; by all that it must know, the answer is %s",
 				s.Endpoint, s.Says, w.answers(n, c, s, now))
 		}
+
 		if s.Live {
 			proven = append(proven, needed...)
 		}
 	}
+
 	for _, f := range proven {
 		n.knows[f] = true
 	}
+
 	return nil
 }
 
@@ -283,6 +301,7 @@ func Contradiction(statements []Statement) error {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -299,6 +318,7 @@ func (w *World) explain(n *Node, c Credential, s Statement, now int64) (needed [
 			}
 		}
 	}
+
 	return needed, explained
 }
 
@@ -306,6 +326,7 @@ func (w *World) answers(n *Node, c Credential, s Statement, now int64) (a Answer
 	for known := range states(w.split(n, c, s)) {
 		a |= judge(c, s.Scope, known, now)
 	}
+
 	return a
 }
 
@@ -315,5 +336,6 @@ func (w *World) Healed(n *Node, c Credential, scope Scope, now int64) Answer {
 	if slices.ContainsFunc(w.doubted, func(f *Fact) bool { return f.concerns(c, scope) }) {
 		a |= Unknown
 	}
+
 	return a
 }

@@ -46,6 +46,7 @@ func TestWhatANodeMustKnow(t *testing.T) {
 		s.Settle(s.revocation, false, now)
 		s.Agree([]string{home}, now)
 	}
+
 	for _, row := range []struct {
 		name  string
 		wrong string // a part of the error; empty if the statement is allowed
@@ -60,6 +61,7 @@ func TestWhatANodeMustKnow(t *testing.T) {
 			if err := s.Check(s.foreign, c, []Statement{says(Invalid)}, now); err != nil {
 				t.Error(err)
 			}
+
 			return s.foreign, says(Valid)
 		}},
 		{"a head of the same second", "", func(s scene) (*Node, Statement) {
@@ -136,6 +138,7 @@ func TestNames(t *testing.T) {
 	ends := func(since, end int64) *Fact {
 		return &Fact{About: old.Licence, Status: "valid", Since: since, Expires: end}
 	}
+
 	for _, row := range []struct {
 		name  string
 		c     Credential

@@ -70,6 +70,7 @@ func (l *licence) String() string {
 	if l.truth.Forged {
 		return fmt.Sprintf("the forgery of %s under %s", l.truth.Licence, l.anchor.id)
 	}
+
 	return fmt.Sprintf("%s of %s", l.truth.Licence, l.anchor.id)
 }
 
@@ -96,6 +97,7 @@ func (w *world) newLicence(a *anchor, issued trust.Time, codes, file bool) *lice
 	} else if codes {
 		must(rand.Read(l.handle[:]))
 	}
+
 	w.licences = append(w.licences, l)
 	return l
 }
@@ -115,6 +117,7 @@ func citizenNumber(serial int) string {
 	for _, d := range digits {
 		sum = (sum + int(d-'0')) * 2 % 11
 	}
+
 	return digits + string("10X98765432"[sum])
 }
 
@@ -126,9 +129,11 @@ func (l *licence) sign() {
 	if l.hasCodes() {
 		l.forms = []form{{qrcode.FormatHT1, l.code(l.handle)}}
 	}
+
 	if l.localNumber != "" {
 		l.forms = append(l.forms, l.codeWithNumberOnly())
 	}
+
 	if l.identifier != "" {
 		l.forms = append(l.forms, form{ofd.Format, must(l.sealed().Zip())})
 		l.forms = slices.Insert(l.forms, len(l.forms)-1, l.copies()...)
@@ -155,6 +160,7 @@ func (l *licence) code(handle trusttest.Handle) []byte {
 	if l.localNumber != "" {
 		face = append(face, credential.Claim{Name: "证照编号", Value: l.localNumber})
 	}
+
 	return []byte(must(qrcode.Encode(qrcode.Claims{
 		Province:  l.home().Code,
 		Anchor:    a.id,
@@ -191,6 +197,7 @@ func (l *licence) sealed() ofdbuild.Files {
 	if l.localNumber != "" {
 		metadata = append(metadata, "证照编号", l.localNumber)
 	}
+
 	return must(ofdbuild.Document(metadata...).Seal(l.seal(a), a.key, a.certificate.Raw, trust.Time(l.truth.Issued)))
 }
 
@@ -204,6 +211,7 @@ func (l *licence) subjects(keys []*statuslog.SubjectKey) []trust.Subject {
 			all = append(all, key.File(l.signed))
 		}
 	}
+
 	return all
 }
 

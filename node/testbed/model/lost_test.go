@@ -36,14 +36,17 @@ func (w *world) loseEventDuringSuspension() {
 		w.calm = false
 		w.heal()
 	}
+
 	heal()
 
 	w.divide(func(n *member) int {
 		if n.home == home || n.home == suspended {
 			return 2
 		}
+
 		return 1
 	})
+
 	d := &draft{by: l.authority(), licence: l, name: l.name(false)}
 	f := w.truth.State(model.Fact{
 		Kind:     model.Event,
@@ -61,6 +64,7 @@ func (w *world) loseEventDuringSuspension() {
 	if !r.ok() {
 		w.failf("the event is refused: %s %s", r, r.problem.Detail)
 	}
+
 	w.logged(home.nodes[0], d, f, api.Position{}, false)
 	time.Sleep(election) // the event reaches the other province
 
@@ -75,5 +79,6 @@ func (w *world) loseEventDuringSuspension() {
 	}) {
 		w.failf("%s does not apply the lost event, so this history checks nothing:%v", suspended.Code, visits)
 	}
+
 	w.expect(l)
 }

@@ -45,6 +45,7 @@ func (w *world) addMirrors(dir string) {
 	for _, n := range home.nodes {
 		nodes = append(nodes, "http://"+n.cfg.API.Listen)
 	}
+
 	upstreams := nodes
 	for i, name := range []string{"city-mirror", "county-mirror"} {
 		m := localnet.NewMirror(dir, name, fmt.Sprint("127.0.0.1:", 8201+i), w.Chain[0].Digest, upstreams...)
@@ -87,6 +88,7 @@ func (w *world) startMirror(n *member) {
 	if n.stop != nil {
 		return
 	}
+
 	opened, err := mirror.Open(mirror.Config{
 		Settings:    n.cfg,
 		Logger:      w.log.With("node", n.name),
@@ -95,6 +97,7 @@ func (w *world) startMirror(n *member) {
 	if err != nil {
 		w.failf("%s does not start: %v", n.name, err)
 	}
+
 	n.stop = background(opened.Run)
 }
 
@@ -127,6 +130,7 @@ func (w *world) replaceMirror() bool {
 func (w *world) renew(n *member) {
 	w.notef("%s loses its registry", n.name)
 	defer w.start(running([]*member{n})...)
+
 	w.stop(n)
 	check(os.RemoveAll(filepath.Join(n.cfg.DataDir, "registry")))
 	w.truth.Restore(n.name, model.Knowledge{})
@@ -144,13 +148,16 @@ func (w *world) healMirrors(admitted []*province, logs map[*province]api.LogStat
 		} else {
 			w.start(n)
 		}
+
 		n.mirror.current = linked
 		if !linked {
 			if w.restored == n.home {
 				w.renew(n)
 			}
+
 			continue
 		}
+
 		start := time.Now()
 		w.await(func() string {
 			s, _ := w.stateOf(n)
@@ -158,15 +165,19 @@ func (w *world) healMirrors(admitted []*province, logs map[*province]api.LogStat
 			if why == "" {
 				return ""
 			}
+
 			if w.restored == n.home && time.Since(start) > time.Minute && w.missedMirrors(n.home) {
 				w.outcomes.add("operations", "renew a mirror after a restore", "run")
 				w.renew(n)
 				start = time.Now()
 			}
+
 			return fmt.Sprintf("%s; %+v", why, s.Mirror)
 		})
+
 		names = append(names, n.name)
 	}
+
 	return names
 }
 
@@ -182,10 +193,12 @@ func (w *world) mirrorAhead() bool {
 	if !w.admitted(p) {
 		return false
 	}
+
 	w.heal()
 	if w.mirrors[0].mirror.current && len(p.backups) > 0 {
 		w.restoreBehindMirror(pick(w, "backup", p.backups), func() { w.meanwhile(p) })
 	}
+
 	return true
 }
 
@@ -199,8 +212,10 @@ func (w *world) restoreBehindMirror(b backup, write func()) {
 		if n.home == p {
 			return 2
 		}
+
 		return 1
 	})
+
 	write()
 	time.Sleep(election)
 	w.lose(p)
@@ -216,6 +231,7 @@ func (w *world) restoreBehindMirror(b backup, write func()) {
 	if has.Log.Size < had.Log.Size || has.Sequence < had.Sequence {
 		w.failf("%s had %+v, and its restored home has %+v", mirror.name, had, has)
 	}
+
 	w.touchProvince(p)
 }
 
@@ -227,12 +243,14 @@ func (w *world) lostDoubt(visits []*visit) *visit {
 	}) {
 		return nil
 	}
+
 	w.outcomes.add("endpoints of mirrors", "the upstream has a doubt", "checked")
 	for _, v := range visits {
 		if v.node.mirror != nil && v.node.mirror.current && v.endpoint.source == ownState && v.Says == model.Valid {
 			return v
 		}
 	}
+
 	return nil
 }
 
@@ -248,6 +266,7 @@ func askFolder(v *visit) {
 		return
 	}
 	defer r.Close()
+
 	v.hearVerdict(r.Judge(string(f.data), verdict.Input{}))
 }
 
@@ -257,5 +276,6 @@ func (keys keyring) SubjectKey(digest trust.Digest) *statuslog.SubjectKey {
 	if i := slices.IndexFunc(keys, func(k *statuslog.SubjectKey) bool { return k.Digest() == digest }); i >= 0 {
 		return keys[i]
 	}
+
 	return nil
 }

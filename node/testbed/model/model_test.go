@@ -126,6 +126,7 @@ func checkOnce(t *testing.T) {
 		t.Cleanup(func() { check(flag.Set(name, before)) })
 		check(flag.Set(name, value))
 	}
+
 	if testing.Short() {
 		check(flag.Set("rapid.checks", "5")) // rapid divides by five
 	}
@@ -155,12 +156,14 @@ func TestEveryEndpointIsAsked(t *testing.T) {
 	for _, d := range endpoints {
 		asked = append(asked, d.routes...)
 	}
+
 	declared := append(sharing.StatusEndpoints(), folderRoute)
 	for _, rt := range node.Routes() {
 		if rt.Class == route.StatusEndpoint {
 			declared = append(declared, rt.Pattern)
 		}
 	}
+
 	asked = slices.Compact(slices.Sorted(slices.Values(asked))) // a live code takes another way behind the same route
 	slices.Sort(declared)
 	if !slices.Equal(asked, declared) {
@@ -189,15 +192,18 @@ func (w *world) live(t *testing.T, history func()) (failed any) {
 		dir = t.TempDir()
 	}
 	defer os.RemoveAll(dir)
+
 	if *nodeLogs {
 		w.log = slog.New(slog.NewTextHandler(os.Stderr, nil))
 	}
+
 	guarded := func(run func()) {
 		defer func() {
 			r := recover()
 			if _, expected := r.(failure); r != nil && !expected {
 				r = fmt.Sprintf("%v\n%s", r, debug.Stack())
 			}
+
 			if failed == nil {
 				failed = r
 			} else if r != nil {
@@ -206,13 +212,16 @@ func (w *world) live(t *testing.T, history func()) (failed any) {
 		}()
 		run()
 	}
+
 	nodetest.Bubble(t, func(*testing.T, context.Context) {
 		guarded(func() {
 			w.found(dir)
 			history()
 		})
+
 		guarded(w.shutDown)
 	})
+
 	return failed
 }
 
@@ -225,6 +234,7 @@ func (w *world) run(steps int) {
 			urn = append(urn, slices.Repeat([]operation{o}, o.weight)...)
 		}
 	}
+
 	w.issueCodes()
 	w.issueFile()
 	w.issuePDF()
@@ -232,6 +242,7 @@ func (w *world) run(steps int) {
 		w.outcomes.steps++
 		w.step(step, urn)
 	}
+
 	w.heal()
 	for _, l := range w.licences {
 		w.expect(l)
@@ -249,19 +260,23 @@ func (w *world) step(number int, urn []operation) {
 			w.calm = w.calm && o.name == "heal"
 			break
 		}
+
 		w.history = slices.Delete(w.history, lines, lines+1)
 	}
+
 	time.Sleep(pick(w, "pause", []time.Duration{0, 0, 100 * time.Millisecond, 300 * time.Millisecond}))
 	other := pick(w, "licence", w.licences)
 	asked := cheapEndpoints
 	if w.chance("all endpoints", *allEndpoints) {
 		asked = endpoints
 	}
+
 	w.ask(w.recent[0], asked)
 	w.ask(other, cheapEndpoints[:1])
 	for _, l := range where(w.licences, func(l *licence) bool { return l.home() == w.affected }) {
 		w.ask(l, cheapEndpoints[:1])
 	}
+
 	w.affected = nil
 	for _, p := range w.provinces {
 		w.tryRemovedTokens(p)
@@ -282,6 +297,7 @@ func (w *world) number(name string, n int) (v int) {
 			v++
 		}
 	}
+
 	return v * n >> 16
 }
 
@@ -294,6 +310,7 @@ func (w *world) someProvince() *province {
 	if w.chance("favourite", 70) && w.favourite.pinned == 0 {
 		return w.favourite
 	}
+
 	return pick(w, "province", where(w.provinces, func(p *province) bool { return p.pinned == 0 }))
 }
 
@@ -303,9 +320,11 @@ func (w *world) someLicence(keep func(*licence) bool) *licence {
 	if len(all) == 0 {
 		return nil
 	}
+
 	if w.chance("recent", 40) {
 		return all[0]
 	}
+
 	return pick(w, "licence", all)
 }
 
@@ -332,6 +351,7 @@ func (t *outcomes) add(table, row, outcome string) {
 	if t.counts == nil {
 		t.counts = map[[3]string]int{}
 	}
+
 	t.counts[[3]string{table, row, outcome}]++
 }
 
@@ -344,11 +364,14 @@ func (t *outcomes) String() string {
 		if key[0] != last[0] {
 			fmt.Fprintf(&b, "\n%s", key[0])
 		}
+
 		if key[1] != last[1] {
 			fmt.Fprintf(&b, "\n  %-40s", key[1])
 		}
+
 		fmt.Fprintf(&b, " %7d %s", t.counts[key], key[2])
 		last = key
 	}
+
 	return b.String()
 }

@@ -18,6 +18,7 @@ func eventsUnder(name string, facts []*Fact) (events []*Fact) {
 		if !f.reaches(name) {
 			continue
 		}
+
 		switch e := fold(events); {
 		case f.About == name:
 			events = append(events, f)
@@ -28,6 +29,7 @@ func eventsUnder(name string, facts []*Fact) (events []*Fact) {
 			events = append(events, &Fact{Status: "superseded", Since: f.Since})
 		}
 	}
+
 	return events
 }
 
@@ -37,5 +39,6 @@ func judgeNames(c Credential, facts []*Fact, now int64) Answer {
 	if slices.ContainsFunc(facts, func(f *Fact) bool { return f.About == c.Licence && f.Links }) {
 		a = worst(a, judgeEvents(eventsUnder(c.Shows, facts), now))
 	}
+
 	return a
 }

@@ -34,6 +34,7 @@ func (l *licence) lowerVersions() (names []string) {
 	for lower := l.lower; lower != nil; lower = lower.lower {
 		names = append(names, lower.truth.Licence)
 	}
+
 	return names
 }
 
@@ -53,6 +54,7 @@ func (w *world) newVersion() bool {
 	if old == nil {
 		return false
 	}
+
 	a := pick(w, "anchor", where(old.home().anchors, func(a *anchor) bool { return a.authority == old.authority() }))
 	l := w.newLicence(a, now(), false, false)
 	id, _, err := identifier.ParseLicence(old.identifier)
@@ -67,6 +69,7 @@ func (w *world) newVersion() bool {
 	} else {
 		w.submit(w.draftEvent(func(other *licence) bool { return other == l }))
 	}
+
 	w.ask(l, cheapEndpoints)
 	w.touch(old)
 	return true
@@ -94,6 +97,7 @@ func (w *world) linkFile() bool {
 	if l == nil {
 		return false
 	}
+
 	file := w.newPDF(l.anchor, false)
 	file.shows = l
 	file.truth.Shows = l.truth.Licence
@@ -104,10 +108,12 @@ func (w *world) linkFile() bool {
 	} else {
 		w.speakOfPDF(l.authority(), file, model.Affirmation, "valid")
 	}
+
 	w.touch(l)
 	if d := w.draftEvent(func(other *licence) bool { return other == l || other == file }); d != nil {
 		w.submit(d)
 	}
+
 	w.ask(l, cheapEndpoints)
 	w.touch(file)
 	return true
@@ -133,11 +139,13 @@ func (w *world) relate(d *draft) {
 		if f.Status == "superseded" { // its successor may have the number
 			f.Status = "cancelled"
 		}
+
 		d.name = object{"identifier": l.identifier, "localNumber": l.localNumber}
 	case l.lower != nil:
 		if f.Status == "not-active" { // under any name: an adverse status after it supersedes nothing
 			f.Status = "valid"
 		}
+
 		if d.name["identifier"] != nil {
 			f.Supersedes = l.lowerVersions()
 		}
@@ -150,6 +158,7 @@ func (w *world) revokeByNumber() bool {
 	if d == nil {
 		return false
 	}
+
 	l := d.licence
 	l.byNumber = true
 	d.fact.Status = "revoked"
@@ -169,6 +178,7 @@ func (v *visit) name(byIdentifier bool) object {
 	if v.underNumber() {
 		return object{"identifier": v.licence.localName()}
 	}
+
 	return v.licence.name(byIdentifier)
 }
 
@@ -177,9 +187,11 @@ func (v *visit) subjects(keys []*statuslog.SubjectKey) (all []trust.Subject) {
 	if !v.underNumber() {
 		return v.licence.subjects(keys)
 	}
+
 	for _, key := range keys {
 		all = append(all, key.Subject(v.licence.localName()))
 	}
+
 	return all
 }
 
@@ -188,5 +200,6 @@ func gravest(a, b string) string {
 	if answerOf(b) > answerOf(a) {
 		return b
 	}
+
 	return a
 }

@@ -31,14 +31,17 @@ func judgeOutsider(c Credential, of *[kinds][]*Fact) Answer {
 	case speaks && (!listed || c.Outsider == Impostor) && lastIs(of[Completeness], "stated"):
 		return Invalid
 	}
+
 	return Unknown
 }
 
 // judgeUnanchored judges a credential whose anchor the reader lacks or rejects. Whether it finds evidence depends on the form.
 func judgeUnanchored(c Credential, status Answer, of *[kinds][]*Fact) Answer {
 	stated := func(k Kind) bool { return len(of[k]) > 0 }
+
 	// a rejected entry still speaks against its signer
 	barred := len(of[Standing]) > 0 && judgeAnchor(c, of[Standing], of[Compromise]) == Invalid
+
 	// The other anchor of a shared certificate may count, and then rule V7 applies.
 	barred = barred || (c.Shared && judgeProvince(c, of[Membership]) == Invalid)
 	if c.Forged ||
@@ -48,5 +51,6 @@ func judgeUnanchored(c Credential, status Answer, of *[kinds][]*Fact) Answer {
 		slices.ContainsFunc([]Kind{Certificate, Seal, SealByMaker, CRL, RootCRL}, stated) {
 		return Unknown | Invalid
 	}
+
 	return Unknown
 }

@@ -46,9 +46,11 @@ func (w *world) outsider() bool {
 		region = notJoined
 		ca = w.Root
 	}
+
 	if kind == model.Moved {
 		ca = w.Root
 	}
+
 	if kind == model.Stranger || kind == model.Unenrolled {
 		a.authority = &authority{
 			Authority: &trusttest.Authority{
@@ -57,10 +59,12 @@ func (w *world) outsider() bool {
 			home: p,
 		}
 	}
+
 	a.certificate = ca.Certify(certs.Template{CommonName: a.id, OrganizationCode: a.authority.Code}, a.key.Public())
 	if kind == model.Impostor {
 		a.certificate = selfMade(a.id, a.authority.Code, a.key)
 	}
+
 	l := w.newLicence(a, now(), false, true)
 	l.truth.Outsider = kind
 	l.truth.Province = region
@@ -76,9 +80,11 @@ func (w *world) disguise() bool {
 	if listed == nil {
 		return false
 	}
+
 	if p := listed.authority.home; entryIn(&p.list().List, listed.id).Status != list.Withdrawn {
 		w.publishList(p, func(l *list.List) { w.setStanding(listed, entryIn(l, listed.id), list.Withdrawn) })
 	}
+
 	time.Sleep(time.Second)
 	a := *listed
 	a.certificate = selfMade("somebody else", "", a.key)
@@ -99,6 +105,7 @@ func (w *world) completeness() bool {
 		types = nil
 		status = "dropped"
 	}
+
 	w.notef("completeness of %s", describe(w.state(p, model.Completeness, p.name(), status, now())))
 	w.publishList(p, func(l *list.List) { l.CompleteTypes = types })
 	w.touchProvince(p)

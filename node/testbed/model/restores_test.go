@@ -35,6 +35,7 @@ func (w *world) passes(p *province) (all []pass) {
 	if i < 0 || len(nodes) == 0 {
 		return nil
 	}
+
 	id := w.licences[i].identifier
 	requester := p.authorities[0]
 
@@ -68,6 +69,7 @@ func (w *world) passes(p *province) (all []pass) {
 			return w.call(n, request{route: "GET " + must(url.Parse(link.Data.Content)).RequestURI()}, nil).ok()
 		}})
 	}
+
 	return all
 }
 
@@ -85,24 +87,30 @@ func (w *world) checkLoss(p *province) {
 	w.awaitReport(p, fmt.Sprintf("%q", want), func(got *api.LossPeriod) bool {
 		return got != nil && got.Since <= want.Since && got.Until >= want.Until
 	})
+
 	for _, old := range p.loss.proposals {
 		var got api.Proposal
 		w.call(n, request{route: "GET /v1/status-proposals/" + old.id, token: old.by.secondToken}, &got)
 		if got.Stage == "pending" || got.Stage == "approved" {
 			w.failf("a proposal from before the restore is %s at %s: %s", got.Stage, n.name, describe(old.stated))
 		}
+
 		w.outcomes.add("after a restore", "proposal", "not open")
 	}
+
 	for _, old := range p.loss.passes {
 		if old.use(n) {
 			w.failf("%s accepts a %s from before the restore", n.name, old.name)
 		}
+
 		w.outcomes.add("after a restore", old.name, "refused")
 	}
+
 	if !p.loss.seen {
 		p.loss.seen = true
 		return
 	}
+
 	s, _ := w.stateOf(n)
 	if s.Loss != nil &&
 		w.write(n, request{
@@ -123,6 +131,7 @@ func (w *world) awaitReport(p *province, want string, right func(*api.LossPeriod
 				return fmt.Sprintf("%s reports the loss %v, want %s", n.name, s.Loss, want)
 			}
 		}
+
 		return ""
 	})
 }
@@ -133,6 +142,7 @@ func (w *world) spendPasses(p *province) []pass {
 	if len(spent) != 2 {
 		w.failf("of a new code and a new link, only these work: %v", spent)
 	}
+
 	return spent
 }
 
@@ -152,6 +162,7 @@ func (w *world) expectDisputeFlag(l *licence, disputed bool) {
 					l, n.name, r, !got.DisputedSince.IsZero(), disputed)
 			}
 		}
+
 		return ""
 	})
 }

@@ -18,12 +18,14 @@ func (w *world) rootCRL() bool {
 	if a == nil {
 		return false
 	}
+
 	p := a.authority.home
 	time.Sleep(time.Second) // CRLs differ in their dates
 	var entries []national.Revocation
 	for _, crl := range w.National().RevokedCertificates {
 		entries = append(entries, crl.Entries...)
 	}
+
 	next := national.Revocation{
 		Serial: national.SerialOf(p.CA.Certificate.SerialDER),
 		Since:  now() - trust.Time(w.number("hours ago", 2)*hour),
@@ -47,6 +49,7 @@ func (w *world) rootCRL() bool {
 	default:
 		return false
 	}
+
 	slices.SortFunc(entries, func(a, b national.Revocation) int { return cmp.Compare(a.Serial, b.Serial) })
 	w.NextNational(func(l *national.List) {
 		l.NextUpdate = l.Issued + year
@@ -57,6 +60,7 @@ func (w *world) rootCRL() bool {
 			Entries:    entries,
 		}}
 	})
+
 	w.notef("the root states of the CA of %s",
 		describe(w.state(p, model.RootCRL, p.name(), crlStatuses[next.Reason], next.Since)))
 	w.announce()

@@ -17,6 +17,7 @@ func (w *world) rotateStatusKey() bool {
 	if !w.admitted(p) {
 		return false
 	}
+
 	a := p.authorities[1]
 	until := w.nextPosition(p)
 	keys := slices.Clone(entryIn(&p.list().List, a.ID).StatusKeys)
@@ -24,11 +25,13 @@ func (w *world) rotateStatusKey() bool {
 	if until <= old.From {
 		return false
 	}
+
 	old.Until = &until
 	a.StatusKey = trusttest.NewKey()
 	w.publishList(p, func(l *list.List) {
 		entryIn(l, a.ID).StatusKeys = append(keys, list.StatusKey{Key: a.StatusKey.Public(), From: until})
 	})
+
 	w.touchProvince(p)
 	return true
 }
@@ -44,6 +47,7 @@ func (w *world) rotateListKey() bool {
 	if !w.admitted(p) {
 		return false
 	}
+
 	w.signNational(p, func(e *national.Province) { e.ListKeys = p.newListKey() })
 	w.announce()
 	w.publishList(p, func(*list.List) {})
@@ -64,6 +68,7 @@ func (w *world) rotateHeadKey() bool {
 	if !w.admitted(p) {
 		return false
 	}
+
 	w.replaceHeadKey(p)
 	w.announce()
 	return true
@@ -83,6 +88,7 @@ func (w *world) newHeadKey(p *province) []national.Key {
 	for _, n := range p.nodes {
 		n.cfg.Keys.Head = append(n.cfg.Keys.Head, file)
 	}
+
 	w.reconfigure(p)
 	return []national.Key{must(national.NewKey(key, national.RoleHead, p.Code))}
 }
@@ -92,6 +98,7 @@ func (w *world) rotateSubjectKey() bool {
 	if len(p.subjectKeys) > 4 {
 		return false
 	}
+
 	digest := p.addSubjectKey()
 	w.reconfigure(p)
 	w.publishList(p, func(l *list.List) {
@@ -100,6 +107,7 @@ func (w *world) rotateSubjectKey() bool {
 			l.SubjectKeyDigest,
 		)
 	})
+
 	w.calm = false
 	w.heal() // before an authority uses the key
 	return true
@@ -115,6 +123,7 @@ func (w *world) rotateNationalKey() bool {
 			l.Keys = append(l.Keys, must(national.NewKey(key, national.RoleNational, "")))
 		}
 	})
+
 	w.NationalKeys = append(keys[1:], keys[0])
 	w.announce()
 	return true

@@ -11,5 +11,6 @@ func judgeSeal(c Credential, events []*Fact) Answer {
 	if then := fold(earlier); then != nil && then.Status != "valid" {
 		return Invalid // whatever followed
 	}
+
 	return judgeCertificate(c, events)
 }

@@ -19,6 +19,7 @@ func (w *world) sealEvent() bool {
 	if l == nil {
 		return false
 	}
+
 	w.touch(l)
 	a := l.anchor
 	p := l.home()
@@ -40,6 +41,7 @@ func (w *world) sealEvent() bool {
 	default:
 		f.About += ", which is not its own," // so the fact concerns no credential
 	}
+
 	w.submit(&draft{by: by, fact: f, name: object{"seal": object{"id": sealID, "name": a.id}}})
 	return true
 }

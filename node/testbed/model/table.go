@@ -28,14 +28,17 @@ func (w *World) FromTable(f Fact, row Row, causes map[*Fact]int64) error {
 	if f.Status != row.Status && f.Status != "other" && !ends {
 		return errors.New("the row has another status")
 	}
+
 	if f.Kind == Affirmation {
 		return nil
 	}
+
 	if slices.ContainsFunc(w.facts, func(e *Fact) bool {
 		return e.reaches(f.About) && (e.Open() || e.VoidedBy != nil)
 	}) {
 		return nil
 	}
+
 	events := eventsUnder(f.About, w.facts)
 	end := lastEnd(events)
 	_, ownEnd := causes[end]
@@ -52,6 +55,7 @@ func (w *World) FromTable(f Fact, row Row, causes map[*Fact]int64) error {
 	case f.Status == "valid" && ((e.Status != "other" && row.Changed < e.Since) || row.Changed < causes[e]):
 		return errors.New("the row is older than the status that it lifts")
 	}
+
 	return nil
 }
 

@@ -19,6 +19,7 @@ func (w *world) anchorTheft() bool {
 	if l != nil {
 		w.steal(l)
 	}
+
 	return l != nil
 }
 
@@ -33,6 +34,7 @@ func (w *world) steal(l *licence) {
 		a, a.twin.stolen = a.twin, true
 		w.outcomes.add("operations", "theft of a shared key", "run")
 	}
+
 	w.touch(w.forge(l))
 	w.notef("a thief has the key of %s, and makes %s", a.id, w.recent[0])
 	w.state(l.home(), model.Compromise, a.keyName(), "", now())
@@ -51,6 +53,7 @@ func (w *world) stealProvince() (*province, []*model.Fact) {
 	if w.outcast() != nil {
 		return nil, nil
 	}
+
 	return w.stealKeysOf(w.someProvince())
 }
 
@@ -68,6 +71,7 @@ func (w *world) stealKeysOf(p *province) (*province, []*model.Fact) {
 		d.fact.Status = "valid"
 		w.submit(d)
 	}
+
 	l := w.newLicence(a, now()-50*trusttest.Day, true, true)
 	l.truth.Forged = true
 	l.sign()
@@ -84,6 +88,7 @@ func (w *world) provinceTheft() bool {
 	if p != nil {
 		w.setMembership(p, national.Suspended, func(*national.Province) {})
 	}
+
 	return p != nil
 }
 
@@ -93,6 +98,7 @@ func (w *world) compromised() bool {
 	if p == nil {
 		return false
 	}
+
 	w.pinHonestHead(p, stolen)
 	if len(p.backups) > 0 && w.chance("ransomware", 40) {
 		w.notef("%s is lost and restored", p.Code)
@@ -100,6 +106,7 @@ func (w *world) compromised() bool {
 		w.restoreFrom(p, pick(w, "backup", p.backups))
 		w.replaceStolenKeys(p)
 	}
+
 	return true
 }
 
@@ -116,9 +123,11 @@ func (w *world) pinHonestHead(p *province, stolen []*model.Fact) {
 			last = h
 		}
 	}
+
 	if last == nil {
 		w.failf("%s remembers no head with the last honest trust list of %s", witness.name, p.Code)
 	}
+
 	w.notef("the coordinator pins the head of %s, with %d leaves", last.Issued, last.Log.Size)
 	p.pinned = len(p.Lists) - 1
 	pin := w.state(p, model.Pin, p.name(), "pinned", now())
@@ -126,10 +135,12 @@ func (w *world) pinHonestHead(p *province, stolen []*model.Fact) {
 		if slices.Contains(stolen, f) {
 			f.VoidedBy = pin
 		}
+
 		if f.Province == p.name() && f.Kind.Record() == model.StatusLog && !f.AcknowledgedBefore(int64(last.Issued)) {
 			w.truth.Lose(f)
 		}
 	}
+
 	w.setMembership(p, national.Suspended, func(e *national.Province) {
 		e.Compromised = &national.Compromise{Head: *refOf(last), TrustList: last.TrustList.Digest, Log: last.Log}
 	})
@@ -144,6 +155,7 @@ func (w *world) replaceStolenKeys(p *province) {
 		e.ListKeys = p.newListKey()
 		e.HeadKeys = headKeys
 	})
+
 	p.Lists = p.Lists[:p.pinned]
 	p.pinned = 0
 	p.checkpoints = nil
@@ -152,6 +164,7 @@ func (w *world) replaceStolenKeys(p *province) {
 	if w.chance("a mirror that never had the truncated events", 50) {
 		w.renew(pick(w, "mirror", w.mirrors))
 	}
+
 	w.heal()
 	for _, l := range where(w.licences, func(l *licence) bool { return l.home() == p && len(l.events) > 0 }) {
 		w.expect(l)

@@ -23,6 +23,7 @@ func (w *world) replaceToken() bool {
 	if l == nil {
 		return false
 	}
+
 	w.touch(l)
 	p := l.home()
 	a := l.authority()
@@ -42,6 +43,7 @@ func (w *world) replaceToken() bool {
 		w.sendSettings(n) // it still lists the entry
 		w.tryRemovedTokens(p)
 	}
+
 	draft := p.signer.Settings.Draft
 	must(access.Remove(draft, name))
 	a.secondToken = must(access.AddToken(draft, name, a.Code))
@@ -50,6 +52,7 @@ func (w *world) replaceToken() bool {
 	for _, other := range running(p.nodes) {
 		old.knows[other] = old.knows[other] || (old.knows[n] && other.host.Side() == n.host.Side())
 	}
+
 	return true
 }
 
@@ -66,14 +69,17 @@ func (w *world) tryRemovedTokens(p *province) {
 			if old.knows[n] {
 				q.body = old.revocation
 			}
+
 			r := w.call(n, q, nil)
 			refused := r.status == http.StatusUnauthorized
 			if old.knows[n] && !refused && r.status != 0 {
 				w.failf("%s accepts removed token %d again: %s", n.name, i, r)
 			}
+
 			if old.knows[n] && refused {
 				w.outcomes.add("removed tokens", "revocations", "refused")
 			}
+
 			old.knows[n] = old.knows[n] || refused
 		}
 	}

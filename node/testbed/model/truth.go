@@ -31,6 +31,7 @@ func (a Answer) String() string {
 			names = append(names, name)
 		}
 	}
+
 	return strings.Join(names, " or ")
 }
 
@@ -99,6 +100,7 @@ func (k Kind) Record() Record {
 	case k <= HeartbeatInterval:
 		return TrustList
 	}
+
 	return NationalList
 }
 
@@ -140,6 +142,7 @@ func (f *Fact) concerns(c Credential, s Scope) bool {
 		// that CA has certified the seal's maker
 		return s >= Sealed
 	}
+
 	return f.About == c.Licence ||
 		f.About == c.Anchor ||
 		f.About == c.Key ||
@@ -157,16 +160,20 @@ func judge(c Credential, s Scope, facts []*Fact, now int64) Answer {
 			of[f.Kind] = append(of[f.Kind], f)
 		}
 	}
+
 	a := judgeNames(c, counting, now)
 	if s == Status {
 		return a
 	}
+
 	if c.Outsider != 0 {
 		return judgeOutsider(c, &of)
 	}
+
 	if len(of[Standing]) == 0 || lastIs(of[Grant], "refused") {
 		return judgeUnanchored(c, a, &of)
 	}
+
 	for _, step := range []Answer{
 		judgeCertificate(c, of[Certificate]), judgeCertificate(c, of[CRL]),
 		judgeCA(c, of[RootCRL]),
@@ -175,13 +182,16 @@ func judge(c Credential, s Scope, facts []*Fact, now int64) Answer {
 	} {
 		a = worst(a, step)
 	}
+
 	if (c.File && !slices.ContainsFunc(of[Affirmation], func(f *Fact) bool { return f.About == c.Licence })) ||
 		s == Extended {
 		a = worst(a, Unknown)
 	}
+
 	if c.Forged {
 		a |= Invalid // never wrong about a forgery
 	}
+
 	return a
 }
 
@@ -205,6 +215,7 @@ func fold(events []*Fact) (decides *Fact) {
 			decides = e
 		}
 	}
+
 	return decides
 }
 
@@ -217,6 +228,7 @@ func lastEnd(events []*Fact) *Fact {
 			last = e
 		}
 	}
+
 	return last
 }
 
@@ -233,6 +245,7 @@ func judgeEvents(events []*Fact, now int64) Answer {
 	case e.Status == "transferred" || e.Status == "other":
 		return Unknown
 	}
+
 	return Invalid
 }
 
@@ -248,6 +261,7 @@ func judgeCertificate(c Credential, events []*Fact) Answer {
 	case slices.ContainsFunc(events, func(e *Fact) bool { return e.Status == "revoked" }):
 		return Unknown // no history has a proof of a signature's age
 	}
+
 	return Valid
 }
 
@@ -258,6 +272,7 @@ func judgeCA(c Credential, events []*Fact) Answer {
 	if c.OtherCA && a == Unknown && fold(events).Status != "suspended" {
 		return Valid
 	}
+
 	return a
 }
 
@@ -268,8 +283,10 @@ func judgeAnchor(c Credential, periods, thefts []*Fact) Answer {
 		if c.Issued >= theft.Since {
 			return Invalid
 		}
+
 		a = worst(a, Unknown)
 	}
+
 	return a
 }
 
@@ -279,6 +296,7 @@ func judgeProvince(c Credential, periods []*Fact) Answer {
 	if len(periods) > 0 && periods[len(periods)-1].Status != "admitted" {
 		return worst(a, Unknown)
 	}
+
 	return a
 }
 
@@ -295,5 +313,6 @@ func atIssue(c Credential, periods []*Fact, before Answer) Answer {
 			return Valid
 		}
 	}
+
 	return before
 }

@@ -156,6 +156,7 @@ func (w *world) found(dir string) {
 			},
 		})
 	}
+
 	plan.Clusters[0].Nodes = 3
 	f := must(nodetest.New(plan))
 	w.World = f.World
@@ -164,6 +165,7 @@ func (w *world) found(dir string) {
 	for _, c := range f.Clusters {
 		w.addProvince(c, f.Requesters[c.Province].Token)
 	}
+
 	w.favourite = pick(w, "favourite", w.provinces[:2])
 	w.addMirrors(dir)
 	w.heal()
@@ -194,6 +196,7 @@ func (w *world) addProvince(c *localnet.Cluster, requesterToken string) {
 			certificate: a.Certificate,
 		})
 	}
+
 	p.sealMaker = p.AddAuthority(trusttest.Grant{ID: "seal-maker", Types: []string{}})
 	ca := p.NewAnchors[0]
 	maker := p.NewAnchors[len(p.NewAnchors)-1]
@@ -210,8 +213,10 @@ func (w *world) addProvince(c *localnet.Cluster, requesterToken string) {
 		if !a.authority.Operated {
 			entry.StatusKeys = []list.StatusKey{{Key: a.authority.StatusKey.Public()}}
 		}
+
 		p.NewAnchors = append(p.NewAnchors, entry)
 	}
+
 	for _, a := range p.authorities {
 		a.spare = newAnchor(a.ID+".spare", a, p.CA)
 		p.NewAnchors = append(p.NewAnchors, w.entryOf(a.spare, a.spare.certificate.NotBefore))
@@ -232,6 +237,7 @@ func (w *world) addProvince(c *localnet.Cluster, requesterToken string) {
 		configure(m.cfg)
 		p.nodes = append(p.nodes, m)
 	}
+
 	digest := p.addSubjectKey()
 	p.signList(func(l *list.List) {
 		l.SubjectKeyDigest = digest
@@ -280,9 +286,11 @@ func (w *world) entryOf(a *anchor, since trust.Time) list.Anchor {
 	if a.authority.Operated {
 		e.StatusSigner = list.SignerOperator
 	}
+
 	if !a.authority.covered {
 		e.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 	}
+
 	w.state(a.authority.home, model.Standing, a.id, "granted", since)
 	return e
 }
@@ -299,6 +307,7 @@ func (p *province) addSubjectKey() trust.Digest {
 	for _, n := range p.nodes {
 		n.cfg.Keys.Subject = append([]string{file}, n.cfg.Keys.Subject...)
 	}
+
 	return key.Digest()
 }
 
@@ -310,10 +319,12 @@ func (w *world) openStore(p *province) {
 	if p.store != nil {
 		return
 	}
+
 	var sealers []copies.Sealer
 	for _, a := range p.authorities {
 		sealers = append(sealers, copies.Sealer{Key: a.Key})
 	}
+
 	store := must(licencestore.Open(p.storeDir(), nodetest.Protector, sealers...))
 	l := must(w.network.Listen(p.storeAddress()))
 	stop := background(func(ctx context.Context) error { return store.Serve(ctx, l, w.log) })
@@ -349,6 +360,7 @@ func (w *world) start(nodes ...*member) {
 			if err != nil {
 				w.failf("%s does not start: %v", n.name, err)
 			}
+
 			n.stop = background(opened.Run)
 			w.truth.CatchUp(n.truth)
 		}
@@ -384,6 +396,7 @@ func (w *world) nodes() (all []*member) {
 	for _, p := range w.provinces {
 		all = append(all, p.nodes...)
 	}
+
 	return all
 }
 

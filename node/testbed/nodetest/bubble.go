@@ -35,6 +35,7 @@ func Bubble(t *testing.T, test func(t *testing.T, ctx context.Context)) {
 		t.Cleanup(func() { time.Sleep(time.Hour) }) // for the last timeouts, after all other cleanups
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 		defer cancel()
+
 		test(t, ctx)
 	})
 }
@@ -45,15 +46,18 @@ func Started(t testing.TB, ctx context.Context, plan Plan) *Federation {
 	if plan.Dir == "" {
 		plan.Dir = t.TempDir()
 	}
+
 	f, err := Start(ctx, plan)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	t.Cleanup(func() {
 		if err := f.Close(); err != nil {
 			t.Errorf("stopping the nodes: %v", err)
 		}
 	})
+
 	return f
 }
 
@@ -64,8 +68,10 @@ func Ready(t testing.TB, ctx context.Context, plan Plan) *Federation {
 	if err := f.PublishAll(ctx); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := localnet.Parallel(f.Nodes(), func(n *Node) error { return f.WaitLists(ctx, n) }); err != nil {
 		t.Fatal(err)
 	}
+
 	return f
 }

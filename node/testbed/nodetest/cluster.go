@@ -34,6 +34,7 @@ var Protector = func() keyfile.Protector {
 	if testing.Testing() {
 		g.Rounds = 1
 	}
+
 	return g
 }()
 
@@ -45,6 +46,7 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 	if cp.Types != nil {
 		p.Entry.Types = cp.Types
 	}
+
 	f.withCodes[p.Code] = cp.Codes
 	if cp.Codes {
 		p.Entry.CodeStarts = []pattern.Grant{
@@ -52,45 +54,55 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 			{Start: Patterns(p.Code)[0].Start, Kind: pattern.Live},
 		}
 	}
+
 	if plan.Roots == nil {
 		p.CA = f.Root.Subordinate("测试省级认证中心 " + string(p.Code))
 		p.NewAnchors = append(p.NewAnchors, trusttest.BareAnchor("ca", p.CA.Certificate.Raw))
 	}
+
 	for _, g := range cp.Authorities {
 		p.AddAuthority(g)
 	}
+
 	if cp.Store != "" {
 		f.Stores[p.Code] = newStore(p)
 	}
+
 	settings, err := localnet.NewSettings(c.Dir)
 	if err != nil {
 		return err
 	}
+
 	shared, err := writeSecrets(c.Dir, settings.Draft, p)
 	if err != nil {
 		return err
 	}
+
 	log := cmp.Or(plan.Logger, slog.New(slog.DiscardHandler))
 	if s := f.Stores[p.Code]; s != nil {
 		if err := s.start(f.outside(), c.Dir, cp.Store, &shared, log); err != nil {
 			return err
 		}
+
 		if cp.Codes {
 			shared.Stores = append(shared.Stores, ResolvingStore(filepath.Join(c.Dir, "licences"), s.URL))
 		}
 	}
+
 	if cp.SubjectKey {
 		shared.Keys.Subject = []string{filepath.Join(c.Dir, "subject.pem")}
 		if f.SubjectKeys[p.Code], err = keyfile.NewSubjectKey(shared.Keys.Subject[0], Protector); err != nil {
 			return err
 		}
 	}
+
 	if plan.Queries {
 		requester := Requester{Code: trusttest.AuthorityCode(p.Code, 9000)}
 		requester.Token, err = access.AddRequesterToken(settings.Draft, "test-requester", requester.Code)
 		if err != nil {
 			return err
 		}
+
 		f.Requesters[p.Code] = requester
 		shared.API.Sharing = &config.Sharing{}
 		shared.Keys.Encryption = []string{filepath.Join(c.Dir, "encryption.pem")}
@@ -99,13 +111,16 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 			return err
 		}
 	}
+
 	ips := cp.IPs
 	if ips == nil {
 		ips = slices.Repeat([]string{"127.0.0.1"}, max(cp.Nodes, 1))
 	}
+
 	if p.Entry.Peers, err = addNodes(c, shared, ips, f.Ports); err != nil {
 		return err
 	}
+
 	for _, n := range c.Nodes {
 		n.Binary = plan.Binary
 		n.Logger = log
@@ -115,12 +130,15 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 			cp.Configure(&n.Config)
 		}
 	}
+
 	if cp.TLCP {
 		return writePairs(c, NodeAuthority(f.World, p))
 	}
+
 	if cp.TLS {
 		return writeCertificates(c)
 	}
+
 	return nil
 }
 
@@ -146,11 +164,13 @@ func writeSecrets(dir, tokens string, own *trusttest.Province) (config.Config, e
 	if err != nil {
 		return cfg, err
 	}
+
 	for _, a := range own.Authorities {
 		if a.Token, err = access.AddToken(tokens, a.ID, a.Code); err != nil {
 			return cfg, err
 		}
 	}
+
 	keys := map[string]*sm2sig.PrivateKey{
 		cfg.Keys.Head[0]:  own.HeadKey(),
 		cfg.Keys.Operator: own.OperatorKey(),
@@ -161,6 +181,7 @@ func writeSecrets(dir, tokens string, own *trusttest.Province) (config.Config, e
 		cfg.Keys.Operator: keyclient.RoleOperator,
 		cfg.Keys.Secret:   keyclient.RoleClusterSecret,
 	}
+
 	// Key derivation is slow, so use all cores.
 	return cfg, localnet.Parallel(slices.Collect(maps.Keys(keys)), func(file string) error {
 		return keyfile.SaveSM2(file, roles[file], keys[file], Protector)
@@ -178,6 +199,7 @@ func addNodes(
 	if err != nil {
 		return nil, err
 	}
+
 	cfg.Cluster.Members = make([]config.Member, len(ips)) // shared by all nodes
 	for i, ip := range ips {
 		raft := ports[3*i]
@@ -191,10 +213,12 @@ func addNodes(
 		if err := os.Mkdir(dir, 0o700); err != nil {
 			return nil, err
 		}
+
 		id, err := keyfile.NewIdentity(filepath.Join(dir, cfg.Federation.Identity), cfg.Node, Protector)
 		if err != nil {
 			return nil, err
 		}
+
 		peers = append(peers, national.Peer{ID: id.String(), Addrs: []string{fmt.Sprintf("/ip4/%s/tcp/%d", ip, p2p)}})
 		c.Nodes = append(c.Nodes, &Node{
 			Name:       cfg.Province + "/" + cfg.Node,
@@ -202,6 +226,7 @@ func addNodes(
 			Config:     cfg,
 		})
 	}
+
 	return peers, nil
 }
 

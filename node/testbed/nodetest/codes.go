@@ -22,6 +22,7 @@ func Patterns(code trust.Province) []pattern.Pattern {
 			Kind:      pattern.Live,
 		}
 	}
+
 	return []pattern.Pattern{
 		shape("app", "示例码", "https://app-"+string(code)+".example/"),
 		shape("bare", "示例证照码", ""),

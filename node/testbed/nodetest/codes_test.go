@@ -44,10 +44,12 @@ func (s *scanning) want(token string, q verdict.Request, want string) *verdict.V
 	} else if err == nil {
 		got = fmt.Sprint(v.Result, " ", v.Basis, " ", v.Reasons[0].Finding)
 	}
+
 	text := string(must(json.Marshal(v))) + fmt.Sprint(err)
 	if got != want || strings.Contains(text, s.secrets[len(s.secrets)-1]) {
 		s.Fatalf("Verify = %s in %s, want %s without the code", got, text, want)
 	}
+
 	return v
 }
 
@@ -61,6 +63,7 @@ func (s *scanning) everyEndpoint() {
 		change(&changed)
 		return changed
 	}
+
 	s.want("", q, "indeterminate  code-needs-home")
 	s.want(token[:len(token)-4]+"AAAA", q, fmt.Sprint(http.StatusUnauthorized))
 	s.want(token, with(func(q *verdict.Request) { q.Purpose = "" }), "indeterminate home code-needs-purpose")
@@ -80,6 +83,7 @@ func (s *scanning) everyEndpoint() {
 	if v := s.want(token, q, "indeterminate  code-ambiguous"); len(v.Candidates) != 2 {
 		s.Errorf("the candidates of a bare number = %v, want two", v.Candidates)
 	}
+
 	s.want(token, with(func(q *verdict.Request) { q.Province = string(home) }), valid)
 	q = s.show(0)
 	s.want(token, with(func(q *verdict.Request) { q.HolderName = clerk }), "indeterminate home code-of-another")
@@ -107,6 +111,7 @@ func (s *scanning) receipt() {
 	if got != want || r.Result != verdict.Valid || r.IssuedIn != home || !r.Credential.IsZero() {
 		s.Errorf("the receipt = %+v with %s, want valid with %s and no digest", r, got, want)
 	}
+
 	uses := s.http(s.home, "POST", "/v1/credentials/uses", s.store.HoldersToken, fmt.Sprintf(`{"identifier":%q}`, s.id))
 	if !strings.Contains(string(uses), r.Home.Query) {
 		s.Errorf("the holder's records lack query %s: %s", r.Home.Query, uses)
@@ -132,8 +137,10 @@ func (s *scanning) oldClients() {
 		if m == nil {
 			s.Fatalf("%s = %s, want %s", path, got, want)
 		}
+
 		return m[len(m)-1]
 	}
+
 	data["qrcode"] = s.show(0).Credential
 	call("/CertShare/queryCertInfoByQRcode", `"status":0.*"czzt":"`+name)
 	call("/gb/csj/zzj/verifyqrcode.do", `"status":"1".*二维码已失效`)

@@ -106,9 +106,11 @@ func New(plan Plan) (*Federation, error) {
 		plan.Policy = national.DefaultPolicy()
 		plan.Policy.Clocks.HeadInterval = 2
 	}
+
 	if plan.Network == nil && !plan.Sockets && plan.Binary == "" {
 		plan.Network = memnet.New()
 	}
+
 	f := &Federation{
 		queries: plan.Queries,
 		World:   trusttest.NewWorld(trusttest.Config{Policy: plan.Policy, Roots: plan.Roots}),
@@ -121,16 +123,19 @@ func New(plan Plan) (*Federation, error) {
 	if err := f.addStandIns(plan); err != nil {
 		return nil, err
 	}
+
 	for _, c := range plan.Clusters {
 		if err := f.addCluster(plan, c); err != nil {
 			return nil, fmt.Errorf("building the cluster of %s: %w", c.Province, errors.Join(err, f.Close()))
 		}
 	}
+
 	pin := f.NextNational(nil).Digest.String()
 	f.standIns.offerNational(f.World)
 	if err := f.standIns.listen(); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
+
 	return f, localnet.Parallel(f.Nodes(), func(n *Node) error {
 		n.Config.NationalPin = pin
 		return n.Configure()
@@ -143,12 +148,15 @@ func Start(ctx context.Context, plan Plan) (*Federation, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err = f.Start(); err == nil {
 		err = f.PublishNational(ctx)
 	}
+
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
+
 	return f, nil
 }
 
@@ -167,28 +175,35 @@ func (f *Federation) Publish(ctx context.Context, l *list.List) error {
 	if f.queries && l.EncryptionKey == nil {
 		l.EncryptionKey = p.EncryptionKey().Public()
 	}
+
 	if s := f.Stores[p.Code]; s != nil && l.SubjectKeyDigest.IsZero() {
 		l.SubjectKeyDigest = s.subjectKey
 	}
+
 	if key := f.SubjectKeys[p.Code]; key != nil && l.SubjectKeyDigest.IsZero() {
 		l.SubjectKeyDigest = key.Digest()
 	}
+
 	if f.withCodes[p.Code] && l.Codes == nil {
 		l.Codes = Patterns(p.Code)
 	}
+
 	raw, err := l.Sign(p.ListKey())
 	if err != nil {
 		return fmt.Errorf("signing a trust list of %s: %w", p.Code, err)
 	}
+
 	i := slices.IndexFunc(f.Clusters, func(c *localnet.Cluster) bool { return c.Province == p.Code })
 	if i < 0 {
 		p.RecordList(raw)
 		f.SignHead(p, nil)
 		return nil
 	}
+
 	if err := f.Clusters[i].PublishList(ctx, raw); err != nil {
 		return fmt.Errorf("publishing a trust list of %s: %w", p.Code, err)
 	}
+
 	p.RecordList(raw)
 	return nil
 }
@@ -212,6 +227,7 @@ func (f *Federation) WaitLists(ctx context.Context, n *Node) error {
 				return false, err
 			}
 		}
+
 		return true, err
 	})
 }
@@ -222,6 +238,7 @@ func Until(ctx context.Context, what string, condition func() (bool, error)) err
 		if done, err := condition(); err != nil || done {
 			return err
 		}
+
 		select {
 		case <-tick:
 		case <-ctx.Done():

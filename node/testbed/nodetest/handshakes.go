@@ -37,6 +37,7 @@ func OpenClusterPort(n *Node, change func(*raftport.Config)) (p *ClusterPort, er
 	for _, m := range cfg.Cluster.Members {
 		p.members.Add(m.ID, m.Address)
 	}
+
 	c := raftport.Config{Bind: cfg.Self().Address, Own: cfg.Code(), Members: p.members.All}
 	if t := cfg.Cluster.TLS; t != nil {
 		c.Credentials, err = clustertls.Open(clustertls.Config{
@@ -55,12 +56,15 @@ func OpenClusterPort(n *Node, change func(*raftport.Config)) (p *ClusterPort, er
 			cfg.Node,
 		)
 	}
+
 	if err != nil {
 		return nil, err
 	}
+
 	if change != nil {
 		change(&c)
 	}
+
 	p.Port, err = raftport.Listen(c)
 	return p, err
 }
@@ -74,19 +78,23 @@ func (p *ClusterPort) Handshake(to *ClusterPort) error {
 			_, err = io.ReadFull(conn, make([]byte, 1))
 			conn.Close()
 		}
+
 		accepted <- err
 	}()
+
 	address := to.members[0].Address
 	for _, m := range to.members {
 		if string(m.ID) == to.id {
 			address = m.Address
 		}
 	}
+
 	conn, err := p.Dial(address, time.Minute)
 	if err != nil {
 		return errors.Join(err, to.Close(), <-accepted)
 	}
 	defer conn.Close()
+
 	_, err = conn.Write([]byte{0})
 	return errors.Join(err, <-accepted)
 }
@@ -116,16 +124,20 @@ func (f *Federation) OpenPort(n *Node, change func(*transport.Config)) (p *Feder
 			f.National,
 		)
 	}
+
 	if err != nil {
 		return nil, err
 	}
+
 	if change != nil {
 		change(&c)
 	}
+
 	p = new(FederationPort)
 	if p.Transport, err = transport.Open(c); err != nil {
 		return nil, err
 	}
+
 	p.Admit(admission.Derive(&registry.View{National: f.National()}, cfg.Code(), p.Host().ID()))
 	return p, nil
 }
@@ -133,12 +145,15 @@ func (f *Federation) OpenPort(n *Node, change func(*transport.Config)) (p *Feder
 // Handshake connects to another port, waits for its answer to libp2p's identify request, and disconnects.
 func (p *FederationPort) Handshake(ctx context.Context, to *FederationPort) error {
 	id := to.Host().ID()
+
 	// without backoff
 	if err := p.Host().Connect(network.WithForceDirectDial(ctx, ""), peer.AddrInfo{ID: id}); err != nil {
 		return err
 	}
+
 	if !to.Connected(p.Host().ID()) {
 		return errors.New("the other port dropped the connection")
 	}
+
 	return p.Host().Network().ClosePeer(id)
 }

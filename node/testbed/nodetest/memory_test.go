@@ -14,5 +14,6 @@ func TestWhoLearnsWhatInMemory(t *testing.T) {
 	program := tier.Program(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
+
 	whoLearnsWhat(t, ctx, program)
 }

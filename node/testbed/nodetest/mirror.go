@@ -21,6 +21,7 @@ func (f *Federation) StartMirror(name string, change func(*Node), upstreams ...s
 	if err != nil {
 		return nil, err
 	}
+
 	c := f.Clusters[0]
 	like := c.Nodes[0]
 	m := localnet.NewMirror(
@@ -37,12 +38,15 @@ func (f *Federation) StartMirror(name string, change func(*Node), upstreams ...s
 	if change != nil {
 		change(m)
 	}
+
 	if m.Config.Mirror.TokenFile != "" { // it is joined
 		m.Settings = like.Settings
 	}
+
 	if err := m.Configure(); err != nil {
 		return nil, err
 	}
+
 	return m, m.Start()
 }
 
@@ -61,6 +65,7 @@ func (f *Federation) FillFolder(ctx context.Context, upstream string, pin trust.
 	if err := cfg.Complete(); err != nil {
 		return err
 	}
+
 	_, err := mirror.Once(ctx, mirror.Config{
 		Settings:    cfg,
 		Logger:      slog.New(slog.DiscardHandler),

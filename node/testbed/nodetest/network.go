@@ -14,6 +14,7 @@ func (f *Federation) useNetwork(network *memnet.Network) {
 	if network != nil {
 		t.DialContext = network.DialContext
 	}
+
 	f.Network = network
 	f.HTTP = &http.Client{Transport: t}
 }
@@ -23,6 +24,7 @@ func (f *Federation) outside() transport.Network {
 	if f.Network == nil {
 		return nil
 	}
+
 	return f.Network
 }
 
@@ -39,5 +41,6 @@ func (f *Federation) Ports(n int) ([]int, error) {
 	if f.Network == nil {
 		return freeports.Take(n)
 	}
+
 	return f.Network.Ports(n)
 }

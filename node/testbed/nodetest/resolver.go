@@ -38,6 +38,7 @@ func (r *Resolver) Start(network *memnet.Network, dir string) error {
 	if err := keyfile.Write(token, []byte("resolver")); err != nil {
 		return err
 	}
+
 	authority := trusttest.AuthorityCode(r.Province, 1)
 	r.server = network.Server(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		var in adapter.ResolveRequest
@@ -45,6 +46,7 @@ func (r *Resolver) Start(network *memnet.Network, dir string) error {
 			w.WriteHeader(http.StatusBadRequest)
 			return
 		}
+
 		_ = json.NewEncoder(w).Encode(adapter.Resolution{
 			State: adapter.Good,
 			Licences: []adapter.Licence{{
@@ -56,6 +58,7 @@ func (r *Resolver) Start(network *memnet.Network, dir string) error {
 			}},
 		})
 	}))
+
 	r.server.Start()
 	r.Store = config.Store{
 		Dialect:        config.AdapterDialect,
@@ -84,9 +87,11 @@ func (f *Federation) ListResolvers(ctx context.Context, all ...*Resolver) error 
 			l.Provinces[i].CodeStarts = []pattern.Grant{{Start: r.Pattern.Start, Kind: r.Pattern.Kind}}
 		}
 	})
+
 	if err := f.PublishNational(ctx); err != nil {
 		return err
 	}
+
 	for _, r := range all {
 		l := f.Provinces[r.Province].DraftList()
 		l.Codes = []pattern.Pattern{r.Pattern}
@@ -94,5 +99,6 @@ func (f *Federation) ListResolvers(ctx context.Context, all ...*Resolver) error 
 			return err
 		}
 	}
+
 	return localnet.Parallel(f.Nodes(), func(n *Node) error { return f.WaitLists(ctx, n) })
 }

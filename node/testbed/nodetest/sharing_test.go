@@ -50,6 +50,7 @@ func testOldClients(t *testing.T, ctx context.Context, store string) {
 			},
 		},
 	})
+
 	nodes := f.Nodes()
 	v := visit{
 		T:         t,
@@ -93,8 +94,10 @@ func testOldClients(t *testing.T, ctx context.Context, store string) {
 		if m == nil {
 			t.Fatalf("%s = %.600s, want %s", path, got, want)
 		}
+
 		return m[len(m)-1]
 	}
+
 	const (
 		national = "/license/national/"
 		content  = `"content":"([^"]+)"`
@@ -103,6 +106,7 @@ func testOldClients(t *testing.T, ctx context.Context, store string) {
 		t.Helper()
 		data["certificate"] = file
 		defer delete(data, "certificate")
+
 		strict := must(v.counter.Client.Verify(ctx, verdict.Request{Credential: string(file)}))
 		call(0, national+"verifyfile", fmt.Sprintf(`%s \[%s.*"result":"%s"`, message, strict.Result, result))
 	}
@@ -123,6 +127,7 @@ func testOldClients(t *testing.T, ctx context.Context, store string) {
 	if again.StatusCode != http.StatusForbidden {
 		t.Errorf("the second use of a link = %s", again.Status)
 	}
+
 	data["fileType"] = "pdf"
 	judge(must(base64.StdEncoding.DecodeString(call(0, "/CertShare/downloadFile", content))), purpose+".*", "0")
 	judge(copied, purpose+".*", "0")
@@ -157,6 +162,7 @@ func renamed(file []byte) []byte {
 			)),
 		)
 	}
+
 	must(0, w.Close())
 	return out.Bytes()
 }

@@ -45,15 +45,18 @@ func (f *Federation) addStandIns(plan Plan) error {
 	if len(plan.StandIns) == 0 {
 		return nil
 	}
+
 	ports, err := f.Ports(len(plan.StandIns))
 	if err != nil {
 		return err
 	}
+
 	for i, code := range plan.StandIns {
 		key, _, err := crypto.GenerateEd25519Key(nil)
 		if err != nil {
 			return err
 		}
+
 		id := trusttest.Must(peer.IDFromPrivateKey(key))
 		address := fmt.Sprint("/ip4/127.0.0.1/tcp/", ports[i])
 		f.Admit(code).Entry.Peers = []national.Peer{{ID: id.String(), Addrs: []string{address}}}
@@ -66,6 +69,7 @@ func (f *Federation) addStandIns(plan Plan) error {
 			Network:  f.outside(),
 		})
 	}
+
 	return nil
 }
 
@@ -76,8 +80,10 @@ func (s *standIns) listen() error {
 		if err != nil {
 			return err
 		}
+
 		s.endpoints = append(s.endpoints, n)
 	}
+
 	return nil
 }
 
@@ -91,6 +97,7 @@ func (f *Federation) SignHead(p *trusttest.Province, change func(*head.Head)) *h
 	s := f.standIns
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.lists[l.Digest] = l.Raw
 	s.setHead(doc)
 	return doc
@@ -99,6 +106,7 @@ func (f *Federation) SignHead(p *trusttest.Province, change func(*head.Head)) *h
 func (s *standIns) offerNational(w *trusttest.World) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.chain = w.Raws()
 	s.view = registry.New(registry.View{National: w.National(), Provinces: s.view.Provinces})
 }
@@ -136,8 +144,10 @@ func (s *standIns) AcceptUpdate(_ context.Context, u registry.Update) error {
 	if err != nil || slices.ContainsFunc(s.configs, func(c federation.Config) bool { return c.Own == doc.Province }) {
 		return err
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.setHead(doc)
 	return nil
 }

@@ -52,6 +52,7 @@ func newStore(p *trusttest.Province) *Store {
 		anchor.Formats = []string{ofd.Format}
 		return a
 	}
+
 	return &Store{
 		Authority: grant("store", list.RoleIssuer, LicenceType),
 		maker:     grant("store-seal-maker", list.RoleSealMaker),
@@ -71,22 +72,27 @@ func (s *Store) start(
 	if err != nil {
 		return err
 	}
+
 	s.subjectKey = key.Digest()
 	s.HoldersToken, err = access.AddHoldersToken(filepath.Join(clusterDir, "access.yaml"), "store-holders")
 	if err != nil {
 		return err
 	}
+
 	dir := filepath.Join(clusterDir, "licences")
 	if err := licencestore.Create(dir, Protector); err != nil {
 		return err
 	}
+
 	if s.licences, err = licencestore.Open(dir, Protector, copies.Sealer{Key: s.Authority.Key}); err != nil {
 		return err
 	}
+
 	l, err := transport.OrTCP(network).Listen("127.0.0.1:0")
 	if err != nil {
 		return errors.Join(err, s.licences.Close())
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error)
 	go func() { ended <- s.licences.Serve(ctx, l, log) }()
@@ -95,6 +101,7 @@ func (s *Store) start(
 		err := <-ended
 		return errors.Join(err, s.licences.Close())
 	})
+
 	s.URL = "http://" + l.Addr().String()
 	cfg.Stores = licencestore.NodeConfig(dir, s.URL, dialect)
 	cfg.Services.IdentityType = LicenceType
@@ -133,5 +140,6 @@ func (f *Federation) Close() error {
 	for _, s := range f.Stores {
 		err = errors.Join(err, s.stop())
 	}
+
 	return err
 }

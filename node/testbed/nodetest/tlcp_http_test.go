@@ -47,12 +47,14 @@ func TestStoreOverTLCP(t *testing.T) {
 				},
 			}},
 		})
+
 		n := f.Nodes()[0]
 		token := f.Requesters[home].Token
 		v := visit{T: t, ctx: ctx}
 		var running sync.WaitGroup
 		defer running.Wait()
 		defer front.Close()
+
 		running.Go(func() { _ = front.Serve(store) })
 		_, _, err := f.Stores[home].Issue(name, number)
 		v.must(err)

@@ -44,6 +44,7 @@ func whoLearnsWhat(t *testing.T, ctx context.Context, program string) {
 	dir := t.TempDir()
 	logFile := must(os.Create(filepath.Join(dir, "log")))
 	defer logFile.Close()
+
 	log := slog.New(slog.NewJSONHandler(logFile, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	debug := func(c *config.Config) { c.Log.Level = "debug" }
 	f := nodetest.Ready(t, ctx, nodetest.Plan{
@@ -71,6 +72,7 @@ func whoLearnsWhat(t *testing.T, ctx context.Context, program string) {
 			},
 		},
 	})
+
 	nodes := f.Nodes()
 	v := visit{
 		T:         t,
@@ -87,6 +89,7 @@ func whoLearnsWhat(t *testing.T, ctx context.Context, program string) {
 	v.until("the counter has the subject key", func() bool {
 		return must(v.counter.Client.Verify(ctx, verdict.Request{Credential: string(original)})).Result == verdict.Valid
 	})
+
 	copied, code := v.copyWithConsent(id)
 	v.otherServices(id)
 	scans := &scanning{visit: v, id: id}
@@ -103,18 +106,22 @@ func whoLearnsWhat(t *testing.T, ctx context.Context, program string) {
 			t.Errorf("the metrics of %s contain %q", n.Name, found)
 		}
 	}
+
 	sent := string(v.http(v.counter, "GET", "/metrics", "", ""))
 	if !strings.Contains(sent, `"sent",province="440000"`) || strings.Contains(sent, `"sent",province="330000"`) {
 		t.Error("want queries to 广东, and none to 浙江, whose codes look alike")
 	}
+
 	if program != "" {
 		if !slices.Contains(search.For(name).InMemory(v.counter.Process()), name) {
 			t.Error("the search misses the name in the requesting node's memory")
 		}
+
 		if found := secrets.InMemory(v.relay.Process()); found != nil {
 			t.Errorf("the memory of the relay contains %q", found)
 		}
 	}
+
 	v.must(f.Close())
 	records := filepath.Join(v.home.DataDir(), "records")
 	for path, found := range secrets.InDir(t, dir) {
@@ -123,6 +130,7 @@ func whoLearnsWhat(t *testing.T, ctx context.Context, program string) {
 			t.Errorf("%s contains %q", path, found)
 		}
 	}
+
 	if len(search.For(v.requester.Code).InDir(t, records)) == 0 || len(search.For(purpose).InDir(t, records)) == 0 {
 		t.Error("the search misses the requester or the purpose in the records of use")
 	}
@@ -158,6 +166,7 @@ func (v visit) ask(q api.Query, want query.Outcome) api.Answer {
 	if err != nil || a.Outcome != want {
 		v.Fatalf("%s = %s %s, %v, want %s", q.Operation, a.Outcome, a.Reason, err, want)
 	}
+
 	return a
 }
 
@@ -169,12 +178,15 @@ func (v visit) http(n *nodetest.Node, method, path, token, body string) []byte {
 	if token != "" {
 		r.Header.Set("Authorization", "Bearer "+token)
 	}
+
 	response := must(n.HTTP.Do(r))
 	defer response.Body.Close()
+
 	data := must(io.ReadAll(response.Body))
 	if response.StatusCode >= 300 {
 		v.Fatalf("%s %s = %s %s", method, path, response.Status, data)
 	}
+
 	return data
 }
 
@@ -197,6 +209,7 @@ func (v visit) otherServices(id string) {
 		r := api.HolderCodeRequest{Identifier: id, Province: asking, Authority: v.requester.Code, Purpose: purpose}
 		return must(v.home.Client.HolderCode(v.ctx, v.store.HoldersToken, r)).HolderCode
 	}
+
 	v.ask(api.Query{Operation: query.Info, Identifier: id, HolderCode: code()}, query.Answered)
 	v.ask(api.Query{Operation: query.Compare, Identifier: id, Holder: query.Holder{Name: name}}, query.Answered)
 	for want, h := range map[query.Match][2]string{
@@ -221,6 +234,7 @@ func (v visit) otherServices(id string) {
 	if search.For(name).In(file) == nil {
 		v.Fatalf("the download is %.200q, want the copy", file)
 	}
+
 	v.http(v.counter, "POST", "/CertShare/queryCertInfo", v.requester.Token, request[:len(request)-3])
 
 	var objection struct{ ID, State string }
@@ -231,6 +245,7 @@ func (v visit) otherServices(id string) {
 		v.must(json.Unmarshal(v.http(v.counter, "GET", path, v.requester.Token, ""), &objection))
 		return objection.State == "filed"
 	})
+
 	v.http(v.home, "POST", path+"/steps", v.store.Authority.Token, fmt.Sprintf(`{"state":"accepted","note":%q}`, name))
 	v.http(v.counter, "GET", path, v.requester.Token, "")
 }
@@ -248,6 +263,7 @@ func (v visit) revoke(id string, copied []byte) {
 			verdict.Request{Credential: string(copied)},
 		)).Result == verdict.Invalid
 	})
+
 	seen, _, err := v.counter.ProvinceState(v.ctx, home)
 	v.must(err)
 	v.until("the relay has the log", func() bool {

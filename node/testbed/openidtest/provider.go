@@ -57,6 +57,7 @@ func Start(t testing.TB) *Provider {
 			mux.ServeHTTP(w, r)
 			return
 		}
+
 		usual := httptest.NewRecorder()
 		body := map[string]any{}
 		mux.ServeHTTP(usual, r)
@@ -65,6 +66,7 @@ func Start(t testing.TB) *Provider {
 		w.WriteHeader(change.(Change)(body))
 		_ = json.NewEncoder(w).Encode(body)
 	}))
+
 	discovery.SetIssuer("https://" + p.Listener.Addr().String())
 	p.StartTLS()
 	t.Cleanup(p.Close)
@@ -101,6 +103,7 @@ func (p *Provider) authorize(w http.ResponseWriter, r *http.Request) {
 func (p *Provider) Approve(request url.Values) url.Values {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	code := rand.Text()
 	p.codes[code] = request
 	return url.Values{"code": {code}, "state": request["state"]}
@@ -111,6 +114,7 @@ func (p *Provider) redeem(w http.ResponseWriter, r *http.Request) {
 	challenge := oauth2.S256ChallengeFromVerifier(r.FormValue("code_verifier"))
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	request := p.codes[code]
 	delete(p.codes, code)
 	id, secret, _ := r.BasicAuth()
@@ -118,6 +122,7 @@ func (p *Provider) redeem(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "bad request: "+r.Form.Encode(), http.StatusBadRequest)
 		return
 	}
+
 	claims := Claims{
 		"iss":   p.URL,
 		"aud":   ClientID,

@@ -58,6 +58,7 @@ func (p *PKI) Seal(l Licence) ofdtest.Files {
 	if l.Stamper != nil {
 		value.Stamp = &ofdtest.Stamp{By: l.Stamper.Holder, Time: at}
 	}
+
 	return ofdtest.Document(
 		"证照标识", p.Identifier(l), "持证主体", Holder, "有效期截止日期", "长期",
 	).Sign(p.t, ofdtest.Signing{Value: value})

@@ -90,6 +90,7 @@ func New(t ofdtest.T, dir string, o Options) *PKI {
 			Partition: i % o.Partitions,
 		}))
 	}
+
 	return p
 }
 
@@ -118,12 +119,15 @@ func (p *PKI) Issue(f Profile) *Party {
 	if f.Extensions == nil {
 		lines = append(lines, "keyUsage=critical,digitalSignature,nonRepudiation")
 	}
+
 	if f.Code != "" {
 		lines = append(lines, "1.2.156.10260.4.1.4=ASN1:PRINTABLESTRING:"+f.Code)
 	}
+
 	if p.LDAP != "" && p.CA != nil && f.By == p.CA {
 		lines = append(lines, "crlDistributionPoints=point")
 	}
+
 	config := p.configure(lines, f.Partition, "")
 	name := filepath.Join(p.dir, fmt.Sprint(p.serial))
 	x := &Party{Profile: f, File: name + ".pem", KeyFile: name + ".key"}
@@ -132,6 +136,7 @@ func (p *PKI) Issue(f Profile) *Party {
 		x.KeyFile = f.KeyOf.KeyFile
 		key = []string{"-key", f.KeyOf.KeyFile}
 	}
+
 	p.openssl(append([]string{
 		"req", "-new", "-config", os.DevNull, "-utf8", "-subj", "/C=CN/CN=" + f.Name, "-sm3", "-sigopt", distID,
 		"-out", "request",
@@ -140,6 +145,7 @@ func (p *PKI) Issue(f Profile) *Party {
 	if !f.selfSigned {
 		by = []string{"-cert", f.By.File, "-keyfile", f.By.KeyFile}
 	}
+
 	p.openssl(append(
 		[]string{
 			"ca", "-config", config, "-batch", "-notext", "-preserveDN", "-extensions", "extensions",
@@ -164,10 +170,12 @@ func (p *PKI) CRL(partition int, revoked ...*Party) []byte {
 		fmt.Fprintf(&index, "R\t%s\t%s,keyCompromise\t%s\tunknown\t/CN=%[3]s\n",
 			stamp(x.Until)[2:], stamp(x.From)[2:], strings.ToUpper(x.Certificate.SerialText))
 	}
+
 	lines := []string{"authorityKeyIdentifier=keyid"}
 	if p.LDAP != "" {
 		lines = append(lines, "issuingDistributionPoint=critical,@point")
 	}
+
 	p.openssl(
 		"ca", "-config", p.configure(lines, partition, index.String()), "-gencrl", "-crldays", "1",
 		"-crlexts", "extensions", "-sigopt", distID, "-cert", p.CA.File, "-keyfile", p.CA.KeyFile, "-out", "crl",
@@ -194,6 +202,7 @@ func (p *PKI) configure(extensions []string, partition int, index string) string
 	} {
 		p.check(os.WriteFile(filepath.Join(p.dir, name), []byte(text), 0o600))
 	}
+
 	return "openssl.cnf"
 }
 
@@ -215,6 +224,7 @@ func (p *PKI) readPEM(file string) []byte {
 	if block == nil {
 		p.t.Fatal(file, " is not PEM")
 	}
+
 	return block.Bytes
 }
 

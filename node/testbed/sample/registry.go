@@ -42,10 +42,12 @@ func StartRegistry(
 	if r, err = consensus.Open(RegistryConfig(dir, w)); err != nil {
 		return nil, nil, err
 	}
+
 	stop = Background(r.Run, r.Close)
 	if err := retryNoLeader(ctx, func() error { return r.AcceptNational(ctx, w.Raws()) }); err != nil {
 		return nil, nil, errors.Join(err, stop())
 	}
+
 	return r, stop, nil
 }
 
@@ -66,6 +68,7 @@ func retryNoLeader(ctx context.Context, fn func() error) error {
 		if err := fn(); !errors.Is(err, consensus.ErrNoLeader) || ctx.Err() != nil {
 			return err
 		}
+
 		time.Sleep(raftHeartbeat)
 	}
 }

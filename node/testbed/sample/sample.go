@@ -54,17 +54,20 @@ func Open(ctx context.Context, cfg Config) (*Province, error) {
 	if cfg.Issuers < 1 || cfg.Issuers > 1000 {
 		return nil, fmt.Errorf("creating a sample province: %d issuers, want 1 to 1000", cfg.Issuers)
 	}
+
 	w := newWorld(cfg)
 	r, stop, err := StartRegistry(ctx, cfg.Dir, w)
 	if err != nil {
 		return nil, err
 	}
+
 	p := &Province{Registry: r, CA: w.Provinces[Code].CA, Issuers: w.Provinces[Code].Authorities, world: w}
 	p.Known = knownkeys.New(r, knownkeys.DefaultBudget, slog.New(slog.DiscardHandler))
 	p.close = Background(p.Known.Run, stop)
 	if err := cmp.Or(p.publish(ctx, p.TrustList(1, trust.Digest{}, nil)), r.Linearize(ctx)); err != nil {
 		return nil, errors.Join(err, p.Close())
 	}
+
 	return p, nil
 }
 
@@ -80,10 +83,12 @@ func newWorld(cfg Config) *trusttest.World {
 			Operated: i == cfg.Issuers,
 		})
 	}
+
 	own.NewAnchors = append(own.NewAnchors, trusttest.Anchor("ca", own.Authorities[0].Code, own.CA.Certificate))
 	for _, code := range cfg.Neighbours {
 		w.Admit(code)
 	}
+
 	w.NextNational(nil)
 	return w
 }
@@ -106,6 +111,7 @@ func (p *Province) TrustList(number uint64, previous trust.Digest, change func(*
 	if change != nil {
 		change(l)
 	}
+
 	return trusttest.Must(l.Sign(own.ListKey()))
 }
 
@@ -119,6 +125,7 @@ func (p *Province) publish(ctx context.Context, envelope []byte) error {
 	if err := retryNoLeader(ctx, func() error { return p.Registry.PublishList(ctx, envelope) }); err != nil {
 		return err
 	}
+
 	return p.WaitHead(ctx)
 }
 
@@ -132,6 +139,7 @@ func (p *Province) WaitHead(ctx context.Context) error {
 			own.Head.Head.Log.Size == own.Log.Size && own.Head.NationalList.Digest == v.National.Digest {
 			return nil
 		}
+
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -151,15 +159,19 @@ func (p *Province) SetStatus(
 	for i, h := range handles {
 		events[i] = trusttest.Event(h, status)
 	}
+
 	if a.Operated {
 		return p.Registry.AppendEvents(ctx, a.Code, events)
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	receipt, err := p.Registry.AppendBatch(ctx, a.Batch(a.Number+1, events...))
 	if err == nil {
 		a.Number++
 	}
+
 	return receipt, err
 }
 

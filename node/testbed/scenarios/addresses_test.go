@@ -23,6 +23,7 @@ func TestWriteFailsOverToADiscoveredNode(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		grants := []trusttest.Grant{{ID: "police", Types: []string{"licence"}, Operated: true}}
 		f := nodetest.Ready(t, ctx, nodetest.Plan{
 			Clusters: []nodetest.ClusterPlan{{Province: home, Nodes: 3, Authorities: grants}},
@@ -33,10 +34,12 @@ func TestWriteFailsOverToADiscoveredNode(t *testing.T) {
 		for _, n := range f.Nodes() {
 			want = append(want, api.Address{Name: n.Config.Node, URL: n.Client.Base(), Region: string(home)})
 		}
+
 		check(localnet.Retry(ctx, "the address list", localnet.Timeout, func(ctx context.Context) error {
 			if list, err := seed.Client.Addresses(ctx); err != nil || !slices.Equal(list.Addresses, want) {
 				return fmt.Errorf("got %+v, %v, want %+v", list, err, want)
 			}
+
 			return nil
 		}))
 
@@ -45,6 +48,7 @@ func TestWriteFailsOverToADiscoveredNode(t *testing.T) {
 			Discover: []string{"127.0.0.1"},
 		}))
 		defer c.Close()
+
 		token := police.Token
 		events := api.Events{
 			Authority: police.Code,

@@ -50,6 +50,7 @@ func readGenuine(t *testing.T) *genuine {
 	if err != nil {
 		t.Fatalf("no genuine certificates: %v", err)
 	}
+
 	var expected struct {
 		Certs []struct {
 			File         string
@@ -61,6 +62,7 @@ func readGenuine(t *testing.T) *genuine {
 	if err := json.Unmarshal(text, &expected); err != nil {
 		t.Fatalf("reading expected.json: %v", err)
 	}
+
 	g := &genuine{provinces: map[trust.Province][]*certs.Certificate{}}
 	known := map[trust.Digest]bool{}
 	for _, e := range expected.Certs {
@@ -74,12 +76,15 @@ func readGenuine(t *testing.T) *genuine {
 				t.Logf("%s is left out: each province is a cluster", e.File)
 				continue
 			}
+
 			g.provinces[e.ProvinceCode] = append(g.provinces[e.ProvinceCode], c)
 		}
 	}
+
 	if g.root == nil || len(g.provinces) == 0 {
 		t.Fatalf("%s names no root with provincial certificates under it", dir)
 	}
+
 	g.foreign = findForeign(t, dir, known, g.root)
 	return g
 }
@@ -95,20 +100,24 @@ func findForeign(t *testing.T, dir string, seen map[trust.Digest]bool, root *cer
 		if ext := filepath.Ext(path); err != nil || d.IsDir() || (ext != ".pem" && ext != ".crt") {
 			return err
 		}
+
 		for _, c := range readPEM(t, path) {
 			algorithm, ok := c.Algorithm()
 			_, err := certs.NewPool([]*certs.Certificate{root}, nil).Path(c, certs.PathOptions{}, nil)
 			if err == nil || seen[c.Digest()] || !ok || algorithm != certs.SM2 {
 				continue
 			}
+
 			seen[c.Digest()] = true
 			foreign = append(foreign, c)
 		}
+
 		return nil
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return foreign
 }
 
@@ -118,10 +127,12 @@ func readPEM(t *testing.T, path string) []*certs.Certificate {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	all, err := certs.ParsePEM(text)
 	if err != nil {
 		t.Fatalf("reading %s: %v", path, err)
 	}
+
 	return all
 }
 
@@ -144,13 +155,16 @@ func (g *genuine) anchors(code trust.Province, subject string) []list.Anchor {
 		a.Subjects = append(a.Subjects, subjects...)
 		anchors = append(anchors, a)
 	}
+
 	for i, c := range g.provinces[code] {
 		add(namedAnchor, i, c, subject)
 		add(silentAnchor, i, c)
 	}
+
 	for i, c := range g.foreign {
 		add(foreignAnchor, i, c)
 	}
+
 	slices.SortFunc(anchors, func(a, b list.Anchor) int { return cmp.Compare(a.ID, b.ID) })
 	return anchors
 }
@@ -165,6 +179,7 @@ func TestConformanceGenuineAnchors(t *testing.T) {
 		for code := range g.provinces {
 			plan.Clusters = append(plan.Clusters, nodetest.ClusterPlan{Province: code})
 		}
+
 		f := nodetest.Started(t, ctx, plan)
 		for code := range g.provinces {
 			j := f.Provinces[code]
@@ -175,25 +190,30 @@ func TestConformanceGenuineAnchors(t *testing.T) {
 					len(g.foreign), err)
 			}
 		}
+
 		var first []api.ProvinceState
 		for _, c := range f.Clusters {
 			n := c.Nodes[0]
 			if err := f.WaitLists(ctx, n); err != nil {
 				t.Fatal(err)
 			}
+
 			pictures := g.pictures(t, ctx, n)
 			if first == nil {
 				first = pictures
 			}
+
 			if !reflect.DeepEqual(pictures, first) {
 				t.Errorf("%s shows\n%+v, want what %s shows\n%+v", n.Name, pictures, f.Clusters[0].Nodes[0].Name, first)
 			}
 		}
+
 		for code, cas := range g.provinces {
 			for i := range cas {
 				checkSilent(t, ctx, f.Clusters[0].Nodes[0], code, i)
 			}
 		}
+
 		t.Logf("%d provinces, %d certificates under other roots", len(g.provinces), len(g.foreign))
 	})
 }
@@ -204,6 +224,7 @@ func subjectOf(t *testing.T, code trust.Province) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return string(subject)
 }
 
@@ -214,22 +235,26 @@ func (g *genuine) pictures(t *testing.T, ctx context.Context, n *nodetest.Node) 
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var pictures []api.ProvinceState
 	for _, p := range state.Provinces {
 		cas, ours := g.provinces[p.Province]
 		if !ours {
 			continue
 		}
+
 		if p.Anchors != 2*len(cas) || len(p.Refused) != len(g.foreign) {
 			t.Errorf("%s shows of %s %d anchors and %d refused, want %d and %d",
 				n.Name, p.Province, p.Anchors, len(p.Refused), 2*len(cas), len(g.foreign))
 		}
+
 		for _, r := range p.Refused {
 			if r.Code != string(trust.NotChained) || r.ID[:len(foreignAnchor)] != foreignAnchor || r.Detail == "" {
 				t.Errorf("%s shows of %s %+v, want a foreign anchor, %s and why",
 					n.Name, p.Province, r, trust.NotChained)
 			}
 		}
+
 		pictures = append(pictures, api.ProvinceState{
 			Province:   p.Province,
 			List:       p.List,
@@ -238,6 +263,7 @@ func (g *genuine) pictures(t *testing.T, ctx context.Context, n *nodetest.Node) 
 			Refused:    p.Refused,
 		})
 	}
+
 	return pictures
 }
 
@@ -249,6 +275,7 @@ func checkSilent(t *testing.T, ctx context.Context, n *nodetest.Node, code trust
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	now := trust.TimeOf(time.Now())
 	subject := subjectOf(t, code)
 	der, err := certs.SelfSigned(rand.Reader, certs.Template{
@@ -260,6 +287,7 @@ func checkSilent(t *testing.T, ctx context.Context, n *nodetest.Node, code trust
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for anchor, want := range map[string]verdict.Finding{
 		namedAnchor:  verdict.IssuerInDoubt,
 		silentAnchor: verdict.IssuerInDoubt,
@@ -276,10 +304,12 @@ func checkSilent(t *testing.T, ctx context.Context, n *nodetest.Node, code trust
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		v, err := n.Client.Verify(ctx, verdict.Request{Credential: text})
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if v.Result != verdict.Indeterminate || !v.Has(want) {
 			t.Errorf("Verify() of a code under anchor %s of %s = %s, want invalid %s", c.Anchor, code, explain(v), want)
 		}

@@ -37,12 +37,14 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
+
 	check := func(err error) {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	keyServer := keyservertest.Start(t)
 	keyFile := filepath.Join(t.TempDir(), "audit.pem")
 	key, file := keyServer.Key(keyclient.RoleAudit)
@@ -53,6 +55,7 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 		c.Keys.Audit = keyFile
 		c.Audit = config.Audit{MinFreeMiB: 1, Readers: []string{string(trusttest.Must(reader.Public().MarshalText()))}}
 	}
+
 	f := nodetest.Started(t, ctx, nodetest.Plan{
 		Queries: true,
 		Clusters: []nodetest.ClusterPlan{
@@ -99,8 +102,10 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 		check(signer.Sign(r, []byte(signed), nonces.Challenge, time.Now()))
 		resp := trusttest.Must(n.HTTP.Do(r))
 		defer resp.Body.Close()
+
 		return string(trusttest.Must(io.ReadAll(resp.Body)))
 	}
+
 	signed("/v1/session", "", "")
 	requester := trusttest.Must(trusttest.Must(access.OpenTokens(n.Settings.Draft)).Principal(token))
 	requester.Name = "li"
@@ -144,6 +149,7 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 	if !strings.Contains(strings.Join(warnings, "\n"), "audit log cannot be signed") {
 		t.Errorf("warnings without the key server = %q", warnings)
 	}
+
 	keyServer.Restart()
 	check(n.Stop())
 
@@ -161,9 +167,11 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 				return nil
 			},
 		)
+
 		check(err)
 		return r, text
 	}
+
 	r, text := export()
 	for _, want := range []string{
 		"start;.*configuration:" + sm3.Sum(trusttest.Must(os.ReadFile(n.ConfigFile))).String(),
@@ -186,9 +194,11 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 			t.Fatalf("report %+v, want a proven log with %s and without tokens:\n%s", r, want, text)
 		}
 	}
+
 	if !strings.Contains(text, "/frame;;400") || strings.Contains(text, "/frame;;200") {
 		t.Errorf("the log has\n%s\nwant only the refused frame of a camera", text)
 	}
+
 	settings := cfg.AuditSettings()
 	stored := trusttest.Must(os.ReadFile(filepath.Join(settings.Dir, "000000000001.log")))
 	for _, personal := range []string{name, number, id, "示例事项", "127.0.0.1"} {

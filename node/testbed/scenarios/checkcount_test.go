@@ -54,6 +54,7 @@ func TestChecksOfOneRevocation(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		nodes := p.Clusters[0].Nodes
 		follower := nodes[(slices.Index(nodes, leader)+1)%len(nodes)]
 		for _, test := range []struct {
@@ -94,24 +95,30 @@ func countRevocation(
 		if bytes.Contains(debug.Stack(), []byte("/node/coordinator/changes.")) {
 			return
 		}
+
 		mu.Lock()
 		defer mu.Unlock()
+
 		n := steps[string(document)]
 		n[step]++
 		steps[string(document)] = n
 	})
+
 	defer stop()
+
 	province, receipt := revokeEverywhere(t, ctx, p, a, through)
 	stop()
 
 	mu.Lock()
 	defer mu.Unlock()
+
 	first := uint64(math.MaxUint64)
 	for document, n := range steps {
 		if sm3.Sum([]byte(document)) == receipt.Digest {
 			w.batchParses = n[probe.Parse]
 			w.batchSignatures = n[probe.Signature]
 		}
+
 		h, err := head.ReadPayload([]byte(document))
 		if err == nil && h.Province == province && h.Log.Size > receipt.Position && h.Sequence < first {
 			first = h.Sequence
@@ -120,6 +127,7 @@ func countRevocation(
 			w.successions = n[probe.Succession]
 		}
 	}
+
 	return w
 }
 
@@ -142,11 +150,14 @@ func revokeEverywhere(
 		signed = a.NextBatch(trusttest.Event(claims.Handle, statuslog.StatusRevoked))
 		receipt, err = through.Client.PushBatch(ctx, a.Token, signed)
 	}
+
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, n := range slices.Concat(p.Clusters[1].Nodes, p.Clusters[0].Nodes) {
 		becomes(t, ctx, n, issue(t, a, claims), verdict.Invalid, "")
 	}
+
 	return claims.Province, receipt
 }

@@ -26,6 +26,7 @@ func TestCrashedNodeKeepsWhatItAcknowledged(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		p := startPair(t, ctx, 1)
 		revoke := func() string {
 			code, handle := p.police.Issue()
@@ -37,6 +38,7 @@ func TestCrashedNodeKeepsWhatItAcknowledged(t *testing.T) {
 			check(err)
 			return code
 		}
+
 		check(p.there.Stop())
 		before := revoke()
 		synctest.Wait() // no file changes during the copy
@@ -64,9 +66,11 @@ func copyPrivately(from, to string) error {
 		if err != nil {
 			return err
 		}
+
 		if d.IsDir() {
 			return os.Mkdir(filepath.Join(to, name), 0o700)
 		}
+
 		data, err := os.ReadFile(filepath.Join(from, name))
 		return errors.Join(err, os.WriteFile(filepath.Join(to, name), data, 0o600))
 	})

@@ -28,6 +28,7 @@ func mountDisk(t *testing.T, flags uintptr) string {
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", flags, "size=16g,mode=0755"); err != nil {
 		tier.Lacks(t, "the right to mount a file system: "+err.Error())
 	}
+
 	t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
 	_ = os.Mkdir(filepath.Join(dir, "lost+found"), 0o700) // fails on the read-only one
 	return dir
@@ -55,12 +56,14 @@ func TestDataOnItsOwnDisk(t *testing.T) {
 			Clusters: []nodetest.ClusterPlan{{Province: home}},
 		}))
 		defer f.Close()
+
 		n := f.Nodes()[0]
 		use := func(dir string) *config.Config {
 			n.Config.DataDir = dir
 			trusttest.Must(0, n.Configure())
 			return trusttest.Must(config.Load(n.ConfigFile))
 		}
+
 		for dir, advice := range map[string]string{
 			disk:               "dataDir: " + good,
 			links + "/disk":    "dataDir: " + good,
@@ -85,6 +88,7 @@ func TestDataOnItsOwnDisk(t *testing.T) {
 				}
 			}
 		}
+
 		cfg := use(good)
 		trusttest.Must(node.Check(cfg))
 		trusttest.Must(0, errors.Join(n.Start(), f.PublishNational(ctx), f.PublishAll(ctx)))

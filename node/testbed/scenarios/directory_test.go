@@ -40,6 +40,7 @@ func recoverFromADirectory(t *testing.T, newEpoch bool) {
 				t.Fatal(err)
 			}
 		}
+
 		written := t.TempDir()
 		stick := filepath.Join(t.TempDir(), "stick")
 		f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
@@ -52,6 +53,7 @@ func recoverFromADirectory(t *testing.T, newEpoch bool) {
 			},
 			{Province: elsewhere},
 		}})
+
 		here := f.Clusters[0].Nodes[0]
 		police := f.Provinces[home].Authorities[0]
 		token := trusttest.Must(here.AddOperator("operator"))
@@ -72,6 +74,7 @@ func recoverFromADirectory(t *testing.T, newEpoch bool) {
 			) != nil {
 				return false, nil
 			}
+
 			held := trusttest.Must(folder.Open(mirror, folder.Config{}))
 			return held.Judge(code, verdict.Input{}).Has(verdict.CredentialRevoked), held.Close()
 		}))
@@ -91,18 +94,22 @@ func recoverFromADirectory(t *testing.T, newEpoch bool) {
 				l.Provinces[0].Epoch = 2
 				l.Provinces[0].LogState = &national.LogState{Size: whole.Log.Size, Root: whole.Log.Root}
 			})
+
 			check(f.Clusters[0].PublishNational(ctx, n.Raw))
 		}
+
 		check(os.Rename(written, stick))
 		check(nodetest.Until(ctx, "the cluster has its batch back", func() (bool, error) {
 			p, _, err := here.ProvinceState(ctx, home)
 			return err == nil && p.Log.Size == 1, nil
 		}))
+
 		check(here.Client.ChangeMember(ctx, token, "give-up", api.GiveUp{Province: elsewhere}))
 		check(nodetest.Until(ctx, "the recovery has ended", func() (bool, error) {
 			state, err := here.Client.Node(ctx)
 			return state.Recovering == "", err
 		}))
+
 		if newEpoch {
 			first := f.Provinces[home].DraftList()
 			first.Epoch = 2
@@ -110,6 +117,7 @@ func recoverFromADirectory(t *testing.T, newEpoch bool) {
 			first.Previous = trust.Digest{}
 			check(f.Publish(ctx, first))
 		}
+
 		check(nodetest.WaitReady(ctx, here))
 		becomes(t, ctx, here, code, verdict.Invalid, verdict.CredentialRevoked)
 	})

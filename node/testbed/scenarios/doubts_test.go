@@ -40,6 +40,7 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 				},
 			},
 		}})
+
 		here := f.Clusters[0].Nodes[0]
 		there := f.Clusters[1].Nodes[0]
 		p := f.Provinces[home]
@@ -51,6 +52,7 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		check(f.PublishAll(ctx))
 		check(f.WaitLists(ctx, there))
 		text, handle := police.Issue()
@@ -60,6 +62,7 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 			check(err)
 			becomes(t, ctx, there, text, result, "")
 		}
+
 		alarm := func(want bool) {
 			t.Helper()
 			check(nodetest.Until(ctx, "the warning and the metric follow", func() (bool, error) {
@@ -68,10 +71,12 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 				warns := slices.ContainsFunc(node.Warnings, func(w string) bool {
 					return strings.Contains(w, "in doubt")
 				})
+
 				return warns == want &&
 					bytes.Contains(metrics, []byte(`hutong_statuses_in_doubt{province="`+home+`"} 1`)) == want, err
 			}))
 		}
+
 		inDoubt := func() {
 			t.Helper()
 			becomes(t, ctx, there, text, verdict.Indeterminate, verdict.StatusInDoubt)
@@ -80,6 +85,7 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 			if len(got) != 1 || got[0].Status != statuslog.StatusInDoubt {
 				t.Errorf("Status() = %+v, want in doubt", got)
 			}
+
 			rows := trusttest.Must(client.Feed{
 				Client:   there.Client,
 				Token:    token,
@@ -88,10 +94,12 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 			if len(rows) == 0 || rows[len(rows)-1].Status != statuslog.StatusInDoubt {
 				t.Errorf("the feed has %+v, want it to end in doubt", rows)
 			}
+
 			dir := t.TempDir()
 			check(nodetest.Until(ctx, "a new mirror has the doubt", func() (bool, error) {
 				return doubtsByFolder(ctx, f, there, dir, text)
 			}))
+
 			response := trusttest.Must(there.HTTP.Post(
 				there.Client.Base()+"/v1/offline-pack",
 				"application/json",
@@ -110,6 +118,7 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 		l.Anchors[slices.IndexFunc(l.Anchors, func(a list.Anchor) bool {
 			return a.ID == "police"
 		})].StatusKeys = []list.StatusKey{{Key: police.StatusKey.Public(), From: 1}}
+
 		check(f.Publish(ctx, l))
 		inDoubt()
 		state(1, statuslog.StatusValid, verdict.Valid)
@@ -122,6 +131,7 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 			l.Provinces[0].Epoch = 2
 			l.Provinces[0].LogState = &national.LogState{Root: p.Tree.Root()}
 		})
+
 		check(f.Clusters[1].PublishNational(ctx, f.National().Raw))
 		wants(
 			t,
@@ -135,6 +145,7 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 			l.Number = 1
 			l.Previous = trust.Digest{}
 		})
+
 		check(
 			filestest.NewBase(filestest.Province{
 				National: f.National(),
@@ -156,10 +167,12 @@ func doubtsByFolder(
 	if err := f.FillFolder(ctx, n.URL(), n.Config.Pin(), dir); err != nil {
 		return false, err
 	}
+
 	held, err := folder.Open(dir, folder.Config{})
 	if err != nil {
 		return false, err
 	}
+
 	v := held.Judge(credential, verdict.Input{})
 	return v.Result == verdict.Indeterminate && v.Has(verdict.StatusInDoubt), held.Close()
 }

@@ -21,6 +21,7 @@ func TestFeaturesThatAreOff(t *testing.T) {
 				c.API.Sharing = nil
 			},
 		}}})
+
 		for path, want := range map[string]int{
 			"/v1/credentials/uses":    http.StatusNotFound,
 			"/license/national/query": http.StatusNotFound,
@@ -36,6 +37,7 @@ func TestFeaturesThatAreOff(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			_ = resp.Body.Close()
 			if resp.StatusCode != want {
 				t.Errorf("POST %s = %d, want %d", path, resp.StatusCode, want)

@@ -104,6 +104,7 @@ func judge(t *testing.T, ctx context.Context, n *nodetest.Node, in verdict.Reque
 	if err != nil {
 		t.Fatalf("Verify() = %v, want a verdict", err)
 	}
+
 	return v
 }
 
@@ -147,6 +148,7 @@ func TestCredentialJudgedElsewhere(t *testing.T) {
 		if stranger.Key, err = sm2sig.Generate(rand.Reader); err != nil {
 			t.Fatal(err)
 		}
+
 		for _, test := range []struct {
 			name   string
 			signer *trusttest.Authority
@@ -259,15 +261,18 @@ func TestCredentialJudgedElsewhere(t *testing.T) {
 			if signer == nil {
 				signer = p.police
 			}
+
 			c := signer.Claims()
 			if test.change != nil {
 				test.change(&c)
 			}
+
 			test.in.Credential = issue(t, signer, c)
 			for _, n := range []*nodetest.Node{p.there, p.here} {
 				wants(t, test.name+" at "+n.Name, judge(t, ctx, n, test.in), test.result, test.code)
 			}
 		}
+
 		v := judge(t, ctx, p.there, verdict.Request{Credential: issue(t, p.police, p.police.Claims())})
 		if v.Credential == nil ||
 			len(v.Credential.Face) != 0 ||
@@ -277,6 +282,7 @@ func TestCredentialJudgedElsewhere(t *testing.T) {
 			t.Errorf("Verify() = credential %+v of issuer %+v, want no face claims and the police of %s",
 				v.Credential, v.Issuer, home)
 		}
+
 		testUnreadable(t, ctx, p)
 		testTampered(t, ctx, p)
 	})
@@ -315,6 +321,7 @@ func bomb(t *testing.T, megabytes int) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	zeros := make([]byte, 1<<20)
 	next := func() []byte {
 		packed.Reset()
@@ -322,6 +329,7 @@ func bomb(t *testing.T, megabytes int) []byte {
 		_ = w.Flush()
 		return bytes.Clone(packed.Bytes())
 	}
+
 	stream := append([]byte{0x78, 0xda}, next()...)
 	return append(stream, bytes.Repeat(next(), megabytes-1)...)
 }
@@ -332,6 +340,7 @@ func testTampered(t *testing.T, ctx context.Context, p *pair) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	wants(
 		t,
 		"packed again",
@@ -363,14 +372,17 @@ func TestStatusTravels(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			again, err := p.here.Client.PushBatch(ctx, p.police.Token, signed)
 			again.Index = receipt.Index
 			again.Envelope = receipt.Envelope
 			if err != nil || !reflect.DeepEqual(again, receipt) {
 				t.Errorf("PushBatch() of the same bytes = %+v, %v, want the same receipt %+v", again, err, receipt)
 			}
+
 			return receipt
 		}
+
 		becomes(t, ctx, p.there, text, verdict.Valid, "")
 		first := push(statuslog.StatusSuspended)
 		becomes(t, ctx, p.there, text, verdict.Invalid, verdict.CredentialSuspended)
@@ -393,6 +405,7 @@ func TestStatusTravels(t *testing.T) {
 			t.Errorf("receipts = %+v and %+v, want numbers 1 and 3 at positions 0 and 2, and a rising index",
 				first, last)
 		}
+
 		before := judge(t, ctx, p.there, verdict.Request{Credential: text, ValidAt: claims.Issued.Add(time.Minute)})
 		wants(t, "before it was suspended", before, verdict.Valid, "")
 
@@ -400,12 +413,14 @@ func TestStatusTravels(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if len(status.Statuses) != 1 ||
 			status.Statuses[0].Status != statuslog.StatusRevoked ||
 			status.Statuses[0].Authority != p.police.Code ||
 			status.Log.Size != 3 {
 			t.Errorf("Status() = %+v, want revoked by the police in a log of 3", status)
 		}
+
 		testOperated(t, ctx, p)
 	})
 }
@@ -422,14 +437,17 @@ func testOperated(t *testing.T, ctx context.Context, p *pair) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if receipt.Authority != p.hospital.Code || receipt.Number != 1 {
 		t.Errorf("PushEvents() = %+v, want number 1 of the hospital", receipt)
 	}
+
 	becomes(t, ctx, p.there, text, verdict.Invalid, verdict.CredentialRevoked)
 	status, err := p.there.Client.Status(ctx, home, in.Events[0].Handle)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if len(status.Statuses) != 1 || !status.Statuses[0].Operator {
 		t.Errorf("Status() = %+v, want one status, marked as the operator's", status.Statuses)
 	}
@@ -459,10 +477,12 @@ func TestIssuerWithdrawn(t *testing.T) {
 				a.Reason = "测试"
 			}
 		}
+
 		l.Anchors = slices.Insert(l.Anchors, 1, greedy) // after ca
 		if err := p.Publish(ctx, l); err != nil {
 			t.Fatal(err)
 		}
+
 		becomes(t, ctx, p.there, newText, verdict.Invalid, verdict.AnchorWithdrawn)
 		wants(
 			t,
@@ -502,6 +522,7 @@ func TestSubjectsDecide(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		now := trust.TimeOf(time.Now())
 		const subject = "MA0000001"
 		der, err := certs.Issue(rand.Reader, certs.Template{
@@ -513,6 +534,7 @@ func TestSubjectsDecide(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		c := p.police.Claims()
 		c.Anchor = "ca"
 		c.Authority = "ca"
@@ -520,6 +542,7 @@ func TestSubjectsDecide(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		wants(
 			t,
 			"a CA with empty subjects",
@@ -535,12 +558,14 @@ func TestSubjectsDecide(t *testing.T) {
 		if err := p.Publish(ctx, l); err != nil {
 			t.Fatal(err)
 		}
+
 		becomes(t, ctx, p.there, text, verdict.Indeterminate, verdict.IssuerNotEnrolled)
 		l = p.lists.DraftList()
 		l.Anchors[0].Subjects = []string{"MA0000002", subject}
 		if err := p.Publish(ctx, l); err != nil {
 			t.Fatal(err)
 		}
+
 		becomes(t, ctx, p.there, text, verdict.Valid, "")
 	})
 }
@@ -551,5 +576,6 @@ func explain(v *verdict.Verdict) string {
 	for _, r := range v.Reasons {
 		text.WriteString("; " + string(r.Finding) + " " + r.Detail)
 	}
+
 	return text.String()
 }

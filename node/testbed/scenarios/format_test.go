@@ -27,11 +27,13 @@ func TestProvincesWithTwoPrograms(t *testing.T) {
 			if err := n.Stop(); err != nil {
 				t.Fatal(err)
 			}
+
 			n.Reads = reads
 			if err := n.Start(); err != nil {
 				t.Fatal(err)
 			}
 		}
+
 		const next = national.NewestFormat + 1
 		restart(p.here, next)
 		token := issue(t, p.police, p.police.Claims())
@@ -41,12 +43,14 @@ func TestProvincesWithTwoPrograms(t *testing.T) {
 				return err == nil && v.Result == want && (code == "" || v.Has(code)), nil
 			}
 		}
+
 		wait := func(what string, condition func() (bool, error)) {
 			t.Helper()
 			if err := nodetest.Until(ctx, what, condition); err != nil {
 				t.Fatal(err)
 			}
 		}
+
 		wait("a verdict elsewhere", judged(p.there, verdict.Valid, ""))
 		reads := func(n *nodetest.Node, here, there uint64) func() (bool, error) {
 			return func() (bool, error) {
@@ -57,6 +61,7 @@ func TestProvincesWithTwoPrograms(t *testing.T) {
 					s.Provinces[1].FormatVersion == there, nil
 			}
 		}
+
 		wait("what the provinces read, at home", reads(p.here, next, next-1))
 		wait("what the provinces read, elsewhere", reads(p.there, next, next-1))
 
@@ -83,17 +88,21 @@ func TestProvincesWithTwoPrograms(t *testing.T) {
 				(&http.Transport{DialContext: p.Network.DialContext, DisableKeepAlives: true}).RoundTrip(r),
 			)
 			defer response.Body.Close()
+
 			return response.StatusCode
 		}
+
 		a := report("1.0.0", 0)
 		b := report("\x1b[2J", next)
 		if a != http.StatusBadRequest || b != http.StatusBadRequest {
 			t.Errorf("reports without a format version and with a bad release = %d, %d, want 400", a, b)
 		}
+
 		for _, version := range []uint64{next - 1, next} {
 			if status := report("1.0.0-rc.1", version); status != http.StatusOK {
 				t.Fatalf("the mirror's report = %d, want 200", status)
 			}
+
 			wait("what the mirror reads, at home", reads(p.here, version, next-1))
 			wait("what the mirror reads, elsewhere", reads(p.there, version, next-1))
 		}
@@ -102,6 +111,7 @@ func TestProvincesWithTwoPrograms(t *testing.T) {
 		if _, err := p.here.Client.PublishNational(ctx, raise.Raw); err != nil {
 			t.Fatal(err)
 		}
+
 		wait("that the older program leaves it open", judged(p.there, verdict.Indeterminate, verdict.FormatNotRead))
 		wait("a verdict of the newer program", judged(p.here, verdict.Valid, ""))
 		restart(p.there, next)

@@ -50,23 +50,28 @@ func (h *faultyKeyServer) listen(t *testing.T) (socket string) {
 			go h.relay(conn)
 		}
 	}()
+
 	return l.Addr().String()
 }
 
 func (h *faultyKeyServer) relay(node net.Conn) {
 	defer node.Close()
+
 	keyServer, err := net.Dial("unix", h.Socket)
 	if err != nil {
 		return
 	}
+
 	go func() {
 		io.Copy(keyServer, node)
 		keyServer.Close()
 	}()
+
 	for answer, err := frame.Read(keyServer); err == nil; answer, err = frame.Read(keyServer) {
 		if h.fault.Load() == "wrong" && len(answer.Data) > 0 {
 			answer.Data[0] ^= 1
 		}
+
 		if h.fault.Load() != "slow" { // otherwise the key server has signed, but the node gives up first
 			frame.Write(node, answer)
 		}
@@ -83,6 +88,7 @@ func startHeld(t *testing.T, ctx context.Context, nodes int, tlcp bool) (*pair, 
 			t.Fatal(err)
 		}
 	}
+
 	p := startPairWith(t, ctx, nodetest.ClusterPlan{Nodes: nodes, TLCP: tlcp})
 	server := keyservertest.Start(t)
 	protector := nodetest.Protector
@@ -99,6 +105,7 @@ func startHeld(t *testing.T, ctx context.Context, nodes int, tlcp bool) (*pair, 
 		n.Logger = slog.New(slog.NewTextHandler(log, nil))
 		must(n.Configure())
 	}
+
 	must(p.Start())
 	must(p.Await(ctx, "ready", time.Minute, (*nodetest.Node).Ready))
 	return p, keyServers
@@ -121,8 +128,10 @@ func awaitKeyServerWarning(t *testing.T, ctx context.Context, n *nodetest.Node, 
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	response := trusttest.Must(n.HTTP.Get("http://" + n.API() + "/metrics"))
 	defer response.Body.Close()
+
 	metric := strings.Contains(string(trusttest.Must(io.ReadAll(response.Body))), "\nhutong_key_server_failing 1")
 	report := examine(ctx, n)
 	found := slices.ContainsFunc(report.Findings, func(f doctor.Finding) bool { return f.Check == "key-server" })
@@ -140,6 +149,7 @@ func TestNodeOutlivesItsKeyServer(t *testing.T) {
 			p, keyServers := startHeld(t, ctx, 1, false)
 			ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 			defer cancel()
+
 			h := keyServers[p.here]
 			claims := p.police.Claims()
 			operated := p.hospital.Claims()
@@ -148,6 +158,7 @@ func TestNodeOutlivesItsKeyServer(t *testing.T) {
 			if fault == "absent" {
 				h.Stop()
 			}
+
 			awaitKeyServerWarning(t, ctx, p.here, true)
 			wants(
 				t,
@@ -170,6 +181,7 @@ func TestNodeOutlivesItsKeyServer(t *testing.T) {
 				})
 				return err
 			}
+
 			refused(t, ctx, p, []refusal{{"events", push, 503, "busy"}})
 			response := trusttest.Must(p.HTTP.Post(
 				"http://"+p.here.API()+"/v1/verify/receipt",
@@ -187,6 +199,7 @@ func TestNodeOutlivesItsKeyServer(t *testing.T) {
 			if err := push(); err != nil {
 				t.Errorf("PushEvents() after the key server's return = %v", err)
 			}
+
 			awaitKeyServerWarning(t, ctx, p.here, false)
 		})
 	}
@@ -207,6 +220,7 @@ func awaitHeads(t *testing.T, ctx context.Context, n *nodetest.Node) {
 		if err == nil {
 			seen[s.Sequence] = true
 		}
+
 		return len(seen) > 2, err
 	})
 	if err != nil {
@@ -218,6 +232,7 @@ func testHandOver(t *testing.T, tlcp bool) {
 	p, keyServers := startHeld(t, t.Context(), 3, tlcp)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
+
 	awaitHeads(t, ctx, p.here)
 	leader := trusttest.Must(p.Clusters[0].WaitLeader(ctx))
 	claims := p.police.Claims()
@@ -235,12 +250,14 @@ func TestTLCPClusterKeepsItsLeaderWithoutAnyKeyServer(t *testing.T) {
 	p, keyServers := startHeld(t, t.Context(), 3, true)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
+
 	awaitHeads(t, ctx, p.here)
 	leader := trusttest.Must(p.Clusters[0].WaitLeader(ctx))
 	claims := p.police.Claims()
 	for _, h := range keyServers {
 		h.Stop()
 	}
+
 	err := nodetest.Until(ctx, "the leader rules out both followers", func() (bool, error) {
 		log, err := os.ReadFile(leader.ConfigFile + ".log")
 		return bytes.Count(log, []byte("leadership is not handed")) >= 2, err
@@ -248,6 +265,7 @@ func TestTLCPClusterKeepsItsLeaderWithoutAnyKeyServer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	trusttest.Must(leader.Client.PushBatch(
 		ctx,
 		p.police.Token,
@@ -260,18 +278,21 @@ func TestRestoreBelowAHighWaterMark(t *testing.T) {
 	p, keyServers := startHeld(t, t.Context(), 1, false)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
+
 	must := func(errs ...error) {
 		t.Helper()
 		if err := errors.Join(errs...); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	var backup bytes.Buffer
 	token := trusttest.Must(p.here.AddOperator("backup"))
 	must(nodetest.Until(ctx, "a backup", func() (bool, error) {
 		_, err := p.here.Client.Snapshot(ctx, token, &backup)
 		return err == nil, nil
 	}), p.there.Stop())
+
 	awaitHeads(t, ctx, p.here) // that nobody receives
 	must(p.here.Stop(), os.RemoveAll(p.here.DataDir()))
 	trusttest.Must(node.Restore(
@@ -284,6 +305,7 @@ func TestRestoreBelowAHighWaterMark(t *testing.T) {
 		report := examine(ctx, p.here)
 		return strings.Contains(fmt.Sprint(report.Findings), "keys repair"), nil
 	}))
+
 	trusttest.Must(keyServers[p.here].Server.ResetHighWaterMark("head/"+string(home), "restored"))
 	awaitHeads(t, ctx, p.there)
 }

@@ -34,22 +34,26 @@ func TestWithoutLeader(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		following := p.NextNational(func(*national.List) {})
 		for _, n := range nodes {
 			if err := p.WaitLists(ctx, n); err != nil {
 				t.Fatal(err)
 			}
 		}
+
 		for _, n := range nodes[1:] {
 			if err := n.Stop(); err != nil {
 				t.Fatal(err)
 			}
 		}
+
 		waitLeaderless(t, ctx, p.here)
 		wants(t, "without a leader", judge(t, ctx, p.here, verdict.Request{Credential: text}), verdict.Valid, "")
 		if ready, text, err := p.here.Client.Ready(ctx); ready || err != nil {
 			t.Errorf("Ready() = %v, %q, %v, want not ready", ready, text, err)
 		}
+
 		refused(t, ctx, p, []refusal{
 			{"a batch", func() error {
 				_, err := p.here.Client.PushBatch(ctx, p.police.Token, signed)
@@ -68,19 +72,23 @@ func TestWithoutLeader(t *testing.T) {
 				return err
 			}, 503, "no-leader"},
 		})
+
 		wants(t, "elsewhere", judge(t, ctx, p.there, verdict.Request{Credential: text}), verdict.Valid, "")
 
 		if err := nodes[1].Start(); err != nil {
 			t.Fatal(err)
 		}
+
 		if _, err := p.Clusters[0].WaitLeader(ctx); err != nil {
 			t.Fatal(err)
 		}
+
 		for _, n := range nodes[:2] { // one leads and the other forwards
 			if receipt, err := n.Client.PushBatch(ctx, p.police.Token, signed); err != nil || receipt.Number != 1 {
 				t.Errorf("PushBatch() at %s = %+v, %v, want number 1", n.Name, receipt, err)
 			}
 		}
+
 		becomes(t, ctx, p.there, text, verdict.Invalid, verdict.CredentialRevoked)
 	})
 }
@@ -98,6 +106,7 @@ func waitLeaderless(t *testing.T, ctx context.Context, n *nodetest.Node) {
 		case since.IsZero():
 			since = time.Now()
 		}
+
 		return err == nil && !since.IsZero() && time.Since(since) > 3*nodetest.DefaultRaftHeartbeat, err
 	})
 	if err != nil {

@@ -37,6 +37,7 @@ func TestTLCPListeners(t *testing.T) {
 			c.API.Console = &config.Console{Listen: console, TLCP: new(pair), RequireClientCertificate: true}
 		},
 	}
+
 	nodes, token := startPlanWithOperator(t, nodetest.Plan{Sockets: true, Clusters: []nodetest.ClusterPlan{plan}})
 	api := nodes[0].API()
 	files := ca.Open(t, tlcpcert.Subject{Name: "officer", Client: true})
@@ -45,6 +46,7 @@ func TestTLCPListeners(t *testing.T) {
 		tlcp.ConfigureTransport(transport, &tlcp.Config{Identity: identity, Authorities: files.Authorities})
 		return transport
 	}
+
 	officer := over(files.Identity)
 	anonymous := over(nil)
 	stranger := over(tlcpcerttest.New(t).Open(t, thisMachine).Identity)
@@ -83,6 +85,7 @@ func TestTLCPListeners(t *testing.T) {
 			body = trusttest.Must(io.ReadAll(resp.Body))
 			resp.Body.Close()
 		}
+
 		if status != tt.status || !strings.Contains(string(body), tt.text) {
 			t.Errorf("case %d: GET %s = %d, %v; want %d with %q", i, tt.url, status, err, tt.status, tt.text)
 		}
@@ -105,6 +108,7 @@ func TestTLCPListeners(t *testing.T) {
 	if _, err := node.Check(cfg); err != nil {
 		t.Errorf("Check() = %v", err)
 	}
+
 	cfg.API.Console.TLCP.SignKey = pair.EncryptKey
 	if _, err := node.Check(cfg); err == nil || !strings.Contains(err.Error(), config.ConsoleTLCP) {
 		t.Errorf("Check() with the wrong key = %v, want an error about %s", err, config.ConsoleTLCP)

@@ -28,33 +28,40 @@ func TestLoginByTLCP(t *testing.T) {
 				c.API.TLCP = new(ca.Issue(t, tlcpcert.Subject{Name: "api", Hosts: []string{"127.0.0.1"}}))
 			},
 		})
+
 		pair := ca.Open(t, tlcpcert.Subject{Name: "li", Client: true})
 		transport := &http.Transport{DialContext: nodes[0].Host.Network.DialContext}
 		tlcp.ConfigureTransport(transport, pair.ClientConfig())
 		defer transport.CloseIdleConnections()
+
 		signIn := func(want string, header ...string) {
 			t.Helper()
 			r := trusttest.Must(http.NewRequest(http.MethodPost, "https://"+nodes[0].API()+"/v1/session", nil))
 			for _, name := range header {
 				r.Header.Set(name, "tlcp")
 			}
+
 			resp := trusttest.Must(transport.RoundTrip(r))
 			defer resp.Body.Close()
+
 			if got, _ := io.ReadAll(resp.Body); !bytes.Contains(got, []byte(want)) {
 				t.Errorf("signing in with %v = %s, want %s", header, got, want)
 			}
 		}
+
 		signIn("unknown-certificate", api.LoginHeader)
 		err := nodes[0].Enrol(access.Principal{Name: "li", Role: access.RoleOperator}, pair.Identity().Sign)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		signIn(`"name":"li"`, api.LoginHeader)
 		signIn("unauthorized")
 		signIn("cross-origin", api.LoginHeader, "Sec-Fetch-Site")
 		signIn("no-certificate", api.LoginHeader, "X-Forwarded-For")
 		c := trusttest.Must(client.New(nodes[0].URL(), client.Config{HTTP: &http.Client{Transport: transport}}))
 		defer c.Close()
+
 		if _, err := c.Members(ctx, client.ByCertificate); err != nil {
 			t.Error(err)
 		}

@@ -35,6 +35,7 @@ func TestLosingACluster(t *testing.T) {
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
 		watching, stop := context.WithCancel(ctx)
 		defer stop()
+
 		l := startLoss(ctx, t, watching)
 		f := l.f
 
@@ -52,10 +53,12 @@ func TestLosingACluster(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		l.survived = l.heldByOthers(ctx)
 		if had := old.Provinces[home].Log.Size; had+10 > l.survived {
 			t.Errorf("the backup has %d of %d leaves that others hold, want it to lack some", had, l.survived)
 		}
+
 		l.restore(saved)
 
 		for _, n := range f.Clusters[0].Nodes {
@@ -63,15 +66,18 @@ func TestLosingACluster(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		l.until(ctx, "the cluster is settled", func() bool {
 			state, err := f.Clusters[0].Nodes[0].Client.Node(ctx)
 			return err == nil && state.Leader != "" && state.Recovering == ""
 		})
+
 		l.checkPublished(ctx)
 		l.push(ctx)
 		if got := l.heldByOthers(ctx); got <= l.survived {
 			t.Errorf("leaves that another province holds after the next batch = %d, want more than %d", got, l.survived)
 		}
+
 		stop()
 		l.checkHeads()
 	})
@@ -93,12 +99,14 @@ func startLoss(ctx context.Context, t *testing.T, watching context.Context) *los
 	if err := f.PublishAll(ctx); err != nil {
 		t.Fatal(err)
 	}
+
 	l := &loss{t: t, f: f, police: f.Provinces[home].Authorities[0], pushing: make(chan struct{}, 1)}
 	for _, n := range []*nodetest.Node{l.witness(1), l.witness(2)} {
 		if err := f.WaitLists(ctx, n); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	l.watch(watching)
 	return l
 }
@@ -134,11 +142,13 @@ func (l *loss) heldBy(ctx context.Context, n *nodetest.Node) uint64 {
 	if err != nil {
 		l.t.Fatal(err)
 	}
+
 	for _, p := range state.Provinces {
 		if p.Province == home {
 			return p.Log.Size
 		}
 	}
+
 	return 0
 }
 
@@ -166,6 +176,7 @@ func (l *loss) push(ctx context.Context) {
 	l.t.Helper()
 	l.pushing <- struct{}{}
 	defer func() { <-l.pushing }()
+
 	signed := l.batch()
 	l.until(ctx, "a batch is published", func() bool {
 		receipt, err := l.f.Clusters[0].Nodes[0].Client.PushPublished(ctx, l.police.Token, signed)
@@ -180,8 +191,10 @@ func (l *loss) push(ctx context.Context) {
 			if signed, err = b.Sign(l.police.StatusKey); err != nil {
 				l.t.Fatal(err)
 			}
+
 			return false
 		}
+
 		return err == nil
 	})
 }
@@ -190,8 +203,10 @@ func (l *loss) keep(receipt api.Receipt, signed []byte, err error) {
 	if err != nil {
 		return
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	l.taken = append(l.taken, taken{receipt.Position, signed})
 }
 
@@ -207,6 +222,7 @@ func (l *loss) load(ctx context.Context) {
 			l.unknown++
 			return
 		}
+
 		select {
 		case <-ctx.Done():
 		case <-time.After(5 * time.Millisecond):
@@ -224,6 +240,7 @@ func (l *loss) insist(ctx context.Context, signed []byte) (receipt api.Receipt, 
 		if err == nil || (errors.As(err, &problem) && problem.Status < 500) {
 			return receipt, err
 		}
+
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -240,12 +257,14 @@ func (l *loss) backup(ctx context.Context) []byte {
 	if err != nil {
 		l.t.Fatal(err)
 	}
+
 	var file bytes.Buffer
 	l.until(ctx, "a backup", func() bool {
 		file.Reset()
 		_, err := c.Nodes[1].Client.Snapshot(ctx, token, &file)
 		return err == nil
 	})
+
 	return file.Bytes()
 }
 
@@ -256,6 +275,7 @@ func (l *loss) loseAll() {
 	for _, n := range l.f.Clusters[0].Nodes {
 		group.Go(func() { _ = n.Stop() })
 	}
+
 	group.Wait()
 	for _, n := range l.f.Clusters[0].Nodes {
 		if err := os.RemoveAll(filepath.Join(filepath.Dir(n.ConfigFile), "data")); err != nil {
@@ -271,6 +291,7 @@ func (l *loss) restore(backup []byte) {
 		if err != nil {
 			l.t.Fatal(err)
 		}
+
 		_, err = node.Restore(cfg, bytes.NewReader(backup), repair.RestoreOptions{}, slog.New(slog.DiscardHandler))
 		if err != nil {
 			l.t.Fatal(err)
@@ -302,10 +323,12 @@ func (l *loss) look(ctx context.Context, n *nodetest.Node) {
 	if err != nil {
 		return
 	}
+
 	var heads []api.HeadState
 	if err := strictjson.Unmarshal(answer, &heads); err != nil {
 		return
 	}
+
 	for _, h := range heads {
 		if d, err := head.Read(h.Envelope); err == nil && d.Province == home {
 			l.mu.Lock()
@@ -323,12 +346,15 @@ func (l *loss) checkPublished(ctx context.Context) {
 		if b.position >= l.survived {
 			continue
 		}
+
 		receipt, err := l.insist(ctx, b.signed)
 		if err != nil || receipt.Position != b.position {
 			l.t.Errorf("after the restore the batch at position %d stands at %d, %v", b.position, receipt.Position, err)
 		}
+
 		found++
 	}
+
 	if found+l.unknown < l.survived {
 		l.t.Errorf("published batches that were looked for = %d, want all %d", found, l.survived)
 	}
@@ -338,9 +364,11 @@ func (l *loss) checkHeads() {
 	l.t.Helper()
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if len(l.heads) < 3 {
 		l.t.Errorf("heads that were seen = %d, want enough to contradict each other", len(l.heads))
 	}
+
 	for _, a := range l.heads {
 		for _, b := range l.heads {
 			if why, yes := head.Contradicts(a, b); yes {

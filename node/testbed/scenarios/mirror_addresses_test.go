@@ -32,6 +32,7 @@ func (w *world) awaitAddresses(n *nodetest.Node, self api.Responder, want ...api
 		if err == nil && (list.Self != self || !slices.Equal(list.Addresses, want)) {
 			err = fmt.Errorf("got %+v, want %+v and %+v", list, self, want)
 		}
+
 		return err
 	}, n))
 }
@@ -64,6 +65,7 @@ func TestAddressList(t *testing.T) {
 			}))
 			w.awaitAddresses(w.node, api.Responder{Region: "310000", Fresh: true}, want...)
 		}, w.node.Client.Base())
+
 		w.awaitAddresses(m, api.Responder{Mirror: true, Region: "310115", Fresh: true}, want...)
 
 		c := trusttest.Must(client.New(w.node.Client.Base(), client.Config{
@@ -71,11 +73,13 @@ func TestAddressList(t *testing.T) {
 			Discover: []string{"127.0.0.1"},
 		}))
 		defer c.Close()
+
 		code, _ := w.police.Issue()
 		for _, after := range []func() error{w.node.Stop, m.Stop} {
 			if v, err := c.Verify(w.ctx, verdict.Request{Credential: code}); err != nil || v.Result != verdict.Valid {
 				t.Fatalf("Verify() = %+v, %v, want valid from the node and then from the mirror that it named", v, err)
 			}
+
 			w.must(after())
 		}
 
@@ -105,12 +109,15 @@ func TestMirrorWhoseUpstreamHangs(t *testing.T) {
 			if hung.Load() {
 				<-r.Request.Context().Done()
 			}
+
 			return nil
 		}
+
 		link := w.Network.Server(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 			r.Header["X-Forwarded-For"] = nil // the node would demand a token
 			proxy.ServeHTTP(out, r)
 		}))
+
 		link.Start()
 		t.Cleanup(link.Close)
 		near := w.mirror("near", nil, link.URL)
@@ -123,8 +130,10 @@ func TestMirrorWhoseUpstreamHangs(t *testing.T) {
 			if v.Result != verdict.Valid || v.NotFresh == self.Fresh || status.NotFresh == self.Fresh {
 				t.Fatalf("%s says %+v, %+v and %+v, want valid and the same freshness in all", m.Name, v, status, self)
 			}
+
 			return !v.NotFresh
 		}
+
 		w.await(far, w.revoked(), verdict.CredentialRevoked)
 		w.must(nodetest.Until(w.ctx, "the far mirror is fresh", func() (bool, error) { return fresh(far), nil }))
 		for range 20 {
@@ -139,14 +148,17 @@ func TestMirrorWhoseUpstreamHangs(t *testing.T) {
 		time.Sleep(files.MaxSilence + time.Second)
 		c := trusttest.Must(client.New(client.MirrorPrefix+near.URL()+","+w.node.URL(), client.Config{HTTP: w.HTTP}))
 		defer c.Close()
+
 		v, err := c.Verify(w.ctx, verdict.Request{Credential: revoked})
 		if err != nil || v.Result != verdict.Invalid || fresh(near) {
 			t.Errorf("Verify() = %+v, %v, want invalid from the node, because the mirror is not fresh", v, err)
 		}
+
 		time.Sleep(files.MaxSilence)
 		if fresh(far) {
 			t.Error("a mirror is fresh, although its upstream is not")
 		}
+
 		hung.Store(false)
 		w.must(near.Stop())
 		w.must(near.Start())

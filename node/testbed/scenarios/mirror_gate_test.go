@@ -27,6 +27,7 @@ func TestRevocationPassesADirectory(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		f := nodetest.Ready(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{
 			Province:    "310000",
 			Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}},
@@ -43,9 +44,11 @@ func TestRevocationPassesADirectory(t *testing.T) {
 			m := trusttest.Must(f.StartMirror(name, func(m *nodetest.Node) {
 				m.Config.Mirror.Publish = publish
 			}, upstream))
+
 			t.Cleanup(func() { _ = m.Stop() })
 			return m
 		}
+
 		start("outer", out, home.URL())
 		inner := start("inner", "", in)
 		served := start("served", "", web.URL)
@@ -58,13 +61,16 @@ func TestRevocationPassesADirectory(t *testing.T) {
 					return err == nil && v.Result == want, gate.Step()
 				}))
 			}
+
 			held, err := folder.Open(inner.DataDir(), folder.Config{Pin: f.Chain[0].Digest})
 			check(err)
 			defer held.Close()
+
 			if got := held.Judge(code, verdict.Input{}); got.Result != want {
 				t.Errorf("the folder says %+v, want %s", got, want)
 			}
 		}
+
 		becomes(verdict.Valid)
 		feed := client.Feed{Client: inner.Client, Province: "310000"}
 		next := trusttest.Must(feed.Page(ctx, "", 0)).Next
@@ -75,10 +81,12 @@ func TestRevocationPassesADirectory(t *testing.T) {
 		if err != nil || len(page.Changes) != 1 || page.Changes[0].Subject != event.Subject || page.Reset != "" {
 			t.Errorf("Page() = %+v, %v, want the revocation", page, err)
 		}
+
 		page, err = feed.Page(ctx, "1.0.99.1.0000000000000001", 0)
 		if err != nil || page.Reset == "" || page.Reset == api.ResetStart {
 			t.Errorf("Page(a cursor beyond the log) = %+v, %v, want a reset", page, err)
 		}
+
 		if _, err := folder.Open(inner.DataDir(), folder.Config{Pin: trust.Digest{1}}); err == nil {
 			t.Error("Open(another pin) succeeded")
 		}

@@ -44,6 +44,7 @@ func newLoneWorld(t *testing.T, ctx context.Context) *loneWorld {
 		m.Config.Mirror.Home = []string{w.node.URL()}
 		m.Config.Mirror.TokenFile = file
 	}, w.node.URL())
+
 	trusttest.Must(w.node.Client.Snapshot(ctx, w.token, &w.backup))
 	return w
 }
@@ -61,6 +62,7 @@ func (w *loneWorld) restore(afterStart ...func() error) []string {
 	for _, step := range afterStart {
 		w.must(step())
 	}
+
 	w.awaitState(w.node, "the recovery has ended", func(s api.NodeState) bool { return s.Loss != nil })
 	return trusttest.Must(w.node.Client.Loss(w.ctx, w.token)).Mirrors
 }
@@ -79,16 +81,19 @@ func TestRecoveryTakesAMirrorsCopy(t *testing.T) {
 		if missed := w.restore(); len(missed) > 0 {
 			t.Errorf("the report names the mirrors %v, want none", missed)
 		}
+
 		w.must(nodetest.WaitReady(ctx, w.node))
 		w.must(w.WaitLists(ctx, w.node))
 		if got := trusttest.Must(w.node.Client.Node(ctx)).National; got.Digest != next.Digest {
 			t.Errorf("the restored node has national list %d, want %d", got.Sequence, next.Sequence)
 		}
+
 		for _, code := range lost {
 			if v := w.judge(w.node, code); !v.Has(verdict.CredentialRevoked) {
 				t.Errorf("the restored node says %s %v, want revoked", v.Result, v.Reasons)
 			}
 		}
+
 		w.await(w.city, w.revoked(), verdict.CredentialRevoked)
 		if v := w.judge(w.city, good); v.Result != verdict.Valid {
 			t.Errorf("the mirror says %s %v about a good credential, want valid", v.Result, v.Reasons)
@@ -124,17 +129,20 @@ func TestRecoveryNamesAMirrorThatItMissed(t *testing.T) {
 		if missed := w.restore(); !slices.Equal(missed, []string{"city"}) {
 			t.Errorf("the report names the mirrors %v, want city", missed)
 		}
+
 		w.must(w.city.Start())
 		w.await(w.city, good, verdict.ProvinceEquivocating)
 		state := trusttest.Must(w.city.Client.Node(ctx))
 		if trusttest.Must(w.city.Client.Addresses(ctx)).Self.Fresh {
 			t.Errorf("the mirror calls itself fresh in the state %+v", state.Mirror)
 		}
+
 		for code, want := range map[string]verdict.Result{good: verdict.Valid, lost: verdict.Invalid} {
 			both := trusttest.Must(client.New(w.city.URL()+","+w.node.URL(), client.Config{HTTP: w.node.HTTP}))
 			if v, err := both.Verify(ctx, verdict.Request{Credential: code}); err != nil || v.Result != want {
 				t.Errorf("a client of the mirror and the node gets %s, %v, want %s", v.Result, err, want)
 			}
+
 			both.Close()
 		}
 	})
@@ -153,10 +161,12 @@ func TestRecoveryNamesAMirrorBeyondThePinnedLog(t *testing.T) {
 			l.Provinces[0].Epoch = 2
 			l.Provinces[0].LogState = &national.LogState{Size: pinned.Size, Root: pinned.Root}
 		})
+
 		missed := w.restore(func() error { return w.PublishNational(ctx) }, w.city.Start)
 		if !slices.Equal(missed, []string{"city"}) {
 			t.Errorf("the report names the mirrors %v, want city", missed)
 		}
+
 		if got := trusttest.Must(w.node.Client.Node(ctx)).Provinces[0].Log.Root; got != pinned.Root {
 			t.Errorf("the log has the root %s, want the pinned %s", got, pinned.Root)
 		}

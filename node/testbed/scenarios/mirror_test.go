@@ -90,6 +90,7 @@ func (w *world) awaitState(n *nodetest.Node, what string, met func(api.NodeState
 		state, err = n.Client.Node(w.ctx)
 		return err == nil && met(state), err
 	}))
+
 	return state
 }
 
@@ -102,6 +103,7 @@ func (w *world) problemOf(n *nodetest.Node, method, path, body string) (int, str
 	resp, err := n.HTTP.Do(req)
 	w.must(err)
 	defer resp.Body.Close()
+
 	var p api.Problem
 	_ = json.NewDecoder(resp.Body).Decode(&p) // other bodies have no code
 	return resp.StatusCode, p.Code
@@ -127,10 +129,12 @@ func TestChain(t *testing.T) {
 				want = trusttest.Must(strictjson.Marshal(b))
 				return a.EvaluatedAt == b.EvaluatedAt && reflect.DeepEqual(a.Evidence, b.Evidence), nil
 			}))
+
 			if string(got) != string(want) {
 				t.Errorf("the mirror says\n%s\nand the node\n%s", got, want)
 			}
 		}
+
 		status := "/v1/credentials/status?province=310000&handle=" + hex.EncodeToString(handle[:])
 		for _, request := range []string{
 			"POST /v1/verify/receipt",
@@ -150,11 +154,13 @@ func TestChain(t *testing.T) {
 				t.Errorf("%s = %d %s, want 421 %s", request, got, code, api.NodeOnly)
 			}
 		}
+
 		byIdentifier := `{"province": "310000", "identifier": "1.2.156.3005.2.1"}`
 		got, code := w.problemOf(far, http.MethodPost, "/v1/credentials/status", byIdentifier)
 		if code != api.NodeOnly {
 			t.Errorf("a look-up by identifier = %d %s, want %s", got, code, api.NodeOnly)
 		}
+
 		for _, path := range []string{
 			status, "/v1/national-list", "/v1/credential-types", "/v1/country", "/v1/country/members/310000",
 			"/v1/trust-lists", "/v1/trust-lists/310000", "/v1/heads", "/livez", "/metrics", "/console/",
@@ -194,6 +200,7 @@ func TestCutOff(t *testing.T) {
 			t.Errorf("two hours later the state is %+v with %+v, want a mirror with old data and a warning",
 				state, state.Mirror)
 		}
+
 		w.must(m.Ready(w.ctx))
 		if v := w.judge(m, valid); v.Result != verdict.Indeterminate || !v.Has(verdict.StaleHead) {
 			t.Errorf("two hours later the verdict is %s %v, want %s", v.Result, v.Reasons, verdict.StaleHead)
@@ -215,6 +222,7 @@ func TestWrongPin(t *testing.T) {
 		m := w.mirror("mirror", func(m *nodetest.Node) {
 			m.Config.NationalPin = trust.Digest{1}.String()
 		}, w.node.URL())
+
 		w.awaitState(m, "the mirror refuses its upstream", disconnected)
 		if ready, text, err := m.Client.Ready(w.ctx); ready || err != nil || !strings.Contains(text, "federation") {
 			t.Errorf("Ready() = %t, %q, %v, want a text about another federation", ready, text, err)
@@ -234,6 +242,7 @@ func TestWrongClock(t *testing.T) {
 				m := w.mirror("mirror", func(m *nodetest.Node) {
 					m.Clock = func() time.Time { return time.Now().Add(time.Duration(shift.Load())).Round(0) }
 				}, w.node.URL())
+
 				claims := w.police.Claims()
 				claims.Expires = trust.TimeOf(time.Now().Add(day / 2))
 				code := w.police.Encode(claims)
@@ -245,9 +254,11 @@ func TestWrongClock(t *testing.T) {
 					if !((ok && p.Code == "not-ready") || (err == nil && v.Result == verdict.Indeterminate)) {
 						t.Errorf("Verify() = %+v, %v, want indeterminate or not-ready", v, err)
 					}
+
 					if m.Ready(w.ctx) == nil {
 						t.Error("the mirror is ready")
 					}
+
 					shift.Store(0)
 					w.must(nodetest.WaitReady(w.ctx, m))
 					w.await(m, w.revoked(), verdict.CredentialRevoked)

@@ -23,11 +23,13 @@ func TestPinnedListIsAccepted(t *testing.T) {
 			Clusters: []nodetest.ClusterPlan{{Province: home}},
 		}))
 		defer f.Close()
+
 		put := func(n *nodetest.Node, list []byte) {
 			dir := filepath.Dir(n.ConfigFile)
 			trusttest.Must(0, os.MkdirAll(dir, 0o700))
 			trusttest.Must(0, os.WriteFile(filepath.Join(dir, config.NationalFile), list, 0o600))
 		}
+
 		n := f.Nodes()[0]
 		pinned := f.National().Raw
 		put(n, f.NextNational(nil).Raw)
@@ -35,10 +37,12 @@ func TestPinnedListIsAccepted(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "nationalPin") {
 			t.Errorf("Check() with another list = %v, want an error about nationalPin", err)
 		}
+
 		put(n, pinned)
 		trusttest.Must(0, n.Start())
 		m := trusttest.Must(f.StartMirror("mirror", func(m *nodetest.Node) { put(m, pinned) }, t.TempDir()))
 		defer m.Stop()
+
 		for _, server := range []*nodetest.Node{n, m} {
 			trusttest.Must(
 				0,

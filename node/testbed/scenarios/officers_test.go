@@ -42,6 +42,7 @@ func (o officer) call(path string, in, out any) string {
 		method = http.MethodPost
 		body = trusttest.Must(strictjson.Marshal(in))
 	}
+
 	problem := api.Problem{}
 	o.until(path+" is available", func() bool {
 		r := trusttest.Must(http.NewRequest(method, "http://"+o.node.API()+"/v1/"+path, bytes.NewReader(body)))
@@ -53,19 +54,24 @@ func (o officer) call(path string, in, out any) string {
 		} else {
 			r.Header.Set("Authorization", fmt.Sprint("Bearer ", o.token))
 		}
+
 		r.Close = true
 		resp := trusttest.Must(o.node.HTTP.Do(r))
 		defer resp.Body.Close()
+
 		into := any(&problem)
 		if resp.StatusCode == http.StatusOK {
 			problem.Code = "ok"
 			into = &out
 		}
+
 		if err := json.NewDecoder(resp.Body).Decode(into); err != nil {
 			o.t.Errorf("%s: %v", path, err)
 		}
+
 		return resp.StatusCode != http.StatusServiceUnavailable
 	})
+
 	return problem.Code
 }
 
@@ -91,6 +97,7 @@ func atOnce(calls ...func() string) []string {
 	for i, call := range calls {
 		group.Go(func() { results[i] = call() })
 	}
+
 	group.Wait()
 	return results
 }
@@ -125,6 +132,7 @@ func TestOfficers(t *testing.T) {
 				trusttest.Must(n.AddToken(access.Principal{Name: name, Authority: authorities[0].Code})),
 			}
 		}
+
 		o := officers{
 			t,
 			authorities[0],
@@ -138,16 +146,19 @@ func TestOfficers(t *testing.T) {
 		if err := cmp.Or(f.Publish(ctx, rule), f.PublishAll(ctx)); err != nil {
 			t.Fatal(err)
 		}
+
 		for _, n := range nodes {
 			o.li.until("the tokens are loaded", func() bool {
 				return officer{t, n, o.zhao.token}.call("authority", nil, nil) == "ok"
 			})
 		}
+
 		file := filepath.Join(t.TempDir(), "wang.pem")
 		certificate := trusttest.Must(login.Create(file, "wang", 1, nodetest.Protector))
 		if err := nodes[0].Enrol(access.Principal{Name: "wang", Authority: o.authority.Code}, certificate); err != nil {
 			t.Fatal(err)
 		}
+
 		o.wang.token = trusttest.Must(login.Load(file, home, nodetest.Protector))
 		machine := officer{
 			t,
@@ -175,6 +186,7 @@ func TestOfficers(t *testing.T) {
 			o.decisionsAtOnce()
 			o.changesAtOnce()
 		}
+
 		o.outdatedRevision()
 
 		var progress issuing.Progress
@@ -182,21 +194,26 @@ func TestOfficers(t *testing.T) {
 			return at.call(fmt.Sprint("status-progress/", position), nil, &progress) == "ok" &&
 				progress.Provinces[0].Confirmed
 		}
+
 		for _, at := range []officer{o.li, o.wang, o.zhao} {
 			at.until("the other province confirms", func() bool { return confirmed(at, position) })
 		}
+
 		there := f.Clusters[1].Nodes[0]
 		if held, _, err := there.ProvinceState(ctx, home); err != nil || held.Log.Size <= position {
 			t.Errorf("the province that confirmed has %d leaves, %v, want more than %d", held.Log.Size, err, position)
 		}
+
 		if err := there.Stop(); err != nil {
 			t.Fatal(err)
 		}
+
 		var receipt api.Receipt
 		o.li.want("ok", "status-batches", o.change(o.credential(), "suspended"), &receipt)
 		if confirmed(o.li, receipt.Position) || progress.Position != receipt.Position || len(progress.Provinces) != 1 {
 			t.Errorf("progress with a stopped province = %+v, want one that has not confirmed", progress)
 		}
+
 		o.li.want("not-found", fmt.Sprint("status-progress/", receipt.Position+1), nil, nil)
 	})
 }
@@ -221,6 +238,7 @@ func (o officers) wantEvents(h api.History, want int) (now api.History) {
 	if len(now.Events) != want {
 		o.Fatalf("history = %+v, want %d events", now.Events, want)
 	}
+
 	return now
 }
 
@@ -250,6 +268,7 @@ func (o officers) approval() uint64 {
 		}
 		o.li.want("approval-required", "status-batches", in, nil)
 	}
+
 	path := o.propose(o.change(h, "revoked"))
 	o.wang.want("ok", "status-proposals", o.change(h, "revoked"), nil) // a repetition leaves li the proposer
 	o.wang.want("conflict", "status-proposals", o.change(h, "cancelled"), nil)
@@ -265,6 +284,7 @@ func (o officers) approval() uint64 {
 	if !slices.Equal(got, []string{"ok", "ok"}) || p.Stage != "recorded" || p.Proposer != "li" {
 		o.Fatalf("two approvals = %v, %+v, want both to see li's proposal recorded", got, p)
 	}
+
 	o.li.want("conflict", path+"/reject", "", nil)
 	var previews []api.EventPreview
 	in := o.change(o.wantEvents(h, 1), "valid")
@@ -273,6 +293,7 @@ func (o officers) approval() uint64 {
 	if previews[0].Status != statuslog.StatusRevoked || previews[1].Fault == "" {
 		o.Errorf("previews = %+v, want still revoked, and a fault", previews)
 	}
+
 	return *p.Position
 }
 
@@ -285,6 +306,7 @@ func (o officers) decisionsAtOnce() {
 	if !slices.Contains(got, "ok") || !slices.Contains(got, "conflict") {
 		o.Fatalf("rejection and approval at once = %v, want one conflict", got)
 	}
+
 	o.wantEvents(h, slices.Index(got, "ok"))
 }
 
@@ -297,6 +319,7 @@ func (o officers) changesAtOnce() {
 	if !slices.Contains(got, "ok") || !slices.Contains(got, "key-reused") {
 		o.Fatalf("two changes at once = %v, want one rejected", got)
 	}
+
 	o.zhao.want("ok", "status-batches", in[slices.Index(got, "ok")], nil)
 	o.wantEvents(h, 1)
 }

@@ -30,6 +30,7 @@ func TestAlertsUseRealMetrics(t *testing.T) {
 				c.Audit = config.Audit{MinFreeMiB: 1, Readers: []string{string(trusttest.Must(reader.MarshalText()))}}
 			},
 		})
+
 		n := p.Clusters[0].Nodes[0]
 		_, err := n.Client.PushPublished(
 			ctx,
@@ -39,14 +40,18 @@ func TestAlertsUseRealMetrics(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		read := func(response *http.Response, err error) string {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			defer response.Body.Close()
+
 			body, _ := io.ReadAll(response.Body)
 			return string(body)
 		}
+
 		read(n.HTTP.Post("http://"+n.API()+"/v1/verify", "text/plain", strings.NewReader("HT1:X")))
 		read(n.HTTP.Post("http://"+n.API()+"/v1/snapshot-links", "", nil))
 		want := []string{"hutong_publication_seconds_count 1", `hutong_http_errors_total{status="401"}`}
@@ -55,26 +60,33 @@ func TestAlertsUseRealMetrics(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			want = append(want, regexp.MustCompile(`hutong_\w+`).FindAllString(string(text), -1)...)
 		}
+
 		for _, name := range want {
 			// absent until a query or an issuer heartbeat
 			if name == "hutong_services_answers_total" || name == "hutong_authority_heartbeat_overdue" {
 				continue
 			}
+
 			if name == "hutong_suspended_timestamp_seconds" { // TestSuspendedProvinceRaisesItsAlert sees it
 				continue
 			}
+
 			if name == "hutong_change_warnings" { // absent without a warning; package changes checks it
 				continue
 			}
+
 			if strings.HasPrefix(name, "hutong_mirrors_") { // absent without mirrors; package tracker checks them
 				continue
 			}
+
 			// absent until a fetch fails; TestSlapd sees them
 			if strings.HasPrefix(name, "hutong_crl_") && strings.HasSuffix(name, "_seconds") {
 				continue
 			}
+
 			err := nodetest.Until(ctx, name, func() (bool, error) {
 				return strings.Contains(read(n.HTTP.Get("http://"+n.API()+"/metrics")), "\n"+name), nil
 			})

@@ -41,6 +41,7 @@ func TestPacksFollowTheLog(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		grants := []trusttest.Grant{
 			{ID: "police", Types: []string{"licence"}},
 			{ID: "trade", Types: []string{"permit"}},
@@ -54,6 +55,7 @@ func TestPacksFollowTheLog(t *testing.T) {
 		push := func(a *trusttest.Authority, events ...statuslog.Event) {
 			trusttest.Must(n.Client.PushBatch(ctx, a.Token, a.NextBatch(events...)))
 		}
+
 		// expect waits for a pack with the given number of subjects, and checks the status step of a credential.
 		request := `{"provinces":[{"province":"310000"}]}`
 		expect := func(what string, subjects uint64, text string, want verdict.Finding) (p *pack.Verified) {
@@ -63,15 +65,18 @@ func TestPacksFollowTheLog(t *testing.T) {
 				if p, err = packtest.Open(raw); err != nil {
 					return false, fmt.Errorf("%w: %.200q", err, raw)
 				}
+
 				s := p.Summary(pack.Clock{})
 				return len(s.Provinces) == 1 && s.Provinces[0].Subjects == subjects, nil
 			}))
+
 			now := trust.TimeOf(time.Now())
 			v := trusttest.Must(p.Judge(verdict.Request{Credential: text}, pack.Clock{Now: now, Received: now}))
 			if v.Checks[verdict.StepStatus-1].Code != want.Reason().Code ||
 				(v.Result == verdict.Valid) != (want == "") {
 				t.Errorf("%s: Judge() = %s %v, want %q", what, v.Result, v.Reasons, want)
 			}
+
 			return p
 		}
 
@@ -112,6 +117,7 @@ func TestPacksFollowTheLog(t *testing.T) {
 				Effective: at,
 			}
 		}
+
 		push(police, seal("1", statuslog.StatusSuspended, f.Now()-9), seal("1", statuslog.StatusValid, f.Now()),
 			seal("2", statuslog.StatusRevoked, f.Now()), seal("3", statuslog.StatusValid, f.Now()))
 		expect("seals", 4, permit, verdict.StatusMayHaveChanged)
@@ -125,6 +131,7 @@ func TestPacksFollowTheLog(t *testing.T) {
 				t.Errorf("authorities %s: %+v, want %d provinces and no unlisted authority", chosen, s, provinces)
 			}
 		}
+
 		for request, want := range map[string]int{
 			`{"provinces":[{"province":"310000","authorities":[` + strings.Repeat(`"a",`, 4000) +
 				`"a"]}]}`: http.StatusRequestEntityTooLarge,
@@ -150,23 +157,28 @@ func checkUpdates(t *testing.T, n *nodetest.Node) {
 		if status != http.StatusOK {
 			return nil, fmt.Errorf("status %d: %s", status, raw)
 		}
+
 		var err error
 		_, _, arrived, err = pack.Receive(raw)
 		return raw, err
 	}
+
 	cached := filepath.Join(n.DataDir(), "packs", "310000")
 	trustList := pack.RefOf(trusttest.Must(os.ReadFile(cached))).Digest
 	_, parts, err := packtest.Download(nil, ask)
 	if err != nil || arrived[trustList] == nil {
 		t.Fatalf("the first download: %v, with %d bytes of the trust list", err, len(arrived[trustList]))
 	}
+
 	if _, parts, err = packtest.Download(parts, ask); err != nil || len(arrived) != 0 {
 		t.Fatalf("an update without a change: %v, with %d parts, want none", err, len(arrived))
 	}
+
 	delete(parts, trustList)
 	if err := os.WriteFile(cached, []byte("damaged"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, _, err = packtest.Download(parts, ask); err != nil || len(arrived) != 1 || arrived[trustList] == nil {
 		t.Errorf("an update without the trust list: %v, with %d parts, want that one", err, len(arrived))
 	}

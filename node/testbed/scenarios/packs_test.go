@@ -54,6 +54,7 @@ func TestTheftInAnotherProvinceReachesThePack(t *testing.T) {
 		if v := judgeOffline(t, n, text, 0); v.Result != verdict.Valid {
 			t.Fatalf("before the theft: %s %v, want valid", v.Result, v.Reasons)
 		}
+
 		own := f.Provinces[home].DraftList()
 		l := f.Provinces[elsewhere].DraftList()
 		stolen := own.Anchors[slices.IndexFunc(own.Anchors, func(a list.Anchor) bool { return a.ID == "police" })]
@@ -65,6 +66,7 @@ func TestTheftInAnotherProvinceReachesThePack(t *testing.T) {
 		if err := f.Publish(ctx, l); err != nil {
 			t.Fatal(err)
 		}
+
 		becomes(t, ctx, n, text, verdict.Indeterminate, verdict.KeyInDoubt)
 		wants(t, "the stolen key", judgeOffline(t, n, text, 0), verdict.Indeterminate, verdict.StatusMayHaveChanged)
 		if v := judgeOffline(t, n, other, 0); v.Result != verdict.Valid {
@@ -82,6 +84,7 @@ func TestImportedCRLReachesThePack(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		grants := []trusttest.Grant{{ID: "police", Types: []string{"licence"}, Operated: true}}
 		f := nodetest.Ready(t, ctx, nodetest.Plan{
 			Clusters: []nodetest.ClusterPlan{{Province: home, Authorities: grants}},
@@ -108,6 +111,7 @@ func TestImportedCRLReachesThePack(t *testing.T) {
 					(v.Result == verdict.Valid) == (entries == nil), nil
 			}))
 		}
+
 		if v := judgeOffline(t, n, text, 2*time.Hour); !v.Has(verdict.CRLStale) {
 			t.Errorf("after the CRL's next update: %s %v, want %s", v.Result, v.Reasons, verdict.CRLStale)
 		}

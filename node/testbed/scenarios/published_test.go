@@ -18,15 +18,18 @@ func TestWaitPublished(t *testing.T) {
 			signed := p.police.NextBatch(trusttest.Event(p.police.Claims().Handle, statuslog.StatusRevoked))
 			return signed
 		}
+
 		for _, n := range p.Clusters[0].Nodes { // one leads, two follow
 			receipt, err := n.Client.PushPublished(ctx, p.police.Token, batch())
 			if err != nil {
 				t.Fatalf("PushPublished at %s = %v, want a receipt", n.Name, err)
 			}
+
 			state, err := p.there.Client.Node(ctx)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			for _, held := range state.Provinces {
 				if held.Province == home && held.Log.Size <= receipt.Position {
 					t.Errorf("after PushPublished at %s the other province holds %d leaves, want more than %d",

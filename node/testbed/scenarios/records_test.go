@@ -42,17 +42,21 @@ func TestUsesComeHome(t *testing.T) {
 			if err != nil {
 				t.Fatalf("%v: the last answer is %+v", err, uses)
 			}
+
 			seen := map[string]int{}
 			for _, u := range uses.Uses {
 				seen[string(u.Province)+" "+string(u.Result)]++
 			}
+
 			if len(uses.Uses) != 2 || seen["310000 valid"] != 1 || seen["330000 valid"] != 1 {
 				t.Errorf("%s shows %+v, want one use in each province", n.Name, uses.Uses)
 			}
 		}
+
 		if uses, err := p.here.Client.Uses(ctx, p.hospital.Token, query); err != nil || len(uses.Uses) != 0 {
 			t.Errorf("another authority sees %+v, %v, want nothing", uses.Uses, err)
 		}
+
 		_, err := p.there.Client.Uses(ctx, p.bureau.Token, api.UsesRequest{Province: home, Handle: query.Handle})
 		if err == nil {
 			t.Error("the other province shows uses of a credential that is not its own")
@@ -69,6 +73,7 @@ func TestUsesComeHome(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		err = nodetest.Until(ctx, "another authority's look has a record", func() (bool, error) {
 			uses, err := p.here.Client.Uses(ctx, p.police.Token, query)
 			return slices.ContainsFunc(uses.Uses, func(u api.Use) bool { return u.Requester == p.hospital.Code }), err
@@ -81,15 +86,18 @@ func TestUsesComeHome(t *testing.T) {
 		if err := down.Stop(); err != nil {
 			t.Fatal(err)
 		}
+
 		files, err := filepath.Glob(filepath.Join(filepath.Dir(down.ConfigFile), "data", "records", "*"))
 		if err != nil || len(files) == 0 {
 			t.Errorf("%d files of records, %v, want some", len(files), err)
 		}
+
 		for _, file := range files {
 			if info, err := os.Stat(file); err != nil || info.Mode().Perm()&0o077 != 0 {
 				t.Errorf("%s: %v, %v, want a file for its owner alone", file, info, err)
 			}
 		}
+
 		var uses api.Uses
 		err = nodetest.Until(ctx, "only node-3 is missing", func() (done bool, err error) { // a busy one may be late
 			uses, err = p.here.Client.Uses(ctx, p.police.Token, query)
@@ -122,6 +130,7 @@ func TestRecordsOfQueriesSurviveARestore(t *testing.T) {
 				},
 			}, {Province: elsewhere}},
 		})
+
 		trusttest.Must(0, f.PublishAll(ctx))
 		l := &loss{t: t, f: f}
 		nodes := f.Clusters[0].Nodes
@@ -134,23 +143,27 @@ func TestRecordsOfQueriesSurviveARestore(t *testing.T) {
 			if a, err := n.Client.Query(ctx, f.Requesters[home].Token, q); a.Reason != "purpose-needed" {
 				t.Errorf("without a purpose the answer is %+v, %v, want purpose-needed", a, err)
 			}
+
 			q.Purpose = "办理居住证 " + n.Name
 			l.until(ctx, "an answer", func() bool {
 				a, _ := n.Client.Query(ctx, f.Requesters[home].Token, q)
 				return a.Outcome == query.Answered
 			})
 		}
+
 		saved := l.backup(ctx)
 		l.loseAll()
 		l.restore(saved)
 		for _, n := range nodes {
 			trusttest.Must(0, n.Start())
 		}
+
 		var uses api.Uses
 		find := func() bool {
 			uses, err = nodes[0].Client.Uses(ctx, store.HoldersToken, api.UsesRequest{Identifier: id})
 			return err == nil && len(uses.Missing) == 0
 		}
+
 		l.until(ctx, "all nodes answer", find)
 		for _, n := range nodes {
 			if !slices.ContainsFunc(uses.Uses, func(u api.Use) bool {
@@ -159,6 +172,7 @@ func TestRecordsOfQueriesSurviveARestore(t *testing.T) {
 				t.Errorf("the records are %+v, want that of %s with its purpose", uses.Uses, n.Name)
 			}
 		}
+
 		if days := (uses.Since - uses.QueriesSince) / 86400; days != 1096-180 {
 			t.Errorf("queries are kept %d days longer than verdicts, want three years in all", days)
 		}
@@ -171,10 +185,12 @@ func TestRecordsOfQueriesSurviveARestore(t *testing.T) {
 			!strings.Contains(err.Error(), "--lose-records") {
 			t.Fatalf("removal = %v, want a refusal that names the flag", err)
 		}
+
 		change.LoseRecords = true
 		l.until(ctx, "the removal", func() bool {
 			return nodes[0].Client.ChangeMember(ctx, operator, "remove", change) == nil
 		})
+
 		l.until(ctx, "a gap for the removed node", func() bool {
 			return find() &&
 				slices.ContainsFunc(uses.Gaps, func(g api.UseGap) bool {

@@ -44,10 +44,12 @@ func refused(t *testing.T, ctx context.Context, p *pair, table []refusal) {
 		if !errors.As(err, &got) || got.Status != test.status || got.Code != test.code {
 			t.Errorf("%s: answer %v, want %d %s", test.name, err, test.status, test.code)
 		}
+
 		if now := stableState(t, ctx, p.here); !reflect.DeepEqual(now, before[0]) {
 			t.Fatalf("%s: changed what %s believes:\n%+v, want\n%+v", test.name, p.here.Name, now, before[0])
 		}
 	}
+
 	if now := stableState(t, ctx, p.there); !reflect.DeepEqual(now, before[1]) {
 		t.Errorf("what %s believes changed:\n%+v, want\n%+v", p.there.Name, now, before[1])
 	}
@@ -60,6 +62,7 @@ func stableState(t *testing.T, ctx context.Context, n *nodetest.Node) api.NodeSt
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	state.Applied = 0
 	state.Connected = 0
 	state.Leader = ""
@@ -73,6 +76,7 @@ func stableState(t *testing.T, ctx context.Context, n *nodetest.Node) api.NodeSt
 		p.Source = ""
 		p.LastError = ""
 	}
+
 	return state
 }
 
@@ -82,6 +86,7 @@ func newKey(t *testing.T) *sm2sig.PrivateKey {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return key
 }
 
@@ -101,24 +106,29 @@ func TestBatchesRefused(t *testing.T) {
 				if change != nil {
 					change(b)
 				}
+
 				signed, err := b.Sign(key)
 				if err != nil {
 					return err
 				}
+
 				_, err = p.here.Client.PushBatch(ctx, token, signed)
 				return err
 			}
 		}
+
 		police := p.police.Token
 		key := p.police.StatusKey
 		stranger := newKey(t)
 		raw := func(n *nodetest.Node, token, kind string, body []byte) func() error {
 			return func() error { return post(ctx, n, "/v1/status-batches", token, kind, body) }
 		}
+
 		signed, err := p.police.DraftBatch(p.police.Number+1, event).Sign(key)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		flipped := bytes.Clone(signed)
 		flipped[len(flipped)-1] ^= 1
 		events := `{"authority":"` + p.hospital.Code +
@@ -253,6 +263,7 @@ func TestBatchesRefused(t *testing.T) {
 				"malformed",
 			},
 		})
+
 		if v := judge(t, ctx, p.there, verdict.Request{Credential: text}); v.Result != "valid" {
 			t.Errorf("after all refusals: Verify() = %s, want valid", explain(v))
 		}
@@ -267,9 +278,11 @@ func TestListsRefused(t *testing.T) {
 		if err := p.Publish(ctx, p.lists.DraftList()); err != nil { // number 2, so that there is a lower one
 			t.Fatal(err)
 		}
+
 		if err := p.WaitLists(ctx, p.there); err != nil {
 			t.Fatal(err)
 		}
+
 		testTrustListsRefused(t, ctx, p)
 		testNationalListsRefused(t, ctx, p)
 		refused(t, ctx, p, []refusal{
@@ -303,6 +316,7 @@ func TestListsRefused(t *testing.T) {
 				return post(ctx, p.here, "/v1/verify?now=2026-01-01T00:00:00Z", "", "text/plain", []byte("HT1:"))
 			}, 400, "malformed"},
 		})
+
 		for _, text := range [][]byte{make([]byte, 65<<10), bomb(t, 1<<10)} { // they get a verdict: not-read
 			if err := post(ctx, p.here, "/v1/verify", "", "text/plain", text); err != nil {
 				t.Errorf("a text of %d bytes: answer %v, want a verdict", len(text), err)
@@ -319,21 +333,26 @@ func testTrustListsRefused(t *testing.T, ctx context.Context, p *pair) {
 			if change != nil {
 				change(l)
 			}
+
 			raw, err := l.Sign(key)
 			if err != nil {
 				return err
 			}
+
 			_, err = n.Client.PublishList(ctx, raw)
 			return err
 		}
 	}
+
 	payload, err := p.lists.DraftList().Payload()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	signed := func(payload string) func() error {
 		return postSigned(ctx, p.here, "/v1/trust-lists", list.PayloadType, payload, key)
 	}
+
 	first := `"formatVersion":1`
 	refused(t, ctx, p, []refusal{
 		{"a lower number", publish(p.here, key, func(l *list.List) {
@@ -420,14 +439,17 @@ func testNationalListsRefused(t *testing.T, ctx context.Context, p *pair) {
 			if change != nil {
 				change(&l)
 			}
+
 			raw, err := l.Sign(keys...)
 			if err != nil {
 				return err
 			}
+
 			_, err = p.here.Client.PublishNational(ctx, raw)
 			return err
 		}
 	}
+
 	next := in.List
 	next.Sequence = 2
 	next.Previous = in.Digest
@@ -435,6 +457,7 @@ func testNationalListsRefused(t *testing.T, ctx context.Context, p *pair) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	first := `"formatVersion":1`
 	refused(t, ctx, p, []refusal{
 		{"one signature of two", publish(keys[:1], nil), 403, "threshold-missed"},
@@ -505,10 +528,12 @@ func postSigned(
 				return err
 			}
 		}
+
 		raw, err := e.Marshal()
 		if err != nil {
 			return err
 		}
+
 		return post(ctx, n, path, "", "application/json", raw)
 	}
 }
@@ -519,26 +544,32 @@ func post(ctx context.Context, n *nodetest.Node, path, token, kind string, body 
 	if err != nil {
 		return err
 	}
+
 	req.Header.Set("Content-Type", kind)
 	if token != "" {
 		req.Header.Set("Authorization", "Bearer "+token)
 	}
+
 	resp, err := n.HTTP.Do(req)
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
+
 	answer, err := io.ReadAll(resp.Body)
 	if err != nil || resp.StatusCode == http.StatusOK {
 		return err
 	}
+
 	if kind := resp.Header.Get("Content-Type"); kind != "application/problem+json" {
 		return errors.New("a problem of type " + kind)
 	}
+
 	problem := new(client.ProblemError)
 	if err := strictjson.Unmarshal(answer, &problem.Problem); err != nil {
 		return err
 	}
+
 	return problem
 }
 
@@ -553,6 +584,7 @@ func TestBodyThatNeverEnds(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
+
 		begun := time.Now()
 		_, err = io.WriteString(
 			conn,
@@ -561,13 +593,16 @@ func TestBodyThatNeverEnds(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		ended := make(chan error, 1)
 		go func() {
 			_, err := io.Copy(io.Discard, conn) // the answer, until the node ends the connection
 			ended <- err
 		}()
+
 		drip := time.NewTicker(250 * time.Millisecond)
 		defer drip.Stop()
+
 		const limit = 15 * time.Second
 		for {
 			select {
@@ -575,9 +610,11 @@ func TestBodyThatNeverEnds(t *testing.T) {
 				if took := time.Since(begun); took > limit {
 					t.Errorf("the connection ended after %v, want at most %v", took, limit)
 				}
+
 				if _, err := n.Client.Node(ctx); err != nil {
 					t.Errorf("Node() = %v, want an answer as before", err)
 				}
+
 				return
 			case <-drip.C:
 				_, _ = io.WriteString(conn, "1\r\nA\r\n") // the node may have ended it meanwhile

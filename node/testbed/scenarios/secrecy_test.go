@@ -36,11 +36,14 @@ import (
 // logs with their reader's key.
 func TestStrayCodes(t *testing.T) {
 	t.Parallel()
+
 	// The site has a real socket, because a request for it would not use the nodes' network.
 	site := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
 		t.Error("the code's address was opened")
 	}))
+
 	defer site.Close()
+
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
 		const (
 			counter = trust.Province("440000")
@@ -57,16 +60,20 @@ func TestStrayCodes(t *testing.T) {
 				Called: func(in adapter.ResolveRequest) string {
 					mu.Lock()
 					defer mu.Unlock()
+
 					received[code] = append(received[code], string(in.Code))
 					return "1"
 				},
 			}
+
 			if err := r.Start(network, t.TempDir()); err != nil {
 				t.Fatal(err)
 			}
+
 			t.Cleanup(r.Close)
 			return r
 		}
+
 		code := site.URL + "/" + secret
 		owner := resolver(home, pattern.Pattern{
 			ID:        "app",
@@ -89,6 +96,7 @@ func TestStrayCodes(t *testing.T) {
 		logs := trusttest.Must(os.Create(filepath.Join(t.TempDir(), "log")))
 		reader := trusttest.NewKey()
 		defer logs.Close()
+
 		plan := nodetest.Plan{
 			Network: network,
 			Queries: true,
@@ -110,30 +118,37 @@ func TestStrayCodes(t *testing.T) {
 				},
 			})
 		}
+
 		f := nodetest.Started(t, ctx, plan)
 		if err := f.PublishAll(ctx); err != nil {
 			t.Fatal(err)
 		}
+
 		if err := f.ListResolvers(ctx, owner, rival); err != nil {
 			t.Fatal(err)
 		}
+
 		secrets := search.For(secret, code, number)
 		call := func(n *nodetest.Node, method, path string, body any) string {
 			text, ok := body.(string)
 			if !ok {
 				text = string(trusttest.Must(json.Marshal(body)))
 			}
+
 			r := trusttest.Must(http.NewRequestWithContext(ctx, method, n.Client.Base()+path, strings.NewReader(text)))
 			r.Header.Set("Content-Type", map[bool]string{true: "application/x-ndjson", false: "application/json"}[ok])
 			r.Header.Set("Authorization", "Bearer "+f.Requesters[counter].Token)
 			response := trusttest.Must(n.HTTP.Do(r))
 			defer response.Body.Close()
+
 			answer := trusttest.Must(io.ReadAll(response.Body))
 			if found := secrets.In(answer); found != nil {
 				t.Errorf("the response to %s %s repeats %q: %s", path, text, found, answer)
 			}
+
 			return string(answer)
 		}
+
 		type object = map[string]any
 		post := func(path string, body any, want string) {
 			t.Helper()
@@ -159,6 +174,7 @@ func TestStrayCodes(t *testing.T) {
 				field:        "甲" + strings.ToUpper(code),
 			}, "live code")
 		}
+
 		for _, field := range []string{
 			"type", "numberType", "province", "pattern", "as", "consistency", "validAt", code,
 		} {
@@ -169,6 +185,7 @@ func TestStrayCodes(t *testing.T) {
 				field:        code,
 			}, "")
 		}
+
 		for text, want := range map[string]string{
 			code + "0":            "code-not-served",
 			code + code:           "several-credentials",
@@ -180,6 +197,7 @@ func TestStrayCodes(t *testing.T) {
 			post("/v1/verify", object{"credential": text, "purpose": "办事"}, want)
 			post("/CertShare/queryCertInfoByQRcode", object{"data": object{"qrcode": text, "useCause": "办事"}}, "")
 		}
+
 		signed, _ := f.Provinces[home].AddAuthority(trusttest.Grant{ID: "police", Types: []string{"licence"}}).Issue()
 		post(
 			"/CertShare/queryCertInfoByQRcode",
@@ -211,8 +229,10 @@ func TestStrayCodes(t *testing.T) {
 				)
 				delete(q, field)
 			}
+
 			post("/v1/queries", q, "stray-code")
 		}
+
 		post("/v1/queries", object{
 			"operation":  "info",
 			"province":   home,
@@ -232,6 +252,7 @@ func TestStrayCodes(t *testing.T) {
 			!slices.Equal(received[elsewhere], []string{number}) {
 			t.Errorf("the stores received %q, want each its own code once", received)
 		}
+
 		mu.Unlock()
 		audit := ""
 		for _, n := range f.Nodes() {
@@ -239,6 +260,7 @@ func TestStrayCodes(t *testing.T) {
 			if err := n.Stop(); err != nil {
 				t.Fatal(err)
 			}
+
 			key := f.Provinces[trust.Province(n.Config.Province)].OperatorKey().Public()
 			check := trusttest.Must(server.AuditCheck(
 				trusttest.Must(config.Load(n.ConfigFile)),
@@ -251,14 +273,17 @@ func TestStrayCodes(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			for path, found := range secrets.InDir(t, n.DataDir()) {
 				t.Errorf("%s contains %q", path, found)
 			}
 		}
+
 		found := secrets.In([]byte(audit))
 		if found != nil || !strings.Contains(audit, "purpose:(withheld)") || !strings.Contains(audit, "purpose:办事") {
 			t.Errorf("the audit logs contain %q, want the purposes without any code:\n%s", found, audit)
 		}
+
 		if found := secrets.In(trusttest.Must(os.ReadFile(logs.Name()))); found != nil {
 			t.Errorf("the log contains %q", found)
 		}

@@ -28,25 +28,30 @@ func TestServiceManager(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	t.Cleanup(func() {
 		if err := f.Close(); err != nil {
 			t.Errorf("Close() = %v, want nil", err)
 		}
 	})
+
 	dir, err := os.MkdirTemp("", "hutong") // short enough for a socket
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	socket := filepath.Join(dir, "notify")
 	manager, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	t.Cleanup(func() { manager.Close() })
 	if err := manager.SetReadDeadline(time.Now().Add(time.Minute)); err != nil {
 		t.Fatal(err)
 	}
+
 	// hear returns the next notification that starts with want.
 	hear := func(want string) string {
 		t.Helper()
@@ -56,11 +61,13 @@ func TestServiceManager(t *testing.T) {
 			if err != nil {
 				t.Fatalf("waiting for %s: %v", want, err)
 			}
+
 			if text := string(data[:n]); strings.HasPrefix(text, want) {
 				return text
 			}
 		}
 	}
+
 	t.Setenv("NOTIFY_SOCKET", socket)
 	t.Setenv("WATCHDOG_USEC", "600000")
 
@@ -69,29 +76,35 @@ func TestServiceManager(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
+
 	ended := make(chan error, 1)
 	go func() { ended <- node.Run(ctx, cfg, slog.New(slog.DiscardHandler), nil) }()
 
 	if got := hear("STATUS="); !strings.Contains(got, "EXTEND_TIMEOUT_USEC=") {
 		t.Errorf("while it opens the node says %q, want it to ask for time", got)
 	}
+
 	hear("READY=1")
 	answer, err := http.Get("http://" + cfg.API.Listen + "/livez")
 	if err != nil {
 		t.Fatalf("once it said READY=1: %v", err)
 	}
+
 	answer.Body.Close()
 	if answer.StatusCode != http.StatusOK {
 		t.Errorf("once it said READY=1, GET /livez = %d, want %d", answer.StatusCode, http.StatusOK)
 	}
+
 	hear("WATCHDOG=1")
 	hear("WATCHDOG=1")
 	cancel()
 	if got := hear("STOPPING=1"); !strings.Contains(got, "EXTEND_TIMEOUT_USEC=") {
 		t.Errorf("when it stops the node says %q, want it to ask for time", got)
 	}
+
 	select {
 	case err := <-ended:
 		if err != nil {

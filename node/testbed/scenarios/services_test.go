@@ -27,6 +27,7 @@ func TestServicesInACluster(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		f := nodetest.Started(t, ctx, nodetest.Plan{
 			Queries:  true,
 			Clusters: []nodetest.ClusterPlan{{Province: home, Nodes: 3, Store: "gbt36906"}, {Province: elsewhere}},
@@ -39,6 +40,7 @@ func TestServicesInACluster(t *testing.T) {
 		for _, n := range append([]*nodetest.Node{abroad}, nodes...) {
 			check(f.WaitLists(ctx, n))
 		}
+
 		person := api.IdentityCheck{Province: home, Name: "示例甲", Number: "990000199001010017", Purpose: "示例事项"}
 		id, _, err := s.Issue(person.Name, person.Number)
 		check(err)
@@ -46,8 +48,10 @@ func TestServicesInACluster(t *testing.T) {
 			if err != nil {
 				return err.Error()
 			}
+
 			return cmp.Or(a.Reason, string(a.Match), string(a.Outcome))
 		}
+
 		want := func(got, want string) {
 			t.Helper()
 			if got != want {
@@ -67,6 +71,7 @@ func TestServicesInACluster(t *testing.T) {
 		for i, n := range nodes {
 			group.Go(func() { results[i] = summary(n.Client.Query(ctx, hall, q)) })
 		}
+
 		group.Wait()
 		slices.Sort(results)
 		want(strings.Join(results, " "), "answered code-used code-used")
@@ -76,6 +81,7 @@ func TestServicesInACluster(t *testing.T) {
 			guess.Number = fmt.Sprintf("E%08d", i)
 			want(summary(nodes[i%3].Client.CheckIdentity(ctx, hall, guess)), "not-found")
 		}
+
 		a, err := abroad.Client.CheckIdentity(ctx, f.Requesters[elsewhere].Token, person)
 		want(summary(a, err), "same")
 
@@ -86,6 +92,7 @@ func TestServicesInACluster(t *testing.T) {
 			want(summary(n.Client.Query(ctx, hall, q)), "code-used")
 			want(summary(n.Client.CheckIdentity(ctx, hall, person)), "too-many-guesses")
 		}
+
 		check(nodetest.Until(ctx, "the holder sees the identity check", func() (bool, error) {
 			page, err := nodes[0].Client.Uses(ctx, s.HoldersToken, api.UsesRequest{Identifier: id})
 			return slices.ContainsFunc(page.Uses, func(u api.Use) bool {
@@ -107,11 +114,13 @@ func TestChangedRightAppliesWithoutARestart(t *testing.T) {
 		if _, _, err := f.Stores[home].Issue(person.Name, person.Number); err != nil {
 			t.Fatal(err)
 		}
+
 		for _, test := range [][2]string{{"info", "right-needed"}, {"identity", "same"}} {
 			n.Config.Services.Rights[0].Operations = test[:1]
 			if err := n.PublishSettings(); err != nil {
 				t.Fatal(err)
 			}
+
 			a := trusttest.Must(n.Client.CheckIdentity(ctx, f.Requesters[home].Token, person))
 			if got := cmp.Or(a.Reason, string(a.Match)); got != test[1] {
 				t.Errorf("with a right to %s: CheckIdentity() = %s, want %s", test[0], got, test[1])

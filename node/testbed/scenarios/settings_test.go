@@ -68,6 +68,7 @@ func (m *managed) await(n *nodetest.Node, what string, met func(*api.SettingsSta
 		if !met(m.state(n)) {
 			return errors.New("not yet")
 		}
+
 		return nil
 	}))
 }
@@ -80,6 +81,7 @@ func (m *managed) settle() {
 			m.must(n.Start())
 		}
 	}
+
 	for _, n := range m.nodes {
 		m.await(n, "equal settings", func(s *api.SettingsState) bool {
 			unheard := func(p api.SettingsPeer) bool { return !p.Mirror && p.LastContact.IsZero() }
@@ -114,10 +116,12 @@ func TestRemovedTokenIsRefusedEverywhere(t *testing.T) {
 		if len(out.Removals) != 1 || out.Removals[0].By != "duty" {
 			m.Errorf("RemoveAccess() = %+v, want one removal by duty", out)
 		}
+
 		m.wantToken("after its removal", m.leaver, false, m.nodes[:2]...)
 		if got := m.state(m.nodes[0]).Differing(); len(got) != 1 || !strings.Contains(got[0], "node-3") {
 			m.Errorf("Differing() = %q, want the stopped node", got)
 		}
+
 		m.must(m.nodes[1].PublishSettings())
 		m.settle()
 		m.wantToken("after a document that still lists it", m.leaver, false, m.nodes...)
@@ -155,6 +159,7 @@ func TestSettingsWithoutAQuorum(t *testing.T) {
 		if out := trusttest.Must(n.Client.RemoveAccess(m.ctx, added, "leaver")); out.State.Replicated {
 			m.Error("a removal without a quorum is reported as replicated")
 		}
+
 		m.must(n.Stop(), n.Start())
 		m.wantToken("after a restart", m.leaver, false, n)
 		m.settle()
@@ -174,6 +179,7 @@ func TestRefusedSettings(t *testing.T) {
 				change(d)
 			})
 		}
+
 		stranger := trusttest.Must(settings.Sign(settings.Document{Province: home, Number: 99}, trusttest.NewKey()))
 		for name, test := range map[string]struct {
 			raw  []byte
@@ -190,10 +196,12 @@ func TestRefusedSettings(t *testing.T) {
 				m.Errorf("PublishSettings(%s) = %v, want %s", name, err, test.want)
 			}
 		}
+
 		s := trusttest.Must(n.Client.PublishSettings(m.ctx, m.signed(func(*settings.Document) {})))
 		if !s.InForce.Same(before) || !s.Replicated {
 			m.Errorf("PublishSettings(the same document) = %+v, want %+v, replicated", s, before)
 		}
+
 		authority := trusttest.Must(n.AddToken(access.Principal{
 			Name:      "police",
 			Authority: trusttest.AuthorityCode(home, 1),
@@ -213,6 +221,7 @@ func TestStolenSettingsKeyIsReplaced(t *testing.T) {
 			d.Number = 1<<53 - 1
 			d.Access = nil
 		})))
+
 		m.wantToken("under the thief's document", m.duty, false, n)
 		n.Settings.Key = trusttest.NewKey()
 		m.must(n.Stop(), n.PublishSettings(), n.Configure())
@@ -234,10 +243,12 @@ func TestSharedSettingsApplyOrWait(t *testing.T) {
 		if len(got) != 2 || !slices.Equal(m.state(other).InForce.Restart, []string{"records.off"}) {
 			m.Errorf("Waiting() = %q, want records.off at both nodes", got)
 		}
+
 		m.must(other.Stop(), other.Start())
 		if got := m.state(other).InForce.Restart; got != nil {
 			m.Errorf("after a restart %q still wait", got)
 		}
+
 		n.Config.API.Allow = []string{"192.0.2.0/24"}
 		m.must(n.PublishSettings())
 		if _, err := other.Client.Node(m.ctx); err == nil {
@@ -261,6 +272,7 @@ func (m *managed) restoreAfterRemoval(surviving int) {
 		if i >= surviving {
 			m.must(os.Remove(livesettings.Path(cfg)))
 		}
+
 		trusttest.Must(node.Restore(
 			cfg,
 			bytes.NewReader(backup.Bytes()),
@@ -268,6 +280,7 @@ func (m *managed) restoreAfterRemoval(surviving int) {
 			n.Logger,
 		))
 	}
+
 	m.settle()
 }
 
@@ -283,6 +296,7 @@ func TestRestoreWithoutACopyIsReported(t *testing.T) {
 	manage(t, 1, func(m *managed) {
 		m.restoreAfterRemoval(0)
 		n := m.nodes[0]
+
 		// signed before the restore
 		trusttest.Must(n.Client.PublishSettings(m.ctx, m.signed(func(d *settings.Document) { d.Number++ })))
 		m.must(n.Stop(), n.Start())
@@ -290,6 +304,7 @@ func TestRestoreWithoutACopyIsReported(t *testing.T) {
 		if m.state(n).Restored.IsZero() {
 			m.Error("the state does not say that access is that of the backup")
 		}
+
 		trusttest.Must(n.SignSettings()) // its number is taken
 		m.must(n.PublishSettings())
 		if !m.state(n).Restored.IsZero() {
@@ -313,6 +328,7 @@ func TestMirrorFollowsTheSettings(t *testing.T) {
 			c.Config.Mirror.TokenFile = file
 			c.Config.API.Followers = &[]string{}
 		}, n.URL()))
+
 		m.Cleanup(func() { m.must(city.Stop()) })
 		knows := func(token string) bool {
 			r := trusttest.Must(http.NewRequestWithContext(
@@ -324,21 +340,26 @@ func TestMirrorFollowsTheSettings(t *testing.T) {
 			r.Header.Set("Authorization", "Bearer "+token)
 			resp := trusttest.Must(m.HTTP.Do(r))
 			defer resp.Body.Close()
+
 			return resp.StatusCode != http.StatusUnauthorized
 		}
+
 		added := trusttest.Must(n.AddOperator("added"))
 		trusttest.Must(n.Client.RemoveAccess(m.ctx, m.duty, "leaver"))
 		m.await(n, "the mirror reports the change", func(s *api.SettingsState) bool {
 			return s.Peers[0].Has.Same(s.InForce)
 		})
+
 		m.must(n.Stop(), city.Stop(), city.Start())
 		if !knows(added) || knows(m.leaver) {
 			m.Errorf("the mirror knows the added token: %t, and the removed one: %t", knows(added), knows(m.leaver))
 		}
+
 		m.settle()
 		m.await(n, "the mirror reports again", func(s *api.SettingsState) bool {
 			return !s.Peers[0].LastContact.IsZero()
 		})
+
 		m.must(city.Stop(), n.Withdraw("added"))
 		m.await(n, "the stopped mirror differs", func(s *api.SettingsState) bool { return len(s.Differing()) == 1 })
 	})

@@ -34,6 +34,7 @@ func TestSignedRequestsInACluster(t *testing.T) {
 	if err := nodes[0].Enrol(access.Principal{Name: "li", Role: access.RoleOperator}, certificate); err != nil {
 		t.Fatal(err)
 	}
+
 	signer := trusttest.Must(login.Load(file, home, protector))
 	var first api.Challenge
 	_ = json.Unmarshal(trusttest.Must(nodes[0].Client.Raw(t.Context(), "/v1/session/challenge")), &first)
@@ -45,34 +46,42 @@ func TestSignedRequestsInACluster(t *testing.T) {
 		r := trusttest.Must(http.NewRequest(http.MethodPost, path, nil))
 		return trusttest.Must(r.Header, signer.Sign(r, []byte(body), first.Challenge, time.Now()))
 	}
+
 	post := func(n *nodetest.Node, path string, header http.Header, body, want string) error {
 		r := trusttest.Must(http.NewRequest(http.MethodPost, n.Client.Base()+path, strings.NewReader(body)))
 		r.Header = header
 		r.Close = true
 		resp := trusttest.Must(n.HTTP.Do(r))
 		defer resp.Body.Close()
+
 		if got, _ := io.ReadAll(resp.Body); !bytes.Contains(got, []byte(want)) {
 			return errors.New(path + " at " + n.Name + " = " + string(got) + ", want " + want)
 		}
+
 		return nil
 	}
+
 	check := func(errs ...error) {
 		t.Helper()
 		if err := errors.Join(errs...); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	var used http.Header
 	for _, n := range nodes { // one forwards to the leader, and one uses the other's challenge
 		check(localnet.Retry(t.Context(), write, time.Minute, func(context.Context) error {
 			used = sign(write)
 			return post(n, write, used, body, access.TokenPrefix)
 		}))
+
 		check(post(nodes[0], write, used, body, "replayed"), post(nodes[1], write, used, body, "replayed"))
 	}
+
 	for _, path := range []string{write, "/v1/verify", "/v1/verify/batch", "/v1/trust-lists"} {
 		check(post(nodes[0], path, sign(path), `{"seconds":99}`, "wrong-signature"))
 	}
+
 	check(post(nodes[1], "/v1/session", sign("/v1/session"), body, `"name":"li"`),
 		post(nodes[1], "/v1/verify/batch", sign("/v1/verify/batch"), body, `"line":1`),
 		post(nodes[0], write, http.Header{api.LoginHeader: {"tlcp"}}, body, "no-certificate"))
@@ -81,6 +90,7 @@ func TestSignedRequestsInACluster(t *testing.T) {
 		_, err := n.Client.Federation(client.WithSigner(t.Context(), signer), client.ByCertificate)
 		return err
 	}
+
 	// without a majority
 	check(read(nodes[0]), nodes[0].Stop(), post(nodes[1], write, used, body, "stale-challenge"), read(nodes[1]))
 	check(nodes[0].Start(), post(nodes[0], write, used, body, "stale-challenge"), read(nodes[0]))

@@ -35,11 +35,13 @@ func startPlanWithOperator(t *testing.T, plan nodetest.Plan) ([]*nodetest.Node, 
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	t.Cleanup(func() { _ = f.Close() })
 	token, err := f.Nodes()[0].AddOperator("duty")
 	if err := errors.Join(err, f.Start()); err != nil {
 		t.Fatal(err)
 	}
+
 	return f.Nodes(), token
 }
 
@@ -66,29 +68,36 @@ func TestSessionAtEveryNode(t *testing.T) {
 					return err
 				}
 				defer resp.Body.Close()
+
 				body, err = io.ReadAll(resp.Body)
 				if resp.StatusCode == http.StatusServiceUnavailable {
 					return errors.New(string(body))
 				}
+
 				if resp.StatusCode != want {
 					t.Errorf("POST %s = %d %s, want %d", req.URL, resp.StatusCode, body, want)
 				}
+
 				return err
 			})
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			return body
 		}
+
 		var state api.SessionState
 		err := json.Unmarshal(post(nodes[0], "/v1/session", http.StatusOK), &state)
 		if err != nil || state.User == nil {
 			t.Fatalf("signing in: %+v, %v", state, err)
 		}
+
 		header = http.Header{api.SessionHeader: {state.User.ID}}
 		for _, n := range nodes {
 			post(n, "/v1/cluster/join-tokens", http.StatusOK)
 		}
+
 		site := &url.URL{Scheme: "http", Host: "127.0.0.1"}
 		copied := jar.Cookies(site)
 		post(nodes[0], "/v1/session/end", http.StatusOK)
@@ -98,6 +107,7 @@ func TestSessionAtEveryNode(t *testing.T) {
 		if err := errors.Join(nodes[0].Stop(), nodes[1].Stop(), nodes[0].Start()); err != nil {
 			t.Fatal(err)
 		}
+
 		jar.SetCookies(site, copied)
 		post(nodes[0], "/v1/session/renew", http.StatusUnauthorized)
 
@@ -106,6 +116,7 @@ func TestSessionAtEveryNode(t *testing.T) {
 		if err := errors.Join(os.Remove(missed), nodes[1].Start()); err != nil {
 			t.Fatal(err)
 		}
+
 		err = localnet.Retry(ctx, "the sign-outs of the other node", time.Minute, func(context.Context) error {
 			_, err := os.Stat(missed)
 			return err
@@ -113,6 +124,7 @@ func TestSessionAtEveryNode(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		jar.SetCookies(site, copied)
 		post(nodes[1], "/v1/session/renew", http.StatusUnauthorized)
 	})
@@ -131,6 +143,7 @@ func TestHTTPS(t *testing.T) {
 				c.API.TLS = &files
 			},
 		})
+
 		// servesFile trusts only the certificate that is in the file now.
 		servesFile := func(context.Context) error {
 			text, _ := os.ReadFile(files.Certificate)
@@ -146,17 +159,22 @@ func TestHTTPS(t *testing.T) {
 				return err
 			}
 			defer resp.Body.Close()
+
 			if body, _ := io.ReadAll(resp.Body); !strings.Contains(string(body), `what="api-certificate"`) {
 				return errors.New("the metrics lack the certificate's expiry")
 			}
+
 			return nil
 		}
+
 		if err := localnet.Retry(ctx, "the first certificate", time.Minute, servesFile); err != nil {
 			t.Fatal(err)
 		}
+
 		if err := httpstest.Write(files.Certificate, files.Key, "127.0.0.1"); err != nil {
 			t.Fatal(err)
 		}
+
 		if err := localnet.Retry(ctx, "the second certificate", time.Minute, servesFile); err != nil {
 			t.Fatal(err)
 		}

@@ -26,16 +26,19 @@ func TestTwoProvinces(t *testing.T) {
 		if err := f.Publish(ctx, f.Provinces["440000"].DraftList()); err != nil {
 			t.Fatal(err)
 		}
+
 		there := f.Clusters[1].Nodes[0]
 		if err := f.WaitLists(ctx, there); err != nil {
 			t.Fatal(err)
 		}
+
 		for _, code := range []trust.Province{"310000", "440000"} {
 			police := f.Provinces[code].Authorities[0]
 			v, err := there.Client.Verify(ctx, verdict.Request{Credential: police.Encode(police.Claims())})
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			if v.Result != verdict.Valid {
 				t.Errorf("Verify() of %s = %s %v, want valid", code, v.Result, v.Reasons)
 			}

@@ -27,6 +27,7 @@ func TestStartRefused(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
+
 	f, err := nodetest.New(nodetest.Plan{
 		Sockets:  true,
 		Dir:      t.TempDir(),
@@ -35,25 +36,30 @@ func TestStartRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	t.Cleanup(func() {
 		if err := f.Close(); err != nil {
 			t.Errorf("Close() = %v, want nil", err)
 		}
 	})
+
 	// Both nodes have a data directory, and the other one is running.
 	n := f.Clusters[0].Nodes[0]
 	other := f.Clusters[1].Nodes[0]
 	if err := errors.Join(n.Start(), other.Start(), n.Stop()); err != nil {
 		t.Fatal(err)
 	}
+
 	cfg, err := config.Load(n.ConfigFile)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	otherCfg, err := config.Load(other.ConfigFile)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	head := cfg.Keys.Head[0]
 	for _, test := range []struct {
 		name  string
@@ -107,6 +113,7 @@ func TestStartRefused(t *testing.T) {
 					t.Errorf("Check() = %v, want %v", err, test.want)
 				}
 			}
+
 			fix()
 			switch {
 			case err == nil:
@@ -116,18 +123,22 @@ func TestStartRefused(t *testing.T) {
 			case !strings.Contains(err.Error(), test.says):
 				t.Errorf("Start() = %v, want a text with %q", err, test.says)
 			}
+
 			text := err.Error()
 			if strings.Contains(text, nodetest.Passphrase+"\n") || strings.Contains(text, "PRIVATE KEY-----") {
 				t.Errorf("Start() = %v, which tells a secret", err)
 			}
 		})
 	}
+
 	if err := n.Start(); err != nil {
 		t.Fatalf("Start() once all is fixed = %v, want nil", err)
 	}
+
 	if _, err := f.Clusters[0].WaitLeader(ctx); err != nil {
 		t.Error(err)
 	}
+
 	if err := n.Start(); err == nil {
 		t.Error("Start() of a node that runs = nil, want an error")
 	}
@@ -140,10 +151,12 @@ func foreignData(t *testing.T, other *config.Config) string {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
+
 	entries, err := os.ReadDir(other.DataDir)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, e := range entries {
 		if e.Type().IsRegular() {
 			err := os.WriteFile(
@@ -156,6 +169,7 @@ func foreignData(t *testing.T, other *config.Config) string {
 			}
 		}
 	}
+
 	return dir
 }
 
@@ -165,6 +179,7 @@ func read(t *testing.T, path string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return string(text)
 }
 
@@ -175,6 +190,7 @@ func listener(address string) func(t *testing.T) func() {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		return func() { l.Close() }
 	}
 }
@@ -186,9 +202,11 @@ func mode(path string, perm os.FileMode) func(t *testing.T) func() {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if err := os.Chmod(path, perm); err != nil {
 			t.Fatal(err)
 		}
+
 		return func() { os.Chmod(path, info.Mode().Perm()) }
 	}
 }
@@ -200,6 +218,7 @@ func content(path, text string) func(t *testing.T) func() {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
+
 		return func() { os.WriteFile(path, []byte(before), 0o600) }
 	}
 }
@@ -211,6 +230,7 @@ func edited(n *nodetest.Node, old, text string) func(t *testing.T) func() {
 		if !strings.Contains(before, old) {
 			t.Fatalf("the configuration of %s has no %q", n.Name, old)
 		}
+
 		return content(n.ConfigFile, strings.Replace(before, old, text, 1))(t)
 	}
 }

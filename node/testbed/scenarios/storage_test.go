@@ -41,6 +41,7 @@ func filesWith(dir, text string) map[string][]byte {
 				found[path] = data
 			}
 		}
+
 		return err
 	}))
 }
@@ -56,6 +57,7 @@ func TestEncryptingACluster(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 			{
 				Province:    home,
@@ -89,14 +91,17 @@ func TestEncryptingACluster(t *testing.T) {
 				v, err := first.Client.Verify(ctx, verdict.Request{Credential: code})
 				return err == nil && v.Result == verdict.Valid
 			})
+
 			return o.propose(o.change(o.credential(), "revoked"))
 		}
+
 		proposal := work()
 		must(first.Stop())
 		plain := filesWith(records, subject)
 		if len(plain) == 0 || len(filesWith(first.DataDir(), name)) < 2 {
 			t.Fatal("the search misses the subject in the plain records, or the name in the plain state and Raft log")
 		}
+
 		for _, n := range nodes {
 			must(n.Stop())
 			n.Config.Keys.Storage = []string{key}
@@ -105,11 +110,13 @@ func TestEncryptingACluster(t *testing.T) {
 			must(n.Start())
 			work()
 		}
+
 		var p api.Proposal
 		o.li.want("ok", proposal, nil, &p)
 		if p.Proposer != name {
 			t.Errorf("proposer = %q, want %q", p.Proposer, name)
 		}
+
 		for _, n := range nodes {
 			must(n.Stop())
 			for _, secret := range []string{name, subject, police.Code} {
@@ -131,6 +138,7 @@ func TestEncryptingACluster(t *testing.T) {
 			if err == nil || !strings.Contains(err.Error(), path) {
 				t.Errorf("Check() = %v, want a refusal of %s", err, path)
 			}
+
 			must(os.Remove(path))
 		}
 
@@ -161,6 +169,7 @@ func TestStorageOutlivesTheKeyServer(t *testing.T) {
 			c.Keys.Storage = []string{key}
 		},
 	}}}).Nodes()[0]
+
 	token := trusttest.Must(n.AddOperator("backup"))
 	h.Stop()
 	var saved bytes.Buffer
@@ -171,6 +180,7 @@ func TestStorageOutlivesTheKeyServer(t *testing.T) {
 	if !errors.Is(err, sm2sig.ErrUnavailable) || !maps.EqualFunc(before, filesWith(n.DataDir(), ""), bytes.Equal) {
 		t.Fatalf("Start() = %v, want ErrUnavailable and unchanged files", err)
 	}
+
 	h.Restart()
 	_, _, err = backup.Inspect(&saved, store.Disk, t.TempDir(), trusttest.Must(node.StorageKeys(&n.Config)))
 	if err := errors.Join(err, n.Start()); err != nil {

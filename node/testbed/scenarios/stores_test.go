@@ -32,14 +32,17 @@ func (n *numbering) Find(ctx context.Context, r adapter.FindRequest) (adapter.Fo
 	if r.Matter.Code == "" {
 		return adapter.Found{}, adapter.ErrRefused
 	}
+
 	if r.LocalNumber == n.number {
 		r.Identifier = n.id
 		r.LocalNumber = ""
 	}
+
 	found, err := n.Adapter.Find(ctx, r)
 	for i := range found.Licences {
 		found.Licences[i].LocalNumber = n.number
 	}
+
 	return found, err
 }
 
@@ -52,6 +55,7 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		front := &numbering{number: "440300202000000001"}
 		network := memnet.New()
 		server := network.Server(adapter.Handler(
@@ -61,6 +65,7 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 		))
 		server.Start()
 		defer server.Close()
+
 		var behind config.Store
 		f := nodetest.Started(t, ctx, nodetest.Plan{
 			Network: network,
@@ -85,6 +90,7 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 				},
 			}, {Province: elsewhere}},
 		})
+
 		check(f.PublishAll(ctx))
 		own := f.Nodes()[0]
 		abroad := f.Nodes()[1]
@@ -116,6 +122,7 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 				t.Fatalf("%v; the last answer is %s %s %s", err, a.Outcome, a.Reason, a.Status)
 			}
 		}
+
 		until("the store demands the matter", func(a api.Answer) bool { return a.Reason == "store-refused" })
 		q.Matter = query.Matter{Code: "M1"}
 		q.Case = "办件 42"
@@ -155,12 +162,14 @@ func (c *crowded) Find(ctx context.Context, r adapter.FindRequest) (adapter.Foun
 		if c.missing.Add(-1) == 0 {
 			close(c.full)
 		}
+
 		select {
 		case <-c.full:
 		case <-ctx.Done():
 			return adapter.Found{}, ctx.Err()
 		}
 	}
+
 	return adapter.Found{Licences: []adapter.Licence{}}, nil
 }
 
@@ -179,6 +188,7 @@ func Test512QueriesReachAStoreAtOnce(t *testing.T) {
 		))
 		server.Start()
 		defer server.Close()
+
 		f := nodetest.Started(t, ctx, nodetest.Plan{
 			Network: network,
 			Queries: true,
@@ -201,6 +211,7 @@ func Test512QueriesReachAStoreAtOnce(t *testing.T) {
 				},
 			}, {Province: elsewhere}},
 		})
+
 		id := trusttest.Must(identifier.NewLicence(nodetest.LicenceType, f.Stores[home].Authority.Code, "1", 1)).Text()
 		answered := func(purpose string) (bool, error) {
 			a, err := f.Nodes()[1].Client.Query(ctx, f.Requesters[elsewhere].Token, api.Query{
@@ -210,12 +221,14 @@ func Test512QueriesReachAStoreAtOnce(t *testing.T) {
 			})
 			return a.Outcome == query.NotFound, err
 		}
+
 		err := errors.Join(f.PublishAll(ctx), nodetest.Until(ctx, "the home answers", func() (bool, error) {
 			return answered("alone")
 		}))
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		var group sync.WaitGroup
 		var got atomic.Int32
 		for range open {
@@ -225,6 +238,7 @@ func Test512QueriesReachAStoreAtOnce(t *testing.T) {
 				}
 			})
 		}
+
 		group.Wait()
 		if got.Load() != open {
 			t.Errorf("%d queries reached the store and %d were answered, want %d",

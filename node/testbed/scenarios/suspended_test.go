@@ -22,12 +22,15 @@ func TestSuspendedProvinceRaisesItsAlert(t *testing.T) {
 			e.Since = l.Issued
 			e.Reason = "audit"
 		})
+
 		if err := p.Clusters[1].PublishNational(ctx, list.Raw); err != nil {
 			t.Fatal(err)
 		}
+
 		if err := p.AwaitNational(ctx, list.Sequence); err != nil {
 			t.Fatal(err)
 		}
+
 		for _, c := range p.Clusters {
 			for _, n := range c.Nodes {
 				metrics, err := n.Client.Raw(ctx, "/metrics")

@@ -41,6 +41,7 @@ func (d *Database) Start(ctx context.Context) error {
 	if err == nil {
 		d.server = server
 	}
+
 	return err
 }
 

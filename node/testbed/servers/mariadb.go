@@ -24,14 +24,17 @@ func StartMariaDB(ctx context.Context) (*Database, error) {
 	if err = errors.Join(errInstall, err); err != nil {
 		return nil, err
 	}
+
 	ports, err := freeports.Take(1)
 	if err != nil {
 		return nil, err
 	}
+
 	dir, err := os.MkdirTemp("", "hutong-mariadb-")
 	if err != nil {
 		return nil, err
 	}
+
 	first := filepath.Join(dir, "first.sql")
 	common := []string{
 		"--no-defaults", "--datadir=" + filepath.Join(dir, "data"),
@@ -59,9 +62,11 @@ func StartMariaDB(ctx context.Context) (*Database, error) {
 	if err == nil {
 		err = prepare(create)
 	}
+
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
+
 	d := &Database{
 		Port:    ports[0],
 		Address: fmt.Sprintf("mysql://hutong:%s@127.0.0.1:%d/hutong", DatabasePassword, ports[0]),
@@ -73,8 +78,10 @@ func StartMariaDB(ctx context.Context) (*Database, error) {
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
+
 	if d.server, err = run(ctx, dir, server, os.Kill, d.DB.PingContext); err != nil {
 		return nil, errors.Join(err, d.DB.Close())
 	}
+
 	return d, nil
 }

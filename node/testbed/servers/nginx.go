@@ -48,21 +48,26 @@ func (s NginxSite) Start(ctx context.Context) (_ *Nginx, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	shipped, err := os.ReadFile(s.File)
 	if err != nil {
 		return nil, err
 	}
+
 	if s.Port == 0 {
 		ports, err := freeports.Take(1)
 		if err != nil {
 			return nil, err
 		}
+
 		s.Port = ports[0]
 	}
+
 	dir, err := os.MkdirTemp("", "nginx")
 	if err != nil {
 		return nil, err
 	}
+
 	address := fmt.Sprintf("127.0.0.1:%d", s.Port)
 	n := &Nginx{
 		URL:         "https://" + address + s.Path,
@@ -97,16 +102,19 @@ func (s NginxSite) Start(ctx context.Context) (_ *Nginx, err error) {
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
+
 	cmd := exec.Command(program, "-p", dir, "-c", filepath.Join(dir, "nginx.conf"), "-e", "stderr")
 	n.process, err = run(ctx, dir, cmd, syscall.SIGTERM, func(ctx context.Context) error {
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 		if err != nil {
 			return err
 		}
+
 		return conn.Close()
 	})
 	if err != nil {
 		return nil, err
 	}
+
 	return n, nil
 }

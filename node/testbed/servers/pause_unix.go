@@ -14,18 +14,22 @@ func (d *Database) Pause(ctx context.Context) (resume func(), _ error) {
 		return nil, err
 	}
 	defer rows.Close()
+
 	pids := []int{d.server.cmd.Process.Pid}
 	for pid := 0; rows.Next() && rows.Scan(&pid) == nil; {
 		pids = append(pids, pid)
 	}
+
 	if err := rows.Err(); err != nil {
 		return nil, err
 	}
+
 	send := func(signal syscall.Signal) {
 		for _, pid := range pids {
 			_ = syscall.Kill(pid, signal) // a connection may have ended
 		}
 	}
+
 	send(syscall.SIGSTOP)
 	return func() { send(syscall.SIGCONT) }, nil
 }

@@ -22,14 +22,17 @@ func StartPostgreSQL(ctx context.Context) (*Database, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	ports, err := freeports.Take(1)
 	if err != nil {
 		return nil, err
 	}
+
 	dir, err := os.MkdirTemp("", "hutong-postgres-")
 	if err != nil {
 		return nil, err
 	}
+
 	data := filepath.Join(dir, "data")
 	password := filepath.Join(dir, "password")
 	create := exec.CommandContext(
@@ -45,9 +48,11 @@ func StartPostgreSQL(ctx context.Context) (*Database, error) {
 	if err == nil {
 		err = prepare(create)
 	}
+
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
+
 	d := &Database{
 		Port:    ports[0],
 		Address: fmt.Sprintf("postgres://hutong:%s@127.0.0.1:%d/postgres", DatabasePassword, ports[0]),
@@ -55,9 +60,11 @@ func StartPostgreSQL(ctx context.Context) (*Database, error) {
 	if d.DB, err = sql.Open("pgx", d.Address+"?sslmode=disable"); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
+
 	if d.server, err = run(ctx, dir, server, syscall.SIGQUIT, d.DB.PingContext); err != nil {
 		return nil, errors.Join(err, d.DB.Close())
 	}
+
 	return d, nil
 }
 
@@ -66,5 +73,6 @@ func prepare(cmd *exec.Cmd) error {
 	if output, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("running %s: %w\n%s", filepath.Base(cmd.Path), err, output)
 	}
+
 	return nil
 }

@@ -14,9 +14,11 @@ func withoutRoot(dir string, commands ...*exec.Cmd) error {
 	if os.Geteuid() != 0 {
 		return nil
 	}
+
 	for _, cmd := range commands {
 		cmd.Dir = dir
 		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
 	}
+
 	return os.Chown(dir, nobody, nobody)
 }

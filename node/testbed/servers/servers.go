@@ -25,14 +25,17 @@ func ForTest[S interface{ Close() error }](t testing.TB, start func(context.Cont
 	if errors.Is(err, ErrNotInstalled) {
 		tier.Lacks(t, err.Error())
 	}
+
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	t.Cleanup(func() {
 		if err := s.Close(); err != nil {
 			t.Error(err)
 		}
 	})
+
 	return s
 }
 
@@ -41,11 +44,13 @@ func find(program, debianPackage string, patterns ...string) (string, error) {
 	if path, err := exec.LookPath(program); err == nil {
 		return path, nil
 	}
+
 	for _, pattern := range append(patterns, "/usr/sbin") {
 		if paths, _ := filepath.Glob(filepath.Join(pattern, program)); len(paths) > 0 {
 			return paths[len(paths)-1], nil
 		}
 	}
+
 	return "", fmt.Errorf("%s, which is %w: install the package %s", program, ErrNotInstalled, debianPackage)
 }
 
@@ -70,28 +75,34 @@ func run(
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
 	defer log.Close()
+
 	cmd.Stdout = log
 	cmd.Stderr = log
 	if err := cmd.Start(); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
+
 	p := &process{dir: dir, cmd: cmd, stop: stop, ended: make(chan struct{})}
 	go func() {
 		_ = cmd.Wait() // a server that ends is reported by ready
 		close(p.ended)
 	}()
+
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
+
 	for {
 		if err = ready(ctx); err == nil {
 			return p, nil
 		}
+
 		select {
 		case <-time.After(50 * time.Millisecond):
 			continue
 		case <-p.ended:
 		case <-ctx.Done():
 		}
+
 		output, _ := os.ReadFile(log.Name())
 		return nil, errors.Join(fmt.Errorf("starting %s: %w\n%s", filepath.Base(cmd.Path), err, output), p.Close())
 	}

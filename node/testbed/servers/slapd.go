@@ -47,22 +47,27 @@ func StartLDAP(ctx context.Context) (*LDAP, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	free, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
+
 	s := &LDAP{Address: free.Addr().String()}
 	if err := free.Close(); err != nil {
 		return nil, err
 	}
+
 	dir, err := os.MkdirTemp("", "slapd")
 	if err != nil {
 		return nil, err
 	}
+
 	conf := filepath.Join(dir, "slapd.conf")
 	if err := os.WriteFile(conf, fmt.Appendf(nil, slapdConf, dir), 0o600); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
+
 	cmd := exec.Command(program, "-d", "0", "-f", conf, "-h", "ldap://"+s.Address) // -d keeps it in the foreground
 	s.process, err = run(ctx, dir, cmd, syscall.SIGTERM, func(context.Context) error {
 		return s.put(ldapSuffix, "", nil)
@@ -70,6 +75,7 @@ func StartLDAP(ctx context.Context) (*LDAP, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return s, nil
 }
 
@@ -108,9 +114,11 @@ func (s *LDAP) put(dn, attribute string, values []string) error {
 		return err
 	}
 	defer conn.Close()
+
 	if err := conn.Bind(ldapAdmin, ldapPassword); err != nil {
 		return err
 	}
+
 	parts := strings.Split(dn, ",")
 	for i, part := range slices.Backward(parts) {
 		kind, _, _ := strings.Cut(part, "=")
@@ -119,17 +127,21 @@ func (s *LDAP) put(dn, attribute string, values []string) error {
 		if i == 0 && attribute == "ref" {
 			class = "referral"
 		}
+
 		add.Attribute("objectClass", []string{class, "extensibleObject"})
 		if i == 0 && attribute != "" {
 			add.Attribute(attribute, values)
 		}
+
 		if err = conn.Add(add); err != nil && !ldap.IsErrorWithCode(err, ldap.LDAPResultEntryAlreadyExists) {
 			return fmt.Errorf("adding %s: %w", add.DN, err)
 		}
 	}
+
 	if err == nil || attribute == "" {
 		return nil
 	}
+
 	change := ldap.NewModifyRequest(dn, nil)
 	change.Replace(attribute, values)
 	return conn.Modify(change)

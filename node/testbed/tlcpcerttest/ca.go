@@ -34,6 +34,7 @@ func New(t testing.TB) *CA {
 	if err := keyfile.Write(ca.File, ca.PEM()); err != nil {
 		t.Fatal(err)
 	}
+
 	return ca
 }
 
@@ -44,6 +45,7 @@ func (ca *CA) Issue(t testing.TB, s tlcpcert.Subject) tlcpcert.Paths {
 	if err := Write(ca.Authority, s, p); err != nil {
 		t.Fatal(err)
 	}
+
 	return p
 }
 

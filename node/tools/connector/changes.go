@@ -21,17 +21,21 @@ func (c *Connector) Apply(ctx context.Context) (out Outcome, _ error) {
 		if _, err := c.catchUp(ctx); err != nil {
 			return err
 		}
+
 		in, err := c.read(ctx, c.authority, time.Time{}, false)
 		if err != nil {
 			return err
 		}
 		defer in.rows.close()
+
 		if c.store.Rows == 0 && !c.store.Applied && len(in.unmapped) > 0 {
 			return unmappedError(in.unmapped)
 		}
+
 		out, err = c.apply(ctx, in)
 		return err
 	})
+
 	out.Sent = c.total
 	out.Statuses = c.statuses
 	out.Overdue = c.authority != nil && c.authority.Overdue
@@ -43,9 +47,11 @@ func (c *Connector) apply(ctx context.Context, in *reading) (out Outcome, err er
 	if err != nil {
 		return out, err
 	}
+
 	o.view = c.store.view()
 	out.Rows = in.count
 	defer func() { err = errors.Join(err, o.view.close()) }()
+
 	now := trust.TimeOf(time.Now())
 	var h history // of the row that each passes on
 	each := func(f func(r *row, e *statuslog.Event, p Problem) error) error {
@@ -53,6 +59,7 @@ func (c *Connector) apply(ctx context.Context, in *reading) (out Outcome, err er
 			if err != nil {
 				return err
 			}
+
 			group = prevailing(group)
 			h = o.view.history(&group[0])
 			for _, r := range statements(group) {
@@ -62,27 +69,34 @@ func (c *Connector) apply(ctx context.Context, in *reading) (out Outcome, err er
 					o.view.historyOf(statuslog.KindAffirmation, r.allSubjects()...).entries == nil {
 					problem = cmp.Or(problem, Unaffirmed) // the digest may be wrong
 				}
+
 				if err := cmp.Or(o.view.err, f(&r, e, problem)); err != nil {
 					return err
 				}
 			}
 		}
+
 		return nil
 	}
+
 	if out.Hold, err = c.limitStatedChanges(in, each); err != nil {
 		return out, err
 	}
+
 	out.Reported, err = o.writeReport(func(report reporter) error {
 		o.done = func(it *item, held Problem) error {
 			if held != 0 {
 				out.Waiting++
 			}
+
 			p := cmp.Or(held, it.problem)
 			if p != 0 && (it.event.Kind != statuslog.KindAffirmation || it.settles || held != 0) {
 				report(it.row, p)
 			}
+
 			return nil
 		}
+
 		err := each(func(r *row, e *statuslog.Event, p Problem) error {
 			if out.Hold == nil {
 				r.since = math.MaxUint64 // a person may propose again what was rejected
@@ -90,16 +104,19 @@ func (c *Connector) apply(ctx context.Context, in *reading) (out Outcome, err er
 			} else if e != nil {
 				p = cmp.Or(p, Unconfirmed)
 			}
+
 			return o.done(&item{row: r, problem: p}, 0)
 		})
 		if err != nil {
 			return err
 		}
+
 		return o.flush(ctx)
 	})
 	if err == nil && out.Hold == nil {
 		err = c.release()
 	}
+
 	return out, err
 }
 
@@ -120,21 +137,25 @@ func (c *Connector) limitStatedChanges(
 		if r.key.kind() != statuslog.KindIssuance && (e != nil || r.key.kind() == 0) {
 			t.add(r, effectOf(r, e), p, &ChangeBudget{})
 		}
+
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
+
 	hold := &Hold{Code: c.code(string(sum.Sum(nil))), Rows: in.count, Counts: t.Counts}
 	code, err := c.confirmed()
 	if err != nil || code == hold.Code {
 		return nil, err
 	}
+
 	limits := c.limits(100 * maxLimit) // the size of the table is not known
 	limits.Flawed = c.limits(in.count).Flawed
 	if c.store.exceeds(t.Counts, limits, time.Now()) {
 		return hold, errors.Join(c.store.change().commit(true), c.publish(hold))
 	}
+
 	c.store.use(t.Counts)
 	c.store.Applied = true
 	return nil, c.store.change().commit(true)
@@ -153,17 +174,21 @@ func statements(group []row) []row {
 			plain = append(plain, r)
 		}
 	}
+
 	if len(plain) == 0 {
 		return all
 	}
+
 	r := plain[len(plain)-1]
 	if i := slices.IndexFunc(plain, func(r row) bool { return r.status.Final() }); i >= 0 {
 		r = plain[i]
 	}
+
 	if r.key.kind() != 0 &&
 		slices.ContainsFunc(plain, func(o row) bool { return when(o) == when(r) && o.status != r.status }) {
 		r = row{key: r.key, subjects: r.subjects, name: r.name, status: statuslog.StatusOther, flaw: Twice}
 	}
+
 	i, _ := slices.BinarySearchFunc(all, r, func(a, b row) int { return cmp.Compare(when(a), when(b)) })
 	return slices.Insert(all, i, r)
 }
@@ -181,6 +206,7 @@ func decideChange(r *row, h *history, written, now trust.Time) (*statuslog.Event
 	if !reaches {
 		return nil, r.flaw
 	}
+
 	want := *r
 	stated := cmp.Or(r.effective, trust.Time(r.at/1e6)) // zero if the row has no time
 	e, _ := r.event(h.subject, stated)
@@ -194,6 +220,7 @@ func decideChange(r *row, h *history, written, now trust.Time) (*statuslog.Event
 				e.Corrects,
 			})
 	})
+
 	// A row about a subject may settle a doubt that only other provinces have, so its time matters even if its status is in force here.
 	news := r.links != "" ||
 		e.Kind == statuslog.KindIssuance ||
@@ -223,20 +250,25 @@ func decideChange(r *row, h *history, written, now trust.Time) (*statuslog.Event
 		// it may be backdated
 		return nil, Older
 	}
+
 	if e.Corrects != nil { // the event that it reverses must not delay it
 		s = statuslog.State{Status: statuslog.StatusValid}
 	}
+
 	next, full := eventFor(&want, *h, s, now)
 	if next == nil {
 		return nil, full
 	}
+
 	if next.DropsEnd(h.entries) { // the node would refuse the whole batch
 		return nil, Malformed
 	}
+
 	n := len(h.entries)
 	if n > 0 && h.entries[n-1].Ref.Position == math.MaxUint64 && h.entries[n-1].Effective == next.Effective {
 		return nil, Twice // a batch cannot have both
 	}
+
 	h.entries = append(h.entries, statuslog.Entry{
 		Ref:      statuslog.EventRef{Position: math.MaxUint64},
 		Recorded: written,

@@ -32,21 +32,26 @@ func (r *row) appendTo(b []byte) []byte {
 			flags |= 1 << i
 		}
 	}
+
 	for _, n := range [...]int64{
 		flags, int64(r.status), int64(r.flaw), int64(r.effective), int64(r.expires), r.at, r.before,
 		int64(r.since), int64(r.batch), r.spelling,
 	} {
 		b = binary.AppendVarint(b, n)
 	}
+
 	for _, text := range r.texts() {
 		b = append(binary.AppendVarint(b, int64(len(*text))), *text...)
 	}
+
 	for _, s := range r.other {
 		b = append(b, s[:]...)
 	}
+
 	for _, s := range r.subjects {
 		b = append(b, s[:]...)
 	}
+
 	return b
 }
 
@@ -59,13 +64,16 @@ func readRow(b []byte) (r row, err error) {
 			err = errDamaged
 			return 0
 		}
+
 		b = b[size:]
 		return n
 	}
+
 	flags := number()
 	for i, set := range r.flags() {
 		*set = flags&(1<<i) != 0
 	}
+
 	r.version = int(flags >> 16 & 0xffff)
 	r.status = statuslog.Status(number())
 	r.flaw = Problem(number())
@@ -81,9 +89,11 @@ func readRow(b []byte) (r row, err error) {
 		if size < 0 || size > int64(len(b)) {
 			return r, errDamaged
 		}
+
 		*text = string(b[:size])
 		b = b[size:]
 	}
+
 	for size := len(trust.Subject{}); len(b) >= size; b = b[size:] {
 		if int64(len(r.other)) < flags>>32 {
 			r.other = append(r.other, trust.Subject(b))
@@ -91,5 +101,6 @@ func readRow(b []byte) (r row, err error) {
 			r.subjects = append(r.subjects, trust.Subject(b))
 		}
 	}
+
 	return r, err
 }

@@ -109,12 +109,14 @@ func Open(cfg Config) (*Connector, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c := &Connector{cfg: cfg, store: s, dir: cfg.Dir, noted: map[trust.Digest]bool{}, unsettled: true}
 	if cfg.DryRun {
 		if err := c.useCopy(); err != nil {
 			return nil, errors.Join(err, c.Close())
 		}
 	}
+
 	return c, nil
 }
 
@@ -125,6 +127,7 @@ func (c *Connector) Close() error {
 	if c.original != nil {
 		err = errors.Join(err, os.RemoveAll(c.dir), c.original.db.Close())
 	}
+
 	return err
 }
 
@@ -133,6 +136,7 @@ func (c *Connector) ReportPath() string {
 	if c.cfg.DryRun {
 		return filepath.Join(c.cfg.Dir, dryRunFile)
 	}
+
 	return filepath.Join(c.cfg.Dir, ReportFile)
 }
 
@@ -146,9 +150,11 @@ func (c *Connector) Run(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
+
 	if err := c.authority.checkInterval(); err != nil {
 		return err
 	}
+
 	for first, failure, hasInterval := true, "", true; ; first = false {
 		start := time.Now()
 		_, err := c.Pass(ctx)
@@ -164,18 +170,23 @@ func (c *Connector) Run(ctx context.Context) error {
 			failure = ""
 			c.cfg.Log.Info("following the source", "rows", c.compared.count)
 		}
+
 		if err == nil { // to stop now would lose the revocations too
 			dropped := c.authority.checkInterval()
 			if hasInterval && dropped != nil {
 				c.cfg.Log.Error("the heartbeat interval was removed from the trust list", "error", dropped)
 			}
+
 			hasInterval = dropped == nil
 		}
+
 		rest := c.within(c.cfg.Poll, 10)
+
 		// the next pass will be as long, and must not keep the source busy
 		if c.compared == nil || !c.compared.Follows || (c.unsettled && !first) {
 			rest = max(rest, min(time.Since(start), c.within(c.cfg.Compare, 4)))
 		}
+
 		if delay.Sleep(ctx, rest) != nil {
 			return nil
 		}
@@ -187,6 +198,7 @@ func (c *Connector) within(d, parts time.Duration) time.Duration {
 	if c.authority == nil || c.authority.Interval == 0 {
 		return d
 	}
+
 	return min(d, time.Duration(c.authority.Interval)*time.Second/parts)
 }
 
@@ -199,6 +211,7 @@ func (c *Connector) Pass(ctx context.Context) (Outcome, error) {
 	if c.compared != nil {
 		c.outcome.Rows = c.compared.count
 	}
+
 	return c.outcome, err
 }
 
@@ -209,6 +222,7 @@ func retryIfLogChanged(attempt func() error) (err error) {
 			break
 		}
 	}
+
 	return err
 }
 
@@ -225,23 +239,28 @@ func (c *Connector) pass(ctx context.Context) error {
 	if _, err := c.catchUp(ctx); err != nil {
 		return err
 	}
+
 	if err := c.refresh(ctx); err != nil {
 		return err
 	}
+
 	if c.unsettled {
 		sent := c.total
 		if err := c.settle(ctx); err != nil {
 			return err
 		}
+
 		if c.total > sent {
 			if _, err := c.catchUp(ctx); err != nil {
 				return err
 			}
 		}
 	}
+
 	if c.compared == nil { // the log has lost its past meanwhile
 		return errLogChanged
 	}
+
 	// a later read of changes misses deleted rows, late commits and updates that leave the time alone
 	asOf := c.compared.AsOf
 	if c.unsettled ||
@@ -251,6 +270,7 @@ func (c *Connector) pass(ctx context.Context) error {
 		asOf.Sub(c.signed) < c.within(time.Minute, 4) {
 		return nil
 	}
+
 	return c.heartbeat(ctx, asOf)
 }
 
@@ -262,22 +282,28 @@ func (c *Connector) refresh(ctx context.Context) error {
 		if err == nil {
 			err = c.useComparison(ctx, whole)
 		}
+
 		if err != nil {
 			return err
 		}
+
 		c.since = whole.since(0)
 		return nil
 	}
+
 	if err := c.pollComparison(ctx); err != nil {
 		return err
 	}
+
 	changes, err := c.read(ctx, c.authority, c.since, true)
 	if err == nil {
 		err = c.storeRows(ctx, changes, false)
 	}
+
 	if err != nil {
 		return err
 	}
+
 	c.since = changes.since(c.newest)
 	c.newest = max(c.newest, changes.newest)
 	return nil
@@ -290,9 +316,11 @@ func (c *Connector) useComparison(ctx context.Context, whole *reading) error {
 		whole.rows.close()
 		return unmappedError(whole.unmapped)
 	}
+
 	if err := c.storeRows(ctx, whole, true); err != nil {
 		return err
 	}
+
 	if s := c.store; whole.count > 0 && s.Emptied != 0 {
 		s.Emptied = 0
 		c.unsettled = true
@@ -301,6 +329,7 @@ func (c *Connector) useComparison(ctx context.Context, whole *reading) error {
 		s.Emptied = s.Pass
 		c.unsettled = true
 	}
+
 	slow := c.within(whole.took, 4) < whole.took // a heartbeat must last for two comparisons and the rest between them
 	if slow && !c.slow {
 		c.cfg.Log.Warn(
@@ -311,6 +340,7 @@ func (c *Connector) useComparison(ctx context.Context, whole *reading) error {
 			time.Duration(c.authority.Interval)*time.Second,
 		)
 	}
+
 	whole.rows = nil
 	c.slow = slow
 	c.compared = whole
@@ -332,13 +362,16 @@ func (c *Connector) pollComparison(ctx context.Context) error {
 				r.result, r.err = c.compare(ctx, a)
 			}()
 		}
+
 		return nil
 	}
+
 	select {
 	case <-r.done:
 	default:
 		return nil
 	}
+
 	r.cancel()
 	c.running = nil
 	if errors.Is(r.err, source.ErrIncomplete) {
@@ -348,9 +381,11 @@ func (c *Connector) pollComparison(ctx context.Context) error {
 		if !c.failed {
 			c.cfg.Log.Error("comparing the whole table has failed, so no issuer heartbeat is sent", "error", r.err)
 		}
+
 		c.failed = true
 		return nil
 	}
+
 	c.since = r.since // its rows are older than those that were followed meanwhile, so read those again
 	return c.useComparison(ctx, r.result)
 }
@@ -362,6 +397,7 @@ func (c *Connector) betweenComparisons() time.Duration {
 	if h := c.outcome.Hold; h != nil && h.Unnamed == 0 {
 		return min(4*c.compared.took, longest)
 	}
+
 	return min(max(100*c.compared.took, 10*c.cfg.Poll), longest)
 }
 
@@ -373,6 +409,7 @@ func (c *Connector) cancelComparison() {
 		if r.result != nil {
 			r.result.rows.close()
 		}
+
 		c.running = nil
 	}
 }

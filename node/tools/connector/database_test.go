@@ -60,10 +60,12 @@ func TestDatabases(t *testing.T) {
 			} {
 				t.Run(name, func(t *testing.T) { test(w.office(t, db, 100)) })
 			}
+
 			t.Run("TLS", func(t *testing.T) { ownCA(w.office(t, db, 100)) }) // last, because it changes the server
 			t.Run("second officer", func(t *testing.T) {
 				secondOfficer(newWorld(t, config.Rate{}, 3).office(t, db, 100))
 			})
+
 			t.Run("rate limit", func(t *testing.T) {
 				o := newWorld(t, config.Rate{PerSecond: 2, Burst: 2}, 0).office(t, db, 100)
 				o.set("吊销", "n < 40")
@@ -83,15 +85,18 @@ func following(o *office) {
 			o.Fatalf("Pass() = %+v, want %d sent so far", out, sent)
 		}
 	}
+
 	pass(1)
 	if o.profile().Overdue {
 		o.Error("the authority is overdue after its first load")
 	}
+
 	o.set("暂扣", "n IN (1, 2)")
 	pass(3)
 	pass(3)
 	o.set("正常", "n = 1")
 	o.sql("INSERT INTO $T VALUES (2, '%s', '正常', CURRENT_TIMESTAMP(6))", o.id(2)) // beside the row that suspends it
+
 	// like a late commit, these leave no new time
 	o.sql("UPDATE $T SET zt = '注销' WHERE n = 3; DELETE FROM $T WHERE n = 4")
 	pass(4)
@@ -102,11 +107,13 @@ func following(o *office) {
 	o.once(2, false)
 	c, done = o.open()
 	defer done()
+
 	pass(0)
 	o.sql("UPDATE $T SET zt = '注销' WHERE n = 5; DELETE FROM $T WHERE n = 6")
 	o.until(c, "a comparison in the background has found both", func(out connector.Outcome) bool {
 		return out.Sent == 2
 	})
+
 	o.want("revoked valid suspended cancelled other cancelled other -")
 	o.wantReport("missing", "twice")
 }
@@ -126,6 +133,7 @@ func badRows(o *office) {
 	if got := o.status("verbatim:" + o.id(2) + "X"); got != "revoked" || o.profile().Overdue {
 		o.Errorf("the odd identifier is %s, and the authority is overdue: %v", got, o.profile().Overdue)
 	}
+
 	o.wantReport("no-licence", "odd-identifier", "other-authority", "twice", "unknown-status")
 	o.once(0, false)
 
@@ -156,6 +164,7 @@ func firstLoad(o *office) {
 	if out := must(c.Apply(o.Context())); !out.Overdue {
 		o.Error("a list of changes does not say that the authority's heartbeat is overdue")
 	}
+
 	done()
 	for _, wrong := range []string{
 		"SELECT id AS identifier, zt AS status FROM $T WHERE n < 0",
@@ -168,10 +177,12 @@ func firstLoad(o *office) {
 			o.Fatalf("an issuer heartbeat after %s", wrong)
 		}
 	}
+
 	o.database.Query = "SELECT id AS identifier, id AS status FROM " + o.table
 	if _, err := o.try(); !errors.Is(err, connector.ErrUnmapped) || strings.Contains(err.Error(), "1.2.156") {
 		o.Errorf("Pass() with the wrong column = %v, want %v and none of its values", err, connector.ErrUnmapped)
 	}
+
 	o.database.Query = right
 	o.set("吊销", "n = 0")
 	o.set("暂停", "n = 1")
@@ -182,11 +193,13 @@ func firstLoad(o *office) {
 		!o.profile().Overdue {
 		o.Fatalf("Pass() with a word that is not mapped = %v, want an error that names it, and nothing sent", err)
 	}
+
 	o.cfg.Words["暂停"] = statuslog.StatusSuspended
 	o.once(2, false)
 	if o.profile().Overdue {
 		o.Error("no issuer heartbeat after the right query")
 	}
+
 	o.wantReport()
 }
 
@@ -194,6 +207,7 @@ func massChanges(o *office) {
 	o.cfg.Compare = time.Nanosecond
 	c, done := o.open()
 	defer done()
+
 	held := func(out connector.Outcome) bool { return out.Hold != nil }
 	free := func(out connector.Outcome) bool { return out.Hold == nil }
 	o.until(c, "the first load", free)
@@ -216,11 +230,13 @@ func massChanges(o *office) {
 	if connector.Confirm(o.cfg.Dir, "1-0123456789") == nil {
 		o.Error("Confirm accepts a wrong code")
 	}
+
 	must(0, connector.Confirm(o.cfg.Dir, code))
 	out := o.until(c, "the confirmed slice passes", func(out connector.Outcome) bool { return out.Sent > 21 })
 	if out.Sent != 41 || out.Hold == nil || out.Hold.Adverse != 59 {
 		o.Fatalf("after the confirmation: %+v with the hold %+v, want 41 sent and the later 59 held", out, out.Hold)
 	}
+
 	o.set("正常", "n > 0")
 	o.until(c, "the reinstatements are held", func(out connector.Outcome) bool {
 		return held(out) && out.Hold.Lifted == 40 && out.Sent == 41
@@ -289,12 +305,14 @@ func zones(o *office) {
 	if o.mySQL() {
 		zoned = "timestamp NULL"
 	}
+
 	o.sql("ALTER TABLE $T ADD zoned %s; UPDATE $T SET zoned = %s, changed = %[2]s", zoned, unknownTime)
 	for n, column := range []string{"zoned", "changed"} {
 		o.database.Query = "SELECT id AS identifier, zt AS status, " + column + " AS effective FROM " + o.table
 		o.sql("UPDATE $T SET zt = '吊销' WHERE n = %d", n)
 		o.once(1, false)
 	}
+
 	for _, b := range must(o.node.OwnBatches(o.Context(), o.Token, "")).Batches {
 		if got := must(b.Entries())[0].Effective.String(); got != "2024-01-01T00:00:00Z" {
 			o.Errorf("effective = %s, want 2024-01-01T00:00:00Z", got)
@@ -309,6 +327,7 @@ func badQueries(o *office) {
 		sleep = "SLEEP(600) = 0"
 		write = "NEXTVAL(s$T) > 0"
 	}
+
 	o.sql("CREATE SEQUENCE s$T")
 	const start = "SELECT id AS identifier, zt AS status FROM $T"
 	fails := func(what, want string) {
@@ -320,6 +339,7 @@ func badQueries(o *office) {
 			o.Errorf("Pass() with %s = %v, want an error with %q and no password", what, err, want)
 		}
 	}
+
 	queries := map[string]string{
 		"DELETE FROM $T":           "syntax",
 		start + "; DELETE FROM $T": "syntax",
@@ -329,10 +349,12 @@ func badQueries(o *office) {
 	if strings.HasPrefix(o.db.Address, "postgres") {
 		queries[start+" WHERE id::int > 0"] = "fails on a value"
 	}
+
 	for query, want := range queries {
 		o.database.Query = strings.ReplaceAll(query, "$T", o.table)
 		fails(query, want)
 	}
+
 	o.database.Address = strings.Replace(o.db.Address, "127.0.0.1", "0.0.0.0", 1) // not loopback by its name
 	fails("a server without TLS", "tls")
 	o.database.Address = strings.Replace(o.db.Address, "@", "x@", 1)

@@ -25,6 +25,7 @@ func sourceCode(word string) string {
 	if word == "" || len(sourceCodePrefix)+1+len(word) > statuslog.MaxSourceCodeBytes {
 		return sourceCodePrefix
 	}
+
 	return sourceCodePrefix + ":" + word
 }
 
@@ -43,17 +44,20 @@ func merge(group []row) row {
 			slices.CompareFunc(a.other, b.other, func(a, b trust.Subject) int { return bytes.Compare(a[:], b[:]) }),
 		)
 	})
+
 	r.spelling = 0
 	for i := range group {
 		r.spelling += group[i].spelling
 		r.affirms = r.affirms || group[i].affirms
 		r.pins = r.pins || group[i].pins
 	}
+
 	if r.key.kind() != 0 && slices.ContainsFunc(group, func(other row) bool { return other.status != r.status }) {
 		r.status = statuslog.StatusOther
 		r.flaw = Twice
 		r.at = unknownTime
 	}
+
 	return r
 }
 
@@ -77,6 +81,7 @@ func (r *row) partial(last *row) bool {
 	case r.spelling != 0 && r.spelling == last.spelling:
 		return true
 	}
+
 	r.spelling = 0
 	return r.status != statuslog.StatusValid || (last.status == statuslog.StatusValid && !last.flaw.hidesStatus())
 }
@@ -100,6 +105,7 @@ func (r row) after(last, settled *row, pass uint64) (_ row, changed bool) {
 			// the mass-change limit may have held the earlier end, and it does not count obsolete rows
 			r.expires = settled.expires
 		}
+
 		r.missing = true
 		r.since = pass
 		return r, !last.missing
@@ -112,6 +118,7 @@ func (r row) after(last, settled *row, pass uint64) (_ row, changed bool) {
 			!r.status.Final() {
 			r.before = max(r.before, r.at)
 		}
+
 		r.status = last.status
 		r.at = last.at
 		r.undated = last.undated
@@ -120,19 +127,23 @@ func (r row) after(last, settled *row, pass uint64) (_ row, changed bool) {
 	default:
 		r.before = max(last.before, last.at)
 		r.batch = last.batch
+
 		// The same time may return if a word gets mapped, or if r is from a comparison that began before the licence became valid.
 		if last.flaw.hidesStatus() || (last.status == statuslog.StatusValid && unknownTime < r.at && r.at < last.at) {
 			r.before = max(last.before, last.at-1)
 		}
+
 		r.afterAdverse = settled != nil &&
 			settled.status != statuslog.StatusValid &&
 			settled.status != statuslog.StatusOther
 		return r, true
 	}
+
 	if last.missing || r.flaw != last.flaw || (r.key.kind() == 0 && r.spelling > last.spelling) ||
 		(r.status == statuslog.StatusValid && r.expires != last.expires) { // the mass-change limit must see it
 		return r, true
 	}
+
 	r.since = last.since
 	return r, r.effective != last.effective ||
 		r.expires != last.expires ||
@@ -159,6 +170,7 @@ func (h *history) state() statuslog.State {
 	if n := len(entries); statuslog.HistoryLength(entries) > statuslog.MaxHistory {
 		entries = statuslog.Overflow("", entries[0].Kind, h.subject, entries[0].Ref, &entries[n-1])
 	}
+
 	s := statuslog.Fold(entries, math.MaxInt64)
 	s.Status = cmp.Or(s.Status, statuslog.StatusValid)
 	return s
@@ -171,6 +183,7 @@ func (h *history) statedBy(e *statuslog.Entry) *statuslog.Entry {
 	if e == nil || !fromConnector(e) {
 		return e
 	}
+
 	stated := *e
 	follows := false
 	for _, c := range statuslog.Uncorrected(h.entries, math.MaxInt64) {
@@ -184,6 +197,7 @@ func (h *history) statedBy(e *statuslog.Entry) *statuslog.Entry {
 			stated.Expires = max(e.Expires, c.Expires)
 		}
 	}
+
 	return &stated
 }
 
@@ -203,6 +217,7 @@ func decide(r *row, h history, now trust.Time) (*statuslog.Event, Problem) {
 	if r.obsolete(now) {
 		return nil, 0
 	}
+
 	s := h.state()
 	want := *r
 	problem := r.flaw
@@ -211,12 +226,14 @@ func decide(r *row, h history, now trust.Time) (*statuslog.Event, Problem) {
 	} else if r.status == statuslog.StatusValid && h.adverseUnderOtherName(s) {
 		problem = ByPerson
 	}
+
 	reaches, corrects := reach(r, &h, s)
 	if problem.hidesStatus() {
 		want = row{key: r.key, status: statuslog.StatusOther, word: problem.String()}
 	} else if corrects != "" && fromConnector(s.Entry) {
 		want.links = corrects
 	}
+
 	open := s.Status == statuslog.StatusValid || s.Status == statuslog.StatusInDoubt // any adverse event applies
 	switch {
 	case r.key.kind() == 0, want.status == s.Status, !reaches:
@@ -236,9 +253,11 @@ func decide(r *row, h history, now trust.Time) (*statuslog.Event, Problem) {
 			return nil, why
 		}
 	}
+
 	if !want.status.Final() && (want.status != statuslog.StatusValid || !due(want.expires, now)) {
 		want.expires = 0
 	}
+
 	want.word = sourceCode(want.word)
 	e, full := eventFor(&want, h, s, now)
 	return e, cmp.Or(full, problem)
@@ -269,6 +288,7 @@ func mayReplace(r *row, e *statuslog.Entry, now trust.Time) Problem {
 		// time at which the log recorded it shows that a row is later.
 		return Older
 	}
+
 	return 0
 }
 
@@ -290,14 +310,17 @@ func eventFor(r *row, h history, s statuslog.State, now trust.Time) (*statuslog.
 	if s.Status != statuslog.StatusValid && !r.status.Final() {
 		earliest = s.Since
 	}
+
 	effective := r.effective
 	if effective.IsZero() || effective < earliest {
 		effective = cmp.Or(trust.Time(r.at/1e6), now)
 	}
+
 	e, _ := r.event(h.subject, max(min(effective, now), earliest)) // the parser has checked the links
 	if e.Kind == statuslog.KindCredential && e.Status == statuslog.StatusValid && !r.expires.IsZero() {
 		e.Expires = max(r.expires, e.Effective+1) // an event cannot end before it begins
 	}
+
 	switch length := statuslog.HistoryLength(h.entries); {
 	case e.Status.Final() || e.Corrects != nil || length < statuslog.MaxHistory-1:
 	case e.Status == statuslog.StatusValid: // the last place is kept for an adverse event
@@ -309,5 +332,6 @@ func eventFor(r *row, h history, s statuslog.State, now trust.Time) (*statuslog.
 	default:
 		return nil, HistoryFull
 	}
+
 	return &e, 0
 }

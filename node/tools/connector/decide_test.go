@@ -39,6 +39,7 @@ func play(t *testing.T, story string) string {
 			text = before
 			trusttest.Must(fmt.Sscan(after, (*int64)(&day)))
 		}
+
 		who, word, stated := strings.Cut(text, ":")
 		status, _ := statuslog.ParseStatus(cmp.Or(word, who))
 		entry := statuslog.Entry{
@@ -51,6 +52,7 @@ func play(t *testing.T, story string) string {
 			last = nil
 			continue
 		}
+
 		if stated {
 			entry.Event = statuslog.Event{
 				Kind:      statuslog.KindCredential,
@@ -65,9 +67,11 @@ func play(t *testing.T, story string) string {
 				entry.Effective = dayOne
 				entry.Corrects = &h.entries[len(h.entries)-1].Ref
 			}
+
 			h.entries = append(h.entries, entry)
 			continue
 		}
+
 		r := row{key: someKey, status: status, at: int64(entry.Recorded) * 1e6, missing: step == "missing"}
 		if step == "twice" {
 			r = merge([]row{
@@ -78,6 +82,7 @@ func play(t *testing.T, story string) string {
 			r.status = statuslog.StatusOther
 			r.flaw = UnknownStatus
 		}
+
 		r, _ = r.after(last, last, uint64(i))
 		var e *statuslog.Event
 		if e, problem = decide(&r, h, now); e != nil {
@@ -87,11 +92,14 @@ func play(t *testing.T, story string) string {
 				t.Errorf("%s: step %d is sent twice", story, i)
 			}
 		}
+
 		if h.state().Status == r.status && r.status != statuslog.StatusValid { // as sendPending does
 			r.batch = entry.Number
 		}
+
 		last = &r
 	}
+
 	return fmt.Sprint(h.state().Status, " ", problem)
 }
 
@@ -100,6 +108,7 @@ func TestDecide(t *testing.T) {
 	for day := range 31 {
 		flapping += fmt.Sprintf("suspended@%d valid@%d ", 2*day-70, 2*day-69)
 	}
+
 	for story, want := range map[string]string{
 		"valid@1 suspended@2 valid@3": "valid -",
 		"suspended@2 not-active@3":    "not-active -",
@@ -189,6 +198,7 @@ func testParser(keys ...byte) *parser {
 	for _, k := range keys {
 		a.keys = append(a.keys, trusttest.Must(statuslog.ReadSubjectKey(append(make([]byte, 31), k))))
 	}
+
 	a.Authority = own
 	return &parser{
 		authority: a,
@@ -232,6 +242,7 @@ func TestParse(t *testing.T) {
 		for column, text := range c.with {
 			in.Fields[column] = text
 		}
+
 		r, err := parseRow(testParser(1), &in)
 		if got := fmt.Sprint(r.status, " ", r.flaw); err != nil || got != c.want {
 			t.Errorf("parse(%v) = %s, %v, want %s", c.with, got, err, c.want)
@@ -243,12 +254,14 @@ func TestComparisonsFollowTheInterval(t *testing.T) {
 	var log strings.Builder
 	c := trusttest.Must(Open(Config{Dir: t.TempDir(), Log: slog.New(slog.NewTextHandler(&log, nil))}))
 	defer c.Close()
+
 	c.authority = &authority{}
 	c.authority.Interval = 60
 	for i, took := range []time.Duration{10 * time.Second, 20 * time.Second} {
 		if err := c.useComparison(t.Context(), &reading{rows: &sorter{}, count: 1, took: took}); err != nil {
 			t.Fatal(err)
 		}
+
 		if rest := c.betweenComparisons(); rest != 15*time.Second || strings.Count(log.String(), "too large") != i {
 			t.Errorf("after a comparison of %s the rest is %s, want 15s and %d warnings in %q", took, rest, i, &log)
 		}
@@ -260,13 +273,16 @@ func TestSeveralKeys(t *testing.T) {
 	s := trusttest.Must(openStore(t.TempDir()))
 	id := licenceOf(own)
 	defer s.db.Close()
+
 	subject := func(p *parser) trust.Subject {
 		r := row{name: id}
 		v := s.view()
 		defer v.close()
+
 		r.key = keyOf(statuslog.KindCredential, p.identify(&r))
 		return v.history(&r).subject
 	}
+
 	files := testParser(3, 2, 1)
 	codes := testParser(3, 2, 1)
 	codes.anchors = []list.Anchor{{
@@ -277,6 +293,7 @@ func TestSeveralKeys(t *testing.T) {
 	if subject(files) != files.keys[0].Subject(id) || subject(codes) != codes.keys[2].Subject(id) {
 		t.Error("a first event must use the current key, or the oldest if the type has codes")
 	}
+
 	w := s.change()
 	used := files.keys[1].Subject(id)
 	err := cmp.Or(
@@ -286,6 +303,7 @@ func TestSeveralKeys(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if subject(files) != used || subject(codes) != used {
 		t.Error("a later event must use the key of the earlier ones")
 	}
@@ -295,6 +313,7 @@ func TestSorter(t *testing.T) {
 	s := &sorter{dir: t.TempDir()}
 	want := map[key][]row{}
 	defer s.close()
+
 	for i := range 3000 {
 		r := row{
 			key:          keyOf(1, trust.Subject(sm3.Sum(fmt.Append(nil, rand.N(1000))))),
@@ -309,14 +328,17 @@ func TestSorter(t *testing.T) {
 			t.Fatal("add fails")
 		}
 	}
+
 	var last key
 	for group, err := range s.groups(t.Context()) {
 		if err != nil || !last.less(group[0].key) || !reflect.DeepEqual(group, want[group[0].key]) {
 			t.Fatalf("a group is out of order or differs from what was added (%v)", err)
 		}
+
 		last = group[0].key
 		delete(want, last)
 	}
+
 	if len(want) > 0 || s.file == nil {
 		t.Errorf("%d keys are lost, and the file is %v", len(want), s.file)
 	}
@@ -331,6 +353,7 @@ func TestLocalNames(t *testing.T) {
 	if subject := p.identify(&r); !subject.IsZero() || r.flaw != OtherAuthority {
 		t.Errorf("another authority's local name has the flaw %s, want other-authority and no subject", r.flaw)
 	}
+
 	var log strings.Builder
 	rows := "identifier,status\n" + identifier.LocalName(kind, own, "1") + ",revoked\n"
 	c := trusttest.Must(Open(Config{
@@ -339,9 +362,11 @@ func TestLocalNames(t *testing.T) {
 		Log:    slog.New(slog.NewTextHandler(&log, nil)),
 	}))
 	defer c.Close()
+
 	for range 2 {
 		trusttest.Must(c.read(t.Context(), p.authority, time.Time{}, true)).rows.close()
 	}
+
 	if strings.Count(log.String(), "local name") != 1 {
 		t.Errorf("the log = %q, want one warning of local names", &log)
 	}

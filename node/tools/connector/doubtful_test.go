@@ -23,6 +23,7 @@ func spellings(o *office) {
 	twin := func(n int, word string) {
 		o.sql("INSERT INTO $T VALUES (%d, ' %s', '%s', CURRENT_TIMESTAMP(6))", 500+n, o.id(n), word)
 	}
+
 	twin(0, "吊销")
 	twin(1, "暂扣")
 	o.set("暂扣", "n IN (1, 2, 4)")
@@ -54,6 +55,7 @@ func unnamed(o *office) {
 	} {
 		o.sql("UPDATE $T SET id = '%s', zt = '吊销' WHERE n = %d", id, n)
 	}
+
 	o.sql("INSERT INTO $T VALUES (-1, NULL, '正常', NULL), (-2, NULL, '吊销', NULL)")
 	hold := o.once(3, true).Hold
 	o.want("revoked revoked revoked -")
@@ -61,11 +63,13 @@ func unnamed(o *office) {
 	if hold.Unnamed != 2 || !o.profile().Overdue || !strings.Contains(o.log.String(), "name no licence") {
 		o.Fatalf("the hold is %+v, want two rows, a warning and no issuer heartbeat", hold)
 	}
+
 	must(0, connector.Confirm(o.cfg.Dir, hold.Code))
 	o.once(0, false)
 	if o.profile().Overdue {
 		o.Error("no issuer heartbeat after the confirmation")
 	}
+
 	o.set("吊销", "n = -1") // it looks like a confirmed row
 	o.once(0, true)
 	o.sql("DELETE FROM $T WHERE n < 0")
@@ -76,12 +80,14 @@ func unnamed(o *office) {
 func timeOfHeartbeat(o *office) {
 	db := must(source.NewDatabase(o.database))
 	defer db.Close()
+
 	compared := time.Now().Add(-10 * time.Minute)
 	o.cfg.Poll = time.Hour
 	o.cfg.Compare = time.Hour
 	o.cfg.Source = comparedAt{db, compared}
 	c, done := o.open()
 	defer done()
+
 	must(c.Pass(o.Context()))
 	o.sql("UPDATE $T SET zt = '吊销' WHERE n = 0")
 	must(c.Pass(o.Context()))
@@ -101,6 +107,7 @@ func (c comparedAt) Read(ctx context.Context, since time.Time, each func(*source
 	if since.IsZero() {
 		result.AsOf = c.at
 	}
+
 	return result, err
 }
 
@@ -118,6 +125,7 @@ func restoredInPlace(o *office) {
 	if strings.Count(dropped, ",revoked,") != 40 || !strings.Contains(o.log.String(), "have left the table") {
 		o.Errorf("want a warning and 40 dropped revocations, got:\n%s", dropped)
 	}
+
 	must(0, os.RemoveAll(o.cfg.Dir))
 	o.once(0, false)
 	o.want("suspended")
@@ -138,20 +146,25 @@ func ownCA(o *office) {
 	if _, err := o.try(); err == nil || !strings.Contains(strings.ToLower(err.Error()), "tls") {
 		o.Fatalf("Pass() with a server without TLS = %v, want an error about TLS", err)
 	}
+
 	if o.mySQL() {
 		return
 	}
+
 	for name, text := range map[string][]byte{"server.crt": certificate, "server.key": key} {
 		o.sql("COPY (SELECT regexp_split_to_table('%s', '\n')) TO PROGRAM 'umask 077; cat >%s'", text, name)
 	}
+
 	o.sql("ALTER SYSTEM SET ssl = on")
 	o.sql("SELECT pg_reload_conf()")
 	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
 	defer cancel()
+
 	must(0, nodetest.Until(ctx, "a pass over TLS", func() (bool, error) {
 		_, err := o.try()
 		return err == nil, nil
 	}))
+
 	o.database.Address = o.db.Address + "?sslmode=verify-full"
 	if _, err := o.try(); err == nil || !strings.Contains(err.Error(), "certificate") {
 		o.Errorf("Pass() without the CA = %v, want an error about the certificate", err)

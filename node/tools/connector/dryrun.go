@@ -15,13 +15,16 @@ func (c *Connector) useCopy() error {
 	if err := c.store.db.Checkpoint(filepath.Join(dir, "db")); err != nil {
 		return err
 	}
+
 	code, err := os.ReadFile(filepath.Join(c.dir, confirmedFile))
 	if err == nil {
 		err = os.WriteFile(filepath.Join(dir, confirmedFile), code, 0o600)
 	}
+
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+
 	copied, err := openStore(dir)
 	if err == nil {
 		c.original = c.store
@@ -29,6 +32,7 @@ func (c *Connector) useCopy() error {
 		c.dir = dir
 		c.statuses = map[string]int{}
 	}
+
 	return err
 }
 
@@ -39,5 +43,6 @@ func (o *outbox) list(items []item) {
 		o.report(&row{name: items[i].row.name, status: status}, 0)
 		o.statuses[status.String()]++
 	}
+
 	o.total += len(items)
 }

@@ -24,12 +24,14 @@ func emptyView(t *testing.T) *view {
 		v.close()
 		s.db.Close()
 	})
+
 	return v
 }
 
 func TestVoidLinksAreSettled(t *testing.T) {
 	s := trusttest.Must(openStore(t.TempDir()))
 	defer s.db.Close()
+
 	file := trust.Subject{1}
 	licence := trust.Subject{2}
 	other := trust.Subject{3}
@@ -48,17 +50,21 @@ func TestVoidLinksAreSettled(t *testing.T) {
 			},
 		}))
 	}
+
 	trusttest.Must(0, w.commit(false))
 	v := s.view()
 	defer v.close()
+
 	r := row{key: someKey, subjects: []trust.Subject{file}, affirms: true, status: statuslog.StatusValid}
 	if e, problem := v.affirmation(&r, dayOne+1); e != nil || problem != InDoubt {
 		t.Errorf("affirmation() without a licence = %+v, %d; want only the problem InDoubt", e, problem)
 	}
+
 	r.other = []trust.Subject{licence}
 	if e, _ := v.affirmation(&r, dayOne+1); e == nil || e.Licence == nil || *e.Licence != licence {
 		t.Errorf("affirmation() = %+v, want the link again", e)
 	}
+
 	linked := statuslog.State{Entry: &statuslog.Entry{}, Licence: &other, VoidLink: &statuslog.Entry{}}
 	if e := statement.Pin(licence, linked, &other); e == nil {
 		t.Error("Pin() = nil, want the link to the local name again")
@@ -123,10 +129,12 @@ func TestVoidEndsAreSettled(t *testing.T) {
 					Event:    *e,
 				})
 			}
+
 			if pass == 1 && e != nil {
 				t.Errorf("%s: the second pass sends %+v", name, e)
 			}
 		}
+
 		if got := h.state().At(now).Status; got != test.want || problem != test.problem {
 			t.Errorf("%s: %s with the problem %d, want %s with %d", name, got, problem, test.want, test.problem)
 		}
@@ -153,12 +161,15 @@ func TestVoidEventsOfPersonsStay(t *testing.T) {
 			},
 		}
 	}
+
 	affirm := func(source string, end trust.Time, link *trust.Subject) E {
 		return event(statuslog.KindAffirmation, file, source, end, link)
 	}
+
 	pin := func(source string, link *trust.Subject) E {
 		return event(statuslog.KindCredential, file, source, 0, link)
 	}
+
 	revocation := E{
 		Event: statuslog.Event{
 			Kind:      statuslog.KindCredential,
@@ -176,15 +187,18 @@ func TestVoidEventsOfPersonsStay(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := trusttest.Must(openStore(t.TempDir()))
 			defer s.db.Close()
+
 			w := s.change()
 			for i, e := range append(entries, revocation) {
 				e.Ref.Position = uint64(i)
 				e.Recorded = dayOne
 				trusttest.Must(0, w.putEntry(&e))
 			}
+
 			trusttest.Must(0, w.commit(false))
 			v := s.view()
 			defer v.close()
+
 			r := row{
 				key:      someKey,
 				subjects: []trust.Subject{file},
@@ -217,6 +231,7 @@ func TestALinkLeavesAPersonsVoidEnd(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := trusttest.Must(openStore(t.TempDir()))
 			defer s.db.Close()
+
 			var position uint64
 			add := func(e statuslog.Event, void bool) {
 				w := s.change()
@@ -232,6 +247,7 @@ func TestALinkLeavesAPersonsVoidEnd(t *testing.T) {
 				trusttest.Must(0, w.commit(false))
 				position++
 			}
+
 			add(statuslog.Event{Effective: onDay(1), Expires: onDay(5), SourceCode: sourceCodePrefix}, false)
 			add(statuslog.Event{Effective: onDay(20), Expires: onDay(200), SourceCode: sourceCodePrefix}, false)
 			add(statuslog.Event{Effective: effective, Expires: onDay(100)}, true)
@@ -252,11 +268,13 @@ func TestALinkLeavesAPersonsVoidEnd(t *testing.T) {
 					t.Fatalf("pass %d: affirmation() = %+v, %d; want one event, and always the problem InDoubt",
 						pass, e, problem)
 				}
+
 				for _, at := range []trust.Time{onDay(0) + 1, onDay(15)} {
 					if statuslog.Fold(h.entries, at).At(at).Status == statuslog.StatusValid {
 						t.Errorf("pass %d: valid at %s, when no affirmation counted", pass, at)
 					}
 				}
+
 				if e != nil {
 					add(*e, false)
 				} else if got := h.state().At(onDay(101)); got.Licence == nil ||
@@ -285,6 +303,7 @@ func TestACorrectedEventDoesNotCount(t *testing.T) {
 			Event:    e,
 		})
 	}
+
 	for name, c := range map[string]struct {
 		voidEnd               bool
 		corrected, table, now trust.Time
@@ -297,6 +316,7 @@ func TestACorrectedEventDoesNotCount(t *testing.T) {
 		if c.voidEnd {
 			add(statuslog.Event{Effective: onDay(10), Expires: onDay(100)}, true)
 		}
+
 		add(statuslog.Event{Effective: onDay(15), Expires: onDay(c.corrected), Corrects: &statuslog.EventRef{}}, false)
 		e, _ := v.supplement(
 			&row{key: someKey, status: statuslog.StatusValid, expires: onDay(c.table)},
@@ -308,6 +328,7 @@ func TestACorrectedEventDoesNotCount(t *testing.T) {
 		if e != nil {
 			add(*e, false)
 		}
+
 		if got := h.state().At(onDay(c.now)).Status; got != statuslog.StatusExpired {
 			t.Errorf("%s: status = %s, want expired", name, got)
 		}
@@ -336,6 +357,7 @@ func TestARenewalLeavesAPersonsVoidEnd(t *testing.T) {
 			Event:    e,
 		})
 	}
+
 	add(statuslog.Event{Effective: onDay(0), Expires: onDay(100), SourceCode: sourceCodePrefix}, false)
 	add(statuslog.Event{Effective: onDay(50), Expires: onDay(150)}, true)
 	r := row{key: someKey, status: statuslog.StatusValid, expires: onDay(400)}
@@ -344,6 +366,7 @@ func TestARenewalLeavesAPersonsVoidEnd(t *testing.T) {
 		if e, _ := v.supplement(&r, h, nil, 0, now); e != nil {
 			add(*e, false)
 		}
+
 		if got := h.state().At(now).Status; got != want || len(h.entries) != 3 {
 			t.Errorf("pass %d: %s after %d events, want %s after one renewal", n, got, len(h.entries), want)
 		}
@@ -380,6 +403,7 @@ func TestAnEndAfterABackdatedCorrection(t *testing.T) {
 				Event:    e,
 			})
 		}
+
 		e, problem := v.supplement(
 			&row{key: someKey, status: statuslog.StatusValid, expires: c.table},
 			h,
@@ -417,6 +441,7 @@ func TestTheEndOfADeletedRow(t *testing.T) {
 				Event:    e,
 			})
 		}
+
 		if test.renewed != 0 {
 			log(statuslog.Event{
 				Kind:      statuslog.KindCredential,
@@ -426,6 +451,7 @@ func TestTheEndOfADeletedRow(t *testing.T) {
 				Expires:   statuslog.NoEnd,
 			}, test.renewed)
 		}
+
 		last := row{key: someKey, status: statuslog.StatusValid, expires: end}
 		settled := last
 		settled.expires = test.settled
@@ -435,6 +461,7 @@ func TestTheEndOfADeletedRow(t *testing.T) {
 		if e = cmp.Or(e, supplement); e != nil {
 			log(*e, now)
 		}
+
 		if got := h.state().At(now).Status; got != test.want {
 			t.Errorf("%s: the licence is %s, want %s", name, got, test.want)
 		}

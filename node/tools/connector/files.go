@@ -44,8 +44,10 @@ func (p *parser) each(in *source.Row, file *namedFile, f func(row) error) error 
 		if err != nil {
 			return err
 		}
+
 		return f(r)
 	}
+
 	fields := &in.Fields
 	hasFile := file != nil
 	var licence row
@@ -55,14 +57,17 @@ func (p *parser) each(in *source.Row, file *namedFile, f func(row) error) error 
 			licence.pins = hasFile && fields[source.Identifier] != "" && licence.key.kind() == statuslog.KindCredential
 			err = p.imply(in, licence, f)
 		}
+
 		if err != nil || !hasFile {
 			return err
 		}
 	}
+
 	ranges := file.Ranges
 	if status, _ := p.status(fields[source.Status]); status != statuslog.StatusValid {
 		ranges = union(file.earlier, ranges) // a file that was replaced is still in somebody's hands
 	}
+
 	if len(ranges) == 0 {
 		return emit(func(in *source.Row, r *row) error {
 			r.name = file.name
@@ -70,6 +75,7 @@ func (p *parser) each(in *source.Row, file *namedFile, f func(row) error) error 
 			return nil
 		})
 	}
+
 	for _, d := range ranges {
 		err := emit(func(_ *source.Row, r *row) error {
 			p.nameRange(file, d, &licence, r)
@@ -79,6 +85,7 @@ func (p *parser) each(in *source.Row, file *namedFile, f func(row) error) error 
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -88,9 +95,11 @@ func (p *parser) nameRange(file *namedFile, d trust.Digest, licence, r *row) {
 		r.other = licence.allSubjects()
 		r.version = licence.version
 	}
+
 	for _, k := range p.keys {
 		r.subjects = append(r.subjects, k.File(d))
 	}
+
 	r.name = cmp.Or(file.name, d.String())
 	r.key = keyOf(statuslog.KindFile, r.subjects[len(p.keys)-1])
 	r.affirms = file.Whole && d == file.Ranges[len(file.Ranges)-1]
@@ -113,8 +122,10 @@ func (p *parser) file(in *source.Row) (f namedFile, err error) {
 			if err != nil {
 				return namedFile{name: f.name}, nil
 			}
+
 			f.Ranges = union(f.Ranges, []trust.Digest{d})
 		}
+
 		f.Whole = true
 		f.byDigest = true
 	case fields[source.Content] != "":
@@ -123,6 +134,7 @@ func (p *parser) file(in *source.Row) (f namedFile, err error) {
 	default:
 		err = p.readPath(fields[source.Path], &f)
 	}
+
 	return f, err
 }
 
@@ -132,9 +144,11 @@ func decodeContent(text string) string {
 	if strings.HasPrefix(text, `\x`) {
 		decode = func(text string) ([]byte, error) { return hex.DecodeString(text[2:]) }
 	}
+
 	if data, err := decode(text); err == nil {
 		return string(data)
 	}
+
 	return text
 }
 
@@ -151,9 +165,11 @@ func (p *parser) readPath(path string, f *namedFile) (err error) {
 	if path, err = filepath.Abs(path); err != nil {
 		return err
 	}
+
 	sum := sm3.Sum([]byte(path))
 	p.store.files[sum[0]].Lock()
 	defer p.store.files[sum[0]].Unlock()
+
 	at := append([]byte{tableFiles}, sum[:]...)
 	note := fileNote{}
 	if value, closer, err := p.store.db.Get(at); err == nil {
@@ -163,6 +179,7 @@ func (p *parser) readPath(path string, f *namedFile) (err error) {
 	} else if !errors.Is(err, pebble.ErrNotFound) {
 		return err
 	}
+
 	f.File = note.Last
 	f.earlier = note.All
 	f.bad = true
@@ -170,11 +187,13 @@ func (p *parser) readPath(path string, f *namedFile) (err error) {
 	if err != nil || !info.Mode().IsRegular() || info.Size() > pdf.MaxFile {
 		return nil
 	}
+
 	stamp := fmt.Sprint(info.Size(), " ", info.ModTime().UnixNano())
 	if stamp == note.Stamp {
 		f.bad = false
 		return nil
 	}
+
 	found, err := p.files.Read(contentOf(path, info.Size()))
 	switch {
 	case err != nil:
@@ -187,6 +206,7 @@ func (p *parser) readPath(path string, f *namedFile) (err error) {
 		note.Stamp = ""
 		note.Last = found
 	}
+
 	note.All = union(note.All, found.Ranges)
 	f.File = note.Last
 	f.earlier = note.All
@@ -194,6 +214,7 @@ func (p *parser) readPath(path string, f *namedFile) (err error) {
 	if err != nil {
 		return err
 	}
+
 	return p.store.db.Set(at, value, pebble.NoSync)
 }
 
@@ -205,6 +226,7 @@ func contentOf(path string, size int64) string {
 		return ""
 	}
 	defer f.Close()
+
 	var content strings.Builder
 	content.Grow(int(size))
 	_, _ = io.CopyN(&content, f, size)
@@ -219,6 +241,7 @@ func union(a, b []trust.Digest) []trust.Digest {
 			a = append(a, d)
 		}
 	}
+
 	return a
 }
 
@@ -233,6 +256,7 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 		r.effective > now.Add(clockSlack) {
 		return nil, problem
 	}
+
 	h := v.historyOf(statuslog.KindAffirmation, r.allSubjects()...)
 	s := h.state()
 	e := &statuslog.Event{
@@ -248,19 +272,23 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 			if linked == licence {
 				return false
 			}
+
 			before := new(v.historyOf(statuslog.KindCredential, linked)).state()
 			return statement.KeepsLinks(before.Status) || v.boundByLocal(before)
 		}
 		if h.hasVoidLink(binds) {
 			return nil, InDoubt
 		}
+
 		if s.Licence == nil || ((*s.Licence != licence || s.VoidLink != nil) && !binds(*s.Licence)) {
 			e.Licence = &licence
 		}
 	}
+
 	if v.voidEndOfPerson(r, h) {
 		return onlyLink(e, h, s), InDoubt
 	}
+
 	// a table without that column must not undo a person's date
 	if r.expires.IsZero() && s.Entry != nil && !fromConnector(s.Entry) {
 		e.Expires = s.Expires
@@ -270,6 +298,7 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 		e.SourceCode = ""
 		problem = overruled(r, s, now)
 	}
+
 	void := voidEndToReplace(r, h, s, now)
 	switch {
 	case s.Entry == nil && r.flaw == BadFile:
@@ -285,6 +314,7 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 		if s.At(now).Status == statuslog.StatusInDoubt || s.VoidLink != nil {
 			problem = cmp.Or(problem, InDoubt)
 		}
+
 		return nil, problem
 	default:
 		e.Effective = max(now, s.Since, cmp.Or(void, s.Entry).Effective)
@@ -292,6 +322,7 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 			e.Expires = e.Effective + 1
 		}
 	}
+
 	return e, problem
 }
 
@@ -302,15 +333,18 @@ func onlyLink(e *statuslog.Event, h history, s statuslog.State) *statuslog.Event
 	if e.Licence == nil || s.Entry == nil || statuslog.HistoryLength(h.entries) >= statuslog.MaxHistory {
 		return nil
 	}
+
 	at := s.Since
 	for _, void := range h.voidEnds() {
 		at = min(at, void.Effective-1)
 	}
+
 	if at < statuslog.FirstEffective {
 		if at = statuslog.FirstEffective; at >= h.lastEnd().Effective {
 			return nil
 		}
 	}
+
 	if then := statuslog.Fold(h.entries, at); then.Entry == nil {
 		e.Effective = at
 		e.Expires = at + 1
@@ -321,5 +355,6 @@ func onlyLink(e *statuslog.Event, h history, s statuslog.State) *statuslog.Event
 			e.SourceCode = ""
 		}
 	}
+
 	return e
 }

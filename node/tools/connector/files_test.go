@@ -35,18 +35,22 @@ func (o *office) wantVerdict(want string, files ...pdfbuild.File) {
 	o.Helper()
 	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
 	defer cancel()
+
 	for i, f := range files {
 		got := ""
 		must(0, nodetest.Until(ctx, "an issuer heartbeat", func() (bool, error) {
 			v := must(client.WhileBusy(o.Context(), func() (*verdict.Verdict, error) {
 				return o.node.Verify(o.Context(), verdict.Request{Credential: string(f.Data)})
 			}))
+
 			got = string(v.Result)
 			if v.Result != verdict.Valid {
 				got = string(v.Reasons[0].Finding)
 			}
+
 			return got != string(verdict.AuthorityNotLoaded), nil
 		}))
+
 		if got != want {
 			o.Errorf("file %d is %s, want %s", i, got, want)
 		}
@@ -62,6 +66,7 @@ func filesByPath(o *office) {
 		files = append(files, o.pdf(n))
 		write(n, files[n].Data)
 	}
+
 	twice := o.sealAgain(files[3])
 	write(3, twice.Data)
 	write(4, slices.Concat(files[4].Data, []byte("%later\n")))
@@ -103,11 +108,13 @@ func filesInRows(o *office) {
 		kind = "longblob"
 		literal = "x'%x'"
 	}
+
 	o.sql("ALTER TABLE $T ADD pdf %s, ADD sm3 varchar(200), ADD ends varchar(20)", kind)
 	files := []pdfbuild.File{o.pdf(0), o.pdf(1), o.pdf(2), o.pdf(3)}
 	for n, f := range files[:3] {
 		o.sql("UPDATE $T SET pdf = "+literal+" WHERE n = %d", f.Data, n)
 	}
+
 	from, to := pdftest.Gap(files[3].Data)
 	o.sql("UPDATE $T SET sm3 = '%s' WHERE n = 3", trust.Digest(sm3.Sum(files[3].Data[:from], files[3].Data[to:])))
 	o.sql("UPDATE $T SET ends = '2020-01-01' WHERE n = 2")

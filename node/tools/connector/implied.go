@@ -23,6 +23,7 @@ func (p *parser) imply(in *source.Row, r row, f func(row) error) error {
 	if r.version == 0 || (r.version == 1 && !numbered) || r.key.kind() != statuslog.KindCredential {
 		return f(r)
 	}
+
 	replaces := r.flaw != Future && statement.Replaces(r.status, r.effective, trust.TimeOf(p.now.Add(clockSlack)))
 	var implied []row
 	if replaces && !r.flaw.hidesStatus() { // a doubt must not cause a final status
@@ -33,6 +34,7 @@ func (p *parser) imply(in *source.Row, r row, f func(row) error) error {
 			implied = append(implied, lower)
 		}
 	}
+
 	if numbered && (replaces || r.version == 1) {
 		local := r
 		err := error(nil)
@@ -49,11 +51,13 @@ func (p *parser) imply(in *source.Row, r row, f func(row) error) error {
 			implied = append(implied, local)
 		}
 	}
+
 	for _, r := range implied {
 		if err := f(r); err != nil {
 			return err
 		}
 	}
+
 	return f(r)
 }
 
@@ -64,6 +68,7 @@ func (r *row) allSubjects() []trust.Subject {
 	if r.subjects == nil {
 		return []trust.Subject{r.key.subject()}
 	}
+
 	return r.subjects
 }
 
@@ -72,12 +77,15 @@ func prevailing(group []row) []row {
 	if len(group) == 1 {
 		return group
 	}
+
 	rank := func(r row) int {
 		if r.status == statuslog.StatusSuperseded { // its successor has the number now
 			return 0
 		}
+
 		return r.version
 	}
+
 	var superseded, ended bool
 	var highest int
 	for _, r := range group {
@@ -87,6 +95,7 @@ func prevailing(group []row) []row {
 			highest = max(highest, rank(r))
 		}
 	}
+
 	return slices.DeleteFunc(group, func(r row) bool {
 		return (r.local && rank(r) < highest) ||
 			(r.lower && ended) ||
@@ -100,11 +109,13 @@ func reach(r *row, h *history, s statuslog.State) (reaches bool, links string) {
 	if !r.local || r.missing {
 		return true, r.links
 	}
+
 	e, _ := r.event(h.subject, 0) // the parser has checked the links
 	reaches, corrects := statement.AppliesToLocalName(e, r.version, h.other, s)
 	if corrects != nil && !r.flaw.hidesStatus() {
 		links = fmt.Sprintf("  %d/%d", corrects.Position, corrects.Index)
 	}
+
 	return reaches, links
 }
 
@@ -131,9 +142,11 @@ func (v *view) editedEnd(r *row) (before trust.Time, edited bool) {
 	if r.status != statuslog.StatusValid || r.missing {
 		return 0, false
 	}
+
 	if last := v.row(tableSettled, r.key); last != nil && last.status == statuslog.StatusValid {
 		return last.expires, last.expires != r.expires
 	}
+
 	return 0, false
 }
 
@@ -148,6 +161,7 @@ func (v *view) endedByPerson(r *row, last *statuslog.Entry) bool {
 	if last == nil || last.Expires.IsZero() || fromConnector(last) || r.stated || r.expires <= last.Expires {
 		return false
 	}
+
 	_, edited := v.editedEnd(r)
 	return !edited
 }
@@ -172,6 +186,7 @@ func (v *view) supplement(
 	case h.entries == nil && !r.pins && !due(r.expires, now): // most rows
 		return nil, problem
 	}
+
 	s := h.state()
 	reaches, _ := reach(r, &h, s)
 	if reaches && r.status == statuslog.StatusValid && s.Status == statuslog.StatusValid &&
@@ -183,6 +198,7 @@ func (v *view) supplement(
 			// the row may have been deleted before this renewal
 			return nil, problem
 		}
+
 		if !v.voidEndOfPerson(r, h) {
 			if end := endOf(r, h, s, voidEndToReplace(r, h, s, now), now); end != nil {
 				return end, problem
@@ -196,12 +212,15 @@ func (v *view) supplement(
 				}) {
 				return end, problem
 			}
+
 			problem = cmp.Or(problem, InDoubt)
 		}
+
 		if s.At(now).Status == statuslog.StatusInDoubt {
 			problem = cmp.Or(problem, InDoubt)
 		}
 	}
+
 	return v.pin(r, h), problem
 }
 
@@ -213,6 +232,7 @@ func (h *history) voidEnds() (ends []*statuslog.Entry) {
 			ends = append(ends, e)
 		}
 	}
+
 	return ends
 }
 
@@ -223,6 +243,7 @@ func (v *view) voidEndOfPerson(r *row, h history) bool {
 	}) {
 		return false
 	}
+
 	_, edited := v.editedEnd(r)
 	return !edited
 }
@@ -233,11 +254,13 @@ func voidEndToReplace(r *row, h history, s statuslog.State, now trust.Time) (lat
 	if r.stated || s.VoidEnd == nil || !due(s.VoidEnd.Expires, now) {
 		return nil
 	}
+
 	for _, e := range h.voidEnds() {
 		if latest == nil || e.Effective > latest.Effective {
 			latest = e
 		}
 	}
+
 	return latest
 }
 
@@ -249,6 +272,7 @@ func (h *history) hasVoidLink(binds func(trust.Subject) bool) bool {
 			return e.Void
 		}
 	}
+
 	return false
 }
 
@@ -257,6 +281,7 @@ func (v *view) pin(r *row, h history) *statuslog.Event {
 	if !r.pins || len(h.entries) >= statuslog.MaxHistory-2 { // the last places are kept for statuses
 		return nil
 	}
+
 	var local *trust.Subject
 	if r.other != nil && !r.local && !v.boundByLocal(h.state()) {
 		name := v.historyOf(statuslog.KindCredential, r.other...).subject
@@ -266,6 +291,7 @@ func (v *view) pin(r *row, h history) *statuslog.Event {
 			local = &name
 		}
 	}
+
 	return statement.Pin(h.subject, h.state(), local)
 }
 
@@ -279,6 +305,7 @@ func overruled(r *row, s statuslog.State, now trust.Time) Problem {
 	if due(s.Expires, now) && !ended(r.expires, now) {
 		return ByPerson
 	}
+
 	return 0
 }
 
@@ -297,6 +324,7 @@ func endOf(r *row, h history, s statuslog.State, void *statuslog.Entry, now trus
 	if r.stated {
 		e.SourceCode = r.word
 	}
+
 	// The latest effective time decides, and an event cannot end before it begins.
 	end := cmp.Or(r.expires, statuslog.NoEnd)
 	e.Effective = max(min(now, end-1), last.Effective, statuslog.FirstEffective)
@@ -306,6 +334,7 @@ func endOf(r *row, h history, s statuslog.State, void *statuslog.Entry, now trus
 			stated = void
 		}
 	}
+
 	e.Expires = max(end, e.Effective+1)
 	room := statuslog.MaxHistory - statuslog.HistoryLength(h.entries)
 	switch {
@@ -322,5 +351,6 @@ func endOf(r *row, h history, s statuslog.State, void *statuslog.Entry, now trus
 	case room < 1, room == 1 && !due(r.expires, now): // the last place is kept for an event against the licence
 		return nil
 	}
+
 	return e
 }

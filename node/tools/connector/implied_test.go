@@ -58,6 +58,7 @@ func (o *office) folded(kind statuslog.Kind, subject trust.Subject) statuslog.St
 			return e.Kind != kind || (!subject.IsZero() && e.Subject != subject)
 		})...)
 	}
+
 	return statuslog.Fold(entries, trust.TimeOf(time.Now())+1)
 }
 
@@ -100,6 +101,7 @@ func lowerVersions(o *office) {
 	for n := 10; n < 40; n++ { // more than the limit
 		rows = append(rows, o.version(n, 3)+",valid,")
 	}
+
 	o.load(65, rows...)
 	o.want("superseded superseded cancelled - -")
 	o.wantNamed(o.version(1, 2), "-", o.version(2, 2), "-", o.version(10, 2), "superseded")
@@ -108,6 +110,7 @@ func lowerVersions(o *office) {
 	for n := 10; n < 40; n++ { // a wrong query
 		rows[n-1] = o.version(n, 4) + ",valid,"
 	}
+
 	o.export(rows...)
 	o.once(0, true)
 }
@@ -121,6 +124,7 @@ func oddVersions(o *office) {
 	} else {
 		odd += "0"
 	}
+
 	o.load(0, "identifier,status", identifier.Verbatim+odd+",valid") // the only row, and still no mass of bad ones
 	o.wantReport("lower-versions")
 	o.cfg.Dir = o.TempDir()
@@ -158,6 +162,7 @@ func localNumbers(o *office) {
 			Events:    []api.Event{{Identifier: name, Status: status}},
 		}))
 	}
+
 	say(o.id(1), "suspended")
 	say(o.local(2), "suspended")
 	rows = append(rows, o.version(0, 2)+",N0,valid")
@@ -180,8 +185,10 @@ func ends(o *office) {
 		for n, end := range ends {
 			rows = append(rows, o.id(n)+",valid,"+end)
 		}
+
 		o.load(sent, rows...)
 	}
+
 	want := func(n int, want string) {
 		o.Helper()
 		got := o.folded(statuslog.KindCredential, o.subject(o.id(n))).Expires
@@ -189,6 +196,7 @@ func ends(o *office) {
 			o.Errorf("the end of licence %d = %s, want %q", n, got, want)
 		}
 	}
+
 	load(3, "2020-01-01 00:00:00", "2020-01-01", soon, "2999-01-01", "长期")
 	o.want("expired expired valid - -")
 	want(0, "2020-01-01T15:59:59Z")
@@ -210,6 +218,7 @@ func (o *office) withEnd(n int, end string) []string {
 	for i := range n {
 		rows = append(rows, o.id(i)+",valid,"+end)
 	}
+
 	return rows
 }
 
@@ -219,6 +228,7 @@ func manyEnds(o *office) {
 		o.export(o.withEnd(30, end)...)
 		o.once(0, true)
 	}
+
 	o.load(30, o.withEnd(30, "2020-01-01")...)
 	held("")
 	o.cfg.Dir = o.TempDir()
@@ -248,6 +258,7 @@ func linkedFiles(o *office) {
 	if got := o.folded(statuslog.KindAffirmation, trust.Subject{}).Licence; got == nil || *got != o.subject(o.id(1)) {
 		o.Errorf("the file is linked to %v, want its licence", got)
 	}
+
 	o.want("- valid")
 	o.wantVerdict("valid", file)
 	o.state(1, "revoked")
@@ -284,6 +295,7 @@ func impliedChanges(o *office) {
 			o.Errorf("Apply() = %+v, want %d sent and no report", out, want)
 		}
 	}
+
 	o.wantNamed(o.id(0), "superseded", o.local(0), "suspended")
 
 	apply := func(line string) {
@@ -293,8 +305,10 @@ func impliedChanges(o *office) {
 		}
 		c, done := o.open()
 		defer done()
+
 		must(c.Apply(o.Context()))
 	}
+
 	apply(o.id(2) + ",N2,revoked,")
 	ref := o.folded(statuslog.KindCredential, o.subject(o.id(2))).Entry.Ref
 	apply(fmt.Sprintf("%s,N2,valid,%d/%d", o.id(2), ref.Position, ref.Index))

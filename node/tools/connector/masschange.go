@@ -68,6 +68,7 @@ func (c *Connector) limits(rows int) Counts {
 	limit := func(handful int) int {
 		return cmp.Or(c.cfg.Limit, min(max(rows/100, 100), maxLimit, max(rows/4, handful)))
 	}
+
 	return Counts{Adverse: limit(20), Lifted: limit(20), Missing: limit(2), Flawed: limit(20)}
 }
 
@@ -81,6 +82,7 @@ func (a *ChangeBudget) exceeds(change, limits Counts, now time.Time) (above bool
 		a.Used[i] = max(0, a.Used[i]-days*limit)
 		above = above || (*n > 0 && a.Used[i]+float64(*n) > limit)
 	}
+
 	return above
 }
 
@@ -103,6 +105,7 @@ func (c *Connector) publish(hold *Hold) error {
 	if err != nil || c.cfg.DryRun || slices.Contains(codes, hold.Code) {
 		return err
 	}
+
 	if hold.Unnamed > 0 {
 		c.cfg.Log.Warn(
 			"rows that are not valid name no licence of this authority; no issuer heartbeat is sent until a person mends or confirms them",
@@ -117,6 +120,7 @@ func (c *Connector) publish(hold *Hold) error {
 		c.cfg.Log.Warn("a mass change is held until a person confirms it", "code", hold.Code, "rows", hold.Rows,
 			"adverse", hold.Adverse, "lifted", hold.Lifted, "missing", hold.Missing, "flawed", hold.Flawed)
 	}
+
 	codes = append(codes[max(0, len(codes)-maxCodes):], hold.Code)
 	return atomicfile.Write(path, func(f *os.File) error {
 		_, err := f.WriteString(strings.Join(codes, "\n") + "\n")
@@ -142,6 +146,7 @@ func readCodes(path string) ([]string, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
+
 	return strings.Fields(string(text)), err
 }
 
@@ -157,9 +162,11 @@ func Confirm(dir, code string) error {
 	if err != nil {
 		return err
 	}
+
 	if !slices.Contains(codes, code) {
 		return fmt.Errorf("no change with the code %.40q is held in %s", code, dir)
 	}
+
 	return atomicfile.Write(filepath.Join(dir, confirmedFile), func(f *os.File) error {
 		_, err := f.WriteString(code + "\n")
 		return errors.Join(err, f.Chmod(0o644)) // the connector may run as another user

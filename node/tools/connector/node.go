@@ -45,9 +45,11 @@ func ask[T any](ctx context.Context, c *Connector, send func() (T, error)) (T, e
 			time.Since(start) > retryTimeout {
 			return out, err
 		}
+
 		if first {
 			c.cfg.Log.Info("waiting for the node", "error", err)
 		}
+
 		if delay.Sleep(ctx, time.Second/2+rand.N(time.Second/2)) != nil {
 			return out, err
 		}
@@ -68,14 +70,17 @@ func (c *Connector) catchUp(ctx context.Context) (news bool, _ error) {
 		if err != nil {
 			return news, fmt.Errorf("reading the authority's batches: %w", err)
 		}
+
 		if c.authority == nil || c.authority.list != page.TrustList {
 			if err := c.loadAuthority(ctx, page.Province, page.TrustList); err != nil {
 				return news, err
 			}
 		}
+
 		if err := c.storePage(&page); err != nil {
 			return news, err
 		}
+
 		news = news || page.Reset != "" || len(page.Batches) > 0
 		if !page.More {
 			return news, nil
@@ -88,32 +93,38 @@ func (c *Connector) storePage(page *api.OwnBatches) error {
 	if page.Next == c.store.Cursor && page.Reset == "" {
 		return nil
 	}
+
 	w := c.store.change()
 	number := c.store.Number
 	if page.Reset != "" {
 		if page.Reset != api.ResetStart {
 			c.cfg.Log.Warn("the status log has changed its past, and is read again", "cause", page.Reset)
 		}
+
 		w.clear(tableLog)
 		number = 0
 		c.compared = nil
 	}
+
 	for i := range page.Batches {
 		entries, err := page.Batches[i].Entries()
 		if err != nil {
 			return err
 		}
+
 		// Pebble is faster so
 		slices.SortFunc(entries, func(a, b statuslog.Entry) int { return bytes.Compare(a.Subject[:], b.Subject[:]) })
 		for j := range entries {
 			if err := w.putEntry(&entries[j]); err != nil {
 				return err
 			}
+
 			if !entries[j].Void {
 				number = max(number, entries[j].Number)
 			}
 		}
 	}
+
 	before := c.store.progress
 	c.store.Cursor = page.Next
 	c.store.Number = number
@@ -121,6 +132,7 @@ func (c *Connector) storePage(page *api.OwnBatches) error {
 	if err != nil {
 		c.store.progress = before
 	}
+
 	return err
 }
 
@@ -133,36 +145,44 @@ func (c *Connector) loadAuthority(ctx context.Context, province trust.Province, 
 	if err != nil {
 		return err
 	}
+
 	raw, err := ask(ctx, c, func() ([]byte, error) {
 		return node.Raw(ctx, fmt.Sprintf("/v1/trust-lists/%s?digest=%s", province, digest))
 	})
 	if err != nil {
 		return fmt.Errorf("reading the trust list: %w", err)
 	}
+
 	d, err := list.Read(raw)
 	if err != nil {
 		return err
 	}
+
 	a.anchors = d.Anchors
 	a.files = signedranges.NewReader(d.Anchors, a.Authority)
 	for i := range a.anchors {
 		a.listed[a.anchors[i].Authority] = true
 	}
+
 	keys, err := ask(ctx, c, func() (api.SubjectKeys, error) { return node.SubjectKeys(ctx, token) })
 	if err != nil && !hasCode(err, route.ErrNoSubjectKey.Code) {
 		return err
 	}
+
 	for _, k := range keys.Keys {
 		secret, _ := hex.DecodeString(k.Key) // too short after an error
 		key, err := statuslog.ReadSubjectKey(secret)
 		if err != nil {
 			return err
 		}
+
 		a.keys = append(a.keys, key)
 	}
+
 	if err := c.checkAuthority(a); err != nil {
 		return err
 	}
+
 	c.authority = a
 	c.store.Authority = string(province) + " " + a.Authority
 	return nil
@@ -177,6 +197,7 @@ func (c *Connector) checkAuthority(a *authority) error {
 	case c.cfg.Signer == nil && !a.Operated:
 		return fmt.Errorf("the authority %s signs for itself; name its key directory with --dir", a.Authority)
 	}
+
 	return nil
 }
 
@@ -185,6 +206,7 @@ func (a *authority) checkInterval() error {
 	if a.Interval != 0 {
 		return nil
 	}
+
 	// checkAuthority has found one
 	i := slices.IndexFunc(a.anchors, func(e list.Anchor) bool { return e.Authority == a.Authority })
 	return fmt.Errorf(
@@ -210,10 +232,12 @@ func (c *Connector) heartbeat(ctx context.Context, asOf time.Time) error {
 		if c.cfg.Signer == nil {
 			return c.cfg.Node.PushHeartbeat(ctx, c.cfg.Token, s)
 		}
+
 		envelope, err := c.cfg.Signer.SignHeartbeat(s)
 		if err != nil {
 			return none, err
 		}
+
 		return c.cfg.Node.PushSignedHeartbeat(ctx, c.cfg.Token, envelope)
 	})
 	if hasCode(err, "conflict") { // the log may have lost changes
@@ -222,9 +246,11 @@ func (c *Connector) heartbeat(ctx context.Context, asOf time.Time) error {
 		c.signed = time.Time{}
 		return errLogChanged
 	}
+
 	if err != nil {
 		return fmt.Errorf("sending an issuer heartbeat: %w", err)
 	}
+
 	c.signed = asOf
 	return nil
 }

@@ -58,6 +58,7 @@ func (c *Connector) read(ctx context.Context, a *authority, since time.Time, tab
 					c.cfg.Log.Info("reading the source", "rows", out.count, "total", in.Total)
 				}
 			}
+
 			out.count++
 			return p.each(in, file, func(r row) error {
 				switch {
@@ -67,23 +68,28 @@ func (c *Connector) read(ctx context.Context, a *authority, since time.Time, tab
 				case !table && in.Fields[source.SourceCode] == "" && !r.local:
 					r.word = ""
 				}
+
 				r.stated = !table
 				out.newest = max(out.newest, min(r.at, p.now.UnixMicro()))
 				return out.rows.add(&r)
 			})
 		},
 	}
+
 	out.Result, err = c.cfg.Source.Read(ctx, since, files.add)
 	if err = files.drain(0, err); err != nil {
 		out.rows.close()
 		return nil, err
 	}
+
 	if p.sawLocal && !c.warnedLocal.Swap(true) {
 		c.cfg.Log.Warn(statement.LocalOnly)
 	}
+
 	if p.sawLowerStay && !c.warnedLower.Swap(true) {
 		c.cfg.Log.Warn(statement.LowerStay, "problem", LowerStay, "file", c.ReportPath())
 	}
+
 	return out, nil
 }
 
@@ -104,10 +110,12 @@ func unmappedError(words map[string]bool) error {
 		return fmt.Errorf("%w: more than %d different ones; check that the column has the status",
 			ErrUnmapped, maxUnmapped)
 	}
+
 	var quoted []string
 	for _, word := range slices.Sorted(maps.Keys(words)) {
 		quoted = append(quoted, fmt.Sprintf("%.16q", word))
 	}
+
 	return fmt.Errorf("%w: %s; give each with --map WORD=STATUS", ErrUnmapped, strings.Join(quoted, ", "))
 }
 
@@ -134,6 +142,7 @@ func (p *prefetcher) add(in *source.Row) error {
 	if !hasFile && len(p.waiting) == 0 {
 		return p.next(in, nil)
 	}
+
 	f := &prefetch{in: *in, done: make(chan struct{})}
 	read := func() {
 		defer close(f.done)
@@ -143,11 +152,13 @@ func (p *prefetcher) add(in *source.Row) error {
 			f.err = err
 		}
 	}
+
 	if hasFile && in.Fields[source.Digest] == "" {
 		go read()
 	} else { // a goroutine would cost more
 		read()
 	}
+
 	p.waiting = append(p.waiting, f)
 	return p.drain(p.depth, nil)
 }
@@ -161,5 +172,6 @@ func (p *prefetcher) drain(storePage int, err error) error {
 			err = p.next(&f.in, f.file)
 		}
 	}
+
 	return err
 }

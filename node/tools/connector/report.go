@@ -89,6 +89,7 @@ func (r *row) line(p Problem) []string {
 	if name != "" && strings.ContainsAny(name[:1], "=+-@") { // a spreadsheet would run it
 		name = "'" + name
 	}
+
 	return []string{name, r.status.String(), p.String()}
 }
 
@@ -103,13 +104,16 @@ func (o *outbox) writeReport(fill func(reporter) error) (lines int, _ error) {
 				lines++
 			}
 		}
+
 		err := fill(o.report)
 		w.Flush()
 		if err != nil {
 			return err
 		}
+
 		return w.Error()
 	})
+
 	return lines, err
 }
 
@@ -123,6 +127,7 @@ func (s *store) drops(r, pending, settled *row) bool {
 	if last := cmp.Or(pending, settled); last != nil && r.key.kind() == 0 {
 		return r.missing && !last.missing && last.status != statuslog.StatusValid && last.since > s.UnnamedConfirmed
 	}
+
 	return pending != nil && !s.clearsAdverse(pending.since) && !pending.missing && !pending.flaw.hidesStatus() &&
 		pending.status != statuslog.StatusValid && (settled == nil || settled.status != pending.status) &&
 		(r.missing || r.status == statuslog.StatusValid)
@@ -133,14 +138,17 @@ func (c *Connector) noteDropped(lines [][]string) error {
 	if len(lines) == 0 {
 		return nil
 	}
+
 	if codes, err := readCodes(filepath.Join(c.dir, heldFile)); len(codes) == 0 {
 		return err
 	}
+
 	path := filepath.Join(c.dir, DroppedFile)
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
 		return err
 	}
+
 	c.cfg.Log.Warn("held adverse statuses have left the table and are not sent; if it was restored, state them again",
 		"rows", len(lines), "file", path)
 	return errors.Join(csv.NewWriter(f).WriteAll(lines), f.Sync(), f.Close())

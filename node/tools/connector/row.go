@@ -109,14 +109,17 @@ func (p *parser) parse(in *source.Row, name func(*source.Row, *row) error) (r ro
 	if !known || in.Malformed {
 		status = statuslog.StatusOther
 	}
+
 	r.status = status
 	r.spelling = int64(in.Spelling)
 	if err := name(in, &r); err != nil {
 		return r, err
 	}
+
 	if !known {
 		r.flaw = max(r.flaw, UnknownStatus)
 	}
+
 	if in.Malformed {
 		r.flaw = max(r.flaw, Malformed)
 		r.at = unknownTime
@@ -126,18 +129,22 @@ func (p *parser) parse(in *source.Row, name func(*source.Row, *row) error) (r ro
 			p.unmapped[f[source.Status]] = true
 		}
 	}
+
 	if links := f[source.Predecessor:]; links[0] != "" || links[1] != "" || links[2] != "" {
 		r.links = strings.Join(links, " ")
 	}
+
 	if (r.reason != "" || f[source.SourceCode] != "") &&
 		!p.acceptable(row{key: someKey, status: statuslog.StatusOther, reason: r.reason, word: f[source.SourceCode]}) {
 		r.reason = ""
 		r.word = ""
 		r.flaw = max(r.flaw, BadReason)
 	}
+
 	if (r.links != "" || r.key.kind() != statuslog.KindCredential) && !p.acceptable(r) {
 		r.flaw = max(r.flaw, Malformed)
 	}
+
 	if r.flaw.hidesStatus() { // the word may be from the wrong column, and so be personal data
 		r.status = statuslog.StatusOther
 		r.effective = 0
@@ -145,10 +152,12 @@ func (p *parser) parse(in *source.Row, name func(*source.Row, *row) error) (r ro
 		r.word = ""
 		r.links = ""
 	}
+
 	if r.key.kind() == 0 { // the status decides whether the row holds back issuer heartbeats
 		r.status = status
 		r.spelling = 1
 	}
+
 	return r, nil
 }
 
@@ -172,9 +181,11 @@ func (p *parser) status(word string) (statuslog.Status, bool) {
 	if s, mapped := p.words[word]; mapped {
 		return s, true
 	}
+
 	if word == "正常" {
 		return statuslog.StatusValid, true
 	}
+
 	s, err := statuslog.ParseStatus(word)
 	return s, err == nil && (len(p.words) == 0 || word[0] > '9')
 }
@@ -198,10 +209,12 @@ func (p *parser) name(in *source.Row, r *row) error {
 	default:
 		r.bySubject = true
 	}
+
 	r.key = keyOf(kind, subject)
 	if subject.IsZero() || (kind.OfFile() && !r.bySubject) {
 		r.namesNothing(in)
 	}
+
 	return nil
 }
 
@@ -210,6 +223,7 @@ func (r *row) namesNothing(in *source.Row) {
 	if r.name = fmt.Sprintf("%.256s", r.name); r.name == "" && in.Line > 0 {
 		r.name = "#" + strconv.Itoa(in.Line)
 	}
+
 	r.key = keyOf(0, trust.Subject(sm3.Sum([]byte{byte(r.status)}, []byte(r.name))))
 	r.flaw = cmp.Or(r.flaw, NoLicence)
 }
@@ -224,6 +238,7 @@ func plain(text string) string {
 		case unicode.IsSpace(r) || unicode.Is(unicode.Cf, r):
 			return -1
 		}
+
 		return r
 	}, text)
 }
@@ -238,16 +253,19 @@ func (p *parser) identify(r *row) trust.Subject {
 			err = nil
 		}
 	}
+
 	bare, marked := strings.CutPrefix(r.name, identifier.Verbatim)
 	var local identifier.Name
 	if err != nil {
 		local, _ = identifier.ParseName(identifier.Canonical(r.name))
 	}
+
 	r.version = licence.Version
 	if local.Issuer == p.Authority { // a local name of this authority is not odd
 		marked = true
 		p.sawLocal = p.sawLocal || !r.local
 	}
+
 	switch foreign := err == nil && licence.Issuer != p.Authority; {
 	case foreign && p.listed[licence.Issuer], local.Issuer != p.Authority && p.listed[local.Issuer]:
 		r.flaw = OtherAuthority
@@ -257,16 +275,20 @@ func (p *parser) identify(r *row) trust.Subject {
 	case !marked && (err != nil || (foreign && licence.Strict())): // a real licence may carry it
 		r.flaw = OddIdentifier
 	}
+
 	if err != nil && statement.HidesLower(r.name) {
 		r.flaw = LowerStay
 		p.sawLowerStay = true
 	}
+
 	if len(p.keys) == 1 {
 		return p.keys[0].Subject(r.name)
 	}
+
 	for _, k := range p.keys {
 		r.subjects = append(r.subjects, k.Subject(r.name))
 	}
+
 	oldest := r.subjects[len(p.keys)-1]
 	codes, known := p.codes[licence.Type]
 	if !known {
@@ -275,9 +297,11 @@ func (p *parser) identify(r *row) trust.Subject {
 			p.codes[licence.Type] = codes
 		}
 	}
+
 	if codes {
 		slices.Reverse(r.subjects)
 	}
+
 	return oldest
 }
 
@@ -287,14 +311,17 @@ func (p *parser) times(in *source.Row, r *row) {
 		if err != nil {
 			r.flaw = max(r.flaw, BadTime)
 		}
+
 		return t
 	}
+
 	effective := parse(source.Effective)
 	changed := parse(source.Changed)
 	latest := p.now.Add(clockSlack)
 	if !effective.IsZero() {
 		r.effective = trust.TimeOf(effective)
 	}
+
 	if text := in.Fields[source.Expires]; text != "" {
 		var readable bool
 		if r.expires, readable = fields.End(text, p.zone); !readable {
@@ -304,9 +331,11 @@ func (p *parser) times(in *source.Row, r *row) {
 			r.expires = statuslog.NoEnd
 		}
 	}
+
 	if effective.After(latest) && r.status != statuslog.StatusValid {
 		r.flaw = max(r.flaw, Future)
 	}
+
 	switch {
 	case changed.After(latest):
 		r.at = unknownTime
@@ -331,9 +360,11 @@ func (r *row) event(subject trust.Subject, effective trust.Time) (e statuslog.Ev
 	if r.expires > effective && e.Kind != statuslog.KindFile { // a file's end is in its affirmation
 		e.Expires = r.expires
 	}
+
 	if r.links == "" {
 		return e, nil
 	}
+
 	parts := strings.SplitN(r.links, " ", 3)
 	for i, link := range []**statuslog.Link{&e.Predecessor, &e.Successor} {
 		if province, subject, _ := strings.Cut(parts[i], "/"); parts[i] != "" {
@@ -341,11 +372,13 @@ func (r *row) event(subject trust.Subject, effective trust.Time) (e statuslog.Ev
 			err = cmp.Or(err, (*link).Subject.UnmarshalText([]byte(subject)))
 		}
 	}
+
 	if position, index, _ := strings.Cut(parts[2], "/"); parts[2] != "" {
 		p, errPosition := strconv.ParseUint(position, 10, 53)
 		i, errIndex := strconv.ParseUint(cmp.Or(index, "0"), 10, 12)
 		e.Corrects = &statuslog.EventRef{Position: p, Index: uint32(i)}
 		err = cmp.Or(err, errPosition, errIndex)
 	}
+
 	return e, err
 }

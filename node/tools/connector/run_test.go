@@ -36,6 +36,7 @@ func TestRuns(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { test(w.fileOffice(t)) })
 	}
+
 	// last, because it changes the node
 	t.Run("restored cluster", func(t *testing.T) { restoredCluster(w.fileOffice(t)) })
 }
@@ -46,6 +47,7 @@ func (o *office) rows(words ...string) []string {
 	for n, word := range slices.Concat(words, slices.Repeat([]string{"正常"}, 100))[:100] {
 		rows = append(rows, o.id(n)+","+word)
 	}
+
 	return rows
 }
 
@@ -61,6 +63,7 @@ func noInterval(o *office) {
 		len(o.events()) > 0 {
 		o.Errorf("Run() = %v, want the operator's command and nothing sent", err)
 	}
+
 	o.once(1, false) // a person sees its exit code
 }
 
@@ -75,8 +78,10 @@ func afterHold(o *office) {
 		if hold.Adverse != held {
 			o.Fatalf("%d adverse statuses are held, want %d", hold.Adverse, held)
 		}
+
 		return hold
 	}
+
 	o.export(o.rows()...)
 	o.cfg.Source = comparedAt{o.cfg.Source, time.Now().Add(-2 * time.Hour)} // longer ago than the heartbeat interval
 	o.once(0, false)
@@ -93,6 +98,7 @@ func afterHold(o *office) {
 		}) {
 		o.Errorf("the doctor finds %+v, want the overdue authority %s", findings, o.Code)
 	}
+
 	must(0, connector.Confirm(o.cfg.Dir, first.Code))
 	change(0, 0, "", 30, 30)
 }
@@ -113,10 +119,12 @@ func dryRun(o *office) {
 			o.Errorf("a dry run = %+v with %d lines, want %s, held = %v and no event", out, listed, want, held)
 		}
 	}
+
 	dry("map[revoked:1 suspended:2]", false, "吊销", "暂扣", "暂扣")
 	if !o.profile().Overdue {
 		o.Error("a dry run has sent an issuer heartbeat")
 	}
+
 	o.once(3, false)
 	dry("map[]", true, slices.Repeat([]string{"吊销"}, 50)...)
 	dry("map[valid:1]", false, "吊销", "正常", "暂扣")
@@ -139,12 +147,15 @@ func (f *followed) Read(ctx context.Context, since time.Time, each func(*source.
 		if f.compared && f.failure != nil {
 			return source.Result{}, f.failure
 		}
+
 		f.compared = true
 	}
+
 	result, err := f.cfg.Source.Read(ctx, since, func(r *source.Row) error {
 		r.Spelling = 1
 		return each(r)
 	})
+
 	result.Follows = true
 	return result, err
 }
@@ -161,12 +172,15 @@ func unmappedChanges(o *office) {
 		o.export(o.rows(words...)...)
 		c := must(connector.Open(o.cfg))
 		defer c.Close()
+
 		_, err := c.Apply(o.Context())
 		return err
 	}
+
 	if err := apply("吊销", "暂停"); !errors.Is(err, connector.ErrUnmapped) || len(o.events()) > 0 {
 		o.Errorf("the first Apply() = %v with %d events, want %v and none", err, len(o.events()), connector.ErrUnmapped)
 	}
+
 	must(0, apply("吊销"))
 	must(0, apply("吊销", "暂停"))
 	o.want("revoked other")
@@ -180,6 +194,7 @@ func laterFailure(o *office) {
 	o.until(c, "a comparison has failed", func(connector.Outcome) bool {
 		return strings.Contains(o.log.String(), "the server hangs")
 	})
+
 	o.export(o.rows("正常", "吊销")...)
 	must(c.Pass(o.Context()))
 	must(0, c.Close())
@@ -187,8 +202,10 @@ func laterFailure(o *office) {
 
 	c = o.follow(source.ErrIncomplete)
 	defer c.Close()
+
 	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
 	defer cancel()
+
 	if err := c.Run(ctx); !errors.Is(err, source.ErrIncomplete) {
 		o.Errorf("Run() = %v, want %v", err, source.ErrIncomplete)
 	}
@@ -200,15 +217,18 @@ func restoredCluster(o *office) {
 	operator := must(o.Nodes()[0].AddOperator("operator"))
 	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
 	defer cancel()
+
 	var backup bytes.Buffer
 	must(0, nodetest.Until(ctx, "the node knows the token", func() (bool, error) {
 		_, err := o.node.Snapshot(ctx, operator, &backup)
 		return err == nil, nil
 	}))
+
 	o.cfg.Poll = time.Hour // no comparison follows the first
 	o.export(o.rows("吊销")...)
 	c := o.follow(nil)
 	defer c.Close()
+
 	must(c.Pass(ctx))
 
 	must(0, n.Stop())

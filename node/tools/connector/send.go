@@ -63,10 +63,12 @@ func (c *Connector) newOutbox(ctx context.Context) (*outbox, error) {
 	if c.cfg.Signer != nil || !c.authority.SecondOfficer {
 		return o, nil
 	}
+
 	all, err := ask(ctx, c, func() ([]api.Proposal, error) { return c.cfg.Node.Proposals(ctx, c.cfg.Token) })
 	if err != nil {
 		return nil, err
 	}
+
 	o.stages = map[trust.Digest]state.ProposalStatus{}
 	for _, p := range all {
 		// from before a crash, or from a person
@@ -75,20 +77,24 @@ func (c *Connector) newOutbox(ctx context.Context) (*outbox, error) {
 			if err == nil {
 				err = c.note(&p)
 			}
+
 			if err != nil {
 				return nil, err
 			}
 		}
 	}
+
 	for id := range c.noted {
 		if !isOpen(o.stages[id]) {
 			delete(c.noted, id)
 		}
 	}
+
 	// a proposal that was just approved is neither open nor in the copy of the log
 	if news, err := c.catchUp(ctx); err != nil || news {
 		return nil, cmp.Or(err, errLogChanged)
 	}
+
 	return o, nil
 }
 
@@ -107,6 +113,7 @@ func (c *Connector) note(p *api.Proposal) error {
 			w.set(tableProposed, k[:], binary.BigEndian.AppendUint64(append(p.ID[:], byte(status)), c.store.Pass))
 		}
 	}
+
 	c.noted[p.ID] = true
 	return w.commit(false)
 }
@@ -124,6 +131,7 @@ func (o *outbox) proposed(it *item) (p Problem) {
 			p = Rejected
 		}
 	})
+
 	return p
 }
 
@@ -143,9 +151,11 @@ func (o *outbox) addRow(
 	case supplement == nil:
 		return o.done(&item{row: r, problem: problem}, 0)
 	}
+
 	if err != nil || supplement == nil {
 		return err
 	}
+
 	return o.add(ctx, item{event: *supplement, row: r, problem: problem, settles: e == nil})
 }
 
@@ -155,18 +165,22 @@ func (o *outbox) add(ctx context.Context, it item) error {
 		if held := o.proposed(&it); held != 0 {
 			return o.done(&it, held)
 		}
+
 		if it.event.Kind != statuslog.KindIssuance && state.NeedsApproval(it.event) {
 			q = &o.queues[1]
 		}
 	}
+
 	q.items = append(q.items, it)
 	q.bytes = q.bytes + 220 + 2*(len(it.event.Reason)+len(it.event.SourceCode)+len(it.row.links))
 	if it.event.Licence != nil || it.event.Corrects != nil {
 		q.bytes += 80
 	}
+
 	if len(q.items) < statuslog.MaxEvents && q.bytes < statuslog.MaxBatchBytes-16<<10 {
 		return nil
 	}
+
 	return o.send(ctx, q)
 }
 
@@ -174,6 +188,7 @@ func (o *outbox) flush(ctx context.Context) error {
 	if err := o.send(ctx, &o.queues[0]); err != nil {
 		return err
 	}
+
 	return o.send(ctx, &o.queues[1])
 }
 
@@ -181,23 +196,28 @@ func (o *outbox) send(ctx context.Context, q *queue) (err error) {
 	if len(q.items) == 0 || o.view.err != nil { // after an error, a history may be incomplete
 		return o.view.err
 	}
+
 	events := make([]statuslog.Event, len(q.items))
 	for i := range q.items {
 		events[i] = q.items[i].event
 	}
+
 	var held Problem
 	if q == &o.queues[0] && o.cfg.DryRun {
 		o.list(q.items)
 	} else if q == &o.queues[0] {
 		err = o.append(ctx, events)
 	}
+
 	if q == &o.queues[1] || hasCode(err, state.ApprovalRequired) {
 		held = Unapproved
 		err = o.propose(ctx, events)
 	}
+
 	for i := 0; i < len(q.items) && err == nil; i++ {
 		err = o.done(&q.items[i], held)
 	}
+
 	*q = queue{items: q.items[:0]}
 	return err
 }
@@ -207,6 +227,7 @@ func (o *outbox) request(events []statuslog.Event) api.Events {
 	for i := range events {
 		in.Events[i] = api.EventOf(&events[i])
 	}
+
 	return in
 }
 
@@ -215,6 +236,7 @@ func (o *outbox) append(ctx context.Context, events []statuslog.Event) error {
 		if o.cfg.Signer != nil {
 			return none, o.cfg.Signer.Append(ctx, o.number+1, events)
 		}
+
 		in := o.request(events)
 		in.Number = o.number + 1
 		return o.cfg.Node.PushNumbered(ctx, o.cfg.Token, in)
@@ -224,6 +246,7 @@ func (o *outbox) append(ctx context.Context, events []statuslog.Event) error {
 	} else if err != nil {
 		return fmt.Errorf("sending batch %d: %w", o.number+1, err)
 	}
+
 	o.number = o.number + 1
 	o.sent = o.sent + len(events)
 	o.total = o.total + len(events)
@@ -231,6 +254,7 @@ func (o *outbox) append(ctx context.Context, events []statuslog.Event) error {
 		o.shown = time.Now()
 		o.cfg.Log.Info("sending statuses", "sent", o.sent)
 	}
+
 	return nil
 }
 
@@ -239,16 +263,19 @@ func (o *outbox) propose(ctx context.Context, events []statuslog.Event) error {
 	if o.cfg.DryRun {
 		return nil
 	}
+
 	key := fmt.Sprint(sourceCodePrefix, "-", o.number) // the same events may be needed again after a later batch
 	p, err := ask(ctx, o.Connector, func() (api.Proposal, error) {
 		return o.cfg.Node.Propose(ctx, o.cfg.Token, key, o.request(events))
 	})
+
 	switch {
 	case hasCode(err, state.Conflict) || hasCode(err, trust.TooLarge):
 		return nil
 	case err != nil:
 		return fmt.Errorf("proposing %d changes: %w", len(events), err)
 	}
+
 	o.cfg.Log.Info("changes wait for a second officer", "changes", len(events), "proposal", p.ID.Short())
 	return o.note(&p)
 }

@@ -44,6 +44,7 @@ func (v *view) effect(r *row, e *statuslog.Event, now trust.Time) effect {
 			return effect{adverse: is && !was, lifts: was && !is}
 		}
 	}
+
 	return effectOf(r, e)
 }
 
@@ -54,10 +55,12 @@ func (t *pendingCounts) add(r *row, does effect, problem Problem, a *ChangeBudge
 		if r.implied() {
 			t.implied++
 		}
+
 		if r.since > a.Held {
 			t.later++
 		}
 	}
+
 	if r.since > a.Cleared {
 		// With the prefix, the authority says that the row is right.
 		declaredCorrect := r.flaw == LowerStay && strings.HasPrefix(r.name, identifier.Verbatim)
@@ -66,12 +69,15 @@ func (t *pendingCounts) add(r *row, does effect, problem Problem, a *ChangeBudge
 		} else if !r.missing && r.flaw != 0 && !declaredCorrect && (!r.local || r.flaw == Twice) {
 			t.Flawed++
 		}
+
 		if does.lifts {
 			t.Lifted = t.Lifted + 1
 			t.undated = t.undated || r.undated
 		}
+
 		t.backwards = t.backwards || (problem == Final && r.afterAdverse)
 	}
+
 	if t.Counts != before.Counts || problem == Final {
 		t.latest = max(t.latest, r.since)
 	}
@@ -96,6 +102,7 @@ func (c *Connector) limitChanges(ctx context.Context, v *view, now time.Time) (*
 	if err != nil {
 		return nil, err
 	}
+
 	// A row that changes gets a later pass. So the rows up to a pass are among those that the person saw.
 	number, _, _ := strings.Cut(code, "-")
 	if pass, _ := strconv.ParseUint(number, 10, 64); code == c.passCode(pass) && pass > s.Cleared {
@@ -104,6 +111,7 @@ func (c *Connector) limitChanges(ctx context.Context, v *view, now time.Time) (*
 	} else if code == c.unnamedCode(pass) {
 		s.UnnamedConfirmed = max(s.UnnamedConfirmed, pass)
 	}
+
 	var t pendingCounts
 	for r := range v.rows(tablePending) {
 		if r.since > s.Cleared && !r.obsolete(trust.TimeOf(now)) {
@@ -111,9 +119,11 @@ func (c *Connector) limitChanges(ctx context.Context, v *view, now time.Time) (*
 			t.add(r, v.effect(r, e, trust.TimeOf(now)), problem, &s.ChangeBudget)
 		}
 	}
+
 	if err := cmp.Or(v.err, ctx.Err()); err != nil {
 		return nil, err
 	}
+
 	held := s.Emptied > s.Cleared
 	limits := c.limits(cmp.Or(s.Rows, rows))
 	if s.Rows == 0 { // the first load has years of changes, but few tables have mostly adverse rows or only bad ones
@@ -141,15 +151,18 @@ func (c *Connector) limitChanges(ctx context.Context, v *view, now time.Time) (*
 			s.Held = s.Pass
 		}
 	}
+
 	if !held {
 		s.Cleared = s.Pass
 		s.Rows = rows
 		return nil, s.change().commit(true)
 	}
+
 	hold := &Hold{Code: c.passCode(max(t.latest, s.Emptied, s.Cleared+1)), Rows: rows, Counts: t.Counts}
 	if err := s.change().commit(true); err != nil {
 		return nil, err
 	}
+
 	return hold, c.publish(hold)
 }
 
@@ -172,19 +185,23 @@ func (c *Connector) settle(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+
 	now := time.Now()
 	out := Outcome{}
 	o.view = c.store.view()
 	defer func() { err = errors.Join(err, o.view.close()) }()
+
 	if out.Hold, err = c.limitChanges(ctx, o.view, now); err != nil {
 		return err
 	}
+
 	unnamed := 0
 	latest := uint64(0)
 	out.Reported, err = o.writeReport(func(report reporter) error {
 		if out.Waiting, err = c.sendPending(ctx, o, trust.TimeOf(now), report); err != nil {
 			return err
 		}
+
 		after := c.store.view()
 		for r := range after.rows(tableProblems) {
 			report(r, r.flaw)
@@ -193,8 +210,10 @@ func (c *Connector) settle(ctx context.Context) (err error) {
 				latest = max(latest, r.since)
 			}
 		}
+
 		return after.close()
 	})
+
 	switch {
 	case err != nil || out.Hold != nil:
 	case unnamed > 0: // the log may lack a revocation
@@ -203,15 +222,19 @@ func (c *Connector) settle(ctx context.Context) (err error) {
 	default:
 		err = c.release()
 	}
+
 	if err != nil {
 		return err
 	}
+
 	if o.sent > 0 {
 		c.cfg.Log.Info("statuses are in the log", "sent", o.sent, "batch", o.number)
 	}
+
 	if out.Reported != c.outcome.Reported && out.Reported > 0 {
 		c.cfg.Log.Warn("the report lists rows that need a person", "rows", out.Reported, "file", c.ReportPath())
 	}
+
 	c.outcome = out
 	c.unsettled = out.Hold != nil || out.Waiting > 0
 	return nil
@@ -238,14 +261,17 @@ func (c *Connector) sendPending(
 			kept = true
 			return nil
 		}
+
 		if it.event.Kind == statuslog.KindAffirmation && !it.settles {
 			return nil
 		}
+
 		count++
 		if r.status != statuslog.StatusValid &&
 			(it.event.Status == r.status || new(v.history(r)).state().Status == r.status) {
 			r.batch = o.number
 		}
+
 		w.delete(tablePending, r.key)
 		if r.obsolete(now) {
 			w.delete(tableSettled, r.key)
@@ -253,6 +279,7 @@ func (c *Connector) sendPending(
 			encoded = r.appendTo(encoded[:0])
 			w.set(tableSettled, r.key[:], encoded)
 		}
+
 		if it.problem != 0 {
 			line := row{
 				key:      r.key,
@@ -266,8 +293,10 @@ func (c *Connector) sendPending(
 		} else if v.row(tableProblems, r.key) != nil {
 			w.delete(tableProblems, r.key)
 		}
+
 		return cmp.Or(v.err, ctx.Err(), w.commitIfLarge())
 	}
+
 	for r := range v.rows(tablePending) {
 		h := v.history(r)
 		e, problem := decide(r, h, now)
@@ -281,15 +310,19 @@ func (c *Connector) sendPending(
 		default:
 			err = o.addRow(ctx, r, h, e, problem, now)
 		}
+
 		if err != nil {
 			return 0, err
 		}
 	}
+
 	if err := o.flush(ctx); err != nil {
 		return 0, err
 	}
+
 	if count > statuslog.MaxEvents && !kept { // or each later pass would step over all the deleted keys
 		w.clear(tablePending)
 	}
+
 	return waiting, cmp.Or(v.err, w.commit(false))
 }

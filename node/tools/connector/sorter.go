@@ -40,11 +40,13 @@ func (s *sorter) add(r *row) (err error) {
 	if len(b.buffer) < bufferBytes {
 		return nil
 	}
+
 	if s.file == nil {
 		if s.file, err = osfile.CreateTemp(s.dir, Temporary); err != nil {
 			return err
 		}
 	}
+
 	n, err := s.file.Write(b.buffer)
 	b.buffer = b.buffer[:0]
 	b.chunks = append(b.chunks, [2]int64{s.size, int64(n)})
@@ -62,19 +64,23 @@ func (s *sorter) groups(ctx context.Context) iter.Seq2[[]row, error] {
 			if err == nil {
 				err = ctx.Err()
 			}
+
 			for j := 0; j < len(encoded) && err == nil; j++ {
 				var r row
 				if r, err = readRow(encoded[j]); err != nil {
 					break
 				}
+
 				group = append(group, r)
 				if j+1 == len(encoded) || key(encoded[j+1]) != r.key {
 					if !yield(group, nil) {
 						return
 					}
+
 					group = group[:0]
 				}
 			}
+
 			if err != nil {
 				yield(nil, err)
 				return
@@ -94,18 +100,22 @@ func (s *sorter) sorted(b *bucket, memory *[]byte) (encoded [][]byte, _ error) {
 			return nil, err
 		}
 	}
+
 	data = append(data, b.buffer...)
 	for *memory = data; len(data) > 0; {
 		end := 4 + binary.BigEndian.Uint32(data)
 		encoded = append(encoded, data[4:end])
 		data = data[end:]
 	}
+
 	slices.SortFunc(encoded, func(a, b []byte) int {
 		if order := bytes.Compare(a[:len(key{})], b[:len(key{})]); order != 0 {
 			return order
 		}
+
 		return cap(b) - cap(a) // an earlier row has more of the array after it
 	})
+
 	return encoded, nil
 }
 

@@ -65,6 +65,7 @@ func openStore(dir string) (*store, error) {
 	if err := os.MkdirAll(filepath.Join(dir, "db"), 0o700); err != nil {
 		return nil, err
 	}
+
 	options := &pebble.Options{
 		Logger:             quiet{pebble.DefaultLogger},
 		CacheSize:          24 << 20,
@@ -75,22 +76,27 @@ func openStore(dir string) (*store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening %s, which only one connector may use at a time: %w", dir, err)
 	}
+
 	s := &store{db: db, progress: progress{Salt: rand.Text()}}
 	left, _ := filepath.Glob(filepath.Join(dir, Temporary+"*")) // a name with a bracket only keeps its files
 	for _, name := range left {
 		_ = os.RemoveAll(name)
 	}
+
 	// not confirmedFile, which another process may be writing
 	for _, name := range []string{ReportFile, dryRunFile, heldFile} {
 		atomicfile.RemoveTemporary(filepath.Join(dir, name))
 	}
+
 	value, closer, err := db.Get([]byte{tableProgress})
 	if err == nil {
 		err = errors.Join(json.Unmarshal(value, &s.progress), closer.Close())
 	}
+
 	if err != nil && !errors.Is(err, pebble.ErrNotFound) {
 		return nil, errors.Join(err, db.Close())
 	}
+
 	return s, nil
 }
 
@@ -121,6 +127,7 @@ func (c *change) commit(sync bool) error {
 	if err != nil {
 		return err
 	}
+
 	c.set(tableProgress, nil, value)
 	err = c.batch.Commit(&pebble.WriteOptions{Sync: sync})
 	c.batch = c.db.NewBatch()
@@ -132,6 +139,7 @@ func (c *change) commitIfLarge() error {
 	if c.batch.Len() < 1<<20 {
 		return nil
 	}
+
 	return c.commit(false)
 }
 
@@ -187,6 +195,7 @@ func (v *view) close() error {
 	for _, it := range v.tables {
 		v.fail(it.Close())
 	}
+
 	v.fail(v.snapshot.Close())
 	return v.err
 }
@@ -211,6 +220,7 @@ func (v *view) each(table byte, k key, f func(rest, value []byte)) {
 		it = v.open(table)
 		v.tables[table] = it
 	}
+
 	v.key = append(append(v.key[:0], table), k[:]...)
 	if table == tableLog {
 		for it.SeekGE(v.key); it.Valid() && bytes.HasPrefix(it.Key(), v.key); it.Next() {
@@ -219,6 +229,7 @@ func (v *view) each(table byte, k key, f func(rest, value []byte)) {
 	} else if it.SeekPrefixGE(v.key) { // SeekGE would step over all deleted keys that follow
 		f(nil, it.Value())
 	}
+
 	v.fail(it.Error())
 }
 
@@ -229,6 +240,7 @@ func (v *view) row(table byte, k key) (found *row) {
 		found = &r
 		v.fail(err)
 	})
+
 	return found
 }
 
@@ -243,6 +255,7 @@ func (v *view) rows(table byte) func(yield func(*row) bool) {
 				break
 			}
 		}
+
 		v.fail(it.Close())
 	}
 }
@@ -262,6 +275,7 @@ func (v *view) history(r *row) history {
 			h.other.Entry = other.statedBy(h.other.Entry)
 		}
 	}
+
 	return h
 }
 
@@ -274,6 +288,7 @@ func (v *view) historyOf(kind statuslog.Kind, subjects ...trust.Subject) history
 			if h.entries == nil {
 				h.subject = subject
 			}
+
 			h.entries = append(h.entries, statuslog.Entry{
 				Ref: statuslog.EventRef{
 					Position: binary.BigEndian.Uint64(rest),
@@ -297,6 +312,7 @@ func (v *view) historyOf(kind statuslog.Kind, subjects ...trust.Subject) history
 			})
 		})
 	}
+
 	statuslog.SortEntries(h.entries)
 	return h
 }

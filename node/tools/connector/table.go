@@ -20,6 +20,7 @@ func (c *Connector) compare(ctx context.Context, a *authority) (*reading, error)
 		return nil, err
 	}
 	defer whole.rows.close()
+
 	out := *whole
 	v := c.store.view()
 	out.rows = &sorter{dir: c.dir}
@@ -28,6 +29,7 @@ func (c *Connector) compare(ctx context.Context, a *authority) (*reading, error)
 		out.rows.close()
 		return nil, err
 	}
+
 	out.ended = time.Now()
 	out.took = time.Since(start)
 	return &out, nil
@@ -37,26 +39,34 @@ func differences(ctx context.Context, v *view, table *sorter, found func(*row) e
 	now := trust.TimeOf(time.Now())
 	nextPending, stopPending := iter.Pull(v.rows(tablePending))
 	defer stopPending()
+
 	nextSettled, stopSettled := iter.Pull(v.rows(tableSettled))
 	defer stopSettled()
+
 	pending, _ := nextPending()
 	settled, _ := nextSettled()
+
 	// known returns the connector's next row unless its key is above k, which may be nil.
 	known := func(k *key) (r *row) {
 		if r = pending; r == nil || (settled != nil && settled.key.less(r.key)) {
 			r = settled
 		}
+
 		if r == nil || (k != nil && k.less(r.key)) {
 			return nil
 		}
+
 		if pending != nil && pending.key == r.key {
 			pending, _ = nextPending()
 		}
+
 		if settled != nil && settled.key == r.key {
 			settled, _ = nextSettled()
 		}
+
 		return r
 	}
+
 	check := func(r row, last *row) {
 		next, changed := r.after(last, nil, 0)
 		if !changed {
@@ -66,48 +76,59 @@ func differences(ctx context.Context, v *view, table *sorter, found func(*row) e
 			noted := cmp.Or(v.row(tableProblems, r.key), &row{})
 			changed = e != nil || supplement != nil || problem != noted.flaw || next.obsolete(now)
 		}
+
 		if changed && err == nil {
 			err = found(&r)
 		}
 	}
+
 	for group, failed := range table.groups(ctx) {
 		if err = cmp.Or(err, failed); err != nil {
 			return err
 		}
+
 		r := merge(group)
 		last := known(&r.key)
 		for ; last != nil && last.key != r.key; last = known(&r.key) {
 			check(row{key: last.key, missing: true}, last)
 		}
+
 		check(r, last)
 	}
+
 	for last := known(nil); last != nil; last = known(nil) {
 		check(row{key: last.key, missing: true}, last)
 	}
+
 	return err
 }
 
 // storeRows makes the rows of a reading pending if they say something new. It does so for all rows of a comparison.
 func (c *Connector) storeRows(ctx context.Context, in *reading, comparison bool) (err error) {
 	defer in.rows.close()
+
 	if in.rows.rows == 0 {
 		return nil
 	}
+
 	v := c.store.view()
 	w := c.store.change()
 	pass := c.store.Pass + 1
 	defer func() { err = errors.Join(err, v.close()) }()
+
 	var encoded []byte
 	var dropped [][]string
 	for group, err := range in.rows.groups(ctx) {
 		if err != nil {
 			return err
 		}
+
 		r := merge(group)
 		if r.at == 0 {
 			r.at = in.AsOf.UnixMicro()
 			r.undated = true
 		}
+
 		pending := v.row(tablePending, r.key)
 		settled := v.row(tableSettled, r.key)
 		last := cmp.Or(pending, settled)
@@ -115,9 +136,11 @@ func (c *Connector) storeRows(ctx context.Context, in *reading, comparison bool)
 		if !comparison && (!r.partial(last) || (c.failed && r.status == statuslog.StatusValid)) {
 			continue
 		}
+
 		if c.store.drops(&r, pending, settled) {
 			dropped = append(dropped, last.line(Unconfirmed))
 		}
+
 		next, changed := r.after(last, settled, pass)
 		switch {
 		case v.err != nil:
@@ -130,18 +153,22 @@ func (c *Connector) storeRows(ctx context.Context, in *reading, comparison bool)
 		default:
 			continue
 		}
+
 		c.store.Pass = pass
 		c.unsettled = true
 		if len(dropped) == maxLimit {
 			err = c.noteDropped(dropped)
 			dropped = nil
 		}
+
 		if err := cmp.Or(err, w.commitIfLarge()); err != nil {
 			return err
 		}
 	}
+
 	if err := c.noteDropped(dropped); err != nil || c.store.Pass != pass {
 		return err
 	}
+
 	return w.commit(false)
 }

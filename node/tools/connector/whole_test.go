@@ -29,19 +29,23 @@ func withheldRows(o *office) {
 		show = "ALTER TABLE $T DISABLE ROW LEVEL SECURITY"
 		cause = "row-level security"
 	}
+
 	fails := func() {
 		o.Helper()
 		o.sql("%s", hide)
 		defer o.sql("%s", show)
+
 		if _, err := o.try(); !errors.Is(err, source.ErrIncomplete) || !strings.Contains(err.Error(), cause) {
 			o.Errorf("Pass() = %v, want %v with %q", err, source.ErrIncomplete, cause)
 		}
 	}
+
 	o.set("暂扣", "n IN (0, 99)")
 	fails()
 	if !o.profile().Overdue {
 		o.Error("an issuer heartbeat after a part of the table")
 	}
+
 	o.once(2, false)
 	o.set("正常", "n = 0")
 	fails()
@@ -61,15 +65,19 @@ func reloaded(o *office) {
 	if o.mySQL() { // its TRUNCATE commits, and its readers do not wait
 		must(reload.Exec("DELETE FROM s" + o.table))
 		defer reload.Rollback()
+
 		o.once(0, false)
 		return
 	}
+
 	must(reload.Exec(strings.ReplaceAll("TRUNCATE s$T; INSERT INTO s$T VALUES (0)", "$T", o.table)))
 	var job sync.WaitGroup
 	defer job.Wait()
+
 	job.Go(func() {
 		ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
 		defer cancel()
+
 		err := nodetest.Until(ctx, "the connector waits for the lock", func() (waits bool, err error) {
 			err = o.db.DB.QueryRow("SELECT count(*) > 0 FROM pg_locks WHERE NOT granted").Scan(&waits)
 			return waits, err
@@ -78,6 +86,7 @@ func reloaded(o *office) {
 			o.Error(err)
 		}
 	})
+
 	o.once(0, false)
 }
 
@@ -85,14 +94,17 @@ func reloaded(o *office) {
 func changingTable(o *office) {
 	db := must(source.NewDatabase(o.database))
 	defer db.Close()
+
 	ctx, stop := context.WithCancel(o.Context())
 	var writer sync.WaitGroup
 	defer writer.Wait()
 	defer stop()
+
 	writer.Go(func() {
 		for o.db.Exec(ctx, "INSERT INTO "+o.table+" (n) VALUES (-1)") == nil {
 		}
 	})
+
 	for sizes, deadline := map[int]bool{}, time.Now().Add(time.Minute); len(sizes) < 50; {
 		rows := 0
 		_, err := db.Read(ctx, time.Time{}, func(*source.Row) error {
@@ -102,6 +114,7 @@ func changingTable(o *office) {
 		if err != nil || time.Now().After(deadline) {
 			o.Fatalf("Read() after %d sizes of the table = %v", len(sizes), err)
 		}
+
 		sizes[rows] = true
 	}
 }
@@ -116,6 +129,7 @@ func serversZone(o *office) {
 	if o.mySQL() {
 		zoned = "timestamp(6) NULL"
 	}
+
 	o.sql("ALTER TABLE $T ADD zoned %s; UPDATE $T SET zoned = NOW() - INTERVAL '1' HOUR, changed = NULL", zoned)
 	o.sql("UPDATE $T SET changed = NOW() - INTERVAL '3' HOUR WHERE n = 0")
 	o.database.Query = "SELECT id AS identifier, zoned AS changed, " +
@@ -123,6 +137,7 @@ func serversZone(o *office) {
 		o.table
 	c, done := o.open()
 	defer done()
+
 	must(c.Pass(o.Context()))
 	o.sql("UPDATE $T SET zt = '吊销', zoned = NOW() WHERE n = 1")
 	must(c.Pass(o.Context()))
@@ -138,6 +153,7 @@ func encoding(o *office) {
 		o.once(1, false)
 		return
 	}
+
 	o.sql("CREATE DATABASE legacy ENCODING 'SQL_ASCII' TEMPLATE template0")
 	o.database.Address = strings.TrimSuffix(o.db.Address, "postgres") + "legacy"
 	from := " AS status, '" + o.id(0) +
@@ -146,6 +162,7 @@ func encoding(o *office) {
 	if _, err := o.try(); err == nil || !strings.Contains(err.Error(), "the encoding SQL_ASCII") {
 		o.Errorf("Pass() = %v, want an error that names the encoding", err)
 	}
+
 	// as on the page
 	o.database.Query = "SELECT convert_from(convert(convert_to(zt, 'SQL_ASCII'), 'GBK', 'UTF8'), 'UTF8')" + from
 	o.once(1, false)
@@ -162,9 +179,11 @@ func signIn(o *office) {
 			"COPY (SELECT WHERE false) TO PROGRAM 'sed -i \"1i host all foreigner 127.0.0.1/32 gss\" pg_hba.conf'; SELECT pg_reload_conf()",
 		)
 	}
+
 	o.database.Address = strings.Replace(o.db.Address, "hutong:", "foreigner:", 1)
 	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
 	defer cancel()
+
 	var last error
 	if nodetest.Until(ctx, "the server has reloaded its rules", func() (bool, error) {
 		_, last = o.try()

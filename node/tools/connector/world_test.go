@@ -57,6 +57,7 @@ func newWorld(t *testing.T, rate config.Rate, approvalAbove uint32) *world {
 			Operated: true,
 		})
 	}
+
 	f := must(nodetest.New(nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{plan}}))
 	t.Cleanup(func() { must(0, f.Close()) })
 	must(0, f.Start())
@@ -69,6 +70,7 @@ func newWorld(t *testing.T, rate config.Rate, approvalAbove uint32) *world {
 			l.Anchors[i].Formats = append(l.Anchors[i].Formats, pdf.Format)
 		}
 	}
+
 	must(client.WhileBusy(t.Context(), func() (int, error) { return 0, f.Publish(t.Context(), l) }))
 	return &world{Federation: f, node: f.Nodes()[0].Client}
 }
@@ -115,6 +117,7 @@ func (w *world) office(t *testing.T, db *servers.Database, n int) *office {
 	if o.mySQL() {
 		kind = "datetime(6)"
 	}
+
 	o.sql("CREATE TABLE $T (n int, id varchar(200), zt varchar(20), changed %s); CREATE INDEX i$T ON $T (id)", kind)
 	o.insert(0, n)
 	t.Cleanup(func() {
@@ -123,6 +126,7 @@ func (w *world) office(t *testing.T, db *servers.Database, n int) *office {
 			t.Errorf("the log has an identifier or the password:\n%s", text)
 		}
 	})
+
 	return o
 }
 
@@ -157,6 +161,7 @@ func (o *office) insert(from, to int) {
 	for n := from; n < to; n++ {
 		values = append(values, fmt.Sprintf("(%d, '%s', '正常', %s)", n, o.id(n), unknownTime))
 	}
+
 	for chunk := range slices.Chunk(values, 5000) {
 		o.sql("INSERT INTO $T VALUES %s", strings.Join(chunk, ","))
 	}
@@ -173,6 +178,7 @@ func (o *office) open() (*connector.Connector, func()) {
 	if cfg.Source == nil {
 		cfg.Source = db
 	}
+
 	c := must(connector.Open(cfg))
 	return c, func() {
 		must(0, c.Close())
@@ -193,6 +199,7 @@ func (o *office) once(sent int, held bool) connector.Outcome {
 	if err != nil || out.Sent != sent || (out.Hold != nil) != held {
 		o.Fatalf("Pass() = %+v with the hold %+v, %v, want %d sent and held = %v", out, out.Hold, err, sent, held)
 	}
+
 	return out
 }
 
@@ -201,6 +208,7 @@ func (o *office) until(c *connector.Connector, what string, done func(connector.
 	o.Helper()
 	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
 	defer cancel()
+
 	err := nodetest.Until(ctx, what, func() (_ bool, err error) {
 		out, err = c.Pass(ctx)
 		return err == nil && done(out), err
@@ -208,6 +216,7 @@ func (o *office) until(c *connector.Connector, what string, done func(connector.
 	if err != nil {
 		o.Fatal(err)
 	}
+
 	return out
 }
 
@@ -228,6 +237,7 @@ func (o *office) status(id string) string {
 	if len(out.Statuses) == 0 {
 		return "-"
 	}
+
 	return out.Statuses[0].Status.String()
 }
 
@@ -239,6 +249,7 @@ func (o *office) wantReport(problems ...string) {
 	for _, line := range strings.Split(strings.TrimSpace(string(must(os.ReadFile(path)))), "\n")[1:] {
 		got = append(got, line[strings.LastIndex(line, ",")+1:])
 	}
+
 	slices.Sort(got)
 	if !slices.Equal(slices.Compact(got), problems) || must(os.Stat(path)).Mode().Perm() != 0o600 {
 		o.Errorf("the report has %v, want %v in a private file", got, problems)
@@ -258,12 +269,14 @@ func (o *office) events() map[trust.Subject]int {
 		page = must(client.WhileBusy(o.Context(), func() (api.OwnBatches, error) {
 			return o.node.OwnBatches(o.Context(), o.Token, page.Next)
 		}))
+
 		for _, b := range page.Batches {
 			for _, e := range must(b.Entries()) {
 				all[e.Subject]++
 			}
 		}
 	}
+
 	return all
 }
 

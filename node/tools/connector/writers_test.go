@@ -31,6 +31,7 @@ func (o *office) wantEvents(subjects, each int) {
 			o.Fatalf("a licence has %d events, want %d", n, each)
 		}
 	}
+
 	if len(all) != subjects {
 		o.Fatalf("%d licences have events, want %d", len(all), subjects)
 	}
@@ -56,13 +57,17 @@ func killed(o *office, program string) {
 				if err == nil {
 					delayed.Store(late)
 				}
+
 				_ = p.Kill()
 				return
 			}
 		}
+
 		node.ServeHTTP(w, r)
 	}))
+
 	defer proxy.Close()
+
 	run := func(kill func(*os.Process)) ([]byte, error) {
 		cmd := exec.Command(
 			program, "issuer", "sync", "--once", "--node", proxy.URL, "--state", o.cfg.Dir,
@@ -77,20 +82,25 @@ func killed(o *office, program string) {
 		err := cmd.Wait()
 		return []byte(output.String()), err
 	}
+
 	for round, word := range []string{"暂扣", "正常"} {
 		o.sql("UPDATE $T SET zt = '%s', changed = '2025-01-0%d 00:00:00'", word, round+1)
 		start := time.Now()
 		if _, err := run(victim.Store); err == nil || delayed.Load() == nil {
 			o.Fatalf("the run ended with %v, want it killed with a batch on its way", err)
 		}
+
 		for took, i := time.Since(start), 0; i < 4; i++ {
 			_, _ = run(func(p *os.Process) { time.AfterFunc(rand.N(2*took), func() { _ = p.Kill() }) })
 		}
+
 		if output, err := run(func(*os.Process) {}); err != nil {
 			o.Fatalf("the last run: %v\n%s", err, output)
 		}
+
 		o.wantEvents(rows, round+1)
 	}
+
 	o.want("valid valid")
 }
 
@@ -109,6 +119,7 @@ func twoAtOnce(o *office) {
 	o.set("暂扣", "n < 30")
 	db := must(source.NewDatabase(o.database))
 	defer db.Close()
+
 	var read, ended sync.WaitGroup
 	read.Add(2)
 	for range 2 {
@@ -117,6 +128,7 @@ func twoAtOnce(o *office) {
 			read.Done()
 			read.Wait()
 		})}
+
 		c, done := o.open()
 		ended.Go(func() {
 			defer done()
@@ -125,6 +137,7 @@ func twoAtOnce(o *office) {
 			}
 		})
 	}
+
 	ended.Wait()
 	o.wantEvents(30, 1)
 }
@@ -139,18 +152,22 @@ func secondOfficer(o *office) {
 				open = append(open, p.ID.String())
 			}
 		}
+
 		if len(open) != 1 {
 			o.Fatalf("%d proposals are open, want 1", len(open))
 		}
+
 		r := must(http.NewRequest(http.MethodPost, o.node.Base()+"/v1/status-proposals/"+open[0]+"/"+decision, nil))
 		r.Header.Set("Authorization", "Bearer "+officer)
 		ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
 		defer cancel()
+
 		must(0, nodetest.Until(ctx, "the node knows the officer's token", func() (bool, error) {
 			resp, err := http.DefaultClient.Do(r)
 			return err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK, err
 		}))
 	}
+
 	o.set("吊销", "n < 2")
 	o.set("暂扣", "n = 2")
 	o.once(1, false)
@@ -158,10 +175,12 @@ func secondOfficer(o *office) {
 	if out := o.once(0, false); out.Waiting != 2 || !o.profile().Overdue {
 		o.Fatalf("Pass() = %+v, want 2 waiting and no issuer heartbeat", out)
 	}
+
 	decide("approve")
 	if out := o.once(0, false); out.Waiting != 0 || o.profile().Overdue {
 		o.Fatalf("Pass() after the approval = %+v, want none waiting and an issuer heartbeat", out)
 	}
+
 	o.set("暂扣", "n BETWEEN 3 AND 6") // above the day's number
 	o.once(0, false)
 	decide("reject")

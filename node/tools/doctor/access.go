@@ -21,6 +21,7 @@ func (r *Report) access(cfg *config.Config, all []access.Principal) {
 			refused++
 		}
 	}
+
 	remedy := advice{
 		operator,
 		"Find them with `hutong province access list`. Enrol new certificates, then remove the old entries.",
@@ -33,6 +34,7 @@ func (r *Report) access(cfg *config.Config, all []access.Principal) {
 			remedy,
 		)
 	}
+
 	if refused > 0 {
 		r.add(Warning, "login", fmt.Sprintf("api.machineTokensOnly refuses %d tokens", refused), remedy)
 	}
@@ -43,6 +45,7 @@ func (r *Report) settings(node string, s *api.SettingsState, mirror bool) {
 	if s == nil {
 		return
 	}
+
 	for _, text := range s.Differing() {
 		r.add(
 			Problem,
@@ -52,6 +55,7 @@ func (r *Report) settings(node string, s *api.SettingsState, mirror bool) {
 				"and run `hutong province publish`. After a change of the settings key, install its new bundle."},
 		)
 	}
+
 	if !s.Replicated && !mirror && s.InForce.Number > 0 {
 		r.add(
 			Problem,
@@ -60,6 +64,7 @@ func (r *Report) settings(node string, s *api.SettingsState, mirror bool) {
 			advice{operator, "Start a majority of the nodes. If this stays, run `hutong province publish`."},
 		)
 	}
+
 	if !s.Restored.IsZero() {
 		r.add(Problem, "access", api.RestoredAccess(s.Restored),
 			advice{
@@ -67,6 +72,7 @@ func (r *Report) settings(node string, s *api.SettingsState, mirror bool) {
 				"Check `hutong province access list`, remove what must not work, and run `hutong province publish`.",
 			})
 	}
+
 	for _, text := range s.Waiting(node) {
 		r.add(Problem, "restart", text, advice{operator, "Run `systemctl restart hutong` there, one node at a time."})
 	}

@@ -39,6 +39,7 @@ func TestSettingsFindings(t *testing.T) {
 				got += f.Check
 			}
 		}
+
 		if got != test.want {
 			t.Errorf("%s: problems %q, want %q", name, got, test.want)
 		}

@@ -25,17 +25,20 @@ func (r *Report) crls(all api.CRLs) {
 				r.add(Problem, "crl", symptom.String(), advice{operator, remedy.String()})
 			}
 		}
+
 		overdue := p.Health == api.CRLStale || p.Health == api.CRLPastGrace || p.Health == api.CRLNotLoaded
 		for _, a := range p.Addresses {
 			if (a.Error == "" && (!overdue || (a.Delta && !a.Complete))) || p.Health == api.CRLUnneeded {
 				continue
 			}
+
 			n++
 			if n <= maxCRLFindings {
 				r.add(problemIf(overdue), "crl", crlSymptom(&p, &a), mendCRL)
 			}
 		}
 	}
+
 	if n > maxCRLFindings {
 		r.add(Warning, "crl", fmt.Sprintf("%d more addresses of CRLs fail", n-maxCRLFindings), advice{
 			operator,
@@ -50,10 +53,12 @@ func crlSymptom(p *api.CRLPartition, a *api.CRLAddress) string {
 		return fmt.Sprintf("no CRL has arrived from %s, so credentials that depend on it are indeterminate: %s",
 			a.Address, why)
 	}
+
 	success := "-"
 	if !a.LastSuccess.IsZero() {
 		success = a.LastSuccess.String()
 	}
+
 	return fmt.Sprintf("the CRL at %s (last success %s, next update %s, grace until %s): %s",
 		a.Address, success, p.NextUpdate, p.GraceEnds, why)
 }

@@ -64,6 +64,7 @@ func (r *Report) Problems() (n int) {
 			n++
 		}
 	}
+
 	return n
 }
 
@@ -77,6 +78,7 @@ func problemIf(urgent bool) Level {
 	if urgent {
 		return Problem
 	}
+
 	return Warning
 }
 
@@ -96,11 +98,13 @@ func Examine(ctx context.Context, o Options) *Report {
 	if o.Config != "" {
 		cfg = r.configuration(o)
 	}
+
 	if cfg != nil || o.Node != "" {
 		if responds := r.running(ctx, cfg, o); !responds && cfg != nil {
 			r.machine(ctx, cfg)
 		}
 	}
+
 	slices.SortStableFunc(r.Findings, func(a, b Finding) int { return cmp.Compare(a.Level, b.Level) })
 	return r
 }
@@ -112,16 +116,19 @@ func ExamineAll(ctx context.Context, nodes []Options) *Report {
 	for i, o := range nodes {
 		group.Go(func() { reports[i] = Examine(ctx, o) })
 	}
+
 	group.Wait()
 	if len(reports) == 1 {
 		return reports[0]
 	}
+
 	all := &Report{Findings: []Finding{}}
 	for i, r := range reports {
 		all.Examined = append(all.Examined, r.Examined...)
 		if r.RecordDays > 0 {
 			all.RecordDays = min(cmp.Or(all.RecordDays, r.RecordDays), r.RecordDays)
 		}
+
 		for _, f := range r.Findings {
 			at := slices.IndexFunc(all.Findings, func(g Finding) bool {
 				return g.Level == f.Level && g.Check == f.Check && g.Symptom == f.Symptom
@@ -130,9 +137,11 @@ func ExamineAll(ctx context.Context, nodes []Options) *Report {
 				at = len(all.Findings)
 				all.Findings = append(all.Findings, f)
 			}
+
 			all.Findings[at].At = append(all.Findings[at].At, nodes[i].Node)
 		}
 	}
+
 	slices.SortStableFunc(all.Findings, func(a, b Finding) int { return cmp.Compare(a.Level, b.Level) })
 	return all
 }

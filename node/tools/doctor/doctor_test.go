@@ -27,13 +27,16 @@ func TestFindings(t *testing.T) {
 		if p.Status == "" {
 			p.Status = "admitted"
 		}
+
 		return func(r *Report) { r.province(&p) }
 	}
+
 	deadline := func(what string, days trust.Time, due bool) func(*Report) {
 		return func(r *Report) {
 			r.state(&api.NodeState{Deadlines: []api.DeadlineState{{What: what, Until: now + days*day, Due: due}}}, now)
 		}
 	}
+
 	own := func(status string) func(*Report) {
 		cutOff := state{Province: "330000", Status: "admitted", Oldest: "head", Sequence: 1}
 		return func(r *Report) {
@@ -43,6 +46,7 @@ func TestFindings(t *testing.T) {
 			}, now)
 		}
 	}
+
 	metrics := func(text string) func(*Report) { return func(r *Report) { r.metrics(text, now) } }
 	checks := func(text string) func(*Report) { return func(r *Report) { r.notReady(text) } }
 	crl := func(health api.CRLHealth, fault string) func(*Report) {
@@ -56,6 +60,7 @@ func TestFindings(t *testing.T) {
 			})
 		}
 	}
+
 	for name, c := range map[string]struct {
 		examine func(*Report)
 		want    string
@@ -130,6 +135,7 @@ func TestFindings(t *testing.T) {
 		for _, f := range r.Findings {
 			got = append(got, fmt.Sprintf("%s %s %s", f.Level, f.Check, f.Who))
 		}
+
 		if strings.Join(got, "\n") != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
@@ -140,12 +146,15 @@ func TestNodeDownBehindProxy(t *testing.T) {
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, "<html>", http.StatusBadGateway)
 	}))
+
 	defer proxy.Close()
+
 	n, err := connect.Open(proxy.URL, connect.Config{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer n.Close()
+
 	_, err = n.Node(t.Context())
 	var r Report
 	if r.unreachable(err) || r.Findings[0].Check != "down" {

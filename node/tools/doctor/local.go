@@ -49,10 +49,12 @@ func (r *Report) configuration(o Options) *config.Config {
 		})
 		return nil
 	}
+
 	if keydir.CheckUser(cfg.DataDir) != nil {
 		r.add(Warning, "user", "root can read files that the node's user cannot, so this run misses wrong owners",
 			advice{operator, "Run `runuser -u hutong -- hutong doctor`."})
 	}
+
 	cfg.Keys.PassphraseFile = cmp.Or(o.PassphraseFile, cfg.Keys.PassphraseFile)
 	if decrypted, err := checkFiles(cfg); errors.Is(err, sm2sig.ErrUnavailable) {
 		r.add(Problem, "key-server", err.Error(), startKeyServer)
@@ -62,6 +64,7 @@ func (r *Report) configuration(o Options) *config.Config {
 				r.add(Problem, "passphrase", line, restorePassphrase)
 				continue
 			}
+
 			r.add(Problem, "files", line, advice{
 				operator,
 				"Check the passphrase, or repeat `hutong node install`. Keys need the node's user as owner and mode 0600. Do not restart a running node before that.",
@@ -74,12 +77,14 @@ func (r *Report) configuration(o Options) *config.Config {
 				"Pass --passphrase-file. In /etc/hutong, `hutong node install` encrypts the passphrase, so that the node can restart unattended.",
 			})
 	}
+
 	for _, warning := range server.SecretWarnings(cfg) {
 		r.add(Warning, "secrets", warning, advice{
 			operator,
 			"Follow docs/operate/assessment.md, and pack the node's files again.",
 		})
 	}
+
 	if _, err := datadir.ReadIdentity(store.Disk, cfg.DataDir); errors.Is(err, state.ErrNewer) {
 		r.add(Problem, "release", err.Error(),
 			advice{
@@ -92,19 +97,23 @@ func (r *Report) configuration(o Options) *config.Config {
 			"Do as the symptom says. Do not restart a running node before that.",
 		})
 	}
+
 	if held, err := livesettings.Open(cfg, nil, nil); err == nil { // checkFiles has reported an error
 		cfg = held.Config()
 		r.access(cfg, held.Current().Access)
 	}
+
 	for _, d := range cfg.HolidayDeadlines(o.Now) {
 		if d.Due(o.Now) {
 			r.holidays(d.Text(o.Now))
 		}
 	}
+
 	if cfg.Mirror == nil && len(cfg.Cluster.Members) < 3 {
 		r.add(Warning, "cluster-size", "cluster.members has fewer than three nodes, so one failure stops the province",
 			advice{operator, "Add nodes with `hutong province node add`."})
 	}
+
 	r.protections(cfg)
 	return cfg
 }
@@ -114,6 +123,7 @@ func checkFiles(cfg *config.Config) (decrypted bool, err error) {
 	if cfg.Mirror != nil {
 		return true, mirror.Check(cfg)
 	}
+
 	return node.Check(cfg)
 }
 
@@ -133,6 +143,7 @@ func (r *Report) machine(ctx context.Context, cfg *config.Config) {
 	if usage, err := store.Disk.GetDiskUsage(cfg.DataDir); err == nil { // a new node has no directory yet
 		r.disk(float64(usage.AvailBytes), float64(usage.TotalBytes))
 	}
+
 	for _, address := range []string{
 		cmp.Or(cfg.Cluster.Listen, cfg.Self().Address),
 		cfg.Federation.Listen,
@@ -148,6 +159,7 @@ func (r *Report) machine(ctx context.Context, cfg *config.Config) {
 				})
 			continue
 		}
+
 		l.Close()
 		if accepts(ctx, address) {
 			r.add(Warning, "port", fmt.Sprintf("a process already listens on %s", address),
@@ -177,6 +189,7 @@ func accepts(ctx context.Context, address string) bool {
 	if err == nil {
 		conn.Close()
 	}
+
 	return err == nil
 }
 

@@ -22,6 +22,7 @@ func TestMirrorGetsItsOwnAdvice(t *testing.T) {
 		for _, f := range r.Findings {
 			got = append(got, advice{f.Who, f.Remedy})
 		}
+
 		if !slices.Equal(got, want) {
 			t.Errorf("with the error %q, the advice is %v, want %v", lastError, got, want)
 		}

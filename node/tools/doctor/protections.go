@@ -13,9 +13,11 @@ func (r *Report) protections(cfg *config.Config) {
 	if cfg.API.TLS == nil && cfg.API.TLCP == nil && len(cfg.API.TrustedProxies) == 0 {
 		r.plainHTTP(host)
 	}
+
 	if cfg.Mirror != nil { // it keeps only public data unless it was given keys
 		return
 	}
+
 	for _, key := range []struct {
 		kind    config.KeyKind
 		present bool

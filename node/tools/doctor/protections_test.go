@@ -28,6 +28,7 @@ func TestMissingProtections(t *testing.T) {
 		for _, f := range r.Findings {
 			got = append(got, f.Check)
 		}
+
 		if !slices.Equal(got, c.want) || r.Problems() > 0 {
 			t.Errorf("case %d: findings = %+v, want the warnings %q", i, r.Findings, c.want)
 		}

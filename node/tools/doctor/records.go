@@ -16,6 +16,7 @@ func (r *Report) records(m map[string]float64) {
 			},
 		)
 	}
+
 	if database, keeps := m["hutong_use_records_database"]; keeps && database == 0 {
 		r.add(
 			Warning,
@@ -27,6 +28,7 @@ func (r *Report) records(m map[string]float64) {
 			},
 		)
 	}
+
 	if seconds := int64(m["hutong_use_records_database_failing_seconds"]); seconds > 0 {
 		r.add(
 			problemIf(seconds > 300),

@@ -13,6 +13,7 @@ func (r *Report) roots(ctx context.Context, n *client.Client) {
 	if err != nil {
 		return
 	}
+
 	if d, err := national.ReadTrusted(raw); err == nil && d.HasTrialRoot() {
 		r.add(
 			Warning,

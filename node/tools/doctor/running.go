@@ -30,13 +30,16 @@ func (r *Report) running(ctx context.Context, cfg *config.Config, o Options) (re
 		return r.unreachable(err)
 	}
 	defer n.Close()
+
 	r.Examined = append(r.Examined, n.Base())
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	state, err := n.Node(limited)
 	if err != nil {
 		return r.unreachable(err)
 	}
+
 	if cfg != nil && (state.Node != cfg.Node || state.Province != cfg.Code()) {
 		r.add(
 			Problem,
@@ -46,31 +49,38 @@ func (r *Report) running(ctx context.Context, cfg *config.Config, o Options) (re
 			advice{operator, "Check --node and api.listen, and that this machine has its own node's configuration."},
 		)
 	}
+
 	if at, err := url.Parse(n.Base()); cfg == nil && err == nil && at.Scheme == "http" {
 		r.plainHTTP(at.Hostname())
 	}
+
 	ready, checks, readyErr := n.Ready(limited)
 	metrics, metricsErr := n.Raw(limited, "/metrics")
 	if err := cmp.Or(readyErr, metricsErr); err != nil {
 		r.unreachable(err)
 	}
+
 	first := len(r.Findings)
 	if readyErr == nil && !ready {
 		r.notReady(checks)
 	}
+
 	if cfg != nil && (state.Leader == "" || len(state.Missing) > 0) {
 		r.members(ctx, cfg)
 	}
+
 	r.state(&state, o.Now)
 	if state.Mirror != nil {
 		adviseMirror(r.Findings[first:], state.Mirror)
 	}
+
 	r.roots(limited, n)
 	if crls, err := n.CRLs(limited); err == nil {
 		r.crls(crls)
 	} else if ready && state.Mirror == nil { // only a node fetches CRLs
 		r.unreachable(err)
 	}
+
 	r.metrics(string(metrics), o.Now)
 	return true
 }
@@ -80,31 +90,39 @@ func Connect(cfg *config.Config, address string, with connect.Config) (*client.C
 	if address != "" {
 		return connect.Open(address, with)
 	}
+
 	host, port, _ := net.SplitHostPort(cfg.API.Listen)
 	if host == "" || net.ParseIP(host).IsUnspecified() {
 		host = "127.0.0.1"
 	}
+
 	address = net.JoinHostPort(host, port)
 	if cfg.API.TLCP != nil {
 		return connectTLCP(cfg.API, address, with)
 	}
+
 	if cfg.API.TLS == nil {
 		return connect.Open("http://"+address, with)
 	}
+
 	leaf, err := keydir.Parse(cfg.API.TLS.Certificate, firstCertificate)
 	if err != nil {
 		return nil, err
 	}
+
 	if len(leaf.DNSNames) > 0 {
 		host = strings.Replace(leaf.DNSNames[0], "*", "node", 1)
 	} else if len(leaf.IPAddresses) > 0 {
 		host = leaf.IPAddresses[0].String()
 	}
+
 	with.CAFile = cfg.API.TLS.Certificate
+
 	// the name may belong to a load balancer
 	with.Dial = func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, network, address)
 	}
+
 	return connect.Open("https://"+net.JoinHostPort(host, port), with)
 }
 
@@ -113,14 +131,17 @@ func connectTLCP(api config.API, address string, with connect.Config) (*client.C
 	if api.Monitor != "" {
 		return connect.Open("http://"+api.Monitor, with)
 	}
+
 	own, err := tlcpcert.ReadPair(api.TLCP.Certificate)
 	if err != nil {
 		return nil, err
 	}
+
 	return connect.TLCP("https://"+address, &tlcp.Config{VerifyPeer: func(p *tlcp.Peer) error {
 		if p.Sign.Digest() != own.Sign.Digest() {
 			return errors.New("the server does not use the certificate in tlcp-api.pem")
 		}
+
 		return nil
 	}})
 }
@@ -157,6 +178,7 @@ func (r *Report) unreachable(err error) (responds bool) {
 		})
 		return false
 	}
+
 	return true
 }
 
@@ -169,16 +191,19 @@ func (r *Report) metrics(text string, now trust.Time) {
 			m[name] = value
 		}
 	}
+
 	r.records(m)
 	if free, ok := m["hutong_disk_free_bytes"]; ok {
 		r.disk(free, m["hutong_disk_size_bytes"])
 	}
+
 	open := m["process_open_fds"]
 	limit := m["process_max_fds"]
 	if limit > 0 && open > 0.8*limit {
 		r.add(Warning, "open-files", fmt.Sprintf("the node has %d of at most %d files open", int64(open), int64(limit)),
 			advice{administrator, "Raise LimitNOFILE with `systemctl edit hutong` and restart the node."})
 	}
+
 	if due, ok := m["hutong_backup_due_timestamp_seconds"]; ok && due < float64(now) {
 		r.add(Warning, "backup", "this node has sent no backup within the last two days",
 			advice{
@@ -194,5 +219,6 @@ func firstCertificate(text []byte) (*x509.Certificate, error) {
 			return x509.ParseCertificate(block.Bytes)
 		}
 	}
+
 	return nil, errors.New("the file has no certificate")
 }

@@ -111,9 +111,11 @@ func (r *Report) notReady(text string) {
 			if check == "national-list" && strings.Contains(symptom, "format version") {
 				a = upgrade
 			}
+
 			r.add(Problem, check, symptom, a)
 		}
 	}
+
 	if len(r.Findings) == before {
 		r.add(Problem, "ready", "the node is not ready and gives no reason", readLog)
 	}
@@ -126,6 +128,7 @@ func (r *Report) state(s *api.NodeState, now trust.Time) {
 			"Run `hutong doctor` on that node. Restart no other node until it is back.",
 		})
 	}
+
 	r.settings(s.Node, s.Settings, s.Mirror != nil)
 	if s.Loss != nil {
 		r.add(Problem, "loss", s.Loss.String(), advice{
@@ -133,17 +136,21 @@ func (r *Report) state(s *api.NodeState, now trust.Time) {
 			"Read `hutong status loss`, tell the authorities, and acknowledge it.",
 		})
 	}
+
 	for _, warning := range s.Warnings {
 		if warning == operate.DoubleSignWarning {
 			r.add(Problem, "key-server", warning, resetHighWaterMark)
 			continue
 		}
+
 		if warning == operate.KeyServerWarning {
 			r.add(Problem, "key-server", warning, startKeyServer)
 			continue
 		}
+
 		r.add(Problem, "node", warning, readLog)
 	}
+
 	for _, d := range s.Deadlines {
 		if d.Due && d.What == string(expiry.Holidays) {
 			r.holidays(d.Detail)
@@ -152,12 +159,14 @@ func (r *Report) state(s *api.NodeState, now trust.Time) {
 			r.add(problemIf(d.Until < now+weekend), d.What, d.Detail, cmp.Or(forDeadline[expiry.Kind(d.What)], readLog))
 		}
 	}
+
 	for _, m := range s.Mirrors {
 		// a warning, because this node is well and clients go to another address
 		if problem := m.Problem(); problem != "" {
 			r.add(Warning, "mirror", problem, checkMirror)
 		}
 	}
+
 	if own := s.Suspended(); own != nil { // it explains the age of all other provinces, and nothing can be published
 		a := readmit
 		if own.Status == string(national.Withdrawn) {
@@ -166,9 +175,11 @@ func (r *Report) state(s *api.NodeState, now trust.Time) {
 				"A withdrawal is permanent. Send the counters elsewhere, and stop the nodes when nobody needs their records.",
 			}
 		}
+
 		r.add(Problem, own.Status, own.Suspension().String(), a)
 		return
 	}
+
 	for i := range s.Provinces {
 		r.province(&s.Provinces[i])
 	}
@@ -180,6 +191,7 @@ func (r *Report) province(p *api.ProvinceState) {
 		if p.Local && p.Status == string(national.Suspended) {
 			r.add(Problem, "suspended", p.Suspension().String(), readmit)
 		}
+
 		return
 	case p.Evidence != "":
 		r.add(Problem, "equivocation", fmt.Sprintf("%s contradicts itself: %s", p.Province, p.Evidence), newEpoch)
@@ -195,6 +207,7 @@ func (r *Report) province(p *api.ProvinceState) {
 	case p.Freshness != registry.Fresh.String():
 		r.stale(p)
 	}
+
 	for _, a := range p.Refused {
 		if p.Local {
 			r.add(
@@ -208,6 +221,7 @@ func (r *Report) province(p *api.ProvinceState) {
 			)
 		}
 	}
+
 	r.overdue(p.Overdue)
 }
 
@@ -216,11 +230,13 @@ func (r *Report) overdue(all []api.OverdueAuthority) {
 	if len(all) == 0 {
 		return
 	}
+
 	const named = 10
 	var names []string
 	for _, a := range all[:min(len(all), named)] {
 		names = append(names, a.Name+" ("+a.Authority+")")
 	}
+
 	r.add(
 		Problem,
 		"heartbeat",
@@ -258,10 +274,12 @@ func (r *Report) stale(p *api.ProvinceState) {
 	case is(registry.PartTrustList), is(registry.PartListKeys):
 		a = publishList
 	}
+
 	symptom := fmt.Sprintf("the data of %s is old or missing: %s", p.Province, p.Oldest)
 	if p.LastError != "" {
 		symptom += "; " + p.LastError
 	}
+
 	// a newly admitted province may not have started yet
 	r.add(problemIf(p.Local || p.Sequence > 0), "freshness", symptom, a)
 }

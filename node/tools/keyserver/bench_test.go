@@ -36,6 +36,7 @@ func BenchmarkSign(b *testing.B) {
 				trusttest.Must(k.key.Sign(message))
 			}
 		})
+
 		var number uint64 // the key server refuses a number that it has passed
 		heads := func(provinces ...trust.Province) func(*testing.B) {
 			return func(b *testing.B) {
@@ -46,15 +47,19 @@ func BenchmarkSign(b *testing.B) {
 						for i := uint64(1); i <= each && err == nil; i++ {
 							err = keyservertest.SignHead(k.key, p, 1, number+i, 0)
 						}
+
 						return err
 					})
 				}
+
 				if err := group.Wait(); err != nil {
 					b.Fatal(err)
 				}
+
 				number += each
 			}
 		}
+
 		b.Run("what=head/key="+k.name, heads("110000"))
 		b.Run(
 			"what=head-of-8-at-once/key="+k.name,
@@ -68,6 +73,7 @@ func BenchmarkSync(b *testing.B) {
 	f := trusttest.Must(os.Create(filepath.Join(b.TempDir(), "record")))
 	line := make([]byte, 550)
 	defer f.Close()
+
 	for b.Loop() {
 		_, err := f.Write(line)
 		if err := cmp.Or(err, f.Sync()); err != nil {
@@ -86,6 +92,7 @@ func keyOfChild(b *testing.B) *sm2sig.PrivateKey {
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		b.SkipNow()
 	}
+
 	child := exec.Command(trusttest.Must(os.Executable()), "-test.run=^$", "-test.bench=^BenchmarkSign$")
 	child.Env = append(os.Environ(), childVariable+"=1")
 	in := trusttest.Must(child.StdinPipe())
@@ -93,14 +100,17 @@ func keyOfChild(b *testing.B) *sm2sig.PrivateKey {
 	if err := child.Start(); err != nil {
 		b.Fatal(err)
 	}
+
 	b.Cleanup(func() {
 		_ = in.Close()
 		_ = child.Wait()
 	})
+
 	socket, err := bufio.NewReader(out).ReadString('\n')
 	if err != nil {
 		b.Fatalf("starting the key server: %v", err)
 	}
+
 	client := keyclient.New(keyclient.Config{Socket: strings.TrimSpace(socket), Timeout: time.Minute})
 	b.Cleanup(func() { client.Close() })
 	return trusttest.Must(client.Open(trusttest.Must(client.Generate(keyclient.RoleHead, ""))))

@@ -58,6 +58,7 @@ func (k passphraseKey) Unwrap(wrapped []byte) ([]byte, error) {
 	if err != nil {
 		return nil, sm2sig.ErrPassphrase
 	}
+
 	return secret, nil
 }
 
@@ -72,14 +73,17 @@ func (f *masterFile) wrapper(passphrase []byte) (wrapper, *sdf.Device, error) {
 	if len(passphrase) == 0 {
 		return nil, nil, errors.New("the key server's passphrase is empty")
 	}
+
 	if f.Device != nil {
 		device, err := sdf.New(*f.Device, passphrase)
 		return device, device, err
 	}
+
 	key, err := pbkdf2.Key(sm3.New, string(passphrase), f.Salt, f.Rounds, sm4.KeySize)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	return passphraseKey{sm4.New([sm4.KeySize]byte(key))}, nil, nil
 }
 
@@ -87,6 +91,7 @@ func (f *masterFile) unwrap(w wrapper) (m masters, err error) {
 	if m.node, err = w.Unwrap(f.Node); err == nil && f.Offline != nil {
 		m.offline, err = w.Unwrap(f.Offline)
 	}
+
 	return m, err
 }
 
@@ -97,16 +102,20 @@ func (m masters) wrap(passphrase []byte, settings *sdf.Settings) (*masterFile, e
 		f.Salt = random(16)
 		f.Rounds = rounds
 	}
+
 	w, device, err := f.wrapper(passphrase)
 	if err != nil {
 		return nil, err
 	}
+
 	if device != nil {
 		defer device.Close()
 	}
+
 	if f.Node, err = w.Wrap(m.node); err == nil && m.offline != nil {
 		f.Offline, err = w.Wrap(m.offline)
 	}
+
 	return f, err
 }
 
@@ -116,14 +125,17 @@ func readMaster(path string) (*masterFile, error) {
 		return nil, fmt.Errorf("%w; `hutong keys init` creates a key server", err)
 	}
 	defer file.Close()
+
 	data, err := io.ReadAll(io.LimitReader(file, 16<<10))
 	f := new(masterFile)
 	if err := cmp.Or(err, strictjson.UnmarshalVersion(masterName, data, 1, f)); err != nil {
 		return nil, fmt.Errorf("reading %s: %w", path, err)
 	}
+
 	if f.Device == nil && (f.Rounds < 1 || f.Rounds > maxRounds) {
 		return nil, fmt.Errorf("reading %s: want 1 to %d rounds", path, maxRounds)
 	}
+
 	return f, nil
 }
 
@@ -132,6 +144,7 @@ func (f *masterFile) write(dir string) error {
 	if err != nil {
 		return err
 	}
+
 	return atomicfile.Replace(filepath.Join(dir, masterName), append(data, '\n'), func(path string) error {
 		_, err := readMaster(path)
 		return err
@@ -142,14 +155,17 @@ func (f *masterFile) create(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
+
 	lock, err := lockDir(dir)
 	if err != nil {
 		return err
 	}
 	defer unlockDir(lock)
+
 	if entries, err := os.ReadDir(dir); err != nil || len(entries) > 0 {
 		return cmp.Or(err, fmt.Errorf("creating a key server: %s already has files", dir))
 	}
+
 	return cmp.Or(os.Chmod(dir, 0o700), f.write(dir), atomicfile.SyncDir(filepath.Dir(filepath.Clean(dir))))
 }
 
@@ -163,13 +179,16 @@ func CreateWith(dir string, passphrase []byte, device *sdf.Settings) error {
 	if err != nil {
 		return err
 	}
+
 	if err := f.create(dir); err != nil {
 		return err
 	}
+
 	record, err := m.openUsageLog(dir, DefaultUsageLogMiB)
 	if err != nil {
 		return err
 	}
+
 	return record.Close()
 }
 
@@ -180,6 +199,7 @@ func Clone(dir, newDir string) error {
 	if err != nil {
 		return err
 	}
+
 	f.Offline = nil
 	f.Unused = true
 	return f.create(newDir)

@@ -65,6 +65,7 @@ func (k deviceKey) DeriveKey(purpose string) ([32]byte, error) {
 	if err != nil {
 		return [32]byte{}, err
 	}
+
 	return sm3.HMAC(source, []byte(purpose)), nil
 }
 
@@ -76,6 +77,7 @@ func (s *Server) checkRole(role keyclient.Role) error {
 	if !slices.Contains(s.cfg.Roles, role) {
 		return refuse(fmt.Errorf("it does not serve the role %.20q", role))
 	}
+
 	return nil
 }
 
@@ -85,9 +87,11 @@ func (s *Server) cipher(role keyclient.Role) *sm4.Cipher {
 	if role.Offline() {
 		master = s.masters.offline
 	}
+
 	if master == nil {
 		return nil
 	}
+
 	key := sm3.HMAC(master, []byte("files"))
 	return sm4.New([sm4.KeySize]byte(key[:]))
 }
@@ -96,6 +100,7 @@ func (s *Server) secretOf(c content) ([]byte, error) {
 	if s.device != nil {
 		return s.device.Unwrap(c.Secret)
 	}
+
 	return c.Secret, nil
 }
 
@@ -105,15 +110,18 @@ func (s *Server) decrypt(f *keyclient.File, by string) (*key, error) {
 	if k, found := s.keys.Load(name); found {
 		return k.(*key), nil
 	}
+
 	k := new(key)
 	cipher := s.cipher(f.Role)
 	if cipher == nil {
 		return nil, errForeign
 	}
+
 	text, err := cipher.Decrypt(f.Encrypted, f.Context())
 	if err != nil || strictjson.Unmarshal(text, &k.content) != nil || (k.Origin.Index != 0 && s.device == nil) {
 		return nil, errForeign
 	}
+
 	if k.Origin.Index != 0 {
 		k.private = deviceKey{k.content, s.device, f.Public}
 	} else if f.Public != nil {
@@ -121,16 +129,19 @@ func (s *Server) decrypt(f *keyclient.File, by string) (*key, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		if k.private, err = sm2sig.FromScalar(scalar); err != nil {
 			return nil, err
 		}
 	}
+
 	if !s.usageLog.Knows(f.ID) {
 		err := s.usageLog.Append(keylog.Entry{Op: keylog.OpEnrol, By: by, Key: f.ID, Role: f.Role, Origin: &k.Origin})
 		if err != nil {
 			return nil, err
 		}
 	}
+
 	s.keys.Store(name, k)
 	return k, nil
 }
@@ -142,9 +153,11 @@ func (s *Server) create(request frame.Frame, e *keylog.Entry) ([]byte, error) {
 	if err := s.checkRole(f.Role); err != nil {
 		return nil, err
 	}
+
 	if f.Role.Secret() != (request.Code == frame.Wrap) {
 		return nil, wrongOperation(f.Role, request.Code)
 	}
+
 	shown := slices.DeleteFunc([]rune(label), func(r rune) bool { return !unicode.IsPrint(r) })
 	c := content{Origin: keyclient.Origin{
 		Label:    string(shown[max(0, len(shown)-maxLabel):]),
@@ -156,13 +169,16 @@ func (s *Server) create(request frame.Frame, e *keylog.Entry) ([]byte, error) {
 	if err == nil && s.device != nil {
 		c.Secret, err = s.device.Wrap(c.Secret)
 	}
+
 	if err != nil {
 		return nil, err
 	}
+
 	text, err := strictjson.Marshal(c)
 	if err != nil {
 		return nil, err
 	}
+
 	f.Encrypted = s.cipher(f.Role).Encrypt(text, f.Context())
 	e.Op = keylog.OpCreate
 	e.Key = f.ID
@@ -183,6 +199,7 @@ func (s *Server) fill(request frame.Frame, f *keyclient.File, c *content) (err e
 		if len(request.Data) == 0 || len(request.Data) > keyclient.MaxSecret {
 			return refuse(fmt.Errorf("a secret of %d bytes, want 1 to %d", len(request.Data), keyclient.MaxSecret))
 		}
+
 		c.Secret = append(random(keyclient.SaltSize), request.Data...)
 		f.ID = trust.KeyID(sm3.Sum(c.Secret))
 		return nil
@@ -195,12 +212,14 @@ func (s *Server) fill(request frame.Frame, f *keyclient.File, c *content) (err e
 			f.ID = f.Public.ID()
 			c.Secret = random(32)
 		}
+
 		return err
 	default:
 		if private, err = sm2sig.Generate(nil); err != nil {
 			return err
 		}
 	}
+
 	f.Public = private.Public()
 	f.ID = private.Public().ID()
 	c.Secret, err = private.Scalar()
@@ -218,11 +237,13 @@ func (s *Server) unusedKey(role keyclient.Role) (uint32, *sm2sig.PublicKey, erro
 			}) {
 			continue
 		}
+
 		public, err := s.device.Public(index, policy.Decrypts(role))
 		if err != nil || !s.usageLog.Knows(public.ID()) {
 			return index, public, err
 		}
 	}
+
 	return 0, nil, refuse(
 		errors.New("the device has no unused key; make key pairs with the vendor's tool and name them with --indexes"),
 	)

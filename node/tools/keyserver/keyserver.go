@@ -75,11 +75,13 @@ func Open(cfg Config) (*Server, error) {
 	if cfg.Roles == nil {
 		cfg.Roles = keyclient.NodeRoles
 	}
+
 	s := &Server{cfg: cfg}
 	s.cfg.Passphrase = nil
 	if err := s.open(cfg.Passphrase); err != nil {
 		return nil, errors.Join(fmt.Errorf("opening the key server in %s: %w", cfg.Dir, err), s.Close())
 	}
+
 	return s, nil
 }
 
@@ -95,16 +97,20 @@ func (s *Server) open(passphrase []byte) error {
 	case f.Device == nil && len(s.cfg.Indexes) > 0:
 		return errors.New("it has no device, so it has no indexes")
 	}
+
 	if s.lock, err = lockDir(s.cfg.Dir); err != nil {
 		return err
 	}
+
 	var w wrapper
 	if w, s.device, err = f.wrapper(passphrase); err != nil {
 		return err
 	}
+
 	if s.masters, err = f.unwrap(w); err != nil {
 		return err
 	}
+
 	s.file = f
 	return s.openUsageLog()
 }
@@ -115,13 +121,16 @@ func (s *Server) Close() (err error) {
 		if s.usageLog != nil {
 			err = s.usageLog.Close()
 		}
+
 		if s.device != nil {
 			s.device.Close()
 		}
+
 		if s.lock != nil {
 			unlockDir(s.lock)
 		}
 	})
+
 	return err
 }
 
@@ -135,6 +144,7 @@ func (s *Server) Report() *keyclient.Report {
 			r.Device = err.Error()
 		}
 	}
+
 	return r
 }
 
@@ -144,6 +154,7 @@ func (s *Server) Enrol(file []byte) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	_, err = s.decrypt(f, operator())
 	return f.ID.String(), err
 }
@@ -161,6 +172,7 @@ func (s *Server) Destroy(id, reason string) (keyclient.Key, error) {
 			id, len(keys),
 		)
 	}
+
 	return keys[0], s.usageLog.Append(keylog.Entry{
 		Op:     keylog.OpDestroy,
 		By:     operator(),
@@ -175,6 +187,7 @@ func (s *Server) ResetHighWaterMark(series, reason string) (keyclient.HighWaterM
 	if m, found := s.usageLog.HighWaterMark(series); found {
 		return m, s.usageLog.Append(keylog.Entry{Op: keylog.OpReset, By: operator(), HighWaterMark: &m, Reason: reason})
 	}
+
 	return keyclient.HighWaterMark{}, fmt.Errorf("there is no high-water mark %.40q; see `hutong keys report`", series)
 }
 
@@ -183,16 +196,20 @@ func (s *Server) ChangePassphrase(passphrase []byte) error {
 	if s.device != nil {
 		return errors.New("change a device's PIN with the vendor's tool")
 	}
+
 	f, err := s.masters.wrap(passphrase, nil)
 	if err != nil {
 		return err
 	}
+
 	s.rewriting.Lock()
 	defer s.rewriting.Unlock()
+
 	f.Unused = s.file.Unused
 	if err := f.write(s.cfg.Dir); err != nil {
 		return err
 	}
+
 	s.file = f
 	return s.usageLog.Append(keylog.Entry{Op: "change-passphrase", By: operator()})
 }
@@ -204,6 +221,7 @@ func userName(uid int) string {
 	if u, err := user.LookupId(name); err == nil {
 		name = u.Username
 	}
+
 	host, _ := os.Hostname() // empty if unknown
 	return name + "@" + host
 }

@@ -77,6 +77,7 @@ func TestHighWaterMarks(t *testing.T) {
 			}
 		})
 	}
+
 	group.Wait()
 	if signed.Load() != 1 {
 		t.Errorf("%d concurrent payloads under one number were signed, want 1", signed.Load())
@@ -92,6 +93,7 @@ func TestOperationsLeaveNoSecretOnDisk(t *testing.T) {
 	if must(key.DeriveKey("hutong/v1/a")) != must(local.DeriveKey("hutong/v1/a")) {
 		t.Error("an imported key derives another key than before")
 	}
+
 	want(
 		t,
 		"a storage key decrypts",
@@ -104,17 +106,21 @@ func TestOperationsLeaveNoSecretOnDisk(t *testing.T) {
 		if got := must(key.Decrypt(ciphertext, order)); !bytes.Equal(got, secret) {
 			t.Errorf("Decrypt = %q, want %q", got, secret)
 		}
+
 		ciphertext[70] ^= 1
 		want(t, "changed ciphertext", errOf(key.Decrypt(ciphertext, order)), sm2sig.ErrDecryption)
 	}
+
 	wrapped := must(h.Client.Wrap(keyclient.RoleSecret, "token", secret))
 	if got := must(h.Client.Unwrap(wrapped)); !bytes.Equal(got, secret) {
 		t.Errorf("Unwrap = %q, want %q", got, secret)
 	}
+
 	want(t, "signing", errOf(key.Sign(secret)), refused)
 	if errOf(key.Scalar()) == nil || errOf(key.EncryptPEM(secret)) == nil {
 		t.Error("a remote key was exported")
 	}
+
 	r := must(h.Client.Report())
 	k := r.Keys[0]
 	if len(r.Keys) != 4 ||
@@ -133,8 +139,10 @@ func TestOperationsLeaveNoSecretOnDisk(t *testing.T) {
 		if !d.IsDir() {
 			disk = append(disk, must(os.ReadFile(path))...)
 		}
+
 		return err
 	}), nil)
+
 	for i, s := range [][]byte{secret, must(local.Scalar()), []byte(keyservertest.Passphrase)} {
 		for _, form := range [][]byte{s, hex.AppendEncode(nil, s), base64.StdEncoding.AppendEncode(nil, s)} {
 			if bytes.Contains(disk, form) {
@@ -154,6 +162,7 @@ func TestRolesAreBound(t *testing.T) {
 	if errOf(node.Server.Enrol(list)) == nil {
 		t.Error("the master key of a node opened an offline key")
 	}
+
 	want(t, "a new offline key at a node", errOf(node.Client.Generate(keyclient.RoleList, "")), refused)
 	want(t, "another master key", keyservertest.Start(t).Client.Check(file), refused)
 	want(t, "unwrapping a key", errOf(h.Client.Unwrap(file)), refused)
@@ -166,6 +175,7 @@ func TestRolesAreBound(t *testing.T) {
 		k, _ := node.Key(role)
 		want(t, "deriving from a key of role "+string(role), errOf(k.DeriveKey("hutong/v1/a")), result)
 	}
+
 	want(
 		t,
 		"decrypting",
@@ -212,14 +222,17 @@ func TestDirectoryAndSocket(t *testing.T) {
 	if errOf(keyserver.Open(cfg)) == nil || errOf(keyserver.Listen(h.Socket)) == nil {
 		t.Error("a second key server took the directory or the socket")
 	}
+
 	if mode := must(os.Stat(h.Socket)).Mode().Perm(); mode != 0o660 {
 		t.Errorf("socket mode = %o, want 660", mode)
 	}
+
 	want(t, "ChangePassphrase", h.Server.ChangePassphrase([]byte("new")), nil)
 	h.Stop()
 	if keyserver.Create(h.Dir, cfg.Passphrase) == nil {
 		t.Error("Create replaced the master keys")
 	}
+
 	want(t, "the old passphrase", errOf(keyserver.Open(cfg)), sm2sig.ErrPassphrase)
 	cfg.Passphrase = []byte("new")
 	want(t, "an old key", keyservertest.Serve(t, cfg).Client.Check(file), nil)
@@ -252,6 +265,7 @@ func TestMasterFileOfALaterVersion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	_, err = keyserver.Open(keyserver.Config{
 		Dir:        dir,
 		Passphrase: []byte(keyservertest.Passphrase),

@@ -20,6 +20,7 @@ func (s *Server) respond(request frame.Frame, by string) frame.Frame {
 		if request.Code == frame.Decrypt || request.Code == frame.Derive {
 			result = append(request.Checksum(result), result...)
 		}
+
 		return frame.Frame{Code: frame.OK, Data: result}
 	case errors.Is(err, sm2sig.ErrDecryption):
 		return frame.Frame{Code: frame.BadCiphertext}
@@ -29,8 +30,10 @@ func (s *Server) respond(request frame.Frame, by string) frame.Frame {
 		if errors.As(err, new(policy.Conflict)) {
 			return frame.Frame{Code: frame.DoubleSign, Data: []byte(err.Error())}
 		}
+
 		return frame.Frame{Code: frame.Refused, Data: []byte(err.Error())}
 	}
+
 	s.cfg.Logger.Error("a request to the key server failed", "operation", request.Code.String(), "by", by, "error", err)
 	return frame.Frame{Code: frame.Failed, Data: []byte(err.Error())}
 }
@@ -49,6 +52,7 @@ func (s *Server) execute(request frame.Frame, by string) (result []byte, err err
 		if s.device != nil {
 			_, err = s.device.Info()
 		}
+
 		return nil, err
 	case frame.Report:
 		return strictjson.Marshal(s.Report())
@@ -66,19 +70,23 @@ func (s *Server) execute(request frame.Frame, by string) (result []byte, err err
 	default:
 		return nil, refuse(fmt.Errorf("it knows no operation %d", request.Code))
 	}
+
 	record := s.usageLog.Append
 	if e.Role.Handshake() && e.Origin == nil && s.usageLog.Knows(e.Key) {
 		record = s.usageLog.Count
 	}
+
 	if err == nil {
 		err = record(e)
 	}
+
 	if err != nil {
 		e.Failure = err.Error()
 		if err := record(e); err != nil {
 			s.cfg.Logger.Error("writing the key usage log", "error", err)
 		}
 	}
+
 	return result, err
 }
 
@@ -88,18 +96,22 @@ func (s *Server) use(request frame.Frame, e *keylog.Entry) ([]byte, error) {
 	if err != nil {
 		return nil, refuse(err)
 	}
+
 	e.Key = f.ID
 	e.Role = f.Role
 	if err := s.checkRole(f.Role); err != nil {
 		return nil, err
 	}
+
 	k, err := s.decrypt(f, e.By)
 	if err != nil {
 		return nil, err
 	}
+
 	if err := s.usageLog.Admit(*e); err != nil {
 		return nil, err
 	}
+
 	switch {
 	case request.Code == frame.Check:
 		return nil, s.check(f, k)
@@ -108,6 +120,7 @@ func (s *Server) use(request frame.Frame, e *keylog.Entry) ([]byte, error) {
 	case request.Code == frame.Unwrap:
 		return s.secretOf(k.content)
 	}
+
 	e.Input = sm3.Sum(request.Data)
 	return compute(k.private, request, e)
 }
@@ -121,16 +134,20 @@ func compute(private privateKey, request frame.Frame, e *keylog.Entry) ([]byte, 
 		if err != nil {
 			return nil, refuse(err)
 		}
+
 		return private.SignRaw(request.Data)
 	case frame.Decrypt:
 		if err := policy.Decrypt(e.Role, request.Data); err != nil {
 			return nil, refuse(err)
 		}
+
 		return private.Decrypt(request.Data, sm2sig.C1C3C2)
 	}
+
 	if err := policy.Derive(e.Role, request.Data); err != nil {
 		return nil, refuse(err)
 	}
+
 	derived, err := private.DeriveKey(string(request.Data))
 	return derived[:], err
 }
@@ -141,9 +158,11 @@ func (s *Server) check(f *keyclient.File, k *key) error {
 		_, err := s.secretOf(k.content)
 		return err
 	}
+
 	public, err := s.device.Public(k.Origin.Index, policy.Decrypts(f.Role))
 	if err == nil && !public.Equal(f.Public) {
 		return fmt.Errorf("index %d of the device has another key", k.Origin.Index)
 	}
+
 	return err
 }

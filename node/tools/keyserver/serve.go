@@ -31,6 +31,7 @@ func Listen(socket string) (net.Listener, error) {
 	if socket == "" || socket[0] == '@' || len(socket) > maxSocketPath { // an abstract socket has no permissions
 		return nil, fmt.Errorf("socket %q, want a path of at most %d bytes", socket, maxSocketPath)
 	}
+
 	if info, err := os.Lstat(socket); err == nil && info.Mode().Type() == fs.ModeSocket {
 		if conn, err := net.Dial("unix", socket); err == nil {
 			conn.Close()
@@ -38,13 +39,16 @@ func Listen(socket string) (net.Listener, error) {
 			_ = os.Remove(socket) // Listen reports a failure
 		}
 	}
+
 	l, err := (&net.ListenConfig{Control: restrict}).Listen(context.Background(), "unix", socket)
 	if err != nil {
 		return nil, err
 	}
+
 	if err := os.Chmod(socket, socketMode); err != nil { // undoes the umask
 		return nil, errors.Join(err, l.Close())
 	}
+
 	return l, nil
 }
 
@@ -53,12 +57,14 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	if err := s.requireUsageLog(); err != nil {
 		return errors.Join(err, l.Close())
 	}
+
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(maxConnections)
 	group.Go(func() error {
 		defer l.Close()
 		return s.flush(ctx)
 	})
+
 	group.Go(func() error {
 		for {
 			conn, err := l.Accept()
@@ -66,8 +72,10 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 				if ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
 					return nil
 				}
+
 				return err
 			}
+
 			if !group.TryGo(func() error {
 				s.serveConnection(ctx, conn)
 				return nil
@@ -76,6 +84,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 			}
 		}
 	})
+
 	return group.Wait()
 }
 
@@ -86,6 +95,7 @@ func (s *Server) flush(ctx context.Context) error {
 			return nil
 		case <-tick:
 		}
+
 		if err := s.usageLog.Flush(); errors.Is(err, keylog.ErrBroken) {
 			return err
 		} else if err != nil {
@@ -97,6 +107,7 @@ func (s *Server) flush(ctx context.Context) error {
 func (s *Server) serveConnection(ctx context.Context, conn net.Conn) {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
+
 	by := userName(peerUID(conn))
 	in := bufio.NewReader(conn)
 	for conn.SetReadDeadline(time.Now().Add(idleTimeout)) == nil {
@@ -104,6 +115,7 @@ func (s *Server) serveConnection(ctx context.Context, conn net.Conn) {
 		if err != nil {
 			return
 		}
+
 		response := s.respond(request, by)
 		if conn.SetWriteDeadline(time.Now().Add(writeTimeout)) != nil || frame.Write(conn, response) != nil {
 			return

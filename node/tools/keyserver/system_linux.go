@@ -19,10 +19,12 @@ func lockDir(dir string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		f.Close()
 		return nil, fmt.Errorf("another key server uses %s; stop it first: %w", dir, err)
 	}
+
 	return f, nil
 }
 
@@ -45,6 +47,7 @@ func peerUID(conn net.Conn) int {
 			})
 		}
 	}
+
 	return uid
 }
 

@@ -17,6 +17,7 @@ func (m masters) openUsageLog(dir string, mib int) (*keylog.Log, error) {
 	if m.offline != nil { // a node's key server must be unable to forge this usage log
 		master = m.offline
 	}
+
 	return keylog.Open(keylog.Config{
 		Dir:       filepath.Join(dir, usageLogName),
 		Key:       sm3.HMAC(master, []byte("record")),
@@ -37,9 +38,11 @@ func (s *Server) openUsageLog() error {
 	case errors.Is(err, fs.ErrNotExist) && reason == "" && !s.file.Unused:
 		return fmt.Errorf("%w: %s is missing; put it back, or see `hutong keys repair --help`", keylog.ErrDamaged, path)
 	}
+
 	if s.usageLog, err = s.masters.openUsageLog(s.cfg.Dir, s.cfg.UsageLogMiB); err != nil || reason == "" {
 		return err
 	}
+
 	return s.usageLog.Append(keylog.Entry{Op: "new-usage-log", By: operator(), Reason: reason})
 }
 
@@ -47,9 +50,11 @@ func (s *Server) openUsageLog() error {
 func (s *Server) requireUsageLog() error {
 	s.rewriting.Lock()
 	defer s.rewriting.Unlock()
+
 	if !s.file.Unused {
 		return nil
 	}
+
 	s.file.Unused = false
 	return s.file.write(s.cfg.Dir)
 }

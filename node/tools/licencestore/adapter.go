@@ -31,18 +31,21 @@ func (s answerer) Find(_ context.Context, r adapter.FindRequest) (adapter.Found,
 	if r.LocalNumber != "" {
 		return answer, adapter.ErrNotOffered
 	}
+
 	found, err := s.find(&query.Query{Identifier: r.Identifier, Type: r.Type, Holder: r.Holder})
 	if errors.Is(err, ErrNotFound) {
 		return answer, nil
 	} else if err != nil {
 		return answer, err
 	}
+
 	for _, l := range found {
 		record := l.record()
 		if record.HeldBy(query.Holder{Number: r.Holder.Number, NumberType: r.Holder.NumberType}) == query.Same {
 			answer.Licences = append(answer.Licences, record)
 		}
 	}
+
 	return answer, nil
 }
 
@@ -63,5 +66,6 @@ func (s answerer) Copy(ctx context.Context, r adapter.CopyRequest) (adapter.File
 	case query.TryLater:
 		return adapter.File{}, errors.New("the database failed")
 	}
+
 	return adapter.File{}, adapter.ErrRefused
 }

@@ -27,6 +27,7 @@ func (f flawed) Find(ctx context.Context, r adapter.FindRequest) (adapter.Found,
 	if f.request != nil {
 		f.request(&r)
 	}
+
 	return f.Adapter.Find(ctx, r)
 }
 
@@ -34,17 +35,20 @@ func (f flawed) Resolve(ctx context.Context, r adapter.ResolveRequest) (adapter.
 	if f.state != "" {
 		return adapter.Resolution{State: f.state}, nil
 	}
+
 	return f.Adapter.Resolve(ctx, r)
 }
 
 func TestAdapterAndItsCheck(t *testing.T) {
 	s := create(t)
 	defer s.Close()
+
 	must(s.Add(must(sealed("ZZBS", id(1), "持证主体", "示例乙,"+name, "CZZTDM", "2,"+number).Zip())))
 	must(s.Add(original(2, number, "长期")))
 	must(s.Add(original(3, "3", "长期")))
 	server := httptest.NewServer(must(s.Handler(discard)))
 	defer server.Close()
+
 	node := must(upstream.Open(NodeConfig(s.dir, server.URL, config.AdapterDialect)[0], protector))
 	admin := string(must(os.ReadFile(filepath.Join(s.dir, AdminTokenFile))))
 	use := adapter.Use{Requester: adapter.Requester{Province: "440000", Authority: issuer.Code}}
@@ -84,6 +88,7 @@ func TestAdapterAndItsCheck(t *testing.T) {
 				broken = append(broken, f.Rule)
 			}
 		}
+
 		if got := strings.Join(broken, " "); got != want {
 			t.Errorf("broken rules: %q, want %q", got, want)
 		}
@@ -98,10 +103,12 @@ func TestAdapterAndItsCheck(t *testing.T) {
 			t.Errorf("RequestCode = %v, want %q", err, want)
 		}
 	}
+
 	s.codes.all["old"] = liveCode{[]string{id(1)}, now() - 1}
 	if _, state := s.codes.spend("old"); state != adapter.Expired {
 		t.Errorf("an old code is %s, want expired", state)
 	}
+
 	f, err := node.Copy(t.Context(), adapter.CopyRequest{
 		Use:        use,
 		Identifier: id(2),

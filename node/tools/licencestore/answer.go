@@ -33,6 +33,7 @@ func (s answerer) Ask(_ context.Context, q query.Query) query.Answer {
 		s.log.Error("reading the database", "error", err)
 		a = query.Answer{Outcome: query.TryLater}
 	}
+
 	a.ID = q.ID
 	a.Outcome = cmp.Or(a.Outcome, query.Answered)
 	return a
@@ -48,10 +49,12 @@ func (s answerer) answer(q *query.Query) (a query.Answer, err error) {
 	}, q.Operation) {
 		return query.Answer{Outcome: query.NotProvided}, nil
 	}
+
 	found, err := s.find(q)
 	if err != nil || len(found) == 0 {
 		return a, cmp.Or(err, ErrNotFound)
 	}
+
 	switch first := found[0]; q.Operation {
 	case query.Search:
 		for _, l := range found {
@@ -59,6 +62,7 @@ func (s answerer) answer(q *query.Query) (a query.Answer, err error) {
 				a.Found = append(a.Found, l.Summary())
 			}
 		}
+
 		if a.Found == nil {
 			err = ErrNotFound
 		}
@@ -81,6 +85,7 @@ func (s answerer) answer(q *query.Query) (a query.Answer, err error) {
 	case query.Copy:
 		return s.copy(first, q)
 	}
+
 	return a, err
 }
 
@@ -92,9 +97,11 @@ func (s *Store) find(q *query.Query) (found []*Licence, err error) {
 		l, err := s.licence(id)
 		return []*Licence{l}, err
 	}
+
 	if names.Partial(number) { // it is the key of everybody whose number is masked alike
 		return nil, nil
 	}
+
 	err = s.scan(
 		s.key(tableHolder, cmp.Or(q.Type, q.Fields[dialect.TypeCode]), names.NumberKey(number)),
 		func(l *Licence) { found = append(found, l) },
@@ -112,15 +119,18 @@ func (s answerer) copy(l *Licence, q *query.Query) (query.Answer, error) {
 			"type", l.Fields[dialect.TypeCode])
 		return query.Answer{Outcome: query.NotProvided}, nil
 	}
+
 	original, err := s.get(tableFile, l.Identifier())
 	if err != nil {
 		return query.Answer{}, err
 	}
+
 	order := copies.Order{Cause: q.Purpose, Format: cmp.Or(q.Format, "ofd"), Now: now(), Until: q.Until}
 	order.Warn = func(g copies.Gaps) {
 		s.log.Warn("a PDF copy lacks something, and says so",
 			"type", l.Fields[dialect.TypeCode], "standIns", g.StandIns, "omitted", g.Omitted, "noCode", g.NoCode)
 	}
+
 	file, err := copies.Make(original, order, s.sealers[i])
 	switch {
 	case errors.Is(err, copies.ErrExpiry):
@@ -129,5 +139,6 @@ func (s answerer) copy(l *Licence, q *query.Query) (query.Answer, error) {
 		s.log.Warn("cannot make a copy", "type", l.Fields[dialect.TypeCode], "error", err)
 		return query.Answer{Outcome: query.NotProvided}, nil
 	}
+
 	return query.Answer{Format: order.Format, File: file}, nil
 }

@@ -65,6 +65,7 @@ func (s *Store) NewCode(r CodeRequest) (Code, error) {
 		return Code{}, trust.Refuse(trust.Malformed, "want 1 to %d identifiers, and a start of at most %d bytes",
 			maxShown, query.MaxText)
 	}
+
 	shown, err := s.show(r.Identifiers)
 	if errors.Is(err, ErrNotFound) {
 		return Code{}, trust.Refuse(
@@ -74,9 +75,11 @@ func (s *Store) NewCode(r CodeRequest) (Code, error) {
 	} else if err != nil {
 		return Code{}, err
 	}
+
 	if shown.Check() != nil {
 		return Code{}, trust.Refuse(trust.Malformed, "a code shows different licences that all name the same holder")
 	}
+
 	var secret [CodeDigits / 2]byte
 	_, _ = rand.Read(secret[:]) // never fails
 	code := Code{r.Start + hex.EncodeToString(secret[:]), now().Add(codeLifetime)}
@@ -94,24 +97,30 @@ func (s *Store) show(identifiers []string) (adapter.Resolution, error) {
 		if err != nil {
 			return adapter.Resolution{}, err
 		}
+
 		r.Licences = append(r.Licences, l.record())
 	}
+
 	return r, nil
 }
 
 func (c *liveCodes) add(key string, code liveCode) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if now := now(); now > c.swept.Add(time.Minute) {
 		c.swept = now
 		maps.DeleteFunc(c.all, func(_ string, old liveCode) bool { return now > old.expires.Add(codeMemory) })
 	}
+
 	if len(c.all) >= maxCodes {
 		return trust.Refuse(trust.TooCostly, "the store has made too many codes within an hour")
 	}
+
 	if c.all == nil {
 		c.all = map[string]liveCode{}
 	}
+
 	c.all[key] = code
 	return nil
 }
@@ -119,6 +128,7 @@ func (c *liveCodes) add(key string, code liveCode) error {
 func (c *liveCodes) spend(key string) ([]string, adapter.State) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	code, known := c.all[key]
 	switch {
 	case !known:
@@ -128,6 +138,7 @@ func (c *liveCodes) spend(key string) ([]string, adapter.State) {
 	case now() > code.expires:
 		return nil, adapter.Expired
 	}
+
 	c.all[key] = liveCode{expires: code.expires}
 	return code.identifiers, adapter.Good
 }
@@ -138,6 +149,7 @@ func (s answerer) Resolve(_ context.Context, r adapter.ResolveRequest) (adapter.
 	if state != adapter.Good {
 		return adapter.Resolution{State: state}, nil
 	}
+
 	return s.show(identifiers)
 }
 
@@ -148,16 +160,19 @@ func (s answerer) serveCode(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "请求格式有误 want {start, identifiers}", http.StatusBadRequest)
 		return
 	}
+
 	code, err := s.NewCode(request)
 	if refusal, refused := trust.AsRefusal(err); refused {
 		http.Error(w, refusal.Detail, http.StatusUnprocessableEntity)
 		return
 	}
+
 	if err != nil {
 		s.log.Error("reading the database", "error", err)
 		http.Error(w, "数据库故障 the database failed", http.StatusInternalServerError)
 		return
 	}
+
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	_ = json.NewEncoder(w).Encode(code) // the client may have left
@@ -167,6 +182,7 @@ func (s answerer) serveCode(w http.ResponseWriter, r *http.Request) {
 func RequestCode(ctx context.Context, url, token string, r CodeRequest) (code Code, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
+
 	body, _ := json.Marshal(r) // only strings
 	request, err := http.NewRequestWithContext(
 		ctx,
@@ -177,6 +193,7 @@ func RequestCode(ctx context.Context, url, token string, r CodeRequest) (code Co
 	if err != nil {
 		return code, err
 	}
+
 	request.Header.Set("Authorization", "Bearer "+strings.TrimSpace(token))
 	response, err := outbound.NewTransport(outbound.Config{}).RoundTrip(request) // no proxy or redirect gets the token
 	if err != nil {
@@ -184,6 +201,7 @@ func RequestCode(ctx context.Context, url, token string, r CodeRequest) (code Co
 			url, err)
 	}
 	defer response.Body.Close()
+
 	body, err = io.ReadAll(io.LimitReader(response.Body, 1<<10))
 	switch {
 	case response.StatusCode == http.StatusUnauthorized:
@@ -194,5 +212,6 @@ func RequestCode(ctx context.Context, url, token string, r CodeRequest) (code Co
 		return code, fmt.Errorf("%s gave HTTP status %d and no code; is it the address of `hutong store run`?",
 			url, response.StatusCode)
 	}
+
 	return code, nil
 }

@@ -42,6 +42,7 @@ func (l *Licence) status() string {
 	case !l.Until.IsZero() && now > l.Until:
 		return "expired"
 	}
+
 	return "active"
 }
 
@@ -49,17 +50,21 @@ func readLicence(file []byte) (*Licence, error) {
 	if len(file) > MaxFile {
 		return nil, trust.Refuse(trust.TooLarge, "the file has more than %d bytes", MaxFile)
 	}
+
 	c, err := ofd.Read(file, budget.New(verdict.MaxWork, nil))
 	if err != nil {
 		return nil, trust.Refuse(trust.Malformed, "not a sealed OFD file: %v", err)
 	}
+
 	if !intact(file) {
 		return nil, trust.Refuse(trust.Malformed, "a seal of the file is broken")
 	}
+
 	id, _, err := identifier.ParseLicence(c.Identifier)
 	if err != nil {
 		return nil, trust.Refuse(trust.Malformed, "the file has no valid identifier (证照标识)")
 	}
+
 	l := &Licence{Fields: map[string]string{}, From: c.NotBefore, Until: c.Expires, Signer: c.KID}
 	for _, claim := range c.Face {
 		name := dialect.LongName(claim.Name)
@@ -67,14 +72,18 @@ func readLicence(file []byte) (*Licence, error) {
 		if name == "" || value == "" {
 			continue
 		}
+
 		if before, twice := l.Fields[name]; twice && before != value {
 			return nil, trust.Refuse(trust.Malformed, "the metadata has two values for one field")
 		}
+
 		l.Fields[name] = value
 	}
+
 	if !c.CopyUntil.IsZero() || l.Fields["certificateCopyCause"] != "" {
 		return nil, trust.Refuse(trust.Malformed, "the file is an annotated copy, not an original")
 	}
+
 	l.Fields[dialect.Identifier] = id.Text()
 	l.Fields[dialect.TypeCode] = id.Type
 	return l, nil
@@ -86,15 +95,18 @@ func intact(file []byte) bool {
 	if err != nil {
 		return false
 	}
+
 	report, err := p.Verify(sealcheck.Trust{Now: now(), Skew: 300})
 	if err != nil {
 		return false
 	}
+
 	for i := range report.Signatures {
 		if report.Signatures[i].Outcome() == sealcheck.Failed {
 			return false
 		}
 	}
+
 	return true
 }
 
@@ -103,5 +115,6 @@ func (l *Licence) compare(q *query.Query) query.Match {
 	if q.Type != "" && strings.TrimSpace(q.Type) != l.Fields[dialect.TypeCode] {
 		return query.Different
 	}
+
 	return dialect.Match(q.Holder, q.Fields, l.holders(), l.Fields)
 }

@@ -42,6 +42,7 @@ func (s *Store) Handler(log *slog.Logger) (http.Handler, error) {
 	if err := errors.Join(nodeErr, adminErr); err != nil {
 		return nil, err
 	}
+
 	mux := http.NewServeMux()
 	mux.Handle("/", sharing.New(sharing.Config{
 		Sender:       answerer{s, log},
@@ -54,9 +55,11 @@ func (s *Store) Handler(log *slog.Logger) (http.Handler, error) {
 				http.Error(w, "未获得授权 this needs the token in "+AdminTokenFile, http.StatusUnauthorized)
 				return
 			}
+
 			handle(w, r)
 		})
 	}
+
 	forAdmin("POST /codes", answerer{s, log}.serveCode)
 	forAdmin("POST /licences", func(w http.ResponseWriter, r *http.Request) {
 		file, err := io.ReadAll(io.LimitReader(r.Body, MaxFile+1))
@@ -64,19 +67,23 @@ func (s *Store) Handler(log *slog.Logger) (http.Handler, error) {
 			http.Error(w, "请求不完整 the request is incomplete", http.StatusBadRequest)
 			return
 		}
+
 		l, err := s.Add(file)
 		if _, refused := trust.AsRefusal(err); refused {
 			http.Error(w, "文件不可用 "+err.Error(), http.StatusUnprocessableEntity)
 			return
 		}
+
 		if err != nil {
 			log.Error("adding a licence", "error", err)
 			http.Error(w, "数据库故障 the database failed", http.StatusInternalServerError)
 			return
 		}
+
 		w.Header().Set("Content-Type", "application/json")
 		_ = json.NewEncoder(w).Encode(l.Summary()) // the client may have left
 	})
+
 	return mux, nil
 }
 
@@ -86,9 +93,11 @@ func (s *Store) tokenCheck(file string) (func(string) bool, error) {
 	if err == nil {
 		err = s.signed.CheckCovered(path, want)
 	}
+
 	if err == nil {
 		want, err = keyfile.NewSecret(path, s.protector).Open(want)
 	}
+
 	return func(token string) bool {
 		return token != "" && subtle.ConstantTimeCompare([]byte(token), bytes.TrimSpace(want)) == 1
 	}, err
@@ -100,5 +109,6 @@ func (s *Store) Serve(ctx context.Context, l net.Listener, log *slog.Logger) err
 	if err != nil {
 		return errors.Join(err, l.Close())
 	}
+
 	return adapter.Serve(ctx, l, handler, log)
 }

@@ -70,19 +70,23 @@ func Create(dir string, protector keyfile.Protector) error {
 	if err := keydir.Create(dir); err != nil {
 		return err
 	}
+
 	for _, name := range []string{NodeTokenFile, AdminTokenFile} {
 		token, _ := access.NewToken()
 		if err := keyfile.Write(filepath.Join(dir, name), []byte(token+"\n")); err != nil {
 			return err
 		}
 	}
+
 	if _, err := keyfile.NewSubjectKey(filepath.Join(dir, keyFile), protector); err != nil {
 		return err
 	}
+
 	s, err := open(dir, protector, &pebble.Options{})
 	if err != nil {
 		return err
 	}
+
 	return errors.Join(s.db.Set(s.marker(), nil, pebble.Sync), s.Close())
 }
 
@@ -92,6 +96,7 @@ func Open(dir string, protector keyfile.Protector, sealers ...copies.Sealer) (*S
 	if err != nil {
 		return nil, err
 	}
+
 	_, closer, err := s.db.Get(s.marker())
 	if err != nil {
 		return nil, errors.Join(
@@ -99,6 +104,7 @@ func Open(dir string, protector keyfile.Protector, sealers ...copies.Sealer) (*S
 			s.Close(),
 		)
 	}
+
 	s.protector = protector
 	s.sealers = sealers
 	return s, closer.Close()
@@ -121,6 +127,7 @@ func open(dir string, protector keyfile.Protector, o *pebble.Options) (*Store, e
 	} else if err != nil {
 		return nil, keydir.Remedy(err, "hutong store init")
 	}
+
 	valueKey := sm3.HMAC(secret.Bytes(), []byte("hutong store values"))
 	s := &Store{
 		dir:      dir,
@@ -132,6 +139,7 @@ func open(dir string, protector keyfile.Protector, o *pebble.Options) (*Store, e
 	if s.db, err = pebble.Open(filepath.Join(dir, databaseDir), o); err != nil {
 		return nil, fmt.Errorf("opening the database in %s, which only one process may use: %w", dir, err)
 	}
+
 	return s, nil
 }
 
@@ -154,6 +162,7 @@ func (s *Store) keys(l *Licence) [][]byte {
 	for _, h := range l.holders() {
 		all = append(all, append(s.key(tableHolder, l.Fields[dialect.TypeCode], names.NumberKey(h.Number)), own...))
 	}
+
 	return all
 }
 
@@ -163,20 +172,24 @@ func (s *Store) Add(file []byte) (*Licence, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	record, err := json.Marshal(l)
 	if err != nil {
 		return nil, err
 	}
+
 	return l, s.write(func(b *pebble.Batch) error {
 		err := s.remove(b, l.Identifier())
 		if errors.Is(err, ErrNotFound) {
 			err = nil
 		}
+
 		value := file
 		for _, key := range s.keys(l) {
 			err = errors.Join(err, b.Set(key, s.cipher.Encrypt(value, key), nil))
 			value = record
 		}
+
 		return err
 	})
 }
@@ -191,20 +204,25 @@ func (s *Store) remove(b *pebble.Batch, identifier string) error {
 	if err != nil {
 		return err
 	}
+
 	for _, key := range s.keys(l) {
 		err = errors.Join(err, b.Delete(key, nil))
 	}
+
 	return err
 }
 
 func (s *Store) write(fill func(*pebble.Batch) error) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
+
 	b := s.db.NewBatch()
 	defer b.Close()
+
 	if err := fill(b); err != nil {
 		return err
 	}
+
 	return b.Commit(pebble.Sync)
 }
 
@@ -214,10 +232,13 @@ func (s *Store) get(table byte, identifier string) ([]byte, error) {
 	if errors.Is(err, pebble.ErrNotFound) {
 		return nil, ErrNotFound
 	}
+
 	if err != nil {
 		return nil, err
 	}
+
 	defer closer.Close()
+
 	return s.cipher.Decrypt(sealed, key)
 }
 
@@ -226,6 +247,7 @@ func (s *Store) licence(identifier string) (*Licence, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	l := new(Licence)
 	return l, json.Unmarshal(record, l)
 }
@@ -242,16 +264,20 @@ func (s *Store) scan(prefix []byte, visit func(*Licence)) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, it.Close()) }()
+
 	for it.First(); it.Valid(); it.Next() {
 		record, err := s.cipher.Decrypt(it.Value(), it.Key())
 		if err != nil {
 			return err
 		}
+
 		l := new(Licence)
 		if err := json.Unmarshal(record, l); err != nil {
 			return err
 		}
+
 		visit(l)
 	}
+
 	return nil
 }

@@ -72,25 +72,30 @@ func create(t *testing.T) *Store {
 	if err := Create(dir, protector); err != nil {
 		t.Fatal(err)
 	}
+
 	return must(Open(dir, protector, copies.Sealer{Key: issuer.Key}))
 }
 
 func TestBothDialects(t *testing.T) {
 	s := create(t)
 	defer s.Close()
+
 	must(s.Add(original(1, number, "20991231")))
 	must(s.Add(original(2, "2", "20200101")))
 	must(s.Add(original(4, "110105491231002", "长期")))
 	must(s.Add(original(3, "3", "长期")))
 	must(s.Add(original(7, "990000199001010017", "长期")))
 	must(s.Add(original(5, "990000********001X", "长期")))
+
 	// a shop's registration number
 	must(s.Add(must(sealed("ZZBS", id(6), "CZZTDM", "330106600101234", "CZZTDMLXDM", "099").Zip())))
 	if err := s.db.Set(s.key(tableLicence, id(3)), []byte("damaged"), nil); err != nil {
 		t.Fatal(err)
 	}
+
 	server := httptest.NewServer(must(s.Handler(discard)))
 	defer server.Close()
+
 	type fields = map[string]string
 	for _, dialect := range []string{"gbt36906", "certshare"} {
 		node := must(upstream.Open(NodeConfig(s.dir, server.URL, dialect)[0], protector))
@@ -175,6 +180,7 @@ func TestBothDialects(t *testing.T) {
 			if !strings.HasPrefix(got, c.want) {
 				t.Errorf("%s, query %d (%s) = %s %s, want %s", dialect, i, q.Operation, got, a.Reason, c.want)
 			}
+
 			if _, err := s.Add(a.File); err == nil {
 				t.Errorf("%s, query %d: the answer passes as an original", dialect, i)
 			}
@@ -185,6 +191,7 @@ func TestBothDialects(t *testing.T) {
 func TestTokensAndUploads(t *testing.T) {
 	s := create(t)
 	defer s.Close()
+
 	handler := must(s.Handler(discard))
 	query := fmt.Appendf(nil, `{"data":{"certificateIdentifier":%q}}`, id(1))
 	for _, c := range []struct {
@@ -230,22 +237,27 @@ func TestChangesSurviveARestart(t *testing.T) {
 	} {
 		must(s.Add(file))
 	}
+
 	if err := errors.Join(s.Remove(id(2)), s.Close()); err != nil {
 		t.Fatal(err)
 	}
+
 	s = must(Open(s.dir, protector))
 	for holder, want := range map[string]int{"before": 0, number: 2} {
 		if found := must(s.find(&query.Query{Type: kind, Holder: query.Holder{Number: holder}})); len(found) != want {
 			t.Errorf("holder %s has %d licences, want %d", holder, len(found), want)
 		}
 	}
+
 	a := (answerer{s, discard}).Ask(t.Context(), query.Query{Operation: query.Copy, Identifier: id(1), Purpose: "事"})
 	if a.Outcome != query.NotProvided {
 		t.Errorf("a copy without the issuer's key = %s, want not-provided", a.Outcome)
 	}
+
 	if err := errors.Join(s.Close(), os.Remove(filepath.Join(s.dir, keyFile))); err != nil {
 		t.Fatal(err)
 	}
+
 	must(keyfile.NewSubjectKey(filepath.Join(s.dir, keyFile), protector))
 	if _, err := Open(s.dir, protector); err == nil {
 		t.Error("the store opens with another key")

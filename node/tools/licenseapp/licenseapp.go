@@ -58,6 +58,7 @@ func New(cfg Config) (*Adapter, error) {
 	case len(cfg.Login) == 0 || len(cfg.Operator) == 0 || len(cfg.Types) == 0:
 		return nil, errors.New("want login, operator and types")
 	}
+
 	transport := outbound.NewTransport(outbound.Config{IdleTimeout: idleTimeout})
 	return &Adapter{cfg: cfg, session: session{turn: make(chan struct{}, 1)}, transport: transport}, nil
 }
@@ -68,30 +69,37 @@ func (a *Adapter) Find(ctx context.Context, r adapter.FindRequest) (adapter.Foun
 	if r.LocalNumber == "" && r.Holder.Number == "" {
 		return found, adapter.ErrNotOffered
 	}
+
 	if r.Matter.Code == "" || r.Matter.Name == "" {
 		return found, fmt.Errorf("%w: the query states no matter", adapter.ErrRefused)
 	}
+
 	records, err := a.records(ctx, &r)
 	if err != nil {
 		return found, err
 	}
+
 	for _, record := range records {
 		// so none would not mean "not found"
 		if r.LocalNumber != "" && !strings.EqualFold(strings.TrimSpace(record.Code), r.LocalNumber) {
 			return found, unusable("license_code")
 		}
+
 		if a.cfg.Types[record.Item] != r.Type {
 			continue
 		}
+
 		l, err := a.licence(record)
 		if err != nil {
 			return found, err
 		}
+
 		if (r.Authority == "" || r.Authority == l.Authority) &&
 			l.HeldBy(query.Holder{Number: r.Holder.Number, NumberType: r.Holder.NumberType}) != query.Different {
 			found.Licences = append(found.Licences, l)
 		}
 	}
+
 	return found, found.Check(&r)
 }
 
@@ -109,6 +117,7 @@ func (a *Adapter) records(ctx context.Context, r *adapter.FindRequest) (all []re
 	} else {
 		request["identity_number"] = r.Holder.Number
 	}
+
 	for page := 1; ; page++ {
 		request["page_index"] = page
 		var records []record
@@ -116,9 +125,11 @@ func (a *Adapter) records(ctx context.Context, r *adapter.FindRequest) (all []re
 		if err == nil {
 			err = e.decode(&records)
 		}
+
 		if err != nil {
 			return nil, err
 		}
+
 		all = append(all, records...)
 		switch {
 		case e.Total == nil, *e.Total > 4*adapter.MaxLicences, len(records) == 0 && len(all) < *e.Total:
@@ -135,6 +146,7 @@ func (a *Adapter) Resolve(ctx context.Context, r adapter.ResolveRequest) (adapte
 	if !ok || code == "" {
 		return adapter.Resolution{State: adapter.Unknown}, nil
 	}
+
 	e, err := a.call(ctx, "license/get_license", url.Values{"auth_code": {code}}, nil)
 	switch {
 	case err != nil:
@@ -147,14 +159,17 @@ func (a *Adapter) Resolve(ctx context.Context, r adapter.ResolveRequest) (adapte
 	case e.mentions("过期", "失效"):
 		return adapter.Resolution{State: adapter.Expired}, nil
 	}
+
 	var shown record
 	if err := e.decode(&shown); err != nil {
 		return adapter.Resolution{}, err
 	}
+
 	l, err := a.licence(shown)
 	if err != nil {
 		return adapter.Resolution{}, err
 	}
+
 	return adapter.Resolution{State: adapter.Good, Licences: []adapter.Licence{l}}, nil
 }
 

@@ -40,6 +40,7 @@ type standIn struct {
 func (s *standIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	var in map[string]any
 	_ = json.NewDecoder(r.Body).Decode(&in)
 	out := map[string]any{"ack_code": "SUCCESS", "errors": []any{}}
@@ -47,6 +48,7 @@ func (s *standIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		out["ack_code"] = "FAILURE"
 		out["errors"] = []any{map[string]string{"message": message}}
 	}
+
 	switch path := strings.TrimPrefix(r.URL.Path, "/license-app/v1/"); {
 	case path == "security/login":
 		s.logins++
@@ -80,6 +82,7 @@ func (s *standIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	default:
 		out["total_count"] = s.total
 	}
+
 	_ = json.NewEncoder(w).Encode(out)
 }
 
@@ -138,6 +141,7 @@ func TestRecords(t *testing.T) {
 				got += " until " + found.Licences[0].Fields["certificateExpiringDate"]
 			}
 		}
+
 		if got != c.want {
 			t.Errorf("with %s %q, Find = %s, want %s", c.member, c.value, got, c.want)
 		}
@@ -158,6 +162,7 @@ func TestFindByHolder(t *testing.T) {
 			t.Errorf("Find(%v) = %v, %v, want %d licences", holder, found, err, want)
 		}
 	}
+
 	s.total = 2
 	if _, err := a.Find(t.Context(), byNumber); !errors.Is(err, adapter.ErrBadAnswer) {
 		t.Errorf("with a page missing, Find = %v, want ErrBadAnswer", err)
@@ -194,6 +199,7 @@ func TestOneLoginRenewsTheTokenForAll(t *testing.T) {
 				}
 			})
 		}
+
 		group.Wait()
 		if s.logins != round+1 {
 			t.Errorf("%d logins after round %d, want one a round", s.logins, round)

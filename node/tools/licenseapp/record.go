@@ -42,15 +42,19 @@ func (a *Adapter) licence(r record) (l adapter.Licence, err error) {
 	if l.Type == "" || l.LocalNumber == "" {
 		return l, unusable("license_code, license_item_code")
 	}
+
 	if _, err := identifier.ParseUSCC(l.Authority); err != nil { // no status could be found under it
 		return l, unusable("issue_org_code")
 	}
+
 	if l.Fields, err = r.fields(); err != nil {
 		return l, err
 	}
+
 	if l.Holders, err = r.holders(); err != nil {
 		return l, err
 	}
+
 	l.Identifier = l.Fields[dialect.Identifier]
 	l.Status = r.status()
 	return l, l.Check()
@@ -69,13 +73,16 @@ func (r *record) fields() (map[string]string, error) {
 			name, _ := json.Marshal(f.Name) // a string
 			members = append(members, string(name)+":"+cmp.Or(string(f.Value), "null"))
 		}
+
 		text = []byte("{" + strings.Join(members, ",") + "}")
 	}
+
 	var reader dialect.Reader
 	fields := reader.Fields(string(text))
 	if reader.Err != nil {
 		return nil, unusable("data_fields")
 	}
+
 	day := func(text string) string { return strings.TrimSuffix(text, " 00:00:00") }
 	own := map[string]string{
 		dialect.Title:                     r.Title,
@@ -101,9 +108,11 @@ func (r *record) holders() (all []query.Holder, _ error) {
 	if len(numbers) == 1 {
 		names = []string{r.HolderNames} // a company's name may have a comma
 	}
+
 	if len(names) != len(numbers) || (len(types) != len(numbers) && len(types) != 1) {
 		return nil, unusable("holder_name, holder_identity_type, holder_identity_num")
 	}
+
 	for i := range numbers {
 		kind := strings.TrimSpace(types[min(i, len(types)-1)])
 		all = append(all, query.Holder{
@@ -112,6 +121,7 @@ func (r *record) holders() (all []query.Holder, _ error) {
 			NumberType: cmp.Or(numberTypes[kind], kind),
 		})
 	}
+
 	return all, nil
 }
 
@@ -125,5 +135,6 @@ func (r *record) status() string {
 	case "DRAFT", "REGISTERED":
 		return query.NotYetValid
 	}
+
 	return query.Unknown
 }

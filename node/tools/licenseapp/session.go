@@ -56,6 +56,7 @@ func (e *envelope) mentions(words ...string) bool {
 			return true
 		}
 	}
+
 	return false
 }
 
@@ -63,9 +64,11 @@ func (e *envelope) decode(data any) error {
 	if !e.succeeded() {
 		return adapter.ErrRefused
 	}
+
 	if len(e.Data) > 0 && json.Unmarshal(e.Data, data) != nil {
 		return unusable("data")
 	}
+
 	return nil
 }
 
@@ -86,19 +89,23 @@ func (a *Adapter) token(ctx context.Context, stale string) (string, error) {
 	case <-ctx.Done():
 		return "", ctx.Err()
 	}
+
 	if time.Now().Before(s.until) && (s.failed != nil || s.token != stale) {
 		return s.token, s.failed
 	}
+
 	e, err := a.send(context.WithoutCancel(ctx), "security/login", nil, a.cfg.Login)
 	if err == nil && (!e.succeeded() || e.Token == "") {
 		err = errors.New("the library refused the login")
 	}
+
 	s.token = e.Token
 	s.failed = err
 	s.until = time.Now().Add(tokenLifetime)
 	if err != nil {
 		s.until = time.Now().Add(loginPause)
 	}
+
 	return s.token, err
 }
 
@@ -109,12 +116,14 @@ func (a *Adapter) call(ctx context.Context, path string, query url.Values, body 
 		if token, err = a.token(ctx, token); err != nil {
 			return e, err
 		}
+
 		query.Set("access_token", token)
 		e, err = a.send(ctx, path, query, body)
 		if err != nil || (!e.unauthorized && !e.mentions("token", "令牌", "登录")) {
 			return e, err
 		}
 	}
+
 	return e, errors.New("the library refused a new token")
 }
 
@@ -122,12 +131,14 @@ func (a *Adapter) call(ctx context.Context, path string, query url.Values, body 
 func (a *Adapter) send(ctx context.Context, path string, query url.Values, body any) (e envelope, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, callWithin)
 	defer cancel()
+
 	method := http.MethodGet
 	content := []byte(nil)
 	if body != nil {
 		method = http.MethodPost
 		content, _ = json.Marshal(body) // only strings and numbers
 	}
+
 	request, err := http.NewRequestWithContext(
 		ctx,
 		method,
@@ -137,6 +148,7 @@ func (a *Adapter) send(ctx context.Context, path string, query url.Values, body 
 	if err != nil {
 		return e, err
 	}
+
 	request.URL.RawQuery = query.Encode()
 	request.Header.Set("Content-Type", "application/json;charset=utf-8")
 	response, err := a.transport.RoundTrip(request)
@@ -144,6 +156,7 @@ func (a *Adapter) send(ctx context.Context, path string, query url.Values, body 
 		defer response.Body.Close()
 		content, err = io.ReadAll(io.LimitReader(response.Body, maxResponse))
 	}
+
 	switch _, network := errors.AsType[net.Error](err); {
 	case network:
 		return e, err
@@ -154,6 +167,7 @@ func (a *Adapter) send(ctx context.Context, path string, query url.Values, body 
 	case response.StatusCode >= 500 || response.StatusCode == http.StatusTooManyRequests:
 		return e, fmt.Errorf("HTTP status %d", response.StatusCode)
 	}
+
 	reader := dialect.Reader{Charset: dialect.CharsetOf(response.Header)}
 	switch text := reader.Decode(content); {
 	case reader.Err != nil: // encoding/json would replace the bytes
@@ -161,8 +175,10 @@ func (a *Adapter) send(ctx context.Context, path string, query url.Values, body 
 	case json.Unmarshal([]byte(text), &e) != nil || e.Ack == "":
 		return envelope{}, unusable("ack_code")
 	}
+
 	for i := range e.Errors { // a message may quote the code, whose sender must not choose what the error means
 		e.Errors[i].Message = strings.ReplaceAll(e.Errors[i].Message, query.Get("auth_code"), "")
 	}
+
 	return e, nil
 }

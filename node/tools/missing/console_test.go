@@ -26,18 +26,22 @@ func TestConsoleHasBothLanguages(t *testing.T) {
 	if len(scripts) == 0 || len(pages) == 0 {
 		t.Fatal("the test looks in the wrong place")
 	}
+
 	for _, name := range append(scripts, pages...) {
 		source, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if filepath.Base(name) == "forbidden.html" { // has no script, and shows both at once
 			continue
 		}
+
 		for _, text := range oneLanguage(string(source)) {
 			t.Errorf("%s: one language only: %s", name, text)
 		}
 	}
+
 	for _, bad := range []string{
 		`t("节点")`,
 		`t("no leader", "no leader")`,
@@ -59,17 +63,21 @@ func oneLanguage(source string) (texts []string) {
 				texts = append(texts, e)
 			}
 		}
+
 		return texts
 	}
+
 	for _, at := range pairCall.FindAllStringIndex(source, -1) {
 		args := arguments(source[at[1]:])
 		if len(args) == 1 && strings.HasPrefix(args[0], "...") {
 			continue
 		}
+
 		if len(args) != 2 || args[0] == args[1] || (sentence.MatchString(args[0]) && !han.MatchString(args[0])) {
 			texts = append(texts, strings.Join(args, ", "))
 		}
 	}
+
 	return append(texts, bareText.FindAllString(source, -1)...)
 }
 
@@ -98,5 +106,6 @@ func arguments(source string) (args []string) {
 			depth--
 		}
 	}
+
 	return nil
 }

@@ -54,20 +54,24 @@ func extract(root fs.FS, dirs []string) ([]text, error) {
 			case err != nil || skip || !strings.HasSuffix(path, ".go"):
 				return err
 			}
+
 			source, err := fs.ReadFile(root, path)
 			if err != nil {
 				return err
 			}
+
 			file, err := parser.ParseFile(x.files, path, source, parser.SkipObjectResolution)
 			if err == nil {
 				ast.Inspect(file, x.visit)
 			}
+
 			return err
 		})
 		if err != nil {
 			return nil, err
 		}
 	}
+
 	return x.texts, nil
 }
 
@@ -97,11 +101,13 @@ func (x *extractor) visit(n ast.Node) bool {
 		if n.Op != token.ADD {
 			return true
 		}
+
 		x.add(n, strings.Split(x.format(n), "\n"), false, "")
 		return false
 	case *ast.BasicLit:
 		x.add(n, strings.Split(x.format(n), "\n"), false, "")
 	}
+
 	return true
 }
 
@@ -118,15 +124,18 @@ func (x *extractor) call(c *ast.CallExpr) {
 		x.add(c, []string{x.format(args[0])}, true, " (log)")
 		args = args[1:]
 	}
+
 	if slices.ContainsFunc(args, isMetric) || bilingual.MatchString(name) {
 		return
 	}
+
 	if flags.MatchString(name) { // help is looked up whole, so TestHelpInChinese checks a text that is put together
 		args = slices.DeleteFunc(slices.Clone(args), func(arg ast.Expr) bool {
 			_, sum := arg.(*ast.BinaryExpr)
 			return sum
 		})
 	}
+
 	direct := prints.MatchString(name)
 	for _, arg := range args {
 		x.add(arg, strings.Split(x.format(arg), "\n"), direct, "")
@@ -138,9 +147,11 @@ func (x *extractor) format(e ast.Expr) string {
 	if sum, ok := e.(*ast.BinaryExpr); ok && sum.Op == token.ADD {
 		return x.format(sum.X) + x.format(sum.Y)
 	}
+
 	if _, ok := e.(*ast.BasicLit); ok {
 		return literal(e)
 	}
+
 	ast.Inspect(e, x.visit)
 	return "%s"
 }
@@ -151,6 +162,7 @@ func (x *extractor) add(n ast.Node, parts []string, direct bool, note string) {
 		if !direct && !strings.Contains(key, " ") {
 			continue
 		}
+
 		bare := verbs.ReplaceAllString(key, " ")
 		if word.MatchString(bare) && !notProse.MatchString(key) && !chinese.MatchString(bare) {
 			at := x.files.Position(n.Pos())
@@ -164,9 +176,11 @@ func literal(e ast.Expr) (value string) {
 	if field, ok := e.(*ast.KeyValueExpr); ok {
 		e = field.Value
 	}
+
 	if l, ok := e.(*ast.BasicLit); ok {
 		value, _ = strconv.Unquote(l.Value) // "" for a number
 	}
+
 	return value
 }
 

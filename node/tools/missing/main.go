@@ -26,13 +26,16 @@ func main() {
 	if len(dirs) == 0 {
 		dirs = program
 	}
+
 	texts, err := missing(os.DirFS("."), dirs)
 	if err != nil {
 		log.Fatal(err)
 	}
+
 	for _, t := range texts {
 		fmt.Printf("# %s\nen %s\n\n", t.place, t.key)
 	}
+
 	os.Exit(min(len(texts), 1))
 }
 
@@ -45,12 +48,14 @@ func missing(root fs.FS, dirs []string) (lacking []text, err error) {
 		if err != nil {
 			return nil, err
 		}
+
 		for line := range strings.Lines(string(content)) {
 			if en, ok := strings.CutPrefix(line, "en "); ok {
 				known[i18n.Key(en)] = true
 			}
 		}
 	}
+
 	texts, err := extract(root, dirs)
 	for _, t := range texts {
 		if !known[t.key] {
@@ -58,5 +63,6 @@ func missing(root fs.FS, dirs []string) (lacking []text, err error) {
 			known[t.key] = true
 		}
 	}
+
 	return lacking, err
 }

@@ -12,6 +12,7 @@ func TestEveryTextHasChinese(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, text := range texts {
 		t.Errorf("%s: node/base/i18n/zh lacks\nen %s", text.place, text.key)
 	}
@@ -33,6 +34,7 @@ func f() {
 	for _, text := range texts {
 		got = append(got, text.key)
 	}
+
 	want := []string{"One paragraph.", "And another.", "serving", "wrote %s", "then stop", "the leader", "led by %s"}
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("missing() = %q, %v, want %q", got, err, want)

@@ -26,12 +26,14 @@ type Handler interface {
 func Process(ctx context.Context, in io.Reader, out io.Writer, h Handler) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+
 	// the final response may need an extra chunk
 	free := make(chan *chunk, maxChunks+1)
 	filled := make(chan *chunk, maxChunks)
 	for range maxChunks {
 		free <- nil // allocated on demand: most streams need one
 	}
+
 	written := make(chan error, 1)
 	go func() { written <- write(out, filled, free, cancel) }()
 	r := reader{in: bufio.NewReaderSize(in, bufferSize)}
@@ -42,9 +44,11 @@ func Process(ctx context.Context, in io.Reader, out io.Writer, h Handler) error 
 		case <-ctx.Done():
 			p = nil
 		}
+
 		if p == nil {
 			p = &chunk{handled: make(chan struct{}, 1)}
 		}
+
 		p.reset()
 		ended = next(ctx, &r, p, h)
 		go func() {
@@ -52,13 +56,17 @@ func Process(ctx context.Context, in io.Reader, out io.Writer, h Handler) error 
 				p.split()
 				p.responses = h.Handle(ctx, p.lines, p.responses)
 			}
+
 			if ended != nil && ended != io.EOF {
 				p.responses = h.End(p.first+uint64(len(p.ends)), ended, p.responses)
 			}
+
 			p.handled <- struct{}{}
 		}()
+
 		filled <- p
 	}
+
 	close(filled)
 	return <-written
 }
@@ -69,14 +77,17 @@ func next(ctx context.Context, r *reader, p *chunk, h Handler) error {
 		p.first = r.read + 1
 		return context.Cause(ctx)
 	}
+
 	ended := r.fill(p)
 	if len(p.ends) == 0 {
 		return ended
 	}
+
 	if err := h.Admit(ctx, len(p.ends)); err != nil {
 		p.ends = p.ends[:0]
 		return err
 	}
+
 	return ended
 }
 
@@ -89,7 +100,9 @@ func write(out io.Writer, filled <-chan *chunk, free chan<- *chunk, failed conte
 				failed(err)
 			}
 		}
+
 		free <- p
 	}
+
 	return err
 }

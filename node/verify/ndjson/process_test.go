@@ -24,6 +24,7 @@ func (e *echo) Admit(_ context.Context, n int) error {
 	if e.admit != nil {
 		return e.admit(n)
 	}
+
 	return nil
 }
 
@@ -31,9 +32,11 @@ func (e *echo) Handle(_ context.Context, lines []Line, answers []byte) []byte {
 	if held := e.held.Add(int64(len(lines))); held > e.most.Load() {
 		e.most.Store(held)
 	}
+
 	for _, l := range lines {
 		answers = fmt.Appendf(answers, "%d %d %t\n", l.Number, len(l.Text), l.TooLong)
 	}
+
 	return answers
 }
 
@@ -71,12 +74,14 @@ func TestTruncated(t *testing.T) {
 	if err := Process(t.Context(), in, &out, &echo{}); err != nil || out.String() != "1 3 false\n2 end broken\n" {
 		t.Errorf("Answer = %v, %q", err, out.String())
 	}
+
 	out.Reset()
 	refused := errors.New("refused")
 	err := Process(t.Context(), strings.NewReader("a\n"), &out, &echo{admit: func(int) error { return refused }})
 	if err != nil || out.String() != "1 end refused\n" {
 		t.Errorf("Answer without leave = %v, %q", err, out.String())
 	}
+
 	out.Reset()
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cancel(broken)
@@ -99,9 +104,11 @@ func (m *million) Read(b []byte) (n int, err error) {
 		n += 2
 		m.left--
 	}
+
 	if n == 0 && m.left == 0 {
 		return 0, io.EOF
 	}
+
 	return n, nil
 }
 
@@ -129,6 +136,7 @@ func TestMillion(t *testing.T) {
 	if err != nil || out.lines != many || string(out.last) != fmt.Sprintf("%d 1 false\n", many) {
 		t.Errorf("Answer = %v with %d answers, the last %q, want %d", err, out.lines, out.last, many)
 	}
+
 	if most := judge.most.Load(); most > (maxChunks+1)*MaxChunkLines {
 		t.Errorf("%d lines were held at a time, want at most %d", most, (maxChunks+1)*MaxChunkLines)
 	}
@@ -145,6 +153,7 @@ func TestBackpressure(t *testing.T) {
 		if read := 1<<30 - in.left; read > maxChunks*MaxChunkLines+bufferSize {
 			t.Errorf("%d lines were read and none taken", read)
 		}
+
 		gone := errors.New("gone")
 		_ = out.CloseWithError(gone)
 		if err := <-ended; !errors.Is(err, gone) {
@@ -169,6 +178,7 @@ func TestOneByOne(t *testing.T) {
 				t.Fatalf("answer %q, %v, want %q", answer[:n], err, want)
 			}
 		}
+
 		_ = ask.Close()
 		if err := <-ended; err != nil {
 			t.Errorf("Answer = %v", err)
@@ -185,6 +195,7 @@ func FuzzProcess(f *testing.F) {
 		if err := Process(t.Context(), &pieces{text, max(piece%97, 1)}, &out, &echo{}); err != nil {
 			t.Fatal(err)
 		}
+
 		var want strings.Builder
 		n := 0
 		for line := range bytes.Lines(text) {
@@ -192,6 +203,7 @@ func FuzzProcess(f *testing.F) {
 			line = bytes.TrimSuffix(bytes.TrimSuffix(line, []byte("\n")), []byte("\r"))
 			fmt.Fprintf(&want, "%d %d %t\n", n, len(line), false)
 		}
+
 		if len(text) <= MaxLine && out.String() != want.String() {
 			t.Errorf("answers %q to %q, want %q", out.String(), text, want.String())
 		}
@@ -208,6 +220,7 @@ func (p *pieces) Read(b []byte) (int, error) {
 	if len(p.text) == 0 {
 		return 0, io.EOF
 	}
+
 	n := copy(b[:min(len(b), p.piece)], p.text)
 	p.text = p.text[n:]
 	return n, nil

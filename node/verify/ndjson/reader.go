@@ -55,6 +55,7 @@ func reuse(b []byte) []byte {
 	if cap(b) > 8*chunkBytes {
 		return nil
 	}
+
 	return b[:0]
 }
 
@@ -82,6 +83,7 @@ func (r *reader) fill(p *chunk) error {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -107,22 +109,26 @@ func (r *reader) line(p *chunk) error {
 				p.data = p.data[:start]
 			}
 		}
+
 		switch {
 		case err == nil:
 		case errors.Is(err, bufio.ErrBufferFull):
 			if skipped > MaxSkipped {
 				return ErrEndless
 			}
+
 			continue
 		case err != io.EOF || (len(p.data) == start && !tooLong):
 			p.data = p.data[:start]
 			return err
 		}
+
 		text := bytes.TrimSuffix(bytes.TrimSuffix(p.data[start:], []byte("\n")), []byte("\r"))
 		if len(text) > MaxLine {
 			text = nil
 			tooLong = true
 		}
+
 		p.data = p.data[:start+len(text)]
 		p.tooLong[len(p.ends)] = tooLong
 		p.ends = append(p.ends, len(p.data))

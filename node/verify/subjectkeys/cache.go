@@ -95,13 +95,16 @@ func Open(cfg Config) (*Cache, error) {
 		c.held[key.Digest()] = key
 		c.own[key.Digest()] = true
 	}
+
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("opening the subject keys: %w", err)
 	}
+
 	entries, err := os.ReadDir(cfg.Dir)
 	if err != nil {
 		return nil, fmt.Errorf("opening the subject keys: %w", err)
 	}
+
 	var group errgroup.Group
 	group.SetLimit(runtime.GOMAXPROCS(0))
 	for _, e := range entries {
@@ -110,9 +113,11 @@ func Open(cfg Config) (*Cache, error) {
 			group.Go(func() error { return c.load(digest) })
 		}
 	}
+
 	if err := group.Wait(); err != nil {
 		return nil, fmt.Errorf("opening the subject keys: %w", err)
 	}
+
 	return c, nil
 }
 
@@ -126,8 +131,10 @@ func (c *Cache) load(digest trust.Digest) error {
 			"file", filepath.Base(c.path(digest)), "error", err)
 		key = nil
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.held[digest] = cmp.Or(key, c.held[digest])
 	return nil
 }
@@ -147,6 +154,7 @@ func (c *Cache) Missing() int {
 			missing++
 		}
 	}
+
 	return missing
 }
 
@@ -155,8 +163,10 @@ func (c *Cache) Missing() int {
 func (c *Cache) Run(ctx context.Context, from Source) error {
 	pace := time.NewTicker(backoff / 2)
 	defer pace.Stop()
+
 	var fetchers sync.WaitGroup
 	defer fetchers.Wait()
+
 	for {
 		changed := c.cfg.Registry.Changed() // before the view is read, so that no change is missed
 		view := c.cfg.Registry.View()
@@ -164,6 +174,7 @@ func (c *Cache) Run(ctx context.Context, from Source) error {
 		for code, digests := range c.claimDue(view) {
 			fetchers.Go(func() { c.fetchAll(ctx, from, code, digests) })
 		}
+
 		select {
 		case <-ctx.Done():
 			return nil
@@ -171,6 +182,7 @@ func (c *Cache) Run(ctx context.Context, from Source) error {
 		case <-pace.C:
 			continue
 		}
+
 		// Limit the rate: views change with every head, but keys rarely do.
 		if delay.Sleep(ctx, time.Second) != nil {
 			return nil
@@ -185,10 +197,12 @@ func wanted(view *registry.View) map[trust.Digest][]trust.Province {
 		if p.List == nil {
 			continue
 		}
+
 		for _, digest := range p.List.SubjectKeys() {
 			named[digest] = append(named[digest], code)
 		}
 	}
+
 	return named
 }
 
@@ -198,6 +212,7 @@ func (c *Cache) claimDue(view *registry.View) map[trust.Province][]trust.Digest 
 	due := map[trust.Province][]trust.Digest{}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	for digest, codes := range named {
 		for _, code := range codes {
 			at := (listing{code, digest})
@@ -207,9 +222,11 @@ func (c *Cache) claimDue(view *registry.View) map[trust.Province][]trust.Digest 
 			}
 		}
 	}
+
 	for code := range due {
 		c.busy[code] = true
 	}
+
 	return due
 }
 
@@ -223,16 +240,20 @@ func (c *Cache) fetchAll(ctx context.Context, from Source, code trust.Province, 
 			if err == nil {
 				err = c.keep(digest, key)
 			}
+
 			if err != nil && ctx.Err() == nil {
 				c.cfg.Logger.Debug("a subject key cannot be fetched yet",
 					"province", code, "digest", digest.Short(), "error", err)
 			}
+
 			return nil
 		})
 	}
+
 	_ = group.Wait() // the tasks log their errors
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	delete(c.busy, code)
 }
 
@@ -241,8 +262,10 @@ func (c *Cache) keep(digest trust.Digest, key *statuslog.SubjectKey) error {
 	if key.Digest() != digest {
 		return trust.Refuse(trust.Contradiction, "a subject key does not have the requested SM3")
 	}
+
 	c.files.Lock()
 	defer c.files.Unlock()
+
 	c.mu.Lock()
 	old, stored := c.held[digest]
 	c.held[digest] = key
@@ -252,10 +275,12 @@ func (c *Cache) keep(digest trust.Digest, key *statuslog.SubjectKey) error {
 			return err
 		}
 	}
+
 	err := keyfile.SaveSubjectKey(c.path(digest), key, c.cfg.Protector)
 	if errors.Is(err, fs.ErrExist) {
 		return nil
 	}
+
 	return err
 }
 
@@ -264,6 +289,7 @@ func (c *Cache) forget(view *registry.View) {
 	if view.National == nil {
 		return
 	}
+
 	c.keepOnly(wanted(view))
 }
 
@@ -274,6 +300,7 @@ func (c *Cache) keepOnly(named map[trust.Digest][]trust.Province) {
 	maps.DeleteFunc(c.tried, func(at listing, _ time.Time) bool { return named[at.digest] == nil })
 	c.files.Lock()
 	defer c.files.Unlock()
+
 	c.mu.Lock()
 	var gone []trust.Digest
 	for digest := range c.held {
@@ -282,6 +309,7 @@ func (c *Cache) keepOnly(named map[trust.Digest][]trust.Province) {
 			delete(c.held, digest)
 		}
 	}
+
 	c.mu.Unlock()
 	for _, digest := range gone {
 		if err := c.remove(digest); err != nil {
@@ -299,5 +327,6 @@ func (c *Cache) remove(digest trust.Digest) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
+
 	return err
 }

@@ -32,6 +32,7 @@ func key(b byte) *statuslog.SubjectKey {
 	if err != nil {
 		panic(err)
 	}
+
 	return k
 }
 
@@ -64,9 +65,11 @@ func (b *beliefs) name(keys ...*statuslog.SubjectKey) {
 			l.EarlierSubjectKeys = append(l.EarlierSubjectKeys, k.Digest())
 		}
 	}
+
 	p := &registry.Province{Code: there, List: (&list.Evaluated{Document: &list.Document{List: l}}).Indexed()}
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	b.view = registry.New(registry.View{
 		Own:       here,
 		National:  &national.Document{},
@@ -75,6 +78,7 @@ func (b *beliefs) name(keys ...*statuslog.SubjectKey) {
 	if b.changed != nil {
 		close(b.changed)
 	}
+
 	b.changed = make(chan struct{})
 }
 
@@ -88,10 +92,12 @@ type source struct {
 func (s *source) SubjectKey(_ context.Context, code trust.Province, d trust.Digest) (*statuslog.SubjectKey, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.asked++
 	if k := s.gives[d]; k != nil && code == there {
 		return k, nil
 	}
+
 	return nil, errors.New("nobody has it")
 }
 
@@ -108,6 +114,7 @@ func running(t *testing.T, cfg Config, from Source) (k *Cache, stop func()) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() {
@@ -116,10 +123,12 @@ func running(t *testing.T, cfg Config, from Source) (k *Cache, stop func()) {
 			t.Errorf("Run() = %v, want nil", err)
 		}
 	}()
+
 	stop = func() {
 		cancel()
 		<-done
 	}
+
 	t.Cleanup(stop)
 	return k, stop
 }
@@ -151,21 +160,25 @@ func TestCache(t *testing.T) {
 		if k.SubjectKey(own.Digest()) != own || k.SubjectKey(one.Digest()) != nil || k.Missing() != 1 || s.asked != 1 {
 			t.Errorf("without a source: %d missing after %d queries, want 1 after 1", k.Missing(), s.asked)
 		}
+
 		s.give(one.Digest(), two) // a lie
 		later(backoff)
 		if k.SubjectKey(one.Digest()) != nil || k.SubjectKey(two.Digest()) != nil {
 			t.Error("a key with another SM3 is held")
 		}
+
 		s.give(one.Digest(), one)
 		later(2 * backoff)
 		if k.SubjectKey(one.Digest()) == nil || k.Missing() != 0 {
 			t.Error("a key that can be had is not held")
 		}
+
 		asked := s.asked
 		later(10 * backoff)
 		if s.asked != asked {
 			t.Errorf("a key that is held was asked for %d times more", s.asked-asked)
 		}
+
 		stop()
 
 		// A node that starts again has it, also when nobody answers.
@@ -173,20 +186,24 @@ func TestCache(t *testing.T) {
 		if got := k.SubjectKey(one.Digest()); got == nil || *got != *one {
 			t.Errorf("after a restart the key is %v, want %v", got, one)
 		}
+
 		b.name(two, one)
 		later(3 * time.Second)
 		if k.SubjectKey(one.Digest()) == nil || k.Missing() != 1 {
 			t.Error("the earlier key is gone once there is a new one")
 		}
+
 		b.name()
 		later(3 * time.Second)
 		if k.SubjectKey(one.Digest()) != nil || k.SubjectKey(own.Digest()) == nil {
 			t.Error("want the key that no list names forgotten, and the own one kept")
 		}
+
 		stop()
 		if left, err := os.ReadDir(dir); err != nil || len(left) != 0 {
 			t.Errorf("files left = %v, %v, want none", left, err)
 		}
+
 		for _, secret := range []*statuslog.SubjectKey{own, one, two} {
 			if strings.Contains(log.String(), hex.EncodeToString(secret.Bytes()[:4])) {
 				t.Errorf("the log holds a key: %s", log.String())
@@ -209,6 +226,7 @@ func TestInvalidStoredKeys(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	save(one.Digest().String()+extension, two, "p")
 	save(two.Digest().String()+extension, two, "another")
 	save("notes"+extension, one, "p")
@@ -216,9 +234,11 @@ func TestInvalidStoredKeys(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if k.Missing() != 2 {
 		t.Errorf("Missing() = %d, want 2", k.Missing())
 	}
+
 	k.Drop()
 	if left, err := os.ReadDir(dir); err != nil || len(left) != 1 {
 		t.Errorf("files left = %v, %v, want the one that is no key's", left, err)
@@ -232,6 +252,7 @@ func (s stalling) SubjectKey(ctx context.Context, code trust.Province, d trust.D
 	if code != there {
 		<-ctx.Done()
 	}
+
 	return s.source.SubjectKey(ctx, code, d)
 }
 
@@ -263,6 +284,7 @@ func TestStallingProvince(t *testing.T) {
 		if k.SubjectKey(one.Digest()) == nil {
 			t.Error("the key is missing while another province stalls")
 		}
+
 		later(10 * backoff)
 		stop()
 		if s.asked > 6 {
@@ -280,17 +302,21 @@ func TestWrongPassphraseCostsNoKey(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		return k
 	}
+
 	for _, passphrase := range []string{"first", "second"} { // the second replaces a file that it cannot read
 		if err := open(passphrase).keep(one.Digest(), one); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	mistaken := open("first")
 	if mistaken.SubjectKey(one.Digest()) != nil || open("second").SubjectKey(one.Digest()) == nil {
 		t.Error("want the key with the right passphrase only, also after a start with a wrong one")
 	}
+
 	mistaken.Drop()
 	if left, _ := os.ReadDir(dir); len(left) != 0 {
 		t.Errorf("Drop() left %d unreadable files, want none", len(left))

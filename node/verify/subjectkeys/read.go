@@ -36,14 +36,17 @@ func Read(dir string, protector func() (keyfile.Protector, error)) *Reader {
 func (r *Reader) SubjectKey(digest trust.Digest) *statuslog.SubjectKey {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	key, tried := r.read[digest]
 	if !tried {
 		var err error
 		if key, err = r.load(digest); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			r.err = fmt.Errorf("reading a subject key: %w", err)
 		}
+
 		r.read[digest] = key
 	}
+
 	return key
 }
 
@@ -52,10 +55,12 @@ func (r *Reader) load(digest trust.Digest) (*statuslog.SubjectKey, error) {
 	if _, err := os.Stat(path); err != nil {
 		return nil, err
 	}
+
 	protector, err := r.protector()
 	if err != nil {
 		return nil, err
 	}
+
 	return loadKey(path, digest, protector)
 }
 
@@ -71,5 +76,6 @@ func loadKey(path string, digest trust.Digest, protector keyfile.Protector) (*st
 	if err == nil && key.Digest() != digest {
 		return nil, errors.New("the key does not match the file name")
 	}
+
 	return key, err
 }

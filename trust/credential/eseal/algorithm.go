@@ -26,12 +26,14 @@ func (b *Signed) accepted() certs.Algorithm {
 	if b.algorithm == "" || b.algorithm == typo501 { // a bare signature names none
 		named.Key = digests.SM2
 	}
+
 	switch {
 	case named.Key == digests.SM2 && cmp.Or(b.digest, digests.SM3) == digests.SM3:
 		return certs.SM2
 	case named.Key == digests.RSA && cmp.Or(named.Digest, b.digest) == b.digest:
 		return certs.RSAWith(b.digest)
 	}
+
 	return ""
 }
 
@@ -41,6 +43,7 @@ func (b *Signed) Algorithm(c *certs.Certificate) (certs.Algorithm, error) {
 	if named := b.accepted(); c.Can(named) {
 		return named, nil
 	}
+
 	digest := cmp.Or(b.digest, digests.OfOID(b.algorithm).Digest, digests.Algorithm(b.algorithm), digests.SM3)
 	return certs.Algorithm(fmt.Sprintf("%s/%.32s", c.KeyName(), digest)), ErrAlgorithm
 }

@@ -32,35 +32,44 @@ func walkBER(data []byte, depth int, left *int) (e berElement, ok bool) {
 	if len(data) < 2 || data[0] == 0 || data[0]&0x1f == 0x1f || *left < 0 {
 		return e, false
 	}
+
 	if data[1] == 0x80 {
 		if data[0]&constructed == 0 || depth == 0 {
 			return e, false
 		}
+
 		end := 2
 		for !bytes.HasPrefix(data[end:], []byte{0, 0}) {
 			inner, ok := walkBER(data[end:], depth-1, left)
 			if !ok {
 				return e, false
 			}
+
 			end += inner.size
 		}
+
 		return berElement{data[2:end], end + 2, true}, true
 	}
+
 	start := 2
 	length := int64(data[1])
 	if length > 0x80 {
 		if start += int(length - 0x80); start > 6 || start > len(data) {
 			return e, false
 		}
+
 		length = 0
 		for _, b := range data[2:start] {
 			length = length<<8 | int64(b)
 		}
+
 		e.loose = data[2] == 0 || length < 0x80
 	}
+
 	if length > int64(len(data)-start) {
 		return e, false
 	}
+
 	e.size = start + int(length)
 	e.content = data[start:e.size]
 	return e, true
@@ -71,10 +80,12 @@ func (r *reader) pieces(what string) (all []byte) {
 	if !r.peek(asn1.OCTET_STRING | constructed) {
 		return r.octets(what)
 	}
+
 	r.note(NotDER)
 	for list := r.enter(asn1.OCTET_STRING|constructed, what); list.more(); {
 		all = append(all, list.octets(what)...)
 	}
+
 	return all
 }
 
@@ -85,8 +96,10 @@ func Unpad(data []byte) ([]byte, error) {
 	if !ok {
 		return nil, &MalformedError{"signed value: no complete ASN.1 element"}
 	}
+
 	if rest := data[e.size:]; bytes.Count(rest, []byte{0}) != len(rest) {
 		return nil, &MalformedError{"signed value: bytes other than zeros after its end"}
 	}
+
 	return data[:e.size], nil
 }

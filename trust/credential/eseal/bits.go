@@ -21,6 +21,7 @@ func (r *reader) bits(what string) []byte {
 		r.malformed("%s, want a BIT STRING", what)
 		return nil
 	}
+
 	unused := int(content[0])
 	bits := []byte(content[1:])
 	switch {
@@ -33,6 +34,7 @@ func (r *reader) bits(what string) []byte {
 		r.malformed("%s, want a BIT STRING of whole bytes", what)
 		return nil
 	}
+
 	return bits
 }
 
@@ -51,6 +53,7 @@ func (r *reader) signatureValue(what string) []byte {
 	if len(bits) > size {
 		size = declaredSize(bits)
 	}
+
 	return r.restore(bits, size)
 }
 
@@ -60,6 +63,7 @@ func (f *findings) restore(bits []byte, size int) []byte {
 	if missing <= 0 || missing > maxDropped {
 		return bits
 	}
+
 	f.note(BitsTrimmed)
 	return append(bits[:len(bits):len(bits)], make([]byte, missing)...)
 }
@@ -69,16 +73,20 @@ func declaredSize(der []byte) int {
 	if len(der) < 2 || der[0] != 0x30 {
 		return 0
 	}
+
 	if der[1] < 0x80 {
 		return 2 + int(der[1])
 	}
+
 	octets := int(der[1] - 0x80)
 	if octets > 3 || len(der) < 2+octets { // a longer length would exceed MaxSize
 		return 0
 	}
+
 	length := 0
 	for _, b := range der[2 : 2+octets] {
 		length = length<<8 | int(b)
 	}
+
 	return 2 + octets + length
 }

@@ -50,6 +50,7 @@ func TestRestore(t *testing.T) {
 			t.Errorf("restore of %d bytes to %d = %x, %v, want %x", c.have, c.size, got, defects, want)
 		}
 	}
+
 	for _, c := range []struct {
 		der  []byte
 		want int

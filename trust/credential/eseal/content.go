@@ -25,6 +25,7 @@ func NewContent(b *budget.Budget, parts ...[]byte) *Content {
 	for _, part := range parts {
 		c.size += len(part)
 	}
+
 	return c
 }
 
@@ -42,6 +43,7 @@ func (c *Content) sum(a digests.Algorithm) []byte {
 	if c.sums[a] == nil && a.Accepted() && c.budget.Take(c.size, budget.Byte) == nil {
 		c.sums[a] = a.Sum(c.parts...)
 	}
+
 	return c.sums[a]
 }
 
@@ -50,6 +52,7 @@ func (c *Content) hasDigest(a digests.Algorithm, want []byte, signer *certs.Cert
 	if !a.Accepted() || len(want) != a.Size() {
 		return false
 	}
+
 	return bytes.Equal(c.sum(a), want) ||
 		(a == digests.SM3 && signer != nil && signer.SM2Key() != nil && c.hasSumAfter(signer.SM2Key().Z(), want))
 }
@@ -59,6 +62,7 @@ func (c *Content) hasSumAfter(z trust.Digest, want []byte) bool {
 	if c.budget.Take(c.size, budget.Byte) != nil {
 		return false
 	}
+
 	sum := sm3.Sum(append([][]byte{z[:]}, c.parts...)...)
 	return bytes.Equal(sum[:], want)
 }
@@ -67,12 +71,15 @@ func (c *Content) equals(other []byte) bool {
 	if len(other) != c.size || c.budget.Take(c.size, budget.Look) != nil {
 		return false
 	}
+
 	for _, part := range c.parts {
 		if !bytes.HasPrefix(other, part) {
 			return false
 		}
+
 		other = other[len(part):]
 	}
+
 	return true
 }
 
@@ -82,7 +89,9 @@ func (c *Content) joined() []byte {
 		if c.budget.Take(c.size, budget.Byte) != nil {
 			return nil
 		}
+
 		c.parts = [][]byte{bytes.Join(c.parts, nil)}
 	}
+
 	return c.parts[0]
 }

@@ -23,6 +23,7 @@ func rewrap(t *testing.T, der []byte, f func(elements [][]byte) [][]byte) []byte
 	if !input.ReadASN1(&content, asn1.SEQUENCE) {
 		t.Fatal("no SEQUENCE")
 	}
+
 	var elements [][]byte
 	for !content.Empty() {
 		var e cryptobyte.String
@@ -30,8 +31,10 @@ func rewrap(t *testing.T, der []byte, f func(elements [][]byte) [][]byte) []byte
 		if !content.ReadAnyASN1Element(&e, &tag) {
 			t.Fatal("malformed element")
 		}
+
 		elements = append(elements, e)
 	}
+
 	var b cryptobyte.Builder
 	b.AddASN1(asn1.SEQUENCE, func(b *cryptobyte.Builder) { b.AddBytes(bytes.Join(f(elements), nil)) })
 	return b.BytesOrPanic()
@@ -43,11 +46,13 @@ func TestParseSealRejects(t *testing.T) {
 		s.Maker = a.Maker
 		return s.Make(t)
 	}
+
 	v1 := makeSeal(ofdtest.Seal{Version: 1})
 	v4 := makeSeal(ofdtest.Seal{Version: 4})
 	info := func(f func([][]byte) [][]byte) []byte {
 		return rewrap(t, v4, func(e [][]byte) [][]byte { return append([][]byte{rewrap(t, e[0], f)}, e[1:]...) })
 	}
+
 	many := bytes.Repeat([]byte{4, 0}, eseal.MaxCertificates+1)
 	for _, c := range []struct {
 		name  string
@@ -95,8 +100,10 @@ func TestParseSealRejects(t *testing.T) {
 						e[3] = rewrap(t, e[3], func([][]byte) [][]byte { return [][]byte{many} })
 						return e
 					})
+
 					return e
 				})
+
 				return e
 			})
 		}(), true},
@@ -108,6 +115,7 @@ func TestParseSealRejects(t *testing.T) {
 			t.Errorf("ParseSeal(%s) = %v, want it rejected (too large: %v)", c.name, err, c.large)
 		}
 	}
+
 	for n := range v4 {
 		if _, err := eseal.ParseSeal(v4[:n]); err == nil {
 			t.Fatalf("ParseSeal(first %d of %d bytes) passed", n, len(v4))
@@ -122,15 +130,18 @@ func TestSealOfManySigners(t *testing.T) {
 	for i := range signers {
 		signers[i] = binary.BigEndian.AppendUint32(bytes.Repeat([]byte{7}, 400), uint32(i))
 	}
+
 	signers[len(signers)-1] = a.Signer.Certificate.Raw
 	s, err := eseal.ParseSeal(ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: signers}.Make(t))
 	if err != nil {
 		t.Fatalf("ParseSeal of %d signers: %v", len(signers), err)
 	}
+
 	allowed, known := s.Allows(a.Signer.Certificate.Raw)
 	if other, _ := s.Allows(a.Maker.Certificate.Raw); !allowed || !known || other {
 		t.Errorf("Allows = %v of the last signer, %v of another, want true and false", allowed, other)
 	}
+
 	if err := s.VerifyMaker(a.Maker.Certificate); err != nil {
 		t.Errorf("VerifyMaker = %v", err)
 	}
@@ -146,6 +157,7 @@ func TestParseValueRejects(t *testing.T) {
 		if n := good[1]; n > 0x80 {
 			content = good[2+n-0x80:]
 		}
+
 		for name, der := range map[string][]byte{
 			"an indefinite length":   append(append([]byte{0x30, 0x80}, content...), 0, 0),
 			"a length of five bytes": append([]byte{0x30, 0x85, 0, 0, 0, 0, byte(len(content))}, content...),
@@ -170,6 +182,7 @@ func TestParseValueRejects(t *testing.T) {
 					form, name, err, ber)
 			}
 		}
+
 		for n := range good {
 			v, err := eseal.ParseValue(good[:n])
 			if err == nil && verify(v, a.Signer.Certificate, []byte("data")) == nil {
@@ -186,6 +199,7 @@ func rewrapped(t *testing.T, der []byte, elements [][]byte) [][]byte {
 		first = e[0]
 		return e
 	})
+
 	return append([][]byte{first}, elements[1:]...)
 }
 
@@ -199,6 +213,7 @@ func TestSignatureValues(t *testing.T) {
 		v, err := eseal.ParseValue(value)
 		return err == nil && verify(v, a.Signer.Certificate, data) == nil
 	}
+
 	integers := func(before ...byte) []byte {
 		var b cryptobyte.Builder
 		b.AddASN1(asn1.SEQUENCE, func(b *cryptobyte.Builder) {
@@ -206,8 +221,10 @@ func TestSignatureValues(t *testing.T) {
 				b.AddASN1(asn1.INTEGER, func(b *cryptobyte.Builder) { b.AddBytes(append(bytes.Clone(before), n...)) })
 			}
 		})
+
 		return b.BytesOrPanic()
 	}
+
 	for _, c := range []struct {
 		value  []byte
 		defect eseal.Defect
@@ -221,9 +238,11 @@ func TestSignatureValues(t *testing.T) {
 				len(c.value), good(c.value), err, c.defect)
 		}
 	}
+
 	if !good(integers()) {
 		t.Error("integers without a sign byte do not verify")
 	}
+
 	for name, value := range map[string][]byte{
 		"one byte of another": integers(1),
 		"63 bytes":            raw[1:],
@@ -236,6 +255,7 @@ func TestSignatureValues(t *testing.T) {
 			t.Errorf("a value with %s verifies", name)
 		}
 	}
+
 	if v, err := eseal.ParseValue(raw); err != nil || verify(v, a.Maker.Certificate, data) == nil {
 		t.Errorf("another key verifies it (%v)", err)
 	}
@@ -248,6 +268,7 @@ func TestMessageRejects(t *testing.T) {
 	if _, err := eseal.ParseMessage(good); err != nil {
 		t.Fatal(err)
 	}
+
 	digest := []byte{0x06, 9, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 9, 4}
 	time := []byte{0x06, 9, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 9, 5}
 	kind := []byte{0x06, 9, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 9, 3}
@@ -279,6 +300,7 @@ func TestParseTimeText(t *testing.T) {
 			t.Errorf("ParseTimeText(%q) = %v, %v, want %s", text, got, ok, want)
 		}
 	}
+
 	for _, text := range []string{
 		"", "now", "20201331000000Z", "20200230000000", "2020072313090", "20200723250000Z", "20200723130907.Z",
 		"20200723130907ZZ",
@@ -296,6 +318,7 @@ func corpus(f *testing.F) *ofdtest.Authority {
 		if form == ofdtest.V1 {
 			v.TimeStamp = nil
 		}
+
 		if n := map[string]int{ofdtest.V1: 1, ofdtest.V4: 4, ofdtest.V5: 5}[form]; n > 0 {
 			v.Seal = ofdtest.Seal{
 				Version:    n,
@@ -306,8 +329,10 @@ func corpus(f *testing.F) *ofdtest.Authority {
 			}.Make(f)
 			f.Add(v.Seal)
 		}
+
 		f.Add(v.Make(f, []byte("data")))
 	}
+
 	return a
 }
 
@@ -320,12 +345,14 @@ func FuzzParseValue(f *testing.F) {
 		if err != nil {
 			return
 		}
+
 		for _, c := range []*certs.Certificate{a.Signer.Certificate, stranger.Signer.Certificate} {
 			verified := verify(v, c, []byte("data")) == nil
 			if c == stranger.Signer.Certificate && verified {
 				t.Error("verifies under a key that signed nothing")
 			}
 		}
+
 		v.Defects()
 	})
 }
@@ -337,13 +364,16 @@ func FuzzParseSeal(f *testing.F) {
 		if err != nil {
 			return
 		}
+
 		if !bytes.Equal(s.Raw, der) {
 			t.Error("Raw is not the input")
 		}
+
 		allowed, known := s.Allows([]byte("no certificate"))
 		if allowed && known && len(s.Signers) == 0 && len(s.SignerDigests) == 0 {
 			t.Error("a seal without signers allows one")
 		}
+
 		_ = s.VerifyMaker(a.Signer.Certificate)
 	})
 }
@@ -355,6 +385,7 @@ func FuzzParseMessage(f *testing.F) {
 		if err != nil {
 			return
 		}
+
 		m.IsSigner(a.Signer.Certificate)
 		if (&eseal.Value{Message: m}).CheckContent(eseal.NewContent(nil, []byte("data")), nil) == nil &&
 			(&eseal.Value{Message: m}).CheckContent(eseal.NewContent(nil, []byte("other")), nil) == nil &&
@@ -368,6 +399,7 @@ func FuzzParseTimeText(f *testing.F) {
 	for _, s := range []string{"20200723130907.763Z", "2020-07-16 16:04:27", "200422021807Z"} {
 		f.Add(s)
 	}
+
 	f.Fuzz(func(t *testing.T, s string) {
 		at, _, ok := eseal.ParseTimeText(s)
 		if again, _, fine := eseal.ParseTimeText(at.String()); ok && (!fine || again != at) {
@@ -392,10 +424,13 @@ func TestSealTexts(t *testing.T) {
 					e[1] = text
 					return e
 				})
+
 				return e
 			})
+
 			return e
 		})
+
 		if s, err := eseal.ParseSeal(der); err != nil || s.Name != "公章" {
 			t.Errorf("%s: ParseSeal = %v, %v, want the name 公章", name, s, err)
 		}
@@ -413,6 +448,7 @@ func TestMessageIssuerReencoded(t *testing.T) {
 	if err != nil || !m.IsSigner(a.Signer.Certificate) || m.IsSigner(a.Maker.Certificate) {
 		t.Errorf("the issuer's name as a UTF8String is another one (%v)", err)
 	}
+
 	der[end-1]++
 	if m, err := eseal.ParseMessage(der); err != nil || m.IsSigner(a.Signer.Certificate) {
 		t.Errorf("another name is taken for the issuer's (%v)", err)

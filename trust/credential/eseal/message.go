@@ -54,13 +54,16 @@ func readMessage(r reader) *Message {
 	if kind := r.oid("contentType"); kind != oidSignedData && kind != oidSignedDataPKCS7 {
 		r.malformed("contentType %.40s, want signedData", kind)
 	}
+
 	wrapped := r.enter(tag(0), "content of the signed message")
 	r.end("signed message")
 	data := r.openBER(wrapped.rest, "SignedData")
+
 	// time stamps use 3 and 4
 	if version := data.integer("SignedData version"); version != 1 && version != 3 && version != 4 {
 		r.malformed("SignedData version, want 1, 3 or 4")
 	}
+
 	announced := data.enter(asn1.SET, "digestAlgorithms").apart()
 	m := &Message{Content: readContent(data.sequence("contentInfo"))}
 	m.readCertificates(data.optional(tag(0), "certificates"))
@@ -72,12 +75,14 @@ func readMessage(r reader) *Message {
 	} else if n != 1 {
 		r.malformed("signerInfos: %d signers, want 1", n)
 	}
+
 	m.readSigner(signers.sequence("SignerInfo"))
 	for n := 0; announced.more() && n < maxAttributes; n++ { // nobody signs this set, and it may be empty
 		if announced.digestAlgorithm("digestAlgorithms") != m.digestAlgorithm {
 			r.note(StrayDigest)
 		}
 	}
+
 	signed := m.signed(NewContent(nil))
 	m.Defects = append(r.defects, signed.defects()...)
 	return m
@@ -88,6 +93,7 @@ func readContent(r reader) (content []byte) {
 	if kind := r.oid("contentInfo type"); kind != oidData && kind != oidDataPKCS7 && kind != oidTSTInfo {
 		r.malformed("contentInfo type %.40s, want data", kind)
 	}
+
 	wrapped := r.optional(tag(0), "contentInfo content")
 	r.end("contentInfo")
 	switch {
@@ -97,10 +103,12 @@ func readContent(r reader) (content []byte) {
 	default: // PKCS #7 allows any type
 		content = wrapped.enter(asn1.Tag(wrapped.rest[0]), "contentInfo content").rest
 	}
+
 	wrapped.end("contentInfo content")
 	if len(content) == 0 {
 		return nil
 	}
+
 	return content
 }
 
@@ -130,12 +138,14 @@ func (m *Message) readSigner(r reader) {
 	default:
 		r.malformed("SignerInfo version, want 1 or 3")
 	}
+
 	m.digestAlgorithm = r.digestAlgorithm("digestAlgorithm")
 	if r.peek(tag(0)) {
 		r.ber = false // their encoding is signed
 		m.readAttributes(r.element(tag(0), "authenticatedAttributes"))
 		r.ber = true
 	}
+
 	m.algorithm = r.oid("digestEncryptionAlgorithm")
 	m.value = r.pieces("encryptedDigest")
 	m.readTimeStamp(r.optional(tag(1), "unauthenticatedAttributes").apart())
@@ -157,9 +167,11 @@ func (m *Message) readAttributes(r reader, raw []byte) {
 	if len(raw) > maxSignedAttributes {
 		r.tooLarge("attributes of %d bytes, want at most %d", len(raw), maxSignedAttributes)
 	}
+
 	if r.err != nil {
 		return
 	}
+
 	m.attributes = bytes.Clone(raw)
 	m.attributes[0] = byte(asn1.SET)
 	seen := make(map[string]bool)
@@ -171,6 +183,7 @@ func (m *Message) readAttributes(r reader, raw []byte) {
 		if seen[kind] || len(seen) == maxAttributes {
 			r.malformed("authenticatedAttributes: duplicate %s, or more than %d attributes", kind, maxAttributes)
 		}
+
 		seen[kind] = true
 		switch kind {
 		case oidMessageDigest:
@@ -184,6 +197,7 @@ func (m *Message) readAttributes(r reader, raw []byte) {
 			values.end("signingTime")
 		}
 	}
+
 	if m.digest == nil {
 		r.malformed("authenticatedAttributes: no messageDigest")
 	}
@@ -195,11 +209,13 @@ func (m *Message) IsSigner(c *certs.Certificate) bool {
 	if m.Issuer == nil {
 		return len(m.keyID) > 0 && bytes.Equal(m.keyID, c.SubjectKeyID)
 	}
+
 	serial := c.SerialDER[2:]
 	own := m.Serial
 	for len(own) > 1 && ((own[0] == 0 && own[1] < 0x80) || (own[0] == 0xff && own[1] >= 0x80)) {
 		own = own[1:]
 	}
+
 	return bytes.Equal(own, serial) && (bytes.Equal(m.Issuer, c.RawIssuer) || certs.SameName(m.Issuer, c.RawIssuer))
 }
 
@@ -214,15 +230,19 @@ func (m *Message) checkContent(c *Content, signer *certs.Certificate) error {
 	if signed := m.signed(NewContent(nil)); signed.accepted() == "" {
 		return ErrAlgorithm
 	}
+
 	if m.Content != nil {
 		if !c.equals(m.Content) && !c.hasDigest(m.digestAlgorithm, m.Content, signer) {
 			return ErrContent
 		}
+
 		c = NewContent(c.budget, m.Content)
 	}
+
 	if m.attributes != nil && !c.hasDigest(m.digestAlgorithm, m.digest, signer) {
 		return ErrContent
 	}
+
 	return nil
 }
 
@@ -233,6 +253,7 @@ func (m *Message) signed(c *Content) Signed {
 	if len(m.Content) == sha1Size { // adbe.pkcs7.sha1: whatever signs it, only SHA-1 ties it to the document
 		b.digest = digests.SHA1
 	}
+
 	switch {
 	case m.attributes != nil:
 		b.Message = m.attributes
@@ -241,5 +262,6 @@ func (m *Message) signed(c *Content) Signed {
 	default:
 		b.Message = c.joined()
 	}
+
 	return b
 }

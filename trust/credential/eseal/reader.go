@@ -65,6 +65,7 @@ func (f *findings) open(der cryptobyte.String, what string) reader {
 	} else if !der.Empty() {
 		f.malformed("%s: %d bytes after its end", what, len(der))
 	}
+
 	return r
 }
 
@@ -75,6 +76,7 @@ func (f *findings) openBER(data cryptobyte.String, what string) reader {
 	if outer.more() {
 		f.malformed("%s: %d bytes after its end", what, len(outer.rest))
 	}
+
 	return r
 }
 
@@ -84,6 +86,7 @@ func within(der []byte, limit int, what string) *findings {
 	if len(der) > limit {
 		f.tooLarge("%s of %d bytes, want at most %d", what, len(der), limit)
 	}
+
 	return f
 }
 
@@ -92,6 +95,7 @@ func result[T any](v *T, r reader) (*T, error) {
 	if r.err != nil {
 		return nil, r.err
 	}
+
 	return v, nil
 }
 
@@ -119,8 +123,10 @@ func (r *reader) count() (n int) {
 		if !ok {
 			return -1
 		}
+
 		s = s[e.size:]
 	}
+
 	return n
 }
 
@@ -130,14 +136,17 @@ func (r *reader) enter(t asn1.Tag, what string) reader {
 	if r.err != nil {
 		return inner
 	}
+
 	e, ok := readBER(r.rest)
 	if !ok || !r.peek(t) || (e.loose && !r.ber) {
 		r.malformed("%s, want an element with tag %#02x", what, uint8(t))
 		return inner
 	}
+
 	if e.loose {
 		r.note(NotDER)
 	}
+
 	inner.rest = e.content
 	r.rest = r.rest[e.size:]
 	return inner
@@ -148,6 +157,7 @@ func (r *reader) optional(t asn1.Tag, what string) reader {
 	if !r.peek(t) {
 		return reader{findings: r.findings}
 	}
+
 	return r.enter(t, what)
 }
 
@@ -166,6 +176,7 @@ func (r *reader) integer(what string) (n int) {
 	if r.err == nil && !r.rest.ReadASN1Integer(&n) {
 		r.malformed("%s, want a small INTEGER", what)
 	}
+
 	return n
 }
 
@@ -185,16 +196,20 @@ func (r *reader) text(what string) string {
 		if !r.peek(t) {
 			continue
 		}
+
 		text := r.enter(t, what).rest
 		if len(text) > maxText {
 			r.tooLarge("%s of %d bytes, want at most %d", what, len(text), maxText)
 			return ""
 		}
+
 		if decoded, ok := charset.DecodeASN1(t, text); ok {
 			return decoded
 		}
+
 		return string(text)
 	}
+
 	r.malformed("%s, want a string", what)
 	return ""
 }
@@ -206,10 +221,12 @@ func (r *reader) oid(what string) string {
 		inner := r.sequence(what)
 		r = &inner
 	}
+
 	var oid stdasn1.ObjectIdentifier
 	if r.err == nil && !r.rest.ReadASN1ObjectIdentifier(&oid) {
 		r.malformed("%s, want an OBJECT IDENTIFIER", what)
 	}
+
 	return oid.String()
 }
 
@@ -231,18 +248,22 @@ func (r *reader) extensions() (all []Extension) {
 	} else {
 		list = r.optional(asn1.SEQUENCE, what)
 	}
+
 	for list.more() {
 		if len(all) == maxExtensions {
 			r.tooLarge("more than %d extensions", maxExtensions)
 		}
+
 		one := list.sequence(what)
 		x := Extension{ID: one.oid(what)}
 		if one.peek(asn1.BOOLEAN) && !one.rest.ReadASN1Boolean(&x.Critical) {
 			r.malformed("criticality of an extension")
 		}
+
 		x.Value = one.octets(what)
 		one.end(what)
 		all = append(all, x)
 	}
+
 	return all
 }

@@ -67,6 +67,7 @@ func ParseSeal(data []byte) (*Seal, error) {
 	default:
 		r.malformed("seal of %d elements, want 2, 4 or 5", elements)
 	}
+
 	info, rawInfo := r.element(asn1.SEQUENCE, "eSealInfo")
 	s.readHeader(info.sequence("header"))
 	s.ID = info.text("esID")
@@ -77,11 +78,13 @@ func ParseSeal(data []byte) (*Seal, error) {
 	if s.Version == V1 {
 		r = r.sequence("signInfo") // the second and last element
 	}
+
 	s.readMaker(&r, rawInfo)
 	if elements == 5 {
 		s.TimeStamp = r.timeStamp()
 		r.note(TimeStampUnproved)
 	}
+
 	r.end("seal")
 	s.Defects = r.defects
 	return result(s, r)
@@ -91,6 +94,7 @@ func (s *Seal) readHeader(r reader) {
 	if r.text("header ID") != "ES" {
 		r.note(HeaderUnusual)
 	}
+
 	s.HeaderVersion = r.integer("header version")
 	s.Vendor = r.text("header Vid")
 	r.end("header")
@@ -113,6 +117,7 @@ func (s *Seal) readProperty(r reader) {
 		listType = r.integer("certListType")
 		timeTag = asn1.GeneralizedTime
 	}
+
 	s.readSigners(r.sequence("certList"), listType)
 	s.Created = r.time(timeTag, "createDate")
 	s.From = r.time(timeTag, "validStart")
@@ -138,6 +143,7 @@ func (s *Seal) readSigners(r reader, listType int) {
 		default:
 			s.Signers = append(s.Signers, r.octets("certList entry"))
 		}
+
 		if kind != listType {
 			r.note(ListTypeUnusual)
 		}
@@ -162,6 +168,7 @@ func (s *Seal) readMaker(r *reader, info []byte) {
 	if s.Version == V1 && r.err == nil {
 		s.signed.Message = der.Sequence(info, before[:len(before)-len(r.rest)])
 	}
+
 	s.signed.value = r.signatureValue("maker's signature")
 }
 
@@ -174,6 +181,7 @@ func (s *Seal) Allows(certificate []byte) (allowed, known bool) {
 			return true, true
 		}
 	}
+
 	digest := sm3.Sum(certificate)
 	for _, d := range s.SignerDigests {
 		if digests.Named(d.Algorithm) != digests.SM3 {
@@ -182,5 +190,6 @@ func (s *Seal) Allows(certificate []byte) (allowed, known bool) {
 			return true, true
 		}
 	}
+
 	return false, known
 }

@@ -32,6 +32,7 @@ func readSignature(r reader) *Signature {
 	if elements != 2 && elements != 4 && elements != 5 {
 		r.malformed("signature of %d elements, want 2, 4 or 5", elements)
 	}
+
 	toSign, message := r.element(asn1.SEQUENCE, "toSign")
 	toSign.integer("toSign version")
 	_, rawSeal := toSign.element(asn1.SEQUENCE, "eseal")
@@ -40,6 +41,7 @@ func readSignature(r reader) *Signature {
 		r.fail(fmt.Errorf("reading the embedded seal: %w", err))
 		return nil
 	}
+
 	g := &Signature{Version: V1, Seal: seal, signed: Signed{Message: message}}
 	g.Time = toSign.timeInfo()
 	g.DataHash = r.restore(toSign.bits("dataHash"), trust.HashSize) // a hash of any other length never matches
@@ -50,6 +52,7 @@ func readSignature(r reader) *Signature {
 		signer = &r
 		g.Extensions = toSign.extensions()
 	}
+
 	g.Signer = signer.octets("signer's certificate")
 	g.signed.algorithm = signer.oid("signature algorithm")
 	toSign.end("toSign")
@@ -60,6 +63,7 @@ func readSignature(r reader) *Signature {
 			r.note(TimeStampUnproved)
 		}
 	}
+
 	r.end("signature")
 	g.Defects = append(r.defects, g.signed.defects()...)
 	return g

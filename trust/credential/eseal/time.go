@@ -24,6 +24,7 @@ func ParseTimeText(s string) (t trust.Time, zoned, ok bool) {
 	if m == nil {
 		return 0, false, false
 	}
+
 	year := m[1]
 	if len(year) == 2 {
 		if year < "50" {
@@ -32,6 +33,7 @@ func ParseTimeText(s string) (t trust.Time, zoned, ok bool) {
 			year = "19" + year
 		}
 	}
+
 	zone := strings.ReplaceAll(m[7], ":", "")
 	zoned = zone != ""
 	switch zone {
@@ -40,10 +42,12 @@ func ParseTimeText(s string) (t trust.Time, zoned, ok bool) {
 	case "Z":
 		zone = "+0000"
 	}
+
 	parsed, err := time.Parse("20060102150405-0700", year+m[2]+m[3]+m[4]+m[5]+m[6]+zone)
 	if err != nil || parsed.UTC().Year() < 1 || parsed.UTC().Year() > 9999 {
 		return 0, false, false
 	}
+
 	return trust.TimeOf(parsed), zoned, true
 }
 
@@ -56,15 +60,18 @@ func (r *reader) time(want asn1.Tag, what string) trust.Time {
 		kind = asn1.UTCTime
 		digits = 12
 	}
+
 	text := r.enter(kind, what).rest
 	found := len(text) - len(bytes.TrimLeft(text, "0123456789"))
 	if found != 12 && found != 14 {
 		r.malformed("%s, want a time to the second", what)
 	}
+
 	t := r.timeText(text, what)
 	if kind != want || found != digits {
 		r.note(TimeKindUnusual)
 	}
+
 	return t
 }
 
@@ -73,12 +80,14 @@ func (f *findings) timeText(text []byte, what string) trust.Time {
 		f.malformed("%s: too long for a time", what)
 		return 0
 	}
+
 	t, zoned, ok := ParseTimeText(string(text))
 	if !ok {
 		f.malformed("%s, want a time to the second", what)
 	} else if !zoned {
 		f.note(TimeWithoutZone)
 	}
+
 	return t
 }
 
@@ -89,6 +98,7 @@ func (r *reader) timeInfo() trust.Time {
 	if !r.peek(asn1.BIT_STRING) {
 		return r.time(asn1.GeneralizedTime, what)
 	}
+
 	inner := reader{rest: r.bits(what), findings: r.findings}
 	switch {
 	case inner.peek(asn1.UTCTime), inner.peek(asn1.GeneralizedTime):
@@ -100,8 +110,10 @@ func (r *reader) timeInfo() trust.Time {
 		if stamp, _, rest := readToken(inner.rest); rest.err == nil {
 			return stamp.Time
 		}
+
 		return 0 // a vendor's own format: the time in the signed XML applies
 	}
+
 	r.note(TimeAsText)
 	return r.timeText(inner.rest, what)
 }

@@ -35,6 +35,7 @@ func ParseTimeStamp(der []byte) (*TimeStamp, error) {
 	case len(r.defects) != 0:
 		r.malformed("genTime, want a GeneralizedTime with a zone")
 	}
+
 	s.digest = imprint.digestAlgorithm("messageImprint algorithm")
 	s.imprint = imprint.octets("hashedMessage")
 	imprint.end("messageImprint")
@@ -43,10 +44,12 @@ func ParseTimeStamp(der []byte) (*TimeStamp, error) {
 	} else if len(s.imprint) != s.digest.Size() {
 		r.malformed("messageImprint of %d bytes, want %d", len(s.imprint), s.digest.Size())
 	}
+
 	// accuracy, ordering, nonce, tsa, extensions
 	for _, t := range []asn1.Tag{asn1.SEQUENCE, asn1.BOOLEAN, asn1.INTEGER, tag(0), tag(1)} {
 		r.optional(t, "TSTInfo after genTime")
 	}
+
 	r.end("TSTInfo")
 	return result(s, r)
 }
@@ -60,18 +63,22 @@ func readToken(der []byte) (s *TimeStamp, imprint, rest reader) {
 		if code := status.integer("PKIStatus"); code != 0 && code != 1 {
 			r.malformed("PKIStatus, want granted")
 		}
+
 		der = r.rest
 	}
+
 	token, err := ParseMessage(der)
 	err = cmp.Or(r.err, err)
 	if err != nil {
 		r.fail(err)
 		return new(TimeStamp), r, r
 	}
+
 	r = new(findings).open(token.Content, "TSTInfo")
 	if r.integer("TSTInfo version") != 1 {
 		r.malformed("TSTInfo version, want 1")
 	}
+
 	r.oid("TSTInfo policy")
 	imprint = r.sequence("messageImprint")
 	r.enter(asn1.INTEGER, "TSTInfo serialNumber")
@@ -94,6 +101,7 @@ func (s *TimeStamp) Certificates() (all []*certs.Certificate) {
 			all = append(all, c)
 		}
 	}
+
 	return all
 }
 

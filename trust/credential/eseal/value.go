@@ -26,6 +26,7 @@ func ParseValue(data []byte) (*Value, error) {
 	if e, _ := readBER(data); bytes.HasPrefix(e.content, []byte{byte(asn1.OBJECT_IDENTIFIER)}) {
 		open = within(data, MaxSize, "signed value").openBER
 	}
+
 	r := open(data, "signed value")
 	v := new(Value)
 	switch {
@@ -39,12 +40,14 @@ func ParseValue(data []byte) (*Value, error) {
 		if rs, _ := sm2sig.Normalize(data); rs == nil {
 			r.malformed("SM2 signature")
 		}
+
 		v.Bare = data
 	case r.peek(asn1.SEQUENCE):
 		v.Sealed = readSignature(r)
 	default:
 		r.malformed("signed value: not a sealed signature, a signed message or an SM2 signature")
 	}
+
 	return result(v, r)
 }
 
@@ -62,6 +65,7 @@ func (v *Value) Signed(c *Content) Signed {
 	case v.Message != nil:
 		return v.Message.signed(c)
 	}
+
 	return Signed{Message: c.joined(), value: v.Bare}
 }
 
@@ -77,6 +81,7 @@ func (v *Value) CheckContent(c *Content, signer *certs.Certificate) error {
 	case v.Sealed.signed.accepted() == "":
 		return ErrAlgorithm
 	}
+
 	return ErrContent
 }
 
@@ -88,6 +93,7 @@ func (v *Value) Stamp() (token, over []byte) {
 	case v.Message != nil:
 		return v.Message.timeStamp, v.Message.value
 	}
+
 	return nil, nil
 }
 
@@ -99,6 +105,7 @@ func (v *Value) Defects() []Defect {
 	case v.Message != nil:
 		return v.Message.Defects
 	}
+
 	b := Signed{value: v.Bare}
 	return b.defects()
 }

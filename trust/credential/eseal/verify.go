@@ -32,6 +32,7 @@ func (b *Signed) defects() []Defect {
 	if b.accepted() != certs.SM2 {
 		return nil
 	}
+
 	var found []Defect
 	switch _, form := sm2sig.Normalize(b.value); form {
 	case sm2sig.FormRaw:
@@ -39,9 +40,11 @@ func (b *Signed) defects() []Defect {
 	case sm2sig.FormLoose:
 		found = append(found, SignatureIntegers)
 	}
+
 	if b.algorithm == typo501 {
 		found = append(found, AlgorithmTypo)
 	}
+
 	return found
 }
 
@@ -50,6 +53,7 @@ func (b *Signed) Signature() []byte {
 	if b.accepted() != certs.SM2 {
 		return b.value
 	}
+
 	rs, _ := sm2sig.Normalize(b.value)
 	return rs
 }
@@ -60,6 +64,7 @@ func (b *Signed) Verify(c *certs.Certificate) error {
 	if err == nil && !c.Verify(algorithm, b.Message, b.Signature()) {
 		return ErrSignature
 	}
+
 	return err
 }
 

@@ -39,17 +39,21 @@ func parse(text string, zone *time.Location, f Field) (trust.Time, bool) {
 	case "长期", "长期有效", "永久", "永久有效", "终身", "终身有效", "无固定期限", "l", "infinity", "-infinity":
 		return 0, true
 	}
+
 	if Empty(text) || noDate.MatchString(text) {
 		return 0, true
 	}
+
 	parts := dateText.FindStringSubmatch(text)
 	if parts == nil {
 		return 0, false
 	}
+
 	day := strings.FieldsFunc(parts[2], func(r rune) bool { return r < '0' || r > '9' })
 	if len(day) == 1 {
 		day = []string{day[0][:2], day[0][2:]}
 	}
+
 	written := parts[1] + "-" + day[0] + "-" + day[1] + " " + cmp.Or(parts[3], "0") + ":" + cmp.Or(parts[4], "00") +
 		":" + cmp.Or(parts[5], "00")
 	t, err := time.ParseInLocation("2006-1-2 15:04:05", written, zone)
@@ -60,13 +64,16 @@ func parse(text string, zone *time.Location, f Field) (trust.Time, bool) {
 		if len(offset) == len("+08") {
 			offset += "00"
 		}
+
 		if t, err = time.Parse("2006-1-2 15:04:05Z0700", written+offset); err != nil {
 			return 0, false
 		}
 	}
+
 	if t = t.In(zone); (f == Until && isMidnight(t)) || (f == CopyUntil && parts[3] == "") {
 		t = t.AddDate(0, 0, 1).Add(-time.Second)
 	}
+
 	return trust.TimeOf(t), true
 }
 

@@ -77,6 +77,7 @@ var byName = func() map[string]Field {
 			all[string(appendKey(nil, name))] = Field(field)
 		}
 	}
+
 	return all
 }()
 
@@ -94,6 +95,7 @@ func appendKey(key []byte, name string) []byte {
 			key = append(key, c)
 		}
 	}
+
 	return key
 }
 
@@ -119,9 +121,11 @@ func Empty(text string) bool {
 	if len(text) > len("undefined") {
 		return false
 	}
+
 	switch strings.ToLower(text) {
 	case "", "无", "空", "暂无", "null", "(null)", "nil", "none", "n/a", "undefined":
 		return true
 	}
+
 	return false
 }

@@ -16,6 +16,7 @@ func TestNames(t *testing.T) {
 			}
 		}
 	}
+
 	for name, want := range map[string]Field{
 		"certificate_type_code": TypeCode,
 		"证照\u3000编号 ":           Number,
@@ -69,8 +70,10 @@ func TestDates(t *testing.T) {
 			} else if at.IsZero() {
 				return "none"
 			}
+
 			return at.String()
 		}
+
 		for _, text := range texts {
 			if got := show(Start(text, trust.China)) + " " + show(End(text, trust.China)); got != want {
 				t.Errorf("Start and End of %q = %s, want %s", text, got, want)

@@ -23,32 +23,40 @@ func inArchive(file string, b *budget.Budget) (string, error) {
 	if err := b.Take(len(file), budget.Byte); err != nil {
 		return "", err
 	}
+
 	if strings.Count(file, "PK\x01\x02") > ofd.MaxEntries {
 		return "", trust.Refuse(trust.TooLarge, "an archive of more than %d files", ofd.MaxEntries)
 	}
+
 	archive, err := zip.NewReader(strings.NewReader(file), int64(len(file)))
 	if err != nil {
 		return "", errOFD // assume a damaged OFD file
 	}
+
 	var found []string
 	for _, entry := range archive.File {
 		if namesEntryFile(entry.Name) {
 			return "", errOFD
 		}
 	}
+
 	for _, entry := range archive.File {
 		if !strings.EqualFold(path.Ext(entry.Name), ".ofd") || strings.HasPrefix(path.Base(entry.Name), "._") {
 			continue // macOS adds an AppleDouble "._" file for each file
 		}
+
 		if len(found) > 0 {
 			return "", credential.ErrSeveral
 		}
+
 		data, err := extract(file, entry, b)
 		if err != nil {
 			return "", err
 		}
+
 		found = append(found, data)
 	}
+
 	return exactlyOne(found, describeArchive(archive))
 }
 
@@ -64,6 +72,7 @@ func namesEntryFile(s string) bool {
 			return true
 		}
 	}
+
 	return false
 }
 
@@ -74,18 +83,22 @@ func extract(file string, entry *zip.File, b *budget.Budget) (string, error) {
 		return "", trust.Refuse(trust.TooLarge, "the OFD file in the archive has %d bytes, want at most %d",
 			entry.UncompressedSize64, ofd.MaxPackage)
 	}
+
 	if err := b.Take(int(entry.UncompressedSize64), budget.Byte); err != nil {
 		return "", err
 	}
+
 	damaged := trust.Refuse(trust.Malformed, "the archive around the OFD file is damaged or encrypted")
 	begin, err := entry.DataOffset()
 	if err != nil || begin < 0 || begin > int64(len(file)) || entry.CompressedSize64 > uint64(int64(len(file))-begin) {
 		return "", damaged
 	}
+
 	end := begin + int64(entry.CompressedSize64)
 	if namesEntryFile(file[:begin]) || namesEntryFile(file[end:]) {
 		return "", errOFD
 	}
+
 	compressed := strings.NewReader(file[begin:end])
 	content := io.Reader(compressed)
 	switch entry.Method {
@@ -95,13 +108,17 @@ func extract(file string, entry *zip.File, b *budget.Budget) (string, error) {
 	default:
 		return "", ofd.ErrMethod
 	}
+
 	data, err := io.ReadAll(io.LimitReader(content, int64(entry.UncompressedSize64)+1))
+
 	// some vendors leave a checksum or padding after the stream
 	if namesEntryFile(file[end-int64(compressed.Len()) : end]) {
 		return "", errOFD
 	}
+
 	if err != nil || uint64(len(data)) != entry.UncompressedSize64 || crc32.ChecksumIEEE(data) != entry.CRC32 {
 		return "", damaged
 	}
+
 	return string(data), nil
 }

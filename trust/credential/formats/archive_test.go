@@ -19,12 +19,15 @@ func TestArchiveCompressionMethod(t *testing.T) {
 		w.RegisterCompressor(method, func(w io.Writer) (io.WriteCloser, error) {
 			return flate.NewWriter(w, flate.BestSpeed)
 		})
+
 		if _, err := w.CreateHeader(&zip.FileHeader{Name: "a.ofd", Method: method}); err != nil {
 			t.Fatal(err)
 		}
+
 		if err := w.Close(); err != nil {
 			t.Fatal(err)
 		}
+
 		if _, err := inArchive(file.String(), budget.New(1<<30, nil)); (err == nil) != (method == zip.Deflate) {
 			t.Errorf("inArchive() with method %d = %v, want only Deflate accepted", method, err)
 		}

@@ -42,6 +42,7 @@ func (r reader) checkKind(text string) error {
 	case AsHTML, "htm":
 		matches = false
 	}
+
 	switch {
 	case !matches && !isBase64(trimmed):
 		return credential.NotCredential(
@@ -54,6 +55,7 @@ func (r reader) checkKind(text string) error {
 		IsFile(text):
 		return errPDFInside
 	}
+
 	return nil
 }
 
@@ -63,13 +65,16 @@ func (r reader) unwrap(kind string, open func() (string, error)) (*credential.Cr
 		return nil, credential.NotCredential(fmt.Sprintf("%s; send the credential in it, or declare as=%s",
 			wrappers[kind], kind))
 	}
+
 	text, err := open()
 	if err != nil {
 		return nil, err
 	}
+
 	c, err := reader{b: r.b, inside: true, depth: r.depth + 1}.read(text)
 	if err == nil {
 		c.PartOf = wrappers[kind]
 	}
+
 	return c, err
 }

@@ -47,11 +47,13 @@ func describeArchive(archive *zip.Reader) credential.NotCredential {
 			}
 		}
 	}
+
 	if slices.ContainsFunc(archive.File, func(entry *zip.File) bool {
 		return strings.EqualFold(path.Ext(entry.Name), ".pdf")
 	}) {
 		return errPDFInside
 	}
+
 	return "a zip archive without an OFD file (没有 OFD 文件的压缩包)"
 }
 
@@ -67,14 +69,17 @@ func describeFile(data string) error {
 			return credential.NotCredential(k.what)
 		}
 	}
+
 	for _, p := range unsupportedImages {
 		if strings.HasPrefix(data, p.begin) {
 			return credential.UnsupportedImage(p.name)
 		}
 	}
+
 	if len(data) >= 10 && data[:2] == "BM" && data[6:10] == "\x00\x00\x00\x00" {
 		return credential.UnsupportedImage("BMP")
 	}
+
 	if len(data) >= 12 && data[4:8] == "ftyp" { // ISO/IEC 14496-12
 		switch data[8:12] {
 		case "heic", "heix", "heim", "heis", "hevc", "hevx", "mif1", "msf1":
@@ -82,8 +87,10 @@ func describeFile(data string) error {
 		case "avif", "avis":
 			return credential.UnsupportedImage("AVIF")
 		}
+
 		return credential.NotCredential("a video (视频)")
 	}
+
 	return nil
 }
 
@@ -92,9 +99,11 @@ func describeText(text string) error {
 	if len(text) > 3 && text[3] == ':' {
 		return nil
 	}
+
 	if err := describeFile(text); err != nil {
 		return err
 	}
+
 	lower := strings.ToLower(text[:min(len(text), 16)])
 	switch {
 	case text == "":
@@ -106,5 +115,6 @@ func describeText(text string) error {
 	case len(text) <= 20 && strings.Trim(text, "0123456789") == "":
 		return credential.NotCredential("a number, such as a product barcode (数字，如商品条码)")
 	}
+
 	return nil
 }

@@ -17,6 +17,7 @@ func readScan(scanned string) (*credential.Credential, error) {
 	if IsReceipt(text) {
 		return nil, credential.Receipt(text)
 	}
+
 	c, err := readText(text)
 	if err == nil ||
 		text == "" ||
@@ -27,9 +28,11 @@ func readScan(scanned string) (*credential.Credential, error) {
 		describeFile(text) != nil {
 		return c, err
 	}
+
 	if MediaType(text) != UnknownType { // any byte of a binary code may count
 		scanned = withoutFraming(scanned)
 	}
+
 	return nil, credential.NewForeign(scanned, err)
 }
 
@@ -45,6 +48,7 @@ func readScans(codes credential.ManyForeign) error {
 			return credential.ErrManyCodes
 		}
 	}
+
 	return kept
 }
 

@@ -42,12 +42,15 @@ func MediaType(text string) string {
 	if strings.HasPrefix(text, zipMagic) {
 		return OFDType
 	}
+
 	if strings.HasPrefix(text, pdfMagic) {
 		return PDFType
 	}
+
 	if kind := photo.Kind(text); kind != "" {
 		return kind
 	}
+
 	switch {
 	case len(text) > 3 && text[3] == ':': // a code's prefix
 		return TextType
@@ -56,6 +59,7 @@ func MediaType(text string) string {
 	}):
 		return UnknownType
 	}
+
 	return TextType
 }
 
@@ -83,6 +87,7 @@ func ReadAs(text, as string, b *budget.Budget) (*credential.Credential, error) {
 	if spent := b.Err(); spent != nil { // overrides the result of an interrupted parser
 		return nil, spent
 	}
+
 	return c, err
 }
 
@@ -101,19 +106,24 @@ func (r reader) read(text string) (*credential.Credential, error) {
 	if r.depth > maxWraps {
 		return nil, trust.Refuse(trust.Malformed, "more than %d layers of wrapping", maxWraps)
 	}
+
 	if err := r.checkKind(text); err != nil {
 		return nil, err
 	}
+
 	if strings.HasPrefix(text, zipMagic) {
 		return r.readArchive(text)
 	}
+
 	if strings.HasPrefix(text, pdfMagic) {
 		// an archive among its bytes does not change its format, or it would hide a revocation
 		return pdf.Read(bytesOf(text), r.b)
 	}
+
 	if containsZip(text) {
 		return nil, errArchiveToo
 	}
+
 	if photo.Kind(text) != "" {
 		shown, err := readImage([]byte(text), r.b)
 		if many, ok := errors.AsType[credential.ManyForeign](err); ok {
@@ -121,12 +131,15 @@ func (r reader) read(text string) (*credential.Credential, error) {
 		} else if err != nil {
 			return nil, err
 		}
+
 		c, err := readScan(shown)
 		if err == nil {
 			c.PartOf = "an image"
 		}
+
 		return c, err
 	}
+
 	switch normal := normalize(text); {
 	case IsReceipt(normal):
 		return nil, credential.Receipt(normal)
@@ -135,6 +148,7 @@ func (r reader) read(text string) (*credential.Credential, error) {
 	case r.depth > 0:
 		return readText(normal)
 	}
+
 	return readScan(text)
 }
 
@@ -160,9 +174,11 @@ func (r reader) readArchive(file string) (*credential.Credential, error) {
 	if err == nil && strings.Contains(file, pdfMagic) { // some viewers find a PDF anywhere in a file
 		c.PartOf = "a file that also contains a PDF"
 	}
+
 	if _, refused := trust.AsRefusal(err); !refused || r.b.Err() != nil {
 		return c, err
 	}
+
 	inner, searched := inArchive(file, r.b)
 	switch {
 	case errors.Is(searched, errOFD):
@@ -170,6 +186,7 @@ func (r reader) readArchive(file string) (*credential.Credential, error) {
 	case searched != nil:
 		return nil, searched
 	}
+
 	return r.unwrap(AsZip, func() (string, error) { return inner, nil })
 }
 
@@ -178,8 +195,10 @@ func readText(text string) (*credential.Credential, error) {
 	if what := describeText(text); what != nil {
 		return nil, what
 	}
+
 	if MediaType(text) == UnknownType {
 		return nil, credential.ErrUnknown
 	}
+
 	return qrcode.Decode(text)
 }

@@ -17,6 +17,7 @@ func TestMediaType(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, c := range []struct {
 		name, text, want string
 		file             bool
@@ -42,15 +43,18 @@ func TestReadOthers(t *testing.T) {
 	if _, err := Read("\x30\x82\x01\x00", nil); !errors.Is(err, credential.ErrUnknown) {
 		t.Errorf("Read of DER = %v, want %v", err, credential.ErrUnknown)
 	}
+
 	if _, err := Read(string(ofdtest.Document().Zip(t)), nil); !errors.Is(err, credential.ErrUnsigned) {
 		t.Errorf("Read of an unsigned OFD = %v, want %v", err, credential.ErrUnsigned)
 	}
+
 	attached := pdftest.Document().Update(pdfbuild.Objects{
 		30: pdfbuild.Stream("/Type/EmbeddedFile", archive(t, "a.txt", "x")),
 	})
 	if _, err := Read(string(attached.Data), nil); !errors.Is(err, credential.ErrUnsigned) {
 		t.Errorf("Read of an unsigned PDF with an attached archive = %v, want %v", err, credential.ErrUnsigned)
 	}
+
 	if _, err := Read(archive(t, "%PDF-1.7", "as at the start of a stored PDF"), nil); !errors.Is(err, errPDFInside) {
 		t.Errorf("Read of an archive that starts like a PDF = %v, want %v", err, errPDFInside)
 	}
@@ -85,6 +89,7 @@ func TestReadImage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	_, want := Read(text, nil)
 	if _, err := Read(string(picture), nil); err == nil || want == nil || err.Error() != want.Error() {
 		t.Errorf("Read of an image = %v, want that of its text: %v", err, want)

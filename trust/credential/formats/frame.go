@@ -23,9 +23,11 @@ func Detect(frame []byte, b *budget.Budget) (Detection, error) {
 		return Detection{}, trust.Refuse(trust.TooLarge, "the frame has %d bytes, want at most %d",
 			len(frame), MaxFrame)
 	}
+
 	if photo.Kind(frame) != photo.JPEG {
 		return Detection{}, trust.Refuse(trust.Malformed, "the frame is not JPEG")
 	}
+
 	switch _, err := readImage(frame, b); {
 	case err == nil, errors.As(err, new(credential.ManyForeign)): // a verdict tells a province's own code from a shop's
 		return Detection{"one"}, nil

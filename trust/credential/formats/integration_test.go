@@ -16,6 +16,7 @@ func TestCostlyWrappings(t *testing.T) {
 	for i := range 300_000 {
 		fmt.Fprintf(&many, `,"HT1:%06d"`, i)
 	}
+
 	for name, text := range map[string]string{
 		"strings":           `["` + strings.Repeat(`a","`, 2_000_000) + `"]`,
 		"codes":             `[""` + many.String() + `]`,

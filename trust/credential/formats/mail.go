@@ -21,6 +21,7 @@ func isMail(text string) bool {
 	if strings.IndexByte(text, '\n') < 0 || describeFile(text) != nil {
 		return false
 	}
+
 	header, _, _ := strings.Cut(strings.ReplaceAll(text[:min(len(text), 64<<10)], "\r\n", "\n"), "\n\n")
 	return strings.Contains(strings.ToLower(header), "\nmime-version:") ||
 		(len(header) > 13 && strings.EqualFold(header[:13], "mime-version:"))
@@ -32,14 +33,17 @@ func inMail(text string, b *budget.Budget) (string, error) {
 	if err := b.Take(strings.Count(text, ":")+strings.Count(text, ";"), 10*budget.Element); err != nil {
 		return "", err
 	}
+
 	message, err := mail.ReadMessage(strings.NewReader(text))
 	if err != nil {
 		return "", trust.Refuse(trust.Malformed, "the e-mail cannot be read")
 	}
+
 	var found []string
 	if err := attachments(textproto.MIMEHeader(message.Header), message.Body, b, 0, &found); err != nil {
 		return "", err
 	}
+
 	return exactlyOne(found, "an e-mail without an OFD file (没有 OFD 文件的邮件)")
 }
 
@@ -47,6 +51,7 @@ func attachments(header textproto.MIMEHeader, body io.Reader, b *budget.Budget, 
 	if err := b.Take(1, budget.Element); err != nil {
 		return err
 	}
+
 	kind, parameters, _ := mime.ParseMediaType(header.Get("Content-Type"))
 	if strings.HasPrefix(kind, "multipart/") && depth < maxWraps {
 		for parts := multipart.NewReader(body, parameters["boundary"]); ; {
@@ -54,28 +59,34 @@ func attachments(header textproto.MIMEHeader, body io.Reader, b *budget.Budget, 
 			if err != nil {
 				return nil // end or truncation; the attachments found so far are complete
 			}
+
 			if err := attachments(part.Header, part, b, depth+1, found); err != nil {
 				return err
 			}
 		}
 	}
+
 	if kind == "message/rfc822" && depth < maxWraps { // forwarded as an attachment; never encoded (RFC 2046, 5.2.1)
 		message, err := mail.ReadMessage(body)
 		if err != nil {
 			return nil
 		}
+
 		return attachments(textproto.MIMEHeader(message.Header), message.Body, b, depth+1, found)
 	}
+
 	switch strings.ToLower(header.Get("Content-Transfer-Encoding")) {
 	case "base64":
 		body = base64.NewDecoder(base64.StdEncoding, body)
 	case "quoted-printable":
 		body = quotedprintable.NewReader(body)
 	}
+
 	var data strings.Builder
 	if _, err := io.Copy(&data, body); err != nil || !strings.HasPrefix(data.String(), zipMagic) {
 		return nil // skip truncated and non-zip attachments
 	}
+
 	file := data.String()
 	inner, err := inArchive(file, b)
 	var other credential.NotCredential
@@ -88,6 +99,7 @@ func attachments(header textproto.MIMEHeader, body io.Reader, b *budget.Budget, 
 	default:
 		file = inner
 	}
+
 	*found = appendDistinct(*found, file)
 	return nil
 }

@@ -19,5 +19,6 @@ func Named(name string) (string, error) {
 			return known, nil
 		}
 	}
+
 	return "", fmt.Errorf("format %.40q is not known, want %s", name, strings.Join(Names, ", "))
 }

@@ -19,9 +19,11 @@ func normalize(text string) string {
 	if len(text) > 3*qrcode.MaxText || isUpperASCII(text) {
 		return text
 	}
+
 	if prefix := strings.Map(toBase45, text[:min(len(text), 12)]); len(prefix) < 4 || prefix[3] != ':' {
 		return text // not a QR text
 	}
+
 	return strings.Map(toBase45, text)
 }
 
@@ -43,15 +45,18 @@ func withoutFraming(text string) string {
 	if len(text) > 3*qrcode.MaxText { // no scan
 		return strings.TrimFunc(text, blank)
 	}
+
 	text = strings.TrimFunc(text, framing)
 	if isCredential(text) {
 		return text
 	}
+
 	id := symbology.FindString(text)
 	text = text[len(id):]
 	if eci := leadingECI.FindString(text); eci != "" || strings.EqualFold(id, "]Q2") {
 		text = eciEscape.ReplaceAllString(text[len(eci):], "$1")
 	}
+
 	return strings.TrimFunc(text, blank)
 }
 
@@ -62,6 +67,7 @@ func isUpperASCII(text string) bool {
 			return false
 		}
 	}
+
 	return true
 }
 
@@ -79,8 +85,10 @@ func toBase45(r rune) rune {
 	case r == '\u3000', r == '\u00a0': // full-width and non-breaking space
 		return ' '
 	}
+
 	if r >= 'a' && r <= 'z' {
 		r -= 'a' - 'A'
 	}
+
 	return r
 }

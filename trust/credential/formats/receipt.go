@@ -13,6 +13,7 @@ func IsReceipt(text string) bool {
 	if strings.HasPrefix(text, ReceiptPrefix) {
 		return true
 	}
+
 	return isJSON(text) && len(text) <= maxReceipt &&
 		(strings.Contains(text, `"application/vnd.hutong.receipt+json"`) ||
 			strings.Contains(text, `"application/vnd.hutong.batch-receipt+json"`))

@@ -31,17 +31,20 @@ func (r reader) readWrapped(text string) (*credential.Credential, error) {
 		strings.Contains(text, "+") {
 		return c, err
 	}
+
 	// Form decoding turns each unescaped + into a space.
 	fixed, other := r.readInner(strings.ReplaceAll(text, " ", "+"))
 	if _, refused := trust.AsRefusal(other); refused {
 		return nil, err
 	}
+
 	if fixed != nil {
 		fixed.Defects = append(fixed.Defects, credential.Defect{
 			Code:   DefectBlanks,
 			Detail: "the base64 has spaces in place of +, probably from a form that did not escape it",
 		})
 	}
+
 	return fixed, other
 }
 
@@ -53,16 +56,19 @@ func (r reader) readInner(text string) (*credential.Credential, error) {
 	if err := r.b.Take(len(text), budget.Byte); err != nil {
 		return nil, err
 	}
+
 	switch {
 	case isJSON(text):
 		return r.unwrap(AsJSON, func() (string, error) { return inJSON(text, r.b) })
 	case !isBase64(text):
 		return r.unwrap(AsMail, func() (string, error) { return inMail(text, r.b) })
 	}
+
 	text, err := fromBase64(text) // an encoding of the whole, which leaves nothing unjudged
 	if err != nil {
 		return nil, err
 	}
+
 	r.depth++
 	return r.read(text)
 }
@@ -78,14 +84,17 @@ func IsSharingResponse(text []byte) bool {
 	if t, _ := d.Token(); t != json.Delim('{') {
 		return false
 	}
+
 	names := map[json.Token]bool{}
 	for range 2 { // no budget applies yet, so further fields stay unread
 		name, err := d.Token()
 		if err != nil || d.Decode(new(json.RawMessage)) != nil {
 			return false
 		}
+
 		names[name] = true
 	}
+
 	return names["head"] && names["data"] && string(bytes.TrimSpace(text[d.InputOffset():])) == "}"
 }
 
@@ -105,9 +114,11 @@ func inJSON(text string, b *budget.Budget) (string, error) {
 	} else if err != nil {
 		return "", trust.Refuse(trust.Malformed, "the enclosing JSON is damaged or truncated")
 	}
+
 	if len(found) == 0 {
 		found = images
 	}
+
 	return exactlyOne(found, "JSON without a credential (没有证照的 JSON)")
 }
 
@@ -116,6 +127,7 @@ func appendDistinct(found []string, s string) []string {
 	if len(found) > 1 || slices.Contains(found, s) {
 		return found
 	}
+
 	return append(found, s)
 }
 
@@ -126,17 +138,21 @@ func searchJSON(text string, depth int, b *budget.Budget, visit func(string)) er
 		if err := b.Take(1, budget.Element); err != nil {
 			return err
 		}
+
 		token, err := tokens.Token()
 		if err == io.EOF {
 			return nil
 		}
+
 		if err != nil {
 			return err
 		}
+
 		s, ok := token.(string)
 		if !ok {
 			continue
 		}
+
 		s = normalize(s)
 		switch {
 		case isJSON(s) && depth < maxWraps:
@@ -155,6 +171,7 @@ func exactlyOne(found []string, none credential.NotCredential) (string, error) {
 	case 1:
 		return found[0], nil
 	}
+
 	return "", credential.ErrSeveral
 }
 
@@ -181,6 +198,7 @@ func decodePrefix(text string) string {
 	if err != nil {
 		return ""
 	}
+
 	return string(head)
 }
 
@@ -191,6 +209,7 @@ func trimDataURL(text string) string {
 			return data
 		}
 	}
+
 	return text
 }
 
@@ -204,6 +223,7 @@ func toStandardBase64(r rune) rune {
 	case '\r', '\n', '\t', ' ':
 		return -1
 	}
+
 	return r
 }
 
@@ -213,5 +233,6 @@ func fromBase64(text string) (string, error) {
 	if err != nil {
 		return "", trust.Refuse(trust.Malformed, "the enclosing base64 is damaged or truncated: %v", err)
 	}
+
 	return string(data), nil
 }

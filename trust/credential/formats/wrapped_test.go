@@ -28,6 +28,7 @@ func samples(t testing.TB) (code, file string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	code, err = qrcode.Encode(qrcode.Claims{
 		Province:  "310000",
 		Anchor:    "police",
@@ -39,6 +40,7 @@ func samples(t testing.TB) (code, file string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return code, string(ofdtest.Document().Zip(t))
 }
 
@@ -52,13 +54,16 @@ func archive(t testing.TB, files ...string) string {
 		if err == nil {
 			_, err = f.Write([]byte(files[i+1]))
 		}
+
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	if err := w.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	return b.String()
 }
 
@@ -70,6 +75,7 @@ func mime76(s string) string {
 	for s = in64(s); len(s) > 76; s = s[76:] {
 		b.WriteString(s[:76] + "\r\n")
 	}
+
 	return b.String() + s + "\r\n"
 }
 
@@ -86,6 +92,7 @@ func email(attachments ...string) string {
 			mime76(a),
 		)
 	}
+
 	return b.String() + "--xx--\r\n"
 }
 
@@ -100,6 +107,7 @@ func readDeclared(text string, b *budget.Budget) (*credential.Credential, error)
 	case isMail(text):
 		as = AsMail
 	}
+
 	return ReadAs(text, as, b)
 }
 
@@ -109,16 +117,20 @@ func TestReadWrapped(t *testing.T) {
 	for !strings.Contains(code, " ") { // most have one
 		code, file = samples(t)
 	}
+
 	fullWidth := strings.Map(func(r rune) rune {
 		if r == ' ' {
 			return '\u3000'
 		}
+
 		return r + '！' - '!'
 	}, code)
+
 	want, err := Read(code, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, c := range []struct{ name, text string }{
 		{"lower case", strings.ToLower(code)},
 		{"a full-width colon", strings.Replace(code, ":", "：", 1)},
@@ -147,14 +159,17 @@ func TestReadWrapped(t *testing.T) {
 			t.Errorf("%s: Read = %+v, %v, want the credential", c.name, got, err)
 		}
 	}
+
 	picture, err := qrcode.PNG(code)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	got, err := Read(string(picture)+"PK\x05\x06 and so on, as any photo may have it", nil)
 	if err != nil || got == nil {
 		t.Errorf("an image that seems to have an archive in it: Read = %v, %v, want the credential", got, err)
 	}
+
 	portrait := `{"photo":"` + in64(string(picture)) + `","content":"` + in64(file) + `"}`
 	for name, text := range map[string]string{
 		"base64":               in64(file),
@@ -192,14 +207,17 @@ func TestFormEncoded(t *testing.T) {
 	if !strings.Contains(in64(sealed), "+") || !strings.Contains(in64(file), "+") {
 		t.Fatal("the base64 of the credentials has no +")
 	}
+
 	lost := func(s string) string { return strings.ReplaceAll(s, "+", " ") }
 	c, err := Read(lost(in64(sealed)), nil)
 	if err != nil || !slices.ContainsFunc(c.Defects, func(d credential.Defect) bool { return d.Code == DefectBlanks }) {
 		t.Errorf("a signed file: Read = %+v, %v, want it with the defect %s", c, err, DefectBlanks)
 	}
+
 	if c, err := Read(strings.ReplaceAll(mime76(sealed), "\r\n", " "), nil); err != nil || len(c.Defects) > 0 {
 		t.Errorf("lines joined with blanks: Read = %+v, %v, want the credential without a defect", c, err)
 	}
+
 	for name, text := range map[string]string{
 		"a file":          lost(in64(file)),
 		"a file in lines": lost(mime76(file)),
@@ -209,6 +227,7 @@ func TestFormEncoded(t *testing.T) {
 			t.Errorf("%s: Read = %v, want %v", name, err, credential.ErrUnsigned)
 		}
 	}
+
 	if _, err := Read(lost(in64(file[:len(file)/2])), nil); err == nil || errors.Is(err, credential.ErrUnsigned) {
 		t.Errorf("half a file: Read = %v, want that it is damaged", err)
 	}
@@ -224,10 +243,12 @@ func TestReadRejects(t *testing.T) {
 	for range maxWraps + 2 {
 		deep = archive(t, "a.ofd", deep)
 	}
+
 	picture, err := qrcode.PNG(code)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, c := range []struct {
 		name, text string
 		want       error
@@ -309,6 +330,7 @@ func FuzzWrapped(f *testing.F) {
 	for _, text := range []string{code, in64(file), `{"a":["` + code + `"]}`, archive(f, "a.ofd", file), email(file)} {
 		f.Add(text)
 	}
+
 	f.Fuzz(func(t *testing.T, text string) {
 		if c, err := readDeclared(text, budget.New(budget.Second, nil)); (c == nil) != (err != nil) {
 			t.Errorf("Read = %v, %v, want a credential or an error", c, err)
@@ -335,6 +357,7 @@ func TestTwoFormatsAtOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	const pdf = "%PDF-1.7 forged"
 	named := ofdtest.Files{{Name: "Doc_0/Signs/" + pdf + ".dat"}} // names are not compressed
 	for name, test := range map[string]struct {
@@ -378,6 +401,7 @@ func TestIsSharingResponse(t *testing.T) {
 			t.Errorf("IsSharingResponse(%s) = %v, want %v", text, got, want)
 		}
 	}
+
 	many := []byte(`{"head":1,"data":1` + strings.Repeat(`,"more":1`, 100_000) + "}")
 	if n := testing.AllocsPerRun(1, func() { IsSharingResponse(many) }); n > 100 || IsSharingResponse(many) {
 		t.Errorf("IsSharingResponse(100,000 fields) allocates %v times, want false after two fields", n)

@@ -15,11 +15,14 @@ func CheckCharacter(body string) (byte, bool) {
 		if v < 0 {
 			return 0, false
 		}
+
 		if p = (p + v) % 36; p == 0 {
 			p = 36
 		}
+
 		p = p * 2 % 37
 	}
+
 	return base36[(37-p)%36], body != ""
 }
 

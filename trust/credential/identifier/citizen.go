@@ -35,11 +35,13 @@ func CheckCitizen(s string) (c CitizenChecks) {
 	if len(s) != 18 {
 		return c
 	}
+
 	c.Form = isDigits(s[:17]) && (isDigits(s[17:]) || s[17] == 'X')
 	c.Check = c.Form && s[17] == citizenCheck(s[:17])
 	if birth, err := time.Parse("20060102", s[6:14]); err == nil {
 		c.Date = isDigits(s[6:14]) && birth.Year() > 0
 	}
+
 	c.Province = isDigits(s[:6]) && citizenProvince(s) != ""
 	return c
 }
@@ -58,6 +60,7 @@ func ParseCitizen(s string) (Citizen, error) {
 	case !c.Province:
 		return Citizen{}, &RefusedError{UnknownProvince, what}
 	}
+
 	return Citizen{(*[18]byte)([]byte(s))}, nil
 }
 
@@ -66,6 +69,7 @@ func (c Citizen) Number() string {
 	if c.number == nil {
 		return ""
 	}
+
 	return string(c.number[:])
 }
 
@@ -74,6 +78,7 @@ func (c Citizen) Province() trust.Province {
 	if c.number == nil {
 		return ""
 	}
+
 	return citizenProvince(c.Number())
 }
 
@@ -83,10 +88,12 @@ func citizenProvince(number string) trust.Province {
 	if number[:2] == "83" {
 		return "710000"
 	}
+
 	p := trust.Province(number[:2] + "0000")
 	if _, ok := provinces[p]; !ok || p == CentralBodies {
 		return ""
 	}
+
 	return p
 }
 
@@ -96,6 +103,7 @@ func citizenCheck(first17 string) byte {
 	for i, w := range weights {
 		sum += int(first17[i]-'0') * w
 	}
+
 	return "10X98765432"[sum%11]
 }
 

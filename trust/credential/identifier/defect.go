@@ -33,6 +33,7 @@ func (d Defect) Refuses() bool {
 	case IssuerNotUSCC, IssuerUSCCFails, TypeAuthorityUSCCFails, OrganizationCodeCheckFails:
 		return false
 	}
+
 	return true
 }
 

@@ -30,6 +30,7 @@ func TestParseLicenceAccepts(t *testing.T) {
 		if err != nil || l.Text() != s {
 			t.Errorf("ParseLicence(%q) = %q, %v", s, l.Text(), err)
 		}
+
 		want := i == len(published)-1
 		if slices.Contains(defects, identifier.IssuerNotUSCC) != want || l.Strict() == want {
 			t.Errorf("ParseLicence(%q) has defects %q and Strict() %v", s, defects, l.Strict())
@@ -87,6 +88,7 @@ func TestCheckCharacterDetectsTypos(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		body := fmt.Sprintf("%s%s%s%03d", l.Type, l.Issuer, l.Serial, l.Version)
 		whole := body + string(l.Check)
 		right := func(s string) bool {
@@ -96,12 +98,14 @@ func TestCheckCharacterDetectsTypos(t *testing.T) {
 		if !right(whole) {
 			t.Fatalf("CheckCharacter(%q) is not %c", body, l.Check)
 		}
+
 		for i := range len(whole) {
 			for _, c := range alphabet {
 				if byte(c) != whole[i] && right(whole[:i]+string(c)+whole[i+1:]) {
 					t.Errorf("%s: character %d as %c is not noticed", s, i, c)
 				}
 			}
+
 			if i+1 < len(whole) && whole[i] != whole[i+1] && right(whole[:i]+whole[i+1:i+2]+whole[i:i+1]+whole[i+2:]) {
 				t.Errorf("%s: exchange of characters %d and %d is not noticed", s, i, i+1)
 			}
@@ -120,6 +124,7 @@ func TestCreditCodeDetectsTypos(t *testing.T) {
 				t.Errorf("character %d as %c is not noticed", i, c)
 			}
 		}
+
 		if i+1 < len(code) && code[i] != code[i+1] {
 			if _, err := identifier.ParseUSCC(code[:i] + code[i+1:i+2] + code[i:i+1] + code[i+2:]); err == nil {
 				t.Errorf("exchange of characters %d and %d is not noticed", i, i+1)
@@ -133,6 +138,7 @@ func TestNewLicence(t *testing.T) {
 	if err != nil || l.Text() != published[1] {
 		t.Errorf("NewLicence = %q, %v, want %q", l.Text(), err, published[1])
 	}
+
 	for _, version := range []int{0, -1, 1000} {
 		if _, err := identifier.NewLicence("11100000000013338W011", "11430000006122244L", "1", version); err == nil {
 			t.Errorf("NewLicence with version %d was made, want an error", version)
@@ -145,6 +151,7 @@ func TestLicencePrintsWithoutSerial(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var log strings.Builder
 	slog.New(slog.NewJSONHandler(&log, nil)).Info("read", "licence", l)
 	for _, text := range []string{l.String(), fmt.Sprintf("%v %+v %#v %s", l, l, l, l), log.String()} {
@@ -159,6 +166,7 @@ func TestCitizenIsMasked(t *testing.T) {
 	if err != nil || c.Number() != specimen || c.Province() != "110000" {
 		t.Fatalf("ParseCitizen of the specimen: %v, province %s", err, c.Province())
 	}
+
 	type holder struct{ citizen identifier.Citizen }
 	var log strings.Builder
 	slog.New(slog.NewTextHandler(&log, nil)).Info("read", "citizen", c, "holder", holder{c})
@@ -167,12 +175,14 @@ func TestCitizenIsMasked(t *testing.T) {
 	for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%q", "%x", "%d"} {
 		fmt.Fprintf(&log, verb+verb, c, holder{c})
 	}
+
 	printed := log.String() + string(asJSON)
 	for _, secret := range []string{specimen, "19491231", fmt.Sprintf("%x", specimen)} {
 		if strings.Contains(printed, secret) {
 			t.Errorf("printing shows %s", secret)
 		}
 	}
+
 	if _, err := json.Marshal(c); err == nil {
 		t.Error("json.Marshal of a citizen number succeeded, want an error")
 	}
@@ -195,6 +205,7 @@ func TestParseCitizenRefuses(t *testing.T) {
 			t.Errorf("ParseCitizen = %v, want %s", err, c.want)
 		}
 	}
+
 	if got := (identifier.Citizen{}); got.Number() != "" || got.Province() != "" {
 		t.Error("the zero Citizen has a number or a province")
 	}
@@ -205,16 +216,19 @@ func TestProvinces(t *testing.T) {
 	if len(all) != 35 {
 		t.Errorf("Provinces() = %d codes, want 34 units and the central bodies", len(all))
 	}
+
 	for _, p := range all {
 		if zh, en, ok := identifier.ProvinceName(p); !ok || !p.Valid() || zh == "" || en == "" {
 			t.Errorf("ProvinceName(%s) = %q, %q, %v", p, zh, en, ok)
 		}
 	}
+
 	for _, p := range []trust.Province{"", "CN", "310100", "990000", "660000"} {
 		if zh, _, ok := identifier.ProvinceName(p); ok {
 			t.Errorf("ProvinceName(%s) = %q, want none", p, zh)
 		}
 	}
+
 	for code, want := range map[string]trust.Province{
 		"11430000006122244L": "430000",
 		"11100000000013338W": "100000",
@@ -236,15 +250,18 @@ func FuzzParseLicence(f *testing.F) {
 	for _, s := range published {
 		f.Add(s)
 	}
+
 	f.Add("1.2.156.3005.2.062301.1101101102.0624_001.001.U")
 	f.Fuzz(func(t *testing.T, s string) {
 		l, defects, err := identifier.ParseLicence(s)
 		if refuses := slices.ContainsFunc(defects, identifier.Defect.Refuses); refuses != (err != nil) {
 			t.Fatalf("ParseLicence(%q) = %v with defects %q", s, err, defects)
 		}
+
 		if err == nil && l.Text() != s {
 			t.Fatalf("ParseLicence(%q).Text() = %q", s, l.Text())
 		}
+
 		_ = l.String()
 	})
 }
@@ -257,6 +274,7 @@ func FuzzParseUSCC(f *testing.F) {
 		if err != nil {
 			return
 		}
+
 		again, err := identifier.MakeUSCC(s[:2], s[2:8], s[8:16])
 		if u.OrganizationCodeOK() != (err == nil && again == u) {
 			t.Fatalf("MakeUSCC of the parts of %q = %q, %v", s, again, err)

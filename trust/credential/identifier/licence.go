@@ -39,6 +39,7 @@ func ParseLicence(s string) (Licence, []Defect, error) {
 	if len(s) > maxLicence || len(pieces) != 10 {
 		return Licence{}, []Defect{NotAnIdentifier}, &RefusedError{NotAnIdentifier, what}
 	}
+
 	kind := pieces[5]
 	issuer := pieces[6]
 	serial := pieces[7]
@@ -50,6 +51,7 @@ func ParseLicence(s string) (Licence, []Defect, error) {
 			defects = append(defects, d)
 		}
 	}
+
 	note(strings.Join(pieces[:5], ".") != Root, WrongRoot)
 	note(len(kind) != typeLength || !isBase36(kind) || !isDigits(kind[usccLength:]), MalformedType)
 	note(len(kind) == typeLength && !soundUSCC(kind[:usccLength]), TypeAuthorityUSCCFails)
@@ -61,6 +63,7 @@ func ParseLicence(s string) (Licence, []Defect, error) {
 	default:
 		note(!soundUSCC(issuer), IssuerUSCCFails)
 	}
+
 	// Separators are rejected: two spellings of one licence would be two subjects in a status log.
 	bare := serialSeparators.Replace(serial)
 	switch {
@@ -69,6 +72,7 @@ func ParseLicence(s string) (Licence, []Defect, error) {
 	case bare != serial:
 		note(true, SeparatorInSerial)
 	}
+
 	note(len(version) != 3 || !isDigits(version), MalformedVersion)
 	note(version == "000", VersionZero)
 	want, ok := CheckCharacter(kind + issuer + bare + version)
@@ -77,6 +81,7 @@ func ParseLicence(s string) (Licence, []Defect, error) {
 	if i := slices.IndexFunc(defects, Defect.Refuses); i >= 0 {
 		return Licence{}, defects, &RefusedError{defects[i], what}
 	}
+
 	number := int(version[0]-'0')*100 + int(version[1]-'0')*10 + int(version[2]-'0')
 	return Licence{Type: kind, Issuer: issuer, Serial: serial, Version: number, Check: want}, defects, nil
 }
@@ -88,6 +93,7 @@ func NewLicence(kind, issuer, serial string, version int) (Licence, error) {
 	if err != nil {
 		return Licence{}, fmt.Errorf("making a licence identifier: %w", err)
 	}
+
 	return l, nil
 }
 

@@ -33,8 +33,10 @@ func ParseName(text string) (Name, error) {
 		if err != nil {
 			return Name{}, err
 		}
+
 		return Name{l.Type, l.Issuer, text}, nil
 	}
+
 	const alphabet = characters.Digits + characters.Upper
 	p := strings.Split(rest, ":")
 	if len(p) != 3 ||
@@ -44,6 +46,7 @@ func ParseName(text string) (Name, error) {
 		!characters.Only(p[2], alphabet+"-_/", maxSerial) {
 		return Name{}, errLocal
 	}
+
 	return Name{p[0], p[1], text}, nil
 }
 
@@ -63,5 +66,6 @@ func (n Name) LocalNumber() string {
 	if !strings.HasPrefix(n.text, localPrefix) {
 		return ""
 	}
+
 	return n.text[strings.LastIndexByte(n.text, ':')+1:]
 }

@@ -69,13 +69,16 @@ func Home(code string) (trust.Province, bool) {
 	case len(code) != 6:
 		return "", false
 	}
+
 	if !isDigits(code) {
 		return "", false
 	}
+
 	p := trust.Province(code[:2] + "0000")
 	_, ok := provinces[p]
 	if !ok {
 		return "", false
 	}
+
 	return p, true
 }

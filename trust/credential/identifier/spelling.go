@@ -17,11 +17,13 @@ func Canonical(text string) string {
 		if 'a' <= r && r <= 'z' {
 			return r - ('a' - 'A')
 		}
+
 		return r
 	}, strings.TrimPrefix(text, Verbatim))
 	if strings.Count(text, ".") == 4 { // type, issuer, serial, version and check character
 		return Root + "." + text
 	}
+
 	return text
 }
 
@@ -34,12 +36,15 @@ func Check(text string) error {
 			strings.ContainsFunc(rest, func(r rune) bool { return r <= ' ' || r > '~' }) {
 			return trust.Refuse(trust.Malformed, "identifier: want 1 to %d visible ASCII characters", maxLicence)
 		}
+
 		return nil
 	}
+
 	name, err := ParseName(Canonical(text))
 	if err == errLocal || (err == nil && name.Issuer == "") {
 		return errLocal
 	}
+
 	if refused, ok := err.(*RefusedError); ok {
 		return trust.Refuse(
 			trust.Malformed,
@@ -47,5 +52,6 @@ func Check(text string) error {
 			refused.Defect, Root,
 		)
 	}
+
 	return nil
 }

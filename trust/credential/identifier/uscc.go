@@ -23,9 +23,11 @@ func ParseUSCC(s string) (USCC, error) {
 	if len(s) != usccLength || !isDigits(s[2:8]) || !characters.Only(s, usccAlphabet, usccLength) {
 		return "", &RefusedError{MalformedCode, what}
 	}
+
 	if s[17] != usccCheck(s[:17]) {
 		return "", &RefusedError{WrongCheckCharacter, what}
 	}
+
 	return USCC(s), nil
 }
 
@@ -42,12 +44,14 @@ func MakeUSCC(body, region, organization string) (USCC, error) {
 		return "", fmt.Errorf("making a credit code: got parts of %d, %d and %d characters, want 2, 6 and 8 of 0-9 A-Z",
 			len(body), len(region), len(organization))
 	}
+
 	first := body + region + organization + string(rune(organizationCheck(organization)))
 	for i := range len(first) {
 		if strings.IndexByte(usccAlphabet, first[i]) < 0 {
 			return "", fmt.Errorf("making a credit code: character %d is not in the code's alphabet", i+1)
 		}
 	}
+
 	return ParseUSCC(first + string(rune(usccCheck(first))))
 }
 
@@ -68,6 +72,7 @@ func (u USCC) Defects() []Defect {
 	if u.OrganizationCodeOK() {
 		return nil
 	}
+
 	return []Defect{OrganizationCodeCheckFails}
 }
 
@@ -79,6 +84,7 @@ func usccCheck(first17 string) byte {
 		sum += strings.IndexByte(usccAlphabet, first17[i]) * weight
 		weight = weight * 3 % 31
 	}
+
 	return usccAlphabet[(31-sum%31)%31]
 }
 
@@ -89,5 +95,6 @@ func organizationCheck(first8 string) byte {
 	for i := range len(first8) {
 		sum += strings.IndexByte(base36, first8[i]) * weights[i]
 	}
+
 	return "0123456789X"[(11-sum%11)%11]
 }

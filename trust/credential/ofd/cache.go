@@ -69,20 +69,24 @@ func (m *cache) find(key fileKey, match func(*cachedFile) bool) *cachedFile {
 	if key.size < minCachedFile {
 		return nil
 	}
+
 	m.mu.RLock()
 	k, isYoung := m.young[key]
 	if !isYoung {
 		k = m.old[key]
 	}
+
 	m.mu.RUnlock()
 	if k == nil || !match(k) {
 		return nil
 	}
+
 	if !isYoung {
 		m.mu.Lock()
 		m.put(key, k)
 		m.mu.Unlock()
 	}
+
 	return k
 }
 
@@ -92,11 +96,13 @@ func (m *cache) put(key fileKey, k *cachedFile) {
 	if m.young[key] != nil || size > m.limit/16 {
 		return
 	}
+
 	if m.size+size > m.limit/2 {
 		m.old = m.young
 		m.young = map[fileKey]*cachedFile{}
 		m.size = 0
 	}
+
 	m.young[key] = k
 	m.size = m.size + size
 }
@@ -106,8 +112,10 @@ func (m *cache) observe(e *entry, holder string) {
 	if e.cached || e.key.size < minCachedFile {
 		return
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	if m.young[e.key] == nil && m.isShared(e.digest[:], holder) {
 		m.put(e.key, &cachedFile{compressed: bytes.Clone(e.compressed), data: bytes.Clone(e.data), digest: e.digest})
 	}
@@ -127,6 +135,7 @@ func (m *cache) isShared(digest []byte, holder string) bool {
 	case len(m.sighted) >= maxSightings:
 		clear(m.sighted)
 	}
+
 	m.sighted[what] = append(holders, whose)
 	return false
 }
@@ -143,15 +152,19 @@ func (m *cache) observeCertificate(c *sealcheck.Certificate, holder string) {
 	if c == nil || len(c.Raw) > maxCertificate || m.certificate(c.Raw) != nil {
 		return
 	}
+
 	digest := c.Digest()
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	if !m.isShared(digest[:], holder) {
 		return
 	}
+
 	if len(m.certificates) >= maxCertificates {
 		clear(m.certificates)
 	}
+
 	m.certificates[string(c.Raw)] = c
 }
 
@@ -179,15 +192,18 @@ func (e *entry) fill(h *header, file []byte) error {
 		if err != nil {
 			return err
 		}
+
 		// compressors differ
 		if k = sharedCache.find(e.key, func(k *cachedFile) bool { return bytes.Equal(k.data, data) }); k == nil {
 			e.data = data
 			if h.method == deflated && !h.tail {
 				e.compressed = compressed
 			}
+
 			return nil
 		}
 	}
+
 	e.data = k.data
 	e.digest = k.digest
 	e.hashed = true

@@ -33,6 +33,7 @@ func filler(n int, seed byte) []byte {
 		x = x*1664525 + 1013904223
 		data[i] = byte(x >> 24)
 	}
+
 	return data
 }
 
@@ -53,6 +54,7 @@ func readFile(t *testing.T, file []byte) (*credential.Credential, *Package) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return c, c.Sealed.(*sealed).p
 }
 
@@ -63,6 +65,7 @@ func knownFiles(p *Package) (paths []string) {
 			paths = append(paths, p.entries[i].path)
 		}
 	}
+
 	return paths
 }
 
@@ -77,19 +80,24 @@ func TestCacheSharedParts(t *testing.T) {
 		if got := knownFiles(p); len(got) > 0 {
 			t.Fatalf("document %d: %v are known", i, got)
 		}
+
 		if n := len(m.certificates); n > 0 {
 			t.Fatalf("document %d: %d certificates are known", i, n)
 		}
+
 		c.Sealed.CacheSharedParts()
 	}
+
 	for name, file := range map[string][]byte{"as before": next.Zip(t), "packed otherwise": next.ZipWithChecksums(t)} {
 		c, p := readFile(t, file)
 		if got := knownFiles(p); !slices.Equal(got, []string{"/" + fontFile}) {
 			t.Errorf("%s: %v are known, want the font", name, got)
 		}
+
 		if c.Digest != first.Digest {
 			t.Errorf("%s: the document has another digest with the memory than without", name)
 		}
+
 		signer := a.Signer.Certificate
 		maker := a.Maker.Certificate
 		if m.certificate(signer.Raw) == nil ||
@@ -110,6 +118,7 @@ func TestCacheComparesBytes(t *testing.T) {
 		c, _ := readFile(t, licence(t, a, holder).Zip(t))
 		c.Sealed.CacheSharedParts()
 	}
+
 	files := licence(t, a, 4)
 	other := filler(5000, 9)
 	file := files.With(fontFile, other).Zip(t)
@@ -118,10 +127,12 @@ func TestCacheComparesBytes(t *testing.T) {
 	for _, k := range m.young { // simulate a CRC collision
 		m.young[altered.key] = k
 	}
+
 	c, p := readFile(t, file)
 	if data, _ := p.File("/" + fontFile); !bytes.Equal(data, other) || len(knownFiles(p)) > 0 {
 		t.Error("another file was taken for the known one")
 	}
+
 	found := c.Sealed.CheckSeals(credential.SealTrust{Now: ofdtest.Now, KeyStatus: ofdtest.WhileInForce})
 	if !slices.ContainsFunc(found, func(f credential.SealFinding) bool { return f.Code == credential.ContentAltered }) {
 		t.Errorf("CheckSeals = %v, want %s", found, credential.ContentAltered)
@@ -141,6 +152,7 @@ func TestCacheIsBounded(t *testing.T) {
 		e.digest[1] = byte(n >> 8)
 		return e
 	}
+
 	right := func(*cachedFile) bool { return true }
 	for n := range maxCertificates + 10 {
 		for holder := range holdersNeeded {
@@ -150,29 +162,36 @@ func TestCacheIsBounded(t *testing.T) {
 			)
 		}
 	}
+
 	if n := len(m.certificates); n == 0 || n > maxCertificates {
 		t.Errorf("%d certificates are held, want 1 to %d", n, maxCertificates)
 	}
+
 	for n := range 1000 {
 		for holder := range holdersNeeded {
 			m.observe(file(n), fmt.Sprint(holder))
 		}
+
 		if m.find(fileKey{size, 0}, right) == nil {
 			t.Fatalf("after %d files the first is gone, which was asked for each time", n)
 		}
+
 		if held := (len(m.young) + len(m.old)) * size; held > limit {
 			t.Fatalf("after %d files %d bytes are held, want at most %d", n, held, limit)
 		}
 	}
+
 	if m.find(fileKey{size, 1}, right) != nil || m.find(fileKey{size, 999}, right) == nil {
 		t.Error("the second file is known after a thousand others, or the last one is not")
 	}
+
 	for n := range maxSightings + 10 {
 		e := file(n)
 		e.digest[2] = byte(n >> 16)
 		e.key.crc = uint32(n + 2000)
 		m.observe(e, "one")
 	}
+
 	if len(m.sighted) > maxSightings {
 		t.Errorf("%d files of one holder are counted, want at most %d", len(m.sighted), maxSightings)
 	}

@@ -82,12 +82,15 @@ func readSamples(t *testing.T) (dir string, s samples) {
 	if os.IsNotExist(err) {
 		t.Fatalf("no expected.json in %s", dir)
 	}
+
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if err := json.Unmarshal(data, &s); err != nil {
 		t.Fatal(err)
 	}
+
 	return dir, s
 }
 
@@ -97,14 +100,17 @@ func readPEM(t *testing.T, dir, name string) *certs.Certificate {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	block, _ := pem.Decode(data)
 	if block == nil {
 		block = &pem.Block{Bytes: data}
 	}
+
 	c, err := certs.Parse(block.Bytes)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return c
 }
 
@@ -116,46 +122,57 @@ func TestConformanceOFDFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, file := range found {
 		if !slices.ContainsFunc(all.Files, func(f sampleFile) bool { return f.File == filepath.Base(file) }) {
 			judgeUnknown(t, file)
 		}
 	}
+
 	for _, f := range all.Files {
 		t.Run(f.File, func(t *testing.T) {
 			data, err := os.ReadFile(filepath.Join(dir, f.File))
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			pinned := pins(t, dir, f.Pins, f.Signatures)
 			p, err := ofd.Open(data, nil)
 			if f.Verdict == "malformed" {
 				if err == nil {
 					_, err = p.Verify(sealcheck.Trust{})
 				}
+
 				if err == nil {
 					t.Error("Open, Verify passed, want a refusal")
 				}
+
 				return
 			}
+
 			var r *ofd.Report
 			if err == nil {
 				checkStreamed(t, data, p)
 				r, err = p.Verify(sealcheck.Trust{Now: longAfter, KeyStatus: ofdtest.WhileInForce, Signers: pinned})
 			}
+
 			if err != nil && (f.Verdict == "unsigned" || f.Verdict == "tampered") {
 				t.Logf("rejected, which is no pass: %v", err)
 				return
 			}
+
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			if len(r.Signatures) != len(f.Signatures) {
 				t.Fatalf("%d signatures, want %d", len(r.Signatures), len(f.Signatures))
 			}
+
 			for i := range f.Signatures {
 				compare(t, &r.Signatures[i], &f.Signatures[i])
 			}
+
 			if (f.Verdict == "unsigned" && r.Outcome() == sealcheck.Passed) ||
 				(f.Verdict == "tampered" && r.Outcome() == sealcheck.Passed) {
 				t.Errorf("Outcome() = %v for a file that is %s", r.Outcome(), f.Verdict)
@@ -174,11 +191,13 @@ func judgeUnknown(t *testing.T, file string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	p, err := ofd.Open(data, nil)
 	if err != nil {
 		t.Logf("%s: %v", filepath.Base(file), err)
 		return
 	}
+
 	if r, err := p.Verify(sealcheck.Trust{Now: longAfter}); err == nil && r.Outcome() == sealcheck.Passed {
 		t.Errorf("%s: passed, although nobody is trusted", filepath.Base(file))
 	}
@@ -191,12 +210,14 @@ func pins(t *testing.T, dir string, names []string, signatures []sampleSignature
 			names = append(names, s.Seal.Maker.PEM)
 		}
 	}
+
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
 		if name != "" {
 			all = append(all, readPEM(t, dir, name))
 		}
 	}
+
 	return all
 }
 
@@ -208,29 +229,36 @@ func compare(t *testing.T, got *ofd.Signature, want *sampleSignature) {
 			t.Errorf("a signature's %s = %v, want %v", what, got, want)
 		}
 	}
+
 	step := func(step sealcheck.Step, want *bool) {
 		t.Helper()
 		if want == nil {
 			return // no expected result
 		}
+
 		if outcome, checked := got.Step(step); (checked && outcome == sealcheck.Passed) != *want {
 			t.Errorf("signature %s: step %s = %v (checked %v), want passed %v; checks %v",
 				got.ID, step, outcome, checked, *want, got.Checks)
 		}
 	}
+
 	is("id", got.ID, want.ID)
 	is("file", got.File, want.File)
+
 	// Only the sealed forms have standard names.
 	if (got.Seal != nil || want.Seal != nil) && got.Form != want.Form {
 		t.Errorf("signature %s: form %s, want %s", got.ID, got.Form, want.Form)
 	}
+
 	step(sealcheck.StepSignature, &want.Valid)
 	if want.Signer.SM3 != "" && (got.Signer == nil || got.Signer.Digest().String() != want.Signer.SM3) {
 		t.Errorf("signature %s: another signer", got.ID)
 	}
+
 	if !got.Has(sealcheck.CodeCheckMethod) { // otherwise the references were not compared
 		compareReferences(t, got, want)
 	}
+
 	step(sealcheck.StepSigner, want.InSignerWindow)
 	step(sealcheck.StepContent, want.DataHash)
 	step(sealcheck.StepSealSigner, want.InList)
@@ -240,10 +268,12 @@ func compare(t *testing.T, got *ofd.Signature, want *sampleSignature) {
 		compareSeal(t, got.Seal, want.Seal)
 		is("maker's signature", !got.Has(sealcheck.CodeMakerInvalid), want.Seal.Valid)
 	}
+
 	pinned := want.Signer.PEM != "" && (want.Seal == nil || want.Seal.Maker.PEM != "")
 	if want.Verdict == "intact" && pinned && len(got.Uncovered) == 0 && got.Outcome() != sealcheck.Passed {
 		t.Errorf("signature %s: Outcome() = %v, want passed; checks %v", got.ID, got.Outcome(), got.Checks)
 	}
+
 	if want.Verdict != "intact" && got.Outcome() == sealcheck.Passed {
 		t.Errorf("signature %s: Outcome() = passed for one that is %s", got.ID, want.Verdict)
 	}
@@ -255,22 +285,26 @@ func compareReferences(t *testing.T, got *ofd.Signature, want *sampleSignature) 
 		t.Errorf("signature %s: %d references match, %d are missing, want %d and %d",
 			got.ID, len(got.Covered), got.Missing, want.References.Match, len(want.References.Missing))
 	}
+
 	slices.Sort(got.Altered)
 	slices.Sort(want.References.Mismatched)
 	if !slices.Equal(got.Altered, want.References.Mismatched) {
 		t.Errorf("signature %s: altered %v, want %v", got.ID, got.Altered, want.References.Mismatched)
 	}
+
 	outcome, _ := got.Step(sealcheck.StepReferences)
 	intact := len(want.References.Mismatched)+len(want.References.Missing) == 0
 	if intact != (outcome == sealcheck.Passed) {
 		t.Errorf("signature %s: step references = %v, want passed %v", got.ID, outcome, intact)
 	}
+
 	uncovered := slices.Concat(got.Uncovered, got.Unshown)
 	for _, file := range want.NotReferenced {
 		if !slices.Contains(uncovered, file) {
 			t.Errorf("signature %s: %s is covered, want it not referenced", got.ID, file)
 		}
 	}
+
 	for _, file := range uncovered {
 		// A signature cannot reference its own files, so expected.json leaves them out.
 		if !slices.Contains(want.NotReferenced, file) && filepath.Dir(file) != filepath.Dir(got.File) {
@@ -284,6 +318,7 @@ func compareSeal(t *testing.T, got *eseal.Seal, want *sampleSeal) {
 	if got == nil {
 		t.Fatal("no seal")
 	}
+
 	from, _, _ := eseal.ParseTimeText(want.From)
 	until, _, _ := eseal.ParseTimeText(want.Until)
 	if got.HeaderVersion != want.HeaderVersion ||
@@ -296,13 +331,16 @@ func compareSeal(t *testing.T, got *eseal.Seal, want *sampleSeal) {
 			got.HeaderVersion, got.ID, got.From, got.Until, want.HeaderVersion, want.ID, from, until,
 		)
 	}
+
 	var signers []string
 	for _, der := range got.Signers {
 		signers = append(signers, sm3.Sum(der).String())
 	}
+
 	for _, d := range got.SignerDigests {
 		signers = append(signers, hex.EncodeToString(d.Value))
 	}
+
 	if !slices.Equal(signers, want.Signers) {
 		t.Errorf("seal lists %v, want %v", signers, want.Signers)
 	}
@@ -315,6 +353,7 @@ func TestConformanceOFDSeals(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, file := range found {
 		if data, err := os.ReadFile(file); err != nil {
 			t.Fatal(err)
@@ -324,29 +363,36 @@ func TestConformanceOFDSeals(t *testing.T) {
 			t.Logf("%s: the maker's certificate: %v", filepath.Base(file), err)
 		}
 	}
+
 	for _, want := range all.Seals {
 		data, err := os.ReadFile(filepath.Join(dir, want.File))
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		s, err := eseal.ParseSeal(data)
 		if err != nil {
 			if want.Verdict != "malformed" {
 				t.Errorf("ParseSeal(%s): %v, want a seal that is %s", want.File, err, want.Verdict)
 			}
+
 			continue
 		}
+
 		if want.Seal == nil {
 			continue
 		}
+
 		compareSeal(t, s, want.Seal)
 		maker, err := certs.Parse(s.Maker)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if got := s.VerifyMaker(maker) == nil; got != want.Seal.Valid {
 			t.Errorf("%s: VerifyMaker = %v, want %v", want.File, got, want.Seal.Valid)
 		}
+
 		if want.MadeInTime != nil && maker.InForce(s.Created) != *want.MadeInTime {
 			t.Errorf("%s: made while the maker's certificate was in force = %v, want %v",
 				want.File, !*want.MadeInTime, *want.MadeInTime)
@@ -361,24 +407,29 @@ func TestConformanceOFDStrictChain(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(dir, ca)); err != nil {
 		t.Fatalf("no %s in %s", ca, dir)
 	}
+
 	root := readPEM(t, dir, ca)
 	checked := 0
 	for _, f := range all.Files {
 		if !slices.Contains(f.Pins, ca) || len(f.Pins) > 1 {
 			continue
 		}
+
 		data, err := os.ReadFile(filepath.Join(dir, f.File))
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		p, err := ofd.Open(data, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		r, err := p.Verify(sealcheck.Trust{Now: longAfter})
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for i := range r.Signatures {
 			s := &r.Signatures[i]
 			checked++
@@ -389,6 +440,7 @@ func TestConformanceOFDStrictChain(t *testing.T) {
 			}
 		}
 	}
+
 	if checked == 0 {
 		t.Fatal("no file of the folder is pinned to that CA alone")
 	}

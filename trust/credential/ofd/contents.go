@@ -34,6 +34,7 @@ func (p *Package) readAll() (*contents, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	r := &contents{
 		metadata:      p.readMetadata(items),
 		unsupported:   p.unsupported(),
@@ -47,43 +48,53 @@ func (p *Package) readAll() (*contents, error) {
 		for _, file := range d.roots {
 			r.roots[file] = true
 		}
+
 		if d.signatures == "" || r.lists[d.signatures] {
 			continue
 		}
+
 		r.lists[d.signatures] = true
 		r.structural[d.signatures] = true
 		entries, err := p.readList(d.signatures)
 		if err != nil {
 			return nil, err
 		}
+
 		if len(r.signatures)+len(entries) > maxSignatures {
 			return nil, trust.Refuse(trust.TooLarge, "the package has more than %d signatures", maxSignatures)
 		}
+
 		for _, l := range entries {
 			r.signatures = append(r.signatures, &verification{p: p, listed: l})
 		}
 	}
+
 	of := &parts{xmls: make(map[string]*signatureXML), values: make(map[string]*signedValue)}
 	for _, j := range r.signatures {
 		j.read(of)
 		for _, file := range j.files {
 			r.structural[file] = true
 		}
+
 		if j.readable {
 			j.setReferences()
 		}
+
 		if err := p.budget.Err(); err != nil {
 			return nil, err
 		}
 	}
+
 	for file := range r.structural {
 		if file != entryFile {
 			r.signatureDirs[path.Dir(file)] = true
 		}
 	}
+
 	for _, j := range r.signatures {
 		j.whole = r.coversAll(p, j)
 	}
+
 	return r, nil
 }
 
@@ -94,6 +105,7 @@ func (r *contents) unshown(file string) bool {
 	if r.roots[file] || (file == entryFile && r.entryChooses) {
 		return false
 	}
+
 	ext := strings.ToLower(path.Ext(file))
 	return r.structural[file] || ((ext == ".dat" || ext == ".esl") && r.signatureDirs[path.Dir(file)])
 }
@@ -106,6 +118,7 @@ func (p *Package) Content(s *Signature) (paths []string) {
 			paths = append(paths, e.path)
 		}
 	}
+
 	return paths
 }
 
@@ -120,10 +133,12 @@ func (r *contents) digest(p *Package) trust.Digest {
 		if !e.hashed {
 			sum = sm3.Sum(e.data)
 		}
+
 		h.Write(binary.BigEndian.AppendUint32(nil, uint32(len(e.path))))
 		h.Write([]byte(e.path))
 		h.Write(sum[:])
 	}
+
 	var d trust.Digest
 	h.Sum(d[:0])
 	return d

@@ -22,9 +22,11 @@ func cost(t *testing.T, file []byte) budget.Work {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := p.Verify(sealcheck.Trust{}); err != nil {
 		t.Fatal(err)
 	}
+
 	return 10*budget.Second - b.Left()
 }
 

@@ -24,17 +24,21 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	r, err := p.read()
 	if err != nil {
 		return nil, err
 	}
+
 	if len(r.signatures) == 0 {
 		return nil, credential.ErrUnsigned
 	}
+
 	first := r.issuer()
 	if first < 0 {
 		return nil, r.signatures[0].refusal()
 	}
+
 	x := sealed{p: p, holder: r.metadata.holder()}
 	c := &credential.Credential{Format: Format, Digest: r.digest(p)}
 	for i, s := range r.signatures {
@@ -47,15 +51,18 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 			c.Later = append(c.Later, s.Signer)
 		}
 	}
+
 	for _, d := range p.defects {
 		c.Defects = append(c.Defects, credential.Defect{Code: "ofd", Detail: d})
 	}
+
 	m := r.metadata
 	if m != nil && (m.ofLicence() || m.Contradicts() || r.signatures[first].xml.references.covered[m.File]) {
 		if err := m.Describe(c); err != nil {
 			return nil, err
 		}
 	}
+
 	return x.under(c, first), nil
 }
 
@@ -64,9 +71,11 @@ func (m *Metadata) Describe(c *credential.Credential) error {
 	if m.Contradicts() {
 		return malformed("the metadata contradicts itself, or has a date that cannot be read")
 	}
+
 	for _, d := range m.Defects {
 		c.Defects = append(c.Defects, credential.Defect{Code: "metadata", Detail: d})
 	}
+
 	c.Type = m.TypeCode
 	c.Authority = m.AuthorityCode
 	c.NotBefore = m.From
@@ -76,16 +85,19 @@ func (m *Metadata) Describe(c *credential.Credential) error {
 	if identifier.Check(identifier.Verbatim+m.Identifier) == nil {
 		c.Identifier = m.Identifier
 	}
+
 	for _, item := range m.Items {
 		if item.Name != OriginalField {
 			c.Face = append(c.Face, credential.Claim(item))
 			continue
 		}
+
 		repeated := c.Original != nil
 		if c.Original = parseOriginal(item.Value); c.Original == nil || repeated || !c.IsCopy() {
 			return malformed("%s is unreadable, repeated or not in a copy", OriginalField)
 		}
 	}
+
 	return nil
 }
 
@@ -101,6 +113,7 @@ func (r *contents) issuer() int {
 			return first
 		}
 	}
+
 	return slices.IndexFunc(r.signatures, usable)
 }
 
@@ -115,6 +128,7 @@ func (r *contents) coversAll(p *Package, s *verification) bool {
 	if !s.hashed() || s.Missing > 0 || len(s.Altered) > 0 || !r.coversClaims(s) {
 		return false
 	}
+
 	covered := s.xml.references.covered
 	return !slices.ContainsFunc(p.entries, func(e entry) bool { return !covered[e.path] && !r.unshown(e.path) })
 }
@@ -133,5 +147,6 @@ func (r *contents) file(own *verification) *credential.File {
 			f.Ranges = append(f.Ranges, credential.Range{Digest: s.xml.digest})
 		}
 	}
+
 	return f
 }

@@ -22,12 +22,15 @@ func TestDigest(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		return c.Digest
 	}
+
 	want := name(files.Zip(t))
 	if got := name(stored(files)); got != want {
 		t.Errorf("the same files stored = %s, deflated %s", got, want)
 	}
+
 	moved := append(slices.Clone(files[1:]), files[0])
 	for what, other := range map[string]ofdtest.Files{
 		"a referenced file":   edit(pageName)(files),

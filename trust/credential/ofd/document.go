@@ -36,11 +36,13 @@ func (p *Package) Resolve(base, ref string) (file string, found bool) {
 	if ref == "" || len(ref) > maxRef || strings.ContainsRune(ref, '\\') {
 		return ref, false
 	}
+
 	if strings.HasPrefix(ref, "/") {
 		file = path.Clean(ref)
 		_, found = p.byPath[file]
 		return file, found
 	}
+
 	near := path.Join(path.Dir(base), ref)
 	far := path.Join("/", ref)
 	_, isNear := p.byPath[near]
@@ -53,16 +55,19 @@ func (p *Package) Resolve(base, ref string) (file string, found bool) {
 	case isNear:
 		return near, true
 	}
+
 	file = near
 	for dir := path.Dir(path.Dir(base)); len(dir) > 1; dir = path.Dir(dir) {
 		if between := path.Join(dir, ref); p.has(between) {
 			if found {
 				return near, false
 			}
+
 			file = between
 			found = true
 		}
 	}
+
 	return file, found
 }
 
@@ -80,13 +85,16 @@ func (p *Package) readEntry() (documents []document, items []Item, err error) {
 		if !bytes.Contains(e.path, []byte("/")) && string(e.path) != "OFD" {
 			return malformed("the root element of OFD.xml is not OFD")
 		}
+
 		if string(e.path) == body {
 			if len(documents) == maxDocuments {
 				return trust.Refuse(trust.TooLarge, "OFD.xml has more than %d documents", maxDocuments)
 			}
+
 			documents = append(documents, document{})
 			root = ""
 		}
+
 		return nil
 	}, func(e *element) error {
 		switch string(e.path) {
@@ -94,13 +102,16 @@ func (p *Package) readEntry() (documents []document, items []Item, err error) {
 			if root != "" {
 				return malformed("OFD.xml names two roots for one document")
 			}
+
 			if root = e.text; root == "" {
 				return malformed("OFD.xml names an empty root")
 			}
+
 			file, found := p.Resolve(entryFile, root)
 			if !found {
 				return malformed("OFD.xml names a root of the document that is not in the package")
 			}
+
 			d := &documents[len(documents)-1]
 			d.roots = append(d.roots, file)
 		case body + "/Versions/Version":
@@ -108,6 +119,7 @@ func (p *Package) readEntry() (documents []document, items []Item, err error) {
 			if !found {
 				return malformed("OFD.xml names a version of the document that is not in the package")
 			}
+
 			d := &documents[len(documents)-1]
 			d.roots = append(d.roots, file)
 		case body + "/Signatures":
@@ -115,13 +127,16 @@ func (p *Package) readEntry() (documents []document, items []Item, err error) {
 			if e.text == "" {
 				return nil
 			}
+
 			file, found := p.Resolve(entryFile, e.text)
 			if !found {
 				return malformed("OFD.xml names a list of signatures that is not in the package")
 			}
+
 			if d.signatures != "" {
 				return malformed("OFD.xml names two lists of signatures for one document")
 			}
+
 			d.signatures = file
 		case body:
 			if root == "" {
@@ -130,11 +145,13 @@ func (p *Package) readEntry() (documents []document, items []Item, err error) {
 		default:
 			return appendItem(&items, e)
 		}
+
 		return nil
 	})
 	if err == nil && len(documents) == 0 {
 		err = malformed("OFD.xml has no document")
 	}
+
 	return documents, items, err
 }
 
@@ -143,12 +160,14 @@ func (p *Package) hasOneRoot(documents []document) bool {
 	if len(documents) != 1 || len(documents[0].roots) != 1 {
 		return false
 	}
+
 	for i := range p.entries {
 		name := rootElement(p.entries[i].data)
 		if (name == "Document" || name == "DocVersion") != (p.entries[i].path == documents[0].roots[0]) {
 			return false
 		}
 	}
+
 	return true
 }
 
@@ -180,5 +199,6 @@ func (p *Package) unsupported() string {
 			return "integrity protocol of the package (GM/T 0099)"
 		}
 	}
+
 	return ""
 }

@@ -43,6 +43,7 @@ func TestEntryFileNotCovered(t *testing.T) {
 		if !r.MetadataCovered && c.want == sealcheck.Passed {
 			t.Errorf("%s: the metadata is not covered", c.name)
 		}
+
 		s := &r.Signatures[0]
 		got, _ := s.Step(sealcheck.StepCoverage)
 		if got != c.want || r.Outcome() != c.want || (c.uncovered != "" && !slices.Contains(s.Uncovered, c.uncovered)) {

@@ -15,6 +15,7 @@ func FuzzOpen(f *testing.F) {
 	for _, form := range []string{ofdtest.V1, ofdtest.V4, ofdtest.Message, ofdtest.Bare} {
 		f.Add(ofdtest.Document("ZZBH", "1").Sign(f, ofdtest.Signing{Value: value(f, a, form)}).Zip(f))
 	}
+
 	f.Add(stored(ofdtest.Document()))
 	f.Add(unlisted(len(ofdtest.Document())))
 	f.Fuzz(func(t *testing.T, file []byte) {
@@ -22,6 +23,7 @@ func FuzzOpen(f *testing.F) {
 		if err != nil {
 			return
 		}
+
 		checkStreamed(t, file, p)
 		r, err := p.Verify(trusting(stranger))
 		if err == nil && r.Outcome() == sealcheck.Passed {
@@ -40,12 +42,14 @@ func FuzzXML(f *testing.F) {
 	for i, name := range names {
 		f.Add(i, files.Data(name))
 	}
+
 	tr := trusting(ofdtest.NewAuthority(f, ""))
 	f.Fuzz(func(t *testing.T, which int, data []byte) {
 		p, err := ofd.Open(stored(files.With(names[uint(which)%3], data)), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if r, err := p.Verify(tr); err == nil && r.Outcome() == sealcheck.Passed {
 			t.Error("passed under an authority that signed nothing")
 		}

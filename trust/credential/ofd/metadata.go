@@ -39,9 +39,11 @@ func appendItem(items *[]Item, e *element) error {
 	if string(name) != "CustomData" && string(name) != "CuslomData" {
 		return nil
 	}
+
 	if len(*items) == maxCustomData {
 		return trust.Refuse(trust.TooLarge, "more than %d metadata fields", maxCustomData)
 	}
+
 	*items = append(*items, Item{strings.TrimSpace(e.attr("Name")), e.text})
 	return nil
 }
@@ -59,22 +61,27 @@ func (p *Package) readMetadata(items []Item) *Metadata {
 		if !sideFile.MatchString(path.Base(e.path)) {
 			continue
 		}
+
 		var side []Item
 		nothing := func(*element) error { return nil }
 		if scan(e.data, p.budget, "metadata", nothing, func(e *element) error { return appendItem(&side, e) }) != nil ||
 			len(side) == 0 {
 			continue
 		}
+
 		if m.File != entryFile { // the order of the files is unsigned, so it must not choose
 			m.Defects = append(m.Defects, "metadata-contradiction: "+path.Base(e.path))
 			break
 		}
+
 		m.File = e.path
 		m.Items = side
 	}
+
 	if len(m.Items) == 0 {
 		return nil
 	}
+
 	m.readFields()
 	return m
 }
@@ -100,6 +107,7 @@ func (m *Metadata) readFields() {
 		if fields.Empty(item.Value) {
 			continue
 		}
+
 		switch fields.Of(item.Name) {
 		case fields.TypeCode:
 			setOnce(m, "type", &m.TypeCode, item.Value)
@@ -121,13 +129,16 @@ func (m *Metadata) readFields() {
 			}
 		}
 	}
+
 	if m.Identifier == "" {
 		return
 	}
+
 	licence, defects, err := identifier.ParseLicence(m.Identifier)
 	for _, d := range defects {
 		m.Defects = append(m.Defects, "identifier: "+string(d))
 	}
+
 	if err != nil && !slices.ContainsFunc(defects, hidesCodes) {
 		// Only the check character, serial or version is wrong, as reported above. Type and issuer are still usable.
 		pieces := strings.Split(m.Identifier, ".")
@@ -136,9 +147,11 @@ func (m *Metadata) readFields() {
 	} else if err != nil {
 		return
 	}
+
 	m.TypeCode = m.reconcile("type", m.TypeCode, licence.Type, func(code string) bool {
 		return len(code) == len(licence.Type)
 	})
+
 	m.AuthorityCode = m.reconcile("authority", m.AuthorityCode, licence.Issuer, func(code string) bool {
 		_, err := identifier.ParseUSCC(code)
 		return err == nil
@@ -186,10 +199,12 @@ func (m *Metadata) reconcile(field, stated, inIdentifier string, sound func(stri
 		m.Defects = append(m.Defects, "metadata-contradiction: "+field)
 		return stated
 	}
+
 	m.Defects = append(m.Defects, "identifier: it names a different "+field)
 	if sound(inIdentifier) {
 		return inIdentifier
 	}
+
 	return stated
 }
 
@@ -199,11 +214,13 @@ func (m *Metadata) holder() string {
 	if m == nil {
 		return ""
 	}
+
 	for _, item := range m.Items {
 		if fields.Of(item.Name) == fields.HolderNumber {
 			return item.Value
 		}
 	}
+
 	parts := strings.Split(m.Identifier, ".")
 	return strings.Join(parts[:max(1, len(parts)-2)], ".")
 }

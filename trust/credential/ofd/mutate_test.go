@@ -24,18 +24,22 @@ func TestMutations(t *testing.T) {
 			if form != ofdtest.Bare {
 				tr.Signers = nil // a supplied certificate would replace a damaged one
 			}
+
 			good := verify(t, files.Zip(t), tr)
 			if good.Outcome() != sealcheck.Passed {
 				t.Fatalf("the file itself is %v: %v", good.Outcome(), good.Signatures[0].Checks)
 			}
+
 			for _, file := range files {
 				if file.Name == "Doc_0/Signs/Signatures.xml" {
 					continue // the signature list is unsigned
 				}
+
 				step := 1
 				if form != ofdtest.V4 && file.Name != "Doc_0/Signs/Sign_0/SignedValue.dat" {
 					step = 37 // the XML files are the same in all forms
 				}
+
 				for at := 0; at < len(file.Data); at += step {
 					bad := bytes.Clone(file.Data)
 					bad[at] ^= 1 << (at % 8)
@@ -43,6 +47,7 @@ func TestMutations(t *testing.T) {
 					if err != nil {
 						t.Fatal(err)
 					}
+
 					r, err := p.Verify(tr)
 					if err == nil &&
 						r.Outcome() == sealcheck.Passed &&

@@ -23,12 +23,14 @@ func OriginalItem(s *Signature) Item {
 	if stamped := s.StampTime(); stamped != 0 {
 		value += fmt.Sprint("/", int64(stamped))
 	}
+
 	value += fmt.Sprintf(" %x %s", issuance[:], base64.StdEncoding.EncodeToString(s.Signer.Raw))
 	if s.Seal != nil {
 		seal := statuslog.SealSubject(s.Seal.ID, s.Seal.Name)
 		value += fmt.Sprintf(" %x %s %d",
 			seal[:], base64.StdEncoding.EncodeToString(s.Seal.Maker), int64(max(1, s.Seal.Created)))
 	}
+
 	return Item{OriginalField, value}
 }
 
@@ -38,21 +40,26 @@ func parseOriginal(value string) *credential.Original {
 	if len(fields) == 2 { // without the issuance, nothing can prove the original's age
 		fields = slices.Insert(fields, 1, strings.Repeat("0", 64))
 	}
+
 	issued, stamped, hasStamp := strings.Cut(fields[0], "/")
 	o := &credential.Original{Issued: parseSeconds(issued), Stamped: parseSeconds(stamped)}
 	if o.Issued == 0 || (hasStamp && o.Stamped == 0) || (len(fields) != 3 && len(fields) != 6) {
 		return nil
 	}
+
 	if o.Issuance, o.Signer = parsePair(fields[1], fields[2]); o.Signer == nil {
 		return nil
 	}
+
 	if len(fields) == 6 {
 		seal := credential.Seal{Time: o.Issued, Made: parseSeconds(fields[5])}
 		if seal.Subject, seal.Maker = parsePair(fields[3], fields[4]); seal.Maker == nil || seal.Made == 0 {
 			return nil
 		}
+
 		o.Seals = []credential.Seal{seal}
 	}
+
 	return o
 }
 
@@ -62,6 +69,7 @@ func parseSeconds(text string) trust.Time {
 	if err != nil {
 		return 0
 	}
+
 	return trust.Time(n)
 }
 
@@ -71,9 +79,11 @@ func parsePair(subject, encoded string) (s trust.Subject, _ *certs.Certificate) 
 	if err != nil || s.UnmarshalText([]byte(subject)) != nil {
 		return s, nil
 	}
+
 	c, err := certs.Parse(der)
 	if err != nil {
 		return s, nil
 	}
+
 	return s, c
 }

@@ -43,13 +43,16 @@ func Open(file []byte, b *budget.Budget) (*Package, error) {
 	if len(file) > MaxPackage {
 		return nil, trust.Refuse(trust.TooLarge, "file of %d bytes, want at most %d", len(file), MaxPackage)
 	}
+
 	if err := b.Take(len(file), budget.Byte); err != nil {
 		return nil, err
 	}
+
 	headers, err := readDirectory(file, b)
 	if err != nil {
 		return nil, err
 	}
+
 	p := &Package{budget: b, byPath: make(map[string]int)}
 	folded := make(map[string]string)
 	dirs := make(map[string]bool)
@@ -60,26 +63,33 @@ func Open(file []byte, b *budget.Budget) (*Package, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		if isDir {
 			if h.uncompressed != 0 {
 				return nil, malformed("directory entry %d contains %d bytes", i, h.uncompressed)
 			}
+
 			continue
 		}
+
 		key := strings.ToLower(strings.ToUpper(name)) // some letters have two lower-case forms
 		if other, twice := folded[key]; twice {
 			if other == name {
 				return nil, malformed("two entries have the path %q", name)
 			}
+
 			return nil, malformed("the paths %q and %q differ only in letter case", other, name)
 		}
+
 		folded[key] = name
 		for dir := path.Dir(name); dir != "/"; dir = path.Dir(dir) {
 			dirs[strings.ToLower(strings.ToUpper(dir))] = true
 		}
+
 		if total += uint64(h.uncompressed); total > MaxUncompressed {
 			return nil, trust.Refuse(trust.TooLarge, "the entries decompress to more than %d bytes", MaxUncompressed)
 		}
+
 		if total > MaxPackage && total > MaxRatio*uint64(len(file)) {
 			return nil, trust.Refuse(
 				trust.TooLarge,
@@ -87,17 +97,21 @@ func Open(file []byte, b *budget.Budget) (*Package, error) {
 				MaxPackage, MaxRatio,
 			)
 		}
+
 		p.byPath[name] = len(p.entries)
 		p.entries = append(p.entries, entry{path: name})
 	}
+
 	for key, name := range folded {
 		if dirs[key] {
 			return nil, malformed("%q is a file and a directory", name)
 		}
 	}
+
 	if _, ok := p.byPath["/OFD.xml"]; !ok {
 		return nil, malformed("no OFD.xml at the root of the package")
 	}
+
 	// Decompress only after all paths and sizes have passed.
 	at := 0
 	for i := range headers {
@@ -106,21 +120,26 @@ func Open(file []byte, b *budget.Budget) (*Package, error) {
 		if isDir && h.compressed == 0 {
 			continue
 		}
+
 		if err := b.Take(int(h.uncompressed), budget.Byte); err != nil {
 			return nil, err
 		}
+
 		e := new(entry) // check directories too: their compressed data could hide content
 		if !isDir {
 			e = &p.entries[at]
 			at = at + 1
 		}
+
 		if err := e.fill(h, file); err != nil {
 			return nil, err
 		}
+
 		if h.tail && len(p.defects) == 0 {
 			p.defects = append(p.defects, "zip-checksum")
 		}
 	}
+
 	return p, nil
 }
 
@@ -130,6 +149,7 @@ func (p *Package) File(path string) ([]byte, bool) {
 	if !ok {
 		return nil, false
 	}
+
 	return p.entries[i].data, true
 }
 
@@ -147,15 +167,18 @@ func checkName(name string) (clean string, isDir bool, err error) {
 	case strings.HasPrefix(name, "/"), len(name) > 1 && name[1] == ':':
 		return "", false, malformed("the path %q is absolute", name)
 	}
+
 	trimmed := strings.TrimSuffix(name, "/")
 	if strings.Count(trimmed, "/") > maxPathDepth {
 		return "", false, malformed("a path of more than %d levels", maxPathDepth)
 	}
+
 	for _, part := range strings.Split(trimmed, "/") {
 		if part == "" || part == "." || part == ".." {
 			return "", false, malformed("the path %q has an empty part, . or ..", name)
 		}
 	}
+
 	return "/" + trimmed, trimmed != name, nil
 }
 

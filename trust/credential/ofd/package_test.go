@@ -24,9 +24,11 @@ func patch(t *testing.T, file []byte, local, central func(h []byte)) []byte {
 	if local != nil {
 		local(file)
 	}
+
 	if central != nil {
 		central(file[bytes.Index(file, []byte("PK\x01\x02")):])
 	}
+
 	return file
 }
 
@@ -37,6 +39,7 @@ func each(file []byte, record string, change func(h []byte)) {
 		if next < 0 {
 			return
 		}
+
 		at += next
 		change(file[at:])
 	}
@@ -48,20 +51,24 @@ func TestOpenRejects(t *testing.T) {
 	put16 := func(at int, v uint16) func([]byte) {
 		return func(h []byte) { binary.LittleEndian.PutUint16(h[at:], v) }
 	}
+
 	put32 := func(at int, v uint32) func([]byte) {
 		return func(h []byte) { binary.LittleEndian.PutUint32(h[at:], v) }
 	}
+
 	says := func(at int, v uint32) []byte { // in the first entry of the directory, and in its data descriptor
 		file := patch(t, packed, nil, put32(at, v))
 		put32(at-12, v)(file[bytes.Index(file, []byte("PK\x07\x08")):])
 		return file
 	}
+
 	twice := append(append(ofdtest.Files{}, good...), good[1])
 	twoEntries := append(append(ofdtest.Files{}, good...), good[0])
 	var many ofdtest.Files
 	for i := range ofd.MaxEntries {
 		many = append(many, ofdtest.File{Name: fmt.Sprint(i)})
 	}
+
 	overlap := func() []byte { // the second entry of the directory points at the first local header
 		file := bytes.Clone(packed)
 		first := bytes.Index(file, []byte("PK\x01\x02"))
@@ -69,6 +76,7 @@ func TestOpenRejects(t *testing.T) {
 		binary.LittleEndian.PutUint32(file[second+42:], 0)
 		return file
 	}
+
 	for _, c := range []struct {
 		name string
 		file []byte
@@ -116,6 +124,7 @@ func TestOpenRejects(t *testing.T) {
 			for i := range 8 {
 				f = f.With(fmt.Sprint(i), make([]byte, ofd.MaxPackage/8))
 			}
+
 			return f.Zip(t)
 		}(), trust.TooLarge, "times the file"},
 		{"encrypted", patch(t, packed, nil, put16(8, 1)), trust.Malformed, "encrypted"},
@@ -148,6 +157,7 @@ func TestOpenRejects(t *testing.T) {
 			for i := range 33 {
 				f = f.With(fmt.Sprint(i), nil)
 			}
+
 			file := f.Zip(t)
 			each(file, "PK\x01\x02", put32(24, 64<<20))
 			each(file, "PK\x07\x08", put32(12, 64<<20))
@@ -179,6 +189,7 @@ func TestWhitePage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if r, err := p.Verify(trusting(a)); err != nil || r.Outcome() != sealcheck.Passed {
 		t.Errorf("Verify = %+v, %v, want passed", r, err)
 	}
@@ -187,6 +198,7 @@ func TestWhitePage(t *testing.T) {
 // Open rejects overlapping entries.
 func TestOpenSharedBytes(t *testing.T) {
 	file := stored(ofdtest.Files{{Name: "OFD.xml", Data: []byte("<a/>")}, {Name: "OFE.xml", Data: []byte("<a/>")}})
+
 	// Extend the first entry over the second.
 	size := uint32(bytes.Index(file, []byte("PK\x01\x02")) - len("OFD.xml") - 30)
 	for _, at := range []int{
@@ -197,6 +209,7 @@ func TestOpenSharedBytes(t *testing.T) {
 	} {
 		binary.LittleEndian.PutUint32(file[at:], size)
 	}
+
 	if _, err := ofd.Open(file, nil); err == nil || !strings.Contains(err.Error(), "share bytes") {
 		t.Errorf("Open = %v, want entries that share bytes rejected", err)
 	}
@@ -218,6 +231,7 @@ func TestOpenMemory(t *testing.T) {
 	for i := range data {
 		data[i] = byte(i * i >> 7)
 	}
+
 	file := ofdtest.Document().With("a.bin", data).With("b.bin", data).Zip(t)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -225,9 +239,11 @@ func TestOpenMemory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := p.Verify(sealcheck.Trust{}); err != nil {
 		t.Fatal(err)
 	}
+
 	runtime.ReadMemStats(&after)
 	got := after.TotalAlloc - before.TotalAlloc
 	most := uint64(4 * 2 * len(data))
@@ -309,6 +325,7 @@ func TestXMLRejects(t *testing.T) {
 		if err == nil {
 			_, err = p.Verify(sealcheck.Trust{})
 		}
+
 		if _, ok := trust.AsRefusal(err); !ok || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%s: Verify = %v, want a refusal with %q", c.name, err, c.says)
 		}
@@ -321,10 +338,12 @@ func TestListRejects(t *testing.T) {
 	for i := range 65 {
 		fmt.Fprintf(&many, `<Signature ID="%d" BaseLoc="/f%d"/>`, i, i)
 	}
+
 	files := ofdtest.Document()
 	for i := range 65 {
 		files = files.With(fmt.Sprintf("f%d", i), nil)
 	}
+
 	for _, c := range []struct{ name, lines, says string }{
 		{"no id", `<Signature BaseLoc="/OFD.xml"/>`, "entry with a missing"},
 		{"one id twice", line("1", "/OFD.xml") + line("1", "/Doc_0/Document.xml"), "duplicate ID"},
@@ -339,6 +358,7 @@ func TestListRejects(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if _, err := p.Verify(sealcheck.Trust{}); err == nil || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%s: Verify = %v, want a refusal with %q", c.name, err, c.says)
 		}
@@ -352,9 +372,11 @@ func TestZip64(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if data, ok := p.File("/OFD.xml"); !ok || !bytes.Equal(data, ofdtest.Document().Data("OFD.xml")) {
 		t.Error("the file is another one")
 	}
+
 	for at := range file { // no header field may change unnoticed
 		bad := bytes.Clone(file)
 		bad[at]++
@@ -381,12 +403,15 @@ func zip64(t *testing.T, name string, data []byte) []byte {
 	if err == nil {
 		_, err = e.Write(data)
 	}
+
 	if err == nil {
 		err = w.Close()
 	}
+
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	le := binary.LittleEndian
 	local := bytes.Clone(plain.Bytes()[:30+len(name)])
 	extra := le.AppendUint16(le.AppendUint16(nil, 1), 16)
@@ -404,6 +429,7 @@ func zip64(t *testing.T, name string, data []byte) []byte {
 	for _, field := range []int{20, 24, 42} {
 		le.PutUint32(central[field:], 0xffffffff)
 	}
+
 	le.PutUint16(central[30:], uint16(len(extra)))
 	file = append(append(file, central...), extra...)
 	size := len(file) - begin
@@ -414,6 +440,7 @@ func zip64(t *testing.T, name string, data []byte) []byte {
 	for _, n := range []int{1, 1, size, begin} {
 		file = le.AppendUint64(file, uint64(n))
 	}
+
 	file = append(append(file, "PK\x06\x07"...), 0, 0, 0, 0)
 	file = le.AppendUint32(le.AppendUint64(file, uint64(record)), 1)
 	file = append(append(file, "PK\x05\x06"...), 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff)

@@ -44,6 +44,7 @@ func (p *Package) signatureXML(of *parts, file string) *signatureXML {
 	if x := of.xmls[file]; x != nil {
 		return x
 	}
+
 	x := new(signatureXML)
 	of.xmls[file] = x
 	x.data, _ = p.File(file)
@@ -51,6 +52,7 @@ func (p *Package) signatureXML(of *parts, file string) *signatureXML {
 		x.digest = p.digest(file)
 		x.references = p.compare(x.info)
 	}
+
 	return x
 }
 
@@ -58,6 +60,7 @@ func (p *Package) signedValue(of *parts, file string) *signedValue {
 	if v := of.values[file]; v != nil {
 		return v
 	}
+
 	v := new(signedValue)
 	of.values[file] = v
 	data, _ := p.File(file)
@@ -71,9 +74,11 @@ func (j *verification) refusal() error {
 	if j.value != nil && j.value.err != nil {
 		why = j.value.err
 	}
+
 	if errors.As(why, new(credential.UnacceptedForm)) {
 		return why
 	}
+
 	return malformed("the file has no readable signature: %v", j.Unusable())
 }
 
@@ -85,6 +90,7 @@ func (p *Package) digest(file string) trust.Digest {
 		e.digest = sm3.Sum(e.data)
 		e.hashed = true
 	}
+
 	return e.digest
 }
 
@@ -94,6 +100,7 @@ func (p *Package) hasDigest(file string, method digests.Algorithm, want []byte) 
 		digest := p.digest(file)
 		return bytes.Equal(want, digest[:])
 	}
+
 	data, _ := p.File(file)
 	return p.budget.Take(len(data), budget.Byte) == nil && bytes.Equal(want, method.Sum(data))
 }
@@ -105,21 +112,25 @@ func (p *Package) compare(info *signedInfo) (r references) {
 	if !method.Accepted() {
 		return r
 	}
+
 	r = references{method: method, covered: make(map[string]bool), altered: make(map[string]bool)}
 	for _, named := range info.references {
 		if p.budget.Take(1, budget.Element) != nil {
 			return r
 		}
+
 		file, found := p.Resolve(entryFile, named.file)
 		if !found {
 			r.missing++
 			continue
 		}
+
 		if want, ok := decodeValue(named.value); ok && p.hasDigest(file, method, want) {
 			r.covered[file] = true
 		} else {
 			r.altered[file] = true
 		}
 	}
+
 	return r
 }

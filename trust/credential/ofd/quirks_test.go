@@ -75,10 +75,12 @@ func TestChecksums(t *testing.T) {
 	if r := verify(t, good, trusting(a)); r.Outcome() != sealcheck.Passed {
 		t.Errorf("Verify = %v, want passed: %+v", r.Outcome(), r.Signatures)
 	}
+
 	c, err := ofd.Read(good, nil)
 	if err != nil || !slices.Contains(c.Defects, credential.Defect{Code: "ofd", Detail: "zip-checksum"}) {
 		t.Errorf("Read = %+v, %v, want the defect zip-checksum", c, err)
 	}
+
 	for more, want := range map[string]bool{
 		"\x00\x00":                 true,
 		"size":                     true,
@@ -91,6 +93,7 @@ func TestChecksums(t *testing.T) {
 			t.Errorf("Open with %.30q after each checksum = %v, want it accepted: %v", more, err, want)
 		}
 	}
+
 	_, err = ofd.Open(files.With("a", withSum(binary.BigEndian.Uint32([]byte("PK\x03\x04")))).ZipWithChecksums(t), nil)
 	if err == nil {
 		t.Error("Open passed a checksum that begins an entry")
@@ -104,6 +107,7 @@ func withSum(want uint32) []byte {
 	for high := adler32.Checksum(data) >> 16; high != want>>16; high = (high + low) % 65521 {
 		data = append(data, 0)
 	}
+
 	return data
 }
 
@@ -123,22 +127,27 @@ func TestQuirks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, h := range ofdtest.Quirks {
 		t.Run(h.Name, func(t *testing.T) {
 			c, err := ofd.Read(h.Document(t, a, "ZZBH", "1"), nil)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			c = c.Extend(signedBy(a.Signer))
 			if !a.Signer.Certificate.Verify(certs.SM2, c.Message, c.Signature) {
 				t.Error("the issuer's signature does not verify")
 			}
+
 			if found := c.Sealed.CheckSeals(sealTrust(a)); len(found) > 0 {
 				t.Errorf("CheckSeals = %+v, want nothing", found)
 			}
+
 			if !slices.Contains(c.Defects, credential.Defect{Code: "ofd", Detail: h.Reported}) {
 				t.Errorf("defects %+v, want %q", c.Defects, h.Reported)
 			}
+
 			row := "| " + h.Name + " |"
 			if !bytes.Contains(page, []byte(row)) || !bytes.Contains(page, []byte("`"+h.Reported+"`")) {
 				t.Errorf("docs/formats/ofd.md has no row %q with `%s`", row, h.Reported)
@@ -155,6 +164,7 @@ func TestSignedAgain(t *testing.T) {
 		seal := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{by.Certificate.Raw}}
 		return ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.V4, Signer: by, Seal: seal.Make(t)}}
 	}
+
 	for name, c := range map[string]struct {
 		again func(*ofdtest.Signing)
 		after func(ofdtest.Files) ofdtest.Files
@@ -191,18 +201,22 @@ func TestSignedAgain(t *testing.T) {
 			if c.again != nil {
 				c.again(&again)
 			}
+
 			files := ofdtest.Watermarked(t, ofdtest.Document("ZZBH", "1"), signing(a.Signer), again)
 			if c.after != nil {
 				files = c.after(files)
 			}
+
 			read, err := ofd.Read(files.Zip(t), nil)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			var got []credential.SealCode
 			for _, f := range read.Extend(signedBy(a.Signer)).Sealed.CheckSeals(sealTrust(a)) {
 				got = append(got, f.Code)
 			}
+
 			slices.Sort(got)
 			if !slices.Equal(got, c.want) {
 				t.Errorf("CheckSeals = %v, want %v", got, c.want)

@@ -20,6 +20,7 @@ func (l *laterSignatures) add(j *verification) {
 	if !j.intact() {
 		return
 	}
+
 	for _, file := range j.Covered {
 		l.covered[file] = true
 	}
@@ -38,6 +39,7 @@ func (j *verification) setReferences() {
 		)
 		return
 	}
+
 	j.Missing = r.missing
 	for i := range j.p.entries {
 		switch file := j.p.entries[i].path; {
@@ -59,6 +61,7 @@ func (j *verification) checkReferences(later *laterSignatures, lists map[string]
 	if !j.hashed() {
 		return
 	}
+
 	references := len(j.xml.info.references)
 	switch {
 	case references == 0:
@@ -112,19 +115,23 @@ func (j *verification) checkCoverage(later *laterSignatures, unshown func(file s
 	if !j.hashed() {
 		return
 	}
+
 	appended := true
 	for i := range j.p.entries {
 		file := j.p.entries[i].path
 		if r := &j.xml.references; r.covered[file] || r.altered[file] {
 			continue
 		}
+
 		if unshown(file) {
 			j.Unshown = append(j.Unshown, file)
 			continue
 		}
+
 		j.Uncovered = append(j.Uncovered, file)
 		appended = appended && later.covered[file]
 	}
+
 	switch {
 	case len(j.Uncovered) == 0:
 		j.Pass(sealcheck.StepCoverage)

@@ -26,6 +26,7 @@ func (r *Report) common() []*sealcheck.Signature {
 	for i := range r.Signatures {
 		all[i] = &r.Signatures[i].Signature
 	}
+
 	return all
 }
 
@@ -53,8 +54,10 @@ func (r *Report) Outcome() sealcheck.Outcome {
 	if len(r.Signatures) == 0 || r.Unsupported != "" {
 		worst = sealcheck.Unknown
 	}
+
 	for i := range r.Signatures {
 		worst = max(worst, r.Signatures[i].Outcome())
 	}
+
 	return worst
 }

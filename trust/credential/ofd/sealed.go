@@ -32,6 +32,7 @@ func (x sealed) under(c *credential.Credential, issuer int) *credential.Credenti
 	for _, i := range x.covered {
 		judged = append(judged, &r.signatures[i].Signature.Signature)
 	}
+
 	c = judged[0].AsIssuers(c, "ofd")
 	c.Sealed = &x
 	c.Seals = sealcheck.Seals(judged...)
@@ -39,9 +40,11 @@ func (x sealed) under(c *credential.Credential, issuer int) *credential.Credenti
 	if r.signedAgain(issuer) && !slices.Contains(c.Defects, again) {
 		c.Defects = append(slices.Clip(c.Defects), again)
 	}
+
 	if c.Identifier == "" {
 		c.File = r.file(r.signatures[issuer])
 	}
+
 	return c
 }
 
@@ -51,6 +54,7 @@ func (x *sealed) WithLater(c *credential.Credential, i int) *credential.Credenti
 	if s := r.signatures[x.later[i]]; s.Unusable() != nil || (!s.whole && r.signatures[x.issuer()].whole) {
 		return nil
 	}
+
 	return x.under(c, x.later[i])
 }
 
@@ -67,15 +71,19 @@ func (x *sealed) CheckSeals(t credential.SealTrust) (found []credential.SealFind
 	if errors.Is(err, budget.ErrSpent) {
 		return []credential.SealFinding{{Code: credential.ContentUndecided, Detail: err.Error()}}
 	}
+
 	if err != nil { // unexpected: Read has parsed the package
 		return []credential.SealFinding{{Code: credential.ContentAltered, Detail: err.Error()}}
 	}
+
 	note := func(code credential.SealCode, detail string) {
 		found = append(found, credential.SealFinding{Code: code, Detail: detail})
 	}
+
 	if r.Unsupported != "" {
 		note(credential.ContentUndecided, r.Unsupported)
 	}
+
 	read := x.p.contents
 	for _, i := range x.covered {
 		s := &r.Signatures[i]
@@ -84,6 +92,7 @@ func (x *sealed) CheckSeals(t credential.SealTrust) (found []credential.SealFind
 			note(code, "signature "+quote(s.ID))
 		}
 	}
+
 	// anybody can edit the list, and drop a revoked co-signer
 	for file := range read.signatures[issuer].xml.references.covered {
 		if !read.structural[file] && strings.EqualFold(path.Base(file), "Signature.xml") {
@@ -91,9 +100,11 @@ func (x *sealed) CheckSeals(t credential.SealTrust) (found []credential.SealFind
 			break
 		}
 	}
+
 	if !read.coversClaims(read.signatures[issuer]) {
 		note(credential.ContentNotCovered, "the metadata")
 	}
+
 	return append(found, r.Signatures[issuer].Findings()...)
 }
 
@@ -105,6 +116,7 @@ func (x *sealed) CacheSharedParts() {
 			sharedCache.observe(e, x.holder)
 		}
 	}
+
 	sharedCache.observeCertificate(j.value.Signer, x.holder)
 	sharedCache.observeCertificate(j.value.Maker, x.holder)
 }
@@ -115,5 +127,6 @@ func (x *sealed) Parties(known []*certs.Certificate) (parties []credential.Party
 	if read := x.p.contents; err != nil || !read.coversClaims(read.signatures[x.issuer()]) {
 		return nil, false
 	}
+
 	return sealcheck.Parties(r.common(), x.issuer(), known)
 }

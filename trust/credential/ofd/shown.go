@@ -43,17 +43,20 @@ func Signed(c *credential.Credential) (*Shown, error) {
 	if !ok {
 		return nil, ErrOtherFormat
 	}
+
 	if c.Unchecked {
 		return nil, trust.Refuse(
 			trust.BadSignature,
 			"the file is signed with an algorithm that is not accepted, so it was not checked",
 		)
 	}
+
 	counts := func(i int) bool { return slices.Contains(x.own, i) || slices.Contains(x.covered, i) }
 	r, err := x.p.verify(sealcheck.Untrusted(), -1, counts)
 	if err != nil {
 		return nil, err
 	}
+
 	own := &r.Signatures[x.issuer()]
 	if !own.Verifies() {
 		return nil, trust.Refuse(
@@ -61,24 +64,29 @@ func Signed(c *credential.Credential) (*Shown, error) {
 			"the issuer's signature or seal does not verify, or a signed file was changed",
 		)
 	}
+
 	s, err := x.p.show(own.Covered)
 	if err != nil {
 		return nil, err
 	}
+
 	s.Partial = len(own.Uncovered) > 0
 	for i := range r.Signatures {
 		if !counts(i) {
 			s.Later = true
 			continue
 		}
+
 		signature := &r.Signatures[i]
 		stamp := Stamp{Issuers: slices.Contains(x.own, i)}
 		stamp.XML, _ = x.p.File(signature.File)
 		if signature.Seal != nil && signature.Verifies() {
 			stamp.Picture = signature.Seal.Picture
 		}
+
 		s.Stamps = append(s.Stamps, stamp)
 	}
+
 	return s, nil
 }
 
@@ -89,10 +97,12 @@ func SealPicture(picture []byte, b *budget.Budget) (*Shown, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	all := make([]string, len(p.entries))
 	for i := range p.entries {
 		all[i] = p.entries[i].path
 	}
+
 	return p.show(all)
 }
 
@@ -102,21 +112,25 @@ func (p *Package) show(paths []string) (*Shown, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if len(documents) != 1 || len(documents[0].roots) != 1 {
 		return nil, malformed("the file has several documents or versions")
 	}
+
 	s := &Shown{Root: documents[0].roots[0], files: &Package{byPath: map[string]int{}}, folded: map[string]string{}}
 	for i, file := range paths {
 		s.files.entries = append(s.files.entries, entry{path: file, data: p.entries[p.byPath[file]].data})
 		s.files.byPath[file] = i
 		s.folded[strings.ToLower(file)] = file
 	}
+
 	switch {
 	case !s.files.has(s.Root):
 		return nil, trust.Refuse(trust.Incomplete, "the issuer's signature does not cover the root of the document")
 	case !slices.Contains(paths, entryFile) && !s.files.hasOneRoot(documents):
 		return nil, trust.Refuse(trust.Incomplete, "the unsigned OFD.xml chooses among several signed roots")
 	}
+
 	return s, nil
 }
 
@@ -128,9 +142,11 @@ func (s *Shown) File(base, ref string) (file string, data []byte) {
 		file = other
 		found = true
 	}
+
 	if !found {
 		return "", nil
 	}
+
 	data, _ = s.files.File(file)
 	return file, data
 }

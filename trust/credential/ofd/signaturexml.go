@@ -30,31 +30,38 @@ func (p *Package) readList(file string) (all []listEntry, err error) {
 			if len(all) == maxSignatures {
 				return trust.Refuse(trust.TooLarge, "%s has more than %d entries", what, maxSignatures)
 			}
+
 			l := listEntry{id: e.attr("ID"), kind: e.attr("Type"), relative: e.attr("Relative")}
 			if l.kind == "" {
 				l.kind = "Seal"
 			}
+
 			if l.id == "" || len(l.id) > 128 || seen[l.id] {
 				return malformed("%s has an entry with a missing, overlong or duplicate ID", what)
 			}
+
 			seen[l.id] = true
 			var found bool
 			if l.file, found = p.Resolve(file, e.attr("BaseLoc")); !found {
 				return malformed("%s names a signature that is not in the package", what)
 			}
+
 			for i := range all {
 				if all[i].file == l.file {
 					return malformed("%s names one signature twice", what)
 				}
 			}
+
 			all = append(all, l)
 		default:
 			if !bytes.HasPrefix(e.path, []byte("Signatures/")) {
 				return malformed("the root element of %s is not Signatures", what)
 			}
 		}
+
 		return nil
 	}, func(*element) error { return nil })
+
 	return all, err
 }
 
@@ -86,6 +93,7 @@ func readSignature(data []byte, b *budget.Budget) (*signedInfo, error) {
 			if count[string(e.path)] > 1 {
 				return malformed("%s has %s twice", what, e.path)
 			}
+
 			if string(e.path) == "Signature/SignedInfo/References" {
 				s.checkMethod = e.attr("CheckMethod")
 			}
@@ -93,12 +101,14 @@ func readSignature(data []byte, b *budget.Budget) (*signedInfo, error) {
 			if len(s.references) == maxReferences {
 				return trust.Refuse(trust.TooLarge, "%s has more than %d references", what, maxReferences)
 			}
+
 			s.references = append(s.references, reference{file: e.attr("FileRef")})
 		default:
 			if !bytes.HasPrefix(e.path, []byte("Signature/")) {
 				return malformed("the root element of %s is not Signature", what)
 			}
 		}
+
 		return nil
 	}, func(e *element) error {
 		var into *string
@@ -116,18 +126,22 @@ func readSignature(data []byte, b *budget.Budget) (*signedInfo, error) {
 		default:
 			return nil
 		}
+
 		if *into != "" {
 			return malformed("%s has %s twice", what, e.path)
 		}
+
 		*into = e.text
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
+
 	if s.value == "" {
 		return nil, malformed("%s names no SignedValue", what)
 	}
+
 	s.time, _, _ = eseal.ParseTimeText(s.timeText)
 	return s, nil
 }

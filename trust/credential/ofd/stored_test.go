@@ -26,6 +26,7 @@ func stored(files ofdtest.Files) []byte {
 		directory = append(directory, make([]byte, 12)...)
 		directory = append(le.AppendUint32(directory, begin), f.Name...)
 	}
+
 	begin := uint32(len(out))
 	out = append(append(append(out, directory...), "PK\x05\x06"...), 0, 0, 0, 0)
 	out = le.AppendUint16(le.AppendUint16(out, uint16(len(files))), uint16(len(files)))

@@ -19,6 +19,7 @@ func (h *header) readLocal(before []byte, b *budget.Budget) error {
 	if h.offset > len(before)-localSize || !bytes.HasPrefix(before[h.offset:], []byte("PK\x03\x04")) {
 		return malformed("the entry %.64q has no local header", h.name)
 	}
+
 	local := before[h.offset:]
 	flags := u16(local[6:])
 	name := u16(local[26:])
@@ -29,9 +30,11 @@ func (h *header) readLocal(before []byte, b *budget.Budget) error {
 	if h.begin > len(before) || h.end > len(before) {
 		return malformed("the entry %.64q extends beyond the data", h.name)
 	}
+
 	if err := b.Take(name+extra, budget.Byte); err != nil { // many entries may name one header
 		return err
 	}
+
 	extras := local[localSize+name : localSize+name+extra]
 	switch {
 	case !bytes.Equal(local[localSize:localSize+name], h.rawName) || u16(local[8:]) != h.method:
@@ -41,11 +44,13 @@ func (h *header) readLocal(before []byte, b *budget.Budget) error {
 	case flags&(flagEncrypted|flagStrong|flagMasked) != 0:
 		return errEncrypted
 	}
+
 	// The CRC is not compared. A wrong CRC can make a reader reject the entry, but cannot change its content.
 	compressed := u32(local[18:])
 	uncompressed := u32(local[22:])
 	sound := readZip64(extras, &uncompressed, &compressed) || h.hasDescriptor
 	declared := compressed == h.compressed && uncompressed == h.uncompressed
+
 	// Streaming writers do not know the sizes yet and write zero or the zip64 marker.
 	fits := func(declared, size uint32) bool {
 		return declared == size || declared == 0 || (declared == zip64Sentinel && h.hasDescriptor)
@@ -53,6 +58,7 @@ func (h *header) readLocal(before []byte, b *budget.Budget) error {
 	if !sound || !fits(compressed, h.compressed) || !fits(uncompressed, h.uncompressed) {
 		return malformed("the entry %.64q has other sizes in its local header", h.name)
 	}
+
 	// Sizes may be missing, and readers ignore them if a descriptor follows. A deflated entry with a descriptor delimits itself. Otherwise
 	// a streaming reader stops at the next record signature, even one that starts in the entry's last bytes.
 	h.endUnknown = (!declared || h.hasDescriptor) && (h.method != deflated || !h.hasDescriptor)
@@ -64,10 +70,12 @@ func (h *header) checkRecords(before []byte) error {
 	if !h.endUnknown {
 		return nil
 	}
+
 	data := before[h.begin:min(h.end+3, len(before))]
 	if containsRecord(data) {
 		return malformed("the entry %.64q contains a zip record, and its local header does not give its length", h.name)
 	}
+
 	return nil
 }
 
@@ -95,22 +103,27 @@ func checkExtents(before []byte, headers []header) error {
 	for i := range headers {
 		order[i] = &headers[i]
 	}
+
 	slices.SortFunc(order, func(a, b *header) int { return a.offset - b.offset })
 	next := len(before)
 	for _, h := range slices.Backward(order) {
 		if h.end > next {
 			return malformed("entries share bytes at offset %d", next)
 		}
+
 		if after := before[h.end:next]; (len(after) > 0 || h.hasDescriptor) && !h.isDescriptor(after) {
 			return malformed("the entry %.64q is followed by %d bytes that are not its data descriptor",
 				h.name, len(after))
 		}
+
 		h.next = next
 		next = h.offset
 	}
+
 	if next != 0 {
 		return malformed("%d bytes before the first entry", next)
 	}
+
 	return nil
 }
 
@@ -125,5 +138,6 @@ func (h *header) isDescriptor(record []byte) bool {
 		return u32(record) == h.crc && binary.LittleEndian.Uint64(record[4:]) == uint64(h.compressed) &&
 			binary.LittleEndian.Uint64(record[12:]) == uint64(h.uncompressed)
 	}
+
 	return false
 }

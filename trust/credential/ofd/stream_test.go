@@ -22,6 +22,7 @@ func unlisted(n int) []byte {
 	for range n + 1 {
 		at += 4 + bytes.Index(file[at+4:], []byte("PK\x01\x02"))
 	}
+
 	length := 46 + len(page[1:])
 	file = slices.Delete(file, at, at+length)
 	end := file[len(file)-22:]
@@ -49,20 +50,25 @@ func raw(t *testing.T, h zip.FileHeader, packed []byte) []byte {
 	if err == nil {
 		_, err = e.Write(packed)
 	}
+
 	for _, file := range ofdtest.Document() {
 		if err == nil {
 			e, err = w.Create(file.Name)
 		}
+
 		if err == nil {
 			_, err = e.Write(file.Data)
 		}
 	}
+
 	if err == nil {
 		err = w.Close()
 	}
+
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return b.Bytes()
 }
 
@@ -129,6 +135,7 @@ func TestPlaceholderSizes(t *testing.T) {
 			binary.LittleEndian.PutUint32(h[18:], sizes[0])
 			binary.LittleEndian.PutUint32(h[22:], sizes[1])
 		}, nil)
+
 		if _, err := ofd.Open(file, nil); err != nil {
 			t.Errorf("Open with %s in the local header = %v", name, err)
 		}
@@ -156,10 +163,12 @@ func checkStreamed(t *testing.T, file []byte, p *ofd.Package) {
 			data = make([]byte, size)
 			_, _ = io.ReadFull(source, data)
 		}
+
 		want, found := p.File("/" + name)
 		if (found && !bytes.Equal(data, want)) || (!found && len(data) > 0 && isASCII(name)) {
 			t.Fatalf("a reader that streams finds another %q than Open", name)
 		}
+
 		rest = rest[len(rest)-source.Len():]
 		if described { // in any of the forms of a descriptor
 			rest = rest[max(0, bytes.Index(rest, []byte("PK\x03\x04"))):]

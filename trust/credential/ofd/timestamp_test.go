@@ -86,14 +86,18 @@ func TestTimeStamp(t *testing.T) {
 					return c
 				}
 			}
+
 			return nil
 		}
+
 		if c.trust != nil {
 			c.trust(&tr)
 		}
+
 		if c.stamp.Time == 0 {
 			c.stamp.Time = at
 		}
+
 		v := value(t, a, ofdtest.V4)
 		v.Stamp = &c.stamp
 		s := &verify(t, ofdtest.Document().Sign(t, ofdtest.Signing{Value: v}).Zip(t), tr).Signatures[0]
@@ -103,6 +107,7 @@ func TestTimeStamp(t *testing.T) {
 			want = at
 			source = "time-stamp"
 		}
+
 		if s.Outcome() != c.want || !s.Has(c.code) || s.SigningTime != want || s.TimeSource != source {
 			t.Errorf("%s: %v %v, signed %s from %q; want %v with %s, signed %s from %q",
 				c.name, s.Outcome(), s.Checks, s.SigningTime, s.TimeSource, c.want, c.code, want, source)
@@ -118,11 +123,13 @@ func FuzzTimeStamp(f *testing.F) {
 		s.Time = ofdtest.Signed
 		f.Add(s.Make(f, value))
 	}
+
 	f.Fuzz(func(t *testing.T, der []byte) {
 		s, err := eseal.ParseTimeStamp(der)
 		if err != nil {
 			return
 		}
+
 		if s.Verify(tsa.Certificate) == nil && (!s.Covers(value) || s.Time != ofdtest.Signed) {
 			t.Errorf("a token for %s that the authority never made verifies", s.Time)
 		}
@@ -141,10 +148,13 @@ func TestTimeStampMutated(t *testing.T) {
 			if s.Time != ofdtest.Signed {
 				t.Errorf("byte %d flipped: the stamp says %s and verifies", i, s.Time)
 			}
+
 			good++ // for example, a byte of the ignored embedded certificate
 		}
+
 		der[i] ^= 1
 	}
+
 	if good == len(der) {
 		t.Error("no flipped byte matters")
 	}

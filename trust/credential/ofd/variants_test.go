@@ -23,6 +23,7 @@ func inText(name, old, with string) func(ofdtest.Files) ofdtest.Files {
 		if !bytes.Contains(f.Data(name), []byte(old)) {
 			panic(name + " has no " + old)
 		}
+
 		return f.With(name, bytes.ReplaceAll(f.Data(name), []byte(old), []byte(with)))
 	}
 }
@@ -36,6 +37,7 @@ func all(steps ...func(ofdtest.Files) ofdtest.Files) func(ofdtest.Files) ofdtest
 		for _, step := range steps {
 			f = step(f)
 		}
+
 		return f
 	}
 }
@@ -49,9 +51,11 @@ func TestVariants(t *testing.T) {
 			if !bytes.Contains(b, []byte(old)) {
 				t.Fatalf("the Signature.xml has no %s", old)
 			}
+
 			return bytes.ReplaceAll(b, []byte(old), []byte(with))
 		}
 	}
+
 	for _, c := range []struct {
 		name   string
 		before func(ofdtest.Files) ofdtest.Files // before signing
@@ -158,15 +162,18 @@ func TestVariants(t *testing.T) {
 			if c.before != nil {
 				files = c.before(files)
 			}
+
 			files = files.Sign(t, ofdtest.Signing{Value: value(t, a, ofdtest.V4), XML: c.xml})
 			if c.after != nil {
 				files = c.after(files)
 			}
+
 			r := verify(t, files.Zip(t), trusting(a))
 			if len(r.Signatures) != 1 || r.Outcome() != sealcheck.Passed || !r.MetadataCovered {
 				t.Fatalf("Verify = %d signatures, %v, metadata covered %v, want one that passes: %+v",
 					len(r.Signatures), r.Outcome(), r.MetadataCovered, r.Signatures)
 			}
+
 			if got := r.Metadata.Items[0]; got.Name != "证照名称" || got.Value != "证照" {
 				t.Errorf("the first line of metadata = %+v", got)
 			}
@@ -186,6 +193,7 @@ func TestZipVariants(t *testing.T) {
 		each(file, "PK\x03\x04", change)
 		return file
 	}
+
 	noDescriptor := func(h []byte) { binary.LittleEndian.PutUint16(h[6:], binary.LittleEndian.Uint16(h[6:])&^8) }
 	for name, file := range map[string][]byte{
 		"paths in UTF-8":                 files.Zip(t),
@@ -204,6 +212,7 @@ func TestZipVariants(t *testing.T) {
 			t.Errorf("%s: Open = %v", name, err)
 			continue
 		}
+
 		r, err := p.Verify(trusting(a))
 		if err != nil || r.Outcome() != sealcheck.Passed || !slices.Contains(r.Signatures[0].Covered, "/"+attachment) {
 			t.Errorf("%s: Verify = %+v, %v, want passed with %s covered", name, r, err, attachment)
@@ -222,12 +231,15 @@ func TestOtherPath(t *testing.T) {
 		if err == nil {
 			_, err = e.Write([]byte("<a/>"))
 		}
+
 		if err == nil {
 			err = w.Close()
 		}
+
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if _, err := ofd.Open(b.Bytes(), nil); (err == nil) != good {
 			t.Errorf("Open with the path %s beside OFD.xml = %v, want it read: %v", path, err, good)
 		}
@@ -244,17 +256,21 @@ func pack(t *testing.T, files ofdtest.Files, method uint16, gbk bool) []byte {
 		if gbk {
 			h.Name = inGBK(t, file.Name)
 		}
+
 		e, err := w.CreateHeader(h)
 		if err == nil {
 			_, err = e.Write(file.Data)
 		}
+
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	if err := w.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	return b.Bytes()
 }
 
@@ -264,6 +280,7 @@ func inGBK(t *testing.T, text string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return encoded
 }
 
@@ -278,10 +295,13 @@ func withFolders(t *testing.T, files ofdtest.Files) []byte {
 				longer = append(longer, ofdtest.File{Name: folder})
 			}
 		}
+
 		longer = append(longer, file)
 	}
+
 	if !strings.HasSuffix(longer[1].Name, "/") {
 		t.Fatal("no folder")
 	}
+
 	return longer.Zip(t)
 }

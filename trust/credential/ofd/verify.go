@@ -23,6 +23,7 @@ func (p *Package) verify(t sealcheck.Trust, proved int, wanted func(index int) b
 	if err != nil {
 		return nil, err
 	}
+
 	r := &Report{Metadata: read.metadata, Unsupported: read.unsupported}
 	all := make([]*verification, len(read.signatures))
 	for i, j := range read.signatures {
@@ -31,18 +32,22 @@ func (p *Package) verify(t sealcheck.Trust, proved int, wanted func(index int) b
 		if wanted(i) {
 			own.Signature.Signature = *j.Verify(t, i == proved)
 		}
+
 		all[i] = &own
 	}
+
 	// Iterate backwards, because later signatures show which files were appended.
 	later := &laterSignatures{covered: make(map[string]bool)}
 	for _, j := range slices.Backward(all) {
 		if err := p.budget.Take(len(p.entries), budget.Element); err != nil {
 			return nil, err // discard the findings: a step may have stopped early when the budget was exhausted
 		}
+
 		j.checkReferences(later, read.lists)
 		j.checkCoverage(later, read.unshown)
 		later.add(j)
 	}
+
 	checkBases(all)
 	for _, j := range all {
 		r.Signatures = append(r.Signatures, j.Signature)
@@ -50,6 +55,7 @@ func (p *Package) verify(t sealcheck.Trust, proved int, wanted func(index int) b
 			r.MetadataCovered = true
 		}
 	}
+
 	return r, nil
 }
 
@@ -77,6 +83,7 @@ func (j *verification) read(of *parts) {
 		j.Record(sealcheck.StepStructure, sealcheck.Failed, sealcheck.CodeMalformed, j.xml.err.Error())
 		return
 	}
+
 	file, found := j.p.Resolve(j.File, j.xml.info.value)
 	if !found {
 		j.Record(
@@ -87,10 +94,12 @@ func (j *verification) read(of *parts) {
 		)
 		return
 	}
+
 	if j.value = j.p.signedValue(of, file); j.value.err != nil {
 		j.Record(sealcheck.StepStructure, sealcheck.Failed, sealcheck.CodeMalformed, j.value.err.Error())
 		return
 	}
+
 	j.files = append(j.files, j.File, file)
 	j.valueFile = file
 	j.readable = true
@@ -103,6 +112,7 @@ func (j *verification) read(of *parts) {
 			j.Defect("propertyInfo does not name the Signature.xml")
 		}
 	}
+
 	if (j.Seal == nil) == (j.Type == "Seal") {
 		j.Defect("the list says type " + quote(j.Type) + ", the signature has form " + j.Form)
 	}
@@ -112,6 +122,7 @@ func (j *verification) readSealFile() {
 	if j.xml.info.seal == "" {
 		return
 	}
+
 	file, found := j.p.Resolve(j.File, j.xml.info.seal)
 	if !found {
 		j.Record(
@@ -122,6 +133,7 @@ func (j *verification) readSealFile() {
 		)
 		return
 	}
+
 	data, _ := j.p.File(file)
 	if !bytes.Equal(data, j.Seal.Raw) {
 		j.Record(
@@ -132,6 +144,7 @@ func (j *verification) readSealFile() {
 		)
 		return
 	}
+
 	j.files = append(j.files, file)
 	j.sealFile = file
 	j.p.digest(file)
@@ -145,6 +158,7 @@ func checkBases(all []*verification) {
 		if j.listed.relative == "" {
 			continue
 		}
+
 		outcome := sealcheck.Failed
 		for _, base := range all {
 			if base != j && base.ID == j.listed.relative {
@@ -155,10 +169,12 @@ func checkBases(all []*verification) {
 				}
 			}
 		}
+
 		if outcome == sealcheck.Passed {
 			j.Pass(sealcheck.StepBase)
 			continue
 		}
+
 		j.Record(
 			sealcheck.StepBase,
 			outcome,

@@ -32,6 +32,7 @@ func value(t testing.TB, a *ofdtest.Authority, form string) ofdtest.Value {
 	if n := versionOf(form); n != 0 {
 		v.Seal = ofdtest.Seal{Version: n, Maker: a.Maker, Signers: [][]byte{a.Signer.Certificate.Raw}}.Make(t)
 	}
+
 	return v
 }
 
@@ -40,8 +41,10 @@ func trusting(a *ofdtest.Authority) sealcheck.Trust {
 		if !k.Certificate.VerifiesUnder(a.CA.Certificate) {
 			return credential.Undecided, "another CA"
 		}
+
 		return ofdtest.WhileInForce(k)
 	}
+
 	return sealcheck.Trust{
 		Now:       ofdtest.Now,
 		Skew:      60,
@@ -56,10 +59,12 @@ func verify(t testing.TB, file []byte, trust sealcheck.Trust) *ofd.Report {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	r, err := p.Verify(trust)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return r
 }
 
@@ -74,6 +79,7 @@ func TestFormsPass(t *testing.T) {
 		v.Signer = a.Signer
 		return v
 	}
+
 	other := a.Issue(t, certs.Template{CommonName: "other", NotBefore: ofdtest.Begin, NotAfter: ofdtest.End})
 	many := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{other.Certificate.Raw, a.Signer.Certificate.Raw}}
 	message := func(v ofdtest.Value) ofdtest.Value {
@@ -81,6 +87,7 @@ func TestFormsPass(t *testing.T) {
 		v.Signer = a.Signer
 		return v
 	}
+
 	for _, c := range []struct {
 		name   string
 		s      ofdtest.Signing
@@ -232,6 +239,7 @@ func TestFormsPass(t *testing.T) {
 				t.Errorf("Verify = %v, form %s, metadata covered %v, uncovered %v; want passed, %s; checks %v",
 					r.Outcome(), s.Form, r.MetadataCovered, s.Uncovered, c.form, s.Checks)
 			}
+
 			if (c.defect != "" && !slices.Contains(s.Defects, c.defect)) || (c.defect == "" && len(s.Defects) > 0) {
 				t.Errorf("defects %v, want %q", s.Defects, c.defect)
 			}
@@ -250,16 +258,20 @@ func TestFlow(t *testing.T) {
 		f(&v)
 		return ofdtest.Signing{Value: v}
 	}
+
 	seal := func(s ofdtest.Seal) ofdtest.Signing {
 		s.Version = 4
 		if s.Maker.Certificate == nil {
 			s.Maker = a.Maker
 		}
+
 		if s.Signers == nil {
 			s.Signers = signer
 		}
+
 		return with(func(v *ofdtest.Value) { v.Seal = s.Make(t) })
 	}
+
 	// standing gives one key of the document a standing, if it is asked about the right time.
 	standing := func(of ofdtest.Holder, at trust.Time, is credential.KeyStatus) func(*sealcheck.Trust) {
 		return func(tr *sealcheck.Trust) {
@@ -267,10 +279,12 @@ func TestFlow(t *testing.T) {
 				if k.Certificate.Digest() == of.Certificate.Digest() && k.At == at {
 					return is, ""
 				}
+
 				return credential.Good, ""
 			}
 		}
 	}
+
 	for _, c := range []struct {
 		name  string
 		s     ofdtest.Signing
@@ -568,10 +582,12 @@ func TestFlow(t *testing.T) {
 			if c.after != nil {
 				files = c.after(files)
 			}
+
 			tr := trusting(a)
 			if c.trust != nil {
 				c.trust(&tr)
 			}
+
 			r := verify(t, files.Zip(t), tr)
 			s := &r.Signatures[0]
 			got, checked := s.Step(c.step)
@@ -579,6 +595,7 @@ func TestFlow(t *testing.T) {
 				t.Errorf("step %s = %v (checked %v), want %v with %q; checks %v",
 					c.step, got, checked, c.want, c.code, s.Checks)
 			}
+
 			if c.want != sealcheck.Passed && r.Outcome() == sealcheck.Passed {
 				t.Error("Outcome() = passed")
 			}
@@ -599,6 +616,7 @@ func TestTimeStampInV1(t *testing.T) {
 			b.AddASN1GeneralizedTime((ofdtest.Signed + 7).Std())
 		})
 	}
+
 	var b cryptobyte.Builder
 	info(&b)
 	token := ofdtest.Value{
@@ -612,6 +630,7 @@ func TestTimeStampInV1(t *testing.T) {
 		b.AddASN1(asn1.SEQUENCE, func(b *cryptobyte.Builder) { b.AddASN1Int64(0) })
 		b.AddBytes(token)
 	})
+
 	for name, c := range map[string]struct {
 		token  []byte
 		want   trust.Time
@@ -657,32 +676,39 @@ func TestSeveralSignatures(t *testing.T) {
 		for i := range r.Signatures {
 			got = append(got, r.Signatures[i].Outcome())
 		}
+
 		return r, got
 	}
+
 	_, got := outcomes(ofdtest.Document().Sign(t, s).Sign(t, s))
 	if !slices.Equal(got, []sealcheck.Outcome{sealcheck.Passed, sealcheck.Passed}) {
 		t.Errorf("two signatures: %v, want both passed", got)
 	}
+
 	r, got := outcomes(ofdtest.Document().Sign(t, all).Sign(t, s))
 	if !slices.Equal(got, []sealcheck.Outcome{sealcheck.Unknown, sealcheck.Passed}) ||
 		!r.Signatures[0].Has(sealcheck.CodeAppended) {
 		t.Errorf("the first over the list of signatures: %v %v, want unknown as appended, passed",
 			got, r.Signatures[0].Checks)
 	}
+
 	r, got = outcomes(edit("Doc_0/Signs/Signatures.xml")(ofdtest.Document().Sign(t, all)))
 	if !slices.Equal(got, []sealcheck.Outcome{sealcheck.Failed}) || !r.Signatures[0].Has(sealcheck.CodeAltered) {
 		t.Errorf("the list changed without a later signature: %v, want failed as altered", got)
 	}
+
 	r, got = outcomes(edit("Doc_0/Pages/Page_0/Content.xml")(ofdtest.Document().Sign(t, all)).Sign(t, s))
 	if !slices.Equal(got, []sealcheck.Outcome{sealcheck.Failed, sealcheck.Passed}) ||
 		!r.Signatures[0].Has(sealcheck.CodeAltered) {
 		t.Errorf("a page changed between: %v, want failed as altered, passed", got)
 	}
+
 	r, got = outcomes(ofdtest.Document().Sign(t, s).With("Doc_0/Annots/a.xml", []byte("<a/>")).Sign(t, s))
 	if !slices.Equal(got, []sealcheck.Outcome{sealcheck.Unknown, sealcheck.Passed}) ||
 		!r.Signatures[0].Has(sealcheck.CodeAppended) {
 		t.Errorf("a file added between: %v, want unknown as appended, passed", got)
 	}
+
 	based := s
 	based.Relative = "s1"
 	_, got = outcomes(ofdtest.Document().Sign(t, s).Sign(t, based))
@@ -697,6 +723,7 @@ func TestUnsigned(t *testing.T) {
 	if len(r.Signatures) != 0 || r.Outcome() == sealcheck.Passed {
 		t.Errorf("Verify = %d signatures, %v; want none, not passed", len(r.Signatures), r.Outcome())
 	}
+
 	r = verify(t, ofdtest.Document().With("OFDEntries.xml", []byte("<a/>")).Zip(t), sealcheck.Trust{})
 	if r.Unsupported == "" {
 		t.Error("the integrity protocol of GM/T 0099 is not reported")
@@ -708,6 +735,7 @@ func TestMetadata(t *testing.T) {
 	read := func(pairs ...string) *ofd.Metadata {
 		return verify(t, ofdtest.Document(pairs...).Zip(t), sealcheck.Trust{}).Metadata
 	}
+
 	for _, names := range [][]string{
 		{"证照标识", "证照颁发日期", "有效期截止日期"},
 		{"CertificateIdentifier", "CertificateIssuedDate", "CertificateExpiringDate"},
@@ -723,6 +751,7 @@ func TestMetadata(t *testing.T) {
 			t.Errorf("metadata under %v = %+v", names, m)
 		}
 	}
+
 	for _, c := range []struct {
 		pairs  []string
 		defect string
@@ -739,6 +768,7 @@ func TestMetadata(t *testing.T) {
 			t.Errorf("metadata of %d lines = %+v, want the defect %q", len(c.pairs)/2, m, c.defect)
 		}
 	}
+
 	for text, want := range map[string]string{
 		"2027-02-28":                "2027-02-28T15:59:59Z",
 		"2027/2/28":                 "2027-02-28T15:59:59Z",
@@ -752,6 +782,7 @@ func TestMetadata(t *testing.T) {
 			t.Errorf("an expiry of %s = %+v, want %s", text, m, want)
 		}
 	}
+
 	const region = "1.2.156.3005.2.11100000MB03271699022.340100.000000016.001.9"
 	for _, c := range []struct {
 		what            string
@@ -790,6 +821,7 @@ func TestMetadata(t *testing.T) {
 			t.Errorf("%s: metadata = %+v, want type %s of %s", c.what, m, c.kind, c.authority)
 		}
 	}
+
 	for date, null := range map[string]bool{
 		"0001-01-01":                true,
 		"18991230":                  true,
@@ -806,12 +838,15 @@ func TestMetadata(t *testing.T) {
 			t.Errorf("expiry %s = %+v, want no date: %v", date, m, null)
 		}
 	}
+
 	if m := read("加注件有效期截止时间", "2026-01-01"); m.CopyUntil == 0 {
 		t.Errorf("加注件有效期截止时间 = %+v, want the expiry of the copy", m)
 	}
+
 	if m := read("有效期截止日期", "长期"); m == nil || m.Until != 0 || len(m.Defects) > 0 {
 		t.Errorf("an expiry 长期 = %+v, want none", m)
 	}
+
 	side := ofdtest.Document().With(
 		"Doc_0/CuslomDatas.xml",
 		[]byte(`<CuslomDatas><CuslomData Name="ZZBS">`+id+`</CuslomData></CuslomDatas>`),
@@ -820,6 +855,7 @@ func TestMetadata(t *testing.T) {
 	if m == nil || m.File != "/Doc_0/CuslomDatas.xml" || m.Identifier != id {
 		t.Errorf("metadata in a file of its own, with the misspelt names = %+v", m)
 	}
+
 	if m := read(); m != nil {
 		t.Errorf("no metadata = %+v, want nil", m)
 	}

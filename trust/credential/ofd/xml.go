@@ -38,6 +38,7 @@ func (e *element) attr(name string) string {
 			return e.attrs[i].Value
 		}
 	}
+
 	return ""
 }
 
@@ -65,9 +66,11 @@ func scanTexts(data []byte, b *budget.Budget, what string, maxText int, begin, e
 	if len(data) > maxXML {
 		return trust.Refuse(trust.TooLarge, "%s has %d bytes, want at most %d", what, len(data), maxXML)
 	}
+
 	if err := b.Take(len(data), budget.Byte); err != nil {
 		return err
 	}
+
 	d := xml.NewDecoder(bytes.NewReader(bytes.TrimPrefix(data, []byte("\xef\xbb\xbf"))))
 	d.CharsetReader = charset.Reader
 	var open []element
@@ -78,9 +81,11 @@ func scanTexts(data []byte, b *budget.Budget, what string, maxText int, begin, e
 		if errors.Is(err, io.EOF) {
 			break
 		}
+
 		if err != nil {
 			return malformed("%s is not well-formed XML in UTF-8 or declared GB 18030", what)
 		}
+
 		switch t := token.(type) {
 		case xml.Directive:
 			return malformed("%s has a document type declaration", what)
@@ -93,17 +98,21 @@ func scanTexts(data []byte, b *budget.Budget, what string, maxText int, begin, e
 				if len(bytes.TrimSpace(t)) > 0 {
 					return malformed("%s has text outside its root", what)
 				}
+
 				continue
 			}
+
 			e := &open[len(open)-1]
 			if len(e.raw)+len(t) > maxText {
 				return trust.Refuse(trust.TooLarge, "%s has a text of more than %d bytes", what, maxText)
 			}
+
 			e.raw = append(e.raw, t...)
 		case xml.StartElement:
 			if len(open) == 0 && elements > 0 {
 				return malformed("%s has two roots", what)
 			}
+
 			elements++
 			if elements > maxElements ||
 				len(open) == maxDepth ||
@@ -115,15 +124,19 @@ func scanTexts(data []byte, b *budget.Budget, what string, maxText int, begin, e
 					what, maxElements, maxDepth, maxAttrs, maxNameSize,
 				)
 			}
+
 			if err := b.Take(1+len(t.Attr), budget.Element); err != nil {
 				return err
 			}
+
 			if err := checkAttributes(t.Attr, what); err != nil {
 				return err
 			}
+
 			if len(open) > 0 {
 				names = append(names, '/')
 			}
+
 			names = append(names, t.Name.Local...)
 			open = append(open, element{path: names, attrs: t.Copy().Attr})
 			if err := begin(&open[len(open)-1]); err != nil {
@@ -135,6 +148,7 @@ func scanTexts(data []byte, b *budget.Budget, what string, maxText int, begin, e
 			if err := end(e); err != nil {
 				return err
 			}
+
 			open = open[:len(open)-1]
 			names = names[:0]
 			if len(open) > 0 {
@@ -142,9 +156,11 @@ func scanTexts(data []byte, b *budget.Budget, what string, maxText int, begin, e
 			}
 		}
 	}
+
 	if elements == 0 {
 		return malformed("%s is empty", what)
 	}
+
 	return nil
 }
 
@@ -154,11 +170,13 @@ func checkAttributes(attrs []xml.Attr, what string) error {
 		if attrs[i].Name.Space == "xmlns" {
 			continue
 		}
+
 		for j := range attrs[:i] {
 			if attrs[j].Name.Local == attrs[i].Name.Local && attrs[j].Name.Space != "xmlns" {
 				return malformed("%s has an attribute twice", what)
 			}
 		}
 	}
+
 	return nil
 }

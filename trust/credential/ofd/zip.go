@@ -66,10 +66,12 @@ func readDirectory(file []byte, b *budget.Budget) ([]header, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	end := file[at:]
 	if u16(end[4:]) != 0 || u16(end[6:]) != 0 || u16(end[8:]) != u16(end[10:]) {
 		return nil, malformed("the zip file spans several disks")
 	}
+
 	count := uint64(u16(end[10:]))
 	size := uint64(u32(end[12:]))
 	begin := uint64(u32(end[16:]))
@@ -78,12 +80,14 @@ func readDirectory(file []byte, b *budget.Budget) ([]header, error) {
 			return nil, err
 		}
 	}
+
 	switch {
 	case count > MaxEntries:
 		return nil, trust.Refuse(trust.TooLarge, "%d entries, want at most %d", count, MaxEntries)
 	case begin > uint64(at) || size != uint64(at)-begin:
 		return nil, malformed("the central directory does not end where its end record begins")
 	}
+
 	rest := file[begin:at]
 	headers := make([]header, 0, count)
 	for range count {
@@ -91,23 +95,29 @@ func readDirectory(file []byte, b *budget.Budget) ([]header, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		if err := h.readLocal(file[:begin], b); err != nil {
 			return nil, err
 		}
+
 		headers = append(headers, h)
 		rest = rest[length:]
 	}
+
 	if len(rest) != 0 {
 		return nil, malformed("%d bytes after the %d entries of the central directory", len(rest), count)
 	}
+
 	if err := checkExtents(file[:begin], headers); err != nil {
 		return nil, err
 	}
+
 	for i := range headers { // entries do not overlap, so each byte is searched once
 		if err := headers[i].checkRecords(file[:begin]); err != nil {
 			return nil, err
 		}
 	}
+
 	return headers, nil
 }
 
@@ -120,6 +130,7 @@ func readZip64End(before []byte, count, size, begin uint64) (at int, count64, si
 	if room < zip64EndSize || offset > room-zip64EndSize || u32(locator[4:]) != 0 {
 		return 0, 0, 0, 0, malformed("damaged zip64 end record")
 	}
+
 	at = int(offset)
 	end := before[at : len(before)-locatorSize]
 	count64 = binary.LittleEndian.Uint64(end[32:])
@@ -131,6 +142,7 @@ func readZip64End(before []byte, count, size, begin uint64) (at int, count64, si
 		!agree(count, 0xffff, count64) || !agree(size, zip64Sentinel, size64) || !agree(begin, zip64Sentinel, begin64) {
 		return 0, 0, 0, 0, malformed("damaged zip64 end record, or one that contradicts the end record")
 	}
+
 	return at, count64, size64, begin64, nil
 }
 
@@ -142,28 +154,35 @@ func readZip64(extra []byte, numbers ...*uint32) bool {
 		if size > len(extra)-4 {
 			break
 		}
+
 		field := extra[4 : 4+size]
 		extra = extra[4+size:]
 		if id != zip64Extra {
 			continue
 		}
+
 		for _, n := range numbers {
 			if *n != zip64Sentinel {
 				continue
 			}
+
 			if len(field) < 8 || binary.LittleEndian.Uint64(field) >= zip64Sentinel {
 				return false
 			}
+
 			*n = uint32(binary.LittleEndian.Uint64(field))
 			field = field[8:]
 		}
+
 		break
 	}
+
 	for _, n := range numbers {
 		if *n == zip64Sentinel {
 			return false
 		}
 	}
+
 	return true
 }
 
@@ -176,11 +195,14 @@ func otherPath(extra []byte, path string) bool {
 		if size > len(extra)-4 {
 			return false
 		}
+
 		if field := extra[4 : 4+size]; id == pathExtra && size >= before && string(field[before:]) != path {
 			return true
 		}
+
 		extra = extra[4+size:]
 	}
+
 	return false
 }
 
@@ -192,6 +214,7 @@ func findEnd(file []byte) (int, error) {
 	if at < lowest || at+endSize > len(file) || at+endSize+u16(file[at+20:]) != len(file) {
 		return 0, malformed("not a zip file, or truncated: no end of the central directory")
 	}
+
 	return at, nil
 }
 
@@ -199,12 +222,14 @@ func readEntry(rest []byte) (h header, length int, err error) {
 	if len(rest) < directorySize || !bytes.HasPrefix(rest, []byte("PK\x01\x02")) {
 		return h, 0, malformed("damaged central directory")
 	}
+
 	name := u16(rest[28:])
 	extra := u16(rest[30:])
 	comment := u16(rest[32:])
 	if length = directorySize + name + extra + comment; length > len(rest) {
 		return h, 0, malformed("damaged central directory")
 	}
+
 	h = header{
 		rawName:      rest[directorySize : directorySize+name],
 		method:       u16(rest[10:]),
@@ -218,6 +243,7 @@ func readEntry(rest []byte) (h header, length int, err error) {
 			h.name = text
 		}
 	}
+
 	offset := u32(rest[42:])
 	sound := readZip64(rest[directorySize+name:directorySize+name+extra], &h.uncompressed, &h.compressed, &offset)
 	h.offset = int(offset)
@@ -235,6 +261,7 @@ func readEntry(rest []byte) (h header, length int, err error) {
 	case u16(rest[34:]) != 0:
 		return h, 0, malformed("an entry on another disk")
 	}
+
 	return h, length, nil
 }
 
@@ -250,16 +277,20 @@ func (h *header) decompress(file []byte) (data []byte, err error) {
 		if uint64(h.uncompressed) > deflateRatio*uint64(len(compressed)) {
 			return nil, malformed("the entry %.64q claims a size that its data cannot have", h.name)
 		}
+
 		source := bytes.NewReader(compressed)
 		r := inflaters.Get().(io.Reader)
 		defer inflaters.Put(r)
+
 		if err := r.(flate.Resetter).Reset(source, nil); err != nil {
 			return nil, malformed("the entry %.64q is damaged", h.name)
 		}
+
 		data = make([]byte, h.uncompressed)
 		if _, err := io.ReadFull(r, data); err != nil {
 			return nil, malformed("the entry %.64q is damaged", h.name)
 		}
+
 		var more [1]byte
 		n, err := r.Read(more[:])
 		h.tail = source.Len() > 0
@@ -267,8 +298,10 @@ func (h *header) decompress(file []byte) (data []byte, err error) {
 			return nil, malformed("the entry %.64q does not have its declared size", h.name)
 		}
 	}
+
 	if crc32.ChecksumIEEE(data) != h.crc {
 		return nil, malformed("the entry %.64q is damaged: CRC mismatch", h.name)
 	}
+
 	return data, nil
 }

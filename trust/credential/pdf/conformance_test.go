@@ -35,13 +35,16 @@ func TestConformanceSignaturesVerify(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		c, err := read(file)
 		if !errors.Is(err, want.err) {
 			t.Errorf("Read(%s) = %v, want %v", name, err, want.err)
 		}
+
 		if err != nil {
 			continue
 		}
+
 		c = c.Extend(func(*credential.Credential) bool { return true })
 		_, intact := c.Sealed.Parties(nil)
 		if intact == want.altered || (c.File.Sealed < len(file)) != want.longer || c.Issued == 0 {

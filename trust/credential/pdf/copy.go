@@ -29,6 +29,7 @@ func CopyEntry(items []ofd.Item) string {
 	for _, item := range items {
 		fmt.Fprintf(&entry, "<%x><%x>\n", utf8BOM+item.Name, utf8BOM+item.Value)
 	}
+
 	return "/" + CopyName + "[" + entry.String() + "]"
 }
 
@@ -38,6 +39,7 @@ func (r *reader) readCopy(c *credential.Credential, own signature) error {
 		if len(bytes.TrimLeft(later, whitespace)) == 0 {
 			return trust.Refuse(trust.Malformed, "the PDF was damaged in transport: white space follows its end")
 		}
+
 		// An update can supply another dictionary around the same value.
 		signed := find(r.file[:own.end], r.budget).framed
 		own.fields = nil
@@ -45,16 +47,20 @@ func (r *reader) readCopy(c *credential.Credential, own signature) error {
 			own.fields = signed[i].fields
 		}
 	}
+
 	items, ok := copyFields(own.fields)
 	if !ok {
 		return trust.Refuse(trust.Malformed, "the fields of the PDF copy are missing or unreadable")
 	}
+
 	if err := ofd.MetadataOf(items).Describe(c); err != nil {
 		return err
 	}
+
 	if c.Identifier == "" || c.CopyUntil.IsZero() || c.Original == nil {
 		return trust.Refuse(trust.Malformed, "the PDF copy lacks its identifier, its expiry or its original's signer")
 	}
+
 	return nil
 }
 
@@ -64,14 +70,17 @@ func copyFields(o objects.Object) (items []ofd.Item, ok bool) {
 	if len(written) == 0 || len(written)%2 != 0 || len(written) > 2*maxCopyFields {
 		return nil, false
 	}
+
 	for pair := range slices.Chunk(written, 2) {
 		name, isName := utf8Text(pair[0])
 		value, isValue := utf8Text(pair[1])
 		if !isName || !isValue {
 			return nil, false
 		}
+
 		items = append(items, ofd.Item{Name: name, Value: value})
 	}
+
 	return items, true
 }
 

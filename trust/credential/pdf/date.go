@@ -19,15 +19,18 @@ func parseDate(written []byte) trust.Time {
 	if len(digits) < len("20060102") || len(digits) > len("20060102150405") {
 		return 0
 	}
+
 	switch {
 	case zone == "":
 		zone = "+0800"
 	case zone[0] == 'Z':
 		zone = "+0000"
 	}
+
 	t, err := time.Parse("20060102150405-0700", (digits + "000000")[:14]+(zone + "0000")[:5])
 	if err != nil || t.Unix() <= 0 {
 		return 0
 	}
+
 	return trust.TimeOf(t)
 }

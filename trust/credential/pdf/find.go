@@ -41,10 +41,12 @@ func find(file []byte, b *budget.Budget) *walk {
 	if w.f, w.damage = objects.Open(file, b); w.damage != nil {
 		return w
 	}
+
 	catalog := as[objects.Dict](w, w.f.Trailer().Get("Root"))
 	if catalog.Len() == 0 {
 		w.damage = cmp.Or(w.damage, trust.Refuse(trust.Malformed, "the PDF has no catalog"))
 	}
+
 	w.tree(as[objects.Dict](w, catalog.Get("AcroForm")).Get("Fields"), "Fields", field{}, 0)
 	w.tree(objects.Array{catalog.Get("Pages")}, "Pages", field{}, 0)
 	return w
@@ -63,6 +65,7 @@ func (w *walk) first(o objects.Object, role objects.Name) bool {
 	if !indirect {
 		return o != nil
 	}
+
 	again := w.seen[visit{ref, role}]
 	w.seen[visit{ref, role}] = true
 	return !again
@@ -75,9 +78,11 @@ func (f field) below(d objects.Dict) field {
 	if kind := d.Get("FT"); kind != nil {
 		f.kind = kind
 	}
+
 	if value := d.Get("V"); value != nil {
 		f.value = value
 	}
+
 	return f
 }
 
@@ -90,13 +95,16 @@ func (w *walk) tree(nodes objects.Object, role objects.Name, above field, depth 
 		)
 		return
 	}
+
 	if !w.first(nodes, role+"[]") {
 		return
 	}
+
 	for _, o := range as[objects.Array](w, nodes) {
 		if !w.first(o, role) {
 			continue
 		}
+
 		switch node := as[objects.Dict](w, o); role {
 		case "Pages":
 			w.tree(node.Get("Annots"), "Annots", field{}, depth)
@@ -115,19 +123,23 @@ func (w *walk) field(f field) {
 	if as[objects.Name](w, f.kind) != "Sig" || !w.first(f.value, "V") {
 		return
 	}
+
 	d := as[objects.Dict](w, f.value)
 	if (d.Get("ByteRange") == nil && d.Get("Contents") == nil) || as[objects.Name](w, d.Get("Type")) == "DocTimeStamp" {
 		return // a field that waits for its signature, or a third party's time stamp
 	}
+
 	if d.HasRepeatedKey() {
 		w.fault = trust.Refuse(trust.Malformed, "a signature dictionary of the PDF repeats a key")
 	}
+
 	var numbers [4]int64
 	if written := as[objects.Array](w, d.Get("ByteRange")); len(written) == len(numbers) {
 		for i, n := range written {
 			numbers[i] = as[int64](w, n)
 		}
 	}
+
 	s, ok := spanOf(numbers)
 	value := as[objects.String](w, d.Get("Contents"))
 	switch {

@@ -30,6 +30,7 @@ func spanOf(n [4]int64) (span, bool) {
 	if n[0] != 0 || n[1] <= 0 || n[2] <= n[1] || n[2] > limit || n[3] <= 0 || n[3] >= limit {
 		return span{}, false
 	}
+
 	return span{int(n[1]), int(n[2]), int(n[2] + n[3])}, true
 }
 
@@ -72,19 +73,23 @@ func declarations(file []byte, b *budget.Budget) (found []declaration, err error
 	if err := b.Take(len(file), budget.Look); err != nil {
 		return nil, err
 	}
+
 	for at := 0; ; {
 		skip := bytes.Index(file[at:], []byte(key))
 		if skip < 0 {
 			return found, nil
 		}
+
 		at += skip + len(key)
 		if err := b.Take(1, budget.Element); err != nil {
 			return nil, err
 		}
+
 		if s, ok := spanOf(fourNumbers(file[at:min(len(file), at+256)])); ok {
 			if len(found) == maxRanges {
 				return found, errTooManyRanges
 			}
+
 			found = append(found, declaration{s, at})
 		}
 	}
@@ -96,12 +101,14 @@ func fourNumbers(text []byte) (n [4]int64) {
 	if !ok {
 		return n
 	}
+
 	for i := range n {
 		text = bytes.TrimLeft(text, whitespace+"+")
 		for ; len(text) > 0 && text[0] >= '0' && text[0] <= '9' && n[i] < 1<<40; text = text[1:] {
 			n[i] = n[i]*10 + int64(text[0]-'0')
 		}
 	}
+
 	return n
 }
 
@@ -113,14 +120,18 @@ func (r *reader) hash(spans []span) error {
 		if _, done := r.sums[s]; done {
 			continue
 		}
+
 		if r.hashed += s.size(); r.hashed > maxHashed {
 			return errTooManyRanges
 		}
+
 		if err := r.budget.Take(s.size(), budget.Byte); err != nil {
 			return err
 		}
+
 		r.sums[s] = sm3.Sum(s.parts(r.file)...)
 	}
+
 	return nil
 }
 
@@ -129,5 +140,6 @@ func (r *reader) ranges() (all []credential.Range) {
 	for _, s := range slices.SortedFunc(maps.Keys(r.sums), span.compare) {
 		all = append(all, credential.Range{Digest: r.sums[s], End: s.end})
 	}
+
 	return all
 }

@@ -37,15 +37,18 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 	if len(file) > MaxFile {
 		return nil, trust.Refuse(trust.TooLarge, "file of %d bytes, want at most %d", len(file), MaxFile)
 	}
+
 	r := &reader{file: file, budget: b, sums: map[span]trust.Digest{}}
 	c, err := r.read()
 	if err != nil && len(r.sums) > 0 && b.Take(len(file), budget.Byte) == nil {
 		c = &credential.Credential{Format: Format, Digest: sm3.Sum(file), File: &credential.File{Flaw: err}}
 		err = nil
 	}
+
 	if err := cmp.Or(b.Err(), err); err != nil {
 		return nil, err
 	}
+
 	c.File.Ranges = r.ranges()
 	c.File.Size = len(file)
 	return c, nil
@@ -59,10 +62,13 @@ func (r *reader) read() (*credential.Credential, error) {
 			spans = append(spans, d.span)
 		}
 	}
+
 	if err := cmp.Or(r.hash(spans), tooMany); err != nil {
 		return nil, err
 	}
+
 	w := find(r.file, r.budget)
+
 	// an update can drop a signature from the form, or break the cross-references
 	for _, s := range slices.Backward(spans) {
 		if s.end < len(r.file) && s.delimited(r.file) && !w.has(s) {
@@ -72,28 +78,35 @@ func (r *reader) read() (*credential.Credential, error) {
 			})...)
 		}
 	}
+
 	slices.SortFunc(w.framed, func(a, b signature) int { return a.compare(b.span) })
 	spans = spans[:0]
 	for _, s := range w.framed {
 		spans = append(spans, s.span)
 	}
+
 	if err := cmp.Or(r.hash(spans), w.fault); err != nil {
 		return nil, err
 	}
+
 	if len(w.framed) == 0 {
 		return nil, r.whyNone(w, declared)
 	}
+
 	c, err := r.credential(w.framed)
 	if _, damaged := err.(*trust.Refusal); damaged && w.encrypted() {
 		return nil, credential.ErrEncrypted // the value, or the fields of a copy, may be ciphertext
 	}
+
 	if err != nil || w.unframed == 0 {
 		return c, err
 	}
+
 	c.Later = nil
 	if c.File.Sealed == len(r.file) {
 		return nil, credential.ErrRewritten // somebody signed a file whose earlier signature was broken already
 	}
+
 	return c, nil
 }
 
@@ -103,6 +116,7 @@ func (r *reader) whyNone(w *walk, declared []declaration) error {
 	lacksLineEnd := func(d declaration) bool {
 		return beyond(d) && d.delimited(r.file) && d.end-len(r.file) <= len("\r\n")
 	}
+
 	displaced := func(d declaration) bool { return !d.delimited(r.file) || d.end != len(r.file) }
 	switch {
 	case w.encrypted():
@@ -112,6 +126,7 @@ func (r *reader) whyNone(w *walk, declared []declaration) error {
 	case w.unframed > 0, w.damage != nil && slices.ContainsFunc(declared, displaced):
 		return credential.ErrRewritten
 	}
+
 	return cmp.Or(w.damage, credential.ErrUnsigned)
 }
 
@@ -126,6 +141,7 @@ func (r *reader) credential(framed []signature) (*credential.Credential, error) 
 		if err == nil {
 			err = read.Unusable()
 		}
+
 		switch {
 		case i == 0 && errors.As(err, new(credential.UnacceptedForm)):
 			return nil, err
@@ -135,10 +151,12 @@ func (r *reader) credential(framed []signature) (*credential.Credential, error) 
 			read = new(sealcheck.Signature)
 			read.Record(sealcheck.StepStructure, sealcheck.Unknown, sealcheck.CodeMalformed, err.Error())
 		}
+
 		x.signatures = append(x.signatures, read)
 		signers = append(signers, read.Signer)
 		x.ranges = append(x.ranges, credential.Range{Digest: r.sums[s.span], End: s.end})
 	}
+
 	own := framed[0]
 	c := x.under(&credential.Credential{Format: Format, File: new(credential.File), Later: signers[1:]}, 0)
 	if value := x.signatures[0].Parsed.Sealed; value != nil && value.Property == CopyName {
@@ -148,11 +166,13 @@ func (r *reader) credential(framed []signature) (*credential.Credential, error) 
 			return nil, err
 		}
 	}
+
 	value := bytes.TrimRight(own.value, "\x00")
 	later := r.file[own.end:]
 	if err := r.budget.Take(len(value)+len(later), budget.Byte); err != nil {
 		return nil, err
 	}
+
 	// The range's digest stands for its bytes, which saves a pass over the file.
 	c.Digest = sm3.Sum(c.File.Own[:], binary.BigEndian.AppendUint32(nil, uint32(len(value))), value, later)
 	return c, nil

@@ -68,12 +68,14 @@ func TestReadFindsTheSignature(t *testing.T) {
 			if layout != pdfbuild.Table && strings.Contains(name, "damaged") {
 				continue
 			}
+
 			file := seal(pdfbuild.New(pdfbuild.Page{Lines: []string{"x"}, Layout: layout}), place).Data
 			c, err := read(file)
 			if err != nil {
 				t.Errorf("%s, layout %d: Read = %v", name, layout, err)
 				continue
 			}
+
 			from, to := pdftest.Gap(file)
 			own := credential.Range{Digest: sm3.Sum(file[:from], file[to:]), End: len(file)}
 			_, intact := c.Sealed.Parties(nil)
@@ -97,10 +99,12 @@ func TestReadRejects(t *testing.T) {
 			return r
 		}})
 	}
+
 	wide := ranged(func(r *[4]int) {
 		r[2]++
 		r[3]--
 	})
+
 	const (
 		rewritten = "saved anew"
 		unsigned  = "no signature"
@@ -183,6 +187,7 @@ func TestIssuerIsWhoSignedFirst(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		issuer := got.Signer.KeyID()
 		got = got.Extend(func(next *credential.Credential) bool { return next.Signer.KeyID() == issuer })
 		if got.File.Sealed != len(c.sealed.Data) ||
@@ -200,6 +205,7 @@ func TestAppendedRangesDisplaceNothing(t *testing.T) {
 	for i := range 50 {
 		file = fmt.Appendf(file, "/ByteRange[0 1 2 %d]", 4<<20-i)
 	}
+
 	c, err := pdf.Read(append(file, make([]byte, 4<<20)...), budget.New(budget.Second, nil))
 	if err != nil || c.File.Flaw == nil || c.File.Ranges[0].Digest != own.File.Own {
 		t.Errorf("Read = %+v, %v, want a flaw and the issuer's range", c, err)
@@ -212,6 +218,7 @@ func TestReadSpendsItsBudget(t *testing.T) {
 	if _, err := pdf.Read(file, b); err != nil {
 		t.Fatal(err)
 	}
+
 	needed := budget.Second - b.Left()
 	for work := budget.Work(0); work < needed; work += needed / 50 {
 		if c, err := pdf.Read(file, budget.New(work, nil)); !errors.Is(err, budget.ErrSpent) {
@@ -242,6 +249,7 @@ func TestSigningTime(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if c, err := read(f.Data); err != nil || c.Issued != want {
 			t.Errorf("/M(%s): Read = %+v, %v, want the time %s", written, c, err, want)
 		}
@@ -257,6 +265,7 @@ func TestEncrypted(t *testing.T) {
 		f.Data = slices.Concat(f.Data[:at], []byte("/Encrypt<<>>"), f.Data[at:])
 		return pdftest.Seal(t, f, pdftest.Signing{Value: v}).Data
 	}
+
 	// without them, only /M has a time
 	for attributes, want := range map[bool]trust.Time{true: ofdtest.Signed, false: 0} {
 		c, err := read(encrypted(pdfbuild.Table, ofdtest.Value{
@@ -267,10 +276,12 @@ func TestEncrypted(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if _, intact := c.Sealed.Parties(nil); !intact || c.Issued != want || c.File.Sealed != c.File.Size {
 			t.Errorf("intact %v, issued %s, %+v, want the whole file sealed at %s", intact, c.Issued, c.File, want)
 		}
 	}
+
 	asCopy := ofdtest.Value{
 		Form:     ofdtest.V4,
 		Signer:   by,
@@ -294,14 +305,17 @@ func FuzzRead(f *testing.F) {
 		f.Add(one.Data)
 		f.Add(seal(one, pdfbuild.Signature{}).Update(objects{field: "null"}).Data)
 	}
+
 	f.Fuzz(func(t *testing.T, file []byte) {
 		c, err := pdf.Read(file, budget.New(budget.Second/10, nil))
 		if err != nil || c.File.Flaw != nil {
 			return
 		}
+
 		if !slices.Contains(c.File.Ranges, credential.Range{Digest: c.File.Own, End: c.File.Sealed}) {
 			t.Errorf("File = %+v, want the issuer's range among the ranges", c.File)
 		}
+
 		c.Sealed.Parties(nil)
 	})
 }
@@ -312,5 +326,6 @@ func read(file []byte) (*credential.Credential, error) {
 	if err == nil {
 		err = c.File.Flaw
 	}
+
 	return c, err
 }

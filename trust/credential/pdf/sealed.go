@@ -37,6 +37,7 @@ func (x sealed) WithLater(c *credential.Credential, i int) *credential.Credentia
 	if x.signatures[i+1].Unusable() != nil {
 		return nil
 	}
+
 	return x.under(c, i+1)
 }
 
@@ -57,6 +58,7 @@ func (x sealed) Parties(known []*certs.Certificate) ([]credential.Party, bool) {
 	for i, s := range x.signatures {
 		all[i] = s.Verify(sealcheck.Untrusted(), false)
 	}
+
 	return sealcheck.Parties(all, x.issuer, known)
 }
 

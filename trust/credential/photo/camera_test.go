@@ -86,6 +86,7 @@ func (p *pose) sees(x, y float64) (u, v float64) {
 		v = p.eye.y + t*ray.y
 		height = 4 * p.bulge * min(u*u, 0.64)
 	}
+
 	return u, v
 }
 
@@ -97,6 +98,7 @@ func (p *pose) shoot(paper *paper, width int, rng *rand.Rand) image.Image {
 		photo.Cb[i] = 124
 		photo.Cr[i] = 131
 	}
+
 	const step = 8 // pixels between two traced rays; those between are interpolated
 	pixel := 1 / (focal * float64(width))
 	for row := range photo.Rect.Dy() {
@@ -112,9 +114,11 @@ func (p *pose) shoot(paper *paper, width int, rng *rand.Rand) image.Image {
 				shade := (35+0.78*paper.shade(u+(nextU-u)*share, v+(nextV-v)*share))*light + 3*rng.NormFloat64()
 				photo.Y[row*photo.YStride+column+i] = byte(min(max(shade, 0), 255))
 			}
+
 			u = nextU
 			v = nextV
 		}
 	}
+
 	return photo
 }

@@ -18,6 +18,7 @@ func TestConformanceImages(t *testing.T) {
 	if err != nil {
 		t.Fatalf("no pictures in %s", root)
 	}
+
 	var index []struct {
 		File string  `json:"file"`
 		Text *string `json:"text"`
@@ -25,9 +26,11 @@ func TestConformanceImages(t *testing.T) {
 	if err := json.Unmarshal(raw, &index); err != nil {
 		t.Fatal(err)
 	}
+
 	if len(index) == 0 {
 		t.Error("the index names no picture")
 	}
+
 	named := map[string]bool{}
 	for _, c := range index {
 		named[c.File] = true
@@ -35,6 +38,7 @@ func TestConformanceImages(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		got, err := Read(data, nil, nil)
 		switch {
 		case c.Text == nil && err == nil:
@@ -43,18 +47,22 @@ func TestConformanceImages(t *testing.T) {
 			t.Errorf("%s: Read = %.40q, %v, want %.40q", c.File, got, err, *c.Text)
 		}
 	}
+
 	files, err := os.ReadDir(root)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, f := range files { // also read images without an expected result
 		if ext := filepath.Ext(f.Name()); named[f.Name()] || (ext != ".png" && ext != ".jpg" && ext != ".jpeg") {
 			continue
 		}
+
 		data, err := os.ReadFile(filepath.Join(root, f.Name()))
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		text, err := Read(data, nil, nil)
 		t.Logf("%s: %d characters, %v", f.Name(), len(text), err)
 	}

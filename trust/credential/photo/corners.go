@@ -26,13 +26,17 @@ func newPlane(g gray) *plane {
 			for _, shade := range part {
 				sum += int(shade)
 			}
+
 			n += len(part)
 		}
+
 		means[i] = float32(sum) / float32(n)
 	}
+
 	for i, mean := range boxMean(means, p.limits.width, 3) {
 		p.limits.pixels[i] = byte(max(0, mean*0.97-1))
 	}
+
 	return p
 }
 
@@ -63,6 +67,7 @@ func (r *runs) length() int { return r[0] + r[1] + r[2] + r[3] + r[4] }
 // crossCorner compares the runs with 1:1:3:1:1. It measures from edge to like edge, which blur and glare do not change.
 func (r *runs) crossCorner() bool {
 	all := r.length()
+
 	// half a module and 0.7 pixels
 	near := func(n, modules int) bool { return max(14*n-2*modules*all, 2*modules*all-14*n) <= all+10 }
 	return all >= 7 &&
@@ -88,17 +93,20 @@ func (p *plane) findCorners(pay afford) {
 			if shade < limits[x>>3] == dark {
 				continue
 			}
+
 			r[0], r[1], r[2], r[3], r[4] = r[1], r[2], r[3], r[4], x-start
 			start = x
 			dark = !dark
 			if dark || r[2] < 3 || !r.crossCorner() {
 				continue
 			}
+
 			if c, ok := p.confirm(x-r[4]-r[3]-(r[2]+1)/2, y, r.length(), pay); ok && pay(len(found), compareCost) {
 				found = merge(found, c)
 			}
 		}
 	}
+
 	slices.SortStableFunc(found, func(a, b corner) int { return b.hits - a.hits })
 	p.corners = found
 }
@@ -108,21 +116,25 @@ func (p *plane) confirm(x, y, width int, pay afford) (corner, bool) {
 	if !pay(4*width, stepCost) {
 		return corner{}, false
 	}
+
 	down, height, ok := p.cross(x, y, 0, 1, 2*width)
 	if !ok || 3*height < width || !pay(6*width+4*height, stepCost) {
 		return corner{}, false
 	}
+
 	middleY := float64(y) + down
 	right, width, ok := p.cross(x, int(middleY), 1, 0, width)
 	if !ok {
 		return corner{}, false
 	}
+
 	c := corner{at: complex(float64(x)+right, middleY), module: float64(width+height) / 14, hits: 1}
 	_, _, falling := p.cross(int(real(c.at)), int(middleY), 1, 1, width+height)
 	_, _, rising := p.cross(int(real(c.at)), int(middleY), 1, -1, width+height)
 	if falling && rising {
 		c.hits = 3
 	}
+
 	return c, falling || rising
 }
 
@@ -133,6 +145,7 @@ func (p *plane) cross(x, y, dx, dy, reach int) (offset float64, length int, ok b
 	if !ok {
 		return 0, 0, false
 	}
+
 	after, ok := p.rings(x+dx, y+dy, dx, dy, reach-1)
 	r := runs{before[2], before[1], before[0] + after[0], after[1], after[2]}
 	return float64(2*(after[0]-before[0])+after[1]-before[1])/4 + 1, r.length(), ok && r.crossCorner()
@@ -145,15 +158,18 @@ func (p *plane) rings(x, y, dx, dy, reach int) (lengths [3]int, ok bool) {
 		if x < 0 || y < 0 || x >= p.width || y >= p.height {
 			return lengths, run == 2
 		}
+
 		if dark := p.pixels[y*p.width+x] < p.limit(x, y); dark == (run == 1) {
 			run++
 			if run == 3 {
 				return lengths, true
 			}
 		}
+
 		lengths[run]++
 		x, y = x+dx, y+dy
 	}
+
 	return lengths, false
 }
 
@@ -170,5 +186,6 @@ func merge(found []corner, c corner) []corner {
 			return found
 		}
 	}
+
 	return append(found, c)
 }

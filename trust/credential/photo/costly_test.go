@@ -24,6 +24,7 @@ func TestCanceled(t *testing.T) {
 			t.Errorf("%s: Read = %q, %v, want %v", name, got, err, budget.ErrEnded)
 		}
 	}
+
 	s := newSearch(1<<20, nil, budget.New(budget.Second, ended))
 	s.scanSizes(luminance(code(t, text, 4)), 1)
 	if _, err := s.result(); len(s.texts) > 0 || !errors.Is(err, budget.ErrEnded) {
@@ -39,6 +40,7 @@ func texture(width, height, size int) *image.Gray {
 	for i := range g.Pix {
 		g.Pix[i] = blots.interpolate(float64(i%width)/float64(size)+1, float64(i/width)/float64(size)+1)
 	}
+
 	return g
 }
 
@@ -86,6 +88,7 @@ func BenchmarkPrices(b *testing.B) {
 				_, _ = Read(data, isCredential, work)
 				charged += budget.Second - work.Left()
 			}
+
 			b.ReportMetric(float64(b.Elapsed())/float64(charged), "ns/work")
 		})
 	}

@@ -19,10 +19,12 @@ import (
 // decodeModules corrects errors and returns the text, or "". The modules may be mirrored.
 func decodeModules(size int, dark func(x, y int) bool) (text string) {
 	defer func() { _ = recover() }() // the library derives indexes from the bits, and can panic
+
 	bits, err := gozxing.NewSquareBitMatrix(size)
 	if err != nil {
 		return ""
 	}
+
 	for y := range size {
 		for x := range size {
 			if dark(x, y) {
@@ -30,21 +32,26 @@ func decodeModules(size int, dark func(x, y int) bool) (text string) {
 			}
 		}
 	}
+
 	parser, err := decoder.NewBitMatrixParser(bits)
 	if err != nil {
 		return ""
 	}
+
 	if text = decodeMatrix(parser); text != "" {
 		return text
 	}
+
 	parser.Remask()
 	parser.SetMirror(true)
 	if _, err := parser.ReadVersion(); err != nil {
 		return ""
 	}
+
 	if _, err := parser.ReadFormatInformation(); err != nil {
 		return ""
 	}
+
 	parser.Mirror()
 	return decodeMatrix(parser)
 }
@@ -55,18 +62,22 @@ func decodeMatrix(parser *decoder.BitMatrixParser) string {
 	if err != nil {
 		return ""
 	}
+
 	format, err := parser.ReadFormatInformation()
 	if err != nil {
 		return ""
 	}
+
 	codewords, err := parser.ReadCodewords()
 	if err != nil {
 		return ""
 	}
+
 	blocks, err := decoder.DataBlock_GetDataBlocks(codewords, version, format.GetErrorCorrectionLevel())
 	if err != nil {
 		return ""
 	}
+
 	var data []byte
 	corrector := reedsolomon.NewReedSolomonDecoder(reedsolomon.GenericGF_QR_CODE_FIELD_256)
 	for _, block := range blocks {
@@ -75,13 +86,16 @@ func decodeMatrix(parser *decoder.BitMatrixParser) string {
 		for i, word := range block.GetCodewords() {
 			words[i] = int(word)
 		}
+
 		if corrector.Decode(words, len(words)-n) != nil {
 			return ""
 		}
+
 		for _, word := range words[:n] {
 			data = append(data, byte(word))
 		}
 	}
+
 	s := segments{bits: common.NewBitSource(data), version: version, eci: undeclared}
 	return s.read()
 }
@@ -109,10 +123,12 @@ func (s *segments) read() string {
 		if mode == decoder.Mode_TERMINATOR {
 			break
 		}
+
 		if err != nil || s.readSegment(mode) != nil {
 			return ""
 		}
 	}
+
 	s.flush()
 	return string(s.text)
 }
@@ -134,10 +150,12 @@ func (s *segments) readSegment(mode *decoder.Mode) (err error) {
 			return gozxing.NewFormatException()
 		}
 	}
+
 	count, err := s.bits.ReadBits(mode.GetCharacterCountBits(s.version))
 	if err != nil {
 		return err
 	}
+
 	switch mode {
 	case decoder.Mode_NUMERIC:
 		s.pending, err = decoder.DecodedBitStreamParser_decodeNumericSegment(s.bits, s.pending, count)
@@ -156,6 +174,7 @@ func (s *segments) readSegment(mode *decoder.Mode) (err error) {
 			s.pending = append(s.pending, byte(b))
 		}
 	}
+
 	return err
 }
 
@@ -164,6 +183,7 @@ func (s *segments) flush() {
 	if !ok { // keep the bytes, as a scanner does
 		text = string(s.pending)
 	}
+
 	s.text = append(s.text, text...)
 	s.pending = s.pending[:0]
 }
@@ -189,10 +209,12 @@ func decodeDeclared(eci int, b []byte) (text string, ok bool) {
 	case utf32LE:
 		return decodeUTF32(b, binary.LittleEndian)
 	}
+
 	known, _ := common.GetCharacterSetECIByValue(eci) // nil with an error
 	if known == nil {
 		return "", false
 	}
+
 	text, err := known.GetCharset().NewDecoder().String(string(b))
 	return text, err == nil
 }
@@ -203,7 +225,9 @@ func decodeUTF32(b []byte, order binary.ByteOrder) (text string, ok bool) {
 		if len(unit) < 4 || !utf8.ValidRune(rune(order.Uint32(unit))) {
 			return "", false
 		}
+
 		out = utf8.AppendRune(out, rune(order.Uint32(unit)))
 	}
+
 	return string(out), true
 }

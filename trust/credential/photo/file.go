@@ -31,6 +31,7 @@ func inspect(data []byte) (file, error) {
 	if len(data) > MaxBytes {
 		return file{}, trust.Refuse(trust.TooLarge, "the image has %d bytes, want at most %d", len(data), MaxBytes)
 	}
+
 	f := file{data: data, price: 2*budget.Pixel + 2*budget.Look} // assumes four 16-bit channels
 	config := jpeg.DecodeConfig
 	most := MaxPixels
@@ -50,14 +51,17 @@ func inspect(data []byte) (file, error) {
 	default:
 		return file{}, trust.Refuse(trust.Malformed, "the image is not PNG, JPEG or WebP")
 	}
+
 	size, err := config(bytes.NewReader(data))
 	if err != nil {
 		return file{}, unreadable(err)
 	}
+
 	if size.Width < 1 || size.Height < 1 || size.Width > most/size.Height {
 		return file{}, trust.Refuse(trust.TooLarge, "the image has %d × %d pixels, want at most %d in total",
 			size.Width, size.Height, most)
 	}
+
 	f.width = size.Width
 	f.height = size.Height
 	return f, nil
@@ -70,6 +74,7 @@ func (f file) decode(b *budget.Budget) (g gray, sharp bool, err error) {
 			return half.gray, half.sharp, err
 		}
 	}
+
 	g, err = f.decodeWhole(b)
 	return g, false, err
 }
@@ -79,10 +84,12 @@ func (f file) decodeWhole(b *budget.Budget) (gray, error) {
 	if err := b.Take(f.pixels(), f.price); err != nil {
 		return gray{}, err
 	}
+
 	img, err := f.open(&pacedReader{data: f.data, budget: b})
 	if err != nil {
 		return gray{}, unreadable(err)
 	}
+
 	return luminance(img), nil
 }
 
@@ -97,9 +104,11 @@ func (r *pacedReader) Read(p []byte) (int, error) {
 	if err := r.budget.Err(); err != nil {
 		return 0, err
 	}
+
 	if len(r.data) == 0 {
 		return 0, io.EOF
 	}
+
 	n := copy(p[:min(len(p), 512)], r.data)
 	r.data = r.data[n:]
 	return n, nil

@@ -20,6 +20,7 @@ func (f frame) scaled(factor float64) frame {
 	for i, c := range f.corners {
 		f.corners[i] = c.scaled(factor)
 	}
+
 	return f
 }
 
@@ -36,6 +37,7 @@ func (p *plane) frames(corners []corner, pay afford) (all []frame) {
 	if n := len(corners); !pay(n*(n-1)/2, legCost) || !pay(n*n*(n+len(p.corners)/2), compareCost) {
 		return nil
 	}
+
 	for i, legs := range p.legs(corners) {
 		for j, right := range legs {
 			for k, down := range legs {
@@ -44,15 +46,18 @@ func (p *plane) frames(corners []corner, pay afford) (all []frame) {
 				if short < 11 || long > min(185, 1.25*short) { // codes have legs of 14 to 170 modules
 					continue
 				}
+
 				if f, ok := join([3]corner{corners[i], corners[j], corners[k]}, right, down); ok {
 					all = append(all, f)
 				}
 			}
 		}
 	}
+
 	if !pay(len(all), joinCost) {
 		return nil
 	}
+
 	slices.SortFunc(all, func(a, b frame) int { return cmp.Compare(a.flaw, b.flaw) })
 	return all
 }
@@ -65,6 +70,7 @@ func join(corners [3]corner, right, down leg) (frame, bool) {
 	if skew >= 0.9 || stretch >= 1 {
 		return frame{}, false
 	}
+
 	unequal := math.Abs(math.Log(right.modules / down.modules))
 	perspective := math.Abs(math.Log(right.weight)) + math.Abs(math.Log(down.weight))
 	faint := 1 / float64(min(corners[0].hits, corners[1].hits, corners[2].hits))
@@ -72,6 +78,7 @@ func join(corners [3]corner, right, down leg) (frame, bool) {
 	if right.blocked || down.blocked {
 		flaw++
 	}
+
 	return frame{corners, [2]float64{right.weight, down.weight}, (right.modules+down.modules)/2 + 7, flaw}, true
 }
 
@@ -89,6 +96,7 @@ func (p *plane) legs(corners []corner) [][]leg {
 				distance >= 220*a.module {
 				continue
 			}
+
 			direction := line * complex(1/distance, 0)
 			from := p.pitch(a, direction)
 			to := p.pitch(b, direction)
@@ -100,6 +108,7 @@ func (p *plane) legs(corners []corner) [][]leg {
 			}
 		}
 	}
+
 	return legs
 }
 
@@ -119,6 +128,7 @@ func (p *plane) pitch(c corner, direction point) float64 {
 	if ahead == 0 || behind == 0 {
 		return 0
 	}
+
 	return (ahead + behind) / 12 // on each side, the edges are 2.5 and 3.5 modules from the middle
 }
 
@@ -133,6 +143,7 @@ func (p *plane) ringEdges(c corner, direction point) (sum float64) {
 		if distance > 9*c.module {
 			return 0
 		}
+
 		at := c.at + direction*complex(distance, 0)
 		above := float64(p.interpolate(real(at), imag(at))) - limit + 0.5
 		if above*before < 0 {
@@ -141,8 +152,10 @@ func (p *plane) ringEdges(c corner, direction point) (sum float64) {
 				sum += distance - step*above/(above-before)
 			}
 		}
+
 		before = above
 	}
+
 	return sum
 }
 
@@ -159,6 +172,7 @@ func (f frame) upright(from gray, size int) gray {
 	for i := range along {
 		along[i] = ((float64(i)+0.5)/perModule - margin - 3.5) / float64(size-7)
 	}
+
 	g := newGray(side, side)
 	first := f.corners[0].at
 	right := f.corners[1].at
@@ -176,5 +190,6 @@ func (f frame) upright(from gray, size int) gray {
 			)
 		}
 	}
+
 	return g
 }

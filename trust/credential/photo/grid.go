@@ -40,6 +40,7 @@ func newGrid(upright gray, size int) *grid {
 			cell[1][uint(y)%perModule] += dy * dy
 		}
 	}
+
 	for axis := range g.waves {
 		w := wave{cos: make([]float32, len(sums)), sin: make([]float32, len(sums)), energy: 1}
 		for i := range sums {
@@ -48,8 +49,10 @@ func newGrid(upright gray, size int) *grid {
 			w.sin[i] = float32(s[1] - s[3])
 			w.energy += float64(s[0] + s[1] + s[2] + s[3])
 		}
+
 		g.waves[axis] = w
 	}
+
 	return g
 }
 
@@ -66,9 +69,11 @@ func (g *grid) follow(radius int) (d drift, tone float64) {
 			strengths[i] = float32(math.Sqrt(float64(cos[i]*cos[i] + sin[i]*sin[i])))
 			tone += float64(strengths[i]) / w.energy / 2
 		}
+
 		g.unwrap(phases, strengths)
 		d[axis] = phases
 	}
+
 	return d, tone
 }
 
@@ -88,6 +93,7 @@ func (g *grid) unwrap(phases, strengths []float32) {
 			level++
 			continue
 		}
+
 		at := queues[level][0]
 		queues[level] = queues[level][1:]
 		column := at % g.side
@@ -96,6 +102,7 @@ func (g *grid) unwrap(phases, strengths []float32) {
 			if !inside[i] || seen[next] {
 				continue
 			}
+
 			seen[next] = true
 			phases[next] -= float32(math.Round(float64(phases[next] - phases[at])))
 			weakness := float64(strongest / (strengths[next] + 1e-3))
@@ -130,8 +137,10 @@ func (g *grid) sample(d drift) []float32 {
 				at := within(y)*g.side + within(x)
 				x, y = u+float64(d[0][at]), v+float64(d[1][at])
 			}
+
 			shades = append(shades, float32(g.upright.interpolate(x*perModule, y*perModule)))
 		}
 	}
+
 	return shades
 }

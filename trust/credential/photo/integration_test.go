@@ -39,6 +39,7 @@ func TestCostlyImages(t *testing.T) {
 		if c.most == 0 {
 			have = budget.Second
 		}
+
 		b := budget.New(have, nil)
 		_, err := Read(c.data, nil, b)
 		if spent := have - b.Left(); !errors.Is(err, c.want) || (c.most != 0 && spent > c.most) {
@@ -109,20 +110,24 @@ func TestSimulatedPhotos(t *testing.T) {
 			} else if err == nil {
 				t.Errorf("%s, photo %d: Read = %.20q, want %.20q", k.name, n, got, text)
 			}
+
 			if err := os.WriteFile(path, file, 0o600); err != nil {
 				t.Fatal(err)
 			}
+
 			out := trusttest.Must(exec.Command(zxing, "-format", "QRCode", "-1", path).Output())
 			if bytes.Contains(out, []byte(text)) {
 				theirs++
 			}
 		}
+
 		t.Logf("%s: of %d photos, Read reads %d and ZXingReader %d", k.name, len(widths), ours, theirs)
 		read += ours
 		if ours < theirs {
 			t.Errorf("%s: Read reads %d photos, want at least ZXingReader's %d", k.name, ours, theirs)
 		}
 	}
+
 	if all := len(kinds) * len(widths); 100*read < 97*all {
 		t.Errorf("Read reads %d of %d photos, want at least 97 %%", read, all)
 	}

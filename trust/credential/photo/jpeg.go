@@ -29,6 +29,7 @@ func decodeHalfSize(data []byte, b *budget.Budget) (halfSize, error) {
 		if err != nil {
 			return halfSize{}, err
 		}
+
 		switch {
 		case marker == 0xdb:
 			err = p.readQuantization(segment)
@@ -47,8 +48,10 @@ func decodeHalfSize(data []byte, b *budget.Budget) (halfSize, error) {
 			if err := p.readScanHeader(segment); err != nil {
 				return halfSize{}, err
 			}
+
 			return p.readScan(b)
 		}
+
 		if err != nil {
 			return halfSize{}, err
 		}
@@ -88,26 +91,32 @@ func (p *jpegDecoder) next() (marker byte, segment []byte, err error) {
 		if p.data[0] != 0xff {
 			return 0, nil, damaged("missing marker")
 		}
+
 		marker = p.data[1]
 		if marker == 0xff { // fill bytes
 			p.data = p.data[1:]
 			continue
 		}
+
 		p.data = p.data[2:]
 		if marker == 0xd8 {
 			continue
 		}
+
 		if len(p.data) < 2 {
 			break
 		}
+
 		size := int(binary.BigEndian.Uint16(p.data))
 		if size < 2 || size > len(p.data) {
 			break
 		}
+
 		segment = p.data[2:size]
 		p.data = p.data[size:]
 		return marker, segment, nil
 	}
+
 	return 0, nil, damaged("it is truncated")
 }
 
@@ -118,14 +127,17 @@ func (p *jpegDecoder) readQuantization(s []byte) error {
 		if wide > 1 || id > 3 || len(s) < 1+64*(1+wide) {
 			return damaged("damaged quantization table")
 		}
+
 		for i := range 64 {
 			p.quantization[id][i] = int(s[1+i])
 			if wide == 1 {
 				p.quantization[id][i] = int(binary.BigEndian.Uint16(s[1+2*i:]))
 			}
 		}
+
 		s = s[1+64*(1+wide):]
 	}
+
 	return nil
 }
 
@@ -133,28 +145,34 @@ func (p *jpegDecoder) readFrame(s []byte) error {
 	if len(s) < 6 || s[0] != 8 || len(s) != 6+3*int(s[5]) || (s[5] != 1 && s[5] != 3) || p.components != nil {
 		return damaged("unsupported frame format")
 	}
+
 	p.height = int(binary.BigEndian.Uint16(s[1:]))
 	p.width = int(binary.BigEndian.Uint16(s[3:]))
 	if p.width < 2 || p.height < 2 || p.width > MaxPhoto/p.height {
 		return damaged("unsupported frame size")
 	}
+
 	for s = s[6:]; len(s) > 0; s = s[3:] {
 		c := component{id: int(s[0]), across: int(s[1] >> 4), down: int(s[1] & 15), table: int(s[2])}
 		if c.across < 1 || c.across > 4 || c.down < 1 || c.down > 4 || c.table > 3 {
 			return damaged("unsupported frame format")
 		}
+
 		p.components = append(p.components, c)
 	}
+
 	if len(p.components) == 1 {
 		// a single component is not interleaved
 		p.components[0].across = 1
 		p.components[0].down = 1
 	}
+
 	for _, c := range p.components {
 		if c.across > p.components[0].across || c.down > p.components[0].down {
 			return damaged("chroma resolution exceeds luminance resolution")
 		}
 	}
+
 	return nil
 }
 
@@ -165,6 +183,7 @@ func (p *jpegDecoder) readScanHeader(s []byte) error {
 			"an image this large must have all colours in one scan, as cameras write it",
 		)
 	}
+
 	for i := range p.components {
 		c := &p.components[i]
 		dc := s[2+2*i] >> 4
@@ -172,9 +191,11 @@ func (p *jpegDecoder) readScanHeader(s []byte) error {
 		if int(s[1+2*i]) != c.id || dc > 3 || ac > 3 || p.huffman[dc] == nil || p.huffman[4+ac] == nil {
 			return damaged("a scan without its tables")
 		}
+
 		c.dcTable = p.huffman[dc]
 		c.acTable = p.huffman[4+ac]
 	}
+
 	return nil
 }
 
@@ -185,7 +206,9 @@ func (p *jpegDecoder) readScan(b *budget.Budget) (halfSize, error) {
 	if err := b.Take(len(p.data), huffmanCost); err != nil {
 		return halfSize{}, err
 	}
+
 	first := &p.components[0]
+
 	// in MCUs
 	wide := (p.width + 8*first.across - 1) / (8 * first.across)
 	high := (p.height + 8*first.down - 1) / (8 * first.down)
@@ -196,11 +219,13 @@ func (p *jpegDecoder) readScan(b *budget.Budget) (halfSize, error) {
 		if err := b.Take(wide*first.across*first.down*64, halfSizeCost); err != nil {
 			return halfSize{}, err
 		}
+
 		for x := range wide {
 			if p.restart > 0 && left == 0 {
 				p.resume()
 				left = p.restart
 			}
+
 			left--
 			for i := range p.components {
 				c := &p.components[i]
@@ -209,6 +234,7 @@ func (p *jpegDecoder) readScan(b *budget.Budget) (halfSize, error) {
 						p.readBlock(c, nil)
 						continue
 					}
+
 					var coefficients [16]int
 					p.readBlock(c, &coefficients)
 					at := ((y*c.down+block/c.across)*stride + x*c.across + block%c.across) * 4
@@ -216,10 +242,12 @@ func (p *jpegDecoder) readScan(b *budget.Budget) (halfSize, error) {
 				}
 			}
 		}
+
 		if p.padded > maxPadded {
 			return halfSize{}, damaged("it is truncated")
 		}
 	}
+
 	return halfSize{gray{pixels: pixels, width: stride}.crop(p.width/2, p.height/2), p.sharp}, nil
 }
 
@@ -230,11 +258,13 @@ func (p *jpegDecoder) resume() {
 	for len(p.data) > 1 && (p.data[0] != 0xff || p.data[1] == 0 || p.data[1] == 0xff) {
 		p.data = p.data[1:] // for good, or a file without markers would be searched again for each interval
 	}
+
 	// any other marker ends the scan
 	if len(p.data) > 1 && p.data[1] >= 0xd0 && p.data[1] <= 0xd7 && p.padded <= maxPadded {
 		p.data = p.data[2:]
 		p.padded = 0
 	}
+
 	for i := range p.components {
 		p.components[i].dc = 0
 	}
@@ -251,6 +281,7 @@ func (p *jpegDecoder) readBlock(c *component, coefficients *[16]int) {
 	if coefficients != nil {
 		coefficients[0] = c.dc * p.quantization[c.table][0]
 	}
+
 	for k := 1; k < 64; k++ {
 		code := p.code(c.acTable)
 		skip := int(code >> 4)
@@ -259,14 +290,17 @@ func (p *jpegDecoder) readBlock(c *component, coefficients *[16]int) {
 			if skip != 15 {
 				return
 			}
+
 			k += 15
 			continue
 		}
+
 		k += skip
 		value := p.value(size)
 		if coefficients == nil || k >= 64 {
 			continue
 		}
+
 		value *= p.quantization[c.table][k]
 		if lowFrequency[k] > 0 {
 			coefficients[lowFrequency[k]-1] = value
@@ -290,6 +324,7 @@ func (p *jpegDecoder) fill() {
 		default:
 			p.padded++
 		}
+
 		p.bits |= uint64(next) << (56 - p.have)
 		p.have += 8
 	}
@@ -307,13 +342,16 @@ func (p *jpegDecoder) value(size int) int {
 	if size == 0 {
 		return 0
 	}
+
 	if p.have < 16 {
 		p.fill()
 	}
+
 	v := int(p.take(size))
 	if v < 1<<(size-1) {
 		v -= 1<<size - 1
 	}
+
 	return v
 }
 
@@ -335,12 +373,15 @@ func (p *jpegDecoder) readHuffman(s []byte) error {
 		if len(s) < 17 || class > 1 || id > 3 {
 			return damaged("damaged Huffman table")
 		}
+
 		for _, n := range s[1:17] {
 			all += int(n)
 		}
+
 		if all > 256 || len(s) < 17+all {
 			return damaged("damaged Huffman table")
 		}
+
 		c := &huffmanTable{values: s[17 : 17+all]}
 		code := 0
 		at := 0
@@ -350,23 +391,28 @@ func (p *jpegDecoder) readHuffman(s []byte) error {
 			if code+n > 1<<length {
 				return damaged("damaged Huffman table")
 			}
+
 			if length <= lookupBits {
 				for i := range n << (lookupBits - length) {
 					c.short[code<<(lookupBits-length)+i] = uint16(length<<8) |
 						uint16(c.values[at+i>>(lookupBits-length)])
 				}
 			}
+
 			code = code + n
 			at = at + n
 			c.maxCode[length] = code - 1
 			if n == 0 {
 				c.maxCode[length] = -1
 			}
+
 			code <<= 1
 		}
+
 		p.huffman[4*class+id] = c
 		s = s[17+all:]
 	}
+
 	return nil
 }
 
@@ -375,16 +421,19 @@ func (p *jpegDecoder) code(c *huffmanTable) byte {
 	if p.have < 16 {
 		p.fill()
 	}
+
 	if found := c.short[p.bits>>(64-lookupBits)]; found != 0 {
 		p.take(int(found >> 8))
 		return byte(found)
 	}
+
 	for length := lookupBits + 1; length <= 16; length++ {
 		if code := int(p.bits >> (64 - length)); code <= c.maxCode[length] {
 			p.take(length)
 			return c.values[code+c.offset[length]]
 		}
 	}
+
 	p.take(16)
 	return 0
 }
@@ -397,6 +446,7 @@ var cosines = func() (t [4][4]int) {
 			t[u][x] = int(math.Round(4096 * math.Sqrt(0.5) * math.Cos(float64((2*x+1)*u)*math.Pi/8)))
 		}
 	}
+
 	return t
 }()
 
@@ -408,10 +458,12 @@ func inverseDCT(coefficients *[16]int, to []byte, stride int) {
 		if w[0]|w[1]|w[2]|w[3] == 0 {
 			continue
 		}
+
 		for x := range 4 {
 			rows[4*v+x] = w[0]*cosines[0][x] + w[1]*cosines[1][x] + w[2]*cosines[2][x] + w[3]*cosines[3][x]
 		}
 	}
+
 	for x := range 4 {
 		for y := range 4 {
 			sum := rows[x]*cosines[0][y] + rows[4+x]*cosines[1][y] + rows[8+x]*cosines[2][y] + rows[12+x]*cosines[3][y]

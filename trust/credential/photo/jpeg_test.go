@@ -18,6 +18,7 @@ func TestDecodeHalfSize(t *testing.T) {
 			x, y := i%size.X, i/size.X
 			colours.SetRGBA(x, y, color.RGBA{byte(x * 2), byte(y + x/3), byte(127 * (x / 40 % 3)), 255})
 		}
+
 		shades := image.NewGray(colours.Rect)
 		draw.Draw(shades, shades.Rect, colours, image.Point{}, draw.Src)
 		for name, p := range map[string]image.Image{"colours": colours, "gray": shades} {
@@ -27,10 +28,12 @@ func TestDecodeHalfSize(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
+
 				whole, err := jpeg.Decode(bytes.NewReader(data))
 				if err != nil {
 					t.Fatal(err)
 				}
+
 				want := luminance(whole)
 				off := 0
 				for y := range got.height {
@@ -42,6 +45,7 @@ func TestDecodeHalfSize(t *testing.T) {
 						off += abs(mean - int(got.pixels[y*got.width+x]))
 					}
 				}
+
 				if got.width != size.X/2 || got.height != size.Y/2 || off > 4*len(got.pixels) {
 					t.Errorf("%s of %v at quality %d: %d × %d, off by %d in all",
 						name, size, quality, got.width, got.height, off)
@@ -59,6 +63,7 @@ func restarting(blocks int) []byte {
 		data = binary.BigEndian.AppendUint16(append(data, 0xff, marker), uint16(2+len(content)))
 		data = append(data, content...)
 	}
+
 	segment(0xdb, append([]byte{0}, bytes.Repeat([]byte{8}, 64)...)...)
 	segment(0xc0, 8, 0, 8, byte(blocks*8>>8), byte(blocks*8), 1, 1, 0x11, 0)
 	segment(0xc4, append(append([]byte{0x00, 1}, make([]byte, 15)...), 7)...) // code 0: a 7-bit DC value follows
@@ -69,8 +74,10 @@ func restarting(blocks int) []byte {
 		if i > 0 {
 			data = append(data, 0xff, 0xd0+byte((i-1)%8))
 		}
+
 		data = append(data, byte(64+i%64), 0x7f) // 0, seven bits, 0, and ones up to the next byte
 	}
+
 	return append(data, 0xff, 0xd9)
 }
 
@@ -80,16 +87,19 @@ func TestDecodeHalfSizeRestarts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	got, err := decodeHalfSize(data, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	want := luminance(whole)
 	for x := range got.width {
 		if abs(int(got.pixels[x])-int(want.pixels[2*x])) > 1 {
 			t.Fatalf("at %d: %d, want %d", x, got.pixels[x], want.pixels[2*x])
 		}
 	}
+
 	for _, cut := range [][]byte{data[:len(data)/2], asJPEG(t, code(t, text, 4), 80)[:900]} {
 		if _, err := decodeHalfSize(cut, nil); err == nil {
 			t.Errorf("half of a file that was cut off after %d bytes = no error", len(cut))
@@ -114,6 +124,7 @@ func FuzzDecodeHalfSize(f *testing.F) {
 		if size, err := jpeg.DecodeConfig(bytes.NewReader(data)); err != nil || size.Width*size.Height > 1<<20 {
 			return
 		}
+
 		_, _ = decodeHalfSize(data, nil)
 	})
 }

@@ -39,6 +39,7 @@ func (g gray) halve() gray {
 			to[x] = byte((int(upper[2*x]) + int(upper[2*x+1]) + int(lower[2*x]) + int(lower[2*x+1]) + 2) >> 2)
 		}
 	}
+
 	return half
 }
 
@@ -48,6 +49,7 @@ func (g *gray) interpolate(x, y float64) byte {
 	if inside := x >= 0 && y >= 0 && x < float64(g.width-1) && y < float64(g.height-1); !inside {
 		return 255
 	}
+
 	left := int(x)
 	top := int(y)
 	at := top*g.width + left
@@ -74,15 +76,18 @@ func meanOfRows(table []float32, width, radius int) []float32 {
 				sum = sum + row[x+radius]
 				count = count + 1
 			}
+
 			if x-radius > 0 {
 				sum = sum - row[x-radius-1]
 				count = count - 1
 			}
+
 			if x >= 0 {
 				means[x*height+y] = sum / count
 			}
 		}
 	}
+
 	return means
 }
 
@@ -95,6 +100,7 @@ func luminance(img image.Image) gray {
 	case *image.Gray:
 		return gray{pixels: p.Pix, width: p.Stride}.crop(b.Dx(), b.Dy())
 	}
+
 	g := newGray(b.Dx(), b.Dy())
 	shade := shader(img)
 	for y := range g.height {
@@ -103,6 +109,7 @@ func luminance(img image.Image) gray {
 			row[x] = shade(b.Min.X+x, b.Min.Y+y)
 		}
 	}
+
 	return g
 }
 
@@ -111,6 +118,7 @@ func (g gray) crop(width, height int) gray {
 	for y := range height {
 		copy(g.pixels[y*width:(y+1)*width], g.pixels[y*g.width:])
 	}
+
 	return gray{pixels: g.pixels[:width*height], width: width, height: height}
 }
 
@@ -122,6 +130,7 @@ func shader(img image.Image) func(x, y int) byte {
 		for i, c := range p.Palette {
 			shades[i] = shadeOf(c.RGBA())
 		}
+
 		return func(x, y int) byte { return shades[p.Pix[p.PixOffset(x, y)]] }
 	case image.RGBA64Image: // all other decoder outputs; At would allocate for each pixel
 		return func(x, y int) byte {
@@ -129,6 +138,7 @@ func shader(img image.Image) func(x, y int) byte {
 			return shadeOf(uint32(c.R), uint32(c.G), uint32(c.B), uint32(c.A))
 		}
 	}
+
 	return func(x, y int) byte { return shadeOf(img.At(x, y).RGBA()) }
 }
 

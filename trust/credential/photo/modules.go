@@ -27,6 +27,7 @@ func (f frame) read(from gray, pay afford) string {
 		if !pay(cells, uprightCost+followCost) {
 			break
 		}
+
 		g := newGrid(f.upright(from, size), size)
 		d, tone := g.follow(supple)
 		counted := nearestSize(g.count(d))
@@ -35,6 +36,7 @@ func (f frame) read(from gray, pay afford) string {
 				return text
 			}
 		}
+
 		if (tone > minTone || i == 0) && pay(cells, followCost) {
 			d, _ = g.follow(stiff)
 			for _, d := range []drift{d, g.still()} {
@@ -43,6 +45,7 @@ func (f frame) read(from gray, pay afford) string {
 				}
 			}
 		}
+
 		beyond := f.modules - float64(size)
 		for _, next := range []int{counted, nearestSize(f.modules + beyond + math.Copysign(2, beyond))} {
 			if tone > minTone && !slices.Contains(sizes, next) {
@@ -50,6 +53,7 @@ func (f frame) read(from gray, pay afford) string {
 			}
 		}
 	}
+
 	return ""
 }
 
@@ -59,6 +63,7 @@ func (g *grid) read(d drift, pay afford) string {
 	if !pay(width*width, sampleCost) {
 		return ""
 	}
+
 	shades := g.sample(d)
 	means := boxMean(shades, width, 4)
 	for _, sharpening := range []float32{0.6, 0, 2} { // blur mixes a module with its four neighbours, which this undoes
@@ -73,6 +78,7 @@ func (g *grid) read(d drift, pay afford) string {
 			}
 		}
 	}
+
 	return ""
 }
 
@@ -83,9 +89,11 @@ func hasTiming(size int, dark func(x, y int) bool) bool {
 		if dark(i, 6) != (i%2 == 0) {
 			wrong++
 		}
+
 		if i > 6 && dark(6, i) != (i%2 == 0) {
 			wrong++
 		}
 	}
+
 	return 100*wrong <= 40*(2*size-27)
 }

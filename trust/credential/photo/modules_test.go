@@ -13,6 +13,7 @@ func TestBytesAreKept(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if got := decodeModules(c.Size, c.Black); got != want {
 			t.Errorf("decodeModules = %+q, want %+q", got, want)
 		}
@@ -37,6 +38,7 @@ func TestDeclaredCharacterSets(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for name, row := range map[string]struct {
 		segments []coding.Encoding
 		want     string
@@ -56,6 +58,7 @@ func TestDeclaredCharacterSets(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		mirrored := func(x, y int) bool { return c.Black(y, x) }
 		got := decodeModules(c.Size, c.Black)
 		other := decodeModules(c.Size, mirrored)

@@ -30,12 +30,14 @@ func newPaper(code *qr.Code, blur float64) *paper {
 			}
 		}
 	}
+
 	for at := range p.weights {
 		for i := range p.weights[at] {
 			edge := float64(i-2) - (float64(at)+0.5)/positions
 			p.weights[at][i] = (math.Erf((edge+1)/blur/math.Sqrt2) - math.Erf(edge/blur/math.Sqrt2)) / 2
 		}
 	}
+
 	return p
 }
 
@@ -50,6 +52,7 @@ func (p *paper) shade(u, v float64) float64 {
 	case edge < border-2:
 		return 255
 	}
+
 	ink := 0.0
 	for i, down := range &p.weights[int(y*positions)%positions] {
 		row := p.ink[int(y)+i-2][int(x)-2:]
@@ -57,5 +60,6 @@ func (p *paper) shade(u, v float64) float64 {
 			ink += down * across * row[j]
 		}
 	}
+
 	return 255 * (1 - ink)
 }

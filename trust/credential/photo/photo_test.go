@@ -30,11 +30,13 @@ func code(t testing.TB, text string, scale int) image.Image {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c.Scale = scale
 	p, err := png.Decode(bytes.NewReader(c.PNG())) // its Image does not scale
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return p
 }
 
@@ -45,6 +47,7 @@ func canvas(width, height int, put map[image.Point]image.Image) *image.RGBA {
 	for at, p := range put {
 		draw.Draw(c, p.Bounds().Sub(p.Bounds().Min).Add(at), p, p.Bounds().Min, draw.Src)
 	}
+
 	return c
 }
 
@@ -65,6 +68,7 @@ func turned(p image.Image, degrees float64) *image.Gray {
 				r, _, _, _ := p.At(sx, sy).RGBA()
 				shade = 40 + int(r>>8)*3/4
 			}
+
 			noise ^= noise << 13
 			noise ^= noise >> 17
 			noise ^= noise << 5
@@ -72,6 +76,7 @@ func turned(p image.Image, degrees float64) *image.Gray {
 			g.SetGray(x, y, color.Gray{uint8(min(max(shade, 0), 255))})
 		}
 	}
+
 	return g
 }
 
@@ -81,6 +86,7 @@ func asPNG(t testing.TB, p image.Image) []byte {
 	if err := png.Encode(&b, p); err != nil {
 		t.Fatal(err)
 	}
+
 	return b.Bytes()
 }
 
@@ -90,6 +96,7 @@ func asJPEG(t testing.TB, p image.Image, quality int) []byte {
 	if err := jpeg.Encode(&b, p, &jpeg.Options{Quality: quality}); err != nil {
 		t.Fatal(err)
 	}
+
 	return b.Bytes()
 }
 
@@ -140,6 +147,7 @@ func TestRead(t *testing.T) {
 		if err != nil || got != c.want {
 			t.Errorf("%s: Read = %q, %v, want %q", c.name, got, err, c.want)
 		}
+
 		if Kind(c.data) == "" || Kind(string(c.data)) != Kind(c.data) {
 			t.Errorf("%s: Kind = %q, want an image's", c.name, Kind(c.data))
 		}
@@ -154,6 +162,7 @@ func changed(p image.Image, pixel func(p *image.Gray, x, y, side int) byte) *ima
 	for i := range to.Pix {
 		to.Pix[i] = pixel(from, i%to.Stride, i/to.Stride, to.Stride)
 	}
+
 	return to
 }
 
@@ -167,10 +176,12 @@ func asWebP(t testing.TB, p image.Image) []byte {
 			if have%8 == 0 {
 				data = append(data, 0)
 			}
+
 			data[have/8] |= byte(bits>>i&1) << (have % 8)
 			have++
 		}
 	}
+
 	b := p.Bounds()
 	put(0x2f, 8)
 	put(b.Dx()-1, 14)
@@ -181,6 +192,7 @@ func asWebP(t testing.TB, p image.Image) []byte {
 		put(0, 1)
 		put(255, 8)
 	}
+
 	put(1|0<<1|1<<2, 3) // alpha: always 255
 	put(255, 8)
 	put(1|0<<1|0<<2, 3) // distance: always 0
@@ -194,9 +206,11 @@ func asWebP(t testing.TB, p image.Image) []byte {
 			}
 		}
 	}
+
 	if len(data)%2 == 1 {
 		data = append(data, 0)
 	}
+
 	file := binary.LittleEndian.AppendUint32([]byte("RIFF"), uint32(12+len(data)))
 	file = binary.LittleEndian.AppendUint32(append(file, "WEBPVP8L"...), uint32(len(data)))
 	return append(file, data...)
@@ -220,6 +234,7 @@ func scanned(p image.Image, degrees float64) *image.Gray {
 	for i := range page.Pix {
 		page.Pix[i] = 250
 	}
+
 	sin, cos := math.Sincos(degrees * math.Pi / 180)
 	const (
 		scale = 8 / 4.4
@@ -235,9 +250,11 @@ func scanned(p image.Image, degrees float64) *image.Gray {
 				sum += int(code.interpolate(cos*dx+sin*dy+off, cos*dy-sin*dx+off)) +
 					int(code.interpolate(cos*dx+sin*dy+off, cos*dy-sin*dx-off))
 			}
+
 			page.SetGray(left+x, top+y, color.Gray{uint8(30 + sum/4*220/255)})
 		}
 	}
+
 	return page
 }
 
@@ -294,6 +311,7 @@ func corners(across, down int) image.Image {
 	for i := range g.Pix {
 		g.Pix[i] = 255
 	}
+
 	for y := range down * 24 {
 		for x := range across * 24 {
 			ring := max(abs(x%24-12), abs(y%24-12))
@@ -302,6 +320,7 @@ func corners(across, down int) image.Image {
 			}
 		}
 	}
+
 	return g
 }
 
@@ -313,10 +332,12 @@ func declared(data []byte, rows uint32) []byte {
 	for i := range 4 {
 		data[20+i] = byte(rows >> (24 - 8*i))
 	}
+
 	sum := crc32.ChecksumIEEE(data[12:29])
 	for i := range 4 {
 		data[29+i] = byte(sum >> (24 - 8*i))
 	}
+
 	return data
 }
 
@@ -342,6 +363,7 @@ func FuzzScan(f *testing.F) {
 		if width == 0 || len(shades) > 1<<16 {
 			return
 		}
+
 		g := gray{pixels: shades, width: int(width), height: len(shades) / int(width)}
 		g.pixels = g.pixels[:g.width*g.height]
 		if g.height > 0 {

@@ -51,20 +51,24 @@ func (s *search) scanSizes(g gray, shrunk float64) {
 	if !s.afford(len(g.pixels), budget.Look) {
 		return
 	}
+
 	views := []view{{coarse: g, fine: g, zoom: 1, shrunk: shrunk}}
 	for g.side() > 400 && min(g.width, g.height) > 64 {
 		shrunk *= 2
 		views = append(views, view{coarse: g.halve(), fine: g, zoom: 2, shrunk: shrunk})
 		g = views[len(views)-1].coarse
 	}
+
 	away := func(v view) float64 { return math.Abs(math.Log(float64(v.coarse.side()) / bestSide)) }
 	slices.SortStableFunc(views, func(a, b view) int { return cmp.Compare(away(a), away(b)) })
 	for _, v := range views {
 		s.scan(v)
 	}
+
 	for _, v := range views {
 		v.coarse.invert() // which is also the next view's fine image
 	}
+
 	for _, v := range views[:min(len(views), invertedViews)] {
 		s.scan(v)
 	}
@@ -75,6 +79,7 @@ func (s *search) scan(v view) {
 	if s.decided() || !s.afford(len(v.coarse.pixels), scanCost) {
 		return
 	}
+
 	p := newPlane(v.coarse)
 	p.findCorners(s.afford)
 	s.sawCorner = s.sawCorner || len(p.corners) > 0
@@ -92,16 +97,20 @@ func (s *search) sweep(v view, p *plane) {
 		if middle.hits < clearHits || s.decided() {
 			return
 		}
+
 		if covered[middle] || s.isTaken(middle.scaled(v.shrunk)) || !s.payer(0)(len(p.corners), joinCost) {
 			continue
 		}
+
 		near := slices.DeleteFunc(s.free(v, p.corners), func(c corner) bool { return 3*c.hits < middle.hits })
 		slices.SortFunc(near, func(a, b corner) int {
 			return cmp.Compare(a.distance(middle.at), b.distance(middle.at))
 		})
+
 		for _, c := range near[:min(len(near), maxJoined/4)] { // their partners are among the rest
 			covered[c] = true
 		}
+
 		frames := p.frames(near[:min(len(near), maxJoined)], s.payer(0))
 		s.try(v, slices.DeleteFunc(frames, func(f frame) bool { return f.flaw > credible }))
 	}
@@ -112,6 +121,7 @@ func (s *search) free(v view, corners []corner) []corner {
 	if !s.afford(len(corners)*len(s.taken), compareCost) {
 		return nil
 	}
+
 	return slices.DeleteFunc(slices.Clone(corners), func(c corner) bool { return s.isTaken(c.scaled(v.shrunk)) })
 }
 
@@ -125,15 +135,18 @@ func (s *search) try(v view, frames []frame) {
 			!s.afford(3*len(s.taken), compareCost) {
 			return
 		}
+
 		placed := f.scaled(v.shrunk)
 		if s.overlaps(placed) {
 			continue
 		}
+
 		if text := f.scaled(v.zoom).read(v.fine, s.payer(f.flaw)); text != "" {
 			s.add(text, placed)
 			failures = 0
 			continue
 		}
+
 		failures++
 		if f.flaw <= credible {
 			s.unread = append(s.unread, placed)
@@ -166,6 +179,7 @@ func (s *search) needsDetail(sharp bool) bool {
 	if (len(s.texts) == 0 && sharp) || (len(s.taken) == 0 && s.sawCorner) {
 		return true
 	}
+
 	const fine = 6 // the file's pixels along a module; larger modules have enough at half size
 	return !s.decided() &&
 		slices.ContainsFunc(s.unread, func(f frame) bool { return f.corners[0].module < fine && !s.overlaps(f) })
@@ -176,6 +190,7 @@ func (s *search) result() (string, error) {
 	if len(texts) == 0 {
 		texts = s.others
 	}
+
 	switch err := s.budget.Err(); {
 	case err != nil:
 		return "", err
@@ -188,7 +203,9 @@ func (s *search) result() (string, error) {
 		for _, text := range texts {
 			many = append(many, credential.NewForeign(text, credential.ErrUnknown))
 		}
+
 		return "", many
 	}
+
 	return texts[0], nil
 }

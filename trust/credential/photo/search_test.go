@@ -20,6 +20,7 @@ func sheet(t testing.TB, across, down int) image.Image {
 	for i := range across * down {
 		put[image.Pt(i%across*132, i/across*132)] = code(t, fmt.Sprint("https://shop.example/", i), 4)
 	}
+
 	put[image.Pt((across-1)*132, (down-1)*132)] = code(t, text, 3)
 	return canvas(across*132+20, down*132+20, put)
 }
@@ -35,6 +36,7 @@ func TestTwoCredentialsWithLittleBudget(t *testing.T) {
 		if errors.Is(err, credential.ErrManyCodes) {
 			return
 		}
+
 		if err == nil || work > budget.Second/10 {
 			t.Fatalf("Read with a budget of %d = %q, %v, want an error, and in the end %v",
 				work, got, err, credential.ErrManyCodes)
@@ -64,10 +66,12 @@ func warped(p image.Image, blur int, from func(x, y float64) (u, v float64)) ima
 		u, v := from(float64(i%side)/half-1.5, float64(i/side)/half-1.5)
 		shades[i] = float32(source.interpolate((u+1)*half, (v+1)*half))
 	}
+
 	g := image.NewGray(image.Rect(0, 0, side, side))
 	for i, shade := range boxMean(boxMean(shades, side, blur), side, blur) {
 		g.Pix[i] = byte(30 + 0.8*shade)
 	}
+
 	return g
 }
 

@@ -25,6 +25,7 @@ func simulate(t testing.TB, k kind, width int, rng *rand.Rand) (file []byte, tex
 	for range 450 {
 		letters = append(letters, base45[rng.IntN(len(base45))])
 	}
+
 	code := trusttest.Must(qr.Encode(string(letters), qr.M))
 	pose := newPose(k, rng)
 	pitch := pose.size * float64(width) * 3 / 4 / float64(code.Size) // pixels along a module
@@ -40,6 +41,7 @@ func BenchmarkSimulatedPhotos(b *testing.B) {
 			for i, k := range kinds {
 				files[i], _ = simulate(b, k, width, rand.New(rand.NewPCG(uint64(i), 0)))
 			}
+
 			for i := 0; b.Loop(); i++ {
 				if _, err := Read(files[i%len(files)], isCredential, budget.New(budget.Second, nil)); err != nil {
 					b.Fatal(err)

@@ -29,6 +29,7 @@ func (s *search) afford(n int, price budget.Work) bool {
 	if len(s.texts) == 0 && s.budget.Left() < budget.Work(n)*price {
 		return false
 	}
+
 	return s.budget.Take(n, price) == nil
 }
 
@@ -38,6 +39,7 @@ func (s *search) hasRoomFor(n int, price budget.Work) bool {
 	if len(s.texts) > 0 {
 		cost += maxSpare // for what follows them, which must not exhaust the budget
 	}
+
 	return s.budget.Left() > cost
 }
 
@@ -47,11 +49,13 @@ func (s *search) payer(flaw float64) afford {
 	if flaw <= credible && len(s.texts) == 0 {
 		return s.afford
 	}
+
 	return func(n int, price budget.Work) bool {
 		cost := budget.Work(n) * price
 		if cost > s.spare {
 			return false
 		}
+
 		s.spare -= cost
 		return s.afford(n, price)
 	}

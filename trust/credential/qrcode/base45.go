@@ -10,9 +10,11 @@ var base45Values = func() (values [256]byte) {
 	for i := range values {
 		values[i] = notBase45
 	}
+
 	for i, c := range []byte(base45Alphabet) {
 		values[c] = byte(i)
 	}
+
 	return values
 }()
 
@@ -22,6 +24,7 @@ func appendBase45Decoded(dst []byte, s string) ([]byte, error) {
 	if len(s)%3 == 1 {
 		return dst, refuse(StageBase45, "%d characters: one is left over", len(s))
 	}
+
 	i := 0
 	for ; i+3 <= len(s); i += 3 {
 		a := base45Values[s[i]]
@@ -30,24 +33,30 @@ func appendBase45Decoded(dst []byte, s string) ([]byte, error) {
 		if a == notBase45 || b == notBase45 || c == notBase45 {
 			return dst, badBase45Character(s, i)
 		}
+
 		value := uint(a) + 45*uint(b) + 45*45*uint(c)
 		if value > 0xFFFF {
 			return dst, refuse(StageBase45, "the group at character %d decodes to %d, above 65535", i, value)
 		}
+
 		dst = append(dst, byte(value>>8), byte(value))
 	}
+
 	if i < len(s) {
 		a := base45Values[s[i]]
 		b := base45Values[s[i+1]]
 		if a == notBase45 || b == notBase45 {
 			return dst, badBase45Character(s, i)
 		}
+
 		value := uint(a) + 45*uint(b)
 		if value > 0xFF {
 			return dst, refuse(StageBase45, "the last group decodes to %d, above 255", value)
 		}
+
 		dst = append(dst, byte(value))
 	}
+
 	return dst, nil
 }
 
@@ -55,6 +64,7 @@ func badBase45Character(s string, from int) error {
 	for base45Values[s[from]] != notBase45 {
 		from++
 	}
+
 	return refuse(StageBase45, "byte %#02x at character %d is not in the alphabet", s[from], from)
 }
 
@@ -64,9 +74,11 @@ func appendBase45(dst, data []byte) []byte {
 		value := uint(data[0])<<8 | uint(data[1])
 		dst = append(dst, base45Alphabet[value%45], base45Alphabet[value/45%45], base45Alphabet[value/(45*45)])
 	}
+
 	if len(data) == 1 {
 		value := uint(data[0])
 		dst = append(dst, base45Alphabet[value%45], base45Alphabet[value/45])
 	}
+
 	return dst
 }

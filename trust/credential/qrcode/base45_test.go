@@ -25,9 +25,11 @@ func TestBase45KnownAnswers(t *testing.T) {
 		if err != nil || string(got) != test.data {
 			t.Errorf("decoding %q = %q, %v, want %q", test.text, got, err, test.data)
 		}
+
 		if got := appendBase45(nil, []byte(test.data)); string(got) != test.text {
 			t.Errorf("encoding %q = %q, want %q", test.data, got, test.text)
 		}
+
 		if got := qrcodetest.Base45([]byte(test.data)); got != test.text {
 			t.Errorf("qrcodetest.Base45(%q) = %q, want %q", test.data, got, test.text)
 		}
@@ -65,10 +67,12 @@ func FuzzBase45(f *testing.F) {
 		if err != nil {
 			return
 		}
+
 		// One byte string has one text.
 		if got := appendBase45(nil, data); string(got) != text {
 			t.Errorf("encoding(decoding(%q)) = %q, want the same", text, got)
 		}
+
 		if other, err := qrcodetest.FromBase45(text); err != nil || !bytes.Equal(other, data) {
 			t.Errorf("two decoders disagree about %q: %x and %x, %v", text, data, other, err)
 		}

@@ -65,22 +65,27 @@ func (c *Claims) fault() string {
 	case len(c.Face) > MaxFace:
 		return fmt.Sprintf("%d face claims, at most %d", len(c.Face), MaxFace)
 	}
+
 	if fault := c.timeFault(); fault != "" {
 		return fault
 	}
+
 	for i, claim := range c.Face {
 		if !isFaceText(claim.Name, MaxFaceName) {
 			return fmt.Sprintf("the name of face claim %d is not 1 to %d bytes of plain text", i, MaxFaceName)
 		}
+
 		if !isFaceText(claim.Value, MaxFaceValue) {
 			return fmt.Sprintf("the value of face claim %d is not 1 to %d bytes of plain text", i, MaxFaceValue)
 		}
+
 		for _, before := range c.Face[:i] {
 			if before.Name == claim.Name {
 				return fmt.Sprintf("face claim %d has the name of an earlier one", i)
 			}
 		}
 	}
+
 	return ""
 }
 
@@ -90,6 +95,7 @@ func (c *Claims) timeFault() string {
 			return "a time is before 1970 or after 9999"
 		}
 	}
+
 	switch {
 	case c.Issued.IsZero():
 		return "iat is missing"
@@ -102,6 +108,7 @@ func (c *Claims) timeFault() string {
 	case c.Presentation && c.Expires.Sub(c.Issued) > MaxPresentation:
 		return fmt.Sprintf("a presentation code is valid for longer than %v", MaxPresentation)
 	}
+
 	return ""
 }
 
@@ -113,12 +120,15 @@ func isFaceText(s string, most int) bool {
 			if c < ' ' || c == 0x7F {
 				return false
 			}
+
 			continue
 		}
+
 		if unicode.IsControl(c) || altersLayout(c) {
 			return false
 		}
 	}
+
 	return len(s) >= 1 && len(s) <= most && utf8.ValidString(s)
 }
 
@@ -131,6 +141,7 @@ func altersLayout(c rune) bool {
 	case c >= 0x2066 && c <= 0x2069: // isolates
 		return true
 	}
+
 	return false
 }
 
@@ -141,6 +152,7 @@ func isAnchorID(s string) bool {
 			return false
 		}
 	}
+
 	return len(s) >= 1 && len(s) <= MaxAnchor
 }
 
@@ -151,5 +163,6 @@ func isVisibleASCII(s string, limit int) bool {
 			return false
 		}
 	}
+
 	return len(s) >= 1 && len(s) <= limit
 }

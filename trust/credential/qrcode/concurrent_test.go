@@ -27,6 +27,7 @@ func TestDecodeKeepsNothingShared(t *testing.T) {
 	for i, text := range texts {
 		want[i], _ = Decode(text)
 	}
+
 	var running sync.WaitGroup
 	for worker := range 4 {
 		running.Go(func() {
@@ -36,6 +37,7 @@ func TestDecodeKeepsNothingShared(t *testing.T) {
 					at := (i + worker + round) % len(texts)
 					got[at], _ = Decode(texts[at])
 				}
+
 				// Compare last, to detect a later Decode that changed an earlier result.
 				if !reflect.DeepEqual(got, want) {
 					t.Errorf("worker %d, round %d: Decode gives another result than alone", worker, round)
@@ -44,6 +46,7 @@ func TestDecodeKeepsNothingShared(t *testing.T) {
 			}
 		})
 	}
+
 	running.Wait()
 	for i, text := range texts[:4] {
 		if again, err := Decode(text); err != nil || !reflect.DeepEqual(again, want[i]) {

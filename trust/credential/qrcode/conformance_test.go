@@ -42,22 +42,27 @@ func TestConformanceLayers(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no cases in %s", root)
 	}
+
 	checked := map[string]int{}
 	for _, file := range files {
 		if filepath.Base(file) == "index.json" { // the image index is not a case
 			continue
 		}
+
 		data, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		var c layersCase
 		if err := json.Unmarshal(bytes.TrimPrefix(data, []byte("\xEF\xBB\xBF")), &c); err != nil {
 			t.Fatalf("%s: %v", file, err)
 		}
+
 		if !hasPrefixShape(c.Text) {
 			continue
 		}
+
 		for flag, got := range c.observe(t, file) {
 			if want, ok := c.Expected[flag]; ok {
 				checked[flag]++
@@ -67,9 +72,11 @@ func TestConformanceLayers(t *testing.T) {
 			}
 		}
 	}
+
 	if len(checked) == 0 {
 		t.Error("no case has a flag that this package answers")
 	}
+
 	t.Logf("flags checked: %v", checked)
 }
 
@@ -84,6 +91,7 @@ func (c *layersCase) observe(t *testing.T, file string) map[string]bool {
 	if err != nil {
 		return flags
 	}
+
 	protected, payload, signature, fault := readSign1(cose)
 	if fault != "" {
 		// The reader may reject only what the library rejects too, or encodes differently.
@@ -93,16 +101,20 @@ func (c *layersCase) observe(t *testing.T, file string) map[string]bool {
 				t.Errorf("%s: reading the COSE_Sign1: %s", file, fault)
 			}
 		}
+
 		return flags
 	}
+
 	// the cases that must not verify also have faults above these layers, such as a wrong key hint
 	if c.Expected["EXPECTEDVERIFY"] {
 		if string(protected) == "\xA0" {
 			protected = nil // RFC 9052 section 4.4: an empty map is signed as an empty byte string
 		}
+
 		message, _, _ := appendSigStructure(nil, protected, "", payload)
 		flags["EXPECTEDVERIFY"] = c.verifies(message, signature)
 	}
+
 	return flags
 }
 
@@ -112,6 +124,7 @@ func readSign1(cose []byte) (protected, payload, signature []byte, fault string)
 	for r.is(majorTag) {
 		r.head(majorTag, "a tag")
 	}
+
 	r.exactly(majorArray, 4, "the count of elements")
 	protected = r.bytes(0, MaxInflated, "the protected header")
 	for range 2 * r.count(majorMap, 0, 8, "the unprotected header") {
@@ -124,6 +137,7 @@ func readSign1(cose []byte) (protected, payload, signature []byte, fault string)
 			r.bytes(0, MaxInflated, "a value")
 		}
 	}
+
 	payload = r.bytes(1, MaxInflated, "the payload")
 	signature = r.bytes(1, MaxInflated, "the signature")
 	r.end("the COSE_Sign1")
@@ -137,6 +151,7 @@ func (c *layersCase) verifies(message, signature []byte) bool {
 	if err != nil {
 		return false
 	}
+
 	sum := sha256.Sum256(message)
 	half := len(signature) / 2
 	switch key := certificate.PublicKey.(type) {
@@ -150,5 +165,6 @@ func (c *layersCase) verifies(message, signature []byte) bool {
 	case *rsa.PublicKey:
 		return rsa.VerifyPSS(key, crypto.SHA256, sum[:], signature, nil) == nil
 	}
+
 	return false
 }

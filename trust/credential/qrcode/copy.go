@@ -70,6 +70,7 @@ func EncodeCopy(c *credential.Credential, key *sm2sig.PrivateKey) (string, error
 			own.Face = append(own.Face, [2]string{claim.Name, claim.Value})
 		}
 	}
+
 	return sign(copyPayload{int64(c.CopyUntil), int64(c.Issued), own}, key, [][]byte{c.Signer.Raw}, appendDeflated)
 }
 
@@ -84,9 +85,11 @@ func namedSeal(seals []credential.Seal) []any {
 	if len(seals) == 0 {
 		return []any{}
 	}
+
 	if s := seals[0]; s.Maker != nil {
 		return []any{s.Subject[:], s.Maker.Raw, int64(max(1, s.Made))}
 	}
+
 	return []any{seals[0].Subject[:]}
 }
 
@@ -125,10 +128,12 @@ func readCopyClaims(c *credential.Credential, payload []byte) string {
 	if r.fault != "" {
 		return r.fault
 	}
+
 	var err error
 	if o.Signer, err = certs.Parse(signer); err != nil {
 		return "the original's certificate is unreadable"
 	}
+
 	c.Original = o
 	m := ofd.MetadataOf([]ofd.Item{
 		{Name: "ZZLXDM", Value: c.Type},
@@ -138,6 +143,7 @@ func readCopyClaims(c *credential.Credential, payload []byte) string {
 	if m.Contradicts() { // the revocations of the identifier's own authority would miss it
 		return "the type or the authority contradicts the identifier"
 	}
+
 	c.Type = m.TypeCode
 	c.Authority = m.AuthorityCode
 	return copyFault(c)
@@ -153,6 +159,7 @@ func copyFault(c *credential.Credential) string {
 	case slices.ContainsFunc(c.Face, func(f credential.Claim) bool { return !fitsCopy(f) }):
 		return "a face claim is not plain text, or is a second identifier"
 	}
+
 	return ""
 }
 
@@ -162,6 +169,7 @@ func readOptionalTime(r *reader, what string) trust.Time {
 	if n > maxTime {
 		r.fail("%s is after 9999", what)
 	}
+
 	return trust.Time(min(n, maxTime))
 }
 
@@ -175,12 +183,14 @@ func readSeal(r *reader, at trust.Time) []credential.Seal {
 		r.fail("a seal has %d elements, want 0 or 3", n)
 		return nil
 	}
+
 	seal := credential.Seal{Time: at}
 	copy(seal.Subject[:], r.bytes(len(seal.Subject), len(seal.Subject), "a seal's subject"))
 	var err error
 	if seal.Maker, err = certs.Parse(r.bytes(1, MaxCertificate, "a seal's maker")); err != nil {
 		r.fail("the certificate of a seal's maker is unreadable")
 	}
+
 	seal.Made = trust.Time(r.positive(maxTime, "a seal's date"))
 	return []credential.Seal{seal}
 }

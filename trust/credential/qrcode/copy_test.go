@@ -43,10 +43,12 @@ func TestCopyRoundTrip(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c, err := Decode(text)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	o := c.Original
 	if !c.Printout ||
 		c.Presentation ||
@@ -69,6 +71,7 @@ func TestCopyRoundTrip(t *testing.T) {
 		o.Seals[0].Maker.Digest() != signer.Certificate.Digest() {
 		t.Errorf("Decode = %+v with %+v, want %+v", c, o, want)
 	}
+
 	for name, change := range map[string]func(*credential.Credential){
 		"no expiry":      func(c *credential.Credential) { c.CopyUntil = 0 },
 		"no identifier":  func(c *credential.Credential) { c.Identifier = "" },
@@ -92,10 +95,12 @@ func FuzzCopyClaims(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
+
 	at := len(c.Message) - 1
 	for readCopyClaims(new(credential.Credential), c.Message[at-len(copyStart):]) != "" {
 		at--
 	}
+
 	f.Add(c.Message[at:])
 	f.Fuzz(func(t *testing.T, rest []byte) {
 		var c credential.Credential

@@ -40,38 +40,46 @@ func (r *reader) head(major byte, what string) uint64 {
 	if r.fault != "" {
 		return 0
 	}
+
 	if r.at >= len(r.data) {
 		r.fail("%s is missing", what)
 		return 0
 	}
+
 	first := r.data[r.at]
 	if first>>5 != major {
 		r.fail("%s has CBOR major type %d, want %d", what, first>>5, major)
 		return 0
 	}
+
 	info := first & 0x1F
 	if info < 24 {
 		r.at++
 		return uint64(info)
 	}
+
 	if info > 27 {
 		r.fail("%s has additional information %d: reserved or of indefinite length", what, info)
 		return 0
 	}
+
 	size := 1 << (info - 24) // bytes of argument: 1, 2, 4, 8
 	if len(r.data)-r.at-1 < size {
 		r.fail("%s is truncated", what)
 		return 0
 	}
+
 	var value uint64
 	for _, b := range r.data[r.at+1 : r.at+1+size] {
 		value = value<<8 | uint64(b)
 	}
+
 	// The head must be minimal: the argument must not fit the next smaller size.
 	if (size == 1 && value < 24) || (size > 1 && value>>(size*4) == 0) {
 		r.fail("%s is not encoded in the shortest form", what)
 		return 0
 	}
+
 	r.at += 1 + size
 	return value
 }
@@ -88,6 +96,7 @@ func (r *reader) count(major byte, least, most int, what string) int {
 		r.fail("%s has %d entries, want %d to %d", what, n, least, most)
 		return 0
 	}
+
 	return int(n)
 }
 
@@ -105,6 +114,7 @@ func (r *reader) positive(most int64, what string) int64 {
 		r.fail("%s is outside 1 to %d", what, most)
 		return 0
 	}
+
 	return int64(n)
 }
 
@@ -114,14 +124,17 @@ func (r *reader) span(major byte, least, most int, what string) (from, to int) {
 	if r.fault != "" {
 		return 0, 0
 	}
+
 	if n > math.MaxInt32 || int(n) > len(r.data)-r.at {
 		r.fail("%s is truncated", what)
 		return 0, 0
 	}
+
 	if int(n) < least || int(n) > most {
 		r.fail("%s has %d bytes, want %d to %d", what, n, least, most)
 		return 0, 0
 	}
+
 	from = r.at
 	r.at += int(n)
 	return from, r.at
@@ -141,6 +154,7 @@ func (r *reader) string(least, most int, what string) string {
 		r.fail("%s is not UTF-8", what)
 		return ""
 	}
+
 	return s
 }
 

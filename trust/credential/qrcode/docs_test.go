@@ -29,6 +29,7 @@ func TestDocumentedExample(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if *update {
 		block := "```example\n" + exampleLines(t) + "```"
 		document = exampleBlock.ReplaceAllLiteral(document, []byte(block))
@@ -36,10 +37,12 @@ func TestDocumentedExample(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	match := exampleBlock.FindSubmatch(document)
 	if match == nil {
 		t.Fatalf("no example in %s", documentPath)
 	}
+
 	example := parseExample(t, string(match[1]))
 	unhex := func(name string) []byte {
 		t.Helper()
@@ -47,8 +50,10 @@ func TestDocumentedExample(t *testing.T) {
 		if err != nil || len(data) == 0 {
 			t.Fatalf("the example's %s: %v", name, err)
 		}
+
 		return data
 	}
+
 	equal := func(what string, got, want []byte) {
 		t.Helper()
 		if !bytes.Equal(got, want) {
@@ -60,13 +65,16 @@ func TestDocumentedExample(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c, err := Decode(example["text"])
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if !key.VerifyRaw(unhex("Sig_structure"), unhex("signature")) {
 		t.Error("the example's signature does not verify")
 	}
+
 	id := key.ID()
 	equal("key id", id[:], unhex("key id"))
 	equal("kid", c.KID, id[:KIDSize])
@@ -77,24 +85,29 @@ func TestDocumentedExample(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	equal("zlib stream", packed, unhex("zlib stream"))
 	cose, err := qrcodetest.Unpack(example["text"])
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	equal("COSE_Sign1", cose, unhex("COSE_Sign1"))
 	claims := licence()
 	payload, err := deterministic.Marshal(claims.payload())
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	equal("payload", payload, unhex("payload"))
 	if !bytes.Contains(cose, unhex("protected header")) || !bytes.Contains(cose, payload) {
 		t.Error("the example's COSE_Sign1 does not hold its protected header and payload")
 	}
+
 	if !reflect.DeepEqual(c.Face, claims.Face) || c.Anchor != claims.Anchor || c.Expires != claims.Expires {
 		t.Errorf("Decode(example) = %+v, want the claims %+v", c, claims)
 	}
+
 	for _, value := range []string{string(claims.Province), claims.Anchor, claims.Type, claims.Authority,
 		claims.Face[0].Name, claims.Face[0].Value, claims.Issued.String(), claims.Expires.String()} {
 		if !strings.Contains(string(document), value) {
@@ -109,6 +122,7 @@ func TestDocumentedLimits(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, want := range []string{
 		fmt.Sprintf("%d bytes of text", MaxText), fmt.Sprintf("%d bytes decompressed", MaxInflated),
 		fmt.Sprintf("%d characters", MaxPrintable), fmt.Sprintf("1 to %d bytes of DER", MaxCertificate),
@@ -119,6 +133,7 @@ func TestDocumentedLimits(t *testing.T) {
 			t.Errorf("%s does not say %q", documentPath, want)
 		}
 	}
+
 	for _, stage := range []Stage{
 		StageSize, StagePayload, StagePrefix, StageBase45, StageCompression, StageCOSE, StageClaims,
 	} {
@@ -136,19 +151,23 @@ func exampleLines(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	cose, err := qrcodetest.Unpack(text)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	packed, err := qrcodetest.FromBase45(text[4:])
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	claims := licence()
 	payload, err := deterministic.Marshal(claims.payload())
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var lines strings.Builder
 	line := func(name, value string) {
 		fmt.Fprintf(&lines, "%s:\n", name)
@@ -158,10 +177,12 @@ func exampleLines(t *testing.T) string {
 			for n < len(value) && n > 1 && (value[n-1] == ' ' || value[n] == ' ') {
 				n--
 			}
+
 			fmt.Fprintf(&lines, "  %s\n", value[:n])
 			value = value[n:]
 		}
 	}
+
 	line("public key", hex.EncodeToString(key.Public().Bytes()))
 	line("key id", key.Public().ID().String())
 	line("protected header", hex.EncodeToString(protectedOf(t, key)))
@@ -189,6 +210,7 @@ func parseExample(t *testing.T, block string) map[string]string {
 			t.Fatalf("the example has the line %q", line)
 		}
 	}
+
 	return values
 }
 
@@ -198,6 +220,7 @@ func TestDocumentedRefusals(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, stage := range []Stage{
 		StageSize, StagePayload, StagePrefix, StageBase45, StageCompression, StageCOSE, StageClaims,
 	} {

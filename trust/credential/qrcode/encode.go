@@ -49,6 +49,7 @@ var deterministic = func() cbor.EncMode {
 	if err != nil {
 		panic(err) // the library's own options
 	}
+
 	return mode
 }()
 
@@ -58,6 +59,7 @@ func Encode(c Claims, key *sm2sig.PrivateKey, chain [][]byte) (string, error) {
 	if fault := c.fault(); fault != "" {
 		return "", fmt.Errorf("encoding an HT1 code: %s", fault)
 	}
+
 	return sign(c.payload(), key, chain, appendStored)
 }
 
@@ -67,15 +69,18 @@ func sign(claims any, key *sm2sig.PrivateKey, chain [][]byte, pack func(dst, cos
 	if err != nil {
 		return "", fmt.Errorf("encoding an HT1 code: %w", err)
 	}
+
 	payload, err := deterministic.Marshal(claims)
 	if err != nil {
 		return "", fmt.Errorf("encoding an HT1 code: %w", err)
 	}
+
 	message, _, _ := appendSigStructure(nil, protected, TypeHT1, payload)
 	signature, err := key.SignRaw(message)
 	if err != nil {
 		return "", fmt.Errorf("signing an HT1 code: %w", err)
 	}
+
 	cose, err := deterministic.Marshal(cbor.Tag{
 		Number: tagSign1,
 		Content: sign1{
@@ -87,14 +92,17 @@ func sign(claims any, key *sm2sig.PrivateKey, chain [][]byte, pack func(dst, cos
 	if err != nil {
 		return "", fmt.Errorf("encoding an HT1 code: %w", err)
 	}
+
 	text, err := packedText(FormatHT1, pack(nil, cose))
 	if err != nil {
 		return "", fmt.Errorf("encoding an HT1 code: %w", err)
 	}
+
 	// The encoder and decoder are independent, so check that they agree.
 	if _, err := Decode(text); err != nil {
 		return "", fmt.Errorf("encoding an HT1 code: %w", err)
 	}
+
 	return text, nil
 }
 
@@ -104,6 +112,7 @@ func packedText(format string, compressed []byte) (string, error) {
 	if len(text) > MaxPrintable {
 		return "", fmt.Errorf("%d characters, a QR code holds at most %d", len(text), MaxPrintable)
 	}
+
 	return string(text), nil
 }
 
@@ -111,14 +120,17 @@ func protectedHeader(key *sm2sig.PrivateKey, chain [][]byte) ([]byte, error) {
 	if len(chain) > MaxChain {
 		return nil, fmt.Errorf("%d certificates, at most %d", len(chain), MaxChain)
 	}
+
 	for i, der := range chain {
 		if len(der) == 0 || len(der) > MaxCertificate {
 			return nil, fmt.Errorf("certificate %d has %d bytes, want 1 to %d", i, len(der), MaxCertificate)
 		}
 	}
+
 	if key == nil {
 		return nil, errors.New("no key")
 	}
+
 	id := key.Public().ID()
 	header := protectedHT1{Algorithm: AlgorithmSM2, KID: id[:KIDSize], Type: TypeHT1}
 	switch len(chain) {
@@ -128,6 +140,7 @@ func protectedHeader(key *sm2sig.PrivateKey, chain [][]byte) ([]byte, error) {
 	default:
 		header.X5Chain = chain
 	}
+
 	return deterministic.Marshal(header)
 }
 
@@ -144,9 +157,11 @@ func (c *Claims) payload() payloadHT1 {
 	if c.Presentation {
 		own.Kind = kindPresentation
 	}
+
 	for _, claim := range c.Face {
 		own.Face = append(own.Face, [2]string{claim.Name, claim.Value})
 	}
+
 	return payloadHT1{
 		Issuer:    string(c.Province),
 		Own:       own,

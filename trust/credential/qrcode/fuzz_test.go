@@ -21,25 +21,31 @@ func FuzzDecode(f *testing.F) {
 			if err != nil {
 				f.Fatal(err)
 			}
+
 			f.Add(cose)
 		}
 	}
+
 	f.Add(sign1Of(f, goodHeader(), header{}, goodClaims()))
 	f.Fuzz(func(t *testing.T, cose []byte) {
 		if len(cose) > MaxInflated {
 			return
 		}
+
 		c, err := Decode("HT1:" + string(appendBase45(nil, appendStored(nil, cose))))
 		if err != nil {
 			var refusal *Error
 			if !errors.As(err, &refusal) {
 				t.Fatalf("Decode returned %T, want an *Error", err)
 			}
+
 			return
 		}
+
 		if c.Format != FormatHT1 || c.Type == "" || c.Issued.IsZero() || len(c.Message) == 0 || c.Digest.IsZero() {
 			t.Errorf("Decode = %+v", c)
 		}
+
 		checkHT1(t, c, cose)
 	})
 }
@@ -52,14 +58,17 @@ func checkHT1(t *testing.T, c *credential.Credential, cose []byte) {
 		if err := cbor.Unmarshal(data, &item); err != nil {
 			t.Fatalf("%s is read here but not by the library: %v", name, err)
 		}
+
 		again, err := deterministic.Marshal(item)
 		if err != nil || !bytes.Equal(again, data) {
 			t.Errorf("%s is not deterministic: %x, want %x, %v", name, data, again, err)
 		}
 	}
+
 	if err := cbor.Unmarshal(cose, &any4); err != nil || any4.Number != tagSign1 {
 		t.Errorf("tag %d, %v, want %d", any4.Number, err, tagSign1)
 	}
+
 	payload := any4.Content.([]any)[2].([]byte)
 	claims := Claims{
 		Presentation: c.Presentation,
@@ -77,6 +86,7 @@ func checkHT1(t *testing.T, c *credential.Credential, cose []byte) {
 	if err != nil || !bytes.Equal(again, payload) {
 		t.Errorf("writing what was read gives other claims: %x, want %x, %v", again, payload, err)
 	}
+
 	if len(c.Signature) != signatureSize ||
 		!bytes.HasSuffix(cose, c.Signature) ||
 		len(c.KID) != KIDSize ||

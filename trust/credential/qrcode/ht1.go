@@ -72,13 +72,16 @@ func readHT1(cose []byte) (*credential.Credential, error) {
 	if fault := readProtected(c, message[at:at+length]); fault != "" {
 		return nil, refuse(StageCOSE, "%s", fault)
 	}
+
 	read := readClaims
 	if bytes.HasPrefix(payload, copyStart) {
 		read = readCopyClaims
 	}
+
 	if fault := read(c, message[len(message)-len(payload):]); fault != "" {
 		return nil, refuse(StageClaims, "%s", fault)
 	}
+
 	return c, nil
 }
 
@@ -109,10 +112,12 @@ func readProtected(c *credential.Credential, protected []byte) string {
 	if from, to := r.span(majorText, 0, MaxInflated, "typ"); r.fault == "" && string(protected[from:to]) != TypeHT1 {
 		r.fail("wrong typ, want %s", TypeHT1)
 	}
+
 	if labels == 4 {
 		r.exactly(majorUint, labelX5Chain, "the fourth protected label")
 		c.Chain = readChain(&r)
 	}
+
 	r.end("the protected header")
 	return r.fault
 }
@@ -122,10 +127,12 @@ func readChain(r *reader) [][]byte {
 	if r.is(majorBytes) {
 		return [][]byte{r.bytes(1, MaxCertificate, "the x5chain certificate")}
 	}
+
 	chain := make([][]byte, r.count(majorArray, 2, MaxChain, "x5chain"))
 	for i := range chain {
 		chain[i] = r.bytes(1, MaxCertificate, "an x5chain certificate")
 	}
+
 	return chain
 }
 
@@ -140,6 +147,7 @@ func readClaims(c *credential.Credential, payload []byte) string {
 	left := r.count(majorMap, 3, 5, "the claims")
 	r.exactly(majorUint, claimIssuer, "the first claim key")
 	claims.Province = trust.Province(r.string(1, 16, "iss"))
+
 	// Keys are in ascending order. Three are required, and left counts the optional ones.
 	left -= 3
 	key := r.head(majorUint, "a claim key")
@@ -148,14 +156,17 @@ func readClaims(c *credential.Credential, payload []byte) string {
 		key = r.head(majorUint, "a claim key")
 		left = left - 1
 	}
+
 	if left > 0 && key == claimNotBefore {
 		claims.NotBefore = trust.Time(r.positive(maxTime, "nbf"))
 		key = r.head(majorUint, "a claim key")
 		left = left - 1
 	}
+
 	if r.fault == "" && (left != 0 || key != claimIssued) {
 		r.fail("claim key %d is unknown, repeated or out of order", key)
 	}
+
 	claims.Issued = trust.Time(r.positive(maxTime, "iat"))
 	r.exactly(majorNint, nint(claimHutong), "the last claim key's negative number")
 
@@ -167,6 +178,7 @@ func readClaims(c *credential.Credential, payload []byte) string {
 	default:
 		claims.Presentation = kind == kindPresentation
 	}
+
 	claims.Anchor = r.string(1, MaxAnchor, "the anchor id")
 	claims.Type = r.string(1, MaxType, "the credential type")
 	claims.Authority = r.string(1, MaxAuthority, "the authority")
@@ -177,6 +189,7 @@ func readClaims(c *credential.Credential, payload []byte) string {
 	if r.fault != "" {
 		return r.fault
 	}
+
 	if fault := claims.fault(); fault != "" {
 		return fault
 	}
@@ -195,6 +208,7 @@ func readClaims(c *credential.Credential, payload []byte) string {
 	if c.Identifier, one = credential.ValueIn(c.Face, fields.Identifier); !one {
 		return "the claims state two identifiers"
 	}
+
 	return ""
 }
 
@@ -203,11 +217,13 @@ func readFace(r *reader) []credential.Claim {
 	if n == 0 {
 		return nil
 	}
+
 	face := make([]credential.Claim, n)
 	for i := range face {
 		r.exactly(majorArray, 2, "the count of a face claim's parts")
 		face[i].Name = r.string(1, MaxFaceName, "a face claim's name")
 		face[i].Value = r.string(1, MaxFaceValue, "a face claim's value")
 	}
+
 	return face
 }

@@ -40,6 +40,7 @@ func with(m header, key int, value any) header {
 	} else {
 		m[key] = value
 	}
+
 	return m
 }
 
@@ -58,8 +59,10 @@ func sign1Of(t testing.TB, protected, unprotected, payload any) []byte {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		return data
 	}
+
 	return marshal(cbor.Tag{
 		Number:  18,
 		Content: []any{marshal(protected), unprotected, marshal(payload), make([]byte, 64)},
@@ -120,6 +123,7 @@ func TestHT1HeaderRejected(t *testing.T) {
 		_, err := Decode(ht1Of(t, protected, header{}, goodClaims()))
 		wantStage(t, name, err, StageCOSE)
 	}
+
 	for name, unprotected := range map[string]any{
 		"kid":  header{4: []byte("12345678")},
 		"alg":  header{1: AlgorithmSM2},
@@ -140,6 +144,7 @@ func TestHT1ClaimsRejected(t *testing.T) {
 	for i := range many {
 		many[i] = []any{strings.Repeat("n", i+1), "v"}
 	}
+
 	for name, claims := range map[string]any{
 		"empty":             header{},
 		"array":             []any{},
@@ -225,15 +230,18 @@ func TestHT1ClaimsRejected(t *testing.T) {
 // TestHT1OtherEncodingsRejected encodes valid content in non-canonical ways.
 func TestHT1OtherEncodingsRejected(t *testing.T) {
 	good := sign1Of(t, goodHeader(), header{}, goodClaims())
+
 	// inner replaces within the payload, whose length head follows the change.
 	payload, err := deterministic.Marshal(goodClaims())
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	protected, err := deterministic.Marshal(goodHeader())
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	assemble := func(protected, payload string) []byte {
 		cose, err := deterministic.Marshal(cbor.Tag{
 			Number:  18,
@@ -242,22 +250,28 @@ func TestHT1OtherEncodingsRejected(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		return cose
 	}
+
 	inner := func(old, new string) []byte {
 		t.Helper()
 		if strings.Count(string(payload), old) != 1 {
 			t.Fatalf("%x stands %d times in the payload, want once", old, strings.Count(string(payload), old))
 		}
+
 		return assemble(string(protected), strings.Replace(string(payload), old, new, 1))
 	}
+
 	outer := func(old, new string) []byte {
 		t.Helper()
 		return assemble(strings.Replace(string(protected), old, new, 1), string(payload))
 	}
+
 	if _, err := Decode(qrcodetest.Pack(assemble(string(protected), string(payload)))); err != nil {
 		t.Fatalf("the unchanged parts are rejected: %v", err)
 	}
+
 	for _, test := range []struct {
 		name  string
 		cose  []byte
@@ -335,6 +349,7 @@ func TestHT1OtherEncodingsRejected(t *testing.T) {
 		if bytes.Equal(test.cose, good) {
 			t.Errorf("%s: nothing was changed", test.name)
 		}
+
 		_, err := Decode(qrcodetest.Pack(test.cose))
 		wantStage(t, test.name, err, test.stage)
 	}
@@ -375,10 +390,12 @@ func TestEncodeRejected(t *testing.T) {
 		if test.spoil != nil {
 			test.spoil(&c)
 		}
+
 		if text, err := Encode(c, key, test.chain); err == nil {
 			t.Errorf("Encode(%s) = %d characters, want an error", name, len(text))
 		}
 	}
+
 	if _, err := Encode(licence(), nil, nil); err == nil {
 		t.Error("Encode with no key succeeds, want an error")
 	}

@@ -19,6 +19,7 @@ func newKey(t testing.TB) *sm2sig.PrivateKey {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return key
 }
 
@@ -55,6 +56,7 @@ func encode(t testing.TB, c Claims, key *sm2sig.PrivateKey, chain ...[]byte) str
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return text
 }
 
@@ -70,6 +72,7 @@ func TestHT1RoundTrip(t *testing.T) {
 	for i := range MaxFace {
 		full.Face = append(full.Face, credential.Claim{Name: strings.Repeat("n", i+1), Value: strings.Repeat("值", 30)})
 	}
+
 	certificate := bytes.Repeat([]byte{0x30}, 700)
 	for _, test := range []struct {
 		name   string
@@ -99,13 +102,16 @@ func TestHT1RoundTrip(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			if !key.Public().VerifyRaw(got.Message, got.Signature) {
 				t.Error("the signature of an encoded code does not verify")
 			}
+
 			cose, err := qrcodetest.Unpack(text)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			want := &credential.Credential{
 				Format:       "HT1",
 				Presentation: test.claims.Presentation,
@@ -128,6 +134,7 @@ func TestHT1RoundTrip(t *testing.T) {
 			if !reflect.DeepEqual(got, want) {
 				t.Errorf("Decode(Encode(c)) = %+v, want %+v", got, want)
 			}
+
 			// Any other zlib writer's stream reads the same.
 			if other, err := Decode(qrcodetest.Pack(cose)); err != nil || !reflect.DeepEqual(other, want) {
 				t.Errorf("Decode(recompressed) = %+v, %v, want the same credential", other, err)
@@ -144,6 +151,7 @@ func BenchmarkDecodeHT1(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
+
 	b.ReportMetric(float64(len(text)), "chars")
 }
 
@@ -152,6 +160,7 @@ func BenchmarkDecodeHT1Deflated(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	text := qrcodetest.Pack(cose)
 	b.ReportAllocs()
 	for b.Loop() {
@@ -159,6 +168,7 @@ func BenchmarkDecodeHT1Deflated(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
+
 	b.ReportMetric(float64(len(text)), "chars")
 }
 
@@ -168,6 +178,7 @@ func BenchmarkVerifyRaw(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	public := key.Public()
 	for b.Loop() {
 		if !public.VerifyRaw(c.Message, c.Signature) {

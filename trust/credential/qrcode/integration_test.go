@@ -17,14 +17,17 @@ func TestHT1EveryBitCounts(t *testing.T) {
 	if !passes(text, public) {
 		t.Fatal("the unchanged code does not pass")
 	}
+
 	cose, err := qrcodetest.Unpack(text)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	packed, err := qrcodetest.FromBase45(text[4:])
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for name, layer := range map[string]struct {
 		data []byte
 		text func([]byte) string
@@ -36,11 +39,13 @@ func TestHT1EveryBitCounts(t *testing.T) {
 		if !passes(layer.text(layer.data), public) {
 			t.Fatalf("%s: the unchanged code does not pass", name)
 		}
+
 		for bit := range 8 * len(layer.data) {
 			layer.data[bit/8] ^= 1 << (bit % 8)
 			if passes(layer.text(layer.data), public) {
 				t.Errorf("%s: the code passes with bit %d of byte %d flipped", name, bit%8, bit/8)
 			}
+
 			layer.data[bit/8] ^= 1 << (bit % 8)
 		}
 	}

@@ -21,12 +21,14 @@ func TestHT1EveryCharacterCounts(t *testing.T) {
 		if passes(text[:i]+text[i+1:], public) {
 			t.Errorf("the code passes without character %d", i)
 		}
+
 		for _, c := range []byte(base45Alphabet) {
 			if c != text[i] && passes(text[:i]+string(c)+text[i+1:], public) {
 				t.Errorf("the code passes with %q for character %d", c, i)
 			}
 		}
 	}
+
 	for _, c := range []byte(base45Alphabet) {
 		if passes(text+string(c), public) {
 			t.Errorf("the code passes with %q after it", c)
@@ -41,11 +43,13 @@ func TestHT1OtherContextFails(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	claims := licence()
 	payload, err := deterministic.Marshal(claims.payload())
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for aad, want := range map[string]bool{
 		TypeHT1: true,
 		"":      false,
@@ -64,6 +68,7 @@ func protectedOf(t *testing.T, key *sm2sig.PrivateKey) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return protected
 }
 

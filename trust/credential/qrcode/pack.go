@@ -22,9 +22,11 @@ func Unpack(prefix, text string) (_ []byte, err error) {
 	if !ok || len(text) > MaxText {
 		return nil, refuse(StagePayload, "want %s and at most %d bytes", prefix, MaxText)
 	}
+
 	var buf scratch
 	if buf.compressed, err = appendBase45Decoded(nil, rest); err != nil {
 		return nil, err
 	}
+
 	return buf.inflate()
 }

@@ -13,6 +13,7 @@ func PNG(text string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return code.PNG(), nil
 }
 
@@ -21,19 +22,23 @@ func Symbol(text string) (*qr.Code, error) {
 	if len(text) > MaxPrintable {
 		return nil, fmt.Errorf("drawing a QR code: %d characters, at most %d fit", len(text), MaxPrintable)
 	}
+
 	if !hasPrefixShape(text) {
 		return nil, fmt.Errorf("drawing a QR code: the text has no format prefix such as %s", FormatHT1+":")
 	}
+
 	for i, c := range []byte(text) {
 		if base45Values[c] == notBase45 {
 			return nil, fmt.Errorf("drawing a QR code: byte %#02x at character %d is not alphanumeric", c, i)
 		}
 	}
+
 	code, err := qr.Encode(text, qr.M)
 	if err != nil { // the text is too long for this level
 		if code, err = qr.Encode(text, qr.L); err != nil {
 			return nil, fmt.Errorf("drawing a QR code: %w", err)
 		}
 	}
+
 	return code, nil
 }

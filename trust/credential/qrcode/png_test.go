@@ -29,11 +29,13 @@ func TestPNG(t *testing.T) {
 			t.Errorf("PNG(%s) = %v", test.name, err)
 			continue
 		}
+
 		image, err := png.Decode(bytes.NewReader(data))
 		if err != nil {
 			t.Errorf("PNG(%s) is no image: %v", test.name, err)
 			continue
 		}
+
 		want := (17 + 4*test.version + 2*quiet) * scale
 		if got := image.Bounds().Dx(); got != want || image.Bounds().Dy() != want {
 			t.Errorf("PNG(%s) is %v, want %d pixels: byte mode, or another version", test.name, image.Bounds(), want)

@@ -32,23 +32,28 @@ func Decode(text string) (*credential.Credential, error) {
 	if len(text) > MaxText {
 		return nil, refuse(StageSize, "%d bytes of text, want at most %d", len(text), MaxText)
 	}
+
 	if !hasPrefixShape(text) {
 		return nil, refuse(StagePayload, "the text does not begin with a format prefix such as %s:", FormatHT1)
 	}
+
 	if text[:3] != FormatHT1 {
 		return nil, refuse(StagePrefix, "prefix %q, want %s:", text[:4], FormatHT1)
 	}
 
 	buf := scratchPool.Get().(*scratch)
 	defer scratchPool.Put(buf)
+
 	var err error
 	if buf.compressed, err = appendBase45Decoded(buf.compressed[:0], text[4:]); err != nil {
 		return nil, err
 	}
+
 	cose, err := buf.inflate()
 	if err != nil {
 		return nil, err
 	}
+
 	return readHT1(cose) // it must copy what it keeps, because the buffers return to the pool
 }
 
@@ -58,10 +63,12 @@ func hasPrefixShape(text string) bool {
 	if len(text) < 4 || text[3] != ':' {
 		return false
 	}
+
 	for _, c := range []byte(text[:3]) {
 		if (c < '0' || c > '9') && (c < 'A' || c > 'Z') && (c < 'a' || c > 'z') {
 			return false
 		}
 	}
+
 	return true
 }

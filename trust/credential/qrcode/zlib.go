@@ -27,39 +27,48 @@ func (r *scratch) inflate() ([]byte, error) {
 		// compress/zlib would accept a stream that names the empty dictionary.
 		return nil, refuse(StageCompression, "the zlib stream requires a preset dictionary")
 	}
+
 	if data, ok, err := storedBlock(r.compressed); ok || err != nil {
 		return data, err
 	}
+
 	r.source.Reset(r.compressed)
 	if err := r.open(); err != nil {
 		return nil, refuse(StageCompression, "%v", err)
 	}
+
 	// Read at most one byte past the limit, so that a stream of exactly MaxInflated bytes passes.
 	out := r.inflated[:0]
 	for {
 		if len(out) == cap(out) {
 			out = append(out, 0)[:len(out)]
 		}
+
 		free := out[len(out):cap(out)]
 		if most := MaxInflated + 1 - len(out); len(free) > most {
 			free = free[:most]
 		}
+
 		n, err := r.stream.Read(free)
 		out = out[:len(out)+n]
 		r.inflated = out
 		if len(out) > MaxInflated {
 			return nil, refuse(StageSize, "the code decompresses to more than %d bytes", MaxInflated)
 		}
+
 		if err == io.EOF {
 			break
 		}
+
 		if err != nil {
 			return nil, refuse(StageCompression, "%v", err)
 		}
 	}
+
 	if rest := r.source.Len(); rest > 0 {
 		return nil, refuse(StageCompression, "%d bytes after the zlib stream", rest)
 	}
+
 	return out, nil
 }
 
@@ -68,11 +77,13 @@ func (r *scratch) open() (err error) {
 	if r.stream != nil {
 		return r.stream.(zlib.Resetter).Reset(&r.source, nil)
 	}
+
 	// If NewReader fails, r.stream stays nil and the next call retries.
 	stream, err := zlib.NewReader(&r.source)
 	if err == nil {
 		r.stream = stream
 	}
+
 	return err
 }
 
@@ -94,10 +105,12 @@ func storedBlock(compressed []byte) (data []byte, ok bool, err error) {
 	if len(compressed) < storedOverhead || compressed[2]&storedTypeMask != storedFinal {
 		return nil, false, nil
 	}
+
 	header := binary.BigEndian.Uint16(compressed)
 	if compressed[0] != deflate32K || header%31 != 0 {
 		return nil, false, refuse(StageCompression, "zlib header %#04x", header)
 	}
+
 	size := int(binary.LittleEndian.Uint16(compressed[3:]))
 	data = compressed[zlibHeaderSize+storedHeadSize : len(compressed)-zlibTrailerSize]
 	switch {
@@ -112,6 +125,7 @@ func storedBlock(compressed []byte) (data []byte, ok bool, err error) {
 	case binary.BigEndian.Uint32(compressed[len(compressed)-zlibTrailerSize:]) != adler32.Checksum(data):
 		return nil, false, refuse(StageCompression, "Adler-32 mismatch")
 	}
+
 	return data, true, nil
 }
 

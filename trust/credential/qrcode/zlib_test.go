@@ -33,6 +33,7 @@ func bomb(t *testing.T, mebibytes int) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	zeros := make([]byte, 1<<20)
 	part := func() []byte {
 		from := stream.Len()
@@ -40,11 +41,13 @@ func bomb(t *testing.T, mebibytes int) []byte {
 		w.Flush()
 		return stream.Bytes()[from:]
 	}
+
 	part()
 	again := bytes.Clone(part())
 	for range mebibytes - 2 {
 		stream.Write(again)
 	}
+
 	w.Close()
 	stream.Write([]byte{0, 0, 0, 1})
 	return stream.Bytes()
@@ -56,6 +59,7 @@ func TestBombStaysSmall(t *testing.T) {
 	if len(packed) < 1<<20 || len(packed) > 4<<20 {
 		t.Fatalf("the bomb has %d bytes, want about 1 MiB", len(packed))
 	}
+
 	r := &scratch{compressed: packed}
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -65,11 +69,14 @@ func TestBombStaysSmall(t *testing.T) {
 	if got := after.TotalAlloc - before.TotalAlloc; got > 256<<10 {
 		t.Errorf("inflating a bomb allocates %d bytes, want at most 256 KiB", got)
 	}
+
 	if got := cap(r.inflated); got > 4*MaxInflated {
 		t.Errorf("a bomb leaves a buffer of %d bytes, want at most %d", got, 4*MaxInflated)
 	}
+
 	_, err = Decode("HT1:" + qrcodetest.Base45(packed))
 	wantStage(t, "Decode(bomb as text)", err, StageSize)
+
 	// The worst that fits the limit on the text.
 	_, err = Decode("HT1:" + qrcodetest.Base45(bomb(t, 5)))
 	wantStage(t, "Decode(small bomb)", err, StageSize)
@@ -101,6 +108,7 @@ func TestInflateLimit(t *testing.T) {
 			if (err == nil) != test.ok || (test.ok && !bytes.Equal(got, data)) {
 				t.Errorf("inflating %d bytes, %s = %d bytes, %v, want ok = %v", test.size, name, len(got), err, test.ok)
 			}
+
 			if !test.ok {
 				wantStage(t, name, err, StageSize)
 			}
@@ -116,6 +124,7 @@ func deflated(t testing.TB, data []byte) []byte {
 	if err := w.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	return packed.Bytes()
 }
 
@@ -128,6 +137,7 @@ func TestInflateRejected(t *testing.T) {
 		packed[at] = to
 		return packed
 	}
+
 	for name, packed := range map[string][]byte{
 		"nothing":                  nil,
 		"not compressed":           data,

@@ -33,21 +33,25 @@ func TestConformanceValuesOfPDFs(t *testing.T) {
 		if err != nil {
 			t.Fatalf("no such case: %v", err)
 		}
+
 		found := ranges.FindAllSubmatch(file, -1)
 		if len(found) == 0 {
 			t.Errorf("%s has no byte range", name)
 		}
+
 		for _, m := range found {
 			number := func(i int) int {
 				n, _ := strconv.Atoi(string(m[i]))
 				return n
 			}
+
 			value, _ := hex.DecodeString(string(file[number(1)+1 : number(2)-1]))
 			s := read(t, value, slices.Concat(file[:number(1)], file[number(2):][:number(3)]))
 			if outcome(s, sealcheck.Untrusted()) != sealcheck.Passed {
 				t.Errorf("%s: %v, want signature and content to pass",
 					name, s.Verify(sealcheck.Untrusted(), false).Checks)
 			}
+
 			if token, over := s.Parsed.Stamp(); token != nil {
 				if stamp, err := eseal.ParseTimeStamp(token); err != nil || !stamp.Covers(over) {
 					t.Errorf("%s: its time stamp is not read (%v), or covers something else", name, err)

@@ -51,6 +51,7 @@ func (w workshop) run(args string) []byte {
 	if err != nil {
 		w.Fatalf("openssl %s: %v: %s", args, err, &messages)
 	}
+
 	return out
 }
 
@@ -60,6 +61,7 @@ func withStamp(t *testing.T, message []byte, stamp func(signature []byte) []byte
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	_, signature := v.Stamp()
 	var rebuild func(element []byte, depth int) []byte
 	rebuild = func(element []byte, depth int) []byte {
@@ -68,13 +70,16 @@ func withStamp(t *testing.T, message []byte, stamp func(signature []byte) []byte
 		for rest := outer.Bytes; len(rest) > 0 && err == nil; {
 			rest, err = stdasn1.Unmarshal(rest, &last)
 		}
+
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if depth == 0 { // SignerInfo
 			attribute := der.Sequence(der.OID(1, 2, 840, 113549, 1, 9, 16, 2, 14), der.Set(stamp(signature)))
 			return der.Sequence(outer.Bytes, der.Tagged(1, attribute))
 		}
+
 		return slices.Concat(
 			[]byte{element[0], 0x80},
 			bytes.TrimSuffix(outer.Bytes, last.FullBytes),
@@ -82,6 +87,7 @@ func withStamp(t *testing.T, message []byte, stamp func(signature []byte) []byte
 			[]byte{0, 0},
 		)
 	}
+
 	return rebuild(message, 4)
 }
 
@@ -123,6 +129,7 @@ func TestOpenSSLSigns(t *testing.T) {
 		if s.Unusable() != nil || (certs.Algorithm(got).Family() == certs.RS256) != (want == sealcheck.Passed) {
 			t.Errorf("%s: algorithm %s, unusable: %v", options, got, s.Unusable())
 		}
+
 		if got := outcome(s, sealcheck.Trust{}); got != sealcheck.Unknown {
 			t.Errorf("%s without a grant of RSA: %v, want unknown", options, got)
 		}
@@ -140,6 +147,7 @@ func TestTimeStampAttribute(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	byOpenSSL := func(digest string, more ...byte) func([]byte) []byte {
 		return func(signature []byte) []byte {
 			w.write("signature", slices.Concat(signature, more))
@@ -147,6 +155,7 @@ func TestTimeStampAttribute(t *testing.T) {
 			return w.run("ts -reply -config tsa.cnf -queryfile query -signer tsa.pem -inkey tsa.key -token_out")
 		}
 	}
+
 	bySM2 := func(value []byte) []byte { return ofdtest.Stamp{By: a.Maker, Time: ofdtest.Signed}.Make(t, value) }
 	message := ofdtest.Value{Form: ofdtest.Message, Signer: a.Signer, Attributes: true}.Make(t, document)
 	for name, c := range map[string]struct {
@@ -176,6 +185,7 @@ func TestTimeStampAttribute(t *testing.T) {
 				if named(stamper) {
 					return stamper
 				}
+
 				return a.Maker.Certificate
 			},
 		}, false)

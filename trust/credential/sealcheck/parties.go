@@ -17,10 +17,12 @@ func Parties(all []*Signature, issuer int, known []*certs.Certificate) (parties 
 	if !own.Verifies() {
 		return nil, false
 	}
+
 	for _, s := range all {
 		if !s.Verifies() {
 			continue
 		}
+
 		add := func(part credential.Part, c *certs.Certificate) {
 			made := part == credential.MadeSeal
 			parties = append(parties, credential.Party{
@@ -30,16 +32,20 @@ func Parties(all []*Signature, issuer int, known []*certs.Certificate) (parties 
 				Late:        made && s.Seal.Created > c.NotAfter,
 			})
 		}
+
 		if s.Signer.Digest() != own.Signer.Digest() {
 			add(credential.SignedToo, s.Signer)
 		}
+
 		if s.Seal != nil {
 			add(credential.MadeSeal, s.Parsed.Maker.Certificate)
 		}
+
 		if c := s.stamper(known); c != nil {
 			add(credential.StampedTime, c)
 		}
 	}
+
 	return parties, true
 }
 
@@ -48,6 +54,7 @@ func (s *Signature) Verifies() bool {
 	if outcome, checked := s.Step(StepSignature); !checked || outcome != Passed {
 		return false
 	}
+
 	return !slices.ContainsFunc(s.Checks, func(c Check) bool {
 		switch c.Step {
 		case StepContent, StepReferences:
@@ -57,6 +64,7 @@ func (s *Signature) Verifies() bool {
 		case StepSealSigner, StepSealFile:
 			return c.Outcome == Failed
 		}
+
 		return false
 	})
 }
@@ -67,13 +75,16 @@ func (s *Signature) stamper(known []*certs.Certificate) *certs.Certificate {
 	if token == nil || s.Parsed.budget.Verify(len(token)) != nil {
 		return nil
 	}
+
 	stamp, err := eseal.ParseTimeStamp(token)
 	if err != nil || !stamp.Covers(over) {
 		return nil
 	}
+
 	candidates := slices.Concat(known, stamp.Certificates())
 	if i := slices.IndexFunc(candidates, stamp.IsSigner); i >= 0 && stamp.Verify(candidates[i]) == nil {
 		return candidates[i]
 	}
+
 	return nil
 }

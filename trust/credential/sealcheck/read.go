@@ -19,14 +19,17 @@ func Read(padded []byte, content *eseal.Content, stated trust.Time, b *budget.Bu
 	if err != nil {
 		return nil, err
 	}
+
 	v, err := Parse(data, b, nil)
 	if err != nil {
 		return nil, err
 	}
+
 	s := v.Over(content, stated)
 	if err := b.Err(); err != nil {
 		return nil, err
 	}
+
 	return &s, nil
 }
 
@@ -52,6 +55,7 @@ func newCertificate(c *certs.Certificate) *Certificate {
 	if err := c.CheckConformity(); err != nil {
 		defects = append(defects, err.Error())
 	}
+
 	return &Certificate{c, defects}
 }
 
@@ -61,10 +65,12 @@ func Parse(data []byte, b *budget.Budget, cached func(der []byte) *Certificate) 
 	if err := b.Take(len(data), budget.Byte); err != nil {
 		return nil, err
 	}
+
 	parsed, err := eseal.ParseValue(data)
 	if err != nil {
 		return nil, err
 	}
+
 	v := &Value{Value: parsed, budget: b}
 	var carried [][]byte
 	switch {
@@ -74,6 +80,7 @@ func Parse(data []byte, b *budget.Budget, cached func(der []byte) *Certificate) 
 	case v.Message != nil:
 		carried = v.Message.Certificates
 	}
+
 	for _, der := range carried {
 		switch c, err := v.certificate(der, cached); {
 		case err != nil:
@@ -84,6 +91,7 @@ func Parse(data []byte, b *budget.Budget, cached func(der []byte) *Certificate) 
 			v.others = append(v.others, c)
 		}
 	}
+
 	return v, nil
 }
 
@@ -92,15 +100,18 @@ func (v *Value) certificate(der []byte, cached func([]byte) *Certificate) (*Cert
 	if err := v.budget.Take(1, budget.Signature); err != nil {
 		return nil, err
 	}
+
 	if cached != nil {
 		if c := cached(der); c != nil {
 			return c, nil
 		}
 	}
+
 	c, err := certs.Parse(der)
 	if err != nil {
 		return nil, err
 	}
+
 	return newCertificate(c), nil
 }
 
@@ -112,10 +123,12 @@ func (v *Value) Over(content *eseal.Content, stated trust.Time) Signature {
 	for _, d := range v.Defects() {
 		s.Defect(string(d))
 	}
+
 	if stated != 0 {
 		s.SigningTime = stated
 		s.TimeSource = "document"
 	}
+
 	s.Pass(StepStructure)
 	switch {
 	case v.Sealed != nil:
@@ -124,9 +137,11 @@ func (v *Value) Over(content *eseal.Content, stated trust.Time) Signature {
 		s.Form = "message"
 		s.setTime(v.Message.Time)
 	}
+
 	if v.Signer != nil {
 		s.setSigner(v.Signer)
 	}
+
 	switch err := v.CheckContent(content, s.Signer); err {
 	case nil:
 		s.Pass(StepContent)
@@ -135,6 +150,7 @@ func (v *Value) Over(content *eseal.Content, stated trust.Time) Signature {
 	default:
 		s.Record(StepContent, Failed, CodeContentDiffers, err.Error())
 	}
+
 	return s
 }
 
@@ -145,11 +161,13 @@ func (s *Signature) readSeal(g *eseal.Signature) {
 	for _, d := range slices.Concat(s.Seal.Defects, s.Seal.MakerDefects()) {
 		s.Defect("seal: " + string(d))
 	}
+
 	for _, x := range slices.Concat(s.Seal.Extensions, g.Extensions) {
 		if x.Critical { // none is implemented
 			s.Record(StepStructure, Unknown, CodeUnsupported, "critical extension "+fmt.Sprintf("%.32q", x.ID))
 		}
 	}
+
 	if maker := s.Parsed.Maker; maker != nil {
 		s.certificateDefects("maker: ", maker)
 		if s.Seal.Created < maker.NotBefore {
@@ -166,17 +184,20 @@ func (s *Signature) setTime(own trust.Time) {
 	if own == 0 {
 		return
 	}
+
 	stated := s.SigningTime
 	s.SigningTime = own
 	s.TimeSource = "signature"
 	if stated == 0 {
 		return
 	}
+
 	for _, allowed := range []trust.Time{0, credential.ZoneError, -credential.ZoneError} {
 		if off := stated - own - allowed; -timeSlack <= off && off <= timeSlack {
 			return
 		}
 	}
+
 	s.Defect("the document's signing time and the signed time differ")
 }
 

@@ -118,6 +118,7 @@ func (s *Signature) Outcome() Outcome {
 	for i := range s.Checks {
 		worst = max(worst, s.Checks[i].Outcome)
 	}
+
 	return worst
 }
 
@@ -129,6 +130,7 @@ func (s *Signature) Step(step Step) (worst Outcome, checked bool) {
 			checked = true
 		}
 	}
+
 	return worst, checked
 }
 

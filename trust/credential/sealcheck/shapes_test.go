@@ -27,6 +27,7 @@ func read(t testing.TB, value, content []byte) *sealcheck.Signature {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return s
 }
 
@@ -38,6 +39,7 @@ func outcome(s *sealcheck.Signature, t sealcheck.Trust) sealcheck.Outcome {
 	if !checked {
 		signature = sealcheck.Unknown
 	}
+
 	return max(signature, content)
 }
 
@@ -47,9 +49,11 @@ func checkShape(t *testing.T, name string, value []byte, want sealcheck.Outcome)
 	if s := read(t, value, document); outcome(s, sealcheck.Untrusted()) != want {
 		t.Errorf("%s: %v, want %v", name, s.Verify(sealcheck.Untrusted(), false).Checks, want)
 	}
+
 	if want == sealcheck.Passed {
 		want = sealcheck.Failed
 	}
+
 	if got := outcome(read(t, value, bytes.ToUpper(document)), sealcheck.Untrusted()); got != want {
 		t.Errorf("%s over other bytes: %v, want %v", name, got, want)
 	}
@@ -89,6 +93,7 @@ func shapes(t testing.TB) map[string][]byte {
 		v.Seal = seal
 		all[name] = v.Make(t, document)
 	}
+
 	return all
 }
 
@@ -122,6 +127,7 @@ func FuzzRead(f *testing.F) {
 		f.Add(value)
 		f.Add(slices.Concat([]byte{0x30, 0x80}, value[4:], []byte{0, 0, 0}))
 	}
+
 	f.Add(ofdtest.Value{Form: ofdtest.Message, Signer: ofdtest.NewRSA(f, "signer", 2048)}.Make(f, document))
 	f.Fuzz(func(t *testing.T, value []byte) {
 		passes := func(content []byte) bool {
@@ -130,6 +136,7 @@ func FuzzRead(f *testing.F) {
 			if err != nil || s.Unusable() != nil {
 				return false
 			}
+
 			s.Credential("PDF")
 			sealcheck.Parties([]*sealcheck.Signature{s.Verify(sealcheck.Untrusted(), false)}, 0, nil)
 			return outcome(s, sealcheck.Untrusted()) == sealcheck.Passed

@@ -15,6 +15,7 @@ func (s *Signature) checkStamp(t *Trust) {
 	if token == nil {
 		return
 	}
+
 	at, code, detail := t.stamp(token, over)
 	switch code {
 	case CodeStampNotCounted:
@@ -24,9 +25,11 @@ func (s *Signature) checkStamp(t *Trust) {
 		s.Record(StepTimeStamp, Failed, code, detail)
 		return
 	}
+
 	if s.SigningTime > at+t.Skew+timeSlack {
 		s.Defect("the claimed signing time is after the time stamp")
 	}
+
 	s.Record(StepTimeStamp, Passed, code, detail)
 	s.Stamped = at
 	s.SigningTime = at
@@ -39,6 +42,7 @@ func (t *Trust) stamp(token, over []byte) (at trust.Time, code Code, detail stri
 	if err := t.budget.Verify(len(token)); err != nil {
 		return 0, CodeStampNotCounted, err.Error()
 	}
+
 	stamp, err := eseal.ParseTimeStamp(token)
 	switch {
 	case err != nil:
@@ -49,11 +53,13 @@ func (t *Trust) stamp(token, over []byte) (at trust.Time, code Code, detail stri
 	case t.TimeStamper == nil:
 		return 0, CodeStampNotCounted, "no time-stamping authority is given"
 	}
+
 	authority := t.TimeStamper(stamp.Time, stamp.IsSigner)
 	if authority == nil {
 		return 0, CodeStampNotCounted, fmt.Sprintf("its signer was not a trusted time-stamping authority at %s",
 			stamp.Time)
 	}
+
 	switch err := stamp.Verify(authority); {
 	case err == eseal.ErrAlgorithm, !t.accepts(authority):
 		return 0, CodeStampNotCounted, eseal.ErrAlgorithm.Error()
@@ -62,6 +68,7 @@ func (t *Trust) stamp(token, over []byte) (at trust.Time, code Code, detail stri
 	case !stamp.Covers(over):
 		return 0, CodeStampInvalid, "the time stamp covers a different signature"
 	}
+
 	return stamp.Time, CodeStamped, fmt.Sprintf("stamped %s", stamp.Time)
 }
 
@@ -71,6 +78,7 @@ func (s *Signature) StampedBy(by func() credential.SealTrust) trust.Time {
 	if token == nil {
 		return 0
 	}
+
 	t := TrustOf(by())
 	t.budget = s.Parsed.budget
 	at, _, _ := t.stamp(token, over)
@@ -82,10 +90,12 @@ func (s *Signature) StampTime() trust.Time {
 	if s.Parsed == nil {
 		return 0
 	}
+
 	token, _ := s.Parsed.Stamp()
 	stamp, err := eseal.ParseTimeStamp(token)
 	if err != nil {
 		return 0
 	}
+
 	return max(0, stamp.Time)
 }

@@ -45,6 +45,7 @@ func (t *Trust) checkSigner(s *Signature) {
 	default:
 		s.Pass(StepTime)
 	}
+
 	t.checkKey(s, StepSigner, credential.KeyUse{Part: credential.SignedToo, Certificate: s.Signer, At: s.SigningTime})
 }
 
@@ -65,5 +66,6 @@ func (t *Trust) checkKey(s *Signature, step Step, use credential.KeyUse) {
 	if t.KeyStatus != nil {
 		status, detail = t.KeyStatus(use)
 	}
+
 	s.Record(step, keyChecks[status].Outcome, keyChecks[status].Code, detail)
 }

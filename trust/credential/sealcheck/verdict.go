@@ -24,6 +24,7 @@ func (s *Signature) Unusable() error {
 	case s.Value == nil:
 		return errors.New("the signature value is malformed")
 	}
+
 	return nil
 }
 
@@ -66,6 +67,7 @@ func (s *Signature) AsIssuers(c *credential.Credential, defectCode string) *cred
 			next.Defects = append(slices.Clip(next.Defects), d)
 		}
 	}
+
 	return &next
 }
 
@@ -79,9 +81,11 @@ func (s *Signature) chain() [][]byte {
 		if i < 0 {
 			break
 		}
+
 		last = s.Parsed.others[i].Certificate
 		chain = append(chain, last.Raw)
 	}
+
 	return chain
 }
 
@@ -91,6 +95,7 @@ func Seals(all ...*Signature) (seals []credential.Seal) {
 		if s.Seal == nil {
 			continue
 		}
+
 		seal := credential.Seal{
 			Subject: statuslog.SealSubject(s.Seal.ID, s.Seal.Name),
 			ID:      s.Seal.ID,
@@ -102,11 +107,14 @@ func Seals(all ...*Signature) (seals []credential.Seal) {
 		if s.Parsed.Maker != nil {
 			seal.Maker = s.Parsed.Maker.Certificate
 		}
+
 		if i > 0 {
 			seal.Additional = &credential.AdditionalSeal{Signer: s.Signer, Stamped: s.StampedBy}
 		}
+
 		seals = append(seals, seal)
 	}
+
 	return seals
 }
 
@@ -130,14 +138,17 @@ func (s *Signature) Findings() (found []credential.SealFinding) {
 	note := func(code credential.SealCode, detail string) {
 		found = append(found, credential.SealFinding{Code: code, Detail: detail})
 	}
+
 	if s.SigningTime == 0 {
 		note(credential.ContentUndecided, "no signing time")
 	}
+
 	for _, c := range s.Checks {
 		if code := sealCode(c); code != "" && !slices.Contains(checkedByVerdict, c.Step) {
 			note(code, c.Detail)
 		}
 	}
+
 	return found
 }
 
@@ -154,6 +165,7 @@ func (s *Signature) Other() credential.SealCode {
 	case s.Has(CodeKeyBarred):
 		return credential.OtherSignatureRevoked
 	}
+
 	return credential.OtherSignatureOpen
 }
 
@@ -202,5 +214,6 @@ func sealCode(c Check) credential.SealCode {
 	case c.Step == StepSealFile:
 		return credential.SealFileDiffers
 	}
+
 	return credential.ContentAltered
 }

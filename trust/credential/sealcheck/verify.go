@@ -14,6 +14,7 @@ import (
 // concurrent use.
 func (s *Signature) Verify(t Trust, proved bool) *Signature {
 	own := *s
+
 	// so that appending copies them
 	own.Checks = slices.Clip(s.Checks)
 	own.Defects = slices.Clip(s.Defects)
@@ -21,6 +22,7 @@ func (s *Signature) Verify(t Trust, proved bool) *Signature {
 		t.budget = s.Parsed.budget
 		own.verify(&t, proved)
 	}
+
 	return &own
 }
 
@@ -29,6 +31,7 @@ func (s *Signature) verify(t *Trust, proved bool) {
 	if s.Signer == nil {
 		s.findSigner(t)
 	}
+
 	switch {
 	case proved:
 		s.Pass(StepSignature)
@@ -36,8 +39,10 @@ func (s *Signature) verify(t *Trust, proved bool) {
 		if t.budget.Verify(len(s.Message)) != nil {
 			return
 		}
+
 		s.checkValue(t)
 	}
+
 	if s.Seal != nil {
 		s.checkSeal(t)
 	}
@@ -54,6 +59,7 @@ func (s *Signature) checkValue(t *Trust) {
 	default:
 		s.Pass(StepSignature)
 	}
+
 	t.checkSigner(s)
 }
 
@@ -63,21 +69,26 @@ func (s *Signature) findSigner(t *Trust) {
 		s.Record(StepSigner, Failed, CodeCertificate, "the signer's certificate cannot be read")
 		return
 	}
+
 	for i, c := range t.Signers {
 		if i == maxSigners {
 			break
 		}
+
 		if s.Parsed.Message != nil && !s.Parsed.Message.IsSigner(c) {
 			continue
 		}
+
 		if t.budget.Verify(len(s.Message)) != nil {
 			return
 		}
+
 		if s.signed.Verify(c) == nil {
 			s.setSigner(newCertificate(c))
 			return
 		}
 	}
+
 	s.Record(
 		StepSigner,
 		Unknown,
@@ -92,6 +103,7 @@ func (s *Signature) checkSeal(t *Trust) {
 	if t.budget.Verify(2*len(s.Seal.Raw)) != nil { // hashed for the cache key and again for the signature
 		return
 	}
+
 	if maker == nil {
 		s.Record(StepSealMaker, Failed, CodeCertificate, "the certificate of the seal's maker cannot be read")
 	} else {
@@ -100,6 +112,7 @@ func (s *Signature) checkSeal(t *Trust) {
 			err = s.Seal.VerifyMaker(maker.Certificate)
 			return err == nil
 		})
+
 		switch err {
 		case nil:
 			s.Pass(StepSealMaker)
@@ -108,12 +121,14 @@ func (s *Signature) checkSeal(t *Trust) {
 		default:
 			s.Record(StepSealMaker, Failed, CodeMakerInvalid, "the seal's own signature does not verify")
 		}
+
 		t.checkKey(s, StepSealMaker, credential.KeyUse{
 			Part:        credential.MadeSeal,
 			Certificate: maker.Certificate,
 			At:          s.Seal.Created,
 		})
 	}
+
 	switch at := s.SigningTime; {
 	case at == 0:
 		s.Record(StepSealTime, Unknown, CodeTimeAbsent, "neither the signature nor the document states a time")
@@ -124,6 +139,7 @@ func (s *Signature) checkSeal(t *Trust) {
 			outcome = Unknown
 			code = CodeZoneUnclear
 		}
+
 		s.Record(
 			StepSealTime,
 			outcome,
@@ -140,6 +156,7 @@ func (s *Signature) checkSeal(t *Trust) {
 	default:
 		s.Pass(StepSealTime)
 	}
+
 	switch allowed, known := s.Seal.Allows(s.Parsed.Sealed.Signer); {
 	case allowed:
 		s.Pass(StepSealSigner)

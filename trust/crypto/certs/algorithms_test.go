@@ -43,6 +43,7 @@ func newStandard(
 	if change != nil {
 		change(template)
 	}
+
 	parent := template
 	signer := key
 	if issuer != nil {
@@ -50,12 +51,15 @@ func newStandard(
 		if parent, err = x509.ParseCertificate(issuer.Raw); err != nil {
 			t.Fatal(err)
 		}
+
 		signer = issuer.key
 	}
+
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, key.Public(), signer)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return &standard{parse(t, der), key}
 }
 
@@ -65,6 +69,7 @@ func ecKey(t *testing.T, curve elliptic.Curve) *ecdsa.PrivateKey {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return key
 }
 
@@ -79,6 +84,7 @@ func TestECKeysSignNoCredentials(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		size := curve.Params().BitSize / 8
 		raw := append(r.FillBytes(make([]byte, size)), s.FillBytes(make([]byte, size))...)
 		_, ok := c.Algorithm()
@@ -88,6 +94,7 @@ func TestECKeysSignNoCredentials(t *testing.T) {
 			c.Verify("", message, raw) {
 			t.Errorf("a %s key verifies a credential", c.KeyName())
 		}
+
 		if err := c.CanSign(certs.SignDocuments); !errors.Is(err, certs.ErrKeyAlgorithm) {
 			t.Errorf("CanSign with %s = %v, want ErrKeyAlgorithm", c.KeyName(), err)
 		}
@@ -99,28 +106,34 @@ func TestVerifyRS256(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c := newStandard(t, "RSA", key, nil, nil)
 	if alg, ok := c.Algorithm(); alg != certs.RS256 || !ok {
 		t.Errorf("Algorithm() = %s, %v, want RS256", alg, ok)
 	}
+
 	message := []byte("message")
 	hash := sha256.Sum256(message)
 	pss, err := rsa.SignPSS(rand.Reader, key, crypto.SHA256, hash[:], &rsa.PSSOptions{SaltLength: 32})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	pkcs1, err := rsa.SignPKCS1v15(rand.Reader, key, crypto.SHA256, hash[:])
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if !c.Verify(certs.RS256, message, pkcs1) {
 		t.Error("a good signature does not verify")
 	}
+
 	for name, bad := range map[string][]byte{"PSS": pss, "none": nil} {
 		if c.Verify(certs.RS256, message, bad) {
 			t.Errorf("Verify takes a signature with %s", name)
 		}
 	}
+
 	if c.Verify(certs.RS256, []byte("other"), pkcs1) || c.Verify(certs.SM2, message, pkcs1) {
 		t.Error("Verify takes another message or algorithm")
 	}
@@ -137,6 +150,7 @@ func TestVerifyRS256(t *testing.T) {
 		if err := below.CheckSignatureFrom(c.Certificate); err != nil {
 			t.Errorf("CheckSignatureFrom with %s = %v", name, err)
 		}
+
 		if below.VerifiesUnder(ec.Certificate) {
 			t.Errorf("a signature by %s verifies under an EC key", name)
 		}
@@ -151,6 +165,7 @@ func TestSmallAndLargeRSAKeysAreNotUsed(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		made := craftedFrom(root, root.key)
 		made.spki = spki
 		if _, ok := parse(t, made.sign(t, root.key)).Algorithm(); ok != want {
@@ -168,6 +183,7 @@ func TestChainsOfECKeys(t *testing.T) {
 		if err != nil || len(path) != 2 {
 			t.Errorf("Path under %s = %d certificates, %v", name, len(path), err)
 		}
+
 		same := newStandard(t, "Root "+name, ecKey(t, curve), nil, nil)
 		if err := leaf.CheckSignatureFrom(same.Certificate); !errors.Is(err, certs.ErrSignature) {
 			t.Errorf("CheckSignatureFrom another key on %s = %v, want ErrSignature", name, err)
@@ -195,10 +211,12 @@ func TestSignatureAlgorithmMustFitTheKey(t *testing.T) {
 		if strings.HasSuffix(name, "with SHA-256") {
 			want = certs.ErrSignature
 		}
+
 		if err := c.CheckSignatureFrom(root.Certificate); !errors.Is(err, want) {
 			t.Errorf("%s: CheckSignatureFrom = %v, want %v", name, err, want)
 		}
 	}
+
 	made := craftedFrom(root, newKey(t))
 	made.algorithm = sequence(oid(1, 2, 156, 10197, 1, 501), []byte{5, 0})
 	if err := parse(t, made.sign(t, root.key)).CheckSignatureFrom(root.Certificate); err != nil {

@@ -28,13 +28,16 @@ func bundleIn(content []byte, form fileForm) []byte {
 		if block, _ := pem.Decode(content); block != nil && (block.Type == "PKCS7" || block.Type == "CMS") {
 			return block.Bytes
 		}
+
 		return nil
 	}
+
 	if slices.ContainsFunc(signedDataTypes, func(oid string) bool {
 		return bytes.Contains(content[:min(len(content), 32)], []byte(oid))
 	}) {
 		return content
 	}
+
 	return nil
 }
 
@@ -56,6 +59,7 @@ func parseBundle(s cryptobyte.String) ([]*Certificate, error) {
 		if !s.ReadASN1Element(&der, asn1.SEQUENCE) || len(ends)+len(cas) == maxBundle {
 			return nil, errBundle
 		}
+
 		c, err := Parse(der)
 		switch {
 		case err != nil:
@@ -66,9 +70,11 @@ func parseBundle(s cryptobyte.String) ([]*Certificate, error) {
 			ends = append(ends, c)
 		}
 	}
+
 	if len(ends)+len(cas) == 0 {
 		return nil, errBundle
 	}
+
 	return append(ends, cas...), nil
 }
 
@@ -82,6 +88,7 @@ func enterBER(s *cryptobyte.String, tag asn1.Tag) bool {
 	if indefinite(*s) {
 		return s.PeekASN1Tag(tag) && s.Skip(2)
 	}
+
 	var content cryptobyte.String
 	ok := s.ReadASN1(&content, tag)
 	*s = content
@@ -95,10 +102,12 @@ func skipBER(s *cryptobyte.String, depth int) bool {
 		var tag asn1.Tag
 		return s.ReadAnyASN1(&content, &tag)
 	}
+
 	for s.Skip(2); !bytes.HasPrefix(*s, endOfContents); {
 		if depth == 4 || !skipBER(s, depth+1) {
 			return false
 		}
 	}
+
 	return s.Skip(2)
 }

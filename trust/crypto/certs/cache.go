@@ -48,8 +48,10 @@ func (k *SignatureCache) contains(c cacheKey) bool {
 	if k == nil {
 		return false
 	}
+
 	k.mu.Lock()
 	defer k.mu.Unlock()
+
 	return k.known[c]
 }
 
@@ -58,27 +60,32 @@ func (k *SignatureCache) once(c cacheKey, verify func() bool) bool {
 	if k.contains(c) {
 		return true
 	}
+
 	ok := verify()
 	if ok && k != nil {
 		k.add(c)
 	}
+
 	return ok
 }
 
 func (k *SignatureCache) add(c cacheKey) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+
 	switch {
 	case k.known[c]:
 		return
 	case k.known == nil:
 		k.known = make(map[cacheKey]bool)
 	}
+
 	k.known[c] = true
 	if len(k.order) < maxCached {
 		k.order = append(k.order, c)
 		return
 	}
+
 	delete(k.known, k.order[k.next])
 	k.order[k.next] = c
 	k.next = (k.next + 1) % maxCached

@@ -25,6 +25,7 @@ func TestSignatureCache(t *testing.T) {
 			return yes
 		}
 	}
+
 	for i, row := range []struct {
 		digest       [32]byte
 		maker        *certs.Certificate
@@ -42,6 +43,7 @@ func TestSignatureCache(t *testing.T) {
 			t.Errorf("row %d: Seal = %v after %d queries, want %v after %d", i, got, asked, row.want, row.asked)
 		}
 	}
+
 	var none *certs.SignatureCache
 	if !none.Seal(numbered(1), maker, answer(true)) || none.Seal(numbered(1), maker, answer(false)) {
 		t.Error("a nil Checks does not give the answer itself")
@@ -62,6 +64,7 @@ func TestSignatureCacheIsBounded(t *testing.T) {
 		k.Seal(numbered(n), maker, yes)
 		k.Seal(numbered(n), maker, yes)
 	}
+
 	for n := range more {
 		if got, want := k.Seal(numbered(n), maker, no), n >= more-limit; got != want {
 			t.Fatalf("result %d of %d is held: %v, want %v", n, more, got, want)
@@ -81,6 +84,7 @@ func TestPathWithCache(t *testing.T) {
 		if err != nil || !slices.Equal(path, list(leaf, sub, root)) {
 			t.Fatalf("Path = %d certificates, %v, want 3", len(path), err)
 		}
+
 		if _, err := k.Pool(list(other), list(sub)).Path(leaf.Certificate, certs.PathOptions{}, nil); err == nil {
 			t.Fatal("a path leads to another root of the same name")
 		}

@@ -27,6 +27,7 @@ func NameOf(raw []byte) Name {
 	if !ok {
 		return Name(raw)
 	}
+
 	return Name(der.Sequence(parts...))
 }
 
@@ -47,20 +48,25 @@ func canonicalRDNs(raw []byte, read stringDecoder) (parts [][]byte, ok bool) {
 	if !input.ReadASN1(&list, asn1.SEQUENCE) || !input.Empty() {
 		return nil, false
 	}
+
 	for !list.Empty() {
 		var set cryptobyte.String
 		if !list.ReadASN1(&set, asn1.SET) {
 			return nil, false
 		}
+
 		if set.Empty() {
 			continue
 		}
+
 		part, ok := canonicalRDN(set, read)
 		if !ok {
 			return nil, false
 		}
+
 		parts = append(parts, part)
 	}
+
 	return parts, true
 }
 
@@ -72,21 +78,26 @@ func canonicalRDN(set cryptobyte.String, read stringDecoder) (raw []byte, ok boo
 		if !ok {
 			return nil, false
 		}
+
 		if utf, ok := read(tag, value); ok {
 			tag = asn1.UTF8String
 			value = utf
 		}
+
 		var b cryptobyte.Builder
 		b.AddASN1(asn1.SEQUENCE, func(b *cryptobyte.Builder) {
 			b.AddASN1ObjectIdentifier(oid)
 			b.AddASN1(tag, func(b *cryptobyte.Builder) { b.AddBytes(value) })
 		})
+
 		whole, err := b.Bytes()
 		if err != nil {
 			return nil, false
 		}
+
 		attributes = append(attributes, whole)
 	}
+
 	slices.SortFunc(attributes, bytes.Compare)
 	return der.Set(attributes...), true
 }
@@ -113,6 +124,7 @@ func anyText(tag asn1.Tag, value []byte) (utf []byte, ok bool) {
 	if utf, ok = text(tag, value); ok || !slices.Contains(stringTypes, tag) || tag == bmpString {
 		return utf, ok
 	}
+
 	decoded, ok := charset.Decode(value)
 	return []byte(decoded), ok
 }
@@ -131,10 +143,13 @@ func text(tag asn1.Tag, value []byte) (utf []byte, ok bool) {
 			if r > utf8.MaxRune || !utf8.ValidRune(rune(r)) {
 				return nil, false
 			}
+
 			utf = utf8.AppendRune(utf, rune(r))
 		}
+
 		return utf, len(value) == 0
 	}
+
 	return nil, false
 }
 
@@ -148,14 +163,18 @@ func fold(text []byte) []byte {
 			blank = len(folded) > 0
 			continue
 		}
+
 		if blank {
 			folded = append(folded, ' ')
 			blank = false
 		}
+
 		if 'A' <= c && c <= 'Z' {
 			c += 'a' - 'A'
 		}
+
 		folded = append(folded, c)
 	}
+
 	return folded
 }

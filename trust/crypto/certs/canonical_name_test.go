@@ -18,12 +18,14 @@ func example(t *testing.T, heading string) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	_, rest, _ := strings.Cut(string(page), "```text "+heading+"\n")
 	text, _, found := strings.Cut(rest, "```")
 	der, err := hex.DecodeString(strings.Join(strings.Fields(text), ""))
 	if err != nil || !found {
 		t.Fatalf("the page has no example %q in hexadecimal: %v", heading, err)
 	}
+
 	return der
 }
 
@@ -32,9 +34,11 @@ func TestNameOf(t *testing.T) {
 	if got, want := certs.NameOf(example(t, "name")), example(t, "canonical"); string(got) != string(want) {
 		t.Errorf("NameOf the page's example = %x, want %x", got, want)
 	}
+
 	attribute := func(last int, kind byte, value string) []byte {
 		return sequence(oid(2, 5, 4, last), element(kind, []byte(value)))
 	}
+
 	part := func(kind byte, value string) []byte { return element(0x31, attribute(3, kind, value)) }
 	country := element(0x31, attribute(6, 19, "CN"))
 	both := func(a, b []byte) []byte { return sequence(element(0x31, slices.Concat(a, b))) }
@@ -96,9 +100,11 @@ func FuzzNameOf(f *testing.F) {
 		if again := certs.NameOf([]byte(name)); again != name {
 			t.Errorf("NameOf(NameOf(%x)) = %x, want %x", der, again, name)
 		}
+
 		if len(name) > 4*len(der)+16 {
 			t.Errorf("NameOf of %d bytes has %d", len(der), len(name))
 		}
+
 		if certs.SameName(der, der) && bytes.Equal(der, []byte{0x30, 0}) {
 			t.Error("the empty name is somebody's")
 		}

@@ -123,6 +123,7 @@ func (c *Certificate) KeyName() string {
 	case k.rsaBits > 0:
 		return fmt.Sprint("RSA-", k.rsaBits)
 	}
+
 	return "?"
 }
 
@@ -139,6 +140,7 @@ func (c *Certificate) checkCritical() error {
 	if len(c.critical) > 0 {
 		return fmt.Errorf("%w: %s", ErrCriticalExtension, strings.Join(c.critical, ", "))
 	}
+
 	return nil
 }
 

@@ -30,19 +30,23 @@ func readCertificate(t *testing.T, dir, name string) *certs.Certificate {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	all, err := certs.ParsePEM(data)
 	if err != nil {
 		t.Fatalf("ParsePEM(%s): %v", file, err)
 	}
+
 	n := 1
 	if numbered {
 		if n, err = strconv.Atoi(number); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	if n > len(all) {
 		t.Fatalf("ParsePEM(%s) = %d certificates, want at least %d", file, len(all), n)
 	}
+
 	return all[n-1]
 }
 
@@ -53,9 +57,11 @@ func readJSON(t *testing.T, path string, into any) {
 	if errors.Is(err, fs.ErrNotExist) {
 		t.Fatalf("no %s", path)
 	}
+
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if err := json.Unmarshal(data, into); err != nil {
 		t.Fatalf("%s: %v", path, err)
 	}
@@ -89,30 +95,38 @@ func checkFields(t *testing.T, c *certs.Certificate, want expectation) {
 	if got := c.Digest().String(); got != want.SM3Der {
 		t.Errorf("%s: Digest() = %s, want %s", want.File, got, want.SM3Der)
 	}
+
 	if c.SubjectText != want.Subject && libraryName(c.RawSubject) != want.Subject {
 		t.Errorf("%s: SubjectText = %s, want %s", want.File, c.SubjectText, want.Subject)
 	}
+
 	if strings.TrimLeft(c.SerialText, "0") != strings.TrimLeft(want.SerialHex, "0") {
 		t.Errorf("%s: SerialText = %s, want %s", want.File, c.SerialText, want.SerialHex)
 	}
+
 	if c.NotBefore != want.NotBefore || c.NotAfter != want.NotAfter {
 		t.Errorf("%s: validity = %v to %v, want %v to %v",
 			want.File, c.NotBefore, c.NotAfter, want.NotBefore, want.NotAfter)
 	}
+
 	var usage certs.KeyUsage
 	for _, name := range want.KeyUsage {
 		bit, ok := usageNames[name]
 		if !ok {
 			t.Fatalf("%s: unknown key usage %q in the expectation", want.File, name)
 		}
+
 		usage |= bit
 	}
+
 	if c.KeyUsage != usage {
 		t.Errorf("%s: KeyUsage = %b, want %b", want.File, c.KeyUsage, usage)
 	}
+
 	if _, ok := c.Algorithm(); !ok {
 		t.Errorf("%s: no algorithm fits its key: %q", want.File, c.Defects)
 	}
+
 	if len(c.Defects) > 0 { // defects of real certificates are logged, not rejected
 		t.Logf("%s: Defects = %q", want.File, c.Defects)
 	}
@@ -124,6 +138,7 @@ func libraryName(raw []byte) string {
 	if _, err := asn1.Unmarshal(raw, &name); err != nil {
 		return ""
 	}
+
 	return name.String()
 }
 
@@ -139,9 +154,11 @@ func TestConformanceProvincialChains(t *testing.T) {
 			roots[want.File] = all[i]
 		}
 	}
+
 	if len(roots) == 0 {
 		t.Fatal("the folder has no root")
 	}
+
 	readOthers(t, dir)
 	for i, want := range file.Certs {
 		c := all[i]
@@ -150,25 +167,31 @@ func TestConformanceProvincialChains(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if roots[want.ChainsTo] == nil {
 			t.Logf("%s: its root is not in the folder", want.File)
 			continue
 		}
+
 		path, err := pathTo(c, all, []*certs.Certificate{roots[want.ChainsTo]})
 		if err != nil {
 			t.Errorf("Path(%s) under %s: %v, want a path", want.File, want.ChainsTo, err)
 			continue
 		}
+
 		if path[len(path)-1] != roots[want.ChainsTo] && path[0] != c {
 			t.Errorf("Path(%s) does not go from the certificate to the root", want.File)
 		}
+
 		if _, ok := certs.AllInForce(path, at); ok != (want.Result == "valid") {
 			t.Errorf("AllInForce(%s, %s) = %v, want %s", want.File, want.VerifiedAt, ok, want.Result)
 		}
+
 		for j, other := range all {
 			if slices.Contains(path, other) || i == j {
 				continue
 			}
+
 			if _, err := pathTo(c, all, []*certs.Certificate{other}); !errors.Is(err, certs.ErrNoPath) {
 				t.Errorf("Path(%s) under %s = %v, want ErrNoPath", want.File, file.Certs[j].File, err)
 			}
@@ -184,20 +207,24 @@ func readOthers(t *testing.T, dir string) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for _, file := range files {
 			data, err := os.ReadFile(file)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			all, err := certs.ParsePEM(data)
 			if bytes.HasPrefix(data, []byte{0x30}) {
 				all = make([]*certs.Certificate, 1)
 				all[0], err = certs.Parse(data)
 			}
+
 			if err != nil {
 				t.Errorf("%s: %v", filepath.Base(file), err)
 				continue
 			}
+
 			for _, c := range all {
 				if len(c.Defects) > 0 {
 					t.Logf("%s: %s: %q", filepath.Base(file), c.SubjectText, c.Defects)
@@ -221,9 +248,11 @@ func TestConformanceTestChain(t *testing.T) {
 			intermediates = append(intermediates, c)
 		}
 	}
+
 	if len(roots) == 0 {
 		t.Fatal("the chain has no root in the folder")
 	}
+
 	today, _ := trust.ParseTime("2026-11-22T00:00:00Z")
 	for _, want := range file.Certs {
 		c := readCertificate(t, dir, want.File)
@@ -236,17 +265,21 @@ func TestConformanceTestChain(t *testing.T) {
 				got = "expired"
 			}
 		}
+
 		if got != want.Expected {
 			t.Errorf("%s is %s (%v), want %s", want.File, got, err, want.Expected)
 		}
+
 		if want.IssuerSignatureValid != nil && *want.IssuerSignatureValid != (err == nil) {
 			t.Errorf("Path(%s): %v, want a good signature: %v", want.File, err, *want.IssuerSignatureValid)
 		}
+
 		for moment, expected := range want.At {
 			at, err := trust.ParseTime(moment)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			if _, ok := certs.AllInForce(path, at); len(path) > 0 && ok != (expected == "valid") {
 				t.Errorf("AllInForce(%s, %s) = %v, want %s", want.File, moment, ok, expected)
 			}
@@ -260,6 +293,7 @@ func TestConformanceOtherAlgorithms(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	read := 0
 	for _, path := range files {
 		var file struct {
@@ -269,31 +303,38 @@ func TestConformanceOtherAlgorithms(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if json.Unmarshal(data, &file) != nil || file.TestCtx.Certificate == "" {
 			continue
 		}
+
 		der, err := base64.StdEncoding.DecodeString(strings.TrimSpace(file.TestCtx.Certificate))
 		if err != nil {
 			t.Logf("%s: certificate is not base64: %v", path, err)
 			continue
 		}
+
 		name := filepath.Join(filepath.Base(filepath.Dir(path)), filepath.Base(path))
 		c, err := certs.Parse(der)
 		if err != nil {
 			t.Errorf("Parse(%s): %v", name, err)
 			continue
 		}
+
 		read++
 		if _, ok := c.Algorithm(); !ok && !errors.Is(c.CanSign(certs.SignDocuments), certs.ErrKeyAlgorithm) {
 			t.Errorf("%s: no algorithm, but CanSign = %v", name, c.CanSign(certs.SignDocuments))
 		}
+
 		if err := c.CanSign(certs.SignDocuments); err != nil {
 			t.Logf("%s may not sign credentials: %v", name, err)
 		}
 	}
+
 	if read == 0 {
 		t.Fatal("the folder has no such certificate")
 	}
+
 	t.Logf("%d certificates read", read)
 }
 
@@ -317,21 +358,27 @@ func TestConformanceRootWithoutCertSign(t *testing.T) {
 		if got := c.Digest().String(); got != want.Cert.SM3Der {
 			t.Errorf("%s: Digest() = %s, want %s", want.File, got, want.Cert.SM3Der)
 		}
+
 		if err := c.CanSign(certs.SignDocuments); err != nil && !c.CA {
 			t.Errorf("%s: CanSign = %v, want nil", want.File, err)
 		}
+
 		if root == nil && c.CA {
 			root = c
 		}
+
 		if want.SignatureByRootKeyValid == nil {
 			continue
 		}
+
 		if root == nil {
 			t.Fatal("no root stands before the first certificate that it signed")
 		}
+
 		if got := c.VerifiesUnder(root); got != *want.SignatureByRootKeyValid {
 			t.Errorf("%s: VerifiesUnder(root) = %v, want %v", want.File, got, *want.SignatureByRootKeyValid)
 		}
+
 		if err := c.CheckSignatureFrom(root); (err != nil) != (want.SMX509CheckSignatureFromRoot != "") {
 			t.Errorf("%s: CheckSignatureFrom(root) = %v, want an error: %q",
 				want.File, err, want.SMX509CheckSignatureFromRoot)

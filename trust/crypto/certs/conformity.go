@@ -12,5 +12,6 @@ func (c *Certificate) CheckConformity() error {
 	if _, err := smx509.ParseCertificate(c.Raw); err != nil {
 		return fmt.Errorf("non-conforming certificate: %w", err)
 	}
+
 	return nil
 }

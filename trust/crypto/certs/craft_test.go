@@ -57,6 +57,7 @@ func (c crafted) sign(t testing.TB, key *sm2sig.PrivateKey) []byte {
 	if c.version >= 0 {
 		content = append(content, element(0xa0, element(2, []byte{byte(c.version)})))
 	}
+
 	content = append(content, element(2, c.serial), c.algorithm, c.issuer, c.validity, c.subject, c.spki)
 	if len(c.extensions) > 0 {
 		var all [][]byte
@@ -65,26 +66,33 @@ func (c crafted) sign(t testing.TB, key *sm2sig.PrivateKey) []byte {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			parts := [][]byte{id}
 			if e.critical {
 				parts = append(parts, []byte{1, 1, 0xff})
 			}
+
 			all = append(all, sequence(append(parts, element(4, e.value))...))
 		}
+
 		content = append(content, element(0xa3, sequence(all...)))
 	}
+
 	tbs := sequence(append(content, c.afterTBS)...)
 	signature, err := key.Sign(tbs)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if c.encode != nil {
 		signature = c.encode(signature)
 	}
+
 	outer := c.algorithm
 	if c.outer != nil {
 		outer = c.outer
 	}
+
 	return sequence(tbs, outer, element(3, append([]byte{0}, signature...)), c.afterOutside)
 }
 
@@ -95,6 +103,7 @@ func keyUsage(usage certs.KeyUsage) extension {
 			b[i/8] |= 0x80 >> (i % 8)
 		}
 	}
+
 	return extension{"2.5.29.15", true, element(3, append([]byte{7}, b[:]...))}
 }
 
@@ -109,6 +118,7 @@ func oid(arcs ...int) []byte {
 	if err != nil {
 		panic(err)
 	}
+
 	return der
 }
 
@@ -120,8 +130,10 @@ func parseOID(text string) (id stdasn1.ObjectIdentifier) {
 			arc = 0
 			continue
 		}
+
 		arc = arc*10 + int(c-'0')
 	}
+
 	return id
 }
 

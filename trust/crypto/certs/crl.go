@@ -69,10 +69,12 @@ func ParseCRL(der []byte) (*CRL, error) {
 	if len(der) > MaxCRLSize {
 		return nil, trust.Refuse(trust.TooLarge, "CRL of %d bytes, want at most %d", len(der), MaxCRLSize)
 	}
+
 	c, err := parseCRL(der)
 	if err != nil {
 		return nil, trust.Refuse(trust.Malformed, "CRL: %v", err)
 	}
+
 	return c, nil
 }
 
@@ -80,10 +82,12 @@ func parseCRL(der []byte) (*CRL, error) {
 	if err := checkLength(der); err != nil {
 		return nil, err
 	}
+
 	c := &CRL{Raw: der}
 	if err := c.envelope.parse(der, "tbsCertList", c.parseTBS); err != nil {
 		return nil, err
 	}
+
 	c.content = sm3.Sum(c.rawTBS)
 	return c, nil
 }
@@ -93,6 +97,7 @@ func checkLength(der []byte) error {
 	if len(der) < 2 || der[0] != 0x30 {
 		return errors.New("no SEQUENCE at the start")
 	}
+
 	header := 2
 	length := int(der[1])
 	if length >= 0x80 {
@@ -100,18 +105,21 @@ func checkLength(der []byte) error {
 		if octets == 0 || octets > 4 || len(der) < 2+octets {
 			return errors.New("no SEQUENCE of known length at the start")
 		}
+
 		header = 2 + octets
 		length = 0
 		for _, b := range der[2:header] {
 			length = length<<8 | int(b)
 		}
 	}
+
 	switch have := len(der) - header; {
 	case have < length:
 		return fmt.Errorf("truncated: the header declares %d bytes, got %d", length, have)
 	case have > length:
 		return fmt.Errorf("%d bytes after its end", have-length)
 	}
+
 	return nil
 }
 
@@ -120,10 +128,12 @@ func (c *CRL) parseTBS(tbs cryptobyte.String) (alg cryptobyte.String, err error)
 	if !tbs.ReadASN1(&tbs, asn1.SEQUENCE) {
 		return nil, errors.New("malformed tbsCertList")
 	}
+
 	first := !tbs.PeekASN1Tag(asn1.INTEGER)
 	if first {
 		c.Defects = append(c.Defects, "version 1, which has no extensions")
 	}
+
 	switch {
 	case !first && (!tbs.ReadASN1Integer(&version) || version != 1):
 		return nil, errors.New("malformed version, want 1 or 2")
@@ -132,30 +142,38 @@ func (c *CRL) parseTBS(tbs cryptobyte.String) (alg cryptobyte.String, err error)
 	case !tbs.ReadASN1Element((*cryptobyte.String)(&c.RawIssuer), asn1.SEQUENCE):
 		return nil, errors.New("malformed issuer")
 	}
+
 	if c.issuer = NameOf(c.RawIssuer); c.issuer == emptyName {
 		return nil, errors.New("the issuer's name is empty")
 	}
+
 	if err := c.readTimes(&tbs); err != nil {
 		return nil, err
 	}
+
 	if tbs.PeekASN1Tag(asn1.SEQUENCE) {
 		if !tbs.ReadASN1(&c.entries, asn1.SEQUENCE) {
 			return nil, errors.New("malformed revokedCertificates")
 		}
+
 		if c.entries.Empty() {
 			c.Defects = append(c.Defects, "revokedCertificates is present but empty")
 		}
 	}
+
 	// Read the extensions before the entries, so that an indirect CRL is reported as such.
 	if first && !tbs.Empty() {
 		return nil, errors.New("extensions in a list of version 1")
 	}
+
 	if err := c.readExtensions(tbs); err != nil {
 		return nil, err
 	}
+
 	if c.IssuerText, err = nameText(c.RawIssuer); err != nil {
 		c.Defects = append(c.Defects, fmt.Sprintf("unreadable issuer name: %v", err))
 	}
+
 	return alg, c.checkEntries()
 }
 
@@ -163,16 +181,20 @@ func (c *CRL) readTimes(tbs *cryptobyte.String) (err error) {
 	if c.ThisUpdate, err = readTime(tbs); err != nil {
 		return fmt.Errorf("reading thisUpdate: %w", err)
 	}
+
 	if !tbs.PeekASN1Tag(asn1.UTCTime) && !tbs.PeekASN1Tag(asn1.GeneralizedTime) {
 		return errors.New("no nextUpdate")
 	}
+
 	if c.NextUpdate, err = readTime(tbs); err != nil {
 		return fmt.Errorf("reading nextUpdate: %w", err)
 	}
+
 	if c.ThisUpdate <= 0 || c.NextUpdate <= c.ThisUpdate {
 		return fmt.Errorf("nextUpdate %s is not after thisUpdate %s, or thisUpdate is not after 1970",
 			c.NextUpdate, c.ThisUpdate)
 	}
+
 	return nil
 }
 
@@ -186,23 +208,29 @@ func (c *CRL) CheckSignatureFrom(ca *Certificate) error {
 	if c.Issuer() != ca.subject {
 		return ErrIssuerName
 	}
+
 	if !ca.CA && !ca.KeyUsagePresent {
 		return fmt.Errorf("%w: it is not marked as a CA", ErrNotCRLSigner)
 	}
+
 	if ca.KeyUsagePresent && ca.KeyUsage&CRLSign == 0 {
 		return fmt.Errorf("%w: its key usage lacks cRLSign", ErrNotCRLSigner)
 	}
+
 	if err := ca.checkCritical(); err != nil {
 		return err
 	}
+
 	if c.signatureAlg.verify(ca.key, c.rawTBS, c.signature) {
 		return nil
 	}
+
 	if rs, _ := sm2sig.Normalize(c.signature); ca.key.sm2.SignedWithoutID(c.rawTBS, rs) {
 		return fmt.Errorf(
 			"%w: the CA signed with an empty user ID and must use 1234567812345678 (OpenSSL: -sigopt distid:1234567812345678)",
 			ErrSignature,
 		)
 	}
+
 	return c.SignatureError()
 }

@@ -24,33 +24,40 @@ func TestConformanceCRLs(t *testing.T) {
 		if ext := filepath.Ext(path); err != nil || d.IsDir() || (ext != ".pem" && ext != ".crt" && ext != ".cer") {
 			return err
 		}
+
 		data, err := os.ReadFile(path)
 		if err != nil {
 			return err
 		}
+
 		if all, err := certs.ParsePEM(data); err == nil {
 			cas = append(cas, all...)
 		}
+
 		return nil
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	err = filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() || filepath.Ext(path) != ".crl" {
 			return err
 		}
+
 		read++
 		data, err := os.ReadFile(path)
 		if err != nil {
 			return err
 		}
+
 		compareCRL(t, filepath.Base(path), data, cas)
 		return nil
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if read == 0 {
 		t.Log("the conformance data has no CRL: there is nothing to compare")
 	}
@@ -63,14 +70,17 @@ func compareCRL(t *testing.T, name string, data []byte, cas []*certs.Certificate
 		t.Errorf("%s: %v", name, err)
 		return
 	}
+
 	crl, err := certs.ParseCRL(der)
 	if err != nil {
 		if _, rejected := trust.AsRefusal(err); !rejected {
 			t.Errorf("%s: ParseCRL = %v, want a refusal", name, err)
 		}
+
 		t.Logf("%s: %v", name, err)
 		return
 	}
+
 	t.Logf("%s: %s, number %s, %d entries, part %x, defects %q",
 		name, crl.IssuerText, crl.Number, crl.Len, crl.Part, crl.Defects)
 	other, err := smx509.ParseRevocationList(der)
@@ -78,14 +88,17 @@ func compareCRL(t *testing.T, name string, data []byte, cas []*certs.Certificate
 		t.Logf("%s: the library refuses it: %v", name, err)
 		return
 	}
+
 	if len(other.RevokedCertificateEntries) != crl.Len {
 		t.Errorf("%s: %d entries, the library has %d", name, crl.Len, len(other.RevokedCertificateEntries))
 	}
+
 	for _, ca := range cas {
 		issuer, err := smx509.ParseCertificate(ca.Raw)
 		if err != nil || string(ca.RawSubject) != string(crl.RawIssuer) {
 			continue
 		}
+
 		ours := crl.CheckSignatureFrom(ca)
 		theirs := other.CheckSignatureFrom(issuer)
 		if (ours == nil) != (theirs == nil) {

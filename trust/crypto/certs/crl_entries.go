@@ -48,6 +48,7 @@ func (r Reason) String() string {
 	if name, ok := reasonNames[r]; ok {
 		return name
 	}
+
 	return fmt.Sprintf("reason %d", uint8(r))
 }
 
@@ -69,9 +70,11 @@ func (c *CRL) Entries() iter.Seq[RevokedEntry] {
 				if given[string(e.SerialDER)] {
 					continue
 				}
+
 				given[string(e.SerialDER)] = true
 				e = *merged
 			}
+
 			if !yield(e) {
 				return
 			}
@@ -119,26 +122,33 @@ func (c *CRL) checkEntries() error {
 		if err != nil {
 			return fmt.Errorf("entry %d: %w", len(sums), err)
 		}
+
 		if c.Delta {
 			defects &^= removeInComplete
 		}
+
 		for i := range counts {
 			counts[i] += int(defects >> i & 1)
 		}
+
 		if e.Revoked > c.ThisUpdate {
 			late++
 		}
+
 		sums = append(sums, maphash.Bytes(seed, e.SerialDER))
 	}
+
 	c.Len = len(sums)
 	for i, n := range counts {
 		if n > 0 {
 			c.Defects = append(c.Defects, fmt.Sprintf("%d entries: %s", n, entryDefectTexts[i]))
 		}
 	}
+
 	if late > 0 {
 		c.Defects = append(c.Defects, fmt.Sprintf("%d entries: revocation date after thisUpdate", late))
 	}
+
 	return c.mergeRepeated(seed, sums)
 }
 
@@ -153,6 +163,7 @@ func (r *Reason) UnmarshalText(text []byte) error {
 			return nil
 		}
 	}
+
 	return fmt.Errorf("%.30q is not a reason of RFC 5280", text)
 }
 
@@ -171,18 +182,21 @@ func (c *CRL) mergeRepeated(seed maphash.Seed, sums []uint64) error {
 			met[sums[i]] = true
 		}
 	}
+
 	switch {
 	case len(met) == 0:
 		return nil
 	case len(met) > maxRepeated:
 		return fmt.Errorf("%d serial numbers appear twice, want at most %d", len(met), maxRepeated)
 	}
+
 	seen := map[string]*RevokedEntry{}
 	c.repeated = map[string]*RevokedEntry{}
 	for e := range c.rawEntries() {
 		if !met[maphash.Bytes(seed, e.SerialDER)] {
 			continue
 		}
+
 		serial := string(e.SerialDER)
 		if first := seen[serial]; first != nil {
 			first.merge(&e)
@@ -190,14 +204,17 @@ func (c *CRL) mergeRepeated(seed maphash.Seed, sums []uint64) error {
 			c.Len--
 			continue
 		}
+
 		seen[serial] = &e
 	}
+
 	if len(c.repeated) > 0 {
 		c.Defects = append(
 			c.Defects,
 			fmt.Sprintf("%d serial numbers appear twice: the most severe entry applies", len(c.repeated)),
 		)
 	}
+
 	return nil
 }
 
@@ -207,6 +224,7 @@ func (e *RevokedEntry) merge(other *RevokedEntry) {
 	if e.Invalid.IsZero() || (!other.Invalid.IsZero() && other.Invalid < e.Invalid) {
 		e.Invalid = other.Invalid
 	}
+
 	if other.Reason.Severity() > e.Reason.Severity() {
 		e.Reason = other.Reason
 	}
@@ -224,6 +242,7 @@ func (r Reason) Severity() int {
 	case Unspecified: // could be any reason
 		return 3
 	}
+
 	return 4
 }
 
@@ -232,19 +251,24 @@ func readEntry(rest *cryptobyte.String) (e RevokedEntry, defects entryDefects, e
 	if !rest.ReadASN1(&entry, asn1.SEQUENCE) || !entry.ReadASN1Element(&serial, asn1.INTEGER) {
 		return e, 0, errors.New("malformed serial number")
 	}
+
 	if e.SerialDER, defects, err = readEntrySerial(serial); err != nil {
 		return e, 0, err
 	}
+
 	if e.Revoked, err = readTime(&entry); err != nil {
 		return e, 0, fmt.Errorf("reading revocationDate: %w", err)
 	}
+
 	if entry.Empty() {
 		return e, defects, nil
 	}
+
 	var list cryptobyte.String
 	if !entry.ReadASN1(&list, asn1.SEQUENCE) || !entry.Empty() {
 		return e, 0, errors.New("malformed extensions")
 	}
+
 	err = eachExtension(list, maxEntryExtensions, e.readExtension)
 	switch _, known := reasonNames[e.Reason]; {
 	case !known:
@@ -253,6 +277,7 @@ func readEntry(rest *cryptobyte.String) (e RevokedEntry, defects entryDefects, e
 	case e.Reason == RemoveFromCRL:
 		defects |= removeInComplete
 	}
+
 	return e, defects, err
 }
 
@@ -263,6 +288,7 @@ func (e *RevokedEntry) readExtension(id string, critical bool, value cryptobyte.
 		if !value.ReadASN1Enum(&code) || !value.Empty() || code < 0 || code > 0xff {
 			return errors.New("malformed reasonCode")
 		}
+
 		e.Reason = Reason(code)
 	case oidInvalidityDate:
 		var err error
@@ -276,6 +302,7 @@ func (e *RevokedEntry) readExtension(id string, critical bool, value cryptobyte.
 			return fmt.Errorf("critical extension %s is not understood", id)
 		}
 	}
+
 	return nil
 }
 
@@ -286,13 +313,16 @@ func readEntrySerial(element cryptobyte.String) (der []byte, defects entryDefect
 	if !element.ReadASN1(&serial, asn1.INTEGER) || len(serial) == 0 || len(serial) > maxSerial {
 		return nil, 0, fmt.Errorf("serial number of %d bytes, want 1 to %d", len(serial), maxSerial)
 	}
+
 	shortest := shortestInteger(serial)
 	if shortest[0] >= 0x80 || (len(shortest) == 1 && shortest[0] == 0) {
 		defects |= serialNegative
 	}
+
 	if len(shortest) == len(serial) {
 		return whole, defects, nil
 	}
+
 	return append([]byte{byte(asn1.INTEGER), byte(len(shortest))}, shortest...), defects | serialNotShortest, nil
 }
 
@@ -301,5 +331,6 @@ func shortestInteger(content []byte) []byte {
 	for len(content) > 1 && ((content[0] == 0 && content[1] < 0x80) || (content[0] == 0xff && content[1] >= 0x80)) {
 		content = content[1:]
 	}
+
 	return content
 }

@@ -31,20 +31,25 @@ func (c *CRL) readExtensions(tbs cryptobyte.String) error {
 	if !tbs.ReadOptionalASN1(&raw, &present, asn1.Tag(0).Constructed().ContextSpecific()) || !tbs.Empty() {
 		return errors.New("malformed extensions, or bytes after them")
 	}
+
 	if present {
 		if !raw.ReadASN1(&list, asn1.SEQUENCE) || !raw.Empty() {
 			return errors.New("malformed extensions")
 		}
+
 		if err := eachExtension(list, maxExtensions, c.readExtension); err != nil {
 			return err
 		}
 	}
+
 	if c.Number == "" {
 		c.Defects = append(c.Defects, "no CRL number: CRLs are ordered by thisUpdate only")
 	}
+
 	if c.AuthorityKeyID == nil {
 		c.Defects = append(c.Defects, "no authority key identifier")
 	}
+
 	return nil
 }
 
@@ -54,6 +59,7 @@ func readCRLNumber(value cryptobyte.String, digits *string) error {
 	if !value.ReadASN1Integer(number) || !value.Empty() || number.Sign() < 0 || len(number.Bytes()) > maxCRLNumber {
 		return fmt.Errorf("malformed CRL number, want 0 or more in at most %d bytes", maxCRLNumber)
 	}
+
 	*digits = number.String()
 	return nil
 }
@@ -74,6 +80,7 @@ func (c *CRL) readExtension(id string, critical bool, value cryptobyte.String) e
 			!sequence.ReadOptionalASN1(&keyID, &present, asn1.Tag(0).ContextSpecific()) {
 			c.Defects = append(c.Defects, "malformed authority key identifier")
 		}
+
 		c.AuthorityKeyID = bytes.Clone(keyID)
 	case oidFreshestCRL:
 		c.NamesDelta = true
@@ -84,6 +91,7 @@ func (c *CRL) readExtension(id string, critical bool, value cryptobyte.String) e
 			return fmt.Errorf("critical extension %s is not understood", id)
 		}
 	}
+
 	return nil
 }
 
@@ -95,6 +103,7 @@ func (c *CRL) readPart(value cryptobyte.String) error {
 	if !value.ReadASN1(&point, asn1.SEQUENCE) || !value.Empty() {
 		return errors.New("malformed issuingDistributionPoint")
 	}
+
 	for tag := range uint8(6) {
 		var content cryptobyte.String
 		var present bool
@@ -102,9 +111,11 @@ func (c *CRL) readPart(value cryptobyte.String) error {
 		if tag == 0 {
 			context = context.Constructed()
 		}
+
 		if !point.ReadOptionalASN1(&content, &present, context) {
 			return errors.New("malformed issuingDistributionPoint")
 		}
+
 		switch set := present && !bytes.Equal(content, []byte{0}); {
 		case present && tag == 0:
 			var names pointNames
@@ -123,8 +134,10 @@ func (c *CRL) readPart(value cryptobyte.String) error {
 			return errors.New("a CRL of attribute certificates (onlyContainsAttributeCerts)")
 		}
 	}
+
 	if !point.Empty() {
 		return errors.New("malformed issuingDistributionPoint")
 	}
+
 	return nil
 }

@@ -87,9 +87,11 @@ func TestOpenSSLMakesCRLs(t *testing.T) {
 					if args[0] == "genpkey" && strings.Contains(string(out), "not found") {
 						tier.Lacks(t, "an openssl with these keys: "+string(out))
 					}
+
 					t.Fatalf("openssl %s: %v\n%s", strings.Join(args, " "), err, out)
 				}
 			}
+
 			for name, text := range map[string]string{
 				"index.txt": revokedIndex,
 				"crlnumber": "0FA0\n",
@@ -99,6 +101,7 @@ func TestOpenSSLMakesCRLs(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+
 			run(append([]string{"genpkey", "-out", "key.pem"}, c.key...)...)
 			run(append(
 				[]string{
@@ -121,38 +124,47 @@ func TestOpenSSLMakesCRLs(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
+
 				der, err := certs.CRLFromFile(data)
 				if err != nil {
 					t.Fatal(err)
 				}
+
 				return certs.ParseCRL(der)
 			}
+
 			ca := readCertificate(t, dir, "ca.pem")
 			crl, err := makeCRL()
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			if err := crl.CheckSignatureFrom(ca); err != nil {
 				t.Errorf("CheckSignatureFrom = %v, want nil", err)
 			}
+
 			if got := slices.Collect(crl.Entries()); !slices.EqualFunc(got, want, sameEntry) {
 				t.Errorf("entries %+v, want %+v", got, want)
 			}
+
 			if crl.Number != "4000" ||
 				crl.ThisUpdate != date("2026-06-01") ||
 				crl.NextUpdate != date("2026-07-01") ||
 				len(crl.Defects) > 0 {
 				t.Errorf("number %s, %s to %s, defects %q", crl.Number, crl.ThisUpdate, crl.NextUpdate, crl.Defects)
 			}
+
 			if part, err := makeCRL("-crlexts", "part"); err != nil || part.Part == nil || part.Len != len(want) {
 				t.Errorf("a list for a part: ParseCRL = %v, want its part and %d entries", err, len(want))
 			}
+
 			if c.sigopt != nil && c.name == "SM2" {
 				c.sigopt = nil
 				crl, err := makeCRL()
 				if err != nil {
 					t.Fatal(err)
 				}
+
 				err = crl.CheckSignatureFrom(ca)
 				if !errors.Is(err, certs.ErrSignature) || !strings.Contains(err.Error(), userID) {
 					t.Errorf(
@@ -161,9 +173,11 @@ func TestOpenSSLMakesCRLs(t *testing.T) {
 					)
 				}
 			}
+
 			if delta, err := makeCRL("-crlexts", "delta"); err != nil || !delta.Delta || crl.Delta {
 				t.Errorf("ParseCRL(a delta CRL) = %v, want that only it is a delta", err)
 			}
+
 			_, err = makeCRL("-crlexts", "indirect")
 			if err == nil || !strings.Contains(err.Error(), "an indirect CRL") {
 				t.Errorf("ParseCRL(an indirect CRL) = %v, want it rejected as such", err)
@@ -190,14 +204,17 @@ func TestOpenSSLAcceptsOurCRL(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	path := filepath.Join(t.TempDir(), "crl.der")
 	if err := os.WriteFile(path, der, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	out, err := exec.Command(openssl, "crl", "-inform", "DER", "-in", path, "-noout", "-text").CombinedOutput()
 	if err != nil {
 		t.Fatalf("openssl crl: %v: %s", err, out)
 	}
+
 	for _, line := range []string{
 		"Version 2",
 		"SM2-with-SM3",

@@ -42,6 +42,7 @@ func ext(last int, critical bool, value []byte) []byte {
 	if critical {
 		parts = append(parts, []byte{1, 1, 0xff})
 	}
+
 	return sequence(append(parts, element(4, value))...)
 }
 
@@ -52,6 +53,7 @@ func entryOf(serial []byte, revoked string, extensions ...[]byte) []byte {
 	if len(extensions) > 0 {
 		parts = append(parts, sequence(extensions...))
 	}
+
 	return sequence(parts...)
 }
 
@@ -71,18 +73,22 @@ func (c craftedCRL) sign(t testing.TB, key *sm2sig.PrivateKey) []byte {
 	if c.entries != nil {
 		content = append(content, sequence(c.entries...))
 	}
+
 	if c.extensions != nil {
 		content = append(content, element(0xa0, sequence(c.extensions...)))
 	}
+
 	tbs := sequence(append(content, c.after)...)
 	signature, err := key.Sign(tbs)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	outer := c.outer
 	if outer == nil {
 		outer = c.algorithm
 	}
+
 	return sequence(tbs, outer, element(3, append([]byte{0}, signature...)), c.outside)
 }
 
@@ -93,6 +99,7 @@ func date(text string) trust.Time {
 	if err != nil {
 		panic(err)
 	}
+
 	return at
 }
 
@@ -236,9 +243,11 @@ func TestParseCRL(t *testing.T) {
 			t.Errorf("%s: ParseCRL = %v, want no error", c.name, err)
 			continue
 		}
+
 		if err := got.CheckSignatureFrom(ca.Certificate); err != nil {
 			t.Errorf("%s: CheckSignatureFrom = %v, want nil", c.name, err)
 		}
+
 		if got.Number != c.number ||
 			got.Len != len(c.want) ||
 			got.ThisUpdate != date("2026-06-01") ||
@@ -247,13 +256,16 @@ func TestParseCRL(t *testing.T) {
 			t.Errorf("%s: number %s, %d entries, %s to %s, want number %s, %d",
 				c.name, got.Number, got.Len, got.ThisUpdate, got.NextUpdate, c.number, len(c.want))
 		}
+
 		if entries := slices.Collect(got.Entries()); !slices.EqualFunc(entries, c.want, sameEntry) {
 			t.Errorf("%s: entries %+v, want %+v", c.name, entries, c.want)
 		}
+
 		if len(got.Defects) != len(c.defects) {
 			t.Errorf("%s: defects %q, want %q", c.name, got.Defects, c.defects)
 			continue
 		}
+
 		for i, d := range c.defects {
 			if !strings.Contains(got.Defects[i], d) {
 				t.Errorf("%s: defect %q, want %q in it", c.name, got.Defects[i], d)
@@ -275,6 +287,7 @@ func TestParseCRLRejects(t *testing.T) {
 	withExtension := func(e []byte) func(*craftedCRL) {
 		return func(c *craftedCRL) { c.extensions = append(c.extensions, e) }
 	}
+
 	withEntry := func(e ...[]byte) func(*craftedCRL) { return func(c *craftedCRL) { c.entries = e } }
 	for _, c := range []struct {
 		name   string
@@ -459,16 +472,19 @@ func TestCRLBytes(t *testing.T) {
 		_, err := certs.ParseCRL(c.der)
 		wantRefused(t, c.name, err, c.code, c.want)
 	}
+
 	for i := range whole {
 		if _, err := certs.ParseCRL(whole[:i]); err == nil {
 			t.Fatalf("ParseCRL of the first %d bytes of %d: no error", i, len(whole))
 		}
+
 		bad := slices.Clone(whole)
 		bad[i] ^= 0x10
 		if c, err := certs.ParseCRL(bad); err == nil && c.CheckSignatureFrom(ca.Certificate) == nil {
 			t.Fatalf("byte %d changed: the CRL is taken", i)
 		}
 	}
+
 	block := pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: whole})
 	for _, c := range []struct {
 		name string
@@ -513,6 +529,7 @@ func TestCRLSigner(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, c := range []struct {
 		name string
 		ca   *certs.Certificate
@@ -531,6 +548,7 @@ func TestCRLSigner(t *testing.T) {
 			t.Errorf("%s: CheckSignatureFrom = %v, want %v", c.name, err, c.want)
 		}
 	}
+
 	again, err := certs.ParseCRL(plainCRL(ca).sign(t, ca.key))
 	if err != nil || again.Content() != crl.Content() || bytes.Equal(again.Raw, crl.Raw) {
 		t.Errorf("signed again: content %s and %s (%v), want one content in other bytes",
@@ -548,6 +566,7 @@ func manyEntries(n int) []certs.RevokedEntry {
 			entries[i].Reason = certs.Superseded
 		}
 	}
+
 	return entries
 }
 
@@ -566,6 +585,7 @@ func BenchmarkParseCRL(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	b.Run("here", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
@@ -574,6 +594,7 @@ func BenchmarkParseCRL(b *testing.B) {
 			}
 		}
 	})
+
 	b.Run("gmsm", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
@@ -602,15 +623,19 @@ func FuzzParseCRL(f *testing.F) {
 			if _, ok := trust.AsRefusal(err); !ok {
 				t.Errorf("ParseCRL = %v, want a refusal", err)
 			}
+
 			return
 		}
+
 		seen := map[string]bool{}
 		for e := range c.Entries() {
 			seen[string(e.SerialDER)] = true
 		}
+
 		if len(seen) != c.Len {
 			t.Errorf("%d different serial numbers, want %d", len(seen), c.Len)
 		}
+
 		if c.NextUpdate <= c.ThisUpdate || len(c.Raw) != len(der) {
 			t.Errorf("%s to %s, %d bytes of %d", c.ThisUpdate, c.NextUpdate, len(c.Raw), len(der))
 		}

@@ -44,6 +44,7 @@ func (c *Certificate) readExtensions(raw cryptobyte.String) error {
 	if !raw.ReadASN1(&list, asn1.SEQUENCE) || !raw.Empty() {
 		return errors.New("malformed extensions")
 	}
+
 	return eachExtension(list, maxExtensions, c.readExtension)
 }
 
@@ -62,23 +63,29 @@ func eachExtension(
 		if !list.ReadASN1(&extension, asn1.SEQUENCE) || !extension.ReadASN1ObjectIdentifier(&oid) {
 			return errors.New("malformed extension")
 		}
+
 		if extension.PeekASN1Tag(asn1.BOOLEAN) && !extension.ReadASN1Boolean(&critical) {
 			return fmt.Errorf("malformed criticality of extension %v", oid)
 		}
+
 		if !extension.ReadASN1(&value, asn1.OCTET_STRING) || !extension.Empty() {
 			return fmt.Errorf("malformed extension %v", oid)
 		}
+
 		id := oid.String()
 		if slices.Contains(seen, id) {
 			return fmt.Errorf("extension %s appears twice", id)
 		}
+
 		if seen = append(seen, id); len(seen) > limit {
 			return fmt.Errorf("more than %d extensions", limit)
 		}
+
 		if err := read(id, critical, value); err != nil {
 			return fmt.Errorf("reading extension %s: %w", id, err)
 		}
 	}
+
 	return nil
 }
 
@@ -93,6 +100,7 @@ func (c *Certificate) readExtension(id string, critical bool, value cryptobyte.S
 		if !value.ReadASN1(&keyID, asn1.OCTET_STRING) || !value.Empty() {
 			c.Defects = append(c.Defects, "malformed subject key identifier")
 		}
+
 		c.SubjectKeyID = keyID
 	case oidAuthorityKeyID:
 		var sequence, keyID cryptobyte.String
@@ -101,6 +109,7 @@ func (c *Certificate) readExtension(id string, critical bool, value cryptobyte.S
 			!sequence.ReadOptionalASN1(&keyID, &present, asn1.Tag(0).ContextSpecific()) {
 			c.Defects = append(c.Defects, "malformed authority key identifier")
 		}
+
 		c.AuthorityKeyID = keyID
 	case oidCRLPoints:
 		c.crlPoints = value
@@ -114,10 +123,12 @@ func (c *Certificate) readExtension(id string, critical bool, value cryptobyte.S
 			c.Defects = append(c.Defects, "malformed organization code extension")
 		}
 	}
+
 	c.readOtherCode(id, value)
 	if (critical && !harmlessCritical[id]) || id == oidNameConstraints {
 		c.critical = append(c.critical, id)
 	}
+
 	return nil
 }
 
@@ -126,18 +137,22 @@ func (c *Certificate) readBasicConstraints(value cryptobyte.String) error {
 	if !value.ReadASN1(&sequence, asn1.SEQUENCE) || !value.Empty() {
 		return errors.New("not one SEQUENCE")
 	}
+
 	if sequence.PeekASN1Tag(asn1.BOOLEAN) && !sequence.ReadASN1Boolean(&c.CA) {
 		return errors.New("malformed cA")
 	}
+
 	if sequence.PeekASN1Tag(asn1.INTEGER) {
 		// A limit above MaxPathLength is harmless. A negative one is invalid.
 		if !sequence.ReadASN1Integer(&c.PathLen) || c.PathLen < 0 {
 			return errors.New("malformed pathLenConstraint")
 		}
 	}
+
 	if !sequence.Empty() {
 		return errors.New("bytes after pathLenConstraint")
 	}
+
 	return nil
 }
 
@@ -146,9 +161,11 @@ func (c *Certificate) readKeyUsage(value cryptobyte.String) error {
 	if !value.ReadASN1BitString(&bits) || !value.Empty() {
 		return errors.New("not one BIT STRING")
 	}
+
 	for i := range 9 {
 		c.KeyUsage |= KeyUsage(bits.At(i)) << i
 	}
+
 	c.KeyUsagePresent = true
 	return nil
 }
@@ -164,6 +181,7 @@ func (c *Certificate) readExtendedKeyUsage(value cryptobyte.String) {
 			c.ExtendedKeyUsage = append(c.ExtendedKeyUsage, oid.String())
 		}
 	}
+
 	if !ok {
 		c.Defects = append(c.Defects, "malformed extended key usage")
 		c.ExtendedKeyUsage = nil
@@ -180,17 +198,21 @@ func organizationCode(value cryptobyte.String) (string, bool) {
 			if !value.ReadASN1(&inner, tag) || !value.Empty() {
 				return "", false
 			}
+
 			text = inner
 			break
 		}
 	}
+
 	if len(text) == 0 || len(text) > maxOrganizationCode {
 		return "", false
 	}
+
 	for _, c := range text {
 		if (c < '0' || c > '9') && (c < 'A' || c > 'Z') && (c < 'a' || c > 'z') && c != '-' {
 			return "", false
 		}
 	}
+
 	return string(text), true
 }

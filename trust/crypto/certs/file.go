@@ -29,10 +29,12 @@ func fileContent(data []byte) ([]byte, fileForm) {
 	case bytes.Contains(text, []byte("-----BEGIN ")):
 		return text, formPEM
 	}
+
 	der, err := base64.StdEncoding.DecodeString(string(bytes.Join(bytes.Fields(text), nil)))
 	if err == nil && len(der) > 1 && der[0] == 0x30 {
 		return der, formDER
 	}
+
 	return data, formUnknown
 }
 
@@ -41,6 +43,7 @@ func ParseFile(data []byte) ([]*Certificate, error) {
 	if len(data) > MaxPEMSize {
 		return nil, fmt.Errorf("parsing a file with certificates: %d bytes, want at most %d", len(data), MaxPEMSize)
 	}
+
 	content, form := fileContent(data)
 	switch bundle := bundleIn(content, form); {
 	case form == formUnknown:
@@ -50,10 +53,12 @@ func ParseFile(data []byte) ([]*Certificate, error) {
 	case form == formPEM:
 		return ParsePEM(content)
 	}
+
 	c, err := Parse(content)
 	if err != nil {
 		return nil, err
 	}
+
 	return []*Certificate{c}, nil
 }
 
@@ -63,6 +68,7 @@ func CRLFromFile(data []byte) ([]byte, error) {
 	if form != formPEM {
 		return content, nil
 	}
+
 	block, rest := pem.Decode(content)
 	switch {
 	case block == nil:
@@ -74,5 +80,6 @@ func CRLFromFile(data []byte) ([]byte, error) {
 	case bytes.Count(content, []byte("-----BEGIN ")) > 1:
 		return nil, trust.Refuse(trust.Malformed, "CRL: an earlier PEM block is incomplete")
 	}
+
 	return block.Bytes, nil
 }

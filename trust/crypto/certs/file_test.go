@@ -35,6 +35,7 @@ func TestParseFile(t *testing.T) {
 			t.Errorf("ParseFile(%s) = %d certificates, %v, want the one", name, len(all), err)
 		}
 	}
+
 	bundle := sequence(signedData, element(0xa0, sequence(a.Raw)))
 	for name, c := range map[string]struct {
 		file []byte

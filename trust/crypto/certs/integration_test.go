@@ -36,28 +36,35 @@ func TestMadeCRL(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	got, err := certs.ParseCRL(der)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if err := got.CheckSignatureFrom(ca.Certificate); err != nil {
 		t.Fatal(err)
 	}
+
 	if !slices.EqualFunc(slices.Collect(got.Entries()), want, sameEntry) ||
 		len(got.Defects) > 0 ||
 		got.Number != "1099511627776" {
 		t.Errorf("number %s, defects %q, or other entries than were written", got.Number, got.Defects)
 	}
+
 	theirs, err := smx509.ParseRevocationList(der)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if len(theirs.RevokedCertificateEntries) != len(want) || theirs.Number.Int64() != 1<<40 {
 		t.Errorf("the other library reads %d entries, number %s", len(theirs.RevokedCertificateEntries), theirs.Number)
 	}
+
 	if _, err := certs.MakeCRL(certs.CRLTemplate{}, ca.Certificate, newKey(t)); err == nil {
 		t.Error("MakeCRL with another key: no error")
 	}
+
 	der, err = certs.MakeCRL(
 		certs.CRLTemplate{Base: big.NewInt(1), ThisUpdate: date("2026-06-01"), NextUpdate: date("2026-07-01")},
 		ca.Certificate,
@@ -66,6 +73,7 @@ func TestMadeCRL(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if delta, err := certs.ParseCRL(der); err != nil || !delta.Delta {
 		t.Errorf("ParseCRL(a made delta) = %v, want a delta CRL", err)
 	}
@@ -84,8 +92,10 @@ func TestOpenSSLAcceptsTheChain(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		return path
 	}
+
 	// OpenSSL applies the user ID only to the last certificate, so check each link separately.
 	verify := func(issuer, subject string) (string, error) {
 		out, err := exec.Command(
@@ -94,6 +104,7 @@ func TestOpenSSLAcceptsTheChain(t *testing.T) {
 		).CombinedOutput()
 		return strings.TrimSpace(string(out)), err
 	}
+
 	rootFile := write("root", root)
 	subFile := write("sub", sub)
 	leafFile := write("leaf", leaf)
@@ -102,6 +113,7 @@ func TestOpenSSLAcceptsTheChain(t *testing.T) {
 			t.Errorf("openssl verify of %s under %s: %v: %s", link[1], link[0], err, out)
 		}
 	}
+
 	other := newRoot(t, caTemplate("Test Root", -1))
 	if out, err := verify(write("other", other), subFile); err == nil {
 		t.Errorf("openssl verify under another root = %s, want an error", out)

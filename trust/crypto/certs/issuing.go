@@ -27,12 +27,15 @@ func (c *Certificate) allows(a PathOptions) error {
 	if !a.At.IsZero() && !c.InForce(a.At) {
 		return fmt.Errorf("%w at %s: it is valid from %s to %s", ErrNotInForce, a.At, c.NotBefore, c.NotAfter)
 	}
+
 	if a.Avoid != nil && a.Avoid(c) {
 		return ErrNotInForce
 	}
+
 	if err := c.checkCritical(); err != nil {
 		return err
 	}
+
 	return c.checkUse(a.Use)
 }
 
@@ -41,12 +44,15 @@ func (c *Certificate) mayIssue(below int, a PathOptions) error {
 	if !c.CA {
 		return fmt.Errorf("%w: it is not marked as a CA", ErrNotCA)
 	}
+
 	if c.KeyUsagePresent && c.KeyUsage&KeyCertSign == 0 {
 		return fmt.Errorf("%w: its key usage lacks keyCertSign", ErrNotCA)
 	}
+
 	if c.PathLen >= 0 && below > c.PathLen {
 		return fmt.Errorf("%w: want at most %d CAs below it, got %d", ErrPathLength, c.PathLen, below)
 	}
+
 	return c.allows(a)
 }
 
@@ -60,12 +66,15 @@ func (c *Certificate) CheckSignatureFrom(parent *Certificate) error {
 	if c.issuer != parent.subject || c.issuer == emptyName {
 		return ErrIssuerName
 	}
+
 	if err := parent.mayIssue(0, PathOptions{}); err != nil {
 		return err
 	}
+
 	if !c.VerifiesUnder(parent) {
 		return c.SignatureError()
 	}
+
 	return nil
 }
 

@@ -30,6 +30,7 @@ func RSAWith(digest digests.Algorithm) Algorithm {
 			return a
 		}
 	}
+
 	return ""
 }
 
@@ -41,6 +42,7 @@ func (a Algorithm) Family() Algorithm {
 	case rsaDigests[a] != "":
 		return RS256
 	}
+
 	return ""
 }
 
@@ -60,6 +62,7 @@ func (k publicKey) identify(spki []byte) trust.KeyID {
 	if k.sm2 != nil {
 		return k.sm2.ID()
 	}
+
 	return trust.KeyID(sm3.Sum(spki))
 }
 
@@ -70,6 +73,7 @@ func (k publicKey) algorithm() (Algorithm, bool) {
 	case k.rsa != nil:
 		return RS256, true
 	}
+
 	return "", false
 }
 
@@ -81,5 +85,6 @@ func (k publicKey) verify(alg Algorithm, message, signature []byte) bool {
 		digest := rsaDigests[alg]
 		return rsa.VerifyPKCS1v15(k.rsa, digest.SHA2(), digest.Sum(message), signature) == nil
 	}
+
 	return false
 }

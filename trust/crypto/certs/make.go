@@ -35,6 +35,7 @@ func ShortName(name string) string {
 	if len(name) <= MaxName {
 		return name
 	}
+
 	end := "…" + sm3.Sum([]byte(name)).String()[:8]
 	return strings.ToValidUTF8(name[:MaxName-len(end)], "") + end
 }
@@ -66,6 +67,7 @@ func SelfSigned(rand io.Reader, t Template, key *sm2sig.PrivateKey) ([]byte, err
 	if err != nil {
 		return nil, fmt.Errorf("making a self-signed certificate: %w", err)
 	}
+
 	signed.AuthorityKeyId = signed.SubjectKeyId
 	return create(rand, signed, signed, key.Public(), key)
 }
@@ -89,9 +91,11 @@ func Issue(
 	case t.CA && issuer.PathLen == 0:
 		err = fmt.Errorf("%w for a CA: its path length is 0", ErrNotCA)
 	}
+
 	if err != nil {
 		return nil, fmt.Errorf("issuing a certificate: %w", err)
 	}
+
 	parent := &smx509.Certificate{RawSubject: issuer.RawSubject, SubjectKeyId: issuer.SubjectKeyID}
 	signed.AuthorityKeyId = issuer.SubjectKeyID
 	return create(rand, signed, parent, public, issuerKey)
@@ -107,10 +111,12 @@ func create(
 	if err != nil {
 		return nil, fmt.Errorf("making a certificate: %w", err)
 	}
+
 	der, err := smx509.CreateCertificate(rand, t, parent, spki, key.CryptoSigner())
 	if err != nil {
 		return nil, fmt.Errorf("making a certificate: %w", err)
 	}
+
 	return der, nil
 }
 
@@ -118,17 +124,21 @@ func (t Template) fill(rand io.Reader, public *sm2sig.PublicKey) (*smx509.Certif
 	if t.CommonName == "" {
 		return nil, errors.New("the common name is empty")
 	}
+
 	if t.NotAfter <= t.NotBefore {
 		return nil, fmt.Errorf("the validity ends at %v, which is not after its start %v", t.NotAfter, t.NotBefore)
 	}
+
 	serial, err := t.serial(rand)
 	if err != nil {
 		return nil, err
 	}
+
 	name := pkix.Name{CommonName: ShortName(t.CommonName), Country: []string{"CN"}}
 	if t.Organization != "" {
 		name.Organization = []string{ShortName(t.Organization)}
 	}
+
 	keyID := public.ID()
 	c := &smx509.Certificate{
 		SerialNumber:          serial,
@@ -141,6 +151,7 @@ func (t Template) fill(rand io.Reader, public *sm2sig.PublicKey) (*smx509.Certif
 		SignatureAlgorithm:    smx509.SM2WithSM3,
 		KeyUsage:              smx509.KeyUsageDigitalSignature | smx509.KeyUsageContentCommitment,
 	}
+
 	// In an end entity, basicConstraints would be an empty sequence, which GmSSL refuses. RFC 5280 lets it be absent.
 	if t.CA {
 		c.BasicConstraintsValid = true
@@ -151,9 +162,11 @@ func (t Template) fill(rand io.Reader, public *sm2sig.PublicKey) (*smx509.Certif
 			c.MaxPathLenZero = t.PathLen == 0
 		}
 	}
+
 	if t.KeyUsage != 0 {
 		c.KeyUsage = smx509.KeyUsage(t.KeyUsage)
 	}
+
 	for _, host := range t.Hosts {
 		if ip, err := netip.ParseAddr(host); err == nil {
 			c.IPAddresses = append(c.IPAddresses, ip.AsSlice())
@@ -161,6 +174,7 @@ func (t Template) fill(rand io.Reader, public *sm2sig.PublicKey) (*smx509.Certif
 			c.DNSNames = append(c.DNSNames, host)
 		}
 	}
+
 	for _, purpose := range t.ExtendedKeyUsage {
 		var oid stdasn1.ObjectIdentifier
 		for arc := range strings.SplitSeq(purpose, ".") {
@@ -168,20 +182,26 @@ func (t Template) fill(rand io.Reader, public *sm2sig.PublicKey) (*smx509.Certif
 			if err != nil {
 				return nil, fmt.Errorf("extended key usage %.60q is not an object identifier", purpose)
 			}
+
 			oid = append(oid, n)
 		}
+
 		c.UnknownExtKeyUsage = append(c.UnknownExtKeyUsage, oid)
 	}
+
 	if t.OrganizationCode != "" {
 		if _, ok := organizationCode([]byte(t.OrganizationCode)); !ok {
 			return nil, errors.New("the organization code has characters other than letters, digits and hyphens")
 		}
+
 		value, err := stdasn1.MarshalWithParams(t.OrganizationCode, "printable")
 		if err != nil {
 			return nil, fmt.Errorf("encoding the organization code: %w", err)
 		}
+
 		c.ExtraExtensions = []pkix.Extension{{Id: stdasn1.ObjectIdentifier{1, 2, 156, 10260, 4, 1, 4}, Value: value}}
 	}
+
 	return c, nil
 }
 
@@ -192,12 +212,15 @@ func (t Template) serial(rand io.Reader) (*big.Int, error) {
 		if _, err := io.ReadFull(rand, raw); err != nil {
 			return nil, fmt.Errorf("generating a serial number: %w", err)
 		}
+
 		raw[0] &= 0x7f // no sign byte in DER
 		raw[0] |= 0x40 // no leading zero
 	}
+
 	serial := new(big.Int).SetBytes(raw)
 	if serial.Sign() == 0 || len(raw) > 20 {
 		return nil, fmt.Errorf("serial number of %d bytes, want a positive number of at most 20", len(raw))
 	}
+
 	return serial, nil
 }

@@ -27,22 +27,27 @@ func MakeCRL(t CRLTemplate, issuer *Certificate, key *sm2sig.PrivateKey) ([]byte
 	if issuer.key.sm2 == nil || !issuer.key.sm2.Equal(key.Public()) {
 		return nil, errors.New("making a CRL: the signing key is not the one in the CA's certificate")
 	}
+
 	extensions := [][]byte{
 		encodeExtension(idCE(35), false, der.Sequence(der.Element(asn1.Tag(0).ContextSpecific(), issuer.SubjectKeyID))),
 	}
 	if t.Number != nil {
 		extensions = append(extensions, encodeExtension(idCE(20), false, der.BigInt(t.Number)))
 	}
+
 	if t.Base != nil {
 		extensions = append(extensions, encodeExtension(idCE(27), true, der.BigInt(t.Base)))
 	}
+
 	for _, e := range t.Extra {
 		extensions = append(extensions, encodeExtension(der.OID(e.Id...), e.Critical, e.Value))
 	}
+
 	var entries []byte
 	for i := range t.Entries {
 		entries = append(entries, t.Entries[i].encode()...)
 	}
+
 	algorithm := der.Sequence(der.OID(1, 2, 156, 10197, 1, 501))
 	tbs := der.Sequence(der.Int(1), algorithm, issuer.RawSubject, encodeTime(t.ThisUpdate), encodeTime(t.NextUpdate),
 		der.If(entries != nil, der.Sequence(entries)), der.Tagged(0, der.Sequence(extensions...)))
@@ -50,6 +55,7 @@ func MakeCRL(t CRLTemplate, issuer *Certificate, key *sm2sig.PrivateKey) ([]byte
 	if err != nil {
 		return nil, fmt.Errorf("making a CRL: %w", err)
 	}
+
 	return der.Sequence(tbs, algorithm, der.Bits(signature)), nil
 }
 
@@ -58,9 +64,11 @@ func (e *RevokedEntry) encode() []byte {
 	if e.Reason != Unspecified {
 		extensions = encodeExtension(idCE(21), false, der.Enum(int(e.Reason)))
 	}
+
 	if !e.Invalid.IsZero() {
 		extensions = append(extensions, encodeExtension(idCE(24), false, der.GeneralizedTime(e.Invalid))...)
 	}
+
 	return der.Sequence(e.SerialDER, encodeTime(e.Revoked), der.If(extensions != nil, der.Sequence(extensions)))
 }
 
@@ -76,5 +84,6 @@ func encodeTime(t trust.Time) []byte {
 	if year := t.Std().Year(); year >= 1950 && year < 2050 {
 		return der.UTCTime(t)
 	}
+
 	return der.GeneralizedTime(t)
 }

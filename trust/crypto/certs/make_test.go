@@ -22,6 +22,7 @@ func newKey(t testing.TB) *sm2sig.PrivateKey {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return key
 }
 
@@ -31,6 +32,7 @@ func parse(t testing.TB, der []byte) *certs.Certificate {
 	if err != nil {
 		t.Fatalf("Parse: %v", err)
 	}
+
 	return c
 }
 
@@ -72,6 +74,7 @@ func rootWithKey(t testing.TB, template certs.Template, key *sm2sig.PrivateKey) 
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return authority{parse(t, der), key}
 }
 
@@ -86,6 +89,7 @@ func (a authority) issueFor(t testing.TB, template certs.Template, key *sm2sig.P
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return authority{parse(t, der), key}
 }
 
@@ -98,50 +102,63 @@ func TestMadeCertificates(t *testing.T) {
 		if len(c.Defects) > 0 {
 			t.Errorf("%s: Defects = %q, want none", c.SubjectText, c.Defects)
 		}
+
 		if alg, ok := c.Algorithm(); !ok || alg != certs.SM2 {
 			t.Errorf("%s: Algorithm() = %s, %v, want SM2", c.SubjectText, alg, ok)
 		}
+
 		if len(c.SerialText) != 32 || len(c.SerialDER) != 18 || c.SerialDER[0] != 2 {
 			t.Errorf("%s: serial %s as % x, want 16 bytes", c.SubjectText, c.SerialText, c.SerialDER)
 		}
 	}
+
 	if root.KeyID() != root.key.Public().ID() || leaf.KeyID() != leaf.key.Public().ID() {
 		t.Error("KeyID() is not the key's own id")
 	}
+
 	if !root.CA || root.PathLen != -1 || !sub.CA || sub.PathLen != 0 || leaf.CA || leaf.PathLen != -1 {
 		t.Errorf("cA and path length: root %v %d, sub %v %d, leaf %v %d",
 			root.CA, root.PathLen, sub.CA, sub.PathLen, leaf.CA, leaf.PathLen)
 	}
+
 	if root.KeyUsage != certs.KeyCertSign|certs.CRLSign ||
 		leaf.KeyUsage != certs.DigitalSignature|certs.NonRepudiation {
 		t.Errorf("key usage: root %b, leaf %b", root.KeyUsage, leaf.KeyUsage)
 	}
+
 	if leaf.SubjectText != "CN=测试机关,O=Test Authority,C=CN" || leaf.IssuerText != sub.SubjectText {
 		t.Errorf("leaf is %s by %s", leaf.SubjectText, leaf.IssuerText)
 	}
+
 	if leaf.OrganizationCode() != "11310000MAFAKE0193" || root.OrganizationCode() != "" {
 		t.Errorf("OrganizationCode() = %q for the leaf, %q for the root",
 			leaf.OrganizationCode(), root.OrganizationCode())
 	}
+
 	if leaf.NotBefore != begin || leaf.NotAfter != begin.Add(365*day) {
 		t.Errorf("leaf is valid %v to %v", leaf.NotBefore, leaf.NotAfter)
 	}
+
 	if !slices.Equal(leaf.AuthorityKeyID, sub.SubjectKeyID) ||
 		!slices.Equal(root.AuthorityKeyID, root.SubjectKeyID) ||
 		len(sub.SubjectKeyID) == 0 {
 		t.Error("key identifiers do not match")
 	}
+
 	if err := leaf.CanSign(certs.SignDocuments); err != nil {
 		t.Errorf("CanSign of the leaf = %v", err)
 	}
+
 	if err := root.CanSign(certs.SignDocuments); !errors.Is(err, certs.ErrKeyUsage) {
 		t.Errorf("CanSign of the root = %v, want ErrKeyUsage", err)
 	}
+
 	for _, step := range [][2]authority{{root, root}, {sub, root}, {leaf, sub}} {
 		if err := step[0].CheckSignatureFrom(step[1].Certificate); err != nil {
 			t.Errorf("%s under %s: %v", step[0].SubjectText, step[1].SubjectText, err)
 		}
 	}
+
 	for _, step := range [][2]authority{{root, sub}, {sub, sub}, {leaf, root}, {leaf, leaf}} {
 		if err := step[0].CheckSignatureFrom(step[1].Certificate); err == nil {
 			t.Errorf("%s under %s was taken", step[0].SubjectText, step[1].SubjectText)
@@ -158,6 +175,7 @@ func TestMakingRejects(t *testing.T) {
 		change(&template)
 		return template
 	}
+
 	for name, c := range map[string]struct {
 		template certs.Template
 		issuer   authority
@@ -176,6 +194,7 @@ func TestMakingRejects(t *testing.T) {
 			t.Errorf("Issue with %s succeeded, want an error", name)
 		}
 	}
+
 	c := parse(t, mustIssue(t, root, with(func(t *certs.Template) { t.Serial = []byte{0x80, 1} })))
 	if c.SerialText != "8001" ||
 		string(c.SerialDER) != "\x02\x03\x00\x80\x01" {
@@ -189,6 +208,7 @@ func mustIssue(t *testing.T, issuer authority, template certs.Template) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return der
 }
 
@@ -199,19 +219,24 @@ func TestVerifySM2(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	der, err := c.key.Sign(message)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if !c.Verify(certs.SM2, message, raw) {
 		t.Error("a good signature does not verify")
 	}
+
 	if c.Verify(certs.SM2, message, der) {
 		t.Error("one form of the signature passes for the other")
 	}
+
 	if c.Verify("", message, raw) || c.Verify("RS256", message, raw) {
 		t.Error("a signature verifies under another algorithm than the key's")
 	}
+
 	if c.Verify(certs.SM2, []byte("other"), raw) || c.Verify(certs.SM2, message, nil) {
 		t.Error("a bad signature verifies")
 	}

@@ -49,12 +49,14 @@ func nameText(raw []byte) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	slices.Reverse(parts)
 	text := strings.Join(parts, ",")
 	for len(text) > maxNameText {
 		_, size := utf8.DecodeLastRuneInString(text)
 		text = text[:len(text)-size]
 	}
+
 	return text, nil
 }
 
@@ -65,24 +67,29 @@ func nameParts(raw []byte) ([]string, error) {
 	if !input.ReadASN1(&list, asn1.SEQUENCE) {
 		return nil, errors.New("not a SEQUENCE")
 	}
+
 	var parts []string
 	for !list.Empty() {
 		var set cryptobyte.String
 		if !list.ReadASN1(&set, asn1.SET) {
 			return nil, errors.New("a part is not a SET")
 		}
+
 		var values []string
 		for !set.Empty() {
 			oid, tag, value, ok := readAttribute(&set)
 			if !ok {
 				return nil, errors.New("malformed attribute")
 			}
+
 			values = append(values, attributeText(oid, tag, value))
 		}
+
 		if len(values) > 0 && len(parts) < maxNameParts {
 			parts = append(parts, strings.Join(values, "+"))
 		}
 	}
+
 	return parts, nil
 }
 
@@ -103,13 +110,16 @@ func attributeText(oid stdasn1.ObjectIdentifier, tag asn1.Tag, value []byte) str
 	if name == "" {
 		name = oid.String()
 	}
+
 	if !slices.Contains(stringTypes, tag) {
 		return name + "=#" + hex.EncodeToString(value[:min(len(value), maxValueText)])
 	}
+
 	text := string(value)
 	if decoded, ok := charset.DecodeASN1(tag, value); ok {
 		text = decoded
 	}
+
 	var b strings.Builder
 	for i, r := range []rune(text) {
 		switch {
@@ -120,7 +130,9 @@ func attributeText(oid stdasn1.ObjectIdentifier, tag asn1.Tag, value []byte) str
 		case strings.ContainsRune(`,+"\<>;=`, r):
 			b.WriteByte('\\')
 		}
+
 		b.WriteRune(r)
 	}
+
 	return name + "=" + b.String()
 }

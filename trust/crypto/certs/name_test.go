@@ -11,6 +11,7 @@ func TestSameName(t *testing.T) {
 	part := func(last int, kind byte, text string) []byte {
 		return element(0x31, sequence(oid(2, 5, 4, last), element(kind, []byte(text))))
 	}
+
 	country := part(6, 19, "CN")
 	unit := part(10, 12, "认证中心")
 	name := sequence(country, unit)
@@ -34,6 +35,7 @@ func TestSameName(t *testing.T) {
 			t.Errorf("SameName(%s) = %v, want %v", c.what, got, c.want)
 		}
 	}
+
 	if empty := slices.Clone(sequence()); certs.SameName(empty, empty) {
 		t.Error("two empty names are the same, want them to name nobody")
 	}

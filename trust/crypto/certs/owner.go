@@ -25,6 +25,7 @@ func (c *Certificate) readOtherCode(id string, value cryptobyte.String) {
 	if !slices.Contains(codeExtensions, id) {
 		return
 	}
+
 	if code, ok := organizationCode(value); ok {
 		c.otherCodes = append(c.otherCodes, code)
 	}
@@ -36,6 +37,7 @@ func (c *Certificate) PossibleCodes() (inExtensions, inName []string) {
 	inName = strings.FieldsFunc(c.SubjectText, func(r rune) bool {
 		return (r < '0' || r > '9') && (r < 'A' || r > 'Z')
 	})
+
 	return append(strings.Fields(c.orgCode), c.otherCodes...), inName
 }
 
@@ -58,6 +60,7 @@ func (c *Certificate) OwnerName() string {
 			return name
 		}
 	}
+
 	return ""
 }
 
@@ -72,5 +75,6 @@ func (c *Certificate) subjectValues(attribute string) (values []string) {
 			values = append(values, strings.ReplaceAll(value, `\`, ""))
 		}
 	}
+
 	return values
 }

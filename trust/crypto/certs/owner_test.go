@@ -34,6 +34,7 @@ func TestOwnerName(t *testing.T) {
 				),
 			)
 		}
+
 		made := craftedFrom(root, root.key)
 		made.subject = sequence(parts...)
 		c := parse(t, made.sign(t, root.key))

@@ -32,10 +32,12 @@ func Parse(der []byte) (*Certificate, error) {
 	if len(der) > MaxSize {
 		return nil, fmt.Errorf("parsing a certificate: %d bytes, want at most %d", len(der), MaxSize)
 	}
+
 	c, err := parseCertificate(bytes.Clone(der))
 	if err != nil {
 		return nil, fmt.Errorf("parsing a certificate: %w", err)
 	}
+
 	c.computeDigests()
 	return c, nil
 }
@@ -46,6 +48,7 @@ func ParsePEM(data []byte) ([]*Certificate, error) {
 	if len(data) > MaxPEMSize {
 		return nil, fmt.Errorf("parsing a PEM file: %d bytes, want at most %d", len(data), MaxPEMSize)
 	}
+
 	begun := bytes.Count(data, []byte("-----BEGIN "))
 	var all []*Certificate
 	for rest := data; ; {
@@ -53,21 +56,27 @@ func ParsePEM(data []byte) ([]*Certificate, error) {
 		if block, rest = pem.Decode(rest); block == nil {
 			break
 		}
+
 		if block.Type != "CERTIFICATE" {
 			return nil, fmt.Errorf("parsing a PEM file: block %d is %.40q, want CERTIFICATE", len(all)+1, block.Type)
 		}
+
 		c, err := Parse(block.Bytes)
 		if err != nil {
 			return nil, fmt.Errorf("parsing a PEM file: block %d: %w", len(all)+1, err)
 		}
+
 		all = append(all, c)
 	}
+
 	if len(all) == 0 {
 		return nil, errors.New("parsing a PEM file: it has no certificate")
 	}
+
 	if len(all) != begun {
 		return nil, fmt.Errorf("parsing a PEM file: %d blocks begin, but only %d are complete", begun, len(all))
 	}
+
 	return all, nil
 }
 
@@ -77,9 +86,11 @@ func parseCertificate(der []byte) (*Certificate, error) {
 	if err := c.envelope.parse(der, "tbsCertificate", c.parseTBS); err != nil {
 		return nil, err
 	}
+
 	if _, form := sm2sig.Normalize(c.signature); c.signatureAlg.kind == digests.SM2 && form != sm2sig.FormDER {
 		c.Defects = append(c.Defects, "signature is not in DER")
 	}
+
 	var keyDefects []string
 	c.key, keyDefects = parseKey(c.RawSPKI)
 	c.key.id = c.key.identify(c.RawSPKI)
@@ -87,9 +98,11 @@ func parseCertificate(der []byte) (*Certificate, error) {
 	if c.KeyUsage&signingUsages != 0 && c.KeyUsage&encryptingUsages != 0 {
 		c.Defects = append(c.Defects, "mixed key usage: the same key signs and encrypts")
 	}
+
 	if err := c.checkCritical(); err != nil {
 		c.Defects = append(c.Defects, err.Error())
 	}
+
 	return c, nil
 }
 
@@ -122,24 +135,30 @@ func (c *Certificate) parseTBS(tbs cryptobyte.String) (alg cryptobyte.String, er
 	case hasExtensions && version != 2:
 		return nil, fmt.Errorf("extensions in a v%d certificate", version+1)
 	}
+
 	if err := c.readSerial(serial); err != nil {
 		return nil, err
 	}
+
 	if err := c.readValidity(validity); err != nil {
 		return nil, err
 	}
+
 	if hasExtensions {
 		if err := c.readExtensions(extensions); err != nil {
 			return nil, err
 		}
 	}
+
 	// These texts are for display only. Comparisons use NameOf.
 	if c.SubjectText, err = nameText(c.RawSubject); err != nil {
 		c.Defects = append(c.Defects, fmt.Sprintf("unreadable subject name: %v", err))
 	}
+
 	if c.IssuerText, err = nameText(c.RawIssuer); err != nil {
 		c.Defects = append(c.Defects, fmt.Sprintf("unreadable issuer name: %v", err))
 	}
+
 	return alg, nil
 }
 
@@ -147,18 +166,22 @@ func (c *Certificate) readSerial(serial []byte) error {
 	if len(serial) == 0 || len(serial) > maxSerial {
 		return fmt.Errorf("serial number of %d bytes, want 1 to %d", len(serial), maxSerial)
 	}
+
 	shortest := shortestInteger(serial)
 	if len(shortest) != len(serial) {
 		c.Defects = append(c.Defects, "serial number is not in its shortest form")
 	}
+
 	if shortest[0] >= 0x80 {
 		c.Defects = append(c.Defects, "serial number is negative")
 	}
+
 	c.SerialDER = append([]byte{byte(asn1.INTEGER), byte(len(shortest))}, shortest...)
 	c.SerialText = hex.EncodeToString(shortest)
 	if len(shortest) > 1 && shortest[0] == 0 {
 		c.SerialText = c.SerialText[2:]
 	}
+
 	return nil
 }
 
@@ -166,11 +189,14 @@ func (c *Certificate) readValidity(validity cryptobyte.String) (err error) {
 	if c.NotBefore, err = readTime(&validity); err != nil {
 		return fmt.Errorf("reading notBefore: %w", err)
 	}
+
 	if c.NotAfter, err = readTime(&validity); err != nil {
 		return fmt.Errorf("reading notAfter: %w", err)
 	}
+
 	if !validity.Empty() {
 		return errors.New("bytes after the validity")
 	}
+
 	return nil
 }

@@ -29,6 +29,7 @@ func TestEveryByteIsSignedOrRead(t *testing.T) {
 			}
 		}
 	}
+
 	for cut := range leaf.Raw {
 		if _, err := certs.Parse(leaf.Raw[:cut]); err == nil {
 			t.Errorf("the first %d of %d bytes parse", cut, len(leaf.Raw))
@@ -105,6 +106,7 @@ func TestParseRejects(t *testing.T) {
 			t.Errorf("%s: parsed with defects %q, want an error", name, parsed.Defects)
 		}
 	}
+
 	for name, der := range map[string][]byte{
 		"nothing":         nil,
 		"trailing byte":   append(bytes.Clone(root.Raw), 0),
@@ -277,24 +279,30 @@ func TestParseTolerates(t *testing.T) {
 			t.Errorf("%s: %v, want it read", name, err)
 			continue
 		}
+
 		defects := got.Defects
 		if err := got.CheckConformity(); err != nil && strings.HasPrefix(c.defect, "non-conforming") {
 			defects = append(defects, err.Error())
 		}
+
 		has := strings.Contains(strings.Join(defects, "; "), c.defect)
 		if !has || (c.defect == "" && len(defects) > 0) {
 			t.Errorf("%s: defects = %q, want %q", name, defects, c.defect)
 		}
+
 		if err := got.CanSign(certs.SignDocuments); !errors.Is(err, c.signing) {
 			t.Errorf("%s: CanSign = %v, want %v", name, err, c.signing)
 		}
+
 		if err := got.CheckSignatureFrom(root.Certificate); err != nil {
 			t.Errorf("%s: CheckSignatureFrom(root) = %v", name, err)
 		}
+
 		path, err := pathTo(got, nil, list(root))
 		if wantPath := !errors.Is(c.signing, certs.ErrCriticalExtension); wantPath != (err == nil) {
 			t.Errorf("%s: Path = %d certificates, %v", name, len(path), err)
 		}
+
 		if c.check != nil && !c.check(got) {
 			t.Errorf("%s: reads as %+v", name, got)
 		}
@@ -308,6 +316,7 @@ func rsaSPKI(bits, exponent int) []byte {
 	if err != nil {
 		panic(err)
 	}
+
 	return spki
 }
 
@@ -373,6 +382,7 @@ func TestCheckSignatureFromRequiresCA(t *testing.T) {
 		if err := below.CheckSignatureFrom(issuer.Certificate); !errors.Is(err, c.want) {
 			t.Errorf("%s: CheckSignatureFrom = %v, want %v", name, err, c.want)
 		}
+
 		if !below.VerifiesUnder(issuer.Certificate) {
 			t.Errorf("%s: VerifiesUnder = false, want true", name)
 		}
@@ -400,6 +410,7 @@ func TestNameIsBounded(t *testing.T) {
 			element(0x31, sequence(oid(2, 5, 4, 11), element(12, []byte(strings.Repeat("字\n", 300))))),
 		)
 	}
+
 	made := craftedFrom(root, root.key)
 	made.subject = sequence(parts...)
 	c := parse(t, made.sign(t, root.key))
@@ -407,6 +418,7 @@ func TestNameIsBounded(t *testing.T) {
 		t.Errorf("SubjectText has %d bytes: %.60q…, want at most 512 without line breaks",
 			len(c.SubjectText), c.SubjectText)
 	}
+
 	made.subject = sequence(element(
 		0x31,
 		sequence(oid(2, 5, 4, 10), element(30, []byte{0x6d, 0x4b, 0x8b, 0xd5, 0, ','})),
@@ -422,6 +434,7 @@ func TestParsePEM(t *testing.T) {
 	block := func(kind string, der []byte) string {
 		return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
 	}
+
 	one := block("CERTIFICATE", a.Raw)
 	two := block("CERTIFICATE", b.Raw)
 	for name, file := range map[string]string{
@@ -433,10 +446,12 @@ func TestParsePEM(t *testing.T) {
 			t.Errorf("ParsePEM(%s) = %d certificates, %v", name, len(all), err)
 		}
 	}
+
 	all, err := certs.ParsePEM([]byte(one + "text\n" + two))
 	if err != nil || len(all) != 2 || all[1].Digest() != b.Digest() {
 		t.Errorf("ParsePEM of two = %d certificates, %v", len(all), err)
 	}
+
 	for name, file := range map[string]string{
 		"nothing":       "",
 		"text":          "no certificate here",
@@ -482,13 +497,16 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
+
 		if !bytes.Equal(c.Raw, der) || c.PathLen < -1 || len(c.SerialDER) < 3 || len(c.SubjectText) > 512 {
 			t.Fatalf("Parse gives %+v", c)
 		}
+
 		again, err := certs.Parse(c.Raw)
 		if err != nil || again.Digest() != c.Digest() || again.KeyID() != c.KeyID() {
 			t.Fatalf("parsing again gives %v, %v", again, err)
 		}
+
 		_, _ = pathTo(c, []*certs.Certificate{c}, []*certs.Certificate{root.Certificate})
 		certs.AllInForce([]*certs.Certificate{c}, trust.Time(0))
 		_ = c.CanSign(certs.SignDocuments)

@@ -45,6 +45,7 @@ func (p *Pool) Path(c *Certificate, a PathOptions, b *budget.Budget) ([]*Certifi
 	if root != nil {
 		return root.path(1), nil
 	}
+
 	for length := 2; length <= MaxPathLength && len(level) > 0; length++ {
 		var next []*step
 		for _, below := range level {
@@ -52,14 +53,18 @@ func (p *Pool) Path(c *Certificate, a PathOptions, b *budget.Budget) ([]*Certifi
 			if err != nil {
 				return nil, fmt.Errorf("looking for a path: %w", err)
 			}
+
 			above, root := s.climb(below, by)
 			if root != nil {
 				return root.path(length), nil
 			}
+
 			next = append(next, above...)
 		}
+
 		level = next
 	}
+
 	return nil, fmt.Errorf("%w: %w", ErrNoPath, s.reason)
 }
 
@@ -68,6 +73,7 @@ func (s *search) issuerOf(c, first *Certificate, b *budget.Budget) (*issuer, err
 	if ca := s.options.SignedBy; ca != nil && c == first {
 		return s.pool.issuers[issuerID{c.issuer, ca.key.id}], nil
 	}
+
 	return s.pool.issuerOf(c, b)
 }
 
@@ -76,17 +82,21 @@ func (s *search) begin(c *Certificate) (first []*step, root *step) {
 	if by := s.pool.issuers[issuerID{c.subject, c.key.id}]; s.options.Renewed && by != nil {
 		return s.climb(&step{}, by)
 	}
+
 	if err := c.allows(s.options); err != nil {
 		s.reason = err
 		return nil, nil
 	}
+
 	own := &step{certificate: c}
 	if s.options.FirstIsCertificateIssuer && c.CA && !c.selfIssued() {
 		own.cas = 1
 	}
+
 	if s.pool.roots[c.digest] {
 		return nil, own
 	}
+
 	return []*step{own}, nil
 }
 
@@ -114,6 +124,7 @@ func (s *step) path(length int) []*Certificate {
 		path[i] = s.certificate
 		s = s.below
 	}
+
 	return path
 }
 
@@ -123,29 +134,37 @@ func (s *search) climb(below *step, by *issuer) (above []*step, root *step) {
 		if below.below == nil && len(s.pool.byName[below.certificate.issuer]) > 0 {
 			s.reason = below.certificate.SignatureError()
 		}
+
 		return nil, nil
 	}
+
 	if before, reached := s.fewest[by]; reached && before <= below.cas {
 		return nil, nil
 	}
+
 	s.fewest[by] = below.cas
 	for _, ca := range by.certificates {
 		if err := ca.mayIssue(below.cas, s.options); err != nil {
 			s.reason = err
 			continue
 		}
+
 		up := &step{certificate: ca, below: below, cas: below.cas}
 		if !ca.selfIssued() {
 			up.cas++
 		}
+
 		if s.pool.roots[ca.digest] {
 			return nil, up
 		}
+
 		above = append(above, up)
 	}
+
 	if len(above) > 0 {
 		s.reason = errNoRoot
 	}
+
 	return above, nil
 }
 
@@ -156,19 +175,23 @@ func CheckPath(path []*Certificate, a PathOptions) error {
 	if len(path) > MaxPathLength {
 		return fmt.Errorf("%w: %d certificates, at most %d", ErrNoPath, len(path), MaxPathLength)
 	}
+
 	cas := 0
 	for i, c := range path {
 		err := c.allows(a)
 		if i > 0 {
 			err = c.mayIssue(cas, a)
 		}
+
 		if err != nil {
 			return fmt.Errorf("%w: certificate %d: %w", ErrNoPath, i+1, err)
 		}
+
 		if (i > 0 || (a.FirstIsCertificateIssuer && c.CA)) && !c.selfIssued() {
 			cas++
 		}
 	}
+
 	return nil
 }
 
@@ -179,5 +202,6 @@ func AllInForce(path []*Certificate, at trust.Time) (bad *Certificate, ok bool) 
 			return c, false
 		}
 	}
+
 	return nil, true
 }

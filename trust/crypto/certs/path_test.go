@@ -15,6 +15,7 @@ func list(authorities ...authority) (all []*certs.Certificate) {
 	for _, a := range authorities {
 		all = append(all, a.Certificate)
 	}
+
 	return all
 }
 
@@ -68,6 +69,7 @@ func TestPath(t *testing.T) {
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%s: Path = %d certificates, %v, want %d", name, len(got), err, len(c.want))
 		}
+
 		if (c.want == nil) != errors.Is(err, certs.ErrNoPath) || (c.why != nil && !errors.Is(err, c.why)) {
 			t.Errorf("%s: Path = %v, want ErrNoPath with %v", name, err, c.why)
 		}
@@ -99,6 +101,7 @@ func TestPathLengthIsBounded(t *testing.T) {
 	for i := range certs.MaxPathLength {
 		chain = append(chain, chain[i].issue(t, caTemplate(fmt.Sprintf("CA %d", i), -1)))
 	}
+
 	for i, c := range chain {
 		path, err := pathTo(c.Certificate, list(chain...), list(root))
 		if wantPath := i+1 <= certs.MaxPathLength; wantPath != (err == nil) || (wantPath && len(path) != i+1) {
@@ -117,6 +120,7 @@ func TestPathThroughCrossCertificates(t *testing.T) {
 	if path, err := pathTo(leaf.Certificate, list(aByB, bByA, a), list(b)); err != nil || len(path) != 3 {
 		t.Errorf("Path over a cross certificate = %d certificates, %v, want 3", len(path), err)
 	}
+
 	if _, err := pathTo(leaf.Certificate, list(aByB, bByA, a, b), list(other)); !errors.Is(err, certs.ErrNoPath) {
 		t.Errorf("Path in a ring = %v, want ErrNoPath", err)
 	}
@@ -131,11 +135,13 @@ func TestPathAmongNamesakes(t *testing.T) {
 		last = root.issue(t, caTemplate("Same", -1))
 		namesakes = append(namesakes, last.Certificate)
 	}
+
 	leaf := last.issueAnyway(t, "Leaf without key identifiers")
 	path, err := pathTo(leaf.Certificate, namesakes, list(root))
 	if err != nil || !slices.Equal(path, list(leaf, last, root)) {
 		t.Errorf("Path among 100 namesakes = %d certificates, %v", len(path), err)
 	}
+
 	stranger := newRoot(t, caTemplate("Root", -1))
 	if _, err := pathTo(leaf.Certificate, namesakes, list(stranger)); !errors.Is(err, certs.ErrNoPath) {
 		t.Errorf("Path among 100 namesakes to a stranger = %v, want ErrNoPath", err)
@@ -149,11 +155,13 @@ func TestPathAmongRenewals(t *testing.T) {
 	for range 100 {
 		renewals = append(renewals, rootWithKey(t, caTemplate("Same", -1), key).Certificate)
 	}
+
 	leaf := authority{renewals[0], key}.issue(t, leafTemplate("Leaf"))
 	other := newRoot(t, caTemplate("Same", -1))
 	if _, err := pathTo(leaf.Certificate, renewals, list(other)); !errors.Is(err, certs.ErrNoPath) {
 		t.Errorf("Path = %v, want ErrNoPath", err)
 	}
+
 	if path, err := pathTo(leaf.Certificate, renewals, renewals[99:]); err != nil || len(path) != 2 {
 		t.Errorf("Path = %d certificates, %v, want 2", len(path), err)
 	}
@@ -171,6 +179,7 @@ func TestPathGivesUpOnTooManyCandidates(t *testing.T) {
 		tbs.spki = newKey(t).Public().Bytes()
 		many = append(many, parse(t, tbs.sign(t, signer)))
 	}
+
 	leaf := sample.issueAnyway(t, "Leaf")
 	if _, err := pathTo(leaf.Certificate, many, many[:1]); !errors.Is(err, budget.ErrSpent) {
 		t.Errorf("Path among 600 namesakes = %v, want ErrSpent", err)
@@ -194,6 +203,7 @@ func TestAllInForce(t *testing.T) {
 			t.Errorf("AllInForce at %v = %v, %v", c.at, bad, ok)
 		}
 	}
+
 	if bad, ok := certs.AllInForce(path[1:], root.NotAfter+1); ok || bad != root.Certificate {
 		t.Error("AllInForce takes an expired root")
 	}

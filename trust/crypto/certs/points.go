@@ -35,6 +35,7 @@ func (c *Certificate) CRLAddresses() (addresses []string) {
 			addresses = append(addresses, uri)
 		}
 	}
+
 	return addresses
 }
 
@@ -52,6 +53,7 @@ func (c *Certificate) CRLAlternatives() (groups [][]string) {
 		groups = append(groups, names.uris[start:end:end])
 		start = end
 	}
+
 	return groups
 }
 
@@ -67,6 +69,7 @@ func readPoints(value cryptobyte.String, issuer []byte) (names pointNames) {
 	if !value.ReadASN1(&list, asn1.SEQUENCE) {
 		return names
 	}
+
 	for list.ReadASN1(&point, asn1.SEQUENCE) {
 		// no reasons and no cRLIssuer
 		if point.ReadASN1(&name, asn1.Tag(0).Constructed().ContextSpecific()) && point.Empty() {
@@ -77,9 +80,11 @@ func readPoints(value cryptobyte.String, issuer []byte) (names pointNames) {
 			}
 		}
 	}
+
 	for i, uri := range names.uris {
 		names.uris[i] = entryBelow(uri, names.dns)
 	}
+
 	return names
 }
 
@@ -92,6 +97,7 @@ func entryBelow(uri string, dns []string) string {
 			}
 		}
 	}
+
 	return uri
 }
 
@@ -102,11 +108,13 @@ func (n *pointNames) read(choice cryptobyte.String, issuer cryptobyte.String) {
 	if !choice.ReadAnyASN1(&names, &tag) {
 		return
 	}
+
 	// nameRelativeToCRLIssuer
 	if tag == asn1.Tag(1).Constructed().ContextSpecific() && issuer.ReadASN1(&name, asn1.SEQUENCE) {
 		n.addDN(der.Sequence(name, der.Set(names)))
 		return
 	}
+
 	for names.ReadAnyASN1(&name, &tag) {
 		switch tag {
 		case asn1.Tag(4).Constructed().ContextSpecific():
@@ -130,9 +138,11 @@ func (n pointNames) points() (points []crladdress.Point) {
 	for _, uri := range n.uris {
 		points = append(points, crladdress.PointOf(uri))
 	}
+
 	for _, dn := range n.dns {
 		points = append(points, crladdress.PointOfDN(dn))
 	}
+
 	return points
 }
 
@@ -150,6 +160,7 @@ func (s *Scope) Covers(c *Certificate, points []crladdress.Point) bool {
 	if s.SomeReasons || (s.OnlyUsers && c.CA) || (s.OnlyCAs && !c.CA) {
 		return false
 	}
+
 	return !s.Named ||
 		slices.ContainsFunc(s.Points, func(p crladdress.Point) bool { return slices.Contains(points, p) })
 }

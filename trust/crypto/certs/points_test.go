@@ -46,6 +46,7 @@ func pointsExtension(points [][]byte) (value []byte) {
 	for _, p := range points {
 		value = append(value, der.Sequence(p)...)
 	}
+
 	return der.Sequence(value)
 }
 
@@ -62,6 +63,7 @@ func FuzzCRLPoints(f *testing.F) {
 	for _, c := range pointCases {
 		f.Add(pointsExtension(c.points))
 	}
+
 	f.Fuzz(func(t *testing.T, value []byte) {
 		if got := (&Certificate{RawIssuer: country, crlPoints: value}).CRLPoints(); len(got) > 2*maxPointNames {
 			t.Errorf("CRLPoints() has %d points", len(got))

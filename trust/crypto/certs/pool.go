@@ -53,11 +53,14 @@ func (k *SignatureCache) Pool(roots, others []*Certificate) *Pool {
 		if i < len(roots) {
 			p.roots[c.digest] = true
 		}
+
 		if c.subject != emptyName && !seen[c.digest] {
 			p.add(c)
 		}
+
 		seen[c.digest] = true
 	}
+
 	return p
 }
 
@@ -69,6 +72,7 @@ func (p *Pool) add(c *Certificate) {
 		p.issuers[id] = by
 		p.byName[id.name] = append(p.byName[id.name], by)
 	}
+
 	by.certificates = append(by.certificates, c)
 	if hint := string(id.name) + string(c.SubjectKeyID); len(c.SubjectKeyID) > 0 && p.byKeyID[hint] == nil {
 		p.byKeyID[hint] = by
@@ -80,6 +84,7 @@ func (p *Pool) Renewals(ca *Certificate) []*Certificate {
 	if by := p.issuers[issuerID{ca.subject, ca.key.id}]; by != nil {
 		return by.certificates
 	}
+
 	return nil
 }
 
@@ -96,8 +101,10 @@ func (p *Pool) Top(c *Certificate) *Certificate {
 		case by == nil:
 			return nil
 		}
+
 		c = by.certificates[0]
 	}
+
 	return nil
 }
 
@@ -115,6 +122,7 @@ func (p *Pool) Links() []Link {
 			links = append(links, Link{certificate, key})
 		}
 	}
+
 	slices.SortFunc(links, func(a, b Link) int { return bytes.Compare(a.Certificate[:], b.Certificate[:]) })
 	return links
 }
@@ -135,20 +143,24 @@ func (p *Pool) issuerOf(c *Certificate, b *budget.Budget) (*issuer, error) {
 	if key, known := p.signer[c.digest]; known || p.frozen {
 		return p.issuers[issuerID{c.issuer, key}], nil
 	}
+
 	likely := p.byKeyID[string(c.issuer)+string(c.AuthorityKeyID)]
 	if likely != nil {
 		if signed, err := p.signedBy(c, likely, b); signed || err != nil {
 			return likely, err
 		}
 	}
+
 	for _, by := range p.byName[c.issuer] {
 		if by == likely {
 			continue
 		}
+
 		if signed, err := p.signedBy(c, by, b); signed || err != nil {
 			return by, err
 		}
 	}
+
 	p.signer[c.digest] = trust.KeyID{}
 	return nil, nil
 }
@@ -157,10 +169,12 @@ func (p *Pool) signedBy(c *Certificate, by *issuer, b *budget.Budget) (bool, err
 	if err := b.Take(1, budget.Element); err != nil {
 		return false, err
 	}
+
 	ca := by.certificates[0]
 	if !c.signatureAlg.fits(ca.key) {
 		return false, nil
 	}
+
 	var err error
 	signed := p.cache.once(cacheKey{kindCertificate, c.digest, ca.key.id}, func() bool {
 		err = b.Take(1, budget.Signature)
@@ -169,5 +183,6 @@ func (p *Pool) signedBy(c *Certificate, by *issuer, b *budget.Budget) (bool, err
 	if signed {
 		p.signer[c.digest] = by.key
 	}
+
 	return signed, err
 }

@@ -19,6 +19,7 @@ func TestPathAtAMoment(t *testing.T) {
 		template.NotAfter = begin.Add(time365(years[1]))
 		return template
 	}
+
 	oldRoot := rootWithKey(t, from(caTemplate("Root", -1), 0, 10), key)
 	newRoot := rootWithKey(t, from(caTemplate("Root", -1), 8, 20), key)
 	oldCA := oldRoot.issueFor(t, from(caTemplate("CA", -1), 0, 5), caKey)
@@ -39,6 +40,7 @@ func TestPathAtAMoment(t *testing.T) {
 			t.Errorf("after %d years Path = %d certificates, %v, want %d", c.year, len(got), err, len(c.want))
 		}
 	}
+
 	between := begin.Add(time365(5) + 100*day) // neither of the CA's certificates
 	_, err := pool.Path(leaf.Certificate, certs.PathOptions{At: between}, nil)
 	if !errors.Is(err, certs.ErrNotInForce) {
@@ -84,10 +86,12 @@ func TestPathLength(t *testing.T) {
 		if c.wants != (err == nil) || (!c.wants && !errors.Is(err, certs.ErrPathLength)) {
 			t.Errorf("%s: Path = %d certificates, %v, want one: %v", c.name, len(path), err, c.wants)
 		}
+
 		if c.wants && certs.CheckPath(path, c.ask) != nil {
 			t.Errorf("%s: CheckPath = %v", c.name, certs.CheckPath(path, c.ask))
 		}
 	}
+
 	for name, path := range map[string][]*certs.Certificate{
 		"a CA too many":        list(under.issue(t, leafTemplate("Leaf")), under, sub, root),
 		"end entity as issuer": list(sub, renewed),
@@ -112,23 +116,28 @@ func TestLinks(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if spent := budget.Second - cost.Left(); spent != 2*(budget.Signature+budget.Element) {
 		t.Errorf("three searches cost %d, want two signatures", spent)
 	}
+
 	links := first.Links()
 	if len(links) != 2 || !slices.Contains(links, certs.Link{Certificate: leaf.Digest(), Issuer: sub.KeyID()}) {
 		t.Errorf("Links = %v, want those of the leaf and its CA", links)
 	}
+
 	second := certs.NewPool(list(root), list(sub))
 	second.AddLinks(links)
 	path, err := second.Path(leaf.Certificate, certs.PathOptions{}, budget.New(0, nil))
 	if err != nil || len(path) != 3 {
 		t.Errorf("with links Path = %d certificates, %v, want 3 for nothing", len(path), err)
 	}
+
 	_, err = second.Path(other.Certificate, certs.PathOptions{}, budget.New(0, nil))
 	if !errors.Is(err, budget.ErrSpent) {
 		t.Errorf("without a link Path = %v, want ErrSpent", err)
 	}
+
 	second.Freeze()
 	if _, err := second.Path(other.Certificate, certs.PathOptions{}, nil); !errors.Is(err, certs.ErrNoPath) {
 		t.Errorf("settled, Path = %v, want ErrNoPath", err)
@@ -147,6 +156,7 @@ func TestManyRenewals(t *testing.T) {
 		tbs.serial = []byte{1, byte(i >> 8), byte(i)}
 		many = append(many, parse(t, tbs.sign(t, key)))
 	}
+
 	pool := certs.NewPool(list(newRoot(t, caTemplate("Same", -1))), many)
 	work := budget.New(2*300*(budget.Signature+budget.Element), nil)
 	for _, c := range many {
@@ -155,6 +165,7 @@ func TestManyRenewals(t *testing.T) {
 			t.Fatalf("Path = %v, want ErrNoPath within two signatures a certificate", err)
 		}
 	}
+
 	if got := pool.Renewals(many[0]); len(got) != 300 {
 		t.Errorf("Renewals = %d, want 300", len(got))
 	}

@@ -23,6 +23,7 @@ func MakeRequest(rand io.Reader, commonName string, key *sm2sig.PrivateKey) ([]b
 	if err != nil {
 		return nil, fmt.Errorf("making a certificate request: %w", err)
 	}
+
 	return der, nil
 }
 
@@ -32,16 +33,20 @@ func RequestKey(der []byte) (*sm2sig.PublicKey, error) {
 	if len(der) > maxRequest {
 		return nil, errors.New("the certificate request is too large")
 	}
+
 	r, err := smx509.ParseCertificateRequest(der)
 	if err != nil {
 		return nil, fmt.Errorf("parsing a certificate request: %w", err)
 	}
+
 	key, err := sm2sig.ParsePublicKey(r.RawSubjectPublicKeyInfo)
 	if err != nil {
 		return nil, fmt.Errorf("parsing a certificate request: %w", err)
 	}
+
 	if !key.Verify(r.RawTBSCertificateRequest, r.Signature) {
 		return nil, errors.New("the certificate request is not signed by its key")
 	}
+
 	return key, nil
 }

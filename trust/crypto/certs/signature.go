@@ -44,13 +44,16 @@ func (e *envelope) parse(
 	case !whole.ReadASN1BitStringAsBytes(&e.signature) || !whole.Empty():
 		return errors.New("malformed signatureValue")
 	}
+
 	innerAlg, err := parseTBS(e.rawTBS)
 	if err != nil {
 		return err
 	}
+
 	if !sameAlgorithm(innerAlg, outerAlg) {
 		return errors.New("the signed and the unsigned signature algorithm differ")
 	}
+
 	e.signatureAlg = parseScheme(innerAlg)
 	return nil
 }
@@ -60,6 +63,7 @@ func (e *envelope) SignatureError() error {
 	if e.signatureAlg.kind == digests.NoKey {
 		return ErrAlgorithm
 	}
+
 	return ErrSignature
 }
 
@@ -79,15 +83,19 @@ func parseScheme(alg cryptobyte.String) signatureScheme {
 	if !alg.ReadASN1ObjectIdentifier(&oid) {
 		return signatureScheme{}
 	}
+
 	if oid.String() == oidRSAPSS {
 		return parsePSS(alg)
 	}
+
 	if !alg.Empty() && !bytes.Equal(alg, stdasn1.NullBytes) {
 		return signatureScheme{}
 	}
+
 	if named := digests.OfOID(oid.String()); named.Key != digests.NoKey && named.Digest.Accepted() {
 		return signatureScheme{kind: named.Key, hash: named.Digest.SHA2()}
 	}
+
 	return signatureScheme{}
 }
 
@@ -112,6 +120,7 @@ var pssHashes = func() map[string]crypto.Hash {
 			))] = hash
 		}
 	}
+
 	return known
 }()
 
@@ -120,6 +129,7 @@ func parsePSS(params cryptobyte.String) signatureScheme {
 	if !ok {
 		return signatureScheme{}
 	}
+
 	return signatureScheme{kind: digests.RSA, hash: hash, pss: true}
 }
 
@@ -144,6 +154,7 @@ func (s signatureScheme) verify(key publicKey, signed, signature []byte) bool {
 	case s.kind == digests.RSA && key.rsa != nil:
 		return rsa.VerifyPKCS1v15(key.rsa, s.hash, s.sum(signed), signature) == nil
 	}
+
 	return false
 }
 

@@ -43,13 +43,16 @@ func parseKey(spki []byte) (key publicKey, defects []string) {
 	if own, err := sm2sig.ParsePublicKey(spki); err == nil { // fast path: a canonical SM2 key
 		return publicKey{sm2: own}, nil
 	}
+
 	key, defect, err := readKey(spki)
 	if err != nil {
 		return publicKey{rsaBits: key.rsaBits}, []string{fmt.Sprintf("unusable public key: %v", err)}
 	}
+
 	if defect != "" {
 		defects = []string{defect}
 	}
+
 	return key, defects
 }
 
@@ -65,6 +68,7 @@ func readKey(spki cryptobyte.String) (key publicKey, defect string, err error) {
 		!content.Empty() {
 		return key, "", errors.New("malformed SubjectPublicKeyInfo")
 	}
+
 	parameters := identifier
 	named := identifier.ReadASN1ObjectIdentifier(&curve) && identifier.Empty()
 	switch id := algorithm.String(); {
@@ -84,6 +88,7 @@ func readKey(spki cryptobyte.String) (key publicKey, defect string, err error) {
 	default:
 		err = fmt.Errorf("algorithm %s or its parameters are not supported", id)
 	}
+
 	return key, defect, err
 }
 
@@ -98,6 +103,7 @@ func readRSA(der cryptobyte.String) (_ *rsa.PublicKey, bits int, _ error) {
 		!content.Empty() {
 		return nil, 0, errors.New("malformed RSA key")
 	}
+
 	bits = n.BitLen()
 	switch {
 	case bits < minRSABits || bits > maxRSABits:
@@ -108,5 +114,6 @@ func readRSA(der cryptobyte.String) (_ *rsa.PublicKey, bits int, _ error) {
 		return nil, bits, fmt.Errorf("RSA with exponent %d, want an odd one from %d to %d",
 			e, minRSAExponent, maxRSAExponent)
 	}
+
 	return &rsa.PublicKey{N: n, E: e}, bits, nil
 }

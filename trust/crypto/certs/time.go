@@ -21,6 +21,7 @@ func readTime(s *cryptobyte.String) (trust.Time, error) {
 	if !s.ReadAnyASN1(&content, &tag) || (tag != asn1.UTCTime && tag != asn1.GeneralizedTime) {
 		return 0, errTime
 	}
+
 	r := digitReader{rest: content}
 	var year int
 	if tag == asn1.GeneralizedTime {
@@ -28,6 +29,7 @@ func readTime(s *cryptobyte.String) (trust.Time, error) {
 	} else if year = 1900 + r.pair(); year < 1950 {
 		year += 100
 	}
+
 	month := r.pair()
 	day := r.pair()
 	hour := r.pair()
@@ -36,6 +38,7 @@ func readTime(s *cryptobyte.String) (trust.Time, error) {
 	if tag == asn1.GeneralizedTime || (len(r.rest) > 0 && r.rest[0] >= '0' && r.rest[0] <= '9') {
 		second = r.pair()
 	}
+
 	offset := r.zone()
 	t := time.Date(year, time.Month(month), day, hour, minute, second, 0, time.UTC)
 	if r.bad ||
@@ -47,10 +50,12 @@ func readTime(s *cryptobyte.String) (trust.Time, error) {
 		second > 59 {
 		return 0, errTime
 	}
+
 	t = t.Add(-offset)
 	if year := t.Year(); year < 1 || year > 9999 {
 		return 0, fmt.Errorf("year %d", year)
 	}
+
 	return trust.TimeOf(t), nil
 }
 
@@ -65,6 +70,7 @@ func (r *digitReader) pair() int {
 		r.bad = true
 		return 0
 	}
+
 	n := 10*int(r.rest[0]-'0') + int(r.rest[1]-'0')
 	r.rest = r.rest[2:]
 	return n
@@ -76,11 +82,13 @@ func (r *digitReader) zone() time.Duration {
 		r.bad = true
 		return 0
 	}
+
 	sign := r.rest[0]
 	r.rest = r.rest[1:]
 	if sign == 'Z' {
 		return 0
 	}
+
 	hours := r.pair()
 	minutes := r.pair()
 	offset := time.Duration(hours)*time.Hour + time.Duration(minutes)*time.Minute
@@ -88,5 +96,6 @@ func (r *digitReader) zone() time.Duration {
 	if sign == '-' {
 		return -offset
 	}
+
 	return offset
 }

@@ -59,12 +59,15 @@ func (c *Certificate) CanSign(u Use) error {
 	if _, ok := c.Algorithm(); !ok {
 		return ErrKeyAlgorithm
 	}
+
 	if c.KeyUsagePresent && c.KeyUsage&signingUsages == 0 {
 		return ErrKeyUsage
 	}
+
 	if err := c.checkUse(u); err != nil {
 		return err
 	}
+
 	return c.checkCritical()
 }
 
@@ -73,6 +76,7 @@ func (c *Certificate) CanSignAsListed() error {
 	if err := c.CanSign(AnyUse); !errors.Is(err, ErrKeyUsage) {
 		return err
 	}
+
 	return c.checkCritical()
 }
 
@@ -81,16 +85,19 @@ func (c *Certificate) checkUse(u Use) error {
 	if u == AnyUse || !c.ExtendedKeyUsagePresent || slices.Contains(c.ExtendedKeyUsage, anyPurpose) {
 		return nil
 	}
+
 	allowed := slices.Contains(c.ExtendedKeyUsage, TimeStamping)
 	if u == SignDocuments {
 		allowed = signsDocuments(c.ExtendedKeyUsage)
 	}
+
 	switch {
 	case len(c.ExtendedKeyUsage) == 0:
 		return fmt.Errorf("%w, or cannot be read", ErrExtendedUsage)
 	case !allowed:
 		return fmt.Errorf("%w: %s", ErrExtendedUsage, strings.Join(c.ExtendedKeyUsage, ", "))
 	}
+
 	return nil
 }
 
@@ -112,5 +119,6 @@ func signsDocuments(purposes []string) bool {
 			return true
 		}
 	}
+
 	return login && !foreign
 }

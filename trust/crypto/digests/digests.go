@@ -101,10 +101,12 @@ func Named(text string) Algorithm {
 	if m, ok := names[text]; ok {
 		return m.Digest
 	}
+
 	text = strings.TrimPrefix(strings.ToLower(strings.TrimSpace(text)), "urn:oid:")
 	if strings.HasPrefix(text, "http://www.w3.org/") {
 		_, text, _ = strings.Cut(text, "#")
 	}
+
 	return names[separators.Replace(text)].Digest
 }
 
@@ -118,6 +120,7 @@ func (a Algorithm) SHA2() crypto.Hash {
 	case SHA512:
 		return crypto.SHA512
 	}
+
 	return 0
 }
 
@@ -129,6 +132,7 @@ func (a Algorithm) Size() int {
 	case a.SHA2() != 0:
 		return a.SHA2().Size()
 	}
+
 	return 0
 }
 
@@ -146,8 +150,10 @@ func (a Algorithm) Sum(parts ...[]byte) []byte {
 	default:
 		return nil
 	}
+
 	for _, part := range parts {
 		h.Write(part)
 	}
+
 	return h.Sum(nil)
 }

@@ -25,11 +25,13 @@ func SM2() bool {
 	if err != nil {
 		return false
 	}
+
 	right := func() bool { return key.Verify([]byte("abc"), signature) && !key.Verify([]byte("abd"), signature) }
 	tables, err := sm2sig.NewTables(16 << 20)
 	if err != nil || !right() {
 		return false
 	}
+
 	tables.SetKeys([]*sm2sig.PublicKey{key})
 	return right() && tables.BuildNext() && right()
 }
@@ -53,6 +55,7 @@ func SM4() bool {
 	for _, b := range []byte{0xAA, 0xBB, 0xCC, 0xDD, 0xEE, 0xFF, 0xEE, 0xAA} {
 		want = append(want, bytes.Repeat([]byte{b}, 8)...)
 	}
+
 	got, err := sm4.New([sm4.KeySize]byte(key)).Decrypt(encrypted, associated)
 	return err == nil && bytes.Equal(got, want)
 }

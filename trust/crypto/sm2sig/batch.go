@@ -39,18 +39,21 @@ func verifyBatch(signatures []Signed, good []bool) {
 		if s.Key == nil || s.Key.point == nil || len(s.Signature) != RawSize {
 			continue
 		}
+
 		e := sm3.Sum(s.Key.za[:], s.Message)
 		table := s.Key.table()
 		if table == nil {
 			good[i] = s.Key.libraryRaw(e, s.Signature)
 			continue
 		}
+
 		if sig, ok := fixedbase.ParseRaw(s.Signature); ok {
 			checks[n] = fixedbase.Check{Table: table, Digest: e, Signature: sig}
 			at[n] = i
 			n++
 		}
 	}
+
 	var outcomes [batchSize]fixedbase.Outcome
 	fixedbase.VerifyBatch(checks[:n], outcomes[:n])
 	for j, outcome := range outcomes[:n] {

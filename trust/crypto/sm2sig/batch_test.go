@@ -22,6 +22,7 @@ func TestVerifyBatch(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		s := Signed{k.Public(), message, rs}
 		switch i % 11 {
 		case 1:
@@ -42,23 +43,28 @@ func TestVerifyBatch(t *testing.T) {
 		case 8:
 			s.Key = new(PublicKey)
 		}
+
 		all = append(all, s)
 	}
+
 	for _, n := range []int{0, 1, 2, batchSize - 1, batchSize, batchSize + 1, len(all)} {
 		good := bytes.Repeat([]byte{1}, n+1)
 		answers := make([]bool, n+1)
 		for i := range answers {
 			answers[i] = good[i] == 1 // the previous content must not matter
 		}
+
 		VerifyBatch(all[:n], answers)
 		for i, s := range all[:n] {
 			if want := s.Key.VerifyRaw(s.Message, s.Signature); answers[i] != want {
 				t.Errorf("batch of %d: signature %d = %v, want %v", n, i, answers[i], want)
 			}
+
 			if want := i%11 == 0 || i%11 > 8; answers[i] != want {
 				t.Errorf("batch of %d: signature %d = %v, want %v as it was made", n, i, answers[i], want)
 			}
 		}
+
 		if !answers[n] {
 			t.Errorf("batch of %d wrote beyond its end", n)
 		}
@@ -78,6 +84,7 @@ func TestProvokedInBatch(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	inverse := new(big.Int).ModInverse(new(big.Int).SetBytes(unhex(t, sampleD)), n)
 	var batch []Signed
 	for i := range int64(3 * batchSize) {
@@ -85,15 +92,18 @@ func TestProvokedInBatch(t *testing.T) {
 			batch = append(batch, Signed{honest.Public(), message, good})
 			continue
 		}
+
 		s := big.NewInt(7*i + 1)
 		u := new(big.Int).Mul(s, inverse)
 		if i%3 == 1 {
 			u.Neg(u)
 		}
+
 		r := u.Sub(u, s).Mod(u, n)
 		rs := append(r.FillBytes(make([]byte, 32)), s.FillBytes(make([]byte, 32))...)
 		batch = append(batch, Signed{hostile.Public(), message, rs})
 	}
+
 	answers := make([]bool, len(batch))
 	VerifyBatch(batch, answers)
 	for i, got := range answers {
@@ -101,6 +111,7 @@ func TestProvokedInBatch(t *testing.T) {
 			t.Errorf("signature %d = %v, want %v", i, got, want)
 		}
 	}
+
 	if s := tables.Stats(); s.Tables != 2 || s.Missed != 0 {
 		t.Errorf("Stats = %+v, want 2 tables and nothing missed", s)
 	}
@@ -117,15 +128,19 @@ func TestBatchAllocates(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	batch := make([]Signed, 1000)
 	for i := range batch {
 		batch[i] = Signed{k.Public(), message, rs}
 	}
+
 	good := make([]bool, len(batch))
+
 	// Hashing allocates at most once per signature. The batch buffers are reused.
 	if n := testing.AllocsPerRun(3, func() { VerifyBatch(batch, good) }); n > float64(len(batch))+100 {
 		t.Errorf("a batch of %d allocates %v times, want at most one a signature", len(batch), n)
 	}
+
 	if n := testing.AllocsPerRun(100, func() { k.Public().VerifyRaw(message, rs) }); n > 1 {
 		t.Errorf("VerifyRaw under a known key allocates %v times, want at most 1", n)
 	}

@@ -35,6 +35,7 @@ func TestConformanceSM2(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	tables := newTables(t, 100*TableSize)
 	ran := 0
 	for _, path := range paths {
@@ -42,31 +43,38 @@ func TestConformanceSM2(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		var f file
 		if err := json.Unmarshal(data, &f); err != nil { // their file, not our format
 			t.Fatalf("%s: %v", path, err)
 		}
+
 		keys := map[string]*PublicKey{}
 		for name, k := range f.Keys {
 			block, _ := pem.Decode([]byte(k.PublicKeyPem))
 			if block == nil {
 				t.Fatalf("%s: key %s has no PEM", path, name)
 			}
+
 			if keys[name], err = ParsePublicKey(block.Bytes); err != nil {
 				t.Fatalf("%s: key %s: %v", path, name, err)
 			}
+
 			if got := hex.EncodeToString(keys[name].spki[len(spkiPrefix):]); got != k.PublicKeyHex {
 				t.Errorf("%s: point of %s = %s, want %s", path, name, got, k.PublicKeyHex)
 			}
+
 			if private := fixedKey(t, k.PrivateKeyHex); !private.Public().Equal(keys[name]) {
 				t.Errorf("%s: the private key of %s is not the public one's", path, name)
 			}
 		}
+
 		// Each is verified with a table and without.
 		known := map[*PublicKey]*PublicKey{}
 		for _, k := range keys {
 			known[k] = again(t, k)
 		}
+
 		tables.SetKeys(slices.Collect(maps.Values(known)))
 		tables.build()
 		verify := func(k *PublicKey, e trust.Digest, der []byte) bool {
@@ -74,8 +82,10 @@ func TestConformanceSM2(t *testing.T) {
 			if with := known[k].verifyHash(e, der); with != good {
 				t.Errorf("%s: e = %s, %x: verified with a table = %v, without %v", path, e, der, with, good)
 			}
+
 			return good
 		}
+
 		for _, v := range f.MessageVectors.Cases {
 			k := keys[f.MessageVectors.Key]
 			message := unhex(t, v.MessageHex)
@@ -84,31 +94,39 @@ func TestConformanceSM2(t *testing.T) {
 			if v.UserID != nil {
 				id = *v.UserID
 			}
+
 			got := verify(k, sm3.Sum(hashBytes(userHash(k, id)), message), der)
 			if id == defaultUserID {
 				if full := k.Verify(message, der); full != got {
 					t.Errorf("%s %s: Verify = %v, want %v as by the formula", path, v.Name, full, got)
 				}
 			}
+
 			if want := v.Expected == "valid"; got != want {
 				t.Errorf("%s %s: verified = %v, want %v", path, v.Name, got, want)
 			}
+
 			ran++
 		}
+
 		for _, v := range f.DigestVectors {
 			e := unhex(t, v.DigestHex)
+
 			// The digest type admits only SM3.
 			got := v.DigestAlgorithm == "SM3" && len(e) == trust.HashSize &&
 				verify(keys[v.Key], trust.Digest(e), unhex(t, v.SignatureDerHex))
 			if want := v.Expected == "valid"; got != want {
 				t.Errorf("%s line %d: verified = %v, want %v", path, v.Line, got, want)
 			}
+
 			ran++
 		}
 	}
+
 	if missed := tables.Stats().Missed; missed > 0 {
 		t.Errorf("%d verifications had no table, want none", missed)
 	}
+
 	if ran == 0 {
 		t.Fatal("the conformance data has no SM2 vectors")
 	}

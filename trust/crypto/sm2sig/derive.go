@@ -8,5 +8,6 @@ func (k *PrivateKey) DeriveKey(purpose string) ([32]byte, error) {
 	if k.remote != nil {
 		return k.remote.DeriveKey(purpose)
 	}
+
 	return sm3.HMAC(k.key.D.FillBytes(make([]byte, 32)), []byte(purpose)), nil
 }

@@ -29,10 +29,12 @@ func (k *PublicKey) Encrypt(message []byte, order Order) ([]byte, error) {
 	if k == nil || k.point == nil || len(message) == 0 {
 		return nil, errors.New("encrypting with SM2: want a key and a non-empty message")
 	}
+
 	layout := sm2.C1C3C2
 	if order == C1C2C3 {
 		layout = sm2.C1C2C3
 	}
+
 	ciphertext, err := sm2.Encrypt(
 		rand.Reader,
 		k.point,
@@ -42,6 +44,7 @@ func (k *PublicKey) Encrypt(message []byte, order Order) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("encrypting to key %s: %w", k.id.Short(), err)
 	}
+
 	return ciphertext, nil
 }
 
@@ -51,16 +54,20 @@ func (k *PrivateKey) Decrypt(ciphertext []byte, order Order) ([]byte, error) {
 	if k == nil || k.public == nil || len(ciphertext) <= CiphertextOverhead || ciphertext[0] != 4 {
 		return nil, ErrDecryption
 	}
+
 	if k.remote != nil {
 		return k.decryptHeld(ciphertext, order)
 	}
+
 	layout := sm2.C1C3C2
 	if order == C1C2C3 {
 		layout = sm2.C1C2C3
 	}
+
 	message, err := k.key.Decrypt(nil, ciphertext, sm2.NewPlainDecrypterOpts(layout))
 	if err != nil {
 		return nil, ErrDecryption
 	}
+
 	return message, nil
 }

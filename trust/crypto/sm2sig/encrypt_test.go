@@ -15,6 +15,7 @@ func TestEncryptionOrders(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for order, ciphertext := range map[Order][]byte{
 		C1C2C3: old,
 		C1C3C2: slices.Concat(old[:65], old[68:], old[65:68]),
@@ -22,9 +23,11 @@ func TestEncryptionOrders(t *testing.T) {
 		if got, err := key.Decrypt(ciphertext, order); string(got) != "abc" {
 			t.Errorf("Decrypt in order %d = %q, %v, want abc", order, got, err)
 		}
+
 		if _, err := other.Decrypt(ciphertext, order); err == nil {
 			t.Error("another key decrypts")
 		}
+
 		for i := range ciphertext {
 			altered := slices.Clone(ciphertext)
 			altered[i] ^= 1

@@ -33,18 +33,23 @@ func TestSampleOfTheStandard(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if !k.Public().Equal(public) {
 		t.Errorf("public key of d = %x, want %x", k.Public().Bytes(), public.Bytes())
 	}
+
 	if got := public.za.String(); got != sampleZA {
 		t.Errorf("ZA = %s, want %s", got, sampleZA)
 	}
+
 	if got := sm3.Sum(public.za[:], []byte(sampleMessage)).String(); got != sampleE {
 		t.Errorf("e = %s, want %s", got, sampleE)
 	}
+
 	if !public.VerifyRaw([]byte(sampleMessage), unhex(t, sampleR+sampleS)) {
 		t.Error("VerifyRaw(sample) = false, want true")
 	}
+
 	if !public.Verify([]byte(sampleMessage), unhex(t, "3046022100"+sampleR+"022100"+sampleS)) {
 		t.Error("Verify(sample) = false, want true")
 	}
@@ -70,6 +75,7 @@ func userHash(k *PublicKey, id string) trust.Digest {
 	if err != nil {
 		panic(err)
 	}
+
 	return sm3.Sum(binary.BigEndian.AppendUint16(nil, uint16(8*len(id))), []byte(id), curve, k.spki[len(spkiPrefix)+1:])
 }
 
@@ -80,10 +86,12 @@ func fixedKey(t testing.TB, d string) *PrivateKey {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	k, err := newPrivateKey(key)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return k
 }
 
@@ -93,6 +101,7 @@ func generate(t testing.TB) *PrivateKey {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return k
 }
 
@@ -102,5 +111,6 @@ func unhex(t testing.TB, s string) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return b
 }

@@ -33,6 +33,7 @@ func Normalize(value []byte) (rs []byte, form Form) {
 	case fits:
 		return rs, FormLoose
 	}
+
 	return nil, FormNone
 }
 
@@ -46,12 +47,15 @@ func pad(dst, n []byte) bool {
 	if len(n) == 0 {
 		return false
 	}
+
 	for len(n) > 0 && n[0] == 0 {
 		n = n[1:]
 	}
+
 	if len(n) > len(dst) {
 		return false
 	}
+
 	copy(dst[len(dst)-len(n):], n)
 	return true
 }

@@ -15,8 +15,10 @@ func TestNormalize(t *testing.T) {
 		for _, n := range all {
 			content = append(append(content, 2, byte(len(n))), n...)
 		}
+
 		return append([]byte{0x30, byte(len(content))}, content...)
 	}
+
 	signed := append([]byte{0}, r...)
 	short := s[2:]
 	for _, c := range []struct {
@@ -42,6 +44,7 @@ func TestNormalize(t *testing.T) {
 			t.Errorf("Normalize(%s) = %x, %v, want %v", c.name, got, form, c.want)
 		}
 	}
+
 	// Real DER signatures round-trip.
 	k := generate(t)
 	for range 50 {
@@ -49,6 +52,7 @@ func TestNormalize(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		rs, form := Normalize(der)
 		if form != FormDER || !k.Public().VerifyRaw([]byte("message"), rs) || !bytes.Equal(DER(rs), der) {
 			t.Fatalf("Normalize(%x) = %x, %v", der, rs, form)

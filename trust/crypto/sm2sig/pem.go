@@ -81,12 +81,14 @@ func (k *PrivateKey) EncryptPEMRounds(passphrase []byte, rounds int) ([]byte, er
 	if err := k.checkExport(passphrase); err != nil {
 		return nil, err
 	}
+
 	// OpenSSL 3.0 has no HMAC-SM3 here, and BouncyCastle 1.72 no SM4.
 	encrypter := pkcs.NewPBESEncrypter(pkcs.AES256CBC, pkcs.NewPBKDF2Opts(pkcs.SHA256, saltSize, rounds))
 	der, err := pkcs8.MarshalPrivateKey(k.key, passphrase, encrypter)
 	if err != nil {
 		return nil, fmt.Errorf("encrypting a private key: %w", err)
 	}
+
 	return pem.EncodeToMemory(&pem.Block{Type: encryptedType, Bytes: der}), nil
 }
 
@@ -94,9 +96,11 @@ func (k *PrivateKey) checkExport(passphrase []byte) error {
 	if k == nil || k.key == nil {
 		return errors.New("encrypting a private key: no key was set")
 	}
+
 	if len(passphrase) == 0 {
 		return errors.New("encrypting a private key: the passphrase is empty")
 	}
+
 	return nil
 }
 
@@ -106,10 +110,12 @@ func DecryptPEM(data, passphrase []byte) (*PrivateKey, error) {
 	if len(data) > maxPEMSize {
 		return nil, fmt.Errorf("reading a private key: %d bytes, want at most %d", len(data), maxPEMSize)
 	}
+
 	block, rest := pem.Decode(data)
 	if block == nil {
 		return nil, errors.New("reading a private key: no PEM block")
 	}
+
 	switch block.Type {
 	case encryptedType:
 	case "PRIVATE KEY", "EC PRIVATE KEY", "SM2 PRIVATE KEY":
@@ -117,22 +123,28 @@ func DecryptPEM(data, passphrase []byte) (*PrivateKey, error) {
 	default:
 		return nil, fmt.Errorf("reading a private key: PEM block of type %.40q, want %q", block.Type, encryptedType)
 	}
+
 	if len(block.Headers) != 0 || len(bytes.TrimSpace(rest)) != 0 {
 		return nil, errors.New("reading a private key: want one PEM block without headers and nothing after it")
 	}
+
 	if err := checkEncryption(block.Bytes); err != nil {
 		return nil, fmt.Errorf("reading a private key: %w", err)
 	}
+
 	if len(passphrase) == 0 { // the library would parse the block as an unencrypted key
 		return nil, fmt.Errorf("reading a private key: %w", ErrPassphrase)
 	}
+
 	key, err := pkcs8.ParsePKCS8PrivateKeySM2(block.Bytes, passphrase)
 	if errors.Is(err, pkcs8.ErrUnexpectedKeyType) {
 		return nil, errors.New("reading a private key: the decrypted key is not an SM2 key")
 	}
+
 	if err != nil { // hide the library's error, which distinguishes bad padding from a bad key
 		return nil, fmt.Errorf("reading a private key: %w", ErrPassphrase)
 	}
+
 	return newPrivateKey(key)
 }
 
@@ -142,36 +154,45 @@ func checkEncryption(der []byte) error {
 	if rest, err := asn1.Unmarshal(der, &info); err != nil || len(rest) != 0 {
 		return ErrPassphrase
 	}
+
 	var scheme pkcs.PBES2Params
 	if !info.Algorithm.Algorithm.Equal(oidPBES2) {
 		return fmt.Errorf("encryption %s, want PBES2 (%s)", info.Algorithm.Algorithm, oidPBES2)
 	}
+
 	if _, err := asn1.Unmarshal(info.Algorithm.Parameters.FullBytes, &scheme); err != nil {
 		return ErrPassphrase
 	}
+
 	if !scheme.KeyDerivationFunc.Algorithm.Equal(oidPBKDF2) {
 		return fmt.Errorf("key derivation %s, want PBKDF2 (%s)", scheme.KeyDerivationFunc.Algorithm, oidPBKDF2)
 	}
+
 	var derivation pbkdf2Params
 	if _, err := asn1.Unmarshal(scheme.KeyDerivationFunc.Parameters.FullBytes, &derivation); err != nil {
 		return ErrPassphrase
 	}
+
 	if derivation.Rounds < 1 || derivation.Rounds > maxRounds {
 		return fmt.Errorf("%d rounds of PBKDF2, want 1 to %d", derivation.Rounds, maxRounds)
 	}
+
 	// Without these checks, an unknown algorithm would be reported as a wrong passphrase.
 	if prf := derivation.PRF.Algorithm; prf != nil && !slices.ContainsFunc(knownPRFs, prf.Equal) {
 		return fmt.Errorf("the key file uses the unsupported algorithm %s", prf)
 	}
+
 	cipher := scheme.EncryptionScheme
 	block, known := cbcBlockSizes[cipher.Algorithm.String()]
 	if !known {
 		return fmt.Errorf("the key file uses the unsupported algorithm %s", cipher.Algorithm)
 	}
+
 	var iv []byte
 	_, err := asn1.Unmarshal(cipher.Parameters.FullBytes, &iv)
 	if err != nil || len(iv) != block || len(info.Data) == 0 || len(info.Data)%block != 0 {
 		return ErrPassphrase // the library assumes whole blocks
 	}
+
 	return nil
 }

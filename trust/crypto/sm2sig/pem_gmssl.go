@@ -22,10 +22,12 @@ func (k *PrivateKey) EncryptPEMForGmSSL(passphrase []byte) ([]byte, error) {
 	if err := k.checkExport(passphrase); err != nil {
 		return nil, err
 	}
+
 	der, err := k.encryptForGmSSL(passphrase)
 	if err != nil {
 		return nil, fmt.Errorf("encrypting a private key: %w", err)
 	}
+
 	return pem.EncodeToMemory(&pem.Block{Type: encryptedType, Bytes: der}), nil
 }
 
@@ -35,11 +37,13 @@ func (k *PrivateKey) encryptForGmSSL(passphrase []byte) ([]byte, error) {
 		return nil, err
 	}
 	defer clear(plain)
+
 	encrypter := pkcs.NewPBESEncrypter(pkcs.SM4CBC, bareHMAC{pkcs.NewPBKDF2Opts(pkcs.SM3, saltSize, Rounds)})
 	algorithm, encrypted, err := encrypter.Encrypt(rand.Reader, passphrase, plain)
 	if err != nil {
 		return nil, err
 	}
+
 	return asn1.Marshal(encryptedKeyInfo{*algorithm, encrypted})
 }
 
@@ -57,6 +61,7 @@ func (k *PrivateKey) keyInfoWithCurve() ([]byte, error) {
 		return nil, err
 	}
 	defer clear(inner)
+
 	return asn1.Marshal(struct {
 		Version   int
 		Algorithm []asn1.ObjectIdentifier

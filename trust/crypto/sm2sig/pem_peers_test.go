@@ -18,6 +18,7 @@ func succeed[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
 	}
+
 	return v
 }
 
@@ -64,11 +65,13 @@ func TestKeyFileByGmSSLsRules(t *testing.T) {
 	if found == nil || block.Type != "ENCRYPTED PRIVATE KEY" {
 		t.Fatalf("EncryptPEMForGmSSL() = %s %x, want GmSSL's layout", block.Type, block.Bytes)
 	}
+
 	salt := succeed(hex.DecodeString(found[1]))
 	iv := succeed(hex.DecodeString(found[2]))
 	if want := encrypt(Rounds, salt, iv); !bytes.Equal(block.Bytes, want) {
 		t.Errorf("EncryptPEMForGmSSL() = %x, want %x", block.Bytes, want)
 	}
+
 	got, err := DecryptPEM(pemOf(encryptedType, encrypt(65536, salt, iv)), passphrase)
 	if err != nil || !got.key.Equal(k.key) {
 		t.Errorf("DecryptPEM(a file as `gmssl sm2keygen` writes it) = %v, %v, want %v", got, err, k)

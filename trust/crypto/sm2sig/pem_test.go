@@ -23,19 +23,24 @@ func TestPEMRoundTrip(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if block, rest := pem.Decode(text); block == nil || block.Type != encryptedType || len(rest) != 0 {
 		t.Fatalf("EncryptPEM = %s, want one block of %s", text, encryptedType)
 	}
+
 	got, err := DecryptPEM(text, passphrase)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if !got.key.Equal(k.key) || !got.Public().Equal(k.Public()) {
 		t.Errorf("DecryptPEM(EncryptPEM) = %v, want %v", got, k)
 	}
+
 	if again, err := k.EncryptPEM(passphrase); err != nil || bytes.Equal(again, text) {
 		t.Errorf("EncryptPEM twice gives the same bytes (%v): no fresh salt", err)
 	}
+
 	if _, err := k.EncryptPEM(nil); err == nil {
 		t.Error("EncryptPEM(no passphrase) = no error, want one")
 	}
@@ -47,22 +52,27 @@ func TestDecryptPEMRejects(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	block, _ := pem.Decode(good)
 	clear, err := pkcs8.MarshalPrivateKey(k.key, nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	p256, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	encrypted := func(key any, opts pkcs.KDFOpts) []byte {
 		der, err := pkcs8.MarshalPrivateKey(key, passphrase, pkcs.NewPBESEncrypter(pkcs.SM4CBC, opts))
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		return pemOf(encryptedType, der)
 	}
+
 	badPadding := bytes.Clone(block.Bytes)
 	badPadding[len(badPadding)-17] ^= 0xff // in CBC, this inverts the last byte of the plaintext
 	var info encryptedKeyInfo
@@ -151,6 +161,7 @@ func FuzzDecryptPEM(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
+
 	f.Add(der, passphrase)
 	f.Add(k.Public().Bytes(), passphrase)
 	f.Fuzz(func(t *testing.T, der, passphrase []byte) {

@@ -24,10 +24,12 @@ func Generate(random io.Reader) (*PrivateKey, error) {
 	if random == nil {
 		random = rand.Reader
 	}
+
 	key, err := sm2.GenerateKey(random)
 	if err != nil {
 		return nil, fmt.Errorf("generating an SM2 key: %w", err)
 	}
+
 	return newPrivateKey(key)
 }
 
@@ -36,6 +38,7 @@ func newPrivateKey(key *sm2.PrivateKey) (*PrivateKey, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return &PrivateKey{key: key, public: public}, nil
 }
 
@@ -47,14 +50,17 @@ func (k *PrivateKey) Sign(message []byte) ([]byte, error) {
 	if k != nil && k.remote != nil {
 		return k.signHeld(message)
 	}
+
 	if k == nil || k.key == nil {
 		return nil, errors.New("signing: no key was set")
 	}
+
 	// Without this option, the library treats message as a digest and truncates it.
 	der, err := k.key.Sign(rand.Reader, message, sm2.NewSM2SignerOption(true, nil))
 	if err != nil {
 		return nil, fmt.Errorf("signing with key %s: %w", k.public.ID().Short(), err)
 	}
+
 	return der, nil
 }
 
@@ -64,11 +70,13 @@ func (k *PrivateKey) SignRaw(message []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	rs, form := Normalize(der)
 	if form != FormDER {
 		return nil, fmt.Errorf("signing with key %s: the library returned a malformed signature of %d bytes",
 			k.public.ID().Short(), len(der))
 	}
+
 	return rs, nil
 }
 
@@ -85,6 +93,7 @@ func (s cryptoSigner) Sign(_ io.Reader, message []byte, opts crypto.SignerOpts) 
 		return nil, fmt.Errorf("signing with key %s: asked to sign a %s digest, want the message",
 			s.public.ID().Short(), opts.HashFunc())
 	}
+
 	return s.PrivateKey.Sign(message)
 }
 
@@ -93,6 +102,7 @@ func (k PrivateKey) String() string {
 	if k.public == nil {
 		return "SM2 private key (none)"
 	}
+
 	return "SM2 private key of " + k.public.ID().String()
 }
 

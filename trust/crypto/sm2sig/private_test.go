@@ -34,20 +34,25 @@ func TestPrivateKeyIsNeverShown(t *testing.T) {
 				t.Errorf("Sprintf(%q, %T) = %q, want %q", verb, v, got, k.String())
 			}
 		}
+
 		for _, v := range []any{holder{k, *k}, &holder{k, *k}, []*PrivateKey{k}, map[string]any{"k": *k}} {
 			shown = append(shown, fmt.Sprintf(verb, v))
 		}
 	}
+
 	if data, err := json.Marshal(k); err == nil {
 		t.Errorf("json.Marshal(private key) = %s, want an error", data)
 	}
+
 	if text, err := k.MarshalText(); err == nil {
 		t.Errorf("MarshalText = %s, want an error", text)
 	}
+
 	secrets := []string{sampleD, k.key.D.String(), k.key.D.Text(8), k.key.D.Text(2)}
 	for _, word := range k.key.D.Bits() { // %v prints the words of a big.Int
 		secrets = append(secrets, fmt.Sprint(uint(word)), fmt.Sprintf("%x", uint(word)))
 	}
+
 	for _, text := range shown {
 		for _, secret := range secrets {
 			if strings.Contains(strings.ToLower(text), secret) || strings.Contains(hexText(text), secret) {
@@ -55,9 +60,11 @@ func TestPrivateKeyIsNeverShown(t *testing.T) {
 			}
 		}
 	}
+
 	if got, want := k.String(), "SM2 private key of "+k.Public().ID().String(); got != want {
 		t.Errorf("String = %q, want %q", got, want)
 	}
+
 	if got := (PrivateKey{}).String(); got != "SM2 private key (none)" {
 		t.Errorf("String of no key = %q", got)
 	}
@@ -69,6 +76,7 @@ func hexText(s string) string {
 	if err != nil {
 		return ""
 	}
+
 	return string(b)
 }
 
@@ -78,9 +86,11 @@ func TestZeroPrivateKey(t *testing.T) {
 		if _, err := k.Sign([]byte("m")); err == nil {
 			t.Error("Sign with no key = no error, want one")
 		}
+
 		if _, err := k.SignRaw([]byte("m")); err == nil {
 			t.Error("SignRaw with no key = no error, want one")
 		}
+
 		if _, err := k.EncryptPEM([]byte("p")); err == nil {
 			t.Error("EncryptPEM of no key = no error, want one")
 		}
@@ -95,6 +105,7 @@ func TestGenerate(t *testing.T) {
 	if _, err := Generate(brokenReader{}); err == nil {
 		t.Error("Generate without randomness = no error, want one")
 	}
+
 	a := generate(t)
 	b := generate(t)
 	if a.Public().Equal(b.Public()) {
@@ -108,6 +119,7 @@ func TestCryptoSigner(t *testing.T) {
 	if !k.public.point.Equal(signer.Public()) {
 		t.Errorf("CryptoSigner().Public() = %v, want the key's point", signer.Public())
 	}
+
 	message := bytes.Repeat([]byte("to be signed "), 10)
 	for _, opts := range []crypto.SignerOpts{
 		nil,
@@ -120,6 +132,7 @@ func TestCryptoSigner(t *testing.T) {
 			t.Errorf("Sign(message, %T): %v, want a signature of the message", opts, err)
 		}
 	}
+
 	if _, err := signer.Sign(rand.Reader, make([]byte, 32), crypto.SHA256); err == nil {
 		t.Error("Sign(digest, SHA-256) = no error, want one")
 	}

@@ -43,6 +43,7 @@ var zaPrefix = func() []byte {
 	for _, n := range []*big.Int{a, curve.B, curve.Gx, curve.Gy} {
 		prefix = append(prefix, n.FillBytes(make([]byte, 32))...)
 	}
+
 	return prefix
 }()
 
@@ -63,6 +64,7 @@ func ParsePublicKey(spki []byte) (*PublicKey, error) {
 	if err := k.parse(spki); err != nil {
 		return nil, err
 	}
+
 	return k, nil
 }
 
@@ -73,16 +75,20 @@ func (k *PublicKey) parse(spki []byte) error {
 			len(spki), SPKISize,
 		)
 	}
+
 	if !bytes.HasPrefix(spki, []byte(spkiPrefix)) {
 		return errors.New("reading an SM2 public key: not a DER SubjectPublicKeyInfo of id-ecPublicKey on sm2p256v1")
 	}
+
 	if form := spki[len(spkiPrefix)]; form != 4 {
 		return fmt.Errorf("reading an SM2 public key: point form %#02x, want 0x04 (uncompressed)", form)
 	}
+
 	point, err := sm2.NewPublicKey(spki[len(spkiPrefix):])
 	if err != nil {
 		return fmt.Errorf("reading an SM2 public key: %w", err)
 	}
+
 	k.point = point
 	copy(k.spki[:], spki)
 	k.za = sm3.Sum(zaPrefix, spki[len(spkiPrefix)+1:])
@@ -96,10 +102,12 @@ func FromECDSA(key *ecdsa.PublicKey) (*PublicKey, error) {
 	if key == nil || key.X == nil || key.Y == nil || !sm2.IsSM2PublicKey(key) {
 		return nil, errors.New("converting an SM2 public key: not a key on sm2p256v1")
 	}
+
 	point, err := sm2.PublicKeyToECDH(key)
 	if err != nil {
 		return nil, fmt.Errorf("converting an SM2 public key: %w", err)
 	}
+
 	return ParsePublicKey(append([]byte(spkiPrefix), point.Bytes()...))
 }
 
@@ -122,6 +130,7 @@ func (k *PublicKey) MarshalText() ([]byte, error) {
 	if k == nil || k.point == nil {
 		return nil, errors.New("writing an SM2 public key: no key was set")
 	}
+
 	return base64.StdEncoding.AppendEncode(nil, k.spki[:]), nil
 }
 
@@ -130,16 +139,20 @@ func (k *PublicKey) UnmarshalText(text []byte) error {
 	if k.point != nil {
 		return errors.New("reading an SM2 public key: the receiver is already set")
 	}
+
 	if want := base64.StdEncoding.EncodedLen(SPKISize); len(text) != want {
 		return fmt.Errorf("reading an SM2 public key: %d characters, want %d of standard base64", len(text), want)
 	}
+
 	if bytes.ContainsAny(text, "\r\n") { // which the decoder would skip
 		return errors.New("reading an SM2 public key: line break inside base64")
 	}
+
 	spki, err := base64.StdEncoding.Strict().AppendDecode(nil, text)
 	if err != nil {
 		return fmt.Errorf("reading an SM2 public key: %w", err)
 	}
+
 	return k.parse(spki)
 }
 

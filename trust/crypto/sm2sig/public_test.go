@@ -51,27 +51,34 @@ func TestPublicKeyForms(t *testing.T) {
 	if err != nil || !again.Equal(k) || again.ID() != k.ID() {
 		t.Fatalf("ParsePublicKey(Bytes) = %v, %v, want %v", again, err, k)
 	}
+
 	if want := trust.KeyID(sm3.Sum(spki)); k.ID() != want || k.String() != want.String() {
 		t.Errorf("ID = %s, String = %s, want %s", k.ID(), k, want)
 	}
+
 	spki[90] ^= 1
 	if bytes.Equal(spki, k.Bytes()) {
 		t.Error("a change to what Bytes returned changed the key")
 	}
+
 	if k.Equal(generate(t).Public()) || k.Equal(nil) {
 		t.Error("Equal(another key) = true, want false")
 	}
+
 	text, err := k.MarshalText()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var read PublicKey
 	if err := read.UnmarshalText(text); err != nil || !read.Equal(k) {
 		t.Errorf("UnmarshalText(MarshalText) = %v, %v, want %v", &read, err, k)
 	}
+
 	if err := read.UnmarshalText(text); err == nil {
 		t.Error("UnmarshalText into a key that is set = no error, want one")
 	}
+
 	if text, err := new(PublicKey).MarshalText(); err == nil {
 		t.Errorf("MarshalText of no key = %s, want an error", text)
 	}
@@ -94,6 +101,7 @@ func TestUnmarshalTextRejects(t *testing.T) {
 		if err := k.UnmarshalText([]byte(c.text)); err == nil {
 			t.Errorf("UnmarshalText(%s) = no error, want one", c.name)
 		}
+
 		if k.point != nil {
 			t.Errorf("UnmarshalText(%s) set the key", c.name)
 		}
@@ -105,17 +113,21 @@ func TestFromECDSA(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	k, err := FromECDSA(&key.PublicKey)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if !k.point.Equal(&key.PublicKey) {
 		t.Errorf("FromECDSA = %v, want the same point", k)
 	}
+
 	p256, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	one := big.NewInt(1)
 	wide := new(big.Int).Lsh(one, 256)
 	for _, c := range []struct {
@@ -159,12 +171,14 @@ func FuzzUnmarshalText(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
+
 	f.Add(text)
 	f.Fuzz(func(t *testing.T, text []byte) {
 		var k PublicKey
 		if k.UnmarshalText(text) != nil {
 			return
 		}
+
 		if again, err := k.MarshalText(); err != nil || !bytes.Equal(again, text) {
 			t.Errorf("MarshalText after UnmarshalText(%q) = %q, %v, want the input", text, again, err)
 		}

@@ -12,5 +12,6 @@ func DER(rs []byte) []byte {
 	if len(rs) != RawSize {
 		return nil
 	}
+
 	return appendDER(make([]byte, 0, maxDERSize), (*[RawSize]byte)(rs))
 }

@@ -14,6 +14,7 @@ func TestReferenceVerify(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	der := DER(rs)
 	broken := bytes.Clone(der)
 	broken[len(broken)-1] ^= 1
@@ -34,10 +35,12 @@ func TestReferenceVerify(t *testing.T) {
 		if got := ReferenceVerify(c.key, c.message, c.der); got != c.want {
 			t.Errorf("ReferenceVerify(%s) = %v, want %v", c.name, got, c.want)
 		}
+
 		if got := c.key.Verify(c.message, c.der); got != c.want {
 			t.Errorf("Verify(%s) = %v, want %v", c.name, got, c.want)
 		}
 	}
+
 	if got := DER(rs[1:]); got != nil {
 		t.Errorf("DER(63 bytes) = %x, want nil", got)
 	}

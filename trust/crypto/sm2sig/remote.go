@@ -37,9 +37,11 @@ func (k *PrivateKey) signHeld(message []byte) ([]byte, error) {
 	if err == nil && !k.public.VerifyRaw(message, rs) {
 		err = fmt.Errorf("%w: its signature is invalid", ErrUnavailable)
 	}
+
 	if err != nil {
 		return nil, fmt.Errorf("signing with key %s: %w", k.public.ID().Short(), err)
 	}
+
 	return appendDER(nil, (*[RawSize]byte)(rs)), nil
 }
 
@@ -50,10 +52,12 @@ func (k *PrivateKey) decryptHeld(ciphertext []byte, order Order) ([]byte, error)
 		c3 := ciphertext[pointSize+size:]
 		ciphertext = append(append(ciphertext[:pointSize:pointSize], c3...), c2...)
 	}
+
 	message, err := k.remote.Decrypt(ciphertext)
 	if err == nil && len(message) != size {
 		return nil, fmt.Errorf("%w: it decrypted %d bytes, want %d", ErrUnavailable, len(message), size)
 	}
+
 	return message, err
 }
 
@@ -62,6 +66,7 @@ func (k *PrivateKey) Scalar() ([]byte, error) {
 	if k == nil || k.key == nil {
 		return nil, errors.New("exporting a private key: it is not in this process")
 	}
+
 	return k.key.D.FillBytes(make([]byte, 32)), nil
 }
 
@@ -71,6 +76,7 @@ func FromScalar(scalar []byte) (*PrivateKey, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading a private key: %w", err)
 	}
+
 	return newPrivateKey(key)
 }
 

@@ -31,6 +31,7 @@ const selfTestRounds = batchSize + 8
 func selfTest(newTable func(point []byte, window int) (*fixedbase.Table, error)) error {
 	var checks []fixedbase.Check
 	var want []fixedbase.Outcome
+
 	// unchanged, and with one bit of e flipped
 	both := func(table *fixedbase.Table, e [32]byte, sig fixedbase.Signature) {
 		checks = append(checks, fixedbase.Check{Table: table, Digest: e, Signature: sig})
@@ -38,14 +39,17 @@ func selfTest(newTable func(point []byte, window int) (*fixedbase.Table, error))
 		checks = append(checks, fixedbase.Check{Table: table, Digest: e, Signature: sig})
 		want = append(want, fixedbase.Valid, fixedbase.Invalid)
 	}
+
 	table, err := newTable(fromHex(samplePoint), fixedbase.KeyWindow)
 	if err != nil {
 		return fmt.Errorf("running the self-test: %w: %w", ErrSelfTest, err)
 	}
+
 	sig, ok := fixedbase.ParseRaw(fromHex(sampleSignature))
 	if !ok {
 		return fmt.Errorf("running the self-test: %w: the sample does not parse", ErrSelfTest)
 	}
+
 	e := [32]byte(fromHex(sampleDigest))
 	both(table, e, sig)
 
@@ -53,26 +57,33 @@ func selfTest(newTable func(point []byte, window int) (*fixedbase.Table, error))
 	if err != nil {
 		return fmt.Errorf("running the self-test: %w", err)
 	}
+
 	if table, err = newTable(k.public.Point()[1:], fixedbase.KeyWindow); err != nil {
 		return fmt.Errorf("running the self-test: %w: %w", ErrSelfTest, err)
 	}
+
 	for range selfTestRounds {
 		if _, err := rand.Read(e[:]); err != nil {
 			return fmt.Errorf("running the self-test: %w", err)
 		}
+
 		// Without options the library signs e as a digest. Only the self-test may do this.
 		der, err := k.key.Sign(rand.Reader, e[:], nil)
 		if err != nil {
 			return fmt.Errorf("running the self-test: %w", err)
 		}
+
 		if !sm2.VerifyASN1(k.public.point, e[:], der) {
 			return errors.New("running the self-test: the library rejects its own signature")
 		}
+
 		if sig, ok = fixedbase.ParseDER(der); !ok {
 			return fmt.Errorf("running the self-test: %w: a valid signature does not parse", ErrSelfTest)
 		}
+
 		both(table, e, sig)
 	}
+
 	outcomes := make([]fixedbase.Outcome, len(checks))
 	fixedbase.VerifyBatch(checks, outcomes)
 	for i := range checks {
@@ -82,6 +93,7 @@ func selfTest(newTable func(point []byte, window int) (*fixedbase.Table, error))
 				ErrSelfTest, i, got, outcomes[i], want[i])
 		}
 	}
+
 	return nil
 }
 
@@ -90,5 +102,6 @@ func fromHex(s string) []byte {
 	if err != nil {
 		panic(err) // a constant of this file
 	}
+
 	return b
 }

@@ -55,6 +55,7 @@ func NewTables(budget int64) (*Tables, error) {
 	if err := selfTest(fixedbase.NewTable); err != nil {
 		return nil, err
 	}
+
 	return &Tables{budget: max(budget, 0), known: make(map[trust.KeyID]*knownKey), wake: make(chan struct{}, 1)}, nil
 }
 
@@ -63,6 +64,7 @@ func NewTables(budget int64) (*Tables, error) {
 func (t *Tables) SetKeys(keys []*PublicKey) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	t.replace(keys)
 	t.enqueueAll()
 }
@@ -82,17 +84,21 @@ func (t *Tables) replace(keys []*PublicKey) {
 		if k == nil || k.point == nil {
 			continue
 		}
+
 		n := t.known[k.id]
 		if n == nil {
 			if n = before[k.id]; n == nil {
 				n = &knownKey{tables: t}
 				copy(n.point[:], k.spki[len(spkiPrefix)+1:])
 			}
+
 			t.known[k.id] = n
 			t.order = append(t.order, n)
 		}
+
 		k.known.Store(n)
 	}
+
 	for id, n := range before {
 		if t.known[id] == nil {
 			n.removed = true
@@ -106,11 +112,13 @@ func (t *Tables) replace(keys []*PublicKey) {
 func (t *Tables) SetBudget(budget int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	grew := budget > t.budget
 	t.budget = max(budget, 0)
 	for t.used > t.budget && len(t.built) > 0 {
 		t.drop(t.leastRecentlyUsed())
 	}
+
 	if grew {
 		t.enqueueAll()
 	}
@@ -124,6 +132,7 @@ func (t *Tables) enqueueAll() {
 			t.waiting = append(t.waiting, n)
 		}
 	}
+
 	t.wakeUp()
 }
 
@@ -136,15 +145,19 @@ func (t *Tables) BuildNext() bool {
 	if n == nil {
 		return false
 	}
+
 	table, err := fixedbase.NewTable(n.point[:], fixedbase.KeyWindow)
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	n.building = false
+
 	// NewTable cannot fail, because the point was validated when parsed. If it did, the key would still work without a table.
 	if err != nil || n.removed || t.used > t.budget {
 		t.used -= TableSize
 		return true
 	}
+
 	n.lastUse.Store(t.clock.Load())
 	n.table.Store(table)
 	t.built = append(t.built, n)
@@ -155,16 +168,19 @@ func (t *Tables) BuildNext() bool {
 func (t *Tables) next() *knownKey {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for len(t.waiting) > 0 {
 		n := t.waiting[0]
 		t.waiting = t.waiting[1:]
 		if n.removed || n.building || n.table.Load() != nil || !t.makeRoom(n) {
 			continue
 		}
+
 		n.building = true
 		t.used += TableSize
 		return n
 	}
+
 	t.waiting = nil
 	return nil
 }
@@ -175,13 +191,16 @@ func (t *Tables) makeRoom(n *knownKey) bool {
 	if t.used+TableSize <= t.budget {
 		return true
 	}
+
 	if !competes || len(t.built) == 0 || t.used > t.budget {
 		return false
 	}
+
 	idlest := t.leastRecentlyUsed()
 	if idlest.lastUse.Load() >= n.since.Load() {
 		return false
 	}
+
 	t.drop(idlest)
 	return t.used+TableSize <= t.budget
 }
@@ -197,6 +216,7 @@ func (t *Tables) drop(n *knownKey) {
 	if at < 0 {
 		return
 	}
+
 	t.built = slices.Delete(t.built, at, at+1)
 	t.used -= TableSize
 	n.misses.Store(0)
@@ -217,8 +237,10 @@ func (n *knownKey) use() *fixedbase.Table {
 		if now := n.tables.clock.Load(); n.lastUse.Load() != now {
 			n.lastUse.Store(now)
 		}
+
 		return table
 	}
+
 	now := n.tables.clock.Add(1)
 	switch n.misses.Add(1) {
 	case 1:
@@ -226,6 +248,7 @@ func (n *knownKey) use() *fixedbase.Table {
 	case missThreshold:
 		n.tables.enqueue(n)
 	}
+
 	return nil
 }
 
@@ -233,10 +256,12 @@ func (n *knownKey) use() *fixedbase.Table {
 func (t *Tables) enqueue(n *knownKey) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if n.removed || n.building || t.budget < TableSize {
 		n.misses.Store(0)
 		return
 	}
+
 	t.waiting = append(t.waiting, n)
 	t.wakeUp()
 }

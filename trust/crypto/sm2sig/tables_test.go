@@ -15,6 +15,7 @@ func newTables(t testing.TB, budget int64) *Tables {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return tables
 }
 
@@ -23,6 +24,7 @@ func (t *Tables) build() (n int) {
 	for t.BuildNext() {
 		n++
 	}
+
 	return n
 }
 
@@ -30,6 +32,7 @@ func publicKeys(t testing.TB, n int) (keys []*PublicKey) {
 	for range n {
 		keys = append(keys, generate(t).Public())
 	}
+
 	return keys
 }
 
@@ -43,6 +46,7 @@ func tabled(keys []*PublicKey) string {
 			out = append(out, '-')
 		}
 	}
+
 	return string(out)
 }
 
@@ -53,6 +57,7 @@ func again(t testing.TB, k *PublicKey) *PublicKey {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return other
 }
 
@@ -61,6 +66,7 @@ func TestTableSize(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if table.Size() != TableSize {
 		t.Errorf("a table holds %d bytes, want %d", table.Size(), TableSize)
 	}
@@ -75,12 +81,15 @@ func TestAccept(t *testing.T) {
 	default:
 		t.Error("SetKeys left no token")
 	}
+
 	if got := tabled(keys); got != "----" {
 		t.Errorf("tables before they were built: %s", got)
 	}
+
 	if n := tables.build(); n != 2 || tabled(keys) != "xx--" {
 		t.Errorf("built %d tables, for %s, want 2, for xx--", n, tabled(keys))
 	}
+
 	kept := keys[1].known.Load().table.Load()
 
 	// The next list drops the first key, has a copy of the second and adds two. All three fit.
@@ -89,18 +98,22 @@ func TestAccept(t *testing.T) {
 	if n := tables.build(); n != 2 || tabled(keys) != "-xxx" {
 		t.Errorf("built %d tables, for %s, want 2, for -xxx", n, tabled(keys))
 	}
+
 	if renewed.known.Load().table.Load() != kept {
 		t.Error("a key that stayed did not keep its table")
 	}
+
 	got := tables.Stats()
 	want := (TablesStats{Known: 3, Tables: 3, Bytes: 3 * TableSize, Budget: 3*TableSize + 1})
 	if got != want {
 		t.Errorf("Stats = %+v, want %+v", got, want)
 	}
+
 	tables.SetKeys(nil)
 	if got := tables.Stats(); got.Known != 0 || got.Tables != 0 || got.Bytes != 0 || tabled(keys) != "----" {
 		t.Errorf("after all keys went: %+v, %s", got, tabled(keys))
 	}
+
 	tables.SetKeys(keys[:1]) // one that was there before
 	if n := tables.build(); n != 1 || tabled(keys) != "x---" {
 		t.Errorf("built %d tables, for %s, want 1, for x---", n, tabled(keys))
@@ -128,6 +141,7 @@ func TestKeyRemovedDuringBuild(t *testing.T) {
 		if !n.removed && tables.used <= tables.budget {
 			t.Errorf("%s: the table would be kept", name)
 		}
+
 		tables.used -= TableSize
 		tables.mu.Unlock()
 		if got := tables.Stats(); got.Bytes != 0 || tabled(keys) != "-" {
@@ -149,11 +163,13 @@ func TestBudget(t *testing.T) {
 			}
 		}
 	}
+
 	tables := newTables(t, 3*TableSize)
 	tables.SetKeys(keys)
 	if n := tables.build(); n != 3 || tabled(keys) != "xxx---" {
 		t.Fatalf("built %d tables, for %s, want 3, for xxx---", n, tabled(keys))
 	}
+
 	<-tables.Wake()
 
 	use(missThreshold-1, keys[3])
@@ -162,6 +178,7 @@ func TestBudget(t *testing.T) {
 		t.Error("a key that was used too little asked for a table")
 	default:
 	}
+
 	use(1, keys[0], keys[2], keys[3]) // the second is the one not used meanwhile
 	<-tables.Wake()
 	if n := tables.build(); n != 1 || tabled(keys) != "x-xx--" {
@@ -175,6 +192,7 @@ func TestBudget(t *testing.T) {
 			t.Fatalf("keys in equal use: built %d tables, for %s, want none", n, tabled(keys))
 		}
 	}
+
 	if got := tables.Stats(); got.Tables != 3 || got.Bytes != 3*TableSize || got.Missed == 0 {
 		t.Errorf("Stats = %+v, want 3 tables and some missed", got)
 	}
@@ -185,18 +203,22 @@ func TestBudget(t *testing.T) {
 	if got := tabled(keys); got != "--xx--" {
 		t.Errorf("with less room: %s, want --xx--", got)
 	}
+
 	tables.SetBudget(0)
 	if n := tables.build(); n != 0 || tabled(keys) != "------" {
 		t.Errorf("switched off: built %d tables, for %s, want none", n, tabled(keys))
 	}
+
 	use(2*missThreshold, keys...)
 	if n := tables.build(); n != 0 {
 		t.Errorf("in use while switched off: built %d tables, want none", n)
 	}
+
 	tables.SetBudget(100 * TableSize)
 	if n := tables.build(); n != 6 || tabled(keys) != "xxxxxx" {
 		t.Errorf("switched on: built %d tables, for %s, want all 6", n, tabled(keys))
 	}
+
 	tables.SetBudget(-1)
 	if got := tables.Stats(); got.Budget != 0 || got.Bytes != 0 {
 		t.Errorf("Stats with a negative budget = %+v, want none", got)
@@ -228,6 +250,7 @@ func TestEvictedKeyCompetesAgain(t *testing.T) {
 		for range missThreshold {
 			k.VerifyRaw([]byte("m"), rs)
 		}
+
 		if n := tables.build(); n != 1 || k.table() == nil {
 			t.Fatalf("round %d: built %d tables, for %s, want one for the key in use", round, n, tabled(keys))
 		}
@@ -246,11 +269,13 @@ func TestManyKeys(t *testing.T) {
 		k.id[2] = byte(i)
 		many[i] = k
 	}
+
 	tables := newTables(t, 4*TableSize)
 	tables.SetKeys(many)
 	if n := tables.build(); n != 4 {
 		t.Errorf("built %d tables, want 4", n)
 	}
+
 	if got := tables.Stats(); got.Known != len(many) || got.Bytes != 4*TableSize {
 		t.Errorf("Stats = %+v, want %d keys and 4 tables", got, len(many))
 	}
@@ -271,6 +296,7 @@ func TestSelfTest(t *testing.T) {
 	if err := selfTest(fixedbase.NewTable); err != nil {
 		t.Error(err)
 	}
+
 	other := generate(t).Public().Point()[1:]
 	rejected := errors.New("rejected")
 	for name, broken := range map[string]func(point []byte, window int) (*fixedbase.Table, error){
@@ -282,6 +308,7 @@ func TestSelfTest(t *testing.T) {
 			if bytes.Equal(p, fromHex(samplePoint)) {
 				return fixedbase.NewTable(p, w)
 			}
+
 			return fixedbase.NewTable(other, w)
 		},
 	} {
@@ -304,12 +331,14 @@ func TestTablesInTraffic(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		keys = append(keys, k.Public())
 		broken := bytes.Clone(rs)
 		broken[i] ^= 1
 		batch = append(batch, Signed{k.Public(), message, rs}, Signed{k.Public(), message, broken})
 		want = append(want, true, false)
 	}
+
 	stop := make(chan struct{})
 	var group sync.WaitGroup
 	for range 2 {
@@ -321,6 +350,7 @@ func TestTablesInTraffic(t *testing.T) {
 					return
 				default:
 				}
+
 				VerifyBatch(batch, good)
 				for i, s := range batch {
 					if one := s.Key.VerifyRaw(s.Message, s.Signature); one != want[i] || good[i] != want[i] {
@@ -331,11 +361,13 @@ func TestTablesInTraffic(t *testing.T) {
 			}
 		})
 	}
+
 	for i := range 40 {
 		tables.SetKeys(keys[:1+i%3])
 		tables.SetBudget(int64(i%4) * TableSize)
 		tables.build()
 	}
+
 	close(stop)
 	group.Wait()
 }

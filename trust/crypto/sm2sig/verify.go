@@ -19,6 +19,7 @@ func (k *PublicKey) Verify(message, der []byte) bool {
 	if k == nil || k.point == nil || len(der) > maxDERSize {
 		return false
 	}
+
 	// ZA was precomputed when the key was parsed.
 	return k.verifyHash(sm3.Sum(k.za[:], message), der)
 }
@@ -30,10 +31,12 @@ func (k *PublicKey) verifyHash(e trust.Digest, der []byte) bool {
 		if !ok {
 			return false
 		}
+
 		if outcome := table.Verify((*[32]byte)(&e), &sig); outcome != fixedbase.Undecided {
 			return outcome == fixedbase.Valid
 		}
 	}
+
 	return sm2.VerifyASN1(k.point, e[:], der)
 }
 
@@ -45,6 +48,7 @@ func (k *PublicKey) VerifyRawParts(prefix, rest, rs []byte) bool {
 	if k == nil || k.point == nil || len(rs) != RawSize {
 		return false
 	}
+
 	return k.verifyRawHash(sm3.Sum(k.za[:], prefix, rest), rs)
 }
 
@@ -55,10 +59,12 @@ func (k *PublicKey) verifyRawHash(e trust.Digest, rs []byte) bool {
 		if !ok {
 			return false
 		}
+
 		if outcome := table.Verify((*[32]byte)(&e), &sig); outcome != fixedbase.Undecided {
 			return outcome == fixedbase.Valid
 		}
 	}
+
 	return k.libraryRaw(e, rs)
 }
 
@@ -68,6 +74,7 @@ func (k *PublicKey) SignedWithoutID(message, rs []byte) bool {
 	if k == nil || k.point == nil || len(rs) != RawSize {
 		return false
 	}
+
 	curve := zaPrefix[len(zaPrefix)-4*32:]
 	za := sm3.Sum([]byte{0, 0}, curve, k.spki[len(spkiPrefix)+1:])
 	return k.libraryRaw(sm3.Sum(za[:], message), rs)
@@ -84,6 +91,7 @@ func (k *PublicKey) table() *fixedbase.Table {
 	if known := k.known.Load(); known != nil {
 		return known.use()
 	}
+
 	return nil
 }
 
@@ -95,13 +103,16 @@ func appendDER(dst []byte, rs *[RawSize]byte) []byte {
 		for len(n) > 1 && n[0] == 0 {
 			n = n[1:]
 		}
+
 		if n[0]&0x80 != 0 {
 			dst = append(dst, 0x02, byte(len(n)+1), 0)
 		} else {
 			dst = append(dst, 0x02, byte(len(n)))
 		}
+
 		dst = append(dst, n...)
 	}
+
 	dst[start+1] = byte(len(dst) - start - 2)
 	return dst
 }

@@ -65,6 +65,7 @@ func bothWays(t testing.TB, k *PublicKey) []*PublicKey {
 	if tables.build() != 1 || with.table() == nil {
 		t.Fatal("no table was built")
 	}
+
 	return []*PublicKey{without, with}
 }
 
@@ -76,25 +77,31 @@ func TestSignAndVerify(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		rs, err := k.SignRaw(message)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if !k.Public().Verify(message, der) || !k.Public().VerifyRaw(message, rs) {
 			t.Errorf("own signature of %d bytes does not verify", len(message))
 		}
+
 		if other.Public().Verify(message, der) || other.Public().VerifyRaw(message, rs) {
 			t.Errorf("signature of %d bytes verifies under another key", len(message))
 		}
+
 		// A signer that treats the message as a digest would sign only its first 32 bytes.
 		longer := append(bytes.Clone(message), 'x')
 		if k.Public().Verify(longer, der) || k.Public().VerifyRaw(longer, rs) {
 			t.Errorf("signature of %d bytes verifies for a longer message", len(message))
 		}
+
 		if k.Public().VerifyRaw(message, der) || k.Public().Verify(message, rs) {
 			t.Errorf("a signature in one form verifies as the other")
 		}
 	}
+
 	if _, err := k.Sign(nil); err == nil {
 		t.Error("Sign(nil) = no error, want one")
 	}
@@ -108,26 +115,31 @@ func TestEveryBit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	rs, err := k.SignRaw(message)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	flip := func(b []byte, bit int) []byte {
 		b = bytes.Clone(b)
 		b[bit/8] ^= 1 << (bit % 8)
 		return b
 	}
+
 	for way, public := range bothWays(t, k.Public()) {
 		for bit := range 8 * len(der) {
 			if public.Verify(message, flip(der, bit)) {
 				t.Errorf("Verify with bit %d of the DER flipped = true, want false (way %d)", bit, way)
 			}
 		}
+
 		for bit := range 8 * len(rs) {
 			if public.VerifyRaw(message, flip(rs, bit)) {
 				t.Errorf("VerifyRaw with bit %d of r‖s flipped = true, want false (way %d)", bit, way)
 			}
 		}
+
 		for bit := range 8 * len(message) {
 			if public.VerifyRaw(flip(message, bit), rs) {
 				t.Errorf("VerifyRaw with bit %d of the message flipped = true, want false (way %d)", bit, way)
@@ -145,13 +157,16 @@ func TestLeadingZeros(t *testing.T) {
 		if n == 20_000 { // each is missed once in e^78 runs
 			t.Fatal("no short integer in 20,000 signatures")
 		}
+
 		rs, err := k.SignRaw(message)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if rs[0] != 0 && rs[32] != 0 {
 			continue
 		}
+
 		shortR = shortR || rs[0] == 0
 		shortS = shortS || rs[32] == 0
 		if !k.Public().VerifyRaw(message, rs) {
@@ -170,9 +185,11 @@ func TestAgreesWithLibrary(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if i%2 == 1 {
 			der[len(der)-1] ^= 1
 		}
+
 		got := k.Public().Verify(message, der)
 		want := sm2.VerifyASN1WithSM2(k.public.point, nil, message, der)
 		if got != want || want != (i%2 == 0) {
@@ -188,6 +205,7 @@ func TestZeroKeyVerifiesNothing(t *testing.T) {
 	if zeroKey.VerifyRaw([]byte(sampleMessage), rs) || none.VerifyRaw([]byte(sampleMessage), rs) {
 		t.Error("a key that is not set verifies")
 	}
+
 	if zeroKey.Equal(&zeroKey) || none.Equal(none) {
 		t.Error("keys that are not set are equal, want not")
 	}
@@ -204,6 +222,7 @@ func TestConcurrentUse(t *testing.T) {
 			}
 		})
 	}
+
 	group.Wait()
 }
 
@@ -219,6 +238,7 @@ func FuzzVerify(f *testing.F) {
 		if k.Verify(message, sig) && !(string(message) == sampleMessage && bytes.Equal(sig, der)) {
 			t.Errorf("Verify(%q, %x) = true", message, sig)
 		}
+
 		if k.VerifyRaw(message, sig) && !(string(message) == sampleMessage && bytes.Equal(sig, rs)) {
 			t.Errorf("VerifyRaw(%q, %x) = true", message, sig)
 		}
@@ -232,6 +252,7 @@ func BenchmarkVerifyRaw(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	for b.Loop() {
 		if !k.public.VerifyRaw(message, rs) {
 			b.Fatal("VerifyRaw = false")
@@ -247,6 +268,7 @@ func BenchmarkLibrary(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	for b.Loop() {
 		if !sm2.VerifyASN1WithSM2(k.public.point, nil, message, der) {
 			b.Fatal("VerifyASN1WithSM2 = false")

@@ -18,18 +18,22 @@ func TestConformanceSM3(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if len(files) == 0 {
 		t.Fatal("the conformance data has no sm2/*sm3*.json")
 	}
+
 	for _, file := range files {
 		data, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		var vectors struct{ Vectors []vector }
 		if err := json.Unmarshal(data, &vectors); err != nil { // their file, not our format
 			t.Fatalf("%s: %v", file, err)
 		}
+
 		for _, v := range vectors.Vectors {
 			input := unhex(t, v.InputHex)
 			switch {
@@ -60,5 +64,6 @@ func unhex(t *testing.T, s string) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return b
 }

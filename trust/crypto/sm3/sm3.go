@@ -19,10 +19,12 @@ func Sum(parts ...[]byte) trust.Digest {
 	if len(parts) == 1 {
 		return sm3.Sum(parts[0])
 	}
+
 	h := sm3.New()
 	for _, part := range parts {
 		h.Write(part)
 	}
+
 	var d trust.Digest
 	h.Sum(d[:0])
 	return d
@@ -38,6 +40,7 @@ func HMAC(key []byte, parts ...[]byte) [32]byte {
 	for _, part := range parts {
 		h.Write(part)
 	}
+
 	var mac [32]byte
 	h.Sum(mac[:0])
 	return mac

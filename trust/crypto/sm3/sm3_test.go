@@ -25,9 +25,11 @@ func TestSumJoinsParts(t *testing.T) {
 	if got := sm3.Sum([]byte("a"), nil, []byte("bc")); got != whole {
 		t.Errorf("Sum(a, nil, bc) = %s, want %s", got, whole)
 	}
+
 	if got, want := sm3.Sum(), sm3.Sum(nil); got != want {
 		t.Errorf("Sum() = %s, want %s", got, want)
 	}
+
 	h := sm3.New()
 	h.Write([]byte("ab"))
 	h.Write([]byte("c"))
@@ -41,6 +43,7 @@ func TestHMACJoinsParts(t *testing.T) {
 	if got, want := sm3.HMAC(key, []byte("a"), []byte("bc")), sm3.HMAC(key, []byte("abc")); got != want {
 		t.Errorf("HMAC(a, bc) = %x, want %x", got, want)
 	}
+
 	if sm3.HMAC(key, []byte("abc")) == sm3.HMAC([]byte("kez"), []byte("abc")) {
 		t.Error("HMAC under two keys is the same")
 	}

@@ -31,10 +31,12 @@ func New(key [KeySize]byte) *Cipher {
 	if err != nil {
 		panic(err) // the key size is constant
 	}
+
 	gcm, err := cipher.NewGCM(block)
 	if err != nil {
 		panic(err) // the block size is constant
 	}
+
 	return &Cipher{gcm}
 }
 
@@ -50,9 +52,11 @@ func (c *Cipher) Decrypt(encrypted, context []byte) ([]byte, error) {
 	if len(encrypted) < Overhead {
 		return nil, ErrOpen
 	}
+
 	plaintext, err := c.gcm.Open(nil, encrypted[:nonceSize], encrypted[nonceSize:], context)
 	if err != nil {
 		return nil, ErrOpen
 	}
+
 	return plaintext, nil
 }

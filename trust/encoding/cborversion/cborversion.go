@@ -24,6 +24,7 @@ func Check(what string, data []byte, supported uint64) error {
 			return trust.CheckVersion(what, version, supported)
 		}
 	}
+
 	return trust.BadField(what, "does not begin with a format version")
 }
 
@@ -32,12 +33,14 @@ func atVersion(data []byte) []byte {
 	if len(data) == 0 {
 		return nil
 	}
+
 	major := data[0] >> 5
 	info := data[0] & 31
 	size := 1
 	if info >= 24 {
 		size += 1 << (info - 24) // the count follows in 1, 2, 4 or 8 bytes
 	}
+
 	switch {
 	case info == 0 || info > 27 || size >= len(data):
 		return nil
@@ -46,5 +49,6 @@ func atVersion(data []byte) []byte {
 	case major == majorMap && data[size] == 1:
 		return data[size+1:]
 	}
+
 	return nil
 }

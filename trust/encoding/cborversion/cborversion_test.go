@@ -29,11 +29,14 @@ func FuzzCheck(f *testing.F) {
 		if r, ok := trust.AsRefusal(cborversion.Check("x", []byte(data), 1)); ok {
 			got = r.Code
 		}
+
 		if got != want {
 			f.Errorf("Check(%x) = %q, want %q", data, got, want)
 		}
+
 		f.Add([]byte(data))
 	}
+
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if err := cborversion.Check("x", data, 1); err != nil {
 			if _, ok := trust.AsRefusal(err); !ok {

@@ -21,10 +21,12 @@ func ValidHTTPS(s string) bool {
 	if !ok {
 		return false
 	}
+
 	end := strings.IndexAny(rest, "/?")
 	if end < 0 {
 		end = len(rest)
 	}
+
 	return authority(rest[:end]) && pathAndQuery(rest[end:])
 }
 
@@ -34,6 +36,7 @@ func authority(s string) bool {
 		address, port, closed := strings.Cut(inner, "]")
 		return closed && ipv6(address) && (port == "" || (port[0] == ':' && number(port[1:], maxPort)))
 	}
+
 	host, port, has := strings.Cut(s, ":")
 	return (ipv4(host) || name(host)) && (!has || number(port, maxPort))
 }
@@ -43,13 +46,16 @@ func name(s string) bool {
 	if len(s) > maxHostBytes {
 		return false
 	}
+
 	last := ""
 	for label := range strings.SplitSeq(s, ".") {
 		if !Only(label, Alphanumeric+"-", maxLabelBytes) || label[0] == '-' || label[len(label)-1] == '-' {
 			return false
 		}
+
 		last = label
 	}
+
 	return strings.Trim(last, Digits) != ""
 }
 
@@ -70,13 +76,16 @@ func groups(s string) int {
 	if s == "" {
 		return 0
 	}
+
 	n := 0
 	for group := range strings.SplitSeq(s, ":") {
 		if !Only(group, hexDigits, 4) {
 			return -1000
 		}
+
 		n++
 	}
+
 	return n
 }
 
@@ -96,5 +105,6 @@ func pathAndQuery(s string) bool {
 			return false
 		}
 	}
+
 	return true
 }

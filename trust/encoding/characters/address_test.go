@@ -31,6 +31,7 @@ func TestValidHTTPS(t *testing.T) {
 			t.Errorf("ValidHTTPS(%q) = false, want true", s)
 		}
 	}
+
 	for _, s := range []string{
 		"",
 		"https://",

@@ -38,6 +38,7 @@ func Unprintable(s string) (r rune, found bool) {
 			return r, true
 		}
 	}
+
 	return 0, false
 }
 

@@ -30,6 +30,7 @@ func TestPrintable(t *testing.T) {
 			t.Errorf("%s: Unprintable(%q) = %U, want none", name, s, r)
 		}
 	}
+
 	forbidden := map[string]rune{
 		"null":                    0,
 		"line feed":               '\n',
@@ -61,11 +62,13 @@ func TestPrintable(t *testing.T) {
 			t.Errorf("%s: Printable(%U) = true, want false", name, r)
 		}
 	}
+
 	for _, r := range []rune{-1, utf8.MaxRune + 1, 0xd800} {
 		if characters.Printable(r) {
 			t.Errorf("Printable(%#x) = true, want false: it is no character", r)
 		}
 	}
+
 	if r, found := characters.Unprintable("a\xffb"); !found || r != utf8.RuneError {
 		t.Errorf("Unprintable(bad UTF-8) = %U, %v, want U+FFFD", r, found)
 	}
@@ -81,6 +84,7 @@ func TestPrintableCount(t *testing.T) {
 			sum += uint64(r)
 		}
 	}
+
 	const (
 		wantN   = 253_721
 		wantSum = 34_069_407_092

@@ -38,6 +38,7 @@ func Named(label string) (e Encoding, ok bool) {
 	case "gbk", "gb2312", "cp936":
 		return GBK, true
 	}
+
 	return UTF8, false
 }
 
@@ -46,9 +47,11 @@ func (e Encoding) Decode(b []byte) (text string, ok bool) {
 	if e != UTF8 {
 		return decodeGB(b, e == GBK)
 	}
+
 	if !utf8.Valid(b) {
 		return "", false
 	}
+
 	return string(b), true
 }
 
@@ -57,6 +60,7 @@ func Decode(b []byte) (text string, ok bool) {
 	if text, ok = UTF8.Decode(b); ok {
 		return text, true
 	}
+
 	return GBK.Decode(b)
 }
 
@@ -69,15 +73,19 @@ func DecodeUTF16(b []byte, order binary.ByteOrder) (text string, ok bool) {
 			if b = b[2:]; len(b) < 2 {
 				return "", false
 			}
+
 			if r = utf16.DecodeRune(r, rune(order.Uint16(b))); r == utf8.RuneError {
 				return "", false
 			}
 		}
+
 		out = utf8.AppendRune(out, r)
 	}
+
 	if len(b) > 0 {
 		return "", false
 	}
+
 	return string(out), true
 }
 
@@ -90,6 +98,7 @@ func DecodeASN1(tag asn1.Tag, value []byte) (text string, ok bool) {
 	case asn1.UTF8String:
 		return Decode(value)
 	}
+
 	return Guess(value).Decode(value)
 }
 
@@ -104,13 +113,16 @@ func Reader(label string, input io.Reader) (io.Reader, error) {
 	if _, twice := input.(decoded); twice || !known {
 		return nil, errXML
 	}
+
 	b, err := io.ReadAll(input)
 	if err != nil {
 		return nil, err
 	}
+
 	text, ok := e.Decode(b)
 	if !ok {
 		return nil, errXML
 	}
+
 	return decoded{strings.NewReader(text)}, nil
 }

@@ -23,6 +23,7 @@ func TestDecode(t *testing.T) {
 			t.Errorf("Decode(%s) = %q, %v, want %q", c.name, got, ok, c.want)
 		}
 	}
+
 	for _, in := range []string{"\xff", "a\x80\xff", "\xb8"} {
 		if got, ok := charset.Decode([]byte(in)); ok {
 			t.Errorf("Decode(%q) = %q, want it refused", in, got)
@@ -38,6 +39,7 @@ func TestGB18030(t *testing.T) {
 	if got, ok := charset.GB18030.Decode([]byte(in)); !ok || got != want {
 		t.Errorf("Decode(% x) = %+q, %v, want %+q", in, got, ok, want)
 	}
+
 	for _, in := range []string{
 		"\x80", "\x81\x7f", "\x81\xff", "\x81\x3a\x81\x30", "\x81\x30\x81", "\x84\x31\xa5\x30",
 		"\x8f\x39\xfe\x39", "\xe3\x32\x9a\x36",

@@ -84,17 +84,21 @@ var basicPlane = sync.OnceValue(func() []uint16 {
 		if trail >= 0x7f {
 			trail++
 		}
+
 		codes = append(codes, byte(0x81+n/190), byte(trail), '\n')
 	}
+
 	for n := range basicCodes - twoByteCodes {
 		codes = append(codes, byte(0x81+n/12600), byte('0'+n/1260%10), byte(0x81+n/10%126), byte('0'+n%10), '\n')
 	}
+
 	text, _ := simplifiedchinese.GB18030.NewDecoder().Bytes(codes) // it never fails, but writes U+FFFD
 	table := make([]uint16, 0, basicCodes)
 	for line := range bytes.Lines(text) {
 		r, _ := utf8.DecodeRune(line)
 		table = append(table, uint16(r))
 	}
+
 	correct(table)
 	return table
 })
@@ -111,6 +115,7 @@ func correct(table []uint16) {
 			}
 		}
 	}
+
 	for _, run := range corrections {
 		n, _ := number([]byte(run.code))
 		for i := range run.count {
@@ -132,6 +137,7 @@ func number(b []byte) (n, size int) {
 	case digit(1) && lead(2) && digit(3):
 		return twoByteCodes + int(b[0]-0x81)*12600 + int(b[1]-'0')*1260 + int(b[2]-0x81)*10 + int(b[3]-'0'), 4
 	}
+
 	return 0, 0
 }
 
@@ -154,8 +160,10 @@ func decodeGB(b []byte, euro bool) (text string, ok bool) {
 		default:
 			return "", false
 		}
+
 		out = utf8.AppendRune(out, r)
 		b = b[size:]
 	}
+
 	return string(out), true
 }

@@ -30,6 +30,7 @@ func (g *Guesser) Add(part []byte) {
 			g.notHan = size > 2 || part[1] < 0xa1
 			g.notLatin = g.notLatin || r >= firstNotLatin
 		}
+
 		part = part[size:]
 	}
 }
@@ -39,6 +40,7 @@ func (g *Guesser) Encoding() Encoding {
 	if !g.marked && (g.invalid || (!g.notHan && g.notLatin)) {
 		return GBK
 	}
+
 	return UTF8
 }
 

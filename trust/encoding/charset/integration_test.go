@@ -27,6 +27,7 @@ func TestAllCodesAgainstOtherDecoders(t *testing.T) {
 	if err := os.WriteFile(java, []byte(javaDecoder), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, command := range [][]string{
 		{"java", java, "GB18030"},
 		{"iconv", "-c", "-f", "GB18030", "-t", "UTF-8"},
@@ -41,16 +42,19 @@ func TestAllCodesAgainstOtherDecoders(t *testing.T) {
 			if len(theirs) != len(codes) {
 				t.Fatalf("got %d lines, %v, want %d", len(theirs), err, len(codes))
 			}
+
 			others := 0
 			for i, code := range codes {
 				if ours, _ := charset.GB18030.Decode(code); ours != theirs[i] {
 					others++
+
 					// glibc rejects the 18 codes that moved in 2022
 					if theirs[i] != "" && names.Key(ours) != names.Key(theirs[i]) {
 						t.Errorf("Decode(% x) = %+q, want %+q", code, ours, theirs[i])
 					}
 				}
 			}
+
 			t.Logf("%d of %d codes differ", others, len(codes))
 			if moved := 2*(18+1) + 6; others > moved {
 				t.Errorf("%d codes differ, want at most %d", others, moved)

@@ -16,6 +16,7 @@ func allCodes() (all [][]byte) {
 			}
 		}
 	}
+
 	for n := range 189000 + 1<<20 {
 		if n < 39420 || n >= 189000 {
 			all = append(all, []byte{
@@ -26,6 +27,7 @@ func allCodes() (all [][]byte) {
 			})
 		}
 	}
+
 	return all
 }
 
@@ -37,9 +39,11 @@ func TestEachCharacterHasOneCode(t *testing.T) {
 		if seen[r] || r < 0x80 {
 			t.Fatalf("%U has two codes", r)
 		}
+
 		seen[r] = true
 		n = n + 1
 	}
+
 	if want := 0x110000 - 0x800 - 0x80; !ok || n != want { // without surrogates and ASCII
 		t.Errorf("decoded %d characters, %v, want %d", n, ok, want)
 	}

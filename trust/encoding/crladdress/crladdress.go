@@ -35,23 +35,28 @@ func Parse(s string) (Address, error) {
 	if len(s) > MaxBytes {
 		return Address{}, fmt.Errorf("an address of %d bytes, want at most %d", len(s), MaxBytes)
 	}
+
 	if _, found := characters.Unprintable(s); found || !utf8.ValidString(s) {
 		return Address{}, errors.New("the address has unprintable characters")
 	}
+
 	scheme, rest, _ := strings.Cut(strings.Trim(s, " "), "://")
 	if scheme = lower(scheme); defaultPorts[scheme] == "" {
 		return Address{}, errors.New("want an address that starts with ldap://, http:// or https://")
 	}
+
 	end := strings.IndexAny(rest+"/", "/?")
 	host := lower(rest[:end])
 	rest = strings.TrimPrefix(rest[end:], "/")
 	if !characters.ValidHTTPS("https://" + host) {
 		return Address{}, errors.New("want a host name or an IP address, with an optional port and without a user")
 	}
+
 	a := Address{Host: host}
 	if strings.LastIndexByte(host, ':') <= strings.LastIndexByte(host, ']') {
 		a.Host += ":" + defaultPorts[scheme]
 	}
+
 	path, _, _ := strings.Cut(rest, "?")
 	dn, ok := charset.Decode(unescape(path, '%'))
 	_, unprintable := characters.Unprintable(dn)
@@ -63,9 +68,11 @@ func Parse(s string) (Address, error) {
 	} else if !isDN && path != "" {
 		return Address{}, errors.New("want the name of an LDAP entry after the host, such as cn=crl1,o=CA,c=CN")
 	}
+
 	if a.LDAP = isDN || scheme == "ldap"; a.LDAP {
 		a.DN = dn
 	}
+
 	return a, nil
 }
 
@@ -80,6 +87,7 @@ func (a Address) Point() Point {
 	if a.DN != "" {
 		return PointOfDN(a.DN)
 	}
+
 	_, rest, _ := strings.Cut(a.URL, "://")
 	_, rest, _ = strings.Cut(rest, "/")
 	return Point("//" + a.Host + "/" + string(unescape(rest, '%')))
@@ -91,6 +99,7 @@ func PointOf(uri string) Point {
 	if err != nil {
 		return Point(uri)
 	}
+
 	return a.Point()
 }
 
@@ -108,6 +117,7 @@ func (a Address) Below(dn string) (string, bool) {
 	if a.URL != "" || len(entry) <= len(base) || !slices.Equal(base, entry[len(entry)-len(base):]) {
 		return "", false
 	}
+
 	return "ldap://" + a.Host + "/" + strings.NewReplacer("%", "%25", "?", "%3F").Replace(dn), true
 }
 
@@ -125,14 +135,17 @@ func split(dn string) (rdns []string) {
 			if kind = strings.Trim(kind, " "); !ok || !characters.Only(kind, characters.Alphanumeric+".-", MaxBytes) {
 				return nil
 			}
+
 			if n := quotedLength(value); n > 0 {
 				value = value[strings.IndexByte(value, '"')+1:n-1] + value[n:]
 			}
+
 			words := strings.FieldsFunc(string(unescape(value, '\\')), func(r rune) bool { return r == ' ' })
 			rdns = append(rdns, lower(kind+"="+strings.Join(words, " ")))
 			start = i + 1
 		}
 	}
+
 	return rdns
 }
 
@@ -148,6 +161,7 @@ func quotedLength(s string) int {
 			return i + 1
 		}
 	}
+
 	return 0
 }
 
@@ -165,8 +179,10 @@ func unescape(s string, mark byte) []byte {
 				i = i + 1
 			}
 		}
+
 		out = append(out, c)
 	}
+
 	return out
 }
 
@@ -186,6 +202,7 @@ func escape(s string) string {
 			fmt.Fprintf(&b, "%%%02X", s[i])
 		}
 	}
+
 	return b.String()
 }
 
@@ -197,5 +214,6 @@ func lower(s string) string {
 			b[i] += 'a' - 'A'
 		}
 	}
+
 	return string(b)
 }

@@ -41,6 +41,7 @@ func TestParse(t *testing.T) {
 			t.Errorf("Parse(%q) = %+v, %v, want %+v", text, got, err, want)
 		}
 	}
+
 	for _, text := range []string{
 		"",
 		"ca.example/ca.crl",
@@ -88,6 +89,7 @@ func TestPoint(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			seen[a.Point()] = i
 			if len(seen) != i+1 {
 				t.Fatalf("Point of %q = %q, want that of its group alone", text, a.Point())
@@ -100,14 +102,17 @@ func FuzzParse(f *testing.F) {
 	for text := range accepted {
 		f.Add(text)
 	}
+
 	f.Fuzz(func(t *testing.T, text string) {
 		a, err := crladdress.Parse(text)
 		if err != nil {
 			return
 		}
+
 		if a.Point() == "" || (a.URL == "" && !a.LDAP) {
 			t.Errorf("Parse(%q) = %+v, which names nothing", text, a)
 		}
+
 		if u, err := url.Parse(a.URL); a.URL != "" && (err != nil || !strings.HasPrefix(a.Host, u.Host)) {
 			t.Errorf("Parse(%q) = %+v, but net/url reads %v, %v", text, a, u, err)
 		}

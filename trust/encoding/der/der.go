@@ -21,6 +21,7 @@ func Element(tag asn1.Tag, parts ...[]byte) []byte {
 	for _, part := range parts {
 		size += len(part)
 	}
+
 	var length [8]byte
 	out := append(make([]byte, 0, 2+len(length)+size), byte(tag), byte(size))
 	if size >= 0x80 {
@@ -29,9 +30,11 @@ func Element(tag asn1.Tag, parts ...[]byte) []byte {
 		out[1] = 0x80 | byte(octets)
 		out = append(out, length[len(length)-octets:]...)
 	}
+
 	for _, part := range parts {
 		out = append(out, part...)
 	}
+
 	return out
 }
 
@@ -51,6 +54,7 @@ func If(present bool, element []byte) []byte {
 	if !present {
 		return nil
 	}
+
 	return element
 }
 

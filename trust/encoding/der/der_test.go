@@ -16,12 +16,14 @@ func TestMatchesStandardLibrary(t *testing.T) {
 			t.Errorf("encoding of %T = %.20x, want %.20x (%v)", value, got, want, err)
 		}
 	}
+
 	for _, n := range []int{0, 1, 127, 128, 255, 256, 65535, 65536, 1 << 24} {
 		check(der.Octets(make([]byte, n)), make([]byte, n), "")
 		check(der.Int(n), n, "")
 		check(der.Int(-n), -n, "")
 		check(der.Enum(n), asn1.Enumerated(n), "")
 	}
+
 	const at = trust.Time(1735660800)
 	check(der.UTCTime(at), at.Std().UTC(), "utc")
 	check(der.GeneralizedTime(at), at.Std().UTC(), "generalized")

@@ -12,10 +12,12 @@ func Read[T any](f Format, raw []byte, readPayload func([]byte) (*T, error)) (*T
 	if err != nil {
 		return nil, nil, err
 	}
+
 	content, err := readPayload(envelope.Payload)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	return content, envelope, nil
 }
 
@@ -26,8 +28,10 @@ func Payload[T any](f Format, content any, readPayload func([]byte) (*T, error))
 	if err != nil {
 		return nil, trust.BadField(f.Name, "%v", err)
 	}
+
 	if _, err := readPayload(payload); err != nil {
 		return nil, err
 	}
+
 	return payload, nil
 }

@@ -53,13 +53,16 @@ func Parse(data []byte, max int) (*Envelope, error) {
 	if len(data) > max {
 		return nil, fmt.Errorf("reading an envelope: %d bytes, want at most %d", len(data), max)
 	}
+
 	e := new(Envelope)
 	if err := strictjson.Unmarshal(data, e); err != nil {
 		return nil, fmt.Errorf("reading an envelope: %w", err)
 	}
+
 	if err := e.check(); err != nil {
 		return nil, fmt.Errorf("reading an envelope: %w", err)
 	}
+
 	return e, nil
 }
 
@@ -68,6 +71,7 @@ func (e *Envelope) Marshal() ([]byte, error) {
 	if err := e.check(); err != nil {
 		return nil, fmt.Errorf("writing an envelope: %w", err)
 	}
+
 	return strictjson.Marshal(e)
 }
 
@@ -80,6 +84,7 @@ func (e *Envelope) check() error {
 	case len(e.Signatures) > MaxSignatures:
 		return fmt.Errorf("signatures: %d, want at most %d", len(e.Signatures), MaxSignatures)
 	}
+
 	return nil
 }
 
@@ -98,12 +103,14 @@ func (e *Envelope) Sign(k *sm2sig.PrivateKey) error {
 	if err != nil {
 		return fmt.Errorf("signing an envelope: %w", err)
 	}
+
 	id := k.Public().ID().String()
 	kept := slices.DeleteFunc(slices.Clone(e.Signatures), func(s Signature) bool { return s.KeyID == id })
 	if len(kept) >= MaxSignatures {
 		return fmt.Errorf("signing an envelope: it has %d signatures of other keys, want fewer than %d",
 			len(kept), MaxSignatures)
 	}
+
 	e.Signatures = append(kept, Signature{KeyID: id, Sig: sig})
 	return nil
 }
@@ -120,13 +127,16 @@ func (f Format) Parse(raw []byte) (*Envelope, error) {
 	if len(raw) > f.MaxBytes {
 		return nil, trust.Refuse(trust.TooLarge, "%s: %d bytes, want at most %d", f.Name, len(raw), f.MaxBytes)
 	}
+
 	e, err := Parse(raw, f.MaxBytes)
 	if err != nil {
 		return nil, trust.BadField(f.Name, "%v", err)
 	}
+
 	if e.PayloadType != f.PayloadType {
 		return nil, trust.BadField(f.Name, "payloadType %.100q, want %q", e.PayloadType, f.PayloadType)
 	}
+
 	return e, nil
 }
 
@@ -138,5 +148,6 @@ func (f Format) Sign(payload []byte, keys ...*sm2sig.PrivateKey) ([]byte, error)
 			return nil, fmt.Errorf("signing a %s: %w", f.Name, err)
 		}
 	}
+
 	return e.Marshal()
 }

@@ -39,17 +39,21 @@ func TestEnvelopeRoundTrip(t *testing.T) {
 	for range 3 {
 		sign(t, e, generate(t))
 	}
+
 	data := marshal(t, e)
 	got, err := dsse.Parse(data, len(data))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if !reflect.DeepEqual(got, e) || string(got.Payload) != `{"version":1}` {
 		t.Errorf("Parse(Marshal) = %+v, want %+v", got, e)
 	}
+
 	if again := marshal(t, got); !bytes.Equal(again, data) {
 		t.Errorf("Marshal again = %s, want %s", again, data)
 	}
+
 	if want := sm3.Sum([]byte(`{"version":1}`)); got.Digest() != want {
 		t.Errorf("Digest = %s, want %s, the SM3 of the payload", got.Digest(), want)
 	}
@@ -60,6 +64,7 @@ func TestParseRefuses(t *testing.T) {
 	if _, err := dsse.Parse([]byte(good), limit); err != nil {
 		t.Fatalf("Parse(good) = %v", err)
 	}
+
 	change := func(old, new string) string { return strings.Replace(good, old, new, 1) }
 	many := strings.Repeat(`{"keyid":"k","sig":"AA=="},`, dsse.MaxSignatures)
 	for _, c := range []struct{ name, text, want string }{
@@ -89,6 +94,7 @@ func TestParseRefuses(t *testing.T) {
 			t.Errorf("Parse(%s) = %v, %v, want an error with %q", c.name, e, err, c.want)
 		}
 	}
+
 	if _, err := dsse.Parse([]byte(good), len(good)-1); err == nil {
 		t.Error("Parse one byte above the limit = no error, want one")
 	}
@@ -106,6 +112,7 @@ func TestMarshalRefuses(t *testing.T) {
 			t.Errorf("Marshal(%s) = %s, want an error", name, data)
 		}
 	}
+
 	data, err := dsse.New("t", []byte("p")).Marshal()
 	if err != nil || !strings.Contains(string(data), `"signatures":[]`) {
 		t.Errorf("Marshal(unsigned) = %s, %v, want an empty list of signatures", data, err)
@@ -126,6 +133,7 @@ func TestSignReplaces(t *testing.T) {
 		e.Signatures[1].KeyID != a.Public().ID().String() {
 		t.Fatalf("signatures after signing twice with one key: %v", e.Signatures)
 	}
+
 	if bytes.Equal(e.Signatures[1].Sig, first.Sig) {
 		t.Error("the earlier signature was kept")
 	}
@@ -136,16 +144,19 @@ func TestSignLeavesRoom(t *testing.T) {
 	for i := range dsse.MaxSignatures {
 		e.Signatures = append(e.Signatures, dsse.Signature{KeyID: fmt.Sprint(i), Sig: []byte{1}})
 	}
+
 	k := generate(t)
 	if err := e.Sign(k); err == nil || len(e.Signatures) != dsse.MaxSignatures {
 		t.Errorf("Sign a full envelope: %v, %d signatures, want an error and %d",
 			err, len(e.Signatures), dsse.MaxSignatures)
 	}
+
 	e.Signatures[3].KeyID = k.Public().ID().String()
 	if err := e.Sign(k); err != nil || len(e.Signatures) != dsse.MaxSignatures {
 		t.Errorf("Sign a full envelope that has this key: %v, %d signatures, want %d",
 			err, len(e.Signatures), dsse.MaxSignatures)
 	}
+
 	if err := e.Sign(new(sm2sig.PrivateKey)); err == nil {
 		t.Error("Sign with no key = no error, want one")
 	}
@@ -164,10 +175,12 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
+
 		again, err := dsse.Parse(marshal(t, got), 2*limit)
 		if err != nil || !reflect.DeepEqual(again, got) {
 			t.Errorf("Parse(Marshal) of %q = %+v, %v, want %+v", data, again, err, got)
 		}
+
 		if _, err := got.Verify(exampleType, keys, 1); err == nil && !bytes.Equal(got.Payload, e.Payload) {
 			t.Errorf("Verify of %q passes for a payload that nobody signed", data)
 		}
@@ -180,6 +193,7 @@ func generate(t testing.TB) *sm2sig.PrivateKey {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return k
 }
 
@@ -196,5 +210,6 @@ func marshal(t testing.TB, e *dsse.Envelope) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return data
 }

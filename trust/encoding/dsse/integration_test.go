@@ -20,19 +20,23 @@ func TestFormatPageCommand(t *testing.T) {
 	if exec.Command("openssl", "genpkey", "-algorithm", "SM2").Run() != nil {
 		tier.Lacks(t, "an openssl with SM2")
 	}
+
 	example := pageExample(t)
 	e, err := dsse.Parse([]byte(example["envelope"]), limit)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	page, err := os.ReadFile("../../../docs/spec.md")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	command := regexp.MustCompile(`(?m)^openssl pkeyutl .*$`).FindString(string(page))
 	if command == "" {
 		t.Fatal("docs/spec.md has no openssl command")
 	}
+
 	keys := pageKeys(t, example["keys"])
 	dir := t.TempDir()
 	for i, signer := range []int{0, 2} {
@@ -45,6 +49,7 @@ func TestFormatPageCommand(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		args := strings.Fields(command)
 		cmd := exec.Command(args[0], args[1:]...)
 		cmd.Dir = dir

@@ -38,17 +38,21 @@ func (e *Envelope) Verify(
 		return nil, fmt.Errorf("verifying an envelope: %w: got %.100q, want %q",
 			ErrPayloadType, e.PayloadType, payloadType)
 	}
+
 	if len(e.Signatures) > MaxSignatures {
 		return nil, fmt.Errorf("verifying an envelope: %d signatures, want at most %d",
 			len(e.Signatures), MaxSignatures)
 	}
+
 	listed := make(map[string]*sm2sig.PublicKey, len(keys))
 	for i, key := range keys {
 		if key == nil || key.ID().IsZero() {
 			return nil, fmt.Errorf("verifying an envelope: listed key %d is not set", i)
 		}
+
 		listed[key.ID().String()] = key
 	}
+
 	if threshold < 1 || threshold > len(listed) {
 		return nil, fmt.Errorf("verifying an envelope: threshold %d with %d distinct keys, want 1 to %d",
 			threshold, len(listed), len(listed))
@@ -62,12 +66,14 @@ func (e *Envelope) Verify(
 			signed[key.ID()] = true
 		}
 	}
+
 	for _, key := range keys {
 		if signed[key.ID()] {
 			signers = append(signers, key.ID())
 			delete(signed, key.ID()) // report a duplicate key once
 		}
 	}
+
 	if len(signers) < threshold {
 		return nil, fmt.Errorf("verifying an envelope: %w", &ThresholdError{
 			Got:     len(signers),
@@ -75,5 +81,6 @@ func (e *Envelope) Verify(
 			Signers: signers,
 		})
 	}
+
 	return signers, nil
 }

@@ -22,17 +22,22 @@ func TestVerify(t *testing.T) {
 		for _, k := range keys {
 			sign(t, e, k)
 		}
+
 		return e
 	}
+
 	id := func(k *sm2sig.PrivateKey) string { return k.Public().ID().String() }
+
 	// signature returns k's signature of an envelope like the others, under any key id.
 	signature := func(k *sm2sig.PrivateKey, keyID string) dsse.Signature {
 		return dsse.Signature{KeyID: keyID, Sig: signedBy(k).Signatures[0].Sig}
 	}
+
 	with := func(e *dsse.Envelope, more ...dsse.Signature) *dsse.Envelope {
 		e.Signatures = append(e.Signatures, more...)
 		return e
 	}
+
 	before := func(e *dsse.Envelope, more ...dsse.Signature) *dsse.Envelope {
 		e.Signatures = append(more, e.Signatures...)
 		return e
@@ -127,12 +132,15 @@ func TestVerify(t *testing.T) {
 				t.Errorf("%s: Verify = %v, %v, want a ThresholdError with %d of %d",
 					test.name, signers, err, test.got, test.threshold)
 			}
+
 			continue
 		}
+
 		var want []trust.KeyID
 		for _, k := range test.want {
 			want = append(want, k.Public().ID())
 		}
+
 		if err != nil || !slices.Equal(signers, want) {
 			t.Errorf("%s: Verify = %v, %v, want %v", test.name, signers, err, want)
 		}
@@ -167,9 +175,11 @@ func TestVerifyRefusesContradictions(t *testing.T) {
 				c.name, signers, err, c.want)
 		}
 	}
+
 	for range dsse.MaxSignatures {
 		e.Signatures = append(e.Signatures, e.Signatures[0])
 	}
+
 	if _, err := e.Verify(exampleType, []*sm2sig.PublicKey{a.Public()}, 1); err == nil {
 		t.Errorf("Verify of %d signatures = no error, want one", len(e.Signatures))
 	}
@@ -185,12 +195,14 @@ func TestVerifyBindsTypeAndPayload(t *testing.T) {
 	if _, err := e.Verify("application/vnd.hutong.other+json", keys, 1); !errors.Is(err, dsse.ErrPayloadType) {
 		t.Errorf("Verify as another type = %v, want %v", err, dsse.ErrPayloadType)
 	}
+
 	relabelled := *e
 	relabelled.PayloadType = "application/vnd.hutong.other+json"
 	var few *dsse.ThresholdError
 	if _, err := relabelled.Verify(relabelled.PayloadType, keys, 1); !errors.As(err, &few) {
 		t.Errorf("Verify of a relabelled envelope = %v, want a ThresholdError", err)
 	}
+
 	for bit := range 8 * len(e.Payload) {
 		changed := *e
 		changed.Payload = slices.Clone(e.Payload)
@@ -199,11 +211,13 @@ func TestVerifyBindsTypeAndPayload(t *testing.T) {
 			t.Errorf("Verify with bit %d of the payload flipped = %v, want a ThresholdError", bit, err)
 		}
 	}
+
 	// A signature of the bare payload, without the PAE, is invalid.
 	sig, err := k.Sign(e.Payload)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	bare := *e
 	bare.Signatures = []dsse.Signature{{KeyID: k.Public().ID().String(), Sig: sig}}
 	if _, err := bare.Verify(exampleType, keys, 1); !errors.As(err, &few) {

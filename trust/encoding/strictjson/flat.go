@@ -15,13 +15,16 @@ func ReadFlat(data []byte, dst []Member) ([]Member, error) {
 	if members, ok := readPlain(text, dst); ok {
 		return members, nil
 	}
+
 	v, err := ReadValue(data)
 	if err != nil {
 		return dst, err
 	}
+
 	if v.Kind != Object {
 		return dst, errNoObject
 	}
+
 	return append(dst, v.Members...), nil
 }
 
@@ -34,33 +37,41 @@ func readPlain(text string, dst []Member) (members []Member, ok bool) {
 	if !ok || rest == "}" {
 		return dst, false
 	}
+
 	members = dst
 	for {
 		var m Member
 		if m.Name, rest, ok = plainText(rest); !ok {
 			return dst, false
 		}
+
 		if len(members)-len(dst) == maxPlain {
 			return dst, false
 		}
+
 		for i := len(dst); i < len(members); i++ {
 			if members[i].Name == m.Name {
 				return dst, false
 			}
 		}
+
 		if rest, ok = strings.CutPrefix(rest, ":"); !ok {
 			return dst, false
 		}
+
 		if m.Value, rest, ok = plainValue(strings.TrimPrefix(rest, " ")); !ok || rest == "" {
 			return dst, false
 		}
+
 		members = append(members, m)
 		if rest == "}" {
 			return members, true
 		}
+
 		if rest[0] != ',' {
 			return dst, false
 		}
+
 		rest = strings.TrimPrefix(rest[1:], " ")
 	}
 }
@@ -76,13 +87,16 @@ func plainValue(s string) (v Value, rest string, ok bool) {
 	case strings.HasPrefix(s, "false"):
 		return Value{Kind: Boolean, Text: s[:5]}, s[5:], true
 	}
+
 	n := 0
 	for n < len(s) && '0' <= s[n] && s[n] <= '9' {
 		n++
 	}
+
 	if n == 0 || n == len(s) || (s[0] == '0' && n > 1) || (s[n] != ',' && s[n] != '}') {
 		return v, s, false
 	}
+
 	return Value{Kind: Number, Text: s[:n]}, s[n:], true
 }
 
@@ -91,6 +105,7 @@ func plainText(s string) (text, rest string, ok bool) {
 	if s == "" || s[0] != '"' {
 		return "", s, false
 	}
+
 	for i := 1; i < len(s); i++ {
 		switch c := s[i]; {
 		case c == '"':
@@ -99,5 +114,6 @@ func plainText(s string) (text, rest string, ok bool) {
 			return "", s, false
 		}
 	}
+
 	return "", s, false
 }

@@ -44,6 +44,7 @@ func FuzzReadFlat(f *testing.F) {
 	} {
 		f.Add([]byte(text))
 	}
+
 	f.Fuzz(func(t *testing.T, text []byte) {
 		before := []Member{{Name: "a"}}
 		got, err := ReadFlat(text, before)
@@ -51,12 +52,15 @@ func FuzzReadFlat(f *testing.F) {
 		if (err == nil) != (want == nil && v.Kind == Object) {
 			t.Fatalf("ReadFlat(%q) = %v, ReadValue = %v %q", text, err, want, v.Kind)
 		}
+
 		if err != nil {
 			if len(got) != 1 {
 				t.Errorf("ReadFlat(%q) returned members with an error", text)
 			}
+
 			return
 		}
+
 		if !reflect.DeepEqual(got[1:], append([]Member{}, v.Members...)) {
 			t.Errorf("ReadFlat(%q) = %v, ReadValue has %v", text, got[1:], v.Members)
 		}
@@ -70,6 +74,7 @@ func TestItems(t *testing.T) {
 	for _, s := range spans {
 		got = append(got, text[s.From:s.To])
 	}
+
 	if want := []string{`{"all":["]"]}`, `"x"`, `[]`}; err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("Items = %q, %v, want %q", got, err, want)
 	}

@@ -13,10 +13,12 @@ func TestManyMembers(t *testing.T) {
 		for i := range n {
 			fmt.Fprintf(&b, `,"m%d":%d`, i, i)
 		}
+
 		text := "{" + b.String()[1:] + "}"
 		if _, plain := readPlain(text, nil); plain != (n <= maxPlain) {
 			t.Errorf("%d members: read plainly = %v", n, plain)
 		}
+
 		if members, err := ReadFlat([]byte(text), nil); err != nil || len(members) != n {
 			t.Errorf("%d members: ReadFlat = %d, %v", n, len(members), err)
 		}

@@ -21,16 +21,20 @@ func pathOf(path []step) string {
 			if b.Len() > 0 {
 				b.WriteByte('.')
 			}
+
 			b.Write(s.name)
 		default:
 			fmt.Fprintf(&b, "[%.60q]", s.name)
 		}
+
 		if b.Len() > maxPath {
 			return b.String()[:maxPath] + "…"
 		}
 	}
+
 	if b.Len() == 0 {
 		return "value"
 	}
+
 	return b.String()
 }

@@ -51,6 +51,7 @@ func (s shape) String() string {
 	case shapeKinds[s] == 0:
 		return "another value"
 	}
+
 	return shapeKinds[s].String()
 }
 
@@ -99,8 +100,10 @@ func planOf(t reflect.Type) *plan {
 	if p != nil {
 		return p
 	}
+
 	plans.Lock()
 	defer plans.Unlock()
+
 	return makePlan(t)
 }
 
@@ -109,6 +112,7 @@ func makePlan(t reflect.Type) *plan {
 	if p := plans.of[t]; p != nil {
 		return p
 	}
+
 	p := &plan{hasZero: t.Implements(zeroerType)}
 	plans.of[t] = p
 	pointer := reflect.PointerTo(t)
@@ -125,6 +129,7 @@ func makePlan(t reflect.Type) *plan {
 	default:
 		p.fill(t)
 	}
+
 	return p
 }
 
@@ -169,22 +174,27 @@ func (p *plan) addFields(t reflect.Type, at []int) {
 		if tag == "-" {
 			continue
 		}
+
 		index := append(at[:len(at):len(at)], field.Index...)
 		if field.Anonymous && name == "" && field.Type.Kind() == reflect.Struct {
 			p.addFields(field.Type, index)
 			continue
 		}
+
 		if !field.IsExported() {
 			continue
 		}
+
 		if name == "" {
 			name = field.Name
 		}
+
 		m := member{name: name, index: index, plan: makePlan(field.Type)}
 		for option := range strings.SplitSeq(options, ",") {
 			m.zero = m.zero || option == "omitzero"
 			m.empty = m.empty || option == "omitempty"
 		}
+
 		p.named[name] = len(p.members)
 		p.members = append(p.members, m)
 	}

@@ -16,22 +16,28 @@ func (s *scanner) read(p *plan, v reflect.Value) error {
 		if v.IsNil() {
 			v.Set(reflect.New(v.Type().Elem()))
 		}
+
 		p = p.element
 		v = v.Elem()
 	}
+
 	kind, err := s.kind()
 	if err != nil {
 		return err
 	}
+
 	if kind == Null {
 		return s.errorf("is null")
 	}
+
 	if p.shape == shapeRaw {
 		return s.readRaw(v)
 	}
+
 	if shapeKinds[p.shape] != kind {
 		return s.errorf("is %s, want %s", kind, p.shape)
 	}
+
 	switch p.shape {
 	case shapeString, shapeText, shapeBytes:
 		return s.readString(p.shape, v)
@@ -46,6 +52,7 @@ func (s *scanner) read(p *plan, v reflect.Value) error {
 	case shapeList, shapeArray:
 		return s.readList(p, v)
 	}
+
 	return s.readNumber(p.shape, v)
 }
 
@@ -54,6 +61,7 @@ func (s *scanner) readString(p shape, v reflect.Value) error {
 	if err != nil {
 		return err
 	}
+
 	switch p {
 	case shapeString:
 		v.SetString(string(content))
@@ -62,15 +70,18 @@ func (s *scanner) readString(p shape, v reflect.Value) error {
 		if !ok {
 			return s.errorf("%s can only be written", v.Type())
 		}
+
 		if err := reader.UnmarshalText(content); err != nil {
 			return s.errorf("%w", err)
 		}
+
 		if s.core {
 			return s.checkCoreForm(reader)
 		}
 	case shapeBytes:
 		return s.readBytes(content, v)
 	}
+
 	return nil
 }
 
@@ -79,9 +90,11 @@ func (s *scanner) checkCoreForm(value any) error {
 	if t, ok := value.(*trust.Time); ok && *t <= 0 {
 		return s.errorf("%s, want a time after 1970", t)
 	}
+
 	if d, ok := value.(*trust.Digest); ok && d.IsZero() {
 		return s.errorf("is all zero")
 	}
+
 	return nil
 }
 
@@ -94,6 +107,7 @@ func (s *scanner) readBytes(content []byte, v reflect.Value) error {
 	if bytes.ContainsAny(content, "\r\n") {
 		return s.errorf("line break inside base64")
 	}
+
 	b, err := base64.StdEncoding.Strict().AppendDecode(
 		make([]byte, 0, base64.StdEncoding.DecodedLen(len(content))),
 		content,
@@ -101,13 +115,16 @@ func (s *scanner) readBytes(content []byte, v reflect.Value) error {
 	if err != nil {
 		return s.errorf("is not canonical standard base64 with padding: %w", err)
 	}
+
 	if v.Kind() == reflect.Slice {
 		v.SetBytes(b)
 		return nil
 	}
+
 	if len(b) != v.Len() {
 		return s.errorf("%d bytes, want %d", len(b), v.Len())
 	}
+
 	reflect.Copy(v, reflect.ValueOf(b))
 	return nil
 }
@@ -118,10 +135,12 @@ func (s *scanner) integer() (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	n, err := strconv.ParseUint(text, 10, 64)
 	if err != nil || n > MaxInteger {
 		return 0, s.errorf("want a whole number from 0 to %d in digits alone", uint64(MaxInteger))
 	}
+
 	return n, nil
 }
 
@@ -130,6 +149,7 @@ func (s *scanner) readNumber(p shape, v reflect.Value) error {
 	if err != nil {
 		return err
 	}
+
 	switch {
 	case p == shapeFloat:
 		v.SetFloat(float64(n))
@@ -140,6 +160,7 @@ func (s *scanner) readNumber(p shape, v reflect.Value) error {
 	default:
 		return s.errorf("is too large")
 	}
+
 	return nil
 }
 
@@ -155,6 +176,7 @@ func (s *scanner) readObject(p *plan, v reflect.Value) error {
 		case seen[i]:
 			return s.errorf("duplicate field")
 		}
+
 		seen[i] = true
 		m := &p.members[i]
 		field := v.FieldByIndex(m.index)
@@ -162,17 +184,20 @@ func (s *scanner) readObject(p *plan, v reflect.Value) error {
 		if err == nil && s.core && (m.zero || m.empty) && isEmpty(field) {
 			return s.errorf("is empty; omit the field instead")
 		}
+
 		return err
 	})
 	if err != nil {
 		return err
 	}
+
 	for i := range p.members {
 		if m := &p.members[i]; !m.zero && !m.empty && !seen[i] {
 			s.path = append(s.path, step{[]byte(m.name), -1})
 			return s.errorf("missing")
 		}
 	}
+
 	return nil
 }
 
@@ -187,13 +212,16 @@ func (s *scanner) readMap(p *plan, v reflect.Value) error {
 		} else {
 			key.SetString(string(name))
 		}
+
 		if v.MapIndex(key).IsValid() {
 			return s.errorf("duplicate field")
 		}
+
 		element := reflect.New(v.Type().Elem()).Elem()
 		if err := s.read(p.element, element); err != nil {
 			return err
 		}
+
 		v.SetMapIndex(key, element)
 		return nil
 	})
@@ -206,14 +234,18 @@ func (s *scanner) readList(p *plan, v reflect.Value) error {
 		if p.shape == shapeArray && n > v.Len() {
 			return s.errorf("is one too many, want %d", v.Len())
 		}
+
 		if p.shape == shapeList {
 			if n > v.Cap() {
 				v.Grow(1)
 			}
+
 			v.SetLen(n)
 		}
+
 		return s.read(p.element, v.Index(i))
 	})
+
 	switch {
 	case err != nil:
 		return err
@@ -222,6 +254,7 @@ func (s *scanner) readList(p *plan, v reflect.Value) error {
 	case p.shape == shapeList && n == 0:
 		v.Set(reflect.MakeSlice(v.Type(), 0, 0))
 	}
+
 	return nil
 }
 
@@ -231,13 +264,16 @@ func (s *scanner) readRaw(v reflect.Value) error {
 	if err := s.skip(); err != nil {
 		return err
 	}
+
 	reader, ok := v.Addr().Interface().(rawReader)
 	if !ok {
 		return s.errorf("%s can only be written", v.Type())
 	}
+
 	if err := reader.UnmarshalJSON(s.text[start:s.at]); err != nil {
 		return s.errorf("%w", err)
 	}
+
 	return nil
 }
 
@@ -247,11 +283,13 @@ func (s *scanner) skip() error {
 	if err != nil {
 		return err
 	}
+
 	switch kind {
 	case Null:
 		if !s.response {
 			return s.errorf("is null")
 		}
+
 		_, err = s.word()
 	case Number:
 		if s.response {
@@ -271,9 +309,11 @@ func (s *scanner) skip() error {
 			if seen[string(name)] {
 				return s.errorf("duplicate field")
 			}
+
 			seen[string(name)] = true
 			return s.skip()
 		})
 	}
+
 	return err
 }

@@ -14,6 +14,7 @@ func TestUnmarshalResponse(t *testing.T) {
 	if err := strictjson.Unmarshal([]byte(minimal(contact)), &want); err != nil {
 		t.Fatal(err)
 	}
+
 	for text, ok := range map[string]bool{
 		minimal(contact + `,"added":[null,-1.5e3,{"a":"b"}]`):                    true,
 		minimal(`,"contact":{"added":null,"address":"a"}`):                       true,

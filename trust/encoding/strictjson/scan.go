@@ -45,6 +45,7 @@ func (s *scanner) next() byte {
 			return c
 		}
 	}
+
 	return 0
 }
 
@@ -53,6 +54,7 @@ func (s *scanner) take(c byte) bool {
 	if s.next() != c || c == 0 {
 		return false
 	}
+
 	s.at++
 	return true
 }
@@ -63,6 +65,7 @@ func (s *scanner) end() error {
 	if s.at < len(s.text) {
 		return errors.New("text after the end of the value")
 	}
+
 	return nil
 }
 
@@ -86,6 +89,7 @@ func (s *scanner) kind() (Kind, error) {
 			return 0, errors.New("no value")
 		}
 	}
+
 	return 0, s.syntax("want a value")
 }
 
@@ -97,6 +101,7 @@ func (s *scanner) word() (string, error) {
 			return word, nil
 		}
 	}
+
 	return "", s.syntax("want a value")
 }
 
@@ -107,27 +112,34 @@ func (s *scanner) number() (string, error) {
 		for ; s.at < len(s.text) && '0' <= s.text[s.at] && s.text[s.at] <= '9'; s.at++ {
 			n++
 		}
+
 		return n
 	}
+
 	has := func(set string) bool {
 		if s.at < len(s.text) && strings.IndexByte(set, s.text[s.at]) >= 0 {
 			s.at++
 			return true
 		}
+
 		return false
 	}
+
 	has("-")
 	ok := has("0") || digits() > 0
 	if ok && has(".") {
 		ok = digits() > 0
 	}
+
 	if ok && has("eE") {
 		has("+-")
 		ok = digits() > 0
 	}
+
 	if !ok {
 		return "", s.syntax("want a digit")
 	}
+
 	return string(s.text[start:s.at]), nil
 }
 
@@ -142,9 +154,11 @@ func (s *scanner) chars() ([]byte, error) {
 			if decoded != nil {
 				content = append(decoded, content...)
 			}
+
 			if !utf8.Valid(content) {
 				return nil, s.syntax("bad UTF-8")
 			}
+
 			s.at++
 			return content, nil
 		case c == '\\':
@@ -153,6 +167,7 @@ func (s *scanner) chars() ([]byte, error) {
 			if err != nil {
 				return nil, err
 			}
+
 			decoded = utf8.AppendRune(decoded, r)
 			start = s.at
 		case c < ' ':
@@ -161,6 +176,7 @@ func (s *scanner) chars() ([]byte, error) {
 			s.at++
 		}
 	}
+
 	return nil, s.syntax("the text ends inside a string")
 }
 
@@ -177,17 +193,21 @@ func (s *scanner) escape() (rune, error) {
 			return rune(escaped[i]), nil
 		}
 	}
+
 	r, ok := s.unit()
 	if !ok {
 		return 0, s.syntax("unknown escape")
 	}
+
 	if !utf16.IsSurrogate(r) {
 		return r, nil
 	}
+
 	low, ok := s.unit()
 	if r = utf16.DecodeRune(r, low); !ok || r == utf8.RuneError {
 		return 0, s.syntax("half a surrogate pair")
 	}
+
 	return r, nil
 }
 
@@ -196,10 +216,12 @@ func (s *scanner) unit() (rune, bool) {
 	if s.at+6 > len(s.text) || s.text[s.at] != '\\' || s.text[s.at+1] != 'u' {
 		return 0, false
 	}
+
 	n, err := strconv.ParseUint(string(s.text[s.at+2:s.at+6]), 16, 16)
 	if err != nil {
 		return 0, false
 	}
+
 	s.at += 6
 	return rune(n), true
 }
@@ -209,26 +231,33 @@ func (s *scanner) eachMember(read func(name []byte) error) error {
 	if err := s.open(); err != nil {
 		return err
 	}
+
 	for first := true; !s.take('}'); first = false {
 		if !first && !s.take(',') {
 			return s.syntax("want a comma or the end of the object")
 		}
+
 		if s.next() != '"' {
 			return s.syntax("want a field name")
 		}
+
 		name, err := s.chars()
 		if err != nil {
 			return err
 		}
+
 		s.path = append(s.path, step{name, -1})
 		if !s.take(':') {
 			return s.syntax("want a colon")
 		}
+
 		if err := read(name); err != nil {
 			return err
 		}
+
 		s.path = s.path[:len(s.path)-1]
 	}
+
 	s.depth--
 	return nil
 }
@@ -238,16 +267,20 @@ func (s *scanner) eachItem(read func(i int) error) error {
 	if err := s.open(); err != nil {
 		return err
 	}
+
 	for i := 0; !s.take(']'); i++ {
 		if i > 0 && !s.take(',') {
 			return s.syntax("want a comma or the end of the list")
 		}
+
 		s.path = append(s.path, step{nil, i})
 		if err := read(i); err != nil {
 			return err
 		}
+
 		s.path = s.path[:len(s.path)-1]
 	}
+
 	s.depth--
 	return nil
 }
@@ -259,5 +292,6 @@ func (s *scanner) open() error {
 	if s.depth > MaxDepth {
 		return s.errorf("more than %d levels", MaxDepth)
 	}
+
 	return nil
 }

@@ -39,14 +39,17 @@ func unmarshal(s scanner, v any) error {
 	if target.Kind() != reflect.Pointer || target.IsNil() {
 		return fmt.Errorf("reading JSON into %T: want a non-nil pointer", v)
 	}
+
 	value := reflect.New(target.Type().Elem()).Elem()
 	err := s.read(planOf(value.Type()), value)
 	if err == nil {
 		err = s.end()
 	}
+
 	if err != nil {
 		return fmt.Errorf("reading JSON: %w", err)
 	}
+
 	target.Elem().Set(value)
 	return nil
 }
@@ -61,10 +64,12 @@ func Items(data []byte, member string) (spans []Span, _ error) {
 	if s.next() != '{' {
 		return nil, s.syntax("want an object")
 	}
+
 	err := s.eachMember(func(name []byte) error {
 		if string(name) != member || s.next() != '[' {
 			return s.skip()
 		}
+
 		return s.eachItem(func(int) error {
 			s.next()
 			from := s.at
@@ -73,6 +78,7 @@ func Items(data []byte, member string) (spans []Span, _ error) {
 			return err
 		})
 	})
+
 	return spans, err
 }
 
@@ -82,9 +88,11 @@ func Marshal(v any) ([]byte, error) {
 	if v == nil {
 		return []byte("null"), nil
 	}
+
 	data, err := appendValue(nil, planOf(reflect.TypeOf(v)), reflect.ValueOf(v))
 	if err != nil {
 		return nil, fmt.Errorf("writing JSON of %T: %w", v, err)
 	}
+
 	return data, nil
 }

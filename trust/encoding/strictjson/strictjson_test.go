@@ -41,6 +41,7 @@ type list struct {
 type raw string
 
 func (r raw) MarshalJSON() ([]byte, error) { return []byte(r), nil }
+
 func (r *raw) UnmarshalJSON(b []byte) error {
 	*r = raw(b)
 	return nil
@@ -203,6 +204,7 @@ func TestRefuses(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("Unmarshal(%s) = %v, want an error with %q", c.name, err, c.want)
 		}
+
 		if !reflect.DeepEqual(l, before) {
 			t.Errorf("Unmarshal(%s) changed the value: %+v", c.name, l)
 		}
@@ -223,6 +225,7 @@ func deep(levels int) string {
 	for range levels - 1 {
 		text = minimal(`,"self":` + text)
 	}
+
 	return text
 }
 
@@ -236,6 +239,7 @@ func TestUnmarshalReplaces(t *testing.T) {
 	if err := strictjson.Unmarshal([]byte(minimal(`,"contact":{"address":"new"}`)), &l); err != nil {
 		t.Fatal(err)
 	}
+
 	if l.Untagged != "" || l.Peers != nil || len(l.Provinces) != 0 || l.Contact.Note != "" {
 		t.Errorf("Unmarshal kept something of the old value: %+v", l)
 	}
@@ -248,10 +252,12 @@ func TestUnmarshalTarget(t *testing.T) {
 			t.Errorf("Unmarshal into %T = no error, want one", v)
 		}
 	}
+
 	var numbers []int
 	if err := strictjson.Unmarshal([]byte(`[1,2]`), &numbers); err != nil || len(numbers) != 2 {
 		t.Errorf("Unmarshal([1,2]) = %v, %v", numbers, err)
 	}
+
 	err := strictjson.Unmarshal([]byte(`[1,-2]`), &numbers)
 	if err == nil || !strings.Contains(err.Error(), "[1]: want") {
 		t.Errorf("Unmarshal([1,-2]) = %v, want an error at [1]", err)
@@ -301,6 +307,7 @@ func TestMarshal(t *testing.T) {
 			t.Errorf("Marshal(%s) = %s, %v, want %s", c.name, got, err, c.want)
 		}
 	}
+
 	if got, err := strictjson.Marshal("\xff"); err == nil {
 		t.Errorf("Marshal(bad UTF-8) = %s, want an error", got)
 	}
@@ -327,13 +334,16 @@ func TestRoundTrip(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var got list
 	if err := strictjson.Unmarshal(data, &got); err != nil {
 		t.Fatal(err)
 	}
+
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("Unmarshal(Marshal) = %+v, want %+v", got, want)
 	}
+
 	for range 20 {
 		if again, err := strictjson.Marshal(got); err != nil || string(again) != string(data) {
 			t.Fatalf("Marshal again = %s, %v, want %s", again, err, data)
@@ -355,24 +365,29 @@ func FuzzUnmarshal(f *testing.F) {
 	} {
 		f.Add([]byte(text))
 	}
+
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var l, response list
 		err := strictjson.UnmarshalResponse(data, &response)
 		if strictjson.Unmarshal(data, &l) != nil {
 			return
 		}
+
 		if err != nil || !reflect.DeepEqual(response, l) {
 			t.Errorf("UnmarshalResponse(%q) = %+v, %v, want %+v", data, response, err, l)
 		}
+
 		// Accepted input must round-trip.
 		again, err := strictjson.Marshal(l)
 		if err != nil {
 			t.Fatalf("Marshal after Unmarshal(%q) = %v", data, err)
 		}
+
 		var m list
 		if err := strictjson.Unmarshal(again, &m); err != nil {
 			t.Fatalf("Unmarshal(%q) = %v, but it was written after %q was read", again, err, data)
 		}
+
 		if third, err := strictjson.Marshal(m); err != nil || string(third) != string(again) {
 			t.Errorf("Marshal = %q, %v, want %q", third, err, again)
 		}

@@ -31,6 +31,7 @@ func (k Kind) String() string {
 	case Array:
 		return "a list"
 	}
+
 	return "no value"
 }
 
@@ -56,9 +57,11 @@ func ReadValue(data []byte) (Value, error) {
 	if err == nil {
 		err = s.end()
 	}
+
 	if err != nil {
 		return Value{}, fmt.Errorf("reading JSON: %w", err)
 	}
+
 	return v, nil
 }
 
@@ -66,6 +69,7 @@ func (s *scanner) readValue() (v Value, err error) {
 	if v.Kind, err = s.kind(); err != nil {
 		return Value{}, err
 	}
+
 	switch v.Kind {
 	case Null:
 		_, err = s.word()
@@ -86,6 +90,7 @@ func (s *scanner) readValue() (v Value, err error) {
 	case Object:
 		err = s.readMembers(&v)
 	}
+
 	return v, err
 }
 
@@ -102,20 +107,24 @@ func (s *scanner) readMembers(v *Value) error {
 				seen[v.Members[i].Name] = true
 			}
 		}
+
 		found := seen[m.Name]
 		if seen == nil {
 			_, found = v.Member(m.Name)
 		} else {
 			seen[m.Name] = true
 		}
+
 		if found {
 			return s.errorf("duplicate field")
 		}
+
 		var err error
 		m.Value, err = s.readValue()
 		if v.Members == nil {
 			v.Members = make([]Member, 0, 4)
 		}
+
 		v.Members = append(v.Members, m)
 		return err
 	})
@@ -126,11 +135,13 @@ func (v *Value) Member(name string) (member *Value, found bool) {
 	if v.Kind != Object {
 		return nil, false
 	}
+
 	for i := range v.Members {
 		if v.Members[i].Name == name {
 			return &v.Members[i].Value, true
 		}
 	}
+
 	return nil, false
 }
 
@@ -147,8 +158,10 @@ func (v *Value) AppendTo(dst []byte) []byte {
 			if i > 0 {
 				dst = append(dst, ',')
 			}
+
 			dst = v.Items[i].AppendTo(dst)
 		}
+
 		return append(dst, ']')
 	case Object:
 		dst = append(dst, '{')
@@ -156,10 +169,13 @@ func (v *Value) AppendTo(dst []byte) []byte {
 			if i > 0 {
 				dst = append(dst, ',')
 			}
+
 			dst = append(appendString(dst, v.Members[i].Name), ':')
 			dst = v.Members[i].Value.AppendTo(dst)
 		}
+
 		return append(dst, '}')
 	}
+
 	return append(dst, "null"...)
 }

@@ -23,6 +23,7 @@ func TestReadValue(t *testing.T) {
 			t.Errorf("ReadValue(%s) = %v", text, err)
 			continue
 		}
+
 		if got := string(v.AppendTo(nil)); got != text {
 			t.Errorf("ReadValue(%s) written again = %s", text, got)
 		}
@@ -38,6 +39,7 @@ func TestReadValueRefuses(t *testing.T) {
 			t.Errorf("ReadValue(%.40s) = %+v, want an error", text, v)
 		}
 	}
+
 	deepest := strings.Repeat("[", MaxDepth) + strings.Repeat("]", MaxDepth)
 	if _, err := ReadValue([]byte(deepest)); err != nil {
 		t.Errorf("ReadValue of %d levels = %v", MaxDepth, err)
@@ -49,12 +51,15 @@ func TestMember(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if b, ok := v.Member("b"); !ok || b.Kind != String || b.Text != "x" {
 		t.Errorf("Member(b) = %+v, %v", b, ok)
 	}
+
 	if c, ok := v.Member("c"); ok {
 		t.Errorf("Member(c) = %+v, want none", c)
 	}
+
 	if x, ok := (&Value{Kind: Array}).Member("a"); ok {
 		t.Errorf("Member of an array = %+v, want none", x)
 	}
@@ -103,22 +108,27 @@ func FuzzReadValue(f *testing.F) {
 	} {
 		f.Add([]byte(text))
 	}
+
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if len(data) > 1<<16 {
 			return
 		}
+
 		v, err := ReadValue(data)
 		if valid := json.Valid(data); (err == nil && !valid) || (err != nil && valid && !stricter(err)) {
 			t.Fatalf("ReadValue(%q) = %v, the standard library says that this is JSON: %v", data, err, valid)
 		}
+
 		if err != nil {
 			return
 		}
+
 		text := v.AppendTo(nil)
 		again, err := ReadValue(text)
 		if err != nil {
 			t.Fatalf("ReadValue(%s) = %v", text, err)
 		}
+
 		if got := again.AppendTo(nil); string(got) != string(text) {
 			t.Fatalf("written again: %s, want %s", got, text)
 		}
@@ -132,5 +142,6 @@ func stricter(err error) bool {
 			return true
 		}
 	}
+
 	return false
 }

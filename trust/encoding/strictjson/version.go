@@ -27,13 +27,16 @@ func unmarshalVersion(what string, s scanner, version uint64, v any) error {
 			return err
 		}
 	}
+
 	err := unmarshal(s, v)
 	if err == nil { // otherwise it names the first fault
 		err = unread
 	}
+
 	if err != nil {
 		return trust.BadField(what, "%v", err)
 	}
+
 	return nil
 }
 
@@ -45,16 +48,20 @@ func formatVersion(data []byte) (version uint64, err error) {
 	if s.next() != '{' {
 		return 0, s.syntax("want an object")
 	}
+
 	err = s.eachMember(func(name []byte) (err error) {
 		if string(name) != "formatVersion" {
 			return s.pass()
 		}
+
 		s.next()
 		if version, err = s.integer(); err != nil {
 			return err
 		}
+
 		return errFound
 	})
+
 	switch {
 	case errors.Is(err, errFound):
 		return version, nil
@@ -62,6 +69,7 @@ func formatVersion(data []byte) (version uint64, err error) {
 		s.path = append(s.path, step{[]byte("formatVersion"), -1})
 		err = s.errorf("missing")
 	}
+
 	return 0, err
 }
 
@@ -71,6 +79,7 @@ func (s *scanner) pass() error {
 	if err != nil {
 		return err
 	}
+
 	switch kind {
 	case Null, Boolean:
 		_, err = s.word()
@@ -83,5 +92,6 @@ func (s *scanner) pass() error {
 	case Object:
 		err = s.eachMember(func([]byte) error { return s.pass() })
 	}
+
 	return err
 }

@@ -28,11 +28,14 @@ func FuzzUnmarshalVersion(f *testing.F) {
 		if r, ok := trust.AsRefusal(strictjson.UnmarshalVersion("x", []byte(text), 1, new(document))); ok {
 			got = r.Code
 		}
+
 		if got != want {
 			f.Errorf("UnmarshalVersion(%s) = %q, want %q", text, got, want)
 		}
+
 		f.Add([]byte(text))
 	}
+
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var got, want document
 		err := strictjson.UnmarshalVersion("x", data, 1, &got)

@@ -23,9 +23,11 @@ func appendValue(dst []byte, p *plan, v reflect.Value) ([]byte, error) {
 		if v.IsNil() {
 			return append(dst, "null"...), nil
 		}
+
 		if p.shape == shapeAny {
 			return appendValue(dst, planOf(v.Elem().Type()), v.Elem())
 		}
+
 		return appendValue(dst, p.element, v.Elem())
 	case shapeString:
 		return quote(dst, v.String())
@@ -34,6 +36,7 @@ func appendValue(dst []byte, p *plan, v reflect.Value) ([]byte, error) {
 		if err != nil {
 			return dst, err
 		}
+
 		return quote(dst, string(text))
 	case shapeRaw:
 		return appendRaw(dst, v)
@@ -55,6 +58,7 @@ func appendValue(dst []byte, p *plan, v reflect.Value) ([]byte, error) {
 	case shapeList, shapeArray:
 		return appendList(dst, p, v)
 	}
+
 	return dst, fmt.Errorf("%s has no JSON encoding", v.Type())
 }
 
@@ -65,6 +69,7 @@ func addressed(v reflect.Value) any {
 		place.Elem().Set(v)
 		return place.Interface()
 	}
+
 	return v.Addr().Interface()
 }
 
@@ -72,6 +77,7 @@ func bytesOf(v reflect.Value) []byte {
 	if v.Kind() == reflect.Slice {
 		return v.Bytes()
 	}
+
 	b := make([]byte, v.Len())
 	reflect.Copy(reflect.ValueOf(b), v)
 	return b
@@ -83,14 +89,17 @@ func appendRaw(dst []byte, v reflect.Value) ([]byte, error) {
 	if !ok {
 		return dst, fmt.Errorf("%s can only be read", v.Type())
 	}
+
 	text, err := writer.MarshalJSON()
 	if err != nil {
 		return dst, err
 	}
+
 	value, err := ReadValue(text)
 	if err != nil {
 		return dst, err
 	}
+
 	return value.AppendTo(dst), nil
 }
 
@@ -99,10 +108,12 @@ func appendFloat(dst []byte, f float64) ([]byte, error) {
 	if math.IsNaN(f) || math.IsInf(f, 0) {
 		return dst, fmt.Errorf("%v is not a JSON number", f)
 	}
+
 	format := byte('f')
 	if size := math.Abs(f); size != 0 && (size < 1e-6 || size >= 1e21) {
 		format = 'e'
 	}
+
 	return strconv.AppendFloat(dst, f, format, -1, 64), nil
 }
 
@@ -115,10 +126,12 @@ func appendObject(dst []byte, p *plan, v reflect.Value) (_ []byte, err error) {
 		if m.zero && isZero(m.plan, field) {
 			continue
 		}
+
 		before := len(dst)
 		if before > begin {
 			dst = append(dst, ',')
 		}
+
 		dst = append(dst, '"')
 		dst = append(dst, m.name...)
 		dst = append(dst, '"', ':')
@@ -126,10 +139,12 @@ func appendObject(dst []byte, p *plan, v reflect.Value) (_ []byte, err error) {
 		if dst, err = appendValue(dst, m.plan, field); err != nil {
 			return dst, fmt.Errorf("%s: %w", m.name, err)
 		}
+
 		if m.empty && emptyText(dst[start:]) {
 			dst = dst[:before]
 		}
 	}
+
 	return append(dst, '}'), nil
 }
 
@@ -137,6 +152,7 @@ func isZero(p *plan, v reflect.Value) bool {
 	if p.hasZero && (v.Kind() != reflect.Pointer || !v.IsNil()) {
 		return v.Interface().(zeroer).IsZero()
 	}
+
 	return v.IsZero()
 }
 
@@ -145,6 +161,7 @@ func emptyText(b []byte) bool {
 	case "null", `""`, "{}", "[]":
 		return true
 	}
+
 	return false
 }
 
@@ -164,23 +181,29 @@ func appendMap(dst []byte, p *plan, v reflect.Value) (_ []byte, err error) {
 			if err != nil {
 				return dst, err
 			}
+
 			name = string(text)
 		}
+
 		entries = append(entries, entry{name, value})
 	}
+
 	slices.SortFunc(entries, func(a, b entry) int { return cmp.Compare(a.name, b.name) })
 	dst = append(dst, '{')
 	for i, e := range entries {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
+
 		if dst, err = quote(dst, e.name); err != nil {
 			return dst, err
 		}
+
 		if dst, err = appendValue(append(dst, ':'), p.element, e.value); err != nil {
 			return dst, fmt.Errorf("%.60q: %w", e.name, err)
 		}
 	}
+
 	return append(dst, '}'), nil
 }
 
@@ -190,10 +213,12 @@ func appendList(dst []byte, p *plan, v reflect.Value) (_ []byte, err error) {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
+
 		if dst, err = appendValue(dst, p.element, v.Index(i)); err != nil {
 			return dst, fmt.Errorf("[%d]: %w", i, err)
 		}
 	}
+
 	return append(dst, ']'), nil
 }
 
@@ -202,6 +227,7 @@ func quote(dst []byte, s string) ([]byte, error) {
 	if !utf8.ValidString(s) {
 		return dst, errUTF8
 	}
+
 	return appendString(dst, s), nil
 }
 
@@ -214,6 +240,7 @@ func appendString(dst []byte, s string) []byte {
 		if c >= ' ' && c != '"' && c != '\\' {
 			continue
 		}
+
 		dst = append(dst, s[start:i]...)
 		start = i + 1
 		if j := strings.IndexByte(escaped, c); j >= 0 {
@@ -222,5 +249,6 @@ func appendString(dst []byte, s string) []byte {
 			dst = fmt.Appendf(dst, `\u%04x`, c)
 		}
 	}
+
 	return append(append(dst, s[start:]...), '"')
 }

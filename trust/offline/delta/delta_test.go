@@ -25,6 +25,7 @@ func leaves(n int) (all delta.Leaves, root trust.Digest) {
 		all = append(all, bytes.Repeat([]byte{byte(i)}, 64))
 		tree.Append(all[i])
 	}
+
 	return all, tree.Root()
 }
 
@@ -61,6 +62,7 @@ func TestEveryDamageIsNoticed(t *testing.T) {
 		if err := delta.Check(name, raw); err != nil {
 			t.Fatalf("Check(%s) = %v", name, err)
 		}
+
 		for i := range raw {
 			changed := slices.Clone(raw)
 			changed[i] ^= 1
@@ -69,15 +71,18 @@ func TestEveryDamageIsNoticed(t *testing.T) {
 				t.Errorf("Check(%s) accepts damage at byte %d", name, i)
 			}
 		}
+
 		for other := range samples() {
 			if !strings.HasSuffix(other, ".log") && other != name && delta.Check(other, raw) == nil {
 				t.Errorf("Check(%s) accepts the content of %s", other, name)
 			}
 		}
+
 		if delta.Check(name, append(raw, 0)) == nil {
 			t.Errorf("Check(%s) accepts a further byte", name)
 		}
 	}
+
 	if delta.Check(delta.DeltaName(series, 8), manifest().Marshal()) == nil {
 		t.Error("Check accepts delta 7 as delta 8")
 	}
@@ -110,6 +115,7 @@ func TestRejectedManifests(t *testing.T) {
 			t.Errorf("ReadManifest accepts %s", name)
 		}
 	}
+
 	raw := manifest().Marshal()
 	long := slices.Concat(raw[:1], []byte{0x18}, raw[1:len(raw)-trust.HashSize])
 	sum := sm3.Sum(long)
@@ -162,6 +168,7 @@ func TestAnEntryMustFitItsHead(t *testing.T) {
 	for _, leaf := range three {
 		p.Tree.Append(leaf)
 	}
+
 	good := delta.Province{
 		Code: p.Code,
 		Head: p.NextHead(w.Now(), nil).Compact(),
@@ -170,6 +177,7 @@ func TestAnEntryMustFitItsHead(t *testing.T) {
 	if _, edge, err := good.Open(); err != nil || edge[1] != (statuslog.Node{Index: 2, Hash: good.Edge[1]}) {
 		t.Fatalf("Open() = %v, %v; want leaf 2 as the second subtree", edge, err)
 	}
+
 	for name, change := range map[string]func(*delta.Province){
 		"another province":      func(p *delta.Province) { p.Code = "330000" },
 		"a short edge":          func(p *delta.Province) { p.Edge = p.Edge[:1] },
@@ -213,12 +221,14 @@ func TestFormatPage(t *testing.T) {
 	if len(examples) != 3 {
 		t.Fatalf("%d examples, want 3", len(examples))
 	}
+
 	for _, example := range examples {
 		name := string(example[1])
 		raw := trusttest.Must(hex.DecodeString(regexp.MustCompile(`#.*|\s`).ReplaceAllString(string(example[2]), "")))
 		if err := delta.Check(name, raw); err != nil {
 			t.Errorf("Check(%s) = %v", name, err)
 		}
+
 		if m, err := delta.ReadManifest(raw); err == nil {
 			if h, _, err := m.Provinces[0].Open(); err != nil || h.Log.Size != 2 {
 				t.Errorf("Open() = %v, %v; want a head that pins two leaves", h, err)
@@ -231,6 +241,7 @@ func FuzzFile(f *testing.F) {
 	for name, raw := range samples() {
 		f.Add(name, raw)
 	}
+
 	f.Add("", delta.MarshalTruncated(truncated)[0])
 	f.Add("", manifest().Marshal()[:len(manifest().Marshal())-trust.HashSize])
 	f.Fuzz(func(t *testing.T, name string, raw []byte) {
@@ -239,15 +250,18 @@ func FuzzFile(f *testing.F) {
 		if err == nil && len(events) > 0 && !bytes.Equal(delta.MarshalTruncated(events)[0], raw) {
 			t.Error("truncated events have two encodings")
 		}
+
 		sum := sm3.Sum(raw)
 		raw = slices.Concat(raw, sum[:])
 		if p, err := delta.ReadPointer(raw); err == nil && !bytes.Equal(p.Marshal(), raw) {
 			t.Error("a pointer has two encodings")
 		}
+
 		if m, err := delta.ReadManifest(raw); err == nil {
 			for i := range m.Provinces {
 				_, _, _ = m.Provinces[i].Open()
 			}
+
 			if !bytes.Equal(m.Marshal(), raw) {
 				t.Error("a manifest has two encodings")
 			}

@@ -32,6 +32,7 @@ func must[T any](v T, err error) T {
 	if err != nil {
 		panic(fmt.Sprintf("delta: %v", err)) // the options and the types are constant
 	}
+
 	return v
 }
 
@@ -40,9 +41,11 @@ func decode(raw []byte, v any) error {
 	if err := decoding.Unmarshal(raw, v); err != nil {
 		return trust.Refuse(trust.Malformed, "%.200s", err)
 	}
+
 	if !bytes.Equal(must(encoding.Marshal(v)), raw) {
 		return trust.Refuse(trust.Malformed, "not in deterministic encoding")
 	}
+
 	return nil
 }
 
@@ -58,13 +61,16 @@ func decodeSummed(what string, raw []byte, limit int, v any) error {
 	if len(raw) > limit {
 		return trust.Refuse(trust.TooLarge, "%d bytes, want at most %d", len(raw), limit)
 	}
+
 	end := len(raw) - trust.HashSize
 	if end < 0 || sm3.Sum(raw[:end]) != trust.Digest(raw[end:]) {
 		return trust.Refuse(trust.DigestMismatch, "wrong checksum: the file is truncated or damaged")
 	}
+
 	if err := cborversion.Check(what, raw[:end], FormatVersion); err != nil {
 		return err
 	}
+
 	return decode(raw[:end], v)
 }
 
@@ -77,6 +83,7 @@ func (d Digests) MarshalBinary() ([]byte, error) {
 	for i := range d {
 		raw = append(raw, d[i][:]...)
 	}
+
 	return raw, nil
 }
 
@@ -86,12 +93,15 @@ func (d *Digests) UnmarshalCBOR(item []byte) error {
 	if err := decoding.Unmarshal(item, &raw); err != nil {
 		return err
 	}
+
 	if len(raw)%trust.HashSize != 0 {
 		return fmt.Errorf("digests of %d bytes", len(raw))
 	}
+
 	for digest := range slices.Chunk(raw.Bytes(), trust.HashSize) {
 		*d = append(*d, trust.Digest(digest))
 	}
+
 	return nil
 }
 
@@ -106,11 +116,13 @@ func (l *Leaves) UnmarshalCBOR(item []byte) error {
 	if err := decoding.Unmarshal(item, (*[][]byte)(l)); err != nil {
 		return err
 	}
+
 	for _, leaf := range *l {
 		if len(leaf) < minLeafBytes || len(leaf) > statuslog.MaxLeafBytes {
 			return fmt.Errorf("a leaf of %d bytes", len(leaf))
 		}
 	}
+
 	return nil
 }
 
@@ -119,5 +131,6 @@ func (l Leaves) Bytes() (n int) {
 	for _, leaf := range l {
 		n += len(leaf)
 	}
+
 	return n
 }

@@ -50,10 +50,12 @@ func ReadPointer(raw []byte) (*Pointer, error) {
 	if err := decodeSummed("pointer", raw, maxPointerBytes, &f); err != nil {
 		return nil, err
 	}
+
 	if f.Base > statuslog.MaxNumber {
 		return nil, trust.Refuse(trust.Malformed, "pointer to base %d, want at most %d",
 			f.Base, uint64(statuslog.MaxNumber))
 	}
+
 	return &Pointer{f.Series, f.Base, f.Written}, nil
 }
 
@@ -100,6 +102,7 @@ func (m *Manifest) Name() string {
 	if m.Base {
 		return BaseName(m.Series, m.Number)
 	}
+
 	return DeltaName(m.Series, m.Number)
 }
 
@@ -113,9 +116,11 @@ func ReadManifest(raw []byte) (*Manifest, error) {
 	if err := decodeSummed("manifest", raw, MaxManifestBytes, m); err != nil {
 		return nil, err
 	}
+
 	if err := m.check(); err != nil {
 		return nil, err
 	}
+
 	return m, nil
 }
 
@@ -125,6 +130,7 @@ func ReadNamed(name string, raw []byte) (*Manifest, error) {
 	if err == nil && m.Name() != name {
 		return nil, trust.Refuse(trust.DigestMismatch, "the file has the content of %s", m.Name())
 	}
+
 	return m, err
 }
 
@@ -140,20 +146,25 @@ func (m *Manifest) check() error {
 		return trust.Refuse(trust.Malformed, "%d national lists from %d with %d payloads and %d rivals",
 			len(n.Lists), n.First, len(n.Payloads), len(n.Rivals))
 	}
+
 	inline := 0
 	for i := range m.Provinces {
 		p := &m.Provinces[i]
 		if err := p.check(m.Base); err != nil {
 			return err
 		}
+
 		if i > 0 && m.Provinces[i-1].Code >= p.Code {
 			return trust.Refuse(trust.Malformed, "%s after %s", p.Code, m.Provinces[i-1].Code)
 		}
+
 		inline += p.Leaves.Bytes()
 	}
+
 	if inline > MaxInlineBytes {
 		return trust.Refuse(trust.TooLarge, "leaves of %d bytes, want at most %d", inline, MaxInlineBytes)
 	}
+
 	return nil
 }
 
@@ -161,6 +172,7 @@ func (p *Province) check(base bool) error {
 	if _, err := trust.ParseProvince(string(p.Code)); err != nil {
 		return trust.Refuse(trust.Malformed, "%.20q is not a province", p.Code)
 	}
+
 	switch {
 	case base && (p.From > 0 || len(p.Leaves) > 0):
 		return trust.Refuse(trust.Malformed, "a base with new leaves of %s", p.Code)
@@ -170,6 +182,7 @@ func (p *Province) check(base bool) error {
 		len(p.Truncated) > MaxTruncatedDocuments:
 		return trust.Refuse(trust.TooLarge, "a field of %s exceeds its limit", p.Code)
 	}
+
 	return nil
 }
 
@@ -184,6 +197,7 @@ func (p *Province) Open() (h *head.Document, edge []statuslog.Node, err error) {
 	if h, err = head.ReadCompact(p.Head); err != nil {
 		return nil, nil, err
 	}
+
 	size := h.Log.Size
 	edge = EdgeOf(size)
 	if h.Province != p.Code ||
@@ -192,18 +206,22 @@ func (p *Province) Open() (h *head.Document, edge []statuslog.Node, err error) {
 		(len(p.Leaves) > 0 && p.From+uint64(len(p.Leaves)) != size) {
 		return nil, nil, trust.Refuse(trust.Malformed, "the entry of %s does not fit its head", p.Code)
 	}
+
 	root := statuslog.EmptyRoot()
 	for i, hash := range slices.Backward(p.Edge) {
 		edge[i].Hash = hash
 		if i < len(edge)-1 {
 			hash = statuslog.NodeHash(hash, root)
 		}
+
 		root = hash
 	}
+
 	if root != h.Log.Root {
 		return nil, nil, trust.Refuse(trust.RootMismatch, "the subtrees of %s give root %s, its head pins %s",
 			p.Code, root.Short(), h.Log.Root.Short())
 	}
+
 	return h, edge, nil
 }
 
@@ -214,5 +232,6 @@ func EdgeOf(size uint64) (edge []statuslog.Node) {
 		edge = append(edge, statuslog.Node{Level: level, Index: from >> level})
 		from += 1 << level
 	}
+
 	return edge
 }

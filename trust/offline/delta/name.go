@@ -104,6 +104,7 @@ func ParseName(name string) (Name, error) {
 		v, _ := strconv.ParseUint(fields[i], 10, 53)
 		return v
 	}
+
 	n := Name{Kind: KindPointer}
 	switch { // a field that does not parse gives another spelling
 	case len(fields) == 2 && (extension == "base" || extension == "delta"):
@@ -112,6 +113,7 @@ func ParseName(name string) (Name, error) {
 		if extension == "base" {
 			n.Kind = KindBase
 		}
+
 		series, _ := hex.DecodeString(fields[0])
 		copy(n.Series[:], series)
 	case len(fields) == 1 && extension == "doc":
@@ -126,9 +128,11 @@ func ParseName(name string) (Name, error) {
 			n.Province = code
 		}
 	}
+
 	if n.String() != name {
 		return Name{}, trust.Refuse(trust.Malformed, "%.40q is not the name of a file", name)
 	}
+
 	return n, nil
 }
 
@@ -138,6 +142,7 @@ func Check(name string, raw []byte) error {
 	if err != nil {
 		return err
 	}
+
 	switch n.Kind {
 	case KindBase, KindDelta:
 		_, err = ReadNamed(name, raw)
@@ -148,5 +153,6 @@ func Check(name string, raw []byte) error {
 	default:
 		_, err = ReadPointer(raw)
 	}
+
 	return err
 }

@@ -36,6 +36,7 @@ func ReadDocument(digest trust.Digest, raw []byte) (document []byte, err error) 
 	if err == nil {
 		document, err = io.ReadAll(io.LimitReader(r, MaxDocumentBytes+1))
 	}
+
 	switch {
 	case err != nil:
 		return nil, trust.Refuse(trust.DigestMismatch, "the file is truncated or damaged: %v", err)
@@ -44,6 +45,7 @@ func ReadDocument(digest trust.Digest, raw []byte) (document []byte, err error) 
 	case sm3.Sum(document) != digest:
 		return nil, trust.Refuse(trust.DigestMismatch, "the file has another document")
 	}
+
 	return document, nil
 }
 
@@ -62,19 +64,23 @@ func ReadSubtree(n statuslog.Node, raw []byte) (*Subtree, error) {
 	if limit := (Name{Kind: KindSubtree}).Limit(); len(raw) > limit {
 		return nil, trust.Refuse(trust.TooLarge, "%d bytes, want at most %d", len(raw), limit)
 	}
+
 	s := new(Subtree)
 	if err := decode(raw, s); err != nil {
 		return nil, err
 	}
+
 	switch roots := uint64(len(s.Roots)); {
 	case roots == 0 && uint64(len(s.Leaves)) == 1<<n.Level:
 	case len(s.Leaves) > 0 || roots < 2 || roots > 1<<min(Stride, n.Level) || bits.OnesCount64(roots) != 1:
 		return nil, trust.Refuse(trust.Malformed, "a subtree of level %d with %d leaves and %d roots",
 			n.Level, len(s.Leaves), roots)
 	}
+
 	if s.Root(n, n.Level, n.Index) != n.Hash {
 		return nil, trust.Refuse(trust.DigestMismatch, "the file has another subtree")
 	}
+
 	return s, nil
 }
 
@@ -84,6 +90,7 @@ func (s *Subtree) Children(n statuslog.Node) (children []statuslog.Node) {
 	for i, hash := range s.Roots {
 		children = append(children, statuslog.Node{Level: level, Index: n.Start()>>level + uint64(i), Hash: hash})
 	}
+
 	return children
 }
 
@@ -92,6 +99,7 @@ func (s *Subtree) Lowest(n statuslog.Node) uint {
 	if len(s.Roots) == 0 {
 		return 0
 	}
+
 	return n.Level - uint(bits.TrailingZeros(uint(len(s.Roots))))
 }
 
@@ -141,8 +149,10 @@ func MarshalTruncated(events []statuslog.Entry) (documents [][]byte) {
 				Licence:   e.Licence,
 			}
 		}
+
 		documents = append(documents, must(encoding.Marshal(all)))
 	}
+
 	return documents
 }
 
@@ -152,11 +162,13 @@ func ReadTruncated(document []byte) (events []statuslog.Entry, err error) {
 	if err := decode(document, &all); err != nil {
 		return nil, err
 	}
+
 	for _, c := range all {
 		if len(c.Authority) > statuslog.MaxAuthorityBytes {
 			return nil, trust.Refuse(trust.Malformed, "a truncated event whose authority has %d bytes",
 				len(c.Authority))
 		}
+
 		events = append(events, statuslog.Entry{
 			Ref:       statuslog.EventRef{Position: c.Position, Index: c.Index},
 			Authority: c.Authority,
@@ -173,5 +185,6 @@ func ReadTruncated(document []byte) (events []statuslog.Entry, err error) {
 			},
 		})
 	}
+
 	return events, nil
 }

@@ -16,6 +16,7 @@ func ReadLayers(parts ...[]byte) (func(authority string, s trust.Subject) bool, 
 			return nil, err
 		}
 	}
+
 	return func(authority string, s trust.Subject) bool {
 		return mayContain(layers, setKey{authority, statuslog.KindCredential}, s)
 	}, nil

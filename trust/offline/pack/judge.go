@@ -41,6 +41,7 @@ func (v *Verified) doubt(c Clock) Doubt {
 		clocks := v.View().Provinces[code].Entry.ClocksOf(policy)
 		lifetime = max(lifetime, clocks.MaxHeadAge+clocks.Grace)
 	}
+
 	switch {
 	case c.Received > issued+skew || c.Received < issued-skew:
 		return ClockWrong
@@ -49,6 +50,7 @@ func (v *Verified) doubt(c Clock) Doubt {
 	case c.Now > issued+trust.Time(lifetime):
 		return ClockBeyond
 	}
+
 	return ""
 }
 
@@ -60,15 +62,18 @@ func (v *Verified) doubt(c Clock) Doubt {
 func (v *Verified) Judge(r verdict.Request, c Clock) (*verdict.Verdict, error) {
 	v.judging.Lock()
 	defer v.judging.Unlock()
+
 	v.failure = nil
 	out := v.judge(r, c)
 	for code := range v.held {
 		v.failure = cmp.Or(v.failure, v.View().Provinces[code].List.Damage())
 	}
+
 	if v.failure != nil {
 		v.view.Store(v.newView()) // the old one would pass over a bad list from now on
 		return nil, v.failure
 	}
+
 	return out, nil
 }
 
@@ -83,18 +88,22 @@ func (v *Verified) judge(r verdict.Request, c Clock) *verdict.Verdict {
 	if in.ClockInDoubt && in.ValidAt.IsZero() {
 		in.ValidAt = v.manifest.Issued
 	}
+
 	parsed, err := formats.ReadAs(r.Credential, r.As, in.Budget)
 	if err != nil {
 		return verdict.Unreadable(v.View(), err, in)
 	}
+
 	out := verdict.Judge(v.View(), statuses{v}, parsed, in)
 	if out.Has(verdict.StaleAccepted) && out.Issuer != nil && !v.packedFresh(out.Issuer.Province) {
 		r.AcceptStale = false
 		return v.judge(r, c)
 	}
+
 	if in.ClockInDoubt {
 		out.Evidence.Head = nil // its age is unknown
 	}
+
 	return out
 }
 
@@ -142,6 +151,7 @@ func (v *Verified) Summary(c Clock) Summary {
 		if s.Doubt == "" && v.packedFresh(code) {
 			freshness = v.View().Age(code, c.Now).Freshness
 		}
+
 		s.Provinces = append(s.Provinces, ProvinceSummary{
 			Province:    code,
 			NameZH:      p.Entry.NameZH,
@@ -152,5 +162,6 @@ func (v *Verified) Summary(c Clock) Summary {
 			Subjects:    held.Subjects,
 		})
 	}
+
 	return s
 }

@@ -34,14 +34,17 @@ func ListPart(raw []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	l := binaryList{Payload: e.Payload}
 	for _, s := range e.Signatures {
 		l.Signatures = append(l.Signatures, binarySignature{KeyID: s.KeyID, Sig: s.Sig})
 	}
+
 	plain, err := encode(l)
 	if err != nil {
 		return nil, err
 	}
+
 	var part bytes.Buffer
 	w, _ := flate.NewWriter(&part, flate.DefaultCompression) // the level is valid
 	_, err = w.Write(plain)
@@ -55,18 +58,22 @@ func readListPart(part []byte) ([]byte, error) {
 	if err != nil {
 		return nil, trust.Refuse(trust.Malformed, "offline pack: %v", err)
 	}
+
 	var l binaryList
 	if err := decode(plain, &l); err != nil {
 		return nil, err
 	}
+
 	e := dsse.Envelope{PayloadType: list.PayloadType, Payload: l.Payload}
 	for _, s := range l.Signatures {
 		e.Signatures = append(e.Signatures, dsse.Signature{KeyID: s.KeyID, Sig: s.Sig})
 	}
+
 	raw, err := e.Marshal()
 	if err != nil {
 		return nil, trust.Refuse(trust.Malformed, "offline pack: %v", err)
 	}
+
 	return raw, nil
 }
 
@@ -98,21 +105,26 @@ func (v *Verified) indexOf(part Ref, entry *national.Province) (*index, error) {
 	if x := readIndex(stored); err == nil && x != nil && x.Name == name {
 		return x, nil
 	}
+
 	raw, err := load(v.store, part, readListPart)
 	if err != nil {
 		return nil, err
 	}
+
 	d, err := list.Read(raw)
 	if err != nil {
 		return nil, err
 	}
+
 	if err := d.CheckSigned(entry); err != nil {
 		return nil, err
 	}
+
 	x := &index{Name: name, Summary: *d.Summary(), Findings: list.FindLazily(d, entry, v.national.Roots)}
 	if stored, err = encode(x); err != nil {
 		return nil, err
 	}
+
 	return x, v.store.Put(name, binary.BigEndian.AppendUint32(stored, crc32.ChecksumIEEE(stored)))
 }
 
@@ -125,6 +137,7 @@ func readIndex(stored []byte) *index {
 		decode(stored[:end], x) != nil {
 		return nil
 	}
+
 	return x
 }
 

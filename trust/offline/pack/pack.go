@@ -64,6 +64,7 @@ func (m *Manifest) Parts() []Ref {
 	for _, p := range m.Provinces {
 		all = append(append(all, p.List), p.Layers...)
 	}
+
 	seen := map[trust.Digest]bool{}
 	return slices.DeleteFunc(all, func(r Ref) bool {
 		again := seen[r.Digest]
@@ -81,6 +82,7 @@ func (m *Manifest) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if base64.StdEncoding.EncodedLen(len(payload)) > MaxManifest-framing ||
 		slices.ContainsFunc(m.Parts(), func(r Ref) bool { return r.Size > MaxPart }) {
 		return nil, trust.Refuse(
@@ -88,6 +90,7 @@ func (m *Manifest) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
 			"offline pack: its manifest or a part is too large; choose fewer provinces or authorities",
 		)
 	}
+
 	return format.Sign(payload, key)
 }
 
@@ -96,15 +99,19 @@ func readManifest(signed []byte) (e *dsse.Envelope, m Manifest, err error) {
 	if e, err = format.Parse(signed); err != nil {
 		return e, m, err
 	}
+
 	if err := cborversion.Check("offline pack", e.Payload, FormatVersion); err != nil {
 		return e, m, err
 	}
+
 	if err := decode(e.Payload, &m); err != nil {
 		return e, m, err
 	}
+
 	if len(m.National) == 0 {
 		return e, m, trust.Refuse(trust.Malformed, "offline pack: it names no national list")
 	}
+
 	return e, m, nil
 }
 
@@ -112,6 +119,7 @@ func checkSize(raw []byte, limit int) error {
 	if len(raw) > limit {
 		return trust.Refuse(trust.TooLarge, "offline pack: %d bytes, want at most %d", len(raw), limit)
 	}
+
 	return nil
 }
 
@@ -120,6 +128,7 @@ func encode(v any) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return mode.Marshal(v)
 }
 
@@ -128,8 +137,10 @@ func decode(raw []byte, v any) error {
 	if err := cbor.Unmarshal(raw, v); err != nil {
 		return trust.Refuse(trust.Malformed, "offline pack: %v", err)
 	}
+
 	if again, err := encode(v); err != nil || !bytes.Equal(again, raw) {
 		return trust.Refuse(trust.Malformed, "offline pack: the encoding is not canonical")
 	}
+
 	return nil
 }

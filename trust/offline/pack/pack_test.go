@@ -73,9 +73,11 @@ func (f *fixture) addNational(raws ...[]byte) {
 }
 
 func (f *fixture) signed() []byte { return trusttest.Must(f.Sign(f.province.HeadKey())) }
+
 func (f *fixture) verify() (*pack.Verified, error) {
 	return pack.Verify(f.signed(), packtest.Store(f.parts))
 }
+
 func (f *fixture) verified() *pack.Verified { return trusttest.Must(f.verify()) }
 
 // answer returns the manifest with all its parts.
@@ -84,6 +86,7 @@ func (f *fixture) answer() []byte {
 	for _, ref := range f.Parts() {
 		parts = append(parts, f.parts[ref.Digest])
 	}
+
 	return trusttest.Must(pack.Answer(f.signed(), parts))
 }
 
@@ -97,6 +100,7 @@ func codeOf(err error) trust.RefusalCode {
 	if refusal, ok := trust.AsRefusal(err); ok {
 		return refusal.Code
 	}
+
 	return ""
 }
 
@@ -165,10 +169,12 @@ func TestClocks(t *testing.T) {
 		if s := p.Summary(c.clock); s.Doubt != c.doubt || s.Provinces[0].Freshness != c.freshness {
 			t.Errorf("%s: Summary() = %+v, want doubt %q and %s", c.name, s, c.doubt, c.freshness)
 		}
+
 		want := verdict.Valid
 		if c.doubt != "" {
 			want = verdict.Indeterminate
 		}
+
 		v := judge(p, f.good, c.clock)
 		if v.Result != want || v.Has(verdict.StaleAccepted) != (c.freshness == "stale") {
 			t.Errorf("%s: Judge() = %s %v, want %s on %s data", c.name, v.Result, v.Reasons, want, c.freshness)
@@ -182,6 +188,7 @@ func TestDamageIsRefused(t *testing.T) {
 		if _, err := packtest.Open(raw[:i]); codeOf(err) != trust.Malformed {
 			t.Fatalf("Verify(%d of %d bytes) = %v, want malformed", i, len(raw), err)
 		}
+
 		if i%37 == 0 || i > len(raw)-60 { // the set is at the end
 			changed := bytes.Clone(raw)
 			changed[i] ^= 1
@@ -258,13 +265,16 @@ func TestCompromisedProvince(t *testing.T) {
 		e.Since = now
 		e.Compromised = new(stolen.Heads[0].Compromise())
 	}).Raw)
+
 	if _, err := f.verify(); codeOf(err) != trust.WrongSuccession {
 		t.Errorf("Verify(a later head) = %v, want %s", err, trust.WrongSuccession)
 	}
+
 	f.part.Head = stolen.Heads[0].Raw
 	if err := f.verified().CheckFollows(before); err != nil {
 		t.Errorf("CheckFollows(back to the pinned head) = %v, want nil", err)
 	}
+
 	f.Signer = stolen.Code
 	f.province = stolen
 	if _, err := f.verify(); codeOf(err) != trust.BadSignature {
@@ -297,6 +307,7 @@ func TestRecognizesCodes(t *testing.T) {
 	f.addNational(f.world.NextNational(func(l *national.List) {
 		l.Provinces[0].CodeStarts = []pattern.Grant{{Start: app.Start, Kind: app.Kind}}
 	}).Raw)
+
 	f.setList(f.province.NextList(func(l *list.List) { l.Codes = []pattern.Pattern{app} }))
 	f.part.Head = f.province.NextHead(now, nil).Raw
 	for _, name := range []string{app.Name, ""} { // without the province's list, the grant still names the home
@@ -305,6 +316,7 @@ func TestRecognizesCodes(t *testing.T) {
 		if !v.Has(verdict.CodeNeedsHome) || len(c) != 1 || c[0].Province != f.province.Code || c[0].Name != name {
 			t.Errorf("Judge() = %v with %v, want code-needs-home and %q of %s", v.Reasons, c, name, f.province.Code)
 		}
+
 		f.Provinces = nil
 	}
 }
@@ -315,10 +327,12 @@ func TestTheCatalogueHoldsOffline(t *testing.T) {
 		f.world.NextNational(func(l *national.List) {
 			l.Catalogue = national.Catalogue{{Code: "licence", NameZH: "示例证", DefinedBy: "示例部", Sensitive: true}}
 		})
+
 		d := f.province.NextList(func(l *list.List) {
 			l.Counter = []list.CounterFields{{Type: "licence", Fields: []string{"等级"}}}
 			l.OpenedTypes = opened
 		})
+
 		f.addNational(f.world.National().Raw)
 		f.setList(d)
 		f.part.Head = f.province.NextHead(now, nil).Raw

@@ -21,6 +21,7 @@ func namesOf(refs []Ref) (names []trust.Digest) {
 	for _, ref := range refs {
 		names = append(names, ref.Digest)
 	}
+
 	return names
 }
 
@@ -64,6 +65,7 @@ func load[T any](store Store, ref Ref, parse func([]byte) (T, error)) (content T
 	default:
 		return parse(raw)
 	}
+
 	return content, &PartError{Digest: ref.Digest, Err: err}
 }
 
@@ -94,24 +96,29 @@ func Receive(raw []byte) (signed []byte, pinned []Ref, arrived Parts, _ error) {
 	if err := checkSize(raw, maxAnswer); err != nil {
 		return nil, nil, nil, err
 	}
+
 	if err := decode(raw, &a); err != nil {
 		return nil, nil, nil, err
 	}
+
 	_, m, err := readManifest(a.Manifest)
 	if err != nil {
 		return nil, nil, nil, err
 	}
+
 	pinned = m.Parts()
 	all := Parts{}
 	for _, part := range a.Parts {
 		all.Add(part)
 	}
+
 	if arrived = all.only(namesOf(pinned)); len(arrived) != len(a.Parts) {
 		return nil, nil, nil, trust.Refuse(
 			trust.DigestMismatch,
 			"offline pack: a part is not the one that the manifest pins",
 		)
 	}
+
 	return a.Manifest, pinned, arrived, nil
 }
 
@@ -133,5 +140,6 @@ func (p Parts) only(names []trust.Digest) Parts {
 			kept[name] = part
 		}
 	}
+
 	return kept
 }

@@ -60,6 +60,7 @@ func TestOnlyNeededPartsAreRead(t *testing.T) {
 				after, got, want)
 		}
 	}
+
 	expect("opening", false, false, false)
 	judge(v, elsewhere, rightClock)
 	expect("a credential of the second province", false, false, true)
@@ -86,9 +87,11 @@ func TestBadPartsGiveNoVerdict(t *testing.T) {
 					t.Fatalf("Judge() = %v, %v, want no verdict and %s for part %s", got, err, want, ref.Digest.Short())
 				}
 			}
+
 			if got := judge(v, elsewhere, rightClock); got.Result != verdict.Valid {
 				t.Errorf("another province's credential is %s %v, want valid", got.Result, got.Reasons)
 			}
+
 			f.parts[ref.Digest] = good
 			if got := judge(v, f.revoked, rightClock); !got.Has(verdict.StatusMayHaveChanged) {
 				t.Errorf("with the part restored: %s %v, want %s",
@@ -160,12 +163,15 @@ func TestDownload(t *testing.T) {
 				return pack.Answer(f.signed(), [][]byte{f.parts[ref.Digest]})
 			}
 		}
+
 		return pack.Answer(f.signed(), nil)
 	}
+
 	_, first, err := packtest.Download(nil, oneAtATime)
 	if err != nil || requests != 3 {
 		t.Fatalf("Download() = %v after %d requests, want nil after 3", err, requests)
 	}
+
 	dropped := f.part.Layers[0].Digest
 	f.part.Layers = nil
 	requests = 0
@@ -174,6 +180,7 @@ func TestDownload(t *testing.T) {
 		t.Errorf("an update: %v after %d requests, want nil after 1, and the unused part only in the old pack",
 			err, requests)
 	}
+
 	for want, parts := range map[trust.RefusalCode][][]byte{
 		trust.Incomplete:     nil,
 		trust.DigestMismatch: {[]byte("not pinned")},

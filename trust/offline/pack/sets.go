@@ -70,11 +70,13 @@ func (h *History) Record(authority string, kind statuslog.Kind, s trust.Subject,
 	if h.changes == nil {
 		h.changes = map[setKey][]change{}
 	}
+
 	key := setKey{authority, kind}
 	c := change{prefix: golomb.Prefix(s), at: uint32(at), step: -1}
 	if joined {
 		c.step = 1
 	}
+
 	h.changes[key] = append(h.changes[key], c)
 }
 
@@ -86,6 +88,7 @@ func (h *History) Layers() [][]Set {
 	byName := func(a, b setKey) int {
 		return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.authority, b.authority))
 	}
+
 	for _, key := range slices.SortedFunc(maps.Keys(h.changes), byName) {
 		for i, set := range split(h.changes[key], ends) {
 			set.Authority = key.authority
@@ -95,6 +98,7 @@ func (h *History) Layers() [][]Set {
 			}
 		}
 	}
+
 	return layers
 }
 
@@ -113,10 +117,12 @@ func (h *History) ends() (ends []uint32) {
 			times = append(times, c.at)
 		}
 	}
+
 	slices.Sort(times)
 	for shift := bits.Len(uint(len(times))) - layerBits; shift >= minStepBits; shift -= layerBits {
 		ends = append(ends, times[len(times)>>shift<<shift-1])
 	}
+
 	return append(ends, math.MaxUint32)
 }
 
@@ -126,8 +132,10 @@ func split(changes []change, ends []uint32) []Set {
 		if a.prefix != b.prefix {
 			return cmp.Compare(a.prefix, b.prefix)
 		}
+
 		return cmp.Compare(a.at, b.at)
 	})
+
 	sets := make([]Set, len(ends))
 	var first golomb.Builder
 	for len(changes) > 0 {
@@ -138,6 +146,7 @@ func split(changes []change, ends []uint32) []Set {
 			for ; len(changes) > 0 && changes[0].prefix == prefix && changes[0].at <= end; changes = changes[1:] {
 				members += changes[0].step
 			}
+
 			switch is := members > 0; {
 			case is == was:
 			case i == 0:
@@ -149,6 +158,7 @@ func split(changes []change, ends []uint32) []Set {
 			}
 		}
 	}
+
 	sets[0].Count, sets[0].Code = first.Encode()
 	return sets
 }

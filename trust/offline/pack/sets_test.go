@@ -20,6 +20,7 @@ func partsOf(h *pack.History) (parts [][]byte) {
 	for _, sets := range h.Layers() {
 		parts = append(parts, trusttest.Must(pack.Layer{Sets: sets}.Marshal()))
 	}
+
 	return parts
 }
 
@@ -42,10 +43,12 @@ func TestLayersHoldTheLastState(t *testing.T) {
 			now+trust.Time(i+random.IntN(3000)),
 		)
 	}
+
 	parts := partsOf(&h)
 	if len(parts) != 3 {
 		t.Fatalf("%d layers, want 3", len(parts))
 	}
+
 	has := trusttest.Must(pack.ReadLayers(parts...))
 	members := 0
 	for a, authority := range authorities {
@@ -53,16 +56,19 @@ func TestLayersHoldTheLastState(t *testing.T) {
 			if got := has(authority, subjectOf(uint64(n))); got != want {
 				t.Fatalf("subject %d of %s is a member: %v, want %v", n, authority, got, want)
 			}
+
 			if want {
 				members++
 			}
 		}
 	}
+
 	for _, sets := range h.Layers() {
 		for _, s := range sets {
 			members -= s.Growth()
 		}
 	}
+
 	if members != 0 {
 		t.Errorf("the layers miscount the members by %d", members)
 	}
@@ -91,6 +97,7 @@ func TestSmallChangesMakeSmallUpdates(t *testing.T) {
 	for n := range uint64(loaded) {
 		h.Record("a", statuslog.KindCredential, subjectOf(n), true, now+trust.Time(n/1000))
 	}
+
 	stored := pack.Parts{}
 	fetch := func() (size int) {
 		for _, part := range partsOf(&h) {
@@ -98,8 +105,10 @@ func TestSmallChangesMakeSmallUpdates(t *testing.T) {
 				size += int(stored.Add(part).Size)
 			}
 		}
+
 		return size
 	}
+
 	first := fetch()
 	later := 0
 	for i := range uint64(updates) {
@@ -108,8 +117,10 @@ func TestSmallChangesMakeSmallUpdates(t *testing.T) {
 		for n := range uint64(4) {
 			h.Record("a", statuslog.KindCredential, subjectOf(loaded+4*i+n), true, at)
 		}
+
 		later += fetch()
 	}
+
 	if later/updates > first/100 {
 		t.Errorf("an update takes %d bytes on average, want at most a hundredth of %d", later/updates, first)
 	}
@@ -136,10 +147,12 @@ func FuzzParts(f *testing.F) {
 	for _, part := range newFixture().parts {
 		f.Add(part)
 	}
+
 	f.Fuzz(func(t *testing.T, part []byte) {
 		if _, err := pack.ReadLayers(part); err != nil && codeOf(err) == "" {
 			t.Errorf("reading a layer: %v, want a refusal", err)
 		}
+
 		if _, err := pack.ReadListPart(part); err != nil && codeOf(err) == "" {
 			t.Errorf("reading a list: %v, want a refusal", err)
 		}

@@ -26,16 +26,19 @@ func readLayer(raw []byte) (layer, error) {
 	if err := decode(raw, &l); err != nil {
 		return layer{}, err
 	}
+
 	sets := make(map[setKey]*set, len(l.Sets))
 	for _, s := range l.Sets {
 		key := setKey{s.Authority, s.Kind}
 		if sets[key] != nil || !slices.Contains(SetKinds, s.Kind) {
 			return layer{}, trust.Refuse(trust.Malformed, "offline pack: a set appears twice or has the wrong kind")
 		}
+
 		coded, err := golomb.Decode(s.Count, s.Code)
 		if err != nil {
 			return layer{}, err
 		}
+
 		added, goodAdded := readPrefixes(s.Added)
 		removed, goodRemoved := readPrefixes(s.Removed)
 		if !goodAdded || !goodRemoved {
@@ -44,8 +47,10 @@ func readLayer(raw []byte) (layer, error) {
 				"offline pack: the changes of a set are cut short or out of order",
 			)
 		}
+
 		sets[key] = &set{coded, added, removed}
 	}
+
 	return layer{sets, l.CRLs}, nil
 }
 
@@ -53,6 +58,7 @@ func readPrefixes(raw []byte) (prefixes []uint64, ok bool) {
 	for ; len(raw) >= prefixSize; raw = raw[prefixSize:] {
 		prefixes = append(prefixes, binary.BigEndian.Uint64(raw))
 	}
+
 	return prefixes, len(raw) == 0 && slices.IsSorted(prefixes)
 }
 
@@ -63,13 +69,16 @@ func mayContain(layers []layer, key setKey, subject trust.Subject) bool {
 		if s == nil {
 			continue
 		}
+
 		if _, added := slices.BinarySearch(s.added, golomb.Prefix(subject)); added || s.coded.MayContain(subject) {
 			return true
 		}
+
 		if _, removed := slices.BinarySearch(s.removed, golomb.Prefix(subject)); removed {
 			return false
 		}
 	}
+
 	return false
 }
 
@@ -90,20 +99,25 @@ func (s statuses) Events(
 		(kind == statuslog.KindCredential && len(p.Authorities) > 0 && !slices.Contains(p.Authorities, authority)) {
 		return nil, verdict.ErrNotKnownOffline
 	}
+
 	for len(p.layers) < len(p.Layers) {
 		l, err := load(s.store, p.Layers[len(p.layers)], readLayer)
 		if err != nil {
 			s.failure = err
 			return nil, err
 		}
+
 		p.layers = append(p.layers, l)
 	}
+
 	if kind == statuslog.KindCRL {
 		return crlEvent(p.layers, authority, subject), nil
 	}
+
 	if mayContain(p.layers, setKey{authority, kind}, subject) {
 		return nil, verdict.ErrMaybeRevoked
 	}
+
 	return nil, nil
 }
 
@@ -121,5 +135,6 @@ func crlEvent(layers []layer, authority string, subject trust.Subject) []statusl
 			}
 		}
 	}
+
 	return nil
 }

@@ -55,28 +55,34 @@ func open(signed []byte, store Store, readNational func([]byte) (*national.Docum
 	if err != nil {
 		return nil, err
 	}
+
 	v := &Verified{manifest: m, store: store, held: map[trust.Province]*province{}}
 	for _, ref := range m.National {
 		if err := v.addNational(ref, readNational); err != nil {
 			return nil, err
 		}
 	}
+
 	signer, listed := v.national.Province(m.Signer)
 	if !listed || national.CheckThreshold(e, MediaType, signer.HeadKeys, 1, string(m.Signer)) != nil {
 		return nil, trust.Refuse(trust.BadSignature, "offline pack: no head key of %.20q signed it", m.Signer)
 	}
+
 	if signer.InCompromisedEpoch() {
 		return nil, trust.Refuse(trust.BadSignature, "offline pack: the head keys of %s are compromised", m.Signer)
 	}
+
 	for i, p := range m.Provinces {
 		entry, listed := v.national.Province(p.Code)
 		if !listed || (i > 0 && p.Code <= m.Provinces[i-1].Code) {
 			return nil, trust.Refuse(trust.Malformed, "offline pack: province %.20q is unknown or out of order", p.Code)
 		}
+
 		if err := v.addProvince(&m.Provinces[i], entry); err != nil {
 			return nil, fmt.Errorf("checking %s: %w", p.Code, err)
 		}
 	}
+
 	v.view.Store(v.newView())
 	return v, nil
 }
@@ -86,11 +92,13 @@ func (v *Verified) addNational(ref Ref, readNational func([]byte) (*national.Doc
 	if err != nil {
 		return err
 	}
+
 	if v.national == nil {
 		err = d.CheckPinned(d.Digest)
 	} else {
 		err = d.CheckFollows(v.national)
 	}
+
 	v.national = d
 	v.chain = append(v.chain, d.Digest)
 	return err
@@ -101,17 +109,21 @@ func (v *Verified) addProvince(p *Province, entry *national.Province) error {
 	if err != nil {
 		return err
 	}
+
 	if err := CheckHead(h, entry, v.national.Policy, v.manifest.Issued); err != nil {
 		return err
 	}
+
 	x, err := v.indexOf(p.List, entry)
 	if err != nil {
 		return err
 	}
+
 	if x.Summary.Digest != h.TrustList.Digest {
 		return trust.Refuse(trust.DigestMismatch, "trust list %s, but the head pins %s",
 			x.Summary.Digest.Short(), h.TrustList.Digest.Short())
 	}
+
 	v.held[p.Code] = &province{Province: p, head: h, index: x}
 	return nil
 }
@@ -128,6 +140,7 @@ func (v *Verified) newView() *registry.View {
 		if p == nil {
 			continue
 		}
+
 		into.Head = p.head
 		into.List = v.hold(p)
 		log := p.head.Log
@@ -136,6 +149,7 @@ func (v *Verified) newView() *registry.View {
 			into.Equivocation = &registry.Evidence{Why: "stated by the signer of the offline pack"}
 		}
 	}
+
 	return registry.New(registry.View{
 		National:  n,
 		Contested: v.manifest.Contested,
@@ -158,6 +172,7 @@ func (v *Verified) Uses() []trust.Digest {
 	for _, p := range v.manifest.Provinces {
 		names = append(names, v.held[p.Code].index.Name)
 	}
+
 	return names
 }
 
@@ -173,14 +188,17 @@ func (v *Verified) CheckFollows(prev *Verified) error {
 		return trust.Refuse(trust.NotPinned, "offline pack: want one from %s that continues national list %d",
 			before.Signer, prev.national.Sequence)
 	}
+
 	if now.Issued < before.Issued {
 		return trust.Refuse(trust.Rollback, "offline pack of %s after one of %s", now.Issued, before.Issued)
 	}
+
 	for code, p := range v.held {
 		// Verify accepts only the pinned head
 		if entry, _ := v.national.Province(code); prev.held[code] == nil || entry.InCompromisedEpoch() {
 			continue
 		}
+
 		h := p.head
 		old := prev.held[code].head
 		if h.Epoch == old.Epoch && h.Sequence < old.Sequence {
@@ -188,5 +206,6 @@ func (v *Verified) CheckFollows(prev *Verified) error {
 				h.Sequence, code, old.Sequence)
 		}
 	}
+
 	return nil
 }

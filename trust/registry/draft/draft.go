@@ -39,24 +39,29 @@ func Collect(inForce *national.Document, envelopes [][]byte) []*Draft {
 			copies[e.Digest()] = append(copies[e.Digest()], e)
 		}
 	}
+
 	following := map[trust.Digest][]*national.Document{}
 	for _, same := range copies {
 		if d, err := read(same[0]); err == nil {
 			following[d.Previous] = append(following[d.Previous], d)
 		}
 	}
+
 	after := func(before *national.Document) (drafts []*Draft) {
 		for _, d := range following[before.Digest] {
 			if merged := merge(before, d, copies[d.Digest]); merged != nil {
 				drafts = append(drafts, merged)
 			}
 		}
+
 		return drafts
 	}
+
 	drafts := after(inForce)
 	for _, d := range slices.Clone(drafts) {
 		drafts = append(drafts, after(d.Document)...)
 	}
+
 	routine := map[bool]int{false: 1}
 	slices.SortFunc(drafts, func(a, b *Draft) int {
 		return cmp.Or(
@@ -65,6 +70,7 @@ func Collect(inForce *national.Document, envelopes [][]byte) []*Draft {
 			Compare(b.Document, a.Document),
 		)
 	})
+
 	return drafts
 }
 
@@ -73,6 +79,7 @@ func read(e *dsse.Envelope) (*national.Document, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return national.ReadTrusted(raw)
 }
 
@@ -81,6 +88,7 @@ func merge(before, d *national.Document, copies []*dsse.Envelope) *Draft {
 	if d.CheckContinues(before) != nil {
 		return nil
 	}
+
 	merged := &Draft{Before: before}
 	e := dsse.New(national.PayloadType, copies[0].Payload)
 	message := dsse.PAE(e.PayloadType, e.Payload)
@@ -89,6 +97,7 @@ func merge(before, d *national.Document, copies []*dsse.Envelope) *Draft {
 		if slices.Contains(merged.Signed, id) || slices.Contains(merged.Unsigned, id) {
 			continue
 		}
+
 		at := slices.IndexFunc(copies, func(c *dsse.Envelope) bool {
 			s, found := SignatureOf(c, id)
 			return found && k.Key.Verify(message, s.Sig)
@@ -97,14 +106,17 @@ func merge(before, d *national.Document, copies []*dsse.Envelope) *Draft {
 			merged.Unsigned = append(merged.Unsigned, id)
 			continue
 		}
+
 		s, _ := SignatureOf(copies[at], id)
 		merged.Signed = append(merged.Signed, id)
 		e.Signatures = append(e.Signatures, s)
 	}
+
 	var err error
 	if merged.Document, err = read(e); err != nil || among(before.Keys, merged.Signed) == 0 {
 		return nil
 	}
+
 	return merged
 }
 
@@ -114,6 +126,7 @@ func SignatureOf(e *dsse.Envelope, id trust.KeyID) (s dsse.Signature, found bool
 	if at < 0 {
 		return s, false
 	}
+
 	return e.Signatures[at], true
 }
 
@@ -124,6 +137,7 @@ func among(keys []national.Key, ids []trust.KeyID) (n int) {
 			n++
 		}
 	}
+
 	return n
 }
 
@@ -161,11 +175,13 @@ func (d *Draft) Stops() (members []trust.Province) {
 		if !listed {
 			return nil
 		}
+
 		changed := !reflect.DeepEqual(p.Compromised, was.Compromised)
 		p.Compromised = was.Compromised
 		if changed && p.RetiredHeadKeys == nil { // a compromise drops them
 			p.RetiredHeadKeys = was.RetiredHeadKeys
 		}
+
 		if was.Status == national.Admitted && p.Status == national.Suspended && len(p.History) == len(was.History)+1 {
 			p.Status = was.Status
 			p.Since = was.Since
@@ -173,12 +189,15 @@ func (d *Draft) Stops() (members []trust.Province) {
 			p.History = was.History
 			changed = true
 		}
+
 		if changed {
 			members = append(members, p.Code)
 		}
 	}
+
 	if len(national.Diff(&d.Before.List, rest)) > 0 {
 		return nil
 	}
+
 	return members
 }

@@ -27,5 +27,6 @@ func CannotComplete(d, before *national.Document, drafts []*Draft, lost []trust.
 			gone = append(gone, rival.Signed...)
 		}
 	}
+
 	return len(before.Keys)-among(before.Keys, gone) < before.Threshold
 }

@@ -58,18 +58,22 @@ func Read(raw []byte) (*File, error) {
 	if len(raw) > MaxBytes {
 		return nil, trust.Refuse(trust.TooLarge, "evidence: %d bytes, want at most %d", len(raw), MaxBytes)
 	}
+
 	f := new(File)
 	if err := strictjson.UnmarshalCore("evidence file", raw, FormatVersion, f); err != nil {
 		return nil, err
 	}
+
 	if len(f.Proofs) > MaxProofs {
 		return nil, trust.Refuse(trust.TooLarge, "evidence: %d proofs, want at most %d", len(f.Proofs), MaxProofs)
 	}
+
 	for i, p := range f.Proofs {
 		if err := p.check(); err != nil {
 			return nil, fmt.Errorf("reading proof %d: %w", i+1, err)
 		}
 	}
+
 	return f, nil
 }
 
@@ -82,16 +86,20 @@ func (p *Proof) check() error {
 	default:
 		return trust.Refuse(trust.Malformed, "kind %.20q, want %s, %s or %s", p.Kind, Heads, Leaves, NationalLists)
 	}
+
 	if (p.Kind == NationalLists) != (p.Province == "") {
 		return trust.Refuse(trust.Malformed, "a proof of kind %s with province %q", p.Kind, p.Province)
 	}
+
 	if (p.Kind == Leaves) != (p.Fork != nil) {
 		return trust.Refuse(trust.Malformed, "a fork is required for kind %s and forbidden otherwise", Leaves)
 	}
+
 	if f := p.Fork; f != nil && (len(f.A.Path) > statuslog.MaxPath || len(f.B.Path) > statuslog.MaxPath) {
 		return trust.Refuse(trust.TooLarge, "a path of %d hashes, want at most %d",
 			max(len(f.A.Path), len(f.B.Path)), statuslog.MaxPath)
 	}
+
 	return nil
 }
 
@@ -104,22 +112,27 @@ func (p *Proof) Check(n *national.Document) (why string, err error) {
 	if err := p.check(); err != nil {
 		return "", err
 	}
+
 	if p.Kind == NationalLists {
 		return p.checkLists(n)
 	}
+
 	entry, ok := n.Province(p.Province)
 	if !ok {
 		return "", trust.Refuse(trust.UnknownProvince, "%s is not in national list %d", p.Province, n.Sequence)
 	}
+
 	var heads [2]*head.Document
 	for i, raw := range [][]byte{p.A, p.B} {
 		if heads[i], err = head.Read(raw); err != nil {
 			return "", err
 		}
+
 		if err := heads[i].CheckSigned(entry); err != nil {
 			return "", err
 		}
 	}
+
 	return Contradiction(heads[0], heads[1], p.Fork)
 }
 
@@ -130,9 +143,11 @@ func Contradiction(a, b *head.Document, fork *statuslog.Fork) (why string, err e
 		if why, yes := head.Contradicts(a, b); yes {
 			return why, nil
 		}
+
 		return "", trust.Refuse(trust.Malformed, "heads %d of epoch %d and %d of epoch %d do not contradict each other",
 			a.Sequence, a.Epoch, b.Sequence, b.Epoch)
 	}
+
 	if a.Province != b.Province || a.Epoch != b.Epoch {
 		return "", trust.Refuse(
 			trust.Malformed,
@@ -140,9 +155,11 @@ func Contradiction(a, b *head.Document, fork *statuslog.Fork) (why string, err e
 			a.Epoch, a.Province, b.Epoch, b.Province,
 		)
 	}
+
 	if err := fork.Check(a.Log, b.Log); err != nil {
 		return "", err
 	}
+
 	return fmt.Sprintf(
 		"heads %d and %d pin logs with different leaves at index %d",
 		a.Sequence, b.Sequence, fork.Index,
@@ -156,23 +173,28 @@ func (p *Proof) checkLists(n *national.Document) (why string, err error) {
 			return "", err
 		}
 	}
+
 	a := lists[0]
 	b := lists[1]
 	if !a.Contradicts(b) && !b.Contradicts(a) {
 		return "", trust.Refuse(trust.Malformed, "national lists %d and %d do not contradict each other",
 			a.Sequence, b.Sequence)
 	}
+
 	for _, d := range lists {
 		if err := d.CheckSignedAfter(n); err != nil {
 			return "", err
 		}
 	}
+
 	if a.Sequence > b.Sequence {
 		a, b = b, a
 	}
+
 	other := b.Digest
 	if b.Sequence > a.Sequence {
 		other = b.Previous
 	}
+
 	return fmt.Sprintf("two national lists %d: %s and %s", a.Sequence, a.Digest, other), nil
 }

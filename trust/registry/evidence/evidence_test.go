@@ -20,6 +20,7 @@ func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
 	}
+
 	return v
 }
 
@@ -81,6 +82,7 @@ func (w *world) head(sequence uint64, leaves [][]byte, change func(*head.Head), 
 	for _, leaf := range leaves {
 		tree.Append(leaf)
 	}
+
 	h := head.Head{
 		Version:      1,
 		Province:     "310000",
@@ -94,6 +96,7 @@ func (w *world) head(sequence uint64, leaves [][]byte, change func(*head.Head), 
 	if change != nil {
 		change(&h)
 	}
+
 	return must(h.Sign(key))
 }
 
@@ -101,6 +104,7 @@ func leaves(n int, mark byte) (all [][]byte) {
 	for i := range n {
 		all = append(all, statuslog.Leaf{Position: uint64(i), Recorded: start, Signed: []byte{mark, byte(i)}}.Marshal())
 	}
+
 	return all
 }
 
@@ -108,9 +112,11 @@ func codeOf(err error) trust.RefusalCode {
 	if err == nil {
 		return ""
 	}
+
 	if r, ok := trust.AsRefusal(err); ok {
 		return r.Code
 	}
+
 	return "error"
 }
 
@@ -124,6 +130,7 @@ func TestProofs(t *testing.T) {
 	proof := func(b []byte) evidence.Proof {
 		return evidence.Proof{Kind: evidence.Heads, Province: "310000", A: first, B: b}
 	}
+
 	fork := evidence.Proof{
 		Kind:     evidence.Leaves,
 		Province: "310000",
@@ -222,15 +229,18 @@ func TestProofs(t *testing.T) {
 		if codeOf(err) != test.want || (why == "") != (err != nil) {
 			t.Errorf("%s: Check() = %q, %v, want %q", test.name, why, err, test.want)
 		}
+
 		if test.want != "" {
 			continue
 		}
+
 		raw := must((&evidence.File{Version: 1, Proofs: []evidence.Proof{test.proof}}).Marshal())
 		f, err := evidence.Read(raw)
 		if err != nil || len(f.Proofs) != 1 {
 			t.Errorf("%s: Read(Marshal()) = %v, %v, want one proof", test.name, f, err)
 			continue
 		}
+
 		if _, err := f.Proofs[0].Check(w.doc); err != nil {
 			t.Errorf("%s: Check() after Read = %v, want no error", test.name, err)
 		}
@@ -253,6 +263,7 @@ func FuzzRead(f *testing.F) {
 		if err != nil {
 			return
 		}
+
 		for _, p := range file.Proofs {
 			if _, err := p.Check(w.doc); err == nil {
 				t.Errorf("Check(%q) = no error, want a refusal: nobody signed it", raw)

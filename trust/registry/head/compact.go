@@ -76,16 +76,20 @@ func (d *Document) Compact() []byte {
 		if id.UnmarshalText([]byte(s.KeyID)) != nil {
 			return d.Raw
 		}
+
 		c.Signatures = append(c.Signatures, compactSignature{KeyID: id, Sig: s.Sig})
 	}
+
 	raw, err := c.envelope()
 	if err != nil || !bytes.Equal(raw, d.Raw) {
 		return d.Raw
 	}
+
 	carried, err := compactEncoding.Marshal(&c)
 	if err != nil {
 		return d.Raw
 	}
+
 	return carried
 }
 
@@ -95,21 +99,26 @@ func ReadCompact(carried []byte) (*Document, error) {
 	if len(carried) == 0 || carried[0] != array13 {
 		return Read(carried)
 	}
+
 	if len(carried) > MaxBytes {
 		return nil, trust.Refuse(trust.TooLarge, "compact head: %d bytes, want at most %d", len(carried), MaxBytes)
 	}
+
 	var c compact
 	if err := compactDecoding.Unmarshal(carried, &c); err != nil {
 		return nil, trust.Refuse(trust.Malformed, "compact head: %.200v", err)
 	}
+
 	again, err := compactEncoding.Marshal(&c)
 	if err != nil || !bytes.Equal(again, carried) {
 		return nil, trust.Refuse(trust.Malformed, "compact head is not in deterministic encoding")
 	}
+
 	raw, err := c.envelope()
 	if err != nil {
 		return nil, err
 	}
+
 	return Read(raw)
 }
 
@@ -128,17 +137,21 @@ func (c *compact) envelope() ([]byte, error) {
 	if len(c.Heartbeats) > 0 {
 		h.Heartbeats = c.Heartbeats
 	}
+
 	payload, err := strictjson.Marshal(&h) // Read validates it
 	if err != nil {
 		return nil, trust.Refuse(trust.Malformed, "head: %v", err)
 	}
+
 	e := dsse.New(PayloadType, payload)
 	for _, s := range c.Signatures {
 		e.Signatures = append(e.Signatures, dsse.Signature{KeyID: s.KeyID.String(), Sig: s.Sig})
 	}
+
 	raw, err := e.Marshal()
 	if err != nil {
 		return nil, trust.Refuse(trust.Malformed, "compact head: %v", err)
 	}
+
 	return raw, nil
 }

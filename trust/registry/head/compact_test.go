@@ -17,6 +17,7 @@ func TestCompactRoundTrip(t *testing.T) {
 	if err := twice.Sign(keys()[1]); err != nil {
 		t.Fatal(err)
 	}
+
 	for name, raw := range map[string][]byte{
 		"one signature":  must(first().Sign(keys()[0])),
 		"two signatures": must(twice.Marshal()),
@@ -27,10 +28,12 @@ func TestCompactRoundTrip(t *testing.T) {
 		if 2*len(carried) > len(raw) {
 			t.Errorf("%s: Compact() = %d bytes of an envelope of %d, want less than half", name, len(carried), len(raw))
 		}
+
 		again, err := head.ReadCompact(carried)
 		if err != nil {
 			t.Fatalf("%s: ReadCompact(Compact()) = %v, want no error", name, err)
 		}
+
 		if !bytes.Equal(again.Raw, raw) || again.Digest != d.Digest || !reflect.DeepEqual(again.Head, d.Head) {
 			t.Errorf("%s: ReadCompact(Compact()) = %s, want %s", name, again.Raw, raw)
 		}
@@ -57,6 +60,7 @@ func TestCompactKeepsForeignFormatting(t *testing.T) {
 	if err := other.Sign(keys()[0]); err != nil {
 		t.Fatal(err)
 	}
+
 	hinted := must(dsse.Parse(must(first().Sign(keys()[0])), head.MaxBytes))
 	hinted.Signatures[0].KeyID = "the head key"
 	for name, raw := range map[string][]byte{
@@ -68,6 +72,7 @@ func TestCompactKeepsForeignFormatting(t *testing.T) {
 		if got := d.Compact(); !bytes.Equal(got, raw) {
 			t.Errorf("%s: Compact() = %.40q, want the envelope", name, got)
 		}
+
 		if again := must(head.ReadCompact(d.Compact())); !bytes.Equal(again.Raw, raw) {
 			t.Errorf("%s: ReadCompact() = %s, want %s", name, again.Raw, raw)
 		}
@@ -80,8 +85,10 @@ func TestReadCompactIsStrict(t *testing.T) {
 		if bytes.Count(carried, []byte(old)) != 1 {
 			t.Fatalf("the compact form has %q %d times, want once", old, bytes.Count(carried, []byte(old)))
 		}
+
 		return bytes.Replace(carried, []byte(old), []byte(new), 1)
 	}
+
 	for _, test := range []struct {
 		name    string
 		carried []byte
@@ -114,6 +121,7 @@ func TestFlippedBitsOfCompact(t *testing.T) {
 		if err == nil {
 			err = d.CheckSigned(entry())
 		}
+
 		if codeOf(err) == "" || codeOf(err) == "error" {
 			t.Errorf("bit %d flipped: ReadCompact and CheckSigned = %v, want a refusal", i, err)
 		}
@@ -130,11 +138,14 @@ func FuzzReadCompact(f *testing.F) {
 			if codeOf(err) == "error" {
 				t.Errorf("ReadCompact() = %v, want a refusal", err)
 			}
+
 			return
 		}
+
 		if got := d.Compact(); carried[0] != '{' && !bytes.Equal(got, carried) {
 			t.Errorf("Compact() of what ReadCompact read = %x, want %x", got, carried)
 		}
+
 		if again := must(head.ReadCompact(d.Compact())); !bytes.Equal(again.Raw, d.Raw) {
 			t.Errorf("ReadCompact(Compact()) = %s, want %s", again.Raw, d.Raw)
 		}

@@ -32,6 +32,7 @@ func Read(raw []byte) (*Document, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	times, _ := h.readHeartbeats() // ReadPayload has checked them
 	return &Document{
 		Head:           *h,
@@ -47,14 +48,17 @@ func ReadPayload(payload []byte) (*Head, error) {
 	if len(payload) > MaxBytes {
 		return nil, trust.Refuse(trust.TooLarge, "head: %d bytes, want at most %d", len(payload), MaxBytes)
 	}
+
 	probe.Note(probe.Parse, payload)
 	h := new(Head)
 	if err := strictjson.UnmarshalCore(format.Name, payload, FormatVersion, h); err != nil {
 		return nil, err
 	}
+
 	if err := h.check(); err != nil {
 		return nil, fmt.Errorf("checking head %d of %s: %w", h.Sequence, h.Province, err)
 	}
+
 	return h, nil
 }
 
@@ -67,6 +71,7 @@ func (h *Head) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return SignPayload(payload, key)
 }
 
@@ -88,9 +93,11 @@ func (h *Head) check() error {
 	case h.NationalList.Sequence < 1:
 		return trust.BadField("nationalList", "sequence 0 names no list")
 	}
+
 	if _, err := h.readHeartbeats(); err != nil {
 		return err
 	}
+
 	return cmp.Or(h.Log.Check("log"), h.Extensions.Check())
 }
 

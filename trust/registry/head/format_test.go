@@ -20,9 +20,11 @@ func TestFormatPage(t *testing.T) {
 	if err != nil {
 		t.Fatalf("ReadCompact(the example) = %v, want no error", err)
 	}
+
 	if !strings.Contains(page, d.Digest.String()) {
 		t.Errorf("Digest = %s, which the page does not say", d.Digest)
 	}
+
 	if got := d.Compact(); !bytes.Equal(got, carried) {
 		t.Errorf("Compact() = %x, want the page's %x", got, carried)
 	}

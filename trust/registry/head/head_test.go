@@ -25,6 +25,7 @@ func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
 	}
+
 	return v
 }
 
@@ -33,6 +34,7 @@ var keys = sync.OnceValue(func() (keys [4]*sm2sig.PrivateKey) {
 	for i := range keys {
 		keys[i] = must(sm2sig.Generate(nil))
 	}
+
 	return keys
 })
 
@@ -66,6 +68,7 @@ func changed(changes ...func(*head.Head)) *head.Document {
 	for _, change := range changes {
 		change(h)
 	}
+
 	return must(head.Read(must(h.Sign(keys()[0]))))
 }
 
@@ -77,6 +80,7 @@ func codeOf(err error) trust.RefusalCode {
 	case errors.As(err, &refusal):
 		return refusal.Code
 	}
+
 	return "error"
 }
 
@@ -122,14 +126,18 @@ func TestReadIsStrict(t *testing.T) {
 		if err := e.Sign(keys()[0]); err != nil {
 			t.Fatal(err)
 		}
+
 		return must(e.Marshal())
 	}
+
 	replace := func(old, new string) []byte {
 		if strings.Count(payload, old) == 0 {
 			t.Fatalf("the payload lacks %q, want it there to be replaced", old)
 		}
+
 		return enveloped(head.PayloadType, strings.Replace(payload, old, new, 1))
 	}
+
 	for _, test := range []struct {
 		name string
 		raw  []byte
@@ -163,6 +171,7 @@ func TestFlippedBits(t *testing.T) {
 		if err == nil {
 			err = d.CheckSigned(entry())
 		}
+
 		if err == nil {
 			t.Errorf("bit %d flipped in %.30q: Read and CheckSigned = nil, want a refusal", i, raw[max(0, i/8-10):])
 		}
@@ -176,6 +185,7 @@ func TestCheckSigned(t *testing.T) {
 		e.Signatures[0].KeyID = keys()[0].Public().ID().String()
 		return must(head.Read(must(e.Marshal())))
 	}
+
 	unsigned := must(head.Read(must(dsse.New(head.PayloadType, must(first().Payload())).Marshal())))
 	for _, test := range []struct {
 		name   string
@@ -195,6 +205,7 @@ func TestCheckSigned(t *testing.T) {
 		if test.change != nil {
 			test.change(e)
 		}
+
 		if err := test.d.CheckSigned(e); codeOf(err) != test.want {
 			t.Errorf("%s: CheckSigned() = %v, want %q", test.name, err, test.want)
 		}
@@ -230,14 +241,17 @@ func FuzzRead(f *testing.F) {
 		if len(data) == 0 {
 			return
 		}
+
 		for _, raw := range [][]byte{data, must(dsse.New(head.PayloadType, data).Marshal())} {
 			d, err := head.Read(raw)
 			if err != nil {
 				if codeOf(err) == "error" {
 					t.Errorf("Read() = %v, want a refusal", err)
 				}
+
 				continue
 			}
+
 			again, err := head.ReadPayload(must(d.Payload()))
 			if err != nil || !reflect.DeepEqual(*again, d.Head) {
 				t.Errorf("reading what Payload wrote = %v, %v, want the same head", again, err)
@@ -254,11 +268,13 @@ func TestVerifyAgain(t *testing.T) {
 	if again, err := d.Verify(entry(), v); again != v {
 		t.Errorf("Verify() again = %p, %v, want the earlier result", again, err)
 	}
+
 	dropped := entry()
 	dropped.HeadKeys = dropped.HeadKeys[1:]
 	if _, err := d.Verify(dropped, v); codeOf(err) != trust.UnknownKey {
 		t.Errorf("Verify() after the key was dropped = %v, want %q", err, trust.UnknownKey)
 	}
+
 	forged := must(head.Read(must(first().Sign(keys()[2]))))
 	for _, earlier := range []*head.Verified{v, {}} {
 		if _, err := forged.Verify(e, earlier); codeOf(err) != trust.UnknownKey {
@@ -272,6 +288,7 @@ func TestVerifyAgain(t *testing.T) {
 	if codeOf(err) != trust.Rollback {
 		t.Errorf("Follow() of a later head = %v, want %q", err, trust.Rollback)
 	}
+
 	next := entry()
 	next.Epoch++
 	if _, err := v.Follow(nil, next, start, policy); codeOf(err) != trust.WrongEpoch {

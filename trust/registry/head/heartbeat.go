@@ -27,9 +27,11 @@ func EncodeHeartbeats(issued trust.Time, all []HeartbeatTimes) (b []byte) {
 			b = append(b, 0)
 			continue
 		}
+
 		b = binary.AppendUvarint(b, uint64(max(0, issued-s.Latest))+1)
 		b = binary.AppendUvarint(b, uint64(max(0, issued-s.First)))
 	}
+
 	return b
 }
 
@@ -42,17 +44,21 @@ func (h *Head) readHeartbeats() (all []HeartbeatTimes, err error) {
 		if ok = ok && size > 0 && n <= uint64(h.Issued); !ok {
 			return 0
 		}
+
 		rest = rest[size:]
 		return trust.Time(n)
 	}
+
 	for ok && len(rest) > 0 && len(all) < list.MaxHeartbeatIntervals {
 		var s HeartbeatTimes
 		if age := next(); age > 0 {
 			s = HeartbeatTimes{Latest: h.Issued - age + 1, First: h.Issued - next()}
 			ok = ok && s.First > 0
 		}
+
 		all = append(all, s)
 	}
+
 	if !ok || !bytes.Equal(EncodeHeartbeats(h.Issued, all), h.Heartbeats) {
 		return nil, trust.BadField(
 			"heartbeats",
@@ -60,5 +66,6 @@ func (h *Head) readHeartbeats() (all []HeartbeatTimes, err error) {
 			list.MaxHeartbeatIntervals,
 		)
 	}
+
 	return all, nil
 }

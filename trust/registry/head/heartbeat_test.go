@@ -22,6 +22,7 @@ func TestHeartbeatsRoundTrip(t *testing.T) {
 	if !bytes.Equal(got, want) { // as on the format's page
 		t.Errorf("EncodeHeartbeats() = %x, want %x", got, want)
 	}
+
 	for _, times := range [][]head.HeartbeatTimes{
 		few,
 		slices.Repeat([]head.HeartbeatTimes{{First: 1, Latest: 1}}, list.MaxHeartbeatIntervals),
@@ -64,6 +65,7 @@ func FuzzHeartbeats(f *testing.F) {
 		if err != nil {
 			return
 		}
+
 		for _, s := range must(head.Read(raw)).HeartbeatTimes {
 			if s != (head.HeartbeatTimes{}) && (min(s.First, s.Latest) <= 0 || max(s.First, s.Latest) > h.Issued) {
 				t.Errorf("a head of %s has the heartbeats %+v", h.Issued, s)

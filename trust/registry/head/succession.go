@@ -45,21 +45,27 @@ func (d *Document) CheckFollows(
 		return trust.Refuse(trust.FromFuture, "head %d of %s issued %s, more than %d s after %s",
 			d.Sequence, d.Province, d.Issued, policy.Skew, now)
 	}
+
 	if err := d.checkLastHead(entry); err != nil {
 		return err
 	}
+
 	if prev != nil && prev.Province != d.Province {
 		return trust.Refuse(trust.ForeignProvince, "head of %s, want of %s", d.Province, prev.Province)
 	}
+
 	if prev != nil && prev.Epoch > d.Epoch {
 		return trust.Refuse(trust.Rollback, "head of %s in epoch %d, below %d", d.Province, d.Epoch, prev.Epoch)
 	}
+
 	if prev != nil && prev.Epoch == d.Epoch {
 		return d.checkAbove(prev)
 	}
+
 	if err := d.checkLogState(entry.LogState); err != nil {
 		return err
 	}
+
 	return d.checkRise(0, entry.Joined())
 }
 
@@ -69,9 +75,11 @@ func (d *Document) checkAbove(prev *Document) error {
 	if d.Digest == prev.Digest {
 		return nil
 	}
+
 	if why, yes := Contradicts(prev, d); yes {
 		return trust.Refuse(trust.Equivocation, "%s: %s", d.Province, why)
 	}
+
 	switch {
 	case d.Sequence < prev.Sequence:
 		return trust.Refuse(trust.Rollback, "head %d of %s, below %d", d.Sequence, d.Province, prev.Sequence)
@@ -82,6 +90,7 @@ func (d *Document) checkAbove(prev *Document) error {
 		return trust.Refuse(trust.Rollback, "head %d of %s names national list %d, below %d",
 			d.Sequence, d.Province, d.NationalList.Sequence, prev.NationalList.Sequence)
 	}
+
 	return d.checkRise(prev.Sequence, prev.Issued)
 }
 
@@ -94,6 +103,7 @@ func (d *Document) checkRise(previous uint64, since trust.Time) error {
 		return trust.Refuse(trust.FastForward, "head %d of %s is %d above %d, want at most %d in %d s",
 			d.Sequence, d.Province, rise, previous, RisePerSecond*seconds, seconds)
 	}
+
 	return nil
 }
 
@@ -109,6 +119,7 @@ func (d *Document) checkLogState(start *national.LogState) error {
 		return trust.Refuse(trust.RootMismatch, "log of %s: root %s at the start of epoch %d, want %s",
 			d.Province, d.Log.Root.Short(), d.Epoch, start.Root.Short())
 	}
+
 	return nil
 }
 
@@ -141,6 +152,7 @@ func (d *Document) checkLastHead(entry *national.Province) error {
 		return trust.Refuse(trust.DigestMismatch, "last head %d of %s has digest %s, want %s",
 			d.Sequence, d.Province, d.Digest, last.Digest)
 	}
+
 	return nil
 }
 
@@ -155,9 +167,11 @@ func Contradicts(a, b *Document) (why string, yes bool) {
 	if a.Province != b.Province || a.Epoch != b.Epoch || a.Digest == b.Digest {
 		return "", false
 	}
+
 	if a.Sequence > b.Sequence {
 		a, b = b, a
 	}
+
 	switch {
 	case a.Sequence == b.Sequence:
 		return fmt.Sprintf("two heads %d: %s and %s", a.Sequence, a.Digest, b.Digest), true
@@ -182,5 +196,6 @@ func Contradicts(a, b *Document) (why string, yes bool) {
 			a.Sequence, b.Sequence, a.Log.Size, a.Log.Root, b.Log.Root,
 		), true
 	}
+
 	return "", false
 }

@@ -110,6 +110,7 @@ func TestNewEpoch(t *testing.T) {
 			}
 		}
 	}
+
 	e.Epoch = 1
 	held := changed(to(2, 5, start))
 	if err := changed().CheckFollows(held, e, start, national.DefaultPolicy()); codeOf(err) != trust.Rollback {

@@ -38,19 +38,23 @@ func (d *Document) Verify(entry *national.Province, earlier *Verified) (*Verifie
 	if d.Province != entry.Code {
 		return nil, trust.Refuse(trust.ForeignProvince, "head of %s, want of %s", d.Province, entry.Code)
 	}
+
 	if earlier != nil &&
 		earlier.doc == d &&
 		slices.ContainsFunc(entry.HeadKeys, func(k national.Key) bool { return k.Key.ID() == earlier.signer }) {
 		return earlier, nil
 	}
+
 	probe.Note(probe.Signature, d.envelope.Payload)
 	signers, err := d.envelope.Verify(PayloadType, national.PublicKeys(entry.HeadKeys), 1)
 	if errors.As(err, new(*dsse.ThresholdError)) {
 		return nil, d.whyUnsigned(entry)
 	}
+
 	if err != nil {
 		return nil, fmt.Errorf("verifying head %d of %s: %w", d.Sequence, d.Province, err)
 	}
+
 	return &Verified{doc: d, signer: signers[0]}, nil
 }
 
@@ -71,9 +75,11 @@ func (v *Verified) Follow(
 	if v.prev == prev && v.entry == entry {
 		return v, nil
 	}
+
 	if err := v.doc.CheckFollows(prev, entry, now, policy); err != nil {
 		return v, err
 	}
+
 	return &Verified{doc: v.doc, signer: v.signer, prev: prev, entry: entry}, nil
 }
 
@@ -86,5 +92,6 @@ func (d *Document) whyUnsigned(entry *national.Province) error {
 			}
 		}
 	}
+
 	return trust.Refuse(trust.UnknownKey, "head %d of %s has no signature by a listed head key", d.Sequence, d.Province)
 }

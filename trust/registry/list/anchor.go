@@ -13,6 +13,7 @@ func (a *Anchor) at() string {
 	if !validID(a.ID) {
 		return "anchors"
 	}
+
 	return "anchor " + a.ID
 }
 
@@ -21,6 +22,7 @@ func (a *Anchor) check() error {
 	if !validID(a.ID) {
 		return trust.BadField("anchors", "id %.70q, want 1 to %d of a-z, 0-9, dot and hyphen", a.ID, MaxIDBytes)
 	}
+
 	at := a.at()
 	return cmp.Or(
 		national.CheckText(at+".name", a.Name),
@@ -39,9 +41,11 @@ func checkRoles(at string, roles []Role) error {
 	if len(roles) == 0 {
 		return trust.BadField(at, "is empty")
 	}
+
 	if len(roles) == 1 && (roles[0] == RoleCopyMaker || roles[0] == RoleCA) { // they combine with no other role
 		return nil
 	}
+
 	return checkSet(at, roles, 3, func(r Role) bool {
 		return r == RoleIssuer || r == RoleSealMaker || r == RoleTimeStamp
 	})
@@ -52,16 +56,20 @@ func checkSet[T ~string](at string, members []T, max int, valid func(T) bool) er
 	if len(members) > max {
 		return trust.BadField(at, "%d entries, want at most %d", len(members), max)
 	}
+
 	seen := make(map[T]bool, len(members))
 	for _, m := range members {
 		if !valid(m) {
 			return trust.BadField(at, "%.70q is not allowed", m)
 		}
+
 		if seen[m] {
 			return trust.BadField(at, "%q appears twice", m)
 		}
+
 		seen[m] = true
 	}
+
 	return nil
 }
 
@@ -69,6 +77,7 @@ func (a *Anchor) checkStatus() error {
 	if len(a.History) > MaxHistory {
 		return trust.BadField(a.at()+".history", "%d periods, want at most %d", len(a.History), MaxHistory)
 	}
+
 	var last trust.Time
 	for _, p := range a.periods() {
 		switch {
@@ -77,11 +86,14 @@ func (a *Anchor) checkStatus() error {
 		case p.Since <= last:
 			return trust.Inconsistent(a.at(), "%s since %s, want later than %s", p.Status, p.Since, last)
 		}
+
 		if err := national.CheckReason(a.at()+".reason", p.Reason); err != nil {
 			return err
 		}
+
 		last = p.Since
 	}
+
 	compromised := !a.CompromisedSince.IsZero()
 	switch {
 	case compromised && a.LastTrustedIndex == nil:
@@ -89,6 +101,7 @@ func (a *Anchor) checkStatus() error {
 	case !compromised && a.LastTrustedIndex != nil:
 		return trust.Inconsistent(a.at(), "lastTrustedIndex without compromisedSince")
 	}
+
 	return nil
 }
 
@@ -97,6 +110,7 @@ func (a *Anchor) checkSigner() error {
 		return trust.BadField(a.at()+".statusSigner", "%.20q, want %s or %s",
 			a.StatusSigner, SignerSelf, SignerOperator)
 	}
+
 	switch c := a.StatusCoverage; {
 	case c.Kind != CoverageLog && c.Kind != CoverageNone:
 		return trust.BadField(a.at()+".statusCoverage.kind", "%.20q, want %s or %s", c.Kind, CoverageLog, CoverageNone)
@@ -110,6 +124,7 @@ func (a *Anchor) checkSigner() error {
 		return trust.BadField(a.at()+".statusCoverage.interval", "%d s, want %d to %d",
 			c.Interval, MinInterval, MaxInterval)
 	}
+
 	if a.HasRole(RoleCopyMaker) &&
 		(len(a.StatusKeys) > 0 || a.StatusSigner != SignerSelf || a.StatusCoverage.Kind != CoverageNone) {
 		return trust.Inconsistent(
@@ -117,6 +132,7 @@ func (a *Anchor) checkSigner() error {
 			"a copyMaker states no status: want no status keys, the signer self and the coverage none",
 		)
 	}
+
 	return nil
 }
 
@@ -130,11 +146,13 @@ func (a *Anchor) StatusAt(t trust.Time) (status Status, since trust.Time, reason
 	if t >= a.Since {
 		return a.Status, a.Since, a.Reason
 	}
+
 	for _, p := range slices.Backward(a.History) {
 		if t >= p.Since {
 			return p.Status, p.Since, p.Reason
 		}
 	}
+
 	return "", 0, ""
 }
 

@@ -26,6 +26,7 @@ func (a *Anchor) checkCA() error {
 			"the role ca has no compromisedSince, which would stop nothing: mark the anchors below it, or import the CRL that revokes it",
 		)
 	}
+
 	return nil
 }
 
@@ -44,6 +45,7 @@ func whyNotChained(pool *certs.Pool, c *certs.Certificate, err error) string {
 		return fmt.Sprintf("%q is not a national root; the coordinator adds one with `hutong national root add`",
 			top.SubjectText)
 	}
+
 	return fmt.Sprintf(
 		"the issuer %q is missing; put its certificate into the same file, or have the coordinator add it with `hutong national root add`",
 		top.IssuerText,
@@ -59,6 +61,7 @@ func (e *Evaluated) Revoked(n *national.Document, now trust.Time) (revoked []Ref
 			revoked = append(revoked, *r)
 		}
 	}
+
 	return revoked
 }
 
@@ -67,5 +70,6 @@ func (a *Anchored) revoked(n *national.Document, now trust.Time) *RefusedAnchor 
 	if !ok {
 		return nil
 	}
+
 	return &RefusedAnchor{ID: a.ID, Code: r.Code, Detail: r.Detail, Certificate: a.Certificate, Entry: &a.Anchor}
 }

@@ -47,10 +47,12 @@ func TestRoleCAGrantsNothing(t *testing.T) {
 	if signers := l.Signers().Authorities; len(signers) != 1 || signers[0].Code == "somebody" {
 		t.Errorf("Signers() = %v, want none for the authority of a ca", signers)
 	}
+
 	e := list.Evaluate(signed(t, l), entry(), []*certs.Certificate{root()})
 	if len(e.Anchors) != 3 || len(e.Refused) != 1 || e.Refused[0].Code != trust.Contradiction {
 		t.Errorf("Evaluate() refuses %+v, want only the end entity with the role ca", e.Refused)
 	}
+
 	if a := e.Anchors[0]; a.Covers(a.Certificate) {
 		t.Error("a ca covers its own certificate")
 	}
@@ -85,6 +87,7 @@ func TestToMendOmitsWithdrawnAnchorsAndIsCached(t *testing.T) {
 	if len(got) != 1 || got[0].ID != l.Anchors[1].ID {
 		t.Fatalf("NeedCorrection() = %+v, want only anchor %s", got, l.Anchors[1].ID)
 	}
+
 	if again := held.NeedCorrection(n, start); &again[0] != &got[0] {
 		t.Error("NeedCorrection() examined the list again")
 	}

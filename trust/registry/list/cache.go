@@ -38,6 +38,7 @@ func parsedSize(text int) int { return 1024 + 4*text }
 func (c *Cache) add(anchor cached) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.used += anchor.size
 	for spare := len(c.queue); c.used > c.limit && len(c.queue) > 0; spare-- {
 		oldest := c.queue[0]
@@ -48,9 +49,12 @@ func (c *Cache) add(anchor cached) {
 				c.queue = append(c.queue, oldest)
 				continue
 			}
+
 			slot.Store(nil)
 		}
+
 		c.used -= oldest.size
 	}
+
 	c.queue = append(c.queue, anchor)
 }

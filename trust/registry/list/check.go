@@ -40,38 +40,48 @@ func (l *List) check() error {
 	if err != nil {
 		return err
 	}
+
 	if err := checkSet("completeTypes", l.CompleteTypes, MaxCredentialTypes, national.ValidType); err != nil {
 		return err
 	}
+
 	if err := checkSet("openedTypes", l.OpenedTypes, MaxCredentialTypes, national.ValidType); err != nil {
 		return err
 	}
+
 	if len(l.Anchors) > MaxAnchors {
 		return trust.BadField("anchors", "%d, want at most %d", len(l.Anchors), MaxAnchors)
 	}
+
 	keys := make(map[trust.KeyID]string)
 	crls := map[string]bool{}
 	if err := checkStatusKeys("operatorStatusKeys", l.OperatorStatusKeys, keys); err != nil {
 		return err
 	}
+
 	for i := range l.Anchors {
 		a := &l.Anchors[i]
 		if i > 0 && l.Anchors[i-1].ID >= a.ID {
 			return trust.BadField(a.at(), "follows %.64q, want unique ascending ids", l.Anchors[i-1].ID)
 		}
+
 		if err := a.check(); err != nil {
 			return err
 		}
+
 		if err := checkStatusKeys(a.at()+".statusKeys", a.StatusKeys, keys); err != nil {
 			return err
 		}
+
 		if err := a.checkCRLs(crls); err != nil {
 			return err
 		}
 	}
+
 	if k := l.EncryptionKey; k != nil && keys[k.ID()] != "" {
 		return trust.Inconsistent("encryptionKey", "also appears in %s", keys[k.ID()])
 	}
+
 	return l.checkHeartbeatIntervals()
 }
 
@@ -90,6 +100,7 @@ func (l *List) checkHead() error {
 	case l.NextUpdate <= l.Issued:
 		return trust.Inconsistent("nextUpdate", "%s is not after issued %s", l.NextUpdate, l.Issued)
 	}
+
 	return nil
 }
 
@@ -98,18 +109,22 @@ func checkSupplyPoints(points []string) error {
 	if len(points) > MaxSupplyPoints {
 		return trust.BadField("supplyPoints", "%d, want at most %d", len(points), MaxSupplyPoints)
 	}
+
 	for i, point := range points {
 		at := fmt.Sprintf("supplyPoints[%d]", i)
 		if len(point) > MaxURLBytes {
 			return trust.BadField(at, "%d bytes, want at most %d", len(point), MaxURLBytes)
 		}
+
 		if !characters.ValidHTTPS(point) {
 			return trust.BadField(at, "%.100q, want an https address without user and fragment", point)
 		}
+
 		if slices.Contains(points[:i], point) {
 			return trust.BadField(at, "%.100q appears twice", point)
 		}
 	}
+
 	return nil
 }
 
@@ -118,16 +133,20 @@ func checkStatusKeys(at string, keys []StatusKey, place map[trust.KeyID]string) 
 	if len(keys) > MaxStatusKeys {
 		return trust.BadField(at, "%d keys, want at most %d", len(keys), MaxStatusKeys)
 	}
+
 	for i, k := range keys {
 		if k.Until != nil && k.From >= *k.Until {
 			return trust.Inconsistent(fmt.Sprintf("%s[%d]", at, i), "from %d is not below until %d", k.From, *k.Until)
 		}
+
 		if other, ok := place[k.Key.ID()]; ok {
 			return trust.Inconsistent(fmt.Sprintf("%s[%d]", at, i), "key %s also appears in %s",
 				k.Key.ID().Short(), other)
 		}
+
 		place[k.Key.ID()] = at
 	}
+
 	return nil
 }
 

@@ -225,6 +225,7 @@ func enveloped(payloadType, payload string) []byte {
 			panic(err)
 		}
 	}
+
 	return must(e.Marshal())
 }
 
@@ -234,8 +235,10 @@ func TestReadIsStrict(t *testing.T) {
 		if strings.Count(payload, old) == 0 {
 			t.Fatalf("the payload lacks %q, want it there to be replaced", old)
 		}
+
 		return enveloped(list.PayloadType, strings.Replace(payload, old, new, 1))
 	}
+
 	for _, test := range []struct {
 		name string
 		raw  []byte
@@ -281,17 +284,21 @@ func FuzzRead(f *testing.F) {
 		if len(payload) == 0 {
 			return
 		}
+
 		for _, raw := range [][]byte{payload, must(dsse.New(list.PayloadType, payload).Marshal())} {
 			d, err := list.Read(raw)
 			if err != nil {
 				if codeOf(err) == "error" {
 					t.Errorf("Read() = %v, want a refusal", err)
 				}
+
 				continue
 			}
+
 			if _, err := d.Payload(); err != nil {
 				t.Errorf("Payload() of what Read took = %v, want no error", err)
 			}
+
 			e := list.Evaluate(d, entry(), nil)
 			if got := len(e.Anchors) + len(e.Refused); got != len(d.List.Anchors) {
 				t.Errorf("Evaluate() = %d anchors counted or refused, want all %d", got, len(d.List.Anchors))

@@ -29,21 +29,26 @@ func TestConformanceGenuineAnchors(t *testing.T) {
 	if err != nil {
 		t.Fatalf("no genuine certificates: %v", err)
 	}
+
 	if err := json.Unmarshal(text, &expected); err != nil {
 		t.Fatalf("reading expected.json: %v", err)
 	}
+
 	read := func(file string) []byte {
 		block, _ := pem.Decode(must(os.ReadFile(filepath.Join(dir, file))))
 		if block == nil {
 			t.Fatalf("%s holds no PEM block", file)
 		}
+
 		return block.Bytes
 	}
+
 	tried := 0
 	for _, c := range expected.Certs {
 		if c.SelfSigned || c.ProvinceCode == "" || c.ChainsTo == "" {
 			continue
 		}
+
 		tried++
 		l := list1()
 		e := entry()
@@ -65,10 +70,12 @@ func TestConformanceGenuineAnchors(t *testing.T) {
 			)
 			continue
 		}
+
 		if got.Anchors[0].Covers(must(certs.Parse(pkiOnce().leaf))) {
 			t.Errorf("%s: Covers() with empty subjects = true, want false", c.File)
 		}
 	}
+
 	if tried == 0 {
 		t.Fatal("expected.json names no provincial certificate")
 	}

@@ -48,6 +48,7 @@ func newCrowd(t *testing.T, fill func(i int, a *list.Anchor)) *crowd {
 		fill(i, &l.Anchors[i])
 		roots = append(roots, must(certs.Parse(l.Anchors[i].Certificate)))
 	}
+
 	d := signed(t, l, 0, 1)
 	c := new(crowd)
 	source := reading(d.Raw)
@@ -56,11 +57,13 @@ func newCrowd(t *testing.T, fill func(i int, a *list.Anchor)) *crowd {
 		c.payload = bytes.NewReader(payload)
 		return c
 	}
+
 	c.Province = &registry.Province{List: list.NewIndexed(source, d.Summary(), new(list.Find(d, e, roots)), roots)}
 	registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{"": c.Province}})
 	if c.List.Counting != 10 {
 		t.Fatalf("refused: %v", c.List.Refusals())
 	}
+
 	c.List.CAs()
 	c.parsed = 0
 	return c
@@ -73,6 +76,7 @@ func TestCountCoversWhatASearchParses(t *testing.T) {
 	behindCollision := newCrowd(t, func(i int, a *list.Anchor) {
 		a.Certificate = selfSigned(i, 16-min(i, 1), false).Raw
 	})
+
 	behindCollision.List.Collide(0, list.ByKey(victim[:]))
 	asCAs := newCrowd(t, func(i int, a *list.Anchor) {
 		a.Certificate = selfSigned(i, 15, true).Raw
@@ -81,6 +85,7 @@ func TestCountCoversWhatASearchParses(t *testing.T) {
 		a.CredentialTypes = nil
 		a.Formats = nil
 	})
+
 	for name, c := range map[string]*crowd{"behind a collision": behindCollision, "as CAs": asCAs} {
 		counted := c.CountCandidates(search, 128)
 		c.Candidates(search)
@@ -97,6 +102,7 @@ func TestPartitionOfParsesTheAnchorsOnce(t *testing.T) {
 		a.Certificate = selfSigned(i, 15, false, both...).Raw
 		a.CRLs = both
 	})
+
 	stranger := selfSigned(20, 16, false, both[0])
 	c.CRLPartitionOf(stranger)
 	c.parsed = 0

@@ -31,6 +31,7 @@ func (l *List) CounterFieldsOf(credentialType string) []string {
 	if !found {
 		return nil
 	}
+
 	return l.Counter[at].Fields
 }
 
@@ -41,13 +42,16 @@ func (c CounterFields) Check() error {
 	if !national.ValidType(c.Type) || len(c.Fields) == 0 {
 		return trust.BadField(at, "want a credential type and at least one field")
 	}
+
 	folded := make([]string, len(c.Fields))
 	for i, name := range c.Fields {
 		if fields.Of(name) == fields.Identifier {
 			return trust.BadField(at, "%s is the identifier, which is shown only on request", name)
 		}
+
 		folded[i] = lowerASCII(name)
 	}
+
 	return checkSet(at, folded, MaxCounterFields, func(name string) bool {
 		_, unprintable := characters.Unprintable(name)
 		return name != "" && len(name) <= maxFieldName && !characters.Spaced(name) && !unprintable
@@ -65,6 +69,7 @@ func lowerASCII(s string) string {
 		if r >= 'A' && r <= 'Z' {
 			return r + 'a' - 'A'
 		}
+
 		return r
 	}, s)
 }
@@ -73,13 +78,16 @@ func checkCounter(all []CounterFields) error {
 	if len(all) > MaxCredentialTypes {
 		return trust.BadField("counter", "%d entries, want at most %d", len(all), MaxCredentialTypes)
 	}
+
 	for i, c := range all {
 		if i > 0 && all[i-1].Type >= c.Type {
 			return trust.BadField("counter", "want unique ascending types")
 		}
+
 		if err := c.Check(); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }

@@ -9,9 +9,11 @@ func TestCounterFieldsAreChecked(t *testing.T) {
 	of := func(credentialType string, fields ...string) CounterFields {
 		return CounterFields{credentialType, fields}
 	}
+
 	if err := checkCounter([]CounterFields{of("a", "准驾车型", "address.city"), of("b", "准驾车型")}); err != nil {
 		t.Errorf("good fields: %v", err)
 	}
+
 	for name, bad := range map[string][]CounterFields{
 		"no type":        {of("", "x")},
 		"no field":       {of("a")},

@@ -21,20 +21,24 @@ func (a *Anchor) checkCRLs(all map[string]bool) error {
 	if len(a.CRLs) > MaxCRLs {
 		return trust.BadField(a.at()+".crls", "%d entries, want at most %d", len(a.CRLs), MaxCRLs)
 	}
+
 	for i, address := range a.CRLs {
 		at := fmt.Sprintf("%s.crls[%d]", a.at(), i)
 		if _, err := crladdress.Parse(address); err != nil {
 			return trust.BadField(at, "%v", err)
 		}
+
 		if slices.Contains(a.CRLs[:i], address) {
 			return trust.BadField(at, "%.100q appears twice", address)
 		}
+
 		all[address] = true
 		if len(all) > MaxCRLAddresses {
 			return trust.BadField(at, "%d including those of earlier anchors, want at most %d",
 				len(all), MaxCRLAddresses)
 		}
 	}
+
 	return nil
 }
 
@@ -47,6 +51,7 @@ func (a *Anchor) crlPoints(c *certs.Certificate) []crladdress.Point {
 	if len(points) == 0 {
 		return []crladdress.Point{crladdress.PointOf(a.CRLs[0])}
 	}
+
 	for _, named := range slices.Concat(c.CRLAlternatives()...) {
 		base, err := crladdress.Parse(named)
 		for _, address := range a.CRLs {
@@ -56,6 +61,7 @@ func (a *Anchor) crlPoints(c *certs.Certificate) []crladdress.Point {
 			}
 		}
 	}
+
 	return points
 }
 
@@ -65,5 +71,6 @@ func JoinPoints(points []crladdress.Point) crladdress.Point {
 	for _, p := range slices.Compact(slices.Sorted(slices.Values(points))) {
 		names = append(names, string(p))
 	}
+
 	return crladdress.Point(strings.Join(names, "\x00\x00"))
 }

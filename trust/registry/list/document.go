@@ -28,6 +28,7 @@ func Read(raw []byte) (*Document, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return &Document{List: *l, Digest: envelope.Digest(), Raw: bytes.Clone(raw), envelope: envelope}, nil
 }
 
@@ -36,9 +37,11 @@ func readPayload(payload []byte) (*List, error) {
 	if err := strictjson.UnmarshalCore(format.Name, payload, FormatVersion, l); err != nil {
 		return nil, err
 	}
+
 	if err := l.check(); err != nil {
 		return nil, fmt.Errorf("checking trust list %d of %s: %w", l.Number, l.Province, err)
 	}
+
 	return l, nil
 }
 
@@ -51,5 +54,6 @@ func (l *List) Sign(keys ...*sm2sig.PrivateKey) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return format.Sign(payload, keys...)
 }

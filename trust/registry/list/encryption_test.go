@@ -13,6 +13,7 @@ func TestEncryptionKey(t *testing.T) {
 	if _, err := l.Payload(); err != nil {
 		t.Errorf("Payload() with an encryption key = %v, want nil", err)
 	}
+
 	l.EncryptionKey = p.OperatorKey().Public()
 	if _, err := l.Payload(); err == nil {
 		t.Error("a status key is accepted as the encryption key")

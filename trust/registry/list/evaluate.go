@@ -83,22 +83,26 @@ func evaluate(
 			between = append(between, c)
 		}
 	}
+
 	pool := certs.NewPool(roots, between)
 	seen := deferrals{}
 	if lazily {
 		seen = newWitnesses(parsed, roots, between, work)
 	}
+
 	for i := range d.List.Anchors {
 		a := &d.List.Anchors[i]
 		if why[i] != nil {
 			e.refuse(a, nil, trust.Malformed, "certificate: "+why[i].Error())
 			continue
 		}
+
 		if err := a.checkClaims(parsed[i], entry); err != nil {
 			refusal, _ := trust.AsRefusal(err)
 			e.refuse(a, parsed[i], refusal.Code, refusal.Detail)
 			continue
 		}
+
 		path := []*certs.Certificate{parsed[i]}
 		waits := seen.canWait(parsed[i])
 		if !waits {
@@ -108,15 +112,18 @@ func evaluate(
 				if errors.Is(err, budget.ErrSpent) {
 					code = trust.TooCostly
 				}
+
 				e.refuse(a, parsed[i], code, whyNotChained(pool, parsed[i], err))
 				continue
 			}
 		}
+
 		x := anchored(a, entry.Code, path)
 		x.unverified = waits
 		e.Anchors = append(e.Anchors, x)
 		seen.add(path)
 	}
+
 	e.buildPool()
 	return e
 }
@@ -130,9 +137,11 @@ func anchored(a *Anchor, province trust.Province, path []*certs.Certificate) *An
 	if len(a.Subjects) > 0 {
 		x.subjects = make(map[string]bool, len(a.Subjects))
 	}
+
 	for _, s := range a.Subjects {
 		x.subjects[s] = true
 	}
+
 	return x
 }
 
@@ -141,14 +150,17 @@ func (a *Anchor) checkClaims(c *certs.Certificate, entry *national.Province) err
 	if len(a.Subjects) > 0 && !c.CA {
 		return trust.Inconsistent("subjects", "%d, but the certificate is not a CA certificate", len(a.Subjects))
 	}
+
 	if a.HasRole(RoleCA) && !c.CA {
 		return trust.Inconsistent("roles", "ca, but the certificate is not a CA certificate")
 	}
+
 	if !mayUse(entry, c) {
 		algorithm, ok := c.Algorithm()
 		if !ok {
 			return trust.Refuse(trust.OverClaim, "certificate: its key fits none of the admitted algorithms")
 		}
+
 		if algorithm == certs.RS256 {
 			return trust.Refuse(
 				trust.OverClaim,
@@ -156,17 +168,21 @@ func (a *Anchor) checkClaims(c *certs.Certificate, entry *national.Province) err
 				entry.Code,
 			)
 		}
+
 		return trust.Refuse(trust.OverClaim, "certificate: %s key, which %s may not use", algorithm, entry.Code)
 	}
+
 	if a.HasRole(RoleIssuer) && !entry.MayName(a.Authority) {
 		return trust.Refuse(trust.OverClaim, "authority: %q belongs elsewhere, and %s may not list it",
 			a.Authority, entry.Code)
 	}
+
 	for _, t := range a.CredentialTypes {
 		if !entry.MayGrant(t) {
 			return trust.Refuse(trust.OverClaim, "credentialTypes: %q, which %s may not grant", t, entry.Code)
 		}
 	}
+
 	return nil
 }
 
@@ -191,15 +207,19 @@ func (a *Anchored) Covers(leaf *certs.Certificate) bool {
 	if a.HasRole(RoleCA) {
 		return false
 	}
+
 	itself := leaf.Digest() == a.Certificate.Digest()
 	if itself && !leaf.CA {
 		return true
 	}
+
 	if !a.Certificate.CA || (leaf.CA && !itself) {
 		return false
 	}
+
 	if code := leaf.OrganizationCode(); code != "" && a.subjects[code] {
 		return true
 	}
+
 	return a.subjects[leaf.SubjectDigest().String()]
 }

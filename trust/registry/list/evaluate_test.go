@@ -20,8 +20,10 @@ func TestEvaluate(t *testing.T) {
 		for _, a := range e.Anchors {
 			ids = append(ids, a.ID)
 		}
+
 		return ids
 	}
+
 	for _, test := range []struct {
 		name    string
 		counts  []string
@@ -120,14 +122,17 @@ func TestEvaluate(t *testing.T) {
 				t.Errorf("%s: Refused %s has no detail, want why", test.name, r.ID)
 			}
 		}
+
 		if test.name == "another root" {
 			test.refused["a"] = trust.OverClaim
 		}
+
 		if !slices.Equal(ids(got), test.counts) ||
 			(fmt.Sprint(refused) != fmt.Sprint(test.refused) && len(refused)+len(test.refused) > 0) {
 			t.Errorf("%s: Evaluate() = %v counting and %v refused, want %v and %v",
 				test.name, ids(got), got.Refused, test.counts, test.refused)
 		}
+
 		for _, a := range got.Anchors {
 			if a.Province != e.Code || a.Path[0] != a.Certificate || len(a.Path) == 1 {
 				t.Errorf("%s: anchor %s of %s has a path of %d, want one that starts with its certificate",
@@ -174,10 +179,12 @@ func TestPathLength(t *testing.T) {
 	for _, a := range got.Anchors {
 		counts = append(counts, a.ID)
 	}
+
 	// A CA anchor issues certificates, so it counts as an intermediate.
 	if want := []string{"a-narrow", "c-under", "e-ca"}; !slices.Equal(counts, want) {
 		t.Errorf("Evaluate() = %v counting and %v refused, want %v counting", counts, got.Refused, want)
 	}
+
 	i := slices.IndexFunc(got.Refused, func(r list.RefusedAnchor) bool { return r.ID == "d-too-deep" })
 	if i < 0 || got.Refused[i].Code != trust.NotChained {
 		t.Errorf("Evaluate() refused %v, want d-too-deep among them as %s", got.Refused, trust.NotChained)
@@ -191,6 +198,7 @@ func TestSpeaksFor(t *testing.T) {
 		t.NotAfter = start + day
 		return must(certs.Parse(must(certs.Issue(rand.Reader, t, key(n).Public(), must(certs.Parse(x.ca)), key(11)))))
 	}
+
 	listed := issue(certs.Template{CommonName: "listed", OrganizationCode: "11310000MB0000000B"}, 30)
 	named := issue(certs.Template{CommonName: "named"}, 31)
 	company := issue(certs.Template{CommonName: "a company", OrganizationCode: "91310000YY"}, 32)
@@ -248,6 +256,7 @@ func TestGrants(t *testing.T) {
 			t.Errorf("%s = %v, want %v", test.name, test.got, test.want)
 		}
 	}
+
 	a.Roles = []list.Role{list.RoleSealMaker}
 	if a.IssuesType("11100001") {
 		t.Error("IssuesType() of a seal maker = true, want false")
@@ -343,6 +352,7 @@ func BenchmarkEvaluate(b *testing.B) {
 			anchor(fmt.Sprintf("m%06d", i), must(certs.Issue(rand.Reader, t, key(13).Public(), sub, key(12)))),
 		)
 	}
+
 	d := signed(b, l, 0, 1)
 	roots := []*certs.Certificate{root()}
 	for b.Loop() {
@@ -350,5 +360,6 @@ func BenchmarkEvaluate(b *testing.B) {
 			b.Fatalf("Evaluate() refused %v, want none", e.Refused[0])
 		}
 	}
+
 	b.ReportMetric(float64(b.Elapsed().Microseconds())/float64(b.N)/float64(len(l.Anchors)), "µs/anchor")
 }

@@ -14,25 +14,30 @@ func TestExpiring(t *testing.T) {
 	if len(e.Anchors) == 0 {
 		t.Fatal("no anchor of the fixture counts: the test would show nothing")
 	}
+
 	first := e.Anchors[0].Certificate.NotAfter
 	for _, a := range e.Anchors {
 		for _, c := range a.Path {
 			first = min(first, c.NotAfter)
 		}
 	}
+
 	if got := e.Indexed().Expiring(first); len(got) != 0 {
 		t.Errorf("Expiring(the last second) = %d anchors, want none: it is still in force", len(got))
 	}
+
 	got := e.Indexed().Expiring(first + 1)
 	if len(got) == 0 {
 		t.Fatal("Expiring(a second later) = no anchor, want the first that ends")
 	}
+
 	for i := range l.Anchors {
 		a := &l.Anchors[i]
 		a.History = append(a.History, list.Period{Status: a.Status, Since: a.Since})
 		a.Status = list.Withdrawn
 		a.Since = a.Since + 1
 	}
+
 	e = list.Evaluate(signed(t, l, 0, 1), entry(), []*certs.Certificate{root()})
 	if got := e.Indexed().Expiring(first + 1); len(got) != 0 {
 		t.Errorf("Expiring(of withdrawn anchors) = %d, want none", len(got))

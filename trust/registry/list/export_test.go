@@ -27,6 +27,7 @@ func (h *Indexed) Unverified() (n int) {
 			n++
 		}
 	}
+
 	return n
 }
 
@@ -37,6 +38,7 @@ func (h *Indexed) Cached() (n int) {
 			n++
 		}
 	}
+
 	return n
 }
 

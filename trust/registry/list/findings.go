@@ -55,6 +55,7 @@ func (e *Evaluated) findings(entry *national.Province) Findings {
 	if err := cmp.Or(err, err2); err != nil {
 		panic(fmt.Sprintf("list: indexing a list: %v", err)) // Read has parsed it
 	}
+
 	o, parsed := e.outcomes()
 	return Findings{
 		Version:         FindingsVersion,
@@ -83,6 +84,7 @@ func (f Findings) WithIndexOf(earlier *Findings) Findings {
 	if len(f.index()) == 0 {
 		f.Outcomes = slices.Concat(f.Outcomes, earlier.index())
 	}
+
 	return f
 }
 
@@ -101,13 +103,16 @@ func InputDigest(entry *national.Province, roots []*certs.Certificate) trust.Dig
 	for _, k := range entry.ListKeys {
 		grounds.Keys = append(grounds.Keys, k.Key.ID())
 	}
+
 	for _, root := range roots {
 		grounds.Roots = append(grounds.Roots, root.Digest())
 	}
+
 	text, err := strictjson.Marshal(grounds)
 	if err != nil {
 		panic(fmt.Sprintf("list: encoding the grounds of a trust list: %v", err)) // no field can fail
 	}
+
 	return sm3.Sum(text)
 }
 
@@ -118,11 +123,13 @@ func (f *Findings) Check(others *Findings) error {
 	if err := cmp.Or(err, err2); err != nil {
 		return err
 	}
+
 	for _, t := range []*table{ours, theirs} {
 		for i := range t.Refused {
 			t.Refused[i].Detail = ""
 		}
 	}
+
 	switch {
 	case f.ListKeysRevoked != others.ListKeysRevoked:
 		return fmt.Errorf("listKeysRevoked is %v, want %v", f.ListKeysRevoked, others.ListKeysRevoked)
@@ -132,5 +139,6 @@ func (f *Findings) Check(others *Findings) error {
 	case !bytes.Equal(f.index(), others.index()):
 		return errors.New("the index does not match the list")
 	}
+
 	return nil
 }

@@ -32,15 +32,18 @@ func sameAs(
 	if again := list.Find(d, e, roots); !reflect.DeepEqual(f, again) {
 		t.Errorf("%s: Find() twice gives different findings", name)
 	}
+
 	held := list.NewIndexed(reading(d.Raw), d.Summary(), &f, roots)
 	got := held.Evaluated()
 	if err := held.Damage(); err != nil {
 		t.Fatalf("%s: the list cannot be read from its findings: %v", name, err)
 	}
+
 	if int(f.Counting) != len(want.Anchors) || int(f.Refused) != len(want.Refused) {
 		t.Errorf("%s: findings count %d and refuse %d, want %d and %d",
 			name, f.Counting, f.Refused, len(want.Anchors), len(want.Refused))
 	}
+
 	if !reflect.DeepEqual(shown(got), shown(want)) {
 		t.Errorf("%s: the findings tell %v, want %v", name, shown(got), shown(want))
 	}
@@ -53,11 +56,14 @@ func shown(e *list.Evaluated) (lines []string) {
 		for _, c := range a.Path {
 			line += " " + c.Digest().Short()
 		}
+
 		lines = append(lines, line)
 	}
+
 	for _, r := range e.Refused {
 		lines = append(lines, fmt.Sprint(r.ID, r.Code, r.Detail, r.Certificate != nil))
 	}
+
 	return lines
 }
 
@@ -79,9 +85,11 @@ func TestGrounds(t *testing.T) {
 			t.Errorf("InputDigest() is the same with another %s", name)
 		}
 	}
+
 	if list.InputDigest(entry(), nil) == before {
 		t.Error("InputDigest() is the same with other roots")
 	}
+
 	e := entry()
 	e.NameEN = "x"
 	e.Peers = nil
@@ -107,6 +115,7 @@ func TestHeldListThatIsDamaged(t *testing.T) {
 		if err := held.Damage(); err != nil {
 			t.Errorf("%s: Damage() = %v before anybody asked for anchors", name, err)
 		}
+
 		if e := held.Evaluated(); len(e.Anchors) > 0 || held.Damage() == nil {
 			t.Errorf("%s: %d anchors, Damage() = %v; want none, and why", name, len(e.Anchors), held.Damage())
 		}
@@ -121,6 +130,7 @@ func TestHostileListCostsItsBudget(t *testing.T) {
 		template := certs.Template{CommonName: name, CA: ca, PathLen: -1, NotBefore: start, NotAfter: start + day}
 		return must(certs.Issue(rand.Reader, template, key.Public(), issuer, by))
 	}
+
 	liar := must(
 		certs.Parse(
 			must(certs.SelfSigned(rand.Reader, certs.Template{
@@ -140,6 +150,7 @@ func TestHostileListCostsItsBudget(t *testing.T) {
 			if i%2 == 0 {
 				return issue("CA", true, key(30), key(10), root())
 			}
+
 			return issue(fmt.Sprint(i), false, key(31), key(30), liar)
 		},
 	} {
@@ -149,6 +160,7 @@ func TestHostileListCostsItsBudget(t *testing.T) {
 			a := anchor(fmt.Sprintf("a%03d", i), make(i))
 			l.Anchors = append(l.Anchors, a)
 		}
+
 		d := signed(t, l, 0, 1)
 		roots := []*certs.Certificate{root()}
 		work := budget.New(list.EvaluateWork, nil)
@@ -157,6 +169,7 @@ func TestHostileListCostsItsBudget(t *testing.T) {
 		if most := budget.Work(n*n) * (budget.Signature + budget.Element); spent == 0 || spent > most {
 			t.Errorf("%s: %d anchors cost %d, want at most %d and not nothing", name, n, spent, most)
 		}
+
 		little := budget.New(spent/4, nil)
 		e := list.EvaluateWithin(d, entry(), roots, little)
 		costly := 0
@@ -165,6 +178,7 @@ func TestHostileListCostsItsBudget(t *testing.T) {
 				costly++
 			}
 		}
+
 		if little.Left() > 0 || costly == 0 || costly == n {
 			t.Errorf(
 				"%s: with a quarter of the work %d anchors are refused as too costly, and %d is left; want some, and nothing",

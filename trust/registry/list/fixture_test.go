@@ -22,6 +22,7 @@ func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
 	}
+
 	return v
 }
 
@@ -29,9 +30,11 @@ func must[T any](v T, err error) T {
 func key(n int) *sm2sig.PrivateKey {
 	keysMu.Lock()
 	defer keysMu.Unlock()
+
 	for len(keys) <= n {
 		keys = append(keys, must(sm2sig.Generate(nil)))
 	}
+
 	return keys[n]
 }
 
@@ -57,8 +60,10 @@ var pkiOnce = sync.OnceValue(func() (x pki) {
 		if issuer == nil {
 			return must(certs.SelfSigned(rand.Reader, t, key(n)))
 		}
+
 		return must(certs.Issue(rand.Reader, t, key(n).Public(), must(certs.Parse(issuer)), key(by)))
 	}
+
 	x.root = issue("root", "", true, 10, nil, 0)
 	x.ca = issue("provincial CA", "", true, 11, x.root, 10)
 	x.sub = issue("CA below", "", true, 12, x.ca, 11)
@@ -140,14 +145,17 @@ func signed(t testing.TB, l *list.List, signers ...int) *list.Document {
 	for _, n := range signers {
 		private = append(private, key(n))
 	}
+
 	raw, err := l.Sign(private...)
 	if err != nil {
 		t.Fatalf("Sign() = %v, want no error", err)
 	}
+
 	d, err := list.Read(raw)
 	if err != nil {
 		t.Fatalf("Read(what Sign returned) = %v, want no error", err)
 	}
+
 	return d
 }
 
@@ -160,5 +168,6 @@ func codeOf(err error) trust.RefusalCode {
 	case errors.As(err, &refusal):
 		return refusal.Code
 	}
+
 	return "error"
 }

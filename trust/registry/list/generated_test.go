@@ -58,6 +58,7 @@ func (s *sample) issue(name string, ca bool, n int, by *issuer) *certs.Certifica
 		t.OrganizationCode = oneOf(s, append(sampleCodes, "")...)
 		t.CRLs = someOf(s, sampleAddresses...)
 	}
+
 	t.Serial = []byte{byte(1 + s.IntN(40))}
 	var der []byte
 	if by == nil {
@@ -70,11 +71,13 @@ func (s *sample) issue(name string, ca bool, n int, by *issuer) *certs.Certifica
 			der[len(der)-1]++
 		}
 	}
+
 	c := must(certs.Parse(der))
 	s.certificates = append(s.certificates, c)
 	if ca {
 		s.cas = append(s.cas, issuer{c, n})
 	}
+
 	return c
 }
 
@@ -88,9 +91,11 @@ func newSample(t testing.TB, seed uint64) *sample {
 	for range 5 { // renewals, new keys and cross-certificates
 		s.issue(oneOf(s, "CA 1", "CA 2"), true, oneOf(s, 13, 13, 14), new(oneOf(s, s.cas...)))
 	}
+
 	for range 30 {
 		s.issue(oneOf(s, "office 1", "office 2"), false, 15+s.IntN(8), new(oneOf(s, s.cas...)))
 	}
+
 	l := list1()
 	l.Anchors = nil
 	listed := slices.Concat(s.certificates[:len(s.certificates)-4], someOf(s, s.certificates[:12]...))
@@ -98,6 +103,7 @@ func newSample(t testing.TB, seed uint64) *sample {
 	for i, c := range listed {
 		l.Anchors = append(l.Anchors, s.anchor(fmt.Sprintf("a%02d", i), c))
 	}
+
 	s.doc = signed(t, l, 0, 1)
 	return s
 }
@@ -117,6 +123,7 @@ func (s *sample) anchor(id string, c *certs.Certificate) list.Anchor {
 	if s.IntN(2) == 0 {
 		a.CRLs = someOf(s, sampleAddresses...)
 	}
+
 	switch none := (list.Coverage{Kind: list.CoverageNone}); {
 	case c.CA && s.IntN(3) == 0:
 		a.Roles = []list.Role{list.RoleCA}
@@ -132,5 +139,6 @@ func (s *sample) anchor(id string, c *certs.Certificate) list.Anchor {
 	case s.IntN(5) == 0:
 		a.StatusCoverage = none
 	}
+
 	return a
 }

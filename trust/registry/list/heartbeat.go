@@ -29,9 +29,11 @@ func (l *List) HeartbeatIntervals() (all []HeartbeatInterval) {
 			all = append(all, HeartbeatInterval{Authority: a.Authority, Interval: a.StatusCoverage.Interval})
 		}
 	}
+
 	slices.SortStableFunc(all, func(a, b HeartbeatInterval) int {
 		return cmp.Or(cmp.Compare(a.Authority, b.Authority), cmp.Compare(a.Interval, b.Interval))
 	})
+
 	return slices.CompactFunc(all, func(a, b HeartbeatInterval) bool { return a.Authority == b.Authority })
 }
 
@@ -47,5 +49,6 @@ func (l *List) checkHeartbeatIntervals() error {
 		return trust.BadField("anchors", "%d authorities have a heartbeat interval, want at most %d",
 			n, MaxHeartbeatIntervals)
 	}
+
 	return nil
 }

@@ -39,6 +39,7 @@ func TestSearchesLoadOnlyWhatTheyFind(t *testing.T) {
 		reads++
 		return s.doc.Raw, nil
 	}}, s.doc.Summary(), &f, s.roots)}
+
 	registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{"": p}})
 	unknown := &credential.Credential{KID: []byte("12345678")}
 	p.Candidates(registry.Search{Credential: unknown, Issuers: []certs.Name{"nobody"}})
@@ -49,9 +50,11 @@ func TestSearchesLoadOnlyWhatTheyFind(t *testing.T) {
 	if n < 2 || p.List.WithoutAnchors().SupplyPoints == nil || reads > 0 {
 		t.Errorf("%d candidates, and the list was read %d times; want several, and never", n, reads)
 	}
+
 	for _, a := range list.Evaluate(s.doc, s.entry, s.roots).Anchors[:2] {
 		p.Anchor(a.ID)
 	}
+
 	if reads != 1 || p.List.Cached() != 2 {
 		t.Errorf("after two anchors the list was read %d times and %d are parsed, want 1 and 2", reads, p.List.Cached())
 	}
@@ -67,11 +70,13 @@ func TestDamageAfterFirstUse(t *testing.T) {
 		kept = payload
 		return bytes.NewReader(payload)
 	}
+
 	p := &registry.Province{List: list.NewIndexed(source, s.doc.Summary(), &f, s.roots)}
 	all := list.Evaluate(s.doc, s.entry, s.roots).Anchors
 	if p.Anchor(all[0].ID) == nil {
 		t.Fatal("the intact list lacks its first anchor")
 	}
+
 	clear(kept)
 	if p.Anchor(all[1].ID) != nil || p.List.Damage() == nil || p.Anchor(all[0].ID) != nil {
 		t.Errorf("the damaged list still has anchors; Damage() = %v", p.List.Damage())
@@ -105,6 +110,7 @@ func TestFindingsWithoutIndex(t *testing.T) {
 		short.Check(&want) == nil {
 		t.Error("WithIndexOf does not reverse WithoutIndex")
 	}
+
 	want.Outcomes = slices.Clone(want.Outcomes)
 	want.Outcomes[len(short.Outcomes)+9]++
 	if again := list.Find(s.doc, s.entry, s.roots[1:]); want.Check(&again) == nil {
@@ -127,6 +133,7 @@ func FuzzFindings(f *testing.F) {
 		).Or(h.Below(root().SameSerial)).Ending(0, math.MaxInt64) {
 			a.PathAt(&national.Document{}, start+2000*day, true)
 		}
+
 		h.Evaluated()
 		h.Refusals()
 		h.Part("")

@@ -63,16 +63,19 @@ func appendIndex(b []byte, l *List, parsed []*certs.Certificate, spans []strictj
 		if c != nil {
 			r.notAfter = c.NotAfter
 		}
+
 		b = r.appendTo(b)
 		for _, t := range a.terms(c, coded) {
 			terms = append(terms, t|Term(i))
 		}
 	}
+
 	b = append(order.AppendUint32(b, uint32(len(rest))), rest...)
 	slices.Sort(terms)
 	for _, t := range slices.Compact(terms) {
 		b = order.AppendUint64(b, uint64(t))
 	}
+
 	return b
 }
 
@@ -81,6 +84,7 @@ func readIndex(b []byte, n int) (x index, _ error) {
 	if n > MaxAnchors || len(b) < n*rowSize+4 {
 		return x, fmt.Errorf("an index of %d bytes for %d anchors", len(b), n)
 	}
+
 	x.rows = b[:n*rowSize]
 	b = b[n*rowSize:]
 	size := uint64(order.Uint32(b))
@@ -88,6 +92,7 @@ func readIndex(b []byte, n int) (x index, _ error) {
 	if size > uint64(len(b)) || (uint64(len(b))-size)%termSize != 0 {
 		return x, errors.New("the index is cut off")
 	}
+
 	x.rest = b[:size]
 	x.terms = b[size:]
 	for i := range len(x.terms) / termSize {
@@ -95,11 +100,13 @@ func readIndex(b []byte, n int) (x index, _ error) {
 			return x, fmt.Errorf("term %d of the index is out of range or out of order", i)
 		}
 	}
+
 	for at := range uint32(n) {
 		if r := x.row(at); r.From < 0 || r.From > r.To || r.To > MaxBytes {
 			return x, fmt.Errorf("row %d of the index is out of range", at)
 		}
 	}
+
 	return x, nil
 }
 
@@ -111,5 +118,6 @@ func (x *index) appendFound(found []uint32, t Term) []uint32 {
 	for i := sort.Search(n, func(i int) bool { return x.term(i) >= t }); i < n && x.term(i)&^positionMask == t; i++ {
 		found = append(found, uint32(x.term(i)&positionMask))
 	}
+
 	return found
 }

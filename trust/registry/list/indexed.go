@@ -54,6 +54,7 @@ func NewIndexed(from Source, s *Summary, f *Findings, roots []*certs.Certificate
 	if from.Cache == nil {
 		from.Cache = shared
 	}
+
 	h := &Indexed{Summary: *s, Findings: *f, source: from, roots: roots}
 	h.text = sync.OnceValues(h.payload)
 	return h
@@ -71,12 +72,14 @@ func (e *Evaluated) Indexed() *Indexed {
 		for at, x := range e.items() {
 			t.slots[at].Store(x)
 		}
+
 		h.chaining.Do(func() {
 			cas, err := t.authorities(e.roots, func(at uint32) (*certs.Certificate, error) { return parsed[at], nil })
 			h.note(err)
 			h.cas.Store(cas)
 		})
 	}
+
 	return h
 }
 
@@ -87,9 +90,11 @@ func (h *Indexed) WithoutAnchors() *List {
 		if t := h.table(); t != nil {
 			h.note(strictjson.Unmarshal(t.rest, l))
 		}
+
 		h.rest.Store(l)
 		h.loaded()
 	})
+
 	return h.rest.Load()
 }
 
@@ -102,6 +107,7 @@ func (h *Indexed) Part(authority string) *List {
 			l.Anchors = append(l.Anchors, *a)
 		}
 	}
+
 	return &l
 }
 
@@ -115,6 +121,7 @@ func (h *Indexed) MayHaveCA(name certs.Name) bool {
 	if t == nil {
 		return false
 	}
+
 	_, found := slices.BinarySearch(t.Names, ByName(name))
 	return found
 }
@@ -125,18 +132,22 @@ func (h *Indexed) Evaluated() *Evaluated {
 	if h.fixed != nil {
 		return h.fixed
 	}
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	e := h.whole.Value()
 	if e == nil {
 		e = h.restoreAll()
 		h.whole = weak.Make(e)
 	}
+
 	if h.Damage() != nil {
 		return &Evaluated{
 			Document: &Document{List: List{Province: h.Province, Epoch: h.Epoch, Number: h.Number}, Digest: h.Digest},
 		}
 	}
+
 	return e
 }
 
@@ -145,15 +156,18 @@ func (h *Indexed) restoreAll() *Evaluated {
 	if t == nil {
 		return nil
 	}
+
 	d, err := Read(h.Raw())
 	if err == nil && (d.Digest != h.Digest || len(d.List.Anchors) != len(t.Of)) {
 		err = fmt.Errorf("it has digest %s and %d anchors, want %s and %d",
 			d.Digest.Short(), len(d.List.Anchors), h.Digest.Short(), len(t.Of))
 	}
+
 	h.note(err)
 	if err != nil {
 		return nil
 	}
+
 	e := &Evaluated{Document: d, roots: h.roots}
 	for at := range d.List.Anchors {
 		if x := h.restore(uint32(at), &d.List.Anchors[at]); x.anchored != nil {
@@ -162,6 +176,7 @@ func (h *Indexed) restoreAll() *Evaluated {
 			e.Refused = append(e.Refused, *x.refused)
 		}
 	}
+
 	return e
 }
 
@@ -172,6 +187,7 @@ func (h *Indexed) Raw() []byte {
 	if err != nil {
 		return nil
 	}
+
 	return raw
 }
 
@@ -191,6 +207,7 @@ func (h *Indexed) Damage() error {
 	if err := h.damage.Load(); err != nil {
 		return *err
 	}
+
 	return nil
 }
 
@@ -199,23 +216,28 @@ func (h *Indexed) Keys() (keys []*sm2sig.PublicKey) {
 	if l := h.rest.Load(); l != nil {
 		keys = (&List{OperatorStatusKeys: l.OperatorStatusKeys}).StatusSigners()
 	}
+
 	cas := h.cas.Load()
 	if cas == nil { // no anchor is loaded before them
 		return keys
 	}
+
 	for _, c := range cas.all {
 		keys = append(keys, c.SM2Key())
 	}
+
 	for at := range h.opened.slots {
 		if x := h.opened.slots[at].Load(); x != nil {
 			if x.anchored != nil {
 				keys = append(keys, x.anchored.Certificate.SM2Key())
 			}
+
 			for _, k := range x.entry.StatusKeys {
 				keys = append(keys, k.Key)
 			}
 		}
 	}
+
 	return keys
 }
 

@@ -21,6 +21,7 @@ func (h *Indexed) Issuers() []Issuer {
 	if t == nil {
 		return nil
 	}
+
 	const kindShift = 64 - kindBits
 	all := make([]Issuer, 0, len(t.Of))
 	kind := ByAuthority("") >> kindShift
@@ -31,17 +32,21 @@ func (h *Indexed) Issuers() []Issuer {
 		if term>>kindShift != kind || t.Of[at] < 0 || m&issuing == 0 || m&Watched == 0 {
 			continue
 		}
+
 		if len(all) == 0 || all[len(all)-1].Term != term {
 			all = append(all, Issuer{Term: term})
 		}
+
 		is := &all[len(all)-1]
 		if end := min(t.row(at).notAfter, t.Chains[t.Of[at]].End); is.Anchors == 0 || end > is.Until {
 			is.Until = end
 			is.longest = at
 		}
+
 		is.Anchors++
 		is.Uncovered = is.Uncovered || m&Uncovered != 0
 	}
+
 	return all
 }
 
@@ -52,6 +57,7 @@ func (h *Indexed) Longest(is Issuer) *Anchor {
 	if t == nil {
 		return nil
 	}
+
 	a, err := h.entry(t, is.longest)
 	h.note(err)
 	return a

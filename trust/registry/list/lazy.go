@@ -38,23 +38,28 @@ func newWitnesses(parsed, roots, between []*certs.Certificate, work *budget.Budg
 		if w.lacking[ca.Subject()] == nil {
 			w.lacking[ca.Subject()] = map[trust.KeyID]bool{}
 		}
+
 		w.lacking[ca.Subject()][ca.SigningKey()] = true
 	}
+
 	var worst budget.Work
 	for _, c := range parsed {
 		if c != nil {
 			worst += budget.Work(len(w.lacking[c.Issuer()])) * (budget.Element + budget.Signature)
 		}
 	}
+
 	if worst >= work.Left() {
 		return deferrals{}
 	}
+
 	for _, ca := range cas {
 		// one signature can fit two such keys, and then their order decides
 		if ca.SM2Key() == nil && len(w.lacking[ca.Subject()]) > 1 {
 			delete(w.lacking, ca.Subject())
 		}
 	}
+
 	return w
 }
 
@@ -82,5 +87,6 @@ func (t *table) chainOf(c *certs.Certificate, cas *authorities) ([]*certs.Certif
 			return chain, nil
 		}
 	}
+
 	return nil, fmt.Errorf("%w: %w", certs.ErrNoPath, c.SignatureError())
 }

@@ -34,6 +34,7 @@ func TestLazyListsAnswerLikeEvaluatedOnes(t *testing.T) {
 		if seed < 2 {
 			helds["stored, room for one"] = s.hold(found, tiny)
 		}
+
 		var group sync.WaitGroup
 		for name, h := range helds {
 			p := &registry.Province{List: h}
@@ -43,13 +44,16 @@ func TestLazyListsAnswerLikeEvaluatedOnes(t *testing.T) {
 			group.Go(c.texts)
 			group.Go(c.certificates)
 		}
+
 		group.Wait()
 		if h := helds["stored, room for one"]; h != nil && h.Cached() > 1 {
 			t.Errorf("seed %d: %d anchors are in a cache for one", seed, h.Cached())
 		}
+
 		unverified = unverified + helds["surveyed"].Unverified()
 		forged = forged + int(found.Refused-surveyed.Refused)
 	}
+
 	if unverified < 20 || forged == 0 {
 		t.Errorf("surveys left %d signatures open, %d of them bad; want 20, and some bad ones", unverified, forged)
 	}
@@ -75,6 +79,7 @@ func idsWhere(all []*list.Anchored, wanted func(*list.Anchored) bool) (ids []str
 			ids = append(ids, a.ID)
 		}
 	}
+
 	return ids
 }
 
@@ -95,6 +100,7 @@ func digests(all []*certs.Certificate) (short []string) {
 			short = append(short, d)
 		}
 	}
+
 	return short
 }
 
@@ -109,14 +115,17 @@ func (c comparison) lists() {
 			c.t.Errorf("%s: Anchor(%s) = %v, want %v", c.name, want.ID, got, want)
 			return
 		}
+
 		for _, at := range []trust.Time{start - 60*day, start, start + 15*day, start + 100*day} {
 			c.same("PathAt", digests(got.PathAt(n, at, false)), digests(want.PathAt(n, at, false)))
 			c.same("PathAt above", digests(got.PathAt(n, at, true)), digests(want.PathAt(n, at, true)))
 		}
+
 		cas = append(cas, slices.DeleteFunc(slices.Clone(want.Path), func(c *certs.Certificate) bool {
 			return !c.CA
 		})...)
 	}
+
 	for i, want := range c.e.Refused {
 		got, _ := c.p.Refused(&credential.Credential{Anchor: want.ID}, nil)
 		c.same("Refused", []any{got.ID, got.Code, h.Refusals()[i].ID, c.p.Anchor(want.ID)}, []any{
@@ -129,15 +138,18 @@ func (c comparison) lists() {
 			cas = append(cas, want.Certificate)
 		}
 	}
+
 	c.same("CAs", digests(h.CAs()), digests(cas))
 	c.exactly("Direct", h.Flagged(list.Direct), func(a *list.Anchored) bool { return a.Covers(a.Certificate) })
 	c.exactly("seal makers", h.Flagged(list.RoleSealMaker.Flag()).ListedBy(start-10*day), func(a *list.Anchored) bool {
 		status, _, _ := a.StatusAt(start - 10*day)
 		return a.HasRole(list.RoleSealMaker) && status != ""
 	})
+
 	ending := func(a *list.Anchored) bool {
 		return a.HasRole(list.RoleIssuer) && a.End() >= start && a.End() < start+30*day
 	}
+
 	got := idsWhere(slices.Collect(h.Flagged(list.RoleIssuer.Flag()).Ending(start, start+30*day)), nil)
 	c.same("Ending", slices.Sorted(slices.Values(got)), idsWhere(c.e.Anchors, ending))
 	c.same("Damage", h.Damage(), nil)
@@ -159,9 +171,11 @@ func (c comparison) texts() {
 				if a.Covers(a.Certificate) {
 					texts = append(texts, a.Certificate.OrganizationCode(), a.Certificate.SubjectDigest().String())
 				}
+
 				return a.HasRole(list.RoleIssuer) && text != "" && slices.Contains(texts, text)
 			}),
 		)
+
 		c.same(
 			"HasAuthority "+text,
 			c.p.HasAuthority(text),
@@ -169,16 +183,20 @@ func (c comparison) texts() {
 				return a.Authority == text && !a.HasRole(list.RoleCA)
 			}),
 		)
+
 		own := slices.DeleteFunc(slices.Clone(c.doc.List.Anchors), func(a list.Anchor) bool {
 			return a.Authority != text
 		})
+
 		c.same("Part "+text, h.Part(text).Anchors, own)
 	}
+
 	for _, name := range sampleTypes {
 		c.finds("ByType", h.Select(list.ByType(name)), func(a *list.Anchored) bool { return a.IssuesType(name) })
 		first := list.First(h.Select(list.ByCodes(name)).Entries(), func(a *list.Anchor) bool {
 			return a.IssuesCodes(name)
 		})
+
 		c.same("ByCodes", first != nil, registry.GrantsCodes(c.doc.List.Anchors, name))
 	}
 }
@@ -191,6 +209,7 @@ func (c comparison) certificates() {
 		c.finds("BySerial or Below", h.Select(list.BySerial(x)).Or(h.Below(x.SameSerial)), func(a *list.Anchored) bool {
 			return slices.ContainsFunc(a.Path, x.SameSerial)
 		})
+
 		c.same(
 			"CAs by name",
 			len(c.p.CAs(x.Subject())) > 0,
@@ -202,6 +221,7 @@ func (c comparison) certificates() {
 			(got != nil && (got.Point != want.Point || !slices.Equal(got.Series, want.Series))) {
 			c.t.Errorf("%s: CRLPartitionOf(%s) = %v, want %v", c.name, x.SerialText, got, want)
 		}
+
 		key := x.KeyID()
 		c.candidates(x, &[]credential.Credential{
 			{KID: key[:]}, {KID: append(key[:8:8], ^key[8])},
@@ -214,15 +234,18 @@ func (c comparison) candidates(carried *certs.Certificate, cred *credential.Cred
 	signs := func(a *list.Anchored) bool {
 		return a.Covers(a.Certificate) && registry.HintFits(cred, a.Certificate)
 	}
+
 	want := append(idsWhere(c.e.Anchors, signs), idsWhere(c.e.Anchors, func(a *list.Anchored) bool {
 		return a.Certificate.CA && len(a.Subjects) > 0 && a.Certificate.Subject() == carried.Issuer() && !signs(a)
 	})...)
+
 	search := registry.Search{Credential: cred, Issuers: []certs.Name{carried.Issuer()}}
 	c.same("Candidates", idsWhere(c.p.Candidates(search), nil), want)
 	if len(cred.KID) == list.HintSize+1 { // it fits no key, but the index knows only its start
 		c.same("CountCandidates is not too low", c.p.CountCandidates(search, 128) >= len(want), true)
 		return
 	}
+
 	c.same("CountCandidates", c.p.CountCandidates(search, 128), len(want))
 	c.same("more than one candidate", c.p.CountCandidates(search, 1) > 1, len(want) > 1)
 }
@@ -234,6 +257,7 @@ func (c comparison) partitionOf(all []*registry.CRLPartition, x *certs.Certifica
 			return p.CA == x.Issuer() && wanted(p)
 		})
 	}
+
 	listed := idsWhere(c.e.Anchors, func(a *list.Anchored) bool { return a.Certificate.SameSerial(x) })
 	if len(listed) > 0 {
 		for _, id := range listed {
@@ -242,12 +266,15 @@ func (c comparison) partitionOf(all []*registry.CRLPartition, x *certs.Certifica
 				return p
 			}
 		}
+
 		return nil
 	}
+
 	for _, point := range append([]crladdress.Point{list.JoinPoints(x.CRLPoints())}, x.CRLPoints()...) {
 		if p := first(func(p *registry.CRLPartition) bool { return p.Point == point }); p != nil {
 			return p
 		}
+
 		addressed := func(address string) bool { return crladdress.PointOf(address) == point }
 		p := first(func(p *registry.CRLPartition) bool {
 			return slices.Contains(p.Anchors[0].CRLPoints(), point) && slices.ContainsFunc(p.Addresses, addressed)
@@ -256,5 +283,6 @@ func (c comparison) partitionOf(all []*registry.CRLPartition, x *certs.Certifica
 			return p
 		}
 	}
+
 	return nil
 }

@@ -43,14 +43,17 @@ func (h *Indexed) table() *table {
 	if h == nil {
 		return nil
 	}
+
 	h.opening.Do(func() {
 		var err error
 		h.opened, err = h.open()
 		h.note(err)
 	})
+
 	if h.damage.Load() != nil {
 		return nil
 	}
+
 	return h.opened
 }
 
@@ -58,23 +61,28 @@ func (f *Findings) open() (*table, error) {
 	if err := trust.CheckVersion("findings", f.Version, FindingsVersion); err != nil {
 		return nil, errors.New(err.Error()) // stored data, so not a refusal of anybody's input
 	}
+
 	t := new(table)
 	tail, err := decoder.UnmarshalFirst(f.Outcomes, &t.outcomes)
 	if err == nil {
 		t.index, err = readIndex(tail, len(t.Of))
 	}
+
 	if err == nil {
 		err = t.check()
 	}
+
 	if err != nil {
 		return nil, fmt.Errorf("reading the findings: %w", err)
 	}
+
 	t.flags = make([]Flags, len(t.Of))
 	t.slots = make([]atomic.Pointer[item], len(t.Of))
 	for at := range t.flags {
 		t.flags[at] = t.row(uint32(at)).flags
 		t.anyFlags |= t.flags[at]
 	}
+
 	return t, nil
 }
 
@@ -84,16 +92,20 @@ func (h *Indexed) payload() (io.ReaderAt, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	envelope, err := format.Parse(raw)
 	if err != nil {
 		return nil, err
 	}
+
 	if digest := envelope.Digest(); digest != h.Digest {
 		return nil, fmt.Errorf("it has digest %s, want %s", digest.Short(), h.Digest.Short())
 	}
+
 	if h.source.Keep != nil {
 		return h.source.Keep(envelope.Payload), nil
 	}
+
 	return bytes.NewReader(envelope.Payload), nil
 }
 
@@ -103,15 +115,18 @@ func (h *Indexed) entry(t *table, at uint32) (*Anchor, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	r := t.row(at)
 	text := make([]byte, r.To-r.From)
 	a := new(Anchor)
 	if n, err := payload.ReadAt(text, int64(r.From)); n < len(text) {
 		return nil, fmt.Errorf("reading anchor %d: %w", at, err)
 	}
+
 	if err := strictjson.Unmarshal(text, a); err != nil {
 		return nil, fmt.Errorf("reading anchor %d: %w", at, err)
 	}
+
 	return a, nil
 }
 
@@ -124,15 +139,19 @@ func (h *Indexed) authorities() *authorities {
 				if err != nil {
 					return nil, err
 				}
+
 				return certs.Parse(a.Certificate)
 			})
+
 			h.note(err)
 			h.cas.Store(cas)
 		})
 	}
+
 	if h.table() == nil {
 		return new(authorities)
 	}
+
 	return h.cas.Load()
 }
 
@@ -156,17 +175,22 @@ func (o *outcomes) authorities(
 				known[n], err = parse(n)
 				cas.all = append(cas.all, known[n])
 			}
+
 			found = append(found, known[n])
 		}
+
 		return found
 	}
+
 	for _, c := range o.Chains {
 		cas.chains = append(cas.chains, resolve(c.Certificates))
 	}
+
 	resolve(o.RefusedCAs)
 	if err != nil {
 		return nil, err
 	}
+
 	cas.pool = poolOf(roots, cas.chains)
 	return cas, nil
 }
@@ -178,14 +202,17 @@ func (h *Indexed) item(at uint32) *item {
 		if !x.used.Load() {
 			x.used.Store(true)
 		}
+
 		return x
 	}
+
 	x := h.parse(at)
 	if x.entry != nil && slot.CompareAndSwap(nil, x) {
 		r := h.opened.row(at)
 		h.source.Cache.add(cached{weak.Make(h), at, parsedSize(r.To - r.From)})
 		h.loaded()
 	}
+
 	return x
 }
 
@@ -196,6 +223,7 @@ func (h *Indexed) parse(at uint32) *item {
 	if err != nil {
 		return new(item)
 	}
+
 	return h.restore(at, a)
 }
 
@@ -207,6 +235,7 @@ func (h *Indexed) restore(at uint32, a *Anchor) *item {
 	refuse := func(code trust.RefusalCode, detail string) *item {
 		return &item{entry: a, refused: &RefusedAnchor{ID: a.ID, Code: code, Detail: detail, Certificate: c, Entry: a}}
 	}
+
 	var chain []*certs.Certificate
 	switch n := t.Of[at]; {
 	case cas.pool == nil: // damaged
@@ -225,12 +254,14 @@ func (h *Indexed) restore(at uint32, a *Anchor) *item {
 	default:
 		chain = cas.chains[n]
 	}
+
 	if !c.CA {
 		chain = slices.Concat([]*certs.Certificate{c}, chain)
 	} else if len(chain) == 0 || chain[0].Digest() != c.Digest() {
 		h.note(errors.New("the findings do not fit anchor " + a.ID))
 		return new(item)
 	}
+
 	x := anchored(a, h.Province, chain)
 	x.pool = cas.pool
 	return &item{entry: &x.Anchor, anchored: x}

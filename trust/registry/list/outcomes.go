@@ -55,6 +55,7 @@ func (a *Anchored) chain() []*certs.Certificate {
 	if a.Certificate.CA {
 		return a.Path
 	}
+
 	return a.Path[1:]
 }
 
@@ -73,6 +74,7 @@ func (e *Evaluated) items() []*item {
 			counting = counting[1:]
 		}
 	}
+
 	return all
 }
 
@@ -87,12 +89,14 @@ func (e *Evaluated) outcomes() (*outcomes, []*certs.Certificate) {
 			parsed[at] = x.refused.Certificate
 		}
 	}
+
 	r := recorder{numbers: map[trust.Digest]uint32{}, chains: map[string]int32{}, left: maxDetails}
 	for n, c := range slices.Concat(parsed, e.roots) {
 		if c != nil {
 			r.numbers[c.Digest()] = uint32(n)
 		}
 	}
+
 	for _, x := range items {
 		if x.anchored != nil {
 			r.count(x.anchored)
@@ -100,6 +104,7 @@ func (e *Evaluated) outcomes() (*outcomes, []*certs.Certificate) {
 			r.refuse(cmp.Or(x.refused, new(RefusedAnchor)))
 		}
 	}
+
 	r.Issuing = distinct(r.Issuing)
 	r.RefusedCAs = distinct(r.RefusedCAs)
 	r.Names = distinct(r.Names)
@@ -130,6 +135,7 @@ func (r *recorder) count(a *Anchored) {
 		r.Of = append(r.Of, unverified)
 		return
 	}
+
 	c := chain{End: math.MaxInt64}
 	key := []byte(nil)
 	for _, ca := range a.chain() {
@@ -137,6 +143,7 @@ func (r *recorder) count(a *Anchored) {
 		c.End = min(c.End, ca.NotAfter)
 		key = order.AppendUint32(key, r.numbers[ca.Digest()])
 	}
+
 	n, known := r.chains[string(key)]
 	if !known {
 		n = int32(len(r.Chains))
@@ -146,6 +153,7 @@ func (r *recorder) count(a *Anchored) {
 			r.Names = append(r.Names, ByName(ca.Subject()))
 		}
 	}
+
 	r.Of = append(r.Of, n)
 	if !a.Certificate.CA && len(a.Path) > 1 {
 		r.Issuing = append(r.Issuing, n)
@@ -158,6 +166,7 @@ func (r *recorder) refuse(a *RefusedAnchor) {
 		detail = ""
 		r.left = 0
 	}
+
 	r.left -= len(detail)
 	r.Refused = append(r.Refused, refusedOutcome{Anchor: uint32(len(r.Of)), Code: a.Code, Detail: detail})
 	r.Of = append(r.Of, refused)
@@ -172,6 +181,7 @@ func (o *outcomes) encode() []byte {
 	if err != nil {
 		panic(fmt.Sprintf("list: encoding the outcomes of a list: %v", err)) // no field can fail
 	}
+
 	return encoded
 }
 
@@ -184,14 +194,17 @@ func (o *outcomes) check() error {
 			(n == refused && (len(reasons) == 0 || reasons[0].Anchor != uint32(at))) {
 			return fmt.Errorf("anchor %d has no outcome", at)
 		}
+
 		if n == refused {
 			reasons = reasons[1:]
 		}
 	}
+
 	noChain := func(n int32) bool { return n < 0 || int(n) >= len(o.Chains) || len(o.Chains[n].Certificates) == 0 }
 	if len(reasons) > 0 || slices.ContainsFunc(o.Issuing, noChain) {
 		return errors.New("the outcomes do not fit together")
 	}
+
 	return nil
 }
 
@@ -200,5 +213,6 @@ func (o *outcomes) refusal(at uint32) refusedOutcome {
 	i, _ := slices.BinarySearchFunc(o.Refused, at, func(r refusedOutcome, at uint32) int {
 		return cmp.Compare(r.Anchor, at)
 	})
+
 	return o.Refused[i]
 }

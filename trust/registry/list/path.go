@@ -13,6 +13,7 @@ func (e *Evaluated) buildPool() {
 	for i, a := range e.Anchors {
 		chains[i] = a.chain()
 	}
+
 	pool := poolOf(e.roots, chains)
 	for _, a := range e.Anchors {
 		a.pool = pool
@@ -31,16 +32,19 @@ func poolOf(roots []*certs.Certificate, chains [][]*certs.Certificate) *certs.Po
 			if seen[c.Digest()] {
 				break // its issuers were seen too
 			}
+
 			seen[c.Digest()] = true
 			if i+1 < len(chain) {
 				links = append(links, certs.Link{Certificate: c.Digest(), Issuer: chain[i+1].SigningKey()})
 			}
+
 			if renewals[c.SigningKey()] < maxRenewals {
 				renewals[c.SigningKey()]++
 				cas = append(cas, c)
 			}
 		}
 	}
+
 	pool := certs.NewPool(roots, cas)
 	pool.AddLinks(links)
 	pool.Freeze()
@@ -54,15 +58,18 @@ func (a *Anchored) PathAt(n *national.Document, t trust.Time, above bool) []*cer
 	if _, ok := certs.AllInForce(a.Path, t); (ok && !slices.ContainsFunc(a.Path, n.Replaced)) || a.pool == nil {
 		return a.Path
 	}
+
 	options := certs.PathOptions{At: t, FirstIsCertificateIssuer: true, Renewed: above}
 	if len(a.Path) > 1 {
 		options.SignedBy = a.Path[1]
 	}
+
 	for _, options.Avoid = range []func(*certs.Certificate) bool{n.Replaced, nil} {
 		if path, err := a.pool.Path(a.Certificate, options, nil); err == nil {
 			return path
 		}
 	}
+
 	return a.Path
 }
 
@@ -72,11 +79,13 @@ func (a *Anchored) Renewals(ca *certs.Certificate) []*certs.Certificate {
 	if a.pool == nil {
 		return all
 	}
+
 	for _, c := range a.pool.Renewals(ca) {
 		if c.Digest() != ca.Digest() {
 			all = append(all, c)
 		}
 	}
+
 	return all
 }
 
@@ -86,5 +95,6 @@ func (a *Anchored) End() trust.Time {
 	for _, c := range a.Path {
 		end = min(end, c.NotAfter)
 	}
+
 	return end
 }

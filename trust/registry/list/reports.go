@@ -37,10 +37,12 @@ func (h *Indexed) walk(mayFit func(outcome int32) bool, visit func(*item)) {
 		if !mayFit(t.Of[at]) {
 			continue
 		}
+
 		x := t.slots[at].Load()
 		if x == nil {
 			x = h.parse(uint32(at))
 		}
+
 		visit(x)
 	}
 }
@@ -54,6 +56,7 @@ func (h *Indexed) Refusals() []RefusedAnchor {
 			}
 		})
 	})
+
 	return h.refusals
 }
 
@@ -64,10 +67,12 @@ func (h *Indexed) NeedCorrection(n *national.Document, now trust.Time) []Refused
 	if n == nil || (h.Refused == 0 && len(n.RevokedCertificates) == 0) {
 		return nil
 	}
+
 	hour := now / 3600
 	if m := h.corrections.Load(); m != nil && m.national == n.Digest && m.hour == hour {
 		return m.anchors
 	}
+
 	var anchors, revoked []RefusedAnchor
 	h.walk(func(outcome int32) bool { return outcome < 0 || len(n.RevokedCertificates) > 0 }, func(x *item) {
 		switch {
@@ -80,6 +85,7 @@ func (h *Indexed) NeedCorrection(n *national.Document, now trust.Time) []Refused
 			}
 		}
 	})
+
 	anchors = append(anchors, revoked...)
 	h.corrections.Store(&correctionCache{n.Digest, hour, anchors})
 	return anchors
@@ -106,6 +112,7 @@ func (h *Indexed) Expiring(by trust.Time) (ending []*Anchored) {
 			ending = append(ending, a)
 		}
 	}
+
 	slices.SortFunc(ending, func(a, b *Anchored) int { return strings.Compare(a.ID, b.ID) })
 	return ending
 }

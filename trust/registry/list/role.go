@@ -22,6 +22,7 @@ func (a *Anchored) CheckRoles() error {
 			return fmt.Errorf("the certificate can never pass as %s: %w", role, err)
 		}
 	}
+
 	return nil
 }
 
@@ -40,27 +41,34 @@ func (a *Anchored) checkRole(role Role) error {
 	case !a.Covers(c):
 		return errors.New("it is a CA's, and the anchor names no subject")
 	}
+
 	if first := a.GrantedSince(); first > c.NotAfter && role != RoleSealMaker {
 		return fmt.Errorf("it ended %s, before its grant starts %s", c.NotAfter, first)
 	}
+
 	needsSM2 := role != RoleIssuer && (role != RoleTimeStamp || !c.Can(certs.RS256))
 	for _, format := range sm2Formats {
 		needsSM2 = needsSM2 || a.AllowsFormat(format)
 	}
+
 	if needsSM2 && c.SM2Key() == nil {
 		return errors.New("seals and the formats HT1 and OFD need an SM2 key, and time stamps one of SM2 or RSA")
 	}
+
 	if role == RoleSealMaker {
 		return c.CanSignAsListed() // a verdict only notes an odd usage or an expiry
 	}
+
 	err := c.CanSign(use)
 	if err == nil {
 		err = certs.CheckPath(a.Path, certs.PathOptions{Use: use})
 	}
+
 	if role == RoleIssuer &&
 		a.SingleSigner() &&
 		(errors.Is(err, certs.ErrKeyUsage) || errors.Is(err, certs.ErrExtendedUsage)) {
 		return nil // a verdict only notes this
 	}
+
 	return err
 }

@@ -24,10 +24,12 @@ func (h *Indexed) Select(terms ...Term) Selection {
 			s.at = t.appendFound(s.at, term)
 		}
 	}
+
 	if len(terms) > 1 {
 		slices.Sort(s.at)
 		s.at = slices.Compact(s.at)
 	}
+
 	return s
 }
 
@@ -41,6 +43,7 @@ func (h *Indexed) Flagged(m Flags) Selection {
 			}
 		}
 	}
+
 	return s
 }
 
@@ -58,11 +61,13 @@ func (h *Indexed) Below(is func(*certs.Certificate) bool) Selection {
 	if t == nil || !slices.ContainsFunc(cas.all, is) {
 		return s
 	}
+
 	for at, n := range t.Of {
 		if n == unverified || (n >= 0 && slices.ContainsFunc(cas.chains[n], is)) {
 			s.at = append(s.at, uint32(at))
 		}
 	}
+
 	return s
 }
 
@@ -74,6 +79,7 @@ func (s Selection) keep(wanted func(t *table, at uint32) bool) Selection {
 			kept.at = append(kept.at, at)
 		}
 	}
+
 	return kept
 }
 
@@ -119,6 +125,7 @@ func (s Selection) Count(enough int) int {
 			sure++
 		}
 	}
+
 	return sure + open
 }
 
@@ -145,9 +152,11 @@ func pick[T any](s Selection, mayFit func(outcome int32) bool, part func(*item) 
 			if t == nil {
 				return
 			}
+
 			if !mayFit(t.Of[at]) {
 				continue
 			}
+
 			if found := part(s.of.item(at)); found != nil && !yield(found) {
 				return
 			}
@@ -162,6 +171,7 @@ func First[T any](all iter.Seq[*T], wanted func(*T) bool) *T {
 			return x
 		}
 	}
+
 	return nil
 }
 
@@ -179,10 +189,13 @@ func (s Selection) Ending(from, before trust.Time) iter.Seq[*Anchored] {
 			if a == nil {
 				return false
 			}
+
 			ends[at] = a.End()
 		}
+
 		return from <= ends[at] && ends[at] < before
 	})
+
 	slices.SortStableFunc(sorted.at, func(a, b uint32) int { return cmp.Compare(ends[a], ends[b]) })
 	return sorted.Anchors()
 }

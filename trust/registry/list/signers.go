@@ -40,15 +40,18 @@ func (l *List) Signers() *Signers {
 		if a.HasRole(RoleCA) { // its authority only says who listed it
 			continue
 		}
+
 		n, known := at[a.Authority]
 		if !known {
 			n = len(s.Authorities)
 			at[a.Authority] = n
 			s.Authorities = append(s.Authorities, AuthoritySigners{Code: a.Authority})
 		}
+
 		s.Authorities[n].Operated = s.Authorities[n].Operated || a.StatusSigner == SignerOperator
 		s.Authorities[n].Keys = spans(s.Authorities[n].Keys, a.StatusKeys)
 	}
+
 	return s
 }
 
@@ -58,6 +61,7 @@ func spans(to []KeySpan, keys []StatusKey) []KeySpan {
 			to = append(to, KeySpan{ID: k.Key.ID(), From: k.From, Until: k.Until})
 		}
 	}
+
 	return to
 }
 
@@ -71,8 +75,10 @@ func (l *List) StatusSigners() (keys []*sm2sig.PublicKey) {
 			keys = append(keys, k.Key)
 		}
 	}
+
 	for _, k := range l.OperatorStatusKeys {
 		keys = append(keys, k.Key)
 	}
+
 	return keys
 }

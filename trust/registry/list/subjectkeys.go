@@ -22,11 +22,13 @@ func (l *List) checkSubjectKeys() error {
 	case len(l.EarlierSubjectKeys) > 0 && l.SubjectKeyDigest.IsZero():
 		return trust.Inconsistent(at, "is set without subjectKeyDigest")
 	}
+
 	for i, d := range l.EarlierSubjectKeys {
 		if d == l.SubjectKeyDigest || slices.Contains(l.EarlierSubjectKeys[:i], d) {
 			return trust.BadField(at, "%s appears twice", d.Short())
 		}
 	}
+
 	return nil
 }
 
@@ -43,5 +45,6 @@ func (l *List) CheckKeepsSubjectKeys(prev *List) error {
 			)
 		}
 	}
+
 	return nil
 }

@@ -14,9 +14,11 @@ func (d *Document) CheckSigned(entry *national.Province) error {
 	if d.Province != entry.Code {
 		return trust.Refuse(trust.ForeignProvince, "trust list of %s, want of %s", d.Province, entry.Code)
 	}
+
 	if d.Epoch != entry.Epoch {
 		return trust.Refuse(trust.WrongEpoch, "trust list of %s in epoch %d, want %d", d.Province, d.Epoch, entry.Epoch)
 	}
+
 	return d.CheckKeys(entry)
 }
 
@@ -45,6 +47,7 @@ func (d *Document) CheckFollows(prev *Document) error {
 	if prev == nil {
 		return nil
 	}
+
 	return d.Summary().CheckFollows(prev.Summary())
 }
 
@@ -63,9 +66,11 @@ func (d *Document) CheckKeeps(prev *Document) error {
 	if err := keepsKeys("operatorStatusKeys", prev.OperatorStatusKeys, d.OperatorStatusKeys); err != nil {
 		return err
 	}
+
 	if err := d.CheckKeepsSubjectKeys(&prev.List); err != nil {
 		return err
 	}
+
 	anchors := make(map[string]*Anchor, len(d.Anchors))
 	operated := make(map[string]bool)
 	for i := range d.Anchors {
@@ -73,15 +78,18 @@ func (d *Document) CheckKeeps(prev *Document) error {
 		anchors[a.ID] = a
 		operated[a.Authority] = operated[a.Authority] || a.StatusSigner == SignerOperator
 	}
+
 	for i := range prev.Anchors {
 		old := &prev.Anchors[i]
 		a, ok := anchors[old.ID]
 		if !ok {
 			return trust.Refuse(trust.WrongSuccession, "%s was removed; withdraw the anchor instead", old.at())
 		}
+
 		if err := a.keeps(old); err != nil {
 			return err
 		}
+
 		if old.StatusSigner == SignerOperator && !operated[old.Authority] {
 			return trust.Refuse(
 				trust.WrongSuccession,
@@ -90,6 +98,7 @@ func (d *Document) CheckKeeps(prev *Document) error {
 			)
 		}
 	}
+
 	return nil
 }
 
@@ -109,6 +118,7 @@ func (a *Anchor) keeps(old *Anchor) error {
 	case !old.CompromisedSince.IsZero() && a.CompromisedSince.IsZero():
 		return trust.Refuse(trust.WrongSuccession, "%s: compromisedSince was removed", a.at())
 	}
+
 	return keepsKeys(a.at()+".statusKeys", old.StatusKeys, a.StatusKeys)
 }
 
@@ -119,5 +129,6 @@ func keepsKeys(at string, old, now []StatusKey) error {
 				at, k.Key.ID().Short())
 		}
 	}
+
 	return nil
 }

@@ -15,11 +15,13 @@ func TestCheckSigned(t *testing.T) {
 		if err := e.Sign(key(0)); err != nil {
 			t.Fatal(err)
 		}
+
 		s := e.Signatures[0]
 		s.KeyID = key(1).Public().ID().String()
 		e.Signatures = append(e.Signatures, s)
 		return must(list.Read(must(e.Marshal())))
 	}
+
 	for _, test := range []struct {
 		name   string
 		d      *list.Document
@@ -45,6 +47,7 @@ func TestCheckSigned(t *testing.T) {
 		if test.change != nil {
 			test.change(e)
 		}
+
 		if err := test.d.CheckSigned(e); codeOf(err) != test.want {
 			t.Errorf("%s: CheckSigned() = %v, want %q", test.name, err, test.want)
 		}
@@ -59,6 +62,7 @@ func TestCheckFollows(t *testing.T) {
 		f(l)
 		return signed(t, l, 0, 1)
 	}
+
 	for _, test := range []struct {
 		name    string
 		d, prev *list.Document
@@ -126,6 +130,7 @@ func TestCheckKeeps(t *testing.T) {
 		a.Status = list.Withdrawn
 		a.Since = start
 	}
+
 	for _, test := range []struct {
 		name   string
 		want   trust.RefusalCode

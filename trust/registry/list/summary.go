@@ -51,6 +51,7 @@ func subjectKeys(present trust.Digest, earlier []trust.Digest) []trust.Digest {
 	if present.IsZero() {
 		return nil
 	}
+
 	keys := append([]trust.Digest{present}, earlier...)
 	slices.Reverse(keys[1:])
 	return keys
@@ -81,6 +82,7 @@ func (s *Summary) CheckFollows(prev *Summary) error {
 		return trust.Refuse(trust.Rollback, "trust list %d of %s issued %s, before list %d (%s)",
 			s.Number, s.Province, s.Issued, prev.Number, prev.Issued)
 	}
+
 	return nil
 }
 
@@ -90,5 +92,6 @@ func (s *Summary) CheckTime(now trust.Time, skew int) error {
 		return trust.Refuse(trust.FromFuture, "trust list %d of %s issued %s, more than %d s after %s",
 			s.Number, s.Province, s.Issued, skew, now)
 	}
+
 	return nil
 }

@@ -31,6 +31,7 @@ func termOf[T ~string | ~[]byte](kind uint64, parts ...T) Term {
 			h = (h ^ uint64(part[i])) * 1099511628211
 		}
 	}
+
 	h = (h ^ h>>32) * 0x9e3779b97f4a7c15
 	return Term(kind<<(64-kindBits) | h>>kindBits&^positionMask)
 }
@@ -94,9 +95,11 @@ func (a *Anchor) terms(c *certs.Certificate, coded map[string]bool) []Term {
 			terms = append(terms, ByCodes(t))
 		}
 	}
+
 	if c == nil {
 		return terms
 	}
+
 	key := c.KeyID()
 	terms = append(terms, ByKey(key[:]), ByName(c.Subject()), BySerial(c))
 	for _, text := range slices.Concat(a.Subjects, []string{a.Name, c.OrganizationCode(), c.SubjectDigest().String()}) {
@@ -104,12 +107,15 @@ func (a *Anchor) terms(c *certs.Certificate, coded map[string]bool) []Term {
 			terms = append(terms, ByText(text))
 		}
 	}
+
 	if len(a.CRLs) > 0 {
 		terms = append(terms, ByCRLPartition(c.Issuer(), JoinPoints(a.crlPoints(c))))
 	}
+
 	for _, address := range a.CRLs {
 		terms = append(terms, ByCRLAddress(c.Issuer(), crladdress.PointOf(address)))
 	}
+
 	return terms
 }
 
@@ -147,14 +153,17 @@ func (a *Anchor) flags(c *certs.Certificate, l *List) (m Flags) {
 	for _, r := range a.Roles {
 		m |= r.Flag()
 	}
+
 	if c == nil {
 		return m
 	}
+
 	set := func(flag Flags, has bool) {
 		if has {
 			m |= flag
 		}
 	}
+
 	x := anchored(a, l.Province, []*certs.Certificate{c})
 	set(Direct, x.Covers(c))
 	set(CoveringCA, x.CoversEndEntities())

@@ -29,6 +29,7 @@ func NewAPI(urls []string, caPEM string) *API {
 			a.CAs = append(a.CAs, block.Bytes)
 		}
 	}
+
 	return a
 }
 
@@ -38,6 +39,7 @@ func (a *API) PEM() string {
 	for _, der := range a.CAs {
 		text.Write(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 	}
+
 	return text.String()
 }
 
@@ -46,18 +48,22 @@ func (a *API) Check(at string) error {
 	if a == nil {
 		return nil
 	}
+
 	if len(a.URLs) == 0 || len(a.URLs) > MaxPeers {
 		return trust.BadField(at+".urls", "%d addresses, want 1 to %d", len(a.URLs), MaxPeers)
 	}
+
 	for _, address := range a.URLs {
 		if !validAPIAddress(address) {
 			return trust.BadField(at+".urls", "%.60q, want an address such as https://10.31.0.1:8100", address)
 		}
 	}
+
 	if (a.CAs != nil && len(a.CAs) == 0) || len(a.CAs) > maxAPICAs ||
 		slices.ContainsFunc(a.CAs, func(der []byte) bool { return len(der) == 0 || len(der) > maxCertificate }) {
 		return trust.BadField(at+".cas", "want 1 to %d certificates of at most %d bytes", maxAPICAs, maxCertificate)
 	}
+
 	return nil
 }
 
@@ -73,9 +79,11 @@ func (a *API) lines() []string {
 	if a == nil {
 		return nil
 	}
+
 	lines := slices.Clone(a.URLs)
 	for _, der := range a.CAs {
 		lines = append(lines, "CA "+fingerprint(der))
 	}
+
 	return lines
 }

@@ -18,6 +18,7 @@ func (p *Province) checkAuthorities() error {
 	if len(p.Authorities) > MaxAuthorities {
 		return trust.BadField(at, "%d patterns, want at most %d", len(p.Authorities), MaxAuthorities)
 	}
+
 	seen := make(map[string]bool, len(p.Authorities))
 	for _, pattern := range p.Authorities {
 		prefix, several := strings.CutSuffix(pattern, "*")
@@ -25,6 +26,7 @@ func (p *Province) checkAuthorities() error {
 		if several && len(prefix) >= shortestAuthorities && len(prefix) < creditCodeLength {
 			example += strings.Repeat("0", creditCodeLength-len(prefix))
 		}
+
 		_, placed := identifier.Home(example)
 		switch {
 		case !placed || strings.Trim(prefix, characters.Digits+characters.Upper) != "":
@@ -36,8 +38,10 @@ func (p *Province) checkAuthorities() error {
 		case seen[pattern]:
 			return trust.BadField(at, "%q appears twice", pattern)
 		}
+
 		seen[pattern] = true
 	}
+
 	return nil
 }
 

@@ -42,6 +42,7 @@ func (t CredentialType) NationwideKind() string {
 	if t.Kind == "" && slices.Contains(Nationwide[:], t.NameZH) {
 		return t.NameZH
 	}
+
 	return t.Kind
 }
 
@@ -58,6 +59,7 @@ func (t CredentialType) Check() error {
 	case t.Kind != "" && !slices.Contains(Nationwide[:], t.Kind):
 		return trust.BadField(at+".nationwide", "%.20q, want one of %s", t.Kind, strings.Join(Nationwide[:], " "))
 	}
+
 	return cmp.Or(
 		checkText(at+".nameZh", t.NameZH, MaxTypeNameRunes),
 		checkText(at+".nameEn", t.NameEN, MaxTextRunes),
@@ -76,6 +78,7 @@ func (c Catalogue) Find(code string) (CredentialType, bool) {
 	if !found {
 		return CredentialType{}, false
 	}
+
 	return c[at], true
 }
 
@@ -85,6 +88,7 @@ func (c Catalogue) Resolve(text string) (string, error) {
 	if ValidType(text) {
 		return text, nil
 	}
+
 	var same, similar []string
 	code := ""
 	key := nameKey(text)
@@ -100,6 +104,7 @@ func (c Catalogue) Resolve(text string) (string, error) {
 			similar = append(similar, c.Label(t.Code))
 		}
 	}
+
 	const shown = 5
 	switch {
 	case len(same) == 1:
@@ -111,6 +116,7 @@ func (c Catalogue) Resolve(text string) (string, error) {
 		return "", fmt.Errorf("no credential type is named %.80q; did you mean %s?",
 			text, strings.Join(similar[:min(len(similar), shown)], ", "))
 	}
+
 	return "", fmt.Errorf(
 		"no credential type is named %.80q; give its code, or a name that `hutong national types` lists",
 		text,
@@ -123,6 +129,7 @@ func (c Catalogue) Label(code string) string {
 	if t, found := c.Find(code); found {
 		return t.NameZH + " (" + code + ")"
 	}
+
 	return code
 }
 
@@ -130,19 +137,24 @@ func (c Catalogue) check() error {
 	if len(c) > MaxCatalogue {
 		return trust.BadField("catalogue", "%d entries, want at most %d", len(c), MaxCatalogue)
 	}
+
 	size := 0
 	for i, t := range c {
 		if err := t.Check(); err != nil {
 			return err
 		}
+
 		if i > 0 && c[i-1].Code >= t.Code {
 			return trust.BadField("catalogue", "%s follows %s, want unique ascending codes", t.Code, c[i-1].Code)
 		}
+
 		size += len(t.Code) + len(t.NameZH) + len(t.NameEN) + len(t.DefinedBy)
 	}
+
 	if size > MaxCatalogueBytes {
 		return trust.BadField("catalogue", "%d bytes of text, want at most %d", size, MaxCatalogueBytes)
 	}
+
 	return nil
 }
 
@@ -151,6 +163,7 @@ func (d *Document) Types() Catalogue {
 	if d == nil {
 		return nil
 	}
+
 	return d.Catalogue
 }
 
@@ -161,11 +174,13 @@ func (d *Document) NameCollision(code, name string) (other CredentialType, poses
 	if len(d.Types()) == 0 || name == "" || name == own.NameZH {
 		return other, false
 	}
+
 	key := nameKey(name)
 	at, named := d.typeNames[key]
 	if !named || key == nameKey(own.NameZH) || key == nameKey(own.NameEN) {
 		return other, false
 	}
+
 	return d.Catalogue[at], true
 }
 
@@ -176,6 +191,7 @@ func (c Catalogue) indexNames() map[string]int {
 		positions[nameKey(t.NameZH)] = at
 		positions[nameKey(t.NameEN)] = at
 	}
+
 	delete(positions, "")
 	return positions
 }
@@ -188,6 +204,7 @@ func nameKey(name string) string {
 		case r >= 'A' && r <= 'Z':
 			return r + 'a' - 'A'
 		}
+
 		return r
 	}, name), "中华人民共和国")
 }
@@ -209,9 +226,11 @@ func (c *changes) catalogue(old, new Catalogue) {
 			c.add(phrase.New("credential type %s: %s → %s", t.Code, was.describe(), t.describe()))
 		}
 	}
+
 	if added > maxNewTypes {
 		c.add(phrase.New("+ %d more credential types; the catalogue then has %d", added-maxNewTypes, len(new)))
 	}
+
 	for _, was := range old {
 		if _, kept := new.Find(was.Code); !kept {
 			c.add(phrase.New("− credential type %s %s", was.Code, was.describe()))
@@ -224,9 +243,11 @@ func (t CredentialType) describe() phrase.Text {
 	if t.Kind != "" {
 		parts = append(parts, phrase.New("counts as %s", t.Kind))
 	}
+
 	if t.Sensitive {
 		parts = append(parts, phrase.New("sensitive"))
 	}
+
 	return phrase.Join(parts...)
 }
 
@@ -238,17 +259,20 @@ func catalogueDangers(old, new Catalogue) (lines []phrase.Text) {
 			closed = append(closed, t.NameZH)
 		}
 	}
+
 	for _, was := range old {
 		t, kept := new.Find(was.Code)
 		if was.Sensitive && !t.Sensitive {
 			unmarked = append(unmarked, was.NameZH)
 		}
+
 		if !kept {
 			removed = append(removed, was.NameZH)
 		} else if t.NameZH != was.NameZH {
 			renamed = append(renamed, was.NameZH+" → "+t.NameZH)
 		}
 	}
+
 	if len(closed) > 0 {
 		lines = append(
 			lines,
@@ -258,6 +282,7 @@ func catalogueDangers(old, new Catalogue) (lines []phrase.Text) {
 			),
 		)
 	}
+
 	if len(unmarked) > 0 {
 		lines = append(
 			lines,
@@ -265,12 +290,14 @@ func catalogueDangers(old, new Catalogue) (lines []phrase.Text) {
 				some(unmarked)),
 		)
 	}
+
 	if len(renamed) > 0 {
 		lines = append(
 			lines,
 			phrase.New("DANGEROUS: every verdict will call these types by another name: %s", some(renamed)),
 		)
 	}
+
 	if len(removed) > 0 {
 		lines = append(
 			lines,
@@ -280,6 +307,7 @@ func catalogueDangers(old, new Catalogue) (lines []phrase.Text) {
 			),
 		)
 	}
+
 	return lines
 }
 
@@ -288,5 +316,6 @@ func some(names []string) phrase.Text {
 	if len(names) <= maxNewTypes {
 		return phrase.New("%s", strings.Join(names, "、"))
 	}
+
 	return phrase.New("%s and %d more", strings.Join(names[:maxNewTypes], "、"), len(names)-maxNewTypes)
 }

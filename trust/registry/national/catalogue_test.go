@@ -22,6 +22,7 @@ func catalogue(n int) (all national.Catalogue) {
 			DefinedBy: "示例监督管理总局",
 		})
 	}
+
 	return all
 }
 
@@ -76,27 +77,32 @@ func TestPreviewOfTheCatalogue(t *testing.T) {
 	with := func(c national.Catalogue) *national.Document {
 		return &national.Document{List: national.List{Catalogue: c}}
 	}
+
 	text := func(lines []phrase.Text) string { return strings.Join(trusttest.English(lines), "\n") }
 	large := with(catalogue(1000))
 	large.Catalogue[999].Sensitive = true
 	if got := national.Diff(nil, &large.List); len(got) != 21 || !strings.Contains(text(got), "980 more") {
 		t.Errorf("Diff of an import = %s, want 20 types and a count", text(got))
 	}
+
 	got := national.DangerousChanges(nil, large)
 	if len(got) != 1 || !strings.Contains(text(got), large.Catalogue[999].NameZH) {
 		t.Errorf("Dangers of an import = %s, want the sensitive type", text(got))
 	}
+
 	changed := with(slices.Clone(large.Catalogue[1:]))
 	changed.Catalogue[997].NameZH = "居民身份证"
 	changed.Catalogue[998].Sensitive = false
 	if got := national.Diff(&large.List, &changed.List); len(got) != 3 {
 		t.Errorf("Diff = %s, want three changes", text(got))
 	}
+
 	for _, want := range []string{"stop being sensitive", "→ 居民身份证", "leave the catalogue"} {
 		if got := text(national.DangerousChanges(large, changed)); !strings.Contains(got, want) {
 			t.Errorf("Dangers = %s, want %q", got, want)
 		}
 	}
+
 	if got := national.DangerousChanges(large, large); got != nil {
 		t.Errorf("Dangers without a change = %s", text(got))
 	}

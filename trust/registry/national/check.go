@@ -45,40 +45,51 @@ func (l *List) check() ([]*certs.Certificate, error) {
 	if err := l.checkHead(); err != nil {
 		return nil, err
 	}
+
 	if err := l.Policy.check(); err != nil {
 		return nil, err
 	}
+
 	if len(l.Provinces) > MaxProvinces {
 		return nil, trust.BadField("provinces", "%d entries, want at most %d", len(l.Provinces), MaxProvinces)
 	}
+
 	for i := range l.Provinces {
 		p := &l.Provinces[i]
 		if i > 0 && l.Provinces[i-1].Code >= p.Code {
 			return nil, trust.BadField(p.at(), "follows %s, want unique ascending codes", l.Provinces[i-1].Code)
 		}
+
 		if err := p.check(l); err != nil {
 			return nil, err
 		}
 	}
+
 	if err := l.checkPeersOnce(); err != nil {
 		return nil, err
 	}
+
 	if err := l.checkRevoked(); err != nil {
 		return nil, err
 	}
+
 	if err := pattern.CheckOutside("outsideCodes", l.OutsideCodes); err != nil {
 		return nil, err
 	}
+
 	if err := l.Catalogue.check(); err != nil {
 		return nil, err
 	}
+
 	if err := l.Extensions.Check(); err != nil {
 		return nil, err
 	}
+
 	roots, err := l.parseRoots()
 	if err != nil {
 		return nil, err
 	}
+
 	return roots, l.checkKeys()
 }
 
@@ -93,6 +104,7 @@ func (l *List) checkHead() error {
 	case l.NextUpdate <= l.Issued:
 		return trust.Inconsistent("nextUpdate", "%s is not after issued %s", l.NextUpdate, l.Issued)
 	}
+
 	return CheckText("operator", l.Operator)
 }
 
@@ -100,9 +112,11 @@ func (p Policy) check() error {
 	if p.FormatVersion < 1 || p.FormatVersion > maxFormat {
 		return trust.BadField("policy.formatVersion", "%d, want 1 to %d", p.FormatVersion, maxFormat)
 	}
+
 	if p.Skew < 1 || p.Skew > maxSkew {
 		return trust.BadField("policy.skew", "%d s, want 1 to %d", p.Skew, maxSkew)
 	}
+
 	return p.Clocks.check("policy.clocks")
 }
 
@@ -117,6 +131,7 @@ func (c Clocks) check(at string) error {
 	case c.Grace < 0 || c.Grace > maxGrace:
 		return trust.BadField(at+".grace", "%d s, want 0 to %d", c.Grace, maxGrace)
 	}
+
 	return nil
 }
 
@@ -129,9 +144,11 @@ func (l *List) checkPeersOnce() error {
 			if other, ok := owner[peer.ID]; ok {
 				return trust.Inconsistent(p.at()+".peers", "peer %s also appears in %s", peer.ID, other)
 			}
+
 			owner[peer.ID] = p.Code
 		}
 	}
+
 	return nil
 }
 
@@ -139,6 +156,7 @@ func (l *List) parseRoots() ([]*certs.Certificate, error) {
 	if len(l.Roots) > MaxRoots {
 		return nil, trust.BadField("roots", "%d certificates, want at most %d", len(l.Roots), MaxRoots)
 	}
+
 	roots := make([]*certs.Certificate, len(l.Roots))
 	for i, der := range l.Roots {
 		at := fmt.Sprintf("roots[%d]", i)
@@ -147,12 +165,15 @@ func (l *List) parseRoots() ([]*certs.Certificate, error) {
 				return nil, trust.BadField(at, "the same certificate as roots[%d]", j)
 			}
 		}
+
 		root, err := certs.Parse(der)
 		if err != nil {
 			return nil, trust.BadField(at, "%v", err)
 		}
+
 		roots[i] = root
 	}
+
 	return roots, nil
 }
 
@@ -164,38 +185,46 @@ func (l *List) checkKeys() error {
 		if other, ok := place[key.ID()]; ok {
 			return trust.Inconsistent(here, "key %s also appears in %s", key.ID().Short(), other)
 		}
+
 		place[key.ID()] = here
 		return nil
 	}
+
 	err := l.eachGroup(func(at string, keys []Key, threshold int, _ Role, _ trust.Province) error {
 		if len(keys) < 1 || len(keys) > MaxKeys {
 			return trust.BadField(at, "%d keys, want 1 to %d", len(keys), MaxKeys)
 		}
+
 		if threshold < 1 || threshold > len(keys) {
 			return trust.Inconsistent(at, "threshold %d with %d keys, want 1 to %d", threshold, len(keys), len(keys))
 		}
+
 		for i, k := range keys {
 			if err := once(at, i, k.Key); err != nil {
 				return err
 			}
 		}
+
 		return nil
 	})
 	if err != nil {
 		return err
 	}
+
 	for i := range l.Provinces {
 		retired := l.Provinces[i].RetiredHeadKeys
 		at := l.Provinces[i].at() + ".retiredHeadKeys"
 		if len(retired) > MaxRetiredKeys {
 			return trust.BadField(at, "%d keys, want 1 to %d", len(retired), MaxRetiredKeys)
 		}
+
 		for j, k := range retired {
 			if err := once(at, j, k.Key); err != nil {
 				return err
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -208,6 +237,7 @@ func (l *List) checkProofs() error {
 					at, i, k.Key.ID().Short(), role, code)
 			}
 		}
+
 		return nil
 	})
 }
@@ -217,15 +247,18 @@ func (l *List) eachGroup(group func(at string, keys []Key, threshold int, role R
 	if err := group("keys", l.Keys, l.Threshold, RoleNational, ""); err != nil {
 		return err
 	}
+
 	for i := range l.Provinces {
 		p := &l.Provinces[i]
 		if err := group(p.at()+".listKeys", p.ListKeys, p.ListThreshold, RoleList, p.Code); err != nil {
 			return err
 		}
+
 		if err := group(p.at()+".headKeys", p.HeadKeys, 1, RoleHead, p.Code); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -243,5 +276,6 @@ func (s LogState) Check(at string) error {
 	case s.Size > 0 && s.Root == emptyRoot:
 		return trust.Inconsistent(at, "the root of an empty log with size %d", s.Size)
 	}
+
 	return nil
 }

@@ -19,6 +19,7 @@ func p(l *national.List, code trust.Province) *national.Province {
 			return &l.Provinces[i]
 		}
 	}
+
 	panic("no entry " + code)
 }
 

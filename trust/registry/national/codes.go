@@ -16,12 +16,14 @@ func (l *List) Overlapping(member trust.Province, start string) (rivals []trust.
 	}) {
 		rivals = append(rivals, pattern.Ministries)
 	}
+
 	for i := range l.Provinces {
 		p := &l.Provinces[i]
 		if slices.ContainsFunc(p.CodeStarts, func(g pattern.Grant) bool { return pattern.Overlap(g.Start, start) }) {
 			rivals = append(rivals, p.Code)
 		}
 	}
+
 	return slices.DeleteFunc(slices.Compact(rivals), func(code trust.Province) bool { return code == member })
 }
 
@@ -37,16 +39,19 @@ func codeDangers(old, new *Document) (lines []phrase.Text) {
 			)
 		}
 	}
+
 	for i := range new.Provinces {
 		p := &new.Provinces[i]
 		var had []pattern.Grant
 		if was, ok := old.Province(p.Code); ok {
 			had = was.CodeStarts
 		}
+
 		for _, g := range p.CodeStarts {
 			if slices.Contains(had, g) {
 				continue
 			}
+
 			if g.Kind == pattern.Live || g.Start == "" {
 				lines = append(
 					lines,
@@ -57,6 +62,7 @@ func codeDangers(old, new *Document) (lines []phrase.Text) {
 					),
 				)
 			}
+
 			for _, rival := range new.Overlapping(p.Code, g.Start) {
 				lines = append(
 					lines,
@@ -69,16 +75,19 @@ func codeDangers(old, new *Document) (lines []phrase.Text) {
 				)
 			}
 		}
+
 		for _, g := range had {
 			if !slices.ContainsFunc(p.CodeStarts, func(is pattern.Grant) bool { return is.Start == g.Start }) {
 				passes(p.Code, g.Start)
 			}
 		}
 	}
+
 	for _, o := range old.OutsideCodes {
 		if !slices.Contains(new.OutsideCodes, o) {
 			passes(pattern.Ministries, o.Pattern.Start)
 		}
 	}
+
 	return lines
 }

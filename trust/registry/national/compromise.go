@@ -33,6 +33,7 @@ func (p *Province) checkCompromise() error {
 	case p.InCompromisedEpoch() && p.Status == Admitted:
 		return trust.Inconsistent(p.at(), "is admitted in its compromised epoch %d; begin a new epoch first", p.Epoch)
 	}
+
 	return c.Log.Check(at + ".log")
 }
 
@@ -49,6 +50,7 @@ func (p *Province) checkCompromiseFollows(old *Province) error {
 		}) ||
 			slices.ContainsFunc(p.RetiredHeadKeys, func(k RetiredKey) bool { return k.Key.Equal(stolen.Key) })
 	}
+
 	switch {
 	case !equal(was, is) && (!p.InCompromisedEpoch() || p.Epoch != old.Epoch):
 		return trust.Refuse(
@@ -79,5 +81,6 @@ func (p *Province) checkCompromiseFollows(old *Province) error {
 			p.at(),
 		)
 	}
+
 	return nil
 }

@@ -15,6 +15,7 @@ func DangerousChanges(old, new *Document) (lines []phrase.Text) {
 	if old == nil {
 		old = &Document{}
 	}
+
 	lines = append(catalogueDangers(old.Catalogue, new.Catalogue), codeDangers(old, new)...)
 	for _, crl := range old.RevokedCertificates {
 		for _, was := range crl.Entries {
@@ -27,6 +28,7 @@ func DangerousChanges(old, new *Document) (lines []phrase.Text) {
 			}
 		}
 	}
+
 	for _, crl := range new.RevokedCertificates {
 		harsher := 0
 		for _, is := range crl.Entries {
@@ -34,6 +36,7 @@ func DangerousChanges(old, new *Document) (lines []phrase.Text) {
 				harsher++
 			}
 		}
+
 		if harsher > 0 {
 			lines = append(
 				lines,
@@ -45,6 +48,7 @@ func DangerousChanges(old, new *Document) (lines []phrase.Text) {
 			)
 		}
 	}
+
 	for _, root := range without(new.Roots, old.Roots) {
 		if !root.CA {
 			lines = append(
@@ -59,6 +63,7 @@ func DangerousChanges(old, new *Document) (lines []phrase.Text) {
 			)
 			continue
 		}
+
 		lines = append(
 			lines,
 			phrase.New(
@@ -70,6 +75,7 @@ func DangerousChanges(old, new *Document) (lines []phrase.Text) {
 			),
 		)
 	}
+
 	for _, root := range without(old.Roots, new.Roots) {
 		lines = append(
 			lines,
@@ -79,6 +85,7 @@ func DangerousChanges(old, new *Document) (lines []phrase.Text) {
 			),
 		)
 	}
+
 	return lines
 }
 
@@ -104,8 +111,10 @@ func (c *changes) revoked(old, new []RootCRL) {
 				entries = append(entries, revocationLine(crl.Issuer, r))
 			}
 		}
+
 		return crls, entries
 	}
+
 	oldCRLs, oldEntries := lines(old)
 	newCRLs, newEntries := lines(new)
 	c.add(phrase.SetChanges("CRL of the root", oldCRLs, newCRLs)...)

@@ -19,6 +19,7 @@ func Diff(old, new *List) []phrase.Text {
 	if old == nil {
 		old = &List{Provinces: []Province{}}
 	}
+
 	c := changes{}
 	c.value("sequence", old.Sequence, new.Sequence)
 	c.value("issued", old.Issued, new.Issued)
@@ -52,6 +53,7 @@ func (c *changes) add(lines ...phrase.Text) {
 		if c.province != "" {
 			line = phrase.New("%s %s", c.province, line)
 		}
+
 		c.lines = append(c.lines, line)
 	}
 }
@@ -76,6 +78,7 @@ func show(v any) string {
 	if reflect.ValueOf(v).IsZero() {
 		return ""
 	}
+
 	return fmt.Sprint(v)
 }
 
@@ -83,6 +86,7 @@ func ofKeys(threshold int, keys []Key) phrase.Text {
 	if len(keys) == 0 {
 		return phrase.Text{}
 	}
+
 	return phrase.New("%d of %d", threshold, len(keys))
 }
 
@@ -93,8 +97,10 @@ func (c *changes) keys(name string, old, new []Key) {
 				ids = append(ids, k.Key.ID().String())
 			}
 		}
+
 		return ids
 	}
+
 	c.add(phrase.SetChanges(name, ids(old), ids(new))...)
 }
 
@@ -112,6 +118,7 @@ func (c *changes) provinces(old, new []Province) {
 	for i := range old {
 		byCode[old[i].Code] = &old[i]
 	}
+
 	for i := range new {
 		p := &new[i]
 		c.province = p.Code
@@ -120,15 +127,18 @@ func (c *changes) provinces(old, new []Province) {
 			was = &Province{}
 			c.add(phrase.New("joins"))
 		}
+
 		delete(byCode, p.Code)
 		c.entry(was, p)
 	}
+
 	for i := range old {
 		if _, gone := byCode[old[i].Code]; gone {
 			c.province = old[i].Code
 			c.add(phrase.New("is removed, which no node will accept"))
 		}
 	}
+
 	c.province = ""
 }
 
@@ -160,8 +170,10 @@ func (c *changes) peers(old, new []Peer) {
 		for _, p := range peers {
 			lines = append(lines, strings.TrimSpace(p.ID+" "+strings.Join(p.Addrs, " ")))
 		}
+
 		return lines
 	}
+
 	c.add(phrase.SetChanges("peer", lines(old), lines(new))...)
 }
 
@@ -169,6 +181,7 @@ func fingerprint(der []byte) string {
 	if len(der) == 0 {
 		return ""
 	}
+
 	return fmt.Sprint(sm3.Sum(der))
 }
 
@@ -176,6 +189,7 @@ func statusLine(p *Province) phrase.Text {
 	if p.Status == "" {
 		return phrase.Text{}
 	}
+
 	return phrase.New("%s since %s", phrase.Word(p.Status), p.Since).Note(p.Reason)
 }
 
@@ -191,6 +205,7 @@ func endedLines(p *Province) (lines []phrase.Text) {
 			).Note(ended.Reason),
 		)
 	}
+
 	return lines
 }
 
@@ -200,6 +215,7 @@ func retiredLines(p *Province) (lines []phrase.Text) {
 			lines = append(lines, phrase.New("%s, for receipts until %s", k.Key.ID(), k.Until))
 		}
 	}
+
 	return lines
 }
 
@@ -207,6 +223,7 @@ func headLine(h *HeadRef) phrase.Text {
 	if h == nil {
 		return phrase.Text{}
 	}
+
 	return phrase.New("%d of epoch %d, %s", h.Sequence, h.Epoch, h.Digest)
 }
 
@@ -214,6 +231,7 @@ func compromiseLine(c *Compromise) phrase.Text {
 	if c == nil {
 		return phrase.Text{}
 	}
+
 	return phrase.New("head %d of epoch %d (%s), trust list %s, %d leaves",
 		c.Head.Sequence, c.Head.Epoch, c.Head.Digest, c.TrustList, c.Log.Size)
 }
@@ -222,6 +240,7 @@ func logLine(s *LogState) phrase.Text {
 	if s == nil {
 		return phrase.Text{}
 	}
+
 	return phrase.New("size %d, root %s", s.Size, s.Root)
 }
 
@@ -232,9 +251,12 @@ func (c *changes) roots(old, new [][]byte) {
 			if root, err := certs.Parse(der); err == nil {
 				name = root.SubjectText
 			}
+
 			lines = append(lines, phrase.New("%s %s", sm3.Sum(der), name))
 		}
+
 		return lines
 	}
+
 	c.add(phrase.SetChanges("root", lines(old), lines(new))...)
 }

@@ -35,9 +35,11 @@ func Read(raw []byte) (*Document, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err := d.CheckProofs(); err != nil {
 		return nil, err
 	}
+
 	return d, nil
 }
 
@@ -47,6 +49,7 @@ func (d *Document) CheckProofs() error {
 	if err := d.checkProofs(); err != nil {
 		return checked(err, d)
 	}
+
 	return nil
 }
 
@@ -57,6 +60,7 @@ func ReadTrusted(raw []byte) (*Document, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	d.Raw = bytes.Clone(raw)
 	d.Digest = envelope.Digest()
 	d.envelope = envelope
@@ -68,10 +72,12 @@ func readPayload(payload []byte) (*Document, error) {
 	if err := strictjson.UnmarshalCore(format.Name, payload, FormatVersion, &d.List); err != nil {
 		return nil, err
 	}
+
 	roots, err := d.List.check()
 	if err != nil {
 		return nil, checked(err, d)
 	}
+
 	d.Roots = roots
 	d.revoked = indexRevocations(d.RevokedCertificates)
 	d.typeNames = d.Catalogue.indexNames()
@@ -79,6 +85,7 @@ func readPayload(payload []byte) (*Document, error) {
 	for i := range d.Provinces {
 		d.provinces[d.Provinces[i].Code] = &d.Provinces[i]
 	}
+
 	return d, nil
 }
 
@@ -93,6 +100,7 @@ func (l *List) Payload() ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		return d, d.CheckProofs()
 	})
 }
@@ -103,6 +111,7 @@ func (l *List) Sign(keys ...*sm2sig.PrivateKey) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return format.Sign(payload, keys...)
 }
 

@@ -24,6 +24,7 @@ func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
 	}
+
 	return v
 }
 
@@ -31,9 +32,11 @@ func must[T any](v T, err error) T {
 func key(n int) *sm2sig.PrivateKey {
 	keysMu.Lock()
 	defer keysMu.Unlock()
+
 	for len(keys) <= n {
 		keys = append(keys, must(sm2sig.Generate(nil)))
 	}
+
 	return keys[n]
 }
 
@@ -112,17 +115,21 @@ func signed(t testing.TB, l *national.List, signers ...int) *national.Document {
 	for _, n := range signers {
 		private = append(private, key(n))
 	}
+
 	raw, err := l.Sign(private...)
 	if err != nil {
 		t.Fatalf("Sign() = %v, want no error", err)
 	}
+
 	d, err := national.Read(raw)
 	if err != nil {
 		t.Fatalf("Read(what Sign returned) = %v, want no error", err)
 	}
+
 	if !bytes.Equal(d.Raw, raw) || d.Digest != sm3.Sum(must(dsse.Parse(raw, national.MaxBytes)).Payload) {
 		t.Fatalf("Read() kept other bytes or another digest than what it was given")
 	}
+
 	return d
 }
 
@@ -135,5 +142,6 @@ func codeOf(err error) trust.RefusalCode {
 	case errors.As(err, &refusal):
 		return refusal.Code
 	}
+
 	return "error"
 }

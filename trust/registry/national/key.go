@@ -31,10 +31,12 @@ func NewKey(private *sm2sig.PrivateKey, role Role, code trust.Province) (Key, er
 	default:
 		return Key{}, fmt.Errorf("proving a key: unknown role %.20q", role)
 	}
+
 	proof, err := private.Sign(KeyProofMessage(role, code))
 	if err != nil {
 		return Key{}, fmt.Errorf("proving a key for role %s: %w", role, err)
 	}
+
 	return Key{Key: private.Public(), Proof: proof}, nil
 }
 
@@ -49,6 +51,7 @@ func PublicKeys(keys []Key) []*sm2sig.PublicKey {
 	for i, k := range keys {
 		public[i] = k.Key
 	}
+
 	return public
 }
 
@@ -60,5 +63,6 @@ func CheckThreshold(e *dsse.Envelope, payloadType string, keys []Key, threshold 
 	if errors.As(err, &missed) {
 		return trust.Refuse(trust.ThresholdMissed, "%d valid signatures of %s, want %d", missed.Got, whose, missed.Want)
 	}
+
 	return err
 }

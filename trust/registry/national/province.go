@@ -18,6 +18,7 @@ func (p *Province) check(l *List) error {
 	if !p.Code.Valid() {
 		return trust.BadField("provinces", "code %.20q has no known form", p.Code)
 	}
+
 	err := cmp.Or(
 		CheckText(p.at()+".nameZh", p.NameZH),
 		CheckText(p.at()+".nameEn", p.NameEN),
@@ -32,11 +33,13 @@ func (p *Province) check(l *List) error {
 	if err != nil {
 		return err
 	}
+
 	if p.Clocks != nil {
 		if err := p.Clocks.check(p.at() + ".clocks"); err != nil {
 			return err
 		}
 	}
+
 	return p.checkGrants(l)
 }
 
@@ -48,6 +51,7 @@ func (p *Province) checkCA() error {
 	case p.CAKey != nil:
 		return trust.Inconsistent(p.at(), "has both caKey and caCertificate")
 	}
+
 	return nil
 }
 
@@ -55,6 +59,7 @@ func (p *Province) checkStatus(issued trust.Time) error {
 	if len(p.History) > MaxHistory {
 		return trust.BadField(p.at()+".history", "%d periods, want at most %d", len(p.History), MaxHistory)
 	}
+
 	var last trust.Time
 	periods := p.periods()
 	for i, period := range periods {
@@ -67,11 +72,14 @@ func (p *Province) checkStatus(issued trust.Time) error {
 		case period.Since <= last:
 			return trust.Inconsistent(p.at(), "%s since %s, want later than %s", period.Status, period.Since, last)
 		}
+
 		if err := CheckReason(p.at()+".reason", period.Reason); err != nil {
 			return err
 		}
+
 		last = period.Since
 	}
+
 	switch withdrawn := p.Status == Withdrawn; {
 	case withdrawn && p.LastHead == nil:
 		return trust.Inconsistent(p.at(), "is withdrawn and lacks lastHead")
@@ -84,6 +92,7 @@ func (p *Province) checkStatus(issued trust.Time) error {
 			p.Since, issued,
 		)
 	}
+
 	return nil
 }
 
@@ -91,20 +100,25 @@ func (p *Province) checkEpoch() error {
 	if p.Epoch < 1 {
 		return trust.BadField(p.at()+".epoch", "0, want at least 1")
 	}
+
 	if h := p.LastHead; h != nil {
 		if h.Epoch != p.Epoch {
 			return trust.Inconsistent(p.at()+".lastHead", "epoch %d, want the entry's %d", h.Epoch, p.Epoch)
 		}
+
 		if h.Sequence < 1 {
 			return trust.BadField(p.at()+".lastHead", "sequence 0 names no head")
 		}
 	}
+
 	if p.LogState == nil {
 		if p.Epoch > 1 {
 			return trust.Inconsistent(p.at(), "epoch %d lacks logState, the state of the log at its start", p.Epoch)
 		}
+
 		return nil
 	}
+
 	return p.LogState.Check(p.at() + ".logState")
 }
 
@@ -113,20 +127,25 @@ func (p *Province) checkGrants(l *List) error {
 	if len(l.Roots) == 0 {
 		return trust.Inconsistent(p.at(), "is in a list without roots, to which its anchors must chain")
 	}
+
 	if len(p.Algorithms) == 0 {
 		return trust.BadField(p.at()+".algorithms", "is empty")
 	}
+
 	for i, a := range p.Algorithms {
 		if a != string(certs.SM2) && a != string(certs.RS256) {
 			return trust.BadField(p.at()+".algorithms", "%.20q, want SM2 or RS256", a)
 		}
+
 		if slices.Contains(p.Algorithms[:i], a) {
 			return trust.BadField(p.at()+".algorithms", "%s appears twice", a)
 		}
 	}
+
 	if err := p.checkAuthorities(); err != nil {
 		return err
 	}
+
 	return p.checkTypes()
 }
 
@@ -135,6 +154,7 @@ func (p *Province) checkTypes() error {
 	if len(p.Types) > MaxTypes {
 		return trust.BadField(at, "%d patterns, want at most %d", len(p.Types), MaxTypes)
 	}
+
 	seen := make(map[string]bool, len(p.Types))
 	for _, pattern := range p.Types {
 		prefix, _ := strings.CutSuffix(pattern, "*")
@@ -146,8 +166,10 @@ func (p *Province) checkTypes() error {
 		case seen[pattern]:
 			return trust.BadField(at, "%q appears twice", pattern)
 		}
+
 		seen[pattern] = true
 	}
+
 	return nil
 }
 
@@ -161,6 +183,7 @@ func (p *Province) ClocksOf(policy Policy) Clocks {
 	if p.Clocks != nil {
 		return *p.Clocks
 	}
+
 	return policy.Clocks
 }
 
@@ -174,6 +197,7 @@ func (p *Province) Joined() trust.Time {
 	if len(p.History) > 0 {
 		return p.History[0].Since
 	}
+
 	return p.Since
 }
 
@@ -182,11 +206,13 @@ func (p *Province) StatusAt(t trust.Time) (status Status, since trust.Time, reas
 	if t >= p.Since {
 		return p.Status, p.Since, p.Reason
 	}
+
 	for _, period := range slices.Backward(p.History) {
 		if t >= period.Since {
 			return period.Status, period.Since, period.Reason
 		}
 	}
+
 	return "", 0, ""
 }
 

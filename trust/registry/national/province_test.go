@@ -62,6 +62,7 @@ func TestStatusAt(t *testing.T) {
 				test.at, status, since, reason, test.status, test.since, test.reason)
 		}
 	}
+
 	if got := e.Joined(); got != 100 {
 		t.Errorf("Joined() = %d, want 100", got)
 	}
@@ -72,6 +73,7 @@ func TestClocks(t *testing.T) {
 	if got := p(l, "330000").ClocksOf(l.Policy); got != l.Policy.Clocks {
 		t.Errorf("ClocksOf() without own clocks = %v, want the policy's", got)
 	}
+
 	own := national.Clocks{HeadInterval: 1, MaxHeadAge: 2}
 	p(l, "330000").Clocks = &own
 	if got := p(l, "330000").ClocksOf(l.Policy); got != own {
@@ -84,6 +86,7 @@ func TestDiff(t *testing.T) {
 	if got := national.Diff(&first.List, &first.List); len(got) != 0 {
 		t.Errorf("Diff(a list, itself) = %q, want nothing", got)
 	}
+
 	l := next(first)
 	l.Threshold = 3
 	l.Policy.Clocks.Grace = 3600
@@ -112,10 +115,12 @@ func TestDiff(t *testing.T) {
 			t.Errorf("Diff() lacks %q, got\n%s", want, strings.Join(got, "\n"))
 		}
 	}
+
 	lines := trusttest.English(national.Diff(nil, &first.List))
 	if !slices.Contains(lines, "330000 epoch: 1") || !slices.Contains(lines, "threshold: 2 of 3") {
 		t.Errorf("Diff(nil, list) = %q, want the whole list", lines)
 	}
+
 	lines = trusttest.English(national.Diff(&first.List, &national.List{}))
 	if !slices.Contains(lines, "820000 is removed, which no node will accept") {
 		t.Errorf("Diff(list, empty) = %q, want that 820000 vanishes", lines)

@@ -32,6 +32,7 @@ func enveloped(payloadType, payload string) []byte {
 			panic(err)
 		}
 	}
+
 	return must(e.Marshal())
 }
 
@@ -42,8 +43,10 @@ func TestReadIsStrict(t *testing.T) {
 		if strings.Count(payload, old) == 0 {
 			t.Fatalf("the payload lacks %q, want it there to be replaced", old)
 		}
+
 		return enveloped(national.PayloadType, strings.Replace(payload, old, new, 1))
 	}
+
 	good := enveloped(national.PayloadType, payload)
 	for _, test := range []struct {
 		name string
@@ -86,14 +89,17 @@ func TestReadGivesWhatWasSigned(t *testing.T) {
 	if !bytes.Equal(again, []byte(payloadOf(l))) {
 		t.Errorf("Payload() of what Read returned = %s, want the payload that was read", again)
 	}
+
 	if len(d.Roots) != 1 || !bytes.Equal(d.Roots[0].Raw, l.Roots[0]) {
 		t.Errorf("Roots = %d certificates, want the one root", len(d.Roots))
 	}
+
 	for _, want := range l.Provinces {
 		if got, ok := d.Province(want.Code); !ok || got.Code != want.Code {
 			t.Errorf("Province(%s) = %v, %v, want its entry", want.Code, got, ok)
 		}
 	}
+
 	if got, ok := d.Province("440000"); ok {
 		t.Errorf("Province(440000) = %v, true, want none", got)
 	}
@@ -120,6 +126,7 @@ func TestFlippedBits(t *testing.T) {
 		if err == nil {
 			err = d.CheckPinned(pin)
 		}
+
 		if err == nil {
 			t.Errorf("bit %d flipped in %.40q: Read and CheckPinned = nil, want a refusal", i, raw[max(0, i/8-20):])
 		}
@@ -138,6 +145,7 @@ func TestSigners(t *testing.T) {
 		for _, n := range test.want {
 			want = append(want, key(n).Public().ID())
 		}
+
 		if err != nil || !slices.Equal(got, want) {
 			t.Errorf("Signers() of a list signed by %v = %v, %v, want keys %v", test.sign, got, err, test.want)
 		}
@@ -149,6 +157,7 @@ func TestKeyProofMessage(t *testing.T) {
 	if want := "hutong/key-proof/v1\x00head\x00310000"; got != want {
 		t.Errorf("KeyProofMessage(head, 310000) = %q, want %q", got, want)
 	}
+
 	for _, test := range []struct {
 		role national.Role
 		code trust.Province
@@ -187,12 +196,15 @@ func FuzzRead(f *testing.F) {
 			if codeOf(err) == "error" {
 				t.Errorf("Read() = %v, want a refusal", err)
 			}
+
 			return
 		}
+
 		payload, err := d.Payload()
 		if err != nil {
 			t.Fatalf("Payload() of what Read took = %v, want no error", err)
 		}
+
 		again, err := national.Read(must(dsse.New(national.PayloadType, payload).Marshal()))
 		if err != nil || again.Sequence != d.Sequence || len(again.Provinces) != len(d.Provinces) {
 			t.Errorf("reading what Payload wrote = %v, want the same list", err)
@@ -211,6 +223,7 @@ func FuzzPayload(f *testing.F) {
 		if len(payload) == 0 {
 			return
 		}
+
 		if _, err := national.Read(must(dsse.New(national.PayloadType, payload).Marshal())); codeOf(err) == "error" {
 			t.Errorf("Read() = %v, want a refusal or none", err)
 		}

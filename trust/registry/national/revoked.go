@@ -41,9 +41,11 @@ func (r Revocation) Worse(other Revocation) Revocation {
 	if other.Reason.Severity() > r.Reason.Severity() {
 		r, other = other, r
 	}
+
 	if other.Reason != certs.CertificateHold || r.Reason == certs.CertificateHold {
 		r.Since = min(r.Since, other.Since)
 	}
+
 	return r
 }
 
@@ -57,13 +59,16 @@ func indexRevocations(crls []RootCRL) revocations {
 		if index[name] == nil {
 			index[name] = make(map[string]Revocation, len(crl.Entries))
 		}
+
 		for _, r := range crl.Entries {
 			if other, twice := index[name][r.Serial]; twice {
 				r = r.Worse(other)
 			}
+
 			index[name][r.Serial] = r
 		}
 	}
+
 	return index
 }
 
@@ -72,6 +77,7 @@ func (d *Document) Revocation(c *certs.Certificate) (r Revocation, listed bool) 
 	if ofIssuer := d.revoked[c.Issuer()]; len(ofIssuer) > 0 {
 		r, listed = ofIssuer[SerialOf(c.SerialDER)]
 	}
+
 	return r, listed
 }
 
@@ -91,6 +97,7 @@ func (d *Document) CheckNotRevoked(path []*certs.Certificate, at trust.Time) err
 				c.SubjectText, r.Since, r.Reason)
 		}
 	}
+
 	return nil
 }
 
@@ -99,6 +106,7 @@ func (l *List) checkRevoked() error {
 		return trust.BadField("revokedCertificates", "%d entries, want at most %d",
 			len(l.RevokedCertificates), MaxRootCRLs)
 	}
+
 	total := 0
 	seen := map[trust.Digest]bool{}
 	for i, crl := range l.RevokedCertificates {
@@ -112,11 +120,13 @@ func (l *List) checkRevoked() error {
 		case seen[crl.Series]:
 			return trust.BadField(at+".series", "%q appears twice", crl.Series)
 		}
+
 		seen[crl.Series] = true
 		if err := crl.checkEntries(at + ".entries"); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -138,6 +148,7 @@ func (crl *RootCRL) checkEntries(at string) error {
 			return trust.BadField(at, "%.70q is not allowed", r.Reason)
 		}
 	}
+
 	return nil
 }
 
@@ -147,5 +158,6 @@ func validSerial(text string) bool {
 	if err != nil || len(b) == 0 || len(b) > maxSerialBytes || hex.EncodeToString(b) != text {
 		return false
 	}
+
 	return len(b) == 1 || ((b[0] != 0 || b[1] >= 0x80) && (b[0] != 0xff || b[1] < 0x80))
 }

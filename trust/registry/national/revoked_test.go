@@ -33,9 +33,11 @@ func TestRevokedCertificatesAreStrict(t *testing.T) {
 		_, err := national.Read(must(dsse.New(national.PayloadType, []byte(payload)).Marshal()))
 		return err
 	}
+
 	if err := read(payload); err != nil {
 		t.Fatalf("Read() = %v, want nil", err)
 	}
+
 	for _, change := range [][2]string{
 		{`"7f"`, `"7F"`},
 		{`"7f"`, `"007f"`},
@@ -68,9 +70,11 @@ func TestMostRevocationsLeaveRoom(t *testing.T) {
 			Reason: certs.CessationOfOperation,
 		})
 	}
+
 	if _, err := l.Sign(); codeOf(err) != trust.Malformed {
 		t.Errorf("Sign(one too many) = %v, want %s", err, trust.Malformed)
 	}
+
 	crl.Entries = crl.Entries[1:]
 	if raw, err := l.Sign(); err != nil || len(raw) > national.MaxBytes/3 {
 		t.Errorf("Sign() = %d bytes, %v, want at most a third of %d", len(raw), err, national.MaxBytes)
@@ -96,9 +100,11 @@ func TestDangers(t *testing.T) {
 			t.Errorf("Dangers(%s) = %q, want %d lines", name, got, c.want)
 		}
 	}
+
 	if got := national.DangerousChanges(signed(t, list1()), old); len(got) != 1 {
 		t.Errorf("Dangers(two new revocations) = %q, want 1 line", trusttest.English(got))
 	}
+
 	if got := national.DangerousChanges(old, signed(t, list1())); len(got) != 2 {
 		t.Errorf("Dangers(no revocations) = %q, want 2 lines", trusttest.English(got))
 	}

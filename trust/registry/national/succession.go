@@ -14,6 +14,7 @@ func (d *Document) CheckPinned(pin trust.Digest) error {
 	if d.Digest != pin {
 		return trust.Refuse(trust.NotPinned, "national list %d has digest %s, want %s", d.Sequence, d.Digest, pin)
 	}
+
 	return CheckThreshold(d.envelope, PayloadType, d.Keys, d.Threshold, "the list's own keys")
 }
 
@@ -32,9 +33,11 @@ func (d *Document) CheckFollows(prev *Document) error {
 	if err := d.checkNumber(prev); err != nil {
 		return err
 	}
+
 	if err := d.CheckSignedAfter(prev); err != nil {
 		return err
 	}
+
 	return d.checkContent(prev)
 }
 
@@ -44,6 +47,7 @@ func (d *Document) CheckSignedAfter(prev *Document) error {
 	if err != nil {
 		return err
 	}
+
 	return CheckThreshold(d.envelope, PayloadType, d.Keys, d.Threshold, "the list's own keys")
 }
 
@@ -59,6 +63,7 @@ func (d *Document) CheckContinues(prev *Document) error {
 	if err := d.checkNumber(prev); err != nil {
 		return err
 	}
+
 	return d.checkContent(prev)
 }
 
@@ -72,6 +77,7 @@ func (d *Document) checkNumber(prev *Document) error {
 		return trust.Refuse(trust.Incomplete, "national list %d does not follow %d: the lists between are needed",
 			d.Sequence, prev.Sequence)
 	}
+
 	return nil
 }
 
@@ -90,6 +96,7 @@ func (d *Document) checkContent(prev *Document) error {
 		return trust.Refuse(trust.Rollback, "policy.formatVersion %d of national list %d, below %d",
 			d.Policy.FormatVersion, d.Sequence, prev.Policy.FormatVersion)
 	}
+
 	for i := range prev.Provinces {
 		old := &prev.Provinces[i]
 		entry, ok := d.Province(old.Code)
@@ -100,10 +107,12 @@ func (d *Document) checkContent(prev *Document) error {
 				old.Code, d.Sequence,
 			)
 		}
+
 		if err := entry.checkFollows(old); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -125,6 +134,7 @@ func (p *Province) checkFollows(old *Province) error {
 	case old.LastHead != nil && !equal(p.LastHead, old.LastHead):
 		return trust.Refuse(trust.WrongSuccession, "%s: lastHead changed after the withdrawal", p.at())
 	}
+
 	return p.checkCompromiseFollows(old)
 }
 
@@ -132,6 +142,7 @@ func equal[T comparable](a, b *T) bool {
 	if a == nil || b == nil {
 		return a == b
 	}
+
 	return *a == *b
 }
 
@@ -142,6 +153,7 @@ func (d *Document) CheckTime(now trust.Time, skew int) error {
 		return trust.Refuse(trust.FromFuture, "national list %d issued %s, more than %d s after %s",
 			d.Sequence, d.Issued, skew, now)
 	}
+
 	return nil
 }
 
@@ -157,5 +169,6 @@ func (d *Document) SignersAmong(keys []Key, threshold int) ([]trust.KeyID, error
 	if errors.As(err, &missed) {
 		return missed.Signers, nil
 	}
+
 	return signers, err
 }

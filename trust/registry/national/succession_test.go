@@ -44,11 +44,13 @@ func TestSuccession(t *testing.T) {
 		l.Keys = []national.Key{proved(5, national.RoleNational, ""), proved(6, national.RoleNational, "")}
 		l.Threshold = 2
 	}
+
 	suspend := func(e *national.Province) {
 		e.History = append(e.History, national.Period{Status: e.Status, Since: e.Since, Reason: e.Reason})
 		e.Status = national.Suspended
 		e.Since = start
 	}
+
 	for _, test := range []struct {
 		name    string
 		want    trust.RefusalCode
@@ -174,12 +176,15 @@ func TestSignaturesThatDoNotCount(t *testing.T) {
 		if err := e.Sign(key(n)); err != nil {
 			t.Fatal(err)
 		}
+
 		return e.Signatures[0]
 	}
+
 	renamed := func(s dsse.Signature, id string) dsse.Signature {
 		s.KeyID = id
 		return s
 	}
+
 	other := must(dsse.Parse(first.Raw, national.MaxBytes)).Signatures
 	id1 := key(1).Public().ID().String()
 	damaged := sign(1)
@@ -211,6 +216,7 @@ func TestSignaturesThatDoNotCount(t *testing.T) {
 			t.Errorf("%s: Read() = %v, want no error", test.name, err)
 			continue
 		}
+
 		if err := d.CheckFollows(first); codeOf(err) != test.want {
 			t.Errorf("%s: CheckFollows() = %v, want %q", test.name, err, test.want)
 		}
@@ -229,6 +235,7 @@ func TestExpiredListStillPreventsRollback(t *testing.T) {
 	if err := second.CheckFollows(first); err != nil {
 		t.Errorf("CheckFollows(a list expired for a year) = %v, want nil", err)
 	}
+
 	if err := first.CheckFollows(second); codeOf(err) != trust.Rollback {
 		t.Errorf("the expired list after its successor: CheckFollows() = %v, want %s", err, trust.Rollback)
 	}
@@ -256,11 +263,13 @@ func TestCompromise(t *testing.T) {
 			Log:       national.LogState{Size: sequence, Root: trust.Digest{3}},
 		}
 	}
+
 	status := func(e *national.Province, s national.Status) {
 		e.History = append(e.History, national.Period{Status: e.Status, Since: e.Since})
 		e.Status = s
 		e.Since = e.Since + 1
 	}
+
 	nextEpoch := func(e *national.Province) {
 		status(e, national.Admitted)
 		e.Epoch = 2
@@ -269,6 +278,7 @@ func TestCompromise(t *testing.T) {
 		e.ListKeys = []national.Key{proved(71, national.RoleList, "310000")}
 		e.ListThreshold = 1
 	}
+
 	l := list1()
 	stolen := *p(l, "310000")
 	status(p(l, "310000"), national.Suspended)
@@ -311,6 +321,7 @@ func TestCompromise(t *testing.T) {
 		if err == nil {
 			err = signed(t, n, 0, 1).CheckFollows(first)
 		}
+
 		if codeOf(err) != test.want {
 			t.Errorf("%s: %v, want %q", name, err, test.want)
 		}

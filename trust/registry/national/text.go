@@ -26,6 +26,7 @@ func CheckText(at, s string) error {
 	if s == "" {
 		return trust.BadField(at, "is empty")
 	}
+
 	return checkText(at, s, MaxTextRunes)
 }
 
@@ -36,15 +37,19 @@ func checkText(at, s string, maxRunes int) error {
 	if len(s) > maxRunes*utf8.UTFMax || utf8.RuneCountInString(s) > maxRunes {
 		return trust.BadField(at, "longer than %d characters", maxRunes)
 	}
+
 	if !utf8.ValidString(s) {
 		return trust.BadField(at, "is not UTF-8")
 	}
+
 	if r, found := characters.Unprintable(s); found {
 		return trust.BadField(at, "contains the unprintable character %U", r)
 	}
+
 	if characters.Spaced(s) {
 		return trust.BadField(at, "begins or ends with space")
 	}
+
 	return nil
 }
 
@@ -60,19 +65,23 @@ func CheckPeers(at string, peers []Peer) error {
 	if len(peers) > MaxPeers {
 		return trust.BadField(at, "%d peers, want at most %d", len(peers), MaxPeers)
 	}
+
 	seen := make(map[string]bool, len(peers))
 	for i, peer := range peers {
 		here := fmt.Sprintf("%s[%d]", at, i)
 		if !characters.Only(peer.ID, characters.Alphanumeric, MaxPeerIDBytes) {
 			return trust.BadField(here+".id", "%.40q, want 1 to %d letters and digits", peer.ID, MaxPeerIDBytes)
 		}
+
 		if seen[peer.ID] {
 			return trust.BadField(here+".id", "%s appears twice", peer.ID)
 		}
+
 		seen[peer.ID] = true
 		if len(peer.Addrs) > MaxPeerAddrs {
 			return trust.BadField(here+".addrs", "%d addresses, want at most %d", len(peer.Addrs), MaxPeerAddrs)
 		}
+
 		for j, addr := range peer.Addrs {
 			if !validAddress(addr) {
 				return trust.BadField(
@@ -83,6 +92,7 @@ func CheckPeers(at string, peers []Peer) error {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -90,6 +100,7 @@ func validAddress(s string) bool {
 	if len(s) < 2 || len(s) > MaxAddressBytes || s[0] != '/' || !visibleASCII(s) {
 		return false
 	}
+
 	return !strings.Contains(s, "/p2p/") && !strings.Contains(s, "/ipfs/") // the id has its own field
 }
 

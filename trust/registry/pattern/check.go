@@ -30,18 +30,22 @@ func checkAll[T any](at string, all []T, key func(T) string, check func(T, strin
 	if all != nil && len(all) == 0 {
 		return trust.BadField(at, "is empty; omit the field instead")
 	}
+
 	if len(all) > MaxPatterns {
 		return trust.BadField(at, "%d, want at most %d", len(all), MaxPatterns)
 	}
+
 	for i, one := range all {
 		here := fmt.Sprintf("%s[%d]", at, i)
 		if err := check(one, here); err != nil {
 			return err
 		}
+
 		if i > 0 && key(all[i-1]) >= key(one) {
 			return trust.BadField(here, "%q follows %q, want each once, in ascending order", key(one), key(all[i-1]))
 		}
 	}
+
 	return nil
 }
 
@@ -50,6 +54,7 @@ func (g Grant) Check(at string) error {
 	if g.Kind != Live && g.Kind != Printed {
 		return trust.BadField(at+".kind", "%.20q, want %s or %s", g.Kind, Live, Printed)
 	}
+
 	return checkStart(at+".start", g.Start)
 }
 
@@ -63,14 +68,17 @@ func (p Pattern) Check(at string) error {
 	if !characters.Only(p.ID, characters.Digits+characters.Lower+".-", MaxID) {
 		return trust.BadField(at+".id", "%.40q, want 1 to %d of a-z, 0-9, . and -", p.ID, MaxID)
 	}
+
 	if err := cmp.Or(checkName(at+".name", p.Name), Grant{p.Start, p.Kind}.Check(at)); err != nil {
 		return err
 	}
+
 	shortest := max(MinCode, len(p.Start)+len(p.End)+1)
 	longest := MaxCode
 	if p.Start == "" {
 		longest = MaxBare
 	}
+
 	switch {
 	case !slices.Contains(Alphabets, p.Alphabet):
 		return trust.BadField(at+".alphabet", "%.20q, want one of %v", p.Alphabet, Alphabets)
@@ -85,6 +93,7 @@ func (p Pattern) Check(at string) error {
 			p.MinLength, p.MaxLength, shortest, longest,
 		)
 	}
+
 	return nil
 }
 
@@ -92,6 +101,7 @@ func checkName(at, s string) error {
 	if s == "" || len(s) > MaxName || !Text.spells(s) || characters.Spaced(s) {
 		return trust.BadField(at, "want 1 to %d bytes of printable text without space at either end", MaxName)
 	}
+
 	return nil
 }
 
@@ -119,6 +129,7 @@ func checkStart(at, start string) error {
 			"want an address in lower case up to the / after its host at least, such as https://s.sh.gov.cn/",
 		)
 	}
+
 	return nil
 }
 

@@ -12,6 +12,7 @@ func Overlap(a, b string) bool {
 	if len(a) > len(b) {
 		a, b = b, a
 	}
+
 	return strings.HasPrefix(b, a) && (a != "" || !distinctive(b))
 }
 
@@ -20,6 +21,7 @@ func DescribeStart(start string) phrase.Text {
 	if start == "" {
 		return phrase.New("codes without a start")
 	}
+
 	return phrase.New("codes that start with %s", start)
 }
 
@@ -28,6 +30,7 @@ func (g Grant) Describe() phrase.Text {
 	if g.Kind == Live {
 		return phrase.New("%s, live", DescribeStart(g.Start))
 	}
+
 	return phrase.New("%s, printed", DescribeStart(g.Start))
 }
 
@@ -38,6 +41,7 @@ func (p Pattern) Describe() phrase.Text {
 	if p.End != "" {
 		text = phrase.New("%s, ending with %s", text, p.End)
 	}
+
 	return text
 }
 
@@ -51,5 +55,6 @@ func Lines[T interface{ Describe() phrase.Text }](all []T) (lines []phrase.Text)
 	for _, one := range all {
 		lines = append(lines, one.Describe())
 	}
+
 	return lines
 }

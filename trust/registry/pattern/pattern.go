@@ -69,6 +69,7 @@ func (a Alphabet) spells(s string) bool {
 		_, found := characters.Unprintable(s)
 		return !found
 	}
+
 	return a == Bytes
 }
 
@@ -89,6 +90,7 @@ func (p *Pattern) Fits(code string) bool {
 	if len(code) < p.MinLength || len(code) > p.MaxLength {
 		return false
 	}
+
 	rest, starts := strings.CutPrefix(code, p.Start)
 	rest, ends := strings.CutSuffix(rest, p.End)
 	return starts && ends && p.Alphabet.spells(rest)
@@ -112,6 +114,7 @@ func (p *Pattern) CheckGranted(grants []Grant) error {
 				p.ID, p.Start)
 		}
 	}
+
 	return trust.Refuse(trust.OverClaim, "code %s: the national list does not grant the start %q", p.ID, p.Start)
 }
 

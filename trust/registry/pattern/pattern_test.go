@@ -21,6 +21,7 @@ func TestCheck(t *testing.T) {
 	if err := pattern.CheckPatterns("codes", []pattern.Pattern{app}); err != nil {
 		t.Fatal(err)
 	}
+
 	for name, change := range map[string]func(*pattern.Pattern){
 		"an id in upper case": func(p *pattern.Pattern) { p.ID = "App" },
 		"a direction mark":    func(p *pattern.Pattern) { p.Name = "码\u202e" },
@@ -45,6 +46,7 @@ func TestCheck(t *testing.T) {
 			t.Errorf("%s: Check = nil, want a refusal", name)
 		}
 	}
+
 	for _, start := range []string{
 		"https://a.example", "https://", "https:/", "HTTP", "https://A.example/", "https://u@a.example/",
 		"https://а.example/", "HT1:", "ht1:x", `{"a"`, "ab",
@@ -53,6 +55,7 @@ func TestCheck(t *testing.T) {
 			t.Errorf("Check of the start %q = nil, want a refusal", start)
 		}
 	}
+
 	for _, all := range [][]pattern.Pattern{{}, {app, app}} {
 		if pattern.CheckPatterns("codes", all) == nil {
 			t.Errorf("CheckPatterns(%v) = nil, want a refusal", all)
@@ -119,6 +122,7 @@ func FuzzRecognize(f *testing.F) {
 			if ok && home.Served && (strings.Contains(text, app.Start) || home.Pattern.ID != "any") {
 				t.Errorf("%q goes to %+v", text, home)
 			}
+
 			home, ok = found.Home("", "")
 			if ok && home.Served && (!home.Pattern.Fits(text) || strings.Count(text, app.Start) > 1) {
 				t.Errorf("%q goes to %+v, but is not one such code", text, home)

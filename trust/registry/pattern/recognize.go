@@ -48,13 +48,16 @@ func (r Recognition) Home(province trust.Province, id string) (home Candidate, o
 			if ok {
 				return Candidate{}, false
 			}
+
 			home = c
 			ok = true
 		}
 	}
+
 	if province == "" && home.App == "" && !distinctive(home.Pattern.Start) {
 		return Candidate{}, false
 	}
+
 	return home, ok
 }
 
@@ -66,38 +69,46 @@ func (s Set) Recognize(code string) Recognition {
 	if len(code) > 2*MaxCode {
 		return Recognition{}
 	}
+
 	all := s.claims()
 	start, claimed := longestStart(all, code)
 	if runTogether(all, code, start) {
 		return Recognition{Several: true}
 	}
+
 	if !claimed {
 		return Recognition{}
 	}
+
 	var r Recognition
 	for _, c := range all {
 		if c.Pattern.Start == start && c.fits(code) {
 			r.add(c.Candidate)
 		}
 	}
+
 	fitted := len(r.Candidates) > 0
 	for _, c := range all {
 		if c.Pattern.Start == start && !c.shaped && (!fitted || c.silent) {
 			r.add(c.Candidate)
 		}
 	}
+
 	if !distinctive(start) {
 		r.addOwnersOfHalves(all, code)
 	}
+
 	r.preferPrinted(all, code)
 	found := r.Candidates
 	r.Candidates = nil
 	for _, c := range found { // a printed pattern may have replaced several
 		r.add(c)
 	}
+
 	slices.SortStableFunc(r.Candidates, func(a, b Candidate) int {
 		return strings.Compare(string(a.Province), string(b.Province))
 	})
+
 	return r
 }
 
@@ -124,12 +135,14 @@ func (s Set) claims() []claim {
 					})
 				}
 			}
+
 			all = append(all, claim{
 				Candidate: Candidate{Province: m.Province, Pattern: Pattern{Start: g.Start, Kind: g.Kind}},
 				silent:    len(all) == before,
 			})
 		}
 	}
+
 	for _, o := range s.Outside {
 		all = append(all,
 			claim{Candidate: Candidate{Province: Ministries, Pattern: o.Pattern, App: o.App}, shaped: true},
@@ -141,6 +154,7 @@ func (s Set) claims() []claim {
 				},
 			})
 	}
+
 	return all
 }
 
@@ -157,6 +171,7 @@ func longestStart(all []claim, code string) (start string, claimed bool) {
 			claimed = true
 		}
 	}
+
 	return start, claimed
 }
 
@@ -173,6 +188,7 @@ func runTogether(all []claim, code, start string) bool {
 		// an unknown address, or a known one that the keyboard has changed
 		return false
 	}
+
 	return slices.ContainsFunc(all, func(c claim) bool {
 		s := c.Pattern.Start
 		return c.Pattern.Kind == Live &&
@@ -201,8 +217,10 @@ func (r *Recognition) addOwnersOfHalves(all []claim, code string) {
 				})
 			}
 		}
+
 		return found
 	}
+
 	for n := MinCode; n <= min(MaxBare, len(code)-MinCode); n++ {
 		if first := owners(code[:n]); len(first) > 0 {
 			if second := owners(code[n:]); len(second) > 0 {
@@ -221,6 +239,7 @@ func (r *Recognition) preferPrinted(all []claim, code string) {
 		if c.Pattern.Kind != Printed || !c.fits(code) || (c.Pattern.Start == "" && hasAddress(code)) {
 			continue
 		}
+
 		for i := range r.Candidates {
 			switch have := &r.Candidates[i]; {
 			case have.Pattern.Kind == Printed:
@@ -240,11 +259,13 @@ func (s Set) HoldsLive(text string) bool {
 	holds := func(start string, kind Kind) bool {
 		return kind == Live && distinctive(start) && strings.Contains(text, fold(start))
 	}
+
 	for _, m := range s.Members {
 		if slices.ContainsFunc(m.Grants, func(g Grant) bool { return holds(g.Start, g.Kind) }) {
 			return true
 		}
 	}
+
 	return slices.ContainsFunc(s.Outside, func(o Outside) bool { return holds(o.Pattern.Start, o.Pattern.Kind) })
 }
 
@@ -269,9 +290,11 @@ func fold(text string) string {
 		case r == '、':
 			return '/'
 		}
+
 		if r >= 'A' && r <= 'Z' {
 			r += 'a' - 'A'
 		}
+
 		return r
 	}, text)
 }

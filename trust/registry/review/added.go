@@ -34,10 +34,12 @@ func indexAnchors(anchors []list.Anchor) anchorIndex {
 		if a.Status == list.Granted && a.CompromisedSince.IsZero() {
 			continue
 		}
+
 		if c, err := certs.Parse(a.Certificate); err == nil {
 			x.stopped[c.SigningKey()] = a.ID
 		}
 	}
+
 	return x
 }
 
@@ -54,18 +56,22 @@ func (d *Difference) add(a *list.Anchor, listed anchorIndex) {
 				phrase.New("is listed as %s, but its certificate names %s", a.Authority, owner.Code),
 			)
 		}
+
 		if id := listed.stopped[c.SigningKey()]; id != "" {
 			d.note(riskRegrant, a.ID, phrase.New("has the key of anchor %s", id))
 		}
 	}
+
 	d.note(riskVouching, a.ID, phrase.SetChanges("subject", nil, a.Subjects)...)
 	d.noteForeignCRLs(a.ID, c, a.CRLs)
 	if a.HasRole(list.RoleTimeStamp) {
 		d.note(riskTimeStamp, a.ID, phrase.New("is new"))
 	}
+
 	if siblings := listed.byAuthority[a.Authority]; len(siblings) > 0 {
 		d.compareSiblings(a, siblings)
 	}
+
 	d.added = append(d.added, addition{a, c, len(d.changes) > before})
 }
 
@@ -77,15 +83,18 @@ func (d *Difference) compareSiblings(a *list.Anchor, siblings []*list.Anchor) {
 	if operated(a) && !slices.ContainsFunc(siblings, operated) {
 		d.note(riskStatusSigner, a.ID, phrase.New("status signer: %s → %s", list.SignerSelf, list.SignerOperator))
 	}
+
 	if !a.MayIssueSomething() {
 		return
 	}
+
 	d.note(riskFurtherCertificate, a.ID, phrase.New("is new"))
 	weaker := func(old *list.Anchor) bool {
 		was := old.StatusCoverage
 		is := a.StatusCoverage
 		return (was.Kind == list.CoverageLog && is.Kind != was.Kind) || weakerInterval(was, is)
 	}
+
 	if i := slices.IndexFunc(siblings, weaker); i >= 0 && a.HasRole(list.RoleIssuer) {
 		d.compareCoverage(a.ID, siblings[i].StatusCoverage, a.StatusCoverage)
 	}
@@ -97,9 +106,11 @@ func (a addition) describe() []phrase.Text {
 	for _, p := range periodsOf(a.Anchor) {
 		standing = append(standing, periodText(p))
 	}
+
 	if a.LastTrustedIndex != nil {
 		standing = append(standing, compromiseText(a.Anchor))
 	}
+
 	terms := slices.Concat([]phrase.Text{a.grants()}, standing,
 		phrase.SetChanges("subject", nil, a.Subjects), phrase.SetChanges("status key", nil, keyIDs(a.StatusKeys)),
 		phrase.SetChanges("CRL address", nil, a.CRLs))
@@ -110,6 +121,7 @@ func (a addition) describe() []phrase.Text {
 			phrase.New("  certificate of %s, from %s to %s", c.SubjectText, day(c.NotBefore), day(c.NotAfter)),
 		)
 	}
+
 	return append(lines, phrase.New("  SM3 %s", sm3.Sum(a.Certificate)))
 }
 
@@ -122,15 +134,18 @@ func (a addition) grants() phrase.Text {
 	} else if types != "" {
 		parts = append(parts, phrase.New("types %s, formats %s", types, strings.Join(a.Formats, " ")))
 	}
+
 	if a.statesStatuses() {
 		parts = append(
 			parts,
 			phrase.New("statuses signed by %s, coverage %s", a.StatusSigner, coverageText(a.StatusCoverage)),
 		)
 	}
+
 	if a.StatusCoverage.Interval != 0 {
 		parts = append(parts, intervalText(a.StatusCoverage))
 	}
+
 	return phrase.Join(parts...)
 }
 

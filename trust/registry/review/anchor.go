@@ -23,15 +23,19 @@ func (d *Difference) compareAnchor(old, new *list.Anchor) {
 	if !bytes.Equal(old.Certificate, new.Certificate) {
 		d.note(riskIdentity, id, phrase.New("certificate: %s → %s", sm3.Sum(old.Certificate), sm3.Sum(new.Certificate)))
 	}
+
 	if old.Authority != new.Authority {
 		d.note(riskIdentity, id, phrase.New("authority: %s → %s", old.Authority, new.Authority))
 	}
+
 	if !slices.Equal(old.Roles, new.Roles) {
 		d.note(riskIdentity, id, phrase.New("roles: %s → %s", rolesText(old), rolesText(new)))
 	}
+
 	if old.Name != new.Name {
 		d.note(routine, id, phrase.New("name: %s → %s", old.Name, new.Name))
 	}
+
 	d.compareStanding(old, new)
 	d.compareSet(id, "type", routine, old.CredentialTypes, new.CredentialTypes)
 	d.compareSet(id, "format", routine, old.Formats, new.Formats)
@@ -39,6 +43,7 @@ func (d *Difference) compareAnchor(old, new *list.Anchor) {
 	if old.StatusSigner != new.StatusSigner {
 		d.note(riskStatusSigner, id, phrase.New("status signer: %s → %s", old.StatusSigner, new.StatusSigner))
 	}
+
 	d.note(riskStatusSigner, id, phrase.SetChanges("status key", keyIDs(old.StatusKeys), keyIDs(new.StatusKeys))...)
 	d.compareCoverage(id, old.StatusCoverage, new.StatusCoverage)
 	d.note(riskCRL, id, phrase.SetChanges("CRL address", without(old.CRLs, new.CRLs), nil)...)
@@ -70,6 +75,7 @@ func without(all, others []string) []string {
 	for _, s := range others {
 		drop[s] = true
 	}
+
 	return slices.DeleteFunc(slices.Clone(all), func(s string) bool { return drop[s] })
 }
 
@@ -96,6 +102,7 @@ func (d *Difference) compareStanding(old, new *list.Anchor) {
 			if is[i].Status == list.Granted {
 				r = riskRegrant
 			}
+
 			d.note(r, id, phrase.New("status: %s → %s", phrase.Word(is[i-1].Status), periodText(is[i])))
 		case was[i].Status != is[i].Status || was[i].Since != is[i].Since:
 			d.note(riskDates, id, phrase.New("status: %s → %s", periodText(was[i]), periodText(is[i])))
@@ -103,10 +110,12 @@ func (d *Difference) compareStanding(old, new *list.Anchor) {
 			d.note(routine, id, phrase.New("reason: %s → %s", was[i].Reason, is[i].Reason))
 		}
 	}
+
 	if was, is := compromiseText(old), compromiseText(new); was.String() != is.String() {
 		if old.LastTrustedIndex != nil {
 			is = phrase.New("%s; it was: %s", is, was)
 		}
+
 		d.note(riskCompromise, id, is)
 	}
 }
@@ -115,6 +124,7 @@ func compromiseText(a *list.Anchor) phrase.Text {
 	if a.LastTrustedIndex == nil {
 		return phrase.New("key not compromised")
 	}
+
 	return phrase.New("key compromised since %s, last trusted log position %d", a.CompromisedSince, *a.LastTrustedIndex)
 }
 
@@ -122,6 +132,7 @@ func (d *Difference) compareCoverage(id string, old, new list.Coverage) {
 	if old.Kind != new.Kind || old.Since != new.Since {
 		d.note(riskCoverage, id, phrase.New("status coverage: %s → %s", coverageText(old), coverageText(new)))
 	}
+
 	if old.Interval != new.Interval {
 		if weakerInterval(old, new) {
 			d.note(riskCoverage, id, phrase.New("%s; it was: %s", intervalChange(new.Interval), intervalText(old)))
@@ -140,6 +151,7 @@ func coverageText(c list.Coverage) phrase.Text {
 	if c.Since.IsZero() {
 		return phrase.New("%s", c.Kind)
 	}
+
 	return phrase.New("%s since %s", c.Kind, c.Since)
 }
 
@@ -147,6 +159,7 @@ func intervalText(c list.Coverage) phrase.Text {
 	if c.Interval == 0 {
 		return phrase.New("no heartbeat interval")
 	}
+
 	return phrase.New("an issuer heartbeat every %d s", c.Interval)
 }
 
@@ -156,9 +169,11 @@ func (d *Difference) noteForeignCRLs(id string, c *certs.Certificate, addresses 
 	if c != nil {
 		foreign = without(addresses, c.CRLAddresses())
 	}
+
 	for _, address := range foreign {
 		d.note(riskCRL, id, phrase.New("+ CRL address %s, which its certificate does not name", address))
 	}
+
 	return foreign
 }
 
@@ -167,5 +182,6 @@ func rolesText(a *list.Anchor) string {
 	for i, r := range a.Roles {
 		roles[i] = string(r)
 	}
+
 	return strings.Join(roles, " ")
 }

@@ -67,6 +67,7 @@ func (c change) text() phrase.Text {
 	if c.anchor == "" {
 		return c.what
 	}
+
 	return phrase.New("anchor %s %s", c.anchor, c.what)
 }
 
@@ -87,9 +88,11 @@ func (d *Difference) Lines() (lines []phrase.Text) {
 	for _, c := range d.changes {
 		lines = append(lines, c.text())
 	}
+
 	for _, a := range d.added {
 		lines = append(lines, a.describe()...)
 	}
+
 	return lines
 }
 
@@ -107,11 +110,13 @@ func Compare(old, new *list.List) *Difference {
 			d.add(a, listed)
 		}
 	}
+
 	for _, a := range old.Anchors {
 		if !kept[a.ID] {
 			d.note(riskIdentity, "", phrase.New("− anchor %s, which no node will accept", a.ID))
 		}
 	}
+
 	d.compareKeys(old, new)
 	d.compareComplete(old, new)
 	d.compareCounter(old, new)
@@ -124,12 +129,15 @@ func Compare(old, new *list.List) *Difference {
 	} else if is != was {
 		d.note(routine, "", ApprovalRule(is))
 	}
+
 	peers := func(l *list.List) (ids []string) {
 		for _, p := range l.Peers {
 			ids = append(ids, p.ID+" "+strings.Join(p.Addrs, " "))
 		}
+
 		return ids
 	}
+
 	d.note(routine, "", phrase.SetChanges("supply point", old.SupplyPoints, new.SupplyPoints)...)
 	d.note(routine, "", phrase.SetChanges("peer", peers(old), peers(new))...)
 	d.note(routine, "", phrase.SetChanges("extension", old.Extensions.Lines(), new.Extensions.Lines())...)
@@ -148,6 +156,7 @@ func (d *Difference) compareComplete(old, new *list.List) {
 			)
 		}
 	}
+
 	for _, t := range old.CompleteTypes {
 		if !slices.Contains(new.CompleteTypes, t) {
 			d.note(routine, "", phrase.New("the type %s may have issuers that are not listed", t))
@@ -163,6 +172,7 @@ func (d *Difference) compareKeys(old, new *list.List) {
 		operator = routine
 		other = routine
 	}
+
 	d.note(
 		operator,
 		"",
@@ -173,14 +183,17 @@ func (d *Difference) compareKeys(old, new *list.List) {
 		for _, d := range l.SubjectKeys() {
 			digests = append(digests, d.Short())
 		}
+
 		return digests
 	}
+
 	lines := phrase.SetChanges("subject key", short(old), short(new))
 	if len(lines) == 0 && !slices.Equal(old.SubjectKeys(), new.SubjectKeys()) {
 		lines = append(lines, phrase.New("subject keys, newest first: %s", strings.Join(short(new), " ")))
 	} else if slices.Contains(new.EarlierSubjectKeys, old.SubjectKeyDigest) {
 		lines = append(lines, phrase.New("subject key %s becomes an earlier key", old.SubjectKeyDigest.Short()))
 	}
+
 	d.note(other, "", lines...)
 }
 
@@ -189,6 +202,7 @@ func ApprovalRule(above uint32) phrase.Text {
 	if above == 0 {
 		return phrase.New("no status change needs a second officer")
 	}
+
 	return phrase.New("final changes, certificates and more than %d changes a day need a second officer", above)
 }
 
@@ -201,5 +215,6 @@ func keyIDs(keys []list.StatusKey) []phrase.Text {
 			ids[i] = phrase.New("%s from %d until %d", k.Key.ID().Short(), k.From, *k.Until)
 		}
 	}
+
 	return ids
 }

@@ -21,17 +21,20 @@ func OwnerOf(c *certs.Certificate) Owner {
 	if i := slices.IndexFunc(inExtensions, IsCreditCode); i >= 0 {
 		return Owner{inExtensions[i], true}
 	}
+
 	for _, code := range inExtensions {
 		if code = strings.ReplaceAll(code, "-", ""); isOrganizationCode(code) {
 			return Owner{code, true}
 		}
 	}
+
 	for _, code := range inName {
 		// one citizen number in 31 passes as a credit code
 		if IsCreditCode(code) && !identifier.CheckCitizen(code).OK() {
 			return Owner{Code: code}
 		}
 	}
+
 	return Owner{}
 }
 
@@ -45,6 +48,7 @@ func isOrganizationCode(code string) bool {
 	if len(code) != 9 || code == "000000000" {
 		return false
 	}
+
 	whole, err := identifier.MakeUSCC("11", "000000", code[:8])
 	return err == nil && whole.OrganizationCode() == code
 }

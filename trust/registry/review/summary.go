@@ -39,6 +39,7 @@ func (d *Difference) Summarize() (sections []Section) {
 			})
 		}
 	}
+
 	var named []phrase.Text
 	var plain []addition
 	for _, a := range d.added {
@@ -48,19 +49,24 @@ func (d *Difference) Summarize() (sections []Section) {
 			plain = append(plain, a)
 		}
 	}
+
 	if len(named) > 0 {
 		sections = append(sections, Section{Heading: phrase.New("The new anchors among these"), Lines: named})
 	}
+
 	if len(plain) > 0 {
 		sections = append(sections, summarizeAdded(plain))
 	}
+
 	if len(other) > 0 {
 		most := fewChanges
 		if len(plain) > 2 { // they have taken most of the screen
 			most = 0
 		}
+
 		sections = append(sections, summarizeRoutine(other, most))
 	}
+
 	return sections
 }
 
@@ -73,8 +79,10 @@ func groupBy[T any, K comparable](all []T, key func(T) K) (groups [][]T) {
 			at[k] = len(groups)
 			groups = append(groups, nil)
 		}
+
 		groups[at[k]] = append(groups[at[k]], x)
 	}
+
 	return groups
 }
 
@@ -85,12 +93,15 @@ func merged(changes []change, most int) (lines []phrase.Text) {
 			lines = append(lines, same[0].text())
 			continue
 		}
+
 		ids := make([]string, len(same))
 		for i, c := range same {
 			ids[i] = c.anchor
 		}
+
 		lines = append(lines, phrase.New("%d anchors (%s): %s", len(ids), someOf(ids, most), same[0].what))
 	}
+
 	return lines
 }
 
@@ -99,6 +110,7 @@ func someOf(names []string, most int) string {
 	if len(names) > most {
 		return strings.Join(names[:most], " ") + " …"
 	}
+
 	return strings.Join(names, " ")
 }
 
@@ -112,9 +124,11 @@ func summarizeRoutine(changes []change, most int) Section {
 			if len(kind) > 1 {
 				line = phrase.New("%d changes such as: %s", len(kind), line)
 			}
+
 			s.Lines = append(s.Lines, line)
 		}
 	}
+
 	s.Shortened = len(s.Lines) < len(changes)
 	return s
 }
@@ -127,6 +141,7 @@ func kindOf(c change) string {
 			kind += word.Format
 		}
 	}
+
 	return kind
 }
 
@@ -137,11 +152,14 @@ func summarizeAdded(added []addition) Section {
 		for _, a := range added {
 			s.Lines = append(s.Lines, a.describe()...)
 		}
+
 		return s
 	}
+
 	for _, group := range groupBy(added, func(a addition) string { return rolesText(a.Anchor) }) {
 		s.Lines = append(s.Lines, describeGroup(group)...)
 	}
+
 	return s
 }
 
@@ -159,31 +177,38 @@ func describeGroup(group []addition) []phrase.Text {
 		for _, t := range a.CredentialTypes {
 			types[t] = true
 		}
+
 		if a.certificate != nil {
 			ends = append(ends, a.certificate.NotAfter)
 		}
+
 		traits = append(traits, a.traits()...)
 	}
+
 	head := phrase.New("+ %d with role %s: %s", len(group), rolesText(group[0].Anchor), someOf(ids, 3))
 	if c := group[0].certificate; len(group) == 1 && c != nil {
 		head = phrase.New("%s, %s, SM3 %s", head, c.SubjectText, c.Digest().Short())
 	} else if len(types) > 0 {
 		head = phrase.New("%s (%d authorities, %d types)", head, len(authorities), len(types))
 	}
+
 	lines := []phrase.Text{head, phrase.New("  grants start %s; certificates end %s", span(starts), span(ends))}
 	if len(types) == 0 {
 		return lines
 	}
+
 	for _, kind := range groupBy(traits, func(t phrase.Text) string { return t.Format }) {
 		values := groupBy(kind, phrase.Text.String)
 		slices.SortStableFunc(values, func(a, b []phrase.Text) int { return cmp.Compare(len(b), len(a)) })
 		for _, same := range values[:min(len(values), fewValues)] {
 			lines = append(lines, phrase.New("  %d: %s", len(same), same[0]))
 		}
+
 		if rest := values[min(len(values), fewValues):]; len(rest) > 0 {
 			lines = append(lines, phrase.New("  %d: other values", len(slices.Concat(rest...))))
 		}
 	}
+
 	return lines
 }
 
@@ -195,6 +220,7 @@ func (a addition) traits() (traits []phrase.Text) {
 			traits = append(traits, phrase.New("the CRL that the certificate names is not fetched"))
 		}
 	}
+
 	if a.HasRole(list.RoleIssuer) && a.statesStatuses() {
 		traits = append(
 			traits,
@@ -202,9 +228,11 @@ func (a addition) traits() (traits []phrase.Text) {
 				a.StatusSigner, a.StatusCoverage.Kind, intervalText(a.StatusCoverage)),
 		)
 	}
+
 	if len(a.History) > 0 || a.Status != list.Granted || a.LastTrustedIndex != nil {
 		traits = append(traits, phrase.New("suspended, withdrawn or compromised at some time"))
 	}
+
 	return traits
 }
 
@@ -213,5 +241,6 @@ func span(times []trust.Time) string {
 	if len(times) == 0 {
 		return "–"
 	}
+
 	return strings.Join(slices.Compact([]string{day(slices.Min(times)), day(slices.Max(times))}), " … ")
 }

@@ -25,6 +25,7 @@ var (
 		for i := range keys {
 			keys[i] = trusttest.NewKey().Public()
 		}
+
 		return keys
 	})
 	firstCertificate = sync.OnceValue(func() *certs.Certificate { return certificateFor(1, 0) })
@@ -105,6 +106,7 @@ func leaves(t *testing.T, v reflect.Value, path string, visit func(path string, 
 		visit(path, func() { v.SetBytes(append(slices.Clone(value), 0)) })
 		return
 	}
+
 	switch {
 	case v.Kind() == reflect.Struct:
 		for i := range v.NumField() {
@@ -130,6 +132,7 @@ func summaryText(d *Difference) (text string) {
 	for _, s := range d.Summarize() {
 		text += fmt.Sprintln(s.Heading, trusttest.English(s.Lines))
 	}
+
 	return text
 }
 
@@ -143,6 +146,7 @@ func TestNoFieldChangesUnseen(t *testing.T) {
 		t.Fatalf("%d values were found, and an unchanged list has the changes %q",
 			len(paths), Compare(fullList(), fullList()).Lines())
 	}
+
 	for _, path := range without(paths, header) {
 		changed := fullList()
 		leaves(t, reflect.ValueOf(changed).Elem(), "", func(p string, change func()) {
@@ -150,9 +154,11 @@ func TestNoFieldChangesUnseen(t *testing.T) {
 				change()
 			}
 		})
+
 		if d := Compare(fullList(), changed); len(d.Lines()) == 0 || summaryText(d) == "" {
 			t.Errorf("a change of %s is not shown", path)
 		}
+
 		if slices.Equal(
 			trusttest.English(Compare(&list.List{}, changed).Lines()),
 			trusttest.English(Compare(&list.List{}, fullList()).Lines()),
@@ -176,6 +182,7 @@ func TestDangerousChanges(t *testing.T) {
 	for i := range 200 {
 		crowd = append(crowd, newAnchor(fmt.Sprint("n", i), 100+i, plain))
 	}
+
 	own := certificateFor(1, 4)
 	foreign := certificateFor(2, 4)
 	edit := func(f func(*list.Anchor)) func(*list.List) { return func(l *list.List) { f(&l.Anchors[0]) } }
@@ -185,12 +192,14 @@ func TestDangerousChanges(t *testing.T) {
 			f(&l.Anchors[len(l.Anchors)-1])
 		}
 	}
+
 	asItIs := func(*list.Anchor) {}
 	then := func(a *list.Anchor, s list.Status) {
 		a.History = periodsOf(a)
 		a.Status = s
 		a.Since = a.Since + 1
 	}
+
 	for name, c := range map[string]struct {
 		change func(*list.List)
 		want   risk
@@ -312,6 +321,7 @@ func TestDangerousChanges(t *testing.T) {
 	for i := range next.Anchors {
 		next.Anchors[i].StatusCoverage.Interval = 0
 	}
+
 	s := Compare(old, next).Summarize()
 	if len(s) != 1 ||
 		s[0].Dangerous != 200 ||

@@ -22,6 +22,7 @@ func (d *Difference) compareCounter(old, new *list.List) {
 			d.note(routine, "", line)
 		}
 	}
+
 	for _, c := range old.Counter {
 		if new.CounterFieldsOf(c.Type) == nil {
 			d.note(routine, "", phrase.New("a counter sees no field of the type %s at once", c.Type))
@@ -37,14 +38,17 @@ func (d *Difference) compareCodes(old, new []pattern.Pattern) {
 			if p.Kind == pattern.Live {
 				r = riskLiveCode
 			}
+
 			d.note(r, "", phrase.SetChanges("code pattern", nil, []phrase.Text{p.Describe()})...)
 		}
 	}
+
 	for _, p := range old {
 		if r := routine; !slices.Contains(new, p) {
 			if p.Kind == pattern.Printed && live {
 				r = riskLiveCode
 			}
+
 			d.note(r, "", phrase.SetChanges("code pattern", []phrase.Text{p.Describe()}, nil)...)
 		}
 	}
@@ -58,6 +62,7 @@ func IssuersOf(anchors []list.Anchor, credentialType string) int {
 			authorities[anchors[i].Authority] = true
 		}
 	}
+
 	return len(authorities)
 }
 
@@ -65,6 +70,7 @@ func encryptionKeyIDs(l *list.List) []string {
 	if l.EncryptionKey == nil {
 		return nil
 	}
+
 	return []string{l.EncryptionKey.ID().Short()}
 }
 
@@ -75,6 +81,7 @@ func intervalChange(interval uint32) phrase.Text {
 			"no longer has a heartbeat interval: its credentials can be valid although its authority has stopped reporting",
 		)
 	}
+
 	return phrase.New("must send a heartbeat every %s: without one, no credential of its authority is valid",
 		time.Duration(interval)*time.Second)
 }

@@ -14,6 +14,7 @@ func (d *Difference) compareOpened(old, new *list.List) {
 	for _, t := range without(new.OpenedTypes, old.OpenedTypes) {
 		d.note(riskOpened, "", phrase.New("the type %s is opened, even if it is sensitive", t))
 	}
+
 	for _, t := range without(old.OpenedTypes, new.OpenedTypes) {
 		d.note(routine, "", phrase.New("the type %s is closed while it is sensitive", t))
 	}
@@ -28,6 +29,7 @@ func NameTypes(types national.Catalogue, lines []phrase.Text) []phrase.Text {
 	for i := range lines {
 		lines[i] = nameTypes(types, lines[i])
 	}
+
 	return lines
 }
 
@@ -44,8 +46,10 @@ func nameTypes(types national.Catalogue, line phrase.Text) phrase.Text {
 					words[j] = types.Label(word)
 				}
 			}
+
 			line.Args[i] = strings.Join(words, " ")
 		}
 	}
+
 	return line
 }

@@ -43,21 +43,26 @@ func (c *chainCase) answer() error {
 				read = append(read, one)
 			}
 		}
+
 		return read
 	}
+
 	leaf, err := certs.Parse(c.leaf)
 	if err != nil {
 		return err
 	}
+
 	others := parse(c.others)
 	pool := certs.NewPool(parse(c.roots), others)
 	path, err := pool.Path(leaf, certs.PathOptions{At: c.at}, budget.New(budget.Second, nil))
 	if err != nil {
 		return err
 	}
+
 	if !usableKey(leaf) {
 		return certs.ErrKeyAlgorithm
 	}
+
 	// Any certificate that chains to the same roots may sign CRLs under its name.
 	anchors := []*list.Anchored{{Anchor: list.Anchor{Authority: police}, Path: path}}
 	for _, ca := range others {
@@ -65,6 +70,7 @@ func (c *chainCase) answer() error {
 			anchors = append(anchors, &list.Anchored{Anchor: list.Anchor{Authority: police}, Path: above})
 		}
 	}
+
 	log := newMemory()
 	taken := len(c.crls) == 0 // a list of the leaf's CA, where there are any
 	var refused error
@@ -73,18 +79,22 @@ func (c *chainCase) answer() error {
 		if err == nil {
 			err = takeIn(crl, anchors, log, c.at)
 		}
+
 		taken = taken || (err == nil && !crl.Delta && crl.Issuer() == leaf.Issuer())
 		refused = errors.Join(refused, err)
 	}
+
 	for _, one := range path {
 		state := statuslog.Fold(log.entries[statuslog.CertificateSubject(one.Issuer(), one.SerialDER)], c.at)
 		if state.Status != 0 && state.Status != statuslog.StatusValid {
 			return fmt.Errorf("%s: %s", one.SubjectText, state.Status)
 		}
 	}
+
 	if !taken {
 		return fmt.Errorf("no list of the issuer: %w", refused)
 	}
+
 	return nil
 }
 
@@ -93,10 +103,12 @@ func takeIn(crl *certs.CRL, anchors []*list.Anchored, log *memory, at trust.Time
 	if err != nil {
 		return err
 	}
+
 	p, err := in.Plan(log, 1000)
 	if err == nil {
 		log.append(p.Events...)
 	}
+
 	return err
 }
 
@@ -106,6 +118,7 @@ func readPKITS(t *testing.T) (cases []*chainCase) {
 	if errors.Is(err, os.ErrNotExist) {
 		t.Fatal("the folder has no cases of PKITS")
 	}
+
 	var file struct {
 		TrustAnchor    string
 		ValidationTime trust.Time
@@ -118,19 +131,24 @@ func readPKITS(t *testing.T) (cases []*chainCase) {
 	if err == nil {
 		err = json.Unmarshal(data, &file)
 	}
+
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	read := func(kind string, names ...string) (all [][]byte) {
 		for _, name := range names {
 			der, err := os.ReadFile(filepath.Join(dir, "pkits", kind, name))
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			all = append(all, der)
 		}
+
 		return all
 	}
+
 	for _, c := range file.Cases {
 		cases = append(cases, &chainCase{
 			id:     c.ID,
@@ -142,6 +160,7 @@ func readPKITS(t *testing.T) (cases []*chainCase) {
 			valid:  c.Valid,
 		})
 	}
+
 	return cases
 }
 
@@ -150,6 +169,7 @@ func readLimbo(t *testing.T) (cases []*chainCase) {
 	if errors.Is(err, os.ErrNotExist) {
 		t.Fatal("the folder has no cases of x509-limbo")
 	}
+
 	var file struct {
 		TestCases []struct {
 			ID     string                        `json:"id"`
@@ -167,19 +187,24 @@ func readLimbo(t *testing.T) (cases []*chainCase) {
 	if err == nil {
 		err = json.Unmarshal(data, &file)
 	}
+
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	der := func(texts ...string) (all [][]byte) {
 		for _, text := range texts {
 			block, _ := pem.Decode([]byte(text))
 			if block == nil {
 				t.Fatalf("no PEM: %.40q", text)
 			}
+
 			all = append(all, block.Bytes)
 		}
+
 		return all
 	}
+
 	for _, c := range file.TestCases {
 		one := &chainCase{
 			id:     c.ID,
@@ -195,15 +220,19 @@ func readLimbo(t *testing.T) (cases []*chainCase) {
 		if c.Peer != nil && (c.Peer.Kind == "DNS" || c.Peer.Kind == "IP") {
 			one.host = c.Peer.Value
 		}
+
 		if c.At != "" {
 			at, err := time.Parse(time.RFC3339Nano, c.At)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			one.at = trust.TimeOf(at)
 		}
+
 		cases = append(cases, one)
 	}
+
 	return cases
 }
 
@@ -219,6 +248,7 @@ func TestConformanceChains(t *testing.T) {
 				agreed++
 				continue
 			}
+
 			rule := c.rule(err == nil)
 			by[rule]++
 			if !documented[rule] {
@@ -226,6 +256,7 @@ func TestConformanceChains(t *testing.T) {
 					c.id, err, c.valid, rule)
 			}
 		}
+
 		t.Logf("%s: %d of %d agree; the others by rule: %v", suite, agreed, len(cases), by)
 	}
 }

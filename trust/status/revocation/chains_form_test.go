@@ -40,6 +40,7 @@ func hostFits(leaf *x509.Certificate, host string) bool {
 	for _, ip := range leaf.IPAddresses {
 		names = append(names, ip.String())
 	}
+
 	cn := leaf.Subject.CommonName
 	return leaf.VerifyHostname(host) == nil &&
 		!slices.ContainsFunc(leaf.DNSNames, odd) &&
@@ -67,6 +68,7 @@ func oddAuthorityKey(c *x509.Certificate, selfSigned bool) bool {
 	if !ok {
 		return !selfSigned
 	}
+
 	var fields []asn1.RawValue
 	_, err := asn1.Unmarshal(value, &fields)
 	return critical ||

@@ -32,6 +32,7 @@ func extensionOf(c *x509.Certificate, id ...int) (value []byte, critical, ok boo
 			return e.Value, e.Critical, true
 		}
 	}
+
 	return nil, false, false
 }
 
@@ -61,6 +62,7 @@ var deviations = []deviation{
 		if err != nil {
 			return false
 		}
+
 		return !usableKey(c)
 	}},
 	{"indirect lists", false, func(c *chainCase, _ []*x509.Certificate) bool { return c.refusesList("indirect") }},
@@ -95,11 +97,13 @@ func (c *chainCase) rule(taken bool) string {
 			return "form"
 		}
 	}
+
 	for _, d := range slices.Concat(deviations, formDeviations) {
 		if d.taken == taken && len(parsed) > 0 && d.fits(c, parsed) {
 			return d.name
 		}
 	}
+
 	return ""
 }
 
@@ -118,10 +122,12 @@ func sharePolicy(all []*x509.Certificate) bool {
 		if bytes.Equal(c.RawIssuer, c.RawSubject) {
 			continue
 		}
+
 		var own []string
 		for _, p := range c.PolicyIdentifiers {
 			own = append(own, p.String())
 		}
+
 		switch {
 		case slices.Contains(own, anyPolicy):
 		case i == 0 || shared == nil:
@@ -130,6 +136,7 @@ func sharePolicy(all []*x509.Certificate) bool {
 			shared = slices.DeleteFunc(shared, func(p string) bool { return !slices.Contains(own, p) })
 		}
 	}
+
 	return shared == nil || len(shared) > 0
 }
 
@@ -153,15 +160,18 @@ func documentedRules(t *testing.T) map[string]bool {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	rules := map[string]bool{}
 	for _, row := range tableRow.FindAllStringSubmatch(string(page), -1) {
 		rules[row[1]] = true
 	}
+
 	for _, d := range slices.Concat(deviations, formDeviations) {
 		if !rules[d.name] {
 			t.Errorf("docs/evidence/correctness.md has no rule %q", d.name)
 		}
 	}
+
 	return rules
 }
 

@@ -71,6 +71,7 @@ func (in *CheckedCRL) check(
 		return nil, trust.Refuse(trust.FromFuture, "CRL: thisUpdate %s is later than %s, want at most %s ahead",
 			crl.ThisUpdate, now, skew)
 	}
+
 	ca, err := signer(crl, n, anchors, authority)
 	switch {
 	case err != nil:
@@ -79,9 +80,11 @@ func (in *CheckedCRL) check(
 		return nil, trust.Refuse(trust.Expired, "CRL: nextUpdate %s has passed; get the newest one from the CA",
 			crl.NextUpdate)
 	}
+
 	if err := checkCAName(ca, anchors); err != nil {
 		return nil, err
 	}
+
 	for _, by := range []string{statuslog.CRLAuthority, authority} {
 		entries, err := log.Events(
 			by,
@@ -91,20 +94,24 @@ func (in *CheckedCRL) check(
 		if err != nil {
 			return nil, err
 		}
+
 		if err := checkCAStatus(crl, statuslog.Fold(entries, now.Add(skew))); err != nil {
 			return nil, err
 		}
 	}
+
 	in.series = statuslog.CRLSubject(ca, crl.Part) // each key and each partition of a CA has its own numbers and holds
 	if in.partition != nil {
 		in.series = statuslog.CRLPartitionSubject(ca, in.partition.Point)
 	}
+
 	in.CA = ca
 	in.tag = tagOf(in.series)
 	in.at = now.Add(skew)
 	if err := in.findClosing(log); err != nil {
 		return nil, err
 	}
+
 	return in, nil
 }
 
@@ -114,6 +121,7 @@ func lastCRL(log Log, s trust.Subject) (*statuslog.Event, error) {
 	if err != nil || len(taken) == 0 {
 		return nil, err
 	}
+
 	return &taken[len(taken)-1].Event, nil
 }
 
@@ -125,12 +133,15 @@ func (in *CheckedCRL) findClosing(log Log) error {
 		err = statuslog.CheckCRLFollows(last, &own)
 		in.Again = last.Reason == own.Reason
 	}
+
 	if err != nil {
 		return err
 	}
+
 	if !in.Again {
 		in.closing = []statuslog.Event{own}
 	}
+
 	if in.CRL.Delta {
 		last, err = lastCRL(log, in.series)
 		in.outdated = last != nil && last.Effective > in.CRL.ThisUpdate
@@ -141,6 +152,7 @@ func (in *CheckedCRL) findClosing(log Log) error {
 	} else if in.CRL.NamesDelta {
 		err = in.note(log, statuslog.DeltaNamedSubject(in.series), in.CRL.ThisUpdate)
 	}
+
 	return err
 }
 
@@ -154,6 +166,7 @@ func (in *CheckedCRL) note(log Log, s trust.Subject, since trust.Time) error {
 		e.SourceCode = ""
 		in.closing = slices.Insert(in.closing, 0, e)
 	}
+
 	return err
 }
 
@@ -180,12 +193,14 @@ func checkCAName(ca *certs.Certificate, anchors []*list.Anchored) error {
 			}
 		}
 	}
+
 	if other < own {
 		return trust.Refuse(
 			trust.UnknownAuthority,
 			"CRL: a CA with another key has the name of the CRL issuer and is closer to the root",
 		)
 	}
+
 	return nil
 }
 
@@ -198,6 +213,7 @@ func checkCAStatus(crl *certs.CRL, state statuslog.State) error {
 		return trust.Refuse(trust.BadSignature, "CRL: the certificate of its CA is no longer valid: %s since %s",
 			state.Status, state.Since)
 	}
+
 	return nil
 }
 
@@ -216,27 +232,33 @@ func signer(
 		if a.Authority != authority && authority != statuslog.CRLAuthority {
 			continue
 		}
+
 		path := a.PathAt(n, crl.ThisUpdate, true)
 		for i, above := range path {
 			if tried[above.Digest()] || above.Subject() != crl.Issuer() {
 				continue
 			}
+
 			for _, ca := range a.Renewals(above) {
 				if tried[ca.Digest()] {
 					continue
 				}
+
 				tried[ca.Digest()] = true
 				err := crl.CheckSignatureFrom(ca)
 				if err == nil {
 					err = n.CheckNotRevoked(slices.Concat([]*certs.Certificate{above, ca}, path[i+1:]), crl.ThisUpdate)
 				}
+
 				if err == nil && ca.InForce(crl.ThisUpdate) {
 					return ca, nil
 				}
+
 				if err == nil {
 					err = fmt.Errorf("%w when it was made, at %s: %s to %s",
 						certs.ErrNotInForce, crl.ThisUpdate, ca.NotBefore, ca.NotAfter)
 				}
+
 				// Among certificates with the same name, prefer the error of one that may sign CRLs.
 				known = true
 				if why == nil || (!errors.Is(why, certs.ErrNotInForce) && !errors.Is(err, certs.ErrNotCRLSigner)) {
@@ -245,12 +267,15 @@ func signer(
 			}
 		}
 	}
+
 	if known {
 		return nil, trust.Refuse(trust.BadSignature, "CRL: under the certificate of its CA: %v", why)
 	}
+
 	if authority == statuslog.CRLAuthority {
 		return nil, trust.Refuse(trust.UnknownAuthority, "CRL: the trust list lacks the certificate of the CRL issuer")
 	}
+
 	return nil, trust.Refuse(
 		trust.UnknownAuthority,
 		"CRL: the CRL issuer is not a CA in the path of an anchor of authority %.40q",
@@ -267,12 +292,15 @@ func (in *CheckedCRL) Event() statuslog.Event {
 	if crl.Delta {
 		subject = statuslog.DeltaSubject(in.series)
 	}
+
 	if number != "" {
 		reason += beforeNumber + number
 	}
+
 	if in.partition != nil && !crl.Scope.Named {
 		number = "" // it may be another CRL partition, whose higher number would exclude the right one forever
 	}
+
 	return statuslog.Event{
 		Kind:       statuslog.KindCRL,
 		Subject:    subject,
@@ -292,6 +320,7 @@ func numberOf(e *statuslog.Event) (number string) {
 	if e != nil {
 		_, number, _ = strings.Cut(e.Reason, beforeNumber)
 	}
+
 	return number
 }
 
@@ -306,6 +335,7 @@ func (in *CheckedCRL) reason() string {
 	if in.CRL.Delta {
 		return in.tag + byDelta + in.CRL.ThisUpdate.String()
 	}
+
 	return in.tag
 }
 

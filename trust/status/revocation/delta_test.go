@@ -66,15 +66,18 @@ func TestDeltasOnlyAdd(t *testing.T) {
 			if s.delta {
 				template.Base = big.NewInt(1)
 			}
+
 			if s.reason != omitted {
 				template.Entries = []certs.RevokedEntry{entry(0, s.reason, made-1)}
 			}
+
 			in := trusttest.Must(revocation.CheckFetched(
 				w.make(template), &national.Document{}, p, p.CRLPartitions()[0], w.log, now, skew,
 			))
 			if !in.Done() {
 				w.apply(in, nil)
 			}
+
 			got := statuslog.Fold(w.log.entries[statuslog.CertificateSubject(w.ca.Subject(), serial(0))], now).Status
 			if got != s.want {
 				t.Errorf("%s: status after step %d = %s, want %s", name, i, got, s.want)
@@ -93,6 +96,7 @@ func TestDeltasHaveTheirOwnOrder(t *testing.T) {
 	if len(events) != 1 || events[0].Subject != statuslog.DeltaSubject(statuslog.CRLSubject(w.ca, nil)) {
 		t.Errorf("events of a delta CRL = %+v, want one that does not count as a complete CRL", events)
 	}
+
 	if _, err := w.check(w.make(older)); err == nil {
 		t.Error("Check accepts an older delta CRL")
 	}
@@ -116,10 +120,12 @@ func TestDeltaIsCurrentOnlyWithItsBase(t *testing.T) {
 			)).Events,
 		)
 	}
+
 	fetch(1, nil)
 	if got := fetch(3, big.NewInt(2), entry(0, certs.KeyCompromise, now-3*hour)); got != 1 {
 		t.Errorf("a delta without its base gives %d events, want only its revocation", got)
 	}
+
 	fetch(2, nil)
 	if got := fetch(4, big.NewInt(2)); got != 1 {
 		t.Errorf("a delta with its base gives %d events, want its own", got)

@@ -41,6 +41,7 @@ func CheckDelivered(
 			in.partition = part
 		}
 	}
+
 	return in.check(n, authority, log, now, skew)
 }
 
@@ -69,13 +70,16 @@ func CheckFetched(
 			part.Anchors[0].ID,
 		)
 	}
+
 	in := &CheckedCRL{CRL: crl, anchors: p.List.Evaluated().Anchors, listed: p.CRLPartitions(), partition: part}
 	if _, err := in.check(n, statuslog.CRLAuthority, log, now, skew); err != nil {
 		return nil, err
 	}
+
 	if err := in.checkKeepsRevoked(log); err != nil {
 		return nil, err
 	}
+
 	return in, nil
 }
 
@@ -85,6 +89,7 @@ func (in *CheckedCRL) ServedAt(address string, log Log) error {
 	if in.CRL.Delta {
 		return nil
 	}
+
 	entry, _ := crladdress.Parse(address) // reading the trust list has validated it
 	points := []crladdress.Point{entry.Point()}
 	for _, named := range in.partition.Certificate().CRLAddresses() {
@@ -93,11 +98,13 @@ func (in *CheckedCRL) ServedAt(address string, log Log) error {
 			points = append(points, base.Point())
 		}
 	}
+
 	for _, point := range points {
 		if err := in.note(log, statuslog.ServedSubject(in.series, point), 0); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -107,6 +114,7 @@ func (in *CheckedCRL) checkKeepsRevoked(log Log) error {
 	if in.Again || in.CRL.Scope.Named || in.CRL.Delta {
 		return nil
 	}
+
 	for _, a := range in.partition.Anchors {
 		c := a.Certificate
 		entries, err := log.Events(
@@ -117,6 +125,7 @@ func (in *CheckedCRL) checkKeepsRevoked(log Log) error {
 		if err != nil {
 			return err
 		}
+
 		have := statuslog.Fold(entries, in.at)
 		if have.Final && in.supersedes(have.Entry) && in.CRL.ThisUpdate <= c.NotAfter && !lists(in.CRL, c) {
 			return trust.Refuse(
@@ -126,6 +135,7 @@ func (in *CheckedCRL) checkKeepsRevoked(log Log) error {
 			)
 		}
 	}
+
 	return nil
 }
 
@@ -135,6 +145,7 @@ func lists(crl *certs.CRL, c *certs.Certificate) bool {
 			return true
 		}
 	}
+
 	return false
 }
 
@@ -143,9 +154,11 @@ func (in *CheckedCRL) covers(s trust.Subject) bool {
 	issued := func(c *certs.Certificate) bool {
 		return statuslog.CertificateSubject(in.CRL.Issuer(), c.SerialDER) == s
 	}
+
 	if in.partition != nil {
 		return slices.ContainsFunc(in.partition.Anchors, func(a *list.Anchored) bool { return issued(a.Certificate) })
 	}
+
 	return in.CRL.Part == nil &&
 		slices.ContainsFunc(in.anchors, func(a *list.Anchored) bool { return slices.ContainsFunc(a.Path, issued) })
 }
@@ -156,6 +169,7 @@ func (in *CheckedCRL) inherits(hold *statuslog.Entry) bool {
 	if in.partition == nil || hold.Recorded >= in.CRL.ThisUpdate || !in.covers(hold.Subject) {
 		return false
 	}
+
 	return !slices.ContainsFunc(in.listed, func(p *registry.CRLPartition) bool {
 		return slices.ContainsFunc(p.Series, func(s trust.Subject) bool {
 			return strings.HasPrefix(hold.Reason, tagOf(s))

@@ -34,6 +34,7 @@ func (w *world) listing(ofPolice, ofOther []string) *registry.Province {
 		a.CRLs = [][]string{ofPolice, ofOther}[i]
 		l.Anchors = append(l.Anchors, a)
 	}
+
 	entry := &national.Province{Code: "310000", Algorithms: []string{"SM2"}}
 	p := &registry.Province{List: list.Evaluate(&list.Document{List: l}, entry, []*certs.Certificate{w.ca}).Indexed()}
 	registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{entry.Code: p}})
@@ -53,6 +54,7 @@ func (w *world) apply(in *revocation.CheckedCRL, err error) *revocation.Plan {
 	if err != nil {
 		w.t.Fatal(err)
 	}
+
 	plan := trusttest.Must(in.Plan(w.log, 100))
 	w.log.append(plan.Events...)
 	return plan
@@ -105,10 +107,12 @@ func TestDeliveredCRLJoinsItsPartition(t *testing.T) {
 	if got, want := plan.Events[0].Subject, p.CRLPartitions()[0].Series[0]; got != want {
 		t.Errorf("series = %s, want that of the partition, %s", got, want)
 	}
+
 	unnamed := w.make(w.template(now))
 	if _, err := revocation.CheckDelivered(unnamed, &national.Document{}, p, police, w.log, now, skew); err == nil {
 		t.Error("CheckDelivered accepts a CRL without a name from an authority whose CRL is fetched")
 	}
+
 	plan = w.apply(revocation.CheckDelivered(unnamed, &national.Document{}, p, other, w.log, now, skew))
 	if plan.Events[0].Subject != statuslog.CRLSubject(w.ca, nil) {
 		t.Error("the CRL of an authority without addresses is not the complete one")
@@ -124,11 +128,13 @@ func TestHoldsOfPartitions(t *testing.T) {
 			crl, &national.Document{}, p, p.CRLPartitions()[part], w.log, now, skew,
 		)).Lifted
 	}
+
 	p := w.listing([]string{first}, []string{second})
 	fetch(p, 0, entry(0, certs.CertificateHold, now-2*hour))
 	if fetch(p, 1) != 0 {
 		t.Error("another CRL partition has lifted the hold")
 	}
+
 	moved := w.listing([]string{mirror}, []string{second})
 	if fetch(moved, 1) != 0 ||
 		fetch(moved, 0, entry(0, certs.CertificateHold, now-2*hour)) != 0 ||

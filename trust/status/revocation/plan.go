@@ -34,20 +34,25 @@ func (in *CheckedCRL) Plan(log Log, limit int) (*Plan, error) {
 		if in.CRL.Delta && (e.Reason == certs.RemoveFromCRL || (e.Reason == certs.CertificateHold && in.outdated)) {
 			continue
 		}
+
 		subject := statuslog.CertificateSubject(in.CRL.Issuer(), e.SerialDER)
 		entries, err := log.Events(statuslog.CRLAuthority, statuslog.KindCertificate, subject)
 		if err != nil {
 			return nil, err
 		}
+
 		if in.liftable(subject, entries) {
 			listed[subject] = true
 		}
+
 		event, change := in.compare(in.eventFor(subject, &e), entries)
 		if change > kept && len(p.Events) >= limit {
 			return p, nil
 		}
+
 		p.add(event, change)
 	}
+
 	if !in.CRL.Delta {
 		switch err := in.liftOmitted(p, log, listed, limit); {
 		case errors.Is(err, errFull):
@@ -56,6 +61,7 @@ func (in *CheckedCRL) Plan(log Log, limit int) (*Plan, error) {
 			return nil, err
 		}
 	}
+
 	room := min(limit-len(p.Events), len(in.closing))
 	p.Events = append(p.Events, in.closing[:room]...)
 	p.Complete = room == len(in.closing)
@@ -68,9 +74,11 @@ func (in *CheckedCRL) liftOmitted(p *Plan, log Log, listed map[trust.Subject]boo
 		if listed[s] || !in.liftable(s, entries) {
 			return nil
 		}
+
 		if len(p.Events) >= limit {
 			return errFull
 		}
+
 		p.add(in.lift(s), lifted)
 		return nil
 	})
@@ -81,6 +89,7 @@ func (in *CheckedCRL) eventFor(subject trust.Subject, e *certs.RevokedEntry) sta
 	if e.Reason == certs.RemoveFromCRL {
 		return in.lift(subject)
 	}
+
 	return statuslog.Event{
 		Kind:       statuslog.KindCertificate,
 		Subject:    subject,
@@ -97,9 +106,11 @@ func (in *CheckedCRL) since(e *certs.RevokedEntry) trust.Time {
 	if !e.Invalid.IsZero() {
 		since = min(since, e.Invalid)
 	}
+
 	if since.IsZero() { // zero means "absent" in an event
 		since = -1
 	}
+
 	return since
 }
 
@@ -128,6 +139,7 @@ func StatusOf(r certs.Reason) statuslog.Status {
 	case certs.PrivilegeWithdrawn:
 		return statuslog.StatusRescinded
 	}
+
 	return statuslog.StatusRevoked
 }
 
@@ -156,6 +168,7 @@ func (p *Plan) add(e statuslog.Event, c change) {
 	case lifted:
 		p.Lifted++
 	}
+
 	p.Events = append(p.Events, e)
 }
 
@@ -168,6 +181,7 @@ func (in *CheckedCRL) compare(event statuslog.Event, entries []statuslog.Entry) 
 		if in.onHold(entries) {
 			return event, lifted
 		}
+
 		return event, known
 	case event.Status == statuslog.StatusSuspended:
 		switch {
@@ -176,13 +190,16 @@ func (in *CheckedCRL) compare(event statuslog.Event, entries []statuslog.Entry) 
 		case have.Status == statuslog.StatusSuspended:
 			return event, known
 		}
+
 		return event, added
 	case !have.Final:
 		if have.Status == statuslog.StatusSuspended {
 			return event, changed
 		}
+
 		return event, added
 	}
+
 	revokes := event.Status == statuslog.StatusRevoked
 	revoked := have.Status == statuslog.StatusRevoked
 	switch {
@@ -199,6 +216,7 @@ func (in *CheckedCRL) compare(event statuslog.Event, entries []statuslog.Entry) 
 	case event.Effective == have.Since:
 		return event, known
 	}
+
 	return event, changed
 }
 
@@ -216,5 +234,6 @@ func (in *CheckedCRL) liftable(s trust.Subject, entries []statuslog.Entry) bool 
 	if have.Status != statuslog.StatusInDoubt || max(have.Since, have.Entry.Recorded) >= in.CRL.ThisUpdate {
 		return in.onHold(entries)
 	}
+
 	return in.supersedes(have.Entry) || in.covers(s)
 }

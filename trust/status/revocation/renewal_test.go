@@ -21,6 +21,7 @@ func (w *world) respelled() *certs.Certificate {
 	if !bytes.Contains(w.ca.RawSubject, printable) {
 		w.t.Fatalf("the CA's name is % x, want a PrintableString in it", w.ca.RawSubject)
 	}
+
 	ca := *w.ca
 	ca.RawSubject = bytes.Replace(w.ca.RawSubject, printable, utf8, 1)
 	return &ca
@@ -33,13 +34,16 @@ func TestOtherSpelling(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	crl, err := certs.ParseCRL(der)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if bytes.Equal(crl.RawIssuer, w.ca.RawSubject) {
 		t.Fatal("the CRL spells the name as the certificate does")
 	}
+
 	w.take(crl, 100)
 	w.want(1, statuslog.StatusRevoked, now-9*hour)
 	w.take(w.make(w.template(now, entry(1, certs.KeyCompromise, now-9*hour))), 100) // one series, however it is spelled
@@ -59,6 +63,7 @@ func TestTwoKeys(t *testing.T) {
 	second.number = 100
 	w.take(w.make(w.template(now-5*hour, entry(1, certs.CertificateHold, now-9*hour))), 100)
 	second.take(second.make(second.template(now-4*hour, entry(2, certs.CertificateHold, now-9*hour))), 100)
+
 	// a lower number, of the other key
 	w.take(w.make(w.template(now-3*hour, entry(1, certs.CertificateHold, now-9*hour))), 100)
 	w.want(1, statuslog.StatusSuspended, now-9*hour)
@@ -82,17 +87,21 @@ func TestRenewedCA(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		c, err := certs.Parse(der)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		return c
 	}
+
 	ended := renewed(now-100*hour, now-50*hour)
 	current := renewed(now-60*hour, now+100*hour)
 	anchor := func(ca *certs.Certificate) *list.Anchored {
 		return &list.Anchored{Anchor: list.Anchor{Authority: police}, Path: []*certs.Certificate{ca}}
 	}
+
 	crl := w.make(w.template(now - hour))
 	for name, c := range map[string]struct {
 		anchors []*list.Anchored
@@ -120,15 +129,18 @@ func TestRevokedSigner(t *testing.T) {
 			Effective: now - 2*hour,
 		})
 	}
+
 	before := w.make(w.template(now - 3*hour))
 	after := w.make(w.template(now - hour))
 	ended(statuslog.StatusSuperseded)
 	if _, err := w.check(before); err != nil {
 		t.Errorf("made before the certificate was superseded: Check = %v, want it taken", err)
 	}
+
 	if _, err := w.check(after); err == nil {
 		t.Error("made after the certificate was superseded: it is taken")
 	}
+
 	w.log = newMemory()
 	ended(statuslog.StatusRevoked)
 	if _, err := w.check(before); err == nil {
@@ -167,9 +179,11 @@ func TestNamesakeOfAHigherCA(t *testing.T) {
 	if r, refused := trust.AsRefusal(err); !refused || r.Code != trust.UnknownAuthority {
 		t.Errorf("Check(the namesake's CRL) = %v, want %s", err, trust.UnknownAuthority)
 	}
+
 	if _, err := w.check(w.make(w.template(now))); err != nil {
 		t.Errorf("Check(the real CA's CRL) = %v, want nil", err)
 	}
+
 	w.anchors[0].Path = []*certs.Certificate{namesake.ca, w.ca}
 	if _, err := revocation.Check(forged, &national.Document{}, w.anchors, other, w.log, now, skew); err != nil {
 		t.Errorf("Check(a CRL under a new key that the CA has certified itself) = %v, want nil", err)

@@ -46,12 +46,14 @@ func (m *memory) appendAs(authority string, events ...statuslog.Event) {
 		if _, known := m.entries[e.Subject]; !known {
 			m.order = append(m.order, e.Subject)
 		}
+
 		m.entries[e.Subject] = append(m.entries[e.Subject], statuslog.Entry{
 			Ref:       statuslog.EventRef{Position: m.position, Index: uint32(i)},
 			Authority: authority,
 			Event:     e,
 		})
 	}
+
 	m.position++
 }
 
@@ -69,6 +71,7 @@ func (m *memory) Certificates(f func(trust.Subject, []statuslog.Entry) error) er
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -87,6 +90,7 @@ func newCA(t *testing.T, name string) (*certs.Certificate, *sm2sig.PrivateKey) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	der, err := certs.SelfSigned(rand.Reader, certs.Template{
 		CommonName: name,
 		NotBefore:  now - 10000*hour,
@@ -97,10 +101,12 @@ func newCA(t *testing.T, name string) (*certs.Certificate, *sm2sig.PrivateKey) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ca, err := certs.Parse(der)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return ca, key
 }
 
@@ -136,10 +142,12 @@ func (w *world) make(t certs.CRLTemplate) *certs.CRL {
 	if err != nil {
 		w.t.Fatal(err)
 	}
+
 	c, err := certs.ParseCRL(der)
 	if err != nil {
 		w.t.Fatal(err)
 	}
+
 	return c
 }
 
@@ -155,13 +163,16 @@ func (w *world) take(c *certs.CRL, page int) (total revocation.Plan) {
 		if err != nil {
 			w.t.Fatal(err)
 		}
+
 		p, err := in.Plan(w.log, page)
 		if err != nil {
 			w.t.Fatal(err)
 		}
+
 		if (len(p.Events) > page && !p.Complete) || len(p.Events) > page+1 {
 			w.t.Fatalf("plan of %d events, want at most %d", len(p.Events), page)
 		}
+
 		w.log.append(p.Events...)
 		total.New = total.New + p.New
 		total.Changed = total.Changed + p.Changed
@@ -172,6 +183,7 @@ func (w *world) take(c *certs.CRL, page int) (total revocation.Plan) {
 			return total
 		}
 	}
+
 	w.t.Fatal("the import does not end")
 	return total
 }
@@ -204,6 +216,7 @@ func TestImport(t *testing.T) {
 	if len(p.Events) != 6 || p.New != 5 || p.Changed+p.Lifted+p.Kept != 0 {
 		t.Errorf("first: %d events, %+v, want 5 new and the crl event", len(p.Events), p)
 	}
+
 	last := p.Events[5]
 	if last.Kind != statuslog.KindCRL ||
 		last.SourceCode != "2" ||
@@ -212,6 +225,7 @@ func TestImport(t *testing.T) {
 		last.Subject != statuslog.CRLSubject(w.ca, nil) {
 		t.Errorf("crl event %+v", last)
 	}
+
 	w.want(1, statuslog.StatusSuperseded, now-9*hour)
 	w.want(2, statuslog.StatusSuspended, now-8*hour)
 	w.want(4, statuslog.StatusRevoked, now-50*hour)
@@ -239,6 +253,7 @@ func TestImport(t *testing.T) {
 	if len(p.Events) != 4 || p.New != 0 || p.Changed != 2 || p.Lifted != 1 || p.Kept != 1 {
 		t.Errorf("second: %d events, %+v, want 2 changed, 1 lifted, 1 kept and the crl event", len(p.Events), p)
 	}
+
 	w.want(1, statuslog.StatusRevoked, now-9*hour) // the earlier date wins
 	w.want(2, statuslog.StatusValid, now-hour)
 	w.want(3, statuslog.StatusCancelled, now-2*hour)
@@ -288,9 +303,11 @@ func TestCRLSettlesDoubts(t *testing.T) {
 			Effective: now - 3*hour,
 		})
 	}
+
 	for _, entries := range w.log.entries {
 		entries[0].Void = entries[0].Adverse()
 	}
+
 	w.take(w.make(w.template(now-hour, entry(1, certs.KeyCompromise, now-3*hour))), 10)
 	w.want(1, statuslog.StatusRevoked, now-3*hour)
 	w.want(2, statuslog.StatusValid, now-hour)
@@ -310,6 +327,7 @@ func TestParts(t *testing.T) {
 		}}
 		return w.make(c)
 	}
+
 	w.take(
 		part('a', 9, now-3*hour, entry(1, certs.CertificateHold, now-9*hour), entry(2, certs.Superseded, now-9*hour)),
 		100,
@@ -322,6 +340,7 @@ func TestParts(t *testing.T) {
 	if _, err := w.check(part('a', 8, now)); err == nil {
 		t.Error("a lower number of the same part is taken")
 	}
+
 	entries, _ := w.log.Events(statuslog.CRLAuthority, statuslog.KindCRL, statuslog.CRLSubject(w.ca, nil))
 	if len(entries) != 0 {
 		t.Errorf("%d events say that a list of all certificates was taken in", len(entries))
@@ -392,10 +411,12 @@ func TestUnreadableLog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	w.log.broken = errors.New("broken")
 	if _, err := w.check(c); !errors.Is(err, w.log.broken) {
 		t.Errorf("Check = %v, want the log's error", err)
 	}
+
 	if _, err := in.Plan(w.log, 1); !errors.Is(err, w.log.broken) {
 		t.Errorf("Plan = %v, want the log's error", err)
 	}
@@ -421,11 +442,13 @@ func TestPagedAndInterruptedImports(t *testing.T) {
 				if random.IntN(2) == 0 {
 					continue
 				}
+
 				e := entry(i, reasons[random.IntN(len(reasons))], made-trust.Time(random.IntN(30))*hour)
 				held[i] = e.Reason == certs.CertificateHold
 				final[i] = final[i] || (!held[i] && e.Reason != certs.RemoveFromCRL)
 				entries = append(entries, e)
 			}
+
 			c := whole.make(whole.template(made, entries...))
 			whole.take(c, 1000)
 			if in, err := pages.check(c); err != nil {
@@ -435,6 +458,7 @@ func TestPagedAndInterruptedImports(t *testing.T) {
 			} else { // a partial import before a crash
 				pages.log.append(p.Events[:random.IntN(len(p.Events)+1)]...)
 			}
+
 			pages.take(c, 1+random.IntN(3))
 			for i := range held {
 				a := whole.status(i)
@@ -443,6 +467,7 @@ func TestPagedAndInterruptedImports(t *testing.T) {
 					t.Fatalf("seed %d, CRL %d, certificate %d: whole %s since %s, in pages %s since %s",
 						seed, n, i, a.Status, a.Since, b.Status, b.Since)
 				}
+
 				if a.Final != final[i] || (!final[i] && held[i] != (a.Status == statuslog.StatusSuspended)) {
 					t.Fatalf("seed %d, CRL %d, certificate %d: %s, want final %v or held %v",
 						seed, n, i, a.Status, final[i], held[i])
@@ -461,12 +486,14 @@ func TestEventsFitBatches(t *testing.T) {
 	for i := range 4100 {
 		entries = append(entries, entry(i+3, certs.AACompromise, now-hour))
 	}
+
 	template := w.template(now, append(entries, odd, entry(1, certs.Superseded, 0))...)
 	template.Number = new(big.Int).Lsh(big.NewInt(1), 158)
 	p := w.take(w.make(template), 1<<20)
 	if len(p.Events) != 4103 {
 		t.Fatalf("%d events, want 4103", len(p.Events))
 	}
+
 	for batch := range slices.Chunk(p.Events, statuslog.MaxEvents) {
 		b := statuslog.Batch{
 			Province:  "310000",

@@ -56,13 +56,16 @@ func Expand(statements []Statement, log Log, now trust.Time) (events []statuslog
 		if s.Corrects != nil {
 			x.corrected[s.Subject] = true
 		}
+
 		if s.Local != "" && Replaces(s.Status, s.Start, now) {
 			x.highest[s.Local] = max(x.highest[s.Local], versions[i])
 		}
 	}
+
 	if lower >= statuslog.MaxEvents { // this also bounds the lookups
 		return nil, nil, ErrTooMany
 	}
+
 	for i := range statements {
 		var err error
 		if s := &statements[i]; s.Name != "" {
@@ -70,13 +73,16 @@ func Expand(statements []Statement, log Log, now trust.Time) (events []statuslog
 		} else if s.Kind != statuslog.KindAffirmation && s.Linked != nil {
 			err = x.linked(s)
 		}
+
 		if err != nil {
 			return nil, nil, err
 		}
 	}
+
 	if len(x.events) > statuslog.MaxEvents {
 		return nil, nil, ErrTooMany
 	}
+
 	return x.events, x.warnings, nil
 }
 
@@ -107,6 +113,7 @@ func (x *expansion) add(e statuslog.Event) {
 			}
 		}
 	}
+
 	e.Kind = statuslog.KindCredential
 	switch i, taken := x.index[moment{e.Subject, e.Effective}]; {
 	case !taken:
@@ -133,40 +140,50 @@ func (x *expansion) named(i int, s *Statement, version int) error {
 	if version == 0 && HidesLower(s.Name) {
 		x.warn(LowerStay)
 	}
+
 	if changes && adverse(s.Status) && version <= 1 && s.Local == "" {
 		if version == 0 && IsLocal(s.Name) {
 			x.warn(LocalOnly)
 		}
+
 		return nil
 	}
+
 	subject, own, err := x.log.Named(s.Name)
 	if err != nil {
 		return err
 	}
+
 	if s.Kind == statuslog.KindAffirmation {
 		if err := x.link(i, s, subject, own); err != nil {
 			return err
 		}
 	}
+
 	if changes && !adverse(s.Status) && adverse(own.Status) && own.Entry.SourceCode == fromFile {
 		x.warn(FileStays)
 	}
+
 	neverActive := own.Status == statuslog.StatusNotActive && (!changes || adverse(s.Status))
 	if version > 1 && (neverActive || !Replaces(s.Status, s.Start, x.now)) {
 		return nil
 	}
+
 	for _, name := range Lower(s.Name) {
 		subject, state, err := x.log.Named(name)
 		if err != nil {
 			return err
 		}
+
 		if !state.Final || x.corrected[subject] {
 			x.add(statuslog.Event{Subject: subject, Status: statuslog.StatusSuperseded, Effective: s.Effective})
 		}
 	}
+
 	if s.Local == "" || version < x.highest[s.Local] {
 		return nil
 	}
+
 	return x.local(s, version, own)
 }
 
@@ -177,13 +194,16 @@ func (x *expansion) link(i int, s *Statement, licence trust.Subject, own statusl
 		if err != nil {
 			return err
 		}
+
 		if KeepsLinks(before.Status) {
 			return trust.Refuse(trust.Contradiction, "the file belongs to another licence, which is %s", before.Status)
 		}
+
 		if err := x.checkUnbound(before); err != nil {
 			return err
 		}
 	}
+
 	x.events[i].Licence = &licence
 	var local *trust.Subject
 	if s.Local != "" {
@@ -191,14 +211,17 @@ func (x *expansion) link(i int, s *Statement, licence trust.Subject, own statusl
 		if err != nil {
 			return err
 		}
+
 		if own.Licence != nil && *own.Licence != subject {
 			if err := x.checkUnbound(own); err != nil {
 				return err
 			}
 		}
+
 		local = &subject
 		x.pin(subject, state, nil)
 	}
+
 	x.pin(licence, own, local)
 	return nil
 }
@@ -208,10 +231,12 @@ func (x *expansion) checkUnbound(licence statuslog.State) error {
 	if licence.Licence == nil {
 		return nil
 	}
+
 	local, err := x.log.State(*licence.Licence)
 	if err == nil && KeepsLocalLink(local) {
 		return trust.Refuse(trust.Contradiction, "the file belongs to another licence, which is %s", local.Status)
 	}
+
 	return err
 }
 
@@ -227,16 +252,19 @@ func (x *expansion) local(s *Statement, version int, own statuslog.State) error 
 	if err != nil {
 		return err
 	}
+
 	e := statuslog.Event{Subject: subject, Status: s.Status, Effective: s.Effective, SourceCode: SourceCode(version)}
 	reaches := false
 	if reaches, e.Corrects = AppliesToLocalName(s.Event, version, own, state); !reaches {
 		return nil
 	}
+
 	changes := s.Kind == statuslog.KindCredential
 	if changes {
 		e.Reason = s.Reason
 		e.Expires = s.Expires
 	}
+
 	switch {
 	case e.Corrects != nil:
 		x.add(e)
@@ -254,6 +282,7 @@ func (x *expansion) local(s *Statement, version int, own statuslog.State) error 
 		// or a valid event between the two times would lift only this name
 		x.add(e)
 	}
+
 	return nil
 }
 
@@ -264,14 +293,17 @@ func (x *expansion) linked(s *Statement) error {
 	if err != nil {
 		return err
 	}
+
 	x.passOn(s, *s.Linked, licence, fromFile)
 	if licence.Licence == nil || licence.Status == statuslog.StatusSuperseded {
 		return nil
 	}
+
 	local, err := x.log.State(*licence.Licence)
 	if err == nil {
 		x.passOn(s, *licence.Licence, local, SourceCode(0)) // a file does not show its version
 	}
+
 	return err
 }
 
@@ -279,6 +311,7 @@ func (x *expansion) linked(s *Statement) error {
 // and no longer stands for the licence.
 func (x *expansion) passOn(s *Statement, name trust.Subject, state statuslog.State, source string) {
 	e := statuslog.Event{Subject: name, Status: s.Status, Reason: s.Reason, Effective: s.Effective, SourceCode: source}
+
 	// A file lifts only the status that it has passed on.
 	passedOn := adverse(state.Status) && state.Entry.SourceCode == source && state.Status == s.Own.Status
 	switch {

@@ -26,6 +26,7 @@ func version(n int) string {
 	if err != nil {
 		panic(err)
 	}
+
 	return l.Text()
 }
 
@@ -64,6 +65,7 @@ func (l *log) Named(name string) (trust.Subject, statuslog.State, error) {
 			return subjectOf(short), l.fold(statuslog.KindCredential, subjectOf(short)), nil
 		}
 	}
+
 	return trust.Subject{}, statuslog.State{}, errors.New("an unknown name")
 }
 
@@ -86,9 +88,11 @@ func (l *log) read(text string, now trust.Time) (s statement.Statement) {
 		s.Kind = statuslog.KindFile
 		s.Name = ""
 	}
+
 	if strings.HasSuffix(verb, "late") {
 		s.Effective = now - 2
 	}
+
 	switch verb {
 	case "late":
 	case "affirm":
@@ -103,6 +107,7 @@ func (l *log) read(text string, now trust.Time) (s statement.Statement) {
 	default:
 		s.Status, _ = statuslog.ParseStatus(verb)
 	}
+
 	return s
 }
 
@@ -116,16 +121,19 @@ func play(t *testing.T, story string) (statuses string, told []string) {
 		for text := range strings.SplitSeq(request, ",") {
 			all = append(all, l.read(text, now))
 		}
+
 		events, warnings, err := statement.Expand(all, l, now)
 		told = warnings
 		if err != nil {
 			told = []string{"refused"}
 			continue
 		}
+
 		b := statuslog.Batch{Province: "430000", Authority: issuer, Number: l.batches, Time: now, Events: events}
 		if err := errors.Join(b.Check(), b.CheckNew()); err != nil {
 			t.Errorf("%s: the batch of %s: %v", story, request, err)
 		}
+
 		for i, e := range events {
 			l.entries = append(l.entries, statuslog.Entry{
 				Ref:   statuslog.EventRef{Position: l.batches, Index: uint32(i)},
@@ -133,12 +141,14 @@ func play(t *testing.T, story string) (statuses string, told []string) {
 			})
 		}
 	}
+
 	var found []string
 	for _, short := range []string{"1", "2", "3", "L"} {
 		if s := l.fold(statuslog.KindCredential, subjectOf(short)); s.Entry != nil {
 			found = append(found, fmt.Sprint(short, "=", s.Status))
 		}
 	}
+
 	return strings.Join(found, " "), told
 }
 

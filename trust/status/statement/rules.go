@@ -44,6 +44,7 @@ func Lower(name string) (lower []string) {
 			lower = append(lower, l.Text())
 		}
 	}
+
 	return lower
 }
 
@@ -62,6 +63,7 @@ func LocalName(id, authority, number string) (string, error) {
 			"a local number needs a 证照标识 beside it; alone it is written LOCAL:TYPE:ISSUER:NUMBER",
 		)
 	}
+
 	name := identifier.LocalName(licence.Type, authority, number)
 	return name, identifier.Check(name)
 }
@@ -72,6 +74,7 @@ func LocalNumber(id, authority string, face []credential.Claim) string {
 	if _, err := LocalName(id, authority, number); err != nil {
 		return ""
 	}
+
 	return number
 }
 
@@ -93,6 +96,7 @@ func versionOf(local statuslog.State) (version int) {
 		_, digits, _ := strings.Cut(local.Entry.SourceCode, fromVersion)
 		version, _ = strconv.Atoi(digits)
 	}
+
 	return version
 }
 
@@ -114,6 +118,7 @@ func AppliesToLocalName(
 		((e.Corrects != nil && !staysFinal(own, e)) || (earlier < version && !own.Final && !e.Status.Final())):
 		return true, new(local.Entry.Ref)
 	}
+
 	return true, nil
 }
 
@@ -131,6 +136,7 @@ func Pin(name trust.Subject, s statuslog.State, local *trust.Subject) *statuslog
 	if s.Entry != nil && (local == nil || (s.Licence != nil && *s.Licence == *local && s.VoidLink == nil)) {
 		return nil
 	}
+
 	return &statuslog.Event{
 		Kind:       statuslog.KindCredential,
 		Subject:    name,

@@ -47,9 +47,11 @@ func (b *Batch) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
 	if key == nil {
 		return nil, errors.New("signing a status batch: no key was set")
 	}
+
 	if err := b.Check(); err != nil {
 		return nil, fmt.Errorf("signing a status batch: %w", err)
 	}
+
 	id := key.Public().ID()
 	protected := encode(&protectedMap{Algorithm: Algorithm, KeyID: id[:], Type: PayloadType})
 	payload := encodeBatch(b)
@@ -57,6 +59,7 @@ func (b *Batch) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("signing a status batch: %w", err)
 	}
+
 	signed := encode(&sign1{Protected: protected, Payload: payload, Signature: signature})
 	if len(signed) > MaxBatchBytes {
 		return nil, fmt.Errorf("signing a status batch: %w", trust.Refuse(
@@ -65,6 +68,7 @@ func (b *Batch) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
 			len(signed), MaxBatchBytes,
 		))
 	}
+
 	return signed, nil
 }
 
@@ -86,6 +90,7 @@ func ReadBatch(signed []byte) (*SignedBatch, error) {
 		return nil, trust.Refuse(trust.TooLarge, "status batch of %d bytes, want at most %d",
 			len(signed), MaxBatchBytes)
 	}
+
 	probe.Note(probe.Parse, signed)
 	s := scanSigned(signed)
 	if s == nil {
@@ -95,9 +100,11 @@ func ReadBatch(signed []byte) (*SignedBatch, error) {
 			trust.Refuse(trust.Malformed, "a status batch is not in the deterministic encoding"),
 		)
 	}
+
 	if err := s.Check(); err != nil {
 		return nil, err
 	}
+
 	s.Digest = sm3.Sum(signed)
 	return s, nil
 }
@@ -108,10 +115,12 @@ func decodeSigned(signed []byte) (*SignedBatch, error) {
 	if err := decode(signed, &s, "a status batch"); err != nil {
 		return nil, err
 	}
+
 	var p protectedMap
 	if err := decode(s.Protected, &p, "the protected headers of a status batch"); err != nil {
 		return nil, err
 	}
+
 	switch {
 	case p.Algorithm != Algorithm:
 		return nil, trust.Refuse(trust.Malformed, "algorithm %d of a status batch, want %d", p.Algorithm, Algorithm)
@@ -124,10 +133,12 @@ func decodeSigned(signed []byte) (*SignedBatch, error) {
 		return nil, trust.Refuse(trust.Malformed, "signature of a status batch has %d bytes, want %d",
 			len(s.Signature), sm2sig.RawSize)
 	}
+
 	batch, err := decodeBatch(s.Payload)
 	if err != nil {
 		return nil, err
 	}
+
 	return &SignedBatch{
 		Batch:     batch,
 		KeyID:     trust.KeyID(p.KeyID),
@@ -160,6 +171,7 @@ func (s *SignedBatch) Entries(position uint64, recorded trust.Time) []Entry {
 			Event:     e,
 		}
 	}
+
 	return entries
 }
 
@@ -180,9 +192,11 @@ func (s *SignedBatch) VerifyUnder(l *list.List) (VerifiedBatch, error) {
 			known = true
 		}
 	}
+
 	if s.Operator {
 		keys = l.OperatorStatusKeys
 	}
+
 	switch i := slices.IndexFunc(keys, func(k list.StatusKey) bool { return k.Key.ID() == s.KeyID }); {
 	case i < 0 && !known:
 		return VerifiedBatch{}, trust.Refuse(trust.UnknownAuthority, "no anchor of %s has the authority %.40q",
@@ -197,5 +211,6 @@ func (s *SignedBatch) VerifyUnder(l *list.List) (VerifiedBatch, error) {
 			s.Number, s.Authority, s.KeyID.Short(),
 		)
 	}
+
 	return VerifiedBatch{s.Raw}, nil
 }

@@ -27,6 +27,7 @@ func newKey(t testing.TB) *sm2sig.PrivateKey {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return key
 }
 
@@ -84,6 +85,7 @@ func signed(t testing.TB, b *Batch, key *sm2sig.PrivateKey) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return raw
 }
 
@@ -95,18 +97,23 @@ func TestBatchRoundTrip(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if !reflect.DeepEqual(got.Batch, *want) {
 		t.Errorf("ReadBatch(Sign(b)) = %+v, want %+v", got.Batch, *want)
 	}
+
 	if got.KeyID != key.Public().ID() || got.Digest != sm3.Sum(raw) || !bytes.Equal(got.Raw, raw) {
 		t.Errorf("ReadBatch: key id %s, digest %s, want %s, %s", got.KeyID, got.Digest, key.Public().ID(), sm3.Sum(raw))
 	}
+
 	if !got.Verify(key.Public()) {
 		t.Error("Verify(own key) = false, want true")
 	}
+
 	if got.Verify(newKey(t).Public()) || got.Verify(nil) {
 		t.Error("Verify(another key or none) = true, want false")
 	}
+
 	entries := got.Entries(40, monday+5)
 	last := entries[len(entries)-1]
 	want4 := Entry{
@@ -120,6 +127,7 @@ func TestBatchRoundTrip(t *testing.T) {
 	if len(entries) != 5 || !reflect.DeepEqual(last, want4) {
 		t.Errorf("Entries(40) ends in %+v, want %+v", last, want4)
 	}
+
 	if m := got.Meta(40); m != (LeafMeta{40, "310000", want.Authority, 7, key.Public().ID(), true}) {
 		t.Errorf("Meta(40) = %+v", m)
 	}
@@ -147,6 +155,7 @@ func TestPayloadBytes(t *testing.T) {
 	if got := hex.EncodeToString(encodeBatch(b)); got != want {
 		t.Errorf("encodeBatch =\n%s, want\n%s", got, want)
 	}
+
 	if _, err := decodeBatch(encodeBatch(b)); err != nil {
 		t.Errorf("decodeBatch of the same bytes: %v", err)
 	}
@@ -161,6 +170,7 @@ func (v sm2Verifier) Verify(message, signature []byte) error {
 	if !v.key.VerifyRaw(message, signature) {
 		return cose.ErrVerification
 	}
+
 	return nil
 }
 
@@ -171,12 +181,15 @@ func TestAnotherLibraryReadsTheSignedForm(t *testing.T) {
 	if err := m.UnmarshalCBOR(raw); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := m.Verify([]byte(PayloadType), sm2Verifier{key.Public()}); err != nil {
 		t.Errorf("go-cose verifies our batch: %v, want no error", err)
 	}
+
 	if err := m.Verify(nil, sm2Verifier{key.Public()}); err == nil {
 		t.Error("go-cose verifies our batch without external_aad, want a refusal")
 	}
+
 	if len(m.Headers.Protected) != 3 ||
 		m.Headers.Protected[int64(16)] != PayloadType ||
 		len(m.Headers.Unprotected) != 0 {
@@ -369,6 +382,7 @@ func TestEventRules(t *testing.T) {
 			b.Events[0] = Event{Kind: KindSeal, Subject: e.Subject, Status: StatusValid, Effective: e.Effective}
 		}, "", ""},
 	}
+
 	key := newKey(t)
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -385,6 +399,7 @@ func TestEventRules(t *testing.T) {
 			tt.change(b, &b.Events[1])
 			_, err := b.Sign(key)
 			checkRefusal(t, "Sign", err, tt.code, tt.says)
+
 			// ReadBatch must give the same result for a batch that was signed without validation.
 			_, readErr := ReadBatch(signAnyway(t, encodeBatch(b), key))
 			if !strings.Contains(tt.name, "UTF-8") {
@@ -402,8 +417,10 @@ func checkRefusal(t *testing.T, what string, err error, code trust.RefusalCode, 
 		if err != nil {
 			t.Errorf("%s = %v, want no error", what, err)
 		}
+
 		return
 	}
+
 	r, ok := trust.AsRefusal(err)
 	if !ok || r.Code != code || !strings.Contains(r.Detail, says) {
 		t.Errorf("%s = %v, want %s that says %q", what, err, code, says)
@@ -423,6 +440,7 @@ func signUnder(t testing.TB, protected, payload []byte, key *sm2sig.PrivateKey) 
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return encode(&sign1{Protected: protected, Payload: payload, Signature: signature})
 }
 
@@ -437,6 +455,7 @@ func TestBatchTooLarge(t *testing.T) {
 			Reason:    strings.Repeat("r", 256),
 		})
 	}
+
 	_, err := b.Sign(newKey(t))
 	checkRefusal(t, "Sign of 4096 long events", err, trust.TooLarge, "fewer events")
 	_, err = ReadBatch(make([]byte, MaxBatchBytes+1))
@@ -462,12 +481,15 @@ func TestOneEncodingOnly(t *testing.T) {
 		if strings.Count(h, old) != 1 {
 			t.Fatalf("%q stands %d times in %s, want once", old, strings.Count(h, old), h)
 		}
+
 		b, err := hex.DecodeString(strings.Replace(h, old, new, 1))
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		return b
 	}
+
 	subject := "025820" + subjectOf(1).String()
 	payloads := map[string][]byte{
 		"longer integer":          replaced("0401051a", "041801051a"),
@@ -492,6 +514,7 @@ func TestOneEncodingOnly(t *testing.T) {
 		"text keys":               replaced("a7010102", "a76131"+"0102"),
 		"events of a huge length": replaced("06f40781", "06f4079a00ffffff"),
 	}
+
 	// Missing and superfluous fields also change the map's header.
 	payloads["no operator"] = bytes.Replace(replaced("a7010102", "a6010102"), []byte{0x06, 0xf4, 0x07}, []byte{0x07}, 1)
 	payloads["no version"] = replaced("a7010102", "a602")
@@ -508,6 +531,7 @@ func TestOneEncodingOnly(t *testing.T) {
 		_, err := ReadBatch(signAnyway(t, p, key))
 		checkRefusal(t, "ReadBatch, payload with "+name, err, trust.Malformed, "")
 	}
+
 	if _, err := ReadBatch(signAnyway(t, payload, key)); err != nil {
 		t.Fatalf("ReadBatch of the payload as it is: %v", err)
 	}
@@ -534,6 +558,7 @@ func TestOneEncodingOnly(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	prot := encode(&protectedMap{Algorithm: Algorithm, KeyID: id[:], Type: PayloadType})
 	outer := map[string][]byte{
 		"no tag": encode([]any{prot, struct{}{}, payload, good.signature}),
@@ -593,11 +618,13 @@ func TestEveryFlippedBitIsNoticed(t *testing.T) {
 		if err != nil {
 			continue
 		}
+
 		parsed++
 		if b.Verify(key.Public()) {
 			t.Errorf("bit %d flipped: Verify = true, want false", i)
 		}
 	}
+
 	if parsed < 512 { // at least the signature's bits leave the structure whole
 		t.Errorf("%d of the changed batches could be read, want at least 512, or this test tries nothing", parsed)
 	}
@@ -631,5 +658,6 @@ func TestCheckPosition(t *testing.T) {
 	if err := b.CheckPosition(10); err != nil {
 		t.Errorf("CheckPosition(10) of a correction of 9 = %v, want no error", err)
 	}
+
 	checkRefusal(t, "CheckPosition(9) of a correction of 9", b.CheckPosition(9), trust.Malformed, "event 1")
 }

@@ -16,6 +16,7 @@ func batchOf(n int) *Batch {
 			Effective:  monday,
 		})
 	}
+
 	return batch
 }
 

@@ -93,9 +93,11 @@ func CounterOf(s *list.Signers, last map[string]uint64) *Counter {
 			c.addSpan(a.Code, nil, k)
 		}
 	}
+
 	for _, k := range s.Operator {
 		c.addSpan("", nil, k)
 	}
+
 	return c
 }
 
@@ -109,9 +111,11 @@ func NewCounter(l *list.List) *Counter {
 			c.add(a.Authority, k)
 		}
 	}
+
 	for _, k := range l.OperatorStatusKeys {
 		c.add("", k)
 	}
+
 	return c
 }
 
@@ -119,6 +123,7 @@ func (c *Counter) add(authority string, k list.StatusKey) {
 	if k.Key == nil {
 		return
 	}
+
 	c.addSpan(authority, k.Key, list.KeySpan{ID: k.Key.ID(), From: k.From, Until: k.Until})
 }
 
@@ -126,6 +131,7 @@ func (c *Counter) addSpan(authority string, key *sm2sig.PublicKey, k list.KeySpa
 	if k.Until != nil {
 		k.Until = new(*k.Until)
 	}
+
 	who := signer{authority, k.ID}
 	held := c.keys[who]
 	c.keys[who] = listedKey{key: key, spans: append(held.spans, k)}
@@ -137,11 +143,13 @@ func (c *Counter) Key(m LeafMeta) (*sm2sig.PublicKey, Why) {
 	if why != Counts {
 		return nil, why
 	}
+
 	for _, s := range listed.spans {
 		if s.From <= m.Position && (s.Until == nil || m.Position < *s.Until) {
 			return listed.key, Counts
 		}
 	}
+
 	return nil, OutsideSpan
 }
 
@@ -162,6 +170,7 @@ func (c *Counter) CheckSigner(m LeafMeta) error {
 	case WrongProvince:
 		return trust.Refuse(trust.ForeignProvince, "status batch of %s, want of %s", m.Province, c.province)
 	}
+
 	return trust.Refuse(trust.UnknownKey, "key %s is not a status key of the authority %.40q",
 		m.KeyID.Short(), m.Authority)
 }
@@ -178,23 +187,28 @@ func (c *Counter) listed(m LeafMeta) (listedKey, Why) {
 	if m.Province != c.province {
 		return listedKey{}, WrongProvince
 	}
+
 	operated, known := c.operated[m.Authority]
 	if !known {
 		return listedKey{}, UnknownAuthority
 	}
+
 	who := signer{m.Authority, m.KeyID}
 	missing := NoKey
 	if m.Operator {
 		if !operated {
 			return listedKey{}, NotOperated
 		}
+
 		who = signer{"", m.KeyID}
 		missing = NoOperatorKey
 	}
+
 	listed, ok := c.keys[who]
 	if !ok {
 		return listedKey{}, missing
 	}
+
 	return listed, Counts
 }
 
@@ -204,13 +218,16 @@ func (c *Counter) Next(m LeafMeta) (counts bool, why Why) {
 	if _, why := c.Key(m); why != Counts {
 		return false, why
 	}
+
 	last := c.last[m.Authority]
 	if m.Number <= last {
 		return false, NumberNotAbove
 	}
+
 	if m.Number != last+1 {
 		c.gaps = append(c.gaps, Gap{Authority: m.Authority, Position: m.Position, Expected: last + 1, Got: m.Number})
 	}
+
 	c.last[m.Authority] = m.Number
 	return true, Counts
 }

@@ -90,10 +90,12 @@ func TestCounterKeysAndSpans(t *testing.T) {
 		if why != tt.want || (key != nil) != (why == Counts) || (key != nil && !key.Equal(tt.key)) {
 			t.Errorf("%s: Key = %v, %q, want %q", tt.name, key, why, tt.want)
 		}
+
 		counts, why := c.Next(m)
 		if counts != (tt.want == Counts) || why != tt.want {
 			t.Errorf("%s: Next = %v, %q, want %q", tt.name, counts, why, tt.want)
 		}
+
 		if last := c.Last(); (len(last) == 1) != counts {
 			t.Errorf("%s: Last() = %v after a leaf that counts: %v", tt.name, last, counts)
 		}
@@ -108,6 +110,7 @@ func TestCounterNumbers(t *testing.T) {
 	leaf := func(position uint64, authority string, number uint64, key *sm2sig.PublicKey) LeafMeta {
 		return LeafMeta{position, "310000", authority, number, key.ID(), key == operator}
 	}
+
 	leaves := []LeafMeta{
 		leaf(10, "A", 1, own),
 		leaf(11, "A", 2, stranger), // consumes no number
@@ -134,14 +137,17 @@ func TestCounterNumbers(t *testing.T) {
 				gaps = c.Gaps()
 				c = CounterOf(l.Signers(), c.Last())
 			}
+
 			_, why := c.Next(m)
 			got = append(got, why)
 		}
+
 		gaps = append(gaps, c.Gaps()...)
 		if !slices.Equal(got, want) || !slices.Equal(gaps, wantGaps) || !maps.Equal(c.Last(), wantLast) {
 			t.Errorf("resumed at %d: %v, gaps %v, last %v, want %v, %v, %v",
 				stop, got, gaps, c.Last(), want, wantGaps, wantLast)
 		}
+
 		if c.Expected("A") != 11 || c.Expected("C") != 1 {
 			t.Errorf("Expected(A), Expected(C) = %d, %d, want 11, 1", c.Expected("A"), c.Expected("C"))
 		}
@@ -169,11 +175,14 @@ func TestClosingASpanUndoesAThief(t *testing.T) {
 			_, why := c.Next(m)
 			s = append(s, why)
 		}
+
 		return fmt.Sprintf("%q", s)
 	}
+
 	if got, want := count(), `["" "" "number-not-above"]`; got != want {
 		t.Errorf("with the span open: %s, want %s", got, want)
 	}
+
 	l.Anchors[0].StatusKeys[0].Until = until(4)
 	if got, want := count(), `["" "outside-span" ""]`; got != want {
 		t.Errorf("with the span closed at 4: %s, want %s", got, want)

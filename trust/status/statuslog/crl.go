@@ -23,6 +23,7 @@ func (b *Batch) checkCRLAuthority(i int) error {
 			kind, i, CRLAuthority,
 		)
 	}
+
 	return nil
 }
 
@@ -42,6 +43,7 @@ func CheckCRLFollows(before, next *Event) error {
 		return trust.Refuse(trust.Equivocation, "another CRL with number %q of %s was imported before",
 			before.SourceCode, before.Effective)
 	}
+
 	return nil
 }
 

@@ -17,6 +17,7 @@ func TestCheckCRLFollows(t *testing.T) {
 			Expires:    made + 30*day,
 		}
 	}
+
 	before := crl("9", "a", monday)
 	unnumbered := crl("", "a", monday)
 	for _, c := range []struct {
@@ -59,5 +60,6 @@ func codeOf(err error) trust.RefusalCode {
 	if r, ok := trust.AsRefusal(err); ok {
 		return r.Code
 	}
+
 	return ""
 }

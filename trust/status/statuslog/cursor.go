@@ -43,6 +43,7 @@ func (c *cursor) accept(b byte) bool {
 	if c.at == len(c.input) || c.input[c.at] != b {
 		return false
 	}
+
 	c.at++
 	return true
 }
@@ -80,10 +81,12 @@ func (c *cursor) argument(major byte, limit uint64) uint64 {
 			size = 9
 		}
 	}
+
 	if size == 0 || n < least || n > limit {
 		c.failed = true
 		return 0
 	}
+
 	c.at += size
 	return n
 }
@@ -94,6 +97,7 @@ func (c *cursor) integer() int64 {
 	if c.at < len(c.input) && c.input[c.at] >= majorNegative {
 		return -1 - int64(c.argument(majorNegative, math.MaxInt64))
 	}
+
 	return int64(c.argument(majorUnsigned, math.MaxInt64))
 }
 
@@ -104,6 +108,7 @@ func (c *cursor) content(major byte) []byte {
 		c.failed = true
 		return nil
 	}
+
 	c.at += n
 	return c.input[c.at-n : c.at : c.at]
 }
@@ -115,6 +120,7 @@ func (c *cursor) text(likely string) string {
 	if string(b) == likely {
 		return likely
 	}
+
 	c.require(utf8.Valid(b))
 	return string(b)
 }
@@ -125,6 +131,7 @@ func (c *cursor) hash() (h [trust.HashSize]byte) {
 		c.failed = true
 		return h
 	}
+
 	return [trust.HashSize]byte(b)
 }
 
@@ -140,5 +147,6 @@ func appendHead(b []byte, major byte, n uint64) []byte {
 	case n < 1<<32:
 		return binary.BigEndian.AppendUint32(append(b, major|26), uint32(n))
 	}
+
 	return binary.BigEndian.AppendUint64(append(b, major|27), n)
 }

@@ -15,6 +15,7 @@ func DisputeEvent(credential trust.Subject, disputed bool) Event {
 	if disputed {
 		return Event{Kind: KindDispute, Subject: credential, Status: StatusDisputed}
 	}
+
 	return Event{Kind: KindDispute, Subject: credential, Status: StatusSettled}
 }
 
@@ -30,6 +31,7 @@ func DisputedSince(entries []Entry, at trust.Time) (since trust.Time) {
 			since = 0
 		}
 	}
+
 	return since
 }
 
@@ -51,5 +53,6 @@ func (b *Batch) checkDispute(i int) error {
 	case disputes && *e != Event{Kind: e.Kind, Subject: e.Subject, Status: e.Status, Effective: e.Effective}:
 		return trust.Refuse(trust.Malformed, "event %d of kind dispute has an optional field", i)
 	}
+
 	return nil
 }

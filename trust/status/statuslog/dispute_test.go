@@ -11,6 +11,7 @@ func TestDisputeRules(t *testing.T) {
 	if national.CheckText("authority", DisputeAuthority) == nil {
 		t.Error("a trust list can name DisputeAuthority")
 	}
+
 	key := newKey(t)
 	payload := func(change func(*Batch, *Event)) []byte {
 		b := &Batch{
@@ -25,6 +26,7 @@ func TestDisputeRules(t *testing.T) {
 		change(b, &b.Events[0])
 		return encodeBatch(b)
 	}
+
 	for _, test := range []struct {
 		name   string
 		change func(*Batch, *Event)
@@ -48,6 +50,7 @@ func TestDisputeRules(t *testing.T) {
 		_, err := ReadBatch(signAnyway(t, payload(test.change), key))
 		checkRefusal(t, test.name, err, trust.Malformed, test.says)
 	}
+
 	good := payload(func(*Batch, *Event) {})
 	if _, err := ReadBatch(signAnyway(t, good, key)); err != nil {
 		t.Fatal(err)
@@ -59,6 +62,7 @@ func TestDisputedSince(t *testing.T) {
 	for i, s := range []Status{StatusSettled, StatusDisputed, StatusDisputed, StatusSettled, StatusDisputed} {
 		entries = append(entries, Entry{Event: Event{Kind: KindDispute, Status: s, Effective: trust.Time(i + 1)}})
 	}
+
 	for at, want := range []trust.Time{0, 0, 2, 2, 0, 5, 5} {
 		if got := DisputedSince(entries, trust.Time(at)); got != want {
 			t.Errorf("DisputedSince(at %d) = %d, want %d", at, got, want)

@@ -60,21 +60,26 @@ func Fold(entries []Entry, at trust.Time) State {
 		if e.Effective > at || e.Void || withdrawn[i] {
 			continue
 		}
+
 		if e.statesEnd() && (expiring == nil || e.Effective >= expiring.Effective) {
 			expiring = e
 		}
+
 		if e.Predecessor != nil && (descending == nil || e.Effective >= descending.Effective) {
 			descending = e
 		}
+
 		if e.Licence != nil {
 			linking = e
 		}
+
 		switch {
 		case e.Status.Final():
 			several = final != nil
 			if final == nil || e.Effective < final.Effective {
 				final = e
 			}
+
 			// only this status stops backdated signatures
 			if (e.Kind == KindCertificate || e.Kind == KindSeal) && e.Status == StatusRevoked {
 				theft = e
@@ -93,10 +98,12 @@ func Fold(entries []Entry, at trust.Time) State {
 		default:
 			continue
 		}
+
 		if e.Successor != nil {
 			successor = e.Successor
 		}
 	}
+
 	state := State{
 		Several:   several,
 		LastEnd:   expiring,
@@ -106,27 +113,33 @@ func Fold(entries []Entry, at trust.Time) State {
 	if linking != nil {
 		state.Licence = linking.Licence
 	}
+
 	if expiring != nil && expiring.Expires != NoEnd {
 		state.Expires = expiring.Expires
 	}
+
 	if descending != nil {
 		state.Predecessor = descending.Predecessor
 	}
+
 	decided := standing
 	if final != nil {
 		decided = final
 		state.Final = true
 		state.Expires = final.Expires
 	}
+
 	if decided != nil {
 		state.Status = decided.Status
 		state.Since = decided.Effective
 		state.Entry = decided
 	}
+
 	if theft != nil && final.Status != StatusRevoked {
 		state.Status = StatusRevoked
 		state.Entry = theft
 	}
+
 	if state.Status == 0 || state.Status == StatusValid {
 		if void := unsettled(entries, decided, at); void != nil {
 			state.Status = StatusInDoubt
@@ -136,6 +149,7 @@ func Fold(entries []Entry, at trust.Time) State {
 			state.VoidEnd = voidEnd(entries, expiring, state.Expires, at)
 		}
 	}
+
 	return state
 }
 
@@ -150,6 +164,7 @@ func (s State) At(at trust.Time) State {
 		s.Since = s.VoidEnd.Expires + 1
 		s.Entry = s.VoidEnd
 	}
+
 	return s
 }
 
@@ -161,6 +176,7 @@ func (s State) Doubt() *Entry {
 	case 0, StatusValid:
 		return cmp.Or(s.VoidEnd, s.VoidLink)
 	}
+
 	return nil
 }
 
@@ -174,6 +190,7 @@ func voidLink(entries []Entry, linking, standing *Entry) *Entry {
 			return e
 		}
 	}
+
 	return nil
 }
 
@@ -189,6 +206,7 @@ func voidEnd(entries []Entry, expiring *Entry, end, at trust.Time) (first *Entry
 			end = e.Expires
 		}
 	}
+
 	return first
 }
 
@@ -200,6 +218,7 @@ func unsettled(entries []Entry, valid *Entry, at trust.Time) *Entry {
 			return e
 		}
 	}
+
 	return nil
 }
 
@@ -210,12 +229,14 @@ func Uncorrected(entries []Entry, at trust.Time) []Entry {
 	if withdrawn == nil {
 		return entries
 	}
+
 	var kept []Entry
 	for i := range entries {
 		if !withdrawn[i] {
 			kept = append(kept, entries[i])
 		}
 	}
+
 	return kept
 }
 
@@ -228,21 +249,27 @@ func corrected(entries []Entry, at trust.Time) map[int]bool {
 		if c.Corrects == nil || c.Void || c.Effective > at {
 			continue
 		}
+
 		j, _ := slices.BinarySearchFunc(entries[:i], *c.Corrects, func(e Entry, ref EventRef) int {
 			return cmp.Or(cmp.Compare(e.Ref.Position, ref.Position), cmp.Compare(e.Ref.Index, ref.Index))
 		})
+
 		for j < i && entries[j].Void { // a leaf that an epoch truncated may share its position with one that counts
 			j++
 		}
+
 		if j == i || entries[j].Ref != *c.Corrects {
 			continue
 		}
+
 		if e := &entries[j]; e.Authority == c.Authority && e.Kind == c.Kind && e.Subject == c.Subject {
 			if marked == nil {
 				marked = map[int]bool{}
 			}
+
 			marked[j] = true
 		}
 	}
+
 	return marked
 }

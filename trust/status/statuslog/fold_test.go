@@ -14,6 +14,7 @@ func ev(s Status, from trust.Time, corrects ...int) Event {
 	if len(corrects) > 0 {
 		e.Corrects = &EventRef{Position: uint64(corrects[0])}
 	}
+
 	return e
 }
 
@@ -22,6 +23,7 @@ func story(events ...Event) []Entry {
 	for i, e := range events {
 		entries[i] = Entry{Ref: EventRef{Position: uint64(i + 1)}, Authority: "A", Event: e}
 	}
+
 	return entries
 }
 
@@ -165,6 +167,7 @@ func TestFold(t *testing.T) {
 				t.Errorf("%s: Fold(day %d) = %v since day %d, final %v, want %v since day %d",
 					tt.name, want.day, got.Status, got.Since/day, got.Final, want.status, want.since)
 			}
+
 			if (got.Entry == nil) != (got.Status == 0) || (got.Entry != nil && got.Entry.Status != got.Status) {
 				t.Errorf("%s: Fold(day %d).Entry = %+v, want the event that decided", tt.name, want.day, got.Entry)
 			}
@@ -196,6 +199,7 @@ func TestFoldLinks(t *testing.T) {
 		e.Successor = successor
 		return e
 	}
+
 	out := linked(ev(StatusTransferred, 5), nil, there)
 	in := linked(ev(StatusValid, 1), before, nil)
 	tests := []struct {
@@ -241,6 +245,7 @@ func TestFoldExpires(t *testing.T) {
 		e.Expires = on * day
 		return e
 	}
+
 	issued := expiring(ev(StatusValid, 1), 10)
 	renewed := expiring(ev(StatusValid, 5), 20)
 	tests := []struct {
@@ -263,6 +268,7 @@ func TestFoldExpires(t *testing.T) {
 			t.Errorf("%s: Fold.Expires = day %d, want day %d", tt.name, got/day, tt.want)
 		}
 	}
+
 	if got := Fold(story(issued, renewed), 4*day).Expires; got != 10*day {
 		t.Errorf("before the renewal: Fold.Expires = day %d, want day 10", got/day)
 	}
@@ -285,8 +291,10 @@ func TestFoldNeverReadsADoubtAsValid(t *testing.T) {
 			if i > 0 && r.IntN(3) == 0 {
 				e.Corrects = &EventRef{Position: uint64(1 + r.IntN(i))}
 			}
+
 			events = append(events, e)
 		}
+
 		entries := story(events...)
 		at := trust.Time(1+r.IntN(5)) * day
 		before := append([]Entry(nil), entries...)
@@ -294,35 +302,43 @@ func TestFoldNeverReadsADoubtAsValid(t *testing.T) {
 		if !reflect.DeepEqual(entries, before) {
 			t.Fatalf("Fold changed its input")
 		}
+
 		final := false
 		for i, e := range entries {
 			if e.Effective > at {
 				continue
 			}
+
 			taken := false
 			lifted := false
 			for _, later := range entries[i+1:] {
 				if later.Effective > at {
 					continue
 				}
+
 				taken = taken || (later.Corrects != nil && *later.Corrects == e.Ref)
 				lifted = lifted || later.Effective >= e.Effective
 			}
+
 			final = final || (e.Status.Final() && !taken)
 			if e.Status != StatusValid && !taken && !lifted && got.Status == StatusValid {
 				t.Fatalf("Fold(%+v, day %d) = valid, though event %d (%v) stands", events, at/day, i, e.Status)
 			}
 		}
+
 		if got.Final != final || got.Status.Final() != final {
 			t.Fatalf("Fold(%+v, day %d) = %v, final %v, want final %v", events, at/day, got.Status, got.Final, final)
 		}
+
 		if got.Status == StatusValid {
 			validSeen++
 		}
+
 		if final {
 			finalSeen++
 		}
 	}
+
 	if validSeen < 1000 || finalSeen < 1000 {
 		t.Errorf("%d answers were valid and %d final, want at least 1000 each, or this test tries nothing",
 			validSeen, finalSeen)

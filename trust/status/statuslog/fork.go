@@ -26,10 +26,12 @@ func (s *LogSide) at(index uint64) (leaf Inclusion, before trust.Digest, err err
 	if leaf, err = s.Leaf(index); err != nil {
 		return leaf, before, err
 	}
+
 	tree, err := leaf.verify(index, s.Log)
 	if err != nil {
 		return leaf, before, err
 	}
+
 	return leaf, tree.Root(), nil
 }
 
@@ -58,6 +60,7 @@ func FindFork(a, b LogSide) (*Fork, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		theirs, otherBefore, err := b.at(index)
 		switch {
 		case err != nil:
@@ -70,6 +73,7 @@ func FindFork(a, b LogSide) (*Fork, error) {
 			from = index + 1
 		}
 	}
+
 	return nil, nil
 }
 
@@ -79,6 +83,7 @@ func (f *Fork) Check(a, b national.LogState) error {
 	if string(f.A.Leaf) == string(f.B.Leaf) {
 		return trust.Refuse(trust.Malformed, "the two leaves at index %d are the same", f.Index)
 	}
+
 	for _, side := range []struct {
 		Inclusion
 		log national.LogState
@@ -86,9 +91,11 @@ func (f *Fork) Check(a, b national.LogState) error {
 		if _, err := ReadLeaf(side.Leaf); err != nil {
 			return err
 		}
+
 		if _, err := side.verify(f.Index, side.log); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }

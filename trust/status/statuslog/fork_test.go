@@ -20,6 +20,7 @@ func leavesOf(n int, mark string) (leaves [][]byte) {
 			statuslog.Leaf{Position: uint64(i), Recorded: 1000, Signed: []byte(mark + fmt.Sprint(i))}.Marshal(),
 		)
 	}
+
 	return leaves
 }
 
@@ -33,6 +34,7 @@ func TestFindFork(t *testing.T) {
 		log := func(more int, mark string) [][]byte {
 			return append(slices.Clone(common[:test.common]), leavesOf(test.common+more, mark)[test.common:]...)
 		}
+
 		a := log(test.a, "x")
 		b := log(test.b, "y")
 		asked := 0
@@ -43,13 +45,16 @@ func TestFindFork(t *testing.T) {
 			asked++
 			return leaf(index)
 		}
+
 		fork, err := statuslog.FindFork(left, right)
 		if most := bits.Len(uint(min(len(a), len(b)))); err != nil || asked > most {
 			t.Errorf("FindFork(%+v) asked for %d leaves, %v, want at most %d", test, asked, err, most)
 		}
+
 		if forked := test.a > 0 && test.b > 0; forked != (fork != nil) {
 			t.Errorf("FindFork(%+v) = %+v, want a fork: %v", test, fork, forked)
 		}
+
 		if fork != nil && (fork.Index != uint64(test.common) || fork.Check(left.Log, right.Log) != nil) {
 			t.Errorf("FindFork(%+v) = a fork at %d, Check() = %v, want one at %d that holds",
 				test, fork.Index, fork.Check(left.Log, right.Log), test.common)
@@ -89,6 +94,7 @@ func TestFork(t *testing.T) {
 	if fork := statuslogtest.Fork(t, a, b); fork.Check(sa, sb) != nil {
 		t.Fatalf("Check() = %v, want no error", fork.Check(sa, sb))
 	}
+
 	for _, test := range []struct {
 		name   string
 		want   trust.RefusalCode
@@ -117,8 +123,10 @@ func codeOf(err error) trust.RefusalCode {
 	if err == nil {
 		return ""
 	}
+
 	if r, ok := trust.AsRefusal(err); ok {
 		return r.Code
 	}
+
 	return "error"
 }

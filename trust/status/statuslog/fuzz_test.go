@@ -25,6 +25,7 @@ func FuzzReadBatch(f *testing.F) {
 		f.Add(append([]byte{0xd8, 0x12}, raw[1:]...))
 		f.Add(signAnyway(f, append([]byte{0xbf}, encodeBatch(b)[1:]...), key))
 	}
+
 	f.Add([]byte{0xd2, 0x84, 0x40, 0xa0, 0x40, 0x40})
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		b, err := ReadBatch(raw)
@@ -32,11 +33,14 @@ func FuzzReadBatch(f *testing.F) {
 			if _, ok := trust.AsRefusal(err); !ok {
 				t.Fatalf("ReadBatch(%x) = %v, want a refusal", raw, err)
 			}
+
 			return
 		}
+
 		if err := b.Check(); err != nil {
 			t.Fatalf("ReadBatch(%x) took what its own rules refuse: %v", raw, err)
 		}
+
 		protected := encode(&protectedMap{Algorithm: Algorithm, KeyID: b.KeyID[:], Type: PayloadType})
 		again := encode(&sign1{Protected: protected, Payload: encodeBatch(&b.Batch), Signature: b.signature})
 		if !bytes.Equal(again, raw) {
@@ -55,8 +59,10 @@ func FuzzPayload(f *testing.F) {
 			if _, ok := trust.AsRefusal(err); !ok {
 				t.Fatalf("decodeBatch(%x) = %v, want a refusal", payload, err)
 			}
+
 			return
 		}
+
 		if again := encodeBatch(&b); !bytes.Equal(again, payload) {
 			t.Fatalf("decodeBatch(%x) writes back %x", payload, again)
 		}
@@ -79,6 +85,7 @@ func FuzzReadLeaf(f *testing.F) {
 			len(general.Signed) <= MaxBatchBytes {
 			t.Fatalf("ReadLeaf(%x) = %v, but the general reader accepts it", b, err)
 		}
+
 		if err == nil && !bytes.Equal(l.Marshal(), b) {
 			t.Fatalf("ReadLeaf(%x) writes back %x", b, l.Marshal())
 		}
@@ -92,18 +99,22 @@ func FuzzUnmarshalTree(f *testing.F) {
 		if err != nil {
 			f.Fatal(err)
 		}
+
 		f.Add(b)
 		tree.Append(l)
 	}
+
 	f.Add([]byte{1, 0, 0x1f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		tree, err := UnmarshalTree(b)
 		if err != nil {
 			return
 		}
+
 		if again, err := tree.MarshalBinary(); err != nil || !bytes.Equal(again, b) {
 			t.Fatalf("UnmarshalTree(%x) writes back %x, %v", b, again, err)
 		}
+
 		before := tree.Root()
 		longer := tree.Clone()
 		longer.Append(nil)
@@ -120,11 +131,13 @@ func FuzzParseStatus(f *testing.F) {
 		f.Add(w.chinese)
 		f.Add(w.certState)
 	}
+
 	f.Fuzz(func(t *testing.T, s string) {
 		v, err := ParseStatus(s)
 		if (err == nil) != v.Known() {
 			t.Fatalf("ParseStatus(%q) = %v, %v", s, v, err)
 		}
+
 		if back, err := ParseStatus(v.String()); v.Known() && (err != nil || back != v) {
 			t.Fatalf("ParseStatus(%q) = %v, which reads back as %v", s, v, back)
 		}

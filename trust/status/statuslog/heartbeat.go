@@ -38,12 +38,14 @@ func (s *Heartbeat) Check() error {
 	if err := trust.CheckVersion(heartbeatFormat.Name, s.Version, HeartbeatVersion); err != nil {
 		return err
 	}
+
 	switch {
 	case !s.Province.Valid():
 		return trust.BadField("province", "%.20q is not a province code", string(s.Province))
 	case s.Time <= 0 || s.Time > maxTime:
 		return trust.BadField("time", "want a time in the years 1970 to 9999")
 	}
+
 	return checkAuthority(s.Authority)
 }
 
@@ -53,6 +55,7 @@ func (s *Heartbeat) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("signing an issuer heartbeat: %w", err)
 	}
+
 	return heartbeatFormat.Sign(payload, key)
 }
 
@@ -68,6 +71,7 @@ func ReadHeartbeat(raw []byte) (*SignedHeartbeat, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return &SignedHeartbeat{*s, envelope}, nil
 }
 
@@ -76,6 +80,7 @@ func readHeartbeatPayload(payload []byte) (*Heartbeat, error) {
 	if err := strictjson.UnmarshalVersion(heartbeatFormat.Name, payload, HeartbeatVersion, s); err != nil {
 		return nil, err
 	}
+
 	return s, s.Check()
 }
 
@@ -90,6 +95,7 @@ func (s *SignedHeartbeat) VerifyUnder(l *list.List) (trust.KeyID, error) {
 			}
 		}
 	}
+
 	signers, err := s.envelope.Verify(HeartbeatType, keys, 1)
 	if err != nil {
 		return trust.KeyID{}, trust.Refuse(
@@ -98,5 +104,6 @@ func (s *SignedHeartbeat) VerifyUnder(l *list.List) (trust.KeyID, error) {
 			s.Authority,
 		)
 	}
+
 	return signers[0], nil
 }

@@ -64,6 +64,7 @@ func TestHeartbeatVersions(t *testing.T) {
 			t.Errorf("ReadHeartbeat(%s) = %v, want %s", payload, err, want)
 		}
 	}
+
 	unsigned := exampleHeartbeat
 	unsigned.Version = 2
 	if got, ok := trust.AsRefusal(unsigned.Check()); !ok || got.Code != trust.UnsupportedVersion {

@@ -22,6 +22,7 @@ func ReadLeaf(b []byte) (Leaf, error) {
 	if len(b) > MaxLeafBytes {
 		return Leaf{}, trust.Refuse(trust.TooLarge, "leaf of %d bytes, want at most %d", len(b), MaxLeafBytes)
 	}
+
 	c := cursor{input: b}
 	c.expect(majorArray | 3)
 	t := leafTriple{Position: c.number(), Recorded: c.integer(), Signed: c.content(majorBytes)}
@@ -42,5 +43,6 @@ func ReadLeaf(b []byte) (Leaf, error) {
 		return Leaf{}, trust.Refuse(trust.TooLarge, "leaf at position %d has a batch of %d bytes, want at most %d",
 			t.Position, len(t.Signed), MaxBatchBytes)
 	}
+
 	return Leaf{Position: t.Position, Recorded: trust.Time(t.Recorded), Signed: t.Signed}, nil
 }

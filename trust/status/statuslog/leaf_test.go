@@ -26,9 +26,11 @@ func TestLeafRoundTrip(t *testing.T) {
 		if err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("ReadLeaf(Marshal(position %d)) = position %d, %v", want.Position, got.Position, err)
 		}
+
 		if len(b) > MaxLeafBytes {
 			t.Errorf("Marshal(position %d) has %d bytes, want at most %d", want.Position, len(b), MaxLeafBytes)
 		}
+
 		b[len(b)-1] ^= 1
 		if got.Signed[len(got.Signed)-1] != b[len(b)-1] {
 			t.Error("ReadLeaf copies the batch")
@@ -64,9 +66,11 @@ func TestReadLeafRefuses(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		_, err = ReadLeaf(b)
 		checkRefusal(t, "ReadLeaf with "+tt.name, err, trust.Malformed, "")
 	}
+
 	_, err := ReadLeaf(bytes.Repeat([]byte{0}, MaxLeafBytes+1))
 	checkRefusal(t, "ReadLeaf of too many bytes", err, trust.TooLarge, "")
 	_, err = ReadLeaf(Leaf{0, 1, make([]byte, MaxBatchBytes+1)}.Marshal())

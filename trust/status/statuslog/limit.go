@@ -29,6 +29,7 @@ func Overflow(authority string, kind Kind, subject trust.Subject, first EventRef
 	if last != nil && (last.Status.Final() || kind == KindDispute) {
 		entries = append(entries, *last)
 	}
+
 	return entries
 }
 
@@ -44,10 +45,12 @@ func HistoryLength(entries []Entry) int {
 		if entries[i].overflows() { // truncated events may precede it
 			return MaxHistory + 1
 		}
+
 		if !entries[i].Void { // or a thief could use up the room that the authority needs to settle them
 			n++
 		}
 	}
+
 	return n
 }
 

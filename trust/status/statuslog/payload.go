@@ -69,6 +69,7 @@ var (
 		if err := tags.Add(required, reflect.TypeFor[sign1](), sign1Tag); err != nil {
 			panic(err)
 		}
+
 		return tags
 	}()
 )
@@ -79,6 +80,7 @@ func encode(v any) []byte {
 	if err != nil {
 		panic(err)
 	}
+
 	return b
 }
 
@@ -87,10 +89,12 @@ func decode(b []byte, v any, what string) error {
 	if err := reader.Unmarshal(b, v); err != nil {
 		return trust.Refuse(trust.Malformed, "reading %s: %.200s", what, err)
 	}
+
 	if !bytes.Equal(encode(v), b) {
 		return trust.Refuse(trust.Malformed, "%s is not in the deterministic encoding, or a required field is missing",
 			what)
 	}
+
 	return nil
 }
 
@@ -121,10 +125,12 @@ func encodeBatch(b *Batch) []byte {
 		if e.Licence != nil {
 			m.Events[i].Licence = e.Licence[:]
 		}
+
 		if e.Corrects != nil {
 			m.Events[i].Corrects = &refPair{Position: e.Corrects.Position, Index: e.Corrects.Index}
 		}
 	}
+
 	return encode(&m)
 }
 
@@ -133,10 +139,12 @@ func decodeBatch(payload []byte) (Batch, error) {
 	if err := cborversion.Check("status batch", payload, FormatVersion); err != nil {
 		return Batch{}, err
 	}
+
 	var m batchMap
 	if err := decode(payload, &m, "the payload of a status batch"); err != nil {
 		return Batch{}, err
 	}
+
 	b := Batch{
 		Province:   trust.Province(m.Province),
 		Authority:  m.Authority,
@@ -151,6 +159,7 @@ func decodeBatch(payload []byte) (Batch, error) {
 			return Batch{}, err
 		}
 	}
+
 	return b, b.Check()
 }
 
@@ -159,6 +168,7 @@ func (m *eventMap) into(e *Event, i int) error {
 		return trust.Refuse(trust.Malformed, "subject of event %d has %d bytes, want %d",
 			i, len(m.Subject), trust.HashSize)
 	}
+
 	*e = Event{
 		Kind:       Kind(m.Kind),
 		Subject:    trust.Subject(m.Subject),
@@ -171,16 +181,19 @@ func (m *eventMap) into(e *Event, i int) error {
 	if m.Corrects != nil {
 		e.Corrects = &EventRef{Position: m.Corrects.Position, Index: m.Corrects.Index}
 	}
+
 	if len(m.Licence) == trust.HashSize {
 		e.Licence = new(trust.Subject(m.Licence))
 	} else if m.Licence != nil {
 		return trust.Refuse(trust.Malformed, "licence of event %d has %d bytes, want %d",
 			i, len(m.Licence), trust.HashSize)
 	}
+
 	var err error
 	if e.Predecessor, err = m.Predecessor.link(i); err != nil {
 		return err
 	}
+
 	e.Successor, err = m.Successor.link(i)
 	return err
 }
@@ -189,6 +202,7 @@ func pairOf(l *Link) *linkPair {
 	if l == nil {
 		return nil
 	}
+
 	return &linkPair{Province: string(l.Province), Subject: l.Subject[:]}
 }
 
@@ -196,9 +210,11 @@ func (p *linkPair) link(i int) (*Link, error) {
 	if p == nil {
 		return nil, nil
 	}
+
 	if len(p.Subject) != trust.HashSize {
 		return nil, trust.Refuse(trust.Malformed, "link of event %d has a subject of %d bytes, want %d",
 			i, len(p.Subject), trust.HashSize)
 	}
+
 	return &Link{Province: trust.Province(p.Province), Subject: trust.Subject(p.Subject)}, nil
 }

@@ -22,32 +22,41 @@ func (b *Batch) Check() error {
 		return trust.Refuse(trust.Malformed, "province %.20q of a status batch is not a province code",
 			string(b.Province))
 	}
+
 	if err := checkAuthority(b.Authority); err != nil {
 		return err
 	}
+
 	if b.Number < 1 || b.Number > MaxNumber {
 		return trust.Refuse(trust.Malformed, "number %d of a status batch, want 1 to %d", b.Number, uint64(MaxNumber))
 	}
+
 	if b.Time <= 0 || b.Time > maxTime {
 		return trust.Refuse(trust.Malformed, "time %d of a status batch is outside 1970 to 9999", int64(b.Time))
 	}
+
 	if len(b.Events) < 1 || len(b.Events) > MaxEvents {
 		return trust.Refuse(trust.Malformed, "%d events in a status batch, want 1 to %d", len(b.Events), MaxEvents)
 	}
+
 	for i := range b.Events {
 		if err := b.Events[i].check(b.Province, i); err != nil {
 			return err
 		}
+
 		if err := b.checkDispute(i); err != nil {
 			return err
 		}
+
 		if err := b.checkCRLAuthority(i); err != nil {
 			return err
 		}
 	}
+
 	if err := b.Extensions.Check(); err != nil {
 		return err
 	}
+
 	return b.checkContradictions()
 }
 
@@ -56,6 +65,7 @@ func (b *Batch) checkContradictions() error {
 	if distinctSubjects(b.Events) {
 		return nil
 	}
+
 	type moment struct {
 		kind      Kind
 		subject   trust.Subject
@@ -69,8 +79,10 @@ func (b *Batch) checkContradictions() error {
 			return trust.Refuse(trust.Contradiction, "events %d and %d have the same subject and effective time",
 				first, i)
 		}
+
 		seen[m] = i
 	}
+
 	return nil
 }
 
@@ -89,8 +101,10 @@ func distinctSubjects(events []Event) bool {
 				return false
 			}
 		}
+
 		table[slot] = uint16(i + 1)
 	}
+
 	return true
 }
 
@@ -125,17 +139,21 @@ func (e *Event) check(home trust.Province, i int) error {
 			i, MaxSourceCodeBytes,
 		)
 	}
+
 	if e.Kind == KindCRL {
 		return e.checkCRL(i)
 	}
+
 	if (e.Kind == KindIssuance || e.Kind == KindAffirmation) &&
 		(e.Status != StatusValid || e.Predecessor != nil || e.Corrects != nil) {
 		return trust.Refuse(trust.Malformed, "event %d of kind %s, want status valid and no link or correction",
 			i, e.Kind)
 	}
+
 	if e.Kind == KindFile && !e.Expires.IsZero() {
 		return trust.Refuse(trust.Malformed, "event %d of kind file has expires, which belongs in the affirmation", i)
 	}
+
 	if e.Licence != nil &&
 		((e.Kind != KindAffirmation && e.Kind != KindCredential) || e.Status != StatusValid || e.Licence.IsZero()) {
 		return trust.Refuse(
@@ -145,6 +163,7 @@ func (e *Event) check(home trust.Province, i int) error {
 			e.Kind,
 		)
 	}
+
 	return e.checkLinks(home, i)
 }
 
@@ -153,10 +172,12 @@ func (e *Event) checkLinks(home trust.Province, i int) error {
 	if e.Predecessor != nil && e.Status != StatusValid {
 		return trust.Refuse(trust.Malformed, "event %d has a predecessor and status %s, want status valid", i, e.Status)
 	}
+
 	if e.Successor != nil && e.Status != StatusTransferred && e.Status != StatusSuperseded {
 		return trust.Refuse(trust.Malformed, "event %d has a successor and status %s, want transferred or superseded",
 			i, e.Status)
 	}
+
 	for _, link := range []*Link{e.Predecessor, e.Successor} {
 		switch {
 		case link == nil:
@@ -169,10 +190,12 @@ func (e *Event) checkLinks(home trust.Province, i int) error {
 			return trust.Refuse(trust.Malformed, "link of event %d leads back to its own subject", i)
 		}
 	}
+
 	if c := e.Corrects; c != nil && (c.Position > MaxNumber || c.Index >= MaxEvents) {
 		return trust.Refuse(trust.Malformed, "event %d corrects position %d index %d, which no log can have",
 			i, c.Position, c.Index)
 	}
+
 	return nil
 }
 
@@ -186,6 +209,7 @@ func (e *Event) checkCRL(i int) error {
 	case e.Predecessor != nil || e.Successor != nil || e.Corrects != nil:
 		return trust.Refuse(trust.Malformed, "event %d of kind crl has a link or a correction", i)
 	}
+
 	if strings.Trim(e.SourceCode, "0123456789") != "" {
 		return trust.Refuse(
 			trust.Malformed,
@@ -193,6 +217,7 @@ func (e *Event) checkCRL(i int) error {
 			i,
 		)
 	}
+
 	return nil
 }
 
@@ -203,12 +228,14 @@ func (b *Batch) CheckTime(now trust.Time, skew time.Duration) error {
 		return trust.Refuse(trust.FromFuture, "time %s of the status batch is later than %s, want at most %s ahead",
 			b.Time, now, skew)
 	}
+
 	for i := range b.Events {
 		if t := b.Events[i].Effective; t > limit {
 			return trust.Refuse(trust.FromFuture, "effective %s of event %d is later than %s, want at most %s ahead",
 				t, i, now, skew)
 		}
 	}
+
 	return nil
 }
 
@@ -219,6 +246,7 @@ func (b *Batch) CheckNew() error {
 			return trust.Refuse(trust.Malformed, "event %d: %s", i, why)
 		}
 	}
+
 	return nil
 }
 
@@ -229,6 +257,7 @@ func (e *Event) CheckNew() error {
 	if why := e.whyRejected(); why != "" {
 		return trust.Refuse(trust.Malformed, "%s", why)
 	}
+
 	return nil
 }
 
@@ -243,6 +272,7 @@ func (e *Event) whyRejected() string {
 		// CAs may use any revocation date
 		return "effective is before 1970-01-02; leave it out where there is no such date"
 	}
+
 	return ""
 }
 
@@ -254,6 +284,7 @@ func (b *Batch) CheckPosition(position uint64) error {
 				i, c.Position, position)
 		}
 	}
+
 	return nil
 }
 
@@ -266,6 +297,7 @@ func checkAuthority(s string) error {
 			len(s), MaxAuthorityBytes,
 		)
 	}
+
 	return nil
 }
 
@@ -275,6 +307,7 @@ func plainText(s string, limit int) bool {
 	if len(s) > limit || !utf8.ValidString(s) {
 		return false
 	}
+
 	for _, r := range s {
 		switch {
 		case r < 0x20, 0x7f <= r && r <= 0x9f,
@@ -282,5 +315,6 @@ func plainText(s string, limit int) bool {
 			return false
 		}
 	}
+
 	return true
 }

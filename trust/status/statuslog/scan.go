@@ -34,10 +34,12 @@ func scanSigned(signed []byte) *SignedBatch {
 	if !c.done() || !headers.done() || len(s.signature) != sm2sig.RawSize {
 		return nil
 	}
+
 	s.offsets = payload.batch(&s.Batch)
 	if !payload.done() {
 		return nil
 	}
+
 	return s
 }
 
@@ -47,6 +49,7 @@ func (c *cursor) batch(b *Batch) (offsets []uint32) {
 	if !extended {
 		c.expect(majorMap | 7)
 	}
+
 	c.require(c.expect(1).number() == FormatVersion)
 	b.Province = trust.Province(c.expect(2).text(""))
 	b.Authority = c.expect(3).text("")
@@ -55,6 +58,7 @@ func (c *cursor) batch(b *Batch) (offsets []uint32) {
 	if b.Operator = c.expect(6).accept(cborTrue); !b.Operator {
 		c.expect(cborFalse)
 	}
+
 	n := c.expect(7).argument(majorArray, uint64(min(MaxEvents, len(c.input)/minEventBytes)))
 	b.Events = make([]Event, n)
 	offsets = make([]uint32, n+1)
@@ -62,10 +66,12 @@ func (c *cursor) batch(b *Batch) (offsets []uint32) {
 		offsets[i] = uint32(c.at)
 		c.event(&b.Events[i], &b.Events[max(0, i-1)])
 	}
+
 	offsets[n] = uint32(c.at)
 	if extended {
 		b.Extensions = c.expect(8).extensions()
 	}
+
 	return offsets
 }
 
@@ -82,6 +88,7 @@ func (c *cursor) extensions() trust.Extensions {
 		previous = c.input[from:c.at]
 		e[name] = bytes.Clone(c.content(majorBytes))
 	}
+
 	return e
 }
 
@@ -137,5 +144,6 @@ func ReadEvent(b []byte) (e Event, size int, err error) {
 			"the bytes do not start with an event in the deterministic encoding",
 		)
 	}
+
 	return e, c.at, nil
 }

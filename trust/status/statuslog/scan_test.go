@@ -46,6 +46,7 @@ func edgeBatches() (all []*Batch) {
 		e.Subject = subjectOf(1)
 		all = append(all, &Batch{Province: "310000", Authority: "A", Number: 1, Time: monday, Events: []Event{e}})
 	}
+
 	dispute := DisputeEvent(subjectOf(1), true)
 	dispute.Effective = monday
 	extended := batchOf(1)
@@ -66,35 +67,42 @@ func readersAgree(t *testing.T, raw []byte) bool {
 	if len(raw) > MaxBatchBytes {
 		return false
 	}
+
 	got, err := ReadBatch(raw)
 	want, wantErr := decodeSigned(raw)
 	if fmt.Sprint(err) != fmt.Sprint(wantErr) {
 		t.Fatalf("ReadBatch(%x) = %v, the general reader says %v", raw, err, wantErr)
 	}
+
 	if err != nil {
 		return false
 	}
+
 	want.Digest = sm3.Sum(raw)
 	want.offsets = got.offsets
 	if !reflect.DeepEqual(got, want) {
 		t.Fatalf("ReadBatch(%x) = %+v, the general reader says %+v", raw, got, want)
 	}
+
 	if !bytes.Equal(
 		append(signedPrefix(got.protected, got.payload), got.payload...),
 		toBeSigned(want.protected, want.payload),
 	) {
 		t.Fatalf("the signature of %x has the wrong input", raw)
 	}
+
 	for i := range want.Events {
 		from, to := got.EventSpan(i)
 		e, size, err := ReadEvent(raw[from:])
 		if err != nil || size != to-from || size > MaxEventBytes || !reflect.DeepEqual(e, want.Events[i]) {
 			t.Fatalf("event %d of %x at %d to %d = %+v, %d bytes, %v", i, raw, from, to, e, size, err)
 		}
+
 		if _, _, err := ReadEvent(raw[from : to-1]); err == nil {
 			t.Fatalf("ReadEvent accepts event %d of %x without its last byte", i, raw)
 		}
 	}
+
 	return true
 }
 
@@ -103,6 +111,7 @@ func FuzzReadersAgree(f *testing.F) {
 		f.Add(encodeBatch(b))
 		f.Add(enveloped(encodeBatch(b)))
 	}
+
 	f.Fuzz(func(t *testing.T, b []byte) {
 		readersAgree(t, b)
 		readersAgree(t, enveloped(b))
@@ -120,6 +129,7 @@ func eachEdit(b []byte, f func([]byte)) {
 		for bit := range 8 {
 			edits = append(edits, []byte{old ^ 1<<bit})
 		}
+
 		for _, edit := range edits {
 			f(slices.Concat(b[:i], edit, b[i+1:]))
 		}
@@ -131,8 +141,10 @@ func TestReadersAgree(t *testing.T) {
 		if !readersAgree(t, enveloped(encodeBatch(b))) {
 			t.Fatalf("both readers reject %+v", b)
 		}
+
 		eachEdit(encodeBatch(b), func(payload []byte) { readersAgree(t, enveloped(payload)) })
 	}
+
 	eachEdit(enveloped(encodeBatch(batchOf(1))), func(raw []byte) { readersAgree(t, raw) })
 	for n, want := range map[int]bool{0: false, MaxEvents: true, MaxEvents + 1: false} {
 		if got := readersAgree(t, enveloped(encodeBatch(batchOf(n)))); got != want {
@@ -159,10 +171,12 @@ func TestLastByteWrong(t *testing.T) {
 			t.Errorf("last byte %s: %v, want Malformed and no events", name, err)
 		}
 	}
+
 	for _, want := range []bool{true, false} {
 		if s, err := ReadBatch(good); err != nil || s.Verify(key.Public()) != want {
 			t.Errorf("ReadBatch: %v; want Verify = %v", err, want)
 		}
+
 		good[len(good)-1] ^= 1
 	}
 }
@@ -174,9 +188,11 @@ func TestContradictionAmongCollidingSubjects(t *testing.T) {
 			b.Events[i].Subject = trust.Subject{0xff, 0xff}
 			binary.BigEndian.PutUint16(b.Events[i].Subject[30:], uint16(i))
 		}
+
 		if err := b.Check(); err != nil {
 			t.Fatal(err)
 		}
+
 		b.Events[n-1] = b.Events[n-2]
 		if r, ok := trust.AsRefusal(b.Check()); !ok || r.Code != trust.Contradiction {
 			t.Errorf("%d events: %v, want Contradiction", n, r)
@@ -200,6 +216,7 @@ func BenchmarkReaders(b *testing.B) {
 			sm3.Sum(raw)
 		}
 	})
+
 	b.Run("one-pass", func(b *testing.B) {
 		for b.Loop() {
 			_, _ = ReadBatch(raw)

@@ -20,6 +20,7 @@ func SealSubject(id, name string) trust.Subject {
 	if id = strings.TrimSpace(id); IsSealCode(id) {
 		name = ""
 	}
+
 	name = strings.Map(func(r rune) rune {
 		switch {
 		case unicode.IsSpace(r):
@@ -29,8 +30,10 @@ func SealSubject(id, name string) trust.Subject {
 		case r == '）':
 			return ')'
 		}
+
 		return r
 	}, name)
+
 	digest := sm3.Sum([]byte(id))
 	return trust.Subject(sm3.Sum([]byte(sealPrefix), digest[:], []byte(name)))
 }
@@ -47,6 +50,7 @@ func NamedSeal(id, name string) (trust.Subject, error) {
 			"the esID is not a seal code of 14 digits, so the seal's name is needed too",
 		)
 	}
+
 	return SealSubject(id, name), nil
 }
 
@@ -61,5 +65,6 @@ func ParseSealStatus(s string) (Status, error) {
 	case "ended":
 		return StatusCancelled, nil
 	}
+
 	return ParseStatus(s)
 }

@@ -4,17 +4,20 @@ import "testing"
 
 func TestSealSubject(t *testing.T) {
 	const code = "31010100000001"
+
 	// Computed with OpenSSL, as docs/formats/signed-values.md describes.
 	got := SealSubject(code, "").String()
 	want := "6b11620b4873d9d8da637c1ff6820d87d0d6927701b16392288672dbebc707b5"
 	if got != want {
 		t.Errorf("SealSubject(%s) = %s, want %s", code, got, want)
 	}
+
 	got = SealSubject("esID", "证照专用章（1）").String()
 	want = "a897b5f8aaf7c150e82400c1ca8a86f94535822d19a56b6b68520e9af5bc72bf"
 	if got != want {
 		t.Errorf("SealSubject(esID) = %s, want %s", got, want)
 	}
+
 	for _, c := range []struct {
 		a, b [2]string
 		same bool

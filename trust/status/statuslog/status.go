@@ -51,6 +51,7 @@ func (k Kind) String() string {
 	if w := kindWords[k]; w != "" {
 		return w
 	}
+
 	return fmt.Sprintf("kind %d", uint8(k))
 }
 
@@ -63,6 +64,7 @@ func ParseKind(s string) (k Kind, err error) {
 			s,
 		)
 	}
+
 	return k, nil
 }
 
@@ -71,6 +73,7 @@ func (k Kind) MarshalText() ([]byte, error) {
 	if !k.Known() {
 		return nil, fmt.Errorf("writing a kind of event: %s is unknown", k)
 	}
+
 	return []byte(k.String()), nil
 }
 
@@ -82,6 +85,7 @@ func (k *Kind) UnmarshalText(text []byte) error {
 			return nil
 		}
 	}
+
 	return trust.Refuse(trust.Malformed, "kind %.40q is unknown", text)
 }
 
@@ -146,8 +150,10 @@ var parsed, printed = func() (map[string]Status, map[Status][2]string) {
 				in[form] = w.status
 			}
 		}
+
 		out[w.status] = [2]string{w.english, w.chinese}
 	}
+
 	return in, out
 }()
 
@@ -157,6 +163,7 @@ func ParseStatus(s string) (Status, error) {
 	if v, ok := parsed[s]; ok && v.Known() && !v.ofDispute() {
 		return v, nil
 	}
+
 	return 0, trust.Refuse(
 		trust.Malformed,
 		"status %.40q, want a word such as revoked or 吊销, or a code of certState, 01 to 07 or 99",
@@ -174,9 +181,11 @@ func (s Status) String() string {
 	if w, ok := printed[s]; ok {
 		return w[0]
 	}
+
 	if s == 0 {
 		return "none"
 	}
+
 	return fmt.Sprintf("status %d", uint8(s))
 }
 
@@ -185,9 +194,11 @@ func (s Status) Chinese() string {
 	if w, ok := printed[s]; ok {
 		return w[1]
 	}
+
 	if s == 0 {
 		return "无"
 	}
+
 	return fmt.Sprintf("状态 %d", uint8(s))
 }
 
@@ -198,6 +209,7 @@ func (s Status) Final() bool {
 	case StatusRescinded, StatusCancelled, StatusLapsed, StatusRevoked, StatusSuperseded:
 		return true
 	}
+
 	return false
 }
 
@@ -206,6 +218,7 @@ func (s Status) MarshalText() ([]byte, error) {
 	if !s.Known() && !s.derived() {
 		return nil, fmt.Errorf("writing a status: %s is unknown", s)
 	}
+
 	return []byte(s.String()), nil
 }
 

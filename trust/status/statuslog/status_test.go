@@ -46,6 +46,7 @@ func TestParseStatus(t *testing.T) {
 			t.Errorf("ParseStatus(%q) = %v, %v, want %v", form, got, err, want)
 		}
 	}
+
 	for _, form := range []string{
 		"", "none", "Valid", "VALID", " valid", "08", "1", "7", "99 ", "00", "延续", "无", "canceled", "expired",
 	} {
@@ -68,27 +69,33 @@ func TestStatusWords(t *testing.T) {
 		if s.Final() != final[s] {
 			t.Errorf("%v.Final() = %v, want %v", s, s.Final(), final[s])
 		}
+
 		text, err := s.MarshalText()
 		if !s.Known() {
 			if err == nil && s != StatusInDoubt && s != StatusExpired && s != StatusUnknown {
 				t.Errorf("Status(%d).MarshalText() = %q, want an error", i, text)
 			}
+
 			continue
 		}
+
 		known++
 		for _, form := range []string{s.String(), s.Chinese(), string(text)} {
 			var got Status
 			if err := got.UnmarshalText([]byte(form)); got != s || err != nil {
 				t.Errorf("UnmarshalText(%q) = %v, %v, want %v", form, got, err, s)
 			}
+
 			if _, err := ParseStatus(form); (err != nil) != s.ofDispute() {
 				t.Errorf("ParseStatus(%q) = %v, want an error only for a dispute", form, err)
 			}
 		}
 	}
+
 	if known != 12 {
 		t.Errorf("%d statuses are known, want 12", known)
 	}
+
 	if Status(0).String() != "none" || Status(0).Chinese() != "无" || Status(50).String() != "status 50" {
 		t.Errorf("Status(0), Status(50) = %q, %q, %q, want none, 无, status 50",
 			Status(0), Status(0).Chinese(), Status(50))
@@ -100,21 +107,26 @@ func TestKindWords(t *testing.T) {
 		if k.Known() != (k >= 1 && k <= 8) {
 			t.Errorf("Kind(%d).Known() = %v", k, k.Known())
 		}
+
 		text, err := k.MarshalText()
 		if (err == nil) != k.Known() {
 			t.Errorf("Kind(%d).MarshalText() = %q, %v", k, text, err)
 		}
+
 		if !k.Known() {
 			continue
 		}
+
 		var read Kind
 		if err := read.UnmarshalText(text); read != k || err != nil {
 			t.Errorf("UnmarshalText(%q) = %v, %v, want %v", text, read, err, k)
 		}
+
 		if got, err := ParseKind(string(text)); (got == k && err == nil) == (k == KindCRL || k == KindDispute) {
 			t.Errorf("ParseKind(%q) = %v, %v, want only the kinds that an authority states", text, got, err)
 		}
 	}
+
 	_, err := ParseKind("Credential")
 	checkRefusal(t, "ParseKind(Credential)", err, trust.Malformed, "kind")
 }
@@ -130,11 +142,13 @@ func TestStatusInJSON(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	exact := `{"kind":"seal","status":"revoked","link":{"province":"330000","subject":"` +
 		want.Link.Subject.String() + `"}}`
 	if string(text) != exact {
 		t.Errorf("Marshal = %s, want %s", text, exact)
 	}
+
 	for _, word := range []string{"revoked", "吊销", "07"} {
 		var got form
 		text := `{"kind":"seal","status":"` + word + `","link":{"province":"330000","subject":"` +

@@ -50,12 +50,15 @@ func TestCRLSubject(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		ca, err := certs.Parse(der)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		return ca
 	}
+
 	var keys [2]*sm2sig.PrivateKey
 	for i := range keys {
 		var err error
@@ -63,6 +66,7 @@ func TestCRLSubject(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	id := keys[0].Public().ID()
 	name := "0\x1e1\x0b0\x09\x06\x03U\x04\x06\x0c\x02cn1\x0f0\x0d\x06\x03U\x04\x03\x0c\x06the ca"
 	got := CRLSubject(made("The CA", keys[0]), nil)
@@ -70,9 +74,11 @@ func TestCRLSubject(t *testing.T) {
 	if want := trust.Subject(sm3.Sum([]byte("hutong/crl/v1\x00"), []byte(name), id[:])); got != want {
 		t.Errorf("CRLSubject = %s, want %s", got, want)
 	}
+
 	if CRLSubject(made("THE  ca", keys[0]), nil) != got {
 		t.Error("a renewed certificate of the CA has another series")
 	}
+
 	for name, other := range map[string]trust.Subject{
 		"another key": CRLSubject(made("The CA", keys[1]), nil),
 		"another CA":  CRLSubject(made("A CA", keys[0]), nil),
@@ -92,11 +98,13 @@ func TestIdentifierSubjectTakesEitherCase(t *testing.T) {
 			t.Errorf("IdentifierSubject(%q) = %s, want %s", same, got, upper)
 		}
 	}
+
 	for _, other := range []string{"1.2.156.ABC.Y", " 1.2.156.ABC.X", "1.2.156.ABC.X\x00", ""} {
 		if IdentifierSubject(key, other) == upper {
 			t.Errorf("IdentifierSubject(%q) is that of 1.2.156.ABC.X, want another", other)
 		}
 	}
+
 	if IdentifierSubject([]byte("another key"), "1.2.156.ABC.X") == upper {
 		t.Error("IdentifierSubject under another key is the same, want another")
 	}

@@ -23,6 +23,7 @@ func NewSubjectKey(random io.Reader) (*SubjectKey, error) {
 	if _, err := io.ReadFull(random, k.secret[:]); err != nil {
 		return nil, fmt.Errorf("generating a subject key: %w", err)
 	}
+
 	return k, nil
 }
 
@@ -31,10 +32,12 @@ func ReadSubjectKey(secret []byte) (*SubjectKey, error) {
 	if len(secret) != SubjectKeySize {
 		return nil, trust.Refuse(trust.Malformed, "subject key: %d bytes, want %d", len(secret), SubjectKeySize)
 	}
+
 	k := &SubjectKey{[SubjectKeySize]byte(secret)}
 	if k.secret == [SubjectKeySize]byte{} {
 		return nil, trust.Refuse(trust.Malformed, "subject key: all zero")
 	}
+
 	return k, nil
 }
 

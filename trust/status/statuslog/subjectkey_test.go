@@ -17,20 +17,25 @@ func TestSubjectKey(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	again, err := ReadSubjectKey(k.Bytes())
 	if err != nil || *again != *k {
 		t.Fatalf("ReadSubjectKey(Bytes()) = %v, %v, want the same key", again, err)
 	}
+
 	if k.Subject("1.2.a") != IdentifierSubject(k.Bytes(), "1.2.A") {
 		t.Error("Subject is another one than IdentifierSubject")
 	}
+
 	k.Bytes()[0]++
 	if *again != *k {
 		t.Error("a change of what Bytes returned changes the key")
 	}
+
 	if _, err := NewSubjectKey(strings.NewReader("short")); err == nil {
 		t.Error("NewSubjectKey from too little randomness = no error")
 	}
+
 	for _, bad := range [][]byte{
 		nil,
 		make([]byte, SubjectKeySize),
@@ -53,6 +58,7 @@ func TestSubjectKeyIsNotPrinted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var log bytes.Buffer
 	slog.New(slog.NewJSONHandler(&log, nil)).Info("x", "key", k, "keys", []*SubjectKey{k})
 	slog.New(slog.NewTextHandler(&log, nil)).Info("x", "key", k)

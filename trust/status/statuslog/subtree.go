@@ -45,10 +45,12 @@ func (s *Subtree) Verify(size uint64, root trust.Digest) (before *Tree, err erro
 		return nil, trust.Refuse(trust.Malformed, "subtree %d of level %d in a log of %d leaves",
 			s.Index, s.Level, size)
 	}
+
 	if want := uint64(1) << s.Level; uint64(len(s.Leaves)) != want {
 		return nil, trust.Refuse(trust.Malformed, "subtree of level %d with %d leaves, want %d",
 			s.Level, len(s.Leaves), want)
 	}
+
 	steps := climb(s.Level, s.Index, size)
 	if len(s.Path) != len(steps) {
 		return nil, trust.Refuse(
@@ -57,6 +59,7 @@ func (s *Subtree) Verify(size uint64, root trust.Digest) (before *Tree, err erro
 			len(s.Path), s.Index, s.Level, size, len(steps),
 		)
 	}
+
 	hash := perfectRoot(s.Leaves)
 	var left [][]byte // of the tree before, right to left
 	for i, step := range steps {
@@ -64,13 +67,16 @@ func (s *Subtree) Verify(size uint64, root trust.Digest) (before *Tree, err erro
 			hash = NodeHash(hash, s.Path[i])
 			continue
 		}
+
 		hash = NodeHash(s.Path[i], hash)
 		left = append(left, s.Path[i][:])
 	}
+
 	if hash != root {
 		return nil, trust.Refuse(trust.RootMismatch, "leaves %d to %d of %d give root %s, want %s",
 			s.Start(), s.End(), size, hash.Short(), root.Short())
 	}
+
 	slices.Reverse(left)
 	edge, err := ranges.NewRange(0, s.Start(), left)
 	if err != nil {
@@ -78,6 +84,7 @@ func (s *Subtree) Verify(size uint64, root trust.Digest) (before *Tree, err erro
 		panic(fmt.Sprintf("statuslog: the %d left siblings of subtree %d of level %d: %v",
 			len(left), s.Index, s.Level, err))
 	}
+
 	return &Tree{edge: edge}, nil
 }
 
@@ -90,14 +97,17 @@ func SubtreePath(level uint, index, size uint64, nodes Nodes) ([]trust.Digest, e
 	if !contains(size, level, index) {
 		return nil, fmt.Errorf("making the path of subtree %d of level %d: the log has %d leaves", index, level, size)
 	}
+
 	var path []trust.Digest
 	for _, step := range climb(level, index, size) {
 		sibling, err := nodes.Tree(step.start, step.end)
 		if err != nil {
 			return nil, err
 		}
+
 		path = append(path, sibling.Root())
 	}
+
 	return path, nil
 }
 
@@ -108,6 +118,7 @@ func Largest(from, to uint64, most uint) uint {
 	if from > 0 {
 		level = min(level, uint(bits.TrailingZeros64(from)))
 	}
+
 	return level
 }
 
@@ -132,6 +143,7 @@ func climb(level uint, index, size uint64) []step {
 			steps = append(steps, step{start, min(start+1<<level, size), index%2 == 0})
 		}
 	}
+
 	return steps
 }
 
@@ -143,12 +155,15 @@ func (nodes Nodes) Tree(start, end uint64) (*Tree, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		hashes = append(hashes, hash[:])
 	}
+
 	edge, err := ranges.NewRange(0, end-start, hashes)
 	if err != nil {
 		return nil, fmt.Errorf("building the tree of leaves %d to %d: %w", start, end, err)
 	}
+
 	return &Tree{edge: edge}, nil
 }
 
@@ -158,11 +173,14 @@ func perfectRoot(leaves [][]byte) trust.Digest {
 	for i, leaf := range leaves {
 		level[i] = LeafHash(leaf)
 	}
+
 	for len(level) > 1 {
 		for i := range len(level) / 2 {
 			level[i] = NodeHash(level[2*i], level[2*i+1])
 		}
+
 		level = level[:len(level)/2]
 	}
+
 	return level[0]
 }

@@ -19,14 +19,17 @@ func (sm3Hasher) EmptyRoot() []byte {
 	d := EmptyRoot()
 	return d[:]
 }
+
 func (sm3Hasher) HashLeaf(leaf []byte) []byte {
 	d := LeafHash(leaf)
 	return d[:]
 }
+
 func (sm3Hasher) HashChildren(l, r []byte) []byte {
 	d := NodeHash(trust.Digest(l), trust.Digest(r))
 	return d[:]
 }
+
 func (sm3Hasher) Size() int { return trust.HashSize }
 
 // notedNodes appends leaves to an empty tree and returns every node that the tree noted.
@@ -36,6 +39,7 @@ func notedNodes(leaves [][]byte) map[[2]uint64]trust.Digest {
 	for _, l := range leaves {
 		tree.AppendNoting(l, func(n Node) { noted[[2]uint64{uint64(n.Level), n.Index}] = n.Hash })
 	}
+
 	return noted
 }
 
@@ -45,6 +49,7 @@ func nodesOf(noted map[[2]uint64]trust.Digest) Nodes {
 		if !ok {
 			return d, fmt.Errorf("node %d of level %d was not noted", index, level)
 		}
+
 		return d, nil
 	}
 }
@@ -62,16 +67,19 @@ func TestSubtreesOfSmallLogs(t *testing.T) {
 				if err != nil {
 					t.Fatalf("Verify(subtree %d of level %d of %d leaves) = %v", index, level, size, err)
 				}
+
 				want := merkleTreeHash(leaves[:index<<level])
 				if before.Root() != want || before.Size() != uint64(index)<<level {
 					t.Errorf("tree before subtree %d of level %d of %d = %d leaves, root %s; want %d, %s",
 						index, level, size, before.Size(), before.Root(), index<<level, want)
 				}
+
 				if level == 0 {
 					var path [][]byte
 					for _, d := range s.Path {
 						path = append(path, d[:])
 					}
+
 					hash := LeafHash(leaves[index])
 					err := proof.VerifyInclusion(sm3Hasher{}, uint64(index), uint64(size), hash[:], path, root[:])
 					if err != nil {
@@ -89,6 +97,7 @@ func subtreeOf(t *testing.T, leaves [][]byte, nodes Nodes, level uint, index, si
 	if err != nil {
 		t.Fatalf("SubtreePath(%d, %d, %d) = %v", level, index, size, err)
 	}
+
 	return &Subtree{Level: level, Index: index, Leaves: leaves[index<<level : (index+1)<<level], Path: path}
 }
 
@@ -151,6 +160,7 @@ func TestSubtreeVerifyRefuses(t *testing.T) {
 		{"another size", func(*Subtree) {}, 44, merkleTreeHash(leaves[:44]), trust.RootMismatch},
 		{"a larger log's path", func(*Subtree) {}, 28, merkleTreeHash(leaves[:28]), trust.Malformed},
 	}
+
 	for _, tt := range tests {
 		s := good()
 		s.Leaves = slices.Clone(s.Leaves)
@@ -169,11 +179,13 @@ func TestSubtreePathErrors(t *testing.T) {
 	if _, err := SubtreePath(0, 1, 3, fails); !errors.Is(err, broken) {
 		t.Errorf("SubtreePath(unreadable nodes) = %v, want that error", err)
 	}
+
 	for _, place := range [][3]uint64{{0, 3, 3}, {2, 0, 3}, {60, 0, 3}, {0, 0, 0}, {0, 0, MaxNumber + 1}} {
 		if _, err := SubtreePath(uint(place[0]), place[1], place[2], fails); err == nil || errors.Is(err, broken) {
 			t.Errorf("SubtreePath(%v) = %v, want that the place is outside", place, err)
 		}
 	}
+
 	if path, err := SubtreePath(3, 0, 8, fails); err != nil || len(path) != 0 {
 		t.Errorf("SubtreePath(the whole log) = %d hashes, %v, want none", len(path), err)
 	}
@@ -198,6 +210,7 @@ func TestLargestCutsARange(t *testing.T) {
 		for at := tt.from; at < tt.to; at += 1 << got[len(got)-1] {
 			got = append(got, Largest(at, tt.to, tt.most))
 		}
+
 		if !slices.Equal(got, tt.want) {
 			t.Errorf("levels of [%d, %d) up to %d = %v, want %v", tt.from, tt.to, tt.most, got, tt.want)
 		}
@@ -218,6 +231,7 @@ func FuzzSubtree(f *testing.F) {
 		if int(from)+int(count) <= size {
 			s.Leaves = slices.Clone(leaves[from : from+count])
 		}
+
 		s.Path, _ = SubtreePath(uint(level), index, size, nodes)
 		for i, b := range flips { // a flip of the path, or of a leaf
 			if i%2 == 0 && len(s.Path) > 0 {
@@ -227,16 +241,20 @@ func FuzzSubtree(f *testing.F) {
 				s.Leaves[at] = append(bytes.Clone(s.Leaves[at]), b)
 			}
 		}
+
 		before, err := s.Verify(claimed, root)
 		if err != nil {
 			if _, ok := trust.AsRefusal(err); !ok {
 				t.Fatalf("Verify = %v, want a refusal", err)
 			}
+
 			return
 		}
+
 		if s.End() > size || before.Root() != merkleTreeHash(leaves[:s.Start()]) {
 			t.Fatalf("Verify took subtree %d of level %d of a log of %d, said to have %d", index, level, size, claimed)
 		}
+
 		for i, l := range s.Leaves {
 			if !bytes.Equal(l, leaves[s.Start()+uint64(i)]) {
 				t.Fatalf("Verify took another leaf at %d", s.Start()+uint64(i))

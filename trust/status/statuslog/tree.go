@@ -58,6 +58,7 @@ func (t *Tree) AppendNoting(leaf []byte, note func(Node)) {
 			note(Node{Level: id.Level, Index: id.Index, Hash: trust.Digest(hash)})
 		}
 	}
+
 	if err := t.edge.Append(h[:], visit); err != nil {
 		// UnmarshalTree rejects edges that could cause this
 		panic(fmt.Sprintf("statuslog: appending leaf %d: %v", t.Size(), err))
@@ -69,10 +70,12 @@ func (t *Tree) Root() trust.Digest {
 	if t.Size() == 0 {
 		return EmptyRoot()
 	}
+
 	root, err := t.edge.GetRootHash(nil)
 	if err != nil {
 		panic(fmt.Sprintf("statuslog: computing the root of %d leaves: %v", t.Size(), err))
 	}
+
 	return trust.Digest(root)
 }
 
@@ -82,6 +85,7 @@ func (t *Tree) Clone() *Tree {
 	if err != nil {
 		panic(fmt.Sprintf("statuslog: copying a tree of %d leaves: %v", t.Size(), err))
 	}
+
 	return &Tree{edge: edge}
 }
 
@@ -96,14 +100,17 @@ func (t *Tree) ExtendNoting(leaves [][]byte, size uint64, root trust.Digest, not
 		return nil, trust.Refuse(trust.RootMismatch, "%d leaves stored and %d received make a log of %d, want %d",
 			t.Size(), len(leaves), have, size)
 	}
+
 	longer := t.Clone()
 	for _, leaf := range leaves {
 		longer.AppendNoting(leaf, note)
 	}
+
 	if got := longer.Root(); got != root {
 		return nil, trust.Refuse(trust.RootMismatch, "root of %d leaves is %s, want %s",
 			size, got.Short(), root.Short())
 	}
+
 	return longer, nil
 }
 
@@ -120,6 +127,7 @@ func (t *Tree) MarshalBinary() ([]byte, error) {
 	for _, h := range hashes {
 		out = append(out, h...)
 	}
+
 	return out, nil
 }
 
@@ -128,18 +136,22 @@ func UnmarshalTree(b []byte) (*Tree, error) {
 	if len(b) < 9 || b[0] != treeForm {
 		return nil, trust.Refuse(trust.Malformed, "stored tree of %d bytes, want form %d and a size", len(b), treeForm)
 	}
+
 	size := binary.BigEndian.Uint64(b[1:9])
 	if size > MaxNumber {
 		return nil, trust.Refuse(trust.Malformed, "stored tree of %d leaves, want at most %d", size, uint64(MaxNumber))
 	}
+
 	rest := b[9:]
 	if want := bits.OnesCount64(size) * trust.HashSize; len(rest) != want {
 		return nil, trust.Refuse(trust.Malformed, "stored tree of %d leaves has %d bytes of hashes, want %d",
 			size, len(rest), want)
 	}
+
 	edge, err := ranges.NewRange(0, size, slices.Collect(slices.Chunk(bytes.Clone(rest), trust.HashSize)))
 	if err != nil {
 		return nil, trust.Refuse(trust.Malformed, "stored tree of %d leaves: %v", size, err)
 	}
+
 	return &Tree{edge: edge}, nil
 }

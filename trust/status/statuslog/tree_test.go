@@ -21,6 +21,7 @@ func merkleTreeHash(leaves [][]byte) trust.Digest {
 		for k*2 < n {
 			k *= 2
 		}
+
 		left := merkleTreeHash(leaves[:k])
 		right := merkleTreeHash(leaves[k:])
 		return sm3.Sum(append(append([]byte{1}, left[:]...), right[:]...))
@@ -32,6 +33,7 @@ func leavesUpTo(n int) [][]byte {
 	for i := range leaves {
 		leaves[i] = Leaf{Position: uint64(i), Recorded: monday, Signed: fmt.Appendf(nil, "batch %d", i)}.Marshal()
 	}
+
 	return leaves
 }
 
@@ -42,20 +44,25 @@ func TestTreeAgainstTheDefinition(t *testing.T) {
 		if got, want := tree.Root(), merkleTreeHash(leaves[:n]); got != want || tree.Size() != uint64(n) {
 			t.Fatalf("root of %d leaves = %s (size %d), want %s", n, got, tree.Size(), want)
 		}
+
 		stored, err := tree.MarshalBinary()
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		tree, err = UnmarshalTree(stored) // continue with the stored form
 		if err != nil {
 			t.Fatalf("UnmarshalTree of %d leaves: %v", n, err)
 		}
+
 		if again, _ := tree.MarshalBinary(); !bytes.Equal(again, stored) {
 			t.Errorf("stored form of %d leaves changes when read: %x, want %x", n, again, stored)
 		}
+
 		if n == len(leaves) {
 			return
 		}
+
 		tree.Append(leaves[n])
 	}
 }
@@ -72,11 +79,14 @@ func TestTreeKnownAnswers(t *testing.T) {
 		if got := tree.Root().String(); got != w {
 			t.Errorf("root of %d empty leaves = %s, want %s", n, got, w)
 		}
+
 		tree.Append(nil)
 	}
+
 	if EmptyRoot().String() != want[0] {
 		t.Errorf("EmptyRoot() = %s, want %s", EmptyRoot(), want[0])
 	}
+
 	if h := LeafHash(nil); h.String() != want[1] || NodeHash(h, h).String() != want[2] {
 		t.Errorf("LeafHash, NodeHash = %s, %s, want %s, %s", h, NodeHash(h, h), want[1], want[2])
 	}
@@ -89,15 +99,18 @@ func TestCloneIsIndependent(t *testing.T) {
 		for _, l := range leaves[:n] {
 			base.Append(l)
 		}
+
 		one := base.Clone()
 		two := base.Clone()
 		for i := range 7 {
 			one.Append(leaves[n+i])
 			two.Append([]byte{byte(i)})
 		}
+
 		if got, want := base.Root(), merkleTreeHash(leaves[:n]); got != want || base.Size() != uint64(n) {
 			t.Errorf("root of %d leaves after its clones grew = %s, want %s", n, got, want)
 		}
+
 		if got, want := one.Root(), merkleTreeHash(leaves[:n+7]); got != want {
 			t.Errorf("root of the first clone at %d leaves = %s, want %s", n+7, got, want)
 		}
@@ -110,6 +123,7 @@ func TestExtend(t *testing.T) {
 	for _, l := range leaves[:5] {
 		base.Append(l)
 	}
+
 	rootOf5 := base.Root()
 	rootOf20 := merkleTreeHash(leaves)
 	swapped := append([][]byte(nil), leaves[5:]...)
@@ -137,6 +151,7 @@ func TestExtend(t *testing.T) {
 			t.Errorf("Extend with %s = size %d, root %s, want %d, %s",
 				tt.name, longer.Size(), longer.Root(), tt.size, tt.root)
 		}
+
 		if base.Size() != 5 || base.Root() != rootOf5 {
 			t.Errorf("Extend with %s changed the tree it started from", tt.name)
 		}
@@ -148,15 +163,18 @@ func TestUnmarshalTreeRefuses(t *testing.T) {
 	for _, l := range leavesUpTo(7) {
 		tree.Append(l)
 	}
+
 	good, err := tree.MarshalBinary()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	change := func(i int, to byte) []byte {
 		b := bytes.Clone(good)
 		b[i] = to
 		return b
 	}
+
 	tests := map[string][]byte{
 		"nothing":       nil,
 		"no size":       good[:8],

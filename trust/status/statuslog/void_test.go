@@ -14,14 +14,17 @@ func TestVoidEntriesLeaveADoubt(t *testing.T) {
 			Event:    Event{Kind: KindCredential, Status: s, Effective: effective},
 		}
 	}
+
 	void := func(e Entry) Entry {
 		e.Void = true
 		return e
 	}
+
 	corrects := func(e Entry, position uint64) Entry {
 		e.Corrects = &EventRef{Position: position}
 		return e
 	}
+
 	revoked := void(entry(5, 50, StatusRevoked, 40))
 	for name, test := range map[string]struct {
 		entries []Entry
@@ -66,6 +69,7 @@ func TestNoEventStatesADoubt(t *testing.T) {
 	if err != nil || back.UnmarshalText(text) != nil || back != StatusInDoubt {
 		t.Errorf("StatusInDoubt is written as %q, %v, and read as %s", text, err, back)
 	}
+
 	if _, err := ParseStatus(string(text)); err == nil || StatusInDoubt.Known() {
 		t.Errorf("ParseStatus(%q) = %v, want a refusal and a status that no batch may have", text, err)
 	}

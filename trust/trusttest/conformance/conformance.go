@@ -15,10 +15,12 @@ func Dir(t testing.TB) string {
 	if dir := os.Getenv("HUTONG_CONFORMANCE"); dir != "" {
 		return dir
 	}
+
 	dir := filepath.Join(moduleRoot(t), "..", "shared", "conformance")
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
 		t.Skipf("no conformance data at %s; set HUTONG_CONFORMANCE to its directory to run this test", dir)
 	}
+
 	return dir
 }
 
@@ -27,14 +29,17 @@ func moduleRoot(t testing.TB) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for {
 		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
 			return dir
 		}
+
 		parent := filepath.Dir(dir)
 		if parent == dir {
 			t.Fatal("no go.mod above the working directory")
 		}
+
 		dir = parent
 	}
 }

@@ -21,6 +21,7 @@ func Stripes(t ofdtest.T, width, height int) []byte {
 			stripes.Pix[i] = 255
 		}
 	}
+
 	return encode(t, stripes)
 }
 
@@ -33,6 +34,7 @@ func Deep(t ofdtest.T, width, height int) []byte {
 	for n := 8; n < len(deep.Pix); n *= 2 {
 		copy(deep.Pix[n:], deep.Pix[:n])
 	}
+
 	return encode(t, deep)
 }
 
@@ -42,6 +44,7 @@ func encode(t ofdtest.T, img image.Image) []byte {
 	if err := png.Encode(&b, img); err != nil {
 		t.Fatal(err)
 	}
+
 	return b.Bytes()
 }
 
@@ -53,8 +56,10 @@ func Passes(width, height, passes int) []byte {
 		data = binary.BigEndian.AppendUint16(data, uint16(2+len(content)))
 		data = append(data, content...)
 	}
+
 	segment(0xdb, append([]byte{0}, bytes.Repeat([]byte{1}, 64)...)...) // a quantization table
 	segment(0xc2, 8, byte(height>>8), byte(height), byte(width>>8), byte(width), 1, 1, 0x11, 0)
+
 	// A Huffman table with the single code 0, which means "skip 16,384 blocks plus the number in the next 14 bits".
 	segment(0xc4, append(append([]byte{0x10, 1}, make([]byte, 15)...), 0xe0)...)
 	blocks := (width + 7) / 8 * ((height + 7) / 8)
@@ -64,8 +69,10 @@ func Passes(width, height, passes int) []byte {
 		for left := blocks; left > 0; left -= 1<<15 - 1 {
 			bits.write(1<<14-1, 15)
 		}
+
 		data = append(data, bits.end()...)
 	}
+
 	return append(data, 0xff, 0xd9)
 }
 
@@ -93,5 +100,6 @@ func (w *bitWriter) end() []byte {
 	if w.n > 0 {
 		w.write(1<<(8-w.n)-1, 8-w.n)
 	}
+
 	return w.out
 }

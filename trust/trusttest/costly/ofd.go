@@ -24,11 +24,13 @@ func OFD(t ofdtest.T, lists, elements int) []byte {
 			[]byte("<Signature>"+strings.Repeat("<a/>", elements)+"<SignedValue>none</SignedValue></Signature>"),
 		)
 	}
+
 	for i := range lists {
 		name := fmt.Sprintf("Doc_0/Signs/List_%d.xml", i)
 		fmt.Fprintf(&bodies, `<DocBody><DocRoot>Doc_0/Document.xml</DocRoot><Signatures>/%s</Signatures></DocBody>`,
 			name)
 		files = files.With(name, []byte("<Signatures>"+entries.String()+"</Signatures>"))
 	}
+
 	return files.With("OFD.xml", []byte("<OFD>"+bodies.String()+"</OFD>")).Zip(t)
 }

@@ -18,6 +18,7 @@ func Page(t ofdtest.T, thousands, imageBytes int) ofdtest.Files {
 	if err := png.Encode(&dot, image.NewGray(image.Rect(0, 0, 1, 1))); err != nil {
 		t.Fatal(err)
 	}
+
 	path := `<PathObject><AbbreviatedData>M 1 1` + strings.Repeat(" B 1.111 2.222 3.333 4.444 5.555 6.666", 10) +
 		`</AbbreviatedData></PathObject>`
 	return ofdtest.Document().With("Doc_0/dot.png", append(dot.Bytes(), make([]byte, imageBytes)...)).

@@ -19,5 +19,6 @@ func PDF(revisions, nodes int) []byte {
 			Sign:       func([]byte) ([]byte, error) { return nil, nil },
 		})
 	}
+
 	return f.Data
 }

@@ -44,9 +44,11 @@ func Need(t testing.TB, name string) string {
 		path = name
 		_, err = os.Stat(name)
 	}
+
 	if err != nil {
 		Lacks(t, name+": install the package "+cmp.Or(debianPackages[filepath.Base(name)], filepath.Base(name)))
 	}
+
 	return path
 }
 
@@ -57,6 +59,7 @@ func Lacks(t testing.TB, what string) {
 	if os.Getenv("CI") != "" {
 		t.Fatal("needs " + what)
 	}
+
 	t.Skip("needs " + what)
 }
 
@@ -67,11 +70,13 @@ func Program(t testing.TB) string {
 	if path := os.Getenv("HUTONG_BINARY"); path != "" {
 		return path
 	}
+
 	path := filepath.Join(t.TempDir(), "hutong")
 	build := exec.Command("go", "build", "-o", path, "github.com/hutong-project/hutong/cmd/hutong")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("building hutong: %v\n%s", err, out)
 	}
+
 	return path
 }

@@ -108,9 +108,11 @@ func Read(data []byte) (*Vector, error) {
 	if err := strictjson.Unmarshal(data, v); err != nil {
 		return nil, err
 	}
+
 	if err := v.check(); err != nil {
 		return nil, err
 	}
+
 	return v, nil
 }
 
@@ -125,11 +127,13 @@ func (v *Vector) check() error {
 	case !v.Since.IsZero() && v.Query.Status == nil:
 		return errors.New("since belongs to a status")
 	}
+
 	for i := range v.Inputs {
 		if err := v.Inputs[i].check(); err != nil {
 			return fmt.Errorf("inputs[%d]: %w", i, err)
 		}
 	}
+
 	return v.Query.check()
 }
 
@@ -142,6 +146,7 @@ func (in *Input) check() error {
 	case in.Expect == "":
 		return errors.New("expect is empty")
 	}
+
 	return nil
 }
 
@@ -160,6 +165,7 @@ func (q *Query) check() error {
 	case s != nil && !handleForm.MatchString(s.Handle):
 		return fmt.Errorf("query.status: handle %q, want 32 hexadecimal digits", s.Handle)
 	}
+
 	return nil
 }
 
@@ -173,10 +179,12 @@ func (v *Vector) Marshal() ([]byte, error) {
 	if err := v.check(); err != nil {
 		return nil, err
 	}
+
 	compact, err := strictjson.Marshal(v)
 	if err != nil {
 		return nil, err
 	}
+
 	var file bytes.Buffer
 	err = json.Indent(&file, append(compact, '\n'), "", "  ")
 	return file.Bytes(), err
@@ -188,6 +196,7 @@ func (v *Vector) Path(name string) string {
 	if v.Query.Credential != nil {
 		dir = "credentials"
 	}
+
 	return path.Join(dir, v.Rule+"-"+name+".json")
 }
 
@@ -198,23 +207,28 @@ func ReadAll(dir fs.FS) (map[string]*Vector, error) {
 		if err != nil || d.IsDir() || file == "README.md" {
 			return err
 		}
+
 		data, err := fs.ReadFile(dir, file)
 		if err != nil {
 			return err
 		}
+
 		v, err := Read(data)
 		if err != nil {
 			return fmt.Errorf("reading %s: %w", file, err)
 		}
+
 		_, name, _ := strings.Cut(strings.TrimSuffix(d.Name(), ".json"), "-")
 		if want := v.Path(name); file != want {
 			return fmt.Errorf("%s belongs at %s", file, want)
 		}
+
 		all[file] = v
 		return nil
 	})
 	if err == nil && len(all) == 0 {
 		err = errors.New("found no vector")
 	}
+
 	return all, err
 }

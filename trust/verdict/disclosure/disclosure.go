@@ -57,6 +57,7 @@ func (p ShownPage) Size() int {
 	for _, o := range p.Omitted {
 		size += len(o.Code) + len(o.ZH) + len(o.EN)
 	}
+
 	return size
 }
 
@@ -89,27 +90,33 @@ func Show(v *verdict.Verdict, number, maxBytes int) *Showing {
 	if file == nil {
 		return s
 	}
+
 	count, pageAt, err := open(v, file)
 	if err != nil {
 		s.Pages = []ShownPage{undrawn(number, err)}
 		return s
 	}
+
 	s.PageCount = count
 	if number < 1 || number > count {
 		s.Pages = []ShownPage{{Number: number, Omitted: []draw.Omission{noSuchPage}}}
 		return s
 	}
+
 	for n, size := number, 0; n <= count && size <= maxBytes; n++ {
 		page, err := pageAt(n)
 		if err != nil {
 			page = undrawn(n, err)
 		}
+
 		// If earlier pages have spent the budget, this one may still be drawn by a call of its own.
 		if size += page.Size(); n > number && (size > maxBytes || file.Budget.Err() != nil) {
 			break
 		}
+
 		s.Pages = append(s.Pages, page)
 	}
+
 	return s
 }
 
@@ -120,17 +127,21 @@ func open(v *verdict.Verdict, file *verdict.Document) (count int, pageAt func(in
 		if file.File.Partial {
 			whole.Omitted = []draw.Omission{laterBytes}
 		}
+
 		return 1, func(int) (ShownPage, error) { return whole, nil }, nil
 	}
+
 	document, err := draw.Open(file.Credential, v, file.Budget)
 	if err != nil {
 		return 0, nil, err
 	}
+
 	return document.Pages(), func(number int) (ShownPage, error) {
 		page, err := document.Page(number)
 		if err != nil {
 			return ShownPage{}, err
 		}
+
 		return ShownPage{Number: number, SVG: string(page.SVG()), Omitted: page.Omitted}, nil
 	}, nil
 }
@@ -140,6 +151,7 @@ func undrawn(number int, err error) ShownPage {
 	if errors.Is(err, budget.ErrSpent) || isTooLarge(err) {
 		return ShownPage{Number: number, Omitted: []draw.Omission{tooCostly}}
 	}
+
 	return ShownPage{Number: number, Omitted: []draw.Omission{notDrawn}}
 }
 
@@ -167,6 +179,7 @@ func RecordOf(v *verdict.Verdict) *Record {
 	if !v.Disclosed() {
 		return nil
 	}
+
 	return &Record{
 		Time:       v.EvaluatedAt,
 		Province:   v.Issuer.Province,

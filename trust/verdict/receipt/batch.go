@@ -47,13 +47,16 @@ func ReadBatch(data []byte) (*BatchDocument, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	d := &BatchDocument{envelope: envelope}
 	if err := strictjson.UnmarshalVersion(batchFormat.Name, envelope.Payload, FormatVersion, &d.Batch); err != nil {
 		return nil, err
 	}
+
 	if err := d.Extensions.Check(); err != nil {
 		return nil, err
 	}
+
 	return d, nil
 }
 

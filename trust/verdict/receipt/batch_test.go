@@ -26,6 +26,7 @@ func FuzzReadBatch(f *testing.F) {
 	if d, err := receipt.ReadBatch(good); err != nil || d.Verify(x.list) != nil {
 		f.Fatalf("a genuine receipt is refused: %v", err)
 	}
+
 	f.Add(good)
 	f.Add(x.raw) // the same key signed it, for a verdict
 	f.Fuzz(func(t *testing.T, data []byte) {

@@ -93,9 +93,11 @@ func Check(data []byte, l *national.List, b *budget.Budget) Finding {
 	} else if err != nil {
 		return unread.because(err)
 	}
+
 	if err = s.verify(l); err == nil {
 		return s.shownIn(confirmed)
 	}
+
 	switch refusal, _ := trust.AsRefusal(err); refusal.Code {
 	case trust.BadSignature:
 		return forged.because(err)
@@ -116,6 +118,7 @@ func verify(e *dsse.Envelope, l *national.List, code trust.Province, t trust.Tim
 		keys = append(keys, k.Key)
 		until[k.Key.ID()] = k.Until
 	}
+
 	keys = slices.DeleteFunc(keys, func(k *sm2sig.PublicKey) bool {
 		return !slices.ContainsFunc(e.Signatures, func(s dsse.Signature) bool { return s.KeyID == k.ID().String() })
 	})
@@ -123,18 +126,22 @@ func verify(e *dsse.Envelope, l *national.List, code trust.Province, t trust.Tim
 		return trust.Refuse(trust.UnknownKey, "national list %d does not allow the receipt's key to sign for %s",
 			l.Sequence, code)
 	}
+
 	signed, err := e.Verify(e.PayloadType, keys, 1) // the parser has checked the payload type
 	if err != nil {
 		return trust.Refuse(trust.BadSignature, "the receipt was altered or forged")
 	}
+
 	if p.Status != national.Admitted {
 		return trust.Refuse(trust.Expired, "national list %d does not admit %s", l.Sequence, code)
 	}
+
 	for _, id := range signed {
 		if last, retired := until[id]; !retired || t <= last {
 			return nil
 		}
 	}
+
 	return trust.Refuse(trust.Expired, "the receipt states the time %s, but its key was retired at %s",
 		t, until[signed[0]])
 }
@@ -151,17 +158,21 @@ func readEither(data []byte, b *budget.Budget) (statement, error) {
 	if err != nil {
 		return statement{}, err
 	}
+
 	if e, err := dsse.Parse(envelope, len(envelope)); err == nil && e.PayloadType == BatchPayloadType {
 		d, err := ReadBatch(envelope)
 		if err != nil {
 			return statement{}, err
 		}
+
 		return statement{batch: &d.Batch, verify: d.Verify}, nil
 	}
+
 	d, err := parse(envelope)
 	if err != nil {
 		return statement{}, err
 	}
+
 	return statement{receipt: &d.Receipt, verify: d.Verify}, nil
 }
 
@@ -176,5 +187,6 @@ func (s statement) shownIn(f Finding) Finding {
 			}
 		}
 	}
+
 	return f
 }

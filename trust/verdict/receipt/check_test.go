@@ -26,6 +26,7 @@ func (f fixture) rotated(until trust.Time) *national.List {
 	if until != 0 {
 		l.Provinces[0].RetiredHeadKeys = []national.RetiredKey{{Key: f.own.HeadKey().Public(), Until: until}}
 	}
+
 	return &l
 }
 
@@ -53,6 +54,7 @@ func TestCheck(t *testing.T) {
 		if !bytes.Contains(e.Payload, []byte(old)) {
 			t.Fatalf("the payload %s lacks %s", e.Payload, old)
 		}
+
 		payload := bytes.Replace(e.Payload, []byte(old), []byte(new), 1)
 		return string(
 			trusttest.Must(dsse.Format{PayloadType: e.PayloadType, MaxBytes: 1 << 20}.Sign(payload, f.own.HeadKey())),
@@ -101,6 +103,7 @@ func TestCheck(t *testing.T) {
 		if shown := got.Receipt != nil || got.Batch != nil; got.Outcome != row.want || shown != row.shown {
 			t.Errorf("%s: Check() = %+v, want %s with content: %t", name, got, row.want, row.shown)
 		}
+
 		_, err := formats.Read(row.input, nil)
 		v := verdict.Unreadable(nil, err, verdict.Input{})
 		if v.Result != verdict.NotRead || !v.Has(verdict.IsAReceipt) {

@@ -72,8 +72,10 @@ func homeOf(a *verdict.HomeAnswer) *Home {
 		if h.Types == nil {
 			h.Types = map[string][]string{}
 		}
+
 		h.Types[l.Status] = append(h.Types[l.Status], l.Type)
 	}
+
 	return h
 }
 
@@ -93,20 +95,25 @@ func New(province trust.Province, node string, v *verdict.Verdict) Receipt {
 			r.Reasons = append(r.Reasons, reason.Code)
 		}
 	}
+
 	if v.Credential != nil {
 		r.Credential = v.Credential.Digest
 	}
+
 	if v.Issuer != nil {
 		r.IssuedIn = v.Issuer.Province
 		r.Issuer = v.Issuer.Name
 	}
+
 	if v.Issuer != nil && v.Credential != nil {
 		r.Type = v.Credential.TypeName
 	}
+
 	if v.Home != nil {
 		r.IssuedIn = v.Home.Province
 		r.Home = homeOf(v.Home)
 	}
+
 	return r
 }
 
@@ -116,6 +123,7 @@ func (r Receipt) Sign(l *national.List, keys []*sm2sig.PrivateKey) ([]byte, erro
 	if r.Evidence.NationalList == 0 {
 		r.Evidence.NationalList = l.Sequence
 	}
+
 	return sign(format, r, signers(l, r.Province), keys)
 }
 
@@ -125,11 +133,13 @@ func sign(f dsse.Format, content any, allowed []national.Key, keys []*sm2sig.Pri
 	if err != nil {
 		return nil, err
 	}
+
 	for _, key := range keys {
 		if slices.ContainsFunc(allowed, func(k national.Key) bool { return k.Key.ID() == key.Public().ID() }) {
 			return f.Sign(payload, key)
 		}
 	}
+
 	return nil, ErrNoKey
 }
 
@@ -138,6 +148,7 @@ func signers(l *national.List, code trust.Province) []national.Key {
 	if p := entry(l, code); p.Status == national.Admitted {
 		return p.HeadKeys
 	}
+
 	return nil
 }
 
@@ -146,6 +157,7 @@ func entry(l *national.List, code trust.Province) national.Province {
 	if i := slices.IndexFunc(l.Provinces, func(p national.Province) bool { return p.Code == code }); i >= 0 {
 		return l.Provinces[i]
 	}
+
 	return national.Province{}
 }
 
@@ -168,6 +180,7 @@ func Read(data []byte, b *budget.Budget) (*Document, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return parse(envelope)
 }
 
@@ -183,9 +196,11 @@ func envelopeIn(data []byte, b *budget.Budget) (envelope []byte, _ error) {
 	case !strings.HasPrefix(string(text), formats.ReceiptPrefix):
 		return []byte(text), nil
 	}
+
 	if envelope, err = qrcode.Unpack(formats.ReceiptPrefix, string(text)); err != nil {
 		return nil, trust.Refuse(trust.Malformed, "receipt: %v", err)
 	}
+
 	return envelope, nil
 }
 
@@ -194,13 +209,16 @@ func parse(data []byte) (*Document, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	d := &Document{envelope: envelope}
 	if err := strictjson.UnmarshalVersion(format.Name, envelope.Payload, FormatVersion, &d.Receipt); err != nil {
 		return nil, err
 	}
+
 	if err := d.Extensions.Check(); err != nil {
 		return nil, err
 	}
+
 	if !slices.Contains([]verdict.Result{
 		verdict.Valid,
 		verdict.Invalid,
@@ -209,6 +227,7 @@ func parse(data []byte) (*Document, error) {
 	}, d.Result) {
 		return nil, trust.BadField("result", "unknown value")
 	}
+
 	return d, nil
 }
 

@@ -53,11 +53,13 @@ func TestRoundTrip(t *testing.T) {
 	if bytes.Contains(f.payload, []byte("secret")) {
 		t.Errorf("the payload has personal or unverified text: %s", f.payload)
 	}
+
 	for _, data := range [][]byte{f.raw, trusttest.Must(receipt.PNG(f.raw))} {
 		d, err := receipt.Read(data, budget.New(verdict.MaxWork, nil))
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if err := d.Verify(f.list); err != nil || !reflect.DeepEqual(d.Receipt, f.receipt) {
 			t.Errorf("Read() = %+v, Verify() = %v, want %+v, nil", d.Receipt, err, f.receipt)
 		}
@@ -69,6 +71,7 @@ func TestRefusals(t *testing.T) {
 	sign := func(payloadType string, payload []byte, key *sm2sig.PrivateKey) []byte {
 		return trusttest.Must(dsse.Format{PayloadType: payloadType, MaxBytes: 1 << 20}.Sign(payload, key))
 	}
+
 	edit := func(old, new string) []byte { return bytes.Replace(f.payload, []byte(old), []byte(new), 1) }
 	altered := trusttest.Must(dsse.Parse(f.raw, len(f.raw)))
 	altered.Payload = edit("invalid", "valid")
@@ -95,6 +98,7 @@ func TestRefusals(t *testing.T) {
 		if err == nil {
 			err = d.Verify(f.list)
 		}
+
 		if got, ok := trust.AsRefusal(err); !ok || got.Code != row.want {
 			t.Errorf("%s: got %v, want %s", name, err, row.want)
 		}
@@ -107,6 +111,7 @@ func TestSuspendedProvince(t *testing.T) {
 	if _, err := f.receipt.Sign(f.list, []*sm2sig.PrivateKey{f.own.HeadKey()}); !errors.Is(err, receipt.ErrNoKey) {
 		t.Errorf("Sign() = %v, want ErrNoKey", err)
 	}
+
 	if trusttest.Must(receipt.Read(f.raw, nil)).Verify(f.list) == nil {
 		t.Error("Verify() = nil, want a refusal")
 	}

@@ -19,12 +19,14 @@ func newCgroup(limit int) (cgroup, error) {
 	if err != nil {
 		return "", err
 	}
+
 	own := map[string]string{} // by controller
 	for line := range strings.Lines(string(text)) {
 		if fields := strings.SplitN(strings.TrimSpace(line), ":", 3); len(fields) == 3 {
 			own[fields[1]] = fields[2]
 		}
 	}
+
 	parent := filepath.Dir(own[""])
 	limitFile := "memory.max"
 	swapFile := "memory.swap.max"
@@ -33,21 +35,26 @@ func newCgroup(limit int) (cgroup, error) {
 		limitFile = "memory.limit_in_bytes"
 		swapFile = "memory.swappiness"
 	}
+
 	dir := filepath.Join("/sys/fs/cgroup", parent, fmt.Sprint("hutong-bench-", os.Getpid()))
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		return "", err
 	}
+
 	set := func(name string, value int) error {
 		file, err := os.OpenFile(filepath.Join(dir, name), os.O_WRONLY, 0) // only a real cgroup has the file
 		if err != nil {
 			return err
 		}
+
 		_, err = file.WriteString(strconv.Itoa(value))
 		return errors.Join(err, file.Close())
 	}
+
 	if err := set(limitFile, limit); err != nil {
 		return "", errors.Join(err, os.Remove(dir))
 	}
+
 	_ = set(swapFile, 0) // a kernel without swap has no such file
 	return cgroup(dir), nil
 }

@@ -36,6 +36,7 @@ func inRange(flag string, least, most int, values ...int) error {
 			return fmt.Errorf("--%s %d, want %d to %d", flag, n, least, most)
 		}
 	}
+
 	return nil
 }
 
@@ -45,6 +46,7 @@ func withTempDir(use func(dir string) error) error {
 	if err != nil {
 		return err
 	}
+
 	return errors.Join(use(must(filepath.Abs(dir))), os.RemoveAll(dir))
 }
 
@@ -60,12 +62,15 @@ func withFederation(ctx context.Context, plan nodetest.Plan, use func(*nodetest.
 			if errors.Is(err, syscall.EADDRINUSE) && attempt < 5 {
 				continue
 			}
+
 			if err != nil {
 				return err
 			}
+
 			if err = f.PublishAll(ctx); err == nil {
 				err = use(f)
 			}
+
 			return errors.Join(err, f.Close())
 		}
 	})
@@ -76,6 +81,7 @@ func grants(prefix string, n int) (all []trusttest.Grant) {
 	for i := range n {
 		all = append(all, trusttest.Grant{ID: fmt.Sprint(prefix, i+1), Types: []string{titleType}})
 	}
+
 	return all
 }
 
@@ -112,6 +118,7 @@ func withCluster(
 			change(cfg)
 		}
 	}
+
 	return withFederation(
 		ctx,
 		nodetest.Plan{Binary: binary, Clusters: []nodetest.ClusterPlan{plan}},
@@ -121,6 +128,7 @@ func withCluster(
 			if err := c.waitReplicated(ctx); err != nil {
 				return err
 			}
+
 			return use(c)
 		},
 	)
@@ -138,6 +146,7 @@ func (c *cluster) waitReplicated(ctx context.Context) error {
 			if err == nil && (p.Log.Size != leaves || p.Log.NotCounting > 0 || p.List == 0 || len(p.Refused) > 0) {
 				err = fmt.Errorf("its state is %+v", p)
 			}
+
 			return errors.Join(err, n.Ready(ctx))
 		},
 	)
@@ -150,14 +159,17 @@ func readMetrics(ctx context.Context, nodes []*localnet.Node, names ...string) (
 		if err != nil {
 			return nil, err
 		}
+
 		for _, name := range names {
 			value, err := metric(string(text), name)
 			if err != nil {
 				return nil, err
 			}
+
 			values = append(values, value)
 		}
 	}
+
 	return values, nil
 }
 
@@ -168,5 +180,6 @@ func metric(text, name string) (float64, error) {
 			return strconv.ParseFloat(strings.TrimSpace(rest), 64)
 		}
 	}
+
 	return 0, fmt.Errorf("the node has no metric %s", name)
 }

@@ -55,23 +55,28 @@ func Compare(ctx context.Context, o CompareOptions) (*CompareReport, error) {
 	if err := inRange("rounds", 1, 100, o.Rounds); err != nil {
 		return nil, err
 	}
+
 	for _, command := range o.Benches {
 		if strings.TrimSpace(command) == "" {
 			return nil, fmt.Errorf("--bench %q, want a benchmark and its flags", command)
 		}
 	}
+
 	name, other, err := identify(ctx, o.Other)
 	if err != nil {
 		return nil, err
 	}
+
 	r := &CompareReport{Bench: "compare", Other: name, Rounds: o.Rounds}
 	for _, command := range o.Benches {
 		pairs, err := runRounds(ctx, command, [2]contender{other, program(o.This).run}, o)
 		if err != nil {
 			return nil, err
 		}
+
 		r.Comparisons = append(r.Comparisons, Comparison{command, pairs})
 	}
+
 	return r, nil
 }
 
@@ -87,17 +92,21 @@ func runRounds(ctx context.Context, command string, sides [2]contender, o Compar
 		if err != nil {
 			return nil, fmt.Errorf("measuring %s: %w", stage, err)
 		}
+
 		for name, value := range all {
 			if pairs[name] == nil {
 				pairs[name] = new(Pair)
 			}
+
 			values := [2]*[]float64{&pairs[name].Other, &pairs[name].This}[side]
 			*values = append(*values, value)
 		}
 	}
+
 	for _, p := range pairs {
 		p.divide(o.Rounds)
 	}
+
 	return pairs, nil
 }
 
@@ -105,10 +114,12 @@ func (p *Pair) divide(rounds int) {
 	if len(p.This) != rounds || len(p.Other) != rounds || slices.Contains(p.Other, 0) {
 		return
 	}
+
 	ratios := make([]float64, rounds)
 	for i := range ratios {
 		ratios[i] = p.This[i] / p.Other[i]
 	}
+
 	p.Ratio = &Ratio{round(median(ratios), 3), round(slices.Min(ratios), 3), round(slices.Max(ratios), 3)}
 }
 
@@ -119,8 +130,10 @@ func (r *CompareReport) Print(w io.Writer) {
 		if len(values) == 0 {
 			return "-"
 		}
+
 		return fmt.Sprintf("%.12g", round(median(values), 4))
 	}
+
 	for _, c := range r.Comparisons {
 		fmt.Fprintf(w, "\n%s\n%-44s %12s %12s %8s %8s %8s\n",
 			c.Command, "", "this", "other", "ratio", "lowest", "highest")
@@ -130,6 +143,7 @@ func (r *CompareReport) Print(w io.Writer) {
 			if q := p.Ratio; q != nil {
 				fmt.Fprintf(w, " %8.3f %8.3f %8.3f", q.Median, q.Lowest, q.Highest)
 			}
+
 			fmt.Fprintln(w)
 		}
 	}

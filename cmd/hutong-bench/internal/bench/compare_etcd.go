@@ -38,33 +38,40 @@ func (p etcdProgram) run(ctx context.Context, args []string) (f figures, err err
 	if args[0] != "registry" || flags.Parse(args[1:]) != nil || *events < 1000 || *events > MaxEvents {
 		return nil, fmt.Errorf("etcd needs --bench 'registry --events N' with 1000 to %d events", MaxEvents)
 	}
+
 	err = withTempDir(func(dir string) error {
 		ports, err := freeports.Take(2 * clusterNodes)
 		if err != nil {
 			return err
 		}
+
 		var addresses []string
 		for _, port := range ports {
 			addresses = append(addresses, fmt.Sprint("127.0.0.1:", port))
 		}
+
 		for i := range clusterNodes {
 			cmd := exec.Command(string(p), etcdFlags(dir, i, addresses[i], addresses[clusterNodes:])...)
 			if err := cmd.Start(); err != nil {
 				return err
 			}
+
 			defer func() {
 				_ = cmd.Process.Kill()
 				_ = cmd.Wait()
 			}()
 		}
+
 		var h2c http.Protocols
 		h2c.SetUnencryptedHTTP2(true)
 		c := &etcdClient{grpc: &http.Client{Transport: &http.Transport{Protocols: &h2c}, Timeout: localnet.Timeout}}
 		if err = c.findLeader(ctx, addresses[:clusterNodes]); err == nil {
 			f, err = c.measure(ctx, *events)
 		}
+
 		return err
 	})
+
 	return f, err
 }
 
@@ -73,6 +80,7 @@ func etcdFlags(dir string, i int, api string, peers []string) []string {
 	for name, address := range peers {
 		members = append(members, fmt.Sprintf("%d=http://%s", name, address))
 	}
+
 	return []string{
 		"--name", strconv.Itoa(i), "--data-dir", filepath.Join(dir, strconv.Itoa(i)),
 		"--initial-cluster", strings.Join(members, ","), "--listen-client-urls", "http://" + api,
@@ -99,6 +107,7 @@ func (c *etcdClient) query(ctx context.Context, path, request string, response a
 		return err
 	}
 	defer r.Body.Close()
+
 	return json.NewDecoder(r.Body).Decode(response)
 }
 
@@ -114,6 +123,7 @@ func (c *etcdClient) findLeader(ctx context.Context, addresses []string) error {
 				return nil
 			}
 		}
+
 		return cmp.Or(err, errors.New("no node leads"))
 	})
 }
@@ -135,23 +145,28 @@ func (c *etcdClient) measure(ctx context.Context, events int) (figures, error) {
 		for _, request := range requests {
 			group.Go(func() error { return c.send(ctx, request) })
 		}
+
 		if err := group.Wait(); err != nil {
 			return nil, err
 		}
+
 		f[w.figure] = round(float64(w.total)/time.Since(start).Seconds(), 0)
 	}
+
 	var alone latencies
 	for _, request := range c.plan(min(300, events/30), 1) {
 		if err := alone.time(func() error { return c.send(ctx, request) }); err != nil {
 			return nil, err
 		}
 	}
+
 	f["commit_p50_us"], f["commit_p99_us"] = alone.percentiles(time.Microsecond, 0)
 	var all struct{ Count string }
 	err := c.query(ctx, "/v3/kv/range", `{"key":"AA==","range_end":"AA==","count_only":true}`, &all)
 	if err == nil && all.Count != fmt.Sprint(c.written) {
 		err = fmt.Errorf("%w: etcd has %q keys, want %d", errWrongResult, all.Count, c.written)
 	}
+
 	return f, err
 }
 
@@ -165,6 +180,7 @@ func (c *etcdClient) plan(total, size int) (all []etcdRequest) {
 	field := func(number byte, value []byte) []byte {
 		return append(binary.AppendUvarint([]byte{number<<3 | 2}, uint64(len(value))), value...)
 	}
+
 	for left := total; left > 0; left -= size {
 		r := etcdRequest{method: "Txn"}
 		for _, e := range revocations(c.written, min(left, size)) {
@@ -176,8 +192,10 @@ func (c *etcdClient) plan(total, size int) (all []etcdRequest) {
 				r.message = append(r.message, field(2, field(2, put))...) // success, request_put
 			}
 		}
+
 		all = append(all, r)
 	}
+
 	return all
 }
 
@@ -195,9 +213,11 @@ func (c *etcdClient) send(ctx context.Context, q etcdRequest) error {
 		return err
 	}
 	defer r.Body.Close()
+
 	if _, err = io.Copy(io.Discard, r.Body); err == nil && r.Trailer.Get("Grpc-Status") != "0" {
 		err = fmt.Errorf("writing to etcd: %s",
 			cmp.Or(r.Trailer.Get("Grpc-Message"), r.Header.Get("Grpc-Message"), r.Status))
 	}
+
 	return err
 }

@@ -21,19 +21,24 @@ func identify(ctx context.Context, path string) (string, contender, error) {
 	if _, err := exec.LookPath(path); err != nil {
 		return "", nil, fmt.Errorf("finding the program of --with: %w", err)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
+
 	output := func(args ...string) string {
 		text, _ := exec.CommandContext(ctx, path, args...).Output() // an unknown flag is an answer too
 		return string(text)
 	}
+
 	var version string
 	if _, err := fmt.Sscanf(output("--version"), "etcd Version: %s", &version); err == nil {
 		return "etcd " + version, etcdProgram(path).run, nil
 	}
+
 	if strings.Contains(output("registry", "--help"), "hutong-bench registry") {
 		return path, program(path).run, nil
 	}
+
 	return "", nil, fmt.Errorf("--with %s has no benchmarks, want hutong-bench or etcd", path)
 }
 
@@ -50,18 +55,22 @@ func (p program) run(ctx context.Context, args []string) (figures, error) {
 	if err == nil {
 		err = cmd.Start()
 	}
+
 	if err != nil {
 		return nil, err
 	}
+
 	meter := bulkMeter{start: func() func() time.Duration { return processorTimeSince(childrenOf(cmd.Process.Pid)) }}
 	messages := meter.follow(stderr)
 	if err := cmd.Wait(); err != nil {
 		return nil, cmp.Or(ctx.Err(), fmt.Errorf("%w: %s", err, messages))
 	}
+
 	all, err := parseFigures(out.Bytes())
 	if err == nil {
 		meter.addTo(all)
 	}
+
 	return all, err
 }
 
@@ -71,6 +80,7 @@ func parseFigures(text []byte) (figures, error) {
 	if err := json.Unmarshal(text, &report); err != nil {
 		return nil, fmt.Errorf("reading the report: %w", err)
 	}
+
 	all := figures{}
 	for name, value := range report {
 		// its figures repeat a single row
@@ -78,9 +88,11 @@ func parseFigures(text []byte) (figures, error) {
 			all.add(name, value)
 		}
 	}
+
 	if len(all) == 0 {
 		return nil, errors.New("the report has no figures")
 	}
+
 	return all, nil
 }
 
@@ -120,8 +132,10 @@ func (m *bulkMeter) follow(stderr io.Reader) (messages string) {
 		for s := bufio.NewScanner(stderr); s.Scan(); {
 			lines <- s.Text()
 		}
+
 		_, _ = io.Copy(io.Discard, stderr) // after an overlong line
 	}()
+
 	var used func() time.Duration
 	var tick <-chan time.Time
 	for {

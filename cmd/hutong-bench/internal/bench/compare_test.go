@@ -22,6 +22,7 @@ func TestRunRounds(t *testing.T) {
 			return f, nil
 		}
 	}
+
 	pairs, err := runRounds(t.Context(), "verify", [2]contender{
 		side(
 			"o",
@@ -34,6 +35,7 @@ func TestRunRounds(t *testing.T) {
 	if err != nil || order != "ottoot" {
 		t.Fatalf("runRounds() ran %s, %v, want ottoot", order, err)
 	}
+
 	got := *pairs["a"].Ratio
 	want := (Ratio{2, 0.5, 3})
 	if got != want || pairs["zero"].Ratio != nil || pairs["rare"].Ratio != nil {
@@ -70,12 +72,15 @@ func TestBulkMeter(t *testing.T) {
 				fmt.Fprintln(w, "measuring:", stage)
 				time.Sleep(10 * time.Second)
 			}
+
 			fmt.Fprintln(w, "an error")
 		}()
+
 		m := bulkMeter{start: func() func() time.Duration {
 			start := time.Now()
 			return func() time.Duration { return time.Since(start) }
 		}}
+
 		messages := m.follow(r)
 		f := figures{"calm_s": 2}
 		m.addTo(f)

@@ -89,6 +89,7 @@ func (s *fixture) grantFormats(ctx context.Context) (*sealing, error) {
 			Key:         key,
 		}
 	}
+
 	x := &sealing{s.Issuers, map[*trusttest.Authority]ofdtest.Value{}}
 	maker := certify("seal maker", "")
 	anchors := []list.Anchor{trusttest.Anchor("maker", s.Issuers[0].Code, maker.Certificate)}
@@ -117,6 +118,7 @@ func (s *fixture) grantFormats(ctx context.Context) (*sealing, error) {
 		a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 		anchors = append(anchors, a)
 	}
+
 	return x, s.Publish(ctx, func(l *list.List) { l.Anchors = append(l.Anchors, anchors...) })
 }
 
@@ -134,6 +136,7 @@ func (x *sealing) documents(names []string) map[string][]*document {
 			all[name] = append(all[name], builders[name](x.issuers[n%issuers]))
 		}
 	}
+
 	return all
 }
 
@@ -159,13 +162,16 @@ func (x *sealing) seal(a *trusttest.Authority, serial string, page []byte, resou
 	d := newDocument(string(files.Zip(panicOnFatal{})), x.values[a].Signer.Key)
 	for _, f := range must(zip.NewReader(strings.NewReader(d.text), int64(len(d.text)))).File {
 		part := deflated{data: d.text[must(f.DataOffset()):][:f.CompressedSize64]}
+
 		// the signature does not cover these
 		if !strings.HasSuffix(f.Name, "Signatures.xml") && !strings.HasSuffix(f.Name, "SignedValue.dat") {
 			part.hashed = int(f.UncompressedSize64)
 		}
+
 		d.deflated = append(d.deflated, part)
 		d.uncompressed = d.uncompressed + int(f.UncompressedSize64)
 	}
+
 	return d
 }
 
@@ -183,6 +189,7 @@ func pageOfText(lines int, text string) []byte {
 			text,
 		)
 	}
+
 	page.WriteString(`</ofd:Content></ofd:Page>`)
 	return []byte(page.String())
 }
@@ -194,5 +201,6 @@ func noise(n int, mask byte) []byte {
 	for i := range data {
 		data[i] &= mask
 	}
+
 	return data
 }

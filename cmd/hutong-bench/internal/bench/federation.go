@@ -30,6 +30,7 @@ func (o FederationOptions) check() error {
 	if len(o.Provinces) == 0 || len(o.Events) == 0 {
 		return errors.New("--provinces and --events each need at least one number")
 	}
+
 	return cmp.Or(
 		inRange("provinces", 2, MaxProvinces, o.Provinces...),
 		inRange("events", smallBatch, MaxEvents, o.Events...),
@@ -77,6 +78,7 @@ func Federation(ctx context.Context, o FederationOptions) (*FederationReport, er
 	if err := o.check(); err != nil {
 		return nil, err
 	}
+
 	r := &FederationReport{Bench: "federation"}
 	r.Figures.Cores = cores()
 	for _, n := range o.Provinces {
@@ -84,6 +86,7 @@ func Federation(ctx context.Context, o FederationOptions) (*FederationReport, er
 		if err != nil {
 			return nil, fmt.Errorf("measuring propagation over %d provinces: %w", n, err)
 		}
+
 		o.Progress(fmt.Sprintf(
 			"%d provinces: everywhere after %.0f ms (p99 %.0f) idle, %.0f ms (p99 %.0f) with %.0f events per second; wire × %.2f; "+
 				"a national list after %.0f ms",
@@ -100,11 +103,13 @@ func Federation(ctx context.Context, o FederationOptions) (*FederationReport, er
 		r.Figures.Spread = *s
 		r.Ratios.Wire = s.wire()
 	}
+
 	for _, n := range o.Events {
 		c, err := measureCatchUp(ctx, n, o)
 		if err != nil {
 			return nil, fmt.Errorf("measuring the catch-up with %d events: %w", n, err)
 		}
+
 		o.Progress(fmt.Sprintf("%d events: %.0f per second written locally, %.0f during catch-up",
 			c.Events, c.LocalBulk, c.Bulk))
 		r.CatchUps = append(r.CatchUps, c)
@@ -112,6 +117,7 @@ func Federation(ctx context.Context, o FederationOptions) (*FederationReport, er
 		r.Ratios.CatchUp = c.overLocal()
 		r.Ratios.CatchUpSingles = c.singlesOverLocal()
 	}
+
 	return r, nil
 }
 
@@ -128,6 +134,7 @@ func planProvinces(n, authorities, cacheMiB int) nodetest.Plan {
 		cfg.Disk.CacheMiB = cacheMiB
 		cfg.Disk.AuditShare = auditShare / float64(n)
 	}
+
 	var plan nodetest.Plan
 	for _, code := range provincesExcept("100000")[:n] {
 		plan.Clusters = append(plan.Clusters, nodetest.ClusterPlan{
@@ -136,6 +143,7 @@ func planProvinces(n, authorities, cacheMiB int) nodetest.Plan {
 			Configure:   configure,
 		})
 	}
+
 	return plan
 }
 
@@ -143,11 +151,13 @@ func withConnected(ctx context.Context, plan nodetest.Plan, use func(*nodetest.F
 	return withFederation(ctx, plan, func(f *nodetest.Federation) error {
 		ctx, cancel := context.WithTimeout(ctx, syncWithin)
 		defer cancel()
+
 		for _, node := range f.Nodes() {
 			connected := func() (bool, error) {
 				state, err := node.Client.Node(ctx)
 				return state.Connected == len(plan.Clusters)-1, err
 			}
+
 			err := cmp.Or(
 				f.WaitLists(ctx, node),
 				nodetest.Until(ctx, node.Name+" is connected to all peers", connected),
@@ -156,6 +166,7 @@ func withConnected(ctx context.Context, plan nodetest.Plan, use func(*nodetest.F
 				return err
 			}
 		}
+
 		return use(f)
 	})
 }
@@ -174,6 +185,7 @@ func waitLog(ctx context.Context, home *localnet.Cluster, nodes []*localnet.Node
 			return have.Log.Size >= want.Log.Size, err
 		})
 	}
+
 	return err
 }
 
@@ -184,26 +196,32 @@ func (r *FederationReport) Print(w io.Writer) {
 	for _, s := range r.Spreads {
 		fmt.Fprintf(w, " %9d", s.Provinces)
 	}
+
 	fmt.Fprintln(w)
 	line := func(what, format string, of func(*Spread) float64) {
 		fmt.Fprintf(w, "%-58s", what)
 		for _, s := range r.Spreads {
 			fmt.Fprintf(w, " %9s", fmt.Sprintf(format, of(s)))
 		}
+
 		fmt.Fprintln(w)
 	}
+
 	line("from the start until all are in sync, s", "%.1f", func(s *Spread) float64 { return s.InSync })
 	line("from the receipt until invalid everywhere, idle, p50, ms", "%.0f", func(s *Spread) float64 {
 		return s.IdleP50
 	})
+
 	line("  p99", "%.0f", func(s *Spread) float64 { return s.IdleP99 })
 	line(fmt.Sprintf("  at %d events per second nationwide, p50, ms", loadPerSecond), "%.0f", func(s *Spread) float64 {
 		return s.LoadedP50
 	})
+
 	line("  p99", "%.0f", func(s *Spread) float64 { return s.LoadedP99 })
 	line("a national list, last signature to all, slowest of 3, ms", "%.0f", func(s *Spread) float64 {
 		return s.National
 	})
+
 	line("events per second accepted under load", "%.0f", func(s *Spread) float64 { return s.Loaded })
 	line("bytes on the wire per event and receiver", "%.1f", func(s *Spread) float64 { return s.WirePerEvent })
 	line("  relative to the encoded event", "%.2f", (*Spread).wire)

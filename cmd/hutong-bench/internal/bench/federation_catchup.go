@@ -40,14 +40,17 @@ func measureCatchUp(ctx context.Context, events int, o FederationOptions) (*Catc
 		if c.LocalBulk, err = w.throughput(ctx, receiver, senders, c.Events, smallBatch); err != nil {
 			return err
 		}
+
 		o.Progress(fmt.Sprintf("%d single events", c.Singles))
 		if c.LocalSingles, err = w.throughput(ctx, receiver, senders, c.Singles, 1); err != nil {
 			return err
 		}
+
 		o.Progress("catching up")
 		if err := c.catchUp(ctx, f, w, smallBatch); err != nil {
 			return err
 		}
+
 		o.Progress("catching up with single events")
 		singles := &CatchUp{Events: c.Singles}
 		err = singles.catchUp(ctx, f, w, 1)
@@ -64,17 +67,21 @@ func (c *CatchUp) catchUp(ctx context.Context, f *nodetest.Federation, w *writer
 	if err := receiver.Nodes[0].Stop(); err != nil {
 		return err
 	}
+
 	if _, err := w.throughput(ctx, source, f.Provinces[source.Province].Authorities, c.Events, batchSize); err != nil {
 		return err
 	}
+
 	w.pushes = nil
 	debug.FreeOSMemory() // exclude the garbage of the writes
 	if err := receiver.Nodes[0].Start(); err != nil {
 		return err
 	}
+
 	if _, err := receiver.WaitLeader(ctx); err != nil {
 		return err
 	}
+
 	c.MemoryBefore = mib(ownMemory().anonymous)
 	start := time.Now()
 	err := waitLog(ctx, source, receiver.Nodes, func() {
@@ -82,6 +89,7 @@ func (c *CatchUp) catchUp(ctx context.Context, f *nodetest.Federation, w *writer
 		c.MemoryPeak = max(c.MemoryPeak, mib(usage.anonymous))
 		c.MappedPeak = max(c.MappedPeak, mib(usage.mapped))
 	})
+
 	c.Bulk = math.Round(float64(c.Events) / time.Since(start).Seconds())
 	return err
 }

@@ -37,6 +37,7 @@ func (l *load) during(ctx context.Context, f *nodetest.Federation, fn func(conte
 			)
 		})
 	}
+
 	err := fn(ctx)
 	cancel()
 	return cmp.Or(group.Wait(), err)
@@ -50,9 +51,11 @@ func (l *load) push(ctx context.Context, n *localnet.Node, a *trusttest.Authorit
 		if ctx.Err() != nil {
 			return nil
 		}
+
 		if err != nil {
 			return err
 		}
+
 		l.writer.events.Add(loadBatch)
 		l.encoded.Add(int64(len(statuslog.Leaf{Position: r.Position, Recorded: r.Recorded, Signed: signed}.Marshal())))
 		select {

@@ -88,9 +88,11 @@ func Overloaded(ctx context.Context, o OverloadOptions) (*OverloadReport, error)
 	if err != nil {
 		return nil, err
 	}
+
 	if o.Duration < time.Second || o.Duration > 10*time.Minute {
 		return nil, fmt.Errorf("--overload %s, want 1s to 10m", o.Duration)
 	}
+
 	r := &OverloadReport{Bench: "federation-overload"}
 	for _, n := range o.Provinces {
 		r.Figures = &Overload{Provinces: n}
@@ -103,6 +105,7 @@ func Overloaded(ctx context.Context, o OverloadOptions) (*OverloadReport, error)
 			return nil, fmt.Errorf("overloading %d provinces: %w", n, err)
 		}
 	}
+
 	return r, nil
 }
 
@@ -110,14 +113,17 @@ func (r *Overload) measure(ctx context.Context, f *nodetest.Federation, o Overlo
 	if r.Before, err = quietDelay(ctx, f); err != nil {
 		return err
 	}
+
 	o.Progress("capacity")
 	l := &flood{f: f, batch: o.Batch}
 	var early atomic.Int64
 	warm := time.AfterFunc(o.Duration/3, func() { early.Store(l.writer.events.Load()) })
 	defer warm.Stop()
+
 	if err := cmp.Or(l.run(ctx, loadingIssuer, o.Duration, 0), waitDrained(ctx, f)); err != nil {
 		return err
 	}
+
 	r.Capacity = max(1, round(float64(l.writer.events.Swap(0)-early.Load())/(o.Duration*2/3).Seconds(), 0))
 	r.Offered = 2 * r.Capacity
 	l.busy.Store(0)
@@ -129,6 +135,7 @@ func (r *Overload) measure(ctx context.Context, f *nodetest.Federation, o Overlo
 	probes.Go(func() error { return p.run(ctx, o.Duration) })
 	cpu := cpuTime()
 	end := time.Now().Add(o.Duration)
+
 	// the first writers do not know whether their last batch counted
 	err = l.run(ctx, loadingIssuer+floodWriters, o.Duration, r.Offered)
 	r.Cores = round((cpuTime()-cpu).Seconds()/o.Duration.Seconds(), 2)
@@ -140,6 +147,7 @@ func (r *Overload) measure(ctx context.Context, f *nodetest.Federation, o Overlo
 	if err := cmp.Or(err, probes.Wait(), delay.Sleep(ctx, calmWithin-time.Since(end))); err != nil {
 		return err
 	}
+
 	r.Samples = len(p.singles)
 	r.Max = float64(slices.Max(p.singles).Milliseconds())
 	r.P50, _ = p.singles.percentiles(time.Millisecond, 0)
@@ -156,6 +164,7 @@ func quietDelay(ctx context.Context, f *nodetest.Federation) (float64, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	p50, _ := took.percentiles(time.Millisecond, 0)
 	return p50, nil
 }
@@ -184,8 +193,10 @@ func (p *prober) run(ctx context.Context, d time.Duration) (err error) {
 				return p.follow(ctx, p.f.Clusters[i], events)
 			})
 		}
+
 		err = delay.Sleep(ctx, probeGap)
 	}
+
 	return cmp.Or(group.Wait(), err)
 }
 
@@ -194,6 +205,7 @@ func (p *prober) run(ctx context.Context, d time.Duration) (err error) {
 func (p *prober) follow(ctx context.Context, home *localnet.Cluster, size int) error {
 	ctx, cancel := context.WithTimeout(ctx, syncWithin)
 	defer cancel()
+
 	f := p.f
 	a := f.Provinces[home.Province].Authorities[sampledIssuer]
 	text, handle := a.Issue()
@@ -201,6 +213,7 @@ func (p *prober) follow(ctx context.Context, home *localnet.Cluster, size int) e
 	for i := range events {
 		events[i].Status = statuslog.StatusValid
 	}
+
 	signed := a.NextBatch(append(events, trusttest.Event(handle, statuslog.StatusRevoked))...)
 	start := time.Now()
 	send := func() (api.Receipt, error) { return home.Nodes[0].Client.PushBatch(ctx, a.Token, signed) }
@@ -208,9 +221,11 @@ func (p *prober) follow(ctx context.Context, home *localnet.Cluster, size int) e
 	for retryable(err) && ctx.Err() == nil {
 		_, err = client.WhileBusy(ctx, send)
 	}
+
 	if err != nil {
 		return err
 	}
+
 	receipt := time.Now()
 	revoked := func(r verdict.Reason) bool { return r.Finding == verdict.CredentialRevoked }
 	var group errgroup.Group
@@ -219,20 +234,24 @@ func (p *prober) follow(ctx context.Context, home *localnet.Cluster, size int) e
 			return nodetest.Until(ctx, n.Name+" has the revocation", func() (bool, error) {
 				_ = delay.Sleep(ctx, probePause) // Verify checks ctx
 				v, err := n.Client.Verify(ctx, verdict.Request{Credential: text})
+
 				// a failed poll only adds time
 				return err == nil && v.Result == verdict.Invalid && slices.ContainsFunc(v.Reasons, revoked), nil
 			})
 		})
 	}
+
 	err = group.Wait()
 	p.timing.Lock()
 	defer p.timing.Unlock()
+
 	p.fromReceipt = max(p.fromReceipt, time.Since(receipt))
 	if size == 1 {
 		p.singles = append(p.singles, time.Since(start))
 	} else {
 		p.batches = append(p.batches, time.Since(start))
 	}
+
 	return err
 }
 
@@ -247,13 +266,16 @@ func waitDrained(ctx context.Context, f *nodetest.Federation) error {
 			if err != nil {
 				return false, err
 			}
+
 			for _, p := range state.Provinces {
 				if size, seen := sizes[string(p.Province)]; seen && size != p.Log.Size {
 					return false, delay.Sleep(ctx, probePause)
 				}
+
 				sizes[string(p.Province)] = p.Log.Size
 			}
 		}
+
 		return true, nil
 	})
 }
@@ -274,11 +296,13 @@ type flood struct {
 func (l *flood) run(ctx context.Context, first int, d time.Duration, rate float64) error {
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
+
 	writers := len(l.f.Clusters) * floodWriters
 	var gap time.Duration // between two batches nationwide
 	if rate > 0 {
 		gap = time.Duration(float64(l.batch) / rate * float64(time.Second))
 	}
+
 	var group errgroup.Group
 	for i := range writers {
 		c := l.f.Clusters[i%len(l.f.Clusters)]
@@ -291,9 +315,11 @@ func (l *flood) run(ctx context.Context, first int, d time.Duration, rate float6
 					return err
 				}
 			}
+
 			return nil
 		})
 	}
+
 	return group.Wait()
 }
 
@@ -326,8 +352,10 @@ func (r *OverloadReport) Print(w io.Writer) {
 		for _, row := range r.Rows {
 			fmt.Fprintf(w, " %9v", of(row))
 		}
+
 		fmt.Fprintln(w)
 	}
+
 	line("provinces", func(o *Overload) any { return o.Provinces })
 	line("capacity, events per second", func(o *Overload) any { return o.Capacity })
 	line("  offered (scheduled; the excess waits at the writers)", func(o *Overload) any { return o.Offered })

@@ -79,10 +79,12 @@ func measureSpread(ctx context.Context, n int, o FederationOptions) (*Spread, er
 		if s.idle, err = sampleAll(ctx, f, o.Samples); err != nil {
 			return err
 		}
+
 		o.Progress(fmt.Sprintf("%d provinces, revocations under load", n))
 		if err := s.underLoad(ctx, f); err != nil {
 			return err
 		}
+
 		s.IdleP50, s.IdleP99 = s.idle.percentiles(time.Millisecond, 1)
 		s.LoadedP50, s.LoadedP99 = s.loaded.percentiles(time.Millisecond, 1)
 		runtime.GC() // exclude the garbage of earlier federations
@@ -98,6 +100,7 @@ func measureSpread(ctx context.Context, n int, o FederationOptions) (*Spread, er
 func (s *Spread) publishNational(ctx context.Context, f *nodetest.Federation) error {
 	ctx, cancel := context.WithTimeout(ctx, syncWithin)
 	defer cancel()
+
 	for i := range 3 {
 		list := f.NextNational(nil)
 		n := f.Clusters[i%len(f.Clusters)].Nodes[0]
@@ -109,12 +112,15 @@ func (s *Spread) publishNational(ctx context.Context, f *nodetest.Federation) er
 				return err
 			}
 		}
+
 		if err := f.AwaitNational(ctx, list.Sequence); err != nil {
 			return err
 		}
+
 		s.National = max(s.National, float64(time.Since(start).Milliseconds()))
 		_ = delay.Sleep(ctx, counterLag) // every province signs a head that names the list
 	}
+
 	return nil
 }
 
@@ -126,8 +132,10 @@ func sampleAll(ctx context.Context, f *nodetest.Federation, samples int) (took l
 		if err = cmp.Or(err, delay.Sleep(ctx, samplePause)); err != nil {
 			return nil, fmt.Errorf("following a revocation of %s: %w", c.Province, err)
 		}
+
 		took = append(took, d)
 	}
+
 	return took, nil
 }
 
@@ -135,6 +143,7 @@ func sampleAll(ctx context.Context, f *nodetest.Federation, samples int) (took l
 func revoke(ctx context.Context, f *nodetest.Federation, home *localnet.Cluster) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, sampleWithin)
 	defer cancel()
+
 	a := f.Provinces[home.Province].Authorities[sampledIssuer]
 	text, handle := a.Issue()
 	expect := func(n *localnet.Node, want verdict.Result) error {
@@ -142,11 +151,14 @@ func revoke(ctx context.Context, f *nodetest.Federation, home *localnet.Cluster)
 		if err == nil && v.Result != want {
 			err = fmt.Errorf("%w: %s %v at %s, want %s", errWrongResult, v.Result, v.Reasons, n.Name, want)
 		}
+
 		return err
 	}
+
 	if err := expect(home.Nodes[0], verdict.Valid); err != nil {
 		return 0, err
 	}
+
 	_, err := home.Nodes[0].Client.PushBatch(
 		ctx,
 		a.Token,
@@ -155,6 +167,7 @@ func revoke(ctx context.Context, f *nodetest.Federation, home *localnet.Cluster)
 	if err != nil {
 		return 0, err
 	}
+
 	acknowledged := time.Now()
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(polledAtOnce)
@@ -166,10 +179,12 @@ func revoke(ctx context.Context, f *nodetest.Federation, home *localnet.Cluster)
 				if err != nil || len(s.Statuses) == 0 {
 					return false, err
 				}
+
 				return true, expect(n, verdict.Invalid)
 			})
 		})
 	}
+
 	err = group.Wait()
 	return time.Since(acknowledged), err
 }
@@ -181,12 +196,14 @@ func (s *Spread) underLoad(ctx context.Context, f *nodetest.Federation) error {
 	if err != nil {
 		return err
 	}
+
 	var l load
 	err = l.during(ctx, f, func(ctx context.Context) (err error) {
 		start := time.Now()
 		if s.loaded, err = sampleAll(ctx, f, s.Samples); err != nil {
 			return err
 		}
+
 		cpu := cpuTime()
 		events := l.events()
 		s.Loaded = round(events/time.Since(start).Seconds(), 1)
@@ -196,18 +213,22 @@ func (s *Spread) underLoad(ctx context.Context, f *nodetest.Federation) error {
 			s.CPUPerEvent = round(spent, 1)
 			s.CPUPerProvince = round(spent/float64(s.Provinces), 1)
 		}
+
 		return err
 	})
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, syncWithin)
 	defer cancel()
+
 	for _, home := range f.Clusters {
 		if err := waitLog(ctx, home, f.Nodes(), func() {}); err != nil {
 			return err
 		}
 	}
+
 	after, err := wireBytes(ctx, f)
 	s.WirePerEvent = round((after-before)/l.events()/float64(s.Provinces-1), 1)
 	s.EncodedPerEvent = round(float64(l.encoded.Load())/l.events(), 1)
@@ -221,5 +242,6 @@ func wireBytes(ctx context.Context, f *nodetest.Federation) (sum float64, err er
 	for _, v := range values {
 		sum += v
 	}
+
 	return sum, err
 }

@@ -12,6 +12,7 @@ func TestMetric(t *testing.T) {
 	if got, err := metric(text, `a{direction="sent"}`); got != 1.5e6 || err != nil {
 		t.Errorf("metric(sent) = %v, %v; want 1.5e6", got, err)
 	}
+
 	if _, err := metric(text, "a"); err == nil {
 		t.Error("metric(a name without its labels) = nil, want an error")
 	}
@@ -30,6 +31,7 @@ func TestPercentilesOfFew(t *testing.T) {
 		for i := range test.n {
 			took = append(took, time.Duration(i+1))
 		}
+
 		p50, p99 := latencies(took).percentiles(1, 0)
 		if int(p50) != test.p50 || int(p99) != test.p99 {
 			t.Errorf("percentiles of 1 to %d = %v, %v; want %d, %d", test.n, p50, p99, test.p50, test.p99)

@@ -45,10 +45,12 @@ func withFixture(ctx context.Context, issuers int, use func(*fixture) error) err
 		if err != nil {
 			return err
 		}
+
 		s := &fixture{Province: p, dir: dir}
 		if err = s.fill(ctx); err == nil {
 			err = use(s)
 		}
+
 		return errors.Join(err, p.Close())
 	})
 }
@@ -59,13 +61,16 @@ func (s *fixture) fill(ctx context.Context) (err error) {
 			_, err = s.SetStatus(ctx, a, status, handles...)
 		}
 	}
+
 	others := make([]trusttest.Handle, min(statusEvents/len(s.Issuers), statuslog.MaxEvents))
 	for i, a := range s.Issuers {
 		for j := range others {
 			others[j] = handleAt(uint64(i*len(others) + j))
 		}
+
 		set(a, statuslog.StatusRevoked, others...)
 	}
+
 	for n := range credentials {
 		a := s.Issuers[n%len(s.Issuers)]
 		d := makeQR(a)
@@ -75,11 +80,13 @@ func (s *fixture) fill(ctx context.Context) (err error) {
 			set(a, statuslog.StatusValid, d.handle)
 		}
 	}
+
 	s.revoked = makeQR(s.Issuers[0])
 	set(s.Issuers[0], statuslog.StatusRevoked, s.revoked.handle)
 	if err != nil {
 		return err
 	}
+
 	return s.WaitHead(ctx)
 }
 
@@ -101,9 +108,11 @@ func (s *fixture) verifyDocument(d *document) error {
 	if d.undecided == "" {
 		return expectValid(v, verdict.StatusNotPublished)
 	}
+
 	if len(v.Reasons) != 1 || !v.Has(d.undecided) {
 		return fmt.Errorf("%w: %s %v, want only %s", errWrongResult, v.Result, v.Reasons, d.undecided)
 	}
+
 	return nil
 }
 
@@ -113,6 +122,7 @@ func expectValid(v *verdict.Verdict, allowed verdict.Finding) error {
 		slices.ContainsFunc(v.Reasons, func(r verdict.Reason) bool { return r.Finding != allowed }) {
 		return fmt.Errorf("%w: %s %v, want valid", errWrongResult, v.Result, v.Reasons)
 	}
+
 	return nil
 }
 
@@ -138,6 +148,7 @@ func (s *fixture) signatures() (all []*signature) {
 	for _, d := range s.good {
 		all = append(all, d.signature)
 	}
+
 	return all
 }
 

@@ -25,6 +25,7 @@ func memoryOf(pid int) memory {
 		_, _ = fmt.Sscan(rest, &kib)
 		return kib << 10
 	}
+
 	return memory{field("VmRSS"), field("VmHWM"), field("RssAnon"), field("RssFile")}
 }
 
@@ -43,6 +44,7 @@ func processorTime(pid int) time.Duration {
 	if err != nil {
 		return 0
 	}
+
 	// indexes after the name, which is in parentheses and may contain spaces
 	const (
 		inUser   = 11
@@ -52,6 +54,7 @@ func processorTime(pid int) time.Duration {
 	if len(fields) <= inSystem {
 		return 0
 	}
+
 	user, _ := strconv.ParseInt(fields[inUser], 10, 64)
 	system, _ := strconv.ParseInt(fields[inSystem], 10, 64)
 	return time.Duration(user+system) * 10 * time.Millisecond
@@ -63,8 +66,10 @@ func processorTimeSince(pids []int) func() time.Duration {
 		for _, pid := range pids {
 			sum += processorTime(pid)
 		}
+
 		return sum
 	}
+
 	before := total()
 	return func() time.Duration { return total() - before }
 }
@@ -77,6 +82,7 @@ func childrenOf(parent int) (pids []int) {
 			pids = append(pids, must(strconv.Atoi(filepath.Base(filepath.Dir(file)))))
 		}
 	}
+
 	return pids
 }
 
@@ -86,15 +92,19 @@ func diskBytes(dir string) (total int64, err error) {
 		if err != nil || d.IsDir() {
 			return err
 		}
+
 		info, err := d.Info()
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}
+
 		if err != nil {
 			return err
 		}
+
 		total += info.Size()
 		return nil
 	})
+
 	return total, err
 }

@@ -36,13 +36,16 @@ func (r *VerifyReport) printFormats(w io.Writer) {
 			fmt.Fprintf(w, "%-24s %9.0f %9.0f %8.3f %9.0f %9.0f\n", name, f.Raw, f.Verdict, ratio, f.P50, f.P99)
 		}
 	}
+
 	for _, format := range Formats {
 		f := r.Figures.Formats[format]
 		row(fmt.Sprintf("%s, %d bytes", format, f.Bytes), f, r.Ratios.VerdictOverRaw[format])
 	}
+
 	for _, mix := range mixes {
 		row("ofd licences, "+string(mix), r.Figures.Licences[mix], *r.Ratios.of(mix))
 	}
+
 	fmt.Fprintln(w, "raw: the document's own SM2 verification, SM3 and decompression.")
 	if r.Figures.OFDMemory > 0 {
 		fmt.Fprintf(w, "Parsing an OFD file allocates %.2f times its uncompressed size.\n", r.Figures.OFDMemory)
@@ -53,6 +56,7 @@ func (r *VerifyReport) printFormats(w io.Writer) {
 // are an upper bound of the peak usage.
 func allocationRatio(all []*document) float64 {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+
 	var ratios []float64
 	for _, d := range all {
 		var before, after runtime.MemStats
@@ -61,6 +65,7 @@ func allocationRatio(all []*document) float64 {
 		runtime.ReadMemStats(&after)
 		ratios = append(ratios, float64(after.TotalAlloc-before.TotalAlloc)/float64(d.uncompressed))
 	}
+
 	return round(median(ratios), 3)
 }
 
@@ -80,6 +85,7 @@ func (r *VerifyReport) measureFormats(
 			}
 		}
 	}
+
 	r.Figures.OFDMemory = allocationRatio(documents["ofd"])
 	return nil
 }
@@ -96,11 +102,13 @@ func (s *fixture) measureDocuments(
 	if err := expectInvalid(s.judge(forged), verdict.SignatureInvalid); err != nil {
 		return f, 0, fmt.Errorf("testing the checks: %w", err)
 	}
+
 	raw := rawOperations(documents)
 	verdicts := onAllCores(documents, s.verifyDocument)
 	if err := alternate(ctx, d, raw, verdicts); err != nil {
 		return f, 0, err
 	}
+
 	f = FormatFigures{
 		Raw:          raw.rate(),
 		Verdict:      verdicts.rate(),
@@ -111,6 +119,7 @@ func (s *fixture) measureDocuments(
 	for _, part := range first.deflated {
 		f.Hashed += part.hashed
 	}
+
 	f.P50, f.P99 = verdicts.latencies().percentiles(time.Microsecond, 0)
 	return f, verdicts.over(raw), nil
 }
@@ -135,16 +144,20 @@ func rawOperations(documents []*document) *workload {
 						h.Write(buffer[:n])
 					}
 				}
+
 				if err != io.EOF {
 					return err
 				}
+
 				if part.hashed > 0 {
 					h.Sum(buffer[:0])
 				}
 			}
+
 			if d.hashed != nil {
 				buffer[0] ^= sm3.Sum(d.hashed)[0]
 			}
+
 			return d.signature.reference()
 		})
 	})

@@ -83,6 +83,7 @@ func Growth(ctx context.Context, o GrowthOptions) (*GrowthReport, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	r := &GrowthReport{Bench: "verify-growth", Figures: GrowthFigures{Cores: cores(), Seconds: o.Duration.Seconds()}}
 	for _, n := range o.Issuers {
 		o.Progress(fmt.Sprintf("%d issuers", n))
@@ -91,17 +92,21 @@ func Growth(ctx context.Context, o GrowthOptions) (*GrowthReport, error) {
 			return nil, fmt.Errorf("measuring %d issuers: %w", n, err)
 		}
 	}
+
 	if len(o.Events) > 0 {
 		if err := withFixture(ctx, issuers, func(s *fixture) error { return r.measureEvents(ctx, s, o) }); err != nil {
 			return nil, fmt.Errorf("measuring status events: %w", err)
 		}
 	}
+
 	if rows := r.Figures.Issuers; len(rows) > 1 {
 		r.Ratios.Issuers = round(rows[len(rows)-1].OverRaw/rows[0].OverRaw, 3)
 	}
+
 	if rows := r.Figures.Events; len(rows) > 1 {
 		r.Ratios.Events = round(rows[len(rows)-1].OverRaw/rows[0].OverRaw, 3)
 	}
+
 	return r, nil
 }
 
@@ -111,11 +116,13 @@ func (s *fixture) costs(ctx context.Context, d time.Duration, verdicts ...*workl
 	if err := cmp.Or(s.waitTables(ctx), alternate(ctx, d, append([]*workload{raw}, verdicts...)...)); err != nil {
 		return nil, err
 	}
+
 	out := make([]Cost, len(verdicts))
 	for i, l := range verdicts {
 		out[i] = Cost{Microseconds: round(float64(cores())*1e6/median(l.rates), 3), OverRaw: raw.over(l)}
 		out[i].P50, out[i].P99 = l.latencies().percentiles(time.Microsecond, 0)
 	}
+
 	return out, nil
 }
 
@@ -127,12 +134,15 @@ func (s *fixture) waitTables(ctx context.Context) error {
 		if int64(k.Tables) >= min(int64(len(s.Issuers)), k.Budget/sm2sig.TableSize) {
 			return true, nil
 		}
+
 		for range 16 * len(s.Issuers) {
 			if err := s.verifyCode(s.good[next%len(s.good)]); err != nil {
 				return false, err
 			}
+
 			next++
 		}
+
 		return false, nil
 	})
 }
@@ -143,6 +153,7 @@ func (r *GrowthReport) measureIssuers(ctx context.Context, s *fixture, d time.Du
 	if err != nil {
 		return err
 	}
+
 	row := &IssuersRow{Issuers: len(s.Issuers), Cost: cost[0], Tables: s.Known.Stats().Tables}
 	r.Figures.Issuers = append(r.Figures.Issuers, row)
 	if row.Tables < row.Issuers {
@@ -151,6 +162,7 @@ func (r *GrowthReport) measureIssuers(ctx context.Context, s *fixture, d time.Du
 			row.AllTables = &cost[0]
 		}
 	}
+
 	return err
 }
 
@@ -159,6 +171,7 @@ func (r *GrowthReport) measureEvents(ctx context.Context, s *fixture, o GrowthOp
 	if err := s.waitTables(ctx); err != nil { // keeps the tables out of the memory figures
 		return err
 	}
+
 	var verdicts []*workload
 	var logs []*syntheticLog
 	for i, n := range o.Events {
@@ -170,30 +183,37 @@ func (r *GrowthReport) measureEvents(ctx context.Context, s *fixture, o GrowthOp
 		if g, err = newSyntheticLog(ctx, s, dir, n); err != nil {
 			return err
 		}
+
 		defer func() { err = errors.Join(err, g.view.Close(), g.store.Close()) }()
+
 		logs = append(logs, g)
 		row := &EventsRow{Events: int(g.leaves * leafEvents), FillSeconds: round(time.Since(start).Seconds(), 3)}
 		if row.Disk, err = diskBytes(dir); err != nil {
 			return err
 		}
+
 		for _, d := range s.good { // warms the caches, as in a serving node
 			if err := g.verify(d); err != nil {
 				return err
 			}
 		}
+
 		row.Disk = row.Disk >> 20
 		row.Memory = max(0, ownMemory().resident-before) >> 20
 		r.Figures.Events = append(r.Figures.Events, row)
 		verdicts = append(verdicts, onAllCores(s.good, g.verify))
 	}
+
 	o.Progress("verdicts")
 	costs, err := s.costs(ctx, o.Duration, verdicts...)
 	for i, cost := range costs {
 		r.Figures.Events[i].Cost = cost
 	}
+
 	for i := 0; i < len(logs) && err == nil; i++ {
 		err = r.Figures.Events[i].measureLookups(logs[i])
 	}
+
 	return err
 }
 
@@ -203,6 +223,7 @@ func (row *EventsRow) measureLookups(g *syntheticLog) error {
 	if err != nil {
 		return err
 	}
+
 	row.PresentP50, row.PresentP99 = took.percentiles(time.Microsecond, 0)
 	row.Peak = ownMemory().peak >> 20
 	return nil
@@ -219,9 +240,11 @@ func (r *GrowthReport) Print(w io.Writer) {
 			if row.AllTables != nil {
 				fmt.Fprintf(w, " %12.1f", row.AllTables.Microseconds)
 			}
+
 			fmt.Fprintln(w)
 		}
 	}
+
 	if rows := r.Figures.Events; len(rows) > 0 {
 		fmt.Fprintf(w, "%12s %12s %9s %9s %9s %9s %9s\n",
 			"events", "verdict µs", "over raw", "p50 µs", "p99 µs", "disk MiB", "mem MiB")
@@ -229,14 +252,17 @@ func (r *GrowthReport) Print(w io.Writer) {
 			fmt.Fprintf(w, "%12d %12.1f %9.3f %9.0f %9.0f %9d %9d\n",
 				row.Events, row.Microseconds, row.OverRaw, row.P50, row.P99, row.Disk, row.Memory)
 		}
+
 		fmt.Fprintf(w, "%12s %12s %9s %9s %9s\n", "events", "look-up µs", "p99 µs", "fill s", "peak MiB")
 		for _, row := range rows {
 			fmt.Fprintf(w, "%12d %12.0f %9.0f %9.1f %9d\n",
 				row.Events, row.PresentP50, row.PresentP99, row.FillSeconds, row.Peak)
 		}
 	}
+
 	if r.Ratios.Events > 0 {
 		fmt.Fprintf(w, "With the last number of events a verdict costs %.2f times the first.\n", r.Ratios.Events)
 	}
+
 	fmt.Fprintf(w, "In process, %d cores, %g s each; every result was checked.\n", r.Figures.Cores, r.Figures.Seconds)
 }

@@ -22,6 +22,7 @@ func TestGrowth(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for i, row := range r.Figures.Issuers {
 		if row.Issuers != []int{1, 3}[i] ||
 			row.Microseconds <= 0 ||
@@ -31,14 +32,17 @@ func TestGrowth(t *testing.T) {
 			t.Errorf("issuers: %+v", row)
 		}
 	}
+
 	for i, row := range r.Figures.Events {
 		if row.Events != []int{1000, 10_000}[i] || row.Microseconds <= 0 || row.OverRaw <= 0 {
 			t.Errorf("events: %+v", row)
 		}
 	}
+
 	if r.Ratios.Issuers <= 0 || r.Ratios.Events <= 0 || len(stages) != 5 {
 		t.Errorf("ratios %+v after stages %q", r.Ratios, stages)
 	}
+
 	var table bytes.Buffer
 	r.Print(&table)
 	for line := range strings.Lines(table.String()) {

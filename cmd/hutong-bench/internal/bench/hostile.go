@@ -64,6 +64,7 @@ type hostileRun struct {
 func Hostile(ctx context.Context, binary string, progress func(stage string)) (*HostileReport, error) {
 	ctx, cancel := context.WithTimeout(ctx, hostileWithin)
 	defer cancel()
+
 	report := &HostileReport{Bench: "hostile", Nodes: clusterNodes, Cores: cores()}
 	progress(fmt.Sprintf("starting %d nodes", clusterNodes))
 	return report, withCluster(ctx, binary, 1, func(c *cluster) error {
@@ -72,16 +73,19 @@ func Hostile(ctx context.Context, binary string, progress func(stage string)) (*
 		if err != nil {
 			return err
 		}
+
 		progress("idle")
 		rest := func() error { return delay.Sleep(ctx, hostileIdle) }
 		cpu, err := h.cpuDuring(rest)
 		if err != nil {
 			return err
 		}
+
 		h.idle = cpu / hostileIdle.Seconds()
 		if report.Idle, err = h.waitsDuring(ctx, rest); err != nil {
 			return fmt.Errorf("measuring the idle cluster: %w", err)
 		}
+
 		for _, kind := range hostileKinds {
 			progress(kind.name)
 			row, err := h.measure(ctx, kind)
@@ -90,8 +94,10 @@ func Hostile(ctx context.Context, binary string, progress func(stage string)) (*
 			} else if err != nil {
 				return fmt.Errorf("measuring %s: %w", kind.name, err)
 			}
+
 			report.Rows = append(report.Rows, row)
 		}
+
 		return nil
 	}, followInbox)
 }
@@ -106,6 +112,7 @@ func newHostileRun(ctx context.Context, c *cluster, anchors int) (*hostileRun, e
 	if err != nil {
 		return nil, err
 	}
+
 	h.leader = leader.Client
 	first := c.own.Nodes[0]
 	h.inbox = filepath.Join(filepath.Dir(first.ConfigFile), first.Config.Federation.Directory)
@@ -120,21 +127,25 @@ func (h *hostileRun) measure(ctx context.Context, kind hostileKind) (row Hostile
 		if row.Outcome, err = first.outcome(ctx); err == nil && kind.replicated {
 			err = h.waitApplied(ctx)
 		}
+
 		return err
 	})
 	if err != nil {
 		return row, err
 	}
+
 	var all []attack
 	for range hostileTogether {
 		all = append(all, kind.build(h))
 	}
+
 	row.HostileWaits, err = h.waitsDuring(ctx, func() error {
 		return localnet.Parallel(all, func(a attack) error {
 			_, err := a.outcome(ctx)
 			return err
 		})
 	})
+
 	return row, err
 }
 
@@ -144,11 +155,13 @@ func (h *hostileRun) waitApplied(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	return h.Await(ctx, "to catch up", localnet.Timeout, func(n *localnet.Node, ctx context.Context) error {
 		state, err := n.Client.Node(ctx)
 		if err == nil && state.Applied < leader.Applied {
 			err = errors.New("it is behind")
 		}
+
 		return err
 	})
 }
@@ -169,17 +182,21 @@ func (h *hostileRun) waitsDuring(ctx context.Context, work func() error) (waits 
 			}
 		})
 	}
+
 	code := codeWithFace(10)
 	probe(&waits.Revocation, func() error {
 		return h.writer.send(ctx, h.leader, &push{by: h.operated, first: h.writer.reserve(1), events: 1})
 	})
+
 	probe(&waits.Code, func() error {
 		v, err := h.leader.Verify(ctx, verdict.Request{Credential: string(code)})
 		if err != nil {
 			return err
 		}
+
 		return require(!v.Has(verdict.TooCostly), "a small code is rejected as too costly")
 	})
+
 	err = work()
 	done.Store(true)
 	err = errors.Join(err, group.Wait())
@@ -192,8 +209,10 @@ func (h *hostileRun) cpuDuring(work func() error) (float64, error) {
 		for _, n := range h.own.Nodes {
 			sum += processorTime(n.Process().Pid)
 		}
+
 		return sum
 	}
+
 	start := time.Now()
 	before := total()
 	err := work()
@@ -207,11 +226,13 @@ func (r *HostileReport) Print(w io.Writer) {
 		fmt.Fprintf(w, "%-28s %10d %7.2f %9.1f ms %6.1f ms  %s\n",
 			name, size, cpu, waits.Revocation, waits.Code, answer)
 	}
+
 	row("idle", 0, 0, r.Idle, "")
 	for i := range r.Rows {
 		t := &r.Rows[i]
 		row(t.Name, t.Bytes, t.CPU, t.HostileWaits, t.Outcome)
 	}
+
 	fmt.Fprintf(
 		w,
 		"\nCPU of all %d nodes for one input; longest latencies with %d inputs in flight; %d cores, shared with the clients.\n",

@@ -22,6 +22,7 @@ func about(kind string, subject trust.Subject, status string, n int) api.Events 
 	for i := range events {
 		events[i] = api.Event{Kind: kind, Subject: &subject, Status: status, Effective: new(first + trust.Time(i))}
 	}
+
 	return api.Events{Events: events}
 }
 
@@ -36,13 +37,16 @@ func (h *hostileRun) flood(kind string, subject trust.Subject) {
 	if h.flooded[subject] {
 		return
 	}
+
 	h.flooded[subject] = true
 	for range statuslog.MaxHistory {
 		must(0, h.push(h.ctx, about(kind, subject, "valid", 1)))
 	}
+
 	for range hostileFlood / statuslog.MaxEvents {
 		must(0, h.push(h.ctx, about(kind, subject, "cancelled", statuslog.MaxEvents)))
 	}
+
 	must(0, h.waitApplied(h.ctx))
 }
 
@@ -56,6 +60,7 @@ func verdicts(flooded bool) func(*hostileRun) attack {
 			h.flood("credential", statuslog.HandleSubject(claims.Handle[:]))
 			h.flood("certificate", statuslog.CertificateSubject(c.Issuer(), c.SerialDER))
 		}
+
 		text := h.operated.Encode(claims)
 		return attack{len(text), func(ctx context.Context) (_ string, err error) {
 			var v *verdict.Verdict
@@ -64,6 +69,7 @@ func verdicts(flooded bool) func(*hostileRun) attack {
 					return "", err
 				}
 			}
+
 			return string(v.Result), nil
 		}}
 	}
@@ -76,6 +82,7 @@ func oneSubject(h *hostileRun) attack {
 	for i := range statuslog.MaxHistory {
 		in.Events[i].Status = "valid"
 	}
+
 	return attack{len(in.Events) * len(trust.Subject{}), func(ctx context.Context) (string, error) {
 		return "accepted", h.push(ctx, in)
 	}}

@@ -39,6 +39,7 @@ func (a attack) outcome(ctx context.Context) (string, error) {
 	if problem, ok := errors.AsType[*client.ProblemError](err); ok {
 		return problem.Code, nil
 	}
+
 	return summary, err
 }
 
@@ -84,10 +85,12 @@ func presenting(build func() []byte) func(*hostileRun) attack {
 			if err != nil {
 				return "", err
 			}
+
 			summary := string(v.Result)
 			if len(v.Reasons) > 0 {
 				summary += ", " + string(v.Reasons[0].Finding)
 			}
+
 			return summary, nil
 		}}
 	}
@@ -109,6 +112,7 @@ func codeWithFace(size int) []byte {
 			Value: strings.Repeat("x", min(size, qrcode.MaxFaceValue)),
 		})
 	}
+
 	return []byte(must(qrcode.Encode(c, trusttest.NewKey(), nil)))
 }
 
@@ -140,6 +144,7 @@ func longCRL(h *hostileRun) attack {
 		serial := binary.BigEndian.AppendUint32([]byte{2, 5, 1}, uint32(i)) // a DER INTEGER
 		t.Entries = append(t.Entries, certs.RevokedEntry{SerialDER: serial, Revoked: now() - 1})
 	}
+
 	der := h.Provinces[sample.Code].CA.CRL(t)
 	return attack{len(der), func(ctx context.Context) (string, error) {
 		out, err := h.leader.ImportCRL(ctx, h.operated.Token, der)
@@ -153,6 +158,7 @@ func longList(h *hostileRun) attack {
 	for _, g := range grants(fmt.Sprintf("added-%d-", len(p.Lists)), hostileAnchors) {
 		p.AddAuthority(g)
 	}
+
 	raw := p.NextList(nil).Raw
 	return attack{len(raw), func(ctx context.Context) (string, error) {
 		_, err := h.leader.PublishList(ctx, raw)

@@ -50,6 +50,7 @@ func showing(thousands int) func(*hostileRun) attack {
 			case shown.Pages[0].SVG == "":
 				return shown.Pages[0].Omitted[0].Code, nil
 			}
+
 			return fmt.Sprintf("drawn, %d MB", len(shown.Pages[0].SVG)/1e6), nil
 		}}
 	}

@@ -36,6 +36,7 @@ func newAttacker(w *trusttest.World, anchors int) *attacker {
 		a.AddAuthority(g)
 		a.NewAnchors[i].StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 	}
+
 	w.NextNational(nil)
 	a.national = w.National()
 	return a
@@ -84,11 +85,13 @@ func foreign(change func(*attacker)) func(*hostileRun) attack {
 			if err := base.Write(h.inbox); err != nil {
 				return "", err
 			}
+
 			return "accepted", localnet.Retry(ctx, "the attacker's head", time.Minute, func(ctx context.Context) error {
 				held, _, err := h.own.Nodes[0].ProvinceState(ctx, hostileProvince)
 				if err == nil && held.Sequence < p.Head.Sequence {
 					err = fmt.Errorf("the node has head %d, want %d", held.Sequence, p.Head.Sequence)
 				}
+
 				return err
 			})
 		}}

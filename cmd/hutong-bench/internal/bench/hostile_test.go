@@ -19,6 +19,7 @@ func TestAttackerSignsWhatIsAccepted(t *testing.T) {
 		if size := u.Head.Log.Size; size < 8 || size != uint64(len(u.Leaves)) {
 			t.Errorf("round %d: the head covers %d batches, want %d", round, size, len(u.Leaves))
 		}
+
 		if l, err := list.Read(u.List); err != nil || len(l.Anchors) != 12 {
 			t.Errorf("round %d: list.Read() = %v", round, err)
 		}

@@ -40,6 +40,7 @@ func (s *fixture) withServer(use func(*server) error) (err error) {
 	if err != nil {
 		return err
 	}
+
 	log := slog.New(slog.DiscardHandler)
 	uses := records.Open(records.Config{
 		Dir:       filepath.Join(s.dir, "records"),
@@ -50,6 +51,7 @@ func (s *fixture) withServer(use func(*server) error) (err error) {
 		Registry:  s.Registry,
 		Logger:    log,
 	})
+
 	// All credentials are the province's own, so no record is forwarded.
 	stopRecords := sample.Background(func(ctx context.Context) error { return uses.Run(ctx, nil) }, uses.Close)
 	shared := route.NewShared(route.Config{
@@ -71,11 +73,13 @@ func (s *fixture) withServer(use func(*server) error) (err error) {
 		defer cancel()
 		err = errors.Join(err, front.Shutdown(ctx), wait())
 	}()
+
 	h := &server{
 		address: l.Addr().String(),
 		batch:   &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: cores()}},
 	}
 	defer h.batch.CloseIdleConnections()
+
 	return h.withClients(use)
 }
 
@@ -87,8 +91,10 @@ func (h *server) withClients(use func(*server) error) error {
 			return err
 		}
 		defer conn.Close()
+
 		h.clients = append(h.clients, &plainClient{conn: conn, reader: bufio.NewReader(conn)})
 	}
+
 	return use(h)
 }
 
@@ -97,11 +103,13 @@ func (h *server) selfTest(s *fixture) error {
 	if err := h.clients[0].expectValid(s.revoked); !errors.Is(err, errWrongResult) {
 		return fmt.Errorf("%w: a revoked credential passes as valid over HTTP (%v)", errWrongResult, err)
 	}
+
 	body, err := h.clients[0].verify(s.good[0].text)
 	var v verdict.Verdict
 	if err := cmp.Or(err, strictjson.UnmarshalResponse(body, &v)); err != nil {
 		return err
 	}
+
 	return require(
 		v.Result == verdict.Valid && v.Credential != nil && v.Credential.Digest.String() == string(s.good[0].digest),
 		string(body),
@@ -131,6 +139,7 @@ func (c *plainClient) expectValid(d *document) error {
 	if err != nil {
 		return err
 	}
+
 	return checkResponse(body, startsValid, d)
 }
 
@@ -139,6 +148,7 @@ func checkResponse(body, prefix []byte, d *document) error {
 	if !bytes.HasPrefix(body, prefix) || !bytes.Contains(body, d.digest) {
 		return fmt.Errorf("%w: %.100s", errWrongResult, body)
 	}
+
 	return nil
 }
 
@@ -152,10 +162,12 @@ func (c *plainClient) verify(text string) ([]byte, error) {
 	if _, err := c.conn.Write(c.send); err != nil {
 		return nil, err
 	}
+
 	size, err := c.readHead()
 	if err != nil {
 		return nil, err
 	}
+
 	c.body = slices.Grow(c.body[:0], size)[:size]
 	_, err = io.ReadFull(c.reader, c.body)
 	return c.body, err
@@ -169,28 +181,34 @@ func (c *plainClient) readHead() (size int, err error) {
 	if err != nil {
 		return 0, err
 	}
+
 	if !bytes.HasPrefix(status, []byte("HTTP/1.1 200 ")) {
 		return 0, fmt.Errorf("%w: %.40q", errWrongResult, status)
 	}
+
 	size = -1
 	for {
 		line, err := c.reader.ReadSlice('\n')
 		if err != nil {
 			return 0, err
 		}
+
 		line = bytes.TrimRight(line, "\r\n")
 		if len(line) == 0 {
 			break
 		}
+
 		if value, ok := bytes.CutPrefix(line, []byte("Content-Length: ")); ok {
 			if size, err = strconv.Atoi(string(value)); err != nil {
 				return 0, fmt.Errorf("%w: Content-Length %.20q", errWrongResult, value)
 			}
 		}
 	}
+
 	if size < 0 || size > maxResponse {
 		return 0, fmt.Errorf("%w: no Content-Length up to %d", errWrongResult, maxResponse)
 	}
+
 	return size, nil
 }
 
@@ -206,6 +224,7 @@ func (h *server) batches(codes []*document) *workload {
 			sent[i] = codes[(worker*stride+i)%len(codes)]
 			body = fmt.Appendf(body, `{"id":%d,"credential":"%s"}`+"\n", i+1, sent[i].text)
 		}
+
 		return func() error { return h.postBatch(body, sent) }
 	})
 }
@@ -216,9 +235,11 @@ func (h *server) postBatch(body []byte, sent []*document) error {
 		return err
 	}
 	defer resp.Body.Close()
+
 	if resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("%w: status %s", errWrongResult, resp.Status)
 	}
+
 	lines := bufio.NewScanner(resp.Body)
 	lines.Buffer(make([]byte, 64<<10), maxResponse)
 	var prefix []byte
@@ -226,10 +247,12 @@ func (h *server) postBatch(body []byte, sent []*document) error {
 		if !lines.Scan() {
 			return fmt.Errorf("%w: %d responses to %d lines (%v)", errWrongResult, i, len(sent), lines.Err())
 		}
+
 		prefix = fmt.Appendf(prefix[:0], `{"line":%d,"id":%d,"verdict":%s`, i+1, i+1, startsValid)
 		if err := checkResponse(lines.Bytes(), prefix, d); err != nil {
 			return err
 		}
 	}
+
 	return errors.Join(require(!lines.Scan(), "more responses than lines"), lines.Err())
 }

@@ -30,16 +30,20 @@ func newKnownKeys(like []*signature) *knownKeys {
 		keys[i] = trusttest.NewKey()
 		public[i] = keys[i].Public()
 	}
+
 	for i, s := range like[:knownSignatures] {
 		sign := func(by int) *signature {
 			return newSignature(public[by], s.Message, must(keys[by].SignRaw(s.Message)))
 		}
+
 		k.one = append(k.one, sign(knownIssuers))
 		k.many = append(k.many, sign(i%knownIssuers))
 	}
+
 	k.tables.SetKeys(public)
 	for k.tables.BuildNext() {
 	}
+
 	return k
 }
 
@@ -49,6 +53,7 @@ func (k *knownKeys) batches() *workload {
 	for i, s := range k.one {
 		all[i/knownBatch] = append(all[i/knownBatch], s.Signed)
 	}
+
 	return newWorkload(cores(), knownBatch, func(worker int) func() error {
 		good := make([]bool, knownBatch)
 		return cycle(all, worker*stride, func(batch []sm2sig.Signed) error {
@@ -65,5 +70,6 @@ func (k *knownKeys) checkTables() error {
 		return fmt.Errorf("measuring known keys: %d of %d keys have tables, %d verifications had none",
 			s.Tables, s.Known, s.Missed)
 	}
+
 	return nil
 }

@@ -48,6 +48,7 @@ func (x *sealing) licences(mix Mix) (all []*document) {
 	for i := range common {
 		common[i] = newTemplate(i)
 	}
+
 	for i := range licences[mix] {
 		t := common[i%templates]
 		switch mix {
@@ -56,6 +57,7 @@ func (x *sealing) licences(mix Mix) (all []*document) {
 		case MixUnshared:
 			t = newTemplate(i)
 		}
+
 		resources := ofdtest.Files{
 			{Name: "Doc_0/Tpls/Tpl_0/Content.xml", Data: t.page}, {Name: "Doc_0/Res/font.ttf", Data: t.font},
 			{Name: "Doc_0/Res/back.png", Data: t.background}, {Name: "Doc_0/Res/photo.jpg", Data: noise(25<<10, 0xff)},
@@ -63,6 +65,7 @@ func (x *sealing) licences(mix Mix) (all []*document) {
 		serial := fmt.Sprintf("2026%04d", i)
 		all = append(all, x.seal(x.issuers[i%templates%issuers], serial, pageOfText(80, serial), resources))
 	}
+
 	return all
 }
 
@@ -73,5 +76,6 @@ func (r *VerifyReport) measureLicences(ctx context.Context, s *fixture, x *seali
 			return fmt.Errorf("measuring licences, %s: %w", mix, err)
 		}
 	}
+
 	return nil
 }

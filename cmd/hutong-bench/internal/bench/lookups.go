@@ -30,21 +30,25 @@ func (m *registryRun) lookUp(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, r.Close()) }()
+
 	check := func(want expectation) error { return expect(r, want) }
 	for _, p := range m.writer.pushes {
 		if err := check(p.expectation(0)); err != nil {
 			return err
 		}
 	}
+
 	present := m.writer.sample()
 	absent := make([]expectation, lookupSample)
 	for i := range absent {
 		absent[i].subject = revocation(m.writer.reserve(1)).Subject
+
 		// warms the caches, as in a serving node
 		if err := errors.Join(check(present[i]), check(absent[i])); err != nil {
 			return err
 		}
 	}
+
 	moved := present[0]
 	missing := absent[0]
 	unexpected := present[0]
@@ -54,9 +58,11 @@ func (m *registryRun) lookUp(ctx context.Context) (err error) {
 	if check(moved) == nil || check(missing) == nil || check(unexpected) == nil {
 		return fmt.Errorf("%w: the look-up check accepts a moved, missing or unexpected event", errWrongResult)
 	}
+
 	lookups := func(all []expectation) *workload {
 		return newWorkload(cores(), 1, func(worker int) func() error { return cycle(all, worker*7919, check) })
 	}
+
 	f := m.figures
 	hits := lookups(present)
 	misses := lookups(absent)
@@ -82,6 +88,7 @@ func openStopped(file string) (*consensus.Registry, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c := consensus.Config{
 		Dir:              cfg.DataDir,
 		NodeID:           cfg.Node,
@@ -96,6 +103,7 @@ func openStopped(file string) (*consensus.Registry, error) {
 	for _, m := range cfg.Cluster.Members {
 		c.Members = append(c.Members, consensus.Member{ID: m.ID, Address: m.Address})
 	}
+
 	return consensus.Open(c)
 }
 
@@ -103,20 +111,25 @@ func openStopped(file string) (*consensus.Registry, error) {
 func expect(r *consensus.Registry, want expectation) error {
 	tx := r.ReadTx()
 	defer tx.Close()
+
 	entries, err := tx.Events(sample.Code, "", statuslog.KindCredential, want.subject)
 	if err != nil {
 		return err
 	}
+
 	if want.authority == "" && len(entries) == 0 {
 		return nil
 	}
+
 	if want.authority == "" || len(entries) != 1 {
 		return fmt.Errorf("%w: %d events about a subject of authority %q", errWrongResult, len(entries), want.authority)
 	}
+
 	e := entries[0]
 	if e.Operator {
 		e.Ref.Index = 0
 	}
+
 	if e.Ref != want.ref ||
 		e.Authority != want.authority ||
 		e.Operator != want.operator ||
@@ -124,6 +137,7 @@ func expect(r *consensus.Registry, want expectation) error {
 		return fmt.Errorf("%w: found an event at %+v by %s, want %+v by %s",
 			errWrongResult, e.Ref, e.Authority, want.ref, want.authority)
 	}
+
 	return nil
 }
 
@@ -144,8 +158,10 @@ func (w *writer) sample() []expectation {
 		if !p.by.Operated {
 			total += uint64(p.events)
 		}
+
 		ends[i] = total
 	}
+
 	out := make([]expectation, lookupSample)
 	for i := range out {
 		n := rand.Uint64N(total)
@@ -153,5 +169,6 @@ func (w *writer) sample() []expectation {
 		p := w.pushes[at]
 		out[i] = p.expectation(n - (ends[at] - uint64(p.events)))
 	}
+
 	return out
 }

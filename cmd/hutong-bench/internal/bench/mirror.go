@@ -56,9 +56,11 @@ func Mirror(ctx context.Context, o MirrorOptions) (*MirrorReport, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if o.Duration < 100*time.Millisecond || o.Duration > time.Hour {
 		return nil, fmt.Errorf("--duration %s, want 100ms to 1h", o.Duration)
 	}
+
 	r := &MirrorReport{
 		Bench:     "mirror",
 		Lists:     o.Lists,
@@ -82,6 +84,7 @@ func Mirror(ctx context.Context, o MirrorOptions) (*MirrorReport, error) {
 		m.hutong = slices.Concat(group.enter(), o.Hutong)
 		r.CgroupMB = o.LimitMB
 	}
+
 	return r, withTempDir(func(dir string) error { return m.run(ctx, dir) })
 }
 
@@ -90,14 +93,17 @@ func (m *mirrorRun) run(ctx context.Context, dir string) (err error) {
 	if m.country, err = newCountry(dir, m.options); err != nil {
 		return err
 	}
+
 	m.wire = newMeter(m.node.API())
 	defer m.wire.Close()
 	defer func() {
 		if m.mirror != nil {
 			err = errors.Join(err, m.mirror.Stop())
 		}
+
 		err = errors.Join(err, m.stopHeads(), m.Close())
 	}()
+
 	for _, stage := range []struct {
 		name string
 		run  func(context.Context) error
@@ -111,6 +117,7 @@ func (m *mirrorRun) run(ctx context.Context, dir string) (err error) {
 			return fmt.Errorf("measuring %s: %w", stage.name, err)
 		}
 	}
+
 	m.judge()
 	return nil
 }
@@ -122,6 +129,7 @@ func (m *mirrorRun) startNode(ctx context.Context) (err error) {
 			return err
 		}
 	}
+
 	m.stopHeads = sample.Background(
 		func(ctx context.Context) error { return m.signHeads(ctx, m.interval) },
 		func() error { return nil },
@@ -129,10 +137,12 @@ func (m *mirrorRun) startNode(ctx context.Context) (err error) {
 	if m.NodeRSS, err = m.idleNode(ctx, m.interval); err != nil {
 		return err
 	}
+
 	m.node.Config.Records.Off = true // the mirror has no home and keeps none, so both do the same work for a verdict
 	if err := cmp.Or(m.node.Stop(), m.node.Configure(), m.node.Start()); err != nil {
 		return err
 	}
+
 	return nodetest.WaitReady(ctx, m.node)
 }
 
@@ -141,11 +151,13 @@ func (m *mirrorRun) download(ctx context.Context, start time.Time) (d Download, 
 	if err := m.awaitData(ctx, m.mirror); err != nil {
 		return d, err
 	}
+
 	d.Seconds = round(time.Since(start).Seconds(), 1)
 	d.Wire = m.wire.bytes.Swap(0)
 	if err := calm(ctx, m.mirror); err != nil {
 		return d, err
 	}
+
 	pid := m.mirror.Process().Pid
 	d.CPU = processorTime(pid).Seconds()
 	d.PeakRSS = mib(memoryOf(pid).peak)
@@ -167,6 +179,7 @@ func (m *mirrorRun) fetchLists(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+
 	m.ListsDownload, err = m.download(ctx, start)
 	return cmp.Or(err, m.mirror.Stop())
 }
@@ -179,6 +192,7 @@ func (m *mirrorRun) writeEvents(ctx context.Context) error {
 			return err
 		}
 	}
+
 	m.options.Progress("the node accepts them")
 	return cmp.Or(m.awaitData(ctx, m.node), calm(ctx, m.node))
 }
@@ -188,10 +202,12 @@ func (m *mirrorRun) fetchEvents(ctx context.Context) (err error) {
 	if err := m.mirror.Start(); err != nil {
 		return err
 	}
+
 	d := &m.EventsDownload
 	if *d, err = m.download(ctx, start); err != nil {
 		return err
 	}
+
 	events := float64(m.Events)
 	m.WirePerEvent = round(float64(d.Wire)/events, 1)
 	m.DiskPerEvent = round(float64(d.Disk-m.ListsDownload.Disk)/events, 1)
@@ -212,9 +228,11 @@ func (m *mirrorRun) load(ctx context.Context) error {
 			if m.Cold, err = m.rates(ctx, servers, m.all, 0); err == nil {
 				m.Busy, err = m.rates(ctx, servers, m.busy, m.options.Duration)
 			}
+
 			return err
 		})
 	})
+
 	m.MirrorRSS = mib(memoryOf(m.mirror.Process().Pid).peak)
 	m.options.Progress(fmt.Sprintf("per CPU second: node %.0f, mirror %.0f with at most %.0f MiB",
 		m.Busy.NodePerCPU, m.Busy.MirrorPerCPU, m.MirrorRSS))
@@ -230,6 +248,7 @@ func (m *mirrorRun) rates(ctx context.Context, servers [2]*server, codes []*docu
 			return func() error { return s.clients[worker].expectValid(codes[int(asked[i].Add(1))%len(codes)]) }
 		})
 	}
+
 	// until takes short turns, so that no connection is closed as idle.
 	until := func(verdicts int) (err error) {
 		for err == nil && min(asked[0].Load(), asked[1].Load()) < int64(verdicts) {
@@ -237,23 +256,29 @@ func (m *mirrorRun) rates(ctx context.Context, servers [2]*server, codes []*docu
 			if asked[1].Load() < asked[0].Load() {
 				behind = loads[1]
 			}
+
 			err = cmp.Or(behind.turn(200*time.Millisecond), ctx.Err())
 		}
+
 		return err
 	}
+
 	measure := func() error { return until(len(codes)) }
 	if d > 0 {
 		const passes = 3 // a key gets its table after 64 verifications
 		if err := until(passes * len(codes)); err != nil {
 			return Rates{}, err
 		}
+
 		measure = func() error { return alternate(ctx, d, loads[:]...) }
 	}
+
 	perCPU := func(n *localnet.Node, asked *atomic.Int64) func() float64 {
 		used := processorTimeSince([]int{n.Process().Pid})
 		before := asked.Load()
 		return func() float64 { return round(ratio(float64(asked.Load()-before), used().Seconds()), 0) }
 	}
+
 	node := perCPU(m.node, &asked[0])
 	mirror := perCPU(m.mirror, &asked[1])
 	err := measure()
@@ -269,17 +294,22 @@ func (m *mirrorRun) firstVerdicts(ctx context.Context) (err error) {
 			if err != nil {
 				return s, err
 			}
+
 			wall = append(wall, s.Seconds)
 			cpu = append(cpu, s.CPU)
 		}
+
 		return Start{median(wall), median(cpu)}, nil
 	}
+
 	if m.Restart, err = middle(func() (Start, error) { return restart(ctx, m.mirror, m.busy[0]) }); err != nil {
 		return err
 	}
+
 	m.Verify, err = middle(func() (Start, error) {
 		return m.verifyOffline(ctx, m.mirror.DataDir(), m.options.Hutong...)
 	})
+
 	m.FirstVerdict = max(m.Restart.Seconds, m.Verify.Seconds)
 	return err
 }

@@ -64,6 +64,7 @@ func newCountry(dir string, o MirrorOptions) (*country, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c := &country{Federation: f, node: f.Nodes()[0], own: f.Provinces[sample.Code], inbox: inbox}
 	c.addList(c.own, o.Anchors)
 	for _, code := range provincesExcept(sample.Code)[:o.Lists-1] {
@@ -73,9 +74,11 @@ func newCountry(dir string, o MirrorOptions) (*country, error) {
 		c.addList(p, o.Anchors)
 		c.others = append(c.others, p)
 	}
+
 	for _, codes := range [][]*document{c.all, c.busy} {
 		rand.Shuffle(len(codes), func(i, j int) { codes[i], codes[j] = codes[j], codes[i] })
 	}
+
 	f.NextNational(nil)
 	return c, os.Mkdir(inbox, 0o700)
 }
@@ -85,17 +88,21 @@ func (c *country) addList(p *trusttest.Province, anchors int) {
 	for i := len(p.Authorities); i < anchors; i++ {
 		p.AddAuthority(trusttest.Grant{ID: fmt.Sprintf("%s-%05d", p.Code, i), Types: []string{titleType}})
 	}
+
 	issue := func(a *trusttest.Authority) *document {
 		d := makeQR(a)
 		return &document{text: d.text, digest: d.digest}
 	}
+
 	for _, a := range p.Authorities {
 		c.all = append(c.all, issue(a))
 	}
+
 	p.Authorities = slices.Clone(p.Authorities[:min(anchors, busyIssuers)])
 	for _, a := range slices.Repeat(p.Authorities, busyCodes) {
 		c.busy = append(c.busy, issue(a))
 	}
+
 	p.NextList(nil).Anchors = nil
 }
 
@@ -104,11 +111,13 @@ func (c *country) addList(p *trusttest.Province, anchors int) {
 func (c *country) send(i int, first uint64, events int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	p := c.others[i]
 	for done := 0; done < events; done += smallBatch {
 		a := p.Authorities[len(p.Leaves)%len(p.Authorities)]
 		p.Append(now(), a.NextBatch(revocations(first+uint64(done), min(smallBatch, events-done))...))
 	}
+
 	b := filestest.NewBase(filestest.Province{
 		National: c.National(),
 		Head:     p.NextHead(now(), nil),
@@ -128,6 +137,7 @@ func (c *country) signHeads(ctx context.Context, interval time.Duration) (err er
 	for i := 0; err == nil && delay.Sleep(ctx, interval/time.Duration(len(c.others))) == nil; i++ {
 		err = c.signHead(i % len(c.others))
 	}
+
 	return err
 }
 
@@ -135,6 +145,7 @@ func (c *country) signHeads(ctx context.Context, interval time.Duration) (err er
 func (c *country) signHead(i int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.base.Provinces[i].Head = c.others[i].NextHead(now(), nil).Compact()
 	c.base.Number = c.base.Number + 1
 	c.base.Written = now()
@@ -147,6 +158,7 @@ func (c *country) signHead(i int) error {
 	write := func(m *delta.Manifest) error {
 		return os.WriteFile(filepath.Join(c.inbox, m.Name()), m.Marshal(), 0o600)
 	}
+
 	return cmp.Or(write(&change), write(&c.base))
 }
 
@@ -163,6 +175,7 @@ func (c *country) awaitData(ctx context.Context, n *localnet.Node) error {
 				return cmp.Or(err, fmt.Errorf("it lacks data of %s", p.Code))
 			}
 		}
+
 		return n.Ready(ctx)
 	}, n)
 }

@@ -45,6 +45,7 @@ func newMeter(address string) *meter {
 			},
 		},
 	})
+
 	return m
 }
 
@@ -71,11 +72,13 @@ func (m *mirrorRun) revoke(ctx context.Context) error {
 			return err
 		}
 	}
+
 	for range samples {
 		if err := m.revokeOne(ctx, &busy); err != nil {
 			return err
 		}
 	}
+
 	m.Revocation, _ = quiet.percentiles(time.Millisecond, 1)
 	m.RevocationBusy, _ = busy.percentiles(time.Millisecond, 1)
 	m.RevocationMax = round(milliseconds(max(slices.Max(quiet), slices.Max(busy))), 1)
@@ -89,10 +92,12 @@ func (m *mirrorRun) revokeOne(ctx context.Context, took *latencies) error {
 	if err != nil {
 		return err
 	}
+
 	_, err = pushBatch(ctx, m.node.Client, a, a.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked)))
 	if err != nil {
 		return err
 	}
+
 	return took.time(func() error { return awaitVerdict(ctx, m.mirror, text, expectRevoked) })
 }
 
@@ -104,18 +109,22 @@ func (m *mirrorRun) idle(ctx context.Context) (err error) {
 		err := delay.Sleep(ctx, m.interval)
 		return round(100*used().Seconds()/time.Since(start).Seconds(), 2), err
 	}
+
 	m.wire.bytes.Store(0)
 	if m.IdleAlone, err = percent(ctx); err != nil {
 		return err
 	}
+
 	m.IdleBytes = round(float64(m.wire.bytes.Load())/m.interval.Seconds(), 0)
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
+
 	group, ctx := errgroup.WithContext(ctx)
 	var deltas atomic.Int64
 	for range m.Followers {
 		group.Go(func() error { return follow(ctx, m.node.URL(), &deltas) })
 	}
+
 	m.IdleFollowed, err = percent(ctx)
 	stop()
 	m.IdleDeltas = round(float64(deltas.Load())/float64(m.Followers), 1)
@@ -127,20 +136,24 @@ func (m *mirrorRun) idle(ctx context.Context) (err error) {
 func follow(ctx context.Context, upstream string, deltas *atomic.Int64) error {
 	client := &http.Client{Transport: new(http.Transport)}
 	defer client.CloseIdleConnections()
+
 	source := files.HTTP(upstream, client, "")
 	var at *delta.Pointer
 	raw, err := source.Fetch(ctx, delta.PointerName)
 	if err == nil {
 		at, err = delta.ReadPointer(raw)
 	}
+
 	for err == nil || (errors.Is(err, files.ErrMissing) && at != nil) {
 		if _, err = source.Fetch(ctx, delta.DeltaName(at.Series, at.Base+1)); err == nil {
 			at.Base++
 			deltas.Add(1)
 		}
 	}
+
 	if ctx.Err() != nil {
 		return nil
 	}
+
 	return err
 }

@@ -78,6 +78,7 @@ func ratio(a, b float64) float64 {
 	if b == 0 {
 		return 0
 	}
+
 	return a / b
 }
 
@@ -86,12 +87,15 @@ func (r *MirrorReport) judge() {
 	aim := func(name string, value float64, aim string, met bool) {
 		r.Aims = append(r.Aims, MirrorAim{name, round(value, 4), aim, met})
 	}
+
 	atMost := func(name string, value, limit float64) {
 		aim(name, value, fmt.Sprint("≤ ", limit), value > 0 && value <= limit) // 0 was not measured
 	}
+
 	if r.CgroupMB > 0 { // a mirror that the kernel kills fails the run
 		atMost("mirror_rss_in_cgroup_mb", round(r.MirrorRSS*(1<<20)/1e6, 0), 512)
 	}
+
 	cold := ratio(r.Cold.MirrorPerCPU, r.Cold.NodePerCPU)
 	busy := ratio(r.Busy.MirrorPerCPU, r.Busy.NodePerCPU)
 	aim("cold_rate_over_node", cold, "≥ 0.9", cold >= 0.9)
@@ -107,10 +111,12 @@ func (r *MirrorReport) Print(w io.Writer) {
 	line := func(what, format string, values ...any) {
 		fmt.Fprintf(w, "%-34s %s\n", what, fmt.Sprintf(format, values...))
 	}
+
 	start := func(what string, s Start) { line(what, "%.2f s, CPU %.2f s", s.Seconds, s.CPU) }
 	download := func(what string, d Download) {
 		line(what, "%.1f MiB, %.1f s, CPU %.1f s", mib(d.Wire), d.Seconds, d.CPU)
 	}
+
 	line("memory of an idle node", "%.0f MiB", r.NodeRSS)
 	line("peak memory of the mirror", "%.0f MiB", r.MirrorRSS)
 	start("first verdict, mirror", r.Restart)
@@ -129,6 +135,7 @@ func (r *MirrorReport) Print(w io.Writer) {
 	for _, a := range r.Aims {
 		line(a.Name, "%-8g aim %s: %s", a.Value, a.Aim, map[bool]string{true: "met", false: "MISSED"}[a.Met])
 	}
+
 	for _, note := range r.Notes {
 		fmt.Fprintln(w, "Measured", note)
 	}

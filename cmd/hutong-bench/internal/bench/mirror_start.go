@@ -27,6 +27,7 @@ func (c *country) idleNode(ctx context.Context, interval time.Duration) (float64
 	if err := c.node.Start(); err != nil {
 		return 0, err
 	}
+
 	err := localnet.Retry(
 		ctx,
 		"the node to take the national lists",
@@ -37,6 +38,7 @@ func (c *country) idleNode(ctx context.Context, interval time.Duration) (float64
 					return err
 				}
 			}
+
 			return nil
 		},
 		c.node,
@@ -44,15 +46,19 @@ func (c *country) idleNode(ctx context.Context, interval time.Duration) (float64
 	if err != nil {
 		return 0, err
 	}
+
 	if _, err := c.node.Client.PublishList(ctx, c.own.Lists[0].Raw); err != nil {
 		return 0, err
 	}
+
 	if err := c.awaitData(ctx, c.node); err != nil {
 		return 0, err
 	}
+
 	if _, err := restart(ctx, c.node, c.busy[0]); err != nil {
 		return 0, err
 	}
+
 	err = cmp.Or(
 		localnet.Retry(ctx, "the node to be ready", syncWithin, c.node.Ready, c.node),
 		delay.Sleep(ctx, interval/3),
@@ -75,18 +81,22 @@ func restart(ctx context.Context, n *localnet.Node, d *document) (Start, error) 
 	if err := n.Stop(); err != nil {
 		return Start{}, err
 	}
+
 	start := time.Now()
 	if err := n.Start(); err != nil {
 		return Start{}, err
 	}
+
 	err := localnet.Retry(ctx, "a verdict of "+n.Name, syncWithin, func(context.Context) error {
 		conn, err := net.Dial("tcp", n.API())
 		if err != nil {
 			return err
 		}
 		defer conn.Close()
+
 		return (&plainClient{conn: conn, reader: bufio.NewReader(conn)}).expectValid(d)
 	}, n)
+
 	return startOf(time.Since(start), processorTime(n.Process().Pid)), err
 }
 
@@ -97,6 +107,7 @@ func awaitVerdict(ctx context.Context, n *localnet.Node, text string, check func
 		if err != nil {
 			return err
 		}
+
 		return check(v)
 	}, n)
 }
@@ -109,5 +120,6 @@ func (c *country) verifyOffline(ctx context.Context, registry string, hutong ...
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return Start{}, cmp.Or(ctx.Err(), fmt.Errorf("%w: %.400s", err, out))
 	}
+
 	return startOf(time.Since(start), cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()), nil
 }

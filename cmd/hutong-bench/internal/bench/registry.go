@@ -95,6 +95,7 @@ func Registry(ctx context.Context, o RegistryOptions) (*RegistryReport, error) {
 	if err := inRange("events", 1000, MaxEvents, o.Events); err != nil {
 		return nil, err
 	}
+
 	o.Progress(fmt.Sprintf(
 		"%d nodes, %d events in batches of %d and %d by %d authorities, then single events by %d writers, on %d cores",
 		clusterNodes, o.Events, statuslog.MaxEvents, smallBatch, bulkSenders, manyWriters, cores(),
@@ -119,8 +120,10 @@ func Registry(ctx context.Context, o RegistryOptions) (*RegistryReport, error) {
 				return fmt.Errorf("measuring %s: %w", stage.name, err)
 			}
 		}
+
 		return nil
 	})
+
 	return &RegistryReport{
 		Bench:   "registry",
 		Figures: f,
@@ -149,6 +152,7 @@ func (m *registryRun) throughput(
 	if err != nil {
 		return 0, err
 	}
+
 	return rate, m.waitReplicated(ctx)
 }
 
@@ -158,17 +162,21 @@ func (m *registryRun) writeBulk(ctx context.Context) (err error) {
 	n := m.options.Events
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	go func() {
 		for delay.Sleep(ctx, 5*time.Second) == nil {
 			m.options.Progress(fmt.Sprintf("bulk, %d of %d events written", m.writer.events.Load(), n))
 		}
 	}()
+
 	if f.Bulk, err = m.throughput(ctx, m.signers[:bulkSenders], n-n/2, statuslog.MaxEvents); err != nil {
 		return err
 	}
+
 	if f.SmallBulk, err = m.throughput(ctx, m.signers[:bulkSenders], n/2, smallBatch); err != nil {
 		return err
 	}
+
 	dir := m.own.Nodes[0].DataDir()
 	all, err := diskBytes(dir)
 	state, stateErr := diskBytes(filepath.Join(dir, "state"))
@@ -182,8 +190,10 @@ func (m *registryRun) waitCompactions(ctx context.Context) error {
 	if m.options.Events < compactsFrom {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, quietWithin)
 	defer cancel()
+
 	start := time.Now()
 	changed := start
 	var last []float64
@@ -193,11 +203,13 @@ func (m *registryRun) waitCompactions(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+
 		if !slices.Equal(debt, last) {
 			last = debt
 			changed = time.Now()
 		}
 	}
+
 	m.figures.Compactions = round(changed.Sub(start).Seconds(), 1)
 	return nil
 }
@@ -209,12 +221,14 @@ func (m *registryRun) writeAlone(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	file, err := os.OpenFile(filepath.Join(leader.DataDir(), "baseline"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
 		return err
 	}
 	defer os.Remove(file.Name())
 	defer file.Close()
+
 	block := make([]byte, 4096)
 	pairs := min(300, m.options.Events/30)
 	operated := m.writer.plan([]*trusttest.Authority{m.operated}, pairs, 1)
@@ -232,6 +246,7 @@ func (m *registryRun) writeAlone(ctx context.Context) error {
 			return err
 		}
 	}
+
 	f := m.figures
 	f.FsyncP50, f.FsyncP99 = fsync.percentiles(time.Microsecond, 0)
 	f.CommitP50, f.CommitP99 = byOperator.percentiles(time.Microsecond, 0)
@@ -247,6 +262,7 @@ func (m *registryRun) writeSingles(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+
 	f.AuthoritySingles, err = m.throughput(ctx, m.signers, total, 1)
 	f.Events = int(m.writer.events.Load())
 	f.Leaves = int(m.writer.leaves())
@@ -261,25 +277,31 @@ func (m *registryRun) restart(ctx context.Context) error {
 		f.RSS = max(f.RSS, mib(usage.resident))
 		f.PeakRSS = max(f.PeakRSS, mib(usage.peak))
 	}
+
 	leader, err := m.own.WaitLeader(ctx)
 	if err != nil {
 		return err
 	}
+
 	n := m.own.Nodes[(slices.Index(m.own.Nodes, leader)+1)%clusterNodes]
 	var took latencies
 	for range restarts {
 		if err := n.Stop(); err != nil {
 			return err
 		}
+
 		start := time.Now()
 		if err := n.Start(); err != nil {
 			return err
 		}
+
 		if err := localnet.Retry(ctx, "the restarted node", localnet.Timeout, n.Ready, m.own.Nodes...); err != nil {
 			return err
 		}
+
 		took = append(took, time.Since(start))
 	}
+
 	f.Restart, _ = took.percentiles(time.Second, 3)
 	return m.Close()
 }
@@ -291,18 +313,21 @@ func (m *registryRun) snapshot(context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
+
 	f := &m.figures.SnapshotFigures
 	before := ownMemory().resident
 	start := time.Now()
 	if err := s.Sync(); err != nil {
 		return err
 	}
+
 	f.Take = time.Since(start).Seconds()
 	start = time.Now()
 	c, err := s.Checkpoint()
 	if err != nil {
 		return err
 	}
+
 	_, err = c.WriteTo(io.Discard)
 	f.Send = time.Since(start).Seconds()
 	f.SentBytes = c.Header().Size
@@ -318,6 +343,7 @@ func (r *RegistryReport) Print(w io.Writer) {
 	latency := func(what string, p50, p99, over50, over99 float64) {
 		fmt.Fprintf(w, "%-43s %9.0f %9.0f %7.1f %8.1f\n", what, p50, p99, over50, over99)
 	}
+
 	latency("fsync of a 4 KiB append (baseline, ×)", f.FsyncP50, f.FsyncP99, 1, 1)
 	latency("one event, one writer, operator signs", f.CommitP50, f.CommitP99, q.CommitP50, q.CommitP99)
 	latency(

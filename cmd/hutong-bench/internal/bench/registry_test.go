@@ -24,6 +24,7 @@ func signers(n int) []*trusttest.Authority {
 	for _, g := range grants("issuer-", n) {
 		p.AddAuthority(g)
 	}
+
 	return p.Authorities
 }
 
@@ -36,6 +37,7 @@ func TestPlanNumbersEachSignersBatches(t *testing.T) {
 			t.Errorf("plan(%+v) made %d batches, want %d", c, len(all), c.batches)
 			continue
 		}
+
 		numbers := map[*trusttest.Authority]uint64{}
 		next := uint64(0)
 		for _, p := range all {
@@ -43,8 +45,10 @@ func TestPlanNumbersEachSignersBatches(t *testing.T) {
 			if p.number != numbers[p.by] || p.first != next {
 				t.Errorf("plan(%+v): batch %d begins at %d, want %d and %d", c, p.number, p.first, numbers[p.by], next)
 			}
+
 			next += uint64(p.events)
 		}
+
 		if next != uint64(c.total) || (c.batches > 0 && all[c.batches-1].events != c.last) {
 			t.Errorf("plan(%+v) holds %d events", c, next)
 		}
@@ -60,17 +64,20 @@ func TestSignedPushesAreReadableBatches(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if !s.Verify(by[0].StatusKey.Public()) ||
 			s.Number != p.number ||
 			s.Digest != p.digest ||
 			len(s.Events) != p.events {
 			t.Errorf("batch %d reads as %+v", p.number, s.Batch)
 		}
+
 		for i, e := range s.Events {
 			if seen[e.Subject] || e.Subject != p.expectation(uint64(i)).subject {
 				t.Errorf("event %d of batch %d has a subject that is duplicated or is not the expected one",
 					i, p.number)
 			}
+
 			seen[e.Subject] = true
 		}
 	}
@@ -94,6 +101,7 @@ func TestReceiptsAreChecked(t *testing.T) {
 	if err := p.check(good); err != nil {
 		t.Errorf("check(the batch's receipt) = %v, want nil", err)
 	}
+
 	for name, change := range map[string]func(*api.Receipt){
 		"province":  func(r *api.Receipt) { r.Province = "330000" },
 		"authority": func(r *api.Receipt) { r.Authority = "B" },
@@ -115,6 +123,7 @@ func TestRetryable(t *testing.T) {
 			t.Errorf("retryable(status %d) = %v, want %v", status, got, want)
 		}
 	}
+
 	if retryable(nil) || retryable(os.ErrClosed) {
 		t.Error("an error that is not a problem response is retryable")
 	}
@@ -135,15 +144,18 @@ func TestSamplePositions(t *testing.T) {
 			where[e.Subject] = statuslog.EventRef{Position: p.position, Index: uint32(j)}
 		}
 	}
+
 	for _, e := range w.sample() {
 		want, known := where[e.subject]
 		if !known || e.ref != want {
 			t.Fatalf("the sample has %+v, want %+v", e.ref, want)
 		}
 	}
+
 	if got := w.leaves(); got != 5 {
 		t.Errorf("leaves = %d, want 5: two single events share one", got)
 	}
+
 	if got := w.events.Load(); got != 13 {
 		t.Errorf("events = %d, want 13", got)
 	}
@@ -156,13 +168,16 @@ func TestDiskBytes(t *testing.T) {
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 			t.Fatal(err)
 		}
+
 		if err := os.WriteFile(path, make([]byte, size), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	if got, err := diskBytes(dir); err != nil || got != 100 {
 		t.Errorf("diskBytes = %d, %v, want 100", got, err)
 	}
+
 	if _, err := diskBytes(filepath.Join(dir, "none")); err == nil {
 		t.Error("diskBytes of a missing directory = nil error")
 	}

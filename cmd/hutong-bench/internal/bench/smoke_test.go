@@ -25,6 +25,7 @@ func TestFederationOfTwo(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	f := report.Figures
 	q := report.Ratios
 	for name, value := range map[string]float64{
@@ -44,17 +45,21 @@ func TestFederationOfTwo(t *testing.T) {
 			t.Errorf("%s = %v, want it measured", name, value)
 		}
 	}
+
 	if q.Wire < 1 {
 		t.Errorf("wire_over_encoded = %v, want at least 1: every leaf went to the other province", q.Wire)
 	}
+
 	encoded, err := json.Marshal(report)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var read struct{ Figures, Ratios map[string]float64 }
 	if err := json.Unmarshal(encoded, &read); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, name := range []string{
 		"everywhere_p99_ms_idle",
 		"everywhere_p99_ms_loaded",
@@ -67,11 +72,13 @@ func TestFederationOfTwo(t *testing.T) {
 			t.Errorf("the JSON object has no figures.%s", name)
 		}
 	}
+
 	for _, name := range []string{"wire_over_encoded", "catchup_over_local", "catchup_singles_over_local"} {
 		if _, ok := read.Ratios[name]; !ok {
 			t.Errorf("the JSON object has no ratios.%s", name)
 		}
 	}
+
 	var printed bytes.Buffer
 	report.Print(&printed)
 	for line := range strings.Lines(printed.String()) {
@@ -91,6 +98,7 @@ func TestOverloadOfTwo(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	f := report.Figures
 	if min(f.Accepted, f.Max, f.BatchMax, f.Receipt) <= 0 || f.Receipt > max(f.Max, f.BatchMax) {
 		t.Errorf("figures = %+v, want them measured, and no receipt before its request", f)
@@ -104,23 +112,28 @@ func TestClusterAcceptsReplicatedAttacks(t *testing.T) {
 		if err != nil {
 			return err
 		}
+
 		for _, kind := range hostileKinds {
 			if !kind.replicated {
 				continue
 			}
+
 			if got, err := kind.build(h).send(ctx); err != nil || !strings.HasPrefix(got, "accepted") {
 				t.Errorf("sending %s = %q, %v, want accepted", kind.name, got, err)
 			}
 		}
+
 		for thousands, want := range map[int]string{hostilePaths: "drawn", 1000: "too-costly"} {
 			if got, err := showing(thousands)(h).send(ctx); err != nil || !strings.HasPrefix(got, want) {
 				t.Errorf("showing %d thousand paths = %q, %v, want %s", thousands, got, err, want)
 			}
 		}
+
 		waits, err := h.waitsDuring(ctx, func() error { return h.waitApplied(ctx) })
 		if waits.Revocation <= 0 {
 			t.Errorf("waitsDuring() = %+v, want a measured revocation", waits)
 		}
+
 		return err
 	}, followInbox)
 	if err != nil {
@@ -134,6 +147,7 @@ func TestVerify(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for name, got := range map[string]float64{
 		"raw":                 r.Figures.Raw,
 		"signature":           r.Figures.Signature,
@@ -152,19 +166,23 @@ func TestVerify(t *testing.T) {
 			t.Errorf("%s = %v, want above 0", name, got)
 		}
 	}
+
 	if r.Figures.HTTPP99 < r.Figures.HTTPP50 || r.Figures.InProcessP99 < r.Figures.InProcessP50 {
 		t.Errorf("a 99th percentile lies below the median: %+v", r.Figures)
 	}
+
 	for _, format := range Formats {
 		f := r.Figures.Formats[format]
 		if f.Raw <= 0 || f.Verdict <= 0 || f.Bytes == 0 || r.Ratios.VerdictOverRaw[format] <= 0 {
 			t.Errorf("%s: %+v, ratio %v", format, f, r.Ratios.VerdictOverRaw[format])
 		}
 	}
+
 	raw, err := strictjson.Marshal(r)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, want := range []string{
 		`"bench":"verify"`,
 		`"figures":{`,
@@ -182,6 +200,7 @@ func TestVerify(t *testing.T) {
 			t.Errorf("JSON %s does not hold %s", raw, want)
 		}
 	}
+
 	var table bytes.Buffer
 	r.Print(&table)
 	for line := range strings.Lines(table.String()) {
@@ -189,22 +208,26 @@ func TestVerify(t *testing.T) {
 			t.Errorf("a line of the table has %d characters, want at most 80: %q", n, line)
 		}
 	}
+
 	t.Logf("\n%s", table.String())
 }
 
 // TestLicences runs a short measurement with few licences.
 func TestLicences(t *testing.T) {
 	defer func(all map[Mix]int) { licences = all }(licences)
+
 	licences = map[Mix]int{MixShared: 4 * templates, MixOwnFont: 4 * templates, MixUnshared: 4 * templates}
 	r, err := Verify(t.Context(), 60*time.Millisecond, "ofd")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, mix := range mixes {
 		if f := r.Figures.Licences[mix]; f.Raw <= 0 || f.Verdict <= 0 || *r.Ratios.of(mix) <= 0 {
 			t.Errorf("%s: %+v, ratio %v, want all above 0", mix, f, *r.Ratios.of(mix))
 		}
 	}
+
 	if raw, err := strictjson.Marshal(r); err != nil || !strings.Contains(string(raw), `"ofd_shared_over_raw":`) {
 		t.Errorf("JSON %s, %v, want ofd_shared_over_raw", raw, err)
 	}

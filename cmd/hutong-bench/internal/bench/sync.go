@@ -91,11 +91,13 @@ func Sync(ctx context.Context, o SyncOptions) (_ *SyncReport, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	db, err := servers.StartPostgreSQL(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
+
 	configure := func(cfg *config.Config) {
 		cfg.Cluster.RaftHeartbeat = config.Duration(time.Second)
 		cfg.Federation.Exchange = config.Duration(10 * time.Second)
@@ -103,6 +105,7 @@ func Sync(ctx context.Context, o SyncOptions) (_ *SyncReport, err error) {
 		cfg.Log.Level = "warn"
 		cfg.API.Rate = config.Rate{PerSecond: 200, Burst: 400}
 	}
+
 	home := nodetest.ClusterPlan{
 		Province:    sample.Code,
 		Nodes:       clusterNodes,
@@ -130,6 +133,7 @@ func Sync(ctx context.Context, o SyncOptions) (_ *SyncReport, err error) {
 				return err
 			}
 		}
+
 		return nil
 	})
 }
@@ -155,10 +159,12 @@ func (s *syncRun) insert(ctx context.Context, from, to int, word string) error {
 		for ; from < to && len(ids) < 20_000; from++ {
 			ids = append(ids, s.id(from))
 		}
+
 		if _, err := s.db.DB.ExecContext(ctx, statement, strings.Join(ids, ","), word); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -194,11 +200,13 @@ func (s *syncRun) firstLoad(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	s.Progress("the first load")
 	start := time.Now()
 	if output, err := s.command(ctx, "--once").CombinedOutput(); err != nil {
 		return fmt.Errorf("the first load: %w\n%s", err, output)
 	}
+
 	took := time.Since(start)
 	for page := (api.OwnBatches{More: true}); page.More; {
 		after := page.Next
@@ -208,10 +216,12 @@ func (s *syncRun) firstLoad(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+
 		for i := range page.Batches {
 			s.f.Statuses += len(must(page.Batches[i].Entries()))
 		}
 	}
+
 	s.f.PerSecond = float64(s.f.Statuses) / took.Seconds()
 	s.Progress(fmt.Sprintf("%d statuses in %.1f s", s.f.Statuses, took.Seconds()))
 	return require(s.f.Statuses == s.Rows, fmt.Sprintf("the log has %d events, want %d", s.f.Statuses, s.Rows))
@@ -224,6 +234,7 @@ func (s *syncRun) serve(ctx context.Context, use func(pid int) error) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
+
 	lines := bufio.NewScanner(stderr)
 	last := ""
 	ready := false
@@ -231,10 +242,12 @@ func (s *syncRun) serve(ctx context.Context, use func(pid int) error) error {
 		last = lines.Text()
 		ready = strings.Contains(last, "following the source")
 	}
+
 	err := require(ready, "the connector has ended: "+last)
 	if ready {
 		err = use(cmd.Process.Pid)
 	}
+
 	_ = cmd.Process.Signal(syscall.SIGTERM) // it may have ended
 	_, _ = io.Copy(io.Discard, stderr)
 	return errors.Join(err, cmd.Wait())
@@ -245,6 +258,7 @@ func (s *syncRun) follow(ctx context.Context) error {
 	if err := s.insert(ctx, s.Rows, s.Rows+s.Samples, "正常"); err != nil {
 		return err
 	}
+
 	await := func(code string, want verdict.Result) error {
 		ctx, cancel := context.WithTimeout(ctx, syncWithin)
 		defer cancel()
@@ -253,16 +267,19 @@ func (s *syncRun) follow(ctx context.Context) error {
 			return err == nil && v.Result == want, err
 		})
 	}
+
 	return s.serve(ctx, func(int) error {
 		var times []float64
 		for n := s.Rows; n < s.Rows+s.Samples; n++ {
 			claims := s.office.Claims()
 			claims.Handle = s.SubjectKeys[sample.Code].Handle(s.id(n))
 			code := s.office.Encode(claims)
+
 			// at any time between two polls
 			if err := cmp.Or(await(code, verdict.Valid), delay.Sleep(ctx, rand.N(time.Second))); err != nil {
 				return err
 			}
+
 			start := time.Now()
 			err := s.db.Exec(
 				ctx,
@@ -271,11 +288,14 @@ func (s *syncRun) follow(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
+
 			if err := await(code, verdict.Invalid); err != nil {
 				return err
 			}
+
 			times = append(times, milliseconds(time.Since(start)))
 		}
+
 		s.f.Everywhere = median(times)
 		s.f.Slowest = slices.Max(times)
 		return nil
@@ -292,6 +312,7 @@ func (s *syncRun) compare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	for _, stage := range []string{"a comparison with new rows", "a comparison without"} {
 		s.Progress(stage)
 		start := time.Now()
@@ -305,5 +326,6 @@ func (s *syncRun) compare(ctx context.Context) error {
 			return err
 		}
 	}
+
 	return nil
 }

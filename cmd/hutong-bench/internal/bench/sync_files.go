@@ -28,8 +28,10 @@ func (s *syncRun) files(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+
 		fmt.Fprintf(&table, "%s,valid\n", path)
 	}
+
 	cmd := s.connector(ctx, "files", "-", "--whole")
 	start := time.Now()
 	cmd.Stdin = strings.NewReader(table.String())
@@ -37,6 +39,7 @@ func (s *syncRun) files(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("loading the files: %w\n%s", err, output)
 	}
+
 	s.f.FilesPerSecond = float64(s.Files) / time.Since(start).Seconds()
 	s.f.FileCPU = milliseconds(cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()) / float64(s.Files)
 	return require(

@@ -44,15 +44,19 @@ func newSyntheticLog(ctx context.Context, s *fixture, dir string, events int) (g
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
+
 	if g.store, err = openStore(dir); err != nil {
 		return nil, err
 	}
+
 	if err := errors.Join(g.generate(ctx), g.store.Close()); err != nil {
 		return nil, err
 	}
+
 	if g.store, err = openStore(dir); err != nil { // reopen, because the store sizes its cache when it opens
 		return nil, err
 	}
+
 	g.view, err = g.store.View()
 	return g, err
 }
@@ -69,10 +73,12 @@ func (g *syntheticLog) ask() (took latencies, err error) {
 		if err != nil {
 			return nil, err
 		}
+
 		if at := g.place(rank); len(entries) != 1 || entries[0].Ref != at {
 			return nil, fmt.Errorf("%w: %d events, want one at %+v", errWrongResult, len(entries), at)
 		}
 	}
+
 	return took, nil
 }
 
@@ -80,10 +86,12 @@ func (g *syntheticLog) ask() (took latencies, err error) {
 func (g *syntheticLog) verify(d *document) error {
 	tx := g.Registry.ReadTx()
 	defer tx.Close()
+
 	v := verdict.Judge(tx.View, syntheticTx{tx, g}, must(qrcode.Decode(d.text)), verdict.Input{Now: now()})
 	if revoked := g.revoked[d]; v.Has(verdict.CredentialRevoked) != revoked || (v.Result == verdict.Valid) == revoked {
 		return fmt.Errorf("%w: %s %v, want revoked = %v", errWrongResult, v.Result, v.Reasons, revoked)
 	}
+
 	return nil
 }
 
@@ -103,5 +111,6 @@ func (r syntheticTx) Events(
 	if kind != statuslog.KindCredential && kind != statuslog.KindDispute {
 		return r.ReadTx.Events(p, authority, kind, s)
 	}
+
 	return state.Events(r.log.view, &r.log.province, authority, kind, s)
 }

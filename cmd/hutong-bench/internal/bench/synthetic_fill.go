@@ -47,6 +47,7 @@ func (g *syntheticLog) subject(rank uint64) (s trust.Subject) {
 	for at := 8; at < len(s); at += 8 {
 		binary.BigEndian.PutUint64(s[at:], random.Uint64())
 	}
+
 	return s
 }
 
@@ -56,6 +57,7 @@ func (g *syntheticLog) generate(ctx context.Context) error {
 	for position := range g.leaves {
 		g.positions[g.rank(position, 0)] = uint32(position)
 	}
+
 	var group errgroup.Group
 	tables := func(name string, fill func(from, to uint64, put func(key, value []byte))) {
 		group.Go(func() (err error) {
@@ -64,9 +66,11 @@ func (g *syntheticLog) generate(ctx context.Context) error {
 					fill(from, min(from+tableLeaves, g.leaves), put)
 				}))
 			}
+
 			return err
 		})
 	}
+
 	tree := statuslog.NewTree()
 	b := g.store.NewBulkBatch()
 	add := func(s *statuslog.SignedBatch, put func(key, value []byte)) {
@@ -77,17 +81,20 @@ func (g *syntheticLog) generate(ctx context.Context) error {
 		b.Set(store.LeafMetadataKey(sample.Code, leaf.Position), state.StoredLeafMetadata(s, leaf.Position, true))
 		tree.Append(raw)
 	}
+
 	batch := g.batches()
 	tables("leaves-", func(from, to uint64, put func(key, value []byte)) {
 		for position := from; position < to; position++ {
 			add(batch(position), put)
 		}
 	})
+
 	tables("events-", g.putKeys)
 	if err := group.Wait(); err != nil {
 		b.Drop()
 		return err
 	}
+
 	var events []statuslog.Event
 	for i := 0; i < len(g.good); i += revokedEvery { // all are of the first issuer
 		e := statuslog.Event{Kind: statuslog.KindCredential, Status: statuslog.StatusRevoked, Effective: now()}
@@ -99,6 +106,7 @@ func (g *syntheticLog) generate(ctx context.Context) error {
 		)
 		events = append(events, e)
 	}
+
 	add(g.sign(0, events), b.Set)
 	g.province.Log = registry.LogInfo{Size: tree.Size(), End: tree.Size(), Root: tree.Root()}
 	return b.Commit()
@@ -133,10 +141,12 @@ func (g *syntheticLog) batches() func(position uint64) *statuslog.SignedBatch {
 			Effective: now(),
 		}
 	}
+
 	var patterns [selfSigners]*statuslog.SignedBatch
 	for i := range patterns {
 		patterns[i] = g.sign(i, events)
 	}
+
 	return func(position uint64) *statuslog.SignedBatch {
 		s := patterns[position%selfSigners]
 		for i := range s.Events {
@@ -145,6 +155,7 @@ func (g *syntheticLog) batches() func(position uint64) *statuslog.SignedBatch {
 			subject := g.subject(g.rank(position, i))
 			copy(s.Raw[from+subjectAt:], subject[:])
 		}
+
 		return s
 	}
 }

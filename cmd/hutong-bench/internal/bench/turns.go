@@ -25,6 +25,7 @@ func require(ok bool, message string) error {
 	if !ok {
 		return fmt.Errorf("%w: %s", errWrongResult, message)
 	}
+
 	return nil
 }
 
@@ -47,6 +48,7 @@ func newWorkload(workers, pieces int, newCall func(worker int) func() error) *wo
 	for i := range workers {
 		l.workers = append(l.workers, &worker{call: newCall(i)})
 	}
+
 	return l
 }
 
@@ -77,13 +79,16 @@ func (l *workload) turn(d time.Duration) error {
 			if err := w.call(); err != nil {
 				return err
 			}
+
 			now := time.Since(start)
 			w.took = append(w.took, now-last)
 			last = now
 		}
+
 		calls.Add(int64(len(w.took) - before))
 		return nil
 	})
+
 	l.rates = append(l.rates, float64(calls.Load())*float64(l.pieces)/time.Since(start).Seconds())
 	return err
 }
@@ -94,11 +99,13 @@ func alternate(ctx context.Context, d time.Duration, all ...*workload) error {
 		if err := cmp.Or(l.turn(d/turnsEach), ctx.Err()); err != nil {
 			return err
 		}
+
 		l.rates = nil
 		for _, w := range l.workers {
 			w.took = w.took[:0]
 		}
 	}
+
 	for round := range turnsEach {
 		for i := range all {
 			if err := cmp.Or(all[(round+i)%len(all)].turn(d/turnsEach), ctx.Err()); err != nil {
@@ -106,6 +113,7 @@ func alternate(ctx context.Context, d time.Duration, all ...*workload) error {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -118,6 +126,7 @@ func (l *workload) over(base *workload) float64 {
 	for i := range ratios {
 		ratios[i] = l.rates[i] / base.rates[i]
 	}
+
 	return round(median(ratios), 3)
 }
 
@@ -126,6 +135,7 @@ func (l *workload) latencies() (all latencies) {
 	for _, w := range l.workers {
 		all = append(all, w.took...)
 	}
+
 	return all
 }
 
@@ -144,6 +154,7 @@ func (l latencies) percentiles(unit time.Duration, decimals int) (p50, p99 float
 	if len(l) == 0 {
 		return 0, 0
 	}
+
 	slices.Sort(l)
 	at := func(i int) float64 { return round(float64(l[i])/float64(unit), decimals) }
 	return at((len(l) - 1) / 2), at((99*len(l)+99)/100 - 1)
@@ -155,6 +166,7 @@ func median(values []float64) float64 {
 	if n == 0 {
 		return 0
 	}
+
 	return (sorted[(n-1)/2] + sorted[n/2]) / 2
 }
 

@@ -83,6 +83,7 @@ func Verify(ctx context.Context, d time.Duration, format string) (*VerifyReport,
 	} else if format != "" && format != "all" {
 		return nil, fmt.Errorf("--format %q, want %s or all", format, strings.Join(Formats, ", "))
 	}
+
 	r := &VerifyReport{Bench: "verify", Figures: VerifyFigures{Cores: cores(), Seconds: d.Seconds()}}
 	return r, withFixture(ctx, issuers, func(s *fixture) error {
 		if format == "" {
@@ -90,14 +91,17 @@ func Verify(ctx context.Context, d time.Duration, format string) (*VerifyReport,
 				return fmt.Errorf("measuring codes: %w", err)
 			}
 		}
+
 		seals, err := s.grantFormats(ctx)
 		if err != nil {
 			return err
 		}
+
 		err = r.measureFormats(ctx, s, seals.documents(names), d)
 		if err != nil || format == "" || !slices.Contains(names, "ofd") {
 			return err
 		}
+
 		return r.measureLicences(ctx, s, seals, d)
 	})
 }
@@ -115,6 +119,7 @@ func (r *VerifyReport) measureCodes(ctx context.Context, s *fixture, h *server, 
 	if err != nil {
 		return fmt.Errorf("testing the checks: %w", err)
 	}
+
 	var (
 		raw       = onAllCores(signatures, (*signature).reference)
 		verified  = onAllCores(signatures, (*signature).verify)
@@ -128,6 +133,7 @@ func (r *VerifyReport) measureCodes(ctx context.Context, s *fixture, h *server, 
 	if err := alternate(ctx, d, raw, verified, inProcess, overHTTP, oneKey, manyKeys, batch, batchHTTP); err != nil {
 		return err
 	}
+
 	f := &r.Figures
 	q := &r.Ratios
 	f.Raw = raw.rate()
@@ -160,6 +166,7 @@ func (r *VerifyReport) Print(w io.Writer) {
 	if r.Figures.Raw > 0 {
 		r.printCodes(w)
 	}
+
 	r.printFormats(w)
 }
 
@@ -170,8 +177,10 @@ func (r *VerifyReport) printCodes(w io.Writer) {
 		if p50 > 0 {
 			fmt.Fprintf(w, " %9.0f %9.0f", p50, p99)
 		}
+
 		fmt.Fprintln(w)
 	}
+
 	fmt.Fprintf(w, "%-38s %9s %8s %9s %9s\n", "", "rate /s", "ratio", "p50 µs", "p99 µs")
 	line(fmt.Sprintf("SM2 of the library, %d bytes", f.MessageBytes), f.Raw, 1, 0, 0)
 	line("SM2, one known key", f.KnownKey, r.Ratios.KnownKey, 0, 0)

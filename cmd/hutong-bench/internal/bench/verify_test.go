@@ -17,6 +17,7 @@ func TestMedian(t *testing.T) {
 			t.Errorf("median(%v) = %v, want %v", c.values, got, c.want)
 		}
 	}
+
 	a := &workload{rates: []float64{1, 20, 30}}
 	b := &workload{rates: []float64{2, 10, 10}}
 	if got := a.over(b); got != 2 {

@@ -65,6 +65,7 @@ func revocations(first uint64, n int) []statuslog.Event {
 	for i := range events {
 		events[i] = revocation(first + uint64(i))
 	}
+
 	return events
 }
 
@@ -83,6 +84,7 @@ func (w *writer) plan(senders []*trusttest.Authority, total, size int) (all []*p
 		if p.by.Operated {
 			continue
 		}
+
 		p.by.Number++
 		p.number = p.by.Number
 		signing.Go(func() error {
@@ -91,6 +93,7 @@ func (w *writer) plan(senders []*trusttest.Authority, total, size int) (all []*p
 			return nil
 		})
 	}
+
 	_ = signing.Wait() // never fails
 	return all
 }
@@ -105,9 +108,11 @@ func (w *writer) send(ctx context.Context, c *client.Client, p *push) (err error
 	} else {
 		r, err = pushBatch(ctx, c, p.by, p.signed)
 	}
+
 	if err != nil {
 		return fmt.Errorf("pushing events of %s: %w", p.by.Code, err)
 	}
+
 	p.position = r.Position
 	p.signed = nil
 	w.record(p)
@@ -117,6 +122,7 @@ func (w *writer) send(ctx context.Context, c *client.Client, p *push) (err error
 func (w *writer) record(p *push) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	w.pushes = append(w.pushes, p)
 	w.events.Add(int64(p.events))
 }
@@ -131,6 +137,7 @@ func (p *push) check(r api.Receipt) error {
 	if !complete || (!p.by.Operated && (r.Number != p.number || r.Digest != p.digest)) {
 		return fmt.Errorf("%w: the receipt of batch %d of %s is %+v", errWrongResult, p.number, p.by.Code, r)
 	}
+
 	return nil
 }
 
@@ -163,6 +170,7 @@ func (w *writer) throughput(
 		if err != nil {
 			return 0, err
 		}
+
 		group, ctx := errgroup.WithContext(ctx)
 		start := time.Now()
 		for sender := range senders {
@@ -170,14 +178,18 @@ func (w *writer) throughput(
 				for i := sender; i < len(all) && err == nil; i += len(senders) {
 					err = w.send(ctx, leader.Client, all[i])
 				}
+
 				return err
 			})
 		}
+
 		if err := group.Wait(); err != nil {
 			return 0, err
 		}
+
 		took += time.Since(start)
 	}
+
 	return math.Round(float64(total) / took.Seconds()), nil
 }
 
@@ -191,5 +203,6 @@ func (w *writer) leaves() (n uint64) {
 			n++
 		}
 	}
+
 	return n + uint64(len(shared))
 }

@@ -14,11 +14,13 @@ func (h *history) check(e finalLog) []error {
 	for text, n := range h.unexpected {
 		wrong = append(wrong, fmt.Errorf("a response that no node should give, %d times: %s", n, text))
 	}
+
 	if len(wrong) == 0 {
 		if err := linearizable(h.writes, e.positions, checkWithin); err != nil {
 			wrong = append(wrong, err)
 		}
 	}
+
 	return wrong
 }
 
@@ -38,12 +40,14 @@ func (h *history) checkReads(e finalLog) (wrong []error) {
 			)
 			continue
 		}
+
 		if root := e.roots[r.size]; root != r.root {
 			wrong = append(
 				wrong,
 				fmt.Errorf("node %d: root %s of %d batches, those of the log have %s", r.node+1, r.root, r.size, root),
 			)
 		}
+
 		final, found := e.positions[r.handle]
 		want := found && final.position < r.size
 		if r.present != want || (want && (r.position != final.position || r.times != 1)) {
@@ -63,6 +67,7 @@ func (h *history) checkReads(e finalLog) (wrong []error) {
 			)
 		}
 	}
+
 	return wrong
 }
 
@@ -84,6 +89,7 @@ func (h *history) checkFreshness() (wrong []error) {
 		if w.outcome != done {
 			continue
 		}
+
 		p := process{w.node, w.boot}
 		s := sizeAt{int64(w.ret), w.receipt.position + 1}
 		byIndex = append(byIndex, sizeAt{int64(w.receipt.index), s.size})
@@ -92,18 +98,21 @@ func (h *history) checkFreshness() (wrong []error) {
 			acknowledged[p] = append(acknowledged[p], s)
 		}
 	}
+
 	for _, r := range h.reads {
 		p := process{r.node, r.boot}
 		s := sizeAt{int64(r.ret), r.size}
 		known = append(known, s)
 		shown[p] = append(shown[p], s)
 	}
+
 	byIndex.accumulate()
 	known.accumulate()
 	for p := range shown {
 		shown[p].accumulate()
 		acknowledged[p].accumulate()
 	}
+
 	for _, r := range h.reads {
 		p := process{r.node, r.boot}
 		call := int64(r.call)
@@ -113,18 +122,21 @@ func (h *history) checkFreshness() (wrong []error) {
 				fmt.Errorf("node %d has applied %d and shows %d batches, want %d", r.node+1, r.applied, r.size, want),
 			)
 		}
+
 		if want := shown[p].before(call); r.size < want {
 			wrong = append(
 				wrong,
 				fmt.Errorf("node %d showed %d batches, then %d without a restart", r.node+1, want, r.size),
 			)
 		}
+
 		if want := acknowledged[p].before(call); r.size < want {
 			wrong = append(
 				wrong,
 				fmt.Errorf("node %d acknowledged position %d, then showed %d batches", r.node+1, want-1, r.size),
 			)
 		}
+
 		if want := known.before(call); r.linear && r.size < want {
 			wrong = append(
 				wrong,
@@ -133,6 +145,7 @@ func (h *history) checkFreshness() (wrong []error) {
 			)
 		}
 	}
+
 	return wrong
 }
 
@@ -157,5 +170,6 @@ func (s sizes) before(at int64) uint64 {
 	if i := sort.Search(len(s), func(i int) bool { return s[i].at >= at }); i > 0 {
 		return s[i-1].size
 	}
+
 	return 0
 }

@@ -25,6 +25,7 @@ func sample() (*history, finalLog) {
 	r := func(number, position, index uint64) receipt {
 		return receipt{number: number, position: position, index: index, digest: trust.Digest{1, byte(position)}}
 	}
+
 	h.writes = []write{
 		{
 			client:    0,
@@ -416,6 +417,7 @@ func TestUnknownOutcomeMayTakeEffectLate(t *testing.T) {
 		h.writes[i].call = at
 		h.writes[i].ret = at + 1
 	}
+
 	h.writes[2].ret = 6
 	h.writes[6].outcome = nothing
 	h.reads = nil
@@ -424,6 +426,7 @@ func TestUnknownOutcomeMayTakeEffectLate(t *testing.T) {
 	if wrong := findings(h, e); len(wrong) > 0 {
 		t.Errorf("check(effect after the call) = %v, want nothing", wrong)
 	}
+
 	h.writes[2].call = 50
 	h.writes[2].ret = 51
 	if wrong := findings(h, e); len(wrong) == 0 {
@@ -450,11 +453,13 @@ func TestCheckCoverage(t *testing.T) {
 			t.Errorf("%s: proves = %v, want void %v", c.name, err, !c.want)
 		}
 	}
+
 	for _, o := range []Options{{Cuts: true}, {FullDisk: true}, {Liar: true}, {Clocks: "node"}} {
 		if err := good.checkCoverage(o); err == nil {
 			t.Errorf("proves(%+v) of a run without such a fault = nil, want void", o)
 		}
 	}
+
 	for _, c := range []struct {
 		before, after int
 		want          bool
@@ -474,12 +479,15 @@ func TestAfterARestore(t *testing.T) {
 	if wrong := findings(next, left); len(wrong) > 0 {
 		t.Errorf("check(what the backup holds) = %v, want nothing", wrong)
 	}
+
 	if n := next.acknowledged(next.now()); n != 0 {
 		t.Errorf("acknowledged() = %d, want none yet", n)
 	}
+
 	if wrong := findings(next, e); len(wrong) == 0 {
 		t.Error("check(a batch that came after the backup) = nothing, want a finding")
 	}
+
 	left.batches[1].recorded++
 	if wrong := findings(next, left); len(wrong) == 0 {
 		t.Error("check(another time than before the restore) = nothing, want a finding")

@@ -23,6 +23,7 @@ func (h *history) checkReceipts() (wrong []error) {
 		if w.outcome != done {
 			continue
 		}
+
 		r := w.receipt
 		r.index = 0
 		wrong = append(wrong, oneOwner("write", byHandle, w.handle, r)...)
@@ -33,8 +34,10 @@ func (h *history) checkReceipts() (wrong []error) {
 		if w.operated() {
 			owner = handle{}
 		}
+
 		wrong = append(wrong, oneOwner("the digest", signer, r.digest, owner)...)
 	}
+
 	return wrong
 }
 
@@ -44,6 +47,7 @@ func oneOwner[K, V comparable](what string, owners map[K]V, key K, owner V) []er
 	if seen && was != owner {
 		return []error{fmt.Errorf("%s %v belongs to %+v and to %+v", what, key, was, owner)}
 	}
+
 	return nil
 }
 
@@ -58,9 +62,11 @@ func (h *history) checkFinalLog(e finalLog) (wrong []error) {
 			}
 		}
 	}
+
 	for _, w := range h.writes {
 		wrong = append(wrong, e.checkWrite(&w, possible)...)
 	}
+
 	seen := map[handle]int{}
 	for position, b := range e.batches {
 		writes := map[handle]bool{}
@@ -71,6 +77,7 @@ func (h *history) checkFinalLog(e finalLog) (wrong []error) {
 					fmt.Errorf("event %x counted twice: at positions %d and %d", one[:4], was, position),
 				)
 			}
+
 			seen[one] = position
 			w, sent := possible[one]
 			if !sent {
@@ -80,6 +87,7 @@ func (h *history) checkFinalLog(e finalLog) (wrong []error) {
 				)
 				continue
 			}
+
 			writes[w.handle] = true
 			if b.authority != w.authority || b.operator != w.operated() || (!w.operated() && b.number != w.number) {
 				wrong = append(
@@ -88,6 +96,7 @@ func (h *history) checkFinalLog(e finalLog) (wrong []error) {
 						position, b.number, b.authority, b.operator, w.handle[:4], w.number, w.authority),
 				)
 			}
+
 			for _, other := range w.handles() {
 				if !slices.Contains(b.handles, other) {
 					wrong = append(
@@ -98,6 +107,7 @@ func (h *history) checkFinalLog(e finalLog) (wrong []error) {
 				}
 			}
 		}
+
 		if !b.operator && len(writes) > 1 {
 			wrong = append(
 				wrong,
@@ -105,6 +115,7 @@ func (h *history) checkFinalLog(e finalLog) (wrong []error) {
 			)
 		}
 	}
+
 	return wrong
 }
 
@@ -139,5 +150,6 @@ func (e *finalLog) checkWrite(w *write, possible map[handle]write) (wrong []erro
 			)
 		}
 	}
+
 	return wrong
 }

@@ -37,9 +37,11 @@ func (r *recent[T]) add(v T) {
 func (r *recent[T]) pick(rng *rand.Rand) (v T, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if len(r.values) == 0 {
 		return v, false
 	}
+
 	return r.values[rng.IntN(len(r.values))], true
 }
 
@@ -85,6 +87,7 @@ func (c *caller) writeSigned(ctx context.Context) {
 		c.push(ctx, old)
 		return
 	}
+
 	b := signedBatch{handle: newHandle(), number: max(c.guess, 1)}
 	b.signed = c.cluster.signer.Batch(b.number, revocation(b.handle))
 	c.handles.add(b.handle)
@@ -121,11 +124,13 @@ func (c *caller) writeOperated(ctx context.Context) {
 	for range c.rng.IntN(3) {
 		w.more = append(w.more, newHandle())
 	}
+
 	in := api.Events{Authority: a.Code}
 	for _, h := range w.handles() {
 		c.handles.add(h)
 		in.Events = append(in.Events, api.Event{Handle: hex.EncodeToString(h[:]), Status: "revoked"})
 	}
+
 	w = c.call(ctx, w, func(ctx context.Context, to *client.Client) (api.Receipt, error) {
 		return to.PushEvents(ctx, a.Token, in)
 	})
@@ -142,6 +147,7 @@ func (c *caller) call(
 ) write {
 	ctx, cancel := context.WithTimeout(ctx, callWithin)
 	defer cancel()
+
 	n := c.anyNode()
 	w.client = c.number
 	w.node = n.number
@@ -165,8 +171,10 @@ func (c *caller) call(
 		if w.boot == n.boot() {
 			n.shown.raise(r.Position + 1)
 		}
+
 		c.index.raise(r.Index)
 	}
+
 	c.history.addWrite(w)
 	return w
 }
@@ -184,6 +192,7 @@ func outcomeOf(err error) (o outcome, expected uint64) {
 	} else if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
 		return nothing, 0
 	}
+
 	return unknown, 0
 }
 
@@ -195,8 +204,10 @@ func (c *caller) read(ctx context.Context) {
 		c.backoff(ctx)
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, callWithin)
 	defer cancel()
+
 	n := c.anyNode()
 	r := c.history.beginRead(n, h)
 	freshness := client.Local()
@@ -213,14 +224,17 @@ func (c *caller) read(ctx context.Context) {
 	default:
 		p, r.applied, err = n.ProvinceState(ctx, code)
 	}
+
 	if err == nil {
 		err = c.history.finishRead(ctx, n, &r, freshness)
 	}
+
 	if err != nil {
 		c.history.missed.Add(1)
 		c.history.noteError(err)
 		c.backoff(ctx)
 		return
 	}
+
 	n.shown.raise(max(r.size, p.Log.Size))
 }

@@ -23,6 +23,7 @@ func (t *injector) jumpClock(ctx context.Context) error {
 	if err := os.WriteFile(clockFile(n.ConfigFile), []byte(offset), 0o600); err != nil {
 		return err
 	}
+
 	t.count(jump, leads)
 	sleep(ctx, t.rng, t.last, 4*t.last)
 	return os.Remove(clockFile(n.ConfigFile))

@@ -70,12 +70,15 @@ func (c *cluster) start(ctx context.Context) (err error) {
 			cfg.Disk = config.Disk{ReserveMiB: new(reserveMiB)}
 		},
 	}
+
 	if o.Cuts {
 		if c.lab, err = netlab.New(2 * nodes); err != nil { // the second half is for a restore
 			return err
 		}
+
 		plan.IPs = []string{netlab.IP(1), netlab.IP(2), netlab.IP(3)}
 	}
+
 	c.Federation, err = nodetest.New(nodetest.Plan{
 		Dir:      o.Dir,
 		Binary:   cmp.Or(o.Clocks, o.Binary),
@@ -85,6 +88,7 @@ func (c *cluster) start(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+
 	c.signer = c.Provinces[code].Authorities[0]
 	c.operated = c.Provinces[code].Authorities[1]
 	for i, n := range c.Nodes() {
@@ -93,30 +97,36 @@ func (c *cluster) start(ctx context.Context) (err error) {
 			c.nodes[i].host = c.lab.Host(i + 1)
 		}
 	}
+
 	if c.operator, err = c.nodes[0].AddOperator("operator"); err != nil {
 		return err
 	}
+
 	if o.Liar {
 		if c.liar, err = newLiar(c, c.nodes[(o.Seed+1)%nodes]); err != nil {
 			return err
 		}
 	}
+
 	if o.FullDisk {
 		c.smallDisk().Config.DataDir = filepath.Join("disk", "data") // a node refuses a mount point
 		if c.unmount, err = netlab.MountSmall(filepath.Dir(c.smallDisk().DataDir()), smallDiskBytes); err != nil {
 			return err
 		}
 	}
+
 	for _, n := range c.nodes {
 		if err := errors.Join(n.configure(), n.start()); err != nil {
 			return err
 		}
 	}
+
 	for _, step := range []func(context.Context) error{c.PublishNational, c.PublishAll, c.waitReady} {
 		if err := step(ctx); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -125,15 +135,19 @@ func (c *cluster) close() (err error) {
 	if c.Federation != nil {
 		err = c.Close()
 	}
+
 	if c.unmount != nil {
 		err = errors.Join(err, c.unmount())
 	}
+
 	if c.liar != nil {
 		err = errors.Join(err, c.liar.close())
 	}
+
 	if c.lab != nil {
 		err = errors.Join(err, c.lab.Close())
 	}
+
 	return err
 }
 
@@ -150,6 +164,7 @@ func (c *cluster) command(n *node, args ...string) error {
 	if err != nil {
 		return fmt.Errorf("running hutong %s for node %s: %w: %s", strings.Join(args, " "), n.Name, err, out)
 	}
+
 	return nil
 }
 
@@ -157,9 +172,11 @@ func (c *cluster) command(n *node, args ...string) error {
 func (c *cluster) leader(ctx context.Context) *node {
 	ctx, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
 	defer cancel()
+
 	if n, err := c.Clusters[0].Leader(ctx); err == nil {
 		return c.nodes[slices.Index(c.Nodes(), n)]
 	}
+
 	return nil
 }
 
@@ -179,14 +196,18 @@ func (c *cluster) agree(ctx context.Context) (a agreement, err error) {
 			if err := errors.Join(err, n.Ready(ctx)); err != nil {
 				return err
 			}
+
 			found := agreement{applied, p.Sequence, p.Log, p.ListDigest}
 			if i > 0 && found != a {
 				return fmt.Errorf("nodes differ: %+v and %+v", a, found)
 			}
+
 			a = found
 		}
+
 		return nil
 	}, c.Nodes()...)
+
 	return a, err
 }
 
@@ -196,6 +217,7 @@ func (n *node) configure() error {
 	if err == nil {
 		n.Client, err = connect.Open(n.Client.Base(), connect.Config{Dial: n.host.Dial})
 	}
+
 	return err
 }
 
@@ -215,9 +237,11 @@ func (n *node) waitServing(ctx context.Context) error {
 		_, err := n.Client.Node(ctx)
 		return err
 	}, n.Node)
+
 	if ctx.Err() != nil {
 		return nil
 	}
+
 	return err
 }
 

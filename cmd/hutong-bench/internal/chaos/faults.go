@@ -76,10 +76,12 @@ func (t *injector) repeat(ctx context.Context, least, most int, inject func(*inj
 		if ctx.Err() != nil {
 			break
 		}
+
 		if err := inject(t, ctx); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -89,6 +91,7 @@ func (t *injector) victim(ctx context.Context) (n *node, leads bool) {
 	if leader != nil && t.rng.IntN(2) == 0 {
 		return leader, true
 	}
+
 	n = t.nodes[t.rng.IntN(nodes)]
 	return n, n == leader
 }
@@ -97,6 +100,7 @@ func (t *injector) count(kind fault, onLeader bool) {
 	t.faultStats.first.CompareAndSwap(math.MaxInt64, int64(t.history.now()))
 	t.faultStats.mu.Lock()
 	defer t.faultStats.mu.Unlock()
+
 	t.faultStats.report.Faults[string(kind)]++
 	if onLeader {
 		t.faultStats.report.OnLeader++
@@ -108,11 +112,14 @@ func (t *injector) signal(ctx context.Context) error {
 	if t.rng.IntN(25) == 0 {
 		return t.blackOut(ctx)
 	}
+
 	n, leads := t.victim(ctx)
 	if !n.busy.TryLock() {
 		return nil
 	}
+
 	defer n.busy.Unlock()
+
 	kind := []fault{kill, kill, freeze, freeze, freeze, stop}[t.rng.IntN(6)]
 	terminate := n.Kill
 	switch kind {
@@ -123,11 +130,14 @@ func (t *injector) signal(ctx context.Context) error {
 		if err := n.waitServing(ctx); err != nil || ctx.Err() != nil {
 			return err
 		}
+
 		terminate = n.Stop
 	}
+
 	if err := terminate(); err != nil {
 		return fmt.Errorf("injecting a %s: %w", kind, err)
 	}
+
 	t.count(kind, leads)
 	sleep(ctx, t.rng, 0, t.last/2)
 	return t.restart(ctx, n)
@@ -139,6 +149,7 @@ func (t *injector) freeze(ctx context.Context, n *node, leads bool) error {
 	p := n.Process()
 	err := p.Signal(syscall.SIGSTOP)
 	defer p.Signal(syscall.SIGCONT)
+
 	suspended := func() bool {
 		stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Pid))
 		return bytes.Contains(stat, []byte(") T"))
@@ -146,6 +157,7 @@ func (t *injector) freeze(ctx context.Context, n *node, leads bool) error {
 	if !poll(context.Background(), time.Millisecond, time.Second, suspended) {
 		return cmp.Or(n.Exited(), err, fmt.Errorf("%w: node %s did not freeze", ErrVoid, n.Name))
 	}
+
 	t.count(freeze, leads)
 	sleep(ctx, t.rng, 50, t.last)
 	for range frozenReads {
@@ -159,6 +171,7 @@ func (t *injector) freeze(ctx context.Context, n *node, leads bool) error {
 			}
 		})
 	}
+
 	time.Sleep(5 * time.Millisecond) // lets the kernel queue the requests
 	return nil
 }
@@ -169,9 +182,11 @@ func (t *injector) blackOut(ctx context.Context) error {
 		n.busy.Lock()
 		defer n.busy.Unlock()
 	}
+
 	if err := localnet.Parallel(t.nodes, (*node).Kill); err != nil {
 		return err
 	}
+
 	t.count(blackout, false)
 	return localnet.Parallel(t.nodes, func(n *node) error { return t.restart(ctx, n) })
 }
@@ -182,6 +197,7 @@ func (t *injector) restart(ctx context.Context, n *node) error {
 	if err := n.start(); err != nil {
 		return err
 	}
+
 	boot := n.boot()
 	start := time.Now()
 	t.faultStats.pending.Go(func() {
@@ -191,8 +207,10 @@ func (t *injector) restart(ctx context.Context, n *node) error {
 		if err != nil || n.boot() != boot {
 			return
 		}
+
 		t.faultStats.mu.Lock()
 		defer t.faultStats.mu.Unlock()
+
 		if p.Log.Size < shown {
 			t.faultStats.stale = append(
 				t.faultStats.stale,
@@ -200,8 +218,10 @@ func (t *injector) restart(ctx context.Context, n *node) error {
 					n.Name, boot, p.Log.Size, shown),
 			)
 		}
+
 		t.faultStats.report.Recovered = max(t.faultStats.report.Recovered, took)
 	})
+
 	return nil
 }
 
@@ -217,5 +237,6 @@ func poll(ctx context.Context, interval, within time.Duration, condition func() 
 			return false
 		}
 	}
+
 	return true
 }

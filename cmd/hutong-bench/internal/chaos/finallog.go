@@ -59,11 +59,13 @@ func (c *cluster) readFinalLog(h *history, a agreement) (finalLog, error) {
 		if err != nil {
 			return finalLog{}, fmt.Errorf("reading the log of node %s from its disk: %w", n.Name, err)
 		}
+
 		logs[i] = leaves
 		if len(leaves) > len(longest) {
 			longest = leaves
 		}
 	}
+
 	var wrong []error
 	for i, leaves := range logs {
 		if uint64(len(leaves)) < a.log.Size {
@@ -73,6 +75,7 @@ func (c *cluster) readFinalLog(h *history, a agreement) (finalLog, error) {
 					i+1, len(leaves), a.log.Size),
 			)
 		}
+
 		for position, leaf := range leaves {
 			if !bytes.Equal(leaf, longest[position]) {
 				wrong = append(wrong, fmt.Errorf("node %d has a different leaf at position %d", i+1, position))
@@ -80,14 +83,17 @@ func (c *cluster) readFinalLog(h *history, a agreement) (finalLog, error) {
 			}
 		}
 	}
+
 	if len(wrong) > 0 {
 		return finalLog{}, fmt.Errorf("%w: %w", ErrWrong, errors.Join(wrong...))
 	}
+
 	e, err := parseFinalLog(longest, h)
 	if err == nil && e.roots[a.log.Size] != a.log.Root {
 		err = fmt.Errorf("%w: the root of %d batches is %s, but all nodes had reported %s",
 			ErrWrong, a.log.Size, e.roots[a.log.Size], a.log.Root)
 	}
+
 	return e, err
 }
 
@@ -102,10 +108,12 @@ func parseFinalLog(leaves [][]byte, h *history) (e finalLog, err error) {
 		if err != nil {
 			return e, err
 		}
+
 		signed, err := statuslog.ReadBatch(leaf.Signed)
 		if err != nil {
 			return e, err
 		}
+
 		b := batch{
 			authority: signed.Authority,
 			number:    signed.Number,
@@ -116,8 +124,10 @@ func parseFinalLog(leaves [][]byte, h *history) (e finalLog, err error) {
 		for _, event := range signed.Events {
 			b.handles = append(b.handles, known[event.Subject])
 		}
+
 		e.batches = append(e.batches, b)
 	}
+
 	e.locate()
 	return e, nil
 }
@@ -129,15 +139,18 @@ func readLeaves(dir string) (leaves [][]byte, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
+
 	v, err := s.View()
 	if err != nil {
 		return nil, err
 	}
 	defer v.Close()
+
 	l, found, err := state.LogOf(v, code)
 	if err != nil || !found {
 		return nil, fmt.Errorf("reading the log of %s (found: %v): %w", code, found, err)
 	}
+
 	size := l.Tree.Size()
 	err = state.EachLeaf(v, code, 0, size, func(raw []byte) error {
 		leaves = append(leaves, bytes.Clone(raw))
@@ -146,5 +159,6 @@ func readLeaves(dir string) (leaves [][]byte, err error) {
 	if err == nil && uint64(len(leaves)) != size {
 		err = fmt.Errorf("the database has %d leaves, want %d", len(leaves), size)
 	}
+
 	return leaves, err
 }

@@ -44,12 +44,14 @@ func TestMain(m *testing.M) {
 	if len(os.Args) == 5 && os.Args[1] == "node" && os.Args[2] == "run" {
 		os.Exit(runNode(os.Args[4]))
 	}
+
 	os.Exit(m.Run())
 }
 
 func runNode(file string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+
 	cfg, err := config.Load(file)
 	if err == nil {
 		var n *hutong.Node
@@ -63,13 +65,16 @@ func runNode(file string) int {
 			err = n.Run(ctx)
 		}
 	}
+
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		if stop := (*consensus.StopError)(nil); errors.As(err, &stop) { // same exit code as hutong
 			return stop.Code
 		}
+
 		return 1
 	}
+
 	return 0
 }
 
@@ -80,12 +85,14 @@ func runSeeds(t *testing.T, shortRuns int) (total int, allKinds bool) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	o := Options{Binary: tier.Program(t), Seed: *seed, For: shortRun, Faults: shortFaults, Dense: true}
 	if *long > 0 {
 		o.For = longRun
 		o.Faults = longFaults
 		o.Dense = false
 	}
+
 	o.Cuts = may(t, "CUT THE NETWORK", tryLab)
 	o.FullDisk = may(t, "FILL A DISK", tryMount)
 	slowDisks := may(t, "SLOW A DISK", tryTrace)
@@ -95,10 +102,12 @@ func runSeeds(t *testing.T, shortRuns int) (total int, allKinds bool) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		o.Dir = dir
 		if *long > 0 {
 			o.Dense = o.Seed/4%2 == 1
 		}
+
 		o.Clocks = ""
 		o.Liar = o.Seed%4 == 2
 		o.Restore = o.Seed%4 == 3
@@ -106,6 +115,7 @@ func runSeeds(t *testing.T, shortRuns int) (total int, allKinds bool) {
 		if o.Seed%4 == 1 {
 			o.Clocks = self
 		}
+
 		report, err := Run(t.Context(), o)
 		t.Log(report)
 		total += report.Total()
@@ -114,8 +124,10 @@ func runSeeds(t *testing.T, shortRuns int) (total int, allKinds bool) {
 		} else if err := os.RemoveAll(dir); err != nil {
 			t.Error(err)
 		}
+
 		o.Seed++
 	}
+
 	t.Logf("%d faults in %s", total, time.Since(start).Round(time.Second))
 	return total, o.Cuts && o.FullDisk && slowDisks
 }
@@ -127,9 +139,11 @@ func may(t *testing.T, what string, try func(*testing.T) error) bool {
 	if err != nil && *cuts {
 		t.Fatal(err)
 	}
+
 	if err != nil {
 		t.Logf("THESE RUNS DO NOT %s: %v", what, err)
 	}
+
 	return err == nil
 }
 
@@ -138,6 +152,7 @@ func tryLab(*testing.T) error {
 	if err != nil {
 		return err
 	}
+
 	return lab.Close()
 }
 
@@ -146,6 +161,7 @@ func tryMount(t *testing.T) error {
 	if err != nil {
 		return err
 	}
+
 	return unmount()
 }
 
@@ -153,5 +169,6 @@ func tryTrace(*testing.T) error {
 	if out, err := exec.Command("strace", "-e", "trace=none", "true").CombinedOutput(); err != nil {
 		return fmt.Errorf("running strace: %w %s", err, out)
 	}
+
 	return nil
 }

@@ -27,22 +27,28 @@ func (t *injector) fillDisk(ctx context.Context) error {
 	n := t.smallDisk()
 	n.busy.Lock()
 	defer n.busy.Unlock()
+
 	if err := n.Exited(); err != nil {
 		return err
 	}
+
 	leads := t.leader(ctx) == n
 	filler := filepath.Join(n.DataDir(), "filler")
 	defer os.Remove(filler)
+
 	if err := fillUntilExit(n, filler); err != nil {
 		return fmt.Errorf("filling the disk of node %s: %w", n.Name, err)
 	}
+
 	t.count(full, leads)
 	if err := t.freeReserve(n, filler); err != nil {
 		return err
 	}
+
 	if err := t.restart(ctx, n); err != nil {
 		return err
 	}
+
 	return n.waitServing(ctx)
 }
 
@@ -53,6 +59,7 @@ func fillUntilExit(n *node, filler string) error {
 		return err
 	}
 	defer f.Close()
+
 	exited := poll(context.Background(), 20*time.Millisecond, exitWithin, func() bool {
 		err = fill(f)
 		return err != nil || n.Exited() != nil
@@ -60,10 +67,12 @@ func fillUntilExit(n *node, filler string) error {
 	if err != nil || !exited {
 		return cmp.Or(err, fmt.Errorf("it is still running after %s", exitWithin))
 	}
+
 	err = n.Stop()
 	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != consensus.ExitDiskFull {
 		return fmt.Errorf("want exit code %d, got: %v", consensus.ExitDiskFull, err)
 	}
+
 	return nil
 }
 
@@ -75,16 +84,20 @@ func (t *injector) freeReserve(n *node, filler string) error {
 	if err := t.command(n, "node", "compact", "--free-reserve"); err != nil {
 		return err
 	}
+
 	if !whole {
 		return os.Remove(filler)
 	}
+
 	var fs syscall.Statfs_t
 	if err := syscall.Statfs(n.DataDir(), &fs); err != nil {
 		return err
 	}
+
 	if free := fs.Bavail * uint64(fs.Bsize); free < reserveMiB<<20 {
 		return fmt.Errorf("hutong node compact --free-reserve left %d bytes free, want %d", free, reserveMiB<<20)
 	}
+
 	return nil
 }
 
@@ -99,5 +112,6 @@ func fill(f *os.File) error {
 			return err
 		}
 	}
+
 	return nil
 }

@@ -112,6 +112,7 @@ func (h *history) finishRead(ctx context.Context, n *node, r *read, freshness cl
 	if err != nil || r.boot != n.boot() {
 		return cmp.Or(err, errors.New("the node restarted during the read"))
 	}
+
 	r.ret = h.now()
 	r.size = s.Log.Size
 	r.root = s.Log.Root
@@ -120,8 +121,10 @@ func (h *history) finishRead(ctx context.Context, n *node, r *read, freshness cl
 		r.present = true
 		r.position = s.Statuses[0].Position.Position
 	}
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	h.reads = append(h.reads, *r)
 	return nil
 }
@@ -145,6 +148,7 @@ func (h *history) now() time.Duration { return time.Since(h.start) }
 func (h *history) addWrite(w write) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	h.writes = append(h.writes, w)
 	if w.outcome == done {
 		h.receipts.Add(1)
@@ -155,12 +159,14 @@ func (h *history) addWrite(w write) {
 func (h *history) acknowledged(before time.Duration) int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	n := 0
 	for _, w := range h.writes {
 		if w.outcome == done && !w.restored() && w.ret < before {
 			n++
 		}
 	}
+
 	return n
 }
 
@@ -172,11 +178,13 @@ func (h *history) shared() (n int) {
 			byPosition[w.receipt.position]++
 		}
 	}
+
 	for _, writes := range byPosition {
 		if writes > 1 {
 			n += writes
 		}
 	}
+
 	return n
 }
 
@@ -188,5 +196,6 @@ func (h *history) handles() map[trust.Subject]handle {
 			all[statuslog.HandleSubject(one[:])] = one
 		}
 	}
+
 	return all
 }

@@ -76,10 +76,12 @@ func newLiar(c *cluster, n *node) (*liar, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		if l.certificates[id], _, err = files.Current(); err != nil {
 			return nil, err
 		}
 	}
+
 	n.Config.Cluster.Listen = withIP(n.member().Address, behindHost)
 	err := n.host.Do(func() (err error) {
 		l.listener, err = net.Listen("tcp", n.member().Address)
@@ -88,6 +90,7 @@ func newLiar(c *cluster, n *node) (*liar, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	l.open.Go(l.accept)
 	return l, nil
 }
@@ -105,6 +108,7 @@ func (l *liar) accept() {
 		if err != nil {
 			return
 		}
+
 		l.open.Go(func() {
 			defer conn.Close()
 			_ = l.relay(conn) // the peer reconnects
@@ -124,21 +128,25 @@ func (l *liar) relay(raw net.Conn) error {
 	if err := peer.Handshake(); err != nil {
 		return err
 	}
+
 	name := filepath.Base(peer.ConnectionState().PeerCertificates[0].URIs[0].Path)
 	backend, err := l.dial(l.node.Config.Cluster.Listen, name)
 	if err != nil {
 		return err
 	}
 	defer backend.Close()
+
 	purpose, result, err := l.relayHandshake(peer, backend)
 	if err != nil || result != welcome {
 		return err
 	}
+
 	raw.SetDeadline(time.Time{})
 	backend.SetDeadline(time.Time{})
 	if purpose == forCall {
 		return l.relayCalls(peer, backend)
 	}
+
 	ended := make(chan struct{}, 2)
 	for _, way := range [][2]net.Conn{{peer, backend}, {backend, peer}} {
 		l.open.Go(func() {
@@ -146,6 +154,7 @@ func (l *liar) relay(raw net.Conn) error {
 			ended <- struct{}{}
 		})
 	}
+
 	<-ended
 	return nil
 }
@@ -159,9 +168,11 @@ func (l *liar) relayCalls(peer, backend net.Conn) error {
 		if err != nil {
 			return err
 		}
+
 		if err := req.Write(backend); err != nil {
 			return err
 		}
+
 		next := make(chan struct{}) // closed when the caller sends its next request or disconnects
 		l.open.Go(func() {
 			defer close(next)
@@ -169,22 +180,27 @@ func (l *liar) relayCalls(peer, backend net.Conn) error {
 				backend.Close()
 			}
 		})
+
 		resp, err := http.ReadResponse(responses, req)
 		if err != nil {
 			return err
 		}
+
 		body, err := io.ReadAll(resp.Body)
 		if err != nil {
 			return err
 		}
+
 		if l.lying.Load() && resp.StatusCode == http.StatusOK {
 			body = l.falsify(req.URL.Path, body)
 		}
+
 		resp.Body = io.NopCloser(bytes.NewReader(body))
 		resp.ContentLength = int64(len(body))
 		if err := resp.Write(peer); err != nil {
 			return err
 		}
+
 		<-next
 	}
 }
@@ -204,6 +220,7 @@ func (l *liar) falsify(kind string, body []byte) []byte {
 	default:
 		return body
 	}
+
 	l.told.Add(1)
 	return trusttest.Must(cbor.Marshal(lie))
 }
@@ -212,10 +229,12 @@ func (l *liar) falsify(kind string, body []byte) []byte {
 func (l *liar) dial(address, name string) (*tls.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), dialWithin)
 	defer cancel()
+
 	conn, err := l.node.host.Dial(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}
+
 	conn.SetDeadline(time.Now().Add(dialWithin))
 	return tls.Client(conn, &tls.Config{
 		MinVersion:         tls.VersionTLS13,
@@ -244,6 +263,7 @@ func (l *liar) relayHandshake(peer, backend net.Conn) (purpose, result uint64, e
 		last.Text = "a lie"
 		l.told.Add(1)
 	}
+
 	f.write(peer, last)
 	return first.Purpose, result, f.err
 }
@@ -262,6 +282,7 @@ func (f *frames) read(r io.Reader, v any) {
 	if f.err == nil {
 		f.err = binary.Read(r, binary.BigEndian, &length)
 	}
+
 	if f.err == nil {
 		f.err = cbor.NewDecoder(io.LimitReader(r, int64(length))).Decode(v)
 	}

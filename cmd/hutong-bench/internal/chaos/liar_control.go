@@ -18,23 +18,28 @@ func (l *liar) control(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	err = localnet.Retry(ctx, "the nodes to understand the liar", warmWithin, func(context.Context) error {
 		leader := l.leader(ctx) // not the context of the attempt, whose expiry would hide the last reason
 		if leader == nil {
 			return state.ErrNoLeader
 		}
+
 		if err := l.controlHonesty(leader, honest); err != nil {
 			return err
 		}
+
 		other := l.nodes[(l.node.number+1)%nodes]
 		if err := l.controlLies(other, l.falseHandshakes(other, honest)); err != nil {
 			return err
 		}
+
 		return l.controlLies(leader, l.falseRequests(leader, honest))
 	}, l.Nodes()...)
 	if err != nil && !errors.Is(err, ErrWrong) {
 		return fmt.Errorf("%w: %w", ErrVoid, err)
 	}
+
 	return err
 }
 
@@ -43,15 +48,18 @@ func (l *liar) controlHonesty(leader *node, honest hello) error {
 	if err := l.forward(leader, honest, askCommitIndex, []any{}); err != nil {
 		return fmt.Errorf("requesting node %s for its commit index: %w", leader.Name, err)
 	}
+
 	for path, request := range map[string][]any{"/clock": {}, "/decided": {uint64(math.MaxInt64), state.Digest{}}} {
 		body, err := l.call(l.node, honest, path, request)
 		if err != nil {
 			return fmt.Errorf("calling %s through the proxy: %w", path, err)
 		}
+
 		if bytes.Equal(l.falsify(path, body), body) {
 			return fmt.Errorf("the response to %s was not falsified: %x", path, body)
 		}
 	}
+
 	return nil
 }
 
@@ -60,6 +68,7 @@ func (l *liar) controlLies(n *node, attempts []attempt) (err error) {
 	if wrong := l.judge(n, attempts); wrong != nil {
 		return localnet.Permanent(fmt.Errorf("%w: %w", ErrWrong, wrong))
 	}
+
 	for _, a := range attempts {
 		if !a.seen {
 			err = errors.Join(
@@ -68,5 +77,6 @@ func (l *liar) controlLies(n *node, attempts []attempt) (err error) {
 			)
 		}
 	}
+
 	return err
 }

@@ -72,11 +72,13 @@ func (l *liar) tellAll() (err error) {
 	if err != nil {
 		return err
 	}
+
 	for _, n := range l.nodes {
 		if n != l.node {
 			err = errors.Join(err, l.judge(n, l.falseHandshakes(n, honest)), l.judge(n, l.falseRequests(n, honest)))
 		}
 	}
+
 	return err
 }
 
@@ -85,13 +87,16 @@ func (t *injector) lie(ctx context.Context) error {
 	before := t.liar.told.Load()
 	t.liar.lying.Store(true)
 	defer t.liar.lying.Store(false)
+
 	if err := t.liar.tellAll(); err != nil {
 		return fmt.Errorf("%w: %w", ErrWrong, err)
 	}
+
 	sleep(ctx, t.rng, t.last, 4*t.last)
 	if t.liar.told.Load() > before {
 		t.count(lie, false)
 	}
+
 	return nil
 }
 
@@ -104,6 +109,7 @@ func (l *liar) judge(n *node, attempts []attempt) (wrong error) {
 			l.told.Add(1)
 		}
 	}
+
 	return wrong
 }
 
@@ -126,8 +132,10 @@ func (l *liar) falseHandshakes(n *node, honest hello) (attempts []attempt) {
 		if err == nil {
 			conn.Close()
 		}
+
 		attempts = append(attempts, attempt{"a handshake with " + h.what, err, errors.Is(err, h.want)})
 	}
+
 	return attempts
 }
 
@@ -160,6 +168,7 @@ func (l *liar) falseRequests(n *node, honest hello) (attempts []attempt) {
 		refusal, refused := trust.AsRefusal(err)
 		attempts = append(attempts, attempt{q.what, err, refused && refusal.Code == q.want})
 	}
+
 	return attempts
 }
 
@@ -177,6 +186,7 @@ func (l *liar) connect(n *node, g hello) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var f frames
 	var theirs [5]cbor.RawMessage // the last element is the nonce to echo
 	var result handshakeResult
@@ -188,6 +198,7 @@ func (l *liar) connect(n *node, g hello) (net.Conn, error) {
 		conn.Close()
 		return nil, cmp.Or(f.err, fmt.Errorf("%w: %s", rejection(result.Code), result.Text))
 	}
+
 	return conn, nil
 }
 
@@ -200,6 +211,7 @@ func (l *liar) call(n *node, g hello, path string, request any) ([]byte, error) 
 		return nil, err
 	}
 	defer resp.Body.Close()
+
 	body, err := io.ReadAll(resp.Body)
 	switch {
 	case err != nil || resp.StatusCode == http.StatusOK:
@@ -207,6 +219,7 @@ func (l *liar) call(n *node, g hello, path string, request any) ([]byte, error) 
 	case resp.StatusCode == http.StatusUnprocessableEntity:
 		return nil, trust.Refuse(trust.RefusalCode(resp.Header.Get("Refusal")), "%s", body)
 	}
+
 	return nil, fmt.Errorf("%s: %s", resp.Status, body)
 }
 
@@ -220,6 +233,7 @@ func (l *liar) forward(n *node, g hello, number uint8, body []any) error {
 	if err != nil {
 		return err
 	}
+
 	var response struct {
 		_     struct{} `cbor:",toarray"`
 		Fault uint8
@@ -229,13 +243,16 @@ func (l *liar) forward(n *node, g hello, number uint8, body []any) error {
 	if err := cbor.Unmarshal(raw, &response); err != nil {
 		return err
 	}
+
 	if response.Fault != 0 {
 		return fmt.Errorf("fault %d: %s", response.Fault, response.Text)
 	}
+
 	reply, err := state.DecodeReply(response.Reply)
 	if err != nil {
 		return err
 	}
+
 	return reply.Err()
 }
 
@@ -245,6 +262,7 @@ func (l *liar) hello() (g hello, err error) {
 	if err != nil {
 		return g, err
 	}
+
 	var id struct {
 		Cluster     trust.Digest `json:"cluster"`
 		Incarnation string       `json:"incarnation"`
@@ -252,6 +270,7 @@ func (l *liar) hello() (g hello, err error) {
 	if err := json.Unmarshal(raw, &id); err != nil {
 		return g, err
 	}
+
 	g = hello{
 		Version:  protocolVersion,
 		Purpose:  forCall,

@@ -34,6 +34,7 @@ func (l *log) append(authority string, h handle) *log {
 	for _, b := range h {
 		next.sum = (next.sum ^ uint64(b)) * 1099511628211 // FNV prime
 	}
+
 	return next
 }
 
@@ -42,9 +43,11 @@ func (l *log) at(position uint64) *log {
 	for l.size > position+1 {
 		l = l.before
 	}
+
 	if l.size != position+1 {
 		return nil
 	}
+
 	return l
 }
 
@@ -64,6 +67,7 @@ func model() porcupine.Model {
 				want := l.counts[w.authority] + 1
 				return w.number != want && w.expected == want, l
 			}
+
 			return true, l
 		},
 		Equal: func(a, b any) bool {
@@ -84,10 +88,12 @@ func step(l *log, w write) (bool, *log) {
 		again := held.handle == w.handle && held.authority == w.authority && held.number == r.number
 		return again && w.number != 0, l // an operated write cannot be repeated
 	}
+
 	next := l.append(w.authority, w.handle)
 	if next.size != r.position+1 || next.number != r.number || (w.number != 0 && w.number != r.number) {
 		return false, l
 	}
+
 	return true, next
 }
 
@@ -107,19 +113,24 @@ func operations(writes []write, positions map[handle]receipt) []porcupine.Operat
 			if !found {
 				continue
 			}
+
 			w.receipt = final
 			ret = math.MaxInt64
 		}
+
 		if w.operated() {
 			if i, seen := shared[w.receipt.position]; seen {
 				all[i].Call = max(all[i].Call, int64(w.call))
 				all[i].Return = min(all[i].Return, int64(ret))
 				continue
 			}
+
 			shared[w.receipt.position] = len(all)
 		}
+
 		all = append(all, porcupine.Operation{ClientId: w.client, Call: int64(w.call), Output: w, Return: int64(ret)})
 	}
+
 	return all
 }
 
@@ -134,11 +145,13 @@ func linearizable(writes []write, positions map[handle]receipt, within time.Dura
 			)
 		}
 	}
+
 	switch porcupine.CheckOperationsTimeout(model(), all, within) {
 	case porcupine.Ok:
 		return nil
 	case porcupine.Unknown:
 		return fmt.Errorf("checking the writes: no result within %s: %w", within, ErrVoid)
 	}
+
 	return fmt.Errorf("the writes are not linearizable")
 }

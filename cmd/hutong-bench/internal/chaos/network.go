@@ -20,6 +20,7 @@ func (t *injector) disrupt(ctx context.Context) error {
 			out = append(out, direction{n, other})
 		}
 	}
+
 	link := netlab.Link{Cut: true}
 	affected := slices.Concat(in, out)
 	switch kind {
@@ -38,12 +39,15 @@ func (t *injector) disrupt(ctx context.Context) error {
 		leads = false
 		t.lab.SetAll(netlab.Link{Loss: 0.05})
 	}
+
 	for _, d := range affected {
 		t.lab.Set(d.from.host.Number, d.to.host.Number, link)
 	}
+
 	sleep(ctx, t.rng, t.last/6, t.last)
 	if t.lab.SetAll(netlab.Link{}) > 0 {
 		t.count(kind, leads)
 	}
+
 	return nil
 }

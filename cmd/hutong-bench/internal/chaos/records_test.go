@@ -65,13 +65,16 @@ func TestRecords(t *testing.T) {
 				if err := os.WriteFile(passfile, []byte("*:*:*:*:"+servers.DatabasePassword), 0o600); err != nil {
 					t.Fatal(err)
 				}
+
 				address = strings.Replace(database.Address, ":"+servers.DatabasePassword, "", 1) + "?passfile=" +
 					passfile
 			}
+
 			plan.Configure = func(c *config.Config) {
 				c.Cluster.ID = strings.Repeat("ab", 32)
 				c.Records.Postgres = address
 			}
+
 			f, err := nodetest.New(nodetest.Plan{
 				Dir:      t.TempDir(),
 				Binary:   tier.Program(t),
@@ -80,6 +83,7 @@ func TestRecords(t *testing.T) {
 			r := &recordsTrial{Federation: f, t: t, database: database}
 			r.must(err)
 			defer f.Close()
+
 			r.operator, err = r.Nodes()[0].AddOperator("operator")
 			r.must(errors.Join(err, r.Start(), r.PublishNational(t.Context()), r.PublishAll(t.Context())))
 			r.play()
@@ -93,6 +97,7 @@ func (r *recordsTrial) play() {
 	for i := range nodes {
 		r.replace(i)
 	}
+
 	r.compare(database == nil)
 	if database != nil {
 		database.Stop()
@@ -100,9 +105,11 @@ func (r *recordsTrial) play() {
 			r.verify(r.Nodes()[len(r.checks)%nodes], false)
 			r.must(delay.Sleep(ctx, time.Second)) // the pace of the load
 		}
+
 		r.must(database.Start(ctx))
 		r.compare(false)
 	}
+
 	for i, n := range append(r.Nodes(), r.Nodes()[0]) {
 		r.retry("the database", r.moved)
 		r.verify(n, true)
@@ -110,17 +117,21 @@ func (r *recordsTrial) play() {
 		if i > 0 {
 			r.must(os.RemoveAll(filepath.Join(n.DataDir(), "records")))
 		}
+
 		r.must(n.Start())
 		r.compare(true)
 	}
+
 	if database != nil { // it alone has the records
 		r.retry("the database", r.moved)
 		r.must(localnet.Parallel(r.Nodes(), (*localnet.Node).Kill))
 		for _, n := range r.Nodes() {
 			r.must(errors.Join(os.RemoveAll(filepath.Join(n.DataDir(), "records")), n.Start()))
 		}
+
 		r.compare(true)
 	}
+
 	r.t.Logf("%d verdicts", len(r.checks))
 }
 
@@ -142,6 +153,7 @@ func (r *recordsTrial) moved(ctx context.Context) error {
 			return fmt.Errorf("%s: %+v, %v", n.Name, s, err)
 		}
 	}
+
 	return nil
 }
 
@@ -190,18 +202,22 @@ func (r *recordsTrial) replace(i int) {
 	for _, member := range r.Nodes() {
 		c.Cluster.Members = append(c.Cluster.Members, member.Config.Self())
 	}
+
 	var token api.JoinToken
 	r.retry("a join token", func(ctx context.Context) (err error) {
 		token, err = other.Client.NewJoinToken(ctx, r.operator, time.Hour)
 		return err
 	})
+
 	r.retry("the join", func(ctx context.Context) error {
 		_, err := other.Client.Join(ctx, token.Token, api.Join{ID: self.ID, Address: self.Address})
 		return err
 	})
+
 	r.must(errors.Join(n.Configure(), n.Start()))
 	r.Clusters[0].Nodes[i] = n
 	defer old.Kill()
+
 	change := func(what string, n *localnet.Node) {
 		r.retry(what, func(context.Context) error {
 			return other.Client.ChangeMember(r.t.Context(), r.operator, what, api.MemberChange{
@@ -210,6 +226,7 @@ func (r *recordsTrial) replace(i int) {
 			})
 		})
 	}
+
 	change("promote", n)
 	r.verify(old, false)
 	change("remove", old)
@@ -229,8 +246,10 @@ func (r *recordsTrial) compare(gapsAllowed bool) {
 			if err == nil && (len(uses.Missing) > 0 || (len(uses.Uses) == 0 && !c.risky)) {
 				err = fmt.Errorf("the answer is %+v", uses)
 			}
+
 			return err
 		})
+
 		named := slices.ContainsFunc(uses.Gaps, func(g api.UseGap) bool { return g.From <= c.at && c.at <= g.Until })
 		if len(uses.Uses) > 1 || (len(uses.Uses) == 0 && !named) || (len(uses.Gaps) > 0 && !gapsAllowed) {
 			r.t.Fatalf("check %d, %+v: the answer is %+v", i, c, uses)

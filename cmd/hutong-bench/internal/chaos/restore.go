@@ -37,6 +37,7 @@ func (t *injector) save(ctx context.Context, after time.Duration) {
 		if err != nil {
 			continue
 		}
+
 		label, _, err := backup.Save(store.Disk, file, func(w io.Writer) (int64, error) {
 			return n.Client.Snapshot(ctx, t.operator, w)
 		})
@@ -52,18 +53,22 @@ func (c *cluster) restore(ctx context.Context, e finalLog) error {
 	if b.file == "" {
 		return fmt.Errorf("%w: no node saved a backup", ErrVoid)
 	}
+
 	if err := b.inspect(); err != nil {
 		return err
 	}
+
 	if b.size < b.least || b.size > e.size() || b.root != e.roots[b.size] {
 		return fmt.Errorf("%w: the backup has %d batches with root %s; its node had shown %d, and the final log has %d",
 			ErrWrong, b.size, b.root, b.least, e.size())
 	}
+
 	if c.unmount != nil {
 		if err := c.unmount(); err != nil {
 			return err
 		}
 	}
+
 	var members []string
 	for _, n := range c.nodes {
 		ip := "127.0.0.2"
@@ -72,27 +77,34 @@ func (c *cluster) restore(ctx context.Context, e finalLog) error {
 			n.host = c.lab.Host(n.host.Number + nodes)
 			ip = netlab.IP(n.host.Number)
 		}
+
 		m.Address = withIP(m.Address, ip)
 		n.Config.Federation.Listen = withIP(n.Config.Federation.Listen, ip)
 		n.Config.Cluster.Listen = "" // no longer behind a liar
 		members = append(members, m.ID+"="+m.Address)
 	}
+
 	for _, n := range c.nodes {
 		if err := errors.Join(os.RemoveAll(n.DataDir()), n.configure()); err != nil {
 			return err
 		}
+
 		err := c.command(n, "backup", "restore", "--no-other-province", "--members", strings.Join(members, ","), b.file)
 		if err != nil {
 			return fmt.Errorf("%w: %w", ErrWrong, err)
 		}
+
 		n.shown.Store(b.size)
 	}
+
 	if err := localnet.Parallel(c.nodes, (*node).start); err != nil {
 		return err
 	}
+
 	if err := c.waitReady(ctx); err != nil {
 		return fmt.Errorf("%w: %w", ErrWrong, err)
 	}
+
 	return nil
 }
 
@@ -106,18 +118,22 @@ func (b *savedBackup) inspect() error {
 		return err
 	}
 	defer f.Close()
+
 	dir, err := os.MkdirTemp(filepath.Dir(b.file), "inspected-")
 	if err != nil {
 		return err
 	}
+
 	_, view, err := backup.Inspect(f, store.Disk, dir, nil)
 	if err = errors.Join(err, os.RemoveAll(dir)); err != nil {
 		return fmt.Errorf("%w: %w", ErrWrong, err)
 	}
+
 	if p := view.Provinces[code]; p != nil {
 		b.size = p.Log.Size
 		b.root = p.Log.Root
 	}
+
 	return nil
 }
 
@@ -131,6 +147,7 @@ func (h *history) after(e finalLog, b savedBackup) *history {
 		if !found || r.position >= b.size || taken[w.handle] {
 			continue
 		}
+
 		taken[w.handle] = true
 		r.index = b.index
 		w.outcome = done
@@ -141,5 +158,6 @@ func (h *history) after(e finalLog, b savedBackup) *history {
 		w.ret = w.call + 1
 		next.writes = append(next.writes, w)
 	}
+
 	return next
 }

@@ -77,6 +77,7 @@ func (r Report) Total() (n int) {
 	for _, f := range r.Faults {
 		n += f
 	}
+
 	return n
 }
 
@@ -85,6 +86,7 @@ func (r Report) networkFaults() (n int) {
 	for _, kind := range []fault{cut, split, oneWay, slow, lossy} {
 		n += r.Faults[string(kind)]
 	}
+
 	return n
 }
 
@@ -114,16 +116,20 @@ func Run(ctx context.Context, o Options) (report Report, err error) {
 	if o.Dir, err = filepath.Abs(o.Dir); err != nil {
 		return report, err
 	}
+
 	c := &cluster{options: o}
 	defer func() { err = errors.Join(err, c.close()) }()
+
 	if err := c.start(ctx); err != nil {
 		return report, fmt.Errorf("starting the province: %w", err)
 	}
+
 	if o.Liar {
 		if err := c.liar.control(ctx); err != nil {
 			return report, err
 		}
 	}
+
 	h := newHistory()
 	if o.Restore {
 		o.For = o.For * 3 / 4 // before the restore, and again after it
@@ -131,19 +137,24 @@ func Run(ctx context.Context, o Options) (report Report, err error) {
 		if err != nil {
 			return report, err
 		}
+
 		if err := c.restore(ctx, e); err != nil {
 			return report, fmt.Errorf("restoring the cluster: %w", err)
 		}
+
 		h = h.after(e, c.saved)
 		report.Faults[string(loss)]++
+
 		// the small disk and the liar stay on the old machines
 		o.Restore = false
 		o.FullDisk = false
 		o.Liar = false
 	}
+
 	if _, err := c.play(ctx, o, h, &report); err != nil {
 		return report, err
 	}
+
 	return report, report.checkCoverage(c.options)
 }
 
@@ -156,21 +167,26 @@ func (c *cluster) play(ctx context.Context, o Options, h *history, report *Repor
 	if err != nil {
 		return e, err
 	}
+
 	a, err := c.heal(ctx, h, report)
 	if err != nil {
 		return e, err
 	}
+
 	if err := c.Close(); err != nil {
 		return e, fmt.Errorf("%w: %w", ErrWrong, err)
 	}
+
 	if e, err = c.readFinalLog(h, a); err != nil {
 		return e, err
 	}
+
 	report.Log = e.size()
 	if wrong := append(h.check(e), t.stale...); len(wrong) > 0 {
 		return e, fmt.Errorf("%w: %d violations, starting with: %w",
 			ErrWrong, len(wrong), errors.Join(wrong[:min(len(wrong), 10)]...))
 	}
+
 	return e, checkLoad(t.acknowledged(h))
 }
 
@@ -187,6 +203,7 @@ func checkLoad(before, after int) error {
 		return fmt.Errorf("%w: %d writes were acknowledged before the first fault and %d after it, want %d each",
 			ErrVoid, before, after, least)
 	}
+
 	return nil
 }
 
@@ -203,12 +220,14 @@ func (c *cluster) drive(ctx context.Context, o Options, h *history, t *faultStat
 		} else if i < signers+operatedWriters {
 			request = one.writeOperated
 		}
+
 		clients.Go(func() {
 			for load.Err() == nil {
 				request(load)
 			}
 		})
 	}
+
 	poll(ctx, calm, warmWithin, func() bool { return h.receipts.Load() >= least })
 	err := cmp.Or(c.inject(ctx, o, h, t), c.Exited(), delay.Sleep(ctx, calm))
 	stopLoad()
@@ -227,6 +246,7 @@ func (c *cluster) inject(ctx context.Context, o Options, h *history, t *faultSta
 		pause = 150
 		last = 650
 	}
+
 	newInjector := func(stream int) *injector { return &injector{c, h, t, source(o.Seed, stream), pause, last} }
 	for i, f := range []struct {
 		enabled     bool
@@ -246,6 +266,7 @@ func (c *cluster) inject(ctx context.Context, o Options, h *history, t *faultSta
 			group.Go(func() error { return newInjector(1000+i).repeat(ctx, f.least, f.most, f.inject) })
 		}
 	}
+
 	var saved atomic.Bool
 	if o.Restore {
 		t.pending.Go(func() {
@@ -253,11 +274,13 @@ func (c *cluster) inject(ctx context.Context, o Options, h *history, t *faultSta
 			saved.Store(true)
 		})
 	}
+
 	start := time.Now()
 	poll(ctx, o.For/10, maxStretch*o.For, func() bool {
 		_, after := t.acknowledged(h)
 		return time.Since(start) >= o.For && after >= least && (!o.Restore || saved.Load())
 	})
+
 	cancel()
 	return group.Wait()
 }
@@ -271,6 +294,7 @@ func (c *cluster) heal(ctx context.Context, h *history, report *Report) (agreeme
 	if err != nil {
 		return a, fmt.Errorf("healing: %w: %w", err, ErrWrong)
 	}
+
 	report.Healed = max(report.Healed, time.Since(start))
 	handles := h.handles()
 	return a, localnet.Parallel(c.nodes, func(n *node) error {
@@ -278,12 +302,14 @@ func (c *cluster) heal(ctx context.Context, h *history, report *Report) (agreeme
 			if int(one[0])%nodes != n.number {
 				continue
 			}
+
 			r := h.beginRead(n, one)
 			r.applied = a.applied
 			if err := h.finishRead(ctx, n, &r, client.Local()); err != nil {
 				return fmt.Errorf("reading the log at node %s: %w", n.Name, err)
 			}
 		}
+
 		return nil
 	})
 }
@@ -295,11 +321,13 @@ func (r *Report) add(h *history) {
 			r.Writes[w.outcome.String()]++
 		}
 	}
+
 	for _, one := range h.reads {
 		if one.linear {
 			r.Linear++
 		}
 	}
+
 	r.Reads += len(h.reads)
 	r.Missed += int(h.missed.Load())
 	r.Shared += h.shared()
@@ -327,5 +355,6 @@ func (r Report) checkCoverage(o Options) error {
 	case o.Clocks != "" && r.Faults[string(jump)] == 0:
 		return fmt.Errorf("%w: no clock ever jumped", ErrVoid)
 	}
+
 	return nil
 }

@@ -17,10 +17,13 @@ func (t *injector) slowDisk(ctx context.Context) error {
 	if !n.busy.TryLock() {
 		return nil
 	}
+
 	defer n.busy.Unlock()
+
 	if err := n.Exited(); err != nil {
 		return err
 	}
+
 	delay := raftHeartbeat/10 + time.Duration(t.rng.Int64N(int64(2*raftHeartbeat)))
 	var trace bytes.Buffer
 	strace := exec.Command(
@@ -28,17 +31,20 @@ func (t *injector) slowDisk(ctx context.Context) error {
 		"-e", "trace=fsync,fdatasync",
 		"-e", fmt.Sprint("inject=fsync,fdatasync:delay_enter=", delay.Microseconds()),
 	)
+
 	// At its start strace forks a child that probes the kernel. An early signal must end that too, or Wait never sees the end of the trace.
 	strace.Stderr = &trace
 	strace.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := strace.Start(); err != nil {
 		return fmt.Errorf("slowing the disk of node %s: %w", n.Name, err)
 	}
+
 	sleep(ctx, t.rng, t.last, 2*t.last)
 	_ = syscall.Kill(-strace.Process.Pid, syscall.SIGTERM) // it detaches; an error shows as a trace without delays
 	_ = strace.Wait()
 	if bytes.Contains(trace.Bytes(), []byte("(DELAYED)")) {
 		t.count(slowSync, leads)
 	}
+
 	return nil
 }

@@ -67,10 +67,12 @@ func newCountry(t *testing.T) *country {
 		for _, host := range p.hosts {
 			ips = append(ips, IP(host))
 		}
+
 		c.run("province init --dir %[1]s %[1]s --plain-http --allow 10.77.0.0/24 --host %s",
 			p.code, strings.Join(ips, ","))
 		c.run("national admit --dir national %s/request.json", p.code)
 	}
+
 	c.run("national sign --dir national --key national/keys/national-1.pem --yes")
 	c.run("national sign --dir national --key national/keys/national-2.pem --yes")
 	c.nodes = c.startProvince(provinces[0].code, provinces[0].hosts)
@@ -102,6 +104,7 @@ func (c *country) startProvince(code string, hosts []int) (nodes []*machine) {
 			only: c.client(url, client.Config{}),
 		})
 	}
+
 	c.eventually("a leader of "+code, func(context.Context) error {
 		_, err := c.try(
 			clientHost, "national", "sign", "--dir", "national", "national/national.json",
@@ -109,6 +112,7 @@ func (c *country) startProvince(code string, hosts []int) (nodes []*machine) {
 		)
 		return err
 	})
+
 	c.run("province publish --yes --dir %s --node %s", code, addresses(nodes))
 	a := trusttest.Must(authority.Load(filepath.Join(c.dir, code+"-issuer"), labProtector))
 	c.issuers = append(c.issuers, issuer{a, c.client(addresses(nodes), client.Config{}), token})
@@ -140,9 +144,11 @@ func (c *country) startMirrors() {
 				args = append(args, "--upstream", n.url)
 			}
 		}
+
 		if i == mirrors-2 {
 			args = append(args, "--publish", outside)
 		}
+
 		m.Node = &localnet.Node{Name: filepath.Base(name), ConfigFile: name, Binary: c.binary, Args: args}
 		m.only = c.client(m.url, client.Config{})
 		c.mirrors = append(c.mirrors, m)
@@ -182,6 +188,7 @@ func (c *country) client(addresses string, cfg client.Config) *client.Client {
 	if cfg.HTTP == nil {
 		cfg.HTTP = c.httpClient()
 	}
+
 	cl := trusttest.Must(client.New(addresses, cfg))
 	c.t.Cleanup(cl.Close)
 	return cl
@@ -197,6 +204,7 @@ func addresses(machines []*machine) string {
 			all = append(all, m.url)
 		}
 	}
+
 	return strings.Join(all, ",")
 }
 
@@ -221,8 +229,10 @@ func (c *country) leader() (leader *machine) {
 				return nil
 			}
 		}
+
 		return fmt.Errorf("none of %d nodes leads", len(c.nodes))
 	})
+
 	return leader
 }
 

@@ -47,12 +47,14 @@ func (s *site) state() (*api.NodeState, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var out struct {
 		Nodes []struct{ State *api.NodeState }
 	}
 	if err := json.Unmarshal([]byte(text), &out); err != nil || len(out.Nodes) != 1 || out.Nodes[0].State == nil {
 		return nil, fmt.Errorf("status of %s: %q, %v", s.code, text, err)
 	}
+
 	return out.Nodes[0].State, nil
 }
 
@@ -63,6 +65,7 @@ func (s *site) event() {
 	if s.events%2 == 1 {
 		verb = "reinstate"
 	}
+
 	s.hutong(
 		"issuer", verb, "--dir", s.path("issuer"), "--node", s.url, s.path("code.txt"),
 		"--token-file", s.path("token"),
@@ -78,11 +81,13 @@ func (s *site) summary() (string, error) {
 	if err != nil || state.National == nil {
 		return "", err
 	}
+
 	text := fmt.Sprintf("national %d %s", state.National.Sequence, state.National.Digest.Short())
 	for _, p := range state.Provinces {
 		text += fmt.Sprintf("; %s list %d %s log %d %s",
 			p.Province, p.List, p.ListDigest.Short(), p.Log.Size, p.Log.Root.Short())
 	}
+
 	return text, nil
 }
 
@@ -99,11 +104,13 @@ func (f *federation) has(at, of *site) bool {
 	if err != nil {
 		return false
 	}
+
 	for _, p := range state.Provinces {
 		if p.Province == of.code {
 			return p.Log.Size == uint64(of.events)
 		}
 	}
+
 	return false
 }
 
@@ -117,15 +124,19 @@ func (f *federation) within(what string, condition func() bool) {
 				f.t.Fatal(err)
 			}
 		}
+
 		if time.Since(began) > limit {
 			for _, s := range f.sites {
 				text, err := s.summary()
 				f.t.Logf("%s: %s %v", s.code, text, err)
 			}
+
 			f.t.Fatalf("%s: not within %s", what, limit)
 		}
+
 		time.Sleep(100 * time.Millisecond)
 	}
+
 	f.t.Logf("%s: after %s", what, time.Since(began).Round(100*time.Millisecond))
 }
 
@@ -137,16 +148,19 @@ func (f *federation) converge(when string) {
 		if err != nil {
 			return false
 		}
+
 		for _, s := range f.sites[1:] {
 			if text, err := s.summary(); err != nil || text != first {
 				return false
 			}
 		}
+
 		for _, of := range f.sites {
 			if !f.has(f.sites[0], of) {
 				return false
 			}
 		}
+
 		return true
 	})
 }
@@ -173,6 +187,7 @@ func TestFederationOnBadNetworks(t *testing.T) {
 	f.within("A and B, cut from each other, have each other's events", func() bool {
 		return f.has(a, b) && f.has(b, a)
 	})
+
 	f.lab.SetBoth(1, 2, Link{})
 	f.converge("after the cut between A and B")
 
@@ -184,6 +199,7 @@ func TestFederationOnBadNetworks(t *testing.T) {
 	for i := 2; i <= len(f.sites); i++ {
 		f.lab.Set(1, i, Link{Delay: 300 * time.Millisecond, Loss: 0.1}) // affects only A's outgoing packets
 	}
+
 	f.lab.Set(2, 4, Link{Cut: true}) // B cannot send to D, D can send to B
 	f.eventEverywhere()
 	f.converge("with one-sided links")
@@ -192,12 +208,14 @@ func TestFederationOnBadNetworks(t *testing.T) {
 	for i := 1; i <= 3; i++ {
 		f.lab.SetBoth(i, 4, Link{Cut: true})
 	}
+
 	f.eventEverywhere()
 	f.within("A and B have each other's events while D is away", func() bool { return f.has(a, b) && f.has(b, a) })
 	time.Sleep(*away) // real time, in which nothing may reach D
 	if f.has(d, a) {
 		t.Error("D, away from everybody, holds A's last event: the cut does not cut")
 	}
+
 	f.lab.SetAll(Link{})
 	f.converge("after D came back")
 }
@@ -210,6 +228,7 @@ func build(t *testing.T) *federation {
 		s := &site{bed: b, number: i + 1, code: code, url: fmt.Sprintf("http://10.77.0.%d:8100", i+1)}
 		f.sites = append(f.sites, s)
 	}
+
 	one := f.sites[0]
 	one.hutong("national", "init", "--dir", "national", "netlab")
 	for _, s := range f.sites {
@@ -219,17 +238,21 @@ func build(t *testing.T) *federation {
 		)
 		s.hutong("national", "admit", "--dir", "national", string(s.code)+"/request.json")
 	}
+
 	for _, key := range []string{"1", "2"} {
 		one.hutong("national", "sign", "--dir", "national", "--key", "national/keys/national-"+key+".pem", "--yes")
 	}
+
 	for _, s := range f.sites {
 		s.launch()
 	}
+
 	for _, s := range f.sites {
 		s.hutong("status", "--node", s.url, "--wait", "30s")
 		one.hutong("national", "sign", "--dir", "national", "national/national.json", "--node", s.url)
 		s.establish()
 	}
+
 	return f
 }
 
@@ -247,6 +270,7 @@ func (s *site) establish() {
 	if err != nil {
 		s.t.Fatal(err)
 	}
+
 	dir := string(s.code)
 	s.hutong(
 		"issuer", "init", "--dir", s.path("issuer"), "--authority", string(uscc), "--name", "机构",

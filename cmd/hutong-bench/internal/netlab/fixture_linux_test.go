@@ -37,14 +37,17 @@ func newBed(t *testing.T, hosts int) *bed {
 	if errors.Is(err, ErrUnavailable) {
 		tier.Lacks(t, "root on Linux: "+err.Error())
 	}
+
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	t.Cleanup(func() {
 		if err := lab.Close(); err != nil {
 			t.Errorf("Close() = %v", err)
 		}
 	})
+
 	return &bed{t: t, lab: lab, dir: t.TempDir(), binary: tier.Program(t)}
 }
 
@@ -59,6 +62,7 @@ func (b *bed) try(host int, args ...string) (string, error) {
 	if err := b.lab.Host(host).Do(cmd.Run); err != nil {
 		return "", fmt.Errorf("hutong %s on host %d: %w: %s%s", strings.Join(args, " "), host, err, &stderr, &stdout)
 	}
+
 	return strings.TrimSpace(stdout.String()), nil
 }
 
@@ -69,6 +73,7 @@ func (b *bed) on(host int, args ...string) string {
 	if err != nil {
 		b.t.Fatal(err)
 	}
+
 	return out
 }
 
@@ -79,11 +84,13 @@ func (b *bed) startNode(host int, configFile string) *localnet.Node {
 	if err := b.lab.Host(host).Do(n.Start); err != nil {
 		b.t.Fatal(err)
 	}
+
 	b.t.Cleanup(func() {
 		if n.Running() {
 			_ = n.Kill() // it may have exited already
 		}
 	})
+
 	return n
 }
 
@@ -100,8 +107,10 @@ func (b *bed) install(province string, i int) string {
 		text := b.on(1, "province", "pack", "--dir", province, "--show-passphrase")
 		err = errors.Join(packed.Unpack(filepath.Join(dir, name)), os.WriteFile(secret, []byte(text), 0o600))
 	}
+
 	if err != nil {
 		b.t.Fatal(err)
 	}
+
 	return filepath.Join(dir, name, "node.yaml")
 }

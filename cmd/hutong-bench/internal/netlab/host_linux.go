@@ -19,12 +19,14 @@ func (h *Host) create() error {
 		if h.namespace, err = os.Open(threadNamespace); err != nil {
 			return err
 		}
+
 		h.tun, err = openTUN(net.ParseIP(IP(h.Number)).To4())
 		return err
 	})
 	if err != nil {
 		return fmt.Errorf("creating a network namespace: %w: %w", ErrUnavailable, err)
 	}
+
 	return nil
 }
 
@@ -33,6 +35,7 @@ func (h *Host) Do(fn func() error) error {
 	if h == nil {
 		return fn()
 	}
+
 	return inNamespace(func() error { return unix.Setns(int(h.namespace.Fd()), unix.CLONE_NEWNET) }, fn)
 }
 
@@ -41,10 +44,12 @@ func MountSmall(dir string, size int64) (unmount func() error, err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
+
 	err = unix.Mount("tmpfs", dir, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, fmt.Sprintf("size=%d,mode=0700", size))
 	if err != nil {
 		return nil, fmt.Errorf("mounting a small file system: %w: %w", ErrUnavailable, err)
 	}
+
 	return sync.OnceValue(func() error { return unix.Unmount(dir, unix.MNT_DETACH) }), nil
 }
 
@@ -52,18 +57,22 @@ func MountSmall(dir string, size int64) (unmount func() error, err error) {
 func inNamespace(enter, f func() error) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
+
 	home, err := os.Open(threadNamespace)
 	if err != nil {
 		return err
 	}
 	defer home.Close()
+
 	if err := enter(); err != nil {
 		return err
 	}
+
 	err = f()
 	if back := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); back != nil {
 		panic(fmt.Sprintf("returning from a network namespace: %v", back)) // the thread must not run other goroutines
 	}
+
 	return err
 }
 
@@ -73,17 +82,21 @@ func openTUN(address net.IP) (_ *os.File, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening /dev/net/tun: %w", err)
 	}
+
 	device, err := unix.NewIfreq("lab")
 	if err == nil {
 		device.SetUint16(unix.IFF_TUN | unix.IFF_NO_PI)
 		err = unix.IoctlIfreq(fd, unix.TUNSETIFF, device)
 	}
+
 	if err == nil {
 		err = errors.Join(configure("lo", nil), configure("lab", address))
 	}
+
 	if err != nil {
 		return nil, errors.Join(err, unix.Close(fd))
 	}
+
 	return os.NewFile(uintptr(fd), "lab"), nil // after TUNSETIFF, so that the poller can wait for it
 }
 
@@ -94,16 +107,20 @@ func configure(name string, address net.IP) error {
 		return err
 	}
 	defer unix.Close(s)
+
 	set := func(request uint, fill func(*unix.Ifreq) error) error {
 		r, err := unix.NewIfreq(name)
 		if err == nil {
 			err = fill(r)
 		}
+
 		if err == nil {
 			err = unix.IoctlIfreq(s, request, r)
 		}
+
 		return err
 	}
+
 	if address != nil {
 		err = errors.Join(
 			set(unix.SIOCSIFADDR, func(r *unix.Ifreq) error { return r.SetInet4Addr(address) }),
@@ -114,12 +131,15 @@ func configure(name string, address net.IP) error {
 			}),
 		)
 	}
+
 	up := func(r *unix.Ifreq) error {
 		r.SetUint16(unix.IFF_UP | unix.IFF_RUNNING)
 		return nil
 	}
+
 	if err = errors.Join(err, set(unix.SIOCSIFFLAGS, up)); err != nil {
 		return fmt.Errorf("configuring %s: %w", name, err)
 	}
+
 	return nil
 }

@@ -45,11 +45,14 @@ func New(n int) (*Lab, error) {
 		if err := h.create(); err != nil {
 			return nil, errors.Join(err, l.Close())
 		}
+
 		l.hosts = append(l.hosts, h)
 	}
+
 	for _, h := range l.hosts {
 		l.readers.Go(func() { l.forward(h) })
 	}
+
 	return l, nil
 }
 
@@ -64,6 +67,7 @@ func (l *Lab) forward(h *Host) {
 		if err != nil {
 			return
 		}
+
 		if to := int(p[19]); n >= 20 && p[0]>>4 == 4 && to >= 1 && to <= len(l.hosts) && to != h.Number {
 			l.wire.send(h.Number, to, p[:n])
 		}
@@ -86,6 +90,7 @@ func (l *Lab) SetAll(link Link) (affected int) {
 			affected += l.Set(a+1, b+1, link) + l.Set(b+1, a+1, link)
 		}
 	}
+
 	return affected
 }
 
@@ -94,6 +99,7 @@ func (l *Lab) Close() (err error) {
 	for _, h := range l.hosts {
 		err = errors.Join(err, h.tun.Close(), h.namespace.Close())
 	}
+
 	l.readers.Wait()
 	l.wire.close()
 	return err
@@ -105,5 +111,6 @@ func (h *Host) Dial(ctx context.Context, network, address string) (c net.Conn, e
 		c, err = new(net.Dialer).DialContext(ctx, network, address)
 		return err
 	})
+
 	return c, err
 }

@@ -44,8 +44,10 @@ func (h *machines) until(done func(error) bool, machine int, args ...string) str
 		if time.Now().After(end) {
 			h.t.Fatalf("not within %s: %v", limit, err)
 		}
+
 		time.Sleep(200 * time.Millisecond) // polls real processes
 	}
+
 	return out
 }
 
@@ -61,6 +63,7 @@ func (h *machines) found() {
 	for _, key := range []string{"1", "2"} {
 		h.on(1, "national", "sign", "--dir", "national", "--key", "national/keys/national-"+key+".pem", "--yes")
 	}
+
 	h.token = h.on(1, "province", "access", "add", "netlab", "--out", "-", "--dir", "sh", "--operator")
 	h.on(1, "province", "join", "--dir", "sh", "national/national.json")
 	for i := 1; i <= 3; i++ {
@@ -86,6 +89,7 @@ func (h *machines) members(machine int) (ids []string) {
 	for _, line := range strings.Split(h.eventually(machine, "status", "members", "--node", url(machine)), "\n")[1:] {
 		ids = append(ids, strings.Fields(line)[0])
 	}
+
 	return ids
 }
 
@@ -97,6 +101,7 @@ func TestRestoreAndRecoverOnMachines(t *testing.T) {
 	for i := 1; i <= 3; i++ {
 		h.start(i, i)
 	}
+
 	h.eventually(1, "national", "sign", "--dir", "national", "national/national.json", "--node", url(1))
 	h.eventually(2, "backup", "save", "--node", url(2), "sh.backup")
 	h.stop(1, 2, 3)
@@ -105,12 +110,15 @@ func TestRestoreAndRecoverOnMachines(t *testing.T) {
 		h.lose(i)
 		h.on(i, "backup", "restore", "--config", config(i), "--no-other-province", "sh.backup")
 	}
+
 	for i := 1; i <= 3; i++ {
 		h.start(i, i)
 	}
+
 	if got := h.members(3); len(got) != 3 {
 		t.Errorf("members after the restore = %v, want three", got)
 	}
+
 	h.eventually(1, "status", "--ready", "--node", url(1))
 	h.stop(1, 2, 3)
 
@@ -119,6 +127,7 @@ func TestRestoreAndRecoverOnMachines(t *testing.T) {
 	if got, want := h.members(2), []string{"310000-2"}; !slices.Equal(got, want) {
 		t.Errorf("members after the recovery = %v, want %v", got, want)
 	}
+
 	h.eventually(2, "status", "--ready", "--node", url(2))
 }
 
@@ -130,6 +139,7 @@ func TestRestoreWithOtherNodes(t *testing.T) {
 	for i := 1; i <= 3; i++ {
 		h.start(i, i)
 	}
+
 	h.eventually(1, "national", "sign", "--dir", "national", "national/national.json", "--node", url(1))
 	h.eventually(1, "province", "node", "remove", "--dir", "sh", "310000-3", "--lose-records", "--node", url(1))
 	h.add(4)
@@ -144,12 +154,15 @@ func TestRestoreWithOtherNodes(t *testing.T) {
 		h.lose(i)
 		h.on(i, "backup", "restore", "--config", config(i), "--no-other-province", "sh.backup")
 	}
+
 	for _, i := range []int{1, 2, 4} {
 		h.start(i, i)
 	}
+
 	if got, want := h.members(2), []string{"310000-1", "310000-2", "310000-4"}; !slices.Equal(got, want) {
 		t.Errorf("members after the restore = %v, want %v", got, want)
 	}
+
 	h.eventually(1, "status", "--ready", "--node", url(1))
 	h.stop(1, 2, 4)
 
@@ -159,6 +172,7 @@ func TestRestoreWithOtherNodes(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "--members") {
 		t.Errorf("restoring a node that the backup does not know = %v, want an error that names --members", err)
 	}
+
 	for _, i := range []int{5, 6} {
 		h.on(
 			i, "backup", "restore", "--config", config(i), "--no-other-province", "--force",
@@ -166,10 +180,12 @@ func TestRestoreWithOtherNodes(t *testing.T) {
 		)
 		h.start(i, i)
 	}
+
 	h.allow(5)
 	if got, want := h.members(5), []string{"310000-5", "310000-6"}; !slices.Equal(got, want) {
 		t.Errorf("members on new machines = %v, want %v", got, want)
 	}
+
 	h.eventually(6, "status", "--ready", "--node", url(6))
 }
 

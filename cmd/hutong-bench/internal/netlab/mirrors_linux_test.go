@@ -45,6 +45,7 @@ func TestSixteenMirrors(t *testing.T) {
 		c.kill(down...)
 		d.revoke()
 	})
+
 	c.start(down...)
 	d.settle()
 
@@ -52,8 +53,10 @@ func TestSixteenMirrors(t *testing.T) {
 		for _, near := range []*machine{m[0], m[3], m[6]} {
 			c.lab.SetBoth(clientHost, near.host, Link{Cut: true})
 		}
+
 		d.revoke()
 	})
+
 	c.lab.SetAll(Link{})
 	d.settle()
 
@@ -63,6 +66,7 @@ func TestSixteenMirrors(t *testing.T) {
 		c.kill(others...)
 		c.kill(c.nodes...)
 	})
+
 	c.start(others...)
 	d.settle() // without any node
 	d.phase("only mirrors are left that restarted while they were cut off", func() { c.kill(last) })
@@ -76,6 +80,7 @@ func TestSixteenMirrors(t *testing.T) {
 	if g := c.gate(); g.Lost == 0 || g.Repeated == 0 || g.Delayed == 0 || g.Truncated == 0 {
 		t.Errorf("the gate counts %+v, want each kind of fault", g)
 	}
+
 	findNoKeys(c)
 }
 
@@ -116,6 +121,7 @@ func newDrill(c *country) *drill {
 			d.papers = append(d.papers, &paper{text: text, handle: handle[:], by: by})
 		}
 	}
+
 	return d
 }
 
@@ -137,6 +143,7 @@ func (d *drill) revoke() {
 				_, err := p.by.nodes.PushBatch(ctx, p.by.token, signed)
 				return authority.Outcome(err)
 			})
+
 			return err
 		})
 	}
@@ -151,18 +158,22 @@ func (d *drill) settle() {
 			if !m.Running() {
 				break
 			}
+
 			d.eventually(fmt.Sprintf("%s to catch up with paper %d", m.Name, i), func(ctx context.Context) error {
 				v, err := m.only.Verify(ctx, verdict.Request{Credential: p.text})
 				if err == nil && ((i < d.next && !revoked(v)) || (i >= d.next && v.Result != verdict.Valid)) {
 					err = fmt.Errorf("%s %v", v.Result, v.Reasons)
 				}
+
 				return err
 			})
 		}
 	}
+
 	for _, p := range d.papers[:d.next] {
 		p.stage.Store(known)
 	}
+
 	d.t.Logf("all agree after %s", time.Since(began).Round(100*time.Millisecond))
 }
 
@@ -181,9 +192,11 @@ func (d *drill) phase(name string, fault func()) {
 			if got := calls.Load(); got < want && !d.t.Failed() {
 				return fmt.Errorf("%d of %d", got, want)
 			}
+
 			return nil
 		})
 	}
+
 	if d.t.Failed() {
 		d.t.FailNow()
 	}
@@ -204,15 +217,19 @@ func (d *drill) startClients(near ...*machine) (stop func()) {
 					d.t.Errorf("the client near %s, call %d: %v", m.Name, calls.Load(), err)
 					return
 				}
+
 				calls.Add(1)
 			}
+
 			d.t.Logf("the client near %s made %d calls", m.Name, calls.Load())
 		})
 	}
+
 	stop = func() {
 		cancel()
 		group.Wait()
 	}
+
 	d.t.Cleanup(stop)
 	return stop
 }
@@ -225,6 +242,7 @@ func ask(ctx context.Context, c *client.Client, p *paper) error {
 	if err != nil || (v.Result == verdict.Valid && before != known) || (revoked(v) && after != inForce) {
 		return err
 	}
+
 	return fmt.Errorf("a paper in stage %d to %d is %s %v", before, after, v.Result, v.Reasons)
 }
 
@@ -246,6 +264,7 @@ func (c counter) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err == nil && r.Method == http.MethodPost && response.StatusCode == http.StatusOK {
 		c.d.count("http://" + r.URL.Host).Add(1)
 	}
+
 	return response, err
 }
 
@@ -264,20 +283,24 @@ func findNoKeys(c *country) {
 		if err != nil {
 			continue // not an SM2 key
 		}
+
 		scalar := trusttest.Must(key.Scalar())
 		keys.Add(file, scalar)
 		limbs := slices.Clone(scalar) // as big numbers lie in memory
 		slices.Reverse(limbs)
 		keys.Add(file, limbs)
 	}
+
 	headKey := filepath.Join(c.dir, "310000", "keys", "head-1.pem")
 	if found := keys.InMemory(c.nodes[0].Process()); !slices.Contains(found, headKey) {
 		c.t.Errorf("a node's memory has %q, want %s: the search shows nothing", found, headKey)
 	}
+
 	for _, m := range []*machine{c.mirrors[0], c.mirrors[mirrors-1]} {
 		if found := keys.InMemory(m.Process()); found != nil {
 			c.t.Errorf("the memory of %s has %q", m.Name, found)
 		}
+
 		c.must(m.Stop())
 		if found := keys.InDir(c.t, m.ConfigFile); len(found) > 0 {
 			c.t.Errorf("the folder of %s has %q", m.Name, found)

@@ -56,12 +56,14 @@ func (w *wire) lane(from, to int) *lane {
 			}
 		})
 	}
+
 	return l
 }
 
 func (w *wire) set(from, to int, link Link) (affected int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	l := w.lane(from, to)
 	affected = l.affected
 	l.affected = 0
@@ -80,6 +82,7 @@ func (w *wire) send(from, to int, data []byte) {
 func (w *wire) intercept(from, to int, data []byte) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	l := w.lane(from, to)
 	switch {
 	case l.Cut || rand.Float64() < l.Loss:
@@ -89,6 +92,7 @@ func (w *wire) intercept(from, to int, data []byte) bool {
 			sent = sent.Add(max(0, l.free.Sub(sent)) + time.Duration(len(data))*8*time.Second/time.Duration(l.Rate))
 			l.free = sent
 		}
+
 		select {
 		case l.queue <- packet{bytes.Clone(data), sent.Add(l.Delay)}:
 		default:
@@ -96,6 +100,7 @@ func (w *wire) intercept(from, to int, data []byte) bool {
 	default:
 		return false
 	}
+
 	l.affected++
 	return true
 }
@@ -105,5 +110,6 @@ func (w *wire) close() {
 	for _, l := range w.lanes {
 		close(l.queue)
 	}
+
 	w.running.Wait()
 }

@@ -19,12 +19,15 @@ func TestWire(t *testing.T) {
 			defer mu.Unlock()
 			arrived[to] = append(arrived[to], data...)
 		})
+
 		defer w.close()
+
 		at := func(end int) string {
 			mu.Lock()
 			defer mu.Unlock()
 			return string(arrived[end])
 		}
+
 		w.set(1, 2, Link{Delay: 200 * time.Millisecond})
 		w.set(2, 1, Link{Cut: true})
 		w.set(1, 3, Link{Loss: 1})
@@ -34,10 +37,12 @@ func TestWire(t *testing.T) {
 			w.send(1, 3, []byte{i})
 			w.send(3, 1, []byte{i})
 		}
+
 		synctest.Wait()
 		if got := at(1); got != "\x00\x01\x02\x03\x04" || len(at(2)) != 0 {
 			t.Errorf("at once end 1 has %q and end 2 %q, want what 3 sent, and nothing", got, at(2))
 		}
+
 		time.Sleep(201 * time.Millisecond)
 		synctest.Wait()
 		if got := at(2); got != "\x00\x01\x02\x03\x04" || len(at(3)) != 0 {

@@ -27,6 +27,7 @@ func (r *Report) measureAudit(ctx context.Context, o Options, dir string) (err e
 	if r.AuditBytes, err = auditEntryBytes(ctx, filepath.Join(dir, "subjects"), false); err == nil {
 		r.AuditIdentifierBytes, err = auditEntryBytes(ctx, filepath.Join(dir, "identifiers"), true)
 	}
+
 	return err
 }
 
@@ -35,6 +36,7 @@ func auditEntryBytes(ctx context.Context, dir string, identifiers bool) (float64
 	if err != nil {
 		return 0, err
 	}
+
 	var second atomic.Int64
 	log, err := auditlog.Open(auditlog.Config{
 		Dir:          dir,
@@ -52,27 +54,33 @@ func auditEntryBytes(ctx context.Context, dir string, identifiers bool) (float64
 		return 0, err
 	}
 	defer log.Close()
+
 	for random := rand.New(rand.NewPCG(1, 1)); second.Load() < entries/perSecond; second.Add(1) {
 		if err := ctx.Err(); err != nil {
 			return 0, err
 		}
+
 		for range perSecond - 1 {
 			log.Add(verdict(random, identifiers))
 		}
+
 		// writes and signs, as the end of a real second does
 		if err := log.Commit(verdict(random, identifiers)); err != nil {
 			return 0, err
 		}
 	}
+
 	log.Close()
 	r, err := auditlog.Verify(auditlog.Check{Dir: dir, Keys: []*sm2sig.PublicKey{key.Public()}})
 	if err != nil {
 		return 0, err
 	}
+
 	if r.Entries != entries || r.Findings != nil {
 		return 0, fmt.Errorf("the log has %d entries and the findings %v, want %d and none",
 			r.Entries, r.Findings, entries)
 	}
+
 	bytes, err := size(dir)
 	return float64(bytes) / entries, err
 }
@@ -93,6 +101,7 @@ func verdict(random *rand.Rand, identifier bool) auditlog.Entry {
 			fmt.Sprintf("1.2.156.3005.2.11100000000013127D001.11310000MB0000000A.%09d.001.X", random.IntN(1e9)),
 		)
 	}
+
 	e.Note(
 		"subject",
 		fmt.Sprintf("%016x%016x%016x%016x", random.Uint64(), random.Uint64(), random.Uint64(), random.Uint64()),
@@ -107,7 +116,9 @@ func size(dir string) (bytes int64, err error) {
 		if err != nil {
 			return 0, err
 		}
+
 		bytes += info.Size()
 	}
+
 	return bytes, err
 }

@@ -32,14 +32,18 @@ func (r *Report) measurePostgres(ctx context.Context, o Options, dir string) err
 	} else if err != nil {
 		return err
 	}
+
 	defer server.Close()
+
 	store := trusttest.Must(postgres.New(server.Address, [][16]byte{{1}}))
 	defer store.Close()
+
 	day := row.DayOf(trust.TimeOf(time.Now()))
 	var batches [][]wire.Use
 	for range roundWrites {
 		batches = append(batches, randomUses(day.First(), writeRecords))
 	}
+
 	psql := func(command string) {
 		cmd := exec.CommandContext(ctx, "psql", "-X", "-c", command, server.Address)
 		cmd.Dir = dir
@@ -47,12 +51,14 @@ func (r *Report) measurePostgres(ctx context.Context, o Options, dir string) err
 			err = cmp.Or(err, ctx.Err(), fmt.Errorf("psql: %w: %.400s", failure, out))
 		}
 	}
+
 	rate := func(write func()) float64 {
 		psql(`TRUNCATE hutong_records`)
 		start := time.Now()
 		write()
 		return roundWrites * writeRecords / time.Since(start).Seconds()
 	}
+
 	var ours, theirs []float64
 	err = store.Prepare(ctx)
 	for range o.Rounds {
@@ -61,9 +67,11 @@ func (r *Report) measurePostgres(ctx context.Context, o Options, dir string) err
 				_, err = store.Write(ctx, postgres.Writer{}, row.Verdicts.Partition(day), batches[i])
 			}
 		}))
+
 		psql(`\copy (SELECT * FROM hutong_records) TO 'rows' binary`)
 		theirs = append(theirs, rate(func() { psql(`\copy hutong_records FROM 'rows' binary`) }))
 	}
+
 	r.PostgresRate = median(ours)
 	r.CopyRate = median(theirs)
 	r.PostgresOverCopy = r.PostgresRate / r.CopyRate

@@ -41,6 +41,7 @@ func Measure(ctx context.Context, o Options) (*Report, error) {
 	if o.Rounds < 1 {
 		return nil, errors.New("--rounds: want at least 1")
 	}
+
 	r := new(Report)
 	for _, measure := range []func(context.Context, Options, string) error{
 		r.measureAudit,
@@ -52,10 +53,12 @@ func Measure(ctx context.Context, o Options) (*Report, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		if err := errors.Join(measure(ctx, o, dir), os.RemoveAll(dir)); err != nil {
 			return nil, err
 		}
 	}
+
 	return r, nil
 }
 

@@ -47,10 +47,12 @@ func randomUses(first trust.Time, n int) []wire.Use {
 		if i%5 == 0 {
 			u.Verifier = provinces[rand.IntN(len(provinces))]
 		}
+
 		_, _ = crand.Read(u.ID[:])
 		_, _ = crand.Read(u.Subject[:])
 		uses[i] = u
 	}
+
 	return uses
 }
 
@@ -75,13 +77,16 @@ func (r *Report) measureStore(ctx context.Context, o Options, dir string) error 
 	if err != nil {
 		return err
 	}
+
 	k := records.Open(cfg) // empties Pebble's write-ahead log
 	defer k.Close()
+
 	for busy := true; busy; { // compactions
 		before := cpu()
 		time.Sleep(time.Second)
 		busy = cpu()-before > 20*time.Millisecond
 	}
+
 	var times []time.Duration
 	for _, subject := range wanted {
 		start := cpu()
@@ -96,12 +101,14 @@ func (r *Report) measureStore(ctx context.Context, o Options, dir string) error 
 			return fmt.Errorf("a query found %d records, want 1: %v", len(found.Uses), err)
 		}
 	}
+
 	slices.Sort(times)
 	r.QueryCPU = times[len(times)/2].Seconds() * 1000
 	return filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error {
 		if err == nil && !info.IsDir() {
 			r.RecordBytes += float64(info.Size()) / (days * perDay)
 		}
+
 		return err
 	})
 }
@@ -113,9 +120,11 @@ func fill(ctx context.Context, k *records.Manager) (wanted []trust.Subject, err 
 		if day%12 == 0 {
 			wanted = append(wanted, uses[0].Subject)
 		}
+
 		_, err = k.Receive(ctx, uses)
 		err = errors.Join(err, ctx.Err(), k.Cleanup(ctx))
 	}
+
 	return wanted, errors.Join(err, k.Close())
 }
 

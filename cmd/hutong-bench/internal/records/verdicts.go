@@ -33,6 +33,7 @@ func (r *Report) measureVerdicts(ctx context.Context, o Options, dir string) (er
 		o.Progress(fmt.Sprintf("verdicts, round %d of %d", i+1, o.Rounds))
 		rounds[i], err = verdictMicroseconds(ctx, dir)
 	}
+
 	r.Verdict = median(rounds)
 	return err
 }
@@ -44,10 +45,12 @@ func verdictMicroseconds(ctx context.Context, parent string) (float64, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	key := filepath.Join(dir, "audit.pem")
 	if err := keyfile.SaveSM2(key, keyclient.RoleAudit, trusttest.NewKey(), nodetest.Protector); err != nil {
 		return 0, err
 	}
+
 	f, err := nodetest.Start(ctx, nodetest.Plan{
 		Sockets: true,
 		Dir:     dir,
@@ -65,18 +68,22 @@ func verdictMicroseconds(ctx context.Context, parent string) (float64, error) {
 		return 0, err
 	}
 	defer f.Close()
+
 	err = f.PublishAll(ctx)
 	for _, n := range f.Nodes() {
 		err = errors.Join(err, f.WaitLists(ctx, n))
 	}
+
 	if err != nil {
 		return 0, err
 	}
+
 	issuer := f.Provinces["310000"].Authorities[0]
 	texts := make([]string, credentials)
 	for i := range texts {
 		texts[i] = issuer.Encode(issuer.Claims())
 	}
+
 	var group errgroup.Group
 	start := time.Now()
 	for c := range clients {
@@ -84,6 +91,7 @@ func verdictMicroseconds(ctx context.Context, parent string) (float64, error) {
 			// A shared transport dials spare connections. The node closes one that stays unused, and a POST that meets this is not repeated.
 			link := &http.Transport{MaxConnsPerHost: 1}
 			defer link.CloseIdleConnections()
+
 			url := "http://" + f.Nodes()[c%3].API() + "/v1/verify"
 			for i := 0; i < each && err == nil; i++ {
 				request := trusttest.Must(http.NewRequestWithContext(
@@ -98,9 +106,11 @@ func verdictMicroseconds(ctx context.Context, parent string) (float64, error) {
 				}
 				err = wantValid(link.RoundTrip(request))
 			}
+
 			return err
 		})
 	}
+
 	err = group.Wait()
 	return float64(time.Since(start).Microseconds()) / (clients * each), err
 }
@@ -109,9 +119,12 @@ func wantValid(response *http.Response, err error) error {
 	if err != nil {
 		return err
 	}
+
 	defer response.Body.Close()
+
 	if body, err := io.ReadAll(response.Body); err != nil || !bytes.Contains(body, []byte(`"result":"valid"`)) {
 		return fmt.Errorf("the verdict is %.300s, %v, want valid", body, err)
 	}
+
 	return nil
 }

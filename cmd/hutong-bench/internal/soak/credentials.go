@@ -34,6 +34,7 @@ func (c *held) results(today int, now trust.Time) (right []verdict.Result) {
 	if lost || c.from.recovering {
 		right = append(right, verdict.Indeterminate)
 	}
+
 	for _, status := range []statuslog.Status{c.status, c.next} {
 		switch {
 		case c.forged || now > c.expires || status != statuslog.StatusValid:
@@ -42,6 +43,7 @@ func (c *held) results(today int, now trust.Time) (right []verdict.Result) {
 			right = append(right, verdict.Valid)
 		}
 	}
+
 	return right
 }
 
@@ -49,19 +51,23 @@ func (c *held) results(today int, now trust.Time) (right []verdict.Result) {
 func (w *world) verify(ctx context.Context, c *held, at *member) error {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
+
 	serving := slices.DeleteFunc(slices.Clone(at.servers), func(s *server) bool { return !s.serving })
 	if len(serving) == 0 {
 		return nil
 	}
+
 	s := pick(serving)
 	v, err := s.Client.Verify(ctx, verdict.Request{Credential: c.text})
 	if err != nil {
 		return fmt.Errorf("verifying at %s: %w", s.Name, err)
 	}
+
 	if right := c.results(w.today, w.now()); !slices.Contains(right, v.Result) {
 		return fmt.Errorf("node %s calls a credential of %s %s, want one of %v: %+v",
 			s.Name, c.from.Code, v.Result, right, v.Reasons)
 	}
+
 	w.report.count(w.report.Verdicts, string(v.Result), 1)
 	return nil
 }
@@ -78,6 +84,7 @@ func (w *world) load(ctx context.Context) error {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -88,6 +95,7 @@ func (w *world) verifyEverywhere(ctx context.Context, all []*held) error {
 				return err
 			}
 		}
+
 		return nil
 	})
 }
@@ -101,12 +109,15 @@ func (w *world) changeStatuses(ctx context.Context) error {
 	if !working(w.today) {
 		writers = writers[:1]
 	}
+
 	if err := localnet.Parallel(writers, func(m *member) error { return w.work(ctx, m) }); err != nil {
 		return err
 	}
+
 	if err := w.settle(ctx); err != nil {
 		return err
 	}
+
 	var changed []*held
 	w.change(func() {
 		for _, c := range w.pool {
@@ -116,6 +127,7 @@ func (w *world) changeStatuses(ctx context.Context) error {
 			}
 		}
 	})
+
 	return w.verifyEverywhere(ctx, changed)
 }
 
@@ -137,6 +149,7 @@ func (w *world) work(ctx context.Context, m *member) error {
 			Expires:   c.expires,
 		}
 	}
+
 	for _, kind := range []struct {
 		by     *authority.Authority
 		days   time.Duration
@@ -161,6 +174,7 @@ func (w *world) work(ctx context.Context, m *member) error {
 		if err != nil {
 			return err
 		}
+
 		c.text = text
 		c.subject = statuslog.HandleSubject(handle[:])
 		fresh = append(fresh, c)
@@ -168,6 +182,7 @@ func (w *world) work(ctx context.Context, m *member) error {
 			events = append(events, event(c))
 		}
 	}
+
 	for range w.Events {
 		handle := authority.NewHandle()
 		events = append(events, event(&held{
@@ -176,6 +191,7 @@ func (w *world) work(ctx context.Context, m *member) error {
 			expires: w.now().Add(short * day),
 		}))
 	}
+
 	w.change(func() {
 		w.pool = append(w.pool, fresh...)
 		if m.suspended = append(m.suspended, fresh[len(fresh)-1]); len(m.suspended) > short {
@@ -184,6 +200,7 @@ func (w *world) work(ctx context.Context, m *member) error {
 			m.suspended = m.suspended[1:]
 		}
 	})
+
 	return w.push(ctx, m, events)
 }
 
@@ -196,6 +213,7 @@ func (w *world) push(ctx context.Context, m *member, events []statuslog.Event) e
 	if err != nil {
 		return err
 	}
+
 	_, err = m.authority.Push(events, w.now(), func(signed []byte) error {
 		return authority.Outcome(w.retry(ctx, "a receipt of "+string(m.Code), func(ctx context.Context) error {
 			receipt, err := pick(m.awake()).Client.PushBatch(ctx, m.token, signed)
@@ -203,10 +221,12 @@ func (w *world) push(ctx context.Context, m *member, events []statuslog.Event) e
 			if ok && p.Status < http.StatusInternalServerError && !client.IsBusy(err) {
 				return localnet.Permanent(err)
 			}
+
 			m.written = receipt.Index
 			return err
 		}))
 	})
+
 	w.report.count(w.report.Done, doneEvents, len(events))
 	return err
 }

@@ -37,21 +37,25 @@ func (w *world) injectFault(ctx context.Context) error {
 		w.fault = nil
 		return f.mend()
 	}
+
 	if w.today%faultEvery != faultEvery-1 {
 		return nil
 	}
+
 	w.faults++
 	m := w.up()[w.faults%len(w.up())]
 	leader, err := m.cluster().WaitLeader(ctx)
 	if err != nil {
 		return err
 	}
+
 	role := "leader"
 	i := slices.Index(m.cluster().Nodes, leader)
 	if w.faults%3 == 0 {
 		role = "follower"
 		i = (i + 1) % len(m.servers)
 	}
+
 	s := m.servers[i]
 	w.withdraw(s)
 	if m == w.members[0] || w.faults%4 == 0 {
@@ -59,6 +63,7 @@ func (w *world) injectFault(ctx context.Context) error {
 		w.report.count(w.report.Done, "fault: "+role+" frozen", 1)
 		return s.freeze()
 	}
+
 	w.fault = &fault{w.today + faultLasts, s.start}
 	w.report.count(w.report.Done, "fault: "+role+" killed", 1)
 	return s.Kill()
@@ -87,18 +92,21 @@ func (w *world) runProject(ctx context.Context) error {
 	if len(w.plan) == 0 || w.today < w.plan[0].day || !working(w.today) || w.fault != nil {
 		return nil
 	}
+
 	p := w.plan[0]
 	w.plan = w.plan[1:]
 	w.Progress(fmt.Sprintf("day %d: %s", w.today, p.name))
 	if err := each(ctx, p.run, w.settle); err != nil {
 		return fmt.Errorf("%s: %w", p.name, err)
 	}
+
 	w.change(func() {
 		for _, m := range w.up() {
 			m.lostOn = 0
 			m.recovering = false
 		}
 	})
+
 	w.report.count(w.report.Done, p.name, 1)
 	return nil
 }
@@ -115,10 +123,12 @@ func (w *world) upgrade(ctx context.Context, nodes ...int) error {
 		if err != nil {
 			return err
 		}
+
 		if err := w.settle(ctx); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -126,6 +136,7 @@ func (w *world) raiseFormat(ctx context.Context) error {
 	if err := w.coordinator.RaiseFormat(nextFormat, nil, w.now()); err != nil {
 		return err
 	}
+
 	return w.publishNational(ctx)
 }
 
@@ -136,13 +147,16 @@ func (w *world) newEpoch(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	w.change(func() { m.recovering = true })
 	if err := w.publishNational(ctx); err != nil {
 		return err
 	}
+
 	if err := m.cluster().PublishNational(ctx, w.coordinator.Last().Raw); err != nil {
 		return err
 	}
+
 	return w.publishList(ctx, m)
 }
 
@@ -152,6 +166,7 @@ func (w *world) lose(ctx context.Context) error {
 	if err := errors.Join(w.publishList(ctx, m), w.settle(ctx)); err != nil {
 		return err
 	}
+
 	w.change(func() { m.lostOn = w.today })
 	w.plan[0].day = w.today + lossLasts
 	return localnet.Parallel(m.servers, func(s *server) error {
@@ -166,16 +181,19 @@ func (w *world) restore(context.Context) error {
 		m.recovering = true
 		m.written = 0
 	})
+
 	return localnet.Parallel(m.servers, func(s *server) error {
 		cfg, err := config.Load(s.ConfigFile)
 		if err != nil {
 			return err
 		}
+
 		cfg.Keys.Passphrase = s.Config.Keys.Passphrase
 		_, err = node.Restore(cfg, bytes.NewReader(m.backup), repair.RestoreOptions{}, slog.New(slog.DiscardHandler))
 		if err != nil {
 			return err
 		}
+
 		return s.start()
 	})
 }

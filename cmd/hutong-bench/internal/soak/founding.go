@@ -38,8 +38,10 @@ func (w *world) found(ctx context.Context) (err error) {
 	if err := w.clock.setBack(w.Days); err != nil {
 		return err
 	}
+
 	// few rounds suffice for a random passphrase
 	w.protector = keyfile.Protector{Passphrase: []byte(rand.Text()), Rounds: 2048}
+
 	// The authorities are old enough that their certificates expire after nine tenths of the run.
 	since := w.now().Add(time.Duration(w.Days*9/10-anchorDays) * day)
 	policy := national.Policy{
@@ -52,20 +54,25 @@ func (w *world) found(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+
 	for _, code := range codes[:w.Provinces] {
 		if err := w.admit(code, since); err != nil {
 			return err
 		}
 	}
+
 	if _, err := w.coordinator.SignList(signing.DefaultDays); err != nil {
 		return err
 	}
+
 	if err := localnet.Parallel(w.members, func(m *member) error { return w.launch(m, since) }); err != nil {
 		return err
 	}
+
 	if err := localnet.Parallel(w.members, func(m *member) error { return w.publishList(ctx, m) }); err != nil {
 		return err
 	}
+
 	return each(ctx, w.settle, w.changeStatuses)
 }
 
@@ -76,10 +83,12 @@ func (w *world) admit(code trust.Province, since trust.Time) (err error) {
 		n := &localnet.Node{Binary: w.Binary}
 		m.servers = append(m.servers, &server{Node: n, profiles: freeports.Address(), old: len(w.members) > 0})
 	}
+
 	m.Province, err = w.coordinator.CreateProvince(filepath.Join(w.Dir, string(code)), w.protector, code, nodes)
 	if err != nil {
 		return err
 	}
+
 	w.members = append(w.members, m)
 	return w.coordinator.AdmitProvince(m.Province, coordinator.Terms{Since: since})
 }
@@ -88,32 +97,40 @@ func (w *world) launch(m *member, since trust.Time) (err error) {
 	if err := w.coordinator.Deliver(m.Province); err != nil {
 		return err
 	}
+
 	// TLS uses the system's clock. These certificates are valid by that clock, and due for renewal by the soak's.
 	if err := m.Renew(w.protector, time.Now().Add((2-clustertls.DefaultDays)*day)); err != nil {
 		return err
 	}
+
 	if err := w.addIssuer(m, since); err != nil {
 		return err
 	}
+
 	a := m.authority.Request
 	m.forger, err = authority.Create(filepath.Join(m.Dir(), "forger"), w.protector, m.Code, a.Authority, a.Name, a.ID)
 	if err != nil {
 		return err
 	}
+
 	if m.token, err = access.AddToken(m.TokensFile(), "issuer", a.Authority); err != nil {
 		return err
 	}
+
 	if m.operator, err = access.AddOperatorToken(m.TokensFile(), "soak"); err != nil {
 		return err
 	}
+
 	shared := &config.Config{Records: config.Records{Keep: config.Duration(time.Duration(w.Days/4) * day)}}
 	own := founding.Section{"all": founding.Section{"disk": founding.Section{"cacheMiB": 40}}}
 	if err := m.WriteSettings(shared, own); err != nil {
 		return err
 	}
+
 	if err := m.install(); err != nil {
 		return err
 	}
+
 	for _, s := range m.servers {
 		c := &s.Config
 		c.Cluster.RaftHeartbeat = config.Duration(500 * time.Millisecond)
@@ -122,6 +139,7 @@ func (w *world) launch(m *member, since trust.Time) (err error) {
 		c.Disk.ReserveMiB = new(0)
 		err = errors.Join(err, s.start())
 	}
+
 	return err
 }
 
@@ -131,6 +149,7 @@ func (m *member) install() error {
 	for i, s := range m.servers {
 		nodes[i] = s.Node
 	}
+
 	return m.InstallNodes(nodes)
 }
 
@@ -141,10 +160,12 @@ func (w *world) addIssuer(m *member, since trust.Time) (err error) {
 	if m.authority, err = m.CreateAuthority(w.protector, 1, id, "住房和城乡建设厅"); err != nil {
 		return err
 	}
+
 	request, err := os.ReadFile(filepath.Join(m.Dir(), id, authority.RequestFile))
 	if err != nil {
 		return err
 	}
+
 	// A certificate's lifetime counts from its issuance, so that is dated back too.
 	_, err = m.List.AddAnchor(
 		request,
@@ -161,11 +182,13 @@ func (w *world) publishNational(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	for _, m := range w.members {
 		if err := w.coordinator.Deliver(m.Province); err != nil {
 			return err
 		}
 	}
+
 	return w.members[0].cluster().PublishNational(ctx, signed)
 }
 

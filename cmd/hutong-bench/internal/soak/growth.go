@@ -61,6 +61,7 @@ func (w *world) sample(ctx context.Context) error {
 	if w.today%sampleEvery != 0 || len(w.members[0].awake()) < len(nodes) {
 		return nil
 	}
+
 	quarter := (w.today - 1) * 4 / w.Days
 	sum := map[string]float64{}
 	for _, s := range nodes {
@@ -68,13 +69,16 @@ func (w *world) sample(ctx context.Context) error {
 			return fmt.Errorf("measuring node %s: %w", s.Name, err)
 		}
 	}
+
 	var values []int
 	for _, g := range gauges {
 		if sum[g.source] == 0 && g.source != openTables {
 			return fmt.Errorf("measuring %s: no value", g.name)
 		}
+
 		values = append(values, int(sum[g.source]/g.unit)/len(nodes))
 	}
+
 	w.report.samples[quarter] = append(w.report.samples[quarter], values)
 	w.Progress(fmt.Sprintf("day %d of %d: %v", w.today, w.Days, values))
 	return nil
@@ -87,19 +91,23 @@ func (s *server) measureProcess(ctx context.Context, sum map[string]float64, qua
 		return err
 	}
 	defer profiler.Close()
+
 	usage, err := profiler.Raw(ctx, "/usage")
 	if err != nil {
 		return err
 	}
+
 	for _, name := range []string{"goroutine", "heap"} {
 		profile, err := profiler.Raw(ctx, "/debug/pprof/"+name)
 		if err != nil {
 			return err
 		}
+
 		if err := os.WriteFile(fmt.Sprintf("%s.%s-%d", s.ConfigFile, name, quarter+1), profile, 0o600); err != nil {
 			return err
 		}
 	}
+
 	metrics, err := s.Client.Raw(ctx, "/metrics")
 	for line := range strings.SplitSeq(string(usage)+string(metrics), "\n") {
 		name, text, _ := strings.Cut(line, " ")
@@ -107,6 +115,7 @@ func (s *server) measureProcess(ctx context.Context, sum map[string]float64, qua
 			sum[name] += value
 		}
 	}
+
 	return err
 }
 
@@ -116,21 +125,25 @@ func (s *server) measureFiles(sum map[string]float64) error {
 	if err != nil {
 		return err
 	}
+
 	sum["log"] += float64(log.Size())
 	return fs.WalkDir(os.DirFS(s.DataDir()), ".", func(path string, entry fs.DirEntry, err error) error {
 		var info fs.FileInfo
 		if err == nil {
 			info, err = entry.Info()
 		}
+
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil // the node has just removed it
 		} else if err != nil {
 			return err
 		}
+
 		part, _, _ := strings.Cut(path, "/")
 		if !slices.ContainsFunc(gauges, func(g gauge) bool { return g.source == part }) {
 			part = "other"
 		}
+
 		sum[part] += float64(info.Size())
 		return nil
 	})

@@ -38,6 +38,7 @@ func (c clock) now() time.Time {
 	if err != nil {
 		panic(err) // the file is open
 	}
+
 	return time.Now().Add(-time.Duration(info.Size()) * day)
 }
 
@@ -48,18 +49,22 @@ func Serve(ctx context.Context, file, profiles string, old bool) error {
 	if err != nil {
 		return err
 	}
+
 	if !old {
 		cfg.Reads = nextFormat
 	}
+
 	c, err := openClock(filepath.Join(filepath.Dir(file), "../../..")) // file is PROVINCE/machines/NODE/node.yaml
 	if err != nil {
 		return err
 	}
+
 	listener, err := net.Listen("tcp", profiles)
 	if err != nil {
 		return err
 	}
 	defer listener.Close()
+
 	runtime.MemProfileRate = 16 << 10
 	mux := http.NewServeMux()
 	mux.HandleFunc("/debug/pprof/", pprof.Index)
@@ -73,6 +78,7 @@ func Serve(ctx context.Context, file, profiles string, old bool) error {
 	if err != nil {
 		return err
 	}
+
 	return n.Run(ctx)
 }
 
@@ -100,6 +106,7 @@ func (s *server) thaw() error {
 	if !s.frozen {
 		return nil
 	}
+
 	s.frozen = false
 	return s.Process().Signal(syscall.SIGCONT)
 }
@@ -111,5 +118,6 @@ func (s *server) province(code trust.Province) api.ProvinceState {
 			return p
 		}
 	}
+
 	return api.ProvinceState{}
 }

@@ -49,6 +49,7 @@ func (w *world) watchDeadlines(ctx context.Context) error {
 				if left <= 0 {
 					return fmt.Errorf("node %s: %s", s.Name, d.Detail)
 				}
+
 				w.report.margin(d.What, left)
 				if d.Due && left <= horizon {
 					announced[item{expiry.Kind(d.What), d.Province, d.Until}] = m
@@ -56,9 +57,11 @@ func (w *world) watchDeadlines(ctx context.Context) error {
 			}
 		}
 	}
+
 	if !working(w.today) {
 		return nil
 	}
+
 	for it, m := range announced {
 		w.due[it]++
 		switch {
@@ -68,12 +71,15 @@ func (w *world) watchDeadlines(ctx context.Context) error {
 			if err := w.renew(ctx, it.kind, m); err != nil {
 				return fmt.Errorf("renewing the %s in %s: %w", it.kind, m.Code, err)
 			}
+
 			w.report.count(w.report.Done, "renewal: "+string(it.kind), 1)
 		}
 	}
+
 	if len(announced) == 0 {
 		return nil
 	}
+
 	return w.settle(ctx)
 }
 
@@ -85,12 +91,14 @@ func (w *world) renew(ctx context.Context, kind expiry.Kind, m *member) error {
 		if err := w.addIssuer(m, w.now()); err != nil {
 			return err
 		}
+
 		return w.publishList(ctx, m)
 	case expiry.TrustList:
 		return w.publishList(ctx, m)
 	case expiry.ClusterCertificate:
 		return errors.Join(m.Renew(w.protector, w.clock.now()), m.install())
 	}
+
 	return errors.New("it should not be due")
 }
 
@@ -99,6 +107,7 @@ func (w *world) nightJobs(ctx context.Context) error {
 	if w.today%2 == 0 {
 		return nil
 	}
+
 	return localnet.Parallel(w.up(), func(m *member) error {
 		w.report.count(w.report.Done, "backups", 1)
 		w.report.count(w.report.Done, "console sessions", 1)
@@ -111,6 +120,7 @@ func (m *member) backUp(ctx context.Context) error {
 	if _, err := pick(m.awake()).Client.Snapshot(ctx, m.operator, &file); err != nil {
 		return fmt.Errorf("backing up %s: %w", m.Code, err)
 	}
+
 	m.backup = file.Bytes()
 	_, err := backup.Verify(&file)
 	return err
@@ -123,12 +133,14 @@ func (m *member) signIn(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	m.cookies = cookies
 	old, _, errOld := m.callSession(ctx, http.MethodGet, before)
 	fresh, _, err := m.callSession(ctx, http.MethodGet, cookies)
 	if err = errors.Join(err, errOld); err == nil && (old || !fresh) {
 		err = fmt.Errorf("console of %s: signed in with the old session: %t, with the new one: %t", m.Code, old, fresh)
 	}
+
 	return err
 }
 
@@ -141,18 +153,22 @@ func (m *member) callSession(
 	if err != nil {
 		return false, nil, err
 	}
+
 	req.Close = true
 	if method == http.MethodPost {
 		req.Header.Set("Authorization", "Bearer "+m.operator)
 	}
+
 	for _, c := range cookies {
 		req.AddCookie(c)
 	}
+
 	resp, err := (&http.Client{Timeout: waitTimeout}).Do(req)
 	if err != nil {
 		return false, nil, err
 	}
 	defer resp.Body.Close()
+
 	var state struct{ User *api.SessionUser }
 	err = json.NewDecoder(resp.Body).Decode(&state)
 	return state.User != nil, resp.Cookies(), err

@@ -62,10 +62,12 @@ func (r *Report) finish(took time.Duration) {
 		if g.source == stateDir { // half of the run lies between the second quarter and the fourth
 			growth.Allowed += r.Done[doneEvents] / 2 * eventBytes / int(g.unit)
 		}
+
 		for _, quarter := range r.samples {
 			slices.SortFunc(quarter, func(a, b []int) int { return a[i] - b[i] })
 			growth.Quarters = append(growth.Quarters, quarter[(len(quarter)-1)/2][i])
 		}
+
 		r.Growth = append(r.Growth, growth)
 	}
 }
@@ -82,6 +84,7 @@ func (r *Report) Err() (err error) {
 			err = errors.Join(err, fmt.Errorf("%s grew by %d, want at most %d", g.Name, grown, g.Allowed))
 		}
 	}
+
 	return err
 }
 
@@ -95,6 +98,7 @@ func (r *Report) Print(w io.Writer) {
 			fmt.Fprintf(w, "  %-34s %8d\n", name, rows[name])
 		}
 	}
+
 	table("verdicts, all of them right", r.Verdicts)
 	table("done", r.Done)
 	table("fewest days left", r.DaysLeft)
@@ -105,6 +109,7 @@ func (r *Report) Print(w io.Writer) {
 		if g.Limit > 0 {
 			bound = fmt.Sprint("up to ", g.Limit)
 		}
+
 		fmt.Fprintf(w, row, "  "+g.Name, g.Quarters[0], g.Quarters[1], g.Quarters[2], g.Quarters[3], bound)
 	}
 }

@@ -39,9 +39,11 @@ func (o Options) check() error {
 		return fmt.Errorf("--provinces %d, --days %d and --rate %d, want 3 to 5, 40 to 700 and 1 to 10000",
 			o.Provinces, o.Days, o.Rate)
 	}
+
 	if o.Events < 0 || o.Events > 4000 {
 		return fmt.Errorf("--events %d, want 0 to 4000", o.Events)
 	}
+
 	return nil
 }
 
@@ -50,6 +52,7 @@ func Run(ctx context.Context, o Options) (_ *Report, err error) {
 	if err := o.check(); err != nil {
 		return nil, err
 	}
+
 	started := time.Now()
 	w := &world{Options: o, due: map[item]int{}, report: newReport(o)}
 	if w.clock, err = openClock(o.Dir); err != nil {
@@ -57,13 +60,16 @@ func Run(ctx context.Context, o Options) (_ *Report, err error) {
 	}
 	defer w.clock.Close()
 	defer func() { err = errors.Join(err, w.close()) }()
+
 	if err := w.found(ctx); err != nil {
 		return nil, fmt.Errorf("founding the federation: %w", err)
 	}
+
 	ctx, stop := context.WithCancelCause(ctx)
 	var load sync.WaitGroup
 	defer load.Wait()
 	defer stop(nil)
+
 	load.Go(func() { stop(w.load(ctx)) })
 	w.plan = w.projects()
 	for today := 1; today <= o.Days; today++ {
@@ -71,17 +77,21 @@ func Run(ctx context.Context, o Options) (_ *Report, err error) {
 			return nil, fmt.Errorf("day %d: %w", today, cmp.Or(context.Cause(ctx), err))
 		}
 	}
+
 	if len(w.plan) > 0 {
 		return nil, fmt.Errorf("no working day was left for %s", w.plan[0].name)
 	}
+
 	for _, kind := range []expiry.Kind{expiry.Anchor, expiry.ClusterCertificate} { // the founding has dated them back
 		if w.report.Done["renewal: "+string(kind)] == 0 {
 			return nil, fmt.Errorf("no %s became due, so its renewal was not tried", kind)
 		}
 	}
+
 	if err := w.verifyAll(ctx); err != nil {
 		return nil, fmt.Errorf("after the last day: %w", cmp.Or(context.Cause(ctx), err))
 	}
+
 	w.report.finish(time.Since(started))
 	return w.report, nil
 }
@@ -93,14 +103,17 @@ func (w *world) live(ctx context.Context, today int) (err error) {
 		w.today = today
 		err = w.clock.setBack(w.Days - today)
 	})
+
 	if err != nil {
 		return err
 	}
+
 	if err := each(
 		ctx, w.injectFault, w.changeStatuses, w.watchDeadlines, w.runProject, w.nightJobs, w.sample,
 	); err != nil {
 		return err
 	}
+
 	return delay.Sleep(ctx, time.Until(evening))
 }
 
@@ -111,5 +124,6 @@ func each(ctx context.Context, steps ...func(context.Context) error) error {
 			return err
 		}
 	}
+
 	return nil
 }

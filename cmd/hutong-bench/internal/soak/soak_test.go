@@ -67,6 +67,7 @@ func TestGrowth(t *testing.T) {
 			values[0] = c.goroutines(today)
 			r.samples[today/91] = append(r.samples[today/91], values)
 		}
+
 		r.finish(0)
 		if (r.Err() != nil) != c.fails {
 			t.Errorf("Err(%s) = %v, want an error: %t", name, r.Err(), c.fails)
@@ -91,9 +92,11 @@ func TestGrowthByPart(t *testing.T) {
 		for i := range r.samples {
 			r.samples[i] = [][]int{make([]int, len(gauges))}
 		}
+
 		for i, g := range gauges {
 			r.samples[3][0][i] = c.last[g.source]
 		}
+
 		r.finish(0)
 		if (r.Err() != nil) != c.fails {
 			t.Errorf("Err(%s) = %v, want an error: %t", name, r.Err(), c.fails)
@@ -108,6 +111,7 @@ func TestStateGrowsWithTheEvents(t *testing.T) {
 		for i := range r.samples {
 			r.samples[i] = [][]int{make([]int, len(gauges))}
 		}
+
 		r.samples[3][0][slices.IndexFunc(gauges, func(g gauge) bool { return g.source == stateDir })] = 100 << 10
 		r.finish(0)
 		if (r.Err() != nil) != fails {
@@ -120,22 +124,27 @@ func TestUsageSeesALeak(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		tier.Lacks(t, "the /proc of Linux")
 	}
+
 	table, err := os.Create(filepath.Join(t.TempDir(), "000001.sst"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer table.Close()
+
 	files := openFiles()
 	heap := liveHeap()
 	leak := make([]byte, 16<<20) // large enough to be sampled
 	if err := os.Remove(table.Name()); err != nil {
 		t.Fatal(err)
 	}
+
 	if got := openFiles(); files[openTables] != 1 || got[openTables] != 0 || got[openOthers] != files[openOthers]+1 {
 		t.Errorf("openFiles() = %v, and %v after deleting the table; want it to count among the others", files, got)
 	}
+
 	if got := liveHeap(); got[heapOthers]-heap[heapOthers] < 8<<20 {
 		t.Errorf("liveHeap() = %v, and %v after a leak of 16 MiB", heap, got)
 	}
+
 	runtime.KeepAlive(leak)
 }

@@ -40,6 +40,7 @@ func openFiles() map[string]float64 {
 			parts[openOthers]++
 		}
 	}
+
 	return parts
 }
 
@@ -54,6 +55,7 @@ func liveHeap() map[string]float64 {
 		records = make([]runtime.MemProfileRecord, n+100)
 		n, complete = runtime.MemProfile(records, false)
 	}
+
 	parts := map[string]float64{}
 	for _, r := range records[:n] {
 		if used := float64(r.InUseBytes()); used > 0 {
@@ -62,6 +64,7 @@ func liveHeap() map[string]float64 {
 			parts[heapPart(r.Stack())] += used / sampled
 		}
 	}
+
 	return parts
 }
 
@@ -80,5 +83,6 @@ func heapPart(stack []uintptr) string {
 			return heapRaft
 		}
 	}
+
 	return heapOthers
 }

@@ -78,6 +78,7 @@ func (m *member) cluster() *localnet.Cluster {
 	for _, s := range m.awake() {
 		c.Nodes = append(c.Nodes, s.Node)
 	}
+
 	return c
 }
 
@@ -90,6 +91,7 @@ func (w *world) servers() (all []*server) {
 	for _, m := range w.members {
 		all = append(all, m.servers...)
 	}
+
 	return all
 }
 
@@ -106,11 +108,13 @@ func (w *world) retry(ctx context.Context, what string, try func(context.Context
 	for _, s := range w.servers() {
 		nodes = append(nodes, s.Node)
 	}
+
 	return localnet.Retry(ctx, what, waitTimeout, func(ctx context.Context) error {
 		err := try(ctx)
 		if err != nil {
 			_ = delay.Sleep(ctx, 40*time.Millisecond) // leaves the processor to the nodes
 		}
+
 		return err
 	}, nodes...)
 }
@@ -121,25 +125,30 @@ func (w *world) settle(ctx context.Context) error {
 	for _, m := range w.up() {
 		all = append(all, m.awake()...)
 	}
+
 	err := w.retry(ctx, "all nodes to agree", func(ctx context.Context) (err error) {
 		for _, s := range all {
 			if s.state, err = s.Client.Node(ctx); err != nil {
 				return err
 			}
+
 			if err := w.current(s, all[0]); err != nil {
 				return fmt.Errorf("node %s: %w", s.Name, err)
 			}
 		}
+
 		return localnet.Parallel(all, func(s *server) error { return s.Ready(ctx) })
 	})
 	if err != nil {
 		return err
 	}
+
 	w.change(func() {
 		for _, s := range all {
 			s.serving = true
 		}
 	})
+
 	return nil
 }
 
@@ -148,6 +157,7 @@ func (w *world) current(s, other *server) error {
 	if n := s.state.National; n == nil || n.Digest != w.coordinator.Last().Digest {
 		return errors.New("it lacks the national list")
 	}
+
 	for _, m := range w.up() {
 		p := s.province(m.Code)
 		if (p.Local && s.state.Applied < m.written) ||
@@ -158,5 +168,6 @@ func (w *world) current(s, other *server) error {
 			return fmt.Errorf("it is behind, or %s is: %+v", other.Name, p)
 		}
 	}
+
 	return nil
 }

@@ -70,6 +70,7 @@ func Create(
 	if err := r.check(); err != nil {
 		return nil, err
 	}
+
 	keys, _ := os.ReadDir(filepath.Join(dir, "keys")) // if it is unreadable, writing a key fails too
 	foreign := func(e os.DirEntry) bool { return "keys/"+e.Name() != credentialKey && "keys/"+e.Name() != statusKey }
 	if keydir.Exists(filepath.Join(dir, RequestFile)) ||
@@ -77,19 +78,23 @@ func Create(
 		slices.ContainsFunc(keys, foreign) {
 		return nil, fmt.Errorf("creating directory %s: %w", dir, keydir.ErrNotEmpty)
 	}
+
 	for _, sub := range []string{"keys", "outbox", "batches", "receipts"} {
 		if err := os.MkdirAll(filepath.Join(dir, sub), 0o700); err != nil {
 			return nil, fmt.Errorf("creating a directory: %w", err)
 		}
 	}
+
 	credential, err := openOrMakeKey(filepath.Join(dir, credentialKey), keyclient.RoleCredential, protector)
 	if err != nil {
 		return nil, err
 	}
+
 	status, err := openOrMakeKey(filepath.Join(dir, statusKey), keyclient.RoleStatus, protector)
 	if err != nil {
 		return nil, err
 	}
+
 	return r.save(dir, protector, credential, status)
 }
 
@@ -97,6 +102,7 @@ func openOrMakeKey(path string, role keyclient.Role, protector keyfile.Protector
 	if keydir.Exists(path) {
 		return keyfile.LoadSM2(path, protector)
 	}
+
 	return keydir.NewKey(path, role, protector)
 }
 
@@ -106,10 +112,12 @@ func Load(dir string, protector keyfile.Protector) (*Authority, error) {
 	if err != nil {
 		return nil, keydir.Remedy(err, "hutong issuer init")
 	}
+
 	r, digest, err := ReadRequest(raw)
 	if err != nil {
 		return nil, fmt.Errorf("loading %s: %w", dir, keydir.Remedy(fmt.Errorf("reading %s: %w", RequestFile, err), ""))
 	}
+
 	a := &Authority{Request: *r, Digest: digest, dir: dir}
 	a.credential = opener(filepath.Join(dir, credentialKey), protector, r.CredentialKey)
 	a.status = opener(statusKeyFile(dir, r.StatusKey), protector, r.StatusKey)
@@ -123,10 +131,12 @@ func opener(path string, protector keyfile.Protector, want *sm2sig.PublicKey) fu
 		if err != nil {
 			return nil, err
 		}
+
 		if !key.Public().Equal(want) {
 			return nil, fmt.Errorf("opening %s: it contains key %s, want %s, which %s names", path,
 				key.Public().ID().Short(), want.ID().Short(), RequestFile)
 		}
+
 		return key, nil
 	})
 }
@@ -162,12 +172,15 @@ func (a *Authority) Issue(c Claims) (text string, handle [qrcode.HandleSize]byte
 	if err != nil {
 		return "", handle, err
 	}
+
 	if handle = c.Handle; handle == [qrcode.HandleSize]byte{} {
 		if id, _ := credential.ValueIn(c.Face, fields.Identifier); id != "" {
 			return "", handle, errors.New("a licence with an identifier needs the handle that a node derives from it")
 		}
+
 		handle = NewHandle()
 	}
+
 	text, err = qrcode.Encode(qrcode.Claims{
 		Presentation: c.Presentation,
 		Province:     a.Province,

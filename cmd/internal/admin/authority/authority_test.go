@@ -37,6 +37,7 @@ func create(t *testing.T) (*authority.Authority, string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return a, dir
 }
 
@@ -52,16 +53,20 @@ func TestIssue(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c, err := qrcode.Decode(text)
 	if err != nil {
 		t.Fatalf("Decode(Issue()) = %v", err)
 	}
+
 	if !a.CredentialKey.VerifyRaw(c.Message, c.Signature) {
 		t.Error("the credential does not verify under the request's credential key")
 	}
+
 	if a.StatusKey.VerifyRaw(c.Message, c.Signature) {
 		t.Error("the credential verifies under the status key")
 	}
+
 	if !bytes.Equal(c.Handle, handle[:]) ||
 		c.Province != shanghai ||
 		c.Anchor != a.ID ||
@@ -72,6 +77,7 @@ func TestIssue(t *testing.T) {
 		len(c.Face) != 1 {
 		t.Errorf("Decode(Issue(%+v)) = %+v, want the same claims", claims, c)
 	}
+
 	again, other, err := a.Issue(claims)
 	if err != nil || again == text || other == handle {
 		t.Errorf("Issue() twice gave the same handle (error %v)", err)
@@ -83,6 +89,7 @@ func TestIssue(t *testing.T) {
 	if err != nil || shown != handle {
 		t.Errorf("Issue(presentation) = handle %x, %v, want the credential's %x", shown, err, handle)
 	}
+
 	if c, err := qrcode.Decode(text); err != nil || !c.Presentation {
 		t.Errorf("Decode(Issue(presentation)) = %+v, %v, want a presentation code", c, err)
 	}
@@ -94,6 +101,7 @@ func TestIssueOfExpired(t *testing.T) {
 	if err != nil {
 		t.Fatalf("Issue(expired) = %v, want a credential: a demonstration needs one", err)
 	}
+
 	if c, err := qrcode.Decode(text); err != nil || c.Expires != now-3600 {
 		t.Errorf("Decode() = %+v, %v, want one that expired at %v", c, err, now-3600)
 	}
@@ -117,6 +125,7 @@ func TestCreateRefuses(t *testing.T) {
 			t.Errorf("Create with %s = %v, want an error with %q", test.name, err, test.want)
 		}
 	}
+
 	if keydir.Exists(fresh) {
 		t.Error("a refused Create left a directory")
 	}
@@ -128,16 +137,20 @@ func TestKeysAreGuarded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if _, _, err := wrong.Issue(authority.Claims{Type: licence, Issued: now}); !errors.Is(err, sm2sig.ErrPassphrase) {
 		t.Errorf("Issue with a wrong passphrase = %v, want ErrPassphrase", err)
 	}
+
 	if err := os.Chmod(filepath.Join(dir, "keys/credential.pem"), 0o644); err != nil {
 		t.Fatal(err)
 	}
+
 	a, err := authority.Load(dir, protector)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	_, _, err = a.Issue(authority.Claims{Type: licence, Issued: now})
 	if !errors.Is(err, keyfile.ErrExposed) || !strings.Contains(err.Error(), "chmod 600") {
 		t.Errorf("Issue with an exposed key = %v, want ErrExposed and the remedy", err)
@@ -150,9 +163,11 @@ func TestRequestIsSigned(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if _, _, err := authority.ReadRequest(raw); err != nil {
 		t.Fatalf("ReadRequest(own) = %v", err)
 	}
+
 	for i := 0; i < len(raw); i += 7 {
 		changed := bytes.Clone(raw)
 		changed[i] ^= 1
@@ -187,8 +202,10 @@ func (c *cluster) send(signed []byte) error {
 		if c.lost {
 			c.take(signed)
 		}
+
 		return fault
 	}
+
 	return c.take(signed)
 }
 
@@ -197,15 +214,19 @@ func (c *cluster) take(signed []byte) error {
 	if err != nil {
 		c.t.Fatalf("ReadBatch(what was sent) = %v", err)
 	}
+
 	if !batch.Verify(c.a.StatusKey) {
 		c.t.Fatal("the batch does not verify under the status key")
 	}
+
 	if n := int(batch.Number); n >= 1 && n <= len(c.taken) && bytes.Equal(c.taken[n-1], signed) {
 		return nil
 	}
+
 	if want := uint64(len(c.taken) + 1); batch.Number != want {
 		return &authority.ExpectedError{Number: want}
 	}
+
 	c.taken = append(c.taken, signed)
 	return nil
 }
@@ -218,13 +239,16 @@ func TestPush(t *testing.T) {
 			t.Fatalf("Push %d = %+v, %v, want number %d", want, done, err, want)
 		}
 	}
+
 	again, err := authority.Load(dir, protector)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if last, err := again.Last(); last != 3 || err != nil {
 		t.Errorf("Last() after a new start = %d, %v, want 3", last, err)
 	}
+
 	kept, err := os.ReadFile(filepath.Join(dir, "batches/000002.cose"))
 	if err != nil || !bytes.Equal(kept, c.taken[1]) {
 		t.Errorf("batches/000002.cose is not what was sent (%v)", err)
@@ -238,6 +262,7 @@ func TestPushFollowsTheExpectedNumber(t *testing.T) {
 	if err != nil || done.Number != 5 {
 		t.Errorf("Push = %+v, %v, want number 5", done, err)
 	}
+
 	always := func([]byte) error { return &authority.ExpectedError{Number: 9} }
 	var expected *authority.ExpectedError
 	if _, err := a.Push(revocation(2, now), now, always); !errors.As(err, &expected) {
@@ -252,10 +277,12 @@ func TestPushAfterUnknownOutcome(t *testing.T) {
 		if _, err := a.Push(revocation(1, now), now, c.send); err == nil {
 			t.Fatal("Push over a broken connection = nil, want its error")
 		}
+
 		a, err := authority.Load(dir, protector) // the process was killed, too
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		c.a = a
 		done, err := a.Push(revocation(2, now), now, c.send)
 		if err != nil || done.Resent != 1 || done.Number != 2 || len(c.taken) != 2 {
@@ -271,6 +298,7 @@ func TestPushRefused(t *testing.T) {
 	if _, err := a.Push(revocation(1, now), now, c.send); err == nil {
 		t.Fatal("Push of a refused batch = nil, want the refusal")
 	}
+
 	done, err := a.Push(revocation(1, now), now, c.send)
 	if err != nil || done.Resent != 0 || done.Number != 1 {
 		t.Errorf("Push after a refusal = %+v, %v, want number 1 and nothing sent again", done, err)
@@ -283,11 +311,13 @@ func TestPushRenumbersOutbox(t *testing.T) {
 	if _, err := a.Push(revocation(7, now), now, c.send); err == nil {
 		t.Fatal("Push into a timeout = nil, want its error")
 	}
+
 	c.taken = make([][]byte, 1) // number 1 went to another batch meanwhile
 	done, err := a.Push(revocation(8, now), now, c.send)
 	if err != nil || len(c.taken) != 3 {
 		t.Fatalf("Push = %+v, %v with %d taken, want both statements taken", done, err, len(c.taken))
 	}
+
 	first, err := statuslog.ReadBatch(c.taken[1])
 	if err != nil || first.Events[0].Subject != revocation(7, now)[0].Subject {
 		t.Errorf("batch 2 = %+v, %v, want the event that had lost its number", first, err)

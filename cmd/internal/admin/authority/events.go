@@ -41,9 +41,11 @@ func (a *Authority) PushEvents(
 	if err != nil || (resent && reflect.DeepEqual(before.Events[:min(len(events), len(before.Events))], events)) {
 		return resent, err
 	}
+
 	if err := keydir.WriteJSON(path, now); err != nil {
 		return resent, err
 	}
+
 	return resent, finishRequest(path, send(now.Key, now.Events))
 }
 
@@ -53,14 +55,17 @@ func (a *Authority) resendRequest(send func(key string, in api.Events) error) (*
 	if !keydir.Exists(path) {
 		return nil, nil
 	}
+
 	var before unsignedRequest
 	if err := keydir.ReadJSON(path, &before); err != nil {
 		return nil, err
 	}
+
 	outcome := send(before.Key, before.Events)
 	if isSenderError(outcome) { // the first attempt may have succeeded
 		return &before.Events, outcome
 	}
+
 	return &before.Events, finishRequest(path, outcome)
 }
 
@@ -69,8 +74,10 @@ func finishRequest(path string, outcome error) error {
 	if _, refused := trust.AsRefusal(outcome); outcome != nil && !refused {
 		return outcome
 	}
+
 	if err := keydir.Remove(path); err != nil {
 		return errors.Join(outcome, err)
 	}
+
 	return outcome
 }

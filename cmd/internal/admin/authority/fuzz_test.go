@@ -14,10 +14,12 @@ func FuzzReadRequest(f *testing.F) {
 	if _, err := authority.Create(dir, protector, shanghai, police, "上海市公安局", "police"); err != nil {
 		f.Fatal(err)
 	}
+
 	raw, err := os.ReadFile(filepath.Join(dir, authority.RequestFile))
 	if err != nil {
 		f.Fatal(err)
 	}
+
 	f.Add(raw)
 	f.Add([]byte(`{"payloadType":"` + authority.RequestType + `","payload":"e30=","signatures":[]}`))
 	f.Fuzz(func(t *testing.T, data []byte) {

@@ -8,5 +8,6 @@ func (a *Authority) SignHeartbeat(s statuslog.Heartbeat) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return s.Sign(key)
 }

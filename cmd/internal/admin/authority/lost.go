@@ -23,17 +23,21 @@ func (a *Authority) restoring(now trust.Time, send func([]byte) error, restored 
 		if !errors.As(outcome, &expected) {
 			return outcome
 		}
+
 		last, err := a.Last()
 		if err != nil {
 			return err
 		}
+
 		if expected.Number > last {
 			return outcome
 		}
+
 		held, err := a.hasReceipt(last, send)
 		if err != nil {
 			return err
 		}
+
 		if held {
 			// Either only the last batch was missing and has just been restored, or the log has all batches but their key was closed. In the second
 			// case they no longer count, and their numbers are reused.
@@ -41,11 +45,14 @@ func (a *Authority) restoring(now trust.Time, send func([]byte) error, restored 
 			if expected.Number == last && !errors.As(outcome, &expected) {
 				*restored = append(*restored, last)
 			}
+
 			return outcome
 		}
+
 		if err := a.restore(expected.Number, last, now, send, restored); err != nil {
 			return err
 		}
+
 		return send(signed)
 	}
 }
@@ -55,14 +62,17 @@ func (a *Authority) hasReceipt(number uint64, send func([]byte) error) (bool, er
 	if !keydir.Exists(batchFile(a.dir, number)) {
 		return false, nil
 	}
+
 	signed, err := keydir.Read(batchFile(a.dir, number))
 	if err != nil {
 		return false, err
 	}
+
 	err = send(signed)
 	if rejected(err) {
 		return false, nil
 	}
+
 	return err == nil, err
 }
 
@@ -74,6 +84,7 @@ func (a *Authority) restore(from, to uint64, now trust.Time, send func([]byte) e
 			missing = append(missing, fmt.Sprint(number))
 		}
 	}
+
 	if missing != nil {
 		return fmt.Errorf(
 			"the cluster lost batches %d to %d after accepting them, and %s has no copy of %s; see \"Lost batches\" in docs/operate/backup.md",
@@ -83,6 +94,7 @@ func (a *Authority) restore(from, to uint64, now trust.Time, send func([]byte) e
 			strings.Join(missing, ", "),
 		)
 	}
+
 	for number := from; number <= to; number++ {
 		err := a.sendLost(number, now, send)
 		if rejected(err) { // not wrapped: the refusal concerns this batch, not the caller's
@@ -92,11 +104,14 @@ func (a *Authority) restore(from, to uint64, now trust.Time, send func([]byte) e
 				err,
 			)
 		}
+
 		if err != nil {
 			return fmt.Errorf("resending batch %d, which the cluster accepted and lost: %w", number, err)
 		}
+
 		*restored = append(*restored, number)
 	}
+
 	return nil
 }
 
@@ -106,16 +121,20 @@ func (a *Authority) sendLost(number uint64, now trust.Time, send func([]byte) er
 	if err != nil {
 		return err
 	}
+
 	err = send(signed)
 	if !keyRefused(err) || batch.KeyID == a.StatusKey.ID() {
 		return err
 	}
+
 	if signed, err = a.Batch(batch.Events, number, now); err != nil {
 		return err
 	}
+
 	if err := a.archive(number, signed); err != nil {
 		return err
 	}
+
 	return send(signed)
 }
 
@@ -127,11 +146,13 @@ func (a *Authority) archive(number uint64, signed []byte) error {
 		if err != nil || bytes.Equal(before, signed) {
 			return err
 		}
+
 		sum := sm3.Sum(before)
 		err = keydir.Write(fmt.Sprintf("%s-%x.cose", strings.TrimSuffix(path, ".cose"), sum[:4]), before)
 		if err != nil {
 			return err
 		}
 	}
+
 	return keydir.Write(path, signed)
 }

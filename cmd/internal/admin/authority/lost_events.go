@@ -30,6 +30,7 @@ func (a *Authority) KeepEvents(events []api.Event, r api.Receipt) error {
 	if err := os.MkdirAll(filepath.Join(a.dir, keptDir), 0o700); err != nil {
 		return err
 	}
+
 	name := fmt.Sprintf("%010d-%06d-%04d-%x.json", int64(r.Recorded), r.Number, r.First, r.Digest[:4])
 	return keepRequest(filepath.Join(a.dir, keptDir, name), events, r)
 }
@@ -39,6 +40,7 @@ func keepRequest(path string, events []api.Event, r api.Receipt) error {
 	for i := range events { // with a later time, a resent reinstatement would lift a newer suspension
 		events[i].Effective = cmp.Or(events[i].Effective, &r.Recorded)
 	}
+
 	return keydir.WriteJSON(path, keptRequest{Events: events, Batch: r.Digest, First: r.First})
 }
 
@@ -63,15 +65,18 @@ func (a *Authority) ResendEvents(log EventLog) (sent int, left error) {
 		return 0, err
 	}
 	defer unlock()
+
 	// before the log, so that a newer request does not look lost
 	files, err := os.ReadDir(filepath.Join(a.dir, keptDir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return 0, err
 	}
+
 	logged, err := log.Read()
 	if err != nil {
 		return 0, err
 	}
+
 	for _, file := range slices.DeleteFunc(files, func(f fs.DirEntry) bool {
 		return filepath.Ext(f.Name()) != ".json"
 	}) {
@@ -87,14 +92,17 @@ func (a *Authority) ResendEvents(log EventLog) (sent int, left error) {
 			return sent, errors.Join(left, err)
 		}
 	}
+
 	_, err = a.resendRequest(func(key string, in api.Events) error {
 		r, err := log.Send(key, in)
 		if err != nil {
 			return err
 		}
+
 		sent += len(in.Events)
 		return a.KeepEvents(in.Events, r)
 	})
+
 	return sent, errors.Join(left, err)
 }
 
@@ -109,6 +117,7 @@ func (a *Authority) resendKept(path string, logged Logged, log EventLog) (sent i
 	case slices.ContainsFunc(kept.Events, func(e api.Event) bool { return e.Corrects != nil }):
 		return 0, trust.Refuse(trust.Contradiction, "it corrects a position of the log that another event may have now")
 	}
+
 	r, err := log.Send(fmt.Sprintf("resend-%x-%d", kept.Batch[:16], kept.First), api.Events{
 		Authority: a.Authority,
 		Events:    kept.Events,
@@ -116,5 +125,6 @@ func (a *Authority) resendKept(path string, logged Logged, log EventLog) (sent i
 	if err != nil {
 		return 0, err
 	}
+
 	return len(kept.Events), keepRequest(path, kept.Events, r)
 }

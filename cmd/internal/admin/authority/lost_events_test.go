@@ -29,15 +29,18 @@ func (l *eventLog) Send(key string, in api.Events) (api.Receipt, error) {
 	if in.Events[0].Reason == "rejected" {
 		return api.Receipt{}, trust.Refuse("approval-required", "no")
 	}
+
 	if _, repeated := l.receipts[key]; !repeated {
 		r := api.Receipt{Digest: sm3.Sum([]byte(key)), Recorded: keptFrom + 100}
 		l.receipts[key] = r
 		l.Logged[r.Digest] = true
 		l.got = append(l.got, in.Events...)
 	}
+
 	if l.broken {
 		return api.Receipt{}, errLine
 	}
+
 	return l.receipts[key], nil
 }
 
@@ -62,6 +65,7 @@ func TestResendEvents(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	waiting := []api.Event{{Reason: "outbox", Effective: new(keptFrom + 9)}}
 	if _, err := a.PushEvents(waiting, func(string, api.Events) error { return errLine }); !errors.Is(err, errLine) {
 		t.Fatal(err)
@@ -71,6 +75,7 @@ func TestResendEvents(t *testing.T) {
 		t.Errorf("ResendEvents(broken line) = %d, %v after %d events, want it to stop at the first",
 			sent, err, len(log.got))
 	}
+
 	log.broken = false
 	for _, want := range []int{3, 0} {
 		sent, err := a.ResendEvents(log)
@@ -78,10 +83,12 @@ func TestResendEvents(t *testing.T) {
 			t.Errorf("ResendEvents() = %d, %v, want %d and two files named", sent, err, want)
 		}
 	}
+
 	var got []string
 	for _, e := range log.got {
 		got = append(got, fmt.Sprint(e.Reason, " ", int64(*e.Effective-keptFrom)))
 	}
+
 	if want := []string{"first 1", "second 4", "outbox 9"}; !slices.Equal(got, want) {
 		t.Errorf("the log got %q, want %q", got, want)
 	}

@@ -23,6 +23,7 @@ func pushed(t *testing.T) (*authority.Authority, string, *cluster) {
 			t.Fatal(err)
 		}
 	}
+
 	return a, dir, c
 }
 
@@ -41,9 +42,11 @@ func TestPushRestoresWhatTheClusterLost(t *testing.T) {
 				len(c.taken),
 			)
 		}
+
 		if want := []uint64{1, 2, 3}[left:]; !reflect.DeepEqual(done.Restored, want) {
 			t.Errorf("Push to a cluster with %d of 3 batches restored %v, want %v", left, done.Restored, want)
 		}
+
 		again, err := a.Push(revocation(5, now), now, c.send)
 		if err != nil || again.Number != 5 || again.Restored != nil {
 			t.Errorf("next Push = %+v, %v, want number 5 and nothing restored", again, err)
@@ -59,11 +62,13 @@ func TestRestoringResumes(t *testing.T) {
 		if batch, err := statuslog.ReadBatch(signed); err != nil || (batch.Number == 3 && len(c.taken) == 2) {
 			return broken
 		}
+
 		return c.send(signed)
 	})
 	if !errors.Is(err, broken) || !reflect.DeepEqual(done.Restored, []uint64{2}) {
 		t.Fatalf("Push that broke off at batch 3 = %+v, %v, want 2 restored and the error", done, err)
 	}
+
 	done, err = a.Push(revocation(5, now), now, c.send)
 	if err != nil ||
 		!reflect.DeepEqual(done.Restored, []uint64{3}) ||
@@ -82,18 +87,22 @@ func TestPushNamesMissingCopies(t *testing.T) {
 	if err := os.Rename(second, away); err != nil {
 		t.Fatal(err)
 	}
+
 	_, err := a.Push(revocation(4, now), now, c.send)
 	if err == nil ||
 		!strings.Contains(err.Error(), "lost batches 2 to 3") ||
 		!strings.Contains(err.Error(), "no copy of 2;") {
 		t.Errorf("Push without a copy of batch 2 = %v, want an error that names it", err)
 	}
+
 	if len(c.taken) != 1 {
 		t.Errorf("the cluster has %d batches, want none taken in the place of a lost one", len(c.taken))
 	}
+
 	if err := os.Rename(away, second); err != nil {
 		t.Fatal(err)
 	}
+
 	if done, err := a.Push(revocation(5, now), now, c.send); err != nil || done.Number != 5 || len(c.taken) != 5 {
 		t.Errorf("Push with the copy put back = %+v, %v with %d taken, want all", done, err, len(c.taken))
 	}
@@ -107,11 +116,13 @@ func TestLostBatchesOfAClosedKey(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c.a = a
 	done, err := a.Push(revocation(4, now), now, c.sendPresent)
 	if err != nil || done.Number != 4 || !reflect.DeepEqual(done.Restored, []uint64{2, 3}) || len(c.taken) != 4 {
 		t.Fatalf("Push = %+v, %v with %d taken, want 2 and 3 signed anew, then 4", done, err, len(c.taken))
 	}
+
 	batch, err := statuslog.ReadBatch(c.taken[1])
 	if err != nil || !reflect.DeepEqual(batch.Events, revocation(2, now)) {
 		t.Errorf("batch 2 = %+v, %v, want the events that it had", batch, err)
@@ -129,15 +140,18 @@ func TestNumbersAreReused(t *testing.T) {
 				return nil
 			}
 		}
+
 		return c.send(signed)
 	})
 	if err != nil || done.Number != 2 || done.Restored != nil {
 		t.Errorf("Push = %+v, %v, want number 2 and nothing restored", done, err)
 	}
+
 	kept, err := filepath.Glob(filepath.Join(dir, "batches/000002-*.cose"))
 	if err != nil || len(kept) != 1 {
 		t.Fatalf("copies of the old batch 2: %v, %v, want one", kept, err)
 	}
+
 	if old, err := os.ReadFile(kept[0]); err != nil || !bytes.Equal(old, held[1]) {
 		t.Errorf("%s is not the old batch 2 (%v)", kept[0], err)
 	}
@@ -151,20 +165,25 @@ func TestContinueWithoutLostBatches(t *testing.T) {
 	if err := os.Remove(filepath.Join(dir, "batches/000002.cose")); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := a.Push(revocation(4, now), now, c.send); err == nil {
 		t.Fatal("Push without a copy of batch 2 = nil, want an error")
 	}
+
 	if err := os.WriteFile(filepath.Join(dir, "number.json"), []byte(`{"last":1}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	done, err := a.Push(revocation(5, now), now, c.send)
 	if err != nil || done.Resent != 2 || done.Number != 3 || done.Restored != nil || len(c.taken) != 3 {
 		t.Errorf("Push = %+v, %v with %d taken, want what waited as 2, then 3", done, err, len(c.taken))
 	}
+
 	kept, err := filepath.Glob(filepath.Join(dir, "batches/000003-*.cose"))
 	if err != nil || len(kept) != 1 {
 		t.Fatalf("copies of the lost batch 3: %v, %v, want one", kept, err)
 	}
+
 	if old, err := os.ReadFile(kept[0]); err != nil || !bytes.Equal(old, third) {
 		t.Errorf("%s is not the lost batch 3 (%v)", kept[0], err)
 	}
@@ -179,9 +198,11 @@ func TestPushAs(t *testing.T) {
 		t.Fatalf("PushAs(2) = %+v, %v with %d taken, want the lost batches restored and a refusal",
 			done, err, len(c.taken))
 	}
+
 	if _, err := a.PushAs(4, revocation(4, now), now, c.send); err != nil || len(c.taken) != 4 {
 		t.Errorf("PushAs(4) = %v with %d taken, want 4", err, len(c.taken))
 	}
+
 	if done, err := a.Push(revocation(5, now), now, c.send); err != nil || done.Number != 5 || done.Resent != 0 {
 		t.Errorf("Push after PushAs = %+v, %v, want number 5 and an empty outbox", done, err)
 	}

@@ -22,6 +22,7 @@ func Outcome(err error) error {
 	if !errors.As(err, &problem) {
 		return err
 	}
+
 	switch {
 	case problem.Code == string(trust.WrongNumber) && problem.Expected > 0:
 		return &ExpectedError{Number: problem.Expected}
@@ -34,6 +35,7 @@ func Outcome(err error) error {
 	case problem.Status >= 400 && problem.Status < 500 && problem.Status != http.StatusTooManyRequests:
 		return trust.Refuse(trust.RefusalCode(problem.Code), "%s", problem.Error())
 	}
+
 	return err
 }
 
@@ -44,12 +46,14 @@ func isSenderError(outcome error) bool {
 	if !refused {
 		return false
 	}
+
 	switch refusal.Code {
 	case trust.UnknownKey, trust.UnknownAuthority, "unauthorized", "forbidden", "not-found", "method-not-allowed",
 		"unsupported-media-type",
 		api.NodeOnly:
 		return true
 	}
+
 	return false
 }
 

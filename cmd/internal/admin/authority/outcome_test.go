@@ -35,10 +35,12 @@ func TestWrongSender(t *testing.T) {
 		if _, err := a.Push(revocation(1, now), now, c.send); err == nil {
 			t.Fatal("Push over a broken connection = nil, want its error")
 		}
+
 		c.fault = answer
 		if _, err := a.Push(revocation(2, now), now, c.send); !errors.Is(err, answer) {
 			t.Errorf("Push answered with %s = %v, want that answer", test.code, err)
 		}
+
 		if done, err := a.Push(revocation(3, now), now, c.send); err != nil || done.Resent != 1 || len(c.taken) != 2 {
 			t.Errorf("Push after %s = %+v, %v with %d taken, want batch 1 sent again, then 2",
 				test.code, done, err, len(c.taken))
@@ -53,19 +55,23 @@ func TestRefusedStatementIsKept(t *testing.T) {
 	if _, err := a.Push(revocation(1, now), now, c.send); err == nil {
 		t.Fatal("Push over a broken connection = nil, want its error")
 	}
+
 	lies, err := os.ReadFile(filepath.Join(dir, "outbox", "batch.cose"))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c.fault = authority.Outcome(&client.ProblemError{Problem: api.Problem{Status: 422, Code: "from-future"}})
 	_, err = a.Push(revocation(2, now), now, c.send)
 	if err == nil || !strings.Contains(err.Error(), "refused-000001.cose") {
 		t.Errorf("Push of a batch from the future = %v, want an error that names the file", err)
 	}
+
 	kept, err := os.ReadFile(filepath.Join(dir, "outbox", "refused-000001.cose"))
 	if err != nil || !bytes.Equal(kept, lies) {
 		t.Errorf("the refused batch: %v, want it as it was", err)
 	}
+
 	if done, err := a.Push(revocation(3, now), now, c.send); err != nil || done.Resent != 0 || len(c.taken) != 1 {
 		t.Errorf("Push afterwards = %+v, %v with %d taken, want it alone", done, err, len(c.taken))
 	}
@@ -81,6 +87,7 @@ func TestWrongSenderOfSomethingNew(t *testing.T) {
 	if _, err := a.Push(revocation(1, now), now, c.send); err == nil {
 		t.Fatal("Push with a wrong token = nil, want the refusal")
 	}
+
 	if done, err := a.Push(revocation(1, now), now, c.send); err != nil || done.Resent != 0 || len(c.taken) != 1 {
 		t.Errorf("Push with the right token = %+v, %v with %d taken, want it sent once", done, err, len(c.taken))
 	}

@@ -47,17 +47,21 @@ func (a *Authority) Push(
 		return done, err
 	}
 	defer unlock()
+
 	send = a.restoring(now, send, &done.Restored)
 	if done.Resent, err = a.resend(now, send); err != nil {
 		return done, err
 	}
+
 	last, err := a.Last()
 	if err != nil {
 		return done, err
 	}
+
 	if done.Number, err = a.follow(events, last+1, now, send); rejected(err) {
 		err = a.drop(err)
 	}
+
 	return done, err
 }
 
@@ -76,21 +80,26 @@ func (a *Authority) PushAs(
 		return done, err
 	}
 	defer unlock()
+
 	restoring := a.restoring(now, send, &done.Restored)
 	if done.Resent, err = a.resend(now, restoring); err != nil {
 		return done, err
 	}
+
 	last, err := a.Last()
 	if err == nil && last >= number { // the caller is behind, or the cluster is
 		_, err = a.hasReceipt(last, restoring)
 	}
+
 	if err != nil {
 		return done, err
 	}
+
 	signed, err := a.Batch(events, number, now)
 	if err != nil {
 		return done, err
 	}
+
 	done.Number = number
 	return done, a.record(number, signed, send(signed))
 }
@@ -102,14 +111,17 @@ func (a *Authority) Resend(now trust.Time, send func(signed []byte) error) error
 		return err
 	}
 	defer unlock()
+
 	send = a.restoring(now, send, new([]uint64))
 	if _, err := a.resend(now, send); err != nil {
 		return err
 	}
+
 	last, err := a.Last()
 	if err != nil || last == 0 {
 		return err
 	}
+
 	return a.sendLost(last, now, send)
 }
 
@@ -121,6 +133,7 @@ func (a *Authority) lock() (unlock func(), err error) {
 		a.pushing.Unlock()
 		return nil, err
 	}
+
 	return func() {
 		release()
 		a.pushing.Unlock()
@@ -131,9 +144,11 @@ func readBatch(path string) (signed []byte, batch *statuslog.SignedBatch, err er
 	if signed, err = keydir.Read(path); err != nil {
 		return nil, nil, err
 	}
+
 	if batch, err = statuslog.ReadBatch(signed); err != nil {
 		return nil, nil, fmt.Errorf("reading %s: %w", path, err)
 	}
+
 	return signed, batch, nil
 }
 
@@ -147,6 +162,7 @@ func (a *Authority) Last() (uint64, error) {
 	if !keydir.Exists(path) {
 		return 0, nil
 	}
+
 	var state numberState
 	err := keydir.ReadJSON(path, &state)
 	return state.Last, err
@@ -163,6 +179,7 @@ func (a *Authority) Batch(events []statuslog.Event, number uint64, now trust.Tim
 	if err != nil {
 		return nil, err
 	}
+
 	batch := statuslog.Batch{Province: a.Province, Authority: a.Authority, Number: number, Time: now, Events: events}
 	return batch.Sign(key)
 }
@@ -180,6 +197,7 @@ func (a *Authority) follow(
 		number = expected.Number
 		err = a.deliver(events, number, now, send)
 	}
+
 	return number, err
 }
 
@@ -189,9 +207,11 @@ func (a *Authority) deliver(events []statuslog.Event, number uint64, now trust.T
 	if err != nil {
 		return err
 	}
+
 	if err := keydir.Write(filepath.Join(a.dir, outboxFile), signed); err != nil {
 		return err
 	}
+
 	return a.record(number, signed, send(signed))
 }
 
@@ -202,10 +222,12 @@ func (a *Authority) resend(now trust.Time, send func([]byte) error) (number uint
 	if !keydir.Exists(path) {
 		return 0, nil
 	}
+
 	signed, batch, err := readBatch(path)
 	if err != nil {
 		return 0, err
 	}
+
 	number = batch.Number
 	err = a.record(number, signed, send(signed))
 	var expected *ExpectedError
@@ -216,12 +238,15 @@ func (a *Authority) resend(now trust.Time, send func([]byte) error) (number uint
 	case keyRefused(err) && batch.KeyID != a.StatusKey.ID():
 		number, err = a.follow(batch.Events, number, now, send)
 	}
+
 	if err == nil {
 		return number, nil
 	}
+
 	if _, refused := trust.AsRefusal(err); refused && !isSenderError(err) {
 		err = a.saveRejected(number, err)
 	}
+
 	return number, fmt.Errorf("resending batch %d, which has no receipt: %w", number, err)
 }
 
@@ -230,12 +255,15 @@ func (a *Authority) record(number uint64, signed []byte, outcome error) error {
 	if outcome != nil {
 		return outcome
 	}
+
 	if err := a.archive(number, signed); err != nil {
 		return err
 	}
+
 	if err := keydir.WriteJSON(filepath.Join(a.dir, numberFile), numberState{Last: number}); err != nil {
 		return err
 	}
+
 	return keydir.Remove(filepath.Join(a.dir, outboxFile))
 }
 
@@ -245,10 +273,12 @@ func (a *Authority) saveRejected(number uint64, outcome error) error {
 	if err != nil {
 		return errors.Join(outcome, err)
 	}
+
 	kept := filepath.Join(a.dir, "outbox", fmt.Sprintf("refused-%06d.cose", number))
 	if err := keydir.Write(kept, signed); err != nil {
 		return errors.Join(outcome, err)
 	}
+
 	return a.drop(fmt.Errorf("%w (the batch is saved in %s; submit its changes again)", outcome, kept))
 }
 
@@ -257,5 +287,6 @@ func (a *Authority) drop(outcome error) error {
 	if err := keydir.Remove(filepath.Join(a.dir, outboxFile)); err != nil {
 		return errors.Join(outcome, err)
 	}
+
 	return outcome
 }

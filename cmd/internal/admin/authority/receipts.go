@@ -20,10 +20,12 @@ func (a *Authority) KeepReceipt(r *api.Receipt, signed []byte, l *national.List)
 	if r.Envelope == "" {
 		return trust.Refuse(trust.Incomplete, "the node did not sign the receipt")
 	}
+
 	d, err := receipt.ReadBatch([]byte(r.Envelope))
 	if err != nil {
 		return err
 	}
+
 	want := receipt.Batch{
 		Province:     a.Province,
 		Authority:    a.Authority,
@@ -38,12 +40,15 @@ func (a *Authority) KeepReceipt(r *api.Receipt, signed []byte, l *national.List)
 	if signed != nil {
 		want.Digest = sm3.Sum(signed)
 	}
+
 	if !reflect.DeepEqual(d.Batch, want) {
 		return trust.Refuse(trust.DigestMismatch, "the signed receipt is about another batch")
 	}
+
 	if err := d.Verify(l); err != nil {
 		return err
 	}
+
 	return keydir.Write(
 		filepath.Join(a.dir, "receipts", fmt.Sprintf("%06d-%x.json", d.Number, d.Digest[:4])),
 		[]byte(r.Envelope),

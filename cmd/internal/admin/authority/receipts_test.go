@@ -23,6 +23,7 @@ func TestOnlyAProofOfTheSentBatchIsKept(t *testing.T) {
 	if err := os.Mkdir(filepath.Join(a.dir, "receipts"), 0o700); err != nil {
 		t.Fatal(err)
 	}
+
 	batch := []byte("batch")
 	statement := receipt.Batch{
 		Province:  own.Code,
@@ -47,13 +48,16 @@ func TestOnlyAProofOfTheSentBatchIsKept(t *testing.T) {
 			t.Errorf("KeepReceipt() = %v, want %s", err, want)
 		}
 	}
+
 	if a.KeepReceipt(&moved, batch, &before) == nil {
 		t.Error("KeepReceipt() accepts a statement about another position")
 	}
+
 	kept := func() int { return len(trusttest.Must(filepath.Glob(filepath.Join(a.dir, "receipts", "*")))) }
 	if n := kept(); n != 0 {
 		t.Errorf("%d refused receipts were kept", n)
 	}
+
 	if err := a.KeepReceipt(&r, batch, &before); err != nil || kept() != 1 {
 		t.Errorf("KeepReceipt() = %v with %d files, want one", err, kept())
 	}

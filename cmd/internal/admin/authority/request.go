@@ -39,6 +39,7 @@ func ReadRequest(raw []byte) (*Request, trust.Digest, error) {
 	if err != nil {
 		return nil, digest, err
 	}
+
 	return r, digest, r.check()
 }
 
@@ -46,18 +47,23 @@ func (r *Request) check() error {
 	if !r.Province.Valid() {
 		return trust.Refuse(trust.Malformed, "request: province %.20q, want six digits such as 310000", r.Province)
 	}
+
 	if _, err := identifier.ParseUSCC(r.Authority); err != nil {
 		return trust.Refuse(trust.Malformed, "request: authority %.40q is not a 统一社会信用代码: %v", r.Authority, err)
 	}
+
 	if err := national.CheckText("request: name", r.Name); err != nil {
 		return err
 	}
+
 	if err := national.CheckText("request: authority", r.Authority); err != nil {
 		return err
 	}
+
 	if !validID(r.ID) {
 		return trust.Refuse(trust.Malformed, "request: id %.70q, want 1 to 64 of a-z, 0-9, dot and hyphen", r.ID)
 	}
+
 	return nil
 }
 
@@ -75,9 +81,11 @@ func (r Request) save(
 	if err != nil {
 		return nil, err
 	}
+
 	if err := keydir.Write(filepath.Join(dir, RequestFile), raw); err != nil {
 		return nil, err
 	}
+
 	return Load(dir, protector)
 }
 
@@ -87,10 +95,12 @@ func (a *Authority) WriteCSR() error {
 	if err != nil {
 		return err
 	}
+
 	der, err := certs.MakeRequest(rand.Reader, a.Name, key)
 	if err != nil {
 		return err
 	}
+
 	return keydir.Write(filepath.Join(a.dir, CSRFile), pem.EncodeToMemory(&pem.Block{
 		Type:  "CERTIFICATE REQUEST",
 		Bytes: der,

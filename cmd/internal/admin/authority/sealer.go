@@ -24,19 +24,23 @@ func (a *Authority) Sealer() (s copies.Sealer, err error) {
 	if s.Key, err = a.SigningKey(); err != nil {
 		return s, err
 	}
+
 	if s.Seal, err = keydir.Read(filepath.Join(a.dir, SealFile)); errors.Is(err, fs.ErrNotExist) {
 		// a copy maker that could copy nothing
 		if _, absent := os.Stat(filepath.Join(a.dir, OriginalsFile)); absent == nil {
 			return s, err
 		}
+
 		return s, nil
 	} else if err != nil {
 		return s, err
 	}
+
 	chain, err := keydir.Parse(filepath.Join(a.dir, CertificateFile), certs.ParseFile)
 	if err != nil {
 		return s, err
 	}
+
 	s.Certificate = chain[0].Raw
 	s.Originals, err = keydir.Parse(filepath.Join(a.dir, OriginalsFile), certs.ParseFile)
 	return s, err

@@ -35,23 +35,28 @@ func ReadSealList(data []byte) ([]EndedSeal, error) {
 	if len(data) > MaxSealList {
 		return nil, trust.Refuse(trust.TooLarge, "the list has more than %d MiB; split it", MaxSealList>>20)
 	}
+
 	text, ok := charset.Guess(data).Decode(data)
 	if !ok {
 		return nil, trust.Refuse(trust.Malformed, "the list is neither UTF-8 nor GB 18030")
 	}
+
 	read := sealRowsOfCSV
 	if text = strings.TrimSpace(strings.TrimPrefix(text, "\ufeff")); strings.HasPrefix(text, "[") {
 		read = sealRowsOfJSON
 	}
+
 	rows, err := read(text)
 	if err != nil {
 		return nil, trust.Refuse(trust.Malformed, "reading the list: %v", err)
 	}
+
 	seals := make([]EndedSeal, len(rows))
 	for i, r := range rows {
 		seals[i].Row = i + 1
 		seals[i].Event, seals[i].Fault = r.event()
 	}
+
 	return seals, nil
 }
 
@@ -70,6 +75,7 @@ func (v *sealValue) UnmarshalJSON(text []byte) error {
 		*v = sealValue(text)
 		return nil
 	}
+
 	return json.Unmarshal(text, (*string)(v))
 }
 
@@ -84,18 +90,23 @@ func sealRowsOfCSV(text string) (rows []sealRow, _ error) {
 		return nil, fmt.Errorf("line %d has a stray quote, or not as many cells as the first; export the list again",
 			bad.StartLine)
 	}
+
 	if len(lines) == 0 || !slices.Contains(lines[0], "sealCode") || !slices.Contains(lines[0], "revocationTime") {
 		return nil, errors.New("want a JSON array, or CSV with the columns sealCode and revocationTime")
 	}
+
 	for _, line := range lines[1:] {
 		cell := func(name string) sealValue {
 			if i := slices.Index(lines[0], name); i >= 0 {
 				return sealValue(line[i])
 			}
+
 			return ""
 		}
+
 		rows = append(rows, sealRow{cell("sealCode"), cell("sealName"), cell("revocationTime"), cell("invalidType")})
 	}
+
 	return rows, nil
 }
 
@@ -107,9 +118,11 @@ func (r sealRow) event() (none statuslog.Event, err error) {
 	if roundedNumber.MatchString(string(r.Code)) {
 		return none, errors.New("a spreadsheet has rounded sealCode; export the column as text")
 	}
+
 	if e.Subject, err = statuslog.NamedSeal(string(r.Code), string(r.Name)); err != nil {
 		return none, err
 	}
+
 	switch e.SourceCode {
 	case "", "0", "吊销", "2", "挂失": // only 撤销 rules out that somebody else has the seal
 		e.Status = statuslog.StatusRevoked
@@ -118,6 +131,7 @@ func (r sealRow) event() (none statuslog.Event, err error) {
 	default:
 		return none, fmt.Errorf("invalidType %.20q, want 0, 1, 2 or none", e.SourceCode)
 	}
+
 	for _, layout := range []string{time.DateTime, time.RFC3339, "2006/1/2 15:04:05", "2006/1/2 15:04", time.DateOnly} {
 		t, err := time.ParseInLocation(layout, strings.TrimSpace(string(r.Time)), trust.China)
 		if err == nil && t.Year() > 1970 {
@@ -125,5 +139,6 @@ func (r sealRow) event() (none statuslog.Event, err error) {
 			return e, nil
 		}
 	}
+
 	return none, fmt.Errorf("revocationTime %.40q, want a time such as 2026-11-22 16:00:00", string(r.Time))
 }

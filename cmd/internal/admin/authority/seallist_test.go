@@ -60,8 +60,10 @@ func TestReadSealList(t *testing.T) {
 			case s.Untyped():
 				got += "untyped "
 			}
+
 			got += fmt.Sprint(s.Event.Status, " ", s.Event.Effective)
 		}
+
 		if !strings.Contains(got, c.want) {
 			t.Errorf("%s: ReadSealList = %s, want %s", c.name, got, c.want)
 		}
@@ -72,6 +74,7 @@ func FuzzReadSealList(f *testing.F) {
 	for _, c := range sealLists {
 		f.Add([]byte(c.text))
 	}
+
 	f.Fuzz(func(t *testing.T, data []byte) {
 		seals, _ := ReadSealList(data)
 		for _, s := range seals {

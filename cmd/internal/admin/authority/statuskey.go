@@ -17,21 +17,26 @@ func NewStatusKey(dir string, protector keyfile.Protector) (*Authority, error) {
 		return nil, err
 	}
 	defer unlock()
+
 	a, err := Load(dir, protector)
 	if err != nil {
 		return nil, err
 	}
+
 	credential, err := a.credential()
 	if err != nil {
 		return nil, err
 	}
+
 	key, file, err := protector.Generate(keyclient.RoleStatus, statusKey)
 	if err != nil {
 		return nil, err
 	}
+
 	if err := keyfile.Write(laterStatusKey(dir, key.Public()), file); err != nil {
 		return nil, err
 	}
+
 	return a.Request.save(dir, protector, credential, key)
 }
 
@@ -44,5 +49,6 @@ func statusKeyFile(dir string, key *sm2sig.PublicKey) string {
 	if later := laterStatusKey(dir, key); keydir.Exists(later) {
 		return later
 	}
+
 	return filepath.Join(dir, statusKey)
 }

@@ -16,6 +16,7 @@ func (c *cluster) sendPresent(signed []byte) error {
 	if batch, err := statuslog.ReadBatch(signed); err != nil || batch.KeyID != c.a.StatusKey.ID() {
 		return trust.Refuse(trust.UnknownKey, "the key has ended (%v)", err)
 	}
+
 	return c.send(signed)
 }
 
@@ -26,21 +27,26 @@ func TestNewStatusKeySignsOutbox(t *testing.T) {
 	if _, err := old.Push(revocation(1, now), now, c.send); err == nil {
 		t.Fatal("Push into a timeout = nil, want its error")
 	}
+
 	a, err := authority.NewStatusKey(dir, protector)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if a.StatusKey.Equal(old.StatusKey) || !a.CredentialKey.Equal(old.CredentialKey) {
 		t.Error("NewStatusKey: want another status key and the same credential key")
 	}
+
 	c.a = a
 	wrong, err := authority.Load(dir, keyfile.Under("another"))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := wrong.Push(revocation(2, now), now, c.sendPresent); !errors.Is(err, sm2sig.ErrPassphrase) {
 		t.Errorf("Push with a wrong passphrase = %v, want ErrPassphrase", err)
 	}
+
 	done, err := a.Push(revocation(2, now), now, c.sendPresent)
 	if err != nil || done.Resent != 1 || done.Number != 2 || len(c.taken) != 2 {
 		t.Errorf("Push = %+v, %v with %d taken, want batch 1 under the new key, then 2", done, err, len(c.taken))

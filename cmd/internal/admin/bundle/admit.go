@@ -24,6 +24,7 @@ func (in *installation) admit() error {
 	} else if err != nil {
 		return err
 	}
+
 	old, err := ReadManifest(raw)
 	if err != nil {
 		return trust.Refuse(
@@ -32,6 +33,7 @@ func (in *installation) admit() error {
 			in.path(ManifestFile),
 		)
 	}
+
 	in.old = old
 	other := func(err error) error {
 		return fmt.Errorf(
@@ -39,6 +41,7 @@ func (in *installation) admit() error {
 			err,
 		)
 	}
+
 	switch {
 	case in.Replace && in.replaces():
 		return nil // admitData checks that the data is gone
@@ -67,6 +70,7 @@ func (in *installation) admit() error {
 			old.Serial,
 		)
 	}
+
 	return in.admitKey(cmp.Or(in.Pinned, old.Keys[0].ID()))
 }
 
@@ -103,10 +107,12 @@ func (in *installation) admitData() error {
 	if err := in.admitDataHome(); err != nil {
 		return err
 	}
+
 	was, err := config.LoadFor(in.path(config.File), in.Target.Dir)
 	if err != nil { // it is missing, or was damaged by an edit
 		was = in.cfg
 	}
+
 	if in.replaces() {
 		audit := was.AuditSettings()
 		for _, path := range []string{was.DataDir, in.DataDir, audit.Dir, audit.Checkpoint} {
@@ -119,6 +125,7 @@ func (in *installation) admitData() error {
 			}
 		}
 	}
+
 	if was.DataDir != in.DataDir && occupied(was.DataDir) {
 		return trust.Refuse(
 			trust.NotReady,
@@ -126,6 +133,7 @@ func (in *installation) admitData() error {
 			was.DataDir, was.DataDir, filepath.Dir(in.DataDir),
 		)
 	}
+
 	// The node itself reports a directory whose identity cannot be read.
 	id, err := datadir.ReadIdentity(store.Disk, in.DataDir)
 	if err == nil &&
@@ -137,6 +145,7 @@ func (in *installation) admitData() error {
 			in.DataDir,
 		)
 	}
+
 	return nil
 }
 
@@ -145,12 +154,14 @@ func (in *installation) admitDataHome() error {
 	if in.DataHome == "" {
 		return nil
 	}
+
 	if filepath.Dir(in.DataDir) != in.DataHome {
 		return fmt.Errorf(
 			"the bundle sets dataDir to %s; leave out --data-dir, or remove dataDir from settings.yaml and pack again",
 			in.DataDir,
 		)
 	}
+
 	entries, err := os.ReadDir(in.DataHome)
 	for _, e := range entries {
 		name := e.Name()
@@ -162,9 +173,11 @@ func (in *installation) admitDataHome() error {
 				in.DataHome, name, filepath.Join(in.DataHome, "hutong"))
 		}
 	}
+
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
+
 	return err
 }
 

@@ -98,6 +98,7 @@ func Read(raw []byte) (*Bundle, error) {
 		} else if err != nil {
 			return nil, damaged("tar")
 		}
+
 		// Only the plain format, because a sparse file of the others expands without bound.
 		_, repeated := b.Files[h.Name]
 		if repeated ||
@@ -107,22 +108,27 @@ func Read(raw []byte) (*Bundle, error) {
 			len(b.Files) == maxFiles {
 			return nil, damaged("%.100q", h.Name)
 		}
+
 		if b.Files[h.Name], err = io.ReadAll(archive); err != nil {
 			return nil, damaged("%s", h.Name)
 		}
 	}
+
 	m, err := ReadManifest(b.Files[ManifestFile])
 	if err != nil {
 		return nil, err
 	}
+
 	for _, f := range m.Digests {
 		if content, found := b.Files[f.Name]; !found || sm3.Sum(content) != f.Digest {
 			return nil, damaged("%.100s", f.Name)
 		}
 	}
+
 	if !slices.Equal(m.Digests, b.describe()) {
 		return nil, damaged(ManifestFile)
 	}
+
 	b.Manifest = *m
 	return b, nil
 }
@@ -134,15 +140,19 @@ func ReadManifest(raw []byte) (*Manifest, error) {
 	if err == nil {
 		err = strictjson.UnmarshalVersion(ManifestFile, envelope.Payload, 1, m)
 	}
+
 	if trust.IsNewer(err) {
 		return nil, err
 	}
+
 	if err != nil || len(m.Keys) == 0 || slices.Contains(m.Keys, nil) {
 		return nil, damaged(ManifestFile)
 	}
+
 	if _, err := envelope.Verify(PayloadType, m.Keys, len(m.Keys)); err != nil {
 		return nil, damaged(ManifestFile)
 	}
+
 	return m, nil
 }
 
@@ -152,6 +162,7 @@ func (b *Bundle) describe() (files []File) {
 			files = append(files, File{name, sm3.Sum(b.Files[name])})
 		}
 	}
+
 	return files
 }
 
@@ -163,6 +174,7 @@ func (b *Bundle) Sign(keys ...*sm2sig.PrivateKey) (err error) {
 	for _, key := range keys {
 		b.Keys = append(b.Keys, key.Public())
 	}
+
 	b.Files[ManifestFile], err = keydir.SignRequest(PayloadType, b.Manifest, keys...)
 	return err
 }
@@ -182,10 +194,12 @@ func (b *Bundle) Tar() ([]byte, error) {
 		if err := archive.WriteHeader(h); err != nil {
 			return nil, err
 		}
+
 		if _, err := archive.Write(b.Files[name]); err != nil {
 			return nil, err
 		}
 	}
+
 	err := archive.Close()
 	return out.Bytes(), err
 }
@@ -196,10 +210,12 @@ func (b *Bundle) Unpack(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
+
 	for name, content := range b.Files {
 		if err := keydir.Write(filepath.Join(dir, name), content); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }

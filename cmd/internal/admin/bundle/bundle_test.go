@@ -34,6 +34,7 @@ func TestRoundTrip(t *testing.T) {
 	if err != nil || !maps.EqualFunc(got.Files, b.Files, bytes.Equal) || got.Name != b.Name {
 		t.Fatalf("Read(Tar()) = %+v, %v, want %+v", got, err, b)
 	}
+
 	if !got.SignedBy(earlier.Public().ID()) || got.SignedBy(newKey().Public().ID()) {
 		t.Errorf("SignedBy() does not tell the signers %v from another key", got.Keys)
 	}
@@ -46,6 +47,7 @@ func TestReadRefuses(t *testing.T) {
 		change(b)
 		return trusttest.Must(b.Tar())
 	}
+
 	whole := changed(func(*Bundle) {})
 	after := func(h tar.Header) []byte { // an entry before the signed ones
 		var out bytes.Buffer
@@ -54,12 +56,14 @@ func TestReadRefuses(t *testing.T) {
 		trusttest.Must(0, w.Flush())
 		return append(out.Bytes(), whole...)
 	}
+
 	named := func(name string) []byte {
 		return changed(func(b *Bundle) {
 			b.Files[name] = nil
 			trusttest.Must(0, b.Sign(key))
 		})
 	}
+
 	for name, raw := range map[string][]byte{
 		"nothing":            nil,
 		"no archive":         bytes.Repeat([]byte("x"), 2000),
@@ -93,6 +97,7 @@ func TestBinding(t *testing.T) {
 	if b.CheckBinding(protector) != nil {
 		t.Errorf("CheckBinding() = %v for the genuine bundle", b.CheckBinding(protector))
 	}
+
 	b = signed(forger, key)
 	for name, binding := range map[string]string{
 		"no binding":          "",

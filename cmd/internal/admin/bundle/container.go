@@ -24,10 +24,13 @@ func InContainer(c *config.Config, private bool) {
 	if c.API.Console != nil {
 		c.API.Console.Listen = containerConsole
 	}
+
 	if c.Mirror != nil {
 		return
 	}
+
 	c.Federation.Listen = withHost(c.Federation.Listen, "0.0.0.0")
+
 	// A container owns only an IP address of its cluster's network. A pod's name may still resolve to its predecessor.
 	if _, err := netip.ParseAddrPort(c.Self().Address); err != nil || !private {
 		c.Cluster.Listen = withHost(c.Self().Address, "0.0.0.0")

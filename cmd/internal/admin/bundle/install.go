@@ -71,25 +71,30 @@ func (b *Bundle) Install(t Target) (done Installed, err error) {
 	if t.Dir, err = filepath.Abs(t.Dir); err != nil {
 		return done, err
 	}
+
 	if keydir.Exists(filepath.Join(t.Dir, "keys")) {
 		return done, errors.New(
 			"--dir names a key directory, from which nothing runs; name a directory of the node's own",
 		)
 	}
+
 	if err := os.MkdirAll(t.Dir, 0o700); err != nil {
 		return done, err
 	}
+
 	unlock, err := keydir.Lock(t.Dir)
 	if err != nil {
 		return done, err
 	}
 	defer unlock()
+
 	in := &installation{Bundle: b, Target: t, Installed: Installed{Dir: t.Dir}}
 	if in.root, err = os.OpenRoot(t.Dir); err != nil {
 		return done, err
 	}
 	defer in.root.Close()
 	defer in.root.RemoveAll(stagingDir)
+
 	for _, step := range []func() error{
 		in.admit, in.stage, in.admitData, in.check, in.keepEdits, in.createDataHome, in.commit,
 	} {
@@ -97,6 +102,7 @@ func (b *Bundle) Install(t Target) (done Installed, err error) {
 			return done, err
 		}
 	}
+
 	return in.Installed, nil
 }
 
@@ -112,6 +118,7 @@ func (in *installation) read(name string) ([]byte, error) {
 			in.path(name),
 		)
 	}
+
 	return in.root.ReadFile(name)
 }
 
@@ -120,19 +127,23 @@ func (in *installation) write(dir string, files map[string][]byte) error {
 	if runtime.GOOS == "windows" { // modes do not make a file private there
 		return (&Bundle{Files: files}).Unpack(in.path(dir))
 	}
+
 	if err := in.root.Mkdir(dir, 0o700); err != nil {
 		return err
 	}
+
 	for name, content := range files {
 		f, err := in.root.OpenFile(filepath.Join(dir, name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 		if err != nil {
 			return err
 		}
+
 		_, err = f.Write(content)
 		if err := cmp.Or(err, f.Sync(), f.Close()); err != nil {
 			return err
 		}
 	}
+
 	return atomicfile.SyncDir(in.path(dir))
 }
 
@@ -145,18 +156,22 @@ func (in *installation) stage() (err error) {
 		if in.DataHome, err = filepath.Abs(in.DataHome); err != nil {
 			return err
 		}
+
 		files[config.DataHomeFile] = []byte(in.DataHome + "\n")
 	} else if remembered, err := in.read(config.DataHomeFile); err == nil {
 		files[config.DataHomeFile] = remembered
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+
 	if err := cmp.Or(in.root.RemoveAll(stagingDir), in.write(stagingDir, files)); err != nil {
 		return err
 	}
+
 	if in.cfg, err = config.LoadFor(in.path(stagingDir, config.File), in.Target.Dir); err == nil {
 		in.DataDir = in.cfg.DataDir
 	}
+
 	return err
 }
 
@@ -166,8 +181,10 @@ func (in *installation) check() error {
 		if err != nil {
 			return err
 		}
+
 		in.Pin = signedfile.Pin{Key: in.Keys[0].ID(), Serial: s.Serial, Subject: s.Subject}.String()
 	}
+
 	// The config key has signed the manifest, so the bundle may also switch the signature of node.yaml off.
 	in.cfg.Source.Pin = in.Pin
 	in.cfg.Source.NoSerials = in.Pin == ""
@@ -180,29 +197,35 @@ func (in *installation) keepEdits() error {
 	if err != nil {
 		return err
 	}
+
 	edits := map[string][]byte{}
 	for _, e := range entries {
 		name := e.Name()
 		if !config.IsFile(name) {
 			continue
 		}
+
 		content, err := in.read(name)
 		if err != nil {
 			return err
 		}
+
 		next, stays := in.Files[name]
 		if !stays {
 			in.Removed = append(in.Removed, name)
 		}
+
 		installed := in.old != nil && slices.Contains(in.old.Digests, File{name, sm3.Sum(content)})
 		if !installed && !bytes.Equal(content, next) {
 			in.Edited = append(in.Edited, name)
 			edits[name] = content
 		}
 	}
+
 	if in.Edited == nil {
 		return nil
 	}
+
 	dir := keydir.UnusedName(in.Target.Dir, "edited-%d", 1)
 	in.KeptIn = in.path(dir)
 	return cmp.Or(in.write(dir, edits), atomicfile.SyncDir(in.Target.Dir))
@@ -215,6 +238,7 @@ func (in *installation) createDataHome() error {
 	if in.DataHome == "" && (in.Target.Dir != config.InstallDir || keydir.Exists(home)) {
 		return nil
 	}
+
 	// The node's user must be able to pass through new parents.
 	return cmp.Or(os.MkdirAll(filepath.Dir(home), 0o755), os.MkdirAll(home, 0o700), in.give(os.Lchown, home))
 }
@@ -223,6 +247,7 @@ func (in *installation) give(chown func(string, int, int) error, path string) er
 	if in.Owner == nil {
 		return nil
 	}
+
 	return chown(path, in.Owner.UID, in.Owner.GID)
 }
 
@@ -231,47 +256,58 @@ func (in *installation) commit() error {
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(in.Files)), func(name string) bool {
 		return name == ManifestFile || name == config.File
 	})
+
 	names = slices.Insert(names, 0, config.File) // a running node checks a changed CA file against its signature
 	var errs []error
 	for _, name := range names {
 		errs = append(errs, in.give(in.root.Lchown, staged(name)))
 	}
+
 	for _, name := range []string{config.DataHomeFile, ManifestFile} { // they stay the installer's, and hold no secret
 		if keydir.Exists(in.path(stagingDir, name)) {
 			names = append(names, name)
 			errs = append(errs, in.root.Chmod(staged(name), 0o644))
 		}
 	}
+
 	if in.Target.Dir != config.InstallDir {
 		errs = append(errs, in.give(os.Lchown, in.Target.Dir))
 	} else if in.Owner != nil {
 		errs = append(errs, os.Chown(in.Target.Dir, 0, in.Owner.GID), os.Chmod(in.Target.Dir, 0o750))
 	}
+
 	if err := cmp.Or(errs...); err != nil {
 		return err
 	}
+
 	if err := keydir.Write(in.path(config.IncompleteFile), nil); err != nil {
 		return err
 	}
+
 	obsolete := []string{}
 	for _, name := range in.Removed {
 		obsolete = append(obsolete, in.path(name))
 	}
+
 	if in.Pin == "" && keydir.Exists(in.cfg.SerialsFile()) {
 		obsolete = append(obsolete, in.cfg.SerialsFile())
 	}
+
 	for _, path := range obsolete {
 		if err := keydir.Remove(path); err != nil {
 			return err
 		}
 	}
+
 	for _, name := range names {
 		if err := in.root.Rename(staged(name), name); err != nil {
 			return err
 		}
 	}
+
 	if err := atomicfile.SyncDir(in.Target.Dir); err != nil {
 		return err
 	}
+
 	return keydir.Remove(in.path(config.IncompleteFile))
 }

@@ -46,12 +46,15 @@ func packed(t *testing.T, change func(*Bundle), signers ...*sm2sig.PrivateKey) *
 	if change != nil {
 		change(b)
 	}
+
 	if signers == nil {
 		signers = append(signers, configKey)
 	}
+
 	if err := b.Sign(signers...); err != nil {
 		t.Fatal(err)
 	}
+
 	return b
 }
 
@@ -69,6 +72,7 @@ func filesOf(dir string) map[string]string {
 		all[path] = string(content)
 		return nil
 	})
+
 	return all
 }
 
@@ -85,6 +89,7 @@ func TestRefusedInstallationChangesNothing(t *testing.T) {
 		b.Name = "node-2"
 		b.Node = "b"
 	}
+
 	for want, c := range map[string]struct {
 		bundle *Bundle
 		target func(*Target)
@@ -112,10 +117,12 @@ func TestRefusedInstallationChangesNothing(t *testing.T) {
 		if c.target != nil {
 			c.target(&at)
 		}
+
 		before := filesOf(at.Dir)
 		if _, err := c.bundle.Install(at); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("Install() = %v, want %q", err, want)
 		}
+
 		if after := filesOf(at.Dir); !maps.Equal(before, after) {
 			t.Errorf("%s: the directory became %q", want, after)
 		}
@@ -131,10 +138,12 @@ func TestUpdateKeepsEditsAndRemovesKeys(t *testing.T) {
 		b.Serial = 6
 		b.Files["head-2.pem"] = []byte("two")
 	})
+
 	done := trusttest.Must(next.Install(at))
 	if !slices.Equal(done.Removed, []string{"head-1.pem"}) || !slices.Equal(done.Edited, []string{config.File}) {
 		t.Errorf("Install() = %+v, want head-1.pem removed and node.yaml edited", done)
 	}
+
 	files := filesOf(at.Dir)
 	for path, want := range map[string]string{
 		"head-1.pem":          "",
@@ -147,6 +156,7 @@ func TestUpdateKeepsEditsAndRemovesKeys(t *testing.T) {
 			t.Errorf("%s = %q, want %q", path, got, want)
 		}
 	}
+
 	trusttest.Must(next.Install(at))
 	if !maps.Equal(files, filesOf(at.Dir)) {
 		t.Error("a repetition changed the directory")
@@ -160,19 +170,24 @@ func TestInterruptedInstallationIsRepeated(t *testing.T) {
 		b.Files["head-1.pem"] = []byte("new")
 		b.Files["peer.pem"] = []byte("new")
 	})
+
 	broken := at
+
 	// its rename, the last but one, fails
 	broken.Check = func(cfg *config.Config) error { return os.Remove(cfg.Path("peer.pem")) }
 	if _, err := next.Install(broken); err == nil {
 		t.Fatal("Install() succeeded without a staged file")
 	}
+
 	file := filepath.Join(at.Dir, config.File)
 	if _, err := config.Load(file); err == nil || !strings.Contains(err.Error(), "repeat `hutong node install`") {
 		t.Errorf("Load() of a mixture = %v, want a refusal", err)
 	}
+
 	if done := trusttest.Must(next.Install(at)); done.Edited != nil {
 		t.Errorf("Edited = %q, want none", done.Edited)
 	}
+
 	trusttest.Must(config.Load(file))
 }
 
@@ -197,6 +212,7 @@ func TestDeliberateChanges(t *testing.T) {
 	if _, err := packed(t, nil).Install(at); err == nil {
 		t.Error("the flags admitted an older bundle of the earlier key")
 	}
+
 	trusttest.Must(packed(t, func(b *Bundle) {
 		b.Cluster[0] = 2
 		b.Serial = 1
@@ -215,10 +231,12 @@ func TestSignatureIsSwitchedOnAndOff(t *testing.T) {
 	if want := configKey.Public().ID().String() + ":5:node/a"; done.Pin != want {
 		t.Errorf("Pin = %q, want %q", done.Pin, want)
 	}
+
 	cfg := trusttest.Must(config.LoadChecked(filepath.Join(at.Dir, config.File)))
 	if err := cfg.Source.Signed.Remember(); err != nil {
 		t.Fatal(err)
 	}
+
 	done = trusttest.Must(packed(t, func(b *Bundle) { b.Serial++ }).Install(at))
 	if done.Pin != "" || keydir.Exists(cfg.SerialsFile()) {
 		t.Errorf("an unsigned bundle left the pin %q or the serials", done.Pin)
@@ -239,6 +257,7 @@ func TestLinksAreNotFollowed(t *testing.T) {
 		if runtime.GOOS == "windows" || os.Symlink(filepath.Join(outside, target), filepath.Join(at.Dir, name)) != nil {
 			t.Skip("no links here")
 		}
+
 		before := filesOf(outside)
 		_, err := packed(t, nil).Install(at)
 		if err == nil || !strings.Contains(err.Error(), "link") || !maps.Equal(before, filesOf(outside)) {
@@ -257,6 +276,7 @@ func TestLostFileStopsTheNode(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "storage-1.pem of the installed bundle is missing") {
 		t.Errorf("LoadChecked() = %v, want the missing file named", err)
 	}
+
 	trusttest.Must(b.Install(at))
 	trusttest.Must(config.LoadChecked(file))
 }

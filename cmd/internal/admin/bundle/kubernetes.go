@@ -59,6 +59,7 @@ func (c container) mounts(file string) bool {
 			return true
 		}
 	}
+
 	return false
 }
 
@@ -80,6 +81,7 @@ func ReadDeployment(text []byte) (*Deployment, error) {
 	if len(text) > config.MaxBytes {
 		return nil, fmt.Errorf("the file is over %d bytes", config.MaxBytes)
 	}
+
 	kinds := map[string][]object{}
 	for documents := yaml.NewDecoder(bytes.NewReader(text)); ; {
 		var o object
@@ -88,11 +90,14 @@ func ReadDeployment(text []byte) (*Deployment, error) {
 		} else if err != nil {
 			return nil, err
 		}
+
 		kinds[o.Kind] = append(kinds[o.Kind], o)
 	}
+
 	if n := len(kinds["StatefulSet"]); n != 1 {
 		return nil, trust.Refuse(trust.Malformed, "%d StatefulSets, want one", n)
 	}
+
 	m := &Deployment{set: kinds["StatefulSet"][0], services: kinds["Service"]}
 	m.nodes = strings.Fields(m.set.Metadata.Annotations[nodesAnnotation])
 	if n := m.set.Spec.Replicas; n != 3 && n != 5 {
@@ -102,6 +107,7 @@ func ReadDeployment(text []byte) (*Deployment, error) {
 			n,
 		)
 	}
+
 	return m, nil
 }
 
@@ -119,9 +125,11 @@ func (m *Deployment) Hosts(nodes []string) (hosts []string, err error) {
 			m.set.Spec.Replicas, nodesAnnotation, m.nodes, nodes,
 		)
 	}
+
 	for _, node := range nodes {
 		hosts = append(hosts, m.pod(node)+"."+m.set.Spec.ServiceName)
 	}
+
 	return hosts, nil
 }
 
@@ -137,11 +145,14 @@ func (m *Deployment) Secrets(bundles []*Bundle) ([]byte, error) {
 			if err == nil {
 				err = m.check(b, cfg)
 			}
+
 			if err != nil {
 				return nil, err
 			}
+
 			name = m.pod(b.Name)
 		}
+
 		metadata := map[string]string{"name": name, "namespace": m.set.Metadata.Namespace}
 		secrets = append(secrets, map[string]any{
 			"apiVersion": "v1",
@@ -150,6 +161,7 @@ func (m *Deployment) Secrets(bundles []*Bundle) ([]byte, error) {
 			"data":       b.Files,
 		})
 	}
+
 	return json.MarshalIndent(map[string]any{"apiVersion": "v1", "kind": "List", "items": secrets}, "", " ")
 }
 
@@ -159,9 +171,11 @@ func (m *Deployment) check(b *Bundle, cfg *config.Config) error {
 	if keyfile.ProtectionOf(b.Files[config.PeerKey]) == keyfile.ByKeyServer {
 		protector = cmp.Or(cfg.Keys.Server, config.KeyServerSocket)
 	}
+
 	if !slices.ContainsFunc(m.set.Spec.Template.Spec.Volumes, func(v podVolume) bool { return v.Secret.Name == pod }) {
 		return trust.Refuse(trust.Malformed, "the StatefulSet has no volume for the Secret %s", pod)
 	}
+
 	for _, file := range []string{protector, cfg.Keys.PassphraseFile} {
 		if file != "" &&
 			!slices.ContainsFunc(m.set.Spec.Template.Spec.Containers, func(c container) bool {
@@ -174,12 +188,14 @@ func (m *Deployment) check(b *Bundle, cfg *config.Config) error {
 			)
 		}
 	}
+
 	port, _ := strconv.Atoi(portOf(cfg.Federation.Listen))
 	for _, s := range m.services {
 		if s.Spec.Selector[podLabel] == pod && slices.Contains(s.Spec.Ports, servicePort{port}) {
 			return nil
 		}
 	}
+
 	return trust.Refuse(trust.Malformed, "no Service exposes port %d of the pod %s, which other provinces dial",
 		port, pod)
 }

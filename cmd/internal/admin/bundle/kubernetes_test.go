@@ -24,6 +24,7 @@ func TestManifestWithoutKeyServer(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), config.KeyServerSocket) {
 		t.Errorf("check() = %v, want a refusal that names the socket", err)
 	}
+
 	mounted := strings.Replace(manifest, "mountPath: /run/hutong,", "mountPath: /run/hutong-keys/,", 1)
 	if err := trusttest.Must(ReadDeployment([]byte(mounted))).check(b, cfg); err != nil {
 		t.Errorf("check() with a volume for the socket = %v", err)

@@ -53,6 +53,7 @@ func NewEncrypter(from keyfile.Protector, cluster trust.Digest) *Encrypter {
 			if from.KeyServer != nil {
 				return "", nil
 			}
+
 			return Passphrase(from.Passphrase, cluster)
 		}),
 	}
@@ -75,6 +76,7 @@ func (s *Encrypter) Encrypt(path string, content []byte) ([]byte, error) {
 	case p == keyfile.ByPassphrase && held:
 		return nil, fmt.Errorf("%s is not in the key server; run `hutong keys import`", path)
 	}
+
 	return s.once(path, func(to keyfile.Protector) ([]byte, error) {
 		return keyfile.Convert(path, keyclient.RoleSecret, s.from, to)
 	})
@@ -86,8 +88,10 @@ func (s *Encrypter) once(path string, encrypt func(to keyfile.Protector) ([]byte
 		if err != nil {
 			return nil, err
 		}
+
 		return encrypt(keyfile.Protector{Passphrase: []byte(passphrase), KeyServer: s.from.KeyServer, Rounds: Rounds})
 	}))
+
 	return result.(func() ([]byte, error))()
 }
 
@@ -101,6 +105,7 @@ func (s *Encrypter) Bind(key *sm2sig.PublicKey) (string, error) {
 	binding, err := s.once(ManifestFile, func(to keyfile.Protector) ([]byte, error) {
 		return to.Encrypt(ManifestFile, []byte(bindingText(key)))
 	})
+
 	return string(binding), err
 }
 
@@ -113,6 +118,7 @@ func (b *Bundle) CheckBinding(protector keyfile.Protector) error {
 	if by == keyfile.InClear {
 		return forged
 	}
+
 	// a forger's own key server must not vouch for keys under the passphrase, or the reverse
 	for name, content := range b.Files {
 		p := keyfile.ProtectionOf(content)
@@ -120,9 +126,11 @@ func (b *Bundle) CheckBinding(protector keyfile.Protector) error {
 			return forged
 		}
 	}
+
 	text, err := keyfile.NewSecret(ManifestFile, protector).Open([]byte(b.Binding))
 	if err == nil && string(text) != bindingText(b.Keys[0]) {
 		return forged
 	}
+
 	return err
 }

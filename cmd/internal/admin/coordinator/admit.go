@@ -53,13 +53,16 @@ func (c *Coordinator) Admit(request []byte, t Terms, protector keyfile.Protector
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
 	}
+
 	r, digest, err := province.ReadRequest(request)
 	if err != nil {
 		return nil, err
 	}
+
 	if err := admissible(r, c.entry(r.Code), t); err != nil {
 		return nil, err
 	}
+
 	t.Since = cmp.Or(t.Since, now)
 	a := &Admission{Digest: digest}
 	old := c.entry(r.Code)
@@ -68,19 +71,23 @@ func (c *Coordinator) Admit(request []byte, t Terms, protector keyfile.Protector
 	if a.Entry.RetiredHeadKeys, a.Retired, err = c.retiredKeys(old, &a.Entry, t); err != nil {
 		return nil, err
 	}
+
 	held := a.Entry.CACertificate
 	a.Entry.CAKey = r.CAKey
 	a.Entry.CACertificate = nil
 	if !c.HasOwnRoot() {
 		return a, c.saveDraft(c.Draft.with(a.Entry), now)
 	}
+
 	a.Entry.CAKey = nil
 	if a.Entry.CACertificate, err = c.caCertificate(r, held, protector, t.Since, now); err != nil {
 		return nil, err
 	}
+
 	if err := c.saveDraft(c.Draft.with(a.Entry), now); err != nil {
 		return nil, err
 	}
+
 	return a, c.renewRoot(protector, now)
 }
 
@@ -89,12 +96,15 @@ func admissible(r *province.Request, old *national.Province, t Terms) error {
 	if _, _, known := identifier.ProvinceName(r.Code); !known {
 		return trust.Refuse(trust.UnknownProvince, "%s is not a province of GB/T 2260", r.Code)
 	}
+
 	if err := admission.CheckDialable("the request of "+string(r.Code), r.Peers); err != nil {
 		return err
 	}
+
 	if old == nil || t.Replacing {
 		return nil
 	}
+
 	for what, keys := range map[string][2][]national.Key{
 		"list": {old.ListKeys, r.ListKeys},
 		"head": {old.HeadKeys, r.HeadKeys},
@@ -108,6 +118,7 @@ func admissible(r *province.Request, old *national.Province, t Terms) error {
 			)
 		}
 	}
+
 	return nil
 }
 
@@ -123,6 +134,7 @@ func entryOf(r *province.Request, old *national.Province, t Terms) national.Prov
 	if old != nil {
 		e = *old
 	}
+
 	e.Code = r.Code
 	e.NameZH = r.NameZH
 	e.NameEN = r.NameEN
@@ -134,17 +146,21 @@ func entryOf(r *province.Request, old *national.Province, t Terms) national.Prov
 	if len(t.Types) > 0 {
 		e.Types = t.Types
 	}
+
 	if len(t.Authorities) > 0 {
 		e.Authorities = t.Authorities
 	}
+
 	if t.RSA != nil {
 		e.Algorithms = slices.DeleteFunc(slices.Clone(e.Algorithms), func(a string) bool {
 			return a == string(certs.RS256)
 		})
+
 		if *t.RSA {
 			e.Algorithms = append(e.Algorithms, string(certs.RS256))
 		}
 	}
+
 	return e
 }
 
@@ -159,10 +175,12 @@ func (c *Coordinator) caCertificate(
 	if err == nil && bytes.Equal(ca.RawSPKI, r.CAKey.Bytes()) && ca.Issuer() == c.root.Subject() && !due(ca, now) {
 		return held, nil
 	}
+
 	key, err := keyfile.LoadSM2(filepath.Join(c.dir, rootKey), protector)
 	if err != nil {
 		return nil, err
 	}
+
 	from := start(since, now)
 	return certs.Issue(rand.Reader, certs.Template{
 		CommonName:   r.NameZH + "证照签发机构认证中心",

@@ -17,14 +17,17 @@ func (c *Coordinator) PutTypes(entries []national.CredentialType, now trust.Time
 	if err := c.CheckEditable(); err != nil {
 		return err
 	}
+
 	draft := c.Draft
 	draft.Catalogue = slices.Concat(entries, c.Draft.Catalogue)
 	slices.SortStableFunc(draft.Catalogue, func(a, b national.CredentialType) int {
 		return cmp.Compare(a.Code, b.Code)
 	})
+
 	draft.Catalogue = slices.CompactFunc(draft.Catalogue, func(a, b national.CredentialType) bool {
 		return a.Code == b.Code
 	})
+
 	return c.saveDraft(draft, now)
 }
 
@@ -33,6 +36,7 @@ func (c *Coordinator) RemoveType(code string, now trust.Time) error {
 	if err := c.CheckEditable(); err != nil {
 		return err
 	}
+
 	draft := c.Draft
 	draft.Catalogue = nil
 	for _, t := range c.Draft.Catalogue {
@@ -40,6 +44,7 @@ func (c *Coordinator) RemoveType(code string, now trust.Time) error {
 			draft.Catalogue = append(draft.Catalogue, t)
 		}
 	}
+
 	return c.saveDraft(draft, now)
 }
 
@@ -76,16 +81,19 @@ func ReadTypes(file []byte, known national.Catalogue) (entries []national.Creden
 	if err != nil {
 		return nil, err
 	}
+
 	var faults []error
 	first := map[string]int{}
 	for _, row := range rows {
 		if row.Empty() {
 			continue
 		}
+
 		t, err := typeOfRow(row, known)
 		if err == nil && first[t.Code] != 0 {
 			err = fmt.Errorf("row %d has the same code", first[t.Code])
 		}
+
 		if err == nil {
 			entries = append(entries, t)
 			first[t.Code] = row.Number
@@ -93,12 +101,15 @@ func ReadTypes(file []byte, known national.Catalogue) (entries []national.Creden
 			faults = append(faults, fmt.Errorf("row %d: %w", row.Number, err))
 		}
 	}
+
 	if len(faults) > 0 {
 		return nil, errors.Join(faults...)
 	}
+
 	if len(entries) == 0 {
 		return nil, errors.New("the spreadsheet has no credential types")
 	}
+
 	return entries, nil
 }
 
@@ -107,6 +118,7 @@ func typeOfRow(row sheet.Row, known national.Catalogue) (national.CredentialType
 	if err != nil {
 		return national.CredentialType{}, err
 	}
+
 	code := strings.Join(codes, " ")
 	t, _ := known.Find(code)
 	t.Code = code
@@ -120,11 +132,13 @@ func typeOfRow(row sheet.Row, known national.Catalogue) (national.CredentialType
 			return t, fmt.Errorf("column sensitive: %.20q, want yes, no or nothing", cell)
 		}
 	}
+
 	if strings.Contains(t.NameZH+t.DefinedBy, "??") {
 		return t, fmt.Errorf(
 			"column name: the spreadsheet program has changed it to %.40q; type it again and save as CSV UTF-8",
 			t.NameZH,
 		)
 	}
+
 	return t, t.Check()
 }

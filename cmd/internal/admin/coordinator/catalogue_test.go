@@ -29,6 +29,7 @@ func TestReadTypes(t *testing.T) {
 			t.Errorf("ReadTypes(%q) = %v, %v, want %v", file, got, err, want)
 		}
 	}
+
 	const header = "code,name,defined-by,sensitive\n"
 	for file, want := range map[string]string{
 		"code,name\nT1,证\n":                 "defined-by",
@@ -57,6 +58,7 @@ func FuzzReadTypes(f *testing.F) {
 				t.Errorf("ReadTypes returned %v", entry)
 			}
 		}
+
 		if err != nil && strings.Contains(err.Error(), "\x1b") {
 			t.Errorf("the error has a terminal escape: %q", err)
 		}

@@ -36,6 +36,7 @@ func (c *Coordinator) Change(code trust.Province, change Change, now trust.Time)
 			code,
 		)
 	}
+
 	e := change.applyTo(*old, now)
 	return &e, c.saveDraft(c.Draft.with(e), now)
 }
@@ -63,15 +64,18 @@ func (c *Coordinator) NewEpoch(
 	if err != nil {
 		return nil, err
 	}
+
 	e := *old
 	e.LogState = &state
 	e.Epoch = 2
 	if published := c.published(code); published != nil {
 		e.Epoch = published.Epoch + 1
 	}
+
 	if e.Compromised != nil {
 		return &e, c.saveSuccessor(c.Draft.with(e), now)
 	}
+
 	return &e, c.saveDraft(c.Draft.with(e), now)
 }
 
@@ -82,10 +86,12 @@ func (c *Coordinator) RaiseFormat(version int, behind []trust.Province, now trus
 	if err := c.CheckEditable(); err != nil {
 		return err
 	}
+
 	if c.Last() != nil && version <= c.Last().Policy.FormatVersion {
 		return trust.Refuse(trust.Rollback, "format version %d, the published list has %d",
 			version, c.Last().Policy.FormatVersion)
 	}
+
 	draft := c.Draft
 	draft.Policy.FormatVersion = version
 	draft.Behind = behind
@@ -97,6 +103,7 @@ func (c *Coordinator) changeable(code trust.Province) (*national.Province, error
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
 	}
+
 	e := c.entry(code)
 	switch {
 	case e == nil:
@@ -105,6 +112,7 @@ func (c *Coordinator) changeable(code trust.Province) (*national.Province, error
 		return nil, trust.Refuse(trust.WrongSuccession, "%s was withdrawn at %s, and a withdrawal is permanent",
 			code, e.Since)
 	}
+
 	return e, nil
 }
 
@@ -113,6 +121,7 @@ func (c *Coordinator) SetPolicy(clocks national.Clocks, skew int, now trust.Time
 	if err := c.CheckEditable(); err != nil {
 		return err
 	}
+
 	draft := c.Draft
 	draft.Policy.Clocks = clocks
 	draft.Policy.Skew = skew
@@ -125,6 +134,7 @@ func (c *Coordinator) SetClocks(code trust.Province, clocks *national.Clocks, no
 	if err != nil {
 		return err
 	}
+
 	e := *old
 	e.Clocks = clocks
 	return c.saveDraft(c.Draft.with(e), now)

@@ -17,6 +17,7 @@ func (c *Coordinator) GrantStart(code trust.Province, g pattern.Grant, shared bo
 	if err := cmp.Or(err, g.Check("code")); err != nil {
 		return err
 	}
+
 	drafted := national.List{Provinces: c.Draft.Provinces, OutsideCodes: c.Draft.OutsideCodes}
 	if rivals := drafted.Overlapping(code, g.Start); len(rivals) > 0 && g.Start != "" && !shared {
 		return trust.Refuse(
@@ -25,6 +26,7 @@ func (c *Coordinator) GrantStart(code trust.Province, g pattern.Grant, shared bo
 			rivals[0], code,
 		)
 	}
+
 	e := *old
 	e.CodeStarts = append(withoutStart(e.CodeStarts, g.Start), g)
 	slices.SortFunc(e.CodeStarts, func(a, b pattern.Grant) int { return cmp.Compare(a.Start, b.Start) })
@@ -36,14 +38,17 @@ func (c *Coordinator) WithdrawStart(code trust.Province, start string, now trust
 	if err := c.CheckEditable(); err != nil {
 		return err
 	}
+
 	old := c.entry(code)
 	if old == nil {
 		return trust.Refuse(trust.UnknownProvince, "%s is not in the draft", code)
 	}
+
 	e := *old
 	if e.CodeStarts = withoutStart(e.CodeStarts, start); len(e.CodeStarts) == len(old.CodeStarts) {
 		return fmt.Errorf("%s has no such grant; see `hutong national set code`", code)
 	}
+
 	return c.saveDraft(c.Draft.with(e), now)
 }
 
@@ -53,6 +58,7 @@ func withoutStart(all []pattern.Grant, start string) (rest []pattern.Grant) {
 			rest = append(rest, g)
 		}
 	}
+
 	return rest
 }
 
@@ -61,11 +67,13 @@ func (c *Coordinator) AddOutsideCode(o pattern.Outside, now trust.Time) error {
 	if err := cmp.Or(c.CheckEditable(), o.Check("code")); err != nil {
 		return err
 	}
+
 	draft := c.Draft
 	draft.OutsideCodes = append(withoutCode(draft.OutsideCodes, o.Pattern.ID), o)
 	slices.SortFunc(draft.OutsideCodes, func(a, b pattern.Outside) int {
 		return cmp.Compare(a.Pattern.ID, b.Pattern.ID)
 	})
+
 	return c.saveDraft(draft, now)
 }
 
@@ -74,10 +82,12 @@ func (c *Coordinator) RemoveOutsideCode(id string, now trust.Time) error {
 	if err := c.CheckEditable(); err != nil {
 		return err
 	}
+
 	draft := c.Draft
 	if draft.OutsideCodes = withoutCode(draft.OutsideCodes, id); len(draft.OutsideCodes) == len(c.Draft.OutsideCodes) {
 		return fmt.Errorf("the draft has no code with id %.32q", id)
 	}
+
 	return c.saveDraft(draft, now)
 }
 
@@ -87,5 +97,6 @@ func withoutCode(all []pattern.Outside, id string) (rest []pattern.Outside) {
 			rest = append(rest, o)
 		}
 	}
+
 	return rest
 }

@@ -20,9 +20,11 @@ func (c *Coordinator) Compromised(last *head.Document, reason string, now trust.
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
 	}
+
 	if err := CheckPastHead(last, c.Last(), c.List); err != nil {
 		return nil, err
 	}
+
 	// the draft has every province that was published
 	e := Emergency{Reason: reason, LastHead: last}.applyTo(*c.entry(last.Province), now)
 	return &e, c.saveSuccessor(c.Draft.with(e), now)
@@ -39,11 +41,13 @@ func (m Emergency) applyTo(e national.Province, now trust.Time) national.Provinc
 	if e.Status == national.Admitted {
 		e = Change{Status: national.Suspended, Reason: m.Reason}.applyTo(e, now)
 	}
+
 	if m.LastHead != nil {
 		// the thief may have the old key files too
 		e.Compromised = new(m.LastHead.Compromise())
 		e.RetiredHeadKeys = nil
 	}
+
 	return e
 }
 
@@ -54,14 +58,17 @@ func (m Emergency) After(before *national.Document, now trust.Time, days int) (*
 	if !listed {
 		return nil, trust.Refuse(trust.UnknownProvince, "%s is not in the list; admit it first", m.Province)
 	}
+
 	e := m.applyTo(*was, now)
 	if reflect.DeepEqual(e, *was) {
 		return nil, nil
 	}
+
 	d, err := draftOf(before).with(e).after(before, now, days)
 	if err != nil {
 		return nil, err
 	}
+
 	return d, d.CheckContinues(before)
 }
 
@@ -70,6 +77,7 @@ func (m Emergency) Is(d *draft.Draft) bool {
 	if !slices.Equal(d.Stops(), []trust.Province{m.Province}) {
 		return false
 	}
+
 	was, _ := d.Before.Province(m.Province)
 	is, _ := d.Province(m.Province)
 	want := m.applyTo(*was, is.Since)
@@ -91,15 +99,18 @@ func CheckPastHead(h *head.Document, newest *national.Document, lists Lists) err
 	if newest == nil {
 		return trust.Refuse(trust.UnknownProvince, "%s is not in the list; admit it first", h.Province)
 	}
+
 	n, err := lists(min(h.NationalList.Sequence, newest.Sequence))
 	if err != nil {
 		return err
 	}
+
 	entry, listed := n.Province(h.Province)
 	if !listed || n.Digest != h.NationalList.Digest {
 		return trust.Refuse(trust.DigestMismatch, "head %d of %s names a national list that was not published here",
 			h.Sequence, h.Province)
 	}
+
 	return h.CheckSigned(entry)
 }
 
@@ -109,8 +120,10 @@ func (c *Coordinator) saveSuccessor(d Draft, now trust.Time) error {
 	if err != nil {
 		return err
 	}
+
 	if err := next.CheckContinues(c.Last()); err != nil {
 		return err
 	}
+
 	return c.saveDraft(d, now)
 }

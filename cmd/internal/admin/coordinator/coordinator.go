@@ -90,26 +90,32 @@ func Create(dir string, protector keyfile.Protector, o Options, now trust.Time) 
 		o.Keys = 3
 		o.Threshold = 2
 	}
+
 	if n := o.Keys + len(o.Signers); o.Keys < 0 || o.Threshold < 1 || o.Threshold > n || n > 9 {
 		return nil, fmt.Errorf(
 			"creating a coordinator: threshold %d of %d keys, want at most 9 keys and a threshold they can reach",
 			o.Threshold, n,
 		)
 	}
+
 	if err := checkDistinct(o.Signers); err != nil {
 		return nil, err
 	}
+
 	if err := national.CheckText("operator", o.Operator); err != nil {
 		return nil, err
 	}
+
 	o.Policy = cmp.Or(o.Policy, national.DefaultPolicy())
 	o.Since = start(cmp.Or(o.Since, now), now)
 	if err := makeDirectory(dir, len(o.Roots) == 0); err != nil {
 		return nil, err
 	}
+
 	if err := populate(dir, protector, o); err != nil {
 		return nil, fmt.Errorf("creating %s: %w", dir, err)
 	}
+
 	return Load(dir)
 }
 
@@ -120,10 +126,12 @@ func makeDirectory(dir string, ownRoot bool) error {
 	if len(published) > 0 || has(draftFile) || has(newestFile) {
 		return fmt.Errorf("creating directory %s: %w", dir, keydir.ErrNotEmpty)
 	}
+
 	if ownRoot && has(rootCertificate) && !has(rootKey) {
 		return fmt.Errorf("%s exists; to found the federation on it, name it with --root",
 			filepath.Join(dir, rootCertificate))
 	}
+
 	return errors.Join(
 		os.MkdirAll(filepath.Join(dir, "keys"), 0o700),
 		os.MkdirAll(filepath.Join(dir, "published"), 0o700),
@@ -135,6 +143,7 @@ func keyAt(path string, role keyclient.Role, protector keyfile.Protector) (*sm2s
 	if keydir.Exists(path) {
 		return keyfile.LoadSM2(path, protector)
 	}
+
 	return keydir.NewKey(path, role, protector)
 }
 
@@ -145,18 +154,22 @@ func populate(dir string, protector keyfile.Protector, o Options) error {
 			return err
 		}
 	}
+
 	draft.Keys = append(draft.Keys, o.Signers...)
 	if len(o.Roots) > 0 {
 		return keydir.WriteJSON(filepath.Join(dir, draftFile), draft.withRoots(o.Roots))
 	}
+
 	root, err := keyAt(filepath.Join(dir, rootKey), keyclient.RoleRoot, protector)
 	if err != nil {
 		return err
 	}
+
 	der, err := rootFor(o.Operator+national.TrialRootName, o.Operator, root, o.Since)
 	if err != nil {
 		return err
 	}
+
 	draft.Roots = [][]byte{der}
 	return errors.Join(
 		keydir.WriteCertificate(filepath.Join(dir, rootCertificate), der),
@@ -178,9 +191,11 @@ func Load(dir string) (*Coordinator, error) {
 	if err := keydir.ReadJSON(filepath.Join(dir, draftFile), &c.Draft); err != nil {
 		return nil, fmt.Errorf("loading a coordinator's key directory: %w", keydir.Remedy(err, "hutong national init"))
 	}
+
 	if err := c.load(); err != nil {
 		return nil, fmt.Errorf("loading %s: %w", dir, keydir.Remedy(err, ""))
 	}
+
 	return c, nil
 }
 
@@ -191,11 +206,13 @@ func (c *Coordinator) load() (err error) {
 		if err != nil {
 			return err
 		}
+
 		// otherwise it is an existing root, and an input of Create
 		if strings.Contains(chain[0].CommonName(), national.TrialRootName) {
 			c.root = chain[0]
 		}
 	}
+
 	c.Lifecycle, err = signing.Load(c.dir, signing.Rules[national.Document]{
 		Name:    "national list",
 		Command: "hutong national",
@@ -211,6 +228,7 @@ func (c *Coordinator) load() (err error) {
 			return review(c.Last(), d, c.Draft.Behind)
 		},
 	})
+
 	return err
 }
 
@@ -220,6 +238,7 @@ func (d *Draft) addKey(path string, protector keyfile.Protector) error {
 	if err != nil {
 		return err
 	}
+
 	key, err := national.NewKey(private, national.RoleNational, "")
 	d.Keys = append(d.Keys, key)
 	return err

@@ -32,6 +32,7 @@ func create(t *testing.T) (*coordinator.Coordinator, string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return c, dir
 }
 
@@ -49,13 +50,16 @@ func provinceFolder(t *testing.T, code trust.Province) (dir string, request []by
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := province.Create(dir, protector, province.Options{Code: code, Nodes: nodes}); err != nil {
 		t.Fatal(err)
 	}
+
 	request, err = os.ReadFile(filepath.Join(dir, province.RequestFile))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return dir, request
 }
 
@@ -65,6 +69,7 @@ func admit(t *testing.T, c *coordinator.Coordinator, request []byte, types ...st
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return a
 }
 
@@ -78,6 +83,7 @@ func sign(t *testing.T, c *coordinator.Coordinator, n int, at trust.Time) *signi
 			t.Fatal(err)
 		}
 	}
+
 	return s
 }
 
@@ -85,6 +91,7 @@ func codeOf(err error) trust.RefusalCode {
 	if r, ok := trust.AsRefusal(err); ok {
 		return r.Code
 	}
+
 	return ""
 }
 
@@ -100,18 +107,22 @@ func TestFirstList(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if !slices.ContainsFunc(trusttest.English(preview.Changes), func(s string) bool {
 		return strings.HasPrefix(s, "310000 joins")
 	}) {
 		t.Errorf("Preview().Changes = %q, want a line that 310000 joins", preview.Changes)
 	}
+
 	s := sign(t, c, 1, now)
 	if s.Signatures != 1 || s.Threshold != 2 || s.Complete {
 		t.Errorf("Sign(key 1) = %+v, want 1 of 2", s)
 	}
+
 	if _, err := c.ToPublish(); codeOf(err) != trust.ThresholdMissed {
 		t.Errorf("ToPublish with 1 of 2 signatures = %v, want %s", err, trust.ThresholdMissed)
 	}
+
 	again, err := c.Sign(c.KeyFile(0), protector, now+5, signing.DefaultDays)
 	if err != nil || again.Signatures != 1 || !again.Again || again.Digest != s.Digest {
 		t.Errorf("Sign(key 1) again = %+v, %v, want still 1 of 2", again, err)
@@ -121,23 +132,29 @@ func TestFirstList(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	s, err = c.Sign(c.KeyFile(2), protector, now+86400, signing.DefaultDays)
 	if err != nil || !s.Complete {
 		t.Fatalf("Sign(key 3) = %+v, %v, want complete", s, err)
 	}
+
 	d, err := c.ToPublish()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if given, err := os.ReadFile(c.NewestFile()); err != nil || string(given) != string(d.Raw) {
 		t.Errorf("%s is not the complete list (%v)", c.NewestFile(), err)
 	}
+
 	if err := d.CheckPinned(s.Digest); err != nil {
 		t.Errorf("CheckPinned(digest of Sign) = %v", err)
 	}
+
 	if d.Issued != now || d.NextUpdate != now+signing.DefaultDays*86400 {
 		t.Errorf("issued %v, next update %v, want those of the first signature", d.Issued, d.NextUpdate)
 	}
+
 	zhejiang, _ := d.Province("330000")
 	shanghai, ok := d.Province("310000")
 	if !ok || shanghai.MayGrant("other") || !shanghai.MayGrant("11100000000013338W011") || !zhejiang.MayGrant("other") {
@@ -153,13 +170,16 @@ func TestSuccession(t *testing.T) {
 	if !errors.Is(err, signing.ErrPending) {
 		t.Errorf("Admit while a list is being signed = %v, want ErrPending", err)
 	}
+
 	if err := c.Discard(false); !errors.Is(err, signing.ErrComplete) {
 		t.Errorf("Discard of a complete list = %v, want ErrComplete", err)
 	}
+
 	first, err := c.ToPublish()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if err := c.Published(); err != nil {
 		t.Fatal(err)
 	}
@@ -169,20 +189,25 @@ func TestSuccession(t *testing.T) {
 	if s := sign(t, c, 2, now-100); s.Number != 2 {
 		t.Errorf("Sign() = %+v, want number 2", s)
 	}
+
 	second, err := c.ToPublish()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if err := second.CheckFollows(first); err != nil {
 		t.Errorf("CheckFollows(list 1) = %v", err)
 	}
+
 	if err := c.Published(); err != nil {
 		t.Fatal(err)
 	}
+
 	c, err = coordinator.Load(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	chain, err := c.Chain(1, trusttest.Must(c.ToPublish()))
 	if err != nil ||
 		len(chain) != 2 ||
@@ -199,43 +224,53 @@ func TestChange(t *testing.T) {
 	if err := c.Published(); err != nil {
 		t.Fatal(err)
 	}
+
 	_, err := c.Change("330000", coordinator.Change{Status: national.Suspended}, now)
 	if codeOf(err) != trust.UnknownProvince {
 		t.Errorf("Change(no member) = %v, want %s", err, trust.UnknownProvince)
 	}
+
 	if _, err := c.Change("310000", coordinator.Change{Status: national.Withdrawn}, now); err == nil {
 		t.Error("Change(withdrawn without a last head) = nil, want an error")
 	}
+
 	// All within the second in which it was admitted.
 	e, err := c.Change("310000", coordinator.Change{Status: national.Suspended, Reason: "审查"}, now)
 	if err != nil || e.Since != now+1 || len(e.History) != 1 {
 		t.Fatalf("Change(suspended) = %+v, %v, want since one second later and one ended status", e, err)
 	}
+
 	head := &national.HeadRef{Epoch: 1, Sequence: 7, Digest: trust.Digest{1}}
 	withdrawal := coordinator.Change{Status: national.Withdrawn, Reason: "合并", LastHead: head}
 	if _, err := c.Change("310000", withdrawal, now+1); codeOf(err) != trust.NotReady {
 		t.Errorf("Change(withdrawn before the suspension is published) = %v, want %s", err, trust.NotReady)
 	}
+
 	sign(t, c, 2, now+1)
 	if err := c.Published(); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err = c.Change("310000", withdrawal, now+1); err != nil {
 		t.Fatal(err)
 	}
+
 	sign(t, c, 2, now+1)
 	d, err := c.ToPublish()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	p, _ := d.Province("310000")
 	status, _, _ := p.StatusAt(now + 1)
 	if status != national.Suspended || p.Status != national.Withdrawn || *p.LastHead != *head {
 		t.Errorf("entry = %+v, want suspended, then withdrawn with its last head", p)
 	}
+
 	if err := c.Published(); err != nil {
 		t.Fatal(err)
 	}
+
 	_, err = c.Change("310000", coordinator.Change{Status: national.Admitted}, now+9)
 	if codeOf(err) != trust.WrongSuccession {
 		t.Errorf("Change(admitted after a withdrawal) = %v, want %s", err, trust.WrongSuccession)
@@ -252,14 +287,17 @@ func TestAdmitAgainKeepsThePast(t *testing.T) {
 		sameKey.Entry.Types[0] != "a*" {
 		t.Errorf("Admit(same request) = %+v, want the certificate and the types that were there", sameKey)
 	}
+
 	replacement := request(t, "310000")
 	if _, err := c.Admit(replacement, coordinator.Terms{}, protector, now); codeOf(err) != trust.WrongSuccession {
 		t.Errorf("Admit(keys that share none) = %v, want %s", err, trust.WrongSuccession)
 	}
+
 	other, err := c.Admit(replacement, coordinator.Terms{Replacing: true}, protector, now)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if string(other.Entry.CACertificate) == string(first.Entry.CACertificate) ||
 		other.Entry.Since != first.Entry.Since {
 		t.Errorf("Admit(other keys) = %+v, want a new certificate and the same since", other)
@@ -283,6 +321,7 @@ func TestAdmitRefuses(t *testing.T) {
 			t.Errorf("Admit(%s) = %v, want %s", test.name, err, test.want)
 		}
 	}
+
 	if len(c.Draft.Provinces) != 0 {
 		t.Errorf("refused requests left %d provinces in the draft", len(c.Draft.Provinces))
 	}
@@ -294,25 +333,32 @@ func TestSignRefuses(t *testing.T) {
 	if _, err := c.Sign(filepath.Join(dir, "keys/root.pem"), protector, now, 30); codeOf(err) != trust.UnknownKey {
 		t.Errorf("Sign(root key) = %v, want %s", err, trust.UnknownKey)
 	}
+
 	if _, err := c.Sign(c.KeyFile(0), keyfile.Under("wrong"), now, 30); !errors.Is(err, sm2sig.ErrPassphrase) {
 		t.Errorf("Sign(wrong passphrase) = %v, want ErrPassphrase", err)
 	}
+
 	if err := os.Chmod(c.KeyFile(0), 0o640); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := c.Sign(c.KeyFile(0), protector, now, 30); !errors.Is(err, keyfile.ErrExposed) {
 		t.Errorf("Sign(exposed key) = %v, want ErrExposed", err)
 	}
+
 	if _, err := c.Sign(c.KeyFile(1), protector, now, 0); err == nil {
 		t.Error("Sign(good for 0 days) = nil, want an error")
 	}
+
 	if s, err := c.Pending(); s != nil || !errors.Is(err, signing.ErrNothingPending) {
 		t.Errorf("Pending() after refusals = %+v, %v, want none", s, err)
 	}
+
 	_, err := coordinator.Create(dir, protector, coordinator.Options{Operator: "x"}, now)
 	if !errors.Is(err, keydir.ErrNotEmpty) {
 		t.Errorf("Create over a directory = %v, want ErrNotEmpty", err)
 	}
+
 	_, err = coordinator.Create(dir+"2", protector, coordinator.Options{Operator: "x", Keys: 2, Threshold: 3}, now)
 	if err == nil {
 		t.Error("Create(3 of 2) = nil, want an error")

@@ -28,10 +28,12 @@ func (c *Coordinator) ImportCRL(crl *certs.CRL, now trust.Time) (*CRLImport, err
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
 	}
+
 	n, err := c.Drafted(now)
 	if err != nil {
 		return nil, err
 	}
+
 	root, err := rootOf(crl, n.Roots)
 	switch {
 	case err != nil:
@@ -42,6 +44,7 @@ func (c *Coordinator) ImportCRL(crl *certs.CRL, now trust.Time) (*CRLImport, err
 		return nil, trust.Refuse(trust.TooLarge, "the CRL has %d entries; the national list holds at most %d",
 			crl.Len, national.MaxRevocations)
 	}
+
 	draft := c.Draft
 	series := trust.Digest(statuslog.CRLSubject(root, crl.Part))
 	draft.RevokedCertificates = slices.Clone(draft.RevokedCertificates)
@@ -55,11 +58,13 @@ func (c *Coordinator) ImportCRL(crl *certs.CRL, now trust.Time) (*CRLImport, err
 			Series: series,
 		})
 	}
+
 	held := &draft.RevokedCertificates[at]
 	if crl.ThisUpdate < held.ThisUpdate {
 		return nil, trust.Refuse(trust.Rollback, "the CRL is of %s, and the draft has a newer one of %s",
 			crl.ThisUpdate, held.ThisUpdate)
 	}
+
 	return merge(held, crl), c.saveDraft(draft, now)
 }
 
@@ -74,12 +79,15 @@ func rootOf(crl *certs.CRL, roots []*certs.Certificate) (*certs.Certificate, err
 		if root.Subject() != crl.Issuer() {
 			continue
 		}
+
 		err := crl.CheckSignatureFrom(root)
 		if err == nil {
 			return root, nil
 		}
+
 		why = trust.Refuse(trust.BadSignature, "CRL: under the certificate of its CA: %v", err)
 	}
+
 	return nil, why
 }
 
@@ -93,6 +101,7 @@ func merge(held *national.RootCRL, crl *certs.CRL) *CRLImport {
 			listed[serial] = national.Revocation{Serial: serial, Since: since, Reason: e.Reason}
 		}
 	}
+
 	done := &CRLImport{New: len(listed)}
 	for _, old := range held.Entries {
 		stated, still := listed[old.Serial]
@@ -111,9 +120,11 @@ func merge(held *national.RootCRL, crl *certs.CRL) *CRLImport {
 			}
 		}
 	}
+
 	held.ThisUpdate = crl.ThisUpdate
 	held.Entries = slices.SortedFunc(maps.Values(listed), func(a, b national.Revocation) int {
 		return cmp.Compare(a.Serial, b.Serial)
 	})
+
 	return done
 }

@@ -38,9 +38,11 @@ func TestImportCRL(t *testing.T) {
 	entry := func(serial byte, reason certs.Reason, hoursAgo trust.Time) certs.RevokedEntry {
 		return certs.RevokedEntry{SerialDER: []byte{2, 1, serial}, Reason: reason, Revoked: now - hoursAgo*hour}
 	}
+
 	held := func(serial string, reason certs.Reason, hoursAgo trust.Time) national.Revocation {
 		return national.Revocation{Serial: serial, Reason: reason, Since: now - hoursAgo*hour}
 	}
+
 	first := []national.Revocation{
 		held("01", certs.Superseded, 20),
 		held("02", certs.CertificateHold, 20),
@@ -55,9 +57,11 @@ func TestImportCRL(t *testing.T) {
 			Entries:    entries,
 		})))
 	}
+
 	if _, err := c.ImportCRL(delta(now), now); codeOf(err) != trust.Contradiction {
 		t.Errorf("ImportCRL(a delta before any complete CRL) = %v, want %s", err, trust.Contradiction)
 	}
+
 	stolen := entry(1, certs.CACompromise, 10)
 	stolen.Invalid = now - 30*hour
 	for _, step := range []struct {
@@ -112,6 +116,7 @@ func TestImportCRL(t *testing.T) {
 		if codeOf(err) != step.refusal || (step.refusal == "" && (err != nil || *done != step.done)) {
 			t.Fatalf("ImportCRL(%s) = %+v, %v, want %+v, %q", step.name, done, err, step.done, step.refusal)
 		}
+
 		got := trusttest.Must(coordinator.Load(dir)).Draft.RevokedCertificates[0].Entries
 		if !slices.Equal(got, step.want) {
 			t.Fatalf("after ImportCRL(%s) the draft has %v, want %v", step.name, got, step.want)
@@ -136,11 +141,13 @@ func TestOwnRootIsRemoved(t *testing.T) {
 		trusttest.Must(0, c.Published())
 		trusttest.Must(trusttest.Must(province.Load(dir)).ImportNational(c.Last().Raw))
 	}
+
 	take()
 	own := c.Last().Roots[0]
 	if err := c.RemoveRoot(own, now); codeOf(err) != trust.Contradiction {
 		t.Errorf("RemoveRoot(the only one) = %v, want %s", err, trust.Contradiction)
 	}
+
 	trusttest.Must(0, c.AddRoots([]*certs.Certificate{newRoot().Certificate}, now))
 	trusttest.Must(0, c.RemoveRoot(own, now))
 	take()
@@ -150,12 +157,15 @@ func TestOwnRootIsRemoved(t *testing.T) {
 		_, err := p.Pack(protector, now.Std(), nil)
 		return err
 	}
+
 	if err := enable(); err == nil || !strings.Contains(err.Error(), "admit request.json again") {
 		t.Errorf("Enable() = %v, want the remedy", err)
 	}
+
 	if a := admit(t, c, request); a.Entry.CACertificate != nil || a.Entry.CAKey == nil {
 		t.Errorf("Admit() = %+v, want the CA key in the entry and no certificate", a)
 	}
+
 	take()
 	if err := enable(); err != nil {
 		t.Errorf("Enable() = %v, want nil", err)

@@ -26,21 +26,27 @@ func TestPublishedInterrupted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if err := c.Published(); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := os.WriteFile(pending, raw, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	if c, err = coordinator.Load(dir); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := os.Stat(pending); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("pending.json after Load() = %v, want none", err)
 	}
+
 	if d, err := c.ToPublish(); err != nil || d.Sequence != 1 {
 		t.Errorf("ToPublish() = %v, want list 1 as published", err)
 	}
+
 	if s := sign(t, c, 2, now+1); s.Number != 2 || !s.Complete {
 		t.Errorf("Sign() = %+v, want list 2 complete", s)
 	}
@@ -53,21 +59,26 @@ func TestDiscardResetsNewestFile(t *testing.T) {
 	if err := c.Discard(true); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := os.Stat(c.NewestFile()); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("newest list after the first was dropped: %v, want none", err)
 	}
+
 	sign(t, c, 2, now)
 	if err := c.Published(); err != nil {
 		t.Fatal(err)
 	}
+
 	published, err := c.ToPublish()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	sign(t, c, 2, now+1)
 	if err := c.Discard(true); err != nil {
 		t.Fatal(err)
 	}
+
 	if raw, err := os.ReadFile(c.NewestFile()); err != nil || string(raw) != string(published.Raw) {
 		t.Errorf("newest list after the second was dropped: %v, want the first", err)
 	}
@@ -82,6 +93,7 @@ func TestDiscardDraft(t *testing.T) {
 	if err := c.Published(); err != nil {
 		t.Fatal(err)
 	}
+
 	mistakes := func() {
 		t.Helper()
 		for _, code := range []trust.Province{"310000", "330000"} {
@@ -90,17 +102,21 @@ func TestDiscardDraft(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		if _, err := c.NewEpoch("310000", national.LogState{Root: statuslog.EmptyRoot()}, now+1); err != nil {
 			t.Fatal(err)
 		}
+
 		admit(t, c, request(t, "440000"))
 	}
+
 	changes := func() []string {
 		t.Helper()
 		p, err := c.Preview(now, signing.DefaultDays)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		return slices.DeleteFunc(trusttest.English(p.Changes), func(s string) bool {
 			return strings.HasPrefix(s, "sequence: ")
 		})
@@ -111,12 +127,15 @@ func TestDiscardDraft(t *testing.T) {
 	if err != nil || e.Status != national.Admitted || e.Epoch != 1 || len(e.History) > 0 {
 		t.Errorf("DiscardChanges(310000) = %+v, %v, want the entry as published", e, err)
 	}
+
 	if e, err := c.DiscardChanges("440000", now+2); err != nil || e != nil {
 		t.Errorf("DiscardChanges(440000) = %+v, %v, want none: it was never published", e, err)
 	}
+
 	if _, err := c.DiscardChanges("440000", now+2); codeOf(err) != trust.UnknownProvince {
 		t.Errorf("DiscardChanges(440000) again = %v, want %s", err, trust.UnknownProvince)
 	}
+
 	got := changes()
 	if len(got) == 0 || slices.ContainsFunc(got, func(s string) bool { return !strings.HasPrefix(s, "330000 ") }) {
 		t.Errorf("changes = %q, want those of 330000 alone", got)
@@ -125,20 +144,25 @@ func TestDiscardDraft(t *testing.T) {
 	if _, err := c.DiscardChanges("330000", now+2); err != nil {
 		t.Fatal(err)
 	}
+
 	mistakes()
 	if _, err := c.Rotate(coordinator.Rotation{Threshold: 3}, protector, now+2); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := c.DiscardDraft(now + 2); err != nil {
 		t.Fatal(err)
 	}
+
 	c, err = coordinator.Load(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if got := changes(); len(got) > 0 {
 		t.Errorf("changes after DiscardDraft() = %q, want none", got)
 	}
+
 	sign(t, c, 1, now+3)
 	if err := c.DiscardDraft(now + 3); !errors.Is(err, signing.ErrPending) {
 		t.Errorf("DiscardDraft() while a list is signed = %v, want ErrPending", err)

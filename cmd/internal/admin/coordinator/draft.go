@@ -18,11 +18,13 @@ func (c *Coordinator) DiscardDraft(now trust.Time) error {
 	if err := c.CheckEditable(); err != nil {
 		return err
 	}
+
 	draft := c.Draft
 	draft.Provinces = []national.Province{}
 	if l := c.Last(); l != nil {
 		draft = draftOf(l)
 	}
+
 	return c.saveDraft(draft, now)
 }
 
@@ -47,12 +49,15 @@ func (c *Coordinator) DiscardChanges(code trust.Province, now trust.Time) (*nati
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
 	}
+
 	if c.entry(code) == nil { // the draft has every province that was published
 		return nil, trust.Refuse(trust.UnknownProvince, "%s is not in the draft", code)
 	}
+
 	if published := c.published(code); published != nil {
 		return published, c.saveDraft(c.Draft.with(*published), now)
 	}
+
 	return nil, c.saveDraft(c.Draft.without(code), now)
 }
 
@@ -61,6 +66,7 @@ func (c *Coordinator) published(code trust.Province) *national.Province {
 	if c.Last() == nil {
 		return nil
 	}
+
 	entry, _ := c.Last().Province(code)
 	return entry
 }
@@ -72,6 +78,7 @@ func (c *Coordinator) CheckLastHead(code trust.Province, h *head.Document) error
 	if entry == nil {
 		return trust.Refuse(trust.UnknownProvince, "%s is not in the draft", code)
 	}
+
 	return h.CheckSigned(entry)
 }
 
@@ -82,6 +89,7 @@ func (c *Coordinator) CheckHead(code trust.Province, h *head.Document) error {
 	if published := c.published(code); err != nil && published != nil && h.CheckSigned(published) == nil {
 		return nil
 	}
+
 	return err
 }
 
@@ -92,6 +100,7 @@ func (c *Coordinator) entry(code trust.Province) *national.Province {
 			return &c.Draft.Provinces[i]
 		}
 	}
+
 	return nil
 }
 
@@ -100,9 +109,11 @@ func (c *Coordinator) saveDraft(d Draft, now trust.Time) error {
 	if _, err := c.next(d, now, signing.DefaultDays); err != nil {
 		return err
 	}
+
 	if err := keydir.WriteJSON(filepath.Join(c.dir, draftFile), d); err != nil {
 		return err
 	}
+
 	c.Draft = d
 	return nil
 }

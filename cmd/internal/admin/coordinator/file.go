@@ -38,6 +38,7 @@ func (c *Coordinator) offered() *national.Document {
 	if d, err := keydir.Parse(c.NewestFile(), national.ReadTrusted); err == nil && c.isDraft(d) {
 		return d
 	}
+
 	return nil
 }
 
@@ -46,6 +47,7 @@ func (c *Coordinator) toSign(now trust.Time, days int) (*national.Document, erro
 	if d := c.offered(); d != nil && IsRecent(d, now) && Days(d) == days {
 		now = d.Issued
 	}
+
 	for ; ; now++ {
 		if d, err := c.next(c.Draft, now, days); err != nil || !c.Discarded(d.Digest) {
 			return d, err
@@ -59,6 +61,7 @@ func (c *Coordinator) majority() bool {
 	if last := c.Last(); last != nil {
 		return draft.Majority(&last.List)
 	}
+
 	return draft.Majority(&national.List{Keys: c.Draft.Keys, Threshold: c.Draft.Threshold})
 }
 
@@ -80,9 +83,11 @@ func (c *Coordinator) Offer(now trust.Time) (d *national.Document, err error) {
 	default:
 		d = c.Last()
 	}
+
 	if raw, _ := keydir.Read(c.NewestFile()); bytes.Equal(raw, d.Raw) {
 		return d, nil
 	}
+
 	return d, keydir.Write(c.NewestFile(), d.Raw)
 }
 
@@ -92,10 +97,12 @@ func (c *Coordinator) Prepare(now trust.Time, days int) (*national.Document, err
 	if !c.majority() {
 		next = c.Freeze
 	}
+
 	d, err := next(now, days)
 	if err != nil {
 		return nil, err
 	}
+
 	return d, keydir.Write(c.NewestFile(), d.Raw)
 }
 
@@ -104,6 +111,7 @@ func (c *Coordinator) pending() *national.Document {
 	if _, err := c.Pending(); err != nil {
 		return nil
 	}
+
 	d, _ := c.Next(0, 0) // the pending list has passed the same checks in Pending
 	return d
 }
@@ -113,6 +121,7 @@ func (c *Coordinator) Expected() *national.Document {
 	if d := c.pending(); d != nil {
 		return d
 	}
+
 	return c.offered()
 }
 
@@ -129,6 +138,7 @@ func (c *Coordinator) Take(d *national.Document) (dropped []phrase.Text, _ error
 	if published, err := c.List(d.Sequence); err == nil && published.Digest == d.Digest {
 		return nil, nil
 	}
+
 	switch pending := c.pending(); {
 	case pending != nil && pending.Digest == d.Digest:
 		_, err := c.Merge(d.Raw)
@@ -138,6 +148,7 @@ func (c *Coordinator) Take(d *national.Document) (dropped []phrase.Text, _ error
 	case !c.Discarded(d.Digest) && c.checkComplete(d) == nil:
 		return c.Follow(d)
 	}
+
 	return nil, trust.Refuse(
 		trust.Contradiction,
 		"the copy is another list, with digest %s, or the draft has changed since; have the signers sign %s",
@@ -151,16 +162,20 @@ func (c *Coordinator) freezeAs(d *national.Document) error {
 	if err != nil {
 		return err
 	}
+
 	p, err := q.Count(header(d))
 	if err != nil {
 		return err
 	}
+
 	if err := keydir.Write(c.NewestFile(), d.Raw); err != nil || p.Signatures+p.Before == 0 {
 		return err
 	}
+
 	if _, err := c.Freeze(d.Issued, Days(d)); err != nil {
 		return err
 	}
+
 	_, err = c.Merge(d.Raw)
 	return err
 }
@@ -171,22 +186,27 @@ func (c *Coordinator) TakeBack() (notes []phrase.Text, _ error) {
 	if !keydir.Exists(c.NewestFile()) {
 		return nil, nil
 	}
+
 	raw, err := keydir.Read(c.NewestFile())
 	if err != nil {
 		return nil, err
 	}
+
 	d, err := national.Read(raw)
 	if err == nil {
 		notes, err = c.Take(d)
 	}
+
 	if _, refused := trust.AsRefusal(err); !refused {
 		return notes, err
 	}
+
 	if d != nil {
 		if signers, _ := d.Signers(); len(signers) == 0 { // an earlier offer
 			return nil, nil
 		}
 	}
+
 	renamed := filepath.Join(c.dir, keydir.UnusedName(c.dir, "refused-%d.json", 1))
 	return []phrase.Text{
 			phrase.New("%s was not the list that this directory expects, and is renamed to %s",
@@ -215,13 +235,17 @@ func (c *Coordinator) Discard(neverPublished bool) error {
 		if d = c.offered(); d == nil {
 			return err
 		}
+
 		drop = func() error { return keydir.Remove(c.NewestFile()) }
 	}
+
 	if err := os.MkdirAll(filepath.Dir(c.discardedFile(d.Digest)), 0o700); err != nil {
 		return err
 	}
+
 	if err := keydir.Write(c.discardedFile(d.Digest), d.Raw); err != nil {
 		return err
 	}
+
 	return drop()
 }

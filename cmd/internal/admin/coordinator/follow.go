@@ -25,6 +25,7 @@ func (c *Coordinator) CheckEditable() error {
 	if c.pending() != nil {
 		return fmt.Errorf("%w: `hutong national sign` or `hutong national discard`", signing.ErrPending)
 	}
+
 	return nil
 }
 
@@ -34,6 +35,7 @@ func (c *Coordinator) checkComplete(d *national.Document) error {
 	if c.Last() != nil {
 		return d.CheckFollows(c.Last())
 	}
+
 	if p, err := quorumOf(c.Draft).Count(header(d)); err != nil || !p.Complete || d.Sequence != 1 {
 		return trust.Refuse(
 			trust.NotPinned,
@@ -41,6 +43,7 @@ func (c *Coordinator) checkComplete(d *national.Document) error {
 			d.Sequence, d.Digest.Short(),
 		)
 	}
+
 	return d.CheckPinned(d.Digest)
 }
 
@@ -52,6 +55,7 @@ func (c *Coordinator) Follow(d *national.Document) (dropped []phrase.Text, _ err
 	if err := c.checkComplete(d); err != nil {
 		return nil, err
 	}
+
 	c.Draft = c.Draft.dated(c.Last(), 0).dated(d, 0) // a time that a list has added is no change
 	was := Draft{}
 	is := draftOf(d)
@@ -59,6 +63,7 @@ func (c *Coordinator) Follow(d *national.Document) (dropped []phrase.Text, _ err
 	if last := c.Last(); last != nil {
 		was = draftOf(last)
 	}
+
 	m := overrides{number: d.Sequence}
 	take(&m, "operator", &draft.Operator, was.Operator, is.Operator)
 	take(&m, "roots", &draft.Roots, was.Roots, is.Roots)
@@ -77,10 +82,12 @@ func (c *Coordinator) Follow(d *national.Document) (dropped []phrase.Text, _ err
 		take(&m, string(code), &own, c.published(code), &is.Provinces[i])
 		draft = draft.with(*own)
 	}
+
 	// The draft comes first. After an interruption, Follow then finds it merged already.
 	if err := keydir.WriteJSON(filepath.Join(c.dir, draftFile), draft); err != nil {
 		return nil, err
 	}
+
 	c.Draft = draft
 	return m.dropped, c.Restore(d)
 }
@@ -98,12 +105,14 @@ func take[T any](m *overrides, name string, own *T, was, is T) {
 	if same(was, is) {
 		return
 	}
+
 	if !same(*own, was) && !same(*own, is) {
 		m.dropped = append(
 			m.dropped,
 			phrase.New("national list %d has changed %s; the draft's own change of it is dropped", m.number, name),
 		)
 	}
+
 	*own = is
 }
 

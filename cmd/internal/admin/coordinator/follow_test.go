@@ -22,14 +22,17 @@ func TestFollowKeepsOtherChanges(t *testing.T) {
 	for i := range 2 {
 		trusttest.Must(c.Sign(c.KeyFile(i), protector, now, signing.DefaultDays))
 	}
+
 	if err := c.Published(); err != nil || c.Changed() {
 		t.Fatalf("Published() = %v, Changed() = %v, want nil and false", err, c.Changed())
 	}
+
 	admit(t, c, shanghai, "only-this")
 	admit(t, c, request(t, "330000"))
 	if err := c.SetPolicy(c.Draft.Policy.Clocks, 7, now); err != nil {
 		t.Fatal(err)
 	}
+
 	trusttest.Must(c.Freeze(now, signing.DefaultDays))
 
 	d := trusttest.Must(coordinator.Emergency{
@@ -40,15 +43,18 @@ func TestFollowKeepsOtherChanges(t *testing.T) {
 		if _, err := c.Follow(d); err == nil {
 			t.Fatalf("Follow() accepts a list with %d signatures", i)
 		}
+
 		d = trusttest.Must(
 			national.Read(
 				trusttest.Must(signing.AddSignature(d.Raw, trusttest.Must(keyfile.LoadSM2(c.KeyFile(i), protector)))),
 			),
 		)
 	}
+
 	if dropped, err := c.Follow(d); err != nil || len(dropped) != 1 {
 		t.Fatalf("Follow() = %v, %v, want one dropped change", dropped, err)
 	}
+
 	next := trusttest.Must(trusttest.Must(coordinator.Load(dir)).Next(now+2, signing.DefaultDays))
 	p := next.Provinces[0]
 	if next.Previous != d.Digest ||
@@ -59,6 +65,7 @@ func TestFollowKeepsOtherChanges(t *testing.T) {
 		t.Errorf("the next list changes %v, want the admission and the policy, after the emergency",
 			national.Diff(&d.List, &next.List))
 	}
+
 	again, err := (coordinator.Emergency{Province: "310000", Reason: "again"}).After(d, now+2, 1)
 	if again != nil || err != nil {
 		t.Errorf("After() = a list or %v, want neither for a suspended province", err)
@@ -82,6 +89,7 @@ func TestExtensionsAreKept(t *testing.T) {
 	if err := c.DiscardDraft(now + 1); err != nil {
 		t.Fatal(err)
 	}
+
 	built["discarded"] = trusttest.Must(c.Next(now+1, signing.DefaultDays))
 	for name, d := range built {
 		if !reflect.DeepEqual(d.Extensions, l.Extensions) {

@@ -15,21 +15,26 @@ func TestRaiseFormat(t *testing.T) {
 	if err := c.Published(); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := c.RaiseFormat(1, nil, now); codeOf(err) != trust.Rollback {
 		t.Errorf("RaiseFormat(1) = %v, want %s", err, trust.Rollback)
 	}
+
 	if err := c.RaiseFormat(2, []trust.Province{"330000"}, now); err != nil {
 		t.Fatal(err)
 	}
+
 	p, err := c.Preview(now+1, 30)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	said := strings.Join(trusttest.English(p.Changes), "\n")
 	if !strings.Contains(said, "policy format version") ||
 		!strings.Contains(said, "330000: NOT ALL OF ITS NODES AND MIRRORS READ format version 2") {
 		t.Errorf("Preview() shows %q, want the new version and who does not read it", said)
 	}
+
 	if s := sign(t, c, 2, now+1); !s.Complete {
 		t.Errorf("Sign() = %+v, want a complete list", s)
 	}

@@ -34,31 +34,38 @@ func (c *Coordinator) retiredKeys(
 				left = append(left, k)
 			}
 		}
+
 		for _, k := range former {
 			if hasKey(next.HeadKeys, k.Key) {
 				continue
 			}
+
 			left = append(left, national.Key{Key: k.Key})
 			if inUse(k.Key) && t.Replacing { // even if an earlier admission has retired it in the draft
 				continue
 			}
+
 			keys = append(keys, k)
 			if inUse(k.Key) || t.Replacing || len(t.Stolen) > 0 {
 				named = append(named, k.Key.ID())
 			}
 		}
 	}
+
 	for _, prefix := range t.Stolen {
 		at, err := province.KeyAt(left, prefix, "replaced or retired head keys")
 		if err != nil {
 			return nil, nil, err
 		}
+
 		keys = slices.DeleteFunc(keys, func(k national.RetiredKey) bool { return k.Key.Equal(left[at].Key) })
 		named = slices.DeleteFunc(named, func(id trust.KeyID) bool { return id == left[at].Key.ID() })
 	}
+
 	if len(keys) == 0 { // a list has no empty array here
 		return nil, nil, nil
 	}
+
 	return keys, named, nil
 }
 
@@ -76,13 +83,16 @@ func (d Draft) dated(l *national.Document, otherwise trust.Time) Draft {
 			}
 		}
 	}
+
 	d.Provinces = slices.Clone(d.Provinces)
 	for i := range d.Provinces {
 		keys := slices.Clone(d.Provinces[i].RetiredHeadKeys)
 		for j, k := range keys {
 			keys[j].Until = cmp.Or(k.Until, listed[k.Key.ID()], otherwise)
 		}
+
 		d.Provinces[i].RetiredHeadKeys = keys
 	}
+
 	return d
 }

@@ -26,14 +26,17 @@ func TestRetiredHeadKeys(t *testing.T) {
 		k.Role = national.RoleHead
 		return trusttest.Must(os.ReadFile(trusttest.Must(p.ChangeKeys(k, protector)).Request))
 	}
+
 	publish := func(at trust.Time) []national.RetiredKey {
 		t.Helper()
 		sign(t, c, 2, at)
 		if err := c.Published(); err != nil || c.Changed() {
 			t.Fatalf("Published() = %v, Changed() = %t, want nil and false", err, c.Changed())
 		}
+
 		return c.Last().Provinces[0].RetiredHeadKeys
 	}
+
 	both := change(province.KeyChange{Add: true})
 	old := admit(t, c, both).Entry.HeadKeys[0].Key
 	onlyNew := change(province.KeyChange{Drop: old.ID().String()})
@@ -43,8 +46,10 @@ func TestRetiredHeadKeys(t *testing.T) {
 		if a.Entry.RetiredHeadKeys != nil || len(a.Retired) > 0 {
 			t.Errorf("%s: Admit() retires %v, want none", what, a.Entry.RetiredHeadKeys)
 		}
+
 		admit(t, c, both)
 	}
+
 	wantNone("a key that was never published", coordinator.Terms{})
 	publish(now)
 	wantNone("replacing", coordinator.Terms{Replacing: true})
@@ -55,6 +60,7 @@ func TestRetiredHeadKeys(t *testing.T) {
 	if a := admit(t, c, onlyNew); len(a.Retired) != 1 {
 		t.Errorf("a repeated Admit() names %v as retired, want the old key", a.Retired)
 	}
+
 	if a := admit(t, c, both); a.Entry.RetiredHeadKeys != nil {
 		t.Errorf("Admit() keeps %v retired, which the request lists again", a.Entry.RetiredHeadKeys)
 	}
@@ -73,6 +79,7 @@ func TestRetiredHeadKeys(t *testing.T) {
 	if a := admit(t, c, onlyNew); len(a.Retired) > 0 {
 		t.Errorf("a routine Admit() names %v as retired, want none", a.Retired)
 	}
+
 	a := trusttest.Must(c.Admit(onlyNew, coordinator.Terms{Replacing: true}, protector, issued.Add(week)))
 	if len(a.Retired) != 1 {
 		t.Errorf("Admit() after a theft names %v as retired, want the old key", a.Retired)
@@ -101,13 +108,16 @@ func TestRetiredHeadKeys(t *testing.T) {
 	if got := d.Provinces[0].RetiredHeadKeys; got != nil || !m.Is(&draft.Draft{Document: d, Before: last}) {
 		t.Errorf("the emergency retires %v or is not recognized, want no key", got)
 	}
+
 	raw := d.Raw
 	for i := range 2 {
 		raw = trusttest.Must(signing.AddSignature(raw, trusttest.Must(keyfile.LoadSM2(c.KeyFile(i), protector))))
 	}
+
 	if dropped, err := c.Follow(trusttest.Must(national.Read(raw))); err != nil || len(dropped) > 0 {
 		t.Fatalf("Follow() = %v, %v, want no dropped change", dropped, err)
 	}
+
 	trusttest.Must(c.Admit(change(province.KeyChange{Add: true}), coordinator.Terms{}, protector, at))
 	a = trusttest.Must(c.Admit(
 		change(province.KeyChange{Drop: key.Public().ID().String()}),

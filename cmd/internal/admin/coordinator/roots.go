@@ -21,6 +21,7 @@ func ReadRoots(file []byte) ([]*certs.Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for _, c := range roots {
 		if !c.CA {
 			return nil, trust.Refuse(
@@ -29,6 +30,7 @@ func ReadRoots(file []byte) ([]*certs.Certificate, error) {
 				c.SubjectText,
 			)
 		}
+
 		if c.Issuer() != c.Subject() {
 			return nil, trust.Refuse(
 				trust.Malformed,
@@ -36,10 +38,12 @@ func ReadRoots(file []byte) ([]*certs.Certificate, error) {
 				c.SubjectText, c.IssuerText,
 			)
 		}
+
 		if err := c.CheckSignatureFrom(c); err != nil {
 			return nil, trust.Refuse(trust.Malformed, "%q is not a self-signed CA certificate: %v", c.SubjectText, err)
 		}
 	}
+
 	return roots, nil
 }
 
@@ -55,6 +59,7 @@ func ReadSingle(file []byte) ([]*certs.Certificate, error) {
 		return nil, trust.Refuse(trust.Malformed, "%q has the key %s, want SM2, or RSA of 2048 bits or more",
 			all[0].SubjectText, all[0].KeyName())
 	}
+
 	return all, nil
 }
 
@@ -66,6 +71,7 @@ func (d Draft) withRoots(roots []*certs.Certificate) Draft {
 			d.Roots = append(d.Roots, root.Raw)
 		}
 	}
+
 	return d
 }
 
@@ -91,6 +97,7 @@ func (c *Coordinator) AddRoots(roots []*certs.Certificate, now trust.Time) error
 	if err := c.CheckEditable(); err != nil {
 		return err
 	}
+
 	return c.saveDraft(c.Draft.withRoots(roots), now)
 }
 
@@ -102,6 +109,7 @@ func FindRoot(n *national.Document, fingerprint string) (*certs.Certificate, err
 			return root, nil
 		}
 	}
+
 	return nil, fmt.Errorf(
 		"the draft has no root %.100q; give its file, or at least %d digits of a fingerprint from `hutong national root`",
 		fingerprint,
@@ -114,6 +122,7 @@ func (c *Coordinator) RemoveRoot(root *certs.Certificate, now trust.Time) error 
 	if err := c.CheckEditable(); err != nil {
 		return err
 	}
+
 	draft := c.Draft
 	draft.Roots = slices.DeleteFunc(slices.Clone(draft.Roots), func(der []byte) bool {
 		return bytes.Equal(der, root.Raw)
@@ -121,6 +130,7 @@ func (c *Coordinator) RemoveRoot(root *certs.Certificate, now trust.Time) error 
 	if len(draft.Roots) == 0 {
 		return trust.Refuse(trust.Contradiction, "%q is the only root; add another one first", root.SubjectText)
 	}
+
 	return c.saveDraft(draft, now)
 }
 
@@ -131,10 +141,12 @@ func Orphans(d *list.Document, n *national.Document, root *certs.Certificate) []
 	others := slices.DeleteFunc(slices.Clone(n.Roots), func(c *certs.Certificate) bool {
 		return c.Digest() == root.Digest()
 	})
+
 	stays := map[string]bool{}
 	for _, a := range list.Evaluate(d, entry, others).Anchors {
 		stays[a.ID] = true
 	}
+
 	return slices.DeleteFunc(list.Evaluate(d, entry, n.Roots).Anchors, func(a *list.Anchored) bool {
 		return stays[a.ID]
 	})

@@ -34,26 +34,32 @@ func (c *Coordinator) Rotate(r Rotation, protector keyfile.Protector, now trust.
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
 	}
+
 	if r.Add == 0 && len(r.Signers) == 0 && len(r.Drop) == 0 && r.Threshold == 0 {
 		return nil, errors.New("rotating keys: nothing to do; add keys, drop keys or change the threshold")
 	}
+
 	done := &Rotated{}
 	draft := c.Draft
 	draft.Keys = slices.Concat(draft.Keys, r.Signers)
 	if err := checkDistinct(draft.Keys); err != nil {
 		return nil, err
 	}
+
 	for _, prefix := range r.Drop {
 		at, err := province.KeyAt(draft.Keys, prefix, "draft")
 		if err != nil {
 			return nil, err
 		}
+
 		done.Dropped = append(done.Dropped, draft.Keys[at].Key.ID())
 		draft.Keys = slices.Delete(draft.Keys, at, at+1)
 	}
+
 	if r.Threshold != 0 {
 		draft.Threshold = r.Threshold
 	}
+
 	if n := len(draft.Keys) + r.Add; r.Add < 0 || n > 9 || draft.Threshold < 1 || draft.Threshold > n {
 		return nil, trust.Refuse(
 			trust.Contradiction,
@@ -61,16 +67,20 @@ func (c *Coordinator) Rotate(r Rotation, protector keyfile.Protector, now trust.
 			draft.Threshold, n,
 		)
 	}
+
 	for range r.Add {
 		path := filepath.Join(c.dir, keydir.UnusedName(c.dir, keyFile, 1))
 		if err := draft.addKey(path, protector); err != nil {
 			return nil, err
 		}
+
 		done.Added = append(done.Added, path)
 	}
+
 	for _, k := range draft.Keys {
 		done.Keys = append(done.Keys, k.Key.ID())
 	}
+
 	done.Threshold = draft.Threshold
 	return done, c.saveDraft(draft, now)
 }

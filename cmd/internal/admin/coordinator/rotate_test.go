@@ -20,15 +20,18 @@ func TestRotatedKeysNeedBothThresholds(t *testing.T) {
 	if err := c.Published(); err != nil {
 		t.Fatal(err)
 	}
+
 	first, err := c.ToPublish()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	drop := []string{first.Keys[0].Key.ID().String(), first.Keys[1].Key.ID().String()[:8]}
 	done, err := c.Rotate(coordinator.Rotation{Add: 1, Drop: drop}, protector, now)
 	if err != nil || len(done.Keys) != 2 || done.Threshold != 2 || len(done.Dropped) != 2 {
 		t.Fatalf("Rotate() = %+v, %v, want 2 of 2 keys", done, err)
 	}
+
 	steps := []struct {
 		file           string
 		signed, before int
@@ -44,6 +47,7 @@ func TestRotatedKeysNeedBothThresholds(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if s.Signatures != step.signed ||
 			s.Before != step.before ||
 			s.BeforeThreshold != 2 ||
@@ -60,14 +64,17 @@ func TestRotatedKeysNeedBothThresholds(t *testing.T) {
 				step.complete,
 			)
 		}
+
 		if _, err := c.ToPublish(); codeOf(err) != step.refusedToLeave {
 			t.Errorf("ToPublish() after %s = %v, want %q", filepath.Base(step.file), err, step.refusedToLeave)
 		}
 	}
+
 	second, err := c.ToPublish()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if err := second.CheckFollows(first); err != nil {
 		t.Errorf("CheckFollows(the list before) = %v, want no error", err)
 	}
@@ -81,6 +88,7 @@ func TestNewEpoch(t *testing.T) {
 	if err := c.Published(); err != nil {
 		t.Fatal(err)
 	}
+
 	empty := national.LogState{Root: statuslog.EmptyRoot()}
 	stands := national.LogState{Size: 7, Root: trust.Digest{7}}
 	for _, state := range []national.LogState{empty, stands} {
@@ -89,13 +97,16 @@ func TestNewEpoch(t *testing.T) {
 			t.Fatalf("NewEpoch() = %+v, %v, want epoch 2 with the state named last", e, err)
 		}
 	}
+
 	sign(t, c, 2, now+1)
 	if err := c.Published(); err != nil {
 		t.Fatal(err)
 	}
+
 	if e, err := c.NewEpoch("310000", stands, now+2); err != nil || e.Epoch != 3 {
 		t.Errorf("NewEpoch() after publishing = %+v, %v, want epoch 3", e, err)
 	}
+
 	_, err := c.NewEpoch("310000", national.LogState{Size: 1, Root: statuslog.EmptyRoot()}, now+2)
 	if codeOf(err) != trust.Contradiction {
 		t.Errorf("NewEpoch(a state that no log has) = %v, want %s", err, trust.Contradiction)
@@ -111,6 +122,7 @@ func TestCheckHeadWhileAKeyIsReplaced(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		h := head.Head{
 			Version:      1,
 			Province:     "310000",
@@ -125,22 +137,27 @@ func TestCheckHeadWhileAKeyIsReplaced(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		d, err := head.Read(raw)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		return d
 	}
+
 	stolen, first := provinceFolder(t, "310000")
 	admit(t, c, first)
 	sign(t, c, 2, now)
 	if err := c.Published(); err != nil {
 		t.Fatal(err)
 	}
+
 	replacement, second := provinceFolder(t, "310000")
 	if _, err := c.Admit(second, coordinator.Terms{Replacing: true}, protector, now); err != nil {
 		t.Fatal(err)
 	}
+
 	outsider, _ := provinceFolder(t, "310000")
 	for _, test := range []struct {
 		name, dir string

@@ -24,6 +24,7 @@ func (d Draft) after(last *national.Document, now trust.Time, days int) (*nation
 	if err := signing.CheckDays("national list", days); err != nil {
 		return nil, err
 	}
+
 	l := &national.List{
 		Version:             national.FormatVersion,
 		Sequence:            1,
@@ -44,18 +45,21 @@ func (d Draft) after(last *national.Document, now trust.Time, days int) (*nation
 		l.Previous = last.Digest
 		l.Issued = max(now, last.Issued)
 	}
+
 	for i := range l.Provinces {
 		// A withdrawal must not postdate the list. Change may have moved it one second ahead.
 		if p := &l.Provinces[i]; p.Status == national.Withdrawn && p.Since == l.Issued+1 {
 			l.Issued = p.Since
 		}
 	}
+
 	l.Provinces = d.dated(last, l.Issued.Add(retireAfter)).Provinces
 	l.NextUpdate = l.Issued.Add(time.Duration(days) * 24 * time.Hour)
 	raw, err := l.Sign()
 	if err != nil {
 		return nil, err
 	}
+
 	return national.Read(raw)
 }
 
@@ -74,8 +78,10 @@ func (c *Coordinator) Chain(from uint64, newest *national.Document) (chain [][]b
 		if err != nil {
 			return nil, err
 		}
+
 		chain = append(chain, d.Raw)
 	}
+
 	return append(chain, newest.Raw), nil
 }
 
@@ -89,6 +95,7 @@ func review(last, d *national.Document, behind []trust.Province) *signing.Previe
 	if last != nil {
 		old = &last.List
 	}
+
 	p := &signing.Preview{
 		Title:      phrase.New("national list %d", d.Sequence),
 		NextUpdate: d.NextUpdate,
@@ -98,6 +105,7 @@ func review(last, d *national.Document, behind []trust.Province) *signing.Previe
 	if last != nil && d.NextUpdate < last.NextUpdate {
 		p.Warnings = append(p.Warnings, phrase.New("It expires sooner than the list before it."))
 	}
+
 	if version := d.Policy.FormatVersion; old != nil && version > old.Policy.FormatVersion {
 		for _, code := range behind {
 			p.Changes = append(
@@ -110,6 +118,7 @@ func review(last, d *national.Document, behind []trust.Province) *signing.Previe
 			)
 		}
 	}
+
 	return p
 }
 
@@ -128,6 +137,7 @@ func CountCopy(d, last *national.Document) (*signing.Progress, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return q.Count(header(d))
 }
 
@@ -136,11 +146,13 @@ func quorumAfter(d, last *national.Document) (signing.Quorum, error) {
 	if last == nil {
 		return q, nil
 	}
+
 	if d.Threshold != last.Threshold ||
 		!slices.EqualFunc(d.Keys, last.Keys, func(x, y national.Key) bool { return x.Key.Equal(y.Key) }) {
 		q.Before = last.Keys
 		q.BeforeThreshold = last.Threshold
 	}
+
 	return q, checkFollows(d, last)
 }
 
@@ -150,6 +162,7 @@ func checkFollows(d, last *national.Document) error {
 	if r, ok := trust.AsRefusal(err); ok && r.Code == trust.ThresholdMissed {
 		return nil
 	}
+
 	return err
 }
 
@@ -160,6 +173,7 @@ func PreviewCopy(d, last *national.Document) (*signing.Preview, error) {
 			return nil, err
 		}
 	}
+
 	return review(last, d, nil), nil
 }
 
@@ -175,13 +189,16 @@ func SignCopy(
 	if last != nil {
 		q.Before = last.Keys
 	}
+
 	key, err := q.OpenKey(keyFile, protector)
 	if err != nil {
 		return nil, err
 	}
+
 	raw, err := signing.AddSignature(d.Raw, key)
 	if err != nil {
 		return nil, err
 	}
+
 	return raw, signer.Note(keyFile, raw, discarded)
 }

@@ -32,17 +32,21 @@ func CreateSigner(dir string, protector keyfile.Protector) (*Signer, error) {
 	if keydir.Exists(s.Request) {
 		return nil, fmt.Errorf("%s exists already; for another key, choose a new directory with --dir", s.Request)
 	}
+
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
+
 	private, err := keyAt(s.Key, keyclient.RoleNational, protector)
 	if err != nil {
 		return nil, err
 	}
+
 	key, err := national.NewKey(private, national.RoleNational, "")
 	if err != nil {
 		return nil, err
 	}
+
 	s.ID = key.Key.ID()
 	return s, keydir.WriteJSON(s.Request, key)
 }
@@ -53,12 +57,14 @@ func ReadSigner(raw []byte) (national.Key, error) {
 	if err := strictjson.Unmarshal(raw, &key); err != nil {
 		return national.Key{}, trust.Refuse(trust.Malformed, "request: %v", err)
 	}
+
 	if !key.Proves(national.RoleNational, "") {
 		return national.Key{}, trust.Refuse(
 			trust.BadSignature,
 			"the signer's proof does not match the key; ask for the file again",
 		)
 	}
+
 	return key, nil
 }
 
@@ -70,6 +76,7 @@ func checkDistinct(keys []national.Key) error {
 				key.ID().Short())
 		}
 	}
+
 	return nil
 }
 
@@ -78,12 +85,14 @@ func KeyFiles(dir string) (files []string) {
 	if own := filepath.Join(dir, signerKey); keydir.Exists(own) && keydir.Exists(filepath.Join(dir, signerRequest)) {
 		files = append(files, own)
 	}
+
 	entries, _ := os.ReadDir(filepath.Join(dir, "keys"))
 	for _, e := range entries {
 		if match, _ := filepath.Match("national-*.pem", e.Name()); match {
 			files = append(files, filepath.Join(dir, "keys", e.Name()))
 		}
 	}
+
 	return files
 }
 
@@ -94,5 +103,6 @@ func SignerFile(dir string) string {
 		IsDirectory(dir) {
 		return ""
 	}
+
 	return filepath.Join(dir, newestFile)
 }

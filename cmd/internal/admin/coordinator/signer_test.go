@@ -22,6 +22,7 @@ func FuzzReadSigner(f *testing.F) {
 		if err != nil {
 			return
 		}
+
 		key.Proof[len(key.Proof)-1] ^= 1
 		if _, err := coordinator.ReadSigner(trusttest.Must(strictjson.Marshal(key))); err == nil {
 			t.Error("a changed proof is accepted")

@@ -47,14 +47,17 @@ func (c *Coordinator) renewRoot(protector keyfile.Protector, now trust.Time) err
 	if !due(c.root, now) {
 		return nil
 	}
+
 	key, err := keyfile.LoadSM2(filepath.Join(c.dir, rootKey), protector)
 	if err != nil {
 		return err
 	}
+
 	der, err := rootFor(c.root.CommonName(), c.Draft.Operator, key, start(now, now))
 	if err != nil {
 		return err
 	}
+
 	return c.useRoot(der, now)
 }
 
@@ -64,9 +67,11 @@ func (c *Coordinator) ReplaceRoot(protector keyfile.Protector, now trust.Time) (
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
 	}
+
 	if c.root == nil {
 		return nil, trust.Refuse(trust.Contradiction, "the coordinator has no root of its own")
 	}
+
 	path := filepath.Join(c.dir, rootKey)
 	if keydir.Exists(path) {
 		err := os.Rename(path, filepath.Join(c.dir, keydir.UnusedName(c.dir, "keys/root-retired-%d.pem", 1)))
@@ -74,10 +79,12 @@ func (c *Coordinator) ReplaceRoot(protector keyfile.Protector, now trust.Time) (
 			return nil, err
 		}
 	}
+
 	key, err := keydir.NewKey(path, keyclient.RoleRoot, protector)
 	if err != nil {
 		return nil, err
 	}
+
 	der, err := rootFor(
 		c.Draft.Operator+national.TrialRootName+" "+key.Public().ID().Short(),
 		c.Draft.Operator,
@@ -87,6 +94,7 @@ func (c *Coordinator) ReplaceRoot(protector keyfile.Protector, now trust.Time) (
 	if err == nil {
 		err = c.useRoot(der, now)
 	}
+
 	return c.root, err
 }
 
@@ -97,8 +105,10 @@ func (c *Coordinator) useRoot(der []byte, now trust.Time) (err error) {
 	if err := c.saveDraft(draft, now); err != nil { // first: after an interruption, the root is then still due
 		return err
 	}
+
 	if c.root, err = certs.Parse(der); err != nil {
 		return err
 	}
+
 	return keydir.WriteCertificate(filepath.Join(c.dir, rootCertificate), der)
 }

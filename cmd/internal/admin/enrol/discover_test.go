@@ -42,6 +42,7 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 	}) {
 		t.Error("without the CA a row has consent, or does not name the CA")
 	}
+
 	w.put(
 		"chain.p7b",
 		must(
@@ -57,10 +58,12 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 	if bytes.Contains(sheet, []byte(pkitest.Holder)) || bytes.Contains(sheet, []byte("1.2.156.3005")) {
 		t.Error("the spreadsheet has a holder's name or an identifier")
 	}
+
 	_, plan, err := w.load(rows)
 	if err != nil || len(w.p.List.Draft.Anchors) != 5 {
 		t.Fatalf("import = %d anchors, %v, want the CA, the maker and three signers", len(w.p.List.Draft.Anchors), err)
 	}
+
 	listed := must(w.p.List.Anchors(now()))
 	a := listed[slices.IndexFunc(listed, func(a province.ListedAnchor) bool { return a.Authority == second.Code })]
 	if a.Since != second.Certificate.NotBefore ||
@@ -72,6 +75,7 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 		a.Stage != province.StageNew {
 		t.Errorf("anchor = %+v, want the terms that its certificate and licence imply", a)
 	}
+
 	if slices.ContainsFunc(listed, func(a province.ListedAnchor) bool { return a.NeedsRenewal || a.Problem != "" }) {
 		t.Errorf("anchors = %+v, want no problem, and no renewal of a certificate that expired long ago", listed)
 	}
@@ -83,6 +87,7 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	who, err := must(access.OpenTokens(w.p.TokensFile())).Principal(must(profile.Read(file)).Token)
 	mode := must(os.Stat(file)).Mode()
 	files := len(must(os.ReadDir(dir)))
@@ -101,6 +106,7 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 			t.Errorf("second import of %s: new %v, warnings %v, want a listed anchor", r.Anchor.ID, r.New, r.Warnings)
 		}
 	}
+
 	lacking := must(w.p.WithoutToken(plan))
 	if err != nil || len(plan.Results) != 5 || !slices.Equal(gains, []string{otherType}) || lacking != nil {
 		t.Errorf("second import = %v, gains %v, tokens for %v, want only the new type", err, gains, lacking)
@@ -146,6 +152,7 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 	if survey.Licences != 8 {
 		t.Errorf("%d licences count, want 8", survey.Licences)
 	}
+
 	for _, c := range []struct {
 		party      *pkitest.Party
 		code, says string
@@ -167,6 +174,7 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 			t.Errorf("row of %s: consent %v, remarks %q, want none and %q", c.party.Name, r.Consent, remarks(r), c.says)
 		}
 	}
+
 	_, _, err := w.load(rows)
 	if err != nil || len(w.p.List.Draft.Anchors) != 4 ||
 		slices.ContainsFunc(w.p.List.Draft.Anchors, func(a list.Anchor) bool { return a.IssuesType(otherType) }) {
@@ -177,11 +185,13 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 	for _, r := range rows { // a careless person
 		r.Consent = true
 	}
+
 	read, _, err := w.load(rows)
 	if err == nil || len(w.p.List.Draft.Anchors) != 4 {
 		t.Errorf("import of every row = %v with %d anchors, want an error and no change",
 			err, len(w.p.List.Draft.Anchors))
 	}
+
 	for _, r := range []*enrol.Row{
 		w.rowOf(read, fake, ""),
 		w.rowOf(read, fakeCA.Root, ""),
@@ -206,13 +216,16 @@ func TestConformanceDiscover(t *testing.T) {
 	}) {
 		t.Error("no row for the tax office's signer with its CRL address")
 	}
+
 	if slices.ContainsFunc(rows, func(r *enrol.Row) bool { return r.Consent || r.Chained }) {
 		t.Error("a row has consent or a chain")
 	}
+
 	remarks := fmt.Sprint(rows[0].Remarks)
 	if strings.Contains(remarks, "forg") || !strings.Contains(remarks, "national root add") {
 		t.Errorf("the remarks are %s, want the remedy and no accusation", remarks)
 	}
+
 	tampered := must(enrol.Read(t.Context(), []string{filepath.Join(dir, "tampered-invoice.ofd")}, func(int) {}))
 	if tampered.Licences != 0 {
 		t.Error("the tampered invoice counts")
@@ -227,6 +240,7 @@ func TestDiscoverFindsEachKeyOfAFile(t *testing.T) {
 	for _, by := range []ofdtest.Holder{first.Holder, second.Holder, ofdtest.Root(t, "张三")} {
 		file = pdftest.Seal(t, file, pdftest.Signing{Value: ofdtest.Value{Signer: by, Time: now()}})
 	}
+
 	w.put("transcript.pdf", file.Data)
 	_, rows := w.discover()
 	a := w.rowOf(rows, first, "")
@@ -234,6 +248,7 @@ func TestDiscoverFindsEachKeyOfAFile(t *testing.T) {
 	if !a.OnlyBareFiles() || !b.OnlyBareFiles() {
 		t.Errorf("rows = %+v and %+v, want two signers of files", a, b)
 	}
+
 	if slices.ContainsFunc(rows, func(r *enrol.Row) bool { return r.Certificate.CommonName() == "张三" }) {
 		t.Error("the holder has a row")
 	}
@@ -259,6 +274,7 @@ func TestDiscoverPDF(t *testing.T) {
 		t.Fatalf("row = %+v, %d reasons to skip, want one sample, no type, and one remark in place of consent",
 			r, len(s.Skipped))
 	}
+
 	r.Consent = true
 	_, _, err := w.load(rows)
 	if err != nil ||

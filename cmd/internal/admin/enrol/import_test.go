@@ -70,11 +70,13 @@ func TestCertificatesThatDoNotFit(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), c.says) || len(w.p.List.Draft.Anchors) > 0 {
 			t.Errorf("ImportAnchor(%s) = %v, want an error with %q and no change", name, err, c.says)
 		}
+
 		i.Force = true
 		results, err := w.p.List.ImportAnchor(file, i, now())
 		if err != nil || len(results) != 2 || len(results[0].Warnings) == 0 || !results[1].Anchor.HasRole(list.RoleCA) {
 			t.Errorf("ImportAnchor(%s, forced) = %v, want a warning, and the CA as a second anchor", name, err)
 		}
+
 		if err := w.p.List.DiscardAnchors("", now()); err != nil {
 			t.Fatal(err)
 		}
@@ -96,6 +98,7 @@ func TestRenew(t *testing.T) {
 	if !find(id).NeedsRenewal {
 		t.Error("a certificate with five days left needs no renewal")
 	}
+
 	for name, x := range map[string]*pkitest.Party{
 		"the same":            ending,
 		"another authority's": w.Authorities[0],
@@ -105,6 +108,7 @@ func TestRenew(t *testing.T) {
 			t.Errorf("RenewAnchor(%s certificate) succeeds", name)
 		}
 	}
+
 	next := w.Issue(pkitest.Profile{Name: "示例", Code: code, From: time.Now(), Partition: 1})
 	results := must(w.p.List.RenewAnchor(id, w.chain(next), false, now()+60))
 	old := find(id)
@@ -119,6 +123,7 @@ func TestRenew(t *testing.T) {
 		t.Errorf("RenewAnchor = %+v after %+v, want the same terms with the new certificate's start and partition",
 			renewed, old)
 	}
+
 	if again := must(w.p.List.RenewAnchor(id, w.chain(next), false, now())); again[0].Changes() {
 		t.Error("a second RenewAnchor changes the draft")
 	}

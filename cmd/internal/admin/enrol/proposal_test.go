@@ -43,6 +43,7 @@ func TestUnusableCRLAddressesAreOmitted(t *testing.T) {
 	signer := func(by *pkitest.Party, addresses []string) *pkitest.Party {
 		return w.certify(by, certs.Template{CommonName: "示例局", OrganizationCode: code, CRLs: addresses})
 	}
+
 	check := func(what string, listed []string, said string) {
 		t.Helper()
 		if !slices.Equal(listed, usable) ||
@@ -64,11 +65,13 @@ func TestUnusableCRLAddressesAreOmitted(t *testing.T) {
 		t.Errorf("consent = %v, and %v without any usable address (%s), want true and false",
 			r.Consent, doubted.Consent, remarks(doubted))
 	}
+
 	doubted.Consent = true
 	doubted.CRLs = []string{"htp://crl.example/ca.crl"}
 	if _, _, err := w.load(rows); err == nil {
 		t.Error("an import accepts or omits an address that a person mistyped")
 	}
+
 	doubted.CRLs = nil
 	if _, _, err := w.load(rows); err != nil {
 		t.Fatal(err)
@@ -82,6 +85,7 @@ func TestUnusableCRLAddressesAreOmitted(t *testing.T) {
 	for _, party := range []*pkitest.Party{signer(ca, mixed), ca} {
 		chain = append(chain, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: party.Certificate.Raw})...)
 	}
+
 	i := province.ImportedAnchor{
 		ID:          "x",
 		Name:        "示例局",
@@ -96,6 +100,7 @@ func TestUnusableCRLAddressesAreOmitted(t *testing.T) {
 	for n := range list.MaxCRLs + 1 {
 		many = append(many, fmt.Sprintf("http://crl%d.example/ca.crl", n))
 	}
+
 	cut := must(w.p.List.RenewAnchor("x", signer(w.CA, many).Certificate.Raw, false, now()))[0]
 	if len(cut.Anchor.CRLs) != list.MaxCRLs || !strings.Contains(fmt.Sprint(cut.Notes), many[list.MaxCRLs]) {
 		t.Errorf("RenewAnchor lists %q and says %s, want a warning about the last address", cut.Anchor.CRLs, cut.Notes)

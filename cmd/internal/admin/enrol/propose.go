@@ -32,11 +32,13 @@ func (s *Survey) Rows(p *province.Province, now trust.Time) ([]*Row, error) {
 	if p.National == nil {
 		return nil, province.ErrNoNational
 	}
+
 	x := &proposal{p: p, pool: p.List.Pool(s.certificates), cas: map[trust.Digest]*Row{}}
 	byKey := map[sightingKey]*Row{}
 	for key, seen := range s.seen {
 		byKey[key] = x.sighted(key, seen)
 	}
+
 	for _, c := range s.certificates {
 		if x.cas[c.Digest()] == nil &&
 			c.CA &&
@@ -46,15 +48,18 @@ func (s *Survey) Rows(p *province.Province, now trust.Time) ([]*Row, error) {
 			x.ca(c)
 		}
 	}
+
 	for _, r := range x.cas {
 		if r.Samples == 0 && r.Chained && !r.Listed {
 			r.remark("no sample needs this CA")
 		}
 	}
+
 	slices.SortFunc(x.rows, byAuthority)
 	if err := x.check(now); err != nil {
 		return nil, err
 	}
+
 	for key, r := range byKey {
 		used := slices.ContainsFunc(slices.Collect(maps.Keys(s.seen[key].vouchers)), func(by sightingKey) bool {
 			return byKey[by].Consent
@@ -63,13 +68,16 @@ func (s *Survey) Rows(p *province.Province, now trust.Time) ([]*Row, error) {
 			r.Consent = false
 			r.remark("no signer with consent has used its seals")
 		}
+
 		if s.seen[key].late {
 			r.remark("it made a seal after its certificate had expired; if it is listed, verdicts only note this")
 		}
 	}
+
 	slices.SortStableFunc(x.rows, func(a, b *Row) int {
 		return cmp.Compare(min(len(b.Remarks), 1), min(len(a.Remarks), 1))
 	})
+
 	return x.rows, nil
 }
 
@@ -109,22 +117,27 @@ func (x *proposal) sighted(key sightingKey, seen *sighting) *Row {
 	if seen.claimed {
 		r.Claimed = key.authority
 	}
+
 	switch {
 	case key.role == list.RoleIssuer:
 		x.p.List.SetDefaults(&r.AnchorGrant, r.Authority, false, nil)
 	case key.authority == "":
 		r.Authority = x.p.Request.Authority
 	}
+
 	path := x.add(r, key.authority == "")
 	for n := 1; n < len(path)-1; n++ {
 		x.ca(path[n]).Samples += r.Samples
 	}
+
 	if key.role == list.RoleIssuer && r.OnlyBareFiles() && !r.Listed {
 		r.remark("companies and persons sign files too; check that this signer is an issuing authority")
 	}
+
 	if key.role == list.RoleTimeStamp && !r.Listed {
 		r.remark("anybody can add a time stamp to a file; check that the province trusts this service")
 	}
+
 	return r
 }
 
@@ -134,6 +147,7 @@ func (x *proposal) ca(c *certs.Certificate) *Row {
 		x.cas[c.Digest()] = &Row{ImportedAnchor: x.p.List.CAAnchor(c)}
 		x.add(x.cas[c.Digest()], true)
 	}
+
 	return x.cas[c.Digest()]
 }
 
@@ -151,9 +165,11 @@ func (x *proposal) add(r *Row, anyAuthority bool) []*certs.Certificate {
 			listed = a
 		}
 	}
+
 	if listed != nil {
 		r.takeTerms(listed)
 	}
+
 	path, err := x.pool.Path(
 		r.Certificate,
 		certs.PathOptions{FirstIsCertificateIssuer: true},
@@ -165,6 +181,7 @@ func (x *proposal) add(r *Row, anyAuthority bool) []*certs.Certificate {
 			r.Certificate.IssuerText,
 		)
 	}
+
 	return path
 }
 
@@ -175,6 +192,7 @@ func (r *Row) takeTerms(a *list.Anchor) {
 			return slices.Contains(listed, x)
 		})...)
 	}
+
 	r.Listed = true
 	r.ID = a.ID
 	r.Name = a.Name
@@ -201,11 +219,13 @@ func (x *proposal) check(now trust.Time) error {
 	if err != nil {
 		return err
 	}
+
 	for i, r := range rows {
 		result := plan.Results[i]
 		if result.Err != nil {
 			r.remark("cannot be imported as it is: %s", phrase.Message(result.Err.Error()))
 		}
+
 		r.Remarks = append(r.Remarks, result.Warnings...)
 		r.Consent = len(r.Remarks) == 0
 		r.Remarks = append(r.Remarks, result.Notes...)
@@ -213,6 +233,7 @@ func (x *proposal) check(now trust.Time) error {
 			r.remark("not listed yet: %s", strings.Join(result.Gains, " "))
 		}
 	}
+
 	return nil
 }
 
@@ -224,12 +245,15 @@ func Plan(l *province.TrustList, rows []*Row, now trust.Time) (*province.Import,
 	for i, r := range rows {
 		anchors[i] = r.ImportedAnchor
 	}
+
 	plan, err := l.PlanImport(anchors, now)
 	if err != nil {
 		return nil, err
 	}
+
 	for i, r := range rows {
 		r.Err = plan.Results[i].Err
 	}
+
 	return plan, nil
 }

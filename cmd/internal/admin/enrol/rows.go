@@ -97,6 +97,7 @@ func timeText(t trust.Time) string {
 	if t.IsZero() {
 		return ""
 	}
+
 	return t.Std().In(trust.China).Format(time.DateTime)
 }
 
@@ -107,6 +108,7 @@ func intervalText(seconds uint32) string {
 	case seconds%60 == 0:
 		return fmt.Sprintf("%dm", seconds/60)
 	}
+
 	return fmt.Sprintf("%ds", seconds)
 }
 
@@ -128,11 +130,14 @@ func WriteSheet(rows []*Row, l i18n.Language) []byte {
 				for _, remark := range cell {
 					text += l.Sprintf("%s", remark) + " | "
 				}
+
 				text = strings.TrimSuffix(text, " | ")
 			}
+
 			records[1+i] = append(records[1+i], text)
 		}
 	}
+
 	return writeCSV(records)
 }
 
@@ -142,8 +147,10 @@ func ReadSheet(file []byte) (rows []*Row, declined int, err error) {
 	if err != nil {
 		return nil, 0, err
 	}
+
 	for _, record := range records {
 		r := &Row{Number: record.Number}
+
 		// every fault is reported with the name
 		r.ID = record.Text("id")
 		r.Name = record.Text("name")
@@ -160,8 +167,10 @@ func ReadSheet(file []byte) (rows []*Row, declined int, err error) {
 		default: // an empty row, or somebody's note
 			continue
 		}
+
 		rows = append(rows, r)
 	}
+
 	return rows, declined, nil
 }
 
@@ -171,16 +180,19 @@ func (r *Row) read(from sheet.Row) error {
 	if err != nil {
 		return fmt.Errorf("column certificate: %w", err)
 	}
+
 	r.Certificate = all[0]
 	if !strings.EqualFold(from.Text("fingerprint"), fingerprint(r.Certificate)) {
 		return errors.New("the fingerprint is not that of the certificate; was only a part of the columns sorted?")
 	}
+
 	if strings.Contains(r.Name, "??") || r.Name == "#NAME?" {
 		return fmt.Errorf(
 			"column name: the spreadsheet program has changed it to %.40q; type it again and save as CSV UTF-8",
 			r.Name,
 		)
 	}
+
 	var faults [6]error
 	var authority, roles []string
 	authority, faults[0] = from.Codes("authority")
@@ -192,11 +204,13 @@ func (r *Row) read(from sheet.Row) error {
 	for _, role := range roles {
 		r.Roles = append(r.Roles, list.Role(role))
 	}
+
 	for address := range strings.FieldsFuncSeq(from.Text("crls"), func(c rune) bool { return c == '|' || c == '\n' }) {
 		if address = strings.TrimSpace(address); address != "" {
 			r.CRLs = append(r.CRLs, address)
 		}
 	}
+
 	faults[5] = r.readStatusTerms(from)
 	return cmp.Or(faults[:]...)
 }
@@ -209,14 +223,17 @@ func (r *Row) readStatusTerms(from sheet.Row) error {
 		r.Signer = cmp.Or(r.Signer, list.SignerOperator)
 		r.Coverage = cmp.Or(r.Coverage, list.CoverageLog)
 	}
+
 	if r.Coverage != list.CoverageLog {
 		return nil
 	}
+
 	interval, err := time.ParseDuration(cmp.Or(from.Text("interval"), intervalText(province.DefaultInterval)))
 	if r.Interval = uint32(interval / time.Second); err != nil || interval != time.Duration(r.Interval)*time.Second {
 		return fmt.Errorf("column interval: %.20q, want a duration such as 15m or 2h, or 0 for none",
 			from.Text("interval"))
 	}
+
 	return nil
 }
 
@@ -232,6 +249,7 @@ func ParseTime(text string) (_ time.Time, ok bool) {
 			return t, true
 		}
 	}
+
 	return time.Time{}, false
 }
 
@@ -240,9 +258,11 @@ func parseSince(text string) (trust.Time, error) {
 	if text == "" {
 		return 0, nil
 	}
+
 	if t, ok := ParseTime(text); ok && t.Unix() > 0 {
 		return trust.TimeOf(t), nil
 	}
+
 	return 0, fmt.Errorf(
 		"column since: %.30q, want a time such as 2025-03-01 08:00, or nothing for the start of the certificate",
 		text,

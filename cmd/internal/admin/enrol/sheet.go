@@ -41,8 +41,10 @@ func writeCSV(records [][]string) []byte {
 				cells[i] = textPrefix + cells[i]
 			}
 		}
+
 		_ = w.Write(cells) // a buffer never fails
 	}
+
 	w.Flush()
 	return file.Bytes()
 }
@@ -55,11 +57,13 @@ func readCSV(file []byte) ([]sheet.Row, error) {
 			read = append(read, sheet.Column{EN: c.en, ZH: c.zh})
 		}
 	}
+
 	rows, err := sheet.Read(file, read, maxRows)
 	if errors.Is(err, sheet.ErrTooManyRows) {
 		return nil, errTooManyRows
 	} else if errors.Is(err, sheet.ErrColumn) {
 		return nil, fmt.Errorf("%w; `hutong province anchor discover` writes such a spreadsheet", err)
 	}
+
 	return rows, err
 }

@@ -53,6 +53,7 @@ func cellsOf(t *testing.T, file []byte) [][]string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return records
 }
 
@@ -72,13 +73,16 @@ func TestReadsWhatSpreadsheetProgramsSave(t *testing.T) {
 		!bytes.Contains(written, []byte(",'"+allDigits+",")) {
 		t.Errorf("WriteSheet = %.300q, want a byte order mark, Chinese names and a protected code", written)
 	}
+
 	cells := cellsOf(t, written)
 	encoded := func(file []byte, err error) []byte {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		return file
 	}
+
 	reordered := [][]string{
 		append(slices.Clone(cells[0]), "联系人"),
 		append(slices.Clone(cells[1]), "王"),
@@ -89,6 +93,7 @@ func TestReadsWhatSpreadsheetProgramsSave(t *testing.T) {
 	dated := func(text string) []byte {
 		return bytes.Replace(written, []byte("2025-01-01 08:00:00"), []byte(text), 1)
 	}
+
 	for name, file := range map[string][]byte{
 		"as written":             written,
 		"in English":             WriteSheet([]*Row{want}, i18n.EN),
@@ -108,10 +113,12 @@ func TestReadsWhatSpreadsheetProgramsSave(t *testing.T) {
 			t.Errorf("ReadSheet(%s) = %v, %d declined, %v, want the one row", name, rows, declined, err)
 			continue
 		}
+
 		got := rows[0].ImportedAnchor
 		if got.Certificate.Digest() == want.Certificate.Digest() {
 			got.Certificate = want.Certificate
 		}
+
 		if !reflect.DeepEqual(got, want.ImportedAnchor) {
 			t.Errorf("ReadSheet(%s) = %+v, want %+v", name, got, want.ImportedAnchor)
 		}
@@ -149,6 +156,7 @@ func TestDamagedCellsAreReportedByRow(t *testing.T) {
 				c.column, c.cell, rows, err, c.says)
 		}
 	}
+
 	for file, says := range map[string]string{
 		"PK\x03\x04…":      "Save As",
 		"\xd0\xcf\x11\xe0": "Save As",

@@ -78,12 +78,14 @@ func Read(ctx context.Context, paths []string, progress func(files int)) (*Surve
 		if err != nil {
 			s.skip(path, phrase.New("no readable certificate"))
 		}
+
 		s.addCertificates(all)
 		progress(s.Files)
 	})
 	if err != nil {
 		return nil, err
 	}
+
 	known := slices.Clone(s.certificates)
 	files := make(chan string)
 	var workers sync.WaitGroup
@@ -99,17 +101,20 @@ func Read(ctx context.Context, paths []string, progress func(files int)) (*Surve
 				} else {
 					s.add(x)
 				}
+
 				progress(s.Files)
 				mu.Unlock()
 			}
 		})
 	}
+
 	err = walk(ctx, paths, false, func(path string) { files <- path })
 	close(files)
 	workers.Wait()
 	if err == nil && len(s.seen) >= maxRows {
 		err = errTooManyRows
 	}
+
 	slices.SortFunc(s.Skipped, func(a, b *Skipped) int { return strings.Compare(a.Reason.Format, b.Reason.Format) })
 	return s, err
 }
@@ -120,20 +125,24 @@ func walk(ctx context.Context, paths []string, certificates bool, visit func(pat
 		if info, err := os.Stat(root); err == nil && info.IsDir() {
 			root += string(filepath.Separator)
 		}
+
 		err := filepath.WalkDir(root, func(path string, _ fs.DirEntry, err error) error {
 			if err != nil ||
 				slices.Contains(certificateExtensions, strings.ToLower(filepath.Ext(path))) != certificates {
 				return err
 			}
+
 			if info, err := os.Stat(path); err != nil || info.Mode().IsRegular() {
 				visit(path)
 			}
+
 			return ctx.Err()
 		})
 		if err != nil {
 			return err
 		}
 	}
+
 	return ctx.Err()
 }
 
@@ -143,10 +152,12 @@ func readSample(path string, known []*certs.Certificate, work *budget.Budget) (*
 	if err != nil {
 		return nil, phrase.New("the file cannot be read")
 	}
+
 	c, err := formats.ReadAs(string(file), strings.TrimPrefix(filepath.Ext(path), "."), work)
 	if err == nil && c.File != nil {
 		err = c.File.Flaw
 	}
+
 	if errors.Is(err, credential.ErrRewritten) {
 		return nil, phrase.New("a PDF that was saved anew; use the file as it was issued")
 	} else if errors.As(err, new(credential.UnacceptedForm)) {
@@ -154,21 +165,26 @@ func readSample(path string, known []*certs.Certificate, work *budget.Budget) (*
 	} else if err != nil {
 		return nil, phrase.New("not a signed credential in a known format")
 	}
+
 	x := &sample{Credential: c}
 	for _, der := range c.Chain {
 		carried, err := certs.Parse(der)
 		if err != nil {
 			break
 		}
+
 		x.chain = append(x.chain, carried)
 	}
+
 	if len(x.chain) == 0 {
 		return nil, phrase.New("the credential carries no certificate")
 	}
+
 	intact := x.chain[0].Verify(certs.Algorithm(c.Algorithm), c.Message, c.Signature)
 	if intact && c.Sealed != nil {
 		x.parties, intact = c.Sealed.Parties(known)
 	}
+
 	switch {
 	case c.Unchecked:
 		return nil, phrase.New("signed with an algorithm that is not accepted, such as SHA-1")
@@ -179,6 +195,7 @@ func readSample(path string, known []*certs.Certificate, work *budget.Budget) (*
 	case !c.Issued.IsZero() && !x.chain[0].InForce(c.Issued):
 		return nil, phrase.New("signed while its certificate was not in force")
 	}
+
 	return x, phrase.Text{}
 }
 
@@ -188,6 +205,7 @@ func (s *Survey) skip(path string, why phrase.Text) {
 		at = len(s.Skipped)
 		s.Skipped = append(s.Skipped, &Skipped{Reason: why, Example: path})
 	}
+
 	s.Skipped[at].Files++
 	s.Skipped[at].Example = min(s.Skipped[at].Example, path)
 }
@@ -209,10 +227,12 @@ func (s *Survey) add(x *sample) {
 	if licence, _, err := identifier.ParseLicence(x.Identifier); err == nil && claimed == "" {
 		claimed = licence.Issuer
 	}
+
 	issuerKey, issuer := s.sight(x, x.chain[0], list.RoleIssuer, claimed)
 	if national.ValidType(x.Type) && len(issuer.types) < list.MaxCredentialTypes {
 		issuer.types[x.Type] = true
 	}
+
 	for _, p := range x.parties {
 		switch {
 		case p.Part == credential.MadeSeal:
@@ -245,6 +265,7 @@ func (s *Survey) sight(x *sample, c *certs.Certificate, role list.Role, claimed 
 	} else if code := review.OwnerOf(c).Code; review.IsCreditCode(code) {
 		key.authority = code
 	}
+
 	seen := s.seen[key]
 	if seen == nil {
 		seen = &sighting{
@@ -257,6 +278,7 @@ func (s *Survey) sight(x *sample, c *certs.Certificate, role list.Role, claimed 
 			s.seen[key] = seen
 		}
 	}
+
 	seen.samples++
 	seen.claimed = seen.claimed || review.IsCreditCode(claimed)
 	seen.formats[x.Format] = true
@@ -264,5 +286,6 @@ func (s *Survey) sight(x *sample, c *certs.Certificate, role list.Role, claimed 
 	if seen.first.IsZero() || (!x.Issued.IsZero() && x.Issued < seen.first) {
 		seen.first = x.Issued
 	}
+
 	return key, seen
 }

@@ -28,6 +28,7 @@ func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
 	}
+
 	return v
 }
 
@@ -104,6 +105,7 @@ func (w *world) rowOf(rows []*enrol.Row, x *pkitest.Party, code string) *enrol.R
 			return r
 		}
 	}
+
 	w.t.Fatalf("no row for %s %s", x.Name, code)
 	return nil
 }
@@ -113,5 +115,6 @@ func remarks(r *enrol.Row) string {
 	for _, remark := range r.Remarks {
 		all.WriteString(remark.String() + "\n")
 	}
+
 	return all.String()
 }

@@ -41,6 +41,7 @@ func CreateCoordinator(
 	if err != nil {
 		return nil, err
 	}
+
 	return &Coordinator{c, protector, now}, nil
 }
 
@@ -55,6 +56,7 @@ func (c *Coordinator) CreateProvince(
 	if err != nil {
 		return nil, err
 	}
+
 	options := province.Options{Code: code, PlainHTTP: true}
 	for p := range slices.Chunk(ports, 4) {
 		options.Nodes = append(options.Nodes, province.Addresses{
@@ -65,10 +67,12 @@ func (c *Coordinator) CreateProvince(
 			Console: p[3],
 		})
 	}
+
 	p, err := province.Create(dir, protector, options)
 	if err != nil {
 		return nil, err
 	}
+
 	return &Province{p, protector, c.now}, nil
 }
 
@@ -78,6 +82,7 @@ func (c *Coordinator) AdmitProvince(p *Province, terms coordinator.Terms) error 
 	if err != nil {
 		return err
 	}
+
 	_, err = c.Admit(request, terms, c.protector, c.now())
 	return err
 }
@@ -89,10 +94,12 @@ func (c *Coordinator) SignList(days int) (envelope []byte, err error) {
 			return nil, err
 		}
 	}
+
 	signed, err := c.ToPublish()
 	if err != nil {
 		return nil, err
 	}
+
 	return signed.Raw, c.Published()
 }
 
@@ -119,6 +126,7 @@ func (p *Province) CreateAuthority(
 	if err != nil {
 		return nil, err
 	}
+
 	return authority.Create(filepath.Join(p.Dir(), id), protector, p.Code, string(code), name, id)
 }
 
@@ -128,6 +136,7 @@ func (p *Province) Grant(id string, g province.AnchorGrant) (*list.Anchor, error
 	if err != nil {
 		return nil, err
 	}
+
 	return p.List.AddAnchor(request, g, p.protector, p.now())
 }
 
@@ -136,12 +145,15 @@ func (p *Province) PublishList(ctx context.Context, to *localnet.Cluster, days i
 	if _, err := p.List.Sign(p.ListKeyFile(0), p.protector, p.now(), days); err != nil {
 		return err
 	}
+
 	signed, err := p.List.ToPublish()
 	if err != nil {
 		return err
 	}
+
 	if err := to.PublishList(ctx, signed.Raw); err != nil {
 		return err
 	}
+
 	return p.List.Published()
 }

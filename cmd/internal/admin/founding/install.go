@@ -28,10 +28,12 @@ func (p *Province) WriteSettings(c *config.Config, nodes Section) error {
 	if err != nil {
 		return err
 	}
+
 	own, err := yaml.Marshal(Section{"nodes": nodes})
 	if err != nil {
 		return err
 	}
+
 	return keydir.Write(filepath.Join(p.Dir(), province.SettingsFile), slices.Concat(shared, own))
 }
 
@@ -42,6 +44,7 @@ func (p *Province) Install(nodes map[string]*localnet.Node) error {
 	if err != nil {
 		return err
 	}
+
 	for _, packed := range written {
 		if n := nodes[packed.Name]; n != nil {
 			if err := install(packed, filepath.Join(p.Dir(), InstallDir, packed.Name), n); err != nil {
@@ -49,6 +52,7 @@ func (p *Province) Install(nodes map[string]*localnet.Node) error {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -57,14 +61,17 @@ func install(packed province.Packed, dir string, n *localnet.Node) error {
 	if err != nil {
 		return err
 	}
+
 	if err := b.Unpack(dir); err != nil || n.ConfigFile != "" {
 		return err
 	}
+
 	n.ConfigFile = filepath.Join(dir, config.File)
 	n.Pin = packed.Pin
 	if err := n.Load(); err != nil || packed.Passphrase == "" {
 		return err
 	}
+
 	n.Config.Keys.Passphrase = []byte(packed.Passphrase) // for a node that runs in this process
 	n.Env = slices.Concat(n.Env, []string{keyfile.PassphraseVariable + "=" + packed.Passphrase})
 	return nil
@@ -78,8 +85,10 @@ func (p *Province) InstallNodes(nodes []*localnet.Node) error {
 		if err != nil {
 			return err
 		}
+
 		named[name] = n
 	}
+
 	return p.Install(named)
 }
 
@@ -89,10 +98,12 @@ func (p *Province) PublishSettings(ctx context.Context, to *localnet.Node) error
 	if err != nil {
 		return err
 	}
+
 	signed, err := p.SignSettings(draft, 0, p.protector, p.now())
 	if err != nil {
 		return err
 	}
+
 	return localnet.Retry(
 		ctx,
 		to.Name+" to accept the province settings",

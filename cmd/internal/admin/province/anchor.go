@@ -46,6 +46,7 @@ func rolesOrIssuer(roles []list.Role) []list.Role {
 	if len(roles) == 0 {
 		return []list.Role{list.RoleIssuer}
 	}
+
 	return slices.Compact(slices.Sorted(slices.Values(roles)))
 }
 
@@ -54,6 +55,7 @@ func (g AnchorGrant) OnlyBareFiles() bool {
 	other := func(format string) bool {
 		return !strings.EqualFold(format, pdf.Format) && (!strings.EqualFold(format, ofd.Format) || len(g.Types) > 0)
 	}
+
 	return len(g.Formats) > 0 && !slices.ContainsFunc(g.Formats, other) && !slices.Contains(g.Roles, list.RoleCopyMaker)
 }
 
@@ -86,20 +88,25 @@ func (l *TrustList) AddAnchor(
 	if err != nil {
 		return nil, err
 	}
+
 	if err := l.mayAdd(r, g); err != nil {
 		return nil, err
 	}
+
 	if g.Formats, err = formatNames(g.Formats); err != nil {
 		return nil, err
 	}
+
 	if err := l.enrollment.National.CheckNotRevoked([]*certs.Certificate{l.enrollment.ca}, now); err != nil {
 		return nil, err
 	}
+
 	since := cmp.Or(g.Since, now)
 	der, err := l.enrollment.issueCertificate(r, g.Roles, protector, min(now, since), now)
 	if err != nil {
 		return nil, err
 	}
+
 	a := list.Anchor{
 		ID:              r.ID,
 		Name:            r.Name,
@@ -116,15 +123,18 @@ func (l *TrustList) AddAnchor(
 	if len(a.Formats) == 0 {
 		a.Formats = []string{"HT1"}
 	}
+
 	if g.Coverage == list.CoverageNone {
 		a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 	}
+
 	a.StatusCoverage.Interval = g.Interval
 	if g.Signer == list.SignerOperator {
 		a.StatusSigner = list.SignerOperator
 	} else {
 		a.StatusKeys = []list.StatusKey{{Key: r.StatusKey}}
 	}
+
 	limitCopyMaker(&a)
 	draft := l.Draft.clone()
 	l.addCA(&draft, since)
@@ -132,6 +142,7 @@ func (l *TrustList) AddAnchor(
 	if err := l.saveDraft(draft, now); err != nil {
 		return nil, err
 	}
+
 	return &a, keydir.WriteCertificate(filepath.Join(l.dir, "certificates", r.ID+".pem"), der)
 }
 
@@ -163,6 +174,7 @@ func (l *TrustList) mayAdd(r *authority.Request, g AnchorGrant) error {
 		return fmt.Errorf("adding an anchor: coverage %.20q, want %s or %s",
 			g.Coverage, list.CoverageLog, list.CoverageNone)
 	}
+
 	return l.enrollment.checkTypes(g.Types, g.Force)
 }
 
@@ -173,10 +185,12 @@ func (l *TrustList) addCA(d *Draft, since trust.Time) {
 	}) {
 		return
 	}
+
 	id := string(l.enrollment.Request.Code) + "-ca"
 	for n := 2; d.find(id) != nil; n++ { // a renewed CA certificate: the old one stays
 		id = fmt.Sprintf("%s-ca-%d", l.enrollment.Request.Code, n)
 	}
+
 	d.insert(list.Anchor{
 		ID:             id,
 		Name:           l.enrollment.Request.NameZH + "证照签发机构认证中心",
@@ -211,26 +225,31 @@ func (l *TrustList) ChangeAnchor(id string, c AnchorChange, now trust.Time) (*li
 	case a.Status == c.Status && c.CompromisedSince.IsZero():
 		return nil, fmt.Errorf("changing anchor %s: it is already %s, since %s", id, a.Status, a.Since)
 	}
+
 	if a.HasRole(list.RoleCA) && c.Status != list.Granted {
 		if err := l.checkUnneeded(a, now); err != nil {
 			return nil, err
 		}
 	}
+
 	if a.Status != c.Status {
 		since := cmp.Or(c.Since, max(now, a.Since+1)) // two changes within one second
 		if since <= a.Since {
 			return nil, fmt.Errorf("changing anchor %s: %s is not after %s, when it became %s",
 				id, since, a.Since, a.Status)
 		}
+
 		a.History = append(a.History, list.Period{Status: a.Status, Since: a.Since, Reason: a.Reason})
 		a.Status = c.Status
 		a.Since = since
 		a.Reason = c.Reason
 	}
+
 	if !c.CompromisedSince.IsZero() {
 		a.CompromisedSince = c.CompromisedSince
 		a.LastTrustedIndex = &c.LastTrustedIndex
 	}
+
 	return a, l.saveDraft(draft, now)
 }
 
@@ -240,6 +259,7 @@ func (d *Draft) SameKey(a *list.Anchor) (ids []string) {
 	if err != nil {
 		return nil
 	}
+
 	for i := range d.Anchors {
 		other := &d.Anchors[i]
 		c, err := certs.Parse(other.Certificate)
@@ -247,6 +267,7 @@ func (d *Draft) SameKey(a *list.Anchor) (ids []string) {
 			ids = append(ids, other.ID)
 		}
 	}
+
 	return ids
 }
 
@@ -262,5 +283,6 @@ func (d Draft) stolenKeys() map[string]string {
 			}
 		}
 	}
+
 	return shared
 }

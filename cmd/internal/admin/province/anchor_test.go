@@ -22,6 +22,7 @@ func TestAnEarlyGrantGetsACertificateInForce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c, err := certs.Parse(a.Certificate)
 	if err != nil || !c.InForce(since) || !c.InForce(now.Add(4*365*24*time.Hour)) {
 		t.Errorf("certificate = %+v, %v, want one from the grant until years from now", c, err)

@@ -28,18 +28,22 @@ func (e *Enrollment) loadCA() error {
 	if der == nil {
 		return nil
 	}
+
 	ca, err := certs.Parse(der)
 	if err != nil {
 		return fmt.Errorf("reading the CA certificate: %w", err)
 	}
+
 	if !bytes.Equal(ca.RawSPKI, e.Request.CAKey.Bytes()) {
 		return fmt.Errorf("the CA certificate is for key %s, want %s of %s",
 			ca.KeyID().Short(), e.Request.CAKey.ID().Short(), caKey)
 	}
+
 	_, err = certs.NewPool(e.National.Roots, nil).Path(ca, certs.PathOptions{FirstIsCertificateIssuer: true}, nil)
 	if err == nil {
 		e.ca = ca
 	}
+
 	return nil
 }
 
@@ -50,17 +54,21 @@ func (e *Enrollment) nodesCA(protector keyfile.Protector, now time.Time) (*tlcpc
 			"the root of the province's CA is no longer in the national list; have the coordinator admit request.json again",
 		)
 	}
+
 	key, err := keyfile.LoadSM2(filepath.Join(e.dir, caKey), protector)
 	if err != nil {
 		return nil, err
 	}
+
 	if e.ca != nil {
 		return &tlcpcert.Authority{Key: key, Certificate: e.ca}, nil
 	}
+
 	ca, err := tlcpcert.NewAuthority("hutong-nodes-"+string(e.Request.Code), key, now)
 	if err != nil {
 		return nil, err
 	}
+
 	ca.Send = true
 	return ca, nil
 }
@@ -71,16 +79,19 @@ func (l *TrustList) checkUnneeded(ca *list.Anchor, now trust.Time) error {
 	if l.enrollment.National == nil {
 		return ErrNoNational
 	}
+
 	draft := l.Draft.clone()
 	draft.Anchors = slices.DeleteFunc(draft.Anchors, func(a list.Anchor) bool { return a.ID == ca.ID })
 	with, err := l.evaluate(l.Draft, now)
 	if err != nil {
 		return err
 	}
+
 	without, err := l.evaluate(draft, now)
 	if err != nil {
 		return err
 	}
+
 	var ids []string
 	for _, a := range with.Anchors {
 		if a.Status == list.Granted &&
@@ -88,12 +99,14 @@ func (l *TrustList) checkUnneeded(ca *list.Anchor, now trust.Time) error {
 			ids = append(ids, a.ID)
 		}
 	}
+
 	if len(ids) > 0 {
 		return fmt.Errorf(
 			"%s only links paths, so its status would stop nothing; first suspend or withdraw the anchors below it: %s",
 			ca.ID, strings.Join(ids, " "),
 		)
 	}
+
 	return nil
 }
 
@@ -102,5 +115,6 @@ func (l *TrustList) evaluate(draft Draft, now trust.Time) (*list.Evaluated, erro
 	if err != nil {
 		return nil, err
 	}
+
 	return list.Evaluate(d, l.enrollment.Entry(), l.enrollment.National.Roots), nil
 }

@@ -60,17 +60,21 @@ func (c *issuer) createCAs() error {
 		if keydir.Exists(c.p.path(file)) {
 			return nil
 		}
+
 		ca, err := found(c.p.Code, c.now)
 		if err != nil {
 			return err
 		}
+
 		*open = func() (*clustertls.Authority, error) { return ca, nil }
 		err = keyfile.SaveECDSA(c.p.path("keys/"+file), keyclient.RoleOfflineSecret, ca.Key, c.protector)
 		if err != nil {
 			return fmt.Errorf("%s is missing; bring it back, or remove keys/%[1]s too for a new CA: %w", file, err)
 		}
+
 		return keydir.Write(c.p.path(file), ca.PEM())
 	}
+
 	err := cmp.Or(
 		create(clusterCA, &c.cluster, clustertls.NewAuthority),
 		create(HTTPSCAFile, &c.https, clustertls.NewServerAuthority),
@@ -78,6 +82,7 @@ func (c *issuer) createCAs() error {
 	if err == nil && len(c.p.TLCPConnections) > 0 && !keydir.Exists(c.p.path(TLCPCAFile)) {
 		_, err = c.private()
 	}
+
 	return err
 }
 
@@ -86,15 +91,18 @@ func (p *Province) openCA(file string, protector keyfile.Protector) (*clustertls
 	if err != nil {
 		return nil, fmt.Errorf("opening the CA of the cluster: %w", err)
 	}
+
 	key, err := keyfile.LoadECDSA(p.path("keys/"+file), protector)
 	if err != nil {
 		return nil, err
 	}
+
 	for _, cert := range certificates {
 		if public, ok := cert.PublicKey.(*ecdsa.PublicKey); ok && public.Equal(key.Public()) {
 			return &clustertls.Authority{Key: key, Certificate: cert}, nil
 		}
 	}
+
 	return nil, fmt.Errorf("opening the CA of the cluster: no certificate in %s is for the key in %s",
 		file, "keys/"+file)
 }
@@ -106,10 +114,12 @@ func (p *Province) Renew(protector keyfile.Protector, now time.Time, hosts ...st
 	if err = cmp.Or(err, checkNames(hosts), p.checkProtector(protector)); err != nil {
 		return err
 	}
+
 	c := p.issuer(protector, now)
 	if err := c.createCAs(); err != nil {
 		return err
 	}
+
 	err = p.change(func(s *State) error {
 		s.Hosts = union(s.Hosts, hosts)
 		return nil
@@ -117,6 +127,7 @@ func (p *Province) Renew(protector keyfile.Protector, now time.Time, hosts ...st
 	if err != nil {
 		return err
 	}
+
 	return c.certifyAll(all, true)
 }
 
@@ -127,13 +138,16 @@ func (c *issuer) certifyAll(machines []machine, renew bool) error {
 		if m.https {
 			g.Go(func() error { return c.certifyHTTPS(m, renew) })
 		}
+
 		if m.mirror == nil && !c.p.uses(ClusterConnection) {
 			g.Go(func() error { return c.certifyMember(m, renew) })
 		}
+
 		for file, subject := range c.p.pairsOf(m) {
 			g.Go(func() error { return c.certifyPair(m, file, subject, renew) })
 		}
 	}
+
 	return g.Wait()
 }
 
@@ -145,23 +159,28 @@ func (c *issuer) certifyMember(m machine, renew bool) error {
 	if !renew && keydir.Exists(file) && keydir.Exists(keyFile) {
 		return nil
 	}
+
 	ca, err := c.cluster()
 	if err != nil {
 		return err
 	}
+
 	var key *ecdsa.PrivateKey
 	if keydir.Exists(keyFile) {
 		key, err = keyfile.LoadECDSA(keyFile, c.protector)
 	} else if key, err = newKeyFor(file); err == nil {
 		err = keyfile.SaveECDSA(keyFile, keyclient.RoleSecret, key, c.protector)
 	}
+
 	if err != nil {
 		return err
 	}
+
 	text, err := ca.Issue(c.p.Code, m.id, &key.PublicKey, c.now, c.until())
 	if err != nil {
 		return err
 	}
+
 	return keydir.Write(file, text)
 }
 
@@ -170,6 +189,7 @@ func newKeyFor(certificate string) (*ecdsa.PrivateKey, error) {
 	if err := keydir.Remove(certificate); err != nil {
 		return nil, err
 	}
+
 	return clustertls.NewKey()
 }
 
@@ -183,21 +203,26 @@ func (c *issuer) certifyHTTPS(m machine, renew bool) error {
 		if !ok || !clustertls.IsServerOf(c.p.Code, old[0]) || (!renew && covers(old[0], hosts)) {
 			return nil
 		}
+
 		public = own
 	} else if keydir.Exists(file) && keydir.Exists(keyFile) {
 		return err
 	}
+
 	ca, err := c.https()
 	if err == nil && public == nil {
 		public, err = c.newHTTPSKey(m, file, keyFile)
 	}
+
 	if err != nil {
 		return err
 	}
+
 	text, err := ca.IssueServer(m.id, hosts, public, c.now, c.until())
 	if err != nil {
 		return err
 	}
+
 	return keydir.Write(file, text)
 }
 
@@ -207,18 +232,22 @@ func (c *issuer) newHTTPSKey(m machine, certificate, file string) (*ecdsa.Public
 	if err != nil {
 		return nil, err
 	}
+
 	key, err := newKeyFor(certificate)
 	if err != nil {
 		return nil, err
 	}
+
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
 		return nil, err
 	}
+
 	encrypted, err := protector.Encrypt(file, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
 	if err != nil {
 		return nil, err
 	}
+
 	return &key.PublicKey, keydir.Write(file, encrypted)
 }
 
@@ -232,15 +261,19 @@ func (p *Province) pairsOf(m machine) map[string]tlcpcert.Subject {
 	if m.tlcp {
 		pairs[APIConnection.Pair()] = tlcpcert.Subject{Name: m.id, Hosts: p.hostsOf(m)}
 	}
+
 	if m.mirror != nil && p.uses(APIConnection) {
 		pairs[config.MirrorPair] = tlcpcert.Subject{Name: m.id, Client: true}
 	}
+
 	if m.mirror == nil && p.uses(ClusterConnection) {
 		pairs[ClusterConnection.Pair()] = tlcpnodes.Subject(p.Code, m.id)
 	}
+
 	if m.mirror == nil && p.uses(FederationConnection) && p.National != nil {
 		pairs[FederationConnection.Pair()] = tlcpnodes.Subject(p.Code, m.id)
 	}
+
 	return pairs
 }
 
@@ -252,22 +285,27 @@ func (c *issuer) certifyPair(m machine, name string, subject tlcpcert.Subject, r
 	if whole && !renew && covers(old, subject.Hosts) {
 		return nil
 	}
+
 	if name == FederationConnection.Pair() {
 		open = c.federation
 	}
+
 	ca, err := open()
 	if err != nil || (whole && old.Sign.Issuer() != ca.Certificate.Subject()) {
 		return err
 	}
+
 	if whole { // the keys may have a passphrase of their own
 		return certifyPair(c.p.dir, ca, paths.Certificate, subject, tlcpcert.Request{
 			Sign:    old.Sign.SM2Key(),
 			Encrypt: old.Encrypt.SM2Key(),
 		}, c.now)
 	}
+
 	protector, err := c.p.protectorOf(m.owner(), c.protector)
 	if err = cmp.Or(err, keydir.Remove(paths.Certificate)); err != nil { // as in newKeyFor
 		return err
 	}
+
 	return writePair(c.p.dir, ca, paths.Certificate, subject, protector, c.now)
 }

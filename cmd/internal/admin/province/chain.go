@@ -25,9 +25,11 @@ func (l *TrustList) ImportAnchor(file []byte, i ImportedAnchor, now trust.Time) 
 	if err := cmp.Or(l.checkGrantable(), err); err != nil {
 		return nil, err
 	}
+
 	if len(i.Types) == 0 && i.needsTypes() {
 		return nil, errors.New("importing an anchor: name a credential type")
 	}
+
 	i.Certificate = c
 	i.CRLs = l.CRLAddresses(c)
 	return l.importWithCAs(i, others, now)
@@ -40,10 +42,12 @@ func (l *TrustList) RenewAnchor(id string, file []byte, force bool, now trust.Ti
 	if err := cmp.Or(l.checkGrantable(), err); err != nil {
 		return nil, err
 	}
+
 	old := l.Draft.find(id)
 	if old == nil {
 		return nil, fmt.Errorf("renewing an anchor: unknown id %.70q; `hutong province anchor list` shows them", id)
 	}
+
 	before, err := certs.Parse(old.Certificate)
 	switch {
 	case err != nil:
@@ -65,6 +69,7 @@ func (l *TrustList) RenewAnchor(id string, file []byte, force bool, now trust.Ti
 			c.SubjectText, before.SubjectText,
 		)
 	}
+
 	i := ImportedAnchor{ // status keys count for the whole authority, so they stay with the old anchor
 		Certificate:  c,
 		ID:           AnchorID(fingerprintSuffix.ReplaceAllString(id, ""), c),
@@ -85,12 +90,14 @@ func (l *TrustList) RenewAnchor(id string, file []byte, force bool, now trust.Ti
 	if len(old.CRLs) > 0 || len(l.CRLAddresses(before)) == 0 { // otherwise the operator chose not to fetch
 		i.CRLs = l.CRLAddresses(c)
 	}
+
 	return l.importWithCAs(i, others, now)
 }
 
 // importWithCAs saves i, and those of others that it needs and the draft lacks.
 func (l *TrustList) importWithCAs(i ImportedAnchor, others []*certs.Certificate, now trust.Time) ([]Imported, error) {
 	anchors := []ImportedAnchor{i}
+
 	// PlanImport reports a missing path
 	path, _ := l.Pool(others).Path(i.Certificate, certs.PathOptions{FirstIsCertificateIssuer: true}, nil)
 	for n := 1; n < len(path)-1; n++ {
@@ -100,10 +107,12 @@ func (l *TrustList) importWithCAs(i ImportedAnchor, others []*certs.Certificate,
 			anchors = append(anchors, l.CAAnchor(path[n]))
 		}
 	}
+
 	p, err := l.PlanImport(anchors, now)
 	if err != nil {
 		return nil, err
 	}
+
 	return p.Results, p.Save(now)
 }
 
@@ -113,11 +122,13 @@ func readChain(file []byte) (c *certs.Certificate, others []*certs.Certificate, 
 	if err != nil {
 		return nil, nil, fmt.Errorf("reading the certificate: %w", err)
 	}
+
 	at := max(0, slices.IndexFunc(all, func(c *certs.Certificate) bool {
 		return !slices.ContainsFunc(all, func(below *certs.Certificate) bool {
 			return below != c && below.Issuer() == c.Subject()
 		})
 	}))
+
 	c = all[at]
 	return c, slices.Delete(all, at, at+1), nil
 }
@@ -130,6 +141,7 @@ func (l *TrustList) Pool(others []*certs.Certificate) *certs.Pool {
 			cas = append(cas, c)
 		}
 	}
+
 	return certs.NewPool(l.enrollment.National.Roots, append(cas, others...))
 }
 
@@ -157,6 +169,7 @@ func (l *TrustList) splitCRLAddresses(c *certs.Certificate) (usable []string, om
 	underRoot := slices.ContainsFunc(l.enrollment.National.Roots, func(root *certs.Certificate) bool {
 		return root.Subject() == c.Issuer()
 	})
+
 	single := !c.CA &&
 		slices.ContainsFunc(l.enrollment.National.Roots, func(root *certs.Certificate) bool {
 			return root.Digest() == c.Digest()
@@ -164,11 +177,13 @@ func (l *TrustList) splitCRLAddresses(c *certs.Certificate) (usable []string, om
 	if (c.CA && underRoot) || single {
 		return nil, nil
 	}
+
 	for _, address := range c.CRLAddresses() {
 		_, err := crladdress.Parse(address)
 		if err == nil && len(usable) == list.MaxCRLs {
 			err = fmt.Errorf("an anchor has at most %d addresses", list.MaxCRLs)
 		}
+
 		if err == nil {
 			usable = append(usable, address)
 		} else {
@@ -178,6 +193,7 @@ func (l *TrustList) splitCRLAddresses(c *certs.Certificate) (usable []string, om
 			)
 		}
 	}
+
 	return usable, omitted
 }
 
@@ -197,6 +213,7 @@ func NameOf(c *certs.Certificate, role list.Role) string {
 	if role == list.RoleIssuer && c.OwnerName() == "" {
 		return ""
 	}
+
 	name := []rune(c.DisplayName())
 	return strings.TrimSpace(string(name[:min(len(name), national.MaxTextRunes)]))
 }

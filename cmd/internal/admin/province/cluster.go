@@ -16,16 +16,20 @@ func (p *Province) NextAddresses(host string, base int) (Addresses, error) {
 	if host == "" {
 		host = first.Host
 	}
+
 	if _, shared := p.NodeAt(host); !shared && base == 0 {
 		return Addresses{Host: host, Raft: first.Raft, P2P: first.P2P, API: first.API}, checkHosts(host, "")
 	}
+
 	if base == 0 {
 		base = first.Raft - 1
 	}
+
 	all, err := Layout([]string{host}, base, len(p.Nodes)+1)
 	if err != nil {
 		return Addresses{}, err
 	}
+
 	return all[len(all)-1], nil
 }
 
@@ -37,6 +41,7 @@ func (p *Province) NodeAt(where string) (found Node, ok bool) {
 			ok = true
 		}
 	}
+
 	return found, ok
 }
 
@@ -55,6 +60,7 @@ func (p *Province) Added(where string, base int) (_ Node, ok bool, err error) {
 			n.Host,
 		)
 	}
+
 	return n, true, nil
 }
 
@@ -64,17 +70,21 @@ func (p *Province) AddNode(a Addresses, protector keyfile.Protector) (n Node, er
 	if p.National == nil {
 		return n, ErrNoNational
 	}
+
 	i := len(p.Nodes)
 	n = Node{ID: fmt.Sprintf("%s-%d", p.Code, i+1), Addresses: a, Joining: true}
 	if err := p.checkPlace(n); err != nil {
 		return n, err
 	}
+
 	if err := p.checkProtector(protector); err != nil {
 		return n, err
 	}
+
 	if n.Peer, err = p.newPeer(i, n, 0, protector); err != nil {
 		return n, err
 	}
+
 	return n, p.change(func(s *State) error {
 		s.Nodes = append(s.Nodes, n)
 		return nil
@@ -91,11 +101,13 @@ func (s *State) checkPlace(n Node) error {
 				other.ID, n.Host, n.Raft, n.P2P, n.API)
 		}
 	}
+
 	if n.ClusterHost != "" {
 		if err := checkHosts(n.ClusterHost, ""); err != nil {
 			return err
 		}
 	}
+
 	return checkHosts(n.Host, n.Listen)
 }
 
@@ -105,6 +117,7 @@ func (p *Province) Joined(id string) error {
 	if err != nil {
 		return err
 	}
+
 	return p.change(func(s *State) error {
 		s.Nodes[i].Joining = false
 		return nil
@@ -118,10 +131,12 @@ func (p *Province) RemoveNode(id string, protector keyfile.Protector) (request t
 	if err != nil {
 		return request, err
 	}
+
 	n := p.Nodes[i]
 	if !n.Gone && len(p.URLs()) == 1 {
 		return request, fmt.Errorf("removing %s: it is the only node that is left", id)
 	}
+
 	n.Gone = true
 	n.NextPeer = ""
 	n.Joining = false
@@ -129,6 +144,7 @@ func (p *Province) RemoveNode(id string, protector keyfile.Protector) (request t
 	if err != nil {
 		return request, err
 	}
+
 	return r.Request, p.removeBundle(nodeName(i))
 }
 
@@ -143,19 +159,23 @@ func (p *Province) MoveNode(
 	if err != nil {
 		return n, request, err
 	}
+
 	if n = p.Nodes[i]; n.Gone {
 		return n, request, fmt.Errorf("moving %s: it was removed", id)
 	}
+
 	if to.Raft == 0 {
 		to.Raft = n.Raft
 		to.P2P = n.P2P
 		to.API = n.API
 		to.Console = n.Console
 	}
+
 	n.Addresses = to
 	if err := p.checkPlace(n); err != nil {
 		return n, request, err
 	}
+
 	r, err := p.savePeer(i, n, "", protector)
 	return n, r.Request, err
 }
@@ -166,6 +186,7 @@ func (p *Province) Node(id string) (Node, error) {
 	if err != nil {
 		return Node{}, err
 	}
+
 	return p.Nodes[i], nil
 }
 
@@ -175,5 +196,6 @@ func (s *State) nodeIndex(id string) (int, error) {
 			return i, nil
 		}
 	}
+
 	return 0, fmt.Errorf("the key directory has no node %.80q; its nodes are named like %s", id, s.Nodes[0].ID)
 }

@@ -15,12 +15,14 @@ func (l *TrustList) AddCode(p pattern.Pattern, now trust.Time) error {
 	if err := cmp.Or(l.checkGrantable(), p.Check("code")); err != nil {
 		return err
 	}
+
 	if err := l.CheckCode(p); err != nil {
 		return fmt.Errorf(
 			"%w; ask the coordinator for `hutong national set code`, then import the new list with `hutong province join`",
 			err,
 		)
 	}
+
 	draft := l.Draft.clone()
 	draft.Codes = append(withoutCode(draft.Codes, p.ID), p)
 	slices.SortFunc(draft.Codes, func(a, b pattern.Pattern) int { return cmp.Compare(a.ID, b.ID) })
@@ -33,6 +35,7 @@ func (l *TrustList) CheckCode(p pattern.Pattern) error {
 	if entry := l.enrollment.Entry(); entry != nil {
 		grants = entry.CodeStarts
 	}
+
 	return p.CheckGranted(grants)
 }
 
@@ -42,6 +45,7 @@ func (l *TrustList) RemoveCode(id string, now trust.Time) error {
 	if draft.Codes = withoutCode(draft.Codes, id); len(draft.Codes) == len(l.Draft.Codes) {
 		return fmt.Errorf("the draft has no code with id %.32q", id)
 	}
+
 	return l.saveDraft(draft, now)
 }
 
@@ -51,5 +55,6 @@ func withoutCode(all []pattern.Pattern, id string) (rest []pattern.Pattern) {
 			rest = append(rest, p)
 		}
 	}
+
 	return rest
 }

@@ -12,6 +12,7 @@ func (l *TrustList) Pinned() trust.Digest {
 	if entry == nil || entry.Compromised == nil || (l.Last() != nil && l.Last().Epoch > entry.Compromised.Head.Epoch) {
 		return trust.Digest{}
 	}
+
 	return entry.Compromised.TrustList
 }
 
@@ -31,9 +32,11 @@ func (l *TrustList) RestoreFrom(d *list.Document, now trust.Time) error {
 			return err
 		}
 	}
+
 	if err := l.saveDraft(draftOf(d), now); err != nil { // first, so that publishing still fails after an interruption
 		return err
 	}
+
 	return l.Restore(d)
 }
 
@@ -46,5 +49,6 @@ func (l *TrustList) checkRestored() error {
 			pinned.Short(),
 		)
 	}
+
 	return nil
 }

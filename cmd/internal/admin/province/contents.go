@@ -35,18 +35,22 @@ func (p *Province) sourcesOf(m machine) (map[string]string, error) {
 			sources[name] = m.file(name)
 		}
 	}
+
 	for _, k := range p.Keys {
 		if k.Mirror == m.owner() && p.needed(k) {
 			sources[filepath.Base(k.File)] = k.File
 		}
 	}
+
 	if m.https {
 		own(config.HTTPSCertificate, config.HTTPSKey)
 	}
+
 	for name := range p.pairsOf(m) {
 		stem := strings.TrimSuffix(name, ".pem")
 		own(name, stem+"-sign-key.pem", stem+"-encrypt-key.pem")
 	}
+
 	switch {
 	case m.mirror != nil && p.uses(APIConnection):
 		sources[config.UpstreamCA] = TLCPCAFile
@@ -59,10 +63,12 @@ func (p *Province) sourcesOf(m machine) (map[string]string, error) {
 			own(config.ClusterCertificate, config.ClusterKey)
 			sources[config.ClusterCA] = clusterCA
 		}
+
 		if err := p.findSources(sources, "", forAllNodes.MatchString); err != nil {
 			return nil, err
 		}
 	}
+
 	return sources, p.findSources(sources, m.file(""), func(name string) bool { return !byState.MatchString(name) })
 }
 
@@ -73,6 +79,7 @@ func (p *Province) findSources(sources map[string]string, folder string, wanted 
 			sources[e.Name()] = folder + e.Name()
 		}
 	}
+
 	return err
 }
 
@@ -103,23 +110,28 @@ func (p *Province) collect(m machine, draft *draftSettings, common map[string][]
 	if c.Files[config.File], err = p.configOf(m, draft); err != nil {
 		return nil, err
 	}
+
 	if c.sources, err = p.sourcesOf(m); err != nil {
 		return nil, err
 	}
+
 	for name, file := range c.sources {
 		if c.Files[name], err = keydir.Read(p.path(file)); err != nil {
 			return nil, keydir.Remedy(err, "")
 		}
 	}
+
 	for i, s := range draft.shared.Stores {
 		if name := s.File(i, ".token"); m.mirror == nil && c.Files[name] == nil {
 			return nil, fmt.Errorf("%s names a licence store; put its token into %s", SettingsFile, p.path(name))
 		}
 	}
+
 	source := fmt.Appendln(nil, c.National, p.SignedConfiguration, len(p.configKeys()))
 	for _, name := range slices.Sorted(maps.Keys(c.Files)) {
 		source = fmt.Appendln(source, name, sm3.Sum(c.Files[name]))
 	}
+
 	c.Source = sm3.Sum(source)
 	old, err := bundle.Open(p.BundleFile(m.name))
 	if err == nil &&
@@ -127,6 +139,7 @@ func (p *Province) collect(m machine, draft *draftSettings, common map[string][]
 		slices.ContainsFunc(p.keysOf(ConfigKey, ""), func(k Key) bool { return old.SignedBy(k.ID) }) {
 		c.old = old
 	}
+
 	return c, nil
 }
 
@@ -137,6 +150,7 @@ func (p *Province) configKeys() (files []string) {
 			files = append(files, p.path(k.File))
 		}
 	}
+
 	return files
 }
 
@@ -152,6 +166,7 @@ func (c *contents) changed(signed bool) bool {
 	if c.old == nil || signedfile.IsSigned(c.old.Files[config.File]) != signed {
 		return true
 	}
+
 	old := maps.Clone(c.old.Files)
 	delete(old, bundle.ManifestFile)
 	old[config.File] = signedfile.Body(old[config.File])
@@ -169,6 +184,7 @@ func (c *contents) signConfig(key *sm2sig.PrivateKey) (pin string, err error) {
 			s.Required = append(s.Required, name)
 		}
 	}
+
 	c.Files[config.File], err = signedfile.Sign(c.Files[config.File], s, key)
 	return signedfile.Pin{Key: key.Public().ID(), Serial: s.Serial, Subject: s.Subject}.String(), err
 }

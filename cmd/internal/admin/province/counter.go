@@ -20,6 +20,7 @@ func (l *TrustList) SetCounterFields(c list.CounterFields, now trust.Time) error
 			draft.Counter = append(draft.Counter, other)
 		}
 	}
+
 	switch {
 	case len(c.Fields) == 0 && len(draft.Counter) == len(l.Draft.Counter):
 		return fmt.Errorf("the draft has no counter fields for the type %.40q", c.Type)
@@ -28,9 +29,11 @@ func (l *TrustList) SetCounterFields(c list.CounterFields, now trust.Time) error
 	case review.IssuersOf(draft.Anchors, c.Type) == 0:
 		return fmt.Errorf("no anchor of the draft issues the type %.40q", c.Type)
 	}
+
 	if err := c.Check(); err != nil {
 		return err
 	}
+
 	draft.Counter = append(draft.Counter, c)
 	slices.SortFunc(draft.Counter, func(a, b list.CounterFields) int { return strings.Compare(a.Type, b.Type) })
 	return l.saveDraft(draft, now)

@@ -52,6 +52,7 @@ func Create(dir string, protector keyfile.Protector, o Options) (*Province, erro
 	if err != nil {
 		return nil, err
 	}
+
 	o.ListKeys = max(o.ListKeys, 1)
 	o.ListThreshold = max(o.ListThreshold, 1)
 	if o.ListThreshold > o.ListKeys || o.ListKeys > 9 {
@@ -60,21 +61,26 @@ func Create(dir string, protector keyfile.Protector, o Options) (*Province, erro
 			o.ListThreshold, o.ListKeys,
 		)
 	}
+
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("creating a directory: %w", err)
 	}
+
 	unlock, err := keydir.Lock(dir)
 	if err != nil {
 		return nil, err
 	}
 	defer unlock()
+
 	p := &Province{State: *s, Enrollment: &Enrollment{dir: dir}}
 	if err := p.claim(); err != nil {
 		return nil, err
 	}
+
 	if err := p.populate(protector, o); err != nil {
 		return nil, fmt.Errorf("creating %s: %w", dir, err)
 	}
+
 	return Load(dir)
 }
 
@@ -86,19 +92,23 @@ func (p *Province) claim() error {
 			p.dir,
 		)
 	}
+
 	interrupted := keydir.Exists(p.path(foundingFile))
 	for _, name := range created {
 		if _, err := os.Lstat(p.path(name)); err == nil && !interrupted {
 			return fmt.Errorf("%s is in the way; move it, or choose another --dir", p.path(name))
 		}
+
 		if err := os.RemoveAll(p.path(name)); err != nil {
 			return err
 		}
 	}
+
 	err := keydir.Write(p.path(foundingFile), nil)
 	for _, sub := range []string{"keys", "nodes", "received", "published", "certificates"} {
 		err = errors.Join(err, os.MkdirAll(p.path(sub), 0o700))
 	}
+
 	return err
 }
 
@@ -108,6 +118,7 @@ func (o Options) state() (*State, error) {
 		return nil, trust.Refuse(trust.UnknownProvince, "%.20q is not a province of GB/T 2260; codes look like 310000",
 			o.Code)
 	}
+
 	s := &State{
 		Version:             1,
 		Code:                o.Code,
@@ -125,20 +136,25 @@ func (o Options) state() (*State, error) {
 			return nil, fmt.Errorf("--allow %.60q: want an address range such as 10.31.0.0/16", r)
 		}
 	}
+
 	if err := checkConnections(o.TLCP); err != nil {
 		return nil, err
 	}
+
 	if s.Authority == "" {
 		s.Authority = string(o.Code)
 	} else if _, err := identifier.ParseUSCC(s.Authority); err != nil {
 		return nil, fmt.Errorf("creating a province: authority %.40q is not a 统一社会信用代码: %w", s.Authority, err)
 	}
+
 	if n := len(o.Nodes); n > 9 || n < 1 {
 		return nil, fmt.Errorf("creating a province: %d nodes, want 1 to 9 (3 or 5 survive a loss)", n)
 	}
+
 	for i, a := range o.Nodes {
 		s.Nodes = append(s.Nodes, Node{ID: fmt.Sprintf("%s-%d", o.Code, i+1), Addresses: a})
 	}
+
 	return s, nil
 }
 
@@ -153,6 +169,7 @@ func (p *Province) populate(protector keyfile.Protector, o Options) error {
 	for _, kind := range kinds {
 		p.Keys = append(p.Keys, p.nextKey(p.dir, kind, ""))
 	}
+
 	// Each key costs a key derivation, so they are made in parallel.
 	var g errgroup.Group
 	var ca *sm2sig.PrivateKey
@@ -164,24 +181,29 @@ func (p *Province) populate(protector keyfile.Protector, o Options) error {
 			return err
 		})
 	}
+
 	g.Go(func() (err error) {
 		ca, err = keydir.NewKey(p.path(caKey), keyclient.RoleCA, protector)
 		return err
 	})
+
 	g.Go(func() error { return p.newAuditor(protector) })
 	g.Go(issuer.createCAs)
 	if err := g.Wait(); err != nil {
 		return err
 	}
+
 	for i := range p.Nodes {
 		g.Go(func() (err error) {
 			p.Nodes[i].Peer, err = p.newPeer(i, p.Nodes[i], 0, protector)
 			return err
 		})
 	}
+
 	if err := cmp.Or(g.Wait(), issuer.certifyAll(p.nodeMachines(), false)); err != nil {
 		return err
 	}
+
 	err := errors.Join(
 		p.writeFirstRequest(o.ListThreshold, private[:o.ListKeys], private[o.ListKeys], ca),
 		p.writeAuditKeys(""),
@@ -193,6 +215,7 @@ func (p *Province) populate(protector keyfile.Protector, o Options) error {
 	if err != nil {
 		return err
 	}
+
 	return cmp.Or(os.Rename(p.path(foundingFile), p.path(stateFile)), atomicfile.SyncDir(p.dir))
 }
 
@@ -215,17 +238,21 @@ func (p *Province) writeFirstRequest(
 	if err := p.describeNodes(&r, p.dir); err != nil {
 		return err
 	}
+
 	for i, key := range lists {
 		if r.ListKeys[i], err = national.NewKey(key, national.RoleList, p.Code); err != nil {
 			return err
 		}
 	}
+
 	if r.HeadKeys[0], err = national.NewKey(head, national.RoleHead, p.Code); err != nil {
 		return err
 	}
+
 	raw, err := keydir.SignRequest(RequestType, r, slices.Concat(lists, []*sm2sig.PrivateKey{head, ca})...)
 	if err != nil {
 		return err
 	}
+
 	return keydir.Write(p.path(RequestFile), raw)
 }

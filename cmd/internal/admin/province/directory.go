@@ -31,8 +31,10 @@ func firstSettings(node string, allow []string) []byte {
 		for i, r := range allow {
 			quoted[i] = strconv.Quote(r)
 		}
+
 		ranges = "api:\n  allow: [" + strings.Join(quoted, ", ") + "]\n"
 	}
+
 	return []byte(`# The settings of all nodes. After a change: hutong province publish
 # 所有节点的设置。修改后运行：hutong province publish
 
@@ -65,6 +67,7 @@ func parseSettings(data []byte) (*draftSettings, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var shared, nodes []byte
 	into := &shared
 	other := &nodes
@@ -72,25 +75,31 @@ func parseSettings(data []byte) (*draftSettings, error) {
 		if topLevel.Match(line) && bytes.HasPrefix(line, []byte("nodes:")) != (into == &nodes) {
 			into, other = other, into
 		}
+
 		*into = append(*into, line...)
 		*other = append(*other, '\n')
 	}
+
 	d := &draftSettings{own: map[string][]byte{}}
 	if d.shared, err = config.ParseShared(shared); err != nil {
 		return nil, err
 	}
+
 	if d.shared.Audit.Readers != nil {
 		return nil, errors.New("audit.readers: remove it, and run `hutong province key rotate audit --readers FILE`")
 	}
+
 	var sections struct{ Nodes map[string]map[string]any }
 	if err := config.Decode(nodes, &sections); err != nil {
 		return nil, err
 	}
+
 	for name, section := range sections.Nodes {
 		if d.own[name], err = yaml.Marshal(section); err != nil {
 			return nil, err
 		}
 	}
+
 	return d, nil
 }
 
@@ -105,10 +114,12 @@ func (p *Province) SharedSettings() (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	all, err := p.machines()
 	if err != nil {
 		return "", err
 	}
+
 	d.shared.Audit.Readers = p.AuditReaders
 	d.shared.API.Allow = allowed(d.shared.API.Allow, all...)
 	text, err := d.shared.Render()
@@ -125,6 +136,7 @@ func (s *State) serverCA(dir string) (string, error) {
 	} else if s.PlainHTTP {
 		return "", nil
 	}
+
 	text, err := keydir.Read(filepath.Join(dir, file))
 	return string(text), err
 }
@@ -144,13 +156,16 @@ func (p *Province) writeFirstProfile(protector keyfile.Protector) error {
 		wrapped, err = protector.Encrypt(p.path(profile.File), []byte(token))
 		token = string(wrapped)
 	}
+
 	if err != nil {
 		return err
 	}
+
 	own, err := p.Profile(name, token)
 	if err != nil {
 		return err
 	}
+
 	return profile.Write(p.path(profile.File), own)
 }
 
@@ -161,17 +176,21 @@ func (p *Province) updateProfile(next *State) error {
 	if errors.Is(err, fs.ErrNotExist) || (err == nil && !slices.Equal(own.Nodes, p.URLs())) {
 		return nil
 	}
+
 	if err != nil {
 		return err
 	}
+
 	ca, err := next.serverCA(p.dir)
 	if err != nil || (own.CA == ca && slices.Equal(own.Nodes, next.URLs())) {
 		return err
 	}
+
 	own.CA = ca
 	own.Nodes = next.URLs()
 	if err := profile.Write(p.path(profile.File), own); err != nil {
 		return fmt.Errorf("writing %s: %w", profile.File, err)
 	}
+
 	return nil
 }

@@ -38,13 +38,16 @@ func (e *Enrollment) loadRequest(code trust.Province) error {
 	if err != nil {
 		return err
 	}
+
 	r, digest, err := ReadRequest(raw)
 	if err != nil {
 		return fmt.Errorf("reading %s: %w", RequestFile, err)
 	}
+
 	if r.Code != code {
 		return fmt.Errorf("%s belongs to %s, but %s to %s", RequestFile, r.Code, stateFile, code)
 	}
+
 	e.Request = *r
 	e.Digest = digest
 	return nil
@@ -56,9 +59,11 @@ func (e *Enrollment) loadNational() (err error) {
 	if !keydir.Exists(path) {
 		return nil
 	}
+
 	if e.National, err = keydir.Parse(path, e.readNational); err != nil {
 		return err
 	}
+
 	return e.loadCA()
 }
 
@@ -68,12 +73,14 @@ func (e *Enrollment) readNational(raw []byte) (*national.Document, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err := d.CheckPinned(d.Digest); err != nil { // checks only the list's own threshold
 		return nil, fmt.Errorf(
 			"%w; the coordinator has it fully signed with `hutong national sign`, and sends it again",
 			err,
 		)
 	}
+
 	if _, ok := d.Province(e.Request.Code); !ok {
 		return nil, trust.Refuse(
 			trust.UnknownProvince,
@@ -81,6 +88,7 @@ func (e *Enrollment) readNational(raw []byte) (*national.Document, error) {
 			d.Sequence, e.Request.Code,
 		)
 	}
+
 	return d, nil
 }
 
@@ -90,13 +98,16 @@ func (e *Enrollment) readNewer(raw []byte) (*national.Document, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err := e.checkKeys(d); err != nil {
 		return nil, err
 	}
+
 	if e.National != nil && d.Sequence < e.National.Sequence {
 		return nil, trust.Refuse(trust.Rollback, "national list %d is older than list %d in the key directory",
 			d.Sequence, e.National.Sequence)
 	}
+
 	return d, nil
 }
 
@@ -110,6 +121,7 @@ func (e *Enrollment) checkKeys(d *national.Document) error {
 		listKeys = slices.Concat(listKeys, held.ListKeys)
 		headKeys = slices.Concat(headKeys, held.HeadKeys)
 	}
+
 	if !SharesKey(entry.ListKeys, listKeys) || !SharesKey(entry.HeadKeys, headKeys) {
 		return trust.Refuse(
 			trust.UnknownKey,
@@ -117,6 +129,7 @@ func (e *Enrollment) checkKeys(d *national.Document) error {
 			d.Sequence, e.Request.Code, RequestFile,
 		)
 	}
+
 	return nil
 }
 
@@ -125,6 +138,7 @@ func (e *Enrollment) Entry() *national.Province {
 	if e.National == nil {
 		return nil
 	}
+
 	entry, _ := e.National.Province(e.Request.Code)
 	return entry
 }
@@ -139,6 +153,7 @@ func (e *Enrollment) checkTypes(types []string, force bool) error {
 	if force {
 		return nil
 	}
+
 	for _, t := range types {
 		if entry := e.Entry(); !entry.MayGrant(t) {
 			return trust.Refuse(
@@ -150,6 +165,7 @@ func (e *Enrollment) checkTypes(types []string, force bool) error {
 				t,
 			)
 		}
+
 		if len(t) == whole {
 			if _, err := identifier.ParseUSCC(t[:authority]); err != nil {
 				return trust.Refuse(
@@ -160,6 +176,7 @@ func (e *Enrollment) checkTypes(types []string, force bool) error {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -175,30 +192,37 @@ func (e *Enrollment) signRequest(r Request, protector keyfile.Protector) error {
 		if err != nil {
 			return err
 		}
+
 		for _, path := range paths {
 			key, err := keyfile.LoadSM2(path, protector)
 			if err != nil {
 				return err
 			}
+
 			held[key.Public().ID()] = key
 		}
 	}
+
 	var signers []*sm2sig.PrivateKey
 	for _, public := range r.keys() {
 		if held[public.ID()] == nil {
 			return fmt.Errorf("signing the request: the file of key %s is not in %s; %w",
 				public.ID().Short(), filepath.Join(e.dir, "keys"), errKeyOffline)
 		}
+
 		signers = append(signers, held[public.ID()])
 	}
+
 	raw, err := keydir.SignRequest(RequestType, r, signers...)
 	if err != nil {
 		return err
 	}
+
 	read, digest, err := ReadRequest(raw)
 	if err != nil {
 		return err
 	}
+
 	e.Request = *read
 	e.Digest = digest
 	return keydir.Write(filepath.Join(e.dir, RequestFile), raw)
@@ -210,11 +234,13 @@ func (e *Enrollment) saveNational(d *national.Document) error {
 	if err := e.loadCA(); err != nil {
 		return err
 	}
+
 	if e.ca != nil { // for the authorities' own software
 		if err := keydir.WriteCertificate(filepath.Join(e.dir, caCertificate), e.ca.Raw); err != nil {
 			return err
 		}
 	}
+
 	return keydir.Write(filepath.Join(e.dir, NationalFile), d.Raw)
 }
 
@@ -224,6 +250,7 @@ func (e *Enrollment) quorum() (signing.Quorum, error) {
 	if entry == nil {
 		return signing.Quorum{}, ErrNoNational
 	}
+
 	return signing.Quorum{
 		Keys:      entry.ListKeys,
 		Threshold: entry.ListThreshold,
@@ -247,6 +274,7 @@ func (e *Enrollment) issueCertificate(
 	if err != nil {
 		return nil, err
 	}
+
 	t := certs.Template{
 		CommonName:       r.Name,
 		Organization:     r.Name,
@@ -260,5 +288,6 @@ func (e *Enrollment) issueCertificate(
 			t.ExtendedKeyUsage = append(t.ExtendedKeyUsage, certs.DocumentSigning)
 		}
 	}
+
 	return certs.Issue(rand.Reader, t, r.CredentialKey, e.ca, key)
 }

@@ -22,6 +22,7 @@ func TestExtensionsAreKept(t *testing.T) {
 	if err := w.province.List.RestoreFrom(trusttest.Must(list.Read(raw)), now); err != nil {
 		t.Fatal(err)
 	}
+
 	next := trusttest.Must(trusttest.Must(province.Load(w.province.Dir())).List.Next(now+1, signing.DefaultDays))
 	if next.Number != 2 || !reflect.DeepEqual(next.Extensions, l.Extensions) {
 		t.Errorf("list %d has the extensions %v, want list 2 with %v", next.Number, next.Extensions, l.Extensions)

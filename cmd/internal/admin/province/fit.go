@@ -17,9 +17,11 @@ func (l *TrustList) checkFit(r *Imported, a *list.Anchored) {
 	if err := a.CheckRoles(); err != nil {
 		r.object(trust.Refuse(trust.Contradiction, "%v", err))
 	}
+
 	if a.Certificate.CA {
 		return
 	}
+
 	issues := a.HasRole(list.RoleIssuer) || a.HasRole(list.RoleCopyMaker)
 	warn := func(format string, args ...any) { r.Warnings = append(r.Warnings, phrase.New(format, args...)) }
 	switch owner := review.OwnerOf(a.Certificate); {
@@ -37,6 +39,7 @@ func (l *TrustList) checkFit(r *Imported, a *list.Anchored) {
 	case !strings.HasPrefix(a.Authority, "11"): // GB 32100: registered by the 机构编制 department, as a 机关
 		warn("%s is not the code of a state organ; check that this body may issue licences", a.Authority)
 	}
+
 	if issues && !a.MayIssueSomething() {
 		warn("it has no type, so it counts only as a further signer of others' credentials")
 	}

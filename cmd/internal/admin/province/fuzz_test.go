@@ -14,14 +14,17 @@ func FuzzReadRequest(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
+
 	dir := filepath.Join(f.TempDir(), "310000")
 	if _, err := province.Create(dir, protector, province.Options{Code: shanghai, Nodes: nodes}); err != nil {
 		f.Fatal(err)
 	}
+
 	raw, err := os.ReadFile(filepath.Join(dir, province.RequestFile))
 	if err != nil {
 		f.Fatal(err)
 	}
+
 	f.Add(raw)
 	f.Add([]byte(`{"payloadType":"` + province.RequestType + `","payload":"e30=","signatures":[]}`))
 	f.Fuzz(func(t *testing.T, data []byte) {

@@ -49,10 +49,12 @@ func TestCertificatesByGmSSLsRules(t *testing.T) {
 	for _, a := range list.Evaluate(w.sign(1, now), w.province.Entry(), w.province.National.Roots).Anchors {
 		files["anchor "+a.ID] = a.Path
 	}
+
 	_ = filepath.WalkDir(w.dir, func(path string, _ fs.DirEntry, _ error) error {
 		if filepath.Ext(path) == ".tar" { // it has copies of several files
 			return nil
 		}
+
 		text, _ := os.ReadFile(path) // a directory has none
 		for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 			if c, err := certs.Parse(block.Bytes); block.Type == "CERTIFICATE" && err == nil && c.SM2Key() != nil {
@@ -60,8 +62,10 @@ func TestCertificatesByGmSSLsRules(t *testing.T) {
 				files[name] = append(files[name], c)
 			}
 		}
+
 		return nil
 	})
+
 	for _, want := range []string{
 		"national/root.pem",
 		"long/root.pem",
@@ -74,6 +78,7 @@ func TestCertificatesByGmSSLsRules(t *testing.T) {
 			t.Errorf("found no certificate in %s", want)
 		}
 	}
+
 	for name, all := range files {
 		size := 0
 		for i, c := range all {
@@ -81,14 +86,17 @@ func TestCertificatesByGmSSLsRules(t *testing.T) {
 			if err := gmsslRules(c.Raw, i == 1 && !c.CA); err != nil {
 				t.Errorf("certificate %d of %s: %v", i+1, name, err)
 			}
+
 			if c.CA && !c.InForce(now+8*365*86400) {
 				t.Errorf("the CA in %s ends at %s, want at least eight more years", name, c.NotAfter)
 			}
 		}
+
 		if strings.Contains(name, "tlcp") && size > 2048 {
 			t.Errorf("%s has %d bytes of certificates; the handshake of GmSSL 3.1 holds 2048", name, size)
 		}
 	}
+
 	if _, err := new(tlcpcert.Authority).Issue(tlcpcert.Subject{Name: longName}, nil, nil, now.Std()); err == nil {
 		t.Error("Issue(a pair with a name of 84 bytes) = no error, want one")
 	}
@@ -128,12 +136,14 @@ func gmsslRules(der []byte, encrypts bool) error {
 	if _, err := asn1.Unmarshal(der, &c); err != nil {
 		return err
 	}
+
 	var broken []error
 	rule := func(holds bool, format string, args ...any) {
 		if !holds {
 			broken = append(broken, fmt.Errorf(format, args...))
 		}
 	}
+
 	tbs := c.TBS
 	rule(
 		tbs.Version == 2 && tbs.Algorithm.Algorithm.String() == "1.2.156.10197.1.501",
@@ -147,6 +157,7 @@ func gmsslRules(der []byte, encrypts bool) error {
 		rule(text != "" && utf8.ValidString(text) && len(text) <= limits[a.Type.String()], "attribute %s has %d bytes",
 			a.Type, len(text))
 	}
+
 	var constraints struct {
 		CA      bool `asn1:"optional"`
 		PathLen int  `asn1:"optional,default:-1"`
@@ -171,6 +182,7 @@ func gmsslRules(der []byte, encrypts bool) error {
 			rule(!e.Critical, "extension %s is critical", e.Id)
 		}
 	}
+
 	const (
 		signature    = 0
 		commitment   = 1
@@ -191,5 +203,6 @@ func gmsslRules(der []byte, encrypts bool) error {
 			"the key usage does not fit its place",
 		)
 	}
+
 	return errors.Join(broken...)
 }

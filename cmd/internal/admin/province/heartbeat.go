@@ -20,6 +20,7 @@ func setInterval(anchors []list.Anchor, a *list.Anchor, interval uint32) (change
 			changes = append(changes, review.AnchorChanges(&before, other)...)
 		}
 	}
+
 	return changes
 }
 
@@ -37,12 +38,15 @@ func (l *TrustList) SetDefaults(g *AnchorGrant, authority string, hasStatusKey b
 	if slices.Contains(rolesOrIssuer(g.Roles), list.RoleIssuer) {
 		coverage = list.CoverageLog
 	}
+
 	if g.OnlyBareFiles() {
 		seconds = 0
 	}
+
 	if g.Coverage = cmp.Or(g.Coverage, coverage); g.Coverage == list.CoverageLog && !hasStatusKey {
 		signer = list.SignerOperator
 	}
+
 	for _, a := range l.Draft.Anchors {
 		if a.Authority == authority && a.Status == list.Granted && a.StatusCoverage.Kind == list.CoverageLog {
 			seconds = a.StatusCoverage.Interval
@@ -51,6 +55,7 @@ func (l *TrustList) SetDefaults(g *AnchorGrant, authority string, hasStatusKey b
 			}
 		}
 	}
+
 	g.Signer = cmp.Or(g.Signer, signer)
 	if interval != nil {
 		g.Interval = *interval

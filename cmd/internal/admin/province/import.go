@@ -65,6 +65,7 @@ func (l *TrustList) PlanImport(anchors []ImportedAnchor, now trust.Time) (*Impor
 	if err := l.checkGrantable(); err != nil {
 		return nil, err
 	}
+
 	p := &Import{Results: make([]Imported, len(anchors)), list: l, draft: l.Draft.clone()}
 	byID := map[string]*Imported{}
 	for n, i := range anchors {
@@ -80,20 +81,24 @@ func (l *TrustList) PlanImport(anchors []ImportedAnchor, now trust.Time) (*Impor
 			p.place(r, i.Certificate)
 		}
 	}
+
 	evaluated, err := l.evaluate(p.draft, now)
 	if err != nil {
 		return nil, err
 	}
+
 	for _, refused := range slices.Concat(evaluated.Refused, evaluated.Revoked(l.enrollment.National, now)) {
 		if r := byID[refused.ID]; r != nil && r.Changes() {
 			r.object(trust.Refuse(refused.Code, "%s", refused.Detail))
 		}
 	}
+
 	for _, a := range evaluated.Anchors {
 		if r := byID[a.ID]; r != nil && r.Changes() {
 			l.checkFit(r, a)
 		}
 	}
+
 	return p, nil
 }
 
@@ -104,6 +109,7 @@ func (p *Import) Save(now trust.Time) error {
 			return r.Err
 		}
 	}
+
 	return p.list.saveDraft(p.draft, now)
 }
 
@@ -127,6 +133,7 @@ func (p *Import) place(r *Imported, c *certs.Certificate) {
 		)
 		return
 	}
+
 	gain := func(have *[]string, wanted []string) {
 		for _, x := range wanted {
 			if !slices.Contains(*have, x) {
@@ -135,12 +142,14 @@ func (p *Import) place(r *Imported, c *certs.Certificate) {
 			}
 		}
 	}
+
 	gain(&listed.CredentialTypes, want.CredentialTypes)
 	gain(&listed.Formats, want.Formats)
 	r.Anchor = *listed
 	if r.Changes() && !listed.CompromisedSince.IsZero() {
 		r.object(errCompromised(listed))
 	}
+
 	if !sameTerms(listed, &want) {
 		r.Warnings = append(
 			r.Warnings,
@@ -167,10 +176,12 @@ func (i *ImportedAnchor) statusKeys(province trust.Province) ([]list.StatusKey, 
 	if i.Request == nil {
 		return nil, nil
 	}
+
 	r, _, err := authority.ReadRequest(i.Request)
 	if err != nil {
 		return nil, err
 	}
+
 	i.ID = cmp.Or(i.ID, r.ID)
 	i.Name = cmp.Or(i.Name, r.Name)
 	i.Authority = cmp.Or(i.Authority, r.Authority)
@@ -185,16 +196,19 @@ func (i *ImportedAnchor) statusKeys(province trust.Province) ([]list.StatusKey, 
 		return nil, trust.Refuse(trust.UnknownAuthority, "the request is from authority %s, want %s",
 			r.Authority, i.Authority)
 	}
+
 	return []list.StatusKey{{Key: r.StatusKey}}, nil
 }
 
 // anchorOf returns the well-formed anchor that i describes.
 func (l *TrustList) anchorOf(i ImportedAnchor, now trust.Time) (a list.Anchor, err error) {
 	keys, err := i.statusKeys(l.enrollment.Request.Code)
+
 	// a CA's certificate rarely has a code, and the role grants its authority nothing
 	if slices.Contains(i.Roles, list.RoleCA) {
 		i.Authority = cmp.Or(i.Authority, l.enrollment.Request.Authority)
 	}
+
 	hasKey := keys != nil || l.Draft.hasStatusKey(i.Authority)
 	switch err := cmp.Or(err, l.enrollment.checkTypes(i.Types, i.Force)); {
 	case err != nil:
@@ -210,9 +224,11 @@ func (l *TrustList) anchorOf(i ImportedAnchor, now trust.Time) (a list.Anchor, e
 	case len(i.Formats) == 0 && i.needsTypes():
 		return a, errors.New("importing an anchor: name at least one format")
 	}
+
 	if i.Formats, err = formatNames(i.Formats); err != nil {
 		return a, err
 	}
+
 	a = list.Anchor{
 		ID:              i.ID,
 		Name:            i.Name,
@@ -232,6 +248,7 @@ func (l *TrustList) anchorOf(i ImportedAnchor, now trust.Time) (a list.Anchor, e
 	if i.Coverage == list.CoverageLog {
 		a.StatusCoverage.Since = cmp.Or(i.coveredSince, now) // the log may lack what happened to a credential before
 	}
+
 	limitCopyMaker(&a)
 	_, err = l.build(Draft{Anchors: []list.Anchor{a}}, now, signing.DefaultDays)
 	return a, err

@@ -40,26 +40,32 @@ func (p *Province) ChangeKeys(c KeyChange, protector keyfile.Protector) (*KeyCha
 	if err := p.describeNodes(&r, p.dir); err != nil {
 		return nil, err
 	}
+
 	if c.ListThreshold != 0 {
 		r.ListThreshold = c.ListThreshold
 	}
+
 	keys := &r.HeadKeys
 	if c.Role == national.RoleList {
 		keys = &r.ListKeys
 	}
+
 	*keys = slices.Clone(*keys)
 	if c.Drop != "" {
 		at, err := KeyAt(*keys, c.Drop, "request")
 		if err != nil {
 			return nil, err
 		}
+
 		done.ID = (*keys)[at].Key.ID()
 		*keys = slices.Delete(*keys, at, at+1)
 	}
+
 	count := len(r.ListKeys)
 	if c.Add && c.Role == national.RoleList {
 		count++
 	}
+
 	if (len(r.HeadKeys) == 0 && !c.Add) ||
 		r.ListThreshold < 1 ||
 		r.ListThreshold > count ||
@@ -73,25 +79,31 @@ func (p *Province) ChangeKeys(c KeyChange, protector keyfile.Protector) (*KeyCha
 			len(r.HeadKeys),
 		)
 	}
+
 	if err := p.checkListStaysValid(c, &r); err != nil {
 		return nil, err
 	}
+
 	if c.Add { // the State names the key before the request does
 		added, private, err := p.addKey(Kind(c.Role), "", protector)
 		if err != nil {
 			return nil, err
 		}
+
 		key, err := national.NewKey(private, c.Role, p.Code)
 		if err != nil {
 			return nil, err
 		}
+
 		*keys = append(*keys, key)
 		done.File = p.path(added.File)
 		done.ID = added.ID
 	}
+
 	if err := p.signRequest(r, protector); err != nil {
 		return nil, err
 	}
+
 	done.Digest = p.Digest
 	return done, nil
 }
@@ -102,6 +114,7 @@ func (p *Province) checkListStaysValid(c KeyChange, r *Request) error {
 	if p.List.Last() == nil || c.Stolen || (c.Role != national.RoleList && c.ListThreshold == 0) {
 		return nil
 	}
+
 	err := p.List.Last().CheckKeys(&national.Province{
 		Code:          p.Code,
 		ListKeys:      r.ListKeys,
@@ -114,6 +127,7 @@ func (p *Province) checkListStaysValid(c KeyChange, r *Request) error {
 			p.List.Last().Number, err,
 		)
 	}
+
 	return nil
 }
 
@@ -130,6 +144,7 @@ func KeyAt(keys []national.Key, prefix, of string) (int, error) {
 	for i, k := range keys {
 		ids[i] = k.Key.ID()
 	}
+
 	return keyWith(ids, prefix, of)
 }
 
@@ -137,24 +152,30 @@ func keyWith(ids []trust.KeyID, prefix, of string) (int, error) {
 	if len(prefix) < minKeyPrefix {
 		return 0, fmt.Errorf("selecting a key: %q, want at least %d digits of its id", prefix, minKeyPrefix)
 	}
+
 	found := -1
 	for i, id := range ids {
 		if !strings.HasPrefix(id.String(), strings.ToLower(prefix)) {
 			continue
 		}
+
 		if found >= 0 {
 			return 0, fmt.Errorf("selecting a key: two keys begin with %s", prefix)
 		}
+
 		found = i
 	}
+
 	if found < 0 {
 		short := make([]string, len(ids))
 		for i, id := range ids {
 			short[i] = id.Short()
 		}
+
 		return 0, trust.Refuse(trust.UnknownKey, "no key of the %s has an id that begins with %.70s; the ids are %s",
 			of, prefix, strings.Join(short, ", "))
 	}
+
 	return found, nil
 }
 
@@ -174,13 +195,16 @@ func (p *Province) DroppableKind(prefix string) (Kind, error) {
 			)
 		}
 	}
+
 	for _, k := range p.List.Draft.StatusKeys() {
 		ids = append(ids, k.Key.ID())
 		kinds = append(kinds, StatusKind)
 	}
+
 	at, err := keyWith(ids, prefix, "province")
 	if err != nil {
 		return "", err
 	}
+
 	return kinds[at], nil
 }

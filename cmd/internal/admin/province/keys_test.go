@@ -20,12 +20,14 @@ func TestImportWhileKeysChange(t *testing.T) {
 			if role == national.RoleList {
 				old = w.province.Request.ListKeys[0].Key.ID()
 			}
+
 			w.change(province.KeyChange{Role: role, Add: true})
 			w.change(province.KeyChange{Role: role, Drop: old.String()})
 			p, err := province.Load(w.province.Dir())
 			if err != nil {
 				t.Fatalf("Load after the key of the national list was dropped = %v, want no error", err)
 			}
+
 			w.province = p
 			if _, err := p.ImportNational(p.National.Raw); err != nil {
 				t.Errorf("Nodes with the list of before the change = %v, want no error", err)
@@ -45,16 +47,20 @@ func TestRotatePeerAfterKeysChanged(t *testing.T) {
 	if err := os.Chmod(key, 0o640); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := w.province.RotatePeer("310000-1", protector); err == nil {
 		t.Fatal("RotatePeer with a list key that others can read = nil, want an error")
 	}
+
 	if err := os.Chmod(key, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	r, err := w.province.RotatePeer("310000-1", protector)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	named := slices.ContainsFunc(w.province.Request.Peers, func(p national.Peer) bool {
 		return p.ID == r.Node.NextPeer
 	})
@@ -67,6 +73,7 @@ func TestRotatePeerAfterKeysChanged(t *testing.T) {
 	if err := os.Rename(key, filepath.Join(t.TempDir(), "list-2.pem")); err != nil {
 		t.Fatal(err)
 	}
+
 	if r, err = w.province.RotatePeer("310000-2", protector); err != nil || !r.Request.IsZero() {
 		t.Errorf("RotatePeer without a list key = request %s, %v, want none and no error", r.Request, err)
 	}

@@ -83,6 +83,7 @@ func (s *State) newest(kind Kind, mirror string) (k Key) {
 	if all := s.keysOf(kind, mirror); len(all) > 0 {
 		k = all[len(all)-1]
 	}
+
 	return k
 }
 
@@ -93,14 +94,17 @@ func (s *State) nextKey(dir string, kind Kind, mirror string) Key {
 	if mirror != "" {
 		format = ownFile(mirror, filepath.Base(format))
 	}
+
 	// its file may be offline
 	for slices.ContainsFunc(s.Keys, func(k Key) bool { return k.File == fmt.Sprintf(format, number) }) {
 		number++
 	}
+
 	k := Key{Kind: kind, Mirror: mirror, File: keydir.UnusedName(dir, format, number)}
 	if kind == ConfigKey && number == 1 {
 		k.File = "keys/config.pem"
 	}
+
 	return k
 }
 
@@ -112,13 +116,16 @@ func (k *Key) generate(dir string, protector keyfile.Protector) (*sm2sig.Private
 		if err == nil {
 			k.ID = trust.KeyID(key.Digest())
 		}
+
 		return nil, err
 	}
+
 	key, err := keydir.NewKey(path, heldAs[k.Kind], protector)
 	if err == nil {
 		k.Public = key.Public()
 		k.ID = key.Public().ID()
 	}
+
 	return key, err
 }
 
@@ -131,15 +138,18 @@ func (p *Province) addKey(
 	if err := p.checkProtector(protector); err != nil {
 		return k, nil, err
 	}
+
 	if protector, err = p.protectorOf(mirror, protector); err != nil {
 		return k, nil, err
 	}
+
 	k = p.nextKey(p.dir, kind, mirror)
 	err = p.change(func(s *State) (err error) {
 		private, err = k.generate(p.dir, protector)
 		s.Keys = append(s.Keys, k)
 		return err
 	})
+
 	return k, private, err
 }
 
@@ -149,10 +159,12 @@ func (p *Province) checkProtector(protector keyfile.Protector) (err error) {
 		if k.Public == nil || k.Mirror != "" {
 			continue
 		}
+
 		if _, err = keyfile.LoadSM2(p.path(k.File), protector); !errors.Is(err, fs.ErrNotExist) {
 			break
 		}
 	}
+
 	return err
 }
 
@@ -168,9 +180,11 @@ func (p *Province) Rotate(kind Kind, mirror string, protector keyfile.Protector,
 		return k, trust.Refuse(trust.TooLarge, "the trust list already has the maximum of %d earlier subject keys",
 			list.MaxEarlierSubjectKeys)
 	}
+
 	if k, _, err = p.addKey(kind, mirror, protector); err != nil {
 		return k, err
 	}
+
 	switch kind {
 	case OperatorKey:
 		draft.OperatorStatusKeys = append(draft.OperatorStatusKeys, list.StatusKey{Key: k.Public})
@@ -185,6 +199,7 @@ func (p *Province) Rotate(kind Kind, mirror string, protector keyfile.Protector,
 	case AuditKey:
 		err = p.writeAuditKeys(mirror)
 	}
+
 	return k, err
 }
 
@@ -201,6 +216,7 @@ func (p *Province) needed(k Key) bool {
 		listed := p.List.Draft.OperatorStatusKeys
 		return listed[len(listed)-1].Key.ID() == k.ID
 	}
+
 	return k.ID == p.newest(k.Kind, k.Mirror).ID || (k.Kind != AuditKey && keydir.Exists(p.path(k.File)))
 }
 
@@ -231,6 +247,7 @@ func (p *Province) KeyState(k Key) string {
 	case p.needed(k):
 		return "earlier"
 	}
+
 	return "retired"
 }
 
@@ -246,6 +263,7 @@ func readerTexts(readers ...*sm2sig.PublicKey) (texts []string) {
 	for _, key := range readers {
 		texts = append(texts, base64.StdEncoding.EncodeToString(key.Bytes()))
 	}
+
 	return texts
 }
 
@@ -254,6 +272,7 @@ func (p *Province) newAuditor(protector keyfile.Protector) error {
 	if err == nil {
 		p.AuditReaders = readerTexts(key.Public())
 	}
+
 	return err
 }
 
@@ -262,6 +281,7 @@ func (p *Province) AuditKeysOf(mirror string) string {
 	if mirror == "" {
 		return p.path(AuditKeysFile)
 	}
+
 	return p.path(ownFile(mirror, AuditKeysFile))
 }
 
@@ -270,6 +290,7 @@ func (p *Province) writeAuditKeys(mirror string) error {
 	for _, k := range p.keysOf(AuditKey, mirror) {
 		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: k.Public.Bytes()})...)
 	}
+
 	return keydir.Write(p.AuditKeysOf(mirror), text)
 }
 

@@ -34,9 +34,11 @@ func loadTrustList(dir string, e *Enrollment, peers func() []national.Peer) (l *
 	if err := keydir.ReadJSON(filepath.Join(dir, draftFile), &l.Draft); err != nil {
 		return nil, err
 	}
+
 	if err := l.loadSent(); err != nil {
 		return nil, err
 	}
+
 	l.Lifecycle, err = signing.Load(dir, signing.Rules[list.Document]{
 		Name:    "trust list",
 		Command: "hutong province",
@@ -48,6 +50,7 @@ func loadTrustList(dir string, e *Enrollment, peers func() []national.Peer) (l *
 			return signing.Header{Epoch: d.Epoch, Number: d.Number, Digest: d.Digest, Raw: d.Raw}
 		},
 	})
+
 	return l, err
 }
 
@@ -85,6 +88,7 @@ func (d Draft) clone() Draft {
 		d.Anchors[i].History = slices.Clone(d.Anchors[i].History)
 		d.Anchors[i].StatusKeys = slices.Clone(d.Anchors[i].StatusKeys)
 	}
+
 	return d
 }
 
@@ -94,6 +98,7 @@ func (d *Draft) find(id string) *list.Anchor {
 			return &d.Anchors[i]
 		}
 	}
+
 	return nil
 }
 
@@ -101,6 +106,7 @@ func (d *Draft) insert(a list.Anchor) {
 	at, _ := slices.BinarySearchFunc(d.Anchors, a.ID, func(x list.Anchor, id string) int {
 		return cmp.Compare(x.ID, id)
 	})
+
 	d.Anchors = slices.Insert(d.Anchors, at, a)
 }
 
@@ -109,6 +115,7 @@ func (d *Draft) ids() []string {
 	for i := range d.Anchors {
 		ids[i] = d.Anchors[i].ID
 	}
+
 	return ids
 }
 
@@ -126,6 +133,7 @@ func (l *TrustList) SetComplete(types []string, complete bool, now trust.Time) e
 	stated := slices.DeleteFunc(slices.Clone(draft.CompleteTypes), func(t string) bool {
 		return slices.Contains(types, t)
 	})
+
 	for _, t := range types {
 		switch {
 		case !complete && !slices.Contains(draft.CompleteTypes, t):
@@ -136,11 +144,13 @@ func (l *TrustList) SetComplete(types []string, complete bool, now trust.Time) e
 			stated = append(stated, t)
 		}
 	}
+
 	slices.Sort(stated)
 	draft.CompleteTypes = slices.Compact(stated)
 	if len(stated) == 0 {
 		draft.CompleteTypes = nil
 	}
+
 	return l.saveDraft(draft, now)
 }
 
@@ -149,9 +159,11 @@ func (l *TrustList) saveDraft(d Draft, now trust.Time) error {
 	if _, err := l.build(d, now, signing.DefaultDays); err != nil {
 		return err
 	}
+
 	if err := keydir.WriteJSON(filepath.Join(l.dir, draftFile), d); err != nil {
 		return err
 	}
+
 	l.Draft = d
 	return nil
 }
@@ -198,6 +210,7 @@ func (l *TrustList) content(d Draft) *list.List {
 	if entry := l.enrollment.Entry(); entry != nil {
 		next.Epoch = entry.Epoch
 	}
+
 	return next
 }
 
@@ -209,6 +222,7 @@ func (l *TrustList) build(d Draft, now trust.Time, days int) (*list.Document, er
 	if last := l.Last(); last != nil {
 		before = append([]sentList{sentOf(last)}, before...)
 	}
+
 	for _, b := range before {
 		next.Issued = max(next.Issued, b.Issued)
 		if b.Epoch == next.Epoch && b.Number >= next.Number {
@@ -216,6 +230,7 @@ func (l *TrustList) build(d Draft, now trust.Time, days int) (*list.Document, er
 			next.Previous = b.Digest
 		}
 	}
+
 	next.NextUpdate = next.Issued.Add(time.Duration(days) * 24 * time.Hour)
 	return unsigned(next)
 }
@@ -225,6 +240,7 @@ func unsigned(l *list.List) (*list.Document, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return list.Read(raw)
 }
 
@@ -233,6 +249,7 @@ func (l *TrustList) IsDraft(d *list.Document) bool {
 	if d == nil {
 		return false
 	}
+
 	same := l.content(l.Draft)
 	same.Number = d.Number
 	same.Previous = d.Previous
@@ -247,6 +264,7 @@ func (l *TrustList) checkGrantable() error {
 	if l.enrollment.National == nil {
 		return ErrNoNational
 	}
+
 	return nil
 }
 
@@ -255,18 +273,23 @@ func (l *TrustList) next(now trust.Time, days int) (*list.Document, error) {
 	if l.enrollment.National == nil {
 		return nil, ErrNoNational
 	}
+
 	if err := l.checkRestored(); err != nil {
 		return nil, err
 	}
+
 	d, err := l.build(l.Draft, now, days)
 	if err != nil {
 		return nil, err
 	}
+
 	if err := admission.CheckDialable("peers", d.Peers); err != nil || l.Last() == nil {
 		return d, err
 	}
+
 	if err := d.CheckFollows(l.Last()); err != nil {
 		return nil, err
 	}
+
 	return d, d.CheckKeeps(l.Last())
 }

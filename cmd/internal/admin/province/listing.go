@@ -49,24 +49,29 @@ func (l *TrustList) Anchors(now trust.Time) ([]ListedAnchor, error) {
 	if l.enrollment.National == nil {
 		return nil, ErrNoNational
 	}
+
 	evaluated, err := l.evaluate(l.Draft, now)
 	if err != nil {
 		return nil, err
 	}
+
 	d := evaluated.Document
 	problems := map[string]string{}
 	expiring := map[string]bool{}
 	for _, r := range slices.Concat(evaluated.Refused, evaluated.Revoked(l.enrollment.National, now)) {
 		problems[r.ID] = trust.Refuse(r.Code, "%s", r.Detail).Error()
 	}
+
 	for _, a := range evaluated.Anchors {
 		if err := a.CheckRoles(); err != nil {
 			problems[a.ID] = err.Error()
 		}
 	}
+
 	for _, a := range evaluated.Indexed().Expiring(now.Add(list.ExpiryWarning)) {
 		expiring[a.ID] = true
 	}
+
 	complete, _ := l.ToPublish() // nil if no list is complete
 	published := encodedAnchors(l.Last())
 	signed := encodedAnchors(complete)
@@ -105,8 +110,10 @@ func (l *TrustList) Anchors(now trust.Time) ([]ListedAnchor, error) {
 		case published[a.ID] == "":
 			x.Stage = StageNew
 		}
+
 		all = append(all, x)
 	}
+
 	return all, nil
 }
 
@@ -119,5 +126,6 @@ func encodedAnchors(d *list.Document) map[string]string {
 			encoded[a.ID] = string(text)
 		}
 	}
+
 	return encoded
 }

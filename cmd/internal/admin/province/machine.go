@@ -37,6 +37,7 @@ func (m machine) owner() string {
 	if m.mirror == nil {
 		return ""
 	}
+
 	return m.name
 }
 
@@ -51,6 +52,7 @@ func (s *State) nodeMachines() (all []machine) {
 			https:     !s.uses(APIConnection) && !s.PlainHTTP,
 		})
 	}
+
 	return all
 }
 
@@ -66,6 +68,7 @@ func (s *State) mirrorMachine(who access.Principal) machine {
 	if ip, _ := netip.ParseAddr(m.Host); !ip.IsLoopback() && m.Host != "localhost" {
 		m.Listen = "0.0.0.0" // the address may be that of a gateway
 	}
+
 	return m
 }
 
@@ -75,6 +78,7 @@ func (s *State) hostsOf(m machine) []string {
 	if m.mirror == nil {
 		hosts = append(hosts, s.Hosts...)
 	}
+
 	return slices.DeleteFunc(union(hosts, nil), func(host string) bool {
 		return host == "" || host == "0.0.0.0" || host == "::"
 	})
@@ -86,6 +90,7 @@ func (p *Province) configOf(m machine, draft *draftSettings) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	where := p.Placement
 	c := &config.Config{
 		Province:    string(p.Code),
@@ -100,15 +105,18 @@ func (p *Province) configOf(m machine, draft *draftSettings) ([]byte, error) {
 	if m.tlcp {
 		c.API.TLCP = new(tlcpcert.Paths)
 		c.API.Monitor = m.listenOn(m.API + monitorOffset)
+
 		// else the nodes may share a machine and their ports
 		if at, _ := netip.ParseAddrPort(c.API.Monitor); !at.Addr().IsLoopback() {
 			c.API.Monitor = fmt.Sprint("127.0.0.1:", m.API+monitorOffset)
 		}
+
 		c.API.Console = &config.Console{
 			Listen: m.listenOn(cmp.Or(m.Console, m.API+consoleOffset)),
 			TLCP:   new(tlcpcert.Paths),
 		}
 	}
+
 	sections := []string{m.name}
 	if m.mirror != nil {
 		c.Mirror = &config.Mirror{Home: p.URLs()}
@@ -121,12 +129,15 @@ func (p *Province) configOf(m machine, draft *draftSettings) ([]byte, error) {
 		p.configureNode(c, m)
 		sections = []string{allNodes, m.name, m.id}
 	}
+
 	if where.Container {
 		bundle.InContainer(c, m.ClusterHost != "")
 	}
+
 	if where.Kubernetes != "" && m.mirror == nil { // a pod's node.yaml is not in config.InstallDir itself
 		c.DataDir = cmp.Or(c.DataDir, config.InstallDataDir)
 	}
+
 	for _, section := range sections {
 		if text := draft.own[section]; text != nil {
 			if err := c.Override(text); err != nil {
@@ -134,14 +145,17 @@ func (p *Province) configOf(m machine, draft *draftSettings) ([]byte, error) {
 			}
 		}
 	}
+
 	text, err := c.Render()
 	if err == nil {
 		_, err = config.Parse(text)
 	}
+
 	if err != nil {
 		return nil, fmt.Errorf("the configuration of %s is unusable; correct it in %s, section nodes.%[1]s: %[3]w",
 			m.id, p.path(SettingsFile), err)
 	}
+
 	return text, nil
 }
 
@@ -153,13 +167,16 @@ func (s *State) configureNode(c *config.Config, m machine) {
 			Joined:  i >= s.Founding,
 		})
 	}
+
 	c.Federation.Listen = m.listenOn(m.P2P)
 	if m.Listen != "" && m.ClusterHost == "" {
 		c.Cluster.Listen = m.listenOn(m.Raft)
 	}
+
 	if s.uses(ClusterConnection) {
 		c.Cluster.TLCP = new(tlcpcert.Paths)
 	}
+
 	if s.uses(FederationConnection) {
 		c.Federation.TLCP = new(tlcpcert.Paths)
 	}
@@ -171,6 +188,7 @@ func allowed(ranges []string, machines ...machine) []string {
 	for _, m := range machines {
 		members = append(members, config.Member{Address: net.JoinHostPort(m.Host, "1")})
 	}
+
 	all := config.DefaultAllow(members)
 	return append(all, slices.DeleteFunc(slices.Clone(ranges), func(r string) bool {
 		return slices.Contains(all, r)

@@ -29,6 +29,7 @@ func (p *Province) Mirror(name string) (who access.Principal, err error) {
 	if i := slices.IndexFunc(all, func(m access.Principal) bool { return m.Name == name }); i >= 0 {
 		who = all[i]
 	}
+
 	return who, err
 }
 
@@ -41,6 +42,7 @@ func (p *Province) machines() ([]machine, error) {
 			all = append(all, p.mirrorMachine(who))
 		}
 	}
+
 	return all, err
 }
 
@@ -57,6 +59,7 @@ func (p *Province) PutMirror(who access.Principal, protector keyfile.Protector) 
 	if err := p.checkMirror(who); err != nil {
 		return who, err
 	}
+
 	switch old, err := p.Mirror(who.Name); {
 	case err != nil:
 		return who, err
@@ -67,9 +70,11 @@ func (p *Province) PutMirror(who access.Principal, protector keyfile.Protector) 
 			m.SubjectKeys = who.SubjectKeys
 		})
 	}
+
 	if err := p.checkProtector(protector); err != nil {
 		return who, err
 	}
+
 	// The entry in the draft is written last. Until then a repetition starts afresh.
 	return who, access.AddAll(p.TokensFile(), []access.Principal{who}, func(_ access.Principal, token string) error {
 		return p.createMirror(who.Name, token, protector)
@@ -81,13 +86,16 @@ func (p *Province) checkMirror(who access.Principal) error {
 	if reserved.MatchString(who.Name) {
 		return fmt.Errorf("the name %s stands for nodes; give the mirror another, such as that of its city", who.Name)
 	}
+
 	if p.National == nil {
 		return ErrNoNational
 	}
+
 	draft, err := p.draftSettings()
 	if err = cmp.Or(who.CheckMirror(), err); err != nil {
 		return err
 	}
+
 	_, err = p.configOf(p.mirrorMachine(who), draft)
 	return err
 }
@@ -97,31 +105,38 @@ func (p *Province) createMirror(name, token string, protector keyfile.Protector)
 	if err := os.MkdirAll(p.path(ownFile(name, "")), 0o700); err != nil {
 		return err
 	}
+
 	if err := p.removeMirrorFiles(name); err != nil {
 		return err
 	}
+
 	own, err := p.newMirrorProtector(name, protector)
 	if err != nil {
 		return err
 	}
+
 	file := p.path(ownFile(name, config.MirrorToken))
 	encrypted, err := own.Encrypt(file, []byte(token+"\n"))
 	if err != nil {
 		return err
 	}
+
 	err = p.change(func(s *State) error {
 		for _, kind := range mirrorKinds {
 			k := s.nextKey(p.dir, kind, name)
 			if _, err := k.generate(p.dir, own); err != nil {
 				return err
 			}
+
 			s.Keys = append(s.Keys, k)
 		}
+
 		return nil
 	})
 	if err != nil {
 		return err
 	}
+
 	return cmp.Or(p.writeAuditKeys(name), keydir.Write(file, encrypted))
 }
 
@@ -135,6 +150,7 @@ func (p *Province) newMirrorProtector(name string, protector keyfile.Protector) 
 	if err != nil {
 		return own, err
 	}
+
 	return own, keydir.Write(file, encrypted)
 }
 
@@ -144,6 +160,7 @@ func (p *Province) protectorOf(mirror string, protector keyfile.Protector) (keyf
 	if mirror == "" {
 		return protector, nil
 	}
+
 	passphrase, err := keyfile.LoadSecret(p.path(ownFile(mirror, keydir.OwnPassphrase)), protector)
 	return keyfile.Protector{Passphrase: passphrase, Rounds: bundle.Rounds}, err
 }
@@ -154,9 +171,11 @@ func (p *Province) RemoveMirror(name string) error {
 	if err == nil && who.Name != "" {
 		err = access.RemoveMirror(p.TokensFile(), name)
 	}
+
 	if err != nil || !p.HadMirror(name) {
 		return err
 	}
+
 	return cmp.Or(p.removeMirrorFiles(name), p.removeBundle(name))
 }
 
@@ -172,5 +191,6 @@ func (p *Province) removeMirrorFiles(name string) error {
 			err = cmp.Or(err, keydir.Remove(p.path(ownFile(name, e.Name()))))
 		}
 	}
+
 	return err
 }

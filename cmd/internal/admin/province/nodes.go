@@ -50,24 +50,30 @@ func Layout(hosts []string, base, n int) ([]Addresses, error) {
 		return nil, fmt.Errorf("laying out nodes: %d hosts for %d nodes, want one for all or one for each",
 			len(hosts), n)
 	}
+
 	if base < 1 || base+1000+n > 65535 {
 		return nil, fmt.Errorf("laying out nodes: base port %d, want 1 to %d", base, 65535-1000-n)
 	}
+
 	nodes := make([]Addresses, 0, n)
 	for i := 1; i <= n; i++ {
 		host := hosts[0]
 		if len(hosts) > 1 {
 			host = hosts[i-1]
 		}
+
 		if err := checkHosts(host, ""); err != nil {
 			return nil, err
 		}
+
 		port := base
 		if numbered || slices.Contains(hosts[:i-1], host) || slices.Contains(hosts[i:], host) {
 			port += i
 		}
+
 		nodes = append(nodes, Addresses{Host: host, Raft: port, P2P: port + 100, API: port + 1000})
 	}
+
 	return nodes, nil
 }
 
@@ -77,6 +83,7 @@ func ListenOn(nodes []Addresses, own []string) error {
 		return fmt.Errorf("laying out nodes: %d addresses to listen on for %d nodes, want one for all or one for each",
 			len(own), len(nodes))
 	}
+
 	for i := range nodes {
 		switch len(own) {
 		case 0:
@@ -85,10 +92,12 @@ func ListenOn(nodes []Addresses, own []string) error {
 		default:
 			nodes[i].Listen = own[i]
 		}
+
 		if err := checkHosts(nodes[i].Host, nodes[i].Listen); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -97,10 +106,12 @@ func checkHosts(host, listen string) error {
 	if why := config.CheckHost(host); why != "" {
 		return fmt.Errorf("laying out nodes: host %.100q: %s", host, why)
 	}
+
 	if _, err := netip.ParseAddr(listen); listen != "" && err != nil {
 		return fmt.Errorf("laying out nodes: listen address %.100q: want an IP address of the machine, without a port",
 			listen)
 	}
+
 	return nil
 }
 
@@ -113,6 +124,7 @@ func (a Addresses) Multiaddr() string {
 			kind = "ip4"
 		}
 	}
+
 	return fmt.Sprintf("/%s/%s/tcp/%d", kind, a.Host, a.P2P)
 }
 
@@ -126,6 +138,7 @@ func (s *State) URL(n Node) string {
 	if s.PlainHTTP && !s.uses(APIConnection) {
 		return "http://" + n.hostPort(n.API)
 	}
+
 	return "https://" + n.hostPort(n.API)
 }
 
@@ -134,6 +147,7 @@ func (s *State) URLs() (all []string) {
 	for _, n := range s.current() {
 		all = append(all, s.URL(n))
 	}
+
 	return all
 }
 
@@ -172,5 +186,6 @@ func (s *State) peers() []national.Peer {
 			peers = append(peers, national.Peer{ID: n.NextPeer, Addrs: []string{n.Multiaddr()}})
 		}
 	}
+
 	return peers
 }

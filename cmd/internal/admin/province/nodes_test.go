@@ -45,14 +45,17 @@ func TestRepin(t *testing.T) {
 		w.admit(types)
 		return w.signed()
 	}
+
 	trusttest.Must(w.province.ImportNational(w.signed()))
 	if d := trusttest.Must(w.province.ImportNational(instead("a*"))); w.installed("node-1").Pin() != d.Digest {
 		t.Error("the first bundles pin the dropped list")
 	}
+
 	list := instead("b*")
 	if _, err := w.province.ImportNational(list); codeOf(err) != trust.NotPinned {
 		t.Errorf("ImportNational(a list in place of the pinned one) = %v, want %s", err, trust.NotPinned)
 	}
+
 	d := trusttest.Must(w.province.Repin(list))
 	trusttest.Must(0, w.coordinator.Published())
 	w.admit("c*")
@@ -74,15 +77,18 @@ func TestAddedNodeIsFoundAgain(t *testing.T) {
 		if _, found, err := w.province.Added(host, 0); found || err != nil {
 			t.Errorf("Added(%s) at first = %v, %v, want no node", host, found, err)
 		}
+
 		added := w.addNode(host)
 		if n, found, _ := w.province.Added(host, 0); !found || n.ID != added.ID {
 			t.Errorf("Added(%s) before it joined = %s, %v, want %s", host, n.ID, found, added.ID)
 		}
+
 		trusttest.Must(0, w.province.Joined(added.ID))
 		if _, found, _ := w.province.Added(host, 0); found != again {
 			t.Errorf("Added(%s) after it joined = %v, want %v", host, found, again)
 		}
 	}
+
 	if _, _, err := w.province.Added("310000-1", 0); err == nil {
 		t.Error("Added(a founding node) = nil, want an error")
 	}
@@ -98,10 +104,12 @@ func TestRemoveNode(t *testing.T) {
 		t.Errorf("RemoveNode() with a wrong passphrase = %v, the node gone: %v; want an error and no change",
 			err, p.State.Nodes[1].Gone)
 	}
+
 	request, err := p.RemoveNode(gone.ID, protector)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	names := func(peers []national.Peer) bool {
 		return slices.ContainsFunc(peers, func(n national.Peer) bool { return n.ID == gone.Peer })
 	}
@@ -109,20 +117,25 @@ func TestRemoveNode(t *testing.T) {
 		t.Errorf("the new request %s names %v, want %s and the two that are left",
 			request.Short(), p.Request.Peers, p.Digest.Short())
 	}
+
 	if l := w.sign(1, now); names(l.Peers) || len(l.Peers) != 2 {
 		t.Errorf("the next trust list names %v, want the two that are left", l.Peers)
 	}
+
 	if _, err := p.RotatePeer(gone.ID, protector); err == nil {
 		t.Error("RotatePeer() of the node that is gone = nil, want an error")
 	}
+
 	written := w.install()
 	if !slices.Equal(written, []string{configs[0], configs[2]}) || keydir.Exists(p.BundleFile("node-2")) {
 		t.Errorf("Pack() wrote %q, want no bundle for the node that is gone", written)
 	}
+
 	cfg, err := config.Load(configs[2])
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if slices.ContainsFunc(cfg.Cluster.Members, func(m config.Member) bool { return m.ID == gone.ID }) {
 		t.Errorf("members of %s = %v, want none that is gone", cfg.Node, cfg.Cluster.Members)
 	}
@@ -131,9 +144,11 @@ func TestRemoveNode(t *testing.T) {
 	if _, err := p.AddNode(gone.Addresses, protector); err != nil {
 		t.Errorf("AddNode() at the addresses of the node that is gone = %v, want nil", err)
 	}
+
 	if added := p.State.Nodes[3]; added.ID == gone.ID {
 		t.Errorf("the node that was added has the id %s of the one that is gone", added.ID)
 	}
+
 	for i, test := range []struct{ id, want string }{
 		{p.State.Nodes[0].ID, ""},
 		{p.State.Nodes[2].ID, ""},
@@ -161,15 +176,18 @@ func TestAllConfigurationsNameTheSameMembers(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			var got []string
 			for _, m := range cfg.Cluster.Members {
 				got = append(got, m.ID+" "+m.Address)
 			}
+
 			if !slices.Equal(got, want) {
 				t.Errorf("%s: %s names %q, want %q", when, filepath.Base(file), got, want)
 			}
 		}
 	}
+
 	one := "310000-1 127.0.0.1:7101"
 	two := "310000-2 127.0.0.1:7102"
 	three := "310000-3 127.0.0.1:7103"
@@ -181,17 +199,20 @@ func TestAllConfigurationsNameTheSameMembers(t *testing.T) {
 	if _, err := p.RemoveNode("310000-2", protector); err != nil {
 		t.Fatal(err)
 	}
+
 	files = slices.Delete(files, 1, 2)
 	same("after one was removed", one, three, four)
 	_, _, err := p.MoveNode("310000-1", province.Addresses{Host: "10.9.0.1", Listen: "192.168.0.1"}, protector)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	same("after one moved", "310000-1 10.9.0.1:7101", three, four)
 	cfg, err := config.Load(files[0])
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if cfg.Cluster.Listen != "192.168.0.1:7101" ||
 		cfg.Federation.Listen != "192.168.0.1:7201" ||
 		cfg.API.Listen != "192.168.0.1:8101" ||
@@ -199,18 +220,22 @@ func TestAllConfigurationsNameTheSameMembers(t *testing.T) {
 		t.Errorf("the node that moved listens on %s, %s and %s, want 192.168.0.1 and its ports",
 			cfg.Cluster.Listen, cfg.Federation.Listen, cfg.API.Listen)
 	}
+
 	own := trusttest.Must(profile.Read(filepath.Join(p.Dir(), profile.File)))
 	if !slices.Equal(own.Nodes, p.URLs()) || own.Nodes[0] != "https://10.9.0.1:8101" {
 		t.Errorf("the operator's profile names %q, want %q", own.Nodes, p.URLs())
 	}
+
 	err = trusttest.Must(keydir.Parse(cfg.API.TLS.Certificate, clustertls.Parse))[0].VerifyHostname("10.9.0.1")
 	if err != nil {
 		t.Errorf("the HTTPS certificate of the node that moved: %v", err)
 	}
+
 	for _, host := range []string{"0.0.0.0", "[::1]", "10.0.0.1:7000"} {
 		if _, _, err := p.MoveNode("310000-1", province.Addresses{Host: host}, protector); err == nil {
 			t.Errorf("MoveNode(%s) = nil, want an error", host)
 		}
+
 		if _, err := province.Layout([]string{host}, 7100, 1); err == nil {
 			t.Errorf("Layout(%s) = nil, want an error", host)
 		}
@@ -231,9 +256,11 @@ func TestAllowListFollowsNodes(t *testing.T) {
 	if n := w.addNode("10.44.0.5"); n.Member() != "10.44.0.5:7100" {
 		t.Errorf("the new node is at %s, want the same port as on the other machines", n.Member())
 	}
+
 	if _, _, err := p.MoveNode("310000-1", province.Addresses{Host: "10.55.0.1"}, protector); err != nil {
 		t.Fatal(err)
 	}
+
 	trusttest.Must(p.RemoveNode("310000-2", protector))
 	want := []string{"127.0.0.0/8", "::1/128", "10.55.0.1/32", "2001:db8::4/128", "10.44.0.5/32", "10.9.0.0/16"}
 	got := trusttest.Must(config.ParseShared([]byte(trusttest.Must(p.SharedSettings())))).API.Allow

@@ -48,18 +48,23 @@ func (p *Province) Place(where Placement, clusterHosts []string) error {
 		if err != nil {
 			return err
 		}
+
 		var names []string
 		for _, m := range nodes {
 			names = append(names, m.name)
 		}
+
 		if clusterHosts, err = d.Hosts(names); err != nil {
 			return err
 		}
+
 		where.Container = true
 	}
+
 	if n := len(clusterHosts); n > 0 && n != len(nodes) {
 		return fmt.Errorf("%d cluster hosts for %d nodes, want one for each", n, len(nodes))
 	}
+
 	return p.change(func(s *State) error {
 		s.Placement = where
 		if clusterHosts != nil {
@@ -68,6 +73,7 @@ func (p *Province) Place(where Placement, clusterHosts []string) error {
 				s.Nodes[m.index].ClusterHost = hosts[i]
 			}
 		}
+
 		return checkNames(clusterHosts)
 	})
 }
@@ -95,35 +101,43 @@ func (p *Province) Pack(protector keyfile.Protector, now time.Time, again func(n
 	if err != nil {
 		return nil, err
 	}
+
 	draft, err := p.draftSettings()
 	if err != nil {
 		return nil, err
 	}
+
 	machines, err := p.machines()
 	if err != nil {
 		return nil, err
 	}
+
 	signers, err := p.openConfigKeys(protector) // first, because it detects a wrong passphrase
 	if err != nil {
 		return nil, err
 	}
+
 	if err := cmp.Or(p.issuer(protector, now).certifyAll(machines, false), p.updateProfile(&p.State)); err != nil {
 		return nil, err
 	}
+
 	signed, err := p.SignedSettings(protector)
 	if err != nil {
 		return nil, err
 	}
+
 	var due []*contents
 	for _, m := range machines {
 		c, err := p.collect(m, draft, map[string][]byte{config.NationalFile: pinned, config.SettingsFile: signed})
 		if err != nil {
 			return nil, err
 		}
+
 		if c.old == nil || c.old.Source != c.Source || (again != nil && again(m.name)) {
 			due = append(due, c)
 		}
 	}
+
 	return p.writeBundles(due, protector, signers, now)
 }
 
@@ -133,8 +147,10 @@ func (p *Province) openConfigKeys(protector keyfile.Protector) (keys []*sm2sig.P
 		if err != nil {
 			return nil, err
 		}
+
 		keys = append(keys, key)
 	}
+
 	return keys, nil
 }
 
@@ -147,6 +163,7 @@ func (p *Province) writeBundles(
 	if len(due) == 0 {
 		return []Packed{}, nil
 	}
+
 	// The clock keeps the serial rising after the key directory was restored from an older copy.
 	err := p.change(func(s *State) error {
 		s.Serial = max(s.Serial+1, uint64(now.UnixMilli()))
@@ -155,6 +172,7 @@ func (p *Province) writeBundles(
 	if err != nil {
 		return nil, err
 	}
+
 	var g errgroup.Group
 	nodes := bundle.NewEncrypter(protector, p.ClusterID)
 	written := make([]Packed, len(due))
@@ -165,21 +183,27 @@ func (p *Province) writeBundles(
 			if c.mirror != nil {
 				encrypter = bundle.MirrorEncrypter(own)
 			}
+
 			if err == nil {
 				err = p.encrypt(c, encrypter, own)
 			}
+
 			if err == nil {
 				c.Binding, err = encrypter.Bind(signers[0].Public())
 			}
+
 			if err == nil {
 				written[i], err = p.writeBundle(c, signers)
 			}
+
 			if err == nil {
 				written[i].Passphrase, err = encrypter.Passphrase()
 			}
+
 			return err
 		})
 	}
+
 	return written, g.Wait()
 }
 
@@ -204,10 +228,12 @@ func (p *Province) encrypt(c *contents, encrypter *bundle.Encrypter, protector k
 				return err
 			}
 		}
+
 		if encrypted { // the digest of a secret in clear would help to guess it
 			c.Origins = append(c.Origins, origin)
 		}
 	}
+
 	return nil
 }
 
@@ -221,13 +247,16 @@ func (p *Province) writeBundle(c *contents, signers []*sm2sig.PrivateKey) (done 
 			return done, err
 		}
 	}
+
 	if err := c.Sign(signers...); err != nil {
 		return done, err
 	}
+
 	archive, err := c.Tar()
 	if err != nil {
 		return done, err
 	}
+
 	return done, keydir.Write(done.File, archive)
 }
 
@@ -237,13 +266,16 @@ func (p *Province) BundleName(nameOrID string) (name string, mirror bool, err er
 	if err != nil {
 		return "", false, err
 	}
+
 	var names []string
 	for _, m := range all {
 		if nameOrID == m.name || nameOrID == m.id {
 			return m.name, m.mirror != nil, nil
 		}
+
 		names = append(names, m.name)
 	}
+
 	return "", false, fmt.Errorf("there is no bundle for %.40q; choose one of %s", nameOrID, strings.Join(names, ", "))
 }
 
@@ -253,12 +285,15 @@ func (p *Province) Passphrase(mirror string, protector keyfile.Protector) (strin
 		own, err := p.protectorOf(mirror, protector)
 		return string(own.Passphrase), err
 	}
+
 	if protector.KeyServer != nil {
 		return "", errors.New("nodes with a key server need no passphrase")
 	}
+
 	if err := p.checkProtector(protector); err != nil {
 		return "", err
 	}
+
 	return bundle.Passphrase(protector.Passphrase, p.ClusterID)
 }
 
@@ -268,11 +303,13 @@ func (p *Province) UnusedSettings() (sections []string) {
 	if err != nil {
 		return nil // Pack reports it
 	}
+
 	for _, section := range slices.Sorted(maps.Keys(draft.own)) {
 		if _, _, err := p.BundleName(section); err != nil && section != allNodes {
 			sections = append(sections, section)
 		}
 	}
+
 	return sections
 }
 
@@ -283,29 +320,35 @@ func (p *Province) StaleBundles() (names []string, _ error) {
 	if draft == nil {
 		return nil, nil // DraftSettings reports the error
 	}
+
 	machines, err := p.machines()
 	if err != nil {
 		return nil, err
 	}
+
 	for _, m := range machines {
 		old, err := bundle.Open(p.BundleFile(m.name))
 		if err != nil {
 			continue
 		}
+
 		packed := signedfile.Body(old.Files[config.File])
 		var was struct{ API struct{ Allow []string } }
 		if m.mirror != nil && yaml.Unmarshal(packed, &was) == nil {
 			// the province's ranges are only a mirror's default when it is packed
 			draft.shared.API.Allow = was.API.Allow
 		}
+
 		text, err := p.configOf(m, draft)
 		if err != nil {
 			return nil, err
 		}
+
 		if !bytes.Equal(packed, text) {
 			names = append(names, m.name)
 		}
 	}
+
 	return names, nil
 }
 
@@ -315,17 +358,21 @@ func (p *Province) WriteSecrets() (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	machines, err := p.machines()
 	bundles := make([]*bundle.Bundle, len(machines))
 	for i := 0; i < len(machines) && err == nil; i++ {
 		bundles[i], err = bundle.Open(p.BundleFile(machines[i].name))
 	}
+
 	if err != nil {
 		return "", err
 	}
+
 	secrets, err := d.Secrets(bundles)
 	if err != nil {
 		return "", err
 	}
+
 	return p.path(SecretsFile), keydir.Write(p.path(SecretsFile), secrets)
 }

@@ -33,6 +33,7 @@ func (w *world) wantFiles(name, want string) {
 	if got := strings.Join(slices.Sorted(maps.Keys(b.Files)), " "); got != want {
 		w.t.Errorf("%s has %s, want %s", name, got, want)
 	}
+
 	for file, content := range b.Files {
 		if bundle.IsSecret(file, content) && keyfile.ProtectionOf(content) == keyfile.InClear {
 			w.t.Errorf("%s has %s in clear", name, file)
@@ -52,11 +53,13 @@ func TestContentOfABundle(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "store-1.token") {
 		t.Errorf("Pack() without the store's token = %v, want its file named", err)
 	}
+
 	const token = "the-token-of-the-store"
 	w.write("store-1.token", token)
 	if _, err := w.province.Pack(keyfile.Under("wrong"), time.Now(), nil); err == nil {
 		t.Error("Pack() accepts a wrong passphrase")
 	}
+
 	cfg := w.installed("node-1")
 	w.wantFiles(
 		"node-1",
@@ -67,13 +70,16 @@ func TestContentOfABundle(t *testing.T) {
 	if string(got) != token {
 		t.Errorf("the store's token = %q, %v, want %q", got, err, token)
 	}
+
 	if second := w.installed("node-2"); cfg.Log.Level != "warn" || second.Log.Level != "debug" {
 		t.Errorf("log levels = %s and %s, want that of all nodes and that of the second",
 			cfg.Log.Level, second.Log.Level)
 	}
+
 	if got := w.province.UnusedSettings(); !slices.Equal(got, []string{"typo"}) {
 		t.Errorf("UnusedSettings() = %q, want typo", got)
 	}
+
 	cfg.Keys.Passphrase = protector.Passphrase
 	if _, err := node.Check(cfg); err == nil {
 		t.Error("the keys in a bundle have the passphrase of the key directory")
@@ -96,13 +102,16 @@ func TestRotationWritesOnlyWhatChanged(t *testing.T) {
 		if _, err := p.Rotate(kind, "", keyfile.Under("wrong"), now); err == nil {
 			t.Errorf("Rotate(%s) accepts a wrong passphrase", kind)
 		}
+
 		trusttest.Must(p.Rotate(kind, "", protector, now))
 	}
+
 	secret := p.Keys[slices.IndexFunc(p.Keys, func(k province.Key) bool { return k.Kind == province.SecretKey })]
 	_, err := p.DroppableKind(secret.ID.Short())
 	if err == nil || !strings.Contains(err.Error(), "secret-1.pem out of the key directory") {
 		t.Errorf("DroppableKind(the old secret) = %v, want the advice to move its file", err)
 	}
+
 	trusttest.Must(0, os.Remove(filepath.Join(p.Dir(), "keys/secret-1.pem"))) // destroyed
 	cfg := w.installed("node-1")
 	after := w.bundle("node-1")
@@ -115,13 +124,16 @@ func TestRotationWritesOnlyWhatChanged(t *testing.T) {
 		t.Errorf("serial %d after %d, want a higher one and the same file for an unchanged key",
 			after.Serial, before.Serial)
 	}
+
 	if !after.Keys[0].Equal(p.ConfigPublic()) || !after.SignedBy(before.Keys[0].ID()) {
 		t.Errorf("the bundle is signed by %v, want the new config key and the old one", after.Keys)
 	}
+
 	written := trusttest.Must(p.Pack(protector, time.Now(), func(name string) bool { return name == "node-1" }))
 	if len(written) != 1 || written[0].Changed || written[0].First {
 		t.Fatalf("Pack(node-1) = %+v, want that bundle alone, unchanged", written)
 	}
+
 	trusttest.Must(0, w.bundle("node-1").Unpack(cfg.Dir))
 	cfg = w.installed("node-1")
 	cfg.Source.Pin = written[0].Pin
@@ -141,6 +153,7 @@ func TestBundleOfAMirror(t *testing.T) {
 			t.Errorf("PutMirror(%s) = nil, want an error", name)
 		}
 	}
+
 	trusttest.Must(p.PutMirror(who, protector))
 	cfg := w.installed("pudong")
 	member := w.installed("node-1")
@@ -154,9 +167,11 @@ func TestBundleOfAMirror(t *testing.T) {
 		t.Errorf("the mirror has the home %q and the region %q, want the nodes by HTTPS and the province",
 			cfg.Mirror.Home, cfg.API.Region)
 	}
+
 	if err := mirror.Check(cfg); err != nil {
 		t.Errorf("Check() = %v", err)
 	}
+
 	own := keyfile.Protector{Passphrase: cfg.Keys.Passphrase}
 	if _, err := keyfile.LoadSM2(member.Keys.Head[0], own); err == nil {
 		t.Error("the mirror's passphrase opens a key of the nodes")
@@ -189,16 +204,19 @@ func TestBundleOfAMirror(t *testing.T) {
 			)),
 		)
 	}
+
 	first := token()
 	who.SubjectKeys = true
 	if got := trusttest.Must(p.PutMirror(who, protector)); !got.SubjectKeys || token() != first {
 		t.Errorf("PutMirror() again = %+v, want the change and the same token", got)
 	}
+
 	trusttest.Must(0, p.RemoveMirror("pudong"))
 	err := p.RemoveMirror("pudong")
 	if err != nil || keydir.Exists(p.BundleFile("pudong")) || len(trusttest.Must(p.Mirrors())) > 0 {
 		t.Errorf("RemoveMirror() again = %v, want no error, no bundle and no entry", err)
 	}
+
 	trusttest.Must(p.PutMirror(who, protector))
 	if token() == first || w.bundle("pudong").Files["storage-1.pem"] != nil {
 		t.Error("a mirror that is admitted again has the token or the storage key of the removed one")
@@ -217,8 +235,10 @@ func TestKubernetes(t *testing.T) {
 			w.install()
 			_, err = p.WriteSecrets()
 		}
+
 		return err
 	}
+
 	for _, c := range []struct{ from, to, want string }{
 		{"federation, port: 7200", "federation, port: 7201", "of the pod hutong-0"},
 		{"replicas: 3", "replicas: 2", "want 3 or 5"},
@@ -233,15 +253,18 @@ func TestKubernetes(t *testing.T) {
 			t.Errorf("a manifest with %q: %v, want %q", c.to, err, c.want)
 		}
 	}
+
 	if err := secrets(manifest); err != nil {
 		t.Fatal(err)
 	}
+
 	w.province = trusttest.Must(province.Load(p.Dir()))
 	cfg := w.installed("node-2")
 	if cfg.API.Listen != "0.0.0.0:8100" || !strings.HasPrefix(cfg.Self().Address, "hutong-1.") {
 		t.Errorf("the second node is at %s and listens on %s, want its pod and port 8100",
 			cfg.Self().Address, cfg.API.Listen)
 	}
+
 	if err := p.Place(province.Placement{}, []string{"a"}); err == nil {
 		t.Error("Place(too few hosts) = nil, want an error")
 	}
@@ -253,23 +276,29 @@ func TestCreateAmongOtherFiles(t *testing.T) {
 	for _, name := range []string{config.NationalFile, province.RequestFile} {
 		trusttest.Must(0, os.WriteFile(filepath.Join(dir, name), []byte("unrelated"), 0o600))
 	}
+
 	if _, err := province.Create(dir, protector, o); err == nil || !strings.Contains(err.Error(), "in the way") {
 		t.Errorf("Create() beside another request = %v, want a refusal", err)
 	}
+
 	trusttest.Must(0, os.Remove(filepath.Join(dir, province.RequestFile)))
+
 	// it fails at the first key
 	if _, err := province.Create(dir, keyfile.Protector{}, o); err == nil || province.Exists(dir) {
 		t.Fatalf("Create() without a passphrase = %v, want an error and no key directory", err)
 	}
+
 	trusttest.Must(0, os.WriteFile(filepath.Join(dir, "keys", "list-1.pem"), []byte("half"), 0o600))
 	p, err := province.Create(dir, protector, o)
 	if err != nil {
 		t.Fatalf("Create() after an interruption = %v", err)
 	}
+
 	_, err = province.Create(dir, protector, o)
 	if err == nil || trusttest.Must(province.Load(dir)).Digest != p.Digest {
 		t.Errorf("Create() in a key directory = %v, want a refusal that changes nothing", err)
 	}
+
 	if text := trusttest.Must(os.ReadFile(filepath.Join(dir, config.NationalFile))); string(text) != "unrelated" {
 		t.Errorf("the unrelated file has %q", text)
 	}

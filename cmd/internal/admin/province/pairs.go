@@ -40,25 +40,31 @@ func (t TLCP) Issue(p Pair, protector keyfile.Protector, now time.Time) (tlcpcer
 	if p.Name == "" || p.File == "" || strings.HasPrefix(p.Name, tlcpnodes.Prefix) {
 		return paths, errors.New("a pair needs a file and a name, and the name must not be that of a node")
 	}
+
 	if keydir.Exists(p.File) {
 		if _, err := tlcpcert.ReadPair(p.File); err != nil { // never replace a key or a CA
 			return paths, err
 		}
 	}
+
 	if err := cmp.Or(checkNames(p.Hosts), t.p.checkProtector(protector)); err != nil {
 		return paths, err
 	}
+
 	ca, err := t.privateCA(protector, now)
 	if err != nil {
 		return paths, err
 	}
+
 	subject := tlcpcert.Subject{Name: p.Name, Hosts: p.Hosts, Client: len(p.Hosts) == 0}
 	if p.Request == nil {
 		return paths, writePair(t.p.dir, ca, p.File, subject, p.Protector, now)
 	}
+
 	if err := t.checkOwner(p.Name, *p.Request); err != nil {
 		return paths, err
 	}
+
 	return paths, certifyPair(t.p.dir, ca, p.File, subject, *p.Request, now)
 }
 
@@ -71,6 +77,7 @@ func (t TLCP) checkOwner(name string, r tlcpcert.Request) error {
 			return fmt.Errorf("a key of the request belongs to the pair of %q", owner)
 		}
 	}
+
 	return err
 }
 
@@ -80,14 +87,17 @@ func RequestPair(file, name string, protector keyfile.Protector) (path string, r
 	if name == "" || file == "" {
 		return "", r, errors.New("a request needs a file and a name")
 	}
+
 	sign, encrypt, err := pairKeys(file, protector)
 	if err != nil {
 		return "", r, err
 	}
+
 	text, err := tlcpcert.MakeRequest(name, sign, encrypt.Public())
 	if err != nil {
 		return "", r, err
 	}
+
 	path = strings.TrimSuffix(file, ".pem") + "-request.pem"
 	return path, tlcpcert.Request{Sign: sign.Public(), Encrypt: encrypt.Public()}, keydir.Write(path, text)
 }
@@ -101,25 +111,31 @@ func (t TLCP) privateCA(protector keyfile.Protector, now time.Time) (*tlcpcert.A
 		if err != nil {
 			return nil, err
 		}
+
 		ca, err := tlcpcert.NewAuthority(tlcpnodes.PrivateCAPrefix+string(t.p.Code), key, now)
 		if err != nil {
 			return nil, err
 		}
+
 		return ca, keydir.Write(file, ca.PEM())
 	}
+
 	all, err := tlcpcert.Read(file)
 	if err != nil {
 		return nil, err
 	}
+
 	key, err := keyfile.LoadSM2(keyFile, protector)
 	if err != nil {
 		return nil, err
 	}
+
 	for _, c := range all {
 		if c.SigningKey() == key.Public().ID() {
 			return &tlcpcert.Authority{Key: key, Certificate: c}, nil
 		}
 	}
+
 	return nil, fmt.Errorf("opening the CA of the cluster: no certificate in %s is for the key in %s",
 		TLCPCAFile, tlcpCAKey)
 }
@@ -136,6 +152,7 @@ func writePair(
 	if err != nil {
 		return err
 	}
+
 	return certifyPair(dir, ca, file, s, tlcpcert.Request{Sign: sign.Public(), Encrypt: encrypt.Public()}, now)
 }
 
@@ -145,6 +162,7 @@ func pairKeys(file string, protector keyfile.Protector) (sign, encrypt *sm2sig.P
 	if sign, err = loadOrCreateKey(paths.SignKey, keyclient.RoleTLCPSign, protector); err == nil {
 		encrypt, err = loadOrCreateKey(paths.EncryptKey, keyclient.RoleTLCPEncrypt, protector)
 	}
+
 	return sign, encrypt, err
 }
 
@@ -159,13 +177,16 @@ func certifyPair(
 	if err := checkNotRevoked(dir, file, keys.Sign.ID(), keys.Encrypt.ID()); err != nil {
 		return err
 	}
+
 	text, err := ca.Issue(s, keys.Sign, keys.Encrypt, now)
 	if err != nil {
 		return err
 	}
+
 	if err := register(dir, text); err != nil {
 		return err
 	}
+
 	return keydir.Write(file, text)
 }
 
@@ -173,5 +194,6 @@ func loadOrCreateKey(path string, role keyclient.Role, protector keyfile.Protect
 	if keydir.Exists(path) {
 		return keyfile.LoadSM2(path, protector)
 	}
+
 	return keydir.NewKey(path, role, protector)
 }

@@ -27,10 +27,12 @@ func (p *Province) RotatePeer(node string, protector keyfile.Protector) (*Rotati
 	if err != nil {
 		return nil, err
 	}
+
 	n := p.Nodes[i]
 	if n.Gone {
 		return nil, fmt.Errorf("rotating the peer key of %s: it was removed", node)
 	}
+
 	file := peerFile(i, n.PeerKeys+1)
 	if n.NextPeer != "" {
 		return nil, fmt.Errorf(
@@ -41,12 +43,15 @@ func (p *Province) RotatePeer(node string, protector keyfile.Protector) (*Rotati
 			node,
 		)
 	}
+
 	if err := p.checkProtector(protector); err != nil {
 		return nil, err
 	}
+
 	if n.NextPeer, err = p.newPeer(i, n, n.PeerKeys+1, protector); err != nil {
 		return nil, err
 	}
+
 	return p.savePeer(i, n, file, protector)
 }
 
@@ -57,10 +62,12 @@ func (p *Province) FinishPeer(node string, protector keyfile.Protector) (*Rotati
 	if err != nil {
 		return nil, err
 	}
+
 	n := p.Nodes[i]
 	if n.NextPeer == "" {
 		return nil, fmt.Errorf("finishing the rotation of %s: none was started", node)
 	}
+
 	if p.List.Last() == nil ||
 		!slices.ContainsFunc(p.List.Last().Peers, func(l national.Peer) bool { return l.ID == n.NextPeer }) {
 		return nil, fmt.Errorf(
@@ -68,6 +75,7 @@ func (p *Province) FinishPeer(node string, protector keyfile.Protector) (*Rotati
 			node,
 		)
 	}
+
 	n.Peer = n.NextPeer
 	n.NextPeer = ""
 	n.PeerKeys = n.PeerKeys + 1
@@ -81,9 +89,11 @@ func (p *Province) newPeer(i int, n Node, replaced int, protector keyfile.Protec
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return "", err
 	}
+
 	if keydir.Exists(path) {
 		open = keyfile.PeerID
 	}
+
 	peer, err := open(path, n.ID, protector)
 	return peer.String(), err
 }

@@ -28,6 +28,7 @@ func (p *Province) importNational(raw []byte, repin bool) (*national.Document, e
 	if err != nil {
 		return nil, err
 	}
+
 	pin := p.Pin.IsZero() || p.replacesPinned(d)
 	if pin && !repin {
 		return nil, trust.Refuse(
@@ -38,9 +39,11 @@ func (p *Province) importNational(raw []byte, repin bool) (*national.Document, e
 			p.Pin.Short(),
 		)
 	}
+
 	if err := p.saveNational(d); err != nil {
 		return nil, err
 	}
+
 	if pin || d.Digest == p.Pin {
 		err := p.change(func(s *State) error {
 			s.Pin = d.Digest
@@ -50,6 +53,7 @@ func (p *Province) importNational(raw []byte, repin bool) (*national.Document, e
 			return nil, err
 		}
 	}
+
 	return d, nil
 }
 
@@ -58,6 +62,7 @@ func (p *Province) pinned() ([]byte, error) {
 	if p.National == nil || p.Pin.IsZero() {
 		return nil, ErrNoNational
 	}
+
 	d, err := keydir.Parse(p.path(pinnedFile), national.Read)
 	if err != nil || d.Digest != p.Pin {
 		return nil, fmt.Errorf(
@@ -66,6 +71,7 @@ func (p *Province) pinned() ([]byte, error) {
 			p.Pin.Short(),
 		)
 	}
+
 	return d.Raw, nil
 }
 

@@ -29,6 +29,7 @@ func Review(before, d *list.Document, n *national.Document, now trust.Time) *sig
 	if before != nil {
 		old = &before.List
 	}
+
 	entry, _ := n.Province(d.Province)
 	preview := &signing.Preview{
 		Title:      phrase.New("trust list %d of %s", d.Number, d.Province),
@@ -41,29 +42,35 @@ func Review(before, d *list.Document, n *national.Document, now trust.Time) *sig
 	for i := range preview.Summary {
 		preview.Summary[i].Lines = review.NameTypes(types, preview.Summary[i].Lines)
 	}
+
 	warn := func(format string, args ...any) {
 		preview.Warnings = append(preview.Warnings, phrase.New(format, args...))
 	}
+
 	evaluated := list.Evaluate(d, entry, n.Roots)
 	for _, r := range evaluated.Refused {
 		warn("every node will reject anchor %s: %s: %s", r.ID, r.Code, phrase.Message(r.Detail))
 	}
+
 	for _, c := range d.Counter {
 		if t, _ := types.Find(c.Type); t.Sensitive && !slices.Contains(d.OpenedTypes, c.Type) {
 			warn("%s is sensitive, so no counter sees its fields at once; `hutong province set open` changes that",
 				types.Label(c.Type))
 		}
 	}
+
 	for _, p := range d.Codes {
 		if p.CheckGranted(entry.CodeStarts) != nil {
 			warn("every node will ignore the code %s: over-claim: it is not granted", p.ID)
 		}
 	}
+
 	for _, r := range evaluated.Revoked(n, now) {
 		if a := draft.find(r.ID); a != nil && a.Status == list.Granted {
 			warn("anchor %s can sign nothing new: %s", r.ID, phrase.Message(r.Detail))
 		}
 	}
+
 	known := draftOf(&list.Document{List: *old}).stolenKeys()
 	stolen := draft.stolenKeys()
 	for _, a := range d.Anchors {
@@ -71,18 +78,22 @@ func Review(before, d *list.Document, n *national.Document, now trust.Time) *sig
 			warn("anchor %s has the stolen key of anchor %s, so the theft applies to it too", a.ID, with)
 		}
 	}
+
 	expiring := evaluated.Indexed().Expiring(max(now.Add(list.ExpiryWarning), d.NextUpdate))
 	slices.SortStableFunc(expiring, func(a, b *list.Anchored) int {
 		return cmp.Compare(a.Certificate.NotAfter, b.Certificate.NotAfter)
 	})
+
 	for i, a := range expiring {
 		if i == fewExpiring {
 			warn("%d more certificates expire soon", len(expiring)-i)
 			break
 		}
+
 		warn("expires soon, so list a renewed certificate with `hutong province anchor import --renews`: %s until %s",
 			a.ID, a.Certificate.NotAfter)
 	}
+
 	for _, a := range d.Anchors {
 		for _, other := range n.Provinces {
 			if a.Status == list.Granted && other.Code != d.Province && strings.HasPrefix(a.Name, other.NameZH) {
@@ -91,5 +102,6 @@ func Review(before, d *list.Document, n *national.Document, now trust.Time) *sig
 			}
 		}
 	}
+
 	return preview
 }

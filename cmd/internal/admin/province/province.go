@@ -107,20 +107,25 @@ func Load(dir string) (*Province, error) {
 	decode := func(text []byte) (any, error) {
 		return nil, strictjson.UnmarshalVersion("key directory", text, 1, &p.State)
 	}
+
 	if _, err := keydir.Parse(filepath.Join(dir, stateFile), decode); err != nil {
 		return nil, fmt.Errorf("loading a province's key directory: %w", keydir.Remedy(err, "hutong province init"))
 	}
+
 	err := p.loadRequest(p.Code)
 	if err == nil {
 		p.List, err = loadTrustList(dir, p.Enrollment, p.State.peers)
 	}
+
 	if err != nil {
 		return nil, fmt.Errorf("loading %s: %w", dir, keydir.Remedy(err, ""))
 	}
+
 	if err := p.loadNational(); err != nil {
 		return nil, fmt.Errorf("loading %s: %v; delete %s and import the list again: `hutong province join FILE`",
 			dir, err, NationalFile)
 	}
+
 	return p, nil
 }
 
@@ -139,12 +144,15 @@ func (p *Province) change(edit func(s *State) error) error {
 	if err := edit(&s); err != nil {
 		return err
 	}
+
 	if err := p.updateProfile(&s); err != nil {
 		return err
 	}
+
 	if err := s.save(p.dir); err != nil {
 		return err
 	}
+
 	p.State = s
 	return nil
 }

@@ -28,26 +28,31 @@ func TestNodesCanBeLoaded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	w := newWorld(t, province.Options{Nodes: nodes})
 	written := w.join()
 	if len(written) != 3 {
 		t.Fatalf("Nodes() wrote %q, want three files", written)
 	}
+
 	for i, path := range written {
 		c, err := config.Load(path)
 		if err != nil {
 			t.Errorf("config.Load(%s) = %v", path, err)
 			continue
 		}
+
 		if c.Code() != shanghai ||
 			c.Pin() != w.province.National.Digest ||
 			c.Self().ID != w.province.State.Nodes[i].ID {
 			t.Errorf("%s = %+v, want this province, the list's digest and node %d's id", path, c, i+1)
 		}
+
 		c.Keys.Passphrase = []byte(trusttest.Must(w.province.Passphrase("", protector)))
 		if opened, err := node.Check(c); !opened || err != nil {
 			t.Errorf("Check(%s) = %v, %v, want opened keys", path, opened, err)
 		}
+
 		if c.API.TLS == nil ||
 			c.Keys.Audit == "" ||
 			len(c.Keys.Storage) != 1 ||
@@ -56,10 +61,12 @@ func TestNodesCanBeLoaded(t *testing.T) {
 			t.Errorf("%s has HTTPS %v and the keys %+v, want HTTPS and audit, storage and encryption keys",
 				path, c.API.TLS, c.Keys)
 		}
+
 		if lines := strings.Count(string(c.Source.Text), "\n"); lines > 12 {
 			t.Errorf("%s has %d lines, want about ten:\n%s", path, lines, c.Source.Text)
 		}
 	}
+
 	c, _ := config.Load(written[1])
 	got := c.Cluster.Members[1]
 	if got.Address != "node2.sh.example:7100" ||
@@ -68,6 +75,7 @@ func TestNodesCanBeLoaded(t *testing.T) {
 		c.API.Listen != "node2.sh.example:8100" {
 		t.Errorf("second member = %+v with API %s, want ports 7100, 7200 and 8100 of its host", got, c.API.Listen)
 	}
+
 	got = c.Cluster.Members[2]
 	if got.Address != "[2001:db8::3]:7100" || w.province.State.Nodes[2].Multiaddr() != "/ip6/2001:db8::3/tcp/7200" {
 		t.Errorf("third member = %+v, want an IPv6 address in brackets", got)
@@ -76,6 +84,7 @@ func TestNodesCanBeLoaded(t *testing.T) {
 	if written := w.install(); len(written) > 0 {
 		t.Errorf("Pack() without a change wrote %q", written)
 	}
+
 	w.admit("a*")
 	w.join()
 	if w.province.National.Sequence != 2 {
@@ -94,12 +103,15 @@ func TestNodesRefuses(t *testing.T) {
 		if err := w.coordinator.Discard(true); err != nil {
 			t.Fatal(err)
 		}
+
 		return raw
 	}
+
 	unsigned, err := w.province.National.List.Sign()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, test := range []struct {
 		name     string
 		national []byte
@@ -114,6 +126,7 @@ func TestNodesRefuses(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if _, err := p.ImportNational(test.national); err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("Nodes(%s) = %v, want an error with %q", test.name, err, test.want)
 		}
@@ -128,37 +141,46 @@ func TestAnAnchorThatCounts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	preview, err := w.province.List.Preview(now, 7)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if len(preview.Warnings) != 0 ||
 		!slices.ContainsFunc(trusttest.English(preview.Changes), func(s string) bool {
 			return strings.HasPrefix(s, "+ anchor 310000-police-1: 上海市公安局")
 		}) {
 		t.Errorf("Preview() = %+v, want the anchor added and nothing refused", preview)
 	}
+
 	if s, err := w.province.List.Sign(w.province.ListKeyFile(2), protector, now, 7); err != nil || s.Complete {
 		t.Fatalf("ListSign(key 3) = %+v, %v, want 1 of 2", s, err)
 	}
+
 	s, err := w.province.List.Sign(w.province.ListKeyFile(2), protector, now, 7)
 	if err != nil || s.Signatures != 1 || !s.Again {
 		t.Errorf("ListSign(key 3) again = %+v, %v, want still 1 of 2", s, err)
 	}
+
 	if _, err := w.province.List.ToPublish(); codeOf(err) != trust.ThresholdMissed {
 		t.Errorf("ToPublish with 1 of 2 = %v, want %s", err, trust.ThresholdMissed)
 	}
+
 	d := w.sign(1, now)
 	if err := d.CheckSigned(w.province.Entry()); err != nil {
 		t.Errorf("CheckSigned() = %v", err)
 	}
+
 	if d.NextUpdate != now+7*86400 {
 		t.Errorf("next update %v, want seven days after %v", d.NextUpdate, now)
 	}
+
 	e := list.Evaluate(d, w.province.Entry(), w.province.National.Roots)
 	if len(e.Refused) != 0 || len(e.Anchors) != 2 {
 		t.Fatalf("Evaluate() = %d anchors, refused %+v, want the CA and the issuer", len(e.Anchors), e.Refused)
 	}
+
 	issuer := e.Anchors[1]
 	if len(issuer.Path) != 3 ||
 		!issuer.IssuesType(licence) ||
@@ -166,9 +188,11 @@ func TestAnAnchorThatCounts(t *testing.T) {
 		issuer.Certificate.OrganizationCode() != police {
 		t.Errorf("anchor = %+v, want a path over the CA to the root and the grant", issuer.Anchor)
 	}
+
 	if issuer.Certificate.KeyID() != a.CredentialKey.ID() || issuer.StatusKeys[0].Key.ID() != a.StatusKey.ID() {
 		t.Error("the anchor has other keys than the request")
 	}
+
 	if ca := e.Anchors[0]; len(ca.Subjects) != 0 || ca.IssuesType(licence) || ca.Covers(issuer.Certificate) {
 		t.Errorf("the CA's anchor = %+v, want one that speaks for nobody", ca.Anchor)
 	}
@@ -181,6 +205,7 @@ func TestAnchorAddWarnsEarly(t *testing.T) {
 	if !errors.Is(err, province.ErrNoNational) {
 		t.Errorf("AnchorAdd without a national list = %v, want ErrNoNational", err)
 	}
+
 	w.join()
 	for _, test := range []struct {
 		name  string
@@ -198,19 +223,23 @@ func TestAnchorAddWarnsEarly(t *testing.T) {
 			t.Errorf("AnchorAdd(%s) = %v, want an error with %q", test.name, err, test.want)
 		}
 	}
+
 	if len(w.province.List.Draft.Anchors) != 0 {
 		t.Errorf("refused anchors left %d in the draft", len(w.province.List.Draft.Anchors))
 	}
+
 	_, err = w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{"other"}, Force: true}, protector, now)
 	if err != nil {
 		t.Fatalf("AnchorAdd(forced) = %v", err)
 	}
+
 	preview, err := w.province.List.Preview(now, 7)
 	if err != nil ||
 		len(preview.Warnings) != 1 ||
 		!strings.Contains(preview.Warnings[0].String(), ": "+string(trust.OverClaim)+": ") {
 		t.Errorf("Preview(forced) = %+v, %v, want the anchor among the refused", preview, err)
 	}
+
 	_, err = w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now)
 	if err == nil || !strings.Contains(err.Error(), "another id") {
 		t.Errorf("AnchorAdd(same id) = %v, want an error with the remedy", err)
@@ -225,6 +254,7 @@ func TestTheftNamesTheAnchorsOfTheKey(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	draft := &w.province.List.Draft.Anchors
 	own := (*draft)[slices.IndexFunc(*draft, func(a list.Anchor) bool { return a.ID == "police" })]
 	shared := own
@@ -234,10 +264,12 @@ func TestTheftNamesTheAnchorsOfTheKey(t *testing.T) {
 	if got := w.province.List.Draft.SameKey(&own); !slices.Equal(got, []string{"shared"}) {
 		t.Errorf("SameKey(police) = %q, want only shared", got)
 	}
+
 	theft := province.AnchorChange{Status: list.Withdrawn, Reason: "stolen", CompromisedSince: now}
 	if _, err := w.province.List.ChangeAnchor("police", theft, now+1); err != nil {
 		t.Fatal(err)
 	}
+
 	listed, err := w.province.List.Anchors(now + 1)
 	if err != nil ||
 		!slices.ContainsFunc(listed, func(a province.ListedAnchor) bool {
@@ -260,14 +292,17 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	first := w.sign(1, now)
 	_, err = w.province.List.ChangeAnchor("nobody", province.AnchorChange{Status: list.Withdrawn}, now)
 	if err == nil || !strings.Contains(err.Error(), "police") {
 		t.Errorf("AnchorChange(nobody) = %v, want an error that names the ids there are", err)
 	}
+
 	if _, err := w.province.List.ChangeAnchor("police", province.AnchorChange{Status: list.Granted}, now); err == nil {
 		t.Error("AnchorChange(granted → granted) = nil, want an error")
 	}
+
 	_, err = w.province.List.ChangeAnchor("police", province.AnchorChange{
 		Status: list.Withdrawn,
 		Since:  now - 1000,
@@ -275,6 +310,7 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 	if err == nil {
 		t.Error("AnchorChange(since the grant itself) = nil, want an error")
 	}
+
 	for _, c := range []province.AnchorChange{
 		{Status: list.Suspended, Reason: "审查"}, {Status: list.Granted},
 		{Status: list.Withdrawn, Reason: "机构合并", CompromisedSince: now - 10, LastTrustedIndex: 4},
@@ -283,16 +319,19 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	preview, err := w.province.List.Preview(now, 7)
 	if err != nil || !slices.ContainsFunc(trusttest.English(preview.Changes), func(s string) bool {
 		return strings.Contains(s, "granted → withdrawn") && strings.Contains(s, "机构合并")
 	}) {
 		t.Errorf("Preview() = %+v, %v, want the withdrawal with its reason", preview, err)
 	}
+
 	second := w.sign(1, now)
 	if err := errors.Join(second.CheckFollows(first), second.CheckKeeps(first)); err != nil || second.Number != 2 {
 		t.Errorf("list %d after list 1 = %v, want a list 2 that follows and keeps", second.Number, err)
 	}
+
 	e := list.Evaluate(second, w.province.Entry(), w.province.National.Roots)
 	a := e.Anchors[slices.IndexFunc(e.Anchors, func(a *list.Anchored) bool { return a.ID == "police" })]
 	for at, want := range map[trust.Time]list.Status{
@@ -306,6 +345,7 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 			t.Errorf("StatusAt(%v) = %q, want %q", at, got, want)
 		}
 	}
+
 	if a.CompromisedSince != now-10 || *a.LastTrustedIndex != 4 {
 		t.Errorf("compromised since %v, last trusted %v, want what was said", a.CompromisedSince, a.LastTrustedIndex)
 	}
@@ -317,35 +357,44 @@ func TestListLifecycle(t *testing.T) {
 	if !errors.Is(err, province.ErrNoNational) {
 		t.Errorf("ListSign without a national list = %v, want ErrNoNational", err)
 	}
+
 	w.join()
 	if _, err := w.province.List.ToPublish(); !errors.Is(err, signing.ErrNothingPending) {
 		t.Errorf("ToPublish of nothing = %v, want ErrNothingPending", err)
 	}
+
 	_, err = w.province.List.Sign(filepath.Join(w.province.Dir(), "keys/head-1.pem"), protector, now, 7)
 	if codeOf(err) != trust.UnknownKey {
 		t.Errorf("ListSign(head key) = %v, want %s", err, trust.UnknownKey)
 	}
+
 	if _, err := w.province.List.Sign(w.province.ListKeyFile(0), protector, now, 7); err != nil {
 		t.Fatal(err)
 	}
+
 	p, err := province.Load(w.province.Dir())
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if s, err := p.List.Pending(); err != nil || s == nil || !s.Complete {
 		t.Errorf("Pending() after a new start = %+v, %v, want a complete list", s, err)
 	}
+
 	raw, _ := w.issuer("police")
 	_, err = p.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now)
 	if err != nil || p.List.IsDraft(p.List.Newest()) {
 		t.Errorf("AddAnchor while a list is being signed = %v, want a draft that differs from that list", err)
 	}
+
 	if err := p.List.Discard(false); !errors.Is(err, signing.ErrComplete) {
 		t.Errorf("Discard(complete) = %v, want ErrComplete", err)
 	}
+
 	if err := p.List.Discard(true); err != nil {
 		t.Errorf("Discard(never published) = %v", err)
 	}
+
 	if d := p.List.Newest(); d != nil {
 		t.Errorf("Newest() after Discard = list %d, want none", d.Number)
 	}
@@ -364,6 +413,7 @@ func TestOperatorSigns(t *testing.T) {
 	if err != nil || len(anchor.StatusKeys) != 0 || anchor.StatusCoverage.Kind != list.CoverageNone {
 		t.Fatalf("AnchorAdd(operator) = %+v, %v, want no status key and no coverage", anchor, err)
 	}
+
 	d := w.sign(1, now)
 	operator := d.OperatorStatusKeys[0].Key.ID()
 	counter := statuslog.NewCounter(&d.List)
@@ -376,6 +426,7 @@ func TestOperatorSigns(t *testing.T) {
 	if err != nil {
 		t.Errorf("CheckSigner(operator) = %v", err)
 	}
+
 	err = counter.CheckSigner(statuslog.LeafMeta{Province: d.Province, KeyID: a.StatusKey.ID(), Authority: police})
 	if codeOf(err) != trust.UnknownKey {
 		t.Errorf("CheckSigner(the authority's own) = %v, want %s", err, trust.UnknownKey)
@@ -387,6 +438,7 @@ func TestCreateRefuses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for name, o := range map[string]province.Options{
 		"an unknown province":      {Code: "990000", Nodes: nodes},
 		"no node":                  {Code: shanghai},
@@ -397,13 +449,16 @@ func TestCreateRefuses(t *testing.T) {
 		if _, err := province.Create(dir, protector, o); err == nil {
 			t.Errorf("Create(%s) = nil, want an error", name)
 		}
+
 		if _, err := os.Stat(dir); err == nil {
 			t.Errorf("Create(%s) left a directory", name)
 		}
 	}
+
 	if _, err := province.Layout([]string{"a", "b"}, 7100, 3); err == nil {
 		t.Error("Layout(2 hosts, 3 nodes) = nil, want an error")
 	}
+
 	if _, err := province.Layout([]string{"a"}, 65000, 3); err == nil {
 		t.Error("Layout(base 65000) = nil, want an error")
 	}
@@ -415,10 +470,12 @@ func TestRequestNeedsEveryProof(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	r, digest, err := province.ReadRequest(raw)
 	if err != nil || digest != w.province.Digest || len(r.ListKeys) != 2 {
 		t.Fatalf("ReadRequest(own) = %+v, %v", r, err)
 	}
+
 	if !r.ListKeys[0].Proves(national.RoleList, shanghai) || r.ListKeys[0].Proves(national.RoleHead, shanghai) {
 		t.Error("a list key's proof is for another role")
 	}
@@ -430,6 +487,7 @@ func TestNodesHaveCertificates(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	w := newWorld(t, province.Options{Nodes: layout})
 	ids := map[string]bool{}
 	w.join()
@@ -448,31 +506,38 @@ func TestNodesHaveCertificates(t *testing.T) {
 				Logger:      slog.New(slog.DiscardHandler),
 			})
 		}
+
 		opened, err := open()
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		before := opened.Expires()
 		if err := w.province.Renew(protector, time.Now().Add(24*time.Hour)); err != nil {
 			t.Fatal(err)
 		}
+
 		if early, err := open(); err != nil || early.CheckValidity() == nil {
 			t.Errorf(
 				"Open(a certificate that begins tomorrow) = %v, and it counts as good: want it opened, and Ended() to say so",
 				err,
 			)
 		}
+
 		if err := w.province.Renew(protector, time.Now().Add(time.Duration(i+1)*10*time.Minute)); err != nil {
 			t.Fatal(err)
 		}
+
 		after, err := open()
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if !after.Expires().After(before) {
 			t.Errorf("%s: the renewed certificate ends %s, want later than %s", cfg.Node, after.Expires(), before)
 		}
 	}
+
 	if len(ids) != 1 || ids[""] {
 		t.Errorf("cluster.id of the nodes = %v, want one for all", ids)
 	}

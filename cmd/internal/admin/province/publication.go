@@ -63,6 +63,7 @@ func (f *Publication) Write(path string) error {
 	if err != nil {
 		return err
 	}
+
 	return atomicfile.Write(path, func(file *os.File) error {
 		_, err := file.Write(append(text, '\n'))
 		return err
@@ -75,10 +76,12 @@ func ReadPublication(path string) (*Publication, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var file publicationFile
 	if err = strictjson.UnmarshalVersion(path, text, 1, &file); trust.IsNewer(err) {
 		return nil, err
 	}
+
 	f, ok := file.parse()
 	if err != nil || !ok {
 		return nil, trust.Refuse(
@@ -87,6 +90,7 @@ func ReadPublication(path string) (*Publication, error) {
 			path,
 		)
 	}
+
 	return f, nil
 }
 
@@ -97,15 +101,19 @@ func (file *publicationFile) parse() (f *Publication, ok bool) {
 	if file.List != nil {
 		f.List, errs[1] = list.Read(file.List)
 	}
+
 	if file.Signing != nil {
 		f.Signing, errs[2] = list.Read(file.Signing)
 	}
+
 	if file.Settings != nil {
 		f.Settings, errs[3] = settings.Read(file.Settings)
 	}
+
 	if cmp.Or(errs[:]...) != nil {
 		return nil, false
 	}
+
 	entry, listed := f.National.Province(f.Province)
 	return f, listed && (f.List == nil || f.List.CheckSigned(entry) == nil) &&
 		(f.Signing == nil || (f.Signing.Province == f.Province && f.Signing.CheckFollows(f.List) == nil))
@@ -128,19 +136,23 @@ func (f *Publication) Sign(key *sm2sig.PrivateKey) (*signing.Progress, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	d, err := list.Read(raw)
 	if err != nil {
 		return nil, err
 	}
+
 	progress, err := f.Quorum().Count(signing.Header{Epoch: d.Epoch, Number: d.Number, Digest: d.Digest, Raw: raw})
 	if err != nil {
 		return nil, err
 	}
+
 	progress.Again = len(raw) == len(f.Signing.Raw)
 	f.Signing = d
 	if progress.Complete {
 		f.List = d
 		f.Signing = nil
 	}
+
 	return progress, nil
 }

@@ -28,6 +28,7 @@ func TestAdmittingAgainRenewsTheRootAndTheCA(t *testing.T) {
 		if len(c.Draft.Roots) != 2 {
 			t.Fatalf("the draft has %d roots, want the old certificate and the new", len(c.Draft.Roots))
 		}
+
 		roots := []*certs.Certificate{
 			trusttest.Must(certs.Parse(c.Draft.Roots[0])),
 			trusttest.Must(certs.Parse(c.Draft.Roots[1])),
@@ -37,6 +38,7 @@ func TestAdmittingAgainRenewsTheRootAndTheCA(t *testing.T) {
 		if _, err := pool.Path(old, certs.PathOptions{At: now, FirstIsCertificateIssuer: true}, nil); err != nil {
 			t.Errorf("Path(the old CA, at the founding) = %v", err)
 		}
+
 		_, err := pool.Path(old, certs.PathOptions{
 			At:                       now + 14*year,
 			FirstIsCertificateIssuer: true,

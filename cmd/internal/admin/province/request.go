@@ -39,6 +39,7 @@ func ReadRequest(raw []byte) (*Request, trust.Digest, error) {
 	if err != nil {
 		return nil, digest, err
 	}
+
 	return r, digest, r.check()
 }
 
@@ -46,13 +47,16 @@ func (r *Request) check() error {
 	if !r.Code.Valid() {
 		return trust.Refuse(trust.UnknownProvince, "request: code %.20q, want six digits such as 310000", r.Code)
 	}
+
 	if r.CAKey == nil {
 		return trust.Refuse(trust.Malformed, "request: caKey is missing")
 	}
+
 	if len(r.ListKeys) == 0 || len(r.HeadKeys) == 0 || r.ListThreshold < 1 || r.ListThreshold > len(r.ListKeys) {
 		return trust.Refuse(trust.Contradiction, "request: threshold %d with %d list keys and %d head keys",
 			r.ListThreshold, len(r.ListKeys), len(r.HeadKeys))
 	}
+
 	for role, keys := range map[national.Role][]national.Key{
 		national.RoleList: r.ListKeys,
 		national.RoleHead: r.HeadKeys,
@@ -64,11 +68,13 @@ func (r *Request) check() error {
 			}
 		}
 	}
+
 	for what, text := range map[string]string{"nameZh": r.NameZH, "nameEn": r.NameEN, "authority": r.Authority} {
 		if err := national.CheckText("request: "+what, text); err != nil {
 			return err
 		}
 	}
+
 	return cmp.Or(national.CheckPeers("request: peers", r.Peers), r.API.Check("request: api"))
 }
 
@@ -86,9 +92,11 @@ func (p *Province) describe(s *State, protector keyfile.Protector) (digest trust
 	if err = s.describeNodes(&r, p.dir); err == nil {
 		err = p.signRequest(r, protector)
 	}
+
 	if errors.Is(err, errKeyOffline) {
 		return digest, nil
 	}
+
 	return p.Digest, err
 }
 
@@ -99,6 +107,7 @@ func (p *Province) RefreshRequest(protector keyfile.Protector) (digest trust.Dig
 	if err := p.describeNodes(&now, p.dir); err != nil || reflect.DeepEqual(now.API, p.Request.API) {
 		return digest, false, err
 	}
+
 	digest, err = p.describe(&p.State, protector)
 	return digest, true, err
 }
@@ -108,5 +117,6 @@ func (r *Request) keys() []*sm2sig.PublicKey {
 	if r.CAKey != nil {
 		keys = append(keys, r.CAKey)
 	}
+
 	return keys
 }

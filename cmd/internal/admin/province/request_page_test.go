@@ -16,6 +16,7 @@ func TestRequestPage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	want := []string{authority.RequestType, province.RequestType}
 	for _, form := range []reflect.Type{reflect.TypeFor[authority.Request](), reflect.TypeFor[province.Request]()} {
 		for i := range form.NumField() {
@@ -23,6 +24,7 @@ func TestRequestPage(t *testing.T) {
 			want = append(want, name)
 		}
 	}
+
 	for _, name := range want {
 		if !strings.Contains(string(page), "`"+name+"`") {
 			t.Errorf("the page does not name %s", name)

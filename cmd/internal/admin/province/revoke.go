@@ -25,9 +25,11 @@ func register(dir string, pair []byte) error {
 	if err != nil {
 		return err
 	}
+
 	if err := os.MkdirAll(filepath.Join(dir, issuedDir), 0o700); err != nil {
 		return err
 	}
+
 	return keydir.Write(filepath.Join(dir, issuedDir, all[0].Digest().String()+".pem"), pair)
 }
 
@@ -38,16 +40,20 @@ func (t TLCP) registered() (pairs []*tlcp.Peer, _ error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
+
 	for _, file := range files {
 		if !strings.HasSuffix(file.Name(), ".pem") {
 			continue
 		}
+
 		pair, err := tlcpcert.ReadPair(filepath.Join(dir, file.Name()))
 		if err != nil {
 			return nil, err
 		}
+
 		pairs = append(pairs, pair)
 	}
+
 	return pairs, nil
 }
 
@@ -57,18 +63,22 @@ func (t TLCP) knownCertificates() (all []*certs.Certificate, _ error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for _, pair := range t.nodePairs() {
 		pairs = append(pairs, pair)
 	}
+
 	for _, pair := range pairs {
 		all = append(all, pair.Leaves()...)
 	}
+
 	entries, err := access.List(filepath.Join(t.p.dir, TokensFile))
 	for _, e := range entries {
 		if c := e.Enrolled(); c != nil {
 			all = append(all, c)
 		}
 	}
+
 	return all, err
 }
 
@@ -95,6 +105,7 @@ func (t TLCP) Issued(name string) ([]*tlcp.Peer, error) {
 	if err == nil && len(pairs) == 0 {
 		err = fmt.Errorf("%s has no pair with the name %.100q", filepath.Join(t.p.dir, issuedDir), name)
 	}
+
 	return pairs, err
 }
 
@@ -112,32 +123,39 @@ func (t TLCP) Revoke(pairs []*tlcp.Peer) (r Revocation, err error) {
 			if c.CA {
 				return r, errors.New("a CA cannot be revoked; docs/operate/assessment.md describes how to replace it")
 			}
+
 			if !slices.Contains(r.Keys, c.SigningKey()) {
 				r.Keys = append(r.Keys, c.SigningKey())
 			}
 		}
 	}
+
 	if err := t.checkUnused(tlcp.NewAuthorities(nil, r.Keys...)); err != nil {
 		return r, err
 	}
+
 	caFile := filepath.Join(t.p.dir, TLCPCAFile)
 	tokens := filepath.Join(t.p.dir, TokensFile)
 	text, err := keydir.Parse(caFile, func(text []byte) ([]byte, error) { return tlcpcert.Revoke(text, r.Keys) })
 	if err != nil {
 		return r, err
 	}
+
 	entries, err := access.List(tokens)
 	if err != nil {
 		return r, err
 	}
+
 	for _, e := range entries {
 		if c := e.Enrolled(); c != nil && slices.Contains(r.Keys, c.SigningKey()) {
 			if _, err := access.Remove(tokens, e.Digest); err != nil {
 				return r, err
 			}
+
 			r.Removed = append(r.Removed, e.Name)
 		}
 	}
+
 	return r, keydir.Write(caFile, text)
 }
 
@@ -146,6 +164,7 @@ func (p *Province) Enrol(who access.Principal, c *certs.Certificate) error {
 	if err := checkNotRevoked(p.dir, who.Name, c.SigningKey()); err != nil {
 		return err
 	}
+
 	return access.Enrol(p.TokensFile(), who, c)
 }
 
@@ -156,6 +175,7 @@ func (t TLCP) checkUnused(a *tlcp.Authorities) error {
 			return fmt.Errorf("the node %s still uses these keys; first remove the node or replace its keys", id)
 		}
 	}
+
 	return nil
 }
 
@@ -165,9 +185,11 @@ func checkNotRevoked(dir, owner string, keys ...trust.KeyID) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // the federation's pairs need no private CA
 		return err
 	}
+
 	if slices.ContainsFunc(keys, func(k trust.KeyID) bool { return slices.Contains(trusted.Revoked, k) }) {
 		return fmt.Errorf("a key for %s is revoked; its owner must delete both key files, so that new keys are made",
 			owner)
 	}
+
 	return nil
 }

@@ -30,6 +30,7 @@ func (l *TrustList) loadSent() error {
 	if path := filepath.Join(l.dir, sentFile); keydir.Exists(path) {
 		return keydir.ReadJSON(path, &l.sent)
 	}
+
 	return nil
 }
 
@@ -37,10 +38,12 @@ func (l *TrustList) saveSent(lists []sentList) error {
 	if slices.Equal(lists, l.sent.Lists) {
 		return nil
 	}
+
 	sent := sentLists{append([]sentList{}, lists...)}
 	if err := keydir.WriteJSON(filepath.Join(l.dir, sentFile), sent); err != nil {
 		return err
 	}
+
 	l.sent = sent
 	return nil
 }
@@ -54,6 +57,7 @@ func (l *TrustList) Sending() error {
 	if d, _ := l.BeingSigned(); d != nil && !l.wasSent(d) {
 		return l.saveSent(append(slices.Clone(l.sent.Lists), sentOf(d)))
 	}
+
 	return nil
 }
 
@@ -62,9 +66,11 @@ func (l *TrustList) Behind(d *list.Document) bool {
 	if d == nil || d.Epoch < l.enrollment.Entry().Epoch || l.knows(d) {
 		return false
 	}
+
 	if own, err := l.ReadPublished(d.Epoch, d.Number); err == nil {
 		return own.Digest != d.Digest
 	}
+
 	last := l.Last()
 	return last == nil || d.Epoch > last.Epoch || (d.Epoch == last.Epoch && d.Number >= last.Number)
 }
@@ -82,12 +88,14 @@ func (l *TrustList) Confirmed(d *list.Document) error {
 	if d == nil || l.enrollment.National == nil || !l.knows(d) || d.CheckSigned(l.enrollment.Entry()) != nil {
 		return nil
 	}
+
 	// A later list that is still being signed was shown against an earlier list than d. It is dropped, and publish shows it anew.
 	if last := l.Last(); last == nil || last.Epoch < d.Epoch || last.Number < d.Number {
 		if err := l.Restore(d); err != nil {
 			return err
 		}
 	}
+
 	return l.saveSent(slices.DeleteFunc(slices.Clone(l.sent.Lists), func(s sentList) bool {
 		return s.Epoch < d.Epoch || (s.Epoch == d.Epoch && s.Number <= d.Number)
 	}))
@@ -103,8 +111,10 @@ func (l *TrustList) DropSigned(neverPublished bool) (err error) {
 	} else {
 		err = l.Discard(neverPublished)
 	}
+
 	if err != nil || !neverPublished {
 		return err
 	}
+
 	return l.saveSent(slices.DeleteFunc(slices.Clone(l.sent.Lists), func(s sentList) bool { return s == sentOf(d) }))
 }

@@ -28,10 +28,12 @@ func (p *Province) LastSettings() (*settings.Signed, error) {
 	if !keydir.Exists(path) {
 		return nil, nil
 	}
+
 	last, err := keydir.Parse(path, settings.Read)
 	if err != nil {
 		return nil, keydir.Remedy(err, "")
 	}
+
 	return last, nil
 }
 
@@ -40,6 +42,7 @@ func (p *Province) DraftSettings() (d settings.Document, err error) {
 	if d.Access, err = access.List(p.TokensFile()); err != nil {
 		return d, err
 	}
+
 	d.Shared, err = p.SharedSettings()
 	return d, err
 }
@@ -53,6 +56,7 @@ func (p *Province) SignedByCurrentKey(s *settings.Signed) bool {
 	if s == nil {
 		return false
 	}
+
 	_, err := p.verifySettings(s.Raw)
 	return err == nil
 }
@@ -68,20 +72,24 @@ func (p *Province) SignSettings(
 	if err != nil {
 		return nil, err
 	}
+
 	// The nodes compare only the numbers of one key, so a new key need not continue what a thief has pushed up.
 	if last != nil && (p.SignedByCurrentKey(last) || last.Number < strictjson.MaxInteger/2) {
 		inForce = max(inForce, last.Number)
 	}
+
 	if inForce >= strictjson.MaxInteger {
 		return nil, trust.Refuse(
 			trust.TooLarge,
 			"the province settings have the highest number, so the config key was stolen; run `hutong province key rotate config`",
 		)
 	}
+
 	key, err := p.ConfigKey(protector)
 	if err != nil {
 		return nil, err
 	}
+
 	d.Province = p.Code
 	d.Cluster = p.ClusterID.String()
 	d.Number = inForce + 1
@@ -91,9 +99,11 @@ func (p *Province) SignSettings(
 	if err != nil {
 		return nil, err
 	}
+
 	if err := keydir.Write(filepath.Join(p.dir, signedSettingsFile), raw); err != nil {
 		return nil, err
 	}
+
 	return settings.Read(raw)
 }
 
@@ -104,13 +114,16 @@ func (p *Province) SignedSettings(protector keyfile.Protector) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if p.SignedByCurrentKey(last) {
 		return last.Raw, nil
 	}
+
 	d, err := p.DraftSettings()
 	if err != nil {
 		return nil, err
 	}
+
 	if last != nil {
 		drafted := byEntry(d.Access)
 		d.Shared = last.Shared
@@ -118,10 +131,12 @@ func (p *Province) SignedSettings(protector keyfile.Protector) ([]byte, error) {
 			return drafted[e.Entry()].Name == ""
 		})
 	}
+
 	signed, err := p.SignSettings(d, 0, protector, trust.TimeOf(time.Now()))
 	if err != nil {
 		return nil, err
 	}
+
 	return signed.Raw, nil
 }
 
@@ -132,9 +147,11 @@ func (p *Province) RestoreSettings(there api.Settings) (*settings.Signed, error)
 	if err != nil {
 		return nil, err
 	}
+
 	if err := access.Write(p.TokensFile(), settings.Remaining(s.Access, there.Removals)); err != nil {
 		return nil, err
 	}
+
 	return s, keydir.Write(filepath.Join(p.dir, signedSettingsFile), s.Raw)
 }
 
@@ -144,6 +161,7 @@ func (p *Province) DropRemoved(removals []api.Removal) ([]api.Removal, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	drafted := byEntry(all)
 	applied := slices.DeleteFunc(slices.Clone(removals), func(r api.Removal) bool {
 		return drafted[r.Entry].Name == ""
@@ -151,6 +169,7 @@ func (p *Province) DropRemoved(removals []api.Removal) ([]api.Removal, error) {
 	if len(applied) == 0 {
 		return nil, nil
 	}
+
 	return applied, access.Write(p.TokensFile(), settings.Remaining(all, applied))
 }
 
@@ -159,6 +178,7 @@ func byEntry(all []access.Principal) map[string]access.Principal {
 	for _, e := range all {
 		m[e.Entry()] = e
 	}
+
 	return m
 }
 
@@ -172,17 +192,20 @@ func SettingsChanges(last *settings.Signed, d settings.Document) (changes []phra
 			changes = append(changes, phrase.New("- access of %s", DescribeAccess(e)))
 		}
 	}
+
 	for _, e := range d.Access {
 		if !e.Equal(before[e.Entry()]) {
 			changes = append(changes, phrase.New("+ access of %s", DescribeAccess(e)))
 		}
 	}
+
 	if old.Shared != d.Shared {
 		changes = append(changes, phrase.New("settings.yaml changes:"))
 		for _, line := range diffLines(old.Shared, d.Shared) {
 			changes = append(changes, phrase.New("%s", line))
 		}
 	}
+
 	return changes
 }
 
@@ -197,6 +220,7 @@ func DescribeAccess(e access.Principal) string {
 			parts = append(parts, flag.name)
 		}
 	}
+
 	parts = append(
 		slices.DeleteFunc(parts, func(s string) bool { return s == "" }),
 		e.Digest[:min(len(e.Digest), minKeyPrefix)],
@@ -214,11 +238,13 @@ func diffLines(old, new string) (diff []string) {
 			diff = append(diff, "- "+line)
 		}
 	}
+
 	for _, line := range after {
 		if !slices.Contains(before, line) {
 			diff = append(diff, "+ "+line)
 		}
 	}
+
 	return diff
 }
 
@@ -231,15 +257,18 @@ func pathLines(text string) (lines []string) {
 		if content == "" {
 			continue
 		}
+
 		for len(depths) > 0 && depths[len(depths)-1] >= depth {
 			path = path[:len(path)-1]
 			depths = depths[:len(depths)-1]
 		}
+
 		path = append(path, content)
 		depths = append(depths, depth)
 		if !strings.HasSuffix(content, ":") {
 			lines = append(lines, strings.Join(path, " "))
 		}
 	}
+
 	return lines
 }

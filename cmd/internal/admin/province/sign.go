@@ -25,10 +25,12 @@ func (l *TrustList) BeingSigned() (*list.Document, *signing.Progress) {
 	if err != nil {
 		return nil, nil
 	}
+
 	d, err := l.Next(0, 0) // the pending list has its dates
 	if err != nil {
 		return nil, nil
 	}
+
 	return d, progress
 }
 
@@ -40,6 +42,7 @@ func (l *TrustList) Newest() *list.Document {
 			return d
 		}
 	}
+
 	return nil
 }
 
@@ -52,9 +55,11 @@ func (l *TrustList) ToSign(now trust.Time, days int) (*list.Document, error) {
 	if d, _ := l.BeingSigned(); l.IsDraft(d) && !Due(d, now) {
 		return d, nil
 	}
+
 	if err := signing.CheckDays("trust list", days); err != nil {
 		return nil, err
 	}
+
 	return l.next(now, days)
 }
 
@@ -71,6 +76,7 @@ func (l *TrustList) KeyFiles() (files []string) {
 			files = append(files, filepath.Join(l.dir, "keys", e.Name()))
 		}
 	}
+
 	return files
 }
 
@@ -81,10 +87,12 @@ func (l *TrustList) OpenKeys(chosen string, protector keyfile.Protector) (keys [
 	if err != nil {
 		return nil, err
 	}
+
 	files := []string{chosen}
 	if chosen == "" {
 		files = l.KeyFiles()
 	}
+
 	var first error
 	for _, file := range files {
 		key, err := q.OpenKey(file, protector)
@@ -93,9 +101,11 @@ func (l *TrustList) OpenKeys(chosen string, protector keyfile.Protector) (keys [
 			keys = append(keys, key)
 		}
 	}
+
 	if len(keys) == 0 {
 		return nil, cmp.Or(first, ErrNoListKey)
 	}
+
 	return keys, nil
 }
 
@@ -105,10 +115,12 @@ func (l *TrustList) SignWith(d *list.Document, keys []*sm2sig.PrivateKey) (*sign
 	if err != nil {
 		return nil, err
 	}
+
 	pending, progress := l.BeingSigned()
 	if pending != nil && pending.Digest != d.Digest && progress.Complete && pending.Epoch == d.Epoch {
 		return nil, fmt.Errorf("signing trust list %d: %w", d.Number, signing.ErrComplete)
 	}
+
 	return l.Replace(signed)
 }
 
@@ -119,5 +131,6 @@ func AddSignatures(raw []byte, keys []*sm2sig.PrivateKey) (_ []byte, err error) 
 			return nil, err
 		}
 	}
+
 	return raw, nil
 }

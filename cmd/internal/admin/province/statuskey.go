@@ -22,12 +22,14 @@ func (d *Draft) StatusKeys() (keys []StatusKey) {
 	for i := range d.OperatorStatusKeys {
 		keys = append(keys, StatusKey{StatusKey: &d.OperatorStatusKeys[i]})
 	}
+
 	for i := range d.Anchors {
 		a := &d.Anchors[i]
 		for j := range a.StatusKeys {
 			keys = append(keys, StatusKey{StatusKey: &a.StatusKeys[j], Anchor: a.ID})
 		}
 	}
+
 	return keys
 }
 
@@ -50,10 +52,12 @@ func (l *TrustList) CloseStatusKey(id string, until uint64, now trust.Time) (*St
 	for i, k := range keys {
 		ids[i] = k.Key.ID()
 	}
+
 	at, err := keyWith(ids, id, "draft")
 	if err != nil {
 		return nil, err
 	}
+
 	keys[at].Until = &until
 	return &keys[at], l.saveDraft(draft, now)
 }
@@ -65,9 +69,11 @@ func (l *TrustList) AddStatusKey(request []byte, confirmed string, now trust.Tim
 	if err != nil {
 		return nil, err
 	}
+
 	if confirmed != "" && confirmed != digest.String() {
 		return nil, trust.Refuse(trust.UnknownKey, "the request has another digest; ask the authority to send it again")
 	}
+
 	draft := l.Draft.clone()
 	a := draft.find(r.ID)
 	if a == nil {
@@ -77,14 +83,17 @@ func (l *TrustList) AddStatusKey(request []byte, confirmed string, now trust.Tim
 			r.ID,
 		)
 	}
+
 	c, err := certs.Parse(a.Certificate)
 	if err != nil {
 		return nil, err
 	}
+
 	if a.Authority != r.Authority {
 		return nil, trust.Refuse(trust.UnknownKey, "the request is from authority %s, want %s",
 			r.Authority, a.Authority)
 	}
+
 	if confirmed == "" && !bytes.Equal(c.RawSPKI, r.CredentialKey.Bytes()) {
 		return nil, trust.Refuse(
 			trust.UnknownKey,
@@ -92,6 +101,7 @@ func (l *TrustList) AddStatusKey(request []byte, confirmed string, now trust.Tim
 			r.ID,
 		)
 	}
+
 	key := list.StatusKey{Key: r.StatusKey}
 	at := slices.IndexFunc(a.StatusKeys, func(k list.StatusKey) bool {
 		return k.Key.Equal(r.StatusKey) && k.Until == nil
@@ -99,6 +109,7 @@ func (l *TrustList) AddStatusKey(request []byte, confirmed string, now trust.Tim
 	if at >= 0 {
 		return &StatusKey{StatusKey: &a.StatusKeys[at], Anchor: a.ID}, nil // the command was repeated
 	}
+
 	a.StatusKeys = append(a.StatusKeys, key)
 	return &StatusKey{StatusKey: &key, Anchor: a.ID}, l.saveDraft(draft, now)
 }

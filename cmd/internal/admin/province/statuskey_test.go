@@ -20,15 +20,18 @@ func TestAddStatusKeyRefuses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	unlisted, _ := w.issuer("police-2")
 	outsider := filepath.Join(w.dir, "outsider")
 	if _, err := authority.Create(outsider, protector, shanghai, police, "上海市公安局", "police"); err != nil {
 		t.Fatal(err)
 	}
+
 	other, err := os.ReadFile(filepath.Join(outsider, authority.RequestFile))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, test := range []struct {
 		name    string
 		request []byte
@@ -41,9 +44,11 @@ func TestAddStatusKeyRefuses(t *testing.T) {
 			t.Errorf("%s: AddStatusKey = %v, want %s", test.name, err, test.want)
 		}
 	}
+
 	if _, err := w.province.List.AddStatusKey(listed, "", now); err != nil {
 		t.Errorf("AddStatusKey(the key that is listed) = %v, want no change", err)
 	}
+
 	if n := len(w.province.List.Draft.StatusKeys()); n != 2 {
 		t.Errorf("the draft has %d status keys after what was refused, want 2", n)
 	}
@@ -58,14 +63,17 @@ func TestOperatorKeyIsReplaced(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	old := before.OperatorStatusKeys[0].Key.ID()
 	if _, err := w.province.List.CloseStatusKey(old.String(), 7, now); err != nil {
 		t.Fatal(err)
 	}
+
 	after := w.sign(1, now+1)
 	if err := after.CheckKeeps(before); err != nil {
 		t.Errorf("CheckKeeps = %v, want no error", err)
 	}
+
 	got := after.OperatorStatusKeys
 	if len(got) != 2 ||
 		covers(got[0], 7) ||
@@ -73,6 +81,7 @@ func TestOperatorKeyIsReplaced(t *testing.T) {
 		!holds(got[1], &province.StatusKey{StatusKey: &list.StatusKey{Key: k.Public}}) {
 		t.Errorf("operatorStatusKeys = %+v, want the old one until 7 and the new one", got)
 	}
+
 	if got, want := filepath.Base(w.installed("node-1").Keys.Operator), "operator-2.pem"; got != want {
 		t.Errorf("the operator key of node 1 = %s, want %s", got, want)
 	}

@@ -33,32 +33,39 @@ func (l *TrustList) ChangeTerms(id string, t AnchorTerms, now trust.Time) (*list
 	if err := l.checkGrantable(); err != nil {
 		return nil, nil, err
 	}
+
 	draft := l.Draft.clone()
 	a := draft.find(id)
 	if a == nil {
 		return nil, nil, fmt.Errorf("changing an anchor: unknown id %.70q; the draft has %s",
 			id, strings.Join(draft.ids(), " "))
 	}
+
 	before := *a
 	if err := l.enrollment.checkTypes(t.AddTypes, t.Force); err != nil {
 		return nil, nil, err
 	}
+
 	added, err := formatNames(t.AddFormats)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	if a.CredentialTypes, err = changedSet("type", a.CredentialTypes, t.AddTypes, t.DropTypes); err != nil {
 		return nil, nil, err
 	}
+
 	dropped := slices.Clone(t.DropFormats)
 	for i, name := range dropped {
 		if known, err := formats.Named(name); err == nil && !slices.Contains(a.Formats, name) {
 			dropped[i] = known
 		}
 	}
+
 	if a.Formats, err = changedSet("format", a.Formats, added, dropped); err != nil {
 		return nil, nil, err
 	}
+
 	a.Name = cmp.Or(t.Name, a.Name)
 	a.Since = cmp.Or(t.Since, a.Since)
 	a.StatusSigner = cmp.Or(t.Signer, a.StatusSigner)
@@ -68,33 +75,41 @@ func (l *TrustList) ChangeTerms(id string, t AnchorTerms, now trust.Time) (*list
 			a.StatusCoverage.Since = now
 		}
 	}
+
 	if a.CRLs, err = changedSet("CRL", a.CRLs, t.AddCRLs, t.DropCRLs); err != nil {
 		return nil, nil, err
 	}
+
 	if len(a.CRLs) == 0 {
 		a.CRLs = nil // the list omits the member
 	}
+
 	var others []phrase.Text
 	if t.Interval != nil {
 		others = setInterval(draft.Anchors, a, *t.Interval)
 	}
+
 	changes := append(review.AnchorChanges(&before, a), others...)
 	if len(changes) == 0 {
 		return nil, nil, fmt.Errorf("changing anchor %s: nothing changes", id)
 	}
+
 	next, err := l.build(draft, now, signing.DefaultDays)
 	if err == nil && l.Last() != nil {
 		err = next.CheckKeeps(l.Last())
 	}
+
 	if err != nil {
 		return nil, nil, err
 	}
+
 	if (t.Signer != "" || t.Coverage != "") &&
 		a.StatusSigner == list.SignerSelf &&
 		a.StatusCoverage.Kind == list.CoverageLog &&
 		!draft.hasStatusKey(a.Authority) {
 		return nil, nil, errNoStatusKey
 	}
+
 	return a, changes, l.saveDraft(draft, now)
 }
 
@@ -105,13 +120,16 @@ func changedSet(what string, now, add, drop []string) ([]string, error) {
 		if at < 0 {
 			return nil, fmt.Errorf("there is no %s %.70q to drop; there are %s", what, x, strings.Join(now, " "))
 		}
+
 		now = slices.Delete(now, at, at+1)
 	}
+
 	for _, x := range add {
 		if !slices.Contains(now, x) {
 			now = append(now, x)
 		}
 	}
+
 	return now, nil
 }
 
@@ -124,6 +142,7 @@ func formatNames(names []string) ([]string, error) {
 			return nil, err
 		}
 	}
+
 	return all, nil
 }
 
@@ -146,6 +165,7 @@ func (l *TrustList) DiscardAnchors(id string, now trust.Time) error {
 	if id != "" && len(draft.Anchors) == len(l.Draft.Anchors) {
 		return fmt.Errorf("there is no anchor with id %.70q; there are %s", id, strings.Join(draft.ids(), " "))
 	}
+
 	if l.Last() != nil {
 		for _, a := range l.Last().Anchors {
 			if id == "" || a.ID == id {
@@ -153,5 +173,6 @@ func (l *TrustList) DiscardAnchors(id string, now trust.Time) error {
 			}
 		}
 	}
+
 	return l.saveDraft(draft, now)
 }

@@ -27,6 +27,7 @@ func TestAnchorTerms(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	w.sign(1, now)
 	_, changes, err := w.province.List.ChangeTerms("police", province.AnchorTerms{
 		AddTypes:  []string{"other"},
@@ -39,20 +40,25 @@ func TestAnchorTerms(t *testing.T) {
 		t.Errorf("AnchorTerms = %q, %v, want three changes, one of them with what becomes of issued credentials",
 			changes, err)
 	}
+
 	_, _, err = w.province.List.ChangeTerms("police", province.AnchorTerms{Signer: list.SignerSelf}, now+1)
 	if codeOf(err) != trust.WrongSuccession {
 		t.Errorf("AnchorTerms(signer self) = %v, want %s", err, trust.WrongSuccession)
 	}
+
 	if err := w.province.List.DiscardAnchors("police", now+1); err != nil {
 		t.Fatal(err)
 	}
+
 	preview, err := w.province.List.Preview(now+1, signing.DefaultDays)
 	if err != nil || len(preview.Changes) != 0 {
 		t.Errorf("Preview after all was taken back: %v, %v, want no changes", preview, err)
 	}
+
 	if _, err := w.province.List.Sign(w.province.ListKeyFile(0), protector, now+1, signing.DefaultDays); err != nil {
 		t.Fatal(err)
 	}
+
 	_, _, err = w.province.List.ChangeTerms("police", province.AnchorTerms{Name: "x"}, now+1)
 	if err != nil || w.province.List.IsDraft(w.province.List.Newest()) {
 		t.Errorf("ChangeTerms while a list is being signed = %v, want a draft that differs from that list", err)
@@ -68,6 +74,7 @@ func TestBorrowedNames(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	w.province.National.Provinces = append(w.province.National.Provinces, national.Province{
 		Code:   "330000",
 		NameZH: "浙江省",
@@ -81,10 +88,12 @@ func TestBorrowedNames(t *testing.T) {
 		if _, _, err := w.province.List.ChangeTerms("police", province.AnchorTerms{Name: name}, now); err != nil {
 			t.Fatal(err)
 		}
+
 		preview, err := w.province.List.Preview(now, signing.DefaultDays)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		got := trusttest.English(preview.Warnings)
 		if len(got) != want ||
 			(want > 0 && !strings.Contains(got[0], "police is named 浙江省公安厅, which suggests 浙江省 (330000)")) {

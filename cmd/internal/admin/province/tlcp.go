@@ -40,16 +40,19 @@ func (p *Province) SetTLCP(connections []Connection, hosts []string, protector k
 	if err := cmp.Or(checkConnections(connections), checkNames(hosts), p.checkProtector(protector)); err != nil {
 		return err
 	}
+
 	if p.uses(APIConnection) && !slices.Contains(connections, APIConnection) && p.PlainHTTP {
 		return errors.New(
 			"without TLCP the HTTP interface would be unencrypted; first switch plain HTTP off with `hutong province set`",
 		)
 	}
+
 	if len(connections) > 0 {
 		if _, err := p.TLCP().privateCA(protector, now); err != nil {
 			return err
 		}
 	}
+
 	return p.change(func(s *State) error {
 		s.TLCPConnections = union(connections, nil)
 		s.Hosts = union(s.Hosts, hosts)
@@ -82,6 +85,7 @@ func checkConnections(connections []Connection) error {
 	if slices.ContainsFunc(connections, func(w Connection) bool { return !slices.Contains(Connections(), w) }) {
 		return fmt.Errorf("connections %.20q, want one or more of %q", connections, Connections())
 	}
+
 	return nil
 }
 
@@ -89,5 +93,6 @@ func checkNames(hosts []string) (err error) {
 	for _, host := range hosts {
 		err = errors.Join(err, checkHosts(host, ""))
 	}
+
 	return err
 }

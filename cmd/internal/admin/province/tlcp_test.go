@@ -24,6 +24,7 @@ func TestPairsFollowTheNodes(t *testing.T) {
 	if err == nil {
 		t.Fatal("SetTLCP() accepts a wrong passphrase")
 	}
+
 	trusttest.Must(0, c.SetTLCP(province.Connections(), []string{"front.example"}, protector, now.Std()))
 	w.write(province.FederationConnection.CA(), trusttest.Must(c.ServerCA()))
 	trusttest.Must(0, c.SetTLCP(province.Connections(), nil, protector, now.Std()))
@@ -33,15 +34,18 @@ func TestPairsFollowTheNodes(t *testing.T) {
 	if _, _, err := c.MoveNode("310000-2", province.Addresses{Host: "10.0.0.9"}, protector); err != nil {
 		t.Fatal(err)
 	}
+
 	cfg := w.installed("node-2")
 	if filepath.Base(cfg.Federation.TLCP.CA) != province.FederationConnection.CA() ||
 		cfg.API.Console.Listen != "10.0.0.9:8202" {
 		t.Errorf("the new node has %+v and %+v, want the first one's CA and its own address",
 			cfg.Federation.TLCP, cfg.API.Console)
 	}
+
 	if opened, err := node.Check(cfg); !opened || err != nil {
 		t.Errorf("Check() = %v, %v, want opened keys", opened, err)
 	}
+
 	pair := trusttest.Must(tlcpcert.ReadPair(cfg.API.TLCP.Certificate))
 	for host, want := range map[string]bool{"10.0.0.9": true, "front.example": true, "10.0.0.1": false} {
 		if err := pair.VerifyHostname(host); (err == nil) != want {

@@ -21,6 +21,7 @@ func (p *Province) WithoutToken(i *Import) (authorities []string, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for _, r := range i.Results {
 		a := &r.Anchor
 		states := a.StatusSigner == list.SignerOperator || a.StatusCoverage.Kind == list.CoverageLog
@@ -29,6 +30,7 @@ func (p *Province) WithoutToken(i *Import) (authorities []string, err error) {
 			authorities = append(authorities, a.Authority)
 		}
 	}
+
 	slices.Sort(authorities)
 	return slices.Compact(authorities), nil
 }
@@ -39,13 +41,16 @@ func (p *Province) AddProfiles(dir string, authorities []string) error {
 	if len(authorities) == 0 {
 		return nil
 	}
+
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("creating a directory: %w", err)
 	}
+
 	all := make([]access.Principal, len(authorities))
 	for i, code := range authorities {
 		all[i] = access.Principal{Name: code, Authority: code, Machine: true}
 	}
+
 	return access.AddAll(p.TokensFile(), all, func(who access.Principal, token string) error {
 		return p.WriteProfile(filepath.Join(dir, who.Authority+".profile"), who.Name, token)
 	})
@@ -57,6 +62,7 @@ func (p *Province) WriteProfile(path, name, token string) error {
 	if err != nil {
 		return err
 	}
+
 	return profile.Write(path, made)
 }
 
@@ -67,6 +73,7 @@ func (p *Province) ProfileInUse(path string) bool {
 	if err != nil {
 		return !errors.Is(err, fs.ErrNotExist)
 	}
+
 	all, err := access.List(p.TokensFile())
 	digest := sm3.Sum([]byte(old.Token)).String()
 	return err != nil ||

@@ -15,6 +15,7 @@ func (l *TrustList) SetOpened(credentialType string, opened bool, now trust.Time
 	draft.OpenedTypes = slices.DeleteFunc(slices.Clone(draft.OpenedTypes), func(t string) bool {
 		return t == credentialType
 	})
+
 	switch {
 	case !opened && len(draft.OpenedTypes) == len(l.Draft.OpenedTypes):
 		return fmt.Errorf("the draft does not open the type %.40q", credentialType)
@@ -23,9 +24,11 @@ func (l *TrustList) SetOpened(credentialType string, opened bool, now trust.Time
 	case opened:
 		draft.OpenedTypes = append(draft.OpenedTypes, credentialType)
 	}
+
 	slices.Sort(draft.OpenedTypes)
 	if len(draft.OpenedTypes) == 0 {
 		draft.OpenedTypes = nil
 	}
+
 	return l.saveDraft(draft, now)
 }

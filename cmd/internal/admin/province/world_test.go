@@ -47,16 +47,19 @@ func newWorld(t *testing.T, o province.Options, types ...string) *world {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	o.Code = shanghai
 	if o.Nodes == nil {
 		if o.Nodes, err = province.Layout([]string{"127.0.0.1"}, 7100, 3); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	p, err := province.Create(filepath.Join(dir, "310000"), protector, o)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	w := &world{t: t, dir: dir, coordinator: c, province: p}
 	w.admit(types...)
 	return w
@@ -68,10 +71,12 @@ func (w *world) admit(types ...string) *coordinator.Admission {
 	if err != nil {
 		w.t.Fatal(err)
 	}
+
 	a, err := w.coordinator.Admit(raw, coordinator.Terms{Types: types}, protector, now)
 	if err != nil {
 		w.t.Fatal(err)
 	}
+
 	return a
 }
 
@@ -82,6 +87,7 @@ func (w *world) join() []string {
 	if err := w.coordinator.Published(); err != nil {
 		w.t.Fatal(err)
 	}
+
 	return written
 }
 
@@ -91,6 +97,7 @@ func (w *world) take() []string {
 	if _, err := w.province.ImportNational(w.signed()); err != nil {
 		w.t.Fatal(err)
 	}
+
 	return w.install()
 }
 
@@ -101,13 +108,16 @@ func (w *world) install() (files []string) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
+
 	for _, b := range written {
 		dir := filepath.Dir(w.configFile(b.Name))
 		if err := errors.Join(os.RemoveAll(dir), trusttest.Must(bundle.Open(b.File)).Unpack(dir)); err != nil {
 			w.t.Fatal(err)
 		}
+
 		files = append(files, w.configFile(b.Name))
 	}
+
 	return files
 }
 
@@ -123,6 +133,7 @@ func (w *world) installed(name string) *config.Config {
 	if err != nil {
 		w.t.Fatal(err)
 	}
+
 	cfg.Keys.Passphrase = []byte(
 		trusttest.Must(w.province.Passphrase(map[bool]string{true: name}[cfg.Mirror != nil], protector)),
 	)
@@ -145,10 +156,12 @@ func (w *world) signed() []byte {
 			w.t.Fatal(err)
 		}
 	}
+
 	d, err := w.coordinator.ToPublish()
 	if err != nil {
 		w.t.Fatal(err)
 	}
+
 	return d.Raw
 }
 
@@ -159,10 +172,12 @@ func (w *world) issuer(id string) ([]byte, *authority.Authority) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
+
 	raw, err := os.ReadFile(filepath.Join(dir, authority.RequestFile))
 	if err != nil {
 		w.t.Fatal(err)
 	}
+
 	return raw, a
 }
 
@@ -174,13 +189,16 @@ func (w *world) sign(n int, at trust.Time) *list.Document {
 			w.t.Fatal(err)
 		}
 	}
+
 	d, err := w.province.List.ToPublish()
 	if err != nil {
 		w.t.Fatal(err)
 	}
+
 	if err := w.province.List.Published(); err != nil {
 		w.t.Fatal(err)
 	}
+
 	return d
 }
 
@@ -188,5 +206,6 @@ func codeOf(err error) trust.RefusalCode {
 	if r, ok := trust.AsRefusal(err); ok {
 		return r.Code
 	}
+
 	return ""
 }

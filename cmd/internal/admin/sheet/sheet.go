@@ -58,6 +58,7 @@ func (r Row) Codes(column string) ([]string, error) {
 			column, r.columns[at].ZH, cell,
 		)
 	}
+
 	return strings.FieldsFunc(r.Text(column), func(c rune) bool {
 		return strings.ContainsRune(" \t\r\n,;|，；、\u3000", c)
 	}), nil
@@ -78,15 +79,18 @@ func decode(file []byte) (string, error) {
 	if isWorkbook(file) {
 		return "", errors.New("this is a workbook; in the spreadsheet program, choose Save As and the type CSV")
 	}
+
 	text, ok := charset.Guess(file).Decode(file)
 	if bytes.HasPrefix(file, []byte("\xff\xfe")) {
 		text, ok = charset.DecodeUTF16(file, binary.LittleEndian)
 	} else if bytes.HasPrefix(file, []byte("\xfe\xff")) {
 		text, ok = charset.DecodeUTF16(file, binary.BigEndian)
 	}
+
 	if !ok {
 		return "", errors.New("the spreadsheet is neither UTF-8 nor GB 18030; save it as CSV UTF-8")
 	}
+
 	return strings.TrimPrefix(text, ByteOrderMark), nil
 }
 
@@ -96,31 +100,38 @@ func Read(file []byte, columns []Column, maxRows int) (records []Row, err error)
 	if err != nil {
 		return nil, err
 	}
+
 	first, _, _ := strings.Cut(text, "\n")
 	r := csv.NewReader(strings.NewReader(text))
 	r.FieldsPerRecord = -1
 	r.Comma = slices.MaxFunc([]rune(",;\t"), func(a, b rune) int {
 		return strings.Count(first, string(a)) - strings.Count(first, string(b))
 	})
+
 	header, err := r.Read()
 	if err != nil {
 		return nil, fmt.Errorf("reading the names of the columns: %w", err)
 	}
+
 	at, err := findColumns(header, columns)
 	if err != nil {
 		return nil, err
 	}
+
 	for breaks := 0; ; { // line breaks within cells, which start no row
 		cells, err := r.Read()
 		if err == io.EOF {
 			return records, nil
 		}
+
 		if err != nil {
 			return nil, err
 		}
+
 		if len(records) == maxRows {
 			return nil, ErrTooManyRows
 		}
+
 		line, _ := r.FieldPos(0)
 		row := Row{line - breaks, map[string]string{}, columns}
 		for name, i := range at {
@@ -128,6 +139,7 @@ func Read(file []byte, columns []Column, maxRows int) (records []Row, err error)
 				row.cells[name] = strings.TrimSpace(cells[i])
 			}
 		}
+
 		breaks += strings.Count(strings.Join(cells, ""), "\n")
 		records = append(records, row)
 	}
@@ -141,14 +153,18 @@ func findColumns(header []string, columns []Column) (map[string]int, error) {
 			name = strings.TrimSpace(name)
 			return strings.EqualFold(name, c.EN) || strings.EqualFold(name, c.ZH)
 		}
+
 		i := slices.IndexFunc(header, named)
 		if i < 0 && c.Optional {
 			continue
 		}
+
 		if i < 0 || slices.ContainsFunc(header[i+1:], named) {
 			return nil, fmt.Errorf("%w: %s (%s)", ErrColumn, c.EN, c.ZH)
 		}
+
 		at[c.EN] = i
 	}
+
 	return at, nil
 }

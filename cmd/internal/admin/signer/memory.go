@@ -52,6 +52,7 @@ func locate(keyFile string) (*memory, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return &memory{dir: strings.TrimSuffix(keyFile, ".pem") + ".memory"}, nil
 }
 
@@ -60,16 +61,20 @@ func openMemory(keyFile string) (*memory, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err := os.MkdirAll(m.dir, 0o700); err != nil {
 		return nil, fmt.Errorf("a key remembers what it signs, beside its file: %w", err)
 	}
+
 	if m.close, err = keydir.Lock(m.dir); err != nil {
 		return nil, err
 	}
+
 	if err := m.load(); err != nil {
 		m.close()
 		return nil, fmt.Errorf("reading %s: %w", m.file(), err)
 	}
+
 	return m, nil
 }
 
@@ -80,22 +85,27 @@ func (m *memory) load() (err error) {
 	if !keydir.Exists(m.file()) {
 		return nil
 	}
+
 	if err := keydir.ReadJSON(m.file(), &s); err != nil {
 		return err
 	}
+
 	m.highestSigned = s.HighestSigned
 	if s.InForce != nil {
 		if m.inForce, err = national.ReadTrusted(s.InForce); err != nil {
 			return err
 		}
 	}
+
 	for _, e := range s.Signed {
 		d, err := national.ReadTrusted(e.List)
 		if err != nil {
 			return err
 		}
+
 		m.signed = append(m.signed, entry{d, e.Sent})
 	}
+
 	return nil
 }
 
@@ -104,9 +114,11 @@ func (m *memory) save() error {
 	if m.inForce != nil {
 		s.InForce = m.inForce.Raw
 	}
+
 	for _, e := range m.signed {
 		s.Signed = append(s.Signed, storedEntry{e.Raw, e.sent})
 	}
+
 	return keydir.WriteJSON(m.file(), s)
 }
 
@@ -136,12 +148,15 @@ func Known(keyFile string) (lists []*national.Document) {
 	if err != nil || m.load() != nil {
 		return nil
 	}
+
 	if m.inForce != nil {
 		lists = append(lists, m.inForce)
 	}
+
 	for _, e := range m.signed {
 		lists = append(lists, e.Document)
 	}
+
 	return lists
 }
 
@@ -152,11 +167,13 @@ func Note(keyFile string, signed []byte, discarded Discarded) error {
 	if err != nil {
 		return err
 	}
+
 	m, err := openMemory(keyFile)
 	if err != nil {
 		return err
 	}
 	defer m.close()
+
 	if known := m.inForce; known != nil && (d.Sequence <= known.Sequence || d.Contradicts(known)) {
 		return trust.Refuse(
 			trust.Equivocation,
@@ -164,10 +181,12 @@ func Note(keyFile string, signed []byte, discarded Discarded) error {
 			known.Sequence,
 		)
 	}
+
 	if d.Sequence < m.highestSigned {
 		return trust.Refuse(trust.Rollback, "this key has signed national list %d, so list %d is old",
 			m.highestSigned, d.Sequence)
 	}
+
 	for _, e := range m.signed {
 		switch {
 		case e.Sequence != d.Sequence || (!e.sent && discarded.has(e.Digest)):
@@ -183,6 +202,7 @@ func Note(keyFile string, signed []byte, discarded Discarded) error {
 			)
 		}
 	}
+
 	m.signed = slices.DeleteFunc(m.signed, func(e entry) bool { return !e.sent || e.Sequence < d.Sequence })
 	m.highestSigned = d.Sequence
 	m.put(entry{Document: d})

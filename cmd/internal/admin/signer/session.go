@@ -38,6 +38,7 @@ func Follow(n Node, from *national.Document, step func(*national.Document) error
 	if err != nil {
 		return nil, err
 	}
+
 	if newest.Sequence < from.Sequence {
 		return nil, trust.Refuse(
 			trust.Rollback,
@@ -45,6 +46,7 @@ func Follow(n Node, from *national.Document, step func(*national.Document) error
 			newest.Sequence, from.Sequence,
 		)
 	}
+
 	for from.Digest != newest.Digest {
 		d := newest
 		if from.Sequence+1 < newest.Sequence {
@@ -52,6 +54,7 @@ func Follow(n Node, from *national.Document, step func(*national.Document) error
 				return nil, err
 			}
 		}
+
 		if d.Contradicts(from) {
 			return nil, trust.Refuse(
 				trust.Equivocation,
@@ -59,14 +62,18 @@ func Follow(n Node, from *national.Document, step func(*national.Document) error
 				d.Sequence, from.Sequence, from.Digest,
 			)
 		}
+
 		if err := d.CheckFollows(from); err != nil {
 			return nil, err
 		}
+
 		if err := step(d); err != nil {
 			return nil, err
 		}
+
 		from = d
 	}
+
 	return from, nil
 }
 
@@ -95,13 +102,16 @@ func Open(keyFile string, protector keyfile.Protector, n Node, now trust.Time) (
 	if s.key, err = keyfile.LoadSM2(keyFile, protector); err != nil {
 		return nil, err
 	}
+
 	if s.memory, err = openMemory(keyFile); err != nil {
 		return nil, err
 	}
+
 	if err := s.read(n); err != nil {
 		s.Close()
 		return nil, err
 	}
+
 	return s, nil
 }
 
@@ -119,21 +129,26 @@ func (s *Session) read(n Node) (err error) {
 		// An invented list does no harm, because a signature names its predecessor. The highest signed number excludes an old one.
 		err = s.InForce.CheckPinned(s.InForce.Digest)
 	}
+
 	if err != nil {
 		return err
 	}
+
 	if highest := s.memory.highestSigned; s.InForce.Sequence+1 < highest {
 		return trust.Refuse(trust.Rollback, "the node has national list %d, and list %d is in force; ask another node",
 			s.InForce.Sequence, highest-1)
 	}
+
 	for _, e := range s.memory.signed {
 		if e.sent && s.past(e) && !chain[e.Digest] {
 			s.Voided = append(s.Voided, e.Document)
 		}
 	}
+
 	if s.envelopes, err = n.Drafts(); err != nil {
 		return err
 	}
+
 	s.collect()
 	return nil
 }
@@ -148,6 +163,7 @@ func (s *Session) collect() {
 	for _, e := range s.memory.signed {
 		all = append(all, e.Raw)
 	}
+
 	future := func(d *national.Document) bool { return d.CheckTime(s.now, s.InForce.Policy.Skew) != nil }
 	s.Waiting = slices.DeleteFunc(draft.Collect(s.InForce, all), func(d *draft.Draft) bool {
 		return future(d.Document)
@@ -159,6 +175,7 @@ func (s *Session) ForgetFiles(discarded Discarded) {
 	s.memory.signed = slices.DeleteFunc(s.memory.signed, func(e entry) bool {
 		return !e.sent && discarded.has(e.Digest)
 	})
+
 	s.collect()
 }
 
@@ -182,6 +199,7 @@ func (s *Session) first(match func(*draft.Draft) bool) *draft.Draft {
 	if at := slices.IndexFunc(s.Waiting, match); at >= 0 {
 		return s.Waiting[at]
 	}
+
 	return nil
 }
 
@@ -196,26 +214,31 @@ func (s *Session) Choose(prefix string) (*national.Document, error) {
 	found := slices.DeleteFunc(slices.Clone(s.Waiting), func(d *draft.Draft) bool {
 		return !strings.HasPrefix(d.Digest.String(), prefix)
 	})
+
 	prefer := func(match func(*draft.Draft) bool) {
 		if slices.ContainsFunc(found, match) {
 			found = slices.DeleteFunc(found, func(d *draft.Draft) bool { return !match(d) })
 		}
 	}
+
 	prefer((*draft.Draft).Emergency) // even if the key must not sign it, so that its owner hears of it
 	prefer(func(d *draft.Draft) bool {
 		_, err := s.Plan(d.Document)
 		return err == nil
 	})
+
 	all := slices.Clone(found)
 	prefer(func(d *draft.Draft) bool {
 		return !slices.ContainsFunc(all, func(next *draft.Draft) bool { return next.Previous == d.Digest })
 	})
+
 	switch len(found) {
 	case 0:
 		return nil, ErrNothingWaits
 	case 1:
 		return found[0].Document, nil
 	}
+
 	return nil, ErrSeveralWait
 }
 
@@ -224,6 +247,7 @@ func (s *Session) Base() *national.Document {
 	if d := s.first(func(d *draft.Draft) bool { return d.Previous == s.InForce.Digest && s.HasSigned(d) }); d != nil {
 		return d.Document
 	}
+
 	return s.InForce
 }
 
@@ -235,6 +259,7 @@ func (s *Session) Rivals(d *national.Document) (rivals []*draft.Draft) {
 			rivals = append(rivals, r)
 		}
 	}
+
 	return rivals
 }
 
@@ -250,19 +275,24 @@ func (s *Session) Plan(d *national.Document) (plan []Step, err error) {
 		if plan, err = s.Plan(waiting.Document); err != nil {
 			return nil, err
 		}
+
 		before = waiting.Document
 	}
+
 	if waiting := s.Find(d.Digest); waiting != nil {
 		d = waiting.Document
 	} else if d, err = unsigned(d); err != nil {
 		return nil, err
 	}
+
 	if err := errors.Join(d.CheckContinues(before), d.CheckTime(s.now, before.Policy.Skew)); err != nil {
 		return nil, err
 	}
+
 	if err := s.checkMaySign(before, d); err != nil {
 		return nil, err
 	}
+
 	return append(plan, Step{before, d}), d.CheckProofs()
 }
 
@@ -272,11 +302,13 @@ func unsigned(d *national.Document) (*national.Document, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	e.Signatures = e.Signatures[:0]
 	raw, err := e.Marshal()
 	if err != nil {
 		return nil, err
 	}
+
 	return national.ReadTrusted(raw)
 }
 
@@ -284,6 +316,7 @@ func (s *Session) checkMaySign(before, d *national.Document) error {
 	among := func(l *national.Document) bool {
 		return slices.ContainsFunc(national.PublicKeys(l.Keys), s.key.Public().Equal)
 	}
+
 	switch {
 	case !draft.Majority(&before.List):
 		return trust.Refuse(
@@ -297,12 +330,14 @@ func (s *Session) checkMaySign(before, d *national.Document) error {
 	case !among(before) && s.Find(d.Digest) == nil:
 		return trust.Refuse(trust.UnknownKey, "a key of the list in force must sign first")
 	}
+
 	own := slices.Clone(s.memory.signed)
 	for _, w := range s.Waiting { // a copy of the key may have another memory
 		if s.HasSigned(w) && !s.OnlyAsFile(w.Document) {
 			own = append(own, entry{w.Document, true})
 		}
 	}
+
 	for _, e := range own {
 		switch {
 		case e.Previous != d.Previous || e.Digest == d.Digest:
@@ -326,6 +361,7 @@ func (s *Session) checkMaySign(before, d *national.Document) error {
 			return errOtherFile(e)
 		}
 	}
+
 	return nil
 }
 
@@ -339,6 +375,7 @@ func (s *Session) lost(l *national.Document) (ids []trust.KeyID) {
 			ids = append(ids, k.Key.ID())
 		}
 	}
+
 	return ids
 }
 
@@ -349,20 +386,25 @@ func (s *Session) Sign(plan []Step) (signed []*draft.Draft, _ error) {
 		if err != nil {
 			return nil, err
 		}
+
 		d, err := national.ReadTrusted(raw)
 		if err != nil {
 			return nil, err
 		}
+
 		s.memory.put(entry{d, true})
 	}
+
 	s.collect()
 	for _, step := range plan {
 		d := s.Find(step.List.Digest)
 		if d == nil {
 			return nil, fmt.Errorf("national list %d is no valid draft", step.List.Sequence)
 		}
+
 		signed = append(signed, d)
 	}
+
 	s.memory.inForce = s.InForce
 	s.memory.signed = slices.DeleteFunc(s.memory.signed, s.past)
 	return signed, s.memory.save()

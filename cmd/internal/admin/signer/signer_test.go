@@ -38,6 +38,7 @@ func (n node) List(number uint64) (*national.Document, error) {
 	if number == 0 {
 		number = uint64(len(n.chain))
 	}
+
 	return n.chain[number-1], nil
 }
 
@@ -64,6 +65,7 @@ func newCountry(t *testing.T) *country {
 			t.Fatal(err)
 		}
 	}
+
 	return c
 }
 
@@ -84,15 +86,18 @@ func (c *country) sign(who int, n node, d *national.Document) error {
 		return err
 	}
 	defer s.Close()
+
 	s.Abandon = c.abandon
 	s.Lost = c.lost
 	plan, err := s.Plan(d)
 	if err != nil {
 		return err
 	}
+
 	for _, signed := range trusttest.Must(s.Sign(plan)) {
 		c.sent = append(c.sent, signed.Raw)
 	}
+
 	return nil
 }
 
@@ -121,6 +126,7 @@ func TestNodeShowsTwoDrafts(t *testing.T) {
 		c.want(trust.Equivocation, c.sign(who, c.silent(), other))
 		c.want(trust.Equivocation, c.sign(who, c.honest(), other))
 	}
+
 	if got := c.complete(); len(got) != 1 || got[0].Digest != a.Digest {
 		t.Errorf("%d lists are complete, want the first one", len(got))
 	}
@@ -131,6 +137,7 @@ func TestDefeatedListFreesItsSigner(t *testing.T) {
 	for who := range 3 {
 		c.want("", c.sign(who, c.silent(), c.list(c.first, who)))
 	}
+
 	latest := c.list(c.first, zhao)
 	c.want(trust.Equivocation, c.sign(wang, c.honest(), latest))
 	c.abandon = true
@@ -155,12 +162,14 @@ func TestNoOrderCompletesTwoLists(t *testing.T) {
 			n.drafts = slices.DeleteFunc(slices.Clone(n.drafts), func([]byte) bool { return r.IntN(4) == 0 })
 			_ = c.sign(r.IntN(3), n, lists[r.IntN(len(lists))])
 		}
+
 		got := len(c.complete())
 		completed += got
 		if got > 1 {
 			t.Errorf("seed %d: %d lists with the number 2 are complete", seed, got)
 		}
 	}
+
 	if completed == 0 {
 		t.Error("no list was ever completed: the signers refuse everything")
 	}
@@ -239,6 +248,7 @@ func TestFilesAndNodesShareOneMemory(t *testing.T) {
 
 	s := trusttest.Must(signer.Open(c.files[wang], protector, c.honest(), now))
 	defer s.Close()
+
 	s.ForgetFiles(func(d trust.Digest) bool { return d == a.Digest })
 	_, err := s.Plan(b)
 	c.want("", err)
@@ -253,6 +263,7 @@ func TestLostMemory(t *testing.T) {
 	if err := c.sign(wang, c.silent(), c.list(c.first, 2)); err == nil {
 		t.Error("a key with a damaged memory has signed")
 	}
+
 	c.want("", os.Remove(file))
 	c.want(trust.Equivocation, c.sign(wang, c.honest(), c.list(c.first, 2)))
 }
@@ -264,20 +275,24 @@ func TestChoose(t *testing.T) {
 		defer s.Close()
 		return s.Choose("")
 	}
+
 	if _, err := choose(zhao); !errors.Is(err, signer.ErrNothingWaits) {
 		t.Errorf("Choose() = %v, want ErrNothingWaits", err)
 	}
+
 	emergency := c.Successor(c.first, func(l *national.List) {
 		p := &l.Provinces[0]
 		p.History = []national.Period{{Status: p.Status, Since: p.Since}}
 		p.Status = national.Suspended
 		p.Since = now
 	})
+
 	c.want("", c.sign(wang, c.silent(), c.list(c.first, 5)))
 	c.want("", c.sign(zhao, c.silent(), c.list(c.first, 6)))
 	if _, err := choose(li); !errors.Is(err, signer.ErrSeveralWait) {
 		t.Errorf("Choose() = %v, want ErrSeveralWait", err)
 	}
+
 	c.want("", c.sign(li, c.silent(), emergency))
 	if got, err := choose(zhao); err != nil || got.Digest != emergency.Digest {
 		t.Errorf("Choose() = another list, %v, want the emergency", err)

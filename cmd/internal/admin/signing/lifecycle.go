@@ -94,18 +94,23 @@ func Load[D any](dir string, rules Rules[D]) (*Lifecycle[D], error) {
 	if err == nil && number > 0 {
 		l.last, err = l.ReadPublished(epoch, number)
 	}
+
 	if err != nil {
 		return nil, err
 	}
+
 	if !keydir.Exists(l.pendingFile()) {
 		return l, nil
 	}
+
 	if l.pending, err = keydir.Parse(l.pendingFile(), rules.Read); err != nil {
 		return nil, err
 	}
+
 	if l.last != nil && rules.Header(l.pending).Digest == rules.Header(l.last).Digest {
 		return l, l.clearPending() // Published was interrupted between its two writes
 	}
+
 	return l, nil
 }
 
@@ -123,6 +128,7 @@ func newestPublished(dir string) (epoch, number uint64, err error) {
 			}
 		}
 	}
+
 	return epoch, number, err
 }
 
@@ -131,6 +137,7 @@ func publishedFile(dir string, epoch, number uint64) string {
 	if epoch > 0 {
 		name = fmt.Sprintf("%d-%s", epoch, name)
 	}
+
 	return filepath.Join(dir, "published", name)
 }
 
@@ -149,6 +156,7 @@ func (l *Lifecycle[D]) CheckEditable() error {
 	if l.pending != nil {
 		return fmt.Errorf("%w: `%s publish` or `%[2]s discard`", ErrPending, l.rules.Command)
 	}
+
 	return nil
 }
 
@@ -157,6 +165,7 @@ func CheckDays(name string, days int) error {
 	if days < 1 || days > 365 {
 		return fmt.Errorf("signing a %s: valid for %d days, want 1 to 365", name, days)
 	}
+
 	return nil
 }
 
@@ -166,10 +175,12 @@ func (l *Lifecycle[D]) toSign(now trust.Time, days int) (d *D, q Quorum, err err
 		if err := CheckDays(l.rules.Name, days); err != nil {
 			return nil, q, err
 		}
+
 		if d, err = l.rules.Next(now, days); err != nil {
 			return nil, q, err
 		}
 	}
+
 	q, err = l.rules.Quorum(d)
 	return d, q, err
 }
@@ -186,6 +197,7 @@ func (l *Lifecycle[D]) Preview(now trust.Time, days int) (*Preview, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return l.rules.Review(d, now), nil
 }
 
@@ -196,17 +208,21 @@ func (l *Lifecycle[D]) Sign(keyFile string, protector keyfile.Protector, now tru
 	if err != nil {
 		return nil, err
 	}
+
 	key, err := q.OpenKey(keyFile, protector)
 	if err != nil {
 		return nil, err
 	}
+
 	raw, err := AddSignature(l.rules.Header(d).Raw, key)
 	if err == nil && l.rules.Signing != nil {
 		err = l.rules.Signing(keyFile, raw)
 	}
+
 	if err != nil {
 		return nil, err
 	}
+
 	return l.savePending(raw)
 }
 
@@ -216,17 +232,21 @@ func (l *Lifecycle[D]) Merge(signed []byte) (*Progress, error) {
 	if l.pending == nil {
 		return nil, fmt.Errorf("%w here, so this copy is old; start again with `prepare`", ErrNothingPending)
 	}
+
 	if _, err := l.rules.Read(signed); err != nil {
 		return nil, err
 	}
+
 	q, err := l.rules.Quorum(l.pending)
 	if err != nil {
 		return nil, err
 	}
+
 	raw, err := mergeSignatures(l.rules.Header(l.pending).Raw, signed, slices.Concat(q.Keys, q.Before))
 	if err != nil {
 		return nil, err
 	}
+
 	return l.savePending(raw)
 }
 
@@ -236,6 +256,7 @@ func (l *Lifecycle[D]) Freeze(now trust.Time, days int) (*D, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	_, err = l.savePending(l.rules.Header(d).Raw)
 	return d, err
 }
@@ -245,18 +266,22 @@ func (l *Lifecycle[D]) savePending(raw []byte) (*Progress, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	p, err := l.progress(d) // before the write, so that a list which no node would accept is never completed
 	if err != nil {
 		return nil, err
 	}
+
 	p.Again = l.pending != nil && bytes.Equal(raw, l.rules.Header(l.pending).Raw)
 	if err := keydir.Write(l.pendingFile(), raw); err != nil {
 		return nil, err
 	}
+
 	l.pending = d
 	if p.Complete {
 		err = l.export(d)
 	}
+
 	return p, err
 }
 
@@ -272,6 +297,7 @@ func (l *Lifecycle[D]) export(d *D) error {
 	case d == nil:
 		return keydir.Remove(l.rules.Export)
 	}
+
 	return keydir.Write(l.rules.Export, l.rules.Header(d).Raw)
 }
 
@@ -280,6 +306,7 @@ func (l *Lifecycle[D]) progress(d *D) (*Progress, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return q.Count(l.rules.Header(d))
 }
 
@@ -288,6 +315,7 @@ func (l *Lifecycle[D]) Pending() (*Progress, error) {
 	if l.pending == nil {
 		return nil, fmt.Errorf("%w; sign a %s with `%s sign`", ErrNothingPending, l.rules.Name, l.rules.Command)
 	}
+
 	return l.progress(l.pending)
 }
 
@@ -297,13 +325,16 @@ func (l *Lifecycle[D]) ToPublish() (*D, error) {
 	if l.pending == nil && l.last != nil {
 		return l.last, nil
 	}
+
 	p, err := l.Pending()
 	if err == nil {
 		err = p.checkComplete(l.rules.Name, l.rules.Command)
 	}
+
 	if err != nil {
 		return nil, err
 	}
+
 	return l.pending, nil
 }
 
@@ -312,10 +343,12 @@ func (l *Lifecycle[D]) Published() error {
 	if l.pending == nil {
 		return nil // the last published list was sent to one more node
 	}
+
 	h := l.rules.Header(l.pending)
 	if err := keydir.Write(publishedFile(l.dir, h.Epoch, h.Number), h.Raw); err != nil {
 		return err
 	}
+
 	l.last = l.pending
 	return l.clearPending()
 }
@@ -327,12 +360,15 @@ func (l *Lifecycle[D]) Discard(neverPublished bool) error {
 	if err != nil {
 		return err
 	}
+
 	if p.Complete && !neverPublished {
 		return ErrComplete
 	}
+
 	if err := l.export(l.last); err != nil {
 		return err
 	}
+
 	return l.clearPending()
 }
 
@@ -342,23 +378,28 @@ func (l *Lifecycle[D]) Restore(d *D) error {
 	if err := l.clearPending(); err != nil {
 		return err
 	}
+
 	for {
 		epoch, number, err := newestPublished(l.dir)
 		if err != nil {
 			return err
 		}
+
 		if epoch < h.Epoch || (epoch == h.Epoch && number <= h.Number) {
 			break
 		}
+
 		later := publishedFile(l.dir, epoch, number)
 		if err := os.Rename(later, later+".void"); err != nil {
 			return err
 		}
 	}
+
 	l.last = d
 	if err := l.export(d); err != nil {
 		return err
 	}
+
 	return keydir.Write(publishedFile(l.dir, h.Epoch, h.Number), h.Raw)
 }
 

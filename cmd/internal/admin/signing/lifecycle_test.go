@@ -22,6 +22,7 @@ func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
 	}
+
 	return v
 }
 
@@ -35,6 +36,7 @@ func read(raw []byte) (*signing.Header, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	h := &signing.Header{Digest: e.Digest(), Raw: raw}
 	_, err = fmt.Sscan(string(e.Payload), &h.Epoch, &h.Number)
 	return h, err
@@ -46,9 +48,11 @@ func load(t *testing.T, files map[string][]byte, q signing.Quorum) *signing.Life
 	for name, data := range files {
 		err = errors.Join(err, keydir.Write(filepath.Join(dir, name), data))
 	}
+
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return must(signing.Load(dir, signing.Rules[signing.Header]{
 		Read:   read,
 		Header: func(h *signing.Header) signing.Header { return *h },
@@ -69,6 +73,7 @@ func TestLoad(t *testing.T) {
 	if got := l.Last(); got.Epoch != 10 || got.Number != 2 {
 		t.Errorf("Last() = list %d of epoch %d, want 2 of 10", got.Number, got.Epoch)
 	}
+
 	if err := l.CheckEditable(); err != nil {
 		t.Errorf("CheckEditable() = %v, want nil", err)
 	}
@@ -87,6 +92,7 @@ func TestMerge(t *testing.T) {
 		e.Signatures[0].KeyID = label.Public().ID().String()
 		return must(e.Marshal())
 	}
+
 	outsider := must(sm2sig.Generate(nil))
 	for name, raw := range map[string][]byte{
 		"repeated":    copyBy(first, first),
@@ -98,6 +104,7 @@ func TestMerge(t *testing.T) {
 			t.Errorf("Merge(%s) = %+v, %v, want no change", name, p, err)
 		}
 	}
+
 	if p, err := l.Merge(copyBy(second, second)); err != nil || p.Again || !p.Complete {
 		t.Errorf("Merge(valid) = %+v, %v, want a complete list", p, err)
 	}

@@ -40,11 +40,13 @@ func (p *Progress) checkComplete(name, command string) error {
 	if p.Complete {
 		return nil
 	}
+
 	has := fmt.Sprintf("%d of %d signatures", p.Signatures, p.Threshold)
 	if p.Signatures >= p.Threshold {
 		has = fmt.Sprintf("%d of %d signatures of the previous list's keys, which must approve the new keys",
 			p.Before, p.BeforeThreshold)
 	}
+
 	return trust.Refuse(trust.ThresholdMissed, "%s %d has %s; collect the others with `%s sign`",
 		name, p.Number, has, command)
 }
@@ -55,10 +57,12 @@ func (q Quorum) OpenKey(file string, protector keyfile.Protector) (*sm2sig.Priva
 	if err != nil {
 		return nil, err
 	}
+
 	if !slices.ContainsFunc(national.PublicKeys(slices.Concat(q.Keys, q.Before)), key.Public().Equal) {
 		return nil, trust.Refuse(trust.UnknownKey, "%s contains key %s, which is not %s",
 			file, key.Public().ID().Short(), q.Description)
 	}
+
 	return key, nil
 }
 
@@ -68,10 +72,12 @@ func (q Quorum) Count(h Header) (*Progress, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	count := func(keys []national.Key) int {
 		signers, _ := e.Verify(e.PayloadType, national.PublicKeys(keys), 1) // fails only if no key has signed
 		return len(signers)
 	}
+
 	p := &Progress{
 		Epoch:           h.Epoch,
 		Number:          h.Number,
@@ -98,9 +104,11 @@ func AddSignature(raw []byte, key *sm2sig.PrivateKey) ([]byte, error) {
 	if err != nil || signatureBy(e, key.Public()) >= 0 {
 		return raw, err
 	}
+
 	if err := e.Sign(key); err != nil {
 		return nil, err
 	}
+
 	return e.Marshal()
 }
 
@@ -110,10 +118,12 @@ func mergeSignatures(raw, other []byte, keys []national.Key) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	theirs, err := dsse.Parse(other, keydir.MaxBytes)
 	if err != nil {
 		return nil, err
 	}
+
 	if theirs.Digest() != ours.Digest() {
 		return nil, trust.Refuse(
 			trust.Contradiction,
@@ -121,10 +131,12 @@ func mergeSignatures(raw, other []byte, keys []national.Key) ([]byte, error) {
 			theirs.Digest(), ours.Digest(),
 		)
 	}
+
 	for _, k := range keys {
 		if at := signatureBy(theirs, k.Key); at >= 0 && signatureBy(ours, k.Key) < 0 {
 			ours.Signatures = append(ours.Signatures, theirs.Signatures[at])
 		}
 	}
+
 	return ours.Marshal()
 }

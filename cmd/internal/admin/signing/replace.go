@@ -12,9 +12,11 @@ func (l *Lifecycle[D]) Unpublish() error {
 	if err := os.Rename(file, file+".void"); err != nil {
 		return err
 	}
+
 	loaded, err := Load(l.dir, l.rules)
 	if err == nil {
 		*l = *loaded
 	}
+
 	return err
 }

@@ -87,8 +87,10 @@ func Read(ctx context.Context, path string, own []trust.Digest) (*Summary, error
 		return nil, err
 	}
 	defer file.Close()
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	cmd := exec.CommandContext(
 		ctx, "tshark", "-n", "-r", "-", "-d", "tcp.port==1-65535,tls", "-o", "tcp.reassemble_out_of_order:TRUE",
 		"-T", "fields",
@@ -96,7 +98,9 @@ func Read(ctx context.Context, path string, own []trust.Digest) (*Summary, error
 	for _, f := range fields {
 		cmd.Args = append(cmd.Args, "-e", f)
 	}
+
 	hash := sm3.New()
+
 	// neither passphrases nor personal preferences
 	cmd.Stdin = io.TeeReader(file, hash)
 	cmd.Env = []string{"HOME=/nonexistent"}
@@ -104,13 +108,16 @@ func Read(ctx context.Context, path string, own []trust.Digest) (*Summary, error
 	if err == nil {
 		err = cmd.Start()
 	}
+
 	if err != nil {
 		return nil, fmt.Errorf("reading %s with tshark: %w", path, err)
 	}
+
 	s, err := summarize(out, own)
 	if err != nil {
 		cancel()
 	}
+
 	if err = cmp.Or(err, cmd.Wait()); errors.As(err, new(*exec.ExitError)) && ctx.Err() == nil {
 		return nil, fmt.Errorf(
 			"tshark cannot read %s; it must be a complete pcap or pcapng file, so stop the capture first: %w",
@@ -119,6 +126,7 @@ func Read(ctx context.Context, path string, own []trust.Digest) (*Summary, error
 	} else if err != nil {
 		return nil, fmt.Errorf("reading %s with tshark: %w", path, err)
 	}
+
 	s.Digest = trust.Digest(hash.Sum(nil))
 	return s, nil
 }
@@ -147,12 +155,15 @@ func summarize(lines io.Reader, own []trust.Digest) (*Summary, error) {
 		if len(values) != len(fields) || len(streams) > maxConnections {
 			return nil, errOutput
 		}
+
 		for i, f := range fields {
 			p[f] = string(values[i])
 		}
+
 		if p.number("frame.cap_len") < p.number("frame.len") { // half a ServerHello would count as another protocol
 			return nil, errShortened
 		}
+
 		s.Packets++
 		s.From = cmp.Or(s.From, trust.Time(p.number("frame.time_epoch")))
 		id := p["tcp.stream"]
@@ -160,11 +171,14 @@ func summarize(lines io.Reader, own []trust.Digest) (*Summary, error) {
 			s.NotTCP++
 			continue
 		}
+
 		if streams[id] == nil {
 			streams[id] = new(Group)
 		}
+
 		streams[id].observe(p, own)
 	}
+
 	s.Groups = merge(streams)
 	return s, scanner.Err()
 }
@@ -181,6 +195,7 @@ func (g *Group) observe(p packet, own []trust.Digest) {
 	if p.number("tcp.flags")&(syn|ack) == syn {
 		g.Port = p.number("tcp.dstport")
 	}
+
 	from := p.number("tcp.srcport")
 	size := p.number("tcp.len")
 	messages := p.list("tls.handshake.type")
@@ -201,14 +216,17 @@ func (g *Group) observe(p packet, own []trust.Digest) {
 	default:
 		g.Protocol = Other
 	}
+
 	if slices.Contains(messages, certificateVerify) {
 		g.Mutual = 1
 	}
+
 	for _, text := range p.list("tls.handshake.certificate") {
 		if der, err := hex.DecodeString(text); err == nil && slices.Contains(own, sm3.Sum(der)) {
 			g.Own = 1
 		}
 	}
+
 	g.addAlgorithms(p.list("x509af.algorithm.id"))
 }
 
@@ -227,6 +245,7 @@ func merge(streams map[string]*Group) []Group {
 			groups[one.Kind] = Group{one.Kind, g.Connections + 1, g.Mutual + one.Mutual, g.Own + one.Own, g.Algorithms}
 		}
 	}
+
 	return slices.SortedFunc(maps.Values(groups), func(a, b Group) int {
 		return cmp.Or(
 			a.Port-b.Port,

@@ -16,6 +16,7 @@ func TestRead(t *testing.T) {
 	if s, err := Read(t.Context(), "testdata/others.pcap", nil); err != nil || fmt.Sprint(s.Groups) != want {
 		t.Errorf("Read = %v, %v, want %s", s, err, want)
 	}
+
 	if s, err := Read(t.Context(), "capture.go", nil); err == nil {
 		t.Errorf("Read(capture.go) = %v, want an error", s)
 	}

@@ -60,6 +60,7 @@ func FuzzSummarize(f *testing.F) {
 		if err != nil {
 			return
 		}
+
 		for _, g := range s.Groups {
 			if max(g.Own, g.Mutual) > g.Connections ||
 				g.Connections > s.Packets ||

@@ -61,21 +61,25 @@ Give only credentials from the authority's own records: the command does not ver
 			case bare:
 				return s.affirmFile(c, text, e, *id)
 			}
+
 			issuance, of, err := issuanceOf(s.authority, text)
 			if err != nil {
 				return fmt.Errorf("credential %d: %w", i+1, err)
 			}
+
 			if !seen[issuance.Subject] {
 				seen[issuance.Subject] = true
 				events = append(events, issuance)
 				read = append(read, of)
 			}
 		}
+
 		if slices.ContainsFunc([]string{"expires", "effective", "identifier"}, c.Flags().Changed) {
 			return errors.New(
 				"--expires, --effective and --identifier are only for a sealed file without an identifier; omit them",
 			)
 		}
+
 		return s.registerAll(c, events, read)
 	})
 }
@@ -86,13 +90,16 @@ func (s *sender) affirmFile(c *cobra.Command, data string, e statuslog.Event, id
 	if err != nil {
 		return err
 	}
+
 	if !file.Whole {
 		return errors.New("the file was changed after sealing; nothing was sent. Affirm the file as it was issued")
 	}
+
 	ranges, err := s.lookUpRanges(c.Context(), file.Ranges)
 	if err != nil {
 		return err
 	}
+
 	if i := slices.IndexFunc(ranges, signedRange.adverse); i >= 0 {
 		st := ranges[i].Statuses[0]
 		return fmt.Errorf(
@@ -101,6 +108,7 @@ func (s *sender) affirmFile(c *cobra.Command, data string, e statuslog.Event, id
 			st.Since,
 		)
 	}
+
 	stated := statement.Statement{Event: e, Name: id}
 	stated.Subject = ranges[len(ranges)-1].Subject
 	for _, r := range ranges { // a repeated affirmation or a further seal must not lift the end or the licence's status
@@ -109,29 +117,35 @@ func (s *sender) affirmFile(c *cobra.Command, data string, e statuslog.Event, id
 			stated.Expires = r.Affirmations[0].Expires
 		}
 	}
+
 	stated.Licence = stated.Linked
 	if !stated.Expires.IsZero() && !c.Flags().Changed("expires") {
 		stated.Expires = max(stated.Expires, cmp.Or(e.Effective, cli.Now())+1) // an event cannot end before it begins
 		stated.Effective = cmp.Or(e.Effective, cli.Now())
 	}
+
 	events, err := s.expand(c.Context(), stated)
 	if err != nil {
 		return err
 	}
+
 	// only a file that names its authority can be registered
 	if issuance, _, err := issuanceOf(s.authority, data); err == nil {
 		if _, err := s.register(c, []statuslog.Event{issuance}); err != nil {
 			return err
 		}
 	}
+
 	out, err := s.send(c.Context(), events, false)
 	if out == nil {
 		return err
 	}
+
 	out.Digests = file.Ranges
 	if err := out.emit(c, e.Status); err != nil || out.Proposal != nil {
 		return err
 	}
+
 	return s.warnUnlessValid(c.Context(), data, out.Index)
 }
 
@@ -142,9 +156,11 @@ func (s *sender) warnUnlessValid(ctx context.Context, data string, index uint64)
 		s.notices.Printf("the file is affirmed, but could not be verified: %v\n", err)
 		return nil
 	}
+
 	if v.Result == verdict.Valid {
 		return nil
 	}
+
 	r := v.Reasons[0]
 	s.notices.Printf("the file is affirmed, but it is not valid now: %s (%s)\n", s.notices.Pick(r.ZH, r.EN), r.Code)
 	return cli.ResultError(cli.ExitIndeterminate)
@@ -157,10 +173,12 @@ func (s *sender) registerAll(c *cobra.Command, events []statuslog.Event, read []
 			return fmt.Errorf("superseding the lower versions: %w", err)
 		}
 	}
+
 	receipt, err := s.register(c, events)
 	if err != nil {
 		return err
 	}
+
 	return cli.Emit(c, receipt, func(w i18n.Printer) {
 		w.Printf("%d registered: batch %d is at position %d of the status log of %s\n",
 			len(events), receipt.Number, receipt.Position, receipt.Province)
@@ -173,6 +191,7 @@ func issuanceOf(owner *authority.Authority, text string) (statuslog.Event, *cred
 	if err != nil {
 		return statuslog.Event{}, nil, err
 	}
+
 	subject := statuslog.IssuanceSubject(read.Message, read.Signature)
 	return statuslog.Event{
 		Kind:      statuslog.KindIssuance,
@@ -188,9 +207,11 @@ func (s *sender) register(c *cobra.Command, events []statuslog.Event) (receipt a
 		_, err = s.push(events, s.post(c.Context(), &receipt))
 		return receipt, err
 	}
+
 	in := api.Events{Authority: s.authority.Authority}
 	for _, e := range events {
 		in.Events = append(in.Events, api.Event{Kind: e.Kind.String(), Subject: &e.Subject, Status: e.Status.String()})
 	}
+
 	return s.postEvents(c.Context(), client.NewKey(), in)
 }

@@ -62,30 +62,37 @@ func issuerCopy() *cobra.Command {
 		if order.Format != copies.OFD && order.Format != copies.PDF {
 			return errors.New("--out: want a name that ends in .ofd or .pdf")
 		}
+
 		if order.Until, err = copyExpiry(until, order.Now); err != nil {
 			return err
 		}
+
 		original, err := os.ReadFile(args[0])
 		if err != nil {
 			return err
 		}
+
 		sealer, err := files.load(c)
 		if err != nil {
 			return err
 		}
+
 		if order.Format == copies.PDF {
 			order.Warn = func(g copies.Gaps) { warnOfGaps(c, g) }
 			if sealer.Fonts, err = cli.LoadFonts(c, *fontPaths); err != nil {
 				return err
 			}
 		}
+
 		file, err := copies.Make(original, order, sealer)
 		if err != nil {
 			return err
 		}
+
 		if err := writePrivate(out, file); err != nil {
 			return err
 		}
+
 		return cli.Emit(c, copyOutput{out, order.Format, order.Until}, func(w i18n.Printer) {
 			w.Printf("wrote %s, valid until %s\n", out, order.Until)
 		})
@@ -99,10 +106,12 @@ func warnOfGaps(c *cobra.Command, g copies.Gaps) {
 			g.StandIns,
 		)
 	}
+
 	if len(g.Omitted) > 0 {
 		cli.Stderr(c).Printf("warning: the copy says that parts of the licence's pages are not drawn: %s\n",
 			strings.Join(g.Omitted, ", "))
 	}
+
 	if g.NoCode {
 		cli.Stderr(c).Printf(
 			"warning: the certificates and the cause do not fit into a QR code, so a printout cannot be checked\n",
@@ -114,13 +123,16 @@ func copyExpiry(text string, now trust.Time) (trust.Time, error) {
 	if text == "" {
 		return now.Add(copies.DefaultLifetime), nil
 	}
+
 	if len(text) == len(time.DateOnly) {
 		text += " 23:59:59"
 	}
+
 	t, err := time.ParseInLocation(time.DateTime, text, trust.China)
 	if err != nil {
 		return 0, errors.New("--until: want 2026-01-31 or 2026-01-31 17:00:00")
 	}
+
 	return trust.TimeOf(t), nil
 }
 
@@ -131,21 +143,26 @@ func (f sealerFiles) load(c *cobra.Command) (s copies.Sealer, err error) {
 	if s, err = f.open(c); err != nil {
 		return s, err
 	}
+
 	if f.certificate != "" {
 		chain, err := keydir.Parse(f.certificate, certs.ParseFile)
 		if err != nil {
 			return s, err
 		}
+
 		s.Certificate = chain[0].Raw
 	}
+
 	if f.originals != "" {
 		if s.Originals, err = keydir.Parse(f.originals, certs.ParseFile); err != nil {
 			return s, err
 		}
 	}
+
 	if f.seal != "" {
 		s.Seal, err = os.ReadFile(f.seal)
 	}
+
 	return s, err
 }
 
@@ -153,16 +170,20 @@ func (f sealerFiles) open(c *cobra.Command) (s copies.Sealer, _ error) {
 	if f.dir != "" && f.key != "" {
 		return s, errors.New("want either --dir or --key")
 	}
+
 	if f.key == "" {
 		a, err := loadKeys(c, cmp.Or(f.dir, "."))
 		if err != nil {
 			return s, err
 		}
+
 		return a.Sealer()
 	}
+
 	protector, err := cli.ReadProtector(c)
 	if err == nil {
 		s.Key, err = keyfile.LoadSM2(f.key, protector)
 	}
+
 	return s, err
 }

@@ -42,12 +42,15 @@ func addCredentialFlags(c *cobra.Command, others ...string) *credentialFlags {
 				given++
 			}
 		}
+
 		if given != 1 {
 			return fmt.Errorf("name one credential: by its file, its code or its 证照标识, or with one of --%s",
 				strings.Join(flags, ", --"))
 		}
+
 		return nil
 	}
+
 	return f
 }
 
@@ -56,6 +59,7 @@ func (f *credentialFlags) read(c *cobra.Command, args []string) (err error) {
 	if len(args) == 0 {
 		return nil
 	}
+
 	name := identifier.Canonical(args[0])
 	_, unparsed := identifier.ParseName(name)
 	_, noHandle := parseHandle(args[0])
@@ -72,6 +76,7 @@ func (f *credentialFlags) read(c *cobra.Command, args []string) (err error) {
 	default:
 		f.text, err = cli.CredentialText(c, args[0])
 	}
+
 	return err
 }
 
@@ -81,6 +86,7 @@ func (f *credentialFlags) resolve(owner *authority.Authority) (trust.Province, e
 	if f.handle != "" || f.identifier != "" {
 		return "", nil
 	}
+
 	read, err := readOwn(owner, f.text)
 	switch {
 	case err != nil:
@@ -94,6 +100,7 @@ func (f *credentialFlags) resolve(owner *authority.Authority) (trust.Province, e
 	default:
 		return "", errors.New("the credential has neither a status handle nor an identifier")
 	}
+
 	return read.Province, nil
 }
 
@@ -112,5 +119,6 @@ func readOwn(owner *authority.Authority, text string) (*credential.Credential, e
 			owner.Province,
 		)
 	}
+
 	return read, err
 }

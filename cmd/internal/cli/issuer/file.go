@@ -30,6 +30,7 @@ func (s *sender) readFile(ctx context.Context, data string) (none signedranges.F
 	if err != nil {
 		return none, err
 	}
+
 	return signedranges.NewReader(d.Anchors, s.authority.Authority).Read(data)
 }
 
@@ -43,6 +44,7 @@ func (r signedRange) licence() *trust.Subject {
 	if len(r.Affirmations) == 0 {
 		return nil
 	}
+
 	return r.Affirmations[0].Licence
 }
 
@@ -56,8 +58,10 @@ func (s *sender) lookUpRanges(ctx context.Context, digests []trust.Digest) (all 
 		if err != nil {
 			return nil, err
 		}
+
 		all = append(all, signedRange{status})
 	}
+
 	return all, nil
 }
 
@@ -77,9 +81,11 @@ func addFileFlags(c *cobra.Command, adverse bool) *fileFlags {
 			if !slices.Contains(f.digests, d) {
 				f.digests = append(f.digests, d)
 			}
+
 			return err
 		},
 	)
+
 	if adverse {
 		c.Flags().BoolVar(
 			&f.unknown,
@@ -88,6 +94,7 @@ func addFileFlags(c *cobra.Command, adverse bool) *fileFlags {
 			"accept a --digest about which the log has nothing, although it cannot be checked",
 		)
 	}
+
 	return f
 }
 
@@ -99,29 +106,36 @@ func (s *sender) changeFile(c *cobra.Command, f *fileFlags, data string, e statu
 		if err != nil {
 			return err
 		}
+
 		digests = file.Ranges
 	}
+
 	ranges, err := s.lookUpRanges(c.Context(), digests)
 	if err != nil {
 		return err
 	}
+
 	if data == "" && !f.unknown && !slices.ContainsFunc(ranges, signedRange.known) {
 		return errors.New(
 			"this authority has stated nothing about that digest; nothing was sent. It must be the SM3 of the signed range, not of the whole file. Give the file itself, or add --never-affirmed if you are sure",
 		)
 	}
+
 	statements, err := statementsAbout(ranges, e, s.shownLicence(c.Context(), data))
 	if err != nil {
 		return err
 	}
+
 	events, err := s.expand(c.Context(), statements...)
 	if err != nil {
 		return err
 	}
+
 	out, err := s.send(c.Context(), events, wait)
 	if out == nil {
 		return err
 	}
+
 	for i, r := range ranges {
 		if data == "" && !r.known() {
 			s.notices.Printf(
@@ -130,12 +144,14 @@ func (s *sender) changeFile(c *cobra.Command, f *fileFlags, data string, e statu
 			)
 		}
 	}
+
 	if e.Status == statuslog.StatusValid &&
 		!slices.ContainsFunc(ranges, func(r signedRange) bool { return len(r.Affirmations) > 0 }) {
 		s.notices.Printf(
 			"the file has never been affirmed, so its status is not known; `hutong issuer affirm` makes it valid\n",
 		)
 	}
+
 	out.Digests = digests
 	return errors.Join(out.emit(c, e.Status), err)
 }
@@ -161,18 +177,22 @@ func statementsAbout(
 		case r.Statuses[0].Status.Final():
 			return nil, errFinal(r.Statuses[0])
 		}
+
 		all = append(all, own)
 	}
+
 	if len(all) == 0 && slices.ContainsFunc(ranges, func(r signedRange) bool { return r.licence() != nil }) {
 		return nil, errors.New(
 			"the file has no status of its own; nothing was sent. Lift that of its licence with --identifier",
 		)
 	}
+
 	if len(all) == 0 {
 		return nil, errors.New(
 			"the file has no status to lift; nothing was sent. `hutong issuer affirm` states that a file is in force",
 		)
 	}
+
 	return all, nil
 }
 

@@ -43,9 +43,11 @@ The command logs what the status log lacks, so it may be repeated after an inter
 				return s.importSeals(c, seals, *yes)
 			}
 		}
+
 		if s.unanswered != nil { // a CRL names no authority that the node could compare with the token's
 			return s.unanswered
 		}
+
 		return s.importCRLs(c, files, crls)
 	})
 }
@@ -57,8 +59,10 @@ func (s *sender) importCRLs(c *cobra.Command, files []string, crls []*certs.CRL)
 		if out[i], err = importCRL(c, s.node, s.token, crls[i]); err != nil {
 			return fmt.Errorf("%s: %w", file, err)
 		}
+
 		out[i].File = file
 	}
+
 	return cli.Emit(c, out, func(w i18n.Printer) {
 		for _, o := range out {
 			w.Printf(
@@ -113,6 +117,7 @@ func importCRL(c *cobra.Command, n *client.Client, token string, crl *certs.CRL)
 		if err != nil {
 			return nil, err
 		}
+
 		out.New = out.New + part.New
 		out.Changed = out.Changed + part.Changed
 		out.Lifted = out.Lifted + part.Lifted
@@ -134,18 +139,22 @@ func readImport(file string) (*certs.CRL, []authority.EndedSeal, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+
 	der, err := certs.CRLFromFile(data)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	if len(der) > 1 && der[0] == 0x30 && der[1] >= 0x80 { // a long SEQUENCE; no text starts like this
 		crl, err := certs.ParseCRL(der)
 		return crl, nil, err
 	}
+
 	seals, err := authority.ReadSealList(data)
 	if err != nil {
 		return nil, nil, fmt.Errorf("it is neither a CRL nor a list of seals: %w", err)
 	}
+
 	return nil, seals, nil
 }
 
@@ -156,9 +165,11 @@ func readBounded(file string, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
+
 	data, err := io.ReadAll(io.LimitReader(f, limit+1))
 	if err == nil && int64(len(data)) > limit {
 		return nil, trust.Refuse(trust.TooLarge, "%s has more than %d bytes", file, limit)
 	}
+
 	return data, err
 }

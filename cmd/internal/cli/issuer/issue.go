@@ -82,26 +82,32 @@ func issuerIssue() *cobra.Command {
 		if claims.Face, err = faceClaims(face); err != nil {
 			return err
 		}
+
 		if handle != "" {
 			if claims.Handle, err = parseHandle(handle); err != nil {
 				return err
 			}
 		}
+
 		claims.Issued = cli.Now()
 		if err := lifetime(&claims, days, presentation); err != nil {
 			return err
 		}
+
 		f, err := loadKeys(c, *dir)
 		if err != nil {
 			return err
 		}
+
 		if claims.Type, err = typeCode(c.Context(), *address, args[0]); err != nil {
 			return err
 		}
+
 		stated, _ := credential.ValueIn(claims.Face, fields.Identifier)
 		if id = cmp.Or(id, stated); stated != "" && identifier.Canonical(id) != identifier.Canonical(stated) {
 			return errors.New("--identifier differs from the claim 证照标识")
 		}
+
 		s := &sender{dir: *dir, authority: f, opened: true, notices: cli.Stderr(c)}
 		derive := id != "" && handle == ""
 		supersede := statement.Version(id) > 1 && *address != ""
@@ -109,44 +115,54 @@ func issuerIssue() *cobra.Command {
 			if s.node, s.token, err = dial(*address, *tokenFile); err != nil {
 				return fmt.Errorf("an identifier and --register need a node: %w", err)
 			}
+
 			defer s.node.Close()
+
 			cli.SayNode(c, *address)
 			if err := s.meet(c.Context()); err != nil {
 				return err
 			}
+
 			// a credential that is never printed must leave nothing in the outbox
 			if err := cmp.Or(s.unanswered, s.chooseSigner(c)); err != nil {
 				return err
 			}
 		}
+
 		if derive {
 			if claims.Handle, err = s.licenceHandle(c.Context(), id); err != nil {
 				return err
 			}
 		}
+
 		text, given, err := f.Issue(claims)
 		if err != nil {
 			return err
 		}
+
 		issuance, _, err := issuanceOf(f, text)
 		if err != nil {
 			return err
 		}
+
 		if statement.Version(id) > 1 && !supersede {
 			s.notices.Printf("WARNING: without a node, the lower versions of the licence are not superseded\n")
 		} else if err := s.supersede(c.Context(), issuance, id, claims.Face); err != nil {
 			return fmt.Errorf("superseding the lower versions: %w", err)
 		}
+
 		if register {
 			if _, err := s.register(c, []statuslog.Event{issuance}); err != nil {
 				return err
 			}
 		}
+
 		if image != "" {
 			if err := writePNG(image, text); err != nil {
 				return err
 			}
 		}
+
 		out := issueOutput{
 			text,
 			hex.EncodeToString(given[:]),
@@ -164,9 +180,11 @@ func typeCode(ctx context.Context, addresses, text string) (string, error) {
 	if national.ValidType(text) {
 		return text, nil
 	}
+
 	if addresses == "" {
 		return "", fmt.Errorf("give the type's code, or a node that knows its name: %w", cli.ErrNoNode)
 	}
+
 	return cli.CallNode(addresses, func(n *client.Client) (string, error) { return cli.TypeCode(ctx, n, text) })
 }
 
@@ -180,11 +198,13 @@ func (s *sender) licenceHandle(ctx context.Context, id string) (handle [qrcode.H
 	if err != nil {
 		return handle, err
 	}
+
 	if status.Handle == "" {
 		return handle, errors.New(
 			"the node returned no handle: it needs your province's authority token, a grant of the identifier's type as HT1, and no events from before that grant under a later subject key",
 		)
 	}
+
 	return parseHandle(status.Handle)
 }
 
@@ -193,6 +213,7 @@ func writePNG(file, text string) error {
 	if err != nil {
 		return err
 	}
+
 	return writePrivate(file, image)
 }
 
@@ -202,6 +223,7 @@ func writePrivate(file string, data []byte) error {
 	if err != nil {
 		return err
 	}
+
 	_, err = f.Write(data)
 	return errors.Join(err, f.Close())
 }
@@ -218,6 +240,7 @@ func lifetime(claims *authority.Claims, days int, presentation time.Duration) er
 	case days > 0:
 		claims.Expires = claims.Issued.Add(time.Duration(days) * 24 * time.Hour)
 	}
+
 	return nil
 }
 
@@ -228,8 +251,10 @@ func faceClaims(pairs []string) ([]credential.Claim, error) {
 		if !ok || name == "" || value == "" {
 			return nil, fmt.Errorf("--claim number %d is not NAME=VALUE", i+1)
 		}
+
 		face = append(face, credential.Claim{Name: name, Value: value})
 	}
+
 	return face, nil
 }
 
@@ -239,6 +264,7 @@ func parseHandle(s string) (handle [qrcode.HandleSize]byte, err error) {
 	if err != nil || len(raw) != len(handle) {
 		return handle, errors.New("--handle: want 32 hexadecimal digits")
 	}
+
 	copy(handle[:], raw)
 	return handle, nil
 }

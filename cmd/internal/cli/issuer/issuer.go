@@ -85,12 +85,15 @@ In a directory that has the keys already, the command keeps them and only writes
 		} else if err = complete(c.Context(), &r, *address, *tokenFile); err == nil {
 			a, err = create(c, *dir, r)
 		}
+
 		if err != nil {
 			return err
 		}
+
 		if err := a.WriteCSR(); err != nil {
 			return err
 		}
+
 		out := issuerInitOutput{*dir, a.Province, a.Authority, a.ID, a.Digest}
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			w.Printf("%s (%s), request digest\n  %s\n", a.Name, a.Authority, out.Request)
@@ -109,6 +112,7 @@ func complete(ctx context.Context, r *authority.Request, addresses, tokenFile st
 	if r.Authority != "" && r.Name != "" && r.Province != "" {
 		return nil
 	}
+
 	n, token, err := dial(addresses, tokenFile)
 	if errors.Is(err, cli.ErrNoNode) || errors.Is(err, cli.ErrNoToken) {
 		return errors.New(
@@ -117,7 +121,9 @@ func complete(ctx context.Context, r *authority.Request, addresses, tokenFile st
 	} else if err != nil {
 		return err
 	}
+
 	defer n.Close()
+
 	listed, err := n.Profile(ctx, token)
 	switch {
 	case err != nil:
@@ -130,6 +136,7 @@ func complete(ctx context.Context, r *authority.Request, addresses, tokenFile st
 	case r.Name == "" && listed.Name == "":
 		return errors.New("the trust list does not have the authority's name yet; give it with --name")
 	}
+
 	r.Authority = listed.Authority
 	r.Province = listed.Province
 	r.Name = cmp.Or(r.Name, listed.Name)
@@ -144,6 +151,7 @@ func create(c *cobra.Command, dir string, r authority.Request) (*authority.Autho
 	if err != nil {
 		return nil, err
 	}
+
 	a, err := authority.Create(
 		dir, protector, r.Province, r.Authority, r.Name, cmp.Or(r.ID, strings.ToLower(r.Authority)),
 	)
@@ -156,6 +164,7 @@ func reopen(c *cobra.Command, dir string, r authority.Request) (*authority.Autho
 	if err != nil {
 		return nil, err
 	}
+
 	if differs(r.Authority, a.Authority) ||
 		differs(r.Province, a.Province) ||
 		differs(r.Name, a.Name) ||
@@ -163,6 +172,7 @@ func reopen(c *cobra.Command, dir string, r authority.Request) (*authority.Autho
 		return nil, fmt.Errorf("%s already has the keys of %s (%s) with the id %s; choose a new directory with --dir",
 			dir, a.Name, a.Authority, a.ID)
 	}
+
 	cli.Stderr(c).Printf("the keys exist already, and stay as they are\n")
 	return a, nil
 }
@@ -175,15 +185,18 @@ func issuerRotate() *cobra.Command {
 		if _, err := authority.Load(*dir, keyfile.Protector{}); err != nil {
 			return err
 		}
+
 		cli.SayDir(c, *dir)
 		protector, err := cli.ReadProtector(c)
 		if err != nil {
 			return err
 		}
+
 		made, err := authority.NewStatusKey(*dir, protector)
 		if err != nil {
 			return err
 		}
+
 		out := issuerInitOutput{*dir, made.Province, made.Authority, made.ID, made.Digest}
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			w.Printf("status key %s, request digest\n  %s\n", made.StatusKey.ID().Short(), out.Request)

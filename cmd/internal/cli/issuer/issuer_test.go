@@ -43,14 +43,17 @@ func newWorkstation(t *testing.T) *workstation {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
+
 		if r.URL.Path != "/v1/authority" {
 			d.rejected = append(d.rejected, r.URL.Path)
 			w.WriteHeader(http.StatusBadRequest)
 			return
 		}
+
 		w.Header().Set("Content-Type", "application/json")
 		_ = json.NewEncoder(w).Encode(d.listed)
 	}))
+
 	t.Cleanup(node.Close)
 	t.Chdir(t.TempDir())
 	t.Setenv(keyfile.PassphraseVariable, "a passphrase for the tests")
@@ -64,6 +67,7 @@ func newWorkstation(t *testing.T) *workstation {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return d
 }
 
@@ -96,6 +100,7 @@ func TestInitBesideTheProfile(t *testing.T) {
 			t.Fatalf("init without %s: %v; want that file again, and the same key", lost, err)
 		}
 	}
+
 	d.run("init --name other", cli.ExitCouldNotRun, "already has the keys")
 	d.run("issue 11100000000013338W011 --claim 姓名=张三", cli.ExitDone, "HT1:")
 	d.run("show", cli.ExitDone, "It signs its statuses itself")
@@ -110,9 +115,11 @@ func TestInitBesideTheProfile(t *testing.T) {
 	} {
 		d.run(line, cli.ExitRefused, "belongs to authority "+police+" in 310000, but the token to "+seals)
 	}
+
 	if len(d.rejected) > 0 || first.Unsent() {
 		t.Errorf("with another authority's token: requests %v, outbox %v; want neither", d.rejected, first.Unsent())
 	}
+
 	t.Setenv(cli.TokenVariable, "token")
 	d.run("revoke --node http://127.0.0.1:1 --handle "+handle, cli.ExitCouldNotRun, "for authority "+police)
 	d.run("show --node http://127.0.0.1:1", cli.ExitCouldNotRun, "run `hutong issuer resend`")
@@ -158,6 +165,7 @@ func TestEachSourceHasItsState(t *testing.T) {
 	} {
 		d.write(name, text)
 	}
+
 	// the node then rejects the connector's first request
 	const (
 		first = "new state directory"
@@ -170,6 +178,7 @@ func TestEachSourceHasItsState(t *testing.T) {
 		d.run("sync "+args, cli.ExitCouldNotRun, first)
 		d.run("sync "+args, cli.ExitCouldNotRun, again)
 	}
+
 	d.run("sync renewed.url a.sql", cli.ExitCouldNotRun, again)
 	d.listed.Authority = seals
 	d.run("sync a.url a.sql", cli.ExitCouldNotRun, first)

@@ -34,6 +34,7 @@ func (s *sender) statementOf(e statuslog.Event, id, number string) (out statemen
 	if number != "" {
 		out.Local, err = statement.LocalName(id, s.authority.Authority, number)
 	}
+
 	return out, cli.Usage(err, trust.Malformed)
 }
 
@@ -44,9 +45,11 @@ func (s *sender) expand(ctx context.Context, statements ...statement.Statement) 
 	for _, warning := range warnings {
 		s.notices.Printf("WARNING: %s\n", phrase.Word(warning))
 	}
+
 	if implied := len(events) - len(statements); implied > 0 && statements[0].Kind != statuslog.KindIssuance {
 		s.notices.Printf("further events for the licence's other names and lower versions: %d\n", implied)
 	}
+
 	return events, err
 }
 
@@ -57,16 +60,19 @@ func (s *sender) shownLicence(ctx context.Context, text string) *trust.Subject {
 	if err != nil || c.Identifier != "" {
 		return nil
 	}
+
 	number, _ := credential.ValueIn(c.Face, fields.Number)
 	name := identifier.LocalName(c.Type, s.authority.Authority, number)
 	if identifier.Check(name) != nil {
 		return nil
 	}
+
 	subject, err := s.Subject(ctx, name)
 	if err != nil {
 		s.notices.Printf("WARNING: the status does not reach the local number that the credential shows: %v\n", err)
 		return nil
 	}
+
 	s.notices.Printf("WARNING: %s\n", phrase.Word(statement.LocalOnly))
 	return &subject
 }
@@ -85,6 +91,7 @@ func (n nodeStates) Named(name string) (trust.Subject, statuslog.State, error) {
 	if err != nil || len(found.Statuses) == 0 {
 		return found.Subject, statuslog.State{}, err
 	}
+
 	state, err := n.State(found.Subject)
 	return found.Subject, state, err
 }
@@ -97,6 +104,7 @@ func (n nodeStates) State(subject trust.Subject) (statuslog.State, error) {
 	if err != nil {
 		return statuslog.State{}, err
 	}
+
 	entries := make([]statuslog.Entry, len(history.Events))
 	for i, logged := range history.Events {
 		e := &logged.Event
@@ -104,6 +112,7 @@ func (n nodeStates) State(subject trust.Subject) (statuslog.State, error) {
 		if to.Status, err = statuslog.ParseStatus(e.Status); err != nil {
 			return statuslog.State{}, err
 		}
+
 		to.Ref = statuslog.EventRef(logged.Position)
 		to.Recorded = logged.Recorded
 		to.Void = logged.Void
@@ -114,6 +123,7 @@ func (n nodeStates) State(subject trust.Subject) (statuslog.State, error) {
 		to.Corrects = (*statuslog.EventRef)(e.Corrects)
 		to.Licence = e.Licence
 	}
+
 	return statuslog.Fold(entries, math.MaxInt64), nil
 }
 
@@ -122,10 +132,12 @@ func stateOf(own []api.AuthorityStatus) statuslog.State {
 	if len(own) == 0 {
 		return statuslog.State{}
 	}
+
 	st := own[0]
 	if st.Status == statuslog.StatusExpired { // an end is no event's status
 		st.Status = statuslog.StatusValid
 	}
+
 	deciding := &statuslog.Entry{
 		Ref:   statuslog.EventRef(st.Position),
 		Event: statuslog.Event{Status: st.Status, SourceCode: st.Source},
@@ -138,20 +150,24 @@ func (s *sender) supersede(ctx context.Context, issuance statuslog.Event, id str
 	if statement.Version(id) <= 1 {
 		return nil
 	}
+
 	issued, err := s.statementOf(issuance, id, statement.LocalNumber(id, s.authority.Authority, face))
 	if err != nil {
 		return err
 	}
+
 	from, _ := credential.ValueIn(face, fields.From)
 	if issued.Start, _ = fields.Start(from, trust.China); issued.Start > cli.Now() {
 		s.notices.Printf(
 			"WARNING: this version starts later, so the lower ones stay in force; once it has started, run `hutong issuer reinstate` with its identifier\n",
 		)
 	}
+
 	events, err := s.expand(ctx, issued)
 	if err != nil || len(events) == 1 {
 		return err
 	}
+
 	out, err := s.send(ctx, events[1:], false)
 	if out != nil && out.Proposal != nil {
 		s.notices.Printf("the lower versions stay valid until a second officer approves proposal %s in the console\n",
@@ -159,5 +175,6 @@ func (s *sender) supersede(ctx context.Context, issuance statuslog.Event, id str
 	} else if out != nil {
 		s.notices.Printf("the lower versions are superseded: batch %d is at position %d\n", out.Number, out.Position)
 	}
+
 	return err
 }

@@ -30,12 +30,15 @@ func issuerResend() *cobra.Command {
 				"only a key directory keeps what was sent; name it with --dir, or submit the changes again",
 			)
 		}
+
 		if s.unanswered != nil {
 			return s.unanswered
 		}
+
 		if s.operator {
 			return s.resendEvents(c)
 		}
+
 		return s.resendBatches(c, s.listed.LastBatch)
 	})
 }
@@ -45,10 +48,12 @@ func (s *sender) resendBatches(c *cobra.Command, before uint64) error {
 	if err := s.authority.Resend(cli.Now(), s.post(c.Context(), new(api.Receipt))); err != nil {
 		return err
 	}
+
 	profile, err := s.node.Profile(c.Context(), s.token)
 	if err != nil {
 		return err
 	}
+
 	out := resendOutput{Before: before, Last: profile.LastBatch}
 	return cli.Emit(c, out, func(w i18n.Printer) {
 		if out.Last > out.Before {
@@ -69,6 +74,7 @@ func (s *sender) resendEvents(c *cobra.Command) error {
 	if err != nil && sent == 0 {
 		return err
 	}
+
 	return errors.Join(err, cli.Emitf(
 		c,
 		resentEventsOutput{sent},
@@ -90,13 +96,16 @@ func (l eventLog) Read() (logged authority.Logged, err error) {
 		if page, err = l.node.OwnBatches(l.ctx, l.token, page.Next); err != nil {
 			return logged, err
 		}
+
 		if page.Reset != "" {
 			clear(logged)
 		}
+
 		for _, b := range page.Batches {
 			logged[sm3.Sum(b.Signed)] = true
 		}
 	}
+
 	return logged, nil
 }
 

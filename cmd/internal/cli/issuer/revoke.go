@@ -37,6 +37,7 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 	if choices != "" {
 		cli.ParsedFlag(c, &e.Status, parseStatus, "status", status.String(), choices)
 	}
+
 	if status == statuslog.StatusValid {
 		cli.ParsedFlag(
 			c,
@@ -47,32 +48,41 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 			"POSITION or POSITION/INDEX of the event whose final status is reversed",
 		)
 	}
+
 	return withSender(c, func(s *sender, args []string) (err error) {
 		if *wait && s.dir == "" {
 			return errors.New("--wait-replicated needs a key directory; `hutong issuer init` creates one")
 		}
+
 		if err := which.read(c, args); err != nil {
 			return err
 		}
+
 		if len(file.digests) > 0 || isBareFile(which.text) {
 			if which.number != "" {
 				return errors.New("--local-number needs --identifier")
 			}
+
 			if *wait && s.operator {
 				return errors.New("for a file without an identifier, --wait-replicated needs the authority's own key")
 			}
+
 			return s.changeFile(c, file, which.text, e, *wait)
 		}
+
 		if _, err := which.resolve(s.authority); err != nil {
 			return err
 		}
+
 		if err := s.prepare(c.Context(), which, &e); err != nil {
 			return err
 		}
+
 		stated, err := s.statementOf(e, which.identifier, which.number)
 		if err != nil {
 			return err
 		}
+
 		stated.Start = which.start
 		if shown := s.shownLicence(c.Context(), which.text); shown != nil && *shown != e.Subject {
 			stated.Linked = shown
@@ -80,17 +90,21 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 				return err
 			}
 		}
+
 		events, err := s.expand(c.Context(), stated)
 		if err != nil {
 			return err
 		}
+
 		if s.operator && s.dir != "" {
 			return s.pushUnsigned(c, events, *wait)
 		}
+
 		out, err := s.send(c.Context(), events, *wait)
 		if out == nil {
 			return err
 		}
+
 		return errors.Join(out.emit(c, e.Status), err)
 	})
 }
@@ -115,14 +129,18 @@ func (s *sender) prepare(ctx context.Context, which *credentialFlags, e *statusl
 		if err != nil {
 			return err
 		}
+
 		e.Subject = statuslog.HandleSubject(handle[:])
 	}
+
 	if which.identifier != "" {
 		e.Subject, err = s.Subject(ctx, which.identifier)
 	}
+
 	if err != nil || e.Status.Final() || e.Corrects != nil {
 		return err
 	}
+
 	current, err := s.node.LookupStatus(ctx, s.token, api.StatusRequest{
 		Province:   s.authority.Province,
 		Handle:     which.handle,
@@ -131,11 +149,13 @@ func (s *sender) prepare(ctx context.Context, which *credentialFlags, e *statusl
 	if err != nil {
 		return err
 	}
+
 	for _, st := range current.Statuses {
 		if st.Authority == s.authority.Authority && st.Status.Final() {
 			return errFinal(st)
 		}
 	}
+
 	return nil
 }
 
@@ -155,17 +175,20 @@ func (s *sender) send(ctx context.Context, events []statuslog.Event, waitReplica
 	if !s.operator {
 		return s.pushSigned(ctx, events, waitReplicated)
 	}
+
 	var sent sealOutput
 	previews, err := s.preview(ctx, events)
 	if err == nil {
 		err = s.submit(ctx, events, previews, &sent)
 	}
+
 	switch {
 	case err != nil:
 		return nil, err
 	case len(sent.Proposals) > 0:
 		return &pushedOutput{Proposal: &sent.Proposals[0]}, nil
 	}
+
 	return &pushedOutput{Receipt: sent.Receipts[0]}, nil
 }
 
@@ -184,19 +207,24 @@ func (s *sender) pushSigned(ctx context.Context, events []statuslog.Event, waitR
 				unreplicated = err
 				err = nil
 			}
+
 			if err == nil {
 				s.keep(ctx, &out.Receipt, signed)
 			}
+
 			return authority.Outcome(err)
 		}
 	}
+
 	for i := range events {
 		events[i].Effective = cmp.Or(events[i].Effective, cli.Now())
 	}
+
 	done, err := s.push(events, send)
 	if err != nil {
 		return nil, err
 	}
+
 	out.Resent = done.Resent
 	return &out, unreplicated
 }
@@ -212,31 +240,39 @@ func (s *sender) pushUnsigned(c *cobra.Command, events []statuslog.Event, waitRe
 			_, unreplicated = s.node.PushEventsPublished(c.Context(), s.token, key, in)
 			out.Published = unreplicated == nil
 		}
+
 		return authority.Outcome(nodeErr)
 	})
+
 	if _, refused := trust.AsRefusal(err); refused && nodeErr != nil {
 		return nodeErr
 	}
+
 	if err != nil {
 		return err
 	}
+
 	return errors.Join(out.emit(c, events[0].Status), unreplicated)
 }
 
 func (out *pushedOutput) emit(c *cobra.Command, status statuslog.Status) error {
 	return cli.Emit(c, out, func(w i18n.Printer) {
 		defer printDigests(w, out.Digests)
+
 		if out.Proposal != nil {
 			w.Printf("NOT YET IN FORCE: a second officer must approve proposal %s in the console\n",
 				out.Proposal.Short())
 			return
 		}
+
 		if out.Resent > 0 {
 			w.Printf("batch %d had no receipt and was sent again first\n", out.Resent)
 		}
+
 		if out.ResentEvents {
 			w.Printf("an earlier request had no receipt and was sent again first; it counts once\n")
 		}
+
 		w.Printf("%s: batch %d is at position %d of the status log of %s\n",
 			w.Pick(status.Chinese(), status.String()), out.Number, out.Position, out.Province)
 		if out.Published {
@@ -259,8 +295,10 @@ func parseRef(s string) (*statuslog.EventRef, error) {
 		i, err = strconv.ParseUint(index, 10, 12)
 		ref.Index = uint32(i)
 	}
+
 	if err != nil {
 		return nil, errors.New("want POSITION or POSITION/INDEX from the receipt")
 	}
+
 	return &ref, nil
 }

@@ -34,13 +34,16 @@ func issuerSeal() *cobra.Command {
 			if len(args) != 1 || sealActions[args[0]] == 0 {
 				return errors.New("name one action: lost, suspend, reinstate or end")
 			}
+
 			if e.Status = sealActions[args[0]]; e.Corrects != nil && e.Status != statuslog.StatusValid {
 				return errors.New("--corrects needs the action reinstate")
 			}
+
 			return nil
 		},
 		"Change the status of an electronic seal",
 	)
+
 	c.Long = `lost (挂失): earlier sealings then need a proof of their age. Set --effective to the last time at which the seal was known to be safe.
 Whoever has the seal's key can also sign without the seal. With --file, lost therefore also revokes the certificates that may use the seal.
 suspend (停用) lasts until reinstate. end (注销) takes a seal out of use in good order; earlier sealings stay valid.`
@@ -70,6 +73,7 @@ suspend (停用) lasts until reinstate. end (注销) takes a seal out of use in 
 		if err != nil {
 			return err
 		}
+
 		e.Subject = seal.Subject
 		events := []statuslog.Event{e}
 		if e.Status == statuslog.StatusRevoked && !keepCertificates {
@@ -77,10 +81,12 @@ suspend (停用) lasts until reinstate. end (注销) takes a seal out of use in 
 				return err
 			}
 		}
+
 		previews, err := s.preview(c.Context(), events)
 		if err != nil {
 			return err
 		}
+
 		switch p := previews[0]; {
 		case p.Fault != "":
 			return trust.Refuse(trust.Malformed, "%s", p.Fault)
@@ -90,10 +96,12 @@ suspend (停用) lasts until reinstate. end (注销) takes a seal out of use in 
 				p.Status,
 			)
 		}
+
 		out := sealOutput{Events: len(events)}
 		if err := s.submit(c.Context(), events, previews, &out); err != nil {
 			return err
 		}
+
 		return out.emit(c)
 	})
 }
@@ -107,6 +115,7 @@ func withCertificates(c *cobra.Command, loss statuslog.Event, signers [][]byte, 
 		if err != nil {
 			continue // no verdict accepts it
 		}
+
 		e := loss
 		e.Kind = statuslog.KindCertificate
 		e.Subject = statuslog.CertificateSubject(signer.Issuer(), signer.SerialDER)
@@ -116,12 +125,14 @@ func withCertificates(c *cobra.Command, loss statuslog.Event, signers [][]byte, 
 				signer.SubjectText, signer.Digest().Short())
 		}
 	}
+
 	if len(events) == 1 {
 		cli.Stderr(c).Printf(
 			"warning: the seal's key can still sign without the seal; have its certificate revoked too, or use --file with a licence\n",
 		)
 		return events, nil
 	}
+
 	cli.Stderr(c).Printf(
 		"A revocation affects all that these certificates have signed. It counts only from their own authority; otherwise ask their CA.\n",
 	)
@@ -136,18 +147,22 @@ func (f *sealFlags) resolve(c *cobra.Command) (seal credential.Seal, err error) 
 	if f.file == "" && f.id == "" {
 		return seal, errors.New("name the seal with --file or --esid")
 	}
+
 	if f.file == "" {
 		seal.Subject, err = statuslog.NamedSeal(f.id, f.name)
 		return seal, cli.Usage(err, trust.Malformed)
 	}
+
 	text, err := cli.CredentialText(c, f.file)
 	if err != nil {
 		return seal, err
 	}
+
 	all, err := sealsIn(text)
 	if err != nil {
 		return seal, err
 	}
+
 	chosen := slices.DeleteFunc(slices.Clone(all), func(s credential.Seal) bool {
 		return (f.id != "" && s.ID != f.id) || (f.name != "" && s.Name != f.name)
 	})
@@ -156,8 +171,10 @@ func (f *sealFlags) resolve(c *cobra.Command) (seal credential.Seal, err error) 
 		for _, s := range all {
 			cli.Stderr(c).Printf("seal %q, esID %q\n", s.Name, s.ID)
 		}
+
 		return seal, errors.New("choose one of the file's seals with --esid and --name")
 	}
+
 	cli.Stderr(c).Printf("seal %q, esID %q\n", chosen[0].Name, chosen[0].ID)
 	return chosen[0], nil
 }
@@ -173,13 +190,16 @@ func sealsIn(text string) ([]credential.Seal, error) {
 			Signers: s.Signers,
 		}}, nil
 	}
+
 	read, err := formats.Read(text, nil)
 	if err != nil {
 		return nil, fmt.Errorf("the file is neither a seal nor a licence: %w", err)
 	}
+
 	if read.Printout { // nobody could see which seal it means, and a loss would spare the seal's certificates
 		return nil, errors.New("the code of a printout does not name its seal; give the licence's file")
 	}
+
 	var seals []credential.Seal
 	add := func(c *credential.Credential) bool {
 		for _, s := range c.Seals {
@@ -190,17 +210,22 @@ func sealsIn(text string) ([]credential.Seal, error) {
 					break // read has it too
 				}
 			}
+
 			if signer != nil {
 				s.Signers = append(slices.Clip(s.Signers), signer.Raw)
 			}
+
 			seals = append(seals, s)
 		}
+
 		return false
 	}
+
 	add(read)
 	read.Extend(add)
 	if len(seals) == 0 {
 		return nil, errors.New("the licence bears no seal")
 	}
+
 	return seals, nil
 }

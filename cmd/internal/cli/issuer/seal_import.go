@@ -19,12 +19,14 @@ func (s *sender) importSeals(c *cobra.Command, rows []authority.EndedSeal, yes b
 	if err := s.chooseSigner(c); err != nil {
 		return err
 	}
+
 	s.warnUnlessSealMaker()
 	var out sealOutput
 	events, previews, untyped, err := s.newEndings(c, rows, &out)
 	if err != nil {
 		return err
 	}
+
 	if untyped > 0 {
 		cli.Stderr(c).Printf(
 			"%d seals have no invalidType. Their licences become indeterminate unless something proves their age.\n",
@@ -34,16 +36,20 @@ func (s *sender) importSeals(c *cobra.Command, rows []authority.EndedSeal, yes b
 			return err
 		}
 	}
+
 	for chunk := range slices.Chunk(events, statuslog.MaxEvents) {
 		if err := s.submit(c.Context(), chunk, previews[out.Events:][:len(chunk)], &out); err != nil {
 			return err
 		}
+
 		out.Events += len(chunk)
 		cli.Stderr(c).Printf("%d of %d events sent\n", out.Events, len(events))
 	}
+
 	if len(out.BadRows) > 0 {
 		err = fmt.Errorf("%d rows were rejected; the rest was sent", len(out.BadRows))
 	}
+
 	return errors.Join(err, out.emit(c))
 }
 
@@ -57,6 +63,7 @@ func (s *sender) newEndings(
 		out.BadRows = append(out.BadRows, row)
 		cli.Stderr(c).Printf("row %d: %v\n", row, why)
 	}
+
 	type moment struct {
 		subject trust.Subject
 		time    trust.Time
@@ -75,15 +82,18 @@ func (s *sender) newEndings(
 			good[i] = r
 		}
 	}
+
 	for chunk := range slices.Chunk(good, statuslog.MaxEvents) {
 		asked := make([]statuslog.Event, len(chunk))
 		for i := range chunk {
 			asked[i] = chunk[i].Event
 		}
+
 		answers, err := s.preview(c.Context(), asked)
 		if err != nil {
 			return nil, nil, 0, err
 		}
+
 		for i, p := range answers {
 			switch {
 			case p.Fault != "":
@@ -99,5 +109,6 @@ func (s *sender) newEndings(
 			}
 		}
 	}
+
 	return events, previews, untyped, nil
 }

@@ -30,6 +30,7 @@ func (s *sender) request(events []statuslog.Event) api.Events {
 	for i := range events {
 		in.Events = append(in.Events, api.EventOf(&events[i]))
 	}
+
 	return in
 }
 
@@ -41,6 +42,7 @@ func (s *sender) preview(ctx context.Context, events []statuslog.Event) ([]api.E
 	if err == nil && len(previews) != len(events) {
 		err = fmt.Errorf("the node previewed %d of %d events", len(previews), len(events))
 	}
+
 	return previews, err
 }
 
@@ -59,16 +61,19 @@ func (s *sender) submit(
 		for i := range events {
 			events[i].Effective = cmp.Or(events[i].Effective, now)
 		}
+
 		_, err = s.push(events, s.post(ctx, &receipt))
 	case slices.ContainsFunc(previews, func(p api.EventPreview) bool { return p.Approval }):
 		proposal, err := whileBusy(ctx, s.notices, func() (api.Proposal, error) {
 			return s.node.Propose(ctx, s.token, key, s.request(events))
 		})
+
 		out.Proposals = append(out.Proposals, proposal.ID)
 		return err
 	default:
 		receipt, err = s.postEvents(ctx, key, s.request(events))
 	}
+
 	out.Receipts = append(out.Receipts, receipt)
 	return err
 }
@@ -87,9 +92,11 @@ func (out *sealOutput) emit(c *cobra.Command) error {
 			w.Printf("%d events: batch %d is at position %d of the status log of %s\n",
 				r.Count, r.Number, r.Position, r.Province)
 		}
+
 		for _, id := range out.Proposals {
 			w.Printf("NOT YET IN FORCE: a second officer must approve proposal %s in the console\n", id.Short())
 		}
+
 		if out.Known > 0 || out.Events == 0 {
 			w.Printf("%d rows were already in the log\n", out.Known)
 		}

@@ -26,6 +26,7 @@ func TestPrintoutChoosesNoSeal(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if seals, err := sealsIn(code); err == nil || !strings.Contains(err.Error(), "printout") {
 		t.Errorf("sealsIn = %d seals, %v, want a refusal", len(seals), err)
 	}

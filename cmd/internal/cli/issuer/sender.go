@@ -47,6 +47,7 @@ func keyDirFlag(c *cobra.Command) func() string {
 		if *dir == "" && authority.IsKeyDir(".") {
 			return "."
 		}
+
 		return *dir
 	}
 }
@@ -59,6 +60,7 @@ func withAuthority(c *cobra.Command, action func(s *sender, args []string) error
 		if err := s.meet(c.Context()); err != nil {
 			return err
 		}
+
 		return action(s, args)
 	})
 }
@@ -68,10 +70,12 @@ func dial(addresses, tokenFile string) (*client.Client, string, error) {
 	if addresses == "" {
 		return nil, "", cli.ErrNoNode
 	}
+
 	token, err := cli.ReadToken(tokenFile)
 	if err != nil {
 		return nil, "", err
 	}
+
 	n, err := nodeclient.Open(addresses)
 	return n, token, err
 }
@@ -83,6 +87,7 @@ func withSender(c *cobra.Command, action func(s *sender, args []string) error) *
 		if err := s.chooseSigner(c); err != nil {
 			return err
 		}
+
 		return action(s, args)
 	})
 }
@@ -105,9 +110,11 @@ func (s *sender) meet(ctx context.Context) (err error) {
 			return err
 		}
 	}
+
 	listed, err := whileBusy(ctx, s.notices, func() (api.AuthorityProfile, error) {
 		return s.node.Profile(ctx, s.token)
 	})
+
 	switch a := s.authority; {
 	case err != nil && (a == nil || cli.ExitCode(err) == cli.ExitRefused):
 		return err
@@ -129,6 +136,7 @@ func (s *sender) meet(ctx context.Context) (err error) {
 			listed.Province,
 		)
 	}
+
 	s.listed = listed
 	s.notices.Printf("for authority %s\n", strings.TrimSpace(s.authority.Authority+" "+s.authority.Name))
 	return nil
@@ -143,23 +151,28 @@ func (s *sender) chooseSigner(c *cobra.Command) error {
 			s.authority.Authority,
 		)
 	}
+
 	if s.operator = s.dir == "" || c.Flag("operator").Value.String() == "true"; s.listed.Operated && !s.operator {
 		d, err := s.trustList(c.Context())
 		if err != nil {
 			return err
 		}
+
 		s.operator = !slices.ContainsFunc(d.Anchors, func(a list.Anchor) bool {
 			return a.Authority == s.authority.Authority && len(a.StatusKeys) > 0
 		})
 	}
+
 	if s.operator || s.opened {
 		return nil
 	}
+
 	a, err := loadKeys(c, s.dir)
 	if err == nil {
 		s.authority = a
 		s.opened = true
 	}
+
 	return err
 }
 
@@ -168,10 +181,12 @@ func loadKeys(c *cobra.Command, dir string) (*authority.Authority, error) {
 	if _, err := authority.Load(dir, keyfile.Protector{}); err != nil {
 		return nil, err
 	}
+
 	protector, err := cli.ReadProtector(c)
 	if err != nil {
 		return nil, err
 	}
+
 	return authority.Load(dir, protector)
 }
 
@@ -181,6 +196,7 @@ func (s *sender) trustList(ctx context.Context) (*list.Document, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the trust list: %w", err)
 	}
+
 	return list.Read(raw)
 }
 
@@ -204,6 +220,7 @@ func (s *sender) postBatch(ctx context.Context, signed []byte) (api.Receipt, err
 	if err == nil {
 		s.keep(ctx, &r, signed)
 	}
+
 	return r, err
 }
 
@@ -215,6 +232,7 @@ func (s *sender) postEvents(ctx context.Context, key string, in api.Events) (api
 			s.notices.Printf("batch %d was accepted, but cannot be resent after a restore: %v\n", r.Number, err)
 		}
 	}
+
 	return r, err
 }
 
@@ -226,6 +244,7 @@ func (s *sender) postUnsigned(ctx context.Context, key string, in api.Events) (a
 	if err == nil {
 		s.keep(ctx, &r, nil)
 	}
+
 	return r, err
 }
 
@@ -234,13 +253,16 @@ func (s *sender) keep(ctx context.Context, r *api.Receipt, signed []byte) {
 	if s.dir == "" {
 		return
 	}
+
 	var err error
 	if s.national == nil {
 		s.national, err = cli.NationalListOf(ctx, s.node)
 	}
+
 	if err == nil {
 		err = s.authority.KeepReceipt(r, signed, s.national)
 	}
+
 	if err != nil {
 		s.notices.Printf("batch %d was accepted, but there is no proof of that: %v\n", r.Number, err)
 	}
@@ -254,6 +276,7 @@ func whileBusy[T any](ctx context.Context, notices i18n.Printer, send func() (T,
 		if attempts == 2 {
 			notices.Printf("the node is busy; retrying\n")
 		}
+
 		return send()
 	})
 }
@@ -280,5 +303,6 @@ func (s *sender) lookUp(ctx context.Context, in api.StatusRequest) (api.Credenti
 			s.node.Base(),
 		)
 	}
+
 	return status, err
 }

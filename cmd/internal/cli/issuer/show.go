@@ -65,22 +65,28 @@ genuine rows, change the others to valid, and send the file. After a new epoch, 
 			if s.authority, err = authority.Load(s.dir, keyfile.Protector{}); err != nil {
 				return err
 			}
+
 			if *address == "" && !table {
 				return s.show(c)
 			}
 		}
+
 		if s.node, s.token, err = dial(*address, *tokenFile); err != nil {
 			return err
 		}
+
 		defer s.node.Close()
+
 		if s.dir == "" || !table { // another province's node has doubts too, and its token is not the authority's
 			if err := s.meet(c.Context()); err != nil {
 				return err
 			}
 		}
+
 		if table {
 			return printDoubts(c, s.node, s.token, s.authority, *disown)
 		}
+
 		return errors.Join(s.show(c), s.unanswered)
 	})
 }
@@ -93,11 +99,14 @@ func (s *sender) show(c *cobra.Command) error {
 		if err != nil {
 			return err
 		}
+
 		out.Keys = &keyDirState{s.dir, a.ID, a.Digest, a.StatusKey.ID().Short(), last, a.Unsent()}
 	}
+
 	if s.node != nil && s.unanswered == nil {
 		out.Node = &s.listed
 	}
+
 	return cli.Emit(c, out, out.print)
 }
 
@@ -110,6 +119,7 @@ func (out showOutput) print(w i18n.Printer) {
 			w.Printf("The log may lack changes of this directory; run `hutong issuer resend`.\n")
 		}
 	}
+
 	switch n := out.Node; {
 	case n == nil:
 	case n.Name == "":
@@ -119,6 +129,7 @@ func (out showOutput) print(w i18n.Printer) {
 	default:
 		w.Printf("It signs its statuses itself. Last batch in the log: %d.\n", n.LastBatch)
 	}
+
 	if out.Node != nil && out.Node.Overdue {
 		w.Printf(
 			"No licence of this authority is valid until it sends an issuer heartbeat; start `hutong issuer sync`.\n",
@@ -135,9 +146,11 @@ func printDoubts(c *cobra.Command, n *client.Client, token string, a *authority.
 		if err != nil {
 			return err
 		}
+
 		if page.Reset != "" {
 			clear(doubts)
 		}
+
 		for _, change := range page.Changes {
 			key := change.Kind + change.Subject.String()
 			switch {
@@ -151,6 +164,7 @@ func printDoubts(c *cobra.Command, n *client.Client, token string, a *authority.
 			}
 		}
 	}
+
 	rows := [][]string{{"kind", "subject", "status", "effective", "expires"}}
 	for _, key := range slices.Sorted(maps.Keys(doubts)) {
 		d := doubts[key]
@@ -166,6 +180,7 @@ func printDoubts(c *cobra.Command, n *client.Client, token string, a *authority.
 			if end = cmp.Or(d.Expires, statuslog.NoEnd); end <= cli.Now() {
 				continue
 			}
+
 			row[2] = valid
 			row[3] = cli.Now().String()
 			row[4] = end.String()
@@ -174,7 +189,9 @@ func printDoubts(c *cobra.Command, n *client.Client, token string, a *authority.
 			row[3] = min(cli.Now(), end-1).String()
 			row[4] = end.String()
 		}
+
 		rows = append(rows, row)
 	}
+
 	return csv.NewWriter(c.OutOrStdout()).WriteAll(rows)
 }

@@ -83,27 +83,33 @@ With a query, the command runs until it is stopped, and the trust list must have
 		if s.unanswered != nil { // the connector reads the log of the token's authority
 			return s.unanswered
 		}
+
 		f.Node = s.node
 		f.Token = s.token
 		f.Log = cli.CommandLog(c, slog.LevelInfo)
 		if !s.operator {
 			f.Signer = signer{s}
 		}
+
 		if min(f.Poll, f.Compare, f.database.Timeout) <= 0 || f.Limit < 0 {
 			return errors.New("--poll, --compare, --timeout and --limit must be positive")
 		}
+
 		if f.Words, err = parseWords(f.words); err != nil {
 			return err
 		}
+
 		closeSource, err := f.openSource(c, s.authority)
 		if err != nil {
 			return err
 		}
 		defer closeSource()
+
 		con, err := connector.Open(f.Config)
 		if err != nil {
 			return err
 		}
+
 		return errors.Join(f.run(c, con), con.Close())
 	})
 }
@@ -119,8 +125,10 @@ func parseWords(pairs []string) (map[string]statuslog.Status, error) {
 				pair,
 			)
 		}
+
 		all[word] = status
 	}
+
 	return all, nil
 }
 
@@ -131,10 +139,12 @@ func (f *syncFlags) run(c *cobra.Command, con *connector.Connector) error {
 	} else if f.in == "" && !f.once && !f.DryRun {
 		return con.Run(c.Context())
 	}
+
 	out, err := pass(c.Context())
 	if err != nil {
 		return err
 	}
+
 	err = cli.Emit(c, out, func(w i18n.Printer) { f.print(w, &out, con.ReportPath()) })
 	switch {
 	case err != nil:
@@ -144,6 +154,7 @@ func (f *syncFlags) run(c *cobra.Command, con *connector.Connector) error {
 	case out.Reported > 0:
 		return cli.ResultError(cli.ExitIndeterminate)
 	}
+
 	return nil
 }
 
@@ -156,9 +167,11 @@ func (f *syncFlags) print(w i18n.Printer, out *connector.Outcome, report string)
 	} else {
 		w.Printf("rows read: %d; statuses sent: %d\n", out.Rows, out.Sent)
 	}
+
 	if out.Waiting > 0 {
 		w.Printf("changes that a second officer has not approved: %d\n", out.Waiting)
 	}
+
 	if h := out.Hold; h != nil && h.Unnamed > 0 {
 		w.Printf("No issuer heartbeat is sent. Rows that are not valid and name no licence of this authority: %d.\n",
 			h.Unnamed)
@@ -173,6 +186,7 @@ func (f *syncFlags) print(w i18n.Printer, out *connector.Outcome, report string)
 		if h.Rows == 0 {
 			w.Printf("The source has no rows. Check the query or the file before you confirm.\n")
 		}
+
 		w.Printf("A mass change is held. No longer valid: %d; valid again: %d; missing: %d; bad rows: %d.\n",
 			h.Adverse, h.Lifted, h.Missing, h.Flawed)
 		if !f.DryRun {
@@ -180,9 +194,11 @@ func (f *syncFlags) print(w i18n.Printer, out *connector.Outcome, report string)
 				f.Dir, h.Code)
 		}
 	}
+
 	if out.Reported > 0 {
 		w.Printf("rows that need a person: %d, in %s\n", out.Reported, report)
 	}
+
 	if out.Overdue {
 		w.Printf(
 			"No licence of this authority is valid until it sends an issuer heartbeat. If the file has every licence, add --whole, which sends one.\n",
@@ -203,10 +219,12 @@ func (s signer) Append(ctx context.Context, number uint64, events []statuslog.Ev
 		_, refusal = s.postBatch(ctx, signed)
 		return authority.Outcome(refusal)
 	})
+
 	s.reportRestored(done)
 	if err != nil && done.Number != 0 && refusal != nil {
 		return refusal
 	}
+
 	return err
 }
 
@@ -228,11 +246,14 @@ func issuerConfirm() *cobra.Command {
 					args[0],
 				)
 			}
+
 			*dir = all[i]
 		}
+
 		if err := connector.Confirm(*dir, args[0]); err != nil {
 			return err
 		}
+
 		return cli.Emitf(
 			c,
 			map[string]string{"confirmed": args[0]},

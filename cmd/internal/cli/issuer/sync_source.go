@@ -50,6 +50,7 @@ func (f *syncFlags) nameSource(args []string) error {
 	default:
 		return errNoSource
 	}
+
 	return nil
 }
 
@@ -62,6 +63,7 @@ func (f *syncFlags) openSource(c *cobra.Command, a *authority.Authority) (closeS
 	if f.in != "" {
 		return f.openFile(c, a)
 	}
+
 	f.database.Address = os.Getenv(databaseVariable)
 	f.database.Zone = f.Zone
 	inline := f.database.Query
@@ -71,16 +73,20 @@ func (f *syncFlags) openSource(c *cobra.Command, a *authority.Authority) (closeS
 			if err != nil {
 				return nil, err
 			}
+
 			*text = strings.TrimPrefix(string(content), "\ufeff")
 		}
 	}
+
 	if f.database.Address == "" {
 		return nil, errNoSource
 	}
+
 	db, err := source.NewDatabase(f.database)
 	if err != nil {
 		return nil, err
 	}
+
 	f.Source = db
 	return db.Close, f.makeState(c, a, cmp.Or(f.queryFile, "query"), db.Location()+" "+inline)
 }
@@ -97,9 +103,11 @@ func (f *syncFlags) makeState(c *cobra.Command, a *authority.Authority, file, de
 		cli.Stderr(c).Printf("state directory %s\n", f.Dir)
 		return nil
 	}
+
 	if os.MkdirAll(f.Dir, 0o700) != nil {
 		return fmt.Errorf("cannot create the state directory %s; name another with --state", f.Dir)
 	}
+
 	cli.Stderr(c).Printf("new state directory %s, so this is a first load\n", f.Dir)
 	return nil
 }
@@ -116,44 +124,55 @@ func (f *syncFlags) openFile(c *cobra.Command, a *authority.Authority) (closeSou
 		if err != nil {
 			return nil, err
 		}
+
 		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
 			start := make([]byte, 32)
 			// as a header line, the password would appear in an error
 			if n, _ := file.ReadAt(start, 0); likeAddress.Match(start[:n]) {
 				return nil, errors.Join(errNoSource, file.Close())
 			}
+
 			if err := f.makeState(c, a, f.in, detail); err != nil {
 				return nil, errors.Join(err, file.Close())
 			}
+
 			f.Source = source.File{
 				Content: file,
 				Written: time.Unix(0, min(info.ModTime().UnixNano(), started.UnixNano())),
 			}
 			return func() { file.Close() }, nil
 		}
+
 		defer file.Close()
+
 		in = file
 	}
+
 	if f.whole && f.Dir == "" {
 		return nil, errors.New(
 			"a pipe has no name that tells one table from another; name the table's state directory with --state",
 		)
 	}
+
 	if err := f.makeState(c, a, "pipe", detail); err != nil {
 		return nil, err
 	}
+
 	copied, err := osfile.CreateTemp(f.Dir, connector.Temporary)
 	if err != nil {
 		return nil, err
 	}
+
 	closeSource = func() {
 		copied.Close()
 		os.Remove(copied.Name())
 	}
+
 	if _, err := io.Copy(copied, in); err != nil {
 		closeSource()
 		return nil, err
 	}
+
 	f.Source = source.File{Content: copied, Written: started}
 	return closeSource, nil
 }

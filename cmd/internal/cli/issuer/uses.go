@@ -26,15 +26,18 @@ func issuerUses() *cobra.Command {
 		if err := which.read(c, args); err != nil {
 			return err
 		}
+
 		if q.Province, err = which.resolve(nil); err != nil {
 			return err
 		}
+
 		q.Handle = which.handle
 		q.Identifier = which.identifier
 		uses, err := n.Uses(c.Context(), token, q)
 		if err != nil {
 			return err
 		}
+
 		return cli.Emit(c, uses, func(w i18n.Printer) { printUses(w, uses) })
 	})
 }
@@ -63,22 +66,28 @@ func printUses(w i18n.Printer, uses api.Uses) {
 			)
 			continue
 		}
+
 		var why []string
 		if u.Mirror != "" {
 			why = append(why, w.Sprintf("reported by mirror %s", u.Mirror))
 		}
+
 		if u.Disclosed {
 			why = append(why, w.Sprintf("content disclosed"))
 		}
+
 		for _, r := range u.Reasons {
 			why = append(why, strings.TrimSpace(r.Code+" "+w.Pick(r.ZH, "")))
 		}
+
 		rows.Row(u.Time, u.Province, u.Requester, cli.ResultWord(u.Result), strings.Join(why, ", "))
 	}
+
 	rows.Print(w)
 	if len(uses.Uses)+len(uses.Gaps) == 0 {
 		w.Printf("no uses since %s\n", uses.Since)
 	}
+
 	for _, g := range uses.Gaps {
 		cause := phrase.Word(cmp.Or(gapCauses[g.Cause], g.Cause))
 		if g.Province == "" {
@@ -88,9 +97,11 @@ func printUses(w i18n.Printer, uses api.Uses) {
 				g.Province, g.From, g.Until, cause)
 		}
 	}
+
 	if len(uses.Missing) > 0 {
 		w.Printf("incomplete: %s did not respond; try again later\n", strings.Join(uses.Missing, ", "))
 	}
+
 	if uses.Next != "" {
 		w.Printf("there may be more: --before %s\n", uses.Next)
 	}

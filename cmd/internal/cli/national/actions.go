@@ -29,6 +29,7 @@ func choose(c *cobra.Command, args []string, actions ...action) error {
 			return a.check(c, args[1:])
 		}
 	}
+
 	return errArguments(c)
 }
 
@@ -41,14 +42,17 @@ func (a action) check(c *cobra.Command, args []string) (err error) {
 	if len(args) < a.least || (a.most >= 0 && len(args) > a.most) {
 		return errArguments(c)
 	}
+
 	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
 		if f.Changed && !slices.Contains(strings.Split(commonFlags+","+a.flags, ","), f.Name) {
 			err = fmt.Errorf("--%s has no effect here; leave it out, or see `%s --help`", f.Name, c.CommandPath())
 		}
 	})
+
 	if err != nil {
 		return err
 	}
+
 	return a.run(args)
 }
 
@@ -59,5 +63,6 @@ func need(c *cobra.Command, flags ...string) error {
 			return fmt.Errorf("--%s is missing; see `%s --help`", name, c.CommandPath())
 		}
 	}
+
 	return nil
 }

@@ -63,10 +63,12 @@ func nationalAdmit() *cobra.Command {
 		if c.Flags().Changed("rsa") {
 			terms.RSA = rsa
 		}
+
 		done, err := f.Admit(request, terms, protector, cli.Now())
 		if err != nil {
 			return err
 		}
+
 		e := &done.Entry
 		out := admitOutput{
 			e.Code, e.NameZH, e.NameEN, done.Digest, done.Replaced, e.Types, e.Algorithms, len(e.Peers),
@@ -74,11 +76,13 @@ func nationalAdmit() *cobra.Command {
 		}
 		return cli.Emit(c, out, func(w i18n.Printer) { printAdmitted(w, out) })
 	}
+
 	return cli.Does(c, func(args []string) error {
 		request, err := keydir.Read(args[0])
 		if err != nil {
 			return err
 		}
+
 		return ws.editWithKeys(
 			(*coordinator.Coordinator).HasOwnRoot,
 			func(f *coordinator.Coordinator, protector keyfile.Protector) error {
@@ -94,11 +98,13 @@ func printAdmitted(w i18n.Printer, out admitOutput) {
 	} else {
 		w.Printf("admitted %s %s in the draft, with %d peers\n", out.Province, out.NameZH, out.Peers)
 	}
+
 	var t cli.Table
 	t.Field("request", out.Request.String())
 	for _, pattern := range out.Types {
 		t.Field("may grant", pattern)
 	}
+
 	t.Field("algorithms", strings.Join(out.Algorithms, " "))
 	t.Print(w)
 	for _, id := range out.Retired {
@@ -109,5 +115,6 @@ func printAdmitted(w i18n.Printer, out admitOutput) {
 			id.Short(),
 		)
 	}
+
 	w.Printf("Have the province read out its request's digest before anyone signs.\n")
 }

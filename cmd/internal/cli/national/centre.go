@@ -48,24 +48,30 @@ func (o *centre) found(
 	if o.dir == "" {
 		return coordinator.Create(dir, protector, options, cli.Now())
 	}
+
 	nodes, err := province.Layout(o.hosts, o.base, o.nodes)
 	if err == nil {
 		err = keydir.Create(o.dir) // so that a mistake leaves no coordinator behind
 	}
+
 	if err != nil {
 		return nil, err
 	}
+
 	made, err := coordinator.Create(dir, protector, options, cli.Now())
 	if err != nil {
 		return nil, err
 	}
+
 	_, err = province.Create(o.dir, protector, province.Options{Code: identifier.CentralBodies, Nodes: nodes})
 	if err != nil {
 		return nil, err
 	}
+
 	request, err := keydir.Read(filepath.Join(o.dir, province.RequestFile))
 	if err == nil {
 		_, err = made.Admit(request, coordinator.Terms{}, protector, cli.Now())
 	}
+
 	return made, err
 }

@@ -17,12 +17,14 @@ func showChanges(ws *workspace) action {
 				return err
 			}
 		}
+
 		all, err := cli.CallNode(ws.node, func(n *client.Client) (api.CountryChanges, error) {
 			return n.CountryChanges(c.Context(), code)
 		})
 		if err != nil {
 			return err
 		}
+
 		return cli.Emit(c, all, func(w i18n.Printer) { printChanges(w, all, code != "") })
 	})}
 }
@@ -33,6 +35,7 @@ func printChanges(w i18n.Printer, all api.CountryChanges, oneMember bool) {
 	if len(all.Behind) > 0 {
 		cli.Hanging(w, 0, "not fully examined yet: %s", joinCodes(all.Behind))
 	}
+
 	for _, warning := range all.Warnings {
 		w.Printf("\n")
 		if warning.Recent {
@@ -40,20 +43,24 @@ func printChanges(w i18n.Printer, all api.CountryChanges, oneMember bool) {
 		} else {
 			w.Printf("earlier warning about %s %s, noticed %s\n", warning.Province, say(w, warning.Name), warning.Time)
 		}
+
 		cli.Hanging(w, 2, "%s", say(w, warning.Text))
 		if warning.More > 0 {
 			w.Printf("  further warnings of this kind: %d\n", warning.More)
 		}
+
 		if b := warning.Before; b != nil {
 			w.Printf("  came with trust list %d; the head before it is %.32s\n", warning.List, b.Digest)
 		} else if warning.List > 0 {
 			w.Printf("  came with trust list %d\n", warning.List)
 		}
 	}
+
 	for i, e := range all.History {
 		if oneMember || i == 0 {
 			w.Printf("\n")
 		}
+
 		cli.Hanging(w, 0, "%s  %s %s: %s",
 			e.Time.Std().Local().Format("2006-01-02 15:04"), e.Province, say(w, e.Name), say(w, e.Title))
 		if oneMember {
@@ -62,9 +69,11 @@ func printChanges(w i18n.Printer, all api.CountryChanges, oneMember bool) {
 			}
 		}
 	}
+
 	if all.Dropped > 0 {
 		w.Printf("\nolder lists that this node no longer describes: %d\n", all.Dropped)
 	}
+
 	if !oneMember && len(all.History) > 0 {
 		w.Printf("\nAdd a member's code to see its whole history, with the changes.\n")
 	}

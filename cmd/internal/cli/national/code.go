@@ -28,6 +28,7 @@ func setCode(ws *workspace) action {
 	for _, name := range []string{"kind", "name", "length", "alphabet"} { // only some actions need them
 		delete(c.Flag(name).Annotations, cobra.BashCompOneRequiredFlag)
 	}
+
 	o.app = c.Flags().String("app", "", "the official app or site that clerks are told to use")
 	o.shared = c.Flags().Bool("shared", false, "grant the start although another member has it, or a part of it")
 	remove := c.Flags().Bool("remove", false, "end the province's grant of the start, or remove the ministry's code")
@@ -40,6 +41,7 @@ func setCode(ws *workspace) action {
 			if len(args) == 0 {
 				return action{run: func([]string) error { return ws.inDirectory(o.list) }}.check(c, nil)
 			}
+
 			var a action
 			switch member := strings.Trim(args[0], "0123456789") == ""; {
 			case member && *remove:
@@ -51,6 +53,7 @@ func setCode(ws *workspace) action {
 			default:
 				a = action{flags: "start,no-start,kind,name,length,alphabet,end,app", run: ws.editing(o.add)}
 			}
+
 			a.most = 1
 			return a.check(c, args)
 		},
@@ -68,22 +71,27 @@ func (o codeFlags) grant(f *coordinator.Coordinator, args []string) error {
 	if err := need(c, "kind"); err != nil {
 		return err
 	}
+
 	g := pattern.Grant{Kind: pattern.Kind(c.Flag("kind").Value.String())}
 	code, err := trust.ParseProvince(args[0])
 	if err != nil {
 		return err
 	}
+
 	if g.Start, err = cli.Start(c); err != nil {
 		return err
 	}
+
 	if *o.shared && g.Start == "" {
 		return errors.New(
 			"--shared is about a start, and --no-start says that there is none; leave out --shared, because codes without a start are always shared",
 		)
 	}
+
 	if err := f.GrantStart(code, g, *o.shared, cli.Now()); err != nil {
 		return err
 	}
+
 	return cli.Emitf(
 		c,
 		grantOutput{code, g.Start, g.Kind},
@@ -98,13 +106,16 @@ func (o codeFlags) withdraw(f *coordinator.Coordinator, args []string) error {
 	if err != nil {
 		return err
 	}
+
 	start, err := cli.Start(c)
 	if err != nil {
 		return err
 	}
+
 	if err := f.WithdrawStart(code, start, cli.Now()); err != nil {
 		return err
 	}
+
 	return cli.Emitf(
 		c,
 		grantOutput{Province: code, Start: start},
@@ -118,14 +129,17 @@ func (o codeFlags) add(f *coordinator.Coordinator, args []string) error {
 	if err := need(c, "name", "length", "alphabet", "kind", "app"); err != nil {
 		return err
 	}
+
 	p, err := o.pattern(args[0])
 	if err != nil {
 		return err
 	}
+
 	out := pattern.Outside{Pattern: p, App: *o.app}
 	if err := f.AddOutsideCode(out, cli.Now()); err != nil {
 		return err
 	}
+
 	return cli.Emitf(c, out, "%s\nThe code is in the draft; sign and publish it.\n", out.Describe())
 }
 
@@ -134,6 +148,7 @@ func (o codeFlags) remove(f *coordinator.Coordinator, args []string) error {
 	if err := f.RemoveOutsideCode(args[0], cli.Now()); err != nil {
 		return err
 	}
+
 	return cli.Emitf(
 		c,
 		map[string]string{"removed": args[0]},
@@ -157,9 +172,11 @@ func (o codeFlags) list(f *coordinator.Coordinator) error {
 			t.Row(p.Code, g.Describe())
 		}
 	}
+
 	for _, o := range out.Outside {
 		t.Row(pattern.Ministries, o.Describe())
 	}
+
 	return cli.Emit(c, out, func(w i18n.Printer) {
 		t.Print(w)
 		if len(out.Grants)+len(out.Outside) == 0 {

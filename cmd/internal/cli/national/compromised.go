@@ -59,15 +59,18 @@ coordinator's draft or, with --key or in a signer's directory, in a list of its 
 		if err != nil {
 			return err
 		}
+
 		// pin shows the history under the lists up to newest, or calls action with the chosen head.
 		pin := func(newest *national.Document, lists coordinator.Lists, action func(*head.Document) error) error {
 			heads, err := pastHeads(c.Context(), newest, lists, r.node, code)
 			if err != nil {
 				return err
 			}
+
 			if *chosen == "" {
 				return showHistory(c, newest.Catalogue, r.node, heads)
 			}
+
 			at := slices.IndexFunc(heads, func(h *head.Document) bool {
 				return strings.HasPrefix(h.Digest.String(), *chosen)
 			})
@@ -78,8 +81,10 @@ coordinator's draft or, with --key or in a signer's directory, in a list of its 
 					minHeadPrefix,
 				)
 			}
+
 			return action(heads[at])
 		}
+
 		r.avoid = code
 		switch {
 		case *chosen == "":
@@ -87,10 +92,12 @@ coordinator's draft or, with --key or in a signer's directory, in a list of its 
 				if r.f != nil {
 					return pin(r.f.Last(), r.f.List, nil)
 				}
+
 				newest, err := r.source().List(0)
 				if err != nil {
 					return err
 				}
+
 				return pin(newest, r.source().upTo(newest), nil)
 			})(nil)
 		case r.signsAtOnce():
@@ -102,10 +109,12 @@ coordinator's draft or, with --key or in a signer's directory, in a list of its 
 				})
 			})
 		}
+
 		return r.edit(func(f *coordinator.Coordinator) error {
 			if err := r.needNode(); err != nil {
 				return err
 			}
+
 			return pin(f.Last(), f.List, func(last *head.Document) error {
 				return markCompromised(c, f, last, *reason)
 			})
@@ -118,6 +127,7 @@ func markCompromised(c *cobra.Command, f *coordinator.Coordinator, last *head.Do
 	if err != nil {
 		return err
 	}
+
 	return cli.Emitf(
 		c,
 		compromisedOutput{e.Code, e.Status, e.Compromised},
@@ -144,13 +154,16 @@ func pastHeads(
 		if err != nil {
 			return nil, err
 		}
+
 		var page api.ListHistory
 		if err := strictjson.UnmarshalResponse(raw, &page); err != nil {
 			return nil, fmt.Errorf("reading the heads of %s: %w", node, err)
 		}
+
 		if len(page.Heads) == 0 {
 			break
 		}
+
 		skip += len(page.Heads)
 		for _, envelope := range page.Heads {
 			h, err := head.Read(envelope)
@@ -159,9 +172,11 @@ func pastHeads(
 			}
 		}
 	}
+
 	if len(heads) == 0 {
 		return nil, trust.Refuse(trust.UnknownProvince, "%s has no head of %s; ask a node that does", node, code)
 	}
+
 	return heads, nil
 }
 
@@ -182,21 +197,27 @@ func showHistory(c *cobra.Command, types national.Catalogue, node string, heads 
 			if err != nil {
 				return err
 			}
+
 			row.Changes = review.NameTypes(types, review.Compare(&previous.List, &d.List).Lines())
 			previous = d
 		}
+
 		history = append(history, row)
 	}
+
 	return cli.Emit(c, history, func(w i18n.Printer) {
 		for i, h := range history {
 			if i == 0 || h.TrustList != history[i-1].TrustList {
 				w.Printf("trust list %d, digest %s\n", h.TrustList.Number, h.TrustList.Digest)
 			}
+
 			for _, line := range h.Changes {
 				cli.Hanging(w, 4, "%s", line)
 			}
+
 			w.Printf("  head %d of %s with %d leaves, digest %s\n", h.Sequence, h.Issued, h.Leaves, h.Digest)
 		}
+
 		w.Printf(
 			"Choose the last head that the province confirms as its own, and repeat the command with --head DIGEST.\n",
 		)

@@ -29,11 +29,13 @@ func rootCRL(ws *workspace) action {
 		if err != nil {
 			return err
 		}
+
 		now := cli.Now()
 		done, err := f.ImportCRL(crl, now)
 		if err != nil {
 			return err
 		}
+
 		out := importCRLOutput{
 			Issuer:     crl.IssuerText,
 			ThisUpdate: crl.ThisUpdate,
@@ -46,10 +48,12 @@ func rootCRL(ws *workspace) action {
 			if err != nil {
 				return err
 			}
+
 			out.impact = impactAt(c.Context(), f, ws.node, func(d *list.Document) []*list.Anchored {
 				return underRevoked(d, n, now)
 			})
 		}
+
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			w.Printf("CRL of %s, made %s, with %d entries\n", out.Issuer, out.ThisUpdate, out.Entries)
 			w.Printf("in the draft: %d new, %d made worse, %d holds lifted, %d kept against this CRL\n",
@@ -61,9 +65,11 @@ func rootCRL(ws *workspace) action {
 					out.NextUpdate,
 				)
 			}
+
 			if crl.NamesDelta {
 				w.Printf("It names a delta CRL, which may have further revocations: import that too.\n")
 			}
+
 			w.Printf("Sign the list and publish it to put this into force.\n")
 		})
 	})}
@@ -74,6 +80,7 @@ func parseCRL(file []byte) (*certs.CRL, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return certs.ParseCRL(der)
 }
 

@@ -34,6 +34,7 @@ func nationalDiscard() *cobra.Command {
 		case len(args) > 0:
 			return fmt.Errorf("discard: %s requires --draft; a list that is being signed is dropped whole", "CODE")
 		}
+
 		return w.inDirectory(func(f *coordinator.Coordinator) error {
 			cli.SayDir(c, *w.dir)
 			if err := f.Discard(*never); errors.Is(err, signing.ErrComplete) {
@@ -41,6 +42,7 @@ func nationalDiscard() *cobra.Command {
 			} else if err != nil {
 				return err
 			}
+
 			if f.Last() != nil {
 				cli.Hanging(
 					cli.Stderr(c),
@@ -48,6 +50,7 @@ func nationalDiscard() *cobra.Command {
 					"WARNING: if a signer has sent this list to a node, it still waits there and can take effect. Tell all signers not to sign it.",
 				)
 			}
+
 			return cli.Emitf(c, struct{}{}, "%s\n", phrase.New("dropped; the draft is unchanged"))
 		})
 	})
@@ -58,19 +61,24 @@ func revertDraft(c *cobra.Command, f *coordinator.Coordinator, args []string) er
 		if err != nil {
 			return err
 		}
+
 		return cli.Emitf(c, struct{}{}, "%s\n", line)
 	}
+
 	if len(args) == 0 {
 		return done(phrase.New("every change in the draft is reverted"), f.DiscardDraft(cli.Now()))
 	}
+
 	code, err := trust.ParseProvince(args[0])
 	if err != nil {
 		return err
 	}
+
 	published, err := f.DiscardChanges(code, cli.Now())
 	if published == nil {
 		return done(phrase.New("%s was never published and is no longer in the draft", code), err)
 	}
+
 	return done(
 		phrase.New("%s is reset to the last published list: %s since %s",
 			code, phrase.Word(published.Status), published.Since),

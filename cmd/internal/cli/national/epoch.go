@@ -46,24 +46,29 @@ func nationalNewEpoch() *cobra.Command {
 		if !named && len(nodes) == 0 {
 			return errors.New("new-epoch: specify the agreed log either with --node or with --size and --root")
 		}
+
 		if named {
 			if agreed.Root, err = trust.ParseDigest(root); err != nil {
 				return fmt.Errorf("--root: %w", err)
 			}
 		}
+
 		held, err := heldLogs(c.Context(), f, code, nodes, without)
 		if err != nil {
 			return err
 		}
+
 		if !named {
 			if agreed, err = agreedLog(held, code); err != nil {
 				return err
 			}
 		}
+
 		e, err := f.NewEpoch(code, agreed, cli.Now())
 		if err != nil {
 			return err
 		}
+
 		out := epochOutput{
 			e.Code,
 			e.Epoch,
@@ -77,18 +82,22 @@ func nationalNewEpoch() *cobra.Command {
 				w.Printf("%s has another log, with %d leaves. It will truncate the leaves that the agreed log lacks.\n",
 					h.Node, h.Log.Size)
 			}
+
 			if len(out.Differing) > 0 {
 				w.Printf(
 					"Unless the province publishes those leaves again, their revocations are in doubt there and unknown everywhere else.\n",
 				)
 			}
+
 			w.Printf("Sign and publish it; then the province signs and publishes a trust list of that epoch.\n")
 		})
 	}
+
 	return cli.Does(c, func(args []string) (err error) {
 		if ws.avoid, err = trust.ParseProvince(args[0]); err != nil {
 			return err
 		}
+
 		return ws.edit(func(f *coordinator.Coordinator) error { return newEpoch(f, ws.avoid) })
 	})
 }
@@ -98,11 +107,13 @@ func (w *workspace) nodesOfOthers(except []string) (nodes []string) {
 	if w.typed("node") || w.offline {
 		return strings.Fields(strings.ReplaceAll(w.node, ",", " "))
 	}
+
 	for _, m := range w.members {
 		if m.API != nil && m.Status == national.Admitted && !slices.Contains(except, string(m.Code)) {
 			nodes = append(nodes, m.API.URLs[0])
 		}
 	}
+
 	return nodes
 }
 
@@ -126,18 +137,22 @@ func heldLogs(
 		if err != nil {
 			return nil, fmt.Errorf("%w; name another node with --node, or leave its province out with --without", err)
 		}
+
 		covered = append(covered, string(state.Province))
 		if slices.ContainsFunc(state.Provinces, func(p api.ProvinceState) bool {
 			return p.Province == code && p.Sequence == 0
 		}) {
 			continue
 		}
+
 		d, err := headAt(ctx, f.CheckHead, node, code)
 		if err != nil {
 			return nil, err
 		}
+
 		held = append(held, heldLog{node, d.Log})
 	}
+
 	var missing []string
 	if last := f.Last(); last != nil {
 		for _, p := range last.Provinces {
@@ -146,6 +161,7 @@ func heldLogs(
 			}
 		}
 	}
+
 	if missing != nil {
 		return nil, trust.Refuse(
 			trust.Incomplete,
@@ -155,6 +171,7 @@ func heldLogs(
 			code,
 		)
 	}
+
 	return held, nil
 }
 
@@ -163,6 +180,7 @@ func agreedLog(held []heldLog, code trust.Province) (national.LogState, error) {
 	if len(held) == 0 {
 		return national.LogState{}, trust.Refuse(trust.Incomplete, "none of the nodes has a head of %s", code)
 	}
+
 	first := held[0]
 	for _, h := range held {
 		if h.Log != first.Log {
@@ -179,5 +197,6 @@ func agreedLog(held []heldLog, code trust.Province) (national.LogState, error) {
 			)
 		}
 	}
+
 	return first.Log, nil
 }

@@ -25,6 +25,7 @@ func withAddresses(members, draft []national.Province) []national.Province {
 			members[i].API = d.API
 		}
 	}
+
 	return members
 }
 
@@ -37,9 +38,11 @@ func (w *workspace) catchUp() error {
 		if last != nil {
 			members = withAddresses(last.Provinces, members)
 		}
+
 		if err := w.chooseNode(members); err != nil || (w.probed && w.node == asked) {
 			return err
 		}
+
 		w.probed = false
 		w.inForce = nil
 		w.failure = nil
@@ -56,6 +59,7 @@ func (w *workspace) follow() {
 	if !w.probe() || w.inForce == nil || (w.f.Last() != nil && w.inForce.Sequence < w.f.Last().Sequence) {
 		return
 	}
+
 	if w.failure = w.fetch(w.f, w.source()); w.failure == nil {
 		w.failure = mergeWaiting(w.f, w.source())
 	}
@@ -68,6 +72,7 @@ func (w *workspace) fetch(f *coordinator.Coordinator, n source) error {
 		w.warn(dropped)
 		return err
 	}
+
 	if f.Last() == nil {
 		first := w.inForce
 		if first.Sequence > 1 {
@@ -76,10 +81,12 @@ func (w *workspace) fetch(f *coordinator.Coordinator, n source) error {
 				return err
 			}
 		}
+
 		if err := step(first); err != nil {
 			return err
 		}
 	}
+
 	_, err := signer.Follow(n, f.Last(), step)
 	return err
 }
@@ -89,12 +96,14 @@ func mergeWaiting(f *coordinator.Coordinator, n source) error {
 	if f.Expected() == nil {
 		return nil
 	}
+
 	envelopes, err := n.Drafts()
 	for _, d := range draft.Collect(f.Last(), envelopes) {
 		if f.Expects(d.Digest) {
 			_, err = f.Take(d.Document)
 		}
 	}
+
 	return err
 }
 
@@ -109,10 +118,12 @@ func (s source) List(number uint64) (*national.Document, error) {
 	if number > 0 {
 		path += fmt.Sprint("?sequence=", number)
 	}
+
 	raw, err := cli.CallNode(s.node, func(n *client.Client) ([]byte, error) { return n.Raw(s.ctx, path) })
 	if err != nil {
 		return nil, err
 	}
+
 	return national.Read(raw)
 }
 
@@ -125,6 +136,7 @@ func (s source) Drafts() ([][]byte, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		for _, d := range all.Drafts[:min(len(all.Drafts), maxDrafts)] {
 			raw, err := n.NationalDraft(s.ctx, d.Digest)
 			if problem, ok := errors.AsType[*client.ProblemError](err); ok && problem.Status == http.StatusNotFound {
@@ -132,8 +144,10 @@ func (s source) Drafts() ([][]byte, error) {
 			} else if err != nil {
 				return nil, err
 			}
+
 			envelopes = append(envelopes, raw)
 		}
+
 		return envelopes, nil
 	})
 }
@@ -147,6 +161,7 @@ func (s source) upTo(newest *national.Document) coordinator.Lists {
 			if failure != nil {
 				return nil, failure
 			}
+
 			d, err := s.List(oldest.Sequence - 1)
 			if err == nil && d.Digest != oldest.Previous {
 				err = trust.Refuse(
@@ -155,11 +170,13 @@ func (s source) upTo(newest *national.Document) coordinator.Lists {
 					d.Sequence, newest.Sequence, newest.Digest,
 				)
 			}
+
 			failure = err
 			if err == nil {
 				chain = append(chain, d)
 			}
 		}
+
 		return chain[min(newest.Sequence-number, uint64(len(chain)-1))], nil
 	}
 }

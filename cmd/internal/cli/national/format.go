@@ -32,22 +32,27 @@ func setFormat(ws *workspace) action {
 		if err != nil {
 			return fmt.Errorf("format: %.20q is not a version", args[0])
 		}
+
 		if err := ws.needNode(); err != nil {
 			return err
 		}
+
 		state, err := cli.CallNode(ws.node, func(n *client.Client) (api.FederationState, error) {
 			return n.Federation(c.Context(), "")
 		})
 		if err != nil {
 			return err
 		}
+
 		behind, err := behindFormat(&state, uint64(version), leave)
 		if err != nil {
 			return err
 		}
+
 		if err := f.RaiseFormat(version, behind, cli.Now()); err != nil {
 			return err
 		}
+
 		return cli.Emitf(c, formatOutput{version, append([]trust.Province{}, behind...)},
 			"format version %d is in the draft; sign and publish it\n", version)
 	})}
@@ -61,15 +66,18 @@ func behindFormat(state *api.FederationState, version uint64, leave []string) (b
 		if p.Status == string(national.Withdrawn) || p.FormatVersion >= version {
 			continue
 		}
+
 		behind = append(behind, p.Province)
 		if !slices.Contains(leave, string(p.Province)) {
 			said := fmt.Sprintf("reads %d", p.FormatVersion)
 			if p.FormatVersion == 0 {
 				said = "has reported no version"
 			}
+
 			unnamed = append(unnamed, fmt.Sprintf("%s %s", p.Province, said))
 		}
 	}
+
 	if len(unnamed) > 0 {
 		return nil, trust.Refuse(
 			trust.NotReady,
@@ -78,5 +86,6 @@ func behindFormat(state *api.FederationState, version uint64, leave []string) (b
 			unnamed,
 		)
 	}
+
 	return behind, nil
 }

@@ -39,16 +39,19 @@ func impactAt(
 	if f.Last() == nil {
 		return m
 	}
+
 	for _, p := range f.Last().Provinces {
 		d, err := currentList(ctx, f, node, p.Code)
 		if err != nil {
 			m.Unknown = append(m.Unknown, unknownProvince{p.Code, cli.Message(err)})
 			continue
 		}
+
 		for _, a := range affected(d) {
 			m.Anchors = append(m.Anchors, affectedAnchor{p.Code, a.ID, a.Name})
 		}
 	}
+
 	return m
 }
 
@@ -62,14 +65,17 @@ func currentList(
 	if node == "" {
 		return nil, errNoNode
 	}
+
 	h, err := headAt(ctx, f.CheckHead, node, code)
 	if err != nil {
 		return nil, err
 	}
+
 	d, err := cli.TrustListAt(ctx, node, code, h.TrustList.Digest)
 	if err == nil && d.Province != code {
 		return nil, trust.Refuse(trust.ForeignProvince, "trust list of %s, want of %s", d.Province, code)
 	}
+
 	return d, err
 }
 
@@ -77,6 +83,7 @@ func (m impact) print(w i18n.Printer) {
 	for _, a := range m.Anchors {
 		w.Printf("%s: this affects anchor %s (%s)\n", a.Province, a.ID, a.Name)
 	}
+
 	for _, p := range m.Unknown {
 		w.Printf("%s: the effect on its anchors is unknown: %s\n", p.Province, phrase.Message(p.Why))
 	}

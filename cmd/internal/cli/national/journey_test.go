@@ -45,6 +45,7 @@ func (n *fakeNode) with(change func()) {
 func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	body, _ := io.ReadAll(r.Body)
 	reply := func(v any) { _ = json.NewEncoder(w).Encode(v) }
 	switch route := r.Method + " " + r.URL.Path; {
@@ -71,6 +72,7 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if number, err := strconv.Atoi(r.URL.Query().Get("sequence")); err == nil {
 			d = n.lists[number-1]
 		}
+
 		_, _ = w.Write(d.Raw)
 	case route == "GET /v1/country":
 		said := api.Sentence{EN: "well", ZH: "正常"}
@@ -98,6 +100,7 @@ func (n *fakeNode) serveDrafts(w http.ResponseWriter, r *http.Request, posted []
 			_, _ = w.Write(d.Raw)
 			return
 		}
+
 		waiting = append(waiting, api.NationalDraft{
 			Number:   d.Sequence,
 			Digest:   d.Digest,
@@ -112,6 +115,7 @@ func (n *fakeNode) serveDrafts(w http.ResponseWriter, r *http.Request, posted []
 			n.lists = append(n.lists, d.Document)
 		}
 	}
+
 	_ = json.NewEncoder(w).Encode(api.NationalDrafts{InForce: n.last().Sequence, Drafts: waiting})
 }
 
@@ -134,6 +138,7 @@ func found(t *testing.T) *country {
 		c.run(0, name, "signer")
 		c.carry(name+"/signer.json", "centre/"+name+".json")
 	}
+
 	root := trusttest.Must(certs.SelfSigned(rand.Reader, certs.Template{
 		CommonName: "ROOTCA",
 		CA:         true,
@@ -182,6 +187,7 @@ func (c *country) run(exit int, who, line string) string {
 	if got != exit {
 		c.Fatalf("%s: %s = exit code %d, want %d:\n%s", who, line, got, exit, &out)
 	}
+
 	c.Logf("%s$ %s\n%s", who, line, &out)
 	return out.String()
 }
@@ -225,6 +231,7 @@ func TestCoordinatorsJourney(t *testing.T) {
 		c.node.down = false
 		c.node.lists = []*national.Document{c.list("li/national.json")}
 	})
+
 	c.run(0, "centre", "admit 330000.json")
 	c.carry("centre/national.json", "wang/national.json")
 	c.run(0, "wang", "sign national.json")
@@ -242,6 +249,7 @@ func TestCoordinatorsJourney(t *testing.T) {
 	if !strings.Contains(out, "lacks changes of the draft") {
 		t.Errorf("sign(a list without the draft's change) prints %q, want it to say so", out)
 	}
+
 	d := c.list("centre/national.json")
 	if d.Sequence != 4 || d.Policy.Skew != 7 || d.Provinces[1].Status != national.Suspended {
 		t.Errorf("the coordinator offers list %d, want list 4 with the suspension and the skew", d.Sequence)
@@ -263,6 +271,7 @@ func TestOfflineWorkMakesNoRival(t *testing.T) {
 		t.Fatalf("the coordinator offers list %d with %d members, want the successor of the returned list with 2",
 			d.Sequence, len(d.Provinces))
 	}
+
 	c.run(cli.ExitRefused, "centre", "sign ../zhao/national.json")
 
 	// Wang signs list 2 offline. The node comes up without a list, and Li's signature joins Wang's there.
@@ -295,10 +304,12 @@ func TestMinorityFreezesFirst(t *testing.T) {
 	if keydir.Exists("national.json") {
 		t.Error("a list is offered before it is frozen")
 	}
+
 	c.run(0, "few", "sign")
 	if !c.list("few/national.json").HasTrialRoot() {
 		t.Error("HasTrialRoot() = false for a root of the coordinator's own")
 	}
+
 	c.run(cli.ExitRefused, "few", "admit ../centre/330000.json")
 }
 
@@ -315,6 +326,7 @@ func TestActionsRefuseForeignFlags(t *testing.T) {
 	} {
 		c.run(cli.ExitCouldNotRun, "centre", line)
 	}
+
 	c.run(0, "centre", "set code 310000 --start https://s.sh.gov.cn/ --kind live")
 	c.run(0, "centre", "set code yibao --name 医保码 --no-start --length 28 --alphabet digits --kind live --app 平台")
 	c.run(0, "centre", "set code 310000 --start https://s.sh.gov.cn/ --remove")

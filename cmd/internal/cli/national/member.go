@@ -47,6 +47,7 @@ must belong to another province, and all must report the same last head.`
 		if err != nil {
 			return err
 		}
+
 		r.avoid = code
 		inDraft := func(status national.Status) func([]string) error {
 			return r.editing(func(f *coordinator.Coordinator, _ []string) (err error) {
@@ -55,13 +56,16 @@ must belong to another province, and all must report the same last head.`
 					if err := r.needNode(); err != nil {
 						return err
 					}
+
 					if change.LastHead, err = lastHead(c.Context(), f, strings.Split(r.node, ","), code); err != nil {
 						return err
 					}
 				}
+
 				return changeStatus(c, f, code, change)
 			})
 		}
+
 		suspend := action{word: "suspend", flags: "reason", run: inDraft(national.Suspended)}
 		if r.signsAtOnce() {
 			suspend.flags = "reason,key,yes,days,discarded,rival,after"
@@ -71,6 +75,7 @@ must belong to another province, and all must report the same last head.`
 				})
 			})
 		}
+
 		return choose(c, args[1:], suspend, action{word: "readmit", flags: "reason", run: inDraft(national.Admitted)},
 			action{word: "withdraw", flags: "reason", run: inDraft(national.Withdrawn)})
 	})
@@ -81,6 +86,7 @@ func changeStatus(c *cobra.Command, f *coordinator.Coordinator, code trust.Provi
 	if err != nil {
 		return err
 	}
+
 	out := changeOutput{e.Code, e.Status, e.Since, e.Reason, e.LastHead}
 	return cli.Emitf(c, out, "%s is %s since %s in the draft; sign and publish it\n",
 		out.Province, phrase.Word(out.Status), out.Since)
@@ -97,10 +103,12 @@ func lastHead(
 		if err := checkSuspended(ctx, node, code); err != nil {
 			return nil, err
 		}
+
 		d, err := headAt(ctx, f.CheckLastHead, node, code)
 		if err != nil {
 			return nil, err
 		}
+
 		ref := national.HeadRef{Epoch: d.Epoch, Sequence: d.Sequence, Digest: d.Digest}
 		if last != nil && ref != *last {
 			return nil, trust.Refuse(
@@ -115,8 +123,10 @@ func lastHead(
 				node,
 			)
 		}
+
 		last = &ref
 	}
+
 	return last, nil
 }
 
@@ -127,6 +137,7 @@ func checkSuspended(ctx context.Context, node string, code trust.Province) error
 	if err != nil {
 		return err
 	}
+
 	if state.Province == code {
 		return trust.Refuse(
 			trust.NotReady,
@@ -135,6 +146,7 @@ func checkSuspended(ctx context.Context, node string, code trust.Province) error
 			code,
 		)
 	}
+
 	for _, p := range state.Provinces {
 		if p.Province == code && p.Status != string(national.Suspended) {
 			return trust.Refuse(
@@ -144,6 +156,7 @@ func checkSuspended(ctx context.Context, node string, code trust.Province) error
 			)
 		}
 	}
+
 	return nil
 }
 
@@ -158,19 +171,24 @@ func headAt(
 	if err != nil {
 		return nil, err
 	}
+
 	var heads []api.HeadState
 	if err := strictjson.UnmarshalResponse(response, &heads); err != nil {
 		return nil, fmt.Errorf("reading the heads of %s: %w", node, err)
 	}
+
 	for _, h := range heads {
 		if h.Province != code {
 			continue
 		}
+
 		d, err := head.Read(h.Envelope)
 		if err != nil {
 			return nil, err
 		}
+
 		return d, signed(code, d)
 	}
+
 	return nil, trust.Refuse(trust.UnknownProvince, "%s has no head of %s; ask a node that does", node, code)
 }

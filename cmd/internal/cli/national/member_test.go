@@ -34,9 +34,11 @@ func TestLastHeadIsAgreed(t *testing.T) {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			_ = json.NewEncoder(w).Encode(answers[r.URL.Path])
 		}))
+
 		t.Cleanup(s.Close)
 		return s.URL
 	}
+
 	earlier := p.NextHead(consensustest.Start, nil)
 	last := p.NextHead(consensustest.Start+1, nil)
 	f := &coordinator.Coordinator{Draft: coordinator.Draft{Provinces: w.National().Provinces}}
@@ -44,6 +46,7 @@ func TestLastHeadIsAgreed(t *testing.T) {
 	if want := (national.HeadRef{Epoch: 1, Sequence: 2, Digest: last.Digest}); err != nil || *got != want {
 		t.Errorf("lastHead(two that agree) = %v, %v, want %v", got, err, want)
 	}
+
 	_, err = lastHead(t.Context(), f, []string{at(last), at(earlier)}, p.Code)
 	if refusal, _ := trust.AsRefusal(err); refusal == nil || refusal.Code != trust.Contradiction {
 		t.Errorf("lastHead(two that differ) = %v, want %s", err, trust.Contradiction)

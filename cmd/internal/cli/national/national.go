@@ -66,35 +66,44 @@ func nationalInit() *cobra.Command {
 		if o.Operator = args[0]; strings.HasSuffix(o.Operator, ".json") {
 			return fmt.Errorf("%s looks like a signer's file; give the coordinator's name first", o.Operator)
 		}
+
 		for _, file := range args[1:] {
 			key, err := keydir.Parse(file, coordinator.ReadSigner)
 			if err != nil {
 				return err
 			}
+
 			o.Signers = append(o.Signers, key)
 		}
+
 		if len(o.Signers) > 0 {
 			if c.Flags().Changed("keys") {
 				return errors.New("--keys generates keys here, and these signers keep their own; leave out --keys")
 			}
+
 			o.Keys = 0
 		}
+
 		if o.Roots, err = readRoots(*roots, coordinator.ReadRoots); err != nil {
 			return err
 		}
+
 		var protector keyfile.Protector
 		if o.Keys > 0 || len(o.Roots) == 0 || centre.dir != "" {
 			if protector, err = cli.NewProtector(c); err != nil {
 				return err
 			}
 		}
+
 		made, err := centre.found(*dir, protector, o)
 		if err != nil {
 			return err
 		}
+
 		if _, err := made.Offer(cli.Now()); err != nil {
 			return err
 		}
+
 		cli.SayDir(c, *dir)
 		if len(o.Roots) == 0 {
 			cli.Hanging(
@@ -103,30 +112,36 @@ func nationalInit() *cobra.Command {
 				"WARNING: a root of the coordinator's own is for trials only. 电子签名法 demands a licensed CA: for production, name the state's roots with --root.",
 			)
 		}
+
 		out := nationalInitOutput{Dir: *dir, Operator: o.Operator, Threshold: made.Draft.Threshold, Centre: centre.dir}
 		if len(o.Roots) > 0 {
 			out.Roots = describeRoots(o.Roots, &made.Draft)
 		}
+
 		for i, k := range made.Draft.Keys {
 			out.Keys = append(out.Keys, keyOutput{ID: k.Key.ID()})
 			if i < o.Keys {
 				out.Keys[i].File = made.KeyFile(i)
 			}
 		}
+
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			printRoots(w, out.Roots)
 			w.Printf("national coordinator %s: %d of %d keys sign a list\n", o.Operator, out.Threshold, len(out.Keys))
 			if out.Centre != "" {
 				w.Printf("the centre (100000) is admitted in the draft; its key directory is %s\n", out.Centre)
 			}
+
 			if len(o.Signers) > 0 {
 				printSigners(w, o.Signers)
 				return
 			}
+
 			var t cli.Table
 			for _, k := range out.Keys {
 				t.Row("  "+k.File, k.ID.Short())
 			}
+
 			t.Print(w)
 			w.Printf("Give each key file to a different person; they sign in turn.\n")
 		})
@@ -152,20 +167,24 @@ func nationalRotate() *cobra.Command {
 		if err != nil {
 			return err
 		}
+
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			w.Printf("%d of %d keys sign national lists from the next one on\n", out.Threshold, len(out.Keys))
 			var t cli.Table
 			for _, file := range out.Added {
 				t.Field("  new", file)
 			}
+
 			for _, id := range out.Dropped {
 				t.Field("  dropped", id.String())
 			}
+
 			t.Print(w)
 			printSigners(w, r.Signers)
 			w.Printf("The next list must meet both the old and the new threshold. Only the signers need to know.\n")
 		})
 	}
+
 	return cli.Does(c, func([]string) error {
 		return ws.editWithKeys(func(*coordinator.Coordinator) bool { return r.Add > 0 }, rotate)
 	})

@@ -21,10 +21,12 @@ func setPolicy(ws *workspace) action {
 			if err != nil || d%time.Second != 0 {
 				return errors.New("want whole seconds, such as 30s, 5m or 24h")
 			}
+
 			given[name] = int(d / time.Second)
 			return nil
 		})
 	}
+
 	seconds("head-interval", "a member signs a head at least this often, such as 30s")
 	seconds("max-head-age", "a member whose newest head is older is stale")
 	seconds("grace", "a verifier may choose to accept stale data for this long")
@@ -34,14 +36,17 @@ func setPolicy(ws *workspace) action {
 		out := policyOf(f.Draft.Policy, f.Draft.Provinces)
 		return cli.Emit(c, out, out.print)
 	}
+
 	return action{"policy", 0, 1, "head-interval,max-head-age,grace,skew,reset", func(args []string) error {
 		if len(given) == 0 && !*reset {
 			return ws.inDirectory(show)
 		}
+
 		return ws.edit(func(f *coordinator.Coordinator) error {
 			if err := changePolicy(f, args, given, *reset); err != nil {
 				return err
 			}
+
 			return show(f)
 		})
 	}}
@@ -53,12 +58,14 @@ func changePolicy(f *coordinator.Coordinator, args []string, given map[string]in
 			*field = n
 		}
 	}
+
 	with := func(c national.Clocks) national.Clocks {
 		set("head-interval", &c.HeadInterval)
 		set("max-head-age", &c.MaxHeadAge)
 		set("grace", &c.Grace)
 		return c
 	}
+
 	p := policyOf(f.Draft.Policy, f.Draft.Provinces)
 	_, skew := given["skew"]
 	switch {
@@ -70,18 +77,22 @@ func changePolicy(f *coordinator.Coordinator, args []string, given map[string]in
 	case skew:
 		return errors.New("--skew applies to all members; omit the code")
 	}
+
 	code, err := trust.ParseProvince(args[0])
 	if err != nil {
 		return err
 	}
+
 	if reset {
 		return f.SetClocks(code, nil, cli.Now())
 	}
+
 	for _, own := range p.Own {
 		if own.Province == code {
 			p.Clocks = own.Clocks
 		}
 	}
+
 	return f.SetClocks(code, new(with(p.Clocks)), cli.Now())
 }
 
@@ -102,6 +113,7 @@ func policyOf(p national.Policy, members []national.Province) policyOutput {
 			out.Own = append(out.Own, ownClocks{m.Code, *m.Clocks})
 		}
 	}
+
 	return out
 }
 
@@ -112,6 +124,7 @@ func (p policyOutput) print(w i18n.Printer) {
 	for _, own := range p.Own {
 		t.Row(own.Province, own.Clocks.HeadInterval, own.Clocks.MaxHeadAge, own.Clocks.Grace)
 	}
+
 	t.Print(w)
 	w.Printf("skew %d s, format version %d\n", p.Skew, p.FormatVersion)
 }

@@ -28,6 +28,7 @@ func brief(d *draft.Draft) phrase.Text {
 		return phrase.New("national list %d, digest %s: an emergency about %s, signed by %s",
 			d.Sequence, d.Digest.Short(), joinCodes(stopped), joinKeys(d.Signed))
 	}
+
 	return phrase.New("national list %d, digest %s: a routine list, signed by %s",
 		d.Sequence, d.Digest.Short(), joinKeys(d.Signed))
 }
@@ -37,6 +38,7 @@ func joinKeys(ids []trust.KeyID) string {
 	for _, id := range ids {
 		short = append(short, id.Short())
 	}
+
 	return strings.Join(short, " ")
 }
 
@@ -46,9 +48,11 @@ func (r *relay) previews(s *signer.Session, plan []signer.Step, own *ownDraft) (
 		if err != nil {
 			return nil, err
 		}
+
 		if own != nil && own.preview != nil && i == len(plan)-1 {
 			p = own.preview
 		}
+
 		if s.OnlyAsFile(step.List) {
 			p.Warnings = append(
 				p.Warnings,
@@ -57,15 +61,19 @@ func (r *relay) previews(s *signer.Session, plan []signer.Step, own *ownDraft) (
 				),
 			)
 		}
+
 		for _, rival := range s.Rivals(step.List) {
 			p.Warnings = append(p.Warnings, phrase.New("This voids %s.", brief(rival)))
 		}
+
 		if d := s.Find(step.List.Digest); d != nil && s.HasSigned(d) {
 			p.Warnings = append(p.Warnings, phrase.New("You have signed this list already, and your key counts once."))
 		}
+
 		p.Warnings = append(p.Warnings, r.doubtPins(step)...)
 		previews = append(previews, p)
 	}
+
 	return previews, nil
 }
 
@@ -76,15 +84,18 @@ func (r *relay) doubtPins(step signer.Step) (doubts []phrase.Text) {
 		if !listed || p.Compromised == nil || reflect.DeepEqual(p.Compromised, was.Compromised) {
 			continue
 		}
+
 		if state, _ := cli.NodeState(r.c.Context(), r.first()); state.Province == p.Code {
 			doubts = append(
 				doubts,
 				phrase.New("This node belongs to %s itself. Use a node of another province.", p.Code),
 			)
 		}
+
 		all, _ := cli.CallNode(r.first(), func(n *client.Client) (api.CountryChanges, error) {
 			return n.CountryChanges(r.c.Context(), p.Code)
 		})
+
 		for _, w := range all.Warnings {
 			pin := p.Compromised.Head
 			if w.Recent && w.Before != nil && w.Before.Epoch == pin.Epoch && w.Before.Sequence < pin.Sequence {
@@ -96,6 +107,7 @@ func (r *relay) doubtPins(step signer.Step) (doubts []phrase.Text) {
 			}
 		}
 	}
+
 	return doubts
 }
 
@@ -112,6 +124,7 @@ func printRelayed(w i18n.Printer, out []relayedList, node string) {
 			w.Printf("national list %d has all signatures, but is not in force at the node yet\n", l.Number)
 		}
 	}
+
 	if out[len(out)-1].Missing > 0 {
 		w.Printf("The next signer must name the same node: `hutong national sign --node %s`.\n", node)
 		w.Printf("Tell all signers: a list that they complete at another node voids this one.\n")

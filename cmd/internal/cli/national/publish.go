@@ -39,6 +39,7 @@ func (w *workspace) conclude(d *national.Document, file string, p *signing.Progr
 		if w.typed("node") {
 			addresses = strings.Split(w.node, ",")
 		}
+
 		for _, address := range addresses {
 			before, err := w.send(address, d)
 			result := publishedNode{Node: address, Taken: err == nil, Before: before}
@@ -46,9 +47,11 @@ func (w *workspace) conclude(d *national.Document, file string, p *signing.Progr
 				result.Error = cli.Message(err)
 				failed = cmp.Or(failed, err)
 			}
+
 			out.Nodes = append(out.Nodes, result)
 		}
 	}
+
 	err := cli.Emit(w.c, out, out.print)
 	if w.typed("node") {
 		err = cmp.Or(err, failed)
@@ -60,6 +63,7 @@ func (w *workspace) conclude(d *national.Document, file string, p *signing.Progr
 			return cmp.Or(err, w.checkHasDraft(d), error(cli.ResultError(cli.ExitIndeterminate)))
 		}
 	}
+
 	return cmp.Or(err, w.checkHasDraft(d))
 }
 
@@ -68,6 +72,7 @@ func (o signOutput) print(w i18n.Printer) {
 	if !o.Complete {
 		w.Printf("Pass %s to the next signer, who runs `hutong national sign FILE`.\n", o.File)
 	}
+
 	for _, n := range o.Nodes {
 		if n.Before {
 			w.Printf("%s already has %s %d\n", n.Node, phrase.Word("national list"), o.Number)
@@ -82,6 +87,7 @@ func (w *workspace) checkHasDraft(d *national.Document) error {
 	if w.f == nil || !w.f.Changed() || w.f.Expects(d.Digest) {
 		return nil
 	}
+
 	return trust.Refuse(
 		trust.Incomplete,
 		"national list %d lacks changes of the draft; sign those with `hutong national sign`",
@@ -96,6 +102,7 @@ func (w *workspace) send(address string, d *national.Document) (before bool, err
 	if err == nil && w.f != nil && w.f.Expects(d.Digest) {
 		err = w.f.Published()
 	}
+
 	return before, err
 }
 
@@ -105,13 +112,16 @@ func (w *workspace) sendChain(n *client.Client, newest *national.Document) (befo
 	if err != nil {
 		return false, err
 	}
+
 	from := uint64(1)
 	if held := state.National; held != nil {
 		if held.Digest == newest.Digest {
 			return true, nil
 		}
+
 		from = held.Sequence + 1
 	}
+
 	if from > newest.Sequence {
 		return false, trust.Refuse(
 			trust.Rollback,
@@ -119,12 +129,14 @@ func (w *workspace) sendChain(n *client.Client, newest *national.Document) (befo
 			n.Base(), from-1, newest.Sequence,
 		)
 	}
+
 	chain := [][]byte{newest.Raw}
 	if w.f != nil {
 		if chain, err = w.f.Chain(from, newest); err != nil {
 			return false, err
 		}
 	}
+
 	taken := state.National != nil
 	for i, raw := range chain {
 		_, err := n.PublishNational(w.c.Context(), raw)
@@ -133,10 +145,13 @@ func (w *workspace) sendChain(n *client.Client, newest *national.Document) (befo
 			(problem.Code == string(trust.NotPinned) || problem.Code == string(trust.Rollback)) {
 			continue // the node is pinned to a later list, which a peer may have sent meanwhile
 		}
+
 		if err != nil {
 			return false, err
 		}
+
 		taken = true
 	}
+
 	return false, nil
 }

@@ -73,15 +73,18 @@ func (r *relay) run(action func(*signer.Session) error) error {
 	if err = cmp.Or(err, r.needNode()); err != nil {
 		return err
 	}
+
 	protector, err := cli.ReadProtector(r.c)
 	if err != nil {
 		return err
 	}
+
 	s, err := signer.Open(key, protector, r.source(), cli.Now())
 	if err != nil {
 		return err
 	}
 	defer s.Close()
+
 	s.ForgetFiles(r.isDiscarded)
 	s.Abandon = r.abandon
 	s.Lost = r.lost
@@ -94,6 +97,7 @@ func (r *relay) run(action func(*signer.Session) error) error {
 			d.Digest.Short(),
 		)
 	}
+
 	return action(s)
 }
 
@@ -110,6 +114,7 @@ func (r *relay) signWaiting(prefix string) error {
 			r.describe(s.Waiting)
 			return err
 		}
+
 		return r.sign(s, d, nil)
 	})
 }
@@ -131,6 +136,7 @@ func (r *relay) start(s *signer.Session, d *national.Document, own *ownDraft) er
 			"this list would void another one that waits; complete that first, with --digest and no FILE, or add --rival",
 		)
 	}
+
 	s.Include(d)
 	return r.sign(s, d, own)
 }
@@ -144,15 +150,18 @@ func (r *relay) emergency(s *signer.Session, m coordinator.Emergency) (err error
 			return err
 		}
 	}
+
 	for _, w := range s.Waiting {
 		// another signer was first
 		if _, err := s.Plan(w.Document); w.Previous == base.Digest && m.Is(w) && err == nil && !r.rival {
 			return r.sign(s, w.Document, nil)
 		}
+
 		if w.Issued == now { // only a later list can defeat it
 			now++
 		}
 	}
+
 	d, err := m.After(base, now, r.flags.Days)
 	switch {
 	case err != nil:
@@ -162,6 +171,7 @@ func (r *relay) emergency(s *signer.Session, m coordinator.Emergency) (err error
 	case d == nil:
 		return r.sign(s, base, nil)
 	}
+
 	if others := s.Rivals(d); len(others) > 0 && !r.rival {
 		r.describe(others)
 		return trust.Refuse(
@@ -170,6 +180,7 @@ func (r *relay) emergency(s *signer.Session, m coordinator.Emergency) (err error
 				"With --rival you void it, and need signers who have not signed it",
 		)
 	}
+
 	return r.sign(s, d, nil)
 }
 
@@ -188,23 +199,29 @@ func (r *relay) sign(s *signer.Session, d *national.Document, own *ownDraft) err
 	if err != nil {
 		return err
 	}
+
 	previews, err := r.previews(s, plan, own)
 	if err != nil {
 		return err
 	}
+
 	if err := r.flags.Show(r.c, previews...); err != nil {
 		return err
 	}
+
 	if err := r.flags.Confirm(r.c); err != nil {
 		return err
 	}
+
 	signed, err := s.Sign(plan)
 	if err == nil && own != nil {
 		err = own.keep(signed[len(signed)-1].Raw)
 	}
+
 	if err != nil {
 		return err
 	}
+
 	cli.SayNode(r.c, r.first())
 	var out []relayedList
 	var file string
@@ -219,6 +236,7 @@ func (r *relay) sign(s *signer.Session, d *national.Document, own *ownDraft) err
 				err,
 			)
 		}
+
 		inForce := false
 		if state.InForce >= d.Sequence {
 			held, err := r.source().List(d.Sequence)
@@ -228,14 +246,17 @@ func (r *relay) sign(s *signer.Session, d *national.Document, own *ownDraft) err
 					fmt.Errorf("another national list %d took effect first; repeat the change", d.Sequence),
 				)
 			}
+
 			if err := held.CheckFollows(d.Before); err != nil {
 				return fmt.Errorf("the node calls national list %d in force, but: %w; use another node",
 					d.Sequence, err)
 			}
+
 			if file, err = r.keepInForce(held); err != nil {
 				return err
 			}
 		}
+
 		out = append(out, relayedList{
 			Number:  d.Sequence,
 			Digest:  d.Digest,
@@ -244,12 +265,14 @@ func (r *relay) sign(s *signer.Session, d *national.Document, own *ownDraft) err
 			InForce: inForce,
 		})
 	}
+
 	for i, l := range slices.Backward(out) {
 		if l.InForce {
 			out[i].Spread = awaitSpread(r.c.Context(), r.country, l.Number)
 			break
 		}
 	}
+
 	err = cli.Emit(r.c, out, func(w i18n.Printer) {
 		printRelayed(w, out, r.first())
 		if file != "" {
@@ -259,6 +282,7 @@ func (r *relay) sign(s *signer.Session, d *national.Document, own *ownDraft) err
 	if err != nil || r.c.Name() != "sign" { // an emergency is meant to leave the draft out
 		return err
 	}
+
 	return r.checkHasDraft(d)
 }
 
@@ -268,9 +292,11 @@ func (r *relay) keepInForce(d *national.Document) (string, error) {
 		r.inForce = d
 		return r.f.PublishedFile(d.Sequence), r.fetch(r.f, r.source())
 	}
+
 	if file := coordinator.SignerFile(*r.dir); file != "" {
 		return file, keydir.Write(file, d.Raw)
 	}
+
 	return "", nil
 }
 

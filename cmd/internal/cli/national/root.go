@@ -63,6 +63,7 @@ func describeRoots(roots []*certs.Certificate, d *coordinator.Draft) []rootOutpu
 			}
 		}
 	}
+
 	return out
 }
 
@@ -87,8 +88,10 @@ func readRoots(files []string, read func([]byte) ([]*certs.Certificate, error)) 
 		if err != nil {
 			return nil, err
 		}
+
 		roots = append(roots, some...)
 	}
+
 	return roots, nil
 }
 
@@ -104,13 +107,16 @@ func rootAdd(ws *workspace) action {
 		if *single {
 			read = coordinator.ReadSingle
 		}
+
 		roots, err := readRoots(files, read)
 		if err != nil {
 			return err
 		}
+
 		if err := f.AddRoots(roots, cli.Now()); err != nil {
 			return err
 		}
+
 		out := describeRoots(roots, &f.Draft)
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			printRoots(w, out)
@@ -128,6 +134,7 @@ func rootReplace(ws *workspace) action {
 		if err != nil {
 			return err
 		}
+
 		out := describeRoots([]*certs.Certificate{root}, &f.Draft)
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			printRoots(w, out)
@@ -136,6 +143,7 @@ func rootReplace(ws *workspace) action {
 			)
 		})
 	}
+
 	return action{
 		word: "replace",
 		run: func([]string) error {
@@ -151,9 +159,11 @@ func rootList(ws *workspace) action {
 		if err != nil {
 			return err
 		}
+
 		out := describeRoots(n.Roots, &f.Draft)
 		return cli.Emit(c, out, func(w i18n.Printer) { printRoots(w, out) })
 	}
+
 	return action{run: func([]string) error { return ws.inDirectory(list) }}
 }
 
@@ -170,17 +180,21 @@ func rootRemove(ws *workspace) action {
 		if err != nil {
 			return err
 		}
+
 		root, err := namedRoot(n, args[0])
 		if err != nil {
 			return err
 		}
+
 		out := rootRemoveOutput{Root: describeRoots([]*certs.Certificate{root}, &f.Draft)[0]}
 		if f.PublishedRoot(root) {
 			out.impact = impactAt(c.Context(), f, ws.node, func(d *list.Document) []*list.Anchored {
 				return coordinator.Orphans(d, n, root)
 			})
+
 			out.print(cli.PreviewWriter(c))
 		}
+
 		switch {
 		case *force:
 		case len(out.Anchors) > 0:
@@ -195,9 +209,11 @@ func rootRemove(ws *workspace) action {
 				"it is unknown whether anchors depend on the root; give a --node that has all trust lists, or add --force",
 			)
 		}
+
 		if err := f.RemoveRoot(root, cli.Now()); err != nil {
 			return err
 		}
+
 		return cli.Emitf(c, out, "the root %s is removed from the draft; sign and publish it\n", root.SubjectText)
 	})}
 }
@@ -207,12 +223,15 @@ func namedRoot(n *national.Document, name string) (*certs.Certificate, error) {
 	if !keydir.Exists(name) {
 		return coordinator.FindRoot(n, name)
 	}
+
 	all, err := keydir.Parse(name, certs.ParseFile)
 	if err != nil {
 		return nil, err
 	}
+
 	if len(all) > 1 {
 		return nil, fmt.Errorf("%s has %d certificates; remove one root at a time", name, len(all))
 	}
+
 	return coordinator.FindRoot(n, all[0].Digest().String())
 }

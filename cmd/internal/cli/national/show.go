@@ -64,14 +64,17 @@ changes [CODE]: shows what looks wrong in the members' trust lists, and the hist
 		default:
 			err = ws.open(func() error { return out.from(ws, *number) })
 		}
+
 		if d := out.document; err == nil && d != nil {
 			out.List = &d.List
 			out.Digest = d.Digest
 			out.Signers, err = d.Signers()
 		}
+
 		if err != nil {
 			return err
 		}
+
 		return cli.Emit(c, out, func(w i18n.Printer) { out.print(w, *all) })
 	})
 }
@@ -85,6 +88,7 @@ func (o *showOutput) from(w *workspace, number uint64) error {
 	case w.typed("node") && w.failure != nil:
 		return w.failure
 	}
+
 	w.warnIfBehind()
 	return o.fromDir(w.f, number)
 }
@@ -94,15 +98,18 @@ func (o *showOutput) fromDir(f *coordinator.Coordinator, number uint64) (err err
 		o.document, err = f.List(number)
 		return err
 	}
+
 	o.document = f.Last()
 	next, err := f.Next(cli.Now(), signing.DefaultDays)
 	if err != nil {
 		return err
 	}
+
 	preview, err := f.Preview(cli.Now(), signing.DefaultDays)
 	if err != nil {
 		return err
 	}
+
 	d := shownDraft{Number: next.Sequence, Missing: next.Threshold, Changes: preview.Changes, preview: preview}
 	switch p, err := f.Pending(); {
 	case err == nil:
@@ -113,6 +120,7 @@ func (o *showOutput) fromDir(f *coordinator.Coordinator, number uint64) (err err
 	case !f.Changed() && f.Expected() == nil:
 		return nil
 	}
+
 	o.Drafts = append(o.Drafts, d)
 	return nil
 }
@@ -121,17 +129,21 @@ func (o *showOutput) fromNode(n source, number uint64) (err error) {
 	if o.document, err = n.List(number); err != nil || number > 0 {
 		return err
 	}
+
 	envelopes, err := n.Drafts()
 	if err != nil {
 		return err
 	}
+
 	for _, d := range draft.Collect(o.document, envelopes) {
 		preview, err := coordinator.PreviewCopy(d.Document, d.Before)
 		if err != nil {
 			return err
 		}
+
 		o.Drafts = append(o.Drafts, shownDraft{d.Sequence, d.Digest, d.Missing(), preview.Changes, d.Signed, preview})
 	}
+
 	return nil
 }
 
@@ -147,15 +159,18 @@ func (o *showOutput) print(w i18n.Printer, all bool) {
 			o.printSummary(w)
 		}
 	}
+
 	for _, d := range o.Drafts {
 		if d.Digest.IsZero() {
 			w.Printf("\nDRAFT, not signed yet\n")
 		} else {
 			w.Printf("\nDRAFT %s; missing signatures: %d\n", d.Digest.Short(), d.Missing)
 		}
+
 		for _, id := range d.Signers {
 			w.Printf("  key %s has signed\n", id.Short())
 		}
+
 		cli.PrintPreview(w, d.preview)
 	}
 }
@@ -169,6 +184,7 @@ func (o *showOutput) printSummary(w i18n.Printer) {
 			w.Printf("  key %s\n", id.Short())
 		}
 	}
+
 	w.Printf("roots: %d, credential types: %d\n\n", len(d.Roots), len(d.Catalogue))
 	policyOf(d.Policy, d.Provinces).print(w)
 	w.Printf("\n")
@@ -182,5 +198,6 @@ func (o *showOutput) printSummary(w i18n.Printer) {
 			strings.Join(p.Types, " "),
 		)
 	}
+
 	t.Print(w)
 }

@@ -65,11 +65,13 @@ Without a key there, the command writes the next list to national.json, even if 
 			if *digest != "" {
 				return errors.New("--digest chooses a list at the node; leave out FILE or --digest")
 			}
+
 			file = args[0]
 			if r.given, err = keydir.Parse(file, national.Read); err != nil {
 				return err
 			}
 		}
+
 		return r.open(func() error {
 			switch {
 			case r.f != nil && *digest == "":
@@ -77,6 +79,7 @@ Without a key there, the command writes the next list to national.json, even if 
 			case file != "":
 				return r.signFile(file, *before)
 			}
+
 			return r.signWaiting(*digest)
 		})
 	})
@@ -87,6 +90,7 @@ func (r *relay) throughNode(number uint64) bool {
 	if number == 1 || r.typed("node") {
 		return number > 1
 	}
+
 	return r.probe() && r.inForce != nil && r.inForce.Sequence+1 >= number && draft.Majority(&r.inForce.List)
 }
 
@@ -97,45 +101,56 @@ func (r *relay) signFile(file, beforeFile string) error {
 	if err != nil {
 		return err
 	}
+
 	p, err := coordinator.CountCopy(d, before)
 	if err != nil {
 		return err
 	}
+
 	key, keyErr := r.keyFile()
 	// Without its predecessor, a list may look complete and still need one of the previous keys.
 	if p.Complete && (before != nil || d.Sequence == 1 || keyErr != nil) {
 		return r.conclude(d, file, p, nil)
 	}
+
 	if keyErr != nil {
 		return keyErr
 	}
+
 	if r.throughNode(d.Sequence) {
 		return r.run(func(s *signer.Session) error {
 			return r.start(s, d, &ownDraft{keep: func(signed []byte) error { return keydir.Write(file, signed) }})
 		})
 	}
+
 	preview, err := coordinator.PreviewCopy(d, before)
 	if err != nil {
 		return err
 	}
+
 	protector, err := r.approve(preview)
 	if err != nil {
 		return err
 	}
+
 	signed, err := coordinator.SignCopy(d, before, key, protector, r.isDiscarded)
 	if err == nil {
 		err = keydir.Write(file, signed)
 	}
+
 	if err != nil {
 		return err
 	}
+
 	again := bytes.Equal(signed, d.Raw)
 	if d, err = national.ReadTrusted(signed); err != nil {
 		return err
 	}
+
 	if p, err = coordinator.CountCopy(d, before); err != nil {
 		return err
 	}
+
 	p.Again = again
 	return r.conclude(d, file, p, preview.Changes)
 }
@@ -145,13 +160,16 @@ func (r *relay) predecessor(d *national.Document, file string) (*national.Docume
 	if file != "" {
 		return keydir.Parse(file, national.Read)
 	}
+
 	known := r.remembered()
 	if d.Sequence > 1 && r.probe() && r.inForce != nil {
 		known = append(known, r.inForce)
 	}
+
 	if at := slices.IndexFunc(known, func(l *national.Document) bool { return l.Digest == d.Previous }); at >= 0 {
 		return known[at], nil
 	}
+
 	return nil, nil
 }
 
@@ -159,6 +177,7 @@ func (r *relay) approve(preview *signing.Preview) (keyfile.Protector, error) {
 	if err := r.flags.Show(r.c, preview); err != nil {
 		return keyfile.Protector{}, err
 	}
+
 	return r.flags.Approve(r.c)
 }
 
@@ -173,27 +192,34 @@ func (r *relay) signInDirectory(f *coordinator.Coordinator, file string) error {
 		if err != nil {
 			return err
 		}
+
 		if last := f.Last(); last != nil && d.Sequence <= last.Sequence {
 			if d, err = f.List(d.Sequence); err != nil {
 				return err
 			}
+
 			return r.concludeAt(d, file)
 		}
+
 		now = d.Issued
 		days = coordinator.Days(d)
 	}
+
 	if p, err := f.Pending(); err == nil && p.Complete {
 		d, err := f.ToPublish()
 		if err != nil {
 			return err
 		}
+
 		if file != "" || coordinator.IsRecent(d, now) {
 			return r.conclude(d, f.NewestFile(), p, nil)
 		}
+
 		if err := f.Published(); err != nil {
 			return err
 		}
 	}
+
 	key, err := r.keyFile()
 	switch {
 	case errors.Is(err, errNoKey), err != nil && file != "":
@@ -201,50 +227,62 @@ func (r *relay) signInDirectory(f *coordinator.Coordinator, file string) error {
 	case err != nil:
 		return err
 	}
+
 	d, err := f.Next(now, days)
 	if err != nil {
 		return err
 	}
+
 	preview, err := f.Preview(now, days)
 	if err != nil {
 		return err
 	}
+
 	copyBack := func(err error) error {
 		if err != nil || file == "" {
 			return err
 		}
+
 		signed, err := f.Next(now, days)
 		if err != nil {
 			return err
 		}
+
 		return keydir.Write(file, signed.Raw)
 	}
+
 	if err := r.catchUpNode(f); err != nil {
 		return err
 	}
+
 	if r.throughNode(d.Sequence) {
 		return r.run(func(s *signer.Session) error {
 			return r.start(s, d, &ownDraft{preview, func(signed []byte) error {
 				if _, err := f.Freeze(now, days); err != nil {
 					return err
 				}
+
 				_, err := f.Merge(signed)
 				return copyBack(err)
 			}})
 		})
 	}
+
 	protector, err := r.approve(preview)
 	if err != nil {
 		return err
 	}
+
 	f.AllDiscarded = r.discarded
 	p, err := f.Sign(key, protector, now, days)
 	if err := copyBack(err); err != nil {
 		return err
 	}
+
 	if d, err = f.Next(now, days); err != nil {
 		return err
 	}
+
 	return r.conclude(d, f.NewestFile(), p, preview.Changes)
 }
 
@@ -255,9 +293,11 @@ func (r *relay) catchUpNode(f *coordinator.Coordinator) (err error) {
 			r.inForce = last
 		}
 	}
+
 	if r.typed("node") && f.Last() != nil {
 		return r.failure
 	}
+
 	return nil
 }
 
@@ -267,10 +307,12 @@ func (r *relay) prepare(f *coordinator.Coordinator, now trust.Time, days int) er
 	if err != nil && r.given == nil && !f.Changed() && coordinator.IsRecent(f.Last(), now) && !r.typed("days") {
 		return r.concludeAt(f.Last(), f.PublishedFile(f.Last().Sequence))
 	}
+
 	d, err := f.Prepare(now, days)
 	if err != nil {
 		return err
 	}
+
 	return r.concludeAt(d, f.NewestFile())
 }
 
@@ -281,5 +323,6 @@ func (r *relay) concludeAt(d *national.Document, file string) error {
 	if err != nil {
 		return err
 	}
+
 	return r.conclude(d, file, p, nil)
 }

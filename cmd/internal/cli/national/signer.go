@@ -18,10 +18,12 @@ func nationalSigner() *cobra.Command {
 		if err != nil {
 			return err
 		}
+
 		s, err := coordinator.CreateSigner(*dir, protector)
 		if err != nil {
 			return err
 		}
+
 		cli.SayDir(c, *dir)
 		return cli.Emitf(c, s, "key id %s\nKeep %s. Send %s to the coordinator, and compare the id by telephone.\n",
 			s.ID, s.Key, s.Request)
@@ -38,6 +40,7 @@ func signerFlag(c *cobra.Command, keys *[]national.Key) {
 			if err == nil {
 				*keys = append(*keys, key)
 			}
+
 			return err
 		},
 	)
@@ -47,6 +50,7 @@ func printSigners(w i18n.Printer, keys []national.Key) {
 	for _, k := range keys {
 		w.Printf("key id %s\n", k.Key.ID())
 	}
+
 	if len(keys) > 0 {
 		w.Printf("Compare each id with its signer by telephone.\n")
 	}

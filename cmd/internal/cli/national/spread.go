@@ -33,11 +33,13 @@ func awaitSpread(ctx context.Context, country func() (api.Country, error), numbe
 				m.Standing == registry.StandingWithdrawn {
 				continue
 			}
+
 			others = true
 			if m.NationalList >= number && m.Holds != registry.ListRival {
 				return spread{AlsoAt: m.Province}
 			}
 		}
+
 		if !others || time.Since(start) >= spreadWithin || delay.Sleep(ctx, 200*time.Millisecond) != nil {
 			return spread{OnlyHere: others}
 		}

@@ -38,6 +38,7 @@ func TestAwaitSpread(t *testing.T) {
 				if time.Since(start) < time.Second {
 					return api.Country{Members: []api.Member{own, behind}}, nil
 				}
+
 				return api.Country{Members: []api.Member{own, test.later}}, test.err
 			}, 2)
 			if got != test.want {

@@ -36,12 +36,15 @@ func nationalStatus() *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			return cli.Emit(c, all, func(w i18n.Printer) { printCountry(w, all) })
 		}
+
 		code, err := trust.ParseProvince(args[0])
 		if err != nil {
 			return err
 		}
+
 		one, err := cli.CallNode(ws.node, func(n *client.Client) (api.MemberDetail, error) {
 			all, err := n.CountryMember(c.Context(), code, 0)
 			for page := all; err == nil &&
@@ -54,11 +57,13 @@ func nationalStatus() *cobra.Command {
 					break
 				}
 			}
+
 			return all, err
 		})
 		if err != nil {
 			return err
 		}
+
 		return cli.Emit(c, one, func(w i18n.Printer) { printMember(w, one) })
 	}))
 }
@@ -72,6 +77,7 @@ func printCountry(w i18n.Printer, all api.Country) {
 		printDue(w, all.Due)
 		return
 	}
+
 	cli.Indented(w, 0, "%s", say(w, all.Summary))
 	printDue(w, all.Due)
 	w.Printf("\n")
@@ -90,6 +96,7 @@ func printCountry(w i18n.Printer, all api.Country) {
 			known(m.TrustList > 0, a.Overdue),
 		)
 	}
+
 	t.Print(w)
 	w.Printf("\nNational list %d is valid until %s.\n", all.National.Sequence, all.National.NextUpdate)
 }
@@ -109,9 +116,11 @@ func printDue(w i18n.Printer, due []api.Due) {
 		if !d.Since.IsZero() {
 			w.Printf("  since %s\n", d.Since)
 		}
+
 		if !d.Until.IsZero() {
 			w.Printf("  deadline %s\n", d.Until)
 		}
+
 		w.Printf("  who acts: %s\n", say(w, d.Who))
 		if d.Command != "" {
 			w.Printf("  %s\n", i18n.Printable(d.Command))
@@ -123,6 +132,7 @@ func known(ok bool, value any) any {
 	if !ok {
 		return "?"
 	}
+
 	return value
 }
 
@@ -131,6 +141,7 @@ func heldList(m api.Member) any {
 	if m.Holds != registry.ListSame {
 		return known(m.NationalList > 0, fmt.Sprint(m.NationalList, "!"))
 	}
+
 	return m.NationalList
 }
 
@@ -139,6 +150,7 @@ func ageOf(m api.Member) any {
 	if age > time.Hour {
 		return fmt.Sprintf("%.0fh", age.Hours())
 	}
+
 	return known(!m.Issued.IsZero(), age.String())
 }
 
@@ -162,14 +174,17 @@ func printMember(w i18n.Printer, d api.MemberDetail) {
 	for _, e := range m.Evidence {
 		cli.Hanging(w, 0, "! %s", say(w, e.Text))
 	}
+
 	for _, r := range d.Refused {
 		cli.Hanging(w, 2, "anchor %s is rejected: %s: %s",
 			i18n.Printable(r.ID), i18n.Printable(r.Code), phrase.Message(i18n.Printable(r.Detail)))
 	}
+
 	printDue(w, d.Due)
 	if len(d.Authorities) == 0 {
 		return
 	}
+
 	w.Printf("\n")
 	t = cli.Table{}
 	t.Header("authority", "revocations", "ends", "name")
@@ -178,7 +193,9 @@ func printMember(w i18n.Printer, d api.MemberDetail) {
 		if a.Overdue {
 			coverage = phrase.New("OVERDUE")
 		}
+
 		t.Row(i18n.Printable(a.Authority), coverage, a.Until.Std().Format(time.DateOnly), i18n.Printable(a.Name))
 	}
+
 	t.Print(w)
 }

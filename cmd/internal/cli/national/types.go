@@ -74,12 +74,15 @@ func typeAdd(ws *workspace) action {
 					set()
 				}
 			}
+
 			if t.NameZH == "" || t.DefinedBy == "" {
 				return trust.Refuse(trust.Malformed, "a credential type needs --name and --defined-by")
 			}
+
 			if err := f.PutTypes([]national.CredentialType{t}, cli.Now()); err != nil {
 				return err
 			}
+
 			return cli.Emitf(c, t, "the type %s is in the draft; sign and publish it\n",
 				f.Draft.Catalogue.Label(t.Code))
 		}),
@@ -102,9 +105,11 @@ func typeImport(ws *workspace) action {
 		if err != nil {
 			return err
 		}
+
 		if err := f.PutTypes(entries, cli.Now()); err != nil {
 			return err
 		}
+
 		var out typeImportOutput
 		for _, t := range entries {
 			switch was, listed := before.Find(t.Code); {
@@ -116,6 +121,7 @@ func typeImport(ws *workspace) action {
 				out.Unchanged++
 			}
 		}
+
 		return cli.Emitf(
 			c,
 			out,
@@ -133,14 +139,17 @@ func typeRemove(ws *workspace) action {
 		if !listed {
 			return fmt.Errorf("the draft has no credential type %.40q", args[0])
 		}
+
 		if published, is := f.Last().Types().Find(t.Code); is && !*force {
 			if err := checkUnused(c.Context(), ws.node, published); err != nil {
 				return err
 			}
 		}
+
 		if err := f.RemoveType(t.Code, cli.Now()); err != nil {
 			return err
 		}
+
 		return cli.Emitf(c, t, "the type %s is removed from the draft; its credentials stay valid\n", t.NameZH)
 	})}
 }
@@ -154,6 +163,7 @@ func checkUnused(ctx context.Context, node string, t national.CredentialType) er
 			t.NameZH,
 		)
 	}
+
 	unknown := trust.Refuse(
 		trust.Incomplete,
 		"it is unknown whether %s is in use; give a --node that has all trust lists, or add --force",
@@ -162,10 +172,12 @@ func checkUnused(ctx context.Context, node string, t national.CredentialType) er
 	if node == "" {
 		return unknown
 	}
+
 	all, err := typesAt(ctx, node)
 	if err != nil {
 		return err
 	}
+
 	for _, other := range append(all.Types, all.Uncatalogued...) {
 		if other.Code == t.Code && len(other.IssuedIn) > 0 {
 			return trust.Refuse(
@@ -175,11 +187,13 @@ func checkUnused(ctx context.Context, node string, t national.CredentialType) er
 			)
 		}
 	}
+
 	for _, m := range all.Members {
 		if !m.Known {
 			return unknown
 		}
 	}
+
 	return nil
 }
 
@@ -197,12 +211,15 @@ func typeList(ws *workspace) action {
 			if err := ws.needNode(); err != nil {
 				return err
 			}
+
 			all, err := typesAt(c.Context(), ws.node)
 			if err != nil {
 				return err
 			}
+
 			return cli.Emit(c, all, func(w i18n.Printer) { printIssued(w, all) })
 		}
+
 		return cli.Emit(
 			c,
 			map[string]national.Catalogue{"types": append(national.Catalogue{}, f.Draft.Catalogue...)},
@@ -211,11 +228,13 @@ func typeList(ws *workspace) action {
 				for _, t := range f.Draft.Catalogue {
 					table.Row(t.Code, typeName(w, t.NameZH, t.NameEN, t.Sensitive), t.DefinedBy)
 				}
+
 				table.Print(w)
 				w.Printf("credential types in the draft: %d\n", len(f.Draft.Catalogue))
 			},
 		)
 	}
+
 	return action{run: func([]string) error { return ws.open(list) }}
 }
 
@@ -224,6 +243,7 @@ func typeName(w i18n.Printer, zh, en string, sensitive bool) phrase.Text {
 	if sensitive {
 		return phrase.Join(name, phrase.New("sensitive"))
 	}
+
 	return name
 }
 
@@ -232,31 +252,38 @@ func printIssued(w i18n.Printer, all api.CredentialTypes) {
 		if len(in) == 0 || len(in) > 4 {
 			return phrase.New("issued in %d of %d", len(in), len(all.Members))
 		}
+
 		return phrase.New("issued in %s", joinCodes(in))
 	}
+
 	var kinds, types cli.Table
 	for _, k := range all.Nationwide {
 		state := issued(k.IssuedIn)
 		if len(k.Types) == 0 {
 			state = phrase.New("not in the catalogue")
 		}
+
 		kinds.Row(w.Pick(k.Name.ZH, k.Name.EN), state)
 	}
+
 	for _, t := range all.Types {
 		types.Row(t.Code, typeName(w, t.NameZH, t.NameEN, t.Sensitive), issued(t.IssuedIn))
 		if len(t.OpenedIn) > 0 {
 			types.Row("", "", phrase.New("opened in %s", joinCodes(t.OpenedIn)))
 		}
 	}
+
 	for _, t := range all.Uncatalogued {
 		types.Row(t.Code, phrase.New("not in the catalogue"), issued(t.IssuedIn))
 	}
+
 	kinds.Print(w)
 	w.Printf("\n")
 	types.Print(w)
 	if all.MoreUncatalogued > 0 {
 		w.Printf("further types that the catalogue lacks: %d\n", all.MoreUncatalogued)
 	}
+
 	for _, m := range all.Members {
 		if !m.Known {
 			w.Printf("%s: the node has no trust list that counts, so its types are unknown\n", m.Code)

@@ -84,6 +84,7 @@ func (w *workspace) needNode() error {
 	if w.node == "" {
 		return errNoNode
 	}
+
 	return nil
 }
 
@@ -94,6 +95,7 @@ func (w *workspace) open(action func() error) error {
 		if err := w.chooseNode(w.signersMembers()); err != nil {
 			return err
 		}
+
 		err := action()
 		if errors.As(err, new(x509.UnknownAuthorityError)) && w.members == nil && coordinator.SignerFile(*w.dir) != "" {
 			return fmt.Errorf(
@@ -101,8 +103,10 @@ func (w *workspace) open(action func() error) error {
 				w.first(),
 			)
 		}
+
 		return err
 	}
+
 	return coordinatorDir.Change(*w.dir, func(f *coordinator.Coordinator) error {
 		w.f = f
 		notes, err := f.TakeBack()
@@ -110,9 +114,11 @@ func (w *workspace) open(action func() error) error {
 		if err != nil {
 			return err
 		}
+
 		if err := w.catchUp(); err != nil {
 			return err
 		}
+
 		err = action()
 		_, offerErr := f.Offer(cli.Now())
 		return cmp.Or(err, offerErr)
@@ -127,6 +133,7 @@ func (w *workspace) inDirectory(action func(*coordinator.Coordinator) error) err
 			*w.dir,
 		)
 	}
+
 	return w.open(func() error { return action(w.f) })
 }
 
@@ -139,15 +146,18 @@ func (w *workspace) edit(action func(*coordinator.Coordinator) error) error {
 				return err
 			}
 		}
+
 		w.warnIfBehind()
 		if err := action(f); err != nil {
 			return err
 		}
+
 		d, err := f.Offer(cli.Now())
 		if err == nil && d != nil && f.Expects(d.Digest) {
 			cli.Hanging(cli.PreviewWriter(w.c), 0, "%s has national list %d, ready for `hutong national sign`",
 				f.NewestFile(), d.Sequence)
 		}
+
 		return err
 	})
 }
@@ -164,6 +174,7 @@ func (w *workspace) editWithKeys(
 				return err
 			}
 		}
+
 		return action(f, protector)
 	})
 }
@@ -183,6 +194,7 @@ func (w *workspace) keyFile() (string, error) {
 	if *w.key != "" {
 		return *w.key, nil
 	}
+
 	switch files := coordinator.KeyFiles(*w.dir); len(files) {
 	case 0:
 		return "", errNoKey
@@ -199,6 +211,7 @@ func (w *workspace) remembered() []*national.Document {
 	if err != nil {
 		return nil
 	}
+
 	return signer.Known(key)
 }
 
@@ -209,12 +222,15 @@ func (w *workspace) signersMembers() []national.Province {
 			return cmp.Compare(a.Sequence, b.Sequence)
 		}).Provinces
 	}
+
 	if w.given != nil {
 		return w.given.Provinces
 	}
+
 	if d, err := keydir.Parse(coordinator.SignerFile(*w.dir), national.ReadTrusted); err == nil {
 		return d.Provinces
 	}
+
 	return nil
 }
 
@@ -228,19 +244,23 @@ func (w *workspace) chooseNode(members []national.Province) error {
 		if m.API == nil {
 			continue
 		}
+
 		profiles = append(profiles, &profile.Profile{Name: string(m.Code), Nodes: m.API.URLs, CA: m.API.PEM()})
 		if m.Status == national.Admitted && m.Code != w.avoid && (oldest == nil || m.Joined() < oldest.Joined()) {
 			oldest = &members[i]
 		}
 	}
+
 	nodeclient.Know(profiles)
 	if w.offline {
 		return nil
 	}
+
 	named, err := cli.Nodes(w.c)
 	if w.node = strings.Join(named, ","); w.node == "" && oldest != nil {
 		w.node = oldest.API.URLs[0]
 	}
+
 	return err
 }
 
@@ -249,6 +269,7 @@ func (w *workspace) probe() bool {
 	if w.node != "" && !w.probed {
 		ctx, cancel := context.WithTimeout(w.c.Context(), probeTimeout)
 		defer cancel()
+
 		w.probed = true
 		w.inForce, w.failure = source{ctx, w.first()}.List(0)
 		if w.failure != nil { // a node that has no list yet still reports its state
@@ -257,6 +278,7 @@ func (w *workspace) probe() bool {
 			}
 		}
 	}
+
 	return w.node != "" && w.failure == nil
 }
 
@@ -274,6 +296,7 @@ func (w *workspace) asking(query func(args []string) error) func([]string) error
 			if err := w.needNode(); err != nil {
 				return err
 			}
+
 			return query(args)
 		})
 	}

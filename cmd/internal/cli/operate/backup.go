@@ -52,12 +52,14 @@ func backupSave() *cobra.Command {
 		if err != nil {
 			return err
 		}
+
 		out := savedOutput{args[0], size, label}
 		err = cli.Emitf(c, out, "%s: %d bytes, the state of %s at entry %d\n",
 			out.File, out.Bytes, out.Province, out.Index)
 		if err != nil || label.RecordsMissing == "" {
 			return err
 		}
+
 		cli.Stderr(c).Printf("incomplete: the backup lacks the records of queries of %s, which did not respond\n",
 			label.RecordsMissing)
 		cli.Stderr(c).Printf(
@@ -93,6 +95,7 @@ func backupInspect() *cobra.Command {
 		if err != nil {
 			return err
 		}
+
 		out, err := inspectBackup(args[0], keys)
 		if errors.Is(err, atrest.ErrKey) {
 			return fmt.Errorf(
@@ -100,14 +103,17 @@ func backupInspect() *cobra.Command {
 				err,
 			)
 		}
+
 		if err != nil {
 			return err
 		}
+
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			w.Printf("%s: format %d, undamaged\n", out.File, out.FormatVersion)
 			if out.StorageKey != "" {
 				w.Printf("encrypted with SM4-GCM under storage key %s, authentic\n", out.StorageKey)
 			}
+
 			w.Printf("cluster %s of province %s, by node %s at %s\n", out.Cluster, out.Province, out.Node, out.Made)
 			w.Printf("applied entry %d of term %d, national list %d\n", out.Index, out.Term, out.National)
 			if out.RecordsMissing != "" {
@@ -116,11 +122,13 @@ func backupInspect() *cobra.Command {
 			} else if out.Records {
 				w.Printf("it has the records of queries of all nodes\n")
 			}
+
 			var t cli.Table
 			t.Header("province", "epoch", "head", "list", "log")
 			for _, p := range out.Provinces {
 				t.Row(p.Province, p.Epoch, p.Sequence, p.List, p.Log)
 			}
+
 			t.Print(w)
 		})
 	})
@@ -132,19 +140,23 @@ func inspectBackup(path string, keys *atrest.Keys) (out inspectOutput, err error
 		return out, fmt.Errorf("inspecting a backup: %w", err)
 	}
 	defer f.Close()
+
 	dir, err := os.MkdirTemp("", "hutong-backup-")
 	if err != nil {
 		return out, fmt.Errorf("inspecting a backup: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+
 	label, view, err := backup.Inspect(f, store.Disk, dir, keys)
 	if err != nil {
 		return out, fmt.Errorf("inspecting %s: %w", path, err)
 	}
+
 	out = inspectOutput{File: path, FormatVersion: backup.Version, Label: label, Provinces: inspected(view)}
 	if view.National != nil {
 		out.National = view.National.Sequence
 	}
+
 	return out, nil
 }
 
@@ -157,11 +169,14 @@ func inspected(v *registry.View) []inspectedProvince {
 			line.Epoch = p.Head.Epoch
 			line.Sequence = p.Head.Sequence
 		}
+
 		if p.List != nil {
 			line.List = p.List.Number
 		}
+
 		all = append(all, line)
 	}
+
 	return all
 }
 
@@ -201,6 +216,7 @@ and signs nothing until it has fetched its published data from the other provinc
 	)
 	c.Flags().BoolVar(&how.FromPlain, "from-plain", false, "accept unencrypted data, whose origin cannot be verified")
 	listFile := c.Flags().String("national", "", "for a node with a new id: the signed national list that names it")
+
 	// The files are opened first, because root may then become the node's user.
 	var newer *national.Document
 	var file *os.File
@@ -208,22 +224,27 @@ and signs nothing until it has fetched its published data from the other provinc
 		if how.Members, err = readMembers(members); err != nil {
 			return err
 		}
+
 		if *listFile != "" {
 			if newer, err = keydir.Parse(*listFile, national.Read); err != nil {
 				return err
 			}
 		}
+
 		file, err = openBackup(args[0])
 		return err
 	}
+
 	return cli.WithStoppedNode(cli.Changes(c), func(cfg *config.Config, args []string) (err error) {
 		defer file.Close()
+
 		how.CheckNewNode = func(v *registry.View) error { return node.CheckListed(cfg, v, newer) }
 		out := restoredOutput{File: args[0], DataDir: cfg.DataDir}
 		log := cli.CommandLog(c, slog.LevelWarn)
 		if out.Label, err = node.Restore(cfg, file, how, log); err != nil {
 			return fmt.Errorf("restoring %s: %w", args[0], err)
 		}
+
 		held, err := livesettings.Open(cfg, nil, nil)
 		out.OldAccess = err != nil || !held.Predates(out.Made)
 		return cli.Emit(c, out, func(w i18n.Printer) {
@@ -247,13 +268,16 @@ func readMembers(texts []string) (members []consensus.Member, err error) {
 		if id == "" || (named && address == "") {
 			return nil, fmt.Errorf("--members %.100q, want ID=HOST:PORT or ID", text)
 		}
+
 		if named {
 			if err := config.CheckAddress(address); err != nil {
 				return nil, fmt.Errorf("--members %.100q: %w", text, err)
 			}
 		}
+
 		members = append(members, consensus.Member{ID: id, Address: address})
 	}
+
 	return members, nil
 }
 
@@ -265,9 +289,11 @@ func openBackup(path string) (*os.File, error) {
 			path,
 		)
 	}
+
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, fmt.Errorf("restoring a backup: %w", err)
 	}
+
 	return file, nil
 }

@@ -25,11 +25,13 @@ func TestIncompleteBackupIsWrittenAndReported(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
 	s := trusttest.Must(store.Open(store.Config{FS: store.Disk, Dir: filepath.Join(t.TempDir(), "state"), Logger: log}))
 	defer s.Close()
+
 	for missing, want := range map[string]int{"": cli.ExitDone, "node-2": cli.ExitIndeterminate} {
 		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			records := &backup.Records{Missing: missing, Write: func(io.Writer) error { return nil }}
 			trusttest.Must(backup.Write(w, s, backup.Label{Province: "310000", Made: 1_800_000_000}, records, log))
 		}))
+
 		var out strings.Builder
 		file := filepath.Join(t.TempDir(), "first.backup")
 		code := clitest.Run(BackupCommand(), []string{"backup", "save", "--node", node.URL, file}, os.Stdin, &out, &out)

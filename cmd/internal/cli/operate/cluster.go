@@ -35,6 +35,7 @@ func changeMember(c *cobra.Command, n *client.Client, token, change string, in a
 	if err := n.ChangeMember(c.Context(), token, change, in); err != nil {
 		return err
 	}
+
 	return cli.Emitf(c, memberChangeOutput{change, in.ID}, "done: %s %s\n", change, in.ID)
 }
 
@@ -69,6 +70,7 @@ func clusterRole() *cobra.Command {
 		if change == "" {
 			return fmt.Errorf("the role is %.20q, want voter or non-voter", args[1])
 		}
+
 		return changeMember(c, n, token, change, api.MemberChange{ID: id, Force: *force})
 	})
 }

@@ -25,6 +25,7 @@ func clusterGiveUp() *cobra.Command {
 		if err != nil {
 			return err
 		}
+
 		if !*accepted {
 			return trust.Refuse(
 				trust.NotReady,
@@ -33,10 +34,12 @@ func clusterGiveUp() *cobra.Command {
 				code,
 			)
 		}
+
 		out := api.GiveUp{Province: code}
 		if err := n.ChangeMember(c.Context(), token, "give-up", out); err != nil {
 			return err
 		}
+
 		return cli.Emitf(
 			c,
 			out,

@@ -47,13 +47,16 @@ signs nothing until it has asked the other provinces what it had published.`
 			if err != nil {
 				return err
 			}
+
 			return cli.Emit(c, found, func(w i18n.Printer) { printInspection(w, found) })
 		}
+
 		cli.SayDir(c, cfg.DataDir)
 		out := recoveredOutput{Kept: cfg.DataDir + ".before-recover"}
 		if out.Inspection, err = node.Recover(c.Context(), cfg, how, log); err != nil {
 			return err
 		}
+
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			w.Printf("%s continues alone from entry %d of term %d; %s\n",
 				out.Node, out.LastIndex, out.LastTerm, afterRepair(how.NoOtherProvince))
@@ -71,6 +74,7 @@ func afterRepair(noOtherProvince bool) phrase.Text {
 	if noOtherProvince {
 		return phrase.New("it does not wait for other provinces; once it runs, read `hutong status loss`")
 	}
+
 	return phrase.New("it is recovering until it has asked the other provinces")
 }
 
@@ -82,6 +86,7 @@ func printInspection(w i18n.Printer, f repair.Inspection) {
 	for _, m := range f.Members {
 		t.Row(m.ID, phrase.Word(strconv.FormatBool(m.Voter)), m.Address)
 	}
+
 	t.Print(w)
 }
 
@@ -102,6 +107,7 @@ node named by --from. The node keeps its Raft log, its vote and its id.`
 		if err != nil {
 			return err
 		}
+
 		return cli.Emit(c, done, func(w i18n.Printer) {
 			if done.From == "" {
 				w.Printf(
@@ -110,6 +116,7 @@ node named by --from. The node keeps its Raft log, its vote and its id.`
 				)
 				return
 			}
+
 			w.Printf("%s has the state of %s, at entry %d; start it with `hutong node run --config %s`\n",
 				done.Node, done.From, done.Entry, c.Flag("config").Value)
 		})

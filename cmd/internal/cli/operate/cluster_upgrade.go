@@ -25,10 +25,12 @@ formats, so you can go back, until you run this command with --finalize. Take a 
 		if finalize {
 			cli.SayNode(c, c.Flag("node").Value.String())
 		}
+
 		v, err := n.Upgrade(c.Context(), token, finalize)
 		if err != nil {
 			return err
 		}
+
 		return cli.Emit(c, v, func(w i18n.Printer) { printVersions(w, v) })
 	})
 }
@@ -40,6 +42,7 @@ func printVersions(w i18n.Printer, v api.Versions) {
 			w.Printf("%s supports up to cluster version %d\n", n.ID, n.Newest)
 		}
 	}
+
 	if target, err := upgradeTarget(v); err != nil {
 		w.Printf("%s\n", err)
 	} else if target > v.InForce {
@@ -54,5 +57,6 @@ func upgradeTarget(v api.Versions) (uint64, error) {
 	for _, n := range v.Nodes {
 		own.Nodes = append(own.Nodes, consensus.NodeVersion(n))
 	}
+
 	return own.Target()
 }

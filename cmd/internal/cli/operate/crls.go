@@ -22,6 +22,7 @@ func (q *statusQuery) crls(n *client.Client) error {
 	if err != nil {
 		return err
 	}
+
 	return cli.Emit(q.c, state, func(w i18n.Printer) { printCRLs(w, state) })
 }
 
@@ -38,17 +39,22 @@ func clusterFetchCRLs() *cobra.Command {
 			if pause > time.Second {
 				cli.Stderr(c).Printf("waiting for %d addresses\n", pendingCRLs(state))
 			}
+
 			if err := delay.Sleep(c.Context(), pause); err != nil {
 				return err
 			}
+
 			state, err = n.CRLs(c.Context())
 		}
+
 		if err != nil {
 			return err
 		}
+
 		if err := cli.Emit(c, state, func(w i18n.Printer) { printCRLs(w, state) }); err != nil {
 			return err
 		}
+
 		return crlsFetched(state)
 	})
 }
@@ -61,6 +67,7 @@ func pendingCRLs(state api.CRLs) (n int) {
 			}
 		}
 	}
+
 	return n
 }
 
@@ -71,12 +78,14 @@ func crlsFetched(state api.CRLs) error {
 			failing++
 		}
 	}
+
 	switch {
 	case failing > 0:
 		return fmt.Errorf("%d of %d CRLs are not current or not complete", failing, len(state.Partitions))
 	case state.Leader == "":
 		return errors.New("the leader no longer responds; run the command again")
 	}
+
 	return nil
 }
 
@@ -85,9 +94,11 @@ func printCRLs(w i18n.Printer, state api.CRLs) {
 		w.Printf("The trust list names no address of a CRL.\n")
 		return
 	}
+
 	if state.Leader == "" {
 		w.Printf("The leader does not respond, so the results of the fetches are unknown.\n")
 	}
+
 	t := cli.Table{Unwrapped: true}
 	t.Header("health", "last success", "next update", "address")
 	for _, p := range state.Partitions {
@@ -99,9 +110,11 @@ func printCRLs(w i18n.Printer, state api.CRLs) {
 			} else if a.Delta && !a.Complete {
 				next = p.DeltaNextUpdate
 			}
+
 			t.Row(phrase.Word(health), timeOrDash(a.LastSuccess), timeOrDash(next), a.Address)
 		}
 	}
+
 	t.Print(w)
 	for _, p := range state.Partitions {
 		for _, a := range p.Addresses {
@@ -109,10 +122,12 @@ func printCRLs(w i18n.Printer, state api.CRLs) {
 				w.Printf("%s (anchor %s): %s\n", a.Address, p.Anchors[0], phrase.Message(a.Error))
 			}
 		}
+
 		if symptom, remedy, ok := p.Gap(); ok {
 			w.Printf("%s\n  %s\n", symptom, remedy)
 		}
 	}
+
 	if slices.ContainsFunc(state.Partitions, func(p api.CRLPartition) bool { return p.ThisUpdate.IsZero() }) {
 		w.Printf("Credentials are indeterminate until their CRL has arrived once (docs/operate/enrol.md).\n")
 	}
@@ -122,5 +137,6 @@ func timeOrDash(t trust.Time) any {
 	if t.IsZero() {
 		return "-"
 	}
+
 	return t
 }

@@ -30,14 +30,17 @@ if it finds a problem, and 0 for warnings.`
 		if err != nil {
 			return err
 		}
+
 		report := doctor.ExamineAll(c.Context(), targets)
 		if err := c.Context().Err(); err != nil {
 			return err
 		}
+
 		err = cli.Emit(c, report, func(w i18n.Printer) { printFindings(w, report) })
 		if err == nil && report.Problems() > 0 {
 			return cli.ResultError(cli.ExitRefused)
 		}
+
 		return err
 	})
 }
@@ -46,23 +49,29 @@ func printFindings(w i18n.Printer, r *doctor.Report) {
 	for _, target := range r.Examined {
 		w.Printf("examined %s\n", target)
 	}
+
 	if r.RecordDays > 0 {
 		w.Printf("at the present rate there is room for %d days of records of use\n", r.RecordDays)
 	}
+
 	for _, f := range r.Findings {
 		if f.Level == doctor.Problem {
 			w.Printf("\nPROBLEM [%s]\n", f.Check)
 		} else {
 			w.Printf("\nWARNING [%s]\n", f.Check)
 		}
+
 		if f.At != nil {
 			w.Printf("  at: %s\n", strings.Join(f.At, ", "))
 		}
+
 		// an error, or the warning of a node
 		symptom := strings.ReplaceAll(w.Message(f.Symptom, r.Examined...), "\n", "\n    ")
+
 		// Lines are not wrapped, so that a command can be copied whole.
 		w.Printf("  symptom: %s\n  who acts: %s\n  remedy: %s\n", symptom, phrase.Message(f.Who), phrase.Word(f.Remedy))
 	}
+
 	w.Printf("\nproblems: %d, warnings: %d\n", r.Problems(), len(r.Findings)-r.Problems())
 }
 
@@ -71,6 +80,7 @@ func doctorTargets(c *cobra.Command, file string) (all []doctor.Options, _ error
 	if file == "" && !named && os.Getenv(cli.NodeVariable) == "" {
 		file, _ = cli.ConfigFile("") // without one, the profile follows
 	}
+
 	nodes := []string{""}
 	if file == "" || named {
 		var err error
@@ -84,6 +94,7 @@ func doctorTargets(c *cobra.Command, file string) (all []doctor.Options, _ error
 			return nil, errors.New("--config describes one node; pass one --node with it")
 		}
 	}
+
 	// Root would miss files that the node's user cannot read. The doctor itself reports a configuration that cannot be loaded.
 	cfg, err := config.Load(file)
 	if err == nil && cfg.Dir == config.InstallDir && !named && cli.PassphraseFile(c) == "" {
@@ -91,6 +102,7 @@ func doctorTargets(c *cobra.Command, file string) (all []doctor.Options, _ error
 			return nil, err
 		}
 	}
+
 	for _, address := range nodes {
 		o := doctor.Options{
 			Config:         file,
@@ -102,7 +114,9 @@ func doctorTargets(c *cobra.Command, file string) (all []doctor.Options, _ error
 		if address != "" {
 			o.Client = nodeclient.ConfigFor(address)
 		}
+
 		all = append(all, o)
 	}
+
 	return all, nil
 }

@@ -22,17 +22,21 @@ func (q *statusQuery) evidence(n *client.Client) error {
 	if err != nil {
 		return err
 	}
+
 	f, err := proof.Read(raw)
 	if err != nil {
 		return err
 	}
+
 	if q.out == "" {
 		_, err := fmt.Fprintf(q.c.OutOrStdout(), "%s\n", strings.TrimSpace(string(raw)))
 		return err
 	}
+
 	if err := keydir.Write(q.out, raw); err != nil {
 		return err
 	}
+
 	return cli.Emitf(
 		q.c,
 		evidenceOutput{File: q.out, Proofs: len(f.Proofs)},
@@ -70,6 +74,7 @@ func otherLists(p proof.Proof, n *national.Document) (others []otherList) {
 			others = append(others, otherList{d.Sequence, d.Digest, signers})
 		}
 	}
+
 	return others
 }
 
@@ -97,10 +102,12 @@ func EvidenceCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
+
 		n, err := pinnedList(list, pin)
 		if err != nil {
 			return err
 		}
+
 		out := verifiedEvidence{NationalList: n.Sequence, Digest: n.Digest, Proofs: []verifiedProof{}}
 		var failed error
 		for _, p := range f.Proofs {
@@ -117,8 +124,10 @@ func EvidenceCommand() *cobra.Command {
 				v.Why = why
 				v.Others = otherLists(p, n)
 			}
+
 			out.Proofs = append(out.Proofs, v)
 		}
+
 		err = cli.Emit(c, out, func(w i18n.Printer) { printProofs(w, &out) })
 		return cmp.Or(err, failed)
 	})
@@ -130,12 +139,14 @@ func pinnedList(file, pin string) (*national.Document, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	want := n.Digest
 	if pin != "" {
 		if want, err = trust.ParseDigest(pin); err != nil {
 			return nil, fmt.Errorf("--pin: %w", err)
 		}
 	}
+
 	return n, n.CheckPinned(want)
 }
 
@@ -146,11 +157,13 @@ func printProofs(w i18n.Printer, out *verifiedEvidence) {
 		if p.Province == "" {
 			who = phrase.New("the coordinator")
 		}
+
 		if p.Proved {
 			cli.Hanging(w, 0, "%d: PROVED, %s: %s", i+1, who, phrase.Message(p.Why))
 		} else {
 			cli.Hanging(w, 0, "%d: NOT PROVED, %s: %s: %s", i+1, who, p.Code, phrase.Message(p.Detail))
 		}
+
 		for _, other := range p.Others {
 			w.Printf("  digest %s\n", other.Digest)
 			w.Printf("  the other list %d is signed by\n", other.Number)
@@ -159,6 +172,7 @@ func printProofs(w i18n.Printer, out *verifiedEvidence) {
 			}
 		}
 	}
+
 	if len(out.Proofs) == 0 {
 		w.Printf("the file contains no proof\n")
 	}

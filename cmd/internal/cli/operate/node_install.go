@@ -68,6 +68,7 @@ With another --dir it only writes the files, for a trial or a container.`
 		if err != nil {
 			return err
 		}
+
 		var unit *service
 		if t.Dir, err = filepath.Abs(t.Dir); err != nil {
 			return err
@@ -77,6 +78,7 @@ With another --dir it only writes the files, for a trial or a container.`
 				return err
 			}
 		}
+
 		var keys config.Keys
 		t.Check = func(cfg *config.Config) error {
 			err := checkBundle(c, b, cfg, unit != nil && !t.Replace)
@@ -84,16 +86,20 @@ With another --dir it only writes the files, for a trial or a container.`
 			if err == nil && unit != nil {
 				return fitsUnit(cfg.DataDir, keys.Server, cfg.Source.Pin)
 			}
+
 			return err
 		}
+
 		cli.SayDir(c, t.Dir)
 		out := installOutput{Name: b.Name, Node: b.Node, Province: b.Province, Mirror: b.Mirror}
 		if out.Installed, err = b.Install(t); err != nil {
 			return err
 		}
+
 		if unit != nil {
 			err = unit.setUp(&out, keys, !*noStart)
 		}
+
 		// The files are in place even if the service failed, and only this run can report the edited ones.
 		return cmp.Or(cli.Emit(c, out, func(w i18n.Printer) { out.print(w, unit != nil, err == nil) }), err)
 	})
@@ -106,6 +112,7 @@ func parseOwner(text string) (*bundle.Owner, error) {
 	if err1 != nil || err2 != nil {
 		return nil, errors.New("want numbers such as 65532:65532")
 	}
+
 	return &bundle.Owner{UID: int(uid), GID: int(gid)}, nil
 }
 
@@ -116,43 +123,54 @@ func checkBundle(c *cobra.Command, b *bundle.Bundle, cfg *config.Config, update 
 	for _, content := range b.Files {
 		has[keyfile.ProtectionOf(content)] = true
 	}
+
 	k := &cfg.Keys
 	k.PassphraseFile = ""
 	k.Server = cmp.Or(os.Getenv(keyfile.KeyServerVariable), server.KeyServerSocket(cfg), config.KeyServerSocket)
 	if !has[keyfile.ByKeyServer] {
 		k.Server = ""
 	}
+
 	check := func() error {
 		protector := keyfile.Protector{Passphrase: k.Passphrase}
 		if k.Server != "" {
 			protector.KeyServer = keyclient.New(keyclient.Config{Socket: k.Server})
 		}
+
 		defer protector.Close()
+
 		if err := b.CheckBinding(protector); err != nil { // first, because nothing else is authentic without it
 			return err
 		}
+
 		if cfg.Mirror != nil {
 			return mirror.Check(cfg)
 		}
+
 		opened, err := node.Check(cfg)
 		if err == nil && !opened {
 			return keyfile.ErrNoPassphrase
 		}
+
 		return err
 	}
+
 	if has[keyfile.ByPassphrase] {
 		if k.Passphrase, err = keyfile.Passphrase(config.PassphraseFile); update && err == nil && check() == nil {
 			return nil
 		}
+
 		if k.Passphrase, err = cli.AskPassphraseOf(c, "Passphrase of the bundle: "); err != nil {
 			return fmt.Errorf("%w; `hutong province pack --show-passphrase` prints that of the bundle", err)
 		}
 	}
+
 	if err = check(); errors.Is(err, sm2sig.ErrPassphrase) {
 		name := ""
 		if b.Mirror {
 			name = " " + b.Name
 		}
+
 		return fmt.Errorf(
 			"the passphrase does not open the bundle, and nothing was changed; `hutong province pack --show-passphrase%s` prints the right one",
 			name,
@@ -160,6 +178,7 @@ func checkBundle(c *cobra.Command, b *bundle.Bundle, cfg *config.Config, update 
 	} else if err != nil {
 		return fmt.Errorf("checking the bundle, which was not installed: %w", err)
 	}
+
 	return nil
 }
 
@@ -168,6 +187,7 @@ func (o *installOutput) print(w i18n.Printer, system, complete bool) {
 	for _, name := range o.Removed {
 		w.Printf("removed %s, which the bundle does not have\n", name)
 	}
+
 	if o.Edited != nil {
 		w.Printf("WARNING: replaced what was edited on this machine: %s. Copies are in %s.\n",
 			strings.Join(o.Edited, ", "), o.KeptIn)
@@ -176,12 +196,15 @@ func (o *installOutput) print(w i18n.Printer, system, complete bool) {
 			o.Name,
 		)
 	}
+
 	if o.Encrypted {
 		w.Printf("encrypted the passphrase with a key of this machine\n")
 	}
+
 	if o.DropIn != "" {
 		w.Printf("wrote %s\n", o.DropIn)
 	}
+
 	switch {
 	case !complete:
 	case o.Started:

@@ -86,6 +86,7 @@ func mirrorFlags(c *cobra.Command) flagMirror {
 			return nil
 		},
 	)
+
 	f.StringVar(&cfg.Province, "province", "", "code of the province that the mirror belongs to")
 	f.StringVar(&cfg.API.Region, "region", "", "GB/T 2260 code of the mirror's city, by which clients find the nearest")
 	f.StringVar(
@@ -123,6 +124,7 @@ func (m flagMirror) settings(dir string) (*config.Config, error) {
 	case badPin != nil:
 		return nil, fmt.Errorf("--national: %w", badPin)
 	}
+
 	m.cfg.DataDir = cmp.Or(dir, config.MirrorDir)
 	return m.cfg, m.cfg.Complete()
 }
@@ -131,6 +133,7 @@ func checkMirror(c *cobra.Command, cfg *config.Config) error {
 	if err := mirror.Check(cfg); err != nil {
 		return err
 	}
+
 	return cli.Emitf(c, mirrorCheckOutput{cfg.Source.Path, cfg.DataDir, cfg.Mirror.Upstreams},
 		"the settings can be used: a mirror of %s in %s\n", strings.Join(cfg.Mirror.Upstreams, ", "), cfg.DataDir)
 }
@@ -141,6 +144,7 @@ func mirrorOnce(c *cobra.Command, cfg mirror.Config) error {
 	if err != nil {
 		return fmt.Errorf("updating %s: %w", dir, err)
 	}
+
 	return cli.Emitf(c, mirrorOnceOutput{dir, state.Upstream, state.AsOf, state.AgeSeconds},
 		"%s has all data of %s; the newest head is from %s\n", dir, state.Upstream, state.AsOf)
 }

@@ -65,10 +65,12 @@ and encryption need a configuration, which replaces the other flags.`
 		hangup := make(chan os.Signal, 1)
 		signal.Notify(hangup, syscall.SIGHUP) // first, so that a SIGHUP during startup does not kill the process
 		defer signal.Stop(hangup)
+
 		cfg, err := runSettings(*file, *dir, flags)
 		if err != nil {
 			return err
 		}
+
 		cfg.Keys.PassphraseFile = cmp.Or(cli.PassphraseFile(c), cfg.Keys.PassphraseFile)
 		m := cfg.Mirror
 		client := nodeclient.Config()
@@ -78,10 +80,12 @@ and encryption need a configuration, which replaces the other flags.`
 		} else if once {
 			return errors.New("--once is for a mirror; run a node without it")
 		}
+
 		var level slog.LevelVar
 		if err := level.UnmarshalText([]byte(cfg.Log.Level)); err != nil {
 			return err
 		}
+
 		switch {
 		case once:
 			return mirrorOnce(c, mirror.Config{
@@ -93,6 +97,7 @@ and encryption need a configuration, which replaces the other flags.`
 		case check:
 			return withLostFile(cfg, checkNode(c, cfg))
 		}
+
 		return serve(c, cfg, hangup, &level)
 	})
 }
@@ -104,14 +109,17 @@ func runSettings(file, dir string, flags flagMirror) (*config.Config, error) {
 		limit.FitCgroup()
 		return flags.settings(dir)
 	}
+
 	if dir != "" {
 		file = filepath.Join(dir, config.File)
 	}
+
 	if cfg, err := cli.LoadConfig(file); errors.Is(err, cli.ErrNoConfig) {
 		return nil, fmt.Errorf("%w; --dir names the directory of a node that is installed elsewhere", err)
 	} else if err != nil || cfg.Mirror == nil {
 		return cfg, err
 	}
+
 	limit.FitCgroup()
 	return cli.LoadConfig(file)
 }
@@ -124,15 +132,19 @@ func serve(c *cobra.Command, cfg *config.Config, hangup <-chan os.Signal, level 
 			return err
 		}
 	}
+
 	ctx, stop := context.WithCancel(c.Context())
 	defer stop()
+
 	var changes <-chan *config.Config
 	if cfg.Source.Path != "" {
 		changes = reload(ctx, cfg.Source.Path, hangup, level, log)
 	}
+
 	if cfg.Mirror != nil {
 		return mirror.Run(ctx, mirror.Config{Settings: cfg, Logger: log}, changes)
 	}
+
 	return withLostFile(cfg, node.Run(ctx, cfg, log, changes))
 }
 
@@ -146,6 +158,7 @@ func withLostFile(cfg *config.Config, err error) error {
 		return fmt.Errorf("%w; run `hutong node install BUNDLE` again, or add a mirror to verify without a node's keys",
 			err)
 	}
+
 	return err
 }
 
@@ -155,16 +168,19 @@ func checkNode(c *cobra.Command, cfg *config.Config) error {
 	if err != nil {
 		return fmt.Errorf("checking the files that %s names: %w", file, err)
 	}
+
 	warnings := server.SecretWarnings(cfg)
 	return cli.Emit(c, nodeCheckOutput{file, cfg.Node, cfg.Code(), opened, warnings}, func(w i18n.Printer) {
 		w.Printf("%s can be used: node %s of %s\n", file, cfg.Node, cfg.Province)
 		for _, warning := range warnings {
 			w.Printf("warning: %s\n", phrase.Message(warning))
 		}
+
 		if cfg.Source.Signed != nil && cfg.Source.Pin == "" {
 			w.Printf("the signing key was not compared with %s, which the node needs to start\n",
 				signedfile.PinVariable)
 		}
+
 		if !opened {
 			w.Printf(
 				"the content of the key files was not checked, because neither keys.passphraseFile nor %s gives a passphrase\n",
@@ -190,19 +206,23 @@ func reload(
 				return
 			case <-hangup:
 			}
+
 			cfg, err := config.LoadChecked(file)
 			if err == nil {
 				err = level.UnmarshalText([]byte(cfg.Log.Level))
 			}
+
 			if err != nil {
 				log.Error("reloading the configuration: keeping the current one", "error", err)
 				continue
 			}
+
 			select {
 			case <-ctx.Done():
 			case changes <- cfg:
 			}
 		}
 	}()
+
 	return changes
 }

@@ -46,6 +46,7 @@ func systemService(ctx context.Context) *service {
 				return fmt.Errorf("running `%s`: %s",
 					strings.Join(line, " "), cmp.Or(strings.TrimSpace(string(out)), err.Error()))
 			}
+
 			return nil
 		},
 	}
@@ -64,24 +65,29 @@ func (s *service) prepare(t *bundle.Target) error {
 			"only root can install into /etc/hutong; put sudo before the command, or name another directory with --dir",
 		)
 	}
+
 	u, err := user.Lookup(serviceUser)
 	if err != nil || !keydir.Exists(passphraseTool) {
 		return errors.New(
 			"the package hutong, with its user and its service, is not installed; install its deb or rpm file, or name another directory with --dir",
 		)
 	}
+
 	if t.Owner != nil {
 		return errors.New("/etc/hutong belongs to the user hutong; leave out --owner")
 	}
+
 	if t.Owner, err = parseOwner(u.Uid + ":" + u.Gid); err != nil {
 		return err
 	}
+
 	text, _ := os.ReadFile(s.dropIn) // absent without a pin
 	if found := pinLine.FindSubmatch(text); found != nil {
 		pin, err := signedfile.ParsePin(string(found[1]))
 		t.Pinned = pin.Key
 		return err
 	}
+
 	return nil
 }
 
@@ -95,6 +101,7 @@ func fitsUnit(values ...string) error {
 			)
 		}
 	}
+
 	return nil
 }
 
@@ -105,14 +112,17 @@ func (s *service) setUp(out *installOutput, keys config.Keys, start bool) (err e
 		if err = s.run(keys.Passphrase, passphraseTool, "encrypt", "node"); err == nil {
 			err = s.run(nil, passphraseTool, "open", "node")
 		}
+
 		out.Encrypted = err == nil
 		if err != nil {
 			return err
 		}
 	}
+
 	if err := os.MkdirAll(filepath.Dir(s.dropIn), 0o755); err != nil {
 		return err
 	}
+
 	err = atomicfile.Write(s.dropIn, func(f *os.File) error {
 		_, err := f.WriteString(dropInText(out, keys))
 		return cmp.Or(err, f.Chmod(0o644))
@@ -120,18 +130,22 @@ func (s *service) setUp(out *installOutput, keys config.Keys, start bool) (err e
 	if err != nil {
 		return err
 	}
+
 	out.DropIn = s.dropIn
 	if !s.systemd {
 		return nil
 	}
+
 	if err := s.run(nil, "systemctl", "daemon-reload"); err != nil || !start {
 		return err
 	}
+
 	for _, verb := range []string{"enable", "restart"} {
 		if err := s.run(nil, "systemctl", verb, "hutong.service"); err != nil {
 			return fmt.Errorf("%w; read `journalctl -u hutong -n 50` and run `hutong doctor`", err)
 		}
 	}
+
 	out.Started = true
 	return nil
 }
@@ -143,17 +157,21 @@ func dropInText(out *installOutput, keys config.Keys) string {
 		unit = "[Unit]\nRequiresMountsFor=" + home + "\n"
 		lines = append(lines, "ReadWritePaths="+home)
 	}
+
 	if out.Pin != "" {
 		lines = append(lines, "Environment="+signedfile.PinVariable+"="+out.Pin)
 	}
+
 	if keys.Server != "" && keys.Passphrase == nil {
 		lines = append(lines, "Environment="+keyfile.KeyServerVariable+"="+keys.Server)
 	}
+
 	// it sizes its caches by the limit, and after a full disk a restart answers from the data that is there
 	if out.Mirror {
 		lines = append(lines, "MemoryMax=512M", "RestartPreventExitStatus=",
 			"RestartPreventExitStatus="+fmt.Sprint(consensus.ExitStorage, consensus.ExitState, consensus.ExitNewer))
 	}
+
 	return "# `hutong node install` rewrites this file. Put your own settings into `systemctl edit hutong`.\n" +
 		unit + strings.Join(lines, "\n") + "\n"
 }

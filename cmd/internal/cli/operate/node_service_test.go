@@ -63,10 +63,12 @@ func TestServiceSetUp(t *testing.T) {
 				return nil
 			},
 		}
+
 		err := s.setUp(&c.out, c.keys, c.start)
 		if err != nil || !slices.Equal(ran, c.ran) || c.out.Started != (c.systemd && c.start) {
 			t.Errorf("%s: setUp() = %v, started %t after %q, want %q", name, err, c.out.Started, ran, c.ran)
 		}
+
 		_, got, _ := strings.Cut(filepath.ToSlash(string(trusttest.Must(os.ReadFile(s.dropIn)))), "\n")
 		if got != c.dropIn {
 			t.Errorf("%s: drop-in = %q, want %q", name, got, c.dropIn)

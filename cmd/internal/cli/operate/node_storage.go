@@ -44,25 +44,30 @@ How each kind of data is protected at rest:
 		if *verify {
 			return node.VerifyStorage(cfg)
 		}
+
 		cli.SayDir(c, cfg.DataDir)
 		return node.EncryptStorage(cfg, *fromPlain)
 	}
+
 	return cli.WithStoppedNode(c, func(cfg *config.Config, _ []string) error {
 		out, err := work(cfg)
 		if err != nil {
 			return err
 		}
+
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			w.Printf("%s is encrypted with SM4-GCM and authentic\n", cfg.DataDir)
 			used := cryptfs.KeyCounts{}
 			for _, part := range []cryptfs.KeyCounts{out.State, out.RaftLog, out.Records} {
 				maps.Copy(used, part)
 			}
+
 			var t cli.Table
 			t.Header("storage key", "state files", "Raft entries", "record files")
 			for _, key := range slices.Sorted(maps.Keys(used)) {
 				t.Row(key, strconv.Itoa(out.State[key]), strconv.Itoa(out.RaftLog[key]), strconv.Itoa(out.Records[key]))
 			}
+
 			t.Print(w)
 			for _, dir := range out.Copies {
 				w.Printf("%s is an old copy and may be unencrypted; delete it when you no longer need it\n", dir)
@@ -92,10 +97,12 @@ either the old or the new log intact.
 		if *free {
 			return freeReserve(c, cfg)
 		}
+
 		s, err := repair.CompactLog(cfg.DataDir)
 		if err != nil {
 			return err
 		}
+
 		out := compactLogOutput{
 			cfg.DataDir,
 			s.Before,
@@ -123,11 +130,13 @@ func freeReserve(c *cobra.Command, cfg *config.Config) error {
 	if err != nil {
 		return err
 	}
+
 	return cli.Emit(c, freeReserveOutput{cfg.DataDir, freed}, func(w i18n.Printer) {
 		if freed == 0 {
 			w.Printf("%s has no reserve; free disk space in another way\n", cfg.DataDir)
 			return
 		}
+
 		w.Printf("freed %d MiB in %s\n", freed>>20, cfg.DataDir)
 	})
 }

@@ -37,11 +37,13 @@ func TestRestoreWarnsOfOldAccess(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
+
 	cfg := trusttest.Must(config.Load(configFile))
 	for _, lost := range []string{cfg.DataDir, livesettings.Path(cfg)} {
 		if err := errors.Join(os.RemoveAll(cfg.DataDir), os.RemoveAll(lost)); err != nil {
 			t.Fatal(err)
 		}
+
 		var out strings.Builder
 		code := clitest.Run(
 			BackupCommand(),

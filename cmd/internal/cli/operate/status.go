@@ -33,6 +33,7 @@ func (q *statusQuery) nodes(addresses []string) error {
 	if q.ready {
 		return showReady(q.c, addresses, q.wait)
 	}
+
 	all, failed := pollNodes(q.c.Context(), addresses, q.wait, askStatus)
 	err := cli.Emit(q.c, statusOutput{all}, func(w i18n.Printer) {
 		for _, n := range all {
@@ -41,6 +42,7 @@ func (q *statusQuery) nodes(addresses []string) error {
 			}
 		}
 	})
+
 	return cmp.Or(err, failed)
 }
 
@@ -53,6 +55,7 @@ func printNode(w i18n.Printer, n nodeStatus) {
 	case s.Leader != "":
 		leader = phrase.New("led by %s", s.Leader)
 	}
+
 	switch m := s.Mirror; {
 	case m == nil:
 		w.Printf("%s: node %s of %s, %s, %d peers\n", n.Address, s.Node, s.Province, leader, s.Connected)
@@ -61,6 +64,7 @@ func printNode(w i18n.Printer, n nodeStatus) {
 	default:
 		w.Printf("%s: a mirror of %s, with data of %s\n", n.Address, m.Upstream, m.AsOf)
 	}
+
 	if own := s.Suspended(); own != nil {
 		cli.Hanging(w, 2, "NOT ADMITTED: %s", own.Suspension())
 		cli.Hanging(
@@ -69,37 +73,47 @@ func printNode(w i18n.Printer, n nodeStatus) {
 			"None of its credentials is valid. It receives no data of other provinces, so their credentials become indeterminate here.",
 		)
 	}
+
 	if s.Excluded != "" {
 		cli.Hanging(w, 2, "EXCLUDED by other nodes of its cluster: %s", phrase.Message(s.Excluded))
 	}
+
 	if s.Clock != "" {
 		cli.Hanging(w, 2, "CLOCK: %s", phrase.Message(s.Clock))
 	}
+
 	for _, warning := range s.Warnings {
 		cli.Hanging(w, 2, "WARNING: %s", phrase.Message(warning))
 	}
+
 	for _, m := range s.Missing {
 		cli.Hanging(w, 2, "MISSING: %s", phrase.Message(m.String()))
 	}
+
 	if s.Recovering != "" {
 		cli.Hanging(w, 2, "RECOVERING, it accepts no events and signs nothing: %s", phrase.Message(s.Recovering))
 	}
+
 	if s.Loss != nil {
 		cli.Hanging(w, 2, "LOSS: %s; see `hutong status loss`", phrase.Message(s.Loss.String()))
 	}
+
 	if s.Split != "" {
 		cli.Hanging(w, 2, "SPLIT, it accepts no writes, signs nothing and verifies nothing: %s",
 			phrase.Message(s.Split))
 	}
+
 	for _, d := range s.Deadlines {
 		if d.Due {
 			cli.Hanging(w, 2, "EXPIRES: %s", phrase.Message(d.Detail))
 		}
 	}
+
 	if s.National == nil {
 		w.Printf("  no national list yet\n")
 		return
 	}
+
 	w.Printf("  national list %d, %s, next update %s\n",
 		s.National.Sequence, phrase.Word(s.National.Freshness), s.National.NextUpdate)
 	var t cli.Table
@@ -116,22 +130,27 @@ func printNode(w i18n.Printer, n nodeStatus) {
 			sourceOf(p.Local, p.Source),
 		)
 	}
+
 	t.Print(w)
 	printMirrors(w, s.Mirrors)
 	for _, p := range s.Provinces {
 		for _, r := range p.Refused {
 			cli.Hanging(w, 2, "%s: anchor %s is rejected: %s: %s", p.Province, r.ID, r.Code, phrase.Message(r.Detail))
 		}
+
 		if p.Holds == registry.ListOlder && p.Admitted() {
 			cli.Hanging(w, 2, "%s: %s", p.Province, phrase.New("it still has national list %d", p.NationalList))
 		}
+
 		if p.Evidence != "" {
 			cli.Hanging(w, 2, "%s contradicts itself: %s", p.Province, phrase.Message(p.Evidence))
 		}
+
 		if c := p.CatchUp; c != nil {
 			cli.Hanging(w, 2, "%s: catching up, %d of %d leaves, %d per second from %d peers",
 				p.Province, c.Have, c.Of, c.LeavesPerSecond, len(c.Sources))
 		}
+
 		if p.Diverged {
 			cli.Hanging(
 				w,
@@ -141,9 +160,11 @@ func printNode(w i18n.Printer, n nodeStatus) {
 				p.Epoch,
 			)
 		}
+
 		if p.Shrunk != "" {
 			cli.Hanging(w, 2, "%s: its trust list dropped earlier content: %s", p.Province, phrase.Message(p.Shrunk))
 		}
+
 		if p.LastError != "" {
 			cli.Hanging(w, 2, "%s: last error: %s", p.Province, phrase.Message(p.LastError))
 		}
@@ -157,6 +178,7 @@ func printMirrors(w i18n.Printer, all []api.AdmittedMirror) {
 		} else {
 			w.Printf("  mirror %s is current, lag %d s\n", m.Name, m.LagSeconds)
 		}
+
 		if m.Release != "" {
 			cli.Hanging(w, 2, "mirror %s runs release %s and reads format version %d",
 				m.Name, m.Release, m.FormatVersion)
@@ -169,6 +191,7 @@ func stateOf(p *api.ProvinceState) string {
 	if !p.Admitted() {
 		return p.Status
 	}
+
 	return p.Freshness
 }
 
@@ -180,6 +203,7 @@ func sourceOf(local bool, source string) phrase.Text {
 	case source == "":
 		return phrase.New("-")
 	}
+
 	return phrase.New("…%s", source[max(0, len(source)-5):])
 }
 
@@ -193,6 +217,7 @@ func pollNodes[T any](
 ) (all []T, failed error) {
 	ctx, cancel := context.WithTimeout(ctx, wait+30*time.Second)
 	defer cancel()
+
 	deadline := time.Now().Add(wait)
 	for _, address := range nodes {
 		result, done, err := ask(ctx, address)
@@ -200,9 +225,11 @@ func pollNodes[T any](
 			_ = delay.Sleep(ctx, 100*time.Millisecond) // the loop checks ctx
 			result, done, err = ask(ctx, address)
 		}
+
 		all = append(all, result)
 		failed = cmp.Or(failed, err)
 	}
+
 	return all, failed
 }
 
@@ -211,6 +238,7 @@ func askStatus(ctx context.Context, address string) (status nodeStatus, settled 
 	if err != nil {
 		return nodeStatus{Address: address, Error: err.Error()}, false, err
 	}
+
 	return nodeStatus{Address: address, State: &state}, state.Leader != "" || state.Mirror != nil, nil
 }
 
@@ -235,6 +263,7 @@ func showReady(c *cobra.Command, nodes []string, wait time.Duration) error {
 			}
 		}
 	})
+
 	return cmp.Or(err, failed)
 }
 
@@ -247,11 +276,13 @@ func askReady(ctx context.Context, address string) (nodeReady, bool, error) {
 	if text != "" {
 		out.Checks = strings.Split(text, "\n")
 	}
+
 	if err != nil {
 		out.Ready = false
 		out.Error = err.Error()
 	} else if !out.Ready {
 		err = fmt.Errorf("a node is not ready: %s", address)
 	}
+
 	return out, out.Ready, err
 }

@@ -22,15 +22,18 @@ func (q *statusQuery) federation(n *client.Client) error {
 	if err != nil && !errors.Is(err, cli.ErrNoToken) {
 		return err
 	}
+
 	state, err := n.Federation(q.c.Context(), token)
 	p, ok := errors.AsType[*client.ProblemError](err)
 	if ok && token != "" && (p.Code == "forbidden" || p.Code == "unknown-certificate") {
 		// an authority's profile, or a certificate that only serves to connect
 		state, err = n.Federation(q.c.Context(), "")
 	}
+
 	if err != nil {
 		return err
 	}
+
 	return cli.Emit(q.c, state, func(w i18n.Printer) { printFederation(w, &state) })
 }
 
@@ -39,15 +42,18 @@ func printFederation(w i18n.Printer, s *api.FederationState) {
 		w.Printf("no national list yet\n")
 		return
 	}
+
 	list := phrase.New("national list %d, %s, next update %s",
 		s.National.Sequence, phrase.Word(s.National.Freshness), s.National.NextUpdate)
 	if s.Contested {
 		list = phrase.Join(list, phrase.New("CONTESTED until the keys that signed the fork are dropped"))
 	}
+
 	w.Printf("%s\n", list)
 	for _, sequence := range s.Forks {
 		w.Printf("the national list forked at number %d; `hutong status evidence` saves the proof\n", sequence)
 	}
+
 	var t cli.Table
 	t.Header("province", "standing", "head", "age", "lag", "leaves", "from")
 	for _, p := range s.Provinces {
@@ -61,11 +67,13 @@ func printFederation(w i18n.Printer, s *api.FederationState) {
 			sourceOf(p.Local, p.Source),
 		)
 	}
+
 	t.Print(w)
 	newest := uint64(s.Reads)
 	for _, p := range s.Provinces {
 		newest = max(newest, p.FormatVersion)
 	}
+
 	for _, p := range s.Provinces {
 		for _, line := range remarks(&p, newest) {
 			cli.Hanging(w, 2, "%s: %s", p.Province, line)
@@ -78,6 +86,7 @@ func headOf(epoch, sequence uint64) string {
 	if sequence == 0 {
 		return "-"
 	}
+
 	return fmt.Sprintf("%d.%d", epoch, sequence)
 }
 
@@ -85,6 +94,7 @@ func lagOf(p *api.FederationProvince) phrase.Text {
 	if p.HeadLag == 0 {
 		return phrase.New("0")
 	}
+
 	return phrase.New("%d heads, %d batches", p.HeadLag, p.LogLag)
 }
 
@@ -100,9 +110,11 @@ func remarks(p *api.FederationProvince, newest uint64) (lines []phrase.Text) {
 			),
 		)
 	}
+
 	if p.Holds == registry.ListOlder && p.Status == string(national.Admitted) {
 		lines = append(lines, phrase.New("it still has national list %d", p.NationalList))
 	}
+
 	if p.Equivocation != "" {
 		lines = append(
 			lines,
@@ -110,6 +122,7 @@ func remarks(p *api.FederationProvince, newest uint64) (lines []phrase.Text) {
 				phrase.Message(p.Equivocation)),
 		)
 	}
+
 	if p.Diverged {
 		lines = append(
 			lines,
@@ -118,15 +131,19 @@ func remarks(p *api.FederationProvince, newest uint64) (lines []phrase.Text) {
 			),
 		)
 	}
+
 	if p.Shrunk != "" {
 		lines = append(lines, phrase.New("its trust list dropped earlier content: %s", phrase.Message(p.Shrunk)))
 	}
+
 	for _, r := range p.Refused {
 		lines = append(lines, phrase.New("anchor %s is rejected: %s: %s", r.ID, r.Code, phrase.Message(r.Detail)))
 	}
+
 	for _, e := range p.Ending {
 		lines = append(lines, phrase.New("the certificate of anchor %s expires %s", e.ID, e.NotAfter))
 	}
+
 	for _, peer := range p.Peers {
 		switch {
 		case peer.Undialable:
@@ -135,9 +152,11 @@ func remarks(p *api.FederationProvince, newest uint64) (lines []phrase.Text) {
 			lines = append(lines, phrase.New("peer %s is unreachable: %s", peer.ID, phrase.Message(peer.LastError)))
 		}
 	}
+
 	if p.LastError != "" {
 		lines = append(lines, phrase.New("last error (%s): %s", p.LastErrorAt, phrase.Message(p.LastError)))
 	}
+
 	return lines
 }
 
@@ -152,5 +171,6 @@ func ageText(sequence uint64, seconds int64) string {
 	case age < 100*time.Hour:
 		return strings.TrimSuffix(age.Truncate(time.Minute).String(), "0s")
 	}
+
 	return strconv.Itoa(int(age.Hours()/24)) + "d"
 }

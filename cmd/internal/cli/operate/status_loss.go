@@ -26,35 +26,43 @@ func (q *statusQuery) loss(n *client.Client) error {
 	if err != nil {
 		return err
 	}
+
 	p, err := province.Load(*q.dir)
 	if err != nil {
 		return err
 	}
+
 	state, err := n.Node(q.c.Context())
 	if err != nil {
 		return err
 	}
+
 	if state.Province != p.Code {
 		return trust.Refuse(trust.ForeignProvince, "the node belongs to %s, the key directory to %s",
 			state.Province, p.Code)
 	}
+
 	out := lossOutput{LostList: lostList(p, &state)}
 	if state.National != nil {
 		out.NationalList = state.National.Sequence
 	}
+
 	if out.Loss, err = n.Loss(q.c.Context(), token); err != nil {
 		return err
 	}
+
 	if q.acknowledge && out.LostList > 0 {
 		return trust.Refuse(trust.Incomplete, "the cluster lacks trust list %d; first run `hutong province publish`",
 			out.LostList)
 	}
+
 	if q.acknowledge {
 		cli.SayNode(q.c, q.c.Flag("node").Value.String())
 		if out.Loss, err = n.AcknowledgeLoss(q.c.Context(), token, out.Finished); err != nil {
 			return err
 		}
 	}
+
 	return cli.Emit(q.c, out, out.print)
 }
 
@@ -66,6 +74,7 @@ func lostList(p *province.Province, state *api.NodeState) uint64 {
 	if last == nil || slices.ContainsFunc(state.Provinces, held) {
 		return 0
 	}
+
 	return last.Number
 }
 
@@ -84,12 +93,15 @@ func (o lossOutput) print(w i18n.Printer) {
 		if at >= 0 {
 			before = o.From.Batches[at].Number
 		}
+
 		name := phrase.New("last batch of %s", b.Authority)
 		if b.Authority == statuslog.DisputeAuthority {
 			name = phrase.New("last batch of dispute flags")
 		}
+
 		t.Row(name, before, b.Number)
 	}
+
 	t.Print(w)
 	w.Printf("\n")
 	cli.Hanging(
@@ -113,6 +125,7 @@ func (o lossOutput) print(w i18n.Printer) {
 	for _, code := range o.Without {
 		cli.Hanging(w, 0, "%s was given up, and may have changes that are missing here.", code)
 	}
+
 	for _, name := range o.Mirrors {
 		cli.Hanging(
 			w,
@@ -121,6 +134,7 @@ func (o lossOutput) print(w i18n.Printer) {
 			name,
 		)
 	}
+
 	if o.LostList > 0 {
 		cli.Hanging(
 			w,
@@ -131,6 +145,7 @@ func (o lossOutput) print(w i18n.Printer) {
 	} else {
 		w.Printf("The cluster has the newest published trust list of the key directory.\n")
 	}
+
 	if o.Acknowledged.IsZero() {
 		w.Printf("When the authorities have been told, repeat this command with --acknowledge.\n")
 	} else {

@@ -19,6 +19,7 @@ func (q *statusQuery) records(n *client.Client) error {
 	if err != nil {
 		return err
 	}
+
 	for shown, deadline := 0, time.Now().Add(q.wait); ; {
 		state, err := n.Records(q.c.Context(), token)
 		show := func() error { return cli.Emit(q.c, state, func(w i18n.Printer) { printRecords(w, state) }) }
@@ -37,6 +38,7 @@ func (q *statusQuery) records(n *client.Client) error {
 			shown = state.DaysToMove
 			cli.Stderr(q.c).Printf("days that PostgreSQL lacks: %d\n", shown)
 		}
+
 		if err := delay.Sleep(q.c.Context(), time.Second); err != nil {
 			return err
 		}
@@ -49,6 +51,7 @@ func printRecords(w i18n.Printer, s api.RecordsState) {
 	if s.CapacityDays > 0 {
 		w.Printf("at the present rate there is room for %d days of records of use\n", s.CapacityDays)
 	}
+
 	if s.DatabaseError != "" {
 		w.Printf("PostgreSQL fails: %s\n", phrase.Message(s.DatabaseError))
 	} else if s.Database {

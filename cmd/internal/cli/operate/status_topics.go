@@ -66,6 +66,7 @@ evidence: the proofs that a province, or the coordinator, contradicted itself.`
 	for _, t := range topics {
 		c.ValidArgs = append(c.ValidArgs, t.name)
 	}
+
 	q := &statusQuery{c: c}
 	f := c.Flags()
 	nodes := cli.NodeFlag(c)
@@ -90,21 +91,26 @@ evidence: the proofs that a province, or the coordinator, contradicted itself.`
 			if err := q.onlyFlags("wait", "ready"); err != nil {
 				return err
 			}
+
 			return q.nodes(strings.Split(*nodes, ","))
 		}
+
 		at := slices.Index(c.ValidArgs, args[0])
 		if at < 0 {
 			return fmt.Errorf("hutong status has no topic %.40q; there are %s",
 				args[0], strings.Join(c.ValidArgs, ", "))
 		}
+
 		if err := q.onlyFlags(topics[at].flags...); err != nil {
 			return err
 		}
+
 		n, err := nodeclient.Open(*nodes)
 		if err != nil {
 			return err
 		}
 		defer n.Close()
+
 		return topics[at].show(q, n)
 	})
 }
@@ -116,6 +122,7 @@ func (q *statusQuery) onlyFlags(allowed ...string) error {
 			return fmt.Errorf("--%s belongs to another topic; see `hutong status --help`", name)
 		}
 	}
+
 	return nil
 }
 
@@ -126,10 +133,12 @@ func (q *statusQuery) members(n *client.Client) error {
 	if err != nil {
 		return err
 	}
+
 	nodes, err := n.Members(q.c.Context(), token)
 	if err != nil {
 		return err
 	}
+
 	return cli.Emit(q.c, api.Cluster{Nodes: nodes}, func(w i18n.Printer) { printMembers(w, nodes) })
 }
 
@@ -146,11 +155,14 @@ func printMembers(w i18n.Printer, nodes []api.ClusterNode) {
 		case n.ReadOnly:
 			role = "reads only"
 		}
+
 		var applied any = phrase.New("unreachable")
 		if n.Reachable {
 			applied = n.Applied
 		}
+
 		t.Row(n.ID, phrase.Word(role), applied, phrase.Word(n.Health), n.Address)
 	}
+
 	t.Print(w)
 }

@@ -72,6 +72,7 @@ func principalFlags(c *cobra.Command) func() (access.Principal, error) {
 			who.Office = who.Authority
 			who.Authority = ""
 		}
+
 		return who, nil
 	}
 }
@@ -102,11 +103,13 @@ func provinceAccessAdd() *cobra.Command {
 		if err != nil {
 			return err
 		}
+
 		who.Name = args[0]
 		out := accessAddOutput{Name: who.Name, Authority: who.Requester(), Profile: cmp.Or(*file, who.Name+".profile")}
 		if *file == "" && filepath.Base(out.Profile) != out.Profile {
 			return errors.New("this name is no file name; name the profile with --out")
 		}
+
 		deliver := func(_ access.Principal, token string) error {
 			switch taken := *file == "" && p.ProfileInUse(out.Profile); {
 			case *file == "-" || (taken && token == ""): // a person's certificate needs no second profile
@@ -116,28 +119,35 @@ func provinceAccessAdd() *cobra.Command {
 			case taken:
 				return fmt.Errorf("%s exists; name another file with --out", out.Profile)
 			}
+
 			return p.WriteProfile(out.Profile, who.Name, token)
 		}
+
 		if *certificate == "" {
 			err = access.AddAll(p.TokensFile(), []access.Principal{who}, deliver)
 		} else if out.Digest, err = enrolFile(p, who, *certificate); err == nil {
 			err = deliver(who, "")
 		}
+
 		if err != nil {
 			return err
 		}
+
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			if out.Token != "" {
 				w.Printf("%s\n", out.Token)
 				w = cli.Stderr(c)
 			}
+
 			if out.Digest != "" {
 				w.Printf("enrolled certificate %s in the draft; its owner signs in with --login or --tlcp-cert\n",
 					out.Digest)
 			}
+
 			if out.Profile != "" {
 				w.Printf("wrote %s; its owner runs `hutong use %s`\n", out.Profile, filepath.Base(out.Profile))
 			}
+
 			w.Printf("Run `hutong province publish` to put this into force.\n")
 		})
 	})
@@ -149,9 +159,11 @@ func enrolFile(p *province.Province, who access.Principal, file string) (string,
 	if err != nil {
 		return "", err
 	}
+
 	if certificate.NotAfter < cli.Now() {
 		return "", access.ErrCertificateExpired
 	}
+
 	return certificate.Digest().String(), p.Enrol(who, certificate)
 }
 
@@ -167,12 +179,15 @@ func withDirOrProfile(
 		if !c.Flags().Changed("dir") && !province.IsDir(*dir) {
 			return action(nil, flags, args)
 		}
+
 		p, err := province.Load(*dir)
 		if err != nil {
 			return err
 		}
+
 		return action(p, flags, args)
 	})
+
 	return flags
 }
 
@@ -222,9 +237,11 @@ func accessEntryOf(who access.Principal, state string) accessEntry {
 		e.Kind = "certificate"
 		e.Expires = certificate.NotAfter
 	}
+
 	if who.Machine {
 		e.Kind = "machine-" + e.Kind
 	}
+
 	return e
 }
 
@@ -235,6 +252,7 @@ func provinceAccessList() *cobra.Command {
 		if err != nil {
 			return err
 		}
+
 		return cli.Emit(c, map[string][]accessEntry{"entries": entries}, func(w i18n.Printer) {
 			for _, e := range entries {
 				w.Printf("%q  %s  %s  %s\n  %s\n",
@@ -243,12 +261,14 @@ func provinceAccessList() *cobra.Command {
 				if !e.Expires.IsZero() {
 					w.Printf("  can sign in until %s\n", e.Expires)
 				}
+
 				if e.SubjectKeys {
 					w.Printf("  may hold the subject keys of all provinces\n")
 				}
 			}
 		})
 	})
+
 	return c
 }
 
@@ -260,10 +280,12 @@ func accessEntries(c *cobra.Command, p *province.Province, flags *nodeFlags) (en
 		if draft, err = access.List(p.TokensFile()); err != nil {
 			return nil, err
 		}
+
 		if last, err = p.LastSettings(); err != nil {
 			return nil, err
 		}
 	}
+
 	listed := stateInForce
 	there, removals, err := settingsInForce(c, p, flags, last)
 	if err != nil && p == nil {
@@ -272,10 +294,12 @@ func accessEntries(c *cobra.Command, p *province.Province, flags *nodeFlags) (en
 		listed = stateSigned
 		there = last
 	}
+
 	inForce := settings.Remaining(cmp.Or(there, new(settings.Signed)).Access, removals)
 	if p == nil {
 		draft = inForce
 	}
+
 	entries = []accessEntry{}
 	for _, who := range draft {
 		state := stateUnpublished
@@ -284,14 +308,17 @@ func accessEntries(c *cobra.Command, p *province.Province, flags *nodeFlags) (en
 		} else if slices.ContainsFunc(removals, func(r api.Removal) bool { return r.Entry == who.Entry() }) {
 			state = stateRemoved
 		}
+
 		entries = append(entries, accessEntryOf(who, state))
 	}
+
 	for _, who := range inForce {
 		if listed == stateInForce &&
 			!slices.ContainsFunc(draft, func(d access.Principal) bool { return d.Digest == who.Digest }) {
 			entries = append(entries, accessEntryOf(who, stateDropped))
 		}
 	}
+
 	return entries, nil
 }
 
@@ -307,17 +334,21 @@ func settingsInForce(
 		return nil, nil, err
 	}
 	defer nodes.close()
+
 	if err := nodes.survey(); err != nil {
 		return nil, nil, err
 	}
+
 	t := nodes.newest()
 	if last != nil && t.settings().InForce.Same(api.SettingsStamp{Digest: last.Digest}) {
 		return last, nil, nil
 	}
+
 	there, err := withToken(nodes, func(token string) (api.Settings, error) { return t.Settings(c.Context(), token) })
 	if err != nil || there.Envelope == nil {
 		return nil, nil, err
 	}
+
 	s, err := settings.Read(there.Envelope)
 	return s, there.Removals, err
 }

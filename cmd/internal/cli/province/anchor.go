@@ -36,11 +36,13 @@ func emitAnchor(c *cobra.Command, p *province.Province, x *list.Anchor) error {
 	if !x.CompromisedSince.IsZero() {
 		out.SameKey = p.List.Draft.SameKey(x)
 	}
+
 	for _, k := range x.StatusKeys {
 		if x.Status == list.Withdrawn && k.Until == nil {
 			out.StatusKeys = append(out.StatusKeys, k.Key.ID())
 		}
 	}
+
 	return cli.Emit(c, out, func(w i18n.Printer) {
 		if out.Status == list.Withdrawn { // Chinese has another word for it than for a province
 			w.Printf("%s %s (%s) is withdrawn since %s in the draft\n", out.ID, out.Name, out.Authority, out.Since)
@@ -48,22 +50,27 @@ func emitAnchor(c *cobra.Command, p *province.Province, x *list.Anchor) error {
 			w.Printf("%s %s (%s) is %s since %s in the draft\n",
 				out.ID, out.Name, out.Authority, phrase.Word(out.Status), out.Since)
 		}
+
 		for _, t := range out.Types {
 			w.Printf("  may issue %s\n", p.National.Types().Label(t))
 		}
+
 		if every := x.StatusCoverage.Interval; every > 0 && x.Status == list.Granted {
 			w.Printf("  its credentials are valid only while it sends a heartbeat every %s\n",
 				time.Duration(every)*time.Second)
 		}
+
 		for _, id := range out.SameKey {
 			w.Printf("  the theft also applies to anchor %s, which has the same key\n", id)
 		}
+
 		for _, id := range out.StatusKeys {
 			w.Printf(
 				"  its status key %s stays valid for revocations; if it was also stolen, close it with `hutong province key drop`\n",
 				id.Short(),
 			)
 		}
+
 		toPublish(w, p)
 	})
 }
@@ -131,17 +138,21 @@ func provinceAnchorChange() *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			return emitAnchor(c, p, x)
 		case term == "" && t.Since.IsZero():
 			return errors.New("say what changes, such as --withdraw or --add-type; --help lists all")
 		}
+
 		if err := cmp.Or(resolveTypes(p, t.AddTypes), resolveTypes(p, t.DropTypes)); err != nil {
 			return err
 		}
+
 		x, changes, err := p.List.ChangeTerms(args[0], t, cli.Now())
 		if err != nil {
 			return err
 		}
+
 		cli.PrintChanges(cli.PreviewWriter(c), phrase.New("In the draft:"), changes)
 		return emitAnchor(c, p, x)
 	})
@@ -175,6 +186,7 @@ func statusFlags(c *cobra.Command) func() (province.AnchorChange, error) {
 		case *grant:
 			change.Status = list.Granted
 		}
+
 		switch stolen := !change.CompromisedSince.IsZero(); {
 		case stolen != c.Flags().Changed("last-trusted"):
 			return change, errors.New(
@@ -187,6 +199,7 @@ func statusFlags(c *cobra.Command) func() (province.AnchorChange, error) {
 		case change.Status == "" && change.Reason != "":
 			return change, errors.New("--reason belongs to a change of status; add --withdraw, --suspend or --grant")
 		}
+
 		return change, nil
 	}
 }
@@ -228,6 +241,7 @@ func intervalFlag(c *cobra.Command, seconds **uint32) {
 			if err != nil || d%time.Second != 0 || (d != 0 && (d < shortest || d > longest)) {
 				return nil, fmt.Errorf("want 0, or whole seconds from %s to %s, such as 15m", shortest, longest)
 			}
+
 			return new(uint32(d / time.Second)), nil
 		},
 		"interval",

@@ -46,12 +46,15 @@ func provinceAnchorDiscover() *cobra.Command {
 		if err == nil && p.National == nil {
 			err = province.ErrNoNational
 		}
+
 		if err == nil {
 			_, err = os.Stat(filepath.Dir(*file))
 		}
+
 		if err != nil {
 			return err
 		}
+
 		shown := time.Now()
 		survey, err := enrol.Read(c.Context(), paths, func(files int) {
 			if time.Since(shown) >= progressEvery {
@@ -62,10 +65,12 @@ func provinceAnchorDiscover() *cobra.Command {
 		if err != nil {
 			return err
 		}
+
 		rows, err := survey.Rows(p, cli.Now())
 		if err != nil {
 			return err
 		}
+
 		out := discoverOutput{
 			File:     *file,
 			Files:    survey.Files,
@@ -84,9 +89,11 @@ func provinceAnchorDiscover() *cobra.Command {
 				out.Unchained++
 			}
 		}
+
 		if out.Earlier, err = writeKeeping(*file, enrol.WriteSheet(rows, cli.Stdout(c).Language)); err != nil {
 			return err
 		}
+
 		return cli.Emit(c, out, out.print)
 	})
 }
@@ -106,6 +113,7 @@ func writeKeeping(path string, content []byte) (earlier string, err error) {
 			return "", err
 		}
 	}
+
 	return earlier, keydir.Write(path, content)
 }
 
@@ -114,6 +122,7 @@ func (out discoverOutput) print(w i18n.Printer) {
 	for _, s := range out.Skipped {
 		cli.Hanging(w, 2, "%d skipped, such as %q: %s", s.Files, s.Example, s.Reason)
 	}
+
 	w.Printf("rows in %s: %d\n", out.File, out.Rows)
 	w.Printf("  %d with proposed consent\n", out.Proposed)
 	w.Printf("  %d for you to decide; see their remarks\n", out.Undecided)
@@ -122,6 +131,7 @@ func (out discoverOutput) print(w i18n.Printer) {
 	if out.Earlier != "" {
 		w.Printf("the earlier spreadsheet is now %s\n", out.Earlier)
 	}
+
 	w.Printf("Check every row, then run `hutong province anchor import %s`.\n", out.File)
 }
 
@@ -137,6 +147,7 @@ func provinceAnchorList() *cobra.Command {
 		if err != nil {
 			return err
 		}
+
 		return cli.Emit(c, map[string][]province.ListedAnchor{"anchors": anchors}, func(w i18n.Printer) {
 			var t cli.Table
 			t.Header("id", "stage", "expires", "name")
@@ -148,6 +159,7 @@ func provinceAnchorList() *cobra.Command {
 					describeAnchor(&a, now),
 				)
 			}
+
 			t.Print(w)
 		})
 	})
@@ -161,20 +173,26 @@ func describeAnchor(a *province.ListedAnchor, now trust.Time) phrase.Text {
 			parts = append(parts, phrase.New("%s", string(role)))
 		}
 	}
+
 	if a.Status != list.Granted {
 		parts = append(parts, phrase.Word(a.Status))
 	}
+
 	if a.StolenKeyOf != "" {
 		parts = append(parts, phrase.New("has the stolen key of %s", a.StolenKeyOf))
 	}
+
 	if a.NotAfter < now {
 		parts = append(parts, phrase.New("certificate expired"))
 	}
+
 	if a.NeedsRenewal {
 		parts = append(parts, phrase.New("needs renewal"))
 	}
+
 	if a.Problem != "" {
 		parts = append(parts, phrase.New("%s", phrase.Message(a.Problem)))
 	}
+
 	return phrase.Join(parts...)
 }

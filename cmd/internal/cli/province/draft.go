@@ -29,6 +29,7 @@ func toPublish(w i18n.Printer, p *province.Province) {
 			d.Number,
 		)
 	}
+
 	w.Printf("Run `hutong province publish` to put this into force.\n")
 }
 
@@ -38,6 +39,7 @@ func resolveTypes(p *province.Province, types []string) (err error) {
 		if p.National == nil {
 			return province.ErrNoNational
 		}
+
 		if types[i], err = p.National.Types().Resolve(types[i]); err != nil {
 			return fmt.Errorf(
 				"%w (`hutong province join` without a file fetches the newest national list, which may have more types)",
@@ -45,6 +47,7 @@ func resolveTypes(p *province.Province, types []string) (err error) {
 			)
 		}
 	}
+
 	return nil
 }
 
@@ -59,6 +62,7 @@ func firstGiven(c *cobra.Command, names []string) string {
 	if at := slices.IndexFunc(names, c.Flags().Changed); at >= 0 {
 		return names[at]
 	}
+
 	return ""
 }
 
@@ -98,6 +102,7 @@ func provinceDiscard() *cobra.Command {
 				return err
 			}
 		}
+
 		switch err := p.List.DropSigned(*never); {
 		case errors.Is(err, signing.ErrComplete):
 			return fmt.Errorf("%w; if you are sure that no node has it, add --never-published", err)
@@ -106,6 +111,7 @@ func provinceDiscard() *cobra.Command {
 		case err != nil:
 			return err
 		}
+
 		return cli.Emitf(c, struct{}{}, "%s\n", phrase.New("dropped; the draft is unchanged"))
 	})
 }
@@ -118,6 +124,7 @@ func checkNeverPublished(c *cobra.Command, p *province.Province, flags *nodeFlag
 		return err
 	}
 	defer nodes.close()
+
 	pending, _ := p.List.BeingSigned()
 	if d := cmp.Or(pending, p.List.Last()); d != nil && nodes.survey() == nil && nodes.newestList() == d.Digest {
 		return trust.Refuse(
@@ -126,6 +133,7 @@ func checkNeverPublished(c *cobra.Command, p *province.Province, flags *nodeFlag
 			d.Number,
 		)
 	}
+
 	return nil
 }
 
@@ -133,15 +141,19 @@ func revertDraft(c *cobra.Command, p *province.Province, id string) error {
 	if d, progress := p.List.BeingSigned(); d != nil && progress.Complete {
 		return fmt.Errorf("%w; send it with `hutong province publish` first", signing.ErrComplete)
 	}
+
 	if err := p.List.DiscardAnchors(id, cli.Now()); err != nil {
 		return err
 	}
+
 	if id != "" {
 		return cli.Emitf(c, struct{}{}, "%s is reset to the last published list\n", id)
 	}
+
 	if err := p.List.DiscardRules(cli.Now()); err != nil {
 		return err
 	}
+
 	return cli.Emitf(c, struct{}{}, "every anchor, rule and code is reset to the last published list\n")
 }
 
@@ -159,27 +171,33 @@ func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags) erro
 		return err
 	}
 	defer nodes.close()
+
 	nodes.anyProvince = true // after a compromise, the province's own nodes may be down
 	if err := cmp.Or(nodes.survey(), nodes.importNational(p)); err != nil {
 		return err
 	}
+
 	var out restoreOutput
 	pinned := p.List.Pinned()
 	d, err := nodes.trustList(cmp.Or(pinned, nodes.newestList()), nil)
 	if err != nil {
 		return err
 	}
+
 	if !pinned.IsZero() || p.List.Behind(d) {
 		if err := p.List.RestoreFrom(d, cli.Now()); err != nil {
 			return err
 		}
+
 		out = restoreOutput{Number: d.Number, Digest: d.Digest, Anchors: len(d.Anchors)}
 		cli.PreviewWriter(c).Printf("the draft is trust list %d again, with %d anchors\n", out.Number, out.Anchors)
 	}
+
 	last, err := p.LastSettings()
 	if err != nil {
 		return err
 	}
+
 	if ahead := nodes.settingsAhead(last); ahead != nil {
 		there, err := withToken(nodes, func(token string) (api.Settings, error) {
 			return ahead.Settings(c.Context(), token)
@@ -190,17 +208,21 @@ func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags) erro
 				err,
 			)
 		}
+
 		s, err := p.RestoreSettings(there)
 		if err != nil {
 			return err
 		}
+
 		out.Settings = s.Number
 		cli.PreviewWriter(c).Printf("access.yaml is that of province settings %d; settings.yaml is unchanged\n",
 			s.Number)
 	}
+
 	if out == (restoreOutput{}) {
 		return cli.Emitf(c, out, "the key directory is not behind the nodes; nothing changes\n")
 	}
+
 	return cli.Emitf(
 		c,
 		out,

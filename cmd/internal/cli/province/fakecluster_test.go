@@ -88,9 +88,11 @@ func newCluster(t *testing.T, threshold int) *fakeCluster {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			f.serve(i, w, r)
 		}))
+
 		t.Cleanup(server.Close)
 		f.urls = append(f.urls, server.URL)
 	}
+
 	t.Setenv(cli.NodeVariable, strings.Join(f.urls, ","))
 	f.run(
 		0,
@@ -125,6 +127,7 @@ func (f *fakeCluster) run(exit int, line string, want ...string) string {
 	if got != exit || slices.ContainsFunc(want, func(w string) bool { return !strings.Contains(text, w) }) {
 		f.t.Fatalf("province %s = %d, want %d and %q\n%s%s", line, got, exit, want, &out, &errs)
 	}
+
 	return out.String()
 }
 
@@ -133,10 +136,12 @@ func (f *fakeCluster) inForce(number uint64, status list.Status) {
 	f.t.Helper()
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	d := f.list()
 	if d == nil {
 		f.t.Fatal("no list is in force")
 	}
+
 	at := slices.IndexFunc(d.Anchors, func(a list.Anchor) bool { return a.ID == "police" })
 	if d.Number != number || d.Anchors[at].Status != status {
 		f.t.Fatalf("in force: list %d with %+v, want list %d in which police is %s",
@@ -149,6 +154,7 @@ func (f *fakeCluster) admits(i int, name string) (has bool) {
 	f.change(func() {
 		has = slices.ContainsFunc(f.entries(i), func(e access.Principal) bool { return e.Name == name })
 	})
+
 	return has
 }
 
@@ -156,6 +162,7 @@ func (f *fakeCluster) list() *list.Document {
 	if len(f.lists) == 0 {
 		return nil
 	}
+
 	return f.lists[len(f.lists)-1]
 }
 
@@ -173,12 +180,14 @@ func (f *fakeCluster) state(i int) api.SettingsState {
 	if removed := len(s.Access) - len(f.entries(i)); removed > 0 {
 		stamp.Removals = sm3.Sum([]byte{byte(removed)})
 	}
+
 	return api.SettingsState{InForce: stamp, Replicated: true, Restored: f.restored, Peers: f.mirrors}
 }
 
 func (f *fakeCluster) serve(i int, w http.ResponseWriter, r *http.Request) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	body, _ := io.ReadAll(r.Body)
 	status, answer := f.answer(i, r, body)
 	w.Header().Set("Content-Type", "application/json")
@@ -186,10 +195,12 @@ func (f *fakeCluster) serve(i int, w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/problem+json")
 		answer = api.Problem{Status: status, Code: answer.(string), Title: "refused"}
 	}
+
 	raw, isRaw := answer.([]byte)
 	if !isRaw {
 		raw = trusttest.Must(json.Marshal(answer))
 	}
+
 	w.WriteHeader(status)
 	_, _ = w.Write(raw)
 }
@@ -200,6 +211,7 @@ func (f *fakeCluster) answer(i int, r *http.Request, body []byte) (int, any) {
 	operator := slices.ContainsFunc(f.entries(i), func(e access.Principal) bool {
 		return e.Operator() && e.Digest == digest
 	})
+
 	switch route := r.Method + " " + r.URL.Path; {
 	case f.nodes[i].down:
 		return http.StatusInternalServerError, "internal"
@@ -227,6 +239,7 @@ func (f *fakeCluster) answer(i int, r *http.Request, body []byte) (int, any) {
 		if refusal, is := trust.AsRefusal(cmp.Or(d.CheckSigned(&newest.Provinces[0]), d.CheckFollows(f.list()))); is {
 			return http.StatusConflict, string(refusal.Code)
 		}
+
 		f.lists = append(f.lists, d)
 		return http.StatusOK, api.ListAccepted{Number: d.Number, Digest: d.Digest}
 	case route == "POST /v1/settings":
@@ -234,6 +247,7 @@ func (f *fakeCluster) answer(i int, r *http.Request, body []byte) (int, any) {
 		if s.Number <= f.signed(i).Number {
 			return http.StatusConflict, "rollback"
 		}
+
 		f.nodes[i].settings = s
 		f.restored = 0
 		return http.StatusOK, f.state(i)
@@ -246,6 +260,7 @@ func (f *fakeCluster) answer(i int, r *http.Request, body []byte) (int, any) {
 			Removals: append([]api.Removal{}, f.removals...),
 		}
 	}
+
 	var request api.RemovalRequest
 	var removed []api.Removal
 	_ = json.Unmarshal(body, &request)
@@ -254,9 +269,11 @@ func (f *fakeCluster) answer(i int, r *http.Request, body []byte) (int, any) {
 			removed = append(removed, api.Removal{Entry: e.Entry(), Name: e.Name, By: "li", At: cli.Now()})
 		}
 	}
+
 	if removed == nil {
 		return http.StatusNotFound, "not-found"
 	}
+
 	f.removals = append(f.removals, removed...)
 	return http.StatusOK, api.Removed{Removals: removed, State: f.state(i)}
 }

@@ -125,6 +125,7 @@ func provinceAnchorImport() *cobra.Command {
 		if err := cmp.Or(err, resolveTypes(p, i.Types)); err != nil {
 			return err
 		}
+
 		given := firstGiven(c, ofOne)
 		extension := strings.ToLower(filepath.Ext(args[0]))
 		switch isSheet := slices.Contains(spreadsheetExtensions, extension); {
@@ -137,6 +138,7 @@ func provinceAnchorImport() *cobra.Command {
 		case bytes.HasPrefix(bytes.TrimLeft(file, "\ufeff \t\r\n"), []byte("{")):
 			return i.request(c, p, file)
 		}
+
 		return i.certificate(c, p, file)
 	})
 }
@@ -147,14 +149,17 @@ func (i *anchorImport) request(c *cobra.Command, p *province.Province, file []by
 	if err != nil {
 		return err
 	}
+
 	if given := firstGiven(c, append(i.certified, "renews")); given != "" {
 		return fmt.Errorf("--%s is for a certificate; omit it for an issuer.json", given)
 	}
+
 	if firstGiven(c, i.grant) == "" {
 		k, err := p.List.AddStatusKey(file, i.digest, cli.Now())
 		if err != nil {
 			return err
 		}
+
 		return cli.Emit(c, map[string]any{"id": k.Key.ID(), "anchor": k.Anchor, "from": k.From}, func(w i18n.Printer) {
 			w.Printf("status key %s of anchor %s is in the draft\n", k.Key.ID().Short(), k.Anchor)
 			w.Printf(
@@ -163,18 +168,22 @@ func (i *anchorImport) request(c *cobra.Command, p *province.Province, file []by
 			toPublish(w, p)
 		})
 	}
+
 	if i.digest != "" {
 		return errDigest
 	}
+
 	protector, err := cli.ReadProtector(c)
 	if err != nil {
 		return err
 	}
+
 	p.List.SetDefaults(&i.AnchorGrant, r.Authority, true, i.interval)
 	x, err := p.List.AddAnchor(file, i.AnchorGrant, protector, cli.Now())
 	if err != nil {
 		return err
 	}
+
 	return emitAnchor(c, p, x)
 }
 
@@ -200,12 +209,15 @@ func (i *anchorImport) certificate(c *cobra.Command, p *province.Province, file 
 				i.Formats = []string{"HT1"}
 			}
 		}
+
 		p.List.SetDefaults(&i.AnchorGrant, i.Authority, i.Request != nil, i.interval)
 		results, err = p.List.ImportAnchor(file, i.ImportedAnchor, cli.Now())
 	}
+
 	if err != nil {
 		return err
 	}
+
 	return emitImported(c, p, results)
 }
 
@@ -216,10 +228,12 @@ func emitImported(c *cobra.Command, p *province.Province, results []province.Imp
 		if n > 0 {
 			cli.PreviewWriter(c).Printf("its CA %s is listed as %s\n", r.Anchor.Name, r.Anchor.ID)
 		}
+
 		for _, address := range r.Anchor.CRLs {
 			cli.PreviewWriter(c).Printf("nodes will fetch the CRL for %s from %s\n", r.Anchor.ID, address)
 		}
 	}
+
 	return emitAnchor(c, p, &results[0].Anchor)
 }
 

@@ -74,28 +74,35 @@ Without --host, three nodes run on this machine.`
 				n = 3
 			}
 		}
+
 		if f.Changed("nodes") && n < 1 {
 			return errNoNodes
 		}
+
 		if o.Nodes, err = province.Layout(hosts, base, n); err != nil {
 			return err
 		}
+
 		if err := province.ListenOn(o.Nodes, listen); err != nil {
 			return err
 		}
+
 		o.Code = trust.Province(args[0])
 		for _, connection := range connections {
 			o.TLCP = append(o.TLCP, province.Connection(connection))
 		}
+
 		protector, err := cli.NewProtector(c)
 		if err != nil {
 			return err
 		}
+
 		cli.SayDir(c, *dir)
 		p, err := province.Create(*dir, protector, o)
 		if err != nil {
 			return cli.Usage(err, trust.UnknownProvince)
 		}
+
 		return cli.Emit(c, provinceInitOutput{*dir, p.Code, p.NameZH, p.Digest, p.Nodes}, func(w i18n.Printer) {
 			printProvince(w, p)
 		})
@@ -110,6 +117,7 @@ func printProvince(w i18n.Printer, p *province.Province) {
 	for _, n := range p.Nodes {
 		w.Printf("node %s at %s, peer\n  %s\n", n.ID, p.URL(n), n.Peer)
 	}
+
 	w.Printf(
 		"%s has the operator's token. Back this directory up: only its keys open the nodes' data, backups and audit logs.\n",
 		in(profile.File),

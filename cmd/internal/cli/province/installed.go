@@ -13,9 +13,11 @@ func neededAtOnce(d *list.Document) (keys []trust.Digest) {
 	if d != nil && !d.SubjectKeyDigest.IsZero() {
 		keys = append(keys, d.SubjectKeyDigest)
 	}
+
 	if d != nil && d.EncryptionKey != nil {
 		keys = append(keys, trust.Digest(d.EncryptionKey.ID()))
 	}
+
 	return keys
 }
 
@@ -31,12 +33,14 @@ func (s *targets) lacking(keys ...trust.Digest) string {
 	if s == nil {
 		return ""
 	}
+
 	for _, t := range s.reached() {
 		has := t.state.Keys
 		if has != nil && slices.ContainsFunc(keys, func(key trust.Digest) bool { return !slices.Contains(has, key) }) {
 			return t.state.Node
 		}
 	}
+
 	return ""
 }
 
@@ -50,6 +54,7 @@ func (b *publication) checkInstalled(d *list.Document) error {
 			node,
 		)
 	}
+
 	return nil
 }
 
@@ -65,6 +70,7 @@ func (b *publication) installWarnings(last, d *list.Document) (all []phrase.Text
 			),
 		)
 	}
+
 	if n := len(d.OperatorStatusKeys); n > 0 {
 		newest := trust.Digest(d.OperatorStatusKeys[n-1].Key.ID())
 		if (unknown && last != nil && len(last.OperatorStatusKeys) < n) || b.nodes.lacking(newest) != "" {
@@ -76,5 +82,6 @@ func (b *publication) installWarnings(last, d *list.Document) (all []phrase.Text
 			)
 		}
 	}
+
 	return all
 }

@@ -43,22 +43,27 @@ missing or out of date. With both FILE and --node, it also sends the list to tha
 			if err != nil {
 				return err
 			}
+
 			pin := p.Pin
 			take := p.ImportNational
 			if *repin {
 				take = p.Repin
 			}
+
 			d, err := take(list)
 			if err != nil {
 				return err
 			}
+
 			written, err := pack(c, p, protector, nil)
 			if err == nil && len(args) > 0 && c.Flags().Changed("node") {
 				err = sendNational(c, *node, list)
 			}
+
 			if err != nil {
 				return err
 			}
+
 			return cli.Emit(c, joinOutput{d.Sequence, d.Digest, p.Pin, written}, func(w i18n.Printer) {
 				w.Printf("national list %d, digest\n  %s\n", d.Sequence, d.Digest)
 				written.print(w)
@@ -67,6 +72,7 @@ missing or out of date. With both FILE and --node, it also sends the list to tha
 						"The bundles pin this list now. A node that has started from the dropped list must first lose its data directory.\n",
 					)
 				}
+
 				if pin.IsZero() {
 					w.Printf(
 						"When the nodes run, list the authorities with `hutong province anchor import`, and run `hutong province publish`.\n",
@@ -84,6 +90,7 @@ func nationalListFrom(c *cobra.Command, p *province.Province, files []string, no
 	case p.National == nil || node == "":
 		return nil, errors.New("name the file from the coordinator: hutong province join national.json")
 	}
+
 	return cli.CallNode(node, func(n *client.Client) ([]byte, error) { return n.Raw(c.Context(), "/v1/national-list") })
 }
 
@@ -94,5 +101,6 @@ func sendNational(c *cobra.Command, node string, list []byte) error {
 			return n.PublishNational(c.Context(), list)
 		})
 	})
+
 	return err
 }

@@ -133,17 +133,21 @@ func keyRotate() *cobra.Command {
 			if err := r.check(); err != nil {
 				return err
 			}
+
 			out, err := r.run(p, protector)
 			if err != nil {
 				return err
 			}
+
 			if out.Bundles, err = pack(c, p, protector, nil); err != nil {
 				return err
 			}
+
 			return cli.Emit(c, out, func(w i18n.Printer) {
 				if out.File != "" {
 					w.Printf("%s key %s in %s\n", string(out.Kind), shortID(out.ID), out.File)
 				}
+
 				out.Bundles.print(w)
 				switch r.kind {
 				case province.ListKey, province.HeadKey:
@@ -153,9 +157,11 @@ func keyRotate() *cobra.Command {
 				case peerKind:
 					printRequest(w, out.Request)
 				}
+
 				if r.newCA {
 					printNewInterface(w, p, out.Request)
 				}
+
 				w.Printf("%s\n", afterRotation[r.kind])
 			})
 		},
@@ -167,6 +173,7 @@ func shortID(id string) string {
 	if d, err := trust.ParseDigest(id); err == nil {
 		return d.Short()
 	}
+
 	return "…" + id[max(0, len(id)-11):]
 }
 
@@ -202,6 +209,7 @@ func (r *rotation) check() error {
 		r.hosts != nil && !is(certificateKind):
 		return errors.New("--list-threshold goes with list, --readers with audit, and --host with certificates")
 	}
+
 	return nil
 }
 
@@ -213,12 +221,14 @@ func (r *rotation) run(p *province.Province, protector keyfile.Protector) (keyOu
 		if err == nil {
 			out.Request, r.newCA, err = p.RefreshRequest(protector)
 		}
+
 		return out, err
 	case peerKind:
 		done, err := p.RotatePeer(r.owner, protector)
 		if err != nil {
 			return keyOutput{}, err
 		}
+
 		return keyOutput{Kind: r.kind, ID: done.Node.NextPeer, File: done.KeyFile, Request: done.Request}, nil
 	case province.ListKey, province.HeadKey:
 		done, err := p.ChangeKeys(province.KeyChange{
@@ -229,11 +239,14 @@ func (r *rotation) run(p *province.Province, protector keyfile.Protector) (keyOu
 		if err != nil {
 			return keyOutput{}, err
 		}
+
 		return keyOutput{Kind: r.kind, ID: done.ID.String(), File: done.File, Request: done.Digest}, nil
 	}
+
 	k, err := p.Rotate(r.kind, r.owner, protector, cli.Now())
 	if err == nil && r.readers != nil {
 		err = p.SetAuditReaders(r.readers)
 	}
+
 	return keyOutput{Kind: r.kind, ID: k.ID.String(), File: filepath.Join(p.Dir(), k.File)}, err
 }

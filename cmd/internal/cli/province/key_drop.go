@@ -51,16 +51,20 @@ peer key. --name and --pair revoke the TLCP keys of a stolen client or server, o
 		} else if len(args) == 0 {
 			return revokePairs(c, p, *name, *file)
 		}
+
 		if _, err := p.Node(args[0]); err == nil {
 			return finishPeer(c, p, args[0])
 		}
+
 		kind, err := p.DroppableKind(args[0])
 		if err != nil {
 			return err
 		}
+
 		if kind == province.StatusKind {
 			return closeStatusKey(c, p, args[0], *until, *node)
 		}
+
 		change.Role = national.Role(kind)
 		change.Drop = args[0]
 		return dropFromRequest(c, p, change)
@@ -72,10 +76,12 @@ func dropFromRequest(c *cobra.Command, p *province.Province, change province.Key
 	if err != nil {
 		return err
 	}
+
 	done, err := p.ChangeKeys(change, protector)
 	if err != nil {
 		return err
 	}
+
 	return cli.Emit(
 		c,
 		keyOutput{Kind: province.Kind(change.Role), ID: done.ID.String(), Request: done.Digest, Bundles: bundles{}},
@@ -89,6 +95,7 @@ func dropFromRequest(c *cobra.Command, p *province.Province, change province.Key
 					"The request cannot report a theft. If this key or an earlier head key may be stolen, tell the coordinator its id for `hutong national admit --stolen`; otherwise it still confirms receipts.",
 				)
 			}
+
 			w.Printf("When that list is published, import it with `hutong province join`.\n")
 		},
 	)
@@ -99,14 +106,17 @@ func finishPeer(c *cobra.Command, p *province.Province, node string) error {
 	if err != nil {
 		return err
 	}
+
 	r, err := p.FinishPeer(node, protector)
 	if err != nil {
 		return err
 	}
+
 	written, err := pack(c, p, protector, nil)
 	if err != nil {
 		return err
 	}
+
 	return cli.Emit(c, keyOutput{peerKind, r.Node.Peer, r.KeyFile, r.Request, written}, func(w i18n.Printer) {
 		w.Printf("node %s is peer\n  %s\n", r.Node.ID, r.Node.Peer)
 		written.print(w)
@@ -122,30 +132,37 @@ func revokePairs(c *cobra.Command, p *province.Province, name, file string) erro
 	if err != nil {
 		return err
 	}
+
 	pairs := make([]*tlcp.Peer, 1)
 	if file == "" {
 		pairs, err = p.TLCP().Issued(name)
 	} else {
 		pairs[0], err = tlcpcert.ReadPair(file)
 	}
+
 	if err != nil {
 		return err
 	}
+
 	r, err := p.TLCP().Revoke(pairs)
 	if err != nil {
 		return err
 	}
+
 	written, err := pack(c, p, protector, nil)
 	if err != nil {
 		return err
 	}
+
 	return cli.Emit(c, r, func(w i18n.Printer) {
 		for _, key := range r.Keys {
 			w.Printf("revoked the key %s\n", key)
 		}
+
 		for _, name := range r.Removed {
 			w.Printf("removed the log-in of %q from access.yaml; run `hutong province publish`\n", name)
 		}
+
 		written.print(w)
 		w.Printf("Also copy tlcp-ca.pem to every other server and client.\n")
 	})
@@ -165,10 +182,12 @@ func closeStatusKey(c *cobra.Command, p *province.Province, id, position, node s
 			"a status key is closed from a log position on; pass --until now for a replaced key, or the position of the thief's first batch",
 		)
 	}
+
 	k, err := p.List.CloseStatusKey(id, until, cli.Now())
 	if err != nil {
 		return err
 	}
+
 	out := statusKeyEntry(*k)
 	return cli.Emit(c, out, func(w i18n.Printer) {
 		w.Printf("status key %s of %s counts only below position %d of the status log, in the draft\n",
@@ -186,6 +205,7 @@ func statusOwner(k province.StatusKey) phrase.Text {
 	if k.Anchor == "" {
 		return phrase.New("the operator")
 	}
+
 	return phrase.New("anchor %s", k.Anchor)
 }
 
@@ -195,11 +215,13 @@ func nextPosition(ctx context.Context, node string, code trust.Province) (uint64
 	if err != nil {
 		return 0, err
 	}
+
 	for _, p := range state.Provinces {
 		if p.Province == code && p.Local {
 			return p.Log.Next, nil
 		}
 	}
+
 	return 0, fmt.Errorf("asking %s for the log's next position: it is a node of %s and does not keep the log of %s",
 		node, state.Province, code)
 }

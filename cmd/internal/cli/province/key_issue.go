@@ -37,17 +37,21 @@ func keyIssue() *cobra.Command {
 			if *request != "" {
 				return issueOnRequest(c, p.TLCP(), want, *request, protector)
 			}
+
 			if *owner != "" {
 				passphrase, err := keyfile.Passphrase(*owner)
 				if err != nil {
 					return err
 				}
+
 				want.Protector = keyfile.Under(string(passphrase))
 			}
+
 			pair, err := p.TLCP().Issue(want, protector, time.Now())
 			if err != nil {
 				return err
 			}
+
 			return cli.Emit(
 				c,
 				map[string][]string{"written": {pair.Certificate, pair.SignKey, pair.EncryptKey}},
@@ -71,11 +75,13 @@ func issueOnRequest(
 	if err != nil {
 		return err
 	}
+
 	want.Request = &request
 	pair, err := t.Issue(want, protector, time.Now())
 	if err != nil {
 		return err
 	}
+
 	digest := request.Digest().String()
 	return cli.Emitf(c, map[string]string{"certificate": pair.Certificate, "ca": pair.CA, "digest": digest},
 		"Send %s and %s to the owner only if the request has this digest:\n  %s\n", pair.Certificate, pair.CA, digest)

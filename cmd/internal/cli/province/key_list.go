@@ -42,6 +42,7 @@ func statusKeyEntry(k province.StatusKey) keyEntry {
 	if k.Until != nil {
 		e.State = "closed"
 	}
+
 	return e
 }
 
@@ -56,8 +57,10 @@ func keyList() *cobra.Command {
 			if e.Until != nil {
 				state = phrase.New("until %d", *e.Until)
 			}
+
 			t.Row(string(e.Kind), shortID(e.ID), state, e.Owner, e.File)
 		}
+
 		return cli.Emit(c, map[string][]keyEntry{"keys": entries}, t.Print)
 	})
 }
@@ -77,21 +80,26 @@ func keysOf(p *province.Province) (all []keyEntry) {
 			})
 		}
 	}
+
 	for _, k := range p.List.Draft.StatusKeys() {
 		e := statusKeyEntry(k)
 		e.File = operator[e.ID]
 		if k.Anchor == "" {
 			e.Kind = province.OperatorKey
 		}
+
 		all = append(all, e)
 	}
+
 	for _, n := range p.Nodes {
 		if !n.Gone {
 			all = append(all, keyEntry{Kind: peerKind, ID: n.Peer, State: "current", Owner: n.ID})
 		}
+
 		if n.NextPeer != "" {
 			all = append(all, keyEntry{Kind: peerKind, ID: n.NextPeer, State: "next", Owner: n.ID})
 		}
 	}
+
 	return all
 }

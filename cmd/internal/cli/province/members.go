@@ -43,21 +43,25 @@ func clusterFlags(c *cobra.Command) clusterCall {
 		} else if *addresses == "" {
 			return errNoCluster
 		}
+
 		token, err := cli.ReadToken(*tokenFile)
 		if err != nil {
 			return err
 		}
+
 		for address := range strings.SplitSeq(*addresses, ",") {
 			n, err := nodeclient.Open(address)
 			if err != nil {
 				return err
 			}
 			defer n.Close()
+
 			current, err := n.Members(c.Context(), token)
 			problem, ok := errors.AsType[*client.ProblemError](err)
 			if (ok && problem.Status < http.StatusInternalServerError) || c.Context().Err() != nil {
 				return err
 			}
+
 			if err != nil {
 				cli.Stderr(c).Printf("warning: %s\n", cli.Stderr(c).Message(cli.Message(err)))
 			} else if leader := slices.IndexFunc(current, func(n api.ClusterNode) bool {
@@ -67,10 +71,12 @@ func clusterFlags(c *cobra.Command) clusterCall {
 					return trust.Refuse(trust.UnknownProvince, "%s is not a node of %s; name one with --node",
 						address, own)
 				}
+
 				cli.SayNode(c, address)
 				return change(&members{c, n, token, current})
 			}
 		}
+
 		return errNoCluster
 	}
 }
@@ -79,6 +85,7 @@ func (m *members) find(id string) (api.ClusterNode, bool) {
 	if i := slices.IndexFunc(m.current, func(n api.ClusterNode) bool { return n.ID == id }); i >= 0 {
 		return m.current[i], true
 	}
+
 	return api.ClusterNode{}, false
 }
 
@@ -87,13 +94,16 @@ func (m *members) join(in api.Join) error {
 	if n, ok := m.find(in.ID); ok && n.Address == in.Address {
 		return nil
 	}
+
 	token, err := m.client.NewJoinToken(m.c.Context(), m.token, 5*time.Minute)
 	if err != nil {
 		return err
 	}
+
 	_, err = client.WhileBusy(m.c.Context(), func() ([]api.ClusterNode, error) {
 		return m.client.Join(m.c.Context(), token.Token, in)
 	})
+
 	return err
 }
 
@@ -101,6 +111,7 @@ func (m *members) move(id, address string) error {
 	if n, ok := m.find(id); ok && n.Address == address {
 		return nil
 	}
+
 	return m.client.ChangeMember(m.c.Context(), m.token, "move", api.MemberChange{ID: id, Address: address})
 }
 
@@ -109,6 +120,7 @@ func (m *members) remove(in api.MemberChange, known bool) error {
 	if _, ok := m.find(in.ID); !ok && known {
 		return nil
 	}
+
 	return m.client.ChangeMember(m.c.Context(), m.token, "remove", in)
 }
 
@@ -118,5 +130,6 @@ func (m *members) removeAccess(name string) error {
 	if problem, ok := errors.AsType[*client.ProblemError](err); ok && problem.Status == http.StatusNotFound {
 		return nil
 	}
+
 	return err
 }

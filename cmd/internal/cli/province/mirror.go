@@ -50,6 +50,7 @@ func (o *mirrorOptions) put(c *cobra.Command, p *province.Province, protector ke
 	if err != nil {
 		return err
 	}
+
 	if c.Flags().Changed("subject-keys") {
 		who.SubjectKeys = o.subjectKeys
 	} else if in, ok := c.InOrStdin().(*os.File); ok && who.Name == "" && term.IsTerminal(int(in.Fd())) {
@@ -58,23 +59,29 @@ func (o *mirrorOptions) put(c *cobra.Command, p *province.Province, protector ke
 		)
 		who.SubjectKeys = cli.Confirm(c, false, "Give the mirror the subject keys?") == nil
 	}
+
 	who.Name = args[0]
 	if len(args) > 1 {
 		who.Address = args[1]
 	}
+
 	if c.Flags().Changed("region") {
 		who.Region = o.region
 	}
+
 	if err := c.Context().Err(); err != nil {
 		return err
 	}
+
 	if who, err = p.PutMirror(who, protector); err != nil {
 		return err
 	}
+
 	written, err := pack(c, p, protector, nil)
 	if err != nil {
 		return err
 	}
+
 	return cli.Emit(c, mirrorOutput{who.Name, who.Region, who.Address, who.SubjectKeys, written}, func(w i18n.Printer) {
 		w.Printf("mirror %s is in the draft; the nodes admit it after `hutong province publish`\n", who.Name)
 		if !who.SubjectKeys {
@@ -82,6 +89,7 @@ func (o *mirrorOptions) put(c *cobra.Command, p *province.Province, protector ke
 				"It gets no subject keys, which OFD and PDF files need; to change that, repeat the command with --subject-keys.\n",
 			)
 		}
+
 		written.print(w)
 	})
 }
@@ -91,10 +99,12 @@ func removeMirror(c *cobra.Command, p *province.Province, name string, inCluster
 	if err := p.RemoveMirror(name); err != nil {
 		return err
 	}
+
 	out := nodeOutput{Node: name}
 	if err := out.reached(inCluster(p.Code, func(m *members) error { return m.removeAccess(name) })); err != nil {
 		return err
 	}
+
 	return out.emit(c, func(w i18n.Printer) {
 		w.Printf("mirror %s is removed\n", name)
 		out.printRemaining(w, "hutong province access remove "+name)

@@ -46,10 +46,12 @@ func withOrWithoutKeys(
 		if c.Flags().Changed("dir") || province.Exists(".") {
 			return withKeys(c, args)
 		}
+
 		out, err := clusterOnly(args)
 		if err != nil {
 			return err
 		}
+
 		out.Cluster = true
 		return cli.Emitf(
 			c,
@@ -66,6 +68,7 @@ func (out *nodeOutput) reached(err error) error {
 	if errors.Is(err, errNoCluster) {
 		return nil
 	}
+
 	return err
 }
 
@@ -74,6 +77,7 @@ func (out *nodeOutput) emit(c *cobra.Command, print func(i18n.Printer)) error {
 	if err := cli.Emit(c, out, print); err != nil || out.Cluster {
 		return err
 	}
+
 	return cli.ResultError(exitNotYet)
 }
 
@@ -119,28 +123,35 @@ clients reach the mirror; without one it serves only its own machine. Repeat the
 	for _, name := range []string{"read-only", "listen", "cluster-host", "base-port"} {
 		c.MarkFlagsMutuallyExclusive("mirror", name)
 	}
+
 	inCluster := clusterFlags(c)
 	return withOrWithoutKeys(c, func(p *province.Province, protector keyfile.Protector, args []string) error {
 		if mirror.wanted {
 			return mirror.put(c, p, protector, args)
 		}
+
 		n, err := addNode(c, p, protector, args, wish, *base)
 		if err != nil {
 			return err
 		}
+
 		out := nodeOutput{Node: n.ID, Address: n.Member()}
 		if out.Bundles, err = pack(c, p, protector, nil); err != nil {
 			return err
 		}
+
 		err = out.reached(inCluster(p.Code, func(m *members) error {
 			return m.join(api.Join{ID: n.ID, Address: n.Member(), ReadOnly: *readOnly})
 		}))
+
 		if out.Cluster {
 			err = p.Joined(n.ID)
 		}
+
 		if err != nil {
 			return err
 		}
+
 		return out.emit(c, func(w i18n.Printer) {
 			w.Printf("node %s at %s, peer\n  %s\n", n.ID, p.URL(n), n.Peer)
 			out.Bundles.print(w)
@@ -158,6 +169,7 @@ clients reach the mirror; without one it serves only its own machine. Repeat the
 				"there is no key directory here; change to it or pass --dir, or give the cluster's part as `hutong province node add ID HOST:PORT`",
 			)
 		}
+
 		in := api.Join{ID: args[0], Address: args[1], ReadOnly: *readOnly}
 		return nodeOutput{Node: in.ID, Address: in.Address}, inCluster("", func(m *members) error { return m.join(in) })
 	})
@@ -178,16 +190,20 @@ func addNode(
 		c.Flags().Changed("subject-keys") {
 		return n, errors.New("a node needs only its host; for a mirror, add --mirror")
 	}
+
 	if err != nil || added {
 		return n, err
 	}
+
 	if _, err := p.Node(args[0]); err == nil {
 		return n, fmt.Errorf("%s was removed, and an id is never used again; name the new node's host", args[0])
 	}
+
 	a, err := p.NextAddresses(args[0], base)
 	if err != nil {
 		return n, err
 	}
+
 	a.Listen = wish.Listen
 	a.ClusterHost = wish.ClusterHost
 	return p.AddNode(a, protector)
@@ -210,6 +226,7 @@ Away from the key directory it does the cluster's part, and HOST may have a port
 		if err != nil {
 			return err
 		}
+
 		var out nodeOutput
 		if args[1] != n.Member() { // else only the cluster's part remains
 			if n, out.Request, err = moveNode(c, p, protector, n, args[1], to, *base); err != nil {
@@ -218,15 +235,18 @@ Away from the key directory it does the cluster's part, and HOST may have a port
 		} else {
 			out.Request = p.Digest
 		}
+
 		out.Node = n.ID
 		out.Address = n.Member()
 		if out.Bundles, err = pack(c, p, protector, nil); err != nil {
 			return err
 		}
+
 		err = out.reached(inCluster(p.Code, func(m *members) error { return m.move(n.ID, n.Member()) }))
 		if err != nil {
 			return err
 		}
+
 		return out.emit(c, func(w i18n.Printer) {
 			w.Printf("node %s is now at %s\n", n.ID, p.URL(n))
 			out.Bundles.print(w)
@@ -242,11 +262,14 @@ Away from the key directory it does the cluster's part, and HOST may have a port
 				_, port, _ := net.SplitHostPort(n.Address)
 				out.Address = net.JoinHostPort(out.Address, cmp.Or(port, fmt.Sprint(province.BasePort)))
 			}
+
 			if err := config.CheckAddress(out.Address); err != nil {
 				return err
 			}
+
 			return m.move(out.Node, out.Address)
 		})
+
 		return out, err
 	})
 }
@@ -264,15 +287,18 @@ func moveNode(
 	if !c.Flags().Changed("cluster-host") {
 		to.ClusterHost = n.ClusterHost
 	}
+
 	if base != 0 {
 		at, err := province.Layout([]string{host}, base, 0)
 		if err != nil {
 			return n, trust.Digest{}, err
 		}
+
 		to.Raft = at[0].Raft
 		to.P2P = at[0].P2P
 		to.API = at[0].API
 	}
+
 	return p.MoveNode(n.ID, to, protector)
 }
 
@@ -297,22 +323,27 @@ it does the cluster's part. A mirror loses its token at once, and deletes its su
 		if who, _ := p.Mirror(args[0]); who.Name != "" || p.HadMirror(args[0]) {
 			return removeMirror(c, p, args[0], inCluster)
 		}
+
 		n, err := p.Node(args[0])
 		if err != nil {
 			return err
 		}
+
 		// The cluster decides first, because it may refuse, and the directory's part cannot be undone.
 		out := nodeOutput{Node: n.ID}
 		in.ID = n.ID
 		if err := out.reached(inCluster(p.Code, func(m *members) error { return m.remove(in, true) })); err != nil {
 			return err
 		}
+
 		if out.Request, err = p.RemoveNode(n.ID, protector); err != nil {
 			return err
 		}
+
 		if out.Bundles, err = pack(c, p, protector, nil); err != nil {
 			return err
 		}
+
 		return out.emit(c, func(w i18n.Printer) {
 			w.Printf(
 				"node %s is removed; run `hutong province publish`, so that the trust list no longer names its peer\n",
@@ -336,6 +367,7 @@ func printRequest(w i18n.Printer, request trust.Digest) {
 		)
 		return
 	}
+
 	w.Printf(
 		"A new request, digest\n  %s\nnames the current peers; ask the coordinator to admit it with the next national list.\n",
 		request,

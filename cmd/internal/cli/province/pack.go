@@ -30,6 +30,7 @@ func pack(
 	if p.National == nil && again == nil {
 		return bundles{}, nil
 	}
+
 	written, err := p.Pack(protector, time.Now(), again)
 	if err != nil && again == nil {
 		return nil, fmt.Errorf(
@@ -37,13 +38,16 @@ func pack(
 			err,
 		)
 	}
+
 	for _, section := range p.UnusedSettings() {
 		cli.Stderr(c).Printf("warning: %s has settings for %q, which is neither a node nor a mirror\n",
 			province.SettingsFile, section)
 	}
+
 	if len(written) > 0 && again == nil && p.Placement.Kubernetes != "" {
 		cli.Stderr(c).Printf("For Kubernetes, write %s anew with `hutong province pack`.\n", province.SecretsFile)
 	}
+
 	return written, err
 }
 
@@ -53,6 +57,7 @@ func repack(c *cobra.Command, p *province.Province, protector keyfile.Protector)
 	if err == nil && !cli.WantsJSON(c) {
 		written.print(cli.Stdout(c))
 	}
+
 	return err
 }
 
@@ -61,6 +66,7 @@ func (r *report) checkBundles(p *province.Province) {
 	if p == nil {
 		return
 	}
+
 	stale, err := p.StaleBundles()
 	r.failed(err)
 	if len(stale) > 0 {
@@ -77,6 +83,7 @@ func (all bundles) print(w i18n.Printer) {
 	for _, b := range all {
 		w.Printf("wrote %s\n", b.File)
 	}
+
 	shown := map[string]bool{"": true}
 	for _, b := range all {
 		switch {
@@ -86,11 +93,13 @@ func (all bundles) print(w i18n.Printer) {
 		default:
 			w.Printf("passphrase of the nodes, to be carried apart from the bundles:\n  %s\n", b.Passphrase)
 		}
+
 		shown[b.Passphrase] = shown[b.Passphrase] || b.First
 		if b.Pin != "" {
 			w.Printf("pin of %s:\n  %s=%s\n", b.Name, signedfile.PinVariable, b.Pin)
 		}
 	}
+
 	if i := slices.IndexFunc(all, func(b province.Packed) bool { return b.Changed }); i >= 0 {
 		// a new machine is the best example
 		i = max(i, slices.IndexFunc(all, func(b province.Packed) bool { return b.First && b.Passphrase != "" }))
@@ -126,6 +135,7 @@ https-key.pem from a licensed CA, lie in nodes/NAME.`
 	f.String("node-passphrase-file", "", "where a node reads its passphrase")
 	f.String("node-key-server", "", "where a node finds its key server, with --key-server")
 	f.String("node-data-dir", "", "where a node stores its data")
+
 	// for the help
 	c.Flag("node-passphrase-file").DefValue = config.PassphraseFile
 	c.Flag("node-key-server").DefValue = config.KeyServerSocket
@@ -140,20 +150,25 @@ https-key.pem from a licensed CA, lie in nodes/NAME.`
 					return err
 				}
 			}
+
 			if *show {
 				return showPassphrase(c, p, map[bool]string{true: name}[mirror], protector)
 			}
+
 			cli.SayDir(c, p.Dir())
 			var out packOutput
 			if err = place(c, p); err == nil {
 				out.Bundles, err = pack(c, p, protector, func(n string) bool { return name == "" || n == name })
 			}
+
 			if err == nil && p.Placement.Kubernetes != "" {
 				out.Secrets, err = p.WriteSecrets()
 			}
+
 			if err != nil {
 				return err
 			}
+
 			return cli.Emit(c, out, func(w i18n.Printer) {
 				out.Bundles.print(w)
 				if out.Secrets != "" {
@@ -178,20 +193,24 @@ func place(c *cobra.Command, p *province.Province) (err error) {
 			*field = f.Lookup(name).Value.String()
 		}
 	}
+
 	var hosts []string
 	if f.Changed("cluster-host") || (where.Kubernetes == "" && p.Placement.Kubernetes != "") {
 		given, _ := f.GetStringSlice("cluster-host")
 		hosts = append([]string{}, given...)
 		where.Kubernetes = ""
 	}
+
 	if f.Changed("container") {
 		where.Container, _ = f.GetBool("container")
 	}
+
 	if where.Kubernetes != "" {
 		if where.Kubernetes, err = filepath.Abs(where.Kubernetes); err != nil {
 			return err
 		}
 	}
+
 	return p.Place(where, hosts)
 }
 
@@ -200,5 +219,6 @@ func showPassphrase(c *cobra.Command, p *province.Province, mirror string, prote
 	if err != nil {
 		return err
 	}
+
 	return cli.Emitf(c, map[string]string{"passphrase": passphrase}, "%s\n", passphrase)
 }

@@ -82,15 +82,18 @@ func provincePublish() *cobra.Command {
 		if len(args) == 1 {
 			return b.fromFile(args[0], *dir, flags)
 		}
+
 		return cli.ProvinceDir.Change(*dir, func(p *province.Province) error {
 			b.p = p
 			if p.National == nil {
 				return province.ErrNoNational
 			}
+
 			cli.SayDir(c, *dir)
 			if b.out != "" {
 				return b.toFile()
 			}
+
 			return b.toNodes(flags)
 		})
 	})
@@ -101,11 +104,13 @@ func (b *publication) connect(flags *nodeFlags, code trust.Province) (err error)
 	if b.nodes, err = flags.open(b.c, b.p); err != nil {
 		return err
 	}
+
 	cli.SayNode(b.c, flags.addresses)
 	b.nodes.province = code
 	if b.nodes.survey() == nil {
 		return nil
 	}
+
 	b.nodes.close()
 	b.compare(b.nodes, b.docs)
 	if b.p != nil {
@@ -114,6 +119,7 @@ func (b *publication) connect(flags *nodeFlags, code trust.Province) (err error)
 			"nothing was signed; on a machine without a network, use `hutong province publish --out FILE`",
 		)
 	}
+
 	return b.finish(b.c, b.docs)
 }
 
@@ -121,26 +127,33 @@ func (b *publication) toNodes(flags *nodeFlags) error {
 	if err := b.connect(flags, b.p.Code); err != nil {
 		return err
 	}
+
 	defer b.nodes.close()
+
 	b.failed(b.nodes.importNational(b.p))
 	inForce, err := b.nodes.trustList(b.nodes.newestList(), b.p.List.Last())
 	if err != nil {
 		return err
 	}
+
 	b.inForce = inForce
 	if b.p.List.Pinned().IsZero() && b.p.List.Behind(inForce) {
 		return errBehindList(inForce)
 	}
+
 	if err := b.p.List.Confirmed(inForce); err != nil {
 		return err
 	}
+
 	if err := b.step(b.publishSettings); err != nil {
 		return err
 	}
+
 	b.failed(b.sendNational(b.p.National))
 	if err := b.step(b.publishList); err != nil {
 		return err
 	}
+
 	return b.confirm()
 }
 
@@ -151,6 +164,7 @@ func (b *publication) confirm() error {
 	if b.docs.settings != nil {
 		b.checkRemovals(b.nodes, b.docs)
 	}
+
 	b.checkBundles(b.p)
 	return b.finish(b.c, b.docs)
 }
@@ -178,6 +192,7 @@ func (b *publication) step(run func() error) error {
 			"a signature was not confirmed; run `hutong province publish` again, at a terminal or with --yes",
 		)
 	}
+
 	b.failed(err)
 	return b.c.Context().Err()
 }
@@ -188,6 +203,7 @@ func (b *publication) publishSettings() error {
 	if err != nil {
 		return err
 	}
+
 	var inForce uint64
 	var restored trust.Time
 	if b.nodes != nil {
@@ -197,17 +213,21 @@ func (b *publication) publishSettings() error {
 		} else if ahead != nil {
 			inForce = ahead.settings().InForce.Number
 		}
+
 		for _, t := range b.nodes.reached() {
 			restored = max(restored, t.settings().Restored)
 		}
+
 		if err := b.dropRemoved(); err != nil {
 			return err
 		}
 	}
+
 	draft, err := b.p.DraftSettings()
 	if err != nil {
 		return err
 	}
+
 	changes := province.SettingsChanges(last, draft)
 	w := cli.PreviewWriter(b.c)
 	if len(changes) > 0 || b.settingsOnly || inForce > 0 || !restored.IsZero() || !b.p.SignedByCurrentKey(last) {
@@ -216,6 +236,7 @@ func (b *publication) publishSettings() error {
 		if !restored.IsZero() {
 			cli.Hanging(w, 0, "! The cluster was restored: %s.", phrase.Message(api.RestoredAccess(restored)))
 		}
+
 		if !restored.IsZero() || inForce > 0 { // the changes above are not those against what was in force
 			cli.Hanging(
 				w,
@@ -226,6 +247,7 @@ func (b *publication) publishSettings() error {
 				w.Printf("  %s\n", province.DescribeAccess(e))
 			}
 		}
+
 		if !slices.ContainsFunc(draft.Access, access.Principal.Operator) {
 			cli.Hanging(
 				w,
@@ -233,18 +255,23 @@ func (b *publication) publishSettings() error {
 				"! No operator has access. Run `hutong province access add NAME --operator --out hutong.profile`.",
 			)
 		}
+
 		protector, err := b.protector()
 		if err != nil {
 			return err
 		}
+
 		if err := b.sign.Confirm(b.c); err != nil {
 			return declined{err}
 		}
+
 		if last, err = b.p.SignSettings(draft, inForce, protector, cli.Now()); err != nil {
 			return err
 		}
+
 		b.Changes = append(changes, phrase.New("signed province settings %d", last.Number))
 	}
+
 	b.docs.settings = last
 	b.sendSettings()
 	return nil
@@ -265,6 +292,7 @@ func (b *publication) dropRemoved() error {
 		if t.settings().InForce.Removals.IsZero() {
 			continue
 		}
+
 		there, err := withToken(b.nodes, func(token string) (api.Settings, error) {
 			return t.Settings(b.c.Context(), token)
 		})
@@ -273,14 +301,17 @@ func (b *publication) dropRemoved() error {
 				t.address, explain(err))
 			return nil
 		}
+
 		dropped, err := b.p.DropRemoved(there.Removals)
 		if err != nil {
 			return err
 		}
+
 		for _, r := range dropped {
 			cli.PreviewWriter(b.c).Printf("%q leaves the draft: %q removed it at the nodes at %s\n", r.Name, r.By, r.At)
 		}
 	}
+
 	return nil
 }
 
@@ -290,6 +321,7 @@ func (b *publication) publishList() error {
 	if err := b.deliverList(); err != nil {
 		return err
 	}
+
 	pending, _ := l.BeingSigned()
 	changed := !l.IsDraft(b.docs.list)
 	if b.settingsOnly {
@@ -299,19 +331,24 @@ func (b *publication) publishList() error {
 				"the draft of the trust list has changes; run `hutong province publish` without --settings-only",
 			)
 		}
+
 		return nil
 	}
+
 	asked := b.c.Flags().Changed("days") || b.sign.Key != ""
 	if !changed && !l.IsDraft(pending) && b.busy && !asked && !province.Due(b.docs.list, cli.Now()) {
 		return nil
 	}
+
 	d, err := l.ToSign(cli.Now(), b.sign.Days)
 	if err != nil {
 		return err
 	}
+
 	if err := b.checkInstalled(d); err != nil {
 		return err
 	}
+
 	preview := province.Review(l.Last(), d, b.p.National, cli.Now())
 	preview.Warnings = append(preview.Warnings, b.installWarnings(l.Last(), d)...)
 	if pending != nil && pending.Digest != d.Digest {
@@ -321,21 +358,26 @@ func (b *publication) publishList() error {
 				pending.Number, pending.Digest.Short(),
 			))
 	}
+
 	if err := b.approve(preview); err != nil {
 		return err
 	}
+
 	keys, err := b.listKeys()
 	if err != nil {
 		return err
 	}
+
 	progress, err := l.SignWith(d, keys)
 	if err != nil {
 		return err
 	}
+
 	b.signed(progress)
 	if progress.Complete {
 		return b.deliverList()
 	}
+
 	if b.out == "" {
 		b.lacks(
 			exitNotYet,
@@ -345,6 +387,7 @@ func (b *publication) publishList() error {
 			progress.Threshold,
 		)
 	}
+
 	return nil
 }
 
@@ -353,17 +396,21 @@ func (b *publication) approve(preview *signing.Preview) error {
 	if b.sign.All {
 		preview.Summary = nil
 	}
+
 	if err := b.sign.Show(b.c, preview); err != nil {
 		return declined{err}
 	}
+
 	if b.hasListKey() {
 		if _, err := b.protector(); err != nil {
 			return err
 		}
 	}
+
 	if err := b.sign.Confirm(b.c); err != nil {
 		return declined{err}
 	}
+
 	b.Changes = append(b.Changes, preview.Changes...)
 	return nil
 }
@@ -383,12 +430,15 @@ func (b *publication) listKeys() ([]*sm2sig.PrivateKey, error) {
 		if b.out == "" {
 			return nil, province.ErrNoListKey
 		}
+
 		return nil, nil
 	}
+
 	protector, err := b.protector()
 	if err != nil {
 		return nil, err
 	}
+
 	return b.p.List.OpenKeys(b.sign.Key, protector)
 }
 
@@ -400,9 +450,11 @@ func (b *publication) deliverList() error {
 	if d == nil {
 		return nil
 	}
+
 	if err := b.checkInstalled(d); err != nil {
 		return err
 	}
+
 	fresh := d != l.Last()
 	b.busy = b.busy || fresh
 	if fresh {
@@ -410,13 +462,16 @@ func (b *publication) deliverList() error {
 			return err
 		}
 	}
+
 	if b.nodes == nil {
 		b.docs.list = d
 		if fresh {
 			return l.Published()
 		}
+
 		return nil
 	}
+
 	switch err := b.sendList(d); {
 	case err == nil:
 		return l.Confirmed(d)

@@ -66,10 +66,12 @@ func TestPublishFailsWhileANodeDiffers(t *testing.T) {
 		f.nodes[1].down = false
 		f.nodes[0].restart = []string{"records"}
 	})
+
 	f.run(2, publish, "needs a restart to apply records")
 	if !f.admits(1, "li") {
 		t.Error("the node that came back lacks the settings")
 	}
+
 	f.inForce(1, list.Granted)
 }
 
@@ -78,6 +80,7 @@ func TestPublishFailsWhileAMirrorDiffers(t *testing.T) {
 	f.change(func() {
 		f.mirrors = []api.SettingsPeer{{Name: "pudong", Mirror: true, LastContact: cli.Now(), Following: true}}
 	})
+
 	f.run(0, publish, "with its next report")
 	f.change(func() { f.mirrors[0].Following = false })
 	f.run(2, publish, "the mirror pudong keeps earlier access")
@@ -90,6 +93,7 @@ func TestPublishIsNotStoppedByFaultySettings(t *testing.T) {
 	if err := os.WriteFile("sh/settings.yaml", []byte("nonsense: 1\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	f.run(3, publish, "settings.yaml")
 	f.inForce(2, list.Withdrawn)
 }
@@ -101,6 +105,7 @@ func TestPublishNamesStaleBundles(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	f.run(0, "node add --dir sh pudong https://10.31.5.1:8100 --mirror")
 	f.run(0, publish)
 	write("api: {allow: [10.31.0.0/16]}\n")
@@ -139,11 +144,13 @@ func TestPublishFromAnOldCopy(t *testing.T) {
 	if err := os.CopyFS("old", os.DirFS("sh")); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, file := range []string{"keys/config.pem", "keys/list-1.pem", "keys/list-2.pem", "access.yaml"} {
 		if err := os.Chmod("old/"+file, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	f.run(0, addWang)
 	f.run(0, publish)
 	f.run(
@@ -172,6 +179,7 @@ func TestPublishAfterARestore(t *testing.T) {
 		f.lists = f.lists[:1]
 		f.restored = cli.Now()
 	})
+
 	f.run(0, publish, "The cluster was restored", `"li" (operator`, "province settings 2")
 	f.inForce(2, list.Withdrawn)
 }
@@ -221,6 +229,7 @@ func TestAccessRemove(t *testing.T) {
 	if f.admits(1, "wang") || f.admits(1, "unpublished") {
 		t.Error("access remove did not remove the entry, or published another")
 	}
+
 	f.run(3, "access remove --dir sh nobody", "no entry has this name")
 
 	// Without the directory, which learns of it later.
@@ -252,6 +261,7 @@ func TestDraftCommandsSayWhatToType(t *testing.T) {
 	} {
 		f.run(3, line+" --dir sh", want)
 	}
+
 	f.run(0, "anchor import --dir sh police/issuer.json", "status key")
 	f.run(0, "set --dir sh counter --field 准驾车型 --type "+licence, "hutong province publish")
 	f.run(0, "show --dir sh --offline", "a verdict carries 准驾车型")

@@ -54,14 +54,18 @@ func provinceAccessRemove() *cobra.Command {
 					)
 				}
 			}
+
 			cli.SayDir(c, p.Dir())
 			r.report.failed(cli.ProvinceDir.Change(p.Dir(), r.inDraft))
 		}
+
 		if r.Removed == 0 && len(r.report.Problems) == 0 {
 			return errors.New("no entry has this name or digest; `hutong province access list` shows them")
 		}
+
 		return r.finish()
 	}).addWait(c)
+
 	return c
 }
 
@@ -73,10 +77,12 @@ func (r *removal) inDraft(p *province.Province) error {
 	if err != nil || !slices.ContainsFunc(all, r.matches) {
 		return err
 	}
+
 	n, err := access.Remove(p.TokensFile(), r.what)
 	if err != nil {
 		return err
 	}
+
 	r.Removed = max(r.Removed, n)
 	r.lockout = r.lockout ||
 		!slices.ContainsFunc(all, func(e access.Principal) bool { return e.Operator() && !r.matches(e) })
@@ -92,6 +98,7 @@ func (r *removal) inDraft(p *province.Province) error {
 			last.Number,
 		)
 	}
+
 	return err
 }
 
@@ -102,10 +109,12 @@ func (r *removal) atNodes(p *province.Province, flags *nodeFlags) error {
 		return err
 	}
 	defer nodes.close()
+
 	token, err := nodes.token()
 	if err != nil {
 		return err
 	}
+
 	cli.SayNode(r.c, flags.addresses)
 	answers := make([]api.Removed, len(nodes.all))
 	nodes.each(func(t *target) {
@@ -118,6 +127,7 @@ func (r *removal) atNodes(p *province.Province, flags *nodeFlags) error {
 			})
 		}
 	})
+
 	own := sm3.Sum([]byte(token)).String()
 	for _, a := range answers {
 		if len(a.Removals) > 0 {
@@ -126,6 +136,7 @@ func (r *removal) atNodes(p *province.Province, flags *nodeFlags) error {
 			r.lockout = r.lockout || slices.ContainsFunc(a.Removals, func(x api.Removal) bool { return x.Entry == own })
 		}
 	}
+
 	// A node may reject the request because the removal of the caller's own token has reached it first. Its state then confirms it.
 	if len(r.stamps) > 0 {
 		nodes.until(pollInterval, func() bool {
@@ -136,6 +147,7 @@ func (r *removal) atNodes(p *province.Province, flags *nodeFlags) error {
 					}))
 		})
 	}
+
 	r.compare(nodes, p != nil)
 	return nil
 }
@@ -154,6 +166,7 @@ func (r *removal) compare(nodes *targets, inDir bool) {
 	if inDir {
 		again = phrase.New("repeat this command, or run `hutong province publish`, which needs no token")
 	}
+
 	refuses := phrase.New("refuses %q", r.what)
 	unconfirmed := phrase.New("did not confirm")
 	for _, t := range nodes.all {
@@ -163,8 +176,10 @@ func (r *removal) compare(nodes *targets, inDir bool) {
 			n.text = unconfirmed
 			r.report.lacks(cli.ExitCode(err), "%s: %s; %s", t.address, explain(err), again)
 		}
+
 		r.report.Nodes = append(r.report.Nodes, n)
 	}
+
 	for _, p := range nodes.peers() {
 		n := nodeReport{Node: p.Name, Mirror: p.Mirror, Taken: r.has(p.Has), text: refuses}
 		switch {
@@ -177,6 +192,7 @@ func (r *removal) compare(nodes *targets, inDir bool) {
 			n.text = unconfirmed
 			r.report.lacks(cli.ExitCouldNotRun, "%s: %s; %s", p.Name, unconfirmed, again)
 		}
+
 		r.report.Nodes = append(r.report.Nodes, n)
 	}
 }
@@ -193,5 +209,6 @@ func (r *removal) finish() error {
 			)
 		}
 	})
+
 	return cmp.Or(err, r.report.result(r.c))
 }

@@ -91,9 +91,11 @@ func (s *targets) peers() (all []api.SettingsPeer) {
 			}
 		}
 	}
+
 	if len(s.reached()) < len(s.all) { // a node that was not reached is reported by its address
 		all = slices.DeleteFunc(all, func(p api.SettingsPeer) bool { return !p.Mirror })
 	}
+
 	return all
 }
 
@@ -142,8 +144,10 @@ func (r *report) compare(s *targets, d documents) {
 				t.address, phrase.Message(api.RestoredAccess(t.settings().Restored)),
 			)
 		}
+
 		r.add(n, has)
 	}
+
 	for _, p := range s.peers() {
 		n := nodeReport{
 			Node:     p.Name,
@@ -173,6 +177,7 @@ func (r *report) compare(s *targets, d documents) {
 				p.Name,
 			)
 		}
+
 		r.add(n, p.Has)
 	}
 }
@@ -219,6 +224,7 @@ func (r *report) finish(c *cobra.Command, d documents) error {
 	if err := c.Context().Err(); err != nil {
 		return err
 	}
+
 	r.describe(d)
 	err := cli.Emit(c, r, func(w i18n.Printer) {
 		r.printNodes(w)
@@ -227,6 +233,7 @@ func (r *report) finish(c *cobra.Command, d documents) error {
 				r.Number, d.list.NextUpdate, r.Settings)
 		}
 	})
+
 	return cmp.Or(err, r.result(c))
 }
 
@@ -235,8 +242,10 @@ func (r *report) result(c *cobra.Command) error {
 	if len(r.Problems) == 0 {
 		return nil
 	}
+
 	for _, problem := range r.Problems {
 		cli.Stderr(c).Printf("not in force yet: %s\n", problem)
 	}
+
 	return cli.ResultError(r.exit)
 }

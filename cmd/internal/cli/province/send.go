@@ -22,9 +22,11 @@ func (b *publication) sendSettings() {
 	if b.nodes == nil {
 		return
 	}
+
 	for _, t := range b.nodes.reached() {
 		b.busy = b.busy || !b.docs.hasSettings(t.settings().InForce)
 	}
+
 	b.nodes.each(func(t *target) {
 		if !b.docs.hasSettings(t.settings().InForce) || !t.settings().Replicated {
 			_, t.refusal = client.WhileBusy(b.c.Context(), func() (api.SettingsState, error) {
@@ -40,12 +42,14 @@ func (b *publication) sendNational(d *national.Document) error {
 	if has := b.nodes.newest().state.National; has == nil || has.Sequence >= d.Sequence {
 		return nil
 	}
+
 	err := b.nodes.submit(func(n *client.Client) (api.ListAccepted, error) {
 		return n.PublishNational(b.c.Context(), d.Raw)
 	})
 	if err != nil {
 		return fmt.Errorf("sending national list %d: %w; run `hutong doctor`", d.Sequence, err)
 	}
+
 	return nil
 }
 
@@ -60,9 +64,11 @@ func (b *publication) sendList(d *list.Document) (err error) {
 			cli.PreviewWriter(b.c).Printf("the cluster accepted trust list %d\n", d.Number)
 		}
 	}
+
 	if err == nil {
 		b.docs.list = d
 	}
+
 	return err
 }
 
@@ -71,11 +77,13 @@ func (b *publication) toFile() error {
 	if _, err := os.Stat(filepath.Dir(b.out)); err != nil { // before a number is used
 		return err
 	}
+
 	for _, run := range []func() error{b.publishSettings, b.publishList} {
 		if err := b.step(run); err != nil {
 			return err
 		}
 	}
+
 	f := &province.Publication{Province: b.p.Code, National: b.p.National, List: b.docs.list, Settings: b.docs.settings}
 	if d, _ := b.p.List.BeingSigned(); b.p.List.IsDraft(d) && !b.settingsOnly {
 		f.Signing = d
@@ -83,9 +91,11 @@ func (b *publication) toFile() error {
 			return err
 		}
 	}
+
 	if len(b.Problems) > 0 && len(b.Changes) == 0 { // a file of unchanged documents would pass for the draft
 		return b.finish(b.c, b.docs)
 	}
+
 	f.Partial = len(b.Problems) > 0
 	b.checkBundles(b.p)
 	return b.write(f)
@@ -96,6 +106,7 @@ func (b *publication) write(f *province.Publication) error {
 	if err := f.Write(b.out); err != nil {
 		return fmt.Errorf("writing %s: %w; run the command again with another --out", b.out, err)
 	}
+
 	b.File = b.out
 	cli.PreviewWriter(b.c).Printf("wrote %s\n", b.out)
 	if f.Signing != nil {
@@ -103,6 +114,7 @@ func (b *publication) write(f *province.Publication) error {
 	} else {
 		b.lacks(exitNotYet, "on a machine that reaches the nodes, run `hutong province publish %s`", b.out)
 	}
+
 	return b.finish(b.c, documents{f.List, f.Settings})
 }
 
@@ -122,43 +134,54 @@ func (b *publication) fromFile(path, dir string, flags *nodeFlags) error {
 	if err != nil {
 		return err
 	}
+
 	if b.sign.Key != "" && f.Signing != nil {
 		if err := b.signFile(f); err != nil {
 			return err
 		}
+
 		if err := f.Write(cmp.Or(b.out, path)); err != nil {
 			return err
 		}
 	}
+
 	if province.IsDir(dir) {
 		err := cli.ProvinceDir.Change(dir, func(p *province.Province) error { return b.compareWithDraft(f, p) })
 		if err != nil {
 			return err
 		}
 	}
+
 	if b.out != "" {
 		return b.write(f)
 	}
+
 	if err := b.connect(flags, f.Province); err != nil {
 		return err
 	}
+
 	defer b.nodes.close()
+
 	b.docs.settings = f.Settings
 	if f.Settings != nil {
 		b.sendSettings()
 	}
+
 	b.failed(b.sendNational(f.National))
 	if f.Signing != nil && b.nodes.newestList() == f.Signing.Digest { // another copy of the file got the signatures
 		f.List = f.Signing
 		f.Signing = nil
 	}
+
 	if f.Signing != nil {
 		b.lacksSignatures(f, path)
 	}
+
 	if f.List != nil {
 		if b.inForce, err = b.nodes.trustList(b.nodes.newestList(), f.List); err != nil {
 			return err
 		}
+
 		if err := b.checkInstalled(f.List); err != nil {
 			b.failed(err)
 		} else if err := b.sendList(f.List); err != nil {
@@ -169,12 +192,14 @@ func (b *publication) fromFile(path, dir string, flags *nodeFlags) error {
 			))
 		}
 	}
+
 	if f.Partial {
 		b.lacks(
 			exitNotYet,
 			"the file has only a part of the draft; run `hutong province publish --out FILE` in the key directory again",
 		)
 	}
+
 	return b.confirm()
 }
 
@@ -183,6 +208,7 @@ func (b *publication) compareWithDraft(f *province.Publication, p *province.Prov
 	if p.Code != f.Province {
 		return nil
 	}
+
 	draft, err := p.DraftSettings()
 	b.failed(err)
 	if err == nil &&
@@ -190,6 +216,7 @@ func (b *publication) compareWithDraft(f *province.Publication, p *province.Prov
 		(len(province.SettingsChanges(f.Settings, draft)) > 0 || !p.List.IsDraft(cmp.Or(f.Signing, f.List))) {
 		b.lacks(exitNotYet, "the draft has changes that the file lacks; run `hutong province publish`")
 	}
+
 	return p.List.Confirmed(f.List)
 }
 
@@ -200,10 +227,12 @@ func (b *publication) signFile(f *province.Publication) error {
 	if err != nil {
 		return err
 	}
+
 	key, err := f.Quorum().OpenKey(b.sign.Key, protector)
 	if err != nil {
 		return err
 	}
+
 	preview := province.Review(f.List, f.Signing, f.National, cli.Now())
 	if f.List != nil {
 		cli.Indented(cli.PreviewWriter(b.c), 0, "Compared with trust list %d of %s (%s):",
@@ -215,12 +244,15 @@ func (b *publication) signFile(f *province.Publication) error {
 					f.List.Number, f.List.Digest))
 		}
 	}
+
 	if err := b.approve(preview); err != nil {
 		return err
 	}
+
 	progress, err := f.Sign(key)
 	if err == nil {
 		b.signed(progress)
 	}
+
 	return err
 }

@@ -116,20 +116,24 @@ plain-http: the nodes serve HTTP without TLS, behind a front end or for a trial.
 	for _, name := range names { // each topic has its own required flags
 		delete(c.Flag(name).Annotations, cobra.BashCompOneRequiredFlag)
 	}
+
 	c.Flags().BoolVar(&s.off, "off", false, "take the rule, the code or the protection back")
 	for _, t := range topics {
 		c.ValidArgs = append(c.ValidArgs, t.name)
 	}
+
 	return cli.ProvinceDir.With(cli.Changes(c), func(p *province.Province, args []string) error {
 		at := slices.Index(c.ValidArgs, args[0])
 		if at < 0 {
 			return fmt.Errorf("there is no %.40q to set; there are %s", args[0], strings.Join(c.ValidArgs, ", "))
 		}
+
 		s.p = p
 		s.id = strings.Join(args[1:], "")
 		if err := cmp.Or(s.check(topics[at], names), resolveTypes(p, s.types)); err != nil {
 			return err
 		}
+
 		return topics[at].run(s)
 	})
 }
@@ -148,6 +152,7 @@ func (s *setter) check(t topic, names []string) error {
 			return fmt.Errorf("%s needs --%s; --help shows an example", t.name, name)
 		}
 	}
+
 	switch {
 	case t.name == "code" && s.id == "":
 		return errors.New("name the code: `hutong province set code ID`")
@@ -156,6 +161,7 @@ func (s *setter) check(t topic, names []string) error {
 	case t.name != "complete" && len(s.types) > 1:
 		return fmt.Errorf("%s takes one --type; repeat the command for each", t.name)
 	}
+
 	return nil
 }
 
@@ -164,10 +170,12 @@ func (s *setter) done(err error, result any, rules ...phrase.Text) error {
 	if err != nil {
 		return err
 	}
+
 	return cli.Emit(s.c, result, func(w i18n.Printer) {
 		for _, rule := range rules {
 			w.Printf("%s\n", rule)
 		}
+
 		toPublish(w, s.p)
 	})
 }
@@ -178,6 +186,7 @@ func (s *setter) secondOfficer() error {
 	} else if s.above == 0 {
 		return errors.New("--above: want at least 1")
 	}
+
 	return s.done(
 		s.p.List.SetApprovalAbove(s.above, cli.Now()),
 		map[string]uint32{"approvalAbove": s.above},
@@ -190,6 +199,7 @@ func (s *setter) complete() error {
 	for _, t := range s.types {
 		rules = append(rules, completeRule(s.p, t, !s.off))
 	}
+
 	err := s.p.List.SetComplete(s.types, !s.off, cli.Now())
 	return s.done(err, map[string][]string{
 		"completeTypes": append([]string{}, s.p.List.Draft.CompleteTypes...),
@@ -200,6 +210,7 @@ func completeRule(p *province.Province, code string, on bool) phrase.Text {
 	if !on {
 		return phrase.New("%s: an unlisted issuer is indeterminate again", p.National.Types().Label(code))
 	}
+
 	return phrase.New("%s: an unlisted issuer among this province's authorities is invalid",
 		p.National.Types().Label(code))
 }
@@ -218,6 +229,7 @@ func counterRule(p *province.Province, chosen list.CounterFields) phrase.Text {
 	if len(chosen.Fields) == 0 {
 		return phrase.New("%s: a verdict carries no field unless it is asked to", p.National.Types().Label(chosen.Type))
 	}
+
 	return phrase.New("%s: a verdict carries %s, unless it is invalid",
 		p.National.Types().Label(chosen.Type), strings.Join(chosen.Fields, ", "))
 }
@@ -235,6 +247,7 @@ func openRule(p *province.Province, code string, on bool) phrase.Text {
 	if !on {
 		return phrase.New("%s: closed while the catalogue marks it as sensitive", p.National.Types().Label(code))
 	}
+
 	return phrase.New("%s: this province's own settings apply, even if it is sensitive", p.National.Types().Label(code))
 }
 
@@ -246,13 +259,16 @@ func (s *setter) code() error {
 			phrase.New("the code %s is removed from the draft", s.id),
 		)
 	}
+
 	code, err := s.patternOf(s.id)
 	if err == nil {
 		err = s.p.List.AddCode(code, cli.Now())
 	}
+
 	if err != nil {
 		return err
 	}
+
 	return s.done(nil, code, code.Describe())
 }
 
@@ -262,16 +278,20 @@ func (s *setter) nodes(change func(keyfile.Protector) error) error {
 	if err == nil {
 		err = change(protector)
 	}
+
 	if err != nil {
 		return err
 	}
+
 	request, outdated, err := s.p.RefreshRequest(protector)
 	if err == nil {
 		err = repack(s.c, s.p, protector)
 	}
+
 	if err != nil || !outdated || cli.WantsJSON(s.c) {
 		return err
 	}
+
 	printNewInterface(cli.Stdout(s.c), s.p, request)
 	return nil
 }
@@ -281,9 +301,11 @@ func (s *setter) tlcp() error {
 	for _, name := range s.connections {
 		connections = append(connections, province.Connection(name))
 	}
+
 	if len(connections) == 0 && !s.off {
 		connections = province.Connections()
 	}
+
 	return s.nodes(func(protector keyfile.Protector) error {
 		return s.p.SetTLCP(connections, s.hosts, protector, time.Now())
 	})

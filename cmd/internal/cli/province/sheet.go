@@ -34,17 +34,21 @@ func importSheet(c *cobra.Command, p *province.Province, file []byte, profileDir
 	if err != nil {
 		return err
 	}
+
 	if len(rows) == 0 {
 		return errors.New("no row has consent; write yes into the column consent of each row to import")
 	}
+
 	now := cli.Now()
 	plan, err := enrol.Plan(p.List, rows, now)
 	if err != nil {
 		return err
 	}
+
 	if err := reportBadRows(cli.Stderr(c), rows); err != nil {
 		return err
 	}
+
 	out := sheetOutput{Declined: declined}
 	for _, r := range plan.Results {
 		switch {
@@ -56,28 +60,35 @@ func importSheet(c *cobra.Command, p *province.Province, file []byte, profileDir
 			out.Unchanged++
 		}
 	}
+
 	if profileDir != "" {
 		if out.Tokens, err = p.WithoutToken(plan); err != nil {
 			return err
 		}
 	}
+
 	printPlan(cli.PreviewWriter(c), p.National.Types(), plan, &out)
 	if out.Unchanged == len(rows) && len(out.Tokens) == 0 {
 		return cli.Emitf(c, out, "nothing changes\n")
 	}
+
 	if err := cli.Confirm(c, yes, "Import this?"); err != nil {
 		return err
 	}
+
 	if err := plan.Save(now); err != nil {
 		return err
 	}
+
 	if err := p.AddProfiles(profileDir, out.Tokens); err != nil {
 		return err
 	}
+
 	return cli.Emit(c, out, func(w i18n.Printer) {
 		if len(out.Tokens) > 0 {
 			w.Printf("Give each authority its profile in %s.\n", profileDir)
 		}
+
 		toPublish(w, p)
 	})
 }
@@ -91,6 +102,7 @@ func reportBadRows(w i18n.Printer, rows []*enrol.Row) error {
 			w.Printf("row %d %.40q: %s\n", r.Number, r.Name, phrase.Message(r.Err.Error()))
 		}
 	}
+
 	if bad > 0 {
 		return trust.Refuse(
 			trust.Malformed,
@@ -98,6 +110,7 @@ func reportBadRows(w i18n.Printer, rows []*enrol.Row) error {
 			bad, len(rows),
 		)
 	}
+
 	return nil
 }
 
@@ -111,20 +124,25 @@ func printPlan(w i18n.Printer, catalogue national.Catalogue, plan *province.Impo
 		if !r.New {
 			continue
 		}
+
 		for _, role := range r.Anchor.Roles {
 			roles[string(role)]++
 		}
+
 		for _, t := range r.Anchor.CredentialTypes {
 			types[catalogue.Label(t)]++
 		}
+
 		for _, text := range r.Anchor.CRLs {
 			address, _ := crladdress.Parse(text) // the plan has checked it
 			hosts[address.Host]++
 		}
+
 		if r.Anchor.HasRole(list.RoleIssuer) && r.Anchor.StatusCoverage.Interval == 0 {
 			noInterval++
 		}
 	}
+
 	var t cli.Table
 	t.Field("new anchors", roles.text())
 	t.Field("their types", types.text())
@@ -137,8 +155,10 @@ func printPlan(w i18n.Printer, catalogue national.Catalogue, plan *province.Impo
 		if len(r.Gains) > 0 {
 			cli.Hanging(w, 0, "%s %s gains %s", r.Anchor.ID, r.Anchor.Name, strings.Join(r.Gains, " "))
 		}
+
 		printWarnings(w, &r)
 	}
+
 	if noInterval > 0 {
 		cli.Hanging(
 			w,
@@ -159,12 +179,15 @@ func (t anchorCounts) text() phrase.Text {
 	if len(values) == 0 {
 		return phrase.New("%d", 0)
 	}
+
 	var parts []phrase.Text
 	for _, value := range values[:min(len(values), shown)] {
 		parts = append(parts, phrase.New("%s (%d)", value, t[value]))
 	}
+
 	if len(values) > shown {
 		parts = append(parts, phrase.New("and %d more", len(values)-shown))
 	}
+
 	return phrase.Join(parts...)
 }

@@ -65,6 +65,7 @@ func provinceShow() *cobra.Command {
 		for _, code := range d.Codes {
 			out.Codes = append(out.Codes, codeOutput{code, p.List.CheckCode(code) == nil})
 		}
+
 		switch {
 		case p.National == nil:
 			out.failed(province.ErrNoNational)
@@ -74,10 +75,12 @@ func provinceShow() *cobra.Command {
 		default:
 			out.failed(out.compareNodes(c, p, flags))
 		}
+
 		out.describe(out.docs)
 		if *all && out.preview != nil {
 			out.preview.Summary = nil
 		}
+
 		return cli.Emit(c, out, func(w i18n.Printer) { out.print(w, p) })
 	})
 }
@@ -90,6 +93,7 @@ func (o *showOutput) compareDraft(p *province.Province) {
 	if _, progress := p.List.BeingSigned(); progress != nil && !progress.Complete {
 		o.Signing = progress
 	}
+
 	o.docs.settings, err = p.LastSettings()
 	o.failed(err)
 	if draft, err := p.DraftSettings(); err != nil {
@@ -97,6 +101,7 @@ func (o *showOutput) compareDraft(p *province.Province) {
 	} else {
 		o.settingsChanges = province.SettingsChanges(o.docs.settings, draft)
 	}
+
 	o.Changes = o.settingsChanges
 	if !p.List.IsDraft(o.docs.list) {
 		d, err := p.List.Drafted(cli.Now())
@@ -106,12 +111,14 @@ func (o *showOutput) compareDraft(p *province.Province) {
 			o.Changes = slices.Concat(o.Changes, o.preview.Changes)
 		}
 	}
+
 	switch {
 	case o.preview != nil || len(o.settingsChanges) > 0:
 		o.lacks(exitNotYet, "the draft has changes; run `hutong province publish`")
 	case o.docs.list != nil && province.Due(o.docs.list, cli.Now()):
 		o.lacks(exitNotYet, "the trust list is due for renewal; run `hutong province publish`")
 	}
+
 	o.checkBundles(p)
 }
 
@@ -123,6 +130,7 @@ func (o *showOutput) compareNodes(c *cobra.Command, p *province.Province, flags 
 		return err
 	}
 	defer nodes.close()
+
 	reached := nodes.survey() == nil
 	if reached {
 		inForce, err := nodes.trustList(nodes.newestList(), p.List.Newest())
@@ -130,15 +138,19 @@ func (o *showOutput) compareNodes(c *cobra.Command, p *province.Province, flags 
 		if p.List.Pinned().IsZero() && p.List.Behind(inForce) {
 			o.failed(errBehindList(inForce))
 		}
+
 		o.failed(p.List.Confirmed(inForce))
 	}
+
 	o.compareDraft(p)
 	if reached {
 		if ahead := nodes.settingsAhead(o.docs.settings); ahead != nil {
 			o.failed(errBehindSettings(ahead))
 		}
+
 		o.checkRemovals(nodes, o.docs)
 	}
+
 	o.compare(nodes, o.docs)
 	return nil
 }
@@ -153,6 +165,7 @@ func (o *showOutput) print(w i18n.Printer, p *province.Province) {
 		t.Field("trust list", phrase.New("%d, valid until %s", d.Number, d.NextUpdate))
 		t.Field("its digest", d.Digest.String())
 	}
+
 	if s := o.Signing; s != nil {
 		t.Field(
 			"being signed",
@@ -160,23 +173,28 @@ func (o *showOutput) print(w i18n.Printer, p *province.Province) {
 				s.Number, s.Digest.Short(), s.Signatures, s.Threshold),
 		)
 	}
+
 	t.Field("province settings", o.Settings)
 	t.Field("anchors in the draft", o.Anchors)
 	t.Print(w)
 	if p.National != nil {
 		o.printRules(w, p)
 	}
+
 	if len(o.settingsChanges) > 0 {
 		cli.PrintChanges(w, phrase.New("Not published, in the province settings:"), o.settingsChanges)
 	}
+
 	if o.preview != nil {
 		w.Printf("Not published:\n")
 		cli.PrintPreview(w, o.preview)
 	}
+
 	o.printNodes(w)
 	for _, problem := range o.Problems {
 		w.Printf("! %s\n", problem)
 	}
+
 	if o.InForce {
 		w.Printf("The draft is in force.\n")
 	}
@@ -188,18 +206,22 @@ func (o *showOutput) printRules(w i18n.Printer, p *province.Province) {
 	for _, t := range o.CompleteTypes {
 		rules = append(rules, completeRule(p, t, true))
 	}
+
 	for _, t := range o.OpenedTypes {
 		rules = append(rules, openRule(p, t, true))
 	}
+
 	for _, chosen := range o.Counter {
 		rules = append(rules, counterRule(p, chosen))
 	}
+
 	for _, code := range o.Codes {
 		rules = append(rules, code.Pattern.Describe())
 		if !code.Granted {
 			rules = append(rules, phrase.New("over-claim: this is not granted, so every node ignores it"))
 		}
 	}
+
 	for _, rule := range rules {
 		w.Printf("  %s\n", rule)
 	}

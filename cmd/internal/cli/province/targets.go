@@ -90,35 +90,42 @@ func (f *nodeFlags) open(c *cobra.Command, p *province.Province) (*targets, erro
 		if failure != nil {
 			return nil, failure
 		}
+
 		// the profile may be another province's, or lack a new node
 		if f.addresses == "" && os.Getenv(cli.NodeVariable) == "" {
 			addresses = p.URLs()
 			err = nil
 		}
 	}
+
 	addresses = slices.DeleteFunc(slices.Clone(addresses), func(a string) bool {
 		return strings.HasPrefix(a, client.MirrorPrefix)
 	})
 	if err != nil || len(addresses) == 0 {
 		return nil, cmp.Or(err, cli.ErrNoNode)
 	}
+
 	// ReadToken gives out the profile's token only if the nodes of this flag are the profile's own.
 	f.addresses = ""
 	if c.Flags().Set("node", strings.Join(addresses, ",")) != nil {
 		return nil, cli.ErrNoNode
 	}
+
 	for _, address := range addresses {
 		through := own
 		if inEffect.Owns(address) {
 			through = inEffect
 		}
+
 		n, err := nodeclient.OpenWith(through, address)
 		if err != nil {
 			s.close()
 			return nil, err
 		}
+
 		s.all = append(s.all, &target{Client: n, address: address})
 	}
+
 	return s, nil
 }
 
@@ -139,6 +146,7 @@ func (s *targets) each(fn func(*target)) {
 	for _, t := range s.reached() {
 		wg.Go(func() { fn(t) })
 	}
+
 	wg.Wait()
 }
 
@@ -146,6 +154,7 @@ func (s *targets) each(fn func(*target)) {
 func (s *targets) ask(t *target) {
 	ctx, cancel := context.WithTimeout(s.c.Context(), surveyTimeout)
 	defer cancel()
+
 	t.state, t.err = t.Node(ctx)
 	switch {
 	case errors.Is(t.err, context.DeadlineExceeded):
@@ -165,6 +174,7 @@ func (s *targets) survey() error {
 	if len(s.reached()) == 0 {
 		return fmt.Errorf("asking %s: %w", s.all[0].address, s.all[0].err)
 	}
+
 	return nil
 }
 
@@ -185,15 +195,18 @@ func (s *targets) submit(send func(*client.Client) (api.ListAccepted, error)) (e
 	announce := sync.OnceFunc(func() {
 		cli.Stderr(s.c).Printf("waiting for the cluster to elect a leader and become ready\n")
 	})
+
 	s.until(5*pollInterval, func() bool {
 		for _, t := range s.reached() {
 			if _, err = send(t.Client); cli.ExitCode(err) != cli.ExitCouldNotRun {
 				return true
 			}
 		}
+
 		announce()
 		return false
 	})
+
 	return err
 }
 
@@ -203,6 +216,7 @@ func withToken[T any](s *targets, fn func(token string) (T, error)) (none T, _ e
 	if err != nil {
 		return none, err
 	}
+
 	return fn(token)
 }
 
@@ -212,6 +226,7 @@ func (s *targets) own(t *target) api.ProvinceState {
 	if at >= 0 {
 		return t.state.Provinces[at]
 	}
+
 	return api.ProvinceState{}
 }
 
@@ -231,15 +246,18 @@ func (s *targets) trustList(digest trust.Digest, known *list.Document) (*list.Do
 	case known != nil && known.Digest == digest:
 		return known, nil
 	}
+
 	raw, err := s.newest().Raw(s.c.Context(), fmt.Sprintf("/v1/trust-lists/%s?digest=%s", s.province, digest))
 	if err != nil {
 		return nil, err
 	}
+
 	d, err := list.Read(raw)
 	if err == nil && d.Digest != digest {
 		return nil, trust.Refuse(trust.DigestMismatch, "trust list of %s has digest %s, the head pins %s",
 			s.province, d.Digest.Short(), digest.Short())
 	}
+
 	return d, err
 }
 
@@ -249,9 +267,11 @@ func (s *targets) importNational(p *province.Province) error {
 	if p.National == nil {
 		return province.ErrNoNational
 	}
+
 	if len(s.reached()) == 0 {
 		return nil
 	}
+
 	t := s.newest()
 	held := p.National
 	for t.state.National != nil && held.Sequence < t.state.National.Sequence {
@@ -260,12 +280,15 @@ func (s *targets) importNational(p *province.Province) error {
 		if err == nil {
 			next, err = national.Read(raw)
 		}
+
 		if err == nil {
 			err = next.CheckFollows(held)
 		}
+
 		if err == nil {
 			_, err = p.ImportNational(raw)
 		}
+
 		if err != nil {
 			return fmt.Errorf(
 				"importing national list %d from %s: %w; get the newest from the coordinator, and run `hutong province join FILE`",
@@ -274,9 +297,11 @@ func (s *targets) importNational(p *province.Province) error {
 				err,
 			)
 		}
+
 		held = next
 		cli.PreviewWriter(s.c).Printf("imported national list %d from the nodes\n", held.Sequence)
 	}
+
 	return nil
 }
 
@@ -290,5 +315,6 @@ func (s *targets) settingsAhead(last *settings.Signed) (ahead *target) {
 			ahead = t
 		}
 	}
+
 	return ahead
 }

@@ -45,9 +45,11 @@ func provinceTry() *cobra.Command {
 				if file == "-" {
 					file = "./-"
 				}
+
 				return cli.CredentialText(c, file)
 			},
 		}
+
 		// the lock is not held while the samples are judged
 		err := cli.ProvinceDir.Change(*dir, func(p *province.Province) (err error) {
 			cfg.National = p.National
@@ -58,28 +60,34 @@ func provinceTry() *cobra.Command {
 		if err == nil && *node != "" {
 			err = confirmInForce(c.Context(), *node, cfg)
 		}
+
 		if err != nil {
 			return err
 		}
+
 		report, err := dryrun.Run(c.Context(), cfg, paths)
 		if err != nil {
 			return err
 		}
+
 		if cfg.Now > cfg.National.NextUpdate {
 			cli.Stderr(c).Printf(
 				"hutong: national list %d in the key directory has expired; import the newest with `hutong province join`\n",
 				cfg.National.Sequence,
 			)
 		}
+
 		if cfg.InForce != nil && report.InForce == nil {
 			cli.Stderr(c).Printf(
 				"hutong: published list %d lacks the signatures of the current list keys, so it does not count\n",
 				cfg.InForce.Number,
 			)
 		}
+
 		if err := cli.Emit(c, report, func(w i18n.Printer) { printDryRun(w, report, *all) }); err != nil {
 			return err
 		}
+
 		switch {
 		case report.Harms():
 			return cli.ResultError(cli.ExitRefused)
@@ -88,6 +96,7 @@ func provinceTry() *cobra.Command {
 		case report.Count(dryrun.NotJudged) == report.Samples:
 			return cli.ResultError(cli.ExitNotRead)
 		}
+
 		return nil
 	})
 }
@@ -99,15 +108,18 @@ func confirmInForce(ctx context.Context, node string, cfg dryrun.Config) error {
 	if err != nil {
 		return err
 	}
+
 	var there api.ProvinceState
 	i := slices.IndexFunc(state.Provinces, func(p api.ProvinceState) bool { return p.Province == cfg.Draft.Province })
 	if i >= 0 {
 		there = state.Provinces[i]
 	}
+
 	var here dryrun.ListName
 	if cfg.InForce != nil {
 		here = dryrun.ListName{Number: cfg.InForce.Number, Digest: cfg.InForce.Digest}
 	}
+
 	if there.ListDigest != here.Digest {
 		return fmt.Errorf(
 			"the node has trust list %d (%s), but the key directory last published %d (%s); send that with `hutong province publish`, or use the directory that published the node's",
@@ -117,6 +129,7 @@ func confirmInForce(ctx context.Context, node string, cfg dryrun.Config) error {
 			here.Digest.Short(),
 		)
 	}
+
 	if state.National != nil && state.National.Digest != cfg.National.Digest {
 		return fmt.Errorf(
 			"the node has national list %d, but the key directory has %d; import the node's with `hutong province join`",
@@ -124,6 +137,7 @@ func confirmInForce(ctx context.Context, node string, cfg dryrun.Config) error {
 			cfg.National.Sequence,
 		)
 	}
+
 	return nil
 }
 
@@ -162,11 +176,13 @@ func printDryRun(w i18n.Printer, r *dryrun.Report, all bool) {
 		w.Printf("DRY RUN of trust list %d of %s against list %d (%s)\n",
 			r.Draft, r.Province, r.InForce.Number, r.InForce.Digest.Short())
 	}
+
 	printNational(w, r.National)
 	for _, a := range r.Rejected {
 		cli.Hanging(w, 0, "! %s",
 			phrase.New("every node will reject anchor %s: %s: %s", a.ID, a.Code, phrase.Message(a.Detail)))
 	}
+
 	for groups := r.Groups; len(groups) > 0; {
 		first := groups[0]
 		n := slices.IndexFunc(groups, func(g dryrun.Group) bool {
@@ -178,20 +194,26 @@ func printDryRun(w i18n.Printer, r *dryrun.Report, all bool) {
 		if n < 0 {
 			n = len(groups)
 		}
+
 		if done := len(r.Groups) - len(groups); done == 0 || r.Groups[done-1].Change != first.Change {
 			w.Printf("%s: %d of %d\n", changeHeadings[first.Change], r.Count(first.Change), r.Samples)
 		}
+
 		if all || first.Change != dryrun.StillPasses {
 			printAlike(w, groups[:n], all)
 		}
+
 		groups = groups[n:]
 	}
+
 	if ids := r.Untried; len(ids) > 0 {
 		if !all && len(ids) > 10 {
 			ids = append(ids[:10:10], "…")
 		}
+
 		cli.Hanging(w, 0, "New or changed anchors that no sample uses: %d (%s)", len(r.Untried), strings.Join(ids, " "))
 	}
+
 	cli.Indented(
 		w,
 		0,
@@ -206,6 +228,7 @@ func printAlike(w i18n.Printer, groups []dryrun.Group, all bool) {
 	if first.Before != "" && first.Before != first.After {
 		outcome = phrase.New("%s → %s", outcomeWords[first.Before], outcome)
 	}
+
 	w.Printf("  %s\n", outcome)
 	for _, r := range first.Reasons {
 		if first.Change == dryrun.StartsPassing {
@@ -214,6 +237,7 @@ func printAlike(w i18n.Printer, groups []dryrun.Group, all bool) {
 			cli.Hanging(w, 2, "%s: %s", r.Code, w.Pick(r.ZH, r.EN))
 		}
 	}
+
 	// A sample that a list has failed may be a forgery, so the signer sees every authority for which one starts to pass.
 	all = all ||
 		first.Change == dryrun.StopsPassing ||
@@ -224,15 +248,18 @@ func printAlike(w i18n.Printer, groups []dryrun.Group, all bool) {
 			for _, g := range groups[i:] {
 				rest += g.Count
 			}
+
 			w.Printf("    %d more in %d groups; --all shows them\n", rest, len(groups)-i)
 			return
 		}
+
 		name := strconv.Quote(g.Example) // strangers may have chosen it
 		if owner := strings.TrimSpace(g.Authority + " " + g.Anchor); owner != "" {
 			cli.Hanging(w, 4, "%d of %s, such as %s", g.Count, owner, name)
 		} else {
 			cli.Hanging(w, 4, "%d, such as %s", g.Count, name)
 		}
+
 		for _, text := range g.Correct {
 			cli.Hanging(w, 6, "→ %s", text)
 		}

@@ -46,19 +46,24 @@ The exit code is 1 if it finds a gap, and otherwise 2 if a check could not run. 
 		if err == nil && cli.PassphraseFile(c) != "" {
 			err = cli.NodeProtector(c, cfg)
 		}
+
 		if err == nil {
 			err = readAssessorFiles(&o, *trusted, *checkpoint, *releaseKey)
 		}
+
 		if err != nil {
 			return err
 		}
+
 		report, err := assess.Collect(c.Context(), cfg, o)
 		if err == nil {
 			err = writeAssessment(*out, report)
 		}
+
 		if err == nil {
 			err = cli.Emit(c, report, func(w i18n.Printer) { printAssessment(w, *out, report) })
 		}
+
 		switch {
 		case err != nil:
 			return err
@@ -67,6 +72,7 @@ The exit code is 1 if it finds a gap, and otherwise 2 if a check could not run. 
 		case len(report.With(assess.NotChecked)) > 0:
 			return cli.ResultError(cli.ExitIndeterminate)
 		}
+
 		return nil
 	})
 }
@@ -76,13 +82,16 @@ func readAssessorFiles(o *assess.Options, trusted, checkpoint, releaseKey string
 	if err == nil && trusted != "" {
 		o.AuditKeys, err = auditlog.ReadKeys(trusted)
 	}
+
 	if err == nil && checkpoint != "" {
 		o.Checkpoints = make([]auditlog.Witness, 1)
 		o.Checkpoints[0], err = auditlog.ReadCheckpoint(checkpoint)
 	}
+
 	if err == nil && releaseKey != "" {
 		o.ReleaseKey, err = keydir.Parse(releaseKey, release.ParseKey)
 	}
+
 	return err
 }
 
@@ -92,6 +101,7 @@ func writeAssessment(dir string, r *assess.Report) error {
 	if err := cmp.Or(err, r.WriteHTML(&page), keydir.Create(dir)); err != nil {
 		return err
 	}
+
 	return cmp.Or(
 		keyfile.Write(filepath.Join(dir, "report.html"), page.Bytes()),
 		keyfile.Write(filepath.Join(dir, "report.json"), append(data, '\n')),
@@ -107,12 +117,15 @@ func printAssessment(w i18n.Printer, dir string, r *assess.Report) {
 		} else {
 			w.Printf("gap [%s]\n", check.ID)
 		}
+
 		w.Printf("  %s\n  → %s\n", check.Detail, check.Remedy)
 	}
+
 	for _, check := range skipped {
 		w.Printf("not checked [%s]\n", check.ID)
 		w.Printf("  %s\n", check.Detail)
 	}
+
 	w.Printf("\ngaps: %d, not checked: %d, observed: %d. This is evidence, not a verdict.\n",
 		len(gaps), len(skipped), len(r.With(assess.Observed)))
 	w.Printf("wrote %s\nwrote %s\n", filepath.Join(dir, "report.html"), filepath.Join(dir, "report.json"))

@@ -62,10 +62,12 @@ func withAuditLog(c *cobra.Command, action func(auditlog.Check) error) *cobra.Co
 				"run this in the province's key directory, or name a copy of its audit-keys.pem with --trust",
 			)
 		}
+
 		keys, err := auditlog.ReadKeys(*trusted)
 		if err != nil {
 			return err
 		}
+
 		check := auditlog.Check{Dir: *dir, Keys: keys, Now: cli.Now()}
 		if *dir == "" {
 			cfg, err := cli.LoadConfig(*file)
@@ -74,20 +76,25 @@ func withAuditLog(c *cobra.Command, action func(auditlog.Check) error) *cobra.Co
 					"no node is installed here; name a copy of its audit log with --log, or its configuration with --config",
 				)
 			}
+
 			if err != nil {
 				return err
 			}
+
 			if check, err = server.AuditCheck(cfg, keys); err != nil {
 				return err
 			}
 		}
+
 		for _, path := range *checkpoints {
 			w, err := auditlog.ReadCheckpoint(path)
 			if err != nil {
 				return fmt.Errorf("reading %s: %w", path, err)
 			}
+
 			check.Witnesses = append(check.Witnesses, w)
 		}
+
 		return action(check)
 	})
 }
@@ -98,6 +105,7 @@ func auditorFile(c *cobra.Command, name string) string {
 	if path := filepath.Join(dir, name); keydir.Exists(path) && !keydir.Exists(filepath.Join(dir, config.File)) {
 		return path
 	}
+
 	return ""
 }
 
@@ -117,9 +125,11 @@ signed.`
 		if err != nil {
 			return err
 		}
+
 		if err := cli.Emit(c, r, func(w i18n.Printer) { printAuditReport(w, r) }); err != nil {
 			return err
 		}
+
 		return auditResult(r)
 	})
 }
@@ -128,6 +138,7 @@ func auditResult(r *auditlog.Report) error {
 	if err := r.Err(); err != nil || r.Proven() {
 		return err
 	}
+
 	return cli.ResultError(cli.ExitIndeterminate)
 }
 
@@ -137,18 +148,23 @@ func printAuditReport(w i18n.Printer, r *auditlog.Report) {
 	if r.Findings != nil {
 		return
 	}
+
 	for _, crash := range r.Crashes {
 		w.Printf("crash: the node did not stop in order before line %d\n", crash.Line)
 	}
+
 	for _, span := range r.Unsigned {
 		w.Printf("unsigned: no signature covers lines %d to %d\n", span.From, span.To)
 	}
+
 	if r.Torn > 0 {
 		w.Printf("unsigned: the last %d bytes are an incomplete write\n", r.Torn)
 	}
+
 	if r.Expired > 0 {
 		w.Printf("checkpoints whose lines have expired, 180 days after you fetched them: %d\n", r.Expired)
 	}
+
 	if r.Witnessed == 0 {
 		w.Printf("no witness: a missing end would go unnoticed; give a recent --checkpoint\n")
 	} else if r.Proven() {
@@ -168,25 +184,31 @@ func (f *auditFilter) resolve(protector keyfile.Protector) error {
 		kind, value, _ := strings.Cut(item, ":")
 		f.about[i] = auditlog.Item(kind, value)
 	}
+
 	add := func(s trust.Subject) { f.about = append(f.about, "subject:"+hex.EncodeToString(s[:])) }
 	if f.handle != "" {
 		handle, err := hex.DecodeString(f.handle)
 		if err != nil || len(handle) != statuslog.HandleSize {
 			return errors.New("handle: want 32 hexadecimal digits")
 		}
+
 		add(statuslog.HandleSubject(handle))
 	}
+
 	if f.identifier == "" {
 		return nil
 	}
+
 	f.about = append(f.about, auditlog.Item("identifier", f.identifier))
 	for _, path := range f.subjectKeys {
 		key, err := keyfile.LoadSubjectKey(path, protector)
 		if err != nil {
 			return err
 		}
+
 		add(key.Subject(f.identifier))
 	}
+
 	return nil
 }
 
@@ -224,19 +246,23 @@ func auditExport() *cobra.Command {
 		} else if len(*files) == 0 {
 			*files = []string{own}
 		}
+
 		protector, err := cli.ReadProtector(c)
 		if err != nil {
 			return err
 		}
+
 		readers := make([]*sm2sig.PrivateKey, len(*files))
 		for i, path := range *files {
 			if readers[i], err = keyfile.LoadSM2(path, protector); err != nil {
 				return err
 			}
 		}
+
 		if err := f.resolve(protector); err != nil {
 			return err
 		}
+
 		return exportAudit(c, check, readers, &f)
 	})
 }
@@ -248,28 +274,35 @@ func exportAudit(c *cobra.Command, check auditlog.Check, readers []*sm2sig.Priva
 		if record.Entry.Action == auditlog.Omitted {
 			summaries++
 		}
+
 		if err := c.Context().Err(); err != nil || !f.selects(&record.Entry) {
 			return err
 		}
+
 		text, err := strictjson.Marshal(record)
 		if err == nil {
 			_, err = out.Write(append(text, '\n'))
 		}
+
 		return err
 	})
 	if err := errors.Join(err, out.Flush()); err != nil {
 		return err
 	}
+
 	printAuditReport(cli.Stderr(c), r)
 	if summaries > 0 {
 		cli.Stderr(c).Printf("some requests were only counted: see the %d entries with the action omitted\n", summaries)
 	}
+
 	if unreadable > 0 && r.Err() == nil {
 		return fmt.Errorf("no --key decrypts %d of the entries", unreadable)
 	}
+
 	if unreadable > 0 {
 		cli.Stderr(c).Printf("entries that could not be read: %d\n", unreadable)
 	}
+
 	return auditResult(r)
 }
 
@@ -284,9 +317,11 @@ func auditCheckpoint() *cobra.Command {
 		if err == nil {
 			checkpoint, err = auditlog.Date(checkpoint, cli.Now())
 		}
+
 		if err == nil {
 			_, err = fmt.Fprintf(c.OutOrStdout(), "%s\n", checkpoint)
 		}
+
 		return err
 	})
 }
@@ -303,6 +338,7 @@ func auditPseudonym() *cobra.Command {
 		if keys == nil {
 			return cmp.Or(err, node.ErrNoStorageKey)
 		}
+
 		hidden := keys.Pseudonym(args[0])
 		return cli.Emitf(c, map[string]string{"pseudonym": hidden}, "%s\n", hidden)
 	})

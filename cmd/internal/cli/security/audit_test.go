@@ -21,6 +21,7 @@ func TestAuditFilter(t *testing.T) {
 	if err := keyfile.SaveSubjectKey(path, key, protector); err != nil {
 		t.Fatal(err)
 	}
+
 	f := auditFilter{
 		who:         "a",
 		identifier:  "1.2",
@@ -31,6 +32,7 @@ func TestAuditFilter(t *testing.T) {
 	if err := f.resolve(protector); err != nil {
 		t.Fatal(err)
 	}
+
 	subject := func(s [32]byte) string { return fmt.Sprintf("subject:%x", s) }
 	for item, want := range map[string]bool{
 		"holder:9X":                 true,

@@ -100,19 +100,24 @@ most 128 bytes, so import a key for CertShare. No real device has been tested.`
 		}, f.Changed) {
 			return errors.New("the settings of a device need --library")
 		}
+
 		if *from != "" {
 			return keyserver.Clone(*from, *dir)
 		}
+
 		passphrase, err := keyServerPassphrase(c, settings == nil)
 		if err != nil {
 			return err
 		}
+
 		return keyserver.CreateWith(*dir, passphrase, settings)
 	}
+
 	return cli.Does(c, func([]string) error {
 		if err := create(); err != nil {
 			return err
 		}
+
 		return cli.Emitf(
 			c,
 			keysDirOutput{*dir},
@@ -165,9 +170,11 @@ elsewhere.`
 		if cfg.Roles, err = keyclient.ParseRoles(*roles); err != nil {
 			return err
 		}
+
 		if cfg.Indexes, err = parseIndexes(*indexes); err != nil {
 			return err
 		}
+
 		return useKeyServer(c, cfg, func(s *keyserver.Server) error {
 			return serveKeyServer(c.Context(), s, *socket, cfg.Logger)
 		})
@@ -180,17 +187,22 @@ func serveKeyServer(ctx context.Context, s *keyserver.Server, socket string, log
 		return err
 	}
 	defer manager.Close()
+
 	l, err := keyserver.Listen(socket)
 	if err != nil {
 		return err
 	}
+
 	log.Info("the key server is serving", "socket", socket)
 	self := keyclient.New(keyclient.Config{Socket: socket})
 	defer self.Close()
+
 	var group sync.WaitGroup
 	defer group.Wait()
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	group.Go(func() { manager.Serving(ctx, func(context.Context) error { return self.Ping() }) })
 	return s.Serve(ctx, l)
 }
@@ -199,15 +211,18 @@ func parseIndexes(text string) (indexes []uint32, _ error) {
 	if text == "" {
 		return nil, nil
 	}
+
 	from, to, _ := strings.Cut(text, "-")
 	first, err1 := strconv.ParseUint(from, 10, 16)
 	last, err2 := strconv.ParseUint(to, 10, 16)
 	if err1 != nil || err2 != nil || first == 0 || first > last {
 		return nil, fmt.Errorf("--indexes %.20q, want a range such as 2-40", text)
 	}
+
 	for i := first; i <= last; i++ {
 		indexes = append(indexes, uint32(i))
 	}
+
 	return indexes, nil
 }
 
@@ -216,14 +231,17 @@ func useKeyServer(c *cobra.Command, cfg keyserver.Config, action func(*keyserver
 	if err := keydir.CheckUser(cfg.Dir); err != nil {
 		return err
 	}
+
 	if cfg.Passphrase, err = keyServerPassphrase(c, false); err != nil {
 		return err
 	}
+
 	s, err := keyserver.Open(cfg)
 	clear(cfg.Passphrase)
 	if err != nil {
 		return err
 	}
+
 	return errors.Join(action(s), s.Close())
 }
 
@@ -232,19 +250,23 @@ func keyServerPassphrase(c *cobra.Command, fresh bool) ([]byte, error) {
 	if cli.PassphraseFile(c) != "" {
 		return nil, errKeyServerPassphrase
 	}
+
 	if err := keyserver.Harden(); err != nil {
 		return nil, err
 	}
+
 	if dir := os.Getenv("CREDENTIALS_DIRECTORY"); dir != "" {
 		f, err := os.Open(filepath.Join(dir, "keyserver-passphrase"))
 		if err == nil {
 			defer f.Close()
 			return passphraseLine(f)
 		}
+
 		if !errors.Is(err, os.ErrNotExist) {
 			return nil, err
 		}
 	}
+
 	return enterKeyServerPassphrase(c, fresh)
 }
 
@@ -257,9 +279,11 @@ func enterKeyServerPassphrase(c *cobra.Command, fresh bool) ([]byte, error) {
 	if !ok || !term.IsTerminal(int(terminal.Fd())) {
 		return cli.Interruptible(c.Context(), func() ([]byte, error) { return passphraseLine(c.InOrStdin()) })
 	}
+
 	if fresh {
 		return cli.PromptPassphrase(c, terminal, "New passphrase of the key server: ", true, errKeyServerPassphrase)
 	}
+
 	return cli.PromptPassphrase(c, terminal, "Passphrase or PIN of the key server: ", false, errKeyServerPassphrase)
 }
 
@@ -270,12 +294,15 @@ func passphraseLine(r io.Reader) (line []byte, _ error) {
 		if err != nil && err != io.EOF {
 			return nil, err
 		}
+
 		if err == io.EOF || b[0] == '\n' {
 			if line = bytes.TrimSuffix(line, []byte("\r")); len(line) == 0 {
 				break
 			}
+
 			return line, nil
 		}
 	}
+
 	return nil, errKeyServerPassphrase
 }

@@ -23,9 +23,11 @@ Hutong reads it too. A key in a key server cannot be copied.`
 		if err != nil {
 			return err
 		}
+
 		if err := keyfile.CopyForGmSSL(args[0], *out, passphrase); err != nil {
 			return err
 		}
+
 		return cli.Emitf(c, keysExportOutput{*out}, "wrote %s\n", *out)
 	})
 }
@@ -52,19 +54,23 @@ func keysRequest() *cobra.Command {
 		if err != nil {
 			return err
 		}
+
 		const send = "Send %s to the province's operator, and confirm its digest by another channel:\n  %s\n"
 		if *pair != "" {
 			path, request, err := province.RequestPair(*pair, *name, protector)
 			if err != nil {
 				return err
 			}
+
 			digest := request.Digest().String()
 			return cli.Emitf(c, map[string]string{"request": path, "digest": digest}, send, path, digest)
 		}
+
 		certificate, err := login.Create(*out, *name, *days, protector)
 		if err != nil {
 			return err
 		}
+
 		digest := certificate.Digest().String()
 		return cli.Emitf(
 			c,

@@ -32,25 +32,31 @@ the key server first. Older copies of the files still open with the passphrase: 
 		if protector.KeyServer == nil {
 			return errors.New("no key server: pass --key-server")
 		}
+
 		moves, err := keydir.PlanImport(args[0], keyclient.Role(*role))
 		if err != nil {
 			return err
 		}
+
 		for _, m := range moves {
 			fmt.Fprintln(c.ErrOrStderr(), m.File, m.Role)
 		}
+
 		if slices.ContainsFunc(moves, func(m keydir.Move) bool { return m.Encrypted }) {
 			if protector.Passphrase, err = cli.AskPassphrase(c, false); err != nil {
 				return err
 			}
 		}
+
 		err = cli.Confirm(c, *yes || len(moves) == 0, "Move these files into the key server for good?")
 		if err != nil {
 			return err
 		}
+
 		if err := keydir.Import(moves, protector); err != nil {
 			return err
 		}
+
 		return cli.Emit(c, keysImportOutput{moves}, func(w i18n.Printer) {
 			w.Printf("files moved into the key server: %d\n", len(moves))
 		})

@@ -33,22 +33,28 @@ func keysReport() *cobra.Command {
 		if err != nil || r.UsageLog.Problem == "" {
 			return err
 		}
+
 		return cli.ResultError(cli.ExitRefused)
 	}
+
 	return cli.Does(c, func([]string) error {
 		if *dir != "" {
 			return useKeyServer(c, stoppedKeyServer(*dir), func(s *keyserver.Server) error { return show(s.Report()) })
 		}
+
 		path := cmp.Or(*socket, os.Getenv(keyfile.KeyServerVariable))
 		if path == "" {
 			return errors.New("name the key server with --socket or --dir")
 		}
+
 		client := keyclient.New(keyclient.Config{Socket: path})
 		defer client.Close()
+
 		r, err := client.Report()
 		if err != nil {
 			return err
 		}
+
 		return show(r)
 	})
 }
@@ -57,6 +63,7 @@ func printKeyReport(w i18n.Printer, r *keyclient.Report) {
 	if r.Device != "" {
 		w.Printf("Device: %q\n", r.Device)
 	}
+
 	for _, k := range r.Keys {
 		w.Printf("%s %s %s\n", k.ID.Short(), k.Role, k.Origin.Label)
 		switch o := k.Origin; {
@@ -67,22 +74,27 @@ func printKeyReport(w i18n.Printer, r *keyclient.Report) {
 		default:
 			w.Printf("  generated at %s by %s; used in software\n", o.Made, o.By)
 		}
+
 		w.Printf("  uses: %d, refused or failed: %d\n", k.Uses, k.Failures)
 		if k.LastUsed != 0 {
 			w.Printf("  last used at %s\n", k.LastUsed)
 		}
+
 		if k.Destroyed != 0 {
 			w.Printf("  destroyed at %s by %s\n", k.Destroyed, k.DestroyedBy)
 		}
 	}
+
 	for _, m := range r.HighWaterMarks {
 		w.Printf("High-water mark %s: epoch %d, number %d, payload %s\n",
 			m.Series, m.Epoch, m.Number, m.Payload.Short())
 	}
+
 	if r.UsageLog.Problem != "" {
 		w.Printf("%s\n", phrase.Message(r.UsageLog.Problem))
 		return
 	}
+
 	w.Printf("The usage log began at %s. Its %d lines are intact and end with:\n%s\n",
 		r.UsageLog.Since, r.UsageLog.Lines, r.UsageLog.Last)
 }
@@ -100,9 +112,11 @@ func withReason(
 		if strings.TrimSpace(*reason) == "" || len(*reason) > 500 {
 			return errors.New("--reason needs 1 to 500 bytes")
 		}
+
 		if err := cli.Confirm(c, *yes, question()); err != nil {
 			return err
 		}
+
 		return run(stoppedKeyServer(*dir), args, *reason)
 	})
 }
@@ -131,17 +145,21 @@ server hands them out again as new keys.`
 		if *fresh {
 			return "Forget all high-water marks, destroyed keys and used indexes?"
 		}
+
 		return "Allow a second statement under a signed number?"
 	}
+
 	return withReason(c, question, func(cfg keyserver.Config, _ []string, reason string) error {
 		if *fresh {
 			return beginRecord(c, cfg, reason)
 		}
+
 		return useKeyServer(c, cfg, func(s *keyserver.Server) error {
 			m, err := s.ResetHighWaterMark(*series, reason)
 			if err != nil {
 				return err
 			}
+
 			return cli.Emitf(c, m, "Forgot the high-water mark %s at epoch %d, number %d.\n",
 				m.Series, m.Epoch, m.Number)
 		})
@@ -153,6 +171,7 @@ func beginRecord(c *cobra.Command, cfg keyserver.Config, reason string) error {
 	if err := useKeyServer(c, cfg, func(*keyserver.Server) error { return nil }); err != nil {
 		return err
 	}
+
 	return cli.Emitf(
 		c,
 		keysDirOutput{cfg.Dir},
@@ -177,10 +196,12 @@ func keysDestroy() *cobra.Command {
 				return err
 			}
 		}
+
 		k, err := s.Destroy(id, reason)
 		if err != nil {
 			return err
 		}
+
 		return cli.Emit(c, keysDestroyOutput{k.ID, k.Origin.Index}, func(w i18n.Printer) {
 			w.Printf(
 				"This key server now refuses key %s. Repeat this at the other key servers, and delete all copies of the key file.\n",
@@ -191,6 +212,7 @@ func keysDestroy() *cobra.Command {
 			}
 		})
 	}
+
 	question := func() string { return "Destroy the key? Data that it encrypts becomes unreadable." }
 	return withReason(c, question, func(cfg keyserver.Config, args []string, reason string) error {
 		return useKeyServer(c, cfg, func(s *keyserver.Server) error { return destroy(s, args[0], reason) })
@@ -210,9 +232,11 @@ func keysPassphrase() *cobra.Command {
 			if err == nil {
 				err = s.ChangePassphrase(passphrase)
 			}
+
 			if err != nil {
 				return err
 			}
+
 			return cli.Emitf(
 				c,
 				keysDirOutput{*dir},

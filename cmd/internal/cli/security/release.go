@@ -33,15 +33,18 @@ func VerifyReleaseCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
+
 		dir, err := os.OpenRoot(args[0])
 		if err != nil {
 			return err
 		}
 		defer dir.Close()
+
 		files, err := verifyFiles(dir.FS(), key, *program)
 		if err != nil {
 			return err
 		}
+
 		return cli.Emit(c, releaseOutput{key.ID(), files}, func(w i18n.Printer) {
 			w.Printf("these files are as key %s signed them\n", key.ID())
 			for _, name := range files {
@@ -56,10 +59,12 @@ func verifyFiles(dir fs.FS, key *sm2sig.PublicKey, program string) ([]string, er
 	if program == "" {
 		return release.Verify(dir, key)
 	}
+
 	content, err := os.ReadFile(program)
 	if err != nil {
 		return nil, err
 	}
+
 	name, err := release.Identify(dir, key, content)
 	return []string{name}, err
 }

@@ -64,26 +64,33 @@ LOCAL:TYPE:ISSUER:NUMBER. It prints no personal data. The exit status is 1 if a 
 		if err := identifier.Check(args[0]); err != nil {
 			return err
 		}
+
 		if p.Sample, err = identifier.ParseName(identifier.Canonical(args[0])); err != nil {
 			return err
 		}
+
 		home, _ := identifier.Home(p.Sample.Issuer)
+
 		// the issuer asks about its own licence
 		p.Use.Requester = adapter.Requester{Province: cmp.Or(home, "100000"), Authority: p.Sample.Issuer}
 		if *codeFile != "" {
 			if p.Pattern == "" {
 				return errors.New("--code-file needs --pattern")
 			}
+
 			if p.Code, err = keydir.Read(*codeFile); err != nil {
 				return err
 			}
+
 			p.Code = bytes.TrimRight(p.Code, "\r\n")
 		}
+
 		store, err := openAdapter(*url, *tokenFile, *ca)
 		if err != nil {
 			return err
 		}
 		defer store.Close()
+
 		p.Adapter = store
 		p.Stranger = store.WithWrongToken()
 		return emitFindings(c, p.Run(c.Context()))
@@ -94,6 +101,7 @@ func openAdapter(url, tokenFile, ca string) (*upstream.Store, error) {
 	if config.BaseURL(url) == nil || config.InClear(url) {
 		return nil, errors.New("--url: want an https address, or an http address on this machine")
 	}
+
 	store, err := upstream.Open(
 		config.Store{Dialect: config.AdapterDialect, Address: url, TokenFile: tokenFile},
 		cli.KeyServerProtector(),
@@ -101,11 +109,13 @@ func openAdapter(url, tokenFile, ca string) (*upstream.Store, error) {
 	if err != nil || ca == "" {
 		return store, err
 	}
+
 	text, err := keydir.Read(ca)
 	roots := x509.NewCertPool()
 	if err == nil && !roots.AppendCertsFromPEM(text) {
 		err = errors.New("--ca: the file has no certificate")
 	}
+
 	store.UseRoots(roots)
 	return store, err
 }
@@ -127,8 +137,10 @@ func emitFindings(c *cobra.Command, findings []adapter.Finding) error {
 			r.Why = f.Err.Error()
 			verdict = cli.ResultError(cli.ExitRefused)
 		}
+
 		rules = append(rules, r)
 	}
+
 	err := cli.Emit(c, map[string][]rule{"rules": rules}, func(w i18n.Printer) {
 		for i, r := range rules {
 			switch r.Result {
@@ -144,6 +156,7 @@ func emitFindings(c *cobra.Command, findings []adapter.Finding) error {
 	if err != nil {
 		return err
 	}
+
 	return verdict
 }
 
@@ -167,22 +180,28 @@ It has been tested only against a stand-in, never against a real library.`
 		if err := errors.Join(settingsErr, err); err != nil {
 			return err
 		}
+
 		if token = bytes.TrimSpace(token); len(token) < minToken {
 			return trust.Refuse(trust.Malformed, "--token-file: want at least %d random characters", minToken)
 		}
+
 		var cfg licenseapp.Config
 		var library *licenseapp.Adapter
 		if err = strictjson.Unmarshal(text, &cfg); err == nil {
 			library, err = licenseapp.New(cfg)
 		}
+
 		if err != nil {
 			return fmt.Errorf("%s: %w", *settings, err)
 		}
+
 		defer library.Close()
+
 		var l net.Listener
 		if l, err = listenPrivately(*listen, *certificate, *key); err != nil {
 			return err
 		}
+
 		log := cli.ServiceLog(c, slog.LevelInfo)
 		isNode := func(got string) bool { return subtle.ConstantTimeCompare([]byte(got), token) == 1 }
 		return adapter.Serve(c.Context(), l, adapter.Handler(library, isNode, log), log)

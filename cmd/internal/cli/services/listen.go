@@ -29,9 +29,11 @@ func tlcpServerFlags(
 		if *pair == "" && *ca != "" {
 			return nil, errors.New("--tlcp-client-ca needs --tlcp-server-cert")
 		}
+
 		if *pair == "" {
 			return other(address)
 		}
+
 		files, err := tlcpcert.Open(tlcpcert.Config{
 			Paths:   tlcpcert.Beside(*pair, *ca),
 			Setting: "--tlcp-server-cert",
@@ -42,10 +44,12 @@ func tlcpServerFlags(
 		if err != nil {
 			return nil, err
 		}
+
 		l, err := net.Listen("tcp", address)
 		if err != nil {
 			return nil, err
 		}
+
 		return tlcp.NewListener(l, files.ServerConfig(*ca != "")), nil
 	}
 }

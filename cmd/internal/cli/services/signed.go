@@ -58,19 +58,24 @@ func signedService(c *cobra.Command) *cobra.Command {
 		for _, name := range signedFlags {
 			s.flags += fmt.Sprintf("%s: %q\n", name, c.Flag(name).Value)
 		}
+
 		if ca := c.Flag("tlcp-client-ca").Value.String(); ca != "" {
 			absolute, err := filepath.Abs(ca)
 			if err != nil {
 				return err
 			}
+
 			s.covered = append(s.covered, absolute)
 		}
+
 		if *keyFile != "" {
 			return s.sign(c, *keyFile)
 		}
+
 		if err := s.enforce(c); err != nil {
 			return err
 		}
+
 		return serve(c, args)
 	})
 }
@@ -80,10 +85,12 @@ func (s serviceSettings) sign(c *cobra.Command, keyFile string) error {
 	if err != nil {
 		return err
 	}
+
 	key, err := keyfile.LoadSM2(keyFile, protector)
 	if err != nil {
 		return err
 	}
+
 	statement := signedfile.Statement{
 		Subject: s.Subject,
 		Serial:  signedfile.NextSerial(s.Serials, uint64(time.Now().UnixMilli())),
@@ -91,13 +98,16 @@ func (s serviceSettings) sign(c *cobra.Command, keyFile string) error {
 	if statement.Files, err = signedfile.Describe(filepath.Dir(s.Path), s.covered); err != nil {
 		return err
 	}
+
 	text, err := signedfile.Sign([]byte(s.flags), statement, key)
 	if err == nil {
 		err = keydir.Write(s.Path, text)
 	}
+
 	if err != nil {
 		return err
 	}
+
 	pin := signedfile.Pin{Key: key.Public().ID(), Serial: statement.Serial, Subject: s.Subject}.String()
 	return cli.Emitf(c, map[string]string{"pin": pin}, "%s=%s\n", signedfile.PinVariable, pin)
 }
@@ -106,13 +116,16 @@ func (s serviceSettings) enforce(c *cobra.Command) (err error) {
 	if s.Text, err = keydir.Read(s.Path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+
 	v, err := signedfile.Open(s.Config)
 	if v == nil {
 		return err
 	}
+
 	if string(signedfile.Body(s.Text)) != s.flags {
 		return trust.Refuse(trust.BadSignature, "the flags differ from those in %s; --sign-with signs new ones", s.Path)
 	}
+
 	c.SetContext(context.WithValue(c.Context(), verifierKey{}, v))
 	return v.Enforce(cli.ServiceLog(c, slog.LevelInfo))
 }

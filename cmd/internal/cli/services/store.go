@@ -48,6 +48,7 @@ add, list and remove need a stopped store. A running store accepts new files at 
 	listenOn := tlcpServerFlags(c, func(address string) (net.Listener, error) {
 		return listenPrivately(address, *certificate, *key)
 	})
+
 	c.MarkFlagsMutuallyExclusive("tls-certificate", "tlcp-server-cert")
 	withStore(c, issuers, func(s *licencestore.Store, protector keyfile.Protector, _ []string) error {
 		if len(*issuers) > 0 {
@@ -55,15 +56,19 @@ add, list and remove need a stopped store. A running store accepts new files at 
 			if err != nil {
 				return err
 			}
+
 			s.UseFonts(set)
 		}
+
 		l, err := listenOn(*listen, protector)
 		if err != nil {
 			return err
 		}
+
 		s.UseVerifier(verifierOf(c))
 		return s.Serve(c.Context(), l, cli.ServiceLog(c, slog.LevelInfo))
 	})
+
 	return signedService(c)
 }
 
@@ -74,17 +79,21 @@ func listenPrivately(address, certificate, key string) (net.Listener, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		return tls.Listen("tcp", address, &tls.Config{Certificates: []tls.Certificate{pair}})
 	}
+
 	resolved, err := net.ResolveTCPAddr("tcp", address)
 	if err != nil {
 		return nil, err
 	}
+
 	if !resolved.IP.IsLoopback() {
 		return nil, errors.New(
 			"--listen: the answers are personal data; use a loopback address, or add --tls-certificate and --tls-key",
 		)
 	}
+
 	return net.Listen("tcp", resolved.String())
 }
 
@@ -95,9 +104,11 @@ func loadTLSPair(certificate, key string) (tls.Certificate, error) {
 	if keyfile.ProtectionOf(private) == keyfile.ByKeyServer {
 		private, err = keyfile.LoadSecret(key, cli.KeyServerProtector())
 	}
+
 	if err := errors.Join(chainErr, err); err != nil {
 		return tls.Certificate{}, err
 	}
+
 	return tls.X509KeyPair(chain, private)
 }
 
@@ -113,23 +124,28 @@ func withStore(
 		if err != nil {
 			return err
 		}
+
 		sealers := make([]copies.Sealer, len(*issuers))
 		for i, path := range *issuers {
 			a, err := authority.Load(path, protector)
 			if err != nil {
 				return err
 			}
+
 			if sealers[i], err = a.Sealer(); err != nil {
 				return err
 			}
 		}
+
 		if err := keydir.CheckUser(*dir); err != nil {
 			return err
 		}
+
 		s, err := licencestore.Open(*dir, protector, sealers...)
 		if err != nil {
 			return err
 		}
+
 		return errors.Join(action(s, protector, args), s.Close())
 	})
 }
@@ -142,9 +158,11 @@ func storeInit() *cobra.Command {
 		if err != nil {
 			return err
 		}
+
 		if err := licencestore.Create(*dir, protector); err != nil {
 			return err
 		}
+
 		token := filepath.Join(*dir, licencestore.NodeTokenFile)
 		return cli.Emitf(
 			c,
@@ -171,11 +189,14 @@ func storeAdd() *cobra.Command {
 			if err == nil {
 				l, err = s.Add(file)
 			}
+
 			if err != nil {
 				return fmt.Errorf("adding %s, after %d added files: %w", name, len(added), err)
 			}
+
 			added = append(added, l.Summary())
 		}
+
 		return emitLicences(c, added)
 	})
 }
@@ -187,6 +208,7 @@ func storeList() *cobra.Command {
 		if err := s.Each(func(l *licencestore.Licence) { all = append(all, l.Summary()) }); err != nil {
 			return err
 		}
+
 		slices.SortFunc(all, func(a, b query.Found) int { return strings.Compare(a.Identifier, b.Identifier) })
 		return emitLicences(c, all)
 	})
@@ -199,6 +221,7 @@ func storeRemove() *cobra.Command {
 		if err := s.Remove(args[0]); err != nil {
 			return err
 		}
+
 		return cli.Emitf(c, map[string]string{"removed": args[0]}, "removed %s\n", args[0])
 	})
 }
@@ -217,10 +240,12 @@ func storeCode() *cobra.Command {
 		if config.BaseURL(*url) == nil || config.InClear(*url) {
 			return errors.New("--url: want an https address, or an http address on this machine")
 		}
+
 		token, err := keyfile.LoadSecret(filepath.Join(*dir, licencestore.AdminTokenFile), cli.KeyServerProtector())
 		if err != nil {
 			return keydir.Remedy(err, "hutong store init")
 		}
+
 		code, err := licencestore.RequestCode(c.Context(), *url, string(token), licencestore.CodeRequest{
 			Start:       *start,
 			Identifiers: identifiers,
@@ -228,6 +253,7 @@ func storeCode() *cobra.Command {
 		if err != nil {
 			return err
 		}
+
 		return cli.Emitf(c, code, "%s\n", code.Code)
 	})
 }

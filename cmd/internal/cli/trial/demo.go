@@ -57,16 +57,19 @@ All files are in one temporary directory, which is removed at the end.`
 		if err != nil {
 			return fmt.Errorf("finding this program: %w", err)
 		}
+
 		lines = lines || cli.WantsJSON(c)
 		if !c.Flags().Changed("serve") {
 			serve = !lines && term.IsTerminal(int(os.Stdin.Fd())) && term.IsTerminal(int(os.Stdout.Fd()))
 		}
+
 		form := demo.Short
 		if lines {
 			form = demo.JSON
 		} else if table {
 			form = demo.Table
 		}
+
 		err = demo.Run(c.Context(), demo.Options{
 			Binary: binary,
 			GM:     gm,
@@ -80,6 +83,7 @@ All files are in one temporary directory, which is removed at the end.`
 			cli.Stderr(c).Printf("hutong: %v\n", err)
 			return cli.ResultError(cli.ExitRefused)
 		}
+
 		return err
 	})
 }

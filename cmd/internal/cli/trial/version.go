@@ -44,6 +44,7 @@ func SelfTestCommand() *cobra.Command {
 		if err := demo.SelfTest(c.Context(), cli.PreviewWriter(c)); err != nil {
 			return fmt.Errorf("the self-test failed: %w", err)
 		}
+
 		v := thisBuild()
 		return cli.Emitf(c, v, "the self-test passed on %s\n", v.Platform)
 	})

@@ -30,6 +30,7 @@ func TestLaterNode(t *testing.T) {
 	if err := errors.Join(f.PublishAll(t.Context()), f.WaitLists(t.Context(), f.Nodes()[0])); err != nil {
 		t.Fatal(err)
 	}
+
 	police := f.Provinces["310000"].Authorities[0]
 	code, _ := police.Issue()
 	node := httputil.NewSingleHostReverseProxy(trusttest.Must(url.Parse(f.Nodes()[0].Client.Base())))
@@ -66,6 +67,7 @@ func TestLaterNode(t *testing.T) {
 					args[0], c.values, exit, c.exit, c.shown, &out)
 			}
 		}
+
 		feed := client.Feed{
 			Client:   trusttest.Must(client.New(later.URL, client.Config{})),
 			Token:    police.Token,

@@ -23,6 +23,7 @@ func LoginCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
+
 		return cli.Emitf(c, map[string]string{"code": code}, "%s\n", code)
 	})
 }

@@ -27,6 +27,7 @@ func TestSeveralAddresses(t *testing.T) {
 	if err := errors.Join(f.PublishAll(t.Context()), f.WaitLists(t.Context(), f.Nodes()[0])); err != nil {
 		t.Fatal(err)
 	}
+
 	code, _ := f.Provinces["310000"].Authorities[0].Issue()
 	gone := httptest.NewServer(nil)
 	gone.Close()

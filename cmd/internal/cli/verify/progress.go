@@ -28,6 +28,7 @@ func newProgress(out i18n.Printer, size int64) *progress {
 			p.out = out
 		}
 	}
+
 	return p
 }
 
@@ -36,6 +37,7 @@ func (p *progress) show(read int64, sum *batchSummary) {
 	if p.out.Out == nil || time.Since(p.last) < progressEvery {
 		return
 	}
+
 	p.last = time.Now()
 	p.out.Printf("\r\x1b[K%s", p.line(read, sum))
 }
@@ -45,6 +47,7 @@ func (p *progress) line(read int64, sum *batchSummary) string {
 	if p.size <= 0 {
 		return text
 	}
+
 	share := min(float64(read)/float64(p.size), 1)
 	done := int(share * progressBar)
 	return fmt.Sprintf("[%s%s] %3.0f %%  %s",

@@ -50,6 +50,7 @@ func checkOperation(c *cobra.Command, args []string) error {
 	if i < 0 {
 		return fmt.Errorf("the first argument must be an operation: %s", strings.Join(c.ValidArgs, ", "))
 	}
+
 	op := operations[i]
 	switch {
 	case len(args) == 1+op.arguments:
@@ -59,11 +60,13 @@ func checkOperation(c *cobra.Command, args []string) error {
 		return fmt.Errorf("wrong number of arguments (%d); type `%s`",
 			len(args), c.CommandPath()+" "+args[0]+" IDENTIFIER")
 	}
+
 	for _, name := range operationFlags {
 		if c.Flags().Changed(name) && !slices.Contains(slices.Concat(op.needs, op.takes), name) {
 			return fmt.Errorf("%s takes no --%s; leave it out", op.name, name)
 		}
 	}
+
 	cli.Require(c, op.needs...) // cobra checks them later
 	return nil
 }
@@ -86,6 +89,7 @@ func QueryCommand() *cobra.Command {
 	for _, op := range operations {
 		c.ValidArgs = append(c.ValidArgs, string(op.name))
 	}
+
 	f := c.Flags()
 	cli.ParsedFlag(
 		c,
@@ -119,15 +123,18 @@ func QueryCommand() *cobra.Command {
 		if q.Type, err = cli.TypeCode(c.Context(), n, q.Type); err != nil {
 			return err
 		}
+
 		if len(args) > 1 && q.Type == "" {
 			q.Identifier = args[1]
 		} else if len(args) > 1 {
 			q.LocalNumber = args[1]
 		}
+
 		a, err := answer(c.Context(), n, token, q, *file)
 		if err != nil {
 			return err
 		}
+
 		return emitAnswer(c, a)
 	})
 }
@@ -144,14 +151,17 @@ func answer(ctx context.Context, n *client.Client, token string, q api.Query, fi
 			Case:     q.Case,
 		})
 	}
+
 	if q.Operation != query.Copy {
 		q.Format = "" // the flag's default
 		return n.Query(ctx, token, q)
 	}
+
 	out, err := osfile.Create(file) // first, because the query spends the code
 	if err != nil {
 		return api.Answer{}, err
 	}
+
 	a, err := n.Query(ctx, token, q)
 	err = errors.Join(err, fillOrRemove(out, a.File))
 	a.File = nil
@@ -164,6 +174,7 @@ func fillOrRemove(f *os.File, data []byte) error {
 	if err = errors.Join(err, f.Close()); err != nil || len(data) == 0 {
 		return errors.Join(err, os.Remove(f.Name()))
 	}
+
 	return nil
 }
 
@@ -184,14 +195,18 @@ func emitAnswer(c *cobra.Command, a api.Answer) error {
 		if a.Status != "" {
 			w.Printf("status %s\n", statusWord(w, a.Status))
 		}
+
 		for _, name := range slices.Sorted(maps.Keys(a.Fields)) {
 			w.Printf("  %q: %q\n", name, a.Fields[name]) // quoted, because another province wrote them
 		}
+
 		for _, f := range a.Found {
 			w.Printf("  %q: %q\n", f.Identifier, f.Name)
 		}
+
 		w.Printf("query %s\n", a.ID)
 	})
+
 	switch {
 	case err != nil:
 		return err
@@ -207,5 +222,6 @@ func emitAnswer(c *cobra.Command, a api.Answer) error {
 		(a.Match != "" && a.Match != query.Same):
 		return cli.ResultError(cli.ExitIndeterminate)
 	}
+
 	return nil
 }

@@ -58,10 +58,12 @@ A profile's token and CA are used only for the profile's own nodes.`
 		case len(args) > 0:
 			return rememberProfile(c, args)
 		}
+
 		p, path, err := cli.Profile()
 		if err != nil {
 			return err
 		}
+
 		return showProfile(c, p, path)
 	})
 }
@@ -95,12 +97,14 @@ var profileFlags = []profileFlag{
 		if p.CA = strings.TrimPrefix(string(text), "\ufeff"); err == nil && p.CA == "" {
 			return fmt.Errorf("%s is empty; name a file with a certificate", file)
 		}
+
 		return err
 	}},
 	{"tlcp-cert", func(p *profile.Profile, file string) (err error) {
 		if _, err = tlcpcert.ReadPair(file); err == nil {
 			p.TLCPCertificate, err = filepath.Abs(file)
 		}
+
 		return err
 	}},
 	{"login", func(p *profile.Profile, file string) (err error) {
@@ -108,6 +112,7 @@ var profileFlags = []profileFlag{
 			p.Token = "" // it would win over the certificate
 			p.Login, err = filepath.Abs(file)
 		}
+
 		return err
 	}},
 	{"token-file", func(p *profile.Profile, file string) error {
@@ -115,6 +120,7 @@ var profileFlags = []profileFlag{
 		if p.Token = strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff")); err == nil && p.Token == "" {
 			return fmt.Errorf("%s is empty; name a file with an access token", file)
 		}
+
 		return err
 	}},
 }
@@ -124,6 +130,7 @@ func rememberProfile(c *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+
 	for _, f := range profileFlags {
 		if flag := c.Flag(f.name); flag.Changed {
 			if err := f.set(p, flag.Value.String()); err != nil {
@@ -131,13 +138,16 @@ func rememberProfile(c *cobra.Command, args []string) error {
 			}
 		}
 	}
+
 	if p.Login != "" && p.Province == "" {
 		return errors.New("--login needs the code of the node's province in --login-province")
 	}
+
 	path, err := profile.Remember(p)
 	if err != nil {
 		return err
 	}
+
 	return showProfile(c, p, path)
 }
 
@@ -148,17 +158,21 @@ func profileOf(c *cobra.Command, args []string) (*profile.Profile, error) {
 		if u, err := url.Parse(strings.TrimPrefix(nodes[0], client.MirrorPrefix)); err == nil {
 			p.Name = cmp.Or(u.Hostname(), p.Name)
 		}
+
 		return p, nil
 	}
+
 	info, err := os.Stat(args[0])
 	if len(args) > 1 || errors.Is(err, os.ErrNotExist) { // not repeated: it may be a token
 		return nil, errors.New("want the name of one existing profile, or addresses such as https://10.31.0.1:8100")
 	}
+
 	p, err := profile.Read(args[0])
 	if err == nil && info != nil && p.Token != "" && profile.OthersCanRead(info) {
 		cli.Stderr(c).Printf("warning: other users can read the token in %s; delete that file or give it mode 600\n",
 			args[0])
 	}
+
 	return p, err
 }
 
@@ -167,10 +181,12 @@ func forgetProfile(c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+
 	out := map[string]bool{"forgotten": forgotten}
 	if !forgotten {
 		return cli.Emitf(c, out, "no profile was remembered\n")
 	}
+
 	path, _ := profile.Remembered() // Forget has checked it
 	return cli.Emitf(c, out, "deleted %s; a token in it stays valid until the operator removes it\n", path)
 }
@@ -193,12 +209,14 @@ func showProfile(c *cobra.Command, p *profile.Profile, path string) error {
 		out.Profile.Token = ""
 		out.Profile.CA = ""
 	}
+
 	return cli.Emit(c, out, func(w i18n.Printer) {
 		if p == nil {
 			w.Printf("no profile is in effect; `hutong use FILE` or `hutong use URL` remembers one\n")
 		} else {
 			printProfile(w, out)
 		}
+
 		if len(out.Overridden) > 0 {
 			w.Printf("these variables are set and take precedence: %s\n", strings.Join(out.Overridden, " "))
 		}
@@ -215,6 +233,7 @@ func printProfile(w i18n.Printer, out useOutput) {
 			}
 		}
 	}
+
 	field(phrase.New("profile"), p.Name)
 	field(phrase.New("file"), out.File)
 	field(phrase.New("province"), string(p.Province))
@@ -222,9 +241,11 @@ func printProfile(w i18n.Printer, out useOutput) {
 	if out.HasCA {
 		t.Row(phrase.New("trusted CA"), phrase.New("stored in the profile"))
 	}
+
 	if out.HasToken {
 		t.Row(phrase.New("access token"), phrase.New("stored in the profile"))
 	}
+
 	field(phrase.New("TLCP certificate"), p.TLCPCertificate)
 	field(phrase.New("log-in certificate"), p.Login)
 	field(phrase.New("region"), p.Region)

@@ -25,6 +25,7 @@ func echoNode(t *testing.T, name string, start func(*httptest.Server)) *httptest
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, name+" got "+r.Header.Get("Authorization"))
 	}))
+
 	s.Config.ErrorLog = log.New(io.Discard, "", 0)
 	start(s)
 	t.Cleanup(s.Close)
@@ -39,12 +40,14 @@ func run(t *testing.T, line string) string {
 		defer t.Setenv(name, "")
 		args = args[1:]
 	}
+
 	c := cli.Changes(cli.Command("backup", cobra.NoArgs, ""))
 	cli.DirFlag(c, "")
 	cli.WithNode(c, cli.OperatorToken, func(n *client.Client, token string, _ []string) error {
 		_, err := n.Snapshot(c.Context(), token, c.OutOrStdout())
 		return err
 	})
+
 	var out strings.Builder
 	cli.Run(
 		cli.Root(c, UseCommand(), Command(), QueryCommand()),
@@ -62,6 +65,7 @@ func TestProfiles(t *testing.T) {
 	for _, name := range cli.SetVariables() {
 		t.Setenv(name, "")
 	}
+
 	own := echoNode(t, "own", (*httptest.Server).StartTLS)
 	other := echoNode(t, "other", (*httptest.Server).StartTLS)
 	plain := echoNode(t, "plain", (*httptest.Server).Start)
@@ -73,6 +77,7 @@ func TestProfiles(t *testing.T) {
 	if err := os.Mkdir("hall", 0o700); err != nil {
 		t.Fatal(err)
 	}
+
 	for name, content := range map[string][]byte{
 		"ca.pem":               ca,
 		"token":                []byte("secret-2\r\n"),
@@ -84,6 +89,7 @@ func TestProfiles(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	places := strings.NewReplacer(
 		"OWN_AS_HTTP",
 		"http://"+own.Listener.Addr().String(),
@@ -163,6 +169,7 @@ func TestProfiles(t *testing.T) {
 			t.Chdir(dir)
 			continue
 		}
+
 		got := run(t, places.Replace(step[0]))
 		want := places.Replace(step[1])
 		if !strings.Contains(got, want) || strings.Contains(got, "secret") != strings.Contains(want, "secret") {

@@ -41,11 +41,14 @@ func Command(subcommands ...*cobra.Command) *cobra.Command {
 		if batch != "" {
 			return cobra.NoArgs(c, args)
 		}
+
 		if page != "" {
 			return cobra.ExactArgs(1)(c, args)
 		}
+
 		return cobra.MinimumNArgs(1)(c, args)
 	}
+
 	c := cli.Command("verify FILE|TEXT|-…|--batch FILE", arity,
 		"Verify an OFD, a PDF, or a code's text or image; exit code 0 valid, 1 invalid, 2 indeterminate, 4 not read")
 	c.AddCommand(verifyReceiptCommand())
@@ -134,36 +137,46 @@ func Command(subcommands ...*cobra.Command) *cobra.Command {
 		if flags.request.Purpose == "" && !c.Flags().Changed("login") { // the request names nobody
 			return nil
 		}
+
 		return openLoginKey(c, args)
 	}
+
 	return cli.Does(c, func(args []string) error {
 		if err := flags.chooseSource(c); err != nil {
 			return err
 		}
+
 		if err := flags.resolveType(c); err != nil {
 			return notVerified(err)
 		}
+
 		if batch != "" {
 			return verifyBatch(c, batch, &flags)
 		}
+
 		ask, done, err := flags.judge(c)
 		if err != nil {
 			return err
 		}
 		defer done()
+
 		if page != "" {
 			return verifyPages(c, page, ask.about(c, flags.request, args[0]))
 		}
+
 		about := func(ctx context.Context, argument string) (*verdict.Verdict, error) {
 			shown, err := ask.about(c, flags.request, argument)(ctx, 0)
 			if err != nil {
 				return nil, err
 			}
+
 			return shown.Verdict, nil
 		}
+
 		if len(args) == 1 {
 			return verifyOne(c, args[0], about)
 		}
+
 		return verifyAll(c, args, about)
 	})
 }
@@ -173,10 +186,12 @@ func (flags *verifyFlags) resolveType(c *cobra.Command) error {
 	if flags.request.Type == "" || national.ValidType(flags.request.Type) {
 		return nil
 	}
+
 	l, err := flags.nationalList(c)
 	if err == nil {
 		flags.request.Type, err = l.Catalogue.Resolve(flags.request.Type)
 	}
+
 	return err
 }
 
@@ -196,12 +211,14 @@ func (ask verdictSource) about(c *cobra.Command, q verdict.Request, argument str
 	if text != argument {
 		q.As = cmp.Or(q.As, strings.TrimPrefix(filepath.Ext(argument), "."))
 	}
+
 	return func(ctx context.Context, page int) (*disclosure.Showing, error) {
 		if _, refused := trust.AsRefusal(err); refused {
 			return unreadable(q, err), nil
 		} else if err != nil {
 			return nil, err
 		}
+
 		return ask(ctx, q, page)
 	}
 }
@@ -220,16 +237,19 @@ func (flags *verifyFlags) judge(c *cobra.Command) (ask verdictSource, done func(
 	if flags.registry != "" {
 		return flags.offlineJudge(c)
 	}
+
 	var token string
 	if flags.request.Purpose != "" || flags.tokenFile != "" || c.Flags().Changed("login") {
 		if token, err = cli.ReadToken(flags.tokenFile); err != nil {
 			return nil, nil, err
 		}
 	}
+
 	n, err := nodeclient.Open(flags.node)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	ask = func(ctx context.Context, q verdict.Request, page int) (*disclosure.Showing, error) {
 		// never upload a file that contains no credential
 		if kind := formats.MediaType(q.Credential); kind == formats.UnknownType || kind == formats.PDFType {
@@ -238,12 +258,15 @@ func (flags *verifyFlags) judge(c *cobra.Command) (ask verdictSource, done func(
 				return unreadable(q, err), nil
 			}
 		}
+
 		if page > 0 {
 			return n.ShowPage(ctx, token, q, page)
 		}
+
 		v, err := n.VerifyAs(ctx, token, q)
 		return &disclosure.Showing{Verdict: v}, err
 	}
+
 	return ask, n.Close, nil
 }
 
@@ -252,9 +275,11 @@ func verifyOne(c *cobra.Command, argument string, ask judgeFunc) error {
 	if err != nil {
 		return notVerified(err)
 	}
+
 	if err := cli.Emit(c, v, func(w i18n.Printer) { printVerdict(w, v) }); err != nil {
 		return err
 	}
+
 	return cli.ResultOf(v.Result)
 }
 
@@ -263,6 +288,7 @@ func notVerified(err error) error {
 	if err != nil && cli.ExitCode(err) == cli.ExitRefused {
 		return errors.New(cli.Message(err))
 	}
+
 	return err
 }
 
@@ -289,6 +315,7 @@ func verifyAll(c *cobra.Command, arguments []string, ask judgeFunc) error {
 		if c.Context().Err() != nil {
 			return c.Context().Err()
 		}
+
 		code := cli.ExitCouldNotRun
 		if err == nil {
 			code = cli.ExitCode(cli.ResultOf(result.Verdict.Result))
@@ -296,6 +323,7 @@ func verifyAll(c *cobra.Command, arguments []string, ask judgeFunc) error {
 			result.Verdict = nil
 			result.Error = cli.Message(err)
 		}
+
 		if worse(code, worst) {
 			worst = code
 			out.Worst = "could-not-run"
@@ -303,25 +331,30 @@ func verifyAll(c *cobra.Command, arguments []string, ask judgeFunc) error {
 				out.Worst = string(result.Verdict.Result)
 			}
 		}
+
 		out.Answers = append(out.Answers, result)
 	}
+
 	err := cli.Emit(c, out, func(w i18n.Printer) {
 		for i, result := range out.Answers {
 			if i > 0 {
 				w.Printf("\n")
 			}
+
 			w.Printf("== %s\n", result.File)
 			if result.Verdict == nil {
 				w.Printf("NOT VERIFIED\n")
 				cli.Indented(w, 2, "%s", w.Message(result.Error, result.File))
 				continue
 			}
+
 			printVerdict(w, result.Verdict)
 		}
 	})
 	if err != nil || worst == cli.ExitDone {
 		return err
 	}
+
 	return cli.ResultError(worst)
 }
 
@@ -335,10 +368,12 @@ func shownName(argument string, i int) string {
 	if argument == "-" {
 		return "standard input"
 	}
+
 	if cli.IsText(argument) || !cli.IsFileName(argument) {
 		if _, err := os.Stat(argument); err != nil {
 			return fmt.Sprintf("argument %d", i+1)
 		}
 	}
+
 	return argument
 }

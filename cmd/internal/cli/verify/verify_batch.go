@@ -47,19 +47,23 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 			return err
 		}
 		defer f.Close()
+
 		info, err := f.Stat()
 		if err != nil {
 			return err
 		}
+
 		lines = f
 		size = info.Size()
 	}
+
 	counted := &countingReader{in: lines}
 	responses, err := judgeLines(c, flags, counted)
 	if err != nil {
 		return notVerified(err)
 	}
 	defer responses.Close()
+
 	var sum batchSummary
 	progress := newProgress(cli.Stderr(c), size)
 	out := bufio.NewWriter(c.OutOrStdout())
@@ -71,34 +75,42 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 		if err := strictjson.UnmarshalResponse(scan.Bytes(), &response); err != nil {
 			return fmt.Errorf("reading response %d: %w: %v", sum.Lines+1, client.ErrResponse, err)
 		}
+
 		if response.Aborted && response.Error != nil {
 			aborted = &client.ProblemError{Problem: *response.Error}
 		} else {
 			sum.add(&response)
 		}
+
 		if cli.WantsJSON(c) {
 			_, err = fmt.Fprintf(out, "%s\n", scan.Bytes())
 		} else if aborted == nil {
 			err = printLine(cli.Stdout(c).To(out), &response)
 		}
+
 		if err != nil {
 			return err
 		}
+
 		progress.show(counted.read.Load(), &sum)
 	}
+
 	progress.end()
 	if err := errors.Join(out.Flush(), c.Context().Err()); err != nil {
 		return err
 	}
+
 	if err := cmp.Or(aborted, scan.Err()); err != nil { // no summary: it would look like that of a whole batch
 		// not %w: it is no verdict
 		return fmt.Errorf("the batch was cut off; line %d and all later lines were not verified: %v", sum.Lines+1, err)
 	}
+
 	cli.Stderr(c).Printf("%d lines: %d valid, %d invalid, %d indeterminate, %d not read, %d not verified\n",
 		sum.Lines, sum.Valid, sum.Invalid, sum.Indeterminate, sum.NotRead, sum.Errors)
 	if sum.worst == cli.ExitDone {
 		return nil
 	}
+
 	return cli.ResultError(sum.worst)
 }
 
@@ -109,14 +121,18 @@ func judgeLines(c *cobra.Command, flags *verifyFlags, lines io.Reader) (io.ReadC
 		if err != nil {
 			return nil, err
 		}
+
 		return n.VerifyBatch(c.Context(), flags.request, lines)
 	}
+
 	held, keys, err := flags.openFolder(c)
 	if err != nil {
 		return nil, err
 	}
+
 	responses, out := io.Pipe()
 	records := flags.recordFile()
+
 	// that of POST /v1/verify/batch
 	verifier := verify.Verifier{
 		View:        held.View(),
@@ -129,6 +145,7 @@ func judgeLines(c *cobra.Command, flags *verifyFlags, lines io.Reader) (io.ReadC
 		err := verifier.VerifyLines(c.Context(), flags.request, lines, out)
 		_ = out.CloseWithError(cmp.Or(err, records.err(), held.Close()))
 	}()
+
 	return responses, nil
 }
 
@@ -147,9 +164,11 @@ func (s *batchSummary) add(response *api.LineResponse) {
 	default:
 		s.Indeterminate++
 	}
+
 	if response.Verdict != nil {
 		code = cli.ExitCode(cli.ResultOf(response.Verdict.Result))
 	}
+
 	if worse(code, s.worst) {
 		s.worst = code
 	}
@@ -161,6 +180,7 @@ func printLine(w i18n.Printer, response *api.LineResponse) error {
 	if response.ID != "" {
 		name += " " + string(response.ID)
 	}
+
 	if response.Verdict == nil {
 		text := "no response"
 		if p := response.Error; p != nil {
@@ -169,17 +189,21 @@ func printLine(w i18n.Printer, response *api.LineResponse) error {
 				text = p.Code + ": " + p.Detail
 			}
 		}
+
 		_, err := io.WriteString(w.Out, w.Sprintf("%s: NOT VERIFIED %s\n", name, phrase.Message(text)))
 		return err
 	}
+
 	v := response.Verdict
 	if v.Result == verdict.Valid && len(v.Reasons) == 0 {
 		return nil
 	}
+
 	var codes []string
 	for _, r := range v.Reasons {
 		codes = append(codes, string(r.Code))
 	}
+
 	_, err := io.WriteString(w.Out, w.Sprintf("%s: %s %s\n", name, cli.ResultWord(v.Result), strings.Join(codes, ", ")))
 	return err
 }

@@ -47,18 +47,22 @@ func (flags *verifyFlags) chooseSource(c *cobra.Command) error {
 	if flags.registry != "" {
 		return nil
 	}
+
 	if c.Flags().Changed("registry") { // an empty variable in a script must not send the credential to a node
 		return errors.New("--registry is empty; name the data directory of a mirror")
 	}
+
 	for _, name := range []string{"national", "record", "subject-key"} {
 		if c.Flags().Changed(name) {
 			return fmt.Errorf("--%s works only with --registry; add that, or leave it out", name)
 		}
 	}
+
 	nodes, err := cli.Nodes(c)
 	if flags.node = strings.Join(nodes, ","); err == nil && flags.node == "" {
 		return fmt.Errorf("%w; offline, pass --registry DIR", cli.ErrNoNode)
 	}
+
 	return err
 }
 
@@ -73,19 +77,23 @@ func (flags *verifyFlags) openFolder(c *cobra.Command) (_ *folder.Registry, _ *k
 			)
 		}
 	}
+
 	keys, err := flags.loadSubjectKeys(c)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	held, err := folder.Open(flags.registry, folder.Config{Pin: pin, SubjectKeys: keys})
 	if err != nil {
 		return nil, nil, errors.New(err.Error())
 	}
+
 	if oldest, newest := held.Signed(); oldest != 0 {
 		age := func(t trust.Time) string { return (time.Duration(cli.Now()-t) * time.Second).String() }
 		cli.Stderr(c).Printf("hutong: age of the data: %s for the newest province, %s for the oldest\n",
 			age(newest), age(oldest))
 	}
+
 	return held, keys, nil
 }
 
@@ -95,6 +103,7 @@ func (flags *verifyFlags) offlineJudge(c *cobra.Command) (verdictSource, func(),
 	if err != nil {
 		return nil, nil, err
 	}
+
 	records := flags.recordFile()
 	return func(ctx context.Context, in verdict.Request, page int) (*disclosure.Showing, error) {
 		in.Disclose = in.Disclose || page > 0
@@ -106,10 +115,12 @@ func (flags *verifyFlags) offlineJudge(c *cobra.Command) (verdictSource, func(),
 		if v.Has(verdict.SubjectKeyMissing) {
 			keys.explain(c)
 		}
+
 		records.Judged(v, "")
 		if page == 0 {
 			return &disclosure.Showing{Verdict: v}, records.err()
 		}
+
 		return disclosure.Show(v, page, 0), records.err()
 	}, func() { _ = held.Close() }, nil // nothing was written
 }
@@ -125,6 +136,7 @@ func (k *keyring) SubjectKey(digest trust.Digest) *statuslog.SubjectKey {
 	if key := k.given[digest]; key != nil {
 		return key
 	}
+
 	return k.stored.SubjectKey(digest)
 }
 
@@ -134,6 +146,7 @@ func (k *keyring) explain(c *cobra.Command) {
 		cli.Stderr(c).Printf("hutong: the mirror's key cannot be used: %s\n", phrase.Message(cli.Message(err)))
 		return
 	}
+
 	cli.Stderr(c).Printf(
 		"hutong: the mirror has no subject key of this province; pass it with --subject-key, or ask a node\n",
 	)
@@ -150,11 +163,14 @@ func (flags *verifyFlags) loadSubjectKeys(c *cobra.Command) (*keyring, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		key, err := keyfile.LoadSubjectKey(file, g)
 		if err != nil {
 			return nil, err
 		}
+
 		keys.given[key.Digest()] = key
 	}
+
 	return keys, nil
 }

@@ -21,6 +21,7 @@ func describeHome(w i18n.Printer, about *cli.Table, h *verdict.HomeAnswer) {
 	if h.Match != "" {
 		about.Field("  match", string(h.Match))
 	}
+
 	for _, l := range h.Licences {
 		about.Field("credential", typeName(w, l.Type, l.TypeName, l.TypeNameEN))
 		about.Field("  status", statusWord(w, l.Status))
@@ -28,9 +29,11 @@ func describeHome(w i18n.Printer, about *cli.Table, h *verdict.HomeAnswer) {
 		if l.Holder != "" {
 			about.Field("  holder", l.Holder)
 		}
+
 		for _, name := range slices.Sorted(maps.Keys(l.Fields)) {
 			about.Row("  "+name, l.Fields[name])
 		}
+
 		if l.HolderCode != "" {
 			about.Field("  identifier", l.Identifier)
 			about.Field("  holder's code", l.HolderCode)

@@ -36,6 +36,7 @@ func svgPath(path string) (string, error) {
 	if !strings.EqualFold(filepath.Ext(path), ".svg") {
 		return "", errors.New("want a file name that ends in .svg")
 	}
+
 	return path, nil
 }
 
@@ -45,6 +46,7 @@ func verifyPages(c *cobra.Command, path string, show pageSource) error {
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
+
 	out := pagesOutput{Pages: []writtenPage{}}
 	missing := false
 	for count := 1; len(out.Pages) < count; {
@@ -52,26 +54,32 @@ func verifyPages(c *cobra.Command, path string, show pageSource) error {
 		if err != nil {
 			return notVerified(err)
 		}
+
 		out.Verdict = s.Verdict
 		count = s.PageCount
 		if len(s.Pages) == 0 {
 			break
 		}
+
 		for _, page := range s.Pages {
 			file, err := writePage(path, page)
 			if err != nil {
 				return err
 			}
+
 			out.Pages = append(out.Pages, writtenPage{file, page.Omitted})
 			missing = missing || file == ""
 		}
 	}
+
 	if err := cli.Emit(c, out, func(w i18n.Printer) { printPages(w, &out) }); err != nil {
 		return err
 	}
+
 	if missing && out.Verdict.Result == verdict.Valid {
 		return errPageMissing
 	}
+
 	return cli.ResultOf(out.Verdict.Result)
 }
 
@@ -90,6 +98,7 @@ func writePage(path string, page disclosure.ShownPage) (string, error) {
 	case page.Number > 1:
 		path = fmt.Sprintf("%s-%d%s", stem, page.Number, extension)
 	}
+
 	return path, writePrivate(path, content)
 }
 
@@ -99,9 +108,11 @@ func writePrivate(path string, content []byte) error {
 	if err != nil {
 		return err
 	}
+
 	if err = f.Chmod(0o600); err == nil {
 		_, err = f.Write(content)
 	}
+
 	return cmp.Or(err, f.Close())
 }
 
@@ -113,6 +124,7 @@ func printPages(w i18n.Printer, out *pagesOutput) {
 	case len(out.Pages) == 0:
 		w.Printf("This kind of credential has no page. Its signed fields are above.\n")
 	}
+
 	for i, page := range out.Pages {
 		switch {
 		case page.File == "":
@@ -122,6 +134,7 @@ func printPages(w i18n.Printer, out *pagesOutput) {
 		default:
 			w.Printf("page %d: %s\n", i+1, page.File)
 		}
+
 		for _, o := range page.Omitted {
 			cli.Indented(w, 2, "%s: %s", o.Code, w.Pick(o.ZH, o.EN))
 		}

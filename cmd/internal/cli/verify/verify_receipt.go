@@ -42,20 +42,25 @@ func verifyReceiptCommand() *cobra.Command {
 		if err := flags.chooseSource(c); err != nil {
 			return err
 		}
+
 		data, err := cli.CredentialText(c, args[0])
 		if err != nil {
 			return notVerified(err)
 		}
+
 		out, l, err := flags.checkReceipt(c, data)
 		if err != nil {
 			return notVerified(err)
 		}
+
 		if _, known := receiptOutcomes[out.Outcome]; !known { // from a later node
 			out.Outcome = receipt.Indeterminate
 		}
+
 		if err := cli.Emit(c, out, func(w i18n.Printer) { printReceipt(w, l.Catalogue, *out) }); err != nil {
 			return err
 		}
+
 		return cli.ResultOf(receiptOutcomes[out.Outcome].exit)
 	})
 }
@@ -70,17 +75,21 @@ func (flags *verifyFlags) checkReceipt(c *cobra.Command, data string) (*receipt.
 		if err != nil {
 			return nil, nil, err
 		}
+
 		l, err := flags.nationalList(c)
 		return out, l, err
 	}
+
 	held, _, err := flags.openFolder(c)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	view := held.View()
 	if err := cmp.Or(view.CheckNational(cli.Now()), held.Close()); err != nil {
 		return nil, nil, err
 	}
+
 	l := &view.National.List
 	return new(receipt.Check([]byte(data), l, budget.New(verdict.MaxWork, c.Context().Done()))), l, nil
 }
@@ -92,8 +101,10 @@ func (flags *verifyFlags) nationalList(c *cobra.Command) (*national.List, error)
 		if err != nil {
 			return nil, err
 		}
+
 		return &held.View().National.List, held.Close()
 	}
+
 	return cli.CallNode(flags.node, func(n *client.Client) (*national.List, error) {
 		return cli.NationalListOf(c.Context(), n)
 	})
@@ -104,43 +115,53 @@ func printReceipt(w i18n.Printer, types national.Catalogue, out receipt.Finding)
 	if out.Detail != "" {
 		cli.Indented(w, 2, "%s", phrase.Message(out.Detail))
 	}
+
 	if b := out.Batch; b != nil {
 		w.Printf("%s logged batch %d of authority %s at position %d, at %s\n  %s\n",
 			b.Province, b.Number, b.Authority, b.Position, b.Recorded, b.Digest)
 	}
+
 	r := out.Receipt
 	if r == nil {
 		return
 	}
+
 	var about cli.Table
 	about.Field("it says", cli.ResultWord(r.Result))
 	for _, reason := range out.Reasons {
 		about.Field("  reason", phrase.New("%s: %s", reason.Code, w.Pick(reason.ZH, reason.EN)))
 	}
+
 	about.Field("  as of", r.ValidAt)
 	if r.Credential != (trust.Digest{}) {
 		about.Field("credential", r.Credential.String())
 	}
+
 	if r.Type != "" {
 		about.Field("  type", r.Type)
 	}
+
 	if r.Issuer != "" {
 		about.Field("  issuer", string(r.IssuedIn)+": "+r.Issuer)
 	}
+
 	if h := r.Home; h != nil {
 		about.Field("basis", phrase.New("the answer of %s to query %s", r.IssuedIn, h.Query))
 		if h.Match != "" {
 			about.Field("  match", string(h.Match)+": "+strings.Join(h.Compared, ", "))
 		}
+
 		for _, status := range slices.Sorted(maps.Keys(h.Types)) {
 			var names []string
 			for _, code := range h.Types[status] {
 				t, _ := types.Find(code)
 				names = append(names, typeName(w, code, t.NameZH, t.NameEN))
 			}
+
 			about.Row("  "+statusWord(w, status), strings.Join(names, ", "))
 		}
 	}
+
 	about.Field("signed", phrase.New("%s by node %s of %s", r.EvaluatedAt, r.Node, r.Province))
 	about.Field("evidence", evidence(&verdict.Verdict{Evidence: r.Evidence.Evidence()}))
 	about.Print(w)

@@ -29,6 +29,7 @@ func TestVerifyReceipt(t *testing.T) {
 	if err := errors.Join(f.Start(), f.PublishNational(t.Context())); err != nil {
 		t.Fatal(err)
 	}
+
 	url := f.Nodes()[0].Client.Base()
 	ask := func(want int) (signed api.SignedVerdict) {
 		response := trusttest.Must(http.Post(
@@ -37,11 +38,14 @@ func TestVerifyReceipt(t *testing.T) {
 			strings.NewReader("no credential"),
 		))
 		defer response.Body.Close()
+
 		if err := json.NewDecoder(response.Body).Decode(&signed); err != nil || response.StatusCode != want {
 			t.Fatalf("asking for a receipt: %s, %v, want %d", response.Status, err, want)
 		}
+
 		return signed
 	}
+
 	source := []string{"--node", url}
 	check := func(input []byte, wantCode int, wantText string) {
 		t.Helper()
@@ -57,6 +61,7 @@ func TestVerifyReceipt(t *testing.T) {
 			t.Errorf("exit code %d, want %d and %q in:\n%s", code, wantCode, wantText, &out)
 		}
 	}
+
 	signed := ask(http.StatusOK)
 	genuine := []byte(signed.Envelope)
 	envelope := trusttest.Must(dsse.Parse(genuine, len(genuine)))
@@ -77,15 +82,18 @@ func TestVerifyReceipt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	listed := f.Chain[0].Provinces[0].HeadKeys
 	f.NextNational(func(l *national.List) {
 		l.Provinces[0].HeadKeys = []national.Key{
 			trusttest.Must(national.NewKey(trusttest.NewKey(), national.RoleHead, "310000")),
 		}
 	})
+
 	if err := f.PublishNational(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
 	check(genuine, cli.ExitIndeterminate, "unknown-key")
 	check(altered, cli.ExitIndeterminate, "unknown-key")
 	ask(http.StatusServiceUnavailable)
@@ -99,6 +107,7 @@ func TestVerifyReceipt(t *testing.T) {
 		l.Provinces[0].HeadKeys = listed
 		l.NextUpdate = l.Issued + 1
 	})
+
 	err = errors.Join(
 		f.PublishNational(t.Context()),
 		nodetest.Until(t.Context(), "the folder has the outdated list", func() (bool, error) {
@@ -109,6 +118,7 @@ func TestVerifyReceipt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	check(genuine, cli.ExitCouldNotRun, "may not be the newest")
 	source = []string{"--node", url}
 	check(genuine, cli.ExitCouldNotRun, "may not be the newest")

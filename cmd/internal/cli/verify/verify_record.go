@@ -30,8 +30,10 @@ func (f *recordFile) Judged(v *verdict.Verdict, _ string) {
 	if record == nil {
 		return
 	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	if err := f.add(record); err != nil {
 		v.Withhold()
 		f.failed = cmp.Or(
@@ -46,10 +48,12 @@ func (f *recordFile) add(record *disclosure.Record) error {
 	if err != nil {
 		return err
 	}
+
 	file, err := os.OpenFile(f.path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
 		return err
 	}
+
 	_, err = file.Write(append(line, '\n'))
 	return cmp.Or(err, file.Sync(), file.Close())
 }

@@ -19,13 +19,16 @@ func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 		if r.Detail != "" {
 			cli.Indented(w, 4, "%s", phrase.Message(r.Detail))
 		}
+
 		if r.Outcome != verdict.Passed {
 			cli.Indented(w, 4, "→ %s", w.Pick(r.Advice.ZH, r.Advice.EN))
 		}
 	}
+
 	if since := v.DisputedSince; !since.IsZero() {
 		cli.Indented(w, 2, "Disputed since %s. This does not change the result.", since)
 	}
+
 	if v.NotFresh && v.Result != verdict.Invalid {
 		cli.Indented(
 			w,
@@ -33,6 +36,7 @@ func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 			"The address that answered is not fresh, and may have missed a recent revocation. Ask another address too.",
 		)
 	}
+
 	var about cli.Table
 	c := v.Credential
 	if c != nil && (c.Format == pdf.Format || c.Format == ofd.Format) && c.Type == "" && c.Copy == nil {
@@ -43,19 +47,23 @@ func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 		if c.Presentation {
 			kind = phrase.Join(kind, phrase.New("presentation code"))
 		}
+
 		about.Field("credential", kind)
 		if c.Type != "" {
 			about.Field("  type", typeName(w, c.Type, c.TypeName, c.TypeNameEN))
 		}
+
 		about.Field("  validity", validity(c))
 		describeFields(&about, c)
 		for _, d := range c.Defects {
 			about.Field("  note", phrase.New("%s: %s", d.Code, phrase.Message(d.Detail)))
 		}
 	}
+
 	if v.Home != nil {
 		describeHome(w, &about, v.Home)
 	}
+
 	if i := v.Issuer; i != nil {
 		about.Field("issuer", issuerName(w.Language, i))
 		about.Field(
@@ -63,15 +71,19 @@ func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 			phrase.New("%s, anchor %s of %s, %s", i.Authority, i.Anchor, i.Province, phrase.Word(i.Status)),
 		)
 	}
+
 	if c := v.Claimed; c != nil {
 		describeClaimed(&about, c)
 	}
+
 	if a := v.Evidence.Authority; a != nil {
 		about.Field("  status data", authorityData(a))
 	}
+
 	if s := v.Successor; s != nil {
 		about.Field("successor", phrase.New("in %s, subject %s", s.Province, s.Subject))
 	}
+
 	about.Field("asked for", v.ValidAt)
 	about.Field("evidence", evidence(v))
 	about.Print(w)
@@ -84,6 +96,7 @@ func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 			c.Code,
 		)
 	}
+
 	steps.Print(w)
 }
 
@@ -93,6 +106,7 @@ func describeFields(about *cli.Table, c *verdict.Credential) {
 	if c.Face != nil {
 		fields = c.Face
 	}
+
 	for _, claim := range fields {
 		about.Row("  "+claim.Name, claim.Value)
 	}
@@ -104,18 +118,22 @@ func describeClaimed(about *cli.Table, c *verdict.Claimed) {
 	if c.Name != "" && c.Authority != "" {
 		about.Field("  authority", c.Authority)
 	}
+
 	if c.Seal != "" {
 		about.Field("  seal", phrase.New("%q", c.Seal))
 	}
+
 	switch {
 	case c.ChainsToRoot:
 		about.Field("  certificate", phrase.New("from %q; it chains to a national root", c.CertifiedBy))
 	case c.Name != "":
 		about.Field("  certificate", phrase.New("from %q; it chains to no national root", c.CertifiedBy))
 	}
+
 	if c.LastSigner != "" {
 		about.Field("  signed last by", phrase.New("%q", c.LastSigner))
 	}
+
 	if c.Signed {
 		about.Field("  signature", phrase.New("intact under that certificate"))
 	} else {
@@ -129,12 +147,15 @@ func describeFile(about *cli.Table, c *verdict.Credential) {
 	if !c.Issued.IsZero() {
 		about.Field("  sealed", c.Issued)
 	}
+
 	if !c.Expires.IsZero() {
 		about.Field("  validity", phrase.New("until %s", c.Expires))
 	}
+
 	if c.SealedBytes != 0 {
 		about.Field("  sealed version", phrase.New("head -c %d FILE > sealed.pdf", c.SealedBytes))
 	}
+
 	for _, d := range c.Defects {
 		about.Field("  note", phrase.New("%s: %s", d.Code, phrase.Message(d.Detail)))
 	}
@@ -145,6 +166,7 @@ func issuerName(l i18n.Language, i *verdict.Issuer) string {
 	if i.ProvinceZH == "" { // older nodes omit it
 		return string(i.Province) + ": " + i.Name
 	}
+
 	return l.Pick(i.ProvinceZH, cmp.Or(i.ProvinceEN, i.ProvinceZH)) + ": " + i.Name
 }
 
@@ -174,12 +196,15 @@ func validity(c *verdict.Credential) phrase.Text {
 	if !c.Issued.IsZero() {
 		parts = append(parts, phrase.New("issued %s", c.Issued))
 	}
+
 	if !c.NotBefore.IsZero() {
 		parts = append(parts, phrase.New("from %s", c.NotBefore))
 	}
+
 	if c.Expires.IsZero() {
 		return phrase.Join(append(parts, phrase.New("no expiry"))...)
 	}
+
 	return phrase.Join(append(parts, phrase.New("until %s", c.Expires))...)
 }
 
@@ -191,6 +216,7 @@ func authorityData(a *verdict.AuthorityData) phrase.Text {
 	case a.AgeSeconds == nil:
 		return phrase.Join(phrase.New("as of %s", a.AsOf), interval)
 	}
+
 	return phrase.Join(phrase.New("as of %s (%d s old)", a.AsOf, *a.AgeSeconds), interval)
 }
 
@@ -199,19 +225,23 @@ func evidence(v *verdict.Verdict) phrase.Text {
 	if e.NationalList == 0 {
 		return phrase.New("none was needed or available")
 	}
+
 	parts := []phrase.Text{phrase.New("national list %d", e.NationalList)}
 	if e.TrustList != nil {
 		parts = append(parts, phrase.New("trust list %d", e.TrustList.Version))
 	}
+
 	if e.Head != nil {
 		parts = append(parts, phrase.New("head %d (%d s old)", e.Head.Sequence, e.Head.AgeSeconds))
 	}
+
 	if e.Log != nil {
 		parts = append(parts, phrase.New("log of %d", e.Log.Size))
 		if e.Log.Position != nil {
 			parts = append(parts, phrase.New("position %d", *e.Log.Position))
 		}
 	}
+
 	return phrase.Join(parts...)
 }
 

@@ -94,6 +94,7 @@ func TestResultsInChinese(t *testing.T) {
 		if start := want[0] + "\n  file-status-not-stated：原因\n    → 建议\n"; !strings.HasPrefix(b.String(), start) {
 			t.Errorf("the verdict %s is\n%s\nwant it to start with\n%s", result, &b, start)
 		}
+
 		for outcome, o := range receiptOutcomes {
 			if got := i18n.ZH.Sprintf("%s", o.word); o.exit == result && got != want[1] {
 				t.Errorf("a receipt that is %s = %s, want %s", outcome, got, want[1])

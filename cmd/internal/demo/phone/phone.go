@@ -84,6 +84,7 @@ func Open(c Config) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("serving the holder's phone: %w", err)
 	}
+
 	const secretLength = 16 // 80 bits
 	base := "/" + strings.ToLower(rand.Text()[:secretLength])
 	s := &Server{
@@ -100,6 +101,7 @@ func Open(c Config) (*Server, error) {
 		defer close(s.done)
 		_ = s.http.Serve(listener) // it ends with Close
 	}()
+
 	return s, nil
 }
 
@@ -123,11 +125,13 @@ func (s *Server) routes() http.Handler {
 			return nil, platform.Decide(r.Context(), r.PathValue("id"), granted)
 		}))
 	}
+
 	for _, sample := range s.config.Samples {
 		mux.HandleFunc("GET /samples/"+sample.File, func(w http.ResponseWriter, r *http.Request) {
 			http.ServeFileFS(w, r, os.DirFS(s.config.SampleDir), sample.File)
 		})
 	}
+
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Security-Policy", console.Policy)
 		w.Header().Set("Referrer-Policy", "no-referrer")
@@ -144,6 +148,7 @@ func answer(f func(*http.Request) (any, error)) http.HandlerFunc {
 			http.Error(w, err.Error(), http.StatusBadGateway)
 			return
 		}
+
 		w.Header().Set("Content-Type", "application/json")
 		_ = json.NewEncoder(w).Encode(result) // the browser may have left
 	}
@@ -155,9 +160,11 @@ func (s *Server) code(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	drawn, err := qr.Encode(text, qr.M)
 	if err != nil {
 		return nil, err
 	}
+
 	return map[string]any{"text": text, "png": drawn.PNG()}, nil
 }

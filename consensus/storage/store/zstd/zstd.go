@@ -38,8 +38,10 @@ func (c *context) CompressLevel(dst, src []byte, level int) (_ []byte, err error
 		if err != nil {
 			return nil, err
 		}
+
 		c.level = level
 	}
+
 	return c.encoder.EncodeAll(src, dst[:0]), nil
 }
 
@@ -50,9 +52,11 @@ func (c *context) DecompressInto(dst, src []byte) (_ int, err error) {
 			return 0, err
 		}
 	}
+
 	out, err := c.decoder.DecodeAll(src, dst[:0:len(dst)])
 	if err == nil && len(out) > len(dst) {
 		err = fmt.Errorf("%d bytes decompressed, want at most %d", len(out), len(dst))
 	}
+
 	return len(out), err
 }

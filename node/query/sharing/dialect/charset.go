@@ -20,6 +20,7 @@ func CharsetOf(h http.Header) string {
 	if m := charsetParameter.FindStringSubmatch(h.Get("Content-Type")); m != nil {
 		return m[1]
 	}
+
 	return ""
 }
 
@@ -33,5 +34,6 @@ func (r *Reader) Decode(b []byte) string {
 		r.fail(errCharset)
 		text, _ = charset.Decode(b)
 	}
+
 	return text
 }

@@ -92,6 +92,7 @@ func (d Dialect) StatusOf(table map[string]Codes, c Code) (found string) {
 			found = status
 		}
 	}
+
 	return found
 }
 
@@ -101,6 +102,7 @@ func (r *Reader) Code(number, words any) Code {
 	if err != nil {
 		r.fail(errors.New("a status or result is not a number"))
 	}
+
 	return Code{n, r.Text(words)}
 }
 
@@ -110,6 +112,7 @@ func Encrypt(key *sm2sig.PublicKey, v any) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	encrypted, err := key.Encrypt(plain, sm2sig.C1C2C3)
 	return fmt.Sprintf("%X", encrypted), err
 }
@@ -120,15 +123,18 @@ func (r *Reader) Decrypt(key *sm2sig.PrivateKey, v any) any {
 	if !strings.HasPrefix(text, "04") {
 		return v
 	}
+
 	encrypted, hexErr := hex.DecodeString(text)
 	plain, err := key.Decrypt(encrypted, sm2sig.C1C2C3)
 	if errors.Is(err, sm2sig.ErrUnavailable) {
 		r.fail(err)
 		return nil
 	}
+
 	if hexErr != nil || err != nil {
 		r.fail(sm2sig.ErrDecryption)
 		return nil
 	}
+
 	return r.JSON(plain)
 }

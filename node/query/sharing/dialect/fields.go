@@ -32,6 +32,7 @@ func LongName(name string) string {
 	if f := fields.Of(name); f.Standard() {
 		return f.English()
 	}
+
 	return name
 }
 
@@ -45,8 +46,10 @@ func ShortNames(long map[string]string) map[string]string {
 		if f := fields.Of(name); f.Standard() {
 			name = f.Short()
 		}
+
 		short[name] = value
 	}
+
 	return short
 }
 
@@ -56,6 +59,7 @@ func Dictionary() map[string]string {
 	for f := fields.Identifier; f <= fields.Until; f++ {
 		all[f.Short()] = f.Chinese()
 	}
+
 	return all
 }
 
@@ -68,11 +72,14 @@ func (r *Reader) Fields(v any) map[string]string {
 		if value == "" {
 			continue
 		}
+
 		if other, twice := fields[name]; twice && other != value {
 			r.fail(errors.New("a field has two different values"))
 		}
+
 		fields[name] = value
 	}
+
 	return fields
 }
 
@@ -88,6 +95,7 @@ func (r *Reader) field(name string, v any) string {
 			return time.UnixMilli(ms).In(trust.China).Format(time.DateOnly)
 		}
 	}
+
 	return r.Text(v)
 }
 
@@ -108,6 +116,7 @@ func Match(h query.Holder, stated map[string]string, holders []query.Holder, sto
 	if lists := HolderIn(stored); len(holders) > 1 && (h.Name == lists.Name || h.Number == lists.Number) {
 		holders = append(slices.Clip(holders), lists)
 	}
+
 	match := names.HeldBy(h, holders)
 	for name, value := range stated {
 		value = strings.TrimSpace(value)
@@ -115,6 +124,7 @@ func Match(h query.Holder, stated map[string]string, holders []query.Holder, sto
 			match = match.And(Compare(name, value, stored[name]))
 		}
 	}
+
 	return match
 }
 
@@ -131,6 +141,7 @@ func Compare(field, stated, stored string) query.Match {
 	case stated == stored || (strings.HasSuffix(field, "Date") && sameDay(stated, stored)):
 		return query.Same
 	}
+
 	return query.Different
 }
 

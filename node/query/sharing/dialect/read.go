@@ -59,10 +59,12 @@ func (r *Reader) Message(body []byte) (head Object, data any) {
 			body = []byte(form.Get("ParamJson"))
 		}
 	}
+
 	message, ok := r.JSON(body).(Object)
 	if !ok {
 		r.fail(errJSON)
 	}
+
 	return r.Object(message["head"]), message["data"]
 }
 
@@ -86,6 +88,7 @@ func (r *Reader) parse(text []byte) any {
 		r.fail(errJSON)
 		return nil
 	}
+
 	return v
 }
 
@@ -113,8 +116,10 @@ func (p *parser) value(depth int) any {
 			if _, twice := object[name]; twice {
 				p.failed = true
 			}
+
 			object[name] = p.value(depth + 1)
 		}
+
 		p.token()
 		return object
 	case json.Delim('['):
@@ -122,6 +127,7 @@ func (p *parser) value(depth int) any {
 		for !p.failed && p.More() {
 			list = append(list, p.value(depth+1))
 		}
+
 		p.token()
 		return list
 	default:
@@ -142,6 +148,7 @@ func (r *Reader) Text(v any) string {
 	default:
 		r.fail(errors.New("a member must be text"))
 	}
+
 	return ""
 }
 
@@ -150,9 +157,11 @@ func (r *Reader) nested(v any) any {
 	if _, ok := v.(string); !ok {
 		return v
 	}
+
 	if text := r.Text(v); text != "" {
 		return r.parse([]byte(text))
 	}
+
 	return nil
 }
 
@@ -163,6 +172,7 @@ func (r *Reader) Object(v any) Object {
 	if !ok && v != nil {
 		r.fail(errors.New("a member must be an object"))
 	}
+
 	return object
 }
 
@@ -172,6 +182,7 @@ func (r *Reader) List(v any) []any {
 	if list, ok := v.([]any); ok || v == nil {
 		return list
 	}
+
 	return []any{v}
 }
 
@@ -180,6 +191,7 @@ func (r *Reader) Texts(v any) (texts []string) {
 	for _, item := range r.List(v) {
 		texts = append(texts, r.Text(item))
 	}
+
 	return texts
 }
 
@@ -190,6 +202,7 @@ func (r *Reader) File(v any) []byte {
 		r.fail(errors.New("the file is not base64"))
 		return nil
 	}
+
 	return file
 }
 
@@ -199,15 +212,18 @@ func (r *Reader) Expiry(v any) trust.Time {
 	if text == "" {
 		return 0
 	}
+
 	t, _ := fields.CopyEnd(text, trust.China) // zero if it is unreadable
 	if ms, err := strconv.ParseInt(text, 10, 64); err == nil && len(text) == 13 {
 		r.Note("milliseconds", true)
 		t = trust.Time(ms / 1000)
 	}
+
 	if t <= 0 {
 		r.fail(errors.New("want a date such as 2027-01-31"))
 		return 0
 	}
+
 	return t
 }
 
@@ -220,9 +236,11 @@ func (r *Reader) Cause(v any) string {
 		if !strings.HasPrefix(text, "{") {
 			return text
 		}
+
 		r.Note("cause-json-text", true)
 		object = r.Object(text)
 	}
+
 	return cmp.Or(r.Text(object["certificateCopyCause"]), r.Text(object["certificateMatterName"]),
 		r.Text(object["certificateEventCode"]), r.Text(object["certificateSystemName"]))
 }

@@ -27,12 +27,14 @@ func FuzzJSON(f *testing.F) {
 	for _, text := range append(rejected, `{"a":[1.0,"示",null,{},[]]}`) {
 		f.Add([]byte(text))
 	}
+
 	f.Fuzz(func(t *testing.T, text []byte) {
 		var r Reader
 		got := r.JSON(text)
 		if r.Oddities != nil {
 			return
 		}
+
 		var want any
 		d := json.NewDecoder(bytes.NewReader(bytes.TrimSpace(text)))
 		d.UseNumber()

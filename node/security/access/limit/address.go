@@ -20,5 +20,6 @@ func AboveFairShare(newcomer netip.Prefix, counts map[netip.Prefix]int) (largest
 			largest = a
 		}
 	}
+
 	return largest, counts[largest] > counts[newcomer]+1
 }

@@ -41,11 +41,13 @@ func cgroupMemory(root fs.FS) int64 {
 				if bytes, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil && bytes > 0 {
 					least = min(least, bytes)
 				}
+
 				if dir == "/" {
 					break
 				}
 			}
 		}
 	}
+
 	return least
 }

@@ -39,6 +39,7 @@ func TestCgroupMemory(t *testing.T) {
 		for file, text := range c.files {
 			root[file] = &fstest.MapFile{Data: []byte(text)}
 		}
+
 		if got := cgroupMemory(root); got != c.want {
 			t.Errorf("%s: cgroupMemory = %d, want %d", name, got, c.want)
 		}

@@ -29,10 +29,12 @@ func (t *Queue) Acquire(ctx context.Context, from netip.Prefix) error {
 		t.mu.Unlock()
 		return nil
 	}
+
 	turn := make(chan struct{})
 	if len(t.waiting[from]) == 0 {
 		t.order = append(t.order, from)
 	}
+
 	t.waiting[from] = append(t.waiting[from], turn)
 	t.mu.Unlock()
 	select {
@@ -40,16 +42,19 @@ func (t *Queue) Acquire(ctx context.Context, from netip.Prefix) error {
 		return nil
 	case <-ctx.Done():
 	}
+
 	t.mu.Lock()
 	at := slices.Index(t.waiting[from], turn)
 	if at >= 0 {
 		t.waiting[from] = slices.Delete(t.waiting[from], at, at+1)
 		t.forget(from)
 	}
+
 	t.mu.Unlock()
 	if at < 0 { // the slot was granted concurrently
 		t.Release()
 	}
+
 	return ctx.Err()
 }
 
@@ -72,10 +77,12 @@ func (t *Queue) forget(from netip.Prefix) {
 func (t *Queue) Release() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if len(t.order) == 0 {
 		t.free++
 		return
 	}
+
 	from := t.order[0]
 	t.order = append(t.order[1:], from)
 	turn := t.waiting[from][0]

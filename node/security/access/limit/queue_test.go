@@ -17,6 +17,7 @@ func TestFairQueue(t *testing.T) {
 		if err := turns.Acquire(t.Context(), crowd); err != nil {
 			t.Fatal(err)
 		}
+
 		var served []string
 		wait := func(who string, from netip.Prefix) {
 			go func() {
@@ -24,8 +25,10 @@ func TestFairQueue(t *testing.T) {
 					served = append(served, who) // the single slot serializes this
 				}
 			}()
+
 			synctest.Wait()
 		}
+
 		wait("crowd", crowd)
 		wait("crowd", crowd)
 		wait("counter", counter)
@@ -38,9 +41,11 @@ func TestFairQueue(t *testing.T) {
 			turns.Release()
 			synctest.Wait()
 		}
+
 		if !slices.Equal(served, []string{"crowd", "counter", "crowd"}) {
 			t.Errorf("places went to %v, want the counter second", served)
 		}
+
 		turns.Release()
 		if turns.free != 1 || len(turns.waiting) != 0 || len(turns.order) != 0 {
 			t.Errorf("%d places free, %d addresses wait, want 1 and none", turns.free, len(turns.waiting))

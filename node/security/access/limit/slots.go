@@ -48,17 +48,21 @@ func (s *Slots) Acquire(hostPort string, cancel func()) *Slot {
 	from := Address(hostPort)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.counts[from] >= s.limitPerAddress {
 		return nil
 	}
+
 	if len(s.used) >= s.limit {
 		victim := s.victim(from)
 		if victim == nil {
 			return nil
 		}
+
 		s.remove(victim)
 		victim.cancel()
 	}
+
 	// A new batch has no period of grace: slow clients could renew it by reconnecting.
 	own := &Slot{from: from, cancel: cancel, slowAfter: time.Now()}
 	s.used = append(s.used, own)
@@ -72,6 +76,7 @@ func (s *Slots) victim(from netip.Prefix) (victim *Slot) {
 	if largest, ok := AboveFairShare(from, s.counts); ok {
 		return s.used[slices.IndexFunc(s.used, func(o *Slot) bool { return o.from == largest })]
 	}
+
 	earliest := time.Now()
 	for _, o := range s.used {
 		if s.counts[o.from] > s.counts[from] && o.slowAfter.Before(earliest) {
@@ -79,6 +84,7 @@ func (s *Slots) victim(from netip.Prefix) (victim *Slot) {
 			earliest = o.slowAfter
 		}
 	}
+
 	return victim
 }
 
@@ -86,6 +92,7 @@ func (s *Slots) victim(from netip.Prefix) (victim *Slot) {
 func (s *Slots) Delivered(own *Slot, lines int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	now := time.Now()
 	balance := max(own.slowAfter.Sub(now), -paceWindow) + time.Duration(lines)*timePerLine
 	own.slowAfter = now.Add(min(balance, paceWindow))
@@ -104,6 +111,7 @@ func (s *Slots) remove(o *Slot) {
 	if i < 0 {
 		return
 	}
+
 	s.used = slices.Delete(s.used, i, i+1)
 	s.counts[o.from]--
 	if s.counts[o.from] == 0 {

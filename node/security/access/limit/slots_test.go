@@ -18,6 +18,7 @@ func TestFastBatchKeepsSlot(t *testing.T) {
 				t.Fatal("a batch of 1,000 lines a second was evicted")
 			}
 		}
+
 		time.Sleep(paceWindow)
 		if s.Acquire("10.0.0.2:1", nil) == nil {
 			t.Errorf("a batch kept its slot after a pause of more than %s", paceWindow)
@@ -52,18 +53,22 @@ func testFairShares(t *testing.T) {
 		if (got != nil) != c.want || ended != c.ended {
 			t.Errorf("enter %d = %t, and %q ended, want %t, %q", i, got != nil, ended, c.want, c.ended)
 		}
+
 		if i == 0 {
 			first = got
 		}
 	}
+
 	p.Release(first)
 	if p.Acquire("10.0.0.5:2", nil) != nil {
 		t.Error("a place that another address got is given again when its first batch ends")
 	}
+
 	p.Release(p.used[0])
 	if p.Acquire("10.0.0.5:3", nil) == nil {
 		t.Error("a place that was left is not given again")
 	}
+
 	p = NewSlots(4, 2)
 	for i, c := range []struct {
 		from string

@@ -27,10 +27,12 @@ func Create(path, name string, days int, protector keyfile.Protector) (*certs.Ce
 	if days < 1 || days > 3660 {
 		return nil, fmt.Errorf("a validity of %d days, want 1 to 3660", days)
 	}
+
 	key, err := keydir.NewKey(KeyFile(path), keyclient.RoleLogin, protector)
 	if err != nil {
 		return nil, err
 	}
+
 	now := time.Now()
 	t := certs.Template{
 		CommonName: name,
@@ -41,9 +43,11 @@ func Create(path, name string, days int, protector keyfile.Protector) (*certs.Ce
 	if err == nil {
 		err = keyfile.Write(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 	}
+
 	if err != nil {
 		return nil, errors.Join(err, os.Remove(KeyFile(path)))
 	}
+
 	return certs.Parse(der)
 }
 
@@ -53,6 +57,7 @@ func ReadCertificate(path string) (*certs.Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return all[0], nil
 }
 
@@ -62,12 +67,15 @@ func Load(path string, audience trust.Province, protector keyfile.Protector) (*a
 	if err != nil {
 		return nil, err
 	}
+
 	key, err := keyfile.LoadSM2(KeyFile(path), protector)
 	if err != nil {
 		return nil, err
 	}
+
 	if certificate.SigningKey() != key.Public().ID() {
 		return nil, fmt.Errorf("%s is not the key of %s", KeyFile(path), path)
 	}
+
 	return &api.Signer{Certificate: certificate, Key: key, Audience: audience}, nil
 }

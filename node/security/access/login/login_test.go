@@ -59,6 +59,7 @@ func (f *fixture) verify(r *http.Request) trust.RefusalCode {
 	if err == nil {
 		_, err = io.ReadAll(r.Body)
 	}
+
 	return codeOf(err)
 }
 
@@ -66,6 +67,7 @@ func codeOf(err error) trust.RefusalCode {
 	if err == nil {
 		return ""
 	}
+
 	return err.(*trust.Refusal).Code
 }
 
@@ -95,6 +97,7 @@ func TestRefusals(t *testing.T) {
 	input := func(old, new string) {
 		r.Header.Set(api.InputHeader, strings.Replace(r.Header.Get(api.InputHeader), old, new, 1))
 	}
+
 	for name, c := range map[string]struct {
 		change func()
 		want   trust.RefusalCode
@@ -143,12 +146,15 @@ func TestFailuresLimitOneAddressForOneSecond(t *testing.T) {
 	for range maxFailures {
 		f.verify(forged)
 	}
+
 	if got := f.verify(forged); got != api.LoginLimited {
 		t.Errorf("got %q, want %q", got, api.LoginLimited)
 	}
+
 	if _, err := f.verifier.Verify(f.request(), netip.MustParsePrefix("10.0.0.1/32")); err != nil {
 		t.Errorf("another address: %v", err)
 	}
+
 	f.now = f.now.Add(time.Second)
 	if f.verify(f.request()) != "" {
 		t.Error("the limit outlasts its second")
@@ -163,12 +169,15 @@ func TestNoncesAreBounded(t *testing.T) {
 			t.Fatalf("Spend(%d, %d) at %d = %q, want %q", certificate, n, at, got, want)
 		}
 	}
+
 	for certificate := range maxNonces / maxPerCertificate {
 		for n := range maxPerCertificate {
 			spend(certificate, n, 1000, "")
 		}
+
 		spend(certificate, -1, 1000, api.LoginLimited)
 	}
+
 	spend(9, 0, 1000, api.LoginLimited)
 	spend(0, 0, 1000, api.Replayed)
 	spend(0, -1, 1e6, "")

@@ -63,10 +63,12 @@ func (s *Nonces) Spend(n Nonce, now time.Time) error {
 	if n.Challenge != s.challenge {
 		return ErrStale
 	}
+
 	digest := sm3.Sum(n.Certificate[:], []byte(n.Random))
 	key := [16]byte(digest[:])
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.forget(now.Unix() - api.SignatureWindow)
 	switch _, seen := s.spent[n.Created][key]; {
 	case !n.timely(now) || n.Created <= s.forgotten:
@@ -78,6 +80,7 @@ func (s *Nonces) Spend(n Nonce, now time.Time) error {
 	case s.spent[n.Created] == nil:
 		s.spent[n.Created] = map[[16]byte]trust.Digest{}
 	}
+
 	s.spent[n.Created][key] = n.Certificate
 	s.counts[n.Certificate]++
 	s.total++
@@ -90,12 +93,14 @@ func (s *Nonces) forget(before int64) {
 		if created >= before {
 			continue
 		}
+
 		for _, certificate := range nonces {
 			s.counts[certificate]--
 			if s.counts[certificate] == 0 {
 				delete(s.counts, certificate)
 			}
 		}
+
 		s.total = s.total - len(nonces)
 		s.forgotten = max(s.forgotten, created)
 		delete(s.spent, created)

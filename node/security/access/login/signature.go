@@ -22,6 +22,7 @@ func Claimed(r *http.Request) string {
 	if err != nil {
 		return ""
 	}
+
 	return s.Certificate.String()
 }
 
@@ -38,6 +39,7 @@ func parse(r *http.Request) (*signature, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return &signature{
 		Nonce{Certificate: s.Certificate, Created: s.Created, Challenge: s.Challenge, Random: s.Random},
 		s.Audience,

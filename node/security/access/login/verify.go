@@ -69,17 +69,21 @@ func (v *Verifier) Verify(r *http.Request, from netip.Prefix) (certificate trust
 		// a handler may skip an empty body
 		return certificate, ErrBody
 	}
+
 	key, err := v.cfg.Key(s.Certificate)
 	if err != nil {
 		return certificate, err
 	}
+
 	if err := v.checkSignature(r, from, key, s.value); err != nil {
 		return certificate, err
 	}
+
 	if err := v.cfg.Spend(r.Context(), s.Nonce); err != nil {
 		v.addFailures(from, 1)
 		return certificate, err
 	}
+
 	r.Body = &checkedBody{r.Body, sm3.New(), r.Header.Get(api.DigestHeader)}
 	return s.Certificate, nil
 }
@@ -91,13 +95,16 @@ func (v *Verifier) checkSignature(r *http.Request, from netip.Prefix, key *sm2si
 	case <-r.Context().Done():
 		return r.Context().Err()
 	}
+
 	if v.addFailures(from, 0) >= maxFailures {
 		return trust.Refuse(api.LoginLimited, "too many refused signatures from this address")
 	}
+
 	if !key.VerifyRaw(api.SignatureBase(r), value) {
 		v.addFailures(from, 1)
 		return trust.Refuse(api.WrongSignature, "the request's signature does not verify")
 	}
+
 	return nil
 }
 
@@ -105,10 +112,12 @@ func (v *Verifier) checkSignature(r *http.Request, from netip.Prefix, key *sm2si
 func (v *Verifier) addFailures(from netip.Prefix, n int) int {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+
 	if now := v.cfg.Clock().Unix(); now != v.second {
 		v.second = now
 		clear(v.failures)
 	}
+
 	v.failures[from] += n
 	return v.failures[from]
 }
@@ -125,5 +134,6 @@ func (b *checkedBody) Read(p []byte) (int, error) {
 	if err == io.EOF && api.ContentDigest(trust.Digest(b.hash.Sum(nil))) != b.want {
 		return 0, ErrBody
 	}
+
 	return n, err
 }

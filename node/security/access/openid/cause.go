@@ -54,6 +54,7 @@ func CauseOf(err error) Cause {
 	if f, ok := errors.AsType[failure](err); ok {
 		return f.cause
 	}
+
 	return Refused
 }
 
@@ -63,6 +64,7 @@ func (c *Client) ExplainNoRole(id session.Identity, err error) error {
 	if len(id.Groups) > 0 {
 		return NoRole.Wrap(err)
 	}
+
 	return NoGroups.Wrap(fmt.Errorf(
 		"the ID token names no group in the claim %q; have the provider put the groups into the ID token, and check api.oidc.scopes and api.oidc.groupsClaim",
 		c.cfg.GroupsClaim,
@@ -77,6 +79,7 @@ func unreachable(err error) error {
 			err,
 		))
 	}
+
 	return Unavailable.Wrap(fmt.Errorf("the identity provider is unavailable: %.300v", err))
 }
 

@@ -26,9 +26,11 @@ func (c *Client) identityOf(
 	if json.Unmarshal(payload, &claims) != nil {
 		return id, Malformed.Wrap(errors.New("the ID token is not a signed JWT"))
 	}
+
 	if _, ok := claims["sub"].(string); !ok {
 		return id, Malformed.Wrap(errors.New(`the claim "sub" of the ID token is not a text`))
 	}
+
 	token, err := c.inForce(ctx, raw, payload)
 	switch party, named := claims["azp"]; {
 	case err != nil:
@@ -42,22 +44,27 @@ func (c *Client) identityOf(
 	case token.Nonce != nonce:
 		return id, OtherAttempt.Wrap(errors.New("the ID token belongs to another attempt"))
 	}
+
 	if id.Name, _ = claims[c.cfg.NameClaim].(string); id.Name == "" || len(id.Name) > maxName {
 		return session.Identity{}, NoName.Wrap(fmt.Errorf("the claim %q of the ID token is not a text of 1 to %d bytes",
 			c.cfg.NameClaim, maxName))
 	}
+
 	if name, ok := claims["name"].(string); ok {
 		id.DisplayName = fmt.Sprintf("%.40s", name)
 	}
+
 	groups, ok := claims[c.cfg.GroupsClaim].([]any)
 	if !ok {
 		groups = []any{claims[c.cfg.GroupsClaim]} // some providers send a single group as a string
 	}
+
 	for _, group := range groups {
 		if name, ok := group.(string); ok {
 			id.Groups = append(id.Groups, name)
 		}
 	}
+
 	return id, nil
 }
 
@@ -68,9 +75,11 @@ func (c *Client) inForce(ctx context.Context, raw string, payload []byte) (*oidc
 	for _, a := range algorithms {
 		cfg.SupportedSigningAlgs = append(cfg.SupportedSigningAlgs, string(a))
 	}
+
 	if _, err := oidc.NewVerifier("", verified(payload), &cfg).Verify(ctx, raw); err != nil {
 		return nil, Malformed.Wrap(errors.New("a standard claim of the ID token has the wrong type"))
 	}
+
 	cfg.SkipExpiryCheck = false
 	token, err := oidc.NewVerifier("", verified(payload), &cfg).Verify(ctx, raw)
 	if err != nil {
@@ -80,6 +89,7 @@ func (c *Client) inForce(ctx context.Context, raw string, payload []byte) (*oidc
 			),
 		)
 	}
+
 	return token, nil
 }
 

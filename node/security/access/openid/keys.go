@@ -28,13 +28,16 @@ func (c *Client) verifySignature(ctx context.Context, provider *oidc.Provider, r
 			other.Got,
 		))
 	}
+
 	if err != nil {
 		return nil, Malformed.Wrap(errors.New("the ID token is not a signed JWT"))
 	}
+
 	published, err := c.fetchKeys(ctx, provider)
 	if err != nil {
 		return nil, err
 	}
+
 	usable := 0
 	for _, entry := range published {
 		if key := keyFor(token.Signatures[0].Header, entry); key != nil {
@@ -44,6 +47,7 @@ func (c *Client) verifySignature(ctx context.Context, provider *oidc.Provider, r
 			}
 		}
 	}
+
 	return nil, Signature.Wrap(fmt.Errorf("no key of the provider verifies the ID token; usable keys: %d of %d",
 		usable, len(published)))
 }
@@ -58,17 +62,20 @@ func (c *Client) fetchKeys(ctx context.Context, provider *oidc.Provider) ([]json
 	if err != nil || document.Address == "" {
 		return nil, Discovery.Wrap(errors.New("the discovery document has no usable jwks_uri"))
 	}
+
 	response, err := c.http.Do(request)
 	if err != nil {
 		return nil, unreachable(err)
 	}
 	defer response.Body.Close()
+
 	var set struct {
 		Keys []json.RawMessage `json:"keys"`
 	}
 	if response.StatusCode != http.StatusOK || json.NewDecoder(response.Body).Decode(&set) != nil || set.Keys == nil {
 		return nil, KeySet.Wrap(fmt.Errorf("the provider's jwks_uri has no JWK Set: status %d", response.StatusCode))
 	}
+
 	return set.Keys, nil
 }
 
@@ -91,9 +98,11 @@ func keyFor(header jose.Header, entry []byte) any {
 		(k.Use != "" && k.Use != "sig") || (k.Algorithm != "" && k.Algorithm != header.Algorithm) {
 		return nil
 	}
+
 	var key jose.JSONWebKey
 	if public, err := json.Marshal(k); err != nil || key.UnmarshalJSON(public) != nil || !key.IsPublic() {
 		return nil
 	}
+
 	return key.Key
 }

@@ -71,6 +71,7 @@ func (c *Client) Begin(ctx context.Context, role string) (address, encrypted str
 	if err != nil {
 		return "", "", err
 	}
+
 	a := attempt{
 		State:    rand.Text(),
 		Nonce:    rand.Text(),
@@ -78,6 +79,7 @@ func (c *Client) Begin(ctx context.Context, role string) (address, encrypted str
 		Role:     role,
 		Expires:  c.cfg.Clock().Add(attemptTimeout),
 	}
+
 	// Without prompt=login, anybody at an unattended workstation could unlock a page with the provider's own session.
 	address = c.oauth(provider).AuthCodeURL(
 		a.State,
@@ -107,18 +109,22 @@ func (c *Client) Finish(
 	case query.Get("code") == "":
 		return id, "", Denied.Wrap(fmt.Errorf("the provider sent no code: error %q", errorCode(query.Get("error"))))
 	}
+
 	provider, err := c.discover(ctx)
 	if err != nil {
 		return id, "", err
 	}
+
 	raw, err := c.redeem(ctx, provider, query.Get("code"), a.Verifier)
 	if err != nil {
 		return id, "", err
 	}
+
 	payload, err := c.verifySignature(ctx, provider, raw)
 	if err != nil {
 		return id, "", err
 	}
+
 	id, err = c.identityOf(ctx, raw, payload, a.Nonce)
 	return id, a.Role, err
 }
@@ -136,15 +142,19 @@ func (c *Client) redeem(ctx context.Context, provider *oidc.Provider, code, veri
 			refusal.ErrorCode == "unauthorized_client":
 			cause = ClientRefused
 		}
+
 		return "", cause.Wrap(fmt.Errorf("redeeming the code: status %d, error %q",
 			status, errorCode(refusal.ErrorCode)))
 	}
+
 	if errors.As(err, new(*url.Error)) {
 		return "", unreachable(err)
 	}
+
 	if err == nil {
 		raw, _ = tokens.Extra("id_token").(string)
 	}
+
 	if raw == "" {
 		return "", NoIDToken.Wrap(
 			errors.New(
@@ -152,6 +162,7 @@ func (c *Client) redeem(ctx context.Context, provider *oidc.Provider, code, veri
 			),
 		)
 	}
+
 	return raw, nil
 }
 
@@ -159,13 +170,16 @@ func (c *Client) discover(ctx context.Context) (*oidc.Provider, error) {
 	if provider := c.provider.Load(); provider != nil {
 		return provider, nil
 	}
+
 	provider, err := oidc.NewProvider(oidc.ClientContext(ctx, c.http), c.cfg.Issuer)
 	if errors.As(err, new(*url.Error)) {
 		return nil, unreachable(err)
 	}
+
 	if err != nil {
 		return nil, Discovery.Wrap(fmt.Errorf("reading the discovery document of api.oidc.issuer: %.300v", err))
 	}
+
 	c.provider.Store(provider)
 	return provider, nil
 }

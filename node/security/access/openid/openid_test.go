@@ -38,6 +38,7 @@ func begin(t *testing.T, p *openidtest.Provider) *flow {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	u, _ := url.Parse(address)
 	return &flow{p, cfg, encrypted, p.Approve(u.Query())}
 }
@@ -80,6 +81,7 @@ func TestUnusableKeysDoNotSpoilTheKeySet(t *testing.T) {
 			body["keys"] = []any{json.RawMessage(other), own}
 			return http.StatusOK
 		})
+
 		if _, _, err := f.finish(t); err != nil {
 			t.Errorf("Finish() with the further key %s = %v", other, err)
 		}
@@ -91,6 +93,7 @@ func TestFinishRejects(t *testing.T) {
 	claim := func(name string, value any) func(*flow) {
 		return func(f *flow) { f.provider.SetClaims(openidtest.Claims{"name": person, name: value}) }
 	}
+
 	respond := func(path string, status int, name string, value any) func(*flow) {
 		return func(f *flow) {
 			f.provider.Change(path, func(body map[string]any) int {
@@ -99,6 +102,7 @@ func TestFinishRejects(t *testing.T) {
 			})
 		}
 	}
+
 	key := func(name string, value any) func(*flow) {
 		return func(f *flow) {
 			f.provider.Change("/keys", func(body map[string]any) int {
@@ -107,6 +111,7 @@ func TestFinishRejects(t *testing.T) {
 			})
 		}
 	}
+
 	signedWith := func(algorithm string) func(*flow) {
 		text := base64.RawURLEncoding.EncodeToString
 		return respond(
@@ -116,6 +121,7 @@ func TestFinishRejects(t *testing.T) {
 			text([]byte(`{"alg":"`+algorithm+`"}`))+"."+text([]byte(`{"sub":"`+person+`"}`))+".AA",
 		)
 	}
+
 	for _, c := range []struct {
 		name   string
 		change func(*flow)
@@ -209,12 +215,15 @@ func TestEachCauseIsExplained(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		return string(text)
 	}
+
 	causes := regexp.MustCompile(`Cause = "(.+?)"`).FindAllStringSubmatch(read("cause.go"), -1)
 	if len(causes) == 0 {
 		t.Fatal("cause.go has no causes")
 	}
+
 	page := read("../../../server/console/static/lib/signin.js")
 	manual := read("../../../../docs/operate/routine.md")
 	for _, c := range causes {

@@ -36,9 +36,11 @@ func (t strictTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Scheme != "https" {
 		return nil, errPlainHTTP
 	}
+
 	resp, err := t.base.RoundTrip(r)
 	if err == nil {
 		resp.Body = http.MaxBytesReader(nil, resp.Body, maxResponse)
 	}
+
 	return resp, err
 }

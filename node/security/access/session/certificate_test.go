@@ -34,6 +34,7 @@ func TestCertificateEnds(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			tokens := trusttest.Must(access.OpenTokens(path))
 			m := session.New(session.Config{Tokens: tokens, Clock: time.Now})
 			s := trusttest.Must(m.StartWithToken(trusttest.Must(m.RequestTicket(c.Digest()))))
@@ -42,11 +43,13 @@ func TestCertificateEnds(t *testing.T) {
 					t.Errorf("%.10q starts a session", secret)
 				}
 			}
+
 			if want == access.ErrUnknownCertificate {
 				tokens.Set(access.Source{}, nil)
 			} else {
 				time.Sleep(time.Minute)
 			}
+
 			time.Sleep(2 * time.Second)
 			_, ended := m.Open(s.Ticket)
 			if _, err := m.RequestTicket(c.Digest()); err != want || ended == nil {

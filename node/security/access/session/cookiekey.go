@@ -29,6 +29,7 @@ func (k *Key) Encrypt(v any) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	salt := make([]byte, saltSize)
 	_, _ = rand.Read(salt) // never fails
 	return base64.RawURLEncoding.EncodeToString(append(salt, k.cipher(salt).Encrypt(plain, nil)...)), nil
@@ -39,10 +40,12 @@ func (k *Key) Decrypt(encrypted string, v any) bool {
 	if len(encrypted) > maxEncrypted {
 		return false
 	}
+
 	raw, err := base64.RawURLEncoding.DecodeString(encrypted)
 	if err != nil || len(raw) < saltSize || base64.RawURLEncoding.EncodeToString(raw) != encrypted {
 		return false
 	}
+
 	plain, err := k.cipher(raw[:saltSize]).Decrypt(raw[saltSize:], nil)
 	return err == nil && json.Unmarshal(plain, v) == nil
 }

@@ -92,9 +92,11 @@ func (m *Manager) StartWithToken(token string) (Session, error) {
 	if err != nil {
 		return Session{}, err
 	}
+
 	if p.Machine {
 		return Session{}, ErrMachine
 	}
+
 	return m.issue(claims{Digest: p.Digest, Started: m.cfg.Clock()})
 }
 
@@ -105,6 +107,7 @@ func (m *Manager) RequestTicket(certificate trust.Digest) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	s, err := m.issue(claims{Digest: p.Digest, Request: true, Started: m.cfg.Clock()})
 	return s.Ticket, err
 }
@@ -114,6 +117,7 @@ func (m *Manager) Direct(secret string) (access.Principal, error) {
 	if s, err := m.Open(secret); err == nil && s.claims.Request {
 		return s.Principal, nil
 	}
+
 	return m.cfg.Tokens.Principal(secret)
 }
 
@@ -123,6 +127,7 @@ func (m *Manager) StartWithIdentity(id Identity, preferredRole string) (Session,
 	if err != nil {
 		return Session{}, err
 	}
+
 	return m.issue(claims{Name: id.Name, DisplayName: id.DisplayName, Group: grant.Group, Started: m.cfg.Clock()})
 }
 
@@ -131,6 +136,7 @@ func (m *Manager) Renew(s Session) (Session, error) {
 	if _, err := m.Open(s.Ticket); err != nil {
 		return Session{}, err
 	}
+
 	return m.issue(s.claims)
 }
 
@@ -141,6 +147,7 @@ func (m *Manager) issue(c claims) (Session, error) {
 	if err != nil {
 		return Session{}, err
 	}
+
 	return m.Open(TicketPrefix + encrypted)
 }
 
@@ -150,18 +157,22 @@ func (m *Manager) Open(ticket string) (Session, error) {
 	if encrypted, ok := strings.CutPrefix(ticket, TicketPrefix); !ok || !m.cfg.Key.Decrypt(encrypted, &c) {
 		return Session{}, ErrEnded
 	}
+
 	p, err := m.principalOf(c)
 	left := c.Expires.Sub(m.cfg.Clock())
 	// The upper bound rejects tickets from a node whose clock was far ahead.
 	if err != nil || left <= 0 || left > 2*IdleTimeout {
 		return Session{}, ErrEnded
 	}
+
 	user := sm3.Sum([]byte(cmp.Or(p.Role, access.RoleAuthority) + "\n" + p.Authority + "\n" + p.Name)).String()
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	if !c.Request && c.Started.UnixNano() <= m.signedOut[user] {
 		return Session{}, ErrEnded
 	}
+
 	return Session{
 		Ticket:      ticket,
 		Principal:   p,
@@ -176,6 +187,7 @@ func (m *Manager) principalOf(c claims) (access.Principal, error) {
 	if c.Digest != "" {
 		return m.cfg.Tokens.ByDigest(c.Digest)
 	}
+
 	grant, err := access.ChooseGrant(m.cfg.Grants, []string{c.Group}, "")
 	return access.Principal{Name: c.Name, Role: grant.Role, Authority: grant.Authority}, err
 }
@@ -190,6 +202,7 @@ func (m *Manager) Principal(secret string) (access.Principal, error) {
 	if !strings.HasPrefix(secret, TicketPrefix) {
 		return m.cfg.Tokens.Principal(secret)
 	}
+
 	s, err := m.Open(secret)
 	return s.Principal, err
 }

@@ -22,6 +22,7 @@ func signedIn(t *testing.T, test func(t *testing.T, m *Manager, s Session, file 
 		if err := errors.Join(addErr, openErr, err); err != nil {
 			t.Fatal(err)
 		}
+
 		test(t, m, s, file)
 	})
 }
@@ -51,10 +52,12 @@ func TestMaxLifetime(t *testing.T) {
 			time.Sleep(10 * time.Minute)
 			s, _ = m.Renew(s)
 		}
+
 		wantOpen(t, "after 7 h 50 min", m, s, nil)
 		if _, err := m.StartWithToken(s.Ticket); !errors.Is(err, access.ErrUnknownToken) {
 			t.Errorf("StartWithToken(ticket) = %v, want ErrUnknownToken", err)
 		}
+
 		time.Sleep(10 * time.Minute)
 		wantOpen(t, "after 8 h", m, s, ErrEnded)
 	})
@@ -87,6 +90,7 @@ func TestEnd(t *testing.T) {
 		if err := m.End(t.Context(), s); err != nil {
 			t.Fatal(err)
 		}
+
 		wantOpen(t, "of a renewed copy after signing out", m, copied, ErrEnded)
 	})
 }
@@ -98,11 +102,13 @@ func TestSignOutSurvivesARestart(t *testing.T) {
 		if m.End(t.Context(), s) == nil {
 			t.Error("End() without a directory = nil, want an error")
 		}
+
 		wantOpen(t, "although the write failed", m, s, ErrEnded)
 		restarted := New(m.cfg)
 		if err := errors.Join(os.Mkdir(dir, 0o700), m.Record(nil), restarted.Load()); err != nil {
 			t.Fatal(err)
 		}
+
 		wantOpen(t, "after a restart", restarted, s, ErrEnded)
 		if err := os.Truncate(m.cfg.File, 5); err != nil || New(m.cfg).Load() == nil {
 			t.Errorf("Load() of a truncated file = nil, want an error; truncating: %v", err)
@@ -130,6 +136,7 @@ func TestGrants(t *testing.T) {
 			t.Errorf("StartWithIdentity(%v, %q) = role %q, %v, want %q",
 				c.groups, c.preferred, s.Principal.Role, err, c.want)
 		}
+
 		if err == nil {
 			wantOpen(t, "without its grant", New(Config{Clock: time.Now}), s, ErrEnded)
 		}
@@ -143,6 +150,7 @@ func FuzzOpen(f *testing.F) {
 	for at := range uint8(len(encrypted)) {
 		f.Add(at, uint8(1), "A")
 	}
+
 	f.Add(uint8(0), uint8(0), "")
 	f.Add(uint8(9), uint8(0), "\n")
 	f.Add(uint8(4), uint8(255), "")

@@ -22,6 +22,7 @@ func (m *Manager) End(ctx context.Context, s Session) error {
 	if m.cfg.Announce != nil {
 		m.cfg.Announce(ctx)
 	}
+
 	return err
 }
 
@@ -38,6 +39,7 @@ func (m *Manager) Load() error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("reading %s: %w; delete it, and the other nodes supply the sign-outs", m.cfg.File, err)
 	}
+
 	m.merge(stored)
 	return nil
 }
@@ -47,6 +49,7 @@ func readSignOuts(file string) (all SignOuts, _ error) {
 	if err == nil {
 		err = json.Unmarshal(text, &all)
 	}
+
 	return all, err
 }
 
@@ -55,18 +58,22 @@ func (m *Manager) Record(more SignOuts) error {
 	m.merge(more)
 	m.saving.Lock()
 	defer m.saving.Unlock()
+
 	all := m.SignOuts()
 	if m.cfg.File == "" || maps.Equal(all, m.saved) {
 		return nil
 	}
+
 	text, _ := json.Marshal(all) // never fails for this type
 	read := func(file string) error {
 		_, err := readSignOuts(file)
 		return err
 	}
+
 	if err := atomicfile.Replace(m.cfg.File, text, read); err != nil {
 		return err
 	}
+
 	m.saved = all
 	return nil
 }
@@ -76,8 +83,10 @@ func (m *Manager) merge(more SignOuts) {
 	expired := m.cfg.Clock().Add(-MaxLifetime).UnixNano()
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	for user, started := range more {
 		m.signedOut[user] = max(m.signedOut[user], started)
 	}
+
 	maps.DeleteFunc(m.signedOut, func(_ string, started int64) bool { return started < expired })
 }

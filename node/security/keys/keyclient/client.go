@@ -89,10 +89,12 @@ func (c *Client) call(role Role, request frame.Frame, good func(answer []byte) b
 	if c.cfg.Observe != nil {
 		defer func() { c.cfg.Observe(request.Code.String(), time.Since(start), err) }()
 	}
+
 	timeout := c.cfg.Timeout + time.Duration(len(request.Data)>>20)*perMiB
 	if request.Code == frame.Report {
 		timeout = reportTimeout
 	}
+
 	response, err := c.send(role, request, start.Add(timeout))
 	switch {
 	case err != nil: // %v: a caller must not mistake a missing socket for a missing key file
@@ -108,6 +110,7 @@ func (c *Client) call(role Role, request frame.Frame, good func(answer []byte) b
 	case response.Code == frame.BadCiphertext && request.Code == frame.Decrypt:
 		return nil, sm2sig.ErrDecryption
 	}
+
 	return nil, fmt.Errorf("%w: its answer is wrong", sm2sig.ErrUnavailable)
 }
 
@@ -116,6 +119,7 @@ func printable(reason []byte) string {
 		if unicode.IsPrint(r) {
 			return r
 		}
+
 		return -1
 	}, string(reason[:min(len(reason), 400)]))
 }
@@ -125,22 +129,26 @@ func (c *Client) send(role Role, request frame.Frame, deadline time.Time) (frame
 	if role.Handshake() {
 		slots = c.handshakes
 	}
+
 	select {
 	case slots <- struct{}{}:
 		defer func() { <-slots }()
 	case <-time.After(time.Until(deadline)):
 		return frame.Frame{}, os.ErrDeadlineExceeded
 	}
+
 	// An idle connection may lead to a key server that has stopped since. A repeated request at worst leaves an unused key in the key inventory.
 	if conn := c.takeIdle(); conn != nil {
 		if response, err := c.exchange(conn, request, deadline); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 			return response, err
 		}
 	}
+
 	conn, err := (&net.Dialer{Deadline: deadline}).Dial("unix", c.cfg.Socket)
 	if err != nil {
 		return frame.Frame{}, err
 	}
+
 	return c.exchange(&connection{conn, bufio.NewReader(conn)}, request, deadline)
 }
 
@@ -149,27 +157,33 @@ func (c *Client) exchange(conn *connection, request frame.Frame, deadline time.T
 	if err = cmp.Or(conn.SetDeadline(deadline), frame.Write(conn.Conn, request)); err == nil {
 		response, err = frame.Read(conn.in)
 	}
+
 	if err != nil || conn.in.Buffered() > 0 || !c.putIdle(conn) {
 		conn.Close()
 	}
+
 	return response, err
 }
 
 func (c *Client) takeIdle() (conn *connection) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if last := len(c.idle) - 1; last >= 0 {
 		conn = c.idle[last]
 		c.idle = c.idle[:last]
 	}
+
 	return conn
 }
 
 func (c *Client) putIdle(conn *connection) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if !c.closed {
 		c.idle = append(c.idle, conn)
 	}
+
 	return !c.closed
 }

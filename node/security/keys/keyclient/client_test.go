@@ -26,6 +26,7 @@ func fileOf(role Role) []byte {
 	if !role.Secret() {
 		f.Public = private.Public()
 	}
+
 	return f.Marshal()
 }
 
@@ -40,6 +41,7 @@ func fake(t *testing.T, cfg Config, b behaviour) *Client {
 	if b == nil {
 		return c
 	}
+
 	l := trusttest.Must(net.Listen("unix", cfg.Socket))
 	var group sync.WaitGroup
 	t.Cleanup(func() {
@@ -47,6 +49,7 @@ func fake(t *testing.T, cfg Config, b behaviour) *Client {
 		l.Close()
 		group.Wait()
 	})
+
 	group.Go(func() {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
 			group.Go(func() {
@@ -57,6 +60,7 @@ func fake(t *testing.T, cfg Config, b behaviour) *Client {
 			})
 		}
 	})
+
 	return c
 }
 
@@ -82,12 +86,14 @@ func TestBadKeyServers(t *testing.T) {
 		"other role":    answers(frame.OK, fileOf(RoleList)),
 	} {
 		var observed []error
+
 		// a timeout would hide a wrong answer that is accepted
 		timeout := time.Minute
 		hangs := name == "silent" || name == "stalls"
 		if hangs {
 			timeout = 50 * time.Millisecond
 		}
+
 		c := fake(t, Config{
 			Timeout: timeout,
 			Observe: func(_ string, _ time.Duration, err error) { observed = append(observed, err) },
@@ -106,6 +112,7 @@ func TestBadKeyServers(t *testing.T) {
 				t.Errorf("%s: call %d = %v, observed %v, want ErrUnavailable", name, i, err, observed[i])
 			}
 		}
+
 		if hangs && c.takeIdle() != nil {
 			t.Errorf("%s: a late answer could reach the next call", name)
 		}
@@ -121,18 +128,23 @@ func TestHandshakesBlockNoHead(t *testing.T) {
 			arrived <- true
 			<-release
 		}
+
 		answers(frame.OK, trusttest.Must(private.SignRaw(request.Data)))(conn, request)
 	})
+
 	var group sync.WaitGroup
 	for range flood {
 		group.Go(func() { trusttest.Must(c.Open(fileOf(RoleTLCPSign))).Sign(message) })
 	}
+
 	for range maxHandshakes {
 		<-arrived
 	}
+
 	if _, err := trusttest.Must(c.Open(fileOf(RoleHead))).Sign(message); err != nil || len(c.calls) != 0 {
 		t.Errorf("Sign = %v, and handshakes occupy %d of its slots", err, len(c.calls))
 	}
+
 	close(release)
 	group.Wait()
 }
@@ -145,6 +157,7 @@ func FuzzParseFile(f *testing.F) {
 		if err != nil || len(data) > maxFile/2 {
 			return
 		}
+
 		again, err := ParseFile(file.Marshal())
 		if err != nil ||
 			again.ID != file.ID ||

@@ -42,35 +42,43 @@ func ParseFile(data []byte) (*File, error) {
 	if len(data) > maxFile {
 		return nil, errFile
 	}
+
 	block, rest := pem.Decode(data)
 	if block == nil || block.Type != pemType || len(block.Headers) != 0 || len(bytes.TrimSpace(rest)) != 0 {
 		return nil, errFile
 	}
+
 	var version uint8
 	var role, name cryptobyte.String
 	s := cryptobyte.String(block.Bytes)
 	if !s.ReadUint8(&version) {
 		return nil, errFile
 	}
+
 	if err := trust.CheckVersion("wrapped key", version, fileVersion); err != nil {
 		return nil, err
 	}
+
 	if !s.ReadUint8LengthPrefixed(&role) || !s.ReadUint8LengthPrefixed(&name) ||
 		s.Empty() || !slices.Contains(AllRoles, Role(role)) {
 		return nil, errFile
 	}
+
 	f := &File{Role: Role(role), Encrypted: s}
 	if f.Role.Secret() {
 		if len(name) != len(f.ID) {
 			return nil, errFile
 		}
+
 		f.ID = trust.KeyID(name)
 		return f, nil
 	}
+
 	public, err := sm2sig.ParsePublicKey(name)
 	if err != nil {
 		return nil, errFile
 	}
+
 	f.Public = public
 	f.ID = public.ID()
 	return f, nil
@@ -82,6 +90,7 @@ func (f *File) Context() []byte {
 	if f.Public != nil {
 		name = f.Public.Bytes()
 	}
+
 	return slices.Concat([]byte{fileVersion, byte(len(f.Role))}, []byte(f.Role), []byte{byte(len(name))}, name)
 }
 

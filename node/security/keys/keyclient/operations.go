@@ -29,6 +29,7 @@ func (c *Client) Report() (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return r, nil
 }
 
@@ -44,6 +45,7 @@ func (c *Client) Import(role Role, label string, key *sm2sig.PrivateKey) (file [
 		return nil, err
 	}
 	defer clear(scalar)
+
 	return c.call(role, creation(frame.Import, role, label, scalar), func(answer []byte) bool {
 		f, err := ParseFile(answer)
 		return err == nil && f.Role == role && f.Public.Equal(key.Public())
@@ -72,12 +74,14 @@ func (c *Client) Unwrap(file []byte) (secret []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	salted, err := c.call(f.Role, frame.Frame{Code: frame.Unwrap, Key: file}, func(answer []byte) bool {
 		return len(answer) > SaltSize && trust.KeyID(sm3.Sum(answer)) == f.ID
 	})
 	if err != nil {
 		return nil, err
 	}
+
 	return salted[SaltSize:], nil
 }
 
@@ -93,9 +97,11 @@ func (c *Client) Open(file []byte) (*sm2sig.PrivateKey, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if f.Public == nil {
 		return nil, errors.New("the file contains a wrapped secret, want an SM2 key")
 	}
+
 	return sm2sig.NewRemote(f.Public, &remoteKey{client: c, file: f, raw: f.Marshal()}), nil
 }
 
@@ -105,11 +111,13 @@ func HighWaterMarkOf(key *sm2sig.PrivateKey, series string) (HighWaterMark, erro
 	if !held {
 		return HighWaterMark{}, nil
 	}
+
 	var m HighWaterMark
 	good := func(answer []byte) bool { return strictjson.Unmarshal(answer, &m) == nil && m.Series == series }
 	if _, err := k.call(frame.HighWaterMark, []byte(series), good); err != nil {
 		return HighWaterMark{}, err
 	}
+
 	return m, nil
 }
 
@@ -135,6 +143,7 @@ func (k *remoteKey) Sign(message []byte) ([]byte, error) {
 			tables.BuildNext()
 		}
 	}
+
 	return k.call(frame.Sign, message, func(rs []byte) bool { return k.file.Public.VerifyRaw(message, rs) })
 }
 
@@ -160,5 +169,6 @@ func (k *remoteKey) checked(code frame.Code, data []byte, size int) ([]byte, err
 	if err != nil {
 		return nil, err
 	}
+
 	return answer[at:], nil
 }

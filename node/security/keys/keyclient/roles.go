@@ -62,6 +62,7 @@ func ParseRoles(text string) (roles []Role, _ error) {
 			return nil, fmt.Errorf("unknown role %.20q, want node, all or some of %v", name, AllRoles)
 		}
 	}
+
 	return roles, nil
 }
 

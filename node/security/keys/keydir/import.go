@@ -59,9 +59,11 @@ func roleOf(path string) keyclient.Role {
 			return r.role
 		}
 	}
+
 	if filepath.Base(dir) == "subject-keys" { // in a node's data directory
 		return keyclient.RoleSecret
 	}
+
 	return ""
 }
 
@@ -78,6 +80,7 @@ func PlanImport(path string, role keyclient.Role) (moves []Move, err error) {
 	if path, err = filepath.EvalSymlinks(path); err != nil {
 		return nil, err
 	}
+
 	err = filepath.WalkDir(path, func(file string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
@@ -89,10 +92,12 @@ func PlanImport(path string, role keyclient.Role) (moves []Move, err error) {
 		case entry.Name() != OwnPassphrase && Exists(filepath.Join(filepath.Dir(file), OwnPassphrase)):
 			return nil
 		}
+
 		data, err := Read(file)
 		if err != nil {
 			return err
 		}
+
 		p := keyfile.ProtectionOf(data)
 		m := Move{file, cmp.Or(role, roleOf(file)), p == keyfile.ByPassphrase}
 		switch {
@@ -104,10 +109,12 @@ func PlanImport(path string, role keyclient.Role) (moves []Move, err error) {
 		case m.Role == "":
 			return fmt.Errorf("the name of %s does not tell its role; import it first, with --role", file)
 		}
+
 		m.File, err = filepath.EvalSymlinks(file) // replacing a link would leave the key behind
 		moves = append(moves, m)
 		return err
 	})
+
 	return moves, err
 }
 
@@ -119,14 +126,17 @@ func Import(moves []Move, protector keyfile.Protector) (err error) {
 		if wrapped[i], err = keyfile.Convert(m.File, m.Role, protector, protector); err != nil {
 			return err
 		}
+
 		if err := protector.KeyServer.Check(wrapped[i]); err != nil {
 			return fmt.Errorf("opening key file %s: %w", m.File, err)
 		}
 	}
+
 	for i, m := range moves {
 		if err := Write(m.File, wrapped[i]); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }

@@ -39,14 +39,17 @@ func Create(dir string, subdirs ...string) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("creating directory %s: %w", dir, err)
 	}
+
 	if len(entries) > 0 {
 		return fmt.Errorf("creating directory %s: %w", dir, ErrNotEmpty)
 	}
+
 	for _, sub := range append([]string{"."}, subdirs...) {
 		if err := os.MkdirAll(filepath.Join(dir, sub), 0o700); err != nil {
 			return fmt.Errorf("creating a directory: %w", err)
 		}
 	}
+
 	return nil
 }
 
@@ -63,13 +66,16 @@ func Read(path string) ([]byte, error) {
 		return nil, err // the text names operation and path
 	}
 	defer f.Close()
+
 	data, err := io.ReadAll(io.LimitReader(f, MaxBytes+1))
 	if err != nil {
 		return nil, fmt.Errorf("reading %s: %w", path, err)
 	}
+
 	if len(data) > MaxBytes {
 		return nil, fmt.Errorf("reading %s: over %d bytes", path, MaxBytes)
 	}
+
 	return data, nil
 }
 
@@ -93,10 +99,12 @@ func WriteJSON(path string, v any) error {
 	if err != nil {
 		return err
 	}
+
 	var text bytes.Buffer
 	if err := json.Indent(&text, compact, "", "  "); err != nil {
 		return fmt.Errorf("writing %s: %w", path, err)
 	}
+
 	text.WriteByte('\n')
 	return atomicfile.Replace(path, text.Bytes(), func(path string) error {
 		return ReadJSON(path, reflect.New(reflect.Indirect(reflect.ValueOf(v)).Type()).Interface())
@@ -114,6 +122,7 @@ func Remedy(err error, create string) error {
 	case errors.Is(err, fs.ErrNotExist) && create != "":
 		return fmt.Errorf("%w; create the key directory with `%s`", err, create)
 	}
+
 	return fmt.Errorf("%v; restore that file from a copy of the key directory", err)
 }
 
@@ -122,6 +131,7 @@ func Remove(path string) error {
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+
 	return atomicfile.SyncDir(filepath.Dir(path))
 }
 
@@ -131,9 +141,11 @@ func Parse[T any](path string, parse func([]byte) (T, error)) (v T, err error) {
 	if err != nil {
 		return v, err
 	}
+
 	if v, err = parse(data); err != nil {
 		return v, fmt.Errorf("reading %s: %w", path, err)
 	}
+
 	return v, nil
 }
 
@@ -148,6 +160,7 @@ func NewKey(path string, role keyclient.Role, protector keyfile.Protector) (*sm2
 	if err != nil {
 		return nil, err
 	}
+
 	return key, keyfile.Write(path, file)
 }
 

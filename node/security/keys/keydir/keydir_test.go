@@ -19,15 +19,18 @@ func TestCreate(t *testing.T) {
 	if err := keydir.Create(dir, "keys", "x/y"); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, sub := range []string{"", "keys", "x", "x/y"} {
 		info, err := os.Stat(filepath.Join(dir, sub))
 		if err != nil || info.Mode().Perm() != 0o700 {
 			t.Errorf("Create made %q with mode %v, %v, want 0700", sub, info.Mode(), err)
 		}
 	}
+
 	if err := keydir.Create(dir); !errors.Is(err, keydir.ErrNotEmpty) {
 		t.Errorf("Create(a directory with files) = %v, want ErrNotEmpty", err)
 	}
+
 	if err := keydir.Create(t.TempDir(), "keys"); err != nil {
 		t.Errorf("Create(an empty directory) = %v, want nil", err)
 	}
@@ -39,28 +42,35 @@ func TestWriteReplacesWhole(t *testing.T) {
 		if err := keydir.Write(path, []byte(text)); err != nil {
 			t.Fatal(err)
 		}
+
 		got, err := keydir.Read(path)
 		if err != nil || string(got) != text {
 			t.Errorf("Read(after Write(%q)) = %q, %v", text, got, err)
 		}
 	}
+
 	info, err := os.Stat(path)
 	if err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("Write made mode %v, %v, want 0600", info.Mode(), err)
 	}
+
 	left, err := os.ReadDir(filepath.Dir(path))
 	if err != nil || len(left) != 1 {
 		t.Errorf("Write left %d files, %v, want one", len(left), err)
 	}
+
 	if err := keydir.Write(filepath.Join(path, "below-a-file"), nil); err == nil {
 		t.Error("Write below a file = nil, want an error")
 	}
+
 	if err := keydir.Remove(path); err != nil || keydir.Exists(path) {
 		t.Errorf("Remove() = %v, and the file is there: %v", err, keydir.Exists(path))
 	}
+
 	if err := keydir.Remove(path); err != nil {
 		t.Errorf("Remove of nothing = %v, want nil", err)
 	}
+
 	if _, err := keydir.Read(path); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("Read of nothing = %v, want ErrNotExist", err)
 	}
@@ -71,9 +81,11 @@ func TestReadHasALimit(t *testing.T) {
 	if err := os.WriteFile(path, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := os.Truncate(path, keydir.MaxBytes+1); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := keydir.Read(path); err == nil || !strings.Contains(err.Error(), "over") {
 		t.Errorf("Read(too large) = %v, want an error", err)
 	}
@@ -90,22 +102,27 @@ func TestJSONIsStrict(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	path := filepath.Join(t.TempDir(), "f.json")
 	want := sample{"上海", 3, key.Public()}
 	if err := keydir.WriteJSON(path, want); err != nil {
 		t.Fatal(err)
 	}
+
 	var got sample
 	if err := keydir.ReadJSON(path, &got); err != nil || got.Name != want.Name || !got.Key.Equal(want.Key) {
 		t.Errorf("ReadJSON(WriteJSON(%+v)) = %+v, %v", want, got, err)
 	}
+
 	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if err := os.WriteFile(path, []byte(strings.Replace(string(text), `"number"`, `"numbers"`, 1)), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := keydir.ReadJSON(path, &got); err == nil || !strings.Contains(err.Error(), path) {
 		t.Errorf("ReadJSON(unknown field) = %v, want an error that names the file", err)
 	}
@@ -121,6 +138,7 @@ func TestLock(t *testing.T) {
 	if err := keydir.WriteJSON(path, count{}); err != nil {
 		t.Fatal(err)
 	}
+
 	var writers sync.WaitGroup
 	for range 4 {
 		writers.Go(func() {
@@ -130,16 +148,19 @@ func TestLock(t *testing.T) {
 					t.Error(err)
 					return
 				}
+
 				var c count
 				err = keydir.ReadJSON(path, &c)
 				c.N++
 				if err = errors.Join(err, keydir.WriteJSON(path, c)); err != nil {
 					t.Error(err)
 				}
+
 				unlock()
 			}
 		})
 	}
+
 	writers.Wait()
 	var c count
 	if err := keydir.ReadJSON(path, &c); err != nil || c.N != 40 {
@@ -159,28 +180,35 @@ func TestRequestNeedsEveryKey(t *testing.T) {
 	if err := errors.Join(errA, errB); err != nil {
 		t.Fatal(err)
 	}
+
 	read := func(raw []byte, keys ...*sm2sig.PublicKey) trust.RefusalCode {
 		_, err := keydir.ReadRequest(raw, requestType, new(request), func() []*sm2sig.PublicKey { return keys })
 		if r, ok := trust.AsRefusal(err); ok {
 			return r.Code
 		}
+
 		if err != nil {
 			return "error"
 		}
+
 		return ""
 	}
+
 	both, err := keydir.SignRequest(requestType, request{1}, a, b)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	one, err := keydir.SignRequest(requestType, request{1}, a)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	other, err := keydir.SignRequest(requestType+"2", request{1}, a, b)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, test := range []struct {
 		name string
 		raw  []byte

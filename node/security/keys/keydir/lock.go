@@ -13,9 +13,11 @@ func Lock(dir string) (unlock func(), err error) {
 	if err != nil {
 		return nil, fmt.Errorf("locking directory %s: %w", dir, err)
 	}
+
 	if err := lockFile(f); err != nil {
 		f.Close()
 		return nil, fmt.Errorf("locking directory %s: %w", dir, err)
 	}
+
 	return func() { f.Close() }, nil
 }

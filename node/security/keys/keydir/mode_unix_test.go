@@ -15,12 +15,15 @@ func TestWriteKeepsTheMode(t *testing.T) {
 	if err := os.WriteFile(path, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := os.Chmod(path, 0o640); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := keydir.Write(path, []byte("new")); err != nil {
 		t.Fatal(err)
 	}
+
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o640 {
 		t.Errorf("Write over a file of mode 0640 made %v, %v", info.Mode(), err)
 	}

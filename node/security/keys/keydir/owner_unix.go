@@ -23,16 +23,19 @@ func CheckUser(dir string) error {
 	if owner == nil {
 		return err
 	}
+
 	name := strconv.Itoa(int(owner.Uid))
 	if u, err := user.LookupId(name); err == nil {
 		name = u.Username
 	}
+
 	line := slices.Clone(os.Args)
 	for i, arg := range line {
 		if !plainWord.MatchString(arg) {
 			line[i] = "'" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
 		}
 	}
+
 	return fmt.Errorf("%s belongs to %s, who could not read files that root creates there; run `runuser -u %s -- %s`",
 		dir, name, name, strings.Join(line, " "))
 }
@@ -46,11 +49,13 @@ func BecomeOwner(dir string) error {
 	if owner == nil {
 		return err
 	}
+
 	// The user comes last, because only root may change the groups.
 	err = errors.Join(syscall.Setgroups(nil), syscall.Setgid(int(owner.Gid)), syscall.Setuid(int(owner.Uid)))
 	if err != nil {
 		return fmt.Errorf("becoming the owner of %s: %w", dir, err)
 	}
+
 	return nil
 }
 
@@ -59,13 +64,16 @@ func otherOwner(dir string) (*syscall.Stat_t, string, error) {
 	if os.Geteuid() != 0 {
 		return nil, dir, nil
 	}
+
 	info, err := os.Stat(dir)
 	for errors.Is(err, fs.ErrNotExist) && dir != filepath.Dir(dir) {
 		dir = filepath.Dir(dir)
 		info, err = os.Stat(dir)
 	}
+
 	if err != nil || info.Sys().(*syscall.Stat_t).Uid == 0 {
 		return nil, dir, err
 	}
+
 	return info.Sys().(*syscall.Stat_t), dir, nil
 }

@@ -29,16 +29,20 @@ func TestWriteKeepsTheOwner(t *testing.T) {
 	if err := os.WriteFile(path, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := os.Chown(path, outsider, outsider); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := keydir.Write(path, []byte("new")); err != nil {
 		t.Fatal(err)
 	}
+
 	info, err := os.Stat(path)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if is := info.Sys().(*syscall.Stat_t); is.Uid != outsider || is.Gid != outsider || info.Mode().Perm() != 0o600 {
 		t.Errorf("Write over a file of %d:%[1]d made one of %d:%d, mode %v", outsider, is.Uid, is.Gid, info.Mode())
 	}
@@ -51,6 +55,7 @@ func TestCheckUser(t *testing.T) {
 	if err := os.Chown(others, outsider, outsider); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, test := range []struct {
 		dir     string
 		refused bool

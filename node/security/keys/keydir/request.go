@@ -22,16 +22,19 @@ func SignRequest(payloadType string, request any, keys ...*sm2sig.PrivateKey) ([
 	if err != nil {
 		return nil, err
 	}
+
 	envelope := dsse.New(payloadType, payload)
 	for _, key := range keys {
 		if err := envelope.Sign(key); err != nil {
 			return nil, err
 		}
 	}
+
 	raw, err := envelope.Marshal()
 	if err == nil && len(raw) > MaxRequestBytes {
 		err = trust.Refuse(trust.TooLarge, "request: %d bytes, want at most %d", len(raw), MaxRequestBytes)
 	}
+
 	return raw, err
 }
 
@@ -42,17 +45,21 @@ func ReadRequest(raw []byte, payloadType string, request any, keys func() []*sm2
 		return trust.Digest{}, trust.Refuse(trust.TooLarge, "request: %d bytes, want at most %d",
 			len(raw), MaxRequestBytes)
 	}
+
 	envelope, err := dsse.Parse(raw, MaxRequestBytes)
 	if err != nil {
 		return trust.Digest{}, trust.Refuse(trust.Malformed, "request: %v", err)
 	}
+
 	if envelope.PayloadType != payloadType {
 		return trust.Digest{}, trust.Refuse(trust.Malformed, "request: payloadType %.100q, want %q",
 			envelope.PayloadType, payloadType)
 	}
+
 	if err := strictjson.UnmarshalVersion("request", envelope.Payload, RequestVersion, request); err != nil {
 		return trust.Digest{}, err
 	}
+
 	named := keys()
 	distinct := map[trust.KeyID]bool{}
 	for _, key := range named {
@@ -63,8 +70,10 @@ func ReadRequest(raw []byte, payloadType string, request any, keys func() []*sm2
 				key.ID().Short(),
 			)
 		}
+
 		distinct[key.ID()] = true
 	}
+
 	_, err = envelope.Verify(payloadType, named, len(named))
 	var missed *dsse.ThresholdError
 	if errors.As(err, &missed) {
@@ -74,8 +83,10 @@ func ReadRequest(raw []byte, payloadType string, request any, keys func() []*sm2
 			missed.Got, missed.Want,
 		)
 	}
+
 	if err != nil {
 		return trust.Digest{}, fmt.Errorf("reading a request: %w", err)
 	}
+
 	return envelope.Digest(), nil
 }

@@ -20,10 +20,12 @@ func TestSecretNeedsAnAuthenticatedCipher(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		der, err := asn1.Marshal([]any{*algorithm, data})
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		_, err = NewSecret("file", protector).Open(pem.EncodeToMemory(&pem.Block{Type: secretType, Bytes: der}))
 		if (err == nil) != want {
 			t.Errorf("Open() with cipher %v = %v, want success: %v", cipher.OID(), err, want)

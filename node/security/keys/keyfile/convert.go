@@ -31,6 +31,7 @@ func ProtectionOf(file []byte) Protection {
 		bytes.Contains(file, []byte("-----BEGIN "+subjectType)), isEncrypted(file):
 		return ByPassphrase
 	}
+
 	return InClear
 }
 
@@ -41,38 +42,47 @@ func Convert(path string, role keyclient.Role, from, to Protector) ([]byte, erro
 	if role == keyclient.RoleOfflineSecret {
 		wrapAs = role
 	}
+
 	switch file, err := Read(path); {
 	case err != nil, ProtectionOf(file) == ByKeyServer:
 		return file, err
 	case ProtectionOf(file) == InClear:
 		return to.protectSecret(path, wrapAs, file)
 	}
+
 	return load(path, from, func(file []byte) ([]byte, error) {
 		if isEncrypted(file) {
 			content, err := from.decryptSecret(file)
 			if err != nil {
 				return nil, err
 			}
+
 			return to.protectSecret(path, wrapAs, content)
 		}
+
 		if block, _ := pem.Decode(file); block != nil && block.Type == subjectType {
 			key, err := from.openSubjectKey(file)
 			if err != nil {
 				return nil, err
 			}
+
 			return to.protectSubjectKey(path, key)
 		}
+
 		key, err := openPKCS8[any](from, "SM2/ECDSA/Ed25519", file)
 		if err != nil {
 			return nil, err
 		}
+
 		if private, ok := key.(*sm2.PrivateKey); ok {
 			key, err := sm2sig.FromScalar(private.D.FillBytes(make([]byte, 32)))
 			if err != nil {
 				return nil, err
 			}
+
 			return to.protectSM2(path, role, key)
 		}
+
 		owner, _, _ := bytes.Cut(file, []byte("-----BEGIN "))
 		encrypted, err := to.protectPKCS8(path, wrapAs, key)
 		return slices.Concat(owner, encrypted), err
@@ -84,10 +94,12 @@ func CopyForGmSSL(path, out string, passphrase []byte) error {
 	if file, err := Read(path); err == nil && keyclient.IsFile(file) {
 		return fmt.Errorf("%s is in a key server, which hands out no key", path)
 	}
+
 	key, err := LoadSM2(path, Protector{Passphrase: passphrase})
 	if err != nil {
 		return err
 	}
+
 	data, err := key.EncryptPEMForGmSSL(passphrase)
 	return save(out, data, err)
 }

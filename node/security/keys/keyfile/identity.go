@@ -21,14 +21,17 @@ func NewIdentity(path, node string, protector Protector) (peer.ID, error) {
 	if err != nil {
 		return "", fmt.Errorf("generating a peer key: %w", err)
 	}
+
 	data, err := protector.protectPKCS8(path, keyclient.RoleSecret, private)
 	if err := save(path, append([]byte(ownerPrefix+node+"\n"), data...), err); err != nil {
 		return "", err
 	}
+
 	key, err := crypto.UnmarshalEd25519PrivateKey(private)
 	if err != nil {
 		return "", err
 	}
+
 	return peer.IDFromPrivateKey(key)
 }
 
@@ -40,11 +43,13 @@ func LoadIdentity(path, node string, protector Protector) (crypto.PrivKey, error
 		if named && node != "" && owner != node {
 			return nil, fmt.Errorf("the key belongs to %.64s, but this node is %s", owner, node)
 		}
+
 		return openPKCS8[ed25519.PrivateKey](protector, "Ed25519", data)
 	})
 	if err != nil {
 		return nil, err
 	}
+
 	return crypto.UnmarshalEd25519PrivateKey(private)
 }
 
@@ -54,5 +59,6 @@ func PeerID(path, node string, protector Protector) (peer.ID, error) {
 	if err != nil {
 		return "", err
 	}
+
 	return peer.IDFromPrivateKey(key)
 }

@@ -46,11 +46,13 @@ func Passphrase(file string) ([]byte, error) {
 			return nil, err
 		}
 	}
+
 	line, _, _ := bytes.Cut(text, []byte("\n"))
 	line = bytes.TrimSuffix(line, []byte("\r"))
 	if len(line) == 0 {
 		return nil, ErrNoPassphrase
 	}
+
 	return line, nil
 }
 
@@ -64,23 +66,29 @@ func ReadUpTo(path string, limit int64) ([]byte, error) {
 		return nil, fmt.Errorf("opening a key file: %w", err)
 	}
 	defer f.Close()
+
 	info, err := f.Stat()
 	if err != nil {
 		return nil, fmt.Errorf("opening a key file: %w", err)
 	}
+
 	if !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("opening key file %s: not a regular file", path)
 	}
+
 	if err := checkPrivate(f, info); err != nil {
 		return nil, err
 	}
+
 	data, err := io.ReadAll(io.LimitReader(f, limit+1))
 	if err != nil {
 		return nil, fmt.Errorf("reading key file %s: %w", path, err)
 	}
+
 	if int64(len(data)) > limit {
 		return nil, fmt.Errorf("reading key file %s: over %d bytes", path, limit)
 	}
+
 	return data, nil
 }
 
@@ -90,15 +98,19 @@ func load[K any](path string, protector Protector, decrypt func(data []byte) (K,
 	if err != nil {
 		return key, err
 	}
+
 	if !bytes.Contains(data, []byte("-----END ")) {
 		return key, fmt.Errorf("opening key file %s: it is truncated or not a key; restore it from a backup", path)
 	}
+
 	if err = protector.opens(data); err == nil {
 		key, err = decrypt(data)
 	}
+
 	if err != nil {
 		return key, fmt.Errorf("opening key file %s: %w", path, err)
 	}
+
 	return key, nil
 }
 
@@ -108,10 +120,12 @@ func Write(path string, data []byte) error {
 	if err != nil {
 		return fmt.Errorf("creating a key file: %w", err)
 	}
+
 	_, err = f.Write(data)
 	if err := cmp.Or(err, f.Sync(), f.Close(), atomicfile.SyncDir(filepath.Dir(path))); err != nil {
 		return fmt.Errorf("writing key file %s: %w", path, err)
 	}
+
 	return nil
 }
 
@@ -131,5 +145,6 @@ func save(path string, data []byte, err error) error {
 	if err != nil {
 		return fmt.Errorf("encrypting the key for %s: %w", path, err)
 	}
+
 	return Write(path, data)
 }

@@ -33,11 +33,14 @@ func (g Protector) protectPKCS8(path string, role keyclient.Role, key any) ([]by
 		if err != nil {
 			return nil, err
 		}
+
 		return g.KeyServer.Wrap(role, label(path), der)
 	}
+
 	if len(g.Passphrase) == 0 {
 		return nil, ErrNoPassphrase
 	}
+
 	encrypter := pkcs.NewPBESEncrypter(pkcs.AES256CBC, pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, g.rounds()))
 	der, err := pkcs8.MarshalPrivateKey(key, g.Passphrase, encrypter)
 	return pem.EncodeToMemory(&pem.Block{Type: pemType, Bytes: der}), err
@@ -50,16 +53,20 @@ func openPKCS8[K any](g Protector, algorithm string, data []byte) (none K, err e
 		if data, err = g.KeyServer.Unwrap(data); err != nil {
 			return none, err
 		}
+
 		parsed, err = x509.ParsePKCS8PrivateKey(data)
 	} else {
 		block, rest := pem.Decode(data)
 		if block == nil || block.Type != pemType || len(rest) != 0 {
 			return none, fmt.Errorf("want one PEM block %q", pemType)
 		}
+
 		parsed, _, err = pkcs8.ParsePrivateKey(block.Bytes, g.Passphrase)
 	}
+
 	if key, ok := parsed.(K); ok && err == nil {
 		return key, nil
 	}
+
 	return none, fmt.Errorf("wrong passphrase, damaged file, or not an %s key", algorithm)
 }

@@ -13,5 +13,6 @@ func checkPrivate(f *os.File, info fs.FileInfo) error {
 		return fmt.Errorf("opening key file %s with mode %04o: %w; run chmod 600 %s",
 			f.Name(), perm, ErrExposed, f.Name())
 	}
+
 	return nil
 }

@@ -12,5 +12,6 @@ func checkPrivate(f *os.File, _ fs.FileInfo) error {
 	if err := osfile.CheckACL(f); err != nil {
 		return fmt.Errorf("opening key file %s: %w", f.Name(), err)
 	}
+
 	return nil
 }

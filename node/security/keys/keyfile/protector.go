@@ -45,6 +45,7 @@ func (g Protector) Generate(role keyclient.Role, path string) (key *sm2sig.Priva
 	} else if key, err = sm2sig.Generate(nil); err == nil {
 		file, err = key.EncryptPEMRounds(g.Passphrase, g.rounds())
 	}
+
 	return key, file, err
 }
 
@@ -60,6 +61,7 @@ func (g Protector) opens(file []byte) error {
 	case !wrapped && len(g.Passphrase) == 0:
 		return ErrNoPassphrase
 	}
+
 	return nil
 }
 
@@ -67,6 +69,7 @@ func (g Protector) protectSM2(path string, role keyclient.Role, key *sm2sig.Priv
 	if g.KeyServer != nil {
 		return g.KeyServer.Import(role, label(path), key)
 	}
+
 	return key.EncryptPEMRounds(g.Passphrase, g.rounds())
 }
 
@@ -74,5 +77,6 @@ func (g Protector) openSM2(file []byte) (*sm2sig.PrivateKey, error) {
 	if keyclient.IsFile(file) {
 		return g.KeyServer.Open(file)
 	}
+
 	return sm2sig.DecryptPEM(file, g.Passphrase)
 }

@@ -39,6 +39,7 @@ func (s *Secret) Load() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return s.Open(file)
 }
 
@@ -47,15 +48,19 @@ func (s *Secret) Open(file []byte) (content []byte, err error) {
 	if !keyclient.IsFile(file) && !isEncrypted(file) {
 		return file, nil
 	}
+
 	if last := s.last.Load(); last != nil && bytes.Equal(last.file, file) {
 		return last.content, nil
 	}
+
 	if err = s.protector.opens(file); err == nil {
 		content, err = s.protector.decryptSecret(file)
 	}
+
 	if err != nil {
 		return nil, fmt.Errorf("opening key file %s: %w", s.path, err)
 	}
+
 	s.last.Store(&unwrapped{file, content})
 	return content, nil
 }
@@ -70,6 +75,7 @@ func SaveSecret(path string, content []byte, protector Protector) error {
 	if protector.KeyServer == nil {
 		return Write(path, content)
 	}
+
 	data, err := protector.Encrypt(path, content)
 	return save(path, data, err)
 }
@@ -88,6 +94,7 @@ func (g Protector) protectSecret(path string, role keyclient.Role, content []byt
 	if g.KeyServer == nil {
 		return g.encrypt(secretType, content)
 	}
+
 	return g.KeyServer.Wrap(role, label(path), content)
 }
 
@@ -97,11 +104,13 @@ func (g Protector) decryptSecret(file []byte) ([]byte, error) {
 	if keyclient.IsFile(file) {
 		return g.KeyServer.Unwrap(file)
 	}
+
 	if block, _ := pem.Decode(file); block != nil {
 		if content, ok := decrypt(block, g.Passphrase); ok {
 			return content, nil
 		}
 	}
+
 	return nil, sm2sig.ErrPassphrase
 }
 
@@ -116,15 +125,18 @@ func (g Protector) encrypt(blockType string, content []byte) ([]byte, error) {
 	if len(g.Passphrase) == 0 {
 		return nil, ErrNoPassphrase
 	}
+
 	encrypter := pkcs.NewPBESEncrypter(pkcs.SM4GCM, pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, g.rounds()))
 	algorithm, data, err := encrypter.Encrypt(rand.Reader, g.Passphrase, content)
 	if err != nil {
 		return nil, err
 	}
+
 	der, err := asn1.Marshal(encrypted{*algorithm, data})
 	if err != nil {
 		return nil, err
 	}
+
 	return pem.EncodeToMemory(&pem.Block{Type: blockType, Bytes: der}), nil
 }
 
@@ -134,14 +146,17 @@ func decrypt(block *pem.Block, passphrase []byte) (content []byte, ok bool) {
 	if rest, err := asn1.Unmarshal(block.Bytes, &info); err != nil || len(rest) != 0 || !pkcs.IsPBES2(info.Algorithm) {
 		return nil, false
 	}
+
 	var scheme pkcs.PBES2Params
 	if rest, err := asn1.Unmarshal(info.Algorithm.Parameters.FullBytes, &scheme); err != nil || len(rest) != 0 {
 		return nil, false
 	}
+
 	// the file names its cipher, and the others authenticate nothing
 	if !scheme.EncryptionScheme.Algorithm.Equal(pkcs.SM4GCM.OID()) {
 		return nil, false
 	}
+
 	content, _, err := scheme.Decrypt(passphrase, info.Data)
 	return content, err == nil
 }

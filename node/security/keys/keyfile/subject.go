@@ -21,6 +21,7 @@ func NewSubjectKey(path string, protector Protector) (*statuslog.SubjectKey, err
 	if err != nil {
 		return nil, err
 	}
+
 	return key, SaveSubjectKey(path, key, protector)
 }
 
@@ -34,6 +35,7 @@ func (g Protector) protectSubjectKey(path string, key *statuslog.SubjectKey) ([]
 	if g.KeyServer != nil {
 		return g.KeyServer.Wrap(keyclient.RoleSecret, label(path), key.Bytes())
 	}
+
 	return g.encryptSubjectKey(key)
 }
 
@@ -50,10 +52,12 @@ func (g Protector) openSubjectKey(data []byte) (*statuslog.SubjectKey, error) {
 	if !keyclient.IsFile(data) {
 		return decryptSubjectKey(data, g.Passphrase)
 	}
+
 	secret, err := g.KeyServer.Unwrap(data)
 	if err != nil {
 		return nil, err
 	}
+
 	return statuslog.ReadSubjectKey(secret)
 }
 
@@ -62,13 +66,16 @@ func decryptSubjectKey(data, passphrase []byte) (*statuslog.SubjectKey, error) {
 	if block == nil || block.Type != subjectType || len(rest) != 0 {
 		return nil, fmt.Errorf("want one PEM block %q", subjectType)
 	}
+
 	secret, ok := decrypt(block, passphrase)
 	if !ok {
 		return nil, errSubject
 	}
+
 	key, err := statuslog.ReadSubjectKey(secret)
 	if err != nil {
 		return nil, errSubject
 	}
+
 	return key, nil
 }

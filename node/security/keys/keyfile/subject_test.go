@@ -15,28 +15,36 @@ func TestSubjectKeyFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if again, err := LoadSubjectKey(path, protector); err != nil || *again != *key {
 		t.Errorf("LoadSubjectKey() = %v, %v, want %v", again, err, key)
 	}
+
 	if err := SaveSubjectKey(path, key, protector); !errors.Is(err, os.ErrExist) {
 		t.Errorf("SaveSubjectKey over a file = %v, want a refusal", err)
 	}
+
 	if _, err := NewSubjectKey(path+"2", Protector{}); !errors.Is(err, ErrNoPassphrase) {
 		t.Errorf("NewSubjectKey without a passphrase = %v, want %v", err, ErrNoPassphrase)
 	}
+
 	if _, err := LoadSubjectKey(path, Under("another")); !errors.Is(err, errSubject) {
 		t.Errorf("LoadSubjectKey with another passphrase = %v, want %v", err, errSubject)
 	}
+
 	if _, err := LoadIdentity(path, "a", protector); err == nil {
 		t.Error("LoadIdentity of a subject key = no error")
 	}
+
 	data, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if bytes.Contains(data, key.Bytes()) {
 		t.Error("the file holds the key in the clear")
 	}
+
 	for _, bad := range [][]byte{
 		nil,
 		data[:len(data)/2],
@@ -47,13 +55,16 @@ func TestSubjectKeyFile(t *testing.T) {
 		if err := Write(other, bad); err != nil {
 			t.Fatal(err)
 		}
+
 		if _, err := LoadSubjectKey(other, protector); err == nil {
 			t.Errorf("LoadSubjectKey of %d bytes = no error", len(bad))
 		}
 	}
+
 	if err := os.Chmod(path, 0o644); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := LoadSubjectKey(path, protector); !errors.Is(err, ErrExposed) {
 		t.Errorf("LoadSubjectKey of a file that others can read = %v, want %v", err, ErrExposed)
 	}

@@ -62,6 +62,7 @@ func For(texts ...string) *Search {
 			s.Add(text, []byte(form))
 		}
 	}
+
 	return s
 }
 
@@ -70,11 +71,13 @@ func (s *Search) Add(name string, secret []byte) {
 	if len(secret) < shortest {
 		panic("search: too short: " + name)
 	}
+
 	forms := []string{string(secret), hex.EncodeToString(secret), strings.ToUpper(hex.EncodeToString(secret))}
 	for skip := range 3 { // one of the three alignments matches
 		whole := secret[skip:][:(len(secret)-skip)/3*3]
 		forms = append(forms, base64.StdEncoding.EncodeToString(whole), base64.URLEncoding.EncodeToString(whole))
 	}
+
 	for _, form := range forms {
 		if p := (pattern{[]byte(form), name}); len(form) >= shortest {
 			start := binary.BigEndian.Uint16(p.bytes)
@@ -98,6 +101,7 @@ func (s *Search) In(data []byte) (found []string) {
 		all = append(all, plain)
 		r.Close()
 	}
+
 	for rest := range from(data, "PK\x03\x04") {
 		if len(rest) > 30 {
 			start := 30 + int(binary.LittleEndian.Uint16(rest[26:])) + int(binary.LittleEndian.Uint16(rest[28:]))
@@ -105,9 +109,11 @@ func (s *Search) In(data []byte) (found []string) {
 			all = append(all, plain)
 		}
 	}
+
 	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
 		all = append(all, block.Bytes)
 	}
+
 	for _, b := range all {
 		for ; len(b) >= shortest; b = b[1:] {
 			for _, p := range s.patterns[binary.BigEndian.Uint16(b)] {
@@ -117,6 +123,7 @@ func (s *Search) In(data []byte) (found []string) {
 			}
 		}
 	}
+
 	return found
 }
 
@@ -136,18 +143,22 @@ func (s *Search) InDir(t *testing.T, dir string) map[string][]string {
 		if err != nil || !d.Type().IsRegular() {
 			return err
 		}
+
 		data := must(os.ReadFile(path))
 		if _, err := atrest.KeyOf(data); err != nil && filepath.Ext(path) == ".sst" {
 			data = append(tableEntries(t, data), data...)
 		}
+
 		if secrets := s.In(append([]byte(path+"\n"), data...)); secrets != nil {
 			found[path] = secrets
 		}
+
 		return nil
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return found
 }
 
@@ -163,21 +174,27 @@ func tableEntries(t *testing.T, file []byte) (entries []byte) {
 		if !bytes.Contains(file, []byte(comparer.Name)) {
 			continue
 		}
+
 		r := must(sstable.NewMemReader(file, options.MakeReaderOptions()))
 		defer r.Close()
+
 		it := must(r.NewIter(sstable.NoTransforms, nil, nil, sstable.AssertNoBlobHandles))
 		for kv := it.First(); kv != nil; kv = it.Next() {
 			value, _, err := kv.Value(nil)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			entries = append(append(entries, kv.K.UserKey...), value...)
 		}
+
 		if err := it.Close(); err != nil {
 			t.Fatal(err)
 		}
+
 		return entries
 	}
+
 	t.Fatal("a table has an unknown comparer")
 	return nil
 }
@@ -186,6 +203,7 @@ func tableEntries(t *testing.T, file []byte) (entries []byte) {
 func (s *Search) InMemory(p *os.Process) (found []string) {
 	memory := must(os.Open(fmt.Sprintf("/proc/%d/mem", p.Pid)))
 	defer memory.Close()
+
 	for line := range strings.Lines(string(must(os.ReadFile(fmt.Sprintf("/proc/%d/maps", p.Pid))))) {
 		var start, end int64
 		if _, err := fmt.Sscanf(line, "%x-%x rw", &start, &end); err == nil {
@@ -194,6 +212,7 @@ func (s *Search) InMemory(p *os.Process) (found []string) {
 			found = append(found, s.In(data[:n])...)
 		}
 	}
+
 	return found
 }
 

@@ -30,6 +30,7 @@ func TestSearchFindsEncodedSecrets(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	files := map[string][]byte{
 		"zstd":     must(zstd.NewWriter(nil)).EncodeAll(text, nil),
 		"zip":      must(ofdbuild.Document("a", string(text)).Zip()),
@@ -43,10 +44,12 @@ func TestSearchFindsEncodedSecrets(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	found := For(purpose).InDir(t, dir)
 	if len(found) != len(files)+1 {
 		t.Errorf("found %v, want each file and Pebble's table", found)
 	}
+
 	for path := range found {
 		if bytes.Contains(must(os.ReadFile(path)), []byte(purpose)) {
 			t.Errorf("%s needs no decoding", path)

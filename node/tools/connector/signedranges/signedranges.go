@@ -61,6 +61,7 @@ func NewReader(anchors []list.Anchor, authority string) *Reader {
 		if a.Authority != authority || !a.HasRole(list.RoleIssuer) {
 			continue
 		}
+
 		if c, err := certs.Parse(a.Certificate); err == nil {
 			r.keys[c.KeyID()] = true
 			for _, s := range a.Subjects {
@@ -68,6 +69,7 @@ func NewReader(anchors []list.Anchor, authority string) *Reader {
 			}
 		}
 	}
+
 	return r
 }
 
@@ -78,6 +80,7 @@ func (r *Reader) Read(data string) (f File, _ error) {
 	if err == nil && first.File != nil {
 		err = first.File.Flaw
 	}
+
 	switch {
 	case err != nil:
 		return f, fmt.Errorf("reading the file: %w", err)
@@ -88,29 +91,36 @@ func (r *Reader) Read(data string) (f File, _ error) {
 	case !r.lists(first, work):
 		return f, ErrOthers
 	}
+
 	add := func(c *credential.Credential) bool {
 		if !r.lists(c, work) {
 			return false
 		}
+
 		_, intact := c.Sealed.Parties(nil)
 		if intact && !slices.Contains(f.Ranges, c.File.Own) {
 			f.Ranges = append(f.Ranges, c.File.Own)
 			f.Whole = !c.File.Partial
 		}
+
 		return intact
 	}
 	if add(first) {
 		first.Extend(add)
 	}
+
 	if err := work.Err(); err != nil {
 		return File{}, fmt.Errorf("reading the file: %w", err)
 	}
+
 	if len(f.Ranges) == 0 && first.Unchecked {
 		return f, ErrUnchecked
 	}
+
 	if len(f.Ranges) == 0 {
 		return f, ErrAltered
 	}
+
 	return f, nil
 }
 
@@ -121,12 +131,14 @@ func (r *Reader) lists(c *credential.Credential, work *budget.Budget) bool {
 	if r.keys[s.KeyID()] {
 		return true
 	}
+
 	var carried []*certs.Certificate
 	for _, der := range c.Chain[1:] {
 		if ca, err := certs.Parse(der); err == nil {
 			carried = append(carried, ca)
 		}
 	}
+
 	cas := slices.Concat(r.cas[s.OrganizationCode()], r.cas[s.SubjectDigest().String()])
 	_, err := certs.NewPool(cas, carried).Path(s, certs.PathOptions{}, work)
 	return err == nil

@@ -24,6 +24,7 @@ func TestRead(t *testing.T) {
 		from, to := pdftest.Gap(f.Data)
 		return f, sm3.Sum(f.Data[:from], f.Data[to:])
 	}
+
 	once, first := seal(pdftest.Document(), own.Signer)
 	twice, second := seal(once, own.Signer)
 	countersigned, _ := seal(once, other.Signer)
@@ -38,6 +39,7 @@ func TestRead(t *testing.T) {
 	sign := func(f ofdtest.Files, by ofdtest.Holder) ofdtest.Files {
 		return f.Sign(t, ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: by}})
 	}
+
 	bare := sign(ofdtest.Document(), own.Signer)
 	bareTwice := sign(bare, further)
 	xml := []trust.Digest{

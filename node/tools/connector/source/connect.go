@@ -18,9 +18,11 @@ func connectError(location string, err error) error {
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
 		return fmt.Errorf(refused, location, e.Message)
 	}
+
 	if e, ok := errors.AsType[*mysql.MySQLError](err); ok {
 		return fmt.Errorf(refused, location, e.Message)
 	}
+
 	network, _ := errors.AsType[*net.OpError](err)
 	switch {
 	case errors.Is(err, errSignIn):
@@ -45,6 +47,7 @@ func connectError(location string, err error) error {
 			location,
 		)
 	}
+
 	return fmt.Errorf(
 		"the server at %s does not answer like a database; check the port, and whether the address must start with postgres:// or mysql://",
 		location,

@@ -76,6 +76,7 @@ func NewDatabase(cfg Config) (_ *Database, err error) {
 	if err != nil || strings.Contains(u.Opaque+u.Path+u.RawQuery+u.Fragment, "@") {
 		return nil, errAddress
 	}
+
 	options := u.Query()
 	if !options.Has("sslmode") {
 		options.Set("sslmode", "verify-full")
@@ -83,10 +84,12 @@ func NewDatabase(cfg Config) (_ *Database, err error) {
 			options.Set("sslmode", "disable")
 		}
 	}
+
 	if options.Has("sslrootcert") &&
 		!slices.Contains([]string{"verify-full", "verify-ca", "require"}, options.Get("sslmode")) {
 		return nil, errors.New("the database address: this sslmode would ignore sslrootcert; use sslmode=verify-full")
 	}
+
 	u.RawQuery = strings.ReplaceAll(options.Encode(), "+", "%20")
 	cfg.Query = strings.TrimRight(strings.TrimPrefix(cfg.Query, byteOrderMark), "; \t\r\n")
 	cfg.Timeout = cmp.Or(cfg.Timeout, time.Minute)
@@ -100,6 +103,7 @@ func NewDatabase(cfg Config) (_ *Database, err error) {
 	default:
 		err = errAddress
 	}
+
 	return d, err
 }
 
@@ -127,9 +131,11 @@ func (d *Database) Read(ctx context.Context, since time.Time, each func(*Row) er
 	result := Result{AsOf: time.Now()}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+
 	watchdog := time.AfterFunc(d.cfg.Timeout, func() {
 		cancel(fmt.Errorf("the database has sent nothing for %s", d.cfg.Timeout))
 	})
+
 	defer watchdog.Stop()
 
 	// The count is the last column of the same statement, so it has the same snapshot while the table changes. The outer join makes the
@@ -141,6 +147,7 @@ func (d *Database) Read(ctx context.Context, since time.Time, each func(*Row) er
 	if !whole {
 		statement = (*changes)(since)
 	}
+
 	var fields []field
 	var order []Column
 	var row Row
@@ -149,16 +156,19 @@ func (d *Database) Read(ctx context.Context, since time.Time, each func(*Row) er
 		if whole {
 			all = all[:len(all)-1]
 		}
+
 		header := make([]string, len(all))
 		for i, f := range all {
 			header[i] = f.name
 		}
+
 		if order, err = readHeader(header, true); err == nil {
 			naming = namingColumn(order)
 			fields = all
 			row.Dated = slices.Contains(order, Changed)
 			result.Follows = d.prepareChanges(all, order)
 		}
+
 		return err
 	}, func(values [][]byte) (err error) {
 		watchdog.Reset(d.cfg.Timeout)
@@ -168,9 +178,11 @@ func (d *Database) Read(ctx context.Context, since time.Time, each func(*Row) er
 				return errNoCount
 			}
 		}
+
 		if whole && row.Total == 0 {
 			return nil
 		}
+
 		for i, v := range values[:len(order)] {
 			if order[i] == Content { // a signature covers its last line break
 				row.Fields[Content] = string(v)
@@ -181,11 +193,14 @@ func (d *Database) Read(ctx context.Context, since time.Time, each func(*Row) er
 				}
 			}
 		}
+
 		if naming >= 0 {
 			row.Spelling = max(crc32.ChecksumIEEE(values[naming]), 1)
 		}
+
 		return each(&row)
 	})
+
 	switch {
 	case err != nil || !whole:
 	case arrived == 0:
@@ -198,9 +213,11 @@ func (d *Database) Read(ctx context.Context, since time.Time, each func(*Row) er
 			row.Total,
 		)
 	}
+
 	if err != nil {
 		return result, fmt.Errorf("reading the database: %w", cmp.Or(context.Cause(ctx), err))
 	}
+
 	return result, nil
 }
 
@@ -213,6 +230,7 @@ func namingColumn(order []Column) int {
 	if len(naming) != 1 || naming[0] == Content {
 		return -1
 	}
+
 	return slices.Index(order, naming[0])
 }
 
@@ -222,19 +240,23 @@ func (d *Database) prepareChanges(fields []field, order []Column) bool {
 	if i < 0 || fields[i].layout == "" {
 		return false
 	}
+
 	changed := fields[i]
 	start := "SELECT * FROM " + d.table("q")
 	end := ""
+
 	// A new row must not hide an older one about the same licence.
 	if naming := namingColumn(order); naming >= 0 {
 		name := fields[naming].quoted
 		start = fmt.Sprintf("SELECT * FROM %s WHERE a.%s IN (SELECT q.%[2]s FROM %s", d.table("a"), name, d.table("q"))
 		end = ")"
 	}
+
 	d.changes.Store(new(func(since time.Time) string {
 		return fmt.Sprintf("%s WHERE q.%s >= '%s'%s",
 			start, changed.quoted, since.In(cmp.Or(changed.zone, d.cfg.Zone)).Format(changed.layout), end)
 	}))
+
 	return true
 }
 
@@ -253,6 +275,7 @@ func (d *Database) query(
 			return connectError(d.location, err)
 		}
 	}
+
 	if err = c.query(ctx, statement, header, row); err == nil {
 		select {
 		case d.idle <- c:
@@ -260,6 +283,7 @@ func (d *Database) query(
 		default:
 		}
 	}
+
 	c.close()
 	return err
 }
@@ -269,5 +293,6 @@ func withoutValues(state string, err error) error {
 	if strings.HasPrefix(state, "22") {
 		return fmt.Errorf("the query fails on a value (SQLSTATE %s); run it by hand to see which", state)
 	}
+
 	return err
 }

@@ -37,11 +37,13 @@ func (f File) Read(ctx context.Context, _ time.Time, each func(*Row) error) (Res
 		if !blank(text) {
 			total++
 		}
+
 		return ctx.Err()
 	})
 	if err != nil {
 		return Result{}, err
 	}
+
 	var parse func(text []byte, row *Row) // set by the first line
 	var row Row
 	err = eachLine(f.whole(), func(line int, text []byte) (err error) {
@@ -49,6 +51,7 @@ func (f File) Read(ctx context.Context, _ time.Time, each func(*Row) error) (Res
 		if readable {
 			text = []byte(decoded)
 		}
+
 		text = bytes.TrimPrefix(text, []byte(byteOrderMark))
 		switch {
 		case blank(text):
@@ -60,14 +63,17 @@ func (f File) Read(ctx context.Context, _ time.Time, each func(*Row) error) (Res
 			total--
 			return err
 		}
+
 		row = Row{Line: line, Total: total}
 		parse(text, &row)
 		row.Malformed = row.Malformed || !readable
 		if err := ctx.Err(); err != nil {
 			return err
 		}
+
 		return each(&row)
 	})
+
 	return Result{AsOf: f.Written}, err
 }
 
@@ -89,9 +95,11 @@ func eachLine(r io.Reader, each func(line int, text []byte) error) error {
 			return fmt.Errorf("line %d: %w", line, err)
 		}
 	}
+
 	if errors.Is(scan.Err(), bufio.ErrTooLong) {
 		return fmt.Errorf("line %d has more than %d bytes", line, MaxLineBytes)
 	}
+
 	return scan.Err()
 }
 
@@ -102,6 +110,7 @@ func csvParser(header []byte) (func([]byte, *Row), error) {
 		buffer.Reset(bytes.NewReader(text))
 		return csv.NewReader(buffer).Read()
 	}
+
 	fields, _ := split(header) // without fields, readHeader fails
 	order, err := readHeader(fields, false)
 	return func(text []byte, row *Row) {
@@ -123,6 +132,7 @@ func parseJSON(text []byte, row *Row) {
 			row.Malformed = true
 			continue
 		}
+
 		row.Dated = row.Dated || c == Changed
 		switch v := m.Value; {
 		case v.Kind == strictjson.Object && c == Corrects:
@@ -143,5 +153,6 @@ func member(object strictjson.Value, name string) string {
 			return m.Value.Text
 		}
 	}
+
 	return ""
 }

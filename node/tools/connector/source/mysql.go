@@ -33,9 +33,11 @@ func mySQL(u *url.URL) (func(context.Context) (connection, error), error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if cfg.TLS, err = mysqlTLS(u); err != nil {
 		return nil, err
 	}
+
 	connector, err := mysql.NewConnector(cfg)
 	return func(ctx context.Context) (connection, error) {
 		db := sql.OpenDB(connector)
@@ -43,6 +45,7 @@ func mySQL(u *url.URL) (func(context.Context) (connection, error), error) {
 			_ = db.Close() // it has no connection
 			return nil, err
 		}
+
 		return mysqlSession{db}, nil
 	}, err
 }
@@ -62,14 +65,17 @@ func mysqlTLS(u *url.URL) (*tls.Config, error) {
 	case file == "":
 		return &tls.Config{ServerName: u.Hostname()}, nil
 	}
+
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err
 	}
+
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(text) {
 		return nil, fmt.Errorf("%s has no certificate in PEM", file)
 	}
+
 	return &tls.Config{ServerName: u.Hostname(), RootCAs: roots}, nil
 }
 
@@ -83,6 +89,7 @@ func (m mysqlSession) query(
 	if refused, ok := errors.AsType[*mysql.MySQLError](err); ok {
 		return withoutValues(string(refused.SQLState[:]), err)
 	}
+
 	return err
 }
 
@@ -94,24 +101,29 @@ func (m mysqlSession) read(
 ) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // after a failure, this ends the transaction without reading the rest
+
 	tx, err := m.db.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelReadCommitted, ReadOnly: true})
 	if err != nil {
 		return err
 	}
+
 	var offset int // in seconds; the LIMIT overrides sql_select_limit
 	err = tx.QueryRowContext(ctx, "SELECT TIMESTAMPDIFF(SECOND, UTC_TIMESTAMP(), NOW()) LIMIT 1").Scan(&offset)
 	if err != nil {
 		return err
 	}
+
 	zone := time.FixedZone(time.Now().In(time.FixedZone("", offset)).Format("-07:00"), offset)
 	rows, err := tx.QueryContext(ctx, statement)
 	if err != nil {
 		return err
 	}
+
 	types, err := rows.ColumnTypes()
 	if err != nil {
 		return err
 	}
+
 	fields := make([]field, len(types))
 	values := make([][]byte, len(types))
 	targets := make([]any, len(types))
@@ -119,14 +131,17 @@ func (m mysqlSession) read(
 		fields[i] = mysqlField(t, zone)
 		targets[i] = &values[i]
 	}
+
 	for err = header(fields); err == nil && rows.Next(); {
 		if err = rows.Scan(targets...); err == nil {
 			err = row(values)
 		}
 	}
+
 	if err = cmp.Or(err, rows.Err()); err != nil {
 		return err
 	}
+
 	return tx.Rollback()
 }
 
@@ -141,6 +156,7 @@ func mysqlField(t *sql.ColumnType, zone *time.Location) field {
 	case "DATE":
 		f.layout = time.DateOnly
 	}
+
 	return f
 }
 

@@ -21,6 +21,7 @@ func postgreSQL(u *url.URL) (func(context.Context) (connection, error), error) {
 	if err != nil { // its text may have the password
 		return nil, errors.New("the database address has a wrong parameter, or names a file that cannot be read")
 	}
+
 	cfg.RuntimeParams["client_encoding"] = "UTF8"
 	cfg.RuntimeParams["application_name"] = "hutong"
 	return func(ctx context.Context) (connection, error) {
@@ -28,6 +29,7 @@ func postgreSQL(u *url.URL) (func(context.Context) (connection, error), error) {
 		if err != nil && unknownSignIn.MatchString(err.Error()) {
 			err = errSignIn
 		}
+
 		return postgres{conn}, err
 	}, nil
 }
@@ -50,6 +52,7 @@ func (p postgres) query(
 	if err := p.conn.Exec(ctx, beginPostgres).Close(); err != nil {
 		return err
 	}
+
 	results := p.conn.Exec(ctx, statement)
 	if results.NextResult() {
 		r := results.ResultReader()
@@ -59,22 +62,27 @@ func (p postgres) query(
 			if t := d.DataTypeOID; t == pgtype.TimestamptzOID || t == pgtype.TimestampOID || t == pgtype.DateOID {
 				f.layout = "2006-01-02 15:04:05.999999-07:00" // a type without a zone ignores the offset
 			}
+
 			fields = append(fields, f)
 		}
+
 		err := header(fields)
 		for err == nil && r.NextRow() {
 			err = row(r.Values())
 		}
+
 		if err != nil {
 			return err // the caller closes the connection, which is faster than reading the rest
 		}
 	}
+
 	err := results.Close()
 	if refused, ok := errors.AsType[*pgconn.PgError](err); ok {
 		return p.explain(refused)
 	} else if err != nil {
 		return err
 	}
+
 	return p.conn.Exec(ctx, "ROLLBACK").Close()
 }
 
@@ -94,6 +102,7 @@ func (p postgres) explain(refused *pgconn.PgError) error {
 			p.conn.ParameterStatus("server_encoding"),
 		)
 	}
+
 	return withoutValues(refused.Code, refused)
 }
 

@@ -98,6 +98,7 @@ func columnOf(name string) (Column, bool) {
 		c, known := standard[fields.Of(name)]
 		return c, known
 	}
+
 	return Column(i), true
 }
 
@@ -107,6 +108,7 @@ func knownNames() string {
 	for _, n := range names[:Kind] {
 		all = append(all, n[0]+"/"+n[1])
 	}
+
 	return strings.Join(all, " ")
 }
 
@@ -117,6 +119,7 @@ func readHeader(header []string, certain bool) (order []Column, _ error) {
 		_, known := columnOf(name)
 		return known
 	})
+
 	for i, name := range header {
 		c, known := columnOf(name)
 		if !known && certain {
@@ -128,15 +131,19 @@ func readHeader(header []string, certain bool) (order []Column, _ error) {
 			return nil, fmt.Errorf("column %d has an unknown name; the first line must name the columns, from: %s",
 				i+1, knownNames())
 		}
+
 		if slices.Contains(order, c) {
 			return nil, fmt.Errorf("column %s appears twice", names[c][0])
 		}
+
 		order = append(order, c)
 	}
+
 	if !slices.Contains(order, Status) || slices.Min(order) > Content {
 		return nil, errors.New(
 			"a column is missing: want status, and handle, identifier, subject, file, digest or content",
 		)
 	}
+
 	return order, nil
 }

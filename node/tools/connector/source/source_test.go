@@ -18,6 +18,7 @@ func TestParseTime(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	const none = "0001-01-01T00:00:00Z"
 	for text, want := range map[string]string{
 		"2026-12-26 16:52:17+08":       "2026-12-26T08:52:17Z",
@@ -42,6 +43,7 @@ func TestParseTime(t *testing.T) {
 			t.Errorf("ParseTime(%q) = %v, %v, want %s", text, got, err, want)
 		}
 	}
+
 	for _, text := range []string{"yesterday", "2026-02-30 00:00:00+08", "2026-12-26 16:52:17 CST"} {
 		if _, err := source.ParseTime(text, shanghai); !errors.Is(err, source.ErrNoTime) {
 			t.Errorf("ParseTime(%q) = %v, want %v", text, err, source.ErrNoTime)
@@ -59,6 +61,7 @@ func readFile(text string) (rows []string, _ error) {
 			return nil
 		},
 	)
+
 	return rows, err
 }
 
@@ -106,6 +109,7 @@ func TestFile(t *testing.T) {
 		if err != nil {
 			rows = []string{err.Error()}
 		}
+
 		if got := strings.Join(rows, "|"); got != c.want {
 			t.Errorf("Read(%s) = %s, want %s", c.name, got, c.want)
 		}
@@ -133,10 +137,12 @@ func FuzzFile(f *testing.F) {
 	for _, c := range files {
 		f.Add(c.text)
 	}
+
 	f.Fuzz(func(t *testing.T, text string) {
 		if rows, _ := readFile(text); len(rows) > strings.Count(text, "\n")+1 {
 			t.Errorf("%d rows from fewer lines", len(rows))
 		}
+
 		_, _ = source.ParseTime(text, time.UTC)
 	})
 }
@@ -170,11 +176,13 @@ func TestWrongPortNamesTheRemedy(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer other.Close()
+
 	go func() {
 		for c, err := other.Accept(); err == nil; c, err = other.Accept() {
 			c.Close()
 		}
 	}()
+
 	for host, want := range map[string]string{
 		"127.0.0.1:1":         "no database answers at",
 		other.Addr().String(): "does not answer like a database",
@@ -187,6 +195,7 @@ func TestWrongPortNamesTheRemedy(t *testing.T) {
 			if err == nil {
 				_, err = db.Read(t.Context(), time.Time{}, nil)
 			}
+
 			text := fmt.Sprint(err)
 			if !strings.Contains(text, want) || strings.Contains(text, "SECRET") || errors.As(err, new(*net.OpError)) {
 				t.Errorf("Read() of %s at %s = %v, want %q, no password and no network error", scheme, host, err, want)

@@ -33,11 +33,13 @@ func ParseTime(text string, zone *time.Location) (time.Time, error) {
 		strings.HasPrefix(text, "10000-01-01") {
 		return time.Time{}, nil
 	}
+
 	text = strings.ReplaceAll(strings.Replace(text, "T", " ", 1), "/", "-")
 	layouts := withoutZone
 	if strings.ContainsAny(text[min(len(text), len(time.DateOnly)):], "Z+-") {
 		layouts = withZone
 	}
+
 	for _, layout := range layouts {
 		t, err := time.ParseInLocation(layout, text, zone)
 		switch {
@@ -46,8 +48,10 @@ func ParseTime(text string, zone *time.Location) (time.Time, error) {
 		case t.Unix() <= 24*3600 || t.Year() == 9999:
 			return time.Time{}, nil
 		}
+
 		return t, nil
 	}
+
 	return time.Time{}, ErrNoTime
 }
 
@@ -57,9 +61,11 @@ func ParseZone(text string) (*time.Location, error) {
 		_, offset := t.Zone()
 		return time.FixedZone(text, offset), nil
 	}
+
 	zone, err := time.LoadLocation(text)
 	if err != nil {
 		return nil, errors.New("want a zone such as Asia/Shanghai or +08:00")
 	}
+
 	return zone, nil
 }

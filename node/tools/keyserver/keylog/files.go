@@ -43,6 +43,7 @@ func (c *Config) encode(previous trust.Digest, v any) (line []byte, check trust.
 	if err != nil {
 		return nil, check, err
 	}
+
 	check = sm3.HMAC(c.Key[:], previous[:], text)
 	return fmt.Appendf(nil, "%x %s\n", check[:], text), check, nil
 }
@@ -64,8 +65,10 @@ func (c *Config) decode(name string, data []byte) (lines []line) {
 		if !complete || !hmac.Equal(digits, hex.AppendEncode(nil, at.check[:])) {
 			break
 		}
+
 		lines = append(lines, at)
 	}
+
 	return lines
 }
 
@@ -76,16 +79,19 @@ func (c *Config) read(name string, x *extent) ([]line, error) {
 		return nil, fmt.Errorf("%w: %v", ErrDamaged, err)
 	}
 	defer f.Close()
+
 	data, err := io.ReadAll(io.LimitReader(f, maxRead))
 	if err != nil {
 		return nil, err
 	}
+
 	lines := c.decode(name, data)
 	for _, l := range lines {
 		if (x == nil && l.end == int64(len(data))) || (x != nil && l.end == x.Size && l.check == x.Check) {
 			return lines, nil
 		}
 	}
+
 	return nil, fmt.Errorf("%w: line %d of %s is changed or missing", ErrDamaged, len(lines)+1, f.Name())
 }
 
@@ -95,6 +101,7 @@ func (c *Config) create(name string, v any) (line, error) {
 	if err != nil {
 		return line{}, err
 	}
+
 	return line{check: check, end: int64(len(data))}, atomicfile.Replace(
 		filepath.Join(c.Dir, name),
 		data,
@@ -110,19 +117,24 @@ func (c *Config) verify(x extent) (count uint64, err error) {
 		if number == x.Last {
 			until = &x
 		}
+
 		lines, err := c.read(fileName(number), until)
 		if err != nil {
 			return count, err
 		}
+
 		var first Entry
 		if err := strictjson.Unmarshal(lines[0].text, &first); err != nil {
 			return count, err
 		}
+
 		if number > x.First && (first.Start == nil || first.Start.Previous != previous) {
 			return count, fmt.Errorf("%w: the end of %s is missing", ErrDamaged, fileName(number-1))
 		}
+
 		previous = lines[len(lines)-1].check
 		count = count + uint64(len(lines))
 	}
+
 	return count, nil
 }

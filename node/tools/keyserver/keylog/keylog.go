@@ -73,6 +73,7 @@ func Open(cfg Config) (*Log, error) {
 			return nil, err
 		}
 	}
+
 	l := &Log{
 		cfg:     cfg,
 		counted: map[Entry]uint64{},
@@ -82,32 +83,40 @@ func Open(cfg Config) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err := strictjson.Unmarshal(lines[0].text, &l.saved); err != nil {
 		return nil, err
 	}
+
 	// A crash may leave a later file, but only with its first line.
 	if later, _ := cfg.read(fileName(l.saved.Last+1), nil); len(later) > 1 {
 		return nil, fmt.Errorf("%w: %s is an older copy", ErrDamaged, filepath.Join(cfg.Dir, extentFile))
 	}
+
 	if lines, err = cfg.read(fileName(l.saved.Last), &l.saved); err != nil {
 		return nil, err
 	}
+
 	l.written = l.saved
 	for _, line := range lines {
 		var e Entry
 		if err := strictjson.Unmarshal(line.text, &e); err != nil {
 			return nil, err
 		}
+
 		l.state.apply(&e)
 		l.written.Size = line.end
 		l.written.Check = line.check
 	}
+
 	if l.file, err = os.OpenFile(filepath.Join(cfg.Dir, fileName(l.written.Last)), os.O_WRONLY, 0); err != nil {
 		return nil, err
 	}
+
 	if err := l.file.Truncate(l.written.Size); err != nil {
 		return nil, errors.Join(err, l.file.Close())
 	}
+
 	return l, nil
 }
 
@@ -118,13 +127,16 @@ func begin(cfg Config) error {
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return err
 	}
+
 	first, err := cfg.create(fileName(1), startEntry(&state{since: now()}, trust.Digest{}))
 	if err != nil {
 		return err
 	}
+
 	if _, err := cfg.create(extentFile, extent{1, 1, first.end, first.check}); err != nil {
 		return err
 	}
+
 	return cmp.Or(os.Rename(cfg.Dir, final), atomicfile.SyncDir(filepath.Dir(final)))
 }
 
@@ -145,11 +157,13 @@ func (l *Log) Append(e Entry) error {
 	if err == nil {
 		err = l.write(e)
 	}
+
 	until := l.written
 	l.mu.Unlock()
 	if err == nil && e.Failure == "" && (e.HighWaterMark != nil || e.Origin != nil || e.Op == OpDestroy) {
 		return l.sync(until)
 	}
+
 	return err
 }
 
@@ -159,9 +173,11 @@ func (l *Log) Append(e Entry) error {
 func (l *Log) Count(e Entry) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if err := l.admit(&e); err != nil {
 		return err
 	}
+
 	e.Input = trust.Digest{}
 	l.counted[e]++
 	return nil
@@ -178,6 +194,7 @@ func (l *Log) admit(e *Entry) error {
 	if err := l.state.admit(e); err != nil && l.broken == nil {
 		return Refusal{err}
 	}
+
 	return l.broken
 }
 
@@ -188,9 +205,11 @@ func (l *Log) write(e Entry) error {
 	if err != nil {
 		return err
 	}
+
 	if _, err := l.file.WriteAt(line, l.written.Size); err != nil {
 		return cmp.Or(l.fail(l.file.Truncate(l.written.Size)), err)
 	}
+
 	l.written.Size = l.written.Size + int64(len(line))
 	l.written.Check = check
 	l.state.apply(&e)
@@ -202,24 +221,29 @@ func (l *Log) fail(err error) error {
 	if err != nil && l.broken == nil {
 		l.broken = fmt.Errorf("%w: %v", ErrBroken, err)
 	}
+
 	return l.broken
 }
 
 func (l *Log) sync(until extent) error {
 	l.syncing.Lock()
 	defer l.syncing.Unlock()
+
 	if l.synced.Last > until.Last || (l.synced.Last == until.Last && l.synced.Size >= until.Size) {
 		return nil
 	}
+
 	l.mu.Lock()
 	until = l.written
 	l.mu.Unlock()
 	err := l.file.Sync() // file changes only under both locks
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if l.fail(err) == nil {
 		l.synced = until
 	}
+
 	return l.broken
 }
 
@@ -227,27 +251,33 @@ func (l *Log) sync(until extent) error {
 func (l *Log) Flush() error {
 	l.flushing.Lock()
 	defer l.flushing.Unlock()
+
 	until, err := l.writeCounted()
 	if err := cmp.Or(l.sync(until), err); err != nil || until == l.saved {
 		return err
 	}
+
 	if until.Size >= l.cfg.FileBytes {
 		return l.rotate()
 	}
+
 	return l.save(until)
 }
 
 func (l *Log) writeCounted() (extent, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	for e, count := range l.counted {
 		merged := e
 		merged.Count = count
 		if err := l.write(merged); err != nil {
 			return l.written, err
 		}
+
 		delete(l.counted, e)
 	}
+
 	return l.written, l.broken
 }
 
@@ -256,6 +286,7 @@ func (l *Log) save(x extent) error {
 	if err == nil {
 		l.saved = x
 	}
+
 	return err
 }
 
@@ -263,29 +294,36 @@ func (l *Log) save(x extent) error {
 func (l *Log) rotate() error {
 	l.syncing.Lock()
 	defer l.syncing.Unlock()
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if err := l.fail(l.file.Sync()); err != nil {
 		return err
 	}
+
 	old := l.written
 	name := fileName(l.written.Last + 1)
 	first, err := l.cfg.create(name, startEntry(&l.state, old.Check))
 	if err != nil {
 		return err
 	}
+
 	f, err := os.OpenFile(filepath.Join(l.cfg.Dir, name), os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}
+
 	next := extent{old.First, old.Last + 1, first.end, first.check}
 	if next.Last-next.First >= l.cfg.Files && l.verifying.TryLock() {
 		defer l.verifying.Unlock()
 		next.First = next.Last - l.cfg.Files + 1
 	}
+
 	if err := l.fail(l.save(next)); err != nil {
 		return errors.Join(err, f.Close())
 	}
+
 	err = l.file.Close()
 	l.file = f
 	l.written = next
@@ -293,6 +331,7 @@ func (l *Log) rotate() error {
 	for number := old.First; number < next.First; number++ {
 		err = errors.Join(err, os.Remove(filepath.Join(l.cfg.Dir, fileName(number))))
 	}
+
 	return err
 }
 
@@ -300,6 +339,7 @@ func (l *Log) rotate() error {
 func (l *Log) Knows(id trust.KeyID) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	_, known := l.state.keys[id]
 	return known
 }
@@ -308,6 +348,7 @@ func (l *Log) Knows(id trust.KeyID) bool {
 func (l *Log) HighWaterMark(series string) (m keyclient.HighWaterMark, found bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	m, found = l.state.marks[series]
 	m.Series = series
 	return m, found
@@ -324,12 +365,14 @@ func (l *Log) Inventory() ([]keyclient.Key, []keyclient.HighWaterMark) {
 func (l *Log) Verify() keyclient.UsageLog {
 	l.verifying.Lock()
 	defer l.verifying.Unlock()
+
 	until, unwritten := l.writeCounted()
 	lines, err := l.cfg.verify(until)
 	r := keyclient.UsageLog{Since: l.state.since, Lines: lines, Last: until.Check} // since is constant after Open
 	if err := cmp.Or(err, unwritten); err != nil {
 		r.Problem = err.Error()
 	}
+
 	return r
 }
 

@@ -37,8 +37,10 @@ func filled(t *testing.T) *Log {
 		if n == 9 {
 			l.cfg.FileBytes = 1 << 20
 		}
+
 		check(t, l.Append(signed(n)), l.Append(signed(n+1)), l.Flush())
 	}
+
 	return l
 }
 
@@ -47,14 +49,17 @@ func TestBoundedAndCrashSafe(t *testing.T) {
 	for i := range 1000 {
 		check(t, l.Count(Entry{Op: "sign", Key: id, Input: trust.Digest{byte(i)}}))
 	}
+
 	check(t, l.Flush(), l.Append(signed(11)))
 	trusttest.Must(l.file.WriteAt([]byte("a torn li"), l.written.Size))
 
 	l = trusttest.Must(Open(l.cfg))
 	defer l.Close()
+
 	if err := l.Append(signed(10)); !errors.As(err, new(Refusal)) {
 		t.Errorf("Append(10) after a crash = %v, want a refusal", err)
 	}
+
 	check(t, l.Append(signed(12)))
 	keys, _ := l.Inventory()
 	r := l.Verify()
@@ -91,17 +96,21 @@ func TestTampering(t *testing.T) {
 					),
 				)
 			}
+
 			if file != extentFile && l.Verify().Problem == "" {
 				t.Errorf("%s, %s: Verify found nothing", file, name)
 			}
+
 			if file == extentFile || file == fileName(5) {
 				if _, err := Open(l.cfg); !errors.Is(err, ErrDamaged) {
 					t.Errorf("%s, %s: Open = %v, want ErrDamaged", file, name, err)
 				}
 			}
+
 			check(t, os.WriteFile(path, before, 0o600))
 		}
 	}
+
 	if r := l.Verify(); r.Problem != "" {
 		t.Error(r.Problem)
 	}
@@ -127,6 +136,7 @@ func TestFailingDisk(t *testing.T) {
 	if err := l.Append(signed(1000)); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("Append on a full disk = %v", err)
 	}
+
 	disk.write = nil
 	check(t, l.Append(signed(11)))
 	for _, disk.sync = range []error{syscall.EIO, nil} { // a later sync does not write the lost pages

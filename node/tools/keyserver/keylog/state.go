@@ -89,12 +89,15 @@ func (s *state) admit(e *Entry) error {
 	case e.HighWaterMark == nil:
 		return nil
 	}
+
 	if last, found := s.marks[e.HighWaterMark.Series]; found {
 		return policy.Follows(last, *e.HighWaterMark)
 	}
+
 	if len(s.marks) >= maxSeries {
 		return errFull
 	}
+
 	return nil
 }
 
@@ -105,6 +108,7 @@ func (s *state) apply(e *Entry) {
 		for _, k := range e.Start.Keys {
 			s.keys[k.ID] = k
 		}
+
 		for _, m := range e.Start.HighWaterMarks {
 			s.marks[m.Series] = m
 		}
@@ -114,6 +118,7 @@ func (s *state) apply(e *Entry) {
 	default:
 		s.marks[e.HighWaterMark.Series] = *e.HighWaterMark
 	}
+
 	key, known := s.keys[e.Key]
 	switch {
 	case !known && e.Origin != nil && e.Failure == "":
@@ -129,6 +134,7 @@ func (s *state) apply(e *Entry) {
 		key.Uses = key.Uses + max(e.Count, 1)
 		key.LastUsed = e.Time
 	}
+
 	s.keys[e.Key] = key
 }
 
@@ -141,6 +147,7 @@ func (s *state) sorted() ([]keyclient.Key, []keyclient.HighWaterMark) {
 			slices.Compare(a.ID[:], b.ID[:]),
 		)
 	})
+
 	marks := slices.AppendSeq([]keyclient.HighWaterMark{}, maps.Values(s.marks))
 	slices.SortFunc(marks, func(a, b keyclient.HighWaterMark) int { return cmp.Compare(a.Series, b.Series) })
 	return keys, marks

@@ -26,27 +26,32 @@ func highWaterMarkOf(kind string, payload []byte) (*keyclient.HighWaterMark, err
 	mark := func(series string, epoch, number uint64) *keyclient.HighWaterMark {
 		return &keyclient.HighWaterMark{Series: series, Epoch: epoch, Number: number, Payload: sm3.Sum(payload)}
 	}
+
 	switch kind {
 	case "head":
 		h, err := head.ReadPayload(payload)
 		if err != nil {
 			return nil, err
 		}
+
 		return mark("head/"+string(h.Province), h.Epoch, h.Sequence), nil
 	case "trust-list":
 		var l list.List
 		if err := strictjson.Unmarshal(payload, &l); err != nil {
 			return nil, err
 		}
+
 		if _, err := trust.ParseProvince(string(l.Province)); err != nil {
 			return nil, err
 		}
+
 		return mark("list/"+string(l.Province), l.Epoch, l.Number), nil
 	case "national-list":
 		var l national.List
 		if err := strictjson.Unmarshal(payload, &l); err != nil {
 			return nil, err
 		}
+
 		return mark("national", 0, l.Sequence), nil
 	case "audit-signature":
 		var statement struct {
@@ -57,8 +62,10 @@ func highWaterMarkOf(kind string, payload []byte) (*keyclient.HighWaterMark, err
 		if err := strictjson.Unmarshal(payload, &statement); err != nil || !logName.MatchString(statement.Log) {
 			return nil, cmp.Or(err, strconv.ErrSyntax)
 		}
+
 		return mark("audit/"+statement.Log, 0, statement.Number), nil
 	}
+
 	return nil, nil
 }
 
@@ -82,6 +89,7 @@ func Follows(last, next keyclient.HighWaterMark) (err error) {
 	default:
 		return nil
 	}
+
 	return Conflict{
 		fmt.Errorf(
 			"%w; if nobody has that statement, stop the key server and run `hutong keys repair --reset-high-water-mark %s --dir DIR --reason TEXT`",

@@ -46,9 +46,11 @@ func Sign(role keyclient.Role, message []byte) (s Statement, err error) {
 	if !slices.Contains(kinds[role], kind) {
 		return s, fmt.Errorf("a key of role %s signs no statement of kind %s", role, kind)
 	}
+
 	if s.HighWaterMark, err = highWaterMarkOf(kind, payload); err != nil {
 		return s, fmt.Errorf("the statement of kind %s is malformed", kind)
 	}
+
 	return s, nil
 }
 
@@ -66,6 +68,7 @@ func Decrypt(role keyclient.Role, ciphertext []byte) error {
 		(role == keyclient.RoleTLCPEncrypt && len(ciphertext) != sm2sig.CiphertextOverhead+preMasterSize) {
 		return fmt.Errorf("a key of role %s does not decrypt this", role)
 	}
+
 	return nil
 }
 
@@ -76,5 +79,6 @@ func Derive(role keyclient.Role, purpose []byte) error {
 		len(purpose) > 256 {
 		return fmt.Errorf("a key of role %s derives no key for this purpose", role)
 	}
+
 	return nil
 }

@@ -46,6 +46,7 @@ func recognize(message []byte) (kind string, payload []byte) {
 	if kind, payload = envelope(message); kind != "" {
 		return kind, payload
 	}
+
 	return cmp.Or(keyProof(message), encryptedMessage(message), cose(message), structure(message),
 		httpRequest(message), handshake(message), "unknown"), nil
 }
@@ -59,6 +60,7 @@ func envelope(message []byte) (kind string, payload []byte) {
 		string(p[3]) != strconv.Itoa(len(p[4])) {
 		return "", nil
 	}
+
 	return envelopeKinds[string(p[2])], p[4]
 }
 
@@ -71,6 +73,7 @@ func keyProof(message []byte) string {
 			return "key-proof-" + string(role)
 		}
 	}
+
 	return ""
 }
 
@@ -78,9 +81,11 @@ func encryptedMessage(message []byte) string {
 	if !bytes.HasPrefix(message, []byte("hutong/query/1")) {
 		return ""
 	}
+
 	if _, err := query.ReadMessage(slices.Concat(message, make([]byte, sm2sig.RawSize))); err != nil {
 		return ""
 	}
+
 	return "encrypted-message"
 }
 
@@ -99,9 +104,11 @@ func cose(message []byte) string {
 		strictCBOR.Unmarshal(s.Protected, &header) != nil {
 		return ""
 	}
+
 	if string(s.External) != header.Type {
 		return ""
 	}
+
 	return coseKinds[header.Type]
 }
 
@@ -114,6 +121,7 @@ func httpRequest(message []byte) string {
 		!bytes.HasPrefix(message[bytes.LastIndexByte(message, '\n')+1:], []byte(`"@signature-params": (`)) {
 		return ""
 	}
+
 	return "http-request"
 }
 
@@ -139,12 +147,14 @@ func structure(message cryptobyte.String) string {
 	if !message.ReadASN1(&content, asn1.SEQUENCE) || !message.Empty() {
 		return ""
 	}
+
 	for _, s := range structures {
 		rest := content
 		if !slices.ContainsFunc(s.tags, func(tag asn1.Tag) bool { return !rest.SkipASN1(tag) }) {
 			return s.kind
 		}
 	}
+
 	return ""
 }
 
@@ -154,12 +164,14 @@ func handshake(message cryptobyte.String) string {
 	if len(message) == len(trust.Digest{}) || transcript(message) {
 		return "tlcp-client"
 	}
+
 	var certificate, content, tbs cryptobyte.String
 	if message.Skip(2*32) && message.ReadUint24LengthPrefixed(&certificate) && message.Empty() &&
 		certificate.ReadASN1(&content, asn1.SEQUENCE) && certificate.Empty() &&
 		content.ReadASN1Element(&tbs, asn1.SEQUENCE) && structure(tbs) == "certificate" {
 		return "tlcp-server"
 	}
+
 	return ""
 }
 
@@ -172,5 +184,6 @@ func transcript(s cryptobyte.String) bool {
 			return false
 		}
 	}
+
 	return s.Empty()
 }

@@ -52,6 +52,7 @@ func (s Settings) check() error {
 			"a device needs absolute paths, a master index from 1, 1 to 64 sessions and a timeout of 1 to 60 seconds",
 		)
 	}
+
 	return nil
 }
 
@@ -68,6 +69,7 @@ func (d *Device) Info() (info string, err error) {
 		info = strings.ToValidUTF8(string(text), "?")
 		return err
 	})
+
 	return info, err
 }
 
@@ -77,13 +79,16 @@ func (d *Device) Public(index uint32, encryption bool) (key *sm2sig.PublicKey, e
 	if encryption {
 		op = OpEncryptionKey
 	}
+
 	err = d.use(index, func(s *session) error {
 		point, err := s.call(request(op, index, nil))
 		if err == nil {
 			key, err = sm2sig.FromPoint(point)
 		}
+
 		return err
 	})
+
 	return key, err
 }
 
@@ -95,11 +100,13 @@ func (d *Device) Sign(index uint32, public *sm2sig.PublicKey, message []byte) ([
 		if rs, err = s.call(request(OpSign, index, e[:])); err == nil && !public.VerifyRaw(message, rs) {
 			return errWrong
 		}
+
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
+
 	return rs, nil
 }
 
@@ -111,22 +118,28 @@ func (d *Device) Decrypt(index uint32, public *sm2sig.PublicKey, ciphertext []by
 	if size < 1 {
 		return nil, sm2sig.ErrDecryption
 	}
+
 	if _, err := sm2sig.FromPoint(ciphertext[:pointSize]); err != nil { // a point off the curve could reveal the key
 		return nil, sm2sig.ErrDecryption
 	}
+
 	if size > MaxPlaintext {
 		return nil, fmt.Errorf("a key in a device decrypts at most %d bytes", MaxPlaintext)
 	}
+
 	err = d.use(index, func(s *session) (err error) {
 		message, err = s.call(request(OpDecrypt, index, ciphertext))
 		if errors.Is(err, errUndecrypted) {
 			return cmp.Or(s.probe(index, public), sm2sig.ErrDecryption)
 		}
+
 		if err == nil && len(message) != size {
 			return errWrong
 		}
+
 		return err
 	})
+
 	return message, err
 }
 
@@ -136,10 +149,12 @@ func (s *session) probe(index uint32, public *sm2sig.PublicKey) error {
 	if err != nil {
 		return err
 	}
+
 	got, err := s.call(request(OpDecrypt, index, ciphertext))
 	if err == nil && !bytes.Equal(got, want) {
 		return errWrong
 	}
+
 	return err
 }
 
@@ -150,12 +165,14 @@ func (d *Device) Wrap(secret []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var key [sm4.KeySize]byte
 	_, _ = rand.Read(key[:]) // never fails
 	wrapped, err := public.Encrypt(key[:], sm2sig.C1C3C2)
 	if err != nil {
 		return nil, err
 	}
+
 	wrapped = append(wrapped, sm4.New(key).Encrypt(secret, nil)...)
 	_, err = d.Unwrap(wrapped)
 	return wrapped, err
@@ -167,13 +184,16 @@ func (d *Device) Unwrap(wrapped []byte) ([]byte, error) {
 	if len(wrapped) < split {
 		return nil, sm4.ErrOpen
 	}
+
 	public, err := d.Public(d.settings.MasterIndex, true)
 	if err != nil {
 		return nil, err
 	}
+
 	key, err := d.Decrypt(d.settings.MasterIndex, public, wrapped[:split])
 	if err != nil { // %v: the caller's own ciphertext is not at fault
 		return nil, fmt.Errorf("unwrapping with index %d of the device: %v", d.settings.MasterIndex, err)
 	}
+
 	return sm4.New([sm4.KeySize]byte(key)).Decrypt(wrapped[split:], nil)
 }

@@ -43,6 +43,7 @@ func New(s Settings, pin []byte) (*Device, error) {
 	if err := s.check(); err != nil {
 		return nil, err
 	}
+
 	d := &Device{
 		settings: s,
 		pin:      bytes.Clone(pin),
@@ -53,6 +54,7 @@ func New(s Settings, pin []byte) (*Device, error) {
 	for range s.Sessions {
 		d.sessions <- nil
 	}
+
 	return d, nil
 }
 
@@ -77,12 +79,14 @@ func (d *Device) use(index uint32, f func(*session) error) (err error) {
 	case <-time.After(d.timeout):
 		return errors.New("all sessions of the device are busy")
 	}
+
 	d.mu.Lock()
 	denied := d.denied[index]
 	d.mu.Unlock()
 	if denied {
 		return ErrPIN
 	}
+
 	for {
 		fresh := s == nil
 		if fresh {
@@ -90,10 +94,12 @@ func (d *Device) use(index uint32, f func(*session) error) (err error) {
 				return err
 			}
 		}
+
 		if err = f(s); err == nil || errors.Is(err, sm2sig.ErrDecryption) || errors.Is(err, ErrPIN) {
 			d.answered(index, err)
 			return err
 		}
+
 		s.stop()
 		s = nil
 		if fresh || errors.Is(err, os.ErrDeadlineExceeded) {
@@ -106,6 +112,7 @@ func (d *Device) use(index uint32, f func(*session) error) (err error) {
 func (d *Device) answered(index uint32, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	d.retryAt = time.Time{}
 	if errors.Is(err, ErrPIN) {
 		d.denied[index] = true
@@ -120,15 +127,19 @@ func (d *Device) open() (*session, error) {
 	if early {
 		return nil, err
 	}
+
 	s, err := d.start()
 	if err == nil {
 		if _, err = s.call(request(OpOpen, 0, d.pin)); err == nil {
 			return s, nil
 		}
+
 		s.stop()
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	d.absent = err
 	d.retryAt = time.Now().Add(backoff)
 	return nil, err
@@ -146,6 +157,7 @@ func (d *Device) start() (*session, error) {
 	from, responses, err2 := os.Pipe()
 	defer requests.Close()
 	defer responses.Close()
+
 	// Vendors' libraries print their arguments, so the standard streams lead nowhere.
 	process := exec.Command(
 		d.settings.Program,
@@ -157,21 +169,25 @@ func (d *Device) start() (*session, error) {
 	if err == nil {
 		err = process.Start()
 	}
+
 	if err != nil {
 		to.Close()
 		from.Close()
 		return nil, err
 	}
+
 	return &session{process, to, from, d.timeout}, nil
 }
 
 func (s *session) call(request frame.Frame) ([]byte, error) {
 	var response frame.Frame
+
 	// a request fits into the pipe
 	err := cmp.Or(s.from.SetDeadline(time.Now().Add(s.timeout)), frame.Write(s.to, request))
 	if err == nil {
 		response, err = frame.Read(s.from)
 	}
+
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("the device's library hangs or has crashed: %w", err)
@@ -182,6 +198,7 @@ func (s *session) call(request frame.Frame) ([]byte, error) {
 	case response.Code == frame.BadCiphertext:
 		return nil, fmt.Errorf("%w: %.200q", errUndecrypted, response.Data)
 	}
+
 	return nil, fmt.Errorf("the device failed: %.200q", response.Data)
 }
 

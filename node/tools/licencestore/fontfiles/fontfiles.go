@@ -40,11 +40,14 @@ func Load(paths ...string) (*fonts.Set, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		files = append(files, file)
 	}
+
 	if len(paths) == 0 {
 		files = installed()
 	}
+
 	return fonts.New(files...)
 }
 
@@ -57,6 +60,7 @@ func installed() (files [][]byte) {
 			}
 		}
 	}
+
 	return files
 }
 
@@ -65,9 +69,11 @@ func read(path string) ([]byte, error) {
 	if err == nil {
 		_, err = fonts.New(file)
 	}
+
 	if err != nil {
 		return nil, fmt.Errorf("reading the font %s: %w", path, err)
 	}
+
 	return file, nil
 }
 

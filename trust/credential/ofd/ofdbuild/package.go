@@ -39,6 +39,7 @@ func Document(metadata ...string) Files {
 	for i := 0; i+1 < len(metadata); i += 2 {
 		fmt.Fprintf(&custom, `<ofd:CustomData Name="%s">%s</ofd:CustomData>`, metadata[i], metadata[i+1])
 	}
+
 	const ns = `xmlns:ofd="http://www.ofdspec.org/2016"`
 	return Files{
 		{
@@ -73,6 +74,7 @@ func (f Files) ListSignature(kind, relative string) (listed Files, dir string) {
 	if relative != "" {
 		relative = ` Relative="` + relative + `"`
 	}
+
 	line := fmt.Sprintf(`<ofd:Signature ID="s%d" Type="%s" BaseLoc="/%sSignature.xml"%s/></ofd:Signatures>`,
 		n+1, kind, dir, relative)
 	return f.With(ListFile, bytes.Replace(list, []byte("</ofd:Signatures>"), []byte(line), 1)), dir
@@ -96,13 +98,16 @@ func (s SignedInfo) XML(files Files) []byte {
 	if s.Reference == nil {
 		s.Reference = func(name string) string { return "/" + name }
 	}
+
 	if s.Cover == nil {
 		s.Cover = func(name string) bool { return name != ListFile }
 	}
+
 	method := digests.Named(s.CheckMethod)
 	if !method.Accepted() {
 		method = digests.SM3
 	}
+
 	var b bytes.Buffer
 	fmt.Fprintf(
 		&b,
@@ -118,10 +123,12 @@ func (s SignedInfo) XML(files Files) []byte {
 				s.Reference(file.Name), base64.StdEncoding.EncodeToString(method.Sum(file.Data)))
 		}
 	}
+
 	b.WriteString(`</ofd:References>` + strings.Join(s.Stamps, ""))
 	if s.SealFile {
 		b.WriteString(`<ofd:Seal><ofd:BaseLoc>Seal.esl</ofd:BaseLoc></ofd:Seal>`)
 	}
+
 	b.WriteString(`</ofd:SignedInfo><ofd:SignedValue>SignedValue.dat</ofd:SignedValue></ofd:Signature>`)
 	return b.Bytes()
 }
@@ -135,6 +142,7 @@ func (f Files) With(name string, data []byte) Files {
 			return f
 		}
 	}
+
 	return append(f, File{name, data})
 }
 
@@ -145,6 +153,7 @@ func (f Files) Data(name string) []byte {
 			return f[i].Data
 		}
 	}
+
 	return nil
 }
 
@@ -157,10 +166,12 @@ func (f Files) Zip() ([]byte, error) {
 		if err == nil {
 			_, err = e.Write(file.Data)
 		}
+
 		if err != nil {
 			return nil, err
 		}
 	}
+
 	err := w.Close()
 	return b.Bytes(), err
 }

@@ -43,9 +43,11 @@ func (s SealInfo) DER() []byte {
 	if s.Digests {
 		listType = 2
 	}
+
 	if s.Version == 1 {
 		moment = der.UTCTime
 	}
+
 	signers := make([][]byte, len(s.Signers))
 	for i, certificate := range s.Signers {
 		signers[i] = der.Octets(certificate)
@@ -54,6 +56,7 @@ func (s SealInfo) DER() []byte {
 			signers[i] = der.Sequence(der.Element(asn1.PrintableString, []byte("SM3")), der.Octets(sum[:]))
 		}
 	}
+
 	header := der.Sequence(der.IA5("ES"), der.Int(s.Version), der.IA5("HUTONG"))
 	property := der.Sequence(
 		der.Int(organization),
@@ -68,6 +71,7 @@ func (s SealInfo) DER() []byte {
 	if shown.Data == nil {
 		shown = Picture{"PNG", []byte("picture")}
 	}
+
 	picture := der.Sequence(der.IA5(shown.Type), der.Octets(shown.Data), der.Int(millimetres), der.Int(millimetres))
 	return der.Sequence(
 		header,
@@ -84,6 +88,7 @@ func Sign(content []byte, key *sm2sig.PrivateKey, certificate []byte) ([]byte, e
 	if err != nil {
 		return nil, err
 	}
+
 	return der.Sequence(content, der.Octets(certificate), der.OID(SM2WithSM3...), der.Bits(signature)), nil
 }
 

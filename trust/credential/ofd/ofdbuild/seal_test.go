@@ -23,10 +23,12 @@ func TestSealedDocumentVerifies(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	files, err := ofdbuild.Document().Seal(seal, a.Signer.Key, signer, ofdtest.Signed)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for want, files := range map[sealcheck.Outcome]ofdbuild.Files{
 		sealcheck.Passed: files,
 		sealcheck.Failed: files.With(ofdbuild.PageFile, []byte("<a/>")),
@@ -35,6 +37,7 @@ func TestSealedDocumentVerifies(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		r, err := p.Verify(sealcheck.Trust{Now: ofdtest.Now, KeyStatus: ofdtest.WhileInForce})
 		if err != nil || r.Outcome() != want || len(r.Signatures[0].Defects) > 0 {
 			t.Errorf("Verify = %+v, %v, want %v without defects", r, err, want)

@@ -29,12 +29,14 @@ func (h Bits) encode(value []byte) []byte {
 		for len(value) > 0 && value[len(value)-1] == 0 {
 			value = value[:len(value)-1]
 		}
+
 		for len(value) > 0 && value[len(value)-1]>>unused&1 == 0 {
 			unused++
 		}
 	case BitsCounted:
 		unused = byte(len(value))
 	}
+
 	return der.Element(asn1.BIT_STRING, []byte{unused}, value)
 }
 
@@ -67,6 +69,7 @@ func (f Files) ZipWithChecksums(t T, more ...byte) []byte {
 		_, err = e.Write(packed.Bytes()[header:])
 		check(t, err)
 	}
+
 	check(t, w.Close())
 	return b.Bytes()
 }

@@ -7,5 +7,6 @@ func WhileInForce(k credential.KeyUse) (credential.KeyStatus, string) {
 	if k.At > k.Certificate.NotAfter || (k.Part == credential.SignedToo && k.At < k.Certificate.NotBefore) {
 		return credential.Lapsed, "not in force"
 	}
+
 	return credential.Good, ""
 }

@@ -41,10 +41,12 @@ func (f Files) Sign(t T, s Signing) Files {
 	if s.Value.Form == Message || s.Value.Form == Bare {
 		kind = "Sign"
 	}
+
 	files, dir := ofdbuild.Files(f).ListSignature(kind, s.Relative)
 	if s.SealFile != nil {
 		files = append(files, File{Name: dir + "Seal.esl", Data: s.SealFile(s.Value.Seal)})
 	}
+
 	xml := ofdbuild.SignedInfo{
 		DateTime:    cmp.Or(s.DateTime, cmp.Or(s.Value.Time, Signed).Std().Format(ofdbuild.TimeLayout)),
 		CheckMethod: s.CheckMethod,
@@ -58,15 +60,18 @@ func (f Files) Sign(t T, s Signing) Files {
 		extra = fmt.Appendf(extra, `<ofd:Reference FileRef="%s"><ofd:CheckValue>AAAA</ofd:CheckValue></ofd:Reference>`,
 			name)
 	}
+
 	xml = slices.Insert(xml, bytes.LastIndex(xml, []byte("</ofd:References>")), extra...)
 	if s.XML != nil {
 		xml = s.XML(xml)
 	}
+
 	s.Value.Property = cmp.Or(s.Value.Property, "/"+dir+"Signature.xml")
 	value := s.Value.Make(t, xml)
 	if s.ValueBytes != nil {
 		value = s.ValueBytes(value)
 	}
+
 	return append(Files(files), File{Name: dir + "Signature.xml", Data: xml}, File{
 		Name: dir + "SignedValue.dat",
 		Data: value,

@@ -74,6 +74,7 @@ func (a *Authority) signing(t T, change func(*Seal, *Value)) Signing {
 	if change != nil {
 		change(&s, &v)
 	}
+
 	v.Seal = s.Make(t)
 	return Signing{Value: v}
 }
@@ -123,5 +124,6 @@ func Watermarked(t T, f Files, first, again Signing) Files {
 	if again.Cover == nil {
 		again.Cover = func(string) bool { return true }
 	}
+
 	return f.Sign(t, again)
 }

@@ -35,6 +35,7 @@ func (v Value) rsaMessage(t T, content []byte) []byte {
 	if v.Digest == nil {
 		v.Digest = []int{2, 16, 840, 1, 101, 3, 4, 2, 1}
 	}
+
 	named := digests.OfOID(v.Digest.String()).Digest
 	signature, err := rsa.SignPKCS1v15(nil, v.Signer.RSA, named.SHA2(), named.Sum(content))
 	check(t, err)

@@ -47,19 +47,23 @@ func (s Seal) Make(t T) []byte {
 			Picture:    s.Picture,
 		}.DER()
 	}
+
 	maker := der.Octets(s.Maker.Certificate.Raw)
 	algorithm := der.OID(ofdbuild.SM2WithSM3...)
 	message := s.Info
 	if s.Version == 1 {
 		message = der.Sequence(s.Info, maker, algorithm)
 	}
+
 	if s.Forge {
 		message = append([]byte("other "), message...)
 	}
+
 	signature := s.Bits.encode(sign(t, s.Maker, message, s.Raw, s.ZeroEnd))
 	if s.Version == 1 {
 		return der.Sequence(s.Info, der.Sequence(maker, algorithm, signature))
 	}
+
 	return der.Sequence(s.Info, maker, algorithm, signature, s.Bits.timeStamp(s.TimeStamp))
 }
 
@@ -69,6 +73,7 @@ func sign(t T, by Holder, message []byte, raw, zeroEnd bool) []byte {
 	if raw {
 		f = by.Key.SignRaw
 	}
+
 	for {
 		signature, err := f(message)
 		check(t, err)

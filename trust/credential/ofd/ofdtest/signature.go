@@ -49,19 +49,23 @@ func (v Value) Make(t T, data []byte) []byte {
 	if v.Algorithm == nil {
 		v.Algorithm = ofdbuild.SM2WithSM3
 	}
+
 	v.Time = cmp.Or(v.Time, Signed)
 	switch v.Form {
 	case Message:
 		if v.Signer.RSA != nil {
 			return v.rsaMessage(t, data)
 		}
+
 		return v.message(t, data)
 	case Bare:
 		return sign(t, v.Signer, data, v.Raw, v.ZeroEnd)
 	}
+
 	if v.DataHash == nil {
 		v.DataHash = digest(data)
 	}
+
 	version := map[string]int{V1: 1, V4: 4, V5: 5}[v.Form]
 	signer := slices.Concat(der.Octets(v.Signer.Certificate.Raw), der.OID(v.Algorithm...))
 	toSign := der.Sequence(
@@ -76,6 +80,7 @@ func (v Value) Make(t T, data []byte) []byte {
 	if v.Stamp != nil {
 		v.TimeStamp = v.Stamp.Make(t, signature)
 	}
+
 	return der.Sequence(toSign, der.If(v.Form != V1, signer), v.Bits.encode(signature), v.Bits.timeStamp(v.TimeStamp))
 }
 
@@ -86,6 +91,7 @@ func (v Value) timeInfo() []byte {
 	case v.TimeText != "":
 		return v.Bits.encode([]byte(v.TimeText))
 	}
+
 	return v.Bits.encode(der.UTCTime(v.Time))
 }
 
@@ -94,6 +100,7 @@ func (v Value) message(t T, content []byte) []byte {
 	if v.AttachedDigest {
 		content = digest(content)
 	}
+
 	signed := content
 	var attributes [][]byte
 	if v.Attributes {
@@ -105,12 +112,15 @@ func (v Value) message(t T, content []byte) []byte {
 		if v.Unsorted {
 			slices.Reverse(attributes)
 		}
+
 		signed = der.Set(attributes...)
 	}
+
 	algorithm := algorithmSM3
 	if v.Digest != nil {
 		algorithm = der.Sequence(der.OID(v.Digest...))
 	}
+
 	signedData := der.Sequence(der.Int(1), der.Set(algorithm),
 		der.Sequence(oidData, der.If(v.Attached || v.AttachedDigest, der.Tagged(0, der.Octets(content)))),
 		der.If(!v.NoCertificate, der.Tagged(0, v.Signer.Certificate.Raw)),

@@ -27,6 +27,7 @@ func (s Stamp) Make(t T, value []byte) []byte {
 	if s.Of != nil {
 		value = s.Of
 	}
+
 	genTime := der.Element(
 		asn1.GeneralizedTime,
 		[]byte(s.Time.Std().Format("20060102150405")),
@@ -41,9 +42,11 @@ func (s Stamp) Make(t T, value []byte) []byte {
 	if s.NoType {
 		kind = der.OID(1, 2, 840, 113549, 1, 7, 1)
 	}
+
 	if s.OtherDigest {
 		sum[0]++
 	}
+
 	attributes := [][]byte{attribute(contentType, kind), attribute(messageDigest, der.Octets(sum))}
 	signedData := der.Sequence(der.Int(3), der.Set(algorithmSM3),
 		der.Sequence(oidTSTInfo, der.Tagged(0, der.Octets(info))),
@@ -59,5 +62,6 @@ func (s Stamp) Make(t T, value []byte) []byte {
 	if s.Response {
 		return der.Sequence(der.Sequence(der.Int(s.Status)), token)
 	}
+
 	return token
 }

@@ -38,10 +38,12 @@ func compactFont(name string, shapes []shape) []byte {
 	for i, s := range shapes {
 		programs[i] = program(s)
 	}
+
 	charset := []byte{0} // format 0: the CID of each glyph after the first
 	for cid := 1; cid < count; cid++ {
 		charset = binary.BigEndian.AppendUint16(charset, uint16(cid))
 	}
+
 	// format 3: one range, all in dictionary 0
 	selection := binary.BigEndian.AppendUint16([]byte{3, 0, 1, 0, 0, 0}, uint16(count))
 	glyphs := index(programs...)
@@ -67,6 +69,7 @@ func compactFont(name string, shapes []shape) []byte {
 			index(),
 		)
 	}
+
 	at := len(head(0))
 	return slices.Concat(head(at), private, charset, selection, glyphs, index(entry(opPrivate, len(private), at)))
 }
@@ -75,6 +78,7 @@ func entry(operator string, operands ...int) (b []byte) {
 	for _, n := range operands {
 		b = binary.BigEndian.AppendUint32(append(b, 29), uint32(n))
 	}
+
 	return append(b, operator...)
 }
 
@@ -84,12 +88,14 @@ func index(items ...[]byte) []byte {
 	if len(items) == 0 {
 		return b
 	}
+
 	offset := uint32(1)
 	b = binary.BigEndian.AppendUint32(append(b, 4), offset)
 	for _, item := range items {
 		offset += uint32(len(item))
 		b = binary.BigEndian.AppendUint32(b, offset)
 	}
+
 	return append(b, slices.Concat(items...)...)
 }
 
@@ -103,8 +109,10 @@ func program(s shape) (b []byte) {
 			number(int(pen.Y - p.Y))
 			pen = p
 		}
+
 		b = append(b, operator)
 	}
+
 	number(s.advance)
 	for _, segment := range s.outline {
 		switch p := segment.Args; segment.Op {
@@ -118,6 +126,7 @@ func program(s shape) (b []byte) {
 			step(rrcurveto, p[:]...)
 		}
 	}
+
 	return append(b, endchar)
 }
 

@@ -43,8 +43,10 @@ func New(files ...[]byte) (*Set, error) {
 		if err != nil {
 			return nil, fmt.Errorf("reading font %d: %w", i+1, err)
 		}
+
 		s.faces = append(s.faces, face)
 	}
+
 	return s, nil
 }
 
@@ -54,6 +56,7 @@ func parse(file []byte) (*sfnt.Font, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for i := range all.NumFonts() {
 		if face, err := all.Font(i); err == nil {
 			family, _ := face.Name(nil, sfnt.NameIDFamily) // a font without a name is not preferred
@@ -62,9 +65,11 @@ func parse(file []byte) (*sfnt.Font, error) {
 			}
 		}
 	}
+
 	if face, err := all.Font(0); err == nil {
 		return face, nil
 	}
+
 	return sfnt.Parse(aligned(file))
 }
 
@@ -80,11 +85,13 @@ func aligned(file []byte) []byte {
 	if len(file) < 16 || string(file[:4]) != "ttcf" || uint64(number(file[12:]))+header > uint64(len(file)) {
 		return file
 	}
+
 	directory := file[number(file[12:]):]
 	end := header + record*int(binary.BigEndian.Uint16(directory[4:]))
 	if end > len(directory) {
 		return file
 	}
+
 	out := slices.Clone(directory[:end])
 	for at := header; at < end; at += record {
 		offset := uint64(number(out[at+8:]))
@@ -92,10 +99,12 @@ func aligned(file []byte) []byte {
 		if offset+length > uint64(len(file)) || len(out) > 2*len(file) {
 			return file
 		}
+
 		out = append(out, make([]byte, -len(out)&3)...)
 		binary.BigEndian.PutUint32(out[at+8:], uint32(len(out)))
 		out = append(out, file[offset:offset+length]...)
 	}
+
 	return out
 }
 
@@ -118,6 +127,7 @@ func (s *Set) shape(r rune) (shape, bool) {
 		r == '\ufeff' {
 		return shape{}, true // these have no picture of their own
 	}
+
 	if s != nil {
 		for _, face := range s.faces {
 			if found, ok := load(face, r, em); ok {
@@ -125,6 +135,7 @@ func (s *Set) shape(r rune) (shape, bool) {
 			}
 		}
 	}
+
 	switch {
 	case r == '\u3000':
 		return shape{advance: em}, true
@@ -133,6 +144,7 @@ func (s *Set) shape(r rune) (shape, bool) {
 	case unicode.Is(unicode.Co, r): // the Latin font's private characters are not the document's
 		return shape{}, false
 	}
+
 	return load(latin(), r, em)
 }
 
@@ -143,14 +155,17 @@ func load(face *sfnt.Font, r rune, size fixed.Int26_6) (shape, bool) {
 	if err != nil || index == 0 {
 		return shape{}, false
 	}
+
 	advance, err := face.GlyphAdvance(&b, index, size, font.HintingNone)
 	if err != nil {
 		return shape{}, false
 	}
+
 	outline, err := face.LoadGlyph(&b, index, size, nil)
 	if err != nil || (len(outline) == 0 && !unicode.IsSpace(r)) {
 		return shape{}, false
 	}
+
 	return shape{outline, int(advance)}, true
 }
 
@@ -172,6 +187,7 @@ func standIn(digits string) shape {
 			op = sfnt.SegmentOpLineTo
 		}
 	}
+
 	columns := (len(digits) + 1) / 2
 	for i, r := range digits {
 		digit, _ := load(latin(), r, digitSize)
@@ -183,8 +199,10 @@ func standIn(digits string) shape {
 			for j := range segment.Args {
 				segment.Args[j] = segment.Args[j].Add(at)
 			}
+
 			outline = append(outline, segment)
 		}
 	}
+
 	return shape{outline, em}
 }

@@ -21,6 +21,7 @@ func TestLatin(t *testing.T) {
 			t.Errorf("Glyph(%U) = %v, want a code and an advance of %v", row.r, got, row.advance)
 		}
 	}
+
 	if got, want := u.Missing(), []rune{'王', '\uf800', '\u202e'}; !slices.Equal(got, want) {
 		t.Errorf("Missing() = %U, want %U", got, want)
 	}
@@ -41,9 +42,11 @@ func TestFirstFontWins(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if got := set.Subset().Glyph('i').Advance; got != .6 {
 		t.Errorf("Glyph(i).Advance = %v, want 0.6 of the given font", got)
 	}
+
 	if _, err := fonts.New(gomono.TTF, []byte("PK\x03\x04")); err == nil || !strings.Contains(err.Error(), "font 2") {
 		t.Errorf("New(a font, a zip) = %v, want an error about font 2", err)
 	}
@@ -57,10 +60,12 @@ func TestCollectionWithOddOffsets(t *testing.T) {
 		offset := file[shift+12+16*i+8:]
 		binary.BigEndian.PutUint32(offset, binary.BigEndian.Uint32(offset)+shift)
 	}
+
 	set, err := fonts.New(file)
 	if err != nil || set.Subset().Glyph('i').Advance != .6 {
 		t.Errorf("New(a collection with odd offsets) = %v, want its glyphs", err)
 	}
+
 	for _, size := range []int{15, 20, 40, len(file) / 2} {
 		if _, err := fonts.New(file[:size]); err == nil {
 			t.Errorf("New(its first %d bytes) = nil, want an error", size)

@@ -50,6 +50,7 @@ func (u *Subset) Glyph(r rune) Glyph {
 		delete(u.unshown, r)
 		u.missing = append(u.missing, r)
 	}
+
 	return g
 }
 
@@ -60,6 +61,7 @@ func (u *Subset) Invisible(r rune) Glyph {
 		code = u.add(r)
 		u.codes[r] = code
 	}
+
 	return Glyph{code, float64(u.shapes[code].advance) / em}
 }
 
@@ -71,16 +73,19 @@ func (u *Subset) Widened(g Glyph, advance float64) Glyph {
 	if advance = float64(units) / em; advance <= g.Advance || g.Code == 0 {
 		return g
 	}
+
 	code, known := u.widened[Glyph{g.Code, advance}]
 	if !known {
 		if len(u.shapes) >= math.MaxUint16/2 { // the rest is for characters
 			return g
 		}
+
 		code = uint16(len(u.shapes))
 		u.runes = append(u.runes, u.runes[g.Code])
 		u.shapes = append(u.shapes, shape{u.shapes[g.Code].outline, units})
 		u.widened[Glyph{g.Code, advance}] = code
 	}
+
 	return Glyph{code, advance}
 }
 
@@ -89,11 +94,13 @@ func (u *Subset) add(r rune) uint16 {
 		u.unshown[r] = true
 		return 0
 	}
+
 	glyph, found := u.set.shape(r)
 	if !found {
 		glyph = standIn(fmt.Sprintf("%04X", r))
 		u.unshown[r] = true
 	}
+
 	u.runes = append(u.runes, r)
 	u.shapes = append(u.shapes, glyph)
 	return uint16(len(u.shapes) - 1)
@@ -109,6 +116,7 @@ func (u *Subset) Objects(first int) pdfbuild.Objects {
 	for _, s := range u.shapes {
 		fmt.Fprintf(&widths, "%d ", s.advance)
 	}
+
 	return pdfbuild.Objects{
 		first: fmt.Sprintf(
 			"<</Type/Font/Subtype/Type0/BaseFont/%s/Encoding/Identity-H/DescendantFonts[%d 0 R]/ToUnicode %d 0 R>>",
@@ -139,6 +147,7 @@ func (u *Subset) tag() string {
 	for i, sum := 0, crc32.ChecksumIEEE([]byte(string(u.runes))); i < len(letters); i, sum = i+1, sum/26 {
 		letters[i] = 'A' + byte(sum%26)
 	}
+
 	return string(letters[:])
 }
 
@@ -155,8 +164,10 @@ func (u *Subset) toUnicode() []byte {
 			code++
 			b = fmt.Appendf(b, "<%04X> <%s>\n", code, pdfbuild.Text(string(r)))
 		}
+
 		b = append(b, "endbfchar\n"...)
 	}
+
 	return append(b, "endcmap\nCMapName currentdict /CMap defineresource pop\nend\nend\n"...)
 }
 
@@ -171,5 +182,6 @@ func bounds(shapes []shape) (box [4]int) {
 			max(box[3], -int(r.Min.Y)),
 		}
 	}
+
 	return box
 }

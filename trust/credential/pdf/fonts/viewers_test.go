@@ -31,6 +31,7 @@ func pageOf(u *fonts.Subset, text []rune) []byte {
 	for i, r := range text {
 		fmt.Fprintf(&content, "BT /F %d Tf %d %d Td <%04X> Tj ET\n", size, i*size, size/2, u.Glyph(r).Code)
 	}
+
 	objects := u.Objects(5)
 	objects[1] = "<</Type/Catalog/Pages 2 0 R>>"
 	objects[2] = "<</Type/Pages/Count 1/Kids[3 0 R]>>"
@@ -49,6 +50,7 @@ func run(t *testing.T, program string, args ...string) []byte {
 	if err != nil {
 		t.Fatalf("%s: %v", program, err)
 	}
+
 	return out
 }
 
@@ -58,18 +60,22 @@ func reference(t *testing.T, file []byte, member int, text []rune) *image.Alpha 
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	f, err := all.Font(member)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	face, err := opentype.NewFace(f, &opentype.FaceOptions{Size: size, DPI: 72})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ink := image.NewAlpha(image.Rect(0, 0, len(text)*size, 2*size))
 	for i, r := range text {
 		(&font.Drawer{Dst: ink, Src: image.Opaque, Face: face, Dot: fixed.P(i*size, 3*size/2)}).DrawString(string(r))
 	}
+
 	return ink
 }
 
@@ -82,11 +88,13 @@ func compare(got image.Image, want *image.Alpha, cell int) (ink, wrong int) {
 			if black > 127 {
 				ink++
 			}
+
 			if d := black - int(want.AlphaAt(x, y).A); d > 200 || d < -200 {
 				wrong++
 			}
 		}
 	}
+
 	return ink, wrong
 }
 
@@ -96,6 +104,7 @@ func TestViewers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, row := range []struct {
 		name, text string
 		file       []byte
@@ -105,16 +114,19 @@ func TestViewers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		const absent = '\U0010FF00'
 		text := append([]rune(row.text), absent)
 		file := filepath.Join(t.TempDir(), "text.pdf")
 		if err := os.WriteFile(file, pageOf(set.Subset(), text), 0o600); err != nil {
 			t.Fatal(err)
 		}
+
 		got := strings.Join(strings.Fields(string(run(t, "pdftotext", "-raw", file, "-"))), "")
 		if got != string(text) {
 			t.Errorf("%s: pdftotext = %+q, want %+q", row.name, got, string(text))
 		}
+
 		for _, viewer := range [][]string{
 			{"pdftoppm", "-r", "72", "-png", file},
 			{"mutool", "draw", "-q", "-r", "72", "-F", "png", "-o", "-", file},
@@ -123,6 +135,7 @@ func TestViewers(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			want := reference(t, row.file, row.member, []rune(row.text))
 			for i, r := range text {
 				ink, wrong := compare(got, want, i)

@@ -18,11 +18,13 @@ func TestConformanceOtherWriters(t *testing.T) {
 		if len(paths) == 0 {
 			t.Fatalf("no files match %s", pattern)
 		}
+
 		for _, path := range paths {
 			data, err := os.ReadFile(path)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			f, err := objects.Open(data, nil)
 			// In this file a line was inserted, so all its offsets are wrong.
 			if shifted := filepath.Base(path) == "seal-z-digest-rewritten.pdf"; (err != nil) != shifted {
@@ -30,12 +32,14 @@ func TestConformanceOtherWriters(t *testing.T) {
 			} else if shifted {
 				continue
 			}
+
 			size, _ := f.Trailer().Get("Size").(int64)
 			for n := range int(size) {
 				if _, err := f.Resolve(objects.Ref{Number: n}); err != nil {
 					t.Errorf("%s: object %d: %v", path, n, err)
 				}
 			}
+
 			root, _ := objects.As[objects.Dict](f, f.Trailer().Get("Root"))
 			if root.Get("Pages") == nil || !f.EndsRevision(len(data)) {
 				t.Errorf("%s: catalog %v, EndsRevision = %t, want pages and true",

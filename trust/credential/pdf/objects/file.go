@@ -47,13 +47,16 @@ func Open(data []byte, b *budget.Budget) (*File, error) {
 	if f.base < 0 {
 		return nil, malformed("the file has no PDF header")
 	}
+
 	at := bytes.LastIndex(data, []byte(startxref))
 	if err := b.Take(len(data)-at, budget.Byte); err != nil {
 		return nil, err
 	}
+
 	if at < 0 {
 		return nil, malformed("the PDF has no startxref; it may be cut short")
 	}
+
 	var first int
 	err := f.scan(data, at+len(startxref), func(s *scanner) (err error) {
 		first, err = s.count()
@@ -62,9 +65,11 @@ func Open(data []byte, b *budget.Budget) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err := f.readSections(first); err != nil {
 		return nil, err
 	}
+
 	return f, nil
 }
 
@@ -83,15 +88,18 @@ func (f *File) Resolve(o Object) (Object, error) {
 		if err := f.budget.Take(1, step); err != nil {
 			return nil, err
 		}
+
 		ref, ok := o.(Ref)
 		if !ok {
 			return o, nil
 		}
+
 		var err error
 		if o, err = f.object(ref); err != nil {
 			return nil, err
 		}
 	}
+
 	return nil, malformed("references of the PDF form a circle")
 }
 
@@ -103,15 +111,19 @@ func (f *File) object(ref Ref) (Object, error) {
 	if e.kind == free || e.generation != ref.Generation {
 		return nil, nil
 	}
+
 	if r, ok := f.read[ref.Number]; ok {
 		return r.object, r.err
 	}
+
 	// An object stream's length or filter may be another object, which may claim to be in that stream.
 	if f.depth >= MaxDepth {
 		return nil, malformed("object streams of the PDF depend on each other")
 	}
+
 	f.depth++
 	defer func() { f.depth-- }()
+
 	var r result
 	if e.kind == compressed {
 		r.object, r.err = f.contained(e.at, ref.Number)
@@ -121,9 +133,11 @@ func (f *File) object(ref Ref) (Object, error) {
 			if found, r.object, err = s.indirect(); err == nil && found != ref {
 				return malformed("object %d of the PDF is not at offset %d", ref.Number, e.at)
 			}
+
 			return err
 		})
 	}
+
 	f.read[ref.Number] = r
 	return r.object, r.err
 }
@@ -133,6 +147,7 @@ func (f *File) scanAt(offset int, read func(*scanner) error) error {
 	if offset >= len(f.data)-f.base {
 		return malformed("offset %d is beyond the end of the PDF", offset)
 	}
+
 	return f.scan(f.data, f.base+offset, read)
 }
 
@@ -143,5 +158,6 @@ func (f *File) scan(data []byte, from int, read func(*scanner) error) error {
 	if spent := f.budget.Take(max(s.at, s.peeked)-from, budget.Byte); spent != nil {
 		return spent
 	}
+
 	return err
 }

@@ -24,6 +24,7 @@ func with(texts ...string) string {
 	for i, text := range texts {
 		all[i+1] = text
 	}
+
 	return string(pdfbuild.File{}.Update(all).Data)
 }
 
@@ -33,6 +34,7 @@ func read(file string, number int, b *budget.Budget) (objects.Object, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return f.Resolve(objects.Ref{Number: number})
 }
 
@@ -106,6 +108,7 @@ func TestStringsKnowTheirPlace(t *testing.T) {
 			}
 		}
 	}
+
 	o, err := read(packed(pdfbuild.Stream("/N 1/First 4", "1 0 <41>")), 1, nil)
 	if want := (objects.String{Value: []byte("A"), Hex: true}); err != nil || !reflect.DeepEqual(o, want) {
 		t.Errorf("a string in an object stream = %+v, %v, want no place", o, err)
@@ -136,11 +139,13 @@ func TestTheNewestRevisionWins(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			for number, want := range map[int]objects.Name{1: "New", 2: "Kept"} {
 				if got, err := objects.As[objects.Name](f, objects.Ref{Number: number}); got != want {
 					t.Errorf("layouts %d, %d: object %d = %q, %v, want %q", older, newer, number, got, err, want)
 				}
 			}
+
 			// without and with the line end
 			ends := []int{len(first.Data) - 1, len(first.Data), len(second.Data) - 1, len(second.Data)}
 			for end := -1; end <= len(data)+1; end++ {
@@ -149,6 +154,7 @@ func TestTheNewestRevisionWins(t *testing.T) {
 						older, newer, end, got, ends)
 				}
 			}
+
 			if !bytes.Equal(objects.Earlier(data), first.Data) || objects.Earlier(first.Data) != nil {
 				t.Errorf("layouts %d, %d: Earlier does not go back by one revision", older, newer)
 			}
@@ -222,6 +228,7 @@ func rejections() map[string]rejection {
 	flated := func(entries, data string) string {
 		return packed(pdfbuild.Stream("/N 1/First 4/Filter/FlateDecode"+entries, data))
 	}
+
 	return map[string]rejection{
 		"no header":              {edit("%PDF", "%FDP"), "no PDF header"},
 		"cut short":              {good[:60], "no startxref"},
@@ -272,6 +279,7 @@ func TestRejects(t *testing.T) {
 	for range objects.MaxSections + 1 {
 		updated = updated.Update(pdfbuild.Objects{1: "1"})
 	}
+
 	all["many updates"] = rejection{string(updated.Data), "sections"}
 	all["bomb"] = rejection{
 		packed(pdfbuild.Stream("/N 1/First 4/Filter/FlateDecode", deflate(strings.Repeat(" ", objects.MaxDecoded+1)))),
@@ -303,6 +311,7 @@ func TestWorkIsCharged(t *testing.T) {
 			t.Errorf("%s: %v, want ErrSpent", name, err)
 		}
 	}
+
 	scan := pdfbuild.New(pdfbuild.Page{Padding: 10 * size})
 	if _, err := read(string(scan.Data), pdfbuild.PictureObject, budget.New(size*budget.Byte/10, nil)); err != nil {
 		t.Errorf("reading a picture's dictionary = %v, want its data to cost nothing", err)
@@ -346,12 +355,15 @@ func FuzzOpen(f *testing.F) {
 		if err != nil {
 			f.Fatal(err)
 		}
+
 		f.Add(file.Data)
 	}
+
 	f.Add([]byte(packed(pdfbuild.Stream("/N 1/First 4", "1 0 [(a\\053)<41>/A#42 1.5 2 0 R]"))))
 	for _, c := range rejections() {
 		f.Add([]byte(c.file))
 	}
+
 	f.Fuzz(func(t *testing.T, data []byte) {
 		before := bytes.Clone(data)
 		file, err := objects.Open(data, budget.New(budget.Second/500, nil))
@@ -361,6 +373,7 @@ func FuzzOpen(f *testing.F) {
 			walk(t, data, file, objects.Ref{Number: 1})
 			file.EndsRevision(len(data))
 		}
+
 		earlier := objects.Earlier(data)
 		if (earlier != nil && len(earlier) >= len(data)) || !bytes.Equal(data, before) {
 			t.Fatal("Earlier does not shorten the file, or the file was changed")

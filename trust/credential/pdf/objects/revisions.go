@@ -15,11 +15,13 @@ func (f *File) EndsRevision(end int) bool {
 	if end < 0 || end > len(f.data) {
 		return false
 	}
+
 	tail := f.data[max(0, end-tailWithin):end]
 	at := bytes.LastIndex(tail, []byte(startxref))
 	if at < 0 {
 		return false
 	}
+
 	s := scanner{data: tail, at: at + len(startxref)}
 	offset, err := s.count()
 	return err == nil && f.sections[offset] && offset < end && string(bytes.Trim(tail[s.at:], whiteSpace)) == eof
@@ -33,6 +35,7 @@ func Earlier(data []byte) []byte {
 	if at < 0 {
 		return nil
 	}
+
 	return data[:afterLineEnd(data, at+len(eof))]
 }
 
@@ -43,5 +46,6 @@ func afterLineEnd(data []byte, at int) int {
 			at++
 		}
 	}
+
 	return at
 }

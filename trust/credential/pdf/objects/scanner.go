@@ -29,9 +29,11 @@ var classes = func() (c [256]byte) {
 	for _, b := range []byte(whiteSpace) {
 		c[b] = space
 	}
+
 	for _, b := range []byte("()<>[]{}/%") {
 		c[b] = delimiter
 	}
+
 	return c
 }()
 
@@ -39,6 +41,7 @@ func (s *scanner) want(what string) error {
 	if s.contained {
 		return malformed("an object stream of the PDF is damaged: want %s", what)
 	}
+
 	return malformed("the PDF is damaged near offset %d: want %s", s.at, what)
 }
 
@@ -62,6 +65,7 @@ func (s *scanner) run() []byte {
 	for s.at < len(s.data) && classes[s.data[s.at]] == regular {
 		s.at++
 	}
+
 	return s.data[from:s.at]
 }
 
@@ -78,6 +82,7 @@ func (s *scanner) accept(text string) bool {
 	if found {
 		s.at += len(text)
 	}
+
 	return found
 }
 
@@ -89,6 +94,7 @@ func (s *scanner) digits() (int, bool) {
 	for ; s.at < len(s.data) && s.data[s.at]-'0' <= 9 && n <= maxCount; s.at++ {
 		n = n*10 + int64(s.data[s.at]-'0')
 	}
+
 	return int(n), s.at > from && n <= maxCount
 }
 
@@ -97,6 +103,7 @@ func (s *scanner) count() (int, error) {
 	if !ok {
 		return 0, s.want("a number")
 	}
+
 	return n, nil
 }
 
@@ -104,6 +111,7 @@ func (s *scanner) pair() (a, b int, err error) {
 	if a, err = s.count(); err == nil {
 		b, err = s.count()
 	}
+
 	return a, b, err
 }
 
@@ -112,10 +120,12 @@ func (s *scanner) indirect() (ref Ref, o Object, err error) {
 	if ref.Number, ref.Generation, err = s.pair(); err != nil || !s.accept("obj") {
 		return ref, nil, s.want("an object")
 	}
+
 	o, err = s.value(0)
 	if d, ok := o.(Dict); ok && s.accept("stream") {
 		o = Stream{Dict: d, start: afterLineEnd(s.data, s.at)}
 	}
+
 	return ref, o, err
 }
 
@@ -124,6 +134,7 @@ func (f *File) spendValues(n int) error {
 	if f.valueCount = min(f.valueCount+n, maxCount); f.valueCount > MaxValues {
 		return tooMany("values", MaxValues)
 	}
+
 	return f.budget.Take(n, budget.Element)
 }
 
@@ -131,9 +142,11 @@ func (s *scanner) value(depth int) (Object, error) {
 	if depth > MaxDepth {
 		return nil, tooMany("levels of nesting", MaxDepth)
 	}
+
 	if err := s.file.spendValues(1); err != nil {
 		return nil, err
 	}
+
 	switch {
 	case s.accept("/"):
 		return s.name(), nil
@@ -146,6 +159,7 @@ func (s *scanner) value(depth int) (Object, error) {
 	case s.accept("("):
 		return s.text(false)
 	}
+
 	word := s.run()
 	switch string(word) {
 	case "null":
@@ -153,17 +167,21 @@ func (s *scanner) value(depth int) (Object, error) {
 	case "true", "false":
 		return word[0] == 't', nil
 	}
+
 	if len(word) == 0 || len(bytes.TrimLeft(word, "+-.0123456789")) > 0 {
 		return nil, s.want("a value")
 	}
+
 	n, err := strconv.ParseInt(string(word), 10, 64)
 	if err != nil {
 		return Real(word), nil //nolint:nilerr // any other number
 	}
+
 	after := s.at
 	if generation, ok := s.digits(); ok && 0 <= n && n <= maxCount && s.accept("R") {
 		return Ref{int(n), generation}, nil
 	}
+
 	s.at, s.peeked = after, max(s.peeked, s.at)
 	return n, nil
 }
@@ -175,8 +193,10 @@ func (s *scanner) array(depth int) (Object, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		array = append(array, o)
 	}
+
 	return array, nil
 }
 
@@ -186,15 +206,19 @@ func (s *scanner) dict(depth int) (Object, error) {
 		if !s.accept("/") {
 			return nil, s.want("a key")
 		}
+
 		key := s.name()
 		o, err := s.value(depth + 1)
 		if err != nil {
 			return nil, err
 		}
+
 		if _, seen := d.entries[key]; seen {
 			d.repeated = true
 		}
+
 		d.entries[key] = o
 	}
+
 	return d, nil
 }

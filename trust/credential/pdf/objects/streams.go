@@ -24,18 +24,22 @@ func (f *File) contained(stream, number int) (o Object, err error) {
 		c.err = f.unpack(stream, c)
 		f.containers[stream] = c
 	}
+
 	if c.err != nil {
 		return nil, c.err
 	}
+
 	at, ok := c.offsets[number]
 	if !ok || at >= len(c.data) {
 		return nil, malformed("object %d of the PDF is not in object stream %d", number, stream)
 	}
+
 	err = f.scan(c.data, at, func(s *scanner) (err error) {
 		s.contained = true
 		o, err = s.value(0)
 		return err
 	})
+
 	return o, err
 }
 
@@ -43,22 +47,27 @@ func (f *File) unpack(number int, c *container) error {
 	if f.encrypted {
 		return ErrEncrypted
 	}
+
 	o, err := f.object(Ref{Number: number})
 	if err != nil {
 		return err
 	}
+
 	stream, _ := o.(Stream)
 	n, hasN := asCount(stream.Dict.Get("N"))
 	first, hasFirst := asCount(stream.Dict.Get("First"))
 	if !hasN || !hasFirst {
 		return malformed("object %d of the PDF is not an object stream", number)
 	}
+
 	if err := f.spendValues(n); err != nil {
 		return err
 	}
+
 	if c.data, err = f.decode(stream, f.Resolve); err != nil {
 		return err
 	}
+
 	return f.scan(c.data, 0, func(s *scanner) error {
 		s.contained = true
 		for range n {
@@ -66,8 +75,10 @@ func (f *File) unpack(number int, c *container) error {
 			if err != nil {
 				return err
 			}
+
 			c.offsets[object] = first + at
 		}
+
 		return nil
 	})
 }
@@ -80,30 +91,38 @@ func (f *File) decode(s Stream, resolve func(Object) (Object, error)) ([]byte, e
 		if list, ok := o.(Array); ok && len(list) == 1 {
 			o, err = resolve(list[0])
 		}
+
 		if err != nil {
 			return nil, err
 		}
+
 		values[i] = o
 	}
+
 	length, ok := asCount(values[0])
 	if !ok || length > len(f.data)-s.start {
 		return nil, malformed("the stream at offset %d of the PDF has a wrong length", s.start)
 	}
+
 	data := f.data[s.start : s.start+length]
 	if values[1] == nil {
 		return data, nil
 	}
+
 	if values[1] != Object(Name("FlateDecode")) {
 		return nil, malformed("the stream at offset %d of the PDF has a filter other than FlateDecode", s.start)
 	}
+
 	data, err := f.inflate(data, s.start)
 	if err != nil {
 		return nil, err
 	}
+
 	parameters, _ := values[2].(Dict)
 	if data, ok = unpredict(data, parameters); !ok {
 		return nil, malformed("the stream at offset %d of the PDF does not fit its predictor", s.start)
 	}
+
 	return data, nil
 }
 
@@ -118,6 +137,7 @@ func (f *File) inflate(data []byte, offset int) ([]byte, error) {
 	if err := f.budget.Take(1, inflater+budget.Work(len(data))*deflatedByte); err != nil {
 		return nil, err
 	}
+
 	const (
 		header = 2
 		chunk  = 32 << 10
@@ -129,6 +149,7 @@ func (f *File) inflate(data []byte, offset int) ([]byte, error) {
 		if f.decodedCount += int(n); f.decodedCount > MaxDecoded {
 			return nil, tooMany("bytes in cross-reference and object streams", MaxDecoded)
 		}
+
 		switch spent := f.budget.Take(int(n), 2*budget.Byte); { // inflated, and perhaps predicted
 		case spent != nil:
 			return nil, spent
@@ -146,8 +167,10 @@ func unpredict(data []byte, parameters Dict) ([]byte, bool) {
 		if n, ok := asCount(parameters.Get(key)); ok {
 			return n
 		}
+
 		return otherwise
 	}
+
 	const (
 		none     = 1
 		tiff     = 2
@@ -167,28 +190,33 @@ func unpredict(data []byte, parameters Dict) ([]byte, bool) {
 				data[i] += data[i-1]
 			}
 		}
+
 		return data, true
 	case predictor < firstPNG || predictor > lastPNG || len(data)%(columns+1) != 0:
 		return nil, false
 	}
+
 	out := data[:0] // stays behind the row that is being read, which is one byte longer
 	for ; len(data) > 0; data = data[columns+1:] {
 		method := data[0]
 		if method > 4 {
 			return nil, false
 		}
+
 		var left, corner int
 		for _, c := range data[1 : columns+1] {
 			up := 0
 			if len(out) >= columns {
 				up = int(out[len(out)-columns])
 			}
+
 			c += byte(predict(method, left, up, corner))
 			out = append(out, c)
 			left = int(c)
 			corner = up
 		}
 	}
+
 	return out, true
 }
 
@@ -197,15 +225,18 @@ func predict(method byte, left, up, corner int) int {
 	if method < 4 {
 		return [...]int{0, left, up, (left + up) / 2}[method]
 	}
+
 	distance := func(to int) int {
 		d := left + up - corner - to
 		return max(d, -d)
 	}
+
 	switch {
 	case distance(left) <= min(distance(up), distance(corner)):
 		return left
 	case distance(up) <= distance(corner):
 		return up
 	}
+
 	return corner
 }

@@ -12,6 +12,7 @@ func (s *scanner) name() Name {
 	if bytes.IndexByte(written, '#') < 0 {
 		return Name(written)
 	}
+
 	name := make([]byte, 0, len(written))
 	for i := 0; i < len(written); i++ {
 		if written[i] == '#' && i+2 < len(written) {
@@ -21,8 +22,10 @@ func (s *scanner) name() Name {
 				continue
 			}
 		}
+
 		name = append(name, written[i])
 	}
+
 	return Name(name)
 }
 
@@ -33,6 +36,7 @@ func (s *scanner) text(isHex bool) (Object, error) {
 	if isHex {
 		read = s.hexadecimal
 	}
+
 	value, ok := read()
 	switch {
 	case !ok:
@@ -40,6 +44,7 @@ func (s *scanner) text(isHex bool) (Object, error) {
 	case s.contained:
 		return String{Value: value, Hex: isHex}, nil
 	}
+
 	return String{Value: value, Hex: isHex, Start: start, End: s.at}, nil
 }
 
@@ -49,19 +54,23 @@ func (s *scanner) hexadecimal() ([]byte, bool) {
 	if !closed {
 		return nil, false
 	}
+
 	s.at++
 	if value, err := hex.AppendDecode(nil, written); err == nil {
 		return value, true
 	}
+
 	digits := make([]byte, 0, len(written)+1)
 	for _, c := range written {
 		if classes[c] != space {
 			digits = append(digits, c)
 		}
 	}
+
 	if len(digits)%2 != 0 {
 		digits = append(digits, '0')
 	}
+
 	n, err := hex.Decode(digits, digits)
 	return digits[:n], err == nil
 }
@@ -86,8 +95,10 @@ func (s *scanner) literal() ([]byte, bool) {
 				return value, true
 			}
 		}
+
 		value = append(value, c)
 	}
+
 	return nil, false
 }
 
@@ -97,10 +108,12 @@ func (s *scanner) escape(value []byte) []byte {
 	if s.at = afterLineEnd(s.data, from); s.at > from || s.at == len(s.data) {
 		return value
 	}
+
 	var c byte
 	for ; s.at < min(from+3, len(s.data)) && s.data[s.at]-'0' <= 7; s.at++ {
 		c = c<<3 | (s.data[s.at] - '0')
 	}
+
 	if s.at == from {
 		c = s.data[s.at]
 		s.at++
@@ -108,5 +121,6 @@ func (s *scanner) escape(value []byte) []byte {
 			c = "\n\r\t\b\f"[i]
 		}
 	}
+
 	return append(value, c)
 }

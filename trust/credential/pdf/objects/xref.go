@@ -20,9 +20,11 @@ func (f *File) readSections(offset int) error {
 		if f.sections[offset] {
 			return malformed("the cross-references of the PDF form a circle")
 		}
+
 		if len(f.sections) == MaxSections {
 			return tooMany("cross-reference sections", MaxSections)
 		}
+
 		f.sections[offset] = true
 		var trailer Dict
 		err := f.scanAt(offset, func(s *scanner) (err error) {
@@ -31,19 +33,23 @@ func (f *File) readSections(offset int) error {
 			} else {
 				trailer, err = f.readStream(s)
 			}
+
 			return err
 		})
 		if err != nil {
 			return err
 		}
+
 		if len(f.sections) == 1 {
 			f.trailer = trailer
 		}
+
 		f.encrypted = f.encrypted || trailer.Get("Encrypt") != nil
 		prev := trailer.Get("Prev")
 		if prev == nil || prev == Object(int64(0)) { // some writers give 0 for none
 			return nil
 		}
+
 		var ok bool
 		if offset, ok = asCount(prev); !ok {
 			return malformed("a /Prev of the PDF is not an offset")
@@ -59,14 +65,17 @@ func (f *File) readTable(s *scanner) (Dict, error) {
 		if err != nil {
 			return Dict{}, err
 		}
+
 		if err := f.reserve(n); err != nil {
 			return Dict{}, err
 		}
+
 		for i := range n {
 			at, generation, err := s.pair()
 			if err != nil {
 				return Dict{}, err
 			}
+
 			switch kind := string(s.word()); {
 			case kind == "f", kind == "n" && at == 0: // macOS lists unused numbers at offset 0
 				freed = append(freed, first+i)
@@ -77,14 +86,17 @@ func (f *File) readTable(s *scanner) (Dict, error) {
 			}
 		}
 	}
+
 	o, err := s.value(0)
 	if err != nil {
 		return Dict{}, err
 	}
+
 	trailer, ok := o.(Dict)
 	if !ok {
 		return Dict{}, s.want("a trailer")
 	}
+
 	// A hybrid file lists as free, for old viewers, what its stream then supplies (7.5.8.4).
 	if hidden, ok := asCount(trailer.Get("XRefStm")); ok {
 		err = f.scanAt(hidden, func(s *scanner) error {
@@ -92,9 +104,11 @@ func (f *File) readTable(s *scanner) (Dict, error) {
 			return err
 		})
 	}
+
 	for _, number := range freed {
 		f.add(number, entry{})
 	}
+
 	return trailer, err
 }
 
@@ -104,24 +118,29 @@ func (f *File) readStream(s *scanner) (Dict, error) {
 	if err != nil {
 		return Dict{}, err
 	}
+
 	stream, _ := o.(Stream)
 	d := stream.Dict
 	widths, ok := asCounts(d.Get("W"))
 	if d.Get("Type") != Object(Name("XRef")) || !ok || len(widths) != 3 || max(widths[0], widths[1], widths[2]) > 8 {
 		return Dict{}, s.want("cross-references")
 	}
+
 	listed := d.Get("Index")
 	if listed == nil {
 		listed = Array{int64(0), d.Get("Size")}
 	}
+
 	index, ok := asCounts(listed)
 	if !ok || len(index)%2 != 0 {
 		return Dict{}, s.want("an /Index of pairs")
 	}
+
 	rows, err := f.decode(stream, func(o Object) (Object, error) { return o, nil })
 	if err != nil {
 		return Dict{}, err
 	}
+
 	width := widths[0] + widths[1] + widths[2]
 	for ; len(index) > 0; index = index[2:] {
 		first := index[0]
@@ -129,14 +148,17 @@ func (f *File) readStream(s *scanner) (Dict, error) {
 		if err := f.reserve(n); err != nil {
 			return Dict{}, err
 		}
+
 		if n*width > len(rows) {
 			return Dict{}, s.want("as many cross-references as /Index says")
 		}
+
 		for i := range n {
 			f.add(first+i, rowEntry(rows, widths))
 			rows = rows[width:]
 		}
 	}
+
 	return d, nil
 }
 
@@ -147,15 +169,18 @@ func rowEntry(row []byte, widths []int) entry {
 		for _, c := range row[:width] {
 			v = v<<8 | uint64(c)
 		}
+
 		fields[i] = int(min(v, maxCount))
 		row = row[width:]
 	}
+
 	switch {
 	case widths[0] == 0 || fields[0] == plain:
 		return entry{plain, fields[1], fields[2]}
 	case fields[0] == compressed:
 		return entry{kind: compressed, at: fields[1]}
 	}
+
 	return entry{} // unknown kinds are null
 }
 
@@ -164,6 +189,7 @@ func (f *File) reserve(n int) error {
 	if f.entryCount += n; f.entryCount > MaxEntries {
 		return tooMany("cross-reference entries", MaxEntries)
 	}
+
 	return f.budget.Take(n, step)
 }
 
@@ -188,5 +214,6 @@ func asCounts(o Object) ([]int, bool) {
 	for i := 0; ok && i < len(array); i++ {
 		counts[i], ok = asCount(array[i])
 	}
+
 	return counts, ok
 }

@@ -70,10 +70,12 @@ func (f File) Update(objects Objects) File {
 		places[0] = place{free, 0, 65535}
 		prev = ""
 	}
+
 	write := func(number int, text string) {
 		places[number] = place{kind: plain, at: out.Len()}
 		fmt.Fprintf(out, "%d 0 obj\n%s\nendobj\n", number, text)
 	}
+
 	next := func() int {
 		f.size = f.Next() + 1
 		return f.size - 1
@@ -82,6 +84,7 @@ func (f File) Update(objects Objects) File {
 	var toPack []int
 	for _, number := range slices.Sorted(maps.Keys(objects)) {
 		f.size = max(f.size, number+1)
+
 		// A signature's value must stand in the file itself.
 		text := objects[number]
 		if f.Layout == Table || strings.HasSuffix(text, "endstream") || strings.Contains(text, "/ByteRange") {
@@ -90,6 +93,7 @@ func (f File) Update(objects Objects) File {
 			toPack = append(toPack, number)
 		}
 	}
+
 	hidden := map[int]place{}
 	if len(toPack) > 0 {
 		container := next()
@@ -112,9 +116,11 @@ func (f File) Update(objects Objects) File {
 			prev += fmt.Sprintf("/XRefStm %d", out.Len())
 			write(number, xrefStream(hidden, fmt.Sprintf("/Size %d", f.size)))
 		}
+
 		f.xref = out.Len()
 		fmt.Fprintf(out, "xref\n%strailer\n<<%s>>\n", xrefTable(places), trailer())
 	}
+
 	fmt.Fprintf(out, "startxref\n%d\n%%%%EOF\n", f.xref)
 	f.Data = out.Bytes()
 	return f
@@ -126,8 +132,10 @@ func runs(places map[int]place) (all [][]int) {
 		if _, follows := places[number-1]; !follows {
 			all = append(all, nil)
 		}
+
 		all[len(all)-1] = append(all[len(all)-1], number)
 	}
+
 	return all
 }
 
@@ -140,6 +148,7 @@ func xrefTable(places map[int]place) string {
 			fmt.Fprintf(&table, "%010d %05d %c \n", p.at, p.index, "fn"[p.kind])
 		}
 	}
+
 	return table.String()
 }
 
@@ -162,6 +171,7 @@ func xrefStream(places map[int]place, entries string) string {
 			}
 		}
 	}
+
 	return Stream(
 		fmt.Sprintf("/Type/XRef%s/W[1 4 2]/Index[%s]/Filter/FlateDecode/DecodeParms<</Predictor 12/Columns 7>>",
 			entries, index),
@@ -175,6 +185,7 @@ func objectStream(objects Objects, numbers []int) string {
 		head = fmt.Appendf(head, "%d %d ", number, len(body))
 		body = fmt.Appendln(body, objects[number])
 	}
+
 	return Stream(
 		fmt.Sprintf("/Type/ObjStm/N %d/First %d/Filter/FlateDecode", len(numbers), len(head)),
 		deflate(append(head, body...)),

@@ -70,6 +70,7 @@ func Content(lines ...string) string {
 	for _, line := range lines {
 		fmt.Fprintf(&text, "<%s> '\n", Text(line))
 	}
+
 	return Stream("", "BT /F 16 Tf 28 TL 72 770 Td\n"+text.String()+"ET")
 }
 
@@ -79,6 +80,7 @@ func Text(s string) string {
 	for _, unit := range utf16.Encode([]rune(s)) {
 		digits = fmt.Appendf(digits, "%04X", unit)
 	}
+
 	return string(digits)
 }
 

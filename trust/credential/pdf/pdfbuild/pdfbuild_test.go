@@ -22,6 +22,7 @@ func get[T objects.Dict | objects.Array | objects.String](t *testing.T, f *objec
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return v
 }
 
@@ -40,12 +41,15 @@ func TestEachSealFramesItsRevision(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			ends = append(ends, len(file.Data))
 		}
+
 		f, err := objects.Open(file.Data, nil)
 		if err != nil {
 			t.Fatalf("layout %d: %v", layout, err)
 		}
+
 		form := get[objects.Dict](t, f, get[objects.Dict](t, f, f.Trailer().Get("Root")).Get("AcroForm"))
 		annotations := get[objects.Array](
 			t,
@@ -57,6 +61,7 @@ func TestEachSealFramesItsRevision(t *testing.T) {
 			t.Fatalf("layout %d: fields %v, annotations %v, want two annotations of which the second is a field",
 				layout, fields, annotations)
 		}
+
 		for i, annotation := range annotations {
 			d := get[objects.Dict](t, f, get[objects.Dict](t, f, annotation).Get("V"))
 			value := get[objects.String](t, f, d.Get("Contents"))
@@ -65,10 +70,12 @@ func TestEachSealFramesItsRevision(t *testing.T) {
 			if !slices.Equal(got, want) || !f.EndsRevision(ends[i]) {
 				t.Errorf("layout %d: range %v, want %v, which ends a revision", layout, got, want)
 			}
+
 			sum := sm3.Sum(file.Data[:value.Start], file.Data[value.End:ends[i]])
 			if !bytes.Equal(value.Value, sum[:]) {
 				t.Errorf("layout %d: signature %d is not over its range", layout, i)
 			}
+
 			if got := get[objects.String](t, f, d.Get("M")).Value; string(got) != "D:20231115061320+08'00'" {
 				t.Errorf("/M = %s", got)
 			}
@@ -82,6 +89,7 @@ func TestSealFails(t *testing.T) {
 	if _, err := file.Seal(pdfbuild.Signature{Room: 31, Sign: digest}); err == nil {
 		t.Error("Seal put 32 bytes into the room for 31")
 	}
+
 	_, err := file.Seal(pdfbuild.Signature{Sign: func([]byte) ([]byte, error) { return nil, broken }})
 	if !errors.Is(err, broken) {
 		t.Errorf("Seal = %v, want %v", err, broken)

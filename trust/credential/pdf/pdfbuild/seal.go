@@ -43,6 +43,7 @@ func (f File) Seal(s Signature) (File, error) {
 		f.fields += fmt.Sprintf(" %d 0 R", holder)
 		objects[CatalogObject] = catalog("/AcroForm<</SigFlags 3/Fields[" + f.fields + "]>>")
 	}
+
 	objects[holder] = fmt.Sprintf(
 		"<</Type/Annot/Subtype/%s/FT/Sig/T(Seal%d)/V %[2]d 0 R/P %d 0 R/F 132/Rect[400 500 480 580]/AP<</N %d 0 R>>>>",
 		subtype, value, PageObject, AppearanceObject,
@@ -58,6 +59,7 @@ func (f File) Sign(objects Objects, value int, s Signature) (File, error) {
 		s.Entries += time.Unix(int64(s.Time), 0).In(time.FixedZone("", 8*60*60)).Format("/M(D:20060102150405") +
 			"+08'00')"
 	}
+
 	room := cmp.Or(s.Room, 8192)
 	blank := "/ByteRange" + strings.Repeat(" ", 48) + "/Contents"
 	objects[value] = fmt.Sprintf(
@@ -78,14 +80,17 @@ func (f File) Sign(objects Objects, value int, s Signature) (File, error) {
 	if s.Range != nil {
 		r = s.Range(r)
 	}
+
 	copy(f.Data[at+len("/ByteRange"):], fmt.Sprint(r))
 	signature, err := s.Sign(slices.Concat(f.Data[r[0]:r[0]+r[1]], f.Data[r[2]:r[2]+r[3]]))
 	if err != nil {
 		return File{}, fmt.Errorf("signing the PDF: %w", err)
 	}
+
 	if len(signature) > room {
 		return File{}, fmt.Errorf("the signature has %d bytes, want at most %d", len(signature), room)
 	}
+
 	hex.Encode(f.Data[from+1:], signature)
 	return f, nil
 }

@@ -81,6 +81,7 @@ func (d *Document) Ems(text string) (width float64) {
 	for _, r := range text {
 		width += d.font.Glyph(r).Advance
 	}
+
 	return width
 }
 
@@ -95,6 +96,7 @@ func (d *Document) Objects(catalog, lastPage string) pdfbuild.Objects {
 		if i == len(d.pages)-1 {
 			entries = lastPage
 		}
+
 		content := d.add(pdfbuild.Deflated("", p.content.Bytes()))
 		fmt.Fprintf(
 			&kids,
@@ -109,14 +111,17 @@ func (d *Document) Objects(catalog, lastPage string) pdfbuild.Objects {
 			)),
 		)
 	}
+
 	for _, number := range slices.Sorted(maps.Values(d.images)) {
 		if number != 0 {
 			fmt.Fprintf(&images, "/P%d %[1]d 0 R", number)
 		}
 	}
+
 	for i, state := range d.states {
 		fmt.Fprintf(&states, "/G%d%s", i, state)
 	}
+
 	d.objects[catalogObject] = fmt.Sprintf("<</Type/Catalog/Pages %d 0 R%s>>", pagesObject, catalog)
 	d.objects[pagesObject] = fmt.Sprintf("<</Type/Pages/Count %d/Kids[%s]>>", len(d.pages), &kids)
 	d.objects[resourcesObject] = fmt.Sprintf("<</Font<</F %d 0 R>>/XObject<<%s>>/ExtGState<<%s>>>>",
@@ -139,6 +144,7 @@ func (p *Page) state(format string, args ...any) {
 		i = len(p.doc.states)
 		p.doc.states = append(p.doc.states, state)
 	}
+
 	fmt.Fprintf(&p.content, "/G%d gs\n", i)
 }
 
@@ -147,6 +153,7 @@ func appendNumbers(b []byte, values ...float64) []byte {
 	for _, v := range values {
 		b = append(strconv.AppendFloat(b, math.Round(min(1e9, max(-1e9, v))*1e5)/1e5, 'f', -1, 64), ' ')
 	}
+
 	return b
 }
 
@@ -155,5 +162,6 @@ func (p *Page) Rectangles(all ...[4]float64) {
 	for _, r := range all {
 		p.op("re", r[:]...)
 	}
+
 	p.op("f")
 }

@@ -30,8 +30,10 @@ func (p *Page) Draw(elements []draw.Element, b *budget.Budget) (complete bool) {
 		case *draw.Picture:
 			complete = p.picture(m, b) && complete
 		}
+
 		p.op("Q")
 	}
+
 	return complete
 }
 
@@ -40,6 +42,7 @@ func (p *Page) enter(g *draw.Group) {
 		p.path(g.Clip)
 		p.op("W" + star(g.EvenOdd) + " n")
 	}
+
 	if g.Multiply {
 		p.state("/BM/Multiply")
 	}
@@ -49,6 +52,7 @@ func star(evenOdd bool) string {
 	if evenOdd {
 		return "*"
 	}
+
 	return ""
 }
 
@@ -66,13 +70,16 @@ func (p *Page) paint(paint draw.Paint) {
 	if fill.A > 0 && fill.A < 1 {
 		p.state("/ca %.2f", fill.A)
 	}
+
 	p.op("rg", fill.R, fill.G, fill.B)
 	if stroke.A == 0 {
 		return
 	}
+
 	if stroke.A < 1 {
 		p.state("/CA %.2f", stroke.A)
 	}
+
 	p.op("RG", stroke.R, stroke.G, stroke.B)
 	p.op("w", paint.Width)
 	p.op("j", float64(paint.Join))
@@ -101,6 +108,7 @@ func modeOf(paint draw.Paint) int {
 	case stroke:
 		return stroked
 	}
+
 	return invisible
 }
 
@@ -115,10 +123,12 @@ func (p *Page) text(t *draw.Text) {
 	for _, g := range t.Glyphs {
 		outlines = append(outlines, g.Outline.Moved(g.Matrix)...)
 	}
+
 	if paint := t.Paint; len(outlines) > 0 {
 		paint.EvenOdd = false
 		p.shape(outlines, paint)
 	}
+
 	mode := modeOf(t.Paint)
 	// a translucent stroke would show as an edge
 	if t.Bold && mode == filled && t.Paint.Fill.A == 1 && len(t.Glyphs) > 0 {
@@ -126,6 +136,7 @@ func (p *Page) text(t *draw.Text) {
 		p.paint(draw.Paint{Fill: t.Paint.Fill, Stroke: t.Paint.Fill, Width: 0.03 * math.Hypot(em[2], em[3]), Join: 1})
 		mode = filledAndStroked
 	}
+
 	p.op("BT /F 1 Tf")
 	font := p.doc.font
 	for i, g := range t.Glyphs {
@@ -139,6 +150,7 @@ func (p *Page) text(t *draw.Text) {
 			}
 		}
 	}
+
 	p.op("ET")
 }
 
@@ -154,6 +166,7 @@ func cell(glyphs []draw.Glyph) float64 {
 	} else if g.Width == 1 {
 		return 0
 	}
+
 	return g.Width
 }
 
@@ -163,9 +176,11 @@ func (p *Page) glyph(own fonts.Glyph, g draw.Glyph, mode int, italic bool) {
 	if g.Width > 0 && own.Advance > g.Width {
 		upright[0] = g.Width / own.Advance
 	}
+
 	if italic {
 		upright[2] = 0.2
 	}
+
 	placed := upright.Then(g.Matrix)
 	p.op("Tm", placed[:]...)
 	fmt.Fprintf(&p.content, "%d Tr<%04x>Tj\n", mode, own.Code)
@@ -186,5 +201,6 @@ func (p *Page) Line(m draw.Matrix, color draw.Color, line string) {
 	for _, r := range line {
 		fmt.Fprintf(&p.content, "%04x", p.doc.font.Glyph(r).Code)
 	}
+
 	p.op(">Tj ET Q")
 }

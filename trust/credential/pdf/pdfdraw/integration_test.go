@@ -27,10 +27,12 @@ func TestMuPDFShowsTheElements(t *testing.T) {
 	for y := range 4 {
 		halves.Set(0, y, color.NRGBA{B: 255, A: 255})
 	}
+
 	var encoded bytes.Buffer
 	if err := png.Encode(&encoded, halves); err != nil {
 		t.Fatal(err)
 	}
+
 	red := draw.Color{R: 1, A: 1}
 	yellow := draw.Color{R: 1, G: 1, A: 1}
 	cyan := draw.Color{G: 1, B: 1, A: 1}
@@ -59,14 +61,17 @@ func TestMuPDFShowsTheElements(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	out, err := render.Output()
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	page, err := png.Decode(bytes.NewReader(out))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for name, row := range map[string]struct {
 		x, y int
 		want uint32
@@ -85,6 +90,7 @@ func TestMuPDFShowsTheElements(t *testing.T) {
 			t.Errorf("%s = %02x%02x%02x, want %06x", name, r>>8, g>>8, b>>8, row.want)
 		}
 	}
+
 	if d.StandIns() != 0 {
 		t.Error("a glyph with an outline counts as missing")
 	}

@@ -32,6 +32,7 @@ func TestEmbeddedGlyphKeepsItsCharacter(t *testing.T) {
 	if !bytes.Contains(page.content.Bytes(), []byte("3 Tr<0001>Tj")) || d.StandIns() != 0 {
 		t.Errorf("%d stand-ins and the content %q, want none and invisible text", d.StandIns(), &page.content)
 	}
+
 	page.Text(0, 0, 1, "𠅤𠅤")
 	if d.StandIns() != 1 {
 		t.Errorf("%d stand-ins once the box is shown, want 1", d.StandIns())

@@ -22,12 +22,15 @@ func (p *Page) picture(m *draw.Picture, b *budget.Budget) bool {
 		number = p.doc.addImage(m.Image, b)
 		p.doc.images[m.Image] = number
 	}
+
 	if number == 0 {
 		return false
 	}
+
 	if m.Alpha < 1 {
 		p.state("/ca %.2f", m.Alpha)
 	}
+
 	// PDF has an image's first row at the top of a square whose y points up
 	placed := draw.Matrix{1, 0, 0, -1, 0, 1}.Then(m.Matrix)
 	p.op("cm", placed[:]...)
@@ -45,18 +48,22 @@ func (d *Document) addImage(m *draw.Image, b *budget.Budget) int {
 	if c, err := jpeg.DecodeConfig(bytes.NewReader(m.Data)); err == nil && jpegSpaces[c.ColorModel] != "" {
 		return d.add(pdfbuild.Stream(head+jpegSpaces[c.ColorModel]+"/Filter/DCTDecode", string(m.Data)))
 	}
+
 	if b.Take(m.Width*m.Height, budget.Pixel) != nil {
 		return 0
 	}
+
 	decoded, _, err := image.Decode(bytes.NewReader(m.Data))
 	if err != nil {
 		return 0
 	}
+
 	rgb, alpha := planes(decoded, m.Width, m.Height)
 	mask := ""
 	if slices.ContainsFunc(alpha, func(a byte) bool { return a != 0xff }) {
 		mask = fmt.Sprintf("/SMask %d 0 R", d.add(pdfbuild.Deflated(head+"DeviceGray", alpha)))
 	}
+
 	return d.add(pdfbuild.Deflated(head+"DeviceRGB"+mask, rgb))
 }
 
@@ -72,5 +79,6 @@ func planes(m image.Image, width, height int) (rgb, alpha []byte) {
 			alpha = append(alpha, pixel[3])
 		}
 	}
+
 	return rgb, alpha
 }

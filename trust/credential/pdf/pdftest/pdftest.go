@@ -33,11 +33,13 @@ func (s Signing) Make(t ofdtest.T, signed []byte) []byte {
 		s.Value.Form = ofdtest.Message
 		s.Value.Attributes = true
 	}
+
 	if s.Z {
 		z := s.Value.Signer.Certificate.SM2Key().Z()
 		sum := sm3.Sum(z[:], signed)
 		s.Value.DataHash = sum[:]
 	}
+
 	return s.Value.Make(t, signed)
 }
 
@@ -51,6 +53,7 @@ func Seal(t ofdtest.T, f pdfbuild.File, s Signing) pdfbuild.File {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return f
 }
 

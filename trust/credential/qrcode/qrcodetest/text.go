@@ -24,11 +24,13 @@ func Base45(data []byte) string {
 			value = value<<8 | int(data[i+1])
 			digits = 3
 		}
+
 		for range digits {
 			text.WriteByte(alphabet[value%45])
 			value /= 45
 		}
 	}
+
 	return text.String()
 }
 
@@ -43,13 +45,17 @@ func FromBase45(text string) ([]byte, error) {
 			if digit < 0 {
 				return nil, fmt.Errorf("reading base45: character %q", group[j])
 			}
+
 			value = value*45 + digit
 		}
+
 		if len(group) == 3 {
 			data = append(data, byte(value>>8))
 		}
+
 		data = append(data, byte(value))
 	}
+
 	return data, nil
 }
 
@@ -68,13 +74,16 @@ func Unpack(text string) ([]byte, error) {
 	if !ok {
 		return nil, fmt.Errorf("unpacking a code: no prefix")
 	}
+
 	packed, err := FromBase45(rest)
 	if err != nil {
 		return nil, err
 	}
+
 	r, err := zlib.NewReader(bytes.NewReader(packed))
 	if err != nil {
 		return nil, fmt.Errorf("unpacking a code: %w", err)
 	}
+
 	return io.ReadAll(r)
 }

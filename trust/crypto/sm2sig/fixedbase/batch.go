@@ -18,6 +18,7 @@ func VerifyBatch(checks []Check, outcomes []Outcome) {
 	_ = outcomes[:len(checks)]
 	b := batches.Get().(*batch)
 	defer batches.Put(b)
+
 	for len(checks) > 0 {
 		n := min(len(checks), batchSize)
 		b.verify(generatorTable(), checks[:n], outcomes[:n])
@@ -55,10 +56,13 @@ func (b *batch) verify(g *Table, checks []Check, outcomes []Outcome) {
 			b.points = c.Table.appendPoints(g.appendPoints(b.points, &c.Signature.s), &t.t)
 			t.count = len(b.points) - t.first
 		}
+
 		b.terms = append(b.terms, t)
 	}
+
 	for b.level() {
 	}
+
 	for i := range b.terms {
 		switch t := &b.terms[i]; {
 		case t.undecided:
@@ -87,15 +91,19 @@ func (b *batch) level() bool {
 				t.undecided = true
 				dx = one
 			}
+
 			b.dx = append(b.dx, dx)
 			b.product = append(b.product, all)
 			mul(&all, &all, &dx)
 		}
 	}
+
 	if len(b.dx) == 0 {
 		return false
 	}
+
 	inv(&all, &all)
+
 	// In this backward loop, all is the inverse of the product of the divisors up to the current pair.
 	pair := len(b.dx)
 	for i := len(b.terms) - 1; i >= 0; i-- {
@@ -109,9 +117,11 @@ func (b *batch) level() bool {
 			addAffine(&points[2*j], &points[2*j], &points[2*j+1], &inverse)
 		}
 	}
+
 	for i := range b.terms {
 		b.terms[i].halve(b.points)
 	}
+
 	return true
 }
 

@@ -36,6 +36,7 @@ func fromBytes(in []byte) (z element, ok bool) {
 	if !less(&w, &[4]uint64{p0, p1, p2, p3}) {
 		return z, false
 	}
+
 	return fromWords(&w), true
 }
 

@@ -24,6 +24,7 @@ func number(hexadecimal string) *big.Int {
 	if !ok {
 		panic(hexadecimal)
 	}
+
 	return n
 }
 
@@ -34,6 +35,7 @@ func integerOf(w [4]uint64) *big.Int {
 	for i := 3; i >= 0; i-- {
 		n.Lsh(n, 64).Or(n, new(big.Int).SetUint64(w[i]))
 	}
+
 	return n
 }
 
@@ -61,6 +63,7 @@ func edges(m *big.Int) []*big.Int {
 			new(big.Int).Add(new(big.Int).Rsh(m, 1), big.NewInt(d-1)),
 		)
 	}
+
 	limbs := []uint64{0, 1, 1<<32 - 1, 1 << 32, 1<<63 - 1, 1 << 63, 1<<64 - 1<<32, 1<<64 - 1}
 	for i := range len(limbs) * len(limbs) {
 		a := limbs[i%len(limbs)]
@@ -71,6 +74,7 @@ func edges(m *big.Int) []*big.Int {
 			}
 		}
 	}
+
 	return all
 }
 
@@ -90,6 +94,7 @@ func below(m *big.Int) *big.Int {
 				w[i] = rand.Uint64()
 			}
 		}
+
 		if n := integerOf(w); n.Cmp(m) < 0 {
 			return n
 		}
@@ -128,6 +133,7 @@ func checkField(t *testing.T, x, y *big.Int) {
 		p := new(big.Int).Mul(x, y)
 		return mod(p.Mul(p, r), bigP)
 	}
+
 	var z element
 	for _, c := range []struct {
 		name string
@@ -174,6 +180,7 @@ func TestField(t *testing.T) {
 			checkField(t, x, y)
 		}
 	}
+
 	for range 20_000 {
 		checkField(t, below(bigP), below(bigP))
 	}
@@ -184,6 +191,7 @@ func TestInverse(t *testing.T) {
 	for range 200 {
 		numbers = append(numbers, below(bigP))
 	}
+
 	for _, n := range numbers {
 		x := elementOf(n)
 		var z element
@@ -192,6 +200,7 @@ func TestInverse(t *testing.T) {
 		if n.Sign() != 0 {
 			want.ModInverse(n, bigP)
 		}
+
 		if got := valueOf(&z); got.Cmp(want) != 0 {
 			t.Errorf("inv(%x) = %x, want %x", n, got, want)
 		}
@@ -204,6 +213,7 @@ func TestFromBytes(t *testing.T) {
 			t.Errorf("fromBytes(%x) = %x, %v, want the same, true", n, valueOf(&z), ok)
 		}
 	}
+
 	for _, in := range []string{
 		hex.EncodeToString(bigP.Bytes()),
 		hex.EncodeToString(new(big.Int).Add(bigP, big.NewInt(1)).Bytes()),
@@ -213,6 +223,7 @@ func TestFromBytes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if _, ok := fromBytes(raw); ok {
 			t.Errorf("fromBytes(%s) = true, want false: not below p", in)
 		}
@@ -226,6 +237,7 @@ func FuzzField(f *testing.F) {
 		if len(in) != 64 {
 			return
 		}
+
 		checkField(t, mod(new(big.Int).SetBytes(in[:32]), bigP), mod(new(big.Int).SetBytes(in[32:]), bigP))
 	})
 }

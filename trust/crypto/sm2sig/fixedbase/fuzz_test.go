@@ -47,6 +47,7 @@ func FuzzAgainstLibrary(f *testing.F) {
 	for _, d := range fuzzKeys {
 		keys = append(keys, newKnown(f, number(d), fuzzWindows...))
 	}
+
 	neighbour := goodCheck(f)
 	x, y := number("a5c1").Bytes(), bigN.Bytes()
 	for mode := range uint8(fuzzModes) {
@@ -54,12 +55,14 @@ func FuzzAgainstLibrary(f *testing.F) {
 		f.Add(uint8(14), mode, y[:31], append([]byte{1}, y[:20]...), uint16(300))
 		f.Add(uint8(mode+7), mode, []byte{1}, []byte{2}, uint16(70))
 	}
+
 	f.Add(uint8(0), uint8(fuzzBytes), derOf(big.NewInt(1), bigN), x, uint16(0))
 	f.Fuzz(func(t *testing.T, key, mode uint8, x, y []byte, z uint16) {
 		k := keys[int(key)%len(keys)]
 		if len(x) > 80 || len(y) > 80 {
 			return
 		}
+
 		e, der, valid := fuzzCase(t, k, int(mode)%fuzzModes, x, y, z)
 		if got := new(outcomeCounts).agree(t, k, e, der, neighbour); valid && !got {
 			t.Fatalf("a signature made to be valid is not: e = %x, %x under %x", e, der, k.point)
@@ -83,6 +86,7 @@ func fuzzCase(tb testing.TB, k *known, mode int, x, y []byte, z uint16) (e [32]b
 		if z&0x100 != 0 {
 			low.Neg(low)
 		}
+
 		mod(s.Mul(low, k.d), bigN)
 	case fuzzSmall:
 		s.And(s, big.NewInt(int64(z))).Lsh(s, uint(z>>8)%200)
@@ -90,6 +94,7 @@ func fuzzCase(tb testing.TB, k *known, mode int, x, y []byte, z uint16) (e [32]b
 		if z&1 != 0 {
 			t.Neg(t)
 		}
+
 		mod(s, bigN)
 		mod(t, bigN)
 	case fuzzAny:
@@ -99,6 +104,7 @@ func fuzzCase(tb testing.TB, k *known, mode int, x, y []byte, z uint16) (e [32]b
 		copy(e[:], y)
 		return e, x, false
 	}
+
 	e, r, valid := k.made(tb, s, t)
 	der = derOf(r, s)
 	switch mode {
@@ -108,12 +114,15 @@ func fuzzCase(tb testing.TB, k *known, mode int, x, y []byte, z uint16) (e [32]b
 		} else {
 			e[bit/8-len(der)] ^= 1 << (bit % 8)
 		}
+
 		return e, der, false
 	case fuzzUnreduced:
 		if z&1 == 0 {
 			return e, derOf(new(big.Int).Add(r, bigN), s), false
 		}
+
 		return e, derOf(r, new(big.Int).Add(s, bigN)), false
 	}
+
 	return e, der, valid
 }

@@ -14,6 +14,7 @@ func bigMultiple(k *big.Int, p bigPoint) (z bigPoint) {
 			z = bigSum(z, p)
 		}
 	}
+
 	return z
 }
 
@@ -31,6 +32,7 @@ func checkTable(t *testing.T, table *Table, p bigPoint) {
 					j+1, first, table.window, *got, *want)
 			}
 		}
+
 		for range table.window {
 			base = bigSum(base, base)
 		}
@@ -44,11 +46,13 @@ func TestEveryEntry(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		checkTable(t, table, key)
 		if got, want := int64(len(table.points)*PointSize), table.Size(); got != want {
 			t.Errorf("a table of windows of %d bits holds %d bytes, want %d", w, got, want)
 		}
 	}
+
 	checkTable(t, generatorTable(), &bigG)
 }
 
@@ -57,11 +61,13 @@ func pointAt(x *big.Int) bigPoint {
 	if x.Sign() < 0 || x.Cmp(bigP) >= 0 {
 		return nil
 	}
+
 	y := new(big.Int).Exp(x, big.NewInt(3), bigP)
 	y.Sub(y, new(big.Int).Mul(big.NewInt(3), x)).Add(y, bigB)
 	if y.ModSqrt(mod(y, bigP), bigP) == nil {
 		return nil
 	}
+
 	return &[2]*big.Int{x, y}
 }
 
@@ -85,7 +91,9 @@ func TestXAboveOrder(t *testing.T) {
 			if point == nil {
 				continue
 			}
+
 			found++
+
 			// P = (R − s·G)/u, so that s·G + u·P = R.
 			difference := bigSum(point, bigNegative(bigMultiple(s, &bigG)))
 			p := bigMultiple(new(big.Int).ModInverse(u, bigN), difference)
@@ -95,8 +103,10 @@ func TestXAboveOrder(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
+
 				k.tables = append(k.tables, table)
 			}
+
 			r := mod(new(big.Int).Sub(u, s), bigN)
 			for off := int64(-1); off <= 1; off++ {
 				e := mod(new(big.Int).Sub(new(big.Int).Add(r, big.NewInt(off)), x), bigN)
@@ -104,17 +114,21 @@ func TestXAboveOrder(t *testing.T) {
 					t.Errorf("x = %x, e off by %d: verifies = %v, want %v", x, off, got, off == 0)
 				}
 			}
+
 			// x + n must not match if it is not below p.
 			other := new(big.Int).Add(x, bigN)
 			if other.Cmp(bigP) >= 0 {
 				other.Sub(x, bigN)
 			}
+
 			n.agree(t, k, digest(mod(new(big.Int).Sub(r, other), bigN)), derOf(r, s), neighbour)
 		}
+
 		if found < 5 {
 			t.Errorf("from %x on %d of 60 integers are x coordinates, want at least 5", base, found)
 		}
 	}
+
 	if n.undecided+n.batchUndecided > 0 {
 		t.Errorf("left undecided: %+v", n)
 	}

@@ -24,8 +24,10 @@ func newKnown(t testing.TB, d *big.Int, windows ...int) *known {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		k.tables = append(k.tables, table)
 	}
+
 	return k
 }
 
@@ -36,19 +38,23 @@ func multipleOfG(t testing.TB, k *big.Int) []byte {
 	if opposite { // the library rejects n−1
 		k = new(big.Int).Sub(bigN, k)
 	}
+
 	key, err := sm2.NewPrivateKey(k.FillBytes(make([]byte, 32)))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	point, err := sm2.PublicKeyToECDH(&key.PublicKey)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	out := point.Bytes()[1:]
 	if opposite {
 		y := new(big.Int).SetBytes(out[32:])
 		y.Sub(bigP, y).FillBytes(out[32:])
 	}
+
 	return out
 }
 
@@ -59,6 +65,7 @@ func (k *known) library(t testing.TB, e [32]byte, der []byte) bool {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	return sm2.VerifyASN1(key, e[:], der)
 }
 
@@ -71,6 +78,7 @@ func (k *known) made(tb testing.TB, s, t *big.Int) (e [32]byte, r *big.Int, vali
 	if log.Sign() == 0 {
 		return e, r, false
 	}
+
 	x := new(big.Int).SetBytes(multipleOfG(tb, log)[:32])
 	mod(x.Sub(r, x), bigN).FillBytes(e[:])
 	return e, r, r.Sign() != 0 && s.Sign() != 0 && t.Sign() != 0
@@ -81,6 +89,7 @@ func derOf(r, s *big.Int) []byte {
 	if err != nil {
 		panic(err)
 	}
+
 	return der
 }
 
@@ -97,14 +106,17 @@ func (n *outcomeCounts) agree(t testing.TB, k *known, e [32]byte, der []byte, ne
 		if want {
 			t.Fatalf("ParseDER(%x) = false, but the library takes it", der)
 		}
+
 		n.invalid++
 		return want
 	}
+
 	if want {
 		n.valid++
 	} else {
 		n.invalid++
 	}
+
 	checks := []Check{neighbour}
 	for _, table := range k.tables {
 		switch got := table.Verify(&e, &sig); {
@@ -114,8 +126,10 @@ func (n *outcomeCounts) agree(t testing.TB, k *known, e [32]byte, der []byte, ne
 			t.Fatalf("Verify(e = %x, %x) under %x, windows of %d bits = %d, the library says %v",
 				e, der, k.point, table.window, got, want)
 		}
+
 		checks = append(checks, Check{table, e, sig}, neighbour)
 	}
+
 	outcomes := make([]Outcome, len(checks))
 	VerifyBatch(checks, outcomes)
 	for i, got := range outcomes {
@@ -131,6 +145,7 @@ func (n *outcomeCounts) agree(t testing.TB, k *known, e [32]byte, der []byte, ne
 			t.Fatalf("VerifyBatch(e = %x, %x) under %x = %d, the library says %v", e, der, k.point, got, want)
 		}
 	}
+
 	return want
 }
 
@@ -144,6 +159,7 @@ func goodCheck(t testing.TB) Check {
 	if c := (Check{k.tables[0], e, sig}); ok && k.tables[0].Verify(&e, &sig) == Valid {
 		return c
 	}
+
 	t.Fatal("the signature that others are compared with is not valid")
 	return Check{}
 }

@@ -221,6 +221,7 @@ func inv(z, x *element) {
 		sqrTimes(&t, from, n)
 		mul(to, &t, by)
 	}
+
 	x1 := *x
 	grow(&x2, &x1, 1, &x1)
 	grow(&x4, &x2, 2, &x2)
@@ -235,6 +236,7 @@ func inv(z, x *element) {
 	for range 4 {
 		grow(&r, &r, 32, &x32)
 	}
+
 	grow(&r, &r, 64, &x32) // 00000000 ffffffff
 	grow(&r, &r, 30, &x30)
 	grow(z, &r, 2, &x1) // fffffffd

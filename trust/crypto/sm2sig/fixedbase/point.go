@@ -60,6 +60,7 @@ func (s *xyzz) add(x, y *element) bool {
 	if h.isZero() {
 		return false
 	}
+
 	mul(&r, y, &s.zzz)
 	sub(&r, &r, &s.y)
 	sqr(&hh, &h)
@@ -87,6 +88,7 @@ func toAffine(dst []affine, from []xyzz) {
 		before[i] = product
 		mul(&product, &product, &from[i].zzz)
 	}
+
 	inv(&product, &product)
 	var t, z element
 	for i := len(from) - 1; i >= 0; i-- {

@@ -26,6 +26,7 @@ func reduced(in []byte) scalar {
 	if !less((*[4]uint64)(&x), (*[4]uint64)(&order)) {
 		subtract(&x, &x, &order)
 	}
+
 	return x
 }
 
@@ -52,6 +53,7 @@ func addMod(x, y *scalar) (z scalar) {
 	if c := sum(&z, x, y); c != 0 || !less((*[4]uint64)(&z), (*[4]uint64)(&order)) {
 		subtract(&z, &z, &order)
 	}
+
 	return z
 }
 
@@ -60,6 +62,7 @@ func subMod(x, y *scalar) (z scalar) {
 	if subtract(&z, x, y) != 0 {
 		sum(&z, &z, &order)
 	}
+
 	return z
 }
 
@@ -84,6 +87,7 @@ func recode(d *[maxDigits]int16, k *scalar, w int) {
 		subtract(&v, &order, &v)
 		sign = -1
 	}
+
 	half := int32(1) << (w - 1)
 	full := int32(1) << w
 	mask := uint64(1)<<w - 1
@@ -95,12 +99,14 @@ func recode(d *[maxDigits]int16, k *scalar, w int) {
 		if shift+uint(w) > 64 && limb < 3 {
 			bits |= v[limb+1] << (64 - shift)
 		}
+
 		x := int32(bits&mask) + carry
 		carry = 0
 		if x > half {
 			x -= full
 			carry = 1
 		}
+
 		d[i] = sign * int16(x)
 	}
 }

@@ -21,6 +21,7 @@ func checkScalar(t *testing.T, x, y *big.Int) {
 			t.Fatalf("%s of %x and %x = %x, want %x", c.name, x, y, integerOf(c.got), c.want)
 		}
 	}
+
 	if got, want := less((*[4]uint64)(&a), (*[4]uint64)(&b)), x.Cmp(y) < 0; got != want {
 		t.Fatalf("less(%x, %x) = %v, want %v", x, y, got, want)
 	}
@@ -33,6 +34,7 @@ func TestScalar(t *testing.T) {
 			checkScalar(t, x, y)
 		}
 	}
+
 	for range 20_000 {
 		checkScalar(t, below(bigN), below(bigN))
 	}
@@ -50,6 +52,7 @@ func TestReduced(t *testing.T) {
 		if got := integerOf(reduced(in)); got.Cmp(want) != 0 {
 			t.Errorf("reduced(%x) = %x, want %x", n, got, want)
 		}
+
 		if _, ok := scalarBelow(in); ok != (n.Cmp(bigN) < 0) {
 			t.Errorf("scalarBelow(%x) = %v, want %v", n, ok, !ok)
 		}
@@ -67,14 +70,18 @@ func checkDigits(t *testing.T, k *big.Int, w int) {
 		if v := int(d[i]); v > 1<<(w-1) || v < -(1<<(w-1)) {
 			t.Fatalf("digit %d of %x in windows of %d bits = %d, want at most 2^%d either way", i, k, w, v, w-1)
 		}
+
 		total.Lsh(total, uint(w)).Add(total, big.NewInt(int64(d[i])))
 	}
+
 	if total.CmpAbs(new(big.Int).Rsh(bigN, 1)) > 0 {
 		t.Fatalf("the digits of %x in windows of %d bits add up to %x, want at most (n-1)/2 either way", k, w, total)
 	}
+
 	if total.Mod(total, bigN).Cmp(k) != 0 {
 		t.Fatalf("the digits of %x in windows of %d bits add up to %x, want the same", k, w, total)
 	}
+
 	for i := digitCount(w); i < maxDigits; i++ {
 		if d[i] != 0 {
 			t.Fatalf("digit %d beyond the last of windows of %d bits = %d, want 0", i, w, d[i])
@@ -93,9 +100,11 @@ func TestDigits(t *testing.T) {
 				checkDigits(t, mod(new(big.Int).Lsh(k, uint(i*w)), bigN), w)
 			}
 		}
+
 		for _, k := range edges(bigN) {
 			checkDigits(t, k, w)
 		}
+
 		for range 500 {
 			checkDigits(t, below(bigN), w)
 		}

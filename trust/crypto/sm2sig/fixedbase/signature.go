@@ -11,14 +11,17 @@ func ParseDER(der []byte) (sig Signature, ok bool) {
 	if len(der) < 2 || len(der) > maxDERSize || der[0] != 0x30 || int(der[1]) != len(der)-2 {
 		return Signature{}, false
 	}
+
 	r, rest, ok := integer(der[2:])
 	if !ok {
 		return Signature{}, false
 	}
+
 	s, rest, ok := integer(rest)
 	if !ok || len(rest) != 0 {
 		return Signature{}, false
 	}
+
 	return Signature{r, s}, true
 }
 
@@ -27,10 +30,12 @@ func integer(in []byte) (x scalar, rest []byte, ok bool) {
 	if len(in) < 3 || in[0] != 0x02 {
 		return x, nil, false
 	}
+
 	size := int(in[1])
 	if size < 1 || size > 33 || len(in) < 2+size {
 		return x, nil, false
 	}
+
 	value := in[2 : 2+size]
 	rest = in[2+size:]
 	switch {
@@ -40,11 +45,14 @@ func integer(in []byte) (x scalar, rest []byte, ok bool) {
 		if value[1]&0x80 == 0 {
 			return x, nil, false
 		}
+
 		value = value[1:]
 	}
+
 	if len(value) > 32 {
 		return x, nil, false
 	}
+
 	var buf [32]byte
 	copy(buf[32-len(value):], value)
 	x, ok = scalarBelow(buf[:])
@@ -57,10 +65,12 @@ func ParseRaw(rs []byte) (sig Signature, ok bool) {
 	if len(rs) != 64 {
 		return Signature{}, false
 	}
+
 	r, okR := scalarBelow(rs[:32])
 	s, okS := scalarBelow(rs[32:])
 	if !okR || !okS || r.isZero() || s.isZero() {
 		return Signature{}, false
 	}
+
 	return Signature{r, s}, true
 }

@@ -30,15 +30,18 @@ func NewTable(point []byte, window int) (*Table, error) {
 		return nil, fmt.Errorf("making a table of a key: windows of %d bits, want %d to %d",
 			window, minWindow, maxWindow)
 	}
+
 	if len(point) != PointSize {
 		return nil, fmt.Errorf("making a table of a key: a point of %d bytes, want %d", len(point), PointSize)
 	}
+
 	x, okX := fromBytes(point[:32])
 	y, okY := fromBytes(point[32:])
 	p := affine{x, y}
 	if !okX || !okY || !p.onCurve() {
 		return nil, errors.New("making a table of a key: the point is not on the curve")
 	}
+
 	return newTable(&p, window), nil
 }
 
@@ -59,6 +62,7 @@ func newTable(p *affine, window int) *Table {
 			s.double()
 		}
 	}
+
 	bases := make([]affine, rows)
 	toAffine(bases, starts)
 
@@ -67,13 +71,16 @@ func newTable(p *affine, window int) *Table {
 		s.set(&bases[i])
 		row[0] = s
 		s.double()
+
 		// For j ≥ 2, j·B ≠ ±B. Otherwise n would divide j−1 or j+1, which are both below n.
 		for j := 1; j < len(row); j++ {
 			row[j] = s
 			s.add(&bases[i].x, &bases[i].y)
 		}
+
 		toAffine(t.points[i*t.row:(i+1)*t.row], row)
 	}
+
 	return t
 }
 
@@ -91,6 +98,7 @@ func (t *Table) appendPoints(points []affine, k *scalar) []affine {
 			points = append(points, p)
 		}
 	}
+
 	return points
 }
 

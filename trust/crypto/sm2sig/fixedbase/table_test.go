@@ -15,20 +15,24 @@ func bigSum(p, q bigPoint) bigPoint {
 	if p == nil {
 		return q
 	}
+
 	if q == nil {
 		return p
 	}
+
 	slope := new(big.Int)
 	if p[0].Cmp(q[0]) == 0 {
 		if p[1].Cmp(q[1]) != 0 || p[1].Sign() == 0 {
 			return nil
 		}
+
 		slope.Mul(p[0], p[0]).Mul(slope, big.NewInt(3)).Sub(slope, big.NewInt(3))
 		slope.Mul(slope, new(big.Int).ModInverse(new(big.Int).Lsh(p[1], 1), bigP))
 	} else {
 		dx := mod(new(big.Int).Sub(q[0], p[0]), bigP)
 		slope.Sub(q[1], p[1]).Mul(slope, dx.ModInverse(dx, bigP))
 	}
+
 	mod(slope, bigP)
 	x := new(big.Int).Mul(slope, slope)
 	mod(x.Sub(x, p[0]).Sub(x, q[0]), bigP)
@@ -87,6 +91,7 @@ func TestAdd(t *testing.T) {
 			points = append(points, affine{elementOf(p[0]), elementOf(p[1])})
 		}
 	}
+
 	for i := range points {
 		for j := range points {
 			p := &points[i]
@@ -101,21 +106,26 @@ func TestAdd(t *testing.T) {
 				s.zz = four
 				s.zzz = eight
 			}
+
 			before := s
 			applies := i/2 != j/2
 			if got := s.add(&q.x, &q.y); got != applies {
 				t.Fatalf("add of points %d and %d = %v, want %v", i, j, got, applies)
 			}
+
 			if !applies {
 				if s != before {
 					t.Fatalf("add of points %d and %d did not apply and changed the sum", i, j)
 				}
+
 				s.double()
 				if i == j && !same(s.affine().big(), bigSum(p.big(), p.big())) {
 					t.Fatalf("double of point %d = %x", i, *s.affine().big())
 				}
+
 				continue
 			}
+
 			if got, want := s.affine().big(), bigSum(p.big(), q.big()); !same(got, want) {
 				t.Fatalf("add of points %d and %d = %x, want %x", i, j, *got, *want)
 			}

@@ -21,12 +21,14 @@ func (t *Table) verify(g *Table, e *[32]byte, sig *Signature) Outcome {
 	if !ok {
 		return Invalid
 	}
+
 	// Fetch all points before the first addition, so that the cache misses overlap.
 	var buf [64]affine
 	points := t.appendPoints(g.appendPoints(buf[:0], &sig.s), &c.t)
 	if len(points) == 0 {
 		return Undecided
 	}
+
 	var total xyzz
 	total.set(&points[0])
 	for i := range points[1:] {
@@ -34,9 +36,11 @@ func (t *Table) verify(g *Table, e *[32]byte, sig *Signature) Outcome {
 			return Undecided
 		}
 	}
+
 	if c.matches(&total.x, &total.zz) {
 		return Valid
 	}
+
 	return Invalid
 }
 
@@ -56,9 +60,11 @@ func (c *equation) matches(x, zz *element) bool {
 	if equals(&c.x, x, zz) {
 		return true
 	}
+
 	if !less((*[4]uint64)(&c.x), (*[4]uint64)(&primeLessOrder)) {
 		return false
 	}
+
 	var other scalar
 	sum(&other, &c.x, &order)
 	return equals(&other, x, zz)

@@ -30,6 +30,7 @@ func TestSampleOfTheStandard(t *testing.T) {
 	if !n.agree(t, k, digest(number(sampleE)), derOf(number(sampleR), number(sampleS)), neighbour) {
 		t.Error("the library does not verify the sample")
 	}
+
 	if n.undecided+n.batchUndecided > 0 {
 		t.Errorf("the sample was left undecided: %+v", n)
 	}
@@ -52,15 +53,18 @@ func TestAgainstLibrary(t *testing.T) {
 			if !valid {
 				continue
 			}
+
 			s := below(bigN)
 			e, r, valid = k.made(t, s, below(bigN))
 			if got := n.agree(t, k, e, derOf(r, s), neighbour); got != valid {
 				t.Fatalf("made(s = %x) verifies: %v, want %v", s, got, valid)
 			}
+
 			e[rand.IntN(32)] ^= 1 << rand.IntN(8)
 			n.agree(t, k, e, derOf(r, s), neighbour)
 		}
 	}
+
 	if n.valid < 300 || n.invalid < 600 {
 		t.Errorf("the signatures were %+v: the test makes too few of a kind", n)
 	}
@@ -84,19 +88,23 @@ func TestEdgesOfTheOrder(t *testing.T) {
 			values = append(values, new(big.Int).Add(base, big.NewInt(d)))
 		}
 	}
+
 	for _, r := range values {
 		for _, s := range values {
 			n.agree(t, k, digest(number(sampleE)), derOf(r, s), neighbour)
+
 			// And the valid signature that has this s and this t.
 			if s.Sign() < 0 || s.Cmp(bigN) >= 0 || r.Sign() < 0 || r.Cmp(bigN) >= 0 {
 				continue
 			}
+
 			e, made, valid := k.made(t, s, r)
 			if got := n.agree(t, k, e, derOf(made, s), neighbour); got != valid {
 				t.Errorf("the signature with s = %x, t = %x verifies: %v, want %v", s, r, got, valid)
 			}
 		}
 	}
+
 	if n.valid < 100 {
 		t.Errorf("%d signatures were valid, want at least 100", n.valid)
 	}
@@ -125,6 +133,7 @@ func TestProvoked(t *testing.T) {
 			}
 		}
 	}
+
 	if n.undecided < 1000 || n.batchUndecided < 1000 || n.valid < 1000 {
 		t.Errorf("the signatures were %+v: the test provokes too little", n)
 	}
@@ -145,6 +154,7 @@ func TestInfinity(t *testing.T) {
 			}
 		}
 	}
+
 	if n.undecided == 0 {
 		t.Error("no sum was infinity")
 	}
@@ -156,6 +166,7 @@ func TestZeroSignature(t *testing.T) {
 	if got := k.tables[0].Verify(&e, &Signature{}); got != Invalid {
 		t.Errorf("Verify(no signature) = %d, want invalid", got)
 	}
+
 	outcomes := make([]Outcome, 1)
 	VerifyBatch([]Check{{Table: k.tables[0], Digest: e}}, outcomes)
 	if outcomes[0] != Invalid {
@@ -199,18 +210,22 @@ func TestParse(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if _, got := ParseDER(in); got != c.want {
 			t.Errorf("ParseDER(%s) = %v, want %v", c.name, got, c.want)
 		}
 	}
+
 	raw, err := hex.DecodeString(r + s)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	got, ok := ParseRaw(raw)
 	if want, _ := ParseDER(derOf(number(r), number(s))); !ok || got != want {
 		t.Errorf("ParseRaw(sample) = %v, %v, want what ParseDER says", got, ok)
 	}
+
 	zero := make([]byte, 32)
 	for name, in := range map[string][]byte{
 		"r = 0": append(append([]byte{}, zero...), raw[32:]...),
@@ -238,6 +253,7 @@ func BenchmarkVerify(b *testing.B) {
 			Signature{scalar(words(below(bigN))), scalar(words(below(bigN)))},
 		}
 	}
+
 	b.Run("library", func(b *testing.B) {
 		e := digest(number(sampleE))
 		der := derOf(number(sampleR), number(sampleS))
@@ -245,6 +261,7 @@ func BenchmarkVerify(b *testing.B) {
 			k.library(b, e, der)
 		}
 	})
+
 	b.Run("one", func(b *testing.B) {
 		i := 0
 		for b.Loop() {
@@ -253,6 +270,7 @@ func BenchmarkVerify(b *testing.B) {
 			i++
 		}
 	})
+
 	b.Run("batch", func(b *testing.B) {
 		outcomes := make([]Outcome, batchSize)
 		for i := 0; i < b.N; i += batchSize { // an operation is one signature

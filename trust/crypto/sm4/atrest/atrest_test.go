@@ -17,6 +17,7 @@ func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
 	}
+
 	return v
 }
 
@@ -29,6 +30,7 @@ func readStream(k *Keys, file []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return io.ReadAll(r)
 }
 
@@ -46,6 +48,7 @@ func TestRoundTrip(t *testing.T) {
 	for n := range 300 {
 		sizes = append(sizes, n)
 	}
+
 	for _, n := range sizes {
 		plain := random(n)
 		file := new(bytes.Buffer)
@@ -53,16 +56,19 @@ func TestRoundTrip(t *testing.T) {
 		for part := range slices.Chunk(plain, 9001) {
 			must(w.Write(part))
 		}
+
 		must(0, w.Close())
 		r := bytes.NewReader(file.Bytes())
 		if !bytes.Equal(must(k.Decrypt(file.Bytes(), "p")), plain) {
 			t.Fatalf("Open of %d bytes differs", n)
 		}
+
 		got := make([]byte, n/2)
 		_, err := must(k.NewTable(r, r.Size(), "p")).ReadAt(got, int64(n/3))
 		if !bytes.Equal(got, plain[n/3:][:n/2]) {
 			t.Fatalf("ReadAt in %d bytes differs: %v", n, err)
 		}
+
 		if err := errors.Join(iotest.TestReader(must(k.NewReader(r, "p")), plain), Scan(file)); err != nil {
 			t.Fatalf("%d bytes: %.200v", n, err)
 		}
@@ -82,6 +88,7 @@ func TestTampering(t *testing.T) {
 			t.Fatalf("Scan accepts a change or a cut at byte %d", i)
 		}
 	}
+
 	file := k.Encrypt(plain, "p")
 	other := k.Encrypt(plain, "p")
 	const (
@@ -105,6 +112,7 @@ func TestTampering(t *testing.T) {
 	} {
 		wantRefused(t, what, k, bad, ErrAltered)
 	}
+
 	wantRefused(t, "plain", k, plain, ErrPlain)
 }
 
@@ -155,6 +163,7 @@ func TestJournal(t *testing.T) {
 			t.Errorf("OpenJournal(byte %d changed, %d durable) = %q, %v", i, durable, got, err)
 		}
 	}
+
 	if got := must(k.OpenJournal(file.Bytes(), "p")); string(got) != "durable and torn" {
 		t.Errorf("OpenJournal = %q, want all", got)
 	}
@@ -171,6 +180,7 @@ func FuzzRead(f *testing.F) {
 		if (err == nil) != (streamErr == nil) || (err == nil && (scanErr != nil || !bytes.Equal(opened, plain))) {
 			t.Fatalf("Open = %q, %v; Read = %v; Scan = %v", opened, err, streamErr, scanErr)
 		}
+
 		got, _ := k.OpenJournal(bytes.Clone(file), "p")
 		if !bytes.HasPrefix(plain, got) || !bytes.HasPrefix(plain, streamed) {
 			t.Fatalf("released %q and %q, want prefixes of %q", got, streamed, plain)

@@ -42,10 +42,12 @@ func firstFrame(b []byte) []byte {
 	if len(b) < markerSize {
 		return nil
 	}
+
 	n := int(binary.BigEndian.Uint16(b)) + markerSize
 	if n > min(len(b), frameSize) || !hasCRC(b[:n]) {
 		return nil
 	}
+
 	return b[:n]
 }
 
@@ -67,5 +69,6 @@ func (k fileKey) open(frame []byte, offset int64) ([]byte, error) {
 			return plain, nil
 		}
 	}
+
 	return nil, alteredAt(offset)
 }

@@ -92,6 +92,7 @@ func NewKeys(keys ...*sm2sig.PrivateKey) (*Keys, error) {
 	if len(keys) == 0 {
 		return nil, nil
 	}
+
 	k := new(Keys)
 	for _, key := range keys {
 		id := key.Public().ID()
@@ -99,9 +100,11 @@ func NewKeys(keys ...*sm2sig.PrivateKey) (*Keys, error) {
 		if err != nil {
 			return nil, fmt.Errorf("opening storage key %s: %w", id.Short(), err)
 		}
+
 		check := sm3.HMAC(root[:], []byte("check"))
 		k.all = append(k.all, secret{append(append([]byte(magic), id[:8]...), check[:8]...), root})
 	}
+
 	return k, nil
 }
 
@@ -125,6 +128,7 @@ func KeyOf(data []byte) (string, error) {
 	case marked || intact:
 		return "", alteredAt(0)
 	}
+
 	return "", ErrPlain
 }
 
@@ -140,6 +144,7 @@ func (k *Keys) Check(data []byte) error {
 	if k == nil && errors.Is(err, ErrPlain) {
 		return nil
 	}
+
 	return err
 }
 
@@ -149,6 +154,7 @@ func (k *Keys) find(header []byte) (*secret, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for i := 0; k != nil && i < len(k.all); i++ {
 		if s := &k.all[i]; bytes.HasPrefix(header, s.prefix) {
 			return s, nil
@@ -156,6 +162,7 @@ func (k *Keys) find(header []byte) (*secret, error) {
 			return nil, fmt.Errorf("%w: storage key %s now yields another secret; check its key server", ErrKey, id)
 		}
 	}
+
 	return nil, fmt.Errorf("%w: storage key %s", ErrKey, id)
 }
 
@@ -165,10 +172,12 @@ func (s *secret) fileKey(salt []byte, purpose string) fileKey {
 	if err != nil {
 		panic(err) // the key size is constant
 	}
+
 	gcm, err := cipher.NewGCM(block)
 	if err != nil {
 		panic(err) // the block size is constant
 	}
+
 	return fileKey{gcm}
 }
 
@@ -187,9 +196,11 @@ func (k *Keys) openHeader(data []byte, purpose string) (fileKey, error) {
 	if err != nil {
 		return fileKey{}, err
 	}
+
 	key := s.fileKey(data[saltAt:tagAt], purpose)
 	if _, err := key.gcm.Open(nil, nonce(0), data[tagAt:tagAt+tagSize], data[:tagAt]); err != nil {
 		return fileKey{}, fmt.Errorf("%w: it is forged or belongs elsewhere", ErrAltered)
 	}
+
 	return key, nil
 }

@@ -24,10 +24,12 @@ func (f *frames) next() ([]byte, error) {
 	if err != nil && err != io.EOF {
 		return nil, err
 	}
+
 	frame := firstFrame(b)
 	if frame == nil || (len(frame) == markerSize && len(b) > markerSize) {
 		return nil, alteredAt(f.offset)
 	}
+
 	f.offset += int64(len(frame))
 	_, err = f.r.Discard(len(frame))
 	return frame, err
@@ -39,9 +41,11 @@ func Scan(r io.Reader) error {
 	if err == nil {
 		_, err = KeyOf(header)
 	}
+
 	for frame := []byte(nil); err == nil && len(frame) != markerSize; {
 		frame, err = f.next()
 	}
+
 	return err
 }
 
@@ -52,10 +56,12 @@ func (k *Keys) NewReader(r io.Reader, purpose string) (io.Reader, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	key, err := k.openHeader(header, purpose)
 	if err != nil {
 		return nil, err
 	}
+
 	return &reader{frames: f, key: key}, nil
 }
 
@@ -71,13 +77,16 @@ func (r *reader) Read(b []byte) (done int, _ error) {
 		if len(r.plain) == 0 {
 			r.plain, r.err = r.decrypt()
 		}
+
 		n := copy(b[done:], r.plain)
 		done = done + n
 		r.plain = r.plain[n:]
 	}
+
 	if done > 0 {
 		return done, nil
 	}
+
 	return 0, r.err
 }
 
@@ -87,10 +96,12 @@ func (r *reader) decrypt() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	plain, err := r.key.open(frame, offset)
 	if err == nil && len(plain) == 0 {
 		err = io.EOF
 	}
+
 	return plain, err
 }
 
@@ -99,14 +110,17 @@ func (k *Keys) Decrypt(encrypted []byte, purpose string) ([]byte, error) {
 	if k == nil && k.Check(encrypted) == nil {
 		return encrypted, nil
 	}
+
 	t, err := k.NewTable(bytes.NewReader(encrypted), int64(len(encrypted)), purpose)
 	if err != nil {
 		return nil, err
 	}
+
 	plain := make([]byte, t.Size())
 	if _, err := io.ReadFull(t, plain); err != nil {
 		return nil, err
 	}
+
 	return plain, nil
 }
 
@@ -117,6 +131,7 @@ func (k *Keys) OpenJournal(data []byte, purpose string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	all := data[:0]
 	for at := HeaderSize; ; {
 		frame := firstFrame(data[at:])
@@ -126,11 +141,13 @@ func (k *Keys) OpenJournal(data []byte, purpose string) ([]byte, error) {
 			at = at + len(frame)
 			continue
 		}
+
 		for ; at+markerSize <= len(data); at++ {
 			if firstFrame(data[at:at+markerSize]) != nil { // by its CRC, because removed bytes would have moved it
 				return nil, err
 			}
 		}
+
 		return all, nil
 	}
 }

@@ -21,16 +21,20 @@ func (k *Keys) NewTable(r io.ReaderAt, size int64, purpose string) (*io.SectionR
 	if err != nil {
 		return nil, err
 	}
+
 	t := &table{r: r, end: size - markerSize}
 	if t.key, err = k.openHeader(b, purpose); err != nil {
 		return nil, err
 	}
+
 	if b, err = t.load(b[:markerSize], t.end); err != nil {
 		return nil, err
 	}
+
 	if _, err := t.key.open(firstFrame(b), t.end); err != nil {
 		return nil, err
 	}
+
 	return io.NewSectionReader(t, 0, PlainSize(size)), nil
 }
 
@@ -49,9 +53,11 @@ func (t *table) load(b []byte, at int64) ([]byte, error) {
 	if n == len(b) {
 		return b, nil
 	}
+
 	if err == io.EOF {
 		err = alteredAt(at)
 	}
+
 	return nil, err
 }
 
@@ -59,6 +65,7 @@ func (t *table) load(b []byte, at int64) ([]byte, error) {
 func (t *table) ReadAt(b []byte, offset int64) (done int, err error) {
 	space := buffers.Get().(*buffer)
 	defer buffers.Put(space)
+
 	var loaded []byte
 	at := FrameOf(offset)
 	skip := int(offset % chunkSize)
@@ -69,15 +76,18 @@ func (t *table) ReadAt(b []byte, offset int64) (done int, err error) {
 				return done, err
 			}
 		}
+
 		frame := firstFrame(loaded)
 		plain, err := t.key.open(frame, at)
 		if err != nil || len(frame) != min(frameSize, len(loaded)) {
 			return done, alteredAt(at)
 		}
+
 		done += copy(b[done:], plain[skip:])
 		loaded = loaded[len(frame):]
 		at = at + frameSize
 		skip = 0
 	}
+
 	return done, nil
 }

@@ -37,10 +37,12 @@ func (w *Writer) Write(b []byte) (done int, _ error) {
 		} else if w.partial = append(w.partial, part...); len(w.partial) == chunkSize {
 			w.endFrame()
 		}
+
 		if len(w.out) >= writeSize {
 			w.send()
 		}
 	}
+
 	return done, w.err
 }
 
@@ -59,6 +61,7 @@ func (w *Writer) send() {
 	if w.err == nil && len(w.out) > 0 {
 		_, w.err = w.w.Write(w.out)
 	}
+
 	w.written = w.written + int64(len(w.out))
 	w.out = w.out[:0]
 }
@@ -89,6 +92,7 @@ func (k *Keys) Encrypt(plain []byte, purpose string) []byte {
 	if k == nil {
 		return plain
 	}
+
 	out := bytes.NewBuffer(make([]byte, 0, HeaderSize+len(plain)+(len(plain)/chunkSize+2)*markerSize))
 	w := k.NewWriter(out, purpose)
 	_, _ = w.Write(plain) // a Buffer never fails

@@ -41,9 +41,11 @@ func (b *Builder) Encode() (count uint32, code []byte) {
 		for range gap >> remainderBits {
 			w.write(1, 1)
 		}
+
 		w.write(0, 1)
 		w.write(gap, remainderBits)
 	}
+
 	return uint32(len(b.prefixes)), w.data
 }
 
@@ -62,6 +64,7 @@ func Decode(count uint32, code []byte) (Set, error) {
 	if uint64(count)*(remainderBits+1) > size {
 		return Set{}, trust.Refuse(trust.Malformed, "set: %d bytes cannot hold %d subjects", len(code), count)
 	}
+
 	r := bitString{data: code}
 	values := make([]uint64, count)
 	var value uint64
@@ -69,16 +72,20 @@ func Decode(count uint32, code []byte) (Set, error) {
 		for r.read(1) == 1 {
 			value += 1 << remainderBits
 		}
+
 		value += r.read(remainderBits)
 		if r.at > size || value >= uint64(count)*FalseHitOneIn {
 			return Set{}, trust.Refuse(trust.Malformed, "set: subject %d of %d is truncated or out of range",
 				i+1, count)
 		}
+
 		values[i] = value
 	}
+
 	if rest := size - r.at; rest >= 8 || r.read(int(rest)) != 0 {
 		return Set{}, trust.Refuse(trust.Malformed, "set: data after the last subject")
 	}
+
 	return Set{values}, nil
 }
 
@@ -100,6 +107,7 @@ func (b *bitString) write(v uint64, n int) {
 		if b.at%8 == 0 {
 			b.data = append(b.data, 0)
 		}
+
 		b.data[b.at/8] |= byte(v>>n&1) << (7 - b.at%8)
 		b.at++
 	}
@@ -112,7 +120,9 @@ func (b *bitString) read(n int) (v uint64) {
 		if i := b.at / 8; i < uint64(len(b.data)) {
 			v |= uint64(b.data[i] >> (7 - b.at%8) & 1)
 		}
+
 		b.at++
 	}
+
 	return v
 }

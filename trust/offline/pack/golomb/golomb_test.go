@@ -23,17 +23,20 @@ func roundTrip(t *testing.T, n int) (Set, []byte) {
 	for range n {
 		b.Add(random.Uint64())
 	}
+
 	count, code := b.Encode()
 	set, err := Decode(count, code)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	random.Seed(1, 1)
 	for i := range n {
 		if !set.MayContain(subject(random.Uint64())) {
 			t.Fatalf("subject %d of %d is missing", i, n)
 		}
 	}
+
 	return set, code
 }
 
@@ -62,6 +65,7 @@ func TestFalseHitRate(t *testing.T) {
 			hits++
 		}
 	}
+
 	if hits != n {
 		t.Errorf("%d hits in %d probes, want %d", hits, probes, n)
 	}
@@ -84,6 +88,7 @@ func TestDamagedCodeIsRefused(t *testing.T) {
 			t.Errorf("Decode accepts %d of %d bytes", n, len(code))
 		}
 	}
+
 	for name, code := range map[string][]byte{
 		"trailing byte": {0, 0, 0, 0},
 		"padding":       {0, 0, 1},

@@ -33,19 +33,23 @@ func Download(had pack.Parts, ask func(have []trust.Digest) ([]byte, error)) (*p
 		if err != nil {
 			return nil, nil, err
 		}
+
 		signed, pinned, arrived, err := pack.Receive(raw)
 		if err != nil {
 			return nil, nil, err
 		}
+
 		before := len(parts)
 		maps.Copy(parts, arrived)
 		if len(parts) > before && slices.ContainsFunc(pinned, func(r pack.Ref) bool { return parts[r.Digest] == nil }) {
 			continue
 		}
+
 		v, err := pack.Verify(signed, Store(parts))
 		if err != nil {
 			return nil, nil, err
 		}
+
 		used := v.Uses()
 		maps.DeleteFunc(parts, func(name trust.Digest, _ []byte) bool { return !slices.Contains(used, name) })
 		return v, parts, nil

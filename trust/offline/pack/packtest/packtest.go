@@ -17,10 +17,12 @@ func Manifest(w *trusttest.World, parts pack.Parts, provinces ...*trusttest.Prov
 	for _, raw := range w.Raws() {
 		m.National = append(m.National, parts.Add(raw))
 	}
+
 	for _, p := range provinces {
 		list := parts.Add(trusttest.Must(pack.ListPart(p.NextList(nil).Raw)))
 		m.Provinces = append(m.Provinces, pack.Province{Code: p.Code, List: list, Head: p.NextHead(w.Now(), nil).Raw})
 	}
+
 	return m
 }
 

@@ -23,6 +23,7 @@ func Side(t testing.TB, leaves [][]byte) statuslog.LogSide {
 	for _, leaf := range leaves {
 		tree.AppendNoting(leaf, func(n statuslog.Node) { nodes[place{n.Level, n.Index}] = n.Hash })
 	}
+
 	return statuslog.LogSide{
 		Log: national.LogState{Size: tree.Size(), Root: tree.Root()},
 		Leaf: func(index uint64) (statuslog.Inclusion, error) {
@@ -35,12 +36,14 @@ func Side(t testing.TB, leaves [][]byte) statuslog.LogSide {
 					if !ok {
 						return d, fmt.Errorf("no node %d of level %d in a log of %d leaves", index, level, tree.Size())
 					}
+
 					return d, nil
 				},
 			)
 			if err != nil {
 				return statuslog.Inclusion{}, err
 			}
+
 			return statuslog.Inclusion{Leaf: leaves[index], Path: path}, nil
 		},
 	}
@@ -53,5 +56,6 @@ func Fork(t testing.TB, a, b [][]byte) *statuslog.Fork {
 	if err != nil || fork == nil {
 		t.Fatalf("FindFork() = %v, %v, want a fork", fork, err)
 	}
+
 	return fork
 }

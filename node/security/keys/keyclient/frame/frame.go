@@ -84,6 +84,7 @@ func Write(w io.Writer, f Frame) error {
 	if len(f.Key) > MaxKey || len(f.Data) > MaxData {
 		return ErrTooLarge
 	}
+
 	header := binary.BigEndian.AppendUint32([]byte{byte(f.Code)}, uint32(len(f.Key)))
 	header = binary.BigEndian.AppendUint32(header, uint32(len(f.Data)))
 	_, err := (&net.Buffers{header, f.Key, f.Data}).WriteTo(w)
@@ -96,17 +97,21 @@ func Read(r io.Reader) (Frame, error) {
 	if _, err := io.ReadFull(r, header[:]); err != nil {
 		return Frame{}, err
 	}
+
 	key := binary.BigEndian.Uint32(header[1:])
 	data := binary.BigEndian.Uint32(header[5:])
 	if key > MaxKey || data > MaxData {
 		return Frame{}, ErrTooLarge
 	}
+
 	body, err := io.ReadAll(io.LimitReader(r, int64(key+data)))
 	if err != nil {
 		return Frame{}, err
 	}
+
 	if len(body) != int(key+data) {
 		return Frame{}, io.ErrUnexpectedEOF
 	}
+
 	return Frame{Code(header[0]), body[:key:key], body[key:]}, nil
 }

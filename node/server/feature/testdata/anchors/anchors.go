@@ -39,9 +39,11 @@ func (h handler) count(c *route.Call) error {
 	if err != nil {
 		return route.Malformed("province", err)
 	}
+
 	p := h.Source.View().Provinces[code]
 	if p == nil || p.List == nil {
 		return errNoList
 	}
+
 	return c.WriteJSON(AnchorCount{Province: code, Anchors: int(p.List.Counting)})
 }

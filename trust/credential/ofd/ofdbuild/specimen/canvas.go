@@ -48,6 +48,7 @@ func (c *canvas) path(p pen, o outline) {
 	if p.stroke != "" {
 		paint = fmt.Sprintf(`LineWidth="%s"><ofd:StrokeColor Value="%s"/>`, number(p.width), p.stroke)
 	}
+
 	c.add("PathObject", `Boundary="%s" %s<ofd:AbbreviatedData>%s</ofd:AbbreviatedData>`,
 		c.box, paint, strings.TrimSpace(string(o)))
 }
@@ -72,6 +73,7 @@ func (f font) advance(char rune) float64 {
 	if char < utf8.RuneSelf {
 		return f.size/2 + f.spacing
 	}
+
 	return f.size + f.spacing
 }
 
@@ -80,11 +82,13 @@ func (f font) fit(text string, room float64) (fitted font, width float64) {
 	for _, char := range text {
 		width += f.advance(char)
 	}
+
 	if width -= f.spacing; width > room {
 		f.size = f.size * room / width
 		f.spacing = f.spacing * room / width
 		width = room
 	}
+
 	return f, width
 }
 
@@ -93,19 +97,23 @@ func (c *canvas) text(x, y float64, f font, room float64, text string) {
 	if text == "" {
 		return
 	}
+
 	f, _ = f.fit(text, room)
 	var steps []string
 	for _, char := range text {
 		steps = append(steps, number(f.advance(char)))
 	}
+
 	deltas := ""
 	weight := 400
 	if len(steps) > 1 {
 		deltas = ` DeltaX="` + strings.Join(steps[:len(steps)-1], " ") + `"`
 	}
+
 	if f.bold {
 		weight = 700
 	}
+
 	sin, cos := math.Sincos(f.angle)
 	matrix := strings.TrimSpace(fmt.Sprintf("%v%v%v", point{cos, sin}, point{-sin, cos}, point{x, y}))
 	c.add(
@@ -142,6 +150,7 @@ func (c *canvas) files(metadata []string) ofdbuild.Files {
 	for i, text := range metadata {
 		safe[i] = escaped(text)
 	}
+
 	files := ofdbuild.Document(safe...)
 	media := ""
 	write := func(name, root, format string, args ...any) {
@@ -151,6 +160,7 @@ func (c *canvas) files(metadata []string) ofdbuild.Files {
 				xml.Header, root, fmt.Sprintf(format, args...)),
 		)
 	}
+
 	if c.jpeg != nil {
 		files = files.With("Doc_0/Res/Portrait.jpg", c.jpeg)
 		media = fmt.Sprintf(
@@ -159,6 +169,7 @@ func (c *canvas) files(metadata []string) ofdbuild.Files {
 			imageID,
 		)
 	}
+
 	write(
 		"Doc_0/Document.xml",
 		"Document",

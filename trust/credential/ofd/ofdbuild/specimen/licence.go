@@ -67,8 +67,10 @@ func Document(metadata ...string) ofdbuild.Files {
 		case "持证主体":
 			holder = field[1]
 		}
+
 		rows = append(rows, field)
 	}
+
 	c.background()
 	c.frame()
 	c.heading(cmp.Or(placed["证照名称"], "电子证照"))
@@ -87,6 +89,7 @@ func spelled(text string) string {
 	if day, err := time.Parse("20060102", text); err == nil {
 		return day.Format("2006年1月2日")
 	}
+
 	return text
 }
 
@@ -107,6 +110,7 @@ func (c *canvas) background() {
 			})
 		}
 	}
+
 	c.path(pen{stroke: "222 238 230", width: 0.2}, rosette)
 }
 
@@ -142,9 +146,11 @@ func (c *canvas) frame() {
 				return point{from.x + dx*length*t - dy*offset, from.y + dy*length*t + dx*offset}
 			})
 		}
+
 		squares += rectangle(from.x-band/2, from.y-band/2, band, band)
 		dots += star(from, 4, 2.4, 0.9)
 	}
+
 	c.path(pen{stroke: green, width: 0.18}, waves)
 	c.path(pen{fill: green}, squares)
 	c.path(pen{fill: mint}, dots)
@@ -176,6 +182,7 @@ func (c *canvas) rows(fields [][]string) {
 		c.text(values, y, font{size: 5, colour: ink}, right-values, spelled(field[1]))
 		rules += line(point{values - 1, y + 2}, point{right, y + 2})
 	}
+
 	if rules != "" {
 		c.path(pen{stroke: "160 190 182", width: 0.15}, rules)
 	}

@@ -49,18 +49,22 @@ func TestSpecimenVerifiesAndKeepsMarkupAsText(t *testing.T) {
 		for d := xml.NewDecoder(bytes.NewReader(f.Data)); err == nil && strings.HasSuffix(f.Name, ".xml"); {
 			_, err = d.Token()
 		}
+
 		if err != nil && !errors.Is(err, io.EOF) {
 			t.Errorf("%s: %v", f.Name, err)
 		}
 	}
+
 	p, err := ofd.Open(files.Zip(t), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	r, err := p.Verify(sealcheck.Trust{Now: ofdtest.Now, KeyStatus: ofdtest.WhileInForce})
 	if err != nil || r.Outcome() != sealcheck.Passed || len(r.Signatures[0].Defects) > 0 {
 		t.Fatalf("Verify = %+v, %v, want passed without defects", r, err)
 	}
+
 	if !slices.Contains(r.Metadata.Items, ofd.Item{Name: "备注", Value: markup}) {
 		t.Errorf("metadata = %v, want 备注 as %s", r.Metadata.Items, markup)
 	}
@@ -71,10 +75,12 @@ func TestSpecimenIsDrawnInFull(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	page, err := d.Page(1)
 	if err != nil || page.Width != specimen.Width || page.Height != specimen.Height || len(page.Omitted) > 0 {
 		t.Fatalf("Page(1) = %+v, %v, want A5 with nothing omitted", page, err)
 	}
+
 	svg := page.SVG()
 	for what, part := range map[string]string{
 		"the portrait": "image/jpeg",

@@ -28,6 +28,7 @@ func line(points ...point) outline {
 	for _, p := range points[1:] {
 		o += "L " + p.String()
 	}
+
 	return outline(o)
 }
 
@@ -41,6 +42,7 @@ func star(centre point, tips int, outer, inner float64) outline {
 	for i := range 2 * tips {
 		points = append(points, polar(centre, []float64{outer, inner}[i%2], math.Pi*float64(i)/float64(tips)))
 	}
+
 	return line(points...) + "C "
 }
 
@@ -54,11 +56,13 @@ func curve(segments int, at func(t float64) point) outline {
 		reach := direction * step / 3 / near
 		return point{p.x + (q.x-p.x)*reach, p.y + (q.y-p.y)*reach}
 	}
+
 	var o strings.Builder
 	o.WriteString("M " + at(0).String())
 	for i := range segments {
 		t := float64(i) * step
 		o.WriteString("B " + control(t, 1).String() + control(t+step, -1).String() + at(t+step).String())
 	}
+
 	return outline(o.String())
 }

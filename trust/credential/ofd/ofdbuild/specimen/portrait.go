@@ -64,6 +64,7 @@ func layers(seed uint32) []layer {
 	if seed%2 == 0 {
 		back = ellipse(0, 1.85, 0.93, 1.27).without(ellipse(0, 3.7, 3, 1))
 	}
+
 	eye := ellipse(0.28, 1.75, 0.125, 0.062)
 	return []layer{
 		{ellipse(0, 1.8, 1.3, 1.6), 0xd5e6f5, 2},
@@ -107,8 +108,10 @@ func portrait(name string) []byte {
 				rgb[k] += cover * (float64(l.colour>>(16-8*k)&0xff) - rgb[k])
 			}
 		}
+
 		copy(picture.Pix[4*i:], []byte{byte(rgb[0]), byte(rgb[1]), byte(rgb[2]), 0xff})
 	}
+
 	var b bytes.Buffer
 	_ = jpeg.Encode(&b, picture, &jpeg.Options{Quality: 88}) // it fails only if the writer does
 	return b.Bytes()

@@ -28,6 +28,7 @@ func Seal(owner string) (ofdbuild.Picture, error) {
 		start := polar(foot, -f.advance(char)/2, f.angle+math.Pi/2)
 		c.text(start.x, start.y, f, side, string(char))
 	}
+
 	c.centred(centre.x, 32.6, font{size: 3.6, colour: red, bold: true, spacing: 0.2}, 22, "样本专用章")
 	file, err := c.files(nil).Zip()
 	return ofdbuild.Picture{Type: "OFD", Data: file}, err
