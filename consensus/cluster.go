@@ -20,8 +20,8 @@ func (c *Cluster) AddJoinToken(ctx context.Context, digest trust.Digest, expires
 	return c.of.write(ctx, members.AddToken{Token: digest, Expires: expires})
 }
 
-// Join adds a non-voter. It may be repeated if the response was lost. It rejects an unknown, expired or used token, and an id or address
-// that belongs or belonged to another node.
+// Join adds a non-voter. It may be repeated if the response was lost. It rejects an unknown,
+// expired or used token, and an id or address that belongs or belonged to another node.
 func (c *Cluster) Join(ctx context.Context, token trust.Digest, m NewMember) error {
 	return c.of.write(ctx, members.Join{Token: token, Member: m})
 }
@@ -36,13 +36,14 @@ func (c *Cluster) Demote(ctx context.Context, id string, force bool) error {
 	return c.of.write(ctx, members.Demote{ID: id, Force: force})
 }
 
-// Remove removes a node and retires its id. A leader transfers leadership first. Without force a majority of the remaining voters must
-// be reachable. The last voter cannot be removed.
+// Remove removes a node and retires its id. A leader transfers leadership first. Without force a
+// majority of the remaining voters must be reachable. The last voter cannot be removed.
 func (c *Cluster) Remove(ctx context.Context, id string, force bool) error {
 	return c.of.write(ctx, members.Remove{ID: id, Force: force})
 }
 
-// Move changes a node's address. Call it before the node starts at the new address. For a cluster without a leader see docs/operate/nodes.md.
+// Move changes a node's address. Call it before the node starts at the new address. For a cluster
+// without a leader see docs/operate/nodes.md.
 func (c *Cluster) Move(ctx context.Context, id, address string) error {
 	return c.of.write(ctx, members.Move{ID: id, Address: address})
 }
@@ -52,19 +53,22 @@ func (c *Cluster) TransferLeader(ctx context.Context, id string) error {
 	return c.of.write(ctx, members.Transfer{ID: id})
 }
 
-// GiveUp lets the current recovery finish without an answer of a province. Published changes that only this province has are then
-// missing. Refusals: UnknownProvince, ForeignProvince (it is the own one), state.Conflict (the cluster is not recovering).
+// GiveUp lets the current recovery finish without an answer of a province. Published changes that
+// only this province has are then missing. Refusals: UnknownProvince, ForeignProvince (it is the
+// own one), state.Conflict (the cluster is not recovering).
 func (c *Cluster) GiveUp(ctx context.Context, code trust.Province) error {
 	return c.of.write(ctx, members.GiveUp{Province: code})
 }
 
-// AcknowledgeLoss records that the operator by has read the report of the recovery that ended at finished. It may be repeated.
-// Refusals: state.Conflict (there is no such report, or a later one), NotReady.
+// AcknowledgeLoss records that the operator by has read the report of the recovery that ended at
+// finished. It may be repeated. Refusals: state.Conflict (there is no such report, or a later one),
+// NotReady.
 func (c *Cluster) AcknowledgeLoss(ctx context.Context, finished trust.Time, by string) error {
 	return c.of.write(ctx, state.AcknowledgeLoss{Finished: finished, By: by})
 }
 
-// FinalizeUpgrade puts the target of Versions in force. Older builds cannot run in the cluster afterwards. It may be repeated.
+// FinalizeUpgrade puts the target of Versions in force. Older builds cannot run in the cluster
+// afterwards. It may be repeated.
 func (c *Cluster) FinalizeUpgrade(ctx context.Context) error {
 	return c.of.write(ctx, members.Finalize{})
 }

@@ -18,11 +18,12 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// ownBatches is how many batches audited appends: enough for stored roots of level 3, not all of them full.
+// ownBatches is how many batches audited appends: enough for stored roots of level 3, not all of
+// them full.
 const ownBatches = 19
 
-// audited starts a cluster that audits itself every minute, with a national list, trust lists of two numbers, a
-// foreign province, a few batches and heads.
+// audited starts a cluster that audits itself every minute, with a national list, trust lists of
+// two numbers, a foreign province, a few batches and heads.
 func audited(t *testing.T, n int) *cluster {
 	c := startCluster(t, n, func(cfg *Config) { cfg.AuditEvery = time.Minute })
 	c.begin()
@@ -69,7 +70,8 @@ func TestAuditOfASoundState(t *testing.T) {
 				t.Fatalf("%s stopped: %v", m.id, err)
 			}
 
-			// a national list by two of its keys and of the chain's, four trust lists, three heads, the batches
+			// a national list by two of its keys and of the chain's, four trust lists, three heads,
+			// the batches
 			const least = 7 + ownBatches + 1
 			passes := m.watcher.auditor.Passes()
 			signatures := m.watcher.auditor.Signatures()

@@ -14,8 +14,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/consensustest"
 )
 
-// If a table is damaged under a running node, a read returns the truth or an error, never a false absence. The process exits with the
-// code and remedy for damaged files.
+// If a table is damaged under a running node, a read returns the truth or an error, never a false
+// absence. The process exits with the code and remedy for damaged files.
 func TestDamageUnderARunningNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const batches = 60

@@ -28,8 +28,8 @@ type stoppedNode struct {
 	applied uint64
 }
 
-// leaveBehind runs a node twice, so that it has tables, a Pebble log and a truncated Raft log. If crashed is set, the node is not
-// closed.
+// leaveBehind runs a node twice, so that it has tables, a Pebble log and a truncated Raft log. If
+// crashed is set, the node is not closed.
 func leaveBehind(t *testing.T, c *cluster, crashed bool) *stoppedNode {
 	m := c.leader()
 	const first = 2
@@ -134,7 +134,8 @@ func damages(content []byte) map[string][]byte {
 	return all
 }
 
-// For every damaged file, the node either keeps its state or names the file and a remedy, at the start or at the first read.
+// For every damaged file, the node either keeps its state or names the file and a remedy, at the
+// start or at the first read.
 func TestDamagedFiles(t *testing.T) {
 	for _, crashed := range []bool{false, true} {
 		t.Run(fmt.Sprintf("crashed=%v", crashed), func(t *testing.T) {

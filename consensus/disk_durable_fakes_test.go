@@ -12,8 +12,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/internal/replica"
 )
 
-// An injector fails one durable step of a node's file system, Raft log or snapshots. It ignores steps after the simulated exit, when
-// the files have been copied.
+// An injector fails one durable step of a node's file system, Raft log or snapshots. It ignores
+// steps after the simulated exit, when the files have been copied.
 type injector struct {
 	mu    sync.Mutex
 	steps map[string]int // count by kind

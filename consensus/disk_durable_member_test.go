@@ -29,8 +29,8 @@ type frail struct {
 	logs *raft.InmemStore
 }
 
-// exit is Config.Exit. It disconnects the node and copies its files, so later work of its goroutines has no effect. Raft would panic if
-// it could not write its term.
+// exit is Config.Exit. It disconnects the node and copies its files, so later work of its
+// goroutines has no effect. Raft would panic if it could not write its term.
 func (f *frail) exit(code int) {
 	f.i.mu.Lock()
 	defer f.i.mu.Unlock()
@@ -62,8 +62,8 @@ func (f *frail) fail(kind string, fault consensustest.Fault) {
 	f.i.fault = fault
 }
 
-// A write to one member's Raft log or vote fails under load, with or without effect. The member exits, the others continue, and after a
-// restart all have the same state.
+// A write to one member's Raft log or vote fails under load, with or without effect. The member
+// exits, the others continue, and after a restart all have the same state.
 func TestRaftLogOfAMemberFails(t *testing.T) {
 	for _, kind := range []string{
 		"store logs",

@@ -50,8 +50,8 @@ func runWith(t *testing.T, i *injector) (l *diskRun) {
 	return l
 }
 
-// Each kind of durable step fails, early and late, with and without effect. After a restart the node leads and has every acknowledged
-// write.
+// Each kind of durable step fails, early and late, with and without effect. After a restart the
+// node leads and has every acknowledged write.
 func TestEachStepOfANodeFails(t *testing.T) {
 	whole := &injector{}
 	runWith(t, whole)

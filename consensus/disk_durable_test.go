@@ -30,7 +30,8 @@ type remains struct {
 	heads []*head.Document
 }
 
-// A diskRun is one run of a node that bootstraps, appends batches, signs heads and truncates its log while one step fails.
+// A diskRun is one run of a node that bootstraps, appends batches, signs heads and truncates its
+// log while one step fails.
 type diskRun struct {
 	world *consensustest.World
 	i     *injector
@@ -194,7 +195,8 @@ func (l *diskRun) see(r *Registry) {
 	}
 }
 
-// check restarts the node from its remains, and checks that it has all acknowledged writes and makes progress.
+// check restarts the node from its remains, and checks that it has all acknowledged writes and
+// makes progress.
 func (rem *remains) check(t *testing.T, what string, world *consensustest.World) {
 	for i, fs := range rem.fs {
 		synctest.Test(t, func(t *testing.T) {

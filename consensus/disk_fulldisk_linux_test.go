@@ -27,8 +27,8 @@ import (
 
 const fullDiskDir = "HUTONG_TEST_FULL_DISK" // makes the test binary run the node
 
-// A process on a disk of 80 MiB appends until the disk is full. It ends with its own code and the remedy; once the
-// reserve is freed it opens again and has each batch that was acknowledged.
+// A process on a disk of 80 MiB appends until the disk is full. It ends with its own code and the
+// remedy; once the reserve is freed it opens again and has each batch that was acknowledged.
 func TestFullDiskOfARealProcess(t *testing.T) {
 	if dir := os.Getenv(fullDiskDir); dir != "" {
 		fillDisk(dir)

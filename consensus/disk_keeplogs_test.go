@@ -26,7 +26,8 @@ var keep = flag.Bool(
 	"make the kept logs of consensus/state anew, after a deliberate change of what commands do",
 )
 
-// edges are texts and addresses near the edge of what is allowed, on which toolchains and their settings disagreed, or may.
+// edges are texts and addresses near the edge of what is allowed, on which toolchains and their
+// settings disagreed, or may.
 var edges = map[string]func(*list.List){
 	"Han that Unicode added lately": func(l *list.List) { l.Anchors[0].Name = "\U000323b0\U00033479" },
 	"Han not assigned yet":          func(l *list.List) { l.Anchors[0].Name = "\U0002fffd\U0003fffd" },
@@ -40,7 +41,8 @@ var edges = map[string]func(*list.List){
 	"a lone percent sign":           func(l *list.List) { l.SupplyPoints = []string{"https://a.example/%"} },
 }
 
-// TestKeepLogs makes the logs that every build must apply alike: go test -tags integration ./consensus -run TestKeepLogs -keep
+// TestKeepLogs makes the logs that every build must apply alike: go test -tags integration
+// ./consensus -run TestKeepLogs -keep
 func TestKeepLogs(t *testing.T) {
 	if !*keep {
 		t.Skip("run with -keep to make them anew")

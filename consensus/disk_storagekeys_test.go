@@ -9,7 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 )
 
-// encrypted gives the nodes a storage key. The build tag of that name sets it; .ci/run lists the tests that support this.
+// encrypted gives the nodes a storage key. The build tag of that name sets it; .ci/run lists the
+// tests that support this.
 var encrypted bool
 
 var storageKeys = sync.OnceValue(func() *atrest.Keys {

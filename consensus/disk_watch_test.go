@@ -81,7 +81,8 @@ func (f fullLogs) StoreLogs(l []*raft.Log) error {
 	return f.LogStore.StoreLogs(l)
 }
 
-// A leader with a hung disk would keep sending heartbeats (hashicorp/raft#503, #666). It steps down and exits within seconds.
+// A leader with a hung disk would keep sending heartbeats (hashicorp/raft#503, #666). It steps down
+// and exits within seconds.
 func TestHungDisk(t *testing.T) {
 	for _, leading := range []bool{true, false} {
 		t.Run(fmt.Sprintf("leading=%v", leading), func(t *testing.T) {

@@ -12,9 +12,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// AppendBatch appends an authority's signed batch to this province's log. It is idempotent: the same bytes give the same receipt.
-// Refusals: those of statuslog.ReadBatch, Batch.CheckNew and SignedBatch.VerifyUnder, NotReady, ForeignProvince, FromFuture, and
-// *NumberError.
+// AppendBatch appends an authority's signed batch to this province's log. It is idempotent: the
+// same bytes give the same receipt. Refusals: those of statuslog.ReadBatch, Batch.CheckNew and
+// SignedBatch.VerifyUnder, NotReady, ForeignProvince, FromFuture, and *NumberError.
 func (r *Registry) AppendBatch(ctx context.Context, signed []byte) (Receipt, error) {
 	s, err := statuslog.ReadBatch(signed)
 	if err != nil {
@@ -34,16 +34,18 @@ func (r *Registry) AppendSigned(ctx context.Context, s *statuslog.SignedBatch) (
 	return reply.Receipt()
 }
 
-// AppendEvents has the leader sign events with the operator key and append them as the authority's next batch. The authority's trust
-// list entry must have statusSigner operator. An event without an effective time takes effect when it is signed. Repeating the call
-// after ErrUnknownOutcome may log the events twice; use AppendOnce for that.
+// AppendEvents has the leader sign events with the operator key and append them as the authority's
+// next batch. The authority's trust list entry must have statusSigner operator. An event without an
+// effective time takes effect when it is signed. Repeating the call after ErrUnknownOutcome may log
+// the events twice; use AppendOnce for that.
 func (r *Registry) AppendEvents(ctx context.Context, authority string, events []statuslog.Event) (Receipt, error) {
 	return r.AppendOnce(ctx, authority, "", events)
 }
 
-// AppendOnce is AppendEvents with an idempotency key of 1 to 64 visible ASCII characters, scoped to the authority. For at least a day
-// the same key and events return the same receipt, and other events are rejected as KeyReused. A rejected write does not consume its
-// key. The receipt identifies the caller's events within the batch.
+// AppendOnce is AppendEvents with an idempotency key of 1 to 64 visible ASCII characters, scoped to
+// the authority. For at least a day the same key and events return the same receipt, and other
+// events are rejected as KeyReused. A rejected write does not consume its key. The receipt
+// identifies the caller's events within the batch.
 func (r *Registry) AppendOnce(ctx context.Context, authority, key string, events []statuslog.Event) (Receipt, error) {
 	switch {
 	case strings.ContainsFunc(key, func(c rune) bool { return c <= ' ' || c > '~' }):
@@ -63,8 +65,9 @@ func (r *Registry) AppendOnce(ctx context.Context, authority, key string, events
 	return reply.Receipt()
 }
 
-// AppendAs is AppendEvents on the condition that number, which is not 0, is the authority's next batch number. Otherwise it returns a
-// *NumberError. So a writer that decided on an older log changes nothing, and a repeated call never logs the events twice.
+// AppendAs is AppendEvents on the condition that number, which is not 0, is the authority's next
+// batch number. Otherwise it returns a *NumberError. So a writer that decided on an older log
+// changes nothing, and a repeated call never logs the events twice.
 func (r *Registry) AppendAs(
 	ctx context.Context,
 	authority string,
@@ -79,8 +82,8 @@ func (r *Registry) AppendAs(
 	return reply.Receipt()
 }
 
-// OpenProposal stores events until a second officer decides on them. The leader sets q.Now. The call is idempotent.
-// Refusals: Malformed, TooLarge, NotReady, state.Conflict.
+// OpenProposal stores events until a second officer decides on them. The leader sets q.Now. The
+// call is idempotent. Refusals: Malformed, TooLarge, NotReady, state.Conflict.
 func (r *Registry) OpenProposal(ctx context.Context, q *state.OpenProposal) error {
 	return r.write(ctx, *q)
 }
@@ -91,13 +94,15 @@ func (r *Registry) DecideProposal(ctx context.Context, q *state.DecideProposal) 
 	return r.write(ctx, *q)
 }
 
-// RecordHeartbeat records the issuer heartbeat of an authority for which the operator signs. The call is idempotent.
-// Refusals: Malformed, NotReady, ForeignProvince, UnknownKey, FromFuture, state.Conflict.
+// RecordHeartbeat records the issuer heartbeat of an authority for which the operator signs. The
+// call is idempotent. Refusals: Malformed, NotReady, ForeignProvince, UnknownKey, FromFuture,
+// state.Conflict.
 func (r *Registry) RecordHeartbeat(ctx context.Context, s statuslog.Heartbeat) error {
 	return r.write(ctx, s)
 }
 
-// RecordSignedHeartbeat is RecordHeartbeat for a heartbeat that the authority has signed. Further refusals: TooLarge, BadSignature.
+// RecordSignedHeartbeat is RecordHeartbeat for a heartbeat that the authority has signed. Further
+// refusals: TooLarge, BadSignature.
 func (r *Registry) RecordSignedHeartbeat(ctx context.Context, envelope []byte) error {
 	return r.write(ctx, accept.SignedHeartbeat{Raw: envelope})
 }

@@ -35,7 +35,8 @@ func (j *jumpingClock) now() time.Time { return time.Now().Add(time.Duration(j.a
 
 func (j *jumpingClock) jump(d time.Duration) { j.ahead.Add(int64(d)) }
 
-// growOwn appends five batches to the own log and publishes them. It calls before when four are published.
+// growOwn appends five batches to the own log and publishes them. It calls before when four are
+// published.
 func growOwn(c *cluster, before func(*node)) {
 	c.t.Helper()
 	for i, handle := range []string{"a", "b", "c", "d"} {

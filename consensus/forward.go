@@ -34,7 +34,8 @@ type envelope struct {
 
 type accessKey struct{}
 
-// WithAccess returns a context that carries the client's access token. Forwarded requests present it to the leader.
+// WithAccess returns a context that carries the client's access token. Forwarded requests present
+// it to the leader.
 func WithAccess(ctx context.Context, token string) context.Context {
 	return context.WithValue(ctx, accessKey{}, token)
 }
@@ -55,8 +56,9 @@ const (
 	faultOther    = 4
 )
 
-// submit has the leader execute q and waits until this node has applied it too, so that the caller reads its own write. It retries for
-// Config.Timeout while there is no leader. After an unknown outcome it retries only idempotent requests. A rejection is an error.
+// submit has the leader execute q and waits until this node has applied it too, so that the caller
+// reads its own write. It retries for Config.Timeout while there is no leader. After an unknown
+// outcome it retries only idempotent requests. A rejection is an error.
 func (r *Registry) submit(ctx context.Context, q any) (state.Reply, error) {
 	if err := replica.Outdated(r.View()); err != nil {
 		return state.Reply{}, err
@@ -94,8 +96,8 @@ func (r *Registry) write(ctx context.Context, q any) error {
 	return err
 }
 
-// conclusive reports whether a reply gives the outcome of a write whose earlier attempt failed with last. A leader that is not ready
-// has not checked whether that attempt took effect.
+// conclusive reports whether a reply gives the outcome of a write whose earlier attempt failed with
+// last. A leader that is not ready has not checked whether that attempt took effect.
 func conclusive(reply state.Reply, last error) bool {
 	return reply.Outcome != state.Refused || reply.Code != trust.NotReady || !errors.Is(last, state.ErrUnknownOutcome)
 }
@@ -145,7 +147,8 @@ func statusWrite(q any) (w backlog.Write, ok bool) {
 	return w, false
 }
 
-// catchUp retries until this node has applied the leader's commit index. It returns false if ctx is done or the node ends first.
+// catchUp retries until this node has applied the leader's commit index. It returns false if ctx is
+// done or the node ends first.
 func (r *Registry) catchUp(ctx context.Context) bool {
 	row, _ := rowOf(commitIndex{})
 	for {
@@ -196,7 +199,8 @@ func send(ctx context.Context, link transport.Link, to string, row *request, q a
 	return state.Reply{}, err
 }
 
-// serve authorizes and executes a forwarded request. One row decides both, and both see the same decoded value.
+// serve authorizes and executes a forwarded request. One row decides both, and both see the same
+// decoded value.
 func (r *Registry) serve(ctx context.Context, _ string, e envelope) (response, error) {
 	row, err := rowNumbered(e.Number)
 	if err != nil {

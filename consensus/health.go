@@ -36,7 +36,8 @@ type Health struct {
 	Installing *replica.Installing // the snapshot that is being received, or nil
 }
 
-// A watcher watches a node's disk and audits its stored signatures in the background. It is safe for concurrent use.
+// A watcher watches a node's disk and audits its stored signatures in the background. It is safe
+// for concurrent use.
 type watcher struct {
 	cfg      Config
 	core     *replica.Replica
@@ -47,7 +48,8 @@ type watcher struct {
 	reserved atomic.Int64
 }
 
-// startWatcher watches a node until it is closed. A signature that does not verify stops the node: the entry may be forged or damaged.
+// startWatcher watches a node until it is closed. A signature that does not verify stops the node:
+// the entry may be forged or damaged.
 func startWatcher(r *Registry) *watcher {
 	cfg := r.cfg
 	core := r.core

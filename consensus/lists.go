@@ -7,9 +7,10 @@ import (
 	"github.com/hutong-project/hutong/consensus/internal/accept"
 )
 
-// AcceptNational appends national lists, given in ascending order, and skips those already stored. A cluster's first list must be the
-// pinned one. Refusals are those of package national; earlier lists may stay accepted. A fully signed list that contradicts the stored chain
-// is rejected as Equivocation, and stored as the proof of a fork. The call is idempotent.
+// AcceptNational appends national lists, given in ascending order, and skips those already stored.
+// A cluster's first list must be the pinned one. Refusals are those of package national; earlier
+// lists may stay accepted. A fully signed list that contradicts the stored chain is rejected as
+// Equivocation, and stored as the proof of a fork. The call is idempotent.
 func (r *Registry) AcceptNational(ctx context.Context, chain [][]byte) error {
 	_, err := r.PublishNational(ctx, chain)
 	return err

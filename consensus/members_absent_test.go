@@ -9,7 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// However long a member was absent, the leader sends it entries with the next heartbeats. Raft alone would sleep for up to 10 s.
+// However long a member was absent, the leader sends it entries with the next heartbeats. Raft
+// alone would sleep for up to 10 s.
 func TestReturningMemberGetsEntriesAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -60,7 +61,8 @@ func TestMemberHearsFromTheLeaderAtOnceAfterAShortAbsence(t *testing.T) {
 	})
 }
 
-// The heartbeats that Met asks for find no majority here. That must neither block the handshake nor stop the node.
+// The heartbeats that Met asks for find no majority here. That must neither block the handshake nor
+// stop the node.
 func TestMeetingAMemberWhileLosingLeadership(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)

@@ -202,7 +202,8 @@ func (w *tcpCluster) wipe(id string) {
 	w.until("the directory is gone", func() bool { return os.RemoveAll(w.configs[id].Dir) == nil })
 }
 
-// No node participates before all founders have met. An absent founder could not distinguish the original directories from later ones.
+// No node participates before all founders have met. An absent founder could not distinguish the
+// original directories from later ones.
 func TestFoundingNodesMeetFirst(t *testing.T) {
 	w := newTCPCluster(t, "n1", "n2", "n3")
 	w.start("n1", "n2")
@@ -230,7 +231,8 @@ func TestFoundingNodesMeetFirst(t *testing.T) {
 	})
 }
 
-// A wiped founder is detected by the cluster and by a single survivor, even before a leader has registered its directory.
+// A wiped founder is detected by the cluster and by a single survivor, even before a leader has
+// registered its directory.
 func TestWipedFoundingNodeIsRefused(t *testing.T) {
 	for _, test := range []struct {
 		name string
@@ -285,7 +287,8 @@ func TestWipedNodeAloneDoesNotParticipate(t *testing.T) {
 	w.wantApart("n2", "n1 says") // one of two is no majority
 }
 
-// A joining node is registered before it participates, and is rejected after a wipe. A removed node stops, also after a restart.
+// A joining node is registered before it participates, and is rejected after a wipe. A removed node
+// stops, also after a restart.
 func TestJoinedNodeWipedAndRemoved(t *testing.T) {
 	w := newTCPCluster(t, "n1", "n2", "n3")
 	w.start("n1", "n2", "n3")
@@ -419,7 +422,8 @@ func TestDuplicatesAtOneAddressStop(t *testing.T) {
 	})
 }
 
-// The port opens before Raft starts. Calls must be rejected until then, because their handlers use Raft.
+// The port opens before Raft starts. Calls must be rejected until then, because their handlers use
+// Raft.
 func TestNoCallsBeforeRaftRuns(t *testing.T) {
 	w := newTCPCluster(t, "n1", "n2")
 	w.start("n1", "n2")
@@ -451,7 +455,8 @@ func identity(r *Registry) datadir.Identity {
 	return consensustest.Must(datadir.Load(r.cfg.Disk(), r.cfg.Dir, r.cfg.Identity())).Identity()
 }
 
-// A data directory is registered only if its node confirms it. Otherwise one member could lock out another.
+// A data directory is registered only if its node confirms it. Otherwise one member could lock out
+// another.
 func TestDirectoryIsConfirmedByItsNode(t *testing.T) {
 	w := newTCPCluster(t, "n1", "n2", "n3")
 	w.start("n1", "n2", "n3")
@@ -482,7 +487,8 @@ func TestDirectoryIsConfirmedByItsNode(t *testing.T) {
 	}
 }
 
-// A node with a later protocol, whose hello has other fields, gets a rejection that it can decode and log. The listener logs it too.
+// A node with a later protocol, whose hello has other fields, gets a rejection that it can decode
+// and log. The listener logs it too.
 func TestNewerNodeIsRejected(t *testing.T) {
 	w := newTCPCluster(t, "n1", "n2")
 	log := newMessages()

@@ -64,7 +64,8 @@ func TestAutopilotPromotes(t *testing.T) {
 	})
 }
 
-// A node that has caught up by a snapshot alone is healthy, although its log has no entry of the current term.
+// A node that has caught up by a snapshot alone is healthy, although its log has no entry of the
+// current term.
 func TestHealthyAfterASnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, func(cfg *Config) {
@@ -95,7 +96,8 @@ func TestHealthyAfterASnapshot(t *testing.T) {
 	})
 }
 
-// A node that is down is unhealthy and is never promoted or removed. Autopilot moves with the leadership.
+// A node that is down is unhealthy and is never promoted or removed. Autopilot moves with the
+// leadership.
 func TestAutopilotWatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, founded)

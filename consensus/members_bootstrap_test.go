@@ -5,7 +5,8 @@ import (
 	"testing/synctest"
 )
 
-// A node that crashed between the two writes of Raft's bootstrap bootstraps again, alone and as one of three.
+// A node that crashed between the two writes of Raft's bootstrap bootstraps again, alone and as one
+// of three.
 func TestInterruptedBootstrap(t *testing.T) {
 	for _, n := range []int{1, 3} {
 		synctest.Test(t, func(t *testing.T) {

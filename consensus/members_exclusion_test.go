@@ -101,8 +101,8 @@ func readFrame(r io.Reader, v any) error {
 	return transport.Unmarshal(body, v)
 }
 
-// One member cannot stop another by excluding it. If that member is the only reachable one, the node stays apart and reports the
-// objection until another accepts it.
+// One member cannot stop another by excluding it. If that member is the only reachable one, the
+// node stays apart and reports the objection until another accepts it.
 func TestOneMemberStopsNoNode(t *testing.T) {
 	for _, says := range []uint8{answerRemoved, answerDuplicate, answerElsewhere, answerWiped} {
 		w := newTCPCluster(t, "n1", "n2", "n3")

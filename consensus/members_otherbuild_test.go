@@ -68,7 +68,8 @@ func TestForcedRestoreLeavesANewerDataDirectory(t *testing.T) {
 	})
 }
 
-// Neither a backup of format 2 nor one with valid digests and an unreadable state may become a data directory.
+// Neither a backup of format 2 nor one with valid digests and an unreadable state may become a data
+// directory.
 func TestNewerBackupIsRejected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, func(cfg *Config) { cfg.AuditRate = -1 })
@@ -101,7 +102,8 @@ func TestNewerBackupIsRejected(t *testing.T) {
 	})
 }
 
-// The remedy for a lost cluster without a backup: it starts empty and takes its own log from other provinces.
+// The remedy for a lost cluster without a backup: it starts empty and takes its own log from other
+// provinces.
 func TestEmptyClusterFetchesItsOwnLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)

@@ -10,8 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// An outdated node applies the national list that raises the format version and nothing after it, whichever node leads. It catches up
-// after an upgrade.
+// An outdated node applies the national list that raises the format version and nothing after it,
+// whichever node leads. It catches up after an upgrade.
 func TestOutdatedNodeWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const next = national.NewestFormat + 1

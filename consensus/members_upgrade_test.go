@@ -117,7 +117,8 @@ func TestUpgradeInterruptedForAWeek(t *testing.T) {
 	})
 }
 
-// An old build meets a newer version if it joins later, or is installed between the leader's poll and the commit.
+// An old build meets a newer version if it joins later, or is installed between the leader's poll
+// and the commit.
 func TestOldBuildInANewerCluster(t *testing.T) {
 	for _, snapshot := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {

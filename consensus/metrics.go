@@ -17,7 +17,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// metrics lists the metrics of the registry; docs/reference/metrics.md describes them. Names that end in _total are counters.
+// metrics lists the metrics of the registry; docs/reference/metrics.md describes them. Names that
+// end in _total are counters.
 var metrics = []struct{ name, label, help string }{
 	{"raft_leader", "", "1 while this node leads its cluster."},
 	{"raft_term", "", "Raft's term."},

@@ -6,24 +6,28 @@ import (
 	"github.com/hutong-project/hutong/consensus/state"
 )
 
-// ClaimNote stores a note unless it has expired or has another value. The call is idempotent. It needs no access token, because
-// queries of other provinces cause it. Refusals: Malformed, NotReady, state.Conflict.
+// ClaimNote stores a note unless it has expired or has another value. The call is idempotent. It
+// needs no access token, because queries of other provinces cause it. Refusals: Malformed,
+// NotReady, state.Conflict.
 func (r *Registry) ClaimNote(ctx context.Context, key state.NoteKey, value []byte) error {
 	return r.write(ctx, state.ClaimNote{Key: key, Value: value})
 }
 
-// CountNotes adds one to each counter. A change of leader can make it count twice. Refusals: Malformed, NotReady.
+// CountNotes adds one to each counter. A change of leader can make it count twice. Refusals:
+// Malformed, NotReady.
 func (r *Registry) CountNotes(ctx context.Context, keys []state.NoteKey) error {
 	return r.write(ctx, state.CountNotes{Keys: keys})
 }
 
-// PutObjection stores or deletes an objection. The call is idempotent. It needs no access token, because queries of other provinces
-// cause it. Refusals: Malformed, NotReady, state.Conflict, state.QuotaUsed.
+// PutObjection stores or deletes an objection. The call is idempotent. It needs no access token,
+// because queries of other provinces cause it. Refusals: Malformed, NotReady, state.Conflict,
+// state.QuotaUsed.
 func (r *Registry) PutObjection(ctx context.Context, put *state.PutObjection) error {
 	return r.write(ctx, *put)
 }
 
-// PutSettings stores province settings and removals. The call is idempotent. The caller must have verified them. Refusal: Malformed.
+// PutSettings stores province settings and removals. The call is idempotent. The caller must have
+// verified them. Refusal: Malformed.
 func (r *Registry) PutSettings(ctx context.Context, put state.PutSettings) error {
 	return r.write(ctx, put)
 }

@@ -15,8 +15,9 @@ import (
 	"github.com/hutong-project/hutong/consensus/transport"
 )
 
-// Open opens or creates the node's data directory and starts Raft. The node participates in the cluster from then on, but the leader's
-// duties require Run. The error wraps ErrWrongDir if the directory belongs to another node.
+// Open opens or creates the node's data directory and starts Raft. The node participates in the
+// cluster from then on, but the leader's duties require Run. The error wraps ErrWrongDir if the
+// directory belongs to another node.
 func Open(cfg Config) (*Registry, error) {
 	if err := errors.Join(cfg.Fill(), cfg.CheckNetwork()); err != nil {
 		return nil, err

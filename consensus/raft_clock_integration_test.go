@@ -14,8 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A leader signs nothing while its clock differs from the other provinces' by more than half of skew (60 s), and reports it. It still
-// accepts batches that authorities signed.
+// A leader signs nothing while its clock differs from the other provinces' by more than half of
+// skew (60 s), and reports it. It still accepts batches that authorities signed.
 func TestClockInDoubtSignsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var behind atomic.Int64
@@ -78,8 +78,8 @@ func TestClockInDoubtSignsNothing(t *testing.T) {
 	})
 }
 
-// A leader with a wrong clock steps down before it logs a time, whether the clock was wrong at the election or jumped later. No other
-// node doubts its own clock.
+// A leader with a wrong clock steps down before it logs a time, whether the clock was wrong at the
+// election or jumped later. No other node doubts its own clock.
 func TestLeaderWithAWrongClock(t *testing.T) {
 	for _, off := range []time.Duration{10 * time.Minute, 8 * time.Hour, -time.Hour} {
 		t.Run(off.String(), func(t *testing.T) {

@@ -79,7 +79,8 @@ func TestFutureTimeIsReset(t *testing.T) {
 	})
 }
 
-// Machines that start one after the other with the same wrong time, such as the local one, do not confirm each other's.
+// Machines that start one after the other with the same wrong time, such as the local one, do not
+// confirm each other's.
 func TestTwoWrongClocksInTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all := ownClocks{}
@@ -105,7 +106,8 @@ func TestTwoWrongClocksInTurn(t *testing.T) {
 	})
 }
 
-// A command is rebuilt if the clock was corrected after it was stamped. Nodes would otherwise hide its events until that time.
+// A command is rebuilt if the clock was corrected after it was stamped. Nodes would otherwise hide
+// its events until that time.
 func TestTimeOfAClockThatWasMoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -127,7 +129,8 @@ func TestTimeOfAClockThatWasMoved(t *testing.T) {
 	})
 }
 
-// After all clocks were ahead, a new epoch keeps every batch and dates leaves and heads in the present again.
+// After all clocks were ahead, a new epoch keeps every batch and dates leaves and heads in the
+// present again.
 func TestNewEpochDropsFutureTimes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		clock := new(jumpingClock)
@@ -149,7 +152,8 @@ func TestNewEpochDropsFutureTimes(t *testing.T) {
 	})
 }
 
-// A follower doubts its wrong clock within a second, also after a restart and during a network partition. The other nodes never doubt theirs.
+// A follower doubts its wrong clock within a second, also after a restart and during a network
+// partition. The other nodes never doubt theirs.
 func TestFollowerWithAWrongClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all := ownClocks{}
@@ -180,7 +184,8 @@ func TestFollowerWithAWrongClock(t *testing.T) {
 	})
 }
 
-// A cluster whose clocks are all behind keeps its newest time, which makes its verdicts indeterminate. The other provinces' time arrives late.
+// A cluster whose clocks are all behind keeps its newest time, which makes its verdicts
+// indeterminate. The other provinces' time arrives late.
 func TestClusterBehindKeepsItsNewestTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		clock := new(jumpingClock)

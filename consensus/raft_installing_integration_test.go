@@ -20,7 +20,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/internal/replica"
 )
 
-// After a power loss at any point of an installation, the node has the old or the new state and catches up.
+// After a power loss at any point of an installation, the node has the old or the new state and
+// catches up.
 func TestCrashWhileInstalling(t *testing.T) {
 	outcomes := map[string]int{}
 

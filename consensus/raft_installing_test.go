@@ -8,7 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// An incoming snapshot reports its progress and changes nothing until it is installed. A truncated or corrupt one changes nothing at all.
+// An incoming snapshot reports its progress and changes nothing until it is installed. A truncated
+// or corrupt one changes nothing at all.
 func TestInstalling(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)

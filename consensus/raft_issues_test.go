@@ -16,8 +16,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/state"
 )
 
-// hashicorp/raft#697: a follower installs a snapshot forever if its uncommitted tail covers the snapshot's index. A log of few large
-// entries makes that possible.
+// hashicorp/raft#697: a follower installs a snapshot forever if its uncommitted tail covers the
+// snapshot's index. A log of few large entries makes that possible.
 func TestRaft697DivergentTail(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, func(cfg *Config) { cfg.LogBytes = 8 << 10 })
@@ -76,7 +76,8 @@ func TestRaft697DivergentTail(t *testing.T) {
 	})
 }
 
-// A fastPath is a transport in memory that, like Raft's TCP transport, accepts a handler for heartbeats.
+// A fastPath is a transport in memory that, like Raft's TCP transport, accepts a handler for
+// heartbeats.
 type fastPath struct {
 	*raft.InmemTransport
 	handler func(raft.RPC) // nil: heartbeats queue for the main loop
@@ -84,8 +85,9 @@ type fastPath struct {
 
 func (f *fastPath) SetHeartbeatHandler(handler func(raft.RPC)) { f.handler = handler }
 
-// hashicorp/raft#695: a paused leader wakes up to its successor's heartbeat while a write is under way. If the heartbeat changes the term
-// beside the main loop, the write gets the index and term of an entry of the successor, and replaces an acknowledged revocation.
+// hashicorp/raft#695: a paused leader wakes up to its successor's heartbeat while a write is under
+// way. If the heartbeat changes the term beside the main loop, the write gets the index and term of
+// an entry of the successor, and replaces an acknowledged revocation.
 func TestRaft695HeartbeatDuringAWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var path fastPath
@@ -170,8 +172,9 @@ func (l hungLogs) StoreLogs(e []*raft.Log) error {
 	return l.LogStore.StoreLogs(e)
 }
 
-// hashicorp/raft#503, #666: a leader with a hung disk keeps sending heartbeats, so no election starts. The canary detects it. The
-// process exits with code 76 without acknowledging unstored writes, and the others continue.
+// hashicorp/raft#503, #666: a leader with a hung disk keeps sending heartbeats, so no election
+// starts. The canary detects it. The process exits with code 76 without acknowledging unstored
+// writes, and the others continue.
 func TestRaft503HungLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newAiling()

@@ -100,7 +100,8 @@ func (l lateResponses) AppendEntries(
 	return err
 }
 
-// A leader that was frozen finds responses from before its pause. They do not prove that it still leads.
+// A leader that was frozen finds responses from before its pause. They do not prove that it still
+// leads.
 func TestLinearizeCountsNoEarlierResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var gate atomic.Pointer[chan struct{}]

@@ -110,8 +110,8 @@ func (w *network) heal() {
 	}
 }
 
-// A workload writes batches through the nodes in turn and reads concurrently. Every linearizable read must show all batches that
-// were acknowledged before it began.
+// A workload writes batches through the nodes in turn and reads concurrently. Every linearizable
+// read must show all batches that were acknowledged before it began.
 type workload struct {
 	w     *network
 	ctx   context.Context

@@ -17,8 +17,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-// healed heals the network and ends the workload. It checks that all nodes have the same bytes and members, that no acknowledged write
-// is lost, and that no heads conflict.
+// healed heals the network and ends the workload. It checks that all nodes have the same bytes and
+// members, that no acknowledged write is lost, and that no heads conflict.
 func (l *workload) healed() {
 	c := l.w.c
 	c.t.Helper()
@@ -91,8 +91,8 @@ func TestOneWayPartitions(t *testing.T) {
 	}
 }
 
-// A partitioned leader with a long lease keeps leading for seconds while the others elect a successor and write, like a paused process.
-// No node may return a stale read.
+// A partitioned leader with a long lease keeps leading for seconds while the others elect a
+// successor and write, like a paused process. No node may return a stale read.
 func TestMinorityLeaderGivesNoStaleRead(t *testing.T) {
 	for _, way := range []string{"both ways", "it is not heard", "it does not hear"} {
 		synctest.Test(t, func(t *testing.T) {
@@ -146,7 +146,8 @@ func TestMinorityLeaderGivesNoStaleRead(t *testing.T) {
 	}
 }
 
-// Nodes join, are promoted and leave while links are down. A partitioned leader has an uncommitted change.
+// Nodes join, are promoted and leave while links are down. A partitioned leader has an uncommitted
+// change.
 func TestMembersChangeInPartitions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := startNetwork(t, 3, nil)

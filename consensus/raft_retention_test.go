@@ -38,7 +38,8 @@ func (m *node) logBytes() (n int) {
 	return n
 }
 
-// The log is renewed several times during the transfer. One snapshot suffices, and the log is small again afterwards.
+// The log is renewed several times during the transfer. One snapshot suffices, and the log is small
+// again afterwards.
 func TestSnapshotUnderLoad(t *testing.T) {
 	const limit = 8 << 10
 	synctest.Test(t, func(t *testing.T) {
@@ -51,7 +52,8 @@ func TestSnapshotUnderLoad(t *testing.T) {
 		time.Sleep(time.Minute) // the lists exceed the limit, so a follower may need a snapshot already
 		c.settle()
 
-		// until its pin has expired, the leader would keep the entries that the next snapshot is to replace
+		// until its pin has expired, the leader would keep the entries that the next snapshot is to
+		// replace
 		time.Sleep(2 * time.Minute)
 		c.settle()
 		behind := c.follower()

@@ -21,7 +21,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/transport"
 )
 
-// lines carry Raft's traffic in memory over the real transport. All connections of a node share one link of limited bandwidth.
+// lines carry Raft's traffic in memory over the real transport. All connections of a node share one
+// link of limited bandwidth.
 type lines struct {
 	rate int // bytes a second
 
@@ -142,7 +143,8 @@ func startOverLines(t *testing.T) *cluster {
 	return startCluster(t, 3, func(cfg *Config) { cfg.Transport = l.open(cfg.NodeID) })
 }
 
-// revoking appends revocations until stop is called, which returns their number and the longest latency.
+// revoking appends revocations until stop is called, which returns their number and the longest
+// latency.
 func (c *cluster) revoking() (stop func() (int, time.Duration)) {
 	ctx, cancel := context.WithCancel(c.t.Context())
 	done := make(chan struct{})
@@ -171,7 +173,8 @@ func (c *cluster) revoking() (stop func() (int, time.Duration)) {
 	}
 }
 
-// A node catches up without an election, during writes, although its backlog takes much longer than one request timeout.
+// A node catches up without an election, during writes, although its backlog takes much longer than
+// one request timeout.
 func TestNodeCatchesUpOverASlowLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startOverLines(t)

@@ -23,8 +23,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/head"
 )
 
-// A splitCluster has nodes that refuse the second trust list, as builds with other character tables would. Nodes with the same
-// reason decide alike.
+// A splitCluster has nodes that refuse the second trust list, as builds with other character tables
+// would. Nodes with the same reason decide alike.
 type splitCluster struct {
 	*cluster
 	reasons map[string]trust.RefusalCode // by node; absent: it accepts the list
@@ -78,7 +78,8 @@ func (s *splitCluster) watchShown(r *Registry) {
 	}()
 }
 
-// lastShown returns the highest sequence that any node showed, and fails the test when two heads contradict each other.
+// lastShown returns the highest sequence that any node showed, and fails the test when two heads
+// contradict each other.
 func (s *splitCluster) lastShown() (last uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -133,8 +134,8 @@ func (s *splitCluster) stopped() (ids []string) {
 	return ids
 }
 
-// A node that diverges from the majority stops within a minute, names the entry and the command, and cannot restart. The others
-// continue, and the province never contradicts itself.
+// A node that diverges from the majority stops within a minute, names the entry and the command,
+// and cannot restart. The others continue, and the province never contradicts itself.
 func TestMinorityStops(t *testing.T) {
 	const (
 		a = trust.Malformed
@@ -237,7 +238,8 @@ func TestNoMajority(t *testing.T) {
 	}
 }
 
-// A diverged node copies the majority's state and participates again, even if the others no longer have the digest of its last entry.
+// A diverged node copies the majority's state and participates again, even if the others no longer
+// have the digest of its last entry.
 func TestResync(t *testing.T) {
 	for name, forgotten := range map[string]bool{"at once": false, "days later": true} {
 		t.Run(name, func(t *testing.T) {

@@ -40,7 +40,8 @@ func (b *runningNodes) take(id string) *Registry {
 	return r
 }
 
-// insist retries an idempotent write until its outcome is known, because a busy machine can cause elections at any time.
+// insist retries an idempotent write until its outcome is known, because a busy machine can cause
+// elections at any time.
 func insist(ctx context.Context, do func() error) error {
 	for {
 		err := do()
@@ -56,7 +57,8 @@ func insist(ctx context.Context, do func() error) error {
 	}
 }
 
-// On real disks and ports, the cluster survives the loss of its leader, which catches up after a restart.
+// On real disks and ports, the cluster survives the loss of its leader, which catches up after a
+// restart.
 func TestThreeNodesOverTCP(t *testing.T) {
 	w := consensustest.New()
 	configs, started := threeOverTCP(t, w)

@@ -56,7 +56,8 @@ func (n *muteNetwork) Close() error {
 	return nil
 }
 
-// Close does not wait for a node that is frozen or cut off, however far Raft's connection to it has got.
+// Close does not wait for a node that is frozen or cut off, however far Raft's connection to it has
+// got.
 func TestCloseDoesNotWaitForPeers(t *testing.T) {
 	t.Run("connecting", func(t *testing.T) { synctest.Test(t, closeBesideMutePeer(true, false)) })
 	t.Run("TLS handshake", func(t *testing.T) { synctest.Test(t, closeBesideMutePeer(false, true)) })

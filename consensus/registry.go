@@ -83,8 +83,8 @@ type Registry struct {
 	close    func() error
 }
 
-// Run performs the leader's duties whenever this node is elected. It returns nil when ctx is done or the registry is closed, and the
-// reason when the node stops.
+// Run performs the leader's duties whenever this node is elected. It returns nil when ctx is done
+// or the registry is closed, and the reason when the node stops.
 func (r *Registry) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -98,25 +98,30 @@ func (r *Registry) Run(ctx context.Context) error {
 	return r.leader.Run(ctx, r.manager)
 }
 
-// Close transfers leadership, disconnects and closes the data directory, within a few election timeouts. Open read transactions stay valid until
-// they are closed. Further calls wait for the first and return its result.
+// Close transfers leadership, disconnects and closes the data directory, within a few election
+// timeouts. Open read transactions stay valid until they are closed. Further calls wait for the
+// first and return its result.
 func (r *Registry) Close() error { return r.close() }
 
-// StepDown transfers leadership if this node has it, and waits for at most about two election timeouts. The node may be elected again.
+// StepDown transfers leadership if this node has it, and waits for at most about two election
+// timeouts. The node may be elected again.
 func (r *Registry) StepDown() { r.core.StepDown() }
 
-// Leader returns the id and Raft address of the leader, and whether it is this node. Both strings are empty if no leader is known.
+// Leader returns the id and Raft address of the leader, and whether it is this node. Both strings
+// are empty if no leader is known.
 func (r *Registry) Leader() (id, address string, self bool) { return r.core.Leader() }
 
-// Linearize waits until this node's read transactions include every write that any node acknowledged before the call. A read transaction
-// opened afterwards is thus linearizable.
+// Linearize waits until this node's read transactions include every write that any node
+// acknowledged before the call. A read transaction opened afterwards is thus linearizable.
 //
-// Reads are normally served from the local state, which lags on a follower, and on a leader that was deposed without knowing it. Such a
-// read could call a credential valid after its revocation was acknowledged. Linearize uses Raft's ReadIndex method (Ongaro, "Consensus:
-// Bridging Theory and Practice", section 6.4): the leader names its commit index and confirms that it still leads, and this node waits
-// until it has applied that index. It relies on no lease, and so on no clock.
+// Reads are normally served from the local state, which lags on a follower, and on a leader that
+// was deposed without knowing it. Such a read could call a credential valid after its revocation
+// was acknowledged. Linearize uses Raft's ReadIndex method (Ongaro, "Consensus: Bridging Theory and
+// Practice", section 6.4): the leader names its commit index and confirms that it still leads, and
+// this node waits until it has applied that index. It relies on no lease, and so on no clock.
 //
-// It returns ErrNoLeader if the leader cannot be asked, and ErrBusy if this node does not catch up in time.
+// It returns ErrNoLeader if the leader cannot be asked, and ErrBusy if this node does not catch up
+// in time.
 func (r *Registry) Linearize(ctx context.Context) error {
 	reply, err := r.submit(ctx, commitIndex{})
 	if errors.Is(err, ErrUnknownOutcome) {
@@ -158,10 +163,12 @@ func (r *Registry) Missing(ctx context.Context) []NodeHealth { return r.cluster.
 // Health returns the node's condition without accessing the disk.
 func (r *Registry) Health() Health { return r.watcher.status() }
 
-// ClockInDoubt reports whether the voters contradict this node's clock. Verdicts must then not depend on it.
+// ClockInDoubt reports whether the voters contradict this node's clock. Verdicts must then not
+// depend on it.
 func (r *Registry) ClockInDoubt() bool { return r.leader.Clocks.Contradiction() != "" }
 
-// PeerConfirmed tells the registry that the result of Config.PeerProgress may have risen. It may wait for a call of that function.
+// PeerConfirmed tells the registry that the result of Config.PeerProgress may have risen. It may
+// wait for a call of that function.
 func (r *Registry) PeerConfirmed() { r.backlog.Confirmed() }
 
 // Collector returns the registry's Prometheus metrics, which docs/reference/metrics.md lists.

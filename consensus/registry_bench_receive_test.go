@@ -16,8 +16,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// BenchmarkReceive compares appending local batches of 1,000 events, eight at a time, with accepting the same batches as a foreign log.
-// It uses one node with a real disk.
+// BenchmarkReceive compares appending local batches of 1,000 events, eight at a time, with
+// accepting the same batches as a foreign log. It uses one node with a real disk.
 func BenchmarkReceive(b *testing.B) {
 	const (
 		batches = 200

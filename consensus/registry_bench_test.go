@@ -100,8 +100,8 @@ func BenchmarkAbsentSubject(b *testing.B) {
 	}
 }
 
-// BenchmarkPublish revokes a credential on three idle nodes over TCP. It reports the time until the head is signed, and until a
-// majority has confirmed it for publication.
+// BenchmarkPublish revokes a credential on three idle nodes over TCP. It reports the time until the
+// head is signed, and until a majority has confirmed it for publication.
 func BenchmarkPublish(b *testing.B) {
 	w := consensustest.New()
 	_, started := threeOverTCP(b, w)

@@ -15,8 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// BenchmarkSingles has 64 writers append single events to three nodes over TCP: signed by 64 authorities, and by the
-// operator for one authority.
+// BenchmarkSingles has 64 writers append single events to three nodes over TCP: signed by 64
+// authorities, and by the operator for one authority.
 func BenchmarkSingles(b *testing.B) {
 	b.Run("authorities", func(b *testing.B) {
 		singles(b, func(ctx context.Context, m *Registry, w, n int) error {

@@ -15,7 +15,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/consensustest"
 )
 
-// After a power loss that keeps none, some or all unsynced data, the node replays to the state of the others.
+// After a power loss that keeps none, some or all unsynced data, the node replays to the state of
+// the others.
 func TestCrashReplaysToTheSameState(t *testing.T) {
 	for _, percent := range []int{0, 30, 60, 100} {
 		for stop := uint64(1); stop <= 40; stop += 6 {

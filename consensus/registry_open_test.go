@@ -271,7 +271,8 @@ func TestUnknownCommandStopsTheNode(t *testing.T) {
 	})
 }
 
-// A state that is older than the start of its Raft log is rejected, because it would permanently lack entries.
+// A state that is older than the start of its Raft log is rejected, because it would permanently
+// lack entries.
 func TestStateBehindTheLogIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, func(cfg *Config) { cfg.TrailingLogs = 1 })

@@ -89,7 +89,8 @@ func (d *driver) nextEpoch(t *rapid.T) {
 	})
 }
 
-// nextList signs the next list of a province, with other keys now and then. Spans change at the end of its log.
+// nextList signs the next list of a province, with other keys now and then. Spans change at the end
+// of its log.
 func (d *driver) nextList(t *rapid.T, p *consensustest.Province, size uint64) *list.Document {
 	entry, _ := d.world.National().Province(p.Code)
 	change := rapid.SampledFrom([]string{"nothing", "nothing", "close", "second key"}).Draw(t, "keys")

@@ -160,7 +160,8 @@ func (d *driver) acceptUpdate(t *rapid.T) {
 	}
 }
 
-// stagedUnder returns the list that verified the staged leaves, or zero if there is none or more than one.
+// stagedUnder returns the list that verified the staged leaves, or zero if there is none or more
+// than one.
 func (d *driver) stagedUnder() trust.Digest {
 	v, err := d.a.core.Store().View()
 	if err != nil {
@@ -306,7 +307,8 @@ func (d *driver) unsettle(t *rapid.T) {
 	agree(t, d.signed[own], lost)
 }
 
-// takeBack gives a recovering cluster its lost head. Unpublished leaves may have to leave the log first.
+// takeBack gives a recovering cluster its lost head. Unpublished leaves may have to leave the log
+// first.
 func (d *driver) takeBack(t *rapid.T) {
 	v := d.view()
 	if v.Recovering == nil || d.lost == nil {

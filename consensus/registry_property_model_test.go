@@ -130,7 +130,8 @@ func (s signatures) good(b *statuslog.SignedBatch, key *sm2sig.PublicKey) bool {
 	return ok
 }
 
-// listed returns the key that l assigns to the signer of b at a position. It reimplements the rule independently.
+// listed returns the key that l assigns to the signer of b at a position. It reimplements the rule
+// independently.
 func listed(l *list.List, b *statuslog.SignedBatch, position uint64) *sm2sig.PublicKey {
 	var candidates []list.StatusKey
 	for _, a := range l.Anchors {

@@ -67,7 +67,8 @@ func (r *bareReplica) shut() {
 	}
 }
 
-// apply gives the replica entries as one batch and returns the replies, by index, to those that it had not applied.
+// apply gives the replica entries as one batch and returns the replies, by index, to those that it
+// had not applied.
 func (r *bareReplica) apply(logs []*raft.Log) map[uint64]state.Reply {
 	replies := map[uint64]state.Reply{}
 	for i, answer := range r.core.FSM().ApplyBatch(logs) {

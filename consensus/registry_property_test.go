@@ -58,8 +58,9 @@ func (p prediction) fits(o state.Outcome) bool {
 	return true
 }
 
-// A driver generates valid and invalid commands and compares their outcomes with a small model. Replica a applies each entry alone.
-// Replica b applies batches with repetitions, restarts, power losses and snapshots.
+// A driver generates valid and invalid commands and compares their outcomes with a small model.
+// Replica a applies each entry alone. Replica b applies batches with repetitions, restarts, power
+// losses and snapshots.
 type driver struct {
 	t     *rapid.T
 	world *consensustest.World
@@ -170,7 +171,8 @@ func (d *driver) propose(body any, want prediction) state.Reply {
 	return reply
 }
 
-// complete evaluates the lists in a command like a leader. It returns the reply if that already decides the outcome.
+// complete evaluates the lists in a command like a leader. It returns the reply if that already
+// decides the outcome.
 func (d *driver) complete(body any) (reply state.Reply, decided bool) {
 	tx := d.a.core.Source().ReadTx()
 	defer tx.Close()
@@ -306,9 +308,10 @@ func (d *driver) disturb(t *rapid.T) {
 	}
 }
 
-// For any sequence of commands, nothing is rolled back, positions are unique, times increase and statuses follow from list and log. The
-// same log gives the same bytes despite batching and faults. For a longer run use -rapid.checks=5000. The seed is fixed, so that a run
-// of an unchanged build repeats its commands; -rapid.seed or the tag long explores others.
+// For any sequence of commands, nothing is rolled back, positions are unique, times increase and
+// statuses follow from list and log. The same log gives the same bytes despite batching and faults.
+// For a longer run use -rapid.checks=5000. The seed is fixed, so that a run of an unchanged build
+// repeats its commands; -rapid.seed or the tag long explores others.
 func TestRandomCommands(t *testing.T) {
 	if seed := flag.Lookup("rapid.seed").Value; seed.String() == "0" && !tier.Long {
 		defer seed.Set("0")

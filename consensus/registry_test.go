@@ -100,7 +100,8 @@ func TestWritesThroughAFollower(t *testing.T) {
 	})
 }
 
-// A partitioned leader can neither write nor sign. Its successor continues, and no two signed heads conflict.
+// A partitioned leader can neither write nor sign. Its successor continues, and no two signed heads
+// conflict.
 func TestFailoverKeepsHeadsConsistent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -238,7 +239,8 @@ func TestRestart(t *testing.T) {
 	})
 }
 
-// A node that catches up by snapshot equals one that replayed the log. Its open read transactions stay valid.
+// A node that catches up by snapshot equals one that replayed the log. Its open read transactions
+// stay valid.
 func TestSnapshotEqualsReplay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, func(cfg *Config) {

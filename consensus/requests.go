@@ -17,7 +17,8 @@ import (
 
 // requests lists everything that a node may ask of its leader. A row has:
 //   - the request's type, and its number between the nodes, which must never be reused;
-//   - who may send it (senders.go). The leader checks this for forwarded requests; a node authenticates its own callers;
+//   - who may send it (senders.go). The leader checks this for forwarded requests; a node
+//     authenticates its own callers;
 //   - whether a node sends it again after an unknown outcome;
 //   - what the leader runs.
 var requests = []request{
@@ -36,12 +37,14 @@ var requests = []request{
 	define[state.DecideProposal](23, decidingOfficer, idempotent, onVerifier((*accept.Verifier).DecideProposal)),
 	define[statuslog.Heartbeat](25, authorityOfHeartbeat, idempotent, onVerifier((*accept.Verifier).RecordHeartbeat)),
 
-	// Queries of other provinces cause these, so there is no access token. A repeated CountNotes counts twice, which is accepted.
+	// Queries of other provinces cause these, so there is no access token. A repeated CountNotes
+	// counts twice, which is accepted.
 	define[state.ClaimNote](30, anyMember, idempotent, onVerifier((*accept.Verifier).ClaimNote)),
 	define[state.CountNotes](31, anyMember, idempotent, onVerifier((*accept.Verifier).CountNotes)),
 	define[state.PutObjection](32, anyMember, idempotent, onVerifier((*accept.Verifier).PutObjection)),
 
-	// The sending node has verified the document or the operator's token, and every node verifies a document again before it uses it.
+	// The sending node has verified the document or the operator's token, and every node verifies a
+	// document again before it uses it.
 	define[state.PutSettings](35, anyMember, idempotent, onVerifier((*accept.Verifier).PutSettings)),
 
 	// Changes of the cluster. The handler of Join checks its join token.
@@ -118,8 +121,8 @@ func idempotent[Q any](Q) bool               { return true }
 func notIdempotent[Q any](Q) bool            { return false }
 func idempotentWithKey(q leader.Events) bool { return q.Key != "" }
 
-// onVerifier runs a method of the verifier once the leader's clock is confirmed, because that clock judges signed times. A node sees the
-// result once it has applied the reply's index.
+// onVerifier runs a method of the verifier once the leader's clock is confirmed, because that clock
+// judges signed times. A node sees the result once it has applied the reply's index.
 func onVerifier[Q any](method func(*accept.Verifier, context.Context, Q) (state.Reply, error)) handler[Q] {
 	return func(ctx context.Context, r *Registry, q Q) (state.Reply, error) {
 		if err := r.leader.Clocks.Check(ctx); err != nil {
@@ -160,9 +163,10 @@ type commitIndex struct {
 	_ struct{} `cbor:",toarray"`
 }
 
-// readCommitIndex is the leader's side of Linearize. The commit index may name one of Raft's own entries, such as a new leader's no-op.
-// Those never reach the state machine, so on an idle cluster the caller would wait for it in vain. The reply therefore names the last entry
-// up to that index that does.
+// readCommitIndex is the leader's side of Linearize. The commit index may name one of Raft's own
+// entries, such as a new leader's no-op. Those never reach the state machine, so on an idle cluster
+// the caller would wait for it in vain. The reply therefore names the last entry up to that index
+// that does.
 func readCommitIndex(ctx context.Context, r *Registry, _ commitIndex) (reply state.Reply, err error) {
 	if reply.Index, err = r.core.CommitIndex(ctx); err == nil {
 		reply.Index, err = r.core.Log().LastApplicable(reply.Index, r.View().Applied)

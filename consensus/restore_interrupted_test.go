@@ -13,8 +13,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/repair"
 )
 
-// A crash between the two renames of a restore leaves no data directory. The node must not bootstrap a rival cluster. Repeating the
-// restore works.
+// A crash between the two renames of a restore leaves no data directory. The node must not
+// bootstrap a rival cluster. Repeating the restore works.
 func TestInterruptedRestore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)

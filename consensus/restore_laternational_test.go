@@ -69,7 +69,8 @@ func TestRecoveryWaitsForHeadsOfAReplacedKey(t *testing.T) {
 	})
 }
 
-// The peers remove the leaves that a new epoch truncates. A restored cluster would call their credentials valid without a word.
+// The peers remove the leaves that a new epoch truncates. A restored cluster would call their
+// credentials valid without a word.
 func TestRecoveryNamesLeavesThatAnEpochTruncated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
@@ -177,7 +178,8 @@ func TestRecoveryAwaitsEveryPossibleConfirmer(t *testing.T) {
 	})
 }
 
-// A follower that is cut off from its cluster may lack the head that its province confirmed, so its answer does not end a recovery.
+// A follower that is cut off from its cluster may lack the head that its province confirmed, so its
+// answer does not end a recovery.
 func TestRecoveryDoesNotCountALaggingPeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)

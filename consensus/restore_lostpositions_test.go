@@ -14,8 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A cluster whose published leaves are lost everywhere signs nothing and asks for a new epoch. That epoch never reuses their
-// positions.
+// A cluster whose published leaves are lost everywhere signs nothing and asks for a new epoch. That
+// epoch never reuses their positions.
 func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 	for _, test := range []struct {
 		name   string
@@ -119,7 +119,8 @@ func (c *cluster) publishIn(epoch uint64) {
 	}
 }
 
-// A cluster that was restored from before the last epoch fetches that epoch's log, even if its own is shorter.
+// A cluster that was restored from before the last epoch fetches that epoch's log, even if its own
+// is shorter.
 func TestRestoredFromBeforeAnEpoch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)

@@ -14,8 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// The coordinator pins the whole published log, and the cluster is restored from an older backup. It takes exactly the pinned leaves,
-// without a head, and only then signs again.
+// The coordinator pins the whole published log, and the cluster is restored from an older backup.
+// It takes exactly the pinned leaves, without a head, and only then signs again.
 func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 	for name, test := range map[string]struct{ stolen, ended bool }{
 		"a new epoch": {},
@@ -131,7 +131,8 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 	}
 }
 
-// A recovery has saved a leaf as unpublished when the coordinator starts an epoch with that leaf. The cluster needs no other copy.
+// A recovery has saved a leaf as unpublished when the coordinator starts an epoch with that leaf.
+// The cluster needs no other copy.
 func TestEpochKeepsUnpublishedLeaves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)

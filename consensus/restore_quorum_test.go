@@ -21,7 +21,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// recovered stops all nodes of a cluster of three and returns the configuration of n3, the one that is left.
+// recovered stops all nodes of a cluster of three and returns the configuration of n3, the one that
+// is left.
 func recovered(t *testing.T) (*tcpCluster, Config) {
 	t.Helper()
 	w := newTCPCluster(t, "n1", "n2", "n3")
@@ -53,8 +54,8 @@ func (w *tcpCluster) logSize(id string) uint64 {
 	return 0
 }
 
-// The last of three nodes becomes a recovering cluster of one, keeps its data and accepts new nodes. The lost nodes learn that they
-// were removed.
+// The last of three nodes becomes a recovering cluster of one, keeps its data and accepts new
+// nodes. The lost nodes learn that they were removed.
 func TestRecoverFromLostQuorum(t *testing.T) {
 	w, cfg := recovered(t)
 	found, err := repair.Inspect(cfg)
@@ -171,8 +172,8 @@ func TestRecoverRefuses(t *testing.T) {
 	w.leader()
 }
 
-// A crash between the two renames of a recovery leaves no data directory. The node must not bootstrap a rival cluster. Repeating the
-// recovery works, even after an attempted start.
+// A crash between the two renames of a recovery leaves no data directory. The node must not
+// bootstrap a rival cluster. Repeating the recovery works, even after an attempted start.
 func TestInterruptedRecovery(t *testing.T) {
 	w, cfg := recovered(t)
 	how := repair.RecoverOptions{Lost: []string{"n1", "n2"}, NoOtherProvince: true}

@@ -59,7 +59,8 @@ func (c *cluster) restored(n int, saved []byte, how repair.RestoreOptions, edit 
 	return d
 }
 
-// others fakes the other provinces. They have a cluster's publications up to some point and respond like federation peers.
+// others fakes the other provinces. They have a cluster's publications up to some point and respond
+// like federation peers.
 type others struct {
 	mu      sync.Mutex
 	silent  bool
@@ -193,7 +194,8 @@ func (c *cluster) push(number uint64, handle string) Receipt {
 	return receipt
 }
 
-// All nodes fetch the leaves that were published after the backup, and append the backup's unpublished leaves after them.
+// All nodes fetch the leaves that were published after the backup, and append the backup's
+// unpublished leaves after them.
 func TestRestoredClusterFetchesPublishedData(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
@@ -202,7 +204,8 @@ func TestRestoredClusterFetchesPublishedData(t *testing.T) {
 		c.watch(c.published())
 		saved := backupOf(t, c.nodes[0])
 
-		// One copy continues and publishes. The other has no keys and accepts events that are never published.
+		// One copy continues and publishes. The other has no keys and accepts events that are never
+		// published.
 		for n := range uint64(5) {
 			c.push(n+2, fmt.Sprint("published ", n))
 		}
@@ -308,7 +311,8 @@ func TestNothingLost(t *testing.T) {
 	})
 }
 
-// A recovering cluster accepts and signs nothing until enough provinces respond, and reports what it waits for.
+// A recovering cluster accepts and signs nothing until enough provinces respond, and reports what
+// it waits for.
 func TestRecoveringClusterRefuses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
@@ -361,8 +365,8 @@ func TestRecoveringClusterRefuses(t *testing.T) {
 	})
 }
 
-// A running cluster learns from a peer that it lost published data, and fetches it. If it has signed conflicting heads meanwhile, it
-// asks for a new epoch.
+// A running cluster learns from a peer that it lost published data, and fetches it. If it has
+// signed conflicting heads meanwhile, it asks for a new epoch.
 func TestPeerShowsALostHead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
@@ -474,7 +478,8 @@ func TestConflictNeedsAnEpoch(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		// Batch 2 had position 1 in both branches. It is appended again at a position that neither can have used.
+		// Batch 2 had position 1 in both branches. It is appended again at a position that neither
+		// can have used.
 		if got := d.push(3, "third"); got.Position < uint64(now()) || got.Leaf != 2 {
 			t.Errorf(
 				"batch 3 in the new epoch = position %d of leaf %d, want one far above those of both branches, of leaf 2",
@@ -490,7 +495,8 @@ func TestConflictNeedsAnEpoch(t *testing.T) {
 	})
 }
 
-// TestRecoverySetsMinimumHeads: a foreign head that a witness shows, and that could not be fetched, is a minimum head from then on.
+// TestRecoverySetsMinimumHeads: a foreign head that a witness shows, and that could not be fetched,
+// is a minimum head from then on.
 func TestRecoverySetsMinimumHeads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)

@@ -23,8 +23,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-// After any failed step and any crash, the node has the old state or the restored one, or does not start. Repeating the restore
-// leaves the restored state.
+// After any failed step and any crash, the node has the old state or the restored one, or does not
+// start. Repeating the restore leaves the restored state.
 func TestEachStepOfARestoreFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
@@ -78,7 +78,8 @@ func TestEachStepOfARestoreFails(t *testing.T) {
 
 					cfg.FS = left
 
-					// After a restore that took effect, another is refused, because it would delete the node's last own data.
+					// After a restore that took effect, another is refused, because it would delete
+					// the node's last own data.
 					err := restoreBackup(cfg, saved)
 					if err != nil && (what != "restored" || !strings.Contains(err.Error(), "was restored already")) {
 						t.Errorf("%s, %s: Restore() again = %v", hit, what, err)

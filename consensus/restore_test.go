@@ -16,7 +16,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/repair"
 )
 
-// The first restore is still reading its file when the second one starts. The third comes just after it.
+// The first restore is still reading its file when the second one starts. The third comes just
+// after it.
 func TestTwoRestoresAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)

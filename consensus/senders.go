@@ -10,8 +10,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A sender is the rule for who may send a request. It returns nil if the leader r may execute q, which a member forwarded with its
-// client's access token. The leader does not trust that member: a lying one must gain nothing over an outside client.
+// A sender is the rule for who may send a request. It returns nil if the leader r may execute q,
+// which a member forwarded with its client's access token. The leader does not trust that member: a
+// lying one must gain nothing over an outside client.
 type sender[Q any] func(r *Registry, token string, q Q) error
 
 // anyMember needs no access token. The port has authenticated the member.
@@ -57,7 +58,8 @@ func (r *Registry) permit(token, authority string) error {
 	return nil
 }
 
-// permitAuthority needs an access token of the authority. It rejects an empty authority, which Config.Permit takes for an operator.
+// permitAuthority needs an access token of the authority. It rejects an empty authority, which
+// Config.Permit takes for an operator.
 func (r *Registry) permitAuthority(token, authority string) error {
 	if authority == "" {
 		return trust.Refuse(trust.Malformed, "the request names no authority")
@@ -66,7 +68,8 @@ func (r *Registry) permitAuthority(token, authority string) error {
 	return r.permit(token, authority)
 }
 
-// permitOfficer also needs the token to be the officer's. Otherwise a node with its own file of tokens could pass one person off as two.
+// permitOfficer also needs the token to be the officer's. Otherwise a node with its own file of
+// tokens could pass one person off as two.
 func (r *Registry) permitOfficer(token, authority string, claimed state.Officer) error {
 	if err := r.permitAuthority(token, authority); err != nil {
 		return err

@@ -11,8 +11,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// BenchmarkAccept accepts updates of 65,536 events on a real disk; -benchtime 153x makes ten million. After each update a reader opens the
-// folder, amid flushes and compactions, and must find the last event.
+// BenchmarkAccept accepts updates of 65,536 events on a real disk; -benchtime 153x makes ten
+// million. After each update a reader opens the folder, amid flushes and compactions, and must find
+// the last event.
 func BenchmarkAccept(b *testing.B) {
 	w := newWorld(b)
 	w.cfg.FS = nil

@@ -15,7 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// Readers open the folder while the mirror writes, restarts and thereby replaces its files. Each sees all that was accepted before.
+// Readers open the folder while the mirror writes, restarts and thereby replaces its files. Each
+// sees all that was accepted before.
 func TestReadWhileTheMirrorWrites(t *testing.T) {
 	for name, keys := range map[string]*atrest.Keys{
 		"plain":     nil,

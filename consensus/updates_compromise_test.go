@@ -38,7 +38,8 @@ func (c *cluster) compromised(last *head.Document) *national.Document {
 	})
 }
 
-// afterCompromise signs the national list that begins epoch 2 under new keys, and a first trust list with the anchors of pinned.
+// afterCompromise signs the national list that begins epoch 2 under new keys, and a first trust
+// list with the anchors of pinned.
 func (c *cluster) afterCompromise(pinned *list.Document) (*national.Document, *list.Document) {
 	n := c.nextEntry(pinned.Province, func(e *national.Province) {
 		setStatus(e, national.Admitted)
@@ -64,7 +65,8 @@ func thiefsAnchor(l *list.List) {
 	l.Anchors = append(l.Anchors, a)
 }
 
-// checkPinned checks that a node has the pinned head and list, and that the suspension of "a" is not lifted.
+// checkPinned checks that a node has the pinned head and list, and that the suspension of "a" is
+// not lifted.
 func checkPinned(t *testing.T, m *node, last *head.Document) {
 	t.Helper()
 	p := m.View().Provinces[last.Province]
@@ -175,7 +177,8 @@ func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
 	}
 }
 
-// The thief used the province's own cluster. Its next epoch must neither append those leaves again nor demand those anchors.
+// The thief used the province's own cluster. Its next epoch must neither append those leaves again
+// nor demand those anchors.
 func TestCompromiseRollsBackTheOwnProvince(t *testing.T) {
 	for name, atOnce := range map[string]bool{"one list at a time": false, "both lists at once": true} {
 		t.Run(name, func(t *testing.T) {
@@ -256,7 +259,8 @@ func TestWithdrawnProvinceGivesNoReceipt(t *testing.T) {
 	})
 }
 
-// The coordinator pins a head that the province itself no longer remembers. A peer that presents it shows no loss.
+// The coordinator pins a head that the province itself no longer remembers. A peer that presents it
+// shows no loss.
 func TestPinnedHeadStartsNoRecovery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		world := &others{without: true}
@@ -284,7 +288,8 @@ func TestPinnedHeadStartsNoRecovery(t *testing.T) {
 	})
 }
 
-// A recovery has saved a leaf as unpublished when the coordinator pins a head with that leaf. The cluster has no other copy.
+// A recovery has saved a leaf as unpublished when the coordinator pins a head with that leaf. The
+// cluster has no other copy.
 func TestPinKeepsUnpublishedLeaves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
@@ -315,7 +320,8 @@ func (c *cluster) afterRecovery() *registry.Province {
 	return c.published().View().Provinces[own]
 }
 
-// A peer presents the pinned head of the own province, which the cluster does not remember. The recovery ends all the same.
+// A peer presents the pinned head of the own province, which the cluster does not remember. The
+// recovery ends all the same.
 func TestRecoveryBesideAPinnedHead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)

@@ -31,8 +31,8 @@ func (c *cluster) newEpoch(code trust.Province, state national.LogState) {
 	}
 }
 
-// A new epoch truncates the own log to the state that the coordinator names. Later batches are appended again at their positions,
-// which corrections name, and head numbers restart.
+// A new epoch truncates the own log to the state that the coordinator names. Later batches are
+// appended again at their positions, which corrections name, and head numbers restart.
 func TestNewEpochTruncatesTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)

@@ -13,8 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog/statuslogtest"
 )
 
-// The proof of a fork is stored on every node and survives a restart and a new epoch. A third party can verify the export with the
-// national list alone.
+// The proof of a fork is stored on every node and survives a restart and a new epoch. A third party
+// can verify the export with the national list alone.
 func TestForkIsKeptAndExported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -98,8 +98,8 @@ func TestForkIsKeptAndExported(t *testing.T) {
 	})
 }
 
-// A proof from another cluster is accepted whichever head of the epoch is stored, and stops further heads. It is rejected if it
-// concerns the own province or another epoch, or if no head is stored.
+// A proof from another cluster is accepted whichever head of the epoch is stored, and stops further
+// heads. It is rejected if it concerns the own province or another epoch, or if no head is stored.
 func TestProofIsAcceptedFromAnotherCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)

@@ -95,7 +95,8 @@ func TestNationalForkIsKeptAtAnySequence(t *testing.T) {
 	})
 }
 
-// Anybody may send a list, and its key proofs can cost a second. The refusal shows which check came first.
+// Anybody may send a list, and its key proofs can cost a second. The refusal shows which check came
+// first.
 func TestSignaturesAreCheckedBeforeKeyProofs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)

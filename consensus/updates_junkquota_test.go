@@ -15,8 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A thief of the head key can fill a log with unsigned or repeated leaves, so a quota limits them. Leaves that an authority signed are
-// accepted even if they no longer have an effect.
+// A thief of the head key can fill a log with unsigned or repeated leaves, so a quota limits them.
+// Leaves that an authority signed are accepted even if they no longer have an effect.
 func TestLogIsNotFilledWithTheHeadKeyAlone(t *testing.T) {
 	kept := accept.UnauthenticatedBurst
 	accept.UnauthenticatedBurst = 20 << 10

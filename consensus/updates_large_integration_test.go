@@ -16,7 +16,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A foreign key can validate any number of leaves. Each command marks a bounded number, so other writes are not delayed.
+// A foreign key can validate any number of leaves. Each command marks a bounded number, so other
+// writes are not delayed.
 func TestLeavesAreMarkedInParts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const leaves = state.MaxVerifiedLeaves + 100
@@ -84,7 +85,8 @@ func TestLeavesAreMarkedInParts(t *testing.T) {
 	})
 }
 
-// A log that is too large for one command is staged in pieces, which have no effect until the head is accepted.
+// A log that is too large for one command is staged in pieces, which have no effect until the head
+// is accepted.
 func TestLargeLogIsStaged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)

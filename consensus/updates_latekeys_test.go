@@ -12,7 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A leaf whose key is not listed does not count; once a list names the key, it does, on every node alike.
+// A leaf whose key is not listed does not count; once a list names the key, it does, on every node
+// alike.
 func TestLeafCountsOnceItsKeyIsListed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)

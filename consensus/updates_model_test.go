@@ -23,9 +23,10 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// The acceptance model delivers a small set of honest and hostile documents in every order, with repetition, through the real
-// verification and apply code. Each state is reloaded from its database first, so every step is also a restart. States with equal
-// content are merged, which leaves a few hundred.
+// The acceptance model delivers a small set of honest and hostile documents in every order, with
+// repetition, through the real verification and apply code. Each state is reloaded from its
+// database first, so every step is also a restart. States with equal content are merged, which
+// leaves a few hundred.
 
 // A delivery is one document, or one update, that may arrive at any time.
 type delivery struct {
@@ -413,8 +414,8 @@ func (m *model) check(from, to *modelState, d delivery, err error) {
 	}
 }
 
-// In every order, nothing is rolled back and only pinned entries take effect. From every state the honest documents lead to the same
-// result, unless the coordinator equivocated.
+// In every order, nothing is rolled back and only pinned entries take effect. From every state the
+// honest documents lead to the same result, unless the coordinator equivocated.
 func TestModelOfAcceptance(t *testing.T) {
 	m := newModel(t)
 	start := &modelState{key: "nothing"}

@@ -40,8 +40,8 @@ func treeOf(p *consensustest.Province, n int) *statuslog.Tree {
 	return t
 }
 
-// Staged leaves survive an election, a restart, a longer log, a new list and duplicate staging. The final head needs only the remaining
-// leaves.
+// Staged leaves survive an election, a restart, a longer log, a new list and duplicate staging. The
+// final head needs only the remaining leaves.
 func TestStagedLeavesStay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -129,7 +129,8 @@ func TestStagedLeavesStay(t *testing.T) {
 	})
 }
 
-// A leaf whose key was unknown when it was staged counts when the head that is accepted pins a list with the key.
+// A leaf whose key was unknown when it was staged counts when the head that is accepted pins a list
+// with the key.
 func TestStagedLeafCountsUnderTheListInForce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
@@ -295,7 +296,8 @@ func TestStagedLeavesOfAnotherLogAreDeleted(t *testing.T) {
 	})
 }
 
-// Every served subtree of a local or foreign log verifies against the root of every size that a head could pin.
+// Every served subtree of a local or foreign log verifies against the root of every size that a
+// head could pin.
 func TestSubtreesServed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)

@@ -101,7 +101,8 @@ func checkEvents(t *testing.T, m *node, p trust.Province, e statuslog.Event, wan
 	}
 }
 
-// Each bad update is refused with its reason and changes nothing; afterwards the good one is still accepted.
+// Each bad update is refused with its reason and changes nothing; afterwards the good one is still
+// accepted.
 func TestAcceptUpdateRefuses(t *testing.T) {
 	stranger := consensustest.Key("stranger")
 	resign := func(h head.Head, k *sm2sig.PrivateKey) []byte { return consensustest.Must(h.Sign(k)) }

@@ -15,7 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// checkDoubts checks that every way to read the foreign log finds exactly these credentials in doubt. CountDoubts also finds one void link.
+// checkDoubts checks that every way to read the foreign log finds exactly these credentials in
+// doubt. CountDoubts also finds one void link.
 func checkDoubts(t *testing.T, m *node, handles ...string) {
 	t.Helper()
 	d := m.ReadTx()
@@ -65,8 +66,8 @@ func checkDoubts(t *testing.T, m *node, handles ...string) {
 	}
 }
 
-// The events that a new epoch truncates stay in doubt until the province logs them again or the authority settles them. That survives a
-// restart.
+// The events that a new epoch truncates stay in doubt until the province logs them again or the
+// authority settles them. That survives a restart.
 func TestTruncatedRevocationsStayInDoubt(t *testing.T) {
 	for name, forked := range map[string]bool{"a shorter log": false, "another log": true} {
 		t.Run(name, func(t *testing.T) {

@@ -27,7 +27,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict/receipt"
 )
 
-// TestVectors offers the inputs of each file in docs/vectors to the registry of a new mirror, and answers its query from that registry.
+// TestVectors offers the inputs of each file in docs/vectors to the registry of a new mirror, and
+// answers its query from that registry.
 func TestVectors(t *testing.T) {
 	all, err := vector.ReadAll(os.DirFS("../docs/vectors"))
 	if err != nil {

@@ -20,7 +20,8 @@ var officers = map[string]state.Officer{
 	"robot": {Name: "robot", Machine: true},
 }
 
-// An office writes through a follower of a cluster that allows three changes a day without a second officer.
+// An office writes through a follower of a cluster that allows three changes a day without a second
+// officer.
 type office struct {
 	*testing.T
 	*Registry

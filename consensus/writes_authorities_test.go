@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// The events of one authority neither mix with nor crowd out those of another. An implausible number of events is an error.
+// The events of one authority neither mix with nor crowd out those of another. An implausible
+// number of events is an error.
 func TestEventsOfOneAuthority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)

@@ -16,8 +16,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A lying member gains nothing over an outside client. The leader verifies signatures itself and requires an access token for unsigned
-// requests.
+// A lying member gains nothing over an outside client. The leader verifies signatures itself and
+// requires an access token for unsigned requests.
 func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, func(cfg *Config) {

@@ -17,7 +17,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// Writes through a follower get busy while the other provinces are behind, and late confirmations space the heads.
+// Writes through a follower get busy while the other provinces are behind, and late confirmations
+// space the heads.
 func TestBacklogLimitsWriters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var confirmed atomic.Uint64
@@ -102,7 +103,8 @@ func (l narrowLink) Call(ctx context.Context, to, kind string, request []byte) (
 	return l.Link.Call(ctx, to, kind, request)
 }
 
-// More writers than a follower has connections wait for admission. Other requests to that follower pass before any of them gives up.
+// More writers than a follower has connections wait for admission. Other requests to that follower
+// pass before any of them gives up.
 func TestWaitingWritersLeaveRoomOnFollower(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var confirmed atomic.Uint64

@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// The numbers of imported CRLs never decrease, a reader gets only the newest, and the affected certificates can be listed.
+// The numbers of imported CRLs never decrease, a reader gets only the newest, and the affected
+// certificates can be listed.
 func TestCRLRollback(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)

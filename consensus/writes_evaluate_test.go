@@ -44,8 +44,8 @@ func TestLeaderEvaluatesLists(t *testing.T) {
 	})
 }
 
-// A national list that changes a province's permissions changes its accepted anchors in the same command on every node. Other national
-// lists leave them alone.
+// A national list that changes a province's permissions changes its accepted anchors in the same
+// command on every node. Other national lists leave them alone.
 func TestNationalListBringsFindings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)

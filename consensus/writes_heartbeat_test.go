@@ -11,7 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// The heartbeat interval is shorter than the head interval. Only the first heartbeat, one that becomes overdue and the one after it cause a head.
+// The heartbeat interval is shorter than the head interval. Only the first heartbeat, one that
+// becomes overdue and the one after it cause a head.
 func TestHeadsFollowOverdueHeartbeats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const interval = 5

@@ -14,8 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A stored trust list loses effect when the coordinator drops its signing key, just as a newcomer would reject it. A list signed with a
-// listed key restores the province.
+// A stored trust list loses effect when the coordinator drops its signing key, just as a newcomer
+// would reject it. A list signed with a listed key restores the province.
 func TestDroppedListKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -103,8 +103,9 @@ func TestDroppedListKeys(t *testing.T) {
 	})
 }
 
-// During a key rotation a trust list may have spare signatures, which a relay can strip. If the coordinator then drops the remaining
-// key, the complete copy fixes the list, with the next head or when it is republished.
+// During a key rotation a trust list may have spare signatures, which a relay can strip. If the
+// coordinator then drops the remaining key, the complete copy fixes the list, with the next head or
+// when it is republished.
 func TestCompleteCopyFixesAList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)

@@ -28,8 +28,8 @@ func singleOf(writer int, number uint64) []byte {
 	return consensustest.Must(b.Sign(consensustest.Key(writerKey(writer))))
 }
 
-// Concurrent batches share entries. Each has its own receipt, a rejected one does not affect the others, and a repeated one gets its
-// old receipt.
+// Concurrent batches share entries. Each has its own receipt, a rejected one does not affect the
+// others, and a repeated one gets its old receipt.
 func TestBatchesAreMerged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)

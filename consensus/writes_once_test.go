@@ -65,8 +65,8 @@ func (m *node) told(t *testing.T, name string) []statuslog.Entry {
 	return entries
 }
 
-// A repeated request takes effect once and has one receipt, through any node. Other events under its key are rejected. A rejected
-// request does not consume its key.
+// A repeated request takes effect once and has one receipt, through any node. Other events under
+// its key are rejected. A rejected request does not consume its key.
 func TestAppendOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -141,7 +141,8 @@ func TestAppendOnce(t *testing.T) {
 	})
 }
 
-// Merged requests get receipts for their own events. A duplicate takes effect once, and a reused key with other events is rejected.
+// Merged requests get receipts for their own events. A duplicate takes effect once, and a reused
+// key with other events is rejected.
 func TestOnceMerged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -258,7 +259,8 @@ func TestOnceAfterALostResponse(t *testing.T) {
 	})
 }
 
-// A request with an unknown outcome is retried on the next leader and takes effect once, whether or not the first entry survived.
+// A request with an unknown outcome is retried on the next leader and takes effect once, whether or
+// not the first entry survived.
 func TestOnceAcrossLeaders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)

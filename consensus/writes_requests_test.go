@@ -54,7 +54,8 @@ func officerOfToken(token string) state.Officer {
 	return state.Officer{Name: person}
 }
 
-// sampleRequests states a second time, independently of the table, which tokens each request accepts and whether it is sent again.
+// sampleRequests states a second time, independently of the table, which tokens each request
+// accepts and whether it is sent again.
 var sampleRequests = []struct {
 	q          any
 	tokens     []string
@@ -94,7 +95,8 @@ var sampleRequests = []struct {
 	{commitIndex{}, allTokens, true},
 }
 
-// closedRegistry returns a node that authorizes requests and then answers ErrNoLeader, so that no handler runs.
+// closedRegistry returns a node that authorizes requests and then answers ErrNoLeader, so that no
+// handler runs.
 func closedRegistry(cfg Config) *Registry {
 	cfg.Logger = slog.New(slog.DiscardHandler)
 	core := replica.New(cfg)
@@ -116,7 +118,8 @@ func (l directLink) Call(ctx context.Context, _, kind string, request []byte) ([
 	return l.to.core.Calls().Table().Serve(ctx, "n2", kind, request)
 }
 
-// A request is the struct that an exported method of the verifier, the manager or the operator takes after its context.
+// A request is the struct that an exported method of the verifier, the manager or the operator
+// takes after its context.
 func TestEveryRequestHasARow(t *testing.T) {
 	unseen := map[reflect.Type]bool{}
 	numbers := map[uint8]bool{0: true} // an empty envelope must select no row

@@ -10,8 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// A signed foreign trust list that drops its entries is accepted, and flagged on every node until a list restores them. The own cluster
-// would not publish such a list.
+// A signed foreign trust list that drops its entries is accepted, and flagged on every node until a
+// list restores them. The own cluster would not publish such a list.
 func TestListThatEmptiesItselfIsShown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)

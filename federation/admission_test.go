@@ -85,7 +85,8 @@ func TestAdmission(t *testing.T) {
 	}
 }
 
-// The sender of the head is first, then the province's peers, then others. Recently blamed peers are last.
+// The sender of the head is first, then the province's peers, then others. Recently blamed peers
+// are last.
 func TestSourcesAreInOrder(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, codes...)

@@ -11,7 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// A peer that exhausts its budget is rejected and counted until the budget refills. Other peers are still served.
+// A peer that exhausts its budget is rejected and counted until the budget refills. Other peers are
+// still served.
 func TestPeerBudget(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)
@@ -60,7 +61,8 @@ func TestPeerBudget(t *testing.T) {
 	})
 }
 
-// A province that signs a large trust list with every head hits its quota and delays no other. Its last list is accepted later.
+// A province that signs a large trust list with every head hits its quota and delays no other. Its
+// last list is accepted later.
 func TestBudgetOfTrustLists(t *testing.T) {
 	kept := provinceLists
 	provinceLists = admission.PerMinute(1 << 10) // 60 KiB at once: large lists are slow to sign

@@ -21,8 +21,8 @@ import (
 const (
 	// workers bounds the concurrent subtree requests for one log.
 	workers = 4
-	// stageBytes bounds the leaves of one StageLeaves call, which the registry splits and pipelines. lastBytes bounds the leaves of the
-	// update that accepts the head.
+	// stageBytes bounds the leaves of one StageLeaves call, which the registry splits and
+	// pipelines. lastBytes bounds the leaves of the update that accepts the head.
 	stageBytes = 8 << 20
 	lastBytes  = 2 << 20
 	// minFill is the minimum size of a partial response. It stops a source from sending single leaves.
@@ -32,9 +32,9 @@ const (
 	retryDelay  = 500 * time.Millisecond
 )
 
-// A catchUp fetches the leaves between the registry's log and the log that a head pins. Workers fetch subtrees from several sources and
-// verify each against the pinned root. Contiguous leaves are staged in log order, and the last ones go into the update that accepts the
-// head.
+// A catchUp fetches the leaves between the registry's log and the log that a head pins. Workers
+// fetch subtrees from several sources and verify each against the pinned root. Contiguous leaves
+// are staged in log order, and the last ones go into the update that accepts the head.
 type catchUp struct {
 	fetcher *fetcher
 	update  registry.Update // has the head and the list, if any, but no leaves
@@ -55,8 +55,8 @@ type catchUp struct {
 // errOtherLog is returned when the held and staged leaves are not a prefix of the log that a head pins.
 var errOtherLog = errors.New("the held leaves belong to another log")
 
-// run fetches from the sources in order and returns the update with the last leaves. If no source has the missing leaves, it stages the
-// contiguous ones and returns a *fetchError.
+// run fetches from the sources in order and returns the update with the last leaves. If no source
+// has the missing leaves, it stages the contiguous ones and returns a *fetchError.
 func (c *catchUp) run(ctx context.Context, sources []peer.ID) (registry.Update, error) {
 	c.plan = newPlan(c.held.Size, c.log.Size, c.fetcher.slots)
 	c.twice = make(map[peer.ID]bool)
@@ -203,8 +203,8 @@ func (c *catchUp) idle(ctx context.Context, changed <-chan struct{}) error {
 	return ctx.Err()
 }
 
-// fetch requests the leaves of a task from one source and adds them to the plan. A refusal means that the source sent invalid data.
-// short reports a partial response below minFill.
+// fetch requests the leaves of a task from one source and adds them to the plan. A refusal means
+// that the source sent invalid data. short reports a partial response below minFill.
 func (c *catchUp) fetch(ctx context.Context, id peer.ID, t *task) (short bool, err error) {
 	request := &wire.LogRequest{
 		Province: c.update.Province,
@@ -253,7 +253,8 @@ func (c *catchUp) fetch(ctx context.Context, id peer.ID, t *task) (short bool, e
 // errGap is returned when leaves are missing and no source is left.
 var errGap = errors.New("leaves are missing")
 
-// stage passes runs of leaves to the registry while the workers fetch more. It returns the update with the last run.
+// stage passes runs of leaves to the registry while the workers fetch more. It returns the update
+// with the last run.
 func (c *catchUp) stage(ctx context.Context, exhausted <-chan struct{}) (registry.Update, error) {
 	run := leafRun{from: c.held.Size}
 	for {
@@ -301,7 +302,8 @@ func (c *catchUp) stage(ctx context.Context, exhausted <-chan struct{}) (registr
 	}
 }
 
-// Staging one run is retried stageRetries times, after pauses that double. The cluster may briefly have no leader.
+// Staging one run is retried stageRetries times, after pauses that double. The cluster may briefly
+// have no leader.
 const (
 	stageRetries  = 4
 	stageRetry    = 250 * time.Millisecond

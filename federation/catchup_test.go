@@ -20,7 +20,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// An absence is a world in which one node missed a log's growth. Its sources hold the whole log, and nobody pushes.
+// An absence is a world in which one node missed a log's growth. Its sources hold the whole log,
+// and nobody pushes.
 type absence struct {
 	*world
 	late  *cluster
@@ -88,7 +89,8 @@ func (a *absence) serves() map[trust.Province]int {
 	return served
 }
 
-// A node catches up while peers lie, withhold, reorder, stall and die. Each is blamed and spoils only its own subtrees.
+// A node catches up while peers lie, withhold, reorder, stall and die. Each is blamed and spoils
+// only its own subtrees.
 func TestCatchUpAmongBadPeers(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		const count = 30_000

@@ -13,24 +13,28 @@ import (
 const (
 	// sampleLifetime is how long a measurement of a peer's clock is used.
 	sampleLifetime = 10 * time.Minute
-	// minClocks is the number of provinces needed to judge this node's clock. One province alone must not stop a node from signing.
+	// minClocks is the number of provinces needed to judge this node's clock. One province alone
+	// must not stop a node from signing.
 	minClocks = 2
 )
 
-// A ClockOffset is how far a peer's clock is ahead of this node's. Its error is at most half the round trip of an exchange.
+// A ClockOffset is how far a peer's clock is ahead of this node's. Its error is at most half the
+// round trip of an exchange.
 type ClockOffset struct {
 	Peer     peer.ID
 	Province trust.Province // the first that names the peer
 	Offset   time.Duration
 }
 
-// clockSample returns a peer's offset from one exchange. sent and received are local times; theirs is in Unix milliseconds.
+// clockSample returns a peer's offset from one exchange. sent and received are local times; theirs
+// is in Unix milliseconds.
 func clockSample(sent, received time.Time, theirs uint64) time.Duration {
 	middle := sent.Add(received.Sub(sent) / 2)
 	return time.UnixMilli(int64(theirs)).Sub(middle)
 }
 
-// Clocks returns the offsets measured in the last ten minutes, sorted by peer. Only a leader measures them.
+// Clocks returns the offsets measured in the last ten minutes, sorted by peer. Only a leader
+// measures them.
 func (n *Node) Clocks() []ClockOffset {
 	a := n.net.Admitted()
 	var all []ClockOffset
@@ -45,8 +49,9 @@ func (n *Node) Clocks() []ClockOffset {
 	return all
 }
 
-// ClockOffset returns how far this node's clock is behind the median of the other provinces; a negative value means ahead. Each
-// province counts once, and more than half must disagree with this clock to move the result. ok is false with fewer than two provinces.
+// ClockOffset returns how far this node's clock is behind the median of the other provinces; a
+// negative value means ahead. Each province counts once, and more than half must disagree with this
+// clock to move the result. ok is false with fewer than two provinces.
 func (n *Node) ClockOffset() (offset time.Duration, ok bool) {
 	byProvince := map[trust.Province][]time.Duration{}
 	for _, c := range n.Clocks() {
@@ -65,7 +70,8 @@ func (n *Node) ClockOffset() (offset time.Duration, ok bool) {
 	return medianNearestZero(medians), true
 }
 
-// medianNearestZero returns the median. For an even count it returns the value nearest to zero between the two middle ones.
+// medianNearestZero returns the median. For an even count it returns the value nearest to zero
+// between the two middle ones.
 func medianNearestZero(offsets []time.Duration) time.Duration {
 	slices.Sort(offsets)
 	low := offsets[(len(offsets)-1)/2]

@@ -32,8 +32,8 @@ type Config struct {
 	SubjectKeys registry.SubjectKeys
 	// Records stores records of use. If it is nil, received records are dropped.
 	Records Records
-	// MirrorsRead returns the newest format version that all mirrors of the province read, or 0 if that is unknown. The node announces
-	// no higher one. It may be nil.
+	// MirrorsRead returns the newest format version that all mirrors of the province read, or 0 if
+	// that is unknown. The node announces no higher one. It may be nil.
 	MirrorsRead func() uint64
 
 	// Allow restricts inbound and outbound connections to these ranges. Empty means no restriction.

@@ -8,7 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/head"
 )
 
-// maxConfirmations bounds the confirmations of one target. A leaf before the oldest confirmation gets that confirmation's time.
+// maxConfirmations bounds the confirmations of one target. A leaf before the oldest confirmation
+// gets that confirmation's time.
 const maxConfirmations = 1024
 
 // A confirmation is the time at which a target first confirmed a size of the own log.
@@ -33,8 +34,9 @@ func (t *target) confirm(doc *head.Document) {
 	t.confirmations = confirmations[max(0, len(confirmations)-maxConfirmations):]
 }
 
-// Confirmations returns the provinces that have confirmed a head that pins at least size leaves of the own log, each with a time
-// by which it had done so. Only the leader hears from all provinces. A new leader learns their state with its first push.
+// Confirmations returns the provinces that have confirmed a head that pins at least size leaves of
+// the own log, each with a time by which it had done so. Only the leader hears from all provinces.
+// A new leader learns their state with its first push.
 func (n *Node) Confirmations(epoch, size uint64) map[trust.Province]time.Time {
 	n.pusher.mu.Lock()
 	defer n.pusher.mu.Unlock()
@@ -53,8 +55,9 @@ func (n *Node) Confirmations(epoch, size uint64) map[trust.Province]time.Time {
 // confirmTimeout is how long a province may leave all heads unconfirmed before Progress ignores it.
 const confirmTimeout = time.Minute
 
-// stillWorking records that the target spent a whole push on fetching and accepting. It keeps taking part: if Progress ignored the
-// provinces that are far behind, writers would have no limit and could keep them behind.
+// stillWorking records that the target spent a whole push on fetching and accepting. It keeps
+// taking part: if Progress ignored the provinces that are far behind, writers would have no limit
+// and could keep them behind.
 func (p *pusher) stillWorking(t *target) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -63,7 +66,8 @@ func (p *pusher) stillWorking(t *target) {
 	}
 }
 
-// confirmedSize returns the number of leaves of the own log that the target has confirmed. The caller holds pusher.mu.
+// confirmedSize returns the number of leaves of the own log that the target has confirmed. The
+// caller holds pusher.mu.
 func (t *target) confirmedSize(epoch uint64) uint64 {
 	if n := len(t.confirmations); n > 0 {
 		if last := t.confirmations[n-1]; last.epoch == epoch {
@@ -74,9 +78,10 @@ func (t *target) confirmedSize(epoch uint64) uint64 {
 	return 0
 }
 
-// Progress returns how many leaves of the own log the other provinces have confirmed, and how many provinces take part. A province takes
-// part while it is connected and confirms or fetches heads. The slowest third of them, and at least one of two, is ignored: a minority
-// can neither hold the result back nor raise it. On a follower no province takes part.
+// Progress returns how many leaves of the own log the other provinces have confirmed, and how many
+// provinces take part. A province takes part while it is connected and confirms or fetches heads.
+// The slowest third of them, and at least one of two, is ignored: a minority can neither hold the
+// result back nor raise it. On a follower no province takes part.
 func (n *Node) Progress(epoch uint64) (size uint64, provinces int) {
 	if !n.cfg.Registry.Leading() {
 		return 0, 0
@@ -103,7 +108,8 @@ func (n *Node) Progress(epoch uint64) (size uint64, provinces int) {
 	return sizes[(len(sizes)+1)/3], len(sizes)
 }
 
-// unconfirmed returns, on the leader, the number of own leaves that each other province has not confirmed.
+// unconfirmed returns, on the leader, the number of own leaves that each other province has not
+// confirmed.
 func (n *Node) unconfirmed() map[trust.Province]uint64 {
 	_, own := lookup(n.cfg.Registry, n.cfg.Own)
 	if own == nil || own.Head == nil || !n.cfg.Registry.Leading() {

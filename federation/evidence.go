@@ -15,8 +15,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// fetchProofs fetches the proofs that a peer announces by sending two heads of one epoch. A proof can show more than the heads do:
-// two leaves at one index, or a contradiction between heads older than the held one.
+// fetchProofs fetches the proofs that a peer announces by sending two heads of one epoch. A proof
+// can show more than the heads do: two leaves at one index, or a contradiction between heads older
+// than the held one.
 func (f *fetcher) fetchProofs(ctx context.Context, source peer.ID, docs []*head.Document) {
 	first := make(map[trust.Province]*head.Document)
 	for _, doc := range docs {
@@ -36,8 +37,8 @@ func (f *fetcher) fetchProofs(ctx context.Context, source peer.ID, docs []*head.
 	}
 }
 
-// wantsProof reports whether a proof about doc's epoch is needed. A head of that epoch must be held first, because none is accepted
-// after the proof.
+// wantsProof reports whether a proof about doc's epoch is needed. A head of that epoch must be held
+// first, because none is accepted after the proof.
 func (f *fetcher) wantsProof(doc *head.Document) bool {
 	entry, held := lookup(f.registry, doc.Province)
 	return entry != nil && held != nil && !held.Local && held.Equivocation == nil && held.Head != nil &&
@@ -90,8 +91,8 @@ func oneProof(raw []byte, code trust.Province) (evidence.Proof, error) {
 	return file.Proofs[0], nil
 }
 
-// acceptProof passes a proof to the registry, which verifies it. On success it records and returns the Equivocation refusal that applies
-// to all further heads of the epoch.
+// acceptProof passes a proof to the registry, which verifies it. On success it records and returns
+// the Equivocation refusal that applies to all further heads of the epoch.
 func (f *fetcher) acceptProof(ctx context.Context, proof evidence.Proof) error {
 	if err := f.registry.AcceptProof(ctx, proof); err != nil {
 		return err
@@ -104,14 +105,16 @@ func (f *fetcher) acceptProof(ctx context.Context, proof evidence.Proof) error {
 	return err
 }
 
-// rootDiffers reports whether a fetch failed because the leaves did not match the pinned root or the held log is not its prefix.
+// rootDiffers reports whether a fetch failed because the leaves did not match the pinned root or
+// the held log is not its prefix.
 func rootDiffers(err error) bool {
 	var fetch *fetchError
 	return errors.Is(err, errOtherLog) || (errors.As(err, &fetch) && refusalCode(fetch.last) == trust.RootMismatch)
 }
 
-// proveFork searches for the first leaf at which the log pinned by c differs from the held log. It requests only single leaves with
-// their paths. If it finds one, it returns the result of acceptProof. It returns nil if one log is a prefix of the other.
+// proveFork searches for the first leaf at which the log pinned by c differs from the held log. It
+// requests only single leaves with their paths. If it finds one, it returns the result of
+// acceptProof. It returns nil if one log is a prefix of the other.
 func (f *fetcher) proveFork(ctx context.Context, c *candidate) error {
 	entry, held := lookup(f.registry, c.doc.Province)
 	if entry == nil || held == nil || held.Head == nil || held.Equivocation != nil || held.Head.Epoch != c.doc.Epoch {

@@ -48,7 +48,8 @@ type exchanger struct {
 	periodic atomic.Bool            // exchangeRandomly is running
 }
 
-// summary is summarize with the format version that the province's mirrors read too. Other provinces do not hear from them.
+// summary is summarize with the format version that the province's mirrors read too. Other
+// provinces do not hear from them.
 func (x *exchanger) summary(view *registry.View) wire.Summary {
 	s := summarize(view)
 	if x.mirrorsRead != nil {
@@ -87,8 +88,8 @@ func summarize(view *registry.View) wire.Summary {
 	return s
 }
 
-// headsBeyond returns, in compact form, the heads to send to a peer with this summary: newer heads, different heads with the same
-// number, and both heads of every held proof of equivocation.
+// headsBeyond returns, in compact form, the heads to send to a peer with this summary: newer heads,
+// different heads with the same number, and both heads of every held proof of equivocation.
 func headsBeyond(view *registry.View, theirs *wire.Summary) [][]byte {
 	known := make(map[trust.Province]wire.ProvinceSummary, len(theirs.Provinces))
 	for _, p := range theirs.Provinces {
@@ -204,7 +205,8 @@ func (x *exchanger) serveExchange(ctx context.Context, from transport.Caller, s 
 		return err
 	}
 
-	// Processing may outlast the stream. If an earlier exchange of the peer is still being processed, this one is dropped.
+	// Processing may outlast the stream. If an earlier exchange of the peer is still being
+	// processed, this one is dropped.
 	leave, ok := x.backlog.Enter(backlogLimit, from.ID, from.Account)
 	if !ok {
 		return nil
@@ -220,10 +222,11 @@ func (x *exchanger) serveExchange(ctx context.Context, from transport.Caller, s 
 	return nil
 }
 
-// linearize reports whether this node's view includes everything that its cluster has committed. A province that recovers from a restore
-// takes our response as the highest of its heads that we hold. A node that is disconnected from its cluster may lack a head that the
-// cluster has confirmed, and the other province would then sign that sequence number again. So the response says whether this check
-// succeeded.
+// linearize reports whether this node's view includes everything that its cluster has committed. A
+// province that recovers from a restore takes our response as the highest of its heads that we
+// hold. A node that is disconnected from its cluster may lack a head that the cluster has
+// confirmed, and the other province would then sign that sequence number again. So the response
+// says whether this check succeeded.
 func (x *exchanger) linearize(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, linearizeTimeout)
 	defer cancel()
@@ -233,7 +236,8 @@ func (x *exchanger) linearize(ctx context.Context) bool {
 // backlogLimit bounds the inbound exchanges that are processed at a time.
 var backlogLimit = wire.Protocol{PerPeer: 1, PerAccount: 4}
 
-// process handles the result of an exchange: first the national list, then proofs, then heads. It queues the heads and does not wait.
+// process handles the result of an exchange: first the national list, then proofs, then heads. It
+// queues the heads and does not wait.
 func (x *exchanger) process(ctx context.Context, source peer.ID, theirs *wire.Summary, heads [][]byte) {
 	x.fetcher.syncNational(ctx, source, theirs)
 	view := x.registry.View()
@@ -273,13 +277,15 @@ func (x *exchanger) process(ctx context.Context, source peer.ID, theirs *wire.Su
 	}
 }
 
-// disputed reports whether doc belongs to an epoch with a proven equivocation. Exchanges ignore such heads.
+// disputed reports whether doc belongs to an epoch with a proven equivocation. Exchanges ignore
+// such heads.
 func (x *exchanger) disputed(doc *head.Document) bool {
 	_, held := lookup(x.registry, doc.Province)
 	return held != nil && held.Equivocation != nil && held.Head != nil && held.Head.Epoch == doc.Epoch
 }
 
-// exchangeRandomly exchanges with one peer each of a few random provinces. It does nothing while the previous call is running.
+// exchangeRandomly exchanges with one peer each of a few random provinces. It does nothing while
+// the previous call is running.
 func (x *exchanger) exchangeRandomly(ctx context.Context) {
 	if !x.periodic.CompareAndSwap(false, true) {
 		return
@@ -304,7 +310,8 @@ func (x *exchanger) exchangeRandomly(ctx context.Context) {
 	group.Wait()
 }
 
-// exchangeWithAll exchanges with every connected peer, and with one peer of each unconnected province. A new leader calls it.
+// exchangeWithAll exchanges with every connected peer, and with one peer of each unconnected
+// province. A new leader calls it.
 func (x *exchanger) exchangeWithAll(ctx context.Context) {
 	var group errgroup.Group
 	group.SetLimit(parallelExchanges)

@@ -19,7 +19,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A fakeRegistry is an in-memory registry. It verifies national lists, heads, trust lists and roots, but not the batches in leaves.
+// A fakeRegistry is an in-memory registry. It verifies national lists, heads, trust lists and
+// roots, but not the batches in leaves.
 type fakeRegistry struct {
 	own trust.Province
 	pin trust.Digest // set by empty

@@ -43,8 +43,8 @@ type listQuota struct {
 
 var errListBudget = errors.New("the province exceeded its quota of trust lists for the last minute")
 
-// provinceLists limits the bytes of one province's trust lists. Every node stores each list forever, and the holder of the list keys
-// could sign 16 MiB with every head.
+// provinceLists limits the bytes of one province's trust lists. Every node stores each list
+// forever, and the holder of the list keys could sign 16 MiB with every head.
 var provinceLists = admission.PerMinute(1 << 20)
 
 // copyInterval is the minimum time between searches for a better signed copy of a trust list.
@@ -53,9 +53,10 @@ const copyInterval = time.Minute
 // copyTimeout bounds one such search.
 const copyTimeout = 10 * time.Second
 
-// fetch downloads the missing data that a checked head pins, and has the registry accept the update. The trust list comes first, because it
-// names the keys that sign the leaves. Any peer may supply the data, since the head's digests authenticate it; a source that sends
-// something else is recorded as faulty, and the next is tried. Calls for one province must not overlap.
+// fetch downloads the missing data that a checked head pins, and has the registry accept the
+// update. The trust list comes first, because it names the keys that sign the leaves. Any peer may
+// supply the data, since the head's digests authenticate it; a source that sends something else is
+// recorded as faulty, and the next is tried. Calls for one province must not overlap.
 func (f *fetcher) fetch(ctx context.Context, c *candidate) result {
 	if c.evidence {
 		return resultOf(f.accept(ctx, registry.Update{Province: c.doc.Province, Head: c.doc.Raw, Verified: c.verified}))
@@ -96,8 +97,8 @@ func (f *fetcher) accept(ctx context.Context, update registry.Update) error {
 	return nil
 }
 
-// firstMissing returns the index of the first leaf to fetch for doc. Held leaves remain valid within an epoch. A new
-// epoch starts from the log state in the national list.
+// firstMissing returns the index of the first leaf to fetch for doc. Held leaves remain valid
+// within an epoch. A new epoch starts from the log state in the national list.
 func firstMissing(doc *head.Document, entry *national.Province, held *registry.Province) uint64 {
 	if held == nil {
 		return 0
@@ -142,8 +143,8 @@ func (f *fetcher) missingList(
 	return raw, err
 }
 
-// fetchList returns the envelope of the trust list that c pins: the attached one, or the first valid one from a source. It verifies the
-// list itself in order to identify a lying source.
+// fetchList returns the envelope of the trust list that c pins: the attached one, or the first
+// valid one from a source. It verifies the list itself in order to identify a lying source.
 func (f *fetcher) fetchList(ctx context.Context, c *candidate, entry *national.Province) ([]byte, error) {
 	want := c.doc.TrustList.Digest
 	if len(c.attached.List) > 0 {
@@ -193,8 +194,9 @@ func (f *fetcher) listFrom(
 	return reply.List, checkList(reply.List, want, entry)
 }
 
-// completeList looks for a copy of the held list that is signed by keys still listed, because a relay may have omitted signatures. It
-// returns nil if there is none. No peer is blamed for that, and the head is still accepted.
+// completeList looks for a copy of the held list that is signed by keys still listed, because a
+// relay may have omitted signatures. It returns nil if there is none. No peer is blamed for that,
+// and the head is still accepted.
 func (f *fetcher) completeList(ctx context.Context, c *candidate, entry *national.Province) []byte {
 	// this delays the province's next head, which may bring a new list
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
@@ -223,8 +225,8 @@ func checkList(raw []byte, want trust.Digest, entry *national.Province) error {
 	return doc.CheckSigned(entry)
 }
 
-// A fetchError reports that no source had the data that a head pins. It deliberately does not wrap last: a source's fault is no reason
-// to refuse the head, which another source may complete later.
+// A fetchError reports that no source had the data that a head pins. It deliberately does not wrap
+// last: a source's fault is no reason to refuse the head, which another source may complete later.
 type fetchError struct {
 	what     string
 	province trust.Province
@@ -240,7 +242,8 @@ func (e *fetchError) Error() string {
 	return fmt.Sprintf("fetching the %s of %s: %d sources tried, the last: %v", e.what, e.province, e.tried, e.last)
 }
 
-// fetchLeaves completes the update with the leaves starting at from and has it accepted. It tries the attached leaves first.
+// fetchLeaves completes the update with the leaves starting at from and has it accepted. It tries
+// the attached leaves first.
 func (f *fetcher) fetchLeaves(ctx context.Context, c *candidate, update registry.Update, from uint64) error {
 	size := c.doc.Log.Size
 	update.From = from
@@ -280,7 +283,8 @@ func (f *fetcher) fetchLeaves(ctx context.Context, c *candidate, update registry
 	return err
 }
 
-// beginning returns the log to continue at index from, extended by any staged leaves. Its root is zero if unknown.
+// beginning returns the log to continue at index from, extended by any staged leaves. Its root is
+// zero if unknown.
 func beginning(held *registry.Province, from uint64) registry.LogInfo {
 	switch {
 	case held == nil || held.Log.Size != from:
@@ -315,7 +319,8 @@ func (f *fetcher) catchUp(
 	return f.accept(ctx, complete)
 }
 
-// attachedLeaves returns the attached leaves starting at from, or nil unless they reach the head's log size.
+// attachedLeaves returns the attached leaves starting at from, or nil unless they reach the head's
+// log size.
 func attachedLeaves(c *candidate, from uint64) [][]byte {
 	g := c.attached
 	if len(g.Leaves) == 0 || g.From > from || g.From+uint64(len(g.Leaves)) != c.doc.Log.Size {
@@ -325,7 +330,8 @@ func attachedLeaves(c *candidate, from uint64) [][]byte {
 	return g.Leaves[from-g.From:]
 }
 
-// leavesAtFault reports whether the registry might accept the update with other leaves. The head itself has passed all checks.
+// leavesAtFault reports whether the registry might accept the update with other leaves. The head
+// itself has passed all checks.
 func leavesAtFault(err error) bool {
 	return slices.Contains([]trust.RefusalCode{
 		trust.RootMismatch, trust.Malformed, trust.BadSignature, trust.UnknownKey, trust.TooLarge,

@@ -254,7 +254,8 @@ func (w *world) holdsNone(at, of trust.Province) {
 	}
 }
 
-// bubble runs test on fake time. The world's cleanups run inside, so that a goroutine left over fails the test.
+// bubble runs test on fake time. The world's cleanups run inside, so that a goroutine left over
+// fails the test.
 func bubble(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
 	synctest.Test(t, test)

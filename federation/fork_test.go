@@ -11,7 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/head"
 )
 
-// A longer log that does not extend the earlier one is not accepted. The proof contains the two differing leaves.
+// A longer log that does not extend the earlier one is not accepted. The proof contains the two
+// differing leaves.
 func TestTwoLogsAreProved(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)

@@ -14,8 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// holdsNational reports whether the named list is in this cluster's chain. A list that cannot be compared counts as held: it precedes
-// the cluster's first list, or it cannot be read now.
+// holdsNational reports whether the named list is in this cluster's chain. A list that cannot be
+// compared counts as held: it precedes the cluster's first list, or it cannot be read now.
 func (f *fetcher) holdsNational(named head.NationalRef) bool {
 	n := f.registry.View().National
 	if n == nil || named.Sequence > n.Sequence {
@@ -35,8 +35,9 @@ func (f *fetcher) holdsNational(named head.NationalRef) bool {
 	return err != nil || d.Sequence != named.Sequence || d.Digest == named.Digest
 }
 
-// findFork passes the source's first list that differs from this cluster's, up to number last, to the registry. Only that list must
-// have the signatures of keys that this cluster knows. Two chains differ from their fork on, so a binary search finds it.
+// findFork passes the source's first list that differs from this cluster's, up to number last, to
+// the registry. Only that list must have the signatures of keys that this cluster knows. Two chains
+// differ from their fork on, so a binary search finds it.
 func (f *fetcher) findFork(ctx context.Context, source peer.ID, last uint64) error {
 	var first []byte
 	for low, high := uint64(1), last; low <= high; {
@@ -70,7 +71,8 @@ func (f *fetcher) findFork(ctx context.Context, source peer.ID, last uint64) err
 	return f.acceptNational(ctx, source, [][]byte{first})
 }
 
-// fetchRival fetches the first of a peer's rivals that this cluster lacks and has not requested from it.
+// fetchRival fetches the first of a peer's rivals that this cluster lacks and has not requested
+// from it.
 func (f *fetcher) fetchRival(ctx context.Context, source peer.ID, rivals []trust.Digest) error {
 	forks := f.registry.View().Forks
 	for _, rival := range rivals {
@@ -91,7 +93,8 @@ type claim struct {
 	digest trust.Digest
 }
 
-// A claimSet remembers the latest claims that were settled. A peer that lies settles only its own. The zero value is ready to use.
+// A claimSet remembers the latest claims that were settled. A peer that lies settles only its own.
+// The zero value is ready to use.
 type claimSet struct {
 	mu      sync.Mutex
 	settled []claim
@@ -106,7 +109,8 @@ func (s *claimSet) has(source peer.ID, digest trust.Digest) bool {
 	return slices.Contains(s.settled, claim{source, digest})
 }
 
-// once calls check unless the claim is settled. Success or a refusal settles it; after another error a later call tries again.
+// once calls check unless the claim is settled. Success or a refusal settles it; after another
+// error a later call tries again.
 func (s *claimSet) once(source peer.ID, digest trust.Digest, check func() error) error {
 	if s.has(source, digest) {
 		return nil

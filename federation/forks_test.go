@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// forked returns lists 2 to 4 of the world's chain, and lists 3 to 7 of another branch, which changes the coordinator's keys at once.
+// forked returns lists 2 to 4 of the world's chain, and lists 3 to 7 of another branch, which
+// changes the coordinator's keys at once.
 func forked(w *world) (honest, other [][]byte) {
 	for range 3 {
 		honest = append(honest, w.publishNational(func(*national.List) {}))

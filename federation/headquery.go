@@ -21,9 +21,10 @@ type HeadReport struct {
 	Lagging  bool     // the peer did not vouch that it has all heads of its cluster
 }
 
-// QueryHeads exchanges with every connected peer and returns the responses that arrive before ctx ends. If connected is false, it also
-// tries the other peers of each province until one responds that does not lag. The responses are processed in the background like any
-// exchange. It also has the own log fetched, if the national list pins more of it than the cluster has.
+// QueryHeads exchanges with every connected peer and returns the responses that arrive before ctx
+// ends. If connected is false, it also tries the other peers of each province until one responds
+// that does not lag. The responses are processed in the background like any exchange. It also has
+// the own log fetched, if the national list pins more of it than the cluster has.
 func (n *Node) QueryHeads(ctx context.Context, connected bool) (all []HeadReport) {
 	n.exchanger.fetcher.recoverPinned()
 	var mu sync.Mutex

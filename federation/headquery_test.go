@@ -9,7 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// Peers report the heads that this cluster lacks. During recovery its own head is fetched like a foreign one.
+// Peers report the heads that this cluster lacks. During recovery its own head is fetched like a
+// foreign one.
 func TestQueryHeads(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)

@@ -16,7 +16,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// rollbackRows are heads with rolled-back, skipped or conflicting numbers, all signed with the stolen head key.
+// rollbackRows are heads with rolled-back, skipped or conflicting numbers, all signed with the
+// stolen head key.
 func rollbackRows() []hostileRow {
 	return []hostileRow{
 		row("replay of a head that is held", func(x *hostile) {
@@ -268,7 +269,8 @@ func nationalRows() []hostileRow {
 	}
 }
 
-// nationalList returns a list that follows the one in force, as edit leaves it, under so many signatures.
+// nationalList returns a list that follows the one in force, as edit leaves it, under so many
+// signatures.
 func (x *hostile) nationalList(edit func(*national.List), signers ...string) []byte {
 	l := x.w.National().List
 	l.Provinces = slices.Clone(l.Provinces)

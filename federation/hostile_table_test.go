@@ -20,8 +20,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A hostileRow is an attack on 310000 by an admitted peer of 440000 with a stolen head key. The state of 310000 must not change, the
-// attack must be counted under a bounded label, and 310000 and 330000 must stay in sync.
+// A hostileRow is an attack on 310000 by an admitted peer of 440000 with a stolen head key. The
+// state of 310000 must not change, the attack must be counted under a bounded label, and 310000 and
+// 330000 must stay in sync.
 type hostileRow struct {
 	name     string
 	does     func(x *hostile)
@@ -210,7 +211,8 @@ func (r hostileRow) withEvidence() hostileRow {
 	return r
 }
 
-// TestHostileTable runs the rows. Names in brackets are those of the TUF conformance suite with the same meaning.
+// TestHostileTable runs the rows. Names in brackets are those of the TUF conformance suite with the
+// same meaning.
 func TestHostileTable(t *testing.T) {
 	for _, rows := range [][]hostileRow{rollbackRows(), signatureRows(), shapeRows(), nationalRows(), relayRows()} {
 		for _, r := range rows {

@@ -45,7 +45,8 @@ func answerWith[Q any, M interface {
 	})
 }
 
-// serveListsOf makes a bare host serve the true lists, so that it stays the first source to be asked for leaves.
+// serveListsOf makes a bare host serve the true lists, so that it stays the first source to be
+// asked for leaves.
 func (c *cluster) serveListsOf(truth *fakeRegistry) {
 	answerWith(c, wire.ListProtocol, func(q *wire.ListRequest) wire.Message {
 		return &wire.ListResponse{List: must(truth.ListRaw(q.Province, q.Digest))}
@@ -166,7 +167,8 @@ func TestSuspendedProvinceIsDisconnected(t *testing.T) {
 		synctest.Wait()
 		for _, at := range []trust.Province{sh, zj} {
 			for _, c := range conns(at) {
-				// The province is offered the list, and dials again to offer it in turn. A real host's gate refuses that; mocknet has none.
+				// The province is offered the list, and dials again to offer it in turn. A real
+				// host's gate refuses that; mocknet has none.
 				if slices.Contains(earlier, c) || c.Stat().Direction != network.DirInbound {
 					t.Errorf("%s is still connected with a suspended province", at)
 				}
@@ -189,7 +191,8 @@ func TestSuspendedProvinceIsDisconnected(t *testing.T) {
 	})
 }
 
-// A relay that alters leaves, serves another list or stays silent is blamed, and another source is asked.
+// A relay that alters leaves, serves another list or stays silent is blamed, and another source is
+// asked.
 func TestLyingSource(t *testing.T) {
 	other := func(r *fakeRegistry) []byte {
 		l := r.View().Provinces[sh].List.Evaluated().List

@@ -34,7 +34,8 @@ func (c *cluster) startTCP(change func(*Config)) {
 	c.run()
 }
 
-// listAddresses publishes a national list that names where the nodes listen now, and has it accepted by those named.
+// listAddresses publishes a national list that names where the nodes listen now, and has it
+// accepted by those named.
 func (w *world) listAddresses(at ...trust.Province) {
 	w.t.Helper()
 	raw := w.publishNational(func(l *national.List) {
@@ -62,7 +63,8 @@ func (w *world) reaches(at, of trust.Province) {
 	})
 }
 
-// A peer that moved is reached at its new address once a list names it, without a restart, and no longer at the old one.
+// A peer that moved is reached at its new address once a list names it, without a restart, and no
+// longer at the old one.
 func TestMovedPeerIsDialled(t *testing.T) {
 	w := newWorld(t, sh, zj)
 	w.at[sh].exchange = time.Hour // the head shall come by a dial of sh's own
@@ -87,7 +89,8 @@ func TestMovedPeerIsDialled(t *testing.T) {
 	}
 }
 
-// A flood of silent connections from an unlisted address is bounded and counted. A listed province can still connect.
+// A flood of silent connections from an unlisted address is bounded and counted. A listed province
+// can still connect.
 func TestFloodOverTCP(t *testing.T) {
 	w := newWorld(t, sh, zj)
 	w.at[sh].startTCP(func(cfg *Config) { cfg.limitLoopback = true })

@@ -5,7 +5,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 )
 
-// metrics are the federation's counters. Labels are bounded: provinces come from the national list and codes from package trust.
+// metrics are the federation's counters. Labels are bounded: provinces come from the national list
+// and codes from package trust.
 type metrics struct {
 	heads     *prometheus.CounterVec
 	refusals  *prometheus.CounterVec
@@ -86,7 +87,8 @@ var (
 	)
 )
 
-// A collector exports the status and the clock offsets. Its labels are admitted peers and provinces of the national list.
+// A collector exports the status and the clock offsets. Its labels are admitted peers and provinces
+// of the national list.
 type collector struct{ node *Node }
 
 func (collector) Describe(out chan<- *prometheus.Desc) {

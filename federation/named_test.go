@@ -114,8 +114,8 @@ func TestOwnNodeIsNoOtherProvince(t *testing.T) {
 	})
 }
 
-// Another province's trust list names two of our nodes that no own list names. They admit each other, but neither speaks for the own
-// province, so a push between them is refused and confirms nothing.
+// Another province's trust list names two of our nodes that no own list names. They admit each other,
+// but neither speaks for the own province, so a push between them is refused and confirms nothing.
 func TestUnlistedOwnNodesDoNotConfirm(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
@@ -145,7 +145,8 @@ func TestUnlistedOwnNodesDoNotConfirm(t *testing.T) {
 	})
 }
 
-// A peer id has several spellings, so the national list can name one peer for two provinces. Suspending one must not cut off the other.
+// A peer id has several spellings, so the national list can name one peer for two provinces.
+// Suspending one must not cut off the other.
 func TestSuspensionSparesOtherEntryPeers(t *testing.T) {
 	w := newWorld(t, sh, zj, gd)
 	next := w.publishNational(func(l *national.List) {

@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// nationalLockWait bounds the wait for another walk of the national chain. A stuck walk must not block every province.
+	// nationalLockWait bounds the wait for another walk of the national chain. A stuck walk must
+	// not block every province.
 	nationalLockWait = 2 * time.Second
 	// applyTimeout bounds the wait for a follower to apply a list that its leader accepted.
 	applyTimeout = 3 * time.Second
@@ -30,8 +31,9 @@ func (f *fetcher) nationalSequence() uint64 {
 	return 0
 }
 
-// reachNational walks the national chain up to the number that the head names, and looks for a fork if the head names another digest. If
-// the head does not verify under the list in force, it is either signed with newer keys or forged, and only its sender is asked.
+// reachNational walks the national chain up to the number that the head names, and looks for a fork
+// if the head names another digest. If the head does not verify under the list in force, it is
+// either signed with newer keys or forged, and only its sender is asked.
 func (f *fetcher) reachNational(ctx context.Context, c *candidate) error {
 	named := c.doc.NationalList
 	if f.holdsNational(named) {
@@ -46,7 +48,8 @@ func (f *fetcher) reachNational(ctx context.Context, c *candidate) error {
 	return f.followNational(ctx, named, sources)
 }
 
-// followNational accepts the lists up to the named one. If the chain then lacks that list, it asks the sources for the proof of a fork.
+// followNational accepts the lists up to the named one. If the chain then lacks that list, it asks
+// the sources for the proof of a fork.
 func (f *fetcher) followNational(ctx context.Context, named head.NationalRef, sources []peer.ID) (err error) {
 	sources = sources[:min(len(sources), nationalSources)]
 	if named.Sequence > f.nationalSequence() {
@@ -183,7 +186,8 @@ func (f *fetcher) await(ctx context.Context, timeout time.Duration, condition fu
 	}
 }
 
-// syncNational follows the national list in a peer's summary, and fetches one of the proofs of forks that this cluster lacks.
+// syncNational follows the national list in a peer's summary, and fetches one of the proofs of
+// forks that this cluster lacks.
 func (f *fetcher) syncNational(ctx context.Context, source peer.ID, theirs *wire.Summary) {
 	if f.nationalSequence() == 0 {
 		return

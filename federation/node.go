@@ -31,8 +31,8 @@ type Node struct {
 	lists map[trust.Province]listVersion // that the admitted peers were derived from; owned by Run
 }
 
-// New starts listening and serving. The node pushes and exchanges only during Run. New fails if the configuration is invalid or an
-// address is unavailable.
+// New starts listening and serving. The node pushes and exchanges only during Run. New fails if the
+// configuration is invalid or an address is unavailable.
 func New(cfg Config) (*Node, error) {
 	cfg, err := cfg.complete()
 	if err != nil {
@@ -114,15 +114,17 @@ func (n *Node) Addrs() (addrs []string) {
 	return addrs
 }
 
-// Close closes all connections and waits for all work in progress, so the registry must still respond. It may be called again.
+// Close closes all connections and waits for all work in progress, so the registry must still
+// respond. It may be called again.
 func (n *Node) Close() error { return n.net.Close() }
 
 // sweepInterval is how often Run checks connections and leadership, in case it missed a change.
 const sweepInterval = time.Second
 
-// Run keeps the admitted peers in line with the lists. While the node leads its cluster, Run also offers the national list, pushes new
-// heads and exchanges with random peers. It returns nil when ctx ends, and transport.ErrClosed after Close. Started pushes and exchanges
-// continue until Close. Call Run once.
+// Run keeps the admitted peers in line with the lists. While the node leads its cluster, Run also
+// offers the national list, pushes new heads and exchanges with random peers. It returns nil when
+// ctx ends, and transport.ErrClosed after Close. Started pushes and exchanges continue until Close.
+// Call Run once.
 func (n *Node) Run(ctx context.Context) error {
 	defer n.offerer.offer(nil)
 

@@ -17,17 +17,20 @@ import (
 )
 
 const (
-	// offerHedge is how long an offer waits for a silent peer before it also tries the province's next peer.
+	// offerHedge is how long an offer waits for a silent peer before it also tries the province's
+	// next peer.
 	offerHedge = time.Second
 	// The delay after a failed offer doubles from offerRetry to offerRetryMax.
 	offerRetry    = 500 * time.Millisecond
 	offerRetryMax = 30 * time.Second
-	// offerRepeat is the delay after a successful offer. The province may lose its data, or restore an old backup.
+	// offerRepeat is the delay after a successful offer. The province may lose its data, or restore
+	// an old backup.
 	offerRepeat = 5 * time.Minute
 )
 
-// An offerer brings the national list to every other cluster. The sender opens the stream and the lists travel on it. So an offer also
-// reaches the clusters that cannot ask for a list: one without a list knows no peer, and no peer admits a suspended one.
+// An offerer brings the national list to every other cluster. The sender opens the stream and the
+// lists travel on it. So an offer also reaches the clusters that cannot ask for a list: one without
+// a list knows no peer, and no peer admits a suspended one.
 type offerer struct {
 	own      trust.Province
 	pin      trust.Digest
@@ -99,7 +102,8 @@ func (o *offerer) keepOffering(ctx context.Context, list *national.Document, to 
 	}
 }
 
-// send offers list, and sends the lists that the peer lacks. It also returns nil if this cluster has no list that the peer can use.
+// send offers list, and sends the lists that the peer lacks. It also returns nil if this cluster
+// has no list that the peer can use.
 func (o *offerer) send(s network.Stream, list *national.Document) error {
 	r := transport.ResponseReader(s, wire.OfferProtocol)
 	if err := wire.Write(s, &wire.Offer{Sequence: list.Sequence, Digest: list.Digest}); err != nil {
@@ -135,8 +139,8 @@ func (o *offerer) send(s network.Stream, list *national.Document) error {
 	}
 }
 
-// firstLacking returns the number of the first list that a peer lacks, or 0 if the peer's list or pin is not in the chain that ends with
-// list. Exchanges find the proofs of forks.
+// firstLacking returns the number of the first list that a peer lacks, or 0 if the peer's list or
+// pin is not in the chain that ends with list. Exchanges find the proofs of forks.
 func (o *offerer) firstLacking(held wire.Offer, list *national.Document) uint64 {
 	if held.Sequence > 0 {
 		if (held.Digest == list.Previous && held.Sequence+1 == list.Sequence) ||
@@ -164,7 +168,8 @@ func (o *offerer) firstLacking(held wire.Offer, list *national.Document) uint64 
 	return list.Sequence
 }
 
-// serve receives an offer. The caller is a stranger only if this node had no list when the stream began.
+// serve receives an offer. The caller is a stranger only if this node had no list when the stream
+// began.
 func (o *offerer) serve(ctx context.Context, from transport.Caller, s network.Stream) error {
 	var offer wire.Offer
 	if err := wire.Read(s, from.Scope, &offer); err != nil {
@@ -211,8 +216,9 @@ func (o *offerer) serve(ctx context.Context, from transport.Caller, s network.St
 	}
 }
 
-// acceptPinned accepts the first list. Anybody may have sent it, so a list that fails the pin never reaches the cluster's leader. It is
-// accepted alone: a stranger who appends invalid lists thus ends the time in which the node listens to strangers.
+// acceptPinned accepts the first list. Anybody may have sent it, so a list that fails the pin never
+// reaches the cluster's leader. It is accepted alone: a stranger who appends invalid lists thus
+// ends the time in which the node listens to strangers.
 func (o *offerer) acceptPinned(ctx context.Context, raw []byte) (sequence uint64, err error) {
 	list, err := national.ReadTrusted(raw)
 	if err == nil {

@@ -103,7 +103,8 @@ func TestStrangerOffersOnlyThePinnedList(t *testing.T) {
 	})
 }
 
-// A suspended province learns of its suspension and of its readmission. In between it gets nothing but national lists.
+// A suspended province learns of its suspension and of its readmission. In between it gets nothing
+// but national lists.
 func TestSuspendedProvinceIsTold(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)
@@ -143,7 +144,8 @@ func TestSuspendedProvinceIsTold(t *testing.T) {
 	})
 }
 
-// A thief keeps the offer's connection open and opens streams on it. It also asks for the same list again and again.
+// A thief keeps the offer's connection open and opens streams on it. It also asks for the same list
+// again and again.
 func TestSuspendedPeerCannotUseAnOffer(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, gd)

@@ -143,7 +143,8 @@ func TestPieceStopsHalfway(t *testing.T) {
 	}
 }
 
-// The only other province needs minutes for a head, as after an outage of the link. It must limit the writers, or it never catches up.
+// The only other province needs minutes for a head, as after an outage of the link. It must limit
+// the writers, or it never catches up.
 func TestSlowFetchTakesPart(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)

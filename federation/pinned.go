@@ -9,11 +9,12 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// pinnedRetry is the pause after a failed attempt to fetch the pinned log. Each attempt may download several subtrees.
+// pinnedRetry is the pause after a failed attempt to fetch the pinned log. Each attempt may
+// download several subtrees.
 const pinnedRetry = 3 * time.Second
 
-// recoverPinned fetches the own log in the background, if the national list pins more of it than the cluster has and no earlier call is
-// still at work.
+// recoverPinned fetches the own log in the background, if the national list pins more of it than
+// the cluster has and no earlier call is still at work.
 func (f *fetcher) recoverPinned() {
 	view := f.registry.View()
 	own := view.Provinces[view.Own]
@@ -31,8 +32,8 @@ func (f *fetcher) recoverPinned() {
 	})
 }
 
-// fetchPinned stages the leaves up to own.MissingLog, from any peer that has them. If the staged leaves belong to another log, it drops
-// them for the next attempt.
+// fetchPinned stages the leaves up to own.MissingLog, from any peer that has them. If the staged
+// leaves belong to another log, it drops them for the next attempt.
 func (f *fetcher) fetchPinned(ctx context.Context, own *registry.Province) error {
 	job := &catchUp{
 		fetcher: f,

@@ -34,7 +34,8 @@ type task struct {
 
 func (t *task) to() uint64 { return t.from + 1<<t.level }
 
-// A plan assigns the missing subtrees of a log to workers and buffers those that arrive out of order. It is safe for concurrent use.
+// A plan assigns the missing subtrees of a log to workers and buffers those that arrive out of
+// order. It is safe for concurrent use.
 type plan struct {
 	slots chan struct{} // semaphore shared by all plans
 
@@ -64,8 +65,8 @@ func newPlan(from, size uint64, slots chan struct{}) *plan {
 	}
 }
 
-// next returns a task, or nil and a channel that is closed at the next change. The channel does not signal that a task has become due
-// for a second source.
+// next returns a task, or nil and a channel that is closed at the next change. The channel does not
+// signal that a task has become due for a second source.
 func (p *plan) next(now time.Time) (t *task, changed <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -113,7 +114,8 @@ func (p *plan) begin(now time.Time, slotted bool) *task {
 	return t
 }
 
-// arrived stores a verified subtree, which may be only a prefix of the task. It returns false if another source was faster.
+// arrived stores a verified subtree, which may be only a prefix of the task. It returns false if
+// another source was faster.
 func (p *plan) arrived(t *task, s *statuslog.Subtree, bytes int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -174,7 +176,8 @@ func (p *plan) wake() {
 	p.changed = make(chan struct{})
 }
 
-// take appends contiguous buffered leaves to run until it reaches max bytes. The channel is closed when more may be available.
+// take appends contiguous buffered leaves to run until it reaches max bytes. The channel is closed
+// when more may be available.
 func (p *plan) take(run *leafRun, max int) (changed <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

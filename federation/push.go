@@ -17,8 +17,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/head"
 )
 
-// A pusher sends the newest own head to the other provinces. Each target has its own goroutine, so a slow province
-// delays no other.
+// A pusher sends the newest own head to the other provinces. Each target has its own goroutine, so
+// a slow province delays no other.
 type pusher struct {
 	registry Registry
 	net      *transport.Transport
@@ -92,7 +92,8 @@ func (p *pusher) pushNew(view *registry.View) {
 	}
 }
 
-// forgetOffers makes pushNew queue the head again. A re-elected leader does not know what other leaders pushed in between.
+// forgetOffers makes pushNew queue the head again. A re-elected leader does not know what other
+// leaders pushed in between.
 func (p *pusher) forgetOffers() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -102,15 +103,16 @@ func (p *pusher) forgetOffers() {
 	}
 }
 
-// The push of one head is retried pushRetries times, after pauses that double. After the last attempt, the periodic exchange delivers
-// the head.
+// The push of one head is retried pushRetries times, after pauses that double. After the last
+// attempt, the periodic exchange delivers the head.
 const (
 	pushRetries  = 3
 	pushRetry    = time.Second
 	pushRetryMax = 4 * time.Second
 )
 
-// run pushes until no head waits for the target. It does not retry a head that a newer one has replaced.
+// run pushes until no head waits for the target. It does not retry a head that a newer one has
+// replaced.
 func (p *pusher) run(t *target) {
 	attempt := 0
 	pauses := delay.Backoff(pushRetry, pushRetryMax)
@@ -154,7 +156,8 @@ func (p *pusher) putBack(t *target, doc *head.Document) bool {
 // hedge is how long a push waits for a silent peer before it also tries the province's next peer.
 const hedge = 3 * time.Second
 
-// push tries the target's peers in turn until one accepts or refuses doc. It reports whether a retry may help.
+// push tries the target's peers in turn until one accepts or refuses doc. It reports whether a
+// retry may help.
 func (p *pusher) push(t *target, doc *head.Document) (retry bool) {
 	send := func(ctx context.Context, id peer.ID) attempt {
 		a := attempt{id: id, start: time.Now()}
@@ -167,8 +170,9 @@ func (p *pusher) push(t *target, doc *head.Document) (retry bool) {
 		!inTurn(p.net.Context(), ids, hedge, send, func(a attempt) bool { return p.record(t, doc, a) })
 }
 
-// inTurn calls try for one peer after another, and reports whether a result was final. It starts the next call after a result that is not
-// final, or after hedge without a result. A final result cancels the other calls.
+// inTurn calls try for one peer after another, and reports whether a result was final. It starts
+// the next call after a result that is not final, or after hedge without a result. A final result
+// cancels the other calls.
 func inTurn[R any](
 	ctx context.Context,
 	ids []peer.ID,
@@ -243,11 +247,12 @@ func (p *pusher) record(t *target, doc *head.Document, a attempt) (final bool) {
 	return a.reply.Outcome != wire.Retry
 }
 
-// maxPushedList bounds an attached trust list. A new leader attaches it for every target, although most have it.
+// maxPushedList bounds an attached trust list. A new leader attaches it for every target, although
+// most have it.
 const maxPushedList = 64 << 10
 
-// message returns the push for doc. It attaches the trust list and the leaves that the target probably lacks, if they fit. A wrong
-// estimate costs only a round trip.
+// message returns the push for doc. It attaches the trust list and the leaves that the target
+// probably lacks, if they fit. A wrong estimate costs only a round trip.
 func (p *pusher) message(t *target, doc *head.Document) *wire.Push {
 	p.mu.Lock()
 	has := t.has
@@ -261,7 +266,8 @@ func (p *pusher) message(t *target, doc *head.Document) *wire.Push {
 	return last.message()
 }
 
-// A preparedPush is shared by the targets with the same estimate, which usually are all. Its message must not be changed.
+// A preparedPush is shared by the targets with the same estimate, which usually are all. Its
+// message must not be changed.
 type preparedPush struct {
 	doc     *head.Document
 	has     estimate
@@ -334,8 +340,8 @@ func (p *pusher) lastConfirmed() (doc *head.Document, changed <-chan struct{}) {
 }
 
 // AwaitPublished waits until another province confirms an own head that pins at least size leaves.
-// Those leaves then survive the loss of this cluster. Only the leader receives confirmations. The error wraps that of ctx
-// or is transport.ErrClosed.
+// Those leaves then survive the loss of this cluster. Only the leader receives confirmations. The
+// error wraps that of ctx or is transport.ErrClosed.
 func (n *Node) AwaitPublished(ctx context.Context, size uint64) error {
 	for {
 		doc, changed := n.pusher.lastConfirmed()

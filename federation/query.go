@@ -11,8 +11,9 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// ServeQueries passes encrypted queries to answer, concurrently. The peer belongs to the query's sender; answer checks everything
-// else. If answer fails, the peer receives only the code of the refusal, or NotReady.
+// ServeQueries passes encrypted queries to answer, concurrently. The peer belongs to the query's
+// sender; answer checks everything else. If answer fails, the peer receives only the code of the
+// refusal, or NotReady.
 func (n *Node) ServeQueries(answer func(context.Context, *query.Message) (*query.Message, error)) {
 	transport.Handle(
 		n.net,
@@ -43,7 +44,8 @@ func (n *Node) ServeQueries(answer func(context.Context, *query.Message) (*query
 }
 
 // SendQuery sends a query to one node of its home province, and returns the unverified answer. turn
-// selects the first node to try. A query can spend a holder's code, so the next node is tried only if no stream could be opened.
+// selects the first node to try. A query can spend a holder's code, so the next node is tried only
+// if no stream could be opened.
 func (n *Node) SendQuery(ctx context.Context, request *query.Message, turn uint32) (*query.Message, error) {
 	if entry, _ := lookup(n.cfg.Registry, request.To); entry == nil {
 		return nil, trust.Refuse(trust.UnknownProvince, "the national list has no province %s", request.To)

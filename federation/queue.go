@@ -19,15 +19,17 @@ const (
 	maxBackoff = 15 * time.Second
 )
 
-// A queue orders the received heads of one province: one is being pulled, and the newest of the others waits.
+// A queue orders the received heads of one province: one is being pulled, and the newest of the
+// others waits.
 type queue struct {
 	current, next *candidate
 	pauses        backoff.BackOff // nil unless the last pull could not fetch or stage its data
 	notBefore     time.Time       // end of the backoff
 }
 
-// offer queues c or finishes it with Retry. It returns the candidate to wait for: c, or a queued candidate with the same head.
-// If the queue is idle, offer calls start, which reports whether it has started to pull c.
+// offer queues c or finishes it with Retry. It returns the candidate to wait for: c, or a queued
+// candidate with the same head. If the queue is idle, offer calls start, which reports whether it
+// has started to pull c.
 func (q *queue) offer(c *candidate, start func() bool) *candidate {
 	for _, known := range []*candidate{q.current, q.next} {
 		if known != nil && known.doc.Digest == c.doc.Digest {
@@ -67,8 +69,8 @@ func (q *queue) advance(r result) *candidate {
 	return q.current
 }
 
-// backOff doubles the backoff if a pull could not fetch or stage its data, because the next head would repeat the same requests.
-// Any other result resets the backoff.
+// backOff doubles the backoff if a pull could not fetch or stage its data, because the next head
+// would repeat the same requests. Any other result resets the backoff.
 func (q *queue) backOff(err error) {
 	if !errors.As(err, new(*fetchError)) && !errors.Is(err, errStaging) {
 		q.pauses = nil

@@ -21,8 +21,8 @@ type candidate struct {
 	verified *head.Verified // the checks that doc has passed; nil: none
 	source   peer.ID
 	attached wire.Push
-	// evidence is set if the head proves that its province equivocated or that this cluster lost one of its own heads. The registry then
-	// receives the head alone.
+	// evidence is set if the head proves that its province equivocated or that this cluster lost
+	// one of its own heads. The registry then receives the head alone.
 	evidence bool
 
 	done chan struct{} // closed once result is set
@@ -69,14 +69,15 @@ func resultOf(err error) result {
 	return result{wire.Retry, err}
 }
 
-// A receiver is the first step in accepting a head of another province, whether it arrives by push or by exchange. A head is small, but the
-// trust list and leaves that it pins may be large. So the receiver first checks what needs only the head and the national list: the
-// signature, and that the head succeeds the held one. It then queues the head for the fetcher, which downloads the rest and passes the
-// complete update to the registry.
+// A receiver is the first step in accepting a head of another province, whether it arrives by push
+// or by exchange. A head is small, but the trust list and leaves that it pins may be large. So the
+// receiver first checks what needs only the head and the national list: the signature, and that the
+// head succeeds the held one. It then queues the head for the fetcher, which downloads the rest and
+// passes the complete update to the registry.
 //
-// Each province has its own queue, so that a slow one delays no other. Its heads are fetched one at a time, and intermediate ones may be
-// skipped, because a head commits to the whole log. The checks here only avoid useless downloads: this node's view may lag, and the
-// cluster's leader decides.
+// Each province has its own queue, so that a slow one delays no other. Its heads are fetched one at
+// a time, and intermediate ones may be skipped, because a head commits to the whole log. The checks
+// here only avoid useless downloads: this node's view may lag, and the cluster's leader decides.
 type receiver struct {
 	registry Viewer
 	net      *transport.Transport
@@ -87,7 +88,8 @@ type receiver struct {
 	queues   table[queue]
 }
 
-// acceptTimeout is how long a receiver works on a pushed head before it responds with Retry. It is below the stream's timeout.
+// acceptTimeout is how long a receiver works on a pushed head before it responds with Retry. It is
+// below the stream's timeout.
 const acceptTimeout = 10 * time.Second
 
 func (r *receiver) serveHead(ctx context.Context, from transport.Caller, m *wire.Push) (wire.Message, error) {
@@ -103,7 +105,8 @@ func (r *receiver) serveHead(ctx context.Context, from transport.Caller, m *wire
 	return reply, nil
 }
 
-// receivePush waits until a pushed head is accepted or refused. After acceptTimeout it returns Retry, and the work continues.
+// receivePush waits until a pushed head is accepted or refused. After acceptTimeout it returns
+// Retry, and the work continues.
 func (r *receiver) receivePush(ctx context.Context, from transport.Caller, m wire.Push) result {
 	ctx, cancel := context.WithTimeout(ctx, acceptTimeout)
 	defer cancel()
@@ -114,8 +117,8 @@ func (r *receiver) receivePush(ctx context.Context, from transport.Caller, m wir
 		return resultOf(err)
 	}
 
-	// Only the signing cluster may push a head; others relay it by exchange. Otherwise a peer could delay a province by pushing its heads
-	// and stalling the fetches.
+	// Only the signing cluster may push a head; others relay it by exchange. Otherwise a peer could
+	// delay a province by pushing its heads and stalling the fetches.
 	code := doc.Province
 	if entry, _ := lookup(r.registry, code); entry != nil && !r.net.Admitted().IsPeerOf(from.ID, code) {
 		err := trust.Refuse(trust.ForeignProvince, "head of %s pushed by a peer of %s", code, from.Home)
@@ -137,8 +140,8 @@ func (r *receiver) receivePush(ctx context.Context, from transport.Caller, m wir
 	}
 }
 
-// consider runs the cheap checks on c and queues it if it is new. If the head names a newer national list, consider fetches that
-// first. It returns the candidate whose result applies to c.
+// consider runs the cheap checks on c and queues it if it is new. If the head names a newer
+// national list, consider fetches that first. It returns the candidate whose result applies to c.
 func (r *receiver) consider(ctx context.Context, c *candidate) (queued *candidate) {
 	// the head may be valid under the current list, which then counts as stale
 	if err := r.fetcher.reachNational(ctx, c); err != nil {
@@ -165,9 +168,10 @@ func (r *receiver) drain(c *candidate) {
 	}
 }
 
-// pull fetches the data that c pins and has the registry accept it. If the leaves do not extend the held log to c's root, the province may
-// have signed two logs of which neither is a prefix of the other. Heads of different sizes cannot show that by themselves, so pull then
-// searches for a leaf in which the logs differ, as a proof of equivocation.
+// pull fetches the data that c pins and has the registry accept it. If the leaves do not extend the
+// held log to c's root, the province may have signed two logs of which neither is a prefix of the
+// other. Heads of different sizes cannot show that by themselves, so pull then searches for a leaf
+// in which the logs differ, as a proof of equivocation.
 func (r *receiver) pull(ctx context.Context, c *candidate) result {
 	code := c.doc.Province
 	res, done := r.screen(c) // the view may have changed since c was queued
@@ -204,9 +208,10 @@ func (r *receiver) screen(c *candidate) (res result, done bool) {
 	return result{outcome: wire.Have}, !isNew
 }
 
-// check verifies c's signature under the national list in force, and compares its epoch, sequence and times with the held head. An older
-// head is no error, because relays deliver heads in any order. A head that contradicts the held one counts as new, so that the registry
-// gets it and stores the pair as proof of equivocation.
+// check verifies c's signature under the national list in force, and compares its epoch, sequence
+// and times with the held head. An older head is no error, because relays deliver heads in any
+// order. A head that contradicts the held one counts as new, so that the registry gets it and
+// stores the pair as proof of equivocation.
 func (r *receiver) check(c *candidate) (isNew bool, err error) {
 	code := c.doc.Province
 	entry, held := lookup(r.registry, code)
@@ -256,8 +261,8 @@ func (r *receiver) check(c *candidate) (isNew bool, err error) {
 	return true, c.follow(prev, entry, trust.TimeOf(r.clock()), policy)
 }
 
-// checkLocal checks a head of the own province. If the cluster lacks that head, it has lost state or its head key was stolen,
-// and the leader's registry must be told.
+// checkLocal checks a head of the own province. If the cluster lacks that head, it has lost state
+// or its head key was stolen, and the leader's registry must be told.
 func (r *receiver) checkLocal(c *candidate, prev *head.Document) (isNew bool, err error) {
 	if !r.registry.Leading() {
 		return false, nil // a follower's view may simply be behind

@@ -15,7 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/head"
 )
 
-// A table stores one value for each province under a lock. Its keys are limited to the national list. The zero value is ready to use.
+// A table stores one value for each province under a lock. Its keys are limited to the national
+// list. The zero value is ready to use.
 type table[V any] struct {
 	mu   sync.Mutex
 	rows map[trust.Province]*V
@@ -129,7 +130,8 @@ func (r *reporter) failed(code trust.Province, err error) {
 	})
 }
 
-// blame records that a source failed to deliver data of a province. A refusal is also recorded for that province.
+// blame records that a source failed to deliver data of a province. A refusal is also recorded for
+// that province.
 func (r *reporter) blame(source peer.ID, code trust.Province, err error) {
 	r.net.Blame(source, err)
 	if reason := refusalCode(err); reason != "" {

@@ -11,8 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// SubjectKey fetches a province's subject key from its peers, or else from other connected peers, and verifies its SM3. The error wraps
-// ErrNotHeld if all of them respond that they lack it.
+// SubjectKey fetches a province's subject key from its peers, or else from other connected peers,
+// and verifies its SM3. The error wraps ErrNotHeld if all of them respond that they lack it.
 func (n *Node) SubjectKey(
 	ctx context.Context,
 	code trust.Province,
@@ -69,8 +69,8 @@ func (n *Node) subjectKeyFrom(
 	return key, nil
 }
 
-// SendUses sends up to wire.MaxUses records to a node of their home province, and returns how many it stored durably.
-// After an error it is safe to send all of them again.
+// SendUses sends up to wire.MaxUses records to a node of their home province, and returns how many
+// it stored durably. After an error it is safe to send all of them again.
 func (n *Node) SendUses(ctx context.Context, home trust.Province, uses []wire.Use) (kept int, err error) {
 	if entry, _ := lookup(n.cfg.Registry, home); entry == nil {
 		return 0, fmt.Errorf("sending records of use: the national list has no province %s", home)

@@ -9,8 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A cluster holds a copy of a list that lacks the new key's signature. When the old key is revoked, it fetches a complete copy. If
-// there is none, it still accepts heads and blames no peer.
+// A cluster holds a copy of a list that lacks the new key's signature. When the old key is revoked,
+// it fetches a complete copy. If there is none, it still accepts heads and blames no peer.
 func TestCompleteCopyIsFetched(t *testing.T) {
 	for _, exists := range []bool{true, false} {
 		bubble(t, func(t *testing.T) {

@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// While the trust list names a node's old and new peer key, other provinces serve both. Afterwards they reject the old one.
+// While the trust list names a node's old and new peer key, other provinces serve both. Afterwards
+// they reject the old one.
 func TestPeerKeyIsReplaced(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)

@@ -12,8 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/evidence"
 )
 
-// A server responds to requests for stored data. It serves the documents of any province: they are signed, so a relay is as good as
-// their author.
+// A server responds to requests for stored data. It serves the documents of any province: they are
+// signed, so a relay is as good as their author.
 type server struct {
 	own      trust.Province
 	registry Registry
@@ -65,7 +65,8 @@ func (s *server) evidence(_ context.Context, from transport.Caller, q *wire.Evid
 	return &wire.EvidenceResponse{File: raw}, cmp.Or(err, wire.Reserve(from.Scope, len(raw)))
 }
 
-// subjectKey returns a key only if the province's accepted trust list names it. The stream is encrypted and the peer is admitted.
+// subjectKey returns a key only if the province's accepted trust list names it. The stream is
+// encrypted and the peer is admitted.
 func (s *server) subjectKey(_ context.Context, _ transport.Caller, q *wire.SubjectKeyRequest) (wire.Message, error) {
 	p := s.registry.View().Provinces[q.Province]
 	if s.keys != nil && p != nil && p.List != nil && slices.Contains(p.List.SubjectKeys(), q.Digest) {

@@ -24,7 +24,8 @@ const (
 	sc = trust.Province("510000")
 )
 
-// A new head reaches every other province by push, with its list and leaves, long before an exchange would bring it.
+// A new head reaches every other province by push, with its list and leaves, long before an
+// exchange would bring it.
 func TestPushSpreads(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, codes...)

@@ -20,7 +20,8 @@ type ProvinceStatus struct {
 	Local           bool // signed by this cluster
 	Epoch, Sequence uint64
 	Age             time.Duration // of the held head; negative if there is none
-	// Lag is the distance from the held head to the highest validly signed head seen. For a newer epoch it is that head's sequence.
+	// Lag is the distance from the held head to the highest validly signed head seen. For a newer
+	// epoch it is that head's sequence.
 	Lag     uint64
 	LogLag  uint64   // likewise, in leaves of the status log
 	Source  peer.ID  // sender of the last head that this node fetched; may be empty
@@ -30,7 +31,8 @@ type ProvinceStatus struct {
 	LastErrorAt trust.Time
 	Refused     map[trust.RefusalCode]uint64 // since this node started
 
-	// LastPush is the result of the last push to the province: accepted, have, refused, retry or unanswered. It is empty before the first.
+	// LastPush is the result of the last push to the province: accepted, have, refused, retry or
+	// unanswered. It is empty before the first.
 	LastPush      string
 	LastPushError string
 	Peers         []PeerStatus

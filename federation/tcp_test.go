@@ -22,7 +22,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// testTimeout ends a wait that would never succeed. It is long, so that a busy machine does not reach it.
+// testTimeout ends a wait that would never succeed. It is long, so that a busy machine does not
+// reach it.
 const testTimeout = 2 * time.Minute
 
 // eventually waits for a condition in real time.
@@ -38,7 +39,8 @@ func eventually(t *testing.T, what string, condition func() bool) {
 	}
 }
 
-// Over real TCP, a head spreads, an unlisted peer gets nothing, and a suspended province is disconnected.
+// Over real TCP, a head spreads, an unlisted peer gets nothing, and a suspended province is
+// disconnected.
 func TestOverTCP(t *testing.T) {
 	w := newWorld(t, sh, zj)
 	for _, code := range w.order {

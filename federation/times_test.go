@@ -36,7 +36,8 @@ func (w *world) know(at, of trust.Province) {
 	}
 }
 
-// A province catches up within seconds after forty days, during which national lists expired and a head key was rotated.
+// A province catches up within seconds after forty days, during which national lists expired and a
+// head key was rotated.
 func TestFortyDaysAway(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)
@@ -118,7 +119,8 @@ func TestFortyDaysAway(t *testing.T) {
 	})
 }
 
-// One province's clock is an hour ahead. All nodes detect it, and only its heads wait. It recovers once the clock is right.
+// One province's clock is an hour ahead. All nodes detect it, and only its heads wait. It recovers
+// once the clock is right.
 func TestClockAnHourAhead(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, codes...)
@@ -169,7 +171,8 @@ func TestClockAnHourAhead(t *testing.T) {
 	})
 }
 
-// One province's clock is an hour behind. It sees all heads as future ones and detects its own error. Others are unaffected.
+// One province's clock is an hour behind. It sees all heads as future ones and detects its own
+// error. Others are unaffected.
 func TestClockAnHourBehind(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, codes...)
@@ -201,7 +204,8 @@ func TestClockAnHourBehind(t *testing.T) {
 	})
 }
 
-// All trust lists and the national list are renewed at once. They spread within seconds, and no peer is rejected.
+// All trust lists and the national list are renewed at once. They spread within seconds, and no
+// peer is rejected.
 func TestRefreshStorm(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		var provinces []trust.Province
@@ -253,8 +257,8 @@ func TestRefreshStorm(t *testing.T) {
 	})
 }
 
-// When a trust list expires, its province becomes stale, and expired after the grace period. Heads and events still spread, and a new
-// list fixes it immediately.
+// When a trust list expires, its province becomes stale, and expired after the grace period. Heads
+// and events still spread, and a new list fixes it immediately.
 func TestListExpiresAtNight(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)
@@ -306,7 +310,8 @@ func TestListExpiresAtNight(t *testing.T) {
 	})
 }
 
-// No province signs a head or exchanges. Only one leads, so no province relays the list. The first peer of one province is silent.
+// No province signs a head or exchanges. Only one leads, so no province relays the list. The first
+// peer of one province is silent.
 func TestNationalListIsEverywhereAtOnce(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, identifier.Provinces()...)

@@ -16,7 +16,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A clusterCertificate is the TLS certificate or the TLCP pair for the cluster. The zero value stands for plain TCP.
+// A clusterCertificate is the TLS certificate or the TLCP pair for the cluster. The zero value
+// stands for plain TCP.
 type clusterCertificate struct {
 	tls  *clustertls.Files
 	tlcp *tlcpnodes.Cluster
@@ -107,7 +108,8 @@ func (n *Node) openFederationTLCP() (err error) {
 	return err
 }
 
-// checkFederationTLCP checks the keys, name, dates and issuer of the pair. Only a running node has the national list for the rest.
+// checkFederationTLCP checks the keys, name, dates and issuer of the pair. Only a running node has
+// the national list for the rest.
 func checkFederationTLCP(cfg *config.Config, protector keyfile.Protector) error {
 	if cfg.Federation.TLCP == nil {
 		return nil

@@ -16,8 +16,9 @@ import (
 	"github.com/hutong-project/hutong/node/server/livesettings"
 )
 
-// Check opens the files that a configuration names and starts nothing. The error lists each file that is unreadable or exposed to other
-// users. Without a passphrase, the contents of key files are not checked and decrypted is false.
+// Check opens the files that a configuration names and starts nothing. The error lists each file
+// that is unreadable or exposed to other users. Without a passphrase, the contents of key files are
+// not checked and decrypted is false.
 func Check(cfg *config.Config) (decrypted bool, err error) {
 	if cfg.Mirror != nil {
 		return false, ErrMirror

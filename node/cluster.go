@@ -22,7 +22,8 @@ import (
 // compactionDelay leaves the cores to the start of the node.
 const compactionDelay = time.Second
 
-// registryFeature has no Close: Node.Close closes the registry last. tokens identifies the clients whose requests other nodes forward.
+// registryFeature has no Close: Node.Close closes the registry last. tokens identifies the clients
+// whose requests other nodes forward.
 func (n *Node) registryFeature(tokens access.Authenticator, mirrors func(*registry.View) []string) feature.Feature {
 	s := n.server
 	f := feature.Step("opening the registry", func() error {

@@ -18,7 +18,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// One node has the province's subject key. The other members fetch it once a trust list names it, and a non-member never gets it.
+// One node has the province's subject key. The other members fetch it once a trust list names it,
+// and a non-member never gets it.
 func TestSubjectKeySpreadsInsideTheCluster(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {

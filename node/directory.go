@@ -33,7 +33,8 @@ type directory struct {
 	log    *slog.Logger
 }
 
-// follow starts again when a recovery begins or ends, because a follower passes over the cluster's own data at other times.
+// follow starts again when a recovery begins or ends, because a follower passes over the cluster's
+// own data at other times.
 func (d *directory) follow(ctx context.Context) error {
 	r := d.host.Registry
 	for ctx.Err() == nil {

@@ -32,10 +32,12 @@ import (
 	"github.com/hutong-project/hutong/node/verify"
 )
 
-// features returns all parts of a node in the order in which they open. A new feature is one more entry before the HTTP interface.
+// features returns all parts of a node in the order in which they open. A new feature is one more
+// entry before the HTTP interface.
 //
-// The variables are the services that other features use. Each is a zero value until its own entry opens it. A feature may use an earlier
-// one from Open on, and a later one in its routes, its calls and Run.
+// The variables are the services that other features use. Each is a zero value until its own entry
+// opens it. A feature may use an earlier one from Open on, and a later one in its routes, its calls
+// and Run.
 func (n *Node) features() []feature.Feature {
 	var (
 		s           = n.server
@@ -151,7 +153,8 @@ type recorder interface {
 	operate.Records
 }
 
-// Routes describes every route that a node can serve, whether it is on or off. Their handlers must not be called.
+// Routes describes every route that a node can serve, whether it is on or off. Their handlers must
+// not be called.
 func Routes() []route.Route {
 	n := newNode(Environment{}, new(config.Config), nil)
 	return append(httpapi.Routes(), feature.Routes(n.features(), route.NewShared(route.Config{}))...)

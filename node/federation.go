@@ -15,13 +15,15 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// peers is the federation for the features, several of which open before it. It implements the interfaces that they declare.
+// peers is the federation for the features, several of which open before it. It implements the
+// interfaces that they declare.
 type peers struct {
 	*federation.Node // nil until it has opened
 	federationRef    federationRef
 }
 
-// federationFeature has no Close: Node.Close closes the federation before the features that it calls. records may be nil.
+// federationFeature has no Close: Node.Close closes the federation before the features that it
+// calls. records may be nil.
 func (n *Node) federationFeature(
 	subjectKeys registry.SubjectKeys,
 	records federation.Records,
@@ -63,7 +65,8 @@ func (n *Node) federationFeature(
 	}
 }
 
-// unlistedWarning tells a recovering node that no other province will talk to it, as after a restore onto new node ids.
+// unlistedWarning tells a recovering node that no other province will talk to it, as after a
+// restore onto new node ids.
 func (p *peers) unlistedWarning(v *registry.View) string {
 	if v.Recovering.NoOtherProvince || v.National == nil || admission.Derive(v, v.Own, p.ID()).Listed {
 		return ""
@@ -128,7 +131,8 @@ func (p *peers) Provinces() []operate.ProvinceSync {
 	return all
 }
 
-// federationRef gives the registry access to the federation. The registry is opened first and calls it at once, so the pointer is nil for a while.
+// federationRef gives the registry access to the federation. The registry is opened first and calls
+// it at once, so the pointer is nil for a while.
 type federationRef struct {
 	atomic.Pointer[federation.Node]
 }

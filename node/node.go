@@ -1,10 +1,12 @@
-// Package node assembles a node, the server that a province runs, from one configuration. A node has three main parts: the
-// registry (package consensus), which the nodes of one province replicate with Raft; the exchange of signed data with other
-// provinces (package federation); and the HTTP API. Everything else is a feature in the list in features.go.
+// Package node assembles a node, the server that a province runs, from one configuration. A node
+// has three main parts: the registry (package consensus), which the nodes of one province replicate
+// with Raft; the exchange of signed data with other provinces (package federation); and the HTTP
+// API. Everything else is a feature in the list in features.go.
 //
-// Open opens the features in the order of that list, and closes them again if one fails. Run serves until its context ends or a
-// component fails. It then transfers Raft leadership, so that the cluster need not wait for an election timeout. Next it stops
-// HTTP, so that no new requests arrive, and the federation, which writes to the registry. The registry stops last, because all
+// Open opens the features in the order of that list, and closes them again if one fails. Run serves
+// until its context ends or a component fails. It then transfers Raft leadership, so that the
+// cluster need not wait for an election timeout. Next it stops HTTP, so that no new requests
+// arrive, and the federation, which writes to the registry. The registry stops last, because all
 // the others use it.
 package node
 
@@ -51,7 +53,8 @@ func (n *Node) deadlines() []expiry.Deadline {
 	)
 }
 
-// Run serves until ctx ends or a component fails, and then stops the node. It returns nil after a clean shutdown.
+// Run serves until ctx ends or a component fails, and then stops the node. It returns nil after a
+// clean shutdown.
 func (n *Node) Run(ctx context.Context) error { return n.server.Run(ctx) }
 
 // Close releases everything that Open acquired, without waiting for requests. It is idempotent.
@@ -71,7 +74,8 @@ func (n *Node) Close() error {
 	})
 }
 
-// Reconfigure applies the settings that can change at run time. It reports whether other settings changed and need a restart.
+// Reconfigure applies the settings that can change at run time. It reports whether other settings
+// changed and need a restart.
 func (n *Node) Reconfigure(cfg *config.Config) (restart bool) { return n.server.Reconfigure(cfg) }
 
 // Run opens a node and serves until ctx ends: see server.Serve.

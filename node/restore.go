@@ -25,8 +25,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// Restore rebuilds the data directory of a stopped node from a backup. It needs only the storage keys. It keeps the node's records of use,
-// and adds those of the backup. It reads file twice from its start.
+// Restore rebuilds the data directory of a stopped node from a backup. It needs only the storage keys.
+// It keeps the node's records of use, and adds those of the backup. It reads file twice from its start.
 func Restore(
 	cfg *config.Config,
 	file io.ReadSeeker,
@@ -85,8 +85,9 @@ func restoreRecords(cfg records.Config, file io.ReadSeeker) error {
 	return records.Restore(cfg, saved)
 }
 
-// CheckListed fails unless the lists of a backup, or the newer national list, name the peer key of this node. Other provinces would
-// refuse it, and its recovery would never end. newer may be nil. It is not accepted, and its chain is not verified.
+// CheckListed fails unless the lists of a backup, or the newer national list, name the peer key of
+// this node. Other provinces would refuse it, and its recovery would never end. newer may be nil.
+// It is not accepted, and its chain is not verified.
 func CheckListed(cfg *config.Config, saved *registry.View, newer *national.Document) error {
 	protector, err := server.Protector(cfg)
 	if err != nil {
@@ -123,7 +124,8 @@ func CheckListed(cfg *config.Config, saved *registry.View, newer *national.Docum
 	return nil
 }
 
-// Recover makes a cluster of one from a stopped node whose cluster permanently lost its majority: see repair.Recover.
+// Recover makes a cluster of one from a stopped node whose cluster permanently lost its majority:
+// see repair.Recover.
 func Recover(
 	ctx context.Context,
 	cfg *config.Config,

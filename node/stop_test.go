@@ -14,8 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A leader is stopped while one of its features hangs, as on a frozen database. Another node leads before that feature is closed, and the
-// stop ends within ten seconds of fake time.
+// A leader is stopped while one of its features hangs, as on a frozen database. Another node leads
+// before that feature is closed, and the stop ends within ten seconds of fake time.
 func TestStopWhileAFeatureHangs(t *testing.T) {
 	t.Parallel()
 	plan := nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "310000", Nodes: 3}}}

@@ -25,7 +25,8 @@ var ErrNoStorageKey = errors.New(
 	"the node has no storage key: run `hutong province key rotate storage`, and install the new bundle",
 )
 
-// StorageKeys opens the storage keys. Without any it returns nil, and needs neither a passphrase nor a key server.
+// StorageKeys opens the storage keys. Without any it returns nil, and needs neither a passphrase
+// nor a key server.
 func StorageKeys(cfg *config.Config) (*atrest.Keys, error) {
 	if len(cfg.Keys.Storage) == 0 {
 		return nil, nil
@@ -82,7 +83,8 @@ func checkStorage(cfg *config.Config, keys *atrest.Keys) error {
 	return nil
 }
 
-// SurveyStorage reads the headers of a node's database files. It needs no keys and authenticates nothing. The node may be running.
+// SurveyStorage reads the headers of a node's database files. It needs no keys and authenticates
+// nothing. The node may be running.
 func SurveyStorage(cfg *config.Config) (r StorageReport, err error) {
 	state, uses := databasesOf(cfg, nil)
 	for _, dir := range []string{
@@ -104,14 +106,14 @@ func SurveyStorage(cfg *config.Config) (r StorageReport, err error) {
 	return r, err
 }
 
-// VerifyStorage authenticates the state, the Raft log and the records of use of a node that has stopped cleanly. The error names the
-// first file that is altered, plain or under a missing key.
+// VerifyStorage authenticates the state, the Raft log and the records of use of a node that has
+// stopped cleanly. The error names the first file that is altered, plain or under a missing key.
 func VerifyStorage(cfg *config.Config) (StorageReport, error) {
 	return verifyAfter(cfg, func(consensus.Config) error { return nil })
 }
 
-// EncryptStorage rewrites that data under the first storage key and verifies it. It accepts plain data only with fromPlain. A second
-// call finishes an interrupted one.
+// EncryptStorage rewrites that data under the first storage key and verifies it. It accepts plain
+// data only with fromPlain. A second call finishes an interrupted one.
 func EncryptStorage(cfg *config.Config, fromPlain bool) (StorageReport, error) {
 	return verifyAfter(cfg, func(registry consensus.Config) error {
 		state, uses := databasesOf(cfg, registry.Storage)

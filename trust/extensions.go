@@ -15,12 +15,14 @@ const (
 	MaxExtensionBytes     = 512 // of one value, before base64
 )
 
-// Extensions is the one place in a signed document where a later release may add data without a new format version. Such data must change
-// no verdict, because readers check only the form, keep the signed bytes and ignore the content. A nil map means that there are none.
+// Extensions is the one place in a signed document where a later release may add data without a new
+// format version. Such data must change no verdict, because readers check only the form, keep the
+// signed bytes and ignore the content. A nil map means that there are none.
 type Extensions map[string][]byte
 
-// Check returns a Malformed refusal unless e is nil or has 1 to MaxExtensions members, each with a name of 1 to MaxExtensionNameBytes of
-// a-z, 0-9, '.' and '-', and a value of 1 to MaxExtensionBytes.
+// Check returns a Malformed refusal unless e is nil or has 1 to MaxExtensions members, each with a
+// name of 1 to MaxExtensionNameBytes of a-z, 0-9, '.' and '-', and a value of 1 to
+// MaxExtensionBytes.
 func (e Extensions) Check() error {
 	if e == nil {
 		return nil
@@ -44,8 +46,8 @@ func (e Extensions) Check() error {
 	return nil
 }
 
-// Lines describes each member, in order of name, for a signer's review. A reader cannot interpret a value, so a line has all of it in
-// hexadecimal.
+// Lines describes each member, in order of name, for a signer's review. A reader cannot interpret a
+// value, so a line has all of it in hexadecimal.
 func (e Extensions) Lines() (lines []string) {
 	for _, name := range slices.Sorted(maps.Keys(e)) {
 		lines = append(lines, fmt.Sprintf("%s %x", name, e[name]))

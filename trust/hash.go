@@ -8,15 +8,16 @@ import (
 // HashSize is the length in bytes of an SM3 value (GB/T 32905).
 const HashSize = 32
 
-// A Digest is the SM3 of a payload as transmitted. Its text form is 64 lower-case hexadecimal digits. The zero Digest means "none"
-// where a format allows that.
+// A Digest is the SM3 of a payload as transmitted. Its text form is 64 lower-case hexadecimal
+// digits. The zero Digest means "none" where a format allows that.
 type Digest [HashSize]byte
 
-// A KeyID is the SM3 of a key's SubjectPublicKeyInfo DER. Its text form is 64 lower-case hexadecimal digits.
+// A KeyID is the SM3 of a key's SubjectPublicKeyInfo DER. Its text form is 64 lower-case
+// hexadecimal digits.
 type KeyID [HashSize]byte
 
-// A Subject identifies the target of a status event without revealing the holder. Package statuslog derives subjects. The text form is
-// 64 lower-case hexadecimal digits.
+// A Subject identifies the target of a status event without revealing the holder. Package statuslog
+// derives subjects. The text form is 64 lower-case hexadecimal digits.
 type Subject [HashSize]byte
 
 // IsZero reports whether d is the absent digest.

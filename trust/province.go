@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// A Province is the code of a member of the federation: a six-digit province-level GB/T 2260 code (310000; 100000 for the central
-// bodies).
+// A Province is the code of a member of the federation: a six-digit province-level GB/T 2260 code
+// (310000; 100000 for the central bodies).
 type Province string
 
 // ParseProvince checks the form of a code. Only the national list says whether the province exists.

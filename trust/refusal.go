@@ -5,7 +5,8 @@ import (
 	"fmt"
 )
 
-// A RefusalCode says why external input was rejected. The set is closed, so a code can be a metric label.
+// A RefusalCode says why external input was rejected. The set is closed, so a code can be a metric
+// label.
 type RefusalCode string
 
 // The reasons for which a document, a batch or an update is refused.

@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// A Time is a number of whole seconds since 1970-01-01T00:00:00Z. Signed formats encode it in JSON as RFC 3339 in UTC, with a Z and no
-// fraction, and in CBOR as an integer. Zero means "absent" where a format allows that. Parsing accepts the years 1 to 9999.
+// A Time is a number of whole seconds since 1970-01-01T00:00:00Z. Signed formats encode it in JSON
+// as RFC 3339 in UTC, with a Z and no fraction, and in CBOR as an integer. Zero means "absent"
+// where a format allows that. Parsing accepts the years 1 to 9999.
 type Time int64
 
 // timeForm is the JSON text form; each 0 stands for a digit.

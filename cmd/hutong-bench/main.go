@@ -1,6 +1,7 @@
-// Command hutong-bench measures whole nodes on this machine, and runs them under injected faults. docs/evidence/speed.md explains the figures.
-// It is separate from hutong because it also builds hostile input, which a province's machines should not carry. A measurement of one package
-// is an ordinary benchmark beside that package.
+// Command hutong-bench measures whole nodes on this machine, and runs them under injected faults.
+// docs/evidence/speed.md explains the figures. It is separate from hutong because it also builds
+// hostile input, which a province's machines should not carry. A measurement of one package is an
+// ordinary benchmark beside that package.
 package main
 
 import (

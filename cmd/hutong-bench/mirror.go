@@ -50,7 +50,8 @@ The mirror runs in a memory cgroup, which needs root or a delegated cgroup. With
 // asHutong is the first argument of the child processes of mirror.
 const asHutong = "hutong"
 
-// runHutong runs hutong's own commands, so that the benchmark needs no second program. It returns the exit code.
+// runHutong runs hutong's own commands, so that the benchmark needs no second program. It returns
+// the exit code.
 func runHutong(args []string) int {
 	return cli.Run(cli.Root(operate.NodeCommand(), verifying.Command()), args, os.Stdin, os.Stdout, os.Stderr)
 }

@@ -16,7 +16,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// The structures of GM/T 0018-2012. A number is right-aligned in 64 bytes. Open arrays have room for vendors' longer variants.
+// The structures of GM/T 0018-2012. A number is right-aligned in 64 bytes. Open arrays have room
+// for vendors' longer variants.
 type (
 	pair      [2][64]byte // x and y, or r and s
 	publicKey struct {
@@ -174,7 +175,8 @@ func (s *session) respond(request frame.Frame) frame.Frame {
 	return failure(frame.Failed, err)
 }
 
-// blame explains why access was denied. Vendors have their own codes for a wrong PIN, so an unknown code of a working device is one.
+// blame explains why access was denied. Vendors have their own codes for a wrong PIN, so an unknown
+// code of a working device is one.
 func (s *session) blame(result status) frame.Code {
 	if result == commFail || result == hardFail || result == keyNotExist || s.lib.info(s.handle, new(deviceInfo)) != 0 {
 		return frame.Failed

@@ -1,8 +1,9 @@
 //go:build linux
 
-// Command hutong-sdf connects the key server to a hardware security module. Such a device comes with a vendor's C library for GM/T 0018 (the
-// SDF interface). Loading it needs dynamic linking, which hutong avoids, so the key server starts this program as a child process for one
-// session of the device. Package sdf defines the requests between the two.
+// Command hutong-sdf connects the key server to a hardware security module. Such a device comes
+// with a vendor's C library for GM/T 0018 (the SDF interface). Loading it needs dynamic linking,
+// which hutong avoids, so the key server starts this program as a child process for one session of
+// the device. Package sdf defines the requests between the two.
 package main
 
 import (

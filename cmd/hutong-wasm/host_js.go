@@ -9,8 +9,9 @@ import (
 	"github.com/hutong-project/hutong/trust/offline/pack"
 )
 
-// A store is the pack.Store of the page. The global object hutongStore must have get(name) and put(name, bytes), which return promises.
-// Names are hexadecimal, and get resolves to undefined for an unknown one. Other calls of the engine run while one waits for the store.
+// A store is the pack.Store of the page. The global object hutongStore must have get(name) and
+// put(name, bytes), which return promises. Names are hexadecimal, and get resolves to undefined for
+// an unknown one. Other calls of the engine run while one waits for the store.
 type store struct{}
 
 var errStorage = errors.New("the browser's storage failed")
@@ -88,7 +89,8 @@ func answerOf(value any, err error) answer {
 	return a
 }
 
-// export returns a function that takes an object and a callback. The callback gets the JSON text of an answer.
+// export returns a function that takes an object and a callback. The callback gets the JSON text of
+// an answer.
 func export(f func(js.Value) (any, error)) js.Func {
 	return js.FuncOf(func(_ js.Value, args []js.Value) any {
 		go func() { // only a goroutine of its own may wait for the store

@@ -11,7 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict/disclosure"
 )
 
-// main defines the global object hutong. See export for how its functions are called, and store for what they need.
+// main defines the global object hutong. See export for how its functions are called, and store for
+// what they need.
 func main() {
 	var e engine
 	js.Global().Set("hutong", map[string]any{
@@ -33,7 +34,8 @@ type engine struct{ current, staged *pack.Verified }
 
 var errNoPack = trust.Refuse(trust.NotReady, "no offline pack")
 
-// receive stores the parts in {bytes}, a node's answer. It returns the signed manifest, the parts that it pins, and how many arrived.
+// receive stores the parts in {bytes}, a node's answer. It returns the signed manifest, the parts
+// that it pins, and how many arrived.
 func receive(arg js.Value) (any, error) {
 	manifest, pinned, arrived, err := pack.Receive(bytesOf(arg))
 	if err != nil {
@@ -103,7 +105,8 @@ func (e *engine) judge(arg js.Value) (any, error) {
 	return e.verdict(arg, false)
 }
 
-// show returns {shown, record} for {bytes, clock, page}. The page must store the record, if there is one, before it shows anything.
+// show returns {shown, record} for {bytes, clock, page}. The page must store the record, if there
+// is one, before it shows anything.
 func (e *engine) show(arg js.Value) (any, error) {
 	if e.current == nil {
 		return nil, errNoPack

@@ -24,7 +24,8 @@ func expire(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(err)
 }
 
-// renumber DIR FROM TO NODE… writes into all bundles that the cluster traffic of some nodes has moved from one base port to another.
+// renumber DIR FROM TO NODE… writes into all bundles that the cluster traffic of some nodes has
+// moved from one base port to another.
 func renumber(ts *testscript.TestScript, _ bool, args []string) {
 	from := number(ts, args[1])
 	to := number(ts, args[2])

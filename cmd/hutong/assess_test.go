@@ -19,8 +19,8 @@ import (
 
 const assessmentPage = "../../docs/operate/assessment.md"
 
-// TestAssessmentRecipe runs testdata/assess.txtar. It replaces "step N" by the page's Nth block, which has commands or their output,
-// and "before-start" by the ExecStartPre.
+// TestAssessmentRecipe runs testdata/assess.txtar. It replaces "step N" by the page's Nth block,
+// which has commands or their output, and "before-start" by the ExecStartPre.
 func TestAssessmentRecipe(t *testing.T) {
 	t.Parallel()
 	tier.Need(t, "openssl")

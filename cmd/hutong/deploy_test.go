@@ -114,7 +114,8 @@ func TestUnit(t *testing.T) {
 		return d
 	}
 
-	// The node first asks for more time when it starts to open. A watchdog check must fit into a third of the interval.
+	// The node first asks for more time when it starts to open. A watchdog check must fit into a
+	// third of the interval.
 	for key, least := range map[string]time.Duration{
 		"TimeoutStartSec": 30 * time.Second,
 		"TimeoutStopSec":  40 * time.Second,
@@ -191,8 +192,8 @@ type compose struct {
 	Volumes map[string]any `yaml:"volumes"`
 }
 
-// TestCompose: three provinces of three nodes; Raft's networks have no way out and no node of another province; data in
-// volumes, keys read-only, no published port, and no privilege.
+// TestCompose: three provinces of three nodes; Raft's networks have no way out and no node of
+// another province; data in volumes, keys read-only, no published port, and no privilege.
 func TestCompose(t *testing.T) {
 	data, err := os.ReadFile(composeFile)
 	if err != nil {

@@ -20,7 +20,8 @@ const (
 	filesPage    = "../../docs/issue/files.md"
 )
 
-// commandsOn returns the commands in a text that begin with a prefix, once for each person who types them.
+// commandsOn returns the commands in a text that begin with a prefix, once for each person who
+// types them.
 func commandsOn(text, prefix string) (all []string) {
 	for line := range strings.Lines(text) {
 		if command, people, _ := strings.Cut(strings.TrimSpace(line), " # "); strings.HasPrefix(command, prefix) {

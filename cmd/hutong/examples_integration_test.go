@@ -25,8 +25,9 @@ var addresses = strings.NewReplacer(
 	"add 127.0.0.1",
 )
 
-// TestExamples runs the examples against real nodes. In a story, "example NAME" stands for a shell that runs that line of the help.
-// After "confirmed", a terminal answers its question with yes. After "+" come flags that only a test needs, such as a free port.
+// TestExamples runs the examples against real nodes. In a story, "example NAME" stands for a shell
+// that runs that line of the help. After "confirmed", a terminal answers its question with yes.
+// After "+" come flags that only a test needs, such as a free port.
 func TestExamples(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -33,10 +33,12 @@ func allCommands(c *cobra.Command) []*cobra.Command {
 	return all
 }
 
-// isGroup reports whether c only lists other commands. The syntax of `hutong verify` and the like names arguments.
+// isGroup reports whether c only lists other commands. The syntax of `hutong verify` and the like
+// names arguments.
 func isGroup(c *cobra.Command) bool { return c.HasSubCommands() && c.Use == c.Name() }
 
-// examplesByName returns the lines that the help shows. A line has its command's name, and a number if the command has several.
+// examplesByName returns the lines that the help shows. A line has its command's name, and a number
+// if the command has several.
 func examplesByName() map[string]string {
 	named := map[string]string{}
 	for _, c := range allCommands(rootCommand()) {
@@ -86,7 +88,8 @@ var (
 	)
 )
 
-// readStories returns the scripts in testdata/examples by file name. The line "include NAME" stands for the content of NAME.txt.
+// readStories returns the scripts in testdata/examples by file name. The line "include NAME" stands
+// for the content of NAME.txt.
 func readStories(t *testing.T) map[string]string {
 	read := func(path string) string {
 		text, err := os.ReadFile(path)

@@ -11,7 +11,8 @@ import (
 	"github.com/hutong-project/hutong/node/base/i18n"
 )
 
-// No flag's help has a back quote in either language, because pflag would use the quoted text as the name of the value.
+// No flag's help has a back quote in either language, because pflag would use the quoted text as
+// the name of the value.
 func TestHelp(t *testing.T) {
 	var walk func(c *cobra.Command)
 	walk = func(c *cobra.Command) {

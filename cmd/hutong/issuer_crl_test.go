@@ -17,9 +17,10 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// makeCRL is the script command crl OUT DIR NUMBER ARG…. It creates a CRL of the CA in the key directory DIR. An ARG is made=DURATION
-// or next=DURATION (from now; default 0s and 24h), REASON=CERTIFICATE.pem with a standard reason, or a defect: delta, indirect, cut
-// (truncated), bad (signature) or huge (announces ten million entries).
+// makeCRL is the script command crl OUT DIR NUMBER ARG…. It creates a CRL of the CA in the key
+// directory DIR. An ARG is made=DURATION or next=DURATION (from now; default 0s and 24h),
+// REASON=CERTIFICATE.pem with a standard reason, or a defect: delta, indirect, cut (truncated), bad
+// (signature) or huge (announces ten million entries).
 func makeCRL(ts *testscript.TestScript, _ bool, args []string) {
 	out := ts.MkAbs(args[0])
 	dir := ts.MkAbs(args[1])

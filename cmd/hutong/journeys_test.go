@@ -31,8 +31,9 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-// TestJourneys plays the first day and the routine work as the manual has them: with a root and CAs of OpenSSL's, CRLs in slapd, and
-// statuses in PostgreSQL and MariaDB. TestJourneysAreShort ties the page on installing to the same lines.
+// TestJourneys plays the first day and the routine work as the manual has them: with a root and CAs
+// of OpenSSL's, CRLs in slapd, and statuses in PostgreSQL and MariaDB. TestJourneysAreShort ties
+// the page on installing to the same lines.
 func TestJourneys(t *testing.T) {
 	t.Parallel()
 	tier.Need(t, "openssl")
@@ -77,8 +78,8 @@ func TestJourneys(t *testing.T) {
 	})
 }
 
-// A journey has what the province of the first day has before it meets Hutong. Each authority has three licences, of which it has revoked the
-// third. Even authorities use PostgreSQL and odd ones MariaDB.
+// A journey has what the province of the first day has before it meets Hutong. Each authority has three
+// licences, of which it has revoked the third. Even authorities use PostgreSQL and odd ones MariaDB.
 type journey struct {
 	*stage
 	pki       *pkitest.PKI
@@ -184,7 +185,8 @@ func (j *journey) firstDay() {
 	j.verifyAtMirror()
 }
 
-// editInExcel shortens the first authority's interval, and saves the file as Chinese Excel does: in GB 18030 with CRLF.
+// editInExcel shortens the first authority's interval, and saves the file as Chinese Excel does: in
+// GB 18030 with CRLF.
 func (j *journey) editInExcel(string) {
 	rows := readRows(j.path("workstation", "anchors.csv"))
 	for _, row := range rows {
@@ -250,7 +252,8 @@ func (j *journey) seeOverdue() {
 	}
 }
 
-// routine plays the routine work up to the loss of all data. operator saves the backup and then takes the hall's token away.
+// routine plays the routine work up to the loss of all data. operator saves the backup and then
+// takes the hall's token away.
 func (j *journey) routine(operator, laptopFlags string) {
 	j.steps["yaml"] = func(text string) { j.put("workstation", "settings.yaml", asOnWindows(text)) }
 	j.play("workstation", section(j.T, installPage, "Changing a setting"))
@@ -284,7 +287,8 @@ func (j *journey) routine(operator, laptopFlags string) {
 	j.checkToken(refused)
 }
 
-// The answers to the hall's query. It has no right to an answer, which a node says only to a token that it accepts.
+// The answers to the hall's query. It has no right to an answer, which a node says only to a token
+// that it accepts.
 const (
 	accepted = "right-needed: "
 	refused  = "(401 unauthorized)"
@@ -304,7 +308,8 @@ func (j *journey) checkToken(want string) {
 	}
 }
 
-// restore deletes every node's data directory, and what matches it with a suffix, and plays the restore.
+// restore deletes every node's data directory, and what matches it with a suffix, and plays the
+// restore.
 func (j *journey) restore(suffix string, restored func(string)) {
 	for _, name := range j.cluster() {
 		p := j.person(name)

@@ -1,8 +1,9 @@
-// Command hutong runs a province's node or mirror, and has the commands of all roles: clerk, issuing authority, operator and national
-// coordinator. It is one program so that a release is one file to check and install.
+// Command hutong runs a province's node or mirror, and has the commands of all roles: clerk,
+// issuing authority, operator and national coordinator. It is one program so that a release is one
+// file to check and install.
 //
-// This package only assembles the commands of cmd/internal/cli. Its tests run the built program: scripts in testdata, and the pages of the
-// manual.
+// This package only assembles the commands of cmd/internal/cli. Its tests run the built program:
+// scripts in testdata, and the pages of the manual.
 package main
 
 import (

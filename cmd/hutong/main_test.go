@@ -29,7 +29,8 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	// Scripts mostly wait for elections, so more can run than there are cores. The command line overrides this.
+	// Scripts mostly wait for elections, so more can run than there are cores. The command line
+	// overrides this.
 	flag.Set("test.parallel", strconv.Itoa(max(6, runtime.GOMAXPROCS(0))))
 	if _, set := os.LookupEnv("HUTONG_LANG"); !set { // a script may choose another
 		os.Setenv("HUTONG_LANG", "en")
@@ -69,8 +70,8 @@ func setup(env *testscript.Env) error {
 	return errors.Join(err, english(env))
 }
 
-// atOnce runs a script in the slot of its test, which is parallel already. As a parallel subtest, a long script would be queued behind all
-// others and then run alone.
+// atOnce runs a script in the slot of its test, which is parallel already. As a parallel subtest, a
+// long script would be queued behind all others and then run alone.
 type atOnce struct{ *testing.T }
 
 func (atOnce) Parallel()     {}
@@ -94,9 +95,10 @@ const bouncyCastle = "/usr/share/java/bcprov.jar"
 // scriptCommands are the commands that scripts have beside testscript's own.
 func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 	return map[string]func(*testscript.TestScript, bool, []string){
-		// base NAME: sets $NAME to a base port for --base-port, $NAME_API to the first node's address, $NAME_API2 …, $NAME_P2P
-		// to the port of the first node's federation listener and $NAME_RAFT to that of its cluster traffic. With $NAME_LESS as its base port a
-		// fourth node has the ports of the third.
+		// base NAME: sets $NAME to a base port for --base-port, $NAME_API to the first node's
+		// address, $NAME_API2 …, $NAME_P2P to the port of the first node's federation listener and
+		// $NAME_RAFT to that of its cluster traffic. With $NAME_LESS as its base port a fourth node
+		// has the ports of the third.
 		"base": func(ts *testscript.TestScript, _ bool, args []string) {
 			base := freeBase(ts.Fatalf, 3)
 			ts.Setenv(args[0], strconv.Itoa(base))
@@ -251,10 +253,12 @@ func exitOf(err error) int {
 	return -1
 }
 
-// within polls until met returns true or limit has elapsed. The pause grows, because most polls start a process, which costs about 50 ms
-// of CPU time: at a fixed short pause, the scripts that wait would take the cores from the nodes that they wait for.
+// within polls until met returns true or limit has elapsed. The pause grows, because most polls
+// start a process, which costs about 50 ms of CPU time: at a fixed short pause, the scripts that
+// wait would take the cores from the nodes that they wait for.
 //
-// HUTONG_SCRIPT_WAIT shortens the limit, so that the author of a script need not wait minutes for a failure.
+// HUTONG_SCRIPT_WAIT shortens the limit, so that the author of a script need not wait minutes for a
+// failure.
 func within(limit time.Duration, met func() bool) bool {
 	if d, err := time.ParseDuration(os.Getenv("HUTONG_SCRIPT_WAIT")); err == nil {
 		limit = min(limit, d)

@@ -19,7 +19,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// Every flag, setting, route, reason and metric that a page names exists. TestTextsNameWhatExists checks whole command lines.
+// Every flag, setting, route, reason and metric that a page names exists. TestTextsNameWhatExists
+// checks whole command lines.
 func TestPagesNameWhatExists(t *testing.T) {
 	known, pages := readNames(t)
 	for name, page := range pages {
@@ -53,7 +54,8 @@ func TestPagesNameWhatExists(t *testing.T) {
 
 // names has what the product defines. Comments and tests define nothing.
 type names struct {
-	// Go's identifiers and short strings, the names in its tags, file names, and the words of other source files
+	// Go's identifiers and short strings, the names in its tags, file names, and the words of other
+	// source files
 	words map[string]bool
 	// as "METHOD /path"
 	routes []string
@@ -123,7 +125,8 @@ func (n *names) addWords(text string) {
 	}
 }
 
-// addAPI adds the routes of an OpenAPI document, which also has those that the code puts together from constants.
+// addAPI adds the routes of an OpenAPI document, which also has those that the code puts together
+// from constants.
 func (n *names) addAPI(t *testing.T, text []byte) {
 	var api struct{ Paths map[string]map[string]any }
 	if err := json.Unmarshal(text, &api); err != nil {
@@ -154,7 +157,8 @@ func (n *names) addGo(text []byte, hasFlags bool) {
 	}
 }
 
-// metricPrefix is the namespace and subsystem that the Prometheus client puts before the names of the federation's counters.
+// metricPrefix is the namespace and subsystem that the Prometheus client puts before the names of
+// the federation's counters.
 const metricPrefix = "hutong_federation_"
 
 // faults describes the names in a page that the product lacks.
@@ -185,7 +189,8 @@ func (n *names) faults(page string) (faults []string) {
 	return faults
 }
 
-// servesRoute reports whether a route of the product has this method, if one is given, and this path, or lies below it if it ends with "/".
+// servesRoute reports whether a route of the product has this method, if one is given, and this
+// path, or lies below it if it ends with "/".
 func servesRoute(route, method, path string) bool {
 	ownMethod, pattern, found := strings.Cut(route, " ")
 	if !found || (method != "" && method != ownMethod) {

@@ -19,7 +19,8 @@ func TestFewCommands(t *testing.T) {
 	}
 }
 
-// Every command line that a user can read names a command and flags that exist. Records of the past are exempt, and so are tests.
+// Every command line that a user can read names a command and flags that exist. Records of the past
+// are exempt, and so are tests.
 func TestTextsNameWhatExists(t *testing.T) {
 	root := rootCommand()
 	repository := os.DirFS("../..")
@@ -62,7 +63,8 @@ func readByUsers(path string) bool {
 
 var (
 	mention = regexp.MustCompile(`hutong(?: +[a-z]| --[a-z])`)
-	// Before a command line, as opposed to the word in a sentence, or the name of the user or the service.
+	// Before a command line, as opposed to the word in a sentence, or the name of the user or the
+	// service.
 	commandStart = regexp.MustCompile(
 		"(^\\s*|[`\"'(]|[$|&;:>] +|-- |exec |sudo |run |\\p{Han} ?|[：，；] ?|bin/|\\./|\\\\n\\s*)$",
 	)
@@ -71,7 +73,8 @@ var (
 	flagWord    = regexp.MustCompile(`^[\[(]?--([a-z][a-z0-9-]*)`)
 )
 
-// eachWrongName reports the command lines in text that name no command or flag of root, and returns the number of all.
+// eachWrongName reports the command lines in text that name no command or flag of root, and returns
+// the number of all.
 func eachWrongName(root *cobra.Command, text string, report func(line int, fault string)) (mentions int) {
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {
@@ -116,7 +119,8 @@ func subcommand(c *cobra.Command, name string) *cobra.Command {
 	return nil
 }
 
-// wrongName describes the first of words that c lacks, or returns "". Unless they are code, a sentence may continue after the command.
+// wrongName describes the first of words that c lacks, or returns "". Unless they are code, a
+// sentence may continue after the command.
 func wrongName(c *cobra.Command, words []string, code bool) string {
 	if words[0] == "help" || words[0] == "completion" { // cobra adds them when it runs
 		return ""

@@ -24,11 +24,13 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// The pages on which several people type at their own terminals. TestJourneys, TestPDFPage and TestAssessmentRecipe run them.
+// The pages on which several people type at their own terminals. TestJourneys, TestPDFPage and
+// TestAssessmentRecipe run them.
 var journeyPages = []string{assessmentPage, firstDayPage, installPage, routinePage, backupPage, nodesPage, filesPage}
 
-// TestPages runs the commands of every other page that users read, and compares their output with the page's. It also runs the scenarios
-// in testdata/pages, which have the form of a page but are too rare for the manual. CONTRIBUTING.md has the rules for authors.
+// TestPages runs the commands of every other page that users read, and compares their output with
+// the page's. It also runs the scenarios in testdata/pages, which have the form of a page but are
+// too rare for the manual. CONTRIBUTING.md has the rules for authors.
 func TestPages(t *testing.T) {
 	t.Parallel()
 	files := trusttest.Must(filepath.Glob("testdata/pages/*.txt"))
@@ -71,7 +73,8 @@ var (
 	hiddenLine = regexp.MustCompile(`(?m)^<!-- test: (.*) -->$`)
 )
 
-// withSetup expands the comments by which a page gets into the situation that it describes: a file of testdata/pages/setup, or one command.
+// withSetup expands the comments by which a page gets into the situation that it describes: a file
+// of testdata/pages/setup, or one command.
 func withSetup(page string) string {
 	page = setupNote.ReplaceAllStringFunc(page, func(note string) string {
 		return withSetup(
@@ -173,9 +176,9 @@ var (
 	captured   = regexp.MustCompile(`^export (\w+)=\$\((hutong .*)\)$`)
 )
 
-// scriptOf turns the page's sh blocks into a test script, and returns the text blocks that show their output. A
-// command in a form that it does not know is an error, so that no such block goes untested. A block with a file name after its language
-// becomes that file. Other blocks only illustrate.
+// scriptOf turns the page's sh blocks into a test script, and returns the text blocks that show their
+// output. A command in a form that it does not know is an error, so that no such block goes untested. A
+// block with a file name after its language becomes that file. Other blocks only illustrate.
 func scriptOf(page string) (script string, shown []string, err error) {
 	var b, files strings.Builder
 	var jobs []bool // of the background: whether each still runs
@@ -288,8 +291,9 @@ func scriptLine(b *strings.Builder, line string, jobs *[]bool) error {
 	return nil
 }
 
-// matches reports whether the lines that the page shows are those printed. In a line, … stands for anything; alone on
-// a line, for any number of lines. A command may print more after the last line shown, and before the first.
+// matches reports whether the lines that the page shows are those printed. In a line, … stands for
+// anything; alone on a line, for any number of lines. A command may print more after the last line
+// shown, and before the first.
 func matches(shown, printed string) bool { return patternOf(shown).MatchString(printed) }
 
 // shownVariable matches a quoted $NAME, which stands for a digest or key id that later commands use.

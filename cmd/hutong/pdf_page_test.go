@@ -69,7 +69,8 @@ func TestPDFPage(t *testing.T) {
 	s.play("workstation", string(trusttest.Must(os.ReadFile(filesPage))))
 }
 
-// pdfSamples returns the files that the page's reader has, by path. The central offices' certificates have the habits of the real ones.
+// pdfSamples returns the files that the page's reader has, by path. The central offices'
+// certificates have the habits of the real ones.
 func pdfSamples(t *testing.T) map[string][]byte {
 	now := trust.TimeOf(time.Now())
 	from := now - 100*trusttest.Day
@@ -127,7 +128,8 @@ func pdfSamples(t *testing.T) map[string][]byte {
 	}
 }
 
-// editRows calls edit for each row of a spreadsheet, and saves it. cell returns the row's cell in a column.
+// editRows calls edit for each row of a spreadsheet, and saves it. cell returns the row's cell in a
+// column.
 func (s *stage) editRows(file string, edit func(cell func(column string) *string)) {
 	rows := readRows(s.path("workstation", file))
 	for _, row := range rows[1:] {

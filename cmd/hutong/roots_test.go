@@ -13,7 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-// TestConformanceRoots founds a federation on the state's real roots, which lie beside the conformance data.
+// TestConformanceRoots founds a federation on the state's real roots, which lie beside the
+// conformance data.
 func TestConformanceRoots(t *testing.T) {
 	t.Parallel()
 	pki := filepath.Join(conformance.Dir(t), "..", "cases", "real", "pki")

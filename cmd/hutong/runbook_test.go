@@ -13,7 +13,8 @@ import (
 // noProfile is a value of XDG_CONFIG_HOME that hides the profile of the person who runs the tests.
 var noProfile = filepath.Join(os.TempDir(), "hutong-no-profile-"+rand.Text())
 
-// foundIn returns the first group of each match in a file of the repository. It fails the test if nothing matches.
+// foundIn returns the first group of each match in a file of the repository. It fails the test if
+// nothing matches.
 func foundIn(t *testing.T, path, pattern string) (found []string) {
 	t.Helper()
 	text, err := os.ReadFile("../../" + path)
@@ -38,8 +39,8 @@ func TestRunbookCoversAlertsAndExitCodes(t *testing.T) {
 	}
 }
 
-// The commands are parsed and not run: beyond TestTextsNameWhatExists, they must be complete. TestChinesePages checks that the Chinese
-// runbook has the same ones.
+// The commands are parsed and not run: beyond TestTextsNameWhatExists, they must be complete.
+// TestChinesePages checks that the Chinese runbook has the same ones.
 func TestRunbookCommandsParse(t *testing.T) {
 	t.Setenv("XDG_CONFIG_HOME", noProfile)
 	t.Setenv("HUTONG_NODE", "http://127.0.0.1:1")

@@ -28,8 +28,8 @@ func (fatal) Helper() {}
 
 func (f fatal) Fatal(args ...any) { f.ts.Fatalf("%v", args) }
 
-// sealDocument is the script command seal OUT PROVINCE SIGNER MAKER IDENTIFIER [NAME VALUE]…. It writes an OFD with that 证照标识 and
-// those fields, which SIGNER seals with a seal from MAKER.
+// sealDocument is the script command seal OUT PROVINCE SIGNER MAKER IDENTIFIER [NAME VALUE]…. It
+// writes an OFD with that 证照标识 and those fields, which SIGNER seals with a seal from MAKER.
 // Both are anchor ids and key directories. The key directory PROVINCE has their certificates.
 func sealDocument(ts *testscript.TestScript, _ bool, args []string) {
 	signing, metadata := sealingOf(ts, args, ofdbuild.Picture{})
@@ -40,7 +40,8 @@ func sealDocument(ts *testscript.TestScript, _ bool, args []string) {
 	))
 }
 
-// sealSpecimen is the script command specimen. It is seal for a licence of two real pages, and also writes altered-OUT.
+// sealSpecimen is the script command specimen. It is seal for a licence of two real pages, and also
+// writes altered-OUT.
 func sealSpecimen(ts *testscript.TestScript, _ bool, args []string) {
 	picture, err := specimen.Seal("上海市公安局")
 	ts.Check(err)
@@ -96,7 +97,8 @@ func holderOf(ts *testscript.TestScript, protector keyfile.Protector, province, 
 	return ofdtest.Holder{Certificate: listed[0], Key: key}
 }
 
-// bareOFD is the script command bare-ofd OUT PROVINCE SIGNER [NAME VALUE]…. It writes an OFD without an identifier that SIGNER signs.
+// bareOFD is the script command bare-ofd OUT PROVINCE SIGNER [NAME VALUE]…. It writes an OFD
+// without an identifier that SIGNER signs.
 func bareOFD(ts *testscript.TestScript, _ bool, args []string) {
 	protector := protectorOf(ts)
 	t := fatal{ts}
@@ -111,9 +113,9 @@ func bareOFD(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(os.WriteFile(ts.MkAbs(args[0]), document.Sign(t, ofdtest.Signing{Value: value}).Zip(t), 0o600))
 }
 
-// sealedPDF is the script command sealed-pdf OUT PROVINCE SIGNER [TWICE | OTHER COPY]. It writes a PDF that SIGNER signs, and sets RANGE
-// to the digest of its range and WHOLE to that of the file. TWICE gets the file with a second signature, and COPY the same range under
-// the signature of OTHER.
+// sealedPDF is the script command sealed-pdf OUT PROVINCE SIGNER [TWICE | OTHER COPY]. It writes a PDF
+// that SIGNER signs, and sets RANGE to the digest of its range and WHOLE to that of the file. TWICE
+// gets the file with a second signature, and COPY the same range under the signature of OTHER.
 func sealedPDF(ts *testscript.TestScript, _ bool, args []string) {
 	protector := protectorOf(ts)
 	t := fatal{ts}

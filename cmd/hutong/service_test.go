@@ -12,7 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-// Without a container engine, the test script reports that it was skipped and succeeds, and help still works.
+// Without a container engine, the test script reports that it was skipped and succeeds, and help
+// still works.
 func TestDeployScripts(t *testing.T) {
 	tier.Need(t, "bash")
 	dir := t.TempDir()

@@ -25,10 +25,12 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A stage plays pages on which several people type. Each has a directory, a passphrase and a terminal of their own. The comment after a
-// command names who types it. A file that a command names is carried over from whoever has written it last.
+// A stage plays pages on which several people type. Each has a directory, a passphrase and a
+// terminal of their own. The comment after a command names who types it. A file that a command
+// names is carried over from whoever has written it last.
 //
-// The pages' addresses become loopback addresses. On a machine the stage plays systemd, and the machine's directory stands for /etc/hutong.
+// The pages' addresses become loopback addresses. On a machine the stage plays systemd, and the
+// machine's directory stands for /etc/hutong.
 type stage struct {
 	*testing.T
 	dir       string
@@ -121,7 +123,8 @@ func (s *stage) put(who, name string, content []byte) {
 	s.newest[name] = path
 }
 
-// offer notes the files that p's last command has written. A request and a signer's key travel under their owner's name.
+// offer notes the files that p's last command has written. A request and a signer's key travel
+// under their owner's name.
 func (s *stage) offer(p *person) {
 	for _, path := range slices.Concat(
 		trusttest.Must(filepath.Glob(p.dir+"/*.*")),
@@ -150,7 +153,8 @@ func (s *stage) carry(p *person, name string) {
 	}
 }
 
-// play runs the blocks of a text. who types the commands that name nobody. A text block is the output of the command before it.
+// play runs the blocks of a text. who types the commands that name nobody. A text block is the
+// output of the command before it.
 func (s *stage) play(who, text string) {
 	blocks := pageBlock.FindAllStringSubmatch(s.addresses.Replace(text), -1)
 	for i, block := range blocks {
@@ -230,7 +234,8 @@ func (s *stage) cluster() (names []string) {
 
 var printedPassphrase = regexp.MustCompile(`(?m)^passphrase of .*:\n  (\S+)$`)
 
-// expect runs a command and checks its exit code and output. It repeats one that only reads, because news take a moment to arrive.
+// expect runs a command and checks its exit code and output. It repeats one that only reads,
+// because news take a moment to arrive.
 func (s *stage) expect(p *person, command string, code int, shown string) (out string) {
 	s.Helper()
 	var got int
@@ -322,7 +327,8 @@ func (s *screen) String() string {
 
 var installed = regexp.MustCompile("(?s)its data is in (\\S+).*start or restart it with `(\\S+=\\S+)? ?hutong node run")
 
-// installBundle runs `node install`, and then does what it leaves to the package: it keeps the passphrase and the pin, and starts the service.
+// installBundle runs `node install`, and then does what it leaves to the package: it keeps the
+// passphrase and the pin, and starts the service.
 func (s *stage) installBundle(p *person, command string) {
 	s.Helper()
 	if strings.HasSuffix(command, " /data") {

@@ -12,15 +12,16 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// A node is stopped after stopMoments different delays. They start firstMoments apart and grow until the node is serving. A busy
-// machine adds more, until the node has reached that point often enough.
+// A node is stopped after stopMoments different delays. They start firstMoments apart and grow until
+// the node is serving. A busy machine adds more, until the node has reached that point often enough.
 const (
 	stopMoments  = 14
 	firstMoments = 3 * time.Millisecond
 )
 
-// stops repeatedly starts a node with an empty data directory and sends SIGTERM after a growing delay, alternately once and repeatedly.
-// The node must exit with 0. The signal may kill it only before it has written or logged anything.
+// stops repeatedly starts a node with an empty data directory and sends SIGTERM after a growing
+// delay, alternately once and repeatedly. The node must exit with 0. The signal may kill it only
+// before it has written or logged anything.
 func stops(ts *testscript.TestScript, _ bool, args []string) {
 	config := ts.MkAbs(args[0])
 	data := ts.MkAbs(args[1])

@@ -15,7 +15,8 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 )
 
-// nodeTomorrow CONFIG is `hutong node run` with a clock that jumps 25 hours ahead once the working directory has a file "tomorrow".
+// nodeTomorrow CONFIG is `hutong node run` with a clock that jumps 25 hours ahead once the working
+// directory has a file "tomorrow".
 func nodeTomorrow() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

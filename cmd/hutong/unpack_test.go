@@ -20,12 +20,13 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// unpack is the script command `unpack DIR [NAME…]`, for scripts that need running nodes and do not test their installation. It unpacks
-// the named bundles of a key directory, or all, without starting a process: DIR/node-1.tar into DIR-1, and the mirror DIR/city.tar into
-// DIR-city. Repeat it after a command has rewritten the bundles.
+// unpack is the script command `unpack DIR [NAME…]`, for scripts that need running nodes and do not
+// test their installation. It unpacks the named bundles of a key directory, or all, without
+// starting a process: DIR/node-1.tar into DIR-1, and the mirror DIR/city.tar into DIR-city. Repeat
+// it after a command has rewritten the bundles.
 //
-// A script has one HUTONG_PASSPHRASE, that of the key directories. So unpack writes a bundle's passphrase to secrets/DIR-1, and names that
-// file in node.yaml unless node.yaml is signed.
+// A script has one HUTONG_PASSPHRASE, that of the key directories. So unpack writes a bundle's
+// passphrase to secrets/DIR-1, and names that file in node.yaml unless node.yaml is signed.
 func unpack(ts *testscript.TestScript, _ bool, args []string) {
 	dir := ts.MkAbs(args[0])
 	files, err := filepath.Glob(filepath.Join(dir, "*.tar"))
@@ -81,7 +82,8 @@ func providePassphrase(ts *testscript.TestScript, dir string, b *bundle.Bundle, 
 	}
 }
 
-// lastSettings signs the draft of a key directory's settings with the highest number, as the thief of its config key would.
+// lastSettings signs the draft of a key directory's settings with the highest number, as the thief
+// of its config key would.
 func lastSettings(ts *testscript.TestScript, _ bool, args []string) {
 	p, err := province.Load(ts.MkAbs(args[0]))
 	ts.Check(err)

@@ -22,12 +22,14 @@ const (
 	sourceRoot  = "../.."
 	lastRelease = "deploy/release/last-release"
 
-	// addition names what the later release adds: a member of responses, and an extension of signed documents.
+	// addition names what the later release adds: a member of responses, and an extension of signed
+	// documents.
 	addition   = "added-later"
 	extensions = `map[string][]byte{"` + addition + `": {1}}`
 )
 
-// laterEdits turn this source into a later release. Each inserts its text after a string that must occur exactly once in the file.
+// laterEdits turn this source into a later release. Each inserts its text after a string that must
+// occur exactly once in the file.
 var laterEdits = []struct{ file, after, insert string }{
 	{
 		"node/server/httpapi/server.go",
@@ -58,7 +60,8 @@ var laterFiles = map[string]string{
 	"node/server/httpapi/zz_later.go": laterWriter,
 }
 
-// laterRule is added to package state. Under the newest cluster version, apply rejects join tokens that last longer than an hour.
+// laterRule is added to package state. Under the newest cluster version, apply rejects join tokens
+// that last longer than an hour.
 const laterRule = `package state
 
 import (
@@ -77,8 +80,9 @@ func init() {
 }
 `
 
-// laterWriter is added to package httpapi. It adds a member to the first object of each JSON response, and of each line of a stream. Signed
-// envelopes and the file of evidence stay as they are, because they are formats with a version of their own.
+// laterWriter is added to package httpapi. It adds a member to the first object of each JSON
+// response, and of each line of a stream. Signed envelopes and the file of evidence stay as they
+// are, because they are formats with a version of their own.
 const laterWriter = `package httpapi
 
 import (
@@ -114,7 +118,8 @@ func (w *laterWriter) Write(body []byte) (int, error) {
 }
 `
 
-// buildLater builds the working tree with laterEdits and laterFiles, as the next minor release. It changes no file of the tree.
+// buildLater builds the working tree with laterEdits and laterFiles, as the next minor release. It
+// changes no file of the tree.
 func buildLater(t *testing.T) (program string) {
 	dir := t.TempDir()
 	replace := map[string]string{}
@@ -156,8 +161,8 @@ func buildLater(t *testing.T) (program string) {
 	return program
 }
 
-// buildOld builds the commit that lastRelease names. Before the first release that file does not exist, and HEAD takes its place. verifier
-// is the directory with the offline page's WebAssembly program.
+// buildOld builds the commit that lastRelease names. Before the first release that file does not exist,
+// and HEAD takes its place. verifier is the directory with the offline page's WebAssembly program.
 func buildOld(t *testing.T) (program, verifier string) {
 	version := ""
 	commit := "HEAD"

@@ -26,9 +26,11 @@ const (
 	upgradeLicence    = "11100000000013338W011"
 )
 
-// An upgrade is the federation of TestRollingUpgrade. The old release's commands wrote all its key directories and bundles.
+// An upgrade is the federation of TestRollingUpgrade. The old release's commands wrote all its key
+// directories and bundles.
 //
-// In Shanghai the authority police signs its own batches, and the cluster signs those of welfare. Zhejiang has the authority traffic.
+// In Shanghai the authority police signs its own batches, and the cluster signs those of welfare.
+// Zhejiang has the authority traffic.
 type upgrade struct {
 	t          *testing.T
 	dir        string // the working directory of all commands
@@ -151,7 +153,8 @@ func (u *upgrade) command(ctx context.Context, program string, args ...string) *
 	return cmd
 }
 
-// try returns the standard output, also with an error. The error wraps an *exec.ExitError if the program has run.
+// try returns the standard output, also with an error. The error wraps an *exec.ExitError if the
+// program has run.
 func (u *upgrade) try(ctx context.Context, program string, args ...string) (string, error) {
 	var stderr strings.Builder
 	cmd := u.command(ctx, program, args...)

@@ -25,7 +25,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// The load passes through a model of a load balancer. It knows only /readyz and never repeats a request.
+// The load passes through a model of a load balancer. It knows only /readyz and never repeats a
+// request.
 const (
 	probeEvery    = 250 * time.Millisecond
 	probeFailures = 3
@@ -38,8 +39,8 @@ type backend struct {
 	failures atomic.Int32 // consecutive failed probes
 }
 
-// An upgradeLoad asks for 1,000 verdicts a second, and revokes up to ten credentials a second in Shanghai. A quarter of the questions go to
-// Zhejiang and the mirror.
+// An upgradeLoad asks for 1,000 verdicts a second, and revokes up to ten credentials a second in
+// Shanghai. A quarter of the questions go to Zhejiang and the mirror.
 type upgradeLoad struct {
 	*upgrade
 	backends []*backend

@@ -30,10 +30,12 @@ type issued struct {
 	first   string // the findings of the first verdict, which all others must repeat
 }
 
-// compareReaders lets writer publish new lists, and both releases issue and revoke. When all servers have that data, it asks each of them
-// with the commands of both releases, and the offline page. No verdict is asked for twice.
+// compareReaders lets writer publish new lists, and both releases issue and revoke. When all
+// servers have that data, it asks each of them with the commands of both releases, and the offline
+// page. No verdict is asked for twice.
 //
-// It also checks that the later release's documents and responses have the addition. Otherwise the old readers would prove nothing.
+// It also checks that the later release's documents and responses have the addition. Otherwise the
+// old readers would prove nothing.
 func (u *upgrade) compareReaders(when, writer string) {
 	u.t.Log("comparing the readers:", when)
 	nodes := u.shanghai.Nodes
@@ -60,7 +62,8 @@ func (u *upgrade) compareReaders(when, writer string) {
 		u.eventually("the revocations", func(ctx context.Context) error { return haveRevoked(ctx, n, revoked) })
 	}
 
-	// The head that carried the revocations to Zhejiang is new, and every reader must have it or a later one.
+	// The head that carried the revocations to Zhejiang is new, and every reader must have it or a
+	// later one.
 	newHead := u.headAt(u.zhejiang)
 	u.checkSigned("the head", newHead.Raw, u.finalized)
 	for _, n := range u.servers {
@@ -150,7 +153,8 @@ func (u *upgrade) checkReceipt(n *localnet.Node, envelope []byte) {
 	u.run(u.later, "verify", "receipt", "receipt.json", "--node", n.URL())
 }
 
-// awaitLists waits until all servers have the last published lists, and returns the national list and Shanghai's trust list.
+// awaitLists waits until all servers have the last published lists, and returns the national list
+// and Shanghai's trust list.
 func (u *upgrade) awaitLists() (nationalList, trustList []byte) {
 	await := func(path, files string) []byte {
 		want := u.read(files)
@@ -180,8 +184,8 @@ func (u *upgrade) headAt(n *localnet.Node) *head.Document {
 	return trusttest.Must(head.Read(heads[0].Envelope)) // ascending by code
 }
 
-// compareVerdicts checks a reader's output, which has the form of `hutong verify -o json` for all credentials. Verdicts on Shanghai's
-// credentials must rest on since or a later head.
+// compareVerdicts checks a reader's output, which has the form of `hutong verify -o json` for all
+// credentials. Verdicts on Shanghai's credentials must rest on since or a later head.
 func (u *upgrade) compareVerdicts(reader, output string, since *head.Document, offline bool) {
 	var out struct {
 		Answers []struct{ Verdict *verdict.Verdict }
@@ -226,7 +230,8 @@ func (u *upgrade) compareVerdicts(reader, output string, since *head.Document, o
 	}
 }
 
-// checkResponses checks n's responses of each shape: verdicts, a stream, an object, an array and a problem.
+// checkResponses checks n's responses of each shape: verdicts, a stream, an object, an array and a
+// problem.
 func (u *upgrade) checkResponses(n *localnet.Node) {
 	code := u.read(u.credentials[0].file)
 	for _, path := range []string{"/v1/verify", "/v1/verify/batch", "/v1/no-such-route"} {

@@ -20,9 +20,10 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// TestRollingUpgrade mixes the last release with a later one, which is this source with the additions of laterEdits. It upgrades the three
-// nodes of a province under load, goes back, upgrades again and finalizes, as in docs/operate/nodes.md. The province's mirror, a second
-// province and the offline page keep the old release, and the commands of both releases are used throughout.
+// TestRollingUpgrade mixes the last release with a later one, which is this source with the additions
+// of laterEdits. It upgrades the three nodes of a province under load, goes back, upgrades again and
+// finalizes, as in docs/operate/nodes.md. The province's mirror, a second province and the offline page
+// keep the old release, and the commands of both releases are used throughout.
 func TestRollingUpgrade(t *testing.T) {
 	u := foundUpgrade(t)
 	nodes := u.shanghai.Nodes

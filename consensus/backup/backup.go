@@ -1,15 +1,18 @@
 // Package backup writes, verifies and unpacks backup files.
 //
-// A backup holds one node's registry as of one Raft entry, a label that says which cluster and entry that is, and optionally the records of
-// use (who verified which credential). It is streamed from a Pebble checkpoint, so the node keeps accepting writes meanwhile. SM3 digests
-// detect damage. If the node has storage keys, the content is encrypted and bound to the label; nothing authenticates a plain backup.
+// A backup holds one node's registry as of one Raft entry, a label that says which cluster and
+// entry that is, and optionally the records of use (who verified which credential). It is streamed
+// from a Pebble checkpoint, so the node keeps accepting writes meanwhile. SM3 digests detect
+// damage. If the node has storage keys, the content is encrypted and bound to the label; nothing
+// authenticates a plain backup.
 //
-// A backup lacks what the province published after it was made, so a node must not simply start from the unpacked state. Package repair
-// builds the data directory and marks it as recovering.
+// A backup lacks what the province published after it was made, so a node must not simply start
+// from the unpacked state. Package repair builds the data directory and marks it as recovering.
 //
 // # Layout
 //
-// The label is readable without any key, so that whoever finds a file can tell whose it is. Numbers are big-endian, and sizes in bytes.
+// The label is readable without any key, so that whoever finds a file can tell whose it is. Numbers
+// are big-endian, and sizes in bytes.
 //
 //	16  "HUTONGBACKUP", 0, 0, 0, 1; the last byte is the format version
 //	 4  length of the label, at most 4096
@@ -19,12 +22,13 @@
 //	 …  the snapshot archive: "HUTONGSTATE", 0, 0, 0, 0, 1; cluster (32), index (8), term (8), size of the archive (8);
 //	    for each file the length of its name (2), name, size (8), content; 0 (2); SM3 of the archive (32)
 //
-// The chunks together are a sequence of CBOR arrays, each with up to 1,024 records of queries. Their subjects and ids are shortened as in
-// package node/records/row, and end in zeros.
+// The chunks together are a sequence of CBOR arrays, each with up to 1,024 records of queries.
+// Their subjects and ids are shortened as in package node/records/row, and end in zeros.
 //
-// If the label has "storageKey", the archive and the bytes of the chunks are each an encrypted stream of package atrest. The purposes are
-// "backup/" and "backup-records/", followed by the file up to the digest of its label. The archive then starts with "HUTONGSTATE", 0, 0, 0,
-// 1, 1, and ends with its CRC-32C and 28 zeros instead of its SM3, because the stream already authenticates it.
+// If the label has "storageKey", the archive and the bytes of the chunks are each an encrypted stream
+// of package atrest. The purposes are "backup/" and "backup-records/", followed by the file up to the
+// digest of its label. The archive then starts with "HUTONGSTATE", 0, 0, 0, 1, 1, and ends with its
+// CRC-32C and 28 zeros instead of its SM3, because the stream already authenticates it.
 package backup
 
 import (
@@ -53,7 +57,8 @@ import (
 //	if the label says so, records of use; see Records
 //	a snapshot archive of consensus/storage/store, which ends with its own SM3
 //
-// If the label names a storage key, the archive is an encrypted stream whose purpose contains the label.
+// If the label names a storage key, the archive is an encrypted stream whose purpose contains the
+// label.
 const backupMagic = "HUTONGBACKUP\x00\x00\x00\x01"
 
 // Version is the version of the format that is written and read.
@@ -80,8 +85,9 @@ type Label struct {
 	RecordsMissing string `json:"recordsMissing,omitzero"` // see Records.Missing
 }
 
-// Write writes a backup of s, and returns label with Cluster, Index and Term filled in. It uses bounded memory and does not block writes.
-// Obsolete files of the state stay on disk until it returns. The backup is encrypted if s is. records may be nil.
+// Write writes a backup of s, and returns label with Cluster, Index and Term filled in. It uses
+// bounded memory and does not block writes. Obsolete files of the state stay on disk until it
+// returns. The backup is encrypted if s is. records may be nil.
 func Write(w io.Writer, s *store.Store, label Label, records *Records, log *slog.Logger) (Label, error) {
 	c, err := s.Checkpoint()
 	if err != nil {
@@ -143,8 +149,9 @@ func writeArchive(w io.Writer, c *store.Checkpoint, keys *atrest.Keys, head []by
 
 func purpose(head []byte) string { return "backup/" + string(head) }
 
-// Open returns the label and the plain archive of a backup. With keys it authenticates both, and accepts a plain backup only with
-// fromPlain. The error wraps atrest.ErrKey for a missing key, and ErrInvalid otherwise.
+// Open returns the label and the plain archive of a backup. With keys it authenticates both, and
+// accepts a plain backup only with fromPlain. The error wraps atrest.ErrKey for a missing key, and
+// ErrInvalid otherwise.
 func Open(r io.Reader, keys *atrest.Keys, fromPlain bool) (Label, io.Reader, error) {
 	var head bytes.Buffer
 	label, err := ReadLabel(io.TeeReader(r, &head))
@@ -215,7 +222,8 @@ func ReadLabel(r io.Reader) (l Label, err error) {
 	return l, nil
 }
 
-// Verify reads a whole backup and checks its digests, without unpacking it. It needs no keys, and detects accidents but no forgery.
+// Verify reads a whole backup and checks its digests, without unpacking it. It needs no keys, and
+// detects accidents but no forgery.
 func Verify(r io.Reader) (Label, error) {
 	label, err := ReadLabel(r)
 	if err == nil {
@@ -246,8 +254,9 @@ func Verify(r io.Reader) (Label, error) {
 	return label, nil
 }
 
-// Inspect verifies a backup, unpacks it into the empty directory dir and returns its View. The caller removes dir. The error wraps
-// ErrInvalid if the file is at fault. keys may be nil; they also encrypt the files in dir.
+// Inspect verifies a backup, unpacks it into the empty directory dir and returns its View. The
+// caller removes dir. The error wraps ErrInvalid if the file is at fault. keys may be nil; they
+// also encrypt the files in dir.
 func Inspect(r io.Reader, disk vfs.FS, dir string, keys *atrest.Keys) (Label, *registry.View, error) {
 	label, r, err := Open(r, keys, false)
 	if err != nil {

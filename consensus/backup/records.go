@@ -14,9 +14,10 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 )
 
-// Records are the records of use in a backup. This package does not interpret them. Their size is not known in advance, so the file has
-// them in chunks: for each its length (4) and its bytes, then 0 (4) and the SM3 of the chunks' bytes (32). If the label names a storage
-// key, these bytes are an encrypted stream whose purpose contains the label.
+// Records are the records of use in a backup. This package does not interpret them. Their size is
+// not known in advance, so the file has them in chunks: for each its length (4) and its bytes, then
+// 0 (4) and the SM3 of the chunks' bytes (32). If the label names a storage key, these bytes are an
+// encrypted stream whose purpose contains the label.
 type Records struct {
 	Missing string // the ids of the nodes whose records are not included, separated by commas
 	Write   func(io.Writer) error
@@ -114,8 +115,9 @@ func skipRecords(r io.Reader, l Label) error {
 	return nil
 }
 
-// OpenRecords returns the plain records of use of a backup, or nil if it has none. They are complete only when Read returns io.EOF. The
-// caller must have accepted the backup with Open, which refuses a plain one where an encrypted one is required.
+// OpenRecords returns the plain records of use of a backup, or nil if it has none. They are
+// complete only when Read returns io.EOF. The caller must have accepted the backup with Open, which
+// refuses a plain one where an encrypted one is required.
 func OpenRecords(r io.Reader, keys *atrest.Keys) (io.Reader, error) {
 	var head bytes.Buffer
 	label, err := ReadLabel(io.TeeReader(r, &head))

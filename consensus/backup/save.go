@@ -12,9 +12,10 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
 )
 
-// Save stores the output of write as a backup file and returns its label and size. It syncs and verifies a temporary file before linking
-// it to path, so a file at path is always complete. On success the file is durable; if the last step fails, it may exist anyway.
-// Save never overwrites: the error wraps fs.ErrExist if path exists.
+// Save stores the output of write as a backup file and returns its label and size. It syncs and
+// verifies a temporary file before linking it to path, so a file at path is always complete. On
+// success the file is durable; if the last step fails, it may exist anyway. Save never overwrites:
+// the error wraps fs.ErrExist if path exists.
 func Save(disk vfs.FS, path string, write func(io.Writer) (int64, error)) (label Label, n int64, err error) {
 	fail := func(err error) (Label, int64, error) { return label, n, fmt.Errorf("saving a backup: %w", err) }
 	if _, err := disk.Stat(path); err == nil {

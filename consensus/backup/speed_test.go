@@ -18,10 +18,12 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// BenchmarkSnapshots sends, receives, saves and restores a state of 256 MiB, plain and with SM4-GCM. It needs 1 GiB in TMPDIR.
+// BenchmarkSnapshots sends, receives, saves and restores a state of 256 MiB, plain and with
+// SM4-GCM. It needs 1 GiB in TMPDIR.
 //
-// MB/cpu-s is 10^6 bytes of the archive per second of user and system CPU time. It includes the archive's checksum, and reading and
-// writing a file in place of the network. The plain archive has an SM3 digest; with SM4-GCM it has a CRC-32C, which is cheaper.
+// MB/cpu-s is 10^6 bytes of the archive per second of user and system CPU time. It includes the
+// archive's checksum, and reading and writing a file in place of the network. The plain archive has
+// an SM3 digest; with SM4-GCM it has a CRC-32C, which is cheaper.
 func BenchmarkSnapshots(b *testing.B) {
 	for _, cipher := range ciphers {
 		b.Run("cipher="+cipher, func(b *testing.B) {
@@ -64,7 +66,8 @@ type step struct {
 	prepare, run func() error
 }
 
-// snapshotSteps creates a state of random data. It returns the steps in an order that needs no prepare, and the bytes of the archive.
+// snapshotSteps creates a state of random data. It returns the steps in an order that needs no
+// prepare, and the bytes of the archive.
 func snapshotSteps(t testing.TB, cipher string, mib uint32) (steps []step, size float64) {
 	dir := t.TempDir()
 	cfg := store.Config{FS: store.Disk, Dir: filepath.Join(dir, "state"), Logger: slog.New(slog.DiscardHandler)}

@@ -43,7 +43,8 @@ type Credentials struct {
 	roots       *x509.CertPool
 }
 
-// Issue returns credentials for the named node. change, which may be nil, edits the certificate before it is signed.
+// Issue returns credentials for the named node. change, which may be nil, edits the certificate
+// before it is signed.
 func (ca *CA) Issue(name *url.URL, change func(*x509.Certificate)) *Credentials {
 	key := Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	template := &x509.Certificate{

@@ -37,8 +37,8 @@ func (o Op) String() string { return fmt.Sprintf("operation %d (%s %s)", o.N, o.
 // ErrInjected is wrapped by every error that a FaultyFS injects.
 var ErrInjected = fmt.Errorf("injected fault: %w", syscall.EIO)
 
-// A FaultyFS lets a callback choose the outcome of each operation that changes the file system. It is safe for concurrent use. The
-// callback runs for one operation at a time.
+// A FaultyFS lets a callback choose the outcome of each operation that changes the file system. It
+// is safe for concurrent use. The callback runs for one operation at a time.
 type FaultyFS struct {
 	vfs.FS
 
@@ -182,7 +182,8 @@ func (f *faultyFile) SyncTo(length int64) (full bool, err error) {
 	return full, err
 }
 
-// HeldCompactions is a file system on which Pebble's compactions cannot create tables until Proceed is closed.
+// HeldCompactions is a file system on which Pebble's compactions cannot create tables until Proceed
+// is closed.
 type HeldCompactions struct {
 	vfs.FS
 	Proceed chan struct{}

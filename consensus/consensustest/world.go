@@ -1,6 +1,7 @@
-// Package consensustest provides the fixtures that the tests of consensus and its subpackages share: the keys and signed lists of three
-// provinces under a frozen clock (a trusttest.World), a CA for cluster certificates, a file system on which any write can be made to fail,
-// and recorded Raft logs, which show whether a new build still decides as an old one did.
+// Package consensustest provides the fixtures that the tests of consensus and its subpackages
+// share: the keys and signed lists of three provinces under a frozen clock (a trusttest.World), a
+// CA for cluster certificates, a file system on which any write can be made to fail, and recorded
+// Raft logs, which show whether a new build still decides as an old one did.
 package consensustest
 
 import (

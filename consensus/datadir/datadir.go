@@ -1,12 +1,14 @@
 // Package datadir ties a data directory to the one node that may use it.
 //
-// Raft is safe only if a node never forgets its vote or the entries that it acknowledged. A node breaks that assumption if it starts on
-// another node's directory, or on an empty one that has replaced its own. The file identity.json therefore records the cluster, the node,
-// the format, and an incarnation: a random id that the other members remember and by which they recognize a replaced directory (see package
-// members).
+// Raft is safe only if a node never forgets its vote or the entries that it acknowledged. A node
+// breaks that assumption if it starts on another node's directory, or on an empty one that has
+// replaced its own. The file identity.json therefore records the cluster, the node, the format, and
+// an incarnation: a random id that the other members remember and by which they recognize a
+// replaced directory (see package members).
 //
-// The package rejects a directory that belongs to another node, has another format, or is missing because a restore or recovery was
-// interrupted between two renames. It reads neither the state nor the Raft log.
+// The package rejects a directory that belongs to another node, has another format, or is missing
+// because a restore or recovery was interrupted between two renames. It reads neither the state nor
+// the Raft log.
 package datadir
 
 import (
@@ -47,30 +49,33 @@ var ErrWrong = errors.New("the data directory cannot be used")
 // ErrFormat is the ErrWrong that is returned for a data directory of another format.
 var ErrFormat = fmt.Errorf("%w", ErrWrong)
 
-// An Identity ties a data directory to one node. It is written first, and updated when the node starts Raft, meets the other founders
-// and is admitted.
+// An Identity ties a data directory to one node. It is written first, and updated when the node
+// starts Raft, meets the other founders and is admitted.
 type Identity struct {
 	Format   int            `json:"format"`
 	Cluster  trust.Digest   `json:"cluster"`
 	Province trust.Province `json:"province,omitzero"` // empty for a mirror, like Node
 	Pin      trust.Digest   `json:"pin"`
 	Node     string         `json:"node"`
-	// Begun is set once Raft has a state here. The directory is then never bootstrapped again, even if that state is lost: a node that
-	// forgot its vote could vote twice.
+	// Begun is set once Raft has a state here. The directory is then never bootstrapped again, even
+	// if that state is lost: a node that forgot its vote could vote twice.
 	Begun bool `json:"begun"`
 	// Incarnation distinguishes this directory from all others that the node ever has.
 	Incarnation state.Incarnation `json:"incarnation"`
-	// Founding is set if the directory was created by a bootstrap or a restore. Package members describes admission.
+	// Founding is set if the directory was created by a bootstrap or a restore. Package members
+	// describes admission.
 	Founding bool `json:"founding"`
 	Admitted bool `json:"admitted"`
-	// Origin names the backup and the members of a restore. Founders with different origins do not admit each other.
+	// Origin names the backup and the members of a restore. Founders with different origins do not
+	// admit each other.
 	Origin trust.Digest `json:"origin,omitzero"`
 	// Met lists the directories of the other founders by id. The map is replaced, never modified.
 	Met map[string]state.Incarnation `json:"met,omitempty"`
-	// Diverged is why the node stopped after it diverged from the majority. It cannot start before a resync.
+	// Diverged is why the node stopped after it diverged from the majority. It cannot start before
+	// a resync.
 	Diverged string `json:"parted,omitempty"`
-	// Version is the highest cluster version that the node has seen in force; 0 means 1. In the argument of Claim and Load it is the
-	// highest that the caller supports.
+	// Version is the highest cluster version that the node has seen in force; 0 means 1. In the
+	// argument of Claim and Load it is the highest that the caller supports.
 	Version uint64 `json:"clusterVersion,omitzero"`
 }
 
@@ -83,7 +88,8 @@ type Dir struct {
 	identity atomic.Pointer[Identity] // as stored
 }
 
-// Claim opens the directory at path, which must match want. It initializes an empty or missing directory.
+// Claim opens the directory at path, which must match want. It initializes an empty or missing
+// directory.
 func Claim(disk vfs.FS, path string, want Identity) (*Dir, error) {
 	if err := store.MakeDir(disk, path); err != nil {
 		return nil, fmt.Errorf("creating the data directory: %w", err)
@@ -131,7 +137,8 @@ func checkUnused(disk vfs.FS, path string) error {
 	return checkNotInterrupted(path, disk)
 }
 
-// Load opens an existing directory, which must match want. The error wraps fs.ErrNotExist if it has no identity.
+// Load opens an existing directory, which must match want. The error wraps fs.ErrNotExist if it has
+// no identity.
 func Load(disk vfs.FS, path string, want Identity) (*Dir, error) {
 	d, err := open(disk, path, want)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -143,8 +150,8 @@ func Load(disk vfs.FS, path string, want Identity) (*Dir, error) {
 	return d, err
 }
 
-// ReadIdentity returns the identity of any node's directory. The error wraps ErrFormat if the directory has another format, and
-// state.ErrNewer if it needs a later build.
+// ReadIdentity returns the identity of any node's directory. The error wraps ErrFormat if the
+// directory has another format, and state.ErrNewer if it needs a later build.
 func ReadIdentity(disk vfs.FS, path string) (Identity, error) {
 	return readIdentity(disk, path, state.NewestClusterVersion)
 }
@@ -155,7 +162,8 @@ func readIdentity(disk vfs.FS, path string, newest uint64) (have Identity, _ err
 		return have, fmt.Errorf("reading the identity of the data directory: %w", err)
 	}
 
-	// A later version may have members that the strict parser rejects. That parser also reports a missing format.
+	// A later version may have members that the strict parser rejects. That parser also reports a
+	// missing format.
 	later := struct{ Format, ClusterVersion uint64 }{Format: identityFormat}
 	if json.Unmarshal(raw, &later) == nil {
 		if err := trust.CheckVersion(path, later.Format, identityFormat); err != nil {
@@ -192,7 +200,8 @@ func open(disk vfs.FS, path string, want Identity) (*Dir, error) {
 	return d, nil
 }
 
-// checkNotInterrupted fails if a restore or a recovery was interrupted. The data is then in a sibling directory.
+// checkNotInterrupted fails if a restore or a recovery was interrupted. The data is then in a
+// sibling directory.
 func checkNotInterrupted(dir string, disk vfs.FS) error {
 	for _, op := range []struct{ what, made, before string }{
 		{"restore into", Restoring, BeforeRestore},
@@ -249,7 +258,8 @@ func (d *Dir) Change(f func(*Identity)) error {
 	return d.write(next)
 }
 
-// RaiseVersion durably records a cluster version, so that older builds reject the directory before they open another file.
+// RaiseVersion durably records a cluster version, so that older builds reject the directory before
+// they open another file.
 func (d *Dir) RaiseVersion(version uint64) error {
 	if version <= max(1, d.Identity().Version) {
 		return nil

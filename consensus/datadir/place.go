@@ -10,8 +10,9 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
 )
 
-// CheckPlace returns ErrWrong unless the directory at path, which may be missing, can be renamed and can get siblings. A restore and a
-// recovery swap it for a sibling, and the audit log lies beside it. Such a place must be refused at the first start, not in an emergency.
+// CheckPlace returns ErrWrong unless the directory at path, which may be missing, can be renamed
+// and can get siblings. A restore and a recovery swap it for a sibling, and the audit log lies
+// beside it. Such a place must be refused at the first start, not in an emergency.
 func CheckPlace(path string) error {
 	path = filepath.Clean(path)
 	info, err := os.Lstat(path)
@@ -70,7 +71,8 @@ func moveInto(home string) string {
 	)
 }
 
-// Check returns the error that Claim would return for the directory at path on the machine's disk, and writes nothing.
+// Check returns the error that Claim would return for the directory at path on the machine's disk,
+// and writes nothing.
 func Check(path string, want Identity) error {
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		return checkNotInterrupted(path, store.Disk)

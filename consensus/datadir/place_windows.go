@@ -5,7 +5,8 @@ import (
 	"path/filepath"
 )
 
-// isMountPoint finds the root of a drive. CheckPlace takes a volume that is mounted in a folder for a link.
+// isMountPoint finds the root of a drive. CheckPlace takes a volume that is mounted in a folder for
+// a link.
 func isMountPoint(dir string) bool { return filepath.Dir(dir) == dir }
 
 // isWritable tries, because the mode says nothing about an access control list.

@@ -7,7 +7,8 @@ import (
 	"os"
 )
 
-// checkPrivate rejects a directory that other users can access, because the registry names peers and authorities.
+// checkPrivate rejects a directory that other users can access, because the registry names peers
+// and authorities.
 func checkPrivate(dir string) error {
 	info, err := os.Stat(dir)
 	if err != nil {

@@ -8,7 +8,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/osfile"
 )
 
-// checkPrivate rejects a directory that other users can access, because the registry names peers and authorities.
+// checkPrivate rejects a directory that other users can access, because the registry names peers
+// and authorities.
 func checkPrivate(dir string) error {
 	d, err := os.Open(dir)
 	if err == nil {

@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
 )
 
-// WhileStopped calls f and keeps the node from starting meanwhile. It returns ErrRunning if the node is running.
+// WhileStopped calls f and keeps the node from starting meanwhile. It returns ErrRunning if the
+// node is running.
 func WhileStopped(cfg replica.Config, f func() error) error {
 	if _, err := datadir.Load(cfg.Disk(), cfg.Dir, cfg.Identity()); err != nil {
 		return err
@@ -28,7 +29,8 @@ func WhileStopped(cfg replica.Config, f func() error) error {
 	return errors.Join(f(), lock.Close())
 }
 
-// EncryptLog rewrites the Raft log under the current storage key, and drops the pages with the old entries. Call it in WhileStopped.
+// EncryptLog rewrites the Raft log under the current storage key, and drops the pages with the old
+// entries. Call it in WhileStopped.
 func EncryptLog(cfg replica.Config, fromPlain bool) error {
 	file, err := raftlog.Open(replica.LogFile(cfg.Dir))
 	if err != nil {

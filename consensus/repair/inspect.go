@@ -11,8 +11,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/raftlog"
 )
 
-// An Inspection summarizes a data directory. Among the survivors of a cluster, the most up-to-date log has the highest LastTerm and then
-// the highest LastIndex.
+// An Inspection summarizes a data directory. Among the survivors of a cluster, the most up-to-date
+// log has the highest LastTerm and then the highest LastIndex.
 type Inspection struct {
 	Node      string      `json:"node"`
 	DataDir   string      `json:"dataDir"`
@@ -29,8 +29,9 @@ type Inspected struct {
 	Voter   bool   `json:"voter"`
 }
 
-// Inspect reads the data directory of a stopped node. The error wraps ErrRecover if the node is running or has no state, and
-// datadir.ErrWrong if the directory belongs to another node or a recovery was interrupted.
+// Inspect reads the data directory of a stopped node. The error wraps ErrRecover if the node is
+// running or has no state, and datadir.ErrWrong if the directory belongs to another node or a
+// recovery was interrupted.
 func Inspect(cfg replica.Config) (Inspection, error) {
 	if err := cfg.Fill(); err != nil {
 		return Inspection{}, err
@@ -75,7 +76,8 @@ func inspect(cfg replica.Config, then func([]raft.Server) error) (Inspection, er
 	return found, then(servers)
 }
 
-// read fills f from the log and from at, which describes the state and may be nil. It returns the latest configuration.
+// read fills f from the log and from at, which describes the state and may be nil. It returns the
+// latest configuration.
 func (f *Inspection) read(logs raft.LogStore, at *raft.SnapshotMeta) (servers []raft.Server, err error) {
 	if at != nil {
 		f.Snapshot = at.Index

@@ -30,12 +30,14 @@ type RecoverOptions struct {
 	NoOtherProvince bool     // no other province has data of this one
 }
 
-// Recover turns a stopped node whose cluster has permanently lost its majority into a cluster of one. Every entry in the node's Raft log
-// takes effect, committed or not, and the other members are removed. The cluster is then recovering: it signs nothing until it has asked
-// other provinces for its heads. New nodes join as usual.
+// Recover turns a stopped node whose cluster has permanently lost its majority into a cluster of
+// one. Every entry in the node's Raft log takes effect, committed or not, and the other members are
+// removed. The cluster is then recovering: it signs nothing until it has asked other provinces for
+// its heads. New nodes join as usual.
 //
-// Recover works on a copy, which it audits and starts before swapping it in. The original is kept as Dir.before-recover. After a crash
-// between the two renames the node does not start, and Recover begins again from the original.
+// Recover works on a copy, which it audits and starts before swapping it in. The original is kept
+// as Dir.before-recover. After a crash between the two renames the node does not start, and Recover
+// begins again from the original.
 //
 // The error wraps ErrRecover for a rejection and datadir.ErrWrong for the directory of another node.
 func Recover(ctx context.Context, cfg replica.Config, how RecoverOptions) (Inspection, error) {
@@ -73,7 +75,8 @@ func Recover(ctx context.Context, cfg replica.Config, how RecoverOptions) (Inspe
 	})
 }
 
-// undoInterrupted moves the original back if Recover crashed between its two renames. dir is then missing, or empty after a failed start.
+// undoInterrupted moves the original back if Recover crashed between its two renames. dir is then
+// missing, or empty after a failed start.
 func undoInterrupted(files vfs.FS, dir string) error {
 	names, err := files.List(dir)
 	if len(names) > 0 || (err != nil && !errors.Is(err, fs.ErrNotExist)) {
@@ -91,7 +94,8 @@ func undoInterrupted(files vfs.FS, dir string) error {
 	return replaceDir(files, dir+datadir.BeforeRecover, dir)
 }
 
-// replaceDir removes to, because a rename does not even replace an empty directory, and moves from there.
+// replaceDir removes to, because a rename does not even replace an empty directory, and moves from
+// there.
 func replaceDir(files vfs.FS, from, to string) error {
 	if err := files.RemoveAll(to); err != nil {
 		return err
@@ -124,8 +128,9 @@ func (how RecoverOptions) check(self string, ids []string) error {
 	return nil
 }
 
-// checkSilent wraps refusal if anything listens at the address of another member. A majority that still runs would go on beside the recovered
-// node, and both would sign heads. A network partition hides it, so this catches only a mistake.
+// checkSilent wraps refusal if anything listens at the address of another member. A majority that
+// still runs would go on beside the recovered node, and both would sign heads. A network partition
+// hides it, so this catches only a mistake.
 func checkSilent(ctx context.Context, self string, servers []raft.Server, refusal error) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
@@ -154,7 +159,8 @@ func checkSilent(ctx context.Context, self string, servers []raft.Server, refusa
 	return cmp.Or(running...)
 }
 
-// recoverCopy creates cfg.Dir from the directory from: it replays the log, replaces Raft's configuration and audits the state.
+// recoverCopy creates cfg.Dir from the directory from: it replays the log, replaces Raft's
+// configuration and audits the state.
 func recoverCopy(ctx context.Context, from string, cfg replica.Config, how RecoverOptions) error {
 	if err := cfg.Disk().RemoveAll(cfg.Dir); err != nil {
 		return err

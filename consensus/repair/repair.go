@@ -4,8 +4,9 @@
 //   - Resync replaces a state that has diverged with that of the other nodes.
 //   - Inspect, CompactLog, EncryptLog and VerifyLog examine or rewrite the Raft log.
 //
-// The first three build their result beside the original and swap it in when it is complete. After Restore or Recover the cluster may lack
-// heads that it has published, so both mark the state as recovering: the cluster signs nothing until it has asked the other provinces (see
+// The first three build their result beside the original and swap it in when it is complete. After
+// Restore or Recover the cluster may lack heads that it has published, so both mark the state as
+// recovering: the cluster signs nothing until it has asked the other provinces (see
 // leader.Recoverer).
 package repair
 
@@ -81,7 +82,8 @@ func readState[T any](cfg replica.Config, f func(*store.Store) (T, error)) (v T,
 	return v, errors.Join(err, s.Close())
 }
 
-// markVersion copies the cluster version of a state that was replaced to its directory. It fails if this build is too old for the state.
+// markVersion copies the cluster version of a state that was replaced to its directory. It fails if
+// this build is too old for the state.
 func markVersion(cfg replica.Config, dir *datadir.Dir, s *store.Store) error {
 	v, err := s.View()
 	if err != nil {
@@ -97,8 +99,9 @@ func markVersion(cfg replica.Config, dir *datadir.Dir, s *store.Store) error {
 	return errors.Join(dir.RaiseVersion(version), state.CheckVersion(version, cfg.NewestVersion()))
 }
 
-// CompactLog releases the free space in the Raft log. It returns the errors of raftlog.Compact, a StopError for a damaged log, or ErrRunning.
-// It returns datadir.ErrWrong for a directory of another format, whose log would seem damaged.
+// CompactLog releases the free space in the Raft log. It returns the errors of raftlog.Compact, a
+// StopError for a damaged log, or ErrRunning. It returns datadir.ErrWrong for a directory of
+// another format, whose log would seem damaged.
 func CompactLog(dir string) (sizes raftlog.Sizes, err error) {
 	if _, err := datadir.ReadIdentity(store.Disk, dir); err != nil {
 		return sizes, err

@@ -25,29 +25,34 @@ import (
 
 // RestoreOptions are the operator's statements for Restore.
 type RestoreOptions struct {
-	// accept a backup of another cluster of the province, one that is older than the existing state, or a minority of its voters
+	// accept a backup of another cluster of the province, one that is older than the existing
+	// state, or a minority of its voters
 	Force bool
 	// no other province has data of this one
 	NoOtherProvince bool
 	// accept a plain backup, which nothing authenticates, although the node has storage keys
 	FromPlain bool
 
-	// Members are the nodes of the restored cluster and must be the same on each of them. An empty address or an empty list defaults to
-	// the backup. The configuration is not used for this, because it may be older than the backup.
+	// Members are the nodes of the restored cluster and must be the same on each of them. An empty
+	// address or an empty list defaults to the backup. The configuration is not used for this,
+	// because it may be older than the backup.
 	Members []replica.Member
 
-	// CheckNewNode is called with the backup's state if this node is not a member there, unless NoOtherProvince is set. Its error rejects
-	// the restore. It may be nil.
+	// CheckNewNode is called with the backup's state if this node is not a member there, unless
+	// NoOtherProvince is set. Its error rejects the restore. It may be nil.
 	CheckNewNode func(*registry.View) error
 }
 
-// Restore creates the data directory of a stopped node from a backup. All members that are restored from the same backup get the same
-// state and form one cluster, which continues after the backup's last entry and is recovering.
+// Restore creates the data directory of a stopped node from a backup. All members that are restored
+// from the same backup get the same state and form one cluster, which continues after the backup's
+// last entry and is recovering.
 //
-// The new directory is built beside Dir and swapped in. An existing one replaces Dir.before-restore. After a crash between the two
-// renames the node does not start until Restore is run again.
+// The new directory is built beside Dir and swapped in. An existing one replaces
+// Dir.before-restore. After a crash between the two renames the node does not start until Restore
+// is run again.
 //
-// The error wraps backup.ErrInvalid for a damaged file, ErrRestore for a rejection, and datadir.ErrWrong for the directory of another node.
+// The error wraps backup.ErrInvalid for a damaged file, ErrRestore for a rejection, and
+// datadir.ErrWrong for the directory of another node.
 func Restore(cfg replica.Config, file io.Reader, how RestoreOptions) (label backup.Label, err error) {
 	if err := cfg.Fill(); err != nil {
 		return label, err
@@ -132,8 +137,8 @@ func (how RestoreOptions) checkLabel(cfg replica.Config, l backup.Label) error {
 	return nil
 }
 
-// build creates a data directory with the backup's state and an empty Raft log in the same term. The state is that log's snapshot, so
-// no member bootstraps and no majority can start without the state.
+// build creates a data directory with the backup's state and an empty Raft log in the same term. The
+// state is that log's snapshot, so no member bootstraps and no majority can start without the state.
 func (how RestoreOptions) build(cfg replica.Config, file io.Reader, label backup.Label) error {
 	if err := cfg.Disk().RemoveAll(cfg.Dir); err != nil {
 		return err
@@ -179,7 +184,8 @@ func (how RestoreOptions) build(cfg replica.Config, file io.Reader, label backup
 	})
 }
 
-// origin names all that decides the restored state in s: the backup, the members in any order, and the operator's statement.
+// origin names all that decides the restored state in s: the backup, the members in any order, and
+// the operator's statement.
 func (how RestoreOptions) origin(s *store.Store, label backup.Label) (trust.Digest, error) {
 	at, err := replica.Describe(s)
 	if err != nil {
@@ -274,8 +280,9 @@ func (how RestoreOptions) checkSelf(cfg replica.Config, servers []raft.Server) e
 		ErrRestore, self.ID, self.Address, want, remedy)
 }
 
-// checkOmitted keeps two operators from making two clusters of one, which would both sign heads. Two majorities of the old voters share a
-// node, and a restored cluster starts only if all its nodes have the same origin.
+// checkOmitted keeps two operators from making two clusters of one, which would both sign heads.
+// Two majorities of the old voters share a node, and a restored cluster starts only if all its
+// nodes have the same origin.
 func (how RestoreOptions) checkOmitted(self string, old, next []raft.Server) error {
 	voters := replica.Voters(old)
 	if omitted := replica.Without(voters, replica.IDs(next)...); 2*len(omitted) >= len(voters) && !how.Force {
@@ -293,7 +300,8 @@ func (how RestoreOptions) checkOmitted(self string, old, next []raft.Server) err
 	return checkSilent(context.Background(), self, left, ErrRestore)
 }
 
-// replaceMembers returns the configuration of the given members and the ids that it drops from old. New members are voters.
+// replaceMembers returns the configuration of the given members and the ids that it drops from old.
+// New members are voters.
 func replaceMembers(
 	old raft.Configuration,
 	given []replica.Member,
@@ -346,7 +354,8 @@ func checkNotRemoved(v store.Reader, ids []string) error {
 // checkExisting decides whether fresh may replace the directory of cfg, which contains names.
 func (how RestoreOptions) checkExisting(cfg, fresh replica.Config, names []string) error {
 	dir, err := datadir.Claim(cfg.Disk(), cfg.Dir, cfg.Identity())
-	// Force does not replace a directory of another format: the restored node would take over its records of use.
+	// Force does not replace a directory of another format: the restored node would take over its
+	// records of use.
 	if err != nil && (!how.Force || errors.Is(err, datadir.ErrFormat)) {
 		return err
 	}

@@ -42,8 +42,9 @@ type Resynced struct {
 	Entry uint64 `json:"entry"` // the applied index
 }
 
-// Resync replaces the state of a stopped node by that of the member from or, if from is empty, of a majority of the voters. The node
-// keeps its Raft log, term and vote. The new state is swapped in when it is complete. The error wraps ErrResync for a rejection.
+// Resync replaces the state of a stopped node by that of the member from or, if from is empty, of a
+// majority of the voters. The node keeps its Raft log, term and vote. The new state is swapped in
+// when it is complete. The error wraps ErrResync for a rejection.
 func Resync(ctx context.Context, cfg replica.Config, from string) (Resynced, error) {
 	done := Resynced{Node: cfg.NodeID, From: from}
 	if err := cfg.Fill(); err != nil {
@@ -98,8 +99,9 @@ func Resync(ctx context.Context, cfg replica.Config, from string) (Resynced, err
 	return done, err
 }
 
-// findMajority returns a member of the majority, or "" if this node agrees with it. Members that are far ahead no longer have a digest
-// of this node's last entry. The latest entry that they have in common decides then.
+// findMajority returns a member of the majority, or "" if this node agrees with it. Members that
+// are far ahead no longer have a digest of this node's last entry. The latest entry that they have
+// in common decides then.
 func findMajority(ctx context.Context, a *replica.Agreement, self string, voters []string) (string, error) {
 	own, err := a.DecidedAt(replica.Latest)
 	if err != nil {
@@ -143,7 +145,8 @@ func findMajority(ctx context.Context, a *replica.Agreement, self string, voters
 	)
 }
 
-// fetchState replaces the state by that of another member, and raises the log's term to that of the state.
+// fetchState replaces the state by that of another member, and raises the log's term to that of the
+// state.
 func fetchState(ctx context.Context, core *replica.Replica, from string) error {
 	in := core.Store().Receive()
 	for offset, more := uint64(0), true; more; offset += statePiece {
@@ -187,7 +190,8 @@ func fetchState(ctx context.Context, core *replica.Replica, from string) error {
 	return core.CheckLog()
 }
 
-// ServeState lets a running node send its state to one resyncing member at a time. stop releases an unfinished transfer.
+// ServeState lets a running node send its state to one resyncing member at a time. stop releases an
+// unfinished transfer.
 func ServeState(core *replica.Replica, log *slog.Logger) (stop func()) {
 	s := &stateSender{store: core.Store(), supervisor: core.Supervisor(), log: log}
 	transport.Handle(core.Calls().Table(), callState, s.serve)

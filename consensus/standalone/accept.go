@@ -13,10 +13,12 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// Except for ImportTruncated, these methods have the contracts and refusals of those of consensus.Registry. Each may also return ErrFull, and
-// NotReady once the national list requires a format version that this program does not read.
+// Except for ImportTruncated, these methods have the contracts and refusals of those of
+// consensus.Registry. Each may also return ErrFull, and NotReady once the national list requires a
+// format version that this program does not read.
 
-// AcceptNational appends national lists, given in ascending order. The first list must be the pinned one.
+// AcceptNational appends national lists, given in ascending order. The first list must be the
+// pinned one.
 func (r *Registry) AcceptNational(ctx context.Context, chain [][]byte) error {
 	for _, run := range accept.SplitChain(chain) {
 		if _, err := r.verifier.AcceptNational(ctx, run); err != nil {
@@ -36,7 +38,8 @@ func (r *Registry) AcceptUpdate(ctx context.Context, u registry.Update) error {
 	return nil
 }
 
-// StageLeaves stores leaves ahead of an update that is too large for one call. A crash may lose the last of them.
+// StageLeaves stores leaves ahead of an update that is too large for one call. A crash may lose the
+// last of them.
 func (r *Registry) StageLeaves(ctx context.Context, u registry.Update) error {
 	if _, err := r.verifier.StageLeaves(ctx, accept.Leaves(accept.UpdateOf(u))); err != nil {
 		return fmt.Errorf("staging leaves of %s: %w", u.Province, err)
@@ -54,9 +57,11 @@ func (r *Registry) AcceptProof(ctx context.Context, proof evidence.Proof) error 
 	return nil
 }
 
-// ImportTruncated replaces the events that an upstream reports as truncated from a province's log: see state.ReadTx.TruncatedEvents. They can only leave
-// a status in doubt. Events that this registry has truncated itself stay. Call it before the upstream's head is accepted, and with nil if the
-// upstream reports none. It writes nothing if the set is unchanged. Refusals: those of state.NewTruncationReport, NotReady and UnknownProvince.
+// ImportTruncated replaces the events that an upstream reports as truncated from a province's log:
+// see state.ReadTx.TruncatedEvents. They can only leave a status in doubt. Events that this
+// registry has truncated itself stay. Call it before the upstream's head is accepted, and with nil
+// if the upstream reports none. It writes nothing if the set is unchanged. Refusals: those of
+// state.NewTruncationReport, NotReady and UnknownProvince.
 func (r *Registry) ImportTruncated(ctx context.Context, code trust.Province, events []statuslog.Entry) error {
 	if err := r.importTruncated(ctx, code, events); err != nil {
 		return fmt.Errorf("importing the truncated events of %s: %w", code, err)

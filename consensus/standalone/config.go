@@ -19,7 +19,8 @@ import (
 
 // Config configures a Registry. Open requires Dir and Pin.
 type Config struct {
-	// the mirror's folder, created if missing. The registry uses only Dir/registry, which the group may read.
+	// the mirror's folder, created if missing. The registry uses only Dir/registry, which the group
+	// may read.
 	Dir string
 	// digest of the first national list
 	Pin trust.Digest

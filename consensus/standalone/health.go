@@ -15,11 +15,13 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
 )
 
-// ErrFull is returned for a write while the disk has too little room. Nothing was changed, and the write may be repeated.
+// ErrFull is returned for a write while the disk has too little room. Nothing was changed, and the
+// write may be repeated.
 var ErrFull = disk.ErrFull
 
-// Pebble cannot continue after a write has failed, so writes stop while there is still room for its flushes and compactions. They need
-// leastRoom and the size of the database, but no more than mostRoom in all.
+// Pebble cannot continue after a write has failed, so writes stop while there is still room for its
+// flushes and compactions. They need leastRoom and the size of the database, but no more than
+// mostRoom in all.
 const (
 	leastRoom = 32 << 20
 	mostRoom  = 256 << 20
@@ -28,7 +30,8 @@ const (
 // checksumEvery is how often Run records the checksum of the database's manifest.
 const checksumEvery = time.Minute
 
-// What the operator of a mirror should do, by exit code. A mirror has nothing that it cannot fetch again.
+// What the operator of a mirror should do, by exit code. A mirror has nothing that it cannot fetch
+// again.
 var remedies = map[int]string{
 	replica.ExitDiskFull: "free space on the disk and restart the mirror; until there is room it answers from the data that it has",
 	replica.ExitState:    "check the disk (dmesg, smartctl), delete the directory `registry` in the mirror's folder and restart the mirror; it fetches everything again",
@@ -54,8 +57,9 @@ func (r *Registry) Health() Health {
 	return h
 }
 
-// Run audits the stored signatures in the background, as a node does, and records the manifest's checksum. It returns nil when ctx is done or the
-// registry is closed, and a *consensus.StopError when the registry stops. Read transactions are empty from then on. Call it at most once.
+// Run audits the stored signatures in the background, as a node does, and records the manifest's
+// checksum. It returns nil when ctx is done or the registry is closed, and a *consensus.StopError
+// when the registry stops. Read transactions are empty from then on. Call it at most once.
 func (r *Registry) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer context.AfterFunc(r.running, cancel)()
@@ -123,7 +127,8 @@ func (r *Registry) free() uint64 {
 	return usage.AvailBytes
 }
 
-// checkRoom returns ErrFull unless the disk has room for writes, and logs each change. The caller holds mu.
+// checkRoom returns ErrFull unless the disk has room for writes, and logs each change. The caller
+// holds mu.
 func (r *Registry) checkRoom() error {
 	free := r.free()
 	want := uint64(mostRoom)
@@ -166,7 +171,8 @@ func stopError(err error) *replica.StopError {
 	return &replica.StopError{Code: replica.ExitStorage, Err: err, Remedy: remedies[replica.ExitStorage]}
 }
 
-// stop ends writes and read transactions for good, and returns the first reason. A state that cannot be trusted gives no verdicts.
+// stop ends writes and read transactions for good, and returns the first reason. A state that
+// cannot be trusted gives no verdicts.
 func (r *Registry) stop(err error) error {
 	r.end(stopError(err))
 	r.readings.Show()

@@ -46,8 +46,9 @@ const (
 	writable
 )
 
-// Open opens or creates the registry in cfg.Dir. On a full disk it opens an existing one for reading, until a write finds room. The error
-// wraps datadir.ErrWrong for the folder of a node, or one with data of another pin. It is a *consensus.StopError for damaged or newer data.
+// Open opens or creates the registry in cfg.Dir. On a full disk it opens an existing one for
+// reading, until a write finds room. The error wraps datadir.ErrWrong for the folder of a node, or
+// one with data of another pin. It is a *consensus.StopError for damaged or newer data.
 func Open(cfg Config) (*Registry, error) {
 	if cfg.Dir == "" || cfg.Pin.IsZero() {
 		return nil, errors.New(
@@ -67,10 +68,11 @@ func Open(cfg Config) (*Registry, error) {
 	return r, nil
 }
 
-// Read opens the registry in a mirror's folder as it is now, also while the mirror runs. It needs only permission to read, and any number
-// of processes may call it. It verifies no signature again, so the caller must trust whoever can write to the folder. It ignores cfg.Dir,
-// and accepts any pin if cfg.Pin is zero. Errors are those of Open; one wraps fs.ErrNotExist if dir has no registry. The result never
-// changes, and its writes return ErrReadOnly.
+// Read opens the registry in a mirror's folder as it is now, also while the mirror runs. It needs
+// only permission to read, and any number of processes may call it. It verifies no signature again,
+// so the caller must trust whoever can write to the folder. It ignores cfg.Dir, and accepts any pin
+// if cfg.Pin is zero. Errors are those of Open; one wraps fs.ErrNotExist if dir has no registry.
+// The result never changes, and its writes return ErrReadOnly.
 func Read(dir string, cfg Config) (*Registry, error) {
 	cfg.Dir = dir
 	r := assemble(cfg)
@@ -143,8 +145,8 @@ func (r *Registry) open() error {
 	return r.openWritable()
 }
 
-// correctPin opens a registry that was made with another pin and has accepted nothing, as after a mistyped digest, and gives it the new
-// pin. It reports whether it has done so.
+// correctPin opens a registry that was made with another pin and has accepted nothing, as after a
+// mistyped digest, and gives it the new pin. It reports whether it has done so.
 func (r *Registry) correctPin() bool {
 	have, err := datadir.ReadIdentity(r.cfg.FS, r.cfg.path())
 	if err != nil {
@@ -183,7 +185,8 @@ func (r *Registry) openWritable() error {
 	return nil
 }
 
-// load takes the result of opening a database. It replaces the previous database and publishes the state.
+// load takes the result of opening a database. It replaces the previous database and publishes the
+// state.
 func (r *Registry) load(s *store.Store, err error) error {
 	if err != nil {
 		return err
@@ -232,8 +235,9 @@ func (r *Registry) show(v *registry.View) (own, published *registry.View) {
 	return v, v
 }
 
-// newestHead returns the latest time that a province has signed. The state's own time comes from this machine's clock, which no
-// other node checks. If that clock once ran ahead, the time would make every later verdict indeterminate.
+// newestHead returns the latest time that a province has signed. The state's own time comes from
+// this machine's clock, which no other node checks. If that clock once ran ahead, the time would
+// make every later verdict indeterminate.
 func newestHead(v *registry.View) (newest trust.Time) {
 	for _, p := range v.Provinces {
 		if p.Head != nil {
@@ -244,8 +248,8 @@ func newestHead(v *registry.View) (newest trust.Time) {
 	return newest
 }
 
-// Close waits for a write in progress and closes the database. Open read transactions stay valid until they are closed. Further calls return the
-// result of the first.
+// Close waits for a write in progress and closes the database. Open read transactions stay valid
+// until they are closed. Further calls return the result of the first.
 func (r *Registry) Close() error { return r.close() }
 
 func (r *Registry) shutDown() error {

@@ -24,7 +24,8 @@ const (
 // A proposer applies commands at once. It implements accept.Proposer.
 type proposer struct{ r *Registry }
 
-// Write implements accept.Proposer. It verifies without a lock, so a large trust list does not delay the heads of other provinces.
+// Write implements accept.Proposer. It verifies without a lock, so a large trust list does not
+// delay the heads of other provinces.
 func (p proposer) Write(ctx context.Context, verify func(*state.ReadTx) (any, error)) (state.Reply, error) {
 	for range maxAttempts {
 		if err := cmp.Or(context.Cause(p.r.running), ctx.Err()); err != nil {
@@ -68,8 +69,8 @@ func (r *Registry) apply(command any) (state.Reply, error) {
 	})
 }
 
-// write makes the next entry: change fills a batch, commit stores it, and only then do readers see it. An error of either stops the
-// registry, because the machine no longer matches the database.
+// write makes the next entry: change fills a batch, commit stores it, and only then do readers see
+// it. An error of either stops the registry, because the machine no longer matches the database.
 func (r *Registry) write(
 	commit func(*store.Batch) error,
 	change func(b *store.Batch, index uint64) (state.Reply, error),

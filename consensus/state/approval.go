@@ -15,9 +15,10 @@ import (
 // ApprovalRequired refuses events that only an approved proposal may append.
 const ApprovalRequired trust.RefusalCode = "approval-required"
 
-// NeedsApproval reports whether e needs a second officer even as the day's only change, in a province that has this rule. A certificate
-// or a seal reaches all credentials under it. A correction undoes a final status, and a credential's expiry date decides
-// until when answers to queries call it valid.
+// NeedsApproval reports whether e needs a second officer even as the day's only change, in a
+// province that has this rule. A certificate or a seal reaches all credentials under it. A
+// correction undoes a final status, and a credential's expiry date decides until when answers to
+// queries call it valid.
 func NeedsApproval(e statuslog.Event) bool {
 	return e.Status.Final() ||
 		e.Corrects != nil ||
@@ -36,7 +37,8 @@ func dayOf(t trust.Time) trust.Time { return (t + 8*3600) / (24 * 3600) }
 
 func unapprovedKey(authority string) []byte { return store.MetaKey("unapproved/" + authority) }
 
-// Unapproved returns the number of an authority's events that had no second officer on the day of now, in Beijing.
+// Unapproved returns the number of an authority's events that had no second officer on the day of
+// now, in Beijing.
 func Unapproved(r store.Reader, authority string, now trust.Time) (int, error) {
 	var count dayCount
 	if _, err := loadOptional(r, unapprovedKey(authority), &count); err != nil || count.Day != dayOf(now) {
@@ -46,8 +48,9 @@ func Unapproved(r store.Reader, authority string, now trust.Time) (int, error) {
 	return count.Events, nil
 }
 
-// checkOfficers applies the rule of the second officer to a batch that the operator has signed. The caller must call appended once the
-// batch is in the log. A request whose idempotency key is the ID of a proposal stands for that proposal.
+// checkOfficers applies the rule of the second officer to a batch that the operator has signed. The
+// caller must call appended once the batch is in the log. A request whose idempotency key is the ID
+// of a proposal stands for that proposal.
 func (p *province) checkOfficers(
 	b *store.Batch,
 	s *statuslog.SignedBatch,
@@ -104,8 +107,8 @@ func (p *province) checkOfficers(
 	return func(Receipt) { b.Set(unapprovedKey(s.Authority), encode(count)) }, err
 }
 
-// VoidFinal reports whether e is a final status that no longer counts. Any change of its subject needs a second officer, because a plain
-// valid would settle the doubt.
+// VoidFinal reports whether e is a final status that no longer counts. Any change of its subject
+// needs a second officer, because a plain valid would settle the doubt.
 func VoidFinal(e statuslog.Entry) bool { return e.Void && e.Status.Final() }
 
 // checkNoVoidFinal refuses events about a subject that has a VoidFinal entry.
@@ -150,7 +153,8 @@ func (p *province) checkNoVoidFinal(b *store.Batch, authority string, events []s
 	return nil
 }
 
-// checkApproved checks that s has exactly the events of an approved proposal. It closes the proposal as outdated if a subject has changed.
+// checkApproved checks that s has exactly the events of an approved proposal. It closes the
+// proposal as outdated if a subject has changed.
 func (p *province) checkApproved(
 	b *store.Batch,
 	s *statuslog.SignedBatch,
@@ -181,8 +185,8 @@ func (p *province) checkApproved(
 	)
 }
 
-// historyOf returns a digest that changes with each event of the authority about a subject of events. It also changes with the subject
-// key, because a new key can give a credential another subject.
+// historyOf returns a digest that changes with each event of the authority about a subject of events.
+// It also changes with the subject key, because a new key can give a credential another subject.
 func (p *province) historyOf(b *store.Batch, authority string, events []statuslog.Event) (trust.Digest, error) {
 	text := canon(nil).digest(p.list.SubjectKeyDigest)
 	for _, e := range events {

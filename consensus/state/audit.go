@@ -32,11 +32,12 @@ func LogOf(v store.Reader, p trust.Province) (l Log, ok bool, err error) {
 	return l, err == nil, fault(err)
 }
 
-// At returns the tree of the first size leaves, which may include staged ones. The leaves must be stored.
+// At returns the tree of the first size leaves, which may include staged ones. The leaves must be
+// stored.
 func (l Log) At(v store.Reader, size uint64) (*statuslog.Tree, error) { return l.db.tree(v, size) }
 
-// CheckStored compares a stored leaf with the metadata and the events derived from it. It returns the batch and whether the metadata records a
-// verified signature. It does not verify the signature.
+// CheckStored compares a stored leaf with the metadata and the events derived from it. It returns the
+// batch and whether the metadata records a verified signature. It does not verify the signature.
 func CheckStored(v store.Reader, p trust.Province, index uint64, raw []byte) (*statuslog.SignedBatch, bool, error) {
 	leaf, s, err := readLeaf(raw)
 	if err != nil {
@@ -76,7 +77,8 @@ func CheckStored(v store.Reader, p trust.Province, index uint64, raw []byte) (*s
 	return s, k.Verified, err
 }
 
-// CheckStoredNode compares a computed tree node with the stored one. It returns nil for levels that are not stored.
+// CheckStoredNode compares a computed tree node with the stored one. It returns nil for levels that
+// are not stored.
 func CheckStoredNode(v store.Reader, p trust.Province, want statuslog.Node) error {
 	if want.Level < minStoredLevel {
 		return nil

@@ -8,7 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// appendBatches appends the batches in order and stops at the first refusal. Earlier batches stay appended.
+// appendBatches appends the batches in order and stops at the first refusal. Earlier batches stay
+// appended.
 func (m *Machine) appendBatches(b *store.Batch, c *AppendBatches) error {
 	p, err := m.appendable()
 	if err != nil {
@@ -58,7 +59,8 @@ func (m *Machine) appendable() (*province, error) {
 	return p, nil
 }
 
-// appendBatch appends s to the province's own log. A batch that the log already contains gets its earlier receipt.
+// appendBatch appends s to the province's own log. A batch that the log already contains gets its
+// earlier receipt.
 func (p *province) appendBatch(
 	b *store.Batch,
 	s *statuslog.SignedBatch,
@@ -82,8 +84,8 @@ func (p *province) appendBatch(
 	return r, err
 }
 
-// checkBatch checks that the batch would count at the next position. The number is checked last, so only a listed key learns the
-// expected one.
+// checkBatch checks that the batch would count at the next position. The number is checked last, so
+// only a listed key learns the expected one.
 func (p *province) checkBatch(s *statuslog.SignedBatch, now trust.Time, skew time.Duration) error {
 	position := p.log.nextPosition()
 	if s.Province != p.code {
@@ -114,7 +116,8 @@ func (p *province) checkBatch(s *statuslog.SignedBatch, now trust.Time, skew tim
 	return nil
 }
 
-// checkCRLs rejects a batch that imports an older CRL than the last one of its series, so the last event is always the newest.
+// checkCRLs rejects a batch that imports an older CRL than the last one of its series, so the last
+// event is always the newest.
 func (p *province) checkCRLs(b *store.Batch, s *statuslog.SignedBatch) error {
 	last := map[trust.Subject]*statuslog.Event{}
 	for i := range s.Events {
@@ -153,7 +156,8 @@ type backReader interface {
 	ScanBack(lower, upper []byte, f func(key, value []byte) error) error
 }
 
-// lastCRL returns the last event about a series of CRLs whose position is not hidden, or none. It reads no earlier event.
+// lastCRL returns the last event about a series of CRLs whose position is not hidden, or none. It
+// reads no earlier event.
 func lastCRL(
 	r backReader,
 	code trust.Province,

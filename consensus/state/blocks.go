@@ -12,7 +12,8 @@ import (
 // blockSize holds about 14 anchors. Decompressing it costs less than parsing one.
 const blockSize = 16 << 10
 
-// blocks keep the payload of a trust list in memory at less than half its size, so that one anchor can be read without the others.
+// blocks keep the payload of a trust list in memory at less than half its size, so that one anchor
+// can be read without the others.
 type blocks [][]byte
 
 func newBlocks(payload []byte) io.ReaderAt {

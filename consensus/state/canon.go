@@ -10,14 +10,15 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A Digest is the SHA-256 of all decisions up to an entry, in a canonical form. It shows whether nodes agree and never leaves the
-// cluster.
+// A Digest is the SHA-256 of all decisions up to an entry, in a canonical form. It shows whether
+// nodes agree and never leaves the cluster.
 type Digest [sha256.Size]byte
 
 // String returns the first 12 hexadecimal digits, for logs.
 func (d Digest) String() string { return hex.EncodeToString(d[:6]) }
 
-// canon builds an unambiguous encoding: numbers as 8 big-endian bytes, texts and lists with a length prefix, digests unchanged.
+// canon builds an unambiguous encoding: numbers as 8 big-endian bytes, texts and lists with a
+// length prefix, digests unchanged.
 type canon []byte
 
 func (c canon) number(n uint64) canon            { return binary.BigEndian.AppendUint64(c, n) }
@@ -70,7 +71,8 @@ func (c canon) anchors(l *storedList) canon {
 	).flag(f.ListKeysRevoked).number(f.Counting).number(f.Refused).digest(sha256.Sum256(f.Outcomes))
 }
 
-// sumOfBatch returns the digest of a parsed batch that follows the digest before. It hashes in pieces, to avoid a copy of all events.
+// sumOfBatch returns the digest of a parsed batch that follows the digest before. It hashes in
+// pieces, to avoid a copy of all events.
 func sumOfBatch(before Digest, s *statuslog.SignedBatch) (sum Digest) {
 	const piece = 2048
 	h := sha256.New()

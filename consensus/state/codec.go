@@ -23,7 +23,8 @@ var (
 	}.DecMode()
 )
 
-// encode returns the deterministic encoding of v (RFC 8949, section 4.2.1). It cannot fail for the types of this package.
+// encode returns the deterministic encoding of v (RFC 8949, section 4.2.1). It cannot fail for the
+// types of this package.
 func encode(v any) []byte {
 	b, err := encoder.Marshal(v)
 	if err != nil {
@@ -57,7 +58,8 @@ func Encode(body any) ([]byte, error) {
 	return b, nil
 }
 
-// Decode returns a pointer to the decoded command. The error wraps ErrUnknown for an unknown version or kind.
+// Decode returns a pointer to the decoded command. The error wraps ErrUnknown for an unknown
+// version or kind.
 func Decode(b []byte) (any, error) {
 	if len(b) > MaxCommandBytes {
 		return nil, fmt.Errorf("reading a command: %d bytes, want at most %d", len(b), MaxCommandBytes)
@@ -90,7 +92,8 @@ func Decode(b []byte) (any, error) {
 	return body, nil
 }
 
-// kindAt returns the kind of an encoded command if it is below 24, which CBOR encodes in one byte. Otherwise it returns 0.
+// kindAt returns the kind of an encoded command if it is below 24, which CBOR encodes in one byte.
+// Otherwise it returns 0.
 func kindAt(b []byte) Kind {
 	const array3 = 0x83
 	if len(b) > 3 && b[0] == array3 && b[1] == Version && b[2] < 24 {

@@ -93,7 +93,8 @@ func FuzzReply(f *testing.F) {
 	})
 }
 
-// Every row of the table has its own number and type, and its command can be applied to an empty registry.
+// Every row of the table has its own number and type, and its command can be applied to an empty
+// registry.
 func TestCommandTable(t *testing.T) {
 	p := newPair(t)
 	for i := range commands {

@@ -19,8 +19,8 @@ const (
 	MaxBatches      = 256      // in one command
 )
 
-// ErrUnknown is returned for a command of an unknown version or kind. The node must stop, because skipping it would make replicas
-// diverge.
+// ErrUnknown is returned for a command of an unknown version or kind. The node must stop, because
+// skipping it would make replicas diverge.
 var ErrUnknown = errors.New("unknown command: this node runs an older version than the one that wrote it")
 
 // AcceptNational extends the chain of national lists. A cluster's first list must have the digest Pin.
@@ -86,7 +86,8 @@ func NewSignHead(basis Basis, h *head.Verified) *SignHead {
 	return &SignHead{Basis: basis, Raw: h.Document().Raw}
 }
 
-// AcceptUpdate accepts a foreign province's head, the list that it pins and the log up to the size that it pins.
+// AcceptUpdate accepts a foreign province's head, the list that it pins and the log up to the size
+// that it pins.
 type AcceptUpdate struct {
 	_        struct{} `cbor:",toarray"`
 	Now      trust.Time
@@ -106,7 +107,8 @@ type AcceptUpdate struct {
 	New *NewList
 }
 
-// StageLeaves stores leaves of a foreign or a lost log ahead of the head that pins them. Without leaves, it drops staged ones.
+// StageLeaves stores leaves of a foreign or a lost log ahead of the head that pins them. Without
+// leaves, it drops staged ones.
 type StageLeaves struct {
 	_          struct{} `cbor:",toarray"`
 	Now        trust.Time
@@ -117,15 +119,16 @@ type StageLeaves struct {
 	Unverified []uint64
 }
 
-// MarkLeaves marks stored leaves as verified under the keys of an upcoming trust list. They do not count until that list is in force.
+// MarkLeaves marks stored leaves as verified under the keys of an upcoming trust list. They do not
+// count until that list is in force.
 type MarkLeaves struct {
 	_        struct{} `cbor:",toarray"`
 	Province trust.Province
 	Verified []uint64 // indexes in the log, staged leaves included; at most MaxVerifiedLeaves
 }
 
-// MaxVerifiedLeaves bounds the leaves that one command marks as verified. Another province controls their number and could otherwise stall all
-// writes.
+// MaxVerifiedLeaves bounds the leaves that one command marks as verified. Another province controls
+// their number and could otherwise stall all writes.
 const MaxVerifiedLeaves = 4096
 
 // RecordEquivocation stores two validly signed heads of one epoch that contradict each other.
@@ -137,7 +140,8 @@ type RecordEquivocation struct {
 	A, B     []byte
 }
 
-// RecordProof stores a proof against another province: two heads of one epoch that contradict each other or pin forked logs.
+// RecordProof stores a proof against another province: two heads of one epoch that contradict each
+// other or pin forked logs.
 type RecordProof struct {
 	_        struct{} `cbor:",toarray"`
 	Now      trust.Time
@@ -152,8 +156,8 @@ func NewRecordProof(now trust.Time, basis Basis, p *evidence.Proof) *RecordProof
 	return &RecordProof{Now: now, Basis: basis, Province: p.Province, A: p.A, B: p.B, Fork: forkOf(p.Fork)}
 }
 
-// StartRecovery reports that a peer has a head of this cluster's that the state may lack. Without a head, it records the progress of
-// recovery.
+// StartRecovery reports that a peer has a head of this cluster's that the state may lack. Without a
+// head, it records the progress of recovery.
 type StartRecovery struct {
 	_       struct{} `cbor:",toarray"`
 	Now     trust.Time
@@ -163,8 +167,8 @@ type StartRecovery struct {
 	Stuck   bool   // recovery needs a new epoch
 }
 
-// GiveUp ends a recovery's wait for a province. An operator has accepted the loss of the data that only this province has.
-// The own province stands for its leaves that a new epoch has truncated.
+// GiveUp ends a recovery's wait for a province. An operator has accepted the loss of the data that
+// only this province has. The own province stands for its leaves that a new epoch has truncated.
 type GiveUp struct {
 	_        struct{} `cbor:",toarray"`
 	Province trust.Province
@@ -175,14 +179,16 @@ type FinishRecovery struct {
 	_     struct{} `cbor:",toarray"`
 	Now   trust.Time
 	Basis Basis
-	// the highest verified heads that peers have; the own one must be accepted, foreign ones become minimum heads
+	// the highest verified heads that peers have; the own one must be accepted, foreign ones become
+	// minimum heads
 	HighestHeads [][]byte
 	// see registry.Loss
 	Mirrors []string
 }
 
-// ResetTime sets the registry's clock back to Now. A leader with a wrong clock may have left a future time, which makes all nodes
-// distrust their own clocks. Heads and leaves with such a time are unchanged, because other provinces may have them.
+// ResetTime sets the registry's clock back to Now. A leader with a wrong clock may have left a
+// future time, which makes all nodes distrust their own clocks. Heads and leaves with such a time
+// are unchanged, because other provinces may have them.
 type ResetTime struct {
 	_   struct{} `cbor:",toarray"`
 	Now trust.Time

@@ -11,8 +11,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// Four fifths of a trust list are certificates in double base64, so the leader compresses lists with zstd (RFC 8878). Apply stores the
-// bytes unchanged, and readers decompress them. Older clusters stored plain JSON, which starts with a brace.
+// Four fifths of a trust list are certificates in double base64, so the leader compresses lists
+// with zstd (RFC 8878). Apply stores the bytes unchanged, and readers decompress them. Older
+// clusters stored plain JSON, which starts with a brace.
 
 // zstdMagic starts each frame (RFC 8878, section 3.1.1).
 var zstdMagic = []byte{0x28, 0xb5, 0x2f, 0xfd}
@@ -28,8 +29,8 @@ func CompressList(raw []byte) []byte {
 	return e.EncodeAll(raw, nil)
 }
 
-// DecompressList reverses CompressList and passes uncompressed input through. It fails for a corrupt frame or a result above
-// list.MaxBytes.
+// DecompressList reverses CompressList and passes uncompressed input through. It fails for a
+// corrupt frame or a result above list.MaxBytes.
 func DecompressList(compressed []byte) ([]byte, error) {
 	if !bytes.HasPrefix(compressed, zstdMagic) {
 		return compressed, nil
@@ -59,7 +60,8 @@ func ReadList(compressed []byte) (*list.Document, error) {
 	return list.Read(raw)
 }
 
-// ListRaw returns the envelope of a trust list, or nil if it is not stored. All accepted lists are kept.
+// ListRaw returns the envelope of a trust list, or nil if it is not stored. All accepted lists are
+// kept.
 func ListRaw(v store.Reader, p trust.Province, d trust.Digest) ([]byte, error) {
 	raw, err := v.Load(store.ListKey(p, d))
 	if err == nil && raw != nil {

@@ -13,13 +13,14 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// After a theft of a province's keys, the coordinator pins one of its earlier heads. A cluster then drops all later
-// data. It returns to the pinned head if it has that head, and otherwise fetches it like any other.
+// After a theft of a province's keys, the coordinator pins one of its earlier heads. A cluster then
+// drops all later data. It returns to the pinned head if it has that head, and otherwise fetches it
+// like any other.
 
 const secondsPerHour = 3600
 
-// rememberHead keeps the heads that the coordinator can choose from: the first one with each trust list, and for each hour the last
-// one that changed the log. Call it before d replaces p.head.
+// rememberHead keeps the heads that the coordinator can choose from: the first one with each trust
+// list, and for each hour the last one that changed the log. Call it before d replaces p.head.
 func rememberHead(b *store.Batch, p *province, d *head.Document) {
 	switch {
 	case p.entry.InCompromisedEpoch(): // the pinned head must not replace an earlier one
@@ -30,7 +31,8 @@ func rememberHead(b *store.Batch, p *province, d *head.Document) {
 	}
 }
 
-// PastHeads returns the envelopes of the remembered heads of an epoch, oldest first. It omits the first skip and returns at most limit.
+// PastHeads returns the envelopes of the remembered heads of an epoch, oldest first. It omits the
+// first skip and returns at most limit.
 func PastHeads(r store.Reader, code trust.Province, epoch uint64, skip, limit int) (heads [][]byte, err error) {
 	err = r.Scan(
 		store.PastHeadKey(code, epoch, 0, 0),
@@ -55,8 +57,9 @@ func PastHeads(r store.Reader, code trust.Province, epoch uint64, skip, limit in
 	return heads, nil
 }
 
-// NextListHead returns the first head with the trust list that this cluster had after the given one, or nil. before is the last head that
-// it remembers with the given list, or nil. Epoch 0 precedes all lists.
+// NextListHead returns the first head with the trust list that this cluster had after the given
+// one, or nil. before is the last head that it remembers with the given list, or nil. Epoch 0
+// precedes all lists.
 func NextListHead(r store.Reader, code trust.Province, epoch, number uint64) (before, next *head.Document, err error) {
 	var last []byte
 	later := store.PastHeadKey(code, epoch, number, math.MaxUint64)
@@ -83,7 +86,8 @@ func NextListHead(r store.Reader, code trust.Province, epoch, number uint64) (be
 	return before, next, nil
 }
 
-// rollBackCompromised rolls back each province for which n pins another head than the national list in force.
+// rollBackCompromised rolls back each province for which n pins another head than the national list
+// in force.
 func (m *Machine) rollBackCompromised(b *store.Batch, n *national.Document) error {
 	for _, p := range m.order {
 		entry, listed := n.Province(p.code)
@@ -104,7 +108,8 @@ func (m *Machine) rollBackCompromised(b *store.Batch, n *national.Document) erro
 	return nil
 }
 
-// rollBack drops everything that c does not pin. The proof of an equivocation stays among the past evidence.
+// rollBack drops everything that c does not pin. The proof of an equivocation stays among the past
+// evidence.
 func rollBack(b *store.Batch, p *province, c *national.Compromise, own bool) error {
 	if err := dropUnaccepted(b, p); err != nil {
 		return err
@@ -136,8 +141,8 @@ func rollBack(b *store.Batch, p *province, c *national.Compromise, own bool) err
 	return p.log.recount(b)
 }
 
-// truncateToPin is rewind for a log whose later leaves may be a thief's. The own log loses them like any other, so that the next epoch does
-// not append them again.
+// truncateToPin is rewind for a log whose later leaves may be a thief's. The own log loses them
+// like any other, so that the next epoch does not append them again.
 func truncateToPin(b *store.Batch, p *province, want national.LogState, own bool) error {
 	l := &p.log
 	if !own {
@@ -188,7 +193,8 @@ func pinnedList(r store.Reader, entry *national.Province) (*storedList, error) {
 	return newStoredList(raw, FactsOf(d, list.Findings{}), nil), nil
 }
 
-// restorePinned counts the log under the pinned list after a rollback, and restores the pinned head if the cluster remembers it.
+// restorePinned counts the log under the pinned list after a rollback, and restores the pinned head
+// if the cluster remembers it.
 func restorePinned(b *store.Batch, p *province) error {
 	if p.entry == nil || !p.entry.InCompromisedEpoch() || p.list == nil {
 		return nil

@@ -8,14 +8,16 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// The digest of an entry covers the previous digest, the command, its outcome and the resulting state. Two nodes have the same digest
-// exactly when all their decisions were the same. It depends neither on the storage layout nor on messages.
+// The digest of an entry covers the previous digest, the command, its outcome and the resulting
+// state. Two nodes have the same digest exactly when all their decisions were the same. It depends
+// neither on the storage layout nor on messages.
 
 const (
-	// digestForm is the version of the canonical form. It may change only with the cluster version, so all nodes switch
-	// together.
+	// digestForm is the version of the canonical form. It may change only with the cluster version,
+	// so all nodes switch together.
 	digestForm = 1
-	// DigestsKept is the number of recent entries whose digests are kept. It exceeds the Raft log that is retained for a lagging node.
+	// DigestsKept is the number of recent entries whose digests are kept. It exceeds the Raft log
+	// that is retained for a lagging node.
 	DigestsKept = 1 << 15
 )
 
@@ -27,8 +29,8 @@ type Decided struct {
 	Digest Digest   // of all decisions up to and including this entry
 }
 
-// DecidedAt returns the last digest at or before index. ok is false if it is no longer kept. All nodes that applied index return the
-// same entry.
+// DecidedAt returns the last digest at or before index. ok is false if it is no longer kept. All
+// nodes that applied index return the same entry.
 func DecidedAt(r store.Reader, index uint64) (d Decided, ok bool, err error) {
 	for at := index; at > 0 && index-at < DigestsKept; at-- {
 		found, err := loadOptional(r, store.DecidedKey(at%DigestsKept), &d)
@@ -55,8 +57,9 @@ const (
 	byDecision          // through a note in the entry's digest
 )
 
-// covered lists the tables by the first byte of their keys (see consensus/storage/store/keys.go). A write to an unlisted table stops the node, so the
-// first test of a new command reveals missing coverage.
+// covered lists the tables by the first byte of their keys (see consensus/storage/store/keys.go). A
+// write to an unlisted table stops the node, so the first test of a new command reveals missing
+// coverage.
 var covered = [256]covering{
 	'm': bySummary, 'n': bySummary, 'r': bySummary, 'p': bySummary, 'l': bySummary, 'x': bySummary,
 	// 'g': each proof is in the summary during its epoch
@@ -134,7 +137,8 @@ func (f *digestChain) append(
 // Digest returns the digest of all decisions up to AppliedIndex.
 func (m *Machine) Digest() Digest { return m.digests.last }
 
-// summary appends and resets the digests of the events that this entry stored. It then appends the state of the whole registry.
+// summary appends and resets the digests of the events that this entry stored. It then appends the
+// state of the whole registry.
 func (m *Machine) summary(c canon) canon {
 	for _, p := range m.order {
 		if p.log.read != (Digest{}) {

@@ -18,8 +18,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// Every field of a province must affect its summary, so that the next entry reveals a diverged node. A new field fails this test until
-// it is in the summary or has a documented exemption.
+// Every field of a province must affect its summary, so that the next entry reveals a diverged
+// node. A new field fails this test until it is in the summary or has a documented exemption.
 func TestSummaryHasEveryField(t *testing.T) {
 	digest := trust.Digest{7}
 	longer := func() *statuslog.Tree {
@@ -154,7 +154,8 @@ func (p *pair) apply(body any) (same bool) {
 	return p.nodes[0].Digest() == p.nodes[1].Digest()
 }
 
-// Digests diverge at the first entry with different outcomes, identify that entry, and stay different after restarts.
+// Digests diverge at the first entry with different outcomes, identify that entry, and stay
+// different after restarts.
 func TestDigestTellsDecisionsApart(t *testing.T) {
 	w := consensustest.New()
 	p := newPair(t)
@@ -218,7 +219,8 @@ func TestDigestCoversTables(t *testing.T) {
 	}
 }
 
-// TestMinimumHeadSurvivesRestart: a minimum head enters the digest with the entry that sets it. Otherwise a restarted node would disagree with the others.
+// TestMinimumHeadSurvivesRestart: a minimum head enters the digest with the entry that sets it.
+// Otherwise a restarted node would disagree with the others.
 func TestMinimumHeadSurvivesRestart(t *testing.T) {
 	w := consensustest.New()
 	p := newPair(t)

@@ -9,16 +9,16 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// InDoubt reports whether the void entry is the one that leaves its subject in doubt, now or once the end that it states has passed.
-// That is true of one entry per such subject and authority.
+// InDoubt reports whether the void entry is the one that leaves its subject in doubt, now or once
+// the end that it states has passed. That is true of one entry per such subject and authority.
 func InDoubt(v *store.View, p *registry.Province, void *statuslog.Entry) (bool, error) {
 	entries, err := Events(v, p, void.Authority, void.Kind, void.Subject)
 	e := statuslog.Fold(entries, math.MaxInt64).Doubt()
 	return e != nil && e.Ref == void.Ref && e.Recorded == void.Recorded, err
 }
 
-// CountDoubts returns the number of p's subjects whose status is in doubt. It looks up every void event, so it may take seconds. It
-// polls stop and returns its error.
+// CountDoubts returns the number of p's subjects whose status is in doubt. It looks up every void
+// event, so it may take seconds. It polls stop and returns its error.
 func CountDoubts(v *store.View, p *registry.Province, stop func() error) (n int, err error) {
 	count := func(void *statuslog.Entry) error {
 		yes, err := InDoubt(v, p, void)

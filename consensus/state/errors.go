@@ -4,12 +4,14 @@ import "errors"
 
 // Errors for requests that could not be decided. A refusal (trust.Refusal, NumberError) is a decision.
 var (
-	// ErrNoLeader is returned when the cluster has no leader that this node can reach. Nothing was changed.
+	// ErrNoLeader is returned when the cluster has no leader that this node can reach. Nothing was
+	// changed.
 	ErrNoLeader = errors.New("the cluster has no leader")
-	// ErrUnknownOutcome is returned when the leader was lost or the caller timed out after a write was submitted. The write may still take
-	// effect.
+	// ErrUnknownOutcome is returned when the leader was lost or the caller timed out after a write
+	// was submitted. The write may still take effect.
 	ErrUnknownOutcome = errors.New("the outcome of the write is unknown")
-	// ErrBusy is returned when too many writes are in flight, or the state moved during every attempt. Nothing was changed.
+	// ErrBusy is returned when too many writes are in flight, or the state moved during every
+	// attempt. Nothing was changed.
 	ErrBusy = errors.New("the cluster is busy")
 	// ErrClosed is returned after the registry was closed.
 	ErrClosed = errors.New("the registry is closed")

@@ -12,12 +12,14 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// maxExamined bounds the keys examined for one authority and subject. It includes those of leaves that do not count.
+// maxExamined bounds the keys examined for one authority and subject. It includes those of leaves
+// that do not count.
 const maxExamined = 16 * statuslog.MaxHistory
 
-// Events returns an authority's counting and void events about a subject, in log order. It ignores staged leaves. An empty authority
-// selects all authorities. The work for each authority is bounded: a longer history is replaced by a statuslog.Overflow. v must be the
-// database view that p belongs to. Of kind crl, it returns only the last event.
+// Events returns an authority's counting and void events about a subject, in log order. It ignores
+// staged leaves. An empty authority selects all authorities. The work for each authority is
+// bounded: a longer history is replaced by a statuslog.Overflow. v must be the database view that p
+// belongs to. Of kind crl, it returns only the last event.
 func Events(
 	v *store.View,
 	p *registry.Province,
@@ -171,14 +173,15 @@ func hidden(p *registry.Province, position uint64) bool {
 	return position >= p.Log.End || (why != statuslog.Counts && !why.Voids())
 }
 
-// visible reports whether readers get an event of a leaf that is not hidden. It marks the event as void if the leaf does not count.
+// visible reports whether readers get an event of a leaf that is not hidden. It marks the event as
+// void if the leaf does not count.
 func visible(p *registry.Province, e *statuslog.Entry) bool {
 	e.Void = p.NotCounting.Has(e.Ref.Position)
 	return !e.Void || e.CanBeVoid()
 }
 
-// eventKeys calls f with the index and key of each event of a leaf. The keys are nearly sorted, which makes the database much faster. f
-// must not keep them.
+// eventKeys calls f with the index and key of each event of a leaf. The keys are nearly sorted,
+// which makes the database much faster. f must not keep them.
 func eventKeys(p trust.Province, position uint64, s *statuslog.SignedBatch, f func(index int, key []byte)) {
 	order := make([]uint64, len(s.Events))
 	for i := range order {

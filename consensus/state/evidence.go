@@ -69,13 +69,14 @@ func contradicts(a, b *head.Document) (why string, yes bool) {
 	return head.Contradicts(a, b)
 }
 
-// recordEquivocation stores two contradicting heads. Until a new epoch, no further head is accepted and verdicts use the last accepted
-// one.
+// recordEquivocation stores two contradicting heads. Until a new epoch, no further head is accepted
+// and verdicts use the last accepted one.
 func (p *province) recordEquivocation(b *store.Batch, c *RecordEquivocation) error {
 	return p.record(b, &proof{A: c.A, B: c.B})
 }
 
-// recordProof is like recordEquivocation for any kind of proof. It requires an accepted head for verdicts to use.
+// recordProof is like recordEquivocation for any kind of proof. It requires an accepted head for
+// verdicts to use.
 func (p *province) recordProof(b *store.Batch, c *RecordProof) error {
 	if p.head == nil {
 		return trust.Refuse(trust.Incomplete, "no head of %s is stored", c.Province)
@@ -101,7 +102,8 @@ func (p *province) record(b *store.Batch, proven *proof) error {
 	return nil
 }
 
-// setEvidence stores the first proof of an epoch twice: as the current evidence, and permanently under the epoch's key.
+// setEvidence stores the first proof of an epoch twice: as the current evidence, and permanently
+// under the epoch's key.
 func (p *province) setEvidence(b *store.Batch, e *registry.Evidence) {
 	if p.evidence != nil {
 		return

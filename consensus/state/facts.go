@@ -10,8 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// Facts are the leader's evaluation of a trust list. Apply trusts them and stores them with the list. Each node's audit recomputes
-// them.
+// Facts are the leader's evaluation of a trust list. Apply trusts them and stores them with the
+// list. Each node's audit recomputes them.
 type Facts struct {
 	_        struct{} `cbor:",toarray"`
 	Summary  list.Summary
@@ -83,7 +83,8 @@ func StoredFacts(r store.Reader, p trust.Province) (*Facts, error) {
 	return f, nil
 }
 
-// CheckFacts compares stored facts with recomputed ones. It ignores messages, which may differ between builds.
+// CheckFacts compares stored facts with recomputed ones. It ignores messages, which may differ
+// between builds.
 func CheckFacts(stored, again *Facts) error {
 	if string(encode(stored.Summary)) != string(encode(again.Summary)) ||
 		string(stored.Signers) != string(again.Signers) {
@@ -97,7 +98,8 @@ func CheckFacts(stored, again *Facts) error {
 	return stored.Findings.Check(&again.Findings)
 }
 
-// LastComplete returns the envelope of a province's last list that omitted nothing. It applies only if the list in force has shrunk.
+// LastComplete returns the envelope of a province's last list that omitted nothing. It applies only
+// if the list in force has shrunk.
 func LastComplete(v store.Reader, p trust.Province) ([]byte, error) {
 	var r record
 	if err := loadInto(v, store.ProvinceKey(p), &r); err != nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// Apply, restart and the next national list never parse a trust list, so they accept garbage with the leader's facts. They also accept
-// unsigned national lists. The audit detects both.
+// Apply, restart and the next national list never parse a trust list, so they accept garbage with
+// the leader's facts. They also accept unsigned national lists. The audit detects both.
 func TestApplyingVerifiesNothing(t *testing.T) {
 	s, err := store.Open(store.Config{FS: vfs.NewMem(), Dir: "state", Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {

@@ -18,8 +18,8 @@ func StoredNational(r store.Reader, sequence uint64) (*national.Document, error)
 	return loadDocument(r, store.NationalKey(sequence), national.ReadTrusted)
 }
 
-// FindFork returns the fork if d contradicts a list of the stored chain, which ends with inForce, and nil otherwise. The caller checks
-// that d is fully signed.
+// FindFork returns the fork if d contradicts a list of the stored chain, which ends with inForce,
+// and nil otherwise. The caller checks that d is fully signed.
 func FindFork(r store.Reader, inForce, d *national.Document) (fork *registry.Fork, err error) {
 	held := inForce
 	if inForce != nil && d.Sequence < inForce.Sequence {

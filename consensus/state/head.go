@@ -8,8 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// prepareHead creates the payload of the next head. All nodes compute the same bytes, and any leader signs only those. So two leaders
-// cannot pin different states under one sequence.
+// prepareHead creates the payload of the next head. All nodes compute the same bytes, and any
+// leader signs only those. So two leaders cannot pin different states under one sequence.
 func (m *Machine) prepareHead(b *store.Batch, c *PrepareHead) error {
 	p, err := m.member(m.own)
 	if err != nil {
@@ -109,8 +109,8 @@ func (p *province) setHead(b *store.Batch, d *head.Document) {
 // Pending returns the payload of a province's agreed but unsigned head, or nil.
 func Pending(v store.Reader, p trust.Province) ([]byte, error) { return v.Load(store.PendingKey(p)) }
 
-// headSize returns the number of leaves that the last head pins or that the epoch started with. If fewer are stored, it returns
-// those.
+// headSize returns the number of leaves that the last head pins or that the epoch started with. If
+// fewer are stored, it returns those.
 func (p *province) headSize() uint64 {
 	switch {
 	case p.entry != nil && p.entry.InCompromisedEpoch(): // the log ends at the pinned head, which may not be stored
@@ -126,8 +126,9 @@ func (p *province) headSize() uint64 {
 	return 0
 }
 
-// publishedUntil returns the time of the epoch's last signed head. It ignores a pending head and heads of earlier epochs, because
-// those already pin the leaves that are appended again. A head of an earlier epoch may also be dated in the future.
+// publishedUntil returns the time of the epoch's last signed head. It ignores a pending head and
+// heads of earlier epochs, because those already pin the leaves that are appended again. A head of
+// an earlier epoch may also be dated in the future.
 func (p *province) publishedUntil() (issued trust.Time) {
 	if p.head != nil && p.head.Epoch == p.epoch {
 		issued = p.head.Issued
@@ -155,7 +156,8 @@ func (p *province) dropPending(b *store.Batch, h *head.Document) error {
 	return nil
 }
 
-// lastIssued returns the time of the epoch's last signed or pending head. A new leaf must not predate it.
+// lastIssued returns the time of the epoch's last signed or pending head. A new leaf must not
+// predate it.
 func (p *province) lastIssued() trust.Time {
 	t := p.publishedUntil()
 	if p.pending != nil {
@@ -167,7 +169,8 @@ func (p *province) lastIssued() trust.Time {
 	return t
 }
 
-// earliestLeaf returns the earliest time at which a received leaf may be recorded: a leaf must not predate a head that lacks it.
+// earliestLeaf returns the earliest time at which a received leaf may be recorded: a leaf must not
+// predate a head that lacks it.
 func (p *province) earliestLeaf() trust.Time {
 	if p.log.tree.Size() == 0 && p.head != nil && p.head.Log.Size > 0 { // the log is fetched again from the start
 		return 0

@@ -13,7 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// RecordHeartbeat stores an authority's heartbeat in place of its previous one. A heartbeat that is not newer has no effect.
+// RecordHeartbeat stores an authority's heartbeat in place of its previous one. A heartbeat that is
+// not newer has no effect.
 type RecordHeartbeat struct {
 	_         struct{} `cbor:",toarray"`
 	Now       trust.Time
@@ -21,7 +22,8 @@ type RecordHeartbeat struct {
 	Key       trust.KeyID // under which the leader verified it; zero: it came with the authority's access token alone
 }
 
-// heartbeats has the issuer heartbeats of the own province's authorities. The digest of decisions covers them through the heads.
+// heartbeats has the issuer heartbeats of the own province's authorities. The digest of decisions
+// covers them through the heads.
 type heartbeats struct {
 	facts     *Facts                   // of the trust list that times belongs to; nil: none
 	uncounted Digest                   // leafCount.sum under that list
@@ -99,8 +101,9 @@ func (m *Machine) recordHeartbeat(b *store.Batch, c *RecordHeartbeat) error {
 		return err
 	}
 
-	// A program proposes what it has read from the source, so its open proposal is a change that the log lacks. A person's proposal does
-	// not count, or one officer could make the authority's heartbeat overdue.
+	// A program proposes what it has read from the source, so its open proposal is a change that
+	// the log lacks. A person's proposal does not count, or one officer could make the authority's
+	// heartbeat overdue.
 	for _, held := range proposals {
 		if held.Proposer.Machine && held.open(c.Now) {
 			if s.First.IsZero() {
@@ -127,7 +130,8 @@ func (m *Machine) recordHeartbeat(b *store.Batch, c *RecordHeartbeat) error {
 	return nil
 }
 
-// checkHeartbeat checks who sent an issuer heartbeat, and that it speaks of the log as it is. It returns the index of the authority's heartbeat interval.
+// checkHeartbeat checks who sent an issuer heartbeat, and that it speaks of the log as it is. It
+// returns the index of the authority's heartbeat interval.
 func (p *province) checkHeartbeat(c *RecordHeartbeat) (int, error) {
 	hb := &c.Heartbeat
 	if hb.Province != p.code {
@@ -177,8 +181,9 @@ func (p *province) checkHeartbeat(c *RecordHeartbeat) (int, error) {
 	return i, nil
 }
 
-// followHeartbeats runs after each entry. It gives a new heartbeat interval its record and deletes that of a dropped one. If the log may have lost
-// changes of an authority, its heartbeats stop counting and a new generation starts.
+// followHeartbeats runs after each entry. It gives a new heartbeat interval its record and deletes
+// that of a dropped one. If the log may have lost changes of an authority, its heartbeats stop
+// counting and a new generation starts.
 func (p *province) followHeartbeats(b *store.Batch, now trust.Time) error {
 	old := p.heartbeats
 	p.heartbeats = heartbeats{facts: p.listFacts(), uncounted: p.log.leafCount.sum, times: old.times}
@@ -217,7 +222,8 @@ func (p *province) followHeartbeats(b *store.Batch, now trust.Time) error {
 	return nil
 }
 
-// forgetHeartbeatsAfter forgets the times that a wrong clock has left. They would hide that a heartbeat is overdue.
+// forgetHeartbeatsAfter forgets the times that a wrong clock has left. They would hide that a
+// heartbeat is overdue.
 func (p *province) forgetHeartbeatsAfter(b *store.Batch, now trust.Time) {
 	p.heartbeats.times = slices.Clone(p.heartbeats.times)
 	p.unseen = true
@@ -235,7 +241,8 @@ func (p *province) forgetHeartbeatsAfter(b *store.Batch, now trust.Time) {
 	}
 }
 
-// changedSigners returns those authorities with a heartbeat interval whose batches may count differently under two trust lists.
+// changedSigners returns those authorities with a heartbeat interval whose batches may count
+// differently under two trust lists.
 func changedSigners(old, next *Facts) (map[string]bool, error) {
 	var keys [2]map[string][]byte
 	for i, f := range []*Facts{old, next} {

@@ -17,7 +17,8 @@ const (
 	labour = consensustest.Labour
 )
 
-// withIntervals returns two replicas on which the police have two batches, and both authorities have a heartbeat interval of a minute.
+// withIntervals returns two replicas on which the police have two batches, and both authorities
+// have a heartbeat interval of a minute.
 func withIntervals(t *testing.T) *replicas {
 	r := newReplicas(t, 2, 1)
 	r.setInterval(60)

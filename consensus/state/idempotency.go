@@ -8,8 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// Idempotency keys let an authority repeat a request safely. Each authority has its own bounded set of keys. Expiry depends only on the
-// registry's clock and the order of entries.
+// Idempotency keys let an authority repeat a request safely. Each authority has its own bounded set
+// of keys. Expiry depends only on the registry's clock and the order of entries.
 const (
 	// MaxKeyBytes bounds an idempotency key.
 	MaxKeyBytes = 64
@@ -17,11 +17,13 @@ const (
 	keysKept = 24 * 3600
 	// maxKeys bounds the keys of one authority, at about 160 bytes each. The oldest are evicted first.
 	maxKeys = 1 << 20
-	// expireAtOnce is the number of batches whose keys one entry expires. An entry adds only one, so expiry keeps up.
+	// expireAtOnce is the number of batches whose keys one entry expires. An entry adds only one,
+	// so expiry keeps up.
 	expireAtOnce = 2
 )
 
-// AppendEvents appends one operator-signed batch with the events of several requests. The leader has verified its signature.
+// AppendEvents appends one operator-signed batch with the events of several requests. The leader
+// has verified its signature.
 type AppendEvents struct {
 	_      struct{} `cbor:",toarray"`
 	Now    trust.Time
@@ -67,8 +69,8 @@ type PriorResult struct {
 	Receipt Receipt // without Index
 }
 
-// PriorResultOf returns the result for an authority's key. It returns nil if the key is unused or expired, or if the batch is lost or
-// no longer counts in p's log.
+// PriorResultOf returns the result for an authority's key. It returns nil if the key is unused or
+// expired, or if the batch is lost or no longer counts in p's log.
 func PriorResultOf(r store.Reader, p *registry.Province, authority, key string) (*PriorResult, error) {
 	return priorResult(r, logStore{p.Code}, p.NotCounting, authority, key)
 }
@@ -100,7 +102,8 @@ func keyDigest(authority, key string) trust.Digest {
 	return sm3.Sum([]byte(authority), []byte{0}, []byte(key))
 }
 
-// appendEvents appends the batch and produces one receipt per part. It returns errStale if one of the keys was used meanwhile.
+// appendEvents appends the batch and produces one receipt per part. It returns errStale if one of
+// the keys was used meanwhile.
 func (m *Machine) appendEvents(b *store.Batch, c *AppendEvents) error {
 	p, err := m.appendable()
 	if err != nil {
@@ -180,7 +183,8 @@ type keyRetention struct {
 	now   trust.Time // the registry's clock
 }
 
-// record stores the keys of an appended batch, expires old ones, and returns the number that the authority has left.
+// record stores the keys of an appended batch, expires old ones, and returns the number that the
+// authority has left.
 func (k keyRetention) record(b *store.Batch, s *statuslog.SignedBatch, parts []Part) (kept uint64, err error) {
 	authority := sm3.Sum([]byte(s.Authority))
 	var q keyQueue
@@ -251,7 +255,8 @@ func (k keyRetention) expire(b *store.Batch, authority trust.Digest, q *keyQueue
 	return nil
 }
 
-// deleteUses deletes keys unless they were used again, which is possible after the log has lost their batch.
+// deleteUses deletes keys unless they were used again, which is possible after the log has lost
+// their batch.
 func deleteUses(b *store.Batch, serial uint64, keys []trust.Digest) error {
 	for _, d := range keys {
 		var u use

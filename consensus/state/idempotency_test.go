@@ -12,8 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// An authority above the limit loses its oldest keys, batch by batch. Other authorities keep theirs. The bound is independent of batch
-// sizes.
+// An authority above the limit loses its oldest keys, batch by batch. Other authorities keep
+// theirs. The bound is independent of batch sizes.
 func TestKeysAreBounded(t *testing.T) {
 	s, err := store.Open(store.Config{FS: vfs.NewMem(), Dir: "state", Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {

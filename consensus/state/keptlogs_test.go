@@ -13,8 +13,9 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// TestKeptLogs replays recorded logs and compares the digest of every entry. Nodes run different builds during an upgrade, and a
-// different decision would split the cluster. .ci/builds runs this test with other toolchains and settings.
+// TestKeptLogs replays recorded logs and compares the digest of every entry. Nodes run different
+// builds during an upgrade, and a different decision would split the cluster. .ci/builds runs this
+// test with other toolchains and settings.
 //
 // A changed decision needs a new cluster version. To record more logs, while this test passes:
 // go test -tags integration ./consensus -run TestKeepLogs -keep

@@ -13,14 +13,15 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// Another province controls how much is staged and when it becomes useless. One command deletes at most as much as the largest leaf
-// contains.
+// Another province controls how much is staged and when it becomes useless. One command deletes at
+// most as much as the largest leaf contains.
 func TestStagedLeavesAreDroppedInParts(t *testing.T) {
 	const large = 4 // leaves with the maximum number of events
 	for name, c := range map[string]struct {
 		// true: a head causes the drop; false: it is requested
 		accepts bool
-		// seconds between the staged leaves and the head, which pins the first of them; at 0 it pins another leaf
+		// seconds between the staged leaves and the head, which pins the first of them; at 0 it
+		// pins another leaf
 		issued trust.Time
 	}{
 		"asked for":         {},
@@ -102,7 +103,8 @@ func TestStagedLeavesAreDroppedInParts(t *testing.T) {
 	}
 }
 
-// A restart reads only the leaves after the leaf count's last checkpoint. It ignores a damaged checkpoint.
+// A restart reads only the leaves after the leaf count's last checkpoint. It ignores a damaged
+// checkpoint.
 func TestRestartCountsFewLeaves(t *testing.T) {
 	const code = consensustest.Own
 	r := newReplicas(t, 2, 2)

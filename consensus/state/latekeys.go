@@ -12,7 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// NowVerifiable returns the indexes of p's leaves that were stored unverified and that verify under the keys of l.
+// NowVerifiable returns the indexes of p's leaves that were stored unverified and that verify under
+// the keys of l.
 func NowVerifiable(v store.Reader, p *registry.Province, l *list.List, bad *BadLeaves) (indexes []uint64, err error) {
 	db := logStore{p.Code}
 	counter := statuslog.NewCounter(l)
@@ -67,8 +68,9 @@ func (db logStore) verifiable(
 	return indexes, err
 }
 
-// BadLeaves caches leaves with invalid signatures. A province may publish many of them and many trust lists, but each leaf is verified
-// only once. The zero value is ready, and it is safe for concurrent use.
+// BadLeaves caches leaves with invalid signatures. A province may publish many of them and many
+// trust lists, but each leaf is verified only once. The zero value is ready, and it is safe for
+// concurrent use.
 type BadLeaves struct {
 	mu       sync.Mutex
 	known    map[Digest]struct{} // by SHA-256 of the leaf, which names the key
@@ -166,7 +168,8 @@ func (l *statusLog) setVerified(b *store.Batch, indexes []uint64) error {
 	return nil
 }
 
-// checkVerified returns errStale unless the leader searched exactly the first size leaves for newly verifiable ones.
+// checkVerified returns errStale unless the leader searched exactly the first size leaves for newly
+// verifiable ones.
 func checkVerified(basis Basis, size uint64, indexes []uint64) error {
 	if basis.Size != size {
 		return errStale

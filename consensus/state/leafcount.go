@@ -78,8 +78,8 @@ func (t *leafCount) under(list trust.Digest) bool {
 	return t.facts != nil && t.facts.Summary.Digest == list
 }
 
-// Counted is the serialized leaf count of a log under a trust list. The leader computes it for a new list, so that apply need not scan the
-// log.
+// Counted is the serialized leaf count of a log under a trust list. The leader computes it for a
+// new list, so that apply need not scan the log.
 type Counted struct {
 	_    struct{} `cbor:",toarray"`
 	Size uint64   // number of leaves covered
@@ -88,7 +88,8 @@ type Counted struct {
 	Last []lastNumber
 	// the reasons that occur in Not
 	Whys []string
-	// per leaf that does not count, a uvarint: 16 × distance from the previous such leaf + index in Whys
+	// per leaf that does not count, a uvarint: 16 × distance from the previous such leaf + index in
+	// Whys
 	Not []byte
 	// of these leaves, for the digest of decisions
 	Sum Digest
@@ -103,11 +104,12 @@ type lastNumber struct {
 	Number    uint64
 }
 
-// maxUncounted bounds Counted.Not, at about four million leaves. Beyond that, apply counts the log itself.
+// maxUncounted bounds Counted.Not, at about four million leaves. Beyond that, apply counts the log
+// itself.
 const maxUncounted = 4 << 20
 
-// Count counts p's leaves under a new list. verified lists the indexes of leaves that verify under its new keys. The result is nil if
-// the log is empty or too many leaves do not count.
+// Count counts p's leaves under a new list. verified lists the indexes of leaves that verify under
+// its new keys. The result is nil if the log is empty or too many leaves do not count.
 func Count(v store.Reader, p *registry.Province, f *Facts, verified []uint64) (*Counted, error) {
 	if p.Log.Size == 0 {
 		return nil, nil
@@ -130,7 +132,8 @@ func Count(v store.Reader, p *registry.Province, f *Facts, verified []uint64) (*
 	return t.export(p.Log.Size, p.Log.Root), nil
 }
 
-// lastNumbers returns the number of each authority's last counting batch, or nil if there is none. The caller must not modify it.
+// lastNumbers returns the number of each authority's last counting batch, or nil if there is none.
+// The caller must not modify it.
 func (t *leafCount) lastNumbers() map[string]uint64 {
 	numbers := t.last
 	if t.counter != nil {
@@ -242,7 +245,8 @@ func (l *statusLog) restoreCount(r store.Reader, c *Counted) error {
 	return l.countFrom(r, c.Size)
 }
 
-// countStep is the number of leaves between checkpoints of a leaf count. A restart counts fewer than that, in about 15 ms.
+// countStep is the number of leaves between checkpoints of a leaf count. A restart counts fewer
+// than that, in about 15 ms.
 const countStep = 1 << 14
 
 // countCheckpoint is a leaf count that is stored for the next restart.
@@ -266,7 +270,8 @@ func (l *statusLog) checkpointCount(b *store.Batch) {
 	}
 }
 
-// loadCount rebuilds the leaf count after a restart. It uses the checkpoint if that is intact and matches log and list.
+// loadCount rebuilds the leaf count after a restart. It uses the checkpoint if that is intact and
+// matches log and list.
 func (l *statusLog) loadCount(v store.Reader) error {
 	raw, err := v.Load(store.CountKey(l.code))
 	if err != nil {

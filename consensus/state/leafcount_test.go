@@ -9,8 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// A new list closes a key's span in the past. Apply uses the leader's leaf count and counts only the leaves that arrived since. A restarted
-// node, which reads all leaves, gets the same result.
+// A new list closes a key's span in the past. Apply uses the leader's leaf count and counts only
+// the leaves that arrived since. A restarted node, which reads all leaves, gets the same result.
 func TestNewListIsCountedBeforehand(t *testing.T) {
 	const code = consensustest.Own
 	r := newReplicas(t, 2, 7) // the root of eight leaves is stored

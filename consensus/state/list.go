@@ -83,8 +83,8 @@ func (n *NewList) check(r store.Reader, p *province) error {
 	return p.log.checkCounted(r, n.Counted)
 }
 
-// setList puts a checked list in force. Omitting an anchor or key changes verdicts about the past, so the province is reported as
-// shrunk until a later list restores it.
+// setList puts a checked list in force. Omitting an anchor or key changes verdicts about the past,
+// so the province is reported as shrunk until a later list restores it.
 func (p *province) setList(b *store.Batch, raw []byte, n *NewList, roots []*certs.Certificate) error {
 	p.shrunk = n.Shrunk
 	p.lastComplete = n.LastComplete
@@ -101,8 +101,9 @@ func (p *province) setList(b *store.Batch, raw []byte, n *NewList, roots []*cert
 	return nil
 }
 
-// replaceEnvelope replaces the stored envelope when its signatures no longer meet the threshold and those of raw do. The payload is the
-// same. A relay may have stripped signatures, and clusters must not disagree for ever because of the copy that arrived first.
+// replaceEnvelope replaces the stored envelope when its signatures no longer meet the threshold and
+// those of raw do. The payload is the same. A relay may have stripped signatures, and clusters must
+// not disagree for ever because of the copy that arrived first.
 func (p *province) replaceEnvelope(b *store.Batch, raw []byte, n *NewList, roots []*certs.Certificate) {
 	if !p.list.ListKeysRevoked || n.Facts.Findings.ListKeysRevoked {
 		return

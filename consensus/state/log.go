@@ -7,7 +7,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A statusLog is the in-memory state of one province's log. It knows nothing of heads, epochs or the national list.
+// A statusLog is the in-memory state of one province's log. It knows nothing of heads, epochs or
+// the national list.
 type statusLog struct {
 	code      trust.Province
 	tree      *statuslog.Tree
@@ -52,7 +53,8 @@ type newLeaf struct {
 	signed *statuslog.SignedBatch
 }
 
-// putLeaf stores a leaf with its metadata, batch key and events, and adds the events to the entry's digest. It does not extend the tree.
+// putLeaf stores a leaf with its metadata, batch key and events, and adds the events to the entry's
+// digest. It does not extend the tree.
 func (l *statusLog) putLeaf(b *store.Batch, leaf *newLeaf, verified bool) {
 	s := leaf.signed
 	StoreLeaf(l.code, leaf.Leaf, leaf.raw, s, b.Set)
@@ -81,7 +83,8 @@ func (l *statusLog) putLeaves(b *store.Batch, leaves []newLeaf, unverified []uin
 	}
 }
 
-// append adds a batch at a position after the last leaf. The leaf is recorded at notBefore, or at the time of the last leaf if that is later.
+// append adds a batch at a position after the last leaf. The leaf is recorded at notBefore, or at
+// the time of the last leaf if that is later.
 func (l *statusLog) append(
 	b *store.Batch,
 	s *statuslog.SignedBatch,
@@ -139,9 +142,10 @@ func (l *statusLog) beginsWith(r store.Reader, s national.LogState) (bool, error
 	return err == nil && tree.Root() == s.Root, err
 }
 
-// rewind returns the log to the state that the coordinator named. The cluster's own leaves beyond it are saved as unpublished. If the log never
-// had that state, a foreign log is fetched again. The own log is kept instead, and accepts nothing until a recovery has completed it or
-// the coordinator names another state. The adverse events, ends and links that leave a foreign log are kept as void entries.
+// rewind returns the log to the state that the coordinator named. The cluster's own leaves beyond it
+// are saved as unpublished. If the log never had that state, a foreign log is fetched again. The own
+// log is kept instead, and accepts nothing until a recovery has completed it or the coordinator names
+// another state. The adverse events, ends and links that leave a foreign log are kept as void entries.
 func (l *statusLog) rewind(b *store.Batch, want national.LogState, own bool) error {
 	l.diverged = false
 	if own {

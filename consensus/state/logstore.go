@@ -17,7 +17,8 @@ type logStore struct {
 
 func (s logStore) metadataKey(index uint64) []byte { return store.LeafMetadataKey(s.code, index) }
 
-// leafMetadata contains the data needed to count a leaf, so that a new trust list does not require parsing all leaves.
+// leafMetadata contains the data needed to count a leaf, so that a new trust list does not require
+// parsing all leaves.
 type leafMetadata struct {
 	_         struct{} `cbor:",toarray"`
 	Province  trust.Province
@@ -89,7 +90,8 @@ func (s logStore) batch(r store.Reader, index uint64) (statuslog.Leaf, *statuslo
 	return leaf, signed, fault(err)
 }
 
-// prefix returns the tree and the end of the first size leaves. It costs a few look-ups, however long the log is.
+// prefix returns the tree and the end of the first size leaves. It costs a few look-ups, however
+// long the log is.
 func (s logStore) prefix(r store.Reader, size uint64) (*statuslog.Tree, logEnd, error) {
 	tree, err := s.tree(r, size)
 	if err != nil || size == 0 {
@@ -118,8 +120,9 @@ func (s logStore) eachMetadata(r store.Reader, from, to uint64, f func(index uin
 	return err
 }
 
-// find returns the index and metadata of the leaf with a position. The metadata is nil if there is no such leaf. The search covers the indexes
-// from low to position, because positions rise with the index and are never below it.
+// find returns the index and metadata of the leaf with a position. The metadata is nil if there is
+// no such leaf. The search covers the indexes from low to position, because positions rise with the
+// index and are never below it.
 func (s logStore) find(r store.Reader, position, low, size uint64) (uint64, *leafMetadata, error) {
 	for high := min(position+1, size); low < high; {
 		index := low + (high-low)/2
@@ -162,7 +165,8 @@ func (s logStore) receipt(r store.Reader, digest trust.Digest) (Receipt, bool, e
 	return receipt(index, leaf, signed), true, nil
 }
 
-// dropLeaf deletes a leaf with its metadata, batch key and events, and returns the number of keys. It leaves the tree nodes.
+// dropLeaf deletes a leaf with its metadata, batch key and events, and returns the number of keys.
+// It leaves the tree nodes.
 func (s logStore) dropLeaf(b *store.Batch, index uint64) (keys int, err error) {
 	leaf, signed, err := s.batch(b, index)
 	if err != nil {
@@ -179,7 +183,8 @@ func (s logStore) dropLeaf(b *store.Batch, index uint64) (keys int, err error) {
 	return 3 + len(signed.Events), nil
 }
 
-// checkSame checks that raws equal the stored leaves from an index on. Two nodes of a cluster may fetch the same leaves.
+// checkSame checks that raws equal the stored leaves from an index on. Two nodes of a cluster may
+// fetch the same leaves.
 func (s logStore) checkSame(r store.Reader, from uint64, raws [][]byte) error {
 	for i, raw := range raws {
 		held, err := Leaf(r, s.code, from+uint64(i))
@@ -196,8 +201,8 @@ func (s logStore) checkSame(r store.Reader, from uint64, raws [][]byte) error {
 	return nil
 }
 
-// EachLeafMeta calls f with the metadata of each leaf of p's log at the indexes [from, to), and with whether its signature was verified,
-// until f returns an error. It reads no leaf.
+// EachLeafMeta calls f with the metadata of each leaf of p's log at the indexes [from, to), and
+// with whether its signature was verified, until f returns an error. It reads no leaf.
 func EachLeafMeta(
 	r store.Reader,
 	p *registry.Province,
@@ -209,7 +214,8 @@ func EachLeafMeta(
 	})
 }
 
-// LeafAt returns the leaf with a position in p's log, and its index. The leaf is nil if the log has no such position.
+// LeafAt returns the leaf with a position in p's log, and its index. The leaf is nil if the log has
+// no such position.
 func LeafAt(r store.Reader, p *registry.Province, position uint64) (index uint64, _ *statuslog.Leaf, _ error) {
 	s := logStore{p.Code}
 	index, k, err := s.find(r, position, 0, p.Log.Size)

@@ -10,12 +10,14 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// A recovery gets back only what was published. This file deals with the rest: it voids what must not happen twice, and keeps a report
-// until a person has read it. docs/operate/backup.md declares what a restore does to each kind of state.
+// A recovery gets back only what was published. This file deals with the rest: it voids what must
+// not happen twice, and keeps a report until a person has read it. docs/operate/backup.md declares
+// what a restore does to each kind of state.
 
 var lossKey = store.MetaKey("loss")
 
-// AcknowledgeLoss records that a person has read the report of the recovery that ended at Finished. Repeating it has no effect.
+// AcknowledgeLoss records that a person has read the report of the recovery that ended at Finished.
+// Repeating it has no effect.
 type AcknowledgeLoss struct {
 	_        struct{} `cbor:",toarray"`
 	Now      trust.Time
@@ -23,8 +25,8 @@ type AcknowledgeLoss struct {
 	By       string
 }
 
-// beginLoss notes how far the own province's data reaches when a recovery begins. own may be nil. Decisions on the stored proposals and
-// uses of the stored join tokens may be lost, so all of them end.
+// beginLoss notes how far the own province's data reaches when a recovery begins. own may be nil.
+// Decisions on the stored proposals and uses of the stored join tokens may be lost, so all of them end.
 func beginLoss(b *store.Batch, u *registry.Recovering, own *registry.Province) error {
 	u.From = extentOf(own)
 	b.DeleteRange(store.AllTokens())
@@ -76,7 +78,8 @@ func (m *Machine) ownView() *registry.Province {
 	return nil
 }
 
-// reportLoss stores the report of the recovery that ends now. An earlier report that nobody has read widens its period.
+// reportLoss stores the report of the recovery that ends now. An earlier report that nobody has
+// read widens its period.
 func (m *Machine) reportLoss(b *store.Batch, mirrors []string) {
 	u := m.recovery.status
 	l := registry.Loss{

@@ -16,7 +16,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A new table or space of notes fails this test until consensus/DESIGN.md says what a restore does to it.
+// A new table or space of notes fails this test until consensus/DESIGN.md says what a restore does
+// to it.
 func TestEveryKindOfStateDeclaresItsRestore(t *testing.T) {
 	read := func(path string) string { return string(trusttest.Must(os.ReadFile(path))) }
 	_, section, _ := strings.Cut(read("../DESIGN.md"), "\n## What a restore does to each table\n")

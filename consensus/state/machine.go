@@ -19,8 +19,8 @@ var (
 	errStale = errors.New("the state has changed since the command was verified")
 )
 
-// A Machine applies commands. Its memory follows from the database, so a reloaded machine equals the original. It is not safe for
-// concurrent use.
+// A Machine applies commands. Its memory follows from the database, so a reloaded machine equals
+// the original. It is not safe for concurrent use.
 type Machine struct {
 	own     trust.Province
 	applied uint64
@@ -102,10 +102,12 @@ func Load(own trust.Province, v *store.View) (*Machine, error) {
 	return m, nil
 }
 
-// Judge makes the machine reject the commands that judge rejects. Tests use it to simulate a faulty build.
+// Judge makes the machine reject the commands that judge rejects. Tests use it to simulate a faulty
+// build.
 func (m *Machine) Judge(judge func(command any) error) { m.judge = judge }
 
-// FormatVersion returns the format version for the next entry: that of the national list in force, or 1 without a list.
+// FormatVersion returns the format version for the next entry: that of the national list in force,
+// or 1 without a list.
 func (m *Machine) FormatVersion() int {
 	if m.national.list == nil {
 		return 1
@@ -117,8 +119,8 @@ func (m *Machine) FormatVersion() int {
 // AppliedIndex returns the index of the last entry that was applied.
 func (m *Machine) AppliedIndex() uint64 { return m.applied }
 
-// Apply applies the entry at index and adds its writes to b. An error means that this node would diverge or cannot read its disk. The
-// node must then stop, and the machine must not be used again.
+// Apply applies the entry at index and adds its writes to b. An error means that this node would
+// diverge or cannot read its disk. The node must then stop, and the machine must not be used again.
 func (m *Machine) Apply(b *store.Batch, index, term uint64, data []byte) (Reply, error) {
 	if index <= m.applied {
 		return Reply{}, fmt.Errorf("applying entry %d after %d", index, m.applied)

@@ -15,7 +15,8 @@ const (
 	tokenRetention = 7 * 24 * 3600
 )
 
-// A Member is a node that joined a running cluster or was removed. Founding nodes have no record; their configurations name them.
+// A Member is a node that joined a running cluster or was removed. Founding nodes have no record;
+// their configurations name them.
 type Member struct {
 	_       struct{} `cbor:",toarray"`
 	ID      string

@@ -68,7 +68,8 @@ func (n *nationalChain) digest() trust.Digest {
 // skew returns how far ahead a signed time may be.
 func (n *nationalChain) skew() time.Duration { return time.Duration(n.list.Policy.Skew) * time.Second }
 
-// acceptNational accepts all lists of the command or none. The leader has verified them and evaluated the affected trust lists.
+// acceptNational accepts all lists of the command or none. The leader has verified them and
+// evaluated the affected trust lists.
 func (m *Machine) acceptNational(b *store.Batch, c *AcceptNational) error {
 	if len(c.Raws) == 0 {
 		return nil
@@ -147,7 +148,8 @@ func checkNational(last, d *national.Document, c *AcceptNational) error {
 	return d.CheckTime(c.Now, d.Policy.Skew)
 }
 
-// listsUnder returns the trust lists that n affects, with their new findings. It returns errStale if the findings for one are missing.
+// listsUnder returns the trust lists that n affects, with their new findings. It returns errStale
+// if the findings for one are missing.
 func listsUnder(
 	r store.Reader,
 	provinces []*province,
@@ -215,8 +217,8 @@ func (p *province) setEntry(n *national.Document) {
 	p.dirty = true
 }
 
-// startEpoch drops the old epoch's pending head, evidence and staged leaves, and rewinds the log to the state in entry. Batches
-// removed from this province's own log are appended again.
+// startEpoch drops the old epoch's pending head, evidence and staged leaves, and rewinds the log to
+// the state in entry. Batches removed from this province's own log are appended again.
 func (m *Machine) startEpoch(b *store.Batch, p *province, entry *national.Province) error {
 	p.epoch = entry.Epoch
 	p.heartbeats.lost = true
@@ -250,7 +252,8 @@ func (m *Machine) startEpoch(b *store.Batch, p *province, entry *national.Provin
 		}
 
 		if p.local && !m.recovery.active() && !p.log.diverged { // otherwise finishRecovery appends them
-			// A leaf that kept a future time from a wrong clock would date the new epoch's heads in the future too.
+			// A leaf that kept a future time from a wrong clock would date the new epoch's heads in
+			// the future too.
 			if err := p.log.appendUnpublished(b, p.publishedUntil(), m.newest); err != nil {
 				return err
 			}

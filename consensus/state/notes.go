@@ -32,7 +32,8 @@ const (
 // notesSweptKey stores the minute in which expired notes were last deleted.
 var notesSweptKey = store.MetaKey("notes-swept")
 
-// A NoteKey names a note: a short-lived value that all nodes must agree on. Names and values are opaque to the registry.
+// A NoteKey names a note: a short-lived value that all nodes must agree on. Names and values are
+// opaque to the registry.
 type NoteKey struct {
 	_       struct{} `cbor:",toarray"`
 	Space   NoteSpace
@@ -47,8 +48,9 @@ func (k NoteKey) MayBeLost(l *registry.Loss) bool {
 	return l != nil && k.Expires-NoteLifetime <= l.Finished
 }
 
-// ClaimNote stores a note. The first value wins, and repeating it has no effect. An expired key is refused, so a deleted note cannot be
-// claimed again. So is one that was made before the last recovery ended, which may have lost its note.
+// ClaimNote stores a note. The first value wins, and repeating it has no effect. An expired key is
+// refused, so a deleted note cannot be claimed again. So is one that was made before the last
+// recovery ended, which may have lost its note.
 type ClaimNote struct {
 	_     struct{} `cbor:",toarray"`
 	Now   trust.Time
@@ -131,7 +133,8 @@ func Counter(r store.Reader, key NoteKey) (n int, err error) {
 	return n, err
 }
 
-// NotesAfter calls f with the values that follow key in its space, in order of expiry, until f returns false.
+// NotesAfter calls f with the values that follow key in its space, in order of expiry, until f
+// returns false.
 func NotesAfter(r store.Reader, key NoteKey, f func(value []byte) bool) error {
 	err := r.Scan(append(key.bytes(), 0), NoteKey{Space: key.Space + 1}.bytes(), func(_, value []byte) error {
 		if !f(value) {

@@ -35,7 +35,8 @@ func (o *Objection) weight() int {
 	return 1
 }
 
-// PutObjection stores the next revision of an objection. Repeating it has no effect. An empty value deletes the objection.
+// PutObjection stores the next revision of an objection. Repeating it has no effect. An empty value
+// deletes the objection.
 type PutObjection struct {
 	_         struct{} `cbor:",toarray"`
 	Objection Objection

@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A leaf is stored in parts, so that a look-up reads one block however large the leaf is. A part is, with numbers big-endian:
+// A leaf is stored in parts, so that a look-up reads one block however large the leaf is. A part
+// is, with numbers big-endian:
 //
 //	flags (1), number of events (1), recorded (8), batch number (8), bytes before the first event (2), length of the authority (2)
 //	the authority, the length of each event (2 each), a piece of the leaf
@@ -28,7 +29,8 @@ var errPart = errors.New("a part of a leaf is malformed")
 
 func partsOf(s *statuslog.SignedBatch) int { return (len(s.Events) + partEvents - 1) / partEvents }
 
-// StoreLeaf calls put with the keys and values of a leaf, in key order. raw is the encoded leaf and s its batch. put must copy them.
+// StoreLeaf calls put with the keys and values of a leaf, in key order. raw is the encoded leaf and
+// s its batch. put must copy them.
 func StoreLeaf(
 	p trust.Province,
 	leaf statuslog.Leaf,
@@ -112,8 +114,9 @@ func (p *part) entry(ref statuslog.EventRef) (statuslog.Entry, error) {
 	}, fault(err)
 }
 
-// readEvent returns the event that a key points to, unless hidden reports its position. The event may have another subject or authority
-// than the one that was looked up. A key without its event is an error, never an absent event.
+// readEvent returns the event that a key points to, unless hidden reports its position. The event
+// may have another subject or authority than the one that was looked up. A key without its event is
+// an error, never an absent event.
 func readEvent(
 	r store.Reader,
 	code trust.Province,
@@ -140,7 +143,8 @@ func readEvent(
 	return e, err == nil, err
 }
 
-// joinParts calls f with the leaves at the positions [from, to), all of which must exist. The next leaf overwrites raw.
+// joinParts calls f with the leaves at the positions [from, to), all of which must exist. The next
+// leaf overwrites raw.
 func joinParts(r store.Reader, code trust.Province, from, to uint64, f func(raw []byte) error) error {
 	if from == to {
 		return nil
@@ -193,7 +197,8 @@ func leafAt(r store.Reader, code trust.Province, position uint64) (leaf []byte, 
 // metadataAhead bounds the metadata that EachLeaf reads before their leaves.
 const metadataAhead = 64
 
-// EachLeaf calls f with the stored leaves at the indexes [from, to), until f returns an error. f must not keep raw.
+// EachLeaf calls f with the stored leaves at the indexes [from, to), until f returns an error. f
+// must not keep raw.
 func EachLeaf(r store.Reader, code trust.Province, from, to uint64, f func(raw []byte) error) error {
 	if from >= to {
 		return nil

@@ -60,7 +60,8 @@ func (c *peekCounter) Peek(key []byte, f func([]byte) error) error {
 	return c.Reader.Peek(key, f)
 }
 
-// Thousands of subjects share their first 24 bytes. Each look-up is exact and reads one part, and each leaf comes back unchanged.
+// Thousands of subjects share their first 24 bytes. Each look-up is exact and reads one part, and
+// each leaf comes back unchanged.
 func TestLeavesInParts(t *testing.T) {
 	r := newReplicas(t, 1, 0)
 	var all []trust.Subject
@@ -167,7 +168,8 @@ func TestSubjectsWithOneKey(t *testing.T) {
 	}
 }
 
-// A look-up reads only the start and the end of a long history. The missing part in its middle would be an error.
+// A look-up reads only the start and the end of a long history. The missing part in its middle
+// would be an error.
 func TestLongHistoryIsNotRead(t *testing.T) {
 	r := newReplicas(t, 1, 0)
 	r.revoke(slices.Repeat([]trust.Subject{numbered(1)}, statuslog.MaxHistory)...)
@@ -242,7 +244,8 @@ func FuzzReadPart(f *testing.F) {
 	})
 }
 
-// A survey that is interrupted after every step reports each credential once, with the events that a look-up finds.
+// A survey that is interrupted after every step reports each credential once, with the events that
+// a look-up finds.
 func TestSurveyAgreesWithLookUps(t *testing.T) {
 	r := newReplicas(t, 1, 5)
 	subjects := []trust.Subject{twins[0], twins[1]}

@@ -10,8 +10,9 @@ import (
 // PieceBytes is the size of one piece of a large command. A link of 10 Mbit/s carries it in 0.2 s.
 const PieceBytes = 256 << 10
 
-// A Piece is a part of a command that is too large for one entry. Pieces arrive in order, between other commands, and the last one
-// applies the command. The first piece of another command discards the stored pieces; the remaining ones then have the outcome Stale.
+// A Piece is a part of a command that is too large for one entry. Pieces arrive in order, between
+// other commands, and the last one applies the command. The first piece of another command discards
+// the stored pieces; the remaining ones then have the outcome Stale.
 type Piece struct {
 	_     struct{} `cbor:",toarray"`
 	Of    Digest   // of the whole command

@@ -10,9 +10,11 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// The national list pins a province's log by size and root, at the start of an epoch and after a compromise. A restored cluster may have
-// only the beginning of that log. No head can bring it the rest, because the epoch of the last one has ended and its key may be stolen.
-// So the cluster recovers: it stages leaves without a head, and they join the log when they reach the root that the coordinator signed.
+// The national list pins a province's log by size and root, at the start of an epoch and after a
+// compromise. A restored cluster may have only the beginning of that log. No head can bring it the
+// rest, because the epoch of the last one has ended and its key may be stolen. So the cluster
+// recovers: it stages leaves without a head, and they join the log when they reach the root that
+// the coordinator signed.
 
 // missingLog returns the pinned state of the own log if the log is shorter, or else nil.
 func (p *province) missingLog() *national.LogState {
@@ -32,8 +34,9 @@ func (p *province) missingLog() *national.LogState {
 	return want
 }
 
-// approach prepares the own log for an epoch that starts at want. Leaves after the last head may or may not be the pinned ones, whether
-// they are in the log or were saved as unpublished. They stay in the log only if they lead to want.
+// approach prepares the own log for an epoch that starts at want. Leaves after the last head may or
+// may not be the pinned ones, whether they are in the log or were saved as unpublished. They stay
+// in the log only if they lead to want.
 func (p *province) approach(b *store.Batch, want national.LogState) error {
 	l := &p.log
 	published := p.log.tree.Size()
@@ -58,7 +61,8 @@ func (p *province) approach(b *store.Batch, want national.LogState) error {
 	return l.saveUnpublished(b, published)
 }
 
-// recoverMissingLog starts a recovery if the own log is shorter than the pinned one. So a cluster with a missing log is always recovering.
+// recoverMissingLog starts a recovery if the own log is shorter than the pinned one. So a cluster
+// with a missing log is always recovering.
 func (m *Machine) recoverMissingLog(b *store.Batch, now trust.Time) error {
 	p := m.provinces[m.own]
 	if p == nil || p.missingLog() == nil || m.recovery.active() {

@@ -11,11 +11,13 @@ import (
 )
 
 const (
-	// MaxProposals bounds the proposals of one authority. A new one evicts the oldest that is no longer open.
+	// MaxProposals bounds the proposals of one authority. A new one evicts the oldest that is no
+	// longer open.
 	MaxProposals = 256
 	// pendingLifetime is how many seconds a proposal waits for a decision.
 	pendingLifetime = 7 * 24 * 3600
-	// approvedLifetime is how many seconds an approved proposal may be appended. Its idempotency key lives longer, so it is appended once.
+	// approvedLifetime is how many seconds an approved proposal may be appended. Its idempotency
+	// key lives longer, so it is appended once.
 	approvedLifetime = keysKept / 2
 )
 
@@ -28,7 +30,8 @@ const (
 // A ProposalStatus is the state of a proposal.
 type ProposalStatus string
 
-// The stages. Pending leads to rejected, or through approved to recorded or outdated. Only a recovery stores expired.
+// The stages. Pending leads to rejected, or through approved to recorded or outdated. Only a
+// recovery stores expired.
 const (
 	ProposalPending  ProposalStatus = "pending"
 	ProposalApproved ProposalStatus = "approved"
@@ -52,7 +55,8 @@ func (o Officer) Is(other Officer) bool {
 		slices.ContainsFunc(o.Person, func(d trust.Digest) bool { return slices.Contains(other.Person, d) })
 }
 
-// A Proposal is a set of status events that needs a second officer's approval. Other provinces never see it.
+// A Proposal is a set of status events that needs a second officer's approval. Other provinces
+// never see it.
 type Proposal struct {
 	_        struct{}     `cbor:",toarray"`
 	ID       trust.Digest // covers the events, so a decision cannot apply to others
@@ -82,7 +86,8 @@ func (p *Proposal) open(now trust.Time) bool {
 	return stage == ProposalPending || stage == ProposalApproved
 }
 
-// OpenProposal stores a pending proposal. Repeating it has no effect, unless the proposal was rejected, is outdated or has expired.
+// OpenProposal stores a pending proposal. Repeating it has no effect, unless the proposal was
+// rejected, is outdated or has expired.
 type OpenProposal struct {
 	_         struct{} `cbor:",toarray"`
 	Now       trust.Time
@@ -102,7 +107,8 @@ func (c *OpenProposal) ID() trust.Digest {
 	return sm3.Sum(text)
 }
 
-// DecideProposal approves or rejects a proposal. The first decision wins, and repeating it has no effect.
+// DecideProposal approves or rejects a proposal. The first decision wins, and repeating it has no
+// effect.
 type DecideProposal struct {
 	_         struct{} `cbor:",toarray"`
 	Now       trust.Time
@@ -214,7 +220,8 @@ func Proposals(r store.Reader, authority string) ([]Proposal, error) {
 	return all, err
 }
 
-// ProposalOf returns an authority's proposal, or nil. The events are nil once it is recorded, rejected or outdated.
+// ProposalOf returns an authority's proposal, or nil. The events are nil once it is recorded,
+// rejected or outdated.
 func ProposalOf(r store.Reader, authority string, id trust.Digest) (p *Proposal, events []statuslog.Event, err error) {
 	p = new(Proposal)
 	if found, err := loadOptional(r, store.ProposalKey(sm3.Sum([]byte(authority)), id), p); err != nil || !found {

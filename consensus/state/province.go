@@ -11,7 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// record is the stored form of a province, without documents and leaves. See province and statusLog for the fields.
+// record is the stored form of a province, without documents and leaves. See province and statusLog
+// for the fields.
 type record struct {
 	_            struct{} `cbor:",toarray"`
 	Epoch        uint64
@@ -36,8 +37,8 @@ func (r *record) trees() (tree, staged *statuslog.Tree, err error) {
 	return tree, staged, err
 }
 
-// A province is the in-memory state of one province: its trust list, heads and log. Views share the values behind its pointers, so
-// these are replaced and never modified.
+// A province is the in-memory state of one province: its trust list, heads and log. Views share the
+// values behind its pointers, so these are replaced and never modified.
 type province struct {
 	code       trust.Province
 	entry      *national.Province // nil: no longer in the national list
@@ -55,7 +56,8 @@ type province struct {
 	minHead  *head.Document // lower heads are rejected; may be nil
 	pending  []byte         // payload of the agreed head that awaits its signature; may be nil
 	evidence *registry.Evidence
-	// The Raft entries that created the payloads of head and pending. After a restart, both are the last applied entry.
+	// The Raft entries that created the payloads of head and pending. After a restart, both are the
+	// last applied entry.
 	headEntry, pendingEntry uint64
 
 	dirty   bool   // changed by the current entry; Machine.finish then saves the record and updates sum
@@ -68,8 +70,8 @@ func newProvince(code trust.Province) *province {
 	return &province{code: code, log: statusLog{code: code, tree: statuslog.NewTree()}, dirty: true}
 }
 
-// checkWritable rejects a change of the own province that no head can ever publish. A suspended province may write: other provinces
-// fetch its changes after the readmission.
+// checkWritable rejects a change of the own province that no head can ever publish. A suspended
+// province may write: other provinces fetch its changes after the readmission.
 func (p *province) checkWritable() error {
 	if p.entry.Status == national.Withdrawn {
 		return trust.Refuse(trust.WrongSuccession, "%s is withdrawn, so a change would count in no other province",

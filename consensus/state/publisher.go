@@ -21,7 +21,8 @@ func (w *Publisher) announce() {
 	w.s.changed = make(chan struct{})
 }
 
-// Publish makes applied and v the newest snapshot, and takes ownership of v. It returns the error from closing the previous snapshot.
+// Publish makes applied and v the newest snapshot, and takes ownership of v. It returns the error
+// from closing the previous snapshot.
 func (w *Publisher) Publish(applied *registry.View, v *store.View) error {
 	limitGarbage(applied)
 	next := newSnapshot(applied, v)
@@ -38,7 +39,8 @@ func (w *Publisher) Publish(applied *registry.View, v *store.View) error {
 	return old.release()
 }
 
-// From manyAnchors on, the compressed trust lists are most of an idle node's heap, and should not take twice their size.
+// From manyAnchors on, the compressed trust lists are most of an idle node's heap, and should not
+// take twice their size.
 const (
 	manyAnchors     = 20_000
 	garbageWithMany = 40 // percent
@@ -57,7 +59,8 @@ func limitGarbage(v *registry.View) {
 	}
 }
 
-// Show derives the views of the newest snapshot again, after another input of the show function has changed.
+// Show derives the views of the newest snapshot again, after another input of the show function has
+// changed.
 func (w *Publisher) Show() {
 	w.s.mu.Lock()
 	defer w.s.mu.Unlock()
@@ -66,7 +69,8 @@ func (w *Publisher) Show() {
 	}
 }
 
-// CaughtUp records that the newest snapshot includes everything that the cluster had committed when this node started.
+// CaughtUp records that the newest snapshot includes everything that the cluster had committed when
+// this node started.
 func (w *Publisher) CaughtUp() {
 	if w.s.CaughtUp() {
 		return

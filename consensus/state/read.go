@@ -65,7 +65,8 @@ func loadAll[T any](r store.Reader, lower, upper []byte) (all []T, err error) {
 	return all, err
 }
 
-// fault turns an error about stored data into a fatal one. A refusal would merely reject the command, and only on this node.
+// fault turns an error about stored data into a fatal one. A refusal would merely reject the
+// command, and only on this node.
 func fault(err error) error {
 	if err == nil {
 		return nil
@@ -96,7 +97,8 @@ func collect(maxBytes int, each func(f func(value []byte) error) error) (values 
 	return values, err
 }
 
-// readNationalChain returns the envelopes of the national lists from a sequence on, up to maxBytes. The first one may exceed the limit.
+// readNationalChain returns the envelopes of the national lists from a sequence on, up to maxBytes.
+// The first one may exceed the limit.
 func readNationalChain(v store.Reader, from uint64, maxBytes int) ([][]byte, error) {
 	lists, err := collect(maxBytes, func(f func([]byte) error) error {
 		return v.Scan(store.NationalKey(from), store.NationalEnd(), func(_, value []byte) error { return f(value) })

@@ -13,7 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A snapshot is the reference-counted state that read transactions share. The source keeps a reference to the newest one.
+// A snapshot is the reference-counted state that read transactions share. The source keeps a
+// reference to the newest one.
 type snapshot struct {
 	applied   *registry.View
 	view      *registry.View // derived from applied; see NewSource. Guarded by Source.mu
@@ -21,7 +22,8 @@ type snapshot struct {
 	store     *store.View
 	users     atomic.Int64
 
-	// Cache of events about certificates and CRLs. Verdicts look up the same few again and again, and rarely find an event.
+	// Cache of events about certificates and CRLs. Verdicts look up the same few again and again,
+	// and rarely find an event.
 	mu           sync.RWMutex
 	certificates map[certificate][]statuslog.Entry
 }
@@ -56,8 +58,8 @@ func (m *snapshot) release() error {
 	return m.store.Close()
 }
 
-// A ReadTx is a snapshot of the registry. It is safe for concurrent use. Keep it for one request; after Close, methods return
-// ErrClosed.
+// A ReadTx is a snapshot of the registry. It is safe for concurrent use. Keep it for one request;
+// after Close, methods return ErrClosed.
 type ReadTx struct {
 	View *registry.View
 
@@ -73,8 +75,8 @@ func ReadTxOf(view *registry.View, v *store.View) *ReadTx {
 	return &ReadTx{View: view, published: view, snapshot: newSnapshot(view, v)}
 }
 
-// Published returns the View that other provinces may see. For the own province it has the last head whose payload a majority of the
-// voters has confirmed, so a split cluster never contradicts itself.
+// Published returns the View that other provinces may see. For the own province it has the last head
+// whose payload a majority of the voters has confirmed, so a split cluster never contradicts itself.
 func (tx *ReadTx) Published() *registry.View {
 	if tx.published == nil {
 		return tx.View
@@ -124,8 +126,8 @@ func (tx *ReadTx) Events(
 	return Events(v, province, authority, kind, s)
 }
 
-// Subjects calls f for each subject of a kind in p's log, with its events in log order, until f returns an error. f must not retain
-// entries. Subjects ascend, starting at from.
+// Subjects calls f for each subject of a kind in p's log, with its events in log order, until f
+// returns an error. f must not retain entries. Subjects ascend, starting at from.
 func (tx *ReadTx) Subjects(
 	p trust.Province,
 	kind statuslog.Kind,
@@ -194,7 +196,8 @@ func (closedStore) Load([]byte) ([]byte, error)                             { re
 func (closedStore) Peek([]byte, func([]byte) error) error                   { return ErrClosed }
 func (closedStore) Scan(_, _ []byte, _ func(key, value []byte) error) error { return ErrClosed }
 
-// Evidence returns all stored proofs of equivocation: the first one per province and epoch, and the forks of the national list.
+// Evidence returns all stored proofs of equivocation: the first one per province and epoch, and the
+// forks of the national list.
 func (tx *ReadTx) Evidence() (*evidence.File, error) {
 	f := &evidence.File{Version: evidence.FormatVersion, Proofs: []evidence.Proof{}}
 	v, err := tx.Database()

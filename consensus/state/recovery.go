@@ -13,18 +13,23 @@ import (
 
 // This file is the state machine's side of a recovery. leader.Recoverer drives it.
 //
-// A cluster that was restored from a backup may have published heads and leaves after that backup. If it simply continued, it would sign a
-// second, different head with a sequence number that other provinces already hold. That is equivocation, after which they accept none of
-// its heads until the coordinator starts a new epoch. It would also have forgotten revocations. So a recovering cluster accepts no events
-// or trust lists and signs nothing until it has its published history back:
-//  1. The recovery begins with a restore (MarkRecovering), when a peer presents a head that this cluster signed and lacks (checkLost), or
-//     when the national list pins more of the own log than is stored (recoverMissingLog).
-//  2. Leaves beyond the last stored head leave the log and are saved as unpublished, because the lost heads may cover other leaves at those
-//     indexes (startRecovery).
-//  3. The cluster accepts its own lost heads and leaves from peers, with the checks for those of any other province.
-//  4. Once it holds the highest own head that any peer has, it appends the saved leaves again and resumes signing (finishRecovery).
+// A cluster that was restored from a backup may have published heads and leaves after that backup.
+// If it simply continued, it would sign a second, different head with a sequence number that other
+// provinces already hold. That is equivocation, after which they accept none of its heads until the
+// coordinator starts a new epoch. It would also have forgotten revocations. So a recovering cluster
+// accepts no events or trust lists and signs nothing until it has its published history back:
+//  1. The recovery begins with a restore (MarkRecovering), when a peer presents a head that this
+//     cluster signed and lacks (checkLost), or when the national list pins more of the own log than
+//     is stored (recoverMissingLog).
+//  2. Leaves beyond the last stored head leave the log and are saved as unpublished, because the
+//     lost heads may cover other leaves at those indexes (startRecovery).
+//  3. The cluster accepts its own lost heads and leaves from peers, with the checks for those of
+//     any other province.
+//  4. Once it holds the highest own head that any peer has, it appends the saved leaves again and
+//     resumes signing (finishRecovery).
 //
-// What the cluster acknowledged after the backup and never published cannot be recovered; loss.go reports that period.
+// What the cluster acknowledged after the backup and never published cannot be recovered; loss.go
+// reports that period.
 
 var recoveryKey = store.MetaKey("unsettled")
 
@@ -40,9 +45,9 @@ type recoveryRecord struct {
 	From            registry.Extent
 }
 
-// MarkRecovering marks a restored database as recovering. It writes to the database directly, before Raft starts, so that the cluster never
-// runs without the flag. noPeers is the operator's statement that no other province has its data, so that none need be awaited. v shows
-// that database.
+// MarkRecovering marks a restored database as recovering. It writes to the database directly, before
+// Raft starts, so that the cluster never runs without the flag. noPeers is the operator's statement
+// that no other province has its data, so that none need be awaited. v shows that database.
 func MarkRecovering(b *store.Batch, v *registry.View, since trust.Time, why string, noPeers bool) error {
 	return new(recovery).begin(
 		b,
@@ -114,9 +119,10 @@ func (r *recovery) check() error {
 	return trust.Refuse(trust.NotReady, "the cluster is recovering: %s", r.status.Why)
 }
 
-// acceptableProvince returns the province for which a received head or leaves may be stored. Normally that is any province but the own. A
-// recovering cluster also takes its own data back, but only once its unpublished leaves have been moved out of the log: the received leaves
-// continue the last head, and may differ from them.
+// acceptableProvince returns the province for which a received head or leaves may be stored.
+// Normally that is any province but the own. A recovering cluster also takes its own data back, but
+// only once its unpublished leaves have been moved out of the log: the received leaves continue the
+// last head, and may differ from them.
 func (m *Machine) acceptableProvince(code trust.Province) (*province, error) {
 	if !m.recovery.active() {
 		return m.foreign(code)
@@ -134,9 +140,10 @@ func (m *Machine) acceptableProvince(code trust.Province) (*province, error) {
 	return p, err
 }
 
-// checkMinHead rejects a head that is older than, or contradicts, the highest head of the province that peers presented during a recovery.
-// A restore also rolls back the copies of other provinces' heads. Without this check, a peer could then replay a head that is newer than
-// the backup and still lacks a revocation that this cluster once knew.
+// checkMinHead rejects a head that is older than, or contradicts, the highest head of the province
+// that peers presented during a recovery. A restore also rolls back the copies of other provinces'
+// heads. Without this check, a peer could then replay a head that is newer than the backup and
+// still lacks a revocation that this cluster once knew.
 func (p *province) checkMinHead(h *head.Document) error {
 	if p.minHead == nil || p.minHead.Epoch != h.Epoch || p.minHead.Digest == h.Digest {
 		return nil
@@ -154,9 +161,10 @@ func (p *province) checkMinHead(h *head.Document) error {
 	return nil
 }
 
-// startRecovery begins a recovery if the cluster has lost c.Head. The leader also proposes it without a head while a recovery runs. It then
-// records what the recovery waits for, so that every node can report it, and moves unpublished leaves out of the log. Once Stuck is set,
-// later rounds cannot clear it: a peer that stops presenting a conflicting head does not undo the conflict.
+// startRecovery begins a recovery if the cluster has lost c.Head. The leader also proposes it
+// without a head while a recovery runs. It then records what the recovery waits for, so that every
+// node can report it, and moves unpublished leaves out of the log. Once Stuck is set, later rounds
+// cannot clear it: a peer that stops presenting a conflicting head does not undo the conflict.
 func (m *Machine) startRecovery(b *store.Batch, c *StartRecovery) error {
 	if c.Head != nil && !m.recovery.active() {
 		if err := m.checkLost(b, c); err != nil {
@@ -181,8 +189,9 @@ func (m *Machine) startRecovery(b *store.Batch, c *StartRecovery) error {
 	return nil
 }
 
-// checkLost begins a recovery if the cluster lacks c.Head, a head of its own whose signature the leader has verified. It repeats the
-// leader's comparison with the stored head, because that head may have advanced between the leader's check and this entry.
+// checkLost begins a recovery if the cluster lacks c.Head, a head of its own whose signature the
+// leader has verified. It repeats the leader's comparison with the stored head, because that head
+// may have advanced between the leader's check and this entry.
 func (m *Machine) checkLost(b *store.Batch, c *StartRecovery) error {
 	if err := m.national.checkBasis(c.Basis); err != nil {
 		return err
@@ -214,8 +223,8 @@ func (m *Machine) checkLost(b *store.Batch, c *StartRecovery) error {
 	}, m.ownView())
 }
 
-// giveUp records that the recovery no longer waits for a province. Only an operator can decide that, because the province may hold the only
-// copy of a published revocation.
+// giveUp records that the recovery no longer waits for a province. Only an operator can decide
+// that, because the province may hold the only copy of a published revocation.
 func giveUp(m *Machine, b *store.Batch, c *GiveUp) error {
 	if _, err := m.member(c.Province); err != nil && c.Province != m.own {
 		return err
@@ -233,12 +242,13 @@ func giveUp(m *Machine, b *store.Batch, c *GiveUp) error {
 	return nil
 }
 
-// finishRecovery ends a recovery. c has the highest head of each province that any peer presented. The own one must be stored by now,
-// because signing its sequence number again would be equivocation. Those of other provinces become minimum heads, below which none is
-// accepted.
+// finishRecovery ends a recovery. c has the highest head of each province that any peer presented.
+// The own one must be stored by now, because signing its sequence number again would be
+// equivocation. Those of other provinces become minimum heads, below which none is accepted.
 //
-// It then appends the batches that the backup had not yet published, unless the recovered log contains them, and stores a report of what
-// may be lost for the operator to acknowledge. From the next entry on the cluster accepts writes and signs heads again.
+// It then appends the batches that the backup had not yet published, unless the recovered log
+// contains them, and stores a report of what may be lost for the operator to acknowledge. From the
+// next entry on the cluster accepts writes and signs heads again.
 func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
 	if !m.recovery.active() {
 		return nil
@@ -292,9 +302,10 @@ func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
 	return nil
 }
 
-// raiseMinHead takes note of h, the highest head of p that peers presented. For another province, the recovery need not wait until h is
-// fetched: h is stored as the minimum, and p's log is not used for verdicts until its head has reached it. For the own province h must
-// already be stored, and the recovery cannot finish otherwise.
+// raiseMinHead takes note of h, the highest head of p that peers presented. For another province,
+// the recovery need not wait until h is fetched: h is stored as the minimum, and p's log is not
+// used for verdicts until its head has reached it. For the own province h must already be stored,
+// and the recovery cannot finish otherwise.
 func (p *province) raiseMinHead(b *store.Batch, h *head.Document) error {
 	if h.Epoch != p.entry.Epoch || p.entry.InCompromisedEpoch() {
 		return nil

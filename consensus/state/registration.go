@@ -36,8 +36,8 @@ type Registration struct {
 	Reader      bool        // it stays a non-voter
 }
 
-// Register records a node's data directory. Another directory with the same node id is then rejected, because it would lack the node's
-// votes.
+// Register records a node's data directory. Another directory with the same node id is then
+// rejected, because it would lack the node's votes.
 type Register struct {
 	_           struct{} `cbor:",toarray"`
 	Now         trust.Time
@@ -93,7 +93,8 @@ func (r roster) setReader(c *SetReader) error {
 	return nil
 }
 
-// ForgetIncarnations clears all incarnations in a restored database before its cluster starts, because all data directories are new.
+// ForgetIncarnations clears all incarnations in a restored database before its cluster starts,
+// because all data directories are new.
 func ForgetIncarnations(b *store.Batch) error {
 	all, err := Registrations(b)
 	for _, s := range all {

@@ -50,7 +50,8 @@ type replicas struct {
 	last  int // bytes that the first replica wrote for the last command
 }
 
-// newReplicas starts n machines with a published log: batches that suspend and reinstate in turn, and then a revocation.
+// newReplicas starts n machines with a published log: batches that suspend and reinstate in turn,
+// and then a revocation.
 func newReplicas(t *testing.T, n, batches int) *replicas {
 	r := &replicas{t: t, world: consensustest.New()}
 	for range n {

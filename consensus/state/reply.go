@@ -29,7 +29,8 @@ type Reply struct {
 	Receipts []Receipt
 }
 
-// A Receipt locates a batch in the log. Position and time are stable, unless a new epoch or recovery appends the batch again.
+// A Receipt locates a batch in the log. Position and time are stable, unless a new epoch or
+// recovery appends the batch again.
 type Receipt struct {
 	_         struct{} `cbor:",toarray"`
 	Authority string

@@ -11,11 +11,13 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A mirror that never had a truncated leaf learns of its events from its upstream. Nothing proves such a reported event, so it has a row of
-// its own in the table of truncated events, which the next report replaces. Like any void entry, it can only leave a status in doubt,
-// which a lying upstream also achieves by sending nothing.
+// A mirror that never had a truncated leaf learns of its events from its upstream. Nothing proves
+// such a reported event, so it has a row of its own in the table of truncated events, which the
+// next report replaces. Like any void entry, it can only leave a status in doubt, which a lying
+// upstream also achieves by sending nothing.
 
-// MaxReportedEvents bounds the reported events of one province. It is about as many as a cluster keeps of a log that it fetches again.
+// MaxReportedEvents bounds the reported events of one province. It is about as many as a cluster
+// keeps of a log that it fetches again.
 const MaxReportedEvents = maxRecentEvents
 
 // Limits of a report, in bytes.
@@ -34,7 +36,8 @@ type TruncationReport struct {
 	digest []byte // nil: no events
 }
 
-// NewTruncationReport checks events and keeps the slice. Refusals: TooLarge, and Malformed for an event that could not be void.
+// NewTruncationReport checks events and keeps the slice. Refusals: TooLarge, and Malformed for an
+// event that could not be void.
 func NewTruncationReport(code trust.Province, events []statuslog.Entry) (*TruncationReport, error) {
 	if len(events) > MaxReportedEvents {
 		return nil, trust.Refuse(trust.TooLarge, "%d truncated events, want at most %d", len(events), MaxReportedEvents)
@@ -67,7 +70,8 @@ func NewTruncationReport(code trust.Province, events []statuslog.Entry) (*Trunca
 	return r, nil
 }
 
-// couldBeTruncated reports whether a row can be read again and has an event that can be void and is valid in a batch.
+// couldBeTruncated reports whether a row can be read again and has an event that can be void and is
+// valid in a batch.
 func couldBeTruncated(code trust.Province, row []byte) bool {
 	var c truncatedEvent
 	if decode(row, &c) != nil || c.Authority == "" {
@@ -85,8 +89,8 @@ func (r *TruncationReport) Stored(v store.Reader) (bool, error) {
 	return bytes.Equal(held, r.digest), err
 }
 
-// Report replaces the reported events of a province, as the entry at index. It is no command, because a cluster accepts no reports. The
-// reply and the error are those of Apply.
+// Report replaces the reported events of a province, as the entry at index. It is no command,
+// because a cluster accepts no reports. The reply and the error are those of Apply.
 func (m *Machine) Report(b *store.Batch, index, term uint64, r *TruncationReport) (Reply, error) {
 	reply, err := Refusal(m.report(b, r))
 	if err == nil {
@@ -130,10 +134,12 @@ func (m *Machine) report(b *store.Batch, r *TruncationReport) error {
 	return err
 }
 
-// TruncatedEvents returns the void entries that this registry keeps from leaves that were truncated from p's log, and those reported to it, in a
-// fixed order. The log may have repeated or settled many of them. A log that was fetched again repeats nearly all, and a connector restates
-// ends and links, so a long result leaves out those that the first logSize leaves repeat or restate; that costs a look-up each. Refusal:
-// TooLarge, for more than MaxReportedEvents. A part of them is never returned, because a mirror would have no doubt about the rest.
+// TruncatedEvents returns the void entries that this registry keeps from leaves that were truncated
+// from p's log, and those reported to it, in a fixed order. The log may have repeated or settled
+// many of them. A log that was fetched again repeats nearly all, and a connector restates ends and
+// links, so a long result leaves out those that the first logSize leaves repeat or restate; that
+// costs a look-up each. Refusal: TooLarge, for more than MaxReportedEvents. A part of them is never
+// returned, because a mirror would have no doubt about the rest.
 func (tx *ReadTx) TruncatedEvents(p trust.Province, logSize uint64) (events []statuslog.Entry, err error) {
 	v, err := tx.Database()
 	if err != nil {
@@ -175,16 +181,19 @@ func (tx *ReadTx) TruncatedEvents(p trust.Province, logSize uint64) (events []st
 	return events, nil
 }
 
-// A TruncatedVersion is a comparable value that changes whenever the result of TruncatedEvents may have changed, except by a longer log.
+// A TruncatedVersion is a comparable value that changes whenever the result of TruncatedEvents may
+// have changed, except by a longer log.
 type TruncatedVersion struct {
 	rows, national uint64
 	reported       string
 }
 
-// Reported returns a digest of the events that an upstream has reported. It is empty if there are none, as on every node.
+// Reported returns a digest of the events that an upstream has reported. It is empty if there are
+// none, as on every node.
 func (v TruncatedVersion) Reported() []byte { return []byte(v.reported) }
 
-// TruncatedVersion returns the version of the truncated events of p, without reading them. It is zero if there never were any.
+// TruncatedVersion returns the version of the truncated events of p, without reading them. It is
+// zero if there never were any.
 func (tx *ReadTx) TruncatedVersion(p trust.Province) (TruncatedVersion, error) {
 	held := tx.View.Provinces[p]
 	if held == nil || held.Truncated == 0 {

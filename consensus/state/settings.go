@@ -9,8 +9,9 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// The registry stores the province settings (docs/formats/settings.md) and orders them by number. It neither parses nor verifies them:
-// each node does so against its own pin before it uses or proposes one.
+// The registry stores the province settings (docs/formats/settings.md) and orders them by number.
+// It neither parses nor verifies them: each node does so against its own pin before it uses or
+// proposes one.
 
 // Limits of the province settings.
 const (
@@ -67,7 +68,8 @@ func (s *Settings) Of(signer trust.Digest) SettingsDocument {
 	return SettingsDocument{}
 }
 
-// PutSettings adds removals, and stores a document unless its signer has one with that or a higher number. Repeating it has no effect.
+// PutSettings adds removals, and stores a document unless its signer has one with that or a higher
+// number. Repeating it has no effect.
 type PutSettings struct {
 	_        struct{} `cbor:",toarray"`
 	Document SettingsDocument
@@ -75,8 +77,9 @@ type PutSettings struct {
 	Heals    trust.Time // clears Settings.Restored if they are equal
 }
 
-// putSettings also runs during a recovery, which is when the state is most likely to lack a removal. It does not refuse a second document
-// with one number, so that the removals beside it count. The proposer sees that the state has kept the first.
+// putSettings also runs during a recovery, which is when the state is most likely to lack a
+// removal. It does not refuse a second document with one number, so that the removals beside it
+// count. The proposer sees that the state has kept the first.
 func putSettings(_ *Machine, b *store.Batch, c *PutSettings) error {
 	malformed := func(r Removal) bool {
 		return r.Entry == "" || max(len(r.Entry), len(r.Name), len(r.By)) > MaxRemovalText
@@ -121,8 +124,9 @@ func changeSettings(b *store.Batch, change func(*Settings)) error {
 	return nil
 }
 
-// MergeRemovals returns the newest MaxRemovals of a and b, ordered by time. Of two removals of one entry it keeps the earlier. The result
-// does not depend on the order of the arguments, so copies that exchange their removals become equal.
+// MergeRemovals returns the newest MaxRemovals of a and b, ordered by time. Of two removals of one
+// entry it keeps the earlier. The result does not depend on the order of the arguments, so copies
+// that exchange their removals become equal.
 func MergeRemovals(a, b []Removal) []Removal {
 	all := slices.Concat(a, b)
 	slices.SortStableFunc(all, func(x, y Removal) int {
@@ -150,7 +154,8 @@ func LoadSettings(r store.Reader) (s Settings, err error) {
 	return s, err
 }
 
-// SettingsWrites returns a number that rises with every write of the province settings. It is much cheaper than LoadSettings.
+// SettingsWrites returns a number that rises with every write of the province settings. It is much
+// cheaper than LoadSettings.
 func SettingsWrites(r store.Reader) (n uint64, err error) {
 	_, err = loadOptional(r, settingsWritesKey, &n)
 	return n, err

@@ -12,7 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A Source provides the read transactions of one node. Its other read methods use the newest read transaction. It is safe for concurrent use.
+// A Source provides the read transactions of one node. Its other read methods use the newest read
+// transaction. It is safe for concurrent use.
 type Source struct {
 	own  trust.Province
 	show func(applied *registry.View) (own, published *registry.View)
@@ -27,8 +28,9 @@ type Source struct {
 	ended chan struct{} // closed by Publisher.End
 }
 
-// NewSource returns an empty source and its Publisher. show derives two views from the applied state: one for this node's verdicts and one for
-// other provinces. It must be fast and must not call the source.
+// NewSource returns an empty source and its Publisher. show derives two views from the applied
+// state: one for this node's verdicts and one for other provinces. It must be fast and must not
+// call the source.
 func NewSource(
 	own trust.Province,
 	show func(applied *registry.View) (own, published *registry.View),
@@ -37,8 +39,8 @@ func NewSource(
 	return s, &Publisher{s}
 }
 
-// ReadTx returns the newest snapshot, without disk access. After Publisher.Close its View is empty and its methods return
-// ErrClosed.
+// ReadTx returns the newest snapshot, without disk access. After Publisher.Close its View is empty
+// and its methods return ErrClosed.
 func (s *Source) ReadTx() *ReadTx {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -58,8 +60,9 @@ func (s *Source) View() *registry.View {
 	return tx.View
 }
 
-// CaughtUp reports whether this node has reached the cluster's commit index at some time since it started. Until then it may show an
-// older state than before its restart, because Raft replays the last entries only once a leader confirms them.
+// CaughtUp reports whether this node has reached the cluster's commit index at some time since it
+// started. Until then it may show an older state than before its restart, because Raft replays the
+// last entries only once a leader confirms them.
 func (s *Source) CaughtUp() bool { return s.caughtUp.Load() }
 
 // derive sets the views of the newest snapshot. The caller holds mu.
@@ -73,15 +76,16 @@ func (s *Source) derive() {
 	s.newest.view, s.newest.published = s.show(v)
 }
 
-// Changed returns a channel that is closed at the next change of state or leadership. Call it before ReadTx, so that no change is
-// missed.
+// Changed returns a channel that is closed at the next change of state or leadership. Call it
+// before ReadTx, so that no change is missed.
 func (s *Source) Changed() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.changed
 }
 
-// WaitApplied waits until this node has applied the entry at index, for read-your-writes. It returns ErrBusy if ctx ends first.
+// WaitApplied waits until this node has applied the entry at index, for read-your-writes. It
+// returns ErrBusy if ctx ends first.
 func (s *Source) WaitApplied(ctx context.Context, index uint64) error {
 	err := s.Wait(ctx, func(v *registry.View) bool { return v.Applied >= index })
 	if err != nil && ctx.Err() != nil {
@@ -91,7 +95,8 @@ func (s *Source) WaitApplied(ctx context.Context, index uint64) error {
 	return err
 }
 
-// Wait waits until done returns true for the newest view. It fails with the error of ctx or of Publisher.End.
+// Wait waits until done returns true for the newest view. It fails with the error of ctx or of
+// Publisher.End.
 func (s *Source) Wait(ctx context.Context, done func(*registry.View) bool) error {
 	for {
 		changed := s.Changed()
@@ -113,7 +118,8 @@ func (s *Source) Wait(ctx context.Context, done func(*registry.View) bool) error
 	}
 }
 
-// NationalChain returns the envelopes of the national lists from a sequence on, up to maxBytes. The first one may exceed the limit.
+// NationalChain returns the envelopes of the national lists from a sequence on, up to maxBytes. The
+// first one may exceed the limit.
 func (s *Source) NationalChain(from uint64, maxBytes int) ([][]byte, error) {
 	tx := s.ReadTx()
 	defer tx.Close()
@@ -152,8 +158,9 @@ func (s *Source) Leaves(p trust.Province, from, to uint64, maxBytes int) ([][]by
 	return Leaves(v, p, from, min(to, province.Log.Size), maxBytes)
 }
 
-// Subtree returns the subtree of p's log that starts at index·2^level, with its path in the tree of the first size leaves. It lowers
-// the level to fit maxBytes. The result is nil for a size beyond the accepted log.
+// Subtree returns the subtree of p's log that starts at index·2^level, with its path in the tree of
+// the first size leaves. It lowers the level to fit maxBytes. The result is nil for a size beyond
+// the accepted log.
 func (s *Source) Subtree(
 	p trust.Province,
 	size uint64,
@@ -177,8 +184,8 @@ func (s *Source) Subtree(
 	return readSubtree(v, p, size, level, index, maxBytes)
 }
 
-// SubtreeRoot returns the root of the 2^level accepted leaves of p's log that start at index·2^level. It is zero if the log lacks
-// one of them.
+// SubtreeRoot returns the root of the 2^level accepted leaves of p's log that start at
+// index·2^level. It is zero if the log lacks one of them.
 func (s *Source) SubtreeRoot(p trust.Province, level uint, index uint64) (trust.Digest, error) {
 	tx := s.ReadTx()
 	defer tx.Close()

@@ -18,8 +18,8 @@ func (l *statusLog) stagedTree() (*statuslog.Tree, logEnd) {
 	return l.staged, l.stagedEnd
 }
 
-// stageLeaves stores leaves beyond the log's size, where readers ignore them. They remain until a head pins them or a different log,
-// or until they complete the own log that the national list pins.
+// stageLeaves stores leaves beyond the log's size, where readers ignore them. They remain until a head
+// pins them or a different log, or until they complete the own log that the national list pins.
 func (m *Machine) stageLeaves(b *store.Batch, c *StageLeaves) error {
 	p, err := m.acceptableProvince(c.Province)
 	if err != nil {
@@ -79,7 +79,8 @@ func (l *statusLog) stage(b *store.Batch, c *StageLeaves, notBefore, until trust
 	return nil
 }
 
-// withinStaged returns the tail for a head that pins only a part of the staged leaves, or nil if the head pins a different log.
+// withinStaged returns the tail for a head that pins only a part of the staged leaves, or nil if
+// the head pins a different log.
 func (l *statusLog) withinStaged(b *store.Batch, h *head.Document) (*tail, error) {
 	if h.Log.Size < l.tree.Size() {
 		return nil, nil
@@ -132,8 +133,9 @@ func (l *statusLog) dropStaged(b *store.Batch) (done bool, err error) {
 // trimKeys bounds the keys that one command deletes from a staged log.
 const trimKeys = 4096
 
-// trimStaged deletes staged leaves from the end and reports whether the log is down to size. It stops after trimKeys keys, because
-// another province controls the amount and could otherwise stall all writes.
+// trimStaged deletes staged leaves from the end and reports whether the log is down to size. It
+// stops after trimKeys keys, because another province controls the amount and could otherwise stall
+// all writes.
 func (l *statusLog) trimStaged(b *store.Batch, size uint64) (done bool, err error) {
 	if l.staged == nil || l.staged.Size() <= size {
 		return true, nil

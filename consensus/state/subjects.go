@@ -12,8 +12,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// Subjects calls f for each subject of a kind, in order and starting at from, with its counting and void events in log order. It
-// ignores staged leaves. f must not retain entries. Each event costs a random read; a CredentialScan is faster for a kind that fills the log.
+// Subjects calls f for each subject of a kind, in order and starting at from, with its counting and
+// void events in log order. It ignores staged leaves. f must not retain entries. Each event costs a
+// random read; a CredentialScan is faster for a kind that fills the log.
 func Subjects(
 	v store.Reader,
 	p *registry.Province,
@@ -118,15 +119,17 @@ func readGroup(v store.Reader, p *registry.Province, keys [][]byte, f func(entri
 	return nil
 }
 
-// A CredentialScan visits each credential of a log once, in no particular order. It finds those with several events in the keys, and reads all
-// others from the leaves in log order, which is ten times as fast as looking them up.
+// A CredentialScan visits each credential of a log once, in no particular order. It finds those
+// with several events in the keys, and reads all others from the leaves in log order, which is ten
+// times as fast as looking them up.
 type CredentialScan struct {
 	size     uint64            // leaves to cover
 	group    trust.Subject     // the next group of keys
 	keysRead bool              // all groups are done
 	index    uint64            // the next leaf
 	visited  map[uint64]uint64 // a bit for each event that was found in the keys
-	// truncated has the subjects with truncated events, which are visited last, and their entries from the log. It is nil until the first call.
+	// truncated has the subjects with truncated events, which are visited last, and their entries
+	// from the log. It is nil until the first call.
 	truncated map[trust.Subject][]statuslog.Entry
 }
 
@@ -135,9 +138,9 @@ func NewCredentialScan(p *registry.Province) *CredentialScan {
 	return &CredentialScan{size: p.Log.Size, visited: map[uint64]uint64{}}
 }
 
-// Continue calls f with the counting and void events of each remaining credential, in log order. Before each step it calls pay with the
-// number of sequential and random reads. After an error from pay, it may be called again with a later state that has the same epoch
-// and trust list.
+// Continue calls f with the counting and void events of each remaining credential, in log order.
+// Before each step it calls pay with the number of sequential and random reads. After an error from
+// pay, it may be called again with a later state that has the same epoch and trust list.
 func (s *CredentialScan) Continue(
 	v store.Reader,
 	p *registry.Province,

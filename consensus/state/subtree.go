@@ -8,8 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// minStoredLevel is the lowest level of stored tree nodes. Lower ones are recomputed from at most four leaves, which saves two keys per
-// leaf.
+// minStoredLevel is the lowest level of stored tree nodes. Lower ones are recomputed from at most
+// four leaves, which saves two keys per leaf.
 const minStoredLevel = 3
 
 // putNodes returns a function that stores the roots of completed perfect subtrees.
@@ -65,8 +65,9 @@ func (s logStore) tree(r store.Reader, size uint64) (*statuslog.Tree, error) {
 	return s.nodes(r).Tree(0, size)
 }
 
-// readSubtree returns the subtree at (level, index) with its path in the tree of the first size leaves, which must be stored. It lowers the
-// level, down to a single leaf, to fit size and maxBytes. The result is nil if the subtree starts beyond size.
+// readSubtree returns the subtree at (level, index) with its path in the tree of the first size
+// leaves, which must be stored. It lowers the level, down to a single leaf, to fit size and
+// maxBytes. The result is nil if the subtree starts beyond size.
 func readSubtree(
 	v store.Reader,
 	p trust.Province,

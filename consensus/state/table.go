@@ -8,8 +8,9 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// commands gives each command's type, number, checks and effect. Apply runs the checks in order, then the effect, which may still reject
-// the command. The numbers are stored in the Raft log and must never be reused.
+// commands gives each command's type, number, checks and effect. Apply runs the checks in order,
+// then the effect, which may still reject the command. The numbers are stored in the Raft log and
+// must never be reused.
 var commands = []definition{
 	define[AcceptNational](1, nil, (*Machine).acceptNational),
 	define[PublishList](2, checks{currentBasis}, (*Machine).publishList),

@@ -10,8 +10,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A new epoch may remove leaves from another province's log. Their adverse events, ends and links stay in a table of their own, and readers get
-// them as void entries. A cluster never deletes rows, so the feed can page through them by number.
+// A new epoch may remove leaves from another province's log. Their adverse events, ends and links
+// stay in a table of their own, and readers get them as void entries. A cluster never deletes rows,
+// so the feed can page through them by number.
 
 // truncatedEvent is a row of that table.
 type truncatedEvent struct {
@@ -79,7 +80,8 @@ func truncatedRow(code trust.Province, e *statuslog.Entry, settled bool) (key, v
 	})
 }
 
-// truncatedAbout returns an authority's rows about a subject that are not marked as settled. An empty authority selects all.
+// truncatedAbout returns an authority's rows about a subject that are not marked as settled. An
+// empty authority selects all.
 func truncatedAbout(
 	r store.Reader,
 	code trust.Province,
@@ -109,8 +111,9 @@ func countTruncated(r store.Reader, code trust.Province) (n uint64, err error) {
 	return n, err
 }
 
-// keepTruncated keeps the adverse events, ends and links of the leaves from an index on, which are about to be removed. It omits leaves that no
-// listed key signed, and events that the authority had already reversed. One event stands for the rest of a history that is too long.
+// keepTruncated keeps the adverse events, ends and links of the leaves from an index on, which are
+// about to be removed. It omits leaves that no listed key signed, and events that the authority had
+// already reversed. One event stands for the rest of a history that is too long.
 func keepTruncated(b *store.Batch, l *statusLog, from uint64) (err error) {
 	type history struct {
 		authority string
@@ -162,8 +165,8 @@ func keepTruncated(b *store.Batch, l *statusLog, from uint64) (err error) {
 // maxRecentEvents bounds the work of keepRecent, which delays all other writes, to about a second.
 const maxRecentEvents = 1 << 18
 
-// keepRecent is keepTruncated for a log that is about to be fetched again. The log may be merely behind or may have forked at an unknown
-// leaf, so keepRecent covers its newest leaves.
+// keepRecent is keepTruncated for a log that is about to be fetched again. The log may be merely
+// behind or may have forked at an unknown leaf, so keepRecent covers its newest leaves.
 func keepRecent(b *store.Batch, l *statusLog) error {
 	from := l.tree.Size()
 	for events := 0; from > 0 && events < maxRecentEvents; from-- {
@@ -178,8 +181,8 @@ func keepRecent(b *store.Batch, l *statusLog) error {
 	return keepTruncated(b, l, from)
 }
 
-// markSettled marks the rows that the counting event e corrects or settles. It leaves reported rows to the
-// upstream, which could otherwise have a row that this registry has seen itself overwritten.
+// markSettled marks the rows that the counting event e corrects or settles. It leaves reported rows
+// to the upstream, which could otherwise have a row that this registry has seen itself overwritten.
 func markSettled(b *store.Batch, code trust.Province, e *statuslog.Entry) error {
 	lower, upper := store.TruncatedKeys(code, uint8(e.Kind), e.Subject, e.Authority)
 	return scan(b, lower, upper, func(key []byte, c *truncatedEvent) error {
@@ -196,8 +199,8 @@ func markSettled(b *store.Batch, code trust.Province, e *statuslog.Entry) error 
 	})
 }
 
-// withTruncated adds an authority's truncated events about a subject to its entries from the log, unless the log has them again. An empty authority
-// selects all. The result is in log order.
+// withTruncated adds an authority's truncated events about a subject to its entries from the log,
+// unless the log has them again. An empty authority selects all. The result is in log order.
 func withTruncated(
 	r store.Reader,
 	p *registry.Province,
@@ -243,8 +246,9 @@ func truncatedSubjects(
 	return slices.Compact(subjects), err
 }
 
-// EachTruncated calls f with the p.Truncated events that new epochs removed from p's log, except the first skip, until f returns an error. Their
-// order is fixed within an epoch. Many may be settled; InDoubt tells.
+// EachTruncated calls f with the p.Truncated events that new epochs removed from p's log, except
+// the first skip, until f returns an error. Their order is fixed within an epoch. Many may be
+// settled; InDoubt tells.
 func EachTruncated(r store.Reader, p *registry.Province, skip uint64, f func(e *statuslog.Entry) error) error {
 	if skip >= p.Truncated {
 		return nil

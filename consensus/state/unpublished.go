@@ -6,15 +6,17 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// unpublishedLeaf is a leaf that was temporarily removed from this cluster's own log, by recovery or a new epoch.
+// unpublishedLeaf is a leaf that was temporarily removed from this cluster's own log, by recovery
+// or a new epoch.
 type unpublishedLeaf struct {
 	_        struct{} `cbor:",toarray"`
 	Raw      []byte
 	Verified bool
 }
 
-// saveUnpublished removes the leaves from an index on, and saves them for appendUnpublished. Their batches were acknowledged and must not
-// be lost. But they cannot stay, because the log that other provinces hold may have different leaves at those indexes.
+// saveUnpublished removes the leaves from an index on, and saves them for appendUnpublished. Their
+// batches were acknowledged and must not be lost. But they cannot stay, because the log that other
+// provinces hold may have different leaves at those indexes.
 func (l *statusLog) saveUnpublished(b *store.Batch, from uint64) error {
 	if from >= l.tree.Size() {
 		return nil
@@ -37,7 +39,8 @@ func (l *statusLog) saveUnpublished(b *store.Batch, from uint64) error {
 	return l.truncate(b, from)
 }
 
-// reservePositions prevents reuse of the positions in the log and of those that were saved as unpublished.
+// reservePositions prevents reuse of the positions in the log and of those that were saved as
+// unpublished.
 func (l *statusLog) reservePositions(b *store.Batch) error {
 	l.given = max(l.given, l.end.Position)
 	lower, upper := store.UnpublishedKeys(l.code)
@@ -55,14 +58,15 @@ func (l *statusLog) reservePositions(b *store.Batch) error {
 // positionsPerSecond exceeds the rate of any cluster. At this rate positions last until the year 2242.
 const positionsPerSecond = 1 << 20
 
-// skipUnknown prevents reuse of the positions of lost leaves. Heads give only the number of leaves, not their positions, so it skips
-// every position that could have been assigned between 1970 and until.
+// skipUnknown prevents reuse of the positions of lost leaves. Heads give only the number of leaves, not
+// their positions, so it skips every position that could have been assigned between 1970 and until.
 func (l *statusLog) skipUnknown(until trust.Time) {
 	l.given = max(l.given, min(uint64(max(until, 0))+1, statuslog.MaxNumber/positionsPerSecond)*positionsPerSecond)
 }
 
-// appendUnpublished appends the leaves that were saved as unpublished, in their old order, unless the log contains their batches. A leaf keeps its
-// position unless the log has passed it, because corrections and the spans of keys name positions. Times are capped at notAfter.
+// appendUnpublished appends the leaves that were saved as unpublished, in their old order, unless
+// the log contains their batches. A leaf keeps its position unless the log has passed it, because
+// corrections and the spans of keys name positions. Times are capped at notAfter.
 func (l *statusLog) appendUnpublished(b *store.Batch, notBefore, notAfter trust.Time) error {
 	lower, upper := store.UnpublishedKeys(l.code)
 	saved, err := loadAll[unpublishedLeaf](b, lower, upper)

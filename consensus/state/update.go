@@ -12,18 +12,23 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// acceptUpdate is the last step in accepting a head of another province, and runs on every node. The head, the trust list and the log that
-// it pins take effect together or not at all, so that no verdict combines the list of one head with the log of another.
+// acceptUpdate is the last step in accepting a head of another province, and runs on every node.
+// The head, the trust list and the log that it pins take effect together or not at all, so that no
+// verdict combines the list of one head with the log of another.
 //
-// The leader has verified the signatures, but other commands may have been committed since. So whatever depends on the state is checked
-// again, in this order:
-//  1. The head succeeds the stored one, which excludes a rollback and a fast-forward. If the two contradict each other, both are stored as
-//     proof of equivocation, and no further head of that epoch is accepted.
+// The leader has verified the signatures, but other commands may have been committed since. So
+// whatever depends on the state is checked again, in this order:
+//  1. The head succeeds the stored one, which excludes a rollback and a fast-forward. If the two
+//     contradict each other, both are stored as proof of equivocation, and no further head of that
+//     epoch is accepted.
 //  2. It is not below the minimum that a recovery has set.
-//  3. The attached or stored trust list has the digest that the head names, and succeeds the stored list.
-//  4. The stored, staged and attached leaves together hash to the head's Merkle root. The new tree is computed by extending the stored one,
-//     so no consistency proof is needed to show that the log was only appended to.
-//  5. The leader's results for the leaves' signatures refer to this log and this list. If not, the outcome is Stale.
+//  3. The attached or stored trust list has the digest that the head names, and succeeds the stored
+//     list.
+//  4. The stored, staged and attached leaves together hash to the head's Merkle root. The new tree
+//     is computed by extending the stored one, so no consistency proof is needed to show that the
+//     log was only appended to.
+//  5. The leader's results for the leaves' signatures refer to this log and this list. If not, the
+//     outcome is Stale.
 func (m *Machine) acceptUpdate(b *store.Batch, c *AcceptUpdate) error {
 	p, err := m.acceptableProvince(c.Province)
 	if err != nil {
@@ -164,9 +169,10 @@ type tail struct {
 	stays bool // leaves staged beyond tree remain staged
 }
 
-// pinnedLeaves checks that the stored leaves, the staged ones and those of c lead to the root in h, and returns the extension. Staged
-// leaves were stored in advance, possibly for another head, and no accepted root covers them yet. They are dropped if they do not fit,
-// because otherwise they would block every later head.
+// pinnedLeaves checks that the stored leaves, the staged ones and those of c lead to the root in h,
+// and returns the extension. Staged leaves were stored in advance, possibly for another head, and
+// no accepted root covers them yet. They are dropped if they do not fit, because otherwise they
+// would block every later head.
 func (l *statusLog) pinnedLeaves(
 	b *store.Batch,
 	c *AcceptUpdate,
@@ -217,8 +223,8 @@ func (l *statusLog) pinnedLeaves(
 	return &tail{base: base.Size(), tree: tree, end: end, store: leaves, nodes: nodes}, nil
 }
 
-// readLeaves parses the leaves from index from on, which follow end. Positions must rise but may have gaps. Times must not fall and
-// must be between notBefore and until.
+// readLeaves parses the leaves from index from on, which follow end. Positions must rise but may
+// have gaps. Times must not fall and must be between notBefore and until.
 func (l *statusLog) readLeaves(
 	raws [][]byte,
 	from uint64,

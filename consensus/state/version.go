@@ -7,11 +7,13 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
 )
 
-// NewestClusterVersion is the highest cluster version that this build supports. It supports all lower ones too.
+// NewestClusterVersion is the highest cluster version that this build supports. It supports all
+// lower ones too.
 //
-// The cluster version selects everything that the nodes of a cluster must share: the commands and their effects, the calls, and the
-// formats in the data directory. Code that changes one of them must keep the old behavior until the version in force is high enough.
-// An operator raises it with a command in the Raft log, so all nodes switch at the same entry, and can be downgraded until then.
+// The cluster version selects everything that the nodes of a cluster must share: the commands and their
+// effects, the calls, and the formats in the data directory. Code that changes one of them must keep
+// the old behavior until the version in force is high enough. An operator raises it with a command in
+// the Raft log, so all nodes switch at the same entry, and can be downgraded until then.
 const NewestClusterVersion = 1
 
 // ErrNewer is returned for data that only a later build supports.
@@ -19,8 +21,9 @@ var ErrNewer = errors.New("the data needs a newer release of hutong")
 
 var versionKey = store.MetaKey("version")
 
-// RaiseVersion puts a cluster version in force from the next entry on. It never lowers the version. Its encoding and its key must stay
-// the same in all releases, so that an old node can tell why it must stop.
+// RaiseVersion puts a cluster version in force from the next entry on. It never lowers the version.
+// Its encoding and its key must stay the same in all releases, so that an old node can tell why it
+// must stop.
 type RaiseVersion struct {
 	_  struct{} `cbor:",toarray"`
 	To uint64

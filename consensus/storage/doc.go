@@ -1,6 +1,7 @@
-// Package storage has no code. Its subpackages hold what a node keeps on disk: store has the registry's state and raftlog the Raft log.
-// Below them, cryptfs encrypts Pebble's files, pebbledb opens Pebble, osfile hides the differences between operating systems, and disk
-// detects a hung or full disk.
+// Package storage has no code. Its subpackages hold what a node keeps on disk: store has the registry's
+// state and raftlog the Raft log. Below them, cryptfs encrypts Pebble's files, pebbledb opens Pebble,
+// osfile hides the differences between operating systems, and disk detects a hung or full disk.
 //
-// The tests of cryptfs and pebbledb share the test program of package store, because each program that links Pebble costs a second.
+// The tests of cryptfs and pebbledb share the test program of package store, because each program
+// that links Pebble costs a second.
 package storage

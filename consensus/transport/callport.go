@@ -20,14 +20,16 @@ import (
 )
 
 const (
-	// MaxConnsPerKind bounds the connections to one member for one kind of call; further calls wait. The bound is per kind so that writes
-	// that wait for Raft do not delay clock checks. A backlog.ForwardLimiter must not be able to fill it.
+	// MaxConnsPerKind bounds the connections to one member for one kind of call; further calls
+	// wait. The bound is per kind so that writes that wait for Raft do not delay clock checks. A
+	// backlog.ForwardLimiter must not be able to fill it.
 	MaxConnsPerKind = 128
 	// maxCallerConns bounds the connections from one member.
 	maxCallerConns = 4 * MaxConnsPerKind
 	// maxCallerBytes bounds the requests of one member that are in progress.
 	maxCallerBytes = 32 << 20
-	// idleTimeout is how long the caller keeps an idle connection. The listener keeps it longer, so that no call races with its close.
+	// idleTimeout is how long the caller keeps an idle connection. The listener keeps it longer, so
+	// that no call races with its close.
 	idleTimeout = time.Minute
 	// callTimeout bounds a call, in addition to its transfer time at minBandwidth.
 	callTimeout = 30 * time.Second
@@ -35,8 +37,8 @@ const (
 	minBandwidth = 128 << 10
 )
 
-// A CallPort is the Link of a running cluster. It sends calls as HTTP/1.1 over mutually authenticated connections. net/http keeps the
-// connections open and propagates cancellation.
+// A CallPort is the Link of a running cluster. It sends calls as HTTP/1.1 over mutually
+// authenticated connections. net/http keeps the connections open and propagates cancellation.
 type CallPort struct {
 	table   *Table
 	connect func(id string, timeout time.Duration) (net.Conn, error)
@@ -53,7 +55,8 @@ type CallPort struct {
 // A quota bounds the connections and the request bytes of one calling member.
 type quota struct{ conns, bytes *semaphore.Weighted }
 
-// OpenCalls serves t on the connections given to ServeConn, and dials other members with connect. The CallPort sends only kinds that t has.
+// OpenCalls serves t on the connections given to ServeConn, and dials other members with connect.
+// The CallPort sends only kinds that t has.
 func OpenCalls(t *Table, connect func(id string, timeout time.Duration) (net.Conn, error), log *slog.Logger) *CallPort {
 	p := &CallPort{
 		table:    t,
@@ -283,7 +286,8 @@ func (p *CallPort) serve(control *http.ResponseController, q *http.Request, call
 		rest = rest[len(piece):]
 	}
 
-	// From here on the server reads in the background to detect cancellation, however long the handler takes.
+	// From here on the server reads in the background to detect cancellation, however long the
+	// handler takes.
 	if err := control.SetReadDeadline(time.Time{}); err != nil {
 		return nil, err
 	}

@@ -60,7 +60,8 @@ func (c *callers) say(ctx context.Context, text string) (string, error) {
 	return a.Text, err
 }
 
-// The caller can distinguish a response, a refusal with its code, a call without effect, and an unknown outcome.
+// The caller can distinguish a response, a refusal with its code, a call without effect, and an
+// unknown outcome.
 func TestCallOutcomes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCallers(t, func(_ context.Context, from string, q word) (word, error) {

@@ -23,8 +23,9 @@ var ErrNotReached = errors.New("the member was not reached")
 
 // A Link carries calls from one node to the others. It must be safe for concurrent use.
 type Link interface {
-	// Call sends a request to a member and returns its response. A rejection by the member is a *trust.Refusal with its code. If the error
-	// wraps ErrNotReached, the call had no effect. After any other error the effect is unknown.
+	// Call sends a request to a member and returns its response. A rejection by the member is a
+	// *trust.Refusal with its code. If the error wraps ErrNotReached, the call had no effect. After
+	// any other error the effect is unknown.
 	Call(ctx context.Context, to, kind string, request []byte) (response []byte, err error)
 }
 
@@ -34,7 +35,8 @@ type Table struct {
 	removed  func(id string) bool
 }
 
-// Exclude makes the table reject every call of a removed node, which may still have an open connection. It must precede OpenCalls.
+// Exclude makes the table reject every call of a removed node, which may still have an open
+// connection. It must precede OpenCalls.
 func (t *Table) Exclude(removed func(id string) bool) { t.removed = removed }
 
 // A handler serves a call of the authenticated member from.
@@ -45,8 +47,9 @@ type Nothing struct {
 	_ struct{} `cbor:",toarray"`
 }
 
-// Handle registers the handler for a kind of call. It must precede OpenCalls. Requests and responses are CBOR; Q and A should be structs
-// that encode as arrays. The handler's context is canceled when the caller gives up.
+// Handle registers the handler for a kind of call. It must precede OpenCalls. Requests and
+// responses are CBOR; Q and A should be structs that encode as arrays. The handler's context is
+// canceled when the caller gives up.
 func Handle[Q, A any](t *Table, kind string, handle func(ctx context.Context, from string, q Q) (A, error)) {
 	if t.handlers == nil {
 		t.handlers = map[string]handler{}
@@ -111,7 +114,8 @@ func (t *Table) Serve(ctx context.Context, from, kind string, request []byte) ([
 	return response, err
 }
 
-// An Endpoint is a node's Table together with its Link, which may be set after the handlers are registered.
+// An Endpoint is a node's Table together with its Link, which may be set after the handlers are
+// registered.
 type Endpoint struct {
 	table Table
 	link  Link
@@ -140,7 +144,8 @@ func (e *Endpoint) Call(ctx context.Context, to, kind string, request []byte) ([
 // PollTimeout is how long a member has to respond to a poll.
 const PollTimeout = 2 * time.Second
 
-// Poll calls ask concurrently for all ids, with a context that expires after PollTimeout. It returns the successful results by id.
+// Poll calls ask concurrently for all ids, with a context that expires after PollTimeout. It
+// returns the successful results by id.
 func Poll[A any](ctx context.Context, ids []string, ask func(ctx context.Context, id string) (A, error)) map[string]A {
 	ctx, cancel := context.WithTimeout(ctx, PollTimeout)
 	defer cancel()

@@ -17,7 +17,8 @@ type SecureConn interface {
 
 // A Channel is a mutually authenticated protocol that replaces TLS. It must be safe for concurrent use.
 type Channel interface {
-	// Secure wraps raw without I/O. The handshake must verify the peer's certificates, pass their node to check, and fail if check fails.
+	// Secure wraps raw without I/O. The handshake must verify the peer's certificates, pass their
+	// node to check, and fail if check fails.
 	Secure(raw net.Conn, server bool, check func(p trust.Province, id string) error) SecureConn
 	// Expires returns when this node's certificates expire.
 	Expires() time.Time

@@ -18,7 +18,8 @@ import (
 
 // Credentials authenticate this node to the other members. They must be safe for concurrent use.
 type Credentials interface {
-	// Current returns the node's certificate and the trusted CAs. It is called for every handshake, so a renewal needs no restart.
+	// Current returns the node's certificate and the trusted CAs. It is called for every handshake,
+	// so a renewal needs no restart.
 	Current() (*tls.Certificate, *x509.CertPool, error)
 }
 
@@ -32,8 +33,9 @@ const nodeScheme = "hutong-node"
 // ErrWrongPeer is returned when the other end of a connection is not the expected member.
 var ErrWrongPeer = errors.New("the peer is not the expected node")
 
-// mutual is TCP with mutual TLS 1.3. The dialer verifies that it reached the member at that address, and the listener that the dialer
-// is a member. Sessions are not resumed, so every connection is checked.
+// mutual is TCP with mutual TLS 1.3. The dialer verifies that it reached the member at that
+// address, and the listener that the dialer is a member. Sessions are not resumed, so every
+// connection is checked.
 type mutual struct {
 	net.Listener
 	network     Network // nil: TCP
@@ -83,7 +85,8 @@ func (m *mutual) Dial(ctx context.Context, to raft.ServerAddress) (net.Conn, err
 	return conn, nil
 }
 
-// Accept returns the next connection. The handshake happens on the first Read, so a silent client does not block the listener.
+// Accept returns the next connection. The handshake happens on the first Read, so a silent client
+// does not block the listener.
 func (m *mutual) Accept() (net.Conn, error) {
 	raw, err := m.Listener.Accept()
 	if err != nil {
@@ -143,7 +146,8 @@ func (m *mutual) inProvince(check func(id string) error) func(trust.Province, st
 	}
 }
 
-// settings returns the TLS configuration of one handshake. check receives the id from the verified certificate.
+// settings returns the TLS configuration of one handshake. check receives the id from the verified
+// certificate.
 func (m *mutual) settings(usage x509.ExtKeyUsage, check func(id string) error) (*tls.Config, error) {
 	certificate, roots, err := m.credentials.Current()
 	if err != nil {
@@ -205,7 +209,8 @@ func nodeOf(c *x509.Certificate, own trust.Province) (string, error) {
 	return id, nil
 }
 
-// accepted is an incoming connection. Its handshake has a timeout, and reads fail once its member is removed. One goroutine reads it.
+// accepted is an incoming connection. Its handshake has a timeout, and reads fail once its member
+// is removed. One goroutine reads it.
 type accepted struct {
 	SecureConn
 	from       *mutual

@@ -24,18 +24,20 @@ func NewTraffic(port raft.StreamLayer, members raft.ServerAddressProvider, log *
 	})}
 }
 
-// maxExchange bounds the bytes of the entries in one request, which always has at least one. Heartbeats use their own connection but
-// share the link.
+// maxExchange bounds the bytes of the entries in one request, which always has at least one.
+// Heartbeats use their own connection but share the link.
 const maxExchange = 256 << 10
 
-// Raft reads up to 64 entries for each request. If a follower lacks at least lagEntries, they are sent in several exchanges for up to
-// lagBurst. Otherwise the leader would read each large entry 64 times, and the follower could fall out of the log.
+// Raft reads up to 64 entries for each request. If a follower lacks at least lagEntries, they are
+// sent in several exchanges for up to lagBurst. Otherwise the leader would read each large entry 64
+// times, and the follower could fall out of the log.
 const (
 	lagEntries = 16
 	lagBurst   = 100 * time.Millisecond
 )
 
-// AppendEntries implements raft.Transport. It may shorten q; Raft continues after the last entry that remains.
+// AppendEntries implements raft.Transport. It may shorten q; Raft continues after the last entry
+// that remains.
 func (t Traffic) AppendEntries(
 	id raft.ServerID,
 	to raft.ServerAddress,

@@ -1,22 +1,25 @@
-// Package transport provides the connections between the nodes of one cluster, and Raft's transport over them. Connections to other
-// provinces are in package federation/transport.
+// Package transport provides the connections between the nodes of one cluster, and Raft's transport
+// over them. Connections to other provinces are in package federation/transport.
 //
-// Both ends authenticate with certificates, over TLS 1.3 or a Channel that replaces it, such as TLCP; plain TCP is for nodes on one
-// machine. Timeouts apply to each piece of a write, so that a slow link is not mistaken for a dead one, and a stopping node aborts its
-// connections.
+// Both ends authenticate with certificates, over TLS 1.3 or a Channel that replaces it, such as
+// TLCP; plain TCP is for nodes on one machine. Timeouts apply to each piece of a write, so that a
+// slow link is not mistaken for a dead one, and a stopping node aborts its connections.
 //
-// Nodes also call each other outside Raft, for example to forward a write to the leader. A Table maps kinds
-// of calls to handlers, a Link delivers requests, and a CallPort is the Link of a running cluster. The encoding is deterministic CBOR.
-// Callers are already authenticated; handlers must authorize them.
+// Nodes also call each other outside Raft, for example to forward a write to the leader. A Table
+// maps kinds of calls to handlers, a Link delivers requests, and a CallPort is the Link of a
+// running cluster. The encoding is deterministic CBOR. Callers are already authenticated; handlers
+// must authorize them.
 //
-// A certificate says nothing about whether the node still has its data directory; package members checks that.
+// A certificate says nothing about whether the node still has its data directory; package members
+// checks that.
 //
 // # Adding a call
 //
-// Register its handler with Handle in the constructor of the package that owns it, and send it with Ask. Outside consensus, a feature lists
-// its calls in feature.Feature.Calls. A handler's *trust.Refusal reaches the caller with its code. If an error wraps ErrNotReached, the call
-// had no effect; after any other error the effect is unknown. The leader must not trust a forwarding node: it verifies signatures and access
-// tokens itself.
+// Register its handler with Handle in the constructor of the package that owns it, and send it with
+// Ask. Outside consensus, a feature lists its calls in feature.Feature.Calls. A handler's
+// *trust.Refusal reaches the caller with its code. If an error wraps ErrNotReached, the call had no
+// effect; after any other error the effect is unknown. The leader must not trust a forwarding node:
+// it verifies signatures and access tokens itself.
 package transport
 
 import (
@@ -94,7 +97,8 @@ func (m Members) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 // A Layer is a listener that also dials. It must be safe for concurrent use.
 type Layer interface {
 	net.Listener
-	// Dial connects to another node. It returns when ctx is done, at the latest; ctx has no effect on the connection afterwards.
+	// Dial connects to another node. It returns when ctx is done, at the latest; ctx has no effect
+	// on the connection afterwards.
 	Dial(ctx context.Context, to raft.ServerAddress) (net.Conn, error)
 }
 
@@ -153,18 +157,21 @@ func (p *Port) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, err
 	return &dialed{Conn: conn, release: context.AfterFunc(p.connected, func() { conn.Close() })}, nil
 }
 
-// Disconnect ends all dialed connections, also those that are still being opened or are dialed later. Raft's shutdown waits for each of
-// its requests, and a node that is frozen or cut off lets one take StepTimeout.
+// Disconnect ends all dialed connections, also those that are still being opened or are dialed
+// later. Raft's shutdown waits for each of its requests, and a node that is frozen or cut off lets
+// one take StepTimeout.
 func (p *Port) Disconnect() { p.disconnect() }
 
-// dialed is an outgoing connection. Its timeout applies to each piece of a write, so a slow link is not mistaken for a dead one.
+// dialed is an outgoing connection. Its timeout applies to each piece of a write, so a slow link is
+// not mistaken for a dead one.
 type dialed struct {
 	net.Conn
 	release func() bool // from Disconnect
 	until   time.Time   // the earliest deadline for the response; zero: the reader sets its own
 }
 
-// SetDeadline implements net.Conn. Each piece written later extends the deadline to StepTimeout from then.
+// SetDeadline implements net.Conn. Each piece written later extends the deadline to StepTimeout
+// from then.
 func (c *dialed) SetDeadline(t time.Time) error {
 	c.until = t
 	return c.Conn.SetDeadline(t)

@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// StepTimeout bounds each step of an exchange: the handshake, one piece of a request, the response. For snapshots it applies per 256
-	// KiB.
+	// StepTimeout bounds each step of an exchange: the handshake, one piece of a request, the
+	// response. For snapshots it applies per 256 KiB.
 	StepTimeout = 10 * time.Second
 	// pieceBytes is how much a link must carry within StepTimeout.
 	pieceBytes = 64 << 10

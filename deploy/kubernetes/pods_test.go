@@ -47,8 +47,8 @@ type podSpec struct {
 
 type probe struct{ Exec struct{ Command []string } }
 
-// testPods imitates a kubelet with Docker. It takes the user, mounts, arguments, probes and DNS names from the manifest. It then
-// replaces two pods, which swap their IP addresses.
+// testPods imitates a kubelet with Docker. It takes the user, mounts, arguments, probes and DNS
+// names from the manifest. It then replaces two pods, which swap their IP addresses.
 func testPods(t *testing.T, set workload, secrets []secret, dockerfile string) {
 	if os.Geteuid() != 0 || exec.Command("docker", "version").Run() != nil {
 		tier.Lacks(t, "root and a Docker engine")
@@ -143,7 +143,8 @@ func testMirror(t *testing.T, id string, secrets []secret) {
 	}
 }
 
-// flags returns the flags of `docker run` that give a container the pod's user and volumes, and no privilege.
+// flags returns the flags of `docker run` that give a container the pod's user and volumes, and no
+// privilege.
 func (s podSpec) flags(t *testing.T, pod string, secrets []secret) []string {
 	all := []string{
 		"--read-only", "--cap-drop", "ALL",
@@ -166,7 +167,8 @@ func remove(t *testing.T, name string) {
 	run(t, "docker", "rm", "-f", name)
 }
 
-// volume returns a pod's directory for a Secret or a claim, with the owners, modes and links that a kubelet sets.
+// volume returns a pod's directory for a Secret or a claim, with the owners, modes and links that a
+// kubelet sets.
 func (s podSpec) volume(t *testing.T, pod, name string, secrets []secret) string {
 	dir := trusttest.Must(filepath.Abs(filepath.Join(pod, name)))
 	group := s.SecurityContext.FSGroup

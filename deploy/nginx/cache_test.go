@@ -18,7 +18,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// sentFile matches a line of the access log with the name of a file that never changes, and the node that sent it or "-".
+// sentFile matches a line of the access log with the name of a file that never changes, and the
+// node that sent it or "-".
 var sentFile = regexp.MustCompile(`(?m) GET \S*/v1/files/(\S+\.\w+) 200 \d+ \S+ (\S+)$`)
 
 func TestMirrorsShareTheCache(t *testing.T) {

@@ -22,8 +22,8 @@ type entry struct {
 	data  []byte
 }
 
-// image writes the image that deploy/Dockerfile describes, with the notices added, in the format of `docker save`. An engine would add the
-// time of the build.
+// image writes the image that deploy/Dockerfile describes, with the notices added, in the format of
+// `docker save`. An engine would add the time of the build.
 func (b build) image(w io.Writer) error {
 	program, err := os.ReadFile(b.binary)
 	if err != nil {

@@ -37,8 +37,9 @@ type goPackage struct {
 	}
 }
 
-// inventory returns the parts of hutong, of the WebAssembly verifier inside it, and of hutong-sdf: Hutong first, the others by path.
-// It fails if a binary was built from other modules than the source tree has, or if the licence of a part is not allowed.
+// inventory returns the parts of hutong, of the WebAssembly verifier inside it, and of hutong-sdf:
+// Hutong first, the others by path. It fails if a binary was built from other modules than the
+// source tree has, or if the licence of a part is not allowed.
 func (b build) inventory() ([]*part, error) {
 	env, err := goCommand(nil, "env", "GOROOT", "GOVERSION")
 	if err != nil {
@@ -94,8 +95,8 @@ func group(packages []goPackage, own, standard *part) ([]*part, error) {
 		owner := own
 		switch m := p.Module; {
 		case m == nil:
-			// Only the licence at Go's root applies. The vendored packages repeat it, and that of crypto/internal/boring
-			// is for a GOEXPERIMENT that build.sh refuses.
+			// Only the licence at Go's root applies. The vendored packages repeat it, and that of
+			// crypto/internal/boring is for a GOEXPERIMENT that build.sh refuses.
 			owners[p.ImportPath] = standard
 			continue
 		case m.Replace != nil && !strings.HasPrefix(m.Replace.Path, "./"):
@@ -119,8 +120,8 @@ func group(packages []goPackage, own, standard *part) ([]*part, error) {
 	})...), nil
 }
 
-// linkedPackages returns the packages of a binary. The linker records only modules, so it asks the go command with the recorded
-// settings, and requires that both name the same modules.
+// linkedPackages returns the packages of a binary. The linker records only modules, so it asks the
+// go command with the recorded settings, and requires that both name the same modules.
 func linkedPackages(binary, goVersion string) ([]goPackage, error) {
 	info, err := buildinfo.ReadFile(binary)
 	if err != nil {

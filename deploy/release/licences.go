@@ -14,15 +14,17 @@ import (
 	"github.com/google/licensecheck"
 )
 
-// allowed lists the SPDX identifiers of the licences whose conditions the notices meet. Read a licence before adding it.
+// allowed lists the SPDX identifiers of the licences whose conditions the notices meet. Read a
+// licence before adding it.
 var allowed = []string{"Apache-2.0", "BSD-2-Clause", "BSD-3-Clause", "ISC", "MIT", "MPL-2.0", "Unicode-DFS-2016"}
 
-// minRecognized is the share of a licence file's words, in percent, that must belong to known licences. The rest is for copyright lines
-// and introductions; more could be further conditions. pkg.go.dev has the same threshold.
+// minRecognized is the share of a licence file's words, in percent, that must belong to known
+// licences. The rest is for copyright lines and introductions; more could be further conditions.
+// pkg.go.dev has the same threshold.
 const minRecognized = 75
 
-// misplaced names the licence files that their name and directory do not reveal, by the import path of the package that they cover.
-// Each path is relative to the module's root.
+// misplaced names the licence files that their name and directory do not reveal, by the import path
+// of the package that they cover. Each path is relative to the module's root.
 var misplaced = map[string]string{
 	"golang.org/x/image/font/gofont/goregular": "font/gofont/ttfs/README",
 }
@@ -54,7 +56,8 @@ func conjunction(licences []string) string {
 	return strings.Join(all, " AND ")
 }
 
-// readAllTerms fills in the terms of each part. Its error names every part whose terms readTerms refuses.
+// readAllTerms fills in the terms of each part. Its error names every part whose terms readTerms
+// refuses.
 func readAllTerms(parts []*part) error {
 	var refusals []error
 	for _, p := range parts {
@@ -67,8 +70,8 @@ func readAllTerms(parts []*part) error {
 	return errors.Join(refusals...)
 }
 
-// readTerms reads the licence and notice files in the directories of a module's linked packages and above them. It fails if the root has no
-// licence, or if a licence is unknown or not allowed.
+// readTerms reads the licence and notice files in the directories of a module's linked packages and
+// above them. It fails if the root has no licence, or if a licence is unknown or not allowed.
 func readTerms(source fs.FS, module string, packages []string) (terms, error) {
 	names, err := termFiles(source, module, packages)
 	if err != nil {

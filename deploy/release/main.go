@@ -1,6 +1,7 @@
-// Command release writes the licence notices, the software bill of materials, the packages and the image for one binary, next to that
-// binary. It writes nothing if a linked module's licence is missing, unknown or not allowed. build.sh runs it in the root of the source
-// tree. It is a separate module, so that its libraries cannot change the versions in the program.
+// Command release writes the licence notices, the software bill of materials, the packages and the
+// image for one binary, next to that binary. It writes nothing if a linked module's licence is
+// missing, unknown or not allowed. build.sh runs it in the root of the source tree. It is a
+// separate module, so that its libraries cannot change the versions in the program.
 package main
 
 import (

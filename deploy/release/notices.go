@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// noticesPath is where the packages and the image have the notices. Debian's small images delete all other files in that directory.
+// noticesPath is where the packages and the image have the notices. Debian's small images delete
+// all other files in that directory.
 const noticesPath = "/usr/share/doc/hutong/copyright"
 
 const noticesIntroduction = `Licences and notices for Hutong %[1]s, linux/%[2]s

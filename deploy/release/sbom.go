@@ -10,7 +10,8 @@ import (
 	cdx "github.com/CycloneDX/cyclonedx-go"
 )
 
-// sbom writes the parts as a software bill of materials in CycloneDX. One part depends on another if a linked package imports it.
+// sbom writes the parts as a software bill of materials in CycloneDX. One part depends on another
+// if a linked package imports it.
 func (b build) sbom(w io.Writer) error {
 	urls := map[string]string{}
 	for _, p := range b.parts {

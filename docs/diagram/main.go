@@ -1,5 +1,6 @@
-// Command diagram draws the layers of the hutong program, their groups and their imports into docs/images/groups.svg.
-// Run it with `go generate ./docs/diagram`. It needs Graphviz; the test that compares the image with the code does not.
+// Command diagram draws the layers of the hutong program, their groups and their imports into
+// docs/images/groups.svg. Run it with `go generate ./docs/diagram`. It needs Graphviz; the test
+// that compares the image with the code does not.
 package main
 
 //go:generate go run .
@@ -96,7 +97,8 @@ func load() (graph, error) {
 	return g.reduced(), err
 }
 
-// nodeOrder returns the directories of node as the page lists them. The tests of cmd/internal/lint compare that list with the imports.
+// nodeOrder returns the directories of node as the page lists them. The tests of cmd/internal/lint
+// compare that list with the imports.
 func nodeOrder() (order []string, err error) {
 	text, err := os.ReadFile(page)
 	for _, row := range regexp.MustCompile(`(?m)^\| \[node/?(\w*)\]`).FindAllStringSubmatch(string(text), -1) {
@@ -120,7 +122,8 @@ func (g graph) reduced() graph {
 	return result
 }
 
-// dot returns the graph in the DOT language. A layer is a table with its name above its groups. Those of node stand in a column.
+// dot returns the graph in the DOT language. A layer is a table with its name above its groups.
+// Those of node stand in a column.
 func (g graph) dot() string {
 	var b strings.Builder
 	b.WriteString(

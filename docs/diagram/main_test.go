@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// Graphviz gives each box and arrow a title. The test compares titles and texts, because the layout depends on the version of Graphviz.
+// Graphviz gives each box and arrow a title. The test compares titles and texts, because the layout
+// depends on the version of Graphviz.
 func TestImageShowsTheImports(t *testing.T) {
 	g, err := load()
 	if err != nil {

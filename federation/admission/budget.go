@@ -26,8 +26,8 @@ func (a Rate) times(n float64) Rate {
 	return Rate{n * a.PerSecond, n * a.Burst}
 }
 
-// The budget of one peer. A province that signs a head every 200 ms opens five streams a second. A catch-up transfers what two cores
-// can apply. One account may use provinceShare times as much.
+// The budget of one peer. A province that signs a head every 200 ms opens five streams a second. A
+// catch-up transfers what two cores can apply. One account may use provinceShare times as much.
 var (
 	peerStreams = PerMinute(50)
 	peerBytes   = PerMinute(16 << 20)
@@ -35,7 +35,8 @@ var (
 
 const provinceShare = 4
 
-// A Bucket is a token bucket that can be overdrawn. The zero value is full. It is not safe for concurrent use.
+// A Bucket is a token bucket that can be overdrawn. The zero value is full. It is not safe for
+// concurrent use.
 type Bucket struct {
 	spent float64 // may exceed the burst
 	at    time.Time
@@ -57,7 +58,8 @@ func (p *Bucket) spend(a Rate, amount float64, now time.Time) bool {
 	return true
 }
 
-// Charge takes amount even if that overdraws the bucket. It is for costs that are known only afterwards.
+// Charge takes amount even if that overdraws the bucket. It is for costs that are known only
+// afterwards.
 func (p *Bucket) Charge(a Rate, amount float64, now time.Time) {
 	p.refill(a, now)
 	p.spent += amount
@@ -74,7 +76,8 @@ func (p *Bucket) full(a Rate, now time.Time) bool {
 	return p.spent == 0
 }
 
-// An Account is shared by all peers that the same clusters name. It lists the provinces of those clusters, usually one.
+// An Account is shared by all peers that the same clusters name. It lists the provinces of those
+// clusters, usually one.
 type Account string
 
 // with returns the account of peers that one more cluster names.
@@ -89,7 +92,8 @@ func (a Account) with(cluster trust.Province) Account {
 	return a + "+" + Account(cluster)
 }
 
-// Budgets tracks the streams and bytes that peers and accounts have used. The zero value is ready for concurrent use.
+// Budgets tracks the streams and bytes that peers and accounts have used. The zero value is ready
+// for concurrent use.
 type Budgets struct {
 	// Streams is the rate of one peer's streams; zero means 50 a second. Set it before the first use.
 	Streams Rate
@@ -109,7 +113,8 @@ type budget struct {
 	streams, bytes Bucket
 }
 
-// Begin charges one stream to a peer and its account. It returns false if either has exhausted its streams or bytes.
+// Begin charges one stream to a peer and its account. It returns false if either has exhausted its
+// streams or bytes.
 func (b *Budgets) Begin(id peer.ID, account Account, now time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -184,7 +189,8 @@ type streamKey struct {
 	owner    budgetKey
 }
 
-// Enter counts a stream until leave is called. It returns false if the peer or its account is at the protocol's limit.
+// Enter counts a stream until leave is called. It returns false if the peer or its account is at
+// the protocol's limit.
 func (s *StreamCounts) Enter(c wire.Protocol, id peer.ID, on Account) (leave func(), ok bool) {
 	byPeer := streamKey{c.ID, budgetKey{id: id}}
 	byAccount := streamKey{c.ID, budgetKey{account: on}}

@@ -10,11 +10,12 @@ import (
 	"github.com/hutong-project/hutong/federation/ipgroup"
 )
 
-// A connLimiter limits inbound connections by remote address, before the peer is known. Many provinces may share one address, so the
-// limits grow with the number of listed peers.
+// A connLimiter limits inbound connections by remote address, before the peer is known. Many
+// provinces may share one address, so the limits grow with the number of listed peers.
 //
-// A connection is pending until its handshake proves an admitted peer. Unlisted addresses together may use half of the pending slots,
-// and each of them a quarter. A flood of stalled handshakes therefore cannot lock out listed addresses.
+// A connection is pending until its handshake proves an admitted peer. Unlisted addresses together
+// may use half of the pending slots, and each of them a quarter. A flood of stalled handshakes
+// therefore cannot lock out listed addresses.
 type connLimiter struct {
 	rejected func(reason string)
 
@@ -114,9 +115,10 @@ func (l *connLimiter) enter(addr netip.Addr, now time.Time) *inbound {
 	return &inbound{limiter: l, addr: a, unlisted: n == 0, pending: true}
 }
 
-// enterGateway counts a connection from a gateway, or returns nil if it exceeds the rate. A gateway hides the addresses of all peers, so
-// it gets the sum of their rates. A new handshake evicts the oldest, so stalled ones lock nobody out. The caller closes evicted.
-// The limits by peer bound the authenticated connections.
+// enterGateway counts a connection from a gateway, or returns nil if it exceeds the rate. A gateway
+// hides the addresses of all peers, so it gets the sum of their rates. A new handshake evicts the
+// oldest, so stalled ones lock nobody out. The caller closes evicted. The limits by peer bound the
+// authenticated connections.
 func (l *connLimiter) enterGateway(now time.Time) (c *inbound, evicted io.Closer) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -210,8 +210,8 @@ func TestConnLimiterForgets(t *testing.T) {
 	}
 }
 
-// Through libp2p's own manager: 25 peers behind one address connect, keep two connections each, and the limits of the
-// whole system follow the lists.
+// Through libp2p's own manager: 25 peers behind one address connect, keep two connections each, and
+// the limits of the whole system follow the lists.
 func TestResourcesFollowTheLists(t *testing.T) {
 	listed := func(n int) *Set {
 		a := &Set{Peers: make(map[peer.ID]*Peer)}

@@ -8,8 +8,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// CheckDialable returns a Malformed refusal if a peer has an invalid id, no address, or an address other than TCP at an IP address or
-// DNS name. The detail starts with at. Call it before signing a list; readers merely skip such peers.
+// CheckDialable returns a Malformed refusal if a peer has an invalid id, no address, or an address
+// other than TCP at an IP address or DNS name. The detail starts with at. Call it before signing a
+// list; readers merely skip such peers.
 func CheckDialable(at string, peers []national.Peer) error {
 	for _, p := range peers {
 		if _, err := peer.Decode(p.ID); err != nil {

@@ -11,15 +11,17 @@ import (
 	"github.com/multiformats/go-multiaddr"
 )
 
-// A Gater is a libp2p connection gater that rejects peers outside the current Set. It is safe for concurrent use. A rejected peer may
-// see its dial succeed and its first stream fail, so only a response proves a connection.
+// A Gater is a libp2p connection gater that rejects peers outside the current Set. It is safe for
+// concurrent use. A rejected peer may see its dial succeed and its first stream fail, so only a
+// response proves a connection.
 type Gater struct {
 	current  atomic.Pointer[Set]
 	allow    []netip.Prefix // ranges for inbound and outbound connections; empty: all
 	rejected func(reason string)
 }
 
-// NewGater returns a gate that admits nobody. It calls rejected with the reason for each rejected inbound connection.
+// NewGater returns a gate that admits nobody. It calls rejected with the reason for each rejected
+// inbound connection.
 func NewGater(allow []netip.Prefix, rejected func(reason string)) *Gater {
 	g := &Gater{allow: allow, rejected: rejected}
 	g.current.Store(new(Set))
@@ -42,8 +44,9 @@ func (g *Gater) InterceptAddrDial(id peer.ID, addr multiaddr.Multiaddr) bool {
 	return g.Admitted().Dialed(id).mayDial(id, addr) && g.allows(addr)
 }
 
-// InterceptAccept rejects addresses outside the allowed ranges before reading. All others may start a handshake, because provinces
-// connect from shared and changing addresses. Resources limits their number.
+// InterceptAccept rejects addresses outside the allowed ranges before reading. All others may start
+// a handshake, because provinces connect from shared and changing addresses. Resources limits their
+// number.
 func (g *Gater) InterceptAccept(conn network.ConnMultiaddrs) bool {
 	allowed := g.allows(conn.RemoteMultiaddr())
 	if !allowed {

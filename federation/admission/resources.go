@@ -19,8 +19,8 @@ import (
 	"github.com/hutong-project/hutong/federation/wire"
 )
 
-// Resources limits connections, streams and memory. It wraps libp2p's resource manager and replaces its limits by address, which cannot
-// change at run time and ignore the lists.
+// Resources limits connections, streams and memory. It wraps libp2p's resource manager and replaces
+// its limits by address, which cannot change at run time and ignore the lists.
 type Resources struct {
 	network.ResourceManager
 	limiter       *connLimiter
@@ -31,20 +31,24 @@ type Resources struct {
 var errConnLimit = errors.New("too many connections from this address")
 
 const (
-	// maxMemory bounds all frames and connection buffers, in bytes. One peer may use a quarter, which must fit the largest frame.
+	// maxMemory bounds all frames and connection buffers, in bytes. One peer may use a quarter,
+	// which must fit the largest frame.
 	maxMemory = 512 << 20
 	// plannedPeers is the number of peers that the system limits allow for when the lists name fewer.
 	plannedPeers = 160
 	// streamsOfPeer bounds one peer's streams in each direction: its queries, and 128 others.
 	streamsOfPeer = 544 + 128
-	// maxQueries bounds the queries of all peers in each direction, and leaves a fifth of the streams to heads and logs.
+	// maxQueries bounds the queries of all peers in each direction, and leaves a fifth of the
+	// streams to heads and logs.
 	maxQueries = 4096
-	// streamWindow is what yamux accounts for each open stream, in bytes, although it allocates only what arrives.
+	// streamWindow is what yamux accounts for each open stream, in bytes, although it allocates
+	// only what arrives.
 	streamWindow = 256 << 10
 )
 
-// NewResources returns the limits for an empty Set. It calls rejected with the reason for each rejected connection. The limits by
-// address apply to loopback only if limitLoopback is set or via names a gateway: a local attacker needs no network to do harm.
+// NewResources returns the limits for an empty Set. It calls rejected with the reason for each
+// rejected connection. The limits by address apply to loopback only if limitLoopback is set or via
+// names a gateway: a local attacker needs no network to do harm.
 func NewResources(limitLoopback bool, via Via, rejected func(reason string)) (*Resources, error) {
 	everything := func(prefix string) []rcmgr.NetworkPrefixLimit {
 		return []rcmgr.NetworkPrefixLimit{{Network: netip.MustParsePrefix(prefix), ConnCount: math.MaxInt}}

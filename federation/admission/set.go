@@ -1,10 +1,12 @@
-// Package admission decides which peers may connect to a node and how much they may use. A node's federation port is reachable from other
-// provinces, and neither a stranger nor one compromised province may exhaust it.
+// Package admission decides which peers may connect to a node and how much they may use. A node's
+// federation port is reachable from other provinces, and neither a stranger nor one compromised
+// province may exhaust it.
 //
-// A Set of admitted peers is derived from the accepted national list and trust lists alone, so a node needs no configuration of peers. The
-// Gater, a libp2p connection gater, enforces it on connections. Resources limits connections and memory, and Budgets and StreamCounts limit
-// streams. Streams are charged to a peer and to an Account that the peers of a province share, so naming more peers gains a province
-// nothing. docs/formats/federation.md lists the limits.
+// A Set of admitted peers is derived from the accepted national list and trust lists alone, so a
+// node needs no configuration of peers. The Gater, a libp2p connection gater, enforces it on
+// connections. Resources limits connections and memory, and Budgets and StreamCounts limit streams.
+// Streams are charged to a peer and to an Account that the peers of a province share, so naming
+// more peers gains a province nothing. docs/formats/federation.md lists the limits.
 //
 // Admission says nothing about a peer's data, whose signatures are verified regardless.
 package admission
@@ -30,7 +32,8 @@ const maxPeers = 64
 // A Set lists the admitted peers and the provinces that name them. It is immutable.
 type Set struct {
 	Listed bool // a list of the own province names this node
-	// Open is set while the node has no national list. Any peer may then connect, but only to offer the pinned list.
+	// Open is set while the node has no national list. Any peer may then connect, but only to offer
+	// the pinned list.
 	Open       bool
 	Peers      map[peer.ID]*Peer
 	ByProvince map[trust.Province][]peer.ID // in list order, entry peers first
@@ -45,11 +48,12 @@ func newSet() *Set {
 
 var nobody Set
 
-// Excluded returns the entry peers of suspended and withdrawn provinces. They are not admitted. A node dials them only to offer the
-// national list.
+// Excluded returns the entry peers of suspended and withdrawn provinces. They are not admitted. A
+// node dials them only to offer the national list.
 func (a *Set) Excluded() *Set { return cmp.Or(a.excluded, &nobody) }
 
-// Dialed returns the set that decides about an outbound connection to id: a if it admits id, and otherwise the excluded peers.
+// Dialed returns the set that decides about an outbound connection to id: a if it admits id, and
+// otherwise the excluded peers.
 func (a *Set) Dialed(id peer.ID) *Set {
 	if a.Peers[id] != nil {
 		return a
@@ -70,21 +74,24 @@ func (a *Set) Connects(id peer.ID, direction network.Direction) bool {
 // A Peer is an admitted peer.
 type Peer struct {
 	Addrs []multiaddr.Multiaddr
-	// Provinces are those that name the peer. There may be several, because a trust list may name any peer.
+	// Provinces are those that name the peer. There may be several, because a trust list may name
+	// any peer.
 	Provinces []trust.Province
-	// Account is charged for the peer's streams. It combines all provinces that name the peer, so a province that names another's node
-	// cannot spend that province's budget.
+	// Account is charged for the peer's streams. It combines all provinces that name the peer, so a
+	// province that names another's node cannot spend that province's budget.
 	Account Account
 	// entry is set if the national list names the peer. Trust lists then do not change its account.
 	entry bool
 }
 
-// Derive computes the Set for a view. It admits the peers that the national list or an accepted trust list names for another
-// admitted province. Entry peers of a suspended or withdrawn province are rejected even if a trust list names them.
+// Derive computes the Set for a view. It admits the peers that the national list or an accepted
+// trust list names for another admitted province. Entry peers of a suspended or withdrawn province
+// are rejected even if a trust list names them.
 //
-// A province may name any peer in its trust list. That peer may then act for the province, and other provinces that name the same
-// peer lose nothing. Peers that the own province names are never admitted, because the nodes of a cluster use the Raft port. Thus a
-// removed node gets nothing here, and an own node cannot count as another province.
+// A province may name any peer in its trust list. That peer may then act for the province, and
+// other provinces that name the same peer lose nothing. Peers that the own province names are never
+// admitted, because the nodes of a cluster use the Raft port. Thus a removed node gets nothing
+// here, and an own node cannot count as another province.
 func Derive(view *registry.View, own trust.Province, self peer.ID) *Set {
 	if view.National == nil {
 		return &Set{Open: true}
@@ -190,7 +197,8 @@ func (a *Set) add(id peer.ID, addrs []multiaddr.Multiaddr, code trust.Province) 
 	}
 }
 
-// Home returns the first province that names id, and whether id is admitted. Errors of the peer are attributed to that province.
+// Home returns the first province that names id, and whether id is admitted. Errors of the peer are
+// attributed to that province.
 func (a *Set) Home(id peer.ID) (trust.Province, bool) {
 	m := a.Peers[id]
 	if m == nil {
@@ -216,8 +224,8 @@ func (a *Set) addresses() map[netip.Addr]int {
 	return known
 }
 
-// mayDial reports whether id is listed at addr, or under a DNS name with the same port. Addresses that a peer announces itself are
-// ignored, because it could name any machine.
+// mayDial reports whether id is listed at addr, or under a DNS name with the same port. Addresses
+// that a peer announces itself are ignored, because it could name any machine.
 func (a *Set) mayDial(id peer.ID, addr multiaddr.Multiaddr) bool {
 	m := a.Peers[id]
 	if m == nil {
@@ -257,7 +265,8 @@ func (a *Set) IsPeerOf(id peer.ID, code trust.Province) bool {
 	return m != nil && slices.Contains(m.Provinces, code)
 }
 
-// InCluster reports whether id is a node of the province's cluster. Unlike in IsPeerOf, a trust list cannot claim an entry peer.
+// InCluster reports whether id is a node of the province's cluster. Unlike in IsPeerOf, a trust
+// list cannot claim an entry peer.
 func (a *Set) InCluster(id peer.ID, code trust.Province) bool {
 	m := a.Peers[id]
 	return m != nil && slices.Contains(strings.Split(string(m.Account), "+"), string(code))

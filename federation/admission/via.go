@@ -15,7 +15,8 @@ import (
 // Via maps listed addresses, as host:port, to the ports of local gateways that forward to them.
 type Via map[string]netip.AddrPort
 
-// Apply returns a copy of a in which the gateways' ports replace the mapped addresses. The node then never resolves or dials those.
+// Apply returns a copy of a in which the gateways' ports replace the mapped addresses. The node
+// then never resolves or dials those.
 func (v Via) Apply(a *Set) *Set {
 	if len(v) == 0 {
 		return a
@@ -55,7 +56,8 @@ func (v Via) Apply(a *Set) *Set {
 	return &routed
 }
 
-// isGateway reports whether a gateway connects from addr. A gateway on this machine may use any loopback address.
+// isGateway reports whether a gateway connects from addr. A gateway on this machine may use any
+// loopback address.
 func (v Via) isGateway(addr netip.Addr) bool {
 	for _, gateway := range v {
 		if addr.IsLoopback() || gateway.Addr().Unmap() == addr {
@@ -66,7 +68,8 @@ func (v Via) isGateway(addr netip.Addr) bool {
 	return false
 }
 
-// CloseOnEviction names the connection of an inbound scope of Resources. Call it before the next connection is accepted.
+// CloseOnEviction names the connection of an inbound scope of Resources. Call it before the next
+// connection is accepted.
 func CloseOnEviction(scope network.ConnManagementScope, conn io.Closer) {
 	if s, ok := scope.(*inboundScope); ok {
 		s.conn.limiter.mu.Lock()

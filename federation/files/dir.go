@@ -23,12 +23,14 @@ const (
 	copyPrefix = "again-"
 	// maxListed bounds the files that a Directory keeps track of. A billion events fill about 100,000.
 	maxListed = 1 << 19
-	// baseTenure is how long a base outranks those that arrive later but claim to be older. It bounds the effect of a forged base.
+	// baseTenure is how long a base outranks those that arrive later but claim to be older. It
+	// bounds the effect of a forged base.
 	baseTenure = time.Minute
 )
 
-// A Directory is a Source that reads what a Writer has written, perhaps through a one-way gate (docs/formats/directory.md). It trusts
-// nothing in the directory, and reads only regular files. It is safe for concurrent use.
+// A Directory is a Source that reads what a Writer has written, perhaps through a one-way gate
+// (docs/formats/directory.md). It trusts nothing in the directory, and reads only regular files. It
+// is safe for concurrent use.
 type Directory struct {
 	path string
 
@@ -60,8 +62,9 @@ func Dir(path string) *Directory {
 // String implements Source.
 func (d *Directory) String() string { return d.path }
 
-// Fetch implements Source. It never waits. It returns any intact copy of the file, and otherwise ErrMissing or the error of reading. It
-// makes the pointer from the bases that have arrived, because a gate may not overwrite a file.
+// Fetch implements Source. It never waits. It returns any intact copy of the file, and otherwise
+// ErrMissing or the error of reading. It makes the pointer from the bases that have arrived,
+// because a gate may not overwrite a file.
 func (d *Directory) Fetch(ctx context.Context, name string) ([]byte, error) {
 	n, err := delta.ParseName(name)
 	if err != nil {
@@ -116,7 +119,8 @@ func (d *Directory) read(file, name string) ([]byte, error) {
 	return raw, nil
 }
 
-// readRegular reads a regular file of at most limit bytes. Anything else is ErrMissing. It follows no link, and a FIFO cannot block it.
+// readRegular reads a regular file of at most limit bytes. Anything else is ErrMissing. It follows
+// no link, and a FIFO cannot block it.
 func readRegular(path string, limit int) ([]byte, error) {
 	info, err := os.Lstat(path)
 	if err != nil {
@@ -146,7 +150,8 @@ func readRegular(path string, limit int) ([]byte, error) {
 	return raw[:n], err
 }
 
-// contentOf returns the name of the file that file is, or is a copy of. ok is false for the pointer and for foreign names.
+// contentOf returns the name of the file that file is, or is a copy of. ok is false for the pointer
+// and for foreign names.
 func contentOf(file string) (n delta.Name, ok bool) {
 	if rest, isCopy := strings.CutPrefix(file, copyPrefix); isCopy {
 		number, name, _ := strings.Cut(rest, "-")

@@ -18,8 +18,9 @@ import (
 	"github.com/cenkalti/backoff/v5"
 )
 
-// A Registry accepts what a Follower fetches. The methods without a comment are those of federation.Registry. It must be safe for
-// concurrent use. If it is also a TruncationImporter, it gets the truncated events.
+// A Registry accepts what a Follower fetches. The methods without a comment are those of
+// federation.Registry. It must be safe for concurrent use. If it is also a TruncationImporter, it
+// gets the truncated events.
 type Registry interface {
 	View() *registry.View
 	NationalChain(from uint64, maxBytes int) ([][]byte, error)
@@ -40,9 +41,10 @@ type FollowerConfig struct {
 	Logger   *slog.Logger     // nil discards
 }
 
-// A Follower keeps a registry up to date with its sources. It reads the deltas of all sources at once and takes each change from the
-// first that delivers it, so a dead, stale or lying source holds up nothing. It keeps no state of its own: after a restart it compares a
-// base with the registry. Run and Once must not overlap. Status is safe for concurrent use.
+// A Follower keeps a registry up to date with its sources. It reads the deltas of all sources at
+// once and takes each change from the first that delivers it, so a dead, stale or lying source
+// holds up nothing. It keeps no state of its own: after a restart it compares a base with the
+// registry. Run and Once must not overlap. Status is safe for concurrent use.
 type Follower struct {
 	cfg FollowerConfig
 
@@ -54,8 +56,9 @@ type Follower struct {
 	confirmed time.Time
 }
 
-// maxFetching is how many provinces fetch parts at a time. Each holds a trust list and a run of leaves in memory. The sources share
-// them out, with at least one for each, so that one that stalls cannot take those of the others.
+// maxFetching is how many provinces fetch parts at a time. Each holds a trust list and a run of
+// leaves in memory. The sources share them out, with at least one for each, so that one that stalls
+// cannot take those of the others.
 const maxFetching = 3
 
 // NewFollower returns a Follower. It fails if cfg has no source.
@@ -83,7 +86,8 @@ func NewFollower(cfg FollowerConfig) (*Follower, error) {
 	return f, nil
 }
 
-// Run follows the sources until ctx ends, and then returns nil. It retries after every error, and reports errors in Status.
+// Run follows the sources until ctx ends, and then returns nil. It retries after every error, and
+// reports errors in Status.
 func (f *Follower) Run(ctx context.Context) error {
 	var group sync.WaitGroup
 	for _, u := range f.upstreams {
@@ -100,7 +104,8 @@ func (f *Follower) Run(ctx context.Context) error {
 	return nil
 }
 
-// Once accepts what each source has now, and waits for no new file. It returns nil if the registry then holds all that one of them offers.
+// Once accepts what each source has now, and waits for no new file. It returns nil if the registry
+// then holds all that one of them offers.
 func (f *Follower) Once(ctx context.Context) error {
 	var failures []error
 	for _, u := range f.upstreams {
@@ -157,8 +162,8 @@ type retry struct {
 	pauses backoff.BackOff
 }
 
-// failed schedules the next attempt. Cheap work is repeated soon, and costly work takes at most about a tenth of the time. It reports
-// whether the failure is new.
+// failed schedules the next attempt. Cheap work is repeated soon, and costly work takes at most
+// about a tenth of the time. It reports whether the failure is new.
 func (r *retry) failed(err error, began, now time.Time) (first bool) {
 	if first = r.err == nil; first {
 		r.since = now

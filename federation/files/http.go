@@ -44,8 +44,8 @@ type httpSource struct {
 	last        atomic.Pointer[answer] // of the last response that came from no cache
 }
 
-// HTTP returns the Source at an address such as https://node.example:8100. client may be nil; its timeout is not used, and redirects
-// are not followed. token may be empty.
+// HTTP returns the Source at an address such as https://node.example:8100. client may be nil; its
+// timeout is not used, and redirects are not followed. token may be empty.
 func HTTP(base string, client *http.Client, token string) Source {
 	s := &httpSource{base: strings.TrimRight(base, "/"), token: token}
 	s.last.Store(new(answer))

@@ -12,7 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/head"
 )
 
-// A job is one attempt to accept what one source offers for a province. It is also the Source of that attempt's parts.
+// A job is one attempt to accept what one source offers for a province. It is also the Source of
+// that attempt's parts.
 type job struct {
 	*province
 	from           *upstream
@@ -48,7 +49,8 @@ func (j *job) run(ctx context.Context, steps []*step) (err error) {
 
 func (j *job) String() string { return j.from.source.String() }
 
-// Fetch takes a slot before the first part. A job without parts thus never waits for a long download of another province.
+// Fetch takes a slot before the first part. A job without parts thus never waits for a long
+// download of another province.
 func (j *job) Fetch(ctx context.Context, name string) ([]byte, error) {
 	if j.slow {
 		return nil, errSlow
@@ -89,8 +91,8 @@ func (j *job) Fetch(ctx context.Context, name string) ([]byte, error) {
 	return raw, err
 }
 
-// held returns the registry's state of the province, or nil if the national list lacks it. A registry that has stopped shows no
-// province; held then returns the last state that the job has seen.
+// held returns the registry's state of the province, or nil if the national list lacks it. A registry
+// that has stopped shows no province; held then returns the last state that the job has seen.
 func (j *job) held() *registry.Province {
 	j.seen = cmp.Or(j.cfg.Registry.View().Provinces[j.code], j.seen)
 	return j.seen
@@ -154,7 +156,8 @@ func (j *job) accept(ctx context.Context) error {
 	return err
 }
 
-// precedes reports whether h is an earlier head than held, which may be nil, and does not contradict it.
+// precedes reports whether h is an earlier head than held, which may be nil, and does not
+// contradict it.
 func precedes(h, held *head.Document) bool {
 	if held == nil || h.Epoch != held.Epoch || h.Sequence >= held.Sequence {
 		return false

@@ -47,7 +47,8 @@ func (j *job) acceptLog(ctx context.Context) error {
 	return err
 }
 
-// extend fetches the leaves after have and accepts the head. The refusal is RootMismatch if have is not the start of the head's log.
+// extend fetches the leaves after have and accepts the head. The refusal is RootMismatch if have is
+// not the start of the head's log.
 func (j *job) extend(ctx context.Context, remote *remoteLog, have registry.LogInfo) error {
 	run := j.update
 	size := j.head.Log.Size
@@ -70,7 +71,8 @@ func (j *job) extend(ctx context.Context, remote *remoteLog, have registry.LogIn
 	return j.cfg.Registry.AcceptUpdate(ctx, run)
 }
 
-// download appends the leaves of the head's log from run.From on to run, and stages run whenever it is large.
+// download appends the leaves of the head's log from run.From on to run, and stages run whenever it
+// is large.
 func (j *job) download(ctx context.Context, remote *remoteLog, run *registry.Update) error {
 	from, to := run.From, j.head.Log.Size
 	for size := 0; from < to; {
@@ -109,8 +111,8 @@ func (j *job) stage(ctx context.Context, run *registry.Update) error {
 	return err
 }
 
-// stagePinned completes the own log that the national list pins, if the log of the step's head begins with it. That head is of an earlier
-// epoch and is not verified: it only says where the leaves are.
+// stagePinned completes the own log that the national list pins, if the log of the step's head begins
+// with it. That head is of an earlier epoch and is not verified: it only says where the leaves are.
 func (j *job) stagePinned(ctx context.Context, held *registry.Province) error {
 	remote := j.remote()
 	want := *held.MissingLog
@@ -141,7 +143,8 @@ func (j *job) stagePinned(ctx context.Context, held *registry.Province) error {
 	return nil
 }
 
-// proveFork finds the first leaf in which the head's log differs from the held one, and has the registry accept the proof.
+// proveFork finds the first leaf in which the head's log differs from the held one, and has the
+// registry accept the proof.
 func (j *job) proveFork(ctx context.Context, remote *remoteLog, held *registry.Province) error {
 	log := held.Head.Log
 	ours := statuslog.LogSide{
@@ -182,7 +185,8 @@ func (j *job) proveFork(ctx context.Context, remote *remoteLog, held *registry.P
 	return trust.Refuse(trust.Equivocation, "two logs differ in leaf %d", fork.Index)
 }
 
-// A remoteLog reads the log that a head pins from the subtrees of a source. All that it returns belongs to that log.
+// A remoteLog reads the log that a head pins from the subtrees of a source. All that it returns
+// belongs to that log.
 type remoteLog struct {
 	*job
 	path []openSubtree // from a subtree of the edge down to the last one read
@@ -195,8 +199,8 @@ type openSubtree struct {
 
 func (j *job) remote() *remoteLog { return &remoteLog{job: j} }
 
-// descend follows the subtrees that contain a leaf, until one is at most of the given level or has a file that reaches down to it. The
-// file is nil in the first case.
+// descend follows the subtrees that contain a leaf, until one is at most of the given level or has
+// a file that reaches down to it. The file is nil in the first case.
 func (r *remoteLog) descend(ctx context.Context, leaf uint64, level int) (openSubtree, error) {
 	for depth, nodes := 0, r.edge; ; depth++ {
 		n := nodes[slices.IndexFunc(nodes, func(n statuslog.Node) bool { return leaf < end(n) })]

@@ -20,7 +20,8 @@ const (
 	maxSteps     = 16
 	maxStepBytes = 1 << 20
 
-	// minTimeout is how long one of several sources may take to deliver parts before another gets its turn.
+	// minTimeout is how long one of several sources may take to deliver parts before another gets
+	// its turn.
 	minTimeout = 2 * time.Second
 	// maxTimeout bounds how long a source that stalls holds up a province.
 	maxTimeout = 4 * time.Minute
@@ -29,7 +30,8 @@ const (
 // errSlow ends the turn of a source.
 var errSlow = errors.New("another upstream gets its turn")
 
-// A step is the entry of a province in one manifest, or in several that follow each other. It is immutable.
+// A step is the entry of a province in one manifest, or in several that follow each other. It is
+// immutable.
 type step struct {
 	delta.Province
 	head *head.Document   // not verified
@@ -50,7 +52,8 @@ func (s *step) inline() bool { return s.err == nil && s.From+uint64(len(s.Leaves
 type offer struct {
 	*province
 	from *upstream
-	// steps are the entries since the last base. The last one alone would not do: a directory has the subtrees only of some.
+	// steps are the entries since the last base. The last one alone would not do: a directory has
+	// the subtrees only of some.
 	steps  []*step
 	bases  int        // counts the bases, each of which clears steps
 	trying bool       // a worker has taken earlier steps
@@ -138,7 +141,8 @@ func (p *province) next() (first *offer, wait time.Duration) {
 	return first, wait
 }
 
-// work accepts offers until none is left or ctx ends. Unless it is persistent, it tries each offer once and at once.
+// work accepts offers until none is left or ctx ends. Unless it is persistent, it tries each offer
+// once and at once.
 func (p *province) work(ctx context.Context, persistent bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -176,7 +180,8 @@ func (p *province) work(ctx context.Context, persistent bool) {
 	}
 }
 
-// try has the registry accept the steps of an offer. Only the result of the last counts. The caller holds mu, which try releases meanwhile.
+// try has the registry accept the steps of an offer. Only the result of the last counts. The caller
+// holds mu, which try releases meanwhile.
 func (p *province) try(ctx context.Context, o *offer, hasAlternative bool) {
 	steps := o.steps
 	bases := o.bases

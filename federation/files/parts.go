@@ -12,7 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// makePart returns the file of a part. It checks the file against its name, because the registry may change meanwhile.
+// makePart returns the file of a part. It checks the file against its name, because the registry
+// may change meanwhile.
 func makePart(s Store, kept []*edition, n delta.Name) ([]byte, error) {
 	if n.Kind == delta.KindSubtree {
 		return makeSubtree(s, n)
@@ -66,7 +67,8 @@ func (s *state) document(store Store, digest trust.Digest) ([]byte, error) {
 	return nil, nil
 }
 
-// makeSubtree returns the file of a subtree. It depends only on the leaves, so all publishers make the same.
+// makeSubtree returns the file of a subtree. It depends only on the leaves, so all publishers make
+// the same.
 func makeSubtree(s Store, n delta.Name) ([]byte, error) {
 	node := n.Node
 	file := new(delta.Subtree)
@@ -123,8 +125,8 @@ const (
 	cachedBytes = 8 << 20
 )
 
-// A partCache keeps the latest parts, because all followers ask for a new one at once. It makes one part at a time, so that followers
-// cannot starve verdicts.
+// A partCache keeps the latest parts, because all followers ask for a new one at once. It makes one
+// part at a time, so that followers cannot starve verdicts.
 type partCache struct {
 	turn chan struct{} // full while a part is made
 

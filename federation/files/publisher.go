@@ -18,16 +18,21 @@ import (
 )
 
 const (
-	// deltaInterval is the minimum time between two deltas. It is the delay that a hop can add to a revocation.
+	// deltaInterval is the minimum time between two deltas. It is the delay that a hop can add to a
+	// revocation.
 	deltaInterval = 100 * time.Millisecond
-	// headDelay is how long a head that pins nothing new waits for others. Each delta costs a request of every follower.
+	// headDelay is how long a head that pins nothing new waits for others. Each delta costs a
+	// request of every follower.
 	headDelay = 2 * time.Second
-	// deltaWait is how long a request waits for the next delta. It is short, so that a follower can tell a quiet publisher from one that hangs.
+	// deltaWait is how long a request waits for the next delta. It is short, so that a follower can
+	// tell a quiet publisher from one that hangs.
 	deltaWait = 4 * time.Second
-	// maxWait is how long a request waits for a description of the registry. It is below the timeouts of common proxies.
+	// maxWait is how long a request waits for a description of the registry. It is below the
+	// timeouts of common proxies.
 	maxWait = 25 * time.Second
 
-	// A publisher keeps at most keptDeltas deltas of together keptBytes. A follower that is further behind takes a base.
+	// A publisher keeps at most keptDeltas deltas of together keptBytes. A follower that is further
+	// behind takes a base.
 	keptDeltas = 256
 	keptBytes  = 8 << 20
 )
@@ -39,8 +44,9 @@ var (
 	ErrNotReady = errors.New("no signed data is published")
 )
 
-// A Store is the registry as a Publisher reads it. Missing data yields an empty result and no error. Successive calls may see different
-// states. It must be safe for concurrent use. The methods without a comment are those of federation.Store.
+// A Store is the registry as a Publisher reads it. Missing data yields an empty result and no
+// error. Successive calls may see different states. It must be safe for concurrent use. The methods
+// without a comment are those of federation.Store.
 type Store interface {
 	// View returns the view that other provinces may see. A Province is a new value after each change.
 	View() *registry.View
@@ -52,8 +58,8 @@ type Store interface {
 	Leaves(p trust.Province, from, to uint64, maxBytes int) ([][]byte, error)
 	// SubtreeRoot returns the root of the leaves from index·2^level to the next such index.
 	SubtreeRoot(p trust.Province, level uint, index uint64) (trust.Digest, error)
-	// TruncatedEvents returns the events that new epochs removed from p's log. It may omit those that the first logSize leaves make
-	// redundant, and refuses more than a manifest can name as TooLarge.
+	// TruncatedEvents returns the events that new epochs removed from p's log. It may omit those that
+	// the first logSize leaves make redundant, and refuses more than a manifest can name as TooLarge.
 	TruncatedEvents(p trust.Province, logSize uint64) ([]statuslog.Entry, error)
 	// TruncatedVersion returns a comparable value that changes with TruncatedEvents.
 	TruncatedVersion(p trust.Province) (any, error)
@@ -66,8 +72,8 @@ type PublisherConfig struct {
 	Logger   *slog.Logger     // nil discards
 }
 
-// A Publisher is a Source that makes the files from a registry. It stores nothing, and does no work until the first file is fetched. It
-// is safe for concurrent use.
+// A Publisher is a Source that makes the files from a registry. It stores nothing, and does no work
+// until the first file is fetched. It is safe for concurrent use.
 type Publisher struct {
 	cfg     PublisherConfig
 	series  delta.Series
@@ -176,9 +182,10 @@ func (p *Publisher) beginLook() look {
 	return p.look
 }
 
-// awaitLook waits until Run has looked at the registry as it is now, or at a later state. Otherwise a reader that asks right after a
-// change would get a pointer to the state before it. Requests start no look of their own, so they add no work and wait about
-// deltaInterval at most. It returns ErrNotReady if the wait ends first. Run must have begun its first look.
+// awaitLook waits until Run has looked at the registry as it is now, or at a later state. Otherwise
+// a reader that asks right after a change would get a pointer to the state before it. Requests
+// start no look of their own, so they add no work and wait about deltaInterval at most. It returns
+// ErrNotReady if the wait ends first. Run must have begun its first look.
 func (p *Publisher) awaitLook(ctx context.Context) error {
 	p.mu.Lock()
 	done := p.look.done
@@ -302,7 +309,8 @@ func (p *Publisher) await(ctx context.Context, number uint64) ([]*edition, error
 	}
 }
 
-// Fetch implements Source. It waits up to 4 s for the next delta. Errors: ErrMissing, ErrNotYet, ErrNotReady, and those of the Store.
+// Fetch implements Source. It waits up to 4 s for the next delta. Errors: ErrMissing, ErrNotYet,
+// ErrNotReady, and those of the Store.
 func (p *Publisher) Fetch(ctx context.Context, name string) ([]byte, error) {
 	n, err := delta.ParseName(name)
 	manifest := n.Kind == delta.KindBase || n.Kind == delta.KindDelta
@@ -337,7 +345,8 @@ func (p *Publisher) Fetch(ctx context.Context, name string) ([]byte, error) {
 	return m.Marshal(), nil
 }
 
-// pointer returns a pointer to a base with every change so far, except heads that pin nothing new. There must be an edition.
+// pointer returns a pointer to a base with every change so far, except heads that pin nothing new.
+// There must be an edition.
 func (p *Publisher) pointer(ctx context.Context) ([]byte, error) {
 	if err := p.awaitLook(ctx); err != nil {
 		return nil, err

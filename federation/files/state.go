@@ -14,7 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A state describes a registry as a base does. It is immutable, and shares what has not changed with the state before.
+// A state describes a registry as a base does. It is immutable, and shares what has not changed
+// with the state before.
 type state struct {
 	national  *chain
 	provinces []*entry // by ascending code
@@ -39,10 +40,12 @@ type entry struct {
 	truncatedFrom any // Store.TruncatedVersion
 }
 
-// errStale is returned when the registry has changed during a look at it. A new look follows that change.
+// errStale is returned when the registry has changed during a look at it. A new look follows that
+// change.
 var errStale = errors.New("the registry has changed")
 
-// describe returns the state of a registry. A province without complete data keeps its entry of the state before.
+// describe returns the state of a registry. A province without complete data keeps its entry of the
+// state before.
 func describe(s Store, before *state, now trust.Time) (*state, error) {
 	v := s.View()
 	if v.National == nil {
@@ -154,7 +157,8 @@ func storedNational(r nationalReader, from uint64) ([]byte, *national.Document, 
 	return lists[0], doc, err
 }
 
-// describeProvince returns the entry of p. It reuses parts of before, the entry of last. Both may be nil.
+// describeProvince returns the entry of p. It reuses parts of before, the entry of last. Both may
+// be nil.
 func describeProvince(s Store, p, last *registry.Province, before *entry) (*entry, error) {
 	e := new(entry)
 	if before != nil {

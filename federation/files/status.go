@@ -10,19 +10,23 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// staleAfter is how many seconds a source's head may be older than the held one before the source is called stale.
+// staleAfter is how many seconds a source's head may be older than the held one before the source
+// is called stale.
 const staleAfter = 90
 
-// MaxSilence is the age that Status.Confirmed does not reach while a publisher responds. It allows one wait for a delta, and a slow link.
+// MaxSilence is the age that Status.Confirmed does not reach while a publisher responds. It allows
+// one wait for a delta, and a slow link.
 const MaxSilence = deltaWait + 3*time.Second
 
-// Status is what a Follower knows of its sources. They can lie about all of it: only the signed heads say how old the data is.
+// Status is what a Follower knows of its sources. They can lie about all of it: only the signed
+// heads say how old the data is.
 type Status struct {
 	Source  string    // the first of the sources in the best condition
 	Contact time.Time // the latest of all sources
 	// Loaded is true once each province in the base of a source was tried.
 	Loaded bool
-	// Synced is the last contact with a source after which the registry held all that it offered. It is zero before.
+	// Synced is the last contact with a source after which the registry held all that it offered.
+	// It is zero before.
 	Synced time.Time
 	// Confirmed is like Synced, but leaves out a source while it says that it is not fresh itself.
 	Confirmed time.Time
@@ -41,7 +45,8 @@ type UpstreamStatus struct {
 	Contact time.Time // its last answer; of a directory, the last new file. Zero before
 	Error   string    // empty once the cause has gone
 	Stale   bool      // the registry has a much newer head
-	// Clock is what its clock showed, to about a second, when the own showed ClockAt. Both are zero for a directory.
+	// Clock is what its clock showed, to about a second, when the own showed ClockAt. Both are zero
+	// for a directory.
 	Clock, ClockAt time.Time
 }
 

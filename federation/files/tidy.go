@@ -18,14 +18,16 @@ import (
 )
 
 const (
-	// keepFiles is how long a file stays after it has arrived or was last needed. A slow gate or follower has this long to read it.
+	// keepFiles is how long a file stays after it has arrived or was last needed. A slow gate or
+	// follower has this long to read it.
 	keepFiles = 10 * time.Minute
 	// tidyInterval is the time between two searches for files to delete.
 	tidyInterval = time.Minute
 )
 
-// Tidy bounds the size of a directory that a gate fills. It deletes spare copies, and files that the newest base has not needed for ten
-// minutes. It leaves other names alone, and a directory in which nothing arrives. It runs until ctx ends, and then returns nil.
+// Tidy bounds the size of a directory that a gate fills. It deletes spare copies, and files that
+// the newest base has not needed for ten minutes. It leaves other names alone, and a directory in
+// which nothing arrives. It runs until ctx ends, and then returns nil.
 func (d *Directory) Tidy(ctx context.Context, log *slog.Logger) error {
 	s := sweeper{dir: d}
 	children := map[string][]statuslog.Node{}
@@ -125,7 +127,8 @@ type sweeper struct {
 	needed map[string]time.Time // when each name was last needed
 }
 
-// sweep deletes the files that are at least as old as keep, except one intact copy of each that was needed within that time.
+// sweep deletes the files that are at least as old as keep, except one intact copy of each that was
+// needed within that time.
 func (s *sweeper) sweep(ctx context.Context, needs func(name string) bool, keep time.Duration) error {
 	s.dir.mu.Lock()
 	err := s.dir.list(ctx)
@@ -163,7 +166,8 @@ func (s *sweeper) sweep(ctx context.Context, needs func(name string) bool, keep 
 	return err
 }
 
-// spare returns all copies but one. That is the first that is intact, and the original if possible, which a web server needs.
+// spare returns all copies but one. That is the first that is intact, and the original if possible,
+// which a web server needs.
 func (s *sweeper) spare(copies []*listed) []*listed {
 	if len(copies) < 2 {
 		return nil

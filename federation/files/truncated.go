@@ -11,7 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A TruncationImporter keeps the events that upstreams report as truncated from a log. Nothing proves them, and they can only put a status in doubt.
+// A TruncationImporter keeps the events that upstreams report as truncated from a log. Nothing
+// proves them, and they can only put a status in doubt.
 type TruncationImporter interface {
 	// ImportTruncated replaces the reported events of a province. It refuses too many as TooLarge.
 	ImportTruncated(ctx context.Context, p trust.Province, events []statuslog.Entry) error
@@ -19,7 +20,8 @@ type TruncationImporter interface {
 	TruncatedEvents(p trust.Province, logSize uint64) ([]statuslog.Entry, error)
 }
 
-// maxTruncatedBytes bounds the memory for the reports of one source, about 400,000 events. One province's earlier report may exceed it.
+// maxTruncatedBytes bounds the memory for the reports of one source, about 400,000 events. One
+// province's earlier report may exceed it.
 const maxTruncatedBytes = 32 << 20
 
 // A truncationReport has the truncated events that one source names for a province.
@@ -27,14 +29,15 @@ type truncationReport struct {
 	heard     bool // otherwise these are the events that the registry had at the start
 	digests   delta.Digests
 	documents [][]byte
-	// earlier is the source's report for the log that the registry holds, while that log is shorter than the source's. A report may omit
-	// events that its log restates, so dropping the earlier one before those leaves arrive would end a doubt that nothing has settled.
+	// earlier is the source's report for the log that the registry holds, while that log is shorter
+	// than the source's. A report may omit events that its log restates, so dropping the earlier
+	// one before those leaves arrive would end a doubt that nothing has settled.
 	earlier [][]byte
 	size    int // sizeOf the different events in documents and earlier
 }
 
-// sizeOf estimates the room that events take in a registry, in bytes. A registry limits both their number and their bytes, so neither many
-// short events nor a few long ones may look small.
+// sizeOf estimates the room that events take in a registry, in bytes. A registry limits both their
+// number and their bytes, so neither many short events nor a few long ones may look small.
 func sizeOf(events []statuslog.Entry) (n int) {
 	const perEvent = 192 // a registry's limit on bytes, divided by that on events
 	for i := range events {
@@ -53,7 +56,8 @@ func totalBytes(documents ...[][]byte) (n int64) {
 	return n
 }
 
-// importTruncated gives the registry the union of the last reports of all sources, so that none can end a doubt that another reports.
+// importTruncated gives the registry the union of the last reports of all sources, so that none can
+// end a doubt that another reports.
 func (j *job) importTruncated(ctx context.Context, held *registry.Province) error {
 	importer, ok := j.cfg.Registry.(TruncationImporter)
 	last := j.reports[j.from]
@@ -127,11 +131,11 @@ func (j *job) importTruncated(ctx context.Context, held *registry.Province) erro
 	return err
 }
 
-// importUnion imports the events of all reports. A stale source's report may have events that a dropped leaf has settled. That doubt is
-// kept, because leaving the report out could lose a true one.
+// importUnion imports the events of all reports. A stale source's report may have events that a dropped
+// leaf has settled. That doubt is kept, because leaving the report out could lose a true one.
 //
-// A large report must not keep out a small one. So while there are too many events, it leaves out the largest report, if that is larger
-// than the one of j's source.
+// A large report must not keep out a small one. So while there are too many events, it leaves out
+// the largest report, if that is larger than the one of j's source.
 func (j *job) importUnion(
 	ctx context.Context,
 	importer TruncationImporter,

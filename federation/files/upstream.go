@@ -19,8 +19,8 @@ import (
 const (
 	// deltaPause follows each delta, so that a source with endless ones cannot take a core.
 	deltaPause = 10 * time.Millisecond
-	// quietTime is how long no delta must have come before a pointer to an earlier base counts. A gate may repeat an old pointer, but
-	// the base in use may also be forged.
+	// quietTime is how long no delta must have come before a pointer to an earlier base counts. A
+	// gate may repeat an old pointer, but the base in use may also be forged.
 	quietTime = 3 * time.Second
 	// onceDeltas bounds the deltas that Once reads from a source.
 	onceDeltas = 100_000
@@ -92,7 +92,8 @@ func (u *upstream) once(ctx context.Context) error {
 	return errors.Join(failures...)
 }
 
-// advance reads the next delta, or else a base that helps, and makes its offers. It reports whether it found one.
+// advance reads the next delta, or else a base that helps, and makes its offers. It reports whether
+// it found one.
 func (u *upstream) advance(ctx context.Context) (advanced bool, err error) {
 	m, err := u.next(ctx)
 	if m != nil {
@@ -297,7 +298,8 @@ func (u *upstream) acceptList(ctx context.Context, digest trust.Digest) error {
 	return u.cfg.Registry.AcceptNational(ctx, [][]byte{raw})
 }
 
-// firstLacking returns the index of the first list of n that the registry lacks. If the chains have forked, that list proves it.
+// firstLacking returns the index of the first list of n that the registry lacks. If the chains have
+// forked, that list proves it.
 func (u *upstream) firstLacking(n *delta.National) (int, error) {
 	held := u.cfg.Registry.View().National
 	if held == nil {

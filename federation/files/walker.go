@@ -8,14 +8,16 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A Walker lists the parts that manifests name. It remembers the children of the subtrees since the base before the last, so it reads
-// each subtree once. The zero value is ready to use. It is not safe for concurrent use.
+// A Walker lists the parts that manifests name. It remembers the children of the subtrees since the
+// base before the last, so it reads each subtree once. The zero value is ready to use. It is not
+// safe for concurrent use.
 type Walker struct {
 	children, earlier map[string][]statuslog.Node
 }
 
-// EachPart calls visit for each document that m names and for each subtree with leaves that are new in m and not inline, children
-// before parents. fetch returns the file from src. EachPart stops at the first error.
+// EachPart calls visit for each document that m names and for each subtree with leaves that are new
+// in m and not inline, children before parents. fetch returns the file from src. EachPart stops at
+// the first error.
 func (w *Walker) EachPart(
 	ctx context.Context,
 	src Source,

@@ -37,8 +37,9 @@ type WriterConfig struct {
 	Logger *slog.Logger // nil discards
 }
 
-// A Writer keeps a directory filled for a one-way gate, a web server or a memory stick (docs/formats/directory.md). It expects no answer,
-// so it sends each part again and again. Use either Run or Once.
+// A Writer keeps a directory filled for a one-way gate, a web server or a memory stick
+// (docs/formats/directory.md). It expects no answer, so it sends each part again and again. Use
+// either Run or Once.
 type Writer struct {
 	cfg     WriterConfig
 	walker  Walker
@@ -67,8 +68,8 @@ func NewWriter(cfg WriterConfig) *Writer {
 	return &Writer{cfg: cfg, sweeper: sweeper{dir: Dir(cfg.Dir)}, sent: map[string]*sending{}}
 }
 
-// Once writes the newest base and the parts that the directory lacks, and then deletes all other files of the format. If it fails, an
-// earlier base remains usable.
+// Once writes the newest base and the parts that the directory lacks, and then deletes all other
+// files of the format. If it fails, an earlier base remains usable.
 func (w *Writer) Once(ctx context.Context) error {
 	err := w.writeBase(ctx, time.Now())
 	if err == nil {
@@ -86,8 +87,8 @@ func (w *Writer) Once(ctx context.Context) error {
 	return nil
 }
 
-// Run writes each delta at once, and a base and copies every five seconds. It logs a failure, such as a full disk, and tries again. It
-// returns nil when ctx ends.
+// Run writes each delta at once, and a base and copies every five seconds. It logs a failure, such
+// as a full disk, and tries again. It returns nil when ctx ends.
 func (w *Writer) Run(ctx context.Context) error {
 	var swept time.Time
 	for failing := false; ctx.Err() == nil; {
@@ -115,7 +116,8 @@ func (w *Writer) Run(ctx context.Context) error {
 	return nil
 }
 
-// needs reports whether a file must stay. Until this run has written a base, that of an earlier run must remain usable.
+// needs reports whether a file must stay. Until this run has written a base, that of an earlier run
+// must remain usable.
 func (w *Writer) needs(name string) bool { return w.base.Kind == 0 || w.sent[name] != nil }
 
 // syncNames makes the names in the directory durable. Windows has no call for that.
@@ -194,7 +196,8 @@ func (w *Writer) writeDeltas(ctx context.Context, deadline time.Time) (err error
 	return err
 }
 
-// writeManifest writes a base or a delta after the parts that have not been sent. It returns the names of all its parts.
+// writeManifest writes a base or a delta after the parts that have not been sent. It returns the
+// names of all its parts.
 func (w *Writer) writeManifest(ctx context.Context, name string, now time.Time) (named map[string]bool, err error) {
 	m, err := fetchManifest(ctx, w.cfg.Source, name)
 	if err != nil {
@@ -229,8 +232,9 @@ func (w *Writer) writeManifest(ctx context.Context, name string, now time.Time) 
 	return named, w.write(name, m.Marshal())
 }
 
-// writeCopies sends the files again that are due. The pause doubles with each copy. Half of the rate is first offered to the newest
-// files, which a receiver is most likely waiting for. The rest goes round, so that no file starves.
+// writeCopies sends the files again that are due. The pause doubles with each copy. Half of the
+// rate is first offered to the newest files, which a receiver is most likely waiting for. The rest
+// goes round, so that no file starves.
 func (w *Writer) writeCopies(ctx context.Context, now time.Time) error {
 	share := w.cfg.Rate * int64(baseInterval/time.Second)
 	w.allowance = min(w.allowance, 0) + share

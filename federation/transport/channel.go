@@ -38,7 +38,8 @@ func (w wrapper) Upgrade(
 	return w.Upgrader.Upgrade(ctx, t, w.wrap(raw, dir == network.DirInbound), dir, id, scope)
 }
 
-// UpgradeGatedMaListener receives a listener that has already applied the gate and the limits by address.
+// UpgradeGatedMaListener receives a listener that has already applied the gate and the limits by
+// address.
 func (w wrapper) UpgradeGatedMaListener(
 	t libtransport.Transport,
 	l libtransport.GatedMaListener,
@@ -102,7 +103,8 @@ var errUnverified = errors.New(
 	"the peer connected before this node had a national list, so its certificates are unverified",
 )
 
-// Read implements net.Conn. A connection with unverified certificates delivers nothing once the node admits any peer.
+// Read implements net.Conn. A connection with unverified certificates delivers nothing once the
+// node admits any peer.
 func (c *channelConn) Read(b []byte) (int, error) {
 	if err := c.handshake(); err != nil {
 		return 0, err
@@ -125,7 +127,8 @@ func (c *channelConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// A channelGate also requires that the peer of Noise belongs to the province of the Channel's certificates.
+// A channelGate also requires that the peer of Noise belongs to the province of the Channel's
+// certificates.
 type channelGate struct {
 	*admission.Gater
 	cfg Config
@@ -150,7 +153,8 @@ func (g channelGate) InterceptSecured(dir network.Direction, id peer.ID, conn ne
 	return true
 }
 
-// A bareConn has no Channel. It logs if the peer starts with a TLCP record, because libp2p would drop the connection silently.
+// A bareConn has no Channel. It logs if the peer starts with a TLCP record, because libp2p would
+// drop the connection silently.
 type bareConn struct {
 	manet.Conn
 	log   *slog.Logger

@@ -31,7 +31,8 @@ import (
 // DialTimeout bounds one dial, including all handshakes.
 const DialTimeout = 5 * time.Second
 
-// wireDesc covers all protocols, including those of libp2p, without the overhead of Noise, yamux and TCP.
+// wireDesc covers all protocols, including those of libp2p, without the overhead of Noise, yamux
+// and TCP.
 var wireDesc = prometheus.NewDesc(
 	"hutong_federation_wire_bytes_total",
 	"Bytes that streams with peers carried, by direction.",
@@ -39,8 +40,8 @@ var wireDesc = prometheus.NewDesc(
 	nil,
 )
 
-// newHost starts a libp2p host that speaks only TCP with Noise and yamux. It avoids libp2p.New, which would link QUIC, WebTransport,
-// WebRTC and relays into the binary.
+// newHost starts a libp2p host that speaks only TCP with Noise and yamux. It avoids libp2p.New,
+// which would link QUIC, WebTransport, WebRTC and relays into the binary.
 func newHost(cfg Config, g *admission.Gater, r *admission.Resources) (host.Host, error) {
 	traffic := bandwidthcounter.NewBandwidthCounter()
 	cfg.Registerer.MustRegister(prometheus.CollectorFunc(func(out chan<- prometheus.Metric) {
@@ -69,7 +70,8 @@ func newHost(cfg Config, g *admission.Gater, r *admission.Resources) (host.Host,
 
 	h, err := basichost.NewHost(s, &basichost.HostOpts{
 		EventBus: bus,
-		// The gate and the resource manager bound the connections. Idle ones must stay open for the next push.
+		// The gate and the resource manager bound the connections. Idle ones must stay open for the
+		// next push.
 		ConnManager:          connmgr.NullConnMgr{},
 		UserAgent:            "hutong", // reveals no version
 		EnableMetrics:        true,
@@ -133,7 +135,8 @@ func newSwarm(
 		swarm.WithDialTimeout(DialTimeout),
 		swarm.WithMetrics(traffic),
 		swarm.WithMetricsTracer(swarm.NewMetricsTracer(swarm.WithRegisterer(cfg.Registerer))),
-		// Both detectors would stop dialling a whole family of addresses after a long network partition.
+		// Both detectors would stop dialling a whole family of addresses after a long network
+		// partition.
 		swarm.WithUDPBlackHoleSuccessCounter(nil),
 		swarm.WithIPv6BlackHoleSuccessCounter(nil),
 	)
@@ -161,6 +164,7 @@ func newTCP(cfg Config, g *admission.Gater, r *admission.Resources) (libtranspor
 		return &overNetwork{cfg.Network, wrapper{u, cfg, g}, r}, nil
 	}
 
-	// With port reuse, a second process could listen on the same port and take half of the connections, unnoticed.
+	// With port reuse, a second process could listen on the same port and take half of the
+	// connections, unnoticed.
 	return tcp.NewTCPTransport(wrapper{u, cfg, g}, r, nil, tcp.DisableReuseport())
 }

@@ -11,14 +11,15 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 )
 
-// A Network opens connections by host:port in place of TCP. Their addresses must be of the type *net.TCPAddr. It must be safe for
-// concurrent use.
+// A Network opens connections by host:port in place of TCP. Their addresses must be of the type
+// *net.TCPAddr. It must be safe for concurrent use.
 type Network interface {
 	Listen(address string) (net.Listener, error)
 	Dial(ctx context.Context, address string) (net.Conn, error)
 }
 
-// overNetwork is a libp2p transport for TCP addresses on a Network. The gate, the limits, Noise and yamux work as they do over TCP.
+// overNetwork is a libp2p transport for TCP addresses on a Network. The gate, the limits, Noise and
+// yamux work as they do over TCP.
 type overNetwork struct {
 	network   Network
 	upgrader  libtransport.Upgrader

@@ -97,7 +97,8 @@ func (t *Transport) PeersOf(code trust.Province) []peer.ID {
 	return ids
 }
 
-// InTurn returns the peers of a province in list order, rotated by turn. Peers whose latest stream failed within Probation are last.
+// InTurn returns the peers of a province in list order, rotated by turn. Peers whose latest stream
+// failed within Probation are last.
 func (t *Transport) InTurn(code trust.Province, turn uint32) []peer.ID {
 	ids := t.Admitted().ByProvince[code]
 	first := turn % uint32(max(len(ids), 1))
@@ -115,8 +116,9 @@ func (t *Transport) ConnectedOf(code trust.Province) []peer.ID {
 	return connected
 }
 
-// Sources returns the peers to ask for the data that a province's head pins. The order is: the sender of the head, the peers of the
-// province, random connected peers, random other peers. Recently blamed peers are last.
+// Sources returns the peers to ask for the data that a province's head pins. The order is: the
+// sender of the head, the peers of the province, random connected peers, random other peers.
+// Recently blamed peers are last.
 func (t *Transport) Sources(code trust.Province, sender peer.ID) []peer.ID {
 	a := t.Admitted()
 	all := slices.Collect(maps.Keys(a.Peers))
@@ -127,7 +129,8 @@ func (t *Transport) Sources(code trust.Province, sender peer.ID) []peer.ID {
 	return t.limitSources(append(good, blamed...))
 }
 
-// Holders returns the peers to ask for a province's subject key: its own peers, then connected peers of other provinces.
+// Holders returns the peers to ask for a province's subject key: its own peers, then connected
+// peers of other provinces.
 func (t *Transport) Holders(code trust.Province) []peer.ID {
 	ids := t.PeersOf(code)
 	for _, other := range t.Admitted().Targets {

@@ -30,11 +30,12 @@ var ErrNoStream = errors.New("no stream")
 // noHandshake is libp2p's text for that case; it has no sentinel.
 const noHandshake = "failed to negotiate security protocol"
 
-// strangers is the account of the peers that offer a node its first national list. Peer ids cost nothing, so they also share the budget
-// of one peer.
+// strangers is the account of the peers that offer a node its first national list. Peer ids cost
+// nothing, so they also share the budget of one peer.
 const strangers admission.Account = "strangers"
 
-// A Caller is the peer that opened a stream. It is admitted, except in an offer to a node without a national list.
+// A Caller is the peer that opened a stream. It is admitted, except in an offer to a node without a
+// national list.
 type Caller struct {
 	ID      peer.ID
 	Home    trust.Province // see admission.Set.Home
@@ -65,7 +66,8 @@ func Handle[Q any, P interface {
 // A Handler serves one stream. If it returns an error, the stream is reset and counted as rejected.
 type Handler func(context.Context, Caller, network.Stream) error
 
-// Serve registers the handler of a protocol. A stream is reset unread if its peer is not admitted or exceeds a limit.
+// Serve registers the handler of a protocol. A stream is reset unread if its peer is not admitted
+// or exceeds a limit.
 func (t *Transport) Serve(p wire.Protocol, handle Handler) {
 	t.host.SetStreamHandler(p.ID, func(s network.Stream) {
 		if !t.begin() {
@@ -149,15 +151,17 @@ func reasonFor(ctx context.Context, err error) string {
 	return admission.ReasonBroken
 }
 
-// resetWhenDone resets s when ctx ends. It also sets the deadline on s, because a reset may block on a stalled connection.
+// resetWhenDone resets s when ctx ends. It also sets the deadline on s, because a reset may block
+// on a stalled connection.
 func resetWhenDone(ctx context.Context, s network.Stream) (stop func() bool) {
 	deadline, _ := ctx.Deadline()
 	_ = s.SetDeadline(deadline)
 	return context.AfterFunc(ctx, func() { _ = s.Reset() })
 }
 
-// WithStream opens a stream to id, calls fn with it, and records whether the peer responded. ctx and p.Timeout bound the stream. The peer
-// must be admitted. An offer may also go to an excluded peer, which is disconnected afterwards.
+// WithStream opens a stream to id, calls fn with it, and records whether the peer responded. ctx
+// and p.Timeout bound the stream. The peer must be admitted. An offer may also go to an excluded
+// peer, which is disconnected afterwards.
 func (t *Transport) WithStream(ctx context.Context, id peer.ID, p wire.Protocol, fn func(network.Stream) error) error {
 	if !t.begin() {
 		return ErrClosed
@@ -194,7 +198,8 @@ func (t *Transport) WithStream(ctx context.Context, id peer.ID, p wire.Protocol,
 }
 
 func (t *Transport) runStream(ctx context.Context, id peer.ID, p wire.Protocol, fn func(network.Stream) error) error {
-	// libp2p backs off for up to five minutes after a long network partition. Pushes and exchanges have their own pacing.
+	// libp2p backs off for up to five minutes after a long network partition. Pushes and exchanges
+	// have their own pacing.
 	if net, ok := t.host.Network().(*swarm.Swarm); ok && !t.Connected(id) {
 		net.Backoff().Clear(id)
 	}

@@ -1,9 +1,10 @@
-// Package transport connects a node to the admitted peers of other provinces over libp2p. Connections within a cluster are in package
-// consensus/transport.
+// Package transport connects a node to the admitted peers of other provinces over libp2p.
+// Connections within a cluster are in package consensus/transport.
 //
-// A peer may be slow, broken or hostile. The package therefore bounds every stream in time, bytes and number, with the limits of packages
-// wire and admission. It records how each peer responds and ranks the peers as sources, so that a fetch tries one that has recently failed
-// or lied only after the others. It does not interpret messages or verify their signatures.
+// A peer may be slow, broken or hostile. The package therefore bounds every stream in time, bytes
+// and number, with the limits of packages wire and admission. It records how each peer responds and
+// ranks the peers as sources, so that a fetch tries one that has recently failed or lied only after
+// the others. It does not interpret messages or verify their signatures.
 package transport
 
 import (
@@ -100,7 +101,8 @@ func (t *Transport) Host() host.Host { return t.host }
 // Context returns a context that Close cancels.
 func (t *Transport) Context() context.Context { return t.ctx }
 
-// Close closes all connections and waits for all streams and for the goroutines that Go started. It may be called again.
+// Close closes all connections and waits for all streams and for the goroutines that Go started. It
+// may be called again.
 func (t *Transport) Close() error {
 	t.mu.Lock()
 	t.cancel()
@@ -182,8 +184,8 @@ func (t *Transport) Admit(a *admission.Set) {
 	maps.DeleteFunc(t.peers, func(id peer.ID, _ PeerState) bool { return a.Peers[id] == nil })
 }
 
-// Sweep closes the connections of peers that are not admitted. Such a peer may have connected while Admit was running. A connection for
-// an offer of the national list stays for the time of one offer.
+// Sweep closes the connections of peers that are not admitted. Such a peer may have connected while
+// Admit was running. A connection for an offer of the national list stays for the time of one offer.
 func (t *Transport) Sweep() {
 	for _, c := range t.host.Network().Conns() {
 		a := t.Admitted()

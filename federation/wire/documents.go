@@ -55,8 +55,8 @@ func (*ListResponse) check() error {
 	return nil
 }
 
-// A LogRequest asks for the leaves [Index·2^Level, (Index+1)·2^Level) of a province's log, and for their inclusion
-// path in the tree of the first Size leaves.
+// A LogRequest asks for the leaves [Index·2^Level, (Index+1)·2^Level) of a province's log, and for
+// their inclusion path in the tree of the first Size leaves.
 type LogRequest struct {
 	_            struct{} `cbor:",toarray"`
 	Province     trust.Province
@@ -82,8 +82,8 @@ func (m *LogRequest) check() error {
 	return checkProvince(m.Province)
 }
 
-// A LogResponse contains the requested subtree, or its largest leading subtree that fits, with the inclusion path. It is empty if the
-// peer lacks the leaves.
+// A LogResponse contains the requested subtree, or its largest leading subtree that fits, with the
+// inclusion path. It is empty if the peer lacks the leaves.
 type LogResponse struct {
 	_      struct{} `cbor:",toarray"`
 	Level  uint64
@@ -116,7 +116,8 @@ func (m *LogResponse) check() error {
 	return checkItems("leaf", m.Leaves, maxLeaf)
 }
 
-// maxEvidence bounds a file with one proof: two leaves of the largest size, two heads and two paths, in base64.
+// maxEvidence bounds a file with one proof: two leaves of the largest size, two heads and two
+// paths, in base64.
 const maxEvidence = 3 << 20
 
 // An EvidenceRequest asks for the proof that a province contradicted itself in an epoch.
@@ -159,7 +160,8 @@ func (m *SubjectKeyRequest) check() error {
 	return checkProvince(m.Province)
 }
 
-// A SubjectKeyResponse contains the key. It is empty if the peer lacks the key or the province's trust list does not name it.
+// A SubjectKeyResponse contains the key. It is empty if the peer lacks the key or the province's
+// trust list does not name it.
 type SubjectKeyResponse struct {
 	_   struct{} `cbor:",toarray"`
 	Key []byte

@@ -20,7 +20,8 @@ const prefixSize = 4
 const MaxElements = 1 << 16
 
 var (
-	// encoding is core deterministic (RFC 8949 section 4.2.1), with an absent list written as an empty one.
+	// encoding is core deterministic (RFC 8949 section 4.2.1), with an absent list written as an
+	// empty one.
 	encoding = mustMode(cbor.EncOptions{
 		Sort:          cbor.SortCoreDeterministic,
 		IndefLength:   cbor.IndefLengthForbidden,
@@ -139,8 +140,9 @@ func Write(w io.Writer, m Message) error {
 	return err
 }
 
-// Read reads one frame into the zero message m. It checks the length and reserves memory in scope before reading the body. The buffer
-// grows only as data arrives. An oversized or invalid message yields a *trust.Refusal.
+// Read reads one frame into the zero message m. It checks the length and reserves memory in scope
+// before reading the body. The buffer grows only as data arrives. An oversized or invalid message
+// yields a *trust.Refusal.
 func Read(r io.Reader, scope Scope, m Message) error {
 	var prefix [prefixSize]byte
 	if _, err := io.ReadFull(r, prefix[:]); err != nil {
@@ -168,7 +170,8 @@ func Read(r io.Reader, scope Scope, m Message) error {
 	return decode(body, m)
 }
 
-// readGrowing reads size bytes. Beyond smallFrame, its buffer is at most eight times the bytes that have arrived.
+// readGrowing reads size bytes. Beyond smallFrame, its buffer is at most eight times the bytes that
+// have arrived.
 func readGrowing(r io.Reader, size int) (body []byte, err error) {
 	var start []byte
 	if size > smallFrame {

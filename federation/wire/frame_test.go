@@ -135,7 +135,8 @@ func TestManySmallListsFit(t *testing.T) {
 	}
 }
 
-// Every truncated, extended or altered encoding is rejected, or is the canonical encoding of another message.
+// Every truncated, extended or altered encoding is rejected, or is the canonical encoding of
+// another message.
 func TestMessagesHaveOneEncoding(t *testing.T) {
 	for _, s := range samples {
 		body := must(encode(s.m))
@@ -271,7 +272,8 @@ func TestLongUsesFit(t *testing.T) {
 	}
 }
 
-// The claimed size is not allocated before it arrives, and is refused before anything is read when it is too large.
+// The claimed size is not allocated before it arrives, and is refused before anything is read when
+// it is too large.
 func TestFrameSizeIsCheckedFirst(t *testing.T) {
 	r := &countingReader{r: bytes.NewReader([]byte{0x7f, 0xff, 0xff, 0xff, 1, 2, 3})}
 	err := Read(r, noScope{}, new(NationalRequest))

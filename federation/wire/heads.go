@@ -22,7 +22,8 @@ func (o Outcome) String() string {
 	return [...]string{Accepted: "accepted", Have: "have", Refused: "refused", Retry: "retry"}[o]
 }
 
-// A Push carries a head of the sender's province. List and Leaves are optional and save the receiver a request.
+// A Push carries a head of the sender's province. List and Leaves are optional and save the
+// receiver a request.
 type Push struct {
 	_      struct{} `cbor:",toarray"`
 	Head   []byte   // in the compact form, or the envelope
@@ -125,15 +126,15 @@ func (m *Summary) check() error {
 	return checkIntegers(m.NationalSequence, m.Reads)
 }
 
-// An ExchangeResponse contains the responder's summary and time, and the heads that the requester lacks, in compact form or as
-// envelopes.
+// An ExchangeResponse contains the responder's summary and time, and the heads that the requester
+// lacks, in compact form or as envelopes.
 type ExchangeResponse struct {
 	_       struct{} `cbor:",toarray"`
 	Summary Summary
 	Heads   [][]byte
 	Time    uint64 // milliseconds since 1970-01-01T00:00:00Z
-	// Current says that the response reflects all that the responder's cluster had stored before the request. Only a recovering requester
-	// gets it.
+	// Current says that the response reflects all that the responder's cluster had stored before
+	// the request. Only a recovering requester gets it.
 	Current bool
 }
 

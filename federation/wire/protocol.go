@@ -1,8 +1,10 @@
-// Package wire defines the libp2p protocols between provinces and their CBOR messages, as specified in docs/formats/federation.md.
+// Package wire defines the libp2p protocols between provinces and their CBOR messages, as specified
+// in docs/formats/federation.md.
 //
-// The messages come from other organizations and may be hostile. Each has a size limit that is checked before it is read, and exactly one
-// accepted encoding, so that two implementations cannot read the same bytes differently. Heads, lists and leaves pass through as opaque
-// bytes: the package verifies no signatures.
+// The messages come from other organizations and may be hostile. Each has a size limit that is
+// checked before it is read, and exactly one accepted encoding, so that two implementations cannot
+// read the same bytes differently. Heads, lists and leaves pass through as opaque bytes: the
+// package verifies no signatures.
 package wire
 
 import (
@@ -20,13 +22,16 @@ type Protocol struct {
 	ID protocol.ID
 	// Timeout bounds the lifetime of a stream on both sides.
 	Timeout time.Duration
-	// FirstByte bounds the wait for the first byte of the response, so that a silent peer is replaced early. Zero means Timeout.
+	// FirstByte bounds the wait for the first byte of the response, so that a silent peer is
+	// replaced early. Zero means Timeout.
 	FirstByte time.Duration
-	// PerPeer and PerAccount bound the open inbound streams of one peer and of all peers of one account.
+	// PerPeer and PerAccount bound the open inbound streams of one peer and of all peers of one
+	// account.
 	PerPeer, PerAccount int
 }
 
-// CheckServed returns an error with both versions and the remedy if a peer serves a later version of p, but not p itself.
+// CheckServed returns an error with both versions and the remedy if a peer serves a later version
+// of p, but not p itself.
 func (p Protocol) CheckServed(served []protocol.ID) error {
 	name, number := path.Split(string(p.ID))
 	own, _ := strconv.Atoi(number)

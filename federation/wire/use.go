@@ -20,8 +20,8 @@ const (
 	maxSubjects   = 17 // one under each subject key that a trust list can name
 )
 
-// A Use records when and where a credential was verified, and the result. It identifies the credential only by its subject and says
-// nothing about the presenter.
+// A Use records when and where a credential was verified, and the result. It identifies the
+// credential only by its subject and says nothing about the presenter.
 type Use struct {
 	_         struct{}       `cbor:",toarray"`
 	ID        [16]byte       // random; identifies duplicates

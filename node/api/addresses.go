@@ -13,8 +13,8 @@ const (
 	AddressListBytes    = 1 << 20
 )
 
-// PlainURL matches the addresses that a client takes from a list. It leaves no room for two parsers to see different hosts. Its groups
-// are the scheme and the host.
+// PlainURL matches the addresses that a client takes from a list. It leaves no room for two parsers
+// to see different hosts. Its groups are the scheme and the host.
 var PlainURL = regexp.MustCompile(
 	`^(https?)://([a-z0-9.-]+|\[[0-9a-f:]+\])(?::[0-9]{1,5})?(?:/[A-Za-z0-9_~-][A-Za-z0-9._~-]*)*$`,
 )

@@ -5,11 +5,12 @@ import "github.com/hutong-project/hutong/trust"
 // BatchType is the media type of a batch that the authority signed.
 const BatchType = "application/cose"
 
-// IdempotencyKey is the header that makes it safe to repeat operator-signed events: 1 to 64 visible ASCII characters, per authority.
+// IdempotencyKey is the header that makes it safe to repeat operator-signed events: 1 to 64 visible
+// ASCII characters, per authority.
 const IdempotencyKey = "Idempotency-Key"
 
-// A Receipt confirms that a batch is durable in the cluster. A repeated batch gets the same receipt, except for Index and
-// the signature in Envelope.
+// A Receipt confirms that a batch is durable in the cluster. A repeated batch gets the same
+// receipt, except for Index and the signature in Envelope.
 type Receipt struct {
 	Province  trust.Province `json:"province"`
 	Authority string         `json:"authority"`
@@ -20,30 +21,36 @@ type Receipt struct {
 	Digest    trust.Digest   `json:"digest"` // SM3 of the signed batch
 	First     uint32         `json:"first"`  // index in the batch of the request's first event
 	Count     uint32         `json:"count"`  // number of events in the request, and of the implied ones after them
-	// Overruled lists the request's events, by index, that do not change the status because it was already final.
+	// Overruled lists the request's events, by index, that do not change the status because it was
+	// already final.
 	Overruled []int `json:"overruled,omitzero"`
-	// Warnings say, in the language of the request, which names or files of a licence the events do not reach.
+	// Warnings say, in the language of the request, which names or files of a licence the events do
+	// not reach.
 	Warnings []string `json:"warnings,omitzero"`
-	// Envelope is the province's signed statement of this receipt (docs/spec.md). It is absent if the node cannot sign now.
+	// Envelope is the province's signed statement of this receipt (docs/spec.md). It is absent if
+	// the node cannot sign now.
 	Envelope string `json:"envelope,omitzero"`
 }
 
-// Events is the request of an authority that cannot sign. The cluster signs the events with the operator key and marks them so.
+// Events is the request of an authority that cannot sign. The cluster signs the events with the
+// operator key and marks them so.
 type Events struct {
 	Authority string  `json:"authority"` // 统一社会信用代码
 	Events    []Event `json:"events"`    // 1 to 4,096
-	// Revision makes a single event conditional: it is appended only if the credential's history still has this revision. It also
-	// serves as the idempotency key.
+	// Revision makes a single event conditional: it is appended only if the credential's history
+	// still has this revision. It also serves as the idempotency key.
 	Revision trust.Digest `json:"revision,omitzero"`
-	// Number makes the request conditional: the events are appended only as the authority's batch with this number. It excludes Revision,
-	// an idempotency key and a proposal.
+	// Number makes the request conditional: the events are appended only as the authority's batch
+	// with this number. It excludes Revision, an idempotency key and a proposal.
 	Number uint64 `json:"number,omitzero"`
 }
 
-// An Event is one change of status. Exactly one of Handle, Identifier, File, Seal and Subject must be set. An affirmation may also have the
-// Identifier of its licence. Only Identifier and File imply further events.
+// An Event is one change of status. Exactly one of Handle, Identifier, File, Seal and Subject must
+// be set. An affirmation may also have the Identifier of its licence. Only Identifier and File
+// imply further events.
 type Event struct {
-	// credential, certificate, seal, issuance, file or affirmation; default: seal with Seal, file with File, otherwise credential
+	// credential, certificate, seal, issuance, file or affirmation; default: seal with Seal, file
+	// with File, otherwise credential
 	Kind string `json:"kind,omitzero"`
 	// 32 hexadecimal digits: the credential's status handle
 	Handle string `json:"handle,omitzero"`
@@ -91,8 +98,8 @@ type Position struct {
 // CRLType is the media type of a CRL in DER (RFC 5280, section 4.2.1.13; RFC 2585).
 const CRLType = "application/pkix-crl"
 
-// A CRLImport is the response to a CRL. It lists the batches appended under the operator key. The client repeats the request until
-// Complete is true.
+// A CRLImport is the response to a CRL. It lists the batches appended under the operator key. The
+// client repeats the request until Complete is true.
 type CRLImport struct {
 	Issuer     string       `json:"issuer"` // the CA's name, for display
 	Number     string       `json:"number,omitzero"`

@@ -17,7 +17,8 @@ const (
 	LevelUnknown Level = "unknown" // the node's own data is unreliable, so it cannot tell
 )
 
-// A Country is the state of all members as one node knows it. It is the response of GET /v1/country, which needs no token.
+// A Country is the state of all members as one node knows it. It is the response of GET
+// /v1/country, which needs no token.
 type Country struct {
 	Now      trust.Time     `json:"now"`
 	Node     string         `json:"node"`
@@ -74,11 +75,13 @@ type Member struct {
 
 	// NationalList is the number of the list that its newest head names; 0 without a head.
 	NationalList uint64 `json:"nationalList"`
-	// Holds compares that list with the node's: same, older, newer, rival (same number, other content) or unknown.
+	// Holds compares that list with the node's: same, older, newer, rival (same number, other
+	// content) or unknown.
 	Holds      registry.ListComparison `json:"holds"`
 	Issued     trust.Time              `json:"issued,omitzero"` // of its newest head; absent without one
 	AgeSeconds int64                   `json:"ageSeconds"`      // of that head
-	// FormatVersion is the newest version that all its nodes and mirrors that were heard from can read; 0 if unknown.
+	// FormatVersion is the newest version that all its nodes and mirrors that were heard from can
+	// read; 0 if unknown.
 	FormatVersion uint64 `json:"formatVersion"`
 
 	// number; 0 if the node has none, and the counts below are then unknown
@@ -105,7 +108,8 @@ type AuthorityCounts struct {
 
 // MemberEvidence is one fact against a member.
 type MemberEvidence struct {
-	// Kind is compromised, suspended, withdrawn, equivocation, rival-list, diverged, shrunk or refused-anchors.
+	// Kind is compromised, suspended, withdrawn, equivocation, rival-list, diverged, shrunk or
+	// refused-anchors.
 	Kind  string     `json:"kind"`
 	Text  Sentence   `json:"text"`
 	Since trust.Time `json:"since,omitzero"`
@@ -119,7 +123,8 @@ type MemberDetail struct {
 	Now    trust.Time `json:"now"`
 	Member Member     `json:"member"`
 	Due    []Due      `json:"due"` // what concerns this member, or the node itself
-	// Authorities starts at position from, counted from 0. Those with an overdue heartbeat are first, then those that end, then those without coverage.
+	// Authorities starts at position from, counted from 0. Those with an overdue heartbeat are
+	// first, then those that end, then those without coverage.
 	Authorities []MemberAuthority `json:"authorities"`
 	Next        int               `json:"next,omitzero"` // from of the next page; absent on the last
 	Refused     []RefusedAnchor   `json:"refusedAnchors"`

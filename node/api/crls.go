@@ -10,7 +10,8 @@ import (
 
 // CRLs describes the CRLs that the own province fetches.
 type CRLs struct {
-	// Leader is the node that fetches. If it does not respond, Leader is absent, and so are the results of all addresses.
+	// Leader is the node that fetches. If it does not respond, Leader is absent, and so are the
+	// results of all addresses.
 	Leader     string         `json:"leader,omitzero"`
 	Partitions []CRLPartition `json:"partitions"` // the worst first
 }
@@ -31,7 +32,8 @@ type CRLPartition struct {
 	Unlisted []string `json:"unlisted,omitzero"`
 }
 
-// Gap returns what p lacks and the remedy, where the errors of its addresses do not tell it. ok is false if there is no such gap.
+// Gap returns what p lacks and the remedy, where the errors of its addresses do not tell it. ok is
+// false if there is no such gap.
 func (p *CRLPartition) Gap() (symptom, remedy phrase.Text, ok bool) {
 	onlyDeltas := !slices.ContainsFunc(p.Addresses, func(a CRLAddress) bool {
 		return !a.Delta || a.Complete || a.Error != ""

@@ -2,15 +2,17 @@ package api
 
 import "github.com/hutong-project/hutong/trust"
 
-// NationalDrafts are the national lists that wait for signatures at one node: the response of GET and POST /v1/national-drafts.
-// No token is needed. GET /v1/national-drafts/{digest} returns the envelope of one.
+// NationalDrafts are the national lists that wait for signatures at one node: the response of GET
+// and POST /v1/national-drafts. No token is needed. GET /v1/national-drafts/{digest} returns the
+// envelope of one.
 // A signer believes only the envelope (docs/formats/national-drafts.md).
 type NationalDrafts struct {
 	InForce uint64          `json:"inForce"` // number of this node's national list; 0 if it has none
 	Drafts  []NationalDraft `json:"drafts"`  // by number; of one number, emergencies first
 }
 
-// A NationalDraft is a national list that at least one of the coordinator's keys has signed, and that is not in force yet.
+// A NationalDraft is a national list that at least one of the coordinator's keys has signed, and
+// that is not in force yet.
 type NationalDraft struct {
 	Number    uint64        `json:"number"` // InForce + 1, or InForce + 2 for a draft that builds on another draft
 	Digest    trust.Digest  `json:"digest"`

@@ -5,7 +5,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// A FederationState reports the exchange with every province of the national list. Only operators see the fields about peers.
+// A FederationState reports the exchange with every province of the national list. Only operators
+// see the fields about peers.
 type FederationState struct {
 	Province trust.Province `json:"province"`
 	Reads    int            `json:"formatVersion"` // newest format version that this node supports
@@ -28,7 +29,8 @@ type FederationProvince struct {
 	Epoch      uint64            `json:"epoch"`
 	Sequence   uint64            `json:"sequence"` // sequence of the accepted head; 0 if none
 	AgeSeconds int64             `json:"ageSeconds"`
-	// HeadLag and LogLag count the heads and leaves by which this node trails the highest validly signed head it has seen.
+	// HeadLag and LogLag count the heads and leaves by which this node trails the highest validly
+	// signed head it has seen.
 	HeadLag      uint64   `json:"headLag"`
 	LogLag       uint64   `json:"logLag"`
 	Log          LogState `json:"log"`
@@ -48,11 +50,13 @@ type FederationProvince struct {
 	LastError   string            `json:"lastError,omitzero"`
 	LastErrorAt trust.Time        `json:"lastErrorAt,omitzero"`
 
-	// NationalList is the number of the national list that its head names, or 0. Holds compares that list with this node's.
+	// NationalList is the number of the national list that its head names, or 0. Holds compares
+	// that list with this node's.
 	NationalList uint64                  `json:"nationalList"`
 	Holds        registry.ListComparison `json:"holds"`
 
-	// FormatVersion is the newest version that all nodes and mirrors of the province have announced support for; 0 if none has announced one.
+	// FormatVersion is the newest version that all nodes and mirrors of the province have announced
+	// support for; 0 if none has announced one.
 	FormatVersion uint64 `json:"formatVersion"`
 
 	// For operators only.
@@ -84,6 +88,7 @@ type PeerState struct {
 	LastError string     `json:"lastError,omitzero"`
 	// Undialable is true if the lists have no usable address for the peer.
 	Undialable bool `json:"undialable,omitzero"`
-	// FormatVersion is the newest version that the peer and the mirrors of its province support; absent if it has not announced one.
+	// FormatVersion is the newest version that the peer and the mirrors of its province support;
+	// absent if it has not announced one.
 	FormatVersion uint64 `json:"formatVersion,omitzero"`
 }

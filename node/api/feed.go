@@ -25,7 +25,8 @@ type Page struct {
 	More    bool     `json:"more"` // the node already has a further page
 }
 
-// A Change is one event and the state that results from it. Province, authority, kind and subject are the key of a table's row.
+// A Change is one event and the state that results from it. Province, authority, kind and subject
+// are the key of a table's row.
 type Change struct {
 	Province  trust.Province `json:"province"`
 	Position  uint64         `json:"position"` // of the batch in the log
@@ -45,12 +46,15 @@ type Change struct {
 	Since      trust.Time       `json:"since,omitzero"`
 	Expires    trust.Time       `json:"expires,omitzero"`
 	Successor  *Replacement     `json:"successor,omitzero"`
-	// of an affirmation, or of the credential that one names: the file also has the status of this credential
+	// of an affirmation, or of the credential that one names: the file also has the status of this
+	// credential
 	Licence *trust.Subject `json:"licence,omitzero"`
 
-	// InDoubtAfter is an end that no longer counts. After it the status is in doubt. Until then a row without a status is like no row.
+	// InDoubtAfter is an end that no longer counts. After it the status is in doubt. Until then a
+	// row without a status is like no row.
 	InDoubtAfter trust.Time `json:"inDoubtAfter,omitzero"`
-	// LinkInDoubt says that an event with another licence no longer counts. A file that has the status of this row is in doubt, if it would be valid.
+	// LinkInDoubt says that an event with another licence no longer counts. A file that has the
+	// status of this row is in doubt, if it would be valid.
 	LinkInDoubt bool `json:"linkInDoubt,omitzero"`
 }
 

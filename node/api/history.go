@@ -2,17 +2,20 @@ package api
 
 import "github.com/hutong-project/hutong/trust"
 
-// CountryChanges is the response of GET /v1/country/changes: what the members have changed, and what looks wrong. It needs no token.
-// The parameter province=CODE selects one member.
+// CountryChanges is the response of GET /v1/country/changes: what the members have changed, and
+// what looks wrong. It needs no token. The parameter province=CODE selects one member.
 type CountryChanges struct {
 	Summary Sentence `json:"summary"`
-	// Warnings are those of the last seven days, the worst kind first. With a province, they are all that the node keeps of it.
+	// Warnings are those of the last seven days, the worst kind first. With a province, they are
+	// all that the node keeps of it.
 	Warnings []ChangeWarning `json:"warnings"`
 	// History is newest first. Without a province, it has the last few entries of each member.
 	History []HistoryEntry `json:"history"`
-	// Dropped is the number of older entries that the node no longer keeps. It is absent without a province.
+	// Dropped is the number of older entries that the node no longer keeps. It is absent without a
+	// province.
 	Dropped uint64 `json:"dropped,omitzero"`
-	// Behind names the members whose newest lists or leaves the node has not examined yet. Their warnings may be incomplete.
+	// Behind names the members whose newest lists or leaves the node has not examined yet. Their
+	// warnings may be incomplete.
 	Behind []trust.Province `json:"behind,omitzero"`
 }
 
@@ -73,7 +76,8 @@ type HistoryEntry struct {
 	Before *RollbackPoint `json:"before,omitzero"`
 }
 
-// A RollbackPoint is the last head before a change. `hutong national compromised --head DIGEST` drops everything after it.
+// A RollbackPoint is the last head before a change. `hutong national compromised --head DIGEST`
+// drops everything after it.
 type RollbackPoint struct {
 	Digest   trust.Digest `json:"digest"`
 	Epoch    uint64       `json:"epoch"`

@@ -11,8 +11,8 @@ type ListAccepted struct {
 	Index  uint64       `json:"index"` // Raft index; a node that has applied it has the document
 }
 
-// A ListHistory is a page of the heads that a cluster remembers of a province's current epoch: the first one with each trust list,
-// and for each hour the last one that changed the log.
+// A ListHistory is a page of the heads that a cluster remembers of a province's current epoch: the
+// first one with each trust list, and for each hour the last one that changed the log.
 type ListHistory struct {
 	Heads [][]byte `json:"heads"` // envelopes, oldest first; none after the last page
 }

@@ -13,7 +13,8 @@ const (
 	HomeUnanswered  = "home-unanswered"  // the request may have taken effect, and a live code may be spent
 )
 
-// HasCredential reports whether r claims a token, a signature, a session or a certificate. It checks none.
+// HasCredential reports whether r claims a token, a signature, a session or a certificate. It
+// checks none.
 func HasCredential(r *http.Request) bool {
 	return r.Header.Get("Authorization") != "" ||
 		Signed(r) ||
@@ -21,7 +22,8 @@ func HasCredential(r *http.Request) bool {
 		r.Header.Get(LoginHeader) != ""
 }
 
-// A MirrorReport is what a mirror regularly tells a home node. The node computes the lag, so the mirror's clock does not matter.
+// A MirrorReport is what a mirror regularly tells a home node. The node computes the lag, so the
+// mirror's clock does not matter.
 type MirrorReport struct {
 	Release        string        `json:"release"`       // of the mirror's program, such as 1.0.0; at most 64 bytes
 	FormatVersion  uint64        `json:"formatVersion"` // the newest that the mirror reads, from 1
@@ -64,7 +66,8 @@ const (
 	MirrorNeverReported MirrorHealth = "never-reported"
 )
 
-// An AdmittedMirror is what a cluster knows about one of its mirrors. All figures are those of the last report.
+// An AdmittedMirror is what a cluster knows about one of its mirrors. All figures are those of the
+// last report.
 type AdmittedMirror struct {
 	Name           string       `json:"name"`
 	Region         string       `json:"region"`

@@ -41,7 +41,8 @@ type NodeState struct {
 	Mirrors []AdmittedMirror `json:"mirrors,omitzero"`
 	// Settings names the province settings in force here, and at the other members and joined mirrors.
 	Settings *SettingsState `json:"settings,omitzero"`
-	// Keys has the ids of this node's operator and encryption keys, and the digests of its subject keys.
+	// Keys has the ids of this node's operator and encryption keys, and the digests of its subject
+	// keys.
 	Keys []trust.Digest `json:"keys,omitzero"`
 	// Installing is present while this node installs a snapshot.
 	Installing *InstallingState `json:"installing,omitzero"`
@@ -69,8 +70,8 @@ const (
 	KindMirror = "mirror"
 )
 
-// NodeOnly is the code of the problem with which a mirror refuses what only a node can do. Its status is 421. The request has had no
-// effect, so a client may send it to a node.
+// NodeOnly is the code of the problem with which a mirror refuses what only a node can do. Its
+// status is 421. The request has had no effect, so a client may send it to a node.
 const NodeOnly = "node-only"
 
 // A MirrorState reports where a mirror's data comes from and how old it is.
@@ -101,7 +102,8 @@ type DeadlineState struct {
 	Detail   string         `json:"detail"`
 }
 
-// An InstallingState is the progress of a snapshot on a node that was too far behind to catch up from the Raft log.
+// An InstallingState is the progress of a snapshot on a node that was too far behind to catch up
+// from the Raft log.
 type InstallingState struct {
 	Phase    string     `json:"phase"` // receiving, verifying or installing
 	Received uint64     `json:"receivedBytes"`
@@ -149,7 +151,8 @@ type ProvinceState struct {
 	CatchUp   *CatchUp           `json:"catchUp,omitzero"` // while this node fetches the log
 	Overdue   []OverdueAuthority `json:"overdue,omitzero"` // only if Local
 
-	// NationalList is the number of the national list that its head names, or 0. Holds compares that list with this node's.
+	// NationalList is the number of the national list that its head names, or 0. Holds compares
+	// that list with this node's.
 	NationalList uint64                  `json:"nationalList"`
 	Holds        registry.ListComparison `json:"holds"`
 

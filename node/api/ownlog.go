@@ -6,8 +6,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// OwnBatches is a page of the calling authority's batches, in log order. A reader that keeps all pages since the last reset has every
-// event of the authority that the cluster had acknowledged before the last request.
+// OwnBatches is a page of the calling authority's batches, in log order. A reader that keeps all
+// pages since the last reset has every event of the authority that the cluster had acknowledged
+// before the last request.
 type OwnBatches struct {
 	Province  trust.Province    `json:"province"`
 	Standing  registry.Standing `json:"standing"`

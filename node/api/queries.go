@@ -6,7 +6,8 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// A Query asks the home province of a credential. docs/integrate/services.md lists the members that each operation needs.
+// A Query asks the home province of a credential. docs/integrate/services.md lists the members that
+// each operation needs.
 type Query struct {
 	// status, compare, search, info, copy or consent
 	Operation query.Operation `json:"operation"`

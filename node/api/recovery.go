@@ -2,7 +2,8 @@ package api
 
 import "github.com/hutong-project/hutong/trust"
 
-// A Recovered tells a mirror how much of its own data a recovering cluster has. The mirror answers with a MirrorCopy if it has more.
+// A Recovered tells a mirror how much of its own data a recovering cluster has. The mirror answers
+// with a MirrorCopy if it has more.
 type Recovered struct {
 	Province trust.Province `json:"province"`
 	// number of the list in force; 0 without one
@@ -24,14 +25,15 @@ func (r *Recovered) Lacks(h MirrorHead) bool {
 	return h.Province == r.Province && h.Epoch == r.Epoch && h.Sequence > r.Head
 }
 
-// A MirrorCopy is the next piece of what a recovering cluster lacks: a national list, or else a head or leaves or both. All of it is signed
-// or proven, so the cluster need not trust the mirror.
+// A MirrorCopy is the next piece of what a recovering cluster lacks: a national list, or else a
+// head or leaves or both. All of it is signed or proven, so the cluster need not trust the mirror.
 type MirrorCopy struct {
 	NationalList []byte `json:"nationalList,omitzero"` // envelope
 	Head         []byte `json:"head,omitzero"`         // envelope; absent for leaves that the national list pins
 	TrustList    []byte `json:"trustList,omitzero"`    // envelope of the list that Head pins, unless the cluster has it
 
-	// Leaves are the subtree with this level and index. Path is its inclusion path in the pinned log (RFC 6962, section 2.1.1).
+	// Leaves are the subtree with this level and index. Path is its inclusion path in the pinned
+	// log (RFC 6962, section 2.1.1).
 	Level  uint64         `json:"level"`
 	Index  uint64         `json:"index"`
 	Leaves [][]byte       `json:"leaves,omitzero"`

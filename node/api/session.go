@@ -2,17 +2,20 @@ package api
 
 import "time"
 
-// LoginHeader, with the value tlcp, asks the node to authorize a request by the TLCP client certificate. Without it the certificate grants
-// nothing, because a browser also presents it for pages of other origins. Those cannot send the header.
+// LoginHeader, with the value tlcp, asks the node to authorize a request by the TLCP client
+// certificate. Without it the certificate grants nothing, because a browser also presents it for
+// pages of other origins. Those cannot send the header.
 const LoginHeader = "Hutong-Login"
 
-// A Challenge starts the nonces of signed requests. All nodes of the cluster accept it while its node runs.
+// A Challenge starts the nonces of signed requests. All nodes of the cluster accept it while its
+// node runs.
 type Challenge struct {
 	Challenge string `json:"challenge"`
 }
 
-// SessionHeader asks the node to authorize a request by its session cookie. Its value is SessionUser.ID. Without it the cookie grants
-// nothing. Pages of other origins cannot send it, because the node allows no CORS.
+// SessionHeader asks the node to authorize a request by its session cookie. Its value is
+// SessionUser.ID. Without it the cookie grants nothing. Pages of other origins cannot send it,
+// because the node allows no CORS.
 const SessionHeader = "Hutong-Session"
 
 // A SessionState tells a browser who is signed in and how to sign in.
@@ -34,5 +37,6 @@ type SessionUser struct {
 	SecondsLeft int    `json:"secondsLeft"`        // until the session ends, unless it is renewed
 }
 
-// TLCPIdleTimeout is how long a node with TLCP keeps an idle connection. It is long, because only new connections need the key server.
+// TLCPIdleTimeout is how long a node with TLCP keeps an idle connection. It is long, because only
+// new connections need the key server.
 const TLCPIdleTimeout = time.Hour

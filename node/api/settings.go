@@ -8,7 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A SettingsStamp names the province settings that one node or mirror has in force (docs/formats/settings.md).
+// A SettingsStamp names the province settings that one node or mirror has in force
+// (docs/formats/settings.md).
 type SettingsStamp struct {
 	// 0: it has no document
 	Number uint64 `json:"number"`
@@ -42,8 +43,9 @@ type SettingsState struct {
 	Issued  trust.Time    `json:"issued,omitzero"`
 	// the cluster's state has the document and all removals; false on a mirror
 	Replicated bool `json:"replicated"`
-	// Restored is the date of the backup from which the cluster was restored, if no node's own copy survived. Later documents and
-	// removals may then be lost. A document that is issued after the restore clears it.
+	// Restored is the date of the backup from which the cluster was restored, if no node's own copy
+	// survived. Later documents and removals may then be lost. A document that is issued after the
+	// restore clears it.
 	Restored trust.Time     `json:"restored,omitzero"`
 	Peers    []SettingsPeer `json:"peers,omitzero"`
 }

@@ -17,10 +17,12 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// SignatureWindow is the largest accepted difference between a signature's time and a node's clock, in seconds.
+// SignatureWindow is the largest accepted difference between a signature's time and a node's clock,
+// in seconds.
 const SignatureWindow = 120
 
-// The codes with which a node refuses a signed request, in addition to those of package trust. They appear in Problem.Code.
+// The codes with which a node refuses a signed request, in addition to those of package trust. They
+// appear in Problem.Code.
 const (
 	// the request or its body is not the signed one
 	WrongSignature trust.RefusalCode = "wrong-signature"
@@ -43,15 +45,18 @@ const (
 	DigestHeader    = "Content-Digest"
 )
 
-// A Signer signs requests to the nodes of one province (docs/formats/signed-request.md). It is safe for concurrent use.
+// A Signer signs requests to the nodes of one province (docs/formats/signed-request.md). It is safe
+// for concurrent use.
 type Signer struct {
 	Certificate *certs.Certificate
 	Key         *sm2sig.PrivateKey
-	// Audience must come from the user. A node that could choose it could pass the request on to another province.
+	// Audience must come from the user. A node that could choose it could pass the request on to
+	// another province.
 	Audience trust.Province
 }
 
-// Sign adds the three headers to r, which must be complete otherwise. challenge comes from GET /v1/session/challenge of any node of the cluster.
+// Sign adds the three headers to r, which must be complete otherwise. challenge comes from GET
+// /v1/session/challenge of any node of the cluster.
 func (s *Signer) Sign(r *http.Request, body []byte, challenge string, now time.Time) error {
 	r.Header.Set(DigestHeader, ContentDigest(sm3.Sum(body)))
 	input := fmt.Sprintf(`%s(%s);created=%d;keyid="%s";nonce="%s.%s";tag="hutong-%s"`,
@@ -122,7 +127,8 @@ var (
 	)
 )
 
-// Signed reports whether r claims a signature of this profile. Signatures of others, such as a gateway, have other labels.
+// Signed reports whether r claims a signature of this profile. Signatures of others, such as a
+// gateway, have other labels.
 func Signed(r *http.Request) bool { return strings.HasPrefix(r.Header.Get(InputHeader), label) }
 
 // A Signature is the parsed form of the headers of a signed request.
@@ -134,7 +140,8 @@ type Signature struct {
 	Value             []byte // r ‖ s, 64 bytes, over SignatureBase
 }
 
-// ParseSignature reads the headers that Signer.Sign writes. It verifies nothing and accepts one encoding only. Its refusal is Malformed.
+// ParseSignature reads the headers that Signer.Sign writes. It verifies nothing and accepts one
+// encoding only. Its refusal is Malformed.
 func ParseSignature(r *http.Request) (*Signature, error) {
 	m := inputSyntax.FindStringSubmatch(strings.Join(r.Header.Values(InputHeader), ","))
 	if m == nil || m[1] != componentList(r) {

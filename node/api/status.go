@@ -7,8 +7,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A StatusRequest requests the status of one credential. It is a body, because an identifier in a URL would be logged.
-// Exactly one of Handle, Identifier and File is given.
+// A StatusRequest requests the status of one credential. It is a body, because an identifier in a
+// URL would be logged. Exactly one of Handle, Identifier and File is given.
 type StatusRequest struct {
 	Province trust.Province `json:"province"`
 	// 32 hexadecimal digits
@@ -23,8 +23,8 @@ type StatusRequest struct {
 	Index uint64 `json:"index,omitzero"`
 }
 
-// A CredentialStatus has one entry for each authority with events about a credential. An empty list implies validity only if the log
-// covers the issuer; a verdict checks that.
+// A CredentialStatus has one entry for each authority with events about a credential. An empty list
+// implies validity only if the log covers the issuer; a verdict checks that.
 type CredentialStatus struct {
 	Province trust.Province `json:"province"`
 	// unless it is fresh, a revocation may be missing
@@ -35,15 +35,18 @@ type CredentialStatus struct {
 	Overdue  []string          `json:"overdue,omitzero"`
 	Log      LogState          `json:"log"`
 	Statuses []AuthorityStatus `json:"statuses"`
-	// Affirmations is present in a lookup by file. A file is in force only if its issuer's entry here is valid, and Statuses has nothing
-	// against it. An entry that names a licence shows that licence's status, unless the licence is valid.
+	// Affirmations is present in a lookup by file. A file is in force only if its issuer's entry
+	// here is valid, and Statuses has nothing against it. An entry that names a licence shows that
+	// licence's status, unless the licence is valid.
 	Affirmations []AuthorityStatus `json:"affirmations,omitzero"`
-	// DisputedSince is present while the province examines an objection. It does not affect the statuses.
+	// DisputedSince is present while the province examines an objection. It does not affect the
+	// statuses.
 	DisputedSince trust.Time `json:"disputedSince,omitzero"`
-	// Subject is the subject to use in events about the credential. Only an authority gets it, in a lookup by identifier or file, with only its own status.
+	// Subject is the subject to use in events about the credential. Only an authority gets it, in a
+	// lookup by identifier or file, with only its own status.
 	Subject trust.Subject `json:"subject,omitzero"`
-	// Handle is the handle for all codes of the credential. It accompanies the subject, unless no anchor may issue the type as
-	// a code, or the credential has events that such a code would miss.
+	// Handle is the handle for all codes of the credential. It accompanies the subject, unless no
+	// anchor may issue the type as a code, or the credential has events that such a code would miss.
 	Handle string `json:"handle,omitzero"`
 }
 
@@ -82,7 +85,8 @@ type History struct {
 	Revision trust.Digest `json:"revision,omitzero"`
 	// in log order
 	Events []LoggedEvent `json:"events"`
-	// Identifier and LocalNumber are the names that the request gave or its credential shows. An event with them reaches more than one with Subject.
+	// Identifier and LocalNumber are the names that the request gave or its credential shows. An
+	// event with them reaches more than one with Subject.
 	Identifier  string   `json:"identifier,omitzero"`
 	LocalNumber string   `json:"localNumber,omitzero"`
 	Warnings    []string `json:"warnings,omitzero"` // that a change under these names would get; as in a receipt
@@ -99,8 +103,8 @@ type LoggedEvent struct {
 	Void     bool       `json:"void,omitzero"` // it no longer counts; if it is in force, the status is in doubt
 }
 
-// A UsesRequest requests the records of use of one credential. It is a body, because an identifier in a URL would be logged.
-// Exactly one of Handle, Identifier and Subject is given.
+// A UsesRequest requests the records of use of one credential. It is a body, because an identifier
+// in a URL would be logged. Exactly one of Handle, Identifier and Subject is given.
 type UsesRequest struct {
 	Province   trust.Province `json:"province,omitzero"`   // home province of the credential; default: the node's
 	Handle     string         `json:"handle,omitzero"`     // 32 hexadecimal digits
@@ -144,7 +148,8 @@ type RecordsState struct {
 
 	// records.postgres is set
 	Database bool `json:"database"`
-	// of which this node has records that wait for the database; once it is reached, only those older than a minute
+	// of which this node has records that wait for the database; once it is reached, only those
+	// older than a minute
 	DaysToMove     int    `json:"daysToMove"`
 	DatabaseError  string `json:"databaseError,omitzero"`
 	FailingSeconds int64  `json:"failingSeconds,omitzero"`
@@ -175,7 +180,8 @@ type Use struct {
 	Case       string `json:"case,omitzero"`
 }
 
-// A UseReason is a reason of the recorded verdict. The messages are absent if this node does not know the code.
+// A UseReason is a reason of the recorded verdict. The messages are absent if this node does not
+// know the code.
 type UseReason struct {
 	Code string `json:"code"`
 	ZH   string `json:"zh,omitzero"`

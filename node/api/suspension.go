@@ -5,10 +5,12 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// Admitted reports whether the national list admits the province: it is neither suspended nor withdrawn.
+// Admitted reports whether the national list admits the province: it is neither suspended nor
+// withdrawn.
 func (p *ProvinceState) Admitted() bool { return p.Status == string(national.Admitted) }
 
-// Suspension says since when and why a province is suspended or withdrawn. Call it only if the province is not admitted.
+// Suspension says since when and why a province is suspended or withdrawn. Call it only if the
+// province is not admitted.
 func (p *ProvinceState) Suspension() phrase.Text {
 	text := phrase.New("%s is suspended since %s", p.Province, p.StatusSince)
 	switch {
@@ -25,8 +27,8 @@ func (p *ProvinceState) Suspension() phrase.Text {
 	return phrase.New("%s; the coordinator's reason: %s", text, p.StatusReason)
 }
 
-// Suspended returns the node's own province if it is suspended or withdrawn, and otherwise nil. The node then receives national lists, but
-// no data of other provinces.
+// Suspended returns the node's own province if it is suspended or withdrawn, and otherwise nil. The
+// node then receives national lists, but no data of other provinces.
 func (s *NodeState) Suspended() *ProvinceState {
 	for i := range s.Provinces {
 		if p := &s.Provinces[i]; p.Province == s.Province && !p.Admitted() {

@@ -4,8 +4,9 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// CredentialTypes is the response of GET /v1/credential-types: the national catalogue, and which members issue each type. It needs no
-// token. With ?issuers=false it has only the catalogue's own fields, in Types. Names are plain text.
+// CredentialTypes is the response of GET /v1/credential-types: the national catalogue, and which
+// members issue each type. It needs no token. With ?issuers=false it has only the catalogue's own
+// fields, in Types. Names are plain text.
 type CredentialTypes struct {
 	// sequence of the list that has the catalogue
 	NationalList uint64 `json:"nationalList"`

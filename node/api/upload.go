@@ -11,26 +11,32 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/photo"
 )
 
-// MaxFile is the size limit, in bytes, of a file to verify, including any wrapping. The OFD format itself allows more.
+// MaxFile is the size limit, in bytes, of a file to verify, including any wrapping. The OFD format
+// itself allows more.
 const MaxFile = photo.MaxBytes
 
-// UploadChunk is the number of bytes of a body that must reach a node within ten seconds. Each chunk earns the time for the next, so a
-// body has no time limit of its own. The lowest rate is thus about 52 kbit/s.
+// UploadChunk is the number of bytes of a body that must reach a node within ten seconds. Each
+// chunk earns the time for the next, so a body has no time limit of its own. The lowest rate is
+// thus about 52 kbit/s.
 const UploadChunk = 64 << 10
 
-// UploadStalled is the code of the problem, with status 408, for a body that arrives more slowly. The request had no effect.
+// UploadStalled is the code of the problem, with status 408, for a body that arrives more slowly.
+// The request had no effect.
 const UploadStalled = "upload-stalled"
 
-// ErrStalled is returned when the body of a request has stopped moving. It says nothing about the content.
+// ErrStalled is returned when the body of a request has stopped moving. It says nothing about the
+// content.
 var ErrStalled = errors.New("the upload has stalled; check the network and try again")
 
-// maxInTransit limits the time that a sender allows for the bytes in the buffers of sockets and proxies. These hold a few MiB.
+// maxInTransit limits the time that a sender allows for the bytes in the buffers of sockets and
+// proxies. These hold a few MiB.
 const maxInTransit = time.Minute
 
 // An Upload limits the time of one request by the progress of its body. It is safe for concurrent use.
 //
-// A sender only sees bytes enter the buffers of the network, which may take long to drain. So the body counts as moving for one second
-// per UploadChunk that was sent, up to maxInTransit, after the transport last took some of it.
+// A sender only sees bytes enter the buffers of the network, which may take long to drain. So the
+// body counts as moving for one second per UploadChunk that was sent, up to maxInTransit, after the
+// transport last took some of it.
 type Upload struct {
 	limit  time.Duration
 	cancel context.CancelCauseFunc
@@ -43,9 +49,10 @@ type Upload struct {
 
 type uploadKey struct{}
 
-// WatchUpload returns a context that ends once limit has passed in which the body did not move. Its cause is ErrStalled if only a part
-// of the body was sent, and otherwise context.DeadlineExceeded. A limit of 0 means none. The caller must pass the request to
-// TrackUpload, and call Stop after reading the response.
+// WatchUpload returns a context that ends once limit has passed in which the body did not move. Its
+// cause is ErrStalled if only a part of the body was sent, and otherwise context.DeadlineExceeded.
+// A limit of 0 means none. The caller must pass the request to TrackUpload, and call Stop after
+// reading the response.
 func WatchUpload(ctx context.Context, limit time.Duration) (context.Context, *Upload) {
 	u := &Upload{limit: limit}
 	ctx, u.cancel = context.WithCancelCause(context.WithValue(ctx, uploadKey{}, u))
@@ -56,8 +63,8 @@ func WatchUpload(ctx context.Context, limit time.Duration) (context.Context, *Up
 	return ctx, u
 }
 
-// TrackUpload makes the body of r report its progress. It does nothing, and returns false, unless the context of r comes from
-// WatchUpload and the body is larger than UploadChunk.
+// TrackUpload makes the body of r report its progress. It does nothing, and returns false, unless
+// the context of r comes from WatchUpload and the body is larger than UploadChunk.
 func TrackUpload(r *http.Request) bool {
 	u, ok := r.Context().Value(uploadKey{}).(*Upload)
 	if !ok || r.ContentLength <= UploadChunk {

@@ -13,7 +13,8 @@ import (
 // LinesType is the media type of batch requests and responses.
 const LinesType = "application/x-ndjson"
 
-// A LineResponse is one line of the response to POST /v1/verify/batch. It has either a verdict or an error.
+// A LineResponse is one line of the response to POST /v1/verify/batch. It has either a verdict or
+// an error.
 type LineResponse struct {
 	Line    uint64           `json:"line"`        // number of the request line, from 1
 	ID      LineID           `json:"id,omitzero"` // copied from the request line
@@ -40,13 +41,15 @@ type SignedVerdict struct {
 	Verdict  *verdict.Verdict `json:"verdict"`
 	Province trust.Province   `json:"province"` // of the node that signed
 	Node     string           `json:"node"`
-	// the signed receipt, as text to save in a file; absent only if signing fails after a home has answered
+	// the signed receipt, as text to save in a file; absent only if signing fails after a home has
+	// answered
 	Envelope string `json:"envelope,omitzero"`
 	// the envelope as a QR code
 	PNG []byte `json:"png,omitzero"`
 }
 
-// VerifyURLQuery encodes the parameters of in, without the credential, as a URL query. Fields with their zero value are left out.
+// VerifyURLQuery encodes the parameters of in, without the credential, as a URL query. Fields with
+// their zero value are left out.
 func VerifyURLQuery(in verdict.Request) string {
 	query := url.Values{}
 	for f, value := range reflect.ValueOf(in).Fields() {

@@ -11,7 +11,8 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 )
 
-// CheckHost returns why other machines cannot dial host, or "". It expects a DNS name or an IP address, without brackets or port.
+// CheckHost returns why other machines cannot dial host, or "". It expects a DNS name or an IP
+// address, without brackets or port.
 func CheckHost(host string) (why string) {
 	if ip, err := netip.ParseAddr(host); err == nil {
 		switch {
@@ -69,7 +70,8 @@ func checkDial(address string) (why string) {
 	return fixedPort(port)
 }
 
-// checkListen returns why host:port cannot be listened on, or "". An empty host means all addresses, and port 0 any free port.
+// checkListen returns why host:port cannot be listened on, or "". An empty host means all
+// addresses, and port 0 any free port.
 func checkListen(address string) (why string) {
 	_, port, err := net.SplitHostPort(address)
 	switch {

@@ -54,7 +54,8 @@ func (c *Config) checkAuditReaders(p *problems) {
 	within(p, "audit.keepDays", a.KeepDays, 180, 3650, "180 to 3650")
 }
 
-// CheckAudit returns an error unless the audit log has both its key and its readers, or neither. Call it after Apply.
+// CheckAudit returns an error unless the audit log has both its key and its readers, or neither.
+// Call it after Apply.
 func (c *Config) CheckAudit() error {
 	p := new(problems)
 	switch n := len(c.Audit.Readers); {

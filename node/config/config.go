@@ -1,14 +1,15 @@
-// Package config reads the configuration directory of a node or a mirror: node.yaml, and the keys, certificates and other files
-// that have fixed names beside it (layout.go).
+// Package config reads the configuration directory of a node or a mirror: node.yaml, and the keys,
+// certificates and other files that have fixed names beside it (layout.go).
 //
-// Settings come from two places. Those of one machine are in node.yaml. Those that must be equal on all nodes of a province have
-// the struct tag scope:"shared", and come from a document that the province signs (Shared; docs/formats/settings.md). A field
-// with the tag yaml:"-" is not a setting: it is the path of a file with a fixed name, a constant (tuning.go), or derived from
+// Settings come from two places. Those of one machine are in node.yaml. Those that must be equal on
+// all nodes of a province have the struct tag scope:"shared", and come from a document that the
+// province signs (Shared; docs/formats/settings.md). A field with the tag yaml:"-" is not a
+// setting: it is the path of a file with a fixed name, a constant (tuning.go), or derived from
 // other fields.
 //
-// An unknown or repeated key is rejected with its line number, so that a typing error cannot silently leave a default in force.
-// All other problems are reported together, each with the key, its value and the expected value. The package does not open
-// private keys or tokens.
+// An unknown or repeated key is rejected with its line number, so that a typing error cannot
+// silently leave a default in force. All other problems are reported together, each with the key,
+// its value and the expected value. The package does not open private keys or tokens.
 package config
 
 import (
@@ -48,8 +49,8 @@ type Config struct {
 	// SettingsKey pins the key that signs the province's settings.
 	SettingsKey string `yaml:"settingsKey,omitempty"`
 
-	// NationalPin is the SM3 of the payload of the national list to start from. It is required, has a fixed length and is written last, so
-	// a truncated file is always rejected.
+	// NationalPin is the SM3 of the payload of the national list to start from. It is required, has
+	// a fixed length and is written last, so a truncated file is always rejected.
 	NationalPin string `yaml:"nationalPin"`
 
 	// Dir and Source are set by Load. Dir is absolute.
@@ -64,7 +65,8 @@ type Config struct {
 
 // Cluster configures Raft.
 type Cluster struct {
-	// unless this node is Joined: if the data directory is empty, form a cluster of the Members that are not Joined
+	// unless this node is Joined: if the data directory is empty, form a cluster of the Members
+	// that are not Joined
 	Bootstrap bool `yaml:"-"`
 	// 64 random hexadecimal digits; if empty, the ids of Members identify the cluster
 	ID string `yaml:"id,omitempty"`
@@ -73,15 +75,16 @@ type Cluster struct {
 	// this or TLCP is required unless all members are on this machine
 	TLS  *TLS  `yaml:"-"`
 	TLCP *TLCP `yaml:"-"`
-	// Listen is the local host:port behind a gateway or in a container. The default is the node's address in Members.
+	// Listen is the local host:port behind a gateway or in a container. The default is the node's
+	// address in Members.
 	Listen        string   `yaml:"listen,omitempty"`
 	RaftHeartbeat Duration `yaml:"-"` // Raft heartbeat and election timeout
 
 	Autopilot Autopilot `yaml:"autopilot,omitempty"`
 }
 
-// Autopilot defines when a node is healthy and whether healthy new nodes are promoted automatically. The leader's settings apply. Nodes
-// are never removed automatically.
+// Autopilot defines when a node is healthy and whether healthy new nodes are promoted
+// automatically. The leader's settings apply. Nodes are never removed automatically.
 type Autopilot struct {
 	Off           bool     `yaml:"off,omitempty" scope:"shared"` // only `hutong cluster role` promotes
 	LastContact   Duration `yaml:"-"`                            // maximum time since contact with the leader
@@ -102,7 +105,8 @@ type Disk struct {
 	Limit Duration `yaml:"-"`
 	// emergency space; opening the state may need 40
 	ReserveMiB *int `yaml:"-"`
-	// read cache, of which memtables take 32, so under 40 means 40; 0: 192, and more for a state above 2.6 GiB
+	// read cache, of which memtables take 32, so under 40 means 40; 0: 192, and more for a state
+	// above 2.6 GiB
 	CacheMiB int `yaml:"cacheMiB,omitempty"`
 	// share of one core for re-verifying stored data
 	AuditShare float64 `yaml:"-"`
@@ -128,11 +132,13 @@ type Federation struct {
 	Listen string `yaml:"listen"`
 	// address ranges for inbound and outbound connections; default: all
 	Allow []string `yaml:"allow,omitempty" scope:"shared"`
-	// TLCP wraps every connection. Its CA is optional and adds to the provinces' CAs under the national roots.
+	// TLCP wraps every connection. Its CA is optional and adds to the provinces' CAs under the
+	// national roots.
 	TLCP *TLCP `yaml:"-"`
 	// Via maps a listed host:port to the IP address and port of a local gateway that forwards to it.
 	Via map[string]string `yaml:"via,omitempty"`
-	// Directory has files of signed data that the node follows beside its peers; see docs/operate/mirrors.md.
+	// Directory has files of signed data that the node follows beside its peers; see
+	// docs/operate/mirrors.md.
 	Directory string `yaml:"directory,omitempty"`
 }
 
@@ -164,27 +170,34 @@ type API struct {
 	Listen string   `yaml:"listen"`                         // host:port; default: see fillListeners
 	Allow  []string `yaml:"allow,omitempty" scope:"shared"` // address ranges of clients; default: DefaultAllow
 	Rate   Rate     `yaml:"rate" scope:"shared"`
-	// URL is the address of this node in the province's address list. The default has the host of its cluster address and Listen's port.
+	// URL is the address of this node in the province's address list. The default has the host of
+	// its cluster address and Listen's port.
 	URL string `yaml:"url,omitempty"`
-	// Region is the GB/T 2260 code of the city where this node or mirror stands. A node's default is its province.
+	// Region is the GB/T 2260 code of the city where this node or mirror stands. A node's default
+	// is its province.
 	Region string `yaml:"region,omitempty"`
-	// Drain is how long a stopping node keeps serving while /readyz fails, so that a load balancer can withdraw it; default 0.
+	// Drain is how long a stopping node keeps serving while /readyz fails, so that a load balancer
+	// can withdraw it; default 0.
 	Drain Duration `yaml:"drain,omitempty"`
-	// Followers lists the address ranges that may read the files for mirrors without a token; default: loopback and private ranges.
+	// Followers lists the address ranges that may read the files for mirrors without a token;
+	// default: loopback and private ranges.
 	Followers *[]string `yaml:"followers,omitempty" scope:"shared"`
-	// TrustedProxies lists the address ranges of reverse proxies. Allow and the limits then apply to the client in X-Forwarded-For.
+	// TrustedProxies lists the address ranges of reverse proxies. Allow and the limits then apply
+	// to the client in X-Forwarded-For.
 	TrustedProxies []string `yaml:"trustedProxies,omitempty" scope:"shared"`
 	TLS            *HTTPS   `yaml:"-"`                             // nil means plain HTTP
 	OIDC           *OIDC    `yaml:"oidc,omitempty" scope:"shared"` // nil means that people sign in only with tokens
-	// MachineTokensOnly refuses tokens that are not marked as a machine's, so that people must use certificates. It must be the same on
-	// all nodes.
+	// MachineTokensOnly refuses tokens that are not marked as a machine's, so that people must use
+	// certificates. It must be the same on all nodes.
 	MachineTokensOnly bool `yaml:"machineTokensOnly,omitempty" scope:"shared"`
 
-	// TLCP makes Listen speak only TLCP. Its CA, if any, verifies client certificates. The console's pages then need Console.
+	// TLCP makes Listen speak only TLCP. Its CA, if any, verifies client certificates. The
+	// console's pages then need Console.
 	TLCP                     *TLCP    `yaml:"-"`
 	RequireClientCertificate bool     `yaml:"-"`
 	Console                  *Console `yaml:"-"`
-	// Monitor is a loopback host:port that serves only the probes, the metrics and the node's state, over plain HTTP.
+	// Monitor is a loopback host:port that serves only the probes, the metrics and the node's
+	// state, over plain HTTP.
 	Monitor string `yaml:"monitor,omitempty"`
 
 	Sharing *Sharing `yaml:"sharing,omitempty" scope:"shared"` // nil disables GB/T 36906 and CertShare
@@ -198,8 +211,8 @@ type Rate struct {
 
 // Verify configures signature verification.
 type Verify struct {
-	// TablesMiB bounds the precomputed tables that speed up verification under the keys of the trust lists. One MiB holds 4 keys; 0
-	// disables the tables.
+	// TablesMiB bounds the precomputed tables that speed up verification under the keys of the
+	// trust lists. One MiB holds 4 keys; 0 disables the tables.
 	TablesMiB *int `yaml:"-"`
 }
 
@@ -214,10 +227,11 @@ type Records struct {
 	Keep Duration `yaml:"keep,omitempty" scope:"shared"`
 	// approximate limit on disk; default: a quarter of the disk
 	MaxMiB int `yaml:"maxMiB,omitempty"`
-	// KeepQueries is the retention of the records of queries, unless Keep is longer. The default is 26304h, three years
-	// (网络数据安全管理条例, article 12).
+	// KeepQueries is the retention of the records of queries, unless Keep is longer. The default is
+	// 26304h, three years (网络数据安全管理条例, article 12).
 	KeepQueries Duration `yaml:"keepQueries,omitempty" scope:"shared"`
-	// Postgres is the URL of a PostgreSQL database that keeps the records; must be the same on all nodes. It can name a passfile.
+	// Postgres is the URL of a PostgreSQL database that keeps the records; must be the same on all
+	// nodes. It can name a passfile.
 	Postgres string `yaml:"postgres,omitempty" scope:"shared"`
 }
 
@@ -238,20 +252,25 @@ type Keys struct {
 	Head     []string `yaml:"-"` // several only while a head key is being replaced
 	Subject  []string `yaml:"-"` // subject keys of the province, the present one and earlier ones
 	Operator string   `yaml:"-"` // operator status key; none: operator-signed events are refused
-	// Secret is the cluster secret, from which the keys of sessions, holders' codes, links and objections derive. All nodes have the same.
+	// Secret is the cluster secret, from which the keys of sessions, holders' codes, links and
+	// objections derive. All nodes have the same.
 	Secret string `yaml:"-"`
 	// for stored objections and the key of records.postgres, until they are encrypted for Secret
 	EarlierSecrets []string `yaml:"-"`
-	// Storage lists the keys of the data directory and of backups. The first encrypts, and all decrypt. Without one, the data is plain.
+	// Storage lists the keys of the data directory and of backups. The first encrypts, and all
+	// decrypt. Without one, the data is plain.
 	Storage []string `yaml:"-"`
 	Audit   string   `yaml:"-"` // signs the audit log; none: there is no audit log
-	// Encryption lists the keys that decrypt queries and answers: the one in the trust list, and its neighbors during a rotation.
+	// Encryption lists the keys that decrypt queries and answers: the one in the trust list, and
+	// its neighbors during a rotation.
 	Encryption []string `yaml:"-"`
 	// default: HUTONG_PASSPHRASE, or the constant PassphraseFile if it exists
 	PassphraseFile string `yaml:"passphraseFile"`
-	// Server is the socket of the key server. The default is HUTONG_KEY_SERVER, or KeyServerSocket if it exists.
+	// Server is the socket of the key server. The default is HUTONG_KEY_SERVER, or KeyServerSocket
+	// if it exists.
 	Server string `yaml:"server,omitempty"`
-	// Passphrase is set by a command that has already read or prompted for it. It is never part of the file.
+	// Passphrase is set by a command that has already read or prompted for it. It is never part of
+	// the file.
 	Passphrase []byte `yaml:"-" json:"-"`
 }
 

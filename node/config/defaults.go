@@ -12,7 +12,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/transport"
 )
 
-// OnLoopback reports whether all members of the cluster have loopback addresses. Such a cluster is a trial.
+// OnLoopback reports whether all members of the cluster have loopback addresses. Such a cluster is
+// a trial.
 func (c *Config) OnLoopback() bool {
 	return !slices.ContainsFunc(c.Cluster.Members, func(m Member) bool { return !transport.Loopback(m.Address) })
 }
@@ -66,8 +67,8 @@ func (c *Config) fillListeners() {
 	setDefault(&c.API.Listen, net.JoinHostPort(host, strconv.Itoa(n+APIPort-ClusterPort)))
 }
 
-// DefaultAllow returns the default of api.allow: loopback, and each member's host if it is an IP address. A local request to a node's
-// address has that address as its source.
+// DefaultAllow returns the default of api.allow: loopback, and each member's host if it is an IP
+// address. A local request to a node's address has that address as its source.
 func DefaultAllow(members []Member) []string {
 	all := []string{"127.0.0.0/8", "::1/128"}
 	for _, m := range members {

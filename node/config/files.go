@@ -158,7 +158,8 @@ func splitNewest(paths []string) (earlier []string, newest string) {
 	return append(earlier, paths[:len(paths)-1]...), paths[len(paths)-1]
 }
 
-// findProtector uses the passphrase file and the key server of the machine, unless the configuration or the environment names either.
+// findProtector uses the passphrase file and the key server of the machine, unless the
+// configuration or the environment names either.
 func (k *Keys) findProtector(passphraseFile, socket string) {
 	if cmp.Or(
 		k.PassphraseFile,
@@ -197,8 +198,8 @@ func (k *Keys) numbered() map[KeyKind][]string {
 	return all
 }
 
-// Named returns the paths in the configuration's fields, by the names under which Load would find the files. A numbered key keeps its
-// number unless that is out of order.
+// Named returns the paths in the configuration's fields, by the names under which Load would find
+// the files. A numbered key keeps its number unless that is out of order.
 func (c *Config) Named() map[string]string {
 	all := map[string]string{}
 	for _, s := range c.slots() {

@@ -10,12 +10,12 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// holidayNotice is how long before its end the calendar is due, in seconds: from 15 December. The State Council's notice has appeared by
-// then.
+// holidayNotice is how long before its end the calendar is due, in seconds: from 15 December. The
+// State Council's notice has appeared by then.
 const holidayNotice = 17 * 24 * 3600
 
-// HolidaysKnownUntil returns the start of the first year in Beijing, from that of t on, for which no holiday is configured. Every year has
-// holidays, so the calendar is unknown from then on.
+// HolidaysKnownUntil returns the start of the first year in Beijing, from that of t on, for which
+// no holiday is configured. Every year has holidays, so the calendar is unknown from then on.
 func (o *Objections) HolidaysKnownUntil(t trust.Time) trust.Time {
 	year := t.Std().In(trust.China).Year()
 	for slices.ContainsFunc(o.Holidays, func(day string) bool {

@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// ValidHome reports whether a mirror may send credentials and queries to an address: https, or http on this machine.
+// ValidHome reports whether a mirror may send credentials and queries to an address: https, or http
+// on this machine.
 func ValidHome(address string) bool {
 	u, err := url.Parse(address)
 	if err != nil || u.Hostname() == "" || u.User != nil || u.RawQuery+u.Fragment != "" {
@@ -34,8 +35,8 @@ func (m *Mirror) checkHome(p *problems) {
 	}
 }
 
-// TokenFileFor returns the file with the token for an upstream, or "". The mirror's own token goes only to a home node, because any other
-// upstream could use it to forge records or fetch subject keys.
+// TokenFileFor returns the file with the token for an upstream, or "". The mirror's own token goes only
+// to a home node, because any other upstream could use it to forge records or fetch subject keys.
 func (m *Mirror) TokenFileFor(upstream string) string {
 	same := func(home string) bool { return strings.TrimRight(home, "/") == strings.TrimRight(upstream, "/") }
 	if m.TokenFile != "" && slices.ContainsFunc(m.Home, same) {

@@ -10,8 +10,9 @@ import (
 	"strings"
 )
 
-// The files of a node's or a mirror's directory, which is the content of its bundle. There are no subdirectories, so that the directory
-// can be a Kubernetes Secret. KeyKind, Connection and Store.File name the others.
+// The files of a node's or a mirror's directory, which is the content of its bundle. There are no
+// subdirectories, so that the directory can be a Kubernetes Secret. KeyKind, Connection and
+// Store.File name the others.
 const (
 	File         = "node.yaml"
 	NationalFile = "national.json" // the list that nationalPin names
@@ -51,17 +52,20 @@ const (
 	KeyServerSocket = "/run/hutong-keys/socket"
 )
 
-// The ports of a node that has its machine to itself. A node with another cluster port keeps the distances.
+// The ports of a node that has its machine to itself. A node with another cluster port keeps the
+// distances.
 const (
 	ClusterPort    = 7100
 	FederationPort = 7200
 	APIPort        = 8100
 )
 
-// A KeyKind is a kind of key that is replaced from time to time. Its files are numbered from 1, and the highest number is the newest.
+// A KeyKind is a kind of key that is replaced from time to time. Its files are numbered from 1, and
+// the highest number is the newest.
 type KeyKind string
 
-// The kinds of numbered keys. A node uses only the newest audit and operator key, and all keys of the other kinds.
+// The kinds of numbered keys. A node uses only the newest audit and operator key, and all keys of
+// the other kinds.
 const (
 	HeadKey       KeyKind = "head"
 	SubjectKey    KeyKind = "subject"
@@ -115,12 +119,12 @@ const (
 	StoresConnection     Connection = "stores"
 )
 
-// Pair returns the name of the file with the connection's certificates; see tlcpcert.Beside for its keys. The console and the stores use
-// the pair of the API unless they have their own.
+// Pair returns the name of the file with the connection's certificates; see tlcpcert.Beside for its
+// keys. The console and the stores use the pair of the API unless they have their own.
 func (c Connection) Pair() string { return "tlcp-" + string(c) + ".pem" }
 
-// CA returns the name of the optional file that replaces TLCPCA for the connection. The federation never uses TLCPCA: its file adds to
-// the provinces' CAs under the national roots.
+// CA returns the name of the optional file that replaces TLCPCA for the connection. The federation
+// never uses TLCPCA: its file adds to the provinces' CAs under the national roots.
 func (c Connection) CA() string { return "tlcp-" + string(c) + "-ca.pem" }
 
 var layoutName = regexp.MustCompile(
@@ -135,8 +139,8 @@ func IsFile(name string) bool { return layoutName.MatchString(name) }
 // Path returns the path of a file in the configuration's directory.
 func (c *Config) Path(name string) string { return filepath.Join(c.Dir, name) }
 
-// Has reports whether the configuration's directory has a file. A file that cannot be examined counts, so that opening it fails and no
-// protection is silently off.
+// Has reports whether the configuration's directory has a file. A file that cannot be examined
+// counts, so that opening it fails and no protection is silently off.
 func (c *Config) Has(name string) bool {
 	_, err := os.Lstat(c.Path(name))
 	return c.Dir != "" && !os.IsNotExist(err)

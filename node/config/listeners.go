@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Console is the listener for browsers on a node whose API speaks TLCP. It serves the pages and the API that they call. api.allow and api.rate
-// apply to it too.
+// Console is the listener for browsers on a node whose API speaks TLCP. It serves the pages and the
+// API that they call. api.allow and api.rate apply to it too.
 type Console struct {
 	Listen                   string `yaml:"-"` // host:port
 	TLCP                     *TLCP  `yaml:"-"`

@@ -14,8 +14,8 @@ import (
 	"github.com/hutong-project/hutong/node/security/signedfile"
 )
 
-// Load reads and checks the file at path. It fills in defaults, finds the files beside it, and resolves paths against its directory.
-// It leaves the signature to CheckSignature.
+// Load reads and checks the file at path. It fills in defaults, finds the files beside it, and
+// resolves paths against its directory. It leaves the signature to CheckSignature.
 func Load(path string) (*Config, error) {
 	dir := filepath.Dir(path)
 	if _, err := os.Lstat(filepath.Join(dir, IncompleteFile)); err == nil {
@@ -25,7 +25,8 @@ func Load(path string) (*Config, error) {
 	return LoadFor(path, dir)
 }
 
-// LoadFor is Load for files that will be moved into the directory final. It resolves paths and the default of dataDir against that.
+// LoadFor is Load for files that will be moved into the directory final. It resolves paths and the
+// default of dataDir against that.
 func LoadFor(path, final string) (*Config, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -85,7 +86,8 @@ func LoadFor(path, final string) (*Config, error) {
 	return cfg, nil
 }
 
-// localDataDir returns the data directory below that of DataHomeFile, or else the default for a configuration in dir.
+// localDataDir returns the data directory below that of DataHomeFile, or else the default for a
+// configuration in dir.
 func (c *Config) localDataDir(dir string) (string, error) {
 	text, err := os.ReadFile(c.Path(DataHomeFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -108,7 +110,8 @@ func Write(path string, text []byte) error {
 	})
 }
 
-// Parse reads and checks a configuration without its directory. Paths stay as written, and only required files are named.
+// Parse reads and checks a configuration without its directory. Paths stay as written, and only
+// required files are named.
 func Parse(data []byte) (*Config, error) { return parse(data, "") }
 
 func parse(data []byte, dir string) (*Config, error) {
@@ -139,8 +142,8 @@ func parse(data []byte, dir string) (*Config, error) {
 	return c, nil
 }
 
-// Override sets the settings that text has, and keeps the others. It refuses the shared settings of a node, and leaves all other checks
-// to Parse.
+// Override sets the settings that text has, and keeps the others. It refuses the shared settings of
+// a node, and leaves all other checks to Parse.
 func (c *Config) Override(text []byte) error {
 	var only file
 	if err := Decode(text, &only); err != nil {
@@ -166,7 +169,8 @@ func (c *Config) Override(text []byte) error {
 	return err
 }
 
-// Complete fills in the defaults and checks a configuration that was not read from a file. It must be called only once.
+// Complete fills in the defaults and checks a configuration that was not read from a file. It must
+// be called only once.
 func (c *Config) Complete() error {
 	p := new(problems)
 	if c.Mirror != nil {

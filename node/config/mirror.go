@@ -27,24 +27,29 @@ const maxUpstreams = 16
 // maxPublishRate bounds mirror.publishRateKiB.
 const maxPublishRate = 1 << 20
 
-// Mirror makes a configuration that of a mirror (docs/operate/mirrors.md). A mirror uses the other sections like a node, except those
-// for signing, Raft and the federation.
+// Mirror makes a configuration that of a mirror (docs/operate/mirrors.md). A mirror uses the other
+// sections like a node, except those for signing, Raft and the federation.
 type Mirror struct {
-	// Upstreams are the addresses of nodes or mirrors, or directories with their files. The mirror follows all at once. The default is Home.
+	// Upstreams are the addresses of nodes or mirrors, or directories with their files. The mirror
+	// follows all at once. The default is Home.
 	Upstreams []string `yaml:"upstreams,omitempty"`
-	// CA is a PEM file with the only CAs to trust for them. SM2 CAs select TLCP. The default is the system's CAs.
+	// CA is a PEM file with the only CAs to trust for them. SM2 CAs select TLCP. The default is the
+	// system's CAs.
 	CA string `yaml:"-"`
-	// UpstreamTokenFile has an access token for upstreams whose api.followers does not list this mirror. All upstreams get it.
+	// UpstreamTokenFile has an access token for upstreams whose api.followers does not list this
+	// mirror. All upstreams get it.
 	UpstreamTokenFile string `yaml:"-"`
 	// TLCPCertificate is the mirror's TLCP pair as a client. Its keys lie beside it.
 	TLCPCertificate string `yaml:"-"`
-	// Home are the addresses of the province's nodes. Queries and live codes go there. CA and TLCPCertificate apply to them too.
+	// Home are the addresses of the province's nodes. Queries and live codes go there. CA and
+	// TLCPCertificate apply to them too.
 	Home []string `yaml:"home,omitempty"`
 	// TokenFile holds the token from `hutong province node add --mirror`. It goes only to Home.
 	TokenFile string `yaml:"-"`
 	// ReportEvery is the interval between reports to Home and between deliveries of records of use.
 	ReportEvery Duration `yaml:"-"`
-	// Publish is a directory that the mirror keeps filled with its files, for a one-way gate (docs/operate/mirrors.md).
+	// Publish is a directory that the mirror keeps filled with its files, for a one-way gate
+	// (docs/operate/mirrors.md).
 	Publish string `yaml:"publish,omitempty"`
 	// PublishRateKiB bounds the copies in it, per second; default 1024.
 	PublishRateKiB int `yaml:"publishRateKiB,omitempty"`
@@ -53,7 +58,8 @@ type Mirror struct {
 // IsAddress reports whether an upstream is reached over HTTP. Otherwise it is a directory.
 func IsAddress(upstream string) bool { return strings.Contains(upstream, "://") }
 
-// nearby are the loopback and private address ranges. A mirror listens on loopback by default, so they admit nobody by accident.
+// nearby are the loopback and private address ranges. A mirror listens on loopback by default, so
+// they admit nobody by accident.
 var nearby = []string{"127.0.0.0/8", "::1/128", "10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "fc00::/7"}
 
 func (c *Config) checkMirror(p *problems) {
@@ -116,7 +122,8 @@ func inClear(upstream string) bool {
 	return err == nil && u.Scheme == "http" && !transport.Loopback(net.JoinHostPort(u.Hostname(), "80"))
 }
 
-// fillMirror sizes the caches by GOMEMLIMIT. A cache of 0 grows with the data, which needs memory to spare.
+// fillMirror sizes the caches by GOMEMLIMIT. A cache of 0 grows with the data, which needs memory
+// to spare.
 func (c *Config) fillMirror() {
 	setDefault(&c.Node, "mirror")
 	setDefault(&c.DataDir, MirrorDir)
@@ -138,7 +145,8 @@ func (c *Config) fillMirror() {
 	}
 }
 
-// refuseNodeSettings reports what a mirror would ignore. Above all, it must not be given a key that signs for the province.
+// refuseNodeSettings reports what a mirror would ignore. Above all, it must not be given a key that
+// signs for the province.
 func (c *Config) refuseNodeSettings(p *problems) {
 	k := c.Keys
 	cluster := c.Cluster

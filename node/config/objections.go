@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Objections configures the deadlines and the storage of objections; see docs/integrate/services.md. It must be the same on all nodes.
+// Objections configures the deadlines and the storage of objections; see
+// docs/integrate/services.md. It must be the same on all nodes.
 type Objections struct {
 	AcceptDays   int      `yaml:"acceptDays,omitempty"`   // working days to accept or refuse; default 2
 	DecideDays   int      `yaml:"decideDays,omitempty"`   // working days from acceptance to the decision; default 5

@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// ForeignSecrets returns the files with secrets in formats of other software. Unlike keys they may be in clear.
+// ForeignSecrets returns the files with secrets in formats of other software. Unlike keys they may
+// be in clear.
 func (c *Config) ForeignSecrets() []string {
 	var all []string
 	if t := c.API.TLS; t != nil {
@@ -27,7 +28,8 @@ func (c *Config) ForeignSecrets() []string {
 	return slices.DeleteFunc(all, func(file string) bool { return file == "" })
 }
 
-// PassphraseBesideKeys reports whether keys.passphraseFile is in, above or below the directory of a head key or the peer key.
+// PassphraseBesideKeys reports whether keys.passphraseFile is in, above or below the directory of a
+// head key or the peer key.
 func (c *Config) PassphraseBesideKeys() bool {
 	within := func(a, b string) bool {
 		rel, err := filepath.Rel(realDir(a), realDir(b))

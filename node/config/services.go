@@ -10,27 +10,31 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// Services configures the answers to queries about the province's credentials; see docs/integrate/services.md. It must be the same on all nodes.
+// Services configures the answers to queries about the province's credentials; see
+// docs/integrate/services.md. It must be the same on all nodes.
 type Services struct {
 	Rights []Right `yaml:"rights,omitempty"`
-	// OpenTypes are the credential types whose status and comparison by identifier need no right. All others are closed.
-	// So is a sensitive type, unless the trust list opens it too.
+	// OpenTypes are the credential types whose status and comparison by identifier need no right.
+	// All others are closed. So is a sensitive type, unless the trust list opens it too.
 	OpenTypes []string `yaml:"openTypes,omitempty"`
-	// IdentityType is the type code (GB/T 36902) of the credential that identity checks use. Without it they are not provided.
+	// IdentityType is the type code (GB/T 36902) of the credential that identity checks use.
+	// Without it they are not provided.
 	IdentityType string `yaml:"identityType,omitempty"`
 	// failed comparisons per hour and requesting province; default 10
 	MissesPerPerson int `yaml:"missesPerPerson,omitempty"`
 	// per hour; default 300
 	MissesPerRequester int `yaml:"missesPerRequester,omitempty"`
 
-	// Offices maps the 统一社会信用代码 of own requesters to the names that their copies show. The default is the name in the trust list.
+	// Offices maps the 统一社会信用代码 of own requesters to the names that their copies show. The
+	// default is the name in the trust list.
 	Offices map[string]string `yaml:"offices,omitempty"`
 
 	// for patterns that differ from the default: the status and a masked name
 	Codes []CodeRelease `yaml:"codes,omitempty"`
 }
 
-// A CodeRelease says what a requester learns by presenting a code of one of the province's patterns; see docs/integrate/services.md.
+// A CodeRelease says what a requester learns by presenting a code of one of the province's
+// patterns; see docs/integrate/services.md.
 type CodeRelease struct {
 	// its id in the trust list
 	Pattern string `yaml:"pattern"`

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// Shared holds the settings that are equal on all nodes of a province and travel in its signed settings. Only the fields with the tag
-// scope:"shared" are set, and defaults are not filled in.
+// Shared holds the settings that are equal on all nodes of a province and travel in its signed
+// settings. Only the fields with the tag scope:"shared" are set, and defaults are not filled in.
 type Shared Config
 
 // A setting is a field that YAML can set. A list, a map or an optional section is one setting.
@@ -105,11 +105,12 @@ func (c *Config) Shared() *Shared {
 	return (*Shared)(&s)
 }
 
-// Apply replaces the shared settings of a complete configuration, fills in their defaults, finds their files and checks the result. After
-// an error c is unchanged. It changes nothing that c shares with a copy.
+// Apply replaces the shared settings of a complete configuration, fills in their defaults, finds
+// their files and checks the result. After an error c is unchanged. It changes nothing that c
+// shares with a copy.
 //
-// A mirror serves another network and keeps its own settings. It takes only the province's rules for people and records, and the readers
-// of its audit log unless it names some.
+// A mirror serves another network and keeps its own settings. It takes only the province's rules
+// for people and records, and the readers of its audit log unless it names some.
 func (c *Config) Apply(s *Shared) error {
 	next := *c
 	p := new(problems)
@@ -141,7 +142,8 @@ func (s *Shared) Render() ([]byte, error) {
 	return (*Config)(s).render(func(s setting) bool { return s.shared })
 }
 
-// Differences returns the paths of the settings in which s and other differ, such as api.allow or stores.
+// Differences returns the paths of the settings in which s and other differ, such as api.allow or
+// stores.
 func (s *Shared) Differences(other *Shared) (paths []string) {
 	theirs := slices.Collect(settings(other))
 	for i, own := range slices.Collect(settings(s)) {

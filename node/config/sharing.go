@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/charset"
 )
 
-// Sharing configures the interfaces that existing platform software speaks; see docs/integrate/sharing.md. It must be the same on all nodes.
+// Sharing configures the interfaces that existing platform software speaks; see
+// docs/integrate/sharing.md. It must be the same on all nodes.
 type Sharing struct {
 	// of the GB/T 36906 operations; default /license/national
 	Prefix string `yaml:"prefix,omitempty"`
@@ -29,7 +30,8 @@ type Sharing struct {
 	ClientCharsets map[string]string `yaml:"clientCharsets,omitempty"`
 }
 
-// A RecipientKey is the SM2 key to which CertShare answers are encrypted: 130 hexadecimal digits. Empty means no encryption.
+// A RecipientKey is the SM2 key to which CertShare answers are encrypted: 130 hexadecimal digits.
+// Empty means no encryption.
 type RecipientKey string
 
 // Parse returns the key.

@@ -24,8 +24,8 @@ type Source struct {
 // Subject returns the subject of the configuration's signature.
 func (c *Config) Subject() string { return "node/" + c.Node }
 
-// CheckSignature verifies the text that Load read and the CA files, and sets Source.Signed. It writes nothing, and fails like
-// signedfile.Open. It also fails if a file of the installed bundle is missing.
+// CheckSignature verifies the text that Load read and the CA files, and sets Source.Signed. It writes
+// nothing, and fails like signedfile.Open. It also fails if a file of the installed bundle is missing.
 func (c *Config) CheckSignature() (err error) {
 	s := &c.Source
 	serials := c.SerialsFile()
@@ -47,8 +47,9 @@ func (c *Config) CheckSignature() (err error) {
 	return c.checkComplete()
 }
 
-// checkComplete looks for the files that ManifestFile lists, because the loss of one could switch HTTPS or encryption off. Whoever can
-// delete them can also delete ManifestFile; only the signature of File guards against that.
+// checkComplete looks for the files that ManifestFile lists, because the loss of one could switch
+// HTTPS or encryption off. Whoever can delete them can also delete ManifestFile; only the signature
+// of File guards against that.
 func (c *Config) checkComplete() error {
 	if !c.Has(ManifestFile) {
 		return nil
@@ -74,7 +75,8 @@ func (c *Config) checkComplete() error {
 	return nil
 }
 
-// SerialsFile remembers the accepted signatures. It lies beside the data directory, so that a restore keeps it.
+// SerialsFile remembers the accepted signatures. It lies beside the data directory, so that a
+// restore keeps it.
 func (c *Config) SerialsFile() string { return filepath.Clean(c.DataDir) + ".serials" }
 
 // LoadChecked is Load followed by CheckSignature.
@@ -91,7 +93,8 @@ func LoadChecked(path string) (*Config, error) {
 	return cfg, nil
 }
 
-// ReadRoots reads the PEM certificates in the file that a setting names. Without a file it returns nil, which means the system's roots.
+// ReadRoots reads the PEM certificates in the file that a setting names. Without a file it returns
+// nil, which means the system's roots.
 func (c *Config) ReadRoots(setting, file string) (*x509.CertPool, error) {
 	if file == "" {
 		return nil, nil

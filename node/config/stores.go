@@ -17,15 +17,16 @@ const AdapterDialect = "adapter"
 
 const defaultMaxCalls = 64
 
-// Store configures the connection to one of the province's licence stores; see docs/operate/stores.md. A licence belongs to the first
-// store that Keeps it.
+// Store configures the connection to one of the province's licence stores; see
+// docs/operate/stores.md. A licence belongs to the first store that Keeps it.
 type Store struct {
 	Name         string   `yaml:"name,omitempty"`         // for logs and its files; default: its place in the list
 	Types        []string `yaml:"types,omitempty"`        // the types that it keeps; default: all
 	Authorities  []string `yaml:"authorities,omitempty"`  // the issuers whose licences it keeps; default: all
 	Patterns     []string `yaml:"patterns,omitempty"`     // IDs of the codes that it resolves; needs an adapter
 	LocalNumbers bool     `yaml:"localNumbers,omitempty"` // each of its licences has a local number; needs an adapter
-	// AllIdentifiers states that a licence for which the adapter reports no 证照标识 has none. Otherwise its status is unknown.
+	// AllIdentifiers states that a licence for which the adapter reports no 证照标识 has none.
+	// Otherwise its status is unknown.
 	AllIdentifiers bool `yaml:"allIdentifiers,omitempty"`
 	MaxCalls       int  `yaml:"maxCalls,omitempty"` // open calls from each node; default 64
 
@@ -59,8 +60,9 @@ func StoreSetting(i int) string { return fmt.Sprintf("stores[%d]", i) }
 // StoreTLCP returns the name of the i-th store's TLCP setting.
 func StoreTLCP(i int) string { return StoreSetting(i) + ".tlcp" }
 
-// File returns the name of a file of the i-th store: its token with the suffix ".token", the key that decrypts answers with "-key.pem",
-// and its CAs with "-ca.pem". The middle is its name, or else its place counted from 1.
+// File returns the name of a file of the i-th store: its token with the suffix ".token", the key
+// that decrypts answers with "-key.pem", and its CAs with "-ca.pem". The middle is its name, or
+// else its place counted from 1.
 func (s *Store) File(i int, suffix string) string {
 	return "store-" + cmp.Or(s.Name, strconv.Itoa(i+1)) + suffix
 }

@@ -18,7 +18,8 @@ import (
 // MaxBytes bounds a configuration file.
 const MaxBytes = 1 << 20
 
-// Text returns a file that an editor has saved as UTF-8 with line feeds. It accepts a byte order mark, CRLF, UTF-16 and GB 18030.
+// Text returns a file that an editor has saved as UTF-8 with line feeds. It accepts a byte order
+// mark, CRLF, UTF-16 and GB 18030.
 func Text(data []byte) ([]byte, error) {
 	if len(data) > MaxBytes {
 		return nil, fmt.Errorf("the file is over %d bytes", MaxBytes)
@@ -42,8 +43,9 @@ func Text(data []byte) ([]byte, error) {
 	return []byte(strings.ReplaceAll(strings.TrimPrefix(text, "\ufeff"), "\r\n", "\n")), nil
 }
 
-// Decode reads a YAML file that a person edits into v, and refuses unknown and repeated keys. A file without content leaves v unchanged.
-// An error names the line and what to do, and quotes no value, since that may be a password.
+// Decode reads a YAML file that a person edits into v, and refuses unknown and repeated keys. A
+// file without content leaves v unchanged. An error names the line and what to do, and quotes no
+// value, since that may be a password.
 func Decode(data []byte, v any) error {
 	text, err := Text(data)
 	if err != nil {

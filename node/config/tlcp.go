@@ -6,10 +6,12 @@ import (
 	"github.com/hutong-project/hutong/node/security/tlcpcert"
 )
 
-// TLCP names a certificate pair, its keys and the CAs of the other side. The files are reloaded when they change.
+// TLCP names a certificate pair, its keys and the CAs of the other side. The files are reloaded
+// when they change.
 type TLCP = tlcpcert.Paths
 
-// A file is the YAML form of a Config, which has one tlcp section where a Config has a field for each connection.
+// A file is the YAML form of a Config, which has one tlcp section where a Config has a field for
+// each connection.
 type file struct {
 	Config `yaml:",inline"`
 	TLCP   tlcpSection `yaml:"tlcp"`
@@ -19,7 +21,8 @@ type file struct {
 type tlcpSection struct {
 	Connections []Connection `yaml:"connections"` // of cluster, federation and api; a store has its own setting
 	Console     string       `yaml:"console"`     // host:port for browsers, if the API speaks TLCP
-	// RequireClientCertificate lists the listeners that refuse anonymous clients: console, or api and console.
+	// RequireClientCertificate lists the listeners that refuse anonymous clients: console, or api
+	// and console.
 	RequireClientCertificate []Connection `yaml:"requireClientCertificate"`
 	// The connections whose peers read the standard like GmSSL: see tlcp.Config.
 	OneClientCertificate []Connection `yaml:"oneClientCertificate"`

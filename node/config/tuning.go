@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// TuningVariable is the environment variable with which tests and measurements replace constants, such as
-// "heartbeat=300ms exchange=1s". It is not for deployments: a node warns of it unless OnLoopback.
+// TuningVariable is the environment variable with which tests and measurements replace constants, such
+// as "heartbeat=300ms exchange=1s". It is not for deployments: a node warns of it unless OnLoopback.
 const TuningVariable = "HUTONG_TUNING"
 
 func (c *Config) fillConstants() {

@@ -104,7 +104,8 @@ func TestLastSignaturePublishes(t *testing.T) {
 	n.mustPost(second, n.NationalKeys[2], 3)
 }
 
-// Run, or another node, may publish the list and its successor at any step of Post. The signer has succeeded all the same.
+// Run, or another node, may publish the list and its successor at any step of Post. The signer has
+// succeeded all the same.
 func TestPublishedDuringPost(t *testing.T) {
 	for step, reached := 0, true; reached; step++ {
 		for last := range 2 {
@@ -242,7 +243,8 @@ func TestObsoleteSlotsAreDeleted(t *testing.T) {
 		t.Errorf("%d signatures are stored, want the 2 of list 4", n.stored())
 	}
 
-	// Anybody can post an old list to a node that still replays its log. That must not delete the draft.
+	// Anybody can post an old list to a node that still replays its log. That must not delete the
+	// draft.
 	n.inForce = first
 	n.mustPost(second, n.NationalKeys[0], 1, 1)
 	n.inForce = third

@@ -22,7 +22,8 @@ const (
 	third  trust.Province = "330000"
 )
 
-// A scene is the registry of 上海. Unless a test changes it, all three members hold national list 2, and their heads are new.
+// A scene is the registry of 上海. Unless a test changes it, all three members hold national list
+// 2, and their heads are new.
 type scene struct {
 	*trusttest.World
 	view    registry.View

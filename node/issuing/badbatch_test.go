@@ -218,8 +218,9 @@ func TestBadBatches(t *testing.T) {
 	}
 }
 
-// TestRedundantEvents checks that redundant events are accepted and have no effect: a second revocation (also an earlier one, or
-// another final status), lifting a suspension that does not exist, and lifting a final status.
+// TestRedundantEvents checks that redundant events are accepted and have no effect: a second
+// revocation (also an earlier one, or another final status), lifting a suspension that does not
+// exist, and lifting a final status.
 func TestRedundantEvents(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.Front(t)

@@ -31,7 +31,8 @@ type StatusLog interface {
 
 // Publication reports when a status batch would survive the loss of the whole cluster.
 type Publication interface {
-	// AwaitPublished waits until another province confirms a head that pins the batch. Any error means that none has confirmed it yet.
+	// AwaitPublished waits until another province confirms a head that pins the batch. Any error
+	// means that none has confirmed it yet.
 	AwaitPublished(ctx context.Context, receipt consensus.Receipt) error
 }
 
@@ -64,8 +65,8 @@ func (h *Handler) push(c *route.Call) error {
 	return c.WriteJSON(resp)
 }
 
-// overruled returns the indexes of the appended events that tried to replace a final status with one that is not final. It ignores later
-// batches, so a repeated request gets the same result.
+// overruled returns the indexes of the appended events that tried to replace a final status with
+// one that is not final. It ignores later batches, so a repeated request gets the same result.
 func (h *Handler) overruled(
 	ctx context.Context,
 	receipt consensus.Receipt,
@@ -104,7 +105,8 @@ func (h *Handler) overruled(
 	return indexes, nil
 }
 
-// awaitPublished gives up after publishTimeout or at shutdown, so that the client gets a response instead of a broken connection.
+// awaitPublished gives up after publishTimeout or at shutdown, so that the client gets a response
+// instead of a broken connection.
 func (h *Handler) awaitPublished(ctx context.Context, receipt consensus.Receipt) error {
 	if h.cfg.Publication == nil {
 		return errors.New("this node has no federation")
@@ -117,8 +119,8 @@ func (h *Handler) awaitPublished(ctx context.Context, receipt consensus.Receipt)
 	return h.cfg.Publication.AwaitPublished(ctx, receipt)
 }
 
-// notPublished is the error for a durable batch that no other province has confirmed. It includes the receipt, so that the client does
-// not resend the batch under another number.
+// notPublished is the error for a durable batch that no other province has confirmed. It includes
+// the receipt, so that the client does not resend the batch under another number.
 func notPublished(receipt api.Receipt) error {
 	p := route.NewProblem(
 		http.StatusGatewayTimeout,
@@ -130,7 +132,8 @@ func notPublished(receipt api.Receipt) error {
 	return p
 }
 
-// receiptOf returns the signed receipt. A failure to sign is only logged: the batch is durable, and the client must learn that.
+// receiptOf returns the signed receipt. A failure to sign is only logged: the batch is durable, and
+// the client must learn that.
 func (h *Handler) receiptOf(log *slog.Logger, r consensus.Receipt) api.Receipt {
 	statement := receipt.Batch{
 		Province:  h.Province,
@@ -224,5 +227,6 @@ func (h *Handler) appendBatch(c *route.Call) (none consensus.Receipt, _ *change,
 	return none, nil, errMediaType
 }
 
-// publishTimeout limits the wait for another province to confirm a write. With reading and proposing, it fits into route.WriteTimeout.
+// publishTimeout limits the wait for another province to confirm a write. With reading and
+// proposing, it fits into route.WriteTimeout.
 const publishTimeout = 8 * time.Second

@@ -67,8 +67,8 @@ func readRequest(c *route.Call, body []byte) (*api.Events, error) {
 	return in, nil
 }
 
-// readEvents returns the change that a request asks for. Its idempotency key is key unless it has a revision. direct is false for a
-// proposal.
+// readEvents returns the change that a request asks for. Its idempotency key is key unless it has a
+// revision. direct is false for a proposal.
 func (h *Handler) readEvents(c *route.Call, in *api.Events, key string, direct bool) (*change, error) {
 	if in.Number != 0 && (!direct || key != "" || in.Revision != trust.Digest{}) {
 		return nil, trust.Refuse(trust.Malformed, "number: not allowed in a proposal, with a revision or with an %s",
@@ -121,8 +121,8 @@ func (h *Handler) readEvents(c *route.Call, in *api.Events, key string, direct b
 	return ch, err
 }
 
-// checkRevision rejects an event that was decided on an outdated history. Two concurrent requests may both pass. They share the
-// revision as their idempotency key, so the log takes only one.
+// checkRevision rejects an event that was decided on an outdated history. Two concurrent requests
+// may both pass. They share the revision as their idempotency key, so the log takes only one.
 func (h *Handler) checkRevision(
 	ctx context.Context,
 	authority string,

@@ -11,10 +11,12 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// maxCRLEvents limits the events that one request appends. The client repeats a large import until it is complete.
+// maxCRLEvents limits the events that one request appends. The client repeats a large import until
+// it is complete.
 const maxCRLEvents = 4 * statuslog.MaxEvents
 
-// importCRL turns a CRL into status events. The CA's signature authenticates the CRL; the caller only delivers it.
+// importCRL turns a CRL into status events. The CA's signature authenticates the CRL; the caller
+// only delivers it.
 func (h *Handler) importCRL(c *route.Call) error {
 	if c.MediaType() != api.CRLType {
 		return errMediaType

@@ -22,8 +22,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// TestImportCRL checks that a CRL is appended in batches, that a repeat has no effect, that a later CRL lifts a hold by omitting it,
-// and that CRL numbers never decrease.
+// TestImportCRL checks that a CRL is appended in batches, that a repeat has no effect, that a later
+// CRL lifts a hold by omitting it, and that CRL numbers never decrease.
 func TestImportCRL(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.Front(t)

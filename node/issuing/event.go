@@ -77,7 +77,8 @@ func convertEvent(in *api.Event, names route.Names) (e statuslog.Event, err erro
 	e.Expires = in.Expires
 	e.Licence = in.Licence
 	if in.Effective != nil {
-		// Databases export a null date as 1970-01-01. From here on zero means "now", which would reorder the event.
+		// Databases export a null date as 1970-01-01. From here on zero means "now", which would
+		// reorder the event.
 		if e.Effective = *in.Effective; e.Effective.IsZero() {
 			return e, errors.New("effective is before 1970-01-02; leave it out where there is no such date")
 		}

@@ -19,14 +19,16 @@ const (
 	callPublished     = "published"
 )
 
-// leaderWait is how long the leader waits for a confirmation before the caller checks again which node leads.
+// leaderWait is how long the leader waits for a confirmation before the caller checks again which
+// node leads.
 const leaderWait = 2 * time.Second
 
 // A Federation receives the confirmations of other provinces, on the leader only.
 type Federation interface {
 	// AwaitPublished returns nil once another province has confirmed a head that pins size leaves.
 	AwaitPublished(ctx context.Context, size uint64) error
-	// Confirmations returns the provinces that have confirmed a prefix of the own log, each with a time by which it had.
+	// Confirmations returns the provinces that have confirmed a prefix of the own log, each with a
+	// time by which it had.
 	Confirmations(epoch, size uint64) map[trust.Province]time.Time
 }
 
@@ -67,7 +69,8 @@ type publication struct {
 	federation Federation
 }
 
-// AwaitPublished implements Publication. Only the leader pushes heads and receives confirmations, so a follower asks it.
+// AwaitPublished implements Publication. Only the leader pushes heads and receives confirmations,
+// so a follower asks it.
 func (p *publication) AwaitPublished(ctx context.Context, receipt consensus.Receipt) error {
 	var last error
 	for ctx.Err() == nil {
@@ -106,7 +109,8 @@ func (p *publication) askPublished(ctx context.Context, receipt consensus.Receip
 	return feature.Ask[bool](ctx, p.host.Members, leader, callPublished, size)
 }
 
-// servePublished reports whether another province has confirmed a head that pins size leaves of the own log.
+// servePublished reports whether another province has confirmed a head that pins size leaves of the
+// own log.
 func (p *publication) servePublished(ctx context.Context, size uint64) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, leaderWait)
 	defer cancel()

@@ -15,7 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// TestStatusOfAFile states and looks up a status by a signed range, across a rotation of the subject key.
+// TestStatusOfAFile states and looks up a status by a signed range, across a rotation of the
+// subject key.
 func TestStatusOfAFile(t *testing.T) {
 	k := newKeyed(t)
 	file := trust.Digest{7}

@@ -14,7 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// FuzzEvents checks that any input is either rejected or yields events with a valid kind, subject, status and time.
+// FuzzEvents checks that any input is either rejected or yields events with a valid kind, subject,
+// status and time.
 func FuzzEvents(f *testing.F) {
 	handle := strings.Repeat("ab", 16)
 	subject := strings.Repeat("ab", 32)

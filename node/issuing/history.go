@@ -83,7 +83,8 @@ func (h *Handler) history(c *route.Call) error {
 	return c.WritePrivateJSON(resp)
 }
 
-// identify sets the subject of resp. If the request has the credential itself, it also sets the verdict and Foreign.
+// identify sets the subject of resp. If the request has the credential itself, it also sets the
+// verdict and Foreign.
 func (h *Handler) identify(c *route.Call, log *route.OwnLog, in api.HistoryRequest, resp *api.History) (err error) {
 	named := api.Event{Handle: in.Handle, Identifier: in.Identifier, Subject: in.Subject}
 	if in.Credential == "" {

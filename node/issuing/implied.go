@@ -57,7 +57,8 @@ func (s states) State(subject trust.Subject) (statuslog.State, error) {
 	return s.fold(statuslog.KindCredential, subject)
 }
 
-// fold ignores the clock, because an event may take effect a few seconds from now, and a repeated request must get the same result.
+// fold ignores the clock, because an event may take effect a few seconds from now, and a repeated
+// request must get the same result.
 func (s states) fold(kind statuslog.Kind, subjects ...trust.Subject) (statuslog.State, error) {
 	entries, err := s.log.Events(s.authority, kind, subjects...)
 	if i := slices.IndexFunc(entries, func(e statuslog.Entry) bool { return e.Ref.Position >= s.before }); i >= 0 {
@@ -105,8 +106,9 @@ func (s states) statementOf(in *api.Event, e statuslog.Event) (out statement.Sta
 	return out, err
 }
 
-// expandBatch is expand for a request that may be a repetition. Its first attempt has changed the log, and the cluster accepts a key only
-// with the same events. So it reads the log as it was before that attempt.
+// expandBatch is expand for a request that may be a repetition. Its first attempt has changed the
+// log, and the cluster accepts a key only with the same events. So it reads the log as it was
+// before that attempt.
 func (s states) expandBatch(ch *change) error {
 	if ch.key != "" {
 		prior, err := state.PriorResultOf(s.log.ReadTx.Store(), s.log.Province, s.authority, ch.key)

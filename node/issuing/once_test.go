@@ -14,8 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// TestIdempotencyKey checks that a repeat under one key counts once, that other events under it are rejected, and that a rejected
-// request does not consume its key.
+// TestIdempotencyKey checks that a repeat under one key counts once, that other events under it are
+// rejected, and that a rejected request does not consume its key.
 func TestIdempotencyKey(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.Front(t)

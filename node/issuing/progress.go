@@ -20,7 +20,8 @@ type LogPrefix struct {
 
 // Confirmations reports how far the own status log has spread.
 type Confirmations interface {
-	// Confirmed returns the provinces that have confirmed the prefix, each with a time by which it had, in Unix milliseconds.
+	// Confirmed returns the provinces that have confirmed the prefix, each with a time by which it
+	// had, in Unix milliseconds.
 	Confirmed(context.Context, LogPrefix) (map[trust.Province]int64, error)
 }
 

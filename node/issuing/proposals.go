@@ -13,7 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// Proposals stores changes that wait for a second officer. Both methods are idempotent and return once the cluster has committed.
+// Proposals stores changes that wait for a second officer. Both methods are idempotent and return
+// once the cluster has committed.
 type Proposals interface {
 	OpenProposal(context.Context, *state.OpenProposal) error
 	DecideProposal(context.Context, *state.DecideProposal) error
@@ -103,7 +104,8 @@ func (h *Handler) showProposal(c *route.Call) error {
 	return h.writeProposal(c, id)
 }
 
-// decide returns the handler that moves a proposal to a stage. The state machine enforces who may do so, and that one decision wins.
+// decide returns the handler that moves a proposal to a stage. The state machine enforces who may
+// do so, and that one decision wins.
 func (h *Handler) decide(stage state.ProposalStatus) func(*route.Call) error {
 	return func(c *route.Call) error {
 		if c.Principal.Machine {
@@ -140,8 +142,9 @@ func (h *Handler) decide(stage state.ProposalStatus) func(*route.Call) error {
 	}
 }
 
-// appendApproved appends the events of a proposal if it is approved. Its ID is the idempotency key, so any node may repeat this.
-// The state machine closes the proposal in the same step, as recorded or as outdated.
+// appendApproved appends the events of a proposal if it is approved. Its ID is the idempotency key,
+// so any node may repeat this. The state machine closes the proposal in the same step, as recorded
+// or as outdated.
 func (h *Handler) appendApproved(ctx context.Context, c *route.Call, q state.DecideProposal) error {
 	p, events, err := h.loadProposal(c, q.ID)
 	if err != nil || p.Status != state.ProposalApproved {

@@ -19,8 +19,8 @@ func (c confirmations) AwaitPublished(ctx context.Context, r consensus.Receipt) 
 	return c(ctx, r)
 }
 
-// TestWaitPublished checks that the wait ends with the receipt after a confirmation, and otherwise times out with a problem that
-// includes the receipt. Either way the batch is logged once.
+// TestWaitPublished checks that the wait ends with the receipt after a confirmation, and otherwise
+// times out with a problem that includes the receipt. Either way the batch is logged once.
 func TestWaitPublished(t *testing.T) {
 	w := apitest.Open(t)
 	var asked consensus.Receipt

@@ -14,11 +14,12 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// TooManyEvents is the code of the problem that lists the events of a request that would exceed statuslog.MaxHistory.
+// TooManyEvents is the code of the problem that lists the events of a request that would exceed
+// statuslog.MaxHistory.
 const TooManyEvents = "too-many-events"
 
-// checkRoom is checkHistories and checkCorrections for a request. It passes a repeated request, which its batch's digest or its idempotency
-// key identifies.
+// checkRoom is checkHistories and checkCorrections for a request. It passes a repeated request,
+// which its batch's digest or its idempotency key identifies.
 func (h *Handler) checkRoom(
 	ctx context.Context,
 	authority string,
@@ -52,8 +53,9 @@ func (h *Handler) checkRoom(
 	return refusal
 }
 
-// checkHistories rejects the events that are neither final nor corrections and would make their subject's history too long. Concurrent requests may pass
-// together. That makes only the status of that subject unknown, until a final event follows.
+// checkHistories rejects the events that are neither final nor corrections and would make their
+// subject's history too long. Concurrent requests may pass together. That makes only the status of
+// that subject unknown, until a final event follows.
 func checkHistories(log *registry.Log, authority string, events []statuslog.Event) error {
 	type key struct {
 		kind    statuslog.Kind

@@ -1,12 +1,13 @@
-// Package issuing serves the routes of issuing authorities, the agencies that issue credentials and later suspend or revoke them.
+// Package issuing serves the routes of issuing authorities, the agencies that issue credentials and
+// later suspend or revoke them.
 //
-// An authority records such changes as events in its province's status log (docs/spec.md): directly, as a proposal
-// that a second officer must approve, or by delivering a CRL. It sends issuer heartbeats, which state that it has no unreported
-// changes. It can also look up the status and the history of a credential, and follow how far a change has spread to the other
-// provinces.
+// An authority records such changes as events in its province's status log (docs/spec.md):
+// directly, as a proposal that a second officer must approve, or by delivering a CRL. It sends
+// issuer heartbeats, which state that it has no unreported changes. It can also look up the status
+// and the history of a credential, and follow how far a change has spread to the other provinces.
 //
-// The checks in this package only give early and clear errors. They may run on a follower with older state, so the Raft leader
-// decides what the log accepts; see package consensus.
+// The checks in this package only give early and clear errors. They may run on a follower with
+// older state, so the Raft leader decides what the log accepts; see package consensus.
 package issuing
 
 import (

@@ -11,7 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// errAskHome leaves other provinces' credentials to package queries, which checks rights, limits guesses and keeps records of use.
+// errAskHome leaves other provinces' credentials to package queries, which checks rights, limits
+// guesses and keeps records of use.
 var errAskHome = route.Forbidden(
 	"An authority looks up only its own credentials by identifier; send others to POST /v1/queries",
 )
@@ -42,7 +43,8 @@ func (h *Handler) statusByBody(c *route.Call) error {
 		return trust.Refuse(trust.Malformed, "give exactly one of handle, identifier and file")
 	}
 
-	// Without a token any client could enumerate identifiers or files, which subject keys exist to prevent.
+	// Without a token any client could enumerate identifiers or files, which subject keys exist to
+	// prevent.
 	if in.Handle == "" {
 		if err := route.AuthorityOrOperator(c); err != nil {
 			return err
@@ -53,7 +55,8 @@ func (h *Handler) statusByBody(c *route.Call) error {
 	return h.lookUp(c, in, trust.Refuse(trust.UnknownProvince, "the national list has no such province"))
 }
 
-// lookUp responds with the status of a credential. It returns unknownProvince if the national list lacks the province.
+// lookUp responds with the status of a credential. It returns unknownProvince if the national list
+// lacks the province.
 func (h *Handler) lookUp(c *route.Call, in api.StatusRequest, unknownProvince error) (err error) {
 	subjects := make([]trust.Subject, 1)
 	kind := statuslog.KindCredential

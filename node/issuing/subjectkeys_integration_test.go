@@ -19,7 +19,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// TestEventsByIdentifier checks that a credential keeps its subject across a key rotation and that identifiers and keys do not leak.
+// TestEventsByIdentifier checks that a credential keeps its subject across a key rotation and that
+// identifiers and keys do not leak.
 func TestEventsByIdentifier(t *testing.T) {
 	k := newKeyed(t)
 	f := k.holding(k.one, k.two)
@@ -97,7 +98,8 @@ func TestEventsByIdentifier(t *testing.T) {
 	}
 }
 
-// A revocation by either name reaches the other, although the subject key changed after the code was issued.
+// A revocation by either name reaches the other, although the subject key changed after the code
+// was issued.
 func TestHandleAndIdentifierShareAStatus(t *testing.T) {
 	k := newKeyed(t)
 	f := k.holding(k.one, k.two)

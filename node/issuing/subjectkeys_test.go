@@ -121,7 +121,8 @@ func (k *keyed) said(id, status string) apitest.Request {
 	}
 }
 
-// TestStatusByIdentifierIsRefused checks that a lookup by identifier needs a token and all subject keys.
+// TestStatusByIdentifierIsRefused checks that a lookup by identifier needs a token and all subject
+// keys.
 func TestStatusByIdentifierIsRefused(t *testing.T) {
 	k := newKeyed(t)
 	k.name(k.two, k.one)

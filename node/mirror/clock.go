@@ -14,17 +14,18 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// lateBy is the age at which a head that has just arrived puts the clock in doubt, unless an upstream's clock agrees with it. No working
-// gate is that slow, and a wrong time zone is off by more.
+// lateBy is the age at which a head that has just arrived puts the clock in doubt, unless an upstream's
+// clock agrees with it. No working gate is that slow, and a wrong time zone is off by more.
 const lateBy = 55 * time.Minute
 
-// A clockWatch decides whether the mirror's clock is in doubt. A verdict compares the clock with validity periods and with the
-// age of heads, so a clock that is behind would make expired credentials and old data look current. While the clock is in doubt,
-// verdicts are indeterminate.
+// A clockWatch decides whether the mirror's clock is in doubt. A verdict compares the clock with
+// validity periods and with the age of heads, so a clock that is behind would make expired
+// credentials and old data look current. While the clock is in doubt, verdicts are indeterminate.
 //
-// A node compares its clock with those of its cluster's voters. A mirror has no cluster, so it uses the times in signed heads,
-// and the unsigned clocks that its upstreams report. These are only evidence against the local clock: neither ever sets the time
-// of a verdict. A clockWatch is safe for concurrent use.
+// A node compares its clock with those of its cluster's voters. A mirror has no cluster, so it uses
+// the times in signed heads, and the unsigned clocks that its upstreams report. These are only
+// evidence against the local clock: neither ever sets the time of a verdict. A clockWatch is safe
+// for concurrent use.
 type clockWatch struct {
 	now      func() time.Time
 	view     func() *registry.View
@@ -79,9 +80,10 @@ func (w *clockWatch) contradiction() string {
 
 // find looks for evidence that the clock is wrong, the strongest first. The caller holds mu.
 //
-// Signed heads from the future show that the clock is behind. Otherwise the upstreams' clocks decide. They are unsigned, so one
-// that the heads refute is ignored, and one that agrees with ours is enough. Both findings are a contradiction. If no upstream
-// has a usable clock, as with a directory, a head that has just arrived but looks very old is only a suspicion: the clock may be
+// Signed heads from the future show that the clock is behind. Otherwise the upstreams' clocks
+// decide. They are unsigned, so one that the heads refute is ignored, and one that agrees with ours
+// is enough. Both findings are a contradiction. If no upstream has a usable clock, as with a
+// directory, a head that has just arrived but looks very old is only a suspicion: the clock may be
 // ahead, or the files may have been delayed.
 func (w *clockWatch) find(now time.Time, v *registry.View, status files.Status) (contradiction, suspicion string) {
 	// until a national list is accepted
@@ -102,7 +104,8 @@ func (w *clockWatch) find(now time.Time, v *registry.View, status files.Status) 
 	}
 
 	for _, u := range status.Upstreams {
-		// now.Sub uses the monotonic clock, so a step of this machine's clock since the contact shows as a difference.
+		// now.Sub uses the monotonic clock, so a step of this machine's clock since the contact
+		// shows as a difference.
 		switch theirs := u.Clock.Add(now.Sub(u.ClockAt)); {
 		case u.Clock.IsZero() || v.Newest.Std().Sub(theirs) > skew: // unknown, or the heads refute it
 		case theirs.Sub(wall).Abs() <= skew: // one that agrees is enough, or any upstream could stop the mirror
@@ -130,11 +133,12 @@ func (w *clockWatch) find(now time.Time, v *registry.View, status files.Status) 
 	return "", ""
 }
 
-// outvoted tells whose clock is wrong when heads are refused as from the future. The registry does not store such heads, so its
-// newest time cannot show that our clock is behind. The provinces therefore vote: one whose refused head is still in the future
-// votes against our clock, and one that had a fresh head when data last arrived votes for it. If the former are more, outvoted
-// returns the latest refused time, and otherwise zero. A single province with a wrong clock thus cannot stop a mirror that
-// follows others, even after the mirror has lost its upstream. The caller holds mu.
+// outvoted tells whose clock is wrong when heads are refused as from the future. The registry does not
+// store such heads, so its newest time cannot show that our clock is behind. The provinces therefore
+// vote: one whose refused head is still in the future votes against our clock, and one that had a fresh
+// head when data last arrived votes for it. If the former are more, outvoted returns the latest refused
+// time, and otherwise zero. A single province with a wrong clock thus cannot stop a mirror that follows
+// others, even after the mirror has lost its upstream. The caller holds mu.
 func (w *clockWatch) outvoted(now trust.Time, v *registry.View, maxHeadAge time.Duration) (latest trust.Time) {
 	votes := 0
 	for _, code := range v.Codes() {
@@ -153,7 +157,8 @@ func (w *clockWatch) outvoted(now trust.Time, v *registry.View, maxHeadAge time.
 	return latest
 }
 
-// observe runs a write of an update and notes what it says about the clock. The registry verifies a head's signature before its time.
+// observe runs a write of an update and notes what it says about the clock. The registry verifies a
+// head's signature before its time.
 func (w *clockWatch) observe(u registry.Update, write func() error) error {
 	before := w.view().Newest
 	err := write()

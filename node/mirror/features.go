@@ -34,7 +34,8 @@ func (m *Mirror) following() []feature.Feature {
 	}
 }
 
-// list returns all parts of a mirror in the order in which they open. A new feature is one more line before the HTTP interface.
+// list returns all parts of a mirror in the order in which they open. A new feature is one more
+// line before the HTTP interface.
 func (m *Mirror) list() []feature.Feature {
 	return append(m.following(),
 		feature.Step("listening for HTTP on api.listen", m.server.Listen),
@@ -88,7 +89,8 @@ func (m *Mirror) list() []feature.Feature {
 	)
 }
 
-// openKeys opens the only keys that a mirror can have. They protect its own files, and no list names them.
+// openKeys opens the only keys that a mirror can have. They protect its own files, and no list
+// names them.
 func (m *Mirror) openKeys() (err error) {
 	if m.server.Keys.Storage, err = server.OpenStorageKeys(m.cfg, m.server.Protector); err != nil {
 		return err

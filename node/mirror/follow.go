@@ -22,15 +22,17 @@ import (
 	"github.com/hutong-project/hutong/node/server/feature"
 )
 
-// caughtUpFile exists in the data directory once the mirror has completed its first catch-up. A mirror that restarts with this
-// file is ready at once, even without an upstream. Without the file it could not tell complete data from a first catch-up that
-// was interrupted, and would be ready with only some of the provinces.
+// caughtUpFile exists in the data directory once the mirror has completed its first catch-up. A
+// mirror that restarts with this file is ready at once, even without an upstream. Without the file
+// it could not tell complete data from a first catch-up that was interrupted, and would be ready
+// with only some of the provinces.
 const caughtUpFile = "caught-up"
 
 const (
 	// progressEvery is the interval between the log's lines about the first catch-up.
 	progressEvery = 5 * time.Second
-	// lastProvincesWithin is how long the first catch-up waits for provinces that have failed. One must not keep the others out of service.
+	// lastProvincesWithin is how long the first catch-up waits for provinces that have failed. One
+	// must not keep the others out of service.
 	lastProvincesWithin = 30 * time.Second
 )
 

@@ -77,7 +77,8 @@ func (m *Mirror) homeConfig() (c home.Config, err error) {
 	return c, err
 }
 
-// openRecords returns nil if the mirror keeps no records of use. Without a token it could not deliver them.
+// openRecords returns nil if the mirror keeps no records of use. Without a token it could not
+// deliver them.
 func (m *Mirror) openRecords(link home.Config) *records.Manager {
 	c, off := records.ConfigOf(&m.server.Host)
 	if off != nil || link.Token == "" {

@@ -1,14 +1,17 @@
-// Package mirror assembles a mirror: a read-only verifier that a city or an office runs close to its clients. Unlike a node, a
-// mirror takes no part in Raft, signs no heads and appears in no signed list, so the federation need not trust it.
+// Package mirror assembles a mirror: a read-only verifier that a city or an office runs close to
+// its clients. Unlike a node, a mirror takes no part in Raft, signs no heads and appears in no
+// signed list, so the federation need not trust it.
 //
-// A mirror downloads the signed lists, heads and log entries from an upstream, which is a node, another mirror or a directory
-// (docs/formats/files.md). It verifies them as a node verifies a peer's, and stores them in a standalone registry. An upstream
-// can therefore delay or withhold data, but cannot forge it. The registry's rules, the verdicts and the HTTP server are the same
-// code as in a node; features.go lists the parts. What only a node can do is forwarded (package home) or refused with
-// ErrNodeOnly.
+// A mirror downloads the signed lists, heads and log entries from an upstream, which is a node,
+// another mirror or a directory (docs/formats/files.md). It verifies them as a node verifies a
+// peer's, and stores them in a standalone registry. An upstream can therefore delay or withhold
+// data, but cannot forge it. The registry's rules, the verdicts and the HTTP server are the same
+// code as in a node; features.go lists the parts. What only a node can do is forwarded (package
+// home) or refused with ErrNodeOnly.
 //
-// A mirror that loses its upstream goes on answering, and its data ages as a node's would in an outage. It tells clients when
-// they should prefer another server (Mirror.fresh), and it gives indeterminate verdicts while its clock is in doubt (clockWatch).
+// A mirror that loses its upstream goes on answering, and its data ages as a node's would in an
+// outage. It tells clients when they should prefer another server (Mirror.fresh), and it gives
+// indeterminate verdicts while its clock is in doubt (clockWatch).
 package mirror
 
 import (
@@ -86,7 +89,8 @@ func open(cfg Config, list func(*Mirror) []feature.Feature) (*Mirror, error) {
 // Addr returns the address on which HTTP is served.
 func (m *Mirror) Addr() string { return m.server.Addr() }
 
-// Run serves until ctx ends or a component fails, and then stops the mirror. It returns nil after a clean shutdown.
+// Run serves until ctx ends or a component fails, and then stops the mirror. It returns nil after a
+// clean shutdown.
 func (m *Mirror) Run(ctx context.Context) error { return m.server.Run(ctx) }
 
 // Close releases everything that Open acquired, without waiting for requests. It is idempotent.
@@ -118,8 +122,9 @@ func Run(ctx context.Context, cfg Config, changes <-chan *config.Config) error {
 	})
 }
 
-// Once brings the folder up to date from the first upstream that works, and serves nothing. It fails unless the folder then has all that
-// this upstream offers and the clock is beyond doubt. What it has fetched stays in either case.
+// Once brings the folder up to date from the first upstream that works, and serves nothing. It
+// fails unless the folder then has all that this upstream offers and the clock is beyond doubt.
+// What it has fetched stays in either case.
 func Once(ctx context.Context, cfg Config) (state api.MirrorState, err error) {
 	m, err := open(cfg, (*Mirror).following)
 	if err != nil {

@@ -26,7 +26,8 @@ var ErrNodeOnly = route.NewProblem(
 
 var errCatchingUp = route.Unavailable("not-ready", "This mirror has not fetched all data yet")
 
-// only keeps the routes of f with these patterns. A route that is added to a node does not reach mirrors until it is named here.
+// only keeps the routes of f with these patterns. A route that is added to a node does not reach
+// mirrors until it is named here.
 func only(f feature.Feature, patterns ...string) feature.Feature {
 	routesOf := f.Routes
 	f.Routes = func(shared *route.Shared) []route.Route {
@@ -53,7 +54,8 @@ func around(f feature.Feature, handle func(c *route.Call, next func(*route.Call)
 	return f
 }
 
-// afterCatchUp closes a route until the first catch-up has ended. A follower would take a part of the data for all.
+// afterCatchUp closes a route until the first catch-up has ended. A follower would take a part of
+// the data for all.
 func (m *Mirror) afterCatchUp(c *route.Call, next func(*route.Call) error) error {
 	if !m.caughtUp.Load() {
 		return errCatchingUp
@@ -62,7 +64,8 @@ func (m *Mirror) afterCatchUp(c *route.Call, next func(*route.Call) error) error
 	return next(c)
 }
 
-// verifyingFeature makes its handler late, because homeFeature learns only when it opens whether the mirror keeps records.
+// verifyingFeature makes its handler late, because homeFeature learns only when it opens whether
+// the mirror keeps records.
 func (m *Mirror) verifyingFeature() feature.Feature {
 	return feature.Feature{Routes: func(shared *route.Shared) []route.Route {
 		m.verifying.Health = m.clock
@@ -88,8 +91,8 @@ func (m *Mirror) deadlines() []expiry.Deadline {
 	)
 }
 
-// nodeOnlyFeature answers the calls that fit no route of a mirror. It knows no list of a node's routes, so it also covers those of a
-// newer node.
+// nodeOnlyFeature answers the calls that fit no route of a mirror. It knows no list of a node's
+// routes, so it also covers those of a newer node.
 func nodeOnlyFeature() feature.Feature {
 	return feature.Feature{Routes: func(*route.Shared) []route.Route {
 		return []route.Route{{
@@ -122,7 +125,8 @@ func (r reader) CaughtUp() bool { return r.m.caughtUp.Load() }
 // ClockInDoubt implements server.Audited.
 func (r reader) ClockInDoubt() bool { return r.m.clock.ClockInDoubt() }
 
-// Linearize always fails. Besides the requests that demand it, every request calls it until the mirror has caught up.
+// Linearize always fails. Besides the requests that demand it, every request calls it until the
+// mirror has caught up.
 func (r reader) Linearize(context.Context) error {
 	if !r.CaughtUp() {
 		return errCatchingUp

@@ -257,7 +257,8 @@ func TestANewEpochWhileAway(t *testing.T) {
 			m.wantStatus(w.a, "lost", statuslog.StatusInDoubt)
 		}
 
-		// A source that omits the events does not end the doubt while another has reported them, or has yet to answer.
+		// A source that omits the events does not end the doubt while another has reported them, or
+		// has yet to answer.
 		omitting := new(tap).set(w.origin.publisher, forging(func(p *delta.Province) { p.Truncated = nil }))
 		witness := new(tap).set(new(memoryDir), nil)
 		away.follow(witness, omitting)
@@ -268,7 +269,8 @@ func TestANewEpochWhileAway(t *testing.T) {
 			away.wantStatus(w.a, "lost", statuslog.StatusInDoubt)
 		}
 
-		// A report may omit what its log restates, so it replaces the earlier one only with the leaves of that log.
+		// A report may omit what its log restates, so it replaces the earlier one only with the
+		// leaves of that log.
 		withoutLeaves := new(tap).set(omitting, flipping(".log"))
 		if err := behind.once(withoutLeaves); err == nil || behind.has(w.a)() {
 			t.Errorf("Once() = %v without the leaves, want an error and no new head", err)

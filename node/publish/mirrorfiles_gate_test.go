@@ -150,7 +150,8 @@ func names(dir string) (all []string) {
 	return all
 }
 
-// The gate takes all files away and loses them. Later it works, and must bring files that were written long ago.
+// The gate takes all files away and loses them. Later it works, and must bring files that were
+// written long ago.
 func TestCopiesFillAnEmptyDirectory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const rate = 20 // bytes a second, so that a copy takes more than one round's share

@@ -27,7 +27,8 @@ const day = 86400
 
 func must[T any](v T, err error) T { return consensustest.Must(v, err) }
 
-// A world is a federation with two provinces that sign, in a synctest bubble. origin has all that they have signed.
+// A world is a federation with two provinces that sign, in a synctest bubble. origin has all that
+// they have signed.
 type world struct {
 	*consensustest.World
 	t      *testing.T

@@ -30,9 +30,10 @@ func (m *Manager) serveQueries(_ context.Context, cursor []byte) (p page, err er
 	return p, err
 }
 
-// Backup returns the part of a backup that has the records of queries of all members that respond now. It returns nil with PostgreSQL,
-// which has a backup of its own. A member that is down must not prevent the backup of the registry, so it is only named.
-// One that fails halfway fails the backup, whose label has already called it complete.
+// Backup returns the part of a backup that has the records of queries of all members that respond
+// now. It returns nil with PostgreSQL, which has a backup of its own. A member that is down must
+// not prevent the backup of the registry, so it is only named. One that fails halfway fails the
+// backup, whose label has already called it complete.
 func (m *Manager) Backup(ctx context.Context) *backup.Records {
 	if m.cfg.Database != nil {
 		return nil
@@ -77,7 +78,8 @@ func (m *Manager) writeQueries(ctx context.Context, id string, to *cbor.Encoder)
 	}
 }
 
-// Restore durably adds the records of a backup to the store of a stopped node. It uses Dir, Own, Logger, FS and Keys of cfg.
+// Restore durably adds the records of a backup to the store of a stopped node. It uses Dir, Own,
+// Logger, FS and Keys of cfg.
 func Restore(cfg Config, from io.Reader) (err error) {
 	store := local.Open(cfg.Files(), cfg.Dir, cfg.Logger)
 

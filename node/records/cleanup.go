@@ -35,7 +35,8 @@ func (m *Manager) maintain(ctx context.Context) {
 	})
 }
 
-// Cleanup deletes the records that have expired, and enforces MaxBytes. Run calls it every ten minutes; nobody else may meanwhile.
+// Cleanup deletes the records that have expired, and enforces MaxBytes. Run calls it every ten
+// minutes; nobody else may meanwhile.
 func (m *Manager) Cleanup(ctx context.Context) error {
 	m.verdicts.reset()
 	m.queries.reset()
@@ -101,7 +102,8 @@ func (m *Manager) expire(ctx context.Context) (err error) {
 	return nil
 }
 
-// noteExpiry remembers the last day that has expired. If the clock was ahead or the retention grows, answers name those days as a gap.
+// noteExpiry remembers the last day that has expired. If the clock was ahead or the retention
+// grows, answers name those days as a gap.
 func (m *Manager) noteExpiry(kind row.Kind, day row.Day) error {
 	m.mu.Lock()
 	m.expired[kind] = max(m.expired[kind], day.Last())
@@ -110,9 +112,10 @@ func (m *Manager) noteExpiry(kind row.Kind, day row.Day) error {
 	return m.store.Save(expiredName, expired)
 }
 
-// shrink evicts rows of one kind until they fit into MaxBytes. Evicting the oldest rows overall would let one sender erase
-// everybody's history with a flood. So it always evicts the oldest day of the sender that uses the most space. It writes the gap
-// for that day first, so that a crash cannot leave the loss unreported.
+// shrink evicts rows of one kind until they fit into MaxBytes. Evicting the oldest rows overall
+// would let one sender erase everybody's history with a flood. So it always evicts the oldest day
+// of the sender that uses the most space. It writes the gap for that day first, so that a crash
+// cannot leave the loss unreported.
 func (m *Manager) shrink(ctx context.Context, kind row.Kind) error {
 	for {
 		usage := m.store.Usage()
@@ -136,7 +139,8 @@ func (m *Manager) shrink(ctx context.Context, kind row.Kind) error {
 	}
 }
 
-// oldestOfLargest returns the oldest share of the sender with the most bytes of a kind, and the bytes of all senders.
+// oldestOfLargest returns the oldest share of the sender with the most bytes of a kind, and the
+// bytes of all senders.
 func oldestOfLargest(usage map[local.Share]local.Usage, kind row.Kind) (_ local.Share, total int64) {
 	sizes := map[string]int64{}
 	oldest := map[string]local.Share{}

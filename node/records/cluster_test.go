@@ -193,7 +193,8 @@ func TestQueryAsksAllMembers(t *testing.T) {
 	})
 }
 
-// The node loses its disk right after it has acknowledged a late record. The other provinces learn of its last verdicts.
+// The node loses its disk right after it has acknowledged a late record. The other provinces learn
+// of its last verdicts.
 func TestLostDisk(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		lists := new(founding)

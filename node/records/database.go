@@ -53,8 +53,9 @@ func (m *Manager) moveAndReport(ctx context.Context) {
 	m.database.reached = m.database.reached || err == nil
 }
 
-// move writes this node's rows to the database and deletes them here, the newest partition first. It starts no further partition after
-// moveInterval, so that a backlog delays neither new records nor the cleanup for long.
+// move writes this node's rows to the database and deletes them here, the newest partition first.
+// It starts no further partition after moveInterval, so that a backlog delays neither new records
+// nor the cleanup for long.
 func (m *Manager) move(ctx context.Context) error {
 	if err := m.checkDatabase(ctx); err != nil {
 		return err
@@ -77,10 +78,11 @@ func (m *Manager) move(ctx context.Context) error {
 	return nil
 }
 
-// checkDatabase prepares the database, and detects whether it has been restored from a backup. The database counts this node's
-// writes, and the node remembers the last count that was confirmed. A lower count now means that confirmed writes are gone. The
-// node deleted those rows when they were confirmed, so it cannot send them again. It writes a gap for each day that had records
-// in one of the lost writes, and only then lowers its own count, so that a crash in between repeats the check.
+// checkDatabase prepares the database, and detects whether it has been restored from a backup. The
+// database counts this node's writes, and the node remembers the last count that was confirmed. A lower
+// count now means that confirmed writes are gone. The node deleted those rows when they were confirmed,
+// so it cannot send them again. It writes a gap for each day that had records in one of the lost
+// writes, and only then lowers its own count, so that a crash in between repeats the check.
 func (m *Manager) checkDatabase(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, connectWithin)
 	defer cancel()
@@ -132,7 +134,8 @@ func (m *Manager) moveGroup(ctx context.Context, p row.Partition, uses []wire.Us
 	})
 }
 
-// saveMoved changes m.moved. The store makes that durable no later than the deletion of the rows, which follows.
+// saveMoved changes m.moved. The store makes that durable no later than the deletion of the rows,
+// which follows.
 func (m *Manager) saveMoved(change func(*moved)) error {
 	next := moved{Writes: m.moved.Writes, Days: map[row.Day]int64{}}
 	since := m.start(row.Gaps)

@@ -42,8 +42,8 @@ func TestCrash(t *testing.T) {
 	})
 }
 
-// A disk that fails costs records, which are counted, and nothing else. Not in a bubble: Pebble leaves goroutines behind when
-// it gives up.
+// A disk that fails costs records, which are counted, and nothing else. Not in a bubble: Pebble
+// leaves goroutines behind when it gives up.
 func TestFailingDisk(t *testing.T) {
 	var failing atomic.Bool
 	fs := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
@@ -165,7 +165,8 @@ func TestMoreThanTheDiskTakes(t *testing.T) {
 	})
 }
 
-// A damaged store is moved aside, and one with a system error is left alone. The node starts in both cases.
+// A damaged store is moved aside, and one with a system error is left alone. The node starts in
+// both cases.
 func TestDamagedStore(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		fs := vfs.NewMem()
@@ -430,7 +431,8 @@ func TestRemove(t *testing.T) {
 	}
 }
 
-// A province sends records of verdicts until the home has evicted some, to erase the record of its query.
+// A province sends records of verdicts until the home has evicted some, to erase the record of its
+// query.
 func TestFloodErasesNoQuery(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		later(200 * 24 * time.Hour)

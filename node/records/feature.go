@@ -23,7 +23,8 @@ type FeatureConfig struct {
 	Federation Provinces
 }
 
-// Feature opens the zero Manager m, runs it and closes it. With records.off it deletes the old records instead, and m must not be used.
+// Feature opens the zero Manager m, runs it and closes it. With records.off it deletes the old
+// records instead, and m must not be used.
 func (m *Manager) Feature(cfg FeatureConfig) feature.Feature {
 	return feature.Feature{
 		Step:   "opening the records of use",
@@ -41,8 +42,8 @@ func (m *Manager) Feature(cfg FeatureConfig) feature.Feature {
 	}
 }
 
-// ConfigOf returns the settings that a node and a mirror share, or feature.ErrOff with records.off. It then deletes the old records,
-// which would otherwise never expire.
+// ConfigOf returns the settings that a node and a mirror share, or feature.ErrOff with records.off.
+// It then deletes the old records, which would otherwise never expire.
 func ConfigOf(h *feature.Host) (Config, error) {
 	c := Config{
 		Dir:         filepath.Join(h.Config.DataDir, Folder),

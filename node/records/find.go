@@ -59,12 +59,14 @@ func (m *Manager) held(ctx context.Context, q wire.UseQuery) (row.Found, error) 
 	return search.Found, err
 }
 
-// Find searches all stores of the cluster and merges their results. A store that does not respond is no error: the answer names
-// it, and lists its period as a gap. Find fails only if ctx ends or the Manager is closed.
+// Find searches all stores of the cluster and merges their results. A store that does not respond
+// is no error: the answer names it, and lists its period as a gap. Find fails only if ctx ends or
+// the Manager is closed.
 //
-// The order matters twice. The other members come before the own store, because their summaries may reveal a loss, which the own
-// store then reports. The database comes last, because a row is written there before it is deleted from its node. A row that
-// moves during the search is thus found at least once, and duplicates are removed.
+// The order matters twice. The other members come before the own store, because their summaries may
+// reveal a loss, which the own store then reports. The database comes last, because a row is
+// written there before it is deleted from its node. A row that moves during the search is thus
+// found at least once, and duplicates are removed.
 func (m *Manager) Find(ctx context.Context, q wire.UseQuery) (a Answer, _ error) {
 	ctx, done, err := m.begin(ctx)
 	if err != nil {
@@ -111,7 +113,8 @@ func (m *Manager) Find(ctx context.Context, q wire.UseQuery) (a Answer, _ error)
 	return a, ctx.Err()
 }
 
-// findInDatabase reports whether the database has answered. This node may lack the setting that other members have.
+// findInDatabase reports whether the database has answered. This node may lack the setting that
+// other members have.
 func (m *Manager) findInDatabase(ctx context.Context, search *row.Search) bool {
 	if m.cfg.Database == nil {
 		return false
@@ -147,8 +150,9 @@ func (m *Manager) take(a *Answer, f row.Found) {
 	}
 }
 
-// unaccounted returns the gaps that no gap record describes: the periods of the stores that did not respond, according to their
-// last summaries, and the time before the oldest store that any member has known.
+// unaccounted returns the gaps that no gap record describes: the periods of the stores that did not
+// respond, according to their last summaries, and the time before the oldest store that any member
+// has known.
 func (m *Manager) unaccounted(missing []string) (gaps []api.UseGap) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

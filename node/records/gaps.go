@@ -14,9 +14,9 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// A gap is a period in which records may be missing. It is encoded as a record with the subject row.GapSubject, one for each day
-// that it touches. So it needs no mechanism of its own: it is stored, delivered to the home province and expired like the records
-// that it stands for. These are its causes.
+// A gap is a period in which records may be missing. It is encoded as a record with the subject
+// row.GapSubject, one for each day that it touches. So it needs no mechanism of its own: it is stored,
+// delivered to the home province and expired like the records that it stands for. These are its causes.
 const (
 	gapCrash        = "crash"         // a node stopped before it had written its queue
 	gapNotWritten   = "not-written"   // the queue or the disk was full, or the disk failed
@@ -124,10 +124,11 @@ type gapSource struct {
 	day      row.Day
 }
 
-// bounded returns a gap in the form in which its home province stores it. Gaps are never evicted, so a hostile or broken sender
-// could fill the disk with them. After exactGaps from one province for one day, each further gap is therefore widened to the
-// whole day. The ID is derived from the content, so those with the same cause become one row, and a sender cannot overwrite an
-// earlier gap by reusing its ID.
+// bounded returns a gap in the form in which its home province stores it. Gaps are never evicted,
+// so a hostile or broken sender could fill the disk with them. After exactGaps from one province
+// for one day, each further gap is therefore widened to the whole day. The ID is derived from the
+// content, so those with the same cause become one row, and a sender cannot overwrite an earlier
+// gap by reusing its ID.
 func (m *Manager) bounded(u wire.Use) wire.Use {
 	source := gapSource{u.Verifier, row.DayOf(u.Time)}
 	p, cause := gapIn(&u)
@@ -150,7 +151,8 @@ func (m *Manager) bounded(u wire.Use) wire.Use {
 	return u
 }
 
-// joinGaps returns the gaps within a period, the newest first. It joins those of one province and cause that touch.
+// joinGaps returns the gaps within a period, the newest first. It joins those of one province and
+// cause that touch.
 func joinGaps(gaps []api.UseGap, within period) []api.UseGap {
 	for i, g := range gaps {
 		gaps[i].From = max(g.From, within.from)

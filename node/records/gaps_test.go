@@ -78,7 +78,8 @@ func TestMirrorNamesOnlyItsOwnGaps(t *testing.T) {
 	}
 }
 
-// A damaged block of Pebble costs the store, and leaves a gap. Not in a bubble: a failed store is never closed.
+// A damaged block of Pebble costs the store, and leaves a gap. Not in a bubble: a failed store is
+// never closed.
 func TestDamagedBlock(t *testing.T) {
 	fs := vfs.NewCrashableMem()
 	now := present()

@@ -11,20 +11,23 @@ import (
 const (
 	// drainWithin bounds a handover's wait for the database and the other provinces.
 	drainWithin = 2 * time.Second
-	// leavingFor is how long a node takes no records after its handover. If nobody has removed it by then, it goes on.
+	// leavingFor is how long a node takes no records after its handover. If nobody has removed it
+	// by then, it goes on.
 	leavingFor = 30 * time.Second
 )
 
-// Leaving reports whether the node is about to be removed. It must then give no verdict, because the record would be lost with it.
+// Leaving reports whether the node is about to be removed. It must then give no verdict, because
+// the record would be lost with it.
 func (m *Manager) Leaving() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return time.Now().Before(m.leavingUntil)
 }
 
-// HandOver prepares the removal of the member id, whose records would otherwise be lost with it. The member stops taking records,
-// delivers those of other provinces, and moves its own to the database if there is one. HandOver then calls remove. Unless lose
-// is set, it instead refuses with trust.HoldsRecords if the member still has records or does not respond. After any failure it
+// HandOver prepares the removal of the member id, whose records would otherwise be lost with it.
+// The member stops taking records, delivers those of other provinces, and moves its own to the
+// database if there is one. HandOver then calls remove. Unless lose is set, it instead refuses with
+// trust.HoldsRecords if the member still has records or does not respond. After any failure it
 // tells the member to resume.
 func (m *Manager) HandOver(ctx context.Context, id string, lose bool, remove func() error) error {
 	if others := m.otherIDs(); len(others) == 0 || (id != m.cfg.Node && !slices.Contains(others, id)) {
@@ -68,7 +71,8 @@ func (m *Manager) HandOver(ctx context.Context, id string, lose bool, remove fun
 	return err
 }
 
-// serveLeave starts or cancels a handover, and returns the summary that the node has announced afterwards.
+// serveLeave starts or cancels a handover, and returns the summary that the node has announced
+// afterwards.
 func (m *Manager) serveLeave(ctx context.Context, leave bool) (summary, error) {
 	m.mu.Lock()
 	m.leavingUntil = (time.Time{})
@@ -85,7 +89,8 @@ func (m *Manager) serveLeave(ctx context.Context, leave bool) (summary, error) {
 	return m.summary(), m.store.Err()
 }
 
-// drain hurries the deliveries and the move to the database, until they have nothing left to do or drainWithin has passed.
+// drain hurries the deliveries and the move to the database, until they have nothing left to do or
+// drainWithin has passed.
 func (m *Manager) drain(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, drainWithin)
 	defer cancel()

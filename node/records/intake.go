@@ -7,7 +7,8 @@ import (
 )
 
 const (
-	// One province may send MaxBytes/intakeShare between two cleanups, so that a flood cannot fill the disk.
+	// One province may send MaxBytes/intakeShare between two cleanups, so that a flood cannot fill
+	// the disk.
 	intakeShare = 16
 	// A mirror is less guarded than a province, and a province has many.
 	mirrorShare = 64
@@ -15,7 +16,8 @@ const (
 	plainSize = 160
 )
 
-// An intake counts the bytes received from each sender since the last cleanup. The zero value is ready to use.
+// An intake counts the bytes received from each sender since the last cleanup. The zero value is
+// ready to use.
 type intake struct {
 	mu    sync.Mutex
 	bytes map[string]int64
@@ -59,8 +61,9 @@ func size(u *wire.Use) int64 {
 	return int64(n)
 }
 
-// senderOf returns whose quota and space a record uses up in this store: its verifier, followed by a slash for that
-// province's mirrors, and by a name for a mirror of the own province. Another province could invent any number of names.
+// senderOf returns whose quota and space a record uses up in this store: its verifier, followed by
+// a slash for that province's mirrors, and by a name for a mirror of the own province. Another
+// province could invent any number of names.
 func (c *Config) senderOf(u *wire.Use) string {
 	switch name, _ := mirrorIn(u); {
 	case name == "":

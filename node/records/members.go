@@ -27,7 +27,8 @@ const (
 	exchangeInterval = 10 * time.Second
 	// announceWithin bounds an exchange for which a caller waits.
 	announceWithin = time.Second
-	// lateness is how old a record usually is at most when it reaches a store. An older one is announced to the members at once.
+	// lateness is how old a record usually is at most when it reaches a store. An older one is
+	// announced to the members at once.
 	lateness = time.Minute
 )
 
@@ -43,7 +44,8 @@ type alone struct{ transport.Link }
 func (alone) Others() []string { return nil }
 func (alone) Gone(string) bool { return false }
 
-// Calls returns what a node answers to the other nodes. manager returns nil if records are off; the calls then fail.
+// Calls returns what a node answers to the other nodes. manager returns nil if records are off; the
+// calls then fail.
 func Calls(manager func() *Manager) []feature.Call {
 	return []feature.Call{
 		serve(manager, callUses, (*Manager).serveUses),
@@ -96,12 +98,14 @@ func call[Q, A any](
 	return transport.Ask[A](ctx, m.cfg.Members, id, kind, q)
 }
 
-// A summary says from what time on a node's store has records that exist nowhere else. It has times only, no records.
+// A summary says from what time on a node's store has records that exist nowhere else. It has times
+// only, no records.
 //
-// A store that is destroyed cannot report its own loss. So the members exchange their summaries every exchangeInterval, and each
-// saves the last one of every other. While a node does not respond, answers list the period of its summary as unavailable. Once
-// its store is known to be gone, because the node was removed or came back with another store, the members write that period as a
-// permanent gap.
+// A store that is destroyed cannot report its own loss. So the members exchange their summaries
+// every exchangeInterval, and each saves the last one of every other. While a node does not
+// respond, answers list the period of its summary as unavailable. Once its store is known to be
+// gone, because the node was removed or came back with another store, the members write that period
+// as a permanent gap.
 type summary struct {
 	_       struct{} `cbor:",toarray"`
 	Node    string
@@ -140,10 +144,11 @@ func (m *Manager) summary() summary {
 	return m.own
 }
 
-// note saves a member's summary, unless it already has a newer one from the same process. A new Run means that the member has
-// restarted, and its store may have been lost meanwhile. Either Store differs, so the disk was replaced, or the process resumed
-// from a lower Number than we have seen, so the disk was restored from an older copy. In both cases the period of the previous
-// summary becomes a gap.
+// note saves a member's summary, unless it already has a newer one from the same process. A new Run
+// means that the member has restarted, and its store may have been lost meanwhile. Either Store
+// differs, so the disk was replaced, or the process resumed from a lower Number than we have seen,
+// so the disk was restored from an older copy. In both cases the period of the previous summary
+// becomes a gap.
 func (m *Manager) note(s summary) {
 	if s.Number == 0 || s.Node == m.cfg.Node || m.cfg.Members.Gone(s.Node) {
 		return
@@ -173,7 +178,8 @@ func (m *Manager) heard() []string {
 	return slices.Collect(maps.Keys(m.others))
 }
 
-// otherIDs returns the other members that may have records. Members.Others omits some until they have started again after a restore.
+// otherIDs returns the other members that may have records. Members.Others omits some until they
+// have started again after a restore.
 func (m *Manager) otherIDs() []string {
 	ids := slices.Concat(m.cfg.Members.Others(), slices.DeleteFunc(m.heard(), m.cfg.Members.Gone))
 	slices.Sort(ids)
@@ -195,7 +201,8 @@ func (m *Manager) noteRemovals() {
 	}
 }
 
-// loseStore notes gaps for all that a store may have had alone. After a handover that is nothing. The caller holds mu.
+// loseStore notes gaps for all that a store may have had alone. After a handover that is nothing.
+// The caller holds mu.
 func (m *Manager) loseStore(s *summary) {
 	for _, home := range m.homes() {
 		if p := (period{s.from(home), m.now()}); p.from <= p.until {
@@ -231,8 +238,8 @@ func (m *Manager) serveUses(ctx context.Context, r usesRequest) (response usesRe
 	return response, cmp.Or(err, m.store.Err())
 }
 
-// exchange sends this node's summary and a query, which may be nil, to all other members at once. It notes their summaries, and returns
-// their responses and the ids of those that gave none.
+// exchange sends this node's summary and a query, which may be nil, to all other members at once.
+// It notes their summaries, and returns their responses and the ids of those that gave none.
 func (m *Manager) exchange(
 	ctx context.Context,
 	q *wire.UseQuery,

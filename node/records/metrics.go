@@ -112,7 +112,8 @@ func (m *Manager) State() api.RecordsState {
 	return s
 }
 
-// measure updates the figures of State, and returns summary.Oldest. The rate for the days that fit is that of the last week's busiest day.
+// measure updates the figures of State, and returns summary.Oldest. The rate for the days that fit
+// is that of the last week's busiest day.
 func (m *Manager) measure() (oldest map[trust.Province]trust.Time, _ error) {
 	oldest = map[trust.Province]trust.Time{}
 	note := func(home trust.Province, t trust.Time) { oldest[home] = min(cmp.Or(oldest[home], t), t) }
@@ -199,7 +200,8 @@ func (m *Manager) waiting() map[trust.Province]int64 {
 	return ages
 }
 
-// Backlog returns the age in seconds of the oldest undelivered record, and the number of records lost since Open.
+// Backlog returns the age in seconds of the oldest undelivered record, and the number of records
+// lost since Open.
 func (m *Manager) Backlog() (seconds int64, lost uint64) {
 	for _, age := range m.waiting() {
 		seconds = max(seconds, age)

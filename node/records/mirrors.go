@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// mirrorTag is the first reason in a record from a mirror, and the mirror's name is the second. No verdict has this reason.
+// mirrorTag is the first reason in a record from a mirror, and the mirror's name is the second. No
+// verdict has this reason.
 const mirrorTag = "from-mirror"
 
 // mirrorIn returns the name of the mirror that reported u, or "", and the remaining reasons.
@@ -22,11 +23,13 @@ func mirrorIn(u *wire.Use) (name string, reasons []string) {
 	return "", u.Reasons
 }
 
-// FromMirror durably stores the records of a mirror's verdicts, and returns how many it stored. They then travel like this node's own. uses
-// must have passed wire.CheckUses, and name must be that of an admitted mirror. Repeating a call adds nothing. The error wraps
-// wire.ErrBusy if the mirror has used up its quota.
+// FromMirror durably stores the records of a mirror's verdicts, and returns how many it stored.
+// They then travel like this node's own. uses must have passed wire.CheckUses, and name must be
+// that of an admitted mirror. Repeating a call adds nothing. The error wraps wire.ErrBusy if the
+// mirror has used up its quota.
 //
-// A mirror is believed only about its own verdicts. It cannot tell who asked, so a record that names an office or a query is dropped.
+// A mirror is believed only about its own verdicts. It cannot tell who asked, so a record that
+// names an office or a query is dropped.
 func (m *Manager) FromMirror(name string, uses []wire.Use) (int, error) {
 	national := m.cfg.Registry.View().National
 	if national == nil {

@@ -33,7 +33,8 @@ func (c *testCluster) SendUses(ctx context.Context, _ trust.Province, uses []wir
 	return 0, wire.ErrBusy
 }
 
-// A history is the model: all records that two clusters have made for credentials of the first. Each has a requester of its own.
+// A history is the model: all records that two clusters have made for credentials of the first.
+// Each has a requester of its own.
 type history struct {
 	*rand.Rand
 	t        *testing.T
@@ -42,8 +43,8 @@ type history struct {
 	safe     map[string]bool // no gap excuses them
 }
 
-// In calm histories the clusters recover after each fault and keep their disks, and only the last seconds' verdicts may be lost. In the
-// others disks are lost and faults pile up.
+// In calm histories the clusters recover after each fault and keep their disks, and only the last
+// seconds' verdicts may be lost. In the others disks are lost and faults pile up.
 func TestHistories(t *testing.T) {
 	for seed := range *histories {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

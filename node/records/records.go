@@ -1,26 +1,30 @@
-// Package records stores records of use (用证记录): when and in which province a credential was verified or queried, at whose
-// request, and with what result. Issuing authorities use them to see where their credentials were used, and holders see their own
-// through their province's platform. A record identifies the credential only by its subject, the digest under which the status
-// log knows it, and says nothing about the person who presented it.
+// Package records stores records of use (用证记录): when and in which province a credential was
+// verified or queried, at whose request, and with what result. Issuing authorities use them to see
+// where their credentials were used, and holders see their own through their province's platform. A
+// record identifies the credential only by its subject, the digest under which the status log knows
+// it, and says nothing about the person who presented it.
 //
 // # Where records are stored
 //
-// Records are numerous and no verdict depends on them, so they are kept out of Raft, where each would cost an fsync on a quorum.
-// The record of a verdict is queued in memory and written to the node's own store once a second: a verdict never waits for it or
-// fails because of it. The record of a query is durable before the answer is sent.
+// Records are numerous and no verdict depends on them, so they are kept out of Raft, where each
+// would cost an fsync on a quorum. The record of a verdict is queued in memory and written to the
+// node's own store once a second: a verdict never waits for it or fails because of it. The record
+// of a query is durable before the answer is sent.
 //
-// Records belong to the credential's home province. A node that verified another province's credential keeps the record only
-// until a node of that province has acknowledged it. At home, a record stays on the node that received it, or moves from there to
-// PostgreSQL if the province has one. Nodes do not replicate each other's records, so a search asks all of them. Age and size are
-// bounded.
+// Records belong to the credential's home province. A node that verified another province's credential
+// keeps the record only until a node of that province has acknowledged it. At home, a record stays on
+// the node that received it, or moves from there to PostgreSQL if the province has one. Nodes do not
+// replicate each other's records, so a search asks all of them. Age and size are bounded.
 //
 // # How losses are reported
 //
-// This design can lose records, and an empty result must not be mistaken for "never used". So every answer lists gaps: the
-// periods in which records may be missing. A node that knows of a loss, such as a full queue, a crash or an eviction, writes a
-// gap record, which is stored and delivered like any other (gaps.go). A node that has lost its disk cannot report that itself, so
-// the members of a cluster keep a summary of the period that each other's store covers (members.go). Each node also counts its
-// writes to PostgreSQL, and so notices when the database was restored from a backup (database.go).
+// This design can lose records, and an empty result must not be mistaken for "never used". So every
+// answer lists gaps: the periods in which records may be missing. A node that knows of a loss, such
+// as a full queue, a crash or an eviction, writes a gap record, which is stored and delivered like
+// any other (gaps.go). A node that has lost its disk cannot report that itself, so the members of a
+// cluster keep a summary of the period that each other's store covers (members.go). Each node also
+// counts its writes to PostgreSQL, and so notices when the database was restored from a backup
+// (database.go).
 package records
 
 import (
@@ -79,7 +83,8 @@ type Config struct {
 	Keep time.Duration
 	// the same for a query; Keep counts if it is longer
 	KeepQueries time.Duration
-	// limit before compression, for the records of queries and for those of verdicts; 0: a quarter of the disk
+	// limit before compression, for the records of queries and for those of verdicts; 0: a quarter
+	// of the disk
 	MaxBytes int64
 	// interval between delivery attempts
 	SendEvery    time.Duration
@@ -127,11 +132,13 @@ type Manager struct {
 	database     databaseState
 	leavingUntil time.Time
 
-	// Anyone can cause records of verdicts. They have their own quota, so that they cannot stop the answers to queries.
+	// Anyone can cause records of verdicts. They have their own quota, so that they cannot stop the
+	// answers to queries.
 	verdicts, queries intake
 }
 
-// Open opens the store in cfg.Dir. If that fails, it logs the error and returns a Manager that stores nothing, so the node can run.
+// Open opens the store in cfg.Dir. If that fails, it logs the error and returns a Manager that
+// stores nothing, so the node can run.
 func Open(cfg Config) *Manager {
 	m := new(Manager)
 	m.open(cfg)
@@ -175,14 +182,15 @@ func (m *Manager) open(cfg Config) {
 	m.flush(true)
 }
 
-// resume loads the summaries that the previous process saved, or gives a new store its random identity. It also accounts for two
-// kinds of loss.
+// resume loads the summaries that the previous process saved, or gives a new store its random
+// identity. It also accounts for two kinds of loss.
 //
-// A new store in a cluster that has run before may replace one that was lost, so it claims nothing about the time before now
-// (summary.Since). The claim is extended when a member reports an earlier time.
+// A new store in a cluster that has run before may replace one that was lost, so it claims nothing
+// about the time before now (summary.Since). The claim is extended when a member reports an earlier
+// time.
 //
-// A store that was not closed cleanly has lost the records that were still queued in memory. Nobody knows whose they were, so
-// every province gets a gap from the last saved summary until now.
+// A store that was not closed cleanly has lost the records that were still queued in memory. Nobody
+// knows whose they were, so every province gets a gap from the last saved summary until now.
 func (m *Manager) resume() {
 	last := saved{Others: map[string]summary{}}
 	err := cmp.Or(
@@ -216,7 +224,8 @@ func (m *Manager) resume() {
 
 func (m *Manager) now() trust.Time { return trust.TimeOf(m.cfg.Clock()) }
 
-// retention returns how long records of a kind are kept. A gap may stand for records of either other kind.
+// retention returns how long records of a kind are kept. A gap may stand for records of either
+// other kind.
 func (m *Manager) retention(kind row.Kind) time.Duration {
 	if kind == row.Verdicts {
 		return m.cfg.Keep
@@ -228,8 +237,8 @@ func (m *Manager) retention(kind row.Kind) time.Duration {
 // start returns the start of a kind's retention period.
 func (m *Manager) start(kind row.Kind) trust.Time { return m.now().Add(-m.retention(kind)) }
 
-// begin registers a use of the store, for which Close waits until done is called. Close ends the returned context, so that it need not
-// wait for a node or a database that hangs.
+// begin registers a use of the store, for which Close waits until done is called. Close ends the
+// returned context, so that it need not wait for a node or a database that hangs.
 func (m *Manager) begin(ctx context.Context) (_ context.Context, done func(), _ error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -248,8 +257,8 @@ func (m *Manager) begin(ctx context.Context) (_ context.Context, done func(), _ 
 	}, nil
 }
 
-// Run writes queued records, delivers those of other provinces, moves the rest to the database and enforces the limits, until ctx ends or
-// the Manager is closed.
+// Run writes queued records, delivers those of other provinces, moves the rest to the database and
+// enforces the limits, until ctx ends or the Manager is closed.
 func (m *Manager) Run(ctx context.Context, to Provinces) error {
 	ctx, done, closed := m.begin(ctx)
 	if closed == nil {
@@ -299,8 +308,9 @@ func wake(early chan<- struct{}) {
 	}
 }
 
-// Close cancels the running operations, writes the queue and closes the store. Rows that wait for the database stay on the disk for the next
-// run. It waits at most three seconds for the disk, and one for the database's connections. It is idempotent.
+// Close cancels the running operations, writes the queue and closes the store. Rows that wait for
+// the database stay on the disk for the next run. It waits at most three seconds for the disk, and
+// one for the database's connections. It is idempotent.
 func (m *Manager) Close() error {
 	m.mu.Lock()
 	was := m.closing.Err()

@@ -145,7 +145,8 @@ func showUse(u *wire.Use) api.Use {
 	return shown
 }
 
-// query validates a request and limits it to the credentials of issuer, unless that is empty. Errors do not repeat the request.
+// query validates a request and limits it to the credentials of issuer, unless that is empty.
+// Errors do not repeat the request.
 func (h *handler) query(in *api.UsesRequest, issuer string) (q wire.UseQuery, err error) {
 	q = wire.UseQuery{Home: cmp.Or(in.Province, h.Province), Authority: issuer, From: max(in.From, 0)}
 	if q.Before, q.Limit, err = usesPage(in, h.Now()); err != nil {

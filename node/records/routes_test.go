@@ -61,7 +61,8 @@ func with(notes *fakeRecords) func(*apitest.Config) {
 
 const askUses = "/v1/credentials/uses"
 
-// TestVerdictsLeaveRecords checks that a record names the authority of the token and that a wrong token is ignored.
+// TestVerdictsLeaveRecords checks that a record names the authority of the token and that a wrong
+// token is ignored.
 func TestVerdictsLeaveRecords(t *testing.T) {
 	w := apitest.Open(t)
 	notes := &fakeRecords{}
@@ -97,7 +98,8 @@ func TestVerdictsLeaveRecords(t *testing.T) {
 	}
 }
 
-// TestUsesAccess checks that an authority sees its own credentials, the holder platform any that it can name, and others none.
+// TestUsesAccess checks that an authority sees its own credentials, the holder platform any that it
+// can name, and others none.
 func TestUsesAccess(t *testing.T) {
 	w := apitest.Open(t)
 	notes := &fakeRecords{}

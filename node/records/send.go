@@ -14,12 +14,13 @@ import (
 
 // Provinces delivers records to their home province.
 type Provinces interface {
-	// SendUses returns how many records the home province stored durably. After an error all are sent again.
+	// SendUses returns how many records the home province stored durably. After an error all are
+	// sent again.
 	SendUses(ctx context.Context, home trust.Province, uses []wire.Use) (kept int, err error)
 }
 
-// sendAll periodically sends the outgoing records until ctx ends. Each queue has its own goroutine, so an unresponsive province delays no
-// other.
+// sendAll periodically sends the outgoing records until ctx ends. Each queue has its own goroutine,
+// so an unresponsive province delays no other.
 func (m *Manager) sendAll(ctx context.Context, to Provinces) {
 	var group sync.WaitGroup
 	var sending sync.Map
@@ -77,8 +78,8 @@ func (m *Manager) send(ctx context.Context, q local.Queue, to Provinces) error {
 	return nil
 }
 
-// limitOutgoing gives up the outgoing records that have expired. If the rest exceed a quarter of MaxBytes, it gives up the older half of
-// the largest queue.
+// limitOutgoing gives up the outgoing records that have expired. If the rest exceed a quarter of
+// MaxBytes, it gives up the older half of the largest queue.
 func (m *Manager) limitOutgoing() error {
 	var total, most int64
 	var largest local.Queue
@@ -112,14 +113,15 @@ func (m *Manager) limitOutgoing() error {
 	}))
 }
 
-// hasExpired reports whether a batch is too old to wait. Gaps wait longer, because the home may keep records for longer than this node.
+// hasExpired reports whether a batch is too old to wait. Gaps wait longer, because the home may
+// keep records for longer than this node.
 func (m *Manager) hasExpired(uses []wire.Use) bool {
 	return !slices.ContainsFunc(uses, func(u wire.Use) bool { return u.Time >= m.start(row.Verdicts) }) &&
 		slices.ContainsFunc(uses, func(u wire.Use) bool { return !isGap(u) || u.Time < m.start(row.Gaps) })
 }
 
-// giveUp drops the unwanted batches of a delivery queue, and queues a gap in their place, so that the home province learns what
-// it will never receive. The gap is durable before the batches are deleted.
+// giveUp drops the unwanted batches of a delivery queue, and queues a gap in their place, so that the
+// home province learns what it will never receive. The gap is durable before the batches are deleted.
 func (m *Manager) giveUp(q local.Queue, reason string, unwanted func([]wire.Use) bool) error {
 	var batches []local.Batch
 	var lost period

@@ -17,11 +17,13 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// idleFlush is how often a node without verdicts saves a summary. The gap of a crash starts with the last one.
+// idleFlush is how often a node without verdicts saves a summary. The gap of a crash starts with
+// the last one.
 const idleFlush = 10 * time.Second
 
-// Judged queues a record of a verdict without blocking. requester is the authority whose access token came with the request, or "".
-// Verdicts without a proven issuer leave no record, because a forgery can name anyone.
+// Judged queues a record of a verdict without blocking. requester is the authority whose access
+// token came with the request, or "". Verdicts without a proven issuer leave no record, because a
+// forgery can name anyone.
 func (m *Manager) Judged(v *verdict.Verdict, requester string) {
 	if v.Issuer == nil || v.Subject.IsZero() {
 		return
@@ -60,7 +62,8 @@ func (m *Manager) Judged(v *verdict.Verdict, requester string) {
 	m.pending = append(m.pending, u)
 }
 
-// disclosureTag is the first reason in the record of a verdict that disclosed the credential. No verdict has this reason.
+// disclosureTag is the first reason in the record of a verdict that disclosed the credential. No
+// verdict has this reason.
 const disclosureTag = "disclosed"
 
 var results = map[verdict.Result]wire.UseResult{
@@ -69,8 +72,8 @@ var results = map[verdict.Result]wire.UseResult{
 	verdict.Indeterminate: wire.UseIndeterminate,
 }
 
-// lose notes that a record cannot be written, by widening the period of loss for its home province. That takes constant memory
-// however many records are lost. The caller holds mu.
+// lose notes that a record cannot be written, by widening the period of loss for its home province.
+// That takes constant memory however many records are lost. The caller holds mu.
 func (m *Manager) lose(u *wire.Use, reason string) {
 	l := loss{u.Home, gapNotWritten}
 	m.losses[l] = m.losses[l].with(period{u.Time, u.Time})
@@ -84,12 +87,13 @@ func (m *Manager) noteChange() {
 	m.changed = true
 }
 
-// flush makes the queued records durable, together with gap records for the losses noted so far and a new summary. One sync
-// covers all three, so a summary on disk never claims a period whose records or gaps are missing. It reports whether it
-// succeeded.
+// flush makes the queued records durable, together with gap records for the losses noted so far and
+// a new summary. One sync covers all three, so a summary on disk never claims a period whose
+// records or gaps are missing. It reports whether it succeeded.
 //
-// If the write fails, the records are dropped, because keeping them would let a broken disk exhaust memory. Their period stays in
-// losses, where searches see it, until a later flush can write it as a gap.
+// If the write fails, the records are dropped, because keeping them would let a broken disk exhaust
+// memory. Their period stays in losses, where searches see it, until a later flush can write it as
+// a gap.
 func (m *Manager) flush(evenIfIdle bool) bool {
 	m.flushing.Lock()
 	defer m.flushing.Unlock()
@@ -100,7 +104,8 @@ func (m *Manager) flush(evenIfIdle bool) bool {
 		return true
 	}
 
-	// A member's summary is replaced under the same lock that notes its loss, so the old one is never forgotten without the gap.
+	// A member's summary is replaced under the same lock that notes its loss, so the old one is
+	// never forgotten without the gap.
 	group := m.pending
 	losses := maps.Clone(m.losses)
 	next := saved{Own: m.nextSummary(), Others: maps.Clone(m.others)}
@@ -166,7 +171,8 @@ func (m *Manager) nextSummary() summary {
 	return s
 }
 
-// add writes records as rows or into their queues. kind is that of those that stay here and are no gaps. A sync must follow.
+// add writes records as rows or into their queues. kind is that of those that stay here and are no
+// gaps. A sync must follow.
 func (m *Manager) add(uses []wire.Use, kind row.Kind) error {
 	var rows, gaps []wire.Use
 	queues := map[local.Queue][]wire.Use{}
@@ -205,9 +211,10 @@ func (m *Manager) StoreQuery(uses []wire.Use) (int, error) {
 	return m.keep(context.Background(), uses, row.Queries, &m.queries, intakeShare)
 }
 
-// keep durably stores records whose sender waits for the result, and returns how many it stored. Records outside the retention
-// period are dropped. It fails with wire.ErrBusy, so that the sender keeps its copies, if the sender has used up its quota of
-// MaxBytes/share, if this node is about to be removed, or if the store fails.
+// keep durably stores records whose sender waits for the result, and returns how many it stored.
+// Records outside the retention period are dropped. It fails with wire.ErrBusy, so that the sender
+// keeps its copies, if the sender has used up its quota of MaxBytes/share, if this node is about to
+// be removed, or if the store fails.
 func (m *Manager) keep(ctx context.Context, uses []wire.Use, kind row.Kind, quota *intake, share int64) (int, error) {
 	ctx, done, err := m.begin(ctx)
 	if err != nil {
@@ -239,7 +246,8 @@ func (m *Manager) keep(ctx context.Context, uses []wire.Use, kind row.Kind, quot
 	return len(good), nil
 }
 
-// timely returns the records within the retention period. Those from the future were probably made in the last day, and leave a gap there.
+// timely returns the records within the retention period. Those from the future were probably made
+// in the last day, and leave a gap there.
 func (m *Manager) timely(uses []wire.Use) (good, gaps []wire.Use) {
 	now := m.now()
 	since := m.start(row.Verdicts)

@@ -29,7 +29,8 @@ type Audited interface {
 	ClockInDoubt() bool
 }
 
-// OpenAudit opens the audit log, if there is a key for it. The registry must be open: its lock keeps a second process away from the log.
+// OpenAudit opens the audit log, if there is a key for it. The registry must be open: its lock
+// keeps a second process away from the log.
 func (s *Server) OpenAudit(r Audited) error {
 	if err := s.Config.CheckAudit(); err != nil || s.Keys.Audit == nil {
 		return err
@@ -75,7 +76,8 @@ func (s *Server) OpenAudit(r Audited) error {
 	return s.Metrics.Register(s.Audit)
 }
 
-// auditHighWaterMark returns the key server's high-water mark. It returns the zero Witness if the audit key is not in a key server.
+// auditHighWaterMark returns the key server's high-water mark. It returns the zero Witness if the
+// audit key is not in a key server.
 func auditHighWaterMark(cfg *config.Config) (mark auditlog.Witness, err error) {
 	file, err := os.ReadFile(cfg.Keys.Audit)
 	if err != nil || !keyclient.IsFile(file) {
@@ -94,8 +96,9 @@ func auditHighWaterMark(cfg *config.Config) (mark auditlog.Witness, err error) {
 	return auditlog.Witness{Number: held.Number, Digest: held.Payload}, err
 }
 
-// AuditCheck describes the audit log of a node on this machine for auditlog.Verify and auditlog.Export. Its witnesses are the checkpoint
-// file and the key server's high-water mark. The node may be running. trusted must not come from the node.
+// AuditCheck describes the audit log of a node on this machine for auditlog.Verify and
+// auditlog.Export. Its witnesses are the checkpoint file and the key server's high-water mark. The
+// node may be running. trusted must not come from the node.
 func AuditCheck(cfg *config.Config, trusted []*sm2sig.PublicKey) (auditlog.Check, error) {
 	a := cfg.AuditSettings()
 	c := auditlog.Check{Dir: a.Dir, Log: auditName(cfg), Keys: trusted, Now: trust.TimeOf(time.Now())}

@@ -10,8 +10,8 @@ import (
 	"github.com/hutong-project/hutong/node/server/route"
 )
 
-// HTTPFeature serves the routes of all earlier features. Run stops it first. complete adds the registry and whatever else only the
-// owner has.
+// HTTPFeature serves the routes of all earlier features. Run stops it first. complete adds the
+// registry and whatever else only the owner has.
 func (s *Server) HTTPFeature(complete func(*route.Config, *httpapi.Config)) feature.Feature {
 	f := feature.Step("setting up the HTTP interface", func() error {
 		s.openHTTP(complete)

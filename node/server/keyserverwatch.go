@@ -15,10 +15,12 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// keyServerProbeEvery is how often a node tests its key server. A follower may not need it otherwise until it is elected.
+// keyServerProbeEvery is how often a node tests its key server. A follower may not need it
+// otherwise until it is elected.
 const keyServerProbeEvery = 5 * time.Second
 
-// A keyServerWatch reports whether the key server works. A failure lasts until a whole interval and its probe pass without one.
+// A keyServerWatch reports whether the key server works. A failure lasts until a whole interval and
+// its probe pass without one.
 type keyServerWatch struct {
 	log        *slog.Logger
 	probe      func() error
@@ -51,7 +53,8 @@ func newKeyServerWatch(log *slog.Logger, metrics prometheus.Registerer) *keyServ
 	return w
 }
 
-// observe counts a call. Only a high-water mark's refusal is a failure, because a stranger can cause others with a bad ciphertext.
+// observe counts a call. Only a high-water mark's refusal is a failure, because a stranger can
+// cause others with a bad ciphertext.
 func (w *keyServerWatch) observe(operation string, took time.Duration, err error) {
 	outcome := "ok"
 	if errors.Is(err, sm2sig.ErrUnavailable) {

@@ -16,10 +16,11 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 )
 
-// Run serves until ctx ends or a component fails, and then stops in the order and by the deadlines of stop.go. It returns nil after a
-// clean shutdown.
+// Run serves until ctx ends or a component fails, and then stops in the order and by the deadlines
+// of stop.go. It returns nil after a clean shutdown.
 func (s *Server) Run(ctx context.Context) error {
-	// The components get their own context, so that they stop in order and their exit is not mistaken for a failure.
+	// The components get their own context, so that they stop in order and their exit is not
+	// mistaken for a failure.
 	work, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 
@@ -116,7 +117,8 @@ func (s *Server) Run(ctx context.Context) error {
 	return errors.Join(failure, s.owner.Close(), await())
 }
 
-// Reconfigure applies the settings that can change at run time. It reports whether other settings changed and need a restart.
+// Reconfigure applies the settings that can change at run time. It reports whether other settings
+// changed and need a restart.
 func (s *Server) Reconfigure(cfg *config.Config) (restart bool) {
 	s.auditOwn("reload", cfg)
 	same := *cfg
@@ -128,8 +130,8 @@ func (s *Server) Reconfigure(cfg *config.Config) (restart bool) {
 	return !reflect.DeepEqual(&same, s.own)
 }
 
-// Serve calls open and serves until ctx ends. It notifies the service manager, if there is one. It passes configurations from changes,
-// which may be nil, to Reconfigure.
+// Serve calls open and serves until ctx ends. It notifies the service manager, if there is one. It
+// passes configurations from changes, which may be nil, to Reconfigure.
 func Serve(ctx context.Context, log *slog.Logger, changes <-chan *config.Config, open func() (*Server, error)) error {
 	service, err := sdnotify.Connect(os.Getenv, os.Getpid(), log.With("part", "notify"))
 	if err != nil {
@@ -171,8 +173,9 @@ func Serve(ctx context.Context, log *slog.Logger, changes <-chan *config.Config,
 	return err
 }
 
-// alive is the watchdog's probe. It sends an HTTP request to the node and calls Owner.Probe, so it fails or hangs
-// if they do. It ignores readiness: a restart fixes a hung node, but not a missing leader or a partition.
+// alive is the watchdog's probe. It sends an HTTP request to the node and calls Owner.Probe, so it
+// fails or hangs if they do. It ignores readiness: a restart fixes a hung node, but not a missing
+// leader or a partition.
 func (s *Server) alive(ctx context.Context) error {
 	if err := s.probeHTTP(ctx); err != nil {
 		return fmt.Errorf("probing this node: %w", err)
@@ -198,7 +201,8 @@ func (s *Server) probeHTTP(ctx context.Context) error {
 		transport.TLSClientConfig = &tls.Config{InsecureSkipVerify: true}
 	}
 
-	// A new connection also tests the listener. Any status counts, because api.allow may exclude the node's own address.
+	// A new connection also tests the listener. Any status counts, because api.allow may exclude
+	// the node's own address.
 	resp, err := transport.RoundTrip(req)
 	if err != nil {
 		return err

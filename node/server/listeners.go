@@ -153,8 +153,9 @@ func (s *Server) closeListeners() error {
 	return nil
 }
 
-// probePort checks that the server at address accepts a connection and closes it when the client has nothing to say. It avoids the TLCP
-// handshake, which needs the key server: a restart of the node would not bring that back.
+// probePort checks that the server at address accepts a connection and closes it when the client
+// has nothing to say. It avoids the TLCP handshake, which needs the key server: a restart of the
+// node would not bring that back.
 func probePort(ctx context.Context, address string) error {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil {

@@ -13,13 +13,15 @@ import (
 )
 
 const (
-	// acceptEvery is the interval between attempts to accept the pinned list, which fail until the cluster has a leader.
+	// acceptEvery is the interval between attempts to accept the pinned list, which fail until the
+	// cluster has a leader.
 	acceptEvery = 100 * time.Millisecond
 	// warnAfterAttempts is the number of attempts after which a failure is worth a warning.
 	warnAfterAttempts = 100
 )
 
-// NationalFeature gives a registry without a national list the pinned one from the directory of the node or mirror.
+// NationalFeature gives a registry without a national list the pinned one from the directory of the
+// node or mirror.
 func (s *Server) NationalFeature(accept func(ctx context.Context, chain [][]byte) error) feature.Feature {
 	var pinned []byte
 	return feature.Feature{

@@ -8,7 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 )
 
-// personal lists the log attributes that may contain a person's name. No other attribute may contain one.
+// personal lists the log attributes that may contain a person's name. No other attribute may
+// contain one.
 var personal = []string{"account", "approver", "officer", "proposer", "token"}
 
 // HideNames hides names in Log if there are storage keys, because the log reaches a disk unencrypted.

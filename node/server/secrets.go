@@ -17,7 +17,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 )
 
-// ProtectorFeature opens Protector and watches the key server. Unless it is required, a missing passphrase only fails where a key needs it.
+// ProtectorFeature opens Protector and watches the key server. Unless it is required, a missing
+// passphrase only fails where a key needs it.
 func (s *Server) ProtectorFeature(required bool) feature.Feature {
 	f := feature.Step("opening the keys", func() (err error) {
 		s.keyServer = newKeyServerWatch(s.Log, s.Metrics)
@@ -55,7 +56,8 @@ func observedProtector(
 	return protector, err
 }
 
-// KeyServerSocket returns keys.server, or else the socket that the environment names. It is empty for a node without a key server.
+// KeyServerSocket returns keys.server, or else the socket that the environment names. It is empty
+// for a node without a key server.
 func KeyServerSocket(cfg *config.Config) string {
 	return cmp.Or(cfg.Keys.Server, os.Getenv(keyfile.KeyServerVariable))
 }
@@ -67,7 +69,8 @@ type SecretFile struct {
 	content    []byte
 }
 
-// SecretFiles lists the keys and other secrets of a node, without its passphrase. It omits unreadable files, which Check reports.
+// SecretFiles lists the keys and other secrets of a node, without its passphrase. It omits
+// unreadable files, which Check reports.
 func SecretFiles(cfg *config.Config) (all []SecretFile) {
 	for _, path := range cfg.Files() {
 		content, err := keyfile.Read(*path)
@@ -85,7 +88,8 @@ func SecretFiles(cfg *config.Config) (all []SecretFile) {
 	return all
 }
 
-// SecretWarnings names a passphrase beside the keys, and the secrets of a node with a key server that are outside of it.
+// SecretWarnings names a passphrase beside the keys, and the secrets of a node with a key server
+// that are outside of it.
 func SecretWarnings(cfg *config.Config) (all []string) {
 	if cfg.PassphraseBesideKeys() {
 		all = append(all, fmt.Sprintf("the passphrase lies in clear beside the keys, in %s", cfg.Keys.PassphraseFile))
@@ -100,7 +104,8 @@ func SecretWarnings(cfg *config.Config) (all []string) {
 	return all
 }
 
-// CheckKeyServer returns an error unless the protector's key server, if any, can use all wrapped files now.
+// CheckKeyServer returns an error unless the protector's key server, if any, can use all wrapped
+// files now.
 func CheckKeyServer(protector keyfile.Protector, files []SecretFile) error {
 	for _, f := range files {
 		if protector.KeyServer != nil && f.Protection == keyfile.ByKeyServer {

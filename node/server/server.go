@@ -1,9 +1,11 @@
-// Package server is the part of the process that a node and a mirror have in common: unlocking private keys, access control, the
-// network listeners, the audit log, the HTTP API, and the order of start, reconfiguration and shutdown.
+// Package server is the part of the process that a node and a mirror have in common: unlocking
+// private keys, access control, the network listeners, the audit log, the HTTP API, and the order
+// of start, reconfiguration and shutdown.
 //
-// A node and a mirror each have a list of features that are opened in order (node/features.go and node/mirror/features.go). The
-// Open methods of a Server are steps in those lists, so each of the two decides what it needs and when. The package opens neither
-// the registry nor the federation, because that is where they differ.
+// A node and a mirror each have a list of features that are opened in order (node/features.go and
+// node/mirror/features.go). The Open methods of a Server are steps in those lists, so each of the
+// two decides what it needs and when. The package opens neither the registry nor the federation,
+// because that is where they differ.
 package server
 
 import (
@@ -29,7 +31,8 @@ import (
 	"github.com/hutong-project/hutong/node/server/livesettings"
 )
 
-// An Environment replaces parts of the machine, for tests and measurements. The zero value replaces nothing.
+// An Environment replaces parts of the machine, for tests and measurements. The zero value replaces
+// nothing.
 type Environment struct {
 	Clock     func() time.Time  // for signing and checking times; timers still use the system clock
 	Network   transport.Network // for HTTP, the cluster, the federation and the licence store
@@ -56,11 +59,13 @@ type Server struct {
 
 // An Owner is the node or the mirror that a Server runs.
 type Owner struct {
-	// Close releases everything in the right order, and calls Server.Close for that. It must be idempotent.
+	// Close releases everything in the right order, and calls Server.Close for that. It must be
+	// idempotent.
 	Close func() error
 	// StepDown transfers the leadership of the cluster, if the owner has it. It may be nil.
 	StepDown func()
-	// CloseLast makes Run wait until the features have returned before it calls Close. None of them may need Close to return.
+	// CloseLast makes Run wait until the features have returned before it calls Close. None of them
+	// may need Close to return.
 	CloseLast bool
 	// Probe calls the parts whose hanging the watchdog must notice.
 	Probe func()
@@ -97,7 +102,8 @@ func New(env Environment, cfg *config.Config, log *slog.Logger, owner Owner) *Se
 // Addr returns the address on which HTTP is served.
 func (s *Server) Addr() string { return s.listener.Addr().String() }
 
-// OpenFeatures opens the features in order, and keeps those that are on. An error names the step that failed.
+// OpenFeatures opens the features in order, and keeps those that are on. An error names the step
+// that failed.
 func (s *Server) OpenFeatures(all []feature.Feature) error {
 	for _, f := range all {
 		var err error
@@ -116,8 +122,9 @@ func (s *Server) OpenFeatures(all []feature.Feature) error {
 	return nil
 }
 
-// OpenSettings reads the province settings, and replaces Config by one with the shared settings. It must be called before the features
-// are listed. It first verifies a signed configuration, which names the settings key.
+// OpenSettings reads the province settings, and replaces Config by one with the shared settings. It
+// must be called before the features are listed. It first verifies a signed configuration, which
+// names the settings key.
 func (s *Server) OpenSettings() (err error) {
 	if err := s.Config.CheckSignature(); err != nil {
 		return fmt.Errorf("checking the signed files: %w", err)

@@ -26,11 +26,12 @@ const (
 	callNonce   = "nonce"
 )
 
-// signOutInterval bounds how long a node that missed a sign-out stays ignorant once it can reach a node that has it.
+// signOutInterval bounds how long a node that missed a sign-out stays ignorant once it can reach a
+// node that has it.
 const signOutInterval = 10 * time.Second
 
-// SignIn identifies the callers of a node by more than a token: by sessions, OpenID Connect and signed requests. The zero value is ready
-// for Feature.
+// SignIn identifies the callers of a node by more than a token: by sessions, OpenID Connect and
+// signed requests. The zero value is ready for Feature.
 type SignIn struct {
 	*session.Manager
 	host   *feature.Host
@@ -38,7 +39,8 @@ type SignIn struct {
 	nonces *login.Nonces
 }
 
-// Feature opens s, and exchanges sign-outs with the other nodes. It opens before the registry, which checks forwarded sessions with it.
+// Feature opens s, and exchanges sign-outs with the other nodes. It opens before the registry,
+// which checks forwarded sessions with it.
 func (s *SignIn) Feature() feature.Feature {
 	return feature.Feature{
 		Step:  "setting up sessions",
@@ -109,7 +111,8 @@ func (s *SignIn) Complete(c *httpapi.Config) {
 	})
 }
 
-// exchangeSignOuts gives the other members all sign-outs and records theirs. It needs no leader, and waits for at most the time of one call.
+// exchangeSignOuts gives the other members all sign-outs and records theirs. It needs no leader,
+// and waits for at most the time of one call.
 func (s *SignIn) exchangeSignOuts(ctx context.Context) {
 	// the next exchange tries again
 	feature.AskAll(ctx, s.host.Members, callSignOut, s.SignOuts(), func(_ string, theirs session.SignOuts, _ error) {

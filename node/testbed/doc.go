@@ -1,5 +1,5 @@
-// Package testbed groups what tests, benchmarks and the demo use to run nodes on one machine. A test should take the smallest fixture that can
-// show its point:
+// Package testbed groups what tests, benchmarks and the demo use to run nodes on one machine. A
+// test should take the smallest fixture that can show its point:
 //
 //	trust/trusttest   keys, signed lists and credentials in memory, without a node
 //	sample            one province on a registry of one node

@@ -20,11 +20,13 @@ var errFileInBatch = route.Unsupported(
 	"A batch has one credential per line, as text; send a file or image to POST /v1/verify",
 )
 
-// maxBatches limits concurrent batches, each of which uses up to 2 MB. One address may have a quarter of them.
+// maxBatches limits concurrent batches, each of which uses up to 2 MB. One address may have a
+// quarter of them.
 const maxBatches = 64
 
-// Limits, in bytes, of batches that are read whole before they are answered: signed ones, and those from a proxy. Such a body stays in
-// memory while it waits for the rate limit, so it does not share the quota of files.
+// Limits, in bytes, of batches that are read whole before they are answered: signed ones, and those
+// from a proxy. Such a body stays in memory while it waits for the rate limit, so it does not share
+// the quota of files.
 const (
 	maxWholeBatch  = 16 << 20
 	maxBatchBodies = 128 << 20 // one address may use a quarter
@@ -109,8 +111,9 @@ func (h *Handler) lineHandler(c *route.Call, defaults verdict.Request) *lineHand
 	}
 }
 
-// proxied reports whether r seems to come through a reverse proxy, trusted or not. nginx stops sending the body of a request when the
-// response begins, whatever its buffering, so the node must not answer before it has the whole body. By default nginx speaks HTTP/1.0.
+// proxied reports whether r seems to come through a reverse proxy, trusted or not. nginx stops
+// sending the body of a request when the response begins, whatever its buffering, so the node must
+// not answer before it has the whole body. By default nginx speaks HTTP/1.0.
 func proxied(r *http.Request) bool {
 	return r.Header.Get("X-Forwarded-For") != "" || !r.ProtoAtLeast(1, 1)
 }

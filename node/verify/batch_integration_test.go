@@ -12,7 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// TestSwitchInTraffic toggles the tables of known keys during batch and single requests. No response may change or be lost.
+// TestSwitchInTraffic toggles the tables of known keys during batch and single requests. No
+// response may change or be lost.
 func TestSwitchInTraffic(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.Front(t)

@@ -58,7 +58,8 @@ func short(a *api.LineResponse) string {
 	return string(a.Verdict.Result)
 }
 
-// TestVerifyBatch checks that every line gets its own response, in order and independent of other lines.
+// TestVerifyBatch checks that every line gets its own response, in order and independent of other
+// lines.
 func TestVerifyBatch(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.Front(t)
@@ -194,8 +195,8 @@ func TestPanicInALine(t *testing.T) {
 	}
 }
 
-// TestProvokedCollisions uses an issuer whose key is the generator, which can make all table sums collide. Each signature in the batch
-// must get the same verdict as on its own.
+// TestProvokedCollisions uses an issuer whose key is the generator, which can make all table sums
+// collide. Each signature in the batch must get the same verdict as on its own.
 func TestProvokedCollisions(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
 	defer cancel()

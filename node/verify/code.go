@@ -24,8 +24,8 @@ var (
 	errStrayScan = trust.Refuse(trust.Malformed, "a parameter contains a live code; remove it and scan again")
 )
 
-// askHome sends a province's own code to its home in the name of an authority, and returns the verdict on the answer. The home writes the
-// record of use. After an error the code has gone nowhere.
+// askHome sends a province's own code to its home in the name of an authority, and returns the verdict
+// on the answer. The home writes the record of use. After an error the code has gone nowhere.
 func (h *Handler) askHome(
 	ctx context.Context,
 	t *route.AuditEntry,

@@ -15,7 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// TestCodesPassFiles checks that codes are verified while all slots for files are in use and another file waits.
+// TestCodesPassFiles checks that codes are verified while all slots for files are in use and
+// another file waits.
 func TestCodesPassFiles(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.Front(t)
@@ -58,7 +59,8 @@ func TestCodesPassFiles(t *testing.T) {
 	apitest.Read(t, <-waiting, &v)
 }
 
-// TestCostlyFile checks that a costly file gets the reason too-costly and that work stops when the client disconnects.
+// TestCostlyFile checks that a costly file gets the reason too-costly and that work stops when the
+// client disconnects.
 func TestCostlyFile(t *testing.T) {
 	f := apitest.Open(t).Front(t)
 	file := string(costly.Passes(4096, 3072, 256))

@@ -121,7 +121,8 @@ func form(t *testing.T, parts ...part) (kind, body string) {
 	return w.FormDataContentType(), b.String()
 }
 
-// TestVerifyForm checks that a form may contain a credential of any format and parameters, and nothing else.
+// TestVerifyForm checks that a form may contain a credential of any format and parameters, and
+// nothing else.
 func TestVerifyForm(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.Front(t)

@@ -9,8 +9,9 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// frame tells a live scanner whether a frame shows a code. It judges nothing, so it leaves no audit entry, record of use or count. The
-// scanner then sends that one frame for a verdict. Frames wait in the queue of files.
+// frame tells a live scanner whether a frame shows a code. It judges nothing, so it leaves no audit
+// entry, record of use or count. The scanner then sends that one frame for a verdict. Frames wait
+// in the queue of files.
 func (h *Handler) frame(c *route.Call) error {
 	frame, err := c.ReadBody(h.VerifyBodies, formats.MaxFrame)
 	if err != nil {

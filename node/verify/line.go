@@ -15,8 +15,8 @@ import (
 // maxID is the size limit of a line's id, in bytes.
 const maxID = 256
 
-// readLine parses one line of a batch: a JSON object, or a bare credential, which never begins with a brace. It returns the line's id,
-// if valid, even with an error.
+// readLine parses one line of a batch: a JSON object, or a bare credential, which never begins with
+// a brace. It returns the line's id, if valid, even with an error.
 func readLine(text []byte, defaults verdict.Request) (in verdict.Request, id strictjson.Value, err error) {
 	in = defaults
 	if len(text) == 0 {
@@ -97,7 +97,8 @@ func withField(in verdict.Request, m *strictjson.Member) (verdict.Request, error
 	return p.set(in, m.Value.Text)
 }
 
-// rejectFile rejects files in a batch, because each needs its own memory quota and slot. It returns what readLine does.
+// rejectFile rejects files in a batch, because each needs its own memory quota and slot. It returns
+// what readLine does.
 func rejectFile(in verdict.Request, id strictjson.Value) (verdict.Request, strictjson.Value, error) {
 	if formats.IsFile(in.Credential) {
 		return verdict.Request{}, id, trust.Refuse(trust.Malformed, "credential: send files to POST /v1/verify")

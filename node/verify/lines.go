@@ -20,8 +20,9 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// VerifyLines does the work of POST /v1/verify/batch without a server: it reads one credential per line from in and writes one
-// LineResponse per line to out. defaults applies to lines that do not override it. The error is that of writing to out.
+// VerifyLines does the work of POST /v1/verify/batch without a server: it reads one credential per
+// line from in and writes one LineResponse per line to out. defaults applies to lines that do not
+// override it. The error is that of writing to out.
 func (v Verifier) VerifyLines(ctx context.Context, defaults verdict.Request, in io.Reader, out io.Writer) error {
 	return ndjson.Process(ctx, in, out, &lineHandler{
 		defaults: defaults,
@@ -37,7 +38,8 @@ type lineHandler struct {
 	log      *slog.Logger
 	route    string
 	admit    func(ctx context.Context, lines int) error
-	// open returns the Verifier for one chunk of lines. done must be called afterwards, even after an error.
+	// open returns the Verifier for one chunk of lines. done must be called afterwards, even after
+	// an error.
 	open func(ctx context.Context) (v Verifier, done func(), err error)
 }
 
@@ -60,7 +62,8 @@ func (h *lineHandler) End(number uint64, err error, out []byte) []byte {
 	return append(append(out, text...), '\n')
 }
 
-// Handle judges a chunk of lines against one state of the registry and verifies their signatures together.
+// Handle judges a chunk of lines against one state of the registry and verifies their signatures
+// together.
 func (h *lineHandler) Handle(ctx context.Context, lines []ndjson.Line, out []byte) []byte {
 	verifier, done, openErr := h.open(ctx)
 	defer done()
@@ -97,7 +100,8 @@ func (h *lineHandler) Handle(ctx context.Context, lines []ndjson.Line, out []byt
 	return out
 }
 
-// guard runs f and logs a panic, which then fails only one line. net/http does not recover panics in these goroutines.
+// guard runs f and logs a panic, which then fails only one line. net/http does not recover panics
+// in these goroutines.
 func (h *lineHandler) guard(f func()) {
 	defer func() {
 		if v := recover(); v != nil {

@@ -25,7 +25,8 @@ const maxReceiptWait = 2 * time.Second
 type pageOptions struct {
 	// also sign the verdict
 	receipt bool
-	// leave out even the page that was asked for if it exceeds maxPageBytes, so that it cannot hold up the verdict
+	// leave out even the page that was asked for if it exceeds maxPageBytes, so that it cannot hold
+	// up the verdict
 	ifSmall bool
 }
 
@@ -49,8 +50,9 @@ func readPageOptions(rawQuery string) (o pageOptions, rest string, err error) {
 	return o, query.Encode(), nil
 }
 
-// page verifies one credential with disclose and draws its pages, in the same slot and budget. Verdict, pages and receipt come from one
-// judgment, which leaves one record, so a client on a slow line need send a file only once. It sends no code to its home.
+// page verifies one credential with disclose and draws its pages, in the same slot and budget.
+// Verdict, pages and receipt come from one judgment, which leaves one record, so a client on a slow
+// line need send a file only once. It sends no code to its home.
 func (h *Handler) page(c *route.Call) error {
 	number, err := strconv.ParseUint(c.R.PathValue("number"), 10, 16)
 	if err != nil || number == 0 {
@@ -105,12 +107,14 @@ func (h *Handler) page(c *route.Call) error {
 		return nil
 	}
 
-	// The check is on record, so an error would make the client repeat it. It gets the verdict, and asks for a page when it needs one.
+	// The check is on record, so an error would make the client repeat it. It gets the verdict, and
+	// asks for a page when it needs one.
 	shown.Pages = nil
 	return c.WriteJSON(shown)
 }
 
-// optionalReceipt returns the receipt for v, or nil if it cannot be signed now. A mirror never has a key.
+// optionalReceipt returns the receipt for v, or nil if it cannot be signed now. A mirror never has
+// a key.
 func (h *Handler) optionalReceipt(c *route.Call, v *verdict.Verdict) *disclosure.SignedReceipt {
 	ctx, cancel := context.WithTimeout(c.R.Context(), maxReceiptWait)
 	defer cancel()

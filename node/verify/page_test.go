@@ -13,7 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict/receipt"
 )
 
-// TestPage checks what needs no listed seal. The script page.txtar and the console's tests draw real pages.
+// TestPage checks what needs no listed seal. The script page.txtar and the console's tests draw
+// real pages.
 func TestPage(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.Front(t)

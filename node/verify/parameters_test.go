@@ -17,7 +17,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// TestVerifyText checks that parameters in the query and in JSON affect the verdict, and that a long text gets a verdict too.
+// TestVerifyText checks that parameters in the query and in JSON affect the verdict, and that a
+// long text gets a verdict too.
 func TestVerifyText(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.Front(t)

@@ -26,7 +26,8 @@ type receiptSigner struct {
 	turns    *limit.Queue // not the files' queue, which a slow key server would block
 }
 
-// maxSigning bounds the receipts being signed. Anybody can ask for one, and heads need the key server too.
+// maxSigning bounds the receipts being signed. Anybody can ask for one, and heads need the key
+// server too.
 const maxSigning = 2
 
 var errNoReceiptKey = route.Unavailable("not-ready", "This node has no key that may sign receipts")

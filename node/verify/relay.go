@@ -9,8 +9,9 @@ import (
 	"github.com/hutong-project/hutong/node/server/route"
 )
 
-// A Relay passes a request on to a node, unchanged and at most once, and writes the node's response. A mirror can neither ask a code's
-// home nor check the office's credential, so the node judges such a request anew.
+// A Relay passes a request on to a node, unchanged and at most once, and writes the node's
+// response. A mirror can neither ask a code's home nor check the office's credential, so the node
+// judges such a request anew.
 type Relay interface {
 	Pass(c *route.Call, body []byte) error
 }

@@ -25,7 +25,8 @@ type parameter struct {
 
 type parameters []parameter
 
-// allParameters are the fields of verdict.Request other than the credential. lineParameters are those that a batch line may set.
+// allParameters are the fields of verdict.Request other than the credential. lineParameters are
+// those that a batch line may set.
 var allParameters, lineParameters = func() (all, line parameters) {
 	for f := range reflect.TypeFor[verdict.Request]().Fields() {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
@@ -43,7 +44,8 @@ var allParameters, lineParameters = func() (all, line parameters) {
 	return all, line
 }()
 
-// find returns the named parameter. The error does not repeat name, which may be a misplaced credential.
+// find returns the named parameter. The error does not repeat name, which may be a misplaced
+// credential.
 func (ps parameters) find(name string) (parameter, error) {
 	if i := slices.IndexFunc(ps, func(p parameter) bool { return p.name == name }); i >= 0 {
 		return ps[i], nil
@@ -97,9 +99,10 @@ var declaredKinds = map[string]string{
 	"text/html":                    formats.AsHTML,
 }
 
-// readVerify parses a verification request: a form, a JSON object, or a bare credential with parameters in the query. It keeps no
-// reference to body. The format of a bare credential is detected from its bytes, because clients often mislabel files. Its media
-// type is the default of the parameter as.
+// readVerify parses a verification request: a form, a JSON object, or a bare credential with
+// parameters in the query. It keeps no reference to body. The format of a bare credential is
+// detected from its bytes, because clients often mislabel files. Its media type is the default of
+// the parameter as.
 func readVerify(contentType, rawQuery string, body []byte) (verdict.Request, error) {
 	kind := contentType
 	boundary := ""

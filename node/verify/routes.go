@@ -1,11 +1,13 @@
-// Package verify serves the routes that verify credentials: a single one, a stream of many, or one with a signed receipt or
-// pictures of its pages. It parses the request and takes a consistent view of the registry. Package verdict decides the result.
+// Package verify serves the routes that verify credentials: a single one, a stream of many, or one
+// with a signed receipt or pictures of its pages. It parses the request and takes a consistent view
+// of the registry. Package verdict decides the result.
 //
-// Anybody may call these routes, and files cost far more to verify than the text of a QR code. So each kind of work has its own
-// bound: text never waits behind files, and one client address cannot take all slots.
+// Anybody may call these routes, and files cost far more to verify than the text of a QR code. So
+// each kind of work has its own bound: text never waits behind files, and one client address cannot
+// take all slots.
 //
-// Every verdict of the API passes through Verifier.Conclude, with one exception. A code in a province's own format can be
-// resolved only by that province, so askHome sends it there as a query.
+// Every verdict of the API passes through Verifier.Conclude, with one exception. A code in a province's
+// own format can be resolved only by that province, so askHome sends it there as a query.
 package verify
 
 import (
@@ -30,7 +32,8 @@ type Health interface {
 
 // Records keeps records of use.
 type Records interface {
-	// Judged records a verdict. It neither blocks nor fails. requester is the code of the requesting authority, or "".
+	// Judged records a verdict. It neither blocks nor fails. requester is the code of the
+	// requesting authority, or "".
 	Judged(v *verdict.Verdict, requester string)
 }
 

@@ -17,8 +17,8 @@ func (s *stream) from(host int) *stream {
 	return &stream{head: streamHead, conn: memnet.DialUnbuffered(s.listener, net.IPv4(10, 0, 0, byte(host)))}
 }
 
-// TestSlowBatchesYield fills all slots with slow batches from different addresses. Another client must get a slot and keep it while
-// further slow batches arrive.
+// TestSlowBatchesYield fills all slots with slow batches from different addresses. Another client
+// must get a slot and keep it while further slow batches arrive.
 func TestSlowBatchesYield(t *testing.T) {
 	for _, c := range []struct {
 		name, query string

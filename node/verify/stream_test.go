@@ -140,7 +140,8 @@ func TestLongBatch(t *testing.T) {
 	})
 }
 
-// TestSlowLines checks that a line has 30 seconds to begin and 10 to complete, and that the last response reports the timeout.
+// TestSlowLines checks that a line has 30 seconds to begin and 10 to complete, and that the last
+// response reports the timeout.
 func TestSlowLines(t *testing.T) {
 	for _, c := range []struct {
 		name, piece string
@@ -181,7 +182,8 @@ func TestSlowLines(t *testing.T) {
 	}
 }
 
-// TestNeverReads checks that the server stops reading from a client that reads no responses, and disconnects it after 30 seconds.
+// TestNeverReads checks that the server stops reading from a client that reads no responses, and
+// disconnects it after 30 seconds.
 func TestNeverReads(t *testing.T) {
 	streaming(t, admitAll, func(t *testing.T, s *stream) {
 		if _, err := io.WriteString(s.conn, streamHead); err != nil {
@@ -205,7 +207,8 @@ func TestNeverReads(t *testing.T) {
 	})
 }
 
-// TestStopDuringBatch checks that a stopping node responds to the lines it has read, reports the shutdown, and does not wait.
+// TestStopDuringBatch checks that a stopping node responds to the lines it has read, reports the
+// shutdown, and does not wait.
 func TestStopDuringBatch(t *testing.T) {
 	streaming(t, admitAll, func(t *testing.T, s *stream) {
 		s.begin(t, "a\nb\nc")
@@ -257,7 +260,8 @@ func TestBatchEndsWithItsToken(t *testing.T) {
 	})
 }
 
-// TestBatchRate checks that a batch waits for the rate limit per credential while single requests still pass.
+// TestBatchRate checks that a batch waits for the rate limit per credential while single requests
+// still pass.
 func TestBatchRate(t *testing.T) {
 	limited := func(t testing.TB) *access.AddressFilter {
 		return apitest.AddressFilter(t, []string{"127.0.0.0/8"}, 10, 40)
@@ -292,7 +296,8 @@ func TestBatchRate(t *testing.T) {
 	})
 }
 
-// TestBatchEviction checks that a new address evicts the oldest batch of the address with the most slots, which ends with busy.
+// TestBatchEviction checks that a new address evicts the oldest batch of the address with the most
+// slots, which ends with busy.
 func TestBatchEviction(t *testing.T) {
 	streaming(t, admitAll, func(t *testing.T, s *stream) {
 		*s.Verifying.Parts().Batches = limit.NewSlots(2, 2)

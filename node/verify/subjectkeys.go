@@ -20,7 +20,8 @@ type SubjectKeysConfig struct {
 	Federation subjectkeys.Source
 }
 
-// SubjectKeys are the subject keys of a node: its own, and those that it has fetched. The zero value is ready for Feature.
+// SubjectKeys are the subject keys of a node: its own, and those that it has fetched. The zero
+// value is ready for Feature.
 type SubjectKeys struct {
 	host  *feature.Host
 	cache *subjectkeys.Cache
@@ -57,7 +58,8 @@ func (k *SubjectKeys) SubjectKey(digest trust.Digest) *statuslog.SubjectKey {
 	return k.cache.SubjectKey(digest)
 }
 
-// Listed returns the bytes of a key, or nil unless the node holds it and an accepted trust list names it. It never fails.
+// Listed returns the bytes of a key, or nil unless the node holds it and an accepted trust list
+// names it. It never fails.
 func (k *SubjectKeys) Listed(_ context.Context, digest trust.Digest) ([]byte, error) {
 	key := k.SubjectKey(digest)
 	view := k.host.Published.View()

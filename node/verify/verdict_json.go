@@ -10,8 +10,9 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// marshalVerdict returns the same bytes as strictjson.Marshal in less than half the time. Encoding is the second largest cost of a
-// verdict over HTTP, after the signature. A verdict with strings that need escaping falls back to strictjson.
+// marshalVerdict returns the same bytes as strictjson.Marshal in less than half the time. Encoding
+// is the second largest cost of a verdict over HTTP, after the signature. A verdict with strings
+// that need escaping falls back to strictjson.
 func marshalVerdict(v *verdict.Verdict) ([]byte, error) {
 	return appendVerdict(make([]byte, 0, 1536), v)
 }

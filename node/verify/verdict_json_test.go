@@ -11,7 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// TestMarshalVerdict checks that random verdicts, including fields added later, encode exactly as with strictjson.Marshal.
+// TestMarshalVerdict checks that random verdicts, including fields added later, encode exactly as
+// with strictjson.Marshal.
 func TestMarshalVerdict(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	short := 0

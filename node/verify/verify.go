@@ -37,7 +37,8 @@ type Verifier struct {
 	Audit     *route.AuditEntry // may be nil
 }
 
-// Conclude returns the verdict on c, or on the error from parsing it. Every verdict that needs no other province is made, recorded and counted here.
+// Conclude returns the verdict on c, or on the error from parsing it. Every verdict that needs no
+// other province is made, recorded and counted here.
 func (v *Verifier) Conclude(in verdict.Input, c *credential.Credential, parseErr error) (out *verdict.Verdict) {
 	start := time.Now()
 	format := "none"
@@ -114,7 +115,8 @@ func (h *Handler) answer(c *route.Call) (*verdict.Verdict, error) {
 	return h.judge(c, q.Request, q.parseErr)
 }
 
-// judge parses the credential, unless parseErr is already set, and returns the verdict. It stops work if the client disconnects.
+// judge parses the credential, unless parseErr is already set, and returns the verdict. It stops
+// work if the client disconnects.
 func (h *Handler) judge(c *route.Call, in verdict.Request, parseErr error) (*verdict.Verdict, error) {
 	authority, refused := requester(c)
 	v, err := h.JudgeFor(c.R, c.Audit, authority, in, parseErr)
@@ -125,8 +127,9 @@ func (h *Handler) judge(c *route.Call, in verdict.Request, parseErr error) (*ver
 	return v, err
 }
 
-// JudgeFor is the work of POST /v1/verify for a credential that has been read. It waits for the same slots. requester is the authority to
-// name in records of use and to ask a code's home for, or "". t may be nil.
+// JudgeFor is the work of POST /v1/verify for a credential that has been read. It waits for the
+// same slots. requester is the authority to name in records of use and to ask a code's home for, or
+// "". t may be nil.
 func (h *Handler) JudgeFor(
 	r *http.Request,
 	t *route.AuditEntry,
@@ -151,7 +154,8 @@ func (h *Handler) await(ctx context.Context, consistency string, index uint64) e
 	return h.Source.Await(ctx, consistency, index)
 }
 
-// judgeHere returns a verdict, or else a code to send home. Waiting for the home must hold neither a file's slot nor a read transaction.
+// judgeHere returns a verdict, or else a code to send home. Waiting for the home must hold neither
+// a file's slot nor a read transaction.
 func (h *Handler) judgeHere(r *http.Request, t *route.AuditEntry, q inquiry) (*verdict.Verdict, *verdict.Scan, error) {
 	in := q.Request
 	parseErr := q.parseErr
@@ -211,8 +215,8 @@ func (h *Handler) verifier(tx *consensus.ReadTx, requester string, t *route.Audi
 	return v
 }
 
-// requester returns the authority whose token accompanies the call, or "" and why a token was refused. Checking a signature needs no
-// token, so the refusal matters only for a province's own code.
+// requester returns the authority whose token accompanies the call, or "" and why a token was refused.
+// Checking a signature needs no token, so the refusal matters only for a province's own code.
 func requester(c *route.Call) (authority string, refused error) {
 	if route.BearerToken(c.R) == "" {
 		return "", nil
@@ -239,8 +243,8 @@ func (h *Handler) awaitFileSlot(r *http.Request) error {
 
 var smallBodies = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
-// readRequest reads and parses the request, whose URL query is given. Small bodies use pooled buffers and bypass the quota, so that
-// files cannot crowd them out.
+// readRequest reads and parses the request, whose URL query is given. Small bodies use pooled
+// buffers and bypass the quota, so that files cannot crowd them out.
 func (h *Handler) readRequest(c *route.Call, query string) (verdict.Request, error) {
 	contentType := c.R.Header.Get("Content-Type")
 	if c.R.ContentLength >= 0 && c.R.ContentLength <= route.MaxSmallBody {
@@ -279,5 +283,6 @@ func (h *Handler) readRequest(c *route.Call, query string) (verdict.Request, err
 	return readVerify(contentType, query, body)
 }
 
-// maxJudging limits one verification, in addition to its work budget: one core-second of work on a busy machine.
+// maxJudging limits one verification, in addition to its work budget: one core-second of work on a
+// busy machine.
 const maxJudging = 5 * time.Second

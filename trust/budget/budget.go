@@ -1,9 +1,10 @@
-// Package budget bounds the work that untrusted input may cause. Anybody can send a node a file, and a small file can demand much
-// decompression or many signature checks. Each input therefore gets one Budget, which parsers and checks charge before they do the work.
+// Package budget bounds the work that untrusted input may cause. Anybody can send a node a file,
+// and a small file can demand much decompression or many signature checks. Each input therefore
+// gets one Budget, which parsers and checks charge before they do the work.
 //
-// Work is counted, never timed, so an input costs the same on every machine and under any load. The package reads no clock, but the creator
-// of a budget can cancel it. An exhausted budget says nothing about the input: the caller must report the result as unknown, neither valid
-// nor invalid.
+// Work is counted, never timed, so an input costs the same on every machine and under any load. The
+// package reads no clock, but the creator of a budget can cancel it. An exhausted budget says
+// nothing about the input: the caller must report the result as unknown, neither valid nor invalid.
 package budget
 
 import (
@@ -12,8 +13,8 @@ import (
 	"sync/atomic"
 )
 
-// Work is measured in nanoseconds of one core of the server on which the prices below were measured. The prices are rounded up. Other
-// machines differ by a common factor.
+// Work is measured in nanoseconds of one core of the server on which the prices below were
+// measured. The prices are rounded up. Other machines differ by a common factor.
 type Work int64
 
 // Second is a second of one core.
@@ -37,21 +38,23 @@ var (
 	ErrEnded = fmt.Errorf("%w: the request took too long or was canceled", ErrSpent)
 )
 
-// A Budget is the remaining work for one input. It is safe for concurrent use. A nil Budget is unlimited; use it for trusted input.
+// A Budget is the remaining work for one input. It is safe for concurrent use. A nil Budget is
+// unlimited; use it for trusted input.
 type Budget struct {
 	left  atomic.Int64 // in Work; negative once exhausted
 	ended <-chan struct{}
 }
 
-// New returns a budget that is canceled when ended is closed. ended is a context's Done channel, or nil.
+// New returns a budget that is canceled when ended is closed. ended is a context's Done channel, or
+// nil.
 func New(work Work, ended <-chan struct{}) *Budget {
 	b := &Budget{ended: ended}
 	b.left.Store(int64(work))
 	return b
 }
 
-// Take charges n operations in advance, where 0 ≤ n ≤ 2^32. An error is or wraps ErrSpent. After an error the caller must skip the
-// work, and all later calls fail too.
+// Take charges n operations in advance, where 0 ≤ n ≤ 2^32. An error is or wraps ErrSpent. After an
+// error the caller must skip the work, and all later calls fail too.
 func (b *Budget) Take(n int, price Work) error {
 	if b == nil {
 		return nil
@@ -77,7 +80,8 @@ func (b *Budget) Verify(n int) error {
 	return b.Take(1, Signature)
 }
 
-// Err returns an error if the budget is exhausted or canceled. Long prepaid work should call it between steps.
+// Err returns an error if the budget is exhausted or canceled. Long prepaid work should call it
+// between steps.
 func (b *Budget) Err() error {
 	if b == nil {
 		return nil

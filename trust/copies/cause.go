@@ -8,7 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// CauseOf returns the 加注件制作事由 of the copy that q requests. GB/T 36903 has no field for a receiver or a query, so it names both.
+// CauseOf returns the 加注件制作事由 of the copy that q requests. GB/T 36903 has no field for a
+// receiver or a query, so it names both.
 func CauseOf(q *query.Query) string {
 	receiver := fmt.Sprintf("%s（%s）", q.Authority, q.From)
 	if q.AuthorityName != "" {

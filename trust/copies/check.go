@@ -26,9 +26,11 @@ var (
 	ErrUndecided    = errors.New("the copy cannot be verified")
 )
 
-// Check returns nil if file is a genuine copy that answers q. The other arguments are those of verdict.Judge.
+// Check returns nil if file is a genuine copy that answers q. The other arguments are those of
+// verdict.Judge.
 //
-// It accepts an unknown status and stale evidence: delivery is not a verdict, and the receiver can verify the file at any time.
+// It accepts an unknown status and stale evidence: delivery is not a verdict, and the receiver can
+// verify the file at any time.
 func Check(v *registry.View, s registry.StatusReader, q *query.Query, file []byte, in verdict.Input) error {
 	read := ofd.Read // no unwrapping, because a wrapper could also contain the original
 	if q.Format == PDF {
@@ -95,7 +97,8 @@ func checkLifetime(until, now trust.Time) error {
 	return nil
 }
 
-// endOfDay returns the last second of t's day in China. Many stores write an expiry without a time of day.
+// endOfDay returns the last second of t's day in China. Many stores write an expiry without a time
+// of day.
 func endOfDay(t trust.Time) trust.Time {
 	y, m, d := t.Std().In(trust.China).Date()
 	return trust.TimeOf(time.Date(y, m, d, 23, 59, 59, 0, trust.China))

@@ -78,7 +78,8 @@ func (d *draft) parse(path string) *etree.Element {
 	return doc.Root()
 }
 
-// edit returns the root element and path of the file that base refers to, or nil. Changes to the element become part of the copy.
+// edit returns the root element and path of the file that base refers to, or nil. Changes to the
+// element become part of the copy.
 func (d *draft) edit(base, ref string) (*etree.Element, string) {
 	path, found := d.original.Resolve(base, ref)
 	if !found || !slices.Contains(d.paths, path) {

@@ -1,11 +1,13 @@
 // Package copies makes and checks annotated copies (加注件) of sealed OFD credentials.
 //
-// An office that obtains a licence for one procedure should not get an original that it could use for any other. It gets a copy that states
-// its receiver, its purpose and the end of its validity, and that is sealed anew. The copy is an OFD file or a PDF. It keeps the identifier
-// of the credential, so a revocation also makes every copy invalid.
+// An office that obtains a licence for one procedure should not get an original that it could use
+// for any other. It gets a copy that states its receiver, its purpose and the end of its validity,
+// and that is sealed anew. The copy is an OFD file or a PDF. It keeps the identifier of the
+// credential, so a revocation also makes every copy invalid.
 //
-// The store that has the original calls Make. The nodes of both provinces that pass the copy on call Check. Verifiers need neither: package
-// verdict judges copies like other documents. docs/formats/copy.md specifies the format.
+// The store that has the original calls Make. The nodes of both provinces that pass the copy on
+// call Check. Verifiers need neither: package verdict judges copies like other documents.
+// docs/formats/copy.md specifies the format.
 package copies
 
 import (
@@ -61,7 +63,8 @@ type Order struct {
 	Warn func(Gaps) // called if a PDF copy lacks something; may be nil
 }
 
-// A Sealer seals copies. Verifiers accept them only from an issuer of the original's type or a copy maker of its authority.
+// A Sealer seals copies. Verifiers accept them only from an issuer of the original's type or a copy
+// maker of its authority.
 type Sealer struct {
 	Key         *sm2sig.PrivateKey
 	Certificate []byte // DER; default: the original's
@@ -73,9 +76,10 @@ type Sealer struct {
 	Fonts *fonts.Set // for PDF copies; without any, Chinese characters become boxes
 }
 
-// Make returns a marked and newly sealed copy of an OFD file. The copy contains none of the original's signatures, so its receiver
-// cannot restore the original. Make verifies those signatures first, but it knows neither the trust list nor the credential's status.
-// The copy therefore names the original's signer and signing time, which verifiers judge.
+// Make returns a marked and newly sealed copy of an OFD file. The copy contains none of the
+// original's signatures, so its receiver cannot restore the original. Make verifies those
+// signatures first, but it knows neither the trust list nor the credential's status. The copy
+// therefore names the original's signer and signing time, which verifiers judge.
 func Make(original []byte, o Order, s Sealer) ([]byte, error) {
 	o.Until = cmp.Or(o.Until, o.Now.Add(DefaultLifetime))
 	if err := o.check(); err != nil {
@@ -165,8 +169,9 @@ func inspect(file []byte, now trust.Time) (*ofd.Package, *ofd.Report, error) {
 	return p, report, err
 }
 
-// accept returns the first signature in the issuer's name that locks the original. Without these checks, sealing would turn a forgery
-// into a genuine copy. Only a trust list could show that a certificate with another name is the issuer's too.
+// accept returns the first signature in the issuer's name that locks the original. Without these
+// checks, sealing would turn a forgery into a genuine copy. Only a trust list could show that a
+// certificate with another name is the issuer's too.
 func (s Sealer) accept(r *ofd.Report, issuer *certs.Certificate) (lock *ofd.Signature, err error) {
 	m := r.Metadata
 	switch {
@@ -203,8 +208,8 @@ func (s Sealer) accept(r *ofd.Report, issuer *certs.Certificate) (lock *ofd.Sign
 	return lock, nil
 }
 
-// namesAll reports whether a copy that names lock names every key and seal on which a verdict on the original depends. Those are the ones
-// of lock and of the signatures before it.
+// namesAll reports whether a copy that names lock names every key and seal on which a verdict on
+// the original depends. Those are the ones of lock and of the signatures before it.
 func namesAll(r *ofd.Report, lock *ofd.Signature) bool {
 	for i := range r.Signatures {
 		s := &r.Signatures[i]
@@ -245,8 +250,9 @@ func locks(s *ofd.Signature) bool {
 	)
 }
 
-// passes reports whether s passed these steps and failed no other, and whether its certificate and seal were in force. A copy does not state
-// the period of its original's seal, so that must include the time of any stamp too.
+// passes reports whether s passed these steps and failed no other, and whether its certificate and
+// seal were in force. A copy does not state the period of its original's seal, so that must include
+// the time of any stamp too.
 func passes(s *sealcheck.Signature, steps ...sealcheck.Step) bool {
 	for _, step := range steps {
 		if outcome, checked := s.Step(step); !checked || outcome != sealcheck.Passed {

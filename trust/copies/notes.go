@@ -40,7 +40,8 @@ func claimsUnder(items []ofd.Item, labels ...string) (found []credential.Claim) 
 	return found
 }
 
-// issuerName returns the name of the issuing authority from the metadata, or else from the original's certificate.
+// issuerName returns the name of the issuing authority from the metadata, or else from the
+// original's certificate.
 func issuerName(items []ofd.Item, lock *ofd.Signature) string {
 	if stated := claimsUnder(items, "证照颁发机构"); stated != nil {
 		return stated[0].Value
@@ -176,7 +177,8 @@ func (n *notes) row(label string, paragraphs ...string) {
 	n.y += lineHeight / 4
 }
 
-// isWord reports whether text is ASCII without spaces, such as an identifier. It must stay on one line, or a viewer copies it in pieces.
+// isWord reports whether text is ASCII without spaces, such as an identifier. It must stay on one
+// line, or a viewer copies it in pieces.
 func isWord(text string) bool {
 	return !strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' })
 }

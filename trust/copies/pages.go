@@ -24,8 +24,8 @@ var (
 	badPicture = draw.Omission{Code: "picture", ZH: "有图像无法解码或过大。", EN: "An image is damaged or too large."}
 )
 
-// drawPages adds the original's pages with the watermark across each. A page that cannot be drawn does not stop the copy: its signed fields
-// still serve, and it says what is missing.
+// drawPages adds the original's pages with the watermark across each. A page that cannot be drawn
+// does not stop the copy: its signed fields still serve, and it says what is missing.
 func drawPages(doc *pdfdraw.Document, original []byte, watermark []string) (omitted []omission) {
 	b := budget.New(verdict.MaxWork, nil)
 	licence, err := draw.OpenOwn(original, b)

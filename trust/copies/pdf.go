@@ -22,7 +22,8 @@ type Gaps struct {
 	NoCode   bool     // the certificates and the cause are too long for a QR code
 }
 
-// makePDF returns the sealed PDF of the original's pages, followed by the annotations. items are all of the copy's metadata.
+// makePDF returns the sealed PDF of the original's pages, followed by the annotations. items are
+// all of the copy's metadata.
 func makePDF(original []byte, lock *ofd.Signature, items []ofd.Item, o Order, s Sealer) ([]byte, error) {
 	signature := pdfbuild.Signature{
 		SubFilter: "GM.sm2seal",
@@ -57,7 +58,8 @@ func makePDF(original []byte, lock *ofd.Signature, items []ofd.Item, o Order, s 
 	return file, nil
 }
 
-// sealPDF writes the document in one revision with a signature field, so that no prefix of the file is an unsigned PDF.
+// sealPDF writes the document in one revision with a signature field, so that no prefix of the file
+// is an unsigned PDF.
 func sealPDF(doc *pdfdraw.Document, s pdfbuild.Signature) ([]byte, error) {
 	field := doc.Reserve()
 	value := doc.Reserve()
@@ -70,7 +72,8 @@ func sealPDF(doc *pdfdraw.Document, s pdfbuild.Signature) ([]byte, error) {
 	return f.Data, err
 }
 
-// sealValue returns the seal signature of a PDF's signed bytes, if it passes the checks that need no anchors.
+// sealValue returns the seal signature of a PDF's signed bytes, if it passes the checks that need
+// no anchors.
 func (s Sealer) sealValue(signed []byte, now trust.Time) ([]byte, error) {
 	value, err := ofdbuild.Sign(ofdbuild.ToSign(s.Seal, now, signed, pdf.CopyName), s.Key, s.Certificate)
 	if err != nil {

@@ -37,7 +37,8 @@ func claimsOf(items []ofd.Item, now trust.Time, s Sealer) (*credential.Credentia
 			ErrOriginal)
 	}
 
-	// The code has what a clerk compares with the paper. Only the whole face tells whether a title names somebody.
+	// The code has what a clerk compares with the paper. Only the whole face tells whether a title
+	// names somebody.
 	title := []ofd.Item{{Name: "证照类型名称", Value: verdict.TypeName(c.Face)}}
 	c.Face = slices.Concat(
 		claimsUnder(title, "证照类型名称"),
@@ -47,7 +48,8 @@ func claimsOf(items []ofd.Item, now trust.Time, s Sealer) (*credential.Credentia
 	return c, nil
 }
 
-// printoutCode returns the QR code by which a printout is checked, or nil if the claims do not fit into one.
+// printoutCode returns the QR code by which a printout is checked, or nil if the claims do not fit
+// into one.
 func printoutCode(c *credential.Credential, s Sealer) (*qr.Code, error) {
 	text, err := qrcode.EncodeCopy(c, s.Key)
 	if errors.Is(err, sm2sig.ErrUnavailable) {

@@ -45,7 +45,8 @@ func (dir workDir) write(t *testing.T, name string, data []byte) {
 	}
 }
 
-// TestPDFInOtherPrograms needs Poppler, MuPDF, qpdf, ZXingReader and Noto Serif CJK. No font has the character U+E000.
+// TestPDFInOtherPrograms needs Poppler, MuPDF, qpdf, ZXingReader and Noto Serif CJK. No font has
+// the character U+E000.
 func TestPDFInOtherPrograms(t *testing.T) {
 	const (
 		holder = "王𠅤明"

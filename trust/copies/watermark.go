@@ -10,7 +10,8 @@ import (
 	"github.com/beevik/etree"
 )
 
-// watermarkPages adds a foreground layer with the watermark to every page (GB/T 33190, 7.7). An annotation would be simpler, but viewers can hide it.
+// watermarkPages adds a foreground layer with the watermark to every page (GB/T 33190, 7.7). An
+// annotation would be simpler, but viewers can hide it.
 func (d *draft) watermarkPages(watermark []string) error {
 	document, path := d.edit(entryFile, child(d.body, "DocRoot").Text())
 	if document == nil || document.FindElement("Pages/Page") == nil {
@@ -49,8 +50,8 @@ func (d *draft) watermarkPages(watermark []string) error {
 	return nil
 }
 
-// resources returns the root of the document's public resource file, or nil if it is unreadable. It adds the file if it is missing.
-// Some real documents name one that they do not contain.
+// resources returns the root of the document's public resource file, or nil if it is unreadable. It
+// adds the file if it is missing. Some real documents name one that they do not contain.
 func (d *draft) resources(common *etree.Element, document string) *etree.Element {
 	named := child(common, "PublicRes")
 	if root, path := d.edit(document, named.Text()); path != "" {
@@ -120,8 +121,8 @@ func ems(text string) (width float64) {
 	return width
 }
 
-// wrap breaks paragraphs into lines of at most width ems, if possible at a space near the end. It replaces each run of whitespace with
-// one space.
+// wrap breaks paragraphs into lines of at most width ems, if possible at a space near the end. It
+// replaces each run of whitespace with one space.
 func wrap(ems func(string) float64, width float64, paragraphs ...string) (lines []string) {
 	const longestWord = 16 // bytes
 	for _, text := range paragraphs {

@@ -2,7 +2,8 @@ package credential
 
 import "github.com/hutong-project/hutong/trust/credential/fields"
 
-// ValueIn returns the value that the claims state for a field, or "". It skips placeholders. ok is false if they state different values.
+// ValueIn returns the value that the claims state for a field, or "". It skips placeholders. ok is
+// false if they state different values.
 func ValueIn(face []Claim, field fields.Field) (value string, ok bool) {
 	for _, claim := range face {
 		if fields.Of(claim.Name) == field && !fields.Empty(claim.Value) {

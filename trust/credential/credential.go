@@ -1,11 +1,13 @@
 // Package credential defines the form that all credentials have after parsing.
 //
-// A credential arrives as a QR code, or as an OFD or PDF file with an electronic seal (电子印章). The subpackages qrcode, ofd and pdf each
-// parse one format into a Credential, and package formats chooses among them. Package verdict sees only the Credential, so the rules about
-// issuers, dates and revocation are written once for all formats.
+// A credential arrives as a QR code, or as an OFD or PDF file with an electronic seal (电子印章).
+// The subpackages qrcode, ofd and pdf each parse one format into a Credential, and package formats
+// chooses among them. Package verdict sees only the Credential, so the rules about issuers, dates
+// and revocation are written once for all formats.
 //
-// The fields of a Credential come from signed bytes unless their comment says otherwise. They are still untrusted, because parsing does not
-// authenticate them: package verdict verifies the signature, checks the dates and looks up the issuer.
+// The fields of a Credential come from signed bytes unless their comment says otherwise. They are
+// still untrusted, because parsing does not authenticate them: package verdict verifies the
+// signature, checks the dates and looks up the issuer.
 package credential
 
 import (
@@ -13,7 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// A Claim is a field that a credential displays. It is personal data and must not appear in logs, metrics or errors.
+// A Claim is a field that a credential displays. It is personal data and must not appear in logs,
+// metrics or errors.
 type Claim struct{ Name, Value string }
 
 // A Defect is a tolerated deviation from the format. It is reported but does not affect the verdict.
@@ -32,24 +35,29 @@ type Credential struct {
 	Authority    string         // 颁发机构代码 that the credential names; "" when none
 	Handle       []byte         // 16-byte status handle; nil when none
 
-	// Identifier is the unmodified identifier that the credential states, or "". The status lookup derives the handle from it with the
-	// province's subject key. It may contain a citizen number and must not appear in logs, metrics or errors.
+	// Identifier is the unmodified identifier that the credential states, or "". The status lookup
+	// derives the handle from it with the province's subject key. It may contain a citizen number
+	// and must not appear in logs, metrics or errors.
 	Identifier string
 
-	// Issued, NotBefore and Expires are zero if absent. A credential without Expires never expires (长期).
+	// Issued, NotBefore and Expires are zero if absent. A credential without Expires never expires
+	// (长期).
 	Issued, NotBefore, Expires trust.Time
 
-	// CopyUntil is the expiry of an annotated copy (加注件), which the credential itself may outlive. It is zero for originals.
+	// CopyUntil is the expiry of an annotated copy (加注件), which the credential itself may
+	// outlive. It is zero for originals.
 	CopyUntil trust.Time
-	// CopyCauses lists the distinct causes (加注件制作事由) of an annotated copy. A copy of a copy may have several. They are personal data.
+	// CopyCauses lists the distinct causes (加注件制作事由) of an annotated copy. A copy of a copy
+	// may have several. They are personal data.
 	CopyCauses []string
 	// Original is a copy's statement about the signature that it replaces, or nil.
 	Original *Original
-	// Printout reports that this is the code on a copy's page, which covers only some of the copy's fields.
+	// Printout reports that this is the code on a copy's page, which covers only some of the copy's
+	// fields.
 	Printout bool
 
-	// KID is the key hint, or nil: a prefix, of at least 8 bytes, of the SM3 of the signer's SubjectPublicKeyInfo. It only narrows the
-	// search for an anchor. The signature decides.
+	// KID is the key hint, or nil: a prefix, of at least 8 bytes, of the SM3 of the signer's
+	// SubjectPublicKeyInfo. It only narrows the search for an anchor. The signature decides.
 	KID []byte
 
 	// the claimed algorithm (a certs.Algorithm, or one that is not accepted); the anchor's key decides
@@ -57,35 +65,39 @@ type Credential struct {
 	// up to 3 embedded DER certificates, leaf first; unsigned in some formats
 	Chain [][]byte
 
-	// Unchecked reports that the issuer's signature, its seal or its references use an algorithm that is never accepted. Such a document is
-	// neither intact nor known to be altered.
+	// Unchecked reports that the issuer's signature, its seal or its references use an algorithm
+	// that is never accepted. Such a document is neither intact nor known to be altered.
 	Unchecked bool
 
 	// Signer is Chain[0] if the format's parser has already parsed it, and nil otherwise.
 	Signer *certs.Certificate
 
-	// Message is the exact signed bytes (the Sig_structure for COSE). Signature is raw r ‖ s for SM2, and as in PKCS #1 for RSA.
+	// Message is the exact signed bytes (the Sig_structure for COSE). Signature is raw r ‖ s for
+	// SM2, and as in PKCS #1 for RSA.
 	Message, Signature []byte
 
 	// Sealed performs the additional checks of a sealed document. It is nil for other formats.
 	Sealed Sealed
-	// Seals are the electronic seals of a sealed document, starting with that of the issuer's signature if it has one.
+	// Seals are the electronic seals of a sealed document, starting with that of the issuer's
+	// signature if it has one.
 	Seals []Seal
-	// Later has the signer of each signature that the issuer's first one does not cover, in the order of signing. An entry is nil if its
-	// certificate is unreadable. Such a signature has no effect unless Extend accepts it.
+	// Later has the signer of each signature that the issuer's first one does not cover, in the
+	// order of signing. An entry is nil if its certificate is unreadable. Such a signature has no
+	// effect unless Extend accepts it.
 	Later []*certs.Certificate
-	// File describes the signed ranges of a PDF, or of an OFD without an identifier. It is nil otherwise.
+	// File describes the signed ranges of a PDF, or of an OFD without an identifier. It is nil
+	// otherwise.
 	File *File
 
-	// PartOf names the input around the credential, such as "an image", if it can display content that no signature covers. Otherwise
-	// it is "".
+	// PartOf names the input around the credential, such as "an image", if it can display content
+	// that no signature covers. Otherwise it is "".
 	PartOf string
 
 	Face    []Claim  // displayed claims, in the issuer's order
 	Defects []Defect // tolerated deviations from the format
 
-	// Digest identifies the token in caches and records. It is an SM3 over the COSE_Sign1, the files of the OFD package,
-	// or the range, value and later bytes of a PDF.
+	// Digest identifies the token in caches and records. It is an SM3 over the COSE_Sign1, the
+	// files of the OFD package, or the range, value and later bytes of a PDF.
 	Digest trust.Digest
 }
 

@@ -6,7 +6,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// NotCredential is the error for recognized input that is not a credential. It describes the input in English and Chinese.
+// NotCredential is the error for recognized input that is not a credential. It describes the input
+// in English and Chinese.
 type NotCredential string
 
 // Error implements error.
@@ -15,7 +16,8 @@ func (f NotCredential) Error() string { return "this seems to be " + string(f) }
 // Is reports whether target is ErrUnknown.
 func (f NotCredential) Is(target error) bool { return target == ErrUnknown }
 
-// Receipt is the error for a receipt in place of a credential. Its value is the receipt's code or envelope, which has no personal data.
+// Receipt is the error for a receipt in place of a credential. Its value is the receipt's code or
+// envelope, which has no personal data.
 type Receipt string
 
 // Error implements error.
@@ -27,8 +29,8 @@ type UnsupportedImage string
 // Error implements error.
 func (p UnsupportedImage) Error() string { return string(p) + " images are not supported" }
 
-// UnacceptedForm is the error for a file in a form that its standard allows and Hutong does not accept. The file need not be damaged.
-// Its value names the form.
+// UnacceptedForm is the error for a file in a form that its standard allows and Hutong does not
+// accept. The file need not be damaged. Its value names the form.
 type UnacceptedForm string
 
 // Error implements error.
@@ -42,7 +44,8 @@ func (f UnacceptedForm) Unwrap() error {
 // ErrBareRSA is returned for the signature of a PDF with the /SubFilter adbe.x509.rsa_sha1.
 const ErrBareRSA = UnacceptedForm("a bare RSA signature (adbe.x509.rsa_sha1)")
 
-// Errors for a readable image that does not show exactly one code. They imply nothing about the credential.
+// Errors for a readable image that does not show exactly one code. They imply nothing about the
+// credential.
 var (
 	ErrNoCode    = errors.New("no QR code can be read in the image; retake it closer, in focus and in even light")
 	ErrManyCodes = errors.New("the image shows more than one QR code; show only one")
@@ -61,15 +64,15 @@ var (
 	ErrEncrypted = errors.New("the PDF is encrypted, and no signature can be read in it")
 )
 
-// Foreign is the error for a scanned text of none of Hutong's formats. It may be a province's own code, which is a bearer secret, so no
-// way of printing or encoding a Foreign shows the text.
+// Foreign is the error for a scanned text of none of Hutong's formats. It may be a province's own
+// code, which is a bearer secret, so no way of printing or encoding a Foreign shows the text.
 type Foreign struct {
 	text func() string
 	err  error
 }
 
-// ManyForeign is ErrManyCodes for an image without a credential of Hutong's formats. One of its codes may be a province's own, which only
-// the trust lists can tell.
+// ManyForeign is ErrManyCodes for an image without a credential of Hutong's formats. One of its
+// codes may be a province's own, which only the trust lists can tell.
 type ManyForeign []Foreign
 
 // Error implements error.

@@ -2,11 +2,13 @@ package credential
 
 import "github.com/hutong-project/hutong/trust"
 
-// A File describes a sealed document by its signed ranges. The range of a PDF signature is the bytes that its /ByteRange names. That of an
-// OFD signature is its Signature.xml, which has the digests of the covered files.
+// A File describes a sealed document by its signed ranges. The range of a PDF signature is the
+// bytes that its /ByteRange names. That of an OFD signature is its Signature.xml, which has the
+// digests of the covered files.
 //
-// The signature values lie outside the ranges, so anybody can replace them. A revocation must therefore be sought under all Ranges,
-// whoever signed, and also if there is a Flaw. A statement in the file's favour counts only under Own.
+// The signature values lie outside the ranges, so anybody can replace them. A revocation must
+// therefore be sought under all Ranges, whoever signed, and also if there is a Flaw. A statement in
+// the file's favour counts only under Own.
 type File struct {
 	Ranges  []Range      // all that the file declares and contains, earliest first
 	Own     trust.Digest // of the range of the issuer's signature; zero if there is a Flaw
@@ -16,12 +18,14 @@ type File struct {
 
 	// of the file, in bytes
 	Size int
-	// the length of the revision that the issuer's signature covers; less than Size if the file was changed afterwards
+	// the length of the revision that the issuer's signature covers; less than Size if the file was
+	// changed afterwards
 	Sealed int
 	// Revision is those Sealed bytes. It shares memory with the input.
 	Revision []byte
 
-	// Flaw is why the file has no signature to judge, or nil. If it is set, the credential has only Format, Digest and File.
+	// Flaw is why the file has no signature to judge, or nil. If it is set, the credential has only
+	// Format, Digest and File.
 	Flaw error
 }
 
@@ -31,5 +35,6 @@ type Range struct {
 	End    int          // the length of the PDF's revision, in bytes
 }
 
-// IsBareFile reports whether c is a sealed file without an identifier, so that only its ranges lead to a status.
+// IsBareFile reports whether c is a sealed file without an identifier, so that only its ranges lead
+// to a status.
 func (c *Credential) IsBareFile() bool { return c.File != nil && c.Identifier == "" }

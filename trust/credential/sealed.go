@@ -5,31 +5,36 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// Sealed is a document that needs checks beyond the issuer's signature: seals and their makers, file digests, and the signatures
-// that the issuer's first one covers.
+// Sealed is a document that needs checks beyond the issuer's signature: seals and their makers,
+// file digests, and the signatures that the issuer's first one covers.
 type Sealed interface {
-	// WithLater returns a copy of c in which the signature of c.Later[i] is the issuer's. c is the credential that has this Sealed. The
-	// result is nil if that signature is unreadable, or leaves content uncovered while the issuer's covers everything.
+	// WithLater returns a copy of c in which the signature of c.Later[i] is the issuer's. c is the
+	// credential that has this Sealed. The result is nil if that signature is unreadable, or leaves
+	// content uncovered while the issuer's covers everything.
 	WithLater(c *Credential, i int) *Credential
 
-	// CheckSeals performs those checks. The caller checks the issuer's signature and certificate, and must verify that signature first. An
-	// empty result means that everything passed.
+	// CheckSeals performs those checks. The caller checks the issuer's signature and certificate,
+	// and must verify that signature first. An empty result means that everything passed.
 	CheckSeals(SealTrust) []SealFinding
 
-	// Stamped returns the time of a trusted time stamp on the issuer's signature, or 0. It calls its argument only if there is a stamp.
+	// Stamped returns the time of a trusted time stamp on the issuer's signature, or 0. It calls
+	// its argument only if there is a stamp.
 	Stamped(func() SealTrust) trust.Time
 
-	// Parties returns the other certificates whose signatures in the document verify. It consults no trust list. A time stamp may lack its
-	// certificate, which is then sought in known. intact is false if the issuer's signature or seal does not verify, if content was
-	// altered, or if the signature does not cover the claims.
+	// Parties returns the other certificates whose signatures in the document verify. It consults
+	// no trust list. A time stamp may lack its certificate, which is then sought in known. intact
+	// is false if the issuer's signature or seal does not verify, if content was altered, or if the
+	// signature does not cover the claims.
 	Parties(known []*certs.Certificate) (parties []Party, intact bool)
 
-	// CacheSharedParts is called after a valid verdict. It may speed up documents that share parts with this one, and has no other effect.
+	// CacheSharedParts is called after a valid verdict. It may speed up documents that share parts
+	// with this one, and has no other effect.
 	CacheSharedParts()
 }
 
-// Extend returns c as covered by the last signature of its issuer. A parser knows no trust list, so it takes the first signature for the
-// issuer's. Extend offers the later ones in order, each as a credential, and issuers reports whether that one is the issuer's too.
+// Extend returns c as covered by the last signature of its issuer. A parser knows no trust list, so
+// it takes the first signature for the issuer's. Extend offers the later ones in order, each as a
+// credential, and issuers reports whether that one is the issuer's too.
 func (c *Credential) Extend(issuers func(next *Credential) bool) *Credential {
 	for i := range c.Later {
 		if next := c.Sealed.WithLater(c, i); next != nil && issuers(next) {
@@ -58,7 +63,8 @@ const (
 	StampedTime
 )
 
-// A Seal is one use of an electronic seal (电子印章). The verdict looks up its status. CheckSeals verifies it.
+// A Seal is one use of an electronic seal (电子印章). The verdict looks up its status. CheckSeals
+// verifies it.
 type Seal struct {
 	Subject  trust.Subject      // see statuslog.SealSubject
 	ID, Name string             // the esID and the seal's name
@@ -70,17 +76,20 @@ type Seal struct {
 	Additional *AdditionalSeal // nil for the seal of the issuer's signature
 }
 
-// An AdditionalSeal describes a sealing that the issuer's signature covers, and that is therefore older.
+// An AdditionalSeal describes a sealing that the issuer's signature covers, and that is therefore
+// older.
 type AdditionalSeal struct {
 	Signer *certs.Certificate // nil if unreadable
 	// Stamped is Sealed.Stamped for this signature.
 	Stamped func(func() SealTrust) trust.Time
 }
 
-// ZoneError is the error of a China time that is labelled as UTC, in seconds. Real seal systems write such times.
+// ZoneError is the error of a China time that is labelled as UTC, in seconds. Real seal systems
+// write such times.
 const ZoneError trust.Time = 8 * 3600
 
-// WithinZoneError reports whether at would lie in a period if it, or an end of the period, were wrong by ZoneError.
+// WithinZoneError reports whether at would lie in a period if it, or an end of the period, were
+// wrong by ZoneError.
 func WithinZoneError(at, from, until trust.Time) bool {
 	return from-ZoneError <= at && at <= until+ZoneError
 }
@@ -120,14 +129,15 @@ type SealTrust struct {
 	Now  trust.Time
 	Skew trust.Time // how many seconds a signing time may be ahead of Now
 
-	// KeyStatus judges the key of a seal's maker or of a further signer, and gives a detail. If it is nil, every key is Undecided.
+	// KeyStatus judges the key of a seal's maker or of a further signer, and gives a detail. If it
+	// is nil, every key is Undecided.
 	KeyStatus func(KeyUse) (_ KeyStatus, detail string)
 
 	Checks *certs.SignatureCache // optional
 	RSA    bool                  // the national list grants the province certs.RS256
 
-	// TimeStamper returns a time-stamping authority that satisfies named and could sign at the given time, or nil. If it is nil, no
-	// time stamp is trusted.
+	// TimeStamper returns a time-stamping authority that satisfies named and could sign at the
+	// given time, or nil. If it is nil, no time stamp is trusted.
 	TimeStamper func(at trust.Time, named func(*certs.Certificate) bool) *certs.Certificate
 }
 

@@ -1,8 +1,8 @@
 package draw
 
-// cffGlyphs returns the number of glyphs in a CFF font and, if it is CID-keyed, the glyph of each CID. Package sfnt
-// gives neither. The format is in Adobe's Technical Note 5176. Bytes beyond the end read as nothing, so a broken font gives wrong
-// numbers, which sfnt refuses.
+// cffGlyphs returns the number of glyphs in a CFF font and, if it is CID-keyed, the glyph of each
+// CID. Package sfnt gives neither. The format is in Adobe's Technical Note 5176. Bytes beyond the
+// end read as nothing, so a broken font gives wrong numbers, which sfnt refuses.
 func cffGlyphs(data []byte) (count int, byCID map[int]int) {
 	read := func(at, size int) (v int) {
 		for i := at; i < at+min(size, 4) && i >= 0 && i < len(data); i++ {

@@ -16,7 +16,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// Every page of every readable file is drawn within one request's budget. A file that has no intact signature is drawn as if unsigned.
+// Every page of every readable file is drawn within one request's budget. A file that has no intact
+// signature is drawn as if unsigned.
 func TestConformancePages(t *testing.T) {
 	names, _ := filepath.Glob(filepath.Join(conformance.Dir(t), "ofd", "*.ofd"))
 	var files, signed, pages, complete int

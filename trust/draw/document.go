@@ -14,7 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// ErrNotJudged is returned when a verdict is about another credential, or did not find the signature to be a listed issuer's.
+// ErrNotJudged is returned when a verdict is about another credential, or did not find the
+// signature to be a listed issuer's.
 var ErrNotJudged = errors.New("no verdict has found a listed issuer's signature on the file")
 
 // A Document is the signed part of an OFD file. It is not safe for concurrent use.
@@ -36,11 +37,13 @@ type resources map[resourceID]*node
 // A resourceID names a resource or template by its element's name and its ID.
 type resourceID struct{ kind, id string }
 
-// Open returns the pages of c, an OFD file, on which v is the verdict. v need not be valid: a revoked licence has a page too. It decides
-// which seals are drawn. The issuer's later signatures count only if c is from v.Document. All work on the document is charged to b,
-// except that the budget under which c was read pays for verifying its signatures again.
+// Open returns the pages of c, an OFD file, on which v is the verdict. v need not be valid: a
+// revoked licence has a page too. It decides which seals are drawn. The issuer's later signatures
+// count only if c is from v.Document. All work on the document is charged to b, except that the
+// budget under which c was read pays for verifying its signatures again.
 //
-// The error is ErrNotJudged or one of ofd.Signed: ofd.ErrOtherFormat, a budget error or a trust.Refusal.
+// The error is ErrNotJudged or one of ofd.Signed: ofd.ErrOtherFormat, a budget error or a
+// trust.Refusal.
 func Open(c *credential.Credential, v *verdict.Verdict, b *budget.Budget) (*Document, error) {
 	if c == nil ||
 		v == nil ||
@@ -66,9 +69,10 @@ func Open(c *credential.Credential, v *verdict.Verdict, b *budget.Budget) (*Docu
 	return d, nil
 }
 
-// OpenOwn is Open for a file that the caller vouches for, such as a licence in its own store. No trust list is consulted: the signatures
-// need only verify under the certificates that they carry. All of them count as the issuer's, so never show a stranger's file
-// with it. The errors are those of ofd.Read and ofd.Signed.
+// OpenOwn is Open for a file that the caller vouches for, such as a licence in its own store. No
+// trust list is consulted: the signatures need only verify under the certificates that they carry.
+// All of them count as the issuer's, so never show a stranger's file with it. The errors are those
+// of ofd.Read and ofd.Signed.
 func OpenOwn(file []byte, b *budget.Budget) (*Document, error) {
 	c, err := ofd.Read(file, b)
 	if err != nil {
@@ -84,8 +88,8 @@ func passed(v *verdict.Verdict, step verdict.Step) bool {
 	})
 }
 
-// sealsPassed reports whether v accepts the issuer's seals, and those of the older signatures. A verdict does not say
-// which of the others is at fault, so they pass or fail together.
+// sealsPassed reports whether v accepts the issuer's seals, and those of the older signatures. A
+// verdict does not say which of the others is at fault, so they pass or fail together.
 func sealsPassed(v *verdict.Verdict) (issuers, others bool) {
 	issuers = passed(v, verdict.StepChain) &&
 		passed(v, verdict.StepStanding) &&
@@ -157,7 +161,8 @@ func (d *Document) load(from *node, ref string) *node {
 	return d.trees[file]
 }
 
-// addResources reads a list of resources. A missing list is no fault until an object needs one of its entries.
+// addResources reads a list of resources. A missing list is no fault until an object needs one of
+// its entries.
 func (d *Document) addResources(to resources, ref *node) {
 	for _, n := range d.use(d.load(ref, ref.value())).all("*", "*") {
 		to[resourceID{n.name, n.attr("ID")}] = n
@@ -173,7 +178,8 @@ func (d *Document) use(n *node) *node {
 	return n
 }
 
-// resourceFile returns the file that a child of a resource names, or "" and nil. Vendors count from the list's BaseLoc or from the list.
+// resourceFile returns the file that a child of a resource names, or "" and nil. Vendors count from
+// the list's BaseLoc or from the list.
 func (d *Document) resourceFile(ref *node) (file string, data []byte) {
 	if ref == nil {
 		return "", nil

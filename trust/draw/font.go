@@ -23,8 +23,8 @@ const (
 	maxCFFRead       = 512 << 10 // bytes; the rest of a routine is read again after each call
 )
 
-// A meter is a font file that charges for each read. The parts of a glyph can name each other, so that a few bytes take hours to load.
-// Package sfnt sets no limit to that, but it reads each part anew.
+// A meter is a font file that charges for each read. The parts of a glyph can name each other, so that
+// a few bytes take hours to load. Package sfnt sets no limit to that, but it reads each part anew.
 type meter struct {
 	data           *bytes.Reader
 	budget         *budget.Budget
@@ -54,7 +54,8 @@ type font struct {
 	outlines map[sfnt.GlyphIndex]Path
 }
 
-// index returns the glyph with this number in the file or, if that is negative, for this character. It is 0 if there is none.
+// index returns the glyph with this number in the file or, if that is negative, for this character.
+// It is 0 if there is none.
 func (f *font) index(number int, char rune) sfnt.GlyphIndex {
 	switch {
 	case f == nil || number > 0xffff:
@@ -79,7 +80,8 @@ func (f *font) advance(index sfnt.GlyphIndex) float64 {
 	return float64(be.Uint16(f.metrics[min(4*int(index), len(f.metrics)&^3-4):])) / float64(f.UnitsPerEm())
 }
 
-// outline returns a glyph in ems. It is nil for glyph 0, which stands for a missing character, and for an empty or broken one.
+// outline returns a glyph in ems. It is nil for glyph 0, which stands for a missing character, and
+// for an empty or broken one.
 func (f *font) outline(index sfnt.GlyphIndex) (p Path) {
 	if index == 0 {
 		return nil
@@ -127,8 +129,8 @@ func (f *font) outline(index sfnt.GlyphIndex) (p Path) {
 	return p
 }
 
-// readFont returns nil unless data is a TrueType, OpenType or bare CFF font. It keeps the outlines and replaces the other tables, which
-// the subsets in real files lack or get wrong.
+// readFont returns nil unless data is a TrueType, OpenType or bare CFF font. It keeps the outlines
+// and replaces the other tables, which the subsets in real files lack or get wrong.
 func readFont(data []byte, b *budget.Budget) *font {
 	// a few bytes can name every glyph
 	if len(data) < 12 || b.Take(len(data), 2*budget.Look) != nil || b.Take(0x10000, budget.Byte) != nil {

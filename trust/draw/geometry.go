@@ -25,7 +25,8 @@ func readMatrix(s string, otherwise Matrix) Matrix {
 	return otherwise
 }
 
-// Apply returns where m takes a point. Coordinates end at ±10⁹, so that nested matrices cannot overflow.
+// Apply returns where m takes a point. Coordinates end at ±10⁹, so that nested matrices cannot
+// overflow.
 func (m Matrix) Apply(x, y float64) (float64, float64) {
 	return bounded(m[0]*x + m[2]*y + m[4]), bounded(m[1]*x + m[3]*y + m[5])
 }

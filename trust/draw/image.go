@@ -14,7 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/budget"
 )
 
-// imageTypes lists what is read. Those without a decoder go to the viewer as they are; the others become PNG.
+// imageTypes lists what is read. Those without a decoder go to the viewer as they are; the others
+// become PNG.
 var imageTypes = []struct {
 	name, magic string
 	header      func(io.Reader) (image.Config, error)
@@ -28,7 +29,8 @@ var imageTypes = []struct {
 	{"tiff", "MM\x00*", tiff.DecodeConfig, tiff.Decode},
 }
 
-// readImage returns nil for an unknown type, a broken header or too many pixels. The type comes from the bytes, never from the file's word.
+// readImage returns nil for an unknown type, a broken header or too many pixels. The type comes
+// from the bytes, never from the file's word.
 func readImage(data []byte, b *budget.Budget) *Image {
 	if b.Take(len(data), budget.Look) != nil {
 		return nil

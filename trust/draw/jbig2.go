@@ -7,8 +7,8 @@ import (
 	"github.com/hutong-project/hutong/trust/budget"
 )
 
-// readJBIG2 decodes the one form seen in real files (ITU-T T.88): a page that is a single arithmetic generic region with template 0.
-// It returns nil for anything else.
+// readJBIG2 decodes the one form seen in real files (ITU-T T.88): a page that is a single
+// arithmetic generic region with template 0. It returns nil for anything else.
 func readJBIG2(data []byte, b *budget.Budget) image.Image {
 	// offsets of the two segment headers
 	const (
@@ -80,7 +80,8 @@ type arithmetic struct {
 	state, more [1 << 16]uint8
 }
 
-// estimates is table E.1: the probability, and the next state after the likelier and after the other bit.
+// estimates is table E.1: the probability, and the next state after the likelier and after the
+// other bit.
 var estimates = [47][3]uint32{
 	{0x5601, 1, 1}, {0x3401, 2, 6}, {0x1801, 3, 9}, {0xac1, 4, 12}, {0x521, 5, 29}, {0x221, 38, 33},
 	{0x5601, 7, 6}, {0x5401, 8, 14}, {0x4801, 9, 14}, {0x3801, 10, 14}, {0x3001, 11, 17}, {0x2401, 12, 18},

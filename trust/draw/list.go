@@ -2,16 +2,19 @@ package draw
 
 import "strings"
 
-// A Page is a display list. Lengths are millimetres from the top left corner, with y downwards. All numbers are finite.
+// A Page is a display list. Lengths are millimetres from the top left corner, with y downwards. All
+// numbers are finite.
 type Page struct {
 	Width, Height float64
 	Elements      []Element  // later ones cover earlier ones; the paper is white
 	Omitted       []Omission // without repeats, sorted by code
 }
 
-// An Element is a *Group, a *Shape, a *Text or a *Picture. Each has its own way to the page: a Group does not move its elements.
+// An Element is a *Group, a *Shape, a *Text or a *Picture. Each has its own way to the page: a
+// Group does not move its elements.
 type Element interface {
-	// extent returns a box on the page that contains the element. Strokes may reach beyond it. Of a glyph it has the middle.
+	// extent returns a box on the page that contains the element. Strokes may reach beyond it. Of a
+	// glyph it has the middle.
 	extent() extent
 }
 
@@ -44,15 +47,18 @@ type Text struct {
 
 // A Glyph is one position of a Text.
 type Glyph struct {
-	// Chars are the characters that the glyph stands for. Without an Outline it is exactly one, which may be a space, private or a
-	// control. With one it may be several (a ligature) or none (a further part of the previous character).
+	// Chars are the characters that the glyph stands for. Without an Outline it is exactly one,
+	// which may be a space, private or a control. With one it may be several (a ligature) or none
+	// (a further part of the previous character).
 	Chars string
-	// Matrix leads from the glyph's coordinates to the run's. In the former an em is 1, the origin is on the baseline, and y points down.
+	// Matrix leads from the glyph's coordinates to the run's. In the former an em is 1, the origin
+	// is on the baseline, and y points down.
 	Matrix Matrix
-	// Outline is the shape from the file's embedded font, filled by the non-zero rule. If it is nil, the viewer needs a font of its own.
-	// Glyphs share outlines.
+	// Outline is the shape from the file's embedded font, filled by the non-zero rule. If it is
+	// nil, the viewer needs a font of its own. Glyphs share outlines.
 	Outline Path
-	// Width is the room that the file gives the glyph, in ems. A wider glyph of a substitute font must be squeezed to it.
+	// Width is the room that the file gives the glyph, in ems. A wider glyph of a substitute font
+	// must be squeezed to it.
 	Width float64
 }
 

@@ -115,7 +115,8 @@ func first(name string, chain ...*node) string {
 	return ""
 }
 
-// number reads a decimal number, or a hexadecimal one after "#". It returns otherwise for NaN and for values beyond ±10⁷.
+// number reads a decimal number, or a hexadecimal one after "#". It returns otherwise for NaN and
+// for values beyond ±10⁷.
 func number(s string, otherwise float64) float64 {
 	if digits, hex := strings.CutPrefix(s, "#"); hex {
 		s = "0x" + digits + "p0"

@@ -34,7 +34,8 @@ func (d *drawing) params(n *node) (chain []*node) {
 	return chain
 }
 
-// block draws the objects of a layer, page block, appearance, composite object or cell. The caller has charged for reading it.
+// block draws the objects of a layer, page block, appearance, composite object or cell. The caller
+// has charged for reading it.
 func (d *drawing) block(block *node, at place) (elements []Element) {
 	at.depth++
 	if at.depth > maxNesting {
@@ -94,8 +95,9 @@ func (d *drawing) object(n *node, around place) (elements []Element) {
 	return elements
 }
 
-// confine clips elements to their object's boundary, if they leave it. Writers put the boundary on the middle of a line, so strokes get
-// some room. Text is only reported: writers misjudge its boundary, and no character must be lost for that.
+// confine clips elements to their object's boundary, if they leave it. Writers put the boundary on
+// the middle of a line, so strokes get some room. Text is only reported: writers misjudge its
+// boundary, and no character must be lost for that.
 func (d *drawing) confine(elements []Element, boundary box, m Matrix) []Element {
 	if len(elements) == 0 || boundary.empty() {
 		return elements

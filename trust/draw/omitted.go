@@ -1,6 +1,7 @@
 package draw
 
-// An Omission says what a page lacks, or shows otherwise than the file means it. It has no text of the file.
+// An Omission says what a page lacks, or shows otherwise than the file means it. It has no text of
+// the file.
 type Omission struct {
 	Code string `json:"code"` // stable
 	ZH   string `json:"zh"`

@@ -50,7 +50,8 @@ func (t *pageTotals) tooLarge() bool {
 		t.tooDeep
 }
 
-// addElement counts an element, and reports whether drawing may go on. The price includes writing it out.
+// addElement counts an element, and reports whether drawing may go on. The price includes writing
+// it out.
 func (d *drawing) addElement() bool {
 	d.elements++
 	return !d.tooLarge() && d.budget.Take(10, budget.Element) == nil
@@ -62,8 +63,9 @@ func (d *drawing) addSegments(n int) bool {
 	return !d.tooLarge() && d.budget.Take(n, budget.Element) == nil
 }
 
-// Page draws page n, counted from 1. The error is a budget error or a trust.Refusal: TooLarge beyond the limits of a page, Malformed if
-// there is no such page or it has no size, and Incomplete if its file is missing, unsigned or unreadable.
+// Page draws page n, counted from 1. The error is a budget error or a trust.Refusal: TooLarge
+// beyond the limits of a page, Malformed if there is no such page or it has no size, and Incomplete
+// if its file is missing, unsigned or unreadable.
 func (d *Document) Page(n int) (*Page, error) {
 	if n < 1 || n > len(d.pages) {
 		return nil, trust.Refuse(trust.Malformed, "page %d, want 1 to %d", n, len(d.pages))
@@ -128,7 +130,8 @@ func (d *drawing) page(entry, content *node, at place) []Element {
 	return slices.Concat(elements, d.annotations(entry.attr("ID"), at), d.seals(entry.attr("ID"), at))
 }
 
-// templates draws those behind the page's own layers, or those in front. A template cannot use another (GB/T 33190, 7.7).
+// templates draws those behind the page's own layers, or those in front. A template cannot use
+// another (GB/T 33190, 7.7).
 func (d *drawing) templates(page *node, front bool, at place) (elements []Element) {
 	for _, use := range page.all("Template") {
 		t := d.resource("TemplatePage", use.attr("TemplateID"))

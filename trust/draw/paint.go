@@ -68,7 +68,8 @@ func (d *drawing) plain(c *node, otherwise Color, at place) Color {
 	return color
 }
 
-// color reads the value of a CT_Color, or its entry of a palette. The number of components tells grey, RGB and CMYK apart.
+// color reads the value of a CT_Color, or its entry of a palette. The number of components tells
+// grey, RGB and CMYK apart.
 func (d *drawing) color(c *node, otherwise Color) Color {
 	value := c.attr("Value")
 	space := d.resource("ColorSpace", c.attr("ColorSpace"))

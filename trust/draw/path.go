@@ -74,7 +74,8 @@ func (p Path) quadratic(v []float64) Path {
 	})
 }
 
-// arc appends an elliptic arc as four curves. v has the radii, the tilt, "large", "clockwise" and the end.
+// arc appends an elliptic arc as four curves. v has the radii, the tilt, "large", "clockwise" and
+// the end.
 func (p Path) arc(v []float64) Path {
 	x, y := p.pen()
 	rx := math.Abs(v[0])
@@ -113,7 +114,8 @@ func (p Path) arc(v []float64) Path {
 	return p
 }
 
-// operands gives the count of numbers after each operator of AbbreviatedData (GB/T 33190, 9.3). There C closes, and B is the curve.
+// operands gives the count of numbers after each operator of AbbreviatedData (GB/T 33190, 9.3).
+// There C closes, and B is the curve.
 var operands = map[string]int{"S": 2, "M": 2, "L": 2, "Q": 4, "B": 6, "A": 7, "C": 0}
 
 // steps yields the operators of AbbreviatedData with their numbers. At a fault it yields "" and ends.

@@ -14,7 +14,8 @@ type stamp struct {
 	document *Document
 }
 
-// seals draws the seals on a page. They are multiplied onto it, because their pictures often have white paper.
+// seals draws the seals on a page. They are multiplied onto it, because their pictures often have
+// white paper.
 func (d *drawing) seals(pageID string, at place) (elements []Element) {
 	for _, s := range d.stamps {
 		for _, a := range s.places {
@@ -46,8 +47,9 @@ func (d *drawing) seals(pageID string, at place) (elements []Element) {
 	return elements
 }
 
-// sealMatrix leads from the unit square to a seal's boundary. GB/T 33190 gives a StampAnnot no CTM. One that enlarges is read as an
-// image's, which includes the size; another one turns or moves the seal at its size.
+// sealMatrix leads from the unit square to a seal's boundary. GB/T 33190 gives a StampAnnot no CTM.
+// One that enlarges is read as an image's, which includes the size; another one turns or moves the
+// seal at its size.
 func sealMatrix(annot *node, boundary box) Matrix {
 	ctm := readMatrix(annot.attr("CTM"), identity)
 	if stretch(ctm) > 2 {
@@ -57,8 +59,8 @@ func sealMatrix(annot *node, boundary box) Matrix {
 	return scale(boundary[2], boundary[3]).Then(ctm)
 }
 
-// impression draws a seal's picture into the unit square under m. The picture is an image or an OFD file. Such a file has no stamps,
-// so seals do not nest.
+// impression draws a seal's picture into the unit square under m. The picture is an image or an OFD
+// file. Such a file has no stamps, so seals do not nest.
 func (d *drawing) impression(s *stamp, m Matrix) []Element {
 	if !s.read {
 		s.read = true

@@ -46,8 +46,8 @@ func (s stops) at(t float64) Color {
 
 func mix(a, b, k float64) float64 { return a + (b-a)*k }
 
-// shading returns elements that paint the area e with the gradient or pattern of a CT_Color (GB/T 33190, 8.3). The caller clips them. It
-// returns nil for a plain colour and for what it cannot draw.
+// shading returns elements that paint the area e with the gradient or pattern of a CT_Color (GB/T
+// 33190, 8.3). The caller clips them. It returns nil for a plain colour and for what it cannot draw.
 func (d *drawing) shading(c *node, e extent, at place) []Element {
 	if d.elements > maxElements/2 || d.segments > maxSegments/2 { // the rest is for the content
 		return nil
@@ -89,7 +89,8 @@ func (d *drawing) shading(c *node, e extent, at place) []Element {
 	return d.bands(band, colors, count, int(number(g.attr("Extend"), 0)), at)
 }
 
-// bands paints a gradient as plain colours. Bit 0 of extend continues it before its start, and bit 1 beyond its end.
+// bands paints a gradient as plain colours. Bit 0 of extend continues it before its start, and bit
+// 1 beyond its end.
 func (d *drawing) bands(
 	band func(t0, t1 float64) Path,
 	colors stops,
@@ -145,7 +146,8 @@ func axial(from, to box, e extent) func(t0, t1 float64) Path {
 	}
 }
 
-// radial returns the ring between two positions, or nil unless the end's circle contains the start's. from and to have x, y and radius.
+// radial returns the ring between two positions, or nil unless the end's circle contains the
+// start's. from and to have x, y and radius.
 func radial(from, to box, e extent) func(t0, t1 float64) Path {
 	if from[2] < 0 || to[2] <= from[2] || math.Hypot(to[0]-from[0], to[1]-from[1]) > to[2]-from[2] {
 		return nil

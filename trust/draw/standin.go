@@ -5,7 +5,8 @@ import "fmt"
 // standInSegments is the most segments that standIn returns.
 const standInSegments = 5 + 6*8
 
-// digitStrokes gives each hexadecimal digit as one line through the points of a grid. The points are numbered by rows, two to a row.
+// digitStrokes gives each hexadecimal digit as one line through the points of a grid. The points
+// are numbered by rows, two to a row.
 var digitStrokes = map[rune]string{
 	'0': "01540", '1': "15", '2': "013245", '3': "0132354", '4': "023135", '5': "102354", '6': "104532",
 	'7': "015", '8': "0154023", '9': "320154", 'A': "401532", 'B': "04532", 'C': "1045", 'D': "15423",
@@ -15,7 +16,8 @@ var digitStrokes = map[rune]string{
 // frame is the em square of a Chinese character, a little smaller.
 var frame = box{0.04, -0.84, 0.92, 0.92}
 
-// standIn returns the lines of a box with a character's code in it, in a glyph's coordinates. It needs no font.
+// standIn returns the lines of a box with a character's code in it, in a glyph's coordinates. It
+// needs no font.
 func standIn(char rune) Path {
 	digits := fmt.Sprintf("%04X", char)
 	if len(digits) == 5 {

@@ -28,7 +28,8 @@ type svg struct {
 	clips  int
 }
 
-// SVG returns the page for an <img> element. It has no script, link, style sheet or font. Characters are written as numeric references.
+// SVG returns the page for an <img> element. It has no script, link, style sheet or font.
+// Characters are written as numeric references.
 func (p *Page) SVG() []byte {
 	s := &svg{images: map[*Image]int{}}
 	fmt.Fprintf(
@@ -89,7 +90,8 @@ func (s *svg) picture(p *Picture) {
 		s.images[p.Image], p.Matrix.svg(), when(p.Alpha < 1, ` opacity="`+format(3, p.Alpha)+`"`))
 }
 
-// text draws characters at 100 units and scales them down, which keeps clear of a browser's smallest font size.
+// text draws characters at 100 units and scales them down, which keeps clear of a browser's
+// smallest font size.
 func (s *svg) text(t *Text) {
 	if len(t.Glyphs) == 0 {
 		return
@@ -148,8 +150,9 @@ func wide(char rune) bool {
 	return (char >= 'A' && char <= 'Z' && char != 'I' && char != 'J') || strings.ContainsRune("mw%@&", char)
 }
 
-// rare reports whether a character is a Chinese one beyond GB 18030-2000, which a workstation's fonts may lack. A font may draw nothing for a
-// missing character, and an image cannot find out. So such a character gets a thin frame.
+// rare reports whether a character is a Chinese one beyond GB 18030-2000, which a workstation's
+// fonts may lack. A font may draw nothing for a missing character, and an image cannot find out. So
+// such a character gets a thin frame.
 func rare(char rune) bool {
 	return (char >= 0x20000 && char < 0x40000) || (char > 0x9fa5 && char <= 0x9fff) || (char > 0x4db5 && char <= 0x4dbf)
 }

@@ -40,7 +40,8 @@ func (f Family) width(char rune) float64 {
 	return 0.5
 }
 
-// shapeless reports whether no font can be trusted to show a character. unicode.IsGraphic would also exclude new characters of names.
+// shapeless reports whether no font can be trusted to show a character. unicode.IsGraphic would
+// also exclude new characters of names.
 func shapeless(char rune) bool {
 	return !unicode.IsSpace(char) &&
 		(unicode.In(char, unicode.Co, unicode.Cc, unicode.Noncharacter_Code_Point) || char == unicode.ReplacementChar)
@@ -136,8 +137,9 @@ type code struct {
 	chars []rune
 }
 
-// codes returns the TextCode elements of an object and fills t.transforms. Some writers count CodePosition through the object, and
-// others from the TextCode that follows. A position that lies before that TextCode shows the second kind.
+// codes returns the TextCode elements of an object and fills t.transforms. Some writers count
+// CodePosition through the object, and others from the TextCode that follows. A position that lies
+// before that TextCode shows the second kind.
 func (t *typesetter) codes(n *node) (all []code) {
 	var pending []*node
 	position := func(transform *node) int { return int(number(transform.attr("CodePosition"), 0)) }
@@ -205,7 +207,8 @@ func (t *typesetter) set(codes []code) {
 	}
 }
 
-// delta returns step i of a list. If the list along the line is too short, it repeats its last step, so that no glyph hides another.
+// delta returns step i of a list. If the list along the line is too short, it repeats its last
+// step, so that no glyph hides another.
 func delta(steps []float64, i int, along bool) float64 {
 	if len(steps) == 0 || (i >= len(steps) && !along) {
 		return 0
@@ -214,7 +217,8 @@ func delta(steps []float64, i int, along bool) float64 {
 	return steps[min(i, len(steps)-1)]
 }
 
-// cells pairs characters with the glyph numbers that the file gives them. position counts the object's characters before these.
+// cells pairs characters with the glyph numbers that the file gives them. position counts the
+// object's characters before these.
 func (t *typesetter) cells(chars []rune, position int) (cells []cell) {
 	for len(chars) > 0 && len(cells) <= maxElements {
 		transform := t.transforms[position]
@@ -241,8 +245,8 @@ func (t *typesetter) cells(chars []rune, position int) (cells []cell) {
 	return cells
 }
 
-// put adds a cell to the run and returns its width in ems. Where the embedded font has nothing to show, the viewer's font shows the
-// characters. spaced says that the file gives the steps between glyphs.
+// put adds a cell to the run and returns its width in ems. Where the embedded font has nothing to show,
+// the viewer's font shows the characters. spaced says that the file gives the steps between glyphs.
 func (t *typesetter) put(c cell, at Matrix, spaced bool) (width float64) {
 	lead := ' '
 	if len(c.chars) > 0 {

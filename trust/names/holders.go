@@ -7,8 +7,9 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// Holders returns the holders that a licence's fields state. The fields of a shared title are lists, and the numbers tell how many
-// holders there are, because an organisation's name may have a comma. Names that cannot be paired with the numbers are left out.
+// Holders returns the holders that a licence's fields state. The fields of a shared title are
+// lists, and the numbers tell how many holders there are, because an organisation's name may have a
+// comma. Names that cannot be paired with the numbers are left out.
 func Holders(stated query.Holder) (all []query.Holder) {
 	holders := split(stated.Name)
 	numbers := split(stated.Number)
@@ -37,10 +38,12 @@ func split(list string) []string {
 	return strings.FieldsFunc(list, func(r rune) bool { return strings.ContainsRune(",，、;；", r) })
 }
 
-// HeldBy compares the members of stated that are not blank with each of a licence's holders, and returns the best match: Same,
-// CannotTell or Different. One of several co-owners is enough, but name and number must be those of one person.
+// HeldBy compares the members of stated that are not blank with each of a licence's holders, and
+// returns the best match: Same, CannotTell or Different. One of several co-owners is enough, but
+// name and number must be those of one person.
 //
-// Numbers of different types are different numbers. Stores and clerks often omit the type, so a missing type agrees.
+// Numbers of different types are different numbers. Stores and clerks often omit the type, so a
+// missing type agrees.
 func HeldBy(stated query.Holder, holders []query.Holder) query.Match {
 	stated.NumberType = strings.TrimSpace(stated.NumberType)
 	best := query.Different
@@ -70,8 +73,8 @@ func HeldBy(stated query.Holder, holders []query.Holder) query.Match {
 	return best
 }
 
-// compareName also looks into a stored name that is a list. Beside one number, an item may be a part of an organisation's name or a
-// co-owner with another number, so the result is at best CannotTell.
+// compareName also looks into a stored name that is a list. Beside one number, an item may be a part of
+// an organisation's name or a co-owner with another number, so the result is at best CannotTell.
 func compareName(stated string, own query.Holder) query.Match {
 	whole := Compare(stated, own.Name)
 	items := split(own.Name)

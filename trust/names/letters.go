@@ -29,7 +29,8 @@ func (s ranges) has(r rune) bool {
 	return slices.ContainsFunc(s, func(in [2]rune) bool { return in[0] <= r && r <= in[1] })
 }
 
-// spaces is White_Space of Unicode 14.0. selectors and formatting together are its Default_Ignorable_Code_Point.
+// spaces is White_Space of Unicode 14.0. selectors and formatting together are its
+// Default_Ignorable_Code_Point.
 var (
 	spaces = ranges{
 		{0x09, 0x0d}, {0x20, 0x20}, {0x85, 0x85}, {0xa0, 0xa0}, {0x1680, 0x1680}, {0x2000, 0x200a},
@@ -70,7 +71,8 @@ var equivalents = sync.OnceValue(func() map[rune][]rune {
 	return all
 })
 
-// plain returns the ASCII form of a full-width character, and the capital of an ASCII letter. It returns -1 for what nobody sees.
+// plain returns the ASCII form of a full-width character, and the capital of an ASCII letter. It
+// returns -1 for what nobody sees.
 func plain(r rune) rune {
 	if 0xff01 <= r && r <= 0xff5e {
 		r -= 0xff01 - '!'
@@ -119,7 +121,8 @@ func letters(name string) (all []letter) {
 	return all
 }
 
-// place returns Unicode's combining class for the accents in the table. Accents at different places may be typed in any order.
+// place returns Unicode's combining class for the accents in the table. Accents at different places
+// may be typed in any order.
 func place(accent rune) int {
 	switch accent {
 	case 0x327, 0x328:

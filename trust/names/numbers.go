@@ -18,8 +18,8 @@ const (
 	taiwanLength  = 8  // the travel permit of Taiwan's residents
 )
 
-// NumberKey returns one text for all spellings of a holder's number: in ASCII capitals, without spaces, and with 18 characters for an
-// old identity number.
+// NumberKey returns one text for all spellings of a holder's number: in ASCII capitals, without
+// spaces, and with 18 characters for an old identity number.
 func NumberKey(number string) string {
 	number = strings.Map(plain, number)
 	if len(number) == oldLength {
@@ -38,7 +38,8 @@ func Partial(number string) bool {
 	return Masked(number) || strings.ContainsAny(strings.Map(plain, number), lostCharacterSigns)
 }
 
-// CompareNumbers is like Compare. A number has no rare characters, so only an empty or partial stored number gives CannotTell.
+// CompareNumbers is like Compare. A number has no rare characters, so only an empty or partial
+// stored number gives CannotTell.
 func CompareNumbers(stated, stored string) query.Match {
 	switch key := NumberKey(stored); {
 	case key == "" || Partial(stored):
@@ -50,8 +51,9 @@ func CompareNumbers(stated, stored string) query.Match {
 	return query.Different
 }
 
-// otherPapers reports whether two numbers with one key are those of different papers: one is taken for an old identity number, but a
-// type says otherwise. Shops, for example, have registration numbers of 15 digits.
+// otherPapers reports whether two numbers with one key are those of different papers: one is taken
+// for an old identity number, but a type says otherwise. Shops, for example, have registration
+// numbers of 15 digits.
 func otherPapers(a, b query.Holder) bool {
 	return !(mayBeCitizen(a) && mayBeCitizen(b)) && NumberKey(a.Number) == NumberKey(b.Number) &&
 		strings.Map(plain, a.Number) != strings.Map(plain, b.Number)
@@ -59,8 +61,9 @@ func otherPapers(a, b query.Holder) bool {
 
 func mayBeCitizen(h query.Holder) bool { return h.NumberType == "" || h.NumberType == CitizenType }
 
-// Spellings returns up to three forms in which a store that compares bytes may keep the holder, the likeliest first. An identity number
-// of the other length gets the citizen's type. A partial number has no form, because it would find other people.
+// Spellings returns up to three forms in which a store that compares bytes may keep the holder, the
+// likeliest first. An identity number of the other length gets the citizen's type. A partial number
+// has no form, because it would find other people.
 func Spellings(h query.Holder) (all []query.Holder) {
 	if Partial(h.Number) {
 		return nil
@@ -91,8 +94,9 @@ func Spellings(h query.Holder) (all []query.Holder) {
 	return all
 }
 
-// Impossible reports whether h states a partial number, or an identity number with a wrong length, date of birth or check character. The
-// numbers of other papers pass, such as passports and credit codes, even under the citizen's type: many clients know no other.
+// Impossible reports whether h states a partial number, or an identity number with a wrong length,
+// date of birth or check character. The numbers of other papers pass, such as passports and credit
+// codes, even under the citizen's type: many clients know no other.
 func Impossible(h query.Holder) bool {
 	if Partial(h.Number) {
 		return true

@@ -1,9 +1,10 @@
 // Package phrase defers the translation of a message until the reader's language is known.
 //
-// The packages below trust describe things to people, such as the changes in a list, but do not know whether the reader wants Chinese or
-// English. Such a function returns a Text, an English format with its arguments, instead of a string. Package node/base/i18n translates
-// the format and then fills in the arguments, so a path or a name is never translated by accident. Anywhere else, such as in JSON, a Text
-// is its English.
+// The packages below trust describe things to people, such as the changes in a list, but do not
+// know whether the reader wants Chinese or English. Such a function returns a Text, an English
+// format with its arguments, instead of a string. Package node/base/i18n translates the format and
+// then fills in the arguments, so a path or a name is never translated by accident. Anywhere else,
+// such as in JSON, a Text is its English.
 package phrase
 
 import (
@@ -11,14 +12,15 @@ import (
 	"strings"
 )
 
-// A Text is an English format of package fmt with its arguments. An argument is data, unless it is a Text, a Message or an error.
-// The zero Text is empty.
+// A Text is an English format of package fmt with its arguments. An argument is data, unless it is
+// a Text, a Message or an error. The zero Text is empty.
 type Text struct {
 	Format string
 	Args   []any
 }
 
-// A Message is an error or a warning that was formatted elsewhere, usually by a node. Its format has to be recognized again.
+// A Message is an error or a warning that was formatted elsewhere, usually by a node. Its format
+// has to be recognized again.
 type Message string
 
 // New returns a Text. It keeps args, so the caller must not change what they point to.
@@ -30,7 +32,8 @@ func New(format string, args ...any) Text {
 	return Text{format, args}
 }
 
-// Word returns a Text without arguments, for a word or sentence of the program that is in a variable, such as a status.
+// Word returns a Text without arguments, for a word or sentence of the program that is in a
+// variable, such as a status.
 func Word[S ~string](s S) Text { return Text{Format: strings.ReplaceAll(string(s), "%", "%%")} }
 
 // Join returns the parts with commas between them.
@@ -55,7 +58,8 @@ func (t Text) Note(remark string) Text {
 	return New("%s (%s)", t, remark)
 }
 
-// SetChanges returns a line "+ name element" for each element that only new has, and then "− name element" for each that only old has.
+// SetChanges returns a line "+ name element" for each element that only new has, and then "− name
+// element" for each that only old has.
 func SetChanges[E string | Text](name string, old, new []E) (lines []Text) {
 	only := func(sign string, these, others []E) {
 		has := map[string]bool{}

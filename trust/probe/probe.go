@@ -1,9 +1,9 @@
-// Package probe lets a test count how often a signed document is parsed and verified. A document passes several layers of a node, and a
-// layer that repeats a check costs time without failing any other test. An observer cannot influence any result. Without one, Note costs a
-// single atomic load.
+// Package probe lets a test count how often a signed document is parsed and verified. A document passes
+// several layers of a node, and a layer that repeats a check costs time without failing any other test.
+// An observer cannot influence any result. Without one, Note costs a single atomic load.
 //
-// Its only observer is TestChecksOfOneRevocation in package node. Coverage counters cannot replace the probe, because that test counts for
-// one document while the node also checks other heads.
+// Its only observer is TestChecksOfOneRevocation in package node. Coverage counters cannot replace
+// the probe, because that test counts for one document while the node also checks other heads.
 package probe
 
 import "sync/atomic"
@@ -20,7 +20,8 @@ const (
 
 var observer atomic.Pointer[func(Step, []byte)]
 
-// Observe calls f for every step in this process until stop is called. f must be safe for concurrent use. Only one observer is active at a time.
+// Observe calls f for every step in this process until stop is called. f must be safe for
+// concurrent use. Only one observer is active at a time.
 func Observe(f func(step Step, document []byte)) (stop func()) {
 	observer.Store(&f)
 	return func() { observer.Store(nil) }

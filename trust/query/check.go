@@ -33,8 +33,8 @@ func NewID() string {
 	return hex.EncodeToString(id[:])
 }
 
-// Check validates the form of q. The home province decides which members an operation needs. The error is a Malformed refusal that
-// names the member and omits its value.
+// Check validates the form of q. The home province decides which members an operation needs. The
+// error is a Malformed refusal that names the member and omits its value.
 func (q *Query) Check() error {
 	return cmp.Or(
 		require(
@@ -73,8 +73,8 @@ func (q *Query) Check() error {
 	)
 }
 
-// IsName reports whether text can be a query's AuthorityName. In a copy's cause 用于： ends the receiver, so a name with it could show
-// another office's codes in place of its own.
+// IsName reports whether text can be a query's AuthorityName. In a copy's cause 用于： ends the
+// receiver, so a name with it could show another office's codes in place of its own.
 func IsName(text string) bool {
 	return text != "" && checkText("", MaxName, text) == nil && !strings.Contains(text, "用于：")
 }

@@ -16,16 +16,19 @@ import (
 )
 
 const (
-	// keyUses is the number of messages that share an SM4 key. Sharing saves an SM2 encryption and decryption per message.
+	// keyUses is the number of messages that share an SM4 key. Sharing saves an SM2 encryption and
+	// decryption per message.
 	keyUses = 1024
 	// maxUnwrapped bounds the cache of received SM4 keys.
 	maxUnwrapped = 4096
-	// maxCommas bounds the values in a message before it is parsed. The space that is meant for a file could hold a million fields.
+	// maxCommas bounds the values in a message before it is parsed. The space that is meant for a
+	// file could hold a million fields.
 	maxCommas = 1 << 16
 )
 
-// A Cipher signs, encrypts and opens the messages of one province. The caller supplies trust lists that it has verified, and checks time and
-// replay. Errors contain no personal data. It is safe for concurrent use.
+// A Cipher signs, encrypts and opens the messages of one province. The caller supplies trust lists
+// that it has verified, and checks time and replay. Errors contain no personal data. It is safe for
+// concurrent use.
 type Cipher struct {
 	own        trust.Province
 	signer     *sm2sig.PrivateKey
@@ -43,7 +46,8 @@ type sendingKey struct {
 	uses      int // guarded by Cipher.mu
 }
 
-// NewCipher returns a Cipher that signs with an operator key and decrypts with any of the encryption keys.
+// NewCipher returns a Cipher that signs with an operator key and decrypts with any of the
+// encryption keys.
 func NewCipher(own trust.Province, operator *sm2sig.PrivateKey, encryption ...*sm2sig.PrivateKey) *Cipher {
 	return &Cipher{
 		own:        own,
@@ -54,13 +58,15 @@ func NewCipher(own trust.Province, operator *sm2sig.PrivateKey, encryption ...*s
 	}
 }
 
-// Listed reports whether s has the encryption key and an open operator key of its province's trust list.
+// Listed reports whether s has the encryption key and an open operator key of its province's trust
+// list.
 func (s *Cipher) Listed(own *list.List) bool {
 	return s.signer != nil && openKey(own, s.signer.Public().ID()) != nil &&
 		own.EncryptionKey != nil && s.decrypter(own.EncryptionKey.ID()) != nil
 }
 
-// EncryptQuery encrypts q for its home province. Refusals: Malformed, TooLarge, ForeignProvince, UnknownKey.
+// EncryptQuery encrypts q for its home province. Refusals: Malformed, TooLarge, ForeignProvince,
+// UnknownKey.
 func (s *Cipher) EncryptQuery(q *Query, home *list.List) (*Message, error) {
 	if err := q.checkBetween(s.own, home.Province); err != nil {
 		return nil, err
@@ -69,7 +75,8 @@ func (s *Cipher) EncryptQuery(q *Query, home *list.List) (*Message, error) {
 	return s.encrypt(q, trust.Digest{}, home)
 }
 
-// OpenQuery verifies, decrypts and validates a query. Refusals: Malformed, DigestMismatch, and those of Message.checkSigned.
+// OpenQuery verifies, decrypts and validates a query. Refusals: Malformed, DigestMismatch, and
+// those of Message.checkSigned.
 func (s *Cipher) OpenQuery(m *Message, requester *list.List) (q Query, err error) {
 	if err := s.open(m, trust.Digest{}, requester, &q); err != nil {
 		return q, err
@@ -78,7 +85,8 @@ func (s *Cipher) OpenQuery(m *Message, requester *list.List) (q Query, err error
 	return q, q.checkBetween(m.From, m.To)
 }
 
-// EncryptAnswer encrypts the answer to a query for the requesting province. Refusals: Malformed, TooLarge, UnknownKey.
+// EncryptAnswer encrypts the answer to a query for the requesting province. Refusals: Malformed,
+// TooLarge, UnknownKey.
 func (s *Cipher) EncryptAnswer(a *Answer, request *Message, requester *list.List) (*Message, error) {
 	if err := a.Check(); err != nil {
 		return nil, err

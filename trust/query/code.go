@@ -14,7 +14,8 @@ import (
 // MaxShown bounds the licences in the answer to a Code query.
 const MaxShown = 32
 
-// A CodeRequest is the Body of a Code query. A live code is a bearer secret: it must never be logged, stored or sent twice.
+// A CodeRequest is the Body of a Code query. A live code is a bearer secret: it must never be
+// logged, stored or sent twice.
 type CodeRequest struct {
 	Code     []byte `json:"code"`              // as scanned
 	Pattern  string `json:"pattern"`           // its ID in the home's trust list
@@ -34,7 +35,8 @@ const (
 	ReasonCodeSpent = "code-spent"
 )
 
-// A CodeAnswer is the Body of the answer to a Code query. It has licences unless the answer's Match is other than Same.
+// A CodeAnswer is the Body of the answer to a Code query. It has licences unless the answer's Match
+// is other than Same.
 type CodeAnswer struct {
 	Licences []Shown `json:"licences,omitempty"`
 }
@@ -62,8 +64,8 @@ type Shown struct {
 	HolderCode string `json:"holderCode,omitempty"`
 }
 
-// Shown returns the licences in the answer to a Code query, or none if the outcome is not Answered. The error is a Malformed refusal
-// without personal data.
+// Shown returns the licences in the answer to a Code query, or none if the outcome is not Answered.
+// The error is a Malformed refusal without personal data.
 func (a *Answer) Shown() ([]Shown, error) {
 	if a.Outcome != Answered {
 		return nil, nil

@@ -2,8 +2,8 @@ package query
 
 import "github.com/hutong-project/hutong/trust"
 
-// A ConsentRequest is the Body of a Consent query. With ID it polls. Without ID it requests the holder's confirmation for the
-// query's Identifier.
+// A ConsentRequest is the Body of a Consent query. With ID it polls. Without ID it requests the
+// holder's confirmation for the query's Identifier.
 type ConsentRequest struct {
 	ID        string    `json:"id,omitempty"`
 	Operation Operation `json:"operation,omitempty"` // Info or Copy; empty means either

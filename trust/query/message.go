@@ -46,7 +46,8 @@ type Message struct {
 	header header
 }
 
-// ReadMessage parses the header of a message and retains raw. It verifies nothing. Refusals: TooLarge, Malformed.
+// ReadMessage parses the header of a message and retains raw. It verifies nothing. Refusals:
+// TooLarge, Malformed.
 func ReadMessage(raw []byte) (*Message, error) {
 	m := &Message{Raw: raw}
 	padded := len(raw) - headerSize - sm4.Overhead - signatureSize
@@ -76,8 +77,8 @@ func ReadMessage(raw []byte) (*Message, error) {
 	return m, nil
 }
 
-// checkSigned verifies that an open operator key in the sender's trust list signed m. Refusals: ForeignProvince, UnknownKey,
-// BadSignature.
+// checkSigned verifies that an open operator key in the sender's trust list signed m. Refusals:
+// ForeignProvince, UnknownKey, BadSignature.
 func (m *Message) checkSigned(sender *list.List) error {
 	if m.From != sender.Province {
 		return trust.Refuse(trust.ForeignProvince, "message from %s, want from %s", m.From, sender.Province)

@@ -1,12 +1,14 @@
-// Package query defines the messages by which one province queries another about a credential, and their encryption.
+// Package query defines the messages by which one province queries another about a credential, and
+// their encryption.
 //
-// Revocations are copied to every province, but the content of a credential is personal data and stays in its home province, the one that
-// issued it. An office elsewhere that needs a copy or an identity check sends a query there. The sending cluster encrypts the query to the
-// key in the recipient's trust list and signs it with an operator key of its own list. The answer returns the same way, bound to the
-// query's digest.
+// Revocations are copied to every province, but the content of a credential is personal data and
+// stays in its home province, the one that issued it. An office elsewhere that needs a copy or an
+// identity check sends a query there. The sending cluster encrypts the query to the key in the
+// recipient's trust list and signs it with an operator key of its own list. The answer returns the
+// same way, bound to the query's digest.
 //
-// A Cipher authenticates the sending province. The caller must check the time, reject replays, and decide whether the requester may have an
-// answer. docs/formats/query.md specifies the format.
+// A Cipher authenticates the sending province. The caller must check the time, reject replays, and
+// decide whether the requester may have an answer. docs/formats/query.md specifies the format.
 package query
 
 import (

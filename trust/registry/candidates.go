@@ -11,15 +11,16 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// A Search describes the anchors that may have issued a credential: those that may have signed it directly, and the CAs with subjects
-// that one of its certificates names as its issuer. The signed province and anchor fields of the credential narrow it.
+// A Search describes the anchors that may have issued a credential: those that may have signed it
+// directly, and the CAs with subjects that one of its certificates names as its issuer. The signed
+// province and anchor fields of the credential narrow it.
 type Search struct {
 	Credential *credential.Credential
 	Issuers    []certs.Name // of the carried certificates
 }
 
-// Searched returns the provinces whose anchors may have issued c: the one that it names, or else all in ascending order. It skips those
-// whose list does not count.
+// Searched returns the provinces whose anchors may have issued c: the one that it names, or else
+// all in ascending order. It skips those whose list does not count.
 func (v *View) Searched(c *credential.Credential) (found []*Province) {
 	codes := v.codes
 	if c.Province != "" {
@@ -35,7 +36,8 @@ func (v *View) Searched(c *credential.Credential) (found []*Province) {
 	return found
 }
 
-// Signers yields the anchors of p that may have signed c directly. The caller must still verify the signature.
+// Signers yields the anchors of p that may have signed c directly. The caller must still verify the
+// signature.
 func (p *Province) Signers(c *credential.Credential) iter.Seq[*list.Anchored] {
 	return func(yield func(*list.Anchored) bool) {
 		for a := range p.hinted(c).Flagged(list.Direct).Anchors() {
@@ -59,9 +61,9 @@ func (p *Province) Candidates(s Search) []*list.Anchored {
 	return found
 }
 
-// CountCandidates returns how many anchors Candidates would parse, from the index, so that no credential and no province can make a
-// verifier parse a whole list. That includes anchors whose hint only has the same term. In a surveyed list, a number above limit may be
-// too high.
+// CountCandidates returns how many anchors Candidates would parse, from the index, so that no
+// credential and no province can make a verifier parse a whole list. That includes anchors whose
+// hint only has the same term. In a surveyed list, a number above limit may be too high.
 func (p *Province) CountCandidates(s Search, limit int) int {
 	return p.coveringCAs(s).Or(p.hinted(s.Credential).Flagged(list.Direct)).Count(limit)
 }
@@ -105,26 +107,29 @@ func (p *Province) Anchor(id string) *list.Anchored {
 	return list.First(p.List.Select(list.ByID(id)).Anchors(), func(a *list.Anchored) bool { return a.ID == id })
 }
 
-// Signs reports whether a may have signed c directly: a covers its own certificate, which matches c's key hint.
+// Signs reports whether a may have signed c directly: a covers its own certificate, which matches
+// c's key hint.
 func Signs(a *list.Anchored, c *credential.Credential) bool {
 	return HintFits(c, a.Certificate) && a.Covers(a.Certificate)
 }
 
-// HintFits reports whether signer matches all bytes of c's key hint. A credential without a hint matches any signer.
+// HintFits reports whether signer matches all bytes of c's key hint. A credential without a hint
+// matches any signer.
 func HintFits(c *credential.Credential, signer *certs.Certificate) bool {
 	key := signer.KeyID()
 	return len(c.KID) == 0 || (len(c.KID) >= list.HintSize && bytes.HasPrefix(key[:], c.KID))
 }
 
-// HasAuthority reports whether an anchor of p's trust list has this authority. An anchor with the role ca does not count.
+// HasAuthority reports whether an anchor of p's trust list has this authority. An anchor with the
+// role ca does not count.
 func (p *Province) HasAuthority(code string) bool {
 	return list.First(p.List.Select(list.ByAuthority(code)).Anchors(), func(a *list.Anchored) bool {
 		return a.Authority == code && !a.HasRole(list.RoleCA)
 	}) != nil
 }
 
-// Refused returns the first rejected anchor of p's list that c refers to. If c names no anchor, the anchor's certificate must match c's
-// key hint and satisfy signed.
+// Refused returns the first rejected anchor of p's list that c refers to. If c names no anchor, the
+// anchor's certificate must match c's key hint and satisfy signed.
 func (p *Province) Refused(c *credential.Credential, signed func(*certs.Certificate) bool) (list.RefusedAnchor, bool) {
 	if c.Anchor == "" && len(c.KID) == 0 {
 		return list.RefusedAnchor{}, false

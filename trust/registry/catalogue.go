@@ -16,9 +16,9 @@ func (v *View) Types() national.Catalogue {
 	return v.National.Types()
 }
 
-// Closed reports whether the catalogue marks a credential type as sensitive, and the trust list of home does not open it. Nobody then
-// learns about such a credential of home without a ground that is specific: the credential itself, its holder's consent, or a right
-// that names the type.
+// Closed reports whether the catalogue marks a credential type as sensitive, and the trust list of
+// home does not open it. Nobody then learns about such a credential of home without a ground that
+// is specific: the credential itself, its holder's consent, or a right that names the type.
 //
 // A type that is not closed is not thereby open: only the settings of home open anything.
 func (v *View) Closed(home trust.Province, credentialType string) bool {

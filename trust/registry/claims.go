@@ -9,8 +9,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// Homes returns the provinces whose lists are authoritative for an authority. The home is the province in the authority's code if the national list
-// has it. Otherwise, as for central bodies, it is every province that is granted the authority. v must have a national list.
+// Homes returns the provinces whose lists are authoritative for an authority. The home is the
+// province in the authority's code if the national list has it. Otherwise, as for central bodies,
+// it is every province that is granted the authority. v must have a national list.
 func (v *View) Homes(authority string) (homes []trust.Province) {
 	if code, placed := identifier.Home(authority); placed {
 		if _, listed := v.National.Province(code); listed {
@@ -27,9 +28,9 @@ func (v *View) Homes(authority string) (homes []trust.Province) {
 	return homes
 }
 
-// Known yields the anchors of issuers and copy makers, of any status, that go by a text: their authority, their name, one of their
-// subjects, or the code or the hexadecimal SubjectDigest of their certificate. The province chose these texts, so a match alone proves
-// nothing.
+// Known yields the anchors of issuers and copy makers, of any status, that go by a text: their
+// authority, their name, one of their subjects, or the code or the hexadecimal SubjectDigest of
+// their certificate. The province chose these texts, so a match alone proves nothing.
 func (p *Province) Known(text string) iter.Seq[*list.Anchored] {
 	found := p.List.Select(
 		list.ByAuthority(text),
@@ -50,7 +51,8 @@ func goesBy(a *list.Anchored, text string) bool {
 		(a.Covers(c) && (c.OrganizationCode() == text || c.SubjectDigest().String() == text)))
 }
 
-// Complete reports whether p states that its list has all its issuers of a credential type, and may grant that type. p must count.
+// Complete reports whether p states that its list has all its issuers of a credential type, and may
+// grant that type. p must count.
 func (p *Province) Complete(credentialType string) bool {
 	return slices.Contains(p.List.WithoutAnchors().CompleteTypes, credentialType) && p.Entry.MayGrant(credentialType)
 }

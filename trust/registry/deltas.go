@@ -15,12 +15,14 @@ func (l *Log) DeltaOf(complete *statuslog.Entry) (*statuslog.Entry, error) {
 	return l.NewestCRL([]trust.Subject{statuslog.DeltaSubject(complete.Subject)})
 }
 
-// MissesDelta reports whether the CA may have revoked c by the time at in a delta CRL that the log lacks (RFC 5280, 5.2.4). complete is
-// the result of CRLOf, and not nil. Verdicts and the standings of CRLs both follow this rule.
+// MissesDelta reports whether the CA may have revoked c by the time at in a delta CRL that the log
+// lacks (RFC 5280, 5.2.4). complete is the result of CRLOf, and not nil. Verdicts and the standings
+// of CRLs both follow this rule.
 //
-// A delta CRL that is not overdue settles it. Without one, a delta is missing if c or the complete CRL names one, or if the CA was still
-// issuing them at the time of the complete CRL. Some CAs name theirs as a further distribution point of c, and only a fetch tells that
-// from a copy. So each of several points must have served a complete CRL once.
+// A delta CRL that is not overdue settles it. Without one, a delta is missing if c or the complete
+// CRL names one, or if the CA was still issuing them at the time of the complete CRL. Some CAs name
+// theirs as a further distribution point of c, and only a fetch tells that from a copy. So each of
+// several points must have served a complete CRL once.
 func (l *Log) MissesDelta(c *certs.Certificate, complete *statuslog.Entry, at trust.Time) (misses bool, err error) {
 	last := func(s trust.Subject) *statuslog.Entry {
 		e, failure := l.NewestCRL([]trust.Subject{s})

@@ -125,13 +125,17 @@ func (v *View) NationalAge(now trust.Time) Age {
 }
 
 // Age returns the worst age of the national list and the province's trust list and head at now.
-//   - A head is stale after maxHeadAge and a list after its nextUpdate. Both expire after a further grace period.
-//   - A head that names an unknown newer national list makes only its own province stale (but see NewerList).
-//   - The final data of a withdrawn province does not age, because no head after its lastHead is accepted.
+//   - A head is stale after maxHeadAge and a list after its nextUpdate. Both expire after a further
+//     grace period.
+//   - A head that names an unknown newer national list makes only its own province stale (but see
+//     NewerList).
+//   - The final data of a withdrawn province does not age, because no head after its lastHead is
+//     accepted.
 //   - An equivocating province is at best stale and ages by its last undisputed head.
 //   - A trust list whose keys were revoked is unavailable, and so is a head whose log is missing.
 //   - Data that this node may have incompletely is unavailable: see CheckLog.
-//   - A head of an earlier epoch is unavailable. The new epoch may have truncated leaves that the province has yet to publish again.
+//   - A head of an earlier epoch is unavailable. The new epoch may have truncated leaves that the
+//     province has yet to publish again.
 func (v *View) Age(code trust.Province, now trust.Time) Age {
 	age := v.NationalAge(now)
 	p := v.Provinces[code]
@@ -188,10 +192,12 @@ func (p *Province) ownAge(policy national.Policy, now trust.Time) Age {
 	return age
 }
 
-// lacksLeaves reports whether the stored log is shorter than the one that the head pins, so that a missing event proves nothing.
+// lacksLeaves reports whether the stored log is shorter than the one that the head pins, so that a
+// missing event proves nothing.
 func (p *Province) lacksLeaves() bool { return p.Log.Size < p.Head.Log.Size }
 
-// Counts reports whether p's trust list is usable: a head pins it, its signers are still listed, and it is undamaged.
+// Counts reports whether p's trust list is usable: a head pins it, its signers are still listed,
+// and it is undamaged.
 func (p *Province) Counts() bool {
 	return p != nil && p.Entry != nil && p.List != nil && p.Head != nil && !p.ListKeysRevoked && p.List.Damage() == nil
 }
@@ -206,9 +212,9 @@ func (p *Province) atLastHead() bool {
 	return p.Entry.Status == national.Withdrawn && last != nil && last.Digest == p.Head.Digest
 }
 
-// passedLastHead reports whether p is withdrawn and its head is later than its lastHead. This happens in its own cluster and in
-// clusters that accepted a later head before the withdrawal. They never receive lastHead, but a later head pins everything that it
-// pinned.
+// passedLastHead reports whether p is withdrawn and its head is later than its lastHead. This
+// happens in its own cluster and in clusters that accepted a later head before the withdrawal. They
+// never receive lastHead, but a later head pins everything that it pinned.
 func (p *Province) passedLastHead() bool {
 	last := p.Entry.LastHead
 	return p.Entry.Status == national.Withdrawn &&
@@ -231,8 +237,9 @@ func aged(part Part, until trust.Time, grace int, now trust.Time) Age {
 
 func seconds(n int) time.Duration { return time.Duration(n) * time.Second }
 
-// UnreadFormat returns the format version in force if this node does not implement it, and 0 otherwise. The node must then give no
-// verdicts, because outdated rules could accept a forgery or reject a genuine credential.
+// UnreadFormat returns the format version in force if this node does not implement it, and 0
+// otherwise. The node must then give no verdicts, because outdated rules could accept a forgery or
+// reject a genuine credential.
 func (v *View) UnreadFormat() int {
 	if v == nil || v.National == nil || v.National.Policy.FormatVersion <= cmp.Or(v.Reads, national.NewestFormat) {
 		return 0

@@ -6,13 +6,15 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// A HeartbeatState says whether an authority sends its heartbeats in time (docs/formats/issuer-heartbeat.md). The zero value stands for an authority
-// without a heartbeat interval.
+// A HeartbeatState says whether an authority sends its heartbeats in time
+// (docs/formats/issuer-heartbeat.md). The zero value stands for an authority without a heartbeat
+// interval.
 type HeartbeatState struct {
 	list.HeartbeatInterval
 	head.HeartbeatTimes
-	// Overdue is true if the authority has sent no heartbeat that counts, or its latest is older than its interval. The log may then lack its
-	// revocations. The clock is that of its own cluster, so the age of a head never makes an authority overdue.
+	// Overdue is true if the authority has sent no heartbeat that counts, or its latest is older
+	// than its interval. The log may then lack its revocations. The clock is that of its own
+	// cluster, so the age of a head never makes an authority overdue.
 	Overdue bool
 }
 
@@ -66,8 +68,8 @@ func (v *View) heartbeat(p *Province, i int) HeartbeatState {
 	return l
 }
 
-// HeadHeartbeats returns the issuer heartbeats in p's head, one for each heartbeat interval of p's trust list. It returns nil if the head has none that fit
-// that list.
+// HeadHeartbeats returns the issuer heartbeats in p's head, one for each heartbeat interval of p's
+// trust list. It returns nil if the head has none that fit that list.
 func (p *Province) HeadHeartbeats() []head.HeartbeatTimes {
 	if p.Head == nil ||
 		p.List == nil ||
@@ -79,19 +81,21 @@ func (p *Province) HeadHeartbeats() []head.HeartbeatTimes {
 	return p.Head.HeartbeatTimes
 }
 
-// Heartbeat returns the state of an authority. Unless it is overdue, the log has all its changes up to HeartbeatState.Latest.
+// Heartbeat returns the state of an authority. Unless it is overdue, the log has all its changes up
+// to HeartbeatState.Latest.
 func (l *Log) Heartbeat(authority string) HeartbeatState {
 	return l.view.Heartbeat(l.Province, authority)
 }
 
-// Covers reports whether an authority's heartbeats reach back to time at. They do not cover the time before its first load was
-// complete. A time that is not in the past counts as covered, because this node's clock may lag.
+// Covers reports whether an authority's heartbeats reach back to time at. They do not cover the
+// time before its first load was complete. A time that is not in the past counts as covered,
+// because this node's clock may lag.
 func (l *Log) Covers(heartbeat HeartbeatState, at trust.Time) bool {
 	return at >= min(heartbeat.First, l.Now)
 }
 
-// Overdue returns the codes of the overdue authorities in ascending order. For their credentials neither the absence of an event nor the
-// status valid excludes a revocation.
+// Overdue returns the codes of the overdue authorities in ascending order. For their credentials
+// neither the absence of an event nor the status valid excludes a revocation.
 func (l *Log) Overdue() (codes []string) {
 	for _, heartbeat := range l.view.Overdue(l.Province) {
 		codes = append(codes, heartbeat.Authority)

@@ -39,7 +39,8 @@ type sameNameCAs struct {
 // maxKeys limits the keys per CA whose CRLs are indexed. Real CAs have one, or two after a key change.
 const maxKeys = 32
 
-// findCAs includes the CAs of refused anchors, because a CRL outlives the entry under which it was imported.
+// findCAs includes the CAs of refused anchors, because a CRL outlives the entry under which it was
+// imported.
 func (x *index) findCAs() map[certs.Name]sameNameCAs {
 	all := map[certs.Name]sameNameCAs{}
 	for _, ca := range x.of.CAs() {
@@ -62,13 +63,16 @@ func (x *index) named(name certs.Name) sameNameCAs {
 	return x.cas()[name]
 }
 
-// CAs returns a certificate for each key of the CAs with this name in p's list. They need not chain. The caller must not change them.
+// CAs returns a certificate for each key of the CAs with this name in p's list. They need not
+// chain. The caller must not change them.
 func (p *Province) CAs(name certs.Name) []*certs.Certificate { return p.index.named(name).certificates }
 
-// CRLs returns the status subjects of the CRLs of the CA with this name, one for each of its keys. The caller must not change them.
+// CRLs returns the status subjects of the CRLs of the CA with this name, one for each of its keys.
+// The caller must not change them.
 func (p *Province) CRLs(ca certs.Name) []trust.Subject { return p.index.named(ca).crls }
 
-// Checks returns the signature cache of p's trust list, or nil without a list. A new or re-evaluated list starts with an empty cache.
+// Checks returns the signature cache of p's trust list, or nil without a list. A new or
+// re-evaluated list starts with an empty cache.
 func (p *Province) Checks() *certs.SignatureCache {
 	if p.index == nil {
 		return nil

@@ -7,7 +7,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// A ListedKey is what one trust list says about a public key, under any certificate, role or authority. It is read-only.
+// A ListedKey is what one trust list says about a public key, under any certificate, role or
+// authority. It is read-only.
 type ListedKey struct {
 	Certificates []ListedCertificate // of the anchors that count
 	Stolen       []*list.Anchor      // the entries with CompromisedSince, also those that nodes reject
@@ -19,8 +20,8 @@ type ListedCertificate struct {
 	Authorities []string // ascending
 }
 
-// ListedKey returns what p's list says about the key of c. A platform's or a CA's key may have thousands of entries, so the result is cached
-// for a key that has several.
+// ListedKey returns what p's list says about the key of c. A platform's or a CA's key may have
+// thousands of entries, so the result is cached for a key that has several.
 func (p *Province) ListedKey(c *certs.Certificate) (key ListedKey) {
 	if p.index == nil {
 		return key

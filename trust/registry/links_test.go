@@ -90,7 +90,8 @@ func TestVoidLinksLeaveAFileInDoubt(t *testing.T) {
 	}
 }
 
-// A status that leaves the result open, under one name of a file, must not hide one that makes it invalid under another.
+// A status that leaves the result open, under one name of a file, must not hide one that makes it
+// invalid under another.
 func TestTheGravestNameDecides(t *testing.T) {
 	const (
 		valid   = statuslog.StatusValid

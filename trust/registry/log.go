@@ -11,12 +11,13 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A Log is a province's complete status log, open for one request. It is the only way to read a status: see View.Log.
-// It is safe for concurrent use, and usable as long as its StatusReader.
+// A Log is a province's complete status log, open for one request. It is the only way to read a
+// status: see View.Log. It is safe for concurrent use, and usable as long as its StatusReader.
 type Log struct {
 	Province *Province
 	Standing Standing
-	// Now is the time at which to fold the events. It includes every committed event, even if this node's clock lags.
+	// Now is the time at which to fold the events. It includes every committed event, even if this
+	// node's clock lags.
 	Now trust.Time
 
 	view   *View
@@ -24,8 +25,8 @@ type Log struct {
 	budget *budget.Budget
 }
 
-// Log opens a province's status log in store, which must belong to v. Each read is charged to b, which may be nil.
-// Refusals are those of CheckLog.
+// Log opens a province's status log in store, which must belong to v. Each read is charged to b,
+// which may be nil. Refusals are those of CheckLog.
 func (v *View) Log(store StatusReader, code trust.Province, now trust.Time, b *budget.Budget) (Log, error) {
 	if err := v.CheckLog(code, now); err != nil {
 		return Log{}, err
@@ -41,8 +42,9 @@ func (v *View) Log(store StatusReader, code trust.Province, now trust.Time, b *b
 	}, nil
 }
 
-// CheckLog returns nil if this node has a province's log completely, up to the head that it shows. A complete log may still be old: see
-// Log.Standing and Log.Heartbeat. Refusals: UnknownProvince, and NotReady with the reason.
+// CheckLog returns nil if this node has a province's log completely, up to the head that it shows.
+// A complete log may still be old: see Log.Standing and Log.Heartbeat. Refusals: UnknownProvince,
+// and NotReady with the reason.
 func (v *View) CheckLog(code trust.Province, now trust.Time) error {
 	_, p, err := v.Member(code)
 	if err != nil {
@@ -63,7 +65,8 @@ func (v *View) CheckLog(code trust.Province, now trust.Time) error {
 	return nil
 }
 
-// CheckState returns nil if the node may sign or export what v shows. Refusal: NotReady, with the reason.
+// CheckState returns nil if the node may sign or export what v shows. Refusal: NotReady, with the
+// reason.
 func (v *View) CheckState() error {
 	if part := v.gap(nil); part != PartNone {
 		return trust.Refuse(trust.NotReady, "this node cannot vouch for its registry: %s", part)
@@ -72,8 +75,8 @@ func (v *View) CheckState() error {
 	return nil
 }
 
-// CheckNational returns nil if v's national list may judge a receipt at now. A newer list may have dropped the key as stolen, or suspended
-// the province. Refusal: NotReady, with the reason.
+// CheckNational returns nil if v's national list may judge a receipt at now. A newer list may have
+// dropped the key as stolen, or suspended the province. Refusal: NotReady, with the reason.
 func (v *View) CheckNational(now trust.Time) error {
 	if err := v.CheckState(); err != nil {
 		return err
@@ -86,7 +89,8 @@ func (v *View) CheckNational(now trust.Time) error {
 	return nil
 }
 
-// gap returns why this node may lack data of p that it once had or knows to exist, or PartNone. A nil p stands for all provinces.
+// gap returns why this node may lack data of p that it once had or knows to exist, or PartNone. A
+// nil p stands for all provinces.
 func (v *View) gap(p *Province) Part {
 	switch {
 	case v.UnreadFormat() > 0:
@@ -108,7 +112,8 @@ func (v *View) gap(p *Province) Part {
 	return PartNone
 }
 
-// fetchedAgain reports whether another province signed its head after the recovery began. That head pins all that was lost here.
+// fetchedAgain reports whether another province signed its head after the recovery began. That head
+// pins all that was lost here.
 func (v *View) fetchedAgain(p *Province) bool {
 	return p != nil &&
 		!p.Local &&
@@ -116,8 +121,9 @@ func (v *View) fetchedAgain(p *Province) bool {
 		p.Head.Issued > v.Recovering.Since+trust.Time(v.National.Policy.Skew)
 }
 
-// Events returns the events about the subjects of one credential or certificate, in log order. An empty authority selects all
-// authorities. After an error the status is unknown; it may wrap budget.ErrSpent. The caller must not modify the result.
+// Events returns the events about the subjects of one credential or certificate, in log order. An
+// empty authority selects all authorities. After an error the status is unknown; it may wrap
+// budget.ErrSpent. The caller must not modify the result.
 func (l *Log) Events(
 	authority string,
 	kind statuslog.Kind,
@@ -147,9 +153,10 @@ func (l *Log) Events(
 	return all, nil
 }
 
-// State returns what one authority's entries about one subject say at a time. Beyond statuslog.Fold, its ends are judged
-// (statuslog.State.At), and an affirmation that names a licence has that licence's state unless that is valid or milder than its own. A
-// void link on the way to that licence leaves an otherwise valid affirmation in doubt.
+// State returns what one authority's entries about one subject say at a time. Beyond
+// statuslog.Fold, its ends are judged (statuslog.State.At), and an affirmation that names a licence
+// has that licence's state unless that is valid or milder than its own. A void link on the way to
+// that licence leaves an otherwise valid affirmation in doubt.
 func (l *Log) State(entries []statuslog.Entry, at trust.Time) (statuslog.State, error) {
 	state := statuslog.Fold(entries, at)
 	if state.Status != statuslog.StatusValid || state.Entry.Kind != statuslog.KindAffirmation {
@@ -179,8 +186,9 @@ func (l *Log) State(entries []statuslog.Entry, at trust.Time) (statuslog.State, 
 	return state, nil
 }
 
-// licenceState returns the state of the licence that a file shows: the graver of those under its subject and under the local name to
-// which the subject is linked. VoidLink is always that of the subject.
+// licenceState returns the state of the licence that a file shows: the graver of those under its
+// subject and under the local name to which the subject is linked. VoidLink is always that of the
+// subject.
 func (l *Log) licenceState(authority string, licence trust.Subject, at trust.Time) (statuslog.State, error) {
 	entries, err := l.Events(authority, statuslog.KindCredential, licence)
 	state, _ := l.State(entries, at) // it reads nothing for this kind
@@ -207,7 +215,8 @@ const (
 	notInForce
 )
 
-// gravity orders the states under a file's names, so that a pending transfer under one does not hide a revocation under another.
+// gravity orders the states under a file's names, so that a pending transfer under one does not
+// hide a revocation under another.
 func gravity(s statuslog.State) int {
 	switch s.Status {
 	case 0, statuslog.StatusValid:
@@ -221,9 +230,10 @@ func gravity(s statuslog.State) int {
 	return notInForce
 }
 
-// NumberState is State for the entries about the local name of a licence whose 证照标识 is read too. It leaves out the copies of events
-// about a 证照标识, because these may concern another licence with the same number. Only a valid copy counts: it lifts what came before it.
-// It does not lift a void end of the local name itself, which would have followed it.
+// NumberState is State for the entries about the local name of a licence whose 证照标识 is read
+// too. It leaves out the copies of events about a 证照标识, because these may concern another
+// licence with the same number. Only a valid copy counts: it lifts what came before it. It does not
+// lift a void end of the local name itself, which would have followed it.
 func (l *Log) NumberState(entries []statuslog.Entry, at trust.Time) statuslog.State {
 	e := statuslog.Fold(entries, at).Entry
 	if e != nil && e.Status == statuslog.StatusValid && statement.OfVersion(*e) {
@@ -239,7 +249,8 @@ func (l *Log) NumberState(entries []statuslog.Entry, at trust.Time) statuslog.St
 	return state
 }
 
-// DisputedSince returns the start of the dispute about a credential that is open at time at. It returns zero if there is none.
+// DisputedSince returns the start of the dispute about a credential that is open at time at. It
+// returns zero if there is none.
 func (l *Log) DisputedSince(subjects []trust.Subject, at trust.Time) (trust.Time, error) {
 	entries, err := l.Events(statuslog.DisputeAuthority, statuslog.KindDispute, subjects...)
 	return statuslog.DisputedSince(entries, at), err

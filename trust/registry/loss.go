@@ -2,15 +2,18 @@ package registry
 
 import "github.com/hutong-project/hutong/trust"
 
-// A Loss reports a finished recovery: what came back from other provinces, and what may be lost. It must not be modified.
+// A Loss reports a finished recovery: what came back from other provinces, and what may be lost. It
+// must not be modified.
 type Loss struct {
 	_        struct{}   `cbor:",toarray"`
 	Why      string     `json:"why"`
 	Finished trust.Time `json:"finished"`
-	// Since is the time of the backup. What is never published, such as objections, is lost from then until Finished. After a recovery
-	// without a backup it is the start of the recovery, and the loss may be older.
+	// Since is the time of the backup. What is never published, such as objections, is lost from
+	// then until Finished. After a recovery without a backup it is the start of the recovery, and
+	// the loss may be older.
 	Since trust.Time `json:"since"`
-	// UnpublishedSince is the time of the last head that the cluster has again. Later status changes and trust lists may be lost.
+	// UnpublishedSince is the time of the last head that the cluster has again. Later status
+	// changes and trust lists may be lost.
 	UnpublishedSince trust.Time       `json:"unpublishedSince"`
 	From             Extent           `json:"from"`             // when the recovery began
 	To               Extent           `json:"to"`               // when it ended

@@ -6,13 +6,16 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// minWitnesses is the number of other provinces that must name a newer national list before it is assumed to exist.
+// minWitnesses is the number of other provinces that must name a newer national list before it is
+// assumed to exist.
 const minWitnesses = 2
 
-// NewerList returns the number of a newer national list that this cluster lacks, or 0. A single province could invent a number.
-// Therefore more than a third of the admitted provinces, and at least two others, must name the same list and digest in their heads.
+// NewerList returns the number of a newer national list that this cluster lacks, or 0. A single
+// province could invent a number. Therefore more than a third of the admitted provinces, and at
+// least two others, must name the same list and digest in their heads.
 //
-// The heads must be verified. A province has one vote. Suspended, withdrawn and equivocating provinces have none.
+// The heads must be verified. A province has one vote. Suspended, withdrawn and equivocating
+// provinces have none.
 func (v *View) NewerList(heads []*head.Document) uint64 {
 	if v.National == nil {
 		return 0

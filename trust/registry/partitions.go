@@ -10,8 +10,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A CRLPartition is a CRL whose addresses a trust list names (docs/formats/crl.md). Nobody can tell whether such a CRL is complete, so it
-// applies only to the certificates that name it. The certificates identify it, and the addresses only say where to look. It is read-only.
+// A CRLPartition is a CRL whose addresses a trust list names (docs/formats/crl.md). Nobody can tell
+// whether such a CRL is complete, so it applies only to the certificates that name it. The
+// certificates identify it, and the addresses only say where to look. It is read-only.
 type CRLPartition struct {
 	CA        certs.Name
 	Point     crladdress.Point // all its points, joined
@@ -23,8 +24,8 @@ type CRLPartition struct {
 	points []crladdress.Point
 }
 
-// Covers reports whether the issuingDistributionPoint of a CRL allows it to be the CRL of every anchor of p (RFC 5280, 6.3.3).
-// A delta CRL may also name a point of a certificate's freshestCRL.
+// Covers reports whether the issuingDistributionPoint of a CRL allows it to be the CRL of every
+// anchor of p (RFC 5280, 6.3.3). A delta CRL may also name a point of a certificate's freshestCRL.
 func (p *CRLPartition) Covers(crl *certs.CRL) bool {
 	points := slices.Clip(p.points)
 	if crl.Delta {
@@ -37,7 +38,8 @@ func (p *CRLPartition) Covers(crl *certs.CRL) bool {
 		!slices.ContainsFunc(p.Anchors, func(a *list.Anchored) bool { return !crl.Scope.Covers(a.Certificate, points) })
 }
 
-// Certificate returns a certificate that stands for all anchors of p. They name the same points, but only some may name a delta CRL.
+// Certificate returns a certificate that stands for all anchors of p. They name the same points,
+// but only some may name a delta CRL.
 func (p *CRLPartition) Certificate() *certs.Certificate {
 	return p.Anchors[max(0, slices.IndexFunc(p.Anchors, func(a *list.Anchored) bool {
 		return a.Certificate.NamesDelta()
@@ -134,8 +136,9 @@ func findForeign(all []*CRLPartition) {
 	}
 }
 
-// CRLPartitions returns the CRL partitions that p's trust list names, in anchor order. If there are any, the whole list stays in memory, so only
-// the province that fetches them should ask. The caller must not change them.
+// CRLPartitions returns the CRL partitions that p's trust list names, in anchor order. If there are
+// any, the whole list stays in memory, so only the province that fetches them should ask. The
+// caller must not change them.
 func (p *Province) CRLPartitions() []*CRLPartition {
 	if p.index == nil {
 		return nil
@@ -144,8 +147,9 @@ func (p *Province) CRLPartitions() []*CRLPartition {
 	return p.index.partitions().all
 }
 
-// CRLPartitionOf returns the CRL partition that covers c, with only CA, Point and Series, or nil. For an anchor's certificate, the anchor
-// decides. Any other certificate is covered if it names the same points as a CRL partition, or one of them that has an address.
+// CRLPartitionOf returns the CRL partition that covers c, with only CA, Point and Series, or nil.
+// For an anchor's certificate, the anchor decides. Any other certificate is covered if it names the
+// same points as a CRL partition, or one of them that has an address.
 func (p *Province) CRLPartitionOf(c *certs.Certificate) *CRLPartition {
 	if p.index == nil || !p.List.HasFlagged(list.WithCRLs) {
 		return nil
@@ -177,8 +181,9 @@ func (p *Province) CRLPartitionOf(c *certs.Certificate) *CRLPartition {
 	return nil
 }
 
-// atPoint returns the CRL partition with exactly this point or else the first that has it among its points, with an address. All anchors may
-// name one address, and a stranger chooses the point. So it parses one anchor, and leaves the rest to a table that is made once.
+// atPoint returns the CRL partition with exactly this point or else the first that has it among its
+// points, with an address. All anchors may name one address, and a stranger chooses the point. So
+// it parses one anchor, and leaves the rest to a table that is made once.
 func (x *index) atPoint(at partitionID) (id partitionID, found bool) {
 	exact := x.of.Select(list.ByCRLPartition(at.ca, at.point))
 	first := list.First(exact.Anchors(), func(*list.Anchored) bool { return true })
@@ -224,8 +229,8 @@ func (x *index) findPoints() map[partitionID]partitionID {
 	return found
 }
 
-// CRLOf returns the event of the CRL by whose age a certificate of a CA is judged, or nil. That is the CRL of its partition p, which
-// may be nil. Until one has arrived, it is the CA's complete CRL.
+// CRLOf returns the event of the CRL by whose age a certificate of a CA is judged, or nil. That is
+// the CRL of its partition p, which may be nil. Until one has arrived, it is the CA's complete CRL.
 func (l *Log) CRLOf(p *CRLPartition, ca certs.Name) (own *statuslog.Entry, err error) {
 	if p != nil {
 		if own, err = l.NewestCRL(p.Series); err != nil || own != nil {
@@ -236,8 +241,8 @@ func (l *Log) CRLOf(p *CRLPartition, ca certs.Name) (own *statuslog.Entry, err e
 	return l.NewestCRL(l.Province.CRLs(ca))
 }
 
-// NewestCRL returns the newest crl event of several series, or nil. A CA has a series for each key, and any counts, because many CAs
-// sign all CRLs with the new key after a rotation.
+// NewestCRL returns the newest crl event of several series, or nil. A CA has a series for each key,
+// and any counts, because many CAs sign all CRLs with the new key after a rotation.
 func (l *Log) NewestCRL(series []trust.Subject) (newest *statuslog.Entry, err error) {
 	for _, s := range series {
 		entries, err := l.Events(statuslog.CRLAuthority, statuslog.KindCRL, s)

@@ -5,8 +5,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
-// Patterns returns what the lists in force say about the members' own codes. v may be nil. A member serves its codes only while it is
-// admitted, has not contradicted itself, and has a trust list of its present epoch that counts.
+// Patterns returns what the lists in force say about the members' own codes. v may be nil. A member
+// serves its codes only while it is admitted, has not contradicted itself, and has a trust list of
+// its present epoch that counts.
 func (v *View) Patterns() pattern.Set {
 	if v == nil || v.National == nil {
 		return pattern.Set{}

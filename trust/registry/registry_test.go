@@ -484,7 +484,8 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// TestNextView: a province that is copied for the next view keeps its index, and gets a new one with a new list.
+// TestNextView: a province that is copied for the next view keeps its index, and gets a new one
+// with a new list.
 func TestNextView(t *testing.T) {
 	key := must(sm2sig.Generate(rand.Reader))
 	p := &registry.Province{

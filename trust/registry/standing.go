@@ -8,7 +8,8 @@ import (
 // Standing summarizes the state of a province in one word of a closed set.
 type Standing string
 
-// The standings, most important first. The first one that applies is reported. Missing status coverage is reported per verdict instead.
+// The standings, most important first. The first one that applies is reported. Missing status
+// coverage is reported per verdict instead.
 const (
 	StandingWithdrawn    Standing = "withdrawn"
 	StandingSuspended    Standing = "suspended"

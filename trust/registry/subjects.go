@@ -9,9 +9,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// Subjects returns the subjects of the licence with an identifier, one for each subject key of the province that held has, and the
-// number of keys that it lacks. If none is missing, the licence's first event belongs under the first subject. p must have a trust
-// list. held may be nil.
+// Subjects returns the subjects of the licence with an identifier, one for each subject key of the
+// province that held has, and the number of keys that it lacks. If none is missing, the licence's
+// first event belongs under the first subject. p must have a trust list. held may be nil.
 func (p *Province) Subjects(held SubjectKeys, id string) (subjects []trust.Subject, missing int) {
 	digests := p.List.SubjectKeys()
 	if len(digests) > 1 && p.grantsCodes(id) {
@@ -46,14 +46,16 @@ func (p *Province) derive(
 	return subjects, missing + len(digests) - len(subjects)
 }
 
-// NamesOtherAuthority reports whether the issuer in a licence's identifier or local name is a listed authority other than this one.
+// NamesOtherAuthority reports whether the issuer in a licence's identifier or local name is a
+// listed authority other than this one.
 func (p *Province) NamesOtherAuthority(id, authority string) bool {
 	licence, err := identifier.ParseName(identifier.Canonical(id))
 	return err == nil && licence.Issuer != authority && p.HasAuthority(licence.Issuer)
 }
 
-// Handle returns the handle that every code of the licence with an identifier must carry. It belongs to the first of its
-// Subjects. ok is false if no anchor may issue the licence's type as a code, or if held lacks the key.
+// Handle returns the handle that every code of the licence with an identifier must carry. It
+// belongs to the first of its Subjects. ok is false if no anchor may issue the licence's type as a
+// code, or if held lacks the key.
 func (p *Province) Handle(held SubjectKeys, id string) (handle [statuslog.HandleSize]byte, ok bool) {
 	if digests := p.List.SubjectKeys(); len(digests) > 0 && p.grantsCodes(id) {
 		if key := subjectKey(held, digests[len(digests)-1]); key != nil {
@@ -70,8 +72,8 @@ func (p *Province) grantsCodes(id string) bool {
 	return err == nil && list.First(p.List.Select(list.ByCodes(licence.Type)).Entries(), grants) != nil
 }
 
-// GrantsCodes reports whether an anchor may issue a credential type in a format with a handle. Withdrawn and refused anchors count,
-// because their codes exist.
+// GrantsCodes reports whether an anchor may issue a credential type in a format with a handle.
+// Withdrawn and refused anchors count, because their codes exist.
 func GrantsCodes(anchors []list.Anchor, credentialType string) bool {
 	return slices.ContainsFunc(anchors, func(a list.Anchor) bool { return a.IssuesCodes(credentialType) })
 }

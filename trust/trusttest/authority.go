@@ -67,7 +67,8 @@ func AuthorityCode(p trust.Province, n int) string {
 	return string(Must(identifier.MakeUSCC("11", string(p), fmt.Sprintf("%08d", n))))
 }
 
-// BareAnchor returns an issuer anchor that has been granted since 2000. It has no credential types, formats or status coverage.
+// BareAnchor returns an issuer anchor that has been granted since 2000. It has no credential types,
+// formats or status coverage.
 func BareAnchor(id string, certificate []byte) list.Anchor {
 	return list.Anchor{
 		ID:             id,
@@ -82,7 +83,8 @@ func BareAnchor(id string, certificate []byte) list.Anchor {
 	}
 }
 
-// Anchor returns an issuer anchor for HT1 codes, without credential types. Its grant and its status log coverage start with the certificate.
+// Anchor returns an issuer anchor for HT1 codes, without credential types. Its grant and its status
+// log coverage start with the certificate.
 func Anchor(id, authority string, c *certs.Certificate) list.Anchor {
 	a := BareAnchor(id, c.Raw)
 	a.Authority = authority
@@ -95,7 +97,8 @@ func Anchor(id, authority string, c *certs.Certificate) list.Anchor {
 // A Handle is a credential's status handle.
 type Handle = [qrcode.HandleSize]byte
 
-// Claims returns the claims of a new credential of the authority's first type. It was issued an hour ago and expires in a year.
+// Claims returns the claims of a new credential of the authority's first type. It was issued an
+// hour ago and expires in a year.
 func (a *Authority) Claims() qrcode.Claims {
 	now := a.world.Now()
 	c := qrcode.Claims{

@@ -15,7 +15,8 @@ type CA struct {
 	Key         *sm2sig.PrivateKey
 }
 
-// newRoot returns a root that has been valid for 400 days, so that tests can issue credentials in the past.
+// newRoot returns a root that has been valid for 400 days, so that tests can issue credentials in
+// the past.
 func newRoot(key *sm2sig.PrivateKey, now trust.Time) *CA {
 	t := certs.Template{
 		CommonName: "test root",
@@ -27,7 +28,8 @@ func newRoot(key *sm2sig.PrivateKey, now trust.Time) *CA {
 	return &CA{Must(certs.Parse(Must(certs.SelfSigned(rand.Reader, t, key)))), key}
 }
 
-// Certify issues a certificate for key. If t has no validity period, the certificate gets that of the CA.
+// Certify issues a certificate for key. If t has no validity period, the certificate gets that of
+// the CA.
 func (ca *CA) Certify(t certs.Template, key *sm2sig.PublicKey) *certs.Certificate {
 	t.NotBefore = cmp.Or(t.NotBefore, ca.Certificate.NotBefore)
 	t.NotAfter = cmp.Or(t.NotAfter, ca.Certificate.NotAfter)

@@ -77,7 +77,8 @@ func (p *Province) DraftList() *list.List {
 	return &l
 }
 
-// NextList signs the draft and appends it to Lists. change, which may be nil, edits the draft first. It must keep the anchors sorted by ID.
+// NextList signs the draft and appends it to Lists. change, which may be nil, edits the draft
+// first. It must keep the anchors sorted by ID.
 func (p *Province) NextList(change func(*list.List)) *list.Document {
 	l := p.DraftList()
 	if change != nil {
@@ -102,7 +103,8 @@ func (p *Province) Append(recorded trust.Time, signed []byte) {
 	p.Tree.Append(leaf)
 }
 
-// NextHead signs the next head over the latest lists and the log, and appends it to Heads. change, which may be nil, edits the head first.
+// NextHead signs the next head over the latest lists and the log, and appends it to Heads. change,
+// which may be nil, edits the head first.
 func (p *Province) NextHead(issued trust.Time, change func(*head.Head)) *head.Document {
 	l := p.Lists[len(p.Lists)-1]
 	n := p.world.National()
@@ -130,7 +132,8 @@ func (p *Province) NextHead(issued trust.Time, change func(*head.Head)) *head.Do
 	return d
 }
 
-// Restart empties the status log, as if the cluster had lost its data. It keeps the lists and heads, and returns p.
+// Restart empties the status log, as if the cluster had lost its data. It keeps the lists and
+// heads, and returns p.
 func (p *Province) Restart() *Province {
 	p.Leaves = nil
 	p.Tree = statuslog.NewTree()

@@ -1,10 +1,12 @@
-// Package trusttest builds everything that a federation signs, in memory, so that tests and measurements need no nodes and no key files.
+// Package trusttest builds everything that a federation signs, in memory, so that tests and
+// measurements need no nodes and no key files.
 //
-// A World is the national coordinator. It admits Provinces, which sign trust lists and heads. A Province has Authorities, which sign
-// credentials and status batches. All keys and signatures are real, so the code under test skips no check.
+// A World is the national coordinator. It admits Provinces, which sign trust lists and heads. A
+// Province has Authorities, which sign credentials and status batches. All keys and signatures are
+// real, so the code under test skips no check.
 //
-// Builders panic if they cannot sign, because that means that the test built a malformed value. Methods that change a World, Province or
-// Authority must not run concurrently on the same value.
+// Builders panic if they cannot sign, because that means that the test built a malformed value.
+// Methods that change a World, Province or Authority must not run concurrently on the same value.
 package trusttest
 
 import (
@@ -101,7 +103,8 @@ func NewWorld(cfg Config) *World {
 // Now returns the world's time.
 func (w *World) Now() trust.Time { return cmp.Or(w.cfg.Time, trust.TimeOf(time.Now())) }
 
-// Admit adds a province that may grant all credential types. Its Entry becomes part of the next national list.
+// Admit adds a province that may grant all credential types. Its Entry becomes part of the next
+// national list.
 func (w *World) Admit(code trust.Province) *Province {
 	p := &Province{Code: code, CA: w.Root, ListLifetime: 7 * Day, Tree: statuslog.NewTree(), world: w}
 	zh, en, _ := identifier.ProvinceName(code)
@@ -135,8 +138,9 @@ func (w *World) Raws() (raws [][]byte) {
 	return raws
 }
 
-// NextNational signs the next national list and appends it to Chain. change, which may be nil, edits the list first. It may modify the
-// elements of Provinces and Keys, but must replace other slices, because earlier lists share them.
+// NextNational signs the next national list and appends it to Chain. change, which may be nil,
+// edits the list first. It may modify the elements of Provinces and Keys, but must replace other
+// slices, because earlier lists share them.
 func (w *World) NextNational(change func(*national.List)) *national.Document {
 	var prev *national.Document
 	if len(w.Chain) > 0 {
@@ -153,12 +157,14 @@ func (w *World) RecordNational(d *national.Document) *national.Document {
 	return d
 }
 
-// Rival returns another validly signed list with the sequence number of the latest one. Chain must have at least two lists.
+// Rival returns another validly signed list with the sequence number of the latest one. Chain must
+// have at least two lists.
 func (w *World) Rival(change func(*national.List)) *national.Document {
 	return w.Successor(w.Chain[len(w.Chain)-2], change)
 }
 
-// Successor signs the national list that follows prev, or the first list if prev is nil. Unlike NextNational, it does not record the list.
+// Successor signs the national list that follows prev, or the first list if prev is nil. Unlike
+// NextNational, it does not record the list.
 func (w *World) Successor(prev *national.Document, change func(*national.List)) *national.Document {
 	l := w.DraftNational(prev)
 	if change != nil {

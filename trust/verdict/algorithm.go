@@ -10,14 +10,14 @@ import (
 
 // An algorithm that does not count says nothing about the document. See docs/formats/signed-values.md.
 
-// neverAccepted reports whether c is a sealed document with an algorithm that no list can grant, such as SHA-1 or a short RSA key. Its
-// signature is not checked.
+// neverAccepted reports whether c is a sealed document with an algorithm that no list can grant,
+// such as SHA-1 or a short RSA key. Its signature is not checked.
 func neverAccepted(c *credential.Credential) bool {
 	return c.Sealed != nil && certs.Algorithm(c.Algorithm).Family() == ""
 }
 
-// unchecked returns the verdict on such a document. Anybody can change the name of its algorithm, so evidence against the credential
-// and the key that it claims still counts.
+// unchecked returns the verdict on such a document. Anybody can change the name of its algorithm,
+// so evidence against the credential and the key that it claims still counts.
 func (j *judgement) unchecked() *Verdict {
 	v := j.withoutSigner(AlgorithmNotAccepted, "algorithm "+quote(j.cred.Algorithm))
 	if j.view == nil || j.view.National == nil {
@@ -39,7 +39,8 @@ func (j *judgement) unchecked() *Verdict {
 	return v.conclude()
 }
 
-// rsaUngranted reports whether the credential is signed with RSA, and none of the provinces may use that.
+// rsaUngranted reports whether the credential is signed with RSA, and none of the provinces may use
+// that.
 func (j *judgement) rsaUngranted(provinces ...trust.Province) bool {
 	return certs.Algorithm(j.cred.Algorithm).Family() == certs.RS256 &&
 		!slices.ContainsFunc(provinces, func(code trust.Province) bool {

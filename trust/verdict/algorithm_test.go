@@ -14,7 +14,8 @@ import (
 
 var rsaSigners = map[int]ofdtest.Holder{} // by the size of the key
 
-// rsaSigned is a document that the police signs with RSA, under a web server's certificate that the national list has as a single signer.
+// rsaSigned is a document that the police signs with RSA, under a web server's certificate that the
+// national list has as a single signer.
 func rsaSigned(bits int, granted bool, after func(ofdtest.Files) ofdtest.Files) func(*world) {
 	return rsaSignedWith(nil, bits, granted, after)
 }

@@ -40,9 +40,10 @@ var barredBy = map[string]Finding{
 	query.NotYetValid: NotYetValid,
 }
 
-// OfHome returns the verdict on a province's own code. q is the query about it, and a the answer, which the caller has authenticated.
-// The result is Valid only for a live code whose licences are all in force and match what q states. It is Invalid only for an expired
-// code, or if none of the licences is in force.
+// OfHome returns the verdict on a province's own code. q is the query about it, and a the answer,
+// which the caller has authenticated. The result is Valid only for a live code whose licences are
+// all in force and match what q states. It is Invalid only for an expired code, or if none of the
+// licences is in force.
 func OfHome(view *registry.View, in Input, code HomeAnswer, q *query.Query, a *query.Answer) *Verdict {
 	v := newVerdict(in)
 	v.Basis = ByHome
@@ -105,7 +106,8 @@ func stated(q *query.Query) (names []string) {
 	return names
 }
 
-// judgeShown reports the statuses. One licence in force says nothing about another that the clerk may be interested in.
+// judgeShown reports the statuses. One licence in force says nothing about another that the clerk
+// may be interested in.
 func (v *Verdict) judgeShown() {
 	all := v.Home.Licences
 	active := 0

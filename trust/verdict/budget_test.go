@@ -12,7 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// TestSpentAnywhere checks that any budget yields either the correct verdict or too-costly, never a partial result.
+// TestSpentAnywhere checks that any budget yields either the correct verdict or too-costly, never a
+// partial result.
 func TestSpentAnywhere(t *testing.T) {
 	code := must(qrcode.Encode(claims(), keys().policeKey, nil))
 	codes := newWorld(t).shown()

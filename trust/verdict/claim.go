@@ -13,11 +13,13 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// A Claimed is who a credential says that it is from, if no trust list covers its signer. It is unauthenticated: the signer chose the
-// texts. They have at most 64 printable characters and may name a person, so they must not be logged.
+// A Claimed is who a credential says that it is from, if no trust list covers its signer. It is
+// unauthenticated: the signer chose the texts. They have at most 64 printable characters and may
+// name a person, so they must not be logged.
 type Claimed struct {
 	Signed bool `json:"signed"` // the signature verifies under the carried certificate
-	// ChainsToRoot reports that a CA under a national root issued the certificate. Such CAs also certify companies and persons.
+	// ChainsToRoot reports that a CA under a national root issued the certificate. Such CAs also
+	// certify companies and persons.
 	ChainsToRoot bool `json:"chainsToRoot"`
 
 	Name        string `json:"name,omitzero"`        // the common name of the carried certificate; absent without one
@@ -109,8 +111,8 @@ func (j *judgement) readClaim() claim {
 	return c
 }
 
-// homesOf returns the provinces that are authoritative for an authority of the credential. A code that belongs to no province is at home
-// where the credential says that it is.
+// homesOf returns the provinces that are authoritative for an authority of the credential. A code
+// that belongs to no province is at home where the credential says that it is.
 func (j *judgement) homesOf(authority string) []trust.Province {
 	if _, placed := identifier.Home(authority); !placed && listedProvince(j.view, j.cred.Province) != nil {
 		return []trust.Province{j.cred.Province}
@@ -119,7 +121,8 @@ func (j *judgement) homesOf(authority string) []trust.Province {
 	return j.view.Homes(authority)
 }
 
-// findRoot looks for a path from the carried certificates to a national root, also through the CAs that any province lists.
+// findRoot looks for a path from the carried certificates to a national root, also through the CAs
+// that any province lists.
 func (j *judgement) findRoot(c *claim, carried []*certs.Certificate) {
 	between := slices.Clone(carried)
 	seen := map[certs.Name]bool{}
@@ -146,7 +149,8 @@ func (j *judgement) findRoot(c *claim, carried []*certs.Certificate) {
 
 	c.path = carried[:1]
 
-	// Anybody can carry a CA, so only a root or a listed one is known. A signature whose algorithm is not checked shows nothing.
+	// Anybody can carry a CA, so only a root or a listed one is known. A signature whose algorithm
+	// is not checked shows nothing.
 	known := slices.Concat(j.view.National.Roots, between[len(carried):])
 	namesKnown := func(below *certs.Certificate) bool {
 		return slices.ContainsFunc(known, func(ca *certs.Certificate) bool { return ca.Subject() == below.Issuer() })
@@ -164,7 +168,8 @@ func (j *judgement) findRoot(c *claim, carried []*certs.Certificate) {
 // creditCode returns the unified social credit code of a certificate's owner, or "".
 func creditCode(c *certs.Certificate) string {
 	for _, code := range slices.Concat(c.PossibleCodes()) {
-		// Outside its own extension, a code needs both check characters: a citizen number may pass one by chance.
+		// Outside its own extension, a code needs both check characters: a citizen number may pass
+		// one by chance.
 		u, err := identifier.ParseUSCC(code)
 		if err == nil && (code == c.OrganizationCode() || u.OrganizationCodeOK()) {
 			return string(u)

@@ -4,10 +4,12 @@ import "github.com/hutong-project/hutong/trust/credential"
 
 // This file is the table of reason codes, each followed by its findings.
 //
-// A new finding joins the code whose advice fits. It needs a new code only if somebody must act differently on it. Report it with
-// Verdict.report, add a test row that produces it, and regenerate the reference pages with go test ./trust/verdict -update.
+// A new finding joins the code whose advice fits. It needs a new code only if somebody must act
+// differently on it. Report it with Verdict.report, add a test row that produces it, and regenerate
+// the reference pages with go test ./trust/verdict -update.
 
-// The codes of input that could not be read. Nothing was judged, so the holder is not suspected of forgery.
+// The codes of input that could not be read. Nothing was judged, so the holder is not suspected of
+// forgery.
 var (
 	scanIncomplete = define(
 		"scan-incomplete",
@@ -908,7 +910,8 @@ var (
 		},
 	).only(StepStatus)
 
-	// From here to clock-in-doubt, the verifier's data is at fault. Clients decide by these codes whether to try another address.
+	// From here to clock-in-doubt, the verifier's data is at fault. Clients decide by these codes
+	// whether to try another address.
 	staleData = define(
 		"stale-data",
 		Unknown,

@@ -24,7 +24,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// TestConformanceLapses judges files that were modelled on real ones, with their parties listed and with nobody listed.
+// TestConformanceLapses judges files that were modelled on real ones, with their parties listed and
+// with nobody listed.
 func TestConformanceLapses(t *testing.T) {
 	dir := filepath.Join(conformance.Dir(t), "..", "cases", "files")
 	if _, err := os.Stat(dir); err != nil {
@@ -84,7 +85,8 @@ func TestConformanceLapses(t *testing.T) {
 	}
 }
 
-// TestConformanceUnlisted judges other makers' files while nobody lists their issuers. Only the one that was tampered with is invalid.
+// TestConformanceUnlisted judges other makers' files while nobody lists their issuers. Only the one
+// that was tampered with is invalid.
 func TestConformanceUnlisted(t *testing.T) {
 	dir := conformance.Dir(t)
 	claimed := 0
@@ -115,7 +117,8 @@ func TestConformanceUnlisted(t *testing.T) {
 	}
 }
 
-// TestConformanceSealStatus ends the seals of real documents under the esID and name that an independent parser has read.
+// TestConformanceSealStatus ends the seals of real documents under the esID and name that an
+// independent parser has read.
 func TestConformanceSealStatus(t *testing.T) {
 	dir := filepath.Join(conformance.Dir(t), "ofd")
 	var samples struct {
@@ -184,7 +187,8 @@ func TestConformanceSealStatus(t *testing.T) {
 	}
 }
 
-// TestConformanceProvincialCAs checks that real provincial CAs vouch only for listed subjects whose certificates they issued.
+// TestConformanceProvincialCAs checks that real provincial CAs vouch only for listed subjects whose
+// certificates they issued.
 func TestConformanceProvincialCAs(t *testing.T) {
 	files, err := filepath.Glob(filepath.Join(conformance.Dir(t), "certs", "*.pem"))
 	if err != nil {
@@ -337,7 +341,8 @@ func TestConformanceSealedPDF(t *testing.T) {
 	check("cms-rsa-no-attributes", verdict.Indeterminate, verdict.FileStatusNotStated)
 }
 
-// TestConformanceCodes grants the shapes of real codes all at once. The lists have room for three members, which stand in for the homes.
+// TestConformanceCodes grants the shapes of real codes all at once. The lists have room for three
+// members, which stand in for the homes.
 func TestConformanceCodes(t *testing.T) {
 	signed := shape("suishenma-signed", "https://s.sh.gov.cn/", 100, 600, pattern.Base64, pattern.Live)
 	signed.End = "##"

@@ -14,7 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A keyUse is one signature whose key couldSign judges, with the anchor and the certification path under which it was made.
+// A keyUse is one signature whose key couldSign judges, with the anchor and the certification path
+// under which it was made.
 type keyUse struct {
 	signing
 	role        list.Role
@@ -27,10 +28,11 @@ type keyUse struct {
 	stated  trust.Time // an earlier time at which it must have been granted too, or 0
 }
 
-// couldSign decides whether a key could sign at the time of use, and reports its findings to v as steps 3, 4 and 8. A document can involve
-// many keys: those of its issuer, of the original behind a copy, of a seal's maker, of a co-signer and of a time-stamping authority, or
-// that of a signer whom no list has. All come here, so that a stolen key cannot stay good in one role. They differ only in their keyUse,
-// and in how the caller words the findings.
+// couldSign decides whether a key could sign at the time of use, and reports its findings to v as
+// steps 3, 4 and 8. A document can involve many keys: those of its issuer, of the original behind a
+// copy, of a seal's maker, of a co-signer and of a time-stamping authority, or that of a signer
+// whom no list has. All come here, so that a stolen key cannot stay good in one role. They differ
+// only in their keyUse, and in how the caller words the findings.
 //
 // A key could sign if, at that time:
 //
@@ -39,13 +41,14 @@ type keyUse struct {
 //   - no trust list reports it, or a CA that could forge its certificate, as stolen;
 //   - no certificate of its path was revoked or suspended, and the CRLs that would say so are current.
 //
-// The signer states the time of signing, and a thief can backdate it. After a theft, an earlier signature therefore passes only if a time
-// stamp or an entry in the status log proves its age. A theft also concerns the key, whatever certificate carries it, because the thief
-// would pick the certificate, authority or province that has reported nothing. So the key's other certificates and anchors are searched
-// too.
+// The signer states the time of signing, and a thief can backdate it. After a theft, an earlier
+// signature therefore passes only if a time stamp or an entry in the status log proves its age. A
+// theft also concerns the key, whatever certificate carries it, because the thief would pick the
+// certificate, authority or province that has reported nothing. So the key's other certificates and
+// anchors are searched too.
 //
-// The caller has verified the signature and those of the path. If the status log is not open, couldSign judges by the lists alone, and the
-// caller must not call the result valid.
+// The caller has verified the signature and those of the path. If the status log is not open,
+// couldSign judges by the lists alone, and the caller must not call the result valid.
 func (j *judgement) couldSign(v *Verdict, use *keyUse) {
 	if use.entry != nil {
 		j.judgeEntryGrant(v, use)
@@ -85,9 +88,9 @@ func (j *judgement) couldSign(v *Verdict, use *keyUse) {
 
 // judgePath checks the usage and the validity periods of the certificates.
 //
-// Real authorities seal with a web server's certificate, and real seal systems use expired ones. So if the lists name the very certificate
-// of a single signer or of a maker, an odd usage is only a note. So is a maker's expiry: it states the date of its seal itself, and the
-// expiry would stop no thief.
+// Real authorities seal with a web server's certificate, and real seal systems use expired ones. So if
+// the lists name the very certificate of a single signer or of a maker, an odd usage is only a note. So
+// is a maker's expiry: it states the date of its seal itself, and the expiry would stop no thief.
 func (j *judgement) judgePath(v *Verdict, use *keyUse) {
 	path := use.path
 	purpose := certs.SignDocuments
@@ -168,12 +171,13 @@ func grantedAt(v *Verdict, a *list.Anchor, at trust.Time) bool {
 	return false
 }
 
-// judgeTheft applies the earliest theft that any entry of the province states for a key with which a thief could have made the
-// signature: the signer's, and those of the CAs up to the anchor. A CA above the anchor cannot forge a listed certificate, so its entry
-// counts only if it names the signer among its subjects.
+// judgeTheft applies the earliest theft that any entry of the province states for a key with which
+// a thief could have made the signature: the signer's, and those of the CAs up to the anchor. A CA
+// above the anchor cannot forge a listed certificate, so its entry counts only if it names the
+// signer among its subjects.
 //
-// A thief can forge the time of signing but not the status log. So the signature needs a proof of its age, or an issuance at or before
-// the last trusted position.
+// A thief can forge the time of signing but not the status log. So the signature needs a proof of
+// its age, or an issuance at or before the last trusted position.
 func (j *judgement) judgeTheft(v *Verdict, use *keyUse, key registry.ListedKey) {
 	marked := slices.Clip(key.Stolen)
 	if use.entry != nil && !use.entry.CompromisedSince.IsZero() {
@@ -214,9 +218,10 @@ func (j *judgement) judgeTheft(v *Verdict, use *keyUse, key registry.ListedKey) 
 	v.report(code, fmt.Sprintf("%s, says anchor %s", sinceText(first.CompromisedSince, use.at), first.ID))
 }
 
-// judgeTheftElsewhere applies the thefts of the signer's key that other provinces state. One platform may serve several, and its thief
-// would choose the one that has reported nothing. Any province can list a public key, so this leaves the verdict undecided.
-// An offline pack lacks most lists, and has a set of their stolen keys instead.
+// judgeTheftElsewhere applies the thefts of the signer's key that other provinces state. One
+// platform may serve several, and its thief would choose the one that has reported nothing. Any
+// province can list a public key, so this leaves the verdict undecided. An offline pack lacks most
+// lists, and has a set of their stolen keys instead.
 func (j *judgement) judgeTheftElsewhere(v *Verdict, use *keyUse) {
 	if j.in.Offline {
 		j.statement(v, use, trust.Subject(use.path[0].SigningKey()), TheftsAuthority) // reports a hit
@@ -241,9 +246,10 @@ func namedAmong(c *certs.Certificate, subjects []string) bool {
 		(slices.Contains(subjects, c.OrganizationCode()) || slices.Contains(subjects, c.SubjectDigest().String()))
 }
 
-// judgeSameKey looks for signs of a theft among the other certificates of the key, and among the events of the other authorities that
-// list it. Otherwise a thief would choose the certificate or the authority that has reported nothing. A revocation need not mean a
-// theft, so it leaves the verdict undecided, unless the authority that the certificate names has revoked this very one.
+// judgeSameKey looks for signs of a theft among the other certificates of the key, and among the
+// events of the other authorities that list it. Otherwise a thief would choose the certificate or
+// the authority that has reported nothing. A revocation need not mean a theft, so it leaves the
+// verdict undecided, unless the authority that the certificate names has revoked this very one.
 func (j *judgement) judgeSameKey(v *Verdict, use *keyUse, key registry.ListedKey) {
 	for _, c := range key.Certificates {
 		own := c.Digest() == use.path[0].Digest()
@@ -274,8 +280,9 @@ func mayBeStolen(s statuslog.Status) bool {
 	return s == statuslog.StatusRevoked || (s != 0 && s != statuslog.StatusValid && !s.Final())
 }
 
-// judgeCRL checks the presence and the age of the CRL for certificate i of the path. A listed CRL must have arrived, and each further one
-// must arrive in time. A certificate needs none after its expiry, and the data of a withdrawn province does not age.
+// judgeCRL checks the presence and the age of the CRL for certificate i of the path. A listed CRL
+// must have arrived, and each further one must arrive in time. A certificate needs none after its
+// expiry, and the data of a withdrawn province does not age.
 func (j *judgement) judgeCRL(v *Verdict, use *keyUse, i int) {
 	c := use.path[i]
 	p := use.province

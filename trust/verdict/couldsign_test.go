@@ -35,7 +35,8 @@ func recertified(key *sm2sig.PrivateKey, code string) []byte {
 	return certify("again", key, keys().root, keys().rootKey, func(t *certs.Template) { t.OrganizationCode = code }).Raw
 }
 
-// A party is a key that takes part in a sealed document. make builds the document and returns the party's anchor.
+// A party is a key that takes part in a sealed document. make builds the document and returns the
+// party's anchor.
 type party struct {
 	make func(*world) *list.Anchor
 	key  func() *sm2sig.PrivateKey
@@ -143,8 +144,8 @@ func TestOneRuleForEveryKey(t *testing.T) {
 	}
 }
 
-// sharedPDF is a PDF under a certificate that the police and the library list, or the police and the harbour. Its authorities make
-// these statements about it.
+// sharedPDF is a PDF under a certificate that the police and the library list, or the police and
+// the harbour. Its authorities make these statements about it.
 func sharedPDF(other string, statements map[string]statuslog.Status, then ...change) change {
 	return func(w *world) {
 		shownPDF(0, asIssued)(w)

@@ -7,8 +7,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// judgeDates completes step 7 with the dates that belong to what is shown, and not to the licence: the time of issue, and the end of a
-// presentation code or of an annotated copy. It must follow inForce.
+// judgeDates completes step 7 with the dates that belong to what is shown, and not to the licence: the
+// time of issue, and the end of a presentation code or of an annotated copy. It must follow inForce.
 func (j *judgement) judgeDates(v *Verdict) {
 	if j.clockInDoubt {
 		v.reportIn(StepDates, ClockInDoubt, "")

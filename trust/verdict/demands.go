@@ -10,8 +10,9 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// judgeDemands compares what the request demands with what the issuer signed, and concludes v again. A demand that is met leaves no
-// reason: a receipt would repeat it, and its reader cannot know which name the requester stated.
+// judgeDemands compares what the request demands with what the issuer signed, and concludes v
+// again. A demand that is met leaves no reason: a receipt would repeat it, and its reader cannot
+// know which name the requester stated.
 //
 // The result reveals nothing to the requester, who can read the same fields in the credential.
 func (v *Verdict) judgeDemands(c *credential.Credential, r Request) {
@@ -65,10 +66,11 @@ func compareCode(stated, signed string) query.Match {
 	return query.Different
 }
 
-// signedHolders returns the holders that a face states, or nil if a field of the standard has two values.
+// signedHolders returns the holders that a face states, or nil if a field of the standard has two
+// values.
 //
-// A person's fields may describe a company's representative. They count only if the standard's fields are absent, or if one of those
-// names the same person.
+// A person's fields may describe a company's representative. They count only if the standard's
+// fields are absent, or if one of those names the same person.
 func signedHolders(face []credential.Claim) []query.Holder {
 	name, oneName := credential.ValueIn(face, fields.HolderName)
 	number, oneNumber := credential.ValueIn(face, fields.HolderNumber)

@@ -13,23 +13,25 @@ import (
 
 // This file is the one rule of disclosure, for nodes, exported registries and offline packs.
 
-// besideContent lists the findings of step 6 that leave no doubt about what the issuer signed. Any other finding that does not pass
-// withholds the content, so a new finding withholds it until it is added here.
+// besideContent lists the findings of step 6 that leave no doubt about what the issuer signed. Any
+// other finding that does not pass withholds the content, so a new finding withholds it until it is
+// added here.
 var besideContent = []Finding{
 	PresentationUnbounded, SealMakerLapse, SealMakerRevoked, SealNotInForce, SealOfOthers, SealUndecided,
 	OtherSignatureRevoked, OtherSignatureOpen,
 }
 
-// signerInDoubt lists the findings by which somebody other than the named issuer may have signed, such as the thief of its key. The
-// signature verifies, but the content may be a forgery.
+// signerInDoubt lists the findings by which somebody other than the named issuer may have signed,
+// such as the thief of its key. The signature verifies, but the content may be a forgery.
 var signerInDoubt = []Finding{
 	CertificateMayNotSign, RoleNotGranted, AuthorityMismatch, IssuerRuledOut, AnchorWithdrawn, KeyCompromised,
 	KeyCompromisedUnproven, KeyInDoubt, CertificateRevoked, CertificateRevokedUnproven, SealLost,
 	SealLostUnproven,
 }
 
-// intact reports whether a listed issuer's signature verified over all that the credential shows. The licence's dates and status do not
-// matter: a clerk may need to see which one was revoked. Nor do bytes after the signed revision of a PDF, which are never shown.
+// intact reports whether a listed issuer's signature verified over all that the credential shows.
+// The licence's dates and status do not matter: a clerk may need to see which one was revoked. Nor
+// do bytes after the signed revision of a PDF, which are never shown.
 func (v *Verdict) intact() bool {
 	return v.Issuer != nil &&
 		v.Outcome(StepSignature) == Passed &&
@@ -78,7 +80,8 @@ func (v *Verdict) disclose(view *registry.View, c *credential.Credential, in Inp
 	}
 }
 
-// licenceIdentifier returns c's identifier of GB/T 36904 in the spelling of queries, or "" if it has none or another kind.
+// licenceIdentifier returns c's identifier of GB/T 36904 in the spelling of queries, or "" if it
+// has none or another kind.
 func licenceIdentifier(c *credential.Credential) string {
 	if c.Identifier == "" {
 		return ""
@@ -114,7 +117,8 @@ type Document struct {
 // Document returns the file that v discloses, or nil. A verdict that was read from JSON has none.
 func (v *Verdict) Document() *Document { return v.document }
 
-// Disclosed reports whether v carries personal data because the request asked for it. The verifier must keep a record of that.
+// Disclosed reports whether v carries personal data because the request asked for it. The verifier
+// must keep a record of that.
 func (v *Verdict) Disclosed() bool { return v.Credential != nil && v.Credential.Disclosed }
 
 // Withhold takes a disclosure back, for a verifier that cannot keep its record.

@@ -14,8 +14,9 @@ type proof struct {
 	codes   string
 }
 
-// evidence lists the findings that make a credential invalid, by what proves it. A gap in a list or a lapse of the issuer proves nothing, so
-// its outcome must be Unknown. Only the first three kinds may suspect a forgery.
+// evidence lists the findings that make a credential invalid, by what proves it. A gap in a list or
+// a lapse of the issuer proves nothing, so its outcome must be Unknown. Only the first three kinds
+// may suspect a forgery.
 var evidence = []proof{
 	{
 		"a broken signature",

@@ -8,8 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// judgeEnd requires the issuer's signature to reach the last byte of a PDF, whoever the issuer is. What the later bytes do is not
-// examined: a harmless update and a replaced page look alike.
+// judgeEnd requires the issuer's signature to reach the last byte of a PDF, whoever the issuer is.
+// What the later bytes do is not examined: a harmless update and a replaced page look alike.
 func (v *Verdict) judgeEnd(f *credential.File) {
 	if v.Credential == nil || f.Sealed == f.Size {
 		return
@@ -20,14 +20,14 @@ func (v *Verdict) judgeEnd(f *credential.File) {
 	v.conclude()
 }
 
-// typeGranted reports whether a may issue the credential's type. A bare file need not claim a type, and gets none from a: an authority
-// seals its letters with the key of its licences.
+// typeGranted reports whether a may issue the credential's type. A bare file need not claim a type,
+// and gets none from a: an authority seals its letters with the key of its licences.
 func (j *judgement) typeGranted(a *list.Anchored) bool {
 	return (j.cred.IsBareFile() && j.cred.Type == "") || slices.Contains(a.CredentialTypes, j.cred.Type)
 }
 
-// dropGenuine removes FileStatusNotStated, which calls the file genuine, if another finding leaves that open. Its step counts as skipped
-// unless another finding decides it.
+// dropGenuine removes FileStatusNotStated, which calls the file genuine, if another finding leaves
+// that open. Its step counts as skipped unless another finding decides it.
 func (v *Verdict) dropGenuine() {
 	code := FileStatusNotStated.Reason().Code
 	if !slices.ContainsFunc(v.Reasons, func(r Reason) bool { return r.Outcome != Passed && r.Code != code }) {

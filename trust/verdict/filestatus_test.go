@@ -21,7 +21,8 @@ var (
 	harbourFileKey = subjectKey(3)
 )
 
-// asFile gives the default credential ranges in place of its handle, and then applies the changes in order.
+// asFile gives the default credential ranges in place of its handle, and then applies the changes
+// in order.
 func asFile(changes ...func(*world)) func(*world) {
 	return func(w *world) {
 		w.c.Handle = nil

@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// setInterval gives the police a heartbeat interval of 60 s under another anchor than the credential's. The head has these times.
+// setInterval gives the police a heartbeat interval of 60 s under another anchor than the
+// credential's. The head has these times.
 func (w *world) setInterval(times ...head.HeartbeatTimes) {
 	w.anchor(shanghai, "ca").StatusCoverage.Interval = 60
 	w.adjust = func(v *registry.View) {
@@ -20,7 +21,8 @@ func (w *world) setInterval(times ...head.HeartbeatTimes) {
 	}
 }
 
-// heartbeatAgo gives the police a latest heartbeat that was so many seconds old when the head was issued.
+// heartbeatAgo gives the police a latest heartbeat that was so many seconds old when the head was
+// issued.
 func (w *world) heartbeatAgo(seconds trust.Time) {
 	w.setInterval(head.HeartbeatTimes{First: now - 10*day, Latest: w.heads[shanghai].Issued - seconds})
 }

@@ -9,9 +9,10 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 )
 
-// preferHome selects among the signers of a credential that names no province. Any province can list another's public certificate, so
-// the authority's home province takes precedence. If the home list could not be searched, the result is undecided: no province may
-// change how another's authority is judged. dropped lists the provinces skipped for having too many candidates.
+// preferHome selects among the signers of a credential that names no province. Any province can
+// list another's public certificate, so the authority's home province takes precedence. If the home
+// list could not be searched, the result is undecided: no province may change how another's
+// authority is judged. dropped lists the provinces skipped for having too many candidates.
 func (s *signerSearch) preferHome(found []signer, dropped map[trust.Province]bool) ([]signer, Finding, string) {
 	if s.cred.Province != "" {
 		return found, "", ""
@@ -49,13 +50,14 @@ func (s *signerSearch) preferHome(found []signer, dropped map[trust.Province]boo
 	return found, "", ""
 }
 
-// hasOneHome reports whether the province of match is the only one whose anchors can decide the verdict.
+// hasOneHome reports whether the province of match is the only one whose anchors can decide the
+// verdict.
 func (s *signerSearch) hasOneHome(match *signer) bool {
 	return s.cred.Province != "" || slices.Equal(s.homesOf(match), []trust.Province{match.anchor.Province})
 }
 
-// homesOf returns the homes of the credential's authority, or else of the certificate's owner, or else of the anchor's authority. The
-// result is empty if the home is unknown.
+// homesOf returns the homes of the credential's authority, or else of the certificate's owner, or
+// else of the anchor's authority. The result is empty if the home is unknown.
 func (s *signerSearch) homesOf(match *signer) []trust.Province {
 	if _, placed := identifier.Home(s.cred.Authority); placed {
 		return s.view.Homes(s.cred.Authority)
@@ -70,8 +72,9 @@ func (s *signerSearch) homesOf(match *signer) []trust.Province {
 	return nil
 }
 
-// owner returns the credit code in the signing certificate, or "". A central body may sign under a company's code, as the patent office
-// does, so the authority that the national list grants to the province replaces such a code.
+// owner returns the credit code in the signing certificate, or "". A central body may sign under a
+// company's code, as the patent office does, so the authority that the national list grants to the
+// province replaces such a code.
 func (s *signer) owner() string {
 	code := creditCode(s.path[0])
 	// GB 32100: 9 is the register of companies

@@ -35,8 +35,8 @@ func subjectKey(b byte) *statuslog.SubjectKey {
 	return must(statuslog.ReadSubjectKey(bytes.Repeat([]byte{b}, statuslog.SubjectKeySize)))
 }
 
-// identified makes the credential a sealed document covered by the log. The list names the keys named, current first; the verifier has
-// held.
+// identified makes the credential a sealed document covered by the log. The list names the keys
+// named, current first; the verifier has held.
 func identified(named, held []*statuslog.SubjectKey) func(*world) {
 	return func(w *world) {
 		w.sealed(plain)
@@ -72,7 +72,8 @@ func under(k *statuslog.SubjectKey, authority string, position uint64, s statusl
 	}
 }
 
-// numbered gives the document a local number in place of its identifier, and revokes that number for a type.
+// numbered gives the document a local number in place of its identifier, and revokes that number
+// for a type.
 func numbered(revokedType string) func(*world) {
 	return saying(onlyOne, onlyOne, func(w *world) {
 		w.c.Identifier = "440300202000082vm3"
@@ -216,7 +217,8 @@ func TestCodeThatStatesAnIdentifier(t *testing.T) {
 	}
 }
 
-// TestNoIdentifierInVerdicts checks that a verdict without disclose contains neither the identifier nor a key.
+// TestNoIdentifierInVerdicts checks that a verdict without disclose contains neither the identifier
+// nor a key.
 func TestNoIdentifierInVerdicts(t *testing.T) {
 	for _, held := range [][]*statuslog.SubjectKey{nil, onlyOne} {
 		w := newWorld(t)

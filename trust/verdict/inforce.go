@@ -24,20 +24,24 @@ type AuthorityData struct {
 	AgeSeconds *int64 `json:"ageSeconds,omitzero"`
 }
 
-// inForce decides whether a licence of province p is in force at the requested time, and reports its findings to v as steps 7 and 8. The
-// same licence may arrive as a file, as a QR code, or as a record in a licence store (see InForce). All of them come here, so that one
-// cannot be valid while another is expired or revoked.
+// inForce decides whether a licence of province p is in force at the requested time, and reports
+// its findings to v as steps 7 and 8. The same licence may arrive as a file, as a QR code, or as a
+// record in a licence store (see InForce). All of them come here, so that one cannot be valid while
+// another is expired or revoked.
 //
 // A licence is in force if three conditions hold:
 //
 //   - Its dates include the time.
-//   - The log has no adverse status under any of its names. A licence has several, such as its identifier, its local number and the signed
-//     bytes of its file, and an authority may have revoked it under any one.
-//   - The log would show an adverse status if there were one. Most licences have no event at all, so "valid" usually rests on an absence.
-//     That means something only if the authority publishes its statuses (its coverage), its heartbeat is not overdue, and the verifier has
-//     the subject keys to look up every name.
+//   - The log has no adverse status under any of its names. A licence has several, such as its
+//     identifier, its local number and the signed bytes of its file, and an authority may have
+//     revoked it under any one.
+//   - The log would show an adverse status if there were one. Most licences have no event at all,
+//     so "valid" usually rests on an absence. That means something only if the authority publishes
+//     its statuses (its coverage), its heartbeat is not overdue, and the verifier has the subject
+//     keys to look up every name.
 //
-// An adverse status counts even if the third condition fails: an incomplete log may lack events, but those that it has are genuine.
+// An adverse status counts even if the third condition fails: an incomplete log may lack events,
+// but those that it has are genuine.
 func (j *judgement) inForce(v *Verdict, p *registry.Province, l *licence) {
 	j.judgePeriod(v, l)
 	names := l.names(p, j.in.SubjectKeys)
@@ -95,8 +99,8 @@ func (j *judgement) inForce(v *Verdict, p *registry.Province, l *licence) {
 	}
 }
 
-// judgePeriod judges the dates that the licence states. Both ends are inclusive, and the start may be ahead by the allowed clock skew.
-// A licence without an end is permanent (长期).
+// judgePeriod judges the dates that the licence states. Both ends are inclusive, and the start may
+// be ahead by the allowed clock skew. A licence without an end is permanent (长期).
 func (j *judgement) judgePeriod(v *Verdict, l *licence) {
 	from := l.from
 	until := l.until
@@ -138,7 +142,8 @@ func (j *judgement) judgeExpiry(v *Verdict, until trust.Time) {
 // earlier returns the earlier of two ends, of which zero is the latest.
 func earlier(a, b trust.Time) trust.Time { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
-// judgeHeartbeat judges the issuing authority's heartbeats. A status against the licence still decides the result.
+// judgeHeartbeat judges the issuing authority's heartbeats. A status against the licence still
+// decides the result.
 func (j *judgement) judgeHeartbeat(v *Verdict, log *registry.Log, heartbeat registry.HeartbeatState) {
 	if heartbeat.Interval == 0 {
 		return
@@ -163,9 +168,10 @@ func (j *judgement) judgeHeartbeat(v *Verdict, log *registry.Log, heartbeat regi
 	}
 }
 
-// judgeNames judges the status under each of the licence's names. The events of each name are folded separately, so a "valid" under one
-// name cannot lift a revocation under another. stated is true if the log has an adverse status under any name, or any status under the
-// licence's own name. Otherwise the caller must decide what the absence of events means.
+// judgeNames judges the status under each of the licence's names. The events of each name are
+// folded separately, so a "valid" under one name cannot lift a revocation under another. stated is
+// true if the log has an adverse status under any name, or any status under the licence's own name.
+// Otherwise the caller must decide what the absence of events means.
 func (j *judgement) judgeNames(v *Verdict, log *registry.Log, l *licence, n *licenceNames) (stated bool, _ error) {
 	for i, name := range append([]name{{kind: n.kind, subjects: n.own}}, n.others...) {
 		state, err := j.stateOf(log, l, name)
@@ -191,7 +197,8 @@ func (j *judgement) judgeNames(v *Verdict, log *registry.Log, l *licence, n *lic
 	return stated, nil
 }
 
-// stateOf returns the state under one name, as far as it is certain to be the authority's word about this licence.
+// stateOf returns the state under one name, as far as it is certain to be the authority's word
+// about this licence.
 func (j *judgement) stateOf(log *registry.Log, l *licence, n name) (statuslog.State, error) {
 	author := l.authority
 	if l.unlisted {
@@ -218,7 +225,8 @@ func (j *judgement) stateOf(log *registry.Log, l *licence, n name) (statuslog.St
 	return state, err
 }
 
-// fromSoleIssuer reports whether all entries are from the only authority that may issue the type. Any authority can log any subject.
+// fromSoleIssuer reports whether all entries are from the only authority that may issue the type.
+// Any authority can log any subject.
 func fromSoleIssuer(p *registry.Province, credentialType string, entries []statuslog.Entry) bool {
 	author := entries[0].Authority
 	granted := false
@@ -277,9 +285,9 @@ func (j *judgement) judgeState(v *Verdict, log *registry.Log, l *licence, n *lic
 	v.once(code, fmt.Sprintf("%s since %s", state.Status, state.Since))
 }
 
-// judgeCoverage judges a licence without events. A province declares coverage from a date only if the log includes all earlier
-// revocations, so from that date the absence of events means valid. That never holds for a bare file: an authority seals letters too,
-// and they are in no table.
+// judgeCoverage judges a licence without events. A province declares coverage from a date only if
+// the log includes all earlier revocations, so from that date the absence of events means valid.
+// That never holds for a bare file: an authority seals letters too, and they are in no table.
 func (j *judgement) judgeCoverage(v *Verdict, p *registry.Province, l *licence, n *licenceNames) {
 	switch coverage := l.coverage; {
 	case l.file != nil:
@@ -295,8 +303,8 @@ func (j *judgement) judgeCoverage(v *Verdict, p *registry.Province, l *licence, 
 	}
 }
 
-// transferConfirmed reports whether, at the requested time, an authority of the receiving province names one of the subjects of
-// province from as the predecessor of its successor.
+// transferConfirmed reports whether, at the requested time, an authority of the receiving province
+// names one of the subjects of province from as the predecessor of its successor.
 func (j *judgement) transferConfirmed(from trust.Province, subjects []trust.Subject, to *statuslog.Link) bool {
 	if to == nil {
 		return false
@@ -328,7 +336,8 @@ func (j *judgement) pastGrace(p *registry.Province) bool {
 	return j.view.Age(p.Code, j.in.Now).Freshness >= registry.Expired
 }
 
-// overduePastGrace reports whether the authority has sent no heartbeat for so long that it may have lifted a suspension since.
+// overduePastGrace reports whether the authority has sent no heartbeat for so long that it may have
+// lifted a suspension since.
 func (j *judgement) overduePastGrace(p *registry.Province, heartbeat registry.HeartbeatState) bool {
 	grace := trust.Time(p.Entry.ClocksOf(j.view.National.Policy).Grace)
 	return heartbeat.Overdue && !heartbeat.Latest.IsZero() && heartbeat.OverdueAt(heartbeat.Interval, j.in.Now-grace)

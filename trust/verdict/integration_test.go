@@ -74,8 +74,8 @@ func TestNeverValidPDF(t *testing.T) {
 	}
 }
 
-// TestNeverValidOFD flips a sample of the signed bytes and signature bytes in each sealed form and checks the verdict. Package ofd
-// tests every byte.
+// TestNeverValidOFD flips a sample of the signed bytes and signature bytes in each sealed form and
+// checks the verdict. Package ofd tests every byte.
 func TestNeverValidOFD(t *testing.T) {
 	for version, form := range map[int]string{1: ofdtest.V1, 4: ofdtest.V4, 5: ofdtest.V5} {
 		w := newWorld(t)

@@ -12,10 +12,11 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// judgeSigner runs steps 3 to 5 for the issuer's signature, and the part of step 8 about its certificates and seals.
+// judgeSigner runs steps 3 to 5 for the issuer's signature, and the part of step 8 about its
+// certificates and seals.
 //
-// If a time stamp proves a later time than the stated one, both need a grant. A stamp is only an upper bound, and must not validate a
-// credential that was issued before the grant or during a suspension.
+// If a time stamp proves a later time than the stated one, both need a grant. A stamp is only an upper
+// bound, and must not validate a credential that was issued before the grant or during a suspension.
 func (j *judgement) judgeSigner(v *Verdict, s *signer) {
 	v.pass(StepChain)
 	v.pass(StepStanding)
@@ -46,11 +47,12 @@ func (j *judgement) judgeSigner(v *Verdict, s *signer) {
 	j.judgeSealStatuses(v, s, use.signing)
 }
 
-// judgeProvinceStanding applies the suspension or withdrawal of a province to all its anchors. For a credential issued before the
-// province joined, only the anchor matters, because grants may predate membership.
+// judgeProvinceStanding applies the suspension or withdrawal of a province to all its anchors. For
+// a credential issued before the province joined, only the anchor matters, because grants may
+// predate membership.
 //
-// No stated time of issue makes a credential valid while its province is not admitted. A thief of its keys can state any time, and its
-// revocations no longer reach other provinces.
+// No stated time of issue makes a credential valid while its province is not admitted. A thief of
+// its keys can state any time, and its revocations no longer reach other provinces.
 func (j *judgement) judgeProvinceStanding(v *Verdict, p *national.Province, at trust.Time) {
 	then, since, _ := p.StatusAt(at)
 	switch then {
@@ -78,7 +80,8 @@ func sinceText(since, issued trust.Time) string {
 	return fmt.Sprintf("since %s, issue %s", since, issued)
 }
 
-// judgeGrant is step 5: role, credential type, format, algorithm, and the authority that the credential names.
+// judgeGrant is step 5: role, credential type, format, algorithm, and the authority that the
+// credential names.
 func (j *judgement) judgeGrant(v *Verdict, s *signer) {
 	a := s.anchor
 	v.pass(StepGrant)
@@ -123,8 +126,8 @@ func (j *judgement) judgeGrant(v *Verdict, s *signer) {
 	}
 }
 
-// namesOtherAuthority reports whether the credential's authority differs from the anchor's, and is well-formed or in the list. Any other
-// code is a typo or an old form, which real credentials have.
+// namesOtherAuthority reports whether the credential's authority differs from the anchor's, and is
+// well-formed or in the list. Any other code is a typo or an old form, which real credentials have.
 func (j *judgement) namesOtherAuthority(s signer) bool {
 	if j.cred.Authority == "" || j.cred.Authority == s.anchor.Authority {
 		return false
@@ -136,8 +139,9 @@ func (j *judgement) namesOtherAuthority(s signer) bool {
 
 const onlyForOthers = "its signer is listed only for other authorities"
 
-// listedForOthers reports whether s says nothing about the credential, because it belongs to another authority. A platform's certificate
-// signs for many authorities, and the list may lack one. Only a credential that names the anchor contradicts itself.
+// listedForOthers reports whether s says nothing about the credential, because it belongs to
+// another authority. A platform's certificate signs for many authorities, and the list may lack
+// one. Only a credential that names the anchor contradicts itself.
 func (j *judgement) listedForOthers(s signer) bool {
 	return j.cred.Anchor == "" && j.namesOtherAuthority(s)
 }
@@ -157,6 +161,6 @@ func (j *judgement) judgeIssueTime(v *Verdict) {
 	v.once(code, fmt.Sprintf("from %s, requested time %s", j.cred.Issued, j.validAt))
 }
 
-// hasZonedTimes reports whether the times of signing come from a sealed document, whose software may mislabel the time zone. A code has
-// Unix times.
+// hasZonedTimes reports whether the times of signing come from a sealed document, whose software
+// may mislabel the time zone. A code has Unix times.
 func (j *judgement) hasZonedTimes() bool { return j.cred.Sealed != nil || j.ofOriginal }

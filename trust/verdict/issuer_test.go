@@ -819,7 +819,8 @@ var standingRows = []row{
 	}, verdict.Indeterminate, codes{verdict.ProvinceWithdrawnLater, verdict.StaleHead}},
 }
 
-// compromise marks the police key as compromised since t, with the log trusted up to and including position 4.
+// compromise marks the police key as compromised since t, with the log trusted up to and including
+// position 4.
 func compromise(w *world, t trust.Time) {
 	four := uint64(4)
 	w.police().CompromisedSince = t

@@ -25,14 +25,16 @@ type judgement struct {
 	skew         trust.Time // seconds that clocks may differ
 }
 
-// Judge returns the verdict on c, given v and its status logs s. c must come from a format's parser; only its structure is trusted. v is
-// nil without a national list, and s is nil without status logs.
+// Judge returns the verdict on c, given v and its status logs s. c must come from a format's parser;
+// only its structure is trusted. v is nil without a national list, and s is nil without status logs.
 //
-// It first runs the nine steps, once for each of the issuer's signatures (see judgeSignatures), and then the checks of the input as a
-// whole. If the budget ran out on the way, some search was cut short and any finding may be wrong, so the only reason is TooCostly.
-// Disclosure comes last, because what may be shown depends on the final result.
+// It first runs the nine steps, once for each of the issuer's signatures (see judgeSignatures), and
+// then the checks of the input as a whole. If the budget ran out on the way, some search was cut
+// short and any finding may be wrong, so the only reason is TooCostly. Disclosure comes last,
+// because what may be shown depends on the final result.
 //
-// Judge is safe for concurrent use. Its only side effects are reading s, spending the budget, and caching parts of valid documents.
+// Judge is safe for concurrent use. Its only side effects are reading s, spending the budget, and
+// caching parts of valid documents.
 func Judge(v *registry.View, s registry.StatusReader, c *credential.Credential, in Input) *Verdict {
 	c, found := judgeSignatures(v, s, c, in)
 	if c != nil && c.File != nil {
@@ -64,13 +66,15 @@ func Judge(v *registry.View, s registry.StatusReader, c *credential.Credential, 
 
 // judge runs the steps for one signature of c.
 //
-// It begins with the cases in which no signature may be trusted: the national list demands rules that this build lacks, the file is flawed,
-// the cluster's replicas disagree, or the algorithm is never accepted. Then it searches for the anchors under which the signature verifies
-// (step 2). If no list has the signer, that alone does not prove a forgery, so unlisted looks for evidence against the credential. With one
-// anchor, assess runs the other steps. With several, amongSigners compares their results.
+// It begins with the cases in which no signature may be trusted: the national list demands rules
+// that this build lacks, the file is flawed, the cluster's replicas disagree, or the algorithm is
+// never accepted. Then it searches for the anchors under which the signature verifies (step 2). If
+// no list has the signer, that alone does not prove a forgery, so unlisted looks for evidence
+// against the credential. With one anchor, assess runs the other steps. With several, amongSigners
+// compares their results.
 //
-// The last check must follow all others. Anchors are parsed on demand, so a trust list may turn out to be damaged only while the steps run,
-// and the verdict may then have missed an anchor.
+// The last check must follow all others. Anchors are parsed on demand, so a trust list may turn out
+// to be damaged only while the steps run, and the verdict may then have missed an anchor.
 func judge(v *registry.View, s registry.StatusReader, c *credential.Credential, in Input) *Verdict {
 	if c == nil {
 		return Unreadable(v, trust.Refuse(trust.Malformed, "no credential"), in)
@@ -167,9 +171,10 @@ func (j *judgement) withoutSigner(why Finding, detail string) *Verdict {
 	return v.conclude()
 }
 
-// assess runs steps 3 to 9 for one signer. It first looks for a trusted time stamp, because that replaces the stated time of issue, at
-// which the certification path is chosen and the signer is judged. No step is skipped because an earlier one failed; conclude derives the
-// result from all of them.
+// assess runs steps 3 to 9 for one signer. It first looks for a trusted time stamp, because that
+// replaces the stated time of issue, at which the certification path is chosen and the signer is
+// judged. No step is skipped because an earlier one failed; conclude derives the result from all of
+// them.
 func (j *judgement) assess(s *signer) *Verdict {
 	j = j.stamped(s)
 	s = s.at(j.view.National, j.issued)

@@ -9,7 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// madeBy seals a document with a seal whose maker has an odd certificate. The list names that certificate, or only its CA.
+// madeBy seals a document with a seal whose maker has an odd certificate. The list names that
+// certificate, or only its CA.
 func madeBy(itself bool, change func(*certs.Template)) func(*world) {
 	return func(w *world) {
 		k := keys()

@@ -10,19 +10,23 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// This file is the one rule for the later signatures of a sealed file, OFD or PDF (docs/formats/signed-values.md).
+// This file is the one rule for the later signatures of a sealed file, OFD or PDF
+// (docs/formats/signed-values.md).
 
-// aboutCoverage lists the findings against one of the issuer's signatures that a later one removes by covering more.
+// aboutCoverage lists the findings against one of the issuer's signatures that a later one removes
+// by covering more.
 var aboutCoverage = []Finding{ContentNotCovered, ContentAppended, OtherSignatureOpen}
 
 // judgeSignatures returns c as covered by its issuer's last signature, and the verdict on that.
 //
-// The issuer is the authority that signed first. A later signature is the issuer's if its key is listed for that authority, and a verdict
-// under it has no finding that the verdict under the previous one lacks. Any other signature covers nothing and is only noted, because
-// anybody can add one. The findings against the issuer's first signature remain.
+// The issuer is the authority that signed first. A later signature is the issuer's if its key is
+// listed for that authority, and a verdict under it has no finding that the verdict under the
+// previous one lacks. Any other signature covers nothing and is only noted, because anybody can add
+// one. The findings against the issuer's first signature remain.
 //
-// A bare file has a range for each signature, and several authorities may list one key. Only a statement about a range says which of them
-// has signed. So two signatures are compared for the range of the later one, and the first statement decides the issuer for all that follow.
+// A bare file has a range for each signature, and several authorities may list one key. Only a
+// statement about a range says which of them has signed. So two signatures are compared for the
+// range of the later one, and the first statement decides the issuer for all that follow.
 func judgeSignatures(
 	view *registry.View,
 	s registry.StatusReader,
@@ -34,7 +38,8 @@ func judgeSignatures(
 		return c, first
 	}
 
-	// forRange returns v, the verdict under a signature, as it would be if that signature had the range of f.
+	// forRange returns v, the verdict under a signature, as it would be if that signature had the
+	// range of f.
 	forRange := func(f *credential.File, signed credential.Credential, v *Verdict) *Verdict {
 		if signed.File == f {
 			return v
@@ -90,8 +95,8 @@ func judgeSignatures(
 	return last, found.conclude()
 }
 
-// ifStated returns v, the verdict on c, if c is a bare file and an authority that lists its key has stated something about it. Otherwise it
-// returns nil.
+// ifStated returns v, the verdict on c, if c is a bare file and an authority that lists its key has
+// stated something about it. Otherwise it returns nil.
 func ifStated(c *credential.Credential, v *Verdict) *Verdict {
 	if c.IsBareFile() && !statesNothing(v) && (v.Issuer != nil || v.Has(IssuersDisagree)) {
 		return v
@@ -119,7 +124,8 @@ func (v *Verdict) findingsBeyond(other *Verdict) []Reason {
 	})
 }
 
-// addFindings reports the findings that did not pass and that v lacks, except the given ones. format has one %s, for the detail.
+// addFindings reports the findings that did not pass and that v lacks, except the given ones.
+// format has one %s, for the detail.
 func (v *Verdict) addFindings(reasons []Reason, format string, except ...Finding) {
 	for _, r := range reasons {
 		if r.Outcome != Passed && !v.Has(r.Finding) && !slices.Contains(except, r.Finding) {

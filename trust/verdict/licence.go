@@ -14,7 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A licence is what the verifier knows about a licence, from a credential's signed fields or from a store's record.
+// A licence is what the verifier knows about a licence, from a credential's signed fields or from a
+// store's record.
 type licence struct {
 	credentialType string
 	authority      string        // whose events count
@@ -114,7 +115,8 @@ func (l *licence) names(p *registry.Province, keys registry.SubjectKeys) licence
 			if local := identifier.LocalName(l.credentialType, issuer, number); identifier.Check(local) == nil {
 				add(local, false)
 
-				// a file that has the number in place of an identifier is revoked under the number alone
+				// a file that has the number in place of an identifier is revoked under the number
+				// alone
 				add(number, true)
 			}
 		}

@@ -52,7 +52,8 @@ func carrying(chain func(k *keyring) [][]byte) func(w *world, f *column, at trus
 	}
 }
 
-// ownIssuer is a certificate of leafKey that names itself as its issuer; deepChain the end of a chain of 50.
+// ownIssuer is a certificate of leafKey that names itself as its issuer; deepChain the end of a
+// chain of 50.
 func ownIssuer() []byte {
 	t := certs.Template{CommonName: "own issuer", OrganizationCode: police, NotBefore: begin, NotAfter: end}
 	return must(certs.SelfSigned(rand.Reader, t, keys().leafKey))

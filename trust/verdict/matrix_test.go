@@ -59,7 +59,8 @@ type defect struct {
 
 const matrixFile = "testdata/matrix.txt"
 
-// TestMatrix judges every defect in every format and timing, and compares the results with testdata/matrix.txt. -update rewrites it.
+// TestMatrix judges every defect in every format and timing, and compares the results with
+// testdata/matrix.txt. -update rewrites it.
 func TestMatrix(t *testing.T) {
 	var lines []string
 	part := ""

@@ -43,7 +43,8 @@ func (s *shown) never(t *testing.T, what string, data []byte, step int, text fun
 
 	bad := bytes.Clone(data)
 	for at := 0; at < len(data); at += step {
-		// A signed value ends in the signature's BIT STRING. Its count of unused bits is not signed, and may mark trailing zeros as unused.
+		// A signed value ends in the signature's BIT STRING. Its count of unused bits is not
+		// signed, and may mark trailing zeros as unused.
 		if strings.HasSuffix(what, ".dat") && at >= 2 && data[at-2] == 0x03 && int(data[at-1]) == len(data)-at {
 			continue
 		}
@@ -57,7 +58,8 @@ func (s *shown) never(t *testing.T, what string, data []byte, step int, text fun
 	}
 }
 
-// TestNeverValidCodes flips each byte of the signed structure in a code, and cuts its text at each length.
+// TestNeverValidCodes flips each byte of the signed structure in a code, and cuts its text at each
+// length.
 func TestNeverValidCodes(t *testing.T) {
 	w := newWorld(t)
 	text := must(qrcode.Encode(claims(), keys().policeKey, nil))
@@ -70,8 +72,8 @@ func TestNeverValidCodes(t *testing.T) {
 	}
 }
 
-// TestCaches checks that cached results do not survive a new list or a later event. Each row is judged twice to fill the caches, and
-// again after the change.
+// TestCaches checks that cached results do not survive a new list or a later event. Each row is
+// judged twice to fill the caches, and again after the change.
 func TestCaches(t *testing.T) {
 	for _, row := range []struct {
 		name   string

@@ -8,14 +8,15 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// maxCopyLifetime is in seconds: the 90 days of a copy and the rest of the last one. It ends the use of a withdrawn key for backdated copies.
+// maxCopyLifetime is in seconds: the 90 days of a copy and the rest of the last one. It ends the
+// use of a withdrawn key for backdated copies.
 const maxCopyLifetime trust.Time = 91 * 24 * 3600
 
 // originalFormat is the only format of which copies are made.
 const originalFormat = "OFD"
 
-// fitsRole reports whether a's role lets it sign the credential. A copy maker's copy must expire, and must lead to the status and the
-// issuer of its original.
+// fitsRole reports whether a's role lets it sign the credential. A copy maker's copy must expire,
+// and must lead to the status and the issuer of its original.
 func (j *judgement) fitsRole(a *list.Anchored) bool {
 	c := j.cred
 	if !a.HasRole(list.RoleCopyMaker) {
@@ -29,8 +30,9 @@ func (j *judgement) fitsRole(a *list.Anchored) bool {
 		c.CopyUntil <= j.issued+maxCopyLifetime
 }
 
-// neededFormat returns the format that the signer's anchor must have. A copy needs that of its original, whatever its own form: the
-// grant of PDF is for files that state nothing, and that of HT1 says nothing about sealing.
+// neededFormat returns the format that the signer's anchor must have. A copy needs that of its
+// original, whatever its own form: the grant of PDF is for files that state nothing, and that of
+// HT1 says nothing about sealing.
 func (j *judgement) neededFormat() string {
 	if j.cred.Original != nil {
 		return originalFormat
@@ -39,11 +41,13 @@ func (j *judgement) neededFormat() string {
 	return j.cred.Format
 }
 
-// judgeOriginal judges the signature that a copy replaces: its signer, its seal and the seal's maker. Otherwise a new seal would validate
-// a document that was sealed during a suspension or with a stolen key. It can only worsen v. The copy's maker cannot tell whether the
-// original's time stamp is trusted, so that time must pass too, and proves nothing.
+// judgeOriginal judges the signature that a copy replaces: its signer, its seal and the seal's
+// maker. Otherwise a new seal would validate a document that was sealed during a suspension or with
+// a stolen key. It can only worsen v. The copy's maker cannot tell whether the original's time
+// stamp is trusted, so that time must pass too, and proves nothing.
 //
-// If the sealer is a copy maker, the original must be of the same authority, and its anchor decides step 8.
+// If the sealer is a copy maker, the original must be of the same authority, and its anchor decides
+// step 8.
 func (j *judgement) judgeOriginal(v *Verdict, sealer *signer) {
 	o := j.cred.Original
 	if o == nil {

@@ -13,13 +13,13 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// The parties to a sealed document are the makers of its seals, its co-signers and its time stampers. This file finds their anchors in the
-// issuer's province, and translates the findings of couldSign.
+// The parties to a sealed document are the makers of its seals, its co-signers and its time stampers.
+// This file finds their anchors in the issuer's province, and translates the findings of couldSign.
 
 // partyStatus returns the best status of a maker or a co-signer under the anchors that cover it.
 //
-// The anchor needs its grant at the time of issue, because a seal is often older than the list. The issuer's signature covers the party's,
-// so it proves that this existed at the time of issue.
+// The anchor needs its grant at the time of issue, because a seal is often older than the list. The
+// issuer's signature covers the party's, so it proves that this existed at the time of issue.
 func (j *judgement) partyStatus(issuer *signer, k credential.KeyUse) (best credential.KeyStatus, detail string) {
 	c := k.Certificate
 	role := list.RoleIssuer
@@ -68,8 +68,8 @@ func (j *judgement) partyStatus(issuer *signer, k credential.KeyUse) (best crede
 	return best, detail
 }
 
-// timeStamper returns the certificate of a timeStamp anchor that a stamp names and that could sign at its time, or nil. Nothing proves
-// the age of a stamp, so none counts after a theft of the key.
+// timeStamper returns the certificate of a timeStamp anchor that a stamp names and that could sign
+// at its time, or nil. Nothing proves the age of a stamp, so none counts after a theft of the key.
 func (j *judgement) timeStamper(issuer *signer, at trust.Time, named func(*certs.Certificate) bool) *certs.Certificate {
 	use := j.signingIn(issuer.province)
 	use.at = at
@@ -88,7 +88,8 @@ func (j *judgement) timeStamper(issuer *signer, at trust.Time, named func(*certs
 	return nil
 }
 
-// statusUnder returns the worst finding of couldSign about the party s. The events of its own and of the issuer's authority count.
+// statusUnder returns the worst finding of couldSign about the party s. The events of its own and
+// of the issuer's authority count.
 func (j *judgement) statusUnder(
 	s, issuer *signer,
 	role list.Role,

@@ -88,7 +88,8 @@ var pathRows = []row{
 	},
 }
 
-// renewedCA has the police's certificate under a CA with two certificates for its key: one until a moment, one from a moment on.
+// renewedCA has the police's certificate under a CA with two certificates for its key: one until a
+// moment, one from a moment on.
 func renewedCA(until, from trust.Time) func(*world) {
 	return func(w *world) {
 		k := keys()

@@ -120,12 +120,14 @@ func inGap(text string) pdfChange {
 	}
 }
 
-// withoutSignature are the objects of an update that drops the first signature from the form and the page.
+// withoutSignature are the objects of an update that drops the first signature from the form and
+// the page.
 func withoutSignature() pdfbuild.Objects {
 	return pdfbuild.Objects{pdftest.Document().Next() + 1: "<</Type/Annot/Subtype/Text>>"}
 }
 
-// shownPDF shows a changed PDF of the police, about whose original range they have stated the status, if it is not 0.
+// shownPDF shows a changed PDF of the police, about whose original range they have stated the
+// status, if it is not 0.
 func shownPDF(status statuslog.Status, change pdfChange) func(*world) {
 	return func(w *world) {
 		w.pdfWorld()

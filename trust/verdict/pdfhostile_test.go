@@ -27,8 +27,8 @@ func policeSigning(place pdfbuild.Signature) pdftest.Signing {
 	}
 }
 
-// affirmingPDF returns a world in which the police may seal PDFs and have affirmed every range of file. Only its form can then keep
-// it from being valid.
+// affirmingPDF returns a world in which the police may seal PDFs and have affirmed every range of
+// file. Only its form can then keep it from being valid.
 func affirmingPDF(t *testing.T, file []byte) *world {
 	w := newWorld(t)
 	asFile()(w)

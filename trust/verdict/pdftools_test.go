@@ -75,7 +75,8 @@ const updateScript = `var document = new PDFDocument(scriptArgs[0]);
 document.getTrailer().Root.Lang = "(zh-CN)";
 document.save(scriptArgs[1], "incremental");`
 
-// TestPDFTools judges files that PDFBox and BouncyCastle signed, and files that PDFBox, qpdf and MuPDF saved afterwards.
+// TestPDFTools judges files that PDFBox and BouncyCastle signed, and files that PDFBox, qpdf and
+// MuPDF saved afterwards.
 func TestPDFTools(t *testing.T) {
 	var jars []string
 	for name := range strings.FieldsSeq("pdfbox2 fontbox2 commons-logging bcprov bcpkix bcutil") {

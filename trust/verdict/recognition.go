@@ -12,7 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
-// A Candidate says whose code the input may be. It comes from the signed lists, and has nothing of the code.
+// A Candidate says whose code the input may be. It comes from the signed lists, and has nothing of
+// the code.
 type Candidate struct {
 	Province   trust.Province `json:"province"`
 	ProvinceZH string         `json:"provinceZh"`
@@ -30,8 +31,9 @@ type Scan struct {
 	Home pattern.Candidate
 }
 
-// ScanOf returns the code behind err, an error of formats.ReadAs, if it has one home that serves it. r.Province and r.Pattern choose among
-// several. It is the only way from a client's input to a code that may be sent. If it returns false, Unreadable says why.
+// ScanOf returns the code behind err, an error of formats.ReadAs, if it has one home that serves
+// it. r.Province and r.Pattern choose among several. It is the only way from a client's input to a
+// code that may be sent. If it returns false, Unreadable says why.
 func ScanOf(view *registry.View, err error, r Request) (Scan, bool) {
 	code, found := recognize(view, err)
 	home, ok := found.Home(trust.Province(r.Province), r.Pattern)
@@ -42,7 +44,8 @@ func ScanOf(view *registry.View, err error, r Request) (Scan, bool) {
 	return Scan{Code: code, Home: home}, true
 }
 
-// recognize returns the one code behind err that somebody claims. It ignores a shop's code in the same image, and never chooses between two.
+// recognize returns the one code behind err that somebody claims. It ignores a shop's code in the
+// same image, and never chooses between two.
 func recognize(view *registry.View, err error) (claimed credential.Foreign, found pattern.Recognition) {
 	if code, ok := errors.AsType[credential.Foreign](err); ok {
 		return code, view.Patterns().Recognize(code.Text())
@@ -62,7 +65,8 @@ func recognize(view *registry.View, err error) (claimed credential.Foreign, foun
 	return claimed, found
 }
 
-// recognized returns the verdict on a province's own code without its home's answer, or nil if err is not about one.
+// recognized returns the verdict on a province's own code without its home's answer, or nil if err
+// is not about one.
 func recognized(view *registry.View, err error, in Input) *Verdict {
 	_, found := recognize(view, err)
 	if len(found.Candidates) == 0 && !found.Several {

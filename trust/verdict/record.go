@@ -12,12 +12,14 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// A Record is what a province knows about one of its own licences, from a query and from its licence store.
+// A Record is what a province knows about one of its own licences, from a query and from its
+// licence store.
 type Record struct {
 	Name        identifier.Name   // its 证照标识, or else its local name with the issuer
 	LocalNumber string            // beside a 证照标识; may be empty
 	Fields      map[string]string // those that the store has returned, by name; may be nil
-	// Unlinked reports that Name is a local name, and that the licence may have a 证照标识 which the store does not report.
+	// Unlinked reports that Name is a local name, and that the licence may have a 证照标识 which
+	// the store does not report.
 	Unlinked bool
 }
 
@@ -36,8 +38,9 @@ var statusOfFinding = map[Finding]string{
 	CredentialLapsed:    query.Expired,
 }
 
-// InForce reports whether a licence of province p is in force now, by the rule of a verdict's steps 7 and 8. p must have a trust list
-// that counts. It uses in.Now, in.SubjectKeys and in.Budget. The error says why the log could not be read.
+// InForce reports whether a licence of province p is in force now, by the rule of a verdict's steps
+// 7 and 8. p must have a trust list that counts. It uses in.Now, in.SubjectKeys and in.Budget. The
+// error says why the log could not be read.
 func InForce(
 	view *registry.View,
 	status registry.StatusReader,
@@ -109,7 +112,8 @@ func InForce(
 	return found, nil
 }
 
-// With returns the status of the licence, given the one that its store reports. It is active only if neither contradicts that.
+// With returns the status of the licence, given the one that its store reports. It is active only
+// if neither contradicts that.
 func (s RecordStatus) With(stored string) string {
 	switch {
 	case query.NotInForce(s.Status):

@@ -10,8 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// If the list lacks the issuer in an identifier, the events of all authorities are read together. Only the type's one issuer may lift a
-// suspension among them.
+// If the list lacks the issuer in an identifier, the events of all authorities are read together.
+// Only the type's one issuer may lift a suspension among them.
 func TestOnlyTheSoleIssuerLiftsTheSuspensionOfANumber(t *testing.T) {
 	unlisted := string(must(identifier.MakeUSCC("11", "310000", "00000009")))
 	id := must(identifier.NewLicence(residence, unlisted, "20260001", 1)).Text()

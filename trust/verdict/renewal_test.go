@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// sameKey lists another certificate for the key of the police, and makes the credential name no anchor, as a sealed file does.
+// sameKey lists another certificate for the key of the police, and makes the credential name no
+// anchor, as a sealed file does.
 func sameKey(w *world, from, until trust.Time) *list.Anchor {
 	k := keys()
 	a := double(w, "twice", police)

@@ -39,9 +39,9 @@ var sameKeyCodes = signingCodes{
 	other:                  KeyInDoubt,
 }
 
-// statements yields the states of c, with their events, according to the national list, the authorities of use and the CRLs. Each source is
-// folded alone, so that none can correct or lift another's. As in the log, a possible theft in the national list applies to any
-// requested time.
+// statements yields the states of c, with their events, according to the national list, the
+// authorities of use and the CRLs. Each source is folded alone, so that none can correct or lift
+// another's. As in the log, a possible theft in the national list applies to any requested time.
 func (j *judgement) statements(
 	v *Verdict,
 	use *keyUse,
@@ -69,7 +69,8 @@ func (j *judgement) statements(
 	}
 }
 
-// statement returns one authority's events about a certificate, and their state. It reports in v if they cannot be read.
+// statement returns one authority's events about a certificate, and their state. It reports in v if
+// they cannot be read.
 func (j *judgement) statement(
 	v *Verdict,
 	use *keyUse,
@@ -92,8 +93,9 @@ func (j *judgement) statement(
 	return entries, j.signingState(entries, use.log.Now)
 }
 
-// otherAuthorities returns the authorities beside those of use that list c and may have events about it. They may be thousands, so one
-// look-up leaves out those with an overdue heartbeat. An offline pack cannot answer that look-up.
+// otherAuthorities returns the authorities beside those of use that list c and may have events
+// about it. They may be thousands, so one look-up leaves out those with an overdue heartbeat. An
+// offline pack cannot answer that look-up.
 func otherAuthorities(use *keyUse, c registry.ListedCertificate) (others []string) {
 	if !use.logOpen || (len(c.Authorities) == 1 && slices.Contains(use.authorities, c.Authorities[0])) {
 		return nil

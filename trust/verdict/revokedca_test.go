@@ -47,7 +47,8 @@ func makerUnderRevokedCA(reason certs.Reason, since trust.Time) func(*world) {
 	}
 }
 
-// makerCAs lists the CA for the seal maker, and a namesake with another key. The root revokes one of them.
+// makerCAs lists the CA for the seal maker, and a namesake with another key. The root revokes one
+// of them.
 func makerCAs(revokeNamesake bool) func(*world) {
 	return func(w *world) {
 		k := keys()

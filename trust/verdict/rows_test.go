@@ -9,7 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A row is one test case: a change to the default world and the expected verdict. codes lists all reasons in order.
+// A row is one test case: a change to the default world and the expected verdict. codes lists all
+// reasons in order.
 type row struct {
 	name   string
 	change func(w *world)
@@ -227,7 +228,8 @@ func TestStepOutcomes(t *testing.T) {
 	}
 }
 
-// TestCheckNamesTheFirstWorstFinding: a step with several findings carries the code of the one that decided it.
+// TestCheckNamesTheFirstWorstFinding: a step with several findings carries the code of the one that
+// decided it.
 func TestCheckNamesTheFirstWorstFinding(t *testing.T) {
 	for _, r := range []struct {
 		name   string

@@ -14,7 +14,8 @@ func (j *judgement) judgeSeals(v *Verdict, s *signer) {
 	}
 }
 
-// judgeNamedMakers judges the makers of seals that a copy only names: that of its original, and that of a printout.
+// judgeNamedMakers judges the makers of seals that a copy only names: that of its original, and
+// that of a printout.
 func (j *judgement) judgeNamedMakers(v *Verdict, s *signer) {
 	for _, seal := range j.cred.Seals {
 		status, detail := j.partyStatus(s, credential.KeyUse{
@@ -28,7 +29,8 @@ func (j *judgement) judgeNamedMakers(v *Verdict, s *signer) {
 	}
 }
 
-// stamped returns the judgement to use for s. A trusted time stamp replaces the stated time of issue in steps 3 to 6.
+// stamped returns the judgement to use for s. A trusted time stamp replaces the stated time of
+// issue in steps 3 to 6.
 func (j *judgement) stamped(s *signer) *judgement {
 	if j.cred.Sealed == nil {
 		return j
@@ -46,7 +48,8 @@ func (j *judgement) stamped(s *signer) *judgement {
 	return &own
 }
 
-// sealTrust lets the checks of a document ask about the other keys in it. The anchors of the issuer's province decide.
+// sealTrust lets the checks of a document ask about the other keys in it. The anchors of the
+// issuer's province decide.
 func (j *judgement) sealTrust(s *signer) credential.SealTrust {
 	return credential.SealTrust{
 		Now:       j.in.Now,

@@ -37,7 +37,8 @@ type sealing struct {
 
 func holderOf(der []byte) *certs.Certificate { return must(certs.Parse(der)) }
 
-// sealed makes the credential an OFD of the police, with a seal made under second, which it makes a maker's anchor.
+// sealed makes the credential an OFD of the police, with a seal made under second, which it makes a
+// maker's anchor.
 func (w *world) sealed(change func(*sealing)) {
 	w.t.Helper()
 	k := keys()
@@ -104,7 +105,8 @@ func (w *world) sealed(change func(*sealing)) {
 
 func plain(*sealing) {}
 
-// sealedValue is a signature in the form of GB/T 38540 by somebody else, with a seal of the same maker for that signer.
+// sealedValue is a signature in the form of GB/T 38540 by somebody else, with a seal of the same
+// maker for that signer.
 func sealedValue(w *world, signer *certs.Certificate, key *sm2sig.PrivateKey, seal ofdtest.Seal) ofdtest.Value {
 	seal.Signers = [][]byte{signer.Raw}
 	return ofdtest.Value{
@@ -150,7 +152,8 @@ func (w *world) shareMaker() {
 	w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, a)
 }
 
-// sharedMaker seals a document under a maker that two authorities list, and logs a revocation of its certificate.
+// sharedMaker seals a document under a maker that two authorities list, and logs a revocation of
+// its certificate.
 func sharedMaker(revokedBy string) func(*world) {
 	return func(w *world) {
 		w.sealed(plain)

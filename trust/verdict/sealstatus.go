@@ -25,8 +25,8 @@ var sealCodes = signingCodes{
 	other:                  SealStatusOther,
 }
 
-// judgeSealStatuses checks the status of each seal of the document. own is the issuer's signing. Each authority's events are folded alone,
-// so none can lift another's.
+// judgeSealStatuses checks the status of each seal of the document. own is the issuer's signing.
+// Each authority's events are folded alone, so none can lift another's.
 func (j *judgement) judgeSealStatuses(v *Verdict, s *signer, own signing) {
 	if !own.logOpen {
 		return
@@ -55,8 +55,9 @@ func (j *judgement) judgeSealStatuses(v *Verdict, s *signer, own signing) {
 	}
 }
 
-// sealAuthorities returns the authorities whose events about a seal count: the issuer's, the seal maker's and, for an additional seal,
-// its signer's. A signer chooses the time of issue, so the anchors of today count as well as those of that time.
+// sealAuthorities returns the authorities whose events about a seal count: the issuer's, the seal
+// maker's and, for an additional seal, its signer's. A signer chooses the time of issue, so the
+// anchors of today count as well as those of that time.
 func (j *judgement) sealAuthorities(s *signer, seal *credential.Seal) []string {
 	authorities := []string{s.anchor.Authority}
 	add := func(c *certs.Certificate, role list.Role) {
@@ -78,8 +79,8 @@ func (j *judgement) sealAuthorities(s *signer, seal *credential.Seal) []string {
 	return authorities
 }
 
-// ownerOf returns the only authority that was granted c in a role at a time or, among several, the one that c names. Otherwise it
-// returns "".
+// ownerOf returns the only authority that was granted c in a role at a time or, among several, the
+// one that c names. Otherwise it returns "".
 func ownerOf(p *registry.Province, c *certs.Certificate, role list.Role, at trust.Time) (owner string) {
 	named := c.OrganizationCode()
 	several := false
@@ -106,7 +107,8 @@ func ownerOf(p *registry.Province, c *certs.Certificate, role list.Role, at trus
 	return owner
 }
 
-// sealing returns the use of a seal. What proves the age of the issuer's signature also proves that of an additional seal.
+// sealing returns the use of a seal. What proves the age of the issuer's signature also proves that
+// of an additional seal.
 func (j *judgement) sealing(s *signer, seal *credential.Seal, use signing) signing {
 	a := seal.Additional
 	if a == nil {
@@ -123,9 +125,10 @@ func (j *judgement) sealing(s *signer, seal *credential.Seal, use signing) signi
 	return use
 }
 
-// sealState returns the state by which to judge a sealing. A seal must have been in force when it was used (电子印章管理办法, article 23), so
-// a reinstatement does not heal a sealing during the suspension; only a correction does. A time stamp is only an upper bound, so both the
-// stated and the stamped time count.
+// sealState returns the state by which to judge a sealing. A seal must have been in force when it
+// was used (电子印章管理办法, article 23), so a reinstatement does not heal a sealing during the
+// suspension; only a correction does. A time stamp is only an upper bound, so both the stated and
+// the stamped time count.
 func (j *judgement) sealState(entries []statuslog.Entry, now, stated, stamped trust.Time) statuslog.State {
 	uncorrected := statuslog.Uncorrected(entries, now)
 	state := j.signingState(uncorrected, now)

@@ -73,7 +73,8 @@ func registeredAt(by string, t trust.Time) change {
 	return func(w *world) { w.say(shanghai, by, 0, w.issuance(t)) }
 }
 
-// overflowing replaces the seal's history by that of too many events, of which the last has this status.
+// overflowing replaces the seal's history by that of too many events, of which the last has this
+// status.
 func overflowing(s statuslog.Status) change {
 	return func(w *world) {
 		last := statuslog.Entry{
@@ -90,15 +91,17 @@ func overflowing(s statuslog.Status) change {
 	}
 }
 
-// afterTruncated puts a void suspension, which alone would not affect the sealing, before the seal's history.
+// afterTruncated puts a void suspension, which alone would not affect the sealing, before the
+// seal's history.
 func afterTruncated(w *world) {
 	at := subjectOf{shanghai, statuslog.KindSeal, ownSeal}
 	event := statuslog.Event{Kind: at.k, Subject: at.s, Status: statuslog.StatusSuspended, Effective: moment}
 	w.log.entries[at] = append([]statuslog.Entry{{Authority: police, Void: true, Event: event}}, w.log.entries[at]...)
 }
 
-// withLibrarySeal is a document of the police that also bears the library's seal, which has the same esID. If covered is set, the library
-// seals first. stamp, if not 0, is the time of a stamp on the library's signature.
+// withLibrarySeal is a document of the police that also bears the library's seal, which has the
+// same esID. If covered is set, the library seals first. stamp, if not 0, is the time of a stamp on
+// the library's signature.
 func withLibrarySeal(covered bool, stamp trust.Time) change {
 	return func(w *world) {
 		k := keys()

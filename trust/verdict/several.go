@@ -8,11 +8,12 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// A signature may verify under several anchors: a CA renews a certificate and keeps its key, or one platform signs for many authorities.
+// A signature may verify under several anchors: a CA renews a certificate and keeps its key, or one
+// platform signs for many authorities.
 
-// amongSigners returns the verdict for such a signature. signers are those of all that the search prefers. If the results that remain
-// differ, the issuer is undecided. Otherwise the verdict has the findings under all of them, because a later signature may remove those
-// under the first.
+// amongSigners returns the verdict for such a signature. signers are those of all that the search
+// prefers. If the results that remain differ, the issuer is undecided. Otherwise the verdict has
+// the findings under all of them, because a later signature may remove those under the first.
 func (j *judgement) amongSigners(signers, all []signer) *Verdict {
 	signers = j.preferGranting(signers)
 	verdicts := underEach(signers, j.assess)
@@ -94,12 +95,14 @@ func (j *judgement) preferGranting(signers []signer) (granted []signer) {
 	return signers
 }
 
-// statesNothing reports whether the authority of a verdict on a bare file has neither affirmed the file nor stated a status against it.
+// statesNothing reports whether the authority of a verdict on a bare file has neither affirmed the
+// file nor stated a status against it.
 func statesNothing(v *Verdict) bool { return v.Has(FileStatusNotStated) }
 
-// withoutSilent drops the verdicts of the authorities that have stated nothing about a bare file, if another has. A revoked certificate
-// may be known in only one province. So a verdict with a further finding never yields to one of another province that is valid, or that
-// a later signature could make valid by covering more. Such a verdict comes last.
+// withoutSilent drops the verdicts of the authorities that have stated nothing about a bare file,
+// if another has. A revoked certificate may be known in only one province. So a verdict with a
+// further finding never yields to one of another province that is valid, or that a later signature
+// could make valid by covering more. Such a verdict comes last.
 func withoutSilent(verdicts []*Verdict) []*Verdict {
 	stated := slices.DeleteFunc(slices.Clone(verdicts), statesNothing)
 	if len(stated) == 0 {
@@ -122,8 +125,8 @@ func withoutSilent(verdicts []*Verdict) []*Verdict {
 	})...)
 }
 
-// underEach returns the verdicts under the signers, without those that yield to another certificate of the same key. Otherwise a
-// signature would fail under the certificate that was not in force.
+// underEach returns the verdicts under the signers, without those that yield to another certificate
+// of the same key. Otherwise a signature would fail under the certificate that was not in force.
 func underEach(signers []signer, assess func(*signer) *Verdict) (kept []*Verdict) {
 	verdicts := make([]*Verdict, len(signers))
 	for i := range signers {
@@ -144,8 +147,9 @@ func underEach(signers []signer, assess func(*signer) *Verdict) (kept []*Verdict
 	return kept
 }
 
-// yieldsTo reports whether the verdict under other replaces the verdict under s. The newest certificate that covers the time of issue
-// decides. A theft shows in both verdicts. A suspension of the anchor does not, so such an anchor never yields.
+// yieldsTo reports whether the verdict under other replaces the verdict under s. The newest
+// certificate that covers the time of issue decides. A theft shows in both verdicts. A suspension
+// of the anchor does not, so such an anchor never yields.
 func yieldsTo(s *signer, v *Verdict, other *signer, others *Verdict) bool {
 	a := s.anchor.Certificate
 	b := other.anchor.Certificate
@@ -160,7 +164,8 @@ func yieldsTo(s *signer, v *Verdict, other *signer, others *Verdict) bool {
 	return a.NotAfter < b.NotAfter || (!coversIssue(v) && !v.Outcome(StepStatus).worseThan(others.Outcome(StepStatus)))
 }
 
-// coversIssue reports whether the anchor's certificates and its grant had begun and not expired at the time of issue.
+// coversIssue reports whether the anchor's certificates and its grant had begun and not expired at
+// the time of issue.
 func coversIssue(v *Verdict) bool {
 	return !v.Has(CertificateNotInForce) && !v.Has(TimeZoneUnclear) && !v.Has(AnchorNotYetGranted)
 }

@@ -18,14 +18,16 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A platform is a world in which two authorities list one key, S. The issuer also has the key I, and the other authority the key O.
+// A platform is a world in which two authorities list one key, S. The issuer also has the key I,
+// and the other authority the key O.
 type platform struct {
 	*world
 	issuer, other string
 	keys          map[rune]ofdtest.Holder
 }
 
-// onPlatforms runs f with either authority as the issuer, because the order of their anchors must decide nothing.
+// onPlatforms runs f with either authority as the issuer, because the order of their anchors must
+// decide nothing.
 func onPlatforms(t *testing.T, f func(platform)) {
 	for issuer, other := range map[string]string{police: library, library: police} {
 		p := platform{newWorld(t), issuer, other, map[rune]ofdtest.Holder{'S': policeHolder()}}
@@ -61,7 +63,8 @@ func (p platform) sign(t *testing.T, order string) (revisions [][]byte) {
 
 var ended = statuslog.Event{Kind: statuslog.KindAffirmation, Status: statuslog.StatusValid, Expires: now - day}
 
-// Only the last range is affirmed, so nothing about an earlier one says which of the platform's authorities has signed.
+// Only the last range is affirmed, so nothing about an earlier one says which of the platform's
+// authorities has signed.
 func TestSharedKeyCountsForTheIssuer(t *testing.T) {
 	for name, row := range map[string]struct {
 		change   func(*list.Anchor)
@@ -97,7 +100,8 @@ func TestSharedKeyCountsForTheIssuer(t *testing.T) {
 	}
 }
 
-// The issuer has affirmed its file. The other authority signs it again, and affirms the new range, and perhaps the issuer's too.
+// The issuer has affirmed its file. The other authority signs it again, and affirms the new range,
+// and perhaps the issuer's too.
 func TestSharedKeyTakesNoFileOver(t *testing.T) {
 	for _, order := range []string{"SS", "SO", "IS", "SSS", "SSO", "SIS", "SIO", "ISS"} {
 		for _, end := range []trust.Time{0, ended.Expires} {
@@ -137,7 +141,8 @@ func TestSharedKeyRenews(t *testing.T) {
 	}
 }
 
-// Another province lists the first key too, and only it knows that the key was withdrawn. Nothing that the second signature mends hides that.
+// Another province lists the first key too, and only it knows that the key was withdrawn. Nothing
+// that the second signature mends hides that.
 func TestOtherProvinceObjectsToTheFirstKey(t *testing.T) {
 	notList := func(name string) bool { return name != ofdbuild.ListFile }
 	for name, row := range map[string]struct {
@@ -184,8 +189,9 @@ func TestOtherProvinceObjectsToTheFirstKey(t *testing.T) {
 	}
 }
 
-// Two provinces list the issuer's first key and that of a co-signer. The provinces that list the key of the issuer's last signature judge
-// the co-signer. Of the findings under an earlier signature a withdrawal remains, but not a doubt.
+// Two provinces list the issuer's first key and that of a co-signer. The provinces that list the
+// key of the issuer's last signature judge the co-signer. Of the findings under an earlier
+// signature a withdrawal remains, but not a doubt.
 func TestWhoJudgesACosigner(t *testing.T) {
 	const (
 		shared = "the shared key"
@@ -270,7 +276,8 @@ func TestWhoJudgesACosigner(t *testing.T) {
 	}
 }
 
-// A licence with a non-standard identifier names no authority. Its first signature covers too little under each that lists the key.
+// A licence with a non-standard identifier names no authority. Its first signature covers too
+// little under each that lists the key.
 func TestSharedFirstKeyCoversTooLittle(t *testing.T) {
 	for _, issuer := range []string{police, library} {
 		w := newWorld(t)
@@ -298,7 +305,8 @@ func TestSharedFirstKeyCoversTooLittle(t *testing.T) {
 	}
 }
 
-// The police have affirmed the first range. The library shares their key, signs again, and affirms the second range.
+// The police have affirmed the first range. The library shares their key, signs again, and affirms
+// the second range.
 func TestSharedFirstKeyLiftsNothing(t *testing.T) {
 	for name, row := range map[string]struct {
 		end          trust.Time // of the police's affirmation

@@ -17,14 +17,15 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// maxCandidates limits the anchors tried for one credential to about 10 ms of SM2. Only a credential without a key hint, or CAs that
-// share a name, can approach it.
+// maxCandidates limits the anchors tried for one credential to about 10 ms of SM2. Only a
+// credential without a key hint, or CAs that share a name, can approach it.
 const maxCandidates = 128
 
 // maxChain is the most certificates that a credential may carry.
 const maxChain = 3
 
-// A signer is an anchor under which the credential's signature verifies, directly or through a certificate carried in the credential.
+// A signer is an anchor under which the credential's signature verifies, directly or through a
+// certificate carried in the credential.
 type signer struct {
 	anchor   *list.Anchored
 	province *registry.Province
@@ -34,7 +35,8 @@ type signer struct {
 	carried int
 }
 
-// at returns the signer with the path in force at t, if there is one. Paths change when CAs renew their certificates.
+// at returns the signer with the path in force at t, if there is one. Paths change when CAs renew
+// their certificates.
 func (s *signer) at(n *national.Document, t trust.Time) *signer {
 	above := s.anchor.PathAt(n, t, s.carried > 0)
 	if slices.Equal(above, s.path[s.carried:]) {
@@ -71,8 +73,9 @@ type signerSearch struct {
 	all []signer // set by run: the signers before it preferred those of the home
 }
 
-// run is step 2, plus the part of step 3 that chains a carried certificate to an anchor. It tries every matching anchor and returns a
-// reason if it finds no signer. IssuerNotEnrolled only says that: judgement.unlisted then looks for evidence.
+// run is step 2, plus the part of step 3 that chains a carried certificate to an anchor. It tries
+// every matching anchor and returns a reason if it finds no signer. IssuerNotEnrolled only says
+// that: judgement.unlisted then looks for evidence.
 func (s *signerSearch) run() (found []signer, why Finding, detail string) {
 	if code, detail := s.cannotSearch(); code != "" {
 		return nil, code, detail
@@ -153,8 +156,9 @@ func (s *signerSearch) run() (found []signer, why Finding, detail string) {
 	return nil, IssuerNotEnrolled, "no anchor has its key, so the signature could not be checked"
 }
 
-// candidates returns the anchors whose own key may have signed, and the CAs that a carried certificate names as its issuer. It counts all
-// of them, and loads only those of the provinces that withinBound keeps.
+// candidates returns the anchors whose own key may have signed, and the CAs that a carried
+// certificate names as its issuer. It counts all of them, and loads only those of the provinces
+// that withinBound keeps.
 func (s *signerSearch) candidates(
 	chain *carriedChain,
 ) (kept []*list.Anchored, all int, dropped map[trust.Province]bool) {
@@ -182,8 +186,8 @@ func (s *signerSearch) candidates(
 	return kept, all, dropped
 }
 
-// withinBound drops the provinces with the most candidates until at most maxCandidates of all remain, so that a province with hundreds of
-// matching anchors cannot block another's credentials.
+// withinBound drops the provinces with the most candidates until at most maxCandidates of all
+// remain, so that a province with hundreds of matching anchors cannot block another's credentials.
 func withinBound(of map[trust.Province]int, all int) (dropped map[trust.Province]bool) {
 	if all <= maxCandidates {
 		return nil
@@ -211,11 +215,12 @@ func codeOf(err error) Finding {
 	return SignatureInvalid
 }
 
-// identified reports whether the credential names its signing key. If so, a newer list cannot add a candidate, because an anchor never
-// changes its certificate and a hint identifies one key.
+// identified reports whether the credential names its signing key. If so, a newer list cannot add a
+// candidate, because an anchor never changes its certificate and a hint identifies one key.
 func (s *signerSearch) identified() bool { return s.cred.Anchor != "" || len(s.cred.KID) > 0 }
 
-// verifyUnder verifies the signature under a certificate's key. The key determines the algorithm; the credential's claim must match it.
+// verifyUnder verifies the signature under a certificate's key. The key determines the algorithm;
+// the credential's claim must match it.
 func (s *signerSearch) verifyUnder(c *certs.Certificate) error {
 	algorithm := certs.Algorithm(s.cred.Algorithm)
 	if !c.Can(algorithm) {

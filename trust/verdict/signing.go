@@ -9,8 +9,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// Certificates and seals share one rule. Their end spares earlier signatures, but the signer states the signing time. That time is trusted
-// only if the status rules out a theft, or if a time stamp or an earlier issuance in the log confirms it.
+// Certificates and seals share one rule. Their end spares earlier signatures, but the signer states
+// the signing time. That time is trusted only if the status rules out a theft, or if a time stamp
+// or an earlier issuance in the log confirms it.
 
 // A signing is one use of a certificate or a seal, with the data by which it is judged.
 type signing struct {
@@ -22,7 +23,8 @@ type signing struct {
 	at trust.Time
 	// the signer states no time, so at is assumed
 	undated bool
-	// a trusted time stamp, or the issuer's signature over it, proves that the signature existed then; 0 if none does
+	// a trusted time stamp, or the issuer's signature over it, proves that the signature existed
+	// then; 0 if none does
 	existed trust.Time
 	// the authority whose issuance of the credential in the log covers the signature; "" if none does
 	issuer string
@@ -30,7 +32,8 @@ type signing struct {
 
 func (s *signing) existedBefore(t trust.Time) bool { return s.existed != 0 && s.existed < t }
 
-// signingCodes are the findings about one kind of subject. Before and later say when the status began, relative to the signing.
+// signingCodes are the findings about one kind of subject. Before and later say when the status
+// began, relative to the signing.
 type signingCodes struct {
 	stolenBefore, stolenLaterProven, stolenLaterUnproven          Finding
 	suspendedBefore, suspendedLaterProven, suspendedLaterUnproven Finding
@@ -61,8 +64,8 @@ func (j *judgement) issuersSigning(s *signer) signing {
 	return use
 }
 
-// signingState folds one authority's events about a certificate or a seal at the requested time. A thief can backdate signatures, so a
-// theft and a doubt apply to any requested time.
+// signingState folds one authority's events about a certificate or a seal at the requested time. A
+// thief can backdate signatures, so a theft and a doubt apply to any requested time.
 func (j *judgement) signingState(entries []statuslog.Entry, now trust.Time) statuslog.State {
 	state := statuslog.Fold(entries, j.validAt)
 	latest := statuslog.Fold(entries, now)
@@ -131,8 +134,9 @@ func (j *judgement) judgeSigning(
 	}
 }
 
-// registered reports whether the issuer's authority has logged the issuance of the signed content in an entry that satisfies early.
-// Events about a handle or an identifier prove nothing, because a thief can sign other content under them. Nor does an unreadable log.
+// registered reports whether the issuer's authority has logged the issuance of the signed content
+// in an entry that satisfies early. Events about a handle or an identifier prove nothing, because a
+// thief can sign other content under them. Nor does an unreadable log.
 func (j *judgement) registered(use *signing, early func(statuslog.Entry) bool) bool {
 	if !use.logOpen || use.issuer == "" {
 		return false
@@ -149,8 +153,9 @@ func (j *judgement) registered(use *signing, early func(statuslog.Entry) bool) b
 	})
 }
 
-// hidesDoubt reports whether a void entry would affect a signing at the given time, and the authority has neither denied nor repeated it.
-// A fold shows no doubt beside an adverse status, but that status may spare the signing.
+// hidesDoubt reports whether a void entry would affect a signing at the given time, and the
+// authority has neither denied nor repeated it. A fold shows no doubt beside an adverse status, but
+// that status may spare the signing.
 func hidesDoubt(entries []statuslog.Entry, at trust.Time) bool {
 	return slices.ContainsFunc(entries, func(void statuslog.Entry) bool {
 		settles := func(e statuslog.Entry) bool {

@@ -7,17 +7,18 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// A Signature is the result of VerifyTogether for one credential. Judge ignores the zero value and results for another credential or
-// key.
+// A Signature is the result of VerifyTogether for one credential. Judge ignores the zero value and
+// results for another credential or key.
 type Signature struct {
 	of    *credential.Credential
 	under *certs.Certificate
 	good  bool
 }
 
-// VerifyTogether verifies several signatures in about two thirds of the time of separate checks. It fills found, which must be as long
-// as credentials. A result only saves Judge the same check under the same v; it never changes a verdict. Nil credentials, and those
-// that no anchor's own SM2 key can have signed, are skipped.
+// VerifyTogether verifies several signatures in about two thirds of the time of separate checks. It
+// fills found, which must be as long as credentials. A result only saves Judge the same check under
+// the same v; it never changes a verdict. Nil credentials, and those that no anchor's own SM2 key
+// can have signed, are skipped.
 func VerifyTogether(v *registry.View, credentials []*credential.Credential, found []Signature) {
 	_ = found[:len(credentials)]
 	signed := make([]sm2sig.Signed, 0, len(credentials))
@@ -38,7 +39,8 @@ func VerifyTogether(v *registry.View, credentials []*credential.Credential, foun
 	}
 }
 
-// likelySigner returns the certificate of the first anchor that may have signed c directly with SM2, or nil. A second one is rare.
+// likelySigner returns the certificate of the first anchor that may have signed c directly with
+// SM2, or nil. A second one is rare.
 func likelySigner(v *registry.View, c *credential.Credential) *certs.Certificate {
 	if v == nil || c == nil || c.Algorithm != string(certs.SM2) {
 		return nil

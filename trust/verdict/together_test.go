@@ -8,7 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// TestTogether checks that batch verification changes no verdict and that a result applies only to its own credential.
+// TestTogether checks that batch verification changes no verdict and that a result applies only to
+// its own credential.
 func TestTogether(t *testing.T) {
 	w := newWorld(t)
 	good := w.c

@@ -13,8 +13,8 @@ import (
 
 const maxTypeName = 40 // characters
 
-// TypeName returns the name of the credential's type from its face, or "". A verdict shows it without disclose, so TypeName skips a
-// title that contains the holder's name or any digit.
+// TypeName returns the name of the credential's type from its face, or "". A verdict shows it
+// without disclose, so TypeName skips a title that contains the holder's name or any digit.
 func TypeName(face []credential.Claim) string {
 	for _, field := range [...]fields.Field{fields.TypeName, fields.Title} {
 		for _, c := range face {
@@ -43,8 +43,8 @@ func TypeName(face []credential.Claim) string {
 	return ""
 }
 
-// nameByFace sets the type's name if a listed issuer has signed the face. An issuer of one type cannot give its credentials the name of
-// another. It must run after steps 3, 5 and 6.
+// nameByFace sets the type's name if a listed issuer has signed the face. An issuer of one type
+// cannot give its credentials the name of another. It must run after steps 3, 5 and 6.
 func (v *Verdict) nameByFace(n *national.Document, face []credential.Claim) {
 	if v.Outcome(StepChain) != Passed || v.Outcome(StepFormat).worseThan(Passed) {
 		return

@@ -14,10 +14,11 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// An unlistedCredential is one whose signer no anchor covers. Many genuine issuers are not enrolled yet, so absence from the lists is no
-// evidence, and the credential is invalid only if there is evidence against it. Only a home province of the authority that it names can
-// give such evidence (see registry.View.Homes). What another province states makes it indeterminate at most, or any member could invalidate
-// the credentials of another.
+// An unlistedCredential is one whose signer no anchor covers. Many genuine issuers are not enrolled
+// yet, so absence from the lists is no evidence, and the credential is invalid only if there is
+// evidence against it. Only a home province of the authority that it names can give such evidence
+// (see registry.View.Homes). What another province states makes it indeterminate at most, or any
+// member could invalidate the credentials of another.
 type unlistedCredential struct {
 	*judgement
 	claim
@@ -26,7 +27,8 @@ type unlistedCredential struct {
 	shared  bool   // a home lists its signer for another authority, as it would a platform's
 }
 
-// unlisted returns the verdict on a credential whose signer is not listed. detail says why no anchor covers it.
+// unlisted returns the verdict on a credential whose signer is not listed. detail says why no
+// anchor covers it.
 func (j *judgement) unlisted(detail string) *Verdict {
 	o := &unlistedCredential{judgement: j, claim: j.readClaim(), v: newVerdict(j.in)}
 	if o.signed == errWrongSignature {
@@ -76,7 +78,8 @@ func (o *unlistedCredential) doubt(format string, args ...any) {
 	o.doubted = cmp.Or(o.doubted, fmt.Sprintf(format, args...))
 }
 
-// judgeContent reports what is wrong with a sealed document whoever sealed it. Findings that need a list are left out.
+// judgeContent reports what is wrong with a sealed document whoever sealed it. Findings that need a
+// list are left out.
 func (o *unlistedCredential) judgeContent() {
 	if o.cred.Sealed == nil {
 		return
@@ -91,8 +94,9 @@ func (o *unlistedCredential) judgeContent() {
 	}
 }
 
-// judgeListedKey finds the anchors that cover the signer although the credential points elsewhere. Otherwise a thief of a key would
-// escape its anchor's withdrawal by naming another anchor, province or key.
+// judgeListedKey finds the anchors that cover the signer although the credential points elsewhere.
+// Otherwise a thief of a key would escape its anchor's withdrawal by naming another anchor,
+// province or key.
 func (o *unlistedCredential) judgeListedKey() {
 	anywhere := *o.cred
 	anyKey := *o.cred
@@ -142,7 +146,8 @@ func (o *unlistedCredential) keep(found *Verdict, wanted func(Reason) bool) {
 	o.v.StatusSince = max(o.v.StatusSince, found.StatusSince)
 }
 
-// judgeRevocations looks up the carried certificates everywhere, and the credential and its seals under the authorities that it claims.
+// judgeRevocations looks up the carried certificates everywhere, and the credential and its seals
+// under the authorities that it claims.
 func (o *unlistedCredential) judgeRevocations() {
 	if o.leaf != nil {
 		nationalAlone := signing{province: new(registry.Province), at: o.issued}
@@ -216,7 +221,8 @@ func (o *unlistedCredential) judgeRefused() (found bool) {
 	return found
 }
 
-// judgeEntry keeps what an entry that was not used says against its signer. Removing a stolen signer's root must not hide the theft.
+// judgeEntry keeps what an entry that was not used says against its signer. Removing a stolen
+// signer's root must not hide the theft.
 func (o *unlistedCredential) judgeEntry(code trust.Province, a *list.Anchor) {
 	p := o.view.Provinces[code]
 
@@ -233,7 +239,8 @@ func (o *unlistedCredential) judgeEntry(code trust.Province, a *list.Anchor) {
 	}
 }
 
-// The findings of couldSign that are evidence against an unlisted signer, and those that only cast doubt. The others need a listed issuer.
+// The findings of couldSign that are evidence against an unlisted signer, and those that only cast
+// doubt. The others need a listed issuer.
 var (
 	againstKey = []Finding{
 		AnchorWithdrawn, KeyCompromised, KeyCompromisedUnproven, CertificateRevoked, CertificateRevokedUnproven,
@@ -242,7 +249,8 @@ var (
 	doubtsKey = []Finding{KeyInDoubt, StatusInDoubt, CertificateStatusOther, CertificateSuspendedPastGrace}
 )
 
-// judgeKey translates the findings of couldSign. They cast only doubt unless their source is authoritative for the credential.
+// judgeKey translates the findings of couldSign. They cast only doubt unless their source is
+// authoritative for the credential.
 func (o *unlistedCredential) judgeKey(use *keyUse, authoritative bool) {
 	found := newVerdict(o.in)
 	o.couldSign(found, use)
@@ -257,7 +265,8 @@ func (o *unlistedCredential) judgeKey(use *keyUse, authoritative bool) {
 	}
 }
 
-// refusedCA returns a rejected anchor that issued the carried certificate and has it among its subjects.
+// refusedCA returns a rejected anchor that issued the carried certificate and has it among its
+// subjects.
 func (o *unlistedCredential) refusedCA(p *registry.Province) (list.RefusedAnchor, bool) {
 	for r := range p.List.Select(list.ByName(o.leaf.Issuer())).Refused() {
 		if r.Certificate != nil &&
@@ -275,8 +284,8 @@ func (o *unlistedCredential) refusedCA(p *registry.Province) (list.RefusedAnchor
 func (o *unlistedCredential) judgeClaim() {
 	renewed := o.rooted && slices.ContainsFunc(o.named, o.belongsTo)
 	for _, a := range o.anchors {
-		// An anchor never changes its key, so no newer list can help. A certificate proves no impersonation: an authority may change its CA,
-		// or sign under a vendor's certificate.
+		// An anchor never changes its key, so no newer list can help. A certificate proves no
+		// impersonation: an authority may change its CA, or sign under a vendor's certificate.
 		if o.leaf == nil && a.Province == o.cred.Province && a.ID == o.cred.Anchor && !a.Certificate.CA {
 			o.v.once(IssuerImpersonated, fmt.Sprintf("it names anchor %s of %s and has another key", a.ID, a.Province))
 			return
@@ -318,7 +327,8 @@ func (o *unlistedCredential) judgeClaim() {
 	}
 }
 
-// judgeLikeness casts doubt on a certificate that resembles a listed one. Anybody can choose a name, and so can any province.
+// judgeLikeness casts doubt on a certificate that resembles a listed one. Anybody can choose a
+// name, and so can any province.
 func (o *unlistedCredential) judgeLikeness() {
 	if o.miscertified {
 		o.doubt("its certificate names a known CA, but no path leads through it")
@@ -339,17 +349,20 @@ func (o *unlistedCredential) judgeLikeness() {
 	}
 }
 
-// rulesOut reports whether p's statement that it has listed all issuers of the credential's type is in force.
+// rulesOut reports whether p's statement that it has listed all issuers of the credential's type is
+// in force.
 func (j *judgement) rulesOut(p *registry.Province) bool {
 	return p.Counts() && p.Complete(j.cred.Type) && j.fresh(p.Code)
 }
 
-// fresh reports whether a province is admitted and its data is current. Only then does an absence from its list prove anything.
+// fresh reports whether a province is admitted and its data is current. Only then does an absence
+// from its list prove anything.
 func (j *judgement) fresh(code trust.Province) bool {
 	return !j.clockInDoubt && j.view.Standing(code, j.in.Now) == registry.StandingFresh
 }
 
-// searched returns the provinces in which the issuer would be listed: its homes, or all if the credential does not say where it is from.
+// searched returns the provinces in which the issuer would be listed: its homes, or all if the
+// credential does not say where it is from.
 func (o *unlistedCredential) searched() (codes []trust.Province) {
 	if o.placed {
 		return o.homes

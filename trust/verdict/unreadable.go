@@ -11,9 +11,11 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// Unreadable returns the verdict for err, an error of a format's parser or of the budget. No later step runs. A defect of the
-// input yields NotRead, never Invalid; any other error yields Indeterminate. view may be nil. If it requires a newer format version,
-// the verdict reports that instead, because the input may be valid in that version. A province's own code is recognized, and Indeterminate.
+// Unreadable returns the verdict for err, an error of a format's parser or of the budget. No later
+// step runs. A defect of the input yields NotRead, never Invalid; any other error yields
+// Indeterminate. view may be nil. If it requires a newer format version, the verdict reports that
+// instead, because the input may be valid in that version. A province's own code is recognized, and
+// Indeterminate.
 func Unreadable(view *registry.View, err error, in Input) *Verdict {
 	if v := outdated(view, in); v != nil {
 		return v
@@ -92,7 +94,8 @@ func structureFinding(err error) (code Finding, detail string) {
 	return ReadingFailed, ""
 }
 
-// outdated returns the verdict of a node that does not support the format version in force, or nil if it does.
+// outdated returns the verdict of a node that does not support the format version in force, or nil
+// if it does.
 func outdated(view *registry.View, in Input) *Verdict {
 	version := view.UnreadFormat()
 	if version == 0 {

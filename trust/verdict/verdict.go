@@ -82,16 +82,18 @@ func (s Step) String() string {
 	return stepNames[s]
 }
 
-// MaxWork is the budget of one request, including parsing. All verifiers use it, so their verdicts agree. Real files need at most a
-// tenth.
+// MaxWork is the budget of one request, including parsing. All verifiers use it, so their verdicts
+// agree. Real files need at most a tenth.
 const MaxWork = budget.Second
 
-// A Request is what a client asks to have verified. It travels unchanged from the command line or the HTTP API to Judge.
-// The JSON tags are the only list of parameters: queries, forms and batch lines use the same names.
+// A Request is what a client asks to have verified. It travels unchanged from the command line or
+// the HTTP API to Judge. The JSON tags are the only list of parameters: queries, forms and batch
+// lines use the same names.
 type Request struct {
 	// the text of a QR code, or a file (base64 in JSON); Judge gets it parsed
 	Credential string `json:"credential"`
-	// the extension under which a person opens the file: zip, eml and json are unwrapped; pdf and html must match
+	// the extension under which a person opens the file: zip, eml and json are unwrapped; pdf and
+	// html must match
 	As string `json:"as,omitzero"`
 	// the time to judge at; default: now, or the newest committed time if that is later
 	ValidAt trust.Time `json:"validAt,omitzero"`
@@ -100,10 +102,12 @@ type Request struct {
 	// include the face claims (personal data) if the credential is intact; this leaves a record
 	Disclose bool `json:"disclose,omitzero"`
 
-	// CauseOnly limits Disclose to the cause of an annotated copy. It is no parameter: the sharing interfaces set it.
+	// CauseOnly limits Disclose to the cause of an annotated copy. It is no parameter: the sharing
+	// interfaces set it.
 	CauseOnly bool `json:"-"`
 
-	// These go with a province's own code to its home. That needs a requester's token and Purpose, and never happens in a batch.
+	// These go with a province's own code to its home. That needs a requester's token and Purpose,
+	// and never happens in a batch.
 	Purpose    string `json:"purpose,omitzero" batch:"shared"`    // at most 200 characters
 	Clerk      string `json:"clerk,omitzero" batch:"shared"`      // the requester's reference to its clerk
 	Matter     string `json:"matter,omitzero" batch:"shared"`     // 事项编码
@@ -129,14 +133,16 @@ type Request struct {
 	Index       uint64 `json:"index,omitzero" batch:"shared"`       // of a receipt whose write the View must include
 }
 
-// An Input is a Request together with the values that the verifier supplies and a client must not control.
+// An Input is a Request together with the values that the verifier supplies and a client must not
+// control.
 type Input struct {
 	Request
 	// the verifier's clock
 	Now trust.Time
 	// Now is unreliable
 	ClockInDoubt bool
-	// the verifier has an offline pack: it has no subject keys, and never reports a revocation as certain
+	// the verifier has an offline pack: it has no subject keys, and never reports a revocation as
+	// certain
 	Offline bool
 	// for credentials that have an identifier; may be nil
 	SubjectKeys registry.SubjectKeys
@@ -173,8 +179,8 @@ type Verdict struct {
 	// set by a node or mirror that is not ready or is cut off; never affects the result
 	NotFresh bool `json:"notFresh,omitzero"`
 
-	// Subject is the credential's subject in the status log, or zero if unknown. It serves records of use and is never sent to clients,
-	// because it would make uses of a credential linkable.
+	// Subject is the credential's subject in the status log, or zero if unknown. It serves records
+	// of use and is never sent to clients, because it would make uses of a credential linkable.
 	Subject trust.Subject `json:"-"`
 
 	document *Document
@@ -201,7 +207,8 @@ type Check struct {
 	Detail  string  `json:"detail,omitzero"`
 }
 
-// A Credential repeats the credential's own claims. They are unverified unless the signature step passed.
+// A Credential repeats the credential's own claims. They are unverified unless the signature step
+// passed.
 type Credential struct {
 	Format string `json:"format"`
 	Type   string `json:"type,omitzero"`
@@ -341,7 +348,8 @@ func (v *Verdict) once(f Finding, detail string) {
 	}
 }
 
-// reportIn records a finding in the given step. The first of the worst findings decides the step's outcome.
+// reportIn records a finding in the given step. The first of the worst findings decides the step's
+// outcome.
 func (v *Verdict) reportIn(step Step, f Finding, detail string) {
 	r := reasons[f]
 	r.Step = step

@@ -1,5 +1,6 @@
-// Command generate compiles hutong-wasm and writes it, with Go's JavaScript support file, into the console's directory, from where the build
-// tag "verifier" embeds both. The same source and release of Go give the same bytes on every machine, so a release stays reproducible.
+// Command generate compiles hutong-wasm and writes it, with Go's JavaScript support file, into the
+// console's directory, from where the build tag "verifier" embeds both. The same source and release
+// of Go give the same bytes on every machine, so a release stays reproducible.
 package main
 
 import (
@@ -19,8 +20,8 @@ import (
 
 const module = "github.com/hutong-project/hutong"
 
-// inlined lists the packages with the inner loops of signatures and photos. All others are compiled without inlining, which shrinks the
-// download.
+// inlined lists the packages with the inner loops of signatures and photos. All others are compiled
+// without inlining, which shrinks the download.
 var inlined = []string{
 	"math",
 	"math/bits",

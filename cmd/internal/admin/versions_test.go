@@ -30,7 +30,8 @@ import (
 
 func errOf[T any](_ T, err error) error { return err }
 
-// Each reader names both versions and the remedy, although the data has an unknown member and lacks all others.
+// Each reader names both versions and the remedy, although the data has an unknown member and lacks
+// all others.
 func TestLaterVersionsAreRefused(t *testing.T) {
 	text := []byte(`{"unknown":1,"formatVersion":2}`)
 	enveloped := func(payloadType string) []byte { return trusttest.Must(dsse.New(payloadType, text).Marshal()) }

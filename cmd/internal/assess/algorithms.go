@@ -26,7 +26,8 @@ func (c *collector) knownAnswers() {
 	)
 }
 
-// algorithms lists each place that uses cryptography. TestOtherAlgorithmsAreDeclared notices a new use of another algorithm.
+// algorithms lists each place that uses cryptography. TestOtherAlgorithmsAreDeclared notices a new
+// use of another algorithm.
 func algorithms(cfg *config.Config) []Algorithm {
 	const (
 		none = "无"

@@ -55,7 +55,8 @@ func (c *collector) principals() {
 		api.MachineTokensOnly, enrolled, machines, len(all)-enrolled-machines)
 }
 
-// connect reaches the node with its own certificates, so that no profile or variable can lead the checks to another.
+// connect reaches the node with its own certificates, so that no profile or variable can lead the
+// checks to another.
 func (c *collector) connect() (*client.Client, error) {
 	l := listenersOf(c.cfg)[0]
 	if l.tlcp == nil {

@@ -1,10 +1,11 @@
-// Package assess collects evidence for the cryptography assessment (密评) that a government system must pass, at level 3 of GB/T 39786-2021. For
-// one node it reads the files, queries the key server, probes the ports, and shows that tampering is detected. docs/operate/assessment.md
+// Package assess collects evidence for the cryptography assessment (密评) that a government system
+// must pass, at level 3 of GB/T 39786-2021. For one node it reads the files, queries the key
+// server, probes the ports, and shows that tampering is detected. docs/operate/assessment.md
 // explains the report.
 //
-// It is meant to run against a node in production, so it tampers only with copies and writes only below TMPDIR. The node and the key server
-// log the probes like any other request. A report has no secrets and no personal data. It gives no score, because that is the assessor's
-// decision.
+// It is meant to run against a node in production, so it tampers only with copies and writes only
+// below TMPDIR. The node and the key server log the probes like any other request. A report has no
+// secrets and no personal data. It gives no score, because that is the assessor's decision.
 package assess
 
 import (
@@ -46,8 +47,9 @@ type collector struct {
 	scratch   string // directory for copies
 }
 
-// Collect examines the node of cfg, which comes from config.LoadChecked. It needs the node's machine and user. Whatever it finds there is
-// a result. It fails if the capture is unreadable, TMPDIR is unusable or ctx ends.
+// Collect examines the node of cfg, which comes from config.LoadChecked. It needs the node's
+// machine and user. Whatever it finds there is a result. It fails if the capture is unreadable,
+// TMPDIR is unusable or ctx ends.
 func Collect(ctx context.Context, cfg *config.Config, o Options) (*Report, error) {
 	settings, err := livesettings.Open(cfg, nil, nil)
 	if err != nil {
@@ -131,7 +133,8 @@ func (p pending) setting(ok bool, format string, args ...any) {
 func (p pending) skipped(why string) { p.add(NotChecked, false, why) }
 func (p pending) manual(how string)  { p.add(Manual, false, how) }
 
-// verified requires that verify accepts data, and refuses a copy with one bit of data[at] changed. A file that cannot be read decides nothing.
+// verified requires that verify accepts data, and refuses a copy with one bit of data[at] changed.
+// A file that cannot be read decides nothing.
 func (p pending) verified(what string, data []byte, at int, verify func([]byte) error) bool {
 	if err := verify(data); unreadable(err) {
 		p.skipped(say(err))

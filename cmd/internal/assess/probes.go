@@ -85,7 +85,8 @@ func (c *collector) listeners(ctx context.Context) {
 	}
 }
 
-// clientOf returns a client that accepts only the listener's own pair. It shows that pair if the listener requires one.
+// clientOf returns a client that accepts only the listener's own pair. It shows that pair if the
+// listener requires one.
 func (c *collector) clientOf(l listener) (*tlcp.Config, error) {
 	own, err := tlcpcert.ReadPair(l.tlcp.Certificate)
 	if err != nil {
@@ -162,7 +163,8 @@ func (c *collector) probeTLCP(ctx context.Context, l listener) {
 	}
 }
 
-// refuses requires a TLCP alert. Silence proves nothing, because an address filter or a rate limit also closes connections.
+// refuses requires a TLCP alert. Silence proves nothing, because an address filter or a rate limit
+// also closes connections.
 func (l listener) refuses(ctx context.Context, p pending, send func(net.Conn)) {
 	if reply, err := l.reply(ctx, send); err != nil {
 		p.skipped(notReached + say(err))

@@ -58,7 +58,8 @@ type Algorithm struct {
 	Note  string `json:"note,omitzero"`
 }
 
-// A Certificate describes one that the node shows or trusts. A log-in certificate has no names or serial here.
+// A Certificate describes one that the node shows or trusts. A log-in certificate has no names or
+// serial here.
 type Certificate struct {
 	Place     string       `json:"place"`
 	Subject   string       `json:"subject,omitzero"`
@@ -71,8 +72,8 @@ type Certificate struct {
 	Digest    trust.Digest `json:"digest"`
 }
 
-// A Key is a secret file of the node, an entry of its key server's key inventory, or both. It omits the key inventory's labels and accounts, which
-// may name people.
+// A Key is a secret file of the node, an entry of its key server's key inventory, or both. It omits
+// the key inventory's labels and accounts, which may name people.
 type Key struct {
 	File       string             `json:"file,omitzero"` // empty if the configuration does not name the key
 	Protection keyfile.Protection `json:"protection"`
@@ -121,7 +122,8 @@ func (r *Report) WithoutChecks() int {
 }
 
 var (
-	// itemTable has a line for each item: topics | clause | force, with ! for a high risk | title | Hutong | province.
+	// itemTable has a line for each item: topics | clause | force, with ! for a high risk | title |
+	// Hutong | province.
 	//
 	//go:embed items.txt
 	itemTable string

@@ -14,7 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// WithNode adds --node and --token-file, and runs action with a client for that node. tokenKind appears in the help.
+// WithNode adds --node and --token-file, and runs action with a client for that node. tokenKind
+// appears in the help.
 func WithNode(
 	c *cobra.Command,
 	tokenKind string,
@@ -73,8 +74,8 @@ func NationalListOf(ctx context.Context, n *client.Client) (*national.List, erro
 	return &d.List, nil
 }
 
-// TypeCode returns the code of the credential type that text names: see national.Catalogue.Resolve. It asks n for the catalogue only if
-// text is a name. An empty text stays empty.
+// TypeCode returns the code of the credential type that text names: see national.Catalogue.Resolve.
+// It asks n for the catalogue only if text is a name. An empty text stays empty.
 func TypeCode(ctx context.Context, n *client.Client, text string) (string, error) {
 	if text == "" || national.ValidType(text) {
 		return text, nil

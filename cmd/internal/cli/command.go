@@ -36,7 +36,8 @@ func Group(use, short string, commands ...*cobra.Command) *cobra.Command {
 	return g
 }
 
-// groupCompletion adds cobra's command completion as a Group. The output of root must be set, because cobra keeps it.
+// groupCompletion adds cobra's command completion as a Group. The output of root must be set,
+// because cobra keeps it.
 func groupCompletion(root *cobra.Command) {
 	root.InitDefaultCompletionCmd()
 	for _, c := range root.Commands() {
@@ -111,8 +112,8 @@ func Section(title string, commands ...*cobra.Command) []*cobra.Command {
 	return commands
 }
 
-// Command returns a command without an action. The caller adds flags and then sets the action with Does, or with one of the
-// With… functions, which also add the flags for the resource that they open.
+// Command returns a command without an action. The caller adds flags and then sets the action with
+// Does, or with one of the With… functions, which also add the flags for the resource that they open.
 func Command(use string, args cobra.PositionalArgs, short string) *cobra.Command {
 	return &cobra.Command{Use: use, Args: args, Short: short}
 }

@@ -26,7 +26,8 @@ const (
 	TokenVariable = "HUTONG_TOKEN"
 )
 
-// variables maps a flag to the environment variable that supplies it. The order is always flag, environment, profile.
+// variables maps a flag to the environment variable that supplies it. The order is always flag,
+// environment, profile.
 var variables = map[string]string{
 	"node":           NodeVariable,
 	"cacert":         nodeclient.CAVariable,
@@ -37,7 +38,8 @@ var variables = map[string]string{
 	"login-province": "HUTONG_LOGIN_PROVINCE",
 }
 
-// given returns the value of a flag on the command line, or else that of its variable. c need not have the flag.
+// given returns the value of a flag on the command line, or else that of its variable. c need not
+// have the flag.
 func given(c *cobra.Command, name string) string {
 	f := c.Flag(name)
 	if f == nil || !f.Changed {
@@ -89,13 +91,14 @@ func connectionFlags(c *cobra.Command) {
 	)
 }
 
-// An invocation is the command that this process runs. It reads the profile at the first need, so that a faulty profile cannot stop a
-// command that calls no node.
+// An invocation is the command that this process runs. It reads the profile at the first need, so
+// that a faulty profile cannot stop a command that calls no node.
 type invocation struct {
 	c     *cobra.Command
 	named bool // a flag or a variable names the nodes
 	find  func() (found, error)
-	// usable is for a command whose nodes are named otherwise. It warns about a faulty profile and returns nil.
+	// usable is for a command whose nodes are named otherwise. It warns about a faulty profile and
+	// returns nil.
 	usable func() *profile.Profile
 }
 
@@ -105,8 +108,8 @@ type found struct {
 	stray bool // only the current directory vouches for its nodes
 }
 
-// findProfile returns the profile of c. Anybody can send an archive with a profile in it, so that of a directory counts only in a
-// province's key directory, and only for the commands of its operator.
+// findProfile returns the profile of c. Anybody can send an archive with a profile in it, so that of a
+// directory counts only in a province's key directory, and only for the commands of its operator.
 func findProfile(c *cobra.Command) (f found, err error) {
 	_, below, _ := strings.Cut(c.CommandPath(), " ")
 	group, _, _ := strings.Cut(below, " ")
@@ -134,8 +137,8 @@ func findProfile(c *cobra.Command) (f found, err error) {
 	return f, nil
 }
 
-// refuseStray fails if the nodes come from a profile that merely lies in the current directory. Call it before using a token or a
-// certificate that is not the profile's.
+// refuseStray fails if the nodes come from a profile that merely lies in the current directory.
+// Call it before using a token or a certificate that is not the profile's.
 func (in *invocation) refuseStray() error {
 	if f, _ := in.find(); in.named || !f.stray || f.Profile == nil {
 		return nil
@@ -198,14 +201,16 @@ var ErrNoNode = errors.New(
 	"no node is known; run `hutong use FILE` with a profile from the province's operator, or `hutong use URL`, or pass --node URL",
 )
 
-// Profile returns the profile in effect for the running command and its file, or nil if there is none. It fails like profile.Find.
+// Profile returns the profile in effect for the running command and its file, or nil if there is
+// none. It fails like profile.Find.
 func Profile() (p *profile.Profile, path string, err error) {
 	f, err := running.Load().find()
 	return f.Profile, f.path, err
 }
 
-// Nodes returns the addresses of the running command c: those of --node, $HUTONG_NODE or the profile, or none. c need not have the flag.
-// Joined with commas they suit CallNode and nodeclient.Open. It fails if it needs the profile and that is faulty.
+// Nodes returns the addresses of the running command c: those of --node, $HUTONG_NODE or the
+// profile, or none. c need not have the flag. Joined with commas they suit CallNode and
+// nodeclient.Open. It fails if it needs the profile and that is faulty.
 func Nodes(c *cobra.Command) ([]string, error) {
 	if nodes := SplitList(given(c, "node")); len(nodes) > 0 {
 		return nodes, nil
@@ -233,14 +238,16 @@ const NodeUsage = "address of a node; may be repeated (default: $HUTONG_NODE, or
 
 const takesDefault = "takes-default" // an annotation of --node
 
-// NodeFlag adds --node. The result has commas between several addresses, and is never empty when the action runs: see Nodes and ErrNoNode.
+// NodeFlag adds --node. The result has commas between several addresses, and is never empty when
+// the action runs: see Nodes and ErrNoNode.
 func NodeFlag(c *cobra.Command) *string {
 	addresses := OptionalNodeFlag(c)
 	Require(c, "node")
 	return addresses
 }
 
-// OptionalNodeFlag is like NodeFlag, but the result is empty if no node is known. The flag is Changed only if the user typed it.
+// OptionalNodeFlag is like NodeFlag, but the result is empty if no node is known. The flag is
+// Changed only if the user typed it.
 func OptionalNodeFlag(c *cobra.Command) *string {
 	addresses := new(string)
 	nodeclient.Flag(c.Flags(), addresses, NodeUsage)
@@ -250,12 +257,14 @@ func OptionalNodeFlag(c *cobra.Command) *string {
 
 const changesAnnotation = "changes"
 
-// Changes marks a command that changes something, and returns it. WithNode, WithStoppedNode and KeyDir then say where.
+// Changes marks a command that changes something, and returns it. WithNode, WithStoppedNode and
+// KeyDir then say where.
 func Changes(c *cobra.Command) *cobra.Command { return annotate(c, changesAnnotation) }
 
 func changes(c *cobra.Command) bool { return c.Annotations[changesAnnotation] != "" }
 
-// SayNode tells standard error at which nodes the running command c is about to change something, and the profile that they belong to.
+// SayNode tells standard error at which nodes the running command c is about to change something,
+// and the profile that they belong to.
 func SayNode(c *cobra.Command, addresses string) {
 	if p := running.Load().usable(); p.Owns(addresses) {
 		Stderr(c).Printf("at %s (profile %s)\n", addresses, p.Name)

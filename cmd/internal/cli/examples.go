@@ -7,7 +7,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// AddExamples adds each line of text to the help of the command that it runs. It skips empty lines and lines that start with #.
+// AddExamples adds each line of text to the help of the command that it runs. It skips empty lines
+// and lines that start with #.
 func AddExamples(root *cobra.Command, text string) {
 	for line := range strings.SplitSeq(text, "\n") {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {

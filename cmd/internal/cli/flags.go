@@ -39,13 +39,15 @@ func ExactlyOne(c *cobra.Command, flags ...string) {
 // OperatorToken is the kind of token that operators have, for TokenFlag and WithNode.
 const OperatorToken = "an operator's access token"
 
-// TokenFlag adds --token-file and the LoginFlags. kind appears in the help. Pass the result to ReadToken.
+// TokenFlag adds --token-file and the LoginFlags. kind appears in the help. Pass the result to
+// ReadToken.
 func TokenFlag(c *cobra.Command, kind string) *string {
 	LoginFlags(c)
 	return c.Flags().String("token-file", "", "file with "+kind+" (default: $"+TokenVariable+", or the profile)")
 }
 
-// ParsedFlag adds a flag whose text is parsed into *p. If the text is empty, the default applies; if that is empty too, *p stays zero.
+// ParsedFlag adds a flag whose text is parsed into *p. If the text is empty, the default applies;
+// if that is empty too, *p stays zero.
 func ParsedFlag[T any](c *cobra.Command, p *T, parse func(string) (T, error), name, defaultText, usage string) {
 	set := func(text string) (err error) {
 		if text = cmp.Or(text, defaultText); text != "" {

@@ -37,7 +37,8 @@ func language(c *cobra.Command) i18n.Language {
 	return i18n.Choose(os.Getenv)
 }
 
-// languageOf is like language, for a command line that may be faulty. Parsing stops at the first fault, so it can miss --lang.
+// languageOf is like language, for a command line that may be faulty. Parsing stops at the first
+// fault, so it can miss --lang.
 func languageOf(args []string) i18n.Language {
 	l := languageFlag(i18n.Choose(os.Getenv))
 	for i := 0; i < len(args) && args[i] != "--"; i++ {
@@ -68,7 +69,8 @@ func installHelp(root *cobra.Command) {
 // frame matches what cobra and pflag add to a usage text: headings and default values.
 var frame = regexp.MustCompile(`(?m)^[A-Z].*:$|\(default (.*)\)$`)
 
-// chineseHelp returns the help of c. It translates the texts of its flags and subcommands in place, before cobra lays them out.
+// chineseHelp returns the help of c. It translates the texts of its flags and subcommands in place,
+// before cobra lays them out.
 func chineseHelp(c *cobra.Command) string {
 	zh := i18n.ZH
 	about := c.Short

@@ -28,8 +28,8 @@ import (
 // maxCredential is the largest credential, text or file. A node has limits of its own.
 const maxCredential = formats.MaxFile
 
-// CredentialText returns the credential in an argument, which is a text, a file name, or - for standard input. It trims only trailing
-// line breaks, because spaces are significant in some codes.
+// CredentialText returns the credential in an argument, which is a text, a file name, or - for
+// standard input. It trims only trailing line breaks, because spaces are significant in some codes.
 func CredentialText(c *cobra.Command, argument string) (string, error) {
 	if argument == "-" {
 		return readCredential(c.InOrStdin())
@@ -53,7 +53,8 @@ func CredentialText(c *cobra.Command, argument string) (string, error) {
 		argument)
 }
 
-// IsFileName reports whether an argument names a file, starts with ./ or has an extension. Any other may be a live code, and must not be repeated.
+// IsFileName reports whether an argument names a file, starts with ./ or has an extension. Any
+// other may be a live code, and must not be repeated.
 func IsFileName(argument string) bool {
 	_, err := os.Stat(argument)
 	return err == nil || argument == "-" || likeFile.MatchString(argument)
@@ -61,7 +62,8 @@ func IsFileName(argument string) bool {
 
 var likeFile = regexp.MustCompile(`^\.\.?/|\.[a-zA-Z]{2,5}$`)
 
-// IsText reports whether an argument looks like a credential's text: a code's prefix, an address or a long number.
+// IsText reports whether an argument looks like a credential's text: a code's prefix, an address or
+// a long number.
 func IsText(argument string) bool {
 	if strings.Contains(argument, "://") ||
 		(len(argument) >= pattern.MinCode && strings.Trim(argument, "0123456789") == "") {
@@ -91,7 +93,8 @@ func readCredential(r io.Reader) (string, error) {
 // PassphraseFile returns the value of --passphrase-file.
 func PassphraseFile(c *cobra.Command) string { return c.Flag("passphrase-file").Value.String() }
 
-// ReadProtector returns the key server, or else the passphrase of the keys from the file, the environment or the terminal, in that order.
+// ReadProtector returns the key server, or else the passphrase of the keys from the file, the
+// environment or the terminal, in that order.
 func ReadProtector(c *cobra.Command) (keyfile.Protector, error) { return askProtector(c, false) }
 
 // NewProtector is ReadProtector for new keys. On a terminal it asks twice.
@@ -120,7 +123,8 @@ func KeyServerProtector() (protector keyfile.Protector) {
 	return protector
 }
 
-// AskPassphrase returns the passphrase of the keys from the file, the environment or the terminal. It ignores a key server.
+// AskPassphrase returns the passphrase of the keys from the file, the environment or the terminal.
+// It ignores a key server.
 func AskPassphrase(c *cobra.Command, twice bool) ([]byte, error) {
 	return askPassphrase(c, "Passphrase of the keys: ", twice)
 }
@@ -171,7 +175,8 @@ func PromptPassphrase(c *cobra.Command, terminal *os.File, prompt string, twice 
 	return typed, nil
 }
 
-// NodeProtector reads the passphrase of a node's keys into cfg, unless the node has keys.passphraseFile or a key server.
+// NodeProtector reads the passphrase of a node's keys into cfg, unless the node has
+// keys.passphraseFile or a key server.
 func NodeProtector(c *cobra.Command, cfg *config.Config) (err error) {
 	if (cfg.Keys.PassphraseFile == "" && server.KeyServerSocket(cfg) == "") || PassphraseFile(c) != "" {
 		cfg.Keys.Passphrase, err = AskPassphrase(c, false)
@@ -180,7 +185,8 @@ func NodeProtector(c *cobra.Command, cfg *config.Config) (err error) {
 	return err
 }
 
-// Interruptible abandons read when ctx ends. The program catches Ctrl-C, so a read from the terminal would continue to wait.
+// Interruptible abandons read when ctx ends. The program catches Ctrl-C, so a read from the
+// terminal would continue to wait.
 func Interruptible[T any](ctx context.Context, read func() (T, error)) (none T, _ error) {
 	var value T
 	done := make(chan error, 1)

@@ -15,8 +15,8 @@ import (
 func Stdout(c *cobra.Command) i18n.Printer { return language(c).To(c.OutOrStdout()) }
 func Stderr(c *cobra.Command) i18n.Printer { return language(c).To(c.ErrOrStderr()) }
 
-// printError prints the error that ended the command line args of c. A translation is followed by its English, which is what logs, pages
-// and other provinces quote.
+// printError prints the error that ended the command line args of c. A translation is followed by
+// its English, which is what logs, pages and other provinces quote.
 func printError(c *cobra.Command, args []string, err error) {
 	english := Message(err)
 	if english == "" {

@@ -17,10 +17,12 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// ErrNoToken is returned, possibly wrapped, when the command has neither a token nor a certificate for its nodes.
+// ErrNoToken is returned, possibly wrapped, when the command has neither a token nor a certificate
+// for its nodes.
 var ErrNoToken = errors.New("no access token")
 
-// An identity is how a command authenticates: by the first of token and login that is set, or else by its TLCP certificate.
+// An identity is how a command authenticates: by the first of token and login that is set, or else
+// by its TLCP certificate.
 type identity struct {
 	token    string // a key server may have wrapped it
 	login    string // a certificate's file
@@ -28,8 +30,9 @@ type identity struct {
 	tlcp     bool
 }
 
-// identity returns what applies without --token-file. In the environment and in the profile, a token wins over a certificate, unless the
-// command takes no token. The profile counts only if the command's nodes are its own.
+// identity returns what applies without --token-file. In the environment and in the profile, a
+// token wins over a certificate, unless the command takes no token. The profile counts only if the
+// command's nodes are its own.
 func (in *invocation) identity() identity {
 	c := in.c
 	p := cmp.Or(in.ownProfile(), new(profile.Profile))
@@ -46,7 +49,8 @@ func (in *invocation) identity() identity {
 		id.token = p.Token
 		id.login = p.Login
 
-		// The profile knows a mirror that --node names without the prefix, which would keep the token from it.
+		// The profile knows a mirror that --node names without the prefix, which would keep the
+		// token from it.
 		nodes, _ := Nodes(c)
 		if slices.ContainsFunc(nodes, func(a string) bool {
 			return p.IsMirror(a) && !strings.HasPrefix(a, client.MirrorPrefix)
@@ -63,8 +67,9 @@ func (in *invocation) identity() identity {
 	return id
 }
 
-// ReadToken returns the running command's access token: from file, which only its owner may read, from the environment, or from the
-// profile if the command's Nodes are its own. Send it to no other address. If there is only a certificate, it returns client.ByCertificate.
+// ReadToken returns the running command's access token: from file, which only its owner may read,
+// from the environment, or from the profile if the command's Nodes are its own. Send it to no other
+// address. If there is only a certificate, it returns client.ByCertificate.
 func ReadToken(file string) (string, error) {
 	in := running.Load()
 	if in != nil && cmp.Or(file, os.Getenv(TokenVariable)) != "" {
@@ -101,11 +106,12 @@ func ReadToken(file string) (string, error) {
 
 const onlyLogin = "only-login" // an annotation
 
-// OnlyLoginFlags is LoginFlags for a command that takes no token, so that one in the environment or the profile is ignored.
+// OnlyLoginFlags is LoginFlags for a command that takes no token, so that one in the environment or
+// the profile is ignored.
 func OnlyLoginFlags(c *cobra.Command) { LoginFlags(annotate(c, onlyLogin)) }
 
-// LoginFlags adds the flags for signed requests to a command that has --token-file, and opens the key before the command runs, if it has
-// a node.
+// LoginFlags adds the flags for signed requests to a command that has --token-file, and opens the
+// key before the command runs, if it has a node.
 func LoginFlags(c *cobra.Command) {
 	c.Flags().String(
 		"login",

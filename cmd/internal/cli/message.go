@@ -23,7 +23,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Message returns the line for standard error. It replaces the words of libraries, and adds a remedy for common errors.
+// Message returns the line for standard error. It replaces the words of libraries, and adds a
+// remedy for common errors.
 func Message(err error) string {
 	if err == nil || errors.As(err, new(ResultError)) {
 		return ""

@@ -29,7 +29,8 @@ var ErrNoConfig = errors.New(
 	"there is no node.yaml here or in /etc/hutong; name the node's configuration with --config, or run `hutong node install BUNDLE` first",
 )
 
-// ConfigFile returns given unless it is empty, and otherwise ./node.yaml or InstalledConfig, whichever exists first, or ErrNoConfig.
+// ConfigFile returns given unless it is empty, and otherwise ./node.yaml or InstalledConfig,
+// whichever exists first, or ErrNoConfig.
 func ConfigFile(given string) (string, error) {
 	if given != "" {
 		return given, nil
@@ -61,10 +62,12 @@ func WithStoppedNode(c *cobra.Command, action func(cfg *config.Config, args []st
 	return WithNodeData(c, unlockStorage, action)
 }
 
-// WithNodeData adds --config for a command that works on a stopped node's data directory. unlock, if set, reads the passphrase.
+// WithNodeData adds --config for a command that works on a stopped node's data directory. unlock,
+// if set, reads the passphrase.
 //
-// The node must own every file there. For the installed node, root therefore becomes the directory's owner before the action, and must
-// have opened its own files by then. Elsewhere the command refuses to run as root if the directory belongs to another user.
+// The node must own every file there. For the installed node, root therefore becomes the
+// directory's owner before the action, and must have opened its own files by then. Elsewhere the
+// command refuses to run as root if the directory belongs to another user.
 func WithNodeData(
 	c *cobra.Command,
 	unlock func(*cobra.Command, *config.Config) error,
@@ -107,8 +110,9 @@ func WithNodeData(
 	})
 }
 
-// StorageKeysFlags adds --config and --dir, and returns a function that opens the storage keys: those of --config, or else those of the
-// key directory, or else those of the node that ConfigFile finds. The keys are nil if there are none.
+// StorageKeysFlags adds --config and --dir, and returns a function that opens the storage keys:
+// those of --config, or else those of the key directory, or else those of the node that ConfigFile
+// finds. The keys are nil if there are none.
 func StorageKeysFlags(c *cobra.Command) func() (*atrest.Keys, error) {
 	file := ConfigFlag(c)
 	dir := DirFlag(c, "the province's key directory, for its storage keys")

@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
-// StartFlags adds --start and --no-start. The returned function gives the start, which is empty only if the user asked for that.
+// StartFlags adds --start and --no-start. The returned function gives the start, which is empty
+// only if the user asked for that.
 func StartFlags(c *cobra.Command) func() (string, error) {
 	c.Flags().String("start", "", "what all these codes begin with; an address includes the / after its host")
 	c.Flags().Bool("no-start", false, "the codes have no fixed beginning, like bare numbers")
@@ -35,7 +36,8 @@ func Start(c *cobra.Command) (string, error) {
 	return start, nil
 }
 
-// KindFlag adds --kind. It has no default, because a printed code that is taken for live can make a paper valid.
+// KindFlag adds --kind. It has no default, because a printed code that is taken for live can make a
+// paper valid.
 func KindFlag(c *cobra.Command, kind *pattern.Kind) {
 	c.Flags().StringVar(
 		(*string)(kind),
@@ -46,7 +48,8 @@ func KindFlag(c *cobra.Command, kind *pattern.Kind) {
 	Require(c, "kind")
 }
 
-// PatternFlags adds the flags that describe a code. The returned function gives the pattern, which is not yet validated.
+// PatternFlags adds the flags that describe a code. The returned function gives the pattern, which
+// is not yet validated.
 func PatternFlags(c *cobra.Command) func(id string) (pattern.Pattern, error) {
 	var p pattern.Pattern
 	start := StartFlags(c)

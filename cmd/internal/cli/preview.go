@@ -53,7 +53,8 @@ func PrintPreview(w i18n.Printer, p *signing.Preview) {
 	}
 }
 
-// page prints a preview. If a person at a terminal will be asked to sign, it stops after each screen, so that nothing scrolls past unseen.
+// page prints a preview. If a person at a terminal will be asked to sign, it stops after each
+// screen, so that nothing scrolls past unseen.
 func (f *SignFlags) page(c *cobra.Command, print func(i18n.Printer)) error {
 	w := PreviewWriter(c)
 	height := 0
@@ -68,7 +69,8 @@ func (f *SignFlags) page(c *cobra.Command, print func(i18n.Printer)) error {
 	return inScreens(c, w, text.String(), height)
 }
 
-// inScreens prints text, and waits for Enter between screens of height lines. It does not wait if they are too small for that.
+// inScreens prints text, and waits for Enter between screens of height lines. It does not wait if
+// they are too small for that.
 func inScreens(c *cobra.Command, w i18n.Printer, text string, height int) error {
 	lines := slices.Collect(strings.Lines(text))
 	keys := bufio.NewReader(c.InOrStdin())

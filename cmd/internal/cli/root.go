@@ -19,7 +19,8 @@ import (
 
 // Run runs one command line and returns the exit code.
 func Run(root *cobra.Command, args []string, in io.Reader, out, errs io.Writer) int {
-	// The handler is installed first and never removed, so that a signal during shutdown cannot change the exit code.
+	// The handler is installed first and never removed, so that a signal during shutdown cannot
+	// change the exit code.
 	ctx, _ := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	if len(args) > 0 && args[0] == "help" { // one way to the help, so that it too names a misspelled command
 		args = append(slices.Clone(args[1:]), "--help")

@@ -10,7 +10,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// The errors of cobra have no types, so they are recognized by their text. TestUsageErrors fails if an update changes it.
+// The errors of cobra have no types, so they are recognized by their text. TestUsageErrors fails if
+// an update changes it.
 var (
 	wrongCount = regexp.MustCompile(`^(accepts|requires) .* arg\(s\)`)
 	strayWord  = regexp.MustCompile(`^unknown command "([a-z][a-z-]{0,20})" for `)
@@ -23,8 +24,9 @@ var (
 	flagName  = regexp.MustCompile(`[a-z][a-z0-9-]*`)
 )
 
-// usageError turns an error of cobra or pflag about the command line of c into a sentence that says what to type. It returns others
-// unchanged. It repeats no argument that could be a token or a credential.
+// usageError turns an error of cobra or pflag about the command line of c into a sentence that says
+// what to type. It returns others unchanged. It repeats no argument that could be a token or a
+// credential.
 func usageError(c *cobra.Command, err error) error {
 	if err == nil {
 		return nil

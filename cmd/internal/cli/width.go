@@ -33,7 +33,8 @@ func pad(s string, width int) string {
 	return s + strings.Repeat(" ", max(0, width-Columns(s)))
 }
 
-// wrap breaks s into lines of at most width columns. It prefers to break at a space or next to a wide character.
+// wrap breaks s into lines of at most width columns. It prefers to break at a space or next to a
+// wide character.
 func wrap(s string, width int) []string {
 	var lines []string
 	for Columns(s) > width {

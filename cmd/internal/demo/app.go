@@ -40,7 +40,8 @@ func (s *story) openPhone() (*phone.Server, error) {
 	})
 }
 
-// An app is the holder platform of 广东, which has one user. It implements phone.Platform with the calls that a real one makes.
+// An app is the holder platform of 广东, which has one user. It implements phone.Platform with the
+// calls that a real one makes.
 type app struct{ *visit }
 
 func (a app) Code(ctx context.Context, identifier string) (string, error) {

@@ -13,7 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-// applied shows a sealed PDF that is attached to an application in another province, before and after its issuer states a status.
+// applied shows a sealed PDF that is attached to an application in another province, before and
+// after its issuer states a status.
 func (s *story) applied(ctx context.Context) error {
 	s.heading("A PDF arrives with an application")
 	from := s.visit.home

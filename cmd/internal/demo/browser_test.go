@@ -140,7 +140,8 @@ func drop(counter *browsertest.Page, c Console, file string) {
 	counter.Upload("#files", file)
 }
 
-// checkSamples saves each sample from the phone's page, and compares its verdict with the one that the page promises.
+// checkSamples saves each sample from the phone's page, and compares its verdict with the one that
+// the page promises.
 func checkSamples(t *testing.T, counter *browsertest.Page, c Console) {
 	for _, s := range samples {
 		file := filepath.Join(t.TempDir(), s.File)
@@ -168,7 +169,8 @@ func get(t *testing.T, url string) (status int, body []byte) {
 	return response.StatusCode, must(io.ReadAll(response.Body))
 }
 
-// checkConsent asks for a copy twice, from the result and with nothing typed. The holder refuses the first and agrees to the second.
+// checkConsent asks for a copy twice, from the result and with nothing typed. The holder refuses
+// the first and agrees to the second.
 func checkConsent(t *testing.T, phone, counter *browsertest.Page, c Console) {
 	for _, step := range []struct{ button, state, atCounter string }{
 		{"拒绝", "refused", "持证人没有同意"},

@@ -30,7 +30,8 @@ var suites = map[string]string{"0xe053": "ECC_SM4_GCM_SM3", "0xe013": "ECC_SM4_C
 
 func must[T any](v T, err error) T { return trusttest.Must(v, err) }
 
-// isolated reports whether the test has a network namespace of its own. If not, it repeats the test in one.
+// isolated reports whether the test has a network namespace of its own. If not, it repeats the test
+// in one.
 func isolated(t *testing.T) bool {
 	const variable = "HUTONG_TEST_ISOLATED"
 	if os.Getenv(variable) != "" {
@@ -153,7 +154,8 @@ func readStreams(t *testing.T, file string) map[string]*stream {
 	return all
 }
 
-// checkTLCP also walks the records, because tshark skips bytes that it cannot decode. A stopped process may cut off the last record.
+// checkTLCP also walks the records, because tshark skips bytes that it cannot decode. A stopped
+// process may cut off the last record.
 func (s *stream) checkTLCP() error {
 	const (
 		header           = 5

@@ -6,7 +6,8 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-// A chapter is a part of the story. The table has a line for each of its steps. The short story has only its moral.
+// A chapter is a part of the story. The table has a line for each of its steps. The short story has
+// only its moral.
 type chapter struct {
 	play  func(context.Context) error
 	moral phrase.Text
@@ -51,7 +52,8 @@ func (s *story) chapters() []chapter {
 	return all
 }
 
-// tell plays the chapters. A moral gets a tick only if every step of its chapter had the expected result.
+// tell plays the chapters. A moral gets a tick only if every step of its chapter had the expected
+// result.
 func (s *story) tell(ctx context.Context) error {
 	if s.form == Short {
 		s.out.Printf("Three provinces run on this machine. All people and licences are invented.\n\n")

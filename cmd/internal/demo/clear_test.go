@@ -121,7 +121,8 @@ func record(t *testing.T, gm bool) *recording {
 	r.secrets = search.For(holder, impostor, holderNumber, purpose, r.visit.kept, r.visit.revoked, r.passphrase)
 	r.secrets.Add("machine token", []byte(r.visit.holdersToken))
 
-	// A subject in a status log is public. This credential's status never changes, so its subject would reveal a use.
+	// A subject in a status log is public. This credential's status never changes, so its subject
+	// would reveal a use.
 	subject := statuslog.HandleSubject(r.valid[r.members[0]].handle)
 	r.secrets.Add("subject", subject[:])
 	for _, p := range r.valid {
@@ -184,7 +185,8 @@ func (r *recording) checkConnections(t *testing.T) {
 	}
 }
 
-// addKeys adds the content of each held file and each token file to the search. It lists the key files that are not held.
+// addKeys adds the content of each held file and each token file to the search. It lists the key
+// files that are not held.
 func (r *recording) addKeys(t *testing.T) (held int, others []string) {
 	masters := r.addMasterKeys(t)
 	add := func(path string, data []byte) {
@@ -220,7 +222,8 @@ func (r *recording) addKeys(t *testing.T) (held int, others []string) {
 	return held, others
 }
 
-// addMasterKeys opens each keyserver.json with the passphrase, because no key server exports a key. It returns the ciphers of the key files.
+// addMasterKeys opens each keyserver.json with the passphrase, because no key server exports a key.
+// It returns the ciphers of the key files.
 func (r *recording) addMasterKeys(t *testing.T) (ciphers []*sm4.Cipher) {
 	for _, path := range must(filepath.Glob(filepath.Join(r.dir, "keyservers", "*", "keyserver.json"))) {
 		var f struct {

@@ -1,9 +1,12 @@
-// Package demo shows a newcomer a whole federation without any set-up: a national coordinator, three provinces of three nodes each, their
-// issuing authorities, a licence store, a mirror and a few credentials.
+// Package demo shows a newcomer a whole federation without any set-up: a national coordinator,
+// three provinces of three nodes each, their issuing authorities, a licence store, a mirror and a
+// few credentials.
 //
-// So that it shows the real system, it creates keys and lists with the code of the commands, and runs each node as a process of its own. All
-// files are in one temporary directory and all ports are free ones on loopback, so several demos can run at once. With Options.Serve it keeps
-// running, and package phone plays the holder's phone. Options.GM adds what the cryptography assessment (密评) requires.
+// So that it shows the real system, it creates keys and lists with the code of the commands, and
+// runs each node as a process of its own. All files are in one temporary directory and all ports
+// are free ones on loopback, so several demos can run at once. With Options.Serve it keeps running,
+// and package phone plays the holder's phone. Options.GM adds what the cryptography assessment
+// (密评) requires.
 package demo
 
 import (
@@ -40,8 +43,8 @@ type Options struct {
 	Errors i18n.Printer // for errors that do not end the demo; may be zero
 }
 
-// Run plays the story. It returns ErrDiffers if a verdict is unexpected, and another error if a step fails. It stops all nodes and removes
-// the temporary directory before it returns.
+// Run plays the story. It returns ErrDiffers if a verdict is unexpected, and another error if a
+// step fails. It stops all nodes and removes the temporary directory before it returns.
 func Run(ctx context.Context, o Options) error {
 	if o.GM && runtime.GOOS != "linux" {
 		return errors.New("--gm needs Linux, because the key server runs only there")
@@ -116,7 +119,8 @@ func (s *story) play(ctx context.Context, dir string, o Options) (err error) {
 	return errors.Join(s.outcome(), err)
 }
 
-// serve says what to try, and waits until ctx is done or a process exits. tokens is the directory of the token files.
+// serve says what to try, and waits until ctx is done or a process exits. tokens is the directory
+// of the token files.
 func (s *story) serve(ctx context.Context, host *member, tokens string) (err error) {
 	if s.form != Short {
 		s.printNodes()

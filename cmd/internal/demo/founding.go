@@ -27,7 +27,8 @@ const (
 	listDays     = 7
 )
 
-// found admits the provinces, starts the nodes, publishes all lists and waits until every node knows every province.
+// found admits the provinces, starts the nodes, publishes all lists and waits until every node
+// knows every province.
 func (s *story) found(ctx context.Context) (err error) {
 	s.heading("Founding the federation")
 	s.columnHeadings()
@@ -125,7 +126,8 @@ func (w *world) configure(ctx context.Context, m *member) error {
 		n.Config.Cluster.RaftHeartbeat = config.Duration(raftHeartbeat)
 		n.Config.Federation.Exchange = config.Duration(exchange)
 
-		// Each process would test and build its SM2 tables, which pays only after thousands of verdicts. SelfTest keeps them.
+		// Each process would test and build its SM2 tables, which pays only after thousands of
+		// verdicts. SelfTest keeps them.
 		if n.Binary != "" {
 			n.Config.Verify.TablesMiB = new(0)
 		}
@@ -162,7 +164,8 @@ func (w *world) launch(ctx context.Context) error {
 	})
 }
 
-// publishFirstList grants the authorities of m. The sealed documents of 上海 have no status log, which their verdicts report.
+// publishFirstList grants the authorities of m. The sealed documents of 上海 have no status log,
+// which their verdicts report.
 func (w *world) publishFirstList(ctx context.Context, m *member) error {
 	types := []string{m.typeCode}
 	sealed := []string{ofd.Format, pdf.Format}

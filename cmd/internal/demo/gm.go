@@ -57,7 +57,8 @@ func (g *gm) startKeyServer(ctx context.Context, dir, roles string) (*localnet.K
 	return h, h.Start(ctx)
 }
 
-// socketFor returns the path of the next key server's socket. It is in dir, unless a long TMPDIR rules that out.
+// socketFor returns the path of the next key server's socket. It is in dir, unless a long TMPDIR
+// rules that out.
 func (g *gm) socketFor(dir string) (socket string, err error) {
 	const maxBytes = 103 // on macOS; Linux allows 107
 	if socket = filepath.Join(dir, "socket"); len(socket) <= maxBytes {
@@ -71,7 +72,8 @@ func (g *gm) socketFor(dir string) (socket string, err error) {
 	return filepath.Join(g.sockets, fmt.Sprint(len(g.keyServers))), err
 }
 
-// run runs this program without the user's settings and returns its English output. An error includes the output.
+// run runs this program without the user's settings and returns its English output. An error
+// includes the output.
 func (g *gm) run(ctx context.Context, env []string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, localnet.Timeout)
 	defer cancel()
@@ -87,7 +89,8 @@ func (g *gm) run(ctx context.Context, env []string, args ...string) (string, err
 	return string(out), err
 }
 
-// addKeys switches TLCP and signed configurations on. An operator who signs in by TLCP replaces the operator's token.
+// addKeys switches TLCP and signed configurations on. An operator who signs in by TLCP replaces the
+// operator's token.
 func (g *gm) addKeys(m *member) error {
 	_, tokenErr := access.Remove(m.TokensFile(), "operator")
 	err := errors.Join(
@@ -173,7 +176,8 @@ func (g *gm) protect(ctx context.Context, m *member, shared *config.Config, own 
 	return nil
 }
 
-// protectNode gives a node a key server of its own, which cannot open the province's offline keys. It returns the node's settings.
+// protectNode gives a node a key server of its own, which cannot open the province's offline keys.
+// It returns the node's settings.
 func (g *gm) protectNode(ctx context.Context, m *member, id string) (founding.Section, error) {
 	dir := filepath.Join(filepath.Dir(m.own.dir), id)
 	if err := keyserver.Clone(m.own.dir, dir); err != nil {

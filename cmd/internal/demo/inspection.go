@@ -204,7 +204,8 @@ func replace(from, to string) func([]byte) []byte {
 	return func(b []byte) []byte { return bytes.Replace(b, []byte(from), []byte(to), 1) }
 }
 
-// promoteHolders makes the holders' platform an operator in signed province settings, and keeps their signature.
+// promoteHolders makes the holders' platform an operator in signed province settings, and keeps
+// their signature.
 func promoteHolders(signed []byte) []byte {
 	envelope, err := dsse.Parse(signed, len(signed))
 	if err != nil {
@@ -225,7 +226,8 @@ func flipBit(b []byte) []byte {
 	return b
 }
 
-// largest returns the largest file that matches pattern. If none has content, it returns the pattern, which then fails to open.
+// largest returns the largest file that matches pattern. If none has content, it returns the
+// pattern, which then fails to open.
 func largest(pattern string) string {
 	found := pattern
 	size := int64(0)

@@ -66,7 +66,8 @@ func (s *story) mirrored(ctx context.Context) error {
 	return judge(phrase.New("%s revokes → mirror", from.short), expect{"invalid", "credential-revoked"})
 }
 
-// startMirror admits a mirror to m, starts it and waits until it is ready. Its bundle has no key of the province.
+// startMirror admits a mirror to m, starts it and waits until it is ready. Its bundle has no key of
+// the province.
 func (w *world) startMirror(ctx context.Context, m *member) error {
 	ports, err := freeports.Take(1)
 	if err != nil {

@@ -164,7 +164,8 @@ func pad(s string, width int) string {
 	return s + strings.Repeat(" ", width-used)
 }
 
-// columns returns the terminal width of a character. It covers the wide blocks of Unicode TR11 that occur here.
+// columns returns the terminal width of a character. It covers the wide blocks of Unicode TR11 that
+// occur here.
 func columns(c rune) int {
 	if c >= 0x1100 && (c <= 0x115f ||
 		(c >= 0x2e80 && c <= 0xa4cf) ||

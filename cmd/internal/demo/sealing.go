@@ -77,7 +77,8 @@ func (m *member) seal(l licence, serial int) (ofdbuild.Files, error) {
 	return specimen.Document(metadata...).Seal(seal, signer, by.certificate, now(), specimen.Stamp)
 }
 
-// sealedDocuments returns a document with an electronic seal, and a copy whose page got another name after sealing.
+// sealedDocuments returns a document with an electronic seal, and a copy whose page got another
+// name after sealing.
 func (s *story) sealedDocuments(m *member) (good, altered string, err error) {
 	files, err := m.seal(licence{by: m.sealer, typeCode: m.typeCode, title: m.kind}, 1)
 	if err != nil {

@@ -12,8 +12,9 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/knownanswers"
 )
 
-// SelfTest checks this build on this processor. It compares SM2, SM3 and SM4 with known answers, and then plays the first chapters of the
-// demo with one node per province. The nodes run in this process, because an emulated program cannot start a copy of itself.
+// SelfTest checks this build on this processor. It compares SM2, SM3 and SM4 with known answers,
+// and then plays the first chapters of the demo with one node per province. The nodes run in this
+// process, because an emulated program cannot start a copy of itself.
 func SelfTest(ctx context.Context, out i18n.Printer) (err error) {
 	for name, right := range map[string]bool{
 		"SM2": knownanswers.SM2(),

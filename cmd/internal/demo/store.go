@@ -105,7 +105,8 @@ func (w *world) createVisit() (err error) {
 	return licencestore.Create(v.storeDir, v.home.users.protector)
 }
 
-// configure turns on the sharing interface. The home province also gets its store, and gives the police of 上海 a right by law.
+// configure turns on the sharing interface. The home province also gets its store, and gives the
+// police of 上海 a right by law.
 func (v *visit) configure(m *member, cfg *config.Config) error {
 	cfg.API.Sharing = &config.Sharing{}
 	if m == v.away {
@@ -135,7 +136,8 @@ func (v *visit) configure(m *member, cfg *config.Config) error {
 	return m.receive(cfg.Stores[0].TokenFile, cfg.Stores[0].File(0, ".token"))
 }
 
-// fillStore adds the citizen's identity card, driving licence and two titles to the stopped store, and waits until every node can judge them.
+// fillStore adds the citizen's identity card, driving licence and two titles to the stopped store,
+// and waits until every node can judge them.
 func (s *story) fillStore(ctx context.Context) (err error) {
 	v := &s.visit
 	store, err := licencestore.Open(v.storeDir, v.home.users.protector)
@@ -190,7 +192,8 @@ func (s *story) fillStore(ctx context.Context) (err error) {
 	return s.awaitSubjectKey(ctx, v.home, string(file))
 }
 
-// awaitSubjectKey waits until a sealed file of m is valid at every node. A node fetches the subject key after it accepts the trust list.
+// awaitSubjectKey waits until a sealed file of m is valid at every node. A node fetches the subject
+// key after it accepts the trust list.
 func (s *story) awaitSubjectKey(ctx context.Context, m *member, file string) error {
 	return s.Await(
 		ctx,

@@ -31,7 +31,8 @@ const (
 	spreadWithin = 20 * time.Second
 )
 
-// holder is the fictitious holder of all credentials. 𠅤 lies outside the Basic Multilingual Plane, and few fonts have it.
+// holder is the fictitious holder of all credentials. 𠅤 lies outside the Basic Multilingual Plane,
+// and few fonts have it.
 const holder = "王𠅤明"
 
 // An issued is a credential with its province and status handle.
@@ -183,8 +184,8 @@ func prolong(text string, expiry trust.Time) (string, error) {
 	return qrcode.Pack(prefix, bytes.Replace(signed, inCBOR(expiry), inCBOR(expiry.Add(year)), 1)), nil
 }
 
-// change pushes a status change and waits for the expected verdict in every other province. Delays are measured from the
-// acknowledgement.
+// change pushes a status change and waits for the expected verdict in every other province. Delays
+// are measured from the acknowledgement.
 func (s *story) change(
 	ctx context.Context,
 	step phrase.Text,
@@ -226,7 +227,8 @@ func (s *story) spread(ctx context.Context, step phrase.Text, p issued, expected
 	})
 }
 
-// await polls a province until it returns the expected verdict. A timeout results in a wrong line, not in an error.
+// await polls a province until it returns the expected verdict. A timeout results in a wrong line,
+// not in an error.
 func (s *story) await(ctx context.Context, p issued, at *member, expected expect) (Line, error) {
 	return s.poll(ctx, p, at.counter(ctx), Line{Step: phrase.New("  → %s", at.short), At: string(at.Code)}, expected)
 }
@@ -324,7 +326,8 @@ func (s *story) suspendedAndReinstated(ctx context.Context) error {
 	return s.change(ctx, phrase.New("%s reinstates", p.from.short), p, statuslog.StatusValid, expect{"valid", ""})
 }
 
-// leaderKilled kills a leader. Verification continues during the election, and a revocation propagates afterwards.
+// leaderKilled kills a leader. Verification continues during the election, and a revocation
+// propagates afterwards.
 func (s *story) leaderKilled(ctx context.Context) error {
 	s.heading("A leader is killed")
 	m := s.members[1]
@@ -367,7 +370,8 @@ func (s *story) issuerWithdrawn(ctx context.Context) error {
 	m := s.members[2]
 	at := s.members[0]
 
-	// Signed times are whole seconds. Wait for the next one, so that the withdrawal is later than the earlier credential.
+	// Signed times are whole seconds. Wait for the next one, so that the withdrawal is later than
+	// the earlier credential.
 	if err := delay.Sleep(ctx, time.Until((now() + 1).Std())); err != nil {
 		return err
 	}

@@ -7,8 +7,9 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/builder"
 )
 
-// offerVerifier lets the nodes have the offline page's verifier built when the page is first opened. It must run before they start.
-// It does nothing if this program contains the verifier, or if nobody will open a page.
+// offerVerifier lets the nodes have the offline page's verifier built when the page is first
+// opened. It must run before they start. It does nothing if this program contains the verifier, or
+// if nobody will open a page.
 func (s *story) offerVerifier(o Options) (stop func(), err error) {
 	if !o.Serve || console.HasVerifier() {
 		return func() {}, nil

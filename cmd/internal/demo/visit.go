@@ -190,7 +190,8 @@ func (t *visitStory) consent(ctx context.Context) (code string) {
 	return code
 }
 
-// checkUses returns an error unless the holder sees every request for a copy, and the verification in 浙江.
+// checkUses returns an error unless the holder sees every request for a copy, and the verification
+// in 浙江.
 func (t *visitStory) checkUses(ctx context.Context) error {
 	v := &t.visit
 	seen, err := v.home.counter(ctx).Uses(ctx, v.holdersToken, api.UsesRequest{Identifier: v.revoked})

@@ -25,8 +25,9 @@ const (
 	exchange      = 2 * time.Second
 )
 
-// cast lists the provinces, each with one authority and its credential type. The authorities' codes are fictitious but have valid check
-// characters. The type codes contain the real codes of the defining ministries.
+// cast lists the provinces, each with one authority and its credential type. The authorities' codes
+// are fictitious but have valid check characters. The type codes contain the real codes of the
+// defining ministries.
 var cast = []struct {
 	code           trust.Province
 	short, title   string // the names of the province and its credential in the story
@@ -79,7 +80,8 @@ type issuer struct {
 	copyMaker   *issuer // the store's key for copies of its licences; may be nil
 }
 
-// create creates the coordinator and the provinces with their keys and authorities. The nodes will be processes of binary, if it is set.
+// create creates the coordinator and the provinces with their keys and authorities. The nodes will
+// be processes of binary, if it is set.
 func (w *world) create(ctx context.Context, dir, binary string, nodes int) (err error) {
 	national, err := w.newVault(ctx, dir, "national")
 	if err != nil {

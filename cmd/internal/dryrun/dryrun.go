@@ -1,9 +1,10 @@
-// Package dryrun shows an operator what a change of the trust list would do before it is signed. It judges sample credentials under the draft
-// and under the list in force, and reports the difference.
+// Package dryrun shows an operator what a change of the trust list would do before it is signed. It
+// judges sample credentials under the draft and under the list in force, and reports the difference.
 //
-// It runs the real steps of a verdict, but supposes that nothing is revoked and that all data is fresh. Its outcomes are therefore not
-// verdicts, and have other names so that nobody mistakes them for one. Nothing about a credential's holder leaves the package. It needs no
-// key, writes nothing and uses no network.
+// It runs the real steps of a verdict, but supposes that nothing is revoked and that all data is
+// fresh. Its outcomes are therefore not verdicts, and have other names so that nobody mistakes them
+// for one. Nothing about a credential's holder leaves the package. It needs no key, writes nothing
+// and uses no network.
 package dryrun
 
 import (
@@ -29,7 +30,8 @@ type Config struct {
 	Draft    *list.Document
 	Now      trust.Time
 
-	// Read returns the content of a sample. After a trust.Refusal the sample counts as unread; any other error ends the run.
+	// Read returns the content of a sample. After a trust.Refusal the sample counts as unread; any
+	// other error ends the run.
 	Read func(file string) (string, error)
 	// Progress, if not nil, is called after each sample. Calls do not overlap.
 	Progress func(done, total int)
@@ -117,7 +119,8 @@ func try(
 	return s, ctx.Err()
 }
 
-// findFiles returns each regular file once, in the order of paths and then by name. Inside a folder it follows links only to files.
+// findFiles returns each regular file once, in the order of paths and then by name. Inside a folder
+// it follows links only to files.
 func findFiles(paths []string) (files []string, _ error) {
 	seen := map[string]bool{}
 	for _, root := range paths {

@@ -12,7 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// An Outcome is how a sample fares under one list if nothing has been revoked. It is not the result of a verdict.
+// An Outcome is how a sample fares under one list if nothing has been revoked. It is not the result
+// of a verdict.
 type Outcome string
 
 // The outcomes.
@@ -59,7 +60,8 @@ type ListName struct {
 	Digest trust.Digest `json:"digest"`
 }
 
-// A NationalName identifies the national list that a dry run used. The key directory may have an older one than the nodes.
+// A NationalName identifies the national list that a dry run used. The key directory may have an
+// older one than the nodes.
 type NationalName struct {
 	Sequence uint64     `json:"sequence"`
 	Issued   trust.Time `json:"issued"`
@@ -76,7 +78,8 @@ type Group struct {
 	Change Change  `json:"change"`
 	Before Outcome `json:"before,omitzero"` // absent with NotJudged
 	After  Outcome `json:"after"`
-	// Reasons are those against the samples under the draft or, with StartsPassing, under the list in force. They have no details.
+	// Reasons are those against the samples under the draft or, with StartsPassing, under the list
+	// in force. They have no details.
 	Reasons   []verdict.Reason `json:"reasons"`
 	Authority string           `json:"authority,omitzero"` // without an anchor, only what the samples claim
 	Anchor    string           `json:"anchor,omitzero"`
@@ -99,7 +102,8 @@ func (r *Report) Count(c Change) (n int) {
 	return n
 }
 
-// Harms reports whether the draft stops a sample from passing, or has an anchor that nodes would reject for the first time.
+// Harms reports whether the draft stops a sample from passing, or has an anchor that nodes would
+// reject for the first time.
 func (r *Report) Harms() bool {
 	return r.Count(StopsPassing) > 0 || slices.ContainsFunc(r.Rejected, func(a Rejected) bool { return !a.Already })
 }

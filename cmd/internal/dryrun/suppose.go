@@ -20,8 +20,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A supposition is a registry in which one trust list is in force and fresh, the lists of other provinces are empty, and no status has
-// ever changed. It is safe for concurrent use.
+// A supposition is a registry in which one trust list is in force and fresh, the lists of other
+// provinces are empty, and no status has ever changed. It is safe for concurrent use.
 type supposition struct {
 	view *registry.View
 	list *list.Evaluated
@@ -164,7 +164,8 @@ func (s *supposition) foreign(c *credential.Credential) bool {
 	return home != s.list.Province && s.view.Provinces[home] != nil
 }
 
-// watchedSeals records the certificates that a list vouches for while a document's seals are checked. A verdict names only its issuer.
+// watchedSeals records the certificates that a list vouches for while a document's seals are
+// checked. A verdict names only its issuer.
 type watchedSeals struct {
 	credential.Sealed
 	seen *[]*certs.Certificate

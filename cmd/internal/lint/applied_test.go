@@ -11,8 +11,9 @@ import (
 	"testing"
 )
 
-// deterministic lists external packages whose results depend only on their inputs, in every build and on every machine.
-// Modules are pinned, and the standard packages were reviewed. forbidden lists exceptions.
+// deterministic lists external packages whose results depend only on their inputs, in every build
+// and on every machine. Modules are pinned, and the standard packages were reviewed. forbidden
+// lists exceptions.
 var deterministic = []string{
 	"bytes",
 	"cmp",
@@ -62,7 +63,8 @@ const (
 	ranged  = "map order is random; sort the keys (slices.Sorted(maps.Keys(m)))"
 )
 
-// forbidden maps the packages, functions and variables that apply must not use to the reason and the alternative.
+// forbidden maps the packages, functions and variables that apply must not use to the reason and
+// the alternative.
 var forbidden = map[string]string{
 	"unicode":                         tables,
 	"golang.org/x/text/unicode/norm":  tables,
@@ -150,9 +152,10 @@ var harmless = map[string]string{
 	"(*trust/encoding/strictjson.scanner).readNumber": "accepts only integers",
 }
 
-// TestApplyRestsOnStateAndCommand checks that the replicated state depends only on the log. Code reachable from apply must not use
-// Unicode tables, the environment, the clock, map order, floating point or unstable parsers. Nodes run different builds during an
-// upgrade, and a different result would split the cluster.
+// TestApplyRestsOnStateAndCommand checks that the replicated state depends only on the log. Code
+// reachable from apply must not use Unicode tables, the environment, the clock, map order, floating
+// point or unstable parsers. Nodes run different builds during an upgrade, and a different result
+// would split the cluster.
 func TestApplyRestsOnStateAndCommand(t *testing.T) {
 	t.Chdir(repository)
 

@@ -52,7 +52,8 @@ func TestArchitecture(t *testing.T) {
 	}
 }
 
-// checkGroups checks the groups of the program: the directories of the two top levels that have packages below them.
+// checkGroups checks the groups of the program: the directories of the two top levels that have
+// packages below them.
 func checkGroups(t *testing.T, program *reach) {
 	page, err := os.ReadFile("docs/architecture.md")
 	if err != nil {
@@ -91,7 +92,8 @@ func checkGroups(t *testing.T, program *reach) {
 // journeyStep matches a list item such as "  - [`Type.method`](../package/file.go)".
 var journeyStep = regexp.MustCompile("(?m)^( *)- \\[`([\\w.]+)`\\]\\(\\.\\.(/.+?\\.go)\\)")
 
-// checkJourney checks that each function is declared in the linked file, and that its parent in the list calls it.
+// checkJourney checks that each function is declared in the linked file, and that its parent in the
+// list calls it.
 func checkJourney(t *testing.T, program *reach, section string) {
 	steps := journeyStep.FindAllStringSubmatch(section, -1)
 	if items := strings.Count(section, "- ["); len(steps) < 5 || len(steps) != items {

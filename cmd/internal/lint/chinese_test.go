@@ -144,7 +144,8 @@ func translationFaults(en, zh string) (faults []string) {
 	return faults
 }
 
-// codeIn returns the text that a translation must preserve: code spans, and blocks that name a language, without comments.
+// codeIn returns the text that a translation must preserve: code spans, and blocks that name a
+// language, without comments.
 func codeIn(section string) []string {
 	code := codeSpan.FindAllString(unwrapped(codeBlock.ReplaceAllString(section, "")), -1)
 	for _, m := range codeBlock.FindAllStringSubmatch(section, -1) {

@@ -16,8 +16,8 @@ import (
 
 const module = "github.com/hutong-project/hutong"
 
-// repository is the working directory of each test. TestMain must not change to it: the cache of go test would miss that, watch the wrong
-// files, and repeat an old "ok".
+// repository is the working directory of each test. TestMain must not change to it: the cache of go
+// test would miss that, watch the wrong files, and repeat an old "ok".
 const repository = "../../.."
 
 // layers maps each top-level directory to those it may import. Imports run one way:
@@ -33,8 +33,8 @@ var layers = map[string][]string{
 	"deploy":     {"deploy", "node", "trust"},
 }
 
-// nodeOrder lists the directories of node from top to bottom. "" stands for the files of node itself. Outside tests, a directory imports
-// only itself and those after it.
+// nodeOrder lists the directories of node from top to bottom. "" stands for the files of node
+// itself. Outside tests, a directory imports only itself and those after it.
 var nodeOrder = []string{
 	"testbed", "tools", "", "mirror", "coordinator", "records", "query", "publish", "issuing", "verify",
 	"server", "config", "security", "base", "api",
@@ -206,7 +206,8 @@ func checkLibrary(t *testing.T, path, dir, name string) {
 	}
 }
 
-// TestWhatShips checks that the program imports no test helpers, benchmarks or unused transports. libp2p.New would add QUIC and WebRTC.
+// TestWhatShips checks that the program imports no test helpers, benchmarks or unused transports.
+// libp2p.New would add QUIC and WebRTC.
 func TestWhatShips(t *testing.T) {
 	t.Chdir(repository)
 	out, err := exec.Command(
@@ -251,7 +252,8 @@ func TestWhatShips(t *testing.T) {
 	}
 }
 
-// TestDirectDependenciesAreDocumented checks that docs/dependencies.md lists each direct dependency with its version.
+// TestDirectDependenciesAreDocumented checks that docs/dependencies.md lists each direct dependency
+// with its version.
 func TestDirectDependenciesAreDocumented(t *testing.T) {
 	t.Chdir(repository)
 	mod, err := os.ReadFile("go.mod")

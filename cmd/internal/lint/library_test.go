@@ -7,10 +7,12 @@ import (
 	"testing"
 )
 
-// maxLibraryModules limits what a program links by importing one public package. It includes this module.
+// maxLibraryModules limits what a program links by importing one public package. It includes this
+// module.
 const maxLibraryModules = 15
 
-// TestLibraryStaysSmall checks that the public packages (docs/reference/stability.md) bring no part of the server with them.
+// TestLibraryStaysSmall checks that the public packages (docs/reference/stability.md) bring no part
+// of the server with them.
 func TestLibraryStaysSmall(t *testing.T) {
 	t.Chdir(repository)
 	for dir, beyondTrust := range map[string][]string{

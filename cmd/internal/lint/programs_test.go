@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// go test links one program for each package with tests, in every run. That takes 1 to 3 CPU seconds for a program with Pebble or a libp2p
-// host, and about 0.4 for another.
+// go test links one program for each package with tests, in every run. That takes 1 to 3 CPU
+// seconds for a program with Pebble or a libp2p host, and about 0.4 for another.
 const (
 	maxHeavyPrograms = 25
 	maxLightPrograms = 110
@@ -60,8 +60,8 @@ func TestFewHeavyPrograms(t *testing.T) {
 	}
 }
 
-// CI selects tests by the tier of their file, and runs them with that tag alone. A test that needs two tags would never run, and a test that
-// either tag enables would run twice.
+// CI selects tests by the tier of their file, and runs them with that tag alone. A test that needs
+// two tags would never run, and a test that either tag enables would run twice.
 func TestEveryTestHasOneTier(t *testing.T) {
 	t.Chdir(repository)
 	tiers := []string{"integration", "e2e", "release"}

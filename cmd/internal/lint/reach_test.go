@@ -17,8 +17,8 @@ import (
 	"testing"
 )
 
-// A reach is the code reachable from some functions of this module. It overestimates: an interface call reaches all methods of that
-// name, and a type reaches the methods that libraries call implicitly.
+// A reach is the code reachable from some functions of this module. It overestimates: an interface call
+// reaches all methods of that name, and a type reaches the methods that libraries call implicitly.
 type reach struct {
 	files    *token.FileSet
 	packages map[string]*types.Package // of this module, by path
@@ -35,7 +35,8 @@ var called = []string{
 	"String", "Error",
 }
 
-// loadReach loads a package and its imports. It does not follow calls into other modules or into the packages in beyond.
+// loadReach loads a package and its imports. It does not follow calls into other modules or into
+// the packages in beyond.
 func loadReach(t *testing.T, root string, beyond ...string) *reach {
 	t.Helper()
 	const form = "{{.ImportPath}}\t{{.Export}}\t{{.Dir}}\t{{join .GoFiles \",\"}}"

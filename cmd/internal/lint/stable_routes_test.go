@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// openAPI is the part of openapi.json that has promises. TestOpenAPI keeps that file equal to the routes.
+// openAPI is the part of openapi.json that has promises. TestOpenAPI keeps that file equal to the
+// routes.
 type openAPI struct {
 	Paths map[string]map[string]*struct {
 		Parameters []struct {
@@ -82,7 +83,8 @@ func (r *release) routes() {
 	}
 }
 
-// schema returns the type of s, and adds the members of the types that it names. side is request or response.
+// schema returns the type of s, and adds the members of the types that it names. side is request or
+// response.
 func (r *release) schema(d *openAPI, side string, s *schema) string {
 	switch {
 	case s.Items != nil:

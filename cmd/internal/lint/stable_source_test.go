@@ -18,7 +18,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// A release collects the facts of a source tree. It parses the source instead of linking it, so it also sees unexported encodings.
+// A release collects the facts of a source tree. It parses the source instead of linking it, so it
+// also sees unexported encodings.
 type release struct {
 	t        *testing.T
 	tree     fs.FS
@@ -144,7 +145,8 @@ func (r *release) resolve(in declaration, x ast.Expr) (d declaration, spec *ast.
 	return d, spec
 }
 
-// constants returns the values of the exported constants of a type, by name. It leaves out those that are no literal.
+// constants returns the values of the exported constants of a type, by name. It leaves out those
+// that are no literal.
 func (r *release) constants(dir, typeName string) map[string]string {
 	all := map[string]string{}
 	for name, d := range r.declarations(dir) {

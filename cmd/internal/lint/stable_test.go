@@ -13,8 +13,9 @@ import (
 
 var update = flag.Bool("update", false, "add new facts to "+stableFile+"; it never removes one")
 
-// stableFile has one line for each fact that docs/reference/stability.md promises. A break is a line that is no longer true. Where an
-// addition would break, the line states the whole set: the required members of a request, and the number of members in a format.
+// stableFile has one line for each fact that docs/reference/stability.md promises. A break is a
+// line that is no longer true. Where an addition would break, the line states the whole set: the
+// required members of a request, and the number of members in a format.
 const stableFile = "docs/reference/stable.txt"
 
 const openAPIFile = "node/server/httpapi/openapi.json"
@@ -33,8 +34,9 @@ var stableRoutes = []string{
 var stableGo = strings.Fields(`New NewKey ErrResponse ProblemError
 	Client.Close Client.Verify Client.Status Client.LookupStatus Client.PushBatch Client.PushEventsOnce`)
 
-// provisional lists the members of stable types that are not promised, in lower case: those of queries, a reason's finding, and a client's further settings.
-// A member of Request is also a parameter of the routes.
+// provisional lists the members of stable types that are not promised, in lower case: those of
+// queries, a reason's finding, and a client's further settings. A member of Request is also a
+// parameter of the routes.
 var provisional = strings.Fields(`verdict.home verdict.candidates credential.copy reason.finding
 	request.purpose request.clerk request.matter request.mattername request.case request.pattern
 	config.signer config.region config.discover config.probetimeout`)
@@ -108,7 +110,8 @@ func TestStable(t *testing.T) {
 	}
 }
 
-// An edited file system has one replacement in one file: that of the first occurrence of old after the text after.
+// An edited file system has one replacement in one file: that of the first occurrence of old after
+// the text after.
 type edited struct {
 	fs.FS
 	path, after, old, new string

@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// rawReaders maps the functions that read events without knowing whether the log is complete to the files that may call them.
+// rawReaders maps the functions that read events without knowing whether the log is complete to the
+// files that may call them.
 var rawReaders = map[string][]string{
 	"(trust/registry.StatusReader).Events": {"registry/log.go"},
 	"(*consensus/state.ReadTx).Events":     nil,
@@ -22,7 +23,8 @@ var rawReaders = map[string][]string{
 	"consensus/state.NewCredentialScan":  {"packs/scan.go"},
 }
 
-// Only a registry.Log reads a status, so no interface can decide for itself whether the log is complete.
+// Only a registry.Log reads a status, so no interface can decide for itself whether the log is
+// complete.
 func TestOneSourceOfStatus(t *testing.T) {
 	t.Chdir(repository)
 	r := loadReach(t, "./cmd/hutong")

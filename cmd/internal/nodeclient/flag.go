@@ -2,7 +2,8 @@ package nodeclient
 
 import "github.com/spf13/pflag"
 
-// Flag adds --node to flags. It may be repeated, and *p then holds the addresses with commas between them, as Open wants them.
+// Flag adds --node to flags. It may be repeated, and *p then holds the addresses with commas
+// between them, as Open wants them.
 func Flag(flags *pflag.FlagSet, p *string, usage string) { flags.Var((*addresses)(p), "node", usage) }
 
 type addresses string

@@ -1,8 +1,8 @@
-// Package nodeclient builds the HTTP client with which a command reaches a node. Flags, the environment and the user's profile decide which
-// CAs it trusts and which TLCP certificate it presents.
+// Package nodeclient builds the HTTP client with which a command reaches a node. Flags, the environment
+// and the user's profile decide which CAs it trusts and which TLCP certificate it presents.
 //
-// These choices are stored for the whole process, which is why only commands may import the package. Its functions are safe for concurrent
-// use.
+// These choices are stored for the whole process, which is why only commands may import the
+// package. Its functions are safe for concurrent use.
 package nodeclient
 
 import (
@@ -33,15 +33,18 @@ var current atomic.Pointer[settings]
 
 func init() { Set(connect.Config{}, func() *profile.Profile { return nil }) }
 
-// Set gives later clients of the process the settings from flags and environment. They call inEffect for the profile, which may be nil.
+// Set gives later clients of the process the settings from flags and environment. They call
+// inEffect for the profile, which may be nil.
 func Set(given connect.Config, inEffect func() *profile.Profile) {
 	current.Store(&settings{given: given, profile: inEffect})
 }
 
-// Config returns the settings from flags and environment, for a connection that no profile is meant for.
+// Config returns the settings from flags and environment, for a connection that no profile is meant
+// for.
 func Config() connect.Config { return current.Load().given }
 
-// ConfigFor is Config, completed from the profile if addresses are all its own. Other nodes are therefore never judged by its CA.
+// ConfigFor is Config, completed from the profile if addresses are all its own. Other nodes are
+// therefore never judged by its CA.
 func ConfigFor(addresses string) connect.Config {
 	s := current.Load()
 	return complete(s.given, s.profile(), addresses)
@@ -65,7 +68,8 @@ func complete(cfg connect.Config, p *profile.Profile, addresses string) connect.
 	return cfg
 }
 
-// Open returns a client of one address or several, with the settings of ConfigFor. It fails like connect.Open.
+// Open returns a client of one address or several, with the settings of ConfigFor. It fails like
+// connect.Open.
 func Open(addresses string) (*client.Client, error) {
 	s := current.Load()
 	profiles := append([]*profile.Profile{s.profile()}, s.further...)
@@ -73,7 +77,8 @@ func Open(addresses string) (*client.Client, error) {
 	return OpenWith(profiles[owner], addresses)
 }
 
-// Know gives Open further profiles, for the addresses that the profile in effect does not own. The first owner counts.
+// Know gives Open further profiles, for the addresses that the profile in effect does not own. The
+// first owner counts.
 func Know(further []*profile.Profile) {
 	s := *current.Load()
 	s.further = further

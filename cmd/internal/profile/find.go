@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/node/base/atomicfile"
 )
 
-// Remembered returns the path of the profile that `hutong use` keeps, whether or not it exists. $XDG_CONFIG_HOME moves it on every system.
+// Remembered returns the path of the profile that `hutong use` keeps, whether or not it exists.
+// $XDG_CONFIG_HOME moves it on every system.
 func Remembered() (string, error) {
 	dir := os.Getenv("XDG_CONFIG_HOME")
 	if !filepath.IsAbs(dir) {
@@ -56,10 +57,12 @@ func Forget() (bool, error) {
 	return true, atomicfile.SyncDir(filepath.Dir(path))
 }
 
-// Find returns the first File in dirs, or else the remembered profile, with its absolute path. It returns nil if there is none.
+// Find returns the first File in dirs, or else the remembered profile, with its absolute path. It
+// returns nil if there is none.
 //
-// It fails if that first file is unusable, and does not try the next, which may be for another province. A file that another user could
-// have written is unusable: it would decide where tokens and personal data are sent.
+// It fails if that first file is unusable, and does not try the next, which may be for another
+// province. A file that another user could have written is unusable: it would decide where tokens
+// and personal data are sent.
 func Find(dirs ...string) (*Profile, string, error) {
 	if path, err := Remembered(); err == nil {
 		dirs = append(dirs[:len(dirs):len(dirs)], filepath.Dir(path))

@@ -1,8 +1,9 @@
-// Package profile reads and writes profiles, which spare a user the same flags on every command. A profile is one file with a province's node
-// addresses, their CA, and a token or a certificate (docs/formats/profile.md).
+// Package profile reads and writes profiles, which spare a user the same flags on every command. A
+// profile is one file with a province's node addresses, their CA, and a token or a certificate
+// (docs/formats/profile.md).
 //
-// A command may be pointed at any other address, and must not send the token there. Profile.Owns tells whether an address belongs to the
-// profile. The package opens no connection.
+// A command may be pointed at any other address, and must not send the token there. Profile.Owns
+// tells whether an address belongs to the profile. The package opens no connection.
 package profile
 
 import (
@@ -47,7 +48,8 @@ type Profile struct {
 	// an access token, or the text of a token file that a key server has wrapped
 	Token string `json:"token,omitzero"`
 
-	// The files of certificates whose keys lie beside them. In the file, a relative path starts at the profile's directory.
+	// The files of certificates whose keys lie beside them. In the file, a relative path starts at
+	// the profile's directory.
 	TLCPCertificate string `json:"tlcpCertificate,omitzero"`
 	Login           string `json:"login,omitzero"`
 
@@ -55,7 +57,8 @@ type Profile struct {
 	Discover []string `json:"discover,omitzero"` // likewise
 }
 
-// Owns reports whether addresses, with commas between them, are all among the profile's nodes. A nil profile owns none.
+// Owns reports whether addresses, with commas between them, are all among the profile's nodes. A
+// nil profile owns none.
 func (p *Profile) Owns(addresses string) bool {
 	if p == nil {
 		return false
@@ -107,8 +110,9 @@ func (p *Profile) Check() error {
 
 func unprintable(r rune) bool { return !unicode.IsGraphic(r) }
 
-// Read returns the checked profile at path, with absolute paths. It accepts a byte order mark, CRLF and any mode, because a profile
-// travels by mail and USB stick. The error wraps fs.ErrNotExist if there is no file.
+// Read returns the checked profile at path, with absolute paths. It accepts a byte order mark, CRLF
+// and any mode, because a profile travels by mail and USB stick. The error wraps fs.ErrNotExist if
+// there is no file.
 func Read(path string) (*Profile, error) {
 	return read(path, func(os.FileInfo) error { return nil })
 }
@@ -169,7 +173,8 @@ func Marshal(p *Profile) ([]byte, error) {
 	return append(data, '\n'), err
 }
 
-// Write replaces the file at path atomically and durably. The new file has mode 0600, whatever the old one had. It fails like Check.
+// Write replaces the file at path atomically and durably. The new file has mode 0600, whatever the
+// old one had. It fails like Check.
 func Write(path string, p *Profile) error {
 	data, err := Marshal(p)
 	if err != nil {

@@ -58,7 +58,8 @@ func headerHas(f cborFields) func(*batchDraft) { return func(b *batchDraft) { f.
 
 func eventHas(f cborFields) func(*batchDraft) { return func(b *batchDraft) { f.putInto(b.event(0)) } }
 
-// furtherEvent appends an event. Unless f says otherwise, it states that another licence is valid since start.
+// furtherEvent appends an event. Unless f says otherwise, it states that another licence is valid
+// since start.
 func furtherEvent(f cborFields) func(*batchDraft) {
 	return func(b *batchDraft) {
 		e := cborFields{
@@ -94,7 +95,8 @@ func batchCounts(edits ...func(*batchDraft)) func(*world) {
 	}
 }
 
-// batchGives expects a code, or accepted, for the update with the edited batch, and that the licence has no state afterwards.
+// batchGives expects a code, or accepted, for the update with the edited batch, and that the
+// licence has no state afterwards.
 func batchGives(expect trust.RefusalCode, edits ...func(*batchDraft)) func(*world) {
 	return func(w *world) {
 		w.offerEdited(expect, edits)
@@ -268,7 +270,8 @@ func eventRules() []definition {
 	}
 }
 
-// reservedBatch offers a batch that the operator's key has signed, with one edited event. The usual licence has no state afterwards.
+// reservedBatch offers a batch that the operator's key has signed, with one edited event. The usual
+// licence has no state afterwards.
 func reservedBatch(expect trust.RefusalCode, authority string, operator bool, f cborFields) func(*world) {
 	return func(w *world) {
 		w.begin()

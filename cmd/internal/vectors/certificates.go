@@ -19,7 +19,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A party is the subject or the issuer of a certificate. Package certs refuses to make most of the certificates that the vectors need.
+// A party is the subject or the issuer of a certificate. Package certs refuses to make most of the
+// certificates that the vectors need.
 type party struct {
 	name, spki []byte
 	algorithm  []byte // the AlgorithmIdentifier of its signatures
@@ -120,7 +121,8 @@ func caAnchor(id string, certificate []byte) list.Anchor {
 	return a
 }
 
-// withChain gives the usual anchor the last certificate, and adds an anchor with the role ca before it for each of the others.
+// withChain gives the usual anchor the last certificate, and adds an anchor with the role ca before
+// it for each of the others.
 func withChain(certificates ...[]byte) edit {
 	return change(func(l *list.List) {
 		last := len(certificates) - 1
@@ -131,8 +133,8 @@ func withChain(certificates ...[]byte) edit {
 	})
 }
 
-// chain defines a vector by the code of the usual anchor. certificates returns the only root, any CAs, and last the anchor's certificate.
-// The province may use SM2 and RSA.
+// chain defines a vector by the code of the usual anchor. certificates returns the only root, any
+// CAs, and last the anchor's certificate. The province may use SM2 and RSA.
 func chain(code trust.RefusalCode, name, description string, certificates func() [][]byte) definition {
 	return expecting(code, name, description, func(w *world) {
 		c := certificates()

@@ -103,7 +103,8 @@ func replaced(text []byte, old, with string) []byte {
 // A literal is a value for set that is inserted as it is, even if it is not JSON.
 type literal string
 
-// set sets the value at a path such as provinces.0.epoch. A new member or the item after the last is appended.
+// set sets the value at a path such as provinces.0.epoch. A new member or the item after the last
+// is appended.
 func set(path string, value any) edit {
 	text, ok := value.(literal)
 	if !ok {
@@ -118,7 +119,8 @@ func drop(path string) edit {
 	return rewrite(func(old []byte) []byte { return setAt(old, strings.Split(path, "."), nil) })
 }
 
-// setAt returns text with value at path, or without that path if value is nil. It keeps the order of members.
+// setAt returns text with value at path, or without that path if value is nil. It keeps the order
+// of members.
 func setAt(text []byte, path []string, value []byte) []byte {
 	if len(path) == 0 {
 		return value

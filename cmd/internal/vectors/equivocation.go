@@ -87,7 +87,8 @@ func (w *world) evidence(expect trust.RefusalCode, proofs []evidence.Proof, edit
 	w.offer(expect, vector.Input{Evidence: edited(evidence.File{Version: 1, Proofs: proofs}, edits...)})
 }
 
-// twoHeads returns the proof of two next heads. edits apply to the second, which is issued a second later.
+// twoHeads returns the proof of two next heads. edits apply to the second, which is issued a second
+// later.
 func (w *world) twoHeads(edits ...edit) evidence.Proof {
 	return evidence.Proof{
 		Kind:     evidence.Heads,
@@ -97,7 +98,8 @@ func (w *world) twoHeads(edits ...edit) evidence.Proof {
 	}
 }
 
-// twoLogs returns the proof that a log of two leaves and one of three differ at index 1. Their heads do not contradict each other.
+// twoLogs returns the proof that a log of two leaves and one of three differ at index 1. Their
+// heads do not contradict each other.
 func (w *world) twoLogs() evidence.Proof {
 	hashOf := func(index int) trust.Digest { return sm3.Sum([]byte{0}, w.Leaves[index]) }
 	p := evidence.Proof{Kind: evidence.Leaves, Province: shanghai, Fork: &statuslog.Fork{Index: 1}}
@@ -113,7 +115,8 @@ func (w *world) twoLogs() evidence.Proof {
 	return p
 }
 
-// proving offers the usual data, and then an evidence file with one proof about the province. A proof that holds meets its rule.
+// proving offers the usual data, and then an evidence file with one proof about the province. A
+// proof that holds meets its rule.
 func proving(
 	code trust.RefusalCode,
 	name, description string,

@@ -28,12 +28,14 @@ func (p *province) contradictHead() {
 	p.head(trust.Equivocation, set("sequence", last.Sequence), set("issued", last.Issued+1))
 }
 
-// namesHigherList makes a head name a national list 2 that nobody has. Different texts give different digests.
+// namesHigherList makes a head name a national list 2 that nobody has. Different texts give
+// different digests.
 func namesHigherList(text string) edit {
 	return set("nationalList", head.NationalRef{Sequence: 2, Digest: sm3.Sum([]byte(text))})
 }
 
-// changeMembership offers a national list in which a new period of Shanghai begins. A withdrawal names the accepted head as the last.
+// changeMembership offers a national list in which a new period of Shanghai begins. A withdrawal
+// names the accepted head as the last.
 func (w *world) changeMembership(status national.Status, since trust.Time) {
 	w.national(accepted, change(func(l *national.List) {
 		p := &l.Provinces[0]
@@ -160,7 +162,8 @@ func agesOfData() []definition {
 func staleCauses() []definition {
 	others := []trust.Province{"320000", zhejiang, "340000", "350000", "360000"}
 
-	// among admits n provinces with Shanghai. One of the others names a higher list for each text. then, which may be nil, gets the first.
+	// among admits n provinces with Shanghai. One of the others names a higher list for each text.
+	// then, which may be nil, gets the first.
 	among := func(n int, standing string, then func(*province), texts ...string) func(*world) {
 		return func(w *world) {
 			var admitted []*province

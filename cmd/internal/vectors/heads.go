@@ -149,7 +149,8 @@ func headSignatures() []definition {
 	}
 }
 
-// pin signs the first trust list and a head with the sequence 2, and returns that head with what pins it after a theft.
+// pin signs the first trust list and a head with the sequence 2, and returns that head with what
+// pins it after a theft.
 func (w *world) pin() (document, national.Compromise) {
 	l := w.list()
 	h := w.signHead(set("sequence", 2))
@@ -159,7 +160,8 @@ func (w *world) pin() (document, national.Compromise) {
 func lastHeads() []definition {
 	const wrong = trust.WrongSuccession
 
-	// The second national list limits the heads of a province of which the reader has none. It names head 2; without edits, that head is offered.
+	// The second national list limits the heads of a province of which the reader has none. It
+	// names head 2; without edits, that head is offered.
 	limited := func(
 		code trust.RefusalCode,
 		name, description, standing string,
@@ -414,7 +416,8 @@ func epochs() []definition {
 		return between
 	}
 
-	// stolen offers the pinned data, the thief's next head, the national list that pins the former, and that data again.
+	// stolen offers the pinned data, the thief's next head, the national list that pins the former,
+	// and that data again.
 	stolen := func(w *world, thief func()) {
 		w.national(accepted)
 		w.logAt(start-1, statuslog.StatusSuspended)

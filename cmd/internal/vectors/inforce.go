@@ -99,7 +99,8 @@ func licenceStatuses() []definition {
 		}
 	}
 
-	// The anchor lacks the format, so that step 5 has the first reason unless step 8 fails. Otherwise two reasons of step 8 could be first.
+	// The anchor lacks the format, so that step 5 has the first reason unless step 8 fails.
+	// Otherwise two reasons of step 8 could be first.
 	silentFor := func(seconds trust.Time) func(*showing) {
 		return func(s *showing) {
 			has(isSuspended)(s)

@@ -59,7 +59,8 @@ func numbered(n uint64) func(*statuslog.Batch) { return func(b *statuslog.Batch)
 // spanEnds closes the span of the first anchor's first status key.
 func spanEnds(until int) edit { return set("anchors.0.statusKeys.0.until", until) }
 
-// validOnce expects that one valid event counts, after prepare has logged it and edited the first trust list's anchors.
+// validOnce expects that one valid event counts, after prepare has logged it and edited the first
+// trust list's anchors.
 func validOnce(prepare func(*world)) func(*world) {
 	return func(w *world) {
 		prepare(w)
@@ -68,7 +69,8 @@ func validOnce(prepare func(*world)) func(*world) {
 	}
 }
 
-// ignoredLeaf is validOnce for a leaf that does not count. A valid event is never void, so it leaves no state.
+// ignoredLeaf is validOnce for a leaf that does not count. A valid event is never void, so it
+// leaves no state.
 func ignoredLeaf(prepare func(*world)) func(*world) {
 	return func(w *world) {
 		prepare(w)

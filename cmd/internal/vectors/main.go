@@ -1,12 +1,15 @@
-// Command vectors writes the test vectors of the specification that docs/vectors lacks. Run it in the repository's root:
+// Command vectors writes the test vectors of the specification that docs/vectors lacks. Run it in
+// the repository's root:
 //
 //	go run ./cmd/internal/vectors [PATTERN]
 //
-// PATTERN is a regular expression that selects vectors by their name, such as N7-rollback. A file that exists is never written again,
-// because a released vector never changes, and because keys and signatures differ in each run.
+// PATTERN is a regular expression that selects vectors by their name, such as N7-rollback. A file
+// that exists is never written again, because a released vector never changes, and because keys and
+// signatures differ in each run.
 //
-// Each section of docs/spec.md has a file of definitions. Their expectations are written by hand from the specification, and the
-// documents are signed without being validated, so that the code under test has no part in what a vector expects.
+// Each section of docs/spec.md has a file of definitions. Their expectations are written by hand
+// from the specification, and the documents are signed without being validated, so that the code
+// under test has no part in what a vector expects.
 package main
 
 import (
@@ -58,7 +61,8 @@ func passes(name, description string, steps func(*world)) definition {
 	return definition{name, true, description, steps}
 }
 
-// refused defines a vector that breaks the rule. It must have exactly one fault, so that the order of checks cannot change its code.
+// refused defines a vector that breaks the rule. It must have exactly one fault, so that the order
+// of checks cannot change its code.
 func refused(name, description string, steps func(*world)) definition {
 	return definition{name, false, description, steps}
 }

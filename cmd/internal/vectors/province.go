@@ -72,7 +72,8 @@ func (p *province) list(edits ...edit) document {
 	return p.pending.document
 }
 
-// signHead signs the next head. It pins the newest trust list and all of Leaves. If the epoch has no trust list, it signs one first.
+// signHead signs the next head. It pins the newest trust list and all of Leaves. If the epoch has
+// no trust list, it signs one first.
 func (p *province) signHead(edits ...edit) document {
 	if n := len(p.Lists); p.pending == nil && (n == 0 || p.Lists[n-1].Epoch != p.epoch()) {
 		p.list()
@@ -112,7 +113,8 @@ func (p *province) head(expect trust.RefusalCode, edits ...edit) document {
 	return d
 }
 
-// offerHead offers a head with the pending trust list, which is then no longer pending, and with the leaves that the reader lacks.
+// offerHead offers a head with the pending trust list, which is then no longer pending, and with
+// the leaves that the reader lacks.
 func (p *province) offerHead(expect trust.RefusalCode, d document) {
 	in := vector.Input{Province: p.Code, Head: d.raw}
 	if p.pending != nil {
@@ -177,7 +179,8 @@ func (p *province) truncate(size int) {
 	p.stored = min(p.stored, size)
 }
 
-// A batchDraft is the parts of a status batch before it is signed. The maps have the keys of the specification.
+// A batchDraft is the parts of a status batch before it is signed. The maps have the keys of the
+// specification.
 type batchDraft struct {
 	protected, unprotected, payload map[any]any
 	externalAAD                     string
@@ -187,7 +190,8 @@ type batchDraft struct {
 // event returns the map of one of the batch's events.
 func (b *batchDraft) event(i int) map[any]any { return b.payload[uint64(7)].([]any)[i].(map[any]any) }
 
-// signBatch signs a well-formed batch after f has edited its parts. It validates nothing. Existing keys of the maps have the type uint64.
+// signBatch signs a well-formed batch after f has edited its parts. It validates nothing. Existing
+// keys of the maps have the type uint64.
 func signBatch(batch *statuslog.Batch, key *sm2sig.PrivateKey, f func(*batchDraft)) []byte {
 	parts := decodeCBOR[cbor.Tag](must(batch.Sign(key))).Content.([]any)
 	b := batchDraft{

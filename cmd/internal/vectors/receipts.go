@@ -11,7 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/vector"
 )
 
-// A receiptKind is the payload type of a receipt, and its smallest payload. That names Shanghai, national list 1 and the time start.
+// A receiptKind is the payload type of a receipt, and its smallest payload. That names Shanghai,
+// national list 1 and the time start.
 type receiptKind struct{ payloadType, payload string }
 
 var (
@@ -34,7 +35,8 @@ var (
 	}
 )
 
-// receiptGives expects an outcome for a receipt under Shanghai's first head key. lists offers what the reader has.
+// receiptGives expects an outcome for a receipt under Shanghai's first head key. lists offers what
+// the reader has.
 func receiptGives(outcome string, kind receiptKind, lists func(*world), edits ...edit) func(*world) {
 	return func(w *world) {
 		lists(w)

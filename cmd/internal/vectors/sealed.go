@@ -23,7 +23,8 @@ type panicking struct{}
 func (panicking) Helper()           {}
 func (panicking) Fatal(args ...any) { panic(fmt.Sprint(args...)) }
 
-// sealedValue prepares the lists for a file of a format, and returns a signature with a seal. The seal's maker is the last anchor.
+// sealedValue prepares the lists for a file of a format, and returns a signature with a seal. The
+// seal's maker is the last anchor.
 func (s *showing) sealedValue(format string, signer ofdtest.Holder) ofdtest.Value {
 	s.query.Format = format
 	s.anchor().Formats = []string{format}

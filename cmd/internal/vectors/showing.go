@@ -23,7 +23,8 @@ const codeMediaType = "application/vnd.hutong.qr+cwt"
 // timeOfIssue is that of the usual credential. It has no end.
 var timeOfIssue = onDay(5)
 
-// A showing is a world in which a credential is shown. Unless its steps change something, that is a valid HT1 code of the usual licence.
+// A showing is a world in which a credential is shown. Unless its steps change something, that is a
+// valid HT1 code of the usual licence.
 type showing struct {
 	*world
 	code codeDraft
@@ -35,7 +36,8 @@ type showing struct {
 	query vector.Query // shown completes it, unless it has a credential
 }
 
-// A codeDraft is an HT1 code before it is signed. It is encoded here, so that a mistake in package qrcode cannot enter the vectors.
+// A codeDraft is an HT1 code before it is signed. It is encoded here, so that a mistake in package
+// qrcode cannot enter the vectors.
 type codeDraft struct {
 	province                     trust.Province
 	issued, notBefore, expires   trust.Time // 0: absent
@@ -54,7 +56,8 @@ type codeDraft struct {
 	signed, signature, cose []byte // set by sign
 }
 
-// shown expects a result and a first reason for the credential that steps prepares. The vector's clock is where steps leaves it.
+// shown expects a result and a first reason for the credential that steps prepares. The vector's
+// clock is where steps leaves it.
 func shown(result, reason string, steps func(*showing)) func(*world) {
 	return func(w *world) {
 		s := &showing{
@@ -98,7 +101,8 @@ func shownUnknown(reason string, steps func(*showing)) func(*world) {
 	return shown("indeterminate", reason, steps)
 }
 
-// publish offers the first national list, and Shanghai's first trust list and head with the leaves so far.
+// publish offers the first national list, and Shanghai's first trust list and head with the leaves
+// so far.
 func (s *showing) publish() {
 	s.published = true
 	s.national(accepted, s.nationalEdits...)
@@ -110,10 +114,12 @@ func (s *showing) publish() {
 	}
 }
 
-// anchor returns the anchor that the usual credential names, until the trust list is published or gains another.
+// anchor returns the anchor that the usual credential names, until the trust list is published or
+// gains another.
 func (s *showing) anchor() *list.Anchor { return &s.NewAnchors[0] }
 
-// addAnchor adds an issuer of the usual type without status keys, and returns it until the next one is added.
+// addAnchor adds an issuer of the usual type without status keys, and returns it until the next one
+// is added.
 func (s *showing) addAnchor(id, authority string, c *certs.Certificate) *list.Anchor {
 	a := trusttest.Anchor(id, authority, c)
 	a.CredentialTypes = []string{credentialType}
@@ -121,7 +127,8 @@ func (s *showing) addAnchor(id, authority string, c *certs.Certificate) *list.An
 	return &s.NewAnchors[len(s.NewAnchors)-1]
 }
 
-// certify returns a certificate for the key with a name. It has the usual authority as its organization code.
+// certify returns a certificate for the key with a name. It has the usual authority as its
+// organization code.
 func (s *showing) certify(ca *trusttest.CA, name string) *certs.Certificate {
 	return ca.Certify(certs.Template{CommonName: name, OrganizationCode: usualAuthority}, key(name).Public())
 }
@@ -147,7 +154,8 @@ func (s *showing) belowListedCA(t certs.Template) *trusttest.CA {
 	return ca
 }
 
-// anchorIsCA makes the usual anchor a CA below parent that covers the usual authority. The code carries a signer's certificate from it.
+// anchorIsCA makes the usual anchor a CA below parent that covers the usual authority. The code
+// carries a signer's certificate from it.
 func (s *showing) anchorIsCA(parent *trusttest.CA) *trusttest.CA {
 	ca := parent.Subordinate("issuing CA")
 	s.anchor().Certificate = ca.Certificate.Raw
@@ -162,7 +170,8 @@ func (s *showing) carry(k *sm2sig.PrivateKey, chain ...*certs.Certificate) {
 	s.code.carried = chain
 }
 
-// selfCertified returns a self-signed certificate that is in force from a year before start to a year after it.
+// selfCertified returns a self-signed certificate that is in force from a year before start to a
+// year after it.
 func selfCertified(t certs.Template, k *sm2sig.PrivateKey) *certs.Certificate {
 	t.NotBefore = start - 365*day
 	t.NotAfter = start + 365*day

@@ -41,7 +41,8 @@ func verdictSigners() []definition {
 }
 
 func issuerSignatures() []definition {
-	// throughCAs lets the code carry n CAs between its signer and the anchor, which is a CA below parent.
+	// throughCAs lets the code carry n CAs between its signer and the anchor, which is a CA below
+	// parent.
 	throughCAs := func(s *showing, parent *trusttest.CA, n int) {
 		ca := s.anchorIsCA(parent)
 		chain := []*certs.Certificate{}

@@ -5,8 +5,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/vector"
 )
 
-// Most vectors about trust data differ from the usual data in one document. These functions define them by the code that this document
-// gets, which is accepted or a refusal, and by its edits.
+// Most vectors about trust data differ from the usual data in one document. These functions define
+// them by the code that this document gets, which is accepted or a refusal, and by its edits.
 
 // expecting defines a vector that passes if code is accepted.
 func expecting(code trust.RefusalCode, name, description string, steps func(*world)) definition {

@@ -290,7 +290,8 @@ func voidEvents() []definition {
 		return []statuslog.Event{dayEvent(status, n)}
 	}
 
-	// removed logs events, which a new epoch removes. again, which may be nil, then appends to the new log.
+	// removed logs events, which a new epoch removes. again, which may be nil, then appends to the
+	// new log.
 	removed := func(again func(*world), status string, since trust.Time, events ...statuslog.Event) func(*world) {
 		return func(w *world) {
 			stateAt(0, status, since, events...)(w)

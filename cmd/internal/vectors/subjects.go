@@ -8,7 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// Subjects follow the formulas of the specification here, so that a mistake in package statuslog cannot enter the vectors.
+// Subjects follow the formulas of the specification here, so that a mistake in package statuslog
+// cannot enter the vectors.
 
 var (
 	usualSubject   = subjectOfHandle(handle)

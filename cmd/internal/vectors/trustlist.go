@@ -32,7 +32,8 @@ func secondAnchor(id string) edit {
 	})
 }
 
-// onlyRole gives the first anchor one role, and takes away what an anchor that states no status must not have.
+// onlyRole gives the first anchor one role, and takes away what an anchor that states no status
+// must not have.
 func onlyRole(role list.Role) edit {
 	return change(func(l *list.List) {
 		l.Anchors[0] = trusttest.BareAnchor(anchorID, l.Anchors[0].Certificate)
@@ -291,7 +292,8 @@ func listSuccession() []definition {
 	}
 }
 
-// anchor defines a vector by the code of the usual anchor, after edits of the national list and of the trust list.
+// anchor defines a vector by the code of the usual anchor, after edits of the national list and of
+// the trust list.
 func anchor(code trust.RefusalCode, name, description string, ofNational edit, ofList ...edit) definition {
 	return expecting(code, name, description, func(w *world) {
 		w.national(accepted, ofNational)

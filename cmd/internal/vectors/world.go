@@ -39,8 +39,9 @@ func must[T any](v T, err error) T { return trusttest.Must(v, err) }
 // key returns the key with a name. It is the same in all vectors of a run.
 func key(name string) *sm2sig.PrivateKey { return keyring.Key(name) }
 
-// shared returns the first value that was made under a name. Signatures and serial numbers are random; sharing them makes the files differ
-// only where their definitions do. The caller must not modify the value.
+// shared returns the first value that was made under a name. Signatures and serial numbers are
+// random; sharing them makes the files differ only where their definitions do. The caller must not
+// modify the value.
 func shared[T any](name string, create func() T) T {
 	if _, ok := made[name]; !ok {
 		made[name] = create()
@@ -49,8 +50,9 @@ func shared[T any](name string, create func() T) T {
 	return made[name].(T)
 }
 
-// A world is a coordinator and its provinces, and the vector that records what they offer to the reader. It starts with Shanghai admitted,
-// and nothing signed. Its chain of national lists, like a province's lists and heads, has what the reader is expected to have accepted.
+// A world is a coordinator and its provinces, and the vector that records what they offer to the
+// reader. It starts with Shanghai admitted, and nothing signed. Its chain of national lists, like a
+// province's lists and heads, has what the reader is expected to have accepted.
 type world struct {
 	*trusttest.World
 	*province // Shanghai
@@ -133,7 +135,8 @@ func (w *world) offer(expect trust.RefusalCode, in vector.Input) {
 // padTo pads the document of the last input to a size in bytes.
 func (w *world) padTo(size int) { w.v.Inputs[len(w.v.Inputs)-1].PadTo = size }
 
-// want sets the query and its expected result and reason. The methods below call it, and w.v has the optional members.
+// want sets the query and its expected result and reason. The methods below call it, and w.v has
+// the optional members.
 func (w *world) want(q vector.Query, result, reason string) {
 	w.v.Query = q
 	w.v.Result = result

@@ -12,8 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// evaluator evaluates one trust list at a time, to leave the other cores free. It caches the findings, because several nodes forward
-// the same list and commands are retried.
+// evaluator evaluates one trust list at a time, to leave the other cores free. It caches the
+// findings, because several nodes forward the same list and commands are retried.
 type evaluator struct {
 	turn  chan struct{}                 // full while a list is evaluated
 	known map[findingsKey]list.Findings // guarded by turn
@@ -57,8 +57,9 @@ func (e *evaluator) find(
 	return f, nil
 }
 
-// NewList computes everything that apply needs to know about a trust list. verified lists the indexes of stored leaves that verify
-// under the list's new keys. A hostile list can take seconds here, but does not delay other writes.
+// NewList computes everything that apply needs to know about a trust list. verified lists the
+// indexes of stored leaves that verify under the list's new keys. A hostile list can take seconds
+// here, but does not delay other writes.
 func (a *Verifier) NewList(
 	ctx context.Context,
 	tx *state.ReadTx,
@@ -98,7 +99,8 @@ func (a *Verifier) NewList(
 	return n, nil
 }
 
-// compare records in n what doc omits from the list in force, and from the last list that omitted nothing.
+// compare records in n what doc omits from the list in force, and from the last list that omitted
+// nothing.
 func compare(tx *state.ReadTx, p *registry.Province, doc *list.Document, n *state.NewList) error {
 	held, err := list.Read(p.List.Raw())
 	if err != nil {

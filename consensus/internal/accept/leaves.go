@@ -21,9 +21,10 @@ type checkedLeaf struct {
 	signed   bool // by a key that is listed for its signer at any position
 }
 
-// verifyLeaves verifies the signatures of leaves that h pins, and returns the indexes of those that fail under l. These leaves are
-// stored, within the quota, but do not count. A malformed leaf is a refusal. h is nil for leaves that the national list pins, which
-// have no quota. A key's span plays no part here: a leaf outside it does not count either, but its events stay void in a new epoch.
+// verifyLeaves verifies the signatures of leaves that h pins, and returns the indexes of those that
+// fail under l. These leaves are stored, within the quota, but do not count. A malformed leaf is a
+// refusal. h is nil for leaves that the national list pins, which have no quota. A key's span plays
+// no part here: a leaf outside it does not count either, but its events stay void in a new epoch.
 func (a *Verifier) verifyLeaves(
 	tx *state.ReadTx,
 	p *registry.Province,
@@ -61,15 +62,16 @@ func (a *Verifier) verifyLeaves(
 	return unverified, nil
 }
 
-// A pinnedList is the verified trust list that a head pins: the stored one, or one that came with the head.
+// A pinnedList is the verified trust list that a head pins: the stored one, or one that came with
+// the head.
 type pinnedList struct {
 	Digest  trust.Digest
 	held    *list.Indexed
 	brought *list.Document
 }
 
-// signersOf returns a counter that knows at least the status keys of an authority and of the operator. It is only queried, and may be
-// called concurrently.
+// signersOf returns a counter that knows at least the status keys of an authority and of the
+// operator. It is only queried, and may be called concurrently.
 type signersOf func(authority string) *statuslog.Counter
 
 // signers loads the anchors of a stored list only for the authorities that it is asked about.
@@ -103,7 +105,8 @@ func (l *pinnedList) allSigners() (*statuslog.Counter, error) {
 // shareLeaves is the number of leaves that justifies another goroutine.
 const shareLeaves = 8
 
-// checkLeaves reads leaves and verifies their signatures, on all cores if they are many. The error is that of the first malformed leaf.
+// checkLeaves reads leaves and verifies their signatures, on all cores if they are many. The error
+// is that of the first malformed leaf.
 func checkLeaves(signers signersOf, leaves [][]byte) ([]checkedLeaf, error) {
 	checked := make([]checkedLeaf, len(leaves))
 	shares := min(runtime.GOMAXPROCS(0), 1+len(leaves)/shareLeaves)

@@ -30,8 +30,9 @@ func (a *Verifier) AcceptNational(ctx context.Context, q National) (state.Reply,
 	return a.cfg.Proposer.Write(ctx, func(tx *state.ReadTx) (any, error) { return a.VerifyNational(ctx, tx, docs) })
 }
 
-// VerifyNational returns the command that accepts the new lists of a chain or records a fork, or nil if no list is new. It verifies the
-// key proofs of a list after its signatures, because anybody may send one.
+// VerifyNational returns the command that accepts the new lists of a chain or records a fork, or
+// nil if no list is new. It verifies the key proofs of a list after its signatures, because anybody
+// may send one.
 func (a *Verifier) VerifyNational(ctx context.Context, tx *state.ReadTx, docs []*national.Document) (any, error) {
 	c := &state.AcceptNational{Now: a.cfg.Now(), Pin: a.cfg.Pin}
 	last := tx.View.National
@@ -94,8 +95,9 @@ func (a *Verifier) checkNext(last, doc *national.Document) (err error) {
 	return doc.CheckProofs()
 }
 
-// provesFork reports whether doc proves a fork that the cluster must store. Retired keys can sign any number of rivals, so a further
-// one of the same sequence is only refused, unless it is the first that contests the list in force.
+// provesFork reports whether doc proves a fork that the cluster must store. Retired keys can sign
+// any number of rivals, so a further one of the same sequence is only refused, unless it is the
+// first that contests the list in force.
 func provesFork(tx *state.ReadTx, doc *national.Document) (bool, error) {
 	fork, err := state.FindFork(tx.Store(), tx.View.National, doc)
 	if err != nil || fork == nil {
@@ -168,7 +170,8 @@ func (a *Verifier) PublishList(ctx context.Context, q List) (state.Reply, error)
 	})
 }
 
-// BasisOf returns the basis of a verification, and the indexes of stored leaves that the new list l makes verifiable.
+// BasisOf returns the basis of a verification, and the indexes of stored leaves that the new list l
+// makes verifiable.
 func (a *Verifier) BasisOf(tx *state.ReadTx, p *registry.Province, l *list.Document) (state.Basis, []uint64, error) {
 	basis := state.Basis{National: tx.View.National.Digest, Size: p.Log.Size}
 	if l == nil || (p.List != nil && p.List.Digest == l.Digest) {
@@ -179,7 +182,8 @@ func (a *Verifier) BasisOf(tx *state.ReadTx, p *registry.Province, l *list.Docum
 	return basis, positions, err
 }
 
-// markExcess proposes MarkLeaves commands until the remaining indexes fit into the command with the list. It returns those.
+// markExcess proposes MarkLeaves commands until the remaining indexes fit into the command with the
+// list. It returns those.
 func (a *Verifier) markExcess(ctx context.Context, p *registry.Province, verified []uint64) ([]uint64, error) {
 	for len(verified) > state.MaxVerifiedLeaves {
 		_, err := a.cfg.Proposer.Commit(ctx, &state.MarkLeaves{

@@ -7,7 +7,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// The requests that a Verifier executes. All their exported fields are untrusted. The other fields are not sent to another node.
+// The requests that a Verifier executes. All their exported fields are untrusted. The other fields
+// are not sent to another node.
 
 // National asks to accept national lists.
 type National struct {

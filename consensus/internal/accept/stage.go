@@ -10,8 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// StageLeaves verifies the head, the trust list and the leaves of an update, and proposes the leaves. Leaves of the own log that the
-// national list pins need no head.
+// StageLeaves verifies the head, the trust list and the leaves of an update, and proposes the
+// leaves. Leaves of the own log that the national list pins need no head.
 func (a *Verifier) StageLeaves(ctx context.Context, q Leaves) (state.Reply, error) {
 	if len(q.Head) > 0 {
 		return state.Reply{}, a.withUpdate(ctx, Update(q), nil, a.stageLeaves)
@@ -57,13 +57,16 @@ func (a *Verifier) dropStaged(ctx context.Context, u *parsedUpdate) error {
 }
 
 const (
-	// stageBytes bounds the leaves in one command. It amortizes the cost of a command but hardly delays other writes.
+	// stageBytes bounds the leaves in one command. It amortizes the cost of a command but hardly
+	// delays other writes.
 	stageBytes = 768 << 10
-	// documentBytes is added to the size of each document for its fixed cost. A command thus has at most a thousand small leaves.
+	// documentBytes is added to the size of each document for its fixed cost. A command thus has at
+	// most a thousand small leaves.
 	documentBytes = 512
 )
 
-// stageRuns proposes the runs in order, starting at index from. It verifies the next run while one is applied.
+// stageRuns proposes the runs in order, starting at index from. It verifies the next run while one
+// is applied.
 func (a *Verifier) stageRuns(ctx context.Context, u *parsedUpdate, from uint64, runs [][][]byte) error {
 	type verified struct {
 		command any
@@ -139,8 +142,9 @@ func (a *Verifier) verifyStage(tx *state.ReadTx, u *parsedUpdate, from uint64, l
 	}, nil
 }
 
-// verifyPin verifies what pins the first size leaves: the head of u, or else the national list. It returns the trust list under which to
-// verify them. Without a head that is the stored one, if any; the first list of the epoch then verifies the leaves that fail.
+// verifyPin verifies what pins the first size leaves: the head of u, or else the national list. It
+// returns the trust list under which to verify them. Without a head that is the stored one, if any;
+// the first list of the epoch then verifies the leaves that fail.
 func (a *Verifier) verifyPin(tx *state.ReadTx, u *parsedUpdate, size uint64) (*registry.Province, *pinnedList, error) {
 	if u.head == nil {
 		_, p, err := tx.View.Member(u.Province)

@@ -12,12 +12,13 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/head"
 )
 
-// An attacker with a stolen head key can pin arbitrary leaves, which every other province would store. The attacker cannot sign
-// batches, so these leaves are unauthenticated: they lack the signature of a listed key, or replay a logged batch. A quota limits unauthenticated
-// leaves. It does not apply to other leaves that do not count, such as those signed with a stolen status key.
+// An attacker with a stolen head key can pin arbitrary leaves, which every other province would
+// store. The attacker cannot sign batches, so these leaves are unauthenticated: they lack the
+// signature of a listed key, or replay a logged batch. A quota limits unauthenticated leaves. It
+// does not apply to other leaves that do not count, such as those signed with a stolen status key.
 
-// UnauthenticatedBurst is the quota of unauthenticated leaves per province, in bytes. It tolerates a faulty cluster but cannot fill a disk. Tests
-// change it.
+// UnauthenticatedBurst is the quota of unauthenticated leaves per province, in bytes. It tolerates
+// a faulty cluster but cannot fill a disk. Tests change it.
 var UnauthenticatedBurst int64 = 64 << 20
 
 const (
@@ -27,7 +28,8 @@ const (
 	replaySamples = 16
 )
 
-// unauthenticatedQuota tracks each province's usage, in this node's memory only. The zero value is ready to use.
+// unauthenticatedQuota tracks each province's usage, in this node's memory only. The zero value is
+// ready to use.
 type unauthenticatedQuota struct {
 	mu   sync.Mutex
 	used map[trust.Province]unauthenticatedUsage
@@ -61,8 +63,9 @@ func (b *unauthenticatedQuota) charge(code trust.Province, bytes int64, now trus
 	return nil
 }
 
-// checkQuota charges the unauthenticated ones among the leaves that h pins. It applies only after a head of the same epoch: earlier epochs
-// may have had other keys, and a joining cluster must accept the log as the others have it.
+// checkQuota charges the unauthenticated ones among the leaves that h pins. It applies only after a
+// head of the same epoch: earlier epochs may have had other keys, and a joining cluster must accept
+// the log as the others have it.
 func (a *Verifier) checkQuota(tx *state.ReadTx, p *registry.Province, h *head.Document, leaves []checkedLeaf) error {
 	if p.Local || p.Head == nil || p.Head.Epoch != h.Epoch || len(leaves) == 0 {
 		return nil
@@ -80,7 +83,8 @@ func (a *Verifier) checkQuota(tx *state.ReadTx, p *registry.Province, h *head.Do
 	return a.unauthenticated.charge(p.Code, bytes, a.cfg.Now())
 }
 
-// unauthenticatedBytes returns the size of the unauthenticated leaves. It extrapolates replays from evenly spaced samples.
+// unauthenticatedBytes returns the size of the unauthenticated leaves. It extrapolates replays from
+// evenly spaced samples.
 func unauthenticatedBytes(v store.Reader, code trust.Province, leaves []checkedLeaf) (bytes int64, err error) {
 	step := max(1, len(leaves)/replaySamples)
 	next := rand.IntN(step)

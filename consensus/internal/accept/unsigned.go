@@ -9,8 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// The requests in this file are commands without a signature. The leader checks their form and sets their time. The state machine
-// decides the rest.
+// The requests in this file are commands without a signature. The leader checks their form and sets
+// their time. The state machine decides the rest.
 
 // ClaimNote proposes to store a note.
 func (a *Verifier) ClaimNote(ctx context.Context, c state.ClaimNote) (state.Reply, error) {
@@ -78,7 +78,8 @@ func checkProposal[C any](c C, authority string) error {
 	return checkEncoding(c, math.MaxInt) // Propose bounds every command
 }
 
-// checkEncoding rejects a command of more than limit bytes, and one that other nodes could not decode, such as one with invalid UTF-8.
+// checkEncoding rejects a command of more than limit bytes, and one that other nodes could not
+// decode, such as one with invalid UTF-8.
 func checkEncoding[C any](c C, limit int) error {
 	raw, err := transport.Marshal(c)
 	if err != nil || len(raw) > limit || transport.Unmarshal(raw, new(C)) != nil {

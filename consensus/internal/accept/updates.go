@@ -12,17 +12,19 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// AcceptUpdate is the leader's part in accepting a head of another province. It verifies the update and proposes it; the state machine then
-// repeats the checks that depend on the state. After a long absence the leaves may not fit into one command. All but the last of them are
-// then staged first, by commands that have no effect on verdicts.
+// AcceptUpdate is the leader's part in accepting a head of another province. It verifies the update
+// and proposes it; the state machine then repeats the checks that depend on the state. After a long
+// absence the leaves may not fit into one command. All but the last of them are then staged first,
+// by commands that have no effect on verdicts.
 //
-// A head of the own province that the cluster lacks shows that the cluster has lost data, and starts a recovery first.
+// A head of the own province that the cluster lacks shows that the cluster has lost data, and
+// starts a recovery first.
 func (a *Verifier) AcceptUpdate(ctx context.Context, q Update) (state.Reply, error) {
 	return state.Reply{}, a.withUpdate(ctx, q, a.cfg.NoticeLost, a.acceptUpdate)
 }
 
-// withUpdate parses an update and calls process. It calls onHead, which may be nil, before it parses the trust list. Updates of one
-// province run one at a time, or their staged leaves would mix.
+// withUpdate parses an update and calls process. It calls onHead, which may be nil, before it parses
+// the trust list. Updates of one province run one at a time, or their staged leaves would mix.
 func (a *Verifier) withUpdate(
 	ctx context.Context,
 	q Update,
@@ -53,7 +55,8 @@ func (a *Verifier) withUpdate(
 	return process(ctx, u)
 }
 
-// A parsedUpdate is an update on its way through the leader's checks. Verified accumulates the results for its head.
+// A parsedUpdate is an update on its way through the leader's checks. Verified accumulates the
+// results for its head.
 type parsedUpdate struct {
 	registry.Update
 	head *head.Document // nil: the national list pins the leaves
@@ -73,8 +76,8 @@ func (a *Verifier) acceptUpdate(ctx context.Context, u *parsedUpdate) error {
 	return a.stillRefused(u.head)
 }
 
-// stillRefused returns the refusal for a head whose contradiction has just been recorded. The command that recorded it has succeeded, but
-// the sender must not be told that its head was accepted.
+// stillRefused returns the refusal for a head whose contradiction has just been recorded. The command
+// that recorded it has succeeded, but the sender must not be told that its head was accepted.
 func (a *Verifier) stillRefused(h *head.Document) error {
 	tx := a.cfg.Source.ReadTx()
 	defer tx.Close()
@@ -87,7 +90,8 @@ func (a *Verifier) stillRefused(h *head.Document) error {
 	return trust.Refuse(trust.Equivocation, "%s: %s", h.Province, p.Equivocation.Why)
 }
 
-// VerifyUpdate returns the command that accepts u or records a contradiction, or nil if u is already accepted. h and l are parsed from u.
+// VerifyUpdate returns the command that accepts u or records a contradiction, or nil if u is
+// already accepted. h and l are parsed from u.
 func (a *Verifier) VerifyUpdate(
 	ctx context.Context,
 	tx *state.ReadTx,
@@ -98,12 +102,14 @@ func (a *Verifier) VerifyUpdate(
 	return a.verifyUpdate(ctx, tx, &parsedUpdate{u, h, l})
 }
 
-// verifyUpdate returns the command for u, or nil if its head is already stored. It checks the head's signature, its succession, the trust
-// list, the log's root and the signatures of the leaves, in this order. Each step authenticates the input of the next, so the expensive
-// work on leaves and certificates is done only for data to which the province has committed.
+// verifyUpdate returns the command for u, or nil if its head is already stored. It checks the
+// head's signature, its succession, the trust list, the log's root and the signatures of the
+// leaves, in this order. Each step authenticates the input of the next, so the expensive work on
+// leaves and certificates is done only for data to which the province has committed.
 //
-// A leaf whose signature fails does not by itself reject the head: the province's log contains it, and refusing it would also block every
-// later revocation. It is stored as unverified and does not count. checkQuota bounds how much of that a province may publish.
+// A leaf whose signature fails does not by itself reject the head: the province's log contains it,
+// and refusing it would also block every later revocation. It is stored as unverified and does not
+// count. checkQuota bounds how much of that a province may publish.
 func (a *Verifier) verifyUpdate(ctx context.Context, tx *state.ReadTx, u *parsedUpdate) (any, error) {
 	h := u.head
 	l := u.list
@@ -168,9 +174,10 @@ func (a *Verifier) verifyUpdate(ctx context.Context, tx *state.ReadTx, u *parsed
 	return c, err
 }
 
-// verifyHead checks the head's signature under the national list in force, and that it succeeds the accepted head. A validly signed head
-// that contradicts the accepted one proves equivocation, and that proof must outlive this leader. So verifyHead then returns no error but
-// the command that stores both heads, and stillRefused refuses the update afterwards.
+// verifyHead checks the head's signature under the national list in force, and that it succeeds the
+// accepted head. A validly signed head that contradicts the accepted one proves equivocation, and
+// that proof must outlive this leader. So verifyHead then returns no error but the command that
+// stores both heads, and stillRefused refuses the update afterwards.
 func (a *Verifier) verifyHead(
 	tx *state.ReadTx,
 	u *parsedUpdate,
@@ -310,8 +317,8 @@ func after(u registry.Update, t *statuslog.Tree) [][]byte {
 	return u.Leaves[min(uint64(len(u.Leaves)), t.Size()-u.From):]
 }
 
-// stageExcess reduces u to the size of one command. It drops staged leaves of a different log and stages all but the last run of
-// leaves.
+// stageExcess reduces u to the size of one command. It drops staged leaves of a different log and
+// stages all but the last run of leaves.
 func (a *Verifier) stageExcess(ctx context.Context, u *parsedUpdate) error {
 	tx := a.cfg.Source.ReadTx()
 	if p := tx.View.Provinces[u.Province]; p != nil && p.Staged.Size == 0 && len(split(u.Leaves, stageBytes)) <= 1 {
@@ -341,7 +348,8 @@ func (a *Verifier) stageExcess(ctx context.Context, u *parsedUpdate) error {
 	return a.stageRuns(ctx, u, t.from, runs[:len(runs)-1])
 }
 
-// Lock blocks the acceptance of a province's updates until unlock is called. It returns state.ErrBusy if ctx ends first.
+// Lock blocks the acceptance of a province's updates until unlock is called. It returns
+// state.ErrBusy if ctx ends first.
 func (a *Verifier) Lock(ctx context.Context, code trust.Province) (unlock func(), err error) {
 	stored, _ := a.updating.LoadOrStore(code, make(chan struct{}, 1))
 	slot := stored.(chan struct{})

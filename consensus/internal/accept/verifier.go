@@ -1,14 +1,17 @@
-// Package accept verifies input on the leader and turns it into commands for the state machine. The input is national lists, trust lists,
-// status batches, and updates of other provinces: a signed head with the trust list and log leaves that it commits to. Unsigned requests,
-// such as proposals, are checked for their form (unsigned.go).
+// Package accept verifies input on the leader and turns it into commands for the state machine. The
+// input is national lists, trust lists, status batches, and updates of other provinces: a signed
+// head with the trust list and log leaves that it commits to. Unsigned requests, such as proposals,
+// are checked for their form (unsigned.go).
 //
-// Signatures and certificate paths are expensive to verify, and the state machine applies one command at a time on every node. So the
-// leader verifies them once, before it proposes, and apply only compares and stores. The state may change in between. A command therefore
-// names what it was verified against (state.Basis); if that no longer holds, it has no effect and is verified again. Package state/audit
-// later repeats the verification on each node.
+// Signatures and certificate paths are expensive to verify, and the state machine applies one
+// command at a time on every node. So the leader verifies them once, before it proposes, and apply
+// only compares and stores. The state may change in between. A command therefore names what it was
+// verified against (state.Basis); if that no longer holds, it has no effect and is verified again.
+// Package state/audit later repeats the verification on each node.
 //
-// Each request in requests.go has one method of Verifier. It reuses checks made in its own process (see head.Verified), but never those of
-// a node that forwarded the request. A mirror, which has no cluster, runs the same Verifier (package standalone).
+// Each request in requests.go has one method of Verifier. It reuses checks made in its own process
+// (see head.Verified), but never those of a node that forwarded the request. A mirror, which has no
+// cluster, runs the same Verifier (package standalone).
 package accept
 
 import (
@@ -24,8 +27,9 @@ import (
 
 // A Proposer has commands applied to the state. It must be safe for concurrent use.
 type Proposer interface {
-	// Write calls verify with the newest read transaction and has the command that it returns applied; nil means that there is nothing to do.
-	// It calls verify again if the state changed in between. A refusal is an error.
+	// Write calls verify with the newest read transaction and has the command that it returns
+	// applied; nil means that there is nothing to do. It calls verify again if the state changed in
+	// between. A refusal is an error.
 	Write(ctx context.Context, verify func(*state.ReadTx) (any, error)) (state.Reply, error)
 	// Commit has a command applied. It returns an error unless the command took effect.
 	Commit(ctx context.Context, command any) (state.Reply, error)

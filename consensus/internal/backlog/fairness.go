@@ -9,11 +9,13 @@ import (
 const (
 	// maxAuthorities bounds the remembered turns.
 	maxAuthorities = 4096
-	// maxStarving is how long revocations may exclude all other large writes. These can be numbered before a revocation.
+	// maxStarving is how long revocations may exclude all other large writes. These can be numbered
+	// before a revocation.
 	maxStarving = 10 * time.Second
 )
 
-// fairness orders the waiting writes, so that no authority can exclude another. The zero value is ready to use.
+// fairness orders the waiting writes, so that no authority can exclude another. The zero value is
+// ready to use.
 type fairness struct {
 	count    uint64            // admissions
 	last     map[string]uint64 // count at each authority's last admission
@@ -38,8 +40,8 @@ func (o *fairness) refused(w Write) {
 	}
 }
 
-// sort puts revocations first, unless other writes starve. It then prefers the authority that was admitted least recently, the lower
-// rank, and the earlier arrival.
+// sort puts revocations first, unless other writes starve. It then prefers the authority that was
+// admitted least recently, the lower rank, and the earlier arrival.
 func (o *fairness) sort(all []*pendingWrite) {
 	revocationsFirst := o.starving.IsZero() || time.Since(o.starving) < maxStarving
 	class := func(t *pendingWrite) int {

@@ -7,15 +7,17 @@ import (
 	"time"
 )
 
-// The slots of a ForwardLimiter. Their sum leaves 40 of transport.MaxConnsPerKind to heads, trust lists and reads.
+// The slots of a ForwardLimiter. Their sum leaves 40 of transport.MaxConnsPerKind to heads, trust
+// lists and reads.
 const (
 	sharedSlots = 64 // for any write
 	firstSlots  = 16 // for an authority's only write of its rank
 	urgentSlots = 8  // for small revocations
 )
 
-// A ForwardLimiter bounds the writes that a follower has forwarded. Each keeps a connection while it waits at the Limiter. Without the bound they
-// would take all connections, and every other request would queue behind them. It is safe for concurrent use.
+// A ForwardLimiter bounds the writes that a follower has forwarded. Each keeps a connection while
+// it waits at the Limiter. Without the bound they would take all connections, and every other
+// request would queue behind them. It is safe for concurrent use.
 type ForwardLimiter struct {
 	shared, first, urgent chan struct{}
 
@@ -39,8 +41,8 @@ func NewForwardLimiter() *ForwardLimiter {
 	}
 }
 
-// Enter waits until w may be forwarded. The caller must call leave after the response. If no slot is free in time, Enter returns
-// state.ErrBusy.
+// Enter waits until w may be forwarded. The caller must call leave after the response. If no slot
+// is free in time, Enter returns state.ErrBusy.
 func (r *ForwardLimiter) Enter(ctx context.Context, w Write) (leave func(), err error) {
 	from := source{w.authority, w.rank()}
 	isFirst := r.count(from, 1) == 1
@@ -89,8 +91,8 @@ func (r *ForwardLimiter) acquire(ctx context.Context, isFirst, isUrgent bool) ch
 	return nil
 }
 
-// queue records a write that is about to wait. It reports false if a batch of its authority with a lower number waits. The write must
-// not overtake that batch, or the leader would refuse its number.
+// queue records a write that is about to wait. It reports false if a batch of its authority with a
+// lower number waits. The write must not overtake that batch, or the leader would refuse its number.
 func (r *ForwardLimiter) queue(w *Write) (isNext bool) {
 	if w.number == 0 {
 		return true

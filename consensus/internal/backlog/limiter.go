@@ -1,13 +1,14 @@
-// Package backlog is the flow control of a province's status log. It bounds the events that the province has appended and the other
-// provinces have not yet confirmed.
+// Package backlog is the flow control of a province's status log. It bounds the events that the
+// province has appended and the other provinces have not yet confirmed.
 //
-// Other provinces receive the log in order, so an urgent revocation waits for everything that was appended before it. Without a bound, a
-// bulk import could delay it for as long as the import takes to replicate. Writes beyond the bound therefore wait before they enter the
-// log, where they can still be reordered: revocations go first, and authorities alternate. A write that is not admitted within a few
-// seconds fails with state.ErrBusy and can be repeated.
+// Other provinces receive the log in order, so an urgent revocation waits for everything that was
+// appended before it. Without a bound, a bulk import could delay it for as long as the import takes
+// to replicate. Writes beyond the bound therefore wait before they enter the log, where they can
+// still be reordered: revocations go first, and authorities alternate. A write that is not admitted
+// within a few seconds fails with state.ErrBusy and can be repeated.
 //
-// The Limiter runs on the leader. A ForwardLimiter on each follower keeps waiting writes from occupying all its connections to the leader.
-// Neither stores anything on disk.
+// The Limiter runs on the leader. A ForwardLimiter on each follower keeps waiting writes from
+// occupying all its connections to the leader. Neither stores anything on disk.
 package backlog
 
 import (
@@ -24,13 +25,15 @@ import (
 const (
 	// maxWait is how long a write waits for admission.
 	maxWait = 3 * time.Second
-	// maxWaiting and maxWaitingBytes bound the waiting writes of each rank. An authority's first one may wait up to twice these bounds.
+	// maxWaiting and maxWaitingBytes bound the waiting writes of each rank. An authority's first
+	// one may wait up to twice these bounds.
 	maxWaiting      = 256
 	maxWaitingBytes = 4 << 20
-	// pollInterval is how soon the limiter reads a new confirmation, and how often it reads the progress while writes wait.
+	// pollInterval is how soon the limiter reads a new confirmation, and how often it reads the
+	// progress while writes wait.
 	pollInterval = 50 * time.Millisecond
-	// quietInterval is how often it reads the progress otherwise. Disconnections and expiry also shrink the backlog. A delay that a
-	// disconnection ends is therefore measured up to this much too long.
+	// quietInterval is how often it reads the progress otherwise. Disconnections and expiry also shrink
+	// the backlog. A delay that a disconnection ends is therefore measured up to this much too long.
 	quietInterval = time.Second
 )
 
@@ -70,8 +73,9 @@ func New(progress func() Progress) *Limiter {
 	return &Limiter{progress: progress, window: window{small: map[string]int{}, logged: map[place]bool{}}}
 }
 
-// Do calls commit once w is admitted, and returns its results. If w is not admitted in time, Do returns state.ErrBusy.
-// commit gets the deadline of ctx but not its cancellation: a writer that hangs up would otherwise log events that are never counted.
+// Do calls commit once w is admitted, and returns its results. If w is not admitted in time, Do
+// returns state.ErrBusy. commit gets the deadline of ctx but not its cancellation: a writer that
+// hangs up would otherwise log events that are never counted.
 func (g *Limiter) Do(
 	ctx context.Context,
 	w Write,
@@ -170,8 +174,8 @@ func (g *Limiter) leave(t *pendingWrite, receipts []state.Receipt) {
 	g.keepPolling()
 }
 
-// release admits the waiting writes that fit, in the order of their turns. A write that must follow earlier batches of its authority
-// gives its turn to the first of them.
+// release admits the waiting writes that fit, in the order of their turns. A write that must follow
+// earlier batches of its authority gives its turn to the first of them.
 func (g *Limiter) release() {
 	blocked := func(t *pendingWrite) bool { return !t.admitted.IsZero() || !g.window.fits(t.Write) }
 	next := slices.DeleteFunc(slices.Clone(g.queue), blocked)
@@ -193,7 +197,8 @@ func (g *Limiter) release() {
 	}
 }
 
-// Confirmed tells the limiter that another province has confirmed a head. The caller must hold no lock that the progress function takes.
+// Confirmed tells the limiter that another province has confirmed a head. The caller must hold no
+// lock that the progress function takes.
 func (g *Limiter) Confirmed() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -212,7 +217,8 @@ func (g *Limiter) poll() {
 	}
 }
 
-// keepPolling sets the timer for the next poll, as long as a write awaits its confirmation. The caller holds mu.
+// keepPolling sets the timer for the next poll, as long as a write awaits its confirmation. The
+// caller holds mu.
 func (g *Limiter) keepPolling() {
 	wait := quietInterval
 	if g.stale || len(g.queue) > 0 {
@@ -261,7 +267,8 @@ type Status struct {
 	Waiting      int           // writes before the log
 	Refused      uint64        // writes since the start
 	Age          time.Duration // of the oldest unconfirmed write
-	// Drain estimates when the admitted and waiting writes will be confirmed. Without a recent confirmation it is Age.
+	// Drain estimates when the admitted and waiting writes will be confirmed. Without a recent
+	// confirmation it is Age.
 	Drain time.Duration
 }
 

@@ -243,7 +243,8 @@ func TestSlowRaft(t *testing.T) {
 	})
 }
 
-// Writers offer twice what the receivers accept, in fake time. The receivers accept one head after the other.
+// Writers offer twice what the receivers accept, in fake time. The receivers accept one head after
+// the other.
 func TestTwiceTheCapacity(t *testing.T) {
 	for _, events := range []int{1, 32, 4096} {
 		run(t, func(t *testing.T, f *fixture) {

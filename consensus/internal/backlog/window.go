@@ -6,14 +6,17 @@ import (
 )
 
 const (
-	// horizon is the delay that the window aims at. A revocation may wait for the head before its own and then for its own, so twice the
-	// horizon and the spacing of heads must fit into 10 s.
+	// horizon is the delay that the window aims at. A revocation may wait for the head before its
+	// own and then for its own, so twice the horizon and the spacing of heads must fit into 10 s.
 	horizon = 3 * time.Second
-	// sharedBytes is the backlog that a province is assumed to cope with, from all others together. A sender's share is its first window.
+	// sharedBytes is the backlog that a province is assumed to cope with, from all others together.
+	// A sender's share is its first window.
 	sharedBytes = 256 << 10
-	// expiry is how long an unconfirmed write counts. Other provinces can therefore slow this one down, but never stop it.
+	// expiry is how long an unconfirmed write counts. Other provinces can therefore slow this one
+	// down, but never stop it.
 	expiry = 30 * time.Second
-	// maxCommitting bounds the admitted bytes that wait for Raft, so that writes queue here, where revocations overtake.
+	// maxCommitting bounds the admitted bytes that wait for Raft, so that writes queue here, where
+	// revocations overtake.
 	maxCommitting = 4 << 20
 )
 
@@ -70,7 +73,8 @@ func (n *window) limit() int {
 	return max(n.share(), n.delivered)
 }
 
-// fits reports whether w may be admitted. The last write may exceed a limit, so that no batch is too large to pass.
+// fits reports whether w may be admitted. The last write may exceed a limit, so that no batch is
+// too large to pass.
 func (n *window) fits(w Write) bool {
 	if (w.small && (n.small[w.authority] == 0 || n.bytes < n.share())) ||
 		(w.rank() == smallRevocation && n.urgent < n.share()) {
@@ -94,8 +98,8 @@ func (n *window) count(w Write, sign int) {
 	}
 }
 
-// await adds f and reports whether it needs a confirmation. A repetition does not: it costs the receivers nothing, and would widen the
-// window beyond what they can accept.
+// await adds f and reports whether it needs a confirmation. A repetition does not: it costs the
+// receivers nothing, and would widen the window beyond what they can accept.
 func (n *window) await(f flight) bool {
 	if n.progress.Provinces == 0 || f.leaf < n.progress.Size || n.logged[f.place] {
 		return false
@@ -106,7 +110,8 @@ func (n *window) await(f flight) bool {
 	return true
 }
 
-// advance removes the writes that are confirmed or expired. A new epoch renumbers the leaves and removes all.
+// advance removes the writes that are confirmed or expired. A new epoch renumbers the leaves and
+// removes all.
 func (n *window) advance(p Progress, now time.Time) {
 	reset := p.Provinces == 0 || p.Epoch != n.progress.Epoch
 	n.progress = p

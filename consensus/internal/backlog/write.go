@@ -7,7 +7,8 @@ const (
 	smallEvents = 8
 	// eventBytes is the size of an encoded event without texts.
 	eventBytes = 53
-	// signatureBytes is added to each write: a receiver spends about as much on a leaf and its signature as on ten events.
+	// signatureBytes is added to each write: a receiver spends about as much on a leaf and its
+	// signature as on ten events.
 	signatureBytes = 512
 )
 

@@ -13,12 +13,14 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// awaited describes the provinces whose response is missing, or returns "". highest has the heads that the peers presented.
+// awaited describes the provinces whose response is missing, or returns "". highest has the heads
+// that the peers presented.
 //
-// A batch counts as published as soon as one other province has confirmed it. The provinces that confirm and those that a recovery hears
-// must overlap, so the recovery needs a response from every province that may have confirmed: each that was admitted at any time since the
-// last stored own head. Majorities on both sides would overlap too, but would slow down every publication to speed up a rare event at which
-// an operator is present.
+// A batch counts as published as soon as one other province has confirmed it. The provinces that
+// confirm and those that a recovery hears must overlap, so the recovery needs a response from every
+// province that may have confirmed: each that was admitted at any time since the last stored own
+// head. Majorities on both sides would overlap too, but would slow down every publication to speed
+// up a rare event at which an operator is present.
 func (s *Recoverer) awaited(
 	v *registry.View,
 	responded map[trust.Province]bool,
@@ -38,7 +40,8 @@ func (s *Recoverer) awaited(
 			continue
 		}
 
-		// A newer national list may admit a further province, so an answer counts only once this cluster has that list.
+		// A newer national list may admit a further province, so an answer counts only once this
+		// cluster has that list.
 		h := cmp.Or(highest[code], p.Head)
 		if !responded[code] || (h != nil && h.NationalList.Sequence > v.National.Sequence) {
 			missing = append(missing, string(code))
@@ -61,8 +64,9 @@ func (s *Recoverer) awaited(
 	return ""
 }
 
-// mirrorTimeout is how long a recovery that makes no progress waits for mirrors. They report every ten seconds by default. The wait needs
-// no operator to end it: no write was acknowledged because a mirror had it, and one behind a one-way gate never reports.
+// mirrorTimeout is how long a recovery that makes no progress waits for mirrors. They report every
+// ten seconds by default. The wait needs no operator to end it: no write was acknowledged because a
+// mirror had it, and one behind a one-way gate never reports.
 const mirrorTimeout = 30 * time.Second
 
 // progress is how far a recovery has come.
@@ -72,7 +76,8 @@ type progress struct {
 	head                     trust.Digest
 }
 
-// awaitedMirrors returns the mirrors that may have more than the cluster, and a description if the recovery must still wait for them.
+// awaitedMirrors returns the mirrors that may have more than the cluster, and a description if the
+// recovery must still wait for them.
 func (s *Recoverer) awaitedMirrors(v *registry.View) (names []string, waiting string) {
 	own := v.Provinces[v.Own]
 	if s.cfg.Mirrors == nil || own == nil {
@@ -121,7 +126,8 @@ func (s *Recoverer) nationalList(v *registry.View, sequence uint64) *national.Do
 	return d
 }
 
-// admittedSince reports whether the list then, or a later one, admitted the province. A nil list stands for the first one.
+// admittedSince reports whether the list then, or a later one, admitted the province. A nil list
+// stands for the first one.
 func admittedSince(entry *national.Province, then *national.Document) bool {
 	periods := entry.History
 	if then != nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// VerifyBatch checks province, times, content and signature, in this order. Apply checks what depends on the position:
-// key span and number.
+// VerifyBatch checks province, times, content and signature, in this order. Apply checks what
+// depends on the position: key span and number.
 func VerifyBatch(v *registry.View, s *statuslog.SignedBatch, now trust.Time) (none statuslog.VerifiedBatch, err error) {
 	own := v.Provinces[v.Own]
 	switch {

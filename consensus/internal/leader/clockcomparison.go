@@ -11,9 +11,11 @@ import (
 )
 
 const (
-	// ReadingLifetime is how long a reading of a member's clock is valid, since the clock may be set at any time.
+	// ReadingLifetime is how long a reading of a member's clock is valid, since the clock may be
+	// set at any time.
 	ReadingLifetime = 10 * time.Second
-	// maxJump is how far this node's wall clock may deviate from its monotonic clock before the readings are discarded.
+	// maxJump is how far this node's wall clock may deviate from its monotonic clock before the
+	// readings are discarded.
 	maxJump = 5 * time.Second
 )
 
@@ -23,15 +25,16 @@ type samples struct {
 	readings map[string]clockReading // by member id
 }
 
-// A clockReading is a member's time at an instant of this node's monotonic clock. A jump of this node's clock invalidates it: the other
-// clock may have had the same error and been corrected too.
+// A clockReading is a member's time at an instant of this node's monotonic clock. A jump of this
+// node's clock invalidates it: the other clock may have had the same error and been corrected too.
 type clockReading struct {
 	theirs time.Time
 	own    time.Time // this node's wall clock
 	at     time.Time
 }
 
-// record stores a member's time that was read between sent and received. The error is at most half of that interval.
+// record stores a member's time that was read between sent and received. The error is at most half
+// of that interval.
 func (k *samples) record(id string, theirs, own, sent, received time.Time) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -43,7 +46,8 @@ func (k *samples) record(id string, theirs, own, sent, received time.Time) {
 	k.readings[id] = clockReading{theirs: theirs, own: own, at: sent.Add(received.Sub(sent) / 2)}
 }
 
-// offsets returns how far the members' clocks are ahead of now, this node's time. It omits invalid readings. The offset of self is 0.
+// offsets returns how far the members' clocks are ahead of now, this node's time. It omits invalid
+// readings. The offset of self is 0.
 func (k *samples) offsets(self string, members []string, now time.Time) map[string]time.Duration {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -77,8 +81,9 @@ type clockComparison struct {
 	known  bool
 }
 
-// winner returns a voter whose clock agrees with a majority of all voters, or "". Without such a majority, or with a single voter, the
-// other provinces decide. It prefers self, to avoid needless leadership transfers.
+// winner returns a voter whose clock agrees with a majority of all voters, or "". Without such a
+// majority, or with a single voter, the other provinces decide. It prefers self, to avoid needless
+// leadership transfers.
 func (q *clockComparison) winner() string {
 	ids := slices.SortedFunc(maps.Keys(q.ahead), func(a, b string) int {
 		return cmp.Or(q.agreeing(b)-q.agreeing(a), cmp.Compare(a, b))

@@ -18,8 +18,9 @@ import (
 const (
 	callClock = "clock"
 
-	// maxIdle is how long the registry may have been idle before a leader also wants the time of other provinces. All machines of a
-	// province may boot with the same wrong clock, such as one in local time.
+	// maxIdle is how long the registry may have been idle before a leader also wants the time of
+	// other provinces. All machines of a province may boot with the same wrong clock, such as one
+	// in local time.
 	maxIdle = 5 * time.Minute
 	// enoughPeers is how many other provinces must exist for that check.
 	enoughPeers = 2
@@ -32,8 +33,8 @@ type clockResponse struct {
 	UnixMilli int64
 }
 
-// Clocks compares this node's clock with those of the members and of other provinces, so that one wrong clock affects only its own
-// node. It is safe for concurrent use.
+// Clocks compares this node's clock with those of the members and of other provinces, so that one
+// wrong clock affects only its own node. It is safe for concurrent use.
 type Clocks struct {
 	cfg     replica.Config
 	core    *replica.Replica
@@ -63,8 +64,8 @@ func newClocks(cfg replica.Config, core *replica.Replica) *Clocks {
 	return &Clocks{cfg: cfg, core: core, opened: time.Now()}
 }
 
-// Doubt returns why this node must not sign, or "". Every province rejects signed times beyond the policy's skew, so a clock that is
-// off by half of it would soon make the province's heads stale.
+// Doubt returns why this node must not sign, or "". Every province rejects signed times beyond the
+// policy's skew, so a clock that is off by half of it would soon make the province's heads stale.
 func (c *Clocks) Doubt(v *registry.View) string {
 	if v.National == nil {
 		return ""
@@ -102,8 +103,9 @@ func limitOf(v *registry.View) time.Duration {
 	return time.Duration(skew) * time.Second / 2
 }
 
-// Check returns nil if this node, the leader, may write its time to the log. If another member has the right clock, Check makes it the
-// leader and the error wraps state.ErrNoLeader. If the right clock is unknown, the error is a refusal.
+// Check returns nil if this node, the leader, may write its time to the log. If another member has
+// the right clock, Check makes it the leader and the error wraps state.ErrNoLeader. If the right
+// clock is unknown, the error is a refusal.
 func (c *Clocks) Check(ctx context.Context) error {
 	v := c.core.Source().View()
 	begun := time.Now()
@@ -141,8 +143,8 @@ func (c *Clocks) Check(ctx context.Context) error {
 	)
 }
 
-// checkStamp rejects a command if the clock has jumped since the command got its time, because Check covers only the current time. The
-// error makes the write start over.
+// checkStamp rejects a command if the clock has jumped since the command got its time, because
+// Check covers only the current time. The error makes the write start over.
 func (c *Clocks) checkStamp(body any) error {
 	stamped := state.TimeOf(body)
 	if stamped == 0 {
@@ -169,7 +171,8 @@ func (c *Clocks) vote(v *registry.View) (q clockComparison, winner string) {
 	return q, q.winner()
 }
 
-// awaitsPeers reports whether the registry was idle for long and the time of other provinces may still arrive.
+// awaitsPeers reports whether the registry was idle for long and the time of other provinces may
+// still arrive.
 func (c *Clocks) awaitsPeers(v *registry.View) bool {
 	if c.cfg.PeerClock == nil ||
 		v.Newest == 0 ||
@@ -194,7 +197,8 @@ func (c *Clocks) readClocks(ctx context.Context, since time.Time) {
 	c.poll(ctx)
 }
 
-// poll samples the clocks of all other members. It evaluates each response at once, so a dead member delays no result.
+// poll samples the clocks of all other members. It evaluates each response at once, so a dead
+// member delays no result.
 func (c *Clocks) poll(ctx context.Context) {
 	transport.Poll(
 		ctx,
@@ -229,9 +233,10 @@ func (c *Clocks) resign(ctx context.Context, to string, ahead time.Duration) {
 	}
 }
 
-// stateInFuture reports whether the registry's latest time is further ahead than any correct leader could have written, and whether this
-// clock is good enough to reset it. A whole cluster whose clocks are behind sees the same, and a reset would let it accept expired
-// credentials. So the other provinces first get peerWait to contradict this clock. Only the leader's loop may call it.
+// stateInFuture reports whether the registry's latest time is further ahead than any correct leader
+// could have written, and whether this clock is good enough to reset it. A whole cluster whose
+// clocks are behind sees the same, and a reset would let it accept expired credentials. So the
+// other provinces first get peerWait to contradict this clock. Only the leader's loop may call it.
 func (c *Clocks) stateInFuture(ctx context.Context, v *registry.View) (future, mayReset bool) {
 	if v.Newest <= c.cfg.Now()+2*trust.Time(limitOf(v)/time.Second) {
 		c.futureSince = time.Time{}

@@ -5,10 +5,12 @@ import (
 	"time"
 )
 
-// watchInterval is how often a node checks for a jump of its clock, and how often it polls while its clock is unconfirmed.
+// watchInterval is how often a node checks for a jump of its clock, and how often it polls while
+// its clock is unconfirmed.
 const watchInterval = 500 * time.Millisecond
 
-// Run compares this node's clock with the voters' until ctx ends: at start, before the samples expire, and after the clock has jumped.
+// Run compares this node's clock with the voters' until ctx ends: at start, before the samples
+// expire, and after the clock has jumped.
 func (c *Clocks) Run(ctx context.Context) error {
 	var polled time.Time
 	for {
@@ -25,7 +27,8 @@ func (c *Clocks) Run(ctx context.Context) error {
 	}
 }
 
-// Contradiction returns how the voters contradict this node's clock, or "". It is cheap enough to call for every verdict.
+// Contradiction returns how the voters contradict this node's clock, or "". It is cheap enough to
+// call for every verdict.
 func (c *Clocks) Contradiction() string {
 	if why := c.contradiction.Load(); why != nil {
 		return *why
@@ -34,8 +37,8 @@ func (c *Clocks) Contradiction() string {
 	return ""
 }
 
-// judge updates the contradiction and reports whether the clock is confirmed. Without enough samples the last result stays, so a
-// network partition neither raises nor clears a doubt.
+// judge updates the contradiction and reports whether the clock is confirmed. Without enough
+// samples the last result stays, so a network partition neither raises nor clears a doubt.
 func (c *Clocks) judge() (confirmed bool) {
 	c.judging.Lock()
 	defer c.judging.Unlock()
@@ -55,8 +58,9 @@ func (c *Clocks) judge() (confirmed bool) {
 	return confirmed
 }
 
-// onSelf reports whether the samples confirm or contradict this node's clock; they may do neither. The tolerance is the full skew, as
-// in verdicts. A majority of all voters decides. Without one, a voter and the other provinces together contradict the clock.
+// onSelf reports whether the samples confirm or contradict this node's clock; they may do neither.
+// The tolerance is the full skew, as in verdicts. A majority of all voters decides. Without one, a
+// voter and the other provinces together contradict the clock.
 func (q *clockComparison) onSelf() (confirmed, contradicted bool) {
 	skew := 2 * q.limit
 	against := 0

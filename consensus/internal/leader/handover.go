@@ -6,15 +6,15 @@ import (
 	"time"
 )
 
-// Both are in election timeouts. A key server may restart without a change of leader, and a cluster without any working key server must
-// still accept the batches that authorities sign.
+// Both are in election timeouts. A key server may restart without a change of leader, and a cluster
+// without any working key server must still accept the batches that authorities sign.
 const (
 	handOverAfter = 3
 	handOverEvery = 60
 )
 
-// handOver transfers leadership if the key server has been unavailable for too long. It goes round the voters, because Raft's own
-// choice could alternate between two nodes that cannot sign.
+// handOver transfers leadership if the key server has been unavailable for too long. It goes round
+// the voters, because Raft's own choice could alternate between two nodes that cannot sign.
 func (l *loop) handOver(ctx context.Context, unavailable time.Duration) {
 	if t := l.cfg.ElectionTimeout; unavailable < handOverAfter*t || time.Since(l.handedOver) < handOverEvery*t {
 		return

@@ -17,21 +17,22 @@ import (
 	"github.com/cenkalti/backoff/v5"
 )
 
-// The spacing between the heads of a province that keeps changing. The first change is published immediately. The spacing doubles as
-// long as every head is followed by another change.
+// The spacing between the heads of a province that keeps changing. The first change is published
+// immediately. The spacing doubles as long as every head is followed by another change.
 const (
 	minSpacing = 200 * time.Millisecond
-	// MaxSpacing is the largest spacing while the other provinces keep up. A revocation must reach a mirror within a second, and only
-	// a head carries it there.
+	// MaxSpacing is the largest spacing while the other provinces keep up. A revocation must reach
+	// a mirror within a second, and only a head carries it there.
 	MaxSpacing = 750 * time.Millisecond
-	// overloadSpacing is the largest spacing while they confirm late. Each head costs every receiver a signature and a Raft entry.
+	// overloadSpacing is the largest spacing while they confirm late. Each head costs every
+	// receiver a signature and a Raft entry.
 	overloadSpacing = 2 * time.Second
 
 	idle = time.Minute
 )
 
-// A signer issues the heads of the own province. The cluster commits the payload, and then the leader signs it. It is not safe for
-// concurrent use.
+// A signer issues the heads of the own province. The cluster commits the payload, and then the
+// leader signs it. It is not safe for concurrent use.
 type signer struct {
 	*Leader
 	attempts sync.WaitGroup
@@ -55,8 +56,9 @@ func newSigner(l *Leader) *signer {
 // attemptEnded signals that an attempt has ended.
 func (s *signer) attemptEnded() <-chan struct{} { return s.finished }
 
-// collect takes the result of an attempt that has ended. The next signIfDue needs a read transaction from after this call. collect returns for how
-// long the key server has been unavailable, or 0.
+// collect takes the result of an attempt that has ended. The next signIfDue needs a read
+// transaction from after this call. collect returns for how long the key server has been
+// unavailable, or 0.
 func (s *signer) collect() (unavailable time.Duration) {
 	select {
 	case err := <-s.result:
@@ -93,8 +95,8 @@ func (s *signer) finish(err error) {
 	}
 }
 
-// signIfDue starts an attempt if a head is due, and returns how long to wait until the next one is, if nothing changes. It does not wait for
-// the attempt, so a slow key does not block the leader's loop.
+// signIfDue starts an attempt if a head is due, and returns how long to wait until the next one is, if
+// nothing changes. It does not wait for the attempt, so a slow key does not block the leader's loop.
 func (s *signer) signIfDue(ctx context.Context, tx *state.ReadTx) time.Duration {
 	p := tx.View.Provinces[s.cfg.Own]
 	if p == nil || s.result != nil {
@@ -131,7 +133,8 @@ func (s *signer) next(now time.Time) {
 	s.spacing = s.spacings.NextBackOff()
 }
 
-// due returns the key for the province's next head and the time until it is due. The key is nil if no head may be signed.
+// due returns the key for the province's next head and the time until it is due. The key is nil if
+// no head may be signed.
 func (s *signer) due(tx *state.ReadTx, p *registry.Province) (*sm2sig.PrivateKey, time.Duration) {
 	key := s.headKey(p.Entry)
 	why := obstacle(p, key)
@@ -159,8 +162,8 @@ func (s *signer) due(tx *state.ReadTx, p *registry.Province) (*sm2sig.PrivateKey
 	return key, max(soonest, min(interval-age, untilOverdueChanges(p, s.cfg.Clock())))
 }
 
-// untilOverdueChanges returns how long p's head stays right about which authorities are overdue, if no issuer heartbeat arrives. Other
-// issuer heartbeats wait for the next regular head.
+// untilOverdueChanges returns how long p's head stays right about which authorities are overdue, if
+// no issuer heartbeat arrives. Other issuer heartbeats wait for the next regular head.
 func untilOverdueChanges(p *registry.Province, now time.Time) time.Duration {
 	wait := time.Duration(math.MaxInt64)
 	published := p.HeadHeartbeats()
@@ -249,7 +252,8 @@ func (s *signer) signHead(ctx context.Context, key *sm2sig.PrivateKey) error {
 		}
 	}
 
-	// The entry with the signature tells the followers that the payload is committed, so their responses add no latency.
+	// The entry with the signature tells the followers that the payload is committed, so their
+	// responses add no latency.
 	s.core.Supervisor().Go(func() error {
 		s.core.Agreement().Compare(context.WithoutCancel(ctx), made)
 		return nil

@@ -14,7 +14,8 @@ import (
 // RetryInterval is how soon a leader tries again when its barrier failed or its clock is in doubt.
 const RetryInterval = time.Second
 
-// A Leader has the parts that work while this node leads. Its fields do not change after New, and are safe for concurrent use.
+// A Leader has the parts that work while this node leads. Its fields do not change after New, and
+// are safe for concurrent use.
 type Leader struct {
 	Clocks    *Clocks
 	Proposer  *Proposer
@@ -61,8 +62,9 @@ type loop struct {
 	handedOver time.Time // last attempt
 }
 
-// Run performs the leader's duties whenever this node is elected: it waits for the entries of earlier leaders, recovers, signs heads
-// and runs autopilot. It returns nil when ctx is done or the node is closed, and the reason when the node stops.
+// Run performs the leader's duties whenever this node is elected: it waits for the entries of
+// earlier leaders, recovers, signs heads and runs autopilot. It returns nil when ctx is done or the
+// node is closed, and the reason when the node stops.
 func (l *Leader) Run(ctx context.Context, m Members) error {
 	return (&loop{Leader: l, members: m}).run(ctx)
 }
@@ -143,7 +145,8 @@ func (l *loop) lead(ctx context.Context) error {
 	return nil
 }
 
-// step does the work that is due and returns the time until the next step, provided that the state does not change.
+// step does the work that is due and returns the time until the next step, provided that the state
+// does not change.
 func (l *loop) step(ctx context.Context, signer *signer) time.Duration {
 	tx := l.core.Source().ReadTx()
 	defer tx.Close()

@@ -21,7 +21,8 @@ import (
 // maxNumbers bounds the cache of batch numbers.
 const maxNumbers = 4096
 
-// An Operator signs status events with the operator key for authorities that cannot sign. It is safe for concurrent use.
+// An Operator signs status events with the operator key for authorities that cannot sign. It is
+// safe for concurrent use.
 type Operator struct {
 	cfg      replica.Config
 	proposer *Proposer
@@ -62,8 +63,8 @@ type Events struct {
 	Number    uint64 // if not 0, the events get a batch of their own with this number, or are refused
 }
 
-// Append signs and appends events under an optional idempotency key. Concurrent calls for one authority share a batch with one number
-// and one signature. Refusals are returned in the reply.
+// Append signs and appends events under an optional idempotency key. Concurrent calls for one
+// authority share a batch with one number and one signature. Refusals are returned in the reply.
 func (o *Operator) Append(ctx context.Context, q Events) (state.Reply, error) {
 	authority := q.Authority
 	key := q.Key
@@ -114,7 +115,8 @@ var keyReused = state.Reply{
 	Detail:  "the idempotency key was used for other events",
 }
 
-// partsOf returns one part for each write. Writes with the same key share a part, or are rejected if their events differ.
+// partsOf returns one part for each write. Writes with the same key share a part, or are rejected
+// if their events differ.
 func partsOf(all []*write) (parts []*part) {
 	byKey := map[string]*part{}
 	for _, w := range all {
@@ -147,7 +149,8 @@ func contentOf(events []statuslog.Event) trust.Digest {
 	return sm3.Sum(b)
 }
 
-// flush appends the parts as one batch. If the batch is rejected, it tries each part alone, so that a bad event affects only its sender.
+// flush appends the parts as one batch. If the batch is rejected, it tries each part alone, so that
+// a bad event affects only its sender.
 func (o *Operator) flush(authority string, parts []*part) {
 	number := o.nextNumber(authority)
 	for range maxAttempts {
@@ -209,8 +212,8 @@ func failParts(parts []*part, reply state.Reply, err error) {
 	}
 }
 
-// finishRepeated finishes p and returns true if its key was used before. This node may lack the last entries of an earlier leader, so
-// the state machine checks the key again.
+// finishRepeated finishes p and returns true if its key was used before. This node may lack the
+// last entries of an earlier leader, so the state machine checks the key again.
 func (o *Operator) finishRepeated(authority string, p *part) bool {
 	if p.Key == "" {
 		return false

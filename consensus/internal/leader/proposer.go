@@ -22,7 +22,8 @@ const (
 	maxEntry = 1<<20 + 64<<10
 	// flushTimeout is how long a merged entry may take before its callers get state.ErrUnknownOutcome.
 	flushTimeout = 10 * time.Second
-	// batchesInFlight is the number of entries of signed batches in flight: one is written while followers acknowledge the other.
+	// batchesInFlight is the number of entries of signed batches in flight: one is written while
+	// followers acknowledge the other.
 	batchesInFlight = 2
 )
 
@@ -55,9 +56,9 @@ func (p *Proposer) setReady(ready bool) { p.ready.Store(ready) }
 // Ready returns the last value given to setReady.
 func (p *Proposer) Ready() bool { return p.ready.Load() }
 
-// Write calls verify with the newest read transaction and proposes the command that it returns; nil means that there is nothing to do. Write
-// calls verify again if the state changed in between. It also does so once if verify fails on a new leader, which may not have
-// applied all committed entries yet.
+// Write calls verify with the newest read transaction and proposes the command that it returns; nil
+// means that there is nothing to do. Write calls verify again if the state changed in between. It also
+// does so once if verify fails on a new leader, which may not have applied all committed entries yet.
 func (p *Proposer) Write(ctx context.Context, verify func(*state.ReadTx) (any, error)) (state.Reply, error) {
 	caughtUp := p.Ready()
 	for range maxAttempts {
@@ -120,8 +121,8 @@ func (p *Proposer) proposeGrouped(ctx context.Context, body any) (state.Reply, e
 	return p.Propose(ctx, body)
 }
 
-// flushBatches proposes the batches as one entry. Applying stops at the first rejected batch. Its caller gets the refusal, and the
-// batches after it are proposed again.
+// flushBatches proposes the batches as one entry. Applying stops at the first rejected batch. Its
+// caller gets the refusal, and the batches after it are proposed again.
 func (p *Proposer) flushBatches(all []*write) {
 	for len(all) > 0 {
 		var c state.AppendBatches
@@ -176,8 +177,8 @@ func (p *Proposer) Commit(ctx context.Context, body any) (state.Reply, error) {
 	return reply, cmp.Or(err, reply.Err())
 }
 
-// Propose appends a command to the Raft log and returns the reply of the state machine. Commands carry the leader's time, so Propose
-// fails unless Clocks accepts its clock.
+// Propose appends a command to the Raft log and returns the reply of the state machine. Commands
+// carry the leader's time, so Propose fails unless Clocks accepts its clock.
 func (p *Proposer) Propose(ctx context.Context, body any) (state.Reply, error) {
 	command, err := state.Encode(body)
 	if err != nil {
@@ -199,7 +200,8 @@ func (p *Proposer) Propose(ctx context.Context, body any) (state.Reply, error) {
 	return p.core.Apply(ctx, command)
 }
 
-// proposePieces splits a large command, so that it does not delay other writes and Raft heartbeats on a slow link.
+// proposePieces splits a large command, so that it does not delay other writes and Raft heartbeats
+// on a slow link.
 func (p *Proposer) proposePieces(ctx context.Context, command []byte) (reply state.Reply, err error) {
 	if err := p.large.Acquire(ctx, 1); err != nil {
 		return reply, fmt.Errorf("%w: another large write is in progress: %v", state.ErrBusy, err)

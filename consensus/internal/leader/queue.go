@@ -15,11 +15,13 @@ import (
 const (
 	// maxQueuedBytes bounds the writes in the queue, in addition to Config.MaxQueued.
 	maxQueuedBytes = 64 << 20
-	// maxMergedBytes bounds one merged entry, so that a small write does not wait for the disk write of a large one.
+	// maxMergedBytes bounds one merged entry, so that a small write does not wait for the disk
+	// write of a large one.
 	maxMergedBytes = 1 << 20
 )
 
-// A queue merges small writes. Writes that arrive while an entry is in flight form the next entry; the first write is not delayed.
+// A queue merges small writes. Writes that arrive while an entry is in flight form the next entry;
+// the first write is not delayed.
 type queue struct {
 	supervisor *replica.Supervisor
 	limit      int // of queued
@@ -29,7 +31,8 @@ type queue struct {
 	queued, bytes int
 }
 
-// A mergeGroup holds writes that can share an entry: all signed batches, or the events of one authority.
+// A mergeGroup holds writes that can share an entry: all signed batches, or the events of one
+// authority.
 type mergeGroup struct {
 	name               string
 	width              int            // entries in flight at most
@@ -87,7 +90,8 @@ func (q *queue) do(ctx context.Context, spec mergeGroup, w *write) (state.Reply,
 	return state.Reply{}, fmt.Errorf("%w: still queued behind other writes: %v", state.ErrBusy, ctx.Err())
 }
 
-// add appends w to the merge group that spec names, and starts a flushing goroutine if the merge group's width allows one.
+// add appends w to the merge group that spec names, and starts a flushing goroutine if the merge
+// group's width allows one.
 func (q *queue) add(spec mergeGroup, w *write) (*mergeGroup, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -120,7 +124,8 @@ func (q *queue) add(spec mergeGroup, w *write) (*mergeGroup, error) {
 	return l, nil
 }
 
-// next dequeues the writes of one entry, at least one. If it returns nil, the merge group is empty and the calling goroutine must end.
+// next dequeues the writes of one entry, at least one. If it returns nil, the merge group is empty
+// and the calling goroutine must end.
 func (q *queue) next(l *mergeGroup) []*write {
 	q.mu.Lock()
 	defer q.mu.Unlock()

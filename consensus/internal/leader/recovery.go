@@ -23,10 +23,11 @@ const (
 	roundInterval = time.Second
 )
 
-// A Recoverer drives the recovery of a cluster that may have lost data which it published; state/recovery.go describes the steps. The other
-// provinces hold copies of that data. In each round the Recoverer asks them for their heads, which also makes the federation fetch whatever
-// is missing, and it ends the recovery when nobody has anything newer. Until then the cluster signs nothing, because it could contradict a
-// head that it has forgotten.
+// A Recoverer drives the recovery of a cluster that may have lost data which it published;
+// state/recovery.go describes the steps. The other provinces hold copies of that data. In each
+// round the Recoverer asks them for their heads, which also makes the federation fetch whatever is
+// missing, and it ends the recovery when nobody has anything newer. Until then the cluster signs
+// nothing, because it could contradict a head that it has forgotten.
 //
 // It is safe for concurrent use.
 type Recoverer struct {
@@ -44,9 +45,10 @@ func NewRecoverer(cfg replica.Config, source *state.Source, p *Proposer) *Recove
 	return &Recoverer{cfg: cfg, source: source, proposer: p}
 }
 
-// checkPeers starts a recovery if a connected peer has a head of this province that the state lacks. Every new leader calls it before it
-// signs, because a cluster can be rolled back without a restore, for example from snapshots of its virtual machines. It is a best effort:
-// it waits only briefly, so that unreachable provinces do not delay a failover.
+// checkPeers starts a recovery if a connected peer has a head of this province that the state
+// lacks. Every new leader calls it before it signs, because a cluster can be rolled back without a
+// restore, for example from snapshots of its virtual machines. It is a best effort: it waits only
+// briefly, so that unreachable provinces do not delay a failover.
 func (s *Recoverer) checkPeers(ctx context.Context) {
 	if s.cfg.Federation == nil {
 		return
@@ -91,8 +93,9 @@ func (s *Recoverer) NoticeLost(ctx context.Context, h *head.Document) error {
 	return nil
 }
 
-// lost reports whether h is a validly signed head of the own province that follows or contradicts the stored one. After a theft the
-// coordinator has made the cluster drop its heads, so their absence proves no loss.
+// lost reports whether h is a validly signed head of the own province that follows or contradicts
+// the stored one. After a theft the coordinator has made the cluster drop its heads, so their
+// absence proves no loss.
 func (s *Recoverer) lost(v *registry.View, h *head.Document) bool {
 	entry, p, err := v.Member(h.Province)
 	if err != nil || !p.Local || h.Epoch != entry.Epoch || entry.InCompromisedEpoch() || h.CheckSigned(entry) != nil {
@@ -114,9 +117,10 @@ func (s *Recoverer) lost(v *registry.View, h *head.Document) bool {
 	return h.CheckFollows(p.Head, entry, s.cfg.Now(), v.National.Policy) == nil
 }
 
-// step performs one round of a recovery and returns the time until the next. It asks the other provinces for their heads. If nothing
-// remains to be fetched or awaited, it commits FinishRecovery. Otherwise it commits what it waits for whenever that changes, so that an
-// operator can read it at any node.
+// step performs one round of a recovery and returns the time until the next. It asks the other
+// provinces for their heads. If nothing remains to be fetched or awaited, it commits
+// FinishRecovery. Otherwise it commits what it waits for whenever that changes, so that an operator
+// can read it at any node.
 func (s *Recoverer) step(ctx context.Context, tx *state.ReadTx) time.Duration {
 	u := *tx.View.Recovering
 	if tx.View.National == nil {
@@ -167,7 +171,8 @@ func (s *Recoverer) step(ctx context.Context, tx *state.ReadTx) time.Duration {
 	return roundInterval
 }
 
-// hasUnpublishedLeaves reports whether leaves after the last own head, or after the start of the epoch, must still be saved as unpublished.
+// hasUnpublishedLeaves reports whether leaves after the last own head, or after the start of the
+// epoch, must still be saved as unpublished.
 func hasUnpublishedLeaves(v *registry.View) bool {
 	p := v.Provinces[v.Own]
 	switch {
@@ -188,12 +193,13 @@ type Findings struct {
 	Stuck        bool
 }
 
-// Evaluate decides from one round of responses whether the recovery may finish. It may not while a newer national list, an own head or the
-// pinned log is still to be fetched, or while a province has not responded. If two validly signed own heads contradict each other, the
-// province has already equivocated, and the result is Stuck.
+// Evaluate decides from one round of responses whether the recovery may finish. It may not while a
+// newer national list, an own head or the pinned log is still to be fetched, or while a province
+// has not responded. If two validly signed own heads contradict each other, the province has
+// already equivocated, and the result is Stuck.
 //
-// The responses are untrusted. A head that cannot be verified delays the recovery no more than its sender could by not responding, and an
-// operator ends both delays by giving up.
+// The responses are untrusted. A head that cannot be verified delays the recovery no more than its
+// sender could by not responding, and an operator ends both delays by giving up.
 func (s *Recoverer) Evaluate(v *registry.View, responses []replica.HeadReport) (f Findings) {
 	if number := LaterNational(v, responses); number > 0 {
 		f.Problem = fmt.Sprintf(
@@ -286,15 +292,16 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.HeadReport) (
 	return f
 }
 
-// pinnedHere reports whether code is the own province and in a compromised epoch. It signs no further head in that epoch, so none needs to be
-// recovered, and a thief may have signed any.
+// pinnedHere reports whether code is the own province and in a compromised epoch. It signs no
+// further head in that epoch, so none needs to be recovered, and a thief may have signed any.
 func pinnedHere(v *registry.View, code trust.Province) bool {
 	entry, p, err := v.Member(code)
 	return err == nil && p.Local && entry.InCompromisedEpoch()
 }
 
-// underDroppedKey reports whether h claims to be a lost own head, and no listed key signed it. The head key may have been replaced since,
-// and finishing would then lose published leaves. The cluster cannot verify the claim, so giving up its sender overrides it.
+// underDroppedKey reports whether h claims to be a lost own head, and no listed key signed it. The
+// head key may have been replaced since, and finishing would then lose published leaves. The
+// cluster cannot verify the claim, so giving up its sender overrides it.
 func underDroppedKey(v *registry.View, h *head.Document) bool {
 	entry, p, err := v.Member(h.Province)
 	if err != nil || !p.Local || h.Epoch != entry.Epoch {
@@ -304,8 +311,9 @@ func underDroppedKey(v *registry.View, h *head.Document) bool {
 	return (p.Head == nil || p.Head.Epoch != h.Epoch || p.Head.Sequence < h.Sequence) && h.CheckSigned(entry) != nil
 }
 
-// pinsTruncatedLeaves reports whether h is an own head of an earlier epoch, with leaves that neither the current epoch nor this cluster has.
-// The peers have removed them, so nobody can supply them. Its key may have been replaced, so the claim is not verified.
+// pinsTruncatedLeaves reports whether h is an own head of an earlier epoch, with leaves that
+// neither the current epoch nor this cluster has. The peers have removed them, so nobody can supply
+// them. Its key may have been replaced, so the claim is not verified.
 func pinsTruncatedLeaves(v *registry.View, h *head.Document) bool {
 	entry, p, err := v.Member(h.Province)
 	if err != nil || h.Province != v.Own || h.Epoch >= entry.Epoch || entry.LogState == nil {
@@ -316,8 +324,9 @@ func pinsTruncatedLeaves(v *registry.View, h *head.Document) bool {
 		(p.Head == nil || (p.Head.Epoch < entry.Epoch && h.Log.Size > p.Head.Log.Size))
 }
 
-// LaterNational returns the number of a newer national list that must exist, or 0. It must exist if a head of this cluster names it, or
-// heads of enough other provinces do. Under an older list the cluster would not recognize its own latest heads.
+// LaterNational returns the number of a newer national list that must exist, or 0. It must exist if
+// a head of this cluster names it, or heads of enough other provinces do. Under an older list the
+// cluster would not recognize its own latest heads.
 func LaterNational(v *registry.View, responses []replica.HeadReport) uint64 {
 	var signed []*head.Document
 	for _, t := range responses {

@@ -9,16 +9,17 @@ import (
 	"github.com/hutong-project/hutong/consensus/state"
 )
 
-// updateGap is the shortest interval between two groups of foreign heads. With 34 busy provinces a head arrives every few milliseconds,
-// and each one alone would cost an fsync on every node, a write to the state and a new view.
+// updateGap is the shortest interval between two groups of foreign heads. With 34 busy provinces a
+// head arrives every few milliseconds, and each one alone would cost an fsync on every node, a
+// write to the state and a new view.
 const updateGap = 100 * time.Millisecond
 
 // maxUpdateGap bounds the interval on a busy node.
 const maxUpdateGap = 500 * time.Millisecond
 
-// An updateBatcher releases foreign heads in groups, which Raft writes with one fsync and applies in one batch. The first head after
-// a pause passes immediately. If an acceptance takes longer than updateGap, the next group collects heads for as long. The zero value is
-// ready to use.
+// An updateBatcher releases foreign heads in groups, which Raft writes with one fsync and applies
+// in one batch. The first head after a pause passes immediately. If an acceptance takes longer than
+// updateGap, the next group collects heads for as long. The zero value is ready to use.
 type updateBatcher struct {
 	mu      sync.Mutex
 	release time.Time     // of the latest group, which may still be waiting

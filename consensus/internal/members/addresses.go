@@ -15,10 +15,11 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// Raft's configuration has each node's address. If all nodes move, no leader can be elected to change it. A node therefore also follows
-// its configuration file: an address that changed there since the last start applies until the cluster commits another one. Peers are
-// authenticated as usual, so a wrong address costs only a connection. Until the commit, a member that is found at its old address is
-// dialed there, because it has not moved yet or the file is out of date.
+// Raft's configuration has each node's address. If all nodes move, no leader can be elected to
+// change it. A node therefore also follows its configuration file: an address that changed there
+// since the last start applies until the cluster commits another one. Peers are authenticated as
+// usual, so a wrong address costs only a connection. Until the commit, a member that is found at
+// its old address is dialed there, because it has not moved yet or the file is out of date.
 
 const (
 	addressesFile = "addresses.json"
@@ -44,7 +45,8 @@ type move struct {
 	To   raft.ServerAddress `json:"to"`
 }
 
-// load reads the stored addresses before Raft starts. If the file is damaged, uncommitted moves are forgotten.
+// load reads the stored addresses before Raft starts. If the file is damaged, uncommitted moves are
+// forgotten.
 func (a *addressBook) load(dir *datadir.Dir, log *slog.Logger) {
 	raw, err := dir.Read(addressesFile, maxAddresses)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -84,7 +86,8 @@ func (a *addressBook) follow(dir *datadir.Dir, configured, agreed []raft.Server)
 			next.Moved[id] = m
 		}
 
-		// Nothing has changed on the first start. Later, a member that the last configuration lacked counts as changed.
+		// Nothing has changed on the first start. Later, a member that the last configuration
+		// lacked counts as changed.
 		if now != "" && now != was && a.stored.Configured != nil {
 			delete(next.Moved, id)
 			if now != string(s.Address) {
@@ -119,8 +122,8 @@ func (k storedAddresses) write(dir *datadir.Dir) error {
 	return nil
 }
 
-// of returns the address to dial for a server of Raft's configuration. A move is finished once the cluster commits any other address
-// than its From, even if a later move returns there.
+// of returns the address to dial for a server of Raft's configuration. A move is finished once the
+// cluster commits any other address than its From, even if a later move returns there.
 func (a *addressBook) of(s raft.Server) raft.ServerAddress {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -190,7 +193,8 @@ func (a *addressBook) flush(dir *datadir.Dir) error {
 	return stored.write(dir)
 }
 
-// FollowConfiguration applies the addresses that changed in the configuration since the last start. Raft must be running.
+// FollowConfiguration applies the addresses that changed in the configuration since the last start.
+// Raft must be running.
 func (n *Peers) FollowConfiguration() error {
 	moved, err := n.addresses.follow(n.cfg.Data, n.cfg.Servers(), n.agreed())
 	for id, m := range moved {

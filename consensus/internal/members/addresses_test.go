@@ -57,7 +57,8 @@ func TestAddressesOfTheConfiguration(t *testing.T) {
 	}
 }
 
-// Until a move is committed, a member is dialed where it was last seen. Only a member seen at its new address is moved.
+// Until a move is committed, a member is dialed where it was last seen. Only a member seen at its
+// new address is moved.
 func TestWhereAMemberIsMet(t *testing.T) {
 	const (
 		from  = "10.0.0.1:7101"

@@ -15,12 +15,13 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A node that lost its data has forgotten its vote. Under its old id it could vote twice and elect two leaders in one term. A data
-// directory therefore exchanges no Raft traffic until it is admitted.
+// A node that lost its data has forgotten its vote. Under its old id it could vote twice and elect two
+// leaders in one term. A data directory therefore exchanges no Raft traffic until it is admitted.
 //
-// A founding directory (bootstrapped or restored) is admitted when every other founder has noted it. Each of them then permanently rejects
-// any other directory under that id. Other directories, and founding ones that start late, are admitted when the cluster commits
-// a Register command. The leader registers the founders that it noted, so that later members know them too.
+// A founding directory (bootstrapped or restored) is admitted when every other founder has noted
+// it. Each of them then permanently rejects any other directory under that id. Other directories,
+// and founding ones that start late, are admitted when the cluster commits a Register command. The
+// leader registers the founders that it noted, so that later members know them too.
 
 func (n *Peers) hello(p purpose) hello {
 	id := n.cfg.Data.Identity()
@@ -49,7 +50,8 @@ func (n *Peers) incarnationOf(id string) state.Incarnation {
 	return cmp.Or(n.records.Registrations()[id].Incarnation, n.cfg.Data.Identity().Met[id])
 }
 
-// decide returns the result for a hello whose sender has been authenticated. For since, see processes.observe.
+// decide returns the result for a hello whose sender has been authenticated. For since, see
+// processes.observe.
 func (n *Peers) decide(h hello, since uint64) result {
 	own := n.cfg.Data.Identity()
 	known := n.incarnationOf(h.ID)
@@ -105,7 +107,8 @@ func (n *Peers) decide(h hello, since uint64) result {
 	return result{Status: s}
 }
 
-// admit notes or registers the dialer's directory. It returns a MemberExists refusal if another one is known.
+// admit notes or registers the dialer's directory. It returns a MemberExists refusal if another one
+// is known.
 func (n *Peers) admit(h hello, own datadir.Identity) (status, error) {
 	switch member := slices.Contains(n.founders(), h.ID); {
 	case n.records.Registrations()[h.ID].Incarnation == h.Incarnation:
@@ -149,7 +152,8 @@ func (n *Peers) note(id string, i state.Incarnation) error {
 	return nil
 }
 
-// Confirm asks the member id whether i is its directory. Otherwise another member could lock it out by registering a false one.
+// Confirm asks the member id whether i is its directory. Otherwise another member could lock it out
+// by registering a false one.
 func (n *Peers) Confirm(id string, i state.Incarnation) error {
 	if n.port == nil {
 		return nil // without handshakes no directory is checked

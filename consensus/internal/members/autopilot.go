@@ -16,7 +16,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/transport"
 )
 
-// RunAutopilot tracks the members' health and promotes stable ones until ctx is done. It runs on the leader.
+// RunAutopilot tracks the members' health and promotes stable ones until ctx is done. It runs on
+// the leader.
 func (m *Manager) RunAutopilot(ctx context.Context) {
 	a := autopilot.New(
 		promoteOnly{m.core.Raft(), func(id string) error { return m.autoPromote(ctx, id) }},
@@ -74,7 +75,8 @@ func (d *delegate) NotifyState(s *autopilot.State) {
 	}
 }
 
-// FetchServerStats polls the members. For an unreachable one it ages the last report, which autopilot would otherwise keep unchanged.
+// FetchServerStats polls the members. For an unreachable one it ages the last report, which
+// autopilot would otherwise keep unchanged.
 func (d *delegate) FetchServerStats(
 	ctx context.Context,
 	servers map[raft.ServerID]*autopilot.Server,
@@ -131,7 +133,8 @@ type promoter struct {
 	registrations func() map[string]state.Registration
 }
 
-// CalculatePromotionsAndDemotions selects at most one stable non-voter that is not read-only. It never demotes.
+// CalculatePromotionsAndDemotions selects at most one stable non-voter that is not read-only. It
+// never demotes.
 func (p *promoter) CalculatePromotionsAndDemotions(c *autopilot.Config, s *autopilot.State) autopilot.RaftChanges {
 	for _, id := range slices.Sorted(maps.Keys(s.Servers)) {
 		stable := s.Servers[id].Health.IsStable(time.Now(), c.ServerStabilizationTime)

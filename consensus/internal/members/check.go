@@ -22,8 +22,8 @@ const (
 	minBackoff = 200 * time.Millisecond
 )
 
-// Run gets this node admitted and then checks periodically that the others still accept it, until ctx is done. It returns a StopError if
-// the node is excluded. Raft must be running.
+// Run gets this node admitted and then checks periodically that the others still accept it, until
+// ctx is done. It returns a StopError if the node is excluded. Raft must be running.
 func (n *Peers) Run(ctx context.Context) error {
 	if n.port == nil {
 		return nil
@@ -71,7 +71,8 @@ func (n *Peers) Run(ctx context.Context) error {
 	}
 }
 
-// checkMembership performs a handshake with every other member and acts on the results. It returns the founders that have not noted this node.
+// checkMembership performs a handshake with every other member and acts on the results. It returns
+// the founders that have not noted this node.
 func (n *Peers) checkMembership(ctx context.Context) (unmet []string, err error) {
 	self := n.cfg.NodeID
 	servers := n.Servers()

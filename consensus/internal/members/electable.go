@@ -7,11 +7,13 @@ import (
 	"github.com/hutong-project/hutong/consensus/transport"
 )
 
-// callElectable asks whether a node can open connections to a majority. With the argument false it does nothing.
+// callElectable asks whether a node can open connections to a majority. With the argument false it
+// does nothing.
 const callElectable = "electable"
 
-// electable reports whether a voter could win an election now. Only the leader may call it. With TLCP each new connection needs the key
-// servers at both ends, so a cluster that works on its open connections may be unable to elect. Without TLCP it returns true.
+// electable reports whether a voter could win an election now. Only the leader may call it. With
+// TLCP each new connection needs the key servers at both ends, so a cluster that works on its open
+// connections may be unable to elect. Without TLCP it returns true.
 func (n *Peers) electable(ctx context.Context, id string) bool {
 	if n.cfg.TLCP == nil {
 		return true
@@ -40,8 +42,8 @@ func (n *Peers) reachesMajority(ctx context.Context) bool {
 	return 1+len(reached) > len(voters)/2
 }
 
-// stayConnected keeps the connections for electable open, because a leader that has lost its key server cannot dial. It returns nil
-// when ctx is done.
+// stayConnected keeps the connections for electable open, because a leader that has lost its key
+// server cannot dial. It returns nil when ctx is done.
 func (n *Peers) stayConnected(ctx context.Context) error {
 	for n.cfg.TLCP != nil && n.core.Supervisor().Sleep(ctx, n.cfg.ElectionTimeout) {
 		if n.core.Leads() {

@@ -10,9 +10,10 @@ import (
 	"github.com/hutong-project/hutong/consensus/internal/replica"
 )
 
-// A member may exclude this node as removed, duplicated, misplaced or wiped. One member can be wrong or lie, so the node stops only if
-// a majority of the voters gives the same reason. If some exclude it and no majority, counting itself, accepts it, the node stays apart:
-// it runs, but does not vote, lead or receive entries.
+// A member may exclude this node as removed, duplicated, misplaced or wiped. One member can be
+// wrong or lie, so the node stops only if a majority of the voters gives the same reason. If some
+// exclude it and no majority, counting itself, accepts it, the node stays apart: it runs, but does
+// not vote, lead or receive entries.
 
 // exitCodes lists the statuses that exclude a node.
 var exitCodes = map[status]int{
@@ -40,8 +41,9 @@ func excluded(code int, format string, args ...any) error {
 // errApart is returned for the traffic of a node that stays apart.
 var errApart = errors.New("this node does not participate in its cluster")
 
-// countVotes evaluates the results of a membership check. It returns the exit code on which a majority of the voters agrees, or else whether the node
-// stays apart. Members that are unreachable or undecided abstain.
+// countVotes evaluates the results of a membership check. It returns the exit code on which a
+// majority of the voters agrees, or else whether the node stays apart. Members that are unreachable
+// or undecided abstain.
 func countVotes(self string, voters []string, results map[string]result) (exitCode int, apart bool) {
 	accepting := 0
 	excluding := map[int]int{}
@@ -64,7 +66,8 @@ type objections struct {
 	apart bool
 }
 
-// checkExclusion records the objections of a membership check. It returns a StopError if this node must stop.
+// checkExclusion records the objections of a membership check. It returns a StopError if this node
+// must stop.
 func (n *Peers) checkExclusion(results map[string]result) error {
 	var against []string
 	for _, id := range slices.Sorted(maps.Keys(results)) {
@@ -81,7 +84,8 @@ func (n *Peers) checkExclusion(results map[string]result) error {
 
 	code, apart := countVotes(n.cfg.NodeID, voters, results)
 	if code == replica.ExitWiped && n.cfg.Data.Identity().Admitted {
-		// this directory was admitted, so the others must come from an earlier cluster with the same identity
+		// this directory was admitted, so the others must come from an earlier cluster with the
+		// same identity
 		apart = true
 	} else if code != 0 {
 		return excluded(code, "a majority of the %d voters excludes this node: %s", len(voters), text)
@@ -104,10 +108,12 @@ func (n *Peers) checkExclusion(results map[string]result) error {
 	return nil
 }
 
-// Objections returns the reasons for which members exclude this node, even if a majority accepts it, or "".
+// Objections returns the reasons for which members exclude this node, even if a majority accepts
+// it, or "".
 func (n *Peers) Objections() string { return n.objections.Load().text }
 
-// Participates reports whether this node may exchange Raft traffic and calls. Without handshakes it always may.
+// Participates reports whether this node may exchange Raft traffic and calls. Without handshakes it
+// always may.
 func (n *Peers) Participates() bool {
 	return n.port == nil || (n.cfg.Data.Identity().Admitted && !n.objections.Load().apart)
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/internal/replica"
 )
 
-// Only a majority of the voters stops a node. An excluded node participates only if a majority, including itself, accepts it.
+// Only a majority of the voters stops a node. An excluded node participates only if a majority,
+// including itself, accepts it.
 func TestCountVotes(t *testing.T) {
 	const (
 		yes       = statusAccepted

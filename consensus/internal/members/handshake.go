@@ -17,9 +17,10 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Every connection between two nodes starts with a handshake, inside TLS if that is configured. The dialer names its node, data directory
-// and process. The listener does the same and accepts or rejects the dialer. Each side echoes a nonce of the other, so that bytes from
-// a process that has since exited are not mistaken for a response.
+// Every connection between two nodes starts with a handshake, inside TLS if that is configured. The
+// dialer names its node, data directory and process. The listener does the same and accepts or
+// rejects the dialer. Each side echoes a nonce of the other, so that bytes from a process that has
+// since exited are not mistaken for a response.
 
 const (
 	// protocolVersion changes whenever nodes of two builds can no longer form a cluster.
@@ -58,7 +59,8 @@ func (s status) accepts() bool {
 // A process is a random id of one run of the program.
 type process [16]byte
 
-// hello is the dialer's first frame. Version, ID and Nonce keep their positions in all versions; see readHello.
+// hello is the dialer's first frame. Version, ID and Nonce keep their positions in all versions;
+// see readHello.
 type hello struct {
 	_           struct{} `cbor:",toarray"`
 	Version     uint64
@@ -139,7 +141,8 @@ func roundTrip(conn net.Conn, send, receive any) error {
 	return readFrame(conn, receive)
 }
 
-// readHello reads a hello. Of another version it decodes only the fields that are needed to send the dialer a rejection.
+// readHello reads a hello. Of another version it decodes only the fields that are needed to send
+// the dialer a rejection.
 func readHello(r io.Reader) (h hello, err error) {
 	var raw cbor.RawMessage
 	if err := readFrame(r, &raw); err != nil {
@@ -188,7 +191,8 @@ func (n *Peers) connect(to raft.ServerAddress, p purpose, timeout time.Duration)
 	return &outbound{conn, n}, nil
 }
 
-// dial performs the handshake with the member at an address. For forCheck it closes the connection afterwards.
+// dial performs the handshake with the member at an address. For forCheck it closes the connection
+// afterwards.
 func (n *Peers) dial(
 	to raft.ServerAddress,
 	p purpose,
@@ -234,7 +238,8 @@ func (n *Peers) dial(
 	return conn, theirs, res, conn.SetDeadline(time.Time{})
 }
 
-// accept performs the listener's side of the handshake. If no traffic follows, it returns io.EOF, which Raft treats as a clean close.
+// accept performs the listener's side of the handshake. If no traffic follows, it returns io.EOF,
+// which Raft treats as a clean close.
 func (n *Peers) accept(conn net.Conn) (hello, error) {
 	defer n.pending.leave(conn)
 
@@ -280,7 +285,8 @@ func (n *Peers) accept(conn net.Conn) (hello, error) {
 	return theirs, conn.SetDeadline(time.Time{})
 }
 
-// streamLayer adds the handshake to Raft's connections. They carry data only while this node participates.
+// streamLayer adds the handshake to Raft's connections. They carry data only while this node
+// participates.
 type streamLayer struct {
 	raft.StreamLayer
 	n *Peers
@@ -291,7 +297,8 @@ func (s streamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Con
 	return s.n.connect(to, forRaft, timeout)
 }
 
-// Accept implements raft.StreamLayer. The handshake happens on the first Read, so that it does not block the accepting goroutine.
+// Accept implements raft.StreamLayer. The handshake happens on the first Read, so that it does not
+// block the accepting goroutine.
 func (s streamLayer) Accept() (net.Conn, error) {
 	conn, err := s.StreamLayer.Accept()
 	if err != nil {

@@ -128,8 +128,8 @@ func (m *Manager) commit(ctx context.Context, command any) error {
 	return err
 }
 
-// checkJoin rejects an unknown join token before the request takes the lock or writes anything, because anybody can send one. The state
-// machine decides whether a known token is still valid.
+// checkJoin rejects an unknown join token before the request takes the lock or writes anything,
+// because anybody can send one. The state machine decides whether a known token is still valid.
 func (m *Manager) checkJoin(ctx context.Context, q Join) error {
 	if !nodeID.MatchString(q.Member.ID) {
 		return trust.Refuse(trust.Malformed, "the id: want up to 64 letters, digits, dots, dashes")
@@ -317,8 +317,9 @@ func (m *Manager) remove(ctx context.Context, id string, force bool) error {
 	return m.commit(ctx, &state.Retire{Now: m.cfg.Now(), ID: id, Address: configured})
 }
 
-// releaseVoter returns nil if the cluster can do without the vote of id. If id is this node, it transfers leadership and returns
-// state.ErrNoLeader, so that the request is retried on the next leader.
+// releaseVoter returns nil if the cluster can do without the vote of id. If id is this node, it
+// transfers leadership and returns state.ErrNoLeader, so that the request is retried on the next
+// leader.
 func (m *Manager) releaseVoter(ctx context.Context, id string, force bool) error {
 	rest := replica.Without(m.core.Voters(), id)
 	reachable := len(m.monitor.reports(ctx, rest))

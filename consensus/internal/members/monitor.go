@@ -114,7 +114,8 @@ func (m *Monitor) reports(ctx context.Context, ids []string) map[string]report {
 	})
 }
 
-// AutopilotState returns autopilot's latest state, or nil unless this node is the leader. The caller must not modify it.
+// AutopilotState returns autopilot's latest state, or nil unless this node is the leader. The
+// caller must not modify it.
 func (m *Monitor) AutopilotState() *autopilot.State { return m.state.Load() }
 
 func (m *Monitor) ownHealth() (all []NodeHealth) {
@@ -181,8 +182,8 @@ func (m *Monitor) Members(ctx context.Context) (all []Info) {
 	return all
 }
 
-// Missing returns the members that the leader considers down or far behind, sorted by id. Without a leader it returns the members that
-// appear not to run, with a zero Since.
+// Missing returns the members that the leader considers down or far behind, sorted by id. Without a
+// leader it returns the members that appear not to run, with a zero Since.
 func (m *Monitor) Missing(ctx context.Context) (missing []NodeHealth) {
 	if leader, _, _ := m.core.Leader(); leader != "" {
 		return slices.DeleteFunc(m.health(ctx), func(h NodeHealth) bool { return h.Healthy })
@@ -200,7 +201,8 @@ func (m *Monitor) Missing(ctx context.Context) (missing []NodeHealth) {
 // Has reports whether a node is in Raft's latest configuration.
 func (m *Monitor) Has(id string) bool { return slices.Contains(replica.IDs(m.core.Servers()), id) }
 
-// Others returns the link to the other members and their ids. It omits nodes that have joined but never started.
+// Others returns the link to the other members and their ids. It omits nodes that have joined but
+// never started.
 func (m *Monitor) Others() (link transport.Link, ids []string) {
 	for _, s := range m.core.Servers() {
 		id := string(s.ID)

@@ -95,7 +95,8 @@ func (n *Peers) Listen() (_ raft.Transport, err error) {
 	return n.traffic, nil
 }
 
-// Disconnect closes the port and all connections, so that no peer delays the shutdown. Pending calls get their responses first.
+// Disconnect closes the port and all connections, so that no peer delays the shutdown. Pending
+// calls get their responses first.
 func (n *Peers) Disconnect() {
 	if n.port != nil {
 		n.calls.Close(n.cfg.Timeout())
@@ -116,8 +117,9 @@ func (n *Peers) agreedIndex() uint64 {
 	return 0
 }
 
-// Servers returns the members in Raft's latest configuration, and the configured members that were not removed. The latter are all that
-// a node knows before it hears from a leader, and they let it accept members that joined while it was down.
+// Servers returns the members in Raft's latest configuration, and the configured members that were
+// not removed. The latter are all that a node knows before it hears from a leader, and they let it
+// accept members that joined while it was down.
 func (n *Peers) Servers() []raft.Server {
 	known := n.agreed()
 	for i, s := range known {
@@ -134,7 +136,8 @@ func (n *Peers) Servers() []raft.Server {
 	return known
 }
 
-// founders returns the ids of the nodes that must meet before a new or restored cluster starts. Afterwards it returns Raft's members.
+// founders returns the ids of the nodes that must meet before a new or restored cluster starts.
+// Afterwards it returns Raft's members.
 func (n *Peers) founders() []string {
 	if servers := n.agreed(); len(servers) > 0 {
 		return replica.IDs(servers)
@@ -143,7 +146,8 @@ func (n *Peers) founders() []string {
 	return replica.IDs(n.cfg.Founders())
 }
 
-// Records reads the state's records about members. Its methods return empty results after the registry is closed.
+// Records reads the state's records about members. Its methods return empty results after the
+// registry is closed.
 type Records struct {
 	source *state.Source
 	log    *slog.Logger

@@ -12,8 +12,9 @@ const (
 	maxPendingPerAddress = 512
 )
 
-// pendingConns bounds unauthenticated connections, because a node stops when it has no file descriptors left. Members complete the
-// handshake quickly, so a new connection evicts the oldest one. An address at its own bound evicts only its own connections.
+// pendingConns bounds unauthenticated connections, because a node stops when it has no file
+// descriptors left. Members complete the handshake quickly, so a new connection evicts the oldest
+// one. An address at its own bound evicts only its own connections.
 type pendingConns struct {
 	mu    sync.Mutex
 	conns []waiting // oldest first

@@ -14,7 +14,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/transport/freeports"
 )
 
-// A silent untrusted client gets a bounded number of connections and does not evict those of other addresses.
+// A silent untrusted client gets a bounded number of connections and does not evict those of other
+// addresses.
 func TestSilentClientsAreBounded(t *testing.T) {
 	address := freeports.Address()
 	port := consensustest.Must(transport.Listen(transport.Config{Bind: address}))

@@ -10,8 +10,9 @@ const maxProcesses = 16
 
 // processes detects two processes that run under one node id.
 //
-// A restarted node appears as run 1, then as run 2, and never as run 1 again, because one process at a time locks its directory. Two
-// copies of a directory alternate. A run is a duplicate if it has reappeared, and so has another run that was seen after its start.
+// A restarted node appears as run 1, then as run 2, and never as run 1 again, because one process
+// at a time locks its directory. Two copies of a directory alternate. A run is a duplicate if it
+// has reappeared, and so has another run that was seen after its start.
 type processes struct {
 	mu        sync.Mutex
 	sightings uint64
@@ -31,8 +32,9 @@ func (p *processes) now() uint64 {
 	return p.sightings
 }
 
-// observe records that a run of node id was live at some time after the sighting since, and reports whether it is a duplicate. It records
-// nothing if another run has appeared in that time, because any number of handshakes can stall across a restart.
+// observe records that a run of node id was live at some time after the sighting since, and reports
+// whether it is a duplicate. It records nothing if another run has appeared in that time, because
+// any number of handshakes can stall across a restart.
 func (p *processes) observe(id string, seen process, since uint64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

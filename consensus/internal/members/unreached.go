@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// leaderless is how long the cluster may lack a leader before unreachable members are logged, and repeatWarning is the interval after
-	// that.
+	// leaderless is how long the cluster may lack a leader before unreachable members are logged,
+	// and repeatWarning is the interval after that.
 	leaderless    = 5 * time.Second
 	repeatWarning = time.Minute
 )
@@ -136,7 +136,8 @@ func (n *Peers) certificateExpired() bool {
 	return err == nil && time.Now().After(c.NotAfter)
 }
 
-// logUnreachable logs the unreachable members while the cluster has no leader. It returns nil when ctx is done.
+// logUnreachable logs the unreachable members while the cluster has no leader. It returns nil when
+// ctx is done.
 func (n *Peers) logUnreachable(ctx context.Context) error {
 	for pause := leaderless; n.core.Supervisor().Sleep(ctx, pause); {
 		pause = leaderless

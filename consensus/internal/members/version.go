@@ -26,7 +26,8 @@ type NodeVersion struct {
 	Newest uint64 `json:"newest"` // 0: the member does not respond
 }
 
-// Target returns the newest version that any member supports. It returns a Behind refusal unless all members respond and support it.
+// Target returns the newest version that any member supports. It returns a Behind refusal unless
+// all members respond and support it.
 func (v Versions) Target() (version uint64, err error) {
 	oldest := NodeVersion{Newest: math.MaxUint64}
 	for _, n := range v.Nodes {

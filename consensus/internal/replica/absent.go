@@ -12,11 +12,12 @@ const absentPoll = 10 * time.Millisecond
 
 // A delayingTransport delays the error of a replication request while the member's heartbeats fail too.
 //
-// Raft sleeps longer after each such error, up to 10 s, and nothing ends that sleep. A member that returns would get no entries meanwhile,
-// and could not replace another that fails. A single late error keeps the sleep at 10 ms.
+// Raft sleeps longer after each such error, up to 10 s, and nothing ends that sleep. A member that
+// returns would get no entries meanwhile, and could not replace another that fails. A single late
+// error keeps the sleep at 10 ms.
 //
-// It delays nothing for the rest of a term in which a leadership transfer began. Raft refuses all writes until the waiting goroutine has
-// accepted the transfer's request.
+// It delays nothing for the rest of a term in which a leadership transfer began. Raft refuses all
+// writes until the waiting goroutine has accepted the transfer's request.
 type delayingTransport struct {
 	fullTransport
 	of *Replica
@@ -55,9 +56,10 @@ func (t delayingTransport) awaits(id string, term uint64) bool {
 	return err == nil && t.of.Leads() && running.CurrentTerm() == term
 }
 
-// Met records a contact with a member. If the member was absent, a leader resumes replication to it and sends its heartbeats early:
-// a node that has started is not ready until it hears from the leader. The heartbeats help only after a short absence, because they
-// do not end Raft's growing pause after a failed one. Met does not block.
+// Met records a contact with a member. If the member was absent, a leader resumes replication to it
+// and sends its heartbeats early: a node that has started is not ready until it hears from the
+// leader. The heartbeats help only after a short absence, because they do not end Raft's growing
+// pause after a failed one. Met does not block.
 func (r *Replica) Met(id string) {
 	if _, wasAbsent := r.absent.LoadAndDelete(id); wasAbsent && r.Raft() != nil && r.Leads() {
 		r.supervisor.Go(func() error {

@@ -10,9 +10,10 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/head"
 )
 
-// An Agreement compares the state digests of a cluster's nodes, because equal logs give equal states only if all programs apply them
-// alike. A node that diverges from a majority stops. Without a majority no node writes, signs or judges. A head is shown to other
-// provinces only after a majority has computed the same one.
+// An Agreement compares the state digests of a cluster's nodes, because equal logs give equal
+// states only if all programs apply them alike. A node that diverges from a majority stops. Without
+// a majority no node writes, signs or judges. A head is shown to other provinces only after a
+// majority has computed the same one.
 //
 // It is safe for concurrent use.
 type Agreement struct {
@@ -33,7 +34,8 @@ func newAgreement(core *Replica) *Agreement {
 	return a
 }
 
-// confirmed returns the last entry at which a majority of the voters matches this node. The caller holds mu.
+// confirmed returns the last entry at which a majority of the voters matches this node. The caller
+// holds mu.
 func (a *Agreement) confirmed() uint64 {
 	entries := []uint64{0} // the result if there are no voters
 	for _, id := range a.voters {
@@ -93,8 +95,8 @@ func (a *Agreement) update(change func()) {
 	}
 }
 
-// show derives two views from the applied one. own includes the split, if any. published is for other provinces and also omits an own
-// head that no majority has confirmed yet.
+// show derives two views from the applied one. own includes the split, if any. published is for
+// other provinces and also omits an own head that no majority has confirmed yet.
 func (a *Agreement) show(applied *registry.View) (own, published *registry.View) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -2,9 +2,10 @@ package replica
 
 import "github.com/hashicorp/raft"
 
-// boundCommit lowers the commit index of a request to the last entry that the request confirms, as figure 2 of the Raft paper requires.
-// A follower of hashicorp/raft v1.7.3 bounds it by its own last entry instead. After a snapshot, a request without entries could make it
-// apply entries that were never committed (see snapshotInstalled).
+// boundCommit lowers the commit index of a request to the last entry that the request confirms, as
+// figure 2 of the Raft paper requires. A follower of hashicorp/raft v1.7.3 bounds it by its own
+// last entry instead. After a snapshot, a request without entries could make it apply entries that
+// were never committed (see snapshotInstalled).
 func boundCommit(q *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	if confirmed := q.PrevLogEntry + uint64(len(q.Entries)); q.LeaderCommitIndex > confirmed {
 		q.LeaderCommitIndex = confirmed

@@ -42,8 +42,8 @@ func (a *Agreement) serve(ctx context.Context, from string, q digestRequest) (st
 	return own, err
 }
 
-// DecidedAt returns this node's digest at an entry, or at its last applied entry if that is earlier. The result's Index is 0 if the digest
-// is no longer stored.
+// DecidedAt returns this node's digest at an entry, or at its last applied entry if that is
+// earlier. The result's Index is 0 if the digest is no longer stored.
 func (a *Agreement) DecidedAt(index uint64) (state.Decided, error) {
 	tx := a.core.source.ReadTx()
 	defer tx.Close()
@@ -57,7 +57,8 @@ func (a *Agreement) DecidedAt(index uint64) (state.Decided, error) {
 	return own, err
 }
 
-// Run compares every Config.CompareEvery, and sooner while a head is withheld. It returns nil when ctx is done.
+// Run compares every Config.CompareEvery, and sooner while a head is withheld. It returns nil when
+// ctx is done.
 func (a *Agreement) Run(ctx context.Context) error {
 	var last time.Time
 	for {
@@ -110,7 +111,8 @@ func (a *Agreement) Compare(ctx context.Context, index uint64) {
 	}
 }
 
-// Poll returns the digests of the other voters at or before own.Index. It omits voters that do not respond or have no such digest.
+// Poll returns the digests of the other voters at or before own.Index. It omits voters that do not
+// respond or have no such digest.
 func (a *Agreement) Poll(ctx context.Context, voters []string, own state.Decided) map[string]state.Decided {
 	return transport.Poll(
 		ctx,
@@ -140,8 +142,8 @@ func (a *Agreement) Poll(ctx context.Context, voters []string, own state.Decided
 	)
 }
 
-// resolve groups the voters by their digests at an entry. This node continues if it is in the majority and stops if it is not. Without
-// a majority it waits for an operator.
+// resolve groups the voters by their digests at an entry. This node continues if it is in the
+// majority and stops if it is not. Without a majority it waits for an operator.
 func (a *Agreement) resolve(ctx context.Context, voters []string, index uint64) {
 	own, err := a.DecidedAt(index)
 	if err != nil || own.Index != index {
@@ -188,7 +190,8 @@ func (a *Agreement) resolve(ctx context.Context, voters []string, index uint64) 
 	}
 }
 
-// firstDifference bisects the stored digests, up to a known mismatch, for the first entry at which this node and id differ.
+// firstDifference bisects the stored digests, up to a known mismatch, for the first entry at which
+// this node and id differ.
 func (a *Agreement) firstDifference(ctx context.Context, id string, differs state.Decided) string {
 	exact := differs.Index < state.DigestsKept // otherwise a match must be found first
 	for same := uint64(0); same+1 < differs.Index; {

@@ -51,8 +51,8 @@ type Config struct {
 	Bind      string // host:port to listen on
 	Advertise string // host:port at which the others reach this node; empty: Bind
 
-	// Members are the nodes when the configuration was written, including this one. After the bootstrap the registry defines the
-	// membership, and Members only supplies addresses.
+	// Members are the nodes when the configuration was written, including this one. After the
+	// bootstrap the registry defines the membership, and Members only supplies addresses.
 	Members   []Member
 	Bootstrap bool // create a new cluster if Dir is empty; ignored on a restart
 
@@ -69,31 +69,36 @@ type Config struct {
 	// encrypt the state, the Raft log and backups; nil: plain
 	Storage *atrest.Keys
 
-	// Federation reports which of this province's heads the other provinces have. If it is nil, a recovery finishes only if an operator
-	// stated that there is no other province.
+	// Federation reports which of this province's heads the other provinces have. If it is nil, a
+	// recovery finishes only if an operator stated that there is no other province.
 	Federation Federation
-	// Mirrors names the mirrors that may have own data that the recovering cluster lacks: they have not reported during this recovery, or
-	// have reported more. They pass it to AcceptUpdate themselves. Only Run calls it, and it may be nil.
+	// Mirrors names the mirrors that may have own data that the recovering cluster lacks: they have
+	// not reported during this recovery, or have reported more. They pass it to AcceptUpdate
+	// themselves. Only Run calls it, and it may be nil.
 	Mirrors func(*registry.View) []string
 
-	// TLS protects the traffic between the nodes. It may be nil only if all members are on this machine.
+	// TLS protects the traffic between the nodes. It may be nil only if all members are on this
+	// machine.
 	TLS transport.Credentials
 	// TLCP, if set, replaces TLS.
 	TLCP transport.Channel
 
-	// PeerClock returns how far this node's clock is behind the median of the other provinces, if that is known. It may be nil. It must
-	// be safe for concurrent use and must not block.
+	// PeerClock returns how far this node's clock is behind the median of the other provinces, if
+	// that is known. It may be nil. It must be safe for concurrent use and must not block.
 	PeerClock func() (behind time.Duration, known bool)
 
-	// PeerProgress returns how many leaves of the own log the other provinces have confirmed, and how many provinces take part. If it is
-	// nil, they do not limit writes. It must be safe for concurrent use and must not block. See also Registry.PeerConfirmed.
+	// PeerProgress returns how many leaves of the own log the other provinces have confirmed, and
+	// how many provinces take part. If it is nil, they do not limit writes. It must be safe for
+	// concurrent use and must not block. See also Registry.PeerConfirmed.
 	PeerProgress func(epoch uint64) (size uint64, provinces int)
 
-	// Permit authorizes forwarded requests on the leader. It returns nil if the access token may act for the authority or, if authority
-	// is empty, change the membership. A nil Permit rejects all such requests.
+	// Permit authorizes forwarded requests on the leader. It returns nil if the access token may
+	// act for the authority or, if authority is empty, change the membership. A nil Permit rejects
+	// all such requests.
 	Permit func(token, authority string) error
-	// OfficerOf returns the owner of an access token, or the zero value. The leader compares it with the officer that a forwarded proposal
-	// or decision names. A nil OfficerOf rejects all such requests.
+	// OfficerOf returns the owner of an access token, or the zero value. The leader compares it
+	// with the officer that a forwarded proposal or decision names. A nil OfficerOf rejects all
+	// such requests.
 	OfficerOf func(token string) state.Officer
 
 	Calls  transport.Table // handlers for additional kinds of calls between the nodes
@@ -170,7 +175,8 @@ func (c *Config) Fill() error {
 	return nil
 }
 
-// CheckNetwork validates the settings that only a running node needs. Tools that work on the files of a stopped node skip it.
+// CheckNetwork validates the settings that only a running node needs. Tools that work on the files
+// of a stopped node skip it.
 func (c Config) CheckNetwork() error {
 	if c.Transport != nil {
 		return nil
@@ -240,7 +246,8 @@ func (c Config) Identity() datadir.Identity {
 // NewestVersion returns the newest cluster version that this node supports.
 func (c Config) NewestVersion() uint64 { return cmp.Or(c.Supports, state.NewestClusterVersion) }
 
-// ClusterID identifies the cluster by values that never change: Own, Pin, and Founded or else the ids of the members.
+// ClusterID identifies the cluster by values that never change: Own, Pin, and Founded or else the
+// ids of the members.
 func (c Config) ClusterID() trust.Digest {
 	parts := [][]byte{[]byte("hutong/cluster/v1\x00"), []byte(c.Own), {0}, c.Pin[:], c.Founded[:]}
 	if c.Founded.IsZero() {
@@ -294,9 +301,10 @@ func (c Config) Raft() *raft.Config {
 
 // Federation are the clusters of other provinces, which store what this one published.
 type Federation interface {
-	// QueryHeads asks peers of other provinces for their heads and returns the responses that arrive before ctx is done. It asks the
-	// connected peers and, unless connected is true, a peer of every other province. It also fetches missing data in the background and
-	// passes it to AcceptUpdate or StageLeaves.
+	// QueryHeads asks peers of other provinces for their heads and returns the responses that
+	// arrive before ctx is done. It asks the connected peers and, unless connected is true, a peer
+	// of every other province. It also fetches missing data in the background and passes it to
+	// AcceptUpdate or StageLeaves.
 	QueryHeads(ctx context.Context, connected bool) []HeadReport
 }
 

@@ -53,8 +53,9 @@ func (f *FSM) load() error {
 	return nil
 }
 
-// enterVersion marks the data directory with a cluster version, before anything is written under it. It fails if this build is too old.
-// The mark then keeps that build from starting again and serving its outdated state.
+// enterVersion marks the data directory with a cluster version, before anything is written under
+// it. It fails if this build is too old. The mark then keeps that build from starting again and
+// serving its outdated state.
 func (f *FSM) enterVersion(version uint64) error {
 	if f.core.dir != nil {
 		if err := f.core.dir.RaiseVersion(version); err != nil {
@@ -92,8 +93,9 @@ func (f *FSM) publish() {
 // Apply applies one entry.
 func (f *FSM) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 
-// ApplyBatch applies entries in one Pebble batch, which also records the applied index. It skips entries that were applied before a
-// restart. If an entry cannot be applied, nothing is written, all entries fail, and the node stops.
+// ApplyBatch applies entries in one Pebble batch, which also records the applied index. It skips
+// entries that were applied before a restart. If an entry cannot be applied, nothing is written,
+// all entries fail, and the node stops.
 func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 	replies := make([]any, len(logs))
 	err := f.core.supervisor.Failure()
@@ -155,8 +157,8 @@ func (f *FSM) apply(logs []*raft.Log, replies []any) (err error) {
 	return f.retention.applied(logs)
 }
 
-// Snapshot returns a snapshot that syncs the state when Raft persists it. It fails on an outdated node, whose log must keep the entries
-// that the state lacks.
+// Snapshot returns a snapshot that syncs the state when Raft persists it. It fails on an outdated
+// node, whose log must keep the entries that the state lacks.
 func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 	if err := cmp.Or(f.core.supervisor.Failure(), Outdated(f.view)); err != nil {
 		return nil, err

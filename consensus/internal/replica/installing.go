@@ -9,7 +9,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
 )
 
-// Installing is the progress of a snapshot that this node receives because it fell behind the leader's log.
+// Installing is the progress of a snapshot that this node receives because it fell behind the
+// leader's log.
 type Installing struct {
 	Phase    string // "receiving" (unpacking and hashing), "verifying" (opening the database) or "installing"
 	Received uint64 // bytes

@@ -94,7 +94,8 @@ func (l *Log) Close() error {
 	return l.file.Close()
 }
 
-// RaiseTerm sets the current term unless it is higher already, as a message from a new leader would. The vote is unchanged.
+// RaiseTerm sets the current term unless it is higher already, as a message from a new leader
+// would. The vote is unchanged.
 func (l *Log) RaiseTerm(term uint64) error {
 	known, err := number(l, keyCurrentTerm)
 	if err != nil || known >= term {
@@ -104,8 +105,8 @@ func (l *Log) RaiseTerm(term uint64) error {
 	return l.SetUint64(keyCurrentTerm, term)
 }
 
-// LastApplicable returns the last entry up to index that reaches the state machine. Raft's internal entries never do, so waiting for
-// one of them would block.
+// LastApplicable returns the last entry up to index that reaches the state machine. Raft's internal
+// entries never do, so waiting for one of them would block.
 func (l *Log) LastApplicable(index, applied uint64) (uint64, error) {
 	for ; index > applied; index-- {
 		var entry raft.Log
@@ -122,8 +123,9 @@ func (l *Log) LastApplicable(index, applied uint64) (uint64, error) {
 	return index, nil
 }
 
-// check verifies that the log's term is not below the state's and that the log has every entry that the state lacks. Otherwise one
-// of them was lost, damaged or rolled back, and the node has forgotten its promises.
+// check verifies that the log's term is not below the state's and that the log has every entry that
+// the state lacks. Otherwise one of them was lost, damaged or rolled back, and the node has
+// forgotten its promises.
 func (l *Log) check(s *store.Store, begun bool, guarded *guardedLog) error {
 	applied, appliedTerm, err := s.Applied()
 	if err != nil {
@@ -162,7 +164,8 @@ func (l *Log) check(s *store.Store, begun bool, guarded *guardedLog) error {
 		}
 	}
 
-	// Raft counts entries towards a snapshot from its own start, so a node that restarts often would never truncate its log.
+	// Raft counts entries towards a snapshot from its own start, so a node that restarts often
+	// would never truncate its log.
 	if keep := l.cfg.TrailingLogs; first > 0 && last > keep && last-first >= keep+l.cfg.SnapshotThreshold {
 		return guarded.DeleteRange(first, min(applied, last-keep))
 	}
@@ -170,8 +173,8 @@ func (l *Log) check(s *store.Store, begun bool, guarded *guardedLog) error {
 	return nil
 }
 
-// dropUnconfirmed empties a log that ends before the applied index or has another term there, and returns the new last index. It does
-// the work of snapshotInstalled after a crash or a resync.
+// dropUnconfirmed empties a log that ends before the applied index or has another term there, and
+// returns the new last index. It does the work of snapshotInstalled after a crash or a resync.
 func (l *Log) dropUnconfirmed(applied, term, last uint64) (uint64, error) {
 	if applied == 0 || last == 0 {
 		return last, nil
@@ -194,8 +197,9 @@ func (l *Log) dropUnconfirmed(applied, term, last uint64) (uint64, error) {
 	return 0, l.DeleteRange(1, last)
 }
 
-// bootstrap writes the first configuration unless there is a Raft state. Raft writes the term and then the members, and rejects a
-// store that has a term. After a crash between the two writes bootstrap therefore resets the term, unless Raft has ever run (begun).
+// bootstrap writes the first configuration unless there is a Raft state. Raft writes the term and
+// then the members, and rejects a store that has a term. After a crash between the two writes
+// bootstrap therefore resets the term, unless Raft has ever run (begun).
 func bootstrap(cfg Config, begun bool, logs LogStore, snapshots raft.SnapshotStore, traffic raft.Transport) error {
 	exists, err := raft.HasExistingState(logs, logs, snapshots)
 	if err == nil && exists && !begun {
@@ -226,8 +230,8 @@ func hasMembers(logs LogStore, snapshots raft.SnapshotStore) (bool, error) {
 	return len(listed) > 0 || last > 0 || vote > 0 || term != 1, cmp.Or(listErr, lastErr, voteErr, termErr)
 }
 
-// A guardedLog exits the process when the Raft log cannot be read or written. Raft itself would panic, or step down and continue with
-// unknown content on the disk.
+// A guardedLog exits the process when the Raft log cannot be read or written. Raft itself would
+// panic, or step down and continue with unknown content on the disk.
 type guardedLog struct {
 	LogStore
 	failed  func(error)
@@ -237,11 +241,12 @@ type guardedLog struct {
 	installed atomic.Pointer[raft.Log] // index and term of a snapshot that replaced the log; nil after the next write
 }
 
-// snapshotInstalled removes the entries up to a durable snapshot unless the log leads to it. They may include entries that were never
-// committed, which this node must never send as a leader.
+// snapshotInstalled removes the entries up to a durable snapshot unless the log leads to it. They
+// may include entries that were never committed, which this node must never send as a leader.
 //
-// If uncommitted entries follow, Raft looks for the snapshot's term in the log, and would otherwise ask for snapshots forever
-// (hashicorp/raft#697). GetLog supplies the term until the leader has overwritten them.
+// If uncommitted entries follow, Raft looks for the snapshot's term in the log, and would otherwise
+// ask for snapshots forever (hashicorp/raft#697). GetLog supplies the term until the leader has
+// overwritten them.
 func (g *guardedLog) snapshotInstalled(index, term uint64) error {
 	var at raft.Log
 	if err := g.GetLog(index, &at); err == nil && at.Term == term {
@@ -303,8 +308,9 @@ func (g *guardedLog) StoreLogs(l []*raft.Log) error {
 	return g.guard(g.LogStore.StoreLogs(l))
 }
 
-// DeleteRange implements raft.LogStore. It removes a prefix only as far as the state is durable, because Raft's snapshot index also
-// counts internal entries that never reach the state. Pinned entries remain. A suffix that a new leader overwrites is removed in full.
+// DeleteRange implements raft.LogStore. It removes a prefix only as far as the state is durable,
+// because Raft's snapshot index also counts internal entries that never reach the state. Pinned
+// entries remain. A suffix that a new leader overwrites is removed in full.
 func (g *guardedLog) DeleteRange(low, high uint64) error {
 	last, err := g.LogStore.LastIndex()
 	if err != nil {

@@ -43,8 +43,8 @@ func TestCommitIndexIsBounded(t *testing.T) {
 	}
 }
 
-// A crash or a resync can leave a state beside a log that does not lead to it. As a leader, the node would send the entries of that log
-// as if they were committed.
+// A crash or a resync can leave a state beside a log that does not lead to it. As a leader, the
+// node would send the entries of that log as if they were committed.
 func TestStartDropsUnconfirmedEntries(t *testing.T) {
 	for name, c := range map[string]struct{ applied, term, first, last uint64 }{
 		"the state precedes the log": {2, 1, 3, 5},

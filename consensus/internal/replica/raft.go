@@ -12,8 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// The methods in this file wrap Raft with operations that honor a context and return the errors of package state. Only Raft, Servers,
-// Voters and StepDown may be called before Start.
+// The methods in this file wrap Raft with operations that honor a context and return the errors of
+// package state. Only Raft, Servers, Voters and StepDown may be called before Start.
 
 // MaxInFlight bounds the writes that Raft has not completed.
 const MaxInFlight = 256
@@ -21,7 +21,8 @@ const MaxInFlight = 256
 // Raft returns the library's node, or nil before Start. Use Await to wait for its futures.
 func (r *Replica) Raft() *raft.Raft { return r.running.Load() }
 
-// Leader returns the id and Raft address of the leader, and whether it is this node. Both strings are empty if no leader is known.
+// Leader returns the id and Raft address of the leader, and whether it is this node. Both strings
+// are empty if no leader is known.
 func (r *Replica) Leader() (id, address string, self bool) {
 	role := r.Raft().State()
 	if role == raft.Candidate { // the target of a leadership transfer names the old leader until it is elected
@@ -35,7 +36,8 @@ func (r *Replica) Leader() (id, address string, self bool) {
 // Leads reports whether this node is the leader.
 func (r *Replica) Leads() bool { return r.Raft().State() == raft.Leader }
 
-// LeadsAfter waits for d and reports whether this node is the leader then. It returns false early if ctx is done or the node ends.
+// LeadsAfter waits for d and reports whether this node is the leader then. It returns false early
+// if ctx is done or the node ends.
 func (r *Replica) LeadsAfter(ctx context.Context, d time.Duration) bool {
 	return r.supervisor.Sleep(ctx, d) && r.Leads()
 }
@@ -55,8 +57,8 @@ func (r *Replica) Voters() []string { return Voters(r.Servers()) }
 // Server returns one of Servers, or an UnknownMember refusal.
 func (r *Replica) Server(id string) (raft.Server, error) { return Find(r.Servers(), id) }
 
-// Await calls start and waits for its future, for ctx, or for the node to stop. Nothing else may wait for a future: it blocks forever
-// if Raft shuts down while it is queued.
+// Await calls start and waits for its future, for ctx, or for the node to stop. Nothing else may
+// wait for a future: it blocks forever if Raft shuts down while it is queued.
 func (r *Replica) Await(ctx context.Context, start func(*raft.Raft) raft.Future) error {
 	return r.await(ctx, start, func() {})
 }
@@ -153,14 +155,16 @@ func noLeader(err error) error {
 	return nil
 }
 
-// CommitIndex returns, on the leader, an index at or above every write that was acknowledged before the call. It is the read index of a
-// linearizable read. Each step excludes one way in which the index could be too low:
-//  1. A new leader has all committed entries, but does not know that they are committed until an entry of its own term is. So the first
-//     call in a term waits for a barrier.
-//  2. A deposed leader may not know of its successor, which acknowledges writes meanwhile. So a majority must confirm the leadership. That
-//     happens after the index is read, so that the confirmation covers the moment of reading however long this process pauses in between.
-//  3. This node may have lost the leadership and won it again during the call. The confirmation then belongs to another term than the
-//     index, and the call fails.
+// CommitIndex returns, on the leader, an index at or above every write that was acknowledged before
+// the call. It is the read index of a linearizable read. Each step excludes one way in which the
+// index could be too low:
+//  1. A new leader has all committed entries, but does not know that they are committed until an
+//     entry of its own term is. So the first call in a term waits for a barrier.
+//  2. A deposed leader may not know of its successor, which acknowledges writes meanwhile. So a
+//     majority must confirm the leadership. That happens after the index is read, so that the
+//     confirmation covers the moment of reading however long this process pauses in between.
+//  3. This node may have lost the leadership and won it again during the call. The confirmation
+//     then belongs to another term than the index, and the call fails.
 func (r *Replica) CommitIndex(ctx context.Context) (uint64, error) {
 	term := r.Raft().CurrentTerm()
 	if r.readyTerm.Load() != term {
@@ -182,7 +186,8 @@ func (r *Replica) CommitIndex(ctx context.Context) (uint64, error) {
 	return index, nil
 }
 
-// SetServer adds s to Raft's configuration, promotes it or changes its address. It never demotes a voter.
+// SetServer adds s to Raft's configuration, promotes it or changes its address. It never demotes a
+// voter.
 func (r *Replica) SetServer(ctx context.Context, s raft.Server) error {
 	return r.Await(ctx, func(running *raft.Raft) raft.Future {
 		if s.Suffrage == raft.Voter {
@@ -222,8 +227,8 @@ func (r *Replica) beginTransfer() *raft.Raft {
 	return r.Raft()
 }
 
-// StepDown transfers leadership if this node has it, which spares the cluster an election timeout. It also works on a node that is
-// closing or has stopped.
+// StepDown transfers leadership if this node has it, which spares the cluster an election timeout.
+// It also works on a node that is closing or has stopped.
 func (r *Replica) StepDown() {
 	if len(r.Servers()) < 2 || !r.Leads() {
 		return

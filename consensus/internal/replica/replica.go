@@ -19,11 +19,12 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// remedyDiverged tells the operator what to do about a node whose state differs from that of the others.
+// remedyDiverged tells the operator what to do about a node whose state differs from that of the
+// others.
 const remedyDiverged = "install the version of hutong that the other nodes run, then copy their state with `hutong cluster resync` (docs/operate/nodes.md, \"When nodes disagree\")"
 
-// A Replica is one node's copy of the registry, with the Raft that keeps it current. Call New, Open, Start and Close in this order from one
-// goroutine. The other methods are safe for concurrent use.
+// A Replica is one node's copy of the registry, with the Raft that keeps it current. Call New, Open,
+// Start and Close in this order from one goroutine. The other methods are safe for concurrent use.
 type Replica struct {
 	cfg        Config
 	supervisor *Supervisor
@@ -75,7 +76,8 @@ func divergedError(why string) error {
 	return &StopError{Code: ExitDiverged, Err: errors.New(why), Remedy: remedyDiverged}
 }
 
-// Claim opens or creates the data directory of a node that is about to run. It returns a StopError if the node has diverged.
+// Claim opens or creates the data directory of a node that is about to run. It returns a StopError
+// if the node has diverged.
 func Claim(cfg Config) (*datadir.Dir, error) {
 	dir, err := datadir.Claim(cfg.Disk(), cfg.Dir, cfg.Identity())
 	if err == nil && dir.Identity().Diverged != "" {
@@ -132,7 +134,8 @@ func (r *Replica) openStore() (err error) {
 	return nil
 }
 
-// CheckLog verifies that the Raft log continues the state, and removes entries that are obsolete. It must precede Start.
+// CheckLog verifies that the Raft log continues the state, and removes entries that are obsolete.
+// It must precede Start.
 func (r *Replica) CheckLog() error {
 	return r.log.check(r.store, r.dir.Identity().Begun, r.guardedLog())
 }
@@ -146,7 +149,8 @@ func (r *Replica) guardedLog() *guardedLog {
 	}
 }
 
-// Start bootstraps the cluster if the configuration asks for it and the directory is new, and starts Raft.
+// Start bootstraps the cluster if the configuration asks for it and the directory is new, and
+// starts Raft.
 func (r *Replica) Start(traffic raft.Transport) error {
 	full, ok := traffic.(fullTransport)
 	if !ok {
@@ -183,8 +187,9 @@ func (r *Replica) Start(traffic raft.Transport) error {
 	return nil
 }
 
-// Close stops Raft, the read transactions and the files in this order, so that nothing is applied to a closed database. If disconnect is not nil, it
-// is called while Raft shuts down and must close the connections: Raft would otherwise wait for pending RPCs to time out.
+// Close stops Raft, the read transactions and the files in this order, so that nothing is applied
+// to a closed database. If disconnect is not nil, it is called while Raft shuts down and must close
+// the connections: Raft would otherwise wait for pending RPCs to time out.
 func (r *Replica) Close(disconnect func()) (err error) {
 	var down raft.Future
 	if running := r.Raft(); running != nil {
@@ -213,8 +218,9 @@ func (r *Replica) Close(disconnect func()) (err error) {
 	return err
 }
 
-// Outdated returns a NotReady refusal if the national list requires a newer format version than this program reads. Such a node applies
-// that list, which all versions read alike, and nothing after it. It keeps the log and votes, and applies the rest after an upgrade.
+// Outdated returns a NotReady refusal if the national list requires a newer format version than
+// this program reads. Such a node applies that list, which all versions read alike, and nothing
+// after it. It keeps the log and votes, and applies the rest after an upgrade.
 func Outdated(v *registry.View) error {
 	if version := v.UnreadFormat(); version != 0 {
 		return trust.Refuse(

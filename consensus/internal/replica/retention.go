@@ -10,8 +10,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A retention limits the bytes of the applied entries in the Raft log; Raft itself only counts them. The state machine's goroutine owns
-// it. Ten thousand bulk entries would be gigabytes, and bbolt's file never shrinks.
+// A retention limits the bytes of the applied entries in the Raft log; Raft itself only counts
+// them. The state machine's goroutine owns it. Ten thousand bulk entries would be gigabytes, and
+// bbolt's file never shrinks.
 type retention struct {
 	log   *guardedLog
 	limit int64        // bytes
@@ -35,7 +36,8 @@ const (
 
 func sizeOf(l *raft.Log) entrySize { return entrySize{l.Index, int64(len(l.Data)) + entryOverhead} }
 
-// applied records entries that the state has, and truncates the log when it is due. The last entry always remains.
+// applied records entries that the state has, and truncates the log when it is due. The last entry
+// always remains.
 func (r *retention) applied(logs []*raft.Log) error {
 	for _, l := range logs {
 		e := sizeOf(l)
@@ -98,8 +100,9 @@ func (r *retention) scan() error {
 	return nil
 }
 
-// pins keeps the entries after a snapshot until its receiver has them. Under load the leader would otherwise truncate them during the
-// transfer, and send one snapshot after another. The zero value is ready and safe for concurrent use.
+// pins keeps the entries after a snapshot until its receiver has them. Under load the leader would
+// otherwise truncate them during the transfer, and send one snapshot after another. The zero value
+// is ready and safe for concurrent use.
 type pins struct {
 	mu  sync.Mutex
 	all []*pin
@@ -118,7 +121,8 @@ const (
 	pinMargin = 3 * 64      // entries that Raft may read again: its requests in flight have 64 each
 )
 
-// add pins the entries from a snapshot on. The pin ends if the returned reader is closed before the end of the archive.
+// add pins the entries from a snapshot on. The pin ends if the returned reader is closed before the
+// end of the archive.
 func (s *pins) add(meta *raft.SnapshotMeta, archive io.ReadCloser) io.ReadCloser {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -146,8 +150,8 @@ func (s *pins) charge(bytes int64) {
 	}
 }
 
-// advance follows Raft's reads, because Raft does not expose a follower's position. Reads run ahead of acknowledgements, so a pin
-// ends pinIdle after they reach the last entry.
+// advance follows Raft's reads, because Raft does not expose a follower's position. Reads run ahead
+// of acknowledgements, so a pin ends pinIdle after they reach the last entry.
 func (s *pins) advance(read *raft.Log, log raft.LogStore) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

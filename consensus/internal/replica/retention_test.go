@@ -15,7 +15,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/raftlog"
 )
 
-// Eight times the limit passes through a real file, with restarts. Entries remain while the state cannot be synced.
+// Eight times the limit passes through a real file, with restarts. Entries remain while the state
+// cannot be synced.
 func TestLogFileStaysSmall(t *testing.T) {
 	const (
 		limit   = 3 << 19

@@ -14,9 +14,10 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
 )
 
-// Snapshots is Raft's snapshot store. It keeps no copies: the state is durable and records its applied index, so it is the only snapshot.
-// Taking a snapshot syncs the state, sending one streams an archive, and receiving one builds a second database. Copies
-// would cost a gigabyte for ten million events, and could disagree with the state. Snapshots is safe for concurrent use.
+// Snapshots is Raft's snapshot store. It keeps no copies: the state is durable and records its
+// applied index, so it is the only snapshot. Taking a snapshot syncs the state, sending one streams
+// an archive, and receiving one builds a second database. Copies would cost a gigabyte for ten
+// million events, and could disagree with the state. Snapshots is safe for concurrent use.
 type Snapshots struct {
 	store      *store.Store
 	supervisor *Supervisor
@@ -63,7 +64,8 @@ func stateMeta(index, term, size uint64, members []byte) (_ *raft.SnapshotMeta, 
 	}, nil
 }
 
-// Describe returns the applied index, the term and the members of a state, but not its size. It returns nil before the first entry.
+// Describe returns the applied index, the term and the members of a state, but not its size. It
+// returns nil before the first entry.
 func Describe(s *store.Store) (*raft.SnapshotMeta, error) {
 	v, err := s.View()
 	if err != nil {
@@ -94,8 +96,8 @@ func (s *Snapshots) List() ([]*raft.SnapshotMeta, error) {
 	return []*raft.SnapshotMeta{meta}, nil
 }
 
-// Open returns an archive of the current state, which may be newer than the one listed. For the id of a received snapshot it returns
-// a value for FSM.Restore.
+// Open returns an archive of the current state, which may be newer than the one listed. For the id
+// of a received snapshot it returns a value for FSM.Restore.
 func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if id != stateSnapshot {
 		t := s.pending.Load()
@@ -129,7 +131,8 @@ type received struct {
 	incoming *store.Incoming
 }
 
-// Create begins a snapshot. Raft writes the leader's archive to the sink, or nothing for a local snapshot.
+// Create begins a snapshot. Raft writes the leader's archive to the sink, or nothing for a local
+// snapshot.
 func (s *Snapshots) Create(
 	version raft.SnapshotVersion,
 	index, term uint64,
@@ -152,7 +155,8 @@ func (s *Snapshots) Create(
 	return &sink{of: s, transfer: transfer{meta: meta}}, nil
 }
 
-// Stats returns how many snapshots were installed since the start, and when a snapshot last made the state durable (nil: never).
+// Stats returns how many snapshots were installed since the start, and when a snapshot last made
+// the state durable (nil: never).
 func (s *Snapshots) Stats() (installed uint64, synced *time.Time) {
 	return s.installed.Load(), s.synced.Load()
 }
@@ -172,7 +176,8 @@ func (s *Snapshots) markSynced() { s.synced.Store(new(s.clock())) }
 // localSnapshot is a snapshot of this node's own state.
 type localSnapshot struct{ of *Snapshots }
 
-// Persist makes the state durable at least up to the snapshot's index, because Raft truncates its log next.
+// Persist makes the state durable at least up to the snapshot's index, because Raft truncates its
+// log next.
 func (s localSnapshot) Persist(sink raft.SnapshotSink) error {
 	if err := s.of.sync(); err != nil {
 		sink.Cancel()

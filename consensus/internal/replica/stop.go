@@ -7,7 +7,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/disk"
 )
 
-// Exit codes of a node that cannot continue, in the spirit of sysexits.h. docs/operate/runbook.md lists them.
+// Exit codes of a node that cannot continue, in the spirit of sysexits.h. docs/operate/runbook.md
+// lists them.
 const (
 	ExitStorage   = 74 // a write or sync failed; the content of the disk is unknown until the node restarts
 	ExitDiskFull  = 75 // the disk is full
@@ -67,8 +68,8 @@ func stopFor(err error) *StopError {
 	return &StopError{ExitStorage, err, remedyStorage}
 }
 
-// WithRemedy wraps err in a StopError if it reports a full disk, a damaged file, too many open files or newer data. Other errors are
-// returned as they are.
+// WithRemedy wraps err in a StopError if it reports a full disk, a damaged file, too many open
+// files or newer data. Other errors are returned as they are.
 func WithRemedy(err error) error {
 	if errors.Is(err, state.ErrNewer) {
 		return &StopError{ExitNewer, err, remedyNewer}

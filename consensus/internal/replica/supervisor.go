@@ -11,8 +11,9 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/disk"
 )
 
-// A Supervisor tracks whether a node is running, closed or stopped by a failure. It waits for the node's goroutines at shutdown and
-// exits the process when the disk fails. It is safe for concurrent use.
+// A Supervisor tracks whether a node is running, closed or stopped by a failure. It waits for the
+// node's goroutines at shutdown and exits the process when the disk fails. It is safe for
+// concurrent use.
 type Supervisor struct {
 	core                *Replica
 	open, running       context.Context // see UntilClosed and Context
@@ -69,7 +70,8 @@ func (s *Supervisor) Sleep(ctx context.Context, d time.Duration) bool {
 	return false
 }
 
-// Enter registers a task that Drain waits for until leave is called. It returns state.ErrClosed once Drain has begun.
+// Enter registers a task that Drain waits for until leave is called. It returns state.ErrClosed
+// once Drain has begun.
 func (s *Supervisor) Enter() (leave func(), err error) {
 	s.entry.RLock()
 	defer s.entry.RUnlock()
@@ -82,7 +84,8 @@ func (s *Supervisor) Enter() (leave func(), err error) {
 	return s.tasks.Done, nil
 }
 
-// Go runs f as a task in a new goroutine, unless Drain has begun. If f returns an error, the node stops.
+// Go runs f as a task in a new goroutine, unless Drain has begun. If f returns an error, the node
+// stops.
 func (s *Supervisor) Go(f func() error) {
 	if leave, err := s.Enter(); err == nil {
 		go func() {
@@ -94,8 +97,9 @@ func (s *Supervisor) Go(f func() error) {
 	}
 }
 
-// Drain rejects new tasks and waits for the running ones. It must precede the shutdown of Raft, which never completes queued futures.
-// A running Raft completes them at the latest when it loses its quorum. The timeout covers a stalled state machine.
+// Drain rejects new tasks and waits for the running ones. It must precede the shutdown of Raft,
+// which never completes queued futures. A running Raft completes them at the latest when it loses
+// its quorum. The timeout covers a stalled state machine.
 func (s *Supervisor) Drain(timeout time.Duration) {
 	s.entry.Lock()
 	s.endOpen()
@@ -119,7 +123,8 @@ func done(wg *sync.WaitGroup) <-chan struct{} {
 	return c
 }
 
-// fail stops the node: it no longer applies entries or acknowledges writes. Only the first call has an effect.
+// fail stops the node: it no longer applies entries or acknowledges writes. Only the first call has
+// an effect.
 func (s *Supervisor) fail(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -151,11 +156,13 @@ func (s *Supervisor) Failure() error {
 	return s.failure
 }
 
-// DiskFailed stops the node and exits the process, because only a restart shows which writes reached the disk. All acknowledged writes
-// are durable. A leader steps down first: its heartbeats prevent an election for as long as the process lives.
+// DiskFailed stops the node and exits the process, because only a restart shows which writes
+// reached the disk. All acknowledged writes are durable. A leader steps down first: its heartbeats
+// prevent an election for as long as the process lives.
 func (s *Supervisor) DiskFailed(err error) { s.exit(err, s.core.StepDown) }
 
-// logFailed is DiskFailed for Raft's main goroutine, which cannot transfer leadership while it is blocked in this call.
+// logFailed is DiskFailed for Raft's main goroutine, which cannot transfer leadership while it is
+// blocked in this call.
 func (s *Supervisor) logFailed(err error) { s.exit(err, func() {}) }
 
 // CheckDisk calls DiskFailed if err reports a full disk or a damaged file. It returns err.
@@ -167,7 +174,8 @@ func (s *Supervisor) CheckDisk(err error) error {
 	return err
 }
 
-// disarm keeps later disk failures from exiting the process. Call it when Raft has shut down and nothing can be acknowledged.
+// disarm keeps later disk failures from exiting the process. Call it when Raft has shut down and
+// nothing can be acknowledged.
 func (s *Supervisor) disarm() { s.disarmed.Store(true) }
 
 // exit takes at most two election timeouts, even if stepping down or logging hangs too.

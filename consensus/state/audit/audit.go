@@ -1,12 +1,15 @@
-// Package audit re-verifies a node's stored registry in the background. It is unrelated to the audit log of operators' actions.
+// Package audit re-verifies a node's stored registry in the background. It is unrelated to the
+// audit log of operators' actions.
 //
-// Only the leader that proposes a command verifies its signatures; the followers store what was committed. A dishonest leader or a corrupt
-// disk could thus leave data in the state that nobody signed. An Auditor therefore checks, pass after pass, the chain of national lists
-// from the configured first one on, all trust lists, the heads, the status batches and the data derived from them. It returns a Fault for
-// what does not verify.
+// Only the leader that proposes a command verifies its signatures; the followers store what was
+// committed. A dishonest leader or a corrupt disk could thus leave data in the state that nobody
+// signed. An Auditor therefore checks, pass after pass, the chain of national lists from the
+// configured first one on, all trust lists, the heads, the status batches and the data derived from
+// them. It returns a Fault for what does not verify.
 //
-// It reads the local database in rate-limited chunks and never modifies it. It saves its progress in a file and resumes there after a
-// restart, so restarting does not hide a fault: it is the first thing found again.
+// It reads the local database in rate-limited chunks and never modifies it. It saves its progress
+// in a file and resumes there after a restart, so restarting does not hide a fault: it is the first
+// thing found again.
 package audit
 
 import (
@@ -77,7 +80,8 @@ func (a *Auditor) Signatures() uint64 { return a.signatures.Load() }
 // Passes returns how many passes over everything were completed since the start.
 func (a *Auditor) Passes() uint64 { return a.passes.Load() }
 
-// Run audits until ctx is done (nil) or it finds a *Fault. The first pass starts after a minute, or after Every if that is shorter.
+// Run audits until ctx is done (nil) or it finds a *Fault. The first pass starts after a minute, or
+// after Every if that is shorter.
 func (a *Auditor) Run(ctx context.Context) error {
 	a.at = a.load()
 	defer a.save()
@@ -158,8 +162,8 @@ func (a *Auditor) wait(ctx context.Context, n int) error {
 	return nil
 }
 
-// throttle pauses after work to stay within Share. It uses measured time, because comparing an event takes 2 µs if it is cached and 100
-// µs otherwise.
+// throttle pauses after work to stay within Share. It uses measured time, because comparing an
+// event takes 2 µs if it is cached and 100 µs otherwise.
 func (a *Auditor) throttle(ctx context.Context, worked time.Duration) error {
 	if a.cfg.Share <= 0 || a.cfg.Share >= 1 {
 		return nil
@@ -225,8 +229,9 @@ func (a *Auditor) documents(ctx context.Context) ([]trust.Province, error) {
 	return codes, nil
 }
 
-// nationalChain verifies the national lists from the pin on. It returns each province's entries with distinct epochs or keys, newest
-// first, because older documents were signed under older entries. It also returns the list in force, or nil.
+// nationalChain verifies the national lists from the pin on. It returns each province's entries
+// with distinct epochs or keys, newest first, because older documents were signed under older
+// entries. It also returns the list in force, or nil.
 func (a *Auditor) nationalChain(
 	ctx context.Context,
 	v *store.View,

@@ -115,8 +115,8 @@ func statusKeys(v *store.View, code trust.Province) (map[trust.KeyID]*sm2sig.Pub
 	return keys, err
 }
 
-// findings re-evaluates a province's trust list in force and compares the result with the leader's stored findings. It verifies about
-// one signature per anchor without pausing.
+// findings re-evaluates a province's trust list in force and compares the result with the leader's
+// stored findings. It verifies about one signature per anchor without pausing.
 func (a *Auditor) findings(ctx context.Context, v *store.View, code trust.Province, n *national.Document) error {
 	stored, err := state.StoredFacts(v, code)
 	if err != nil || stored == nil || n == nil {

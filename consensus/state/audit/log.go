@@ -123,8 +123,8 @@ func (a *Auditor) leaf(
 	return a.grow(v, code, raw)
 }
 
-// grow appends a leaf to the tree and compares the completed subtrees with their stored roots. A new epoch may have replaced leaves
-// during the pass, so grow rereads them before it reports a fault.
+// grow appends a leaf to the tree and compares the completed subtrees with their stored roots. A new
+// epoch may have replaced leaves during the pass, so grow rereads them before it reports a fault.
 func (a *Auditor) grow(v *store.View, code trust.Province, raw []byte) error {
 	var completed []statuslog.Node
 	a.at.tree.AppendNoting(raw, func(n statuslog.Node) { completed = append(completed, n) })
@@ -161,8 +161,9 @@ func treeOver(v *store.View, code trust.Province, from, to uint64) (*statuslog.T
 	return tree, err
 }
 
-// checkRoot compares the computed root with the tree that heads are made from. A new epoch may have replaced leaves during the pass,
-// so checkRoot rereads all leaves from one view before it reports a fault.
+// checkRoot compares the computed root with the tree that heads are made from. A new epoch may have
+// replaced leaves during the pass, so checkRoot rereads all leaves from one view before it reports
+// a fault.
 func (a *Auditor) checkRoot(v *store.View, code trust.Province, log state.Log) error {
 	if a.at.tree.Root() == log.Tree.Root() {
 		return nil

@@ -18,7 +18,8 @@ const (
 	saveEvery    = 10 * time.Second
 )
 
-// progress is the position of a pass: the tree of the verified leaves of Province. All earlier provinces are done.
+// progress is the position of a pass: the tree of the verified leaves of Province. All earlier
+// provinces are done.
 type progress struct {
 	Province trust.Province `json:"province,omitzero"` // empty at the start of a pass
 	Epoch    uint64         `json:"epoch"`
@@ -41,7 +42,8 @@ func (p *progress) follow(log state.Log) {
 	}
 }
 
-// load returns the saved progress. It starts over if the file is missing or damaged, because a corrupt tree would cause a false alarm.
+// load returns the saved progress. It starts over if the file is missing or damaged, because a
+// corrupt tree would cause a false alarm.
 func (a *Auditor) load() progress {
 	raw, err := store.ReadChecked(a.cfg.FS, a.cfg.FS.PathJoin(a.cfg.Dir, progressFile), maxProgress)
 	if errors.Is(err, fs.ErrNotExist) {

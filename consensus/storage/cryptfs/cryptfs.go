@@ -1,10 +1,11 @@
-// Package cryptfs encrypts a Pebble database at rest. Pebble has no encryption of its own, so the package wraps the file system that Pebble
-// uses, and callers see plain contents and sizes.
+// Package cryptfs encrypts a Pebble database at rest. Pebble has no encryption of its own, so the
+// package wraps the file system that Pebble uses, and callers see plain contents and sizes.
 //
-// Tables, write-ahead logs and manifests, and thereby all keys and values, are stored in the SM4-GCM format of
-// package atrest. Other files contain no data and stay plain. Each file is bound to its name and to its database, so one
-// that was altered or renamed reads as damaged. The names and approximate sizes of files remain visible, and a replacement of the whole
-// database by an older copy is not detected here.
+// Tables, write-ahead logs and manifests, and thereby all keys and values, are stored in the
+// SM4-GCM format of package atrest. Other files contain no data and stay plain. Each file is bound
+// to its name and to its database, so one that was altered or renamed reads as damaged. The names
+// and approximate sizes of files remain visible, and a replacement of the whole database by an
+// older copy is not detected here.
 package cryptfs
 
 import (
@@ -27,8 +28,9 @@ type Database struct {
 	Name string       // a file is bound to this name and to its own, so it can only be moved to another directory
 }
 
-// FS returns the file system for Pebble. A table is durable only after Close; Pebble closes a table before it refers to it. Reading a
-// file that is not authentic fails with a disk.DamagedError, so call Check first to tell a missing key from damage.
+// FS returns the file system for Pebble. A table is durable only after Close; Pebble closes a table
+// before it refers to it. Reading a file that is not authentic fails with a disk.DamagedError, so
+// call Check first to tell a missing key from damage.
 func (d Database) FS() vfs.FS {
 	if d.Keys == nil {
 		return d.Disk

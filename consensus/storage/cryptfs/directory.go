@@ -13,7 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 )
 
-// Refusal turns an error of package atrest about the file at path into one for the operator. Only altered data counts as damage.
+// Refusal turns an error of package atrest about the file at path into one for the operator. Only
+// altered data counts as damage.
 func Refusal(path string, err error) error {
 	switch {
 	case errors.Is(err, atrest.ErrKey):
@@ -68,8 +69,9 @@ func (d Database) visit(path string, f func(path string, header []byte) error) e
 	return f(path, header)
 }
 
-// Check returns an error that satisfies IsMismatch if the keys do not fit a file below dir. It reads only headers, and the database
-// may be open. It leaves damage to Pebble, which knows whether the file matters.
+// Check returns an error that satisfies IsMismatch if the keys do not fit a file below dir. It
+// reads only headers, and the database may be open. It leaves damage to Pebble, which knows whether
+// the file matters.
 func (d Database) Check(dir string) error {
 	return d.walk(dir, func(path string, header []byte) error {
 		if err := d.Keys.Check(header); IsMismatch(err) && !atrest.Unfinished(header) {
@@ -104,7 +106,8 @@ func (d Database) Count(dir string) (KeyCounts, error) {
 	})
 }
 
-// Verify authenticates all data below dir. It needs keys, and a database that was closed: a crash may leave an unfinished table.
+// Verify authenticates all data below dir. It needs keys, and a database that was closed: a crash
+// may leave an unfinished table.
 func (d Database) Verify(dir string) error {
 	if err := d.Check(dir); err != nil {
 		return err
@@ -113,8 +116,9 @@ func (d Database) Verify(dir string) error {
 	return d.walk(dir, func(path string, _ []byte) error { return copyFrom(d.FS(), path, io.Discard) })
 }
 
-// Encrypt rewrites the files below dir under the current key. It accepts plain files only with fromPlain, because nothing authenticates
-// them. It replaces each file atomically and durably, so a second call finishes an interrupted one. Its needs are those of Verify.
+// Encrypt rewrites the files below dir under the current key. It accepts plain files only with
+// fromPlain, because nothing authenticates them. It replaces each file atomically and durably, so a
+// second call finishes an interrupted one. Its needs are those of Verify.
 func (d Database) Encrypt(dir string, fromPlain bool) error {
 	return d.walk(dir, func(path string, header []byte) error {
 		id, _ := atrest.KeyOf(header)

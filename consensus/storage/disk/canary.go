@@ -22,7 +22,8 @@ var (
 	ErrHung = errors.New("the disk does not respond")
 	// ErrFailing is returned when writes have failed for the whole limit.
 	ErrFailing = errors.New("the disk fails")
-	// ErrNoFiles is returned when no file could be opened for the whole limit. It says nothing about the disk.
+	// ErrNoFiles is returned when no file could be opened for the whole limit. It says nothing
+	// about the disk.
 	ErrNoFiles = errors.New("there is no file descriptor left")
 )
 
@@ -63,8 +64,9 @@ type Canary struct {
 // New returns a canary. Run starts it.
 func New(cfg Config) *Canary { return &Canary{cfg: cfg} }
 
-// Run writes periodically until ctx is done (nil) or the disk fails. It returns ErrFull immediately, and ErrHung, ErrFailing or
-// ErrNoFiles after the limit. A hung write cannot be canceled, so its goroutine is abandoned.
+// Run writes periodically until ctx is done (nil) or the disk fails. It returns ErrFull
+// immediately, and ErrHung, ErrFailing or ErrNoFiles after the limit. A hung write cannot be
+// canceled, so its goroutine is abandoned.
 func (c *Canary) Run(ctx context.Context) error {
 	pause := time.NewTimer(0)
 	defer pause.Stop()
@@ -110,8 +112,9 @@ func (c *Canary) Run(ctx context.Context) error {
 	}
 }
 
-// await waits for a write until the limit plus a short grace period, because the timer can fire first after the process was suspended.
-// The grace period also follows ctx, so that no write outlives Run on a healthy disk.
+// await waits for a write until the limit plus a short grace period, because the timer can fire
+// first after the process was suspended. The grace period also follows ctx, so that no write
+// outlives Run on a healthy disk.
 func (c *Canary) await(ctx context.Context, done <-chan error, limit time.Duration) (ended bool, err error) {
 	select {
 	case err = <-done:
@@ -128,7 +131,8 @@ func (c *Canary) await(ctx context.Context, done <-chan error, limit time.Durati
 	}
 }
 
-// write creates a new file and renames it over the old one. Reusing the old file's blocks would succeed even on a full disk.
+// write creates a new file and renames it over the old one. Reusing the old file's blocks would
+// succeed even on a full disk.
 func (c *Canary) write() error {
 	next := c.cfg.FS.PathJoin(c.cfg.Dir, nextCanary)
 	if err := WriteSynced(c.cfg.FS, next, bytes.NewReader(bytes.Repeat([]byte{0xca}, canaryBytes))); err != nil {
@@ -182,7 +186,8 @@ func (c *Canary) Doubt() string {
 	return ""
 }
 
-// WriteSynced creates or truncates a file, copies content into it and syncs it. It does not sync the directory.
+// WriteSynced creates or truncates a file, copies content into it and syncs it. It does not sync
+// the directory.
 func WriteSynced(fs vfs.FS, path string, content io.Reader) error {
 	f, err := fs.Create(path, vfs.WriteCategoryUnspecified)
 	if err != nil {

@@ -10,11 +10,13 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// ReserveFile is the name of the reserve in the data directory. Removing it manually is equivalent to FreeReserve.
+// ReserveFile is the name of the reserve in the data directory. Removing it manually is equivalent
+// to FreeReserve.
 const ReserveFile = "reserve"
 
-// KeepReserve creates or resizes the reserve in dir and returns the reserved bytes. A size of 0 removes it. It creates the reserve only
-// if twice its size is free, so that it never takes back the space that its removal freed.
+// KeepReserve creates or resizes the reserve in dir and returns the reserved bytes. A size of 0
+// removes it. It creates the reserve only if twice its size is free, so that it never takes back
+// the space that its removal freed.
 func KeepReserve(dir string, size int64) (int64, error) {
 	path := filepath.Join(dir, ReserveFile)
 	held, err := sizeOf(path)

@@ -45,7 +45,8 @@ func mkdir(path string) error {
 	return nil
 }
 
-// private returns the arguments that create path for the current user, the system and the administrators. It inherits no access.
+// private returns the arguments that create path for the current user, the system and the
+// administrators. It inherits no access.
 func private(path, inheritance string) (*uint16, *windows.SecurityAttributes, error) {
 	user, err := currentUser()
 	if err != nil {
@@ -88,8 +89,8 @@ func SyncDir(dir string) error {
 	return d.Sync()
 }
 
-// CheckACL returns ErrExposed unless the open file or directory is private. A file system without access control lists, such as
-// FAT, has no private files.
+// CheckACL returns ErrExposed unless the open file or directory is private. A file system without
+// access control lists, such as FAT, has no private files.
 func CheckACL(f *os.File) error {
 	descriptor, err := windows.GetSecurityInfo(
 		windows.Handle(f.Fd()),

@@ -1,9 +1,11 @@
 // Package pebbledb opens Pebble databases without waiting for compactions.
 //
-// pebble.Open replays the write-ahead log and flushes it. The flush may start a compaction, and pebble.Open then waits for its end. Nothing
-// bounds that wait, and it is longest after a crash under load, when the cluster lacks a voter; after five million events it doubled the
-// time of a restart. Open therefore gives Pebble a scheduler that permits no compaction until the database is open. The work is postponed,
-// not saved. The package can be deleted once Pebble stops waiting, which TestWhoWaitsForACompaction detects.
+// pebble.Open replays the write-ahead log and flushes it. The flush may start a compaction, and
+// pebble.Open then waits for its end. Nothing bounds that wait, and it is longest after a crash
+// under load, when the cluster lacks a voter; after five million events it doubled the time of a
+// restart. Open therefore gives Pebble a scheduler that permits no compaction until the database is
+// open. The work is postponed, not saved. The package can be deleted once Pebble stops waiting,
+// which TestWhoWaitsForACompaction detects.
 package pebbledb
 
 import (
@@ -15,19 +17,22 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// Format is the on-disk version of every database. Raising it is irreversible, so the previous release must already read the new
-// version. The upgrade must not wait for a compaction; see Open.
+// Format is the on-disk version of every database. Raising it is irreversible, so the previous
+// release must already read the new version. The upgrade must not wait for a compaction; see Open.
 //
-// Pebble's default is an older version with row-oriented tables. Their writer keeps channels in a global sync.Pool, and a test crashes
-// if such a channel leaves the synctest bubble that made it.
+// Pebble's default is an older version with row-oriented tables. Their writer keeps channels in a
+// global sync.Pool, and a test crashes if such a channel leaves the synctest bubble that made it.
 const Format = pebble.FormatTableFormatV6
 
-// Open is pebble.Open, but compactions start only when the database has been open for delay, which may be 0. Manual compactions and
-// stalled writes wait until then. Open does not change o, and ignores its CompactionScheduler.
+// Open is pebble.Open, but compactions start only when the database has been open for delay, which
+// may be 0. Manual compactions and stalled writes wait until then. Open does not change o, and
+// ignores its CompactionScheduler.
 //
-// o.CompactionConcurrencyRange must be unset. An upgrade to o.FormatMajorVersion must not rewrite tables, or Open would never return.
+// o.CompactionConcurrencyRange must be unset. An upgrade to o.FormatMajorVersion must not rewrite
+// tables, or Open would never return.
 func Open(dir string, o *pebble.Options, delay time.Duration) (*pebble.DB, error) {
-	// This constructor makes Pebble's default scheduler, but omits a timer that notices a rising limit of concurrent compactions.
+	// This constructor makes Pebble's default scheduler, but omits a timer that notices a rising
+	// limit of concurrent compactions.
 	s := &scheduler{CompactionScheduler: pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()}
 	o = o.Clone()
 	o.Experimental.CompactionScheduler = s
@@ -66,14 +71,16 @@ type scheduler struct {
 	db *pebble.DB // nil unless it is open
 }
 
-// After a compaction fails, Pebble 2.1.7 avoids its tables for 30 s, or for 5 minutes if they are corrupt (tableCompaction.RecordError).
-// It sets no timer for the end of that time. If writes have stalled meanwhile, no flush starts another compaction, and they wait for ever.
+// After a compaction fails, Pebble 2.1.7 avoids its tables for 30 s, or for 5 minutes if they are
+// corrupt (tableCompaction.RecordError). It sets no timer for the end of that time. If writes have
+// stalled meanwhile, no flush starts another compaction, and they wait for ever.
 const (
 	wakeEvery = 5 * time.Second
 	wakeFor   = 6 * time.Minute
 )
 
-// failed makes the database look for a compaction from time to time. Pebble calls it under its own lock.
+// failed makes the database look for a compaction from time to time. Pebble calls it under its own
+// lock.
 func (s *scheduler) failed() {
 	if s.wakes.Swap(int32(wakeFor/wakeEvery)) == 0 {
 		time.AfterFunc(wakeEvery, s.wake)
@@ -110,8 +117,9 @@ func (s *scheduler) TrySchedule() (bool, pebble.CompactionGrantHandle) {
 	return s.CompactionScheduler.TrySchedule()
 }
 
-// start allows compactions. A database that was refused does not ask again, but wakes when a permit is returned. So start takes the
-// permit and returns it. If the permit is not free, a compaction is running and will return it.
+// start allows compactions. A database that was refused does not ask again, but wakes when a permit
+// is returned. So start takes the permit and returns it. If the permit is not free, a compaction is
+// running and will return it.
 func (s *scheduler) start() {
 	s.started.Store(true)
 	if ok, permit := s.TrySchedule(); ok {

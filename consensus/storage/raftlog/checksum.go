@@ -27,7 +27,8 @@ func checksum(e *raft.Log) uint32 {
 
 func extension(sum uint32) []byte { return binary.BigEndian.AppendUint32([]byte{format}, sum) }
 
-// guard runs f and converts a panic or memory fault to a disk.DamagedError. bbolt maps the file and trusts its content.
+// guard runs f and converts a panic or memory fault to a disk.DamagedError. bbolt maps the file and
+// trusts its content.
 func (l *Log) guard(f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {

@@ -36,9 +36,10 @@ const compactTx = 16 << 20
 // compacting returns the path of the copy.
 func compacting(path string) string { return path + ".compacting" }
 
-// Compact replaces the log with a copy that has no free pages. The caller must hold the node's lock, so that no process has the log
-// open. Compact verifies every entry first and compares the copy with the original. A crash leaves one of the two in place, and the
-// next Open removes an unfinished copy.
+// Compact replaces the log with a copy that has no free pages. The caller must hold the node's
+// lock, so that no process has the log open. Compact verifies every entry first and compares the
+// copy with the original. A crash leaves one of the two in place, and the next Open removes an
+// unfinished copy.
 func Compact(path string) (s Sizes, err error) {
 	if s.Before, err = fileSize(path); err != nil {
 		return s, err

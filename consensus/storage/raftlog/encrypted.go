@@ -10,8 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 )
 
-// Encrypted is a Log whose entries have their data encrypted, and bound to their index, term and type. The current term and the vote
-// stay plain. Checksums cover the ciphertext, so Compact needs no keys.
+// Encrypted is a Log whose entries have their data encrypted, and bound to their index, term and type.
+// The current term and the vote stay plain. Checksums cover the ciphertext, so Compact needs no keys.
 type Encrypted struct {
 	*Log
 	Keys *atrest.Keys // nil: plain
@@ -65,7 +65,8 @@ func (l Encrypted) each(f func(*raft.Log) error) error {
 	return err
 }
 
-// Verify authenticates and counts all entries. Without keys it only checks that the last entry is plain.
+// Verify authenticates and counts all entries. Without keys it only checks that the last entry is
+// plain.
 func (l Encrypted) Verify() (cryptfs.KeyCounts, error) {
 	c := cryptfs.KeyCounts{}
 	if last := l.last.Load(); l.Keys == nil && last > 0 {
@@ -78,8 +79,8 @@ func (l Encrypted) Verify() (cryptfs.KeyCounts, error) {
 	})
 }
 
-// Encrypt rewrites all entries under the current key in one transaction. It accepts plain entries only with fromPlain. Free pages
-// keep the old data until Compact.
+// Encrypt rewrites all entries under the current key in one transaction. It accepts plain entries
+// only with fromPlain. Free pages keep the old data until Compact.
 func (l Encrypted) Encrypt(fromPlain bool) error {
 	var all []*raft.Log
 	err := l.each(func(e *raft.Log) error {

@@ -6,9 +6,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// bbolt rewrites the whole last node with every append, and never splits a node of fewer than five records, however large they are. It
-// would thus write each large entry three or four times. Empty records after a large write make it split the entries off at once. Each
-// entry has keys for such padding.
+// bbolt rewrites the whole last node with every append, and never splits a node of fewer than five
+// records, however large they are. It would thus write each large entry three or four times. Empty
+// records after a large write make it split the entries off at once. Each entry has keys for such
+// padding.
 const (
 	keysPerEntry = 4
 	padAbove     = 16 << 10 // bytes of a write; padding costs a page
@@ -17,7 +18,8 @@ const (
 	maxIndex = endKey/keysPerEntry - 1
 )
 
-// keyOf returns the key of an entry in raft-boltdb. All indexes above maxIndex have the key of the end record.
+// keyOf returns the key of an entry in raft-boltdb. All indexes above maxIndex have the key of the
+// end record.
 func keyOf(index uint64) uint64 {
 	if index > maxIndex {
 		return endKey

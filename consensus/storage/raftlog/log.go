@@ -40,7 +40,8 @@ const lockWait = 2 * time.Second
 // ErrInUse is returned when another process has the file open.
 var ErrInUse = errors.New("another process is using it")
 
-// Open opens or creates the log and removes leftovers of a crash. The caller must hold the node's lock, which excludes other processes.
+// Open opens or creates the log and removes leftovers of a crash. The caller must hold the node's
+// lock, which excludes other processes.
 func Open(path string) (*Log, error) { return openSynced(path, true) }
 
 // openSynced is Open with optional syncing. Tests that open many damaged files turn it off.
@@ -124,7 +125,8 @@ func (l *Log) load() error {
 	return l.loadEnd()
 }
 
-// loadEnd verifies the end record and removes later entries, which an interrupted DeleteRange may leave.
+// loadEnd verifies the end record and removes later entries, which an interrupted DeleteRange may
+// leave.
 func (l *Log) loadEnd() error {
 	var record, entry raft.Log
 	if err := l.read(endKey, &record); errors.Is(err, raft.ErrLogNotFound) { // the last key only begins like its key
@@ -270,8 +272,8 @@ func (l *Log) store(entries []*raft.Log, last uint64) error {
 	return nil
 }
 
-// DeleteRange implements raft.LogStore. When it removes the tail, it updates the end record first, so that Open can finish after a
-// crash.
+// DeleteRange implements raft.LogStore. When it removes the tail, it updates the end record first,
+// so that Open can finish after a crash.
 func (l *Log) DeleteRange(low, high uint64) error {
 	l.recent.dropThrough(high)
 	last := l.last.Load()

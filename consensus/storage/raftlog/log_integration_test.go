@@ -18,7 +18,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-// The test flips bits in many bytes of a small file, including all of bbolt's structures, and truncates it at many sizes.
+// The test flips bits in many bytes of a small file, including all of bbolt's structures, and
+// truncates it at many sizes.
 func TestDamagedLog(t *testing.T) {
 	path, content := sample(t, 5)
 	const high = 6

@@ -213,7 +213,8 @@ func TestLogWithoutChecksumsIsRefused(t *testing.T) {
 	}
 }
 
-// One flipped bit in the count of the root page removes both buckets, and one in the length of a key hides the end record.
+// One flipped bit in the count of the root page removes both buckets, and one in the length of a
+// key hides the end record.
 func TestLogWithHiddenRecordsIsRefused(t *testing.T) {
 	end := binary.BigEndian.AppendUint64(nil, endKey)
 	for name, damage := range map[string]func(*bbolt.Tx) error{

@@ -6,14 +6,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// The bounds of the cache. raft.LogCache bounds only the number of entries, and an entry may have a mebibyte.
+// The bounds of the cache. raft.LogCache bounds only the number of entries, and an entry may have a
+// mebibyte.
 const (
 	recentEntries = 64
 	recentBytes   = 4 << 20
 )
 
-// recent caches the last durable entries. A leader reads each entry for every follower, and a follower reads it to apply it. Even an idle
-// leader reads its last entry many times a second, for the term. The zero value is empty.
+// recent caches the last durable entries. A leader reads each entry for every follower, and a
+// follower reads it to apply it. Even an idle leader reads its last entry many times a second, for
+// the term. The zero value is empty.
 type recent struct {
 	mu      sync.Mutex
 	entries []raft.Log // consecutive; they share their data with Raft, which never changes it

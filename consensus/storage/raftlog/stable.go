@@ -21,8 +21,8 @@ type stable struct {
 	values map[string][]byte
 }
 
-// stableKey is the key of the single record with all values: format (1); for each key in order its length (1), the key, the value's
-// length (2) and the value; CRC-32C of all preceding bytes (4).
+// stableKey is the key of the single record with all values: format (1); for each key in order its
+// length (1), the key, the value's length (2) and the value; CRC-32C of all preceding bytes (4).
 var stableKey = []byte("stable")
 
 // loadStable reports whether there is a record.

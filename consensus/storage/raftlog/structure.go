@@ -11,10 +11,11 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/disk"
 )
 
-// The layout of a bbolt file, version 2, as go.etcd.io/bbolt v1.5.0 has it in internal/common: pages with a header of
-// page id (8), flags (2), count (2), number of further pages (4), then elements of 16 bytes; numbers are little-endian.
-// Pages 0 and 1 are headers of the whole file: magic (4), version (4), page size (4), flags (4), root bucket's page (8),
-// sequence (8), freelist's page (8), number of pages (8), transaction (8), FNV-1a of what is before (8).
+// The layout of a bbolt file, version 2, as go.etcd.io/bbolt v1.5.0 has it in internal/common:
+// pages with a header of page id (8), flags (2), count (2), number of further pages (4), then
+// elements of 16 bytes; numbers are little-endian. Pages 0 and 1 are headers of the whole file:
+// magic (4), version (4), page size (4), flags (4), root bucket's page (8), sequence (8),
+// freelist's page (8), number of pages (8), transaction (8), FNV-1a of what is before (8).
 const (
 	pageHeader  = 16
 	element     = 16
@@ -41,9 +42,9 @@ type structure struct {
 	buckets int // found so far; the first transaction of a new file, which is number 2, creates two
 }
 
-// checkStructure rejects a file that bbolt could not traverse safely: an invalid header, unordered keys, or a page that has the wrong
-// id, is used twice or is out of bounds. It also rejects a used file that looks new. It ignores values. It reads 4 KiB per page, and most
-// pages contain several entries.
+// checkStructure rejects a file that bbolt could not traverse safely: an invalid header, unordered
+// keys, or a page that has the wrong id, is used twice or is out of bounds. It also rejects a used file
+// that looks new. It ignores values. It reads 4 KiB per page, and most pages contain several entries.
 func checkStructure(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
@@ -84,8 +85,8 @@ func (s *structure) read(at uint64, n uint64) ([]byte, error) {
 	return b, err
 }
 
-// headers reads both headers and uses the newer one. Transactions write them alternately, each within one sector, so neither can be
-// torn.
+// headers reads both headers and uses the newer one. Transactions write them alternately, each
+// within one sector, so neither can be torn.
 func (s *structure) headers() error {
 	first, err := s.header(0, 0)
 	if err != nil {
@@ -256,7 +257,8 @@ func (s *structure) elements(
 	return nil
 }
 
-// value checks the bounds of a value and descends into a bucket: root page (8), sequence (8) and, if the root is 0, an inline page.
+// value checks the bounds of a value and descends into a bucket: root page (8), sequence (8) and,
+// if the root is 0, an inline page.
 func (s *structure) value(
 	name string,
 	part func(from, n uint64) ([]byte, error),

@@ -11,8 +11,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Every write is synced before it returns. bbolt cannot run on a simulated disk, so the test makes the sync fail and expects that error.
-// The same write succeeds in a log that does not sync, which shows that nothing else fails.
+// Every write is synced before it returns. bbolt cannot run on a simulated disk, so the test makes
+// the sync fail and expects that error. The same write succeeds in a log that does not sync, which
+// shows that nothing else fails.
 func TestEveryWriteIsSynced(t *testing.T) {
 	unsynced := func(path string) (*Log, error) { return openSynced(path, false) }
 	for name, write := range map[string]func(*Log) error{
@@ -46,7 +47,8 @@ func TestEveryWriteIsSynced(t *testing.T) {
 	}
 }
 
-// failSyncs redirects the descriptor of the open file at path to /dev/null, which accepts writes and answers a sync with EINVAL.
+// failSyncs redirects the descriptor of the open file at path to /dev/null, which accepts writes
+// and answers a sync with EINVAL.
 func failSyncs(t *testing.T, path string) {
 	t.Helper()
 	file, statErr := os.Stat(path)

@@ -21,11 +21,13 @@ import (
 //	for each file in order of its name: length of the name (2), name, size (8), content
 //	0 (2), SM3 of everything before (32)
 //
-// The applied index and term come from the database inside: an archive cannot claim an entry that it lacks.
+// The applied index and term come from the database inside: an archive cannot claim an entry that
+// it lacks.
 const magic = "HUTONGSTATE\x00\x00\x00\x00\x01"
 
-// crcMagic starts the archives of an encrypted store. They end with a CRC-32C and 28 zeros instead of the SM3, which costs twice as much
-// as the encryption. Either detects only accidents; SM4-GCM authenticates a backup, and the cluster's channel a snapshot.
+// crcMagic starts the archives of an encrypted store. They end with a CRC-32C and 28 zeros instead
+// of the SM3, which costs twice as much as the encryption. Either detects only accidents; SM4-GCM
+// authenticates a backup, and the cluster's channel a snapshot.
 const crcMagic = "HUTONGSTATE\x00\x00\x00\x01\x01"
 
 const (
@@ -144,7 +146,8 @@ func (d *digestReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// eachFile calls f for each file after the header and then checks the archive's digest. f must read content to its end.
+// eachFile calls f for each file after the header and then checks the archive's digest. f must read
+// content to its end.
 func (d *digestReader) eachFile(f func(name string, content io.Reader) error) error {
 	for range maxFiles {
 		var n uint16

@@ -13,8 +13,8 @@ import (
 
 var appliedKey = MetaKey("applied")
 
-// A Batch collects the writes of one or more Raft entries. It is not safe for concurrent use. The first error is sticky and makes
-// Commit fail, so a partial entry is never written.
+// A Batch collects the writes of one or more Raft entries. It is not safe for concurrent use. The
+// first error is sticky and makes Commit fail, so a partial entry is never written.
 type Batch struct {
 	store     *Store
 	b         opaque // *pebble.Batch
@@ -29,8 +29,8 @@ type Reader interface {
 	Load(key []byte) ([]byte, error)
 	// Peek calls f with the value, unless the key is absent. The slice is valid during the call only.
 	Peek(key []byte, f func(value []byte) error) error
-	// Scan calls f with each key and value in [lower, upper) in order until f returns an error. The slices are
-	// valid during the call only.
+	// Scan calls f with each key and value in [lower, upper) in order until f returns an error. The
+	// slices are valid during the call only.
 	Scan(lower, upper []byte, f func(key, value []byte) error) error
 }
 
@@ -60,7 +60,8 @@ func (b *Batch) DeleteRange(lower, upper []byte) {
 	}
 }
 
-// Tables returns the first bytes of the keys that were written or removed since the last call, in ascending order.
+// Tables returns the first bytes of the keys that were written or removed since the last call, in
+// ascending order.
 func (b *Batch) Tables() (tables []byte) {
 	for table, wrote := range b.wrote {
 		if wrote {
@@ -72,7 +73,8 @@ func (b *Batch) Tables() (tables []byte) {
 	return tables
 }
 
-// NewBulkBatch returns a write-only batch for many keys that have no readers yet. It may be used concurrently with the state machine.
+// NewBulkBatch returns a write-only batch for many keys that have no readers yet. It may be used
+// concurrently with the state machine.
 func (s *Store) NewBulkBatch() *Batch {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -119,10 +121,12 @@ func (b *Batch) SetApplied(index, term uint64) {
 	b.Set(appliedKey, v[:])
 }
 
-// Commit writes the batch atomically. It becomes durable with the next Checkpoint or flush; until then the Raft log covers it.
+// Commit writes the batch atomically. It becomes durable with the next Checkpoint or flush; until
+// then the Raft log covers it.
 func (b *Batch) Commit() error { return b.commit(false) }
 
-// CommitDurably is Commit for a state without a Raft log. It returns when the batch and all earlier ones are on the disk.
+// CommitDurably is Commit for a state without a Raft log. It returns when the batch and all earlier
+// ones are on the disk.
 func (b *Batch) CommitDurably() error { return b.commit(true) }
 
 func (b *Batch) commit(sync bool) error {

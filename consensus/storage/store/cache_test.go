@@ -12,7 +12,8 @@ import (
 // minShard is the room, in bytes, that a shard of the cache needs for eight filters or a national list.
 const minShard = 3 << 20
 
-// Pebble derives the number of shards from the number of cores, and does not cache a block that is larger than a shard.
+// Pebble derives the number of shards from the number of cores, and does not cache a block that is
+// larger than a shard.
 func TestCacheHasItsShards(t *testing.T) {
 	const gib = 1 << 30
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
@@ -33,7 +34,8 @@ func TestCacheHasItsShards(t *testing.T) {
 	}
 }
 
-// Tables grow only in a state of several levels, which is too large for a test. So this reads the options of an open database.
+// Tables grow only in a state of several levels, which is too large for a test. So this reads the
+// options of an open database.
 func TestDatabaseHasItsOptions(t *testing.T) {
 	o := reflect.ValueOf(dbOf(openAt(t, vfs.NewMem()).db)).Elem().FieldByName("opts").Elem()
 	if got, want := o.FieldByName("Cache").Elem().FieldByName("maxSize").Int(), int64(minCache); got != want {
@@ -59,7 +61,8 @@ func blocksRead(s *Store, f func()) (asked, missed int64) {
 	return after.Hits + after.Misses - before.Hits - before.Misses, after.Misses - before.Misses
 }
 
-// settled moves all data to the last level and returns a view. Pebble has then stopped reading tables in the background.
+// settled moves all data to the last level and returns a view. Pebble has then stopped reading
+// tables in the background.
 func settled(t *testing.T, s *Store) *View {
 	t.Helper()
 	if err := s.compact(t.Context()); err != nil {

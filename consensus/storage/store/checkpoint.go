@@ -23,8 +23,9 @@ type Checkpoint struct {
 	values map[string][]byte
 }
 
-// Checkpoint syncs the database and links its files into a new directory, which takes about 10 ms for each GiB. It may run
-// concurrently with Commit, because the applied index and the values of keys are read from the checkpoint. The caller must call Remove.
+// Checkpoint syncs the database and links its files into a new directory, which takes about 10 ms
+// for each GiB. It may run concurrently with Commit, because the applied index and the values of
+// keys are read from the checkpoint. The caller must call Remove.
 func (s *Store) Checkpoint(keys ...[]byte) (*Checkpoint, error) {
 	v, err := s.View() // keeps the database open if it is replaced meanwhile
 	if err != nil {

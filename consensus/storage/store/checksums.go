@@ -16,9 +16,10 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// A checksums value covers the files that Pebble reads only at startup. Pebble treats the first invalid record of its manifest or
-// last log as a torn write and stops there. Damage in the middle would therefore silently lose tables or entries. Tables need none,
-// because each block's checksum is verified on read.
+// A checksums value covers the files that Pebble reads only at startup. Pebble treats the first
+// invalid record of its manifest or last log as a torn write and stops there. Damage in the middle
+// would therefore silently lose tables or entries. Tables need none, because each block's checksum
+// is verified on read.
 type checksums struct {
 	Directory string         `json:"directory"`
 	Closed    bool           `json:"closed"` // nothing was written afterwards
@@ -36,7 +37,8 @@ const (
 	maxChecksumBytes = 1 << 20
 )
 
-// recordChecksums writes the checksum of the current manifest. If closed is set, it covers all files except tables.
+// recordChecksums writes the checksum of the current manifest. If closed is set, it covers all
+// files except tables.
 func (s *Store) recordChecksums(closed bool) error {
 	s.checksumMu.Lock()
 	defer s.checksumMu.Unlock()
@@ -75,7 +77,8 @@ func (s *Store) writeChecksums(content checksums) error {
 	return WriteChecked(s.cfg.FS, s.cfg.Dir, checksumFile, raw)
 }
 
-// coveredFiles returns the newest manifest, which only grows; with closed, all files that are not tables.
+// coveredFiles returns the newest manifest, which only grows; with closed, all files that are not
+// tables.
 func coveredFiles(names []string, closed bool) []string {
 	var files []string
 	for _, name := range names {
@@ -131,8 +134,8 @@ func checksum(r io.Reader, size int64) (uint32, error) {
 	return h.Sum32(), err
 }
 
-// verifyChecksums compares the database with the last checksums. It accepts a missing file or that of another database, because checksums are
-// recorded only after it opens.
+// verifyChecksums compares the database with the last checksums. It accepts a missing file or that
+// of another database, because checksums are recorded only after it opens.
 func (s *Store) verifyChecksums(number uint64) error {
 	path := s.cfg.FS.PathJoin(s.cfg.Dir, checksumFile)
 	raw, err := ReadChecked(s.cfg.FS, path, maxChecksumBytes)
@@ -180,8 +183,8 @@ func (s *Store) verifyChecksums(number uint64) error {
 	return nil
 }
 
-// clearClosed clears the Closed flag before Pebble changes anything. Opening removes log files and may fail before the next checksums are
-// written.
+// clearClosed clears the Closed flag before Pebble changes anything. Opening removes log files and
+// may fail before the next checksums are written.
 func (s *Store) clearClosed(was checksums) error {
 	was.Closed = false
 	was.Files = slices.DeleteFunc(was.Files, func(f fileChecksum) bool {

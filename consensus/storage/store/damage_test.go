@@ -14,7 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A corrupt table block never reads as "absent". The read fails, and Config.Damaged receives the file name.
+// A corrupt table block never reads as "absent". The read fails, and Config.Damaged receives the
+// file name.
 func TestDamagedBlock(t *testing.T) {
 	fs := vfs.NewMem()
 	s := openAt(t, fs)

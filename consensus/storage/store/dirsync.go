@@ -7,8 +7,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// dirSyncFS calls fatal when syncing a directory fails. Pebble would panic on an arbitrary goroutine, and the process would exit
-// without the exit code and the advice for a bad disk.
+// dirSyncFS calls fatal when syncing a directory fails. Pebble would panic on an arbitrary
+// goroutine, and the process would exit without the exit code and the advice for a bad disk.
 type dirSyncFS struct {
 	vfs.FS
 	fatal func(error)

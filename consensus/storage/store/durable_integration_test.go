@@ -9,7 +9,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/consensustest"
 )
 
-// Each disk operation fails once, with and without taking effect. After a crash the store has all durable entries and no partial ones.
+// Each disk operation fails once, with and without taking effect. After a crash the store has all
+// durable entries and no partial ones.
 func TestEachStepFails(t *testing.T) {
 	archive := runArchiveBytes(t)
 	for _, fault := range []consensustest.Fault{consensustest.Failed, consensustest.FailedButDone} {

@@ -26,7 +26,8 @@ const (
 // fromArchive is a key that only the archive contains.
 var fromArchive = MetaKey("from")
 
-// A diskRun is one run on a file system that fails once. Entries up to promised must survive every crash.
+// A diskRun is one run on a file system that fails once. Entries up to promised must survive every
+// crash.
 type diskRun struct {
 	fs      *vfs.MemFS
 	faulty  *consensustest.FaultyFS
@@ -45,8 +46,8 @@ func newDiskRun(archive []byte, ask func(*diskRun, consensustest.Op) consensuste
 	return l
 }
 
-// crash returns three possible disk states: the synced data, all data, and a random mix. The mix may reorder directory entries, which
-// journaling file systems do not, so Pebble may reject it.
+// crash returns three possible disk states: the synced data, all data, and a random mix. The mix
+// may reorder directory entries, which journaling file systems do not, so Pebble may reject it.
 func (l *diskRun) crash(seed int) []*vfs.MemFS {
 	var clones []*vfs.MemFS
 	for _, percent := range []int{0, 100, 50} {
@@ -77,7 +78,8 @@ func (l *diskRun) promise(index uint64) {
 	l.promised = max(l.promised, index)
 }
 
-// live uses the store like a node: it commits, takes snapshots, restores one and stops. Like Raft, it ignores non-fatal errors.
+// live uses the store like a node: it commits, takes snapshots, restores one and stops. Like Raft,
+// it ignores non-fatal errors.
 func (l *diskRun) live() {
 	s, err := Open(Config{
 		FS:      l.faulty,
@@ -153,8 +155,8 @@ func (l *diskRun) run() []*vfs.MemFS {
 	return l.clones
 }
 
-// check opens each disk state; only the random mix may occasionally fail. Each must contain exactly the entries up to its index, which
-// must be at least promised.
+// check opens each disk state; only the random mix may occasionally fail. Each must contain exactly
+// the entries up to its index, which must be at least promised.
 func (c *checker) check(what string, clones []*vfs.MemFS, promised uint64) {
 	c.t.Helper()
 	for i, fs := range clones {

@@ -10,9 +10,10 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// An event's key has 11 bytes for its subject, so it only names a candidate: the reader must compare the subject in the leaf. Five of
-// them are the start of the subject, which keeps scans in order. The others are from its SHA-256, because authorities choose their
-// subjects and could otherwise put any number of them under one key.
+// An event's key has 11 bytes for its subject, so it only names a candidate: the reader must
+// compare the subject in the leaf. Five of them are the start of the subject, which keeps scans in
+// order. The others are from its SHA-256, because authorities choose their subjects and could
+// otherwise put any number of them under one key.
 const (
 	orderedBytes = 5
 	hashedBytes  = 6
@@ -40,8 +41,8 @@ func appendEventPrefix(k []byte, p trust.Province, kind uint8, s trust.Subject) 
 	return append(append(k, s[:orderedBytes]...), sum[:hashedBytes]...)
 }
 
-// AuthorityPrefix returns the key prefix of one authority's events about a subject, so that other authorities cannot slow the scan.
-// Prefixes can collide, so the caller must compare the authority.
+// AuthorityPrefix returns the key prefix of one authority's events about a subject, so that other
+// authorities cannot slow the scan. Prefixes can collide, so the caller must compare the authority.
 func AuthorityPrefix(p trust.Province, kind uint8, s trust.Subject, authority string) []byte {
 	return appendAuthority(EventPrefix(p, kind, s), authority)
 }
@@ -50,7 +51,8 @@ func appendAuthority(k []byte, authority string) []byte {
 	return binary.BigEndian.AppendUint32(k, crc32.ChecksumIEEE([]byte(authority)))[:len(k)+authoritySize]
 }
 
-// A LeafIndex makes the keys of the events of one leaf. Keys of one subject and authority sort in log order.
+// A LeafIndex makes the keys of the events of one leaf. Keys of one subject and authority sort in
+// log order.
 type LeafIndex struct {
 	province trust.Province
 	place    []byte // checksum of the authority, length of the position, position without leading zeros
@@ -85,12 +87,14 @@ func AuthorityEvents(p trust.Province, kind uint8, s trust.Subject, authority st
 // HistoryPrefix returns the AuthorityPrefix of an event's key.
 func HistoryPrefix(key []byte) []byte { return key[:min(len(key), eventPrefix+authoritySize)] }
 
-// After returns a key above all keys of events that start with an EventPrefix or AuthorityPrefix, and below all later ones.
+// After returns a key above all keys of events that start with an EventPrefix or AuthorityPrefix,
+// and below all later ones.
 func After(prefix []byte) []byte {
 	return append(prefix[:len(prefix):len(prefix)], 0xff, 0xff, 0xff, 0xff)
 }
 
-// EventKeys returns the key range of a province's events of one kind below 255, from the EventGroup of a subject on.
+// EventKeys returns the key range of a province's events of one kind below 255, from the EventGroup
+// of a subject on.
 func EventKeys(p trust.Province, kind uint8, from trust.Subject) (lower, upper []byte) {
 	return EventPrefix(p, kind, from)[:kindPrefix+orderedBytes], append(provinceKey(tableEvent, p), kind+1)
 }
@@ -110,13 +114,15 @@ func EventPosition(key []byte) (position uint64, index uint32, err error) {
 	return position, uint32(binary.BigEndian.Uint16(key[len(key)-2:])), nil
 }
 
-// EventGroup returns the leading bytes of the subject in an event's key, followed by zeros. Keys are ordered by it.
+// EventGroup returns the leading bytes of the subject in an event's key, followed by zeros. Keys
+// are ordered by it.
 func EventGroup(key []byte) (s trust.Subject) {
 	copy(s[:orderedBytes], key[kindPrefix:])
 	return s
 }
 
-// EventFits reports whether a key that EventPosition accepts has the kind and the leading bytes of a subject.
+// EventFits reports whether a key that EventPosition accepts has the kind and the leading bytes of
+// a subject.
 func EventFits(key []byte, kind uint8, s trust.Subject) bool {
 	return key[kindPrefix-1] == kind && [orderedBytes]byte(key[kindPrefix:]) == [orderedBytes]byte(s[:])
 }

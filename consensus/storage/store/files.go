@@ -174,7 +174,8 @@ func WriteChecked(fs vfs.FS, dir, name string, content []byte) error {
 	return WriteFile(fs, dir, name, fmt.Appendf(nil, "%s\n%08x\n", content, crc32.Checksum(content, castagnoli)))
 }
 
-// ReadChecked reads a file written by WriteChecked. A wrong checksum is a disk.DamagedError. A missing file matches fs.ErrNotExist.
+// ReadChecked reads a file written by WriteChecked. A wrong checksum is a disk.DamagedError. A
+// missing file matches fs.ErrNotExist.
 func ReadChecked(fs vfs.FS, path string, limit int64) ([]byte, error) {
 	b, err := ReadFile(fs, path, limit+checkSize)
 	if err != nil {
@@ -195,7 +196,8 @@ func ReadChecked(fs vfs.FS, path string, limit int64) ([]byte, error) {
 	return content, nil
 }
 
-// CopyDir durably copies a directory tree, except for the top-level names that skip selects. to must not exist.
+// CopyDir durably copies a directory tree, except for the top-level names that skip selects. to
+// must not exist.
 func CopyDir(fs vfs.FS, from, to string, skip func(name string) bool) error {
 	if err := fs.MkdirAll(to, dirMode); err != nil {
 		return fmt.Errorf("copying %s: %w", from, err)

@@ -10,7 +10,8 @@ import (
 // fileLimit returns how many handles Windows allows a process.
 func fileLimit() uint64 { return 1 << 24 }
 
-// Open returns a file that can be synced, as on Unix. Recording the checksums for a snapshot needs that.
+// Open returns a file that can be synced, as on Unix. Recording the checksums for a snapshot needs
+// that.
 func (fs privateFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	f, err := fs.FS.Open(name, opts...)
 	if err != nil {

@@ -10,9 +10,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Fill builds synthetic states for benchmarks; nodes do not use it. f must put new keys in ascending order. Fill ingests them as tables
-// of the usual size into the last level, which gives a fully compacted layout at a tenth of the cost. Concurrent calls need disjoint key
-// ranges and different names.
+// Fill builds synthetic states for benchmarks; nodes do not use it. f must put new keys in
+// ascending order. Fill ingests them as tables of the usual size into the last level, which gives a
+// fully compacted layout at a tenth of the cost. Concurrent calls need disjoint key ranges and
+// different names.
 func (s *Store) Fill(name string, f func(put func(key, value []byte))) (err error) {
 	db := dbOf(s.db)
 	o := optionsOf(s)

@@ -11,7 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// With all events in the last level, looking up an absent subject reads no data block, except for rare false positives of the filter.
+// With all events in the last level, looking up an absent subject reads no data block, except for
+// rare false positives of the filter.
 func TestAbsentSubjectsReadNoData(t *testing.T) {
 	const (
 		subjects = 20_000
@@ -47,7 +48,8 @@ func TestAbsentSubjectsReadNoData(t *testing.T) {
 	}
 	defer v.Close()
 
-	// ask looks subjects up and returns the number of events found, filter exclusions and filter passes.
+	// ask looks subjects up and returns the number of events found, filter exclusions and filter
+	// passes.
 	ask := func(kind string) (found int, excluded, passed int64) {
 		t.Helper()
 		before := db.Metrics().Filter

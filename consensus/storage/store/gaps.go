@@ -19,11 +19,13 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/disk"
 )
 
-// Encryption authenticates each file, but not their combination. Pebble replays a write-ahead log even if somebody has deleted the
-// previous one or shortened the manifest. The state would then claim entries that it lacks, and Raft would never apply them again.
-// Each batch of an encrypted store therefore names its predecessor, and checkGaps follows that chain.
+// Encryption authenticates each file, but not their combination. Pebble replays a write-ahead log
+// even if somebody has deleted the previous one or shortened the manifest. The state would then
+// claim entries that it lacks, and Raft would never apply them again. Each batch of an encrypted
+// store therefore names its predecessor, and checkGaps follows that chain.
 
-// notePredecessor writes the current applied index and term to the write-ahead log. It does not change the state.
+// notePredecessor writes the current applied index and term to the write-ahead log. It does not
+// change the state.
 func (b *Batch) notePredecessor() {
 	if b.err == nil && b.store.cfg.Keys != nil {
 		applied, err := b.Load(appliedKey)
@@ -31,7 +33,8 @@ func (b *Batch) notePredecessor() {
 	}
 }
 
-// checkGaps returns a disk.DamagedError unless the write-ahead logs in dir continue the tables without a gap. It changes no data.
+// checkGaps returns a disk.DamagedError unless the write-ahead logs in dir continue the tables
+// without a gap. It changes no data.
 func checkGaps(s *Store, dir string) error {
 	if s.cfg.Keys == nil {
 		return nil

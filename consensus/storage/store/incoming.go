@@ -14,8 +14,9 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/disk"
 )
 
-// An Incoming extracts an archive into a new database next to the live one. Call Write, Finish and Store.Install in order. Before Install,
-// Drop or a crash discards it. Only Progress may be called concurrently. A Store supports one Incoming at a time.
+// An Incoming extracts an archive into a new database next to the live one. Call Write, Finish and
+// Store.Install in order. Before Install, Drop or a crash discards it. Only Progress may be called
+// concurrently. A Store supports one Incoming at a time.
 type Incoming struct {
 	store  *Store
 	number uint64 // of its directory
@@ -59,8 +60,8 @@ func (in *Incoming) Progress() (received, expected uint64) {
 	return in.received.Load(), in.expected.Load()
 }
 
-// Finish verifies that the archive is complete and that its database opens at the stated entry. On success the data is durable. On
-// error the archive is dropped.
+// Finish verifies that the archive is complete and that its database opens at the stated entry. On
+// success the data is durable. On error the archive is dropped.
 func (in *Incoming) Finish() (Header, error) {
 	in.pipe.Close()
 	<-in.done
@@ -106,7 +107,8 @@ func (in *Incoming) Drop() {
 	in.store.cfg.FS.RemoveAll(in.store.path(in.number))
 }
 
-// Install points CURRENT to a finished archive. Views of the old database remain valid until they are closed. An error is fatal.
+// Install points CURRENT to a finished archive. Views of the old database remain valid until they
+// are closed. An error is fatal.
 func (s *Store) Install(in *Incoming) error {
 	if err := s.writePointer(in.number); err != nil {
 		// The next Open finds out which database CURRENT names.

@@ -11,8 +11,8 @@ import (
 // maxIdle bounds the iterators that a pool keeps.
 const maxIdle = 32
 
-// An iteratorPool keeps a view's iterators between look-ups, because creating one costs as much as a look-up. An iterator has
-// kilobytes of state, so each core prefers the one that it used last.
+// An iteratorPool keeps a view's iterators between look-ups, because creating one costs as much as
+// a look-up. An iterator has kilobytes of state, so each core prefers the one that it used last.
 type iteratorPool [maxIdle]slot
 
 // A slot is a place for one iterator. It fills a cache line.
@@ -61,8 +61,8 @@ func (s *slot) clear() error {
 	return it.Close()
 }
 
-// seek calls f for each key that starts with prefix and has the same bloom filter prefix, or only for the first of them. A step to the
-// next key may read another block.
+// seek calls f for each key that starts with prefix and has the same bloom filter prefix, or only
+// for the first of them. A step to the next key may read another block.
 func (v *View) seek(prefix []byte, onlyFirst bool, f func(key, value []byte) error) (err error) {
 	pool := &v.others
 	if prefix[0] == tableLeaf {
@@ -104,8 +104,9 @@ func (v *View) seek(prefix []byte, onlyFirst bool, f func(key, value []byte) err
 	return damage(err)
 }
 
-// iteratorOptions returns the options for look-ups in a table. Only leaves that exist are looked up, so their filters are not read in
-// the last level, and the bounds skip the levels without leaves. Most subjects are absent, and need every filter.
+// iteratorOptions returns the options for look-ups in a table. Only leaves that exist are looked
+// up, so their filters are not read in the last level, and the bounds skip the levels without
+// leaves. Most subjects are absent, and need every filter.
 func iteratorOptions(table byte) *pebble.IterOptions {
 	if table == tableLeaf {
 		return &pebble.IterOptions{LowerBound: []byte{tableLeaf}, UpperBound: []byte{tableLeaf + 1}}

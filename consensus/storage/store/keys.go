@@ -8,7 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// The first byte of a key says which table it belongs to. A province takes six bytes, and a number eight, big-endian.
+// The first byte of a key says which table it belongs to. A province takes six bytes, and a number
+// eight, big-endian.
 const (
 	tableMeta = 'm'
 	// sequence → national list
@@ -41,7 +42,8 @@ const (
 	tableUnpublished = 'u'
 	// province, kind, short subject | authority, position, index → nothing
 	tableEvent = 'e'
-	// province, kind, subject, authority, position, index, recorded → adverse event that a new epoch removed
+	// province, kind, subject, authority, position, index, recorded → adverse event that a new
+	// epoch removed
 	tableTruncated = 'C'
 	// id → node that joined or was removed
 	tableMember = 'c'
@@ -104,7 +106,8 @@ func NoteKey(space byte, expires trust.Time, name [16]byte) []byte {
 // ObjectionKey returns the key of an objection.
 func ObjectionKey(id trust.Digest) []byte { return append([]byte{tableObjection, 0}, id[:]...) }
 
-// ObjectionCountKey returns the key that counts a filer's objections, or with an empty filer the province's. It sorts after all objections.
+// ObjectionCountKey returns the key that counts a filer's objections, or with an empty filer the
+// province's. It sorts after all objections.
 func ObjectionCountKey(p trust.Province, filer string) []byte {
 	return append([]byte{tableObjection, 1}, string(p)+"/"+filer...)
 }
@@ -138,7 +141,8 @@ func ProvinceKey(p trust.Province) []byte { return provinceKey(tableProvince, p)
 // HeadKey returns the key of a province's last head.
 func HeadKey(p trust.Province) []byte { return provinceKey(tableHead, p) }
 
-// PastHeadKey returns the key of an earlier head of a province. The keys of an epoch ascend with the heads.
+// PastHeadKey returns the key of an earlier head of a province. The keys of an epoch ascend with
+// the heads.
 func PastHeadKey(p trust.Province, epoch, list, hour uint64) []byte {
 	k := binary.BigEndian.AppendUint64(provinceKey(tablePastHead, p), epoch)
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(k, list), hour)
@@ -170,7 +174,8 @@ func NodeKey(p trust.Province, level uint, index uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(provinceKey(tableNode, p), byte(level)), index)
 }
 
-// WholeLog returns the key ranges of a province's leaves, leaf metadata, tree nodes, batches and events.
+// WholeLog returns the key ranges of a province's leaves, leaf metadata, tree nodes, batches and
+// events.
 func WholeLog(p trust.Province) (all [][2][]byte) {
 	for _, table := range []byte{tableLeaf, tableLeafMetadata, tableNode, tableBatch, tableEvent} {
 		lower := provinceKey(table, p)
@@ -194,12 +199,14 @@ func UnpublishedKey(p trust.Province, position uint64) []byte {
 	return binary.BigEndian.AppendUint64(provinceKey(tableUnpublished, p), position)
 }
 
-// UnpublishedKeys returns the key range of the leaves saved as unpublished from a province's log, ordered by position.
+// UnpublishedKeys returns the key range of the leaves saved as unpublished from a province's log,
+// ordered by position.
 func UnpublishedKeys(p trust.Province) (lower, upper []byte) {
 	return UnpublishedKey(p, 0), append(UnpublishedKey(p, 1<<64-1), 0)
 }
 
-// TruncatedKeys returns the key range of an authority's events about a subject that new epochs removed. An empty authority selects all.
+// TruncatedKeys returns the key range of an authority's events about a subject that new epochs
+// removed. An empty authority selects all.
 func TruncatedKeys(p trust.Province, kind uint8, s trust.Subject, authority string) (lower, upper []byte) {
 	lower = append(append(provinceKey(tableTruncated, p), kind), s[:]...)
 	if authority != "" {
@@ -210,15 +217,16 @@ func TruncatedKeys(p trust.Province, kind uint8, s trust.Subject, authority stri
 	return lower, append(bytes.Clone(lower), bytes.Repeat([]byte{0xff}, sha256.Size+1)...)
 }
 
-// TruncatedKey returns the key of one such event, given the lower bound of its authority's TruncatedKeys. A later epoch may use its position
-// again, but not with its time.
+// TruncatedKey returns the key of one such event, given the lower bound of its authority's
+// TruncatedKeys. A later epoch may use its position again, but not with its time.
 func TruncatedKey(lower []byte, position uint64, index uint32, recorded trust.Time) []byte {
 	k := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(lower, position), index)
 	return binary.BigEndian.AppendUint64(k, uint64(recorded))
 }
 
-// ReportedTruncatedKey turns a TruncatedKey into that of an event which a mirror knows only from its upstream. n is its index in the
-// report, so that one upstream cannot replace the event that another reports for the same position.
+// ReportedTruncatedKey turns a TruncatedKey into that of an event which a mirror knows only from
+// its upstream. n is its index in the report, so that one upstream cannot replace the event that
+// another reports for the same position.
 func ReportedTruncatedKey(key []byte, n uint32) []byte { return binary.BigEndian.AppendUint32(key, n) }
 
 // IsReportedTruncated reports whether a key in AllTruncatedKeys is a ReportedTruncatedKey.
@@ -226,7 +234,8 @@ func IsReportedTruncated(key []byte) bool {
 	return len(key) > 1+provinceSize+1+len(trust.Subject{})+sha256.Size+8+4+8
 }
 
-// AllTruncatedKeys returns the key range of all those events of a province, ordered by kind and subject.
+// AllTruncatedKeys returns the key range of all those events of a province, ordered by kind and
+// subject.
 func AllTruncatedKeys(p trust.Province) (lower, upper []byte) {
 	return provinceKey(tableTruncated, p), append(provinceKey(tableTruncated, p), 0xff)
 }

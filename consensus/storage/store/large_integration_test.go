@@ -15,7 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Pebble v2.1.7 charges its memtables to the cache (DB.newMemTable). A cache that is smaller than they are keeps no block.
+// Pebble v2.1.7 charges its memtables to the cache (DB.newMemTable). A cache that is smaller than
+// they are keeps no block.
 func TestSmallCacheStillCaches(t *testing.T) {
 	cfg := openAt(t, vfs.NewMem()).cfg
 	cfg.FS = vfs.NewMem()
@@ -200,7 +201,8 @@ func (p *peak) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// openWithSmallShards opens a store as on 12 cores, where the default cache has its smallest shards, of 3.3 MiB.
+// openWithSmallShards opens a store as on 12 cores, where the default cache has its smallest
+// shards, of 3.3 MiB.
 func openWithSmallShards(t *testing.T) *Store {
 	t.Helper()
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(12))

@@ -2,9 +2,9 @@ package store
 
 import "github.com/cockroachdb/pebble/v2"
 
-// An opaque holds a value of one of Pebble's types. No field or method signature of this package names such a type: the compiler would
-// instantiate Pebble's generic code again in every package that can reach it, which adds seconds to the build of each.
-// The accessors are not inlined for the same reason.
+// An opaque holds a value of one of Pebble's types. No field or method signature of this package names
+// such a type: the compiler would instantiate Pebble's generic code again in every package that can
+// reach it, which adds seconds to the build of each. The accessors are not inlined for the same reason.
 type opaque any
 
 //go:noinline

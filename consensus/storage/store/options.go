@@ -7,18 +7,19 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/pebbledb"
 )
 
-// filterBits is the bloom filter size per key. According to Pebble's documentation, 10 bits give about 1% false positives. Each costs a
-// read, which would show in the 99th percentile of lookups.
+// filterBits is the bloom filter size per key. According to Pebble's documentation, 10 bits give
+// about 1% false positives. Each costs a read, which would show in the 99th percentile of lookups.
 const filterBits = 16
 
 const memTableSize = 16 << 20
 
-// tableSize is the size at which Pebble starts a new table file. A table has one filter, which is cached or read as a whole. This size
-// keeps it near 350 KiB. By default, tables would double with each level.
+// tableSize is the size at which Pebble starts a new table file. A table has one filter, which is
+// cached or read as a whole. This size keeps it near 350 KiB. By default, tables would double with
+// each level.
 const tableSize = 4 << 20
 
-// openTables returns how many table files may stay open: a quarter of the process's limit, but at least Pebble's default. A look-up
-// in any other table must first open it and read its footer and properties.
+// openTables returns how many table files may stay open: a quarter of the process's limit, but at least
+// Pebble's default. A look-up in any other table must first open it and read its footer and properties.
 func openTables() int {
 	return int(max(1000, min(fileLimit()/4, 1<<16)))
 }
@@ -51,8 +52,9 @@ func optionsOf(s *Store) *pebble.Options {
 	return o
 }
 
-// deleter returns a cleaner that deletes obsolete files, including the 35 MB of logs that Pebble would keep for reuse. Reuse only speeds up
-// syncs, which are rare here. Pebble turns it off for a cleaner that has the private method of ArchiveCleaner.
+// deleter returns a cleaner that deletes obsolete files, including the 35 MB of logs that Pebble
+// would keep for reuse. Reuse only speeds up syncs, which are rare here. Pebble turns it off for a
+// cleaner that has the private method of ArchiveCleaner.
 //
 //go:noinline
 func deleter() pebble.Cleaner {
@@ -63,9 +65,10 @@ func deleter() pebble.Cleaner {
 	}{}
 }
 
-// ownFiles are the bounds of the tables that share no file with others, in ascending order. Leaves arrive in key order and are most of the
-// bytes, so they need not be rewritten with the keys of events, which arrive in random order. A trust list or its facts may
-// be too large for the cache, so other keys must not share its block.
+// ownFiles are the bounds of the tables that share no file with others, in ascending order. Leaves
+// arrive in key order and are most of the bytes, so they need not be rewritten with the keys of
+// events, which arrive in random order. A trust list or its facts may be too large for the cache,
+// so other keys must not share its block.
 var ownFiles = []byte{tableLeaf, tableLeaf + 1, tableList, tableList + 1, tableFacts, tableFacts + 1}
 
 // spanPolicy ends files at ownFiles.

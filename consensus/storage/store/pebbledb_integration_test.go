@@ -14,7 +14,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/pebbledb"
 )
 
-// One compaction fails, and writes stall. The test takes 35 s, because Pebble's clock for that ignores fake time.
+// One compaction fails, and writes stall. The test takes 35 s, because Pebble's clock for that
+// ignores fake time.
 func TestWritesResumeAfterAFailedCompaction(t *testing.T) {
 	fs := &failingCompaction{FS: vfs.NewMem()}
 	db, err := pebbledb.Open("db", &pebble.Options{FS: fs, L0CompactionThreshold: 1, L0StopWritesThreshold: 2}, 0)

@@ -29,7 +29,8 @@ func overwrite(t *testing.T, db *pebble.DB, n int) {
 	}
 }
 
-// overdue returns a closed database that needs a compaction, with the key's last value in the write-ahead log.
+// overdue returns a closed database that needs a compaction, with the key's last value in the
+// write-ahead log.
 func overdue(t *testing.T) consensustest.HeldCompactions {
 	t.Helper()
 	fs := consensustest.HoldCompactions(vfs.NewMem())
@@ -41,7 +42,8 @@ func overdue(t *testing.T) consensustest.HeldCompactions {
 	return fs
 }
 
-// The first case shows that the test's database makes Pebble wait. If it fails after an upgrade of Pebble, package pebbledb is obsolete.
+// The first case shows that the test's database makes Pebble wait. If it fails after an upgrade of
+// Pebble, package pebbledb is obsolete.
 func TestWhoWaitsForACompaction(t *testing.T) {
 	for _, c := range []struct {
 		name  string

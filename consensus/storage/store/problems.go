@@ -23,7 +23,8 @@ type Problems struct {
 	SlowAt    time.Time // when the disk was last reported slow
 }
 
-// problemCollector collects reports. Pebble reports from any goroutine while holding locks, so nothing here may block.
+// problemCollector collects reports. Pebble reports from any goroutine while holding locks, so
+// nothing here may block.
 type problemCollector struct {
 	mu  sync.Mutex
 	now Problems
@@ -42,8 +43,8 @@ func (t *problemCollector) note(f func(*Problems)) {
 	f(&t.now)
 }
 
-// Pebble retries a compaction of a damaged table at once, which would occupy a core and flood the log until the process has stopped.
-// After some reports, each read of damaged data is therefore delayed.
+// Pebble retries a compaction of a damaged table at once, which would occupy a core and flood the log
+// until the process has stopped. After some reports, each read of damaged data is therefore delayed.
 const (
 	promptDamages = 16
 	damagePause   = 200 * time.Millisecond

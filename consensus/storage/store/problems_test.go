@@ -14,7 +14,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 )
 
-// A flush that cannot write its table is reported, with the cause, and succeeds once the disk works again.
+// A flush that cannot write its table is reported, with the cause, and succeeds once the disk works
+// again.
 func TestBackgroundErrorsAreReported(t *testing.T) {
 	var full atomic.Bool
 	fs := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {

@@ -12,8 +12,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// OpenReadOnly opens the database as it is now, also while another process writes to it. It takes no lock and writes nothing, so the
-// Store supports only View, Size and Close. The error wraps fs.ErrNotExist if there is no database; others are those of Open.
+// OpenReadOnly opens the database as it is now, also while another process writes to it. It takes
+// no lock and writes nothing, so the Store supports only View, Size and Close. The error wraps
+// fs.ErrNotExist if there is no database; others are those of Open.
 func OpenReadOnly(cfg Config) (*Store, error) {
 	if cfg.FS == nil {
 		cfg.FS = Disk
@@ -59,8 +60,9 @@ func (s *Store) loadFrozen() (err error) {
 	return nil
 }
 
-// A frozenFS shows a directory tree as a crash of its writer would have left it. It keeps every file open, so that the writer may delete
-// it, and ignores what is appended. It is read-only once freeze has returned it.
+// A frozenFS shows a directory tree as a crash of its writer would have left it. It keeps every
+// file open, so that the writer may delete it, and ignores what is appended. It is read-only once
+// freeze has returned it.
 type frozenFS struct {
 	vfs.FS
 	dirs  map[string][]string
@@ -109,7 +111,8 @@ func freeze(disk vfs.FS, dir string) (*frozenFS, error) {
 	return nil, errChanging
 }
 
-// hold opens the files below dir. Checksum files come before the manifests that they cover, and manifests before the tables that they name.
+// hold opens the files below dir. Checksum files come before the manifests that they cover, and
+// manifests before the tables that they name.
 func (f *frozenFS) hold(dir string) error {
 	names, err := f.FS.List(dir)
 	if err != nil {
@@ -152,8 +155,8 @@ func (f *frozenFS) holdFile(path string) error {
 	return nil
 }
 
-// checkUnchanged returns errChanging if a file has come or gone since hold, or if a file has grown whose end Pebble must not miss: a
-// manifest, or a write-ahead log other than the last.
+// checkUnchanged returns errChanging if a file has come or gone since hold, or if a file has grown
+// whose end Pebble must not miss: a manifest, or a write-ahead log other than the last.
 func (f *frozenFS) checkUnchanged() error {
 	for dir, held := range f.dirs {
 		names, err := f.FS.List(dir)

@@ -15,7 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A crash at any point while reopening a cleanly closed store is not mistaken for damage at the next start.
+// A crash at any point while reopening a cleanly closed store is not mistaken for damage at the
+// next start.
 func TestCrashWhileOpeningAgain(t *testing.T) {
 	const entries = 20
 	fs := vfs.NewCrashableMem()

@@ -15,7 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// The disk fills at each write of a rewrite of tables. The cause is reported, and the data is intact before and after a crash.
+// The disk fills at each write of a rewrite of tables. The cause is reported, and the data is
+// intact before and after a crash.
 func TestDiskFillsWhileTablesAreRewritten(t *testing.T) {
 	failed := int64(0)
 	for fillDuringRewrite(t, failed) {

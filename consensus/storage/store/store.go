@@ -36,7 +36,8 @@ type Config struct {
 	Dir     string // contains CURRENT and the databases; created if missing
 	Cluster trust.Digest
 	Logger  *slog.Logger
-	// block cache size in bytes, at least pebbledb.LeastCache; 0: 192 MiB, and more for a state above 2.6 GiB
+	// block cache size in bytes, at least pebbledb.LeastCache; 0: 192 MiB, and more for a state
+	// above 2.6 GiB
 	Cache int64
 	// encrypt the databases and checkpoints; nil: plain. Archives are always plain.
 	Keys *atrest.Keys
@@ -45,14 +46,15 @@ type Config struct {
 
 	CompactionDelay time.Duration // from opening a database until its compactions start
 
-	// Fatal is called when a failed commit or sync leaves the disk in an unknown state. It must not return. If it does, the calling
-	// goroutine exits. The default panics.
+	// Fatal is called when a failed commit or sync leaves the disk in an unknown state. It must not
+	// return. If it does, the calling goroutine exits. The default panics.
 	Fatal func(error)
 
 	// Background, if set, is called for each failed flush or compaction. It must not block.
 	Background func(error)
 
-	// Damaged, if set, is called when a read or a compaction finds a corrupt file. It must not block. The read also returns an error.
+	// Damaged, if set, is called when a read or a compaction finds a corrupt file. It must not
+	// block. The read also returns an error.
 	Damaged func(error)
 }
 
@@ -61,8 +63,8 @@ func (c Config) Files() cryptfs.Database {
 	return cryptfs.Database{Disk: c.FS, Keys: c.Keys, Name: "state"}
 }
 
-// A Store is the state of one node. Commit, Install and Restore must be called by one goroutine at a time (Raft's state
-// machine goroutine); View, Checkpoint and Sync may be called by any.
+// A Store is the state of one node. Commit, Install and Restore must be called by one goroutine at
+// a time (Raft's state machine goroutine); View, Checkpoint and Sync may be called by any.
 type Store struct {
 	cfg   Config // its FS encrypts
 	files cryptfs.Database
@@ -86,8 +88,9 @@ type Store struct {
 	frozen *frozenFS // nil unless OpenReadOnly made the Store
 }
 
-// Open opens the database that CURRENT names or creates an empty one. It removes leftovers of a crash. Corruption is a
-// disk.DamagedError. Keys that do not fit satisfy cryptfs.IsMismatch and change nothing.
+// Open opens the database that CURRENT names or creates an empty one. It removes leftovers of a
+// crash. Corruption is a disk.DamagedError. Keys that do not fit satisfy cryptfs.IsMismatch and
+// change nothing.
 func Open(cfg Config) (*Store, error) {
 	s := newStore(cfg)
 	if err := s.load(); err != nil {
@@ -187,8 +190,9 @@ func (s *Store) finishOpen(fresh bool) error {
 	return s.sweep(s.number)
 }
 
-// create creates the first database; CURRENT is written once it is open. No other function creates a database, so an empty one never
-// replaces a lost one. Without CURRENT, only the first database may exist.
+// create creates the first database; CURRENT is written once it is open. No other function creates
+// a database, so an empty one never replaces a lost one. Without CURRENT, only the first database
+// may exist.
 func (s *Store) create() error {
 	names, err := s.cfg.FS.List(s.cfg.Dir)
 	if err != nil {
@@ -324,7 +328,8 @@ func (s *Store) size(path string) (total int64) {
 	return total
 }
 
-// openDB opens one database. If verify is set, it compares the checksums and reports a missing or unreadable database as damaged.
+// openDB opens one database. If verify is set, it compares the checksums and reports a missing or
+// unreadable database as damaged.
 func openDB(s *Store, number uint64, verify bool) (db *pebble.DB, err error) {
 	path := s.path(number)
 	defer func() {
@@ -358,8 +363,8 @@ func openDB(s *Store, number uint64, verify bool) (db *pebble.DB, err error) {
 	return db, err
 }
 
-// isSystemError reports whether err is due to the environment, such as a lock, a full disk or permissions. A missing file is damage
-// instead.
+// isSystemError reports whether err is due to the environment, such as a lock, a full disk or
+// permissions. A missing file is damage instead.
 func isSystemError(err error) bool {
 	var number syscall.Errno
 	return (errors.As(err, &number) && number != syscall.ENOENT) || strings.Contains(err.Error(), "lock held")
@@ -438,8 +443,8 @@ func (l logger) Fatalf(format string, args ...any) {
 	runtime.Goexit() // Pebble relies on Fatalf not returning
 }
 
-// errorOf formats a message and wraps the first error among its arguments, so that callers can distinguish a full disk from a failing
-// one.
+// errorOf formats a message and wraps the first error among its arguments, so that callers can
+// distinguish a full disk from a failing one.
 func errorOf(format string, args []any) error {
 	text := fmt.Sprintf(format, args...)
 	for _, a := range args {
@@ -451,7 +456,8 @@ func errorOf(format string, args []any) error {
 	return errors.New(text)
 }
 
-// Lock prevents the Store in dir from being opened until the lock is closed. It fails if the Store is open or does not exist.
+// Lock prevents the Store in dir from being opened until the lock is closed. It fails if the Store
+// is open or does not exist.
 func Lock(fs vfs.FS, dir string) (io.Closer, error) {
 	s := &Store{cfg: Config{FS: fs, Dir: dir}}
 	number, err := s.readPointer()

@@ -8,15 +8,16 @@ import (
 // offsetBits is the part of a sort key that locates an unindexed key.
 const offsetBits = 24
 
-// unindexedKeys collects event keys, in order to pass them to Pebble sorted. Insertion into a memtable mostly waits for memory, and
-// neighbouring keys visit the same nodes.
+// unindexedKeys collects event keys, in order to pass them to Pebble sorted. Insertion into a
+// memtable mostly waits for memory, and neighbouring keys visit the same nodes.
 type unindexedKeys struct {
 	data  []byte   // each key after a byte with its length
 	order []uint64 // the start of a subject, then the offset in data
 }
 
-// SetUnindexed writes an event's key with an empty value. The key enters the batch's index only if the batch later reads or deletes events,
-// which usually saves half of the work. The batch must not Set the same key to another value.
+// SetUnindexed writes an event's key with an empty value. The key enters the batch's index only if
+// the batch later reads or deletes events, which usually saves half of the work. The batch must not
+// Set the same key to another value.
 func (b *Batch) SetUnindexed(key []byte) {
 	k := &b.unindexed
 	if len(k.data) >= 1<<offsetBits {
@@ -33,8 +34,8 @@ func (b *Batch) SetUnindexed(key []byte) {
 	k.data = append(append(k.data, byte(len(key))), key...)
 }
 
-// reveal must precede each read or deletion from lower to upper. Replicas group entries into batches differently, so a command has to
-// see the events of the entries before it.
+// reveal must precede each read or deletion from lower to upper. Replicas group entries into
+// batches differently, so a command has to see the events of the entries before it.
 func (b *Batch) reveal(lower, upper []byte) {
 	if len(b.unindexed.order) > 0 &&
 		(len(lower) == 0 || lower[0] <= tableEvent) &&
@@ -43,7 +44,8 @@ func (b *Batch) reveal(lower, upper []byte) {
 	}
 }
 
-// flushUnindexed adds the collected keys to Pebble's batch. Only indexed keys are visible before the commit.
+// flushUnindexed adds the collected keys to Pebble's batch. Only indexed keys are visible before
+// the commit.
 func (b *Batch) flushUnindexed(indexed bool) {
 	k := &b.unindexed
 	slices.Sort(k.order)

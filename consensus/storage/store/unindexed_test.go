@@ -36,7 +36,8 @@ func TestUnindexedKeysKeepTheirOrderWithDeletions(t *testing.T) {
 	}
 }
 
-// Replicas group entries into batches differently. They would disagree if a command missed the events of an earlier entry.
+// Replicas group entries into batches differently. They would disagree if a command missed the
+// events of an earlier entry.
 func TestABatchReadsItsUnindexedKeys(t *testing.T) {
 	b := openAt(t, vfs.NewMem()).NewBatch()
 	defer b.Drop()

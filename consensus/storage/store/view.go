@@ -16,7 +16,8 @@ import (
 // ErrClosed is returned by View after the Store is closed.
 var ErrClosed = errors.New("the state is closed")
 
-// A handle is a reference-counted database. Each View has a reference, and so does the Store while the database is current.
+// A handle is a reference-counted database. Each View has a reference, and so does the Store while
+// the database is current.
 type handle struct {
 	db      opaque // *pebble.DB
 	users   atomic.Int64
@@ -42,8 +43,8 @@ func (h *handle) release() error {
 	return err
 }
 
-// A View is the database at one moment. It may be used by several goroutines. Views pin memory and files: they
-// are meant to live for a request, or until the state changes.
+// A View is the database at one moment. It may be used by several goroutines. Views pin memory and
+// files: they are meant to live for a request, or until the state changes.
 type View struct {
 	handle *handle
 	snap   opaque // *pebble.Snapshot
@@ -66,7 +67,8 @@ func (s *Store) View() (*View, error) {
 	return &View{handle: s.db, snap: dbOf(s.db).NewSnapshot()}, nil
 }
 
-// Close releases the view. It waits for calls of ScanPrefix and Peek, so their callbacks must not call it. It is idempotent.
+// Close releases the view. It waits for calls of ScanPrefix and Peek, so their callbacks must not
+// call it. It is idempotent.
 func (v *View) Close() error {
 	if v.closed.Swap(true) {
 		return nil
@@ -94,8 +96,9 @@ func (v *View) Applied() (index, term uint64, err error) {
 	return loadApplied(snapshotOf(v))
 }
 
-// ScanPrefix calls f for each event under prefix, which must start with an EventPrefix. An absent subject costs only bloom filter
-// checks. Unlike a plain read, it also uses the filters of the last level, which contains nearly all data.
+// ScanPrefix calls f for each event under prefix, which must start with an EventPrefix. An absent
+// subject costs only bloom filter checks. Unlike a plain read, it also uses the filters of the last
+// level, which contains nearly all data.
 func (v *View) ScanPrefix(prefix []byte, f func(key, value []byte) error) error {
 	return v.seek(prefix, false, f)
 }
@@ -131,7 +134,8 @@ func (v *View) Peek(key []byte, f func(value []byte) error) error {
 	})
 }
 
-// Digest returns an SM3 over all keys and values: equal on two nodes exactly when their states are equal.
+// Digest returns an SM3 over all keys and values: equal on two nodes exactly when their states are
+// equal.
 func (v *View) Digest() (d trust.Digest, err error) {
 	h := sm3.New()
 	var n [8]byte

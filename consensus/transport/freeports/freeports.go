@@ -1,8 +1,10 @@
-// Package freeports allocates loopback ports for nodes that share one machine in tests, benchmarks and the demo.
+// Package freeports allocates loopback ports for nodes that share one machine in tests, benchmarks
+// and the demo.
 //
-// The members of a cluster must know each other's addresses before they start, so they cannot listen on port 0. A port that was merely
-// found free could be taken by another process before the node binds it. The package therefore hands out ports from blocks below the
-// ephemeral range, and reserves each block by listening on its first port. That excludes only other users of this package.
+// The members of a cluster must know each other's addresses before they start, so they cannot listen on
+// port 0. A port that was merely found free could be taken by another process before the node binds it.
+// The package therefore hands out ports from blocks below the ephemeral range, and reserves each block
+// by listening on its first port. That excludes only other users of this package.
 package freeports
 
 import (
@@ -12,8 +14,9 @@ import (
 	"sync"
 )
 
-// Ports are allocated in blocks below the ephemeral range (32768 and up on Linux). A process owns a block while it listens on its first
-// port. This matters because several programs allocate concurrently, and a node may bind its port much later.
+// Ports are allocated in blocks below the ephemeral range (32768 and up on Linux). A process owns a
+// block while it listens on its first port. This matters because several programs allocate
+// concurrently, and a node may bind its port much later.
 const (
 	firstPort    = 20000
 	lastPort     = 32000

@@ -1,6 +1,7 @@
-// Package filestest supports tests and benchmarks of package files. Separate security zones are often joined only by a one-way gate (网闸), a
-// device that copies files from one directory to another. A Gate simulates one that loses, repeats, delays and truncates files. A Base
-// builds the files of a complete state by hand, without a registry.
+// Package filestest supports tests and benchmarks of package files. Separate security zones are
+// often joined only by a one-way gate (网闸), a device that copies files from one directory to
+// another. A Gate simulates one that loses, repeats, delays and truncates files. A Base builds the
+// files of a complete state by hand, without a registry.
 package filestest
 
 import (
@@ -35,9 +36,9 @@ type GateCounts struct {
 	Read, Lost, Repeated, Delayed, Truncated int
 }
 
-// A Gate copies each new file of one directory to another, once. Like the worst real gates, it ignores subdirectories, keeps no times,
-// never overwrites or deletes in To, and shows half a file for one round. It skips names that begin with a dot.
-// Its methods must not be called concurrently.
+// A Gate copies each new file of one directory to another, once. Like the worst real gates, it
+// ignores subdirectories, keeps no times, never overwrites or deletes in To, and shows half a file
+// for one round. It skips names that begin with a dot. Its methods must not be called concurrently.
 type Gate struct {
 	cfg     GateConfig
 	random  *rand.Rand
@@ -79,7 +80,8 @@ func (g *Gate) Run(ctx context.Context, interval time.Duration) error {
 	}
 }
 
-// Step does one round: it reads the new files, and writes what is due. A file without a fault is complete after two rounds.
+// Step does one round: it reads the new files, and writes what is due. A file without a fault is
+// complete after two rounds.
 func (g *Gate) Step() error {
 	if err := g.collect(); err != nil {
 		return err

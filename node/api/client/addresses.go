@@ -15,14 +15,15 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 )
 
-// MirrorPrefix marks an address as a mirror's, as in mirror:https://host:8101. Such an address gets no token, whatever it says about
-// itself.
+// MirrorPrefix marks an address as a mirror's, as in mirror:https://host:8101. Such an address gets
+// no token, whatever it says about itself.
 const MirrorPrefix = "mirror:"
 
 // maxLearnt bounds the addresses that a client takes from a list, and so its probes.
 const maxLearnt = 64
 
-// Addresses returns the address list of the first node, or of the only address. It is not filtered by Config.Discover.
+// Addresses returns the address list of the first node, or of the only address. It is not filtered
+// by Config.Discover.
 func (c *Client) Addresses(ctx context.Context) (api.AddressList, error) {
 	return call[api.AddressList](ctx, c, request{path: "/v1/addresses", limit: api.AddressListBytes, to: firstNode})
 }
@@ -105,8 +106,8 @@ func (f fence) admits(scheme, base string) bool {
 	return slices.ContainsFunc(f.domains, func(d string) bool { return host == d || strings.HasSuffix(host, "."+d) })
 }
 
-// learn replaces the learnt addresses by those of a list. A list gives no address more trust than its source has, and only the caller's
-// own addresses are sources. The caller holds b.mu.
+// learn replaces the learnt addresses by those of a list. A list gives no address more trust than
+// its source has, and only the caller's own addresses are sources. The caller holds b.mu.
 func (b *book) learn(source *address, list api.AddressList, now time.Time) {
 	fromNode := source.isNode()
 	expires := time.Unix(int64(list.Expires), 0)

@@ -9,7 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// OwnBatches returns the next page of the batches of the token's authority. after is Next of the previous page; empty means the start.
+// OwnBatches returns the next page of the batches of the token's authority. after is Next of the
+// previous page; empty means the start.
 func (c *Client) OwnBatches(ctx context.Context, token, after string) (api.OwnBatches, error) {
 	return call[api.OwnBatches](ctx, c, request{
 		path:  "/v1/authority/batches?after=" + url.QueryEscape(after),
@@ -18,7 +19,8 @@ func (c *Client) OwnBatches(ctx context.Context, token, after string) (api.OwnBa
 	})
 }
 
-// SubjectKeys returns the province's subject keys, which are secrets. It needs the token of an authority or an operator.
+// SubjectKeys returns the province's subject keys, which are secrets. It needs the token of an
+// authority or an operator.
 func (c *Client) SubjectKeys(ctx context.Context, token string) (api.SubjectKeys, error) {
 	return call[api.SubjectKeys](ctx, c, request{path: "/v1/subject-keys", token: token, again: harmless})
 }
@@ -28,8 +30,9 @@ func (c *Client) History(ctx context.Context, token string, in api.HistoryReques
 	return call[api.History](ctx, c, request{path: "/v1/credentials/history", token: token, json: in, again: harmless})
 }
 
-// PushNumbered pushes changes for the cluster to sign as the batch with the number in.Number. If that is not the authority's next number,
-// the error is a *ProblemError with the code wrong-number. A retry therefore never logs the changes twice.
+// PushNumbered pushes changes for the cluster to sign as the batch with the number in.Number. If
+// that is not the authority's next number, the error is a *ProblemError with the code wrong-number.
+// A retry therefore never logs the changes twice.
 func (c *Client) PushNumbered(ctx context.Context, token string, in api.Events) (api.Receipt, error) {
 	if in.Number == 0 {
 		return api.Receipt{}, errors.New("pushing events: the batch number is 0")
@@ -38,7 +41,8 @@ func (c *Client) PushNumbered(ctx context.Context, token string, in api.Events) 
 	return call[api.Receipt](ctx, c, request{path: "/v1/status-batches", token: token, json: in, again: idempotent})
 }
 
-// Propose stores changes until a second officer decides on them. The same key and changes give the same proposal.
+// Propose stores changes until a second officer decides on them. The same key and changes give the
+// same proposal.
 func (c *Client) Propose(ctx context.Context, token, key string, in api.Events) (api.Proposal, error) {
 	return call[api.Proposal](ctx, c, request{
 		path:  "/v1/status-proposals",
@@ -49,7 +53,8 @@ func (c *Client) Propose(ctx context.Context, token, key string, in api.Events) 
 	})
 }
 
-// Proposals returns the proposals of the token's authority, the newest first, each with only its first event.
+// Proposals returns the proposals of the token's authority, the newest first, each with only its
+// first event.
 func (c *Client) Proposals(ctx context.Context, token string) ([]api.Proposal, error) {
 	return call[[]api.Proposal](ctx, c, request{path: "/v1/status-proposals", token: token, again: harmless})
 }

@@ -17,18 +17,21 @@ import (
 )
 
 const (
-	// partBytes is the usual limit of one request of a batch. Behind a proxy the node reads a request whole.
+	// partBytes is the usual limit of one request of a batch. Behind a proxy the node reads a
+	// request whole.
 	partBytes = 512 << 10
 	// maxBatchLine limits a line in either direction, in bytes. The node skips no longer one.
 	maxBatchLine = 8 << 20
 )
 
-// VerifyBatch sends one credential per line and returns a stream with one api.LineResponse per line. defaults applies to all lines.
-// There may be any number of lines: it sends them in several requests, and waits while the node is busy or limits the rate.
+// VerifyBatch sends one credential per line and returns a stream with one api.LineResponse per
+// line. defaults applies to all lines. There may be any number of lines: it sends them in several
+// requests, and waits while the node is busy or limits the rate.
 //
-// The caller must close the stream. It has only whole lines, and it ends with io.EOF only if every line got its response. After any other
-// error, which may be a *ProblemError, the remaining lines have not been verified. No response has Aborted. Decode the lines
-// with strictjson.UnmarshalResponse or encoding/json, because a later node may add members.
+// The caller must close the stream. It has only whole lines, and it ends with io.EOF only if every
+// line got its response. After any other error, which may be a *ProblemError, the remaining lines
+// have not been verified. No response has Aborted. Decode the lines with
+// strictjson.UnmarshalResponse or encoding/json, because a later node may add members.
 func (c *Client) VerifyBatch(ctx context.Context, defaults verdict.Request, lines io.Reader) (io.ReadCloser, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	responses, out := io.Pipe()
@@ -70,7 +73,8 @@ type batch struct {
 	begun    bool    // the last address accepted the request, so its error has cut the batch off
 }
 
-// run sends the whole lines that have arrived, as one request each time. So a slow producer gets its responses at once.
+// run sends the whole lines that have arrived, as one request each time. So a slow producer gets
+// its responses at once.
 func (b *batch) run(ctx context.Context, lines io.Reader) error {
 	parts := bufio.NewScanner(lines)
 	parts.Buffer(make([]byte, partBytes), maxBatchLine)
@@ -108,8 +112,8 @@ type line struct {
 	final    bool    // no other address will be asked
 }
 
-// send sends one part and copies its responses, numbered as lines of the whole batch. It repeats the request while the node asks for
-// that, so that a long batch survives a short overload.
+// send sends one part and copies its responses, numbered as lines of the whole batch. It repeats
+// the request while the node asks for that, so that a long batch survives a short overload.
 func (b *batch) send(ctx context.Context, part []byte) error {
 	for text := range bytes.Lines(part) {
 		b.open = append(b.open, &line{text: text})
@@ -191,7 +195,8 @@ func (b *batch) sendTo(ctx context.Context, a *address, r request) error {
 	return outcome
 }
 
-// cutNumber returns the other members of a response, with the closing brace and the newline. ok is false unless it has this line number.
+// cutNumber returns the other members of a response, with the closing brace and the newline. ok is
+// false unless it has this line number.
 func cutNumber(response []byte, number int) (rest []byte, ok bool) {
 	if rest, ok = bytes.CutPrefix(response, fmt.Appendf(nil, `{"line":%d,`, number)); ok { // as this release writes it
 		return rest, true
@@ -222,7 +227,8 @@ func (b *batch) flush(all bool) error {
 	return nil
 }
 
-// lineQuality is verdictQuality for a response. It parses only those that have a reason or are not fresh.
+// lineQuality is verdictQuality for a response. It parses only those that have a reason or are not
+// fresh.
 func lineQuality(response []byte) quality {
 	var r api.LineResponse
 	plain := !bytes.Contains(response, []byte(`"advice"`)) && !bytes.Contains(response, []byte(`"notFresh"`))

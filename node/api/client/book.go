@@ -23,7 +23,8 @@ const (
 	relist     = 60 // the address list is fetched again
 )
 
-// sameTrip is the step in which round trips are compared. Within one step the order of the addresses decides, so a client does not hop.
+// sameTrip is the step in which round trips are compared. Within one step the order of the
+// addresses decides, so a client does not hop.
 const sameTrip = 5 * time.Millisecond
 
 // A health is the state of an address. The order is that of preference.
@@ -57,7 +58,8 @@ type address struct {
 func (a *address) isMirror() bool { return a.untrusted || (a.self != nil && a.self.Mirror) }
 func (a *address) isNode() bool   { return a.self != nil && !a.isMirror() }
 
-// A book knows a client's addresses and chooses among them. Only calls start probes, so an idle client sends nothing.
+// A book knows a client's addresses and chooses among them. Only calls start probes, so an idle
+// client sends nothing.
 type book struct {
 	given        []*address
 	region       string
@@ -88,7 +90,8 @@ type search struct {
 	onlyFresh bool
 }
 
-// pick returns the best address that s has not tried. It returns nil and the cause, if there is one, when none is left.
+// pick returns the best address that s has not tried. It returns nil and the cause, if there is
+// one, when none is left.
 func (b *book) pick(ctx context.Context, s *search) (*address, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -123,8 +126,9 @@ func (a *address) usableFor(s *search) bool {
 	return a.health != down && (s.to == anywhere || a.isNode())
 }
 
-// survey forgets an expired list and starts the probes that are due. An address that has not been tried needs one only if the client must
-// know where it is, or whether it is a node. Whether it is fresh comes with its response.
+// survey forgets an expired list and starts the probes that are due. An address that has not been
+// tried needs one only if the client must know where it is, or whether it is a node. Whether it is
+// fresh comes with its response.
 func (b *book) survey(s *search, now time.Time) {
 	if now.After(b.expires) {
 		b.all = b.given
@@ -137,7 +141,8 @@ func (b *book) survey(s *search, now time.Time) {
 	}
 }
 
-// locates reports whether the client looks for the nearest address. Otherwise it keeps the caller's order.
+// locates reports whether the client looks for the nearest address. Otherwise it keeps the caller's
+// order.
 func (b *book) locates() bool { return b.region != "" || !b.fence.empty() }
 
 func (b *book) probeFailed(s *search, now time.Time) {

@@ -18,7 +18,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// classes says where each call goes, as docs/formats/addresses.md does. A new call needs a decision here.
+// classes says where each call goes, as docs/formats/addresses.md does. A new call needs a decision
+// here.
 var classes = map[string]string{
 	"any address, repeated": "Verify VerifyBatch CheckReceipt Status StatusAt",
 	"any node, repeated": "VerifyAs ShowPage LookupStatus Uses OwnBatches SubjectKeys Proposals Proposal CRLs Profile Preview Consents " +
@@ -30,7 +31,8 @@ var classes = map[string]string{
 		"Snapshot Export AuditCheckpoint ConsoleCode",
 }
 
-// exportedCalls returns the names of the exported functions and methods that take a context and can send a request.
+// exportedCalls returns the names of the exported functions and methods that take a context and can
+// send a request.
 func exportedCalls() (names []string) {
 	for _, path := range trusttest.Must(filepath.Glob("*.go")) {
 		for _, d := range trusttest.Must(parser.ParseFile(token.NewFileSet(), path, nil, 0)).Decls {
@@ -88,7 +90,8 @@ func invoke(ctx context.Context, c *Client, name string) {
 	f.Call(args)
 }
 
-// TestEveryCallIsClassified observes where each call goes: after a response was lost, and after a refusal without effect.
+// TestEveryCallIsClassified observes where each call goes: after a response was lost, and after a
+// refusal without effect.
 func TestEveryCallIsClassified(t *testing.T) {
 	mirror := newSite(t, api.Responder{Mirror: true, Fresh: true, Region: "330100"})
 	first := newSite(t, api.Responder{Fresh: true, Region: "330101"})

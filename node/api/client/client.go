@@ -1,15 +1,20 @@
-// Package client calls the HTTP API of nodes and mirrors. The hutong commands use it too. docs/reference/stability.md names its stable part.
+// Package client calls the HTTP API of nodes and mirrors. The hutong commands use it too.
+// docs/reference/stability.md names its stable part.
 //
-// A credential that fails a check is a verdict, not an error. An error is a [*ProblemError] if the node refused the request, wraps
-// [ErrResponse] if the server is not a node, and otherwise comes from the connection or the context. A call takes at most
-// 30 seconds and reads at most 64 MiB unless its comment says otherwise. With a body of more than [api.UploadChunk], each address has
-// those seconds, and the time in which the body moves does not count. If it stops moving, the error wraps [api.ErrStalled].
+// A credential that fails a check is a verdict, not an error. An error is a [*ProblemError] if the
+// node refused the request, wraps [ErrResponse] if the server is not a node, and otherwise comes
+// from the connection or the context. A call takes at most 30 seconds and reads at most 64 MiB
+// unless its comment says otherwise. With a body of more than [api.UploadChunk], each address has
+// those seconds, and the time in which the body moves does not count. If it stops moving, the error
+// wraps [api.ErrStalled].
 //
-// A node of a later release may send members and values that this one lacks. The client ignores such members. It passes an unknown result,
-// outcome, standing or code on unchanged, so compare with the one value that you accept. An unknown status is statuslog.StatusUnknown.
+// A node of a later release may send members and values that this one lacks. The client ignores
+// such members. It passes an unknown result, outcome, standing or code on unchanged, so compare
+// with the one value that you accept. An unknown status is statuslog.StatusUnknown.
 //
-// The package reads no file and no environment variable, and has no settings outside [Config]. It trusts the server that it
-// calls: it verifies neither verdicts nor the signed files that it downloads. To verify without trusting a node, use package
+// The package reads no file and no environment variable, and has no settings outside [Config]. It
+// trusts the server that it calls: it verifies neither verdicts nor the signed files that it
+// downloads. To verify without trusting a node, use package
 // [github.com/hutong-project/hutong/trust/offline].
 package client
 
@@ -37,7 +42,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict/receipt"
 )
 
-// ErrResponse is returned when the server is not a Hutong node, or a known member of its response is missing or malformed.
+// ErrResponse is returned when the server is not a Hutong node, or a known member of its response
+// is missing or malformed.
 var ErrResponse = errors.New("unexpected response")
 
 // A ProblemError is an error response from the node.
@@ -60,19 +66,23 @@ func (e *ProblemError) Is(target error) bool {
 
 // Config holds what a Client needs besides the address. The zero value is usable.
 type Config struct {
-	// HTTP sends the requests, and so decides about CAs, client certificates and proxies. Nil selects a client with NewTransport. A
-	// Timeout other than zero replaces the time limits of all calls, also of streams, uploads and downloads. Redirects are never followed.
+	// HTTP sends the requests, and so decides about CAs, client certificates and proxies. Nil
+	// selects a client with NewTransport. A Timeout other than zero replaces the time limits of all
+	// calls, also of streams, uploads and downloads. Redirects are never followed.
 	HTTP *http.Client
 	// Signer signs the calls that pass ByCertificate as their token. It is optional.
 	Signer *api.Signer
 
-	// Region is where the caller is, as a GB/T 2260 code such as 330100. Addresses in that region or its city come first. It is optional.
+	// Region is where the caller is, as a GB/T 2260 code such as 330100. Addresses in that region
+	// or its city come first. It is optional.
 	Region string
-	// Discover makes the client use the province's address list too, but only the addresses in these domains or IP ranges, such as
-	// hutong.zj.example or 10.33.0.0/16. Name only what the province controls. Empty means no discovery.
+	// Discover makes the client use the province's address list too, but only the addresses in
+	// these domains or IP ranges, such as hutong.zj.example or 10.33.0.0/16. Name only what the
+	// province controls. Empty means no discovery.
 	Discover []string
-	// ProbeTimeout is how long an address may be silent before it is probed, and then how long the probe may take before the call goes to
-	// another address. The default is 500 ms. A failed address is probed again after ten times that.
+	// ProbeTimeout is how long an address may be silent before it is probed, and then how long the
+	// probe may take before the call goes to another address. The default is 500 ms. A failed
+	// address is probed again after ten times that.
 	ProbeTimeout time.Duration
 }
 
@@ -83,12 +93,14 @@ type Client struct {
 	signer *api.Signer
 }
 
-// New returns a client of one address, such as http://127.0.0.1:8101 or, behind a proxy, https://portal.example/hutong, or of several with
-// commas between them; see MirrorPrefix. It opens no connection. It fails if an address is not http or https with a host, if the addresses
-// mix the two, or if cfg is malformed.
+// New returns a client of one address, such as http://127.0.0.1:8101 or, behind a proxy,
+// https://portal.example/hutong, or of several with commas between them; see MirrorPrefix. It opens
+// no connection. It fails if an address is not http or https with a host, if the addresses mix the
+// two, or if cfg is malformed.
 //
-// With one address and no discovery, every call goes there once. Otherwise a call goes to the nearest fresh address that may have it, and
-// to the next if that fails or says that it is not fresh, and a repetition is safe (docs/formats/addresses.md).
+// With one address and no discovery, every call goes there once. Otherwise a call goes to the
+// nearest fresh address that may have it, and to the next if that fails or says that it is not
+// fresh, and a repetition is safe (docs/formats/addresses.md).
 func New(addresses string, cfg Config) (*Client, error) {
 	given, err := parseAddresses(addresses)
 	if err != nil {
@@ -125,8 +137,8 @@ func New(addresses string, cfg Config) (*Client, error) {
 	return c, nil
 }
 
-// NewTransport returns a new transport like the default one of a Client, for the caller to adjust. It trusts the system's CAs, uses no
-// proxy and keeps up to 64 idle connections to a node.
+// NewTransport returns a new transport like the default one of a Client, for the caller to adjust.
+// It trusts the system's CAs, uses no proxy and keeps up to 64 idle connections to a node.
 func NewTransport() *http.Transport {
 	t := &http.Transport{}
 	if standard, ok := http.DefaultTransport.(*http.Transport); ok { // a program may have replaced it
@@ -148,19 +160,22 @@ func (c *Client) Close() {
 	c.http.CloseIdleConnections()
 }
 
-// Verify returns the verdict on one credential. One of more than api.MaxFile bytes is not sent: the error is the refusal trust.TooLarge.
+// Verify returns the verdict on one credential. One of more than api.MaxFile bytes is not sent: the
+// error is the refusal trust.TooLarge.
 func (c *Client) Verify(ctx context.Context, in verdict.Request) (*verdict.Verdict, error) {
 	return c.VerifyAs(ctx, "", in)
 }
 
-// VerifyAs is like Verify, in the name of a requester. With in.Purpose, the node sends a province's own code to its home. The home may spend
-// the code, so do not repeat the call after an error: ask the holder for a fresh code.
+// VerifyAs is like Verify, in the name of a requester. With in.Purpose, the node sends a province's
+// own code to its home. The home may spend the code, so do not repeat the call after an error: ask
+// the holder for a fresh code.
 func (c *Client) VerifyAs(ctx context.Context, token string, in verdict.Request) (*verdict.Verdict, error) {
 	return callVerify(ctx, c, verifyRequest("/v1/verify", token, in), in, verdictQuality)
 }
 
-// ShowPage verifies a credential and returns its fields and the page of this number, from 1, with as many following pages as the
-// node sends at once. Each call leaves the record of a disclosure. token names a requester in that record, and may be empty.
+// ShowPage verifies a credential and returns its fields and the page of this number, from 1, with
+// as many following pages as the node sends at once. Each call leaves the record of a disclosure.
+// token names a requester in that record, and may be empty.
 func (c *Client) ShowPage(
 	ctx context.Context,
 	token string,
@@ -179,8 +194,8 @@ func (c *Client) ShowPage(
 	return out, err
 }
 
-// CheckReceipt says whether a receipt is genuine. input is its file, the text of its code, or a photo of that. A server that may lack the
-// newest national list refuses with the code not-ready.
+// CheckReceipt says whether a receipt is genuine. input is its file, the text of its code, or a
+// photo of that. A server that may lack the newest national list refuses with the code not-ready.
 func (c *Client) CheckReceipt(ctx context.Context, input string) (*receipt.Finding, error) {
 	in := verdict.Request{Credential: input}
 	return callVerify(ctx, c, verifyRequest("/v1/receipts/check", "", in), in, func(*receipt.Finding) quality {
@@ -263,8 +278,9 @@ func (c *Client) PushBatch(ctx context.Context, token string, signed []byte) (ap
 	return call[api.Receipt](ctx, c, r)
 }
 
-// PushPublished is like PushBatch, but waits until another province confirms the batch. After a timeout the batch is still durable, and
-// the error is a *ProblemError with the code not-published and the receipt.
+// PushPublished is like PushBatch, but waits until another province confirms the batch. After a
+// timeout the batch is still durable, and the error is a *ProblemError with the code not-published
+// and the receipt.
 func (c *Client) PushPublished(ctx context.Context, token string, signed []byte) (api.Receipt, error) {
 	r := request{
 		path:        "/v1/status-batches?wait=published",
@@ -284,7 +300,8 @@ func (c *Client) PushEvents(ctx context.Context, token string, in api.Events) (a
 // NewKey returns a new idempotency key.
 func NewKey() string { return rand.Text() }
 
-// PushEventsOnce is PushEvents with the caller's idempotency key, which makes a retry after an unknown outcome safe.
+// PushEventsOnce is PushEvents with the caller's idempotency key, which makes a retry after an
+// unknown outcome safe.
 func (c *Client) PushEventsOnce(ctx context.Context, token, key string, in api.Events) (api.Receipt, error) {
 	if key == "" {
 		return api.Receipt{}, errors.New("pushing events: the idempotency key is empty")
@@ -345,12 +362,14 @@ func (c *Client) Node(ctx context.Context) (api.NodeState, error) {
 	return call[api.NodeState](ctx, c, request{path: "/v1/node", to: firstNode})
 }
 
-// Federation returns the state of the exchange with every province. With an operator's token it includes the peers.
+// Federation returns the state of the exchange with every province. With an operator's token it
+// includes the peers.
 func (c *Client) Federation(ctx context.Context, token string) (api.FederationState, error) {
 	return call[api.FederationState](ctx, c, request{path: "/v1/federation", token: token, to: firstNode})
 }
 
-// Snapshot writes a backup to w, without a time limit, and returns its size. Only verifying the backup's digest proves it complete.
+// Snapshot writes a backup to w, without a time limit, and returns its size. Only verifying the
+// backup's digest proves it complete.
 func (c *Client) Snapshot(ctx context.Context, token string, w io.Writer) (int64, error) {
 	return download(ctx, c, request{path: "/v1/snapshot", token: token, timeout: noTimeout}, w)
 }
@@ -370,12 +389,14 @@ func (c *Client) LookupStatus(ctx context.Context, token string, in api.StatusRe
 	}, statusQuality)
 }
 
-// Uses returns records of use from the credential's home province. It needs the token of the issuing authority or the holder platform.
+// Uses returns records of use from the credential's home province. It needs the token of the
+// issuing authority or the holder platform.
 func (c *Client) Uses(ctx context.Context, token string, in api.UsesRequest) (api.Uses, error) {
 	return call[api.Uses](ctx, c, request{path: "/v1/credentials/uses", token: token, json: in, again: harmless})
 }
 
-// Raw returns the response body of a GET request, such as a signed envelope. Any node serves signed lists. All other paths go to the first node.
+// Raw returns the response body of a GET request, such as a signed envelope. Any node serves signed
+// lists. All other paths go to the first node.
 func (c *Client) Raw(ctx context.Context, path string) ([]byte, error) {
 	if strings.HasPrefix(path, "/v1/national-list") || strings.HasPrefix(path, "/v1/trust-lists/") {
 		return c.read(ctx, request{path: path, again: harmless})

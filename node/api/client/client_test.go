@@ -40,7 +40,8 @@ func TestNew(t *testing.T) {
 	}
 }
 
-// TestClient runs every call against a real server and registry, whose responses have the added members of a later release.
+// TestClient runs every call against a real server and registry, whose responses have the added
+// members of a later release.
 func TestClient(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()

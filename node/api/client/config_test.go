@@ -13,7 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// TestConfig checks that the caller's HTTP client sends the requests, and that a signer in the context replaces the configured one.
+// TestConfig checks that the caller's HTTP client sends the requests, and that a signer in the
+// context replaces the configured one.
 func TestConfig(t *testing.T) {
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/v1/session/challenge" {

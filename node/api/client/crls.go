@@ -12,7 +12,8 @@ func (c *Client) CRLs(ctx context.Context) (api.CRLs, error) {
 	return call[api.CRLs](ctx, c, request{path: "/v1/crls", again: harmless})
 }
 
-// FetchCRLs has the province fetch all its CRLs now. It needs an operator's token. The fetches are over once CRLs shows no pending address.
+// FetchCRLs has the province fetch all its CRLs now. It needs an operator's token. The fetches are
+// over once CRLs shows no pending address.
 func (c *Client) FetchCRLs(ctx context.Context, token string) (api.CRLs, error) {
 	return call[api.CRLs](ctx, c, request{
 		path:  "/v1/crls/fetch",

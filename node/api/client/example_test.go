@@ -43,8 +43,8 @@ func Example() {
 	// not-read
 }
 
-// An authority revokes a credential. The key makes it safe to repeat the call, and the receipt's index makes the node answer from a
-// state that includes the revocation.
+// An authority revokes a credential. The key makes it safe to repeat the call, and the receipt's
+// index makes the node answer from a state that includes the revocation.
 func ExampleClient_PushEventsOnce() {
 	n := startNode()
 	ctx := context.Background()

@@ -23,7 +23,8 @@ const (
 	firstNode        // the request is about the node that gets it
 )
 
-// A repetition says when a request may go to a second address. The zero value is the strictest. TestEveryCallIsClassified pins each call.
+// A repetition says when a request may go to a second address. The zero value is the strictest.
+// TestEveryCallIsClassified pins each call.
 type repetition int
 
 const (
@@ -42,15 +43,18 @@ func keyed(key string) repetition {
 }
 
 var (
-	// errLacking is returned by an attempt that has a response, but one that an address with better data might improve.
+	// errLacking is returned by an attempt that has a response, but one that an address with better
+	// data might improve.
 	errLacking = errors.New("the address lacks data")
-	// errNotFresh is errLacking for a response that decides the question, but from an address that may have missed a change.
+	// errNotFresh is errLacking for a response that decides the question, but from an address that
+	// may have missed a change.
 	errNotFresh = fmt.Errorf("%w: it is not fresh", errLacking)
 	errSilent   = errors.New("no response, not even to a probe")
 	errSlow     = errors.New("no response within half of the call's time")
 )
 
-// noEffect lists the problems with which an address says that it did nothing, and that another one may not have.
+// noEffect lists the problems with which an address says that it did nothing, and that another one
+// may not have.
 var noEffect = []string{
 	"no-leader", "busy", "not-ready", "stopping", "audit-unavailable", "subject-key-missing", "home-unreachable",
 }
@@ -58,7 +62,8 @@ var noEffect = []string{
 // An attempt sends a request to one address and reads the whole response.
 type attempt func(context.Context, *address) error
 
-// do runs attempts until one succeeds or r may go nowhere else. It returns nil if an attempt returned errLacking and no later one did better.
+// do runs attempts until one succeeds or r may go nowhere else. It returns nil if an attempt
+// returned errLacking and no later one did better.
 func (c *Client) do(ctx context.Context, r request, try attempt) error {
 	if r.token != "" && c.book.single() && c.book.first().untrusted { // New has set it, and no list changes it
 		return ErrNoNode
@@ -134,7 +139,8 @@ func (f *failover) run(ctx context.Context, try attempt) error {
 	return f.result(fmt.Errorf("calling a node: %w", ctx.Err()))
 }
 
-// result returns the call's error. After a write with an unknown outcome it never returns a refusal, which would say that nothing happened.
+// result returns the call's error. After a write with an unknown outcome it never returns a
+// refusal, which would say that nothing happened.
 func (f *failover) result(err error) error {
 	if p, ok := errors.AsType[*ProblemError](err); ok && p.Receipt != nil {
 		return err
@@ -191,14 +197,16 @@ func (f *failover) goesOn(a *address, unsent bool, err error) bool {
 	return unsent || f.request.again != ifUnsent
 }
 
-// concernsAddress reports whether another address might not have this problem. A rate limit is the caller's to obey.
+// concernsAddress reports whether another address might not have this problem. A rate limit is the
+// caller's to obey.
 func (f *failover) concernsAddress(p api.Problem) bool {
 	return (p.Status >= http.StatusInternalServerError && p.Receipt == nil) ||
 		p.Status == http.StatusMisdirectedRequest ||
 		(p.Status == http.StatusForbidden && f.to == anywhere) // api.allow
 }
 
-// watched runs one attempt, and ends it if the address hangs. unsent means that it failed before there was a connection.
+// watched runs one attempt, and ends it if the address hangs. unsent means that it failed before
+// there was a connection.
 func (f *failover) watched(ctx context.Context, a *address, try attempt) (unsent bool, err error) {
 	ctx, upload := f.client.watchUpload(ctx, f.request)
 	defer upload.Stop()
@@ -214,7 +222,8 @@ func (f *failover) watched(ctx context.Context, a *address, try attempt) (unsent
 	timer := time.AfterFunc(f.probeTimeout, func() {
 		defer close(watching)
 		f.watch(ctx, a, func(cause error) {
-			// An upload that fills the line delays the probes too, and would be no faster to another address.
+			// An upload that fills the line delays the probes too, and would be no faster to
+			// another address.
 			if !upload.Moving() && (f.request.again != ifUnsent || isUnsent()) && f.book.hasOther(&f.search, a) {
 				abandon(cause)
 			}
@@ -235,7 +244,8 @@ func (f *failover) watched(ctx context.Context, a *address, try attempt) (unsent
 	return isUnsent(), err
 }
 
-// watch tells a slow response from a dead address by probes, until ctx ends. So a large file or a long poll is not sent twice.
+// watch tells a slow response from a dead address by probes, until ctx ends. So a large file or a
+// long poll is not sent twice.
 func (f *failover) watch(ctx context.Context, a *address, giveUp func(cause error)) {
 	var halfTime <-chan time.Time
 	if end, ok := ctx.Deadline(); ok {

@@ -10,14 +10,16 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A Feed reads the status changes of one province. The cursor after is Next of the previous page; empty means the start.
+// A Feed reads the status changes of one province. The cursor after is Next of the previous page;
+// empty means the start.
 type Feed struct {
 	Client   *Client
 	Token    string
 	Province trust.Province
 }
 
-// Page returns the next page. If there is no change yet, the node waits for up to wait, which is at most api.MaxFeedWait.
+// Page returns the next page. If there is no change yet, the node waits for up to wait, which is at
+// most api.MaxFeedWait.
 func (f Feed) Page(ctx context.Context, after string, wait time.Duration) (api.Page, error) {
 	path := fmt.Sprintf("/v1/feed/%s?after=%s&wait=%d", f.Province, url.QueryEscape(after), wait/time.Second)
 	return call[api.Page](ctx, f.Client, request{

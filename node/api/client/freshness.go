@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A Freshness is the consistency that a lookup demands (docs/integrate/http.md). The zero value equals Local.
+// A Freshness is the consistency that a lookup demands (docs/integrate/http.md). The zero value
+// equals Local.
 type Freshness struct {
 	query url.Values
 }
@@ -26,7 +27,8 @@ func AtIndex(index uint64) Freshness {
 	return Freshness{url.Values{"index": {strconv.FormatUint(index, 10)}}}
 }
 
-// StatusAt is Status at the consistency f. If the node cannot reach it in time, the error is a *ProblemError with status 503.
+// StatusAt is Status at the consistency f. If the node cannot reach it in time, the error is a
+// *ProblemError with status 503.
 func (c *Client) StatusAt(
 	ctx context.Context,
 	province trust.Province,

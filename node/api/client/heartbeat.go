@@ -12,10 +12,12 @@ func (c *Client) Profile(ctx context.Context, token string) (api.AuthorityProfil
 	return call[api.AuthorityProfile](ctx, c, request{path: "/v1/authority", token: token, again: harmless})
 }
 
-// PushHeartbeat sends the issuer heartbeat of an authority for which the operator signs, and returns the profile after it. A retry is safe.
+// PushHeartbeat sends the issuer heartbeat of an authority for which the operator signs, and
+// returns the profile after it. A retry is safe.
 //
-// A *ProblemError with the code conflict means that the heartbeat does not fit the log. Read the Profile again. If it still has an interval,
-// compare the whole source with the log, and send the next heartbeat with that profile's generation.
+// A *ProblemError with the code conflict means that the heartbeat does not fit the log. Read the
+// Profile again. If it still has an interval, compare the whole source with the log, and send the
+// next heartbeat with that profile's generation.
 func (c *Client) PushHeartbeat(ctx context.Context, token string, s api.IssuerHeartbeat) (api.AuthorityProfile, error) {
 	return call[api.AuthorityProfile](ctx, c, request{
 		path:  "/v1/issuer-heartbeats",
@@ -25,7 +27,8 @@ func (c *Client) PushHeartbeat(ctx context.Context, token string, s api.IssuerHe
 	})
 }
 
-// PushSignedHeartbeat is PushHeartbeat for an authority that signs for itself. envelope is the result of [api.IssuerHeartbeat]'s method Sign.
+// PushSignedHeartbeat is PushHeartbeat for an authority that signs for itself. envelope is the
+// result of [api.IssuerHeartbeat]'s method Sign.
 func (c *Client) PushSignedHeartbeat(ctx context.Context, token string, envelope []byte) (api.AuthorityProfile, error) {
 	r := request{
 		path:        "/v1/issuer-heartbeats",

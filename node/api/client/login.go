@@ -14,14 +14,14 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 )
 
-// ByCertificate replaces an access token in any call. The client then signs the request if it has a signer, and
-// otherwise asks the node to use the TLCP client certificate.
+// ByCertificate replaces an access token in any call. The client then signs the request if it has a
+// signer, and otherwise asks the node to use the TLCP client certificate.
 const ByCertificate = "(certificate)"
 
 type signerKey struct{}
 
-// WithSigner returns a context in which s signs the calls that pass ByCertificate, in place of Config.Signer. With it, one Client
-// acts for several persons.
+// WithSigner returns a context in which s signs the calls that pass ByCertificate, in place of
+// Config.Signer. With it, one Client acts for several persons.
 func WithSigner(ctx context.Context, s *api.Signer) context.Context {
 	return context.WithValue(ctx, signerKey{}, s)
 }
@@ -31,7 +31,8 @@ func (c *Client) signerOf(ctx context.Context) *api.Signer {
 	return cmp.Or(s, c.signer)
 }
 
-// open is like openOnce. It signs a request once more if the node has refused the challenge, which it does before any effect.
+// open is like openOnce. It signs a request once more if the node has refused the challenge, which
+// it does before any effect.
 func (c *Client) open(ctx context.Context, a *address, r request) (io.ReadCloser, error) {
 	body, err := openOnce(ctx, c, a, r)
 	p, refused := errors.AsType[*ProblemError](err)
@@ -68,7 +69,8 @@ func authorize(c *Client, a *address, req *http.Request, r request) error {
 			a.challenge.Store(challenge)
 		}
 
-		// The signature covers the path that the node sees, without the prefix that a proxy removes. The copy shares the headers.
+		// The signature covers the path that the node sees, without the prefix that a proxy
+		// removes. The copy shares the headers.
 		atNode := *req
 		var err error
 		if atNode.URL, err = url.ParseRequestURI(r.path); err != nil {
@@ -86,8 +88,8 @@ func authorize(c *Client, a *address, req *http.Request, r request) error {
 	return nil
 }
 
-// ConsoleCode returns a signed POST /v1/session as text for the console's sign-in form. It works once, within api.SignatureWindow seconds.
-// It needs a signer.
+// ConsoleCode returns a signed POST /v1/session as text for the console's sign-in form. It works
+// once, within api.SignatureWindow seconds. It needs a signer.
 func ConsoleCode(ctx context.Context, c *Client) (string, error) {
 	if c.signerOf(ctx) == nil {
 		return "", errors.New("a sign-in code needs a log-in certificate; pass --login")

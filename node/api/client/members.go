@@ -32,14 +32,15 @@ func (c *Client) Join(ctx context.Context, token string, in api.Join) ([]api.Clu
 	return out.Nodes, err
 }
 
-// ChangeMember applies promote, demote, remove, move or transfer-leader with an api.MemberChange, or give-up with an api.GiveUp.
-// It needs an operator's token.
+// ChangeMember applies promote, demote, remove, move or transfer-leader with an api.MemberChange,
+// or give-up with an api.GiveUp. It needs an operator's token.
 func (c *Client) ChangeMember(ctx context.Context, token, change string, in any) error {
 	_, err := call[api.Done](ctx, c, request{path: "/v1/cluster/" + change, token: token, json: in, again: ifUnsent})
 	return err
 }
 
-// Upgrade returns the progress of an upgrade. With finalize it first raises the cluster version. It needs an operator's token.
+// Upgrade returns the progress of an upgrade. With finalize it first raises the cluster version. It
+// needs an operator's token.
 func (c *Client) Upgrade(ctx context.Context, token string, finalize bool) (api.Versions, error) {
 	r := request{path: "/v1/cluster/upgrade", token: token, to: firstNode}
 	if finalize {
@@ -54,7 +55,8 @@ func (c *Client) Loss(ctx context.Context, token string) (registry.Loss, error) 
 	return call[registry.Loss](ctx, c, request{path: "/v1/cluster/loss", token: token, to: firstNode})
 }
 
-// AcknowledgeLoss records that the token's owner has read the report of the recovery that ended at finished, and returns the report.
+// AcknowledgeLoss records that the token's owner has read the report of the recovery that ended at
+// finished, and returns the report.
 func (c *Client) AcknowledgeLoss(ctx context.Context, token string, finished trust.Time) (registry.Loss, error) {
 	return call[registry.Loss](ctx, c, request{
 		path:  "/v1/cluster/loss",

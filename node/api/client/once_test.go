@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 )
 
-// TestRequestWithAKeyIsSentOnce checks that the transport does not retry, so that the error describes the only attempt.
+// TestRequestWithAKeyIsSentOnce checks that the transport does not retry, so that the error
+// describes the only attempt.
 func TestRequestWithAKeyIsSentOnce(t *testing.T) {
 	var posts atomic.Int32
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -16,7 +16,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// TestProgramsOfThePage builds the programs of docs/integrate/clients.md in a module of their own, and runs them against a node and a mirror's folder.
+// TestProgramsOfThePage builds the programs of docs/integrate/clients.md in a module of their own,
+// and runs them against a node and a mirror's folder.
 func TestProgramsOfThePage(t *testing.T) {
 	root := trusttest.Must(filepath.Abs("../../.."))
 	read := func(name string) string { return string(trusttest.Must(os.ReadFile(filepath.Join(root, name)))) }
@@ -25,7 +26,8 @@ func TestProgramsOfThePage(t *testing.T) {
 		t.Fatalf("the page has %d programs, want 2", len(programs))
 	}
 
-	// The requirements spare a download. The replacements are left out, because they do not reach an importer: it has those of the page.
+	// The requirements spare a download. The replacements are left out, because they do not reach
+	// an importer: it has those of the page.
 	const library = "github.com/hutong-project/hutong"
 	mod := regexp.MustCompile(`(?m)^(module|replace|tool) .*`).ReplaceAllString(read("go.mod"), "")
 	for _, r := range regexp.MustCompile(

@@ -96,7 +96,8 @@ func (b *book) demote(a *address, h health, err error) {
 	b.set(a, h, err)
 }
 
-// doubtAll has the next choice probe all addresses, because what has silenced one may have silenced others.
+// doubtAll has the next choice probe all addresses, because what has silenced one may have silenced
+// others.
 func (b *book) doubtAll() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -8,7 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A quality says whether another address might improve a verdict or a status, and which response to keep if none is final.
+// A quality says whether another address might improve a verdict or a status, and which response to
+// keep if none is final.
 type quality struct {
 	grade    grade
 	notFresh bool // by the address's own word
@@ -29,7 +30,8 @@ func (q quality) final() bool { return q.grade == adverse || (q.grade != lacking
 // replaces reports whether the caller should get a response of this quality instead of an earlier one.
 func (q quality) replaces(earlier quality) bool { return q.final() || q.grade >= earlier.grade }
 
-// weigh returns the error of an attempt that got a response of quality q from a. Later calls avoid an address that is not fresh.
+// weigh returns the error of an attempt that got a response of quality q from a. Later calls avoid
+// an address that is not fresh.
 func (b *book) weigh(a *address, q quality) error {
 	if q.notFresh {
 		b.demote(a, stale, nil)

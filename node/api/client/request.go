@@ -43,7 +43,8 @@ func call[T any](ctx context.Context, c *Client, r request) (T, error) {
 	return callFor(ctx, c, r, func(*T) quality { return quality{grade: decided} })
 }
 
-// callFor is like call, but tries further addresses while the response is not final. If none is, it returns the best.
+// callFor is like call, but tries further addresses while the response is not final. If none is, it
+// returns the best.
 func callFor[T any](ctx context.Context, c *Client, r request, qualityOf func(*T) quality) (out T, err error) {
 	if r, err = r.encoded(); err != nil {
 		return out, err
@@ -141,10 +142,12 @@ func (r request) encoded() (request, error) {
 	return r, err
 }
 
-// large reports whether the time limit of r applies to each attempt, and leaves out the time in which the body moves.
+// large reports whether the time limit of r applies to each attempt, and leaves out the time in
+// which the body moves.
 func (r request) large() bool { return r.body != nil && r.body.Size() > api.UploadChunk }
 
-// watchUpload returns the context of one attempt. Any other request than a large one has its time limit from Client.do and Client.send.
+// watchUpload returns the context of one attempt. Any other request than a large one has its time
+// limit from Client.do and Client.send.
 func (c *Client) watchUpload(ctx context.Context, r request) (context.Context, *api.Upload) {
 	if !r.large() {
 		return api.WatchUpload(ctx, 0)
@@ -181,7 +184,8 @@ func statusOf(err error) int {
 	return e.status
 }
 
-// openOnce sends r and returns the body of a 200 response, which the caller must close. Any other status is an error.
+// openOnce sends r and returns the body of a 200 response, which the caller must close. Any other
+// status is an error.
 func openOnce(ctx context.Context, c *Client, a *address, r request) (io.ReadCloser, error) {
 	resp, err := c.send(ctx, a, r)
 	if err != nil {
@@ -239,8 +243,9 @@ func (c *Client) send(ctx context.Context, a *address, r request) (*http.Respons
 	if r.key != "" {
 		req.Header.Set(api.IdempotencyKey, r.key)
 
-		// Go's transport retries requests with this header and reports only the last attempt, for example "connection refused"
-		// after an attempt that took effect. Without its retries, the client knows when an outcome is unknown.
+		// Go's transport retries requests with this header and reports only the last attempt, for
+		// example "connection refused" after an attempt that took effect. Without its retries, the
+		// client knows when an outcome is unknown.
 		req.GetBody = nil
 	}
 

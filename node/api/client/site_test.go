@@ -20,7 +20,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// network carries the connections of the test that runs inFakeTime. It is nil for the others, which use real sockets.
+// network carries the connections of the test that runs inFakeTime. It is nil for the others, which
+// use real sockets.
 var network *memnet.Network
 
 // inFakeTime runs a test whose result depends on how long the client waits.

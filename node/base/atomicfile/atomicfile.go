@@ -1,8 +1,10 @@
-// Package atomicfile replaces a file so that a reader sees either the old or the new content, even after a crash.
+// Package atomicfile replaces a file so that a reader sees either the old or the new content, even
+// after a crash.
 //
-// Writing a file in place can leave it truncated or half written. The package therefore writes a temporary file in the same directory,
-// syncs it, renames it over the target and syncs the directory. A crash may leave the temporary file behind; RemoveTemporary deletes it.
-// Concurrent writers are not serialized: the last rename wins.
+// Writing a file in place can leave it truncated or half written. The package therefore writes a
+// temporary file in the same directory, syncs it, renames it over the target and syncs the
+// directory. A crash may leave the temporary file behind; RemoveTemporary deletes it. Concurrent
+// writers are not serialized: the last rename wins.
 package atomicfile
 
 import (
@@ -15,10 +17,12 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/osfile"
 )
 
-// Replace writes data to path. An existing file keeps its owner and mode; a new one gets mode 0600. On Windows, both become private.
+// Replace writes data to path. An existing file keeps its owner and mode; a new one gets mode 0600.
+// On Windows, both become private.
 //
-// Replace first calls read on a temporary file in the same directory. read must parse it as the file's consumer does, so that the
-// consumer's limits also bind the writer. If read fails, the file is unchanged.
+// Replace first calls read on a temporary file in the same directory. read must parse it as the
+// file's consumer does, so that the consumer's limits also bind the writer. If read fails, the file
+// is unchanged.
 func Replace(path string, data []byte, read func(path string) error) error {
 	return replace(path, read, func(tmp *os.File) error {
 		_, err := tmp.Write(data)
@@ -26,8 +30,9 @@ func Replace(path string, data []byte, read func(path string) error) error {
 	})
 }
 
-// Write replaces path with the output of write, which need not fit into memory. The file belongs to this process's user, and has mode
-// 0600 unless write changes it. If write fails, the file is unchanged and Write returns that error as it is.
+// Write replaces path with the output of write, which need not fit into memory. The file belongs to
+// this process's user, and has mode 0600 unless write changes it. If write fails, the file is
+// unchanged and Write returns that error as it is.
 func Write(path string, write func(*os.File) error) error {
 	return replace(path, func(string) error { return nil }, write)
 }
@@ -66,8 +71,8 @@ func writing(path string, err error) error {
 
 func temporaryPrefix(path string) string { return "." + filepath.Base(path) + "." }
 
-// RemoveTemporary removes the temporary files that a crash left while path was being replaced. It ignores failures. No write of path may
-// be in progress.
+// RemoveTemporary removes the temporary files that a crash left while path was being replaced. It
+// ignores failures. No write of path may be in progress.
 func RemoveTemporary(path string) {
 	dir := filepath.Dir(path)
 	entries, _ := os.ReadDir(dir)

@@ -9,7 +9,8 @@ import (
 	"syscall"
 )
 
-// keepOwner copies owner, group and mode to f from the file at path, if it exists. A service can then read a file that root replaced.
+// keepOwner copies owner, group and mode to f from the file at path, if it exists. A service can
+// then read a file that root replaced.
 func keepOwner(f *os.File, path string) error {
 	was, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {

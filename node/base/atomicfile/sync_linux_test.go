@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// The test redirects the temporary file to /dev/null, which answers a sync with EINVAL. Only a Write that syncs can notice.
+// The test redirects the temporary file to /dev/null, which answers a sync with EINVAL. Only a
+// Write that syncs can notice.
 func TestContentIsSyncedBeforeTheRename(t *testing.T) {
 	null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
 	if err != nil {

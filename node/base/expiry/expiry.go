@@ -1,8 +1,9 @@
 // Package expiry warns operators before signed data or a certificate that a node depends on expires.
 //
-// The national list, a province's trust list, its signed head and the node's certificates all have a limited lifetime, and most are renewed
-// by a person. A Deadline describes one such item and what renews it. It is due in the last third of its lifetime. Watch logs each due item
-// once a day, and Collector exports the expiry times to Prometheus. The package renews nothing itself.
+// The national list, a province's trust list, its signed head and the node's certificates all have
+// a limited lifetime, and most are renewed by a person. A Deadline describes one such item and what
+// renews it. It is due in the last third of its lifetime. Watch logs each due item once a day, and
+// Collector exports the expiry times to Prometheus. The package renews nothing itself.
 package expiry
 
 import (
@@ -69,8 +70,8 @@ func left(seconds trust.Time) string {
 	return (time.Duration(seconds) * time.Second).String()
 }
 
-// Of returns the deadline of the national list and, for the own province, those of the head, the trust list and the first
-// authority to expire. Other provinces monitor their own.
+// Of returns the deadline of the national list and, for the own province, those of the head, the
+// trust list and the first authority to expire. Other provinces monitor their own.
 func Of(v *registry.View, now trust.Time) []Deadline {
 	if v.National == nil {
 		return nil
@@ -118,7 +119,8 @@ func Of(v *registry.View, now trust.Time) []Deadline {
 	return all
 }
 
-// reportExpiredFor is how long an expired authority is reported, in seconds. After that the expiry is assumed to be intended.
+// reportExpiredFor is how long an expired authority is reported, in seconds. After that the expiry
+// is assumed to be intended.
 const reportExpiredFor = 30 * 24 * 60 * 60
 
 // firstAnchor returns the deadline of the authority whose newest certificate expires first, or nil.

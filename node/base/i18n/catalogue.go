@@ -16,8 +16,9 @@ import (
 //go:embed zh/*.txt
 var files embed.FS
 
-// An Entry is one text in both languages. Both are format strings of package fmt with the same arguments.
-// In the Chinese, %w marks an argument that is itself a message. Message leaves every other argument as it is.
+// An Entry is one text in both languages. Both are format strings of package fmt with the same
+// arguments. In the Chinese, %w marks an argument that is itself a message. Message leaves every
+// other argument as it is.
 type Entry struct {
 	EN, ZH string
 	Place  string // file:line
@@ -34,8 +35,9 @@ func Entries() (all []Entry, faults []error) {
 	return all, faults
 }
 
-// translations maps the English of each entry to its Chinese. Parsing all format strings would double the time of a command that prints
-// a few texts, so they are not checked here: whoever uses an entry calls Entry.formats.
+// translations maps the English of each entry to its Chinese. Parsing all format strings would
+// double the time of a command that prints a few texts, so they are not checked here: whoever uses
+// an entry calls Entry.formats.
 var translations = sync.OnceValue(func() map[string]string {
 	chinese := make(map[string]string, 6000) // about the number of entries
 	for _, text := range sources {
@@ -57,7 +59,8 @@ func sources(yield func(name, text string) bool) {
 	}
 }
 
-// pairs yields the entries of a file with their line numbers, without checking them. A line without a partner gives the zero Entry.
+// pairs yields the entries of a file with their line numbers, without checking them. A line without
+// a partner gives the zero Entry.
 func pairs(text string) iter.Seq2[int, Entry] {
 	return func(yield func(int, Entry) bool) {
 		for number, rest := 1, text; rest != ""; number++ {
@@ -123,7 +126,8 @@ func Key(text string) string {
 	return text // nearly every entry, so reading the catalogue copies little
 }
 
-// Paragraphs splits a help text into the units that the catalogue holds. Empty and indented lines stand alone; others are joined.
+// Paragraphs splits a help text into the units that the catalogue holds. Empty and indented lines
+// stand alone; others are joined.
 func Paragraphs(text string) (parts []string) {
 	open := false
 	for line := range strings.SplitSeq(text, "\n") {

@@ -13,7 +13,8 @@ var properNames = strings.Fields(`Raft Linux Unix Windows Go OpenID Connect Nois
 	deb rpm sudo chmod rm dmesg smartctl iostat tcpdump tshark openssl icacls`)
 
 var (
-	// literal matches what a reader types or looks for: quotations, verbs, our commands, and the field that starts a message.
+	// literal matches what a reader types or looks for: quotations, verbs, our commands, and the
+	// field that starts a message.
 	literal = regexp.MustCompile("`[^`]*`" + `|“[^”]*”|"[^"]*"|%[-+#0-9.\[\]]*[a-zA-Z]|hutong( [a-z-]+)*|^[A-Za-z]+：`)
 	latin   = regexp.MustCompile(`[A-Za-z0-9_./$:=+\[\]-]+`)
 	// plainWord excludes acronyms such as SM2 and TLCP, flags, files and settings.

@@ -1,11 +1,14 @@
 // Package i18n translates the program's English texts into Chinese.
 //
-// As with gettext, the source has only English, and a catalogue (the files in zh/) pairs each format string with its Chinese. For help and
-// ordinary output, a Printer looks up the format first and then inserts the arguments, so data is never rewritten.
+// As with gettext, the source has only English, and a catalogue (the files in zh/) pairs each
+// format string with its Chinese. For help and ordinary output, a Printer looks up the format first
+// and then inserts the arguments, so data is never rewritten.
 //
-// Errors need another mechanism, because an error is formatted long before its reader's language is known, often on another node, and may
-// be stored in replicated state. Errors therefore stay English until they are shown. Message then matches the finished text against the
-// catalogue's formats, recovers the arguments, and formats them again in Chinese. Text that matches no entry stays English.
+// Errors need another mechanism, because an error is formatted long before its reader's language is
+// known, often on another node, and may be stored in replicated state. Errors therefore stay
+// English until they are shown. Message then matches the finished text against the catalogue's
+// formats, recovers the arguments, and formats them again in Chinese. Text that matches no entry
+// stays English.
 package i18n
 
 import (
@@ -25,7 +28,8 @@ const (
 // Variable is the environment variable that overrides the locale.
 const Variable = "HUTONG_LANG"
 
-// Choose returns the language of an environment: English for an English, C or POSIX locale, and Chinese for any other or none.
+// Choose returns the language of an environment: English for an English, C or POSIX locale, and
+// Chinese for any other or none.
 func Choose(getenv func(string) string) Language {
 	switch primary(cmp.Or(getenv(Variable), getenv("LC_ALL"), getenv("LC_MESSAGES"), getenv("LANG"))) {
 	case "en", "c", "posix":

@@ -9,8 +9,9 @@ import (
 // explanations are the attributes of a log record that hold sentences.
 var explanations = []string{"error", "reason", "why", "detail", "remedy", "waits_for"}
 
-// Log returns a handler that adds two attributes to each record: utc, its time in UTC, and, if l is Chinese, zh, its message and
-// explanations in Chinese. The English stays, so that searches work in either language.
+// Log returns a handler that adds two attributes to each record: utc, its time in UTC, and, if l is
+// Chinese, zh, its message and explanations in Chinese. The English stays, so that searches work in
+// either language.
 func (l Language) Log(next slog.Handler) slog.Handler { return handler{next, l} }
 
 type handler struct {

@@ -8,11 +8,13 @@ import (
 	"sync"
 )
 
-// Message translates the finished text of an error or a warning, line by line. It is safe for concurrent use, and its work is bounded.
+// Message translates the finished text of an error or a warning, line by line. It is safe for
+// concurrent use, and its work is bounded.
 //
-// It recognizes the formats that made the text, and keeps their arguments unless the catalogue marks them as messages. That cannot tell a
-// name from a message in a format without words, such as "%s: %w". A single word stays there. A caller that knows names in the text, such
-// as the files on a command line, passes them, and they stay wherever they are.
+// It recognizes the formats that made the text, and keeps their arguments unless the catalogue
+// marks them as messages. That cannot tell a name from a message in a format without words, such as
+// "%s: %w". A single word stays there. A caller that knows names in the text, such as the files on
+// a command line, passes them, and they stay wherever they are.
 func (l Language) Message(text string, names ...string) string {
 	if l != ZH {
 		return text
@@ -111,7 +113,8 @@ func newIndex(entries []Entry) *index {
 		}
 	}
 
-	// The first of two equal readings wins, so a whole sentence must precede the patterns that could assemble it.
+	// The first of two equal readings wins, so a whole sentence must precede the patterns that
+	// could assemble it.
 	slices.SortStableFunc(x.patterns, func(a, b *pattern) int { return b.length - a.length })
 	return x
 }
@@ -184,7 +187,8 @@ func (s *search) line(text string) reading {
 	return s.read(text)
 }
 
-// read translates a part of a line. A single word stays as it is, because it may be a file, an id or a code.
+// read translates a part of a line. A single word stays as it is, because it may be a file, an id
+// or a code.
 func (s *search) read(text string) reading {
 	best := reading{text: text}
 	if !strings.Contains(text, " ") {
@@ -275,7 +279,8 @@ func (f format) fits(n int, arg string) bool {
 	return balanced(arg) && (f.isClause(n) || (!strings.Contains(arg, ": ") && !strings.Contains(arg, "; ")))
 }
 
-// isClause reports whether punctuation sets verb n off from the sentence, so that it can hold a whole message.
+// isClause reports whether punctuation sets verb n off from the sentence, so that it can hold a
+// whole message.
 func (f format) isClause(n int) bool {
 	before := strings.TrimSpace(f.literals[n])
 	after := strings.TrimSpace(f.literals[n+1])
@@ -283,7 +288,8 @@ func (f format) isClause(n int) bool {
 		(after == "" || strings.ContainsAny(after[:1], ":;,.()"))
 }
 
-// isObject reports whether verb n stands between the first word and a colon, like the file in "open %s: %w".
+// isObject reports whether verb n stands between the first word and a colon, like the file in "open
+// %s: %w".
 func (f format) isObject(n int) bool {
 	return n == 0 && f.literals[0] != "" && strings.HasPrefix(f.literals[1], ":")
 }

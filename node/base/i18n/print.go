@@ -13,7 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-// A Printer writes for a person. It is no io.Writer, so that nothing is printed around the catalogue by accident.
+// A Printer writes for a person. It is no io.Writer, so that nothing is printed around the
+// catalogue by accident.
 type Printer struct {
 	Language
 	Out io.Writer
@@ -27,11 +28,13 @@ func (p Printer) Printf(format string, args ...any) {
 	_, _ = io.WriteString(p.Out, p.Sprintf(format, args...))
 }
 
-// Sprintf translates each line of format and then fills in args. A line without an entry stays as it is.
+// Sprintf translates each line of format and then fills in args. A line without an entry stays as
+// it is.
 //
-// An argument is data and is printed as fmt prints it, with these exceptions: a phrase.Text is translated in the same way; an error goes
-// through Explain, a phrase.Message through Message; an api.Sentence gives its text in l; a trust.Time is shown in local time, with
-// UTC in parentheses if that differs. In English, "%d peers" becomes "1 peer": see singulars.
+// An argument is data and is printed as fmt prints it, with these exceptions: a phrase.Text is
+// translated in the same way; an error goes through Explain, a phrase.Message through Message; an
+// api.Sentence gives its text in l; a trust.Time is shown in local time, with UTC in parentheses if
+// that differs. In English, "%d peers" becomes "1 peer": see singulars.
 func (l Language) Sprintf(format string, args ...any) string {
 	if false {
 		_ = fmt.Sprintf(format, args...) // makes go vet check the callers
@@ -98,7 +101,8 @@ func (l Language) Pick(zh, en string) string {
 	return en
 }
 
-// chineseFormat returns the Chinese of an English format. Its verbs are those of the English, each with the number of its argument.
+// chineseFormat returns the Chinese of an English format. Its verbs are those of the English, each
+// with the number of its argument.
 func chineseFormat(chinese map[string]string, english string) string {
 	var out strings.Builder
 	verbs := parseFormat(english).verbs // numbered through all lines, whereas an entry counts from its own start

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// singular maps the nouns that the program counts to their singular. Add a noun when a text starts to count it.
+// singular maps the nouns that the program counts to their singular. Add a noun when a text starts
+// to count it.
 var singular = map[string]string{
 	"anchors":      "anchor",
 	"authorities":  "authority",
@@ -41,7 +42,8 @@ var (
 	counted = regexp.MustCompile(`^ ([a-z]+)( are\b| have\b| were\b)?`)
 )
 
-// singulars returns an English format with the singular of each noun that follows a %d of 1. In "%d of %d keys" the noun stays.
+// singulars returns an English format with the singular of each noun that follows a %d of 1. In "%d
+// of %d keys" the noun stays.
 func singulars(format string, args []any) string {
 	if !strings.Contains(format, "%d ") || strings.Contains(format, "%[") || strings.Contains(format, "*") {
 		return format

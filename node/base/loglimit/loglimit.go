@@ -1,9 +1,11 @@
-// Package loglimit is a slog.Handler that keeps a persistent fault, such as an unreachable peer, from flooding the log.
+// Package loglimit is a slog.Handler that keeps a persistent fault, such as an unreachable peer,
+// from flooding the log.
 //
-// The first occurrence of a warning or error is logged at once. Repeats are then dropped for a period that doubles up to 16 minutes, and
-// the next one that is logged says how many were omitted. Two records count as repeats if they have the same message and the same
-// identifying attributes, such as a node or a province; errors, numbers and times are ignored because they vary between repeats. Records
-// below the warning level are never dropped.
+// The first occurrence of a warning or error is logged at once. Repeats are then dropped for a
+// period that doubles up to 16 minutes, and the next one that is logged says how many were omitted.
+// Two records count as repeats if they have the same message and the same identifying attributes,
+// such as a node or a province; errors, numbers and times are ignored because they vary between
+// repeats. Records below the warning level are never dropped.
 package loglimit
 
 import (
@@ -94,7 +96,8 @@ func (h *Handler) Handle(ctx context.Context, r slog.Record) error {
 	return h.next.Handle(ctx, r)
 }
 
-// keyOf returns an attribute's part of a warning's key. It ignores errors, numbers and times, which vary between repeats.
+// keyOf returns an attribute's part of a warning's key. It ignores errors, numbers and times, which
+// vary between repeats.
 func keyOf(a slog.Attr) string {
 	v := a.Value.Resolve()
 	switch v.Kind() {

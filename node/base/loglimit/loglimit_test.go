@@ -23,7 +23,8 @@ func TestHandler(t *testing.T) {
 		}
 	}
 
-	// An hour in which a node is down: two warnings a second about it, each with its own error and pause.
+	// An hour in which a node is down: two warnings a second about it, each with its own error and
+	// pause.
 	for i := range 7200 {
 		log(
 			slog.LevelWarn,

@@ -1,8 +1,10 @@
-// Package release holds the version of this build, and verifies that downloaded files belong to a release.
+// Package release holds the version of this build, and verifies that downloaded files belong to a
+// release.
 //
-// A release has a file of SM3 checksums, SM3SUMS, in the format of `openssl dgst -sm3 -r`, and an SM2 signature over that file. Verify
-// checks the signature and then requires a matching checksum for every other file in the directory, so that an added file is noticed like a
-// changed one. The caller supplies the public key, and must have obtained it by another route than the files.
+// A release has a file of SM3 checksums, SM3SUMS, in the format of `openssl dgst -sm3 -r`, and an
+// SM2 signature over that file. Verify checks the signature and then requires a matching checksum
+// for every other file in the directory, so that an added file is noticed like a changed one. The
+// caller supplies the public key, and must have obtained it by another route than the files.
 package release
 
 import (
@@ -22,7 +24,8 @@ import (
 
 // Only the linker changes these (deploy/release/build.sh).
 var (
-	// Version is the release that this source is, or will become, in the form of Semantic Versioning 2.0.0.
+	// Version is the release that this source is, or will become, in the form of Semantic
+	// Versioning 2.0.0.
 	Version = "1.0.0-rc.1"
 	// Commit is empty unless the program was built for a release.
 	Commit string
@@ -47,8 +50,9 @@ func ParseKey(data []byte) (*sm2sig.PublicKey, error) {
 	return sm2sig.ParsePublicKey(block.Bytes)
 }
 
-// Verify checks that key signed the checksums in dir, and that they cover every other file there. It returns the names of those files.
-// dir may contain just a part of the release. A failed check is a *trust.Refusal; other errors come from reading.
+// Verify checks that key signed the checksums in dir, and that they cover every other file there.
+// It returns the names of those files. dir may contain just a part of the release. A failed check
+// is a *trust.Refusal; other errors come from reading.
 func Verify(dir fs.FS, key *sm2sig.PublicKey) (names []string, err error) {
 	entries, err := fs.ReadDir(dir, ".")
 	if err != nil {
@@ -97,7 +101,8 @@ func Verify(dir fs.FS, key *sm2sig.PublicKey) (names []string, err error) {
 	return names, nil
 }
 
-// Identify returns the name under which key signed content in the checksums in dir. Its errors are like those of Verify.
+// Identify returns the name under which key signed content in the checksums in dir. Its errors are
+// like those of Verify.
 func Identify(dir fs.FS, key *sm2sig.PublicKey, content []byte) (string, error) {
 	sums, err := signedSums(dir, key)
 	if err != nil {

@@ -1,11 +1,12 @@
-// Package reload tells a running node when to read a file again, so that a renewed certificate or a changed token takes effect without a
-// restart.
+// Package reload tells a running node when to read a file again, so that a renewed certificate or a
+// changed token takes effect without a restart.
 //
-// It polls the file system on the path of a request. A Watch compares the modification time, size and mode of some files with what it saw
-// last. A Throttle lets at most one request per second run that check, and the others continue without waiting for the disk.
+// It polls the file system on the path of a request. A Watch compares the modification time, size
+// and mode of some files with what it saw last. A Throttle lets at most one request per second run
+// that check, and the others continue without waiting for the disk.
 //
-// The package reads no content and starts no goroutine. The owner of the files parses them, keeps the last usable content, and decides when
-// to retry after a failure.
+// The package reads no content and starts no goroutine. The owner of the files parses them, keeps
+// the last usable content, and decides when to retry after a failure.
 package reload
 
 import (
@@ -35,8 +36,9 @@ type stamp struct {
 // NewWatch returns a Watch that has not looked at the files yet.
 func NewWatch(paths ...string) *Watch { return &Watch{paths: paths, seen: make([]stamp, len(paths))} }
 
-// Changed reports whether a file has changed, appeared or vanished since the last call. The first call reports true. The error names the
-// first file that is missing or out of reach; changed is valid then too. Call it before reading the files, or a write in between is lost.
+// Changed reports whether a file has changed, appeared or vanished since the last call. The first
+// call reports true. The error names the first file that is missing or out of reach; changed is
+// valid then too. Call it before reading the files, or a write in between is lost.
 func (w *Watch) Changed() (changed bool, err error) {
 	changed = !w.started
 	w.started = true
@@ -55,7 +57,8 @@ func (w *Watch) Changed() (changed bool, err error) {
 	return changed, err
 }
 
-// A Throttle lets one caller per Interval check the files. The others do not wait for the disk. It is safe for concurrent use.
+// A Throttle lets one caller per Interval check the files. The others do not wait for the disk. It
+// is safe for concurrent use.
 type Throttle struct {
 	checked atomic.Pointer[time.Time] // nil before Start and during a check
 }
@@ -63,7 +66,8 @@ type Throttle struct {
 // Start begins the first interval. Call it once, after the first reading. Until then Do does nothing.
 func (p *Throttle) Start() { p.checked.Store(new(time.Now())) }
 
-// Do calls check if the last check ended at least an Interval ago. Checks never overlap, so check may use a Watch without a lock.
+// Do calls check if the last check ended at least an Interval ago. Checks never overlap, so check
+// may use a Watch without a lock.
 func (p *Throttle) Do(check func()) {
 	if last := p.checked.Load(); last != nil && time.Since(*last) >= Interval && p.checked.CompareAndSwap(last, nil) {
 		defer p.Start()

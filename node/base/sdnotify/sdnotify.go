@@ -1,8 +1,9 @@
-// Package sdnotify reports a node's state to systemd with the sd_notify(3) protocol, so that systemd knows when the node has started and
-// can restart one that hangs.
+// Package sdnotify reports a node's state to systemd with the sd_notify(3) protocol, so that
+// systemd knows when the node has started and can restart one that hangs.
 //
-// READY=1 and each periodic WATCHDOG=1 are sent only after a liveness check has succeeded. A plain timer would go on firing in a deadlocked
-// process and keep it alive. Without a service manager the package does nothing. It does not support passing file descriptors or reloading.
+// READY=1 and each periodic WATCHDOG=1 are sent only after a liveness check has succeeded. A plain
+// timer would go on firing in a deadlocked process and keep it alive. Without a service manager the
+// package does nothing. It does not support passing file descriptors or reloading.
 package sdnotify
 
 import (
@@ -26,15 +27,16 @@ const (
 	startLimit    = 30 * time.Minute // after this the manager's own timeout applies
 )
 
-// A Service is the connection to the service manager. A nil Service does nothing. It is safe for concurrent use.
+// A Service is the connection to the service manager. A nil Service does nothing. It is safe for
+// concurrent use.
 type Service struct {
 	conn     *net.UnixConn
 	watchdog time.Duration // the manager's watchdog timeout; 0 if disabled
 	log      *slog.Logger
 }
 
-// Connect reads NOTIFY_SOCKET, WATCHDOG_USEC and WATCHDOG_PID from getenv. It returns nil, nil if there is no service manager. It
-// ignores a watchdog for a process other than pid.
+// Connect reads NOTIFY_SOCKET, WATCHDOG_USEC and WATCHDOG_PID from getenv. It returns nil, nil if
+// there is no service manager. It ignores a watchdog for a process other than pid.
 func Connect(getenv func(string) string, pid int, log *slog.Logger) (*Service, error) {
 	socket := getenv("NOTIFY_SOCKET")
 	if socket == "" {
@@ -77,7 +79,8 @@ func watchdogOf(getenv func(string) string, pid int) (time.Duration, error) {
 	return time.Duration(usec) * time.Microsecond, nil
 }
 
-// Starting extends the start timeout until opened is called, for at most 30 minutes. A large registry opens slowly.
+// Starting extends the start timeout until opened is called, for at most 30 minutes. A large
+// registry opens slowly.
 func (s *Service) Starting() (opened func()) {
 	if s == nil {
 		return func() {}
@@ -104,8 +107,9 @@ func (s *Service) starting(step, extra, most time.Duration) (opened func()) {
 	}
 }
 
-// Serving calls alive until it succeeds and sends READY=1. Without a watchdog it then returns. Otherwise it checks three times per
-// watchdog timeout until ctx ends, and sends WATCHDOG=1 after each success. A check that ignores its context delays the next one.
+// Serving calls alive until it succeeds and sends READY=1. Without a watchdog it then returns.
+// Otherwise it checks three times per watchdog timeout until ctx ends, and sends WATCHDOG=1 after
+// each success. A check that ignores its context delays the next one.
 func (s *Service) Serving(ctx context.Context, alive func(context.Context) error) {
 	if s == nil {
 		return

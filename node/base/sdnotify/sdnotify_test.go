@@ -142,7 +142,8 @@ func TestLife(t *testing.T) {
 	}
 }
 
-// TestReadyAfterCheck: a node that does not answer is not ready, and one that stops answering is not kept alive.
+// TestReadyAfterCheck: a node that does not answer is not ready, and one that stops answering is
+// not kept alive.
 func TestReadyAfterCheck(t *testing.T) {
 	m := inFolder(t)
 	m.env["WATCHDOG_USEC"] = "90000"

@@ -1,8 +1,10 @@
-// Package catalogue serves the national catalogue of credential types, and tells which members of the federation issue each type.
+// Package catalogue serves the national catalogue of credential types, and tells which members of
+// the federation issue each type.
 //
-// The catalogue is part of the national list (docs/spec.md). Who issues a type is derived from the members'
-// trust lists. Both are signed and public, so the route needs no token. Because anybody may call it and a trust list can have
-// thousands of entries, the package reads each trust list once, and caches a response until a list changes.
+// The catalogue is part of the national list (docs/spec.md). Who issues a type is derived from the
+// members' trust lists. Both are signed and public, so the route needs no token. Because anybody
+// may call it and a trust list can have thousands of entries, the package reads each trust list
+// once, and caches a response until a list changes.
 package catalogue
 
 import (
@@ -21,7 +23,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// maxUncatalogued limits the unknown types of one member in a response, because a member may invent any number.
+// maxUncatalogued limits the unknown types of one member in a response, because a member may invent
+// any number.
 const maxUncatalogued = 256
 
 // kindsInEnglish translates national.Nationwide.

@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// A listVersion identifies what issuedTypes reads: a trust list, and the anchors that the national list makes it lose.
+// A listVersion identifies what issuedTypes reads: a trust list, and the anchors that the national
+// list makes it lose.
 type listVersion struct {
 	digest  trust.Digest
 	refused string // ids, separated by spaces
@@ -25,8 +26,9 @@ func editionOf(h *list.Indexed) listVersion {
 	return listVersion{h.Digest, strings.Join(ids, " ")}
 }
 
-// issuedTypes returns the types of the granted issuers that count, in ascending order. It reads the whole list, but parses no
-// certificate and leaves the cache of anchors alone. The node has checked the list, so a lenient parser suffices.
+// issuedTypes returns the types of the granted issuers that count, in ascending order. It reads the
+// whole list, but parses no certificate and leaves the cache of anchors alone. The node has checked
+// the list, so a lenient parser suffices.
 func issuedTypes(h *list.Indexed) ([]string, error) {
 	var envelope struct {
 		Payload []byte `json:"payload"`

@@ -12,13 +12,16 @@ import (
 )
 
 const (
-	// signingTime is how long a draft may wait for its signers. Its changes are dated when they are made.
+	// signingTime is how long a draft may wait for its signers. Its changes are dated when they are
+	// made.
 	signingTime = 7 * day
-	// renewalTime is how long an authority may take to hand in a renewed certificate. Its grant starts with the certificate.
+	// renewalTime is how long an authority may take to hand in a renewed certificate. Its grant
+	// starts with the certificate.
 	renewalTime = 30 * day
 )
 
-// changesOfThePast finds the anchors whose standing the next list changes for a time long before it appeared.
+// changesOfThePast finds the anchors whose standing the next list changes for a time long before it
+// appeared.
 func changesOfThePast(old, next *list.List, appeared trust.Time) (found []finding) {
 	gone := byID(old)
 	granted := map[string]bool{}
@@ -67,7 +70,8 @@ func changesOfThePast(old, next *list.List, appeared trust.Time) (found []findin
 	return found
 }
 
-// changeOfTheft finds a change of the time from which an anchor's key counts as stolen. That time is always in the past.
+// changeOfTheft finds a change of the time from which an anchor's key counts as stolen. That time
+// is always in the past.
 func changeOfTheft(old, next *list.Anchor) []finding {
 	was := old.CompromisedSince
 	is := next.CompromisedSince

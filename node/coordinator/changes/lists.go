@@ -51,7 +51,8 @@ func (r *record) lacksList(p *registry.Province) bool {
 	return h != nil && (h.Epoch > r.Epoch || (h.Epoch == r.Epoch && h.TrustList.Number > r.List))
 }
 
-// nextList examines the trust list that followed the last examined one, even if others have replaced it since.
+// nextList examines the trust list that followed the last examined one, even if others have
+// replaced it since.
 func (x *examination) nextList(ctx context.Context) error {
 	if !x.lacksList(x.member) {
 		return nil
@@ -115,7 +116,8 @@ func (x *examination) nextList(ctx context.Context) error {
 	return nil
 }
 
-// predecessor returns the digest of the list that the list of h replaces. After a theft that is the pinned list, not the thief's last.
+// predecessor returns the digest of the list that the list of h replaces. After a theft that is the
+// pinned list, not the thief's last.
 func (x *examination) predecessor(h *head.Document) trust.Digest {
 	if c := x.member.Entry.Compromised; c != nil && c.Head.Epoch == x.Epoch && h.Epoch > x.Epoch {
 		return c.TrustList
@@ -124,7 +126,8 @@ func (x *examination) predecessor(h *head.Document) trust.Digest {
 	return x.Digest
 }
 
-// read returns a stored list, or an empty one if the cluster does not have it. It bypasses the cache of anchors.
+// read returns a stored list, or an empty one if the cluster does not have it. It bypasses the
+// cache of anchors.
 func (x *examination) read(digest trust.Digest) (*list.List, error) {
 	raw, err := state.ListRaw(x.tx.Store(), x.member.Code, digest)
 	if err != nil || raw == nil {
@@ -139,7 +142,8 @@ func (x *examination) read(digest trust.Digest) (*list.List, error) {
 	return &d.List, nil
 }
 
-// inspect returns what looks wrong in a list that appeared at a time. A first list covers the licences of the past, so only its names count.
+// inspect returns what looks wrong in a list that appeared at a time. A first list covers the
+// licences of the past, so only its names count.
 func (x *examination) inspect(ctx context.Context, old, next *list.List, appeared trust.Time) ([]finding, error) {
 	found := foreignNames(x.member.Entry, old, next)
 	if old.Number == 0 {

@@ -20,7 +20,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
-// foreignNames finds the new or renamed anchors that pass for an authority of another member. Those that pass for a ministry are first.
+// foreignNames finds the new or renamed anchors that pass for an authority of another member. Those
+// that pass for a ministry are first.
 func foreignNames(member *national.Province, old, next *list.List) []finding {
 	var ministries, others []finding
 	listed := byID(old)
@@ -56,7 +57,8 @@ func sameIdentity(a, b *list.Anchor) bool {
 
 func issues(a *list.Anchor) bool { return a.HasRole(list.RoleIssuer) || a.HasRole(list.RoleCopyMaker) }
 
-// foreignOwner returns the other member to which a name or code of the anchor belongs, and that name or code. It returns "" if there is none.
+// foreignOwner returns the other member to which a name or code of the anchor belongs, and that
+// name or code. It returns "" if there is none.
 func foreignOwner(member *national.Province, a *list.Anchor) (trust.Province, phrase.Text) {
 	allowed := member.Code
 	if member.Granted(a.Authority) { // the coordinator lets it list this outside authority
@@ -104,7 +106,8 @@ var simplified = strings.NewReplacer(
 	"財", "财",
 )
 
-// plain returns the letters of a name, so that spaces, punctuation and invisible characters disguise nothing.
+// plain returns the letters of a name, so that spaces, punctuation and invisible characters
+// disguise nothing.
 func plain(name string) string {
 	return simplified.Replace(strings.Map(func(r rune) rune {
 		if !unicode.IsLetter(r) || unicode.Is(unicode.Other_Default_Ignorable_Code_Point, r) {
@@ -115,7 +118,8 @@ func plain(name string) string {
 	}, norm.NFKC.String(name)))
 }
 
-// branch matches the names of the local offices that some central bodies have, such as 国家税务总局杭州市税务局.
+// branch matches the names of the local offices that some central bodies have, such as
+// 国家税务总局杭州市税务局.
 var branch = regexp.MustCompile(
 	`^(国家税务总局.{2,}税务分?局|中国人民银行.{2,}[分支]行|国家(金融监督管理总局|外汇管理局).{2,}(监管局|分局)|国家统计局.{2,}调查总?队)`,
 )
@@ -164,8 +168,9 @@ func startsWithAny(s, runes string) bool {
 	return strings.IndexAny(s, runes) == 0
 }
 
-// placeAtStart returns the province of the province's or city's name with which name begins, or "". With short, a government office may
-// also begin with a province's name without its suffix, as in 浙江公安厅.
+// placeAtStart returns the province of the province's or city's name with which name begins, or "".
+// With short, a government office may also begin with a province's name without its suffix, as in
+// 浙江公安厅.
 func placeAtStart(name string, short bool) trust.Province {
 	for end := range name + "." { // the dot makes the whole name a candidate
 		start := name[:end]

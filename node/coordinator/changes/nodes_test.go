@@ -196,7 +196,8 @@ func TestHonestWorkAndThenEveryWarning(t *testing.T) {
 	})
 }
 
-// The anchor is gone before the node examines it: here because the node has lost its file, which it may also do at any time.
+// The anchor is gone before the node examines it: here because the node has lost its file, which it
+// may also do at any time.
 func TestRemovedAnchorStaysInTheHistory(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {

@@ -6,11 +6,12 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// The names are a fixed table, and are not learnt from the members' lists. Otherwise a member could claim a name first, and put its owner
-// under suspicion.
+// The names are a fixed table, and are not learnt from the members' lists. Otherwise a member could
+// claim a name first, and put its owner under suspicion.
 
-// centralBodies are the State Council, its departments after the reform of 2023, and other central bodies that issue licences, with their
-// usual short names. A name comes before any other that it contains.
+// centralBodies are the State Council, its departments after the reform of 2023, and other central
+// bodies that issue licences, with their usual short names. A name comes before any other that it
+// contains.
 var centralBodies = strings.Fields(`
 	外交部 国防部 教育部 科学技术部 科技部 工业和信息化部 工信部 公安部 国家安全部 民政部 司法部 财政部 人力资源和社会保障部 人力资源社会保障部
 	人社部 自然资源部 生态环境部 住房和城乡建设部 住房城乡建设部 住建部 交通运输部 水利部 农业农村部 商务部 文化和旅游部 文旅部 退役军人事务部

@@ -26,7 +26,8 @@ var kinds = []api.WarningKind{
 	api.WarnUnexamined,
 }
 
-// A record is what the node has found out about one member, and how far it has read. One file holds both, so a crash only repeats work.
+// A record is what the node has found out about one member, and how far it has read. One file holds
+// both, so a crash only repeats work.
 type record struct {
 	Epoch  uint64       `json:"epoch"` // with List and Digest, the last trust list that was examined; 0: none
 	List   uint64       `json:"list"`
@@ -60,8 +61,9 @@ func (r *record) add(e api.HistoryEntry) {
 	}
 }
 
-// warn stores w. If its kind has no room, the oldest warning goes, unless that is recent. Then w replaces the newest and counts it. So a
-// flood can neither push out the warnings before it, nor keep a later one from being due.
+// warn stores w. If its kind has no room, the oldest warning goes, unless that is recent. Then w
+// replaces the newest and counts it. So a flood can neither push out the warnings before it, nor
+// keep a later one from being due.
 func (r *record) warn(w api.ChangeWarning) {
 	var same []int
 	for i := range r.Warnings {

@@ -11,7 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A day is unusual with more than fewRevocations, and more than unusualFactor times the average of the usualDays before it.
+// A day is unusual with more than fewRevocations, and more than unusualFactor times the average of
+// the usualDays before it.
 const (
 	fewRevocations = 100
 	unusualFactor  = 10
@@ -40,7 +41,8 @@ func (c *logCount) lacksLeaves(p *registry.Province) bool {
 	return p.Log.Size > 0 && (c.Index < p.Log.Size || c.Epoch != p.Entry.Epoch)
 }
 
-// follow moves to the member's current log. A new epoch may truncate leaves and use their indexes again.
+// follow moves to the member's current log. A new epoch may truncate leaves and use their indexes
+// again.
 func (c *logCount) follow(p *registry.Province) {
 	if c.Epoch != p.Entry.Epoch {
 		kept := uint64(0)
@@ -54,7 +56,8 @@ func (c *logCount) follow(p *registry.Province) {
 	c.Epoch = p.Entry.Epoch
 }
 
-// add counts n revocations. It reports whether they make their day unusual, which happens once a day at most.
+// add counts n revocations. It reports whether they make their day unusual, which happens once a
+// day at most.
 func (c *logCount) add(recorded trust.Time, n uint64) (limit uint64, crossed bool) {
 	if today := int64(recorded+beijing) / day; today > c.Today || c.Days == nil {
 		days := make([]uint64, usualDays+1)
@@ -73,7 +76,8 @@ func (c *logCount) add(recorded trust.Time, n uint64) (limit uint64, crossed boo
 	return limit, c.Days[0] > limit && c.Days[0]-n <= limit
 }
 
-// nextLeaves counts the revocations in the next leaves of the member's log. Every adverse event is one, whatever its status.
+// nextLeaves counts the revocations in the next leaves of the member's log. Every adverse event is
+// one, whatever its status.
 func (x *examination) nextLeaves() error {
 	c := &x.Log
 	p := x.member

@@ -97,8 +97,8 @@ func (w *Watcher) report(v *registry.View, only trust.Province) api.CountryChang
 	return out
 }
 
-// Recent returns the warnings of the last seven days: the worst kind first, and within a kind the newest.
-// It reads only memory. Call it after the Feature has opened.
+// Recent returns the warnings of the last seven days: the worst kind first, and within a kind the
+// newest. It reads only memory. Call it after the Feature has opened.
 func (w *Watcher) Recent() []api.ChangeWarning { return w.warnings(w.source.View(), "") }
 
 func (w *Watcher) warnings(v *registry.View, only trust.Province) []api.ChangeWarning {
@@ -124,7 +124,8 @@ func (w *Watcher) warnings(v *registry.View, only trust.Province) []api.ChangeWa
 	return all
 }
 
-// settled reports whether the coordinator has withdrawn the member, or has pinned a head before the change.
+// settled reports whether the coordinator has withdrawn the member, or has pinned a head before the
+// change.
 func settled(w api.ChangeWarning, e *national.Province) bool {
 	pin := e.Compromised
 	before := w.Before

@@ -27,7 +27,8 @@ func oneLine(t phrase.Text) api.Sentence {
 	return s
 }
 
-// pruned drops the texts below a depth. phrase.Join nests its parts, so printing an anchor's 65,536 subjects would take quadratic time.
+// pruned drops the texts below a depth. phrase.Join nests its parts, so printing an anchor's 65,536
+// subjects would take quadratic time.
 func pruned(t phrase.Text, depth int) phrase.Text {
 	if depth == 0 {
 		return phrase.Text{Format: "…"}

@@ -1,10 +1,12 @@
-// Package changes keeps a history of every member's trust list, and warns of suspicious changes, much as a monitor does in
-// Certificate Transparency. A province signs its own trust list, so a valid signature does not show that an entry is legitimate:
-// it could, for example, list a certificate under the name of a ministry.
+// Package changes keeps a history of every member's trust list, and warns of suspicious changes,
+// much as a monitor does in Certificate Transparency. A province signs its own trust list, so a
+// valid signature does not show that an entry is legitimate: it could, for example, list a
+// certificate under the name of a ministry.
 //
-// The registry stores every trust list that the cluster has accepted. Each node reads them in the background, compares each with
-// its predecessor, and writes the differences and warnings into one file for each member. The files are derived data outside the
-// Raft state: a node that loses them examines everything again, and nodes differ in when they raised a warning. Warnings are for
+// The registry stores every trust list that the cluster has accepted. Each node reads them in the
+// background, compares each with its predecessor, and writes the differences and warnings into one
+// file for each member. The files are derived data outside the Raft state: a node that loses them
+// examines everything again, and nodes differ in when they raised a warning. Warnings are for
 // people. Nothing here changes a verdict.
 package changes
 
@@ -32,7 +34,8 @@ const folder = "changes"
 const (
 	tick = 250 * time.Millisecond
 
-	// One member gets a twentieth of the time. It can save up for burst, which lets it work for half a second at once.
+	// One member gets a twentieth of the time. It can save up for burst, which lets it work for
+	// half a second at once.
 	share = 20
 	burst = 10 * time.Second
 
@@ -41,7 +44,8 @@ const (
 	retry     = time.Minute      // after an error
 )
 
-// A Watcher examines the members' trust lists and status logs. The zero value is ready for Feature. It is safe for concurrent use.
+// A Watcher examines the members' trust lists and status logs. The zero value is ready for Feature.
+// It is safe for concurrent use.
 type Watcher struct {
 	source *state.Source
 	dir    string
@@ -151,7 +155,8 @@ func (w *Watcher) run(ctx context.Context) error {
 	}
 }
 
-// step examines a member's next trust list and leaves, if it has any and its share of time allows. It reports whether it got further.
+// step examines a member's next trust list and leaves, if it has any and its share of time allows.
+// It reports whether it got further.
 func (w *Watcher) step(ctx context.Context, code trust.Province, p *progress) bool {
 	tx := w.source.ReadTx()
 	defer tx.Close()
@@ -194,7 +199,8 @@ func (w *Watcher) step(ctx context.Context, code trust.Province, p *progress) bo
 	return err == nil && x.record.behind(member)
 }
 
-// noteBacklog warns once a day of a member that the node cannot keep up with, because a flood would delay the other warnings.
+// noteBacklog warns once a day of a member that the node cannot keep up with, because a flood would
+// delay the other warnings.
 func (x *examination) noteBacklog(p *progress) {
 	switch {
 	case !x.behind(x.member):

@@ -1,11 +1,12 @@
-// Package drafts collects the signatures for a new national list, and publishes the list once it has enough of them
-// (docs/formats/national-drafts.md). The list needs several signers who work in different places. Each fetches the draft from a
-// node, signs it and posts it back.
+// Package drafts collects the signatures for a new national list, and publishes the list once it
+// has enough of them (docs/formats/national-drafts.md). The list needs several signers who work in
+// different places. Each fetches the draft from a node, signs it and posts it back.
 //
-// A draft stays at the node that received it, in files outside the Raft log, so all signers of a list must use the same node.
-// Each signature has its own file, named after the list's number and the signing key. Someone without such a key can therefore
-// store nothing, and one signer cannot displace the signature of another. The node is only a means of transport: signers verify a
-// draft themselves before they sign it.
+// A draft stays at the node that received it, in files outside the Raft log, so all signers of a
+// list must use the same node. Each signature has its own file, named after the list's number and
+// the signing key. Someone without such a key can therefore store nothing, and one signer cannot
+// displace the signature of another. The node is only a means of transport: signers verify a draft
+// themselves before they sign it.
 package drafts
 
 import (
@@ -31,7 +32,8 @@ type Config struct {
 	Log     *slog.Logger
 }
 
-// A Manager is the drafts that were posted to one node. It is safe for concurrent use. The zero value must be opened first.
+// A Manager is the drafts that were posted to one node. It is safe for concurrent use. The zero
+// value must be opened first.
 type Manager struct {
 	cfg   Config
 	store store
@@ -57,7 +59,8 @@ func (m *Manager) Open(cfg Config) (err error) {
 	return err
 }
 
-// Waiting returns the lists that wait for signatures. It is cheap unless they have changed. The caller must not modify the result.
+// Waiting returns the lists that wait for signatures. It is cheap unless they have changed. The
+// caller must not modify the result.
 func (m *Manager) Waiting() api.NationalDrafts { return m.state().waiting }
 
 func (m *Manager) state() *state {
@@ -97,14 +100,16 @@ func (m *Manager) state() *state {
 	return s
 }
 
-// obsolete reports whether a slot is of no further use: a list with its number is in force, or its key may no longer sign. A slot beyond
-// the next two numbers is kept. It was filled before a restart, and the node has not replayed its Raft log up to that point yet.
+// obsolete reports whether a slot is of no further use: a list with its number is in force, or its
+// key may no longer sign. A slot beyond the next two numbers is kept. It was filled before a
+// restart, and the node has not replayed its Raft log up to that point yet.
 func (s *state) obsolete(at slot) bool {
 	maySign := slices.ContainsFunc(s.keys, func(k *sm2sig.PublicKey) bool { return k.ID() == at.key })
 	return at.number <= s.inForce.Sequence || (at.number <= s.inForce.Sequence+2 && !maySign)
 }
 
-// check returns the list in e with only the signature of key. It verifies that signature before it reads the payload.
+// check returns the list in e with only the signature of key. It verifies that signature before it
+// reads the payload.
 func (s *state) check(e *dsse.Envelope, key *sm2sig.PublicKey) (*national.Document, error) {
 	signature, _ := draft.SignatureOf(e, key.ID())
 	if !key.Verify(dsse.PAE(e.PayloadType, e.Payload), signature.Sig) {
@@ -132,9 +137,10 @@ func (s *state) check(e *dsse.Envelope, key *sm2sig.PublicKey) (*national.Docume
 	return d, d.CheckContinues(s.inForce)
 }
 
-// Post durably stores the signatures of an untrusted envelope, and publishes the lists that they complete. It ignores signatures by
-// unknown keys and those that it has, and stops at the first invalid one. So a forgery costs one verification, and a repetition none.
-// Refusals: NotReady, TooLarge, Malformed, UnknownKey, BadSignature, and those of national.Document.CheckContinues.
+// Post durably stores the signatures of an untrusted envelope, and publishes the lists that they
+// complete. It ignores signatures by unknown keys and those that it has, and stops at the first
+// invalid one. So a forgery costs one verification, and a repetition none. Refusals: NotReady,
+// TooLarge, Malformed, UnknownKey, BadSignature, and those of national.Document.CheckContinues.
 func (m *Manager) Post(ctx context.Context, raw []byte) error {
 	s := m.state()
 	if s.inForce == nil {
@@ -160,7 +166,8 @@ func (m *Manager) Post(ctx context.Context, raw []byte) error {
 		_, err = m.add(m.state(), e, digest) // the keys that this draft adds have slots only now
 	}
 
-	// Run or another node may have published the list meanwhile, and even its successor. The list is then refused as old.
+	// Run or another node may have published the list meanwhile, and even its successor. The list
+	// is then refused as old.
 	if now := m.cfg.InForce(); err != nil && digest != now.Digest && digest != now.Previous {
 		return err
 	}
@@ -194,7 +201,8 @@ func (m *Manager) add(s *state, e *dsse.Envelope, digest trust.Digest) (listed b
 	return listed, nil
 }
 
-// put stores d, the result of s.check for key, unless the slot has a later list. It then deletes the obsolete slots, which bounds the store.
+// put stores d, the result of s.check for key, unless the slot has a later list. It then deletes
+// the obsolete slots, which bounds the store.
 func (m *Manager) put(s *state, d *national.Document, key *sm2sig.PublicKey) error {
 	m.writing.Lock()
 	defer m.writing.Unlock()
@@ -205,7 +213,8 @@ func (m *Manager) put(s *state, d *national.Document, key *sm2sig.PublicKey) err
 		return err
 	}
 
-	// What the slot has loses to any list if it is damaged, or if it does not follow the list that has taken effect since.
+	// What the slot has loses to any list if it is damaged, or if it does not follow the list that
+	// has taken effect since.
 	if e, err := draft.Format.Parse(held); err == nil {
 		if old, err := s.check(e, key); err == nil && draft.Compare(old, d) > 0 {
 			return nil
@@ -245,7 +254,8 @@ func (m *Manager) publish(ctx context.Context) error {
 	return nil
 }
 
-// Run publishes the lists whose publication failed, or whose predecessor has taken effect through another node, until ctx ends.
+// Run publishes the lists whose publication failed, or whose predecessor has taken effect through
+// another node, until ctx ends.
 func (m *Manager) Run(ctx context.Context) error {
 	failing := false
 	for tick := time.Tick(time.Second); ; {

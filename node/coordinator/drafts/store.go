@@ -20,8 +20,8 @@ type slot struct {
 	key    trust.KeyID
 }
 
-// A store is a directory with one file for each filled slot. It does not check what the files contain. A reader sees each file whole,
-// even while it is being replaced.
+// A store is a directory with one file for each filled slot. It does not check what the files
+// contain. A reader sees each file whole, even while it is being replaced.
 type store struct{ dir string }
 
 // openStore creates dir durably if it does not exist.

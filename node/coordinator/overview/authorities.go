@@ -18,7 +18,8 @@ type authority struct {
 	overdue, ending bool
 }
 
-// authoritiesOf returns p's authorities. It omits those whose last certificate expired more than list.ExpiryWarning ago.
+// authoritiesOf returns p's authorities. It omits those whose last certificate expired more than
+// list.ExpiryWarning ago.
 func authoritiesOf(v *registry.View, p *registry.Province, now trust.Time) []authority {
 	const warning = trust.Time(list.ExpiryWarning / time.Second)
 	overdue := map[list.Term]bool{}
@@ -66,8 +67,9 @@ func (a *authority) coverage() string {
 	return "log"
 }
 
-// labels keeps the codes and names of the authorities that somebody has asked for, so that no caller makes the node read an anchor twice.
-// It has at most one list of each member. The zero value is ready to use.
+// labels keeps the codes and names of the authorities that somebody has asked for, so that no
+// caller makes the node read an anchor twice. It has at most one list of each member. The zero
+// value is ready to use.
 type labels struct {
 	mu sync.Mutex // held while anchors are read, so that strangers occupy one core at most
 	of map[trust.Province]*listLabels
@@ -80,7 +82,8 @@ type listLabels struct {
 
 type label struct{ code, name string }
 
-// fill adds the page of authorities that starts at from, and the rejected anchors. v's national list must have the member.
+// fill adds the page of authorities that starts at from, and the rejected anchors. v's national
+// list must have the member.
 func (l *labels) fill(d *api.MemberDetail, v *registry.View, from int) {
 	d.Authorities = []api.MemberAuthority{}
 	d.Refused = []api.RefusedAnchor{}

@@ -18,8 +18,8 @@ var levels = []api.Level{api.LevelOK, api.LevelNotice, api.LevelWarning, api.Lev
 
 func rank(l api.Level) int { return slices.Index(levels, l) }
 
-// Country returns the state of the country under v at now, without the node's name. It takes time proportional to the number of anchors,
-// and parses none.
+// Country returns the state of the country under v at now, without the node's name. It takes time
+// proportional to the number of anchors, and parses none.
 func (c Config) Country(v *registry.View, now trust.Time) api.Country {
 	out := api.Country{Now: now, Province: v.Own, Due: []api.Due{}, Members: []api.Member{}}
 	members := c.members(v, now)
@@ -181,8 +181,9 @@ func headsOf(v *registry.View) (heads []*head.Document) {
 	return heads
 }
 
-// disconnected reports whether the head of another member is stale, and those of all other clusters, at least two, are halfway there.
-// After a disconnection, the heads become stale one by one, and the first must not be blamed. A single other cluster may itself be down.
+// disconnected reports whether the head of another member is stale, and those of all other
+// clusters, at least two, are halfway there. After a disconnection, the heads become stale one by
+// one, and the first must not be blamed. A single other cluster may itself be down.
 func disconnected(v *registry.View, now trust.Time) bool {
 	others := 0
 	stale := false

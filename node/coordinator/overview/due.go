@@ -14,7 +14,8 @@ import (
 
 const day = 24 * 60 * 60
 
-// renewal returns how soon a list with this lifetime must be replaced. The days are those of the alerts HutongListRenewal and HutongListDue.
+// renewal returns how soon a list with this lifetime must be replaced. The days are those of the
+// alerts HutongListRenewal and HutongListDue.
 func renewal(from, until, now trust.Time) api.Level {
 	switch d := (expiry.Deadline{From: from, Until: until}); {
 	case !d.Due(now):
@@ -87,7 +88,8 @@ func forkDue(v *registry.View) []api.Due {
 	}}
 }
 
-// rootNotice is how long before a root expires it is reported. Every authority below it needs a new certificate by then.
+// rootNotice is how long before a root expires it is reported. Every authority below it needs a new
+// certificate by then.
 const rootNotice = 180 * day
 
 // listDue returns what expires in the national list.

@@ -5,7 +5,8 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-// A problem is a kind of thing that can be wrong with a member. docs/coordinate/routine.md lists the kinds.
+// A problem is a kind of thing that can be wrong with a member. docs/coordinate/routine.md lists
+// the kinds.
 type problem struct {
 	kind              string
 	level             api.Level

@@ -1,9 +1,11 @@
-// Package overview reports the state of all members of the federation as this node sees it: how old their data is, what is wrong,
-// what expires soon, and who must act. It is the source of `hutong national status` and of the coordinator's dashboard.
+// Package overview reports the state of all members of the federation as this node sees it: how old
+// their data is, what is wrong, what expires soon, and who must act. It is the source of `hutong
+// national status` and of the coordinator's dashboard.
 //
-// Everything is derived from signed public data, so members need not send reports, and the routes need no token. Because anybody
-// may call them, the state is computed from stored summaries of the trust lists without parsing a certificate, and is cached for a
-// second. The package stores nothing and changes no verdict.
+// Everything is derived from signed public data, so members need not send reports, and the routes
+// need no token. Because anybody may call them, the state is computed from stored summaries of the
+// trust lists without parsing a certificate, and is cached for a second. The package stores nothing
+// and changes no verdict.
 package overview
 
 import (
@@ -26,7 +28,8 @@ type Node interface {
 	FormatVersions(*registry.View) map[trust.Province]uint64
 }
 
-// Config has the other sources of the state. Its functions run for strangers, so they must answer from memory. Only Node is required.
+// Config has the other sources of the state. Its functions run for strangers, so they must answer
+// from memory. Only Node is required.
 type Config struct {
 	Node     Node
 	Drafts   func() []api.NationalDraft // that wait for signatures

@@ -24,7 +24,8 @@ func namesOf(members []*api.Member) api.Sentence {
 	return names
 }
 
-// ambiguous returns a word with its own Chinese. The catalogue has one translation for each text, and uses these words in another sense.
+// ambiguous returns a word with its own Chinese. The catalogue has one translation for each text,
+// and uses these words in another sense.
 func ambiguous(word api.Sentence) phrase.Text { return phrase.New("%s", word) }
 
 // Who must act.

@@ -1,10 +1,10 @@
-// Package crlimport turns a CRL (RFC 5280) into events in the own province's status log, so that verifiers learn of revoked
-// certificates from the log and never contact a CA. It serves both ways in which a CRL arrives: an authority delivers it, or the
-// leader fetches it (package crls).
+// Package crlimport turns a CRL (RFC 5280) into events in the own province's status log, so that
+// verifiers learn of revoked certificates from the log and never contact a CA. It serves both ways
+// in which a CRL arrives: an authority delivers it, or the leader fetches it (package crls).
 //
-// An import appends only the events that the log lacks, and the event that records the CRL itself comes last. After a crash or an
-// error, importing the same CRL again therefore completes the work. Package revocation has the rules for accepting a CRL, and
-// docs/formats/crl.md specifies them.
+// An import appends only the events that the log lacks, and the event that records the CRL itself
+// comes last. After a crash or an error, importing the same CRL again therefore completes the work.
+// Package revocation has the rules for accepting a CRL, and docs/formats/crl.md specifies them.
 package crlimport
 
 import (
@@ -29,7 +29,8 @@ type Appender interface {
 	AppendOnce(ctx context.Context, authority, key string, events []statuslog.Event) (consensus.Receipt, error)
 }
 
-// A Log is the own province's log in one ReadTx. It serves one call of Import, because it does not see what that appends.
+// A Log is the own province's log in one ReadTx. It serves one call of Import, because it does not
+// see what that appends.
 type Log struct {
 	Province *registry.Province
 
@@ -39,7 +40,8 @@ type Log struct {
 	skew time.Duration
 }
 
-// Open opens the log of r, which must include every acknowledged write. Refusals are those of registry.View.Log.
+// Open opens the log of r, which must include every acknowledged write. Refusals are those of
+// registry.View.Log.
 func Open(r *consensus.ReadTx, now trust.Time) (*Log, error) {
 	log, err := r.View.Log(r, r.View.Own, now, nil) // the size of the CRL bounds the work
 	if err != nil {
@@ -60,7 +62,8 @@ func (l *Log) Delivered(crl *certs.CRL, authority string) (*revocation.CheckedCR
 	return revocation.CheckDelivered(crl, l.tx.View.National, l.Province, authority, l, l.now, l.skew)
 }
 
-// Fetched verifies a CRL from an address of a partition: see revocation.CheckFetched and Intake.ServedAt.
+// Fetched verifies a CRL from an address of a partition: see revocation.CheckFetched and
+// Intake.ServedAt.
 func (l *Log) Fetched(crl *certs.CRL, part *registry.CRLPartition, address string) (*revocation.CheckedCRL, error) {
 	in, err := revocation.CheckFetched(crl, l.tx.View.National, l.Province, part, l, l.now, l.skew)
 	if err != nil {
@@ -70,8 +73,9 @@ func (l *Log) Fetched(crl *certs.CRL, part *registry.CRLPartition, address strin
 	return in, in.ServedAt(address, l)
 }
 
-// Import appends at most limit events that the log lacks, and returns them as a plan. Repeat it with a new Log until the plan is
-// complete. The crl event is last, so after an error or a crash the same CRL appends the rest.
+// Import appends at most limit events that the log lacks, and returns them as a plan. Repeat it
+// with a new Log until the plan is complete. The crl event is last, so after an error or a crash
+// the same CRL appends the rest.
 func (l *Log) Import(
 	ctx context.Context,
 	to Appender,
@@ -92,7 +96,8 @@ func (l *Log) Import(
 	return p, receipts, err
 }
 
-// appendEvents appends in order. Idempotency keys prevent duplicates after an unknown outcome. An error comes with the earlier receipts.
+// appendEvents appends in order. Idempotency keys prevent duplicates after an unknown outcome. An
+// error comes with the earlier receipts.
 func appendEvents(ctx context.Context, to Appender, events []statuslog.Event) (receipts []consensus.Receipt, _ error) {
 	for batch := range slices.Chunk(events, statuslog.MaxEvents) {
 		ctx, cancel := context.WithTimeout(ctx, route.ProposeTimeout)

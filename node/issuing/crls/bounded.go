@@ -20,8 +20,9 @@ const (
 
 var errMalformed = errors.New("the response is not LDAP, or has too many parts")
 
-// A boundedConn passes on only whole LDAP messages that are cheap to decode. A limit of bytes alone is not enough: go-ldap's decoder
-// copies the content at every level of nesting, and needs some hundred bytes for each element of two.
+// A boundedConn passes on only whole LDAP messages that are cheap to decode. A limit of bytes alone
+// is not enough: go-ldap's decoder copies the content at every level of nesting, and needs some
+// hundred bytes for each element of two.
 type boundedConn struct {
 	net.Conn
 	ctx   context.Context // ends together with Conn
@@ -129,7 +130,8 @@ func (c *boundedConn) cheap(b []byte, depth int) bool {
 	return true
 }
 
-// ldapPrimitive excludes the universal types that LDAP does not use. Some, such as object identifiers, grow when they are decoded.
+// ldapPrimitive excludes the universal types that LDAP does not use. Some, such as object
+// identifiers, grow when they are decoded.
 func ldapPrimitive(tag byte) bool {
 	const (
 		boolean     = 1
@@ -140,7 +142,8 @@ func ldapPrimitive(tag byte) bool {
 	return tag&0xc0 != 0 || tag == boolean || tag == integer || tag == octetString || tag == enumerated
 }
 
-// readHeader reads a tag of one byte and a definite length (RFC 4511, 5.1). Unlike in DER, the length may have leading zeros.
+// readHeader reads a tag of one byte and a definite length (RFC 4511, 5.1). Unlike in DER, the
+// length may have leading zeros.
 func readHeader(r io.Reader) (tag byte, length int64, err error) {
 	var b [6]byte
 	if _, err := io.ReadFull(r, b[:2]); err != nil {

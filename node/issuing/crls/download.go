@@ -29,7 +29,8 @@ const (
 // errNotPublic is returned for an address that a guard does not allow.
 var errNotPublic = errors.New("the address is not public")
 
-// These errors replace those of libraries, which quote the server. Anyone may read the error of a download.
+// These errors replace those of libraries, which quote the server. Anyone may read the error of a
+// download.
 var (
 	errName        = errors.New("the name of the server cannot be resolved")
 	errRedirect    = errors.New("the server redirects too often, or to another server")
@@ -37,12 +38,14 @@ var (
 	errResponse    = errors.New("the server's response is cut off, or is not in the protocol of the address")
 )
 
-// A dialError says why there is no connection. It omits the addresses of the server and of the name server.
+// A dialError says why there is no connection. It omits the addresses of the server and of the name
+// server.
 type dialError struct{ error }
 
 func (e dialError) Unwrap() error { return e.error }
 
-// notPublic lists IANA special-purpose ranges that net/netip treats as public, but that are internal or can map to internal addresses.
+// notPublic lists IANA special-purpose ranges that net/netip treats as public, but that are
+// internal or can map to internal addresses.
 var notPublic = []netip.Prefix{
 	netip.MustParsePrefix("0.0.0.0/8"),
 	netip.MustParsePrefix("100.64.0.0/10"),
@@ -64,8 +67,9 @@ func public(a netip.Addr) bool {
 		!slices.ContainsFunc(notPublic, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
-// A restrictedDialer connects only to public addresses and those in Allow, because the author of a trust list must not reach services behind this
-// node's firewall. It checks the resolved address, which defeats DNS rebinding.
+// A restrictedDialer connects only to public addresses and those in Allow, because the author of a
+// trust list must not reach services behind this node's firewall. It checks the resolved address,
+// which defeats DNS rebinding.
 type restrictedDialer struct {
 	Allow []netip.Prefix
 }
@@ -101,8 +105,8 @@ func (g restrictedDialer) Dial(ctx context.Context, network, address string) (ne
 	return conn, err
 }
 
-// Client returns an HTTP client without a proxy that dials through g. It follows redirects only within the server. It trusts the
-// system's CAs.
+// Client returns an HTTP client without a proxy that dials through g. It follows redirects only
+// within the server. It trusts the system's CAs.
 func (g restrictedDialer) Client() *http.Client {
 	client := outbound.NewClient(outbound.Config{Dial: g.Dial})
 	client.CheckRedirect = func(r *http.Request, via []*http.Request) error {
@@ -116,7 +120,8 @@ func (g restrictedDialer) Client() *http.Client {
 	return client
 }
 
-// sameServer reports whether a redirect keeps the host, the scheme and the port, or goes from http to the host's standard https port.
+// sameServer reports whether a redirect keeps the host, the scheme and the port, or goes from http
+// to the host's standard https port.
 func sameServer(from, to *url.URL) bool {
 	port := func(u *url.URL) string {
 		return u.Scheme + ":" + cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
@@ -143,7 +148,8 @@ func ownWords(ctx context.Context, err error) error {
 	return errResponse
 }
 
-// download downloads at most limit bytes. accept lists media types. ctx must have a deadline. No error quotes the server.
+// download downloads at most limit bytes. accept lists media types. ctx must have a deadline. No
+// error quotes the server.
 func download(ctx context.Context, client *http.Client, address, accept string, limit int) ([]byte, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {

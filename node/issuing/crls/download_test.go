@@ -114,7 +114,8 @@ func TestGet(t *testing.T) {
 		}
 	}
 
-	// Private addresses are rejected, whether literal or resolved, unless the configuration allows them.
+	// Private addresses are rejected, whether literal or resolved, unless the configuration allows
+	// them.
 	port := server.URL[strings.LastIndex(server.URL, ":"):]
 	for _, inside := range []string{
 		server.URL,

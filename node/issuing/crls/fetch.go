@@ -37,7 +37,8 @@ func newFetcher(g restrictedDialer, timeout time.Duration) *fetcher {
 	return &fetcher{restrictedDialer: g, client: g.Client(), timeout: timeout, large: make(chan struct{}, 1)}
 }
 
-// fetch returns at least one CRL, or an error. It tries an HTTP address in LDAP's syntax with both protocols.
+// fetch returns at least one CRL, or an error. It tries an HTTP address in LDAP's syntax with both
+// protocols.
 func (f *fetcher) fetch(ctx context.Context, a crladdress.Address) ([]found, error) {
 	if a.URL == "" {
 		return f.within(ctx, a, f.search)

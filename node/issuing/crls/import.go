@@ -27,8 +27,8 @@ var (
 	)
 )
 
-// choose returns the CRLs of a partition among those that an address has. A CA with two keys may have two. If none fits, it returns
-// one whose import tells why.
+// choose returns the CRLs of a partition among those that an address has. A CA with two keys may
+// have two. If none fits, it returns one whose import tells why.
 func choose(p *registry.CRLPartition, all []found) ([]found, error) {
 	if slices.ContainsFunc(p.Anchors, func(a *list.Anchored) bool { return !a.Certificate.CA }) {
 		if all = slices.DeleteFunc(slices.Clone(all), func(f found) bool { return f.ofCAs }); len(all) == 0 {
@@ -62,8 +62,8 @@ func prefer(all []found, good func(found) bool) []found {
 // imported has the newest CRLs that were accepted from one address. Either may be nil.
 type imported struct{ complete, delta *certs.CRL }
 
-// importFor imports the partition's complete CRLs, and then its delta CRLs. It fails if the address has CRLs of a kind and none of them
-// was accepted. The result is valid in either case.
+// importFor imports the partition's complete CRLs, and then its delta CRLs. It fails if the address
+// has CRLs of a kind and none of them was accepted. The result is valid in either case.
 func (s *scheduler) importFor(ctx context.Context, u use, all []found) (got imported, err error) {
 	complete := slices.DeleteFunc(slices.Clone(all), func(f found) bool { return f.crl.Delta })
 	deltas := slices.DeleteFunc(slices.Clone(all), func(f found) bool { return !f.crl.Delta })
@@ -88,8 +88,8 @@ func (s *scheduler) importFor(ctx context.Context, u use, all []found) (got impo
 	return got, err
 }
 
-// importKind imports the partition's CRLs among all, and returns the newest that was accepted. It fails if none was. foreign means that
-// the address looks like another CRL partition's.
+// importKind imports the partition's CRLs among all, and returns the newest that was accepted. It
+// fails if none was. foreign means that the address looks like another CRL partition's.
 func (s *scheduler) importKind(ctx context.Context, u use, all []found, foreign bool) (newest *certs.CRL, _ error) {
 	chosen, first := choose(u.partition, all)
 	for _, f := range chosen {

@@ -29,7 +29,8 @@ var (
 	errNoEntry  = errors.New("the server has no such entry")
 )
 
-// search reads the CRLs of an entry anonymously. If the entry has none, it is only a base, and search looks below it.
+// search reads the CRLs of an entry anonymously. If the entry has none, it is only a base, and
+// search looks below it.
 func (f *fetcher) search(ctx context.Context, a crladdress.Address) (_ []found, err error) {
 	raw, err := f.restrictedDialer.Dial(ctx, "tcp", a.Host)
 	if err != nil {

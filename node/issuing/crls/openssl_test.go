@@ -58,7 +58,8 @@ func (ca *opensslCA) write(name, text string) {
 	}
 }
 
-// pointSection returns the section "point" for names that are URIs or, as a directoryName, distinguished names.
+// pointSection returns the section "point" for names that are URIs or, as a directoryName,
+// distinguished names.
 func pointSection(names []string) string {
 	text := "[point]\nfullname = @names\n[names]\n"
 	directory := ""
@@ -103,7 +104,8 @@ func (ca *opensslCA) certify(name string, key *sm2sig.PublicKey, point ...string
 	)
 }
 
-// crl issues the next CRL. It has an issuingDistributionPoint unless point is empty. revoked gives OpenSSL's name of each reason.
+// crl issues the next CRL. It has an issuingDistributionPoint unless point is empty. revoked gives
+// OpenSSL's name of each reason.
 func (ca *opensslCA) crl(point string, number int, revoked map[*certs.Certificate]string) []byte {
 	ca.issued++
 	index := ""

@@ -58,7 +58,8 @@ func (s *scheduler) serveResults(_ context.Context, fetchNow bool) (leaderResult
 	return leaderResults{Applied: s.host.Registry.View().Applied, Results: results}, nil
 }
 
-// partitions describes the own province's CRL partitions, the worst first. results is nil if the leader is unknown.
+// partitions describes the own province's CRL partitions, the worst first. results is nil if the
+// leader is unknown.
 func (s *scheduler) partitions(results map[target]result) ([]api.CRLPartition, error) {
 	tx := s.host.Registry.ReadTx()
 	defer tx.Close()
@@ -155,7 +156,8 @@ func describeDelta(
 	return log.MissesDelta(p.Certificate(), complete, log.Now)
 }
 
-// health follows the rule of verdicts: a certificate needs a first CRL, but no further one after it has expired.
+// health follows the rule of verdicts: a certificate needs a first CRL, but no further one after it
+// has expired.
 func health(p *registry.CRLPartition, state *api.CRLPartition, missesDelta bool, now trust.Time) api.CRLHealth {
 	var needed trust.Time
 	for _, a := range p.Anchors {

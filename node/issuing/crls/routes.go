@@ -1,10 +1,11 @@
-// Package crls fetches the CRLs that the own province's trust list names, over LDAP and HTTP, and imports them into the status
-// log (docs/formats/crl.md).
+// Package crls fetches the CRLs that the own province's trust list names, over LDAP and HTTP, and
+// imports them into the status log (docs/formats/crl.md).
 //
-// Only the Raft leader fetches, on a schedule that follows the validity of each CRL. A request for a verdict never causes a
-// fetch, and no address is taken from a presented credential, so a caller can neither direct the node to a server nor make a
-// verdict wait for one. The servers are not trusted: a CRL counts because its CA signed it. Downloads are bounded in size and
-// time, and go only to public addresses and to those that the operator has allowed.
+// Only the Raft leader fetches, on a schedule that follows the validity of each CRL. A request for
+// a verdict never causes a fetch, and no address is taken from a presented credential, so a caller
+// can neither direct the node to a server nor make a verdict wait for one. The servers are not
+// trusted: a CRL counts because its CA signed it. Downloads are bounded in size and time, and go
+// only to public addresses and to those that the operator has allowed.
 package crls
 
 import (
@@ -22,7 +23,8 @@ import (
 	"github.com/hutong-project/hutong/node/server/route"
 )
 
-// callResults asks the leader for the results of its fetches. With the request true, it first makes all addresses due.
+// callResults asks the leader for the results of its fetches. With the request true, it first makes
+// all addresses due.
 const callResults = "crls"
 
 // Feature fetches CRLs while its node leads, and reports on them on every node.
@@ -52,8 +54,8 @@ func prefixes(texts ...string) (all []netip.Prefix) {
 	return all
 }
 
-// guardOf allows private networks, where the directories of government CAs are. It allows this machine only if the whole cluster is on
-// it, because real certificates name 127.0.0.1 by mistake.
+// guardOf allows private networks, where the directories of government CAs are. It allows this
+// machine only if the whole cluster is on it, because real certificates name 127.0.0.1 by mistake.
 func guardOf(cfg *config.Config) restrictedDialer {
 	g := restrictedDialer{Allow: slices.Concat(private, cfg.CRLs.Ranges())}
 	remote := func(m config.Member) bool {
@@ -93,7 +95,8 @@ func (s *scheduler) routes() []route.Route {
 	}
 }
 
-// report joins the leader's results with this node's log. Without a leader, the log alone still tells what is overdue.
+// report joins the leader's results with this node's log. Without a leader, the log alone still
+// tells what is overdue.
 func (s *scheduler) report(c *route.Call, fetchNow bool) error {
 	ctx := c.R.Context()
 	leader, results, err := s.askLeader(ctx, fetchNow)

@@ -130,7 +130,8 @@ func (s *scheduler) wakeUp() {
 	}
 }
 
-// plan derives the jobs from the trust list, and forgets the attempts for other targets. A node that does not lead has no jobs.
+// plan derives the jobs from the trust list, and forgets the attempts for other targets. A node
+// that does not lead has no jobs.
 func (s *scheduler) plan() {
 	var held *list.Indexed
 	view := s.host.Registry.View()
@@ -204,8 +205,8 @@ func (s *scheduler) claimDue() map[string][]*job {
 	return due
 }
 
-// fetchFrom does the jobs of one server while this node leads, and then marks the server idle. A server that hangs occupies only
-// maxPerServer slots, and waits its turn for the next.
+// fetchFrom does the jobs of one server while this node leads, and then marks the server idle. A
+// server that hangs occupies only maxPerServer slots, and waits its turn for the next.
 func (s *scheduler) fetchFrom(ctx context.Context, server string, jobs []*job) {
 	var group errgroup.Group
 	group.SetLimit(maxPerServer)
@@ -251,7 +252,8 @@ func (s *scheduler) do(ctx context.Context, j *job) {
 	}
 }
 
-// record stores the result of an attempt and schedules the next. It logs only the first of consecutive failures.
+// record stores the result of an attempt and schedules the next. It logs only the first of
+// consecutive failures.
 func (s *scheduler) record(u use, round int, got imported, err error) {
 	s.mu.Lock()
 	a := s.attempts[u.target]
@@ -281,7 +283,8 @@ func (s *scheduler) record(u use, round int, got imported, err error) {
 	}
 }
 
-// refreshAfter returns the wait after crl was fetched. It ends by the middle of the CRL's validity, and later by the middle of the rest.
+// refreshAfter returns the wait after crl was fetched. It ends by the middle of the CRL's validity,
+// and later by the middle of the rest.
 func refreshAfter(crl *certs.CRL, now trust.Time, interval time.Duration) time.Duration {
 	left := (crl.ThisUpdate+crl.NextUpdate)/2 - now
 	if left <= 0 {

@@ -45,7 +45,8 @@ const (
 
 type reasons = map[*certs.Certificate]string
 
-// A world is a province whose authorities have certificates of an OpenSSL CA, and a second province that verifies their licences.
+// A world is a province whose authorities have certificates of an OpenSSL CA, and a second province
+// that verifies their licences.
 type world struct {
 	*testing.T
 	ctx   context.Context
@@ -140,7 +141,8 @@ func (w *world) wantVerdict(id string, result verdict.Result, code verdict.Findi
 	}
 }
 
-// settled waits until n shows results for the given number of partitions, and returns the CRL partitions by anchor.
+// settled waits until n shows results for the given number of partitions, and returns the CRL
+// partitions by anchor.
 func (w *world) settled(n *nodetest.Node, partitions int) map[string]api.CRLPartition {
 	w.Helper()
 	byAnchor := map[string]api.CRLPartition{}
@@ -280,7 +282,8 @@ func TestSlapd(t *testing.T) {
 	w.wantHealth(fetch(taxDN, w.ca.crl(taxDN, 7, nil)), "tax", api.CRLFresh, "")
 	w.wantVerdict("tax", verdict.Valid, "")
 
-	// A partition without a name: another one's high number does no lasting harm, and a revoked anchor gives the next one away.
+	// A partition without a name: another one's high number does no lasting harm, and a revoked
+	// anchor gives the next one away.
 	fetch(chineseDN, w.ca.crl("", 950, nil))
 	w.wantHealth(fetch(chineseDN, w.ca.crl("", 4, reasons{chinese: "keyCompromise"})), "chinese", api.CRLFresh, "")
 	w.wantVerdict("chinese", verdict.Invalid, verdict.CertificateRevoked)

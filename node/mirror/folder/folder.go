@@ -1,9 +1,11 @@
-// Package folder verifies credentials inside another Go program, without a node, by reading the data directory of a mirror.
-// `hutong node run` keeps that directory up to date, and Open takes a snapshot of it, also while the mirror runs.
+// Package folder verifies credentials inside another Go program, without a node, by reading the
+// data directory of a mirror. `hutong node run` keeps that directory up to date, and Open takes a
+// snapshot of it, also while the mirror runs.
 //
-// The mirror has verified the data before it stored it. Opening is therefore fast, but the caller must trust whoever can write to
-// the directory. The verdicts are those that the mirror would give from the same data. A snapshot does not see later revocations:
-// open a new one for that. The package writes nothing and uses no network.
+// The mirror has verified the data before it stored it. Opening is therefore fast, but the caller
+// must trust whoever can write to the directory. The verdicts are those that the mirror would give
+// from the same data. A snapshot does not see later revocations: open a new one for that. The
+// package writes nothing and uses no network.
 //
 // It is public, but provisional (docs/reference/stability.md).
 package folder
@@ -38,8 +40,8 @@ type Registry struct {
 	keys registry.SubjectKeys
 }
 
-// Open takes a snapshot of the folder that a mirror has as --dir, also while that mirror runs. It fails if the mirror has no data yet.
-// The caller must call Close.
+// Open takes a snapshot of the folder that a mirror has as --dir, also while that mirror runs. It
+// fails if the mirror has no data yet. The caller must call Close.
 func Open(dir string, cfg Config) (*Registry, error) {
 	if info, err := os.Stat(dir); err != nil {
 		return nil, err
@@ -84,8 +86,9 @@ func noMirror(dir string) error {
 	)
 }
 
-// Judge returns the verdict on a credential, given as text or file content. Unreadable input also gets a verdict. If q.Now is zero, it is
-// the present. q.Credential is ignored, and q.SubjectKeys is replaced by those of the Config.
+// Judge returns the verdict on a credential, given as text or file content. Unreadable input also
+// gets a verdict. If q.Now is zero, it is the present. q.Credential is ignored, and q.SubjectKeys
+// is replaced by those of the Config.
 func (r *Registry) Judge(credential string, q verdict.Input) *verdict.Verdict {
 	q.Now = cmp.Or(q.Now, trust.TimeOf(time.Now()))
 	q.SubjectKeys = r.keys
@@ -103,7 +106,8 @@ func (r *Registry) View() *registry.View { return r.tx.View }
 // Status returns the status logs of the snapshot.
 func (r *Registry) Status() registry.StatusReader { return r.tx }
 
-// Signed returns when the oldest and the newest of the provinces' heads were signed. Both are zero if there is none.
+// Signed returns when the oldest and the newest of the provinces' heads were signed. Both are zero
+// if there is none.
 func (r *Registry) Signed() (oldest, newest trust.Time) {
 	for _, p := range r.View().Provinces {
 		if p.Head != nil {

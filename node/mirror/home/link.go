@@ -1,15 +1,17 @@
-// Package home connects a mirror to its home nodes, the nodes of the province that has admitted it. Package tracker is the node's
-// side.
+// Package home connects a mirror to its home nodes, the nodes of the province that has admitted it.
+// Package tracker is the node's side.
 //
-// Some requests need a node: queries to the province that issued a credential, and the short-lived codes that only that province
-// can resolve. The mirror forwards these with the client's own access token, and stores nothing of them. It does not authenticate
-// clients on the nodes' behalf, because it runs on a less protected machine.
+// Some requests need a node: queries to the province that issued a credential, and the short-lived
+// codes that only that province can resolve. The mirror forwards these with the client's own access
+// token, and stores nothing of them. It does not authenticate clients on the nodes' behalf, because
+// it runs on a less protected machine.
 //
-// With its own token, the mirror delivers its records of use, reports which heads it has, fetches the province's settings, and
-// returns signed data to a cluster that is recovering from a backup. If the operator allows it, it also fetches subject keys (see
-// package subjectkeys).
+// With its own token, the mirror delivers its records of use, reports which heads it has, fetches
+// the province's settings, and returns signed data to a cluster that is recovering from a backup.
+// If the operator allows it, it also fetches subject keys (see package subjectkeys).
 //
-// This link is separate from the upstream that supplies the signed data, and no verdict on a signed credential waits for it.
+// This link is separate from the upstream that supplies the signed data, and no verdict on a signed
+// credential waits for it.
 package home
 
 import (
@@ -59,7 +61,8 @@ type Config struct {
 type Link struct {
 	cfg   Config
 	nodes nodes
-	// keys opens the stored subject keys. Each takes a key derivation, so only a verdict that needs one waits for them.
+	// keys opens the stored subject keys. Each takes a key derivation, so only a verdict that needs
+	// one waits for them.
 	keys    func() (*subjectkeys.Cache, error)
 	problem atomic.Pointer[string] // why the last report failed; nil if it did not
 }
@@ -102,8 +105,8 @@ func (l *Link) Run(ctx context.Context) error {
 	})
 }
 
-// keepInTouch reports and follows the answers. A mirror without a token cannot learn that the operator has taken the keys back, so it
-// deletes them.
+// keepInTouch reports and follows the answers. A mirror without a token cannot learn that the
+// operator has taken the keys back, so it deletes them.
 func (l *Link) keepInTouch(ctx context.Context) error {
 	cache, err := l.keys()
 	if err != nil {
@@ -207,7 +210,8 @@ func (c homeSource) SendUses(ctx context.Context, _ trust.Province, uses []wire.
 	return out.Kept, nil
 }
 
-// SubjectKey implements subjectkeys.Source. The cache checks the key against the digest from the trust list.
+// SubjectKey implements subjectkeys.Source. The cache checks the key against the digest from the
+// trust list.
 func (c homeSource) SubjectKey(
 	ctx context.Context,
 	_ trust.Province,

@@ -256,7 +256,8 @@ func (c *city) lag(t *testing.T) {
 	}
 }
 
-// awaitKeys waits until the mirror has subject keys or has none, by its verdict on the holder's file and by its disk.
+// awaitKeys waits until the mirror has subject keys or has none, by its verdict on the holder's
+// file and by its disk.
 func (c *city) awaitKeys(t *testing.T, held bool) {
 	t.Helper()
 	check(t, nodetest.Until(c.ctx, "the subject keys follow the operator's choice", func() (bool, error) {

@@ -21,7 +21,8 @@ const (
 	connectWithin = 3 * time.Second
 	// callWithin bounds one of the mirror's own calls to one node.
 	callWithin = 10 * time.Second
-	// maxOwnAnswer bounds the answer to such a call, in bytes. The longest has the province settings and their removals.
+	// maxOwnAnswer bounds the answer to such a call, in bytes. The longest has the province
+	// settings and their removals.
 	maxOwnAnswer = 16 << 20
 )
 
@@ -45,7 +46,8 @@ type request struct {
 	body           []byte
 }
 
-// send sends r to the node once, and follows no redirect. The response lasts until ctx ends. The error never quotes r.
+// send sends r to the node once, and follows no redirect. The response lasts until ctx ends. The
+// error never quotes r.
 func (n Node) send(ctx context.Context, r request) (*http.Response, error) {
 	var connected atomic.Bool
 	ctx, cancel := context.WithCancel(ctx)
@@ -80,8 +82,8 @@ type nodes struct {
 	first atomic.Int32 // index of the node to try first
 }
 
-// inTurn yields each node once, the preferred one first. A caller that goes on to the next has found the node wanting, so the next
-// becomes the preferred one.
+// inTurn yields each node once, the preferred one first. A caller that goes on to the next has
+// found the node wanting, so the next becomes the preferred one.
 func (n *nodes) inTurn(yield func(Node) bool) {
 	first := int(n.first.Load())
 	for i := range n.all {
@@ -94,8 +96,8 @@ func (n *nodes) inTurn(yield func(Node) bool) {
 	}
 }
 
-// call makes one of the mirror's own calls under its token, and returns the answer of the first node that accepts it. All such calls are
-// safe to repeat. body is nil for a GET.
+// call makes one of the mirror's own calls under its token, and returns the answer of the first
+// node that accepts it. All such calls are safe to repeat. body is nil for a GET.
 func (l *Link) call(ctx context.Context, path, contentType string, body []byte) (answer []byte, all error) {
 	r := request{method: http.MethodGet, target: path, header: http.Header{}, body: body}
 	r.header.Set("Authorization", "Bearer "+l.cfg.Token)

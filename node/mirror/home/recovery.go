@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// One copy has at most 2^copyLevel leaves and copyBytes of them, so that it arrives within callWithin on a slow link.
+// One copy has at most 2^copyLevel leaves and copyBytes of them, so that it arrives within
+// callWithin on a slow link.
 const (
 	copyLevel = 10
 	copyBytes = 1 << 20
@@ -24,7 +25,8 @@ type Store interface {
 	Subtree(p trust.Province, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error)
 }
 
-// sendCopies sends a recovering cluster what it lacks of its own data, until it has all or makes no progress. has may be nil.
+// sendCopies sends a recovering cluster what it lacks of its own data, until it has all or makes no
+// progress. has may be nil.
 func (l *Link) sendCopies(ctx context.Context, has *api.Recovered) error {
 	for has != nil {
 		next, err := nextCopy(l.cfg.Store, has)
@@ -47,8 +49,8 @@ func (l *Link) sendCopies(ctx context.Context, has *api.Recovered) error {
 	return nil
 }
 
-// nextCopy returns the next piece that the cluster lacks, or nil. A mirror with proof that the province contradicted itself sends no
-// head: its own may be the one that an earlier restore has lost.
+// nextCopy returns the next piece that the cluster lacks, or nil. A mirror with proof that the province
+// contradicted itself sends no head: its own may be the one that an earlier restore has lost.
 func nextCopy(s Store, has *api.Recovered) (_ *api.MirrorCopy, err error) {
 	v := s.View()
 	next := new(api.MirrorCopy)

@@ -20,7 +20,8 @@ import (
 )
 
 const (
-	// relayWithin leaves time to answer a client that waits for route.WriteTimeout. The time in which a file moves to the node is added.
+	// relayWithin leaves time to answer a client that waits for route.WriteTimeout. The time in
+	// which a file moves to the node is added.
 	relayWithin = route.WriteTimeout - 3*time.Second
 	// maxAnswer bounds a relayed answer, in bytes. It passes through without being held.
 	maxAnswer = 64 << 20
@@ -72,8 +73,9 @@ var (
 	responseHeaders = []string{"Content-Type", "Content-Length", "Content-Language", "Retry-After", "Www-Authenticate"}
 )
 
-// Routes returns the routes that a mirror passes on: queries, objections, and the sessions with which the console sends them. Single
-// sign-on is left out, because the identity provider returns the browser to a node.
+// Routes returns the routes that a mirror passes on: queries, objections, and the sessions with
+// which the console sends them. Single sign-on is left out, because the identity provider returns
+// the browser to a node.
 func (l *Link) Routes(shared *route.Shared) []route.Route {
 	routes := slices.Concat(queries.Routes(shared, nil, nil), objections.Routes(shared, nil))
 	for _, rt := range verify.New(shared, verify.Config{}).Routes() {
@@ -111,8 +113,8 @@ func (l *Link) Routes(shared *route.Shared) []route.Route {
 	return routes
 }
 
-// receipt is the route on which the check page sends a live code. A mirror signs nothing, so it passes on an office's request whatever
-// that holds.
+// receipt is the route on which the check page sends a live code. A mirror signs nothing, so it
+// passes on an office's request whatever that holds.
 const receipt = "POST /v1/verify/receipt"
 
 func officesOnly(c *route.Call) error {
@@ -135,7 +137,8 @@ func (l *Link) passing(quota *route.BodyQuota, limit int64) func(*route.Call) er
 	}
 }
 
-// claimsCredential keeps anonymous calls from using up the mirror's rate limit at the node. Only the node can check the credential.
+// claimsCredential keeps anonymous calls from using up the mirror's rate limit at the node. Only
+// the node can check the credential.
 func claimsCredential(c *route.Call) error {
 	if !api.HasCredential(c.R) {
 		return access.ErrUnknownToken
@@ -165,7 +168,8 @@ func (l *Link) Pass(c *route.Call, body []byte) error {
 	})
 }
 
-// relay sends the request of c to a node and calls use with the response. It tries another node only if nothing has been sent, or for a GET.
+// relay sends the request of c to a node and calls use with the response. It tries another node
+// only if nothing has been sent, or for a GET.
 func (l *Link) relay(c *route.Call, body []byte, use func(*http.Response) error) error {
 	c.Audit.Routine() // the node's audit log has the call
 	switch {
@@ -209,7 +213,8 @@ func (l *Link) relay(c *route.Call, body []byte, use func(*http.Response) error)
 	return failure
 }
 
-// relayedHeader returns the header for the node. It names the client, so that the node's address filter applies to the client as well.
+// relayedHeader returns the header for the node. It names the client, so that the node's address
+// filter applies to the client as well.
 func relayedHeader(r *http.Request) http.Header {
 	client, _, _ := net.SplitHostPort(r.RemoteAddr) // the address filter has admitted it
 	h := http.Header{access.RelayHeader: {client}, "X-Forwarded-For": {client}}
@@ -226,8 +231,8 @@ func relayedHeader(r *http.Request) http.Header {
 	return h
 }
 
-// sessionCookies returns the value of a Cookie header with only the console's sessions. Like a node, a mirror ignores them on an insecure
-// connection.
+// sessionCookies returns the value of a Cookie header with only the console's sessions. Like a
+// node, a mirror ignores them on an insecure connection.
 func sessionCookies(r *http.Request) string {
 	var kept []string
 	for _, c := range r.Cookies() {
@@ -239,8 +244,8 @@ func sessionCookies(r *http.Request) string {
 	return strings.Join(kept, "; ")
 }
 
-// session says who is signed in. The node knows the user, and only the mirror knows the ways of signing in here. Without a cookie it asks
-// nobody, so the check page opens as fast when the link is down.
+// session says who is signed in. The node knows the user, and only the mirror knows the ways of signing
+// in here. Without a cookie it asks nobody, so the check page opens as fast when the link is down.
 func (l *Link) session(c *route.Call) error {
 	var atNode api.SessionState
 	if sessionCookies(c.R) != "" && len(l.nodes.all) > 0 {

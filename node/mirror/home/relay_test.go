@@ -49,7 +49,8 @@ func answering(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w
 
 func hangingUp(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
 
-// front serves the routes of a link that tries the nodes in order. The test fails if the mirror logs anything.
+// front serves the routes of a link that tries the nodes in order. The test fails if the mirror
+// logs anything.
 func front(t *testing.T, nodes ...*fakeNode) http.Handler {
 	var log bytes.Buffer
 	t.Cleanup(func() {

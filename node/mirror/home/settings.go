@@ -9,8 +9,9 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// followSettings fetches the province settings if a node has others than the mirror, and reports whether those in force have changed.
-// The mirror verifies the document itself. It takes the removals on the node's word, because they only take rights away.
+// followSettings fetches the province settings if a node has others than the mirror, and reports
+// whether those in force have changed. The mirror verifies the document itself. It takes the
+// removals on the node's word, because they only take rights away.
 func (l *Link) followSettings(ctx context.Context, atNode api.SettingsStamp) (changed bool) {
 	own := l.cfg.Settings
 	before := own.Current()

@@ -17,7 +17,8 @@ const callMirrors = "mirrors"
 // FeatureConfig names the other features that answer the mirrors.
 type FeatureConfig struct {
 	Records Records // nil if the node keeps none
-	// SubjectKey returns the key with an SM3, or nil unless the node holds it and a trust list names it.
+	// SubjectKey returns the key with an SM3, or nil unless the node holds it and a trust list
+	// names it.
 	SubjectKey func(context.Context, trust.Digest) ([]byte, error)
 	// Settings names the province settings in force at the node.
 	Settings func() api.SettingsStamp

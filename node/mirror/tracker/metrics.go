@@ -37,7 +37,8 @@ func (t *Tracker) Describe(to chan<- *prometheus.Desc) {
 	}
 }
 
-// Collect implements prometheus.Collector. A mirror that has never reported has no lag, because 0 would look healthy.
+// Collect implements prometheus.Collector. A mirror that has never reported has no lag, because 0
+// would look healthy.
 func (t *Tracker) Collect(to chan<- prometheus.Metric) {
 	for _, m := range t.States() {
 		set := func(d *prometheus.Desc, value float64) {

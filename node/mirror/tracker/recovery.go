@@ -13,9 +13,10 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A province may be cut off from the others before its cluster is lost. Its mirrors then have the only copy of its last heads, and the
-// restored cluster would contradict them. So the answer to each report says how far a recovery has come, and a mirror that has more sends
-// it. The mirror calls, because the nodes have neither a route to it nor a reason to trust its certificate.
+// A province may be cut off from the others before its cluster is lost. Its mirrors then have the
+// only copy of its last heads, and the restored cluster would contradict them. So the answer to
+// each report says how far a recovery has come, and a mirror that has more sends it. The mirror
+// calls, because the nodes have neither a route to it nor a reason to trust its certificate.
 
 // Registry takes the copies. The methods are those of consensus.Registry.
 type Registry interface {
@@ -71,8 +72,8 @@ func storedLog(p *registry.Province) registry.LogInfo {
 	return p.Log
 }
 
-// Awaited implements consensus.Config.Mirrors. A mirror may have leaves beyond the log that a new epoch pins. The cluster cannot take
-// those, so that mirror stays awaited, and the report names it.
+// Awaited implements consensus.Config.Mirrors. A mirror may have leaves beyond the log that a new
+// epoch pins. The cluster cannot take those, so that mirror stays awaited, and the report names it.
 func (t *Tracker) Awaited(v *registry.View) (names []string) {
 	has := recovered(v)
 	admitted := t.cfg.Admitted()
@@ -113,8 +114,8 @@ func (h handler) copy(c *route.Call) error {
 	return h.grant(c, r.View())
 }
 
-// takeCopy has the registry accept or stage a copy. It stages only leaves that provably continue the stored ones, so a mirror cannot
-// obstruct the fetch from another source.
+// takeCopy has the registry accept or stage a copy. It stages only leaves that provably continue
+// the stored ones, so a mirror cannot obstruct the fetch from another source.
 func takeCopy(ctx context.Context, r Registry, in *api.MirrorCopy) error {
 	v := r.View()
 	if v.Recovering == nil {

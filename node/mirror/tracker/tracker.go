@@ -1,12 +1,14 @@
-// Package tracker is a node's side of the link to the mirrors of its province. Package home is the mirror's side.
+// Package tracker is a node's side of the link to the mirrors of its province. Package home is the
+// mirror's side.
 //
-// The province's signed settings say which mirrors exist. Each periodically reports its version and its heads to one node, which
-// computes its lag. The nodes copy these reports from each other, so an operator sees all mirrors at any node. Reports are not
-// part of the Raft state, and no verdict depends on one.
+// The province's signed settings say which mirrors exist. Each periodically reports its version and
+// its heads to one node, which computes its lag. The nodes copy these reports from each other, so
+// an operator sees all mirrors at any node. Reports are not part of the Raft state, and no verdict
+// depends on one.
 //
-// The package also accepts the mirrors' records of use, and gives subject keys to those mirrors that the operator has chosen.
-// While the cluster recovers from a backup, it takes back newer data that a mirror still has. That data is signed or proven, so
-// the mirror need not be trusted.
+// The package also accepts the mirrors' records of use, and gives subject keys to those mirrors
+// that the operator has chosen. While the cluster recovers from a backup, it takes back newer data
+// that a mirror still has. That data is signed or proven, so the mirror need not be trusted.
 package tracker
 
 import (
@@ -29,9 +31,11 @@ import (
 )
 
 const (
-	// maxLag is the lag or silence at which a mirror stops being current, in seconds. Mirrors report every ten.
+	// maxLag is the lag or silence at which a mirror stops being current, in seconds. Mirrors
+	// report every ten.
 	maxLag = 60
-	// saveEvery is how often the reports are written. The file only tells "silent since" from "never heard of" after a restart.
+	// saveEvery is how often the reports are written. The file only tells "silent since" from
+	// "never heard of" after a restart.
 	saveEvery = time.Minute
 )
 
@@ -67,7 +71,8 @@ type report struct {
 	Own          api.MirrorHead `json:",omitzero"` // the mirror's head of the node's province
 }
 
-// after reports whether m is the later report. A mirror that has taken new settings reports twice in one second.
+// after reports whether m is the later report. A mirror that has taken new settings reports twice
+// in one second.
 func (m report) after(other report) bool {
 	return m.LastContact > other.LastContact ||
 		(m.LastContact == other.LastContact && m.Settings.Number > other.Settings.Number)
@@ -139,8 +144,9 @@ func HeadOf(h *head.Document) api.MirrorHead {
 	}
 }
 
-// lag compares a mirror's heads with the node's. A mirror that lacks only the newest head lags since that was issued. The node keeps no
-// earlier heads, so one that lacks more is taken to lag since its own.
+// lag compares a mirror's heads with the node's. A mirror that lacks only the newest head lags
+// since that was issued. The node keeps no earlier heads, so one that lacks more is taken to lag
+// since its own.
 func lag(ours, theirs []api.MirrorHead, now trust.Time) (seconds int64, lacking int) {
 	held := map[trust.Province]api.MirrorHead{}
 	for _, h := range theirs {
@@ -190,8 +196,8 @@ func (t *Tracker) States() (all []api.AdmittedMirror) {
 	return all
 }
 
-// FormatVersion returns the newest format version that all admitted mirrors read, by their last reports, or 0 if none has reported. A
-// mirror behind a one-way gate never reports, so it cannot count.
+// FormatVersion returns the newest format version that all admitted mirrors read, by their last
+// reports, or 0 if none has reported. A mirror behind a one-way gate never reports, so it cannot count.
 func (t *Tracker) FormatVersion() (lowest uint64) {
 	for _, m := range t.States() {
 		if m.FormatVersion > 0 && (lowest == 0 || m.FormatVersion < lowest) {
@@ -220,14 +226,16 @@ func (t *Tracker) Settings() (all []api.SettingsPeer) {
 	return all
 }
 
-// Marshal returns the reports for another member or the file. They are JSON, so that nodes of different versions can read them.
+// Marshal returns the reports for another member or the file. They are JSON, so that nodes of
+// different versions can read them.
 func (t *Tracker) Marshal() ([]byte, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return json.Marshal(t.last)
 }
 
-// merge keeps the newer report of each admitted mirror, and forgets all others. A report from a clock that is ahead would hide later ones.
+// merge keeps the newer report of each admitted mirror, and forgets all others. A report from a
+// clock that is ahead would hide later ones.
 func (t *Tracker) merge(data []byte) {
 	var theirs map[string]report
 	if json.Unmarshal(data, &theirs) != nil {
@@ -251,7 +259,8 @@ func (t *Tracker) merge(data []byte) {
 	t.last = merged
 }
 
-// Run copies the reports of the other members and saves them, until ctx ends. Without mirrors it does neither.
+// Run copies the reports of the other members and saves them, until ctx ends. Without mirrors it
+// does neither.
 func (t *Tracker) Run(ctx context.Context) error {
 	saved := time.Now()
 	return feature.Poll(ctx, t.cfg.Every, func(ctx context.Context) bool {

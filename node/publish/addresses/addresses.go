@@ -1,10 +1,11 @@
-// Package addresses serves the address list of a province (docs/formats/addresses.md). A client that knows one server learns the
-// others from it, so that it can choose the nearest node or mirror and fail over. The response also says whether the responder's
-// data is fresh, so the same request is a health probe.
+// Package addresses serves the address list of a province (docs/formats/addresses.md). A client
+// that knows one server learns the others from it, so that it can choose the nearest node or mirror
+// and fail over. The response also says whether the responder's data is fresh, so the same request
+// is a health probe.
 //
-// A node builds the list from the configured addresses of its cluster's members, and from the mirrors that its operator has
-// admitted. A mirror serves a copy of a node's list. Nobody can register an address over the network, because that would let an
-// attacker attract clients.
+// A node builds the list from the configured addresses of its cluster's members, and from the
+// mirrors that its operator has admitted. A mirror serves a copy of a node's list. Nobody can
+// register an address over the network, because that would let an attacker attract clients.
 package addresses
 
 import (

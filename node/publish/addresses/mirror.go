@@ -32,8 +32,9 @@ type mirror struct {
 	saved   api.AddressList // what the file has; Run owns it
 }
 
-// OfMirror returns the feature of a mirror. It keeps the list on disk, and serves it until it expires.
-// sources returns the nodes or mirrors that have the list, if any. It is called after the earlier features have opened.
+// OfMirror returns the feature of a mirror. It keeps the list on disk, and serves it until it
+// expires. sources returns the nodes or mirrors that have the list, if any. It is called after the
+// earlier features have opened.
 func OfMirror(sources func() ([]*client.Client, error)) feature.Feature {
 	m := new(mirror)
 	return feature.Feature{
@@ -59,7 +60,8 @@ func (m *mirror) load(host *feature.Host) {
 
 func (m *mirror) path() string { return filepath.Join(m.host.Config.DataDir, file) }
 
-// current reports whether a list has not expired. An expiry that no node would set does not count, because it would displace all others.
+// current reports whether a list has not expired. An expiry that no node would set does not count,
+// because it would displace all others.
 func (m *mirror) current(list *api.AddressList) bool {
 	now := m.host.Clock()
 	return list.Expires > trust.TimeOf(now) && list.Expires <= trust.TimeOf(now.Add(api.AddressListLifetime+slack))

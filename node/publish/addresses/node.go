@@ -18,7 +18,8 @@ import (
 // callAddress asks a member for its public address.
 const callAddress = "address"
 
-// refresh is how often the members are asked, and how often a mirror fetches the list. Until that first succeeds, the pauses are shorter.
+// refresh is how often the members are asked, and how often a mirror fetches the list. Until that
+// first succeeds, the pauses are shorter.
 const refresh = 30 * time.Second
 
 // A member is the response to callAddress.
@@ -35,7 +36,8 @@ type node struct {
 	others map[string]member // by id; a member that is down keeps its entry
 }
 
-// OfNode returns the feature of a node. listening returns the API's host:port, and is called after the earlier features have opened.
+// OfNode returns the feature of a node. listening returns the API's host:port, and is called after
+// the earlier features have opened.
 func OfNode(listening func() string) feature.Feature {
 	n := &node{others: map[string]member{}}
 	return feature.Feature{
@@ -52,7 +54,8 @@ func OfNode(listening func() string) feature.Feature {
 	}
 }
 
-// ownURL returns api.url. The default has the host of the node's cluster address, unless the API listens only on another one.
+// ownURL returns api.url. The default has the host of the node's cluster address, unless the API
+// listens only on another one.
 func ownURL(cfg *config.Config, listening string) string {
 	if cfg.API.URL != "" {
 		return cfg.API.URL

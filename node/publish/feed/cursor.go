@@ -56,7 +56,8 @@ func parseCursor(text string) (c cursor, err error) {
 	return c, nil
 }
 
-// cursorAt returns the cursor in a leaf, which is nil for an empty log. The check covers the leaf and the uncounted positions up to it.
+// cursorAt returns the cursor in a leaf, which is nil for an empty log. The check covers the leaf
+// and the uncounted positions up to it.
 func (l *Log) cursorAt(leaf *statuslog.Leaf, events int) cursor {
 	c := cursor{epoch: l.province.Entry.Epoch, subjectKeys: l.subjectKeys, truncations: l.truncations()}
 	if leaf == nil {

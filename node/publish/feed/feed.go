@@ -1,12 +1,13 @@
-// Package feed serves a province's status log as pages of changes, for platforms that keep the status of credentials in their own
-// database.
+// Package feed serves a province's status log as pages of changes, for platforms that keep the
+// status of credentials in their own database.
 //
-// Each page ends with a cursor, which the reader sends with its next request, so the node stores nothing about readers. If the
-// cursor no longer fits the log, the page is marked as a reset and starts again from the beginning. A reader that applies every
-// page, and clears its table at a reset, ends with the same statuses as the log.
+// Each page ends with a cursor, which the reader sends with its next request, so the node stores
+// nothing about readers. If the cursor no longer fits the log, the page is marked as a reset and
+// starts again from the beginning. A reader that applies every page, and clears its table at a
+// reset, ends with the same statuses as the log.
 //
-// The feed is no substitute for a verdict: it says nothing about a credential's signature, or about whether its issuer is
-// trusted.
+// The feed is no substitute for a verdict: it says nothing about a credential's signature, or about
+// whether its issuer is trusted.
 package feed
 
 import (
@@ -27,7 +28,8 @@ const MaxPage = 1000
 // maxWork ends a page early. It counts the events that were parsed or folded.
 const maxWork = 1 << 18
 
-// Page returns up to limit changes that follow the cursor. An empty cursor selects the start. limit is positive. Refusal: Malformed.
+// Page returns up to limit changes that follow the cursor. An empty cursor selects the start. limit
+// is positive. Refusal: Malformed.
 func (l *Log) Page(after string, limit int) (*api.Page, error) {
 	at, err := parseCursor(after)
 	if err != nil {
@@ -101,8 +103,8 @@ func (w *walk) full() bool { return len(w.changes) >= w.limit || w.work >= maxWo
 
 var errFull = errors.New("the page is full")
 
-// readTruncated adds the doubts from events that new epochs removed, except the first skip. They precede all leaves and have position 0.
-// It returns the number of events that the reader has passed.
+// readTruncated adds the doubts from events that new epochs removed, except the first skip. They
+// precede all leaves and have position 0. It returns the number of events that the reader has passed.
 func (w *walk) readTruncated(skip uint64) (passed uint64, err error) {
 	passed = skip
 	err = w.log.leaves.eachTruncated(skip, func(e *statuslog.Entry) error {
@@ -127,7 +129,8 @@ func (w *walk) readTruncated(skip uint64) (passed uint64, err error) {
 	return passed, err
 }
 
-// read adds a leaf's events after the first skip. It returns the index of the first event that did not fit, or wholeLeaf.
+// read adds a leaf's events after the first skip. It returns the index of the first event that did
+// not fit, or wholeLeaf.
 func (w *walk) read(leaf *statuslog.Leaf, skip int) (int, error) {
 	w.work += 1 + len(leaf.Signed)/64 // an event has about 64 bytes
 	why := w.log.province.NotCounting.Why(leaf.Position)
@@ -193,8 +196,9 @@ func (w *walk) add(e *statuslog.Entry, after statuslog.State) {
 	})
 }
 
-// stateAfter folds the events about e's subject up to last, and all void ones, because those that an epoch truncated have no place in the
-// log. It ignores the clock, because no further change would announce an event that takes effect a few seconds from now. An event that a
+// stateAfter folds the events about e's subject up to last, and all void ones, because those that
+// an epoch truncated have no place in the log. It ignores the clock, because no further change
+// would announce an event that takes effect a few seconds from now. An event that a
 // statuslog.Overflow omits has the zero state.
 func (w *walk) stateAfter(e *statuslog.Entry, last statuslog.EventRef) (_ statuslog.State, err error) {
 	key := row{e.Authority, e.Kind, e.Subject}

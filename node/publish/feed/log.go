@@ -22,8 +22,9 @@ type Log struct {
 	leaves   leaves
 }
 
-// truncations identifies the truncated events, or is 0 if there are none. They precede all leaves, so a reader must start again when they
-// change. That happens within an epoch too: by an upstream's report, and when the national list pins a compromised epoch.
+// truncations identifies the truncated events, or is 0 if there are none. They precede all leaves,
+// so a reader must start again when they change. That happens within an epoch too: by an upstream's
+// report, and when the national list pins a compromised epoch.
 func (l *Log) truncations() uint64 { return l.reported + l.province.Truncated }
 
 type leaves interface {
@@ -33,8 +34,9 @@ type leaves interface {
 	eachTruncated(skip uint64, f func(*statuslog.Entry) error) error // see state.EachTruncated
 }
 
-// Of returns a province's log, which is usable until r is closed or ctx is done. It refuses an incomplete log, which would make readers
-// discard their revocations. Refusals: UnknownProvince, NotReady.
+// Of returns a province's log, which is usable until r is closed or ctx is done. It refuses an
+// incomplete log, which would make readers discard their revocations. Refusals: UnknownProvince,
+// NotReady.
 func Of(ctx context.Context, r *state.ReadTx, code trust.Province, now trust.Time) (*Log, error) {
 	log, err := r.Log(ctx, code, now)
 	if err != nil {

@@ -14,7 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A page of an authority's batches ends after this many bytes of them, or after this many leaves of all authorities.
+// A page of an authority's batches ends after this many bytes of them, or after this many leaves of
+// all authorities.
 const (
 	maxOwnBytes  = 2 << 20
 	maxOwnLeaves = 1 << 15

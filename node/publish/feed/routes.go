@@ -19,8 +19,8 @@ import (
 // Feature serves the feed of status changes (docs/formats/http.md).
 func Feature() feature.Feature { return feature.Feature{Routes: routes} }
 
-// MirrorFeature serves the pages on a mirror, to those whom readers admits. A mirror has no leader to consult, so it resets a reader whose
-// cursor is from a node that is further ahead.
+// MirrorFeature serves the pages on a mirror, to those whom readers admits. A mirror has no leader
+// to consult, so it resets a reader whose cursor is from a node that is further ahead.
 func MirrorFeature(readers route.Policy) feature.Feature {
 	return feature.Feature{Routes: func(s *route.Shared) []route.Route {
 		pages := (&handler{Shared: s, core: limit.NewQueue(1), alone: true}).pageRoute()
@@ -114,7 +114,8 @@ func (h *handler) page(c *route.Call) error {
 	}
 }
 
-// read returns the requested page. It consults the leader before a reset, because the cursor may be from a node that is further ahead.
+// read returns the requested page. It consults the leader before a reset, because the cursor may be
+// from a node that is further ahead.
 func (h *handler) read(c *route.Call, size int) (*api.Page, error) {
 	page, err := h.readAt(c, "", size)
 	if err == nil && !h.alone && page.Reset != "" && page.Reset != api.ResetStart {

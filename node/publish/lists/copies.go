@@ -6,8 +6,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// copies are the decompressed trust lists that are being sent. Requests for one list share a copy, because a list has megabytes and
-// anybody may read it slowly. The zero value is ready for use.
+// copies are the decompressed trust lists that are being sent. Requests for one list share a copy,
+// because a list has megabytes and anybody may read it slowly. The zero value is ready for use.
 type copies struct {
 	mu  sync.Mutex
 	all map[copyID]*listCopy
@@ -23,7 +23,8 @@ type listCopy struct {
 	users int
 }
 
-// open returns the result of read, or that of another request for the same list. The caller must call done, also after an error.
+// open returns the result of read, or that of another request for the same list. The caller must
+// call done, also after an error.
 func (c *copies) open(
 	p trust.Province,
 	digest trust.Digest,

@@ -13,7 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// Lists accepts signed lists. A nil error means that the list is durable in the cluster, at the returned Raft index.
+// Lists accepts signed lists. A nil error means that the list is durable in the cluster, at the
+// returned Raft index.
 type Lists interface {
 	PublishNational(ctx context.Context, chain [][]byte) (index uint64, err error)
 	Publish(ctx context.Context, raw []byte) (index uint64, err error)

@@ -1,9 +1,9 @@
-// Package lists serves and accepts the two kinds of signed list that define whom the federation trusts. The national list names
-// the provinces and their keys (docs/spec.md). Each province's trust list names the certificates of its issuing
-// authorities (docs/spec.md).
+// Package lists serves and accepts the two kinds of signed list that define whom the federation
+// trusts. The national list names the provinces and their keys (docs/spec.md). Each province's
+// trust list names the certificates of its issuing authorities (docs/spec.md).
 //
-// Reading needs no token, because the lists are public. Publishing needs none either: a list is authorized by its signatures,
-// which the cluster verifies before it accepts the list.
+// Reading needs no token, because the lists are public. Publishing needs none either: a list is
+// authorized by its signatures, which the cluster verifies before it accepts the list.
 package lists
 
 import (

@@ -1,10 +1,11 @@
-// Package mirrorfiles serves the signed data of a node or a mirror over HTTP, as the files that mirrors download
-// (docs/formats/files.md). A base describes the whole state, and each delta the changes that follow. Only a small pointer to the
-// newest base ever changes, so the files can pass through caches and one-way gateways.
+// Package mirrorfiles serves the signed data of a node or a mirror over HTTP, as the files that
+// mirrors download (docs/formats/files.md). A base describes the whole state, and each delta the
+// changes that follow. Only a small pointer to the newest base ever changes, so the files can pass
+// through caches and one-way gateways.
 //
-// Package federation/files makes the files. This package connects it to the registry and decides who may download: the addresses
-// in api.followers, and any client with a valid token. A response says if this server's data is not fresh, so that a mirror
-// further down a chain does not take it for current.
+// Package federation/files makes the files. This package connects it to the registry and decides who
+// may download: the addresses in api.followers, and any client with a valid token. A response says if
+// this server's data is not fresh, so that a mirror further down a chain does not take it for current.
 package mirrorfiles
 
 import (
@@ -29,7 +30,8 @@ import (
 // maxSending is how many parts and bases are in memory for clients at a time. Addresses take turns.
 const maxSending = 16
 
-// A Service is the publisher of one node or mirror with its routes. The zero value is ready for Feature.
+// A Service is the publisher of one node or mirror with its routes. The zero value is ready for
+// Feature.
 type Service struct {
 	publisher *files.Publisher
 	settings  *livesettings.Store
@@ -100,7 +102,8 @@ func (s *Service) Admit(c *route.Call) error {
 	return anyToken(c)
 }
 
-// listed reports whether the client is in api.followers. An unknown proxy has a private address, and anybody may be behind it.
+// listed reports whether the client is in api.followers. An unknown proxy has a private address,
+// and anybody may be behind it.
 func (s *Service) listed(r *http.Request) bool {
 	if access.Proxied(r) {
 		return false

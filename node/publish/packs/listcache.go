@@ -12,11 +12,13 @@ import (
 	"github.com/hutong-project/hutong/trust/offline/pack"
 )
 
-// compressByte is the price of compressing one byte of a trust list. One request can compress about ten lists of 2,000 anchors.
+// compressByte is the price of compressing one byte of a trust list. One request can compress about
+// ten lists of 2,000 anchors.
 const compressByte budget.Work = 30
 
-// A cachedList is a trust list that has been compressed. The part is in a file named after its province, so that memory holds no list. The
-// file is only a cache: if it is missing or damaged, or the disk is full, the list is compressed again.
+// A cachedList is a trust list that has been compressed. The part is in a file named after its
+// province, so that memory holds no list. The file is only a cache: if it is missing or damaged, or
+// the disk is full, the list is compressed again.
 type cachedList struct {
 	list trust.Digest
 	ref  pack.Ref

@@ -1,11 +1,12 @@
-// Package packs builds offline packs from a node's registry (docs/formats/offline-pack.md). A pack lets a device verify without a
-// network. It has the signed lists and, in place of each province's status log, compact sets of the credentials that may no
-// longer be in force.
+// Package packs builds offline packs from a node's registry (docs/formats/offline-pack.md). A pack
+// lets a device verify without a network. It has the signed lists and, in place of each province's
+// status log, compact sets of the credentials that may no longer be in force.
 //
-// Anyone may request a pack, and building the sets of a province means reading all its events. To bound that work, a Maker reuses
-// the sets while the log is unchanged, pauses after each scan, spreads a long scan over several requests, and compresses each
-// trust list only once. Reused sets are always sent with a head whose log they cover, never with a newer one, so a pack cannot
-// appear more recent than its content.
+// Anyone may request a pack, and building the sets of a province means reading all its events. To
+// bound that work, a Maker reuses the sets while the log is unchanged, pauses after each scan,
+// spreads a long scan over several requests, and compresses each trust list only once. Reused sets
+// are always sent with a head whose log they cover, never with a newer one, so a pack cannot appear
+// more recent than its content.
 package packs
 
 import (
@@ -68,9 +69,10 @@ func New(cfg Config) *Maker {
 	}
 }
 
-// Make returns an answer: a signed manifest, and the first parts that the client lacks. Each province must appear once in the request.
-// Provinces without usable data are omitted. ctx bounds only the wait for other calls.
-// Refusals: NotReady, UnknownProvince, TooLarge. After state.ErrBusy, the same call continues the work.
+// Make returns an answer: a signed manifest, and the first parts that the client lacks. Each
+// province must appear once in the request. Provinces without usable data are omitted. ctx bounds
+// only the wait for other calls. Refusals: NotReady, UnknownProvince, TooLarge. After
+// state.ErrBusy, the same call continues the work.
 func (m *Maker) Make(ctx context.Context, in *api.PackRequest) ([]byte, error) {
 	select {
 	case m.turn <- struct{}{}:
@@ -139,7 +141,8 @@ func (m *Maker) manifest(r *state.ReadTx, in *api.PackRequest) (*pack.Manifest, 
 // maxPause is well below the time for which a request waits.
 const maxPause = 3 * time.Second
 
-// pause passes the turn on after three times as long as the work took, so that a flood of requests gets a quarter of one core.
+// pause passes the turn on after three times as long as the work took, so that a flood of requests
+// gets a quarter of one core.
 func (m *Maker) pause(started time.Time) {
 	time.AfterFunc(min(3*time.Since(started), maxPause), func() { <-m.turn })
 }
@@ -194,7 +197,8 @@ func (m *Maker) chain(from, last uint64) ([][]byte, error) {
 	return chain[:min(uint64(len(chain)), last-from+1)], nil
 }
 
-// province returns nil if the node has no usable data of the province, or knows none of the chosen authorities.
+// province returns nil if the node has no usable data of the province, or knows none of the chosen
+// authorities.
 func (m *Maker) province(r *state.ReadTx, code trust.Province, authorities []string) (*pack.Province, error) {
 	entry, _, err := r.View.Member(code)
 	if err != nil {
@@ -255,7 +259,8 @@ func (m *Maker) province(r *state.ReadTx, code trust.Province, authorities []str
 	return out, nil
 }
 
-// listed returns the chosen authorities that are in p's trust list. The head key must not sign text that a client made up.
+// listed returns the chosen authorities that are in p's trust list. The head key must not sign text
+// that a client made up.
 func listed(p *registry.Province, chosen []string) []string {
 	return slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(chosen))), func(authority string) bool {
 		return list.First(p.List.Select(list.ByAuthority(authority)).Entries(), func(a *list.Anchor) bool {

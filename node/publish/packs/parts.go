@@ -18,7 +18,8 @@ func partOf(content []byte) part {
 	return part{pack.RefOf(content), func() ([]byte, error) { return content, nil }}
 }
 
-// A partCollector collects the parts of one answer: those that the client lacks, until it has pack.AnswerBytes.
+// A partCollector collects the parts of one answer: those that the client lacks, until it has
+// pack.AnswerBytes.
 type partCollector struct {
 	has   map[trust.Digest]bool
 	parts [][]byte
@@ -54,8 +55,8 @@ type statusParts struct {
 	subjects int // in all sets
 }
 
-// layersOf returns the parts with the sets of some authorities; none means all. The dates of CRLs change on their own schedule, so they
-// get a layer of their own.
+// layersOf returns the parts with the sets of some authorities; none means all. The dates of CRLs
+// change on their own schedule, so they get a layer of their own.
 func layersOf(sets [][]pack.Set, crls []pack.CRL, authorities []string) (out statusParts, _ error) {
 	var layers []pack.Layer
 	for _, all := range sets {

@@ -16,8 +16,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// After a scan, changes of the log wait for scanPausePerEvent times the number of events, but at most maxScanPause. That is well within the
-// default age of a fresh head.
+// After a scan, changes of the log wait for scanPausePerEvent times the number of events, but at
+// most maxScanPause. That is well within the default age of a fresh head.
 const (
 	scanPausePerEvent = 50 * time.Microsecond
 	maxScanPause      = 2 * time.Minute
@@ -37,7 +37,8 @@ type scan struct {
 	due      trust.Time // when the next end that the log states comes within lifetime; 0: never
 	events   int
 
-	// The position of an unfinished scan. Each part reads a newer state than the last, so all parts cover head.
+	// The position of an unfinished scan. Each part reads a newer state than the last, so all parts
+	// cover head.
 	kinds       []statuslog.Kind // not yet read completely
 	next        trust.Subject    // of kinds[0]
 	history     pack.History
@@ -105,7 +106,8 @@ func (m *Maker) scanned(r *state.ReadTx, published *registry.Province, now trust
 	return s, nil
 }
 
-// read adds the remaining events of one kind, until b is spent. Each authority's events count separately.
+// read adds the remaining events of one kind, until b is spent. Each authority's events count
+// separately.
 func (s *scan) read(r *state.ReadTx, code trust.Province, now trust.Time, b *budget.Budget) error {
 	kind := s.kinds[0]
 	pay := func(sequential, random int) error {
@@ -161,8 +163,8 @@ func (s *scan) read(r *state.ReadTx, code trust.Province, now trust.Time, b *bud
 	return nil
 }
 
-// record adds the entries of one authority about one subject to the history. Only the state after the last entry must be exact. The
-// earlier ones keep old layers as they were, so a cheap guess serves.
+// record adds the entries of one authority about one subject to the history. Only the state after the
+// last entry must be exact. The earlier ones keep old layers as they were, so a cheap guess serves.
 func (s *scan) record(authority string, subject trust.Subject, entries []statuslog.Entry, now trust.Time) {
 	kind := s.kinds[0]
 	was := false
@@ -180,7 +182,8 @@ func (s *scan) record(authority string, subject trust.Subject, entries []statusl
 		was = is
 	}
 
-	// Sets have no dates, so a credential must be in the set of every pack that may still be in use when the credential ends.
+	// Sets have no dates, so a credential must be in the set of every pack that may still be in use
+	// when the credential ends.
 	last := statuslog.Fold(entries, math.MaxInt64)
 	end := last.Expires
 	if last.VoidEnd != nil {
@@ -207,7 +210,8 @@ func staysValid(entries []statuslog.Entry, now trust.Time) bool {
 		!slices.ContainsFunc(entries, func(e statuslog.Entry) bool { return e.Effective > now && !valid(e.Effective) })
 }
 
-// everOutOfUse reports whether a seal has had an adverse status that was no mistake. Sealings of that time fail after a reinstatement too.
+// everOutOfUse reports whether a seal has had an adverse status that was no mistake. Sealings of
+// that time fail after a reinstatement too.
 func everOutOfUse(entries []statuslog.Entry, now trust.Time) bool {
 	return slices.ContainsFunc(statuslog.Uncorrected(entries, now), func(e statuslog.Entry) bool {
 		return !e.Void && e.Adverse()

@@ -117,7 +117,8 @@ func TestAHistoryThatIsTooLongJoinsTheSet(t *testing.T) {
 	}
 }
 
-// A device sees only the last trust list. If that names no subject key, it would not know that revocations are kept under one.
+// A device sees only the last trust list. If that names no subject key, it would not know that
+// revocations are kept under one.
 func TestAProvinceThatDroppedASubjectKeyIsOmitted(t *testing.T) {
 	p := trusttest.Must(sample.Open(t.Context(), sample.Config{Dir: t.TempDir() + "/data", Issuers: 1}))
 	defer p.Close()

@@ -17,8 +17,8 @@ type stolenKeys struct {
 	keys []trust.KeyID
 }
 
-// addThefts gives each province of a pack a last layer with the keys whose theft a province outside the pack states. A node applies those
-// thefts (rule V8 of docs/spec.md), and a device lacks their lists.
+// addThefts gives each province of a pack a last layer with the keys whose theft a province outside the
+// pack states. A node applies those thefts (rule V8 of docs/spec.md), and a device lacks their lists.
 func (m *Maker) addThefts(v *registry.View, packed []pack.Province) error {
 	var history pack.History
 	seen := map[trust.KeyID]bool{}
@@ -54,7 +54,8 @@ func (m *Maker) addThefts(v *registry.View, packed []pack.Province) error {
 	return m.partCollector.err
 }
 
-// stolenIn returns the stolen keys of p's list, also those of rejected anchors. It reads each list once.
+// stolenIn returns the stolen keys of p's list, also those of rejected anchors. It reads each list
+// once.
 func (m *Maker) stolenIn(p *registry.Province) ([]trust.KeyID, error) {
 	if known := m.stolen[p.Code]; known.list == p.List.Digest {
 		return known.keys, nil

@@ -90,7 +90,8 @@ func (h handler) publish(c *route.Call) error {
 	if d != nil {
 		c.Audit.Note("document", d.Digest.String())
 
-		// Anybody may send a document that the backup lacks. Only a newly signed one shows that the key directory has seen the restore.
+		// Anybody may send a document that the backup lacks. Only a newly signed one shows that the
+		// key directory has seen the restore.
 		if d.Issued >= h.own.Created() {
 			h.renewed.Store(int64(h.compared.Load().held.Restored))
 		}
@@ -125,8 +126,8 @@ func (h handler) remove(c *route.Call) error {
 	return c.WritePrivateJSON(api.Removed{Removals: livesettings.APIRemovals(removals), State: h.State()})
 }
 
-// spread replicates a change and passes it to the other members, unless changeErr has refused it. It succeeds if the change is durable
-// here or in the cluster.
+// spread replicates a change and passes it to the other members, unless changeErr has refused it.
+// It succeeds if the change is durable here or in the cluster.
 func (s *Service) spread(ctx context.Context, changeErr error) error {
 	if changeErr != nil && !errors.Is(changeErr, livesettings.ErrNotSaved) {
 		return changeErr

@@ -1,10 +1,11 @@
-// Package settingsync distributes the province's signed settings, and removals of access tokens, among the nodes of a cluster
-// (docs/formats/settings.md). Package livesettings holds and applies them.
+// Package settingsync distributes the province's signed settings, and removals of access tokens, among
+// the nodes of a cluster (docs/formats/settings.md). Package livesettings holds and applies them.
 //
-// An operator must be able to remove a stolen token even while the cluster has no quorum. A change therefore takes effect at the
-// receiving node at once, before Raft has seen it. The node then proposes whatever the replicated state lacks, and takes over
-// whatever that state has in addition. It also sends changes directly to the other members. That spreads them while there is no
-// leader, and tells each node which settings the others have.
+// An operator must be able to remove a stolen token even while the cluster has no quorum. A change
+// therefore takes effect at the receiving node at once, before Raft has seen it. The node then
+// proposes whatever the replicated state lacks, and takes over whatever that state has in addition.
+// It also sends changes directly to the other members. That spreads them while there is no leader,
+// and tells each node which settings the others have.
 package settingsync
 
 import (
@@ -34,7 +35,8 @@ const (
 	exchangeWait  = time.Second            // for a member
 	proposeWait   = 3 * time.Second        // for the cluster to commit
 
-	// mirrorDelay is how long a mirror may take to follow a change, in seconds. Mirrors report every ten.
+	// mirrorDelay is how long a mirror may take to follow a change, in seconds. Mirrors report
+	// every ten.
 	mirrorDelay = 30
 )
 
@@ -47,7 +49,8 @@ type Service struct {
 
 	reading  sync.Mutex // orders the calls of read
 	compared atomic.Pointer[comparison]
-	// the value of state.Settings.Restored when a client last sent a document that was signed after the restore
+	// the value of state.Settings.Restored when a client last sent a document that was signed after
+	// the restore
 	renewed atomic.Int64
 	// id → api.SettingsPeer
 	members sync.Map
@@ -69,7 +72,8 @@ type transfer struct {
 	Removals []state.Removal
 }
 
-// Feature opens and runs s, and serves its routes. mirrors returns what the joined mirrors have reported.
+// Feature opens and runs s, and serves its routes. mirrors returns what the joined mirrors have
+// reported.
 func (s *Service) Feature(mirrors func() []api.SettingsPeer) feature.Feature {
 	return feature.Feature{
 		Step: "reading the replicated province settings",
@@ -93,7 +97,8 @@ func (s *Service) Feature(mirrors func() []api.SettingsPeer) feature.Feature {
 	}
 }
 
-// merge logs its errors, because the sender can do nothing about them. A refusal is normal while the settings key is being replaced.
+// merge logs its errors, because the sender can do nothing about them. A refusal is normal while
+// the settings key is being replaced.
 func (s *Service) merge(envelope []byte, removals []state.Removal) {
 	if err := s.own.Merge(envelope, removals); err != nil {
 		s.log.Warn("taking the province settings of the cluster", "error", err)
@@ -195,8 +200,8 @@ func (s *Service) propose(ctx context.Context) error {
 	return errors.Join(s.host.Registry.PutSettings(ctx, put), s.read())
 }
 
-// keepProposing is for the changes that no request waits for: the bundle's document, those made without a quorum, and those that a
-// restore has lost. It also repeats a failed write of the own copy.
+// keepProposing is for the changes that no request waits for: the bundle's document, those made without
+// a quorum, and those that a restore has lost. It also repeats a failed write of the own copy.
 func (s *Service) keepProposing(ctx context.Context) error {
 	return feature.Poll(ctx, time.Second, func(ctx context.Context) bool {
 		if err := s.own.Save(); err != nil {
@@ -257,7 +262,8 @@ func (s *Service) peers() (all []api.SettingsPeer) {
 	return all
 }
 
-// State describes the settings at this node, the other members and the joined mirrors. It does not wait.
+// State describes the settings at this node, the other members and the joined mirrors. It does not
+// wait.
 func (s *Service) State() api.SettingsState {
 	own := s.own.Current()
 	c := s.compared.Load()

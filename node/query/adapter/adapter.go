@@ -1,12 +1,14 @@
-// Package adapter defines a small interface between a node and a licence store, the province's database of issued credentials. It
-// is for stores that speak neither GB/T 36906 nor Shandong's CertShare. The province puts an HTTP server, the adapter, in front
-// of its store and implements three calls in JSON (docs/formats/adapter.md). The package has the message types, a handler for
+// Package adapter defines a small interface between a node and a licence store, the province's
+// database of issued credentials. It is for stores that speak neither GB/T 36906 nor Shandong's
+// CertShare. The province puts an HTTP server, the adapter, in front of its store and implements
+// three calls in JSON (docs/formats/adapter.md). The package has the message types, a handler for
 // adapters written in Go, and a conformance check.
 //
-// An adapter only looks licences up. Access rights, the comparison of names and the status log stay in the node, so that these
-// rules are implemented once.
+// An adapter only looks licences up. Access rights, the comparison of names and the status log stay
+// in the node, so that these rules are implemented once.
 //
-// Requests and answers contain personal data, and a code that a holder shows is a secret. None of them may be logged.
+// Requests and answers contain personal data, and a code that a holder shows is a secret. None of
+// them may be logged.
 package adapter
 
 import (
@@ -24,8 +26,8 @@ const (
 	MaxHolders  = 64   // of one licence
 )
 
-// An Adapter is either end of the contract. Its methods are called concurrently, and return when ctx ends. An error other than those of
-// this package means "try later".
+// An Adapter is either end of the contract. Its methods are called concurrently, and return when
+// ctx ends. An error other than those of this package means "try later".
 type Adapter interface {
 	// Resolve may spend the code, so it is never repeated.
 	Resolve(context.Context, ResolveRequest) (Resolution, error)

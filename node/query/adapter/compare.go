@@ -13,7 +13,8 @@ import (
 // HeldBy is names.HeldBy for the licence's holders.
 func (l *Licence) HeldBy(h query.Holder) query.Match { return names.HeldBy(h, l.Holders) }
 
-// AllFields returns Fields, completed with the members that GB/T 36903 has a name for. Several holders are joined by commas.
+// AllFields returns Fields, completed with the members that GB/T 36903 has a name for. Several
+// holders are joined by commas.
 func (l *Licence) AllFields() map[string]string {
 	var holders, numbers []string
 	for _, h := range l.Holders {
@@ -39,7 +40,8 @@ func (l *Licence) AllFields() map[string]string {
 	return all
 }
 
-// Compare compares a holder and further fields, by their long names, with the licence. The caller has compared the licence's number.
+// Compare compares a holder and further fields, by their long names, with the licence. The caller
+// has compared the licence's number.
 func (l *Licence) Compare(h query.Holder, fields map[string]string) query.Match {
 	fields = maps.Clone(fields)
 	delete(fields, dialect.Identifier)

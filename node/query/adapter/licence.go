@@ -22,7 +22,8 @@ type Licence struct {
 	Status      string            `json:"status"`                // as in query.Answer
 }
 
-// Names returns the licence's identifier and its local name, as far as it has them. For a checked Licence there is at least one.
+// Names returns the licence's identifier and its local name, as far as it has them. For a checked
+// Licence there is at least one.
 func (l *Licence) Names() (all []string) {
 	if l.Identifier != "" {
 		all = append(all, identifier.Canonical(strings.TrimSpace(l.Identifier)))
@@ -152,7 +153,8 @@ func (f *Found) Check(r *FindRequest) error {
 	return checkAll(f.Licences)
 }
 
-// CheckLocalNumbers returns ErrBadAnswer if a store that has local numbers omits one. A status stated under it would be missed.
+// CheckLocalNumbers returns ErrBadAnswer if a store that has local numbers omits one. A status
+// stated under it would be missed.
 func CheckLocalNumbers(licences []Licence, required bool) error {
 	if required && slices.ContainsFunc(licences, func(l Licence) bool { return l.LocalNumber == "" }) {
 		return broken("localNumber", "one in every licence of a store with local numbers")

@@ -28,7 +28,8 @@ type Finding struct {
 	Err  error // nil if the rule holds; ErrNotOffered if it concerns an optional call that the adapter lacks
 }
 
-// Run checks the rules of docs/formats/adapter.md, under the names that they have there. Without the sample it ends early.
+// Run checks the rules of docs/formats/adapter.md, under the names that they have there. Without
+// the sample it ends early.
 func (p Probe) Run(ctx context.Context) []Finding {
 	own := p.request(p.Sample)
 	_, err := p.Stranger.Find(ctx, own)

@@ -20,8 +20,8 @@ const (
 	httpTimeout = 30 * time.Second
 )
 
-// Handler serves a at /resolve, /find and /copy, to callers whose bearer token isNode accepts. It logs a's errors, which must
-// therefore contain no personal data.
+// Handler serves a at /resolve, /find and /copy, to callers whose bearer token isNode accepts. It
+// logs a's errors, which must therefore contain no personal data.
 func Handler(a Adapter, isNode func(token string) bool, log *slog.Logger) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("POST /resolve", serving(a.Resolve, log))

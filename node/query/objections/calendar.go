@@ -30,14 +30,16 @@ func (c calendar) due(steps []api.ObjectionStep) trust.Time {
 	return 0
 }
 
-// incomplete reports whether the deadline of an open objection counts days of a year without configured holidays. It may then be too early.
+// incomplete reports whether the deadline of an open objection counts days of a year without
+// configured holidays. It may then be too early.
 func (c calendar) incomplete(steps []api.ObjectionStep) bool {
 	start := steps[min(1, len(steps)-1)].Time
 	due := c.due(steps)
 	return !due.IsZero() && due >= (*config.Objections)(&c).HolidaysKnownUntil(start+24*3600)
 }
 
-// after returns the last second of a period of working days. The day of start does not count (民法典, article 201).
+// after returns the last second of a period of working days. The day of start does not count
+// (民法典, article 201).
 func (c calendar) after(start trust.Time, days int) trust.Time {
 	year, month, date := start.Std().In(beijing).Date()
 	day := time.Date(year, month, date, 23, 59, 59, 0, beijing)

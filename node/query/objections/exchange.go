@@ -48,7 +48,8 @@ func readProgress(body []byte) (p progress, ok bool) {
 	return p, isOpen(last) != p.Due.IsZero()
 }
 
-// newRecord checks a filing. The ID covers the province and the filer, so nobody can read or occupy another's objection.
+// newRecord checks a filing. The ID covers the province and the filer, so nobody can read or occupy
+// another's objection.
 func (s *Service) newRecord(from trust.Province, filer string, f filing) (*record, error) {
 	if filer != Holders &&
 		(filer == "" || !characters.Only(filer, characters.Digits+characters.Upper, statuslog.MaxAuthorityBytes)) {
@@ -66,7 +67,8 @@ func (s *Service) newRecord(from trust.Province, filer string, f filing) (*recor
 	}, err
 }
 
-// Ask stores another province's objection unless it is known, and answers with its progress. The caller must have authenticated q.From.
+// Ask stores another province's objection unless it is known, and answers with its progress. The
+// caller must have authenticated q.From.
 func (s *Service) Ask(ctx context.Context, q query.Query) query.Answer {
 	var f filing
 	if q.From == s.cfg.Own || strictjson.Unmarshal(q.Body, &f) != nil {
@@ -105,8 +107,9 @@ func (s *Service) Ask(ctx context.Context, q query.Query) query.Answer {
 	return query.Answer{Outcome: query.Answered, Body: body}
 }
 
-// admit checks that the credential exists. It asks for the status in the filer's name, so the limits on guesses apply and the holder
-// sees a record of use. Without a usable store or the right to that status, the issuing authority has to check.
+// admit checks that the credential exists. It asks for the status in the filer's name, so the
+// limits on guesses apply and the holder sees a record of use. Without a usable store or the right
+// to that status, the issuing authority has to check.
 func (s *Service) admit(ctx context.Context, r *record) query.Answer {
 	if own := s.cfg.Registry.View().Provinces[s.cfg.Own]; !own.Counts() {
 		return query.Answer{Outcome: query.TryLater}

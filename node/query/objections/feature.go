@@ -14,7 +14,8 @@ type FeatureConfig struct {
 	SubjectKeys registry.SubjectKeys
 }
 
-// Feature opens the zero Service s, runs it and serves its routes. It opens before the queries, which pass incoming objections to it.
+// Feature opens the zero Service s, runs it and serves its routes. It opens before the queries,
+// which pass incoming objections to it.
 func (s *Service) Feature(cfg FeatureConfig) feature.Feature {
 	return feature.Feature{
 		Step: "setting up the objections",

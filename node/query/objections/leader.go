@@ -23,7 +23,8 @@ const (
 	restFactor   = 9                      // maintenance uses at most a tenth of the time
 )
 
-// Run performs the leader's duties until ctx ends. Exchanges have their own goroutine, so a slow province delays no flag.
+// Run performs the leader's duties until ctx ends. Exchanges have their own goroutine, so a slow
+// province delays no flag.
 func (s *Service) Run(ctx context.Context) error {
 	var group sync.WaitGroup
 	defer group.Wait()
@@ -76,7 +77,8 @@ func (s *Service) report(work string, err error) {
 	}
 }
 
-// exchangeAll delivers and refreshes objections. The order is random, so one that always fails cannot block the others.
+// exchangeAll delivers and refreshes objections. The order is random, so one that always fails
+// cannot block the others.
 func (s *Service) exchangeAll(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, roundEvery)
 	defer cancel()

@@ -16,7 +16,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// An office in 上海 objects to a licence of 广东, which has three nodes and loses its leader on the way.
+// An office in 上海 objects to a licence of 广东, which has three nodes and loses its leader on the
+// way.
 func TestAcrossProvinces(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {

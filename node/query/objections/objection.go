@@ -1,13 +1,14 @@
-// Package objections handles objections (异议): claims that the content of a credential is wrong (docs/formats/objection.md).
+// Package objections handles objections (异议): claims that the content of a credential is wrong
+// (docs/formats/objection.md).
 //
-// An objection may be filed in any province. The credential's home province owns it, and the issuing authority decides it, which
-// may take days. The filing province stores a copy and polls by sending the same filing again: the first to arrive files the
-// objection, and each answer lists the steps so far. Both provinces store it encrypted in their Raft state, because it is
-// personal data.
+// An objection may be filed in any province. The credential's home province owns it, and the
+// issuing authority decides it, which may take days. The filing province stores a copy and polls by
+// sending the same filing again: the first to arrive files the objection, and each answer lists the
+// steps so far. Both provinces store it encrypted in their Raft state, because it is personal data.
 //
-// The status log shows verifiers that a credential is disputed. The leader of the home province derives these events from the
-// stored objections, and does not write them as part of a decision. A crash between a decision and its event therefore loses
-// nothing.
+// The status log shows verifiers that a credential is disputed. The leader of the home province
+// derives these events from the stored objections, and does not write them as part of a decision. A
+// crash between a decision and its event therefore loses nothing.
 package objections
 
 import (

@@ -36,7 +36,8 @@ type RaftState interface {
 	PutObjection(context.Context, *state.PutObjection) error
 }
 
-// A StatusLog receives flags, which only the leader appends, and corrections, which need the issuer's token in ctx.
+// A StatusLog receives flags, which only the leader appends, and corrections, which need the
+// issuer's token in ctx.
 type StatusLog interface {
 	Leader() (id, address string, self bool)
 	AppendOnce(ctx context.Context, authority, key string, events []statuslog.Event) (state.Receipt, error)
@@ -88,8 +89,9 @@ func (s *Service) open(cfg Config) {
 // Collector returns the metrics.
 func (s *Service) Collector() prometheus.Collector { return s.counts }
 
-// File stores an objection and tries once to deliver it. Run retries. The same caller, non-empty key and claim return the same
-// objection. Refusals: Malformed, UnknownAuthority, KeyReused, NotReady, state.QuotaUsed.
+// File stores an objection and tries once to deliver it. Run retries. The same caller, non-empty
+// key and claim return the same objection. Refusals: Malformed, UnknownAuthority, KeyReused,
+// NotReady, state.QuotaUsed.
 func (s *Service) File(ctx context.Context, who Caller, key string, claim api.Complaint) (none api.Objection, _ error) {
 	if s.cfg.Registry.View().Patterns().HoldsLive(claim.Identifier + "\n" + claim.Item + "\n" + claim.Ground) {
 		return none, trust.Refuse(trust.Malformed, "the objection contains a live code; remove it")
@@ -121,7 +123,8 @@ func (s *Service) File(ctx context.Context, who Caller, key string, claim api.Co
 	return s.refreshed(ctx, who, r)
 }
 
-// Find returns an objection that the caller has filed or must decide. It first asks the home province about an open copy.
+// Find returns an objection that the caller has filed or must decide. It first asks the home
+// province about an open copy.
 func (s *Service) Find(ctx context.Context, who Caller, id trust.Digest) (api.Objection, error) {
 	r, err := s.storage.load(ctx, id)
 	if err != nil || !s.visible(who, r) {
@@ -144,7 +147,8 @@ func (s *Service) refreshed(ctx context.Context, who Caller, r *record) (_ api.O
 
 const pageSize = 100
 
-// List returns the caller's objections that are older than the objection before, which is zero for the first page.
+// List returns the caller's objections that are older than the objection before, which is zero for
+// the first page.
 func (s *Service) List(ctx context.Context, who Caller, before trust.Digest) (page api.ObjectionPage, _ error) {
 	type entry struct {
 		created trust.Time
@@ -184,7 +188,8 @@ func (s *Service) List(ctx context.Context, who Caller, before trust.Digest) (pa
 	return page, nil
 }
 
-// Decide stores a step of the issuing authority. Repeating a step has no effect. Refusals: Malformed, NotReady, state.Conflict.
+// Decide stores a step of the issuing authority. Repeating a step has no effect. Refusals:
+// Malformed, NotReady, state.Conflict.
 func (s *Service) Decide(
 	ctx context.Context,
 	who Caller,

@@ -316,7 +316,8 @@ func TestMissingTrustListIsTemporary(t *testing.T) {
 	w.want(err, trust.NotReady)
 }
 
-// The backup has an accepted objection. Its closing is lost, but the settled flag has come back from another province.
+// The backup has an accepted objection. Its closing is lost, but the settled flag has come back
+// from another province.
 func TestFlagsWaitForAnOfficerAfterARestore(t *testing.T) {
 	w := newWorld(t)
 	o := w.file()

@@ -32,11 +32,12 @@ func (s *Service) subjects(id string) ([]trust.Subject, error) {
 	return nil, errNoSubject
 }
 
-// flag makes the status log agree with the objections to one credential. A decision in the meantime keeps FlagPending set, because it
-// changes the revision.
+// flag makes the status log agree with the objections to one credential. A decision in the meantime
+// keeps FlagPending set, because it changes the revision.
 //
-// A restore may have lost the later decisions on an objection, and whole objections, while their flags came back. So an objection from
-// before the last recovery changes no flag until an officer takes a step on it.
+// A restore may have lost the later decisions on an objection, and whole objections, while their
+// flags came back. So an objection from before the last recovery changes no flag until an officer
+// takes a step on it.
 func (s *Service) flag(ctx context.Context, records []*record) error {
 	loss := s.cfg.Registry.View().Loss
 	sure := slices.DeleteFunc(slices.Clone(records), func(r *record) bool {
@@ -65,7 +66,8 @@ func (s *Service) flag(ctx context.Context, records []*record) error {
 	return err
 }
 
-// missingFlags settles a dispute under the subject that has it, which may belong to an earlier subject key.
+// missingFlags settles a dispute under the subject that has it, which may belong to an earlier
+// subject key.
 func (s *Service) missingFlags(id string, disputed bool) (events []statuslog.Event, _ error) {
 	subjects, err := s.subjects(id)
 	err = cmp.Or(err, s.read(func(log *registry.Log) error {
@@ -90,7 +92,8 @@ func (s *Service) missingFlags(id string, disputed bool) (events []statuslog.Eve
 	return events, nil
 }
 
-// correct ensures that the status log names d.Successor as the credential's successor. With d.Supersede it appends the missing event.
+// correct ensures that the status log names d.Successor as the credential's successor. With
+// d.Supersede it appends the missing event.
 func (s *Service) correct(ctx context.Context, r *record, d api.Decision) error {
 	id := r.Filing.Claim.Identifier
 	if d.Successor == id {
@@ -158,7 +161,8 @@ func (namedStates) State(trust.Subject) (statuslog.State, error) {
 	return statuslog.State{}, errors.ErrUnsupported
 }
 
-// history returns the events of a credential and its subjects, starting with the one for further events.
+// history returns the events of a credential and its subjects, starting with the one for further
+// events.
 func (s *Service) history(issuer, id string) (subjects []trust.Subject, entries []statuslog.Entry, err error) {
 	if subjects, err = s.subjects(id); err != nil {
 		return nil, nil, err

@@ -29,7 +29,8 @@ type record struct {
 	content
 }
 
-// An envelope is the value in the registry. Its clear fields name offices and times, and nothing about a credential or a person.
+// An envelope is the value in the registry. Its clear fields name offices and times, and nothing
+// about a credential or a person.
 type envelope struct {
 	_                struct{} `cbor:",toarray"`
 	Home             trust.Province

@@ -21,7 +21,8 @@ const (
 	defaultCopyDays = 30
 	maxCopyDays     = 90
 
-	// A code consists of its expiry (4 bytes), the days of a copy (1), a nonce (5) and a MAC over these and the Permission.
+	// A code consists of its expiry (4 bytes), the days of a copy (1), a nonce (5) and a MAC over
+	// these and the Permission.
 	codeHead = 10
 	codeMAC  = 10
 )
@@ -65,8 +66,8 @@ func (h *Home) checkPermission(p *Permission) error {
 	return nil
 }
 
-// IssueCode returns a holder's code and its last valid second. It stores nothing. The caller must have authenticated the holder
-// platform. The error is a Malformed refusal.
+// IssueCode returns a holder's code and its last valid second. It stores nothing. The caller must
+// have authenticated the holder platform. The error is a Malformed refusal.
 func (h *Home) IssueCode(p Permission) (code string, expires trust.Time, err error) {
 	p.Identifier = identifier.Canonical(p.Identifier)
 	if err := h.checkPermission(&p); err != nil {
@@ -97,7 +98,8 @@ type openedCode struct {
 	copyDays int
 }
 
-// openCode checks that the code of q allows one of the operations. It may miss a recent use on another node; spend decides.
+// openCode checks that the code of q allows one of the operations. It may miss a recent use on
+// another node; spend decides.
 func (h *Home) openCode(q *query.Query, operations ...query.Operation) (code openedCode, _ error) {
 	if identifier.Check(q.Identifier) != nil {
 		return code, errIssuerNeeded

@@ -110,7 +110,8 @@ func permissionFor(p *api.PendingConsent, d *api.ConsentDecision) *Permission {
 	}
 }
 
-// PendingConsents returns up to MaxPending undecided requests, the oldest first. after is empty, or the last ID of the previous page.
+// PendingConsents returns up to MaxPending undecided requests, the oldest first. after is empty, or
+// the last ID of the previous page.
 func (h *Home) PendingConsents(ctx context.Context, after string) ([]api.PendingConsent, error) {
 	from, ok := consentKey(state.ConsentRequests, after)
 	if !ok && after != "" {
@@ -145,7 +146,8 @@ func (h *Home) PendingConsents(ctx context.Context, after string) ([]api.Pending
 	return all, err
 }
 
-// DecideConsent stores the holder's decision. The first one wins, and repeating it has no effect. Refusals: Malformed, state.Conflict.
+// DecideConsent stores the holder's decision. The first one wins, and repeating it has no effect.
+// Refusals: Malformed, state.Conflict.
 func (h *Home) DecideConsent(ctx context.Context, id string, d api.ConsentDecision) error {
 	key, _ := consentKey(state.ConsentDecisions, id)
 	p, earlier, err := h.loadConsent(ctx, key)

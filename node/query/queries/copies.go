@@ -49,7 +49,8 @@ func (c copyChecker) check(ctx context.Context, q *query.Query, file []byte) (er
 	return errCopy
 }
 
-// byIdentifier replaces a local name with the identifier that the answer gives for it, because a copy carries only that.
+// byIdentifier replaces a local name with the identifier that the answer gives for it, because a
+// copy carries only that.
 func byIdentifier(q query.Query, a *query.Answer) *query.Query {
 	if asked, _ := identifier.ParseName(q.Identifier); asked.LocalNumber() != "" && len(a.Found) == 1 {
 		l, _, err := identifier.ParseLicence(a.Found[0].Identifier)

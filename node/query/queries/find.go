@@ -12,8 +12,9 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// find adds a holder's credentials of one type, from all stores, to the concerns. It returns errNotFound if there are none, and
-// errNotInForce if a store withholds them because of their status. If one store fails, so does find: a part would pass for the whole.
+// find adds a holder's credentials of one type, from all stores, to the concerns. It returns
+// errNotFound if there are none, and errNotInForce if a store withholds them because of their
+// status. If one store fails, so does find: a part would pass for the whole.
 func (in *inquiry) find(
 	ctx context.Context,
 	credentialType string,
@@ -42,7 +43,8 @@ func (in *inquiry) find(
 	return all, nil
 }
 
-// findInStore asks under each spelling of the number, because a store may keep one licence under the old number and another under the new.
+// findInStore asks under each spelling of the number, because a store may keep one licence under
+// the old number and another under the new.
 func (in *inquiry) findInStore(
 	ctx context.Context,
 	s *limitedStore,

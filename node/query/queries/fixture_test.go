@@ -38,7 +38,8 @@ type answerFunc func(query.Query) query.Answer
 
 func (f answerFunc) Ask(_ context.Context, q query.Query) query.Answer { return f(q) }
 
-// A fixture is a Home in 广东 with one credential. Its raftState is the real state machine, without Raft.
+// A fixture is a Home in 广东 with one credential. Its raftState is the real state machine, without
+// Raft.
 type fixture struct {
 	testing.TB
 	cfg              Config

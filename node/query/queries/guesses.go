@@ -19,24 +19,29 @@ const (
 	guessWindow         = 3600 // seconds
 	defaultPerPerson    = 10
 	defaultPerRequester = 300
-	// requestersPerProvince multiplies the limit of a requester for its province, which could invent requesters.
+	// requestersPerProvince multiplies the limit of a requester for its province, which could
+	// invent requesters.
 	requestersPerProvince = 100
-	// failuresPerMiss multiplies the limits of misses for codes that a resolver calls expired or used, or fails on. Honest offices send
-	// such codes, but some resolvers say that of every code they do not know.
+	// failuresPerMiss multiplies the limits of misses for codes that a resolver calls expired or
+	// used, or fails on. Honest offices send such codes, but some resolvers say that of every code
+	// they do not know.
 	failuresPerMiss = 10
-	// An open attempt counts as a miss, which would bound a busy office's rate. So a requester with provenHits in this hour may have
-	// provenOpen more attempts open, and can exceed its limit by that many. The limits about a person are exact.
+	// An open attempt counts as a miss, which would bound a busy office's rate. So a requester with
+	// provenHits in this hour may have provenOpen more attempts open, and can exceed its limit by
+	// that many. The limits about a person are exact.
 	provenHits = 256
 	provenOpen = 512
 )
 
-// namedSearch names the counters of a search whose name the store compares. No query has this operation.
+// namedSearch names the counters of a search whose name the store compares. No query has this
+// operation.
 const namedSearch query.Operation = "named-search"
 
-// guesses keeps a requester from finding personal data by trial, for example by comparing one name with many identity numbers. It
-// limits the misses in each clock hour. The counters are in the Raft state, so they hold across the nodes of the cluster, and
-// only a miss costs a write. An attempt that is still running at this node counts as a miss, so that parallel attempts cannot all
-// pass the check before the first has been counted.
+// guesses keeps a requester from finding personal data by trial, for example by comparing one name
+// with many identity numbers. It limits the misses in each clock hour. The counters are in the Raft
+// state, so they hold across the nodes of the cluster, and only a miss costs a write. An attempt
+// that is still running at this node counts as a miss, so that parallel attempts cannot all pass
+// the check before the first has been counted.
 type guesses struct {
 	cfg *Config
 
@@ -46,8 +51,8 @@ type guesses struct {
 	hits   map[state.NoteKey]int // of the counters that are not about a person
 }
 
-// quotas returns the limit of each counter that q affects, and which of them are about a person or count failed codes. Each asking
-// province has its own, so it cannot lock a person out elsewhere.
+// quotas returns the limit of each counter that q affects, and which of them are about a person or
+// count failed codes. Each asking province has its own, so it cannot lock a person out elsewhere.
 func (g *guesses) quotas(
 	q *query.Query,
 	window trust.Time,
@@ -97,7 +102,8 @@ func (g *guesses) quotas(
 	return all, personal, failures
 }
 
-// limit runs attempt unless a quota is used up. It counts a miss before it returns the answer. Every request for consent counts.
+// limit runs attempt unless a quota is used up. It counts a miss before it returns the answer.
+// Every request for consent counts.
 func (g *guesses) limit(ctx context.Context, q *query.Query, attempt step) (a query.Answer, err error) {
 	window := (g.cfg.Now()/guessWindow + 1) * guessWindow
 	quotas, personal, failures := g.quotas(q, window)
@@ -111,7 +117,8 @@ func (g *guesses) limit(ctx context.Context, q *query.Query, attempt step) (a qu
 	case r == errNotFound, err == nil && (q.Operation == query.Consent || (a.Match != "" && a.Match != query.Same)):
 		missed = keys
 	case refused && r.outcome == query.NotProvided && !slices.Contains(notSetUp, r):
-		// GB/T 36906 has no code for "different", so stores invent one; a broken store must not lock out the requester
+		// GB/T 36906 has no code for "different", so stores invent one; a broken store must not
+		// lock out the requester
 		missed = personal
 	}
 

@@ -14,7 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// maxFiles bounds the copies that a Home fetches or checks at once. Each may have 7 MiB, and a store may be faster than the check.
+// maxFiles bounds the copies that a Home fetches or checks at once. Each may have 7 MiB, and a
+// store may be faster than the check.
 const maxFiles = 32
 
 // A Home answers queries about the credentials of one province. It is safe for concurrent use.
@@ -63,8 +64,9 @@ func (h *Home) Ask(ctx context.Context, q query.Query) query.Answer {
 // outcomeOf returns the match of a comparison, or else the outcome.
 func outcomeOf(a *query.Answer) string { return cmp.Or(string(a.Match), string(a.Outcome)) }
 
-// dispatch runs the operation of a checked query. Objections and requests for consent have their own handlers. Every other answer
-// must leave a record of use, so none is given if records are off, and an error in storing the record replaces the answer.
+// dispatch runs the operation of a checked query. Objections and requests for consent have their
+// own handlers. Every other answer must leave a record of use, so none is given if records are off,
+// and an error in storing the record replaces the answer.
 func (h *Home) dispatch(ctx context.Context, q query.Query) (query.Answer, error) {
 	switch {
 	case q.Home != h.cfg.Own:
@@ -132,7 +134,8 @@ func (in *inquiry) answer(ctx context.Context) (query.Answer, error) {
 // A step produces the answer to one operation.
 type step func(context.Context) (query.Answer, error)
 
-// authorized runs fetch if the holder's code or a right allows it. It spends the code last, so that a failing store does not waste it.
+// authorized runs fetch if the holder's code or a right allows it. It spends the code last, so that
+// a failing store does not waste it.
 func (in *inquiry) authorized(ctx context.Context, fetch step) (a query.Answer, err error) {
 	if in.q.HolderCode == "" {
 		if !in.allowedByLaw(in.name.Type, in.q.Operation) {

@@ -404,7 +404,8 @@ func (f *fixture) makePoliceOverdue() {
 	}}
 }
 
-// An identifier with a region code does not name its authority, so any issuer of the type may be the one.
+// An identifier with a region code does not name its authority, so any issuer of the type may be
+// the one.
 func TestOverduePossibleIssuer(t *testing.T) {
 	f := newFixture(t)
 	f.id = trusttest.Must(identifier.NewLicence(cardType, "440100", "1", 1)).Text()
@@ -413,7 +414,8 @@ func TestOverduePossibleIssuer(t *testing.T) {
 	f.want(f.query(query.Status), "answered unknown")
 }
 
-// The national list may refuse an authority's anchors. Its heartbeat interval stays in the trust list, and so does its overdue heartbeat.
+// The national list may refuse an authority's anchors. Its heartbeat interval stays in the trust
+// list, and so does its overdue heartbeat.
 func TestOverdueRefusedAuthority(t *testing.T) {
 	f := newFixture(t)
 	p := f.view.Provinces[guangdong]
@@ -437,7 +439,8 @@ func TestOverdueRefusedAuthority(t *testing.T) {
 	f.want(f.query(query.Status), "answered unknown")
 }
 
-// A node that may have missed a revocation gives no status and no field. Old clients take fields for a licence in force.
+// A node that may have missed a revocation gives no status and no field. Old clients take fields
+// for a licence in force.
 func TestIncompleteOrOldLogVouchesForNothing(t *testing.T) {
 	for name, c := range map[string]struct {
 		change       func(*fixture)

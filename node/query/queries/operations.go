@@ -36,7 +36,8 @@ func (in *inquiry) status(ctx context.Context) (query.Answer, error) {
 	return query.Answer{Outcome: query.Answered, Status: c.With(a.Status)}, err
 }
 
-// completed looks c up again with the fields that a store of a dialect has returned, if any. They add its dates and its local number.
+// completed looks c up again with the fields that a store of a dialect has returned, if any. They
+// add its dates and its local number.
 func (in *inquiry) completed(
 	ctx context.Context,
 	c loggedCredential,
@@ -180,7 +181,8 @@ func (in *inquiry) identity(ctx context.Context) (query.Answer, error) {
 	})
 }
 
-// bestMatch compares the named credential, or else the holder's credentials of a type. compare returns a match and a status.
+// bestMatch compares the named credential, or else the holder's credentials of a type. compare
+// returns a match and a status.
 func (in *inquiry) bestMatch(
 	ctx context.Context,
 	credentialType string,
@@ -224,8 +226,8 @@ func (in *inquiry) bestMatch(
 	return best, nil
 }
 
-// explainMiss replaces a miss by the defect of the query that explains it. The store is asked first, because some offices have issued
-// numbers with a wrong check character.
+// explainMiss replaces a miss by the defect of the query that explains it. The store is asked
+// first, because some offices have issued numbers with a wrong check character.
 func explainMiss(q *query.Query, a query.Answer, err error) (query.Answer, error) {
 	switch missed := errors.Is(err, errNotFound) || a.Match == query.NoRecord; {
 	case (missed || a.Match == query.Different) && names.Impossible(q.Holder):

@@ -274,7 +274,8 @@ var (
 	)
 )
 
-// notSetUp lists the refusals that depend only on the home's settings, and so reveal nothing about a person.
+// notSetUp lists the refusals that depend only on the home's settings, and so reveal nothing about
+// a person.
 var notSetUp = []*refusal{errNotOffered, errNoStore, errNoResolver, errNoSuchCall, errNoLocalNumbers, errNoSubjectKey}
 
 // Explain returns a sentence about an answer, in Chinese and English.

@@ -30,7 +30,8 @@ func RecordedIn(u *wire.Use) (Recorded, bool) {
 	return Recorded{}, false
 }
 
-// record durably stores a record of use for each credential that the query concerned, also after a refusal.
+// record durably stores a record of use for each credential that the query concerned, also after a
+// refusal.
 func (in *inquiry) record(a *query.Answer) error {
 	if len(in.concerns) == 0 || a.Outcome == query.Limited { // a flood must not bury the holder's other records
 		return nil

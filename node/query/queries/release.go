@@ -16,10 +16,12 @@ import (
 
 const fieldIssuerName = "certificateIssuingAuthorityName"
 
-// onPaper are the fields that a clerk compares with a paper, besides the masked name and number. They identify nobody.
+// onPaper are the fields that a clerk compares with a paper, besides the masked name and number.
+// They identify nobody.
 var onPaper = []string{"certificateIssuedDate", "certificateEffectiveDate", "certificateExpiringDate"}
 
-// released returns what the requester learns about a licence. One that is not in force yields neither fields nor a holder's code.
+// released returns what the requester learns about a licence. One that is not in force yields
+// neither fields nor a holder's code.
 func (s *codeQuery) released(c loggedCredential) query.Shown {
 	all := c.record.AllFields()
 	l := query.Shown{

@@ -16,7 +16,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
-// codeOf returns the body of a Code query and its pattern, if the lists say that q.Home may be sent this code. Both ends call it.
+// codeOf returns the body of a Code query and its pattern, if the lists say that q.Home may be sent
+// this code. Both ends call it.
 func codeOf(v *registry.View, q *query.Query) (r query.CodeRequest, _ pattern.Pattern, _ error) {
 	if strictjson.Unmarshal(q.Body, &r) != nil {
 		return r, pattern.Pattern{}, errForm
@@ -30,8 +31,9 @@ func codeOf(v *registry.View, q *query.Query) (r query.CodeRequest, _ pattern.Pa
 	return r, home.Pattern, nil
 }
 
-// speaksFor reports whether a province's word counts for an authority's licences of a type. Most authorities are in no trust list, so the
-// region in the code decides. A code without a region needs an entry or a grant.
+// speaksFor reports whether a province's word counts for an authority's licences of a type. Most
+// authorities are in no trust list, so the region in the code decides. A code without a region
+// needs an entry or a grant.
 func speaksFor(v *registry.View, home trust.Province, credentialType, authority string) bool {
 	p := v.Provinces[home]
 	if !p.Counts() || !p.Entry.MayGrant(credentialType) || !p.Entry.MayName(authority) {
@@ -42,7 +44,8 @@ func speaksFor(v *registry.View, home trust.Province, credentialType, authority 
 	return placed || p.Entry.Granted(authority) || p.HasAuthority(authority)
 }
 
-// sendCode sends a Code query to another province, once, and refuses an answer that goes beyond that province's grants.
+// sendCode sends a Code query to another province, once, and refuses an answer that goes beyond
+// that province's grants.
 func (s *Sender) sendCode(ctx context.Context, q query.Query) (query.Answer, error) {
 	v := s.cfg.Registry.View()
 	if _, _, err := codeOf(v, &q); err != nil {
@@ -68,7 +71,8 @@ type codeQuery struct {
 	release config.CodeRelease
 }
 
-// code answers a Code query. Whatever can be refused without the resolver is refused first, because the resolver may spend the code.
+// code answers a Code query. Whatever can be refused without the resolver is refused first, because
+// the resolver may spend the code.
 func (in *inquiry) code(ctx context.Context) (query.Answer, error) {
 	r, p, err := codeOf(in.cfg.Registry.View(), &in.q)
 	if err != nil {
@@ -85,7 +89,8 @@ func (in *inquiry) code(ctx context.Context) (query.Answer, error) {
 		return query.Answer{}, errNeedsRight
 	}
 
-	// No counter is about a person: one office could lock a name out for all. A printed code lasts, so its holder needs one all the same.
+	// No counter is about a person: one office could lock a name out for all. A printed code lasts,
+	// so its holder needs one all the same.
 	counted := query.Query{Operation: query.Code, From: in.q.From, Authority: in.q.Authority}
 	if !s.live {
 		counted.Holder.Number = string(in.q.Authority) + string(r.Code)
@@ -171,7 +176,8 @@ func (s *codeQuery) resolve(ctx context.Context) (a query.Answer, err error) {
 	return a, nil
 }
 
-// matching returns the licences that have the type and the holder of the query. The match is empty if it states neither.
+// matching returns the licences that have the type and the holder of the query. The match is empty
+// if it states neither.
 func (s *codeQuery) matching(all []loggedCredential) (match query.Match, same []loggedCredential) {
 	if s.q.Type+s.q.Holder.Name+s.q.Holder.Number == "" {
 		return "", all

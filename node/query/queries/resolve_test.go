@@ -140,7 +140,8 @@ func (d *codeFixture) about(code string) query.Query {
 	return query.CodeRequest{Code: []byte(code), Pattern: id}.Query(q)
 }
 
-// wantShown checks the reason, match or outcome of the answer, and the status and masked name of each licence.
+// wantShown checks the reason, match or outcome of the answer, and the status and masked name of
+// each licence.
 func (d *codeFixture) wantShown(what string, q query.Query, want string) []query.Shown {
 	d.Helper()
 	a := d.home.Ask(d.Context(), q)

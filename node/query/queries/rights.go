@@ -9,8 +9,8 @@ import (
 // HolderPlatform takes the place of an authority in the queries that a province asks for its holders.
 const HolderPlatform = "holders"
 
-// checkRight decides whether the requester may learn what a search, a status, a comparison or an identity check reveals. The decision never
-// depends on the store, so a refusal reveals nothing.
+// checkRight decides whether the requester may learn what a search, a status, a comparison or an
+// identity check reveals. The decision never depends on the store, so a refusal reveals nothing.
 func (in *inquiry) checkRight() error {
 	q := &in.q
 	var allowed bool
@@ -40,13 +40,15 @@ func (in *inquiry) checkRight() error {
 	return nil
 }
 
-// mayCheck reports whether the requester may have a status or a comparison of a type. A right to an answer that reveals more includes it.
+// mayCheck reports whether the requester may have a status or a comparison of a type. A right to an
+// answer that reveals more includes it.
 func (in *inquiry) mayCheck(credentialType string) bool {
 	return in.allowedByLaw(credentialType, in.q.Operation, query.Compare, query.Info, query.Copy) ||
 		in.opens(in.cfg.Settings().OpenTypes, credentialType)
 }
 
-// opens reports whether a setting that applies to every requester opens a type. It cannot open a closed one.
+// opens reports whether a setting that applies to every requester opens a type. It cannot open a
+// closed one.
 func (in *inquiry) opens(setting []string, credentialType string) bool {
 	return slices.Contains(setting, credentialType) && !in.closed(credentialType)
 }
@@ -55,8 +57,8 @@ func (in *inquiry) closed(credentialType string) bool {
 	return in.cfg.Registry.View().Closed(in.cfg.Own, credentialType)
 }
 
-// allowedByLaw looks for a right to one of the operations, and notes it as the legal basis. A right to all types omits the closed ones,
-// except in an identity check, which is about one type by its nature.
+// allowedByLaw looks for a right to one of the operations, and notes it as the legal basis. A right to
+// all types omits the closed ones, except in an identity check, which is about one type by its nature.
 func (in *inquiry) allowedByLaw(credentialType string, operations ...query.Operation) bool {
 	wanted := func(op string) bool { return slices.Contains(operations, query.Operation(op)) }
 	amongAll := slices.Contains(operations, query.Identity) || !in.closed(credentialType)

@@ -75,7 +75,8 @@ func TestTheHolderOpensAClosedType(t *testing.T) {
 	f.want(status, "answered active")
 }
 
-// mark puts a type into the catalogue, and into the opened types of the home's trust list if opened is set.
+// mark puts a type into the catalogue, and into the opened types of the home's trust list if opened
+// is set.
 func (f *fixture) mark(credentialType string, sensitive, opened bool) {
 	f.view.National.Catalogue = national.Catalogue{{Code: credentialType, NameZH: "示例证", Sensitive: sensitive}}
 	rest := f.view.Provinces[guangdong].List.WithoutAnchors()

@@ -97,7 +97,8 @@ func noteBody(c *route.Call, body any) {
 	}
 }
 
-// Audited records q and its answer in t, which may be nil. It returns the result of answer, or "try later" without calling it.
+// Audited records q and its answer in t, which may be nil. It returns the result of answer, or "try
+// later" without calling it.
 func Audited(t *route.AuditEntry, q query.Query, answer func() query.Answer) query.Answer {
 	if t == nil {
 		return answer()
@@ -156,7 +157,8 @@ func (h *handler) ask(c *route.Call) (err error) {
 	return h.send(c, q)
 }
 
-// checkMembers refuses a member that the operation would ignore. The requester would take the answer for a comparison with it.
+// checkMembers refuses a member that the operation would ignore. The requester would take the
+// answer for a comparison with it.
 func checkMembers(in *api.Query) error {
 	is := func(operations ...query.Operation) bool { return slices.Contains(operations, in.Operation) }
 	if !is(query.Status, query.Compare, query.Search, query.Info, query.Copy, query.Consent) {

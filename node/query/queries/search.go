@@ -9,7 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// search lists a holder's credentials of one type. A name is compared here: CertShare cannot carry one, and other stores compare bytes.
+// search lists a holder's credentials of one type. A name is compared here: CertShare cannot carry
+// one, and other stores compare bytes.
 func (in *inquiry) search(ctx context.Context) (a query.Answer, err error) {
 	holder := in.q.Holder
 	found, err := in.find(ctx, in.q.Type, query.Holder{Number: holder.Number, NumberType: holder.NumberType})
@@ -41,7 +42,8 @@ func (in *inquiry) search(ctx context.Context) (a query.Answer, err error) {
 	return a, nil
 }
 
-// findByName asks a store that demands the name. Its "not found" may mean a wrong name, so the misses about one number are limited.
+// findByName asks a store that demands the name. Its "not found" may mean a wrong name, so the
+// misses about one number are limited.
 func (in *inquiry) findByName(ctx context.Context) (found []query.Found, _ error) {
 	guess := query.Query{Operation: namedSearch, From: in.q.From, Type: in.q.Type, Holder: in.q.Holder}
 	_, err := in.home.guesses.limit(ctx, &guess, func(ctx context.Context) (_ query.Answer, err error) {
@@ -52,8 +54,9 @@ func (in *inquiry) findByName(ctx context.Context) (found []query.Found, _ error
 	return found, err
 }
 
-// named removes the credentials that have another name from found and from the concerns. The match is CannotTell if the name of a
-// remaining one could not be compared, and otherwise empty. The name is a guess about the number, so the limits of comparisons apply.
+// named removes the credentials that have another name from found and from the concerns. The match
+// is CannotTell if the name of a remaining one could not be compared, and otherwise empty. The name
+// is a guess about the number, so the limits of comparisons apply.
 func (in *inquiry) named(ctx context.Context, found []query.Found) (kept []query.Found, match query.Match, _ error) {
 	var concerns []loggedCredential
 	guess := query.Query{Operation: query.Compare, From: in.q.From, Authority: in.q.Authority, Holder: in.q.Holder}
@@ -91,8 +94,8 @@ func (in *inquiry) named(ctx context.Context, found []query.Found) (kept []query
 	return kept, match, nil
 }
 
-// heldBy compares the query's holder with those of a credential that was found by the number. The match is empty if the store
-// withholds the name, or if learning it needs a call that mayCall forbids.
+// heldBy compares the query's holder with those of a credential that was found by the number. The match
+// is empty if the store withholds the name, or if learning it needs a call that mayCall forbids.
 func (in *inquiry) heldBy(ctx context.Context, c loggedCredential, mayCall bool) (query.Match, error) {
 	if c.record == nil && !mayCall {
 		return "", nil

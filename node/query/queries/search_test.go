@@ -8,7 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// searchFor returns a fixture whose store ignores the name in a search, and holds its licence for these names and numbers.
+// searchFor returns a fixture whose store ignores the name in a search, and holds its licence for
+// these names and numbers.
 func searchFor(t *testing.T, holders, numbers string) *fixture {
 	f := newFixture(t)
 	f.cfg.Settings().Rights = []config.Right{rightTo("search", "identity")}

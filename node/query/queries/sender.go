@@ -35,8 +35,9 @@ func NewSender(cfg Config, home, remote Answerer) *Sender {
 	return &Sender{cfg, home, remote, newCopyChecker(&cfg)}
 }
 
-// Ask sets ID, Time, From and AuthorityName, and sends q to one province: q.Home, or else the identifier's Destination, or, without an identifier, the
-// own. The caller must have authenticated q.Authority.
+// Ask sets ID, Time, From and AuthorityName, and sends q to one province: q.Home, or else the
+// identifier's Destination, or, without an identifier, the own. The caller must have authenticated
+// q.Authority.
 func (s *Sender) Ask(ctx context.Context, q query.Query) query.Answer {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
@@ -70,12 +71,13 @@ func (s *Sender) nameOf(code string) string {
 	return ""
 }
 
-// send finds the home province of q and has it answered there: by the own Home directly, or by another province through the
-// relay.
+// send finds the home province of q and has it answered there: by the own Home directly, or by
+// another province through the relay.
 //
-// A query contains personal data, so it is checked before it leaves the province. It must be complete, must not carry a holder's
-// secret code in a member that the home would record, and must not go to a province that does not list the issuer while another
-// does. The answer is not fully trusted either: a copy is verified against this node's own registry, and a file is dropped from
+// A query contains personal data, so it is checked before it leaves the province. It must be
+// complete, must not carry a holder's secret code in a member that the home would record, and must
+// not go to a province that does not list the issuer while another does. The answer is not fully
+// trusted either: a copy is verified against this node's own registry, and a file is dropped from
 // any other answer.
 func (s *Sender) send(ctx context.Context, q query.Query) (a query.Answer, err error) {
 	if err := Normalize(&q); err != nil {
@@ -117,9 +119,9 @@ func (s *Sender) send(ctx context.Context, q query.Query) (a query.Answer, err e
 	return a, nil
 }
 
-// holdsStrayCode reports whether a live code, the short-lived secret that a holder's app shows, is in a member of q that is not
-// meant for it. That happens when a scanner types into the wrong input field. The home province would read the code and write it
-// into a record of use.
+// holdsStrayCode reports whether a live code, the short-lived secret that a holder's app shows, is
+// in a member of q that is not meant for it. That happens when a scanner types into the wrong input
+// field. The home province would read the code and write it into a record of use.
 func holdsStrayCode(v *registry.View, q query.Query) bool {
 	q.ID = ""
 	if q.Operation == query.Code {
@@ -131,8 +133,9 @@ func holdsStrayCode(v *registry.View, q query.Query) bool {
 	return (err == nil && codes.HoldsLive(string(all))) || codes.IsLiveNumber(q.Purpose)
 }
 
-// Destination is like HomeOf, but also places two kinds of unlisted issuer, because existing clients cannot name a province. A region
-// code in place of the issuer leads to that region's province. An office of the own province leads to the own store.
+// Destination is like HomeOf, but also places two kinds of unlisted issuer, because existing
+// clients cannot name a province. A region code in place of the issuer leads to that region's
+// province. An office of the own province leads to the own store.
 func (s *Sender) Destination(id string) (trust.Province, error) {
 	v := s.cfg.Registry.View()
 	id = identifier.Canonical(id)
@@ -157,8 +160,9 @@ func (s *Sender) Destination(id string) (trust.Province, error) {
 // Temporary reports whether an error of HomeOf means "try later".
 func Temporary(err error) bool { return errors.Is(err, errUnavailable) }
 
-// HomeOf returns the province whose trust list names the issuer of a credential. Any province can list any authority, so among several
-// the region in the issuer's code decides. It fails if that leaves no single province.
+// HomeOf returns the province whose trust list names the issuer of a credential. Any province can
+// list any authority, so among several the region in the issuer's code decides. It fails if that
+// leaves no single province.
 func HomeOf(v *registry.View, id string) (trust.Province, error) {
 	licence, err := identifier.ParseName(id)
 	if err != nil {
@@ -187,7 +191,8 @@ func HomeOf(v *registry.View, id string) (trust.Province, error) {
 	return homes[0], nil
 }
 
-// belongsElsewhere reports whether the province does not list the credential's issuer, and another does.
+// belongsElsewhere reports whether the province does not list the credential's issuer, and another
+// does.
 func belongsElsewhere(v *registry.View, id string, province trust.Province) bool {
 	licence, _ := identifier.ParseName(id)
 	if p := v.Provinces[province]; p != nil && p.HasAuthority(licence.Issuer) {
@@ -198,8 +203,9 @@ func belongsElsewhere(v *registry.View, id string, province trust.Province) bool
 	return err == nil
 }
 
-// Normalize fills in defaults, moves the compared credential and holder out of the fields, and removes the members that the operation
-// ignores. It fails if a field has two values. Repeating it changes nothing.
+// Normalize fills in defaults, moves the compared credential and holder out of the fields, and
+// removes the members that the operation ignores. It fails if a field has two values. Repeating it
+// changes nothing.
 func Normalize(q *query.Query) error {
 	q.Holder.Name = names.Tidy(q.Holder.Name)
 	q.Holder.Number = names.Tidy(q.Holder.Number)
@@ -216,8 +222,8 @@ func Normalize(q *query.Query) error {
 	return nil
 }
 
-// mergeFields gives each compared field one name and one value. Otherwise the store could compare another credential or person than
-// the limits, the status log and the record of use see.
+// mergeFields gives each compared field one name and one value. Otherwise the store could compare
+// another credential or person than the limits, the status log and the record of use see.
 func mergeFields(q *query.Query) (err error) {
 	fields := map[string]string{}
 	merge := func(name, value string) string {

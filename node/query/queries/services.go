@@ -1,13 +1,15 @@
-// Package queries implements both ends of a query about a credential: for its status, its fields or a copy, a comparison of
-// fields, a search, or an identity check. The package comment of node/query describes the whole path, and docs/formats/query.md
-// the messages.
+// Package queries implements both ends of a query about a credential: for its status, its fields or
+// a copy, a comparison of fields, a search, or an identity check. The package comment of node/query
+// describes the whole path, and docs/formats/query.md the messages.
 //
-// A Sender works for the requester, an office of this province. It sends each query to exactly one province, the credential's
-// home, so that no other province sees the personal data in it. It verifies a copy that comes back before it hands it on.
+// A Sender works for the requester, an office of this province. It sends each query to exactly one
+// province, the credential's home, so that no other province sees the personal data in it. It
+// verifies a copy that comes back before it hands it on.
 //
-// A Home answers for this province's credentials. It decides whether the requester may have the answer, limits failed guesses,
-// calls the licence store, and checks the store's answer against the status log. It stores a record of use before it responds, so
-// the holder can see who has asked. Neither end stores or logs a query in clear.
+// A Home answers for this province's credentials. It decides whether the requester may have the
+// answer, limits failed guesses, calls the licence store, and checks the store's answer against the
+// status log. It stores a record of use before it responds, so the holder can see who has asked.
+// Neither end stores or logs a query in clear.
 package queries
 
 import (
@@ -39,7 +41,8 @@ type Registry interface {
 	Read(f func(*registry.View, registry.StatusReader))
 }
 
-// A RaftState stores short-lived notes for all nodes of a province. A write is durable, and visible on this node, when it returns.
+// A RaftState stores short-lived notes for all nodes of a province. A write is durable, and visible
+// on this node, when it returns.
 type RaftState interface {
 	// ClaimNote is refused with state.Conflict if the note has expired or has another value.
 	ClaimNote(ctx context.Context, key state.NoteKey, value []byte) error
@@ -104,7 +107,8 @@ func (c *Config) note(key state.NoteKey) (value []byte, err error) {
 	return value, err
 }
 
-// conclude returns a, or the answer that stands for err. An error other than a refusal means "try later".
+// conclude returns a, or the answer that stands for err. An error other than a refusal means "try
+// later".
 func (c *Config) conclude(q *query.Query, a query.Answer, err error) query.Answer {
 	if err != nil {
 		r, ok := errors.AsType[*refusal](err)

@@ -47,7 +47,8 @@ func (in *inquiry) lookUpRecord(ctx context.Context, l *adapter.Licence) (logged
 	return c, err
 }
 
-// lookUp returns the status of the record with these names, of which the first is its identifier if it has one.
+// lookUp returns the status of the record with these names, of which the first is its identifier if
+// it has one.
 func (in *inquiry) lookUp(ctx context.Context, r verdict.Record, names ...string) (c loggedCredential, err error) {
 	if r.Name, err = identifier.ParseName(names[0]); err != nil {
 		return c, errIdentifier
@@ -86,7 +87,8 @@ func (in *inquiry) lookUp(ctx context.Context, r verdict.Record, names ...string
 	return c, err
 }
 
-// subjects returns at least one subject. Without a subject key a credential can have neither a status nor a record of use.
+// subjects returns at least one subject. Without a subject key a credential can have neither a
+// status nor a record of use.
 func (c *Config) subjects(p *registry.Province, id string) ([]trust.Subject, error) {
 	all, missing := p.Subjects(c.SubjectKeys, id)
 	switch {

@@ -46,7 +46,8 @@ func limited(stores []Store) (all []*limitedStore) {
 	return all
 }
 
-// storeOf returns the one store that keeps a licence, or nil. Both names of a licence lead to the same store.
+// storeOf returns the one store that keeps a licence, or nil. Both names of a licence lead to the
+// same store.
 func (h *Home) storeOf(credentialType, issuer string) *limitedStore {
 	for _, s := range h.stores {
 		if s.Settings.Covers(credentialType, issuer) {
@@ -95,7 +96,8 @@ func (in *inquiry) call(ctx context.Context, s *limitedStore, do func() error) e
 	return errStoreDown
 }
 
-// askDialect sends a store a query in the requester's name. It returns any outcome but "answered" as an error.
+// askDialect sends a store a query in the requester's name. It returns any outcome but "answered"
+// as an error.
 func (in *inquiry) askDialect(ctx context.Context, s *limitedStore, q query.Query) (a query.Answer, err error) {
 	q.ID = in.q.ID
 	q.Time = in.q.Time
@@ -125,7 +127,8 @@ func (in *inquiry) askDialect(ctx context.Context, s *limitedStore, q query.Quer
 	return a, nil
 }
 
-// askAdapter returns the checked licences that an adapter finds, without those that another store keeps.
+// askAdapter returns the checked licences that an adapter finds, without those that another store
+// keeps.
 func (in *inquiry) askAdapter(
 	ctx context.Context,
 	s *limitedStore,
@@ -149,7 +152,8 @@ func (in *inquiry) askAdapter(
 	}), nil
 }
 
-// recordOf returns an adapter's record of a licence. It returns nil if the licence's store speaks a dialect.
+// recordOf returns an adapter's record of a licence. It returns nil if the licence's store speaks a
+// dialect.
 func (in *inquiry) recordOf(ctx context.Context, n identifier.Name) (*adapter.Licence, error) {
 	stores := []*limitedStore{in.home.storeOf(n.Type, n.Issuer)}
 	if n.Issuer == "" {
@@ -192,8 +196,9 @@ func (in *inquiry) recordOf(ctx context.Context, n identifier.Name) (*adapter.Li
 	return nil, errIssuerNeeded
 }
 
-// identify fetches the record of the credential that the query names, and looks it up in the status log under all its names.
-// Call it only for a requester who may have the answer. A failure is kept for askStore, because the log alone may settle the query.
+// identify fetches the record of the credential that the query names, and looks it up in the status
+// log under all its names. Call it only for a requester who may have the answer. A failure is kept
+// for askStore, because the log alone may settle the query.
 func (in *inquiry) identify(ctx context.Context) error {
 	if in.q.Identifier == "" {
 		return nil
@@ -217,7 +222,8 @@ func (in *inquiry) identify(ctx context.Context) error {
 	return err
 }
 
-// askStore answers a query about one credential from its record, or else sends it to the credential's store.
+// askStore answers a query about one credential from its record, or else sends it to the
+// credential's store.
 func (in *inquiry) askStore(ctx context.Context, c loggedCredential, q query.Query) (a query.Answer, err error) {
 	s := in.home.storeOf(c.Type, c.Issuer)
 	l := c.record
@@ -260,8 +266,8 @@ func (in *inquiry) askStore(ctx context.Context, c loggedCredential, q query.Que
 	return a, err
 }
 
-// resolveCode asks the store of a pattern, once, what a code shows. For a good code it adds the licences to the concerns. Each has a
-// record, and c.With(c.record.Status) is its status.
+// resolveCode asks the store of a pattern, once, what a code shows. For a good code it adds the
+// licences to the concerns. Each has a record, and c.With(c.record.Status) is its status.
 func (in *inquiry) resolveCode(ctx context.Context, pattern string, code []byte) (adapter.State, error) {
 	i := slices.IndexFunc(in.home.stores, func(s *limitedStore) bool {
 		return slices.Contains(s.Settings.Patterns, pattern)
@@ -295,7 +301,8 @@ func (in *inquiry) resolveCode(ctx context.Context, pattern string, code []byte)
 	return r.State, nil
 }
 
-// shown looks up a licence that a resolver returned. If another store keeps it, only that store knows all its names and its status.
+// shown looks up a licence that a resolver returned. If another store keeps it, only that store
+// knows all its names and its status.
 func (in *inquiry) shown(ctx context.Context, resolver *limitedStore, l *adapter.Licence) (loggedCredential, error) {
 	switch owner := in.home.storeOf(l.Type, l.Authority); {
 	case owner == nil || owner == resolver:

@@ -79,7 +79,8 @@ func (r revokedUnder) Events(
 	}}, nil
 }
 
-// withLibrary gives the home one store with local numbers. It has a card, and a shared title with the same number.
+// withLibrary gives the home one store with local numbers. It has a card, and a shared title with
+// the same number.
 func (f *fixture) withLibrary() *library {
 	owner := query.Holder{Name: name, Number: number, NumberType: "111"}
 	s := &library{licences: []adapter.Licence{

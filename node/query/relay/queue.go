@@ -14,7 +14,8 @@ const (
 	ownOpen    = 64   // of those, the part that no other home can take
 	sharedOpen = 2048 // the rest, of all homes together
 	maxWaiting = 256
-	// maxWait leaves the home its full time. Otherwise it could spend a holder's code after the requester gave up.
+	// maxWait leaves the home its full time. Otherwise it could spend a holder's code after the
+	// requester gave up.
 	maxWait = askWithin - answerWithin
 )
 

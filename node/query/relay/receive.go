@@ -8,11 +8,12 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// Receive handles an untrusted query from another province, and returns the signed and encrypted answer. An error is sent to the
-// peer as an unsigned refusal.
+// Receive handles an untrusted query from another province, and returns the signed and encrypted
+// answer. An error is sent to the peer as an unsigned refusal.
 //
-// Config.Home has effects: it may spend a holder's code, and it writes a record of use. So everything that could refuse the query
-// comes first: the trust lists of both provinces, the keys that the answer will need, the signature, and the check for a replay.
+// Config.Home has effects: it may spend a holder's code, and it writes a record of use. So
+// everything that could refuse the query comes first: the trust lists of both provinces, the keys
+// that the answer will need, the signature, and the check for a replay.
 func (c *Relay) Receive(ctx context.Context, request *query.Message) (*query.Message, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()

@@ -1,13 +1,15 @@
-// Package relay carries queries to other provinces and receives theirs (docs/formats/query.md). Queries and answers contain
-// personal data, so each is encrypted to the key in the recipient's trust list, and signed with a key in the sender's.
+// Package relay carries queries to other provinces and receives theirs (docs/formats/query.md).
+// Queries and answers contain personal data, so each is encrypted to the key in the recipient's
+// trust list, and signed with a key in the sender's.
 //
-// A query can spend a holder's single-use code, so it is delivered at most once: the sender never retries, and the receiving node
-// rejects a query whose ID it has seen or that is more than five minutes old. Only a signed answer can say "not found" or "not
-// allowed". A timeout or an unsigned refusal becomes "try later".
+// A query can spend a holder's single-use code, so it is delivered at most once: the sender never
+// retries, and the receiving node rejects a query whose ID it has seen or that is more than five
+// minutes old. Only a signed answer can say "not found" or "not allowed". A timeout or an unsigned
+// refusal becomes "try later".
 //
-// The number of open queries is limited for each home province, so that one that hangs delays no other. The package writes
-// nothing to disk and logs no content. It authenticates the sending province, and leaves the rights of the individual requester
-// to Config.Home.
+// The number of open queries is limited for each home province, so that one that hangs delays no
+// other. The package writes nothing to disk and logs no content. It authenticates the sending
+// province, and leaves the rights of the individual requester to Config.Home.
 package relay
 
 import (
@@ -27,8 +29,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// Existing clients expect a response within 8 s. Each hop has a shorter deadline than the one before it, so that the home
-// province stops working on a query before the requester gives up on it.
+// Existing clients expect a response within 8 s. Each hop has a shorter deadline than the one before
+// it, so that the home province stops working on a query before the requester gives up on it.
 const (
 	askWithin    = 7 * time.Second
 	answerWithin = 6500 * time.Millisecond
@@ -51,8 +53,8 @@ type Home interface {
 	Ask(context.Context, query.Query) query.Answer
 }
 
-// A Network delivers a query to a node of its home province, at most once. turn selects the node that is tried first: the same
-// value prefers the same node, and the next value another.
+// A Network delivers a query to a node of its home province, at most once. turn selects the node
+// that is tried first: the same value prefers the same node, and the next value another.
 type Network interface {
 	SendQuery(ctx context.Context, request *query.Message, turn uint32) (*query.Message, error)
 }
@@ -98,11 +100,13 @@ func (c *Relay) Describe(ch chan<- *prometheus.Desc) { c.queries.Describe(ch) }
 // Collect implements prometheus.Collector.
 func (c *Relay) Collect(ch chan<- prometheus.Metric) { c.queries.Collect(ch) }
 
-// Ask encrypts and signs q, sends it to a node of q.Home, and verifies and decrypts the answer. It returns within 7 s.
+// Ask encrypts and signs q, sends it to a node of q.Home, and verifies and decrypts the answer. It
+// returns within 7 s.
 //
-// Only the home's signed answer can be Answered, NotFound or NotAllowed. A failure on the way is TryLater, and the home may then
-// have processed q all the same. Ask does not retry, because q may spend a single-use code. Another attempt needs a new ID, or
-// the home rejects it as a replay. After a failure the next query prefers another node of that province.
+// Only the home's signed answer can be Answered, NotFound or NotAllowed. A failure on the way is
+// TryLater, and the home may then have processed q all the same. Ask does not retry, because q may
+// spend a single-use code. Another attempt needs a new ID, or the home rejects it as a replay.
+// After a failure the next query prefers another node of that province.
 func (c *Relay) Ask(ctx context.Context, q query.Query) query.Answer {
 	ctx, cancel := context.WithTimeout(ctx, askWithin)
 	defer cancel()
@@ -176,7 +180,8 @@ var errUnlisted = trust.Refuse(
 	"the node lacks the encryption key or the operator key of the own trust list; install its newest bundle",
 )
 
-// lists returns the trust lists of both ends of a query. Expired data is refused, because it may name a stolen key.
+// lists returns the trust lists of both ends of a query. Expired data is refused, because it may
+// name a stolen key.
 func (c *Relay) lists(view *registry.View, from, to trust.Province) (requester, home *list.List, err error) {
 	var both [2]*list.List
 	for i, code := range []trust.Province{from, to} {

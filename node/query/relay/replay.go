@@ -10,20 +10,23 @@ import (
 
 const (
 	maxAge = 300 // seconds
-	// maxSeen bounds the remembered IDs of one requesting province: about 40 MiB, or 2,900 queries a second.
+	// maxSeen bounds the remembered IDs of one requesting province: about 40 MiB, or 2,900 queries
+	// a second.
 	maxSeen = 1 << 20
 )
 
-// seenIDs rejects replayed queries. A query is accepted only for maxAge after its signed time, so its ID has to be remembered
-// only that long. IDs are grouped by minute and forgotten a minute at a time. They are in this node's memory only: another node,
-// or this one after a restart, would accept the query again, but only from a peer of the province that signed it. The zero value
-// is ready for concurrent use.
+// seenIDs rejects replayed queries. A query is accepted only for maxAge after its signed time, so
+// its ID has to be remembered only that long. IDs are grouped by minute and forgotten a minute at a
+// time. They are in this node's memory only: another node, or this one after a restart, would
+// accept the query again, but only from a peer of the province that signed it. The zero value is
+// ready for concurrent use.
 type seenIDs struct {
 	mu  sync.Mutex
 	ids map[trust.Province]map[trust.Time]map[[16]byte]struct{} // by requester and by the minute of the query
 }
 
-// add accepts a valid query once. skew is in seconds. Refusals: Expired, FromFuture, KeyReused, TooCostly.
+// add accepts a valid query once. skew is in seconds. Refusals: Expired, FromFuture, KeyReused,
+// TooCostly.
 func (s *seenIDs) add(q *query.Query, now trust.Time, skew int) error {
 	if q.Time < now-maxAge {
 		return trust.Refuse(trust.Expired, "query of %s, now is %s", q.Time, now)

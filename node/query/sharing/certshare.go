@@ -11,7 +11,8 @@ import (
 // maxByHolder bounds the licences in an answer by holder. Each costs a query.
 const maxByHolder = 32
 
-// statusUnclear is the reason for withholding one licence that may have ended. It must not hide the holder's others.
+// statusUnclear is the reason for withholding one licence that may have ended. It must not hide the
+// holder's others.
 const statusUnclear = "status-unclear"
 
 var certShareOperations = map[string]entry{

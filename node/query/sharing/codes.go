@@ -18,10 +18,12 @@ import (
 // kioskOperation is the end of the path at which kiosks of the Yangtze delta sign a person in.
 const kioskOperation = "verifyqrcode.do"
 
-// identityCard is the type code of 居民身份证. Other licences that a person's code shows may be those of her child or company.
+// identityCard is the type code of 居民身份证. Other licences that a person's code shows may be
+// those of her child or company.
 const identityCard = "11100000000013127D001"
 
-// codeRefusals has the outcomes of verdicts on codes. Kiosks look for the words 二维码已过期 and 二维码已失效.
+// codeRefusals has the outcomes of verdicts on codes. Kiosks look for the words 二维码已过期 and
+// 二维码已失效.
 var codeRefusals = map[verdict.Finding]*refusal{
 	verdict.CodeEnded:            {dialect.Outcomes[query.NotAllowed], "二维码已过期"},
 	verdict.CodeUsed:             {dialect.Outcomes[query.NotAllowed], "二维码已失效"},
@@ -38,8 +40,9 @@ var codeRefusals = map[verdict.Finding]*refusal{
 	verdict.NotYetValid:          {codes: dialect.NotInForce["not-yet-valid"]},
 }
 
-// resolve has the home of a code judge it, and returns the licences that are in force. If there are none, it returns an error, and the
-// verdict if there is one. q has the members that all operations accept.
+// resolve has the home of a code judge it, and returns the licences that are in force. If there are
+// none, it returns an error, and the verdict if there is one. q has the members that all operations
+// accept.
 func (x *exchange) resolve(q query.Query, code string) (v *verdict.Verdict, inForce []query.Shown, err error) {
 	request := x.demands(verdict.Request{
 		Credential: code,
@@ -88,14 +91,15 @@ func (x *exchange) resolve(q query.Query, code string) (v *verdict.Verdict, inFo
 
 func isProvincialCode(v *verdict.Verdict) bool { return v.Home != nil || v.Candidates != nil }
 
-// hasType reports whether an identifier has one of the types. It accepts a malformed identifier, which the query then reports.
+// hasType reports whether an identifier has one of the types. It accepts a malformed identifier,
+// which the query then reports.
 func hasType(id string, types ...string) bool {
 	name, err := identifier.ParseName(id)
 	return err != nil || slices.Contains(types, name.Type)
 }
 
-// infoByQRCode returns one object, or a list if the code shows several licences. A text that is no province's code, or that comes with
-// a holder's code, is searched for an identifier.
+// infoByQRCode returns one object, or a list if the code shows several licences. A text that is no
+// province's code, or that comes with a holder's code, is searched for an identifier.
 func infoByQRCode(x *exchange) (any, error) {
 	q := infoQuery(x)
 	code := x.required("qrcode")
@@ -145,7 +149,8 @@ func infoByQRCode(x *exchange) (any, error) {
 	return list, nil
 }
 
-// signInByQRCode names the person who shows a live code. The kiosk signs that person in, so any doubt is a refusal.
+// signInByQRCode names the person who shows a live code. The kiosk signs that person in, so any
+// doubt is a refusal.
 func signInByQRCode(x *exchange) (any, error) {
 	q := x.query(query.Code)
 	q.Type = identityCard

@@ -13,11 +13,13 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// shownPrefix starts a trxId that holds, encrypted, the one-time codes for which a live code was exchanged.
+// shownPrefix starts a trxId that holds, encrypted, the one-time codes for which a live code was
+// exchanged.
 const shownPrefix = "shown"
 
-// beginConsent takes a live code as the holder's consent, if its home does. For a text with an identifier it asks the home for a
-// confirmation on the phone. The trxId has all that any node needs to continue.
+// beginConsent takes a live code as the holder's consent, if its home does. For a text with an
+// identifier it asks the home for a confirmation on the phone. The trxId has all that any node
+// needs to continue.
 func beginConsent(x *exchange) (any, error) {
 	q := x.query(query.Consent)
 	code := x.required("qrcode")
@@ -70,7 +72,8 @@ func exchangeCode(x *exchange, q query.Query, code string, types []string) (any,
 	}, err
 }
 
-// openShown reverses exchangeCode. The one-time codes work only for the office that presented the live code.
+// openShown reverses exchangeCode. The one-time codes work only for the office that presented the
+// live code.
 func openShown(x *exchange, id string) (trust.Province, query.ConsentState, error) {
 	var s query.ConsentState
 	encrypted, badText := base64.RawURLEncoding.DecodeString(id)
@@ -123,7 +126,8 @@ func consentStatus(x *exchange) (any, error) {
 	}, err
 }
 
-// infoByConsent spends the holder's codes for one type. The purpose is the one that the holder confirmed.
+// infoByConsent spends the holder's codes for one type. The purpose is the one that the holder
+// confirmed.
 func infoByConsent(x *exchange) (any, error) {
 	q := x.query(query.Info)
 	credentialType := x.required("certTypeCode")

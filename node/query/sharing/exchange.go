@@ -22,7 +22,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// An exchange is one request. Operations take members without checking errors; ask and verifyFile refuse if any was bad.
+// An exchange is one request. Operations take members without checking errors; ask and verifyFile
+// refuse if any was bad.
 type exchange struct {
 	cfg       *Config
 	links     *sm4.Cipher
@@ -123,7 +124,8 @@ func (x *exchange) parse(body []byte) dialect.Object {
 	return nil
 }
 
-// authenticate uses the first token that is present. accessId does not identify a client: deployments disagree on its meaning.
+// authenticate uses the first token that is present. accessId does not identify a client:
+// deployments disagree on its meaning.
 func (x *exchange) authenticate(head dialect.Object) bool {
 	token := x.in.Text(head["accessToken"])
 	if token == "" {
@@ -215,8 +217,9 @@ func (x *exchange) purposeOrDefault(q query.Query) string {
 	return cmp.Or(q.Purpose, x.cfg.Settings.Purpose, defaultPurpose)
 }
 
-// demands completes r with the members that name a holder or a type, under any of their names. The dialects tolerate unknown members,
-// so a client that adds one to a check would otherwise take the result for a comparison.
+// demands completes r with the members that name a holder or a type, under any of their names. The
+// dialects tolerate unknown members, so a client that adds one to a check would otherwise take the
+// result for a comparison.
 func (x *exchange) demands(r verdict.Request) verdict.Request {
 	targets := map[fields.Field]*string{
 		fields.TypeCode:     &r.Type,
@@ -260,7 +263,8 @@ func (x *exchange) ask(q query.Query) (query.Answer, error) {
 	return a, refuse(a.Outcome, fmt.Sprintf("%s %s [%s]", zh, en, a.Reason))
 }
 
-// askInForce also refuses a licence that is not in force. The dialects have no member for a status, so a client would take it for valid.
+// askInForce also refuses a licence that is not in force. The dialects have no member for a status,
+// so a client would take it for valid.
 func (x *exchange) askInForce(q query.Query) (query.Answer, error) {
 	a, err := x.ask(q)
 	if codes, barred := dialect.NotInForce[a.Status]; barred && err == nil {

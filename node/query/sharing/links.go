@@ -27,7 +27,8 @@ const (
 	maxSpentLinks = 1 << 14
 )
 
-// A ticket is the encrypted content of a download link. The query is asked when the link is fetched, so no node keeps a file.
+// A ticket is the encrypted content of a download link. The query is asked when the link is
+// fetched, so no node keeps a file.
 type ticket struct {
 	Token   string // withdrawing it ends the link
 	Expires trust.Time

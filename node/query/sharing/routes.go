@@ -11,10 +11,12 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// Routes returns the one route that leads to all operations of h. Their files share the memory, queue and work budget of verifier.
+// Routes returns the one route that leads to all operations of h. Their files share the memory,
+// queue and work budget of verifier.
 func Routes(h *Handler, verifier *verify.Handler) []route.Route {
 	return []route.Route{{
-		// Each operation checks the token in its body, and says itself whether it is a status endpoint; see StatusEndpoints.
+		// Each operation checks the token in its body, and says itself whether it is a status
+		// endpoint; see StatusEndpoints.
 		Pattern:  "sharing",
 		Policy:   route.Anyone,
 		Audit:    route.AuditLookup,

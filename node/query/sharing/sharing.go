@@ -1,11 +1,11 @@
-// Package sharing serves the two interfaces that existing government software uses to fetch credentials: GB/T 36906, the national
-// sharing service interface, and Shandong's CertShare. Such software can thus reach other provinces through a node without being
-// changed.
+// Package sharing serves the two interfaces that existing government software uses to fetch
+// credentials: GB/T 36906, the national sharing service interface, and Shandong's CertShare. Such
+// software can thus reach other provinces through a node without being changed.
 //
-// Deployed clients deviate from the specifications, so requests are read leniently (package dialect). Each is then translated
-// into newly built queries, and the request itself is never passed on. The lenient parsing therefore ends here, and other
-// provinces see only the strict format. The package decides no rights, which is the home province's task, and stores no
-// credential.
+// Deployed clients deviate from the specifications, so requests are read leniently (package dialect).
+// Each is then translated into newly built queries, and the request itself is never passed on. The
+// lenient parsing therefore ends here, and other provinces see only the strict format. The package
+// decides no rights, which is the home province's task, and stores no credential.
 package sharing
 
 import (
@@ -62,11 +62,13 @@ type Config struct {
 
 	// LinkKey encrypts download links. The default is random, so that links work only in this process.
 	LinkKey [sm4.KeySize]byte
-	// Spend reports whether this is the first use of a link. All handlers with one LinkKey must share it. The default uses memory.
+	// Spend reports whether this is the first use of a link. All handlers with one LinkKey must
+	// share it. The default uses memory.
 	Spend func(ctx context.Context, link [16]byte, expires trust.Time) (first bool, err error)
 }
 
-// Resources lends the budgets of a server to one request. An error means "try later", except for an *http.MaxBytesError.
+// Resources lends the budgets of a server to one request. An error means "try later", except for an
+// *http.MaxBytesError.
 type Resources struct {
 	ReadBody func(limit int64) ([]byte, error)
 	// nil means not provided
@@ -121,8 +123,9 @@ type operation func(*exchange) (any, error)
 
 // An entry is a row in a dialect's table of operations.
 type entry struct {
-	// reportsStatus is true if the answer confirms that a licence is in force; TestModel must then ask it (docs/evidence/correctness.md). Operations that hand out
-	// fields or copies only relay a query, and queries are a status endpoint of their own.
+	// reportsStatus is true if the answer confirms that a licence is in force; TestModel must then
+	// ask it (docs/evidence/correctness.md). Operations that hand out fields or copies only relay a
+	// query, and queries are a status endpoint of their own.
 	reportsStatus bool
 	run           operation
 }
@@ -146,7 +149,8 @@ func StatusEndpoints() (names []string) {
 	return append(names, kioskOperation)
 }
 
-// route finds an operation by the end of the path, because gateways put their own names in front. run is nil if there is none.
+// route finds an operation by the end of the path, because gateways put their own names in front.
+// run is nil if there is none.
 func (h *Handler) route(r *http.Request) (d dialect.Dialect, name string, run operation) {
 	lower := strings.ToLower(r.URL.Path)
 	for name, e := range certShareOperations {
@@ -179,7 +183,8 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-// Serve answers one request. Refusals of operations have the HTTP status 200, as clients expect. A stalled upload has 408.
+// Serve answers one request. Refusals of operations have the HTTP status 200, as clients expect. A
+// stalled upload has 408.
 func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, resources Resources) {
 	w.Header().Set("Cache-Control", "no-store")
 	d, name, run := h.route(r)
@@ -223,7 +228,8 @@ func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, resources Resour
 	h.write(w, d, name, code, data)
 }
 
-// Throttle tells the client in its dialect that it has exceeded a rate limit. It returns false if r is not an operation.
+// Throttle tells the client in its dialect that it has exceeded a rate limit. It returns false if r
+// is not an operation.
 func (h *Handler) Throttle(w http.ResponseWriter, r *http.Request) bool {
 	d, name, run := h.route(r)
 	if run != nil {

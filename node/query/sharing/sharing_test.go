@@ -25,7 +25,8 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the results in testdata/exchanges.txt")
 
-// TestGoldenExchanges replays each paragraph of the file. Lines that start with ">" are the expected results.
+// TestGoldenExchanges replays each paragraph of the file. Lines that start with ">" are the
+// expected results.
 func TestGoldenExchanges(t *testing.T) {
 	const file = "testdata/exchanges.txt"
 	text, err := os.ReadFile(file)

@@ -19,7 +19,8 @@ func result(code dialect.Code) dialect.Object {
 	return dialect.Object{"result": strconv.Itoa(code.Number), "message": code.Words}
 }
 
-// compare compares the fields in a member with the store's. The result is 0 only for equal data of a licence known to be in force.
+// compare compares the fields in a member with the store's. The result is 0 only for equal data of
+// a licence known to be in force.
 func compare(x *exchange, member, credentialType string) (any, error) {
 	q := x.query(query.Compare)
 	fields := x.in.Fields(x.take(member))
@@ -53,7 +54,8 @@ func compare(x *exchange, member, credentialType string) (any, error) {
 	return result(code), nil
 }
 
-// verifyFile judges the file in a member. The message ends with the verdict's result and reason codes in brackets.
+// verifyFile judges the file in a member. The message ends with the verdict's result and reason
+// codes in brackets.
 func verifyFile(x *exchange, member string) (any, error) {
 	file := x.in.File(x.required(member))
 	request := x.demands(verdict.Request{Credential: string(file), Disclose: true, CauseOnly: true})
@@ -110,7 +112,8 @@ func remarks(v *verdict.Verdict) (text string) {
 	return text
 }
 
-// claimedRemark drops the punctuation with which a signer's name could pose as a further remark, or as the result in brackets.
+// claimedRemark drops the punctuation with which a signer's name could pose as a further remark, or
+// as the result in brackets.
 func claimedRemark(c *verdict.Claimed, advice verdict.Advice) string {
 	name := strings.Map(func(r rune) rune {
 		if strings.ContainsRune("[]；;“”", r) {

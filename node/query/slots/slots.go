@@ -1,9 +1,10 @@
-// Package slots divides a bounded number of concurrent calls among provinces, so that one province's load or slowness cannot
-// block the others.
+// Package slots divides a bounded number of concurrent calls among provinces, so that one
+// province's load or slowness cannot block the others.
 //
-// Each province has some slots reserved, and may borrow further ones from a shared pool. It may borrow only in proportion to the
-// slots that are still free, which leaves some for a province that becomes active later. A call that finds no slot waits in a
-// bounded queue for a bounded time. A released slot goes to the waiting province that holds the fewest.
+// Each province has some slots reserved, and may borrow further ones from a shared pool. It may
+// borrow only in proportion to the slots that are still free, which leaves some for a province that
+// becomes active later. A call that finds no slot waits in a bounded queue for a bounded time. A
+// released slot goes to the waiting province that holds the fewest.
 package slots
 
 import (
@@ -15,7 +16,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// maxPerFree keeps shared slots free for newcomers: a province holds at most this many for each free one. Alone, it gets seven eighths.
+// maxPerFree keeps shared slots free for newcomers: a province holds at most this many for each
+// free one. Alone, it gets seven eighths.
 const maxPerFree = 7
 
 // Limits bound a Pool.
@@ -46,7 +48,8 @@ type user struct {
 // New returns a Pool.
 func New(l Limits) *Pool { return &Pool{limits: l, free: l.Shared, users: map[trust.Province]*user{}} }
 
-// Enter waits for a slot, and returns the function that gives it back. It returns nil if there is none in time.
+// Enter waits for a slot, and returns the function that gives it back. It returns nil if there is
+// none in time.
 func (p *Pool) Enter(ctx context.Context, who trust.Province) (leave func()) {
 	u, granted := p.queue(who)
 	if u == nil {

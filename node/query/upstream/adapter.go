@@ -14,7 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// Resolve implements adapter.Adapter. Like Find and Copy it needs the dialect "adapter", and leaves the answer's Check to the caller.
+// Resolve implements adapter.Adapter. Like Find and Copy it needs the dialect "adapter", and leaves
+// the answer's Check to the caller.
 func (s *Store) Resolve(ctx context.Context, r adapter.ResolveRequest) (a adapter.Resolution, err error) {
 	err = s.callAdapter(ctx, "resolve", r, &a, maxAnswer)
 	return a, err
@@ -71,7 +72,8 @@ func (s *Store) callAdapter(ctx context.Context, call string, request, answer an
 	return nil
 }
 
-// WithWrongToken returns a client of the same adapter with a wrong token. It shares the connections of s.
+// WithWrongToken returns a client of the same adapter with a wrong token. It shares the connections
+// of s.
 func (s *Store) WithWrongToken() *Store {
 	stranger := &Store{cfg: s.cfg, transport: s.transport}
 	stranger.token.Store(new(rand.Text()))

@@ -17,8 +17,9 @@ import (
 // defaultCause is sent if the requester stated no purpose, because CertShare demands one.
 const defaultCause = "电子证照核验"
 
-// Ask answers Search, Info, Status, Compare and Copy. All but Search need q.Identifier. Info returns all fields. So do Status and
-// Compare for an active licence, if the store releases them: its dates and its number bear on its status.
+// Ask answers Search, Info, Status, Compare and Copy. All but Search need q.Identifier. Info
+// returns all fields. So do Status and Compare for an active licence, if the store releases them:
+// its dates and its number bear on its status.
 func (s *Store) Ask(ctx context.Context, q query.Query) (a query.Answer) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
@@ -131,7 +132,8 @@ func (s *Store) compare(ctx context.Context, q *query.Query) (a query.Answer) {
 	return a
 }
 
-// verify calls verifyinfo. Stores compare bytes, so after "different" it asks again with the store's own spelling of the holder.
+// verify calls verifyinfo. Stores compare bytes, so after "different" it asks again with the
+// store's own spelling of the holder.
 func (s *Store) verify(ctx context.Context, q *query.Query, claimed map[string]string) query.Answer {
 	call := func() query.Answer {
 		text, _ := json.Marshal(claimed) // only strings
@@ -165,7 +167,8 @@ func (s *Store) verify(ctx context.Context, q *query.Query, claimed map[string]s
 	return a
 }
 
-// respell replaces the claimed name and number by the stored ones, and returns their match. Different means that there is no other spelling.
+// respell replaces the claimed name and number by the stored ones, and returns their match.
+// Different means that there is no other spelling.
 func respell(claimed, stored map[string]string) query.Match {
 	match := query.Same
 	changed := false

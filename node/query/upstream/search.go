@@ -33,8 +33,8 @@ func (s *Store) search(ctx context.Context, q *query.Query) query.Answer {
 	}, func(r *dialect.Reader, data any) query.Answer { return s.found(r, data, h) })
 }
 
-// numberType returns the stated type of a holder's number, which CertShare demands. Without one, the number is an organisation's if it
-// can only be that, and otherwise a citizen's.
+// numberType returns the stated type of a holder's number, which CertShare demands. Without one,
+// the number is an organisation's if it can only be that, and otherwise a citizen's.
 func numberType(h query.Holder) string {
 	number := names.NumberKey(h.Number)
 	_, notCitizen := identifier.ParseCitizen(number)
@@ -72,7 +72,8 @@ func (s *Store) found(r *dialect.Reader, data any, h query.Holder) (a query.Answ
 	return a
 }
 
-// mayInclude reports whether a licence's holders, which may be several, masked or absent, can include the whole number.
+// mayInclude reports whether a licence's holders, which may be several, masked or absent, can
+// include the whole number.
 func mayInclude(holders, number string) bool {
 	words := func(s string) string {
 		all := strings.FieldsFunc(s, func(r rune) bool { return !unicode.In(r, unicode.L, unicode.N) })

@@ -1,9 +1,10 @@
-// Package upstream is the client with which a node calls its province's licence store, the database of issued credentials. It
-// speaks GB/T 36906, Shandong's CertShare, or the interface of package adapter (docs/formats/adapter.md).
+// Package upstream is the client with which a node calls its province's licence store, the database
+// of issued credentials. It speaks GB/T 36906, Shandong's CertShare, or the interface of package
+// adapter (docs/formats/adapter.md).
 //
-// It reports "not found" only if the store says so, because a requester would take that for proof that no such credential exists.
-// It never passes on the store's error messages, which may contain personal data. It does not verify the files that a store
-// returns: its caller does.
+// It reports "not found" only if the store says so, because a requester would take that for proof
+// that no such credential exists. It never passes on the store's error messages, which may contain
+// personal data. It does not verify the files that a store returns: its caller does.
 package upstream
 
 import (
@@ -118,7 +119,8 @@ func (s *Store) loadToken() error {
 	return nil
 }
 
-// currentToken reloads the file at most once a second. While it is unreadable, the previous token stays in use.
+// currentToken reloads the file at most once a second. While it is unreadable, the previous token
+// stays in use.
 func (s *Store) currentToken() string {
 	if s.tokenFile != nil {
 		s.throttle.Do(func() { _ = s.loadToken() })
@@ -188,7 +190,8 @@ func (s *Store) call(
 	return a
 }
 
-// loggable returns err if it concerns the network or a certificate. Other errors of net/http may quote the response.
+// loggable returns err if it concerns the network or a certificate. Other errors of net/http may
+// quote the response.
 func loggable(err error) error {
 	_, network := errors.AsType[net.Error](err)
 	_, certificate := errors.AsType[*tls.CertificateVerificationError](err)
@@ -213,7 +216,8 @@ func (s *Store) post(ctx context.Context, operation string, data map[string]stri
 	return s.send(ctx, operation, http.Header{repeatable: nil}, body, limit)
 }
 
-// repeatable is a header that is not sent. It makes net/http retry if the store has closed an idle connection.
+// repeatable is a header that is not sent. It makes net/http retry if the store has closed an idle
+// connection.
 const repeatable = "Idempotency-Key"
 
 func (s *Store) send(ctx context.Context, operation string, header http.Header, body []byte, limit int) (reply, error) {
@@ -239,7 +243,8 @@ func (s *Store) send(ctx context.Context, operation string, header http.Header, 
 	return reply{response.StatusCode, dialect.CharsetOf(response.Header), body}, err
 }
 
-// refusal translates a head.status other than 0. For a licence that is not in force, the answer has only the status.
+// refusal translates a head.status other than 0. For a licence that is not in force, the answer has
+// only the status.
 func (s *Store) refusal(code dialect.Code) query.Answer {
 	if cause, err := strconv.Atoi(code.Words); err == nil && code.Number == 1 && s.dialect == dialect.National {
 		code.Number = cause

@@ -21,8 +21,8 @@ const (
 	// minFree is the disk space left to the registry, which stops the node when the disk is full.
 	minFree = 256 << 20
 
-	// Records are written often, in random order, and rarely read. Large memtables and late compaction cost less than half of Pebble's
-	// defaults.
+	// Records are written often, in random order, and rarely read. Large memtables and late
+	// compaction cost less than half of Pebble's defaults.
 	memTableSize   = 16 << 20
 	mergeFrom      = 16
 	stopWritesFrom = 64
@@ -46,8 +46,8 @@ type database struct {
 	roomy  atomic.Pointer[time.Time] // when the disk last had twice minFree
 }
 
-// openDatabase opens the database in dir. It moves a damaged one aside, replacing any earlier damaged copy. On other errors it returns a
-// broken store.
+// openDatabase opens the database in dir. It moves a damaged one aside, replacing any earlier
+// damaged copy. On other errors it returns a broken store.
 func openDatabase(files cryptfs.Database, dir string, log *slog.Logger) *database {
 	fs := files.Disk
 	s := &database{fs: fs, tables: files.FS(), dir: dir, log: log}
@@ -78,7 +78,8 @@ func openDatabase(files cryptfs.Database, dir string, log *slog.Logger) *databas
 	return s
 }
 
-// isSystemError reports whether opening failed because of a lock, disk space or permissions. A missing file counts as damage.
+// isSystemError reports whether opening failed because of a lock, disk space or permissions. A
+// missing file counts as damage.
 func isSystemError(err error) bool {
 	var number syscall.Errno
 	return errors.Is(err, ErrNoSpace) ||
@@ -116,7 +117,8 @@ func (s *database) open() (err error) {
 // damagedFile tells the next start to move the database aside.
 const damagedFile = "DAMAGED"
 
-// corrupted gives the database up. Pebble can neither skip nor compact a damaged block, so deliveries and cleanups would stop there.
+// corrupted gives the database up. Pebble can neither skip nor compact a damaged block, so
+// deliveries and cleanups would stop there.
 func (s *database) corrupted(info pebble.DataCorruptionInfo) {
 	// or else the next run meets the block
 	if f, err := s.fs.Create(s.fs.PathJoin(s.dir, damagedFile), vfs.WriteCategoryUnspecified); err == nil {
@@ -128,8 +130,9 @@ func (s *database) corrupted(info pebble.DataCorruptionInfo) {
 	}
 }
 
-// A cleaner deletes obsolete files. By default Pebble recycles its logs, which would leave delivered records on disk. It does not
-// recycle if the cleaner has the marker method of ArchiveCleaner.
+// A cleaner deletes obsolete files. By default Pebble recycles its logs, which would leave
+// delivered records on disk. It does not recycle if the cleaner has the marker method of
+// ArchiveCleaner.
 type cleaner struct {
 	pebble.DeleteCleaner
 	needsContents
@@ -146,8 +149,8 @@ func (s *database) Err() error {
 	return nil
 }
 
-// checkSpace returns ErrNoSpace if less than minFree is available. Opening the store also needs space. Every query waits for this
-// check, so a roomy disk is examined only once a second.
+// checkSpace returns ErrNoSpace if less than minFree is available. Opening the store also needs
+// space. Every query waits for this check, so a roomy disk is examined only once a second.
 func (s *database) checkSpace() error {
 	if last := s.roomy.Load(); last != nil && time.Since(*last) < time.Second {
 		return nil
@@ -164,7 +167,8 @@ func (s *database) checkSpace() error {
 	return nil
 }
 
-// commit writes a batch. It uses a new goroutine, because logger.Fatalf exits the writing goroutine when the disk fails.
+// commit writes a batch. It uses a new goroutine, because logger.Fatalf exits the writing goroutine
+// when the disk fails.
 func (s *database) commit(how *pebble.WriteOptions, fill func(*pebble.Batch) error) error {
 	if err := s.Err(); err != nil {
 		return err
@@ -201,7 +205,8 @@ func (s *database) sync() error {
 	return s.commit(pebble.Sync, func(b *pebble.Batch) error { return b.LogData(nil, nil) })
 }
 
-// scan calls f with the keys in [lower, upper) and their values until it returns false. Both are valid only during the call.
+// scan calls f with the keys in [lower, upper) and their values until it returns false. Both are
+// valid only during the call.
 func (s *database) scan(lower, upper []byte, f func(key, value []byte) bool) error {
 	if err := s.Err(); err != nil {
 		return err
@@ -219,7 +224,8 @@ func (s *database) scan(lower, upper []byte, f func(key, value []byte) bool) err
 	return it.Close()
 }
 
-// A logger forwards Pebble's messages. A fatal one marks the store as broken but does not stop the node.
+// A logger forwards Pebble's messages. A fatal one marks the store as broken but does not stop the
+// node.
 type logger struct{ s *database }
 
 func (l logger) Infof(string, ...any) {}

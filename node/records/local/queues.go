@@ -14,7 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A Queue has the records that wait for delivery to one province. Those of mirrors wait apart, so that their flood evicts no others.
+// A Queue has the records that wait for delivery to one province. Those of mirrors wait apart, so
+// that their flood evicts no others.
 type Queue struct {
 	Home    trust.Province
 	Mirrors bool
@@ -79,7 +80,8 @@ func (s *Store) Queues() (map[Queue]trust.Time, error) {
 	return oldest, nil
 }
 
-// Batches calls take with the batches of a queue, the oldest first, until it returns false. take may call Dequeue.
+// Batches calls take with the batches of a queue, the oldest first, until it returns false. take
+// may call Dequeue.
 func (s *Store) Batches(q Queue, take func(Batch) bool) error {
 	var malformed error
 	lower, upper := q.bounds()

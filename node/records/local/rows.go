@@ -83,7 +83,8 @@ func parse(key, value []byte) (wire.Use, error) {
 	return row.Parse(row.Key(key[len(key)-row.KeySize:]), value)
 }
 
-// Write adds well-formed records as rows, and reorders uses. sender says for whom a record counts. Sync must follow.
+// Write adds well-formed records as rows, and reorders uses. sender says for whom a record counts.
+// Sync must follow.
 func (s *Store) Write(kind row.Kind, uses []wire.Use, sender func(*wire.Use) string) error {
 	if len(uses) == 0 {
 		return nil
@@ -177,8 +178,8 @@ func (s *Store) Find(ctx context.Context, search *row.Search) error {
 	return cmp.Or(err, it.Close())
 }
 
-// Page returns at most limit rows of a kind that follow a cursor, and the next cursor. The first cursor is empty, and so is the one after
-// the last row.
+// Page returns at most limit rows of a kind that follow a cursor, and the next cursor. The first
+// cursor is empty, and so is the one after the last row.
 func (s *Store) Page(kind row.Kind, cursor []byte, limit int) (uses []wire.Use, next []byte, _ error) {
 	var damage error
 	prefix := []byte{spaceRows, byte(kind)}
@@ -202,12 +203,14 @@ type Removal struct {
 	Partition row.Partition
 	Sender    func(*wire.Use) string // as for Write
 	Selects   func(Share) bool
-	// Take, if set, gets the rows before they are deleted, in groups of at most 65,536. Its error ends the removal and keeps that group.
+	// Take, if set, gets the rows before they are deleted, in groups of at most 65,536. Its error
+	// ends the removal and keeps that group.
 	Take func([]wire.Use) error
 }
 
-// Remove deletes the selected rows that were written before the call. Writes and queries continue meanwhile. It does not sync, so a crash
-// may bring rows back. Their remains stay on the disk until Purge.
+// Remove deletes the selected rows that were written before the call. Writes and queries continue
+// meanwhile. It does not sync, so a crash may bring rows back. Their remains stay on the disk until
+// Purge.
 func (s *Store) Remove(ctx context.Context, r Removal) error {
 	s.mu.Lock()
 	s.recent = map[Share]Usage{}
@@ -246,7 +249,8 @@ func (s *Store) Remove(ctx context.Context, r Removal) error {
 	})
 }
 
-// removeGroup removes some rows from a key on. It returns where to go on, or nil at the end of the partition.
+// removeGroup removes some rows from a key on. It returns where to go on, or nil at the end of the
+// partition.
 func (s *Store) removeGroup(ctx context.Context, r *Removal, from []byte) (next []byte, _ error) {
 	var group []wire.Use
 	var damage error

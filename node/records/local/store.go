@@ -1,13 +1,15 @@
 // Package local stores records of use in a Pebble database on a node's own disk.
 //
-// Records of the own province's credentials are rows. They are partitioned by kind and time, which is the order in which they
-// expire, and sorted by subject within a partition, which is how they are searched. If the province uses PostgreSQL, the same
-// rows are the spool of what has not been moved there yet. Records of other provinces' credentials wait in queues until they are
-// delivered.
+// Records of the own province's credentials are rows. They are partitioned by kind and time, which
+// is the order in which they expire, and sorted by subject within a partition, which is how they
+// are searched. If the province uses PostgreSQL, the same rows are the spool of what has not been
+// moved there yet. Records of other provinces' credentials wait in queues until they are delivered.
 //
-// The package only stores. Package records decides what expires, what is evicted, and what is sent where.
+// The package only stores. Package records decides what expires, what is evicted, and what is sent
+// where.
 //
-// The file CLEAN exists while the database is closed and lacks nothing. Its keys and values are, with sizes in bytes:
+// The file CLEAN exists while the database is closed and lacks nothing. Its keys and values are,
+// with sizes in bytes:
 //
 //	'p', kind, the partition's first day (4), a row's key                  the row's value
 //	'u', kind, day (4), sender                                             CBOR [rows, bytes, oldest time], which decides what is evicted
@@ -53,7 +55,8 @@ type Store struct {
 	recent map[Share]Usage // written since the running Remove began; nil if none runs
 }
 
-// Open opens or creates the store in dir. It moves a damaged one aside. After other errors it logs them and returns a store that fails.
+// Open opens or creates the store in dir. It moves a damaged one aside. After other errors it logs
+// them and returns a store that fails.
 func Open(files cryptfs.Database, dir string, log *slog.Logger) *Store {
 	s := &Store{database: openDatabase(files, dir, log), removed: map[row.Partition]bool{}, usage: map[Share]Usage{}}
 

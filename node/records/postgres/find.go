@@ -42,7 +42,8 @@ func (s *Store) Find(ctx context.Context, search *row.Search) error {
 	})
 }
 
-// collect decrypts and sorts the rows of a range. The database cannot sort them, because it does not know their times.
+// collect decrypts and sorts the rows of a range. The database cannot sort them, because it does
+// not know their times.
 func (s *rowCipher) collect(search *row.Search, r row.Range, from pgx.Rows) error {
 	var tag [16]byte
 	var encrypted []byte

@@ -1,17 +1,19 @@
 // Package postgres stores records of use in PostgreSQL 13 or later, in one partitioned table. Nodes do
 // not replicate their records, so this is how a province makes them survive the loss of a node's disk.
 //
-// The database's administrator is not trusted with their content. Rows are encrypted, and are looked up by a keyed tag of the
-// subject that changes every day. The administrator sees how many rows arrive when, and which rows of one day and kind concern
-// the same credential, but no subject, place, office or result.
+// The database's administrator is not trusted with their content. Rows are encrypted, and are
+// looked up by a keyed tag of the subject that changes every day. The administrator sees how many
+// rows arrive when, and which rows of one day and kind concern the same credential, but no subject,
+// place, office or result.
 //
-// The database counts the writes of each node. A node that finds a lower count than it was once told knows that the database has
-// been restored from a backup and has lost rows.
+// The database counts the writes of each node. A node that finds a lower count than it was once
+// told knows that the database has been restored from a backup and has lost rows.
 //
 // # Encryption
 //
-// Encryption is SM4-GCM, as nonce ‖ ciphertext ‖ tag. The column keys of hutong_records_schema has one random key K of 32 bytes, encrypted
-// under the first 16 bytes that each cluster secret derives for "hutong/v1/records/PROVINCE". The columns of hutong_records are:
+// Encryption is SM4-GCM, as nonce ‖ ciphertext ‖ tag. The column keys of hutong_records_schema has
+// one random key K of 32 bytes, encrypted under the first 16 bytes that each cluster secret derives
+// for "hutong/v1/records/PROVINCE". The columns of hutong_records are:
 //
 //	part        the partition's kind and first day, such as v20811. HMAC-SM3(K, part) gives its keys: 16 bytes E, then 16 bytes M
 //	tag         the last byte d of the record's day, and bytes 2 to 16 of HMAC-SM3(M, 12 bytes of the subject ‖ d)
@@ -48,24 +50,27 @@ CREATE TABLE hutong_records (tag uuid, id bigint, part text, ciphertext bytea NO
 const closeWithin = time.Second
 
 var (
-	// ErrAddress is returned for a malformed address. It does not repeat the address, which may have a password.
+	// ErrAddress is returned for a malformed address. It does not repeat the address, which may
+	// have a password.
 	ErrAddress = errors.New(
 		"want an address such as postgres://hutong@db.example/records?sslmode=verify-full, and readable files where it names any",
 	)
 	// ErrSchema is returned when the tables are of another version.
 	ErrSchema = errors.New("the database has another version of the schema")
-	// ErrKey is returned when the database belongs to another cluster, or its secret is no longer listed.
+	// ErrKey is returned when the database belongs to another cluster, or its secret is no longer
+	// listed.
 	ErrKey = errors.New("no secret-N.pem of this node opens the key of the database")
 )
 
-// A Store is safe for concurrent use, also by several nodes. It keeps no state, so the database may be replaced at any time.
+// A Store is safe for concurrent use, also by several nodes. It keeps no state, so the database may
+// be replaced at any time.
 type Store struct {
 	pool    *pgxpool.Pool
 	secrets []*sm4.Cipher
 }
 
-// New returns a store that connects when it is used. secrets derive from the cluster's secrets, and encrypt the key of the rows. Its only
-// error is ErrAddress.
+// New returns a store that connects when it is used. secrets derive from the cluster's secrets, and
+// encrypt the key of the rows. Its only error is ErrAddress.
 func New(address string, secrets [][sm4.KeySize]byte) (*Store, error) {
 	cfg, err := pgxpool.ParseConfig(address)
 	if err != nil || strings.Contains(cfg.ConnConfig.Database, "@") { // the rest of a password that is not escaped
@@ -96,7 +101,8 @@ func New(address string, secrets [][sm4.KeySize]byte) (*Store, error) {
 	return s, nil
 }
 
-// Check returns an error if the address is malformed or its passfile is unreadable. It does not connect.
+// Check returns an error if the address is malformed or its passfile is unreadable. It does not
+// connect.
 func Check(address string) error {
 	s, err := New(address, nil)
 	if err != nil {
@@ -111,7 +117,8 @@ func Check(address string) error {
 	return err
 }
 
-// Close ends the connections, and waits at most a second for that. The driver would wait 15 s for a server that hangs.
+// Close ends the connections, and waits at most a second for that. The driver would wait 15 s for a
+// server that hangs.
 func (s *Store) Close() {
 	closed := make(chan struct{})
 	go func() {
@@ -193,7 +200,8 @@ secrets:
 	return key, lacking, nil
 }
 
-// transact runs f in a transaction, with the key of the rows. The locks of a node that vanishes end after a minute.
+// transact runs f in a transaction, with the key of the rows. The locks of a node that vanishes end
+// after a minute.
 func (s *Store) transact(ctx context.Context, f func(tx pgx.Tx, key []byte) error) error {
 	const begin = `BEGIN; SET LOCAL jit = off; SET LOCAL lock_timeout = '5s'; SET LOCAL idle_in_transaction_session_timeout = '1min'`
 	return pgx.BeginTxFunc(ctx, s.pool, pgx.TxOptions{BeginQuery: begin}, func(tx pgx.Tx) error {
@@ -229,8 +237,8 @@ func partitions(ctx context.Context, tx pgx.Tx) (map[row.Partition]bool, error) 
 	return all, err
 }
 
-// Expire drops the partitions whose last second is older than the retention of their kind, both at now and by the database's own clock.
-// It returns those that it dropped.
+// Expire drops the partitions whose last second is older than the retention of their kind, both at
+// now and by the database's own clock. It returns those that it dropped.
 func (s *Store) Expire(
 	ctx context.Context,
 	now trust.Time,

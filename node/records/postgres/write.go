@@ -15,7 +15,8 @@ import (
 
 const uniqueViolation = "23505"
 
-// ErrBehind is returned when the database has fewer writes of a writer than it has confirmed: it has returned to a backup.
+// ErrBehind is returned when the database has fewer writes of a writer than it has confirmed: it
+// has returned to a backup.
 var ErrBehind = errors.New("the database has lost records that it had")
 
 // A Writer is the store of one node.
@@ -34,7 +35,8 @@ func (s *Store) Writes(ctx context.Context, writer int64) (writes int64, _ error
 	return writes, err
 }
 
-// Write adds records of one partition and counts the write, in one transaction. It returns the new count. Repeated records add nothing.
+// Write adds records of one partition and counts the write, in one transaction. It returns the new
+// count. Repeated records add nothing.
 func (s *Store) Write(ctx context.Context, w Writer, p row.Partition, uses []wire.Use) (writes int64, _ error) {
 	write := func(insert func(context.Context, pgx.Tx, string, pgx.CopyFromSource) error) error {
 		return s.transact(ctx, func(tx pgx.Tx, key []byte) error {
@@ -68,8 +70,9 @@ func (s *Store) Write(ctx context.Context, w Writer, p row.Partition, uses []wir
 	return writes, err
 }
 
-// attach makes a partition's table if there is none. Unlike PARTITION OF, this waits for no backup and holds up no query. All nodes
-// need a new partition at the same moment, so they look again under the lock that attaching takes.
+// attach makes a partition's table if there is none. Unlike PARTITION OF, this waits for no backup
+// and holds up no query. All nodes need a new partition at the same moment, so they look again
+// under the lock that attaching takes.
 func attach(ctx context.Context, tx pgx.Tx, p row.Partition) error {
 	table := tablePrefix + part(p)
 	for _, statement := range []string{

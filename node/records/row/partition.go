@@ -1,13 +1,16 @@
-// Package row defines what the two stores of records of use, packages local and postgres, have in common: how records are
-// partitioned by kind and time, how one is encoded as a key and a value, and how a search filters and orders them. Both stores
-// therefore give the same answer for the same records, and the answers of several stores can be merged.
+// Package row defines what the two stores of records of use, packages local and postgres, have in
+// common: how records are partitioned by kind and time, how one is encoded as a key and a value,
+// and how a search filters and orders them. Both stores therefore give the same answer for the same
+// records, and the answers of several stores can be merged.
 //
-// The key of a row has 22 bytes: the first 12 of the subject, the time in 5 bytes (big-endian), and the first 5 of the id. Time and id are
-// inverted, so that the newest record sorts first. The value is the result as one byte and eight texts, each with its length as a uvarint:
-// the requester, the authority, the verifier, the home, the reasons joined by spaces, the matter, the case and the purpose.
+// The key of a row has 22 bytes: the first 12 of the subject, the time in 5 bytes (big-endian), and the
+// first 5 of the id. Time and id are inverted, so that the newest record sorts first. The value is the
+// result as one byte and eight texts, each with its length as a uvarint: the requester, the authority,
+// the verifier, the home, the reasons joined by spaces, the matter, the case and the purpose.
 //
-// A partition has the rows of one kind from consecutive UTC days, counted since 1970: 7 days of verdicts (kind 'v'), or 28 of queries ('q')
-// or of gaps ('g'). Its first day is a multiple of its length.
+// A partition has the rows of one kind from consecutive UTC days, counted since 1970: 7 days of
+// verdicts (kind 'v'), or 28 of queries ('q') or of gaps ('g'). Its first day is a multiple of its
+// length.
 package row
 
 import "github.com/hutong-project/hutong/trust"
@@ -39,8 +42,9 @@ const (
 // Kinds lists all kinds. It must not be changed.
 var Kinds = []Kind{Gaps, Queries, Verdicts}
 
-// Days returns the length of the kind's partitions. A query reads once from each partition, so they are longer than a day. Inserts
-// spread over a whole partition and expiry reads one, so those of the numerous verdicts are the shortest.
+// Days returns the length of the kind's partitions. A query reads once from each partition, so they
+// are longer than a day. Inserts spread over a whole partition and expiry reads one, so those of
+// the numerous verdicts are the shortest.
 func (k Kind) Days() Day {
 	if k == Verdicts {
 		return 7

@@ -9,8 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Sizes in bytes. Among a billion credentials, one query in 10^20 meets another's 12 bytes. The id only tells apart the records of one
-// credential and second.
+// Sizes in bytes. Among a billion credentials, one query in 10^20 meets another's 12 bytes. The id
+// only tells apart the records of one credential and second.
 const (
 	SubjectSize = 12
 	timeSize    = 5
@@ -24,7 +24,8 @@ var ErrDamaged = errors.New("stored records of use are damaged")
 // GapSubject is the subject of every record that names a loss. No credential has it.
 var GapSubject = trust.Subject([]byte("hutong/v1/gap-in-records-of-use."))
 
-// A Key identifies a record. It is subject ‖ inverted time ‖ inverted id, so it sorts by subject, and then the newest first.
+// A Key identifies a record. It is subject ‖ inverted time ‖ inverted id, so it sorts by subject,
+// and then the newest first.
 type Key [KeySize]byte
 
 // KeyAt returns the key of a subject's record at a position. Its time must be below 2^40 seconds.
@@ -50,8 +51,8 @@ func AppendValue(b []byte, u *wire.Use) []byte {
 	return b
 }
 
-// Parse reverses KeyAt and AppendValue, and ignores padding after the value. The subject and the id end in zeros. Its only error is
-// ErrDamaged.
+// Parse reverses KeyAt and AppendValue, and ignores padding after the value. The subject and the id
+// end in zeros. Its only error is ErrDamaged.
 func Parse(key Key, value []byte) (wire.Use, error) {
 	var texts [8]string
 	rest := value[min(1, len(value)):]

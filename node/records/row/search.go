@@ -8,7 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// MaxExamined bounds the rows of one subject and partition that a search reads. A province can invent any number.
+// MaxExamined bounds the rows of one subject and partition that a search reads. A province can
+// invent any number.
 const MaxExamined = 1 << 16
 
 // A Search is a query of one store, and what it has found so far.
@@ -26,7 +27,8 @@ type Found struct {
 	Unread []Partition // damaged, or with more than MaxExamined rows of a subject
 }
 
-// A Range is what a store must read: the rows of one subject in a partition, on the days from First to Last.
+// A Range is what a store must read: the rows of one subject in a partition, on the days from First
+// to Last.
 type Range struct {
 	Partition   Partition
 	Subject     trust.Subject
@@ -41,7 +43,8 @@ func (s *Search) from(kind Kind) trust.Time {
 	return s.Query.From
 }
 
-// Ranges yields the ranges of each kind, the newest first. It leaves out those that cannot improve a result that is full.
+// Ranges yields the ranges of each kind, the newest first. It leaves out those that cannot improve
+// a result that is full.
 func (s *Search) Ranges() iter.Seq[Range] {
 	return func(yield func(Range) bool) {
 		for _, kind := range Kinds {

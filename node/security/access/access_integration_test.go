@@ -11,7 +11,8 @@ import (
 	"testing"
 )
 
-// TestManyTokens checks that hundreds of tokens fit and that a token which would exceed the size limit is rejected.
+// TestManyTokens checks that hundreds of tokens fit and that a token which would exceed the size
+// limit is rejected.
 func TestManyTokens(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "access.yaml")
 	file := &tokenFile{}

@@ -160,7 +160,8 @@ func TestAddressFilter(t *testing.T) {
 	})
 }
 
-// TestAddressFilterIPv6 checks that a network shares one rate limit, while the address filter uses the full address.
+// TestAddressFilterIPv6 checks that a network shares one rate limit, while the address filter uses
+// the full address.
 func TestAddressFilterIPv6(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, err := NewAddressFilter([]string{"2001:db8:1::/48", "2001:db8:2::5/128"}, 2, 3)

@@ -20,7 +20,8 @@ import (
 // maxClients limits the number of rate limiters in memory.
 const maxClients = 10_000
 
-// An AddressFilter filters and rate-limits requests by client address. An IPv6 network counts as one address. It is safe for concurrent use.
+// An AddressFilter filters and rate-limits requests by client address. An IPv6 network counts as
+// one address. It is safe for concurrent use.
 type AddressFilter struct {
 	rules atomic.Pointer[rules]
 
@@ -40,7 +41,8 @@ type client struct {
 	seen    time.Time
 }
 
-// NewAddressFilter returns a filter that admits the address ranges in allow. perSecond 0 means no rate limit.
+// NewAddressFilter returns a filter that admits the address ranges in allow. perSecond 0 means no
+// rate limit.
 func NewAddressFilter(allow []string, perSecond float64, burst int) (*AddressFilter, error) {
 	g := &AddressFilter{clients: map[netip.Prefix]*client{}}
 	return g, g.Set(allow, perSecond, burst)
@@ -89,8 +91,9 @@ func (g *AddressFilter) Allows(address string) bool {
 	return slices.ContainsFunc(g.rules.Load().allow, func(p netip.Prefix) bool { return p.Contains(addr) })
 }
 
-// Wait blocks until the rate limit allows the admitted client of r another n requests, or returns the cause of ctx. It leaves half of
-// the burst to single requests from the same address, so that a long batch does not get them rejected.
+// Wait blocks until the rate limit allows the admitted client of r another n requests, or returns
+// the cause of ctx. It leaves half of the burst to single requests from the same address, so that a
+// long batch does not get them rejected.
 func (g *AddressFilter) Wait(ctx context.Context, r *http.Request, n int) error {
 	rules := g.rules.Load()
 	if rules.perSecond <= 0 {
@@ -146,8 +149,8 @@ func (g *AddressFilter) limiter(rules *rules, addr netip.Addr, now time.Time) *r
 	return c.limiter
 }
 
-// forget drops the clients not seen for a minute, or all clients if that frees nothing. A flood of addresses therefore gains at most a
-// fresh burst. The caller holds mu.
+// forget drops the clients not seen for a minute, or all clients if that frees nothing. A flood of
+// addresses therefore gains at most a fresh burst. The caller holds mu.
 func (g *AddressFilter) forget(now time.Time) {
 	maps.DeleteFunc(g.clients, func(_ netip.Prefix, c *client) bool { return now.Sub(c.seen) > time.Minute })
 	if len(g.clients) >= maxClients {

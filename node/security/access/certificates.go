@@ -49,8 +49,8 @@ func (p *Principal) parseCertificate() error {
 	return nil
 }
 
-// ByCertificate returns the owner of the certificate with a digest, or ErrUnknownCertificate or ErrCertificateExpired. The caller must
-// check that the client has the key.
+// ByCertificate returns the owner of the certificate with a digest, or ErrUnknownCertificate or
+// ErrCertificateExpired. The caller must check that the client has the key.
 func (t *Tokens) ByCertificate(digest trust.Digest) (Principal, error) {
 	s := t.current.Load()
 	p := s.principals[digest.String()]
@@ -72,8 +72,8 @@ func (t *Tokens) usable(s *snapshot, p Principal) (Principal, error) {
 	return p, nil
 }
 
-// Enrol adds a certificate for who to the file at path. A person keeps one name across a token and several certificates, and a key has
-// one name, so that nobody becomes their own second officer.
+// Enrol adds a certificate for who to the file at path. A person keeps one name across a token and
+// several certificates, and a key has one name, so that nobody becomes their own second officer.
 func Enrol(path string, who Principal, c *certs.Certificate) error {
 	who.Digest = c.Digest().String()
 	who.Certificate = base64.StdEncoding.EncodeToString(c.Raw)
@@ -108,8 +108,8 @@ func List(path string) ([]Principal, error) {
 	return file.Tokens, nil
 }
 
-// Remove deletes the tokens and certificates with a name or a digest from the file at path, and returns their number. It fails if there
-// are none.
+// Remove deletes the tokens and certificates with a name or a digest from the file at path, and
+// returns their number. It fails if there are none.
 func Remove(path, nameOrDigest string) (int, error) {
 	all, err := List(path)
 	if err != nil {

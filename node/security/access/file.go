@@ -14,7 +14,8 @@ import (
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 )
 
-// The functions that take a path edit access.yaml in a key directory, which is the draft of the entries. No node reads that file.
+// The functions that take a path edit access.yaml in a key directory, which is the draft of the
+// entries. No node reads that file.
 
 type tokenFile struct {
 	Tokens []Principal `yaml:"tokens"`
@@ -23,7 +24,8 @@ type tokenFile struct {
 // maxTokenFile is the size limit of the file: about 8,000 tokens or 1,000 certificates.
 const maxTokenFile = 1 << 20
 
-// The file must end with YAML's end-of-document marker, which reveals truncation between two tokens. Only noTokens is valid without it.
+// The file must end with YAML's end-of-document marker, which reveals truncation between two
+// tokens. Only noTokens is valid without it.
 const (
 	endMarker = "\n..."
 	noTokens  = "tokens: []"
@@ -37,7 +39,8 @@ func Write(path string, all []Principal) error {
 	return writeTokens(path, &tokenFile{Tokens: append([]Principal{}, all...)})
 }
 
-// OpenTokens returns Tokens with the entries that the file at path has now, for a server without province settings.
+// OpenTokens returns Tokens with the entries that the file at path has now, for a server without
+// province settings.
 func OpenTokens(path string) (*Tokens, error) {
 	all, err := List(path)
 	t := NewTokens(nil)
@@ -72,7 +75,8 @@ func readTokens(path string) (*tokenFile, error) {
 	return &file, nil
 }
 
-// AddToken returns a new token for an authority and adds its digest to the file at path, creating the file if necessary.
+// AddToken returns a new token for an authority and adds its digest to the file at path, creating
+// the file if necessary.
 func AddToken(path, name, authority string) (string, error) {
 	return Add(path, Principal{Name: name, Authority: authority})
 }
@@ -102,8 +106,8 @@ func Add(path string, who Principal) (token string, err error) {
 	return token, err
 }
 
-// AddAll adds a token for each principal to the file at path, in one write. It first passes each token to deliver, so no token counts
-// that was not stored. If a name is in use, it does nothing.
+// AddAll adds a token for each principal to the file at path, in one write. It first passes each
+// token to deliver, so no token counts that was not stored. If a name is in use, it does nothing.
 func AddAll(path string, all []Principal, deliver func(who Principal, token string) error) error {
 	file := &tokenFile{}
 	if _, err := os.Stat(path); err == nil {

@@ -21,7 +21,8 @@ func (g Grant) Valid() bool {
 		((g.Role == RoleOperator && g.Authority == "") || (g.Role == RoleAuthority && g.Authority != ""))
 }
 
-// ChooseGrant considers the grants for groups. It returns the first with preferredRole, or else the first, or else ErrNoGrant.
+// ChooseGrant considers the grants for groups. It returns the first with preferredRole, or else the
+// first, or else ErrNoGrant.
 func ChooseGrant(grants []Grant, groups []string, preferredRole string) (Grant, error) {
 	held := slices.DeleteFunc(slices.Clone(grants), func(g Grant) bool { return !slices.Contains(groups, g.Group) })
 	if len(held) == 0 {

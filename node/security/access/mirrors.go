@@ -18,8 +18,8 @@ var (
 // maxAddress bounds the address of a mirror, in bytes.
 const maxAddress = 200
 
-// Mirror reports whether the principal is a mirror. It may fetch files, deliver records of use and report its lag. With SubjectKeys it
-// may fetch subject keys. It has no other right.
+// Mirror reports whether the principal is a mirror. It may fetch files, deliver records of use and
+// report its lag. With SubjectKeys it may fetch subject keys. It has no other right.
 func (p Principal) Mirror() bool { return p.Role == RoleMirror }
 
 // CheckMirror returns an error if a mirror's fields are malformed, or if another role has them.
@@ -66,7 +66,8 @@ func MirrorsOf(all []Principal) []Principal {
 // Mirrors returns the admitted mirrors, ordered by name. The caller must not change the slice.
 func (t *Tokens) Mirrors() []Principal { return t.current.Load().mirrors }
 
-// ChangeMirror applies change to the mirror with a name in the file at path, and returns the result. The mirror keeps its token.
+// ChangeMirror applies change to the mirror with a name in the file at path, and returns the
+// result. The mirror keeps its token.
 func ChangeMirror(path, name string, change func(*Principal)) (changed Principal, err error) {
 	all, err := List(path)
 	if err != nil {

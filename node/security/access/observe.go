@@ -1,6 +1,7 @@
 package access
 
-// A Change describes province settings or removals that have come into force. An edited principal is both withdrawn and granted.
+// A Change describes province settings or removals that have come into force. An edited principal
+// is both withdrawn and granted.
 type Change struct {
 	Source
 	Granted, Withdrawn []Principal

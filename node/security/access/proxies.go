@@ -11,10 +11,12 @@ import (
 	"github.com/hutong-project/hutong/node/security/tlcp"
 )
 
-// Proxies lists the address ranges of the reverse proxies whose X-Forwarded-For and X-Forwarded-Proto a node believes.
+// Proxies lists the address ranges of the reverse proxies whose X-Forwarded-For and
+// X-Forwarded-Proto a node believes.
 type Proxies []netip.Prefix
 
-// A forwarding is what trusted proxies say about a request. Its zero value is the key in the request's context.
+// A forwarding is what trusted proxies say about a request. Its zero value is the key in the
+// request's context.
 type forwarding struct {
 	https   bool
 	further bool // X-Forwarded-For goes on before the client
@@ -26,9 +28,10 @@ func (p Proxies) Contains(address string) bool {
 	return slices.ContainsFunc(p, func(prefix netip.Prefix) bool { return prefix.Contains(addr) })
 }
 
-// Resolve returns r unless it comes from a trusted proxy. Otherwise it returns a copy whose RemoteAddr is the client: the last address in
-// X-Forwarded-For that is not a trusted proxy. The client may have forged everything before that. If the address is malformed, so is
-// RemoteAddr, and an AddressFilter rejects the request. Without the header, the proxy itself is the client.
+// Resolve returns r unless it comes from a trusted proxy. Otherwise it returns a copy whose
+// RemoteAddr is the client: the last address in X-Forwarded-For that is not a trusted proxy. The
+// client may have forged everything before that. If the address is malformed, so is RemoteAddr, and
+// an AddressFilter rejects the request. Without the header, the proxy itself is the client.
 func (p Proxies) Resolve(r *http.Request) *http.Request {
 	if len(p) == 0 || !p.Contains(r.RemoteAddr) {
 		return r
@@ -54,8 +57,9 @@ func (p Proxies) Resolve(r *http.Request) *http.Request {
 	return r
 }
 
-// Proxied reports whether the headers say that RemoteAddr is not the client, but a proxy that is not trusted. The client chooses the
-// headers, so the result may only take a right away. r must come from Proxies.Resolve.
+// Proxied reports whether the headers say that RemoteAddr is not the client, but a proxy that is
+// not trusted. The client chooses the headers, so the result may only take a right away. r must
+// come from Proxies.Resolve.
 func Proxied(r *http.Request) bool {
 	f, trusted := r.Context().Value(forwarding{}).(forwarding)
 	if trusted && r.Header.Get("X-Forwarded-For") != "" {
@@ -67,7 +71,8 @@ func Proxied(r *http.Request) bool {
 	})
 }
 
-// HTTPS reports whether the client used TLS or TLCP, to this node or to a trusted proxy. r must come from Proxies.Resolve.
+// HTTPS reports whether the client used TLS or TLCP, to this node or to a trusted proxy. r must
+// come from Proxies.Resolve.
 func HTTPS(r *http.Request) bool {
 	if f, trusted := r.Context().Value(forwarding{}).(forwarding); trusted {
 		return f.https
@@ -92,7 +97,8 @@ func listItems(h http.Header, name string) (items []string) {
 	return items
 }
 
-// parseAddress parses an IP address with an optional port. It returns the zero value, which no range contains, for anything else.
+// parseAddress parses an IP address with an optional port. It returns the zero value, which no
+// range contains, for anything else.
 func parseAddress(text string) netip.Addr {
 	withPort, err := netip.ParseAddrPort(text)
 	addr := withPort.Addr()
@@ -103,14 +109,15 @@ func parseAddress(text string) netip.Addr {
 	return addr.Unmap().WithZone("")
 }
 
-// SecureContext reports whether the browser uses HTTPS or addresses its own machine (W3C Secure Contexts, section 3.1). A client that
-// lies about the host endangers only its own secrets.
+// SecureContext reports whether the browser uses HTTPS or addresses its own machine (W3C Secure
+// Contexts, section 3.1). A client that lies about the host endangers only its own secrets.
 func SecureContext(r *http.Request) bool {
 	host := (&url.URL{Host: r.Host}).Hostname()
 	addr, _ := netip.ParseAddr(host)
 	return HTTPS(r) || addr.IsLoopback() || strings.HasSuffix("."+host, ".localhost")
 }
 
-// RelayHeader names the client of a request that a mirror has passed on. An AddressFilter admits the request only if it allows both the mirror and
-// that client. The header can only take a right away, so it needs no proof.
+// RelayHeader names the client of a request that a mirror has passed on. An AddressFilter admits
+// the request only if it allows both the mirror and that client. The header can only take a right
+// away, so it needs no proof.
 const RelayHeader = "Hutong-Relayed-For"

@@ -1,12 +1,14 @@
 // Package access decides who may call a node's HTTP API, and in which role.
 //
-// An AddressFilter admits only the configured address ranges and limits the request rate of each address. Proxies determines the client's
-// address behind a trusted reverse proxy. Tokens maps a bearer token or an enrolled certificate to a Principal, which is a name with a
-// role, such as an issuing authority or the cluster's operator. Only the digests of tokens are stored.
+// An AddressFilter admits only the configured address ranges and limits the request rate of each
+// address. Proxies determines the client's address behind a trusted reverse proxy. Tokens maps a
+// bearer token or an enrolled certificate to a Principal, which is a name with a role, such as an
+// issuing authority or the cluster's operator. Only the digests of tokens are stored.
 //
-// Each route declares the role that it needs; this package does not. Verifying a credential and reading public data need no token, because
-// the responses reveal no stored personal data. Uploading a list needs none, because the list is signed. Submitting status events needs a
-// token in addition to the batch's signature.
+// Each route declares the role that it needs; this package does not. Verifying a credential and
+// reading public data need no token, because the responses reveal no stored personal data.
+// Uploading a list needs none, because the list is signed. Submitting status events needs a token
+// in addition to the batch's signature.
 package access
 
 import (
@@ -40,7 +42,8 @@ const (
 	RoleMirror    = "mirror"    // a mirror of this province: see mirrors.go
 )
 
-// A Principal is the owner of a token or a certificate. Only an authority may push status events, and only its own.
+// A Principal is the owner of a token or a certificate. Only an authority may push status events,
+// and only its own.
 type Principal struct {
 	// for logs
 	Name string `yaml:"name" json:"name"`
@@ -82,8 +85,8 @@ func (p Principal) Holders() bool { return p.Role == RoleHolders }
 // Requester returns the 统一社会信用代码 in whose name the principal may send queries, or "".
 func (p Principal) Requester() string { return cmp.Or(p.Authority, p.Office) }
 
-// MaySeeUses reports whether the principal may read records of use. An authority reads those of the credentials it issued, the holder
-// platform reads all, and an operator none.
+// MaySeeUses reports whether the principal may read records of use. An authority reads those of the
+// credentials it issued, the holder platform reads all, and an operator none.
 func (p Principal) MaySeeUses() bool { return p.Authority != "" || p.Holders() }
 
 // complete reports whether the principal has the fields that its role requires.
@@ -106,7 +109,8 @@ func (p Principal) complete() bool {
 // Entry identifies the entry across edits of its name or rights. A removal names it.
 func (p Principal) Entry() string { return strings.TrimSuffix(p.Digest+"/"+p.Enrolment, "/") }
 
-// Equal reports whether two entries have the same fields. The operator == also compares the addresses of parsed certificates.
+// Equal reports whether two entries have the same fields. The operator == also compares the
+// addresses of parsed certificates.
 func (p Principal) Equal(other Principal) bool {
 	p.enrolled = nil
 	other.enrolled = nil
@@ -116,8 +120,8 @@ func (p Principal) Equal(other Principal) bool {
 // maxEnrolment bounds Principal.Enrolment, in bytes.
 const maxEnrolment = 32
 
-// Check parses the certificates of all in place. It fails at the first entry that is incomplete or repeats a digest. The error starts
-// with its index in brackets.
+// Check parses the certificates of all in place. It fails at the first entry that is incomplete or
+// repeats a digest. The error starts with its index in brackets.
 func Check(all []Principal) error {
 	seen := map[string]bool{}
 	for i, p := range all {
@@ -217,7 +221,8 @@ func (t *Tokens) Principal(token string) (Principal, error) {
 	return t.usable(s, p)
 }
 
-// ByDigest returns the principal with the given Digest if it may sign in now. It authenticates nobody: a digest is not a secret.
+// ByDigest returns the principal with the given Digest if it may sign in now. It authenticates
+// nobody: a digest is not a secret.
 func (t *Tokens) ByDigest(digest string) (Principal, error) {
 	s := t.current.Load()
 	if p, known := s.principals[digest]; known {

@@ -1,8 +1,9 @@
 // Package apitls provides the certificate and key with which a node serves HTTPS.
 //
-// It reloads the two files when they change, so a renewal needs no restart, and it keeps the last usable pair if the new files are
-// inconsistent. An expired certificate does not prevent the start, because the node must still vote in its Raft cluster. Only the
-// algorithms of crypto/tls are supported; for SM2 certificates see package tlcpcert.
+// It reloads the two files when they change, so a renewal needs no restart, and it keeps the last
+// usable pair if the new files are inconsistent. An expired certificate does not prevent the start,
+// because the node must still vote in its Raft cluster. Only the algorithms of crypto/tls are
+// supported; for SM2 certificates see package tlcpcert.
 package apitls
 
 import (
@@ -37,7 +38,8 @@ type Files struct {
 	throttle reload.Throttle
 }
 
-// Open reads the files. It accepts an expired certificate, so that the node still starts and votes in its cluster.
+// Open reads the files. It accepts an expired certificate, so that the node still starts and votes
+// in its cluster.
 func Open(cfg Config) (*Files, error) {
 	f := &Files{cfg: cfg, key: keyfile.NewSecret(cfg.Key, cfg.Protector)}
 	if err := f.load(); err != nil {
@@ -48,8 +50,9 @@ func Open(cfg Config) (*Files, error) {
 	return f, nil
 }
 
-// ServerConfig returns a configuration for TLS 1.2 and later that uses the latest certificate for each handshake. It does not offer
-// HTTP/2, because the API's limits assume one request per connection at a time.
+// ServerConfig returns a configuration for TLS 1.2 and later that uses the latest certificate for
+// each handshake. It does not offer HTTP/2, because the API's limits assume one request per
+// connection at a time.
 func (f *Files) ServerConfig() *tls.Config {
 	return &tls.Config{
 		MinVersion:     tls.VersionTLS12,

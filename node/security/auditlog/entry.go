@@ -23,7 +23,8 @@ const Begun = "begun"
 // Omitted is the action of an entry that counts the requests for which there was no room.
 const Omitted = "omitted"
 
-// An Entry records one action. It is stored encrypted, so it may contain personal data. It must not contain secrets.
+// An Entry records one action. It is stored encrypted, so it may contain personal data. It must not
+// contain secrets.
 type Entry struct {
 	Time    trust.Time `json:"time"`             // set by the Log
 	Action  string     `json:"action"`           // from a fixed set, such as the patterns of routes
@@ -46,7 +47,8 @@ func (e *Entry) Note(kind, value string) {
 	}
 }
 
-// Item returns an item of Entry.About. All spellings of an identifier, or of a holder's number or name, give the same item.
+// Item returns an item of Entry.About. All spellings of an identifier, or of a holder's number or
+// name, give the same item.
 func Item(kind, value string) string {
 	switch kind {
 	case "name":
@@ -61,12 +63,14 @@ func Item(kind, value string) string {
 	return kind + ":" + clip(value)
 }
 
-// Changes reports whether q may store a request for consent or an objection. Other queries are look-ups.
+// Changes reports whether q may store a request for consent or an objection. Other queries are
+// look-ups.
 func Changes(q *query.Query) bool {
 	return q.Operation == query.Consent || q.Operation == query.Objection
 }
 
-// NoteQuery adds the credential or person that q concerns, and its purpose. q must be normalized; see services.Normalize.
+// NoteQuery adds the credential or person that q concerns, and its purpose. q must be normalized;
+// see services.Normalize.
 func (e *Entry) NoteQuery(q *query.Query) {
 	e.Note("operation", string(q.Operation))
 	e.Note("identifier", q.Identifier)

@@ -16,8 +16,9 @@ type Record struct {
 	Entry  Entry  `json:"entry"`
 }
 
-// Export is like Verify, and also passes each entry to emit, in order. It stops at emit's first error. unreadable counts the entries
-// that none of the readers' keys decrypts, or that follow a damaged block in its run. The entries between two signatures stay in memory.
+// Export is like Verify, and also passes each entry to emit, in order. It stops at emit's first
+// error. unreadable counts the entries that none of the readers' keys decrypts, or that follow a
+// damaged block in its run. The entries between two signatures stay in memory.
 func Export(c Check, readers []*sm2sig.PrivateKey, emit func(*Record) error) (r *Report, unreadable int, err error) {
 	x := &exporter{readers: readers, emit: emit}
 	r, err = verify(c, x)

@@ -12,14 +12,16 @@ import (
 	"github.com/hutong-project/hutong/node/base/atomicfile"
 )
 
-// Intervals in seconds. Anonymous entries wait longer than others, because a trickle of them would cost a signature each.
+// Intervals in seconds. Anonymous entries wait longer than others, because a trickle of them would
+// cost a signature each.
 const (
 	anonymousEvery = 10
 	summaryEvery   = 60
 	expiryEvery    = 3600
 )
 
-// After a signature that failed or took over slowSignature, the log writes without signatures for signBackoff, so that changes stay fast.
+// After a signature that failed or took over slowSignature, the log writes without signatures for
+// signBackoff, so that changes stay fast.
 const (
 	slowSignature = time.Second
 	signBackoff   = 10 * time.Second

@@ -1,13 +1,16 @@
-// Package auditlog is a node's tamper-evident record of who changed or looked up what. docs/formats/audit-log.md specifies the format.
+// Package auditlog is a node's tamper-evident record of who changed or looked up what.
+// docs/formats/audit-log.md specifies the format.
 //
-// An auditor must notice a removed or changed line even if the node's administrator is responsible. The log is a series of files, called
-// segments, whose lines form an SM3 hash chain, and the node regularly adds a segment signature: an SM2 signature over the current chain
-// value. Entries are encrypted to the auditors' public keys, so a node cannot read its own log, and verification needs no secret. Log
-// writes the files, Verify checks them, and Export decrypts them.
+// An auditor must notice a removed or changed line even if the node's administrator is responsible.
+// The log is a series of files, called segments, whose lines form an SM3 hash chain, and the node
+// regularly adds a segment signature: an SM2 signature over the current chain value. Entries are
+// encrypted to the auditors' public keys, so a node cannot read its own log, and verification needs
+// no secret. Log writes the files, Verify checks them, and Export decrypts them.
 //
-// A hash chain cannot reveal that its end was removed. That takes a Witness, which is evidence kept outside the directory that the log once
-// reached a certain line: a copy of a segment signature (a checkpoint), or the key server's high-water mark. The package detects tampering
-// but does not prevent it, and it cannot tell whether a running node records the truth.
+// A hash chain cannot reveal that its end was removed. That takes a Witness, which is evidence kept
+// outside the directory that the log once reached a certain line: a copy of a segment signature (a
+// checkpoint), or the key server's high-water mark. The package detects tampering but does not
+// prevent it, and it cannot tell whether a running node records the truth.
 package auditlog
 
 import (
@@ -73,7 +76,8 @@ func parseLine(text []byte) (l line, ok bool) {
 	return line{number, chain, string(fields[2]), fields[3]}, badNumber == nil && badChain == nil && text[0] != '0'
 }
 
-// parseEntries splits the body of a line of entries into their count and the block in base64. The count is 0 if it is malformed.
+// parseEntries splits the body of a line of entries into their count and the block in base64. The
+// count is 0 if it is malformed.
 func parseEntries(body []byte) (count int, block []byte) {
 	digits, block, ok := bytes.Cut(body, []byte(" "))
 	n, err := strconv.ParseUint(string(digits), 10, 16)

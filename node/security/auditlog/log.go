@@ -44,7 +44,8 @@ type Config struct {
 	Now          func() trust.Time
 	ClockInDoubt func() bool // suspends expiry
 	Logger       *slog.Logger
-	// Secret reports whether an item of Entry.About holds a bearer secret that a client put into the wrong field. Only its kind is kept.
+	// Secret reports whether an item of Entry.About holds a bearer secret that a client put into
+	// the wrong field. Only its kind is kept.
 	Secret func(kind, value string) bool
 
 	sync func(*os.File) error // tests replace it
@@ -76,7 +77,8 @@ type group struct {
 
 type source struct{ action, who string }
 
-// Open continues or creates a log. It does not fail for tampering, a full disk or an unavailable key: it records and reports them.
+// Open continues or creates a log. It does not fail for tampering, a full disk or an unavailable
+// key: it records and reports them.
 func Open(cfg Config) (*Log, error) {
 	if cfg.Keep < MinKeep || len(cfg.Readers) == 0 {
 		return nil, errors.New("an audit log needs a reader and a retention of at least 180 days")
@@ -119,8 +121,8 @@ func Open(cfg Config) (*Log, error) {
 	return l, nil
 }
 
-// Add records a look-up or a refusal. It neither blocks nor fails. If a quota, the queue or the disk has no room, the log only counts
-// the entry. The caller must not change e.About afterwards.
+// Add records a look-up or a refusal. It neither blocks nor fails. If a quota, the queue or the
+// disk has no room, the log only counts the entry. The caller must not change e.About afterwards.
 func (l *Log) Add(e Entry) {
 	e.withhold(l.cfg.Secret)
 	e.Time = l.cfg.Now()
@@ -136,8 +138,8 @@ func (l *Log) Add(e Entry) {
 	}
 }
 
-// Begin records that a change is about to happen, so that a crash cannot hide it. The caller must not make the change if Begin fails.
-// Anonymous entries count against the quota of refusals.
+// Begin records that a change is about to happen, so that a crash cannot hide it. The caller must
+// not make the change if Begin fails. Anonymous entries count against the quota of refusals.
 func (l *Log) Begin(e Entry) error {
 	e.Outcome = Begun
 	l.mu.Lock()
@@ -154,8 +156,9 @@ func (l *Log) Begin(e Entry) error {
 	return l.Commit(e)
 }
 
-// Commit returns when e is durable, and signed unless the key is unavailable or slow. It ignores quotas, so the action must have been
-// authorized. It returns ErrUnavailable if the disk fails or takes over five seconds.
+// Commit returns when e is durable, and signed unless the key is unavailable or slow. It ignores
+// quotas, so the action must have been authorized. It returns ErrUnavailable if the disk fails or
+// takes over five seconds.
 func (l *Log) Commit(e Entry) error {
 	g, writable := l.submit(&e)
 	if !writable {
@@ -198,7 +201,8 @@ func (l *Log) submit(e *Entry) (g *group, writable bool) {
 	return l.next, true
 }
 
-// admit applies the limits, and counts an entry that exceeds one. The caller holds mu, as for omit and enqueue.
+// admit applies the limits, and counts an entry that exceeds one. The caller holds mu, as for omit
+// and enqueue.
 func (l *Log) admit(e *Entry, size int) bool {
 	ok := l.next.bytes < maxQueued && l.free >= l.cfg.MinFree
 	if e.Who == "" {
@@ -240,14 +244,16 @@ func (l *Log) requestFlush() {
 	}
 }
 
-// Checkpoint returns the latest signature, for an auditor to keep. It returns nil if this process has none yet.
+// Checkpoint returns the latest signature, for an auditor to keep. It returns nil if this process
+// has none yet.
 func (l *Log) Checkpoint() []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.latest
 }
 
-// Close writes the waiting entries and a signed stop line. It logs failures, waits at most ten seconds, and is idempotent.
+// Close writes the waiting entries and a signed stop line. It logs failures, waits at most ten
+// seconds, and is idempotent.
 func (l *Log) Close() {
 	l.stop()
 	select {

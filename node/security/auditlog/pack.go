@@ -12,15 +12,16 @@ const (
 	maxPrefix  = 64       // bytes of the numbered start of an address or item
 )
 
-// A run is the blocks that share a table of texts. It ends when it reaches one of these, which bound the table, and what one damaged
-// line makes unreadable.
+// A run is the blocks that share a table of texts. It ends when it reaches one of these, which
+// bound the table, and what one damaged line makes unreadable.
 const (
 	runBytes  = 1 << 20
 	runBlocks = 256
 )
 
-// A packer encodes the blocks of one run. It numbers the texts that repeat, such as actions and clients. It never numbers the value of
-// an item, so the length of a block does not tell whether two entries concern the same person. The zero value begins a run.
+// A packer encodes the blocks of one run. It numbers the texts that repeat, such as actions and
+// clients. It never numbers the value of an item, so the length of a block does not tell whether
+// two entries concern the same person. The zero value begins a run.
 type packer struct {
 	numbers       map[string]uint64 // from 1
 	line          uint64            // of the last block
@@ -29,7 +30,8 @@ type packer struct {
 
 func (p *packer) full() bool { return p.blocks >= runBlocks || p.bytes >= runBytes }
 
-// pack returns the block for a line, which holds the first n entries. They must come from Entry.appendParts.
+// pack returns the block for a line, which holds the first n entries. They must come from
+// Entry.appendParts.
 func (p *packer) pack(line uint64, entries []Entry) (block []byte, n int) {
 	if p.numbers == nil {
 		p.numbers = map[string]uint64{}

@@ -56,7 +56,8 @@ type Span struct {
 	To   uint64 `json:"to"`
 }
 
-// A Crash is a start that no orderly stop precedes. The look-ups of the last seconds before it may be absent.
+// A Crash is a start that no orderly stop precedes. The look-ups of the last seconds before it may
+// be absent.
 type Crash struct {
 	Line      uint64     `json:"line"` // the first after the crash
 	Restarted trust.Time `json:"restarted"`
@@ -98,7 +99,8 @@ func (r *Report) Err() error {
 	return errors.Join(errs...)
 }
 
-// Proven reports whether the log has no findings, is signed throughout, and agrees with at least one witness.
+// Proven reports whether the log has no findings, is signed throughout, and agrees with at least
+// one witness.
 func (r *Report) Proven() bool {
 	return r.Findings == nil && r.Unsigned == nil && r.Torn == 0 && r.Witnessed > 0
 }

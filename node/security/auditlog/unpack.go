@@ -24,8 +24,9 @@ type unpacker struct {
 	bad  bool   // the run is unreadable from here on
 }
 
-// unpack returns the entries of a line's block. It returns nil if the block is not the output of pack, or if an earlier block of its run
-// was missing or bad: a table with a gap would name the wrong client.
+// unpack returns the entries of a line's block. It returns nil if the block is not the output of
+// pack, or if an earlier block of its run was missing or bad: a table with a gap would name the
+// wrong client.
 func (u *unpacker) unpack(line uint64, block []byte) (entries []Entry) {
 	previous, n := binary.Uvarint(block)
 	if n <= 0 || (previous != 0 && (previous != u.again.line || u.again.full())) {

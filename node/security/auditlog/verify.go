@@ -23,8 +23,8 @@ type Check struct {
 	Now       trust.Time          // for the retention period
 }
 
-// Verify checks a log, which may be in use. Tampering is a result: see Report.Err. An error means that the files are unreadable or that
-// no trusted key signed a checkpoint.
+// Verify checks a log, which may be in use. Tampering is a result: see Report.Err. An error means
+// that the files are unreadable or that no trusted key signed a checkpoint.
 func Verify(c Check) (*Report, error) { return verify(c, nil) }
 
 func verify(c Check, out *exporter) (*Report, error) {
@@ -66,12 +66,14 @@ func verify(c Check, out *exporter) (*Report, error) {
 	return &s.Report, nil
 }
 
-// foreign reports whether an auditor gave the checkpoint of another log. It has its own finding, and says nothing about these lines.
+// foreign reports whether an auditor gave the checkpoint of another log. It has its own finding,
+// and says nothing about these lines.
 func (s *scanner) foreign(w Witness) bool {
 	return s.check.Keys != nil && w.checkpoint != nil && s.Log != "" && w.log != s.Log
 }
 
-// checkStart accounts for the lines before the first one. Each witness of such a line has expired by its auditor's date, or is a finding.
+// checkStart accounts for the lines before the first one. Each witness of such a line has expired
+// by its auditor's date, or is a finding.
 func (s *scanner) checkStart(numbers []uint64) {
 	if len(numbers) == 0 || (len(s.Findings) > 0 && s.Findings[0].Segment <= numbers[0]) {
 		return
@@ -93,7 +95,8 @@ func (s *scanner) checkStart(numbers []uint64) {
 	}
 }
 
-// A scanner follows the chain. After a finding it continues from the values that the files state, so one fault hides no later segment.
+// A scanner follows the chain. After a finding it continues from the values that the files state,
+// so one fault hides no later segment.
 type scanner struct {
 	Report
 	check Check     // without Keys, signatures are not checked
@@ -288,7 +291,8 @@ func (s *scanner) takeHeader(l *line) {
 	s.out.begin(&h)
 }
 
-// endProcess keeps the signatures of the next process from covering the lines that this one left unsigned.
+// endProcess keeps the signatures of the next process from covering the lines that this one left
+// unsigned.
 func (s *scanner) endProcess() {
 	if s.unsigned > 0 {
 		s.Unsigned = append(s.Unsigned, Span{s.unsigned, s.Lines.To})

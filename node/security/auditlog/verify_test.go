@@ -103,7 +103,8 @@ func FuzzSegment(f *testing.F) {
 	})
 }
 
-// The checkpoint has a trusted key and is old enough to have expired. Its line is before, within or after the log.
+// The checkpoint has a trusted key and is old enough to have expired. Its line is before, within or
+// after the log.
 func TestCheckpointOfAnotherNode(t *testing.T) {
 	s := newSite(t)
 	s.cfg.Key = s.key
@@ -134,7 +135,8 @@ func TestCheckpointOfAnotherNode(t *testing.T) {
 	}
 }
 
-// An administrator with the audit key empties the log, and starts one above the auditor's checkpoint, with a false date.
+// An administrator with the audit key empties the log, and starts one above the auditor's
+// checkpoint, with a false date.
 func TestLogBeginsAboveTheCheckpoint(t *testing.T) {
 	for _, first := range []uint64{1, 7} {
 		s := newSite(t)

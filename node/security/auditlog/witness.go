@@ -28,12 +28,14 @@ type statement struct {
 
 func (s statement) digest() trust.Digest { return sm3.Sum(encode(s)) }
 
-// A Witness is knowledge from outside the directory that the log once reached a line: a key server's high-water mark, or a checkpoint.
+// A Witness is knowledge from outside the directory that the log once reached a line: a key
+// server's high-water mark, or a checkpoint.
 type Witness struct {
 	Number uint64       // of the last line that a signature covered; 0 proves nothing
 	Digest trust.Digest // SM3 of that signature's payload
 
-	// checkpoint is nil for a high-water mark. A high-water mark precedes the line of its signature, so a crash may lose that line. A checkpoint follows it.
+	// checkpoint is nil for a high-water mark. A high-water mark precedes the line of its
+	// signature, so a crash may lose that line. A checkpoint follows it.
 	checkpoint *dsse.Envelope
 	log        string     // that the checkpoint names
 	fetched    trust.Time // by the auditor's clock; zero if the witness is the node's own
@@ -54,7 +56,8 @@ func ParseCheckpoint(text []byte) (Witness, error) {
 	return Witness{s.Number, envelope.Digest(), envelope, s.Log, 0}, nil
 }
 
-// A dated checkpoint is what the auditor keeps. The node's word on time proves nothing, because its administrator can set the clock.
+// A dated checkpoint is what the auditor keeps. The node's word on time proves nothing, because its
+// administrator can set the clock.
 type dated struct {
 	Fetched   trust.Time `json:"fetched"`
 	Signature []byte     `json:"signature"`

@@ -24,8 +24,8 @@ const (
 	segmentAge   = 24 * time.Hour
 )
 
-// A writer extends the chain. After its start it relies on its memory alone, so it never signs what others put on the disk. It is not
-// safe for concurrent use.
+// A writer extends the chain. After its start it relies on its memory alone, so it never signs what
+// others put on the disk. It is not safe for concurrent use.
 type writer struct {
 	cfg *Config
 
@@ -41,7 +41,8 @@ type writer struct {
 	pending []byte   // lines that are not durable yet
 }
 
-// resume compares the end of the log with its witnesses, and begins a segment that records the result. It returns the findings.
+// resume compares the end of the log with its witnesses, and begins a segment that records the
+// result. It returns the findings.
 func (w *writer) resume() (*Report, error) {
 	s := &scanner{check: Check{Dir: w.cfg.Dir, Log: w.cfg.Name, Witnesses: []Witness{w.cfg.HighWaterMark}}}
 	kept, err := ReadCheckpoint(w.cfg.Checkpoint)
@@ -86,7 +87,8 @@ func (w *writer) resume() (*Report, error) {
 	return &s.Report, w.begin(h)
 }
 
-// witnessed returns the last segments that together contain the lines of all witnesses. Without a witness it returns all segments.
+// witnessed returns the last segments that together contain the lines of all witnesses. Without a
+// witness it returns all segments.
 func (w *writer) witnessed(numbers []uint64, witnesses []Witness) []uint64 {
 	var oldest uint64
 	for _, witness := range witnesses {
@@ -170,7 +172,8 @@ func (w *writer) prepare() (displaced bool, err error) {
 	return displaced, err
 }
 
-// displaced reports whether another program has deleted, replaced or resized the open segment. Nothing may be pending.
+// displaced reports whether another program has deleted, replaced or resized the open segment.
+// Nothing may be pending.
 func (w *writer) displaced() bool {
 	named, err := os.Stat(w.path(w.header.Segment))
 	if err != nil {
@@ -209,7 +212,8 @@ func (w *writer) addEntries(entries []Entry) {
 	}
 }
 
-// write makes the pending lines durable. After a failure it writes all of them again, because a failed fsync may drop its pages.
+// write makes the pending lines durable. After a failure it writes all of them again, because a
+// failed fsync may drop its pages.
 func (w *writer) write() (err error) {
 	if len(w.pending) == 0 {
 		return nil
@@ -240,7 +244,8 @@ func (w *writer) write() (err error) {
 	return nil
 }
 
-// sign adds a signature and returns it. Nothing may be pending, or a crash could leave the key server's high-water mark ahead of the disk.
+// sign adds a signature and returns it. Nothing may be pending, or a crash could leave the key
+// server's high-water mark ahead of the disk.
 func (w *writer) sign() ([]byte, error) {
 	envelope, err := signatureFormat.Sign(encode(statement{w.cfg.Name, w.number, w.chain}), w.cfg.Key)
 	if err == nil {
@@ -250,7 +255,8 @@ func (w *writer) sign() ([]byte, error) {
 	return envelope, err
 }
 
-// announceExpiry returns the oldest segments whose successors began before the retention period, and adds a line that says so.
+// announceExpiry returns the oldest segments whose successors began before the retention period,
+// and adds a line that says so.
 func (w *writer) announceExpiry() ([]uint64, error) {
 	numbers, err := segments(w.cfg.Dir)
 	n := 0

@@ -44,7 +44,8 @@ func NewAuthority(p trust.Province, now time.Time) (*Authority, error) {
 	return newAuthority("Hutong cluster "+string(p), now)
 }
 
-// NewServerAuthority creates the CA of a province's HTTPS servers. It is never the cluster's CA, because mirrors get its certificates.
+// NewServerAuthority creates the CA of a province's HTTPS servers. It is never the cluster's CA,
+// because mirrors get its certificates.
 func NewServerAuthority(p trust.Province, now time.Time) (*Authority, error) {
 	return newAuthority(serverAuthority+string(p), now)
 }
@@ -88,8 +89,8 @@ func (a *Authority) Issue(p trust.Province, id string, public *ecdsa.PublicKey, 
 	return encode(der), nil
 }
 
-// IssueServer returns a PEM certificate for an HTTPS server under the hosts, which are DNS names or IP addresses. It names no node and
-// does not authenticate a client, so no cluster accepts it.
+// IssueServer returns a PEM certificate for an HTTPS server under the hosts, which are DNS names or
+// IP addresses. It names no node and does not authenticate a client, so no cluster accepts it.
 func (a *Authority) IssueServer(
 	name string,
 	hosts []string,

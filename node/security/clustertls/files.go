@@ -36,8 +36,9 @@ type Config struct {
 	Logger      *slog.Logger
 }
 
-// Files provides a node's credentials and reloads them when the files change. While the new files are inconsistent, the old credentials
-// stay in use and the error is logged. It is safe for concurrent use.
+// Files provides a node's credentials and reloads them when the files change. While the new files
+// are inconsistent, the old credentials stay in use and the error is logged. It is safe for
+// concurrent use.
 type Files struct {
 	cfg Config
 
@@ -51,7 +52,8 @@ type Files struct {
 
 var _ transport.Credentials = (*Files)(nil)
 
-// Open loads the files. An expired certificate is only logged: other nodes reject it, but its replacement is used without a restart.
+// Open loads the files. An expired certificate is only logged: other nodes reject it, but its
+// replacement is used without a restart.
 func Open(cfg Config) (*Files, error) {
 	f := &Files{cfg: cfg, watch: reload.NewWatch(cfg.Certificate, cfg.Key, cfg.CA)}
 	_, err := f.watch.Changed()

@@ -144,7 +144,8 @@ func TestOpenRefuses(t *testing.T) {
 	}
 }
 
-// A certificate that was renewed is used without a restart; files that do not fit together change nothing.
+// A certificate that was renewed is used without a restart; files that do not fit together change
+// nothing.
 func TestRenewedFilesAreLoaded(t *testing.T) {
 	f := newFiles(t)
 	opened := f.open()
@@ -194,7 +195,8 @@ func TestRenewedFilesAreLoaded(t *testing.T) {
 	}
 }
 
-// A node with an expired certificate starts, logs it and loads the renewed one. An expired certificate never replaces a valid one.
+// A node with an expired certificate starts, logs it and loads the renewed one. An expired
+// certificate never replaces a valid one.
 func TestEndedCertificate(t *testing.T) {
 	f := newFiles(t)
 	f.certify(id, time.Now().Add(-time.Minute))

@@ -1,8 +1,9 @@
 // Package connect creates clients of a node's API for Hutong's own programs.
 //
-// Package client is the public API and does not implement TLCP (GB/T 38636), the Chinese counterpart of TLS. This package adds the
-// transport: it trusts the CA certificates in a given file, speaks TLCP if those are SM2 certificates, and can present a client
-// certificate. It reads only the files that the caller names, and no environment variable. It is not part of the public API.
+// Package client is the public API and does not implement TLCP (GB/T 38636), the Chinese counterpart of
+// TLS. This package adds the transport: it trusts the CA certificates in a given file, speaks TLCP if
+// those are SM2 certificates, and can present a client certificate. It reads only the files that the
+// caller names, and no environment variable. It is not part of the public API.
 package connect
 
 import (
@@ -31,14 +32,15 @@ import (
 
 // Config says whom a client trusts and how it identifies itself. All fields are optional.
 type Config struct {
-	// CAFile is a PEM file with the only certificates to trust. Empty selects the system's CAs. A file with only SM2 certificates selects
-	// TLCP.
+	// CAFile is a PEM file with the only certificates to trust. Empty selects the system's CAs. A
+	// file with only SM2 certificates selects TLCP.
 	CAFile string
 	// CA is the content of such a file. It applies if CAFile is empty.
 	CA []byte
 	// Certificate is the client's TLCP certificate pair. The keys lie beside it: see tlcpcert.Beside.
 	Certificate string
-	// Protector opens those keys. It is called for each key that is loaded, and never otherwise, so it may prompt.
+	// Protector opens those keys. It is called for each key that is loaded, and never otherwise, so
+	// it may prompt.
 	Protector func() (keyfile.Protector, error)
 	// Verifier checks CAFile at each reading.
 	Verifier *signedfile.Verifier
@@ -49,7 +51,8 @@ type Config struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// Open returns a client of addresses, as client.New reads them. It fails if one is malformed or a file is unusable, and opens no connection.
+// Open returns a client of addresses, as client.New reads them. It fails if one is malformed or a
+// file is unusable, and opens no connection.
 func Open(addresses string, cfg Config) (*client.Client, error) {
 	transport := client.NewTransport()
 	if cfg.Dial != nil {
@@ -73,7 +76,8 @@ func Open(addresses string, cfg Config) (*client.Client, error) {
 	return c, nil
 }
 
-// Transport returns a transport for the address base, with the protection that Open gives a client. It fails like Open.
+// Transport returns a transport for the address base, with the protection that Open gives a client.
+// It fails like Open.
 func Transport(base string, cfg Config) (*http.Transport, error) {
 	u, err := url.Parse(base)
 	if err != nil {
@@ -102,7 +106,8 @@ func (cfg Config) secure(transport *http.Transport, u *url.URL) error {
 	return err
 }
 
-// TLCP returns a client that speaks only TLCP to the https address base. It fails if the address is malformed.
+// TLCP returns a client that speaks only TLCP to the https address base. It fails if the address is
+// malformed.
 func TLCP(base string, config *tlcp.Config) (*client.Client, error) {
 	transport := client.NewTransport()
 	useTLCP(transport, config)
@@ -135,8 +140,8 @@ func (cfg Config) tls() (*tls.Config, error) {
 	return &tls.Config{RootCAs: roots}, nil
 }
 
-// tlcpFor returns the TLCP settings for an address if all certificates in CAFile have SM2 keys, and otherwise nil. An http address on
-// this machine, such as api.monitor, stays plain.
+// tlcpFor returns the TLCP settings for an address if all certificates in CAFile have SM2 keys, and
+// otherwise nil. An http address on this machine, such as api.monitor, stays plain.
 func (cfg Config) tlcpFor(u *url.URL) (*tlcp.Config, error) {
 	if u.Scheme == "http" && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()) {
 		return nil, nil

@@ -1,9 +1,10 @@
-// Package outbound creates the HTTP transports with which a node calls servers that are not Hutong's: those of CAs, identity providers and
-// licence stores.
+// Package outbound creates the HTTP transports with which a node calls servers that are not
+// Hutong's: those of CAs, identity providers and licence stores.
 //
-// Such a server may be faulty or hostile, so all these calls share one conservative configuration: HTTP/1.1, no proxy, no compression, and
-// at most 16 KiB of response headers. The caller must still limit the duration of a request and the size of the response body. For clients
-// of a node's own API, see package connect.
+// Such a server may be faulty or hostile, so all these calls share one conservative configuration:
+// HTTP/1.1, no proxy, no compression, and at most 16 KiB of response headers. The caller must still
+// limit the duration of a request and the size of the response body. For clients of a node's own
+// API, see package connect.
 package outbound
 
 import (
@@ -37,8 +38,8 @@ type Config struct {
 	IdleTimeout    time.Duration // how long an unused connection stays open; 0 closes it after one request
 }
 
-// NewTransport returns a transport, which has no connection yet. Its RoundTrip follows no redirect, and unlike an http.Client it does not
-// quote the address in errors.
+// NewTransport returns a transport, which has no connection yet. Its RoundTrip follows no redirect,
+// and unlike an http.Client it does not quote the address in errors.
 func NewTransport(cfg Config) *http.Transport {
 	timeout := cmp.Or(cfg.ConnectTimeout, defaultConnectTimeout)
 	if cfg.Dial == nil {
@@ -63,7 +64,8 @@ func NewTransport(cfg Config) *http.Transport {
 	return t
 }
 
-// NewClient returns a client over NewTransport. It returns a redirect as the response, unless the caller replaces CheckRedirect.
+// NewClient returns a client over NewTransport. It returns a redirect as the response, unless the
+// caller replaces CheckRedirect.
 func NewClient(cfg Config) *http.Client {
 	return &http.Client{
 		Transport:     NewTransport(cfg),

@@ -1,9 +1,11 @@
-// Package settings signs and parses the province settings: one document with the access entries (who may call the API, in which role) and
-// the settings that must be equal on all nodes of a province. docs/formats/settings.md specifies it.
+// Package settings signs and parses the province settings: one document with the access entries
+// (who may call the API, in which role) and the settings that must be equal on all nodes of a
+// province. docs/formats/settings.md specifies it.
 //
-// The document is signed with the province's configuration key and checked against a Pin, so it may be delivered over any channel. It has a
-// number, by which a receiver can tell a newer document from an older one. The package neither stores nor distributes documents, and it
-// does not interpret Document.Shared; package config does.
+// The document is signed with the province's configuration key and checked against a Pin, so it may
+// be delivered over any channel. It has a number, by which a receiver can tell a newer document
+// from an older one. The package neither stores nor distributes documents, and it does not
+// interpret Document.Shared; package config does.
 package settings
 
 import (
@@ -17,7 +19,8 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// The version, the DSSE payload type and the limits. An envelope holds about 8,000 tokens or 1,000 certificates.
+// The version, the DSSE payload type and the limits. An envelope holds about 8,000 tokens or 1,000
+// certificates.
 const (
 	Version     = 1
 	PayloadType = "application/vnd.hutong.settings+json"
@@ -62,7 +65,8 @@ func Sign(d Document, key *sm2sig.PrivateKey) ([]byte, error) {
 	return raw, err
 }
 
-// Read parses an envelope. It does not verify the signature. Refusals: TooLarge, UnsupportedVersion, Malformed.
+// Read parses an envelope. It does not verify the signature. Refusals: TooLarge,
+// UnsupportedVersion, Malformed.
 func Read(raw []byte) (*Signed, error) {
 	d, envelope, err := dsse.Read(format, raw, readPayload)
 	if err != nil {
@@ -91,14 +95,16 @@ func readPayload(payload []byte) (*Document, error) {
 	return d, nil
 }
 
-// A Pin says whose documents a node or a mirror accepts. A mirror may know only the key; the other fields are then empty.
+// A Pin says whose documents a node or a mirror accepts. A mirror may know only the key; the other
+// fields are then empty.
 type Pin struct {
 	Key      *sm2sig.PublicKey
 	Province trust.Province
 	Cluster  string
 }
 
-// Verify is Read for a document that pin.Key has signed for the pinned province and cluster. Refusals: TooLarge, Malformed, BadSignature.
+// Verify is Read for a document that pin.Key has signed for the pinned province and cluster.
+// Refusals: TooLarge, Malformed, BadSignature.
 func Verify(raw []byte, pin Pin) (*Signed, error) {
 	envelope, err := format.Parse(raw)
 	if err != nil {

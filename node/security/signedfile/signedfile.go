@@ -1,12 +1,14 @@
-// Package signedfile protects configuration files against somebody who can write them but does not have the configuration key.
+// Package signedfile protects configuration files against somebody who can write them but does not
+// have the configuration key.
 //
-// The first line of a signed file is a YAML comment with an SM2 signature, so the file stays valid YAML. Besides the content, the signature
-// covers the file's purpose, a serial number, and the digests of other files that it relies on, such as CA certificates. A Verifier refuses
-// a file that is unsigned, changed, signed by another key, meant for another purpose, or older than one that it has accepted before (a
-// rollback).
+// The first line of a signed file is a YAML comment with an SM2 signature, so the file stays valid
+// YAML. Besides the content, the signature covers the file's purpose, a serial number, and the
+// digests of other files that it relies on, such as CA certificates. A Verifier refuses a file that
+// is unsigned, changed, signed by another key, meant for another purpose, or older than one that it
+// has accepted before (a rollback).
 //
-// The trust anchor is a Pin, which names the key. It must be stored where the writers of the files cannot change it, such as in the
-// service's environment.
+// The trust anchor is a Pin, which names the key. It must be stored where the writers of the files
+// cannot change it, such as in the service's environment.
 package signedfile
 
 import (
@@ -45,7 +47,8 @@ type Statement struct {
 	Key     *sm2sig.PublicKey `json:"key"`
 	Digest  trust.Digest      `json:"digest"` // SM3 of everything after the first line
 	Files   []File            `json:"files,omitzero"`
-	// Required are files that may change but must exist, because their absence would switch a protection off. See File.Path.
+	// Required are files that may change but must exist, because their absence would switch a
+	// protection off. See File.Path.
 	Required []string `json:"required,omitzero"`
 }
 
@@ -89,8 +92,8 @@ func Body(text []byte) []byte {
 	return text
 }
 
-// Parse returns the statement of the file name, if its own key has signed text. It does not decide whether that key is trusted. Refusals:
-// Unsigned, BadSignature.
+// Parse returns the statement of the file name, if its own key has signed text. It does not decide
+// whether that key is trusted. Refusals: Unsigned, BadSignature.
 func Parse(name string, text []byte) (*Statement, error) {
 	if !IsSigned(text) {
 		return nil, trust.Refuse(Unsigned, "%s has no signature in its first line", name)

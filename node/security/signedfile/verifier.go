@@ -24,7 +24,8 @@ type Config struct {
 	Serials       string // the file that remembers the key and the highest accepted serials
 }
 
-// A Verifier checks the files of one service. A nil Verifier accepts everything. It is safe for concurrent use.
+// A Verifier checks the files of one service. A nil Verifier accepts everything. It is safe for
+// concurrent use.
 type Verifier struct {
 	cfg Config
 	pin Pin
@@ -45,7 +46,8 @@ type serial struct {
 	Serial  uint64 `json:"serial"`
 }
 
-// Open checks the main file like Check, and writes nothing. It returns nil if there is no pin, no signature and no file of serials.
+// Open checks the main file like Check, and writes nothing. It returns nil if there is no pin, no
+// signature and no file of serials.
 func Open(cfg Config) (*Verifier, error) {
 	pin, err := ParsePin(cfg.Pin)
 	if err != nil {
@@ -89,8 +91,8 @@ func Open(cfg Config) (*Verifier, error) {
 // Key returns the id of the trusted key. v must not be nil.
 func (v *Verifier) Key() trust.KeyID { return v.seen.Key }
 
-// Enforce prepares v for a running service: it requires a pin and calls Remember. Without a pin, whoever can write the files could also
-// switch the checks off.
+// Enforce prepares v for a running service: it requires a pin and calls Remember. Without a pin,
+// whoever can write the files could also switch the checks off.
 func (v *Verifier) Enforce(log *slog.Logger) error {
 	if v == nil {
 		return nil
@@ -123,8 +125,9 @@ func (v *Verifier) Remember() error {
 	return v.store(v.seen.Files)
 }
 
-// Check verifies text, which the caller has read from path, and the files that its statement covers. Each refusal names the file: Unsigned,
-// BadSignature, UnknownKey, NotPinned (another subject), Rollback.
+// Check verifies text, which the caller has read from path, and the files that its statement
+// covers. Each refusal names the file: Unsigned, BadSignature, UnknownKey, NotPinned (another
+// subject), Rollback.
 func (v *Verifier) Check(path, subject string, text []byte) error {
 	if v == nil {
 		return nil
@@ -134,7 +137,8 @@ func (v *Verifier) Check(path, subject string, text []byte) error {
 	return err
 }
 
-// CheckCovered verifies content, which the caller has read from path, against the current signature of the main file.
+// CheckCovered verifies content, which the caller has read from path, against the current signature
+// of the main file.
 func (v *Verifier) CheckCovered(path string, content []byte) error {
 	if v == nil {
 		return nil
@@ -248,7 +252,8 @@ func readSerials(path string) (s serials, err error) {
 	return s, err
 }
 
-// NextSerial returns least, or more if that is needed to exceed all serials in the file of serials at path.
+// NextSerial returns least, or more if that is needed to exceed all serials in the file of serials
+// at path.
 func NextSerial(path string, least uint64) uint64 {
 	seen, _ := readSerials(path) // Open reports a damaged file
 	for _, s := range seen.Files {

@@ -47,7 +47,8 @@ func (a Alert) Error() string {
 	return fmt.Sprintf("the peer sent the TLCP alert %s", name)
 }
 
-// Internal reports whether the peer failed by itself, as it does without its keys, and did not reject this side.
+// Internal reports whether the peer failed by itself, as it does without its keys, and did not
+// reject this side.
 func (a Alert) Internal() bool { return a == internalError }
 
 // A failure is a local error together with the alert that tells the peer.

@@ -19,8 +19,9 @@ const (
 
 // cbc protects a record as IV ‖ SM4-CBC(plaintext ‖ HMAC-SM3 ‖ padding ‖ length of the padding).
 //
-// The length of the padding is secret until the MAC is verified. No branch, address or amount of hashing in open depends on it, because
-// that would let an attacker decrypt records (AlFardan and Paterson, "Lucky Thirteen", 2013). crypto/hmac cannot hide a length.
+// The length of the padding is secret until the MAC is verified. No branch, address or amount of
+// hashing in open depends on it, because that would let an attacker decrypt records (AlFardan and
+// Paterson, "Lucky Thirteen", 2013). crypto/hmac cannot hide a length.
 type cbc struct {
 	encrypter, decrypter cbcMode
 	innerKey, outerKey   [hashBlockSize]byte // of RFC 2104
@@ -114,8 +115,9 @@ func (c *cbc) open(header *macHeader, body []byte) ([]byte, bool) {
 	return body[:n], true
 }
 
-// finishHash adds tail[:n] to the hash, which has received written bytes, and returns the digest without revealing n. It builds SM3's
-// padding with masks, hashes as many blocks as the whole tail would need, and keeps the state after the right block.
+// finishHash adds tail[:n] to the hash, which has received written bytes, and returns the digest
+// without revealing n. It builds SM3's padding with masks, hashes as many blocks as the whole tail
+// would need, and keeps the state after the right block.
 func (c *cbc) finishHash(written int, tail []byte, n int) []byte {
 	end := written + n
 	final := (end + 8) >> 6 // the block that has room for 0x80 and the length

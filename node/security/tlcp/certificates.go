@@ -13,7 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// maxCertificates bounds a Certificate message, and with it the signature checks that a stranger can cause.
+// maxCertificates bounds a Certificate message, and with it the signature checks that a stranger
+// can cause.
 const maxCertificates = 1 + certs.MaxPathLength
 
 // Extended key usages of RFC 5280, 4.2.1.12.
@@ -59,7 +60,8 @@ func (p *Peer) Leaves() []*certs.Certificate {
 	return []*certs.Certificate{p.Sign, p.Encrypt}
 }
 
-// VerifyHostname returns an error unless an alternative name of the signing certificate matches host, a DNS name or an IP address.
+// VerifyHostname returns an error unless an alternative name of the signing certificate matches
+// host, a DNS name or an IP address.
 func (p *Peer) VerifyHostname(host string) error {
 	parsed, err := smx509.ParseCertificate(p.Sign.Raw)
 	if err != nil {
@@ -90,14 +92,16 @@ func checkPair(sign, encrypt *certs.Certificate) error {
 	return nil
 }
 
-// Authorities is a set of trusted CAs and of revoked keys. It caches the valid signatures of certificates and is safe for concurrent use.
+// Authorities is a set of trusted CAs and of revoked keys. It caches the valid signatures of
+// certificates and is safe for concurrent use.
 type Authorities struct {
 	roots   []*certs.Certificate
 	revoked map[trust.KeyID]bool
 	cache   certs.SignatureCache
 }
 
-// NewAuthorities returns the set of roots. It refuses a pair that has a revoked key, whoever certified that key and however often.
+// NewAuthorities returns the set of roots. It refuses a pair that has a revoked key, whoever
+// certified that key and however often.
 func NewAuthorities(roots []*certs.Certificate, revoked ...trust.KeyID) *Authorities {
 	a := &Authorities{roots: slices.Clone(roots), revoked: make(map[trust.KeyID]bool, len(revoked))}
 	for _, key := range revoked {
@@ -114,8 +118,9 @@ func (a *Authorities) Revokes(p *Peer) bool {
 
 var errNoAuthority = errors.New("no CA is configured for TLCP peers")
 
-// Verify checks that both certificates of p lead to a root by SM2 keys alone. Each path must be in force at the given time, and its
-// extended key usages must allow a server or a client. It returns ErrRevoked for a revoked key, and reads no CRL.
+// Verify checks that both certificates of p lead to a root by SM2 keys alone. Each path must be in
+// force at the given time, and its extended key usages must allow a server or a client. It returns
+// ErrRevoked for a revoked key, and reads no CRL.
 func (a *Authorities) Verify(p *Peer, server bool, at time.Time) error {
 	if a == nil {
 		return errNoAuthority
@@ -154,8 +159,8 @@ func (a *Authorities) Verify(p *Peer, server bool, at time.Time) error {
 	return nil
 }
 
-// parsePeer parses the certificates of a Certificate message and checks that they form a pair. single also allows a signing
-// certificate with nothing but CAs after it.
+// parsePeer parses the certificates of a Certificate message and checks that they form a pair.
+// single also allows a signing certificate with nothing but CAs after it.
 func parsePeer(list [][]byte, single bool) (*Peer, error) {
 	if len(list) == 0 {
 		return nil, errOneCertificate

@@ -1,12 +1,13 @@
-// Package tlcp implements TLCP 1.1 (GB/T 38636-2020), the Chinese protocol for transport security, with the cipher suites ECC_SM4_GCM_SM3
-// and ECC_SM4_CBC_SM3. Its API follows crypto/tls.
+// Package tlcp implements TLCP 1.1 (GB/T 38636-2020), the Chinese protocol for transport security,
+// with the cipher suites ECC_SM4_GCM_SM3 and ECC_SM4_CBC_SM3. Its API follows crypto/tls.
 //
-// TLCP resembles TLS 1.1 and 1.2 with the algorithms SM2, SM3 and SM4. The main difference is that a party authenticates with two
-// certificates, one for signing and one for encryption. In the ECC suites the client encrypts the pre-master secret to the server's
-// encryption key, so there is no forward secrecy: whoever obtains that key can decrypt recorded traffic.
+// TLCP resembles TLS 1.1 and 1.2 with the algorithms SM2, SM3 and SM4. The main difference is that
+// a party authenticates with two certificates, one for signing and one for encryption. In the ECC
+// suites the client encrypts the pre-master secret to the server's encryption key, so there is no
+// forward secrecy: whoever obtains that key can decrypt recorded traffic.
 //
-// The package has no session resumption, renegotiation, compression or extensions, and it never falls back to TLS. docs/formats/tlcp.md
-// lists its choices where the standard leaves them open.
+// The package has no session resumption, renegotiation, compression or extensions, and it never
+// falls back to TLS. docs/formats/tlcp.md lists its choices where the standard leaves them open.
 package tlcp
 
 import (
@@ -37,7 +38,8 @@ func (s Suite) String() string {
 	return fmt.Sprintf("%#04x", uint16(s))
 }
 
-// ClientAuth is a server's policy for client certificates. The server verifies all certificates that it receives.
+// ClientAuth is a server's policy for client certificates. The server verifies all certificates
+// that it receives.
 type ClientAuth int
 
 // The policies.
@@ -47,23 +49,29 @@ const (
 	RequireClientCert
 )
 
-// A Config configures a client or a server. Connections may share it and call its functions concurrently. It must not change after
-// its first use.
+// A Config configures a client or a server. Connections may share it and call its functions
+// concurrently. It must not change after its first use.
 type Config struct {
-	// Identity returns this side's certificates and keys, once for each handshake. For an anonymous client, it or its result is nil.
+	// Identity returns this side's certificates and keys, once for each handshake. For an anonymous
+	// client, it or its result is nil.
 	Identity func() *Identity
-	// Authorities returns the CAs that the peer's certificates must lead to, once for each handshake. A nil result refuses all.
-	// An open connection calls it for each Write and each received record, and ends with ErrRevoked once a key of the peer is revoked.
+	// Authorities returns the CAs that the peer's certificates must lead to, once for each
+	// handshake. A nil result refuses all. An open connection calls it for each Write and each
+	// received record, and ends with ErrRevoked once a key of the peer is revoked.
 	Authorities func() *Authorities
-	// ServerName is the DNS name or IP address that a client requires in the server's certificate. Empty skips this check.
+	// ServerName is the DNS name or IP address that a client requires in the server's certificate.
+	// Empty skips this check.
 	ServerName string
-	// VerifyPeer can refuse certificates after the other checks. The peer has not yet proved that it has the keys. Without Authorities,
-	// VerifyPeer decides alone. Without both, all certificates are refused.
+	// VerifyPeer can refuse certificates after the other checks. The peer has not yet proved that
+	// it has the keys. Without Authorities, VerifyPeer decides alone. Without both, all
+	// certificates are refused.
 	VerifyPeer func(*Peer) error
 	ClientAuth ClientAuth
-	// OneClientCertificate makes a client omit its encryption certificate, which these suites do not use, and a server accept that.
+	// OneClientCertificate makes a client omit its encryption certificate, which these suites do
+	// not use, and a server accept that.
 	OneClientCertificate bool
-	// SignMessages makes a client sign the handshake messages instead of their digest. A server always accepts both.
+	// SignMessages makes a client sign the handshake messages instead of their digest. A server
+	// always accepts both.
 	SignMessages bool
 	// Suites are in order of preference, and the server's order decides. Empty means GCM, then CBC.
 	Suites []Suite
@@ -71,7 +79,8 @@ type Config struct {
 	HandshakeTimeout time.Duration
 	// Now returns the time at which certificates must be in force. Nil means time.Now.
 	Now func() time.Time
-	// AcquireKey, if set, runs before each use of a key by a server, and done after it. It may wait until ctx ends. An error ends the handshake.
+	// AcquireKey, if set, runs before each use of a key by a server, and done after it. It may wait
+	// until ctx ends. An error ends the handshake.
 	AcquireKey func(ctx context.Context, remote net.Addr) (done func(), err error)
 	// Failed, if set, receives the error of each failed handshake. An http.Server would drop it.
 	Failed func(remote net.Addr, err error)

@@ -19,7 +19,8 @@ const (
 	maxWrite = 4 * maxPlaintext
 )
 
-// A Conn is a TLCP connection. It is safe for concurrent use. The first Read or Write runs the handshake.
+// A Conn is a TLCP connection. It is safe for concurrent use. The first Read or Write runs the
+// handshake.
 type Conn struct {
 	conn   net.Conn
 	config *Config
@@ -37,7 +38,8 @@ type Conn struct {
 // State is the result of a handshake.
 type State struct {
 	Suite Suite
-	// Peer is verified, and the peer has proved that it has the signing key. It is nil for an anonymous client.
+	// Peer is verified, and the peer has proved that it has the signing key. It is nil for an
+	// anonymous client.
 	Peer *Peer
 }
 
@@ -54,8 +56,9 @@ func Server(conn net.Conn, config *Config) *Conn {
 // Handshake is HandshakeContext without a context.
 func (c *Conn) Handshake() error { return c.HandshakeContext(context.Background()) }
 
-// HandshakeContext runs the handshake once. Further calls wait for it and return its result. A failure closes the connection. The end
-// of ctx or of Config.HandshakeTimeout closes it too, but does not interrupt a call to a key.
+// HandshakeContext runs the handshake once. Further calls wait for it and return its result. A
+// failure closes the connection. The end of ctx or of Config.HandshakeTimeout closes it too, but
+// does not interrupt a call to a key.
 func (c *Conn) HandshakeContext(ctx context.Context) error {
 	c.once.Do(func() {
 		ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.config.HandshakeTimeout, defaultHandshakeTimeout))
@@ -92,10 +95,11 @@ func (c *Conn) State() State {
 	return c.state
 }
 
-// Read returns authenticated data. After the handshake, a timeout leaves the connection usable. All other errors are permanent.
+// Read returns authenticated data. After the handshake, a timeout leaves the connection usable. All
+// other errors are permanent.
 //
-// A stream that ends inside a record gives io.ErrUnexpectedEOF. As in crypto/tls, one that ends between records gives io.EOF even
-// without close_notify, so the application must frame its messages.
+// A stream that ends inside a record gives io.ErrUnexpectedEOF. As in crypto/tls, one that ends between
+// records gives io.EOF even without close_notify, so the application must frame its messages.
 func (c *Conn) Read(b []byte) (int, error) {
 	if err := c.Handshake(); err != nil || len(b) == 0 {
 		return 0, err
@@ -183,7 +187,8 @@ func (c *Conn) CloseWrite() error {
 	return c.lastAlert(warning, closeNotify)
 }
 
-// Close interrupts all calls and closes the connection. Unless a Write is running, it first spends up to a second on close_notify.
+// Close interrupts all calls and closes the connection. Unless a Write is running, it first spends
+// up to a second on close_notify.
 func (c *Conn) Close() error {
 	if c.established.Load() && c.out.TryLock() {
 		_ = c.lastAlert(warning, closeNotify) // the peer may be gone

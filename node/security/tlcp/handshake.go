@@ -12,8 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// A handshake is the state of one full handshake (GB/T 38636, 6.4.4). Each side is a fixed sequence of steps, and each step names the
-// message that it expects, so a peer cannot skip or reorder any.
+// A handshake is the state of one full handshake (GB/T 38636, 6.4.4). Each side is a fixed sequence
+// of steps, and each step names the message that it expects, so a peer cannot skip or reorder any.
 type handshake struct {
 	*Conn
 	ctx         context.Context

@@ -289,7 +289,8 @@ func TestMessagesInRecordsOfOneByte(t *testing.T) {
 	mustShake(t, Client(a, cc), Server(b, sc))
 }
 
-// exchange runs a client that sends ciphertext, derives its keys from premaster, and signs the messages as GmSSL does.
+// exchange runs a client that sends ciphertext, derives its keys from premaster, and signs the
+// messages as GmSSL does.
 func exchange(t *testing.T, ciphertext, premaster []byte) error {
 	a, b := sockets(t)
 	cc, sc := configs()

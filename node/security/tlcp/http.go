@@ -8,9 +8,10 @@ import (
 	"net/url"
 )
 
-// ConfigureTransport makes t speak only TLCP: for https addresses, without a proxy, over the connections of t.DialContext. It refuses
-// http addresses, also after a redirect. The server's certificate must name the host of the address, unless config has no Authorities
-// and leaves the decision to VerifyPeer.
+// ConfigureTransport makes t speak only TLCP: for https addresses, without a proxy, over the
+// connections of t.DialContext. It refuses http addresses, also after a redirect. The server's
+// certificate must name the host of the address, unless config has no Authorities and leaves the
+// decision to VerifyPeer.
 func ConfigureTransport(t *http.Transport, config *Config) {
 	t.Proxy = func(r *http.Request) (*url.URL, error) {
 		if r.URL.Scheme != "https" || r.URL.Hostname() == "" {

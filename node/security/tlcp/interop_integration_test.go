@@ -18,7 +18,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-// Wireshark gets only the premaster secret. It derives the keys and verifies the records with its own code.
+// Wireshark gets only the premaster secret. It derives the keys and verifies the records with its
+// own code.
 func TestWiresharkDecrypts(t *testing.T) {
 	tier.Need(t, "tshark")
 	for _, suite := range bothSuites {

@@ -12,7 +12,8 @@ import (
 	theirx509 "github.com/tjfoc/gmsm/x509"
 )
 
-// gmtlsConfig configures an implementation that shares no code with this one, not even SM2, SM3 or SM4. It has only the CBC suite.
+// gmtlsConfig configures an implementation that shares no code with this one, not even SM2, SM3 or
+// SM4. It has only the CBC suite.
 func gmtlsConfig(name string) *gmtls.Config {
 	pool := theirx509.NewCertPool()
 	pool.AddCert(must(theirx509.ParseCertificate(root.cert.Raw)))

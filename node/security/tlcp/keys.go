@@ -46,7 +46,8 @@ type protection interface {
 	open(header *macHeader, body []byte) (plain []byte, ok bool)
 }
 
-// A macHeader is authenticated with each record: sequence number, type, version and length of the plaintext.
+// A macHeader is authenticated with each record: sequence number, type, version and length of the
+// plaintext.
 type macHeader [13]byte
 
 func (h *macHeader) withLength(n int) []byte {
@@ -84,7 +85,8 @@ func newSM4(key []byte) cipher.Block {
 	return block
 }
 
-// gcm protects a record as explicit nonce ‖ ciphertext ‖ tag. It sends the sequence number as the explicit nonce.
+// gcm protects a record as explicit nonce ‖ ciphertext ‖ tag. It sends the sequence number as the
+// explicit nonce.
 type gcm struct {
 	aead  cipher.AEAD
 	nonce [saltSize + 8]byte

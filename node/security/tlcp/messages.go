@@ -78,7 +78,8 @@ func readHelloStart(s *cryptobyte.String) (random []byte, err error) {
 	return random, nil
 }
 
-// onlyExtensions reports whether s is empty or a well-formed list of TLS extensions. Browsers send them, and this package ignores them.
+// onlyExtensions reports whether s is empty or a well-formed list of TLS extensions. Browsers send
+// them, and this package ignores them.
 func onlyExtensions(s cryptobyte.String) bool {
 	var list, content cryptobyte.String
 	if !s.Empty() && !s.ReadUint16LengthPrefixed(&list) {
@@ -162,8 +163,8 @@ func parseCertificates(s cryptobyte.String) (all [][]byte, err error) {
 	return all, nil
 }
 
-// marshalCertificateRequest names the CAs, because some clients send no certificate otherwise. If they do not fit, it names none,
-// which means any.
+// marshalCertificateRequest names the CAs, because some clients send no certificate otherwise. If
+// they do not fit, it names none, which means any.
 func marshalCertificateRequest(a *Authorities) []byte {
 	var names []byte
 	if a != nil {
@@ -207,7 +208,8 @@ func marshalCiphertext(c []byte) []byte {
 	return b.BytesOrPanic()
 }
 
-// parseCiphertext reverses marshalCiphertext for the ciphertext of a premaster secret. It accepts only DER.
+// parseCiphertext reverses marshalCiphertext for the ciphertext of a premaster secret. It accepts
+// only DER.
 func parseCiphertext(s cryptobyte.String) ([]byte, error) {
 	var fields cryptobyte.String
 	var x, y, c3, c2 []byte

@@ -13,14 +13,17 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// ErrTwoOwners is returned when nothing shows that a signing and an encryption certificate belong together.
+// ErrTwoOwners is returned when nothing shows that a signing and an encryption certificate belong
+// together.
 var ErrTwoOwners = errors.New("the two TLCP certificates name different owners")
 
-// oneOwner reports whether two certificates were issued to one party. Otherwise somebody who can use only a server's signing key could
-// pair it with an encryption certificate of their own, and pass for that server.
+// oneOwner reports whether two certificates were issued to one party. Otherwise somebody who can
+// use only a server's signing key could pair it with an encryption certificate of their own, and
+// pass for that server.
 //
-// Tongsuo's recipe gives the two different common names. That is accepted under one issuer if the rest of the subjects is equal, and
-// either the names differ only in a word for the role, or both certificates are for exactly the same hosts.
+// Tongsuo's recipe gives the two different common names. That is accepted under one issuer if the
+// rest of the subjects is equal, and either the names differ only in a word for the role, or both
+// certificates are for exactly the same hosts.
 func oneOwner(sign, encrypt *certs.Certificate) bool {
 	if sign.Subject() == encrypt.Subject() {
 		return true
@@ -39,8 +42,8 @@ func oneOwner(sign, encrypt *certs.Certificate) bool {
 	return differInRole(signName, encryptName) || (len(hosts) > 0 && slices.Equal(hosts, hostsOf(encrypt)))
 }
 
-// splitSubject returns the common name in lower case and the other attributes. The name is empty unless there is exactly one, and all
-// attributes are readable.
+// splitSubject returns the common name in lower case and the other attributes. The name is empty
+// unless there is exactly one, and all attributes are readable.
 func splitSubject(c *certs.Certificate) (name string, rest []pkix.AttributeTypeAndValue) {
 	var subject pkix.RDNSequence
 	if _, err := asn1.Unmarshal([]byte(c.Subject()), &subject); err != nil {
@@ -63,7 +66,8 @@ func splitSubject(c *certs.Certificate) (name string, rest []pkix.AttributeTypeA
 	return name, rest
 }
 
-// differInRole reports whether two names are equal but for one word, as "server sign" and "server enc" are.
+// differInRole reports whether two names are equal but for one word, as "server sign" and "server
+// enc" are.
 func differInRole(sign, encrypt string) bool {
 	for sign != "" && encrypt != "" && sign[0] == encrypt[0] {
 		sign = sign[1:]

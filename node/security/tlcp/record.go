@@ -15,7 +15,8 @@ const (
 	maxCiphertext = maxPlaintext + 2048
 )
 
-// maxIgnored bounds consecutive empty records and warnings, which would otherwise keep a Read busy for ever.
+// maxIgnored bounds consecutive empty records and warnings, which would otherwise keep a Read busy
+// for ever.
 const maxIgnored = 16
 
 // Record types.
@@ -32,7 +33,8 @@ const (
 	fatal   = 2
 )
 
-// A direction is the state of reading or of writing. The handshake owns it first. Afterwards its mutex guards it.
+// A direction is the state of reading or of writing. The handshake owns it first. Afterwards its
+// mutex guards it.
 type direction struct {
 	sync.Mutex
 	protection protection // nil before ChangeCipherSpec
@@ -133,7 +135,8 @@ func (r *reader) anyRecord() (kind byte, body []byte, err error) {
 	return kind, body, nil
 }
 
-// record returns the non-empty content of the next record, which must be of the wanted type. It is valid until the next call.
+// record returns the non-empty content of the next record, which must be of the wanted type. It is
+// valid until the next call.
 func (r *reader) record(want byte) ([]byte, error) {
 	for range maxIgnored {
 		kind, body, err := r.anyRecord()

@@ -68,8 +68,8 @@ func (h *handshake) readClientKeyExchange() error {
 		}
 	}
 
-	// A random secret replaces a bad one. The handshake then fails at Finished, as it does for any client that does not know the
-	// plaintext (RFC 5246, 7.4.7.1).
+	// A random secret replaces a bad one. The handshake then fails at Finished, as it does for any
+	// client that does not know the plaintext (RFC 5246, 7.4.7.1).
 	premaster := newPremaster()
 	decrypted, err := h.withKey(func() ([]byte, error) {
 		return h.identity.EncryptKey.Decrypt(ciphertext, sm2sig.C1C3C2)
@@ -86,7 +86,8 @@ func (h *handshake) readClientKeyExchange() error {
 	return nil
 }
 
-// readCertificateVerify accepts both readings of the standard: a signature of the messages' digest, and GmSSL's of the messages.
+// readCertificateVerify accepts both readings of the standard: a signature of the messages' digest,
+// and GmSSL's of the messages.
 func (h *handshake) readCertificateVerify() error {
 	digest := h.digest()
 	messages := h.transcript

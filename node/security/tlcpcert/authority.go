@@ -58,7 +58,8 @@ type Subject struct {
 	Client bool     // the pair cannot serve; otherwise it fits both sides
 }
 
-// Issue certifies two keys for 730 days and returns the content of Paths.Certificate. It includes the CA unless that is a root.
+// Issue certifies two keys for 730 days and returns the content of Paths.Certificate. It includes
+// the CA unless that is a root.
 func (a *Authority) Issue(s Subject, sign, encrypt *sm2sig.PublicKey, now time.Time) ([]byte, error) {
 	if len(s.Name) > certs.MaxName { // it identifies the owner, so it must not be shortened
 		return nil, fmt.Errorf("the name of a TLCP pair has %d bytes, want at most %d", len(s.Name), certs.MaxName)

@@ -1,9 +1,9 @@
-// Package tlcpcert issues, loads and reloads the certificates for TLCP (GB/T 38636). In TLCP each party has a pair of SM2 certificates, one
-// for signing and one for encryption.
+// Package tlcpcert issues, loads and reloads the certificates for TLCP (GB/T 38636). In TLCP each
+// party has a pair of SM2 certificates, one for signing and one for encryption.
 //
-// An Authority is a private CA that issues pairs. Files loads a pair, its keys and the trusted CAs, and turns them into the configuration
-// of package tlcp. Changed files take effect without a restart; if they are inconsistent, for example halfway through a renewal, the
-// previous ones stay in use.
+// An Authority is a private CA that issues pairs. Files loads a pair, its keys and the trusted CAs, and
+// turns them into the configuration of package tlcp. Changed files take effect without a restart; if
+// they are inconsistent, for example halfway through a renewal, the previous ones stay in use.
 //
 // Revocation uses no CRL. The file of trusted CAs lists the revoked keys instead; see Trusted.
 package tlcpcert
@@ -41,7 +41,8 @@ type Paths struct {
 	SignMessages         bool `yaml:"signMessages,omitempty"`
 }
 
-// Beside returns the paths for the pair in x.pem, whose keys are x-sign-key.pem and x-encrypt-key.pem. Either argument may be empty.
+// Beside returns the paths for the pair in x.pem, whose keys are x-sign-key.pem and
+// x-encrypt-key.pem. Either argument may be empty.
 func Beside(certificate, ca string) Paths {
 	if certificate == "" {
 		return Paths{CA: ca}
@@ -96,7 +97,8 @@ type content struct {
 	authorities *tlcp.Authorities
 }
 
-// Open loads the files. It only logs an expired pair, so that the node starts and can load the replacement.
+// Open loads the files. It only logs an expired pair, so that the node starts and can load the
+// replacement.
 func Open(cfg Config) (*Files, error) {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)).With("setting", cfg.Setting)
 	var paths []string
@@ -124,7 +126,8 @@ func (f *Files) Identity() *tlcp.Identity { return f.current().identity }
 // Authorities returns the CAs, or nil without Paths.CA.
 func (f *Files) Authorities() *tlcp.Authorities { return f.current().authorities }
 
-// CheckValidity returns an error if the pair in use or one of its intermediates has expired or is not yet valid.
+// CheckValidity returns an error if the pair in use or one of its intermediates has expired or is
+// not yet valid.
 func (f *Files) CheckValidity() error { return f.checkValidity(f.current().identity) }
 
 func (f *Files) checkValidity(id *tlcp.Identity) error {
@@ -185,7 +188,8 @@ func (f *Files) current() *content {
 	return f.content.Load()
 }
 
-// refresh loads the files if they have changed, if the signature that the CA file lacked has arrived, or a minute after the key server failed.
+// refresh loads the files if they have changed, if the signature that the CA file lacked has
+// arrived, or a minute after the key server failed.
 func (f *Files) refresh() {
 	changed, _ := f.watch.Changed() // a missing key must not keep load from reading revocations
 	due := !f.retry.IsZero() && !time.Now().Before(f.retry)

@@ -18,8 +18,9 @@ const (
 	keyType     = "PUBLIC KEY"
 )
 
-// A Request asks for a pair. Its file has two PEM blocks: a PKCS #10 request of the signing key, and the public encryption key, which
-// cannot sign in a device. Nothing in the file proves who sent it, so people compare its Digest.
+// A Request asks for a pair. Its file has two PEM blocks: a PKCS #10 request of the signing key,
+// and the public encryption key, which cannot sign in a device. Nothing in the file proves who sent
+// it, so people compare its Digest.
 type Request struct{ Sign, Encrypt *sm2sig.PublicKey }
 
 // MakeRequest returns the content of a request's file.

@@ -15,8 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// ClientConfig returns the settings of a client that trusts the CAs and shows the pair, if there is one. They are also the basis of a
-// server's settings. A nil f gives nil.
+// ClientConfig returns the settings of a client that trusts the CAs and shows the pair, if there is
+// one. They are also the basis of a server's settings. A nil f gives nil.
 func (f *Files) ClientConfig() *tlcp.Config {
 	if f == nil {
 		return nil
@@ -31,8 +31,8 @@ func (f *Files) ClientConfig() *tlcp.Config {
 	}
 }
 
-// ServerConfig returns the settings of a server that logs failed handshakes. With CAs, it asks clients for certificates. A nil f gives
-// nil.
+// ServerConfig returns the settings of a server that logs failed handshakes. With CAs, it asks
+// clients for certificates. A nil f gives nil.
 func (f *Files) ServerConfig(requireCertificate bool) *tlcp.Config {
 	c := f.ClientConfig()
 	switch {
@@ -44,7 +44,8 @@ func (f *Files) ServerConfig(requireCertificate bool) *tlcp.Config {
 		c.ClientAuth = tlcp.OptionalClientCert
 	}
 
-	// Strangers can cause these lines, so each kind has a limit. Their noise must not hide the server's own fault.
+	// Strangers can cause these lines, so each kind has a limit. Their noise must not hide the
+	// server's own fault.
 	own := &rate.Sometimes{Interval: logEvery}
 	others := &rate.Sometimes{First: 10, Interval: logEvery}
 	c.Failed = func(remote net.Addr, err error) {
@@ -66,8 +67,8 @@ func (f *Files) ServerConfig(requireCertificate bool) *tlcp.Config {
 // logEvery is the shortest interval between two lines about failed handshakes.
 const logEvery = 10 * time.Second
 
-// Bounds of one port. A stranger's hello costs a signature, so a flood must wait here and not at the key server, where it would time
-// out the calls of other ports.
+// Bounds of one port. A stranger's hello costs a signature, so a flood must wait here and not at
+// the key server, where it would time out the calls of other ports.
 const (
 	maxKeyUses = 4    // at a time
 	maxWaiting = 1024 // handshakes of one address

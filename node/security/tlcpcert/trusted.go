@@ -14,7 +14,8 @@ import (
 
 const maxBytes = 256 << 10 // about 1,900 revoked keys
 
-// A revoked key is a PEM block with one line: the key's id in hexadecimal. That is also valid base64, so OpenSSL skips the block.
+// A revoked key is a PEM block with one line: the key's id in hexadecimal. That is also valid
+// base64, so OpenSSL skips the block.
 const revokedBlock = "-----BEGIN HUTONG REVOKED KEY-----\n%s\n-----END HUTONG REVOKED KEY-----\n"
 
 var revokedSyntax = regexp.MustCompile(
@@ -23,7 +24,8 @@ var revokedSyntax = regexp.MustCompile(
 
 // Trusted is the content of Paths.CA.
 //
-// The file revokes keys, not serial numbers. A renewal keeps the keys, so a thief could use any earlier certificate.
+// The file revokes keys, not serial numbers. A renewal keeps the keys, so a thief could use any
+// earlier certificate.
 type Trusted struct {
 	Roots   []*certs.Certificate
 	Revoked []trust.KeyID
@@ -32,7 +34,8 @@ type Trusted struct {
 // ReadTrusted parses a file like Paths.CA, of at most 256 KiB.
 func ReadTrusted(path string) (Trusted, error) { return read(path, nil) }
 
-// Revoke returns the text of a CA file with keys added. It skips those that are there, and fails if the result would be unreadable.
+// Revoke returns the text of a CA file with keys added. It skips those that are there, and fails if
+// the result would be unreadable.
 func Revoke(text []byte, keys []trust.KeyID) ([]byte, error) {
 	t, err := ParseTrusted(text)
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// BenchmarkClusterHandshake measures from the dial until the first byte has arrived, on loopback and without a key server. The target
-// for TLCP is at most the time of TLS.
+// BenchmarkClusterHandshake measures from the dial until the first byte has arrived, on loopback
+// and without a key server. The target for TLCP is at most the time of TLS.
 func BenchmarkClusterHandshake(b *testing.B) {
 	withAndWithoutTLCP(b, func(b *testing.B, f *nodetest.Federation) {
 		nodes := f.Clusters[0].Nodes
@@ -28,8 +28,8 @@ func BenchmarkClusterHandshake(b *testing.B) {
 	})
 }
 
-// BenchmarkFederationHandshake measures from the dial until libp2p has identified the peer. The target for TLCP with Noise inside is at
-// most 1.8 times the time of Noise alone.
+// BenchmarkFederationHandshake measures from the dial until libp2p has identified the peer. The
+// target for TLCP with Noise inside is at most 1.8 times the time of Noise alone.
 func BenchmarkFederationHandshake(b *testing.B) {
 	withAndWithoutTLCP(b, func(b *testing.B, f *nodetest.Federation) {
 		from := trusttest.Must(f.OpenPort(f.Clusters[0].Nodes[0], nil))

@@ -33,7 +33,8 @@ func OpenCluster(cfg tlcpcert.Config, own trust.Province, node string) (*Cluster
 	return &Cluster{files}, nil
 }
 
-// whileInForce returns the nearest time at which the pair is in force. Files reports the dates by itself.
+// whileInForce returns the nearest time at which the pair is in force. Files reports the dates by
+// itself.
 func whileInForce(id *tlcp.Identity) time.Time {
 	return min(
 		max(trust.TimeOf(time.Now()), id.Sign.NotBefore, id.Encrypt.NotBefore),

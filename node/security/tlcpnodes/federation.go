@@ -30,8 +30,9 @@ type listedRoots struct {
 	*tlcp.Authorities
 }
 
-// OpenFederation loads the files. The pair must name the given node. The optional CAs, except private ones, may certify the nodes of
-// every admitted province. Each handshake calls accepted, which returns the national list or nil.
+// OpenFederation loads the files. The pair must name the given node. The optional CAs, except
+// private ones, may certify the nodes of every admitted province. Each handshake calls accepted,
+// which returns the national list or nil.
 func OpenFederation(
 	cfg tlcpcert.Config,
 	own trust.Province,
@@ -64,7 +65,8 @@ func (f *Federation) Secure(raw net.Conn, server bool, verified func(trust.Provi
 	return secure(raw, server, cfg)
 }
 
-// CheckIssuer returns an error unless a CA in the pair's file or in Paths.CA issued the own pair. It needs no national list.
+// CheckIssuer returns an error unless a CA in the pair's file or in Paths.CA issued the own pair.
+// It needs no national list.
 func (f *Federation) CheckIssuer() error {
 	id := f.Identity()
 	err := tlcp.NewAuthorities(id.Chain).Verify(pairOf(id), true, whileInForce(id))
@@ -78,7 +80,8 @@ func (f *Federation) CheckIssuer() error {
 	)
 }
 
-// Warnings reports it if the own pair fails the checks of other provinces under the accepted national list. f may be nil.
+// Warnings reports it if the own pair fails the checks of other provinces under the accepted
+// national list. f may be nil.
 func (f *Federation) Warnings() []string {
 	if f == nil || f.national() == nil {
 		return nil
@@ -93,8 +96,9 @@ func (f *Federation) Warnings() []string {
 
 var errNoList = errors.New("this node has no national list yet, so it trusts no other province")
 
-// verify returns the province to which a pair belongs. A client's province must be admitted. A server's may be suspended or withdrawn,
-// because it still receives offers of the national list. Without a list, verify accepts any node as a client, of the province "".
+// verify returns the province to which a pair belongs. A client's province must be admitted. A
+// server's may be suspended or withdrawn, because it still receives offers of the national list.
+// Without a list, verify accepts any node as a client, of the province "".
 func (f *Federation) verify(p *tlcp.Peer, server bool, now time.Time) (trust.Province, error) {
 	code, _, err := nodeOf(p)
 	if err != nil {
@@ -116,8 +120,8 @@ func (f *Federation) verify(p *tlcp.Peer, server bool, now time.Time) (trust.Pro
 			code, list.Sequence)
 	}
 
-	// A private CA has no CAs below it, so its name says whose nodes it may certify. Paths match issuers by their canonical name,
-	// which is in lower case, so this check must read the same form.
+	// A private CA has no CAs below it, so its name says whose nodes it may certify. Paths match
+	// issuers by their canonical name, which is in lower case, so this check must read the same form.
 	issuer := attribute([]byte(p.Sign.Issuer()), commonName)
 	if owner, private := strings.CutPrefix(issuer, PrivateCAPrefix); private && owner != string(code) {
 		return "", fmt.Errorf("the private CA of %.20q cannot certify a node of %s", owner, code)
@@ -136,7 +140,8 @@ func (f *Federation) verify(p *tlcp.Peer, server bool, now time.Time) (trust.Pro
 		return "", err
 	}
 
-	// The CAs of all provinces lead to the same roots. The coordinator writes the province's name into each.
+	// The CAs of all provinces lead to the same roots. The coordinator writes the province's name
+	// into each.
 	own := *p
 	name := certs.ShortName(entry.NameZH)
 	own.Chain = slices.DeleteFunc(slices.Clone(p.Chain), func(ca *certs.Certificate) bool {

@@ -1,9 +1,11 @@
-// Package tlcpnodes secures the connections between nodes with TLCP (GB/T 38636), for provinces that must use Chinese algorithms in
-// transport. It decides which certificates identify a node; docs/formats/federation.md has the rules.
+// Package tlcpnodes secures the connections between nodes with TLCP (GB/T 38636), for provinces
+// that must use Chinese algorithms in transport. It decides which certificates identify a node;
+// docs/formats/federation.md has the rules.
 //
-// Cluster replaces TLS between the nodes of one Raft cluster. Federation runs beneath libp2p between provinces, so libp2p's own handshake
-// still takes place inside the TLCP connection. In both cases the common name of a certificate names the province and the node. Between
-// provinces, the national list in force says which provinces are admitted, and it is consulted at each handshake.
+// Cluster replaces TLS between the nodes of one Raft cluster. Federation runs beneath libp2p between
+// provinces, so libp2p's own handshake still takes place inside the TLCP connection. In both cases the
+// common name of a certificate names the province and the node. Between provinces, the national list in
+// force says which provinces are admitted, and it is consulted at each handshake.
 package tlcpnodes
 
 import (
@@ -26,7 +28,8 @@ const Prefix = "hutong-node://"
 // PrivateCAPrefix and the owner's code form the common name of a private CA.
 const PrivateCAPrefix = "hutong-tlcp-"
 
-// Subject returns the subject of a node's pair. The name is the common name, because outside CAs rarely issue URIs as alternative names.
+// Subject returns the subject of a node's pair. The name is the common name, because outside CAs
+// rarely issue URIs as alternative names.
 func Subject(p trust.Province, id string) tlcpcert.Subject {
 	return tlcpcert.Subject{Name: Prefix + string(p) + "/" + id}
 }
@@ -38,8 +41,8 @@ var (
 	errName = errors.New("a node's TLCP certificates must have the common name hutong-node://PROVINCE/ID")
 )
 
-// nodeOf returns the node that a pair names. An authority chooses its own name and has the same CA, so only the purposes separate the
-// two: no certificate passes both here and in a verdict.
+// nodeOf returns the node that a pair names. An authority chooses its own name and has the same CA,
+// so only the purposes separate the two: no certificate passes both here and in a verdict.
 func nodeOf(p *tlcp.Peer) (trust.Province, string, error) {
 	for _, c := range p.Leaves() {
 		if !slices.Contains(c.ExtendedKeyUsage, tlcpcert.ServerAuth) ||

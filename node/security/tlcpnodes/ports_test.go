@@ -108,7 +108,8 @@ func (r *transcript) await(t *testing.T, text string) {
 	}
 }
 
-// gateway forwards one connection to an address, through a channel unless that is nil. It copies the dialer's bytes to seen.
+// gateway forwards one connection to an address, through a channel unless that is nil. It copies
+// the dialer's bytes to seen.
 func gateway(t *testing.T, to string, channel admission.Channel, seen io.Writer) admission.Via {
 	l := trusttest.Must(net.Listen("tcp", "127.0.0.1:0"))
 	t.Cleanup(func() { l.Close() })

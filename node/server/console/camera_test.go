@@ -21,7 +21,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// cameraScript keeps the camera's tracks, the paths and bodies of the requests below /v1/verify, and how many were open at once.
+// cameraScript keeps the camera's tracks, the paths and bodies of the requests below /v1/verify,
+// and how many were open at once.
 const cameraScript = `{
 	Object.assign(window, { tracks: [], sent: [], mostOpen: 0 });
 	let open = 0;
@@ -163,7 +164,8 @@ func (c *counter) testCameraOffline(t *testing.T, p *browsertest.Page) {
 	p.Wait(cameraIsOff + " && sent.length === 0")
 }
 
-// TestSmallCopyFirst lists the width of each picture that the page sends for a verdict and then for its receipt.
+// TestSmallCopyFirst lists the width of each picture that the page sends for a verdict and then for
+// its receipt.
 func TestSmallCopyFirst(t *testing.T) {
 	c := newCounter(t)
 	p := browsertest.Open(t, browsertest.URL(c.node, ""), browsertest.Script(cameraScript+noonScript()))

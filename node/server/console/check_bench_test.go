@@ -35,7 +35,8 @@ func loadCheckPage(p *browsertest.Page, url string) (load pageLoad) {
 	return load
 }
 
-// scanTimer sets window.latency to the milliseconds from the last key event until the frame with a valid result has been drawn.
+// scanTimer sets window.latency to the milliseconds from the last key event until the frame with a
+// valid result has been drawn.
 const scanTimer = `{
 	let last;
 	addEventListener("keydown", (event) => { last = event.timeStamp; if (event.key !== "Enter") window.latency = 0; }, true);
@@ -51,8 +52,8 @@ func reportTimes(b *testing.B, milliseconds []float64) {
 	b.ReportMetric(milliseconds[len(milliseconds)-1], "max-ms")
 }
 
-// BenchmarkCheck measures the check page against a real node on loopback. The goals are 200 ms until the page takes scans, and 100 ms
-// from the last key until the result is drawn.
+// BenchmarkCheck measures the check page against a real node on loopback. The goals are 200 ms
+// until the page takes scans, and 100 ms from the last key until the result is drawn.
 //
 //	go test -tags e2e ./node/server/console -run '^$' -bench Check -benchtime 11x
 func BenchmarkCheck(b *testing.B) {

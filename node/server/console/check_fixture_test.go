@@ -107,8 +107,8 @@ func newCounter(t testing.TB) *counter {
 	return c
 }
 
-// counterScript makes timers fire only when the test calls elapse(ms). Between hold() and release() it delays the node's real
-// responses to verifications, and the uploads of files.
+// counterScript makes timers fire only when the test calls elapse(ms). Between hold() and release()
+// it delays the node's real responses to verifications, and the uploads of files.
 const counterScript = `{
 	let now = 0, ids = 0, gate;
 	const timers = new Map(), realFetch = fetch;
@@ -128,7 +128,8 @@ const counterScript = `{
 	HTMLAnchorElement.prototype.click = () => {}; // saves no downloads
 }`
 
-// noonScript returns a script that sets the page's clock to noon in Beijing, so that its count of today's checks stays within one day.
+// noonScript returns a script that sets the page's clock to noon in Beijing, so that its count of
+// today's checks stays within one day.
 func noonScript() string {
 	shift := time.Until(time.Now().Truncate(24 * time.Hour).Add(4 * time.Hour))
 	return fmt.Sprintf(`{ const real = Date.now; Date.now = () => real() + %d; }`, shift.Milliseconds())
@@ -142,7 +143,8 @@ func counterPaste(p *browsertest.Page, text string) {
 	}`, text), nil)
 }
 
-// counterScan presses the keys of a US keyboard that produce text. key maps each character to what the operating system reports.
+// counterScan presses the keys of a US keyboard that produce text. key maps each character to what
+// the operating system reports.
 func counterScan(p *browsertest.Page, text string, key func(string) string) {
 	codes := map[rune]string{
 		' ': "Space", '$': "Digit4", '%': "Digit5", '*': "Digit8", '+': "Equal", '-': "Minus", '.': "Period",

@@ -120,7 +120,8 @@ func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
 	p.Audit("check-indeterminate-en")
 }
 
-// testLeftovers checks that a result survives neither a camera that returns no photo nor the device's sleep.
+// testLeftovers checks that a result survives neither a camera that returns no photo nor the
+// device's sleep.
 func (c *counter) testLeftovers(_ *testing.T, p *browsertest.Page) {
 	for _, script := range []string{
 		`document.querySelector("input[capture]").dispatchEvent(new Event("click"))`,
@@ -159,7 +160,8 @@ func (c *counter) testScanner(t *testing.T, p *browsertest.Page) {
 	p.WaitText(".verdict.ok", "有效")
 	p.Keys(kb.Enter)
 
-	// The first character removes the result. This scanner has Caps Lock on, pauses in the code, and sends no Enter.
+	// The first character removes the result. This scanner has Caps Lock on, pauses in the code,
+	// and sends no Enter.
 	capsLock := func(key string) string { return strings.ToLower(strings.ReplaceAll(key, ":", "：")) }
 	counterScan(p, c.revoked[:1], capsLock)
 	p.Wait(`!document.querySelector(".verdict")`)

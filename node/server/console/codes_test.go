@@ -65,7 +65,8 @@ func TestAProvincesOwnCode(t *testing.T) {
 	p.Press("中文")
 	p.WaitText("#result", "结果会显示在这里")
 
-	// The next person's scan lands in the token's field, so the sign-in must not bring up the first person's result.
+	// The next person's scan lands in the token's field, so the sign-in must not bring up the first
+	// person's result.
 	token := f.Requesters["310000"].Token
 	counterPaste(p, code)
 	p.Fill("#signin-token", code)

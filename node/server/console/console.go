@@ -1,8 +1,9 @@
-// Package console serves the web console, the pages with which clerks, issuing authorities and operators use a node from a
-// browser. They are static HTML, CSS and ES modules that are embedded in the binary, so a node needs no web server beside it.
+// Package console serves the web console, the pages with which clerks, issuing authorities and
+// operators use a node from a browser. They are static HTML, CSS and ES modules that are embedded
+// in the binary, so a node needs no web server beside it.
 //
-// The pages use only the public HTTP API, and the package imports no other part of the node. It does no access control: the files
-// hold no secrets, and the API checks every call that a page makes.
+// The pages use only the public HTTP API, and the package imports no other part of the node. It does no
+// access control: the files hold no secrets, and the API checks every call that a page makes.
 package console
 
 import (
@@ -31,7 +32,8 @@ const Policy = "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; style-
 //go:embed static
 var static embed.FS
 
-// mediaTypes replaces package mime, whose answers depend on the host. Files with other extensions are not served.
+// mediaTypes replaces package mime, whose answers depend on the host. Files with other extensions
+// are not served.
 var mediaTypes = map[string]string{
 	".html":        "text/html; charset=utf-8",
 	".css":         "text/css; charset=utf-8",
@@ -61,8 +63,9 @@ type Handler struct {
 // New returns a handler for the embedded files.
 func New() *Handler { return NewWithBuilder("") }
 
-// NewWithBuilder is New for a node of the demo. If this program lacks the verifier, the handler fetches it from a port on loopback
-// when the offline page first needs it. Any text other than a port number means that there is no builder.
+// NewWithBuilder is New for a node of the demo. If this program lacks the verifier, the handler
+// fetches it from a port on loopback when the offline page first needs it. Any text other than a
+// port number means that there is no builder.
 func NewWithBuilder(port string) *Handler {
 	h := &Handler{files: map[string]func() file{}}
 	if number, err := strconv.ParseUint(port, 10, 16); err == nil {
@@ -104,7 +107,8 @@ func etagOf(content []byte) string {
 	return fmt.Sprintf(`W/"%x"`, sum[:8])
 }
 
-// ServeHTTP sends a file. Browsers must revalidate their copies, so they load the new pages after an upgrade.
+// ServeHTTP sends a file. Browsers must revalidate their copies, so they load the new pages after
+// an upgrade.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	protect(w.Header())
 	name := r.URL.Path
@@ -145,7 +149,8 @@ func (h *Handler) send(w http.ResponseWriter, r *http.Request, name string, f fi
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(body))
 }
 
-// Forbidden sends status 403 and a page that tells the user whom to ask for access. The page needs no other file.
+// Forbidden sends status 403 and a page that tells the user whom to ask for access. The page needs
+// no other file.
 func (h *Handler) Forbidden(w http.ResponseWriter) {
 	protect(w.Header())
 	w.Header().Set("Content-Type", mediaTypes[".html"])
@@ -162,7 +167,8 @@ func protect(h http.Header) {
 	h.Set("Cache-Control", "no-cache")
 }
 
-// acceptsGzip reports whether Accept-Encoding lists gzip with a weight above zero (RFC 9110, section 12.5.3).
+// acceptsGzip reports whether Accept-Encoding lists gzip with a weight above zero (RFC 9110,
+// section 12.5.3).
 func acceptsGzip(r *http.Request) bool {
 	for item := range strings.SplitSeq(strings.ReplaceAll(r.Header.Get("Accept-Encoding"), " ", ""), ",") {
 		if coding, weight, weighted := strings.Cut(item, ";q="); coding == "gzip" {

@@ -93,7 +93,8 @@ func newCountry(t *testing.T) *country {
 	return c
 }
 
-// grant adds an authority to the next trust list of p. Its grant starts now, so that it is not backdated.
+// grant adds an authority to the next trust list of p. Its grant starts now, so that it is not
+// backdated.
 func (c *country) grant(p *trusttest.Province, id, name, credentialType string) {
 	p.AddAuthority(trusttest.Grant{ID: id, Types: []string{credentialType}})
 	a := &p.NewAnchors[len(p.NewAnchors)-1]
@@ -122,7 +123,8 @@ func (c *country) waitLists(t *testing.T) {
 	}
 }
 
-// publishNational publishes the latest national list. All stand-ins but those in except then sign a head that names it.
+// publishNational publishes the latest national list. All stand-ins but those in except then sign a
+// head that names it.
 func (c *country) publishNational(t *testing.T, except ...trust.Province) {
 	t.Helper()
 	if err := c.PublishNational(t.Context()); err != nil {

@@ -13,7 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// TestCountry takes one country through the states that a coordinator must recognize. Each step builds on those before it.
+// TestCountry takes one country through the states that a coordinator must recognize. Each step
+// builds on those before it.
 func TestCountry(t *testing.T) {
 	c := newCountry(t)
 	for _, step := range []struct {
@@ -133,7 +134,8 @@ func (c *country) testFrozen(t *testing.T, p *browsertest.Page) {
 	countryShows(p, ".state", "34 个成员中，34 个持有")
 }
 
-// A thief lists a ministry in Guangdong. The page warns, and names the head to which the coordinator then goes back.
+// A thief lists a ministry in Guangdong. The page warns, and names the head to which the
+// coordinator then goes back.
 func (c *country) testCompromised(t *testing.T, p *browsertest.Page) {
 	stolen := c.Provinces[guangdong]
 

@@ -20,7 +20,8 @@ import (
 // localType is a type that only the trust list of 上海 knows.
 const localType = "11990000000000001G001"
 
-// TestFollowUps follows a clerk in 上海 from results and hits to copies and objections. 广东 lets her search; 浙江 lets her only copy.
+// TestFollowUps follows a clerk in 上海 from results and hits to copies and objections. 广东 lets
+// her search; 浙江 lets her only copy.
 func TestFollowUps(t *testing.T) {
 	open := func(c *config.Config) {
 		c.Services.Rights = []config.Right{{Province: "*", Authority: "*", Operations: []string{"search"}, Law: "test"}}
@@ -160,7 +161,8 @@ func (v *visit) objectFromFile(token string) {
 	}
 }
 
-// A sign-in in another window wakes every sign-in form. It must not send the request for a person who has left.
+// A sign-in in another window wakes every sign-in form. It must not send the request for a person
+// who has left.
 func (v *visit) abandonBeforeSignIn(token, next string) {
 	p := v.workstation
 	p.Eval(

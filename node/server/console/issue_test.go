@@ -23,7 +23,8 @@ const issueMarkup = "<img src=x>"
 // issueEndSession ends the session at the node.
 const issueEndSession = `import("/console/lib/session.js").then((session) => session.signOut())`
 
-// issueNetwork lets a test hold or lose the responses to status batches. The node still receives and executes every request.
+// issueNetwork lets a test hold or lose the responses to status batches. The node still receives
+// and executes every request.
 const issueNetwork = `{
 	const real = fetch;
 	window.batches = { pass: Infinity, hold: null };
@@ -36,7 +37,8 @@ const issueNetwork = `{
 	};
 }`
 
-// An issueOffice has two officers of one authority at different nodes of a province that requires approval.
+// An issueOffice has two officers of one authority at different nodes of a province that requires
+// approval.
 type issueOffice struct {
 	*testing.T
 	f               *nodetest.Federation
@@ -140,7 +142,8 @@ func (o *issueOffice) wantVerdict(code string, want verdict.Result, announced st
 	}
 }
 
-// suspend survives personal data, markup, an ended session, a lost response and a colleague's competing change.
+// suspend survives personal data, markup, an ended session, a lost response and a colleague's
+// competing change.
 func (o *issueOffice) suspend(code, handle string) {
 	li := o.li
 	wang := o.wang
@@ -297,7 +300,8 @@ func (o *issueOffice) uploadFaults() {
 	li.WaitText("h1", "全国已生效")
 }
 
-// uploadResumes cuts one officer off in the second of three batches. A colleague finishes the file, and then the first goes on too.
+// uploadResumes cuts one officer off in the second of three batches. A colleague finishes the file,
+// and then the first goes on too.
 func (o *issueOffice) uploadResumes() {
 	text := []byte("handle,status\n")
 	for i := range 8200 {

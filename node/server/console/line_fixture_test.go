@@ -14,7 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A line is a TCP relay between a browser and a node. It counts what crosses it, and can be slow or stall.
+// A line is a TCP relay between a browser and a node. It counts what crosses it, and can be slow or
+// stall.
 type line struct {
 	address string
 

@@ -150,7 +150,8 @@ func TestBadLine(t *testing.T) {
 		})
 	}
 
-	// Progress that is reported late starts the timer again, so time passes until the page has given up.
+	// Progress that is reported late starts the timer again, so time passes until the page has
+	// given up.
 	const givenUp = `(elapse(100_000), audit.find("button", "再试一次"))`
 	wantNoResult := func(p *browsertest.Page) {
 		p.WaitText(".wait", "网络线路")
@@ -231,8 +232,9 @@ func TestBadLine(t *testing.T) {
 	})
 }
 
-// BenchmarkLine measures the verdict, the view and the receipt of a PDF of 1.3 MB on a slow line, and the verdicts on two such files.
-// Run it with: go test -tags e2e ./node/server/console -run '^$' -bench Line -benchtime 3x
+// BenchmarkLine measures the verdict, the view and the receipt of a PDF of 1.3 MB on a slow line,
+// and the verdicts on two such files. Run it with: go test -tags e2e ./node/server/console -run
+// '^$' -bench Line -benchtime 3x
 func BenchmarkLine(b *testing.B) {
 	g := newGallery(b)
 	dir := b.TempDir()

@@ -11,7 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// On a mirror the check page gives verdicts, says how old the data is, and offers nothing that needs a node.
+// On a mirror the check page gives verdicts, says how old the data is, and offers nothing that
+// needs a node.
 func TestCheckPageOnAMirror(t *testing.T) {
 	c := newCounter(t)
 	m := trusttest.Must(c.StartMirror("mirror", nil, c.node.URL()))

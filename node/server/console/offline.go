@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// VersionHeader names the version of the offline page in the response for each file. During a rolling upgrade, one address serves two
-// versions, and the service worker must not store a mix of them.
+// VersionHeader names the version of the offline page in the response for each file. During a rolling
+// upgrade, one address serves two versions, and the service worker must not store a mix of them.
 const VersionHeader = "Hutong-Console"
 
 // The files of the offline page that exist only with a verifier, below Path.
@@ -64,8 +64,8 @@ func newOfflinePage(program, support []byte) *offlinePage {
 	return page
 }
 
-// page returns the offline page as it is now. Its version changes once, when a builder delivers the verifier. The service worker never
-// sees the earlier one, because it starts from versionPath.
+// page returns the offline page as it is now. Its version changes once, when a builder delivers the
+// verifier. The service worker never sees the earlier one, because it starts from versionPath.
 func (h *Handler) page() *offlinePage {
 	if fetched := h.offline.Load(); fetched != nil {
 		return fetched
@@ -78,7 +78,8 @@ func needsVerifier(name string) bool {
 	return name == Path+programPath || name == Path+supportPath || name == Path+versionPath
 }
 
-// serveVerifier sends one of the files that need the verifier, or status 404 and the commands that build it.
+// serveVerifier sends one of the files that need the verifier, or status 404 and the commands that
+// build it.
 func (h *Handler) serveVerifier(w http.ResponseWriter, r *http.Request) {
 	if h.page().files == nil {
 		if h.builder != 0 {

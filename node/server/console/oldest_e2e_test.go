@@ -14,7 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// TestTooOld takes away a function that came with Chromium 86. The page's modules then fail, as they do in Chromium 85.
+// TestTooOld takes away a function that came with Chromium 86. The page's modules then fail, as
+// they do in Chromium 85.
 func TestTooOld(t *testing.T) {
 	server := httptest.NewServer(console.New())
 	t.Cleanup(server.Close)

@@ -10,8 +10,9 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// tooNew lists, by file extension, what Chromium 86 lacks, each with an example. The browser tests run in Chromium 87 and reach only
-// some lines. Properties that a browser can ignore without harm, such as accent-color, are allowed.
+// tooNew lists, by file extension, what Chromium 86 lacks, each with an example. The browser tests
+// run in Chromium 87 and reach only some lines. Properties that a browser can ignore without harm,
+// such as accent-color, are allowed.
 var tooNew = map[string][]struct{ pattern, example string }{
 	".js": {
 		{`(?m)^(await |(export )?(const|let) [^=\n]+= await |[\w.]+\(await |for await)`, "await start();"},

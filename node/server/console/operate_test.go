@@ -19,7 +19,8 @@ import (
 
 const operateRefresh = `import("/console/operate/main.js").then((m) => m.refresh())`
 
-// operateEdits lets a test edit the node's real responses, for states that take days or a dishonest province to reach.
+// operateEdits lets a test edit the node's real responses, for states that take days or a dishonest
+// province to reach.
 const operateEdits = `window.edits = {};
 	const realFetch = fetch;
 	window.fetch = async (path, init) => {

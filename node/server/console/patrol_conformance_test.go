@@ -28,7 +28,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A patrolCorpus holds a request for every file of the conformance data, and anchors for the signers that the data names.
+// A patrolCorpus holds a request for every file of the conformance data, and anchors for the
+// signers that the data names.
 type patrolCorpus struct {
 	requests map[string]verdict.Request
 	anchors  map[string]list.Anchor // by ID
@@ -71,7 +72,8 @@ func (c *patrolCorpus) add(name, text string) {
 	c.anchors[a.ID] = a
 }
 
-// start starts a node whose province lists the signers of the corpus. They are single signers, because the data lacks their CAs.
+// start starts a node whose province lists the signers of the corpus. They are single signers,
+// because the data lacks their CAs.
 func (c *patrolCorpus) start(t *testing.T) *nodetest.Node {
 	own := nodetest.ClusterPlan{
 		Province: "310000",
@@ -119,7 +121,8 @@ func patrolAskNode(t *testing.T, n *nodetest.Node, r verdict.Request) (v *verdic
 	return v
 }
 
-// patrolComparable returns the parts of v that depend neither on the status step nor on the moment of the request.
+// patrolComparable returns the parts of v that depend neither on the status step nor on the moment
+// of the request.
 func patrolComparable(v *verdict.Verdict) verdict.Verdict {
 	reasons := slices.DeleteFunc(slices.Clone(v.Reasons), func(r verdict.Reason) bool {
 		return r.Step == verdict.StepStatus
@@ -132,7 +135,8 @@ func patrolComparable(v *verdict.Verdict) verdict.Verdict {
 	return verdict.Verdict{Credential: v.Credential, Issuer: v.Issuer, Checks: checks, Reasons: reasons}
 }
 
-// TestPatrolEqualsNode gives every file of the conformance data to a node and to the WebAssembly in the browser.
+// TestPatrolEqualsNode gives every file of the conformance data to a node and to the WebAssembly in
+// the browser.
 func TestPatrolEqualsNode(t *testing.T) {
 	browsertest.Require(t)
 	corpus := readPatrolCorpus(t)

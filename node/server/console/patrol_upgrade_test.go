@@ -19,7 +19,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// TestPatrolUpgrade uses a proxy that renames the version, because a second real version would need a second binary.
+// TestPatrolUpgrade uses a proxy that renames the version, because a second real version would need
+// a second binary.
 func TestPatrolUpgrade(t *testing.T) {
 	grants := []trusttest.Grant{{ID: "police", Types: []string{"licence"}}}
 	f := browsertest.Start(t, nodetest.Plan{

@@ -29,7 +29,8 @@ func postTo(n *nodetest.Node, path, kind, body string) []byte {
 	return trusttest.Must(io.ReadAll(response.Body))
 }
 
-// TestReceiptsOnTheCheckPage checks in 浙江 what 上海 signed about a licence that has since been revoked.
+// TestReceiptsOnTheCheckPage checks in 浙江 what 上海 signed about a licence that has since been
+// revoked.
 func TestReceiptsOnTheCheckPage(t *testing.T) {
 	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 		{Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}}},

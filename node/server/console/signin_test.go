@@ -89,14 +89,16 @@ func TestSignInWithToken(t *testing.T) {
 	p.Press("退出登录")
 	p.Wait(`document.querySelector("#signin-token")`)
 
-	// An idle page locks by itself. Long timers are shortened here; package session tests the 15 minutes.
+	// An idle page locks by itself. Long timers are shortened here; package session tests the 15
+	// minutes.
 	p.Eval(`{ const later = setTimeout; window.setTimeout = (f, ms) => later(f, ms > 800000 ? 200 : ms); null }`, nil)
 	p.SignIn(token)
 	p.EndSession()
 	p.WaitText("h1", "登录已过期")
 }
 
-// TestSignInAgainstAnotherOrigin attacks from another port of the same host, where SameSite does not help.
+// TestSignInAgainstAnotherOrigin attacks from another port of the same host, where SameSite does
+// not help.
 func TestSignInAgainstAnotherOrigin(t *testing.T) {
 	browsertest.Only(
 		t,

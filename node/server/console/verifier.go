@@ -10,13 +10,15 @@ import (
 	"time"
 )
 
-// The verifier is the verdict code of the offline page. It has these two files, which cmd/hutong-wasm/generate builds.
+// The verifier is the verdict code of the offline page. It has these two files, which
+// cmd/hutong-wasm/generate builds.
 const (
 	ProgramFile = "verdict.wasm.br" // WebAssembly, compressed with Brotli
 	SupportFile = "wasm_exec.js"    // from the release of Go that compiled the program
 )
 
-// BuilderVariable is the environment variable in which the demo tells its nodes the port of its builder.
+// BuilderVariable is the environment variable in which the demo tells its nodes the port of its
+// builder.
 const BuilderVariable = "HUTONG_DEMO_BUILDER"
 
 const (
@@ -24,12 +26,13 @@ const (
 	maxBuilt     = 32 << 20         // bytes; the program has about 3 MB
 )
 
-// noVerifier is the response for the verifier's files if there are none. It is for operators; patrol/main.js has the words for clerks.
+// noVerifier is the response for the verifier's files if there are none. It is for operators;
+// patrol/main.js has the words for clerks.
 const noVerifier = "本程序不含离线核验程序。This build has no offline verifier.\n" +
 	"go generate ./cmd/hutong-wasm\ngo build -tags verifier ./cmd/hutong"
 
-// hideOfflineLinks keeps the check page from offering the offline page. The page cannot ask for the verifier to find out, because in the
-// demo that request starts a build.
+// hideOfflineLinks keeps the check page from offering the offline page. The page cannot ask for the
+// verifier to find out, because in the demo that request starts a build.
 func (h *Handler) hideOfflineLinks() {
 	const sheet = "check/check.css"
 	h.files[Path+sheet] = sync.OnceValue(func() file {

@@ -26,7 +26,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A gallery is a real node, and the paths of files that its province has sealed. A counter sees their class of vehicle at once.
+// A gallery is a real node, and the paths of files that its province has sealed. A counter sees
+// their class of vehicle at once.
 type gallery struct {
 	node             *nodetest.Node
 	police           *trusttest.Authority
@@ -316,7 +317,8 @@ func (g *gallery) testOffline(t *testing.T) {
 	p.WaitText(".viewer .notice", "现在不能显示")
 }
 
-// pageTimer sets window.latency to the milliseconds from F2 until the frame with the page has been drawn.
+// pageTimer sets window.latency to the milliseconds from F2 until the frame with the page has been
+// drawn.
 const pageTimer = `{
 	let pressed;
 	addEventListener("keydown", (event) => { pressed = event.timeStamp; window.latency = 0; }, true);

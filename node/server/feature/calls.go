@@ -18,7 +18,8 @@ type Call struct {
 	register func(t *transport.Table, admit func(from string) error)
 }
 
-// Serve returns the Call that handle answers. Only members reach it. Requests and responses are CBOR; see transport.Handle.
+// Serve returns the Call that handle answers. Only members reach it. Requests and responses are
+// CBOR; see transport.Handle.
 func Serve[Q, A any](kind string, handle func(context.Context, Q) (A, error)) Call {
 	return Call{func(t *transport.Table, admit func(string) error) {
 		transport.Handle(t, kind, func(ctx context.Context, from string, q Q) (none A, _ error) {
@@ -51,7 +52,8 @@ func (m Members) Others() []string {
 	return ids
 }
 
-// Gone reports whether a node is no member any more. It is false until this node has caught up with a leader, and so knows the members.
+// Gone reports whether a node is no member any more. It is false until this node has caught up with
+// a leader, and so knows the members.
 func (m Members) Gone(id string) bool {
 	return m.Registry.CaughtUp() && !m.Registry.Cluster().Has(id)
 }
@@ -70,8 +72,9 @@ func Ask[A any](ctx context.Context, m Members, to, kind string, request any) (A
 	return transport.Ask[A](ctx, m, to, kind, request)
 }
 
-// AskAll sends a call to all other members at once, and returns when each has responded or failed. It passes each result to take as soon
-// as it arrives, one at a time, so a member that hangs does not delay the results of the others.
+// AskAll sends a call to all other members at once, and returns when each has responded or failed.
+// It passes each result to take as soon as it arrives, one at a time, so a member that hangs does
+// not delay the results of the others.
 func AskAll[A any](
 	ctx context.Context,
 	m Members,
@@ -94,9 +97,10 @@ func AskAll[A any](
 	group.Wait()
 }
 
-// Poll calls round at once and then after each interval, until ctx ends. It returns nil. With AskAll it shares a little state between the
-// nodes without Raft, and so without a leader. round reports whether it has all that it wants; while it has not, the pauses start short
-// and grow to the interval.
+// Poll calls round at once and then after each interval, until ctx ends. It returns nil. With
+// AskAll it shares a little state between the nodes without Raft, and so without a leader. round
+// reports whether it has all that it wants; while it has not, the pauses start short and grow to
+// the interval.
 func Poll(ctx context.Context, interval time.Duration, round func(context.Context) (complete bool)) error {
 	for pauses := delay.Backoff(interval/256, interval); ; {
 		wait := pauses.NextBackOff()

@@ -1,10 +1,12 @@
-// Package feature defines how a part of a node plugs into the whole. A Feature declares its HTTP routes, the calls that it
-// answers for other nodes of the cluster, its background work, and how it opens and closes. The node opens the features in the
-// order of the list in node/features.go, and closes them in reverse.
+// Package feature defines how a part of a node plugs into the whole. A Feature declares its HTTP
+// routes, the calls that it answers for other nodes of the cluster, its background work, and how it
+// opens and closes. The node opens the features in the order of the list in node/features.go, and
+// closes them in reverse.
 //
-// By convention a package exports a function Feature, whose Config names the other features that it uses, so all dependencies are
-// visible in that list. If other features use it in turn, Feature is a method of its service, and opens the zero value in place.
-// The list can then pass a pointer to the service to its users before anything is open.
+// By convention a package exports a function Feature, whose Config names the other features that it
+// uses, so all dependencies are visible in that list. If other features use it in turn, Feature is
+// a method of its service, and opens the zero value in place. The list can then pass a pointer to
+// the service to its users before anything is open.
 package feature
 
 import (
@@ -14,25 +16,29 @@ import (
 	"github.com/hutong-project/hutong/node/server/route"
 )
 
-// A Feature is one part of a node. Every field may be zero. Making a Feature must have no effect: that is the task of Open.
+// A Feature is one part of a node. Every field may be zero. Making a Feature must have no effect:
+// that is the task of Open.
 type Feature struct {
 	// Step stands before an error of Open, such as "opening the records of use".
 	Step string
-	// Open runs once, after that of the earlier features. If it fails, it must release what it has acquired. See ErrOff.
+	// Open runs once, after that of the earlier features. If it fails, it must release what it has
+	// acquired. See ErrOff.
 	Open func(*Host) error
-	// Routes runs after Open. It also runs without Open, to describe the routes, so it must not use what Open makes.
+	// Routes runs after Open. It also runs without Open, to describe the routes, so it must not use
+	// what Open makes.
 	Routes func(*route.Shared) []route.Route
 	// Calls are answered to the other nodes of the cluster, once all features are open.
 	Calls []Call
 	// Run works until ctx ends, and then returns nil. If it returns earlier, the node stops.
 	Run func(ctx context.Context) error
-	// Close runs after HTTP and the federation have stopped, and before the registry closes. Later features close first.
-	// Run may still be returning. Close may run twice. A stopping node waits only a few seconds for all of them together.
+	// Close runs after HTTP and the federation have stopped, and before the registry closes. Later
+	// features close first. Run may still be returning. Close may run twice. A stopping node waits
+	// only a few seconds for all of them together.
 	Close func() error
 }
 
-// ErrOff is returned by Open when the configuration disables the feature. The node then uses only its Calls, so that other nodes get an
-// answer. Clients get 404.
+// ErrOff is returned by Open when the configuration disables the feature. The node then uses only
+// its Calls, so that other nodes get an answer. Clients get 404.
 var ErrOff = errors.New("the feature is off")
 
 // Step returns a feature that only opens something. name stands before its error.

@@ -25,8 +25,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A Host is what a node or a mirror offers to every feature. The first steps of the list fill it. It is complete once the audit log is
-// open, and does not change afterwards.
+// A Host is what a node or a mirror offers to every feature. The first steps of the list fill it.
+// It is complete once the audit log is open, and does not change afterwards.
 type Host struct {
 	Config  *config.Config    // with the shared settings of the start; Settings.Config has those that change
 	Clock   func() time.Time  // never nil
@@ -77,10 +77,12 @@ type Keys struct {
 	Storage        *atrest.Keys
 }
 
-// ClusterKey derives the key for a purpose from the cluster secret, so all nodes of the cluster get the same. It fails if the key server does.
+// ClusterKey derives the key for a purpose from the cluster secret, so all nodes of the cluster get
+// the same. It fails if the key server does.
 func (h *Host) ClusterKey(purpose string) ([32]byte, error) { return h.derive(h.Keys.Secret, purpose) }
 
-// ClusterKeys is ClusterKey for stored data: it returns the keys from the earlier secrets, and then the current one.
+// ClusterKeys is ClusterKey for stored data: it returns the keys from the earlier secrets, and then
+// the current one.
 func (h *Host) ClusterKeys(purpose string) (all [][32]byte, _ error) {
 	for _, secret := range append(slices.Clip(h.Keys.EarlierSecrets), h.Keys.Secret) {
 		key, err := h.derive(secret, purpose)
@@ -101,7 +103,8 @@ func (h *Host) derive(secret *sm2sig.PrivateKey, purpose string) ([32]byte, erro
 // Published is the registry for the federation and the other readers of its published view.
 type Published struct{ *consensus.Registry }
 
-// View returns the newest applied view as other provinces may see it. Views are immutable and outlive their ReadTx.
+// View returns the newest applied view as other provinces may see it. Views are immutable and
+// outlive their ReadTx.
 func (p Published) View() *registry.View {
 	tx := p.ReadTx()
 	defer tx.Close()

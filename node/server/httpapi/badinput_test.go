@@ -22,7 +22,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// TestUnreadable checks that input other than a credential gets the verdict not-read at step 1, with a reason.
+// TestUnreadable checks that input other than a credential gets the verdict not-read at step 1,
+// with a reason.
 func TestUnreadable(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.Front(t)
@@ -68,7 +69,8 @@ func TestUnreadable(t *testing.T) {
 	}
 }
 
-// TestBadInput: every bad request gets its status and code, repeats nothing, logs nothing and changes nothing.
+// TestBadInput: every bad request gets its status and code, repeats nothing, logs nothing and
+// changes nothing.
 func TestBadInput(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.Front(t)

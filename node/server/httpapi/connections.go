@@ -17,9 +17,10 @@ const (
 	maxPerAddress  = 1024
 )
 
-// connections limits open connections, in total and per address. At the limit, a new connection evicts the one idle for longest. If
-// none is idle, it evicts the oldest request of the address with the most connections, or else is closed. An address never evicts one
-// that has fewer connections, so a few slow senders cannot lock others out.
+// connections limits open connections, in total and per address. At the limit, a new connection
+// evicts the one idle for longest. If none is idle, it evicts the oldest request of the address
+// with the most connections, or else is closed. An address never evicts one that has fewer
+// connections, so a few slow senders cannot lock others out.
 type connections struct {
 	limit, limitPerAddress int
 	proxies                access.Proxies // exempt from limitPerAddress, because they carry many clients
@@ -67,7 +68,8 @@ func (b limitedListener) Accept() (net.Conn, error) {
 	}
 }
 
-// admit registers conn, evicting another connection if necessary. It returns false if conn must be closed.
+// admit registers conn, evicting another connection if necessary. It returns false if conn must be
+// closed.
 func (c *connections) admit(conn net.Conn) bool {
 	from := limit.Address(conn.RemoteAddr().String())
 	direct := !c.proxies.Contains(conn.RemoteAddr().String())

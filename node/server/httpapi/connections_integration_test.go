@@ -18,7 +18,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// TestManyConnections checks that 10,000 unused connections from 40 addresses delay neither a new client nor an established one.
+// TestManyConnections checks that 10,000 unused connections from 40 addresses delay neither a new
+// client nor an established one.
 func TestManyConnections(t *testing.T) {
 	many := 10_000
 	var files syscall.Rlimit

@@ -40,7 +40,8 @@ func serve(t *testing.T, w *apitest.World, change func(*apitest.Config)) (*apite
 	return f, l.Addr().String()
 }
 
-// awaitIdle waits until the server counts n idle connections, which happens after the client has its response.
+// awaitIdle waits until the server counts n idle connections, which happens after the client has
+// its response.
 func awaitIdle(t *testing.T, f *apitest.Front, n int) {
 	t.Helper()
 	resting := func() int {
@@ -68,8 +69,8 @@ func closed(conn net.Conn, d time.Duration) bool {
 	return err != nil && !(errors.As(err, &timeout) && timeout.Timeout())
 }
 
-// TestConnectionsOfOneAddress checks that an address over its limit evicts only its own idle connections, and is rejected if it has
-// none.
+// TestConnectionsOfOneAddress checks that an address over its limit evicts only its own idle
+// connections, and is rejected if it has none.
 func TestConnectionsOfOneAddress(t *testing.T) {
 	f, at := serve(t, apitest.Open(t), func(c *apitest.Config) {
 		c.Connections = 100
@@ -154,7 +155,8 @@ func (c *caller) RemoteAddr() net.Addr {
 	return net.TCPAddrFromAddrPort(netip.MustParseAddrPort(c.from))
 }
 
-// TestConnectionsOfOneNetwork: the addresses of one IPv6 network have one share; a mapped IPv4 address is that address.
+// TestConnectionsOfOneNetwork: the addresses of one IPv6 network have one share; a mapped IPv4
+// address is that address.
 func TestConnectionsOfOneNetwork(t *testing.T) {
 	c := httpapi.NewConnections(100, 2)
 	for _, test := range []struct {
@@ -179,7 +181,8 @@ func TestConnectionsOfOneNetwork(t *testing.T) {
 	}
 }
 
-// TestSlowRequestsYield checks that a new address evicts the oldest request of the address with the most connections, and no other.
+// TestSlowRequestsYield checks that a new address evicts the oldest request of the address with the
+// most connections, and no other.
 func TestSlowRequestsYield(t *testing.T) {
 	c := httpapi.NewConnections(10, 8)
 	come := func(address string) (net.Conn, bool) {
@@ -237,8 +240,8 @@ func TestSlowRequestsYield(t *testing.T) {
 	}
 }
 
-// TestOneByteASecond checks that trickled input times out after ten seconds. A slow header closes the connection; a slow body gets a
-// response.
+// TestOneByteASecond checks that trickled input times out after ten seconds. A slow header closes
+// the connection; a slow body gets a response.
 func TestOneByteASecond(t *testing.T) {
 	w := apitest.Open(t)
 	for _, c := range []struct{ name, atOnce, slowly, want string }{

@@ -40,7 +40,8 @@ func (a *consistencySpy) WaitApplied(_ context.Context, index uint64) error {
 	return a.err
 }
 
-// Verification and status lookup accept consistency and index in every request form. The response is 503 if they cannot be met.
+// Verification and status lookup accept consistency and index in every request form. The response
+// is 503 if they cannot be met.
 func TestConsistency(t *testing.T) {
 	w := apitest.Open(t)
 	text, handle := apitest.Issue(t, w.Own)
@@ -115,7 +116,8 @@ type lagging struct{ route.Reader }
 // CaughtUp implements Reader.
 func (lagging) CaughtUp() bool { return false }
 
-// A node that was down during a revocation would report the credential as valid, so it must consult the leader until it has caught up.
+// A node that was down during a revocation would report the credential as valid, so it must consult
+// the leader until it has caught up.
 func TestRequestsBeforeCatchingUp(t *testing.T) {
 	w := apitest.Open(t)
 	text, handle := apitest.Issue(t, w.Own)
@@ -198,8 +200,9 @@ func TestRecoveringClusterVouchesForNothing(t *testing.T) {
 	}
 }
 
-// A follower can lag behind a write that the leader has acknowledged, so a backup catches up first. Without a leader, only a node that
-// has caught up since its start serves one: the state of any other may be empty.
+// A follower can lag behind a write that the leader has acknowledged, so a backup catches up first.
+// Without a leader, only a node that has caught up since its start serves one: the state of any
+// other may be empty.
 func TestBackupCatchesUp(t *testing.T) {
 	w := apitest.Open(t)
 	path := filepath.Join(t.TempDir(), "access.yaml")

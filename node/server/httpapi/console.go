@@ -20,7 +20,8 @@ type Console interface {
 	Forbidden(http.ResponseWriter)
 }
 
-// opensConsole reports whether r comes from a browser that navigates to the root or to a page of the console.
+// opensConsole reports whether r comes from a browser that navigates to the root or to a page of
+// the console.
 func (s *Server) opensConsole(r *http.Request) bool {
 	return s.console != nil &&
 		route.ScopeOf(r) == route.APIAndPages &&
@@ -29,7 +30,8 @@ func (s *Server) opensConsole(r *http.Request) bool {
 		(r.URL.Path == "/" || strings.HasPrefix(r.URL.Path+"/", consolePath))
 }
 
-// relative returns the reference from r to a path of this node. Unlike the path, it is also right if a proxy serves the node under a prefix.
+// relative returns the reference from r to a path of this node. Unlike the path, it is also right
+// if a proxy serves the node under a prefix.
 func relative(r *http.Request, path string) string {
 	return strings.Repeat("../", strings.Count(r.URL.EscapedPath(), "/")-1) + path[1:]
 }

@@ -169,7 +169,8 @@ func TestErrors(t *testing.T) {
 	}
 }
 
-// TestSlow checks that at the read timeout a stalled body gets a response and a stalled header is disconnected.
+// TestSlow checks that at the read timeout a stalled body gets a response and a stalled header is
+// disconnected.
 func TestSlow(t *testing.T) {
 	w := apitest.Open(t)
 	for _, c := range []struct{ name, sent, want string }{
@@ -249,7 +250,8 @@ func TestEndless(t *testing.T) {
 	})
 }
 
-// dialInBubble connects to a new server that stops with the bubble. Time is fake, so a busy machine cannot cause timeouts.
+// dialInBubble connects to a new server that stops with the bubble. Time is fake, so a busy machine
+// cannot cause timeouts.
 func dialInBubble(t *testing.T, w *apitest.World) net.Conn {
 	t.Helper()
 	s := apitest.ServerOf(w.Province, w.Tokens)

@@ -42,7 +42,8 @@ func (s *Server) ServeConsole(l net.Listener, config *tlcp.Config) error {
 	return s.serveScope(s.overTLCP(l, config), route.APIAndPages)
 }
 
-// ServeMonitor serves the probes, the metrics and the node's state over plain HTTP on l. It returns nil after Shutdown.
+// ServeMonitor serves the probes, the metrics and the node's state over plain HTTP on l. It returns
+// nil after Shutdown.
 func (s *Server) ServeMonitor(l net.Listener) error {
 	return s.serveScope(limitedListener{l, s.connections}, route.MonitorOnly)
 }
@@ -59,8 +60,8 @@ func (s *Server) overTLCP(l net.Listener, config *tlcp.Config) net.Listener {
 	return tlcp.NewListener(limitedListener{filteredListener{l, s}, s.connections}, config)
 }
 
-// A filteredListener closes connections from addresses that are not allowed. A TLCP handshake would let them occupy the key server,
-// which also signs the heads.
+// A filteredListener closes connections from addresses that are not allowed. A TLCP handshake would
+// let them occupy the key server, which also signs the heads.
 type filteredListener struct {
 	net.Listener
 	server *Server

@@ -25,8 +25,8 @@ func (h *sessionHandler) showChallenge(c *route.Call) error {
 	return c.WritePrivateJSON(api.Challenge{Challenge: h.challenge})
 }
 
-// byCertificate turns a signature or a TLCP client certificate into a bearer token, like asBearer. It leaves a failure to the guard, so
-// that the route counts and records it like a wrong token.
+// byCertificate turns a signature or a TLCP client certificate into a bearer token, like asBearer.
+// It leaves a failure to the guard, so that the route counts and records it like a wrong token.
 func (h *sessionHandler) byCertificate(r *http.Request) *http.Request {
 	if h.signatures == nil || (!api.Signed(r) && r.Header.Get(api.LoginHeader) != "tlcp") {
 		return r
@@ -65,7 +65,8 @@ func (h *sessionHandler) provenCertificate(r *http.Request) (none trust.Digest, 
 	return peer.Sign.Digest(), nil
 }
 
-// claimedCertificate returns the digest of the certificate that r names or presents, or "". It authenticates nobody.
+// claimedCertificate returns the digest of the certificate that r names or presents, or "". It
+// authenticates nobody.
 func claimedCertificate(r *http.Request) string {
 	if peer := clientCertificate(r); peer != nil && !api.Signed(r) {
 		return peer.Sign.Digest().String()

@@ -6,7 +6,8 @@ import (
 	"github.com/hutong-project/hutong/node/server/route"
 )
 
-// openAPIDocument describes the API in OpenAPI 3.1. TestOpenAPI generates it from the routes of a node and fails if it is out of date.
+// openAPIDocument describes the API in OpenAPI 3.1. TestOpenAPI generates it from the routes of a
+// node and fails if it is out of date.
 //
 //go:generate go test -run ^TestOpenAPI$ -openapi
 //go:embed openapi.json

@@ -33,7 +33,8 @@ func untyped(kind string) object {
 	return object{"schema": binary}
 }
 
-// contentOf describes a body in several media types, and as JSON of the type of value unless that is nil. example may be nil.
+// contentOf describes a body in several media types, and as JSON of the type of value unless that
+// is nil. example may be nil.
 func contentOf(kinds string, value any, example json.RawMessage) object {
 	content := object{}
 	for kind := range strings.FieldsSeq(kinds) {
@@ -63,8 +64,8 @@ func answerOf(r route.Route, example json.RawMessage) object {
 	return object{r.Answer: stream}
 }
 
-// allowNewMembers opens the schemas of all types in responses, so that a generated client survives a newer node. Types that occur only in
-// requests stay closed, as the node's parser is.
+// allowNewMembers opens the schemas of all types in responses, so that a generated client survives
+// a newer node. Types that occur only in requests stay closed, as the node's parser is.
 func allowNewMembers(all map[string]*jsonschema.Schema, responses []reflect.Type) {
 	for _, x := range namedTypes(responses) {
 		all[x.Name()].AdditionalProperties = nil

@@ -20,7 +20,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// examplesFile keeps recorded exchanges with the sample province, because its keys and times differ in each run.
+// examplesFile keeps recorded exchanges with the sample province, because its keys and times differ
+// in each run.
 const examplesFile = "testdata/examples.json"
 
 // An exchange is the JSON of a request, if it has any, and of its response.
@@ -34,7 +35,8 @@ type exchanges map[string]exchange
 
 const refusal = "refusal"
 
-// record calls the sample province. A GET without parameters needs no row here, if the sample serves it.
+// record calls the sample province. A GET without parameters needs no row here, if the sample
+// serves it.
 func record(t *testing.T) exchanges {
 	w := apitest.Open(t)
 	f := w.Front(t)
@@ -104,7 +106,8 @@ func record(t *testing.T) exchanges {
 	return recorded
 }
 
-// examples returns the kept exchanges. With -openapi it first records those that are missing or no longer fit their types.
+// examples returns the kept exchanges. With -openapi it first records those that are missing or no
+// longer fit their types.
 func examples(t *testing.T) exchanges {
 	kept := exchanges{}
 	if err := json.Unmarshal(trusttest.Must(os.ReadFile(examplesFile)), &kept); err != nil {
@@ -145,7 +148,8 @@ func (x exchange) fits(d *apitest.Description, name string) error {
 	return d.FitsResponse(name, http.StatusOK, route.JSONType, x.Response)
 }
 
-// TestOpenAPIExamples checks the kept examples against their schemas, and that the node still answers such requests in that way.
+// TestOpenAPIExamples checks the kept examples against their schemas, and that the node still
+// answers such requests in that way.
 func TestOpenAPIExamples(t *testing.T) {
 	described := trusttest.Must(apitest.Describe(httpapi.OpenAPI()))
 	kept := examples(t)

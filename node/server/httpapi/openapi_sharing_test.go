@@ -15,7 +15,8 @@ const (
 	infoMembers  = " useCause! clerk province authCode"
 )
 
-// sharingDocs describes the operations of package sharing, whose tests check that none is missing. "!" marks a required member of data.
+// sharingDocs describes the operations of package sharing, whose tests check that none is missing.
+// "!" marks a required member of data.
 var sharingDocs = []struct{ path, zh, en, members, returns string }{
 	{
 		nationalPath + "query",

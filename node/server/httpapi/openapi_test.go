@@ -165,8 +165,8 @@ func schemas(t *testing.T, roots []reflect.Type) map[string]*jsonschema.Schema {
 	return all
 }
 
-// neverNull removes null from all types, because absent values are omitted. It also spells out what generators of clients cannot read: a
-// list of types, and the schema true.
+// neverNull removes null from all types, because absent values are omitted. It also spells out what
+// generators of clients cannot read: a list of types, and the schema true.
 func neverNull(s *jsonschema.Schema) {
 	if s == nil {
 		return

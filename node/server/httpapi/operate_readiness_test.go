@@ -15,8 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// TestReady checks the rules of readiness: registry, clock, national list past grace, and all other provinces past maxHeadAge. One
-// stale province must not make the node unready.
+// TestReady checks the rules of readiness: registry, clock, national list past grace, and all other
+// provinces past maxHeadAge. One stale province must not make the node unready.
 func TestReady(t *testing.T) {
 	const now = trust.Time(1_800_000_000)
 	policy := national.DefaultPolicy()
@@ -120,7 +120,8 @@ func TestReady(t *testing.T) {
 	}
 }
 
-// A suspended province is cut off from all others. Its nodes say why, and keep serving verdicts on data that they know to be old.
+// A suspended province is cut off from all others. Its nodes say why, and keep serving verdicts on
+// data that they know to be old.
 func TestSuspendedNodeSaysSo(t *testing.T) {
 	const now = trust.Time(1_800_000_000)
 	v := healthyView(now)

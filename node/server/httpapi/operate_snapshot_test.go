@@ -14,7 +14,8 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/sample"
 )
 
-// TestSnapshot checks that only operators get a backup, one at a time, and that an operator's token cannot push events.
+// TestSnapshot checks that only operators get a backup, one at a time, and that an operator's token
+// cannot push events.
 func TestSnapshot(t *testing.T) {
 	w := apitest.Open(t)
 	path := filepath.Join(t.TempDir(), "access.yaml")

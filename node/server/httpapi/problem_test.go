@@ -9,7 +9,8 @@ import (
 	"github.com/hutong-project/hutong/node/server/route"
 )
 
-// TestUnknownOutcomeStaysUnknown checks that the cause of an unknown outcome does not change the response.
+// TestUnknownOutcomeStaysUnknown checks that the cause of an unknown outcome does not change the
+// response.
 func TestUnknownOutcomeStaysUnknown(t *testing.T) {
 	for _, why := range []error{
 		consensus.ErrStopped, consensus.ErrClosed, consensus.ErrNoLeader, consensus.ErrBusy, context.DeadlineExceeded,

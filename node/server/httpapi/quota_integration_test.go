@@ -21,8 +21,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// flood starts n requests from one address that announce one length, send fewer bytes and stall until the test ends. It waits until
-// each has stalled or finished, and returns the number rejected as busy.
+// flood starts n requests from one address that announce one length, send fewer bytes and stall until
+// the test ends. It waits until each has stalled or finished, and returns the number rejected as busy.
 func flood(t *testing.T, f *apitest.Front, n int, r apitest.Request, announced, sent int) (busy int) {
 	t.Helper()
 	end := make(chan struct{})
@@ -61,8 +61,9 @@ func flood(t *testing.T, f *apitest.Front, n int, r apitest.Request, announced, 
 	return busy
 }
 
-// TestFloodOfBodies checks that one host with large unfinished bodies cannot stop others from verifying files, revoking credentials or
-// publishing lists. Announced lengths do not even count against that host.
+// TestFloodOfBodies checks that one host with large unfinished bodies cannot stop others from
+// verifying files, revoking credentials or publishing lists. Announced lengths do not even count
+// against that host.
 func TestFloodOfBodies(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.Front(t)

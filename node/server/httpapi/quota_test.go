@@ -18,7 +18,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// TestOverload checks that a write gets 503 with Retry-After and has no effect if the cluster is busy or its body quota is exhausted.
+// TestOverload checks that a write gets 503 with Retry-After and has no effect if the cluster is
+// busy or its body quota is exhausted.
 func TestOverload(t *testing.T) {
 	w := apitest.Open(t)
 	path := filepath.Join(t.TempDir(), "access.yaml")

@@ -70,7 +70,8 @@ type Server struct {
 	log         *slog.Logger
 }
 
-// New returns a server that does not listen yet. Like http.ServeMux, it panics if a route is incomplete or conflicts with another.
+// New returns a server that does not listen yet. Like http.ServeMux, it panics if a route is
+// incomplete or conflicts with another.
 func New(cfg Config) *Server {
 	var tokens access.Authenticator = cfg.Tokens
 	if cfg.Sessions != nil {
@@ -149,14 +150,15 @@ func (s *Server) Serve(l net.Listener) error {
 	return s.serveScope(l, route.APIAndPages)
 }
 
-// Drain makes /readyz fail and closes each connection after its next response, so that clients move to other nodes. The server
-// continues to serve.
+// Drain makes /readyz fail and closes each connection after its next response, so that clients move
+// to other nodes. The server continues to serve.
 func (s *Server) Drain() { s.shared.Drain() }
 
 // Shutdown stops listening and waits until the requests in flight have finished or ctx is done.
 func (s *Server) Shutdown(ctx context.Context) error { return s.http.Shutdown(ctx) }
 
-// ServeHTTP applies the address filter and the rate limit, then dispatches the request. A panic becomes a 500 response.
+// ServeHTTP applies the address filter and the rate limit, then dispatches the request. A panic
+// becomes a 500 response.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer func() {
 		if v := recover(); v != nil {
@@ -223,8 +225,8 @@ func (s *Server) match(r *http.Request) *route.Route {
 	return nil
 }
 
-// noRoute responds with 405 if the path exists for another method, and with 404 otherwise. It sends browsers from the root to the console.
-// The requests for routes with Match also arrive here.
+// noRoute responds with 405 if the path exists for another method, and with 404 otherwise. It sends
+// browsers from the root to the console. The requests for routes with Match also arrive here.
 func (s *Server) noRoute(c *route.Call) error {
 	if rt := s.match(c.R); rt != nil {
 		return s.guard.Pass(c, rt)

@@ -52,7 +52,8 @@ func newSessionHandler(cfg Config) *sessionHandler {
 	}
 }
 
-// ownPages is the policy of the routes that change a session. It rejects plain HTTP, and POST requests from other origins.
+// ownPages is the policy of the routes that change a session. It rejects plain HTTP, and POST
+// requests from other origins.
 func ownPages(c *route.Call) error {
 	if !access.SecureContext(c.R) {
 		return errInsecure
@@ -65,8 +66,9 @@ func ownPages(c *route.Call) error {
 	return nil
 }
 
-// cookie returns a cookie that lasts until the browser closes; an empty value deletes it. The name includes the province because all
-// ports of a host share their cookies. Some browsers refuse Secure cookies from http://localhost.
+// cookie returns a cookie that lasts until the browser closes; an empty value deletes it. The name
+// includes the province because all ports of a host share their cookies. Some browsers refuse
+// Secure cookies from http://localhost.
 func (h *sessionHandler) cookie(r *http.Request, kind, value string) *http.Cookie {
 	c := &http.Cookie{
 		Name:     "hutong-" + kind + "-" + string(h.province),
@@ -97,7 +99,8 @@ func (h *sessionHandler) cookieValue(r *http.Request, kind string) string {
 	return c.Value
 }
 
-// current returns the session that r asks to use. It returns session.ErrEnded if somebody else has signed in from another tab.
+// current returns the session that r asks to use. It returns session.ErrEnded if somebody else has
+// signed in from another tab.
 func (h *sessionHandler) current(r *http.Request) (session.Session, error) {
 	if site := r.Header.Get("Sec-Fetch-Site"); site != "" && site != "same-origin" {
 		return session.Session{}, errCrossOrigin
@@ -111,8 +114,8 @@ func (h *sessionHandler) current(r *http.Request) (session.Session, error) {
 	return s, nil
 }
 
-// asBearer turns the session of r into a bearer token, so that policies and the leader treat both alike. It returns r itself if r does
-// not ask to use a session.
+// asBearer turns the session of r into a bearer token, so that policies and the leader treat both
+// alike. It returns r itself if r does not ask to use a session.
 func (h *sessionHandler) asBearer(r *http.Request) (*http.Request, error) {
 	if h.sessions == nil || r.Header.Get(api.SessionHeader) == "" || r.Header.Get("Authorization") != "" {
 		return r, nil

@@ -68,7 +68,8 @@ func (h *sessionHandler) storeAttempt(c *route.Call, attempt string) {
 	http.SetCookie(c.W, cookie)
 }
 
-// reportOIDC sends the browser to the sign-in page with one word for the outcome. Only the log has the details.
+// reportOIDC sends the browser to the sign-in page with one word for the outcome. Only the log has
+// the details.
 func reportOIDC(c *route.Call, err error) error {
 	page := relative(c.R, consolePath+"signin.html#")
 	if err == nil {

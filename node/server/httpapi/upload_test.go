@@ -112,7 +112,8 @@ func (s *uploadServer) verify(host byte, kbits, size int) error {
 	return err
 }
 
-// post announces a body, sends its first bytes at once and then a piece every nine seconds. It returns the status and the response.
+// post announces a body, sends its first bytes at once and then a piece every nine seconds. It
+// returns the status and the response.
 func (s *uploadServer) post(conn net.Conn, path string, announced, atOnce, piece int) (int, string) {
 	defer conn.Close()
 
@@ -194,8 +195,8 @@ func TestStalledUpload(t *testing.T) {
 	})
 }
 
-// TestSlowSendersYield fills the memory for files with uploads from many addresses at the lowest rate. An upload of ordinary size that
-// began before them survives, and the largest file gets through.
+// TestSlowSendersYield fills the memory for files with uploads from many addresses at the lowest rate.
+// An upload of ordinary size that began before them survives, and the largest file gets through.
 func TestSlowSendersYield(t *testing.T) {
 	// the buffer has one more byte
 	const (
@@ -234,7 +235,8 @@ func TestSlowSendersYield(t *testing.T) {
 			t.Errorf("the largest file beside slow uploads: %v", err)
 		}
 
-		// The largest file and its copy need 32 MiB, of which 7 or 8 were free. The other senders have not finished yet.
+		// The largest file and its copy need 32 MiB, of which 7 or 8 were free. The other senders
+		// have not finished yet.
 		synctest.Wait()
 		if evicted := len(statuses); evicted < 3 || evicted > 4 {
 			t.Errorf("%d slow senders were evicted, want only the 3 or 4 that were in the way", evicted)
@@ -250,7 +252,8 @@ func TestSlowSendersYield(t *testing.T) {
 	})
 }
 
-// Ten responses fill the memory for files, and each takes far longer than WriteTimeout. All arrive, except those in the way of an upload.
+// Ten responses fill the memory for files, and each takes far longer than WriteTimeout. All arrive,
+// except those in the way of an upload.
 func TestSlowResponsesArriveAndYield(t *testing.T) {
 	withUploadServer(t, func(t *testing.T, s *uploadServer) {
 		var all sync.WaitGroup
@@ -275,7 +278,8 @@ func TestSlowResponsesArriveAndYield(t *testing.T) {
 	})
 }
 
-// A few addresses reserve all memory at once, with little traffic. Ordinary files that have been under way for a while still arrive.
+// A few addresses reserve all memory at once, with little traffic. Ordinary files that have been
+// under way for a while still arrive.
 func TestBurstDoesNotEvictOrdinaryUploads(t *testing.T) {
 	withUploadServer(t, func(t *testing.T, s *uploadServer) {
 		var all sync.WaitGroup

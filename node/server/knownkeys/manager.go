@@ -1,10 +1,11 @@
-// Package knownkeys speeds up SM2 signature verification for keys that are used again and again: those of anchors (the
-// certificates in trust lists), of status signers and of heads. It precomputes a table of curve points for each such key
-// (sm2sig.Tables).
+// Package knownkeys speeds up SM2 signature verification for keys that are used again and again:
+// those of anchors (the certificates in trust lists), of status signers and of heads. It
+// precomputes a table of curve points for each such key (sm2sig.Tables).
 //
-// Tables take memory and time to build, so a Manager builds one in the background only after a key has verified 64 signatures,
-// and within a memory budget. It drops the tables of keys that are no longer in the lists that it has in memory. A verdict never
-// waits for a table: without one, the signature is verified in the ordinary way, with the same result.
+// Tables take memory and time to build, so a Manager builds one in the background only after a key
+// has verified 64 signatures, and within a memory budget. It drops the tables of keys that are no
+// longer in the lists that it has in memory. A verdict never waits for a table: without one, the
+// signature is verified in the ordinary way, with the same result.
 package knownkeys
 
 import (
@@ -31,7 +32,8 @@ const DefaultBudget = 256 * sm2sig.TableSize
 type Registry interface {
 	// View returns the newest applied view.
 	View() *registry.View
-	// Changed returns a channel that is closed at the next change of View. Call it before View, so that no change is missed.
+	// Changed returns a channel that is closed at the next change of View. Call it before View, so
+	// that no change is missed.
 	Changed() <-chan struct{}
 }
 
@@ -61,8 +63,8 @@ func newManager(r Registry, budget int64, log *slog.Logger, open func(int64) (*s
 	return m
 }
 
-// SetBudget changes the memory limit. Excess tables are dropped immediately, and Run builds additional ones. It is safe during
-// verification and changes no verdict.
+// SetBudget changes the memory limit. Excess tables are dropped immediately, and Run builds
+// additional ones. It is safe during verification and changes no verdict.
 func (m *Manager) SetBudget(budget int64) {
 	if budget < sm2sig.TableSize {
 		budget = 0
@@ -88,7 +90,8 @@ func (m *Manager) currentTables() *sm2sig.Tables {
 	return m.tables
 }
 
-// openTables runs the self-test when the tables are first enabled. It returns nil if they never were, or if the test failed.
+// openTables runs the self-test when the tables are first enabled. It returns nil if they never
+// were, or if the test failed.
 func (m *Manager) openTables() *sm2sig.Tables {
 	m.mu.Lock()
 	tables := m.tables
@@ -117,11 +120,13 @@ func (m *Manager) openTables() *sm2sig.Tables {
 	return tables
 }
 
-// loadPause limits how often the keys are collected while anchors are being loaded. That takes up to a few milliseconds.
+// loadPause limits how often the keys are collected while anchors are being loaded. That takes up
+// to a few milliseconds.
 const loadPause = 200 * time.Millisecond
 
-// Run follows the registry until ctx ends, and returns nil. It runs a self-test of about 50 ms before it builds the first table, so the
-// test does not delay the node's start. If the test fails, Run logs an error and builds no tables.
+// Run follows the registry until ctx ends, and returns nil. It runs a self-test of about 50 ms
+// before it builds the first table, so the test does not delay the node's start. If the test fails,
+// Run logs an error and builds no tables.
 func (m *Manager) Run(ctx context.Context) error {
 	var pause <-chan time.Time // while it runs, loaded keys wait
 	for {

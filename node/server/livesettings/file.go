@@ -23,13 +23,15 @@ import (
 
 // file is the content of the own copy.
 type file struct {
-	// Created is the first start with this copy. A copy that is older than a restored backup has seen what the backup lacks.
+	// Created is the first start with this copy. A copy that is older than a restored backup has
+	// seen what the backup lacks.
 	Created  trust.Time    `json:"created"`
 	Envelope []byte        `json:"envelope,omitzero"`
 	Removals []api.Removal `json:"removals"`
 }
 
-// Path returns the file of the own copy. That of a node lies beside the data directory, which a restore replaces.
+// Path returns the file of the own copy. That of a node lies beside the data directory, which a
+// restore replaces.
 func Path(cfg *config.Config) string {
 	if cfg.Mirror != nil {
 		return filepath.Join(cfg.DataDir, "settings-in-force.json")
@@ -38,8 +40,8 @@ func Path(cfg *config.Config) string {
 	return filepath.Clean(cfg.DataDir) + "-settings.json"
 }
 
-// Open reads the bundle's document and the own copy. It writes nothing and does not change cfg, so it may run beside a running node.
-// clock and log may be nil.
+// Open reads the bundle's document and the own copy. It writes nothing and does not change cfg, so
+// it may run beside a running node. clock and log may be nil.
 func Open(cfg *config.Config, clock func() time.Time, log *slog.Logger) (s *Store, err error) {
 	if clock == nil {
 		clock = time.Now

@@ -1,10 +1,11 @@
-// Package livesettings holds the province's signed settings as they currently apply at one node or mirror, and applies them to its
-// access tokens, its address filter and rate limit, and its configuration. docs/formats/settings.md has the rules.
+// Package livesettings holds the province's signed settings as they currently apply at one node or
+// mirror, and applies them to its access tokens, its address filter and rate limit, and its
+// configuration. docs/formats/settings.md has the rules.
 //
-// Settings arrive by several paths and in any order, so the rule for merging them does not depend on order. In force are the
-// document with the highest number that has been seen under the pinned key, and all removals of tokens that have been seen. Both
-// are kept in a file that a restore does not replace, so restoring an old backup on this machine does not bring a removed token
-// back.
+// Settings arrive by several paths and in any order, so the rule for merging them does not depend
+// on order. In force are the document with the highest number that has been seen under the pinned
+// key, and all removals of tokens that have been seen. Both are kept in a file that a restore does
+// not replace, so restoring an old backup on this machine does not bring a removed token back.
 //
 // The package uses no network: packages settingsync and home bring the changes.
 package livesettings
@@ -32,7 +33,8 @@ import (
 var (
 	// ErrNoEntry is returned when the document in force has no entry with a name or a digest.
 	ErrNoEntry = errors.New("no such access entry")
-	// ErrNotSaved is returned for a change that is in force, but would not outlast a restart. Save tries again.
+	// ErrNotSaved is returned for a change that is in force, but would not outlast a restart. Save
+	// tries again.
 	ErrNotSaved = errors.New("cannot save the province settings")
 )
 
@@ -129,8 +131,8 @@ func (s *Store) configure(d *settings.Signed) (*config.Config, error) {
 	return &cfg, nil
 }
 
-// Accept puts a document from a client in force, and returns it unless it was in force already. Refusals: those of settings.Verify,
-// UnknownKey, Rollback, Equivocation. Error: ErrNotSaved.
+// Accept puts a document from a client in force, and returns it unless it was in force already.
+// Refusals: those of settings.Verify, UnknownKey, Rollback, Equivocation. Error: ErrNotSaved.
 func (s *Store) Accept(raw []byte) (*settings.Signed, error) {
 	d, err := s.verify(raw)
 	if err == nil {
@@ -164,7 +166,8 @@ func (s *Store) Accept(raw []byte) (*settings.Signed, error) {
 	return d, s.merge(d, nil)
 }
 
-// Merge takes what another copy has and this one lacks. raw may be empty. If it is refused, the removals still count.
+// Merge takes what another copy has and this one lacks. raw may be empty. If it is refused, the
+// removals still count.
 func (s *Store) Merge(raw []byte, removals []state.Removal) (err error) {
 	var d *settings.Signed
 	if len(raw) > 0 {
@@ -177,7 +180,8 @@ func (s *Store) Merge(raw []byte, removals []state.Removal) (err error) {
 	return errors.Join(err, s.merge(d, removals))
 }
 
-// Remove takes away the entries with a name or a digest, and returns their removals. Errors: ErrNoEntry, ErrNotSaved.
+// Remove takes away the entries with a name or a digest, and returns their removals. Errors:
+// ErrNoEntry, ErrNotSaved.
 func (s *Store) Remove(nameOrDigest, by string) ([]state.Removal, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -210,7 +214,8 @@ func shorten(text string) string {
 	return strings.ToValidUTF8(text[:min(len(text), state.MaxRemovalText)], "")
 }
 
-// merge applies before it saves, so that a failing disk does not keep a removed token in force. d may be nil. The caller holds mu.
+// merge applies before it saves, so that a failing disk does not keep a removed token in force. d
+// may be nil. The caller holds mu.
 func (s *Store) merge(d *settings.Signed, removals []state.Removal) error {
 	old := s.Current()
 	next := *old
@@ -230,8 +235,9 @@ func (s *Store) merge(d *settings.Signed, removals []state.Removal) error {
 	return s.save()
 }
 
-// reconfigure sets the configuration of next from its document, and names the settings that must wait for a restart. If this node cannot
-// use the shared settings of a document that another has accepted, the access entries apply without them.
+// reconfigure sets the configuration of next from its document, and names the settings that must
+// wait for a restart. If this node cannot use the shared settings of a document that another has
+// accepted, the access entries apply without them.
 func (s *Store) reconfigure(next *Snapshot) {
 	wanted, err := s.configure(next.Document)
 	if err != nil {

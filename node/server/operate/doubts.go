@@ -16,13 +16,15 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// Between two counts a doubtWatch pauses for doubtPause, and for doubtShare times the duration of the last count.
+// Between two counts a doubtWatch pauses for doubtPause, and for doubtShare times the duration of
+// the last count.
 const (
 	doubtPause = 2 * time.Second
 	doubtShare = 20
 )
 
-// A doubtWatch counts the subjects whose status is in doubt, for the operator. Verdicts do not depend on it.
+// A doubtWatch counts the subjects whose status is in doubt, for the operator. Verdicts do not
+// depend on it.
 type doubtWatch struct {
 	source *state.Source
 	gauge  *prometheus.GaugeVec

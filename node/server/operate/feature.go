@@ -14,8 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Feature serves the routes of h, and warns of cfg.Deadlines in the log and the metrics. It takes Metrics and TLCP from the host,
-// and at a node also Members, Health and Holidays.
+// Feature serves the routes of h, and warns of cfg.Deadlines in the log and the metrics. It takes
+// Metrics and TLCP from the host, and at a node also Members, Health and Holidays.
 func (h *Handler) Feature(cfg Config) feature.Feature {
 	var host *feature.Host
 	return feature.Feature{
@@ -100,7 +100,8 @@ func (m membership) Nodes(ctx context.Context) ([]api.ClusterNode, error) {
 	return nodes, nil
 }
 
-// Remove removes a member after it has handed over its records of use. Only with loseRecords may it keep some.
+// Remove removes a member after it has handed over its records of use. Only with loseRecords may it
+// keep some.
 func (m membership) Remove(ctx context.Context, id string, force, loseRecords bool) error {
 	if m.records == nil {
 		return m.Cluster.Remove(ctx, id, force)

@@ -113,7 +113,8 @@ func (h *Handler) FormatVersions(v *registry.View) map[trust.Province]uint64 {
 	return all
 }
 
-// formatVersion returns the lowest format version announced by the peers of a province. A peer's covers the mirrors of its province.
+// formatVersion returns the lowest format version announced by the peers of a province. A peer's
+// covers the mirrors of its province.
 func (h *Handler) formatVersion(v *registry.View, p *registry.Province, peers []api.PeerState) uint64 {
 	lowest := uint64(0)
 	if p.Local {

@@ -180,7 +180,8 @@ func (h *Handler) newJoinToken(c *route.Call) error {
 	return c.WriteJSON(out)
 }
 
-// join adds a node. Its bearer token is a join token, which is in the cluster's state and not in the file of access tokens.
+// join adds a node. Its bearer token is a join token, which is in the cluster's state and not in
+// the file of access tokens.
 func (h *Handler) join(c *route.Call) error {
 	token := route.BearerToken(c.R)
 	if token == "" {

@@ -13,7 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// sampleStep is the interval between samples. Intervals begin at multiples of it, so those of different nodes match.
+// sampleStep is the interval between samples. Intervals begin at multiples of it, so those of
+// different nodes match.
 const sampleStep = 5 * time.Minute
 
 const keptSamples = int(24 * time.Hour / sampleStep)
@@ -31,7 +32,8 @@ type Sample struct {
 	DiskFree uint64 `json:"diskFreeBytes"`
 }
 
-// A history keeps the last 24 hours of a few metrics in memory, for the console's plots. It is safe for concurrent use.
+// A history keeps the last 24 hours of a few metrics in memory, for the console's plots. It is safe
+// for concurrent use.
 type history struct {
 	metrics prometheus.Gatherer
 	clock   func() time.Time
@@ -124,7 +126,8 @@ type histogram struct {
 	buckets map[float64]uint64 // cumulative counts by upper bound in seconds
 }
 
-// p99 returns the 99th percentile since old in microseconds, capped at the highest bound. It returns 0 if nothing was observed.
+// p99 returns the 99th percentile since old in microseconds, capped at the highest bound. It
+// returns 0 if nothing was observed.
 func (h histogram) p99(old histogram) (micros int64) {
 	count := h.count - old.count
 	if count == 0 {

@@ -16,8 +16,8 @@ type Mirror interface {
 	Warnings() []string
 }
 
-// mirrorChecks has no check of the upstream or of the age of heads: a mirror that is cut off stays ready, and its verdicts say how old
-// its data is.
+// mirrorChecks has no check of the upstream or of the age of heads: a mirror that is cut off stays
+// ready, and its verdicts say how old its data is.
 func (h *Handler) mirrorChecks(v *registry.View) []check {
 	caughtUp := check{name: "caught-up"}
 	if state := h.cfg.Mirror.State(); state.CatchingUp {

@@ -264,7 +264,8 @@ func provinceState(v *registry.View, p *registry.Province, now trust.Time) api.P
 	return state
 }
 
-// overdueOf returns the overdue authorities of the own province. Those of other provinces are their operators' concern.
+// overdueOf returns the overdue authorities of the own province. Those of other provinces are their
+// operators' concern.
 func overdueOf(v *registry.View, p *registry.Province) (overdue []api.OverdueAuthority) {
 	overdueStates := v.Overdue(p)
 	if !p.Local || len(overdueStates) == 0 {
@@ -288,7 +289,8 @@ func overdueOf(v *registry.View, p *registry.Province) (overdue []api.OverdueAut
 	return overdue
 }
 
-// refusedOf returns what the operator of the own province must mend, or the rejected anchors of another province.
+// refusedOf returns what the operator of the own province must mend, or the rejected anchors of
+// another province.
 func refusedOf(v *registry.View, p *registry.Province, now trust.Time) (refused []api.RefusedAnchor) {
 	var anchors []list.RefusedAnchor
 	if p.Local {

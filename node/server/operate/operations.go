@@ -9,7 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Operations collects reports from all members, and manages backup tickets that any member accepts once.
+// Operations collects reports from all members, and manages backup tickets that any member accepts
+// once.
 type Operations interface {
 	Reports(ctx context.Context) Reports
 	IssueTicket(standing func() error) string

@@ -26,8 +26,9 @@ func livez(c *route.Call) error { return c.Write(plainText, []byte("ok\n")) }
 
 const plainText = "text/plain; charset=utf-8"
 
-// readyz responds with 200 if this node's verdicts are reliable, and with 503 otherwise. With ?verbose it lists every check. A node
-// of a suspended province says so, but stays ready: all its nodes are in that state, so a load balancer would drop them all.
+// readyz responds with 200 if this node's verdicts are reliable, and with 503 otherwise. With
+// ?verbose it lists every check. A node of a suspended province says so, but stays ready: all its
+// nodes are in that state, so a load balancer would drop them all.
 func (h *Handler) readyz(c *route.Call) error {
 	v := h.Source.View()
 	checks := h.checks(v)
@@ -76,7 +77,8 @@ func suspendedOwn(v *registry.View) *registry.Province {
 // Ready reports whether /readyz responds with 200.
 func (h *Handler) Ready() bool { return !slices.ContainsFunc(h.checks(h.Source.View()), check.failed) }
 
-// Doubt returns why this node may show other data than its cluster has, or judge its age wrongly. It returns "" if there is no such reason.
+// Doubt returns why this node may show other data than its cluster has, or judge its age wrongly.
+// It returns "" if there is no such reason.
 func (h *Handler) Doubt(v *registry.View) string {
 	for _, c := range h.checks(v) {
 		if c.failed() && !slices.Contains([]string{"national-list", "federation", "shutdown"}, c.name) {
@@ -89,8 +91,8 @@ func (h *Handler) Doubt(v *registry.View) string {
 
 func (c check) failed() bool { return c.failure != "" }
 
-// writeDetails writes the checks, then warnings [!] and information [i]. Only the checks affect readiness: one stale province must not
-// stop a counter.
+// writeDetails writes the checks, then warnings [!] and information [i]. Only the checks affect
+// readiness: one stale province must not stop a counter.
 func (h *Handler) writeDetails(ctx context.Context, w io.Writer, v *registry.View, checks []check) {
 	for _, c := range checks {
 		if c.failure == "" {
@@ -210,10 +212,12 @@ func (h *Handler) clockDoubt(v *registry.View) string {
 // KeyServerWarning is among a node's warnings while its key server fails.
 const KeyServerWarning = "the key server does not work: this node cannot sign or decrypt, and must not be restarted"
 
-// DoubleSignWarning is among a node's warnings while a high-water mark of its key server forbids the next head or audit signature.
+// DoubleSignWarning is among a node's warnings while a high-water mark of its key server forbids
+// the next head or audit signature.
 const DoubleSignWarning = "the key server refuses a number that it has passed, so revocations may not reach other provinces"
 
-// lacksHeadKey reports whether a node lacks the last head key of its province's entry, which is the newest. A mirror has no head keys.
+// lacksHeadKey reports whether a node lacks the last head key of its province's entry, which is the
+// newest. A mirror has no head keys.
 func (h *Handler) lacksHeadKey(v *registry.View) bool {
 	p := v.Provinces[v.Own]
 	if len(h.HeadKeys) == 0 || p == nil || p.Entry == nil {
@@ -282,7 +286,8 @@ func (h *Handler) warnings(v *registry.View) (all []string) {
 	return all
 }
 
-// recoveryReason returns why the cluster is recovering and what it waits for, or "" if it is not recovering.
+// recoveryReason returns why the cluster is recovering and what it waits for, or "" if it is not
+// recovering.
 func recoveryReason(v *registry.View) string {
 	switch u := v.Recovering; {
 	case u == nil:
@@ -312,8 +317,9 @@ func nationalCheck(v *registry.View, now trust.Time) check {
 	return c
 }
 
-// othersCheck fails if there are at least two other provinces and all their heads are older than maxHeadAge, which suggests that this
-// node is cut off. A single other province may itself be down. The age of lists is irrelevant, because it is the same everywhere.
+// othersCheck fails if there are at least two other provinces and all their heads are older than
+// maxHeadAge, which suggests that this node is cut off. A single other province may itself be down.
+// The age of lists is irrelevant, because it is the same everywhere.
 func othersCheck(v *registry.View, now trust.Time) check {
 	c := check{name: "federation"}
 	if v.National == nil {

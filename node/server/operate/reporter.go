@@ -41,8 +41,8 @@ type ReporterConfig struct {
 	Deadlines  func() []expiry.Deadline // all that the node depends on
 }
 
-// A Reporter keeps what only this node knows: its backups, its recent metrics and the statuses in doubt. It implements Operations and
-// Backups. The zero value is ready for Feature.
+// A Reporter keeps what only this node knows: its backups, its recent metrics and the statuses in
+// doubt. It implements Operations and Backups. The zero value is ready for Feature.
 type Reporter struct {
 	cfg          ReporterConfig
 	host         *feature.Host
@@ -112,7 +112,8 @@ func (r *Reporter) writeBackup(w io.Writer) (backup.Label, error) {
 // DoubtWarnings returns one line for each province with a status in doubt.
 func (r *Reporter) DoubtWarnings() []string { return r.doubts.warnings() }
 
-// Reports asks all members at once. The own report is the first, and the others keep the order of the members.
+// Reports asks all members at once. The own report is the first, and the others keep the order of
+// the members.
 func (r *Reporter) Reports(ctx context.Context) Reports {
 	all := Reports{Now: r.host.Now(), Nodes: []Report{r.report()}, Missing: []string{}}
 	ids := r.host.Members.Others()
@@ -160,7 +161,8 @@ func (r *Reporter) IssueTicket(standing func() error) string {
 	return r.tickets.Issue(r.host.Now(), standing) + "." + r.host.Config.Node
 }
 
-// RedeemTicket asks the member that issued the ticket. It returns false if that member does not respond.
+// RedeemTicket asks the member that issued the ticket. It returns false if that member does not
+// respond.
 func (r *Reporter) RedeemTicket(ctx context.Context, ticket string) bool {
 	secret, issuer, _ := strings.Cut(ticket, ".")
 	if len(secret) > 64 || !slices.Contains(r.host.Members.Others(), issuer) {
@@ -175,7 +177,8 @@ func (r *Reporter) serveTicket(_ context.Context, secret string) (bool, error) {
 	return r.tickets.Redeem(secret, r.host.Now()), nil
 }
 
-// timePublications measures, on the leader and for one change at a time, how soon another province confirms the own log.
+// timePublications measures, on the leader and for one change at a time, how soon another province
+// confirms the own log.
 func (r *Reporter) timePublications(ctx context.Context) error {
 	registry := r.host.Published
 	logSize := func() uint64 {

@@ -1,10 +1,11 @@
-// Package operate serves the routes for a province's operators and their monitoring: the state of the node and of the federation,
-// the liveness and readiness probes, metrics and their recent history, changes to the membership of the cluster, and backups. A
-// mirror serves the subset that applies to it.
+// Package operate serves the routes for a province's operators and their monitoring: the state of
+// the node and of the federation, the liveness and readiness probes, metrics and their recent
+// history, changes to the membership of the cluster, and backups. A mirror serves the subset that
+// applies to it.
 //
-// Readiness says whether this server's verdicts can be relied on, for example that it has caught up and that its clock is
-// plausible. Old data of another province is only a warning: all nodes would have that problem together, and a load balancer
-// would take them all out of service.
+// Readiness says whether this server's verdicts can be relied on, for example that it has caught up
+// and that its clock is plausible. Old data of another province is only a warning: all nodes would
+// have that problem together, and a load balancer would take them all out of service.
 package operate
 
 import (

@@ -31,7 +31,8 @@ func (h *Handler) snapshot(c *route.Call) error {
 
 	defer h.saving.Unlock()
 
-	// A follower may lack acknowledged writes. A cluster that has lost its majority needs a backup most, so a leader is not required.
+	// A follower may lack acknowledged writes. A cluster that has lost its majority needs a backup
+	// most, so a leader is not required.
 	if err := h.Source.Await(c.R.Context(), route.Linearizable, 0); err != nil {
 		if !h.Source.CaughtUp() {
 			return err
@@ -51,14 +52,16 @@ func (h *Handler) snapshot(c *route.Call) error {
 	default:
 		c.Log.Warn("a snapshot was interrupted", "bytes", out.Written, "error", err)
 
-		// Break the connection. A browser does not check the digest, and would report a complete download.
+		// Break the connection. A browser does not check the digest, and would report a complete
+		// download.
 		_ = http.NewResponseController(c.W).SetWriteDeadline(time.Unix(1, 0))
 	}
 
 	return nil
 }
 
-// refuseHead rejects HEAD, which matches every GET route. The server would discard the backup and still count it as sent.
+// refuseHead rejects HEAD, which matches every GET route. The server would discard the backup and
+// still count it as sent.
 func refuseHead(c *route.Call) error {
 	if c.R.Method != http.MethodHead {
 		return nil

@@ -27,8 +27,8 @@ var ErrAuditUnavailable = Unavailable(
 	"The audit log of this node is unavailable; try another node",
 )
 
-// An AuditEntry collects the audit entry of one call. It wraps the response, so that no byte leaves before the entry is recorded. The methods
-// for handlers do nothing on a nil AuditEntry.
+// An AuditEntry collects the audit entry of one call. It wraps the response, so that no byte leaves
+// before the entry is recorded. The methods for handlers do nothing on a nil AuditEntry.
 type AuditEntry struct {
 	http.ResponseWriter
 	guard *Guard
@@ -50,7 +50,8 @@ func (t *AuditEntry) Identify(p access.Principal) {
 	}
 }
 
-// Routine leaves a successful call out of the audit log. It is for calls that a program repeats all day without any effect on a verdict.
+// Routine leaves a successful call out of the audit log. It is for calls that a program repeats all
+// day without any effect on a verdict.
 func (t *AuditEntry) Routine() {
 	if t != nil {
 		t.class = AuditNone
@@ -79,7 +80,8 @@ func (t *AuditEntry) begin() error {
 	return nil
 }
 
-// conclude records the outcome once. If a change may have happened and its entry is not durable, it responds with a problem instead.
+// conclude records the outcome once. If a change may have happened and its entry is not durable, it
+// responds with a problem instead.
 func (t *AuditEntry) conclude(status int) {
 	if t.concluded {
 		return

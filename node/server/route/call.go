@@ -46,11 +46,13 @@ type Call struct {
 	note   func(*Call, any) // see Route.Note
 }
 
-// ReadBody reads a body of at most limit bytes and charges it to quota. It returns consensus.ErrBusy if the quota is exhausted.
-// quota may be nil if limit is small or only operators can reach the route; the whole body must then arrive within ReadTimeout. A handler
-// calls ReadBody at most once, and before it takes a slot or starts a timeout, because a large body may take minutes.
+// ReadBody reads a body of at most limit bytes and charges it to quota. It returns consensus.ErrBusy if
+// the quota is exhausted. quota may be nil if limit is small or only operators can reach the route; the
+// whole body must then arrive within ReadTimeout. A handler calls ReadBody at most once, and before it
+// takes a slot or starts a timeout, because a large body may take minutes.
 func (c *Call) ReadBody(quota *BodyQuota, limit int64) ([]byte, error) {
-	// Many clients read no answer until they have sent everything, so a body that is a little too long is still read.
+	// Many clients read no answer until they have sent everything, so a body that is a little too
+	// long is still read.
 	if c.R.ContentLength > 2*limit {
 		return nil, &http.MaxBytesError{Limit: limit}
 	}
@@ -118,7 +120,8 @@ func (c *Call) ProposalContext() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(c.R.Context(), ProposeTimeout)
 }
 
-// Write sends a 200 response. It always returns nil: after a failed write there is no client to report to.
+// Write sends a 200 response. It always returns nil: after a failed write there is no client to
+// report to.
 func (c *Call) Write(contentType string, body []byte) error {
 	c.W.Header().Set("Content-Type", contentType)
 	_, _ = c.W.Write(body)
@@ -142,7 +145,8 @@ func (c *Call) WritePrivateJSON(v any) error {
 	return c.WriteJSON(v)
 }
 
-// NotModified sets the entity tag. If the client already has that version, it sends 304 and returns true.
+// NotModified sets the entity tag. If the client already has that version, it sends 304 and returns
+// true.
 func (c *Call) NotModified(version string) bool {
 	tag := `"` + version + `"`
 	c.W.Header().Set("ETag", tag)
@@ -154,7 +158,8 @@ func (c *Call) NotModified(version string) bool {
 	return true
 }
 
-// IdempotencyKey returns the request's key, or "". Signed batches need no key, because their digest identifies them.
+// IdempotencyKey returns the request's key, or "". Signed batches need no key, because their digest
+// identifies them.
 func IdempotencyKey(r *http.Request) (string, error) {
 	values := r.Header.Values(api.IdempotencyKey)
 	if len(values) == 0 {

@@ -12,14 +12,15 @@ import (
 	"github.com/hutong-project/hutong/node/security/auditlog"
 )
 
-// A Guard stands between a server and its routes. It checks each call and records it in the audit log. It is safe for concurrent use.
+// A Guard stands between a server and its routes. It checks each call and records it in the audit
+// log. It is safe for concurrent use.
 type Guard struct {
 	tokens access.Authenticator
 	log    *slog.Logger
 	usage  *Usage // may be nil
 	audit  Audit  // nil records nothing
-	// accepted has a key for each change that a document or ticket authorized. Anybody can repeat a public list, so a repetition must
-	// not escape the quota of anonymous clients.
+	// accepted has a key for each change that a document or ticket authorized. Anybody can repeat a
+	// public list, so a repetition must not escape the quota of anonymous clients.
 	accepted sync.Map
 }
 
@@ -92,8 +93,9 @@ func (g *Guard) serve(c *Call, rt *Route) {
 	}
 }
 
-// run runs the handler if every check passes. Security depends on the order: a failed log-in never counts as an anonymous call, only a
-// permitted call makes the audit log write to disk, and no change starts before it has.
+// run runs the handler if every check passes. Security depends on the order: a failed log-in never
+// counts as an anonymous call, only a permitted call makes the audit log write to disk, and no
+// change starts before it has.
 func run(c *Call, rt *Route) error {
 	if err := failedLoginOf(c.R).err; err != nil {
 		return err
@@ -151,8 +153,8 @@ type failedLogin struct {
 	claimed string
 }
 
-// WithFailedLogin marks r, so that its route rejects, counts and records it like a wrong token. claimed is the digest of the
-// certificate that r names, or "".
+// WithFailedLogin marks r, so that its route rejects, counts and records it like a wrong token.
+// claimed is the digest of the certificate that r names, or "".
 func WithFailedLogin(r *http.Request, err error, claimed string) *http.Request {
 	return r.WithContext(context.WithValue(r.Context(), failedLoginKey{}, failedLogin{err, claimed}))
 }

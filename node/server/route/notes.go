@@ -69,8 +69,8 @@ func (t *AuditEntry) IdentifyClient(name, office string) {
 	}
 }
 
-// Asked records a normalized query and its answer. If the query changes something, the call counts as a change. Asked returns the
-// result of answer, or "try later" without calling it.
+// Asked records a normalized query and its answer. If the query changes something, the call counts
+// as a change. Asked returns the result of answer, or "try later" without calling it.
 func (t *AuditEntry) Asked(q *query.Query, answer func() query.Answer) query.Answer {
 	if t == nil {
 		return answer()

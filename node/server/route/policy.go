@@ -9,7 +9,8 @@ import (
 // A Policy decides whether a call may proceed. If it checks an access token, it sets c.principal.
 type Policy func(c *Call) error
 
-// The policies that require an access token. AnyToken leaves out mirrors, whose tokens lie on less guarded machines.
+// The policies that require an access token. AnyToken leaves out mirrors, whose tokens lie on less
+// guarded machines.
 var (
 	AnyToken = RequireToken(
 		func(p access.Principal) bool { return !p.Mirror() },
@@ -35,7 +36,8 @@ var (
 // Anyone accepts every call.
 func Anyone(*Call) error { return nil }
 
-// AnonymousOrOperator accepts calls without a token. It rejects a wrong token, so that the client does not silently get less detail.
+// AnonymousOrOperator accepts calls without a token. It rejects a wrong token, so that the client
+// does not silently get less detail.
 func AnonymousOrOperator(c *Call) error {
 	if c.R.Header.Get("Authorization") == "" {
 		return nil
@@ -44,7 +46,8 @@ func AnonymousOrOperator(c *Call) error {
 	return OperatorOnly(c)
 }
 
-// RequireToken returns the policy that accepts the tokens of allowed principals, and rejects other valid tokens with forbidden.
+// RequireToken returns the policy that accepts the tokens of allowed principals, and rejects other
+// valid tokens with forbidden.
 func RequireToken(allowed func(access.Principal) bool, forbidden error) Policy {
 	return func(c *Call) (err error) {
 		if c.Principal, err = c.tokens.Principal(BearerToken(c.R)); err == nil && !allowed(c.Principal) {
@@ -55,8 +58,9 @@ func RequireToken(allowed func(access.Principal) bool, forbidden error) Policy {
 	}
 }
 
-// AccessCheck returns a check for whatever outlasts the call's policy: a stream, a wait or a link. The check fails once c.Principal has lost
-// its entry or its role. It is cheap and safe for concurrent use, and always passes for an anonymous call.
+// AccessCheck returns a check for whatever outlasts the call's policy: a stream, a wait or a link.
+// The check fails once c.Principal has lost its entry or its role. It is cheap and safe for
+// concurrent use, and always passes for an anonymous call.
 func (c *Call) AccessCheck() func() error {
 	was := c.Principal
 	if was.Name == "" {
@@ -85,5 +89,6 @@ func (c *Call) AccessCheck() func() error {
 	}
 }
 
-// BearerToken returns the access token of r, or "". The server has turned a session or a certificate into one.
+// BearerToken returns the access token of r, or "". The server has turned a session or a
+// certificate into one.
 func BearerToken(r *http.Request) string { return access.BearerToken(r.Header.Get("Authorization")) }

@@ -94,8 +94,9 @@ var refusalStatus = map[trust.RefusalCode]int{
 	state.QuotaUsed:             http.StatusTooManyRequests,
 }
 
-// errorTable maps errors of other packages to responses. The first match wins. ErrUnknownOutcome is first because it wraps its cause,
-// and the response for the cause would claim that the request had no effect.
+// errorTable maps errors of other packages to responses. The first match wins. ErrUnknownOutcome is
+// first because it wraps its cause, and the response for the cause would claim that the request had
+// no effect.
 var errorTable = []struct {
 	err      error
 	response *ProblemError
@@ -173,7 +174,8 @@ func ProblemOf(err error) (p api.Problem, unexpected bool) {
 	return ErrInternal.Problem, true
 }
 
-// NewProblem returns an error with its own response. A feature declares its errors with it. docs/formats/http.md lists the codes.
+// NewProblem returns an error with its own response. A feature declares its errors with it.
+// docs/formats/http.md lists the codes.
 func NewProblem(status int, code, title, detail string) *ProblemError {
 	return &ProblemError{
 		api.Problem{Type: "urn:hutong:problem:" + code, Title: title, Status: status, Detail: detail, Code: code},
@@ -199,8 +201,8 @@ func Unavailable(code, title string) *ProblemError {
 // quoted matches the parts of a parser's message that repeat its input.
 var quoted = regexp.MustCompile(`"(\\.|[^"\\])*"`)
 
-// Malformed turns a parse error into a refusal and removes quoted input, which may be personal data. where optionally names the JSON
-// field. It returns nil for nil.
+// Malformed turns a parse error into a refusal and removes quoted input, which may be personal
+// data. where optionally names the JSON field. It returns nil for nil.
 func Malformed(where string, err error) error {
 	if err == nil {
 		return nil
@@ -240,7 +242,8 @@ func WriteProblem(w http.ResponseWriter, r *http.Request, p api.Problem) {
 	_, _ = w.Write(body)
 }
 
-// LoggedProblem returns the response for err and logs an unexpected error. The log line names the route, never the body.
+// LoggedProblem returns the response for err and logs an unexpected error. The log line names the
+// route, never the body.
 func LoggedProblem(log *slog.Logger, route string, err error) api.Problem {
 	p, unexpected := ProblemOf(err)
 	if unexpected {

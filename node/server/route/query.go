@@ -8,9 +8,9 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// checkURLQuery refuses a query that has anything but the route's parameters, each once. A handler reads only the names that it knows, so
-// the client of a misspelt parameter would believe that its demand was met. The error repeats nothing of the query, which may have a
-// misplaced credential.
+// checkURLQuery refuses a query that has anything but the route's parameters, each once. A handler
+// reads only the names that it knows, so the client of a misspelt parameter would believe that its
+// demand was met. The error repeats nothing of the query, which may have a misplaced credential.
 func (rt *Route) checkURLQuery(rawQuery string) error {
 	if rawQuery == "" || rt.ForeignURLQuery || rt.Match != nil {
 		return nil

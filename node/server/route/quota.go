@@ -16,8 +16,9 @@ import (
 	"github.com/hutong-project/hutong/node/security/access/limit"
 )
 
-// Memory quotas for bodies in flight, separate so that one kind cannot crowd out another: requests with a token, signed lists, and
-// files to verify. One address may use a quarter of each, which fits the largest body of the kind, and two of the largest files.
+// Memory quotas for bodies in flight, separate so that one kind cannot crowd out another: requests
+// with a token, signed lists, and files to verify. One address may use a quarter of each, which
+// fits the largest body of the kind, and two of the largest files.
 const (
 	maxTokenBodies  = 64 << 20
 	maxListBodies   = 128 << 20
@@ -27,14 +28,17 @@ const (
 // ordinaryShare is the memory that an office needs for two or three sealed files at once, in bytes.
 const ordinaryShare = 5 << 20
 
-// initialCapacity is the size of a body's first buffer. A body of less than twice that size is allocated at once.
+// initialCapacity is the size of a body's first buffer. A body of less than twice that size is
+// allocated at once.
 const initialCapacity = 4 << 10
 
-// A BodyQuota limits the memory of bodies in flight, in total and per address. It counts allocated bytes, which are less than four
-// times the bytes received. The announced length does not count, so announcing much and sending little blocks no one.
+// A BodyQuota limits the memory of bodies in flight, in total and per address. It counts allocated
+// bytes, which are less than four times the bytes received. The announced length does not count, so
+// announcing much and sending little blocks no one.
 //
-// A body that keeps moving may take any time, so a few slow clients could fill the quota for good. When it is full, a request therefore
-// evicts bodies that other addresses still have in transit: see victims.
+// A body that keeps moving may take any time, so a few slow clients could fill the quota for good.
+// When it is full, a request therefore evicts bodies that other addresses still have in transit:
+// see victims.
 type BodyQuota struct {
 	limit, limitPerAddress int
 
@@ -61,8 +65,8 @@ func NewBodyQuota(limit, limitPerAddress int) *BodyQuota {
 	}
 }
 
-// QuotaWithinMemory returns a quota of most bytes, of which one address may use a quarter. Where memory is short, the total shrinks to a
-// sixth of GOMEMLIMIT, but never below the share of one address.
+// QuotaWithinMemory returns a quota of most bytes, of which one address may use a quarter. Where memory
+// is short, the total shrinks to a sixth of GOMEMLIMIT, but never below the share of one address.
 func QuotaWithinMemory(most int) *BodyQuota {
 	return NewBodyQuota(max(limit.Memory(most, 6), most/4), most/4)
 }
@@ -91,7 +95,8 @@ type Claim struct {
 	evicted bool
 }
 
-// Add reserves n more bytes before they are allocated. It returns consensus.ErrBusy if that would exceed a limit.
+// Add reserves n more bytes before they are allocated. It returns consensus.ErrBusy if that would
+// exceed a limit.
 func (c *Claim) Add(n int) error {
 	b := c.quota
 	b.mu.Lock()
@@ -110,8 +115,8 @@ func (c *Claim) Add(n int) error {
 	return nil
 }
 
-// Copy reserves n bytes for the time in which a buffer and its copy coexist. They count only towards the total, so the caller must not
-// wait for anything before it calls done. It fails like Add.
+// Copy reserves n bytes for the time in which a buffer and its copy coexist. They count only towards
+// the total, so the caller must not wait for anything before it calls done. It fails like Add.
 func (c *Claim) Copy(n int) (done func(), _ error) {
 	b := c.quota
 	b.mu.Lock()
@@ -151,11 +156,13 @@ func (c *Claim) reserve(n int) error {
 	return nil
 }
 
-// victims returns the transfers to evict so that an address can have n more bytes, and whether that is possible. The caller holds mu.
+// victims returns the transfers to evict so that an address can have n more bytes, and whether that
+// is possible. The caller holds mu.
 //
-// The address with the largest share yields first. It yields if it has more than the requesting address would, so that a burst of large
-// uploads cannot displace an office's ordinary file. An address with more than an ordinary share also yields once its transfer has lasted
-// longer than ReadTimeout, so that slow clients cannot keep the largest files out either.
+// The address with the largest share yields first. It yields if it has more than the requesting
+// address would, so that a burst of large uploads cannot displace an office's ordinary file. An
+// address with more than an ordinary share also yields once its transfer has lasted longer than
+// ReadTimeout, so that slow clients cannot keep the largest files out either.
 func (b *BodyQuota) victims(from netip.Prefix, n int) (victims []*Claim, enough bool) {
 	lacking := b.used + n - b.limit
 	if lacking <= 0 {
@@ -196,7 +203,8 @@ func (c *Claim) release() {
 	c.used = 0
 }
 
-// read reads a body. The server's deadlines apply to the first api.UploadChunk, and each chunk renews them.
+// read reads a body. The server's deadlines apply to the first api.UploadChunk, and each chunk
+// renews them.
 func (c *Claim) read(w http.ResponseWriter, r *http.Request, limit int64) (body []byte, err error) {
 	if r.ContentLength >= 0 {
 		limit = min(limit, r.ContentLength) // net/http never delivers more
@@ -237,8 +245,9 @@ func (c *Claim) read(w http.ResponseWriter, r *http.Request, limit int64) (body 
 	}
 }
 
-// Send writes a response that may be much larger than its request, and charges it to the claim. The client has WriteTimeout for each
-// DownloadChunk. Send fails like Add, and only before it has written anything.
+// Send writes a response that may be much larger than its request, and charges it to the claim. The
+// client has WriteTimeout for each DownloadChunk. Send fails like Add, and only before it has
+// written anything.
 func (c *Claim) Send(w http.ResponseWriter, body []byte) error {
 	if err := c.Add(len(body)); err != nil {
 		return err
@@ -258,8 +267,8 @@ func (c *Claim) Send(w http.ResponseWriter, body []byte) error {
 	return nil
 }
 
-// extend gives a transfer the time for another chunk, and so lets others evict it. Setting a deadline does not block. The lock keeps it
-// from overwriting the deadline of an eviction.
+// extend gives a transfer the time for another chunk, and so lets others evict it. Setting a
+// deadline does not block. The lock keeps it from overwriting the deadline of an eviction.
 func (c *Claim) extend(t transfer, timeout time.Duration) {
 	c.quota.mu.Lock()
 	defer c.quota.mu.Unlock()
@@ -278,7 +287,8 @@ func (c *Claim) endTransfer() (evicted bool) {
 	return c.evicted
 }
 
-// grow copies body to a buffer of twice the capacity, or of limit bytes if that is little more. Both buffers count during the copy.
+// grow copies body to a buffer of twice the capacity, or of limit bytes if that is little more.
+// Both buffers count during the copy.
 func (c *Claim) grow(body []byte, limit int) ([]byte, error) {
 	capacity := max(2*cap(body), initialCapacity)
 	if limit < 2*capacity {

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// A Route is one endpoint of the API. Pattern, Policy, Audit, Class, Handle and the summaries are required; see Check.
+// A Route is one endpoint of the API. Pattern, Policy, Audit, Class, Handle and the summaries are
+// required; see Check.
 type Route struct {
 	Pattern string // as for http.ServeMux
 	Policy  Policy // checked before the body is read
@@ -15,18 +16,22 @@ type Route struct {
 	Handle  func(*Call) error // writes the response, or returns an error that becomes a problem response
 	Off     bool              // the node lacks what the route needs; the response is then 404
 
-	// URLQuery has the parameters, separated by spaces. A request with any other is refused, unless the route has Match or ForeignQuery.
+	// URLQuery has the parameters, separated by spaces. A request with any other is refused, unless
+	// the route has Match or ForeignQuery.
 	URLQuery string
 	// ForeignURLQuery is for a query that another protocol defines.
 	ForeignURLQuery bool
 
-	// Note tells the audit log what a JSON body concerns. ReadJSON and WriteJSON call it if there is a log. It may be nil.
+	// Note tells the audit log what a JSON body concerns. ReadJSON and WriteJSON call it if there
+	// is a log. It may be nil.
 	Note func(c *Call, body any)
 
-	// Match is for paths that no pattern can describe. It selects among the requests that fit no other route. Pattern is then only the
-	// action in the audit log, and openapi.json does not show the route.
+	// Match is for paths that no pattern can describe. It selects among the requests that fit no
+	// other route. Pattern is then only the action in the audit log, and openapi.json does not show
+	// the route.
 	Match func(*http.Request) bool
-	// Throttle answers a client of a route with Match that has exceeded the rate limit. If it is nil or returns false, the client gets a problem.
+	// Throttle answers a client of a route with Match that has exceeded the rate limit. If it is
+	// nil or returns false, the client gets a problem.
 	Throttle func(http.ResponseWriter, *http.Request) bool
 
 	// The other fields describe the route in openapi.json.
@@ -39,7 +44,8 @@ type Route struct {
 	Answer  string // space-separated media types of the response; with Out, the default is JSON
 }
 
-// An AuditClass says how the audit log records the requests of a route. Refusals for lack of rights are recorded in every class.
+// An AuditClass says how the audit log records the requests of a route. Refusals for lack of rights
+// are recorded in every class.
 type AuditClass int
 
 // The audit classes. Downloads of keys or of the whole state count as changes.
@@ -65,7 +71,8 @@ const (
 	StatusEndpoint               // TestModel must ask it (docs/evidence/correctness.md)
 )
 
-// Check returns an error if rt leaves a decision open. No decision has a default, because a wrong one would not show.
+// Check returns an error if rt leaves a decision open. No decision has a default, because a wrong
+// one would not show.
 func (rt *Route) Check() error {
 	switch {
 	case rt.Pattern == "" ||

@@ -37,7 +37,8 @@ type Shared struct {
 	Usage         *Usage // may be nil
 	Audit         Audit  // may be nil
 
-	// The memory of bodies in flight: of requests with a token, of signed lists, and of credentials to verify or look up.
+	// The memory of bodies in flight: of requests with a token, of signed lists, and of credentials
+	// to verify or look up.
 	TokenBodies, ListBodies, VerifyBodies *BodyQuota
 
 	// Stopping is cancelled when the server begins to shut down. A handler that waits must watch it.
@@ -50,7 +51,8 @@ type Shared struct {
 	fresh    atomic.Pointer[freshness]
 }
 
-// A freshness is a result of Config.Fresh. It is reused for freshnessLifetime, because every verdict asks.
+// A freshness is a result of Config.Fresh. It is reused for freshnessLifetime, because every
+// verdict asks.
 type freshness struct {
 	fresh bool
 	at    time.Time
@@ -82,8 +84,8 @@ func NewShared(cfg Config) *Shared {
 // Now returns the time of the node's clock.
 func (s *Shared) Now() trust.Time { return trust.TimeOf(s.clock()) }
 
-// Fresh reports whether this server is ready and receives new data. Verdicts, status lookups, the address list and the files for mirrors
-// all state it, so that their readers can prefer another server.
+// Fresh reports whether this server is ready and receives new data. Verdicts, status lookups, the
+// address list and the files for mirrors all state it, so that their readers can prefer another server.
 func (s *Shared) Fresh() bool {
 	last := s.fresh.Load()
 	if last == nil || time.Since(last.at) >= freshnessLifetime {

@@ -25,7 +25,8 @@ type Reader interface {
 
 // Consistency waits until read transactions are as recent as a request demands.
 type Consistency interface {
-	// Linearize returns once read transactions include every write that any node acknowledged before the call.
+	// Linearize returns once read transactions include every write that any node acknowledged
+	// before the call.
 	Linearize(ctx context.Context) error
 	// WaitApplied returns once read transactions include the entry at index.
 	WaitApplied(ctx context.Context, index uint64) error
@@ -37,7 +38,8 @@ type Source struct {
 	consistency Consistency
 }
 
-// Linearizable is the value of the consistency parameter that demands every acknowledged write. The other value is "local".
+// Linearizable is the value of the consistency parameter that demands every acknowledged write. The
+// other value is "local".
 const Linearizable = "linearizable"
 
 // CatchUpTimeout limits how long a request waits for the consistency that it demands.
@@ -62,9 +64,10 @@ func ParseIndex(text string) (uint64, error) {
 	return index, nil
 }
 
-// Await returns once read transactions meet the consistency level and include the entry at index. Until the node has caught up after its start,
-// every request consults the leader, because the local state may lack a revocation. Errors (no leader, too far behind) become 503.
-// Await may take seconds, so callers must not occupy a slot for files or a core.
+// Await returns once read transactions meet the consistency level and include the entry at index.
+// Until the node has caught up after its start, every request consults the leader, because the
+// local state may lack a revocation. Errors (no leader, too far behind) become 503. Await may take
+// seconds, so callers must not occupy a slot for files or a core.
 func (s Source) Await(ctx context.Context, level string, index uint64) error {
 	askLeader := level == Linearizable || !s.CaughtUp()
 	if !askLeader && index == 0 {

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// A DownloadWriter renews the write deadline for every write, so that a large response may take long but a stalled client may not.
-// It fails once the caller has lost its access.
+// A DownloadWriter renews the write deadline for every write, so that a large response may take
+// long but a stalled client may not. It fails once the caller has lost its access.
 type DownloadWriter struct {
 	w        http.ResponseWriter
 	standing func() error
@@ -35,7 +35,8 @@ func (d *DownloadWriter) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// IfSupported ignores http.ErrNotSupported, which an http.ResponseController returns if there is no real connection.
+// IfSupported ignores http.ErrNotSupported, which an http.ResponseController returns if there is no
+// real connection.
 func IfSupported(err error) error {
 	if errors.Is(err, http.ErrNotSupported) {
 		return nil
@@ -50,8 +51,9 @@ const DownloadChunk = 64 << 10
 // drainTimeout is the time a client has to read the remaining responses after the node ends its batch.
 const drainTimeout = time.Second
 
-// A Duplex reads a request body while it writes the response, with no overall time limit. A line must begin within WriteTimeout and
-// complete within ReadTimeout. Each write must complete within WriteTimeout. Time that the client waits for the node does not count.
+// A Duplex reads a request body while it writes the response, with no overall time limit. A line
+// must begin within WriteTimeout and complete within ReadTimeout. Each write must complete within
+// WriteTimeout. Time that the client waits for the node does not count.
 type Duplex struct {
 	w         http.ResponseWriter
 	body      io.Reader
@@ -64,8 +66,8 @@ type Duplex struct {
 	spent   time.Duration // waiting for the rest of it; owned by Read
 }
 
-// Duplex returns a Duplex for the call. A failed write calls cancel, and a successful one calls delivered. The caller must arrange
-// that the end of ctx calls Interrupt.
+// Duplex returns a Duplex for the call. A failed write calls cancel, and a successful one calls
+// delivered. The caller must arrange that the end of ctx calls Interrupt.
 func (c *Call) Duplex(ctx context.Context, cancel context.CancelCauseFunc, delivered func(lines int)) *Duplex {
 	return &Duplex{
 		w:         c.W,

@@ -72,8 +72,8 @@ func complete(subjects []trust.Subject, missing int) ([]trust.Subject, error) {
 	return subjects, nil
 }
 
-// SubjectInUse returns the subject that the authority has already used for a credential, so that the subject survives a key rotation.
-// Otherwise it returns the first subject.
+// SubjectInUse returns the subject that the authority has already used for a credential, so that
+// the subject survives a key rotation. Otherwise it returns the first subject.
 func SubjectInUse(
 	log *registry.Log,
 	authority string,
@@ -146,7 +146,8 @@ func (r *Resolver) File(kind statuslog.Kind, signedRange trust.Digest) (trust.Su
 	return SubjectInUse(&r.own.Log, r.authority, kind, subjects)
 }
 
-// EventSubject returns the subject that an event names in one of five ways. names may be nil if it has neither an identifier nor a file.
+// EventSubject returns the subject that an event names in one of five ways. names may be nil if it
+// has neither an identifier nor a file.
 func EventSubject(in *api.Event, kind statuslog.Kind, names Names) (s trust.Subject, err error) {
 	file := in.File != (trust.Digest{})
 	other := in.Seal != nil || in.Handle != "" || in.Identifier != ""
@@ -176,7 +177,8 @@ func EventSubject(in *api.Event, kind statuslog.Kind, names Names) (s trust.Subj
 	return s, errors.New("subject: give exactly one of handle, identifier and subject")
 }
 
-// HandleSubject returns the subject for a credential's status handle in hexadecimal. The error does not repeat the handle.
+// HandleSubject returns the subject for a credential's status handle in hexadecimal. The error does
+// not repeat the handle.
 func HandleSubject(text string) (trust.Subject, error) {
 	handle, err := hex.DecodeString(text)
 	if err != nil || len(handle) != statuslog.HandleSize {

@@ -1,8 +1,10 @@
-// Package apitest lets a test call the HTTP API of one province without a cluster or a socket. It checks every response against openapi.json,
-// so each test of a route also tests that route's documentation.
+// Package apitest lets a test call the HTTP API of one province without a cluster or a socket. It
+// checks every response against openapi.json, so each test of a route also tests that route's
+// documentation.
 //
-// A test calls Open, and then World.Front, or World.FrontWith to add features. Its package needs a TestMain that calls Main. If apitest
-// imports the package under test, the test must be in an external test package.
+// A test calls Open, and then World.Front, or World.FrontWith to add features. Its package needs a
+// TestMain that calls Main. If apitest imports the package under test, the test must be in an
+// external test package.
 package apitest
 
 import (
@@ -24,7 +26,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A World is one province with a server in front of its registry. Tests share it and run one after another.
+// A World is one province with a server in front of its registry. Tests share it and run one after
+// another.
 type World struct {
 	*sample.Province
 	Dir           string

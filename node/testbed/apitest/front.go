@@ -133,7 +133,8 @@ func (w *World) Host() *feature.Host {
 	return h
 }
 
-// With opens a feature and returns the change that adds its routes to a Config. It does not start Run. The end of the test closes it.
+// With opens a feature and returns the change that adds its routes to a Config. It does not start
+// Run. The end of the test closes it.
 func With(t testing.TB, added feature.Feature, host *feature.Host) func(*Config) {
 	t.Helper()
 	if added.Open != nil {

@@ -9,8 +9,9 @@ import (
 	"strings"
 )
 
-// Later makes a node look like one of a later release. It adds a first member to every object of every JSON response and line, and gives
-// the members that values names those values. It leaves signed envelopes and maps as they are. It does not stream.
+// Later makes a node look like one of a later release. It adds a first member to every object of
+// every JSON response and line, and gives the members that values names those values. It leaves
+// signed envelopes and maps as they are. It does not stream.
 func Later(node http.Handler, values map[string]any) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		got := httptest.NewRecorder()

@@ -20,11 +20,12 @@ import (
 	"github.com/hutong-project/hutong/node/server/route"
 )
 
-// KnownValues is the keyword under which the document lists the values that a member of a response has in this release.
+// KnownValues is the keyword under which the document lists the values that a member of a response
+// has in this release.
 const KnownValues = "x-extensible-enum"
 
-// A Description is the part of an OpenAPI document that describes bodies. The document lets responses gain members and values. A
-// Description does not, so that tests notice one that is not described.
+// A Description is the part of an OpenAPI document that describes bodies. The document lets responses
+// gain members and values. A Description does not, so that tests notice one that is not described.
 type Description struct {
 	Paths map[string]map[string]struct {
 		RequestBody struct{ Content map[string]*bodySchema }
@@ -32,8 +33,8 @@ type Description struct {
 	}
 	Components struct{ Schemas map[string]*jsonschema.Schema }
 
-	// bodies has a member for each bodySchema. They are resolved together, because resolving the components again for each would take
-	// longer than the tests.
+	// bodies has a member for each bodySchema. They are resolved together, because resolving the
+	// components again for each would take longer than the tests.
 	bodies *jsonschema.Resolved
 }
 
@@ -87,7 +88,8 @@ func Describe(document []byte) (*Description, error) {
 
 var servedDescription = sync.OnceValues(func() (*Description, error) { return Describe(httpapi.OpenAPI()) })
 
-// fitsOpenAPI checks the status, media type and body of a route's response. Front.Send calls it for every response.
+// fitsOpenAPI checks the status, media type and body of a route's response. Front.Send calls it for
+// every response.
 func fitsOpenAPI(pattern string, got *httptest.ResponseRecorder) error {
 	d, err := servedDescription()
 	if _, path, isRoute := strings.Cut(pattern, " "); err != nil || !isRoute || path == "/console/" {

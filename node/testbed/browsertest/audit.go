@@ -34,8 +34,8 @@ func (p *Page) Resize(s Size) {
 	p.Run(chromedp.EmulateViewport(s.Width, s.Height))
 }
 
-// Audit reports the Problems of the current state at both sizes as test errors, and leaves the page at desktop size.
-// With -pictures it saves STATE-desktop.png and STATE-phone.png.
+// Audit reports the Problems of the current state at both sizes as test errors, and leaves the page
+// at desktop size. With -pictures it saves STATE-desktop.png and STATE-phone.png.
 func (p *Page) Audit(state string) {
 	p.t.Helper()
 	p.Eval("audit.saveFocus()", nil)
@@ -54,8 +54,9 @@ func (p *Page) Audit(state string) {
 	p.Eval("audit.restoreFocus()", nil)
 }
 
-// Problems lists policy violations, uncaught exceptions, text with a contrast below 4.5 (WCAG 2.2, 1.4.3), content that is wider than
-// the screen, controls without a label, and controls that the Tab key does not reach. It moves the focus.
+// Problems lists policy violations, uncaught exceptions, text with a contrast below 4.5 (WCAG 2.2,
+// 1.4.3), content that is wider than the screen, controls without a label, and controls that the
+// Tab key does not reach. It moves the focus.
 func (p *Page) Problems() []string {
 	p.t.Helper()
 	var problems, unreached []string
@@ -67,8 +68,8 @@ func (p *Page) Problems() []string {
 	p.Eval("audit.startTabbing()", &unreached)
 	tab := input.DispatchKeyEvent(input.KeyRawDown).WithKey("Tab").WithCode("Tab").WithWindowsVirtualKeyCode(9)
 
-	// Some controls, such as date fields, have several stops. A page that refreshes itself replaces controls that were reached already, so
-	// each round goes once around the page.
+	// Some controls, such as date fields, have several stops. A page that refreshes itself replaces
+	// controls that were reached already, so each round goes once around the page.
 	for round, stops := 0, len(unreached); round < 10 && len(unreached) > 0; round++ {
 		for range stops {
 			p.Run(tab)

@@ -15,7 +15,8 @@ import (
 
 type object = map[string]any
 
-// A bidi is a connection of WebDriver BiDi (https://www.w3.org/TR/webdriver-bidi/). It is safe for concurrent use.
+// A bidi is a connection of WebDriver BiDi (https://www.w3.org/TR/webdriver-bidi/). It is safe for
+// concurrent use.
 type bidi struct {
 	conn      net.Conn
 	writing   sync.Mutex

@@ -1,8 +1,9 @@
-// Package browsertest drives the web console in a real browser against real nodes. Government offices run old browsers, so the same tests run
-// in today's Chromium, Chromium 87 and Firefox, chosen by the flag -browser.
+// Package browsertest drives the web console in a real browser against real nodes. Government
+// offices run old browsers, so the same tests run in today's Chromium, Chromium 87 and Firefox,
+// chosen by the flag -browser.
 //
-// Page.Audit checks a screen for script errors, contrast, width and use by keyboard; with -pictures DIR it also saves a screenshot. Callers
-// have the build tag e2e.
+// Page.Audit checks a screen for script errors, contrast, width and use by keyboard; with -pictures
+// DIR it also saves a screenshot. Callers have the build tag e2e.
 package browsertest
 
 import (
@@ -23,7 +24,8 @@ var (
 	waitTimeout = flag.Duration("wait-timeout", 45*time.Second, "limit of each wait for the browser")
 )
 
-// RemoteHost is a name that the browser resolves to 127.0.0.1 but treats as another machine, so plain HTTP is not a secure context.
+// RemoteHost is a name that the browser resolves to 127.0.0.1 but treats as another machine, so
+// plain HTTP is not a secure context.
 const RemoteHost = "node.test"
 
 var stopBrowser = func() {}
@@ -39,7 +41,8 @@ func Main(m *testing.M) {
 	os.Exit(code)
 }
 
-// Require calls tier.Need for the chosen browser, and prepares the offline page's verifier for the nodes that start afterwards.
+// Require calls tier.Need for the chosen browser, and prepares the offline page's verifier for the
+// nodes that start afterwards.
 func Require(t testing.TB) {
 	t.Helper()
 	switch Browser(*chosen) {
@@ -56,8 +59,8 @@ func Require(t testing.TB) {
 	}
 }
 
-// Start calls Require, starts a federation in this process, and waits until every node has every trust list. It sets plan.Sockets.
-// The nodes stop when the test ends.
+// Start calls Require, starts a federation in this process, and waits until every node has every
+// trust list. It sets plan.Sockets. The nodes stop when the test ends.
 func Start(t testing.TB, plan nodetest.Plan) *nodetest.Federation {
 	t.Helper()
 	Require(t)

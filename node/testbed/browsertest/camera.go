@@ -14,10 +14,12 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// filmFile is what the camera of both Chromiums shows: JPEG files, one after the other. They read it when a page starts the camera.
+// filmFile is what the camera of both Chromiums shows: JPEG files, one after the other. They read
+// it when a page starts the camera.
 func filmFile() string { return filepath.Join(scratch(), "camera.mjpeg") }
 
-// Film makes the camera show a picture from its next start. The camera of Firefox only ever shows a plain colour.
+// Film makes the camera show a picture from its next start. The camera of Firefox only ever shows a
+// plain colour.
 func (p *Page) Film(picture image.Image) {
 	p.t.Helper()
 	var frame bytes.Buffer
@@ -30,7 +32,8 @@ func (p *Page) Film(picture image.Image) {
 	}
 }
 
-// AllowCamera lets the pages use the camera. Until then, today's Chromium refuses it. The other browsers always allow it.
+// AllowCamera lets the pages use the camera. Until then, today's Chromium refuses it. The other
+// browsers always allow it.
 func (p *Page) AllowCamera() {
 	p.t.Helper()
 	if !In(Chromium) {

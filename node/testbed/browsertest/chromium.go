@@ -45,7 +45,8 @@ var chromium = sync.OnceValues(func() (context.Context, error) {
 	return ctx, chromedp.Run(ctx)
 })
 
-// openChromium does not use chromedp.WithNewBrowserContext, which asks for a tab where Chromium needs a window.
+// openChromium does not use chromedp.WithNewBrowserContext, which asks for a tab where Chromium
+// needs a window.
 func openChromium(t testing.TB, fault func(string)) (window, error) {
 	root, err := chromium()
 	if err != nil {

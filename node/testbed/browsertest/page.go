@@ -24,8 +24,9 @@ type Page struct {
 	faults []string // uncaught exceptions and policy violations that have not been reported yet
 }
 
-// Open opens url in a new window of desktop size, after running the actions in before. The window closes when the test ends.
-// An uncaught exception or a violation of the Content-Security-Policy at any time fails the test.
+// Open opens url in a new window of desktop size, after running the actions in before. The window
+// closes when the test ends. An uncaught exception or a violation of the Content-Security-Policy at
+// any time fails the test.
 func Open(t testing.TB, url string, before ...chromedp.Action) *Page {
 	t.Helper()
 	Require(t)
@@ -88,7 +89,8 @@ func (p *Page) Go(url string) {
 	p.Run(p.window.navigate(url))
 }
 
-// Eval evaluates JavaScript, awaits it if it is a promise, and decodes the value into result, which may be nil.
+// Eval evaluates JavaScript, awaits it if it is a promise, and decodes the value into result, which
+// may be nil.
 func (p *Page) Eval(script string, result any) {
 	p.t.Helper()
 	p.Run(chromedp.Evaluate(script, result, awaitPromise))
@@ -96,7 +98,8 @@ func (p *Page) Eval(script string, result any) {
 
 func awaitPromise(e *runtime.EvaluateParams) *runtime.EvaluateParams { return e.WithAwaitPromise(true) }
 
-// Wait waits until a JavaScript expression is truthy. The expression may use await, and the page may navigate meanwhile.
+// Wait waits until a JavaScript expression is truthy. The expression may use await, and the page
+// may navigate meanwhile.
 func (p *Page) Wait(expression string) {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.window.context(), *waitTimeout)
@@ -148,7 +151,8 @@ func (p *Page) Press(text string) {
 	p.t.Helper()
 	p.Wait(fmt.Sprintf(`audit.focus("button, a[href], summary", %q)`, text))
 
-	// Keys would send the character as a separate event, which can activate the element that gets the focus next.
+	// Keys would send the character as a separate event, which can activate the element that gets
+	// the focus next.
 	enter := func(kind input.KeyType) *input.DispatchKeyEventParams {
 		return input.DispatchKeyEvent(kind).WithKey("Enter").WithCode("Enter").WithWindowsVirtualKeyCode(13)
 	}
@@ -170,8 +174,9 @@ func (p *Page) Upload(selector string, paths ...string) {
 	p.Run(p.window.upload(selector, paths))
 }
 
-// Intercept answers the requests whose URL matches pattern (with * as wildcard) with a JSON body, until stop is called. It is for states
-// that a real node cannot cheaply be put in. A page has one interception at a time.
+// Intercept answers the requests whose URL matches pattern (with * as wildcard) with a JSON body,
+// until stop is called. It is for states that a real node cannot cheaply be put in. A page has one
+// interception at a time.
 func (p *Page) Intercept(pattern string, status int, body string) (stop func()) {
 	p.t.Helper()
 	start, end := p.window.intercept(pattern, status, body)

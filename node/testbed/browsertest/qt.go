@@ -21,7 +21,8 @@ import (
 //go:embed qt.py
 var qtProgram string
 
-// openQt starts a process for one window, because Qt's DevTools can create neither a window nor a profile.
+// openQt starts a process for one window, because Qt's DevTools can create neither a window nor a
+// profile.
 func openQt(t testing.TB, fault func(string)) (window, error) {
 	ports, err := freeports.Take(1)
 	if err != nil {

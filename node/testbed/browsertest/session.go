@@ -19,14 +19,15 @@ func (p *Page) SignIn(token string) {
 	p.Wait(`!document.querySelector("#signin-token")`)
 }
 
-// EndSession ends the session without telling the page. The node then responds as it does after the session has expired.
+// EndSession ends the session without telling the page. The node then responds as it does after the
+// session has expired.
 func (p *Page) EndSession() {
 	p.t.Helper()
 	p.Eval(`import("/console/lib/session.js").then((session) => session.signOut())`, nil)
 }
 
-// Token adds an access token to the cluster of n and returns it. An empty authority makes it an operator's token.
-// Token waits until n and the nodes in also accept it.
+// Token adds an access token to the cluster of n and returns it. An empty authority makes it an
+// operator's token. Token waits until n and the nodes in also accept it.
 func Token(t testing.TB, n *nodetest.Node, name, authority string, also ...*nodetest.Node) (token string) {
 	t.Helper()
 	var err error

@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/builder"
 )
 
-// verifier opens the builder for all nodes that this process starts afterwards. It lives as long as the process.
+// verifier opens the builder for all nodes that this process starts afterwards. It lives as long as
+// the process.
 var verifier = sync.OnceValues(func() (*builder.Builder, error) {
 	b, err := builder.Open(func(err error) { log.Print(err) })
 	if err != nil {
@@ -20,8 +21,8 @@ var verifier = sync.OnceValues(func() (*builder.Builder, error) {
 	return b, os.Setenv(console.BuilderVariable, b.Port())
 })
 
-// BuildVerifier builds the verifier of the offline page from the source, once per process. A test calls it before it opens that page,
-// because a build can take longer than a Page waits.
+// BuildVerifier builds the verifier of the offline page from the source, once per process. A test
+// calls it before it opens that page, because a build can take longer than a Page waits.
 func BuildVerifier(t testing.TB) {
 	t.Helper()
 	b, err := verifier()

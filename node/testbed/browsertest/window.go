@@ -31,7 +31,8 @@ var chosen = flag.String("browser", string(Chromium), "chromium, chromium87 or f
 // In reports whether the tests run in one of the browsers.
 func In(browsers ...Browser) bool { return slices.Contains(browsers, Browser(*chosen)) }
 
-// Only skips the rest of the test unless it runs in one of the browsers. what names the means of testing that the others lack.
+// Only skips the rest of the test unless it runs in one of the browsers. what names the means of
+// testing that the others lack.
 func Only(t testing.TB, what string, browsers ...Browser) {
 	t.Helper()
 	if !In(browsers...) {
@@ -39,7 +40,8 @@ func Only(t testing.TB, what string, browsers ...Browser) {
 	}
 }
 
-// A window has the commands that differ among browsers. All others are commands of the DevTools protocol, which run sends.
+// A window has the commands that differ among browsers. All others are commands of the DevTools
+// protocol, which run sends.
 type window interface {
 	context() context.Context // the parent of the contexts for run
 	run(ctx context.Context, actions ...chromedp.Action) error
@@ -49,8 +51,8 @@ type window interface {
 	picture(size Size, png *[]byte) chromedp.Action // of the whole page
 }
 
-// openWindow opens an empty window with its own cookies and storage until the test ends. The window reports uncaught exceptions, and
-// calls of its global function reportViolation, to fault.
+// openWindow opens an empty window with its own cookies and storage until the test ends. The window
+// reports uncaught exceptions, and calls of its global function reportViolation, to fault.
 func openWindow(t testing.TB, fault func(string)) (window, error) {
 	switch Browser(*chosen) {
 	case Chromium:
@@ -64,7 +66,8 @@ func openWindow(t testing.TB, fault func(string)) (window, error) {
 	return nil, fmt.Errorf("unknown browser %q", *chosen)
 }
 
-// goesDown reports whether an event is the first of a key. Qt and Firefox then press and release the key, and ignore its other events.
+// goesDown reports whether an event is the first of a key. Qt and Firefox then press and release
+// the key, and ignore its other events.
 func goesDown(e *input.DispatchKeyEventParams) bool {
 	return e.Type == input.KeyDown || e.Type == input.KeyRawDown
 }
@@ -73,7 +76,8 @@ const zone = "TZ=Asia/Shanghai"
 
 var listening = regexp.MustCompile(`listening on (ws://\S+)\n`)
 
-// startProcess starts a browser that keeps its files in dir, and returns the address on which it takes commands.
+// startProcess starts a browser that keeps its files in dir, and returns the address on which it
+// takes commands.
 func startProcess(cmd *exec.Cmd, dir string) (address string, stop func(), err error) {
 	log, err := os.CreateTemp(dir, "log")
 	if err != nil {

@@ -1,8 +1,9 @@
-// Package builder compiles the WebAssembly verifier of the console's offline page on demand. A release embeds that file, but a program from
-// `go run` lacks it, so the demo and the browser tests build it when the page is first opened.
+// Package builder compiles the WebAssembly verifier of the console's offline page on demand. A
+// release embeds that file, but a program from `go run` lacks it, so the demo and the browser tests
+// build it when the page is first opened.
 //
-// It runs the Go tool in the working directory, which must be in a clone of the repository. A node never runs a compiler: it only fetches the
-// result from this package over loopback.
+// It runs the Go tool in the working directory, which must be in a clone of the repository. A node
+// never runs a compiler: it only fetches the result from this package over loopback.
 package builder
 
 import (
@@ -36,7 +37,8 @@ type Builder struct {
 	files map[string][]byte // by name; nil until a build succeeds
 }
 
-// Open listens on a free port and builds nothing yet. It calls failed when a build for a node fails; the next request tries again.
+// Open listens on a free port and builds nothing yet. It calls failed when a build for a node
+// fails; the next request tries again.
 func Open(failed func(error)) (*Builder, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -69,7 +71,8 @@ func (b *Builder) Close() error {
 	return err
 }
 
-// Build returns the verifier's files by name, and builds them unless that has been done. The caller must not change them.
+// Build returns the verifier's files by name, and builds them unless that has been done. The caller
+// must not change them.
 func (b *Builder) Build() (files map[string][]byte, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -1,5 +1,5 @@
-// Package keyservertest runs a real key server inside a test's process, for tests of nodes and commands whose private keys are not in their
-// own files.
+// Package keyservertest runs a real key server inside a test's process, for tests of nodes and
+// commands whose private keys are not in their own files.
 package keyservertest
 
 import (
@@ -41,7 +41,8 @@ func Start(t testing.TB) *KeyServer {
 	return Serve(t, keyserver.Config{Dir: dir, Passphrase: []byte(Passphrase), Roles: keyclient.AllRoles})
 }
 
-// Sibling starts a node's key server that opens the key files of h. roles must be among keyclient.NodeRoles.
+// Sibling starts a node's key server that opens the key files of h. roles must be among
+// keyclient.NodeRoles.
 func (h *KeyServer) Sibling(t testing.TB, roles []keyclient.Role) *KeyServer {
 	t.Helper()
 	dir := t.TempDir()

@@ -8,12 +8,14 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// childAttributes puts a node in its own process group, so that Ctrl-C reaches only the parent, which then stops the nodes gracefully.
+// childAttributes puts a node in its own process group, so that Ctrl-C reaches only the parent,
+// which then stops the nodes gracefully.
 func childAttributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{CreationFlags: windows.CREATE_NEW_PROCESS_GROUP}
 }
 
-// askToStop sends Ctrl-Break to a child's process group, which Go delivers as os.Interrupt. It fails without a console.
+// askToStop sends Ctrl-Break to a child's process group, which Go delivers as os.Interrupt. It
+// fails without a console.
 func askToStop(p *os.Process) error {
 	var inner error
 
@@ -27,5 +29,6 @@ func askToStop(p *os.Process) error {
 	return inner
 }
 
-// wasKilled reports whether os.Process.Kill may have ended a process. Windows records only the exit code that Kill sets.
+// wasKilled reports whether os.Process.Kill may have ended a process. Windows records only the exit
+// code that Kill sets.
 func wasKilled(exit *exec.ExitError) bool { return exit.ExitCode() == 1 }

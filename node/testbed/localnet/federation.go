@@ -1,8 +1,9 @@
-// Package localnet starts, watches and stops the nodes of a federation on one machine, inside this process or as child processes. The demo,
-// the tests and the benchmarks all use it.
+// Package localnet starts, watches and stops the nodes of a federation on one machine, inside this
+// process or as child processes. The demo, the tests and the benchmarks all use it.
 //
-// The caller supplies each node's configuration and keys. If a node exits unexpectedly, the error contains the end of its log. On Linux a
-// child process does not outlive this process, even if that is killed, so a failed test leaves no node running.
+// The caller supplies each node's configuration and keys. If a node exits unexpectedly, the error
+// contains the end of its log. On Linux a child process does not outlive this process, even if that
+// is killed, so a failed test leaves no node running.
 package localnet
 
 import (
@@ -47,7 +48,8 @@ func (f *Federation) Close() error { return Parallel(f.Nodes(), (*Node).Stop) }
 // Exited returns an error if a node has exited unexpectedly.
 func (f *Federation) Exited() error { return exited(f.Nodes()) }
 
-// Await waits until check has succeeded for every node. what and within apply to each node, as in Retry.
+// Await waits until check has succeeded for every node. what and within apply to each node, as in
+// Retry.
 func (f *Federation) Await(
 	ctx context.Context,
 	what string,
@@ -79,7 +81,8 @@ func (f *Federation) AwaitNational(ctx context.Context, sequence uint64) error {
 	})
 }
 
-// Leader returns the first node that reports being the leader. It queries all nodes concurrently, so a frozen node does not delay it.
+// Leader returns the first node that reports being the leader. It queries all nodes concurrently,
+// so a frozen node does not delay it.
 func (c *Cluster) Leader(ctx context.Context) (*Node, error) {
 	found := make(chan *Node, len(c.Nodes))
 	for _, n := range c.Nodes {

@@ -9,7 +9,8 @@ import (
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 )
 
-// A KeyServer is a child process that runs `hutong keys serve`. It can be started and stopped repeatedly.
+// A KeyServer is a child process that runs `hutong keys serve`. It can be started and stopped
+// repeatedly.
 type KeyServer struct {
 	Socket    string            // for keys.server
 	Protector keyfile.Protector // for the commands that use a key directory
@@ -17,8 +18,9 @@ type KeyServer struct {
 	process Node
 }
 
-// NewKeyServer returns a stopped key server for a directory from keyserver.Create or keyserver.Clone. roles is "node" or "all". The passphrase goes
-// through a pipe. The log is dir + ".log". Both paths must be absolute, and socket at most 103 bytes long.
+// NewKeyServer returns a stopped key server for a directory from keyserver.Create or
+// keyserver.Clone. roles is "node" or "all". The passphrase goes through a pipe. The log is dir +
+// ".log". Both paths must be absolute, and socket at most 103 bytes long.
 func NewKeyServer(binary, dir, socket, roles string, passphrase []byte) *KeyServer {
 	return &KeyServer{
 		Socket:    socket,

@@ -33,8 +33,8 @@ func (n *Node) render() ([]byte, error) {
 	return cfg.Render()
 }
 
-// link gives files their fixed names in dir, and removes the links that are no longer wanted. Nodes on one machine thereby share their
-// keys, and see a file change. A relative path is relative to dir.
+// link gives files their fixed names in dir, and removes the links that are no longer wanted. Nodes on
+// one machine thereby share their keys, and see a file change. A relative path is relative to dir.
 func link(dir string, named map[string]string) error {
 	dir, err := filepath.Abs(dir)
 	if err != nil {

@@ -8,8 +8,9 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// NewMirror describes a mirror that listens on a host and port. Its folder will be dir/name, and its directory dir/name-config.
-// The caller may change it, and then calls Configure and Start. It logs nothing unless it gets another Logger.
+// NewMirror describes a mirror that listens on a host and port. Its folder will be dir/name, and
+// its directory dir/name-config. The caller may change it, and then calls Configure and Start. It
+// logs nothing unless it gets another Logger.
 func NewMirror(dir, name, listen string, pin trust.Digest, upstreams ...string) *Node {
 	return &Node{
 		Name:       name,

@@ -26,8 +26,9 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A Node is a node, or a mirror if Config has that section. It can be started and stopped repeatedly. Start, Stop and Kill must not run concurrently with each other, and the fields may only
-// change while the node is stopped. The other methods are safe for concurrent use.
+// A Node is a node, or a mirror if Config has that section. It can be started and stopped
+// repeatedly. Start, Stop and Kill must not run concurrently with each other, and the fields may
+// only change while the node is stopped. The other methods are safe for concurrent use.
 type Node struct {
 	Name       string
 	ConfigFile string         // read at each Start
@@ -35,12 +36,15 @@ type Node struct {
 	Client     *client.Client // set by Configure
 	HTTP       *http.Client   // set by Configure: the one that Client uses
 	Pin        string         // the value of HUTONG_CONFIG_PIN, for a signed configuration
-	// Settings, if set, make Configure pin their key and write a document with the shared settings of Config.
+	// Settings, if set, make Configure pin their key and write a document with the shared settings
+	// of Config.
 	Settings *Settings
-	// TLCP configures Client for a node whose API uses TLCP. Nil means an anonymous client that trusts the node's CA.
+	// TLCP configures Client for a node whose API uses TLCP. Nil means an anonymous client that
+	// trusts the node's CA.
 	TLCP *tlcp.Config
 
-	// If Binary is set, the node is a child process: `Binary node run --config ConfigFile`. It logs to ConfigFile + ".log".
+	// If Binary is set, the node is a child process: `Binary node run --config ConfigFile`. It logs
+	// to ConfigFile + ".log".
 	Binary string
 	Env    []string // added to the child's environment
 	Args   []string // replace the arguments, to run another server such as a licence store
@@ -84,7 +88,8 @@ func (n *Node) Configure() error {
 	return config.Write(n.ConfigFile, text)
 }
 
-// Load takes the place of Configure for an installed bundle: it reads Config and Name from ConfigFile, and creates Client.
+// Load takes the place of Configure for an installed bundle: it reads Config and Name from
+// ConfigFile, and creates Client.
 func (n *Node) Load() error {
 	cfg, err := config.Load(n.ConfigFile)
 	if err != nil {
@@ -155,7 +160,8 @@ func (n *Node) Running() bool { return n.current.Load() != nil }
 // Process returns the child process of a running node.
 func (n *Node) Process() *os.Process { return n.current.Load().process }
 
-// Start starts a stopped node. An in-process node is listening when Start returns; a child process may not be.
+// Start starts a stopped node. An in-process node is listening when Start returns; a child process
+// may not be.
 func (n *Node) Start() error {
 	if n.Running() {
 		return fmt.Errorf("starting node %s: it is already running", n.Name)
@@ -245,8 +251,8 @@ func (n *Node) spawn(r *run) (wait func() error, err error) {
 	return cmd.Wait, nil
 }
 
-// Stop shuts the node down and returns an error unless it exits cleanly. It does nothing if the node is stopped. After the grace period,
-// a child process is killed and an in-process node is abandoned.
+// Stop shuts the node down and returns an error unless it exits cleanly. It does nothing if the node is
+// stopped. After the grace period, a child process is killed and an in-process node is abandoned.
 func (n *Node) Stop() error {
 	r := n.current.Swap(nil)
 	if r == nil {
@@ -275,7 +281,8 @@ func (n *Node) Stop() error {
 	return nil
 }
 
-// Kill sends SIGKILL to a running child process and waits for it. It returns an error if the process exited for another reason.
+// Kill sends SIGKILL to a running child process and waits for it. It returns an error if the
+// process exited for another reason.
 func (n *Node) Kill() error {
 	if err := n.Exited(); err != nil {
 		return err
@@ -295,7 +302,8 @@ func (r *run) kill() {
 	<-r.done
 }
 
-// Exited returns an error if the node has exited without a call to Stop or Kill. The error wraps the cause, such as an *exec.ExitError.
+// Exited returns an error if the node has exited without a call to Stop or Kill. The error wraps
+// the cause, such as an *exec.ExitError.
 func (n *Node) Exited() error {
 	if r := n.current.Load(); r != nil {
 		select {
@@ -327,7 +335,8 @@ func (n *Node) Ready(ctx context.Context) error {
 	return err
 }
 
-// ProvinceState returns the node's state of a province and its applied Raft index. It fails if the node does not know the province.
+// ProvinceState returns the node's state of a province and its applied Raft index. It fails if the
+// node does not know the province.
 func (n *Node) ProvinceState(
 	ctx context.Context,
 	code trust.Province,

@@ -20,8 +20,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// Settings take the place of a key directory: they sign the province settings of the nodes and mirrors that point to them. They are safe
-// for concurrent use.
+// Settings take the place of a key directory: they sign the province settings of the nodes and
+// mirrors that point to them. They are safe for concurrent use.
 type Settings struct {
 	Key   *sm2sig.PrivateKey
 	Draft string // an access.yaml for the functions of package access; see Node.PublishSettings
@@ -39,8 +39,8 @@ func NewSettings(dir string) (*Settings, error) {
 	return s, errors.Join(err, os.MkdirAll(dir, 0o700), access.Create(s.Draft))
 }
 
-// sign returns the document with the draft's entries and the shared settings of n. It keeps the last one if they are the same, unless
-// anew is set. A mirror gets the shared settings of the last one.
+// sign returns the document with the draft's entries and the shared settings of n. It keeps the last
+// one if they are the same, unless anew is set. A mirror gets the shared settings of the last one.
 func (s *Settings) sign(n *Node, anew bool) (_ []byte, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -95,8 +95,8 @@ func (n *Node) pack() error {
 // SignSettings returns a new document with the draft's entries and the shared settings in n.Config.
 func (n *Node) SignSettings() ([]byte, error) { return n.Settings.sign(n, true) }
 
-// PublishSettings sends the result of SignSettings to n, or to another
-// node if n is stopped, and that node passes it to all that it reaches. If none runs, all get it as in a new bundle.
+// PublishSettings sends the result of SignSettings to n, or to another node if n is stopped, and
+// that node passes it to all that it reaches. If none runs, all get it as in a new bundle.
 func (n *Node) PublishSettings() error {
 	raw, err := n.SignSettings()
 	if err != nil {

@@ -15,8 +15,9 @@ func Permanent(err error) error { return permanent{err} }
 
 type permanent struct{ error }
 
-// Retry calls try every 5 ms until it succeeds. It gives up when within has passed, when try returns a Permanent error, or when a watched
-// node exits unexpectedly. what completes the message "waiting for ...".
+// Retry calls try every 5 ms until it succeeds. It gives up when within has passed, when try
+// returns a Permanent error, or when a watched node exits unexpectedly. what completes the message
+// "waiting for ...".
 func Retry(
 	ctx context.Context,
 	what string,

@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// A pipe is one direction of a connection. Its buffer has no limit, so a write never blocks. It has one reader.
+// A pipe is one direction of a connection. Its buffer has no limit, so a write never blocks. It has
+// one reader.
 type pipe struct {
 	mu       sync.Mutex
 	data     []byte

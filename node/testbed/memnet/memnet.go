@@ -1,8 +1,10 @@
-// Package memnet is a network in memory, for tests that run in fake time with testing/synctest. The fake clock advances only while all
-// goroutines of the test (its bubble) wait for each other, so a goroutine that waits on a real socket would stop it.
+// Package memnet is a network in memory, for tests that run in fake time with testing/synctest. The
+// fake clock advances only while all goroutines of the test (its bubble) wait for each other, so a
+// goroutine that waits on a real socket would stop it.
 //
-// Connections behave like TCP without delay or loss, and a write never blocks, except after DialUnbuffered. An address is an IP address and a
-// port; there are no names. All methods are safe for concurrent use. A Network must not be shared between bubbles.
+// Connections behave like TCP without delay or loss, and a write never blocks, except after
+// DialUnbuffered. An address is an IP address and a port; there are no names. All methods are safe
+// for concurrent use. A Network must not be shared between bubbles.
 package memnet
 
 import (
@@ -15,7 +17,8 @@ import (
 	"syscall"
 )
 
-// A Network connects hosts. Its own Listen and Dial are those of a host that no network partition affects, such as the test's.
+// A Network connects hosts. Its own Listen and Dial are those of a host that no network partition
+// affects, such as the test's.
 type Network struct {
 	mu        sync.Mutex
 	listeners map[netip.AddrPort]*listener
@@ -60,7 +63,8 @@ func (n *Network) DialContext(ctx context.Context, _, address string) (net.Conn,
 	return n.Dial(ctx, address)
 }
 
-// Server returns an HTTP server on a new port. The caller starts and closes it, as after httptest.NewUnstartedServer.
+// Server returns an HTTP server on a new port. The caller starts and closes it, as after
+// httptest.NewUnstartedServer.
 func (n *Network) Server(h http.Handler) *httptest.Server {
 	l, _ := n.Listen("127.0.0.1:0")                                        // a new port is free
 	return &httptest.Server{Listener: l, Config: &http.Server{Handler: h}} //nolint:gosec // only tests connect
@@ -75,7 +79,8 @@ type Host struct {
 // NewHost returns a host on side 1.
 func (n *Network) NewHost() *Host { return &Host{Network: n, side: 1} }
 
-// Side returns the host's side of a network partition. Hosts reach each other if they are on the same side, or if one is on side 0.
+// Side returns the host's side of a network partition. Hosts reach each other if they are on the
+// same side, or if one is on side 0.
 func (h *Host) Side() int {
 	h.Network.mu.Lock()
 	defer h.Network.mu.Unlock()
@@ -129,7 +134,8 @@ func (h *Host) Listen(address string) (net.Listener, error) {
 	return l, nil
 }
 
-// Dial connects to address. It is refused if nobody listens there, or if a network partition lies between the hosts.
+// Dial connects to address. It is refused if nobody listens there, or if a network partition lies
+// between the hosts.
 func (h *Host) Dial(_ context.Context, address string) (net.Conn, error) {
 	n := h.Network
 	n.mu.Lock()

@@ -10,7 +10,8 @@ import (
 // A DialFunc opens a connection, like http.Transport.DialContext.
 type DialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
 
-// Slow returns dial with connections that each send kbits kilobits a second. They receive at full speed.
+// Slow returns dial with connections that each send kbits kilobits a second. They receive at full
+// speed.
 func Slow(dial DialFunc, kbits int) DialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)

@@ -51,7 +51,8 @@ var statuses = []string{
 	"not-active", "other",
 }
 
-// maxEvents bounds the events about one licence. The cost of a check doubles with each event whose fate is open.
+// maxEvents bounds the events about one licence. The cost of a check doubles with each event whose
+// fate is open.
 const maxEvents = 10
 
 func describe(f *model.Fact) string {
@@ -126,8 +127,8 @@ func (w *world) statusEvent() bool {
 	return d != nil
 }
 
-// meanwhile sometimes has an authority of p state an event in the middle of another operation. Faults need that more often than chance
-// would bring it about.
+// meanwhile sometimes has an authority of p state an event in the middle of another operation.
+// Faults need that more often than chance would bring it about.
 func (w *world) meanwhile(p *province) {
 	if !w.chance("an event meanwhile", 60) {
 		return
@@ -423,7 +424,8 @@ var crlStatuses = map[certs.Reason]string{
 	certs.RemoveFromCRL:        "valid",
 }
 
-// crl has the CA list a certificate or lift its hold, in a complete CRL or in a delta. The authority that lists the CA imports the CRL.
+// crl has the CA list a certificate or lift its hold, in a complete CRL or in a delta. The
+// authority that lists the CA imports the CRL.
 func (w *world) crl() bool {
 	a := w.usedAnchor(func(a *anchor) bool { return !a.otherCA })
 	if a == nil {

@@ -204,7 +204,8 @@ func (w *world) sendList(n *member) {
 	}
 }
 
-// publishList signs the next trust list and sends it if a node is running. Otherwise the next heal does.
+// publishList signs the next trust list and sends it if a node is running. Otherwise the next heal
+// does.
 func (w *world) publishList(p *province, change func(*list.List)) {
 	p.signList(change)
 	if nodes := running(p.nodes); len(nodes) > 0 {

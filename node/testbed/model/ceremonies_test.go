@@ -72,7 +72,8 @@ func (w *world) nextPosition(p *province) uint64 {
 	return provinceIn(s, p).Log.Next
 }
 
-// grant has the coordinator take away or give back a type that one authority claims. Without it, the authority's anchors are refused.
+// grant has the coordinator take away or give back a type that one authority claims. Without it,
+// the authority's anchors are refused.
 func (w *world) grant() bool {
 	p := w.someProvince()
 	types := []string{"*"}
@@ -113,7 +114,8 @@ func (w *world) setMembership(p *province, status national.Status, change func(*
 	w.announce()
 }
 
-// outcast returns the province that is not admitted, or nil. There is at most one, so that a recovery finds its witnesses.
+// outcast returns the province that is not admitted, or nil. There is at most one, so that a
+// recovery finds its witnesses.
 func (w *world) outcast() *province {
 	if all := where(w.provinces, func(p *province) bool { return !w.admitted(p) }); len(all) > 0 {
 		return all[0]
@@ -182,7 +184,8 @@ func (w *world) withdrawal() bool {
 	return true
 }
 
-// newEpoch starts a new epoch of a province from a log on which all once agreed. Its later events are truncated.
+// newEpoch starts a new epoch of a province from a log on which all once agreed. Its later events
+// are truncated.
 func (w *world) newEpoch() bool {
 	p := w.someProvince()
 	if !w.admitted(p) {

@@ -36,8 +36,9 @@ type table struct {
 	anchors      []list.Anchor            // of the trust list that the connector has read last
 }
 
-// names reports whether the connector can tell which licence the row of l is about. A file needs its anchor for that, which a restored
-// cluster may lack. The connector then reports the row, and withholds the issuer heartbeat if it is adverse.
+// names reports whether the connector can tell which licence the row of l is about. A file needs
+// its anchor for that, which a restored cluster may lack. The connector then reports the row, and
+// withholds the issuer heartbeat if it is adverse.
 func (t *table) names(l *licence) bool {
 	return !l.truth.File || slices.ContainsFunc(t.anchors, func(a list.Anchor) bool { return a.ID == l.anchor.id })
 }
@@ -75,7 +76,8 @@ func (t *table) Read(_ context.Context, _ time.Time, each func(*rows.Row) error)
 	return rows.Result{AsOf: time.Now()}, nil
 }
 
-// fitsTable reports whether l can have a row, and a connector can run now. A file that shows a licence is in that licence's row.
+// fitsTable reports whether l can have a row, and a connector can run now. A file that shows a
+// licence is in that licence's row.
 func (l *licence) fitsTable() bool {
 	return l.authority().Operated &&
 		l.drafts < maxEvents-3 &&
@@ -105,7 +107,8 @@ func (t *table) rowOf(l *licence, status string) model.Row {
 			row.Expires = max(row.Expires, earlier.Expires)
 		}
 
-		// A restore to an older valid row does not take back a reinstatement that an interrupted pass has read.
+		// A restore to an older valid row does not take back a reinstatement that an interrupted
+		// pass has read.
 		if validSince = validSince && earlier.Status == "valid"; validSince {
 			row.Changed = max(row.Changed, earlier.Changed)
 		}
@@ -125,7 +128,8 @@ func (w *world) synchronize() bool {
 	return l != nil
 }
 
-// changeTable changes the row of l a few times. The connector starts anew after each change, and sometimes crashes.
+// changeTable changes the row of l a few times. The connector starts anew after each change, and
+// sometimes crashes.
 func (w *world) changeTable(l *licence) {
 	w.touch(l)
 	l.tabled = true
@@ -257,7 +261,8 @@ func (w *world) pass(a *authority, dir string) {
 	}
 }
 
-// A tap tells the model what a connector sends. It sometimes ends the connector just before or after a batch arrives.
+// A tap tells the model what a connector sends. It sometimes ends the connector just before or
+// after a batch arrives.
 type tap struct {
 	*world
 	by   *authority

@@ -13,7 +13,8 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/model"
 )
 
-// A revocation is in no backup, and its cluster is lost. Whoever else has it, it must end as invalid at every node and mirror.
+// A revocation is in no backup, and its cluster is lost. Whoever else has it, it must end as
+// invalid at every node and mirror.
 func TestRecoveryUsesEveryCopy(t *testing.T) {
 	for name, history := range map[string]func(w *world, p *province, revoke func()){
 		"a new epoch": func(w *world, p *province, revoke func()) {

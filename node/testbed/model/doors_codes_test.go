@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/node/tools/licencestore"
 )
 
-// showCode returns a fresh code from the holder's app: the form of a licence that only its home can read.
+// showCode returns a fresh code from the holder's app: the form of a licence that only its home can
+// read.
 func (v *visit) showCode() string {
 	v.detail = "the app's code"
 	p := v.licence.home()
@@ -25,7 +26,8 @@ func (v *visit) showCode() string {
 	})).Code
 }
 
-// askCode presents a live code in the name of an office. Of a receipt it reads the result that is signed.
+// askCode presents a live code in the name of an office. Of a receipt it reads the result that is
+// signed.
 func askCode(v *visit) {
 	var out struct {
 		judgement

@@ -17,9 +17,11 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// These endpoints hand out a copy of the data, from which the reader judges: the feed and offline packs.
+// These endpoints hand out a copy of the data, from which the reader judges: the feed and offline
+// packs.
 
-// A feedReader keeps a table as docs/formats/http.md describes. It computes the subjects of its licences anew only after a reset.
+// A feedReader keeps a table as docs/formats/http.md describes. It computes the subjects of its
+// licences anew only after a reset.
 type feedReader struct {
 	cursor string
 	keys   []*statuslog.SubjectKey
@@ -126,7 +128,8 @@ func askFeed(v *visit) {
 	v.hearStatus(status, page.Standing == "fresh" && !slices.Contains(page.Overdue, l.authority().Code))
 }
 
-// A reading is a pack that has been verified. Nodes that agree hand out the same content, so they share the reading.
+// A reading is a pack that has been verified. Nodes that agree hand out the same content, so they
+// share the reading.
 type reading func() (judge func(credential string) *verdict.Verdict, err error)
 
 // judgeBy judges a form by a document. read runs only if the content is new.
@@ -150,7 +153,8 @@ func askPack(v *visit) {
 				f.Kind.Record() == model.StatusLog
 		})
 
-	// Nor does it have dates, so it refers to a node for a licence that ends while the pack may be in use.
+	// Nor does it have dates, so it refers to a node for a licence that ends while the pack may be
+	// in use.
 	lastUse := int64(now()) + maxHeadAge + int64(v.National().Policy.Clocks.Grace) + hour
 	v.excused = v.excused || v.truth.Healed(v.node.truth, v.licence.truth, model.Status, lastUse)&model.Invalid != 0
 	r := v.send(request{body: object{"provinces": []object{{"province": v.licence.home().Code}}}}, nil)

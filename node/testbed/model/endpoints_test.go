@@ -18,7 +18,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// answerWithin is how long a client waits at an endpoint. An endpoint without a response has said "unknown".
+// answerWithin is how long a client waits at an endpoint. An endpoint without a response has said
+// "unknown".
 const answerWithin = 300 * time.Millisecond
 
 // An endpoint is one way to learn whether a credential is in force.
@@ -169,8 +170,9 @@ type visit struct {
 	excused bool // the endpoint cannot answer this query even if all is healed
 }
 
-// ask asks the endpoints about l at every running node, and checks the answers against the model. A node may make progress between two
-// answers, so endpoints contradict each other only if they do so twice.
+// ask asks the endpoints about l at every running node, and checks the answers against the model. A
+// node may make progress between two answers, so endpoints contradict each other only if they do so
+// twice.
 func (w *world) ask(l *licence, endpoints []*endpoint) []*visit {
 	turn := w.number("turn", 720)
 	for again := false; ; again = true {
@@ -347,7 +349,8 @@ func (v *visit) hearVerdict(in *verdict.Verdict) {
 	v.hear(j)
 }
 
-// hearStatus records a status of the log or of a query. The empty status means that the log has no event.
+// hearStatus records a status of the log or of a query. The empty status means that the log has no
+// event.
 func (v *visit) hearStatus(status string, fresh bool) {
 	v.detail += " " + status
 	if a := answerOf(status); a == model.Invalid {
@@ -369,7 +372,8 @@ func answerOf(status string) model.Answer {
 	return model.Invalid
 }
 
-// withEnd returns "expired" for a valid status whose end has passed. The endpoints that hand out events leave that comparison to their reader.
+// withEnd returns "expired" for a valid status whose end has passed. The endpoints that hand out
+// events leave that comparison to their reader.
 func withEnd(status string, end trust.Time) string {
 	if status == "valid" && !end.IsZero() && end < now() {
 		return "expired"
@@ -518,7 +522,8 @@ func askIdentity(v *visit) {
 	}
 }
 
-// name returns the members by which a request names the licence: its identifier, its handle or its signed range.
+// name returns the members by which a request names the licence: its identifier, its handle or its
+// signed range.
 func (l *licence) name(byIdentifier bool) object {
 	if l.truth.File {
 		return object{"file": l.signed}

@@ -38,7 +38,8 @@ func (w *world) longWait() bool {
 	return true
 }
 
-// nextDay logs some events and lets more than a day pass, so that their expiry dates and those of the proposals are reached.
+// nextDay logs some events and lets more than a day pass, so that their expiry dates and those of
+// the proposals are reached.
 func (w *world) nextDay() bool {
 	p := w.someProvince()
 	if !w.admitted(p) {
@@ -113,7 +114,8 @@ func (w *world) restart(n *member) {
 	w.ask(w.recent[0], endpoints) // before it catches up
 }
 
-// loseSubjectKeys restarts a node without the subject keys of other provinces, and where it cannot fetch them.
+// loseSubjectKeys restarts a node without the subject keys of other provinces, and where it cannot
+// fetch them.
 func (w *world) loseSubjectKeys() bool {
 	n := pick(w, "province", w.provinces[1:]).nodes[0]
 	w.notef("%s loses its subject keys", n.name)
@@ -181,8 +183,9 @@ func (w *world) backup() bool {
 	return len(nodes) > 0 && w.backUp(pick(w, "node", nodes))
 }
 
-// disaster stops a cluster that is about to lose data. Sometimes the provinces that it reached fail with it, and it reaches the others
-// instead. Only one cluster loses data between two heals: nothing survives the loss of all copies.
+// disaster stops a cluster that is about to lose data. Sometimes the provinces that it reached fail
+// with it, and it reaches the others instead. Only one cluster loses data between two heals:
+// nothing survives the loss of all copies.
 func (w *world) disaster() *province {
 	p := w.someProvince()
 	if w.restored != nil || w.expelled || !w.admitted(p) || len(p.backups) == 0 {
@@ -249,7 +252,8 @@ func (w *world) restoreAfterNewEpoch() bool {
 	return true
 }
 
-// newEpochAndRestore loses the cluster of p. The coordinator starts an epoch from its whole log, and it is restored from an older backup.
+// newEpochAndRestore loses the cluster of p. The coordinator starts an epoch from its whole log,
+// and it is restored from an older backup.
 func (w *world) newEpochAndRestore(p *province, b backup) {
 	w.heal()
 	w.lose(p)

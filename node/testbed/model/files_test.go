@@ -88,7 +88,8 @@ func (w *world) affirmation() bool {
 	return l != nil
 }
 
-// hearsay has an authority revoke the PDF of another. That must have no effect, unless both list the certificate.
+// hearsay has an authority revoke the PDF of another. That must have no effect, unless both list
+// the certificate.
 func (w *world) hearsay() bool {
 	l := w.somePDF()
 	if l != nil {

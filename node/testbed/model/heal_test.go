@@ -38,7 +38,8 @@ func (w *world) await(obstacle func() string) {
 	}
 }
 
-// heal starts all nodes, joins the network, repeats the ceremonies that were lost, and waits until the admitted provinces agree.
+// heal starts all nodes, joins the network, repeats the ceremonies that were lost, and waits until
+// the admitted provinces agree.
 func (w *world) heal() {
 	if w.calm {
 		return
@@ -86,8 +87,9 @@ func (w *world) heal() {
 	w.expelled = false
 }
 
-// newEpochAfterKeyChange has the coordinator pin the longest log that another province has, if the restored cluster of p asks for a new
-// epoch. It cannot verify its last head if the head key or the list keys have been replaced since. No fact is lost by that.
+// newEpochAfterKeyChange has the coordinator pin the longest log that another province has, if the
+// restored cluster of p asks for a new epoch. It cannot verify its last head if the head key or the
+// list keys have been replaced since. No fact is lost by that.
 func (w *world) newEpochAfterKeyChange(p *province) {
 	if s, _ := w.stateOf(p.nodes[0]); !strings.Contains(s.Recovering, "only a new epoch") {
 		return
@@ -106,7 +108,8 @@ func (w *world) newEpochAfterKeyChange(p *province) {
 	p.checkpoints = nil
 }
 
-// giveUpTruncatedLeaves accepts the loss of what a new epoch has truncated. The cluster was restored before it could append that again.
+// giveUpTruncatedLeaves accepts the loss of what a new epoch has truncated. The cluster was
+// restored before it could append that again.
 func (w *world) giveUpTruncatedLeaves(n *member) {
 	for _, f := range where(w.truth.Facts(), func(f *model.Fact) bool {
 		return f.Province == n.home.name() && f.Kind.Record() == model.StatusLog && f.Open()
@@ -122,7 +125,8 @@ func (w *world) giveUpTruncatedLeaves(n *member) {
 	}, nil)
 }
 
-// disagreement returns what keeps the provinces from agreeing, and does what their operators would do about it.
+// disagreement returns what keeps the provinces from agreeing, and does what their operators would
+// do about it.
 func (w *world) disagreement(admitted []*province, logs map[*province]api.LogState) (why string) {
 	states := map[*member]api.NodeState{}
 	for _, p := range admitted {
@@ -190,7 +194,8 @@ func (w *world) behind(n *member, s api.NodeState, admitted []*province, logs ma
 // label is the reason of the event that states f.
 func label(f *model.Fact) string { return fmt.Sprintf("fact %p", f) }
 
-// settle finds out which writes with an open outcome have taken effect. Either outcome is right, so the model takes the log's word.
+// settle finds out which writes with an open outcome have taken effect. Either outcome is right, so
+// the model takes the log's word.
 func (w *world) settle(p *province) {
 	open := where(w.truth.Facts(), func(f *model.Fact) bool { return f.Province == p.name() && f.Open() })
 	if len(open) == 0 {
@@ -242,7 +247,8 @@ func (w *world) divide(side func(*member) int) {
 	w.network.Move(sides)
 }
 
-// expect waits until every endpoint at every admitted node gives the model's answer about l. It follows heal.
+// expect waits until every endpoint at every admitted node gives the model's answer about l. It
+// follows heal.
 func (w *world) expect(l *licence) {
 	if !w.admitted(l.home()) {
 		w.ask(l, endpoints) // its news reach nobody
@@ -268,7 +274,8 @@ func (w *world) expect(l *licence) {
 				want = w.truth.WhenOverdue(l.truth, want, int64(now()))
 			}
 
-			// a maker with an overdue heartbeat may not have sent the report of a lost seal; only some forms have one
+			// a maker with an overdue heartbeat may not have sent the report of a lost seal; only
+			// some forms have one
 			if h.Scope != model.Status {
 				want |= w.truth.WhenOverdue(model.Credential{Authority: maker.Code}, want, int64(now()))
 			}

@@ -14,8 +14,8 @@ func (w *World) IssuerHeartbeat(authority string, now int64) {
 	w.heartbeats[authority] = now
 }
 
-// overdueInterval returns the heartbeat interval of c's authority if it stands, and no heartbeat that was ever sent keeps it at time t. Otherwise it
-// returns nil.
+// overdueInterval returns the heartbeat interval of c's authority if it stands, and no heartbeat
+// that was ever sent keeps it at time t. Otherwise it returns nil.
 func (w *World) overdueInterval(c Credential, t int64) *Fact {
 	for _, f := range slices.Backward(w.facts) {
 		if f.Kind != HeartbeatInterval || f.About != c.Authority {
@@ -32,8 +32,9 @@ func (w *World) overdueInterval(c Credential, t int64) *Fact {
 	return nil
 }
 
-// hidesOverdue reports whether an endpoint answered "valid" although it must have known that the issuer heartbeat was overdue at the time that s claims.
-// A document that is older than c cannot have missed its revocation.
+// hidesOverdue reports whether an endpoint answered "valid" although it must have known that the
+// issuer heartbeat was overdue at the time that s claims. A document that is older than c cannot
+// have missed its revocation.
 func (w *World) hidesOverdue(n *Node, c Credential, s Statement) bool {
 	f := w.overdueInterval(c, s.AsOf)
 	return f != nil &&
@@ -42,8 +43,9 @@ func (w *World) hidesOverdue(n *Node, c Credential, s Statement) bool {
 		((s.Live && n.knows[f]) || (f.AcknowledgedBefore(s.AsOf) && c.Issued < s.AsOf))
 }
 
-// WhenOverdue returns what becomes of the answers that Healed gives about c if its authority's heartbeat is overdue now. Nothing is valid, and a
-// final status still applies. A suspension may have been lifted.
+// WhenOverdue returns what becomes of the answers that Healed gives about c if its authority's
+// heartbeat is overdue now. Nothing is valid, and a final status still applies. A suspension may
+// have been lifted.
 func (w *World) WhenOverdue(c Credential, healed Answer, now int64) Answer {
 	if w.overdueInterval(c, now) == nil {
 		return healed

@@ -21,7 +21,8 @@ func (w *world) coveredAuthority() *authority {
 	return l.authority()
 }
 
-// toggleInterval has the province list or drop the heartbeat interval of an authority. Only one of its anchors has it.
+// toggleInterval has the province list or drop the heartbeat interval of an authority. Only one of
+// its anchors has it.
 func (w *world) toggleInterval(a *authority) {
 	interval := uint32(model.Interval)
 	status := "made"
@@ -44,7 +45,8 @@ func (w *world) changeInterval() bool {
 	return a != nil
 }
 
-// changeHeartbeats has an authority report, stop its heartbeats and report again. All endpoints must follow each time.
+// changeHeartbeats has an authority report, stop its heartbeats and report again. All endpoints
+// must follow each time.
 func (w *world) changeHeartbeats() bool {
 	a := w.coveredAuthority()
 	if a == nil {

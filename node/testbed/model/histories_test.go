@@ -46,7 +46,8 @@ var requiredCases = map[string][]model.Answer{
 	pdfStranger:                   {model.Unknown, model.Invalid},
 }
 
-// TestModel drives a federation through random histories, and checks every endpoint against the model after each step. See docs/evidence/correctness.md.
+// TestModel drives a federation through random histories, and checks every endpoint against the
+// model after each step. See docs/evidence/correctness.md.
 func TestModel(t *testing.T) {
 	checkOnce(t)
 	counts := new(outcomes)
@@ -122,8 +123,8 @@ func TestRemovedTokenStaysRemoved(t *testing.T) {
 	})
 }
 
-// TestRestoreUndoesNoDecision runs a history that chance rarely brings about: the backup has an open proposal and an open objection, and
-// the decisions on both are lost.
+// TestRestoreUndoesNoDecision runs a history that chance rarely brings about: the backup has an
+// open proposal and an open objection, and the decisions on both are lost.
 func TestRestoreUndoesNoDecision(t *testing.T) {
 	checkOnce(t)
 	rapid.Check(t, func(r *rapid.T) {

@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// Certificates as real authorities have them: one for several authorities, several for one authority, and several in one file.
+// Certificates as real authorities have them: one for several authorities, several for one
+// authority, and several in one file.
 
 // keyName returns the name by which facts know the key and the certificate of a.
 func (a *anchor) keyName() string {
@@ -30,13 +31,15 @@ func newAnchor(id string, of *authority, ca *trusttest.CA) *anchor {
 	return a
 }
 
-// secondCA lists a further key of an authority, which the national root has certified in place of the province's CA.
+// secondCA lists a further key of an authority, which the national root has certified in place of
+// the province's CA.
 func (w *world) secondCA() bool {
 	a := w.listAnchor(pick(w, "authority", w.someProvince().authorities), now(), w.Root)
 	return w.issueUnder(a, true, true)
 }
 
-// shareCertificate lists a platform's certificate for two authorities, and issues under it. Often a thief has the key soon after.
+// shareCertificate lists a platform's certificate for two authorities, and issues under it. Often a
+// thief has the key soon after.
 func (w *world) shareCertificate() bool {
 	p := w.someProvince()
 	key := trusttest.NewKey()
@@ -78,7 +81,8 @@ const (
 	pdfStranger = "PDF with a stranger's later seal"
 )
 
-// stranger returns a signer that is not the issuer of l: another listed authority, or a self-made certificate in the issuer's name.
+// stranger returns a signer that is not the issuer of l: another listed authority, or a self-made
+// certificate in the issuer's name.
 func (w *world) stranger(l *licence) *anchor {
 	if w.chance("listed", 50) {
 		return pick(w, "authority", where(l.home().authorities, func(a *authority) bool {

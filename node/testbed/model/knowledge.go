@@ -86,7 +86,8 @@ func (w *World) Acknowledge(f *Fact, province string, now int64) {
 // Publish records that other provinces have confirmed f.
 func (w *World) Publish(f *Fact) { f.published = true }
 
-// CatchUp records that n must know all that its cluster has acknowledged: it has started, or has served a linearizable read.
+// CatchUp records that n must know all that its cluster has acknowledged: it has started, or has
+// served a linearizable read.
 func (w *World) CatchUp(n *Node) {
 	for _, f := range w.facts {
 		if f.acknowledged[n.province] != 0 {
@@ -114,7 +115,8 @@ func (w *World) Agree(provinces []string, now int64) {
 	}
 }
 
-// Restore records that a province's cluster has lost all but the facts in a backup. It must get its published facts back.
+// Restore records that a province's cluster has lost all but the facts in a backup. It must get its
+// published facts back.
 func (w *World) Restore(province string, backup Knowledge) {
 	for _, f := range w.facts {
 		if own := f.Province == province && f.Kind.Record() != NationalList; !backup[f] && !(own && f.published) {
@@ -130,8 +132,8 @@ func (w *World) Restore(province string, backup Knowledge) {
 	}
 }
 
-// Truncate records that a new epoch starts from a log without f. An endpoint that had to know f must not say valid if f is adverse, or
-// states an end that has passed.
+// Truncate records that a new epoch starts from a log without f. An endpoint that had to know f
+// must not say valid if f is adverse, or states an end that has passed.
 func (w *World) Truncate(f *Fact) {
 	f.truncated = true
 	if !f.published {
@@ -152,8 +154,9 @@ func (w *World) Lose(f *Fact) {
 	}
 }
 
-// Settle records whether the log of its province has the open fact f, after all has healed. A node that received f learns
-// of its loss only from the other provinces, so it may apply f until its next Agree. A province that is not admitted takes part in none.
+// Settle records whether the log of its province has the open fact f, after all has healed. A node
+// that received f learns of its loss only from the other provinces, so it may apply f until its
+// next Agree. A province that is not admitted takes part in none.
 func (w *World) Settle(f *Fact, logged bool, now int64) {
 	if logged {
 		f.truncated = false
@@ -181,13 +184,14 @@ type Statement struct {
 	Endpoint string
 	Scope    Scope
 	Says     Answer
-	// AsOf is the time at which the endpoint claims to have been up to date, or 0. It must know what the credential's province had acknowledged
-	// before that second.
+	// AsOf is the time at which the endpoint claims to have been up to date, or 0. It must know
+	// what the credential's province had acknowledged before that second.
 	AsOf int64
-	// Live is true if the endpoint reads the node's current state. It must then know what the node must know. The other endpoints hand out dated
-	// documents, or relay the answer of another cluster.
+	// Live is true if the endpoint reads the node's current state. It must then know what the node must
+	// know. The other endpoints hand out dated documents, or relay the answer of another cluster.
 	Live bool
-	// EventsOnly is true if valid means only that the log has nothing against the credential, whatever its authority has yet to report.
+	// EventsOnly is true if valid means only that the log has nothing against the credential,
+	// whatever its authority has yet to report.
 	EventsOnly bool
 	// WrongDemand is true if the request has demanded another holder. No facts make valid right then.
 	WrongDemand bool
@@ -219,8 +223,8 @@ func (w *World) split(n *Node, c Credential, s Statement) (facts, optional []*Fa
 	return facts, optional
 }
 
-// lifted reports whether f is no adverse event, or its authority has since declared the subject valid. That settles a void event. An
-// end is settled only by another end.
+// lifted reports whether f is no adverse event, or its authority has since declared the subject
+// valid. That settles a void event. An end is settled only by another end.
 func (w *World) lifted(f *Fact) bool {
 	return slices.ContainsFunc(w.facts[slices.Index(w.facts, f):], func(e *Fact) bool {
 		if f.Kind == Event && f.Status == "valid" && f.Expires != 0 {
@@ -231,8 +235,9 @@ func (w *World) lifted(f *Fact) bool {
 	})
 }
 
-// states yields each set of facts that an endpoint may have. It receives the log, the trust lists and the national lists in order, so it
-// lacks an end of each. It may also lack any open or restated event. The slice is reused.
+// states yields each set of facts that an endpoint may have. It receives the log, the trust lists
+// and the national lists in order, so it lacks an end of each. It may also lack any open or
+// restated event. The slice is reused.
 func states(facts, optional []*Fact) iter.Seq[[]*Fact] {
 	return func(yield func([]*Fact) bool) {
 		var walk func(known, rest []*Fact, ended [records]bool) bool
@@ -256,8 +261,8 @@ func states(facts, optional []*Fact) iter.Seq[[]*Fact] {
 	}
 }
 
-// Check returns an error if one of the statements that n made at the same time about c is wrong. Unknown is never wrong.
-// If a statement proves that n knows a fact, n must know it from now on.
+// Check returns an error if one of the statements that n made at the same time about c is wrong.
+// Unknown is never wrong. If a statement proves that n knows a fact, n must know it from now on.
 func (w *World) Check(n *Node, c Credential, statements []Statement, now int64) error {
 	var proven []*Fact
 	for _, s := range statements {
@@ -291,8 +296,8 @@ func (w *World) Check(n *Node, c Credential, statements []Statement, now int64) 
 	return nil
 }
 
-// Contradiction returns an error if one state of a node has made one endpoint say valid and another invalid. The log may be in order
-// while a verdict fails for another reason.
+// Contradiction returns an error if one state of a node has made one endpoint say valid and another
+// invalid. The log may be in order while a verdict fails for another reason.
 func Contradiction(statements []Statement) error {
 	for _, s := range statements {
 		for _, other := range statements {
@@ -305,7 +310,8 @@ func Contradiction(statements []Statement) error {
 	return nil
 }
 
-// explain looks for sets of facts that make s right. It returns the optional facts that are in all of them.
+// explain looks for sets of facts that make s right. It returns the optional facts that are in all
+// of them.
 func (w *World) explain(n *Node, c Credential, s Statement, now int64) (needed []*Fact, explained bool) {
 	facts, optional := w.split(n, c, s)
 	needed = slices.Clone(optional)

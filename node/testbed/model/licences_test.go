@@ -146,7 +146,8 @@ const (
 	printout = "code of a printout"
 )
 
-// copies returns a PDF copy of the file, and the code on it. They date from the file's own second, so they must share its verdict.
+// copies returns a PDF copy of the file, and the code on it. They date from the file's own second,
+// so they must share its verdict.
 func (l *licence) copies() []form {
 	issued := trust.Time(l.truth.Issued)
 	order := copies.Order{Cause: "测试", Format: copies.PDF, Now: issued, Until: issued.Add(copies.MaxLifetime)}
@@ -215,7 +216,8 @@ func (l *licence) subjects(keys []*statuslog.SubjectKey) []trust.Subject {
 	return all
 }
 
-// forge returns a thief's copy of l for another holder. It has the same handle and identifier, and claims the same age.
+// forge returns a thief's copy of l for another holder. It has the same handle and identifier, and
+// claims the same age.
 func (w *world) forge(l *licence) *licence {
 	forged := *l
 	forged.holder = "李四"

@@ -15,8 +15,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// An event reaches only one other province, which is then suspended. The home loses the event in a restore. The suspended province cannot
-// learn of the loss, so it goes on applying the event. The model must allow that there, and nowhere else.
+// An event reaches only one other province, which is then suspended. The home loses the event in a
+// restore. The suspended province cannot learn of the loss, so it goes on applying the event. The
+// model must allow that there, and nowhere else.
 func TestSuspendedProvinceKeepsALostEvent(t *testing.T) {
 	checkOnce(t)
 	rapid.Check(t, func(r *rapid.T) {

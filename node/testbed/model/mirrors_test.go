@@ -20,7 +20,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A chain of two mirrors follows the nodes of one province. To the model each is a cluster of its own that publishes nothing.
+// A chain of two mirrors follows the nodes of one province. To the model each is a cluster of its
+// own that publishes nothing.
 
 // folderRoute stands for the endpoint that is no route: `hutong verify --registry` and its library.
 const folderRoute = "folder.Open"
@@ -38,7 +39,8 @@ func (w *world) current(n *member) bool {
 	return w.admitted(n.home) && (n.mirror == nil || n.mirror.current)
 }
 
-// addMirrors configures the mirrors. Their home is the favourite province or another one, which keeps the events that are truncated there.
+// addMirrors configures the mirrors. Their home is the favourite province or another one, which
+// keeps the events that are truncated there.
 func (w *world) addMirrors(dir string) {
 	home := pick(w, "home of the mirrors", w.provinces)
 	var nodes []string
@@ -101,7 +103,8 @@ func (w *world) startMirror(n *member) {
 	n.stop = background(opened.Run)
 }
 
-// restartMirror asks a mirror straight after its start. Cut off, it must still know all that it has shown.
+// restartMirror asks a mirror straight after its start. Cut off, it must still know all that it has
+// shown.
 func (w *world) restartMirror() bool {
 	n := pick(w, "mirror", w.mirrors)
 	n.mirror.away = 0
@@ -136,9 +139,10 @@ func (w *world) renew(n *member) {
 	w.truth.Restore(n.name, model.Knowledge{})
 }
 
-// healMirrors starts the mirrors that are not away, after the nodes have agreed on logs. It waits for those that have a way to an
-// admitted province, and returns their names. A mirror that a recovery has missed may have heads that its home has lost. It is
-// renewed only if the report of that recovery names a mirror: see docs/operate/backup.md.
+// healMirrors starts the mirrors that are not away, after the nodes have agreed on logs. It waits
+// for those that have a way to an admitted province, and returns their names. A mirror that a
+// recovery has missed may have heads that its home has lost. It is renewed only if the report of
+// that recovery names a mirror: see docs/operate/backup.md.
 func (w *world) healMirrors(admitted []*province, logs map[*province]api.LogState) (names []string) {
 	linked := w.admitted(w.mirrors[0].home)
 	for _, n := range w.mirrors {
@@ -202,8 +206,9 @@ func (w *world) mirrorAhead() bool {
 	return true
 }
 
-// restoreBehindMirror cuts the mirrors and their home off from the other provinces, calls write, and restores the home. The home must get
-// back all that the first mirror has. The federation must be healed.
+// restoreBehindMirror cuts the mirrors and their home off from the other provinces, calls write,
+// and restores the home. The home must get back all that the first mirror has. The federation must
+// be healed.
 func (w *world) restoreBehindMirror(b backup, write func()) {
 	mirror := w.mirrors[0]
 	p := w.mirrors[0].home
@@ -235,8 +240,9 @@ func (w *world) restoreBehindMirror(b backup, write func()) {
 	w.touchProvince(p)
 }
 
-// lostDoubt returns the visit of a current mirror that says valid although a node that it follows has the status in doubt, or nil. The
-// model allows any node to forget a void event, but a mirror must get it from its upstream.
+// lostDoubt returns the visit of a current mirror that says valid although a node that it follows
+// has the status in doubt, or nil. The model allows any node to forget a void event, but a mirror
+// must get it from its upstream.
 func (w *world) lostDoubt(visits []*visit) *visit {
 	if !slices.ContainsFunc(visits, func(v *visit) bool {
 		return v.inDoubt && slices.Contains(w.mirrors[0].home.nodes, v.node)

@@ -39,7 +39,8 @@ type operation struct {
 	run    func(*world) bool
 }
 
-// The first basicOperations operations are in every history. Each history omits a third of the others, so that the rest meet more often.
+// The first basicOperations operations are in every history. Each history omits a third of the
+// others, so that the rest meet more often.
 const basicOperations = 8
 
 var operations = []operation{
@@ -142,7 +143,8 @@ func TestShortHistory(t *testing.T) {
 func runHistory(t *testing.T, counts *outcomes, seed uint64, steps int) {
 	check(flag.Set("rapid.seed", fmt.Sprint(seed)))
 	rapid.Check(t, func(r *rapid.T) {
-		// Goroutines and timers of the nodes are not deterministic, so a failure is reported as it happened instead of being shrunk.
+		// Goroutines and timers of the nodes are not deterministic, so a failure is reported as it
+		// happened instead of being shrunk.
 		w := &world{rapid: r, outcomes: counts, log: slog.New(slog.DiscardHandler)}
 		if failure := w.live(t, func() { w.run(steps) }); failure != nil {
 			t.Errorf("the history with -seed %d -length %d:\n%s\nfails at step %d of the run: %v",
@@ -249,7 +251,8 @@ func (w *world) run(steps int) {
 	}
 }
 
-// step runs one operation and asks the endpoints: about the licence that it touched, about another, and about those of an affected province.
+// step runs one operation and asks the endpoints: about the licence that it touched, about another,
+// and about those of an affected province.
 func (w *world) step(number int, urn []operation) {
 	for {
 		o := pick(w, "operation", urn)
@@ -289,7 +292,8 @@ func (w *world) healAndExpect() bool {
 	return true
 }
 
-// number draws a number below n. It is uniform, whereas rapid's integers favour the ends of their range.
+// number draws a number below n. It is uniform, whereas rapid's integers favour the ends of their
+// range.
 func (w *world) number(name string, n int) (v int) {
 	for _, bit := range rapid.SliceOfN(rapid.Bool(), 16, 16).Draw(w.rapid, name) {
 		v *= 2

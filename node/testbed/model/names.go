@@ -2,8 +2,9 @@ package model
 
 import "slices"
 
-// A licence has one status under all its names, so its identifier, its handle and its local number are one name here. Each version has a
-// name of its own, and so has a file. See rule V11 of docs/spec.md and docs/formats/writers.md.
+// A licence has one status under all its names, so its identifier, its handle and its local number
+// are one name here. Each version has a name of its own, and so has a file. See rule V11 of
+// docs/spec.md and docs/formats/writers.md.
 
 // reaches reports whether f is an event about the licence or file with this name, or implies one.
 func (f *Fact) reaches(name string) bool {
@@ -12,7 +13,8 @@ func (f *Fact) reaches(name string) bool {
 		(name != "" && f.PassesTo == name)
 }
 
-// eventsUnder returns the events that the facts state or imply under a name. A licence with a final status gets no implied event.
+// eventsUnder returns the events that the facts state or imply under a name. A licence with a final
+// status gets no implied event.
 func eventsUnder(name string, facts []*Fact) (events []*Fact) {
 	for _, f := range facts {
 		if !f.reaches(name) {
@@ -33,7 +35,8 @@ func eventsUnder(name string, facts []*Fact) (events []*Fact) {
 	return events
 }
 
-// judgeNames judges the events about c. A file also has the status of its licence, if the reader has an affirmation that names it.
+// judgeNames judges the events about c. A file also has the status of its licence, if the reader
+// has an affirmation that names it.
 func judgeNames(c Credential, facts []*Fact, now int64) Answer {
 	a := judgeEvents(eventsUnder(c.Licence, facts), now)
 	if slices.ContainsFunc(facts, func(f *Fact) bool { return f.About == c.Licence && f.Links }) {

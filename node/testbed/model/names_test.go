@@ -12,8 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// The operations that give a licence further names: a new version, a local number, a linked file. Their authorities are operated, because
-// one that signs its own batches has to state each name itself.
+// The operations that give a licence further names: a new version, a local number, a linked file. Their
+// authorities are operated, because one that signs its own batches has to state each name itself.
 
 const maxVersions = 3
 
@@ -38,7 +38,8 @@ func (l *licence) lowerVersions() (names []string) {
 	return names
 }
 
-// toRelate returns a licence with a 证照标识 that can get another name, or nil. The events of a proposal are fixed when it is made.
+// toRelate returns a licence with a 证照标识 that can get another name, or nil. The events of a
+// proposal are fixed when it is made.
 func (w *world) toRelate(keep func(*licence) bool) *licence {
 	return w.someLicence(func(l *licence) bool {
 		return l.identifier != "" && l.authority().Operated && len(running(l.home().nodes)) > 0 && keep(l) &&
@@ -46,7 +47,8 @@ func (w *world) toRelate(keep func(*licence) bool) *licence {
 	})
 }
 
-// newVersion issues the next version of a licence under any key of its authority, and then states a status for it, by hand or in a table.
+// newVersion issues the next version of a licence under any key of its authority, and then states a
+// status for it, by hand or in a table.
 func (w *world) newVersion() bool {
 	old := w.toRelate(func(l *licence) bool {
 		return l.higher == nil && l.localNumber == "" && len(l.lowerVersions()) < maxVersions-1
@@ -75,7 +77,8 @@ func (w *world) newVersion() bool {
 	return true
 }
 
-// issueNumbered issues a licence whose forms show a local number. Its authority states each status under both names.
+// issueNumbered issues a licence whose forms show a local number. Its authority states each status
+// under both names.
 func (w *world) issueNumbered() bool {
 	a := pick(w, "anchor", where(w.someProvince().anchors, func(a *anchor) bool { return a.authority.Operated }))
 	l := w.newLicence(a, now(), true, true)
@@ -91,7 +94,8 @@ func (l *licence) codeWithNumberOnly() form {
 	return form{numberOnly, l.code(handle)}
 }
 
-// linkFile issues a licence as a PDF too. The affirmation names the licence, by hand or from a row that has both.
+// linkFile issues a licence as a PDF too. The affirmation names the licence, by hand or from a row
+// that has both.
 func (w *world) linkFile() bool {
 	l := w.toRelate(func(l *licence) bool { return l.file == nil && l.lower == nil && !l.tabled })
 	if l == nil {
@@ -126,8 +130,8 @@ func (w *world) linked(file *licence) bool {
 	})
 }
 
-// relate completes a draft about a licence with several names. It leaves out the statuses whose reach depends on earlier events: see
-// "Limits" in docs/evidence/correctness.md.
+// relate completes a draft about a licence with several names. It leaves out the statuses whose
+// reach depends on earlier events: see "Limits" in docs/evidence/correctness.md.
 func (w *world) relate(d *draft) {
 	l := d.licence
 	f := &d.fact

@@ -2,7 +2,8 @@ package model
 
 import "slices"
 
-// An Outsider says how a credential that no anchor covers relates to the lists. See rule V4 of docs/spec.md.
+// An Outsider says how a credential that no anchor covers relates to the lists. See rule V4 of
+// docs/spec.md.
 type Outsider int
 
 // The kinds of outsider. The zero value is a credential under an anchor.
@@ -35,7 +36,8 @@ func judgeOutsider(c Credential, of *[kinds][]*Fact) Answer {
 	return Unknown
 }
 
-// judgeUnanchored judges a credential whose anchor the reader lacks or rejects. Whether it finds evidence depends on the form.
+// judgeUnanchored judges a credential whose anchor the reader lacks or rejects. Whether it finds
+// evidence depends on the form.
 func judgeUnanchored(c Credential, status Answer, of *[kinds][]*Fact) Answer {
 	stated := func(k Kind) bool { return len(of[k]) > 0 }
 

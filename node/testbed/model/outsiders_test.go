@@ -74,7 +74,8 @@ func (w *world) outsider() bool {
 	return true
 }
 
-// disguise withdraws an anchor, whose key then seals a file under a self-made certificate. That must not make it an outsider.
+// disguise withdraws an anchor, whose key then seals a file under a self-made certificate. That
+// must not make it an outsider.
 func (w *world) disguise() bool {
 	listed := w.usedAnchor(unshared)
 	if listed == nil {

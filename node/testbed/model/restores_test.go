@@ -80,7 +80,8 @@ func (w *world) lose(p *province) {
 	p.loss.period = api.LossPeriod{Since: now(), Until: now()}
 }
 
-// checkLoss checks a healed province that has lost data. Its operator acknowledges the report at the second heal.
+// checkLoss checks a healed province that has lost data. Its operator acknowledges the report at
+// the second heal.
 func (w *world) checkLoss(p *province) {
 	n := p.nodes[0]
 	want := p.loss.period
@@ -146,7 +147,8 @@ func (w *world) spendPasses(p *province) []pass {
 	return spent
 }
 
-// expectDisputeFlag lets the leader look at the objections twice. Then every node must show l as disputed, or none.
+// expectDisputeFlag lets the leader look at the objections twice. Then every node must show l as
+// disputed, or none.
 func (w *world) expectDisputeFlag(l *licence, disputed bool) {
 	time.Sleep(time.Minute)
 	w.await(func() string {

@@ -11,8 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// rootCRL has the coordinator list the CA of a province, make its entry worse, or lift its hold. A final entry ends all new licences of
-// the province, so holds are more frequent.
+// rootCRL has the coordinator list the CA of a province, make its entry worse, or lift its hold. A
+// final entry ends all new licences of the province, so holds are more frequent.
 func (w *world) rootCRL() bool {
 	a := w.usedAnchor(func(*anchor) bool { return true })
 	if a == nil {

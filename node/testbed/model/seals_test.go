@@ -8,7 +8,8 @@ import (
 // sealID is the esID of all seals, as with a real vendor. Their names differ.
 const sealID = "esID"
 
-// sealEvent has an authority state the status of some anchor's seal. Only the anchor's own authority and the seal's maker count.
+// sealEvent has an authority state the status of some anchor's seal. Only the anchor's own
+// authority and the seal's maker count.
 func (w *world) sealEvent() bool {
 	l := w.someLicence(func(l *licence) bool {
 		return (l.identifier != "" || l.truth.File) &&

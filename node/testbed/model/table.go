@@ -14,9 +14,9 @@ type Row struct {
 	Effective int64 // when an adverse status began, which may be long before Changed; 0 if it does not say
 }
 
-// FromTable returns an error if a connector must not append the event f, given the licence's row. Call it before f is stated. It judges
-// against the log only if no event about the licence is open or void. causes has each event of the connector and, if that is
-// adverse, Row.Changed of the row behind it.
+// FromTable returns an error if a connector must not append the event f, given the licence's row. Call
+// it before f is stated. It judges against the log only if no event about the licence is open or void.
+// causes has each event of the connector and, if that is adverse, Row.Changed of the row behind it.
 //
 // A row that is deleted after its end still ends the licence, unless a person has renewed that since.
 func (w *World) FromTable(f Fact, row Row, causes map[*Fact]int64) error {
@@ -59,7 +59,8 @@ func (w *World) FromTable(f Fact, row Row, causes map[*Fact]int64) error {
 	return nil
 }
 
-// Reflects reports whether the log has what a row says against a licence, as it must after a connector's complete pass.
+// Reflects reports whether the log has what a row says against a licence, as it must after a
+// connector's complete pass.
 func (w *World) Reflects(n *Node, c Credential, row Row, now int64) bool {
 	inForce := row.Status == "valid" && (row.Expires == 0 || row.Expires >= now)
 	return inForce || w.Healed(n, c, Status, now+2) != Valid // an event cannot end before it begins

@@ -23,8 +23,8 @@ func (w *world) anchorTheft() bool {
 	return l != nil
 }
 
-// steal has a thief forge l with its key. The province then lists the key as compromised, but only at one anchor: if the certificate is
-// shared, at the other authority's.
+// steal has a thief forge l with its key. The province then lists the key as compromised, but only
+// at one anchor: if the certificate is shared, at the other authority's.
 func (w *world) steal(l *licence) {
 	a := l.anchor
 	last := max(w.nextPosition(l.home()), 1) - 1
@@ -57,8 +57,8 @@ func (w *world) stealProvince() (*province, []*model.Fact) {
 	return w.stealKeysOf(w.someProvince())
 }
 
-// stealKeysOf has a thief with a province's keys list a backdated anchor, issue under it, and declare a licence valid. It returns the
-// province and the thief's statements.
+// stealKeysOf has a thief with a province's keys list a backdated anchor, issue under it, and
+// declare a licence valid. It returns the province and the thief's statements.
 func (w *world) stealKeysOf(p *province) (*province, []*model.Fact) {
 	w.heal()
 	honest := len(w.truth.Facts())
@@ -92,7 +92,8 @@ func (w *world) provinceTheft() bool {
 	return p != nil
 }
 
-// compromised has the coordinator answer a theft with a pin. Sometimes the thief also destroys the cluster.
+// compromised has the coordinator answer a theft with a pin. Sometimes the thief also destroys the
+// cluster.
 func (w *world) compromised() bool {
 	p, stolen := w.stealProvince()
 	if p == nil {
@@ -146,7 +147,8 @@ func (w *world) pinHonestHead(p *province, stolen []*model.Fact) {
 	})
 }
 
-// replaceStolenKeys brings a compromised province back: with new keys, in an epoch that continues the pinned list and log.
+// replaceStolenKeys brings a compromised province back: with new keys, in an epoch that continues
+// the pinned list and log.
 func (w *world) replaceStolenKeys(p *province) {
 	headKeys := w.newHeadKey(p)
 	w.setMembership(p, national.Admitted, func(e *national.Province) {

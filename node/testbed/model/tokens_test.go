@@ -17,7 +17,8 @@ type removedToken struct {
 	knows      map[*member]bool // nodes that have refused it, or were sent its removal; they must refuse it for good
 }
 
-// replaceToken removes a token, with an operator's token or by a document, and publishes a new one under the same name.
+// replaceToken removes a token, with an operator's token or by a document, and publishes a new one
+// under the same name.
 func (w *world) replaceToken() bool {
 	l := w.someLicence(func(l *licence) bool { return l.authority().Operated && len(running(l.home().nodes)) > 0 })
 	if l == nil {
@@ -60,8 +61,9 @@ func (w *world) sendSettings(n *member) bool {
 	return w.write(n, request{route: "POST /v1/settings", body: must(n.home.signer.SignSettings())}, nil).ok()
 }
 
-// tryRemovedTokens sends a revocation under each removed token. A node that knows of the removal must refuse it, also after restarts,
-// restores and recoveries. Any other node may still accept the token, so it gets an empty batch.
+// tryRemovedTokens sends a revocation under each removed token. A node that knows of the removal
+// must refuse it, also after restarts, restores and recoveries. Any other node may still accept the
+// token, so it gets an empty batch.
 func (w *world) tryRemovedTokens(p *province) {
 	for i, old := range slices.Backward(p.removed[max(0, len(p.removed)-3):]) {
 		for _, n := range running(p.nodes) {

@@ -1,11 +1,13 @@
-// Package model is the reference model: a second, much smaller statement of what a federation may answer about a credential. TestModel applies
-// a random history of revocations, key thefts, restores and network faults to real nodes and to the model, and compares every answer. That
-// finds faults in combinations for which nobody would write a test.
+// Package model is the reference model: a second, much smaller statement of what a federation may
+// answer about a credential. TestModel applies a random history of revocations, key thefts,
+// restores and network faults to real nodes and to the model, and compares every answer. That finds
+// faults in combinations for which nobody would write a test.
 //
-// The model must not share the product's mistakes, so it is written from docs/formats and imports nothing of the product. It has no keys,
-// encodings or logs: a history is a list of facts, such as "revoked at this time". This file judges a credential from a set of facts. Since
-// news takes time to spread, knowledge.go decides which facts a node must already know, and which it may know. Times are seconds since 1970.
-// Nothing here is safe for concurrent use.
+// The model must not share the product's mistakes, so it is written from docs/formats and imports
+// nothing of the product. It has no keys, encodings or logs: a history is a list of facts, such as
+// "revoked at this time". This file judges a credential from a set of facts. Since news takes time
+// to spread, knowledge.go decides which facts a node must already know, and which it may know.
+// Times are seconds since 1970. Nothing here is safe for concurrent use.
 package model
 
 import (
@@ -41,7 +43,8 @@ func worst(a, b Answer) Answer {
 	return (a | b) &^ (best - 1)
 }
 
-// A Credential is a licence in all its forms, or a forgery of one. Names are unique across provinces and kinds.
+// A Credential is a licence in all its forms, or a forgery of one. Names are unique across
+// provinces and kinds.
 type Credential struct {
 	Licence, Anchor, Authority, Province string
 
@@ -150,7 +153,8 @@ func (f *Fact) concerns(c Credential, s Scope) bool {
 		f.About == c.Province
 }
 
-// judge returns the right answers about c for a reader that knows exactly these facts, which concern c and are in order.
+// judge returns the right answers about c for a reader that knows exactly these facts, which
+// concern c and are in order.
 func judge(c Credential, s Scope, facts []*Fact, now int64) Answer {
 	var of [kinds][]*Fact
 	var counting []*Fact
@@ -200,7 +204,8 @@ func Final(status string) bool {
 	return slices.Contains([]string{"rescinded", "cancelled", "lapsed", "revoked", "superseded"}, status)
 }
 
-// fold returns the event that decides, or nil: see rules L5 to L8 of docs/spec.md. No event takes effect in the future.
+// fold returns the event that decides, or nil: see rules L5 to L8 of docs/spec.md. No event takes
+// effect in the future.
 func fold(events []*Fact) (decides *Fact) {
 	for _, e := range events {
 		switch {
@@ -219,8 +224,8 @@ func fold(events []*Fact) (decides *Fact) {
 	return decides
 }
 
-// lastEnd returns the event that states the end of the licence, or a zero fact. Of the valid events with an end, that with the latest
-// effective time decides.
+// lastEnd returns the event that states the end of the licence, or a zero fact. Of the valid events
+// with an end, that with the latest effective time decides.
 func lastEnd(events []*Fact) *Fact {
 	last := new(Fact)
 	for _, e := range events {
@@ -249,7 +254,8 @@ func judgeEvents(events []*Fact, now int64) Answer {
 	return Invalid
 }
 
-// judgeCertificate follows step 8 of docs/spec.md. An earlier, milder status does not hide a revocation, which means theft.
+// judgeCertificate follows step 8 of docs/spec.md. An earlier, milder status does not hide a
+// revocation, which means theft.
 func judgeCertificate(c Credential, events []*Fact) Answer {
 	switch e := fold(events); {
 	case e == nil || e.Status == "valid":
@@ -265,8 +271,9 @@ func judgeCertificate(c Credential, events []*Fact) Answer {
 	return Valid
 }
 
-// judgeCA judges the status of the province's CA. If that has certified only the seal's maker, the issuer's signature proves the age of
-// the seal: see docs/formats/ofd.md. No proof helps during a suspension.
+// judgeCA judges the status of the province's CA. If that has certified only the seal's maker, the
+// issuer's signature proves the age of the seal: see docs/formats/ofd.md. No proof helps during a
+// suspension.
 func judgeCA(c Credential, events []*Fact) Answer {
 	a := judgeCertificate(c, events)
 	if c.OtherCA && a == Unknown && fold(events).Status != "suspended" {
@@ -290,7 +297,8 @@ func judgeAnchor(c Credential, periods, thefts []*Fact) Answer {
 	return a
 }
 
-// judgeProvince also doubts every credential of a province that is not admitted now: its revocations reach nobody.
+// judgeProvince also doubts every credential of a province that is not admitted now: its
+// revocations reach nobody.
 func judgeProvince(c Credential, periods []*Fact) Answer {
 	a := atIssue(c, periods, Valid)
 	if len(periods) > 0 && periods[len(periods)-1].Status != "admitted" {

@@ -171,7 +171,8 @@ func (w *world) found(dir string) {
 	w.heal()
 }
 
-// addProvince completes the files of a cluster and signs its first trust list. The first authority lists the CA that certifies all.
+// addProvince completes the files of a cluster and signs its first trust list. The first authority
+// lists the CA that certifies all.
 func (w *world) addProvince(c *localnet.Cluster, requesterToken string) {
 	p := &province{Province: w.Provinces[c.Province], dir: c.Dir, requesterToken: requesterToken}
 	w.provinces = append(w.provinces, p)
@@ -314,7 +315,8 @@ func (p *province) addSubjectKey() trust.Digest {
 func (p *province) storeDir() string     { return filepath.Join(p.dir, "licences") }
 func (p *province) storeAddress() string { return "127.0.0.1:80" + p.name()[:2] }
 
-// openStore starts the province's licence store unless it is running. It believes that every licence is in force.
+// openStore starts the province's licence store unless it is running. It believes that every
+// licence is in force.
 func (w *world) openStore(p *province) {
 	if p.store != nil {
 		return

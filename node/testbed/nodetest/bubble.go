@@ -24,9 +24,10 @@ func Run(t *testing.T, plan Plan, test func(t *testing.T, ctx context.Context, f
 	Bubble(t, func(t *testing.T, ctx context.Context) { test(t, ctx, Ready(t, ctx, plan)) })
 }
 
-// Bubble runs test in fake time, with testing/synctest. Time passes only while all goroutines wait, and each second of it costs the nodes'
-// Raft heartbeats. ctx ends after ten minutes, so that a wait for a condition fails instead of hanging. The test also fails if a goroutine
-// outlives it. Call t.Parallel and t.Run outside. A goroutine that waits for a sync.Mutex or a real socket stops the clock.
+// Bubble runs test in fake time, with testing/synctest. Time passes only while all goroutines wait, and
+// each second of it costs the nodes' Raft heartbeats. ctx ends after ten minutes, so that a wait for a
+// condition fails instead of hanging. The test also fails if a goroutine outlives it. Call t.Parallel
+// and t.Run outside. A goroutine that waits for a sync.Mutex or a real socket stops the clock.
 func Bubble(t *testing.T, test func(t *testing.T, ctx context.Context)) {
 	t.Helper()
 	startMeter()
@@ -40,7 +41,8 @@ func Bubble(t *testing.T, test func(t *testing.T, ctx context.Context)) {
 	})
 }
 
-// Started is Start for a test. It sets plan.Dir if that is empty, and stops the nodes when the test ends.
+// Started is Start for a test. It sets plan.Dir if that is empty, and stops the nodes when the test
+// ends.
 func Started(t testing.TB, ctx context.Context, plan Plan) *Federation {
 	t.Helper()
 	if plan.Dir == "" {

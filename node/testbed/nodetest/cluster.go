@@ -28,7 +28,8 @@ import (
 // Passphrase encrypts all key files.
 const Passphrase = "nodetest"
 
-// Protector opens all key files. Tests derive their keys in one round. Benchmarks keep the real cost, which is part of a node's start.
+// Protector opens all key files. Tests derive their keys in one round. Benchmarks keep the real
+// cost, which is part of a node's start.
 var Protector = func() keyfile.Protector {
 	g := keyfile.Under(Passphrase)
 	if testing.Testing() {
@@ -142,7 +143,8 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 	return nil
 }
 
-// writeSecrets writes a cluster's passphrase, tokens and online keys, and returns the configuration that its nodes share.
+// writeSecrets writes a cluster's passphrase, tokens and online keys, and returns the configuration
+// that its nodes share.
 func writeSecrets(dir, tokens string, own *trusttest.Province) (config.Config, error) {
 	cfg := config.Config{
 		Province: string(own.Code),

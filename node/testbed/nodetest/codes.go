@@ -7,8 +7,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
-// Patterns returns the shapes of the live codes of a province with ClusterPlan.Codes. The first is its own address. The second is a bare
-// number, which all such provinces share.
+// Patterns returns the shapes of the live codes of a province with ClusterPlan.Codes. The first is
+// its own address. The second is a bare number, which all such provinces share.
 func Patterns(code trust.Province) []pattern.Pattern {
 	shape := func(id, name, start string) pattern.Pattern {
 		n := len(start) + licencestore.CodeDigits
@@ -29,7 +29,8 @@ func Patterns(code trust.Province) []pattern.Pattern {
 	}
 }
 
-// ResolvingStore returns the setting by which a node has the store in dir, which serves at url, resolve the codes of Patterns.
+// ResolvingStore returns the setting by which a node has the store in dir, which serves at url,
+// resolve the codes of Patterns.
 func ResolvingStore(dir, url string) config.Store {
 	s := licencestore.NodeConfig(dir, url, config.AdapterDialect)[0]
 	s.Patterns = []string{"app", "bare"}

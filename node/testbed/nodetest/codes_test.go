@@ -53,7 +53,8 @@ func (s *scanning) want(token string, q verdict.Request, want string) *verdict.V
 	return v
 }
 
-// everyEndpoint presents live codes at each endpoint. Whatever does not reach the home must leave the code unspent.
+// everyEndpoint presents live codes at each endpoint. Whatever does not reach the home must leave
+// the code unspent.
 func (s *scanning) everyEndpoint() {
 	const valid = "valid home home-confirmed"
 	token := s.requester.Token

@@ -1,8 +1,9 @@
-// Package nodetest runs a federation of real nodes, with Raft, libp2p and state on disk, for tests and benchmarks. A Plan describes the
-// provinces. The package takes keys and lists from a trusttest.World, writes each node's files, and starts the nodes with package localnet.
+// Package nodetest runs a federation of real nodes, with Raft, libp2p and state on disk, for tests
+// and benchmarks. A Plan describes the provinces. The package takes keys and lists from a
+// trusttest.World, writes each node's files, and starts the nodes with package localnet.
 //
-// A test calls Run. Its nodes then run in fake time on a network in memory, so that neither the load of the machine nor the hour can change a
-// result. Plan.Sockets is for what only real sockets can show.
+// A test calls Run. Its nodes then run in fake time on a network in memory, so that neither the load of
+// the machine nor the hour can change a result. Plan.Sockets is for what only real sockets can show.
 package nodetest
 
 import (
@@ -40,13 +41,17 @@ type Plan struct {
 	Policy national.Policy
 	// for in-process nodes; nil discards their logs
 	Logger *slog.Logger
-	// StandIns are further members, without clusters. The test signs their heads with SignHead, and Publish signs one with each list.
+	// StandIns are further members, without clusters. The test signs their heads with SignHead, and
+	// Publish signs one with each list.
 	StandIns []trust.Province
-	// Queries gives each cluster an encryption key, which Publish adds to its trust lists, a requester and the sharing interface.
+	// Queries gives each cluster an encryption key, which Publish adds to its trust lists, a
+	// requester and the sharing interface.
 	Queries bool
-	// Sockets puts the nodes on the loopback interface, where other programs can reach them. They cannot run in a Bubble then. Binary implies it.
+	// Sockets puts the nodes on the loopback interface, where other programs can reach them. They
+	// cannot run in a Bubble then. Binary implies it.
 	Sockets bool
-	// Network is for a test whose own servers must exist before the nodes. Nil means a new one, unless Sockets is set.
+	// Network is for a test whose own servers must exist before the nodes. Nil means a new one,
+	// unless Sockets is set.
 	Network *memnet.Network
 }
 
@@ -75,7 +80,8 @@ type ClusterPlan struct {
 	Configure func(*config.Config)
 }
 
-// Default intervals. They are short, but long enough to avoid spurious elections with many nodes on few cores.
+// Default intervals. They are short, but long enough to avoid spurious elections with many nodes on
+// few cores.
 const (
 	DefaultRaftHeartbeat = 400 * time.Millisecond
 	DefaultExchange      = 500 * time.Millisecond
@@ -142,7 +148,8 @@ func New(plan Plan) (*Federation, error) {
 	})
 }
 
-// Start calls New, starts all nodes and publishes the national list. The caller publishes the trust lists. On failure no node is left running.
+// Start calls New, starts all nodes and publishes the national list. The caller publishes the trust
+// lists. On failure no node is left running.
 func Start(ctx context.Context, plan Plan) (*Federation, error) {
 	f, err := New(plan)
 	if err != nil {
@@ -168,8 +175,8 @@ func (f *Federation) PublishNational(ctx context.Context) error {
 	})
 }
 
-// Publish signs a draft trust list and publishes it at the cluster of its province or of that province's host. If the cluster accepts the
-// list, the next draft follows it.
+// Publish signs a draft trust list and publishes it at the cluster of its province or of that
+// province's host. If the cluster accepts the list, the next draft follows it.
 func (f *Federation) Publish(ctx context.Context, l *list.List) error {
 	p := f.Provinces[l.Province]
 	if f.queries && l.EncryptionKey == nil {
@@ -215,7 +222,8 @@ func (f *Federation) PublishAll(ctx context.Context) error {
 	})
 }
 
-// WaitLists waits until n has the latest trust list and a fresh head of every province that has published a list.
+// WaitLists waits until n has the latest trust list and a fresh head of every province that has
+// published a list.
 func (f *Federation) WaitLists(ctx context.Context, n *Node) error {
 	return Until(ctx, n.Name+" has all trust lists", func() (bool, error) {
 		state, err := n.Client.Node(ctx)
@@ -232,7 +240,8 @@ func (f *Federation) WaitLists(ctx context.Context, n *Node) error {
 	})
 }
 
-// Until polls condition every 20 ms until it is true or ctx is done. Unlike localnet.Retry, it stops at the first error.
+// Until polls condition every 20 ms until it is true or ctx is done. Unlike localnet.Retry, it
+// stops at the first error.
 func Until(ctx context.Context, what string, condition func() (bool, error)) error {
 	for tick := time.Tick(20 * time.Millisecond); ; {
 		if done, err := condition(); err != nil || done {

@@ -30,7 +30,8 @@ type ClusterPort struct {
 	id      string
 }
 
-// OpenClusterPort listens on a real socket with the node's TLS or TLCP. change edits the configuration first and may be nil.
+// OpenClusterPort listens on a real socket with the node's TLS or TLCP. change edits the
+// configuration first and may be nil.
 func OpenClusterPort(n *Node, change func(*raftport.Config)) (p *ClusterPort, err error) {
 	cfg := &n.Config
 	p = &ClusterPort{id: cfg.Node}
@@ -69,7 +70,8 @@ func OpenClusterPort(n *Node, change func(*raftport.Config)) (p *ClusterPort, er
 	return p, err
 }
 
-// Handshake connects to another port, sends one byte and disconnects. It returns the errors of both ends. A failure closes the other port.
+// Handshake connects to another port, sends one byte and disconnects. It returns the errors of both
+// ends. A failure closes the other port.
 func (p *ClusterPort) Handshake(to *ClusterPort) error {
 	accepted := make(chan error, 1)
 	go func() {
@@ -102,7 +104,8 @@ func (p *ClusterPort) Handshake(to *ClusterPort) error {
 // A FederationPort is the libp2p transport of a node that does not run.
 type FederationPort struct{ *transport.Transport }
 
-// OpenPort listens on a real socket like the node, and admits the peers of the national list. change edits the configuration first and may be nil.
+// OpenPort listens on a real socket like the node, and admits the peers of the national list.
+// change edits the configuration first and may be nil.
 func (f *Federation) OpenPort(n *Node, change func(*transport.Config)) (p *FederationPort, err error) {
 	cfg := &n.Config
 	c := transport.Config{
@@ -142,7 +145,8 @@ func (f *Federation) OpenPort(n *Node, change func(*transport.Config)) (p *Feder
 	return p, nil
 }
 
-// Handshake connects to another port, waits for its answer to libp2p's identify request, and disconnects.
+// Handshake connects to another port, waits for its answer to libp2p's identify request, and
+// disconnects.
 func (p *FederationPort) Handshake(ctx context.Context, to *FederationPort) error {
 	id := to.Host().ID()
 

@@ -13,9 +13,9 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// StartMirror starts a mirror that follows upstreams, which are addresses or directories. It belongs to the first cluster's province, and
-// runs like that cluster's nodes. change may edit it before its start, and may be nil. The mirror may not be ready yet: see WaitReady.
-// The caller stops it.
+// StartMirror starts a mirror that follows upstreams, which are addresses or directories. It belongs to
+// the first cluster's province, and runs like that cluster's nodes. change may edit it before its
+// start, and may be nil. The mirror may not be ready yet: see WaitReady. The caller stops it.
 func (f *Federation) StartMirror(name string, change func(*Node), upstreams ...string) (*Node, error) {
 	ports, err := f.Ports(1)
 	if err != nil {

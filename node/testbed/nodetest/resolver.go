@@ -21,7 +21,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A Resolver stands in for the system that resolves a province's own code. Every code is good, and shows a licence of its own.
+// A Resolver stands in for the system that resolves a province's own code. Every code is good, and
+// shows a licence of its own.
 type Resolver struct {
 	Province trust.Province
 	Pattern  pattern.Pattern
@@ -79,7 +80,8 @@ func (r *Resolver) Configure(c *config.Config) {
 // Close waits for the open calls.
 func (r *Resolver) Close() { r.server.Close() }
 
-// ListResolvers grants the starts, publishes the patterns, and waits until every node has all lists. A province may have one resolver.
+// ListResolvers grants the starts, publishes the patterns, and waits until every node has all
+// lists. A province may have one resolver.
 func (f *Federation) ListResolvers(ctx context.Context, all ...*Resolver) error {
 	f.NextNational(func(l *national.List) {
 		for _, r := range all {

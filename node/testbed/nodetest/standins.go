@@ -23,8 +23,9 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// standIns are the members that have no cluster. Each has a federation endpoint that only responds, and all share this registry. It
-// serves what the test has signed and checks nothing. Their status logs are empty.
+// standIns are the members that have no cluster. Each has a federation endpoint that only responds,
+// and all share this registry. It serves what the test has signed and checks nothing. Their status
+// logs are empty.
 type standIns struct {
 	configs   []federation.Config
 	endpoints []*federation.Node
@@ -89,8 +90,9 @@ func (s *standIns) listen() error {
 
 func (s *standIns) close() error { return localnet.Parallel(s.endpoints, (*federation.Node).Close) }
 
-// SignHead signs the next head of a member in Plan.StandIns, over its latest trust list and the latest national list. The nodes fetch
-// both at their next exchange. change, which may be nil, edits the head first. Calls for different members may run concurrently.
+// SignHead signs the next head of a member in Plan.StandIns, over its latest trust list and the
+// latest national list. The nodes fetch both at their next exchange. change, which may be nil,
+// edits the head first. Calls for different members may run concurrently.
 func (f *Federation) SignHead(p *trusttest.Province, change func(*head.Head)) *head.Document {
 	doc := p.NextHead(f.Now(), change)
 	l := p.Lists[len(p.Lists)-1]

@@ -110,7 +110,8 @@ func (s *Store) start(
 	return nil
 }
 
-// Issue seals a licence for a person, with more files in its package, and adds it to the store. Call it after the trust list is published.
+// Issue seals a licence for a person, with more files in its package, and adds it to the store.
+// Call it after the trust list is published.
 func (s *Store) Issue(name, number string, more ...ofdbuild.File) (id string, file []byte, err error) {
 	a := s.Authority
 	now := trust.TimeOf(time.Now())

@@ -14,7 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// NodeAuthority returns a new CA under the world's root that may certify the nodes of p in the federation.
+// NodeAuthority returns a new CA under the world's root that may certify the nodes of p in the
+// federation.
 func NodeAuthority(w *trusttest.World, p *trusttest.Province) *tlcpcert.Authority {
 	key := trusttest.NewKey()
 	t := certs.Template{CommonName: string(p.Code), Organization: p.Entry.NameZH, CA: true}

@@ -1,5 +1,6 @@
-// Package openidtest is a stand-in for a province's OpenID Connect provider, for tests of signing in to the console. Like a real one it checks
-// the client's secret and PKCE (RFC 7636), and redeems each code once. It asks for no password: the test says who signs in.
+// Package openidtest is a stand-in for a province's OpenID Connect provider, for tests of signing
+// in to the console. Like a real one it checks the client's secret and PKCE (RFC 7636), and redeems
+// each code once. It asks for no password: the test says who signs in.
 package openidtest
 
 import (
@@ -73,7 +74,8 @@ func Start(t testing.TB) *Provider {
 	return p
 }
 
-// SetClaims sets claims that later ID tokens have in addition to, or instead of, correct values of iss, aud, sub, exp and nonce.
+// SetClaims sets claims that later ID tokens have in addition to, or instead of, correct values of
+// iss, aud, sub, exp and nonce.
 func (p *Provider) SetClaims(claims Claims) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -93,7 +95,8 @@ func (p *Provider) Forge() {
 	_, p.key, _ = ed25519.GenerateKey(nil) // never fails
 }
 
-// authorize sends the browser back from a page and not by a redirect, as a login form does, so that the request is cross-site.
+// authorize sends the browser back from a page and not by a redirect, as a login form does, so that
+// the request is cross-site.
 func (p *Provider) authorize(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/html")
 	w.Header().Set("Refresh", "0; url="+r.FormValue("redirect_uri")+"?"+p.Approve(r.URL.Query()).Encode())

@@ -64,7 +64,8 @@ func (p *PKI) Seal(l Licence) ofdtest.Files {
 	).Sign(p.t, ofdtest.Signing{Value: value})
 }
 
-// WriteLicences seals licences with the serials 1 to each for every authority, as dir/CODE-SERIAL.ofd. It creates dir.
+// WriteLicences seals licences with the serials 1 to each for every authority, as
+// dir/CODE-SERIAL.ofd. It creates dir.
 func (p *PKI) WriteLicences(dir string, each int) {
 	p.t.Helper()
 	p.check(os.MkdirAll(dir, 0o700))

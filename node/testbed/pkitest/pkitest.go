@@ -1,6 +1,6 @@
-// Package pkitest makes what a province has before it installs Hutong: a root, a licensed CA, a maker of electronic seals, issuing
-// authorities, and licences that were sealed last year. OpenSSL 3 makes every key, certificate and CRL, so that tests meet X.509 that this
-// project did not write.
+// Package pkitest makes what a province has before it installs Hutong: a root, a licensed CA, a
+// maker of electronic seals, issuing authorities, and licences that were sealed last year. OpenSSL
+// 3 makes every key, certificate and CRL, so that tests meet X.509 that this project did not write.
 package pkitest
 
 import (
@@ -67,8 +67,9 @@ var CAExtensions = []string{"basicConstraints=critical,CA:TRUE", "keyUsage=criti
 // distID is the default user ID of GM/T 0009. OpenSSL 3.0 uses an empty one unless told.
 const distID = "distid:1234567812345678"
 
-// New makes a PKI in dir, which it creates. Authority i is a state organ whose certificate is in partition i mod Partitions. The seal maker
-// has no code, and is in partition 0. Each certificate takes two runs of OpenSSL.
+// New makes a PKI in dir, which it creates. Authority i is a state organ whose certificate is in
+// partition i mod Partitions. The seal maker has no code, and is in partition 0. Each certificate
+// takes two runs of OpenSSL.
 func New(t ofdtest.T, dir string, o Options) *PKI {
 	t.Helper()
 	o.Province = cmp.Or(o.Province, "310000")
@@ -94,7 +95,8 @@ func New(t ofdtest.T, dir string, o Options) *PKI {
 	return p
 }
 
-// Code returns the n-th credit code of the province for a kind of body: 11 for state organs, 91 for companies.
+// Code returns the n-th credit code of the province for a kind of body: 11 for state organs, 91 for
+// companies.
 func (p *PKI) Code(kind string, n int) string {
 	code, err := identifier.MakeUSCC(kind, p.Province, fmt.Sprintf("%08d", 70_000_000+n))
 	p.check(err)
@@ -161,8 +163,8 @@ func (p *PKI) Issue(f Profile) *Party {
 	return x
 }
 
-// CRL returns the DER of a new CRL of the CA for a partition, valid for a day. It revokes these parties for key compromise, since
-// the start of their certificates, so that all their licences are invalid.
+// CRL returns the DER of a new CRL of the CA for a partition, valid for a day. It revokes these parties
+// for key compromise, since the start of their certificates, so that all their licences are invalid.
 func (p *PKI) CRL(partition int, revoked ...*Party) []byte {
 	p.t.Helper()
 	var index strings.Builder
@@ -183,7 +185,8 @@ func (p *PKI) CRL(partition int, revoked ...*Party) []byte {
 	return p.readPEM(filepath.Join(p.dir, "crl"))
 }
 
-// configure takes the next serial number, writes the files of one run of openssl ca, and returns the name of its configuration.
+// configure takes the next serial number, writes the files of one run of openssl ca, and returns
+// the name of its configuration.
 func (p *PKI) configure(extensions []string, partition int, index string) string {
 	p.serial++
 	config := "[ca]\ndefault_ca=own\n[own]\ndatabase=index\nserial=serial\ncrlnumber=serial\nnew_certs_dir=.\ndefault_md=sm3\npolicy=policy\n" +

@@ -33,7 +33,8 @@ func RegistryConfig(dir string, w *trusttest.World) consensus.Config {
 	}
 }
 
-// StartRegistry runs a registry with RegistryConfig and makes it accept the national lists of w. stop stops and closes it.
+// StartRegistry runs a registry with RegistryConfig and makes it accept the national lists of w.
+// stop stops and closes it.
 func StartRegistry(
 	ctx context.Context,
 	dir string,
@@ -51,7 +52,8 @@ func StartRegistry(
 	return r, stop, nil
 }
 
-// Background calls run in a goroutine. stop cancels run, waits for it, calls cleanup and returns both errors. It is idempotent.
+// Background calls run in a goroutine. stop cancels run, waits for it, calls cleanup and returns
+// both errors. It is idempotent.
 func Background(run func(context.Context) error, cleanup func() error) (stop func() error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
@@ -62,7 +64,8 @@ func Background(run func(context.Context) error, cleanup func() error) (stop fun
 	})
 }
 
-// retryNoLeader retries fn until the node has elected itself. On a busy machine, that takes longer than the registry itself waits.
+// retryNoLeader retries fn until the node has elected itself. On a busy machine, that takes longer
+// than the registry itself waits.
 func retryNoLeader(ctx context.Context, fn func() error) error {
 	for {
 		if err := fn(); !errors.Is(err, consensus.ErrNoLeader) || ctx.Err() != nil {

@@ -1,6 +1,7 @@
-// Package sample gives tests and benchmarks one province with lists and statuses, at less cost than a cluster. Its registry has a single node,
-// but lists, batches and heads pass through package consensus as in production, with a real Raft log and real files. There is no exchange with
-// other provinces and no HTTP server.
+// Package sample gives tests and benchmarks one province with lists and statuses, at less cost than
+// a cluster. Its registry has a single node, but lists, batches and heads pass through package
+// consensus as in production, with a real Raft log and real files. There is no exchange with other
+// provinces and no HTTP server.
 package sample
 
 import (
@@ -49,7 +50,8 @@ type Province struct {
 	mu    sync.Mutex // guards the issuers' batch numbers
 }
 
-// Open creates the province. It returns once the registry has signed a head over the national list and the first trust list.
+// Open creates the province. It returns once the registry has signed a head over the national list
+// and the first trust list.
 func Open(ctx context.Context, cfg Config) (*Province, error) {
 	if cfg.Issuers < 1 || cfg.Issuers > 1000 {
 		return nil, fmt.Errorf("creating a sample province: %d issuers, want 1 to 1000", cfg.Issuers)
@@ -93,7 +95,8 @@ func newWorld(cfg Config) *trusttest.World {
 	return w
 }
 
-// Close stops the registry and returns its error, if any. It keeps the data directory and is idempotent.
+// Close stops the registry and returns its error, if any. It keeps the data directory and is
+// idempotent.
 func (p *Province) Close() error { return p.close() }
 
 // NextNational returns the envelope of a national list that follows the one in force.
@@ -101,8 +104,8 @@ func (p *Province) NextNational() []byte {
 	return p.world.Successor(p.Registry.View().National, nil).Raw
 }
 
-// TrustList returns the envelope of a trust list with the initial anchors. previous is zero for number 1. change, which may be nil,
-// edits the list before it is signed.
+// TrustList returns the envelope of a trust list with the initial anchors. previous is zero for
+// number 1. change, which may be nil, edits the list before it is signed.
 func (p *Province) TrustList(number uint64, previous trust.Digest, change func(*list.List)) []byte {
 	own := p.world.Provinces[Code]
 	l := own.DraftList()

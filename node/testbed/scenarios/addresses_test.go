@@ -13,7 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A client that knows one node discovers the others, and writes through them when that node has stopped.
+// A client that knows one node discovers the others, and writes through them when that node has
+// stopped.
 func TestWriteFailsOverToADiscoveredNode(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {

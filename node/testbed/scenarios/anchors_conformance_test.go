@@ -32,7 +32,8 @@ import (
 // observer is a province without certificates of its own: it learns everything over libp2p.
 const observer = trust.Province("100000")
 
-// maxGenuine is how many provinces get a cluster. TestConformanceGenuineAnchors of trust/registry/list looks at all.
+// maxGenuine is how many provinces get a cluster. TestConformanceGenuineAnchors of
+// trust/registry/list looks at all.
 const maxGenuine = 6
 
 // genuine is the content of the directory of genuine certificates.
@@ -89,8 +90,8 @@ func readGenuine(t *testing.T) *genuine {
 	return g
 }
 
-// findForeign returns every SM2 certificate below dir that is not under root, each once, and one made here, so that
-// there is always one.
+// findForeign returns every SM2 certificate below dir that is not under root, each once, and one
+// made here, so that there is always one.
 func findForeign(t *testing.T, dir string, seen map[trust.Digest]bool, root *certs.Certificate) []*certs.Certificate {
 	t.Helper()
 	stranger := trusttest.NewWorld(trusttest.Config{}).Root
@@ -169,8 +170,8 @@ func (g *genuine) anchors(code trust.Province, subject string) []list.Anchor {
 	return anchors
 }
 
-// TestConformanceGenuineAnchors publishes trust lists of genuine provincial CA certificates under the genuine national
-// root, and looks at what every province's node makes of them.
+// TestConformanceGenuineAnchors publishes trust lists of genuine provincial CA certificates under
+// the genuine national root, and looks at what every province's node makes of them.
 func TestConformanceGenuineAnchors(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
@@ -228,7 +229,8 @@ func subjectOf(t *testing.T, code trust.Province) string {
 	return string(subject)
 }
 
-// pictures checks a node's view of each province with genuine anchors, and returns the part that all nodes must agree on.
+// pictures checks a node's view of each province with genuine anchors, and returns the part that
+// all nodes must agree on.
 func (g *genuine) pictures(t *testing.T, ctx context.Context, n *nodetest.Node) []api.ProvinceState {
 	t.Helper()
 	state, err := n.Client.Node(ctx)
@@ -267,8 +269,9 @@ func (g *genuine) pictures(t *testing.T, ctx context.Context, n *nodetest.Node) 
 	return pictures
 }
 
-// checkSilent verifies two codes that carry their signer's certificate. The anchor with a subject checks it against the genuine CA,
-// which did not issue it. The anchor without subjects does not consider it at all.
+// checkSilent verifies two codes that carry their signer's certificate. The anchor with a subject
+// checks it against the genuine CA, which did not issue it. The anchor without subjects does not
+// consider it at all.
 func checkSilent(t *testing.T, ctx context.Context, n *nodetest.Node, code trust.Province, i int) {
 	t.Helper()
 	key, err := sm2sig.Generate(rand.Reader)

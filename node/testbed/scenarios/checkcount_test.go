@@ -28,22 +28,27 @@ import (
 // work is what all nodes of both provinces spend on one revocation.
 type work struct{ batchParses, batchSignatures, headParses, headSignatures, successions int }
 
-// matches treats headParses as an upper bound: the sender's followers may apply the signed head after the receiver has.
+// matches treats headParses as an upper bound: the sender's followers may apply the signed head
+// after the receiver has.
 func (w work) matches(want work) bool {
 	w.headParses = max(w.headParses, want.headParses)
 	return w == want
 }
 
-// TestChecksOfOneRevocation counts the parses and checks between an authority's request and the verdict "invalid" in another province.
+// TestChecksOfOneRevocation counts the parses and checks between an authority's request and the
+// verdict "invalid" in another province.
 //
-// Each cluster verifies the signatures of batch and head once, whatever its size. The one exception is a head that arrives at a follower:
-// the follower verifies it before it fetches anything, and the leader does not trust the follower. A node parses a document once when
-// it arrives and once when it is applied from the Raft log. Package changes reads the batch once more, but no verdict waits for that.
+// Each cluster verifies the signatures of batch and head once, whatever its size. The one exception
+// is a head that arrives at a follower: the follower verifies it before it fetches anything, and
+// the leader does not trust the follower. A node parses a document once when it arrives and once
+// when it is applied from the Raft log. Package changes reads the batch once more, but no verdict
+// waits for that.
 //
 // The test is not parallel, because the probe observes the whole process.
 func TestChecksOfOneRevocation(t *testing.T) {
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
-		// The periodic exchange would deliver some heads a second time, so it must not occur during the test.
+		// The periodic exchange would deliver some heads a second time, so it must not occur during
+		// the test.
 		plan := pairPlan(nodetest.ClusterPlan{
 			Nodes:     3,
 			Configure: func(c *config.Config) { c.Federation.Exchange = config.Duration(time.Hour) },
@@ -81,7 +86,8 @@ func TestChecksOfOneRevocation(t *testing.T) {
 	})
 }
 
-// countRevocation revokes a credential and returns the work on its batch and on the first head that pins the batch.
+// countRevocation revokes a credential and returns the work on its batch and on the first head that
+// pins the batch.
 func countRevocation(
 	t *testing.T,
 	ctx context.Context,

@@ -15,8 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A node starts from the files that it had while it ran, as after kill -9. It still has the revocation that it acknowledged while the other
-// province was away, and delivers it.
+// A node starts from the files that it had while it ran, as after kill -9. It still has the
+// revocation that it acknowledged while the other province was away, and delivers it.
 func TestCrashedNodeKeepsWhatItAcknowledged(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {

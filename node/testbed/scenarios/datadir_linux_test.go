@@ -34,7 +34,8 @@ func mountDisk(t *testing.T, flags uintptr) string {
 	return dir
 }
 
-// A place where a restore would fail is refused from the first check on, and the place that the refusal names works.
+// A place where a restore would fail is refused from the first check on, and the place that the
+// refusal names works.
 func TestDataOnItsOwnDisk(t *testing.T) {
 	t.Parallel()
 	disk := mountDisk(t, 0)

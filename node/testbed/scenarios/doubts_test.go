@@ -26,7 +26,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A published revocation that a trust list or a new epoch takes back is in doubt at every status endpoint of another province, and alarms it.
+// A published revocation that a trust list or a new epoch takes back is in doubt at every status
+// endpoint of another province, and alarms it.
 func TestRevocationThatStopsCounting(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
@@ -157,7 +158,8 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 	})
 }
 
-// doubtsByFolder brings a mirror's folder up to date from n, and reports whether it leaves the status of a credential in doubt.
+// doubtsByFolder brings a mirror's folder up to date from n, and reports whether it leaves the
+// status of a credential in doubt.
 func doubtsByFolder(
 	ctx context.Context,
 	f *nodetest.Federation,

@@ -137,7 +137,8 @@ func becomes(
 	}
 }
 
-// TestCredentialJudgedElsewhere: every rule that decides about a credential, asked over HTTP in another province.
+// TestCredentialJudgedElsewhere: every rule that decides about a credential, asked over HTTP in
+// another province.
 func TestCredentialJudgedElsewhere(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
@@ -312,8 +313,8 @@ func testUnreadable(t *testing.T, ctx context.Context, p *pair) {
 	}
 }
 
-// bomb returns a zlib stream of the given MiB of zeros. It repeats one compressed block for speed. The stream has no checksum, because
-// no reader should get that far.
+// bomb returns a zlib stream of the given MiB of zeros. It repeats one compressed block for speed.
+// The stream has no checksum, because no reader should get that far.
 func bomb(t *testing.T, megabytes int) []byte {
 	t.Helper()
 	var packed bytes.Buffer

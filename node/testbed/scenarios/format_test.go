@@ -16,8 +16,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// Two provinces run different versions and report them to each other. When the national list raises the format version, the older node
-// becomes unready and its verdicts indeterminate. An upgrade fixes both.
+// Two provinces run different versions and report them to each other. When the national list raises the
+// format version, the older node becomes unready and its verdicts indeterminate. An upgrade fixes both.
 func TestProvincesWithTwoPrograms(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {

@@ -78,8 +78,8 @@ func (h *faultyKeyServer) relay(node net.Conn) {
 	}
 }
 
-// startHeld starts a pair, moves the keys at home into key servers, and restarts those nodes without a passphrase.
-// A key server has a real socket, so these tests run on the real clock.
+// startHeld starts a pair, moves the keys at home into key servers, and restarts those nodes
+// without a passphrase. A key server has a real socket, so these tests run on the real clock.
 func startHeld(t *testing.T, ctx context.Context, nodes int, tlcp bool) (*pair, map[*nodetest.Node]*faultyKeyServer) {
 	t.Parallel()
 	must := func(err error) {

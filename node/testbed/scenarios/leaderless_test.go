@@ -16,7 +16,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// With two of three nodes stopped, the third still gives verdicts but rejects writes. Writes succeed once a second node returns.
+// With two of three nodes stopped, the third still gives verdicts but rejects writes. Writes
+// succeed once a second node returns.
 func TestWithoutLeader(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
@@ -93,8 +94,8 @@ func TestWithoutLeader(t *testing.T) {
 	})
 }
 
-// waitLeaderless waits until the node has known no leader for some Raft heartbeats. A node to which leadership was handed by
-// the last one that stopped leads for a moment, until it misses the others.
+// waitLeaderless waits until the node has known no leader for some Raft heartbeats. A node to which
+// leadership was handed by the last one that stopped leads for a moment, until it misses the others.
 func waitLeaderless(t *testing.T, ctx context.Context, n *nodetest.Node) {
 	t.Helper()
 	var since time.Time

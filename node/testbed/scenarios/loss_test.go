@@ -28,8 +28,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A province loses all three nodes under load and restores an old backup. Every published batch returns at its position, no two
-// observed heads conflict, and the province accepts new batches.
+// A province loses all three nodes under load and restores an old backup. Every published batch
+// returns at its position, no two observed heads conflict, and the province accepts new batches.
 func TestLosingACluster(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
@@ -83,8 +83,8 @@ func TestLosingACluster(t *testing.T) {
 	})
 }
 
-// startLoss starts three nodes of home with an authority, and two other provinces, and watches the heads that these see until
-// watching ends.
+// startLoss starts three nodes of home with an authority, and two other provinces, and watches the
+// heads that these see until watching ends.
 func startLoss(ctx context.Context, t *testing.T, watching context.Context) *loss {
 	t.Helper()
 	f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
@@ -152,7 +152,8 @@ func (l *loss) heldBy(ctx context.Context, n *nodetest.Node) uint64 {
 	return 0
 }
 
-// heldByOthers is heldBy of the other province that holds more: one confirmation makes a batch published.
+// heldByOthers is heldBy of the other province that holds more: one confirmation makes a batch
+// published.
 func (l *loss) heldByOthers(ctx context.Context) uint64 {
 	return max(l.heldBy(ctx, l.witness(1)), l.heldBy(ctx, l.witness(2)))
 }
@@ -171,7 +172,8 @@ func (l *loss) batch() []byte {
 	return signed
 }
 
-// push publishes a batch. It accepts the number that the cluster expects, because unpublished batches are lost.
+// push publishes a batch. It accepts the number that the cluster expects, because unpublished
+// batches are lost.
 func (l *loss) push(ctx context.Context) {
 	l.t.Helper()
 	l.pushing <- struct{}{}
@@ -338,7 +340,8 @@ func (l *loss) look(ctx context.Context, n *nodetest.Node) {
 	}
 }
 
-// checkPublished sends every batch again that others hold: the cluster answers with the receipt that it gave before.
+// checkPublished sends every batch again that others hold: the cluster answers with the receipt
+// that it gave before.
 func (l *loss) checkPublished(ctx context.Context) {
 	l.t.Helper()
 	found := uint64(0)

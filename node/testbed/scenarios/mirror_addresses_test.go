@@ -90,7 +90,8 @@ func TestAddressList(t *testing.T) {
 	})
 }
 
-// The link from the near mirror to the node hangs without an error. The far mirror follows the near one.
+// The link from the near mirror to the node hangs without an error. The far mirror follows the near
+// one.
 func TestMirrorWhoseUpstreamHangs(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {

@@ -17,7 +17,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A revocation passes a gate, and a web server. It reaches the verdicts, the feed and the folder of a running mirror.
+// A revocation passes a gate, and a web server. It reaches the verdicts, the feed and the folder of
+// a running mirror.
 func TestRevocationPassesADirectory(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {

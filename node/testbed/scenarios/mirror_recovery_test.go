@@ -67,7 +67,8 @@ func (w *loneWorld) restore(afterStart ...func() error) []string {
 	return trusttest.Must(w.node.Client.Loss(w.ctx, w.token)).Mirrors
 }
 
-// Only a mirror has the last national list, trust list and revocations. The restored cluster gets them back, and the mirror works on.
+// Only a mirror has the last national list, trust list and revocations. The restored cluster gets
+// them back, and the mirror works on.
 func TestRecoveryTakesAMirrorsCopy(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
@@ -116,8 +117,8 @@ func TestRecoveryTakesAMirrorsCopy(t *testing.T) {
 	})
 }
 
-// A mirror that is down does not hold up the recovery for long. The report names it, and once it has seen the contradiction, it no longer
-// calls itself fresh.
+// A mirror that is down does not hold up the recovery for long. The report names it, and once it
+// has seen the contradiction, it no longer calls itself fresh.
 func TestRecoveryNamesAMirrorThatItMissed(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
@@ -148,7 +149,8 @@ func TestRecoveryNamesAMirrorThatItMissed(t *testing.T) {
 	})
 }
 
-// The coordinator starts an epoch from the log that it knows, and a mirror has one more revocation. The report must name that mirror.
+// The coordinator starts an epoch from the log that it knows, and a mirror has one more revocation.
+// The report must name that mirror.
 func TestRecoveryNamesAMirrorBeyondThePinnedLog(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {

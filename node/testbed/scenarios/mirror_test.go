@@ -172,7 +172,8 @@ func TestChain(t *testing.T) {
 	})
 }
 
-// A mirror that is cut off answers from its folder, also after a restart, until its data is stale. One without data gives no verdict.
+// A mirror that is cut off answers from its folder, also after a restart, until its data is stale.
+// One without data gives no verdict.
 func TestCutOff(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
@@ -230,7 +231,8 @@ func TestWrongPin(t *testing.T) {
 	})
 }
 
-// A clock that is a day off makes verdicts indeterminate, whether it was wrong from the start or not. Its correction ends that.
+// A clock that is a day off makes verdicts indeterminate, whether it was wrong from the start or
+// not. Its correction ends that.
 func TestWrongClock(t *testing.T) {
 	for name, offset := range map[string]time.Duration{"ahead": day, "behind": -day} {
 		t.Run(name, func(t *testing.T) {

@@ -14,7 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A node and a mirror accept the pinned list from their directories, without any other source. A check refuses another list.
+// A node and a mirror accept the pinned list from their directories, without any other source. A
+// check refuses another list.
 func TestPinnedListIsAccepted(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {

@@ -34,7 +34,8 @@ type officer struct {
 	token any // a string or a *api.Signer
 }
 
-// call returns "ok" or the code of the problem. It uses GET if in is nil, and repeats the request while the cluster is unavailable.
+// call returns "ok" or the code of the problem. It uses GET if in is nil, and repeats the request
+// while the cluster is unavailable.
 func (o officer) call(path string, in, out any) string {
 	method := http.MethodGet
 	body := []byte(nil)
@@ -102,7 +103,8 @@ func atOnce(calls ...func() string) []string {
 	return results
 }
 
-// officers are three officers of one authority, each at another node of a province that requires approval.
+// officers are three officers of one authority, each at another node of a province that requires
+// approval.
 type officers struct {
 	*testing.T
 	authority               *trusttest.Authority
@@ -248,7 +250,8 @@ func (o officers) propose(in api.Events) (path string) {
 	return "status-proposals/" + p.ID.String()
 }
 
-// approval tries every way around the second officer, and returns the position of the approved revocation.
+// approval tries every way around the second officer, and returns the position of the approved
+// revocation.
 func (o officers) approval() uint64 {
 	h := o.credential()
 	for _, e := range []api.Event{

@@ -18,7 +18,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// TestAlertsUseRealMetrics checks that a node times a change, and exports the metrics that the rules and the dashboard name.
+// TestAlertsUseRealMetrics checks that a node times a change, and exports the metrics that the
+// rules and the dashboard name.
 func TestAlertsUseRealMetrics(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {

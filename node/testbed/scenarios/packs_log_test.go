@@ -56,7 +56,8 @@ func TestPacksFollowTheLog(t *testing.T) {
 			trusttest.Must(n.Client.PushBatch(ctx, a.Token, a.NextBatch(events...)))
 		}
 
-		// expect waits for a pack with the given number of subjects, and checks the status step of a credential.
+		// expect waits for a pack with the given number of subjects, and checks the status step of
+		// a credential.
 		request := `{"provinces":[{"province":"310000"}]}`
 		expect := func(what string, subjects uint64, text string, want verdict.Finding) (p *pack.Verified) {
 			t.Helper()
@@ -108,7 +109,8 @@ func TestPacksFollowTheLog(t *testing.T) {
 		})
 		expect("certificate revoked", 2, permit, verdict.StatusMayHaveChanged)
 
-		// A sealing during a suspension fails for good, so a reinstated seal stays in its set. Other authorities' licences may bear it.
+		// A sealing during a suspension fails for good, so a reinstated seal stays in its set.
+		// Other authorities' licences may bear it.
 		seal := func(id string, s statuslog.Status, at trust.Time) statuslog.Event {
 			return statuslog.Event{
 				Kind:      statuslog.KindSeal,
@@ -146,7 +148,8 @@ func TestPacksFollowTheLog(t *testing.T) {
 	})
 }
 
-// checkUpdates checks that n sends only the parts that a client lacks, also after its compressed trust list was damaged.
+// checkUpdates checks that n sends only the parts that a client lacks, also after its compressed
+// trust list was damaged.
 func checkUpdates(t *testing.T, n *nodetest.Node) {
 	var arrived pack.Parts
 	ask := func(have []trust.Digest) ([]byte, error) {

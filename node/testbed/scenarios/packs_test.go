@@ -19,7 +19,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// judgeOffline downloads a pack of the home province from n, and judges a credential as a phone would some time later.
+// judgeOffline downloads a pack of the home province from n, and judges a credential as a phone
+// would some time later.
 func judgeOffline(t *testing.T, n *nodetest.Node, credential string, later time.Duration) *verdict.Verdict {
 	t.Helper()
 	request := fmt.Sprintf(`{"provinces":[{"province":%q}]}`, home)
@@ -36,7 +37,8 @@ func judgeOffline(t *testing.T, n *nodetest.Node, credential string, later time.
 	}))
 }
 
-// One platform may sign for several provinces, and only one of them may have noticed the theft of its key (rule V8).
+// One platform may sign for several provinces, and only one of them may have noticed the theft of
+// its key (rule V8).
 func TestTheftInAnotherProvinceReachesThePack(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {

@@ -9,7 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// TestWaitPublished: a batch counts as published when the other province has it, whichever node is asked.
+// TestWaitPublished: a batch counts as published when the other province has it, whichever node is
+// asked.
 func TestWaitPublished(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {

@@ -22,7 +22,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// Any node of the home province shows the issuer a verdict from another province. The response names nodes that are down.
+// Any node of the home province shows the issuer a verdict from another province. The response
+// names nodes that are down.
 func TestUsesComeHome(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
@@ -109,8 +110,9 @@ func TestUsesComeHome(t *testing.T) {
 	})
 }
 
-// Each node gives out fields once. One node's backup brings all three records back after the loss of every disk. The removal of a node
-// then says that it would lose records, and leaves a gap if the operator accepts that.
+// Each node gives out fields once. One node's backup brings all three records back after the loss
+// of every disk. The removal of a node then says that it would lose records, and leaves a gap if
+// the operator accepts that.
 func TestRecordsOfQueriesSurviveARestore(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {

@@ -15,8 +15,9 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 )
 
-// A province permanently loses two of three nodes under load, and the third continues alone. All acknowledged batches survive,
-// published ones at their positions. No two observed heads conflict, and the lost nodes cannot rejoin.
+// A province permanently loses two of three nodes under load, and the third continues alone. All
+// acknowledged batches survive, published ones at their positions. No two observed heads conflict,
+// and the lost nodes cannot rejoin.
 func TestRecoveringACluster(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
@@ -92,7 +93,8 @@ func TestRecoveringACluster(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		// The remaining node is not a majority of the old members, so the lost node stays isolated and reports why.
+		// The remaining node is not a majority of the old members, so the lost node stays isolated
+		// and reports why.
 		l.until(ctx, "the lost node knows that it was removed", func() bool {
 			state, err := lost[0].Client.Node(ctx)
 			return err == nil && strings.Contains(state.Excluded, "was removed")

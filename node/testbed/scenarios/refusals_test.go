@@ -573,7 +573,8 @@ func post(ctx context.Context, n *nodetest.Node, path, token, kind string, body 
 	return problem
 }
 
-// TestBodyThatNeverEnds: a body that drips costs one connection for the ten seconds of docs/integrate/http.md.
+// TestBodyThatNeverEnds: a body that drips costs one connection for the ten seconds of
+// docs/integrate/http.md.
 func TestBodyThatNeverEnds(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {

@@ -32,8 +32,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// TestStrayCodes scans one province's live code where it does not belong, while another claims all that a list can. It reads the audit
-// logs with their reader's key.
+// TestStrayCodes scans one province's live code where it does not belong, while another claims all
+// that a list can. It reads the audit logs with their reader's key.
 func TestStrayCodes(t *testing.T) {
 	t.Parallel()
 

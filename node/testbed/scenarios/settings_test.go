@@ -73,7 +73,8 @@ func (m *managed) await(n *nodetest.Node, what string, met func(*api.SettingsSta
 	}))
 }
 
-// settle starts the stopped nodes, and waits until all have the replicated settings and know that of each other.
+// settle starts the stopped nodes, and waits until all have the replicated settings and know that
+// of each other.
 func (m *managed) settle() {
 	m.Helper()
 	for _, n := range m.nodes {
@@ -257,7 +258,8 @@ func TestSharedSettingsApplyOrWait(t *testing.T) {
 	})
 }
 
-// restoreAfterRemoval restores a backup that still has the leaver. Only the first surviving nodes keep their own copies.
+// restoreAfterRemoval restores a backup that still has the leaver. Only the first surviving nodes
+// keep their own copies.
 func (m *managed) restoreAfterRemoval(surviving int) {
 	m.settle()
 	m.must(m.PublishNational(m.ctx))

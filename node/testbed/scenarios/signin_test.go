@@ -45,8 +45,8 @@ func startPlanWithOperator(t *testing.T, plan nodetest.Plan) ([]*nodetest.Node, 
 	return f.Nodes(), token
 }
 
-// A session writes at the leader and at a follower, and signing out at one node voids a copy of the cookie at the other,
-// also after restarts and at a node that missed it.
+// A session writes at the leader and at a follower, and signing out at one node voids a copy of the
+// cookie at the other, also after restarts and at a node that missed it.
 func TestSessionAtEveryNode(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {

@@ -46,7 +46,8 @@ func filesWith(dir, text string) map[string][]byte {
 	}))
 }
 
-// A cluster switches encryption on, one node at a time. An officer's name and a subject are on its disks before, and gone afterwards.
+// A cluster switches encryption on, one node at a time. An officer's name and a subject are on its
+// disks before, and gone afterwards.
 func TestEncryptingACluster(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
@@ -156,8 +157,8 @@ func TestEncryptingACluster(t *testing.T) {
 	})
 }
 
-// Without its key server a node writes backups but does not start, and it keeps its data. The key server has a real socket, so the test
-// runs on the real clock.
+// Without its key server a node writes backups but does not start, and it keeps its data. The key
+// server has a real socket, so the test runs on the real clock.
 func TestStorageOutlivesTheKeyServer(t *testing.T) {
 	h := keyservertest.Start(t)
 	key := filepath.Join(t.TempDir(), "storage.pem")

@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// The list is published in another province only. Every node of the suspended cluster learns it, and both sides export it.
+// The list is published in another province only. Every node of the suspended cluster learns it,
+// and both sides export it.
 func TestSuspendedProvinceRaisesItsAlert(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {

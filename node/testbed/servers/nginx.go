@@ -24,8 +24,8 @@ type NginxSite struct {
 	Port  int      // 0 means a free one
 }
 
-// Nginx is Debian's nginx with the configuration that the project ships. It connects to the nodes from 127.0.0.1, and its cache of files serves
-// only that address.
+// Nginx is Debian's nginx with the configuration that the project ships. It connects to the nodes
+// from 127.0.0.1, and its cache of files serves only that address.
 type Nginx struct {
 	*process
 	URL         string // https://127.0.0.1:PORT, with the path
@@ -42,7 +42,8 @@ http {
 	include hutong.conf;
 }`
 
-// Start starts nginx. It changes only what an operator would: addresses, file names, the path, and plain HTTP to the nodes.
+// Start starts nginx. It changes only what an operator would: addresses, file names, the path, and
+// plain HTTP to the nodes.
 func (s NginxSite) Start(ctx context.Context) (_ *Nginx, err error) {
 	program, err := find("nginx", "nginx-light")
 	if err != nil {

@@ -7,7 +7,8 @@ import (
 	"syscall"
 )
 
-// Pause suspends PostgreSQL and the processes of its open connections, which then hang. resume may be called more than once.
+// Pause suspends PostgreSQL and the processes of its open connections, which then hang. resume may
+// be called more than once.
 func (d *Database) Pause(ctx context.Context) (resume func(), _ error) {
 	rows, err := d.DB.QueryContext(ctx, `SELECT pid FROM pg_stat_activity`)
 	if err != nil {

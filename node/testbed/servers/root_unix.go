@@ -8,7 +8,8 @@ import (
 	"syscall"
 )
 
-// withoutRoot gives dir to the user nobody and has the commands run as that user, if this process is root. Databases refuse root.
+// withoutRoot gives dir to the user nobody and has the commands run as that user, if this process
+// is root. Databases refuse root.
 func withoutRoot(dir string, commands ...*exec.Cmd) error {
 	const nobody = 65534
 	if os.Geteuid() != 0 {

@@ -1,5 +1,6 @@
-// Package servers starts the programs that a province already runs, so that tests meet the real ones: Debian's OpenLDAP, PostgreSQL, MariaDB
-// and nginx. Each listens on a free port of 127.0.0.1 and keeps its files in a temporary directory, which Close removes.
+// Package servers starts the programs that a province already runs, so that tests meet the real
+// ones: Debian's OpenLDAP, PostgreSQL, MariaDB and nginx. Each listens on a free port of 127.0.0.1
+// and keeps its files in a temporary directory, which Close removes.
 package servers
 
 import (
@@ -18,7 +19,8 @@ import (
 // ErrNotInstalled is returned when a server's program is not on this machine.
 var ErrNotInstalled = errors.New("not installed")
 
-// ForTest starts a server for the length of a test. If the server is not installed, it calls tier.Lacks.
+// ForTest starts a server for the length of a test. If the server is not installed, it calls
+// tier.Lacks.
 func ForTest[S interface{ Close() error }](t testing.TB, start func(context.Context) (S, error)) S {
 	t.Helper()
 	s, err := start(t.Context())
@@ -62,7 +64,8 @@ type process struct {
 	ended chan struct{}
 }
 
-// run starts cmd, which must stay in the foreground, and waits until ready succeeds. The process owns dir, also if run fails.
+// run starts cmd, which must stay in the foreground, and waits until ready succeeds. The process
+// owns dir, also if run fails.
 func run(
 	ctx context.Context,
 	dir string,

@@ -84,8 +84,9 @@ func (s *LDAP) URL(dn string) string {
 	return "ldap://" + s.Address + "/" + dn + "?certificateRevocationList;binary"
 }
 
-// PutCRL publishes a CRL (DER) at an entry such as cn=crl1,ou=crl,o=Some CA,c=cn, in place of the last one. It creates the entry and
-// those above it. Their names may have the types cn, ou, o, l and st, and no commas in their values.
+// PutCRL publishes a CRL (DER) at an entry such as cn=crl1,ou=crl,o=Some CA,c=cn, in place of the
+// last one. It creates the entry and those above it. Their names may have the types cn, ou, o, l
+// and st, and no commas in their values.
 func (s *LDAP) PutCRL(dn string, der []byte) error {
 	return s.put(dn, "certificateRevocationList;binary", []string{string(der)})
 }

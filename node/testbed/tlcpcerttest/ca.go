@@ -1,5 +1,5 @@
-// Package tlcpcerttest writes certificates for tests of TLCP (GB/T 38636). That protocol needs a pair for each party: one certificate for
-// signing and one for encryption.
+// Package tlcpcerttest writes certificates for tests of TLCP (GB/T 38636). That protocol needs a
+// pair for each party: one certificate for signing and one for encryption.
 package tlcpcerttest
 
 import (

@@ -14,8 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// Apply treats the source as a list of changes that a person states. It sends those that the log lacks, so it may be repeated. It leaves
-// other licences alone, and sends no issuer heartbeat.
+// Apply treats the source as a list of changes that a person states. It sends those that the log
+// lacks, so it may be repeated. It leaves other licences alone, and sends no issuer heartbeat.
 func (c *Connector) Apply(ctx context.Context) (out Outcome, _ error) {
 	err := retryIfLogChanged(func() error {
 		if _, err := c.catchUp(ctx); err != nil {
@@ -120,9 +120,10 @@ func (c *Connector) apply(ctx context.Context, in *reading) (out Outcome, err er
 	return out, err
 }
 
-// limitStatedChanges applies the mass-change limit to a list of changes. It returns the change that must wait for a person's confirmation,
-// or nil. Unlike a table, the list does not change while the person reads the report, so the confirmation code is a digest of its rows. It
-// stays the same if the command is interrupted and repeated.
+// limitStatedChanges applies the mass-change limit to a list of changes. It returns the change that
+// must wait for a person's confirmation, or nil. Unlike a table, the list does not change while the
+// person reads the report, so the confirmation code is a digest of its rows. It stays the same if
+// the command is interrupted and repeated.
 func (c *Connector) limitStatedChanges(
 	in *reading,
 	each func(func(*row, *statuslog.Event, Problem) error) error,
@@ -161,8 +162,9 @@ func (c *Connector) limitStatedChanges(
 	return nil, c.store.change().commit(true)
 }
 
-// statements returns the rows about one subject that matter: each with a link or a correction, and of the others the one that the fold
-// would let decide. Two of those that differ in status and not in time leave the status unknown.
+// statements returns the rows about one subject that matter: each with a link or a correction, and
+// of the others the one that the fold would let decide. Two of those that differ in status and not
+// in time leave the status unknown.
 func statements(group []row) []row {
 	when := func(r row) int64 { return cmp.Or(int64(r.effective)*1e6, r.at, math.MaxInt64) }
 	slices.SortStableFunc(group, func(a, b row) int { return cmp.Compare(when(a), when(b)) })
@@ -193,12 +195,13 @@ func statements(group []row) []row {
 	return slices.Insert(all, i, r)
 }
 
-// decideChange is the counterpart of decide for a row in a list of changes. written is when the list was made. It appends the event to h,
-// so that later rows about the same licence take it into account.
+// decideChange is the counterpart of decide for a row in a list of changes. written is when the list
+// was made. It appends the event to h, so that later rows about the same licence take it into account.
 //
-// A list may be applied twice, or long after it was made. So a change that the log already has is skipped, and a row that is older than the
-// adverse status in force does not replace it. Unlike a table, a list is a person's statement: it may correct a final status, and may lift
-// a suspension that another person stated.
+// A list may be applied twice, or long after it was made. So a change that the log already has is
+// skipped, and a row that is older than the adverse status in force does not replace it. Unlike a
+// table, a list is a person's statement: it may correct a final status, and may lift a suspension
+// that another person stated.
 func decideChange(r *row, h *history, written, now trust.Time) (*statuslog.Event, Problem) {
 	s := h.state()
 	reaches, links := reach(r, h, s)
@@ -221,7 +224,8 @@ func decideChange(r *row, h *history, written, now trust.Time) (*statuslog.Event
 			})
 	})
 
-	// A row about a subject may settle a doubt that only other provinces have, so its time matters even if its status is in force here.
+	// A row about a subject may settle a doubt that only other provinces have, so its time matters
+	// even if its status is in force here.
 	news := r.links != "" ||
 		e.Kind == statuslog.KindIssuance ||
 		(e.Kind == statuslog.KindAffirmation && s.Entry == nil) ||

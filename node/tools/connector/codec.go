@@ -8,8 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A comparison encodes and decodes each row several times, so rows have an encoding without reflection: the key, then varints, then texts
-// with their lengths, then subjects.
+// A comparison encodes and decodes each row several times, so rows have an encoding without
+// reflection: the key, then varints, then texts with their lengths, then subjects.
 
 var errDamaged = errors.New(
 	"the state directory is damaged; remove it, and the next run reads the log and the table again",

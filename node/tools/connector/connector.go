@@ -19,8 +19,8 @@ import (
 
 // A Source has an authority's rows.
 type Source interface {
-	// Read calls each with every row of one snapshot. If since is not zero, it may leave out the licences whose rows have not changed since
-	// then. Two calls may run at once.
+	// Read calls each with every row of one snapshot. If since is not zero, it may leave out the
+	// licences whose rows have not changed since then. Two calls may run at once.
 	Read(ctx context.Context, since time.Time, each func(*source.Row) error) (source.Result, error)
 }
 
@@ -43,7 +43,8 @@ type Config struct {
 	Compare time.Duration
 	// changes of one kind in a day that need no confirmation; default: by the size of the table
 	Limit int
-	// send nothing and leave the state as it is; the report lists the events. It is for one call of Pass or Apply
+	// send nothing and leave the state as it is; the report lists the events. It is for one call of
+	// Pass or Apply
 	DryRun bool
 }
 
@@ -140,9 +141,10 @@ func (c *Connector) ReportPath() string {
 	return filepath.Join(c.cfg.Dir, ReportFile)
 }
 
-// Run makes passes until ctx ends. It refuses to start unless the trust list has the authority's heartbeat interval, without which
-// nobody would notice that it has stopped. It also returns an error if the first pass fails, which usually means a wrong setting, and if
-// the source is incomplete. Other failures are logged, and no issuer heartbeat is sent while they last.
+// Run makes passes until ctx ends. It refuses to start unless the trust list has the authority's
+// heartbeat interval, without which nobody would notice that it has stopped. It also returns an
+// error if the first pass fails, which usually means a wrong setting, and if the source is
+// incomplete. Other failures are logged, and no issuer heartbeat is sent while they last.
 func (c *Connector) Run(ctx context.Context) error {
 	_, err := c.catchUp(ctx)
 	if ctx.Err() != nil {
@@ -202,8 +204,9 @@ func (c *Connector) within(d, parts time.Duration) time.Duration {
 	return min(d, time.Duration(c.authority.Interval)*time.Second/parts)
 }
 
-// Pass treats the source as the whole table. It reads it, sends what the log lacks, and sends an issuer heartbeat if one is due and nothing is
-// held back. The first pass compares the whole table. Later ones follow changes, and compare in the background.
+// Pass treats the source as the whole table. It reads it, sends what the log lacks, and sends an
+// issuer heartbeat if one is due and nothing is held back. The first pass compares the whole table.
+// Later ones follow changes, and compare in the background.
 func (c *Connector) Pass(ctx context.Context) (Outcome, error) {
 	err := retryIfLogChanged(func() error { return c.pass(ctx) })
 	c.outcome.Sent = c.total
@@ -215,7 +218,8 @@ func (c *Connector) Pass(ctx context.Context) (Outcome, error) {
 	return c.outcome, err
 }
 
-// retryIfLogChanged repeats an attempt that another writer of the authority has overtaken. Each repetition has less to send.
+// retryIfLogChanged repeats an attempt that another writer of the authority has overtaken. Each
+// repetition has less to send.
 func retryIfLogChanged(attempt func() error) (err error) {
 	for range 100 {
 		if err = attempt(); !errors.Is(err, errLogChanged) {
@@ -226,15 +230,17 @@ func retryIfLogChanged(attempt func() error) (err error) {
 	return err
 }
 
-// pass updates the copy of the log, then the copy of the table, sends the difference, and sends an issuer heartbeat if one is due.
+// pass updates the copy of the log, then the copy of the table, sends the difference, and sends an
+// issuer heartbeat if one is due.
 //
-// The order of the two reads matters. If the table were read first, a second connector could meanwhile send a newer status, and this one
-// would take its own older row for a change and undo it. The log is read in every pass, even if the table is unchanged, because a restore
-// of the cluster may have lost events that then have to be sent again.
+// The order of the two reads matters. If the table were read first, a second connector could
+// meanwhile send a newer status, and this one would take its own older row for a change and undo
+// it. The log is read in every pass, even if the table is unchanged, because a restore of the
+// cluster may have lost events that then have to be sent again.
 //
-// The heartbeat promises that the log has everything that the table had at a certain time. It is withheld while a change is held or awaits
-// approval, and after a failed comparison. Its time is that of the last comparison of the whole table, because an incremental read cannot
-// make that promise.
+// The heartbeat promises that the log has everything that the table had at a certain time. It is
+// withheld while a change is held or awaits approval, and after a failed comparison. Its time is that
+// of the last comparison of the whole table, because an incremental read cannot make that promise.
 func (c *Connector) pass(ctx context.Context) error {
 	if _, err := c.catchUp(ctx); err != nil {
 		return err
@@ -390,8 +396,8 @@ func (c *Connector) pollComparison(ctx context.Context) error {
 	return c.useComparison(ctx, r.result)
 }
 
-// betweenComparisons lets comparisons take a hundredth of the time, or a fifth while a held table waits to be repaired. A heartbeat interval may
-// need more, because each issuer heartbeat needs a comparison.
+// betweenComparisons lets comparisons take a hundredth of the time, or a fifth while a held table waits
+// to be repaired. A heartbeat interval may need more, because each issuer heartbeat needs a comparison.
 func (c *Connector) betweenComparisons() time.Duration {
 	longest := c.within(c.cfg.Compare, 4)
 	if h := c.outcome.Hold; h != nil && h.Unnamed == 0 {

@@ -264,7 +264,8 @@ func restored(o *office) {
 	o.wantReport("by-person", "final", "older")
 }
 
-// rebuilt loses the state directory, and the table returns to a backup from before two suspensions. One of them was backdated.
+// rebuilt loses the state directory, and the table returns to a backup from before two suspensions.
+// One of them was backdated.
 func rebuilt(o *office) {
 	o.sql(
 		"ALTER TABLE $T ADD began varchar(20); UPDATE $T SET changed = '2025-01-01 08:00:00'; CREATE TABLE b$T AS SELECT * FROM $T",

@@ -11,9 +11,10 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// sourceCodePrefix starts the source code of every event that the connector derives from a table. Any other event is a statement by a
-// person, made in the console, by a command or in a list of changes. The distinction is kept in the log itself, so a connector that has
-// lost its state directory still knows which suspensions it must not lift on the table's word alone.
+// sourceCodePrefix starts the source code of every event that the connector derives from a table.
+// Any other event is a statement by a person, made in the console, by a command or in a list of
+// changes. The distinction is kept in the log itself, so a connector that has lost its state
+// directory still knows which suspensions it must not lift on the table's word alone.
 const sourceCodePrefix = "sync"
 
 func fromConnector(e *statuslog.Entry) bool {
@@ -29,9 +30,10 @@ func sourceCode(word string) string {
 	return sourceCodePrefix + ":" + word
 }
 
-// merge reduces all rows that a table has about one licence to a single row. If they disagree about the status, nothing tells which is
-// right, so the result has the status "other" and the flaw Twice. The result must not depend on the order of the rows, or else an unchanged
-// table would appear to change between reads.
+// merge reduces all rows that a table has about one licence to a single row. If they disagree about
+// the status, nothing tells which is right, so the result has the status "other" and the flaw
+// Twice. The result must not depend on the order of the rows, or else an unchanged table would
+// appear to change between reads.
 func merge(group []row) row {
 	group = prevailing(group)
 	r := slices.MaxFunc(group, func(a, b row) int { // any rule will do that ignores the order of the table
@@ -61,13 +63,14 @@ func merge(group []row) row {
 	return r
 }
 
-// partial prepares a row from an incremental read, which returns only recently changed rows, and reports whether it may replace last, the
-// previous row about the licence.
+// partial prepares a row from an incremental read, which returns only recently changed rows, and
+// reports whether it may replace last, the previous row about the licence.
 //
-// A table can have several rows about one licence that spell its identifier differently, and the database cannot match those up. An
-// incremental read may therefore return a valid row and miss a revoked one. The field spelling is a checksum over the spellings of the
-// licence's rows. If it is unchanged, the read has found all known rows and can be trusted. Otherwise the row may make the licence invalid
-// at once, but making it valid has to wait for the next comparison of the whole table.
+// A table can have several rows about one licence that spell its identifier differently, and the
+// database cannot match those up. An incremental read may therefore return a valid row and miss a
+// revoked one. The field spelling is a checksum over the spellings of the licence's rows. If it is
+// unchanged, the read has found all known rows and can be trusted. Otherwise the row may make the
+// licence invalid at once, but making it valid has to wait for the next comparison of the whole table.
 func (r *row) partial(last *row) bool {
 	switch {
 	case last == nil || last.missing:
@@ -86,14 +89,17 @@ func (r *row) partial(last *row) bool {
 	return r.status != statuslog.StatusValid || (last.status == statuslog.StatusValid && !last.flaw.hidesStatus())
 }
 
-// after returns r with the bookkeeping that it inherits from last, the connector's previous row about the licence, and reports whether r
-// differs from last. settled is the latest row with which the log was reconciled. Both may be nil.
+// after returns r with the bookkeeping that it inherits from last, the connector's previous row
+// about the licence, and reports whether r differs from last. settled is the latest row with which
+// the log was reconciled. Both may be nil.
 //
-// The bookkeeping lets mayReplace tell a reinstatement from a restored backup: at is when the row got its current status, before is the
-// latest time seen under an earlier status, and only a row with at > before lifts anything. The source's time of change also moves on
-// unrelated edits, such as a new address. So at is frozen while the status stays the same, or else such an edit would make an old "valid"
-// look new. A missing, duplicate or malformed row keeps the previous status and time for the same reason. An unrelated edit during a
-// suspension raises before, or else its time would count for a later "valid" that has no time of its own.
+// The bookkeeping lets mayReplace tell a reinstatement from a restored backup: at is when the row
+// got its current status, before is the latest time seen under an earlier status, and only a row
+// with at > before lifts anything. The source's time of change also moves on unrelated edits, such
+// as a new address. So at is frozen while the status stays the same, or else such an edit would
+// make an old "valid" look new. A missing, duplicate or malformed row keeps the previous status and
+// time for the same reason. An unrelated edit during a suspension raises before, or else its time
+// would count for a later "valid" that has no time of its own.
 func (r row) after(last, settled *row, pass uint64) (_ row, changed bool) {
 	r.since = pass
 	switch {
@@ -128,7 +134,8 @@ func (r row) after(last, settled *row, pass uint64) (_ row, changed bool) {
 		r.before = max(last.before, last.at)
 		r.batch = last.batch
 
-		// The same time may return if a word gets mapped, or if r is from a comparison that began before the licence became valid.
+		// The same time may return if a word gets mapped, or if r is from a comparison that began
+		// before the licence became valid.
 		if last.flaw.hidesStatus() || (last.status == statuslog.StatusValid && unknownTime < r.at && r.at < last.at) {
 			r.before = max(last.before, last.at-1)
 		}
@@ -176,9 +183,11 @@ func (h *history) state() statuslog.State {
 	return s
 }
 
-// statedBy returns e, an event in force or nil, with the author who answers for it. A person's backdated correction can put an older event
-// of the connector back in force, and an unchanged table must not undo that. So if a correction follows such an event in the log, and also
-// states an end or an adverse status, the result is a copy with the correction's source code and recorded time, and the later of the ends.
+// statedBy returns e, an event in force or nil, with the author who answers for it. A person's
+// backdated correction can put an older event of the connector back in force, and an unchanged
+// table must not undo that. So if a correction follows such an event in the log, and also states an
+// end or an adverse status, the result is a copy with the correction's source code and recorded
+// time, and the later of the ends.
 func (h *history) statedBy(e *statuslog.Entry) *statuslog.Entry {
 	if e == nil || !fromConnector(e) {
 		return e
@@ -201,18 +210,20 @@ func (h *history) statedBy(e *statuslog.Entry) *statuslog.Entry {
 	return &stated
 }
 
-// decide compares a row of the table with h, the licence's history in the log. It returns the event that makes the log agree with the row,
-// or nil if none is needed or allowed. It also returns the problem to report to the authority, or 0.
+// decide compares a row of the table with h, the licence's history in the log. It returns the event
+// that makes the log agree with the row, or nil if none is needed or allowed. It also returns the
+// problem to report to the authority, or 0.
 //
-// A row whose status cannot be trusted (it is missing, contradictory or unreadable) asks for the status "other". That keeps this one
-// licence from passing as valid, whereas withholding the issuer heartbeat would affect all licences of the authority. If the log differs
-// from what the row asks for, the event is still withheld in these cases:
+// A row whose status cannot be trusted (it is missing, contradictory or unreadable) asks for the
+// status "other". That keeps this one licence from passing as valid, whereas withholding the issuer
+// heartbeat would affect all licences of the authority. If the log differs from what the row asks
+// for, the event is still withheld in these cases:
 //   - The log has a final status. Only an explicit correction reverses one.
-//   - The row asks for "other", and the licence is already not valid. "Other" ends as soon as the row is repaired, so it must not replace a
-//     status that is harder to lift.
+//   - The row asks for "other", and the licence is already not valid. "Other" ends as soon as the
+//     row is repaired, so it must not replace a status that is harder to lift.
 //   - The status is in doubt, and the row says valid. A person has to settle the doubt.
-//   - The log has an adverse status that is not final, the row has no final status either, and mayReplace finds the row too old to replace
-//     it.
+//   - The log has an adverse status that is not final, the row has no final status either, and
+//     mayReplace finds the row too old to replace it.
 func decide(r *row, h history, now trust.Time) (*statuslog.Event, Problem) {
 	if r.obsolete(now) {
 		return nil, 0
@@ -263,13 +274,14 @@ func decide(r *row, h history, now trust.Time) (*statuslog.Event, Problem) {
 	return e, cmp.Or(full, problem)
 }
 
-// mayReplace decides whether r may replace e, the adverse event in force, by another status that is not final. It returns 0 if so, and
-// otherwise the reason to report.
+// mayReplace decides whether r may replace e, the adverse event in force, by another status that is
+// not final. It returns 0 if so, and otherwise the reason to report.
 //
-// The danger is a database that was restored from a backup, and so says "valid" about licences that were suspended since. The row must
-// therefore have changed later than every earlier status that the connector has seen for it, and later than e took effect. An equal time is
-// not later. If a person stated e, the table may simply not know of it: the table must then have shown an adverse status itself, and have
-// left it after e was recorded.
+// The danger is a database that was restored from a backup, and so says "valid" about licences that
+// were suspended since. The row must therefore have changed later than every earlier status that
+// the connector has seen for it, and later than e took effect. An equal time is not later. If a
+// person stated e, the table may simply not know of it: the table must then have shown an adverse
+// status itself, and have left it after e was recorded.
 func mayReplace(r *row, e *statuslog.Entry, now trust.Time) Problem {
 	at := trust.Time(r.at / 1e6)
 	switch {
@@ -284,16 +296,18 @@ func mayReplace(r *row, e *statuslog.Entry, now trust.Time) Problem {
 	case e.Status != statuslog.StatusOther && at < e.Effective:
 		return Older
 	case e.Number > r.batch && (r.undated || at <= e.Recorded || (!r.effective.IsZero() && r.effective < e.Effective)):
-		// This state directory has not seen the row behind e: it is new, or from a backup. The source may have backdated e, so only the
-		// time at which the log recorded it shows that a row is later.
+		// This state directory has not seen the row behind e: it is new, or from a backup. The
+		// source may have backdated e, so only the time at which the log recorded it shows that a
+		// row is later.
 		return Older
 	}
 
 	return 0
 }
 
-// aboutRow reports whether the connector sent e because of a defect of the row, such as its absence, and not because of its status. The
-// source has no time for such a defect, so the event ends when the defect does, without a comparison of times.
+// aboutRow reports whether the connector sent e because of a defect of the row, such as its
+// absence, and not because of its status. The source has no time for such a defect, so the event
+// ends when the defect does, without a comparison of times.
 func aboutRow(e *statuslog.Entry) bool {
 	return slices.ContainsFunc([]Problem{Missing, Twice, Malformed, ByPerson}, func(p Problem) bool {
 		return e.SourceCode == sourceCode(p.String())
@@ -302,9 +316,10 @@ func aboutRow(e *statuslog.Entry) bool {
 
 // eventFor returns the event that gives the status of r to a licence whose state is s.
 //
-// The log accepts only statuslog.MaxHistory events for one licence, apart from final statuses and corrections. If the last one could be
-// "valid", the licence could never be suspended again, so the last place is reserved for an adverse event. When the history has no room,
-// the problem is HistoryFull, and the event is nil unless a correction is the only way to end the licence's validity.
+// The log accepts only statuslog.MaxHistory events for one licence, apart from final statuses and
+// corrections. If the last one could be "valid", the licence could never be suspended again, so the
+// last place is reserved for an adverse event. When the history has no room, the problem is
+// HistoryFull, and the event is nil unless a correction is the only way to end the licence's validity.
 func eventFor(r *row, h history, s statuslog.State, now trust.Time) (*statuslog.Event, Problem) {
 	var earliest trust.Time // by rule 4 of the fold, an earlier event would not replace an adverse one
 	if s.Status != statuslog.StatusValid && !r.status.Final() {

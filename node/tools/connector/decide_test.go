@@ -23,10 +23,11 @@ import (
 
 const dayOne trust.Time = 1_700_000_000
 
-// play runs a story about one licence, and returns the status in the log and the last problem. A step is STATUS@DAY for a row of the table,
-// with the prefix "person:" for a statement in the console or "void:" for an event that was taken back, or "missing" or "twice".
-// "corrector:" is a person who corrects the last event, backdated to the first day. "lost" loses the state directory, and
-// "unseen:" marks an event of another one that was backdated to the first day.
+// play runs a story about one licence, and returns the status in the log and the last problem. A
+// step is STATUS@DAY for a row of the table, with the prefix "person:" for a statement in the
+// console or "void:" for an event that was taken back, or "missing" or "twice". "corrector:" is a
+// person who corrects the last event, backdated to the first day. "lost" loses the state directory,
+// and "unseen:" marks an event of another one that was backdated to the first day.
 func play(t *testing.T, story string) string {
 	h := history{subject: someKey.subject()}
 	now := dayOne + 100*trusttest.Day
@@ -166,7 +167,8 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-// An old list of changes that is sent again must not lift a later suspension, even if that is backdated to before the list.
+// An old list of changes that is sent again must not lift a later suspension, even if that is
+// backdated to before the list.
 func TestOldListOfChanges(t *testing.T) {
 	suspension := statuslog.Entry{
 		Recorded: dayOne + 20,

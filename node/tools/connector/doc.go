@@ -1,21 +1,27 @@
-// Package connector copies the statuses of an authority's licences (valid, suspended, revoked, …) from the authority's own table into the
-// province's status log, and keeps the two equal. A licence that has no event in the log counts as in force, so a revocation that is not
-// copied lets a revoked licence pass.
+// Package connector copies the statuses of an authority's licences (valid, suspended, revoked, …)
+// from the authority's own table into the province's status log, and keeps the two equal. A licence
+// that has no event in the log counts as in force, so a revocation that is not copied lets a
+// revoked licence pass.
 //
-// The connector is a reconciler. In its state directory it keeps a copy of the authority's events and a copy of the table, so its memory
-// does not grow with the table. Each pass updates both copies, in that order, and sends the difference. Each batch of events states its
-// sequence number, and the log refuses any number but the next. A batch that was computed from an outdated log is thus rejected, and
-// neither a crash nor a second connector loses or duplicates an event.
+// The connector is a reconciler. In its state directory it keeps a copy of the authority's events
+// and a copy of the table, so its memory does not grow with the table. Each pass updates both
+// copies, in that order, and sends the difference. Each batch of events states its sequence number,
+// and the log refuses any number but the next. A batch that was computed from an outdated log is
+// thus rejected, and neither a crash nor a second connector loses or duplicates an event.
 //
-// The table may be wrong: restored from a backup, half loaded, or edited by mistake. The rules therefore make it easy to end a licence's
-// validity and hard to restore it. Any status other than valid is called adverse, and to lift one is to make the licence valid again.
-//   - A row that is missing, contradictory or unreadable gives its licence the adverse status "other" (see decide).
+// The table may be wrong: restored from a backup, half loaded, or edited by mistake. The rules
+// therefore make it easy to end a licence's validity and hard to restore it. Any status other than
+// valid is called adverse, and to lift one is to make the licence valid again.
+//   - A row that is missing, contradictory or unreadable gives its licence the adverse status
+//     "other" (see decide).
 //   - A row lifts a suspension only if it became valid after the suspension (see mayReplace).
-//   - A final status, such as revoked, is never lifted, except from a local number that passes to a higher version of the licence.
+//   - A final status, such as revoked, is never lifted, except from a local number that passes to a
+//     higher version of the licence.
 //   - An unusually large change is held until a person confirms it (see limitChanges).
 //   - A source that returns only some of its rows is an error.
 //
-// While nothing is held back, the connector sends issuer heartbeats, which state that the log is complete up to a time. If it stops or
-// holds a change, the heartbeat becomes overdue, and verifiers no longer answer "valid" for the authority's licences. Identifiers of
-// licences appear in the state directory, but in no log message, error or request.
+// While nothing is held back, the connector sends issuer heartbeats, which state that the log is
+// complete up to a time. If it stops or holds a change, the heartbeat becomes overdue, and
+// verifiers no longer answer "valid" for the authority's licences. Identifiers of licences appear
+// in the state directory, but in no log message, error or request.
 package connector

@@ -131,7 +131,8 @@ func restoredInPlace(o *office) {
 	o.want("suspended")
 }
 
-// ownCA names a CA for a server on loopback. PostgreSQL then gets a certificate, which MariaDB cannot while it runs.
+// ownCA names a CA for a server on loopback. PostgreSQL then gets a certificate, which MariaDB
+// cannot while it runs.
 func ownCA(o *office) {
 	web := httptest.NewTLSServer(nil) // its certificate is for 127.0.0.1
 	web.Close()

@@ -7,9 +7,11 @@ import (
 	"path/filepath"
 )
 
-// A dry run makes an ordinary pass on a copy of the state, and lists the events in place of sending them.
+// A dry run makes an ordinary pass on a copy of the state, and lists the events in place of sending
+// them.
 
-// useCopy makes c work on a checkpoint of its state. The original stays open, so that its lock also covers the copy.
+// useCopy makes c work on a checkpoint of its state. The original stays open, so that its lock also
+// covers the copy.
 func (c *Connector) useCopy() error {
 	dir := filepath.Join(c.cfg.Dir, Temporary+"dry-run")
 	if err := c.store.db.Checkpoint(filepath.Join(dir, "db")); err != nil {

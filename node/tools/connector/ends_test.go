@@ -288,7 +288,8 @@ func TestALinkLeavesAPersonsVoidEnd(t *testing.T) {
 	}
 }
 
-// A correction may take effect before the event that it reverses. That event must not count for the connector either.
+// A correction may take effect before the event that it reverses. That event must not count for the
+// connector either.
 func TestACorrectedEventDoesNotCount(t *testing.T) {
 	v := emptyView(t)
 	var h history
@@ -417,7 +418,8 @@ func TestAnEndAfterABackdatedCorrection(t *testing.T) {
 	}
 }
 
-// An authority may delete the row of an expired licence before the connector has written the end. Its codes need not state one.
+// An authority may delete the row of an expired licence before the connector has written the end.
+// Its codes need not state one.
 func TestTheEndOfADeletedRow(t *testing.T) {
 	v := emptyView(t)
 	end := onDay(5)

@@ -25,8 +25,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A row of the source that names a sealed file becomes one row for each signed range. These follow the rules of any licence. Besides, the
-// last range of a valid row is affirmed.
+// A row of the source that names a sealed file becomes one row for each signed range. These follow
+// the rules of any licence. Besides, the last range of a valid row is affirmed.
 
 // namedFile is what a row of the source says about a sealed file.
 type namedFile struct {
@@ -37,7 +37,8 @@ type namedFile struct {
 	byDigest bool
 }
 
-// each calls f with the rows for one row of the source and its file, which is nil if it names none. Its errors are those of parse and f.
+// each calls f with the rows for one row of the source and its file, which is nil if it names none.
+// Its errors are those of parse and f.
 func (p *parser) each(in *source.Row, file *namedFile, f func(row) error) error {
 	emit := func(name func(*source.Row, *row) error) error {
 		r, err := p.parse(in, name)
@@ -89,7 +90,8 @@ func (p *parser) each(in *source.Row, file *namedFile, f func(row) error) error 
 	return nil
 }
 
-// nameRange makes r the row about one range of a file. Like that of an identifier, its key is the subject under the oldest subject key.
+// nameRange makes r the row about one range of a file. Like that of an identifier, its key is the
+// subject under the oldest subject key.
 func (p *parser) nameRange(file *namedFile, d trust.Digest, licence, r *row) {
 	if licence.key.kind() == statuslog.KindCredential {
 		r.other = licence.allSubjects()
@@ -109,7 +111,8 @@ func (p *parser) nameRange(file *namedFile, d trust.Digest, licence, r *row) {
 	}
 }
 
-// file reads the sealed file of a row. A digest goes first, because it cannot change. Calls may run at once.
+// file reads the sealed file of a row. A digest goes first, because it cannot change. Calls may run
+// at once.
 func (p *parser) file(in *source.Row) (f namedFile, err error) {
 	fields := &in.Fields
 	f.name = cmp.Or(fields[source.Path], fields[source.Identifier], fields[source.Digest])
@@ -152,7 +155,8 @@ func decodeContent(text string) string {
 	return text
 }
 
-// A fileNote is what the connector has read at one path. It saves reading the file again, and lets a revocation reach a file that is gone.
+// A fileNote is what the connector has read at one path. It saves reading the file again, and lets
+// a revocation reach a file that is gone.
 type fileNote struct {
 	_     struct{} `cbor:",toarray"`
 	Stamp string   // the size and modification time at which Last was read; empty if it was not whole
@@ -160,7 +164,8 @@ type fileNote struct {
 	All   []trust.Digest
 }
 
-// readPath fills f from a path and from its note, which it updates. The next durable change of the store includes that.
+// readPath fills f from a path and from its note, which it updates. The next durable change of the
+// store includes that.
 func (p *parser) readPath(path string, f *namedFile) (err error) {
 	if path, err = filepath.Abs(path); err != nil {
 		return err
@@ -218,8 +223,9 @@ func (p *parser) readPath(path string, f *namedFile) (err error) {
 	return p.store.db.Set(at, value, pebble.NoSync)
 }
 
-// contentOf returns at most size bytes of a file. What an error leaves is no sealed file. It reads into the string that the parser takes,
-// because a second buffer for each file would double the work of the garbage collector.
+// contentOf returns at most size bytes of a file. What an error leaves is no sealed file. It reads
+// into the string that the parser takes, because a second buffer for each file would double the
+// work of the garbage collector.
 func contentOf(path string, size int64) string {
 	f, err := os.Open(path)
 	if err != nil {
@@ -245,7 +251,8 @@ func union(a, b []trust.Digest) []trust.Digest {
 	return a
 }
 
-// affirmation returns the event that affirms the file of a valid row, or changes its end or its licence. It returns nil if the log needs none.
+// affirmation returns the event that affirms the file of a valid row, or changes its end or its
+// licence. It returns nil if the log needs none.
 func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem Problem) {
 	if !r.affirms ||
 		r.missing ||
@@ -326,9 +333,10 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 	return e, problem
 }
 
-// onlyLink reduces the affirmation e to its link, or returns nil if the log needs or accepts none. Without the link, the file would stay
-// valid after its licence is revoked. The result takes effect too early to settle a void end: before that end, or else before the end that
-// counts. It repeats the affirmation that counted then. If none did, it ends at once.
+// onlyLink reduces the affirmation e to its link, or returns nil if the log needs or accepts none.
+// Without the link, the file would stay valid after its licence is revoked. The result takes effect
+// too early to settle a void end: before that end, or else before the end that counts. It repeats
+// the affirmation that counted then. If none did, it ends at once.
 func onlyLink(e *statuslog.Event, h history, s statuslog.State) *statuslog.Event {
 	if e.Licence == nil || s.Entry == nil || statuslog.HistoryLength(h.entries) >= statuslog.MaxHistory {
 		return nil

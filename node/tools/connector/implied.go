@@ -13,8 +13,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A row of the source with a 证照标识 implies a row for each lower version, and one for its local number. Package statement has the rules.
-// Implied rows are compared with the log like any other, so a crash or a lost batch cannot leave a name behind.
+// A row of the source with a 证照标识 implies a row for each lower version, and one for its local
+// number. Package statement has the rules. Implied rows are compared with the log like any other,
+// so a crash or a lost batch cannot leave a name behind.
 
 // imply calls f with r, which is the row about a licence, and with the rows that it implies.
 func (p *parser) imply(in *source.Row, r row, f func(row) error) error {
@@ -72,7 +73,8 @@ func (r *row) allSubjects() []trust.Subject {
 	return r.subjects
 }
 
-// prevailing removes from the rows about one name those that a higher version overrules. A lower version keeps only its own final status.
+// prevailing removes from the rows about one name those that a higher version overrules. A lower
+// version keeps only its own final status.
 func prevailing(group []row) []row {
 	if len(group) == 1 {
 		return group
@@ -103,8 +105,8 @@ func prevailing(group []row) []row {
 	})
 }
 
-// reach reports whether the status of r belongs under its name, and returns the links of its event. Those of a local name are not the
-// identifier's: it has at most a correction of its own.
+// reach reports whether the status of r belongs under its name, and returns the links of its event.
+// Those of a local name are not the identifier's: it has at most a correction of its own.
 func reach(r *row, h *history, s statuslog.State) (reaches bool, links string) {
 	if !r.local || r.missing {
 		return true, r.links
@@ -119,7 +121,8 @@ func reach(r *row, h *history, s statuslog.State) (reaches bool, links string) {
 	return reaches, links
 }
 
-// adverseUnderOtherName reports whether a person has stated something against the licence under its other name only. s is the state under this name.
+// adverseUnderOtherName reports whether a person has stated something against the licence under its
+// other name only. s is the state under this name.
 func (h *history) adverseUnderOtherName(s statuslog.State) bool {
 	o := h.other
 	return o.Entry != nil &&
@@ -129,15 +132,17 @@ func (h *history) adverseUnderOtherName(s statuslog.State) bool {
 		(s.Status == statuslog.StatusValid || fromConnector(h.statedBy(s.Entry)))
 }
 
-// expiryLead is how long before a licence expires the connector writes its expiry to the log. Writing every expiry at once would cost an
-// event for every licence, although most licences otherwise need none.
+// expiryLead is how long before a licence expires the connector writes its expiry to the log.
+// Writing every expiry at once would cost an event for every licence, although most licences
+// otherwise need none.
 const expiryLead trust.Time = 24 * 3600
 
 func due(end, now trust.Time) bool { return !end.IsZero() && end <= now+expiryLead }
 
 func ended(end, now trust.Time) bool { return !end.IsZero() && end <= now+1 }
 
-// editedEnd returns the end that a valid row had when it was last settled, and whether it has another now.
+// editedEnd returns the end that a valid row had when it was last settled, and whether it has
+// another now.
 func (v *view) editedEnd(r *row) (before trust.Time, edited bool) {
 	if r.status != statuslog.StatusValid || r.missing {
 		return 0, false
@@ -155,8 +160,8 @@ func (h *history) lastEnd() *statuslog.Entry {
 	return cmp.Or(h.state().LastEnd, &statuslog.Entry{})
 }
 
-// endedByPerson reports whether last is a person's statement of an earlier end than the row's. That end stays until the row's is edited,
-// or else an unchanged table would undo it.
+// endedByPerson reports whether last is a person's statement of an earlier end than the row's. That
+// end stays until the row's is edited, or else an unchanged table would undo it.
 func (v *view) endedByPerson(r *row, last *statuslog.Entry) bool {
 	if last == nil || last.Expires.IsZero() || fromConnector(last) || r.stated || r.expires <= last.Expires {
 		return false
@@ -166,8 +171,9 @@ func (v *view) endedByPerson(r *row, last *statuslog.Entry) bool {
 	return !edited
 }
 
-// supplement returns the event that a valid row needs besides its status, or nil: the affirmation of a file, the end of a licence, or the
-// event that pins the subject of a licence with a file. e and problem are the decision on the row, and the result has its final problem.
+// supplement returns the event that a valid row needs besides its status, or nil: the affirmation
+// of a file, the end of a licence, or the event that pins the subject of a licence with a file. e
+// and problem are the decision on the row, and the result has its final problem.
 func (v *view) supplement(
 	r *row,
 	h history,
@@ -224,7 +230,8 @@ func (v *view) supplement(
 	return v.pin(r, h), problem
 }
 
-// voidEnds returns the unsettled void ends in h. As in statuslog.Fold, only the end that counts can settle one.
+// voidEnds returns the unsettled void ends in h. As in statuslog.Fold, only the end that counts can
+// settle one.
 func (h *history) voidEnds() (ends []*statuslog.Entry) {
 	last := h.lastEnd()
 	for i := range h.entries {
@@ -248,8 +255,8 @@ func (v *view) voidEndOfPerson(r *row, h history) bool {
 	return !edited
 }
 
-// voidEndToReplace returns the latest void end in h if one is due, and otherwise nil. The table replaces the connector's own ends, as it
-// does while they count.
+// voidEndToReplace returns the latest void end in h if one is due, and otherwise nil. The table
+// replaces the connector's own ends, as it does while they count.
 func voidEndToReplace(r *row, h history, s statuslog.State, now trust.Time) (latest *statuslog.Entry) {
 	if r.stated || s.VoidEnd == nil || !due(s.VoidEnd.Expires, now) {
 		return nil
@@ -264,8 +271,9 @@ func voidEndToReplace(r *row, h history, s statuslog.State, now trust.Time) (lat
 	return latest
 }
 
-// hasVoidLink reports whether h has a void link that no later link has replaced, to a subject for which binds is true. A link from the
-// row would settle it, so the connector must write none, as while it counts.
+// hasVoidLink reports whether h has a void link that no later link has replaced, to a subject for
+// which binds is true. A link from the row would settle it, so the connector must write none, as
+// while it counts.
 func (h *history) hasVoidLink(binds func(trust.Subject) bool) bool {
 	for _, e := range slices.Backward(statuslog.Uncorrected(h.entries, math.MaxInt64)) {
 		if e.Licence != nil && (!e.Void || binds(*e.Licence)) {
@@ -276,7 +284,8 @@ func (h *history) hasVoidLink(binds func(trust.Subject) bool) bool {
 	return false
 }
 
-// pin returns the event that a licence with a file needs so that the file has its status under all names, or nil.
+// pin returns the event that a licence with a file needs so that the file has its status under all
+// names, or nil.
 func (v *view) pin(r *row, h history) *statuslog.Event {
 	if !r.pins || len(h.entries) >= statuslog.MaxHistory-2 { // the last places are kept for statuses
 		return nil
@@ -295,7 +304,8 @@ func (v *view) pin(r *row, h history) *statuslog.Event {
 	return statement.Pin(h.subject, h.state(), local)
 }
 
-// boundByLocal reports whether a licence in state s is linked to a local name whose status its files would lose with that link.
+// boundByLocal reports whether a licence in state s is linked to a local name whose status its
+// files would lose with that link.
 func (v *view) boundByLocal(s statuslog.State) bool {
 	return s.Licence != nil && statement.KeepsLocalLink(new(v.historyOf(statuslog.KindCredential, *s.Licence)).state())
 }
@@ -309,8 +319,9 @@ func overruled(r *row, s statuslog.State, now trust.Time) Problem {
 	return 0
 }
 
-// endOf returns the event that gives a valid licence the end of its row, if that end or the one in the log is due. A person's end is
-// replaced at once, because a later pass could not tell that the row was edited. So is void, which may be nil.
+// endOf returns the event that gives a valid licence the end of its row, if that end or the one in
+// the log is due. A person's end is replaced at once, because a later pass could not tell that the
+// row was edited. So is void, which may be nil.
 func endOf(r *row, h history, s statuslog.State, void *statuslog.Entry, now trust.Time) *statuslog.Event {
 	last := h.lastEnd()
 	stated := cmp.Or(h.statedBy(s.LastEnd), last)

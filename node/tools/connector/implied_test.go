@@ -135,7 +135,8 @@ func oddVersions(o *office) {
 	}
 }
 
-// A lower version whose row is gone must not pass after a correction, even if the higher one is gone too.
+// A lower version whose row is gone must not pass after a correction, even if the higher one is
+// gone too.
 func deletedVersions(o *office) {
 	const header = "identifier,status"
 	other := o.id(1) + ",valid"

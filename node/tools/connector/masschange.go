@@ -31,26 +31,29 @@ type Counts struct {
 
 func (c *Counts) all() [4]*int { return [...]*int{&c.Adverse, &c.Lifted, &c.Missing, &c.Flawed} }
 
-// A Hold is something that waits for a person's confirmation: a mass change or, if Unnamed is set, adverse rows that name no licence. The
-// log may be incomplete meanwhile, so no issuer heartbeat is sent.
+// A Hold is something that waits for a person's confirmation: a mass change or, if Unnamed is set,
+// adverse rows that name no licence. The log may be incomplete meanwhile, so no issuer heartbeat is
+// sent.
 type Hold struct {
 	Code string `json:"code"` // for Confirm
 	Rows int    `json:"rows"` // that the source has now
 	Counts
 
-	// Unnamed counts the rows that are not valid and name no licence of the authority. They hold back only the issuer heartbeats.
+	// Unnamed counts the rows that are not valid and name no licence of the authority. They hold
+	// back only the issuer heartbeats.
 	Unnamed int `json:"unnamed,omitzero"`
 }
 
-// A ChangeBudget is the stored state of the mass-change limit: how much of each daily budget is used, and which pending rows may be sent.
-// Rows are identified by the pass that first saw their current status.
+// A ChangeBudget is the stored state of the mass-change limit: how much of each daily budget is
+// used, and which pending rows may be sent. Rows are identified by the pass that first saw their
+// current status.
 type ChangeBudget struct {
 	Used    [4]float64 // like Counts.all: recent changes that nobody confirmed. Each falls by its limit in a day
 	At      int64      // of Used, in Unix seconds
 	Cleared uint64     // the rows of this and earlier passes may go ahead
 
-	// Adverse statuses go ahead while other changes are held: those of the passes after Held, up to Adverse. Held is the last pass whose own
-	// adverse statuses were above the limit.
+	// Adverse statuses go ahead while other changes are held: those of the passes after Held, up to
+	// Adverse. Held is the last pass whose own adverse statuses were above the limit.
 	Held, Adverse uint64
 }
 
@@ -62,8 +65,8 @@ func (a *ChangeBudget) clearsAdverse(pass uint64) bool {
 // maxLimit is the largest number of changes of one kind in a day that need no confirmation by default.
 const maxLimit = 10_000
 
-// limits returns the changes of each kind that a table of some size may have in a day: one in a hundred rows, and at least a hundred. A
-// small table may have a quarter of its rows, or a handful.
+// limits returns the changes of each kind that a table of some size may have in a day: one in a
+// hundred rows, and at least a hundred. A small table may have a quarter of its rows, or a handful.
 func (c *Connector) limits(rows int) Counts {
 	limit := func(handful int) int {
 		return cmp.Or(c.cfg.Limit, min(max(rows/100, 100), maxLimit, max(rows/4, handful)))
@@ -72,8 +75,9 @@ func (c *Connector) limits(rows int) Counts {
 	return Counts{Adverse: limit(20), Lifted: limit(20), Missing: limit(2), Flawed: limit(20)}
 }
 
-// exceeds reports whether change, added to the recent unconfirmed changes, is above the limit of any kind. The budgets are leaky buckets
-// that drain by their limit each day, so a mass change cannot pass as many small ones. It updates Used for the time that has elapsed.
+// exceeds reports whether change, added to the recent unconfirmed changes, is above the limit of
+// any kind. The budgets are leaky buckets that drain by their limit each day, so a mass change
+// cannot pass as many small ones. It updates Used for the time that has elapsed.
 func (a *ChangeBudget) exceeds(change, limits Counts, now time.Time) (above bool) {
 	days := max(0, float64(now.Unix()-a.At)/(24*3600))
 	a.At = now.Unix()
@@ -98,7 +102,8 @@ func (c *Connector) code(change string) string {
 	return fmt.Sprintf("%x", sum[:5])
 }
 
-// publish lets Confirm accept a code. Earlier codes stay good: each covers only the rows that were held when it was shown.
+// publish lets Confirm accept a code. Earlier codes stay good: each covers only the rows that were
+// held when it was shown.
 func (c *Connector) publish(hold *Hold) error {
 	path := filepath.Join(c.dir, heldFile)
 	codes, err := readCodes(path)
@@ -156,7 +161,8 @@ func Holds(dir, code string) bool {
 	return slices.Contains(codes, code)
 }
 
-// Confirm lets the change with a code go ahead, at the next pass of the connector that uses dir. That connector may be running.
+// Confirm lets the change with a code go ahead, at the next pass of the connector that uses dir.
+// That connector may be running.
 func Confirm(dir, code string) error {
 	codes, err := readCodes(filepath.Join(dir, heldFile))
 	if err != nil {

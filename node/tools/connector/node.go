@@ -35,7 +35,8 @@ type authority struct {
 // retryTimeout is how long one request is repeated while the node responds with 429 or 503.
 const retryTimeout = 5 * time.Minute
 
-// ask repeats a request while the node is busy or not ready. Every request of the connector is safe to repeat.
+// ask repeats a request while the node is busy or not ready. Every request of the connector is safe
+// to repeat.
 func ask[T any](ctx context.Context, c *Connector, send func() (T, error)) (T, error) {
 	for start, first := time.Now(), true; ; first = false {
 		out, err := send()
@@ -201,7 +202,8 @@ func (c *Connector) checkAuthority(a *authority) error {
 	return nil
 }
 
-// checkInterval returns an error that names the operator's command if the trust list has no interval for the authority.
+// checkInterval returns an error that names the operator's command if the trust list has no
+// interval for the authority.
 func (a *authority) checkInterval() error {
 	if a.Interval != 0 {
 		return nil
@@ -217,7 +219,8 @@ func (a *authority) checkInterval() error {
 	)
 }
 
-// heartbeat states that the log has all that the source had at asOf. The caller must have held nothing back.
+// heartbeat states that the log has all that the source had at asOf. The caller must have held
+// nothing back.
 func (c *Connector) heartbeat(ctx context.Context, asOf time.Time) error {
 	a := c.compared.authority // its generation was read before the comparison
 	s := api.IssuerHeartbeat{

@@ -16,8 +16,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// overlap is how long a change is read again, because its transaction may commit late or the source's clock may lag. A comparison finds
-// what is later still.
+// overlap is how long a change is read again, because its transaction may commit late or the
+// source's clock may lag. A comparison finds what is later still.
 const overlap = time.Minute
 
 // progressEvery is the time between two log lines about long work.
@@ -93,16 +93,18 @@ func (c *Connector) read(ctx context.Context, a *authority, since time.Time, tab
 	return out, nil
 }
 
-// since returns the time from which the next read must follow changes, given the latest time of change so far. That time covers a source
-// whose clock or zone is far behind.
+// since returns the time from which the next read must follow changes, given the latest time of
+// change so far. That time covers a source whose clock or zone is far behind.
 func (r *reading) since(newest int64) time.Time {
 	return time.UnixMicro(min(r.AsOf.Add(-overlap).UnixMicro(), max(newest, r.newest)+time.Second.Microseconds()))
 }
 
-// ErrUnmapped is returned when the table of a first load has a status word without a meaning. Nothing was sent.
+// ErrUnmapped is returned when the table of a first load has a status word without a meaning.
+// Nothing was sent.
 var ErrUnmapped = errors.New("the first load has status words that are not mapped, so nothing is sent")
 
-// maxUnmapped is the most words that an error quotes. A column with more is probably the wrong one, and may have personal data.
+// maxUnmapped is the most words that an error quotes. A column with more is probably the wrong one,
+// and may have personal data.
 const maxUnmapped = 20
 
 func unmappedError(words map[string]bool) error {
@@ -119,8 +121,8 @@ func unmappedError(words map[string]bool) error {
 	return fmt.Errorf("%w: %s; give each with --map WORD=STATUS", ErrUnmapped, strings.Join(quoted, ", "))
 }
 
-// A prefetcher reads the sealed files of the next rows on all cores, and passes the rows on in their order. Hashing a file takes
-// milliseconds, and the rest of a row microseconds.
+// A prefetcher reads the sealed files of the next rows on all cores, and passes the rows on in
+// their order. Hashing a file takes milliseconds, and the rest of a row microseconds.
 type prefetcher struct {
 	parser *parser
 	// the file is nil if the row names none
@@ -163,7 +165,8 @@ func (p *prefetcher) add(in *source.Row) error {
 	return p.drain(p.depth, nil)
 }
 
-// drain waits for the oldest rows until at most keep are left. It passes them on unless there has been an error, which it returns.
+// drain waits for the oldest rows until at most keep are left. It passes them on unless there has
+// been an error, which it returns.
 func (p *prefetcher) drain(storePage int, err error) error {
 	for ; len(p.waiting) > storePage; p.waiting = slices.Delete(p.waiting, 0, 1) {
 		f := p.waiting[0]

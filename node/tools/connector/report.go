@@ -15,13 +15,15 @@ import (
 // ReportFile is the file in the state directory that lists the rows with a Problem. It has identifiers.
 const ReportFile = "report.csv"
 
-// dryRunFile is the report of a dry run. It also has a line without a problem for each event that would be sent.
+// dryRunFile is the report of a dry run. It also has a line without a problem for each event that
+// would be sent.
 const dryRunFile = "dry-run.csv"
 
 // A Problem says why a row needs a person. docs/issue/database.md explains each.
 type Problem uint8
 
-// The flaws of a row come first, from the mildest to the worst. Those from Future on leave its status unknown.
+// The flaws of a row come first, from the mildest to the worst. Those from Future on leave its
+// status unknown.
 const (
 	BadReason Problem = iota + 1
 	BadTime
@@ -93,7 +95,8 @@ func (r *row) line(p Problem) []string {
 	return []string{name, r.status.String(), p.String()}
 }
 
-// writeReport replaces the report with the lines that fill adds, and returns the number of those with a problem.
+// writeReport replaces the report with the lines that fill adds, and returns the number of those
+// with a problem.
 func (o *outbox) writeReport(fill func(reporter) error) (lines int, _ error) {
 	err := atomicfile.Write(o.ReportPath(), func(f *os.File) error {
 		w := csv.NewWriter(f) // it keeps its first error
@@ -117,12 +120,12 @@ func (o *outbox) writeReport(fill func(reporter) error) (lines int, _ error) {
 	return lines, err
 }
 
-// DroppedFile is the file in the state directory that lists the adverse statuses which left the table while they were held. It has lines
-// like those of the report, and only grows.
+// DroppedFile is the file in the state directory that lists the adverse statuses which left the
+// table while they were held. It has lines like those of the report, and only grows.
 const DroppedFile = "dropped.csv"
 
-// drops reports whether r takes back an adverse status that is held: by the mass-change limit, or because its row names no licence and is
-// not confirmed. pending and settled may be nil.
+// drops reports whether r takes back an adverse status that is held: by the mass-change limit, or
+// because its row names no licence and is not confirmed. pending and settled may be nil.
 func (s *store) drops(r, pending, settled *row) bool {
 	if last := cmp.Or(pending, settled); last != nil && r.key.kind() == 0 {
 		return r.missing && !last.missing && last.status != statuslog.StatusValid && last.since > s.UnnamedConfirmed
@@ -133,7 +136,8 @@ func (s *store) drops(r, pending, settled *row) bool {
 		(r.missing || r.status == statuslog.StatusValid)
 }
 
-// noteDropped adds lines to DroppedFile if a change is held. A mended table and a restored one look alike, so a person must judge.
+// noteDropped adds lines to DroppedFile if a change is held. A mended table and a restored one look
+// alike, so a person must judge.
 func (c *Connector) noteDropped(lines [][]string) error {
 	if len(lines) == 0 {
 		return nil

@@ -22,8 +22,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A key names what a row is about: a subject and then its kind. A licence with an identifier has its subject under the oldest subject key,
-// which never changes. A row that names nothing has the kind 0 and a digest of its status and its text.
+// A key names what a row is about: a subject and then its kind. A licence with an identifier has
+// its subject under the oldest subject key, which never changes. A row that names nothing has the
+// kind 0 and a digest of its status and its text.
 type key [33]byte
 
 func keyOf(kind statuslog.Kind, s trust.Subject) (k key) {
@@ -35,7 +36,8 @@ func (k key) less(other key) bool    { return bytes.Compare(k[:], other[:]) < 0 
 func (k key) kind() statuslog.Kind   { return statuslog.Kind(k[32]) }
 func (k key) subject() trust.Subject { return trust.Subject(k[:32]) }
 
-// A row is what the source says about one licence. The fields after flaw are those of a table's copy: see row.after.
+// A row is what the source says about one licence. The fields after flaw are those of a table's
+// copy: see row.after.
 type row struct {
 	key key
 	// under each of several subject keys, the one for a first event first; nil: only that of key
@@ -67,7 +69,8 @@ type row struct {
 
 	// the table has lost the row; the other fields are the last that it had
 	missing bool
-	// the latest time of change under an earlier status, or under this one if it is adverse; only a later row lifts anything
+	// the latest time of change under an earlier status, or under this one if it is adverse; only a
+	// later row lifts anything
 	before int64
 	// the authority's last batch when the table and the log last agreed on an adverse status
 	batch uint64
@@ -99,8 +102,8 @@ type parser struct {
 	unmapped     map[string]bool // the status words without a meaning; it stops growing above maxUnmapped
 }
 
-// parse fails only for a fault of the configuration, which is likely to concern every row. A fault of the row becomes its flaw. name
-// sets the key and the name.
+// parse fails only for a fault of the configuration, which is likely to concern every row. A fault
+// of the row becomes its flaw. name sets the key and the name.
 func (p *parser) parse(in *source.Row, name func(*source.Row, *row) error) (r row, err error) {
 	f := &in.Fields
 	r.reason = f[source.Reason]
@@ -176,7 +179,8 @@ func (p *parser) acceptable(r row) bool {
 	return err == nil && b.Check() == nil
 }
 
-// status accepts the codes of certState only without a mapping, because another system may give the same digits other meanings.
+// status accepts the codes of certState only without a mapping, because another system may give the
+// same digits other meanings.
 func (p *parser) status(word string) (statuslog.Status, bool) {
 	if s, mapped := p.words[word]; mapped {
 		return s, true
@@ -190,7 +194,8 @@ func (p *parser) status(word string) (statuslog.Status, bool) {
 	return s, err == nil && (len(p.words) == 0 || word[0] > '9')
 }
 
-// name sets the key and the name. The identifier goes first, because it reaches every form of a licence.
+// name sets the key and the name. The identifier goes first, because it reaches every form of a
+// licence.
 func (p *parser) name(in *source.Row, r *row) error {
 	f := &in.Fields
 	kind, err := statuslog.ParseKind(cmp.Or(f[source.Kind], statuslog.KindCredential.String()))
@@ -228,7 +233,8 @@ func (r *row) namesNothing(in *source.Row) {
 	r.flaw = cmp.Or(r.flaw, NoLicence)
 }
 
-// plain removes white space and invisible characters, and replaces full-width forms by ASCII. No identifier or handle has any of them.
+// plain removes white space and invisible characters, and replaces full-width forms by ASCII. No
+// identifier or handle has any of them.
 func plain(text string) string {
 	return strings.Map(func(r rune) rune {
 		switch {
@@ -243,7 +249,8 @@ func plain(text string) string {
 	}, text)
 }
 
-// identify returns the subject of an identifier under the oldest key, or zero. It follows "Several keys" in docs/formats/writers.md.
+// identify returns the subject of an identifier under the oldest key, or zero. It follows "Several
+// keys" in docs/formats/writers.md.
 func (p *parser) identify(r *row) trust.Subject {
 	licence, _, err := identifier.ParseLicence(identifier.Canonical(r.name))
 	if err != nil {

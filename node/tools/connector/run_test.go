@@ -41,7 +41,8 @@ func TestRuns(t *testing.T) {
 	t.Run("restored cluster", func(t *testing.T) { restoredCluster(w.fileOffice(t)) })
 }
 
-// rows returns a table of 100 licences. They are valid, except for the first ones, which have the words.
+// rows returns a table of 100 licences. They are valid, except for the first ones, which have the
+// words.
 func (o *office) rows(words ...string) []string {
 	rows := []string{"identifier,status"}
 	for n, word := range slices.Concat(words, slices.Repeat([]string{"正常"}, 100))[:100] {
@@ -135,7 +136,8 @@ func dryRun(o *office) {
 	}
 }
 
-// A followed is a table that can follow changes. Each comparison after the first ends with an error, unless that is nil.
+// A followed is a table that can follow changes. Each comparison after the first ends with an
+// error, unless that is nil.
 type followed struct {
 	*office
 	compared bool
@@ -211,7 +213,8 @@ func laterFailure(o *office) {
 	}
 }
 
-// restoredCluster loses a revocation while the table does not change. The very next pass must send it again.
+// restoredCluster loses a revocation while the table does not change. The very next pass must send
+// it again.
 func restoredCluster(o *office) {
 	n := o.Nodes()[0]
 	operator := must(o.Nodes()[0].AddOperator("operator"))

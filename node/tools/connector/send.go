@@ -16,13 +16,15 @@ import (
 
 // A Signer is an authority that signs for itself.
 type Signer interface {
-	// Append signs events as the batch with exactly this number, and sends it. Its error wraps the node's *client.ProblemError, if any.
+	// Append signs events as the batch with exactly this number, and sends it. Its error wraps the
+	// node's *client.ProblemError, if any.
 	Append(ctx context.Context, number uint64, events []statuslog.Event) error
 	// SignHeartbeat returns an issuer heartbeat in its envelope.
 	SignHeartbeat(statuslog.Heartbeat) ([]byte, error)
 }
 
-// errLogChanged is returned when the log is not the one that a pass decided on. The next pass decides again.
+// errLogChanged is returned when the log is not the one that a pass decided on. The next pass
+// decides again.
 var errLogChanged = errors.New(
 	"the authority's log changed while the connector was sending; another connector may be running",
 )
@@ -102,7 +104,8 @@ func isOpen(s state.ProposalStatus) bool {
 	return s == state.ProposalPending || s == state.ProposalApproved
 }
 
-// note stores under each subject of a proposal its ID, the status and the pass. The node forgets the events of a rejected proposal.
+// note stores under each subject of a proposal its ID, the status and the pass. The node forgets
+// the events of a rejected proposal.
 func (c *Connector) note(p *api.Proposal) error {
 	w := c.store.change()
 	for _, e := range p.Events {
@@ -118,7 +121,8 @@ func (c *Connector) note(p *api.Proposal) error {
 	return w.commit(false)
 }
 
-// proposed returns what an earlier proposal of the same change means for it, or 0. A rejection holds until the row changes.
+// proposed returns what an earlier proposal of the same change means for it, or 0. A rejection
+// holds until the row changes.
 func (o *outbox) proposed(it *item) (p Problem) {
 	o.view.each(tableProposed, keyOf(it.event.Kind, it.event.Subject), func(_, value []byte) {
 		stage := o.stages[trust.Digest(value)]
@@ -135,7 +139,8 @@ func (o *outbox) proposed(it *item) (p Problem) {
 	return p
 }
 
-// addRow adds the event of a row, which may be nil, and its supplement. If a crash loses only the latter, a comparison finds that.
+// addRow adds the event of a row, which may be nil, and its supplement. If a crash loses only the
+// latter, a comparison finds that.
 func (o *outbox) addRow(
 	ctx context.Context,
 	r *row,

@@ -35,7 +35,8 @@ func effectOf(r *row, e *statuslog.Event) effect {
 	}
 }
 
-// effect is effectOf for a row of a table. An edit that moves its end into or out of the past counts like a status.
+// effect is effectOf for a row of a table. An edit that moves its end into or out of the past
+// counts like a status.
 func (v *view) effect(r *row, e *statuslog.Event, now trust.Time) effect {
 	if e == nil {
 		if before, edited := v.editedEnd(r); edited {
@@ -83,18 +84,21 @@ func (t *pendingCounts) add(r *row, does effect, problem Problem, a *ChangeBudge
 	}
 }
 
-// limitChanges applies the mass-change limit. It records durably which pending rows may be sent, and returns the change that must wait for
-// a person's confirmation, or nil.
+// limitChanges applies the mass-change limit. It records durably which pending rows may be sent,
+// and returns the change that must wait for a person's confirmation, or nil.
 //
-// A faulty UPDATE or a half-loaded table could revoke or reinstate thousands of licences, and a revocation is hard to undo. So each kind of
-// change (see Counts) has a daily budget. Within it, all pending rows are cleared. Beyond it, or if the table has become empty, they are
-// held. They are also held if a row without a time lifts a status while other rows vanish or lose a final status, because that is how a
-// restored backup looks. The first load contains years of changes and is judged by proportions instead.
+// A faulty UPDATE or a half-loaded table could revoke or reinstate thousands of licences, and a
+// revocation is hard to undo. So each kind of change (see Counts) has a daily budget. Within it,
+// all pending rows are cleared. Beyond it, or if the table has become empty, they are held. They
+// are also held if a row without a time lifts a status while other rows vanish or lose a final
+// status, because that is how a restored backup looks. The first load contains years of changes and
+// is judged by proportions instead.
 //
-// Holding back a revocation is a risk too. So adverse statuses that fit their own budget are sent while the rest is held.
+// Holding back a revocation is a risk too. So adverse statuses that fit their own budget are sent
+// while the rest is held.
 //
-// A confirmation code covers the rows up to a pass, not a digest of the change. A table that changes all day would invalidate a digest
-// before anybody had read the report.
+// A confirmation code covers the rows up to a pass, not a digest of the change. A table that
+// changes all day would invalidate a digest before anybody had read the report.
 func (c *Connector) limitChanges(ctx context.Context, v *view, now time.Time) (*Hold, error) {
 	s := c.store
 	rows := c.compared.count
@@ -103,7 +107,8 @@ func (c *Connector) limitChanges(ctx context.Context, v *view, now time.Time) (*
 		return nil, err
 	}
 
-	// A row that changes gets a later pass. So the rows up to a pass are among those that the person saw.
+	// A row that changes gets a later pass. So the rows up to a pass are among those that the
+	// person saw.
 	number, _, _ := strings.Cut(code, "-")
 	if pass, _ := strconv.ParseUint(number, 10, 64); code == c.passCode(pass) && pass > s.Cleared {
 		s.ChangeBudget = ChangeBudget{Cleared: pass, Held: s.Held, Adverse: s.Adverse}
@@ -170,16 +175,18 @@ func (c *Connector) passCode(pass uint64) string {
 	return fmt.Sprint(pass, "-", c.code(strconv.FormatUint(pass, 10)))
 }
 
-// unnamedCode differs from passCode, so that confirming a mass change excuses no row that names no licence.
+// unnamedCode differs from passCode, so that confirming a mass change excuses no row that names no
+// licence.
 func (c *Connector) unnamedCode(pass uint64) string {
 	return fmt.Sprint(pass, "-", c.code(fmt.Sprint("unnamed ", pass)))
 }
 
-// settle sends the events for the pending rows that the mass-change limit has cleared, and rewrites the report. The copy of the log must
-// have been read before the rows; see pass.
+// settle sends the events for the pending rows that the mass-change limit has cleared, and rewrites
+// the report. The copy of the log must have been read before the rows; see pass.
 //
-// An adverse row that names no recognizable licence cannot be turned into an event, so the log may lack a revocation. It causes a Hold,
-// which withholds the issuer heartbeat until a person repairs or confirms the row.
+// An adverse row that names no recognizable licence cannot be turned into an event, so the log may
+// lack a revocation. It causes a Hold, which withholds the issuer heartbeat until a person repairs
+// or confirms the row.
 func (c *Connector) settle(ctx context.Context) (err error) {
 	o, err := c.newOutbox(ctx)
 	if err != nil {
@@ -240,7 +247,8 @@ func (c *Connector) settle(ctx context.Context) (err error) {
 	return nil
 }
 
-// sendPending settles each pending row, or reports why it stays. It returns the number of changes that need a second officer.
+// sendPending settles each pending row, or reports why it stays. It returns the number of changes
+// that need a second officer.
 func (c *Connector) sendPending(
 	ctx context.Context,
 	o *outbox,

@@ -11,8 +11,9 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/osfile"
 )
 
-// A sorter sorts rows by key in little memory. Keys are digests, so their first bits spread the rows evenly over buckets, and one bucket
-// fits into memory: 2 MB for ten million rows. A full buffer goes to a temporary file.
+// A sorter sorts rows by key in little memory. Keys are digests, so their first bits spread the
+// rows evenly over buckets, and one bucket fits into memory: 2 MB for ten million rows. A full
+// buffer goes to a temporary file.
 type sorter struct {
 	dir     string
 	buckets [1 << bucketBits]bucket
@@ -54,7 +55,8 @@ func (s *sorter) add(r *row) (err error) {
 	return err
 }
 
-// groups yields the rows of each key, in the order of the keys and then of add. The slice is reused. An error ends the sequence.
+// groups yields the rows of each key, in the order of the keys and then of add. The slice is
+// reused. An error ends the sequence.
 func (s *sorter) groups(ctx context.Context) iter.Seq2[[]row, error] {
 	return func(yield func([]row, error) bool) {
 		var data []byte

@@ -31,7 +31,8 @@ const (
 	tableProgress = 'z' // one value, without a key of a row
 )
 
-// Temporary starts the names of the scratch files and directories in the state directory that a crash may leave behind.
+// Temporary starts the names of the scratch files and directories in the state directory that a
+// crash may leave behind.
 const Temporary = "tmp-"
 
 // progress is stored with every change of the database, so a crash leaves both in step.
@@ -121,7 +122,8 @@ func (c *change) delete(table byte, k key) {
 
 func (c *change) clear(table byte) { _ = c.batch.DeleteRange([]byte{table}, []byte{table + 1}, nil) }
 
-// commit stores the writes and the progress, and starts again. Without sync, a crash may lose them and all later ones.
+// commit stores the writes and the progress, and starts again. Without sync, a crash may lose them
+// and all later ones.
 func (c *change) commit(sync bool) error {
 	value, err := json.Marshal(c.progress)
 	if err != nil {
@@ -179,7 +181,8 @@ func (c *change) putEntry(e *statuslog.Entry) error {
 	return err
 }
 
-// A view reads the database as it was at one time. It is fastest if the keys ascend. It keeps its first error for close.
+// A view reads the database as it was at one time. It is fastest if the keys ascend. It keeps its
+// first error for close.
 type view struct {
 	snapshot *pebble.Snapshot
 	tables   map[byte]*pebble.Iterator

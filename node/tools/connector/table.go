@@ -11,8 +11,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// compare reads the whole table, and keeps the rows that need attention: those that are new to the connector, missing from the table, or
-// at odds with the log. It changes nothing, and so may run beside a pass.
+// compare reads the whole table, and keeps the rows that need attention: those that are new to the
+// connector, missing from the table, or at odds with the log. It changes nothing, and so may run
+// beside a pass.
 func (c *Connector) compare(ctx context.Context, a *authority) (*reading, error) {
 	start := time.Now()
 	whole, err := c.read(ctx, a, time.Time{}, true)
@@ -103,7 +104,8 @@ func differences(ctx context.Context, v *view, table *sorter, found func(*row) e
 	return err
 }
 
-// storeRows makes the rows of a reading pending if they say something new. It does so for all rows of a comparison.
+// storeRows makes the rows of a reading pending if they say something new. It does so for all rows
+// of a comparison.
 func (c *Connector) storeRows(ctx context.Context, in *reading, comparison bool) (err error) {
 	defer in.rows.close()
 

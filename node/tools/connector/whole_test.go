@@ -119,7 +119,8 @@ func changingTable(o *office) {
 	}
 }
 
-// serversZone has a query that depends on the session's zone, and another zone for the times without one.
+// serversZone has a query that depends on the session's zone, and another zone for the times
+// without one.
 func serversZone(o *office) {
 	// no comparison follows the first
 	o.cfg.Zone = must(source.ParseZone("+12:00"))

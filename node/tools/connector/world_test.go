@@ -37,7 +37,8 @@ const (
 
 func must[T any](v T, err error) T { return trusttest.Must(v, err) }
 
-// A world is one node, whose authorities have a heartbeat interval, except for the first. Each test takes another authority of its own.
+// A world is one node, whose authorities have a heartbeat interval, except for the first. Each test
+// takes another authority of its own.
 type world struct {
 	*nodetest.Federation
 	node  *client.Client
@@ -192,7 +193,8 @@ func (o *office) try() (connector.Outcome, error) {
 	return c.Pass(o.Context())
 }
 
-// once is `hutong issuer sync --once`. It checks the number of events that it sends, and whether it holds a change.
+// once is `hutong issuer sync --once`. It checks the number of events that it sends, and whether it
+// holds a change.
 func (o *office) once(sent int, held bool) connector.Outcome {
 	o.Helper()
 	out, err := o.try()

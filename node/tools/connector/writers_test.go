@@ -37,8 +37,8 @@ func (o *office) wantEvents(subjects, each int) {
 	}
 }
 
-// killed ends the program with SIGKILL: at random times, and while a batch is on its way. That batch reaches the node only just before
-// its successor's.
+// killed ends the program with SIGKILL: at random times, and while a batch is on its way. That
+// batch reaches the node only just before its successor's.
 func killed(o *office, program string) {
 	const rows = 2*statuslog.MaxEvents + 100
 	o.insert(100, rows)

@@ -40,7 +40,8 @@ func (r *Report) access(cfg *config.Config, all []access.Principal) {
 	}
 }
 
-// settings reports where the province settings have not arrived. The node's state has their numbers without a token.
+// settings reports where the province settings have not arrived. The node's state has their numbers
+// without a token.
 func (r *Report) settings(node string, s *api.SettingsState, mirror bool) {
 	if s == nil {
 		return

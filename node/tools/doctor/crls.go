@@ -15,7 +15,8 @@ var mendCRL = advice{
 	"Check the network from the leader to the CA's server, then run `hutong cluster fetch-crls`. If the address is wrong, correct it with `hutong province anchor change` (docs/operate/enrol.md).",
 }
 
-// crls reports the CRLs with a gap, and the addresses that fail or whose CRL is overdue, the worst first.
+// crls reports the CRLs with a gap, and the addresses that fail or whose CRL is overdue, the worst
+// first.
 func (r *Report) crls(all api.CRLs) {
 	n := 0
 	for _, p := range all.Partitions {

@@ -1,8 +1,10 @@
-// Package doctor diagnoses a node for `hutong doctor`. Each Finding says what is wrong, who can fix it, and how.
+// Package doctor diagnoses a node for `hutong doctor`. Each Finding says what is wrong, who can fix
+// it, and how.
 //
-// It works whether or not the node runs. It checks the configuration and the files that it names, and asks the running node through the
-// routes that need no token. If the node does not respond, it examines the machine for what would keep the node from starting. It never
-// opens the node's database and changes nothing, so it is safe to run at any time.
+// It works whether or not the node runs. It checks the configuration and the files that it names,
+// and asks the running node through the routes that need no token. If the node does not respond, it
+// examines the machine for what would keep the node from starting. It never opens the node's
+// database and changes nothing, so it is safe to run at any time.
 package doctor
 
 import (
@@ -53,7 +55,8 @@ type Finding struct {
 type Report struct {
 	Examined []string  `json:"examined"` // the configuration file and the node's address
 	Findings []Finding `json:"findings"` // problems first
-	// RecordDays is how many days of records of use fit at the present rate. It is absent without records, and with PostgreSQL.
+	// RecordDays is how many days of records of use fit at the present rate. It is absent without
+	// records, and with PostgreSQL.
 	RecordDays int64 `json:"recordDays,omitzero"`
 }
 

@@ -38,7 +38,8 @@ var restorePassphrase = advice{
 	"As root, run `systemctl start hutong-passphrase`. If the file is still missing, repeat `hutong node install`, which encrypts the passphrase.",
 }
 
-// configuration checks the configuration and the files that it names. It returns nil if the configuration is invalid.
+// configuration checks the configuration and the files that it names. It returns nil if the
+// configuration is invalid.
 func (r *Report) configuration(o Options) *config.Config {
 	r.Examined = append(r.Examined, o.Config)
 	cfg, err := config.Load(o.Config)
@@ -138,7 +139,8 @@ func (r *Report) holidays(symptom string) {
 	}
 }
 
-// machine looks for reasons why a node does not run. It never binds the node's ports, because the node may be starting.
+// machine looks for reasons why a node does not run. It never binds the node's ports, because the
+// node may be starting.
 func (r *Report) machine(ctx context.Context, cfg *config.Config) {
 	if usage, err := store.Disk.GetDiskUsage(cfg.DataDir); err == nil { // a new node has no directory yet
 		r.disk(float64(usage.AvailBytes), float64(usage.TotalBytes))

@@ -17,7 +17,8 @@ var (
 	}
 )
 
-// adviseMirror replaces the advice that fits only a node. A mirror that gets no data cannot tell whether anybody else is at fault.
+// adviseMirror replaces the advice that fits only a node. A mirror that gets no data cannot tell
+// whether anybody else is at fault.
 func adviseMirror(findings []Finding, m *api.MirrorState) {
 	for i := range findings {
 		switch f := &findings[i]; {

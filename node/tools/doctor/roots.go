@@ -7,7 +7,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// roots warns about a root that the coordinator has made for itself. Other checks report a node that has no list.
+// roots warns about a root that the coordinator has made for itself. Other checks report a node
+// that has no list.
 func (r *Report) roots(ctx context.Context, n *client.Client) {
 	raw, err := n.Raw(ctx, "/v1/national-list")
 	if err != nil {

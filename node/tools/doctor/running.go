@@ -85,7 +85,8 @@ func (r *Report) running(ctx context.Context, cfg *config.Config, o Options) (re
 	return true
 }
 
-// Connect returns a client for address, or else for api.listen. There it trusts the certificate that the configuration names.
+// Connect returns a client for address, or else for api.listen. There it trusts the certificate
+// that the configuration names.
 func Connect(cfg *config.Config, address string, with connect.Config) (*client.Client, error) {
 	if address != "" {
 		return connect.Open(address, with)
@@ -182,7 +183,8 @@ func (r *Report) unreachable(err error) (responds bool) {
 	return true
 }
 
-// metrics checks the samples without labels in Prometheus text. It skips a check whose metric is absent.
+// metrics checks the samples without labels in Prometheus text. It skips a check whose metric is
+// absent.
 func (r *Report) metrics(text string, now trust.Time) {
 	m := map[string]float64{}
 	for line := range strings.SplitSeq(text, "\n") {

@@ -101,7 +101,8 @@ var forDeadline = map[expiry.Kind]advice{
 	},
 }
 
-// notReady reports the failed checks in the text of /readyz?verbose. It always reports a problem, even for an unknown check.
+// notReady reports the failed checks in the text of /readyz?verbose. It always reports a problem,
+// even for an unknown check.
 func (r *Report) notReady(text string) {
 	before := len(r.Findings)
 	for line := range strings.SplitSeq(text, "\n") {

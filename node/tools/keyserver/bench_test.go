@@ -23,8 +23,9 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict/receipt"
 )
 
-// BenchmarkSign compares a signature in this process with one by a software key server in another. The target is at most 0.5 ms more.
-// A held head includes a sync of the disk of TMPDIR, which BenchmarkSync measures alone.
+// BenchmarkSign compares a signature in this process with one by a software key server in another.
+// The target is at most 0.5 ms more. A held head includes a sync of the disk of TMPDIR, which
+// BenchmarkSync measures alone.
 func BenchmarkSign(b *testing.B) {
 	message := dsse.PAE(receipt.PayloadType, make([]byte, 500))
 	for _, k := range []struct {
@@ -84,8 +85,8 @@ func BenchmarkSync(b *testing.B) {
 
 const childVariable = "HUTONG_TEST_KEY_SERVER_CHILD"
 
-// keyOfChild returns a head key of a key server in a child process. The child runs BenchmarkSign too: there this function serves until
-// its standard input ends, and then skips the benchmark.
+// keyOfChild returns a head key of a key server in a child process. The child runs BenchmarkSign
+// too: there this function serves until its standard input ends, and then skips the benchmark.
 func keyOfChild(b *testing.B) *sm2sig.PrivateKey {
 	if os.Getenv(childVariable) != "" {
 		fmt.Fprintln(os.Stderr, keyservertest.Start(b).Socket)

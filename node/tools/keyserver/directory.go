@@ -172,7 +172,8 @@ func (f *masterFile) create(dir string) error {
 // Create makes a software key server with new master keys. dir must be empty or missing.
 func Create(dir string, passphrase []byte) error { return CreateWith(dir, passphrase, nil) }
 
-// CreateWith is like Create. Unless device is nil, the device wraps the master keys and passphrase is its PIN.
+// CreateWith is like Create. Unless device is nil, the device wraps the master keys and passphrase
+// is its PIN.
 func CreateWith(dir string, passphrase []byte, device *sdf.Settings) error {
 	m := masters{random(32), random(32)}
 	f, err := m.wrap(passphrase, device)
@@ -192,8 +193,9 @@ func CreateWith(dir string, passphrase []byte, device *sdf.Settings) error {
 	return record.Close()
 }
 
-// Clone makes a node's key server in newDir, with the passphrase or device of dir and a usage log of its own. It gets only the master key for
-// keyclient.NodeRoles, so it cannot open the files of offline keys.
+// Clone makes a node's key server in newDir, with the passphrase or device of dir and a usage log
+// of its own. It gets only the master key for keyclient.NodeRoles, so it cannot open the files of
+// offline keys.
 func Clone(dir, newDir string) error {
 	f, err := readMaster(filepath.Join(dir, masterName))
 	if err != nil {

@@ -25,8 +25,9 @@ const maxLabel = 100 // characters
 // content is the encrypted part of a key file.
 type content struct {
 	Origin keyclient.Origin `json:"origin"`
-	// Secret is a private scalar, or salt ‖ secret. For a key inside a device, it is the random source of derived keys, because GM/T 0018
-	// derives none. If the key server has a device, the device has wrapped it.
+	// Secret is a private scalar, or salt ‖ secret. For a key inside a device, it is the random
+	// source of derived keys, because GM/T 0018 derives none. If the key server has a device, the
+	// device has wrapped it.
 	Secret []byte `json:"secret"`
 }
 
@@ -146,7 +147,8 @@ func (s *Server) decrypt(f *keyclient.File, by string) (*key, error) {
 	return k, nil
 }
 
-// create serves Generate, Import and Wrap, and describes the new key in e. The caller holds s.creating until it has recorded e.
+// create serves Generate, Import and Wrap, and describes the new key in e. The caller holds
+// s.creating until it has recorded e.
 func (s *Server) create(request frame.Frame, e *keylog.Entry) ([]byte, error) {
 	role, label, _ := strings.Cut(string(request.Key), " ")
 	f := keyclient.File{Role: keyclient.Role(role)}
@@ -226,7 +228,8 @@ func (s *Server) fill(request frame.Frame, f *keyclient.File, c *content) (err e
 	return err
 }
 
-// unusedKey finds a key in the device that the key inventory lacks. GM/T 0018 has no call that makes an internal key.
+// unusedKey finds a key in the device that the key inventory lacks. GM/T 0018 has no call that
+// makes an internal key.
 func (s *Server) unusedKey(role keyclient.Role) (uint32, *sm2sig.PublicKey, error) {
 	keys, _ := s.usageLog.Inventory()
 	for _, index := range s.cfg.Indexes {

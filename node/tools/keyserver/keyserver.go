@@ -1,18 +1,22 @@
-// Package keyserver is the key server: a process that signs and decrypts for the clients of a unix socket without revealing the private
-// keys. An intruder in a node can then use its keys only while the intrusion lasts, within the rules of package policy, and each use is
-// logged. Package keyclient is the client.
+// Package keyserver is the key server: a process that signs and decrypts for the clients of a unix
+// socket without revealing the private keys. An intruder in a node can then use its keys only while
+// the intrusion lasts, within the rules of package policy, and each use is logged. Package
+// keyclient is the client.
 //
-// The server stores no client keys, only master keys, which a passphrase or a cryptographic device (GM/T 0018) protects. Each request
-// brings the key's file, which is encrypted under a master key and binds the key to its role. Secrets that are not SM2 keys are an
-// exception: the server decrypts them and hands them back.
+// The server stores no client keys, only master keys, which a passphrase or a cryptographic device
+// (GM/T 0018) protects. Each request brings the key's file, which is encrypted under a master key
+// and binds the key to its role. Secrets that are not SM2 keys are an exception: the server
+// decrypts them and hands them back.
 //
-// The server also prevents double signing. Heads, trust lists, national lists and the audit log's signatures are numbered, and two
-// different statements with one number would be equivocation. For each such series the server keeps a high-water mark, the highest number
-// that it has signed, and refuses to go back; see policy.Follows. The marks are local: key servers that share a master key do not share
-// them.
+// The server also prevents double signing. Heads, trust lists, national lists and the audit log's
+// signatures are numbered, and two different statements with one number would be equivocation. For
+// each such series the server keeps a high-water mark, the highest number that it has signed, and
+// refuses to go back; see policy.Follows. The marks are local: key servers that share a master key
+// do not share them.
 //
-// No result is returned before the usage log (package keylog) has accepted the use. Destroy, ResetHighWaterMark and ChangePassphrase cannot
-// be reached through the socket, so a client cannot undo these protections.
+// No result is returned before the usage log (package keylog) has accepted the use. Destroy,
+// ResetHighWaterMark and ChangePassphrase cannot be reached through the socket, so a client cannot
+// undo these protections.
 package keyserver
 
 import (
@@ -44,7 +48,8 @@ type Config struct {
 	Dir        string
 	Passphrase []byte           // or the device's PIN
 	Roles      []keyclient.Role // that clients may use; nil means keyclient.NodeRoles
-	// Indexes are key pairs in the device that new keys may take. No other key server may be given the same ones.
+	// Indexes are key pairs in the device that new keys may take. No other key server may be given
+	// the same ones.
 	Indexes     []uint32
 	UsageLogMiB int          // bounds the usage log; at least 16, or 0 for DefaultUsageLogMiB
 	Logger      *slog.Logger // may be nil
@@ -67,8 +72,8 @@ type Server struct {
 	closing  sync.Once
 }
 
-// Open locks the directory and unwraps the master keys. It returns sm2sig.ErrPassphrase for a wrong passphrase, and keylog.ErrDamaged
-// if the high-water marks cannot be trusted.
+// Open locks the directory and unwraps the master keys. It returns sm2sig.ErrPassphrase for a wrong
+// passphrase, and keylog.ErrDamaged if the high-water marks cannot be trusted.
 func Open(cfg Config) (*Server, error) {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	cfg.UsageLogMiB = cmp.Or(cfg.UsageLogMiB, DefaultUsageLogMiB)
@@ -115,7 +120,8 @@ func (s *Server) open(passphrase []byte) error {
 	return s.openUsageLog()
 }
 
-// Close releases the usage log, the device and the directory. Serve must have returned. Later calls do nothing.
+// Close releases the usage log, the device and the directory. Serve must have returned. Later calls
+// do nothing.
 func (s *Server) Close() (err error) {
 	s.closing.Do(func() {
 		if s.usageLog != nil {
@@ -134,7 +140,8 @@ func (s *Server) Close() (err error) {
 	return err
 }
 
-// Report verifies the usage log and returns the key inventory. If the device does not answer, Device has the reason.
+// Report verifies the usage log and returns the key inventory. If the device does not answer,
+// Device has the reason.
 func (s *Server) Report() *keyclient.Report {
 	r := &keyclient.Report{Roles: s.cfg.Roles, UsageLog: s.usageLog.Verify()}
 	r.Keys, r.HighWaterMarks = s.usageLog.Inventory()
@@ -159,8 +166,9 @@ func (s *Server) Enrol(file []byte) (string, error) {
 	return f.ID.String(), err
 }
 
-// Destroy makes this key server refuse a key for ever, whichever copy of its file is shown. id is the key's ID, or a unique start of it with
-// at least eight digits. Only the vendor's tool can erase a key in a device.
+// Destroy makes this key server refuse a key for ever, whichever copy of its file is shown. id is
+// the key's ID, or a unique start of it with at least eight digits. Only the vendor's tool can
+// erase a key in a device.
 func (s *Server) Destroy(id, reason string) (keyclient.Key, error) {
 	keys, _ := s.usageLog.Inventory()
 	keys = slices.DeleteFunc(keys, func(k keyclient.Key) bool {
@@ -182,7 +190,8 @@ func (s *Server) Destroy(id, reason string) (keyclient.Key, error) {
 	})
 }
 
-// ResetHighWaterMark forgets the high-water mark of a series and returns it. The next statement of the series may have any number.
+// ResetHighWaterMark forgets the high-water mark of a series and returns it. The next statement of
+// the series may have any number.
 func (s *Server) ResetHighWaterMark(series, reason string) (keyclient.HighWaterMark, error) {
 	if m, found := s.usageLog.HighWaterMark(series); found {
 		return m, s.usageLog.Append(keylog.Entry{Op: keylog.OpReset, By: operator(), HighWaterMark: &m, Reason: reason})

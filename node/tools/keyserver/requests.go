@@ -38,13 +38,16 @@ func (s *Server) respond(request frame.Frame, by string) frame.Frame {
 	return frame.Frame{Code: frame.Failed, Data: []byte(err.Error())}
 }
 
-// execute performs a request and writes it to the usage log. If it returns an error, the caller must discard the result.
+// execute performs a request and writes it to the usage log. If it returns an error, the caller
+// must discard the result.
 //
-// For a numbered statement, the signature is computed first and the high-water mark is checked afterwards. keylog.Log.Append checks and
-// raises the mark under one lock, and syncs it before it returns. Of two concurrent requests for one number with different payloads, both
-// may be signed, but only one signature leaves the process. A crash before the sync releases no signature, and after a crash that follows
-// it the client can repeat the same statement. Raising the mark first would use up a number whenever the device fails, and holding the lock
-// while signing would serialize all signatures.
+// For a numbered statement, the signature is computed first and the high-water mark is checked
+// afterwards. keylog.Log.Append checks and raises the mark under one lock, and syncs it before it
+// returns. Of two concurrent requests for one number with different payloads, both may be signed,
+// but only one signature leaves the process. A crash before the sync releases no signature, and
+// after a crash that follows it the client can repeat the same statement. Raising the mark first
+// would use up a number whenever the device fails, and holding the lock while signing would
+// serialize all signatures.
 func (s *Server) execute(request frame.Frame, by string) (result []byte, err error) {
 	e := keylog.Entry{Op: request.Code.String(), By: by}
 	switch request.Code {

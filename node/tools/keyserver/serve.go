@@ -26,7 +26,8 @@ const (
 	flushInterval  = time.Second
 )
 
-// Listen creates a socket that the process's user and group may use. It replaces the socket of a key server that has died.
+// Listen creates a socket that the process's user and group may use. It replaces the socket of a
+// key server that has died.
 func Listen(socket string) (net.Listener, error) {
 	if socket == "" || socket[0] == '@' || len(socket) > maxSocketPath { // an abstract socket has no permissions
 		return nil, fmt.Errorf("socket %q, want a path of at most %d bytes", socket, maxSocketPath)
@@ -52,7 +53,8 @@ func Listen(socket string) (net.Listener, error) {
 	return l, nil
 }
 
-// Serve answers requests until ctx ends, and then returns nil. It closes l. It returns keylog.ErrBroken if the disk fails.
+// Serve answers requests until ctx ends, and then returns nil. It closes l. It returns
+// keylog.ErrBroken if the disk fails.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	if err := s.requireUsageLog(); err != nil {
 		return errors.Join(err, l.Close())

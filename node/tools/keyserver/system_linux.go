@@ -13,7 +13,8 @@ import (
 // Harden forbids core dumps of this process, and debuggers without root.
 func Harden() error { return unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0) }
 
-// lockDir takes exclusive use of dir until unlockDir. Two key servers on one usage log would forget each other's high-water marks.
+// lockDir takes exclusive use of dir until unlockDir. Two key servers on one usage log would forget
+// each other's high-water marks.
 func lockDir(dir string) (*os.File, error) {
 	f, err := os.Open(dir)
 	if err != nil {
@@ -28,8 +29,8 @@ func lockDir(dir string) (*os.File, error) {
 	return f, nil
 }
 
-// unlockDir ends the lock at once and closes f. Closing alone is not enough: a child process has a copy of f from its fork to its
-// exec, and a lock lasts until the last copy is closed (flock(2)).
+// unlockDir ends the lock at once and closes f. Closing alone is not enough: a child process has a
+// copy of f from its fork to its exec, and a lock lasts until the last copy is closed (flock(2)).
 func unlockDir(f *os.File) {
 	_ = unix.Flock(int(f.Fd()), unix.LOCK_UN)
 	f.Close()

@@ -26,8 +26,8 @@ func (m masters) openUsageLog(dir string, mib int) (*keylog.Log, error) {
 	})
 }
 
-// openUsageLog replaces a lost usage log only on request. Without it, the key server would sign old numbers, use destroyed keys, and hand out a
-// device's keys again in other roles.
+// openUsageLog replaces a lost usage log only on request. Without it, the key server would sign old
+// numbers, use destroyed keys, and hand out a device's keys again in other roles.
 func (s *Server) openUsageLog() error {
 	path := filepath.Join(s.cfg.Dir, usageLogName)
 	reason := s.cfg.NewUsageLog

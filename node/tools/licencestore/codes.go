@@ -35,7 +35,8 @@ const (
 	maxShown   = 16 // licences of one code
 )
 
-// A CodeRequest is the body of POST /codes. The caller plays the holder's app, and must have authenticated the holder.
+// A CodeRequest is the body of POST /codes. The caller plays the holder's app, and must have
+// authenticated the holder.
 type CodeRequest struct {
 	Start       string   `json:"start"`       // of the province's pattern
 	Identifiers []string `json:"identifiers"` // 1 to 16, of one holder
@@ -59,7 +60,8 @@ type liveCode struct {
 	expires     trust.Time
 }
 
-// NewCode makes a live code. It returns a trust.Refusal for licences that the store lacks or that have no holder in common.
+// NewCode makes a live code. It returns a trust.Refusal for licences that the store lacks or that
+// have no holder in common.
 func (s *Store) NewCode(r CodeRequest) (Code, error) {
 	if len(r.Identifiers) == 0 || len(r.Identifiers) > maxShown || len(r.Start) > query.MaxText {
 		return Code{}, trust.Refuse(trust.Malformed, "want 1 to %d identifiers, and a start of at most %d bytes",

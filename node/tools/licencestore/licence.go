@@ -14,7 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// MaxFile is the size in bytes of the largest original. It leaves room for the marks within the 8 MiB of an answer.
+// MaxFile is the size in bytes of the largest original. It leaves room for the marks within the 8
+// MiB of an answer.
 const MaxFile = 7 << 20
 
 // A Licence is the metadata of an original. It is personal data.

@@ -21,7 +21,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// NodeConfig returns a node's settings for the store in dir, which serves at url. dialect is adapter, gbt36906 or certshare.
+// NodeConfig returns a node's settings for the store in dir, which serves at url. dialect is
+// adapter, gbt36906 or certshare.
 func NodeConfig(dir, url, dialect string) []config.Store {
 	prefix := map[string]string{
 		config.AdapterDialect: "/adapter",
@@ -34,8 +35,8 @@ func NodeConfig(dir, url, dialect string) []config.Store {
 // UseVerifier makes a later Handler or Serve check the token files with v, which may be nil.
 func (s *Store) UseVerifier(v *signedfile.Verifier) { s.signed = v }
 
-// Handler serves the adapter contract, both dialects of the sharing interface, POST /licences and POST /codes.
-// It reads the token files once.
+// Handler serves the adapter contract, both dialects of the sharing interface, POST /licences and
+// POST /codes. It reads the token files once.
 func (s *Store) Handler(log *slog.Logger) (http.Handler, error) {
 	isNode, nodeErr := s.tokenCheck(NodeTokenFile)
 	isAdmin, adminErr := s.tokenCheck(AdminTokenFile)

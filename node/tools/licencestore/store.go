@@ -1,12 +1,13 @@
-// Package licencestore is a small licence store (证照库): the system that holds a province's issued licences and that a node consults to answer
-// queries about them. It is meant for trials and for provinces that have none, and runs outside the node.
+// Package licencestore is a small licence store (证照库): the system that holds a province's issued
+// licences and that a node consults to answer queries about them. It is meant for trials and for
+// provinces that have none, and runs outside the node.
 //
-// It keeps sealed OFD files in Pebble, answers queries from their metadata, makes annotated copies (加注件), and issues and resolves
-// short-lived codes that stand for a holder's licences. The files are personal data, so the values in the database are encrypted and its
-// keys are keyed digests.
+// It keeps sealed OFD files in Pebble, answers queries from their metadata, makes annotated copies
+// (加注件), and issues and resolves short-lived codes that stand for a holder's licences. The files
+// are personal data, so the values in the database are encrypted and its keys are keyed digests.
 //
-// It knows nothing of trust lists, revocations or who may ask what. The node in front of it enforces those, so no other client should be
-// able to query it.
+// It knows nothing of trust lists, revocations or who may ask what. The node in front of it
+// enforces those, so no other client should be able to query it.
 package licencestore
 
 import (
@@ -90,7 +91,8 @@ func Create(dir string, protector keyfile.Protector) error {
 	return errors.Join(s.db.Set(s.marker(), nil, pebble.Sync), s.Close())
 }
 
-// Open opens an existing store. It makes each copy with the first sealer that copies the original's signer.
+// Open opens an existing store. It makes each copy with the first sealer that copies the original's
+// signer.
 func Open(dir string, protector keyfile.Protector, sealers ...copies.Sealer) (*Store, error) {
 	s, err := open(dir, protector, &pebble.Options{ErrorIfNotExists: true})
 	if err != nil {
@@ -155,7 +157,8 @@ func (s *Store) key(table byte, parts ...string) []byte {
 	return append([]byte{table}, digest[:]...)
 }
 
-// keys returns the keys of a licence: in tableFile, in tableLicence, and in tableHolder for each holder.
+// keys returns the keys of a licence: in tableFile, in tableLicence, and in tableHolder for each
+// holder.
 func (s *Store) keys(l *Licence) [][]byte {
 	own := s.key(tableLicence, l.Identifier())
 	all := [][]byte{s.key(tableFile, l.Identifier()), own}
@@ -166,7 +169,8 @@ func (s *Store) keys(l *Licence) [][]byte {
 	return all
 }
 
-// Add stores an original durably and replaces one with the same identifier. An unusable file results in a trust.Refusal.
+// Add stores an original durably and replaces one with the same identifier. An unusable file
+// results in a trust.Refusal.
 func (s *Store) Add(file []byte) (*Licence, error) {
 	l, err := readLicence(file)
 	if err != nil {

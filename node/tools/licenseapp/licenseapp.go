@@ -1,10 +1,10 @@
-// Package licenseapp connects a node to a licence store that offers license-app/v1, the HTTP interface of the stores of Guangzhou (广州) and
-// Shenzhen (深圳). It translates the node's adapter contract (docs/formats/adapter.md) into calls of that interface, and runs outside the
-// node.
+// Package licenseapp connects a node to a licence store that offers license-app/v1, the HTTP
+// interface of the stores of Guangzhou (广州) and Shenzhen (深圳). It translates the node's adapter
+// contract (docs/formats/adapter.md) into calls of that interface, and runs outside the node.
 //
-// The interface was reconstructed from client software, and the package has run only against a simulated store, never a real one. It makes
-// no annotated copies, because the store's files do not name a receiver. Its errors never quote the store's responses, which may contain
-// personal data.
+// The interface was reconstructed from client software, and the package has run only against a
+// simulated store, never a real one. It makes no annotated copies, because the store's files do not
+// name a receiver. Its errors never quote the store's responses, which may contain personal data.
 package licenseapp
 
 import (
@@ -27,7 +27,8 @@ const pageSize = 50
 type Config struct {
 	Address   string `json:"address"` // ends in /license-app/v1
 	PlainHTTP bool   `json:"plainHTTP,omitzero"`
-	// Login and Operator go to the library as they are: account, password, app_key, app_secret, org_code; and the registered user.
+	// Login and Operator go to the library as they are: account, password, app_key, app_secret,
+	// org_code; and the registered user.
 	Login    map[string]string `json:"login"`
 	Operator map[string]string `json:"operator"`
 
@@ -63,7 +64,8 @@ func New(cfg Config) (*Adapter, error) {
 	return &Adapter{cfg: cfg, session: session{turn: make(chan struct{}, 1)}, transport: transport}, nil
 }
 
-// Find asks license/auth, by holder or by local number. The library knows no identifiers, and demands the matter.
+// Find asks license/auth, by holder or by local number. The library knows no identifiers, and
+// demands the matter.
 func (a *Adapter) Find(ctx context.Context, r adapter.FindRequest) (adapter.Found, error) {
 	found := adapter.Found{Licences: []adapter.Licence{}}
 	if r.LocalNumber == "" && r.Holder.Number == "" {

@@ -28,7 +28,8 @@ var (
 	use    = adapter.Use{Matter: query.Matter{Code: "M1", Name: "示例事项"}, Case: "C1"}
 )
 
-// A standIn is the library as its clients' code describes it, with one shared title. No real library was available.
+// A standIn is the library as its clients' code describes it, with one shared title. No real
+// library was available.
 type standIn struct {
 	mu            sync.Mutex
 	licence       map[string]string

@@ -60,7 +60,8 @@ func (a *Adapter) licence(r record) (l adapter.Licence, err error) {
 	return l, l.Check()
 }
 
-// fields reads data_fields, which is an object or a list of {name, value}. Unreadable fields could hide the identifier, so they fail.
+// fields reads data_fields, which is an object or a list of {name, value}. Unreadable fields could
+// hide the identifier, so they fail.
 func (r *record) fields() (map[string]string, error) {
 	var list []struct {
 		Name  string

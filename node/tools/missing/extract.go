@@ -41,8 +41,9 @@ var (
 	chinese = regexp.MustCompile(`^[^A-Za-z]*\p{Han}`)
 )
 
-// extract returns the English texts in the Go files under dirs. A text is a string with a word and a space, or a single word that is
-// printed or logged directly. Texts that stand next to their Chinese are left out.
+// extract returns the English texts in the Go files under dirs. A text is a string with a word and
+// a space, or a single word that is printed or logged directly. Texts that stand next to their
+// Chinese are left out.
 func extract(root fs.FS, dirs []string) ([]text, error) {
 	x := extractor{files: token.NewFileSet()}
 	for _, dir := range dirs {

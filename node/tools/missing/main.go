@@ -1,6 +1,7 @@
-// Command missing finds the English texts in the source that have no Chinese translation in the catalogue of package i18n. Such a text
-// would silently be shown in English. The command prints an entry for each, ready to be pasted into node/base/i18n/zh and translated, and
-// exits with 1 if there are any. Run it in the repository's root:
+// Command missing finds the English texts in the source that have no Chinese translation in the
+// catalogue of package i18n. Such a text would silently be shown in English. The command prints an
+// entry for each, ready to be pasted into node/base/i18n/zh and translated, and exits with 1 if
+// there are any. Run it in the repository's root:
 //
 //	go run ./node/tools/missing [DIRECTORY...]
 package main

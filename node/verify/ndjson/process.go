@@ -11,16 +11,19 @@ const maxChunks = 4
 
 // A Handler produces one response line, including its newline, for each request line.
 type Handler interface {
-	// Admit blocks until the given number of lines may be handled. Reading pauses meanwhile. An error ends the stream.
+	// Admit blocks until the given number of lines may be handled. Reading pauses meanwhile. An
+	// error ends the stream.
 	Admit(ctx context.Context, lines int) error
 	// Handle appends the responses to lines, in order. It is called concurrently.
 	Handle(ctx context.Context, lines []Line, out []byte) []byte
-	// End appends a final response, which reports that err prevented handling line number and all later lines.
+	// End appends a final response, which reports that err prevented handling line number and all
+	// later lines.
 	End(number uint64, err error, out []byte) []byte
 }
 
-// Process reads lines from in and writes one response per line to out. If reading fails, a line does not end or ctx is done, the last
-// response gives the cause. The caller must ensure that reads from in return soon after ctx is done.
+// Process reads lines from in and writes one response per line to out. If reading fails, a line
+// does not end or ctx is done, the last response gives the cause. The caller must ensure that reads
+// from in return soon after ctx is done.
 //
 // Process waits for all its goroutines. The error is that of writing to out.
 func Process(ctx context.Context, in io.Reader, out io.Writer, h Handler) error {
@@ -91,7 +94,8 @@ func next(ctx context.Context, r *reader, p *chunk, h Handler) error {
 	return ended
 }
 
-// write writes the responses in order. After an error it calls failed, which stops reading, and drains the remaining chunks.
+// write writes the responses in order. After an error it calls failed, which stops reading, and
+// drains the remaining chunks.
 func write(out io.Writer, filled <-chan *chunk, free chan<- *chunk, failed context.CancelCauseFunc) (err error) {
 	for p := range filled {
 		<-p.handled

@@ -13,7 +13,8 @@ import (
 	"time"
 )
 
-// echo responds with the number and length of each line. It counts the lines handled but not yet written.
+// echo responds with the number and length of each line. It counts the lines handled but not yet
+// written.
 type echo struct {
 	admit func(n int) error
 	held  atomic.Int64
@@ -66,7 +67,8 @@ func TestAnswer(t *testing.T) {
 	}
 }
 
-// TestTruncated checks that a partial line of a failed stream is not handled and that the last response gives the cause.
+// TestTruncated checks that a partial line of a failed stream is not handled and that the last
+// response gives the cause.
 func TestTruncated(t *testing.T) {
 	broken := errors.New("broken")
 	var out bytes.Buffer
@@ -142,7 +144,8 @@ func TestMillion(t *testing.T) {
 	}
 }
 
-// TestBackpressure checks that reading stops while responses are not consumed, and that Process returns when writing fails.
+// TestBackpressure checks that reading stops while responses are not consumed, and that Process
+// returns when writing fails.
 func TestBackpressure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out, stuck := io.Pipe()

@@ -11,7 +11,8 @@ import (
 const (
 	// MaxChunkLines is the maximum number of lines handled together.
 	MaxChunkLines = 64
-	// MaxLine is the size limit of a line in bytes: the longest code with every byte escaped in JSON, plus its parameters.
+	// MaxLine is the size limit of a line in bytes: the longest code with every byte escaped in
+	// JSON, plus its parameters.
 	MaxLine = 64 << 10
 	// MaxSkipped is the number of bytes of an oversized line that are skipped to find the next line.
 	MaxSkipped = 8 << 20
@@ -74,8 +75,8 @@ type reader struct {
 	read uint64 // lines
 }
 
-// fill waits for one line and adds it to p, with any further lines already buffered. An error, normally io.EOF, ends the stream; p may
-// still contain lines.
+// fill waits for one line and adds it to p, with any further lines already buffered. An error,
+// normally io.EOF, ends the stream; p may still contain lines.
 func (r *reader) fill(p *chunk) error {
 	p.first = r.read + 1
 	for len(p.ends) < MaxChunkLines && len(p.data) < chunkBytes && (len(p.ends) == 0 || r.arrived()) {
@@ -93,7 +94,8 @@ func (r *reader) arrived() bool {
 	return bytes.IndexByte(held, '\n') >= 0
 }
 
-// line reads one line into p. The last line needs no newline if the stream ends with io.EOF; after another error it is discarded.
+// line reads one line into p. The last line needs no newline if the stream ends with io.EOF; after
+// another error it is discarded.
 func (r *reader) line(p *chunk) error {
 	start := len(p.data)
 	skipped := 0

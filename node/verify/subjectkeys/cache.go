@@ -1,13 +1,14 @@
-// Package subjectkeys fetches and stores subject keys. The status log names a credential by a digest, its subject. Identifiers
-// can be guessed, so the subject of an identifier is derived with a secret key of the issuing province, and a verifier needs that
-// key to look up the status. A trust list names the keys by their SM3 digests.
+// Package subjectkeys fetches and stores subject keys. The status log names a credential by a
+// digest, its subject. Identifiers can be guessed, so the subject of an identifier is derived with
+// a secret key of the issuing province, and a verifier needs that key to look up the status. A
+// trust list names the keys by their SM3 digests.
 //
-// The own province's keys are configured. Those of other provinces are fetched from admitted peers, checked against the digest,
-// and stored in encrypted files that only their owner can read. While a key is missing, the verdicts that need it are
-// indeterminate.
+// The own province's keys are configured. Those of other provinces are fetched from admitted peers,
+// checked against the digest, and stored in encrypted files that only their owner can read. While a
+// key is missing, the verdicts that need it are indeterminate.
 //
-// Keys are kept out of the Raft state, because its snapshots and backups leave the machine. They never appear in logs, metrics or
-// errors either. A node that has lost a key fetches it again.
+// Keys are kept out of the Raft state, because its snapshots and backups leave the machine. They
+// never appear in logs, metrics or errors either. A node that has lost a key fetches it again.
 package subjectkeys
 
 import (
@@ -81,8 +82,8 @@ type listing struct {
 	digest   trust.Digest
 }
 
-// Open loads previously fetched keys. Run fetches unreadable ones again. Until then their files stay, because a mistyped passphrase must
-// not cost a mirror without a link its keys.
+// Open loads previously fetched keys. Run fetches unreadable ones again. Until then their files
+// stay, because a mistyped passphrase must not cost a mirror without a link its keys.
 func Open(cfg Config) (*Cache, error) {
 	c := &Cache{
 		cfg:   cfg,
@@ -158,8 +159,8 @@ func (c *Cache) Missing() int {
 	return missing
 }
 
-// Run fetches missing keys and drops unlisted ones until ctx ends. Provinces are fetched independently, so a slow one delays only its
-// own keys.
+// Run fetches missing keys and drops unlisted ones until ctx ends. Provinces are fetched
+// independently, so a slow one delays only its own keys.
 func (c *Cache) Run(ctx context.Context, from Source) error {
 	pace := time.NewTicker(backoff / 2)
 	defer pace.Stop()
@@ -206,7 +207,8 @@ func wanted(view *registry.View) map[trust.Digest][]trust.Province {
 	return named
 }
 
-// claimDue returns the missing keys that are not in backoff, and marks their provinces as busy. It skips provinces that are already busy.
+// claimDue returns the missing keys that are not in backoff, and marks their provinces as busy. It
+// skips provinces that are already busy.
 func (c *Cache) claimDue(view *registry.View) map[trust.Province][]trust.Digest {
 	named := wanted(view)
 	due := map[trust.Province][]trust.Digest{}
@@ -284,7 +286,8 @@ func (c *Cache) keep(digest trust.Digest, key *statuslog.SubjectKey) error {
 	return err
 }
 
-// forget deletes fetched keys that are no longer listed. It does nothing until a national list is accepted.
+// forget deletes fetched keys that are no longer listed. It does nothing until a national list is
+// accepted.
 func (c *Cache) forget(view *registry.View) {
 	if view.National == nil {
 		return

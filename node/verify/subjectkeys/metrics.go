@@ -2,7 +2,8 @@ package subjectkeys
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Collector returns the metric for Missing. Without its key, a credential that has only an identifier cannot be judged.
+// Collector returns the metric for Missing. Without its key, a credential that has only an
+// identifier cannot be judged.
 func (c *Cache) Collector() prometheus.Collector {
 	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Namespace: "hutong",

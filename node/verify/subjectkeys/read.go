@@ -16,8 +16,8 @@ import (
 // Folder is the directory of the fetched keys in the data directory of a node or mirror.
 const Folder = "subject-keys"
 
-// A Reader reads the keys that a Cache has stored, also while that runs. It changes no file, and decrypts a key at its first use. It is
-// safe for concurrent use.
+// A Reader reads the keys that a Cache has stored, also while that runs. It changes no file, and
+// decrypts a key at its first use. It is safe for concurrent use.
 type Reader struct {
 	dir       string
 	protector func() (keyfile.Protector, error)
@@ -27,7 +27,8 @@ type Reader struct {
 	err  error
 }
 
-// Read returns a Reader of dir, which need not exist. It calls protector at most once, and only for a key that is stored, so protector may prompt.
+// Read returns a Reader of dir, which need not exist. It calls protector at most once, and only for
+// a key that is stored, so protector may prompt.
 func Read(dir string, protector func() (keyfile.Protector, error)) *Reader {
 	return &Reader{dir: dir, protector: sync.OnceValues(protector), read: map[trust.Digest]*statuslog.SubjectKey{}}
 }

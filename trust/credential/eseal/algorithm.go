@@ -20,7 +20,8 @@ func (r *reader) digestAlgorithm(what string) digests.Algorithm {
 // typo501 is the OID of SM2-with-SM3 as older versions of one library write it.
 const typo501 = "1.2.156.10197.501"
 
-// accepted returns the algorithm that the signature names, or "" if it is not accepted. Only a signed message may use RSA.
+// accepted returns the algorithm that the signature names, or "" if it is not accepted. Only a
+// signed message may use RSA.
 func (b *Signed) accepted() certs.Algorithm {
 	named := digests.OfOID(b.algorithm)
 	if b.algorithm == "" || b.algorithm == typo501 { // a bare signature names none
@@ -37,8 +38,9 @@ func (b *Signed) accepted() certs.Algorithm {
 	return ""
 }
 
-// Algorithm returns the algorithm that the signature names, if it is accepted and the key of c can do it. Otherwise it returns
-// ErrAlgorithm and a description for people, such as "RSA-1024/SHA-1", which no key verifies.
+// Algorithm returns the algorithm that the signature names, if it is accepted and the key of c can
+// do it. Otherwise it returns ErrAlgorithm and a description for people, such as "RSA-1024/SHA-1",
+// which no key verifies.
 func (b *Signed) Algorithm(c *certs.Certificate) (certs.Algorithm, error) {
 	if named := b.accepted(); c.Can(named) {
 		return named, nil

@@ -6,7 +6,8 @@ import (
 	"golang.org/x/crypto/cryptobyte/asn1"
 )
 
-// Limits on the search for the end of an element of indefinite length. Signers cut long strings into pieces of 1,000 bytes.
+// Limits on the search for the end of an element of indefinite length. Signers cut long strings
+// into pieces of 1,000 bytes.
 const (
 	maxBERDepth    = 24
 	maxBERElements = 1 << 15
@@ -89,8 +90,8 @@ func (r *reader) pieces(what string) (all []byte) {
 	return all
 }
 
-// Unpad returns the signed value at the start of data. Only zeros may follow it, as in the /Contents of a PDF signature. The error is a
-// *MalformedError.
+// Unpad returns the signed value at the start of data. Only zeros may follow it, as in the
+// /Contents of a PDF signature. The error is a *MalformedError.
 func Unpad(data []byte) ([]byte, error) {
 	e, ok := readBER(data)
 	if !ok {

@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// Content is the bytes that a signed value is about. It computes each digest at most once. It is not safe for concurrent use.
+// Content is the bytes that a signed value is about. It computes each digest at most once. It is
+// not safe for concurrent use.
 type Content struct {
 	parts  [][]byte
 	size   int
@@ -18,8 +19,8 @@ type Content struct {
 	sums   map[digests.Algorithm][]byte
 }
 
-// NewContent returns the concatenation of parts without copying them. Hashing is charged to b. Once b is exhausted no digest matches,
-// so callers must check b before they believe a mismatch.
+// NewContent returns the concatenation of parts without copying them. Hashing is charged to b. Once
+// b is exhausted no digest matches, so callers must check b before they believe a mismatch.
 func NewContent(b *budget.Budget, parts ...[]byte) *Content {
 	c := &Content{parts: parts, budget: b, sums: make(map[digests.Algorithm][]byte, 1)}
 	for _, part := range parts {
@@ -47,7 +48,8 @@ func (c *Content) sum(a digests.Algorithm) []byte {
 	return c.sums[a]
 }
 
-// hasDigest reports whether want is the digest of the content. An SM3 may begin with the Z of signer, as SM2 itself hashes a message.
+// hasDigest reports whether want is the digest of the content. An SM3 may begin with the Z of
+// signer, as SM2 itself hashes a message.
 func (c *Content) hasDigest(a digests.Algorithm, want []byte, signer *certs.Certificate) bool {
 	if !a.Accepted() || len(want) != a.Size() {
 		return false
@@ -83,7 +85,8 @@ func (c *Content) equals(other []byte) bool {
 	return true
 }
 
-// joined returns the content as one slice, or nil if the budget is exhausted. Only a signature directly over the content needs it.
+// joined returns the content as one slice, or nil if the budget is exhausted. Only a signature
+// directly over the content needs it.
 func (c *Content) joined() []byte {
 	if len(c.parts) != 1 {
 		if c.budget.Take(c.size, budget.Byte) != nil {

@@ -1,13 +1,15 @@
-// Package eseal parses the ASN.1 structures in sealed documents: electronic seals (电子印章), the signatures made with them (电子签章),
-// signed messages and time stamps. A seal is a picture with a period of validity and the certificates that may use it, all signed by the
-// seal's maker.
+// Package eseal parses the ASN.1 structures in sealed documents: electronic seals (电子印章), the
+// signatures made with them (电子签章), signed messages and time stamps. A seal is a picture with a
+// period of validity and the certificates that may use it, all signed by the seal's maker.
 //
-// The package verifies a signature value against a single certificate. It trusts no certificate: package sealcheck checks the rest. Every
-// structure keeps the signed bytes exactly as received, because genuine signatures often would not verify over a re-encoding. Lengths must
-// be definite and minimal, except in the unsigned parts of a signed message. Memory use is proportional to the input.
+// The package verifies a signature value against a single certificate. It trusts no certificate:
+// package sealcheck checks the rest. Every structure keeps the signed bytes exactly as received,
+// because genuine signatures often would not verify over a re-encoding. Lengths must be definite and
+// minimal, except in the unsigned parts of a signed message. Memory use is proportional to the input.
 //
-// It implements GM/T 0031-2014 ("v1"), GB/T 38540-2020 ("v4"), GM/T 0031-2025 ("v5", as one library writes it), GB/T 35275-2017, CMS (RFC
-// 5652) and the bare SM2Signature of GB/T 35276. docs/formats/signed-values.md lists the accepted variants.
+// It implements GM/T 0031-2014 ("v1"), GB/T 38540-2020 ("v4"), GM/T 0031-2025 ("v5", as one library
+// writes it), GB/T 35275-2017, CMS (RFC 5652) and the bare SM2Signature of GB/T 35276.
+// docs/formats/signed-values.md lists the accepted variants.
 package eseal
 
 // Input limits.

@@ -203,7 +203,8 @@ func rewrapped(t *testing.T, der []byte, elements [][]byte) [][]byte {
 	return append([][]byte{first}, elements[1:]...)
 }
 
-// DER is accepted. Raw r ‖ s and non-minimal integers are accepted with a defect. Other encodings are rejected.
+// DER is accepted. Raw r ‖ s and non-minimal integers are accepted with a defect. Other encodings
+// are rejected.
 func TestSignatureValues(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	data := []byte("data")

@@ -24,7 +24,8 @@ const (
 	maxSignedAttributes = MaxSealSize // bytes; they may contain a seal or CRLs
 )
 
-// A Message is a signed message of GB/T 35275, PKCS #7 or CMS with one signer. Its fields are read-only.
+// A Message is a signed message of GB/T 35275, PKCS #7 or CMS with one signer. Its fields are
+// read-only.
 type Message struct {
 	Content      []byte   // nil if the message is detached
 	Certificates [][]byte // DER, in their original order
@@ -44,7 +45,8 @@ type Message struct {
 	value           []byte
 }
 
-// ParseMessage parses a ContentInfo with SignedData. It accepts the content types of GB/T 35275 and PKCS #7.
+// ParseMessage parses a ContentInfo with SignedData. It accepts the content types of GB/T 35275 and
+// PKCS #7.
 func ParseMessage(der []byte) (*Message, error) {
 	r := within(der, MaxSize, "signed message").openBER(der, "signed message")
 	return result(readMessage(r), r)
@@ -88,7 +90,8 @@ func readMessage(r reader) *Message {
 	return m
 }
 
-// readContent reads contentInfo. It returns nil for a detached message, which some signers write with an empty content.
+// readContent reads contentInfo. It returns nil for a detached message, which some signers write
+// with an empty content.
 func readContent(r reader) (content []byte) {
 	if kind := r.oid("contentInfo type"); kind != oidData && kind != oidDataPKCS7 && kind != oidTSTInfo {
 		r.malformed("contentInfo type %.40s, want data", kind)
@@ -152,7 +155,8 @@ func (m *Message) readSigner(r reader) {
 	r.end("SignerInfo")
 }
 
-// readTimeStamp finds the first time stamp among the unsigned attributes (RFC 3161, appendix A). It stops at a malformed one.
+// readTimeStamp finds the first time stamp among the unsigned attributes (RFC 3161, appendix A). It
+// stops at a malformed one.
 func (m *Message) readTimeStamp(r reader) {
 	for n := 0; r.more() && n < maxAttributes && m.timeStamp == nil; n++ {
 		if attribute := r.sequence("attribute"); attribute.oid("attribute type") == oidTimeStampToken {
@@ -162,7 +166,8 @@ func (m *Message) readTimeStamp(r reader) {
 	}
 }
 
-// readAttributes keeps the attributes exactly as encoded. Real signers do not sort the SET, so re-encoding would change the signed bytes.
+// readAttributes keeps the attributes exactly as encoded. Real signers do not sort the SET, so
+// re-encoding would change the signed bytes.
 func (m *Message) readAttributes(r reader, raw []byte) {
 	if len(raw) > maxSignedAttributes {
 		r.tooLarge("attributes of %d bytes, want at most %d", len(raw), maxSignedAttributes)
@@ -203,8 +208,8 @@ func (m *Message) readAttributes(r reader, raw []byte) {
 	}
 }
 
-// IsSigner reports whether the message names c as its signer. Some vendors re-encode the issuer name, so the order and the string types
-// may differ.
+// IsSigner reports whether the message names c as its signer. Some vendors re-encode the issuer
+// name, so the order and the string types may differ.
 func (m *Message) IsSigner(c *certs.Certificate) bool {
 	if m.Issuer == nil {
 		return len(m.keyID) > 0 && bytes.Equal(m.keyID, c.SubjectKeyID)
@@ -219,13 +224,14 @@ func (m *Message) IsSigner(c *certs.Certificate) bool {
 	return bytes.Equal(own, serial) && (bytes.Equal(m.Issuer, c.RawIssuer) || certs.SameName(m.Issuer, c.RawIssuer))
 }
 
-// NamesExactly reports whether the issuer name and serial number in the message, if any, match those of c byte for byte.
+// NamesExactly reports whether the issuer name and serial number in the message, if any, match
+// those of c byte for byte.
 func (m *Message) NamesExactly(c *certs.Certificate) bool {
 	return m.Issuer == nil || (bytes.Equal(m.Issuer, c.RawIssuer) && bytes.Equal(m.Serial, c.SerialDER[2:]))
 }
 
-// checkContent implements Value.CheckContent. The message must be detached, contain c, or contain the digest of c. If it has attributes,
-// their messageDigest must match.
+// checkContent implements Value.CheckContent. The message must be detached, contain c, or contain
+// the digest of c. If it has attributes, their messageDigest must match.
 func (m *Message) checkContent(c *Content, signer *certs.Certificate) error {
 	if signed := m.signed(NewContent(nil)); signed.accepted() == "" {
 		return ErrAlgorithm
@@ -246,8 +252,8 @@ func (m *Message) checkContent(c *Content, signer *certs.Certificate) error {
 	return nil
 }
 
-// signed returns the signed bytes: the attributes if present, otherwise the message's content, otherwise c. The signature only vouches
-// for c if checkContent accepts it.
+// signed returns the signed bytes: the attributes if present, otherwise the message's content,
+// otherwise c. The signature only vouches for c if checkContent accepts it.
 func (m *Message) signed(c *Content) Signed {
 	b := Signed{algorithm: m.algorithm, digest: m.digestAlgorithm, value: m.value}
 	if len(m.Content) == sha1Size { // adbe.pkcs7.sha1: whatever signs it, only SHA-1 ties it to the document

@@ -23,8 +23,8 @@ var ErrTooLarge = errors.New("too large")
 
 func tag(n uint8) asn1.Tag { return asn1.Tag(n).ContextSpecific().Constructed() }
 
-// A reader reads consecutive DER elements. It keeps the first error: after that, reads return zero values and more reports false.
-// The argument "what" of its methods names the field in error messages.
+// A reader reads consecutive DER elements. It keeps the first error: after that, reads return zero
+// values and more reports false. The argument "what" of its methods names the field in error messages.
 type reader struct {
 	rest      cryptobyte.String
 	*findings      // shared with the readers of nested elements
@@ -103,7 +103,8 @@ func (r *reader) more() bool { return r.err == nil && !r.rest.Empty() }
 
 func (r *reader) peek(t asn1.Tag) bool { return r.err == nil && r.rest.PeekASN1Tag(t) }
 
-// apart returns a reader whose errors and defects are not those of r, for a part on which nothing depends.
+// apart returns a reader whose errors and defects are not those of r, for a part on which nothing
+// depends.
 func (r reader) apart() reader {
 	r.findings = new(findings)
 	return r
@@ -116,7 +117,8 @@ func (r *reader) end(what string) {
 	}
 }
 
-// count returns the number of elements left, up to seven, or −1 if one of those is malformed. It consumes nothing.
+// count returns the number of elements left, up to seven, or −1 if one of those is malformed. It
+// consumes nothing.
 func (r *reader) count() (n int) {
 	for s := r.rest; !s.Empty() && n <= 6; n++ {
 		e, ok := readBER(s)
@@ -186,8 +188,8 @@ const (
 	bmpString     asn1.Tag = 30
 )
 
-// text reads a string of any type that vendors use. It decodes UTF-8, UTF-16 (in a BMPString) and GB 18030. Other bytes are returned
-// unchanged, because no decision depends on them.
+// text reads a string of any type that vendors use. It decodes UTF-8, UTF-16 (in a BMPString) and
+// GB 18030. Other bytes are returned unchanged, because no decision depends on them.
 func (r *reader) text(what string) string {
 	for _, t := range []asn1.Tag{
 		asn1.IA5String, asn1.UTF8String, asn1.PrintableString, visibleString, asn1.T61String, generalString,
@@ -214,8 +216,8 @@ func (r *reader) text(what string) string {
 	return ""
 }
 
-// oid reads an object identifier, either bare as in seals or inside an AlgorithmIdentifier. It ignores the parameters, because the
-// supported algorithms need none.
+// oid reads an object identifier, either bare as in seals or inside an AlgorithmIdentifier. It
+// ignores the parameters, because the supported algorithms need none.
 func (r *reader) oid(what string) string {
 	if r.peek(asn1.SEQUENCE) {
 		inner := r.sequence(what)
@@ -237,7 +239,8 @@ type Extension struct {
 	Value    []byte
 }
 
-// extensions reads the optional ExtensionDatas, either inside [0] or as a bare SEQUENCE. All real v1 seals use the bare form.
+// extensions reads the optional ExtensionDatas, either inside [0] or as a bare SEQUENCE. All real
+// v1 seals use the bare form.
 func (r *reader) extensions() (all []Extension) {
 	const what = "extDatas"
 	var list reader

@@ -29,7 +29,8 @@ type Seal struct {
 	Type          int    // 1: organization, 2: person; some vendors write 3
 	Name          string
 
-	// Signers lists the DER certificates that may use the seal. From V4 on, a seal may list SignerDigests instead.
+	// Signers lists the DER certificates that may use the seal. From V4 on, a seal may list
+	// SignerDigests instead.
 	Signers       [][]byte
 	SignerDigests []SignerDigest
 
@@ -53,8 +54,8 @@ type SignerDigest struct {
 	Value     []byte
 }
 
-// ParseSeal parses a seal. A seal of two elements is V1. With four or five elements, the header selects V4 or V5. The error is a
-// *MalformedError or wraps ErrTooLarge.
+// ParseSeal parses a seal. A seal of two elements is V1. With four or five elements, the header
+// selects V4 or V5. The error is a *MalformedError or wraps ErrTooLarge.
 func ParseSeal(data []byte) (*Seal, error) {
 	r := within(data, MaxSealSize, "seal").open(data, "seal")
 	s := &Seal{Raw: data}
@@ -158,8 +159,9 @@ func (s *Seal) readPicture(r reader) {
 	r.end("picture")
 }
 
-// readMaker reads the maker's certificate, algorithm and signature. From V4 on, the maker signs eSealInfo alone. In V1 it signs a
-// SEQUENCE of eSealInfo, the certificate and the algorithm. The seal does not contain the header of that SEQUENCE.
+// readMaker reads the maker's certificate, algorithm and signature. From V4 on, the maker signs
+// eSealInfo alone. In V1 it signs a SEQUENCE of eSealInfo, the certificate and the algorithm. The
+// seal does not contain the header of that SEQUENCE.
 func (s *Seal) readMaker(r *reader, info []byte) {
 	before := r.rest
 	s.Maker = r.octets("maker's certificate")
@@ -172,8 +174,8 @@ func (s *Seal) readMaker(r *reader, info []byte) {
 	s.signed.value = r.signatureValue("maker's signature")
 }
 
-// Allows reports whether the seal lists the DER certificate as a signer. known is false if nothing matches and the list contains a
-// digest with an algorithm other than SM3.
+// Allows reports whether the seal lists the DER certificate as a signer. known is false if nothing
+// matches and the list contains a digest with an algorithm other than SM3.
 func (s *Seal) Allows(certificate []byte) (allowed, known bool) {
 	known = true
 	for _, signer := range s.Signers {

@@ -23,7 +23,8 @@ type Signature struct {
 	signed Signed
 }
 
-// Value returns the encoded signature value, which is the input of a time stamp. The caller must not modify it.
+// Value returns the encoded signature value, which is the input of a time stamp. The caller must
+// not modify it.
 func (g *Signature) Value() []byte { return g.signed.value }
 
 // readSignature reads a SES_Signature of two (V1), four or five (V4, V5) elements.

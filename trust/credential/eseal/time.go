@@ -11,14 +11,15 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// textTime matches the digits of a GeneralizedTime or UTCTime, with optional separators, fraction and zone.
+// textTime matches the digits of a GeneralizedTime or UTCTime, with optional separators, fraction
+// and zone.
 var textTime = regexp.MustCompile(
 	`^(\d{4}|\d{2})[-/.]?(\d{2})[-/.]?(\d{2})[ T]?(\d{2}):?(\d{2}):?(\d{2})(?:[.,]\d{1,9})?(Z|[+-]\d{2}:?\d{2})?$`,
 )
 
-// ParseTimeText parses the time formats found in Signature.xml and in v1 structures, such as 20200723130907.763Z, 20221031141634,
-// 2020-07-16 16:04:27 and 2020-01-25T07:31:56.377. It drops fractions. A time without a zone is read as UTC+8, and zoned is false.
-// Two-digit years are 1950 to 2049.
+// ParseTimeText parses the time formats found in Signature.xml and in v1 structures, such as
+// 20200723130907.763Z, 20221031141634, 2020-07-16 16:04:27 and 2020-01-25T07:31:56.377. It drops
+// fractions. A time without a zone is read as UTC+8, and zoned is false. Two-digit years are 1950 to 2049.
 func ParseTimeText(s string) (t trust.Time, zoned, ok bool) {
 	m := textTime.FindStringSubmatch(strings.TrimSpace(s))
 	if m == nil {
@@ -51,8 +52,8 @@ func ParseTimeText(s string) (t trust.Time, zoned, ok bool) {
 	return trust.TimeOf(parsed), zoned, true
 }
 
-// time reads a UTCTime or GeneralizedTime. The number of digits decides whether the year has two or four. A type other than want,
-// or the digits of the other type, is a defect.
+// time reads a UTCTime or GeneralizedTime. The number of digits decides whether the year has two or
+// four. A type other than want, or the digits of the other type, is a defect.
 func (r *reader) time(want asn1.Tag, what string) trust.Time {
 	kind := asn1.GeneralizedTime
 	digits := 14
@@ -91,8 +92,9 @@ func (f *findings) timeText(text []byte, what string) trust.Time {
 	return t
 }
 
-// timeInfo reads the signing time. It is a GeneralizedTime or, in v1, a BIT STRING that contains a UTCTime, text or a time stamp.
-// For a time stamp it returns genTime without verifying the signature, or zero if genTime is unreadable.
+// timeInfo reads the signing time. It is a GeneralizedTime or, in v1, a BIT STRING that contains a
+// UTCTime, text or a time stamp. For a time stamp it returns genTime without verifying the
+// signature, or zero if genTime is unreadable.
 func (r *reader) timeInfo() trust.Time {
 	const what = "timeInfo"
 	if !r.peek(asn1.BIT_STRING) {

@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/digests"
 )
 
-// A TimeStamp is a time-stamp token (RFC 3161; GM/T 0033 with SM3 and SM2), in which a third party attests that a value existed.
+// A TimeStamp is a time-stamp token (RFC 3161; GM/T 0033 with SM3 and SM2), in which a third party
+// attests that a value existed.
 type TimeStamp struct {
 	Time trust.Time // genTime
 
@@ -19,8 +20,9 @@ type TimeStamp struct {
 	token   *Message
 }
 
-// ParseTimeStamp parses a token or a TimeStampResp that contains one. It is strict: genTime must have a zone and the imprint must be an
-// SM3 or SHA-2 digest. The signed content type must be TSTInfo, so that no other signed message can pass as a time stamp.
+// ParseTimeStamp parses a token or a TimeStampResp that contains one. It is strict: genTime must
+// have a zone and the imprint must be an SM3 or SHA-2 digest. The signed content type must be
+// TSTInfo, so that no other signed message can pass as a time stamp.
 func ParseTimeStamp(der []byte) (*TimeStamp, error) {
 	s, imprint, r := readToken(der)
 	switch m := s.token; {
@@ -54,8 +56,9 @@ func ParseTimeStamp(der []byte) (*TimeStamp, error) {
 	return result(s, r)
 }
 
-// readToken reads a token, or a TimeStampResp that grants one, up to genTime. It returns readers for messageImprint and for the rest of
-// TSTInfo. Their findings contain any error, and the defects of genTime.
+// readToken reads a token, or a TimeStampResp that grants one, up to genTime. It returns readers
+// for messageImprint and for the rest of TSTInfo. Their findings contain any error, and the defects
+// of genTime.
 func readToken(der []byte) (s *TimeStamp, imprint, rest reader) {
 	r := new(findings).openBER(der, "time stamp")
 	if r.peek(asn1.SEQUENCE) {
@@ -105,8 +108,8 @@ func (s *TimeStamp) Certificates() (all []*certs.Certificate) {
 	return all
 }
 
-// Verify checks the token's signature under the key of authority. The caller must check that the certificate allows time stamping. The
-// errors are ErrSignature and ErrAlgorithm.
+// Verify checks the token's signature under the key of authority. The caller must check that the
+// certificate allows time stamping. The errors are ErrSignature and ErrAlgorithm.
 func (s *TimeStamp) Verify(authority *certs.Certificate) error {
 	b := s.token.signed(NewContent(nil))
 	return b.Verify(authority)

@@ -12,15 +12,17 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// A Value is the content of a SignedValue file of OFD, or of the /Contents of a PDF signature. Exactly one field is set.
+// A Value is the content of a SignedValue file of OFD, or of the /Contents of a PDF signature.
+// Exactly one field is set.
 type Value struct {
 	Sealed  *Signature
 	Message *Message
 	Bare    []byte // SEQUENCE{r, s} or r ‖ s, without a certificate
 }
 
-// ParseValue parses a signed value. The first inner element determines the form: an OID (GB/T 35275), an INTEGER (a bare SM2
-// signature) or a SEQUENCE (a signature with a seal). The error is a *MalformedError, a credential.UnacceptedForm, or wraps ErrTooLarge.
+// ParseValue parses a signed value. The first inner element determines the form: an OID (GB/T
+// 35275), an INTEGER (a bare SM2 signature) or a SEQUENCE (a signature with a seal). The error is a
+// *MalformedError, a credential.UnacceptedForm, or wraps ErrTooLarge.
 func ParseValue(data []byte) (*Value, error) {
 	open := within(data, MaxSize, "signed value").open
 	if e, _ := readBER(data); bytes.HasPrefix(e.content, []byte{byte(asn1.OBJECT_IDENTIFIER)}) {
@@ -51,13 +53,15 @@ func ParseValue(data []byte) (*Value, error) {
 	return result(v, r)
 }
 
-// isBareRSA reports whether data is one OCTET STRING as long as an RSA key of 512 bits or more (ISO 32000-1, 12.8.3.2).
+// isBareRSA reports whether data is one OCTET STRING as long as an RSA key of 512 bits or more (ISO
+// 32000-1, 12.8.3.2).
 func isBareRSA(data cryptobyte.String) bool {
 	var value cryptobyte.String
 	return data.ReadASN1(&value, asn1.OCTET_STRING) && data.Empty() && len(value) >= 64
 }
 
-// Signed returns the signature with the exact bytes that it signs. It vouches for c only if CheckContent accepts c.
+// Signed returns the signature with the exact bytes that it signs. It vouches for c only if
+// CheckContent accepts c.
 func (v *Value) Signed(c *Content) Signed {
 	switch {
 	case v.Sealed != nil:
@@ -69,9 +73,10 @@ func (v *Value) Signed(c *Content) Signed {
 	return Signed{Message: c.joined(), value: v.Bare}
 }
 
-// CheckContent returns ErrContent unless the value is about c. An SM3 of c may be plain or SM3(Z ‖ c) with the Z of signer, which may be
-// nil. A signature that is directly over c passes: Signed.Verify decides. ErrAlgorithm says that the value names an algorithm that is
-// not accepted, so that its digest was not compared.
+// CheckContent returns ErrContent unless the value is about c. An SM3 of c may be plain or SM3(Z ‖
+// c) with the Z of signer, which may be nil. A signature that is directly over c passes:
+// Signed.Verify decides. ErrAlgorithm says that the value names an algorithm that is not accepted,
+// so that its digest was not compared.
 func (v *Value) CheckContent(c *Content, signer *certs.Certificate) error {
 	switch {
 	case v.Message != nil:
@@ -85,7 +90,8 @@ func (v *Value) CheckContent(c *Content, signer *certs.Certificate) error {
 	return ErrContent
 }
 
-// Stamp returns the unparsed time stamp on the signature (see ParseTimeStamp) and the bytes that it must cover. token is nil if there is none.
+// Stamp returns the unparsed time stamp on the signature (see ParseTimeStamp) and the bytes that it
+// must cover. token is nil if there is none.
 func (v *Value) Stamp() (token, over []byte) {
 	switch {
 	case v.Sealed != nil:

@@ -21,8 +21,8 @@ type Signed struct {
 var (
 	// ErrSignature is returned when the signature does not verify under the certificate's key.
 	ErrSignature = errors.New("signature does not verify")
-	// ErrAlgorithm is returned when the algorithm is neither SM2-with-SM3 nor RSA with SHA-2, or the key does not fit it. The signature
-	// is then unchecked.
+	// ErrAlgorithm is returned when the algorithm is neither SM2-with-SM3 nor RSA with SHA-2, or
+	// the key does not fit it. The signature is then unchecked.
 	ErrAlgorithm = errors.New("the algorithm or the key is not accepted")
 	// ErrContent is returned when the content or digest in a signed value does not match the file.
 	ErrContent = errors.New("signed content does not match")
@@ -48,7 +48,8 @@ func (b *Signed) defects() []Defect {
 	return found
 }
 
-// Signature returns an SM2 signature as r ‖ s, or nil if it is malformed. It returns any other signature as encoded.
+// Signature returns an SM2 signature as r ‖ s, or nil if it is malformed. It returns any other
+// signature as encoded.
 func (b *Signed) Signature() []byte {
 	if b.accepted() != certs.SM2 {
 		return b.value
@@ -68,7 +69,8 @@ func (b *Signed) Verify(c *certs.Certificate) error {
 	return err
 }
 
-// VerifyMaker returns nil if the seal was signed with the key of maker. The errors are ErrSignature and ErrAlgorithm.
+// VerifyMaker returns nil if the seal was signed with the key of maker. The errors are ErrSignature
+// and ErrAlgorithm.
 func (s *Seal) VerifyMaker(maker *certs.Certificate) error { return s.signed.Verify(maker) }
 
 // MakerAccepted reports whether VerifyMaker can check the signature under the key of maker.

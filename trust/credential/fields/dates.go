@@ -9,23 +9,27 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// dateText matches a date with an optional time of day and zone. It has both separators or eight digits, because 2026-12 is no day.
+// dateText matches a date with an optional time of day and zone. It has both separators or eight
+// digits, because 2026-12 is no day.
 var dateText = regexp.MustCompile(
 	`^(\d{4})([-/.年]\d{1,2}[-/.月]\d{1,2}|\d{4})日?(?:[ T]?(\d{1,2}):?(\d{2})(?::?(\d{2}))?(?:\.\d+)? ?(Z|[+-]\d{2}(?::?\d{2})?)?)?$`,
 )
 
-// noDate matches the days that databases write for "no date" and for "no end", with any time of day. Other old dates count as written.
+// noDate matches the days that databases write for "no date" and for "no end", with any time of
+// day. Other old dates count as written.
 var noDate = regexp.MustCompile(
 	`^(0000\D?0?0\D?0?0|(0001|1753|1900|1970)(0101|\D0?1\D0?1)|(1899|1969)\D?12\D?3[01]|10000-01-01)(\d{6})?(\D|$)`,
 )
 
-// Start parses the date or time at which a licence begins. A date stands for its first second. zone applies to a text without one; for
-// a licence it is trust.China. The time is zero if the text states none: it is Empty, a word such as 长期, a database's placeholder, or
-// in the year 9999. ok is false if the text is unreadable.
+// Start parses the date or time at which a licence begins. A date stands for its first second. zone
+// applies to a text without one; for a licence it is trust.China. The time is zero if the text
+// states none: it is Empty, a word such as 长期, a database's placeholder, or in the year 9999. ok
+// is false if the text is unreadable.
 func Start(text string, zone *time.Location) (t trust.Time, ok bool) { return parse(text, zone, From) }
 
-// End is Start for the end of a licence. A licence is in force through its last day, so a date stands for its last second. So does a
-// date with the time 00:00:00, as written or in zone, which is how a column of timestamps holds a date.
+// End is Start for the end of a licence. A licence is in force through its last day, so a date
+// stands for its last second. So does a date with the time 00:00:00, as written or in zone, which
+// is how a column of timestamps holds a date.
 func End(text string, zone *time.Location) (t trust.Time, ok bool) { return parse(text, zone, Until) }
 
 // CopyEnd is End for an annotated copy. Its end is a time, not a date, so 00:00:00 counts as written.

@@ -1,8 +1,10 @@
-// Package fields interprets the metadata of a licence (GB/T 36903-2018): which field a name stands for, and which time a date stands for.
+// Package fields interprets the metadata of a licence (GB/T 36903-2018): which field a name stands
+// for, and which time a date stands for.
 //
-// Sealed files, QR codes, licence stores and database tables spell the same field in many ways, in Chinese, in English or abbreviated. If
-// each reader had its own list of names, one would miss an expiry date or an identifier that another finds, and their verdicts on the same
-// licence would differ. All readers therefore use this package.
+// Sealed files, QR codes, licence stores and database tables spell the same field in many ways, in
+// Chinese, in English or abbreviated. If each reader had its own list of names, one would miss an
+// expiry date or an identifier that another finds, and their verdicts on the same licence would
+// differ. All readers therefore use this package.
 package fields
 
 import "strings"
@@ -29,14 +31,14 @@ const (
 	CopyCause
 	CopyUntil
 
-	// PersonName and PersonNumber are not of the standard. They usually describe the holder, but on a company's licence they may
-	// describe its representative.
+	// PersonName and PersonNumber are not of the standard. They usually describe the holder, but on
+	// a company's licence they may describe its representative.
 	PersonName
 	PersonNumber
 )
 
-// names has the names of each field: the standard's English one, its Chinese one, the one in answers of CertShare (GB/T 36906), and
-// others that are in use.
+// names has the names of each field: the standard's English one, its Chinese one, the one in
+// answers of CertShare (GB/T 36906), and others that are in use.
 var names = [...][]string{
 	Identifier:     {"certificateIdentifier", "证照标识", "cert_identifier", "zzbs", "电子证照标识"},
 	Title:          {"certificateName", "证照名称", "zzmc", "certName"},
@@ -81,8 +83,8 @@ var byName = func() map[string]Field {
 	return all
 }()
 
-// appendKey appends name without separators and with lower-case ASCII letters. It uses no Unicode table, because all nodes must accept
-// the same trust lists, whatever their toolchain.
+// appendKey appends name without separators and with lower-case ASCII letters. It uses no Unicode
+// table, because all nodes must accept the same trust lists, whatever their toolchain.
 func appendKey(key []byte, name string) []byte {
 	for i := 0; i < len(name); i++ {
 		switch c := name[i]; {
@@ -99,8 +101,8 @@ func appendKey(key []byte, name string) []byte {
 	return key
 }
 
-// Of returns the field that a name stands for, or 0. It ignores the case of ASCII letters, blanks, colons, hyphens and underscores, so
-// certificate_type_code is CertificateTypeCode.
+// Of returns the field that a name stands for, or 0. It ignores the case of ASCII letters, blanks,
+// colons, hyphens and underscores, so certificate_type_code is CertificateTypeCode.
 func Of(name string) Field { return byName[string(appendKey(make([]byte, 0, 64), name))] }
 
 // Standard reports whether GB/T 36903 defines f.
@@ -115,7 +117,8 @@ func (f Field) Chinese() string { return names[f][1] }
 // Short returns the name of a known field in answers of CertShare, such as certno.
 func (f Field) Short() string { return names[f][2] }
 
-// Empty reports whether text is blank, or one of the placeholders that templates and databases write into an unused field.
+// Empty reports whether text is blank, or one of the placeholders that templates and databases
+// write into an unused field.
 func Empty(text string) bool {
 	text = strings.Trim(text, " \t\r\n\u3000-—－–_/／\\")
 	if len(text) > len("undefined") {

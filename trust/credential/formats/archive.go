@@ -60,7 +60,8 @@ func inArchive(file string, b *budget.Budget) (string, error) {
 	return exactlyOne(found, describeArchive(archive))
 }
 
-// namesEntryFile reports whether s contains the name of an OFD's entry file. Viewers differ in the spellings and directories they accept.
+// namesEntryFile reports whether s contains the name of an OFD's entry file. Viewers differ in the
+// spellings and directories they accept.
 func namesEntryFile(s string) bool {
 	for rest, found := s, true; found; {
 		var before string
@@ -76,8 +77,9 @@ func namesEntryFile(s string) bool {
 	return false
 }
 
-// extract decompresses an entry of the archive file. It returns errOFD if any bytes outside the entry name an entry file, even unlisted
-// ones: a viewer could show the archive itself as a document, and a genuine file inside must not vouch for that.
+// extract decompresses an entry of the archive file. It returns errOFD if any bytes outside the
+// entry name an entry file, even unlisted ones: a viewer could show the archive itself as a
+// document, and a genuine file inside must not vouch for that.
 func extract(file string, entry *zip.File, b *budget.Budget) (string, error) {
 	if entry.UncompressedSize64 > ofd.MaxPackage {
 		return "", trust.Refuse(trust.TooLarge, "the OFD file in the archive has %d bytes, want at most %d",

@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/budget"
 )
 
-// An entry with another compression method is rejected even if it inflates, because an archiver would extract other bytes.
+// An entry with another compression method is rejected even if it inflates, because an archiver
+// would extract other bytes.
 func TestArchiveCompressionMethod(t *testing.T) {
 	const deflate64 = 9
 	for _, method := range []uint16{zip.Deflate, deflate64} {

@@ -62,7 +62,8 @@ var unsupportedImages = []struct{ begin, name string }{
 	{"GIF8", "GIF"}, {"II*\x00", "TIFF"}, {"MM\x00*", "TIFF"},
 }
 
-// describeFile returns an error that describes the unsupported file starting with data, or nil if the type is unknown.
+// describeFile returns an error that describes the unsupported file starting with data, or nil if
+// the type is unknown.
 func describeFile(data string) error {
 	for _, k := range otherFiles {
 		if strings.HasPrefix(data, k.begin) {

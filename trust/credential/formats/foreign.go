@@ -10,8 +10,8 @@ import (
 // maxForeign limits the texts that may be a province's own code, or two of them.
 const maxForeign = 8 << 10
 
-// readScan parses the text of a QR code. If it is of none of Hutong's formats, the error is a credential.Foreign with the text as it was
-// scanned, because such codes are case-sensitive.
+// readScan parses the text of a QR code. If it is of none of Hutong's formats, the error is a
+// credential.Foreign with the text as it was scanned, because such codes are case-sensitive.
 func readScan(scanned string) (*credential.Credential, error) {
 	text := normalize(scanned)
 	if IsReceipt(text) {
@@ -36,8 +36,8 @@ func readScan(scanned string) (*credential.Credential, error) {
 	return nil, credential.NewForeign(scanned, err)
 }
 
-// readScans returns the error for an image of several codes. It keeps those that readScan would pass on. If one may be a credential, it
-// keeps none, because nothing chooses between two credentials.
+// readScans returns the error for an image of several codes. It keeps those that readScan would pass
+// on. If one may be a credential, it keeps none, because nothing chooses between two credentials.
 func readScans(codes credential.ManyForeign) error {
 	var kept credential.ManyForeign
 	for _, code := range codes {
@@ -52,8 +52,8 @@ func readScans(codes credential.ManyForeign) error {
 	return kept
 }
 
-// containsCredential reports whether text is a credential, however damaged, or has one after other text. It must not be sent to anybody as
-// a code.
+// containsCredential reports whether text is a credential, however damaged, or has one after other
+// text. It must not be sent to anybody as a code.
 func containsCredential(text string) bool {
 	return strings.Contains(strings.Map(toBase45, text), "HT1:")
 }

@@ -1,11 +1,13 @@
-// Package formats turns whatever a user scanned or uploaded into a credential.Credential. It detects the format, removes any wrapping, and
-// calls that format's parser.
+// Package formats turns whatever a user scanned or uploaded into a credential.Credential. It
+// detects the format, removes any wrapping, and calls that format's parser.
 //
-// Scanners and mail systems alter what passes through them, so it accepts the unambiguous variants: codes in lower case or full-width
-// characters, surrounding whitespace, and base64. It opens JSON, a zip archive or an e-mail only if the caller declares that wrapper.
+// Scanners and mail systems alter what passes through them, so it accepts the unambiguous variants:
+// codes in lower case or full-width characters, surrounding whitespace, and base64. It opens JSON,
+// a zip archive or an e-mail only if the caller declares that wrapper.
 //
-// The danger is that a person looks at one thing while the verdict is about another. So the package never joins or guesses text, and it
-// rejects input with more than one credential. If the input can display more than the signature covers, the credential's PartOf says so.
+// The danger is that a person looks at one thing while the verdict is about another. So the package
+// never joins or guesses text, and it rejects input with more than one credential. If the input can
+// display more than the signature covers, the credential's PartOf says so.
 package formats
 
 import (
@@ -37,7 +39,8 @@ const (
 // zipMagic starts every OFD file.
 const zipMagic = "PK\x03\x04"
 
-// MediaType guesses the media type of text or of a file from its first bytes. It returns UnknownType for unrecognized binary data.
+// MediaType guesses the media type of text or of a file from its first bytes. It returns
+// UnknownType for unrecognized binary data.
 func MediaType(text string) string {
 	if strings.HasPrefix(text, zipMagic) {
 		return OFDType
@@ -63,8 +66,8 @@ func MediaType(text string) string {
 	return TextType
 }
 
-// IsFile reports whether text is a file or may wrap one. Such input can be large and needs memory in proportion. IsFile is false for QR
-// texts.
+// IsFile reports whether text is a file or may wrap one. Such input can be large and needs memory
+// in proportion. IsFile is false for QR texts.
 func IsFile(text string) bool {
 	return strings.HasPrefix(text, zipMagic) ||
 		strings.HasPrefix(text, pdfMagic) ||
@@ -75,13 +78,15 @@ func IsFile(text string) bool {
 // Read is ReadAs without a declared kind of file.
 func Read(text string, b *budget.Budget) (*credential.Credential, error) { return ReadAs(text, "", b) }
 
-// ReadAs parses an OFD file, a sealed PDF, or the text or image of a QR code. as is the kind of file that the caller takes text
-// for, as a file name's extension without the dot. It permits the wrappers AsZip, AsMail and AsJSON. Input that is not of a declared
-// kind is rejected, because a viewer for that kind would display something else. Other values of as have no effect.
+// ReadAs parses an OFD file, a sealed PDF, or the text or image of a QR code. as is the kind of
+// file that the caller takes text for, as a file name's extension without the dot. It permits the
+// wrappers AsZip, AsMail and AsJSON. Input that is not of a declared kind is rejected, because a
+// viewer for that kind would display something else. Other values of as have no effect.
 //
-// ReadAs charges b for files, including the later checks of a sealed document. Texts are too short to need a budget. Errors come from b,
-// the format's parser or package credential, and contain no personal data. A text that may be a province's own code gives a
-// credential.Foreign. A PDF may come back with a File.Flaw in place of an error.
+// ReadAs charges b for files, including the later checks of a sealed document. Texts are too short
+// to need a budget. Errors come from b, the format's parser or package credential, and contain no
+// personal data. A text that may be a province's own code gives a credential.Foreign. A PDF may
+// come back with a File.Flaw in place of an error.
 func ReadAs(text, as string, b *budget.Budget) (*credential.Credential, error) {
 	c, err := reader{b: b, as: strings.ToLower(as)}.read(text)
 	if spent := b.Err(); spent != nil { // overrides the result of an interrupted parser
@@ -91,7 +96,8 @@ func ReadAs(text, as string, b *budget.Budget) (*credential.Credential, error) {
 	return c, err
 }
 
-// maxWraps limits the layers around a credential. A zipped OFD file in a base64 e-mail attachment has three.
+// maxWraps limits the layers around a credential. A zipped OFD file in a base64 e-mail attachment
+// has three.
 const maxWraps = 4
 
 // A reader reads one layer of the input.
@@ -152,7 +158,8 @@ func (r reader) read(text string) (*credential.Credential, error) {
 	return readScan(text)
 }
 
-// readImage returns the text of the code in an image. Among several codes, it takes the credential or receipt.
+// readImage returns the text of the code in an image. Among several codes, it takes the credential
+// or receipt.
 func readImage(image []byte, b *budget.Budget) (string, error) {
 	return photo.Read(image, func(shown string) bool {
 		text := normalize(shown)
@@ -160,8 +167,9 @@ func readImage(image []byte, b *budget.Budget) (string, error) {
 	}, b)
 }
 
-// containsZip reports whether file has the three records of a zip archive (APPNOTE.TXT, 4.3.6). Other programs open an archive despite
-// bytes before and after it, and would show a different document. Fewer than one in ten million photos has all three by chance.
+// containsZip reports whether file has the three records of a zip archive (APPNOTE.TXT, 4.3.6).
+// Other programs open an archive despite bytes before and after it, and would show a different
+// document. Fewer than one in ten million photos has all three by chance.
 func containsZip(file string) bool {
 	return strings.Contains(file, "PK\x05\x06") &&
 		strings.Contains(file, "PK\x01\x02") &&

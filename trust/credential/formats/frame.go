@@ -9,15 +9,18 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/photo"
 )
 
-// MaxFrame is the size limit of a camera's frame, in bytes. The console's frames have a tenth to a third of it.
+// MaxFrame is the size limit of a camera's frame, in bytes. The console's frames have a tenth to a
+// third of it.
 const MaxFrame = 1 << 20
 
-// A Detection says whether a frame of a live camera is worth a verdict. It says nothing about a credential.
+// A Detection says whether a frame of a live camera is worth a verdict. It says nothing about a
+// credential.
 type Detection struct {
 	Codes string `json:"codes"` // none; one, which Read can judge or explain; or several credentials
 }
 
-// Detect looks for QR codes in a JPEG frame, as Read does. A frame that exhausts b has none. Refusals: TooLarge, Malformed.
+// Detect looks for QR codes in a JPEG frame, as Read does. A frame that exhausts b has none.
+// Refusals: TooLarge, Malformed.
 func Detect(frame []byte, b *budget.Budget) (Detection, error) {
 	if len(frame) > MaxFrame {
 		return Detection{}, trust.Refuse(trust.TooLarge, "the frame has %d bytes, want at most %d",

@@ -29,7 +29,8 @@ func isMail(text string) bool {
 
 // inMail returns the only OFD file attached to an e-mail, directly or in an archive.
 func inMail(text string, b *budget.Budget) (string, error) {
-	// The library cannot be interrupted, so header fields and their parameters are paid for in advance. Base64 has neither separator.
+	// The library cannot be interrupted, so header fields and their parameters are paid for in
+	// advance. Base64 has neither separator.
 	if err := b.Take(strings.Count(text, ":")+strings.Count(text, ";"), 10*budget.Element); err != nil {
 		return "", err
 	}

@@ -8,12 +8,13 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 )
 
-// blank reports whether r can be trimmed from around a credential. Base45 (RFC 9285) includes the space, but no valid group ends in
-// one.
+// blank reports whether r can be trimmed from around a credential. Base45 (RFC 9285) includes the
+// space, but no valid group ends in one.
 func blank(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' || r == '\u200b' }
 
-// normalize trims text and undoes keyboard effects on a QR text. Some scanners emulate a keyboard, so Caps Lock and input methods can
-// produce lower-case, full-width or Chinese characters. Base45 has none of these, so the mapping is unambiguous.
+// normalize trims text and undoes keyboard effects on a QR text. Some scanners emulate a keyboard,
+// so Caps Lock and input methods can produce lower-case, full-width or Chinese characters. Base45
+// has none of these, so the mapping is unambiguous.
 func normalize(text string) string {
 	text = withoutFraming(text)
 	if len(text) > 3*qrcode.MaxText || isUpperASCII(text) {
@@ -27,7 +28,8 @@ func normalize(text string) string {
 	return strings.Map(toBase45, text)
 }
 
-// What a scanner puts before the text. Chinese input methods turn ] into 】, \ into 、 and the rest into full-width forms.
+// What a scanner puts before the text. Chinese input methods turn ] into 】, \ into 、 and the rest
+// into full-width forms.
 var (
 	// ISO/IEC 15424, such as ]Q1
 	symbology = regexp.MustCompile(`^[\]］】][A-Za-zＡ-Ｚａ-ｚ][0-9A-Za-z０-９Ａ-Ｚａ-ｚ]`)
@@ -39,8 +41,9 @@ var (
 // framing reports whether r can surround a scan: a blank, STX or ETX.
 func framing(r rune) bool { return blank(r) || r == '\x02' || r == '\x03' }
 
-// withoutFraming removes what a scanner adds to the text of a code. For a code that declares a character set, a scanner follows the ECI
-// protocol (ISO/IEC 18004, 14.3): it writes each declaration as a backslash and six digits, and doubles the text's own backslashes.
+// withoutFraming removes what a scanner adds to the text of a code. For a code that declares a
+// character set, a scanner follows the ECI protocol (ISO/IEC 18004, 14.3): it writes each
+// declaration as a backslash and six digits, and doubles the text's own backslashes.
 func withoutFraming(text string) string {
 	if len(text) > 3*qrcode.MaxText { // no scan
 		return strings.TrimFunc(text, blank)
@@ -60,7 +63,8 @@ func withoutFraming(text string) string {
 	return strings.TrimFunc(text, blank)
 }
 
-// isUpperASCII reports whether text is ASCII without lower-case letters. This is the common case, which needs no mapping.
+// isUpperASCII reports whether text is ASCII without lower-case letters. This is the common case,
+// which needs no mapping.
 func isUpperASCII(text string) bool {
 	for i := range len(text) {
 		if c := text[i]; (c >= 'a' && c <= 'z') || c >= 0x80 {

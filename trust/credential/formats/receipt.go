@@ -8,7 +8,8 @@ const ReceiptPrefix = "HR1:"
 // maxReceipt is the size in bytes of the largest receipt's envelope.
 const maxReceipt = 8 << 10
 
-// IsReceipt reports whether trimmed text looks like a receipt's code or envelope. Nothing is parsed or verified.
+// IsReceipt reports whether trimmed text looks like a receipt's code or envelope. Nothing is parsed
+// or verified.
 func IsReceipt(text string) bool {
 	if strings.HasPrefix(text, ReceiptPrefix) {
 		return true

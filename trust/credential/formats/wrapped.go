@@ -77,8 +77,9 @@ func isJSON(text string) bool {
 	return text != "" && (text[0] == '{' || text[0] == '[' || text[0] == '"')
 }
 
-// IsSharingResponse reports whether text is a response of a sharing interface (GB/T 36906). The JSON object must have exactly the
-// fields head and data, so that a request with other parameters is not mistaken for one.
+// IsSharingResponse reports whether text is a response of a sharing interface (GB/T 36906). The
+// JSON object must have exactly the fields head and data, so that a request with other parameters
+// is not mistaken for one.
 func IsSharingResponse(text []byte) bool {
 	d := json.NewDecoder(bytes.NewReader(text))
 	if t, _ := d.Token(); t != json.Delim('{') {
@@ -98,8 +99,9 @@ func IsSharingResponse(text []byte) bool {
 	return names["head"] && names["data"] && string(bytes.TrimSpace(text[d.InputOffset():])) == "}"
 }
 
-// inJSON returns the only credential among the strings of a JSON text, including JSON nested in strings. It considers images only if it
-// finds nothing else, because a credential may come with a portrait.
+// inJSON returns the only credential among the strings of a JSON text, including JSON nested in
+// strings. It considers images only if it finds nothing else, because a credential may come with a
+// portrait.
 func inJSON(text string, b *budget.Budget) (string, error) {
 	var found, images []string
 	err := searchJSON(text, 0, b, func(s string) {

@@ -13,7 +13,8 @@ import (
 // A Citizen is a citizen number (公民身份号码). Printing and encoding never reveal it.
 // Use Number to read or compare it.
 type Citizen struct {
-	// fmt prints unexported fields of an enclosing struct without calling their methods, but it does not follow this pointer.
+	// fmt prints unexported fields of an enclosing struct without calling their methods, but it
+	// does not follow this pointer.
 	number *[18]byte
 }
 
@@ -46,8 +47,8 @@ func CheckCitizen(s string) (c CitizenChecks) {
 	return c
 }
 
-// ParseCitizen parses a citizen number. It returns a *RefusedError if a check fails. It rejects a lower-case x and the obsolete
-// 15-digit form.
+// ParseCitizen parses a citizen number. It returns a *RefusedError if a check fails. It rejects a
+// lower-case x and the obsolete 15-digit form.
 func ParseCitizen(s string) (Citizen, error) {
 	const what = "citizen number"
 	switch c := CheckCitizen(s); {
@@ -64,7 +65,8 @@ func ParseCitizen(s string) (Citizen, error) {
 	return Citizen{(*[18]byte)([]byte(s))}, nil
 }
 
-// Number returns the number itself, "" for the zero Citizen. It must not reach a log, a metric or an error.
+// Number returns the number itself, "" for the zero Citizen. It must not reach a log, a metric or
+// an error.
 func (c Citizen) Number() string {
 	if c.number == nil {
 		return ""
@@ -82,8 +84,8 @@ func (c Citizen) Province() trust.Province {
 	return citizenProvince(c.Number())
 }
 
-// citizenProvince returns the province of an area code. Residence permits for Hong Kong, Macao and Taiwan start with 81, 82 and 83.
-// GB/T 2260 has no entry for 83.
+// citizenProvince returns the province of an area code. Residence permits for Hong Kong, Macao and
+// Taiwan start with 81, 82 and 83. GB/T 2260 has no entry for 83.
 func citizenProvince(number string) trust.Province {
 	if number[:2] == "83" {
 		return "710000"

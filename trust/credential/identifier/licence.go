@@ -17,8 +17,8 @@ const (
 	typeLength = usccLength + 3
 )
 
-// A Licence is a parsed licence identifier. The zero value means none. The serial may identify a person, so String omits it. Text
-// returns the full identifier.
+// A Licence is a parsed licence identifier. The zero value means none. The serial may identify a
+// person, so String omits it. Text returns the full identifier.
 type Licence struct {
 	Type    string // 证照类型代码: the defining authority's credit code and three digits
 	Issuer  string // 证照颁发机构代码: a credit code, or what the issuer wrote in its place
@@ -30,9 +30,9 @@ type Licence struct {
 // serialSeparators removes the separators that the check character ignores.
 var serialSeparators = strings.NewReplacer("_", "", "-", "")
 
-// ParseLicence parses an identifier and returns all its defects. It requires the standard's form, root and check character. It accepts
-// and reports an issuer that is not a credit code, because such identifiers are in use. On a fatal defect it returns a zero Licence and
-// a *RefusedError.
+// ParseLicence parses an identifier and returns all its defects. It requires the standard's form,
+// root and check character. It accepts and reports an issuer that is not a credit code, because
+// such identifiers are in use. On a fatal defect it returns a zero Licence and a *RefusedError.
 func ParseLicence(s string) (Licence, []Defect, error) {
 	const what = "licence identifier"
 	pieces := strings.Split(s, ".")
@@ -86,7 +86,8 @@ func ParseLicence(s string) (Licence, []Defect, error) {
 	return Licence{Type: kind, Issuer: issuer, Serial: serial, Version: number, Check: want}, defects, nil
 }
 
-// NewLicence builds an identifier and computes its check character. It rejects the same identifiers as ParseLicence.
+// NewLicence builds an identifier and computes its check character. It rejects the same identifiers
+// as ParseLicence.
 func NewLicence(kind, issuer, serial string, version int) (Licence, error) {
 	check, _ := CheckCharacter(fmt.Sprintf("%s%s%s%03d", kind, issuer, serial, version))
 	l, _, err := ParseLicence(Licence{kind, issuer, serial, version, check}.Text())

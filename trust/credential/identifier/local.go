@@ -7,25 +7,29 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/characters"
 )
 
-// localPrefix starts the name of a licence by its province's own number, such as the license_code of 广东.
+// localPrefix starts the name of a licence by its province's own number, such as the license_code
+// of 广东.
 const localPrefix = "LOCAL:"
 
-// A Name is one of the two names of a licence: its identifier, or LOCAL:TYPE:ISSUER:NUMBER. The type and the issuer are part of a local
-// name because numbers repeat among them. The zero value means none. See docs/spec.md.
+// A Name is one of the two names of a licence: its identifier, or LOCAL:TYPE:ISSUER:NUMBER. The
+// type and the issuer are part of a local name because numbers repeat among them. The zero value
+// means none. See docs/spec.md.
 type Name struct {
 	Type   string
 	Issuer string // empty only in a local name that a requester left open
 	text   string
 }
 
-// LocalName returns the text of a local name, without the blanks with which databases pad. It validates nothing; see ParseName.
+// LocalName returns the text of a local name, without the blanks with which databases pad. It
+// validates nothing; see ParseName.
 func LocalName(kind, issuer, number string) string {
 	return Canonical(
 		localPrefix + strings.TrimSpace(kind) + ":" + strings.TrimSpace(issuer) + ":" + strings.TrimSpace(number),
 	)
 }
 
-// ParseName parses an identifier or a local name in its Canonical spelling. The error does not quote text.
+// ParseName parses an identifier or a local name in its Canonical spelling. The error does not
+// quote text.
 func ParseName(text string) (Name, error) {
 	rest, local := strings.CutPrefix(text, localPrefix)
 	if !local {

@@ -51,7 +51,8 @@ var provinces = map[trust.Province]name{
 	"820000":      {"澳门特别行政区", "Macao"},
 }
 
-// ProvinceName returns the names of a GB/T 2260 province or of the central bodies. ok is false for other codes.
+// ProvinceName returns the names of a GB/T 2260 province or of the central bodies. ok is false for
+// other codes.
 func ProvinceName(p trust.Province) (zh, en string, ok bool) {
 	n, ok := provinces[p]
 	return n.zh, n.en, ok
@@ -60,8 +61,8 @@ func ProvinceName(p trust.Province) (zh, en string, ok bool) {
 // Provinces returns the codes that ProvinceName knows, in order.
 func Provinces() []trust.Province { return slices.Sorted(maps.Keys(provinces)) }
 
-// Home derives a province from characters 3 to 8 of an 18-character issuer code, or from a 6-digit region code. It ignores the check
-// character. The result is a lookup hint and authenticates nothing.
+// Home derives a province from characters 3 to 8 of an 18-character issuer code, or from a 6-digit
+// region code. It ignores the check character. The result is a lookup hint and authenticates nothing.
 func Home(code string) (trust.Province, bool) {
 	switch {
 	case len(code) == usccLength:

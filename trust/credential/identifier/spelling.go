@@ -6,12 +6,12 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Verbatim precedes an identifier that an authority has issued although it breaks GB/T 36904. Without the prefix such a text is
-// probably a mistake, and an event about it would reach no credential.
+// Verbatim precedes an identifier that an authority has issued although it breaks GB/T 36904. Without
+// the prefix such a text is probably a mistake, and an event about it would reach no credential.
 const Verbatim = "verbatim:"
 
-// Canonical returns the one spelling of a licence identifier: with upper-case ASCII letters, with its root, and without Verbatim. It
-// validates nothing; see Check.
+// Canonical returns the one spelling of a licence identifier: with upper-case ASCII letters, with
+// its root, and without Verbatim. It validates nothing; see Check.
 func Canonical(text string) string {
 	text = strings.Map(func(r rune) rune {
 		if 'a' <= r && r <= 'z' {
@@ -27,8 +27,8 @@ func Canonical(text string) string {
 	return text
 }
 
-// Check returns a Malformed refusal unless text is a spelling of a licence identifier, a whole local Name, or Verbatim and 1 to 256 visible ASCII
-// characters. The error does not quote text.
+// Check returns a Malformed refusal unless text is a spelling of a licence identifier, a whole
+// local Name, or Verbatim and 1 to 256 visible ASCII characters. The error does not quote text.
 func Check(text string) error {
 	if rest, marked := strings.CutPrefix(text, Verbatim); marked {
 		if rest == "" ||

@@ -12,12 +12,13 @@ const (
 	usccAlphabet = "0123456789ABCDEFGHJKLMNPQRTUWXY" // 31 characters: no I O S V Z
 )
 
-// A USCC is a unified social credit code: registration department (1), kind of body (1), region (6), organization
-// code with its own check (9), check character (1).
+// A USCC is a unified social credit code: registration department (1), kind of body (1), region
+// (6), organization code with its own check (9), check character (1).
 type USCC string
 
-// ParseUSCC checks the form and the check character of a code. Errors are of type *RefusedError. The embedded organization code may
-// fail its own check (see OrganizationCodeOK), because such codes have been issued.
+// ParseUSCC checks the form and the check character of a code. Errors are of type *RefusedError.
+// The embedded organization code may fail its own check (see OrganizationCodeOK), because such
+// codes have been issued.
 func ParseUSCC(s string) (USCC, error) {
 	const what = "unified social credit code"
 	if len(s) != usccLength || !isDigits(s[2:8]) || !characters.Only(s, usccAlphabet, usccLength) {
@@ -37,8 +38,8 @@ func soundUSCC(s string) bool {
 	return err == nil && u.OrganizationCodeOK()
 }
 
-// MakeUSCC makes a code of its parts with both check characters: department and kind of body (2 characters), region
-// (6 digits), and the first 8 characters of the organization code.
+// MakeUSCC makes a code of its parts with both check characters: department and kind of body (2
+// characters), region (6 digits), and the first 8 characters of the organization code.
 func MakeUSCC(body, region, organization string) (USCC, error) {
 	if len(body) != 2 || len(region) != 6 || len(organization) != 8 || !isBase36(organization) {
 		return "", fmt.Errorf("making a credit code: got parts of %d, %d and %d characters, want 2, 6 and 8 of 0-9 A-Z",
@@ -76,7 +77,8 @@ func (u USCC) Defects() []Defect {
 	return []Defect{OrganizationCodeCheckFails}
 }
 
-// usccCheck computes the check character of GB 32100 over 17 characters of the alphabet: weights 3^i mod 31.
+// usccCheck computes the check character of GB 32100 over 17 characters of the alphabet: weights
+// 3^i mod 31.
 func usccCheck(first17 string) byte {
 	sum := 0
 	weight := 1

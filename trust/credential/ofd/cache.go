@@ -10,12 +10,13 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 )
 
-// Credentials of one type share most of their bytes: fonts, backgrounds, templates and the seal. The cache stores such files with their
-// SM3, which saves decompressing and hashing them. It also stores parsed signer and maker certificates. It affects only speed: a hit
-// requires identical bytes, and the budget is charged either way.
+// Credentials of one type share most of their bytes: fonts, backgrounds, templates and the seal.
+// The cache stores such files with their SM3, which saves decompressing and hashing them. It also
+// stores parsed signer and maker certificates. It affects only speed: a hit requires identical
+// bytes, and the budget is charged either way.
 //
-// A client can detect cache hits by timing, so the cache must not store personal data. It admits a file or certificate only after
-// seeing it in valid documents of three different holders.
+// A client can detect cache hits by timing, so the cache must not store personal data. It admits a
+// file or certificate only after seeing it in valid documents of three different holders.
 
 const (
 	maxCacheBytes = 64 << 20 // compressed plus uncompressed
@@ -30,8 +31,8 @@ const (
 // sharedCache serves the whole process.
 var sharedCache = newCache(maxCacheBytes)
 
-// A cache stores files in two generations. When the young one is full, it replaces the old one. A hit moves a file to the young
-// generation. A cache is safe for concurrent use.
+// A cache stores files in two generations. When the young one is full, it replaces the old one. A
+// hit moves a file to the young generation. A cache is safe for concurrent use.
 type cache struct {
 	limit int          // bytes of both generations
 	seed  maphash.Seed // prevents chosen collisions in sighted
@@ -121,7 +122,8 @@ func (m *cache) observe(e *entry, holder string) {
 	}
 }
 
-// isShared records that holder has the object with this digest, and reports whether enough holders have it. The caller holds mu.
+// isShared records that holder has the object with this digest, and reports whether enough holders
+// have it. The caller holds mu.
 func (m *cache) isShared(digest []byte, holder string) bool {
 	what := maphash.Bytes(m.seed, digest)
 	whose := maphash.String(m.seed, holder)

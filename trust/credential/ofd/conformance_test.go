@@ -114,8 +114,9 @@ func readPEM(t *testing.T, dir, name string) *certs.Certificate {
 	return c
 }
 
-// TestConformanceOFDFiles compares each step for every OFD file with expected.json. It pins the available signer and maker
-// certificates, because their CA lacks keyCertSign (see TestConformanceOFDStrictChain).
+// TestConformanceOFDFiles compares each step for every OFD file with expected.json. It pins the
+// available signer and maker certificates, because their CA lacks keyCertSign (see
+// TestConformanceOFDStrictChain).
 func TestConformanceOFDFiles(t *testing.T) {
 	dir, all := readSamples(t)
 	found, err := filepath.Glob(filepath.Join(dir, "*.ofd"))
@@ -400,7 +401,8 @@ func TestConformanceOFDSeals(t *testing.T) {
 	}
 }
 
-// No signature passes under a CA without keyCertSign, even though that CA signed the signer's certificate.
+// No signature passes under a CA without keyCertSign, even though that CA signed the signer's
+// certificate.
 func TestConformanceOFDStrictChain(t *testing.T) {
 	dir, all := readSamples(t)
 	const ca = "certs/ofdrw-root.pem"

@@ -10,8 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// contents is the part of a package's analysis that does not depend on trust: parsed signatures, embedded certificates and reference
-// digests. It is computed once and is immutable.
+// contents is the part of a package's analysis that does not depend on trust: parsed signatures,
+// embedded certificates and reference digests. It is computed once and is immutable.
 type contents struct {
 	metadata      *Metadata
 	unsupported   string
@@ -98,9 +98,10 @@ func (p *Package) readAll() (*contents, error) {
 	return r, nil
 }
 
-// unshown reports whether a file is never displayed. That applies to structural files and to data that signing tools leave next to a
-// signature, such as signFilePaths.dat. The entry file may be unsigned, so an attacker can make any file the document root. Roots
-// therefore always count as displayed, and covered files determine the rest. If there is a choice of roots, the entry file counts too.
+// unshown reports whether a file is never displayed. That applies to structural files and to data that
+// signing tools leave next to a signature, such as signFilePaths.dat. The entry file may be unsigned,
+// so an attacker can make any file the document root. Roots therefore always count as displayed, and
+// covered files determine the rest. If there is a choice of roots, the entry file counts too.
 func (r *contents) unshown(file string) bool {
 	if r.roots[file] || (file == entryFile && r.entryChooses) {
 		return false
@@ -110,8 +111,8 @@ func (r *contents) unshown(file string) bool {
 	return r.structural[file] || ((ext == ".dat" || ext == ".esl") && r.signatureDirs[path.Dir(file)])
 }
 
-// Content returns the paths of the entry file and of the files that s covers, in package order and without the files of any signature.
-// s must come from p.Verify.
+// Content returns the paths of the entry file and of the files that s covers, in package order and
+// without the files of any signature. s must come from p.Verify.
 func (p *Package) Content(s *Signature) (paths []string) {
 	for _, e := range p.entries {
 		if e.path == entryFile || (!p.contents.structural[e.path] && slices.Contains(s.Covered, e.path)) {
@@ -122,8 +123,9 @@ func (p *Package) Content(s *Signature) (paths []string) {
 	return paths
 }
 
-// digest identifies the document by an SM3 over the paths and digests of all files, in order. It reuses the digests computed for the
-// references, and it does not change when the files are recompressed.
+// digest identifies the document by an SM3 over the paths and digests of all files, in order. It
+// reuses the digests computed for the references, and it does not change when the files are
+// recompressed.
 func (r *contents) digest(p *Package) trust.Digest {
 	h := sm3.New()
 	h.Write([]byte("hutong/ofd/v1\x00"))

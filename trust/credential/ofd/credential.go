@@ -11,14 +11,17 @@ import (
 // Format is the name of this format in an anchor's formats[].
 const Format = "OFD"
 
-// Read parses an OFD file as a credential. The issuer's signature is the first that references the licence's metadata, or else the first
-// with a certificate. See credential.Credential.Extend for the later ones.
+// Read parses an OFD file as a credential. The issuer's signature is the first that references the
+// licence's metadata, or else the first with a certificate. See credential.Credential.Extend for
+// the later ones.
 //
-// The claims come from the metadata. The issue time is the signing time that the signer claims; the verdict checks any time stamp. The
-// credential has no status handle, so its status is looked up by its identifier. Without one, it is a bare file.
+// The claims come from the metadata. The issue time is the signing time that the signer claims; the
+// verdict checks any time stamp. The credential has no status handle, so its status is looked up by
+// its identifier. Without one, it is a bare file.
 //
-// All work on the file, including CheckSeals, is charged to b. The error is a budget error, credential.ErrUnsigned or a trust.Refusal.
-// Read rejects malformed packages, files without a signer's certificate, and contradictory metadata.
+// All work on the file, including CheckSeals, is charged to b. The error is a budget error,
+// credential.ErrUnsigned or a trust.Refusal. Read rejects malformed packages, files without a
+// signer's certificate, and contradictory metadata.
 func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 	p, err := Open(file, b)
 	if err != nil {
@@ -101,8 +104,9 @@ func (m *Metadata) Describe(c *credential.Credential) error {
 	return nil
 }
 
-// issuer returns the index of the issuer's signature as described at Read, or −1. A reference counts even if its digest differs.
-// Otherwise a later signer whose tool changes the entry file would become the issuer.
+// issuer returns the index of the issuer's signature as described at Read, or −1. A reference
+// counts even if its digest differs. Otherwise a later signer whose tool changes the entry file
+// would become the issuer.
 func (r *contents) issuer() int {
 	usable := func(s *verification) bool { return s.Unusable() == nil }
 	if r.metadata.ofLicence() {
@@ -123,7 +127,8 @@ func (r *contents) signedAgain(index int) bool {
 		slices.ContainsFunc(r.signatures[:index], func(s *verification) bool { return !s.whole })
 }
 
-// coversAll reports whether s covers the licence's metadata and all displayed files, and all its references are intact.
+// coversAll reports whether s covers the licence's metadata and all displayed files, and all its
+// references are intact.
 func (r *contents) coversAll(p *Package, s *verification) bool {
 	if !s.hashed() || s.Missing > 0 || len(s.Altered) > 0 || !r.coversClaims(s) {
 		return false
@@ -138,8 +143,9 @@ func (r *contents) coversClaims(s *verification) bool {
 	return !r.metadata.ofLicence() || (s.hashed() && s.xml.references.covered[r.metadata.File])
 }
 
-// file returns the ranges of a package whose issuer's signature is own. A range is a Signature.xml: every change to it breaks the
-// signature, and neither the signed value nor the zip packing is part of it.
+// file returns the ranges of a package whose issuer's signature is own. A range is a Signature.xml:
+// every change to it breaks the signature, and neither the signed value nor the zip packing is part
+// of it.
 func (r *contents) file(own *verification) *credential.File {
 	f := &credential.File{Own: own.xml.digest, Partial: !own.whole}
 	for _, s := range r.signatures {

@@ -28,9 +28,10 @@ type document struct {
 // maxRef is the maximum length of a reference in bytes. It allows for some ".." segments.
 const maxRef = 2 * maxName
 
-// Resolve returns the path that ref names relative to the file base. A leading slash means the package root. Otherwise vendors mean
-// either the directory of base (as the standard says) or the root. If neither has the file, Resolve tries the directories in between.
-// found is false if the reference is ambiguous.
+// Resolve returns the path that ref names relative to the file base. A leading slash means the
+// package root. Otherwise vendors mean either the directory of base (as the standard says) or the
+// root. If neither has the file, Resolve tries the directories in between. found is false if the
+// reference is ambiguous.
 func (p *Package) Resolve(base, ref string) (file string, found bool) {
 	ref = strings.TrimSpace(ref)
 	if ref == "" || len(ref) > maxRef || strings.ContainsRune(ref, '\\') {
@@ -155,7 +156,8 @@ func (p *Package) readEntry() (documents []document, items []Item, err error) {
 	return documents, items, err
 }
 
-// hasOneRoot reports whether documents name one root, and it is the only file of the package at which a viewer can start.
+// hasOneRoot reports whether documents name one root, and it is the only file of the package at
+// which a viewer can start.
 func (p *Package) hasOneRoot(documents []document) bool {
 	if len(documents) != 1 || len(documents[0].roots) != 1 {
 		return false

@@ -8,8 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 )
 
-// Real signatures omit the entry file, so an attacker can rewrite it. It must not be able to turn the unsigned files next to a
-// signature into the document.
+// Real signatures omit the entry file, so an attacker can rewrite it. It must not be able to turn
+// the unsigned files next to a signature into the document.
 func TestEntryFileNotCovered(t *testing.T) {
 	const (
 		folder  = "Doc_0/Signs/Sign_0/"

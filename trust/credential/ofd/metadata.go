@@ -17,7 +17,8 @@ import (
 // An Item is a raw metadata field. It is personal data and must not appear in logs, metrics or errors.
 type Item struct{ Name, Value string }
 
-// Metadata describes the credential (GB/T 36903-2018). It is untrusted until the caller has checked that a signature covers File.
+// Metadata describes the credential (GB/T 36903-2018). It is untrusted until the caller has checked
+// that a signature covers File.
 type Metadata struct {
 	File  string // path of the file that contains it
 	Items []Item // all, in order
@@ -51,8 +52,8 @@ func appendItem(items *[]Item, e *element) error {
 // sideFile matches the name of a separate metadata file.
 var sideFile = regexp.MustCompile(`(?i)^cus[tl]omdatas?\.xml$`)
 
-// readMetadata returns the metadata from the entry file if that describes a licence, or else from a separate file if there is one. It
-// returns nil if there is none.
+// readMetadata returns the metadata from the entry file if that describes a licence, or else from a
+// separate file if there is one. It returns nil if there is none.
 func (p *Package) readMetadata(items []Item) *Metadata {
 	m := &Metadata{File: entryFile, Items: items}
 	inEntry := m.ofLicence()
@@ -86,8 +87,8 @@ func (p *Package) readMetadata(items []Item) *Metadata {
 	return m
 }
 
-// ofLicence reports whether m states a field of a licence. Other metadata is the data of the file's maker, such as the name of its
-// program, and need not be signed. m may be nil.
+// ofLicence reports whether m states a field of a licence. Other metadata is the data of the file's
+// maker, such as the name of its program, and need not be signed. m may be nil.
 func (m *Metadata) ofLicence() bool {
 	return m != nil &&
 		slices.ContainsFunc(m.Items, func(item Item) bool {
@@ -140,7 +141,8 @@ func (m *Metadata) readFields() {
 	}
 
 	if err != nil && !slices.ContainsFunc(defects, hidesCodes) {
-		// Only the check character, serial or version is wrong, as reported above. Type and issuer are still usable.
+		// Only the check character, serial or version is wrong, as reported above. Type and issuer
+		// are still usable.
 		pieces := strings.Split(m.Identifier, ".")
 		licence.Type = pieces[5]
 		licence.Issuer = pieces[6]
@@ -158,7 +160,8 @@ func (m *Metadata) readFields() {
 	})
 }
 
-// setOnce sets a field that the metadata may state under several names. Different values are a contradiction.
+// setOnce sets a field that the metadata may state under several names. Different values are a
+// contradiction.
 func setOnce[T comparable](m *Metadata, name string, field *T, value T) {
 	if *field = cmp.Or(*field, value); *field != value {
 		m.Defects = append(m.Defects, "metadata-contradiction: "+name)
@@ -189,8 +192,9 @@ func hidesCodes(d identifier.Defect) bool {
 		d == identifier.MalformedIssuer
 }
 
-// reconcile chooses between a stated code and the code in the identifier. Different codes are a contradiction only if both are
-// well-formed. Real documents use local type codes, and identifiers with a region in place of the authority.
+// reconcile chooses between a stated code and the code in the identifier. Different codes are a
+// contradiction only if both are well-formed. Real documents use local type codes, and identifiers
+// with a region in place of the authority.
 func (m *Metadata) reconcile(field, stated, inIdentifier string, sound func(string) bool) string {
 	switch {
 	case stated == "" || stated == inIdentifier:
@@ -208,8 +212,8 @@ func (m *Metadata) reconcile(field, stated, inIdentifier string, sound func(stri
 	return stated
 }
 
-// holder identifies the document's holder. It returns the holder code, or else the identifier without its version, which copies and
-// renewals share.
+// holder identifies the document's holder. It returns the holder code, or else the identifier
+// without its version, which copies and renewals share.
 func (m *Metadata) holder() string {
 	if m == nil {
 		return ""

@@ -11,8 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 )
 
-// TestMutations flips each byte of the referenced files, Signature.xml and the SignedValue, in each form. A mutant may pass only if it
-// parses to the same values and reports an additional defect.
+// TestMutations flips each byte of the referenced files, Signature.xml and the SignedValue, in each
+// form. A mutant may pass only if it parses to the same values and reports an additional defect.
 func TestMutations(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	for _, form := range []string{ofdtest.V1, ofdtest.V4, ofdtest.V5, ofdtest.Message, ofdtest.Bare} {

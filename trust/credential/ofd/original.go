@@ -16,7 +16,8 @@ import (
 // OriginalField is the name of the metadata field of OriginalItem.
 const OriginalField = "HutongOriginal"
 
-// OriginalItem returns the metadata field in which a copy names its original's signature (docs/formats/copy.md).
+// OriginalItem returns the metadata field in which a copy names its original's signature
+// (docs/formats/copy.md).
 func OriginalItem(s *Signature) Item {
 	issuance := statuslog.IssuanceSubject(s.Message, s.Value)
 	value := fmt.Sprint(int64(s.SigningTime))
@@ -73,7 +74,8 @@ func parseSeconds(text string) trust.Time {
 	return trust.Time(n)
 }
 
-// parsePair parses a subject in hexadecimal and a certificate in base64. The certificate is nil if either is malformed.
+// parsePair parses a subject in hexadecimal and a certificate in base64. The certificate is nil if
+// either is malformed.
 func parsePair(subject, encoded string) (s trust.Subject, _ *certs.Certificate) {
 	der, err := base64.StdEncoding.DecodeString(encoded)
 	if err != nil || s.UnmarshalText([]byte(subject)) != nil {

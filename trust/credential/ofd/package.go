@@ -34,11 +34,13 @@ type Package struct {
 	readErr  error
 }
 
-// Open decompresses an OFD file. All work on the package, including Verify, is charged to b. The error is a budget error or a
-// trust.Refusal (TooLarge or Malformed). It names the violated rule and never quotes file content.
+// Open decompresses an OFD file. All work on the package, including Verify, is charged to b. The
+// error is a budget error or a trust.Refusal (TooLarge or Malformed). It names the violated rule
+// and never quotes file content.
 //
-// If an archive is ambiguous, a viewer could display content that was not verified. Open therefore rejects duplicate paths, paths that
-// differ only in case or contain "..", overlapping entries, bytes outside the entries, and local headers that contradict the directory.
+// If an archive is ambiguous, a viewer could display content that was not verified. Open therefore
+// rejects duplicate paths, paths that differ only in case or contain "..", overlapping entries,
+// bytes outside the entries, and local headers that contradict the directory.
 func Open(file []byte, b *budget.Budget) (*Package, error) {
 	if len(file) > MaxPackage {
 		return nil, trust.Refuse(trust.TooLarge, "file of %d bytes, want at most %d", len(file), MaxPackage)
@@ -153,7 +155,8 @@ func (p *Package) File(path string) ([]byte, bool) {
 	return p.entries[i].data, true
 }
 
-// checkName validates an entry name. It returns the path with a leading slash and reports whether it is a directory.
+// checkName validates an entry name. It returns the path with a leading slash and reports whether
+// it is a directory.
 func checkName(name string) (clean string, isDir bool, err error) {
 	switch {
 	case name == "" || len(name) > maxName:

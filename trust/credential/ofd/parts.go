@@ -27,7 +27,8 @@ type signatureXML struct {
 	references references
 }
 
-// references is the result of comparing the digests in a Signature.xml with the files. The zero value means they were not compared.
+// references is the result of comparing the digests in a Signature.xml with the files. The zero
+// value means they were not compared.
 type references struct {
 	method           digests.Algorithm
 	covered, altered map[string]bool
@@ -68,7 +69,8 @@ func (p *Package) signedValue(of *parts, file string) *signedValue {
 	return v
 }
 
-// refusal returns the error for a file whose first signature is j, and whose signatures are all unusable.
+// refusal returns the error for a file whose first signature is j, and whose signatures are all
+// unusable.
 func (j *verification) refusal() error {
 	why := j.Unusable()
 	if j.value != nil && j.value.err != nil {
@@ -82,7 +84,8 @@ func (j *verification) refusal() error {
 	return malformed("the file has no readable signature: %v", j.Unusable())
 }
 
-// digest returns the SM3 of a file and stores it for later calls. It may only be called from within read.
+// digest returns the SM3 of a file and stores it for later calls. It may only be called from within
+// read.
 func (p *Package) digest(file string) trust.Digest {
 	e := &p.entries[p.byPath[file]]
 	if !e.hashed {
@@ -105,8 +108,9 @@ func (p *Package) hasDigest(file string, method digests.Algorithm, want []byte) 
 	return p.budget.Take(len(data), budget.Byte) == nil && bytes.Equal(want, method.Sum(data))
 }
 
-// compare checks the digests of the files that a Signature.xml references. A reference always starts at the package root. Otherwise a
-// file could be moved to where this package finds it and a viewer does not.
+// compare checks the digests of the files that a Signature.xml references. A reference always
+// starts at the package root. Otherwise a file could be moved to where this package finds it and a
+// viewer does not.
 func (p *Package) compare(info *signedInfo) (r references) {
 	method := digests.Named(info.checkMethod)
 	if !method.Accepted() {

@@ -28,7 +28,8 @@ func endingInZero(xml []byte) []byte {
 	}
 }
 
-// Non-standard BIT STRINGs pass with a defect, even if a digest, signature or time stamp lost its trailing zeros.
+// Non-standard BIT STRINGs pass with a defect, even if a digest, signature or time stamp lost its
+// trailing zeros.
 func TestBitStrings(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	for _, form := range []string{ofdtest.V1, ofdtest.V4, ofdtest.V5} {
@@ -67,7 +68,8 @@ func TestBitStrings(t *testing.T) {
 	}
 }
 
-// A checksum or padding after a deflate stream passes with a defect. Longer data, and bytes that look like zip records, are rejected.
+// A checksum or padding after a deflate stream passes with a defect. Longer data, and bytes that
+// look like zip records, are rejected.
 func TestChecksums(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	files := ofdtest.Document("ZZBH", "1").Sign(t, ofdtest.Signing{Value: value(t, a, ofdtest.V4)})
@@ -100,7 +102,8 @@ func TestChecksums(t *testing.T) {
 	}
 }
 
-// withSum returns bytes with this Adler-32: the sum of all bytes and one, and above it the sum of those sums.
+// withSum returns bytes with this Adler-32: the sum of all bytes and one, and above it the sum of
+// those sums.
 func withSum(want uint32) []byte {
 	low := want & 0xffff
 	data := append(bytes.Repeat([]byte{0xff}, int(low-1)/0xff), byte((low-1)%0xff))
@@ -156,7 +159,8 @@ func TestQuirks(t *testing.T) {
 	}
 }
 
-// Only a valid signature by the issuer over all displayed files makes up for gaps in an earlier signature.
+// Only a valid signature by the issuer over all displayed files makes up for gaps in an earlier
+// signature.
 func TestSignedAgain(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	other := a.Issue(t, certs.Template{CommonName: "Another Signer", NotBefore: ofdtest.Begin, NotAfter: ofdtest.End})

@@ -54,9 +54,10 @@ func (j *verification) setReferences() {
 // hashed reports whether the reference digests were compared.
 func (j *verification) hashed() bool { return j.readable && !j.Has(sealcheck.CodeCheckMethod) }
 
-// checkReferences classifies digest mismatches. A later signature changes the signature list and possibly the entry file, which breaks
-// an earlier signature over the whole document. That case is reported separately from tampering. It still does not pass, because the
-// entry file contains the metadata.
+// checkReferences classifies digest mismatches. A later signature changes the signature list and
+// possibly the entry file, which breaks an earlier signature over the whole document. That case is
+// reported separately from tampering. It still does not pass, because the entry file contains the
+// metadata.
 func (j *verification) checkReferences(later *laterSignatures, lists map[string]bool) {
 	if !j.hashed() {
 		return

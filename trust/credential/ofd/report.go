@@ -48,7 +48,8 @@ type Report struct {
 	Unsupported     string // an unsupported feature of the package, or ""
 }
 
-// Outcome returns the worst outcome of all signatures. It is at best Unknown if the package is unsigned or uses an unsupported feature.
+// Outcome returns the worst outcome of all signatures. It is at best Unknown if the package is
+// unsigned or uses an unsupported feature.
 func (r *Report) Outcome() sealcheck.Outcome {
 	worst := sealcheck.Passed
 	if len(r.Signatures) == 0 || r.Unsupported != "" {

@@ -108,7 +108,8 @@ func (x *sealed) CheckSeals(t credential.SealTrust) (found []credential.SealFind
 	return append(found, r.Signatures[issuer].Findings()...)
 }
 
-// CacheSharedParts implements credential.Sealed. It offers the cache the files that the issuer signed, the seal and both certificates.
+// CacheSharedParts implements credential.Sealed. It offers the cache the files that the issuer
+// signed, the seal and both certificates.
 func (x *sealed) CacheSharedParts() {
 	j := x.p.contents.signatures[x.issuer()]
 	for i := range x.p.entries {

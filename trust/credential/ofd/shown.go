@@ -14,8 +14,8 @@ import (
 // ErrOtherFormat is returned when a credential did not come from Read.
 var ErrOtherFormat = errors.New("the credential is not an OFD file")
 
-// Shown is the part of a package that may be drawn. Other files cannot be reached through it, and do not change what a reference names.
-// It is immutable.
+// Shown is the part of a package that may be drawn. Other files cannot be reached through it, and
+// do not change what a reference names. It is immutable.
 type Shown struct {
 	Root    string  // path of the document's root
 	Stamps  []Stamp // in the order of the signatures
@@ -33,11 +33,11 @@ type Stamp struct {
 	Issuers bool   // it is one of the issuer's signatures
 }
 
-// Signed returns the files that the issuer's signature of c covers. Signed verifies it under its own certificate and consults no trust
-// list. The work is charged to the budget of Read.
+// Signed returns the files that the issuer's signature of c covers. Signed verifies it under its
+// own certificate and consults no trust list. The work is charged to the budget of Read.
 //
-// The error is ErrOtherFormat, a budget error or a trust.Refusal. Signed refuses a signature that does not verify, altered files, and
-// an unsigned entry file that chooses among signed roots.
+// The error is ErrOtherFormat, a budget error or a trust.Refusal. Signed refuses a signature that
+// does not verify, altered files, and an unsigned entry file that chooses among signed roots.
 func Signed(c *credential.Credential) (*Shown, error) {
 	x, ok := c.Sealed.(*sealed)
 	if !ok {
@@ -90,8 +90,8 @@ func Signed(c *credential.Credential) (*Shown, error) {
 	return s, nil
 }
 
-// SealPicture returns all files of a seal's picture that is itself an OFD file. The seal's maker signed them, so it checks no
-// signature and returns no stamps. The errors are those of Open.
+// SealPicture returns all files of a seal's picture that is itself an OFD file. The seal's maker
+// signed them, so it checks no signature and returns no stamps. The errors are those of Open.
 func SealPicture(picture []byte, b *budget.Budget) (*Shown, error) {
 	p, err := Open(picture, b)
 	if err != nil {
@@ -134,8 +134,9 @@ func (p *Package) show(paths []string) (*Shown, error) {
 	return s, nil
 }
 
-// File returns the path and the bytes of the file that ref names from the file base, or "" and nil. The caller must not change the
-// bytes. Letter case may differ, as it does in real files: Open has refused twins.
+// File returns the path and the bytes of the file that ref names from the file base, or "" and nil.
+// The caller must not change the bytes. Letter case may differ, as it does in real files: Open has
+// refused twins.
 func (s *Shown) File(base, ref string) (file string, data []byte) {
 	file, found := s.files.Resolve(base, ref)
 	if other := s.folded[strings.ToLower(file)]; !found && other != "" && other != file {

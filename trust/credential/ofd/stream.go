@@ -8,13 +8,16 @@ import (
 	"github.com/hutong-project/hutong/trust/budget"
 )
 
-// Streaming zip readers ignore the central directory. They read the local headers in order, and the last entry with a given path wins.
-// The checks in this file ensure that such readers see the same entries as this package.
+// Streaming zip readers ignore the central directory. They read the local headers in order, and the
+// last entry with a given path wins. The checks in this file ensure that such readers see the same
+// entries as this package.
 
-// records lists the record signatures that streaming readers search for when an entry's length is unknown.
+// records lists the record signatures that streaming readers search for when an entry's length is
+// unknown.
 var records = []string{"PK\x01\x02", "PK\x03\x04", "PK\x05\x06", "PK\x06\x06", "PK\x07\x08"}
 
-// readLocal checks the local header against the directory entry. before is the file up to the central directory.
+// readLocal checks the local header against the directory entry. before is the file up to the
+// central directory.
 func (h *header) readLocal(before []byte, b *budget.Budget) error {
 	if h.offset > len(before)-localSize || !bytes.HasPrefix(before[h.offset:], []byte("PK\x03\x04")) {
 		return malformed("the entry %.64q has no local header", h.name)
@@ -45,7 +48,8 @@ func (h *header) readLocal(before []byte, b *budget.Budget) error {
 		return errEncrypted
 	}
 
-	// The CRC is not compared. A wrong CRC can make a reader reject the entry, but cannot change its content.
+	// The CRC is not compared. A wrong CRC can make a reader reject the entry, but cannot change
+	// its content.
 	compressed := u32(local[18:])
 	uncompressed := u32(local[22:])
 	sound := readZip64(extras, &uncompressed, &compressed) || h.hasDescriptor
@@ -59,8 +63,9 @@ func (h *header) readLocal(before []byte, b *budget.Budget) error {
 		return malformed("the entry %.64q has other sizes in its local header", h.name)
 	}
 
-	// Sizes may be missing, and readers ignore them if a descriptor follows. A deflated entry with a descriptor delimits itself. Otherwise
-	// a streaming reader stops at the next record signature, even one that starts in the entry's last bytes.
+	// Sizes may be missing, and readers ignore them if a descriptor follows. A deflated entry with
+	// a descriptor delimits itself. Otherwise a streaming reader stops at the next record
+	// signature, even one that starts in the entry's last bytes.
 	h.endUnknown = (!declared || h.hasDescriptor) && (h.method != deflated || !h.hasDescriptor)
 	return nil
 }
@@ -79,12 +84,14 @@ func (h *header) checkRecords(before []byte) error {
 	return nil
 }
 
-// maxTail limits the bytes after a deflate stream, apart from zeros at their end. The trailer of zlib has 4, and that of gzip 8.
+// maxTail limits the bytes after a deflate stream, apart from zeros at their end. The trailer of
+// zlib has 4, and that of gzip 8.
 const maxTail = 16
 
-// harmlessTail reports whether the last n bytes of the entry, which follow its deflate stream, may be ignored. Some vendors leave a
-// checksum or padding there. A streaming reader takes these bytes for the descriptor or the next header, and so loses its place. No record
-// may therefore start in them, and no entry in the real descriptor.
+// harmlessTail reports whether the last n bytes of the entry, which follow its deflate stream, may
+// be ignored. Some vendors leave a checksum or padding there. A streaming reader takes these bytes
+// for the descriptor or the next header, and so loses its place. No record may therefore start in
+// them, and no entry in the real descriptor.
 func (h *header) harmlessTail(file []byte, n int) bool {
 	const overlap = len("PK\x03\x04") - 1 // the central directory follows, so the file has these bytes
 	return len(bytes.TrimRight(file[h.end-n:h.end], "\x00")) <= maxTail &&
@@ -96,8 +103,9 @@ func containsRecord(data []byte) bool {
 	return slices.ContainsFunc(records, func(r string) bool { return bytes.Contains(data, []byte(r)) })
 }
 
-// checkExtents requires the entries to be contiguous from the first byte to the directory. Overlaps enable zip bombs, and gaps can hide
-// unlisted entries. Padding is rejected too, because streaming readers stop at it.
+// checkExtents requires the entries to be contiguous from the first byte to the directory. Overlaps
+// enable zip bombs, and gaps can hide unlisted entries. Padding is rejected too, because streaming
+// readers stop at it.
 func checkExtents(before []byte, headers []header) error {
 	order := make([]*header, len(headers))
 	for i := range headers {
@@ -127,8 +135,8 @@ func checkExtents(before []byte, headers []header) error {
 	return nil
 }
 
-// isDescriptor reports whether record is the entry's data descriptor: an optional signature, the CRC and both sizes (8 bytes each in
-// zip64).
+// isDescriptor reports whether record is the entry's data descriptor: an optional signature, the
+// CRC and both sizes (8 bytes each in zip64).
 func (h *header) isDescriptor(record []byte) bool {
 	record = bytes.TrimPrefix(record, []byte("PK\x07\x08"))
 	switch len(record) {

@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// A trusted stamp sets the signing time. A malformed or untrusted one has no effect. A wrong imprint or signature fails.
+// A trusted stamp sets the signing time. A malformed or untrusted one has no effect. A wrong
+// imprint or signature fails.
 func TestTimeStamp(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	tsa := a.Issue(t, certs.Template{CommonName: "Test TSA", NotBefore: ofdtest.Begin, NotAfter: ofdtest.End})

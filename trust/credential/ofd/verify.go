@@ -10,14 +10,16 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 )
 
-// Verify checks each signature and reads the metadata. Problems with a signature appear in the report. The error is a budget error, or
-// a trust.Refusal if the entry file or a signature list cannot be parsed.
+// Verify checks each signature and reads the metadata. Problems with a signature appear in the
+// report. The error is a budget error, or a trust.Refusal if the entry file or a signature list
+// cannot be parsed.
 func (p *Package) Verify(t sealcheck.Trust) (*Report, error) {
 	return p.verify(t, -1, func(int) bool { return true })
 }
 
-// verify is Verify for a caller that has verified the value of the signature with index proved, and checks its signer itself. It
-// skips the value of each signature that is not wanted. Such a signature covers nothing, and its report is incomplete.
+// verify is Verify for a caller that has verified the value of the signature with index proved, and
+// checks its signer itself. It skips the value of each signature that is not wanted. Such a
+// signature covers nothing, and its report is incomplete.
 func (p *Package) verify(t sealcheck.Trust, proved int, wanted func(index int) bool) (*Report, error) {
 	read, err := p.read()
 	if err != nil {
@@ -151,8 +153,9 @@ func (j *verification) readSealFile() {
 	j.Pass(sealcheck.StepSealFile)
 }
 
-// checkBases propagates the outcome of a base signature (OFD 2.0, Relative) to the signatures that build on it. Additions after the
-// base are acceptable if the later signature is intact and covers them.
+// checkBases propagates the outcome of a base signature (OFD 2.0, Relative) to the signatures that
+// build on it. Additions after the base are acceptable if the later signature is intact and covers
+// them.
 func checkBases(all []*verification) {
 	for _, j := range all {
 		if j.listed.relative == "" {

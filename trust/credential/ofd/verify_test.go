@@ -603,8 +603,8 @@ func TestFlow(t *testing.T) {
 	}
 }
 
-// A v1 signature may contain a time stamp as its time, which is used but reported as unproved. If it is unreadable, the XML time
-// applies.
+// A v1 signature may contain a time stamp as its time, which is used but reported as unproved. If
+// it is unreadable, the XML time applies.
 func TestTimeStampInV1(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	info := func(b *cryptobyte.Builder) {

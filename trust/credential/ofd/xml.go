@@ -22,7 +22,8 @@ const (
 	maxNameSize = 128      // bytes of an element's name
 )
 
-// An element is an open XML element. Names are local, because real files use one of two namespaces or none.
+// An element is an open XML element. Names are local, because real files use one of two namespaces
+// or none.
 type element struct {
 	path  []byte // local names from the root, joined by slashes; nested elements share the buffer
 	attrs []xml.Attr
@@ -42,15 +43,17 @@ func (e *element) attr(name string) string {
 	return ""
 }
 
-// scan parses an XML file and calls begin and end for each element. The text is available in end. scan retains only the open elements.
-// It rejects document types, custom entities, encodings other than UTF-8 and GB 18030, multiple roots, and input beyond the limits. The
-// error is a trust.Refusal or a budget error.
+// scan parses an XML file and calls begin and end for each element. The text is available in end.
+// scan retains only the open elements. It rejects document types, custom entities, encodings other
+// than UTF-8 and GB 18030, multiple roots, and input beyond the limits. The error is a
+// trust.Refusal or a budget error.
 func scan(data []byte, b *budget.Budget, what string, begin, end func(*element) error) error {
 	return scanTexts(data, b, what, maxText, begin, end)
 }
 
-// ScanPage parses an XML file of a document's pages as strictly as the files that the verifier reads. Only a text may be longer: real
-// licences have paths of 172 KB. Names are local, and the text is not trimmed. The error is a trust.Refusal or a budget error.
+// ScanPage parses an XML file of a document's pages as strictly as the files that the verifier
+// reads. Only a text may be longer: real licences have paths of 172 KB. Names are local, and the
+// text is not trimmed. The error is a trust.Refusal or a budget error.
 func ScanPage(data []byte, b *budget.Budget, begin func(name string, attrs []xml.Attr), end func(text string)) error {
 	return scanTexts(data, b, "a file of the page", maxXML, func(e *element) error {
 		begin(string(e.path[bytes.LastIndexByte(e.path, '/')+1:]), e.attrs)

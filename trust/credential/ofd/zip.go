@@ -15,8 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/charset"
 )
 
-// Constants of the zip format (APPNOTE.TXT 6.3.10). OFD does not use encryption, multiple disks, or methods other than stored and
-// deflated. Streaming writers use zip64 even for small files.
+// Constants of the zip format (APPNOTE.TXT 6.3.10). OFD does not use encryption, multiple disks, or
+// methods other than stored and deflated. Streaming writers use zip64 even for small files.
 const (
 	endSize       = 22 // end of central directory, without its comment
 	directorySize = 46 // an entry of the central directory, without its names
@@ -121,8 +121,8 @@ func readDirectory(file []byte, b *budget.Budget) ([]header, error) {
 	return headers, nil
 }
 
-// readZip64End reads the zip64 end record, whose locator ends before, and returns its offset and values. The values must match those of
-// the ordinary end record, except for zip64 markers.
+// readZip64End reads the zip64 end record, whose locator ends before, and returns its offset and
+// values. The values must match those of the ordinary end record, except for zip64 markers.
 func readZip64End(before []byte, count, size, begin uint64) (at int, count64, size64, begin64 uint64, err error) {
 	locator := before[len(before)-locatorSize:]
 	offset := binary.LittleEndian.Uint64(locator[8:])
@@ -206,8 +206,8 @@ func otherPath(extra []byte, path string) bool {
 	return false
 }
 
-// findEnd finds the last end record, whose comment must extend to the end of the file. Some readers use the last record without
-// checking the comment, so a record must not hide in the comment of another.
+// findEnd finds the last end record, whose comment must extend to the end of the file. Some readers use
+// the last record without checking the comment, so a record must not hide in the comment of another.
 func findEnd(file []byte) (int, error) {
 	lowest := max(0, len(file)-endSize-maxComment)
 	at := lowest + bytes.LastIndex(file[lowest:], []byte("PK\x05\x06"))
@@ -265,8 +265,8 @@ func readEntry(rest []byte) (h header, length int, err error) {
 	return h, length, nil
 }
 
-// inflaters pools flate readers, which need about 40 KiB each. A custom in-memory inflater would make a verdict on a large font 10%
-// faster, which does not justify more code that parses untrusted input.
+// inflaters pools flate readers, which need about 40 KiB each. A custom in-memory inflater would make a
+// verdict on a large font 10% faster, which does not justify more code that parses untrusted input.
 var inflaters = sync.Pool{New: func() any { return flate.NewReader(bytes.NewReader(nil)) }}
 
 // decompress returns the entry's content after checking its size and CRC against the directory.

@@ -12,7 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 )
 
-// Files that other programs made are read, and their signatures verify under the certificates that they carry.
+// Files that other programs made are read, and their signatures verify under the certificates that
+// they carry.
 func TestConformanceSignaturesVerify(t *testing.T) {
 	for name, want := range map[string]struct {
 		err             error

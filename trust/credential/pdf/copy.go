@@ -13,8 +13,9 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/pdf/objects"
 )
 
-// CopyName marks an annotated copy (docs/formats/copy.md). It is the propertyInfo of the copy's seal signature, and the key of its
-// fields in the signature's dictionary. The signer writes both, so no document can bring them along when it is handed in for sealing.
+// CopyName marks an annotated copy (docs/formats/copy.md). It is the propertyInfo of the copy's
+// seal signature, and the key of its fields in the signature's dictionary. The signer writes both,
+// so no document can bring them along when it is handed in for sealing.
 const CopyName = "HutongCopy"
 
 // maxCopyFields is above the number that an OFD file's metadata may have.

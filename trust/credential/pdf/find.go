@@ -118,7 +118,8 @@ func (w *walk) tree(nodes objects.Object, role objects.Name, above field, depth 
 	}
 }
 
-// field notes the signature of a field, if it has one. Filter and SubFilter say nothing about the value, so they are not read.
+// field notes the signature of a field, if it has one. Filter and SubFilter say nothing about the
+// value, so they are not read.
 func (w *walk) field(f field) {
 	if as[objects.Name](w, f.kind) != "Sig" || !w.first(f.value, "V") {
 		return

@@ -21,7 +21,8 @@ const (
 var errTooManyRanges = trust.Refuse(trust.TooLarge, "the PDF has more than %d byte ranges, or more than %d MiB in them",
 	maxRanges, maxHashed>>20)
 
-// A span is the byte range [0 from to end−to]: all bytes before end, except for the gap from from to to.
+// A span is the byte range [0 from to end−to]: all bytes before end, except for the gap from from
+// to to.
 type span struct{ from, to, end int }
 
 // spanOf returns the span of the four numbers of a /ByteRange, and whether they have that form.
@@ -60,14 +61,14 @@ type declaration struct {
 	at int
 }
 
-// covered reports whether file contains the span, and the span its own declaration. That holds for a real signature, whatever happens
-// to the bytes that it does not sign.
+// covered reports whether file contains the span, and the span its own declaration. That holds for
+// a real signature, whatever happens to the bytes that it does not sign.
 func (d declaration) covered(file []byte) bool {
 	return d.end <= len(file) && d.at < d.end && (d.at < d.from || d.at >= d.to)
 }
 
-// declarations searches the raw bytes. It does not depend on the cross-references, which appended bytes can replace or break. With
-// errTooManyRanges it returns the first ones.
+// declarations searches the raw bytes. It does not depend on the cross-references, which appended
+// bytes can replace or break. With errTooManyRanges it returns the first ones.
 func declarations(file []byte, b *budget.Budget) (found []declaration, err error) {
 	const key = "/ByteRange"
 	if err := b.Take(len(file), budget.Look); err != nil {
@@ -112,8 +113,8 @@ func fourNumbers(text []byte) (n [4]int64) {
 	return n
 }
 
-// hash adds the ranges of those spans that it does not have yet. It takes short revisions first, so that appended ranges cannot displace
-// the issuer's before the limit is reached.
+// hash adds the ranges of those spans that it does not have yet. It takes short revisions first, so
+// that appended ranges cannot displace the issuer's before the limit is reached.
 func (r *reader) hash(spans []span) error {
 	slices.SortFunc(spans, span.compare)
 	for _, s := range spans {

@@ -27,12 +27,14 @@ type reader struct {
 	hashed int // bytes
 }
 
-// Read parses a PDF as a credential. The issuer's signature is the first one; see credential.Credential.Extend for the later ones. If
-// File.Sealed is less than File.Size, bytes follow that signature's revision; they are not examined.
+// Read parses a PDF as a credential. The issuer's signature is the first one; see
+// credential.Credential.Extend for the later ones. If File.Sealed is less than File.Size, bytes
+// follow that signature's revision; they are not examined.
 //
-// All work on the file, including CheckSeals, is charged to b. The error is a budget error, a trust.Refusal, or one of
-// credential.ErrUnsigned, ErrRewritten and ErrEncrypted. But if the file contains a byte range, Read returns any such error other than
-// the budget's as the credential's File.Flaw, so that a revocation can still be found. The credential shares memory with file.
+// All work on the file, including CheckSeals, is charged to b. The error is a budget error, a
+// trust.Refusal, or one of credential.ErrUnsigned, ErrRewritten and ErrEncrypted. But if the file
+// contains a byte range, Read returns any such error other than the budget's as the credential's
+// File.Flaw, so that a revocation can still be found. The credential shares memory with file.
 func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 	if len(file) > MaxFile {
 		return nil, trust.Refuse(trust.TooLarge, "file of %d bytes, want at most %d", len(file), MaxFile)
@@ -160,7 +162,8 @@ func (r *reader) credential(framed []signature) (*credential.Credential, error) 
 	own := framed[0]
 	c := x.under(&credential.Credential{Format: Format, File: new(credential.File), Later: signers[1:]}, 0)
 	if value := x.signatures[0].Parsed.Sealed; value != nil && value.Property == CopyName {
-		// A copy needs no affirmation. If a later signature could extend it, so could anybody who hands in a file for sealing.
+		// A copy needs no affirmation. If a later signature could extend it, so could anybody who
+		// hands in a file for sealing.
 		c.Later = nil
 		if err := r.readCopy(c, own); err != nil {
 			return nil, err

@@ -256,7 +256,8 @@ func TestSigningTime(t *testing.T) {
 	}
 }
 
-// The range and the value of an encrypted file are plain. Its other strings and its object streams are not.
+// The range and the value of an encrypted file are plain. Its other strings and its object streams
+// are not.
 func TestEncrypted(t *testing.T) {
 	by := ofdtest.Root(t, "signer")
 	encrypted := func(layout pdfbuild.Layout, v ofdtest.Value) []byte {

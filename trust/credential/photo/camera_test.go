@@ -45,7 +45,8 @@ func (v vector) turned(axis vector, angle float64) vector {
 // focal is the focal length of a phone's main camera, in widths of the photo.
 const focal = 0.75
 
-// A pose is a camera above a paper. The paper's coordinates are in widths of the code, from its middle; the camera's are in focal lengths.
+// A pose is a camera above a paper. The paper's coordinates are in widths of the code, from its
+// middle; the camera's are in focal lengths.
 type pose struct {
 	size           float64 // as in kind
 	eye            vector  // in the paper's coordinates

@@ -12,7 +12,8 @@ type plane struct {
 	corners []corner // the clearest first
 }
 
-// newPlane sets each threshold a little below the mean of 7 × 7 blocks, so that an even surface is light in spite of noise.
+// newPlane sets each threshold a little below the mean of 7 × 7 blocks, so that an even surface is
+// light in spite of noise.
 func newPlane(g gray) *plane {
 	p := &plane{gray: g, limits: newGray((g.width+7)/8, (g.height+7)/8)}
 	means := make([]float32, len(p.limits.pixels))
@@ -42,7 +43,8 @@ func newPlane(g gray) *plane {
 
 func (p *plane) limit(x, y int) byte { return p.limits.pixels[y>>3*p.limits.width+x>>3] }
 
-// A corner is a finder pattern: a dark square of 3 modules, in a light ring and a dark ring (ISO/IEC 18004, 6.3.3).
+// A corner is a finder pattern: a dark square of 3 modules, in a light ring and a dark ring
+// (ISO/IEC 18004, 6.3.3).
 type corner struct {
 	at     point   // the middle
 	module float64 // pixels along a module
@@ -64,7 +66,8 @@ type runs [5]int
 
 func (r *runs) length() int { return r[0] + r[1] + r[2] + r[3] + r[4] }
 
-// crossCorner compares the runs with 1:1:3:1:1. It measures from edge to like edge, which blur and glare do not change.
+// crossCorner compares the runs with 1:1:3:1:1. It measures from edge to like edge, which blur and
+// glare do not change.
 func (r *runs) crossCorner() bool {
 	all := r.length()
 
@@ -111,7 +114,8 @@ func (p *plane) findCorners(pay afford) {
 	p.corners = found
 }
 
-// confirm checks a corner that a row shows around x, y: along its column, its middle row and at least one diagonal.
+// confirm checks a corner that a row shows around x, y: along its column, its middle row and at
+// least one diagonal.
 func (p *plane) confirm(x, y, width int, pay afford) (corner, bool) {
 	if !pay(4*width, stepCost) {
 		return corner{}, false
@@ -138,8 +142,8 @@ func (p *plane) confirm(x, y, width int, pay afford) (corner, bool) {
 	return c, falling || rising
 }
 
-// cross looks for a corner on the line through x, y in the direction dx, dy, at most reach steps each way. It returns the offset of the
-// corner's middle and its length, both in steps.
+// cross looks for a corner on the line through x, y in the direction dx, dy, at most reach steps
+// each way. It returns the offset of the corner's middle and its length, both in steps.
 func (p *plane) cross(x, y, dx, dy, reach int) (offset float64, length int, ok bool) {
 	before, ok := p.rings(x, y, -dx, -dy, reach)
 	if !ok {
@@ -151,7 +155,8 @@ func (p *plane) cross(x, y, dx, dy, reach int) (offset float64, length int, ok b
 	return float64(2*(after[0]-before[0])+after[1]-before[1])/4 + 1, r.length(), ok && r.crossCorner()
 }
 
-// rings measures a dark, a light and a dark run from x, y outward. The image's border may end the last one.
+// rings measures a dark, a light and a dark run from x, y outward. The image's border may end the
+// last one.
 func (p *plane) rings(x, y, dx, dy, reach int) (lengths [3]int, ok bool) {
 	run := 0
 	for range reach + 1 {

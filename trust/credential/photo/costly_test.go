@@ -68,7 +68,8 @@ func TestFrameWithoutCodeIsCheap(t *testing.T) {
 	}
 }
 
-// BenchmarkPrices reports the time over the work that was charged. On the machine of package budget it should be at most 1.
+// BenchmarkPrices reports the time over the work that was charged. On the machine of package budget
+// it should be at most 1.
 func BenchmarkPrices(b *testing.B) {
 	for name, data := range map[string][]byte{
 		"photo": asJPEG(b, canvas(4096, 3072, map[image.Point]image.Image{

@@ -13,8 +13,9 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/charset"
 )
 
-// This file joins the parts of gozxing's decoder itself. The library's own Decoder refuses a code that declares a character set which it
-// does not know, GBK and GB 18030 among them, and has no way to add one.
+// This file joins the parts of gozxing's decoder itself. The library's own Decoder refuses a code
+// that declares a character set which it does not know, GBK and GB 18030 among them, and has no way
+// to add one.
 
 // decodeModules corrects errors and returns the text, or "". The modules may be mirrored.
 func decodeModules(size int, dark func(x, y int) bool) (text string) {
@@ -188,8 +189,8 @@ func (s *segments) flush() {
 	s.pending = s.pending[:0]
 }
 
-// decodeDeclared decodes b in the character set with this number in the AIM's ECI register. ok is false if the set is undeclared or
-// unknown, or if b is not in it.
+// decodeDeclared decodes b in the character set with this number in the AIM's ECI register. ok is
+// false if the set is undeclared or unknown, or if b is not in it.
 func decodeDeclared(eci int, b []byte) (text string, ok bool) {
 	const (
 		gb2312  = 29

@@ -67,7 +67,8 @@ func inspect(data []byte) (file, error) {
 	return f, nil
 }
 
-// decode returns the image in grayscale: a camera's JPEG at half its width and height, any other image whole. sharp is as for halfSize.
+// decode returns the image in grayscale: a camera's JPEG at half its width and height, any other
+// image whole. sharp is as for halfSize.
 func (f file) decode(b *budget.Budget) (g gray, sharp bool, err error) {
 	if Kind(f.data) == JPEG && max(f.width, f.height) >= halfSizeFrom {
 		if half, err := decodeHalfSize(f.data, b); err == nil || f.pixels() > MaxPixels {

@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// A frame is three corners that may belong to one code. With its weights it determines a projective map, so it needs neither a fourth
-// corner nor an alignment pattern.
+// A frame is three corners that may belong to one code. With its weights it determines a projective
+// map, so it needs neither a fourth corner nor an alignment pattern.
 type frame struct {
 	corners [3]corner  // top left, top right, bottom left
 	weights [2]float64 // projective, of the last two corners; the first has 1
@@ -24,7 +24,8 @@ func (f frame) scaled(factor float64) frame {
 	return f
 }
 
-// A leg leads from the middle of one corner to that of another. The zero leg joins corners that cannot belong together.
+// A leg leads from the middle of one corner to that of another. The zero leg joins corners that
+// cannot belong together.
 type leg struct {
 	modules float64    // the distance over the geometric mean of both pitches
 	weight  float64    // the root of the ratio of both pitches
@@ -112,8 +113,8 @@ func (p *plane) legs(corners []corner) [][]leg {
 	return legs
 }
 
-// blocks reports whether c lies between a and b, and is nearly as clear. On a sheet of codes, those two then belong to different ones.
-// direction leads from a to b, and has length 1.
+// blocks reports whether c lies between a and b, and is nearly as clear. On a sheet of codes, those
+// two then belong to different ones. direction leads from a to b, and has length 1.
 func (c corner) blocks(a, b corner, direction point) bool {
 	fromA := (c.at - a.at) * cmplx.Conj(direction)
 	fromB := (c.at - b.at) * cmplx.Conj(direction)
@@ -121,7 +122,8 @@ func (c corner) blocks(a, b corner, direction point) bool {
 	return between && c.hits >= clearHits && 3*c.hits >= 2*max(a.hits, b.hits)
 }
 
-// pitch returns the pixels along a corner's modules in a direction of length 1, or 0 if its rings do not show there.
+// pitch returns the pixels along a corner's modules in a direction of length 1, or 0 if its rings
+// do not show there.
 func (p *plane) pitch(c corner, direction point) float64 {
 	ahead := p.ringEdges(c, direction)
 	behind := p.ringEdges(c, -direction)
@@ -132,8 +134,8 @@ func (p *plane) pitch(c corner, direction point) float64 {
 	return (ahead + behind) / 12 // on each side, the edges are 2.5 and 3.5 modules from the middle
 }
 
-// ringEdges returns the sum of the distances from a corner's middle to both edges of its dark ring, or 0. Blur moves the two edges in
-// opposite directions, so it leaves the sum alone.
+// ringEdges returns the sum of the distances from a corner's middle to both edges of its dark ring,
+// or 0. Blur moves the two edges in opposite directions, so it leaves the sum alone.
 func (p *plane) ringEdges(c corner, direction point) (sum float64) {
 	limit := float64(p.limit(int(real(c.at)), int(imag(c.at))))
 	step := c.module / 4

@@ -5,8 +5,9 @@ import (
 	"slices"
 )
 
-// A grid recovers the positions of modules as a modem recovers its clock. Edges lie on the borders of modules, so the squared gradient
-// has a period of one module. Its local phase says where the borders are, also on bent paper.
+// A grid recovers the positions of modules as a modem recovers its clock. Edges lie on the borders
+// of modules, so the squared gradient has a period of one module. Its local phase says where the
+// borders are, also on bent paper.
 //
 // Its tables have one cell for each module of the upright image, margin included, in row-major order.
 type grid struct {
@@ -56,7 +57,8 @@ func newGrid(upright gray, size int) *grid {
 	return g
 }
 
-// follow returns the drift, smoothed over radius modules. tone is the strength of the grid's period, from 0 to 1.
+// follow returns the drift, smoothed over radius modules. tone is the strength of the grid's
+// period, from 0 to 1.
 func (g *grid) follow(radius int) (d drift, tone float64) {
 	smooth := func(table []float32) []float32 { return boxMean(boxMean(table, g.side, radius), g.side, 1) }
 	for axis, w := range g.waves {
@@ -80,8 +82,9 @@ func (g *grid) follow(radius int) (d drift, tone float64) {
 // cell returns the index of a module in the tables.
 func (g *grid) cell(x, y int) int { return (margin+y)*g.side + margin + x }
 
-// unwrap adds whole modules to the phases, so that they are continuous. It starts in the top left corner. Cells with a weak tone come
-// last, so that glare or a stain cannot mislead the cells behind it.
+// unwrap adds whole modules to the phases, so that they are continuous. It starts in the top left
+// corner. Cells with a weak tone come last, so that glare or a stain cannot mislead the cells
+// behind it.
 func (g *grid) unwrap(phases, strengths []float32) {
 	var queues [16][]int // the strength halves with every second queue
 	strongest := slices.Max(strengths) + 1
@@ -113,7 +116,8 @@ func (g *grid) unwrap(phases, strengths []float32) {
 	}
 }
 
-// count returns the modules along the code. If the assumed size is wrong, the drift adds up to the difference between the corners.
+// count returns the modules along the code. If the assumed size is wrong, the drift adds up to the
+// difference between the corners.
 func (g *grid) count(d drift) float64 {
 	return float64(g.size) - float64(d[0][g.cell(g.size-4, 3)]+d[1][g.cell(3, g.size-4)])/2
 }

@@ -20,7 +20,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-// A JPEG with hundreds of scans exhausts the budget. A striped image costs only in proportion to its pixels.
+// A JPEG with hundreds of scans exhausts the budget. A striped image costs only in proportion to
+// its pixels.
 func TestCostlyImages(t *testing.T) {
 	const ten = 10 * budget.Second
 	for _, c := range []struct {
@@ -95,7 +96,8 @@ func TestSeveralCodes(t *testing.T) {
 	}
 }
 
-// Read gives no wrong text and reads at least 97 % of the photos. In no kind does it read fewer than zxing-cpp.
+// Read gives no wrong text and reads at least 97 % of the photos. In no kind does it read fewer
+// than zxing-cpp.
 func TestSimulatedPhotos(t *testing.T) {
 	zxing := tier.Need(t, "ZXingReader")
 	widths := []int{smallWidth, smallWidth, smallWidth, smallWidth, smallWidth, largeWidth}

@@ -14,14 +14,16 @@ type halfSize struct {
 	sharp bool // the file has strong detail that is too fine for this size
 }
 
-// sharpFrom is the least coefficient that counts as strong. It is a wave of about 16 shades, far above a camera's noise.
+// sharpFrom is the least coefficient that counts as strong. It is a wave of about 16 shades, far
+// above a camera's noise.
 const sharpFrom = 96
 
-// decodeHalfSize decodes a JPEG to grayscale at half its width and height. It turns the 4 × 4 lowest DCT coefficients of each 8 × 8
-// block into 4 × 4 pixels. This needs a sixth of the memory of image/jpeg and less than half the time.
+// decodeHalfSize decodes a JPEG to grayscale at half its width and height. It turns the 4 × 4
+// lowest DCT coefficients of each 8 × 8 block into 4 × 4 pixels. This needs a sixth of the memory
+// of image/jpeg and less than half the time.
 //
-// It supports the format that cameras write: sequential 8-bit Huffman JPEG (ITU-T T.81, SOF0 and SOF1) with all components in one scan.
-// It rejects other variants as too large.
+// It supports the format that cameras write: sequential 8-bit Huffman JPEG (ITU-T T.81, SOF0 and
+// SOF1) with all components in one scan. It rejects other variants as too large.
 func decodeHalfSize(data []byte, b *budget.Budget) (halfSize, error) {
 	p := jpegDecoder{data: data}
 	for {
@@ -270,7 +272,8 @@ func (p *jpegDecoder) resume() {
 	}
 }
 
-// lowFrequency maps a zigzag index (T.81, figure 5) to a 1-based index among the 4 × 4 lowest coefficients, or to 0 for the others.
+// lowFrequency maps a zigzag index (T.81, figure 5) to a 1-based index among the 4 × 4 lowest
+// coefficients, or to 0 for the others.
 var lowFrequency = [64]int{
 	0: 1, 1: 2, 2: 5, 3: 9, 4: 6, 5: 3, 6: 4, 7: 7, 8: 10, 9: 13, 11: 14, 12: 11, 13: 8, 17: 12, 18: 15, 24: 16,
 }
@@ -450,7 +453,8 @@ var cosines = func() (t [4][4]int) {
 	return t
 }()
 
-// inverseDCT turns 4 × 4 coefficients into 4 × 4 pixels. It halves the result, because the coefficients come from an 8-point transform.
+// inverseDCT turns 4 × 4 coefficients into 4 × 4 pixels. It halves the result, because the
+// coefficients come from an 8-point transform.
 func inverseDCT(coefficients *[16]int, to []byte, stride int) {
 	var rows [16]int
 	for v := range 4 {

@@ -55,8 +55,8 @@ func TestDecodeHalfSize(t *testing.T) {
 	}
 }
 
-// restarting returns a grayscale JPEG of one row of flat blocks with restart markers. Cameras write these markers, but image/jpeg does
-// not.
+// restarting returns a grayscale JPEG of one row of flat blocks with restart markers. Cameras write
+// these markers, but image/jpeg does not.
 func restarting(blocks int) []byte {
 	data := []byte{0xff, 0xd8}
 	segment := func(marker byte, content ...byte) {
@@ -107,7 +107,8 @@ func TestDecodeHalfSizeRestarts(t *testing.T) {
 	}
 }
 
-// A file that announces restart markers and has none is not searched for them again and again. Nor does it get endless zeros.
+// A file that announces restart markers and has none is not searched for them again and again. Nor
+// does it get endless zeros.
 func TestDecodeHalfSizeWithoutRestarts(t *testing.T) {
 	data := restarting(8000)
 	data = append(data[:bytes.Index(data, []byte{0xff, 0xd0})], make([]byte, 8<<20)...)

@@ -10,8 +10,8 @@ type gray struct {
 	width, height int
 }
 
-// A point is a position in an image, in pixels. The real part runs to the right, the imaginary part down. The middle of the first pixel
-// is 0.5+0.5i.
+// A point is a position in an image, in pixels. The real part runs to the right, the imaginary part
+// down. The middle of the first pixel is 0.5+0.5i.
 type point = complex128
 
 func newGray(width, height int) gray {
@@ -43,7 +43,8 @@ func (g gray) halve() gray {
 	return half
 }
 
-// interpolate returns the bilinear interpolation at a point. Points outside the image are white, and so are infinite ones.
+// interpolate returns the bilinear interpolation at a point. Points outside the image are white,
+// and so are infinite ones.
 func (g *gray) interpolate(x, y float64) byte {
 	x, y = x-0.5, y-0.5
 	if inside := x >= 0 && y >= 0 && x < float64(g.width-1) && y < float64(g.height-1); !inside {
@@ -59,7 +60,8 @@ func (g *gray) interpolate(x, y float64) byte {
 	return byte(upper*(1-dy) + lower*dy + 0.5)
 }
 
-// boxMean averages a row-major table of width columns over squares of 2·radius+1 cells. The squares are cut at the borders.
+// boxMean averages a row-major table of width columns over squares of 2·radius+1 cells. The squares
+// are cut at the borders.
 func boxMean(table []float32, width, radius int) []float32 {
 	return meanOfRows(meanOfRows(table, width, radius), len(table)/width, radius)
 }

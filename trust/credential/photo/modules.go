@@ -9,7 +9,8 @@ const (
 	maxSizes = 3    // that are tried for one frame
 	minTone  = 0.03 // below it, an upright image shows no grid
 
-	// Radii of smoothing, in modules. The supple grid follows bent paper, and the stiff one bridges blur and damage.
+	// Radii of smoothing, in modules. The supple grid follows bent paper, and the stiff one bridges
+	// blur and damage.
 	supple = 2
 	stiff  = 6
 )
@@ -17,8 +18,8 @@ const (
 // nearestSize returns the nearest number of modules that a code can have along a side: 21, 25, … 177.
 func nearestSize(modules float64) int { return min(max(4*int(math.Round((modules-17)/4))+17, 21), 177) }
 
-// read returns the text of the code in the frame, or "". It tries the estimated size, then the size that the grid counts, then the
-// second nearest to the estimate.
+// read returns the text of the code in the frame, or "". It tries the estimated size, then the size
+// that the grid counts, then the second nearest to the estimate.
 func (f frame) read(from gray, pay afford) string {
 	sizes := []int{nearestSize(f.modules)}
 	for i := 0; i < min(len(sizes), maxSizes); i++ {
@@ -57,7 +58,8 @@ func (f frame) read(from gray, pay afford) string {
 	return ""
 }
 
-// read returns the text of the modules at a drift, or "". It compares each module with the mean of 9 × 9, whatever the light.
+// read returns the text of the modules at a drift, or "". It compares each module with the mean of
+// 9 × 9, whatever the light.
 func (g *grid) read(d drift, pay afford) string {
 	width := g.size + 2
 	if !pay(width*width, sampleCost) {
@@ -82,7 +84,8 @@ func (g *grid) read(d drift, pay afford) string {
 	return ""
 }
 
-// hasTiming reports whether at least 60 % of the modules between the corners alternate as they should (ISO/IEC 18004, 6.3.5).
+// hasTiming reports whether at least 60 % of the modules between the corners alternate as they
+// should (ISO/IEC 18004, 6.3.5).
 func hasTiming(size int, dark func(x, y int) bool) bool {
 	wrong := 0
 	for i := 6; i < size-7; i++ {

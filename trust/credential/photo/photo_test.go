@@ -166,7 +166,8 @@ func changed(p image.Image, pixel func(p *image.Gray, x, y, side int) byte) *ima
 	return to
 }
 
-// asWebP encodes a black and white image as minimal lossless WebP (RFC 9649): three bits per pixel and no transform.
+// asWebP encodes a black and white image as minimal lossless WebP (RFC 9649): three bits per pixel
+// and no transform.
 func asWebP(t testing.TB, p image.Image) []byte {
 	t.Helper()
 	var data []byte

@@ -31,20 +31,22 @@ type search struct {
 	unread        []frame // credible ones that failed, in the file's pixels
 }
 
-// newSearch returns the search of a file with this many pixels. A camera's preview is small and mostly has no code, so it gets little
-// spare work.
+// newSearch returns the search of a file with this many pixels. A camera's preview is small and
+// mostly has no code, so it gets little spare work.
 func newSearch(pixels int, wanted func(string) bool, b *budget.Budget) *search {
 	return &search{wanted: wanted, budget: b, spare: min(budget.Work(pixels)*4*budget.Pixel, maxSpare)}
 }
 
-// A view is the image in two sizes. Corners are found in the coarse one, which has less noise. Modules are read from the fine one.
+// A view is the image in two sizes. Corners are found in the coarse one, which has less noise.
+// Modules are read from the fine one.
 type view struct {
 	coarse, fine gray
 	zoom         float64 // pixels of fine along one of coarse
 	shrunk       float64 // pixels of the file along one of coarse
 }
 
-// scanSizes scans g and its halved copies, and leaves g inverted. shrunk is the number of the file's pixels along one of g.
+// scanSizes scans g and its halved copies, and leaves g inverted. shrunk is the number of the
+// file's pixels along one of g.
 //
 // It goes on after the first code, because a second one may show only in another size.
 func (s *search) scanSizes(g gray, shrunk float64) {
@@ -90,7 +92,8 @@ func (s *search) scan(v view) {
 	}
 }
 
-// sweep reads a sheet of codes, which has too many corners to join at once. It joins those around each clear corner.
+// sweep reads a sheet of codes, which has too many corners to join at once. It joins those around
+// each clear corner.
 func (s *search) sweep(v view, p *plane) {
 	covered := map[corner]bool{}
 	for _, middle := range p.corners {
@@ -174,7 +177,8 @@ func (s *search) overlaps(f frame) bool { return slices.ContainsFunc(f.corners[:
 // decided reports whether no further code can change the result.
 func (s *search) decided() bool { return len(s.texts) > 1 }
 
-// needsDetail reports whether an image at half size may have a code that only the full size shows. sharp is as for halfSize.
+// needsDetail reports whether an image at half size may have a code that only the full size shows.
+// sharp is as for halfSize.
 func (s *search) needsDetail(sharp bool) bool {
 	if (len(s.texts) == 0 && sharp) || (len(s.taken) == 0 && s.sawCorner) {
 		return true

@@ -17,8 +17,9 @@ const (
 	largeWidth = 4000
 )
 
-// simulate returns a JPEG of a code in a hand-held photo, and the code's text. The text is as long as a credential's: 69 modules a side.
-// The photo has perspective, bent paper, blur, uneven light and noise. It has no clutter, glare or damage, so real photos are harder.
+// simulate returns a JPEG of a code in a hand-held photo, and the code's text. The text is as long
+// as a credential's: 69 modules a side. The photo has perspective, bent paper, blur, uneven light
+// and noise. It has no clutter, glare or damage, so real photos are harder.
 func simulate(t testing.TB, k kind, width int, rng *rand.Rand) (file []byte, text string) {
 	const base45 = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ $%*+-./:"
 	letters := []byte("HT1:")

@@ -23,8 +23,9 @@ const maxSpare = budget.Second / 4
 // An afford function charges n operations in advance. If it returns false, the caller must skip them.
 type afford func(n int, price budget.Work) bool
 
-// afford skips what the budget cannot pay, so that a cluttered photo has "no code" and is taken again. Once there is a wanted code, it
-// exhausts the budget instead: the skipped work might have shown a second one.
+// afford skips what the budget cannot pay, so that a cluttered photo has "no code" and is taken
+// again. Once there is a wanted code, it exhausts the budget instead: the skipped work might have
+// shown a second one.
 func (s *search) afford(n int, price budget.Work) bool {
 	if len(s.texts) == 0 && s.budget.Left() < budget.Work(n)*price {
 		return false
@@ -43,8 +44,9 @@ func (s *search) hasRoomFor(n int, price budget.Work) bool {
 	return s.budget.Left() > cost
 }
 
-// payer returns what pays for a frame with this flaw. A doubtful frame, and any after the first wanted code, also uses up spare work.
-// So a patterned tablecloth neither delays the answer nor exhausts the budget.
+// payer returns what pays for a frame with this flaw. A doubtful frame, and any after the first
+// wanted code, also uses up spare work. So a patterned tablecloth neither delays the answer nor
+// exhausts the budget.
 func (s *search) payer(flaw float64) afford {
 	if flaw <= credible && len(s.texts) == 0 {
 		return s.afford

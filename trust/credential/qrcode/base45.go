@@ -18,8 +18,8 @@ var base45Values = func() (values [256]byte) {
 	return values
 }()
 
-// appendBase45Decoded decodes s and appends the result. It rejects characters outside the alphabet, a single trailing character and
-// out-of-range groups, so each byte string has exactly one encoding.
+// appendBase45Decoded decodes s and appends the result. It rejects characters outside the alphabet, a
+// single trailing character and out-of-range groups, so each byte string has exactly one encoding.
 func appendBase45Decoded(dst []byte, s string) ([]byte, error) {
 	if len(s)%3 == 1 {
 		return dst, refuse(StageBase45, "%d characters: one is left over", len(s))

@@ -48,8 +48,8 @@ type Claims struct {
 	Face []credential.Claim // displayed claims, in order; include as few as possible
 }
 
-// fault describes the first violated HT1 rule, or returns "". Encode and Decode share it, so they accept the same claims. It never
-// quotes values, which are personal data.
+// fault describes the first violated HT1 rule, or returns "". Encode and Decode share it, so they
+// accept the same claims. It never quotes values, which are personal data.
 func (c *Claims) fault() string {
 	switch {
 	case !c.Province.Valid():
@@ -112,8 +112,8 @@ func (c *Claims) timeFault() string {
 	return ""
 }
 
-// isFaceText reports whether s is safe to display: UTF-8 without control characters, line or paragraph separators, or bidirectional
-// controls.
+// isFaceText reports whether s is safe to display: UTF-8 without control characters, line or
+// paragraph separators, or bidirectional controls.
 func isFaceText(s string, most int) bool {
 	for _, c := range s {
 		if c < 0x80 {

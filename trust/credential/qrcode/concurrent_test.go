@@ -9,7 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/qrcode/qrcodetest"
 )
 
-// TestDecodeKeepsNothingShared compares concurrent and sequential results. Results must not point into pooled buffers.
+// TestDecodeKeepsNothingShared compares concurrent and sequential results. Results must not point
+// into pooled buffers.
 func TestDecodeKeepsNothingShared(t *testing.T) {
 	key := newKey(t)
 	texts := []string{

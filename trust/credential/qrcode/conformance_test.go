@@ -23,8 +23,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 )
 
-// A layersCase is a file of the public test data in dcc/: a code of another format with the same layers, each layer's bytes, and
-// the expected results.
+// A layersCase is a file of the public test data in dcc/: a code of another format with the same
+// layers, each layer's bytes, and the expected results.
 type layersCase struct {
 	Text       string `json:"PREFIX"`
 	Compressed string `json:"COMPRESSED"`
@@ -35,7 +35,8 @@ type layersCase struct {
 	Expected map[string]bool `json:"EXPECTEDRESULTS"`
 }
 
-// TestConformanceLayers takes the codes of many independent encoders through base45, zlib and the structure of a COSE_Sign1.
+// TestConformanceLayers takes the codes of many independent encoders through base45, zlib and the
+// structure of a COSE_Sign1.
 func TestConformanceLayers(t *testing.T) {
 	root := filepath.Join(conformance.Dir(t), "dcc")
 	files, err := filepath.Glob(filepath.Join(root, "*", "*.json"))
@@ -118,7 +119,8 @@ func (c *layersCase) observe(t *testing.T, file string) map[string]bool {
 	return flags
 }
 
-// readSign1 reads a COSE_Sign1 with any tags. It skips the unprotected header, whose values are numbers and byte strings.
+// readSign1 reads a COSE_Sign1 with any tags. It skips the unprotected header, whose values are
+// numbers and byte strings.
 func readSign1(cose []byte) (protected, payload, signature []byte, fault string) {
 	r := reader{data: cose}
 	for r.is(majorTag) {
@@ -144,7 +146,8 @@ func readSign1(cose []byte) (protected, payload, signature []byte, fault string)
 	return protected, payload, signature, r.fault
 }
 
-// verifies checks the case's signature with the standard library. It shows that message is the Sig_structure that the issuer built.
+// verifies checks the case's signature with the standard library. It shows that message is the
+// Sig_structure that the issuer built.
 func (c *layersCase) verifies(message, signature []byte) bool {
 	der, _ := base64.StdEncoding.DecodeString(c.Context.Certificate)
 	certificate, err := x509.ParseCertificate(der)

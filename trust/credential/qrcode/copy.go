@@ -14,8 +14,9 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// The code on the page of an annotated copy is HT1 with another payload. Its maker knows no trust list and no subject key, so it has a
-// certificate and the identifier in place of anchor and handle. See "The code of a printout" in docs/formats/copy.md.
+// The code on the page of an annotated copy is HT1 with another payload. Its maker knows no trust
+// list and no subject key, so it has a certificate and the identifier in place of anchor and
+// handle. See "The code of a printout" in docs/formats/copy.md.
 
 const (
 	claimCopy    = -70002
@@ -25,7 +26,8 @@ const (
 	maxCause      = 1360 // bytes: 340 characters
 )
 
-// copyStart begins the payload of a copy's code: a map of three claims, the first of which is exp. Other payloads begin with iss.
+// copyStart begins the payload of a copy's code: a map of three claims, the first of which is exp.
+// Other payloads begin with iss.
 var copyStart = []byte{majorMap<<5 | 3, claimExpires}
 
 type (
@@ -47,8 +49,9 @@ type (
 	}
 )
 
-// EncodeCopy returns the code for the printouts of the copy c, which needs Signer, Original, one cause, and the makers of both seals. key is Signer's. The code has
-// those of c.Face that HT1 can hold. It fails if the text would exceed MaxPrintable, or if Decode would reject it.
+// EncodeCopy returns the code for the printouts of the copy c, which needs Signer, Original, one
+// cause, and the makers of both seals. key is Signer's. The code has those of c.Face that HT1 can
+// hold. It fails if the text would exceed MaxPrintable, or if Decode would reject it.
 func EncodeCopy(c *credential.Credential, key *sm2sig.PrivateKey) (string, error) {
 	own := copyClaims{
 		Type:            c.Type,
@@ -80,7 +83,8 @@ func fitsCopy(c credential.Claim) bool {
 		fields.Of(c.Name) != fields.Identifier
 }
 
-// namedSeal returns the subject, the maker and the date of the first seal, or nothing. Decode rejects a seal without its maker.
+// namedSeal returns the subject, the maker and the date of the first seal, or nothing. Decode
+// rejects a seal without its maker.
 func namedSeal(seals []credential.Seal) []any {
 	if len(seals) == 0 {
 		return []any{}
@@ -102,7 +106,8 @@ func appendDeflated(dst, data []byte) []byte {
 	return out.Bytes()
 }
 
-// readCopyClaims reads the payload {4: exp, 6: iat, -70002: copyClaims}, and returns a description of the error, or "".
+// readCopyClaims reads the payload {4: exp, 6: iat, -70002: copyClaims}, and returns a description
+// of the error, or "".
 func readCopyClaims(c *credential.Credential, payload []byte) string {
 	r := reader{data: payload, text: string(payload), at: len(copyStart)}
 	c.Printout = true
@@ -149,7 +154,8 @@ func readCopyClaims(c *credential.Credential, payload []byte) string {
 	return copyFault(c)
 }
 
-// copyFault describes the first violated rule for the texts of a copy's code, or returns "". It quotes nothing.
+// copyFault describes the first violated rule for the texts of a copy's code, or returns "". It
+// quotes nothing.
 func copyFault(c *credential.Credential) string {
 	switch {
 	case identifier.Check(identifier.Verbatim+c.Identifier) != nil:

@@ -17,9 +17,10 @@ const (
 	majorTag   = 6
 )
 
-// A reader reads expected items in sequence from deterministic CBOR (RFC 8949 section 4.2.1). It requires minimal heads and rejects
-// indefinite lengths, floats and simple values. The caller requests map keys in order. HT1 has only one encoding, so this is shorter
-// and faster than decoding generically and comparing a re-encoding.
+// A reader reads expected items in sequence from deterministic CBOR (RFC 8949 section 4.2.1). It
+// requires minimal heads and rejects indefinite lengths, floats and simple values. The caller
+// requests map keys in order. HT1 has only one encoding, so this is shorter and faster than
+// decoding generically and comparing a re-encoding.
 //
 // After the first error, fault describes it and all reads return zero values.
 type reader struct {

@@ -9,7 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// The structures that Encode writes. The encoder sorts the keys (RFC 8949 section 4.2.1), regardless of field order.
+// The structures that Encode writes. The encoder sorts the keys (RFC 8949 section 4.2.1),
+// regardless of field order.
 type (
 	protectedHT1 struct {
 		Algorithm int64  `cbor:"1,keyasint"`
@@ -53,8 +54,9 @@ var deterministic = func() cbor.EncMode {
 	return mode
 }()
 
-// Encode signs c and returns a QR text of at most MaxPrintable characters. chain lists the certificates from the signer's up to, but
-// excluding, the anchor's. It is empty if the anchor is the signer's certificate. Encode fails if Decode would reject the result.
+// Encode signs c and returns a QR text of at most MaxPrintable characters. chain lists the
+// certificates from the signer's up to, but excluding, the anchor's. It is empty if the anchor is
+// the signer's certificate. Encode fails if Decode would reject the result.
 func Encode(c Claims, key *sm2sig.PrivateKey, chain [][]byte) (string, error) {
 	if fault := c.fault(); fault != "" {
 		return "", fmt.Errorf("encoding an HT1 code: %s", fault)
@@ -63,7 +65,8 @@ func Encode(c Claims, key *sm2sig.PrivateKey, chain [][]byte) (string, error) {
 	return sign(c.payload(), key, chain, appendStored)
 }
 
-// sign returns the QR text of a payload. pack appends the zlib stream of its second argument to the first.
+// sign returns the QR text of a payload. pack appends the zlib stream of its second argument to the
+// first.
 func sign(claims any, key *sm2sig.PrivateKey, chain [][]byte, pack func(dst, cose []byte) []byte) (string, error) {
 	protected, err := protectedHeader(key, chain)
 	if err != nil {

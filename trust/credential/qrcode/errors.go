@@ -2,7 +2,8 @@ package qrcode
 
 import "fmt"
 
-// A Stage is the decoding stage that rejected a code. It serves as a verdict's reason code and as a metric label.
+// A Stage is the decoding stage that rejected a code. It serves as a verdict's reason code and as a
+// metric label.
 type Stage string
 
 // Decoding stages, in order.

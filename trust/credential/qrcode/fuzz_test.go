@@ -11,8 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/qrcode/qrcodetest"
 )
 
-// FuzzDecode checks the documented guarantees for COSE messages. An accepted HT1 message must equal its deterministic
-// re-encoding.
+// FuzzDecode checks the documented guarantees for COSE messages. An accepted HT1 message must equal
+// its deterministic re-encoding.
 func FuzzDecode(f *testing.F) {
 	key := newKey(f)
 	for _, c := range []Claims{licence(), presentation()} {

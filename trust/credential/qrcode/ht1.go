@@ -9,8 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// TypeHT1 is both the protected typ and the external_aad of an HT1 code. It prevents confusion between credentials and other COSE
-// messages with the same algorithm, such as status batches.
+// TypeHT1 is both the protected typ and the external_aad of an HT1 code. It prevents confusion
+// between credentials and other COSE messages with the same algorithm, such as status batches.
 const TypeHT1 = "application/vnd.hutong.qr+cwt"
 
 // AlgorithmSM2 is the private COSE algorithm number of SM2-with-SM3 with a raw r ‖ s of 64 bytes.
@@ -19,7 +19,8 @@ const AlgorithmSM2 = -70001
 // HT1Version is the only supported version of the HT1 private claims.
 const HT1Version = 1
 
-// COSE header labels and CWT claim keys. All private claims share the key claimHutong, so that long key is encoded only once.
+// COSE header labels and CWT claim keys. All private claims share the key claimHutong, so that long
+// key is encoded only once.
 const (
 	tagSign1 = 18
 
@@ -85,8 +86,8 @@ func readHT1(cose []byte) (*credential.Credential, error) {
 	return c, nil
 }
 
-// appendSigStructure appends the signed bytes of a COSE_Sign1, the Sig_structure (RFC 9052 section 4.4). The protected header is
-// out[at:at+length], and the payload ends out.
+// appendSigStructure appends the signed bytes of a COSE_Sign1, the Sig_structure (RFC 9052 section
+// 4.4). The protected header is out[at:at+length], and the payload ends out.
 func appendSigStructure(dst, protected []byte, aad string, payload []byte) (out []byte, at, length int) {
 	dst = appendHead(dst, majorArray, 4)
 	dst = appendHead(dst, majorText, len("Signature1"))
@@ -100,7 +101,8 @@ func appendSigStructure(dst, protected []byte, aad string, payload []byte) (out 
 	return append(dst, payload...), at, len(protected)
 }
 
-// readProtected reads {1: -70001, 4: kid, 16: typ, ? 33: x5chain}. It returns a description of the error, or "".
+// readProtected reads {1: -70001, 4: kid, 16: typ, ? 33: x5chain}. It returns a description of the
+// error, or "".
 func readProtected(c *credential.Credential, protected []byte) string {
 	r := reader{data: protected}
 	labels := r.count(majorMap, 3, 4, "the protected header")

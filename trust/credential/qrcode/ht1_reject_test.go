@@ -13,7 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/qrcode/qrcodetest"
 )
 
-// The parts of an acceptable HT1 code, to be spoiled one at a time. No signature is needed: Decode verifies none.
+// The parts of an acceptable HT1 code, to be spoiled one at a time. No signature is needed: Decode
+// verifies none.
 type (
 	header = map[any]any
 	own    = []any
@@ -51,7 +52,8 @@ func withOwn(i int, value any) header {
 	return with(goodClaims(), -70001, o)
 }
 
-// sign1Of returns a tagged COSE_Sign1 of any headers and payload, all encoded deterministically. Its signature is 64 zero bytes.
+// sign1Of returns a tagged COSE_Sign1 of any headers and payload, all encoded deterministically.
+// Its signature is 64 zero bytes.
 func sign1Of(t testing.TB, protected, unprotected, payload any) []byte {
 	t.Helper()
 	marshal := func(v any) []byte {

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Pack returns data as the text of a code: prefix, and then the data compressed with zlib, in base45. Such a
-// text survives Caps Lock and input methods.
+// Pack returns data as the text of a code: prefix, and then the data compressed with zlib, in
+// base45. Such a text survives Caps Lock and input methods.
 func Pack(prefix string, data []byte) string {
 	var compressed bytes.Buffer
 	w := zlib.NewWriter(&compressed)

@@ -6,8 +6,9 @@ import (
 	"rsc.io/qr"
 )
 
-// PNG renders text as a QR image in alphanumeric mode, with a quiet zone and eight pixels per module. It uses error correction level M
-// (15%), or L (7%) if the text is too long for M. It rejects text without a format prefix and text that would need byte mode.
+// PNG renders text as a QR image in alphanumeric mode, with a quiet zone and eight pixels per
+// module. It uses error correction level M (15%), or L (7%) if the text is too long for M. It
+// rejects text without a format prefix and text that would need byte mode.
 func PNG(text string) ([]byte, error) {
 	code, err := Symbol(text)
 	if err != nil {

@@ -17,7 +17,8 @@ func TestPNG(t *testing.T) {
 		text    string
 		version int // the smallest that holds the text in alphanumeric mode at level M, else L
 	}{
-		// Capacities of ISO/IEC 18004 table 7, alphanumeric: 10-M 311, 11-M 366, 13-M 483, 40-M 3,391, 40-L 4,296.
+		// Capacities of ISO/IEC 18004 table 7, alphanumeric: 10-M 311, 11-M 366, 13-M 483, 40-M
+		// 3,391, 40-L 4,296.
 		{"10-M", "HT1:" + strings.Repeat("A", 311-4), 10},
 		{"11-M", "HT1:" + strings.Repeat("A", 312-4), 11},
 		{"13-M", encode(t, licence(), newKey(t)), 13},

@@ -1,12 +1,14 @@
-// Package qrcode encodes and decodes QR credentials (亮证码): codes that carry their issuer's signature, so that a verifier needs no
-// connection to the issuer.
+// Package qrcode encodes and decodes QR credentials (亮证码): codes that carry their issuer's
+// signature, so that a verifier needs no connection to the issuer.
 //
-// A code is the prefix of Hutong's format, HT1, followed by a CWT (RFC 8392) that is signed as a COSE_Sign1 (RFC 9052), compressed with
-// zlib (RFC 1950) and encoded in base45 (RFC 9285). The signature is SM2-with-SM3 over deterministic CBOR. There is one encoding, in which
-// every bit is signed or checked. docs/formats/qrcode.md specifies it.
+// A code is the prefix of Hutong's format, HT1, followed by a CWT (RFC 8392) that is signed as a
+// COSE_Sign1 (RFC 9052), compressed with zlib (RFC 1950) and encoded in base45 (RFC 9285). The
+// signature is SM2-with-SM3 over deterministic CBOR. There is one encoding, in which every bit is
+// signed or checked. docs/formats/qrcode.md specifies it.
 //
-// Decode takes untrusted text. It checks sizes before each step, decompresses at most MaxInflated bytes and never panics. Its result comes
-// from the signed bytes, but it verifies nothing: package verdict checks the signature and the dates.
+// Decode takes untrusted text. It checks sizes before each step, decompresses at most MaxInflated
+// bytes and never panics. Its result comes from the signed bytes, but it verifies nothing: package
+// verdict checks the signature and the dates.
 package qrcode
 
 import (
@@ -15,19 +17,23 @@ import (
 
 // Size limits.
 const (
-	// MaxText is the maximum size of a code's text in bytes. It exceeds MaxPrintable to allow for codes sent as files.
+	// MaxText is the maximum size of a code's text in bytes. It exceeds MaxPrintable to allow for
+	// codes sent as files.
 	MaxText = 8 << 10
 	// MaxInflated is the maximum size of the COSE_Sign1. Decompression stops at this limit.
 	MaxInflated = 16 << 10
-	// MaxPrintable is the alphanumeric capacity of the largest QR code (version 40-L). Encode and PNG reject longer texts.
+	// MaxPrintable is the alphanumeric capacity of the largest QR code (version 40-L). Encode and
+	// PNG reject longer texts.
 	MaxPrintable = 4296
 )
 
-// FormatHT1 is the name of the format, as in an anchor's formats[]. A code's text starts with the name and a colon.
+// FormatHT1 is the name of the format, as in an anchor's formats[]. A code's text starts with the
+// name and a colon.
 const FormatHT1 = "HT1"
 
-// Decode parses a scanned QR text. It does not trim spaces, which are base45 characters. The error is always an *Error. Decode is safe
-// for concurrent use. Results are independent, but the slices within one result share memory and are read-only.
+// Decode parses a scanned QR text. It does not trim spaces, which are base45 characters. The error
+// is always an *Error. Decode is safe for concurrent use. Results are independent, but the slices
+// within one result share memory and are read-only.
 func Decode(text string) (*credential.Credential, error) {
 	if len(text) > MaxText {
 		return nil, refuse(StageSize, "%d bytes of text, want at most %d", len(text), MaxText)
@@ -57,8 +63,8 @@ func Decode(text string) (*credential.Credential, error) {
 	return readHT1(cose) // it must copy what it keeps, because the buffers return to the pool
 }
 
-// hasPrefixShape reports whether text starts with three letters or digits and a colon. Lower-case letters match, although no valid
-// prefix has them.
+// hasPrefixShape reports whether text starts with three letters or digits and a colon. Lower-case
+// letters match, although no valid prefix has them.
 func hasPrefixShape(text string) bool {
 	if len(text) < 4 || text[3] != ':' {
 		return false

@@ -21,7 +21,8 @@ var scratchPool = sync.Pool{New: func() any {
 	return &scratch{compressed: make([]byte, 0, 1024), inflated: make([]byte, 0, 2048)}
 }}
 
-// inflate decompresses r.compressed, which must be exactly one zlib stream. The result aliases r's buffers.
+// inflate decompresses r.compressed, which must be exactly one zlib stream. The result aliases r's
+// buffers.
 func (r *scratch) inflate() ([]byte, error) {
 	if len(r.compressed) >= zlibHeaderSize && r.compressed[1]&presetDictionary != 0 {
 		// compress/zlib would accept a stream that names the empty dictionary.
@@ -98,9 +99,10 @@ const (
 	storedTypeMask   = 0x07
 )
 
-// storedBlock is the fast path for a stream of one stored block. Encode writes this form, because short, partly random data hardly
-// compresses. Unlike compress/zlib, it requires the five padding bits to be zero, so no bit of such a code can change unnoticed. For
-// other streams it returns false and no error.
+// storedBlock is the fast path for a stream of one stored block. Encode writes this form, because
+// short, partly random data hardly compresses. Unlike compress/zlib, it requires the five padding
+// bits to be zero, so no bit of such a code can change unnoticed. For other streams it returns
+// false and no error.
 func storedBlock(compressed []byte) (data []byte, ok bool, err error) {
 	if len(compressed) < storedOverhead || compressed[2]&storedTypeMask != storedFinal {
 		return nil, false, nil

@@ -23,8 +23,8 @@ func wantStage(t *testing.T, what string, err error, want Stage) {
 	}
 }
 
-// bomb returns a zlib stream that repeats 1 MiB of zeros. The parts can be concatenated because each is byte-aligned and refers only to
-// zeros. The Adler-32 is never reached.
+// bomb returns a zlib stream that repeats 1 MiB of zeros. The parts can be concatenated because
+// each is byte-aligned and refers only to zeros. The Adler-32 is never reached.
 func bomb(t *testing.T, mebibytes int) []byte {
 	t.Helper()
 	var stream bytes.Buffer

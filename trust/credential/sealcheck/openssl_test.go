@@ -55,7 +55,8 @@ func (w workshop) run(args string) []byte {
 	return out
 }
 
-// withStamp returns a message of ofdtest with a time stamp as an unsigned attribute. It uses indefinite lengths, as streaming signers do.
+// withStamp returns a message of ofdtest with a time stamp as an unsigned attribute. It uses
+// indefinite lengths, as streaming signers do.
 func withStamp(t *testing.T, message []byte, stamp func(signature []byte) []byte) []byte {
 	v, err := eseal.ParseValue(message)
 	if err != nil {

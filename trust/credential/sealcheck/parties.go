@@ -8,10 +8,12 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// Untrusted returns the input under which Verify consults no list and no clock. Its date, 9999-12-31, is after every signing time.
+// Untrusted returns the input under which Verify consults no list and no clock. Its date,
+// 9999-12-31, is after every signing time.
 func Untrusted() Trust { return Trust{Now: 253402214400, RSA: true} }
 
-// Parties implements credential.Sealed.Parties. all are the results of Verify under Untrusted, and issuer is an index into them.
+// Parties implements credential.Sealed.Parties. all are the results of Verify under Untrusted, and
+// issuer is an index into them.
 func Parties(all []*Signature, issuer int, known []*certs.Certificate) (parties []credential.Party, intact bool) {
 	own := all[issuer]
 	if !own.Verifies() {
@@ -49,7 +51,8 @@ func Parties(all []*Signature, issuer int, known []*certs.Certificate) (parties 
 	return parties, true
 }
 
-// Verifies reports whether the signature and its seal verify under the certificates that they carry, and no covered file was altered.
+// Verifies reports whether the signature and its seal verify under the certificates that they
+// carry, and no covered file was altered.
 func (s *Signature) Verifies() bool {
 	if outcome, checked := s.Step(StepSignature); !checked || outcome != Passed {
 		return false
@@ -69,7 +72,8 @@ func (s *Signature) Verifies() bool {
 	})
 }
 
-// stamper returns the certificate under which the time stamp on s verifies, or nil. It is the stamp's own or one of known.
+// stamper returns the certificate under which the time stamp on s verifies, or nil. It is the
+// stamp's own or one of known.
 func (s *Signature) stamper(known []*certs.Certificate) *certs.Certificate {
 	token, over := s.Parsed.Stamp()
 	if token == nil || s.Parsed.budget.Verify(len(token)) != nil {

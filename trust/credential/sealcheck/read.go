@@ -11,9 +11,10 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// Read parses a signed value, which zeros may follow, and compares it with content. stated is the signing time that the document states
-// beside the value, or 0. All work on the signature, also later, is charged to b. The error is a budget error, an
-// *eseal.MalformedError or an error of eseal.ParseValue. Altered content is a finding of StepContent.
+// Read parses a signed value, which zeros may follow, and compares it with content. stated is the
+// signing time that the document states beside the value, or 0. All work on the signature, also
+// later, is charged to b. The error is a budget error, an *eseal.MalformedError or an error of
+// eseal.ParseValue. Altered content is a finding of StepContent.
 func Read(padded []byte, content *eseal.Content, stated trust.Time, b *budget.Budget) (*Signature, error) {
 	data, err := eseal.Unpad(padded)
 	if err != nil {
@@ -59,8 +60,8 @@ func newCertificate(c *certs.Certificate) *Certificate {
 	return &Certificate{c, defects}
 }
 
-// Parse is the first half of Read, for formats in which one value may serve several signatures. data has no padding. cached, if not
-// nil, returns the parsed form of a DER certificate or nil.
+// Parse is the first half of Read, for formats in which one value may serve several signatures.
+// data has no padding. cached, if not nil, returns the parsed form of a DER certificate or nil.
 func Parse(data []byte, b *budget.Budget, cached func(der []byte) *Certificate) (*Value, error) {
 	if err := b.Take(len(data), budget.Byte); err != nil {
 		return nil, err
@@ -115,7 +116,8 @@ func (v *Value) certificate(der []byte, cached func([]byte) *Certificate) (*Cert
 	return newCertificate(c), nil
 }
 
-// Over is the second half of Read. It performs steps a and e. The findings mean nothing if the budget is exhausted afterwards.
+// Over is the second half of Read. It performs steps a and e. The findings mean nothing if the
+// budget is exhausted afterwards.
 func (v *Value) Over(content *eseal.Content, stated trust.Time) Signature {
 	s := Signature{Form: "bare", Parsed: v, signed: v.Signed(content)}
 	s.Message = s.signed.Message
@@ -179,7 +181,8 @@ func (s *Signature) readSeal(g *eseal.Signature) {
 // timeSlack allows for the two times of a signature, which are not written simultaneously.
 const timeSlack = trust.Time(5 * 60)
 
-// setTime prefers the time in the signed value to the document's. It reports a defect unless they differ by about 0 or 8 hours.
+// setTime prefers the time in the signed value to the document's. It reports a defect unless they
+// differ by about 0 or 8 hours.
 func (s *Signature) setTime(own trust.Time) {
 	if own == 0 {
 		return

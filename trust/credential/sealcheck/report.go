@@ -23,7 +23,8 @@ func (o Outcome) String() string {
 	return [...]string{"passed", "unknown", "failed"}[o]
 }
 
-// A Step is a check on a signature. Steps follow GM/T 0031-2014, 6.2.3, with additions that the formats record.
+// A Step is a check on a signature. Steps follow GM/T 0031-2014, 6.2.3, with additions that the
+// formats record.
 type Step string
 
 // Steps. The letters refer to the items of 6.2.3.
@@ -84,7 +85,8 @@ const (
 	CodeBaseNotGood          Code = "base-not-good"
 )
 
-// A Check is a finding about a step. If a step has several, the worst applies. A passed check may have an informational code.
+// A Check is a finding about a step. If a step has several, the worst applies. A passed check may
+// have an informational code.
 type Check struct {
 	Step    Step
 	Outcome Outcome
@@ -108,7 +110,8 @@ type Signature struct {
 	Parsed *Value // nil if the value is malformed; the only check then says why
 	signed eseal.Signed
 
-	// Message is the exact signed bytes, and Value is the signature: r ‖ s for SM2, otherwise as encoded.
+	// Message is the exact signed bytes, and Value is the signature: r ‖ s for SM2, otherwise as
+	// encoded.
 	Message, Value []byte
 }
 

@@ -43,7 +43,8 @@ func outcome(s *sealcheck.Signature, t sealcheck.Trust) sealcheck.Outcome {
 	return max(signature, content)
 }
 
-// checkShape wants an outcome for the document. An accepted value must fail over other bytes, and any other must stay unknown.
+// checkShape wants an outcome for the document. An accepted value must fail over other bytes, and
+// any other must stay unknown.
 func checkShape(t *testing.T, name string, value []byte, want sealcheck.Outcome) {
 	t.Helper()
 	if s := read(t, value, document); outcome(s, sealcheck.Untrusted()) != want {

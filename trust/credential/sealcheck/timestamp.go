@@ -8,8 +8,9 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/eseal"
 )
 
-// checkStamp replaces the claimed signing time with the time of a trusted time stamp. An untrusted stamp has no effect, because anyone
-// could remove it from the file. A stamp that names a trusted authority fails if its signature or imprint is wrong.
+// checkStamp replaces the claimed signing time with the time of a trusted time stamp. An untrusted
+// stamp has no effect, because anyone could remove it from the file. A stamp that names a trusted
+// authority fails if its signature or imprint is wrong.
 func (s *Signature) checkStamp(t *Trust) {
 	token, over := s.Parsed.Stamp()
 	if token == nil {
@@ -36,8 +37,8 @@ func (s *Signature) checkStamp(t *Trust) {
 	s.TimeSource = "time-stamp"
 }
 
-// stamp verifies the time stamp over the encoded signature value (GB/T 38540; RFC 3161, appendix A). It returns CodeStamped, CodeStampNotCounted or
-// CodeStampInvalid.
+// stamp verifies the time stamp over the encoded signature value (GB/T 38540; RFC 3161, appendix
+// A). It returns CodeStamped, CodeStampNotCounted or CodeStampInvalid.
 func (t *Trust) stamp(token, over []byte) (at trust.Time, code Code, detail string) {
 	if err := t.budget.Verify(len(token)); err != nil {
 		return 0, CodeStampNotCounted, err.Error()
@@ -85,7 +86,8 @@ func (s *Signature) StampedBy(by func() credential.SealTrust) trust.Time {
 	return at
 }
 
-// StampTime returns the time that the time stamp on s states, or 0 if it has no readable one. It verifies nothing.
+// StampTime returns the time that the time stamp on s states, or 0 if it has no readable one. It
+// verifies nothing.
 func (s *Signature) StampTime() trust.Time {
 	if s.Parsed == nil {
 		return 0

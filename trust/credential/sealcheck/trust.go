@@ -14,7 +14,8 @@ type Trust struct {
 	Now  trust.Time
 	Skew trust.Time // how many seconds a signing time may be ahead of Now
 
-	// Signers are candidates for signatures without an embedded certificate. Only the first 128 are tried.
+	// Signers are candidates for signatures without an embedded certificate. Only the first 128 are
+	// tried.
 	Signers []*certs.Certificate
 
 	// KeyStatus and TimeStamper are those of credential.SealTrust. This package judges no key itself.

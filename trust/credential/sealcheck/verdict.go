@@ -12,7 +12,8 @@ import (
 // maxChain is the most certificates that a credential carries.
 const maxChain = 3
 
-// Unusable returns why s cannot be the issuer's signature, or nil if it can. The error has no text of the file.
+// Unusable returns why s cannot be the issuer's signature, or nil if it can. The error has no text
+// of the file.
 func (s *Signature) Unusable() error {
 	switch {
 	case s.Parsed == nil:
@@ -28,8 +29,9 @@ func (s *Signature) Unusable() error {
 	return nil
 }
 
-// Credential returns a credential whose issuer's signature is s, which must not be Unusable. It has the signer, the signed bytes and the
-// stated time. The format adds Sealed, Seals, Digest, Defects and the claims.
+// Credential returns a credential whose issuer's signature is s, which must not be Unusable. It has
+// the signer, the signed bytes and the stated time. The format adds Sealed, Seals, Digest, Defects
+// and the claims.
 func (s *Signature) Credential(format string) *credential.Credential {
 	keyID := s.Signer.KeyID()
 	algorithm, err := s.signed.Algorithm(s.Signer) // the verdict reports one that is not accepted
@@ -47,10 +49,11 @@ func (s *Signature) Credential(format string) *credential.Credential {
 	}
 }
 
-// AsIssuers returns a copy of c whose issuer's signature is s, which must not be Unusable. It adds the defects of s under the given
-// code. The format replaces Sealed, Seals and File.
+// AsIssuers returns a copy of c whose issuer's signature is s, which must not be Unusable. It adds
+// the defects of s under the given code. The format replaces Sealed, Seals and File.
 //
-// The time of issue never moves back, or a key could sign after its withdrawal by stating a time before the document existed.
+// The time of issue never moves back, or a key could sign after its withdrawal by stating a time
+// before the document existed.
 func (s *Signature) AsIssuers(c *credential.Credential, defectCode string) *credential.Credential {
 	next := *c
 	own := s.Credential(c.Format)
@@ -89,7 +92,8 @@ func (s *Signature) chain() [][]byte {
 	return chain
 }
 
-// Seals returns credential.Credential.Seals, given the issuer's signature and then those that it covers.
+// Seals returns credential.Credential.Seals, given the issuer's signature and then those that it
+// covers.
 func Seals(all ...*Signature) (seals []credential.Seal) {
 	for i, s := range all {
 		if s.Seal == nil {
@@ -133,7 +137,8 @@ func TrustOf(t credential.SealTrust) Trust {
 // checkedByVerdict lists the steps that package verdict performs itself for the issuer's signature.
 var checkedByVerdict = []Step{StepSignature, StepSigner, StepTime}
 
-// Findings returns what credential.Sealed.CheckSeals reports about the issuer's signature. s is the result of Verify.
+// Findings returns what credential.Sealed.CheckSeals reports about the issuer's signature. s is the
+// result of Verify.
 func (s *Signature) Findings() (found []credential.SealFinding) {
 	note := func(code credential.SealCode, detail string) {
 		found = append(found, credential.SealFinding{Code: code, Detail: detail})
@@ -152,8 +157,8 @@ func (s *Signature) Findings() (found []credential.SealFinding) {
 	return found
 }
 
-// Other returns what credential.Sealed.CheckSeals reports about a signature that the issuer's covers, or "" if it passed. s is the result of
-// Verify.
+// Other returns what credential.Sealed.CheckSeals reports about a signature that the issuer's
+// covers, or "" if it passed. s is the result of Verify.
 func (s *Signature) Other() credential.SealCode {
 	switch outcome := s.Outcome(); {
 	case outcome == Passed:
@@ -174,7 +179,8 @@ var lapses = []Code{
 	CodeMalformed, CodeCertificate, CodeTimeFuture, CodeSealNotInForce, CodeSignerNotListed, CodeBaseNotGood,
 }
 
-// sealCode maps a check of the issuer's signature to a finding for the verdict, or to "" if there is nothing to report.
+// sealCode maps a check of the issuer's signature to a finding for the verdict, or to "" if there
+// is nothing to report.
 func sealCode(c Check) credential.SealCode {
 	maker := c.Step == StepSealMaker || c.Step == StepSealSigner || c.Step == StepSealTime
 	status := slices.IndexFunc(keyChecks[:], func(of Check) bool { return of.Code == c.Code })

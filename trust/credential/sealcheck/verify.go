@@ -9,9 +9,9 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/eseal"
 )
 
-// Verify returns a copy of s with the parts of steps b to f that depend on trust. If proved is set, the caller has verified the
-// signature value and performs steps c and d itself. The findings mean nothing if the budget is exhausted afterwards. Verify is safe for
-// concurrent use.
+// Verify returns a copy of s with the parts of steps b to f that depend on trust. If proved is set,
+// the caller has verified the signature value and performs steps c and d itself. The findings mean
+// nothing if the budget is exhausted afterwards. Verify is safe for concurrent use.
 func (s *Signature) Verify(t Trust, proved bool) *Signature {
 	own := *s
 

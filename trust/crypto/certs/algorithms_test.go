@@ -191,8 +191,8 @@ func TestChainsOfECKeys(t *testing.T) {
 	}
 }
 
-// The signature algorithm must match the issuer's key. SM2 and ECDSA signatures look alike, so a library that ignores the curve could
-// confuse them.
+// The signature algorithm must match the issuer's key. SM2 and ECDSA signatures look alike, so a
+// library that ignores the curve could confuse them.
 func TestSignatureAlgorithmMustFitTheKey(t *testing.T) {
 	root := newRoot(t, caTemplate("Root", -1))
 	for name, algorithm := range map[string][]byte{

@@ -14,7 +14,8 @@ import (
 // maxBundle is the most certificates in a PKCS #7 bundle.
 const maxBundle = 256
 
-// signedDataTypes are the encoded content types of signed data: 1.2.840.113549.1.7.2, and 1.2.156.10197.6.1.4.2.2 of GB/T 35275.
+// signedDataTypes are the encoded content types of signed data: 1.2.840.113549.1.7.2, and
+// 1.2.156.10197.6.1.4.2.2 of GB/T 35275.
 var signedDataTypes = []string{
 	"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x02",
 	"\x06\x0a\x2a\x81\x1c\xcf\x55\x06\x01\x04\x02\x02",
@@ -41,8 +42,8 @@ func bundleIn(content []byte, form fileForm) []byte {
 	return nil
 }
 
-// parseBundle returns the certificates of a SignedData (RFC 2315, 9.1), and ignores the rest. A bundle has no order, so end entities come
-// first, as in a PEM chain.
+// parseBundle returns the certificates of a SignedData (RFC 2315, 9.1), and ignores the rest. A
+// bundle has no order, so end entities come first, as in a PEM chain.
 func parseBundle(s cryptobyte.String) ([]*Certificate, error) {
 	explicit := asn1.Tag(0).Constructed().ContextSpecific()
 	found := enterBER(&s, asn1.SEQUENCE) &&

@@ -9,11 +9,13 @@ import (
 // maxCached is the capacity of a SignatureCache in entries, about 300 KiB.
 const maxCached = 2048
 
-// A SignatureCache caches valid signatures on certificates and seals, which recur in every credential of an issuing authority.
+// A SignatureCache caches valid signatures on certificates and seals, which recur in every
+// credential of an issuing authority.
 //
-// An entry records only that a key signed certain bytes, which no trust list or status can change. Callers check dates, grants,
-// revocation and key ownership every time. Even so, a cache is discarded with its trust list (see registry.Province). Invalid
-// signatures are not cached, because anyone can create any number of them. A full cache evicts its oldest entry.
+// An entry records only that a key signed certain bytes, which no trust list or status can change.
+// Callers check dates, grants, revocation and key ownership every time. Even so, a cache is
+// discarded with its trust list (see registry.Province). Invalid signatures are not cached, because
+// anyone can create any number of them. A full cache evicts its oldest entry.
 //
 // The zero value is ready to use, and a nil cache stores nothing. It is safe for concurrent use.
 type SignatureCache struct {
@@ -38,8 +40,8 @@ const (
 	kindSeal
 )
 
-// Seal reports whether the maker's key signed a seal. It calls verify unless a success is cached. digest must cover the seal's entire
-// DER, always with the same collision-resistant hash.
+// Seal reports whether the maker's key signed a seal. It calls verify unless a success is cached.
+// digest must cover the seal's entire DER, always with the same collision-resistant hash.
 func (k *SignatureCache) Seal(digest [32]byte, maker *Certificate, verify func() bool) bool {
 	return k.once(cacheKey{kindSeal, digest, maker.keyID}, verify)
 }

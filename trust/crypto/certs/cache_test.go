@@ -72,7 +72,8 @@ func TestSignatureCacheIsBounded(t *testing.T) {
 	}
 }
 
-// The cache does not change which paths exist. A signature cached for one CA does not apply to another CA with the same name.
+// The cache does not change which paths exist. A signature cached for one CA does not apply to
+// another CA with the same name.
 func TestPathWithCache(t *testing.T) {
 	root := newRoot(t, caTemplate("Root", -1))
 	other := newRoot(t, caTemplate("Root", -1))

@@ -13,9 +13,9 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/der"
 )
 
-// A Name is an X.509 name in canonical DER (docs/spec.md), so equivalent names compare equal. Strings become
-// UTF8String, ASCII letters become lower case, and whitespace is trimmed and collapsed. No Unicode tables are used, so all builds
-// agree.
+// A Name is an X.509 name in canonical DER (docs/spec.md), so equivalent names compare equal.
+// Strings become UTF8String, ASCII letters become lower case, and whitespace is trimmed and
+// collapsed. No Unicode tables are used, so all builds agree.
 type Name string
 
 // emptyName never matches an issuer.
@@ -31,8 +31,8 @@ func NameOf(raw []byte) Name {
 	return Name(der.Sequence(parts...))
 }
 
-// SameName reports whether two DER names have the same RDNs in any order, even if one uses GB 18030. It is for structures that
-// re-encode a name. Certificates are compared by Name.
+// SameName reports whether two DER names have the same RDNs in any order, even if one uses GB 18030.
+// It is for structures that re-encode a name. Certificates are compared by Name.
 func SameName(a, b []byte) bool {
 	ours, ok := canonicalRDNs(a, anyText)
 	theirs, ok2 := canonicalRDNs(b, anyText)
@@ -41,7 +41,8 @@ func SameName(a, b []byte) bool {
 	return ok && ok2 && len(ours) > 0 && slices.EqualFunc(ours, theirs, bytes.Equal)
 }
 
-// canonicalRDNs returns the re-encoded relative distinguished names in order. It skips empty ones, which occur in practice.
+// canonicalRDNs returns the re-encoded relative distinguished names in order. It skips empty ones,
+// which occur in practice.
 func canonicalRDNs(raw []byte, read stringDecoder) (parts [][]byte, ok bool) {
 	input := cryptobyte.String(raw)
 	var list cryptobyte.String
@@ -129,7 +130,8 @@ func anyText(tag asn1.Tag, value []byte) (utf []byte, ok bool) {
 	return []byte(decoded), ok
 }
 
-// text converts a string of any ASN.1 type to UTF-8. It reports false for other types and for invalid encodings.
+// text converts a string of any ASN.1 type to UTF-8. It reports false for other types and for
+// invalid encodings.
 func text(tag asn1.Tag, value []byte) (utf []byte, ok bool) {
 	switch tag {
 	case asn1.UTF8String, asn1.PrintableString, asn1.T61String, asn1.IA5String, numericString, visibleString:
@@ -153,8 +155,8 @@ func text(tag asn1.Tag, value []byte) (utf []byte, ok bool) {
 	return nil, false
 }
 
-// fold lower-cases ASCII letters, trims whitespace and collapses each inner run to one space. Whitespace is U+0020 and U+0009 to
-// U+000D.
+// fold lower-cases ASCII letters, trims whitespace and collapses each inner run to one space.
+// Whitespace is U+0020 and U+0009 to U+000D.
 func fold(text []byte) []byte {
 	folded := make([]byte, 0, len(text))
 	blank := false

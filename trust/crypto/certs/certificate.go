@@ -38,13 +38,13 @@ type Certificate struct {
 	RawSubject []byte // DER of the subject's name
 	RawSPKI    []byte // the SubjectPublicKeyInfo as encoded
 
-	// SerialDER is the serial number as a DER INTEGER with tag and length. It is normalized to the minimal encoding, so a CRL entry matches
-	// its certificate even if the CA padded one of them.
+	// SerialDER is the serial number as a DER INTEGER with tag and length. It is normalized to the
+	// minimal encoding, so a CRL entry matches its certificate even if the CA padded one of them.
 	SerialDER  []byte
 	SerialText string // the serial's bytes in lower-case hexadecimal
 
-	// SubjectText and IssuerText are for display: RFC 4514 order, at most 512 bytes, printable characters only. Do not log them, because a
-	// subject can name a person.
+	// SubjectText and IssuerText are for display: RFC 4514 order, at most 512 bytes, printable
+	// characters only. Do not log them, because a subject can name a person.
 	SubjectText string
 	IssuerText  string
 
@@ -61,7 +61,8 @@ type Certificate struct {
 	SubjectKeyID            []byte   // nil if absent
 	AuthorityKeyID          []byte   // nil if absent
 
-	// Defects describes, for operators, deviations from the standards that do not affect the signed content.
+	// Defects describes, for operators, deviations from the standards that do not affect the signed
+	// content.
 	Defects []string
 
 	otherCodes []string // see codeExtensions
@@ -84,10 +85,12 @@ func (c *Certificate) Digest() trust.Digest { return c.digest }
 // KeyID returns the SM3 of the SubjectPublicKeyInfo as encoded in the certificate.
 func (c *Certificate) KeyID() trust.KeyID { return c.keyID }
 
-// SigningKey returns the SM3 of the canonical SubjectPublicKeyInfo. All certificates for one key have the same SigningKey.
+// SigningKey returns the SM3 of the canonical SubjectPublicKeyInfo. All certificates for one key
+// have the same SigningKey.
 func (c *Certificate) SigningKey() trust.KeyID { return c.key.id }
 
-// SubjectDigest returns the SM3 of the subject name's DER, by which a trust list can name an end entity.
+// SubjectDigest returns the SM3 of the subject name's DER, by which a trust list can name an end
+// entity.
 func (c *Certificate) SubjectDigest() trust.Digest { return sm3.Sum(c.RawSubject) }
 
 // Subject returns the canonical subject name.
@@ -96,15 +99,18 @@ func (c *Certificate) Subject() Name { return c.subject }
 // Issuer returns the canonical issuer name.
 func (c *Certificate) Issuer() Name { return c.issuer }
 
-// SameSerial reports whether both certificates have one issuer and serial number, by which a revocation names them.
+// SameSerial reports whether both certificates have one issuer and serial number, by which a
+// revocation names them.
 func (c *Certificate) SameSerial(other *Certificate) bool {
 	return c.issuer == other.issuer && bytes.Equal(c.SerialDER, other.SerialDER)
 }
 
-// OrganizationCode returns the code in extension 1.2.156.10260.4.1.4 (组织机构代码 or 统一社会信用代码), or "".
+// OrganizationCode returns the code in extension 1.2.156.10260.4.1.4 (组织机构代码 or
+// 统一社会信用代码), or "".
 func (c *Certificate) OrganizationCode() string { return c.orgCode }
 
-// Algorithm returns the family of algorithms with which the key may verify credentials, or false if there is none.
+// Algorithm returns the family of algorithms with which the key may verify credentials, or false if
+// there is none.
 func (c *Certificate) Algorithm() (Algorithm, bool) { return c.key.algorithm() }
 
 // Can reports whether the key may verify credentials with alg.
@@ -130,8 +136,8 @@ func (c *Certificate) KeyName() string {
 // SM2Key returns the certificate's key, or nil if it is not an SM2 key.
 func (c *Certificate) SM2Key() *sm2sig.PublicKey { return c.key.sm2 }
 
-// Verify reports whether signature is valid for message under the certificate's key. An SM2 signature (default user ID) is r ‖ s in
-// 64 bytes. Verify returns false unless the key Can do alg.
+// Verify reports whether signature is valid for message under the certificate's key. An SM2
+// signature (default user ID) is r ‖ s in 64 bytes. Verify returns false unless the key Can do alg.
 func (c *Certificate) Verify(alg Algorithm, message, signature []byte) bool {
 	return c.key.verify(alg, message, signature)
 }

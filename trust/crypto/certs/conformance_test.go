@@ -287,7 +287,8 @@ func TestConformanceTestChain(t *testing.T) {
 	}
 }
 
-// Every ECDSA and RSA certificate of the public test data parses and has an algorithm, or gives a reason why not.
+// Every ECDSA and RSA certificate of the public test data parses and has an algorithm, or gives a
+// reason why not.
 func TestConformanceOtherAlgorithms(t *testing.T) {
 	files, err := filepath.Glob(filepath.Join(conformance.Dir(t), "dcc", "*", "*.json"))
 	if err != nil {
@@ -338,8 +339,8 @@ func TestConformanceOtherAlgorithms(t *testing.T) {
 	t.Logf("%d certificates read", read)
 }
 
-// The demonstration root of the OFD files has cA but lacks keyCertSign: its key verifies the children, and no path is
-// built through it.
+// The demonstration root of the OFD files has cA but lacks keyCertSign: its key verifies the
+// children, and no path is built through it.
 func TestConformanceRootWithoutCertSign(t *testing.T) {
 	dir := filepath.Join(conformance.Dir(t), "ofd")
 	var file struct {

@@ -12,10 +12,12 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// MaxCRLSize is the maximum size of a DER CRL in bytes. It allows about 900,000 entries with reason codes.
+// MaxCRLSize is the maximum size of a DER CRL in bytes. It allows about 900,000 entries with reason
+// codes.
 const MaxCRLSize = 32 << 20
 
-// A CRL is a CA's certificate revocation list (RFC 5280, section 5). It is read-only and safe for concurrent use.
+// A CRL is a CA's certificate revocation list (RFC 5280, section 5). It is read-only and safe for
+// concurrent use.
 type CRL struct {
 	Raw       []byte // the whole DER
 	RawIssuer []byte // DER of the issuer's name
@@ -23,17 +25,20 @@ type CRL struct {
 	// IssuerText is for display: RFC 4514 order, printable characters only.
 	IssuerText string
 
-	// Part is the raw issuingDistributionPoint of a partitioned CRL. It is nil if the CRL has none. Scope is its meaning.
+	// Part is the raw issuingDistributionPoint of a partitioned CRL. It is nil if the CRL has none.
+	// Scope is its meaning.
 	Part  []byte
 	Scope Scope
 
 	// Number is the decimal CRL number without leading zeros, or "" if absent.
 	Number string
 
-	// Delta is true for a delta CRL, which lists only the changes since a complete one (RFC 5280, 5.2.4).
+	// Delta is true for a delta CRL, which lists only the changes since a complete one (RFC 5280,
+	// 5.2.4).
 	Delta bool
 	Base  string // of a delta: the Number of that complete CRL
-	// NamesDelta is true if the CRL has freshestCRL (5.2.6). DeltaAddresses are the URIs in it, as in Certificate.CRLAddresses.
+	// NamesDelta is true if the CRL has freshestCRL (5.2.6). DeltaAddresses are the URIs in it, as
+	// in Certificate.CRLAddresses.
 	NamesDelta     bool
 	DeltaAddresses []string
 
@@ -55,16 +60,19 @@ type CRL struct {
 // Issuer returns the canonical issuer name.
 func (c *CRL) Issuer() Name { return c.issuer }
 
-// Content returns the SM3 of the signed part. It stays the same if the CA signs the CRL again, although SM2 signatures are randomized.
+// Content returns the SM3 of the signed part. It stays the same if the CA signs the CRL again,
+// although SM2 signatures are randomized.
 func (c *CRL) Content() trust.Digest { return c.content }
 
-// ParseCRL parses a DER CRL. The error is a *trust.Refusal: TooLarge before parsing, or Malformed with the name of the field.
+// ParseCRL parses a DER CRL. The error is a *trust.Refusal: TooLarge before parsing, or Malformed
+// with the name of the field.
 //
-// It accepts complete, partitioned and delta CRLs for a CA's own certificates. It rejects indirect CRLs and unknown critical
-// extensions. nextUpdate is required. The CRL number is optional, because some CAs omit it. Duplicate entries are merged into the most
-// severe one.
+// It accepts complete, partitioned and delta CRLs for a CA's own certificates. It rejects indirect
+// CRLs and unknown critical extensions. nextUpdate is required. The CRL number is optional, because
+// some CAs omit it. Duplicate entries are merged into the most severe one.
 //
-// The CRL retains der, which the caller must not modify. Parsing temporarily needs eight more bytes per entry.
+// The CRL retains der, which the caller must not modify. Parsing temporarily needs eight more bytes
+// per entry.
 func ParseCRL(der []byte) (*CRL, error) {
 	if len(der) > MaxCRLSize {
 		return nil, trust.Refuse(trust.TooLarge, "CRL of %d bytes, want at most %d", len(der), MaxCRLSize)
@@ -198,12 +206,14 @@ func (c *CRL) readTimes(tbs *cryptobyte.String) (err error) {
 	return nil
 }
 
-// ErrNotCRLSigner is returned when the CRL issuer may not sign CRLs. An issuer with keyUsage needs cRLSign, and one without must be a CA.
-// Some CAs sign CRLs with a separate key that has a non-CA certificate.
+// ErrNotCRLSigner is returned when the CRL issuer may not sign CRLs. An issuer with keyUsage needs
+// cRLSign, and one without must be a CA. Some CAs sign CRLs with a separate key that has a non-CA
+// certificate.
 var ErrNotCRLSigner = errors.New("the CRL issuer may not sign CRLs")
 
-// CheckSignatureFrom checks that ca is the CRL's named issuer, may sign CRLs, and made the signature. It does not check time or
-// revocation. The errors are ErrIssuerName, ErrNotCRLSigner, ErrCriticalExtension, ErrAlgorithm and ErrSignature.
+// CheckSignatureFrom checks that ca is the CRL's named issuer, may sign CRLs, and made the
+// signature. It does not check time or revocation. The errors are ErrIssuerName, ErrNotCRLSigner,
+// ErrCriticalExtension, ErrAlgorithm and ErrSignature.
 func (c *CRL) CheckSignatureFrom(ca *Certificate) error {
 	if c.Issuer() != ca.subject {
 		return ErrIssuerName

@@ -15,7 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 )
 
-// TestConformanceCRLs compares the entry count and signature check of every CRL with the library. Rejections must give a reason.
+// TestConformanceCRLs compares the entry count and signature check of every CRL with the library.
+// Rejections must give a reason.
 func TestConformanceCRLs(t *testing.T) {
 	root := conformance.Dir(t)
 	var cas []*certs.Certificate

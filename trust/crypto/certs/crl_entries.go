@@ -60,8 +60,8 @@ type RevokedEntry struct {
 	Invalid   trust.Time // invalidityDate: when the key may have been compromised; zero if absent
 }
 
-// Entries iterates over the entries in order, parsing one at a time. Duplicates of a serial number are merged into the most severe
-// entry, which appears at the position of the first.
+// Entries iterates over the entries in order, parsing one at a time. Duplicates of a serial number
+// are merged into the most severe entry, which appears at the position of the first.
 func (c *CRL) Entries() iter.Seq[RevokedEntry] {
 	return func(yield func(RevokedEntry) bool) {
 		given := map[string]bool{}
@@ -170,10 +170,12 @@ func (r *Reason) UnmarshalText(text []byte) error {
 // MayBeTheft reports whether the reason is final and does not rule out a stolen key.
 func (r Reason) MayBeTheft() bool { return r.Severity() >= Unspecified.Severity() }
 
-// maxRepeated limits the duplicate serial numbers in a CRL. Some CAs add an entry for each status change, but such changes are rare.
+// maxRepeated limits the duplicate serial numbers in a CRL. Some CAs add an entry for each status
+// change, but such changes are rare.
 const maxRepeated = 1000
 
-// mergeRepeated merges entries with the same serial number. It compares only entries whose hashes collide.
+// mergeRepeated merges entries with the same serial number. It compares only entries whose hashes
+// collide.
 func (c *CRL) mergeRepeated(seed maphash.Seed, sums []uint64) error {
 	slices.Sort(sums)
 	met := map[uint64]bool{}
@@ -306,7 +308,8 @@ func (e *RevokedEntry) readExtension(id string, critical bool, value cryptobyte.
 	return nil
 }
 
-// readEntrySerial normalizes an INTEGER element to its minimal encoding. It copies only if the encoding changes.
+// readEntrySerial normalizes an INTEGER element to its minimal encoding. It copies only if the
+// encoding changes.
 func readEntrySerial(element cryptobyte.String) (der []byte, defects entryDefects, err error) {
 	whole := []byte(element)
 	var serial cryptobyte.String

@@ -95,8 +95,9 @@ func (c *CRL) readExtension(id string, critical bool, value cryptobyte.String) e
 	return nil
 }
 
-// readPart reads issuingDistributionPoint (RFC 5280, 5.2.5). It accepts partitions by distribution point, certificate type or reason.
-// It rejects indirect and attribute-certificate CRLs, whose serial numbers do not identify this CA's certificates.
+// readPart reads issuingDistributionPoint (RFC 5280, 5.2.5). It accepts partitions by distribution
+// point, certificate type or reason. It rejects indirect and attribute-certificate CRLs, whose
+// serial numbers do not identify this CA's certificates.
 func (c *CRL) readPart(value cryptobyte.String) error {
 	c.Part = bytes.Clone(value)
 	var point cryptobyte.String

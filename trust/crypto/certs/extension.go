@@ -28,8 +28,8 @@ const (
 	maxExtendedKeyUsages = 32
 )
 
-// harmlessCritical lists extensions that need no extra handling when critical. This package never matches alternative names, requires
-// no policies, and always checks extended key usage.
+// harmlessCritical lists extensions that need no extra handling when critical. This package never
+// matches alternative names, requires no policies, and always checks extended key usage.
 var harmlessCritical = map[string]bool{
 	oidSubjectAltName:   true,
 	oidCertPolicies:     true,
@@ -170,7 +170,8 @@ func (c *Certificate) readKeyUsage(value cryptobyte.String) error {
 	return nil
 }
 
-// readExtendedKeyUsage records no purposes for a malformed extension, so the key may be used for nothing.
+// readExtendedKeyUsage records no purposes for a malformed extension, so the key may be used for
+// nothing.
 func (c *Certificate) readExtendedKeyUsage(value cryptobyte.String) {
 	var list cryptobyte.String
 	c.ExtendedKeyUsagePresent = true
@@ -188,8 +189,8 @@ func (c *Certificate) readExtendedKeyUsage(value cryptobyte.String) {
 	}
 }
 
-// organizationCode parses the extension value. The standard specifies a PrintableString. Some CAs write a UTF8String, an IA5String, or
-// bare characters without a tag.
+// organizationCode parses the extension value. The standard specifies a PrintableString. Some CAs
+// write a UTF8String, an IA5String, or bare characters without a tag.
 func organizationCode(value cryptobyte.String) (string, bool) {
 	text := []byte(value)
 	for _, tag := range []asn1.Tag{asn1.PrintableString, asn1.UTF8String, asn1.IA5String} {

@@ -19,8 +19,8 @@ const (
 	formPEM
 )
 
-// fileContent detects DER, base64 of DER, and PEM with surrounding text. Text may start with a byte order mark. It returns the DER or
-// the PEM text, or data unchanged if the form is unknown.
+// fileContent detects DER, base64 of DER, and PEM with surrounding text. Text may start with a byte
+// order mark. It returns the DER or the PEM text, or data unchanged if the form is unknown.
 func fileContent(data []byte) ([]byte, fileForm) {
 	text := bytes.TrimPrefix(data, []byte("\xef\xbb\xbf"))
 	switch {
@@ -38,7 +38,8 @@ func fileContent(data []byte) ([]byte, fileForm) {
 	return data, formUnknown
 }
 
-// ParseFile reads every certificate of a file, in order: PEM, a PKCS #7 bundle, or one certificate as DER or its base64.
+// ParseFile reads every certificate of a file, in order: PEM, a PKCS #7 bundle, or one certificate
+// as DER or its base64.
 func ParseFile(data []byte) ([]*Certificate, error) {
 	if len(data) > MaxPEMSize {
 		return nil, fmt.Errorf("parsing a file with certificates: %d bytes, want at most %d", len(data), MaxPEMSize)
@@ -62,7 +63,8 @@ func ParseFile(data []byte) ([]*Certificate, error) {
 	return []*Certificate{c}, nil
 }
 
-// CRLFromFile returns the DER of the single CRL in a PEM, DER or base64 file. It returns other data unchanged, for ParseCRL to reject.
+// CRLFromFile returns the DER of the single CRL in a PEM, DER or base64 file. It returns other data
+// unchanged, for ParseCRL to reject.
 func CRLFromFile(data []byte) ([]byte, error) {
 	content, form := fileContent(data)
 	if form != formPEM {

@@ -7,12 +7,13 @@ import (
 
 // Errors about a certificate issuer.
 var (
-	// ErrNotCA is returned when the supposed issuer may not sign certificates: basicConstraints without cA, or a
-	// keyUsage extension without keyCertSign.
+	// ErrNotCA is returned when the supposed issuer may not sign certificates: basicConstraints
+	// without cA, or a keyUsage extension without keyCertSign.
 	ErrNotCA = errors.New("the certificate issuer may not sign certificates")
 	// ErrPathLength is returned when a path violates a CA's path length constraint. It wraps ErrNotCA.
 	ErrPathLength = fmt.Errorf("%w: path length constraint exceeded", ErrNotCA)
-	// ErrSignature is returned when the signature is invalid, or its algorithm does not match the issuer's key.
+	// ErrSignature is returned when the signature is invalid, or its algorithm does not match the
+	// issuer's key.
 	ErrSignature = errors.New("signature does not verify under the key of the certificate issuer or CRL issuer")
 	// ErrAlgorithm is returned when the signature's algorithm is not accepted, such as SHA-1.
 	ErrAlgorithm = errors.New(
@@ -39,7 +40,8 @@ func (c *Certificate) allows(a PathOptions) error {
 	return c.checkUse(a.Use)
 }
 
-// mayIssue checks the rules for an issuer. below is the number of CAs that count against its path length.
+// mayIssue checks the rules for an issuer. below is the number of CAs that count against its path
+// length.
 func (c *Certificate) mayIssue(below int, a PathOptions) error {
 	if !c.CA {
 		return fmt.Errorf("%w: it is not marked as a CA", ErrNotCA)
@@ -56,12 +58,12 @@ func (c *Certificate) mayIssue(below int, a PathOptions) error {
 	return c.allows(a)
 }
 
-// selfIssued reports whether a CA issued the certificate to itself, as it does when it changes its key. Path lengths do not count
-// such certificates.
+// selfIssued reports whether a CA issued the certificate to itself, as it does when it changes its
+// key. Path lengths do not count such certificates.
 func (c *Certificate) selfIssued() bool { return c.issuer == c.subject }
 
-// CheckSignatureFrom checks that parent is the named issuer of c, may sign certificates, and made the signature. It does not check
-// validity, path length or revocation.
+// CheckSignatureFrom checks that parent is the named issuer of c, may sign certificates, and made
+// the signature. It does not check validity, path length or revocation.
 func (c *Certificate) CheckSignatureFrom(parent *Certificate) error {
 	if c.issuer != parent.subject || c.issuer == emptyName {
 		return ErrIssuerName
@@ -78,8 +80,9 @@ func (c *Certificate) CheckSignatureFrom(parent *Certificate) error {
 	return nil
 }
 
-// VerifiesUnder reports whether c's signature verifies under parent's key. It checks neither names nor extensions, so it is not enough
-// to establish trust. It distinguishes a forgery from a CA certificate with the wrong extensions.
+// VerifiesUnder reports whether c's signature verifies under parent's key. It checks neither names
+// nor extensions, so it is not enough to establish trust. It distinguishes a forgery from a CA
+// certificate with the wrong extensions.
 func (c *Certificate) VerifiesUnder(parent *Certificate) bool {
 	return c.signatureAlg.verify(parent.key, c.rawTBS, c.signature)
 }

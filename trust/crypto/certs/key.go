@@ -34,7 +34,8 @@ func RSAWith(digest digests.Algorithm) Algorithm {
 	return ""
 }
 
-// Family returns the name under which a key and a grant include a: SM2, or RS256 for RSA with any digest. It is "" if a is not supported.
+// Family returns the name under which a key and a grant include a: SM2, or RS256 for RSA with any
+// digest. It is "" if a is not supported.
 func (a Algorithm) Family() Algorithm {
 	switch {
 	case a == SM2:
@@ -56,8 +57,8 @@ type publicKey struct {
 	rsaBits int // also of an RSA key that is unusable
 }
 
-// identify returns the SM3 of the key's canonical encoding. Only SM2 keys have several accepted encodings. All other keys, including
-// unusable ones, are hashed as encoded.
+// identify returns the SM3 of the key's canonical encoding. Only SM2 keys have several accepted
+// encodings. All other keys, including unusable ones, are hashed as encoded.
 func (k publicKey) identify(spki []byte) trust.KeyID {
 	if k.sm2 != nil {
 		return k.sm2.ID()

@@ -21,16 +21,18 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// GmSSL 3.1 to 3.3 refuses a path if any of its certificates, the root included, exceeds one of these limits.
+// GmSSL 3.1 to 3.3 refuses a path if any of its certificates, the root included, exceeds one of
+// these limits.
 const (
-	// MaxValidity is the longest time from NotBefore to NotAfter. Template does not enforce it, because tests imitate other CAs.
+	// MaxValidity is the longest time from NotBefore to NotAfter. Template does not enforce it,
+	// because tests imitate other CAs.
 	MaxValidity = 3653 * 24 * time.Hour
 	// MaxName is the length of a common name or an organization in bytes. RFC 5280 counts characters.
 	MaxName = 64
 )
 
-// ShortName returns a name as Template writes it. One of more than MaxName bytes is cut, and ends in "…" and eight hexadecimal digits of
-// its SM3, so that names with the same beginning stay distinct.
+// ShortName returns a name as Template writes it. One of more than MaxName bytes is cut, and ends in
+// "…" and eight hexadecimal digits of its SM3, so that names with the same beginning stay distinct.
 func ShortName(name string) string {
 	if len(name) <= MaxName {
 		return name
@@ -61,7 +63,8 @@ type Template struct {
 	Serial []byte // big-endian, positive, at most 20 bytes; nil for 16 random bytes
 }
 
-// SelfSigned creates a self-signed certificate: a root if t.CA is set, otherwise an end-entity certificate for pinning.
+// SelfSigned creates a self-signed certificate: a root if t.CA is set, otherwise an end-entity
+// certificate for pinning.
 func SelfSigned(rand io.Reader, t Template, key *sm2sig.PrivateKey) ([]byte, error) {
 	signed, err := t.fill(rand, key.Public())
 	if err != nil {
@@ -72,8 +75,8 @@ func SelfSigned(rand io.Reader, t Template, key *sm2sig.PrivateKey) ([]byte, err
 	return create(rand, signed, signed, key.Public(), key)
 }
 
-// Issue creates a certificate for public. It fails if issuer is not a CA, if issuerKey does not match issuer, or if the issuer's path
-// length forbids the new certificate.
+// Issue creates a certificate for public. It fails if issuer is not a CA, if issuerKey does not
+// match issuer, or if the issuer's path length forbids the new certificate.
 func Issue(
 	rand io.Reader,
 	t Template,
@@ -152,7 +155,8 @@ func (t Template) fill(rand io.Reader, public *sm2sig.PublicKey) (*smx509.Certif
 		KeyUsage:              smx509.KeyUsageDigitalSignature | smx509.KeyUsageContentCommitment,
 	}
 
-	// In an end entity, basicConstraints would be an empty sequence, which GmSSL refuses. RFC 5280 lets it be absent.
+	// In an end entity, basicConstraints would be an empty sequence, which GmSSL refuses. RFC 5280
+	// lets it be absent.
 	if t.CA {
 		c.BasicConstraintsValid = true
 		c.IsCA = true

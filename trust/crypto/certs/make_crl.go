@@ -22,7 +22,8 @@ type CRLTemplate struct {
 	Extra                  []pkix.Extension // appended to the key identifier and number; the OIDs must be valid
 }
 
-// MakeCRL creates a signed CRL for tools and tests. It does not validate t, so it can create CRLs that ParseCRL rejects.
+// MakeCRL creates a signed CRL for tools and tests. It does not validate t, so it can create CRLs
+// that ParseCRL rejects.
 func MakeCRL(t CRLTemplate, issuer *Certificate, key *sm2sig.PrivateKey) ([]byte, error) {
 	if issuer.key.sm2 == nil || !issuer.key.sm2.Equal(key.Public()) {
 		return nil, errors.New("making a CRL: the signing key is not the one in the CA's certificate")
@@ -79,7 +80,8 @@ func encodeExtension(id []byte, critical bool, value []byte) []byte {
 // idCE returns the OID of a standard X.509 extension.
 func idCE(last int) []byte { return der.OID(2, 5, 29, last) }
 
-// encodeTime returns a UTCTime for the years 1950 to 2049 and a GeneralizedTime otherwise, as RFC 5280 requires.
+// encodeTime returns a UTCTime for the years 1950 to 2049 and a GeneralizedTime otherwise, as RFC
+// 5280 requires.
 func encodeTime(t trust.Time) []byte {
 	if year := t.Std().Year(); year >= 1950 && year < 2050 {
 		return der.UTCTime(t)

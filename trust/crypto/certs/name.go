@@ -37,13 +37,15 @@ var attributeNames = map[string]string{
 	"1.2.840.113549.1.9.1":       "EMAIL",
 }
 
-// NameText formats the DER of a name like Certificate.SubjectText. It returns "" if the name is unreadable.
+// NameText formats the DER of a name like Certificate.SubjectText. It returns "" if the name is
+// unreadable.
 func NameText(raw []byte) string {
 	text, _ := nameText(raw)
 	return text
 }
 
-// nameText formats a name for display in RFC 4514 order. It replaces unprintable characters and skips empty RDNs.
+// nameText formats a name for display in RFC 4514 order. It replaces unprintable characters and
+// skips empty RDNs.
 func nameText(raw []byte) (string, error) {
 	parts, err := nameParts(raw)
 	if err != nil {

@@ -25,9 +25,10 @@ const maxSerial = 64
 
 // Parse parses a DER certificate.
 //
-// Strict parsers reject some real government certificates for characters in a name or alternative name. Parse tolerates these, and
-// CheckConformity reports them. Parse is strict about everything that affects a decision: it rejects malformed basicConstraints and
-// keyUsage, duplicate extensions, mismatched algorithm identifiers and trailing bytes.
+// Strict parsers reject some real government certificates for characters in a name or alternative
+// name. Parse tolerates these, and CheckConformity reports them. Parse is strict about everything
+// that affects a decision: it rejects malformed basicConstraints and keyUsage, duplicate
+// extensions, mismatched algorithm identifiers and trailing bytes.
 func Parse(der []byte) (*Certificate, error) {
 	if len(der) > MaxSize {
 		return nil, fmt.Errorf("parsing a certificate: %d bytes, want at most %d", len(der), MaxSize)
@@ -42,8 +43,8 @@ func Parse(der []byte) (*Certificate, error) {
 	return c, nil
 }
 
-// ParsePEM parses all certificates in a PEM file, in order, and ignores text between them. A damaged block or a block of another type
-// is an error, so that no certificate is silently dropped.
+// ParsePEM parses all certificates in a PEM file, in order, and ignores text between them. A
+// damaged block or a block of another type is an error, so that no certificate is silently dropped.
 func ParsePEM(data []byte) ([]*Certificate, error) {
 	if len(data) > MaxPEMSize {
 		return nil, fmt.Errorf("parsing a PEM file: %d bytes, want at most %d", len(data), MaxPEMSize)

@@ -8,14 +8,16 @@ import (
 	"github.com/hutong-project/hutong/trust/budget"
 )
 
-// MaxPathLength is the maximum number of certificates in a path, including leaf and root. Real chains have two to four.
+// MaxPathLength is the maximum number of certificates in a path, including leaf and root. Real
+// chains have two to four.
 const MaxPathLength = 6
 
 // Errors of Path.
 var (
 	// ErrNoPath is returned when no path leads from the certificate to a root.
 	ErrNoPath = errors.New("no path to a root")
-	// ErrNotInForce is returned together with ErrNoPath when neither a certificate nor any renewal of it is in force at the given time.
+	// ErrNotInForce is returned together with ErrNoPath when neither a certificate nor any renewal
+	// of it is in force at the given time.
 	ErrNotInForce = errors.New("not in force")
 )
 
@@ -30,15 +32,17 @@ type PathOptions struct {
 	// Renewed allows the path to start at any certificate with the same name and key.
 	Renewed bool
 	Avoid   func(*Certificate) bool // if not nil, the path has no certificate for which it returns true
-	// SignedBy, if not nil, is a CA whose key is known to have signed the certificate. The signature is not verified again.
+	// SignedBy, if not nil, is a CA whose key is known to have signed the certificate. The
+	// signature is not verified again.
 	SignedBy *Certificate
 }
 
-// Path returns a shortest path from c to a root, starting with c, by the rules of docs/spec.md. If c is a root, the
-// path contains only c.
+// Path returns a shortest path from c to a root, starting with c, by the rules of docs/spec.md. If
+// c is a root, the path contains only c.
 //
-// The error wraps ErrNoPath and the reason, or an error from b. After a budget error, a path may still exist. A nil b is unlimited. For
-// any input, the pool verifies each signature at most once, and a search visits each issuer at most MaxPathLength times.
+// The error wraps ErrNoPath and the reason, or an error from b. After a budget error, a path may
+// still exist. A nil b is unlimited. For any input, the pool verifies each signature at most once,
+// and a search visits each issuer at most MaxPathLength times.
 func (p *Pool) Path(c *Certificate, a PathOptions, b *budget.Budget) ([]*Certificate, error) {
 	s := search{pool: p, options: a, fewest: make(map[*issuer]int), reason: ErrIssuerName}
 	level, root := s.begin(c)
@@ -104,8 +108,8 @@ func (s *search) begin(c *Certificate) (first []*step, root *step) {
 type search struct {
 	pool    *Pool
 	options PathOptions
-	// fewest records the lowest number of CAs below each visited issuer. A later visit has a longer path, so it only helps if it has fewer
-	// CAs. This also prevents cycles.
+	// fewest records the lowest number of CAs below each visited issuer. A later visit has a longer
+	// path, so it only helps if it has fewer CAs. This also prevents cycles.
 	fewest map[*issuer]int
 	reason error // why the most advanced attempt failed
 }
@@ -170,7 +174,8 @@ func (s *search) climb(below *step, by *issuer) (above []*step, root *step) {
 
 var errNoRoot = errors.New("its chain of certificate issuers does not reach a root")
 
-// CheckPath checks the constraints of a path that was assembled from verified segments. It does not verify signatures.
+// CheckPath checks the constraints of a path that was assembled from verified segments. It does not
+// verify signatures.
 func CheckPath(path []*Certificate, a PathOptions) error {
 	if len(path) > MaxPathLength {
 		return fmt.Errorf("%w: %d certificates, at most %d", ErrNoPath, len(path), MaxPathLength)
@@ -195,7 +200,8 @@ func CheckPath(path []*Certificate, a PathOptions) error {
 	return nil
 }
 
-// AllInForce reports whether every certificate in path is in force at the given time. If not, it returns the first that fails.
+// AllInForce reports whether every certificate in path is in force at the given time. If not, it
+// returns the first that fails.
 func AllInForce(path []*Certificate, at trust.Time) (bad *Certificate, ok bool) {
 	for _, c := range path {
 		if !c.InForce(at) {

@@ -12,7 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/der"
 )
 
-// maxPointNames limits the names of each kind that are read from one extension. Real certificates have up to four.
+// maxPointNames limits the names of each kind that are read from one extension. Real certificates
+// have up to four.
 const maxPointNames = 16
 
 // pointNames are the names of distribution points (RFC 5280, 4.2.1.13).
@@ -21,11 +22,13 @@ type pointNames struct {
 	ends      []int // for each point with URIs, the length of uris after it
 }
 
-// CRLAddresses returns the distinct URIs of cRLDistributionPoints and then of freshestCRL (RFC 5280, 4.2.1.15), in order and as written,
-// but in UTF-8. They may be unusable; see crladdress.Parse. It omits points that serve only some reasons or another issuer's CRL.
+// CRLAddresses returns the distinct URIs of cRLDistributionPoints and then of freshestCRL (RFC
+// 5280, 4.2.1.15), in order and as written, but in UTF-8. They may be unusable; see
+// crladdress.Parse. It omits points that serve only some reasons or another issuer's CRL.
 //
-// A directoryName has no server, so it is no address by itself. But if an LDAP URI names only a server and a base, such as
-// ldap://host/c=cn, and a directoryName lies below that base, the result has the address of that entry instead.
+// A directoryName has no server, so it is no address by itself. But if an LDAP URI names only a
+// server and a base, such as ldap://host/c=cn, and a directoryName lies below that base, the result
+// has the address of that entry instead.
 func (c *Certificate) CRLAddresses() (addresses []string) {
 	for _, uri := range append(
 		readPoints(c.crlPoints, c.RawIssuer).uris,
@@ -39,13 +42,15 @@ func (c *Certificate) CRLAddresses() (addresses []string) {
 	return addresses
 }
 
-// CRLPoints returns the distribution points that cRLDistributionPoints names, by URI or by directoryName.
+// CRLPoints returns the distribution points that cRLDistributionPoints names, by URI or by
+// directoryName.
 func (c *Certificate) CRLPoints() []crladdress.Point {
 	return readPoints(c.crlPoints, c.RawIssuer).points()
 }
 
-// CRLAlternatives returns the addresses of cRLDistributionPoints, grouped by DistributionPoint. Those of one group serve the same CRL
-// (RFC 5280, 4.2.1.13). Another group may serve a copy of it, or its delta CRL.
+// CRLAlternatives returns the addresses of cRLDistributionPoints, grouped by DistributionPoint.
+// Those of one group serve the same CRL (RFC 5280, 4.2.1.13). Another group may serve a copy of it,
+// or its delta CRL.
 func (c *Certificate) CRLAlternatives() (groups [][]string) {
 	names := readPoints(c.crlPoints, c.RawIssuer)
 	start := 0
@@ -101,7 +106,8 @@ func entryBelow(uri string, dns []string) string {
 	return uri
 }
 
-// read adds the names of a DistributionPointName. issuer is the DER of the name to which a relative name is appended.
+// read adds the names of a DistributionPointName. issuer is the DER of the name to which a relative
+// name is appended.
 func (n *pointNames) read(choice cryptobyte.String, issuer cryptobyte.String) {
 	var names, name cryptobyte.String
 	var tag asn1.Tag
@@ -146,7 +152,8 @@ func (n pointNames) points() (points []crladdress.Point) {
 	return points
 }
 
-// A Scope is what the issuingDistributionPoint of a CRL says about the certificates that it covers. The zero value excludes none.
+// A Scope is what the issuingDistributionPoint of a CRL says about the certificates that it covers.
+// The zero value excludes none.
 type Scope struct {
 	Named       bool               // the CRL names its distribution point
 	Points      []crladdress.Point // those of its names that can be read

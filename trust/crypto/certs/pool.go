@@ -10,8 +10,9 @@ import (
 
 // A Pool is a set of certificates from which Path builds certification paths.
 //
-// Certificates with the same name and key form one issuer, because a renewal does not change a CA's signatures. The pool verifies each
-// pair of certificate and issuer at most once, and stops at the first issuer that matches.
+// Certificates with the same name and key form one issuer, because a renewal does not change a CA's
+// signatures. The pool verifies each pair of certificate and issuer at most once, and stops at the
+// first issuer that matches.
 //
 // A Pool is safe for concurrent use only after Freeze.
 type Pool struct {
@@ -35,7 +36,8 @@ type issuer struct {
 	certificates []*Certificate // without duplicates, roots first
 }
 
-// NewPool returns a pool of trusted roots and untrusted intermediates. Their order only breaks ties between equally short paths.
+// NewPool returns a pool of trusted roots and untrusted intermediates. Their order only breaks ties
+// between equally short paths.
 func NewPool(roots, others []*Certificate) *Pool { return (*SignatureCache)(nil).Pool(roots, others) }
 
 // Pool is like NewPool, but the pool uses k to avoid repeated verification.
@@ -79,7 +81,8 @@ func (p *Pool) add(c *Certificate) {
 	}
 }
 
-// Renewals returns the certificates in the pool that have the same name and key as ca, possibly including ca. The result is read-only.
+// Renewals returns the certificates in the pool that have the same name and key as ca, possibly
+// including ca. The result is read-only.
 func (p *Pool) Renewals(ca *Certificate) []*Certificate {
 	if by := p.issuers[issuerID{ca.subject, ca.key.id}]; by != nil {
 		return by.certificates
@@ -88,8 +91,9 @@ func (p *Pool) Renewals(ca *Certificate) []*Certificate {
 	return nil
 }
 
-// Top follows the signatures that Path has verified, upwards from c. It returns the certificate at which they end because the pool has
-// no issuer of that name, or because it is self-signed and not a root. It returns nil if they end otherwise.
+// Top follows the signatures that Path has verified, upwards from c. It returns the certificate at
+// which they end because the pool has no issuer of that name, or because it is self-signed and not
+// a root. It returns nil if they end otherwise.
 func (p *Pool) Top(c *Certificate) *Certificate {
 	for range MaxPathLength {
 		by := p.issuers[issuerID{c.issuer, p.signer[c.digest]}]
@@ -137,8 +141,8 @@ func (p *Pool) AddLinks(links []Link) {
 // Freeze stops all verification. Later searches use only the existing links and consume no budget.
 func (p *Pool) Freeze() { p.frozen = true }
 
-// issuerOf returns the issuer in the pool that signed c, or nil. It charges budget.Element for each candidate and budget.Signature for
-// each verification. It returns only errors from b.
+// issuerOf returns the issuer in the pool that signed c, or nil. It charges budget.Element for each
+// candidate and budget.Signature for each verification. It returns only errors from b.
 func (p *Pool) issuerOf(c *Certificate, b *budget.Budget) (*issuer, error) {
 	if key, known := p.signer[c.digest]; known || p.frozen {
 		return p.issuers[issuerID{c.issuer, key}], nil

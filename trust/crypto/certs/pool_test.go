@@ -48,7 +48,8 @@ func TestPathAtAMoment(t *testing.T) {
 	}
 }
 
-// Path lengths count the CAs below, including a leaf that acts as an issuer, but not self-issued certificates.
+// Path lengths count the CAs below, including a leaf that acts as an issuer, but not self-issued
+// certificates.
 func TestPathLength(t *testing.T) {
 	root := newRoot(t, caTemplate("Root", 1))
 	sub := root.issue(t, caTemplate("Sub", 0))

@@ -13,7 +13,8 @@ import (
 
 const maxRequest = 16 << 10 // bytes
 
-// MakeRequest creates a certificate request (PKCS #10) for key, with the subject that Template gives a common name.
+// MakeRequest creates a certificate request (PKCS #10) for key, with the subject that Template
+// gives a common name.
 func MakeRequest(rand io.Reader, commonName string, key *sm2sig.PrivateKey) ([]byte, error) {
 	t := &smx509.CertificateRequest{
 		Subject:            pkix.Name{CommonName: ShortName(commonName), Country: []string{"CN"}},
@@ -27,8 +28,8 @@ func MakeRequest(rand io.Reader, commonName string, key *sm2sig.PrivateKey) ([]b
 	return der, nil
 }
 
-// RequestKey returns the SM2 key of a certificate request, if that key has signed it. It ignores the subject and the attributes, which
-// the issuer decides.
+// RequestKey returns the SM2 key of a certificate request, if that key has signed it. It ignores
+// the subject and the attributes, which the issuer decides.
 func RequestKey(der []byte) (*sm2sig.PublicKey, error) {
 	if len(der) > maxRequest {
 		return nil, errors.New("the certificate request is too large")

@@ -18,14 +18,16 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/der"
 )
 
-// An envelope is the outer structure of a certificate or CRL: the signed bytes and the issuer's signature.
+// An envelope is the outer structure of a certificate or CRL: the signed bytes and the issuer's
+// signature.
 type envelope struct {
 	rawTBS       []byte
 	signatureAlg signatureScheme
 	signature    []byte
 }
 
-// parse reads the envelope. It calls parseTBS with the signed part, which errors call tbsName. parseTBS returns the signed algorithm.
+// parse reads the envelope. It calls parseTBS with the signed part, which errors call tbsName.
+// parseTBS returns the signed algorithm.
 func (e *envelope) parse(
 	input cryptobyte.String,
 	tbsName string,
@@ -58,7 +60,8 @@ func (e *envelope) parse(
 	return nil
 }
 
-// SignatureError returns the error for a signature that no key has verified: ErrAlgorithm if it cannot be checked, or else ErrSignature.
+// SignatureError returns the error for a signature that no key has verified: ErrAlgorithm if it
+// cannot be checked, or else ErrSignature.
 func (e *envelope) SignatureError() error {
 	if e.signatureAlg.kind == digests.NoKey {
 		return ErrAlgorithm
@@ -67,7 +70,8 @@ func (e *envelope) SignatureError() error {
 	return ErrSignature
 }
 
-// A signatureScheme is the signature algorithm of a certificate or CRL. The zero value means unsupported.
+// A signatureScheme is the signature algorithm of a certificate or CRL. The zero value means
+// unsupported.
 type signatureScheme struct {
 	kind digests.Key
 	hash crypto.Hash // 0 for SM2, whose hash is always SM3
@@ -76,8 +80,8 @@ type signatureScheme struct {
 
 const oidRSAPSS = "1.2.840.113549.1.1.10"
 
-// parseScheme parses the content of an AlgorithmIdentifier. An unsupported algorithm gives the zero scheme, which rejects all
-// signatures.
+// parseScheme parses the content of an AlgorithmIdentifier. An unsupported algorithm gives the zero
+// scheme, which rejects all signatures.
 func parseScheme(alg cryptobyte.String) signatureScheme {
 	var oid stdasn1.ObjectIdentifier
 	if !alg.ReadASN1ObjectIdentifier(&oid) {
@@ -99,14 +103,14 @@ func parseScheme(alg cryptobyte.String) signatureScheme {
 	return signatureScheme{}
 }
 
-// sameAlgorithm reports whether the signed and unsigned AlgorithmIdentifiers are equivalent. Some CAs write NULL parameters in only
-// one.
+// sameAlgorithm reports whether the signed and unsigned AlgorithmIdentifiers are equivalent. Some
+// CAs write NULL parameters in only one.
 func sameAlgorithm(a, b cryptobyte.String) bool {
 	return bytes.Equal(bytes.TrimSuffix(a, stdasn1.NullBytes), bytes.TrimSuffix(b, stdasn1.NullBytes))
 }
 
-// pssHashes maps each accepted encoding of RSASSA-PSS-params to its hash. The message and MGF1 must use the same hash, and the salt
-// must be as long as the digest. The hash parameters may be NULL or absent.
+// pssHashes maps each accepted encoding of RSASSA-PSS-params to its hash. The message and MGF1 must use
+// the same hash, and the salt must be as long as the digest. The hash parameters may be NULL or absent.
 var pssHashes = func() map[string]crypto.Hash {
 	known := make(map[string]crypto.Hash)
 	for last, hash := range map[int]crypto.Hash{1: crypto.SHA256, 2: crypto.SHA384, 3: crypto.SHA512} {

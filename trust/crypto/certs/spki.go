@@ -15,8 +15,9 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// Bounds on usable RSA keys. Smaller moduli are too weak and larger ones too slow. The other rules follow FIPS 186-5, sections 5.1 and
-// 5.4. The standard library's own bounds depend on process settings, but are never narrower.
+// Bounds on usable RSA keys. Smaller moduli are too weak and larger ones too slow. The other rules
+// follow FIPS 186-5, sections 5.1 and 5.4. The standard library's own bounds depend on process
+// settings, but are never narrower.
 const (
 	minRSABits     = 2048
 	maxRSABits     = 8192
@@ -38,7 +39,8 @@ var curves = map[string]elliptic.Curve{
 	"1.3.132.0.35":        elliptic.P521(),
 }
 
-// parseKey parses a SubjectPublicKeyInfo. An unusable key is only a defect, so the certificate can still be displayed and identified.
+// parseKey parses a SubjectPublicKeyInfo. An unusable key is only a defect, so the certificate can
+// still be displayed and identified.
 func parseKey(spki []byte) (key publicKey, defects []string) {
 	if own, err := sm2sig.ParsePublicKey(spki); err == nil { // fast path: a canonical SM2 key
 		return publicKey{sm2: own}, nil

@@ -13,8 +13,8 @@ import (
 
 var errTime = errors.New("neither a UTCTime nor a GeneralizedTime with whole seconds")
 
-// readTime reads a UTCTime or GeneralizedTime (RFC 5280, section 4.1.2.5). It also accepts UTC offsets and a UTCTime without seconds,
-// which older CAs write.
+// readTime reads a UTCTime or GeneralizedTime (RFC 5280, section 4.1.2.5). It also accepts UTC
+// offsets and a UTCTime without seconds, which older CAs write.
 func readTime(s *cryptobyte.String) (trust.Time, error) {
 	var content cryptobyte.String
 	var tag asn1.Tag

@@ -51,10 +51,11 @@ var serverAndCodePurposes = []string{
 	"1.3.6.1.4.1.311.2.1.22",
 }
 
-// CanSign checks that the certificate allows its key to sign for u. It requires a supported algorithm, a matching extended key usage,
-// and no unknown critical extension. A certificate without extended key usage allows both uses, as real time-stamping certificates need.
-// If keyUsage is present, it must include digitalSignature or
-// nonRepudiation. Other bits are allowed, because real tax certificates set all of them.
+// CanSign checks that the certificate allows its key to sign for u. It requires a supported
+// algorithm, a matching extended key usage, and no unknown critical extension. A certificate
+// without extended key usage allows both uses, as real time-stamping certificates need. If keyUsage
+// is present, it must include digitalSignature or nonRepudiation. Other bits are allowed, because
+// real tax certificates set all of them.
 func (c *Certificate) CanSign(u Use) error {
 	if _, ok := c.Algorithm(); !ok {
 		return ErrKeyAlgorithm
@@ -80,7 +81,8 @@ func (c *Certificate) CanSignAsListed() error {
 	return c.checkCritical()
 }
 
-// checkUse applies to every certificate in a path, so a CA's extended key usage restricts the certificates below it.
+// checkUse applies to every certificate in a path, so a CA's extended key usage restricts the
+// certificates below it.
 func (c *Certificate) checkUse(u Use) error {
 	if u == AnyUse || !c.ExtendedKeyUsagePresent || slices.Contains(c.ExtendedKeyUsage, anyPurpose) {
 		return nil
@@ -101,9 +103,10 @@ func (c *Certificate) checkUse(u Use) error {
 	return nil
 }
 
-// signsDocuments reports whether the purposes allow signing documents. Email protection, document signing and private purposes do. So
-// does clientAuth on its own, because people and organizations sign with login certificates. It does not count next to other purposes,
-// because server certificates list it too.
+// signsDocuments reports whether the purposes allow signing documents. Email protection, document
+// signing and private purposes do. So does clientAuth on its own, because people and organizations
+// sign with login certificates. It does not count next to other purposes, because server
+// certificates list it too.
 func signsDocuments(purposes []string) bool {
 	login := false
 	foreign := false

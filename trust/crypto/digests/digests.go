@@ -1,10 +1,11 @@
 // Package digests maps the names of digest algorithms to the algorithms.
 //
-// Signers name the same algorithm in many ways: by its OID, by the OID of a signature algorithm that uses it, by a word or by a URI. Signed
-// messages, seals, time stamps, OFD references, certificates and CRLs all consult this one table, so that they agree on what a name means.
+// Signers name the same algorithm in many ways: by its OID, by the OID of a signature algorithm
+// that uses it, by a word or by a URI. Signed messages, seals, time stamps, OFD references,
+// certificates and CRLs all consult this one table, so that they agree on what a name means.
 //
-// The table also has algorithms that are never accepted, so that a verdict can say which one a document uses. See
-// docs/formats/signed-values.md.
+// The table also has algorithms that are never accepted, so that a verdict can say which one a
+// document uses. See docs/formats/signed-values.md.
 package digests
 
 import (
@@ -44,7 +45,8 @@ const (
 	RSA
 )
 
-// A Meaning is what a name says. A digest algorithm has no Key, and an OID that names only a kind of key has no Digest.
+// A Meaning is what a name says. A digest algorithm has no Key, and an OID that names only a kind
+// of key has no Digest.
 type Meaning struct {
 	Key    Key
 	Digest Algorithm
@@ -95,8 +97,8 @@ func OfOID(oid string) Meaning { return names[oid] }
 
 var separators = strings.NewReplacer("-", "", "_", "", " ", "")
 
-// Named returns the algorithm that a text names: an OID, bare or as a URN, a word in any letter case, or a URI of XML Signature. Some
-// signers name a signature algorithm where they mean its digest.
+// Named returns the algorithm that a text names: an OID, bare or as a URN, a word in any letter case,
+// or a URI of XML Signature. Some signers name a signature algorithm where they mean its digest.
 func Named(text string) Algorithm {
 	if m, ok := names[text]; ok {
 		return m.Digest

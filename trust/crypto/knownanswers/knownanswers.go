@@ -1,6 +1,6 @@
-// Package knownanswers has known-answer tests of SM2, SM3 and SM4 that run in the shipped program. The library selects its code by
-// processor, so unit tests on a build machine do not show that an installation computes correctly. The self-test and the cryptographic
-// assessment call them.
+// Package knownanswers has known-answer tests of SM2, SM3 and SM4 that run in the shipped program.
+// The library selects its code by processor, so unit tests on a build machine do not show that an
+// installation computes correctly. The self-test and the cryptographic assessment call them.
 package knownanswers
 
 import (

@@ -16,9 +16,10 @@ type Signed struct {
 // batchSize is how many signatures are prepared at a time.
 const batchSize = 64
 
-// VerifyBatch sets good[i] to the result of VerifyRaw for signatures[i]. good must be as long as signatures. Signatures under known
-// keys, which may differ, are verified together at about two thirds of the individual cost. No signature can affect the result of
-// another. Memory use does not depend on the number of signatures.
+// VerifyBatch sets good[i] to the result of VerifyRaw for signatures[i]. good must be as long as
+// signatures. Signatures under known keys, which may differ, are verified together at about two
+// thirds of the individual cost. No signature can affect the result of another. Memory use does not
+// depend on the number of signatures.
 func VerifyBatch(signatures []Signed, good []bool) {
 	_ = good[:len(signatures)]
 	for len(signatures) > 0 {

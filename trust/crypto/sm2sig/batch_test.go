@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// TestVerifyBatch mixes keys with and without tables, valid and invalid signatures, and sizes around batchSize.
+// TestVerifyBatch mixes keys with and without tables, valid and invalid signatures, and sizes
+// around batchSize.
 func TestVerifyBatch(t *testing.T) {
 	private := []*PrivateKey{generate(t), generate(t), generate(t)}
 	tables := newTables(t, 2*TableSize)
@@ -71,7 +72,8 @@ func TestVerifyBatch(t *testing.T) {
 	}
 }
 
-// Signatures crafted so that s·G = ±t·P give the same result in a batch as alone, and do not affect their neighbours.
+// Signatures crafted so that s·G = ±t·P give the same result in a batch as alone, and do not affect
+// their neighbours.
 func TestProvokedInBatch(t *testing.T) {
 	n := new(big.Int).SetBytes(unhex(t, order))
 	hostile := fixedKey(t, sampleD)

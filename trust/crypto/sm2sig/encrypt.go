@@ -8,8 +8,8 @@ import (
 	"github.com/emmansun/gmsm/sm2"
 )
 
-// An Order is the layout of an SM2 ciphertext. C1 is an uncompressed point with its leading 04, C2 is the encrypted message, and C3 is
-// an SM3 digest.
+// An Order is the layout of an SM2 ciphertext. C1 is an uncompressed point with its leading 04, C2
+// is the encrypted message, and C3 is an SM3 digest.
 type Order int
 
 // The layouts.
@@ -48,8 +48,8 @@ func (k *PublicKey) Encrypt(message []byte, order Order) ([]byte, error) {
 	return ciphertext, nil
 }
 
-// Decrypt reverses Encrypt. It rejects compressed points and ASN.1. It returns ErrDecryption for a bad ciphertext.
-// Only a remote key has other errors.
+// Decrypt reverses Encrypt. It rejects compressed points and ASN.1. It returns ErrDecryption for a
+// bad ciphertext. Only a remote key has other errors.
 func (k *PrivateKey) Decrypt(ciphertext []byte, order Order) ([]byte, error) {
 	if k == nil || k.public == nil || len(ciphertext) <= CiphertextOverhead || ciphertext[0] != 4 {
 		return nil, ErrDecryption

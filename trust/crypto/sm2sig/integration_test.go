@@ -15,7 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-// TestOpenSSL has OpenSSL read our key file, verify our signature, and make a key and a signature for us.
+// TestOpenSSL has OpenSSL read our key file, verify our signature, and make a key and a signature
+// for us.
 func TestOpenSSL(t *testing.T) {
 	tier.Need(t, "openssl")
 	dir := t.TempDir()

@@ -8,7 +8,8 @@ import (
 // A Form is the encoding of a signature in a third-party structure.
 type Form int
 
-// Encodings seen in practice. Hutong's own formats accept only one encoding each: see Verify and VerifyRaw.
+// Encodings seen in practice. Hutong's own formats accept only one encoding each: see Verify and
+// VerifyRaw.
 const (
 	FormNone  Form = iota // not a signature
 	FormDER               // SEQUENCE{r, s}, as in GB/T 35276
@@ -16,8 +17,8 @@ const (
 	FormLoose             // SEQUENCE{r, s} with missing sign bytes or extra leading zeros
 )
 
-// Normalize converts a signature from a certificate, seal or signed message to r ‖ s and reports its original form. Valid DER takes
-// precedence. Any other value of exactly 64 bytes is treated as r ‖ s.
+// Normalize converts a signature from a certificate, seal or signed message to r ‖ s and reports its
+// original form. Valid DER takes precedence. Any other value of exactly 64 bytes is treated as r ‖ s.
 func Normalize(value []byte) (rs []byte, form Form) {
 	var r, s, content cryptobyte.String
 	input := cryptobyte.String(value)

@@ -13,7 +13,8 @@ import (
 	"github.com/emmansun/gmsm/pkcs8"
 )
 
-// ErrPassphrase is returned when decryption fails. CBC is unauthenticated, so a wrong passphrase looks the same as a damaged file.
+// ErrPassphrase is returned when decryption fails. CBC is unauthenticated, so a wrong passphrase
+// looks the same as a damaged file.
 var ErrPassphrase = errors.New("wrong passphrase or damaged file")
 
 // ErrNotEncrypted is returned for an unencrypted private key.
@@ -22,7 +23,8 @@ var ErrNotEncrypted = errors.New("private key is not encrypted; `openssl pkcs8 -
 const (
 	encryptedType = "ENCRYPTED PRIVATE KEY"
 
-	// Rounds is the number of PBKDF2-HMAC-SHA256 rounds of EncryptPEM. One derivation takes about 45 ms.
+	// Rounds is the number of PBKDF2-HMAC-SHA256 rounds of EncryptPEM. One derivation takes about
+	// 45 ms.
 	Rounds   = 100_000
 	saltSize = 16
 
@@ -46,7 +48,8 @@ var (
 		{1, 2, 840, 113549, 2, 10},
 		{1, 2, 840, 113549, 2, 11},
 	}
-	// cbcBlockSizes has the bytes in a block of SM4, AES-128, AES-192, AES-256, and Triple DES, which `openssl req` 3.0 uses.
+	// cbcBlockSizes has the bytes in a block of SM4, AES-128, AES-192, AES-256, and Triple DES,
+	// which `openssl req` 3.0 uses.
 	cbcBlockSizes = map[string]int{
 		"1.2.156.10197.1.104.2":   16,
 		"2.16.840.1.101.3.4.1.2":  16,
@@ -70,8 +73,8 @@ type encryptedKeyInfo struct {
 	Data      []byte
 }
 
-// EncryptPEM returns k as PEM-encoded PKCS#8, using PBES2 with PBKDF2-HMAC-SHA256 and AES-256-CBC. OpenSSL and BouncyCastle can read it;
-// see EncryptPEMForGmSSL. The passphrase must not be empty.
+// EncryptPEM returns k as PEM-encoded PKCS#8, using PBES2 with PBKDF2-HMAC-SHA256 and AES-256-CBC.
+// OpenSSL and BouncyCastle can read it; see EncryptPEMForGmSSL. The passphrase must not be empty.
 func (k *PrivateKey) EncryptPEM(passphrase []byte) ([]byte, error) {
 	return k.EncryptPEMRounds(passphrase, Rounds)
 }
@@ -104,8 +107,9 @@ func (k *PrivateKey) checkExport(passphrase []byte) error {
 	return nil
 }
 
-// DecryptPEM parses one PEM block from this package, OpenSSL, BouncyCastle or GmSSL: PBES2 with at most two million PBKDF2 rounds. It returns
-// ErrNotEncrypted for an unencrypted key, and ErrPassphrase if decryption fails or the passphrase is empty.
+// DecryptPEM parses one PEM block from this package, OpenSSL, BouncyCastle or GmSSL: PBES2 with at
+// most two million PBKDF2 rounds. It returns ErrNotEncrypted for an unencrypted key, and
+// ErrPassphrase if decryption fails or the passphrase is empty.
 func DecryptPEM(data, passphrase []byte) (*PrivateKey, error) {
 	if len(data) > maxPEMSize {
 		return nil, fmt.Errorf("reading a private key: %d bytes, want at most %d", len(data), maxPEMSize)

@@ -16,8 +16,9 @@ var (
 	oidSM2Curve    = asn1.ObjectIdentifier{1, 2, 156, 10197, 1, 301}
 )
 
-// EncryptPEMForGmSSL returns k in the only encrypted form that GmSSL 3 reads: PKCS#8 under PBES2 with PBKDF2-HMAC-SM3 and SM4-CBC. The
-// salt and the rounds are those of EncryptPEM. DecryptPEM can read the result; OpenSSL 3.0 and BouncyCastle 1.72 cannot.
+// EncryptPEMForGmSSL returns k in the only encrypted form that GmSSL 3 reads: PKCS#8 under PBES2
+// with PBKDF2-HMAC-SM3 and SM4-CBC. The salt and the rounds are those of EncryptPEM. DecryptPEM can
+// read the result; OpenSSL 3.0 and BouncyCastle 1.72 cannot.
 func (k *PrivateKey) EncryptPEMForGmSSL(passphrase []byte) ([]byte, error) {
 	if err := k.checkExport(passphrase); err != nil {
 		return nil, err
@@ -47,7 +48,8 @@ func (k *PrivateKey) encryptForGmSSL(passphrase []byte) ([]byte, error) {
 	return asn1.Marshal(encryptedKeyInfo{*algorithm, encrypted})
 }
 
-// keyInfoWithCurve returns a PrivateKeyInfo whose ECPrivateKey (RFC 5915) repeats the curve. The library omits it, and GmSSL requires it.
+// keyInfoWithCurve returns a PrivateKeyInfo whose ECPrivateKey (RFC 5915) repeats the curve. The
+// library omits it, and GmSSL requires it.
 func (k *PrivateKey) keyInfoWithCurve() ([]byte, error) {
 	spki := k.public.Bytes()
 	point := spki[len(spki)-65:] // 04 ‖ x ‖ y
@@ -81,7 +83,8 @@ func (o bareHMAC) DeriveKey(passphrase, salt []byte, size int) ([]byte, pkcs.KDF
 // KeyLength implements pkcs.KDFParameters.
 func (p pbkdf2Params) KeyLength() int { return p.KeySize }
 
-// DeriveKey implements pkcs.KDFParameters. The library only encodes these parameters; it decrypts with its own.
+// DeriveKey implements pkcs.KDFParameters. The library only encodes these parameters; it decrypts
+// with its own.
 func (pbkdf2Params) DeriveKey(asn1.ObjectIdentifier, []byte, int) ([]byte, error) {
 	return nil, errors.ErrUnsupported
 }

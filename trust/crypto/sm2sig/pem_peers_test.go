@@ -22,12 +22,14 @@ func succeed[T any](v T, err error) T {
 	return v
 }
 
-// TestKeyFileByGmSSLsRules stands in for GmSSL, which Debian does not have. It spells out the bytes that GmSSL 3.1 requires in
-// pbkdf2_prf_from_der, sm2_private_key_info_decrypt_from_der and sm2_private_key_from_der, and uses no ASN.1 or PKCS#8 library.
+// TestKeyFileByGmSSLsRules stands in for GmSSL, which Debian does not have. It spells out the bytes
+// that GmSSL 3.1 requires in pbkdf2_prf_from_der, sm2_private_key_info_decrypt_from_der and
+// sm2_private_key_from_der, and uses no ASN.1 or PKCS#8 library.
 func TestKeyFileByGmSSLsRules(t *testing.T) {
 	const (
 		curve = "06082a811ccf5501822d"
-		// The blanks are the rounds, then the salt, the IV and the encrypted key. HMAC-SM3 has no parameters.
+		// The blanks are the rounds, then the salt, the IV and the encrypted key. HMAC-SM3 has no
+		// parameters.
 		layout = "30820106" + "3061" + "06092a864886f70d01050d" + "3054" +
 			"3034" + "06092a864886f70d01050c" + "3027" + "0410%[2]s" + "0203%06[1]x" + "020110" + "300b" +
 			"06092a811ccf5501831102" +

@@ -11,8 +11,9 @@ import (
 	"github.com/emmansun/gmsm/sm2"
 )
 
-// A PrivateKey is an SM2 key for signing or decryption. It is safe for concurrent use. Printing it shows only the public key ID, and only the EncryptPEM
-// methods and Scalar export it. The zero value cannot sign. Each use of a key from NewRemote may take seconds or fail with ErrUnavailable.
+// A PrivateKey is an SM2 key for signing or decryption. It is safe for concurrent use. Printing it
+// shows only the public key ID, and only the EncryptPEM methods and Scalar export it. The zero
+// value cannot sign. Each use of a key from NewRemote may take seconds or fail with ErrUnavailable.
 type PrivateKey struct {
 	key    *sm2.PrivateKey
 	remote Remote // set in place of key
@@ -45,7 +46,8 @@ func newPrivateKey(key *sm2.PrivateKey) (*PrivateKey, error) {
 // Public returns the public key.
 func (k *PrivateKey) Public() *PublicKey { return k.public }
 
-// Sign signs message, which is not a digest and must not be empty. It returns DER, as used in envelopes and certificates.
+// Sign signs message, which is not a digest and must not be empty. It returns DER, as used in
+// envelopes and certificates.
 func (k *PrivateKey) Sign(message []byte) ([]byte, error) {
 	if k != nil && k.remote != nil {
 		return k.signHeld(message)
@@ -80,8 +82,8 @@ func (k *PrivateKey) SignRaw(message []byte) ([]byte, error) {
 	return rs, nil
 }
 
-// CryptoSigner adapts k for creating certificates. Its Public returns an *ecdsa.PublicKey on sm2p256v1. Its Sign expects the full
-// message and rejects options that specify a hash.
+// CryptoSigner adapts k for creating certificates. Its Public returns an *ecdsa.PublicKey on
+// sm2p256v1. Its Sign expects the full message and rejects options that specify a hash.
 func (k *PrivateKey) CryptoSigner() crypto.Signer { return cryptoSigner{k} }
 
 type cryptoSigner struct{ *PrivateKey }

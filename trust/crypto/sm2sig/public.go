@@ -1,13 +1,16 @@
-// Package sm2sig implements SM2 keys, signatures (GB/T 32918.2, with SM3 and the default user ID 1234567812345678) and encryption. It wraps
-// the SM2 library, which is easy to misuse: without options, the library's Sign treats the message as a digest and truncates it to 32
-// bytes, so one signature would match many messages. Other packages must therefore not sign or verify with the library directly, except
-// that trust/crypto/certs uses it for certificates.
+// Package sm2sig implements SM2 keys, signatures (GB/T 32918.2, with SM3 and the default user ID
+// 1234567812345678) and encryption. It wraps the SM2 library, which is easy to misuse: without
+// options, the library's Sign treats the message as a digest and truncates it to 32 bytes, so one
+// signature would match many messages. Other packages must therefore not sign or verify with the
+// library directly, except that trust/crypto/certs uses it for certificates.
 //
-// Each key has one encoding, each verification function accepts one signature form, and private keys are never printed. Packages dsse and
-// statuslog and the credential formats decide which key may sign what.
+// Each key has one encoding, each verification function accepts one signature form, and private
+// keys are never printed. Packages dsse and statuslog and the credential formats decide which key
+// may sign what.
 //
-// Most signatures are made by few keys. Tables precomputes multiples of such keys, which makes verification about four times as fast (see
-// package fixedbase). It falls back to the library in exceptional cases.
+// Most signatures are made by few keys. Tables precomputes multiples of such keys, which makes
+// verification about four times as fast (see package fixedbase). It falls back to the library in
+// exceptional cases.
 package sm2sig
 
 import (
@@ -30,12 +33,13 @@ const SPKISize = len(spkiPrefix) + pointSize
 
 const pointSize = 65 // 0x04, x, y
 
-// spkiPrefix is all of a canonical SubjectPublicKeyInfo up to the point: id-ecPublicKey 1.2.840.10045.2.1 with
-// curve sm2p256v1 1.2.156.10197.1.301, then a BIT STRING of 66 bytes with no unused bits.
+// spkiPrefix is all of a canonical SubjectPublicKeyInfo up to the point: id-ecPublicKey
+// 1.2.840.10045.2.1 with curve sm2p256v1 1.2.156.10197.1.301, then a BIT STRING of 66 bytes with no
+// unused bits.
 const spkiPrefix = "\x30\x59\x30\x13\x06\x07\x2a\x86\x48\xce\x3d\x02\x01\x06\x08\x2a\x81\x1c\xcf\x55\x01\x82\x2d\x03\x42\x00"
 
-// zaPrefix is the input to ZA (GB/T 32918.2) before the public key: the bit length of the default user ID, the ID, and the curve's a, b
-// and base point.
+// zaPrefix is the input to ZA (GB/T 32918.2) before the public key: the bit length of the default
+// user ID, the ID, and the curve's a, b and base point.
 var zaPrefix = func() []byte {
 	curve := sm2.P256().Params()
 	prefix := append([]byte{0x00, 0x80}, "1234567812345678"...)
@@ -47,7 +51,8 @@ var zaPrefix = func() []byte {
 	return prefix
 }()
 
-// A PublicKey is a point on sm2p256v1. It is immutable and safe for concurrent use. The zero value rejects all signatures.
+// A PublicKey is a point on sm2p256v1. It is immutable and safe for concurrent use. The zero value
+// rejects all signatures.
 type PublicKey struct {
 	point *ecdsa.PublicKey
 	spki  [SPKISize]byte
@@ -57,8 +62,8 @@ type PublicKey struct {
 	known atomic.Pointer[knownKey] // set by Tables.SetKeys; affects only speed
 }
 
-// ParsePublicKey parses a canonical DER SubjectPublicKeyInfo. It rejects compressed points, other curves and algorithms, non-minimal
-// lengths, trailing bytes and points that are not on the curve.
+// ParsePublicKey parses a canonical DER SubjectPublicKeyInfo. It rejects compressed points, other
+// curves and algorithms, non-minimal lengths, trailing bytes and points that are not on the curve.
 func ParsePublicKey(spki []byte) (*PublicKey, error) {
 	k := new(PublicKey)
 	if err := k.parse(spki); err != nil {
@@ -156,7 +161,8 @@ func (k *PublicKey) UnmarshalText(text []byte) error {
 	return k.parse(spki)
 }
 
-// FromPoint parses an uncompressed point: 0x04, then big-endian x and y of 32 bytes each. The point must be on the curve.
+// FromPoint parses an uncompressed point: 0x04, then big-endian x and y of 32 bytes each. The point
+// must be on the curve.
 func FromPoint(point []byte) (*PublicKey, error) {
 	return ParsePublicKey(append([]byte(spkiPrefix), point...))
 }
@@ -164,5 +170,6 @@ func FromPoint(point []byte) (*PublicKey, error) {
 // Point returns the uncompressed point, as FromPoint expects it.
 func (k *PublicKey) Point() []byte { return append([]byte(nil), k.spki[len(spkiPrefix):]...) }
 
-// Z returns the digest of the default user ID, the curve and the key (ZA of GB/T 32918.2), which precedes every message that k signs.
+// Z returns the digest of the default user ID, the curve and the key (ZA of GB/T 32918.2), which
+// precedes every message that k signs.
 func (k *PublicKey) Z() trust.Digest { return k.za }

@@ -2,7 +2,8 @@ package sm2sig
 
 import "github.com/emmansun/gmsm/sm2"
 
-// ReferenceVerify verifies a DER signature using only the library. It is the baseline for tests and benchmarks of Verify.
+// ReferenceVerify verifies a DER signature using only the library. It is the baseline for tests and
+// benchmarks of Verify.
 func ReferenceVerify(k *PublicKey, message, der []byte) bool {
 	return k != nil && k.point != nil && sm2.VerifyASN1WithSM2(k.point, nil, message, der)
 }

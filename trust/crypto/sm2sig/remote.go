@@ -10,11 +10,12 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// ErrUnavailable is returned when the key server of a key is absent, too slow or answers wrongly. It says nothing about the input, and a
-// later call may succeed.
+// ErrUnavailable is returned when the key server of a key is absent, too slow or answers wrongly.
+// It says nothing about the input, and a later call may succeed.
 var ErrUnavailable = errors.New("the key server is unavailable")
 
-// A Remote uses one private key outside this process. Its methods must be safe for concurrent use and must return in bounded time.
+// A Remote uses one private key outside this process. Its methods must be safe for concurrent use
+// and must return in bounded time.
 type Remote interface {
 	// Sign returns r ‖ s for a message, which is not a digest.
 	Sign(message []byte) ([]byte, error)
@@ -24,7 +25,8 @@ type Remote interface {
 	DeriveKey(purpose string) ([32]byte, error)
 }
 
-// NewRemote returns a key whose private half stays with remote. Sign verifies each signature before it returns it. The key cannot be exported.
+// NewRemote returns a key whose private half stays with remote. Sign verifies each signature before
+// it returns it. The key cannot be exported.
 func NewRemote(public *PublicKey, remote Remote) *PrivateKey {
 	return &PrivateKey{public: public, remote: remote}
 }
@@ -61,7 +63,8 @@ func (k *PrivateKey) decryptHeld(ciphertext []byte, order Order) ([]byte, error)
 	return message, err
 }
 
-// Scalar returns the secret as 32 big-endian bytes, so that a key server can wrap it. It fails for a remote key.
+// Scalar returns the secret as 32 big-endian bytes, so that a key server can wrap it. It fails for
+// a remote key.
 func (k *PrivateKey) Scalar() ([]byte, error) {
 	if k == nil || k.key == nil {
 		return nil, errors.New("exporting a private key: it is not in this process")

@@ -26,8 +26,8 @@ const (
 // selfTestRounds is the number of random signatures in the self-test. It spans more than one batch.
 const selfTestRounds = batchSize + 8
 
-// selfTest checks single and batch verification against the standard's sample and the library. It takes about 10 ms, plus 10 ms to
-// build the table of G.
+// selfTest checks single and batch verification against the standard's sample and the library. It
+// takes about 10 ms, plus 10 ms to build the table of G.
 func selfTest(newTable func(point []byte, window int) (*fixedbase.Table, error)) error {
 	var checks []fixedbase.Check
 	var want []fixedbase.Outcome

@@ -12,15 +12,17 @@ import (
 // TableSize is the size of one key's table in bytes.
 const TableSize int64 = 256 << 10
 
-// missThreshold is the number of verifications without a table after which a key may evict another key's table. Building a table costs
-// about 45 verifications.
+// missThreshold is the number of verifications without a table after which a key may evict another
+// key's table. Building a table costs about 45 verifications.
 const missThreshold = 64
 
-// Tables manages precomputed tables within a memory budget. A table makes verification under its key about four times as fast and never
-// changes the result. The caller selects the keys with SetKeys and builds the tables with BuildNext, which takes about 3 ms each.
+// Tables manages precomputed tables within a memory budget. A table makes verification under its
+// key about four times as fast and never changes the result. The caller selects the keys with
+// SetKeys and builds the tables with BuildNext, which takes about 3 ms each.
 //
-// Keys get tables in acceptance order until the budget is full. After that, a key with 64 misses evicts the least recently used table,
-// but only if that table was unused during those misses. Equally busy keys therefore do not evict each other.
+// Keys get tables in acceptance order until the budget is full. After that, a key with 64 misses
+// evicts the least recently used table, but only if that table was unused during those misses.
+// Equally busy keys therefore do not evict each other.
 //
 // Tables is safe for concurrent use and starts no goroutine.
 type Tables struct {
@@ -49,8 +51,9 @@ type knownKey struct {
 	building, removed bool // owned by tables.mu
 }
 
-// NewTables returns an empty Tables limited to budget bytes. A budget of 0 disables tables. NewTables first runs a self-test against
-// the library. If that fails, tables must not be used with this machine or build.
+// NewTables returns an empty Tables limited to budget bytes. A budget of 0 disables tables.
+// NewTables first runs a self-test against the library. If that fails, tables must not be used with
+// this machine or build.
 func NewTables(budget int64) (*Tables, error) {
 	if err := selfTest(fixedbase.NewTable); err != nil {
 		return nil, err
@@ -59,8 +62,8 @@ func NewTables(budget int64) (*Tables, error) {
 	return &Tables{budget: max(budget, 0), known: make(map[trust.KeyID]*knownKey), wake: make(chan struct{}, 1)}, nil
 }
 
-// SetKeys replaces the set of known keys. Keys that remain keep their tables, and the other tables are dropped. Duplicates are allowed,
-// and zero keys are skipped.
+// SetKeys replaces the set of known keys. Keys that remain keep their tables, and the other tables
+// are dropped. Duplicates are allowed, and zero keys are skipped.
 func (t *Tables) SetKeys(keys []*PublicKey) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -107,8 +110,9 @@ func (t *Tables) replace(keys []*PublicKey) {
 	}
 }
 
-// SetBudget changes the memory budget in bytes. A budget of 0 disables tables. Excess tables are dropped immediately, least recently
-// used first. Running verifications finish with their current table.
+// SetBudget changes the memory budget in bytes. A budget of 0 disables tables. Excess tables are
+// dropped immediately, least recently used first. Running verifications finish with their current
+// table.
 func (t *Tables) SetBudget(budget int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -152,7 +156,8 @@ func (t *Tables) BuildNext() bool {
 
 	n.building = false
 
-	// NewTable cannot fail, because the point was validated when parsed. If it did, the key would still work without a table.
+	// NewTable cannot fail, because the point was validated when parsed. If it did, the key would
+	// still work without a table.
 	if err != nil || n.removed || t.used > t.budget {
 		t.used -= TableSize
 		return true
@@ -185,7 +190,8 @@ func (t *Tables) next() *knownKey {
 	return nil
 }
 
-// makeRoom reports whether n's table fits the budget. It may evict a table that was unused during n's misses.
+// makeRoom reports whether n's table fits the budget. It may evict a table that was unused during
+// n's misses.
 func (t *Tables) makeRoom(n *knownKey) bool {
 	competes := n.misses.Swap(0) >= missThreshold
 	if t.used+TableSize <= t.budget {

@@ -14,7 +14,8 @@ const RawSize = 64
 // maxDERSize is the length of the longest signature in DER: both integers with a leading zero byte.
 const maxDERSize = 72
 
-// Verify reports whether der is a valid signature of message under k. It accepts only a canonical DER SEQUENCE of r and s in [1, n−1].
+// Verify reports whether der is a valid signature of message under k. It accepts only a canonical
+// DER SEQUENCE of r and s in [1, n−1].
 func (k *PublicKey) Verify(message, der []byte) bool {
 	if k == nil || k.point == nil || len(der) > maxDERSize {
 		return false
@@ -40,7 +41,8 @@ func (k *PublicKey) verifyHash(e trust.Digest, der []byte) bool {
 	return sm2.VerifyASN1(k.point, e[:], der)
 }
 
-// VerifyRaw reports whether rs is a valid signature of message under k. It accepts only the 64 bytes r ‖ s, both in [1, n−1].
+// VerifyRaw reports whether rs is a valid signature of message under k. It accepts only the 64
+// bytes r ‖ s, both in [1, n−1].
 func (k *PublicKey) VerifyRaw(message, rs []byte) bool { return k.VerifyRawParts(nil, message, rs) }
 
 // VerifyRawParts is VerifyRaw for the message prefix ‖ rest. It saves the copy of a long message.
@@ -68,8 +70,8 @@ func (k *PublicKey) verifyRawHash(e trust.Digest, rs []byte) bool {
 	return k.libraryRaw(e, rs)
 }
 
-// SignedWithoutID reports whether rs is valid under the empty user ID, which OpenSSL before 4.0 uses unless distid is set. Such
-// signatures are never accepted. Use this only to explain a failure.
+// SignedWithoutID reports whether rs is valid under the empty user ID, which OpenSSL before 4.0 uses
+// unless distid is set. Such signatures are never accepted. Use this only to explain a failure.
 func (k *PublicKey) SignedWithoutID(message, rs []byte) bool {
 	if k == nil || k.point == nil || len(rs) != RawSize {
 		return false
@@ -95,7 +97,8 @@ func (k *PublicKey) table() *fixedbase.Table {
 	return nil
 }
 
-// appendDER appends the DER of a raw signature. A zero integer is encoded as one zero byte and later fails the range check.
+// appendDER appends the DER of a raw signature. A zero integer is encoded as one zero byte and
+// later fails the range check.
 func appendDER(dst []byte, rs *[RawSize]byte) []byte {
 	start := len(dst)
 	dst = append(dst, 0x30, 0)

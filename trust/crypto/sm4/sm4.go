@@ -1,7 +1,8 @@
-// Package sm4 provides authenticated encryption of short messages with the block cipher SM4 (GB/T 32907) in GCM mode, as in RFC 8998.
+// Package sm4 provides authenticated encryption of short messages with the block cipher SM4 (GB/T
+// 32907) in GCM mode, as in RFC 8998.
 //
-// A Cipher chooses a random nonce for each message and prepends it, so callers cannot reuse one by mistake. In return, one key may encrypt
-// at most 2^32 messages. Package atrest encrypts files.
+// A Cipher chooses a random nonce for each message and prepends it, so callers cannot reuse one by
+// mistake. In return, one key may encrypt at most 2^32 messages. Package atrest encrypts files.
 package sm4
 
 import (
@@ -19,10 +20,12 @@ const (
 	nonceSize = 12
 )
 
-// ErrOpen is returned when a ciphertext is truncated or altered, or was encrypted with another key or context.
+// ErrOpen is returned when a ciphertext is truncated or altered, or was encrypted with another key
+// or context.
 var ErrOpen = errors.New("the SM4-GCM ciphertext is altered or for another key")
 
-// A Cipher encrypts under one key. It is safe for concurrent use. Nonces are random, so a key may encrypt at most 2^32 messages.
+// A Cipher encrypts under one key. It is safe for concurrent use. Nonces are random, so a key may
+// encrypt at most 2^32 messages.
 type Cipher struct{ gcm cipher.AEAD }
 
 // New returns the Cipher for a key.

@@ -1,6 +1,7 @@
-// Package cborversion checks the version of a CBOR document (RFC 8949) before the document is decoded, so that one of a later version is
-// recognized whatever else it contains. In all of Hutong's formats, the version is the first element of an array, or the value of key 1,
-// with which a map begins. The package checks nothing else.
+// Package cborversion checks the version of a CBOR document (RFC 8949) before the document is
+// decoded, so that one of a later version is recognized whatever else it contains. In all of
+// Hutong's formats, the version is the first element of an array, or the value of key 1, with which
+// a map begins. The package checks nothing else.
 package cborversion
 
 import (
@@ -15,8 +16,8 @@ const (
 	majorMap   = 5
 )
 
-// Check compares the version of data with the only one that the caller reads. what names the data in errors. Refusals:
-// UnsupportedVersion; Malformed, also if data does not begin with a version.
+// Check compares the version of data with the only one that the caller reads. what names the data
+// in errors. Refusals: UnsupportedVersion; Malformed, also if data does not begin with a version.
 func Check(what string, data []byte, supported uint64) error {
 	var version uint64
 	if rest := atVersion(data); len(rest) > 0 && rest[0]>>5 == 0 { // an unsigned integer

@@ -13,9 +13,9 @@ const (
 	hexDigits     = Digits + "abcdefABCDEF"
 )
 
-// ValidHTTPS reports whether s is https://HOST with an optional :PORT, path and query, and without user or fragment. HOST is an ASCII
-// name (xn--… for other scripts), a dotted IPv4 address, or an IPv6 address in brackets (RFC 4291, section 2.2, forms 1 and 2, no
-// zone).
+// ValidHTTPS reports whether s is https://HOST with an optional :PORT, path and query, and without
+// user or fragment. HOST is an ASCII name (xn--… for other scripts), a dotted IPv4 address, or an
+// IPv6 address in brackets (RFC 4291, section 2.2, forms 1 and 2, no zone).
 func ValidHTTPS(s string) bool {
 	rest, ok := strings.CutPrefix(s, "https://")
 	if !ok {
@@ -41,7 +41,8 @@ func authority(s string) bool {
 	return (ipv4(host) || name(host)) && (!has || number(port, maxPort))
 }
 
-// name accepts a host name. It rejects a numeric last label, because 10.0.0.300 and 127.1 are meant as addresses.
+// name accepts a host name. It rejects a numeric last label, because 10.0.0.300 and 127.1 are meant
+// as addresses.
 func name(s string) bool {
 	if len(s) > maxHostBytes {
 		return false
@@ -64,7 +65,8 @@ func ipv4(s string) bool {
 	return len(parts) == 4 && !slices.ContainsFunc(parts, func(part string) bool { return !number(part, 255) })
 }
 
-// ipv6 accepts eight groups of one to four hexadecimal digits. A single :: may replace one or more groups of zeros.
+// ipv6 accepts eight groups of one to four hexadecimal digits. A single :: may replace one or more
+// groups of zeros.
 func ipv6(s string) bool {
 	before, after, short := strings.Cut(s, "::")
 	n := groups(before) + groups(after)

@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// forbidden lists the inclusive ranges that display text must not contain, in ascending order: invisible, formatting and private-use
-// characters, and noncharacters. Unassigned code points are allowed, because Unicode adds rare name characters nearly every year.
+// forbidden lists the inclusive ranges that display text must not contain, in ascending order:
+// invisible, formatting and private-use characters, and noncharacters. Unassigned code points are
+// allowed, because Unicode adds rare name characters nearly every year.
 var forbidden = [][2]rune{
 	{0x0000, 0x001f}, {0x007f, 0x00a0}, // control characters, no-break space
 	{0x00ad, 0x00ad}, {0x034f, 0x034f}, // soft hyphen, grapheme joiner
@@ -31,7 +32,8 @@ func Printable(r rune) bool {
 	return r >= 0 && r <= 0x10ffff && !exact && (i == 0 || r > forbidden[i-1][1])
 }
 
-// Unprintable returns the first character of s that Printable rejects, if any. It reports invalid UTF-8 as U+FFFD.
+// Unprintable returns the first character of s that Printable rejects, if any. It reports invalid
+// UTF-8 as U+FFFD.
 func Unprintable(s string) (r rune, found bool) {
 	for _, r := range s {
 		if !Printable(r) {

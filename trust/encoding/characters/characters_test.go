@@ -7,8 +7,9 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/characters"
 )
 
-// Name characters are allowed even if unassigned. Invisible and formatting characters are rejected. The result must not depend on the
-// toolchain's Unicode tables, or one node could accept a list that the others reject.
+// Name characters are allowed even if unassigned. Invisible and formatting characters are rejected.
+// The result must not depend on the toolchain's Unicode tables, or one node could accept a list
+// that the others reject.
 func TestPrintable(t *testing.T) {
 	allowed := map[string]string{
 		"Han":                             "上海市浦东新区",
@@ -74,7 +75,8 @@ func TestPrintable(t *testing.T) {
 	}
 }
 
-// TestPrintableCount is a known-answer test over all code points. Changing the set requires a new format version.
+// TestPrintableCount is a known-answer test over all code points. Changing the set requires a new
+// format version.
 func TestPrintableCount(t *testing.T) {
 	n := 0
 	sum := uint64(0)

@@ -1,8 +1,9 @@
-// Package charset decodes text that Chinese systems write in GB 18030, GBK, GB 2312 or UTF-16 instead of UTF-8. Guess determines the
-// encoding of a file that declares none.
+// Package charset decodes text that Chinese systems write in GB 18030, GBK, GB 2312 or UTF-16
+// instead of UTF-8. Guess determines the encoding of a file that declares none.
 //
-// A successful result is valid UTF-8 with exactly the characters of the input. Invalid bytes fail and nothing is replaced, because a
-// replacement character in a name or an identifier would silently make it another one.
+// A successful result is valid UTF-8 with exactly the characters of the input. Invalid bytes fail
+// and nothing is replaced, because a replacement character in a name or an identifier would
+// silently make it another one.
 package charset
 
 import (
@@ -24,11 +25,13 @@ const (
 	UTF8 Encoding = iota
 	// the edition of 2022
 	GB18030
-	// GB 18030 and the byte 80, which Windows writes for €; programs that declare GBK or GB 2312 often write more
+	// GB 18030 and the byte 80, which Windows writes for €; programs that declare GBK or GB 2312
+	// often write more
 	GBK
 )
 
-// Named returns the encoding with a label such as GBK, in any letter case. ok is false if there is none.
+// Named returns the encoding with a label such as GBK, in any letter case. ok is false if there is
+// none.
 func Named(label string) (e Encoding, ok bool) {
 	switch strings.ToLower(label) {
 	case "utf-8", "utf8", "us-ascii", "ascii":
@@ -55,7 +58,8 @@ func (e Encoding) Decode(b []byte) (text string, ok bool) {
 	return string(b), true
 }
 
-// Decode reads a value that must be UTF-8, and in which some programs write GB 18030. ok is false if b is neither.
+// Decode reads a value that must be UTF-8, and in which some programs write GB 18030. ok is false
+// if b is neither.
 func Decode(b []byte) (text string, ok bool) {
 	if text, ok = UTF8.Decode(b); ok {
 		return text, true
@@ -64,7 +68,8 @@ func Decode(b []byte) (text string, ok bool) {
 	return GBK.Decode(b)
 }
 
-// DecodeUTF16 decodes UTF-16; a BMPString is big-endian. ok is false for an odd length or half a surrogate pair.
+// DecodeUTF16 decodes UTF-16; a BMPString is big-endian. ok is false for an odd length or half a
+// surrogate pair.
 func DecodeUTF16(b []byte, order binary.ByteOrder) (text string, ok bool) {
 	var out []byte
 	for ; len(b) >= 2; b = b[2:] {
@@ -89,7 +94,8 @@ func DecodeUTF16(b []byte, order binary.ByteOrder) (text string, ok bool) {
 	return string(out), true
 }
 
-// DecodeASN1 reads a string of any ASN.1 type for display. Vendors write UTF-8 and GB 18030 under every tag but BMPString.
+// DecodeASN1 reads a string of any ASN.1 type for display. Vendors write UTF-8 and GB 18030 under
+// every tag but BMPString.
 func DecodeASN1(tag asn1.Tag, value []byte) (text string, ok bool) {
 	const bmpString = 30
 	switch tag {
@@ -107,7 +113,8 @@ var errXML = errors.New("the encoding is unknown, wrong, or declared twice")
 // decoded is the rest of an XML file, in UTF-8.
 type decoded struct{ *strings.Reader }
 
-// Reader is a CharsetReader for encoding/xml. It reads all of input at once, so the caller must bound its size.
+// Reader is a CharsetReader for encoding/xml. It reads all of input at once, so the caller must
+// bound its size.
 func Reader(label string, input io.Reader) (io.Reader, error) {
 	e, known := Named(label)
 	if _, twice := input.(decoded); twice || !known {

@@ -15,8 +15,8 @@ const (
 	firstBeyond  = twoByteCodes + 189000 // the number of 90 30 81 30, which is U+10000
 )
 
-// corrections lists the runs of codes, outside the user-defined areas, that x/text loses or maps as older editions did.
-// The source is GB 18030-2022, as OpenJDK implements it.
+// corrections lists the runs of codes, outside the user-defined areas, that x/text loses or maps as
+// older editions did. The source is GB 18030-2022, as OpenJDK implements it.
 var corrections = []struct {
 	code  string
 	first uint16
@@ -73,7 +73,8 @@ var corrections = []struct {
 	{"\x84\x31\x82\x39", 0xe790, 7},
 }
 
-// userDefined lists the areas that map to U+E000 and onwards: first and last lead byte, first and last trail byte.
+// userDefined lists the areas that map to U+E000 and onwards: first and last lead byte, first and
+// last trail byte.
 var userDefined = [][4]int{{0xaa, 0xaf, 0xa1, 0xfe}, {0xf8, 0xfe, 0xa1, 0xfe}, {0xa1, 0xa7, 0x40, 0xa0}}
 
 // basicPlane returns the character of each code, by its number.
@@ -124,7 +125,8 @@ func correct(table []uint16) {
 	}
 }
 
-// number returns the number and the length of the code at the start of b. size is 0 if there is no code of two or four bytes.
+// number returns the number and the length of the code at the start of b. size is 0 if there is no
+// code of two or four bytes.
 func number(b []byte) (n, size int) {
 	lead := func(i int) bool { return i < len(b) && 0x81 <= b[i] && b[i] <= 0xfe }
 	digit := func(i int) bool { return i < len(b) && '0' <= b[i] && b[i] <= '9' }

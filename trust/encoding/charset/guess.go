@@ -5,10 +5,12 @@ import (
 	"unicode/utf8"
 )
 
-// A Guesser finds the one encoding of a file that has no means to declare it, such as CSV. The zero value is ready.
+// A Guesser finds the one encoding of a file that has no means to declare it, such as CSV. The zero
+// value is ready.
 //
-// A byte order mark decides. Otherwise the file is UTF-8, unless it is invalid as such, or all its characters outside ASCII are
-// common Han characters in GBK and some would not be Latin letters in UTF-8. For example, 失效 in GBK is also the UTF-8 of ʧЧ.
+// A byte order mark decides. Otherwise the file is UTF-8, unless it is invalid as such, or all its
+// characters outside ASCII are common Han characters in GBK and some would not be Latin letters in
+// UTF-8. For example, 失效 in GBK is also the UTF-8 of ʧЧ.
 type Guesser struct {
 	started, marked bool
 	invalid         bool // as UTF-8

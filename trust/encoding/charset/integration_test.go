@@ -20,7 +20,8 @@ const javaDecoder = `class Decode { public static void main(String[] a) throws E
 	System.out.flush();
 } }`
 
-// The programs follow different editions. Where one returns another code point, it must be the other code of the same character.
+// The programs follow different editions. Where one returns another code point, it must be the
+// other code of the same character.
 func TestAllCodesAgainstOtherDecoders(t *testing.T) {
 	java := filepath.Join(t.TempDir(), "Decode.java")
 	codes := allCodes()

@@ -1,8 +1,9 @@
-// Package crladdress parses the addresses at which CAs publish their CRLs, as certificates name them in their CRL distribution points: LDAP
-// URLs (RFC 4516) and HTTP URLs.
+// Package crladdress parses the addresses at which CAs publish their CRLs, as certificates name
+// them in their CRL distribution points: LDAP URLs (RFC 4516) and HTTP URLs.
 //
-// Real certificates violate both syntaxes, and rejecting their addresses would leave their revocations unknown. So it accepts any letter
-// case, unescaped blanks and Chinese, and HTTP URLs in LDAP's syntax (docs/formats/crl.md). It fetches nothing.
+// Real certificates violate both syntaxes, and rejecting their addresses would leave their
+// revocations unknown. So it accepts any letter case, unescaped blanks and Chinese, and HTTP URLs
+// in LDAP's syntax (docs/formats/crl.md). It fetches nothing.
 package crladdress
 
 import (
@@ -20,7 +21,8 @@ import (
 // MaxBytes is the length limit of an address.
 const MaxBytes = 512
 
-// An Address says where a CRL is. At least one of URL and LDAP is set. With both, the server may speak either protocol.
+// An Address says where a CRL is. At least one of URL and LDAP is set. With both, the server may
+// speak either protocol.
 type Address struct {
 	Host string // HOST:PORT in lower case, with the scheme's default port if the address has none
 	URL  string // for an HTTP request, escaped as RFC 3986 demands
@@ -30,7 +32,8 @@ type Address struct {
 
 var defaultPorts = map[string]string{"ldap": "389", "http": "80", "https": "443"}
 
-// Parse reads an ldap, http or https address. It ignores the attributes, scope and filter of an LDAP URL, because the entry decides.
+// Parse reads an ldap, http or https address. It ignores the attributes, scope and filter of an
+// LDAP URL, because the entry decides.
 func Parse(s string) (Address, error) {
 	if len(s) > MaxBytes {
 		return Address{}, fmt.Errorf("an address of %d bytes, want at most %d", len(s), MaxBytes)
@@ -76,7 +79,8 @@ func Parse(s string) (Address, error) {
 	return a, nil
 }
 
-// A Point identifies a distribution point, however an address or a certificate spells it. docs/formats/crl.md specifies it.
+// A Point identifies a distribution point, however an address or a certificate spells it.
+// docs/formats/crl.md specifies it.
 type Point string
 
 // IsEntry reports whether p is an entry of a directory, and not a file on a server.
@@ -103,14 +107,16 @@ func PointOf(uri string) Point {
 	return a.Point()
 }
 
-// PointOfDN returns the distribution point with a distinguished name. CAs write the parts of a name in either order, so it sorts them.
+// PointOfDN returns the distribution point with a distinguished name. CAs write the parts of a name
+// in either order, so it sorts them.
 func PointOfDN(dn string) Point {
 	rdns := split(dn)
 	slices.Sort(rdns)
 	return Point(strings.Join(rdns, "\x00"))
 }
 
-// Below returns the address of the entry dn on a's server. It reports false unless a is an LDAP address of an entry above dn.
+// Below returns the address of the entry dn on a's server. It reports false unless a is an LDAP
+// address of an entry above dn.
 func (a Address) Below(dn string) (string, bool) {
 	base := split(a.DN)
 	entry := split(dn)
@@ -121,8 +127,8 @@ func (a Address) Below(dn string) (string, bool) {
 	return "ldap://" + a.Host + "/" + strings.NewReplacer("%", "%25", "?", "%3F").Replace(dn), true
 }
 
-// split returns the parts of a distinguished name as type=value: unescaped, in lower case, with single blanks between words. It returns
-// nil if dn is not such a name.
+// split returns the parts of a distinguished name as type=value: unescaped, in lower case, with
+// single blanks between words. It returns nil if dn is not such a name.
 func split(dn string) (rdns []string) {
 	for start, i := 0, 0; i <= len(dn); i++ {
 		switch {
@@ -149,8 +155,8 @@ func split(dn string) (rdns []string) {
 	return rdns
 }
 
-// quotedLength returns the length of s up to and including the closing mark if s starts with a value in quotation marks, and else 0.
-// Such a value may contain commas (RFC 2253, 4).
+// quotedLength returns the length of s up to and including the closing mark if s starts with a
+// value in quotation marks, and else 0. Such a value may contain commas (RFC 2253, 4).
 func quotedLength(s string) int {
 	rest, ok := strings.CutPrefix(strings.TrimLeft(s, " "), `"`)
 	for i := len(s) - len(rest); ok && i < len(s); i++ {
@@ -165,7 +171,8 @@ func quotedLength(s string) int {
 	return 0
 }
 
-// unescape replaces mark and two hexadecimal digits by that byte. Otherwise a backslash quotes the next byte, and a percent sign stays.
+// unescape replaces mark and two hexadecimal digits by that byte. Otherwise a backslash quotes the
+// next byte, and a percent sign stays.
 func unescape(s string, mark byte) []byte {
 	var out []byte
 	for i := 0; i < len(s); i++ {

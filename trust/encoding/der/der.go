@@ -1,7 +1,9 @@
-// Package der writes ASN.1 values in DER (ITU-T X.690), for the code that builds seals and other signed structures. Each function returns
-// one complete element, so nested calls read like the ASN.1 definition. A nil part is omitted, which expresses OPTIONAL.
+// Package der writes ASN.1 values in DER (ITU-T X.690), for the code that builds seals and other
+// signed structures. Each function returns one complete element, so nested calls read like the
+// ASN.1 definition. A nil part is omitted, which expresses OPTIONAL.
 //
-// The package does not parse. It does not validate content either, because tests also use it to build malformed structures.
+// The package does not parse. It does not validate content either, because tests also use it to
+// build malformed structures.
 package der
 
 import (
@@ -79,7 +81,8 @@ func BigInt(n *big.Int) []byte { return build(func(b *cryptobyte.Builder) { b.Ad
 // Enum returns an ENUMERATED.
 func Enum(n int) []byte { return build(func(b *cryptobyte.Builder) { b.AddASN1Enum(int64(n)) }) }
 
-// OID returns an OBJECT IDENTIFIER. It panics if the arcs are invalid, so they must not come from untrusted input.
+// OID returns an OBJECT IDENTIFIER. It panics if the arcs are invalid, so they must not come from
+// untrusted input.
 func OID(arcs ...int) []byte {
 	return build(func(b *cryptobyte.Builder) { b.AddASN1ObjectIdentifier(arcs) })
 }

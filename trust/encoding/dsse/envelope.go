@@ -1,9 +1,10 @@
-// Package dsse implements the signed envelope of national lists, trust lists, heads and other JSON documents: DSSE v1.0.2 (Dead Simple
-// Signing Envelope) in strict JSON, with SM2 signatures.
+// Package dsse implements the signed envelope of national lists, trust lists, heads and other JSON
+// documents: DSSE v1.0.2 (Dead Simple Signing Envelope) in strict JSON, with SM2 signatures.
 //
-// The envelope carries the payload as bytes, so a verifier needs no canonical JSON. Each signature also covers the payload type, so a
-// signature on one kind of document cannot be reused for another. A payload is accepted only if a threshold of distinct listed keys signed
-// exactly these bytes with exactly this type.
+// The envelope carries the payload as bytes, so a verifier needs no canonical JSON. Each signature
+// also covers the payload type, so a signature on one kind of document cannot be reused for
+// another. A payload is accepted only if a threshold of distinct listed keys signed exactly these
+// bytes with exactly this type.
 //
 // The caller supplies the keys and the parser of the payload. docs/spec.md specifies the format.
 package dsse
@@ -33,9 +34,11 @@ type Signature struct {
 	Sig []byte `json:"sig"`
 }
 
-// An Envelope is a payload with its type and signatures. All methods except Sign are safe for concurrent use.
+// An Envelope is a payload with its type and signatures. All methods except Sign are safe for
+// concurrent use.
 type Envelope struct {
-	// PayloadType is a media type, such as application/vnd.hutong.head+json. It is signed together with the payload.
+	// PayloadType is a media type, such as application/vnd.hutong.head+json. It is signed together
+	// with the payload.
 	PayloadType string `json:"payloadType"`
 	// Payload is the signed bytes. They are never re-encoded.
 	Payload []byte `json:"payload"`
@@ -122,7 +125,8 @@ type Format struct {
 	MaxBytes    int // size limit of the envelope
 }
 
-// Parse parses an envelope of this format. It does not decode the payload or verify signatures. Refusals: TooLarge, Malformed.
+// Parse parses an envelope of this format. It does not decode the payload or verify signatures.
+// Refusals: TooLarge, Malformed.
 func (f Format) Parse(raw []byte) (*Envelope, error) {
 	if len(raw) > f.MaxBytes {
 		return nil, trust.Refuse(trust.TooLarge, "%s: %d bytes, want at most %d", f.Name, len(raw), f.MaxBytes)

@@ -24,11 +24,13 @@ func (e *ThresholdError) Error() string {
 	return fmt.Sprintf("%d valid signatures of distinct listed keys, want %d", e.Got, e.Want)
 }
 
-// Verify checks that at least threshold of the keys signed the envelope, and returns the signers in the order of keys.
+// Verify checks that at least threshold of the keys signed the envelope, and returns the signers in
+// the order of keys.
 //
-// Each key counts once, even if it is listed twice or signed twice. A signature is tried only under the key that its keyid names.
-// Unknown and invalid signatures are ignored. Errors: ErrPayloadType, *ThresholdError, and a plain error if threshold is below 1 or
-// above the number of distinct keys. On error, signers is nil.
+// Each key counts once, even if it is listed twice or signed twice. A signature is tried only under
+// the key that its keyid names. Unknown and invalid signatures are ignored. Errors: ErrPayloadType,
+// *ThresholdError, and a plain error if threshold is below 1 or above the number of distinct keys.
+// On error, signers is nil.
 func (e *Envelope) Verify(
 	payloadType string,
 	keys []*sm2sig.PublicKey,

@@ -7,9 +7,9 @@ import (
 
 var errNoObject = errors.New("reading JSON: not an object")
 
-// ReadFlat parses an object like ReadValue and appends its fields to dst. It is ten times faster for objects that contain only
-// unescaped strings, integers and booleans. Other input falls back to ReadValue, so the results are identical. Any value but an object
-// is an error.
+// ReadFlat parses an object like ReadValue and appends its fields to dst. It is ten times faster
+// for objects that contain only unescaped strings, integers and booleans. Other input falls back to
+// ReadValue, so the results are identical. Any value but an object is an error.
 func ReadFlat(data []byte, dst []Member) ([]Member, error) {
 	text := string(data) // shared by all names and strings
 	if members, ok := readPlain(text, dst); ok {
@@ -31,7 +31,8 @@ func ReadFlat(data []byte, dst []Member) ([]Member, error) {
 // maxPlain limits the fields on the fast path, whose duplicate check is quadratic.
 const maxPlain = 32
 
-// readPlain is the fast path. It allows at most one space after a colon or a comma and reports false for any other input.
+// readPlain is the fast path. It allows at most one space after a colon or a comma and reports
+// false for any other input.
 func readPlain(text string, dst []Member) (members []Member, ok bool) {
 	rest, ok := strings.CutPrefix(text, "{")
 	if !ok || rest == "}" {

@@ -129,7 +129,8 @@ func (s *scanner) readBytes(content []byte, v reflect.Value) error {
 	return nil
 }
 
-// integer consumes a number from 0 to 2^53 − 1 in plain digits. The error omits the number, which may be personal data.
+// integer consumes a number from 0 to 2^53 − 1 in plain digits. The error omits the number, which
+// may be personal data.
 func (s *scanner) integer() (uint64, error) {
 	text, err := s.number()
 	if err != nil {

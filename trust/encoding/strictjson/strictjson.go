@@ -1,12 +1,15 @@
-// Package strictjson reads and writes all JSON that is signed, configures trust or is untrusted. A lenient parser lets two readers find
-// different values in one signed text, for example through a duplicate member.
+// Package strictjson reads and writes all JSON that is signed, configures trust or is untrusted. A
+// lenient parser lets two readers find different values in one signed text, for example through a
+// duplicate member.
 //
-// A text must therefore match its Go type exactly. The reader rejects unknown, missing and duplicate members, different letter case, null,
-// invalid UTF-8, trailing data and more than 32 levels. Numbers must be integers in [0, 2^53−1] in plain digits. An error has the path of
-// the first problem, such as provinces[3].code. The caller limits the size and checks ranges and references.
+// A text must therefore match its Go type exactly. The reader rejects unknown, missing and duplicate
+// members, different letter case, null, invalid UTF-8, trailing data and more than 32 levels. Numbers
+// must be integers in [0, 2^53−1] in plain digits. An error has the path of the first problem, such as
+// provinces[3].code. The caller limits the size and checks ranges and references.
 //
-// The package has its own parser because all builds must parse alike for replicas to agree. encoding/json, and libraries that delegate to
-// it, change with the toolchain. docs/spec.md specifies the rules.
+// The package has its own parser because all builds must parse alike for replicas to agree.
+// encoding/json, and libraries that delegate to it, change with the toolchain. docs/spec.md
+// specifies the rules.
 package strictjson
 
 import (
@@ -20,16 +23,18 @@ const MaxDepth = 32
 // MaxInteger is the largest accepted number. Every JSON parser represents integers up to it exactly.
 const MaxInteger = 1<<53 - 1
 
-// Unmarshal decodes data into the pointer v. It replaces *v entirely on success and leaves it unchanged on error. The caller must limit
-// the size of data. It is safe for concurrent use.
+// Unmarshal decodes data into the pointer v. It replaces *v entirely on success and leaves it
+// unchanged on error. The caller must limit the size of data. It is safe for concurrent use.
 //
-// A struct field is required unless it is tagged omitzero or omitempty. Types with UnmarshalText are strings, and []byte is canonical
-// padded standard base64. Values for types with UnmarshalJSON must pass the type-independent rules. Interfaces are not supported.
+// A struct field is required unless it is tagged omitzero or omitempty. Types with UnmarshalText
+// are strings, and []byte is canonical padded standard base64. Values for types with UnmarshalJSON
+// must pass the type-independent rules. Interfaces are not supported.
 func Unmarshal(data []byte, v any) error { return unmarshal(scanner{text: data}, v) }
 
-// UnmarshalResponse is Unmarshal for the response of a node, which may be of a later release: at every depth it ignores the members that
-// v has no field for, whatever their value. A name in another letter case is such a member. Known members follow the rules of Unmarshal,
-// except that a type with UnmarshalJSON also gets fractions and nested nulls. Never use it for a request or for signed data.
+// UnmarshalResponse is Unmarshal for the response of a node, which may be of a later release: at every
+// depth it ignores the members that v has no field for, whatever their value. A name in another letter
+// case is such a member. Known members follow the rules of Unmarshal, except that a type with
+// UnmarshalJSON also gets fractions and nested nulls. Never use it for a request or for signed data.
 func UnmarshalResponse(data []byte, v any) error {
 	return unmarshal(scanner{text: data, response: true}, v)
 }
@@ -57,8 +62,8 @@ func unmarshal(s scanner, v any) error {
 // A Span is the bytes [From, To) of a text.
 type Span struct{ From, To int }
 
-// Items returns where the items of an array are, which is a member of the object in data. Each can then be unmarshaled alone. data must
-// have passed Unmarshal.
+// Items returns where the items of an array are, which is a member of the object in data. Each can
+// then be unmarshaled alone. data must have passed Unmarshal.
 func Items(data []byte, member string) (spans []Span, _ error) {
 	s := scanner{text: data}
 	if s.next() != '{' {
@@ -82,8 +87,8 @@ func Items(data []byte, member string) (spans []Span, _ error) {
 	return spans, err
 }
 
-// Marshal encodes v deterministically: fields in struct order, map keys sorted, no white space, and a nil slice as []. It writes nil
-// pointers and out-of-range numbers, although Unmarshal rejects them.
+// Marshal encodes v deterministically: fields in struct order, map keys sorted, no white space, and a
+// nil slice as []. It writes nil pointers and out-of-range numbers, although Unmarshal rejects them.
 func Marshal(v any) ([]byte, error) {
 	if v == nil {
 		return []byte("null"), nil

@@ -49,8 +49,9 @@ type Member struct {
 	Value Value
 }
 
-// ReadValue parses any JSON value, including null and fractions. Like Unmarshal, it rejects duplicate names, invalid UTF-8, trailing
-// data and more than 32 levels. The caller must limit the size of data, because the tree needs up to about 50 times as much memory.
+// ReadValue parses any JSON value, including null and fractions. Like Unmarshal, it rejects
+// duplicate names, invalid UTF-8, trailing data and more than 32 levels. The caller must limit the
+// size of data, because the tree needs up to about 50 times as much memory.
 func ReadValue(data []byte) (Value, error) {
 	s := scanner{text: data}
 	v, err := s.readValue()

@@ -6,16 +6,17 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// UnmarshalVersion is Unmarshal for an object whose member formatVersion must equal version. It reads that member first, so an object of
-// a later version is recognized whatever else it contains. what names the data in errors, such as "trust list". Refusals:
-// UnsupportedVersion, Malformed.
+// UnmarshalVersion is Unmarshal for an object whose member formatVersion must equal version. It
+// reads that member first, so an object of a later version is recognized whatever else it contains.
+// what names the data in errors, such as "trust list". Refusals: UnsupportedVersion, Malformed.
 func UnmarshalVersion(what string, data []byte, version uint64, v any) error {
 	return unmarshalVersion(what, scanner{text: data}, version, v)
 }
 
-// UnmarshalCore is UnmarshalVersion with the further rules J2 and J3 of docs/spec.md: an optional member that is present is not empty, false
-// or zero, a trust.Time is after 1970, and a trust.Digest is not zero. Go would take such values for absent, and another reader might not.
-// An optional member that may be zero needs a pointer.
+// UnmarshalCore is UnmarshalVersion with the further rules J2 and J3 of docs/spec.md: an optional
+// member that is present is not empty, false or zero, a trust.Time is after 1970, and a
+// trust.Digest is not zero. Go would take such values for absent, and another reader might not. An
+// optional member that may be zero needs a pointer.
 func UnmarshalCore(what string, data []byte, version uint64, v any) error {
 	return unmarshalVersion(what, scanner{text: data, core: true}, version, v)
 }

@@ -103,7 +103,8 @@ func appendRaw(dst []byte, v reflect.Value) ([]byte, error) {
 	return value.AppendTo(dst), nil
 }
 
-// appendFloat writes the shortest form that round-trips. It uses an exponent only for very large or small values.
+// appendFloat writes the shortest form that round-trips. It uses an exponent only for very large or
+// small values.
 func appendFloat(dst []byte, f float64) ([]byte, error) {
 	if math.IsNaN(f) || math.IsInf(f, 0) {
 		return dst, fmt.Errorf("%v is not a JSON number", f)

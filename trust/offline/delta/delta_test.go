@@ -214,7 +214,8 @@ func TestTruncatedEventsRoundTrip(t *testing.T) {
 	}
 }
 
-// TestFormatPage checks that each example of the page is an intact file of its name, and that the delta has what the page says.
+// TestFormatPage checks that each example of the page is an intact file of its name, and that the
+// delta has what the page says.
 func TestFormatPage(t *testing.T) {
 	page := trusttest.Must(os.ReadFile("../../../docs/formats/files.md"))
 	examples := regexp.MustCompile("(?s)```text example\n(\\S+)\n(.*?)```").FindAllSubmatch(page, -1)

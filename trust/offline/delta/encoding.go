@@ -108,7 +108,8 @@ func (d *Digests) UnmarshalCBOR(item []byte) error {
 // Leaves are consecutive encoded leaves of a status log.
 type Leaves [][]byte
 
-// minLeafBytes is the size of a signature alone. Shorter leaves would take much more memory than the file.
+// minLeafBytes is the size of a signature alone. Shorter leaves would take much more memory than
+// the file.
 const minLeafBytes = 64
 
 // UnmarshalCBOR reads an array of byte strings, each of a size that a leaf can have.

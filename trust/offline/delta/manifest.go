@@ -44,7 +44,8 @@ func (p *Pointer) Marshal() []byte {
 	return encodeSummed(pointerFile{Version: FormatVersion, Series: p.Series, Base: p.Base, Written: p.Written})
 }
 
-// ReadPointer parses a pointer. Refusals: TooLarge, DigestMismatch (damaged), UnsupportedVersion, Malformed.
+// ReadPointer parses a pointer. Refusals: TooLarge, DigestMismatch (damaged), UnsupportedVersion,
+// Malformed.
 func ReadPointer(raw []byte) (*Pointer, error) {
 	var f pointerFile
 	if err := decodeSummed("pointer", raw, maxPointerBytes, &f); err != nil {
@@ -59,8 +60,8 @@ func ReadPointer(raw []byte) (*Pointer, error) {
 	return &Pointer{f.Series, f.Base, f.Written}, nil
 }
 
-// A Manifest is a base or a delta. A base has the whole state of the publisher. A delta has only the entries that changed, each in
-// full. Unless a comment says otherwise, a digest names a document.
+// A Manifest is a base or a delta. A base has the whole state of the publisher. A delta has only the
+// entries that changed, each in full. Unless a comment says otherwise, a digest names a document.
 type Manifest struct {
 	_         struct{} `cbor:",toarray"`
 	Version   uint64   // FormatVersion
@@ -109,8 +110,9 @@ func (m *Manifest) Name() string {
 // Marshal returns the file.
 func (m *Manifest) Marshal() []byte { return encodeSummed(m) }
 
-// ReadManifest parses a base or a delta. It does not parse the heads, so that a bad one affects only its province: see Province.Open.
-// Refusals: TooLarge, DigestMismatch (damaged), UnsupportedVersion, Malformed.
+// ReadManifest parses a base or a delta. It does not parse the heads, so that a bad one affects
+// only its province: see Province.Open. Refusals: TooLarge, DigestMismatch (damaged),
+// UnsupportedVersion, Malformed.
 func ReadManifest(raw []byte) (*Manifest, error) {
 	m := new(Manifest)
 	if err := decodeSummed("manifest", raw, MaxManifestBytes, m); err != nil {
@@ -191,8 +193,9 @@ func (p *Province) Documents() Digests {
 	return slices.Concat(Digests{p.List}, p.Proof, p.Truncated)
 }
 
-// Open parses the head and checks that the entry fits it. It verifies no signature. The subtrees of edge make up the log that the head
-// pins. Refusals: those of head.ReadCompact, Malformed, RootMismatch.
+// Open parses the head and checks that the entry fits it. It verifies no signature. The subtrees of
+// edge make up the log that the head pins. Refusals: those of head.ReadCompact, Malformed,
+// RootMismatch.
 func (p *Province) Open() (h *head.Document, edge []statuslog.Node, err error) {
 	if h, err = head.ReadCompact(p.Head); err != nil {
 		return nil, nil, err
@@ -225,7 +228,8 @@ func (p *Province) Open() (h *head.Document, edge []statuslog.Node, err error) {
 	return h, edge, nil
 }
 
-// EdgeOf returns the largest perfect subtrees that make up a log of size leaves, from left to right and without their roots.
+// EdgeOf returns the largest perfect subtrees that make up a log of size leaves, from left to right
+// and without their roots.
 func EdgeOf(size uint64) (edge []statuslog.Node) {
 	for from := uint64(0); from < size; {
 		level := uint(bits.Len64(size-from) - 1)

@@ -1,11 +1,14 @@
-// Package delta implements the files from which a mirror, a read-only verifier outside the clusters, follows the signed data. As plain
-// files they can be served by any web server or carried across an air gap.
+// Package delta implements the files from which a mirror, a read-only verifier outside the
+// clusters, follows the signed data. As plain files they can be served by any web server or carried
+// across an air gap.
 //
-// A base describes all data at one time, and a delta the changes since the one before. Both name their parts, such as lists and runs of log
-// leaves, which are immutable files. A pointer, the only file that changes, names the newest base.
+// A base describes all data at one time, and a delta the changes since the one before. Both name
+// their parts, such as lists and runs of log leaves, which are immutable files. A pointer, the only
+// file that changes, names the newest base.
 //
-// The files have no signature of their own. This package only tells whether a file is intact. The reader must still verify every document
-// in it as if it came from an untrusted peer. docs/formats/files.md specifies the format.
+// The files have no signature of their own. This package only tells whether a file is intact. The
+// reader must still verify every document in it as if it came from an untrusted peer.
+// docs/formats/files.md specifies the format.
 package delta
 
 import (
@@ -18,7 +21,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A Series identifies one sequence of bases and deltas. A publisher picks a random one each time it starts.
+// A Series identifies one sequence of bases and deltas. A publisher picks a random one each time it
+// starts.
 type Series [16]byte
 
 // String returns the series in hexadecimal.
@@ -96,7 +100,8 @@ func (n Name) Limit() int {
 	}
 }
 
-// ParseName parses a file name. Each file has one spelling, which has no slash and is safe as a path. Refusal: Malformed.
+// ParseName parses a file name. Each file has one spelling, which has no slash and is safe as a
+// path. Refusal: Malformed.
 func ParseName(name string) (Name, error) {
 	stem, extension, _ := strings.Cut(name, ".")
 	fields := strings.SplitN(stem, "-", 5)
@@ -136,7 +141,8 @@ func ParseName(name string) (Name, error) {
 	return n, nil
 }
 
-// Check returns nil if raw is an intact file of this name. Refusals: TooLarge, Malformed, DigestMismatch.
+// Check returns nil if raw is an intact file of this name. Refusals: TooLarge, Malformed,
+// DigestMismatch.
 func Check(name string, raw []byte) error {
 	n, err := ParseName(name)
 	if err != nil {

@@ -59,7 +59,8 @@ type Subtree struct {
 // Marshal returns the file.
 func (s *Subtree) Marshal() []byte { return must(encoding.Marshal(s)) }
 
-// ReadSubtree parses the file of n and checks it against n's root. Refusals: TooLarge, Malformed, DigestMismatch.
+// ReadSubtree parses the file of n and checks it against n's root. Refusals: TooLarge, Malformed,
+// DigestMismatch.
 func ReadSubtree(n statuslog.Node, raw []byte) (*Subtree, error) {
 	if limit := (Name{Kind: KindSubtree}).Limit(); len(raw) > limit {
 		return nil, trust.Refuse(trust.TooLarge, "%d bytes, want at most %d", len(raw), limit)

@@ -54,11 +54,13 @@ func (v *Verified) doubt(c Clock) Doubt {
 	return ""
 }
 
-// Judge returns the verdict on r.Credential, with a node's code and budget. With a clock in doubt, nothing is valid or expired.
-// r.AcceptStale covers only data that has aged on the device, not data that was already stale or disputed at the node.
+// Judge returns the verdict on r.Credential, with a node's code and budget. With a clock in doubt,
+// nothing is valid or expired. r.AcceptStale covers only data that has aged on the device, not data
+// that was already stale or disputed at the node.
 //
-// If the judgement needs a part that is missing or bad, there is no verdict, and the error may wrap a *PartError. Other credentials may
-// still be judged, and the next call that needs the part reads it again.
+// If the judgement needs a part that is missing or bad, there is no verdict, and the error may wrap
+// a *PartError. Other credentials may still be judged, and the next call that needs the part reads
+// it again.
 func (v *Verified) Judge(r verdict.Request, c Clock) (*verdict.Verdict, error) {
 	v.judging.Lock()
 	defer v.judging.Unlock()

@@ -15,7 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A binaryList is the envelope of a trust list without its base64, which hides repetitions from a compressor.
+// A binaryList is the envelope of a trust list without its base64, which hides repetitions from a
+// compressor.
 type binaryList struct {
 	_          struct{} `cbor:",toarray"`
 	Payload    []byte
@@ -28,7 +29,8 @@ type binarySignature struct {
 	Sig   []byte
 }
 
-// ListPart returns the part for the envelope of a trust list, which has about a fifth of its size. It takes about 20 ms per MB.
+// ListPart returns the part for the envelope of a trust list, which has about a fifth of its size.
+// It takes about 20 ms per MB.
 func ListPart(raw []byte) ([]byte, error) {
 	e, err := dsse.Parse(raw, list.MaxBytes)
 	if err != nil {
@@ -77,8 +79,9 @@ func readListPart(part []byte) ([]byte, error) {
 	return raw, nil
 }
 
-// An index is what a device found when it verified a trust list. With it, the device opens a pack and searches all provinces without
-// reading their lists. It never comes from a node, which could otherwise add an issuer. It is stored as CBOR and a CRC-32.
+// An index is what a device found when it verified a trust list. With it, the device opens a pack
+// and searches all provinces without reading their lists. It never comes from a node, which could
+// otherwise add an issuer. It is stored as CBOR and a CRC-32.
 type index struct {
 	_        struct{} `cbor:",toarray"`
 	Name     trust.Digest
@@ -86,7 +89,8 @@ type index struct {
 	Findings list.Findings
 }
 
-// indexName covers all that an index depends on. A node cannot plant an index: the only part with this digest is the input of this hash.
+// indexName covers all that an index depends on. A node cannot plant an index: the only part with
+// this digest is the input of this hash.
 func indexName(part Ref, entry *national.Province, n *national.Document) trust.Digest {
 	grounds := list.InputDigest(entry, n.Roots)
 	return sm3.Sum(
@@ -98,7 +102,8 @@ func indexName(part Ref, entry *national.Province, n *national.Document) trust.D
 	)
 }
 
-// indexOf returns the index of a list part. If the store has none, or a damaged one, it verifies the list and stores a new one.
+// indexOf returns the index of a list part. If the store has none, or a damaged one, it verifies
+// the list and stores a new one.
 func (v *Verified) indexOf(part Ref, entry *national.Province) (*index, error) {
 	name := indexName(part, entry, v.national)
 	stored, err := v.store.Get(name)

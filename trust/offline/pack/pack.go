@@ -1,13 +1,16 @@
-// Package pack implements offline packs: the data that a phone needs to judge credentials without a network.
+// Package pack implements offline packs: the data that a phone needs to judge credentials without a
+// network.
 //
-// Status logs are too large for a phone, so a pack replaces them with Golomb-coded sets of the credentials, certificates and seals whose
-// status needs attention. A set can have false positives, so a hit means that the user must ask online. A pack is a small signed manifest
-// and the parts that it pins by digest: those sets, and the signed lists of some provinces. A reader fetches only the parts that it lacks,
-// and reads a part when a credential first needs it.
+// Status logs are too large for a phone, so a pack replaces them with Golomb-coded sets of the
+// credentials, certificates and seals whose status needs attention. A set can have false positives,
+// so a hit means that the user must ask online. A pack is a small signed manifest and the parts
+// that it pins by digest: those sets, and the signed lists of some provinces. A reader fetches only
+// the parts that it lacks, and reads a part when a credential first needs it.
 //
-// The lists carry their own signatures. The sets cannot be checked against a head, so the reader trusts the cluster that signed the
-// manifest, as it trusts that cluster's verdicts when it is online. A pack has no personal data, and none of the secret subject keys by
-// which a licence's identifier is looked up in a log. docs/formats/offline-pack.md specifies the format.
+// The lists carry their own signatures. The sets cannot be checked against a head, so the reader
+// trusts the cluster that signed the manifest, as it trusts that cluster's verdicts when it is
+// online. A pack has no personal data, and none of the secret subject keys by which a licence's
+// identifier is looked up in a log. docs/formats/offline-pack.md specifies the format.
 package pack
 
 import (
@@ -75,7 +78,8 @@ func (m *Manifest) Parts() []Ref {
 
 var format = dsse.Format{Name: "offline pack", PayloadType: MediaType, MaxBytes: MaxManifest}
 
-// Sign returns the manifest in an envelope. It refuses an envelope or a part above its limit as TooLarge.
+// Sign returns the manifest in an envelope. It refuses an envelope or a part above its limit as
+// TooLarge.
 func (m *Manifest) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
 	const framing = 512 // bytes, at most, of the envelope without its payload
 	payload, err := encode(m)

@@ -248,7 +248,8 @@ func TestCheckFollows(t *testing.T) {
 	}
 }
 
-// After a compromise a pack goes back to the pinned head. It may carry no later one, and the stolen keys sign no pack.
+// After a compromise a pack goes back to the pinned head. It may carry no later one, and the stolen
+// keys sign no pack.
 func TestCompromisedProvince(t *testing.T) {
 	f := newFixture()
 	stolen := f.province

@@ -25,8 +25,8 @@ func namesOf(refs []Ref) (names []trust.Digest) {
 	return names
 }
 
-// A Store is a device's own storage. It has each part under its digest, and the indexes that the device has made of trust lists. It may
-// lose or damage them, but nobody else may write to it.
+// A Store is a device's own storage. It has each part under its digest, and the indexes that the
+// device has made of trust lists. It may lose or damage them, but nobody else may write to it.
 type Store interface {
 	// Get returns nil if nothing has this name. It must be safe for concurrent use.
 	Get(name trust.Digest) ([]byte, error)
@@ -34,8 +34,9 @@ type Store interface {
 	Put(name trust.Digest, content []byte) error
 }
 
-// A PartError is returned when the Store cannot read a part, lacks it, or has other bytes under its digest. The caller may delete that
-// entry. An intact part never causes it: a forged manifest could otherwise have the parts of the pack in use deleted.
+// A PartError is returned when the Store cannot read a part, lacks it, or has other bytes under its
+// digest. The caller may delete that entry. An intact part never causes it: a forged manifest could
+// otherwise have the parts of the pack in use deleted.
 type PartError struct {
 	Digest trust.Digest
 	Err    error // a refusal, or the Store's error
@@ -47,7 +48,8 @@ func (e *PartError) Error() string { return fmt.Sprintf("part %s: %v", e.Digest.
 // Unwrap returns the cause.
 func (e *PartError) Unwrap() error { return e.Err }
 
-// load reads a part, checks it against ref, and parses it. Errors: a *PartError, DigestMismatch (a wrong size), and those of parse.
+// load reads a part, checks it against ref, and parses it. Errors: a *PartError, DigestMismatch (a
+// wrong size), and those of parse.
 func load[T any](store Store, ref Ref, parse func([]byte) (T, error)) (content T, _ error) {
 	raw, err := store.Get(ref.Digest)
 	switch {
@@ -69,7 +71,8 @@ func load[T any](store Store, ref Ref, parse func([]byte) (T, error)) (content T
 	return content, &PartError{Digest: ref.Digest, Err: err}
 }
 
-// AnswerBytes is the size of parts after which an answer gets no further part. A broken connection loses no more than one answer.
+// AnswerBytes is the size of parts after which an answer gets no further part. A broken connection
+// loses no more than one answer.
 const AnswerBytes = 4 << 20
 
 // maxAnswer leaves room for a full manifest, and for a last part of any size.
@@ -87,10 +90,12 @@ func Answer(signed []byte, parts [][]byte) ([]byte, error) {
 	return encode(answer{Manifest: signed, Parts: parts})
 }
 
-// Receive splits an answer. It returns the signed manifest, all parts that the manifest pins, and those that came with it. It verifies
-// no signature: the caller asks again until it has all parts, and then calls Verify on the last manifest.
+// Receive splits an answer. It returns the signed manifest, all parts that the manifest pins, and
+// those that came with it. It verifies no signature: the caller asks again until it has all parts,
+// and then calls Verify on the last manifest.
 //
-// Refusals: TooLarge, Malformed (also for a truncated answer), DigestMismatch (the manifest does not pin a part).
+// Refusals: TooLarge, Malformed (also for a truncated answer), DigestMismatch (the manifest does
+// not pin a part).
 func Receive(raw []byte) (signed []byte, pinned []Ref, arrived Parts, _ error) {
 	var a answer
 	if err := checkSize(raw, maxAnswer); err != nil {

@@ -101,7 +101,8 @@ func TestBadPartsGiveNoVerdict(t *testing.T) {
 	}
 }
 
-// A phone deletes the part that a PartError names. Without its national list, it would accept any pack after the next start.
+// A phone deletes the part that a PartError names. Without its national list, it would accept any
+// pack after the next start.
 func TestManifestCannotBlameAnIntactPart(t *testing.T) {
 	f := newFixture()
 	f.verified()

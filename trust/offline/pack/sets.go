@@ -16,7 +16,8 @@ import (
 // SetKinds are the kinds of subjects that a pack has sets of.
 var SetKinds = []statuslog.Kind{statuslog.KindCredential, statuslog.KindCertificate, statuslog.KindSeal}
 
-// A Layer is a part that stands in for a stretch of a status log. What it says about a subject overrides all earlier layers.
+// A Layer is a part that stands in for a stretch of a status log. What it says about a subject
+// overrides all earlier layers.
 type Layer struct {
 	_    struct{} `cbor:",toarray"`
 	Sets []Set    // empty sets are omitted
@@ -31,10 +32,12 @@ type Set struct {
 	_         struct{} `cbor:",toarray"`
 	Authority string
 	Kind      statuslog.Kind // one of SetKinds
-	// Count and Code hold members as package golomb defines. Only the first layer uses them, so false hits do not add up.
+	// Count and Code hold members as package golomb defines. Only the first layer uses them, so
+	// false hits do not add up.
 	Count uint32
 	Code  []byte
-	// Added and Removed hold the subjects that joined and left, each as its first 8 bytes, in ascending order.
+	// Added and Removed hold the subjects that joined and left, each as its first 8 bytes, in
+	// ascending order.
 	Added, Removed []byte
 }
 
@@ -55,7 +58,8 @@ type setKey struct {
 	kind      statuslog.Kind
 }
 
-// A History records when subjects joined and left the sets of one province, in 16 bytes for each change. The zero value is empty.
+// A History records when subjects joined and left the sets of one province, in 16 bytes for each
+// change. The zero value is empty.
 type History struct{ changes map[setKey][]change }
 
 type change struct {
@@ -64,8 +68,9 @@ type change struct {
 	step   int32  // 1 or -1
 }
 
-// Record notes that a subject joined a set, or left it. For each subject, the calls must alternate and start with a join. The last call
-// decides whether it is a member. The times only place the changes in layers.
+// Record notes that a subject joined a set, or left it. For each subject, the calls must alternate
+// and start with a join. The last call decides whether it is a member. The times only place the
+// changes in layers.
 func (h *History) Record(authority string, kind statuslog.Kind, s trust.Subject, joined bool, at trust.Time) {
 	if h.changes == nil {
 		h.changes = map[setKey][]change{}
@@ -80,8 +85,9 @@ func (h *History) Record(authority string, kind statuslog.Kind, s trust.Subject,
 	h.changes[key] = append(h.changes[key], c)
 }
 
-// Layers returns the sets of each layer, oldest first. They depend only on the changes, so all nodes make the same. Later changes alter
-// only the last and smallest layers: the first one stays until there are a sixteenth to an eighth more.
+// Layers returns the sets of each layer, oldest first. They depend only on the changes, so all
+// nodes make the same. Later changes alter only the last and smallest layers: the first one stays
+// until there are a sixteenth to an eighth more.
 func (h *History) Layers() [][]Set {
 	ends := h.ends()
 	layers := make([][]Set, len(ends))
@@ -102,14 +108,16 @@ func (h *History) Layers() [][]Set {
 	return layers
 }
 
-// Each layer has about a sixteenth of the changes of the one before. Below 512 changes, another layer would not be worth its digest.
+// Each layer has about a sixteenth of the changes of the one before. Below 512 changes, another
+// layer would not be worth its digest.
 const (
 	layerBits   = 4
 	minStepBits = 6
 )
 
-// ends returns the time of the last change of each layer. Layer i ends with change number n, where n is the number of all changes with
-// only its first 4(i+1) binary digits kept. The last layer has all the rest.
+// ends returns the time of the last change of each layer. Layer i ends with change number n, where
+// n is the number of all changes with only its first 4(i+1) binary digits kept. The last layer has
+// all the rest.
 func (h *History) ends() (ends []uint32) {
 	var times []uint32
 	for _, changes := range h.changes {
@@ -126,7 +134,8 @@ func (h *History) ends() (ends []uint32) {
 	return append(ends, math.MaxUint32)
 }
 
-// split returns one set's share of each layer. It counts joins and leaves, so two subjects with one prefix cannot remove each other.
+// split returns one set's share of each layer. It counts joins and leaves, so two subjects with one
+// prefix cannot remove each other.
 func split(changes []change, ends []uint32) []Set {
 	slices.SortFunc(changes, func(a, b change) int {
 		if a.prefix != b.prefix {

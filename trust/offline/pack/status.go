@@ -62,7 +62,8 @@ func readPrefixes(raw []byte) (prefixes []uint64, ok bool) {
 	return prefixes, len(raw) == 0 && slices.IsSorted(prefixes)
 }
 
-// mayContain reports whether a subject is in a set, or is a false hit. The newest layer that knows the subject decides.
+// mayContain reports whether a subject is in a set, or is a false hit. The newest layer that knows
+// the subject decides.
 func mayContain(layers []layer, key setKey, subject trust.Subject) bool {
 	for _, l := range slices.Backward(layers) {
 		s := l.sets[key]

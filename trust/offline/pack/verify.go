@@ -13,8 +13,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A Verified is a pack whose signatures are good under its own national lists. It reads a trust list or a layer when
-// a credential first needs it, and checks it against the manifest then. It is safe for concurrent use.
+// A Verified is a pack whose signatures are good under its own national lists. It reads a trust
+// list or a layer when a credential first needs it, and checks it against the manifest then. It is
+// safe for concurrent use.
 type Verified struct {
 	manifest Manifest
 	store    Store
@@ -37,15 +38,18 @@ type province struct {
 	layers []layer // under Verified.judging; nil until a judgement needs them
 }
 
-// Verify checks a signed manifest that has just arrived, with its lists and heads. For each trust list that is new to the store, it puts an
-// index there. It needs no clock: times are compared with the pack's time of issue.
-// The caller must get its first pack over an authenticated channel, and call CheckFollows on each later one.
+// Verify checks a signed manifest that has just arrived, with its lists and heads. For each trust
+// list that is new to the store, it puts an index there. It needs no clock: times are compared with
+// the pack's time of issue.
+// The caller must get its first pack over an authenticated channel, and call CheckFollows on each
+// later one.
 //
-// Refusals: TooLarge, Malformed, BadSignature, DigestMismatch, and those of lists and heads. The error may be a *PartError.
+// Refusals: TooLarge, Malformed, BadSignature, DigestMismatch, and those of lists and heads. The
+// error may be a *PartError.
 func Verify(signed []byte, store Store) (*Verified, error) { return open(signed, store, national.Read) }
 
-// Reopen is Verify for a manifest that this device has verified before. It skips the key proofs of the national lists, which are most
-// of the remaining work.
+// Reopen is Verify for a manifest that this device has verified before. It skips the key proofs of
+// the national lists, which are most of the remaining work.
 func Reopen(signed []byte, store Store) (*Verified, error) {
 	return open(signed, store, national.ReadTrusted)
 }
@@ -128,7 +132,8 @@ func (v *Verified) addProvince(p *Province, entry *national.Province) error {
 	return nil
 }
 
-// newView returns a view that has read no trust list yet. Provinces outside the pack are members without data.
+// newView returns a view that has read no trust list yet. Provinces outside the pack are members
+// without data.
 func (v *Verified) newView() *registry.View {
 	n := v.national
 	issued := v.manifest.Issued
@@ -158,7 +163,8 @@ func (v *Verified) newView() *registry.View {
 	})
 }
 
-// CheckHead checks that a pack of the given time may carry h. A head that a node accepted earlier fails if its key or epoch has ended.
+// CheckHead checks that a pack of the given time may carry h. A head that a node accepted earlier
+// fails if its key or epoch has ended.
 func CheckHead(h *head.Document, entry *national.Province, policy national.Policy, issued trust.Time) error {
 	return cmp.Or(h.CheckSigned(entry), h.CheckFollows(nil, entry, issued, policy))
 }
@@ -179,8 +185,8 @@ func (v *Verified) Uses() []trust.Digest {
 // Continues reports whether n is in the pack's chain of national lists.
 func (v *Verified) Continues(n *national.Document) bool { return slices.Contains(v.chain, n.Digest) }
 
-// CheckFollows checks that v may replace prev. Refusals: NotPinned (another federation or signer, or an older national list) and
-// Rollback.
+// CheckFollows checks that v may replace prev. Refusals: NotPinned (another federation or signer,
+// or an older national list) and Rollback.
 func (v *Verified) CheckFollows(prev *Verified) error {
 	now := &v.manifest
 	before := &prev.manifest

@@ -1,11 +1,13 @@
 // Package draft has the rules for collecting signatures on a national list that is not in force yet.
 //
-// A national list needs a threshold of signers, who sign at different times and places. Two drafts with the same number are rivals: if both
-// reached the threshold, the chain of lists would fork. The package merges the signatures of a draft, orders rivals, and says when a signer
-// may abandon one because it can no longer be completed.
+// A national list needs a threshold of signers, who sign at different times and places. Two drafts
+// with the same number are rivals: if both reached the threshold, the chain of lists would fork.
+// The package merges the signatures of a draft, orders rivals, and says when a signer may abandon
+// one because it can no longer be completed.
 //
-// Nodes and signers use the same functions, and neither trusts its input. The package stores nothing and does not verify the keys' proofs
-// of possession. docs/formats/national-drafts.md specifies the rules.
+// Nodes and signers use the same functions, and neither trusts its input. The package stores
+// nothing and does not verify the keys' proofs of possession. docs/formats/national-drafts.md
+// specifies the rules.
 package draft
 
 import (
@@ -22,16 +24,18 @@ import (
 // Format is the envelope of a draft, which is that of a national list.
 var Format = dsse.Format{Name: "national list", PayloadType: national.PayloadType, MaxBytes: national.MaxBytes}
 
-// A Draft is a national list that would follow Before if it had enough signatures. It must not be modified.
+// A Draft is a national list that would follow Before if it had enough signatures. It must not be
+// modified.
 type Draft struct {
 	*national.Document                    // its envelope has only valid signatures, one for each key in Signed
 	Before             *national.Document // the list in force, or another draft
 	Signed, Unsigned   []trust.KeyID      // the keys of both lists, those of Before first
 }
 
-// Collect returns the drafts that follow inForce, and then those that follow one of these. Of one number, emergencies come first, and then
-// later drafts. It merges envelopes with the same payload. It omits whatever is malformed, breaks the rules of succession, or has no
-// signature by a key of its predecessor.
+// Collect returns the drafts that follow inForce, and then those that follow one of these. Of one
+// number, emergencies come first, and then later drafts. It merges envelopes with the same payload.
+// It omits whatever is malformed, breaks the rules of succession, or has no signature by a key of
+// its predecessor.
 func Collect(inForce *national.Document, envelopes [][]byte) []*Draft {
 	copies := map[trust.Digest][]*dsse.Envelope{}
 	for _, raw := range envelopes {
@@ -120,7 +124,8 @@ func merge(before, d *national.Document, copies []*dsse.Envelope) *Draft {
 	return merged
 }
 
-// SignatureOf returns the first signature that names a key. It is not verified. Ignoring the others bounds the work.
+// SignatureOf returns the first signature that names a key. It is not verified. Ignoring the others
+// bounds the work.
 func SignatureOf(e *dsse.Envelope, id trust.KeyID) (s dsse.Signature, found bool) {
 	at := slices.IndexFunc(e.Signatures, func(s dsse.Signature) bool { return s.KeyID == id.String() })
 	if at < 0 {
@@ -165,7 +170,8 @@ func (d *Draft) Changes() []phrase.Text { return national.Diff(&d.Before.List, d
 // Emergency reports whether Stops returns any member.
 func (d *Draft) Emergency() bool { return d.Stops() != nil }
 
-// Stops returns the members that d suspends or marks as compromised, if it changes nothing else but its dates.
+// Stops returns the members that d suspends or marks as compromised, if it changes nothing else but
+// its dates.
 func (d *Draft) Stops() (members []trust.Province) {
 	rest := d.undated()
 	rest.Provinces = slices.Clone(rest.Provinces)

@@ -1,12 +1,14 @@
-// Package evidence implements proofs of equivocation. A province equivocates if it signs two heads that cannot both be true, for example to
-// hide a revocation from one peer: what Certificate Transparency calls a split view. The coordinator equivocates if it signs two different
-// national lists with one number.
+// Package evidence implements proofs of equivocation. A province equivocates if it signs two heads
+// that cannot both be true, for example to hide a revocation from one peer: what Certificate
+// Transparency calls a split view. The coordinator equivocates if it signs two different national
+// lists with one number.
 //
-// A proof is the pair of signed documents, with Merkle inclusion proofs if two logs differ in a leaf. Checking it needs only a national
-// list with the signer's keys, so nobody has to trust the node that found it.
+// A proof is the pair of signed documents, with Merkle inclusion proofs if two logs differ in a
+// leaf. Checking it needs only a national list with the signer's keys, so nobody has to trust the
+// node that found it.
 //
-// If Check accepts a proof, listed keys signed a contradiction. The proof does not show which document is right or whether a key was
-// stolen. docs/spec.md specifies the format.
+// If Check accepts a proof, listed keys signed a contradiction. The proof does not show which
+// document is right or whether a key was stolen. docs/spec.md specifies the format.
 package evidence
 
 import (
@@ -53,7 +55,8 @@ type Proof struct {
 	Fork     *statuslog.Fork `json:"fork,omitzero"` // with Leaves
 }
 
-// Read parses a file and checks its form. It does not verify the proofs. Refusals: TooLarge, UnsupportedVersion, Malformed.
+// Read parses a file and checks its form. It does not verify the proofs. Refusals: TooLarge,
+// UnsupportedVersion, Malformed.
 func Read(raw []byte) (*File, error) {
 	if len(raw) > MaxBytes {
 		return nil, trust.Refuse(trust.TooLarge, "evidence: %d bytes, want at most %d", len(raw), MaxBytes)
@@ -103,11 +106,12 @@ func (p *Proof) check() error {
 	return nil
 }
 
-// Check verifies the proof under the national list n and describes the contradiction in English. For heads, n must list the signing
-// keys. For two national lists, n is the list before them or one of the two. The caller must authenticate n by its digest.
+// Check verifies the proof under the national list n and describes the contradiction in English.
+// For heads, n must list the signing keys. For two national lists, n is the list before them or one
+// of the two. The caller must authenticate n by its digest.
 //
-// Refusals: those of parsing and of statuslog.Fork.Check; UnknownProvince, UnknownKey, BadSignature, ThresholdMissed; Malformed (no
-// contradiction).
+// Refusals: those of parsing and of statuslog.Fork.Check; UnknownProvince, UnknownKey,
+// BadSignature, ThresholdMissed; Malformed (no contradiction).
 func (p *Proof) Check(n *national.Document) (why string, err error) {
 	if err := p.check(); err != nil {
 		return "", err
@@ -136,8 +140,8 @@ func (p *Proof) Check(n *national.Document) (why string, err error) {
 	return Contradiction(heads[0], heads[1], p.Fork)
 }
 
-// Contradiction describes how two heads contradict each other, directly or through fork if it is not nil. It verifies no signatures. It
-// returns a Malformed refusal if there is no contradiction.
+// Contradiction describes how two heads contradict each other, directly or through fork if it is
+// not nil. It verifies no signatures. It returns a Malformed refusal if there is no contradiction.
 func Contradiction(a, b *head.Document, fork *statuslog.Fork) (why string, err error) {
 	if fork == nil {
 		if why, yes := head.Contradicts(a, b); yes {

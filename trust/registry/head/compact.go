@@ -11,7 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// compact is the form in which peers exchange a head. The receiver rebuilds the JSON of payload and envelope from it.
+// compact is the form in which peers exchange a head. The receiver rebuilds the JSON of payload and
+// envelope from it.
 type compact struct {
 	_                struct{} `cbor:",toarray"`
 	Version          int
@@ -54,8 +55,9 @@ var (
 	}.DecMode()
 )
 
-// Compact returns d in the compact form, about a quarter of the envelope's size. ReadCompact restores Raw from it byte for byte. If the
-// head has extensions, or the envelope is formatted differently from this package's output, Compact returns Raw.
+// Compact returns d in the compact form, about a quarter of the envelope's size. ReadCompact
+// restores Raw from it byte for byte. If the head has extensions, or the envelope is formatted
+// differently from this package's output, Compact returns Raw.
 func (d *Document) Compact() []byte {
 	c := compact{
 		Version:          d.Version,
@@ -93,7 +95,8 @@ func (d *Document) Compact() []byte {
 	return carried
 }
 
-// ReadCompact is like Read but also accepts the compact form. A compact form that is not deterministically encoded is Malformed.
+// ReadCompact is like Read but also accepts the compact form. A compact form that is not
+// deterministically encoded is Malformed.
 func ReadCompact(carried []byte) (*Document, error) {
 	const array13 = 0x80 | 13 // an envelope begins with a brace
 	if len(carried) == 0 || carried[0] != array13 {

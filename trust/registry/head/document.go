@@ -15,7 +15,8 @@ import (
 
 var format = dsse.Format{Name: "head", PayloadType: PayloadType, MaxBytes: MaxBytes}
 
-// A Document is a parsed head: well-formed but not verified. It must not be modified and is safe for concurrent use.
+// A Document is a parsed head: well-formed but not verified. It must not be modified and is safe
+// for concurrent use.
 type Document struct {
 	Head
 	Digest         trust.Digest     // SM3 of the payload as carried
@@ -25,8 +26,8 @@ type Document struct {
 	envelope dsse.Envelope
 }
 
-// Read parses and validates an enveloped head. It copies raw and does not verify signatures. Refusals: TooLarge, UnsupportedVersion, Malformed,
-// Contradiction.
+// Read parses and validates an enveloped head. It copies raw and does not verify signatures.
+// Refusals: TooLarge, UnsupportedVersion, Malformed, Contradiction.
 func Read(raw []byte) (*Document, error) {
 	h, envelope, err := dsse.Read(format, raw, ReadPayload)
 	if err != nil {
@@ -62,7 +63,8 @@ func ReadPayload(payload []byte) (*Head, error) {
 	return h, nil
 }
 
-// Payload returns the JSON to be signed, which is deterministic. It rejects the same heads as Read, with the same codes.
+// Payload returns the JSON to be signed, which is deterministic. It rejects the same heads as Read,
+// with the same codes.
 func (h *Head) Payload() ([]byte, error) { return dsse.Payload(format, h, ReadPayload) }
 
 // Sign returns the head in an envelope signed by key.

@@ -260,7 +260,8 @@ func FuzzRead(f *testing.F) {
 	})
 }
 
-// An earlier result is reused only for the same head, while its key is listed, and against the same predecessor.
+// An earlier result is reused only for the same head, while its key is listed, and against the same
+// predecessor.
 func TestVerifyAgain(t *testing.T) {
 	d := must(head.Read(must(first().Sign(keys()[0]))))
 	e := entry()

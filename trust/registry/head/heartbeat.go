@@ -14,13 +14,14 @@ type HeartbeatTimes struct {
 	Latest trust.Time // up to when the log has all changes of the authority; zero: no heartbeat counts
 }
 
-// OverdueAt reports whether, at time at, there is no heartbeat or the latest is more than interval seconds old.
+// OverdueAt reports whether, at time at, there is no heartbeat or the latest is more than interval
+// seconds old.
 func (s HeartbeatTimes) OverdueAt(interval uint32, at trust.Time) bool {
 	return s.Latest.IsZero() || at-s.Latest > trust.Time(interval)
 }
 
-// EncodeHeartbeats returns Head.Heartbeats for a head of the given time. all has one element for each heartbeat interval of the head's trust list. A
-// time after issued becomes issued.
+// EncodeHeartbeats returns Head.Heartbeats for a head of the given time. all has one element for
+// each heartbeat interval of the head's trust list. A time after issued becomes issued.
 func EncodeHeartbeats(issued trust.Time, all []HeartbeatTimes) (b []byte) {
 	for _, s := range all {
 		if s.Latest.IsZero() {

@@ -11,24 +11,30 @@ import (
 // RisePerSecond is the number of heads that a province may sign per second.
 const RisePerSecond = 10
 
-// CheckFollows checks that d may be accepted as the province's newest head at time now. prev is the head that was accepted last, or nil.
-// The caller must have verified the signature. d may equal prev.
+// CheckFollows checks that d may be accepted as the province's newest head at time now. prev is the
+// head that was accepted last, or nil. The caller must have verified the signature. d may equal prev.
 //
-// A signature does not show that a head is current: any peer can replay an old one, and a thief of the head key can sign any. The checks
-// are those of a TUF client:
+// A signature does not show that a head is current: any peer can replay an old one, and a thief of
+// the head key can sign any. The checks are those of a TUF client:
 //
-//   - d must be in the epoch that the national list names, and not dated in the future, or it would stay fresh for too long.
-//   - If the province is withdrawn or its keys were stolen, the national list names the last head that counts (see checkLastHead).
-//   - Within an epoch, nothing may go back or contradict prev, or a replay could undo a revocation. That holds even if prev has expired.
-//   - The first head of an epoch has no predecessor, so its log is compared with the state at which the national list starts the epoch.
-//   - The sequence may rise only in step with time (see checkRise). For the first head of an epoch, that time counts from when the province
-//     joined the federation.
+//   - d must be in the epoch that the national list names, and not dated in the future, or it would
+//     stay fresh for too long.
+//   - If the province is withdrawn or its keys were stolen, the national list names the last head
+//     that counts (see checkLastHead).
+//   - Within an epoch, nothing may go back or contradict prev, or a replay could undo a revocation.
+//     That holds even if prev has expired.
+//   - The first head of an epoch has no predecessor, so its log is compared with the state at which
+//     the national list starts the epoch.
+//   - The sequence may rise only in step with time (see checkRise). For the first head of an epoch,
+//     that time counts from when the province joined the federation.
 //
-// It does not check that a larger log extends the one of prev. That needs the new leaves, from which the caller recomputes the root.
+// It does not check that a larger log extends the one of prev. That needs the new leaves, from
+// which the caller recomputes the root.
 //
-// Refusals: ForeignProvince, WrongEpoch, FromFuture, Rollback (a number or time below prev's, or a log below the epoch's start),
-// Equivocation (see Contradicts), FastForward, RootMismatch (wrong root at the epoch's start), WrongSuccession and DigestMismatch (the
-// heads of a withdrawn province end with lastHead; a compromised epoch has only its pinned head).
+// Refusals: ForeignProvince, WrongEpoch, FromFuture, Rollback (a number or time below prev's, or a
+// log below the epoch's start), Equivocation (see Contradicts), FastForward, RootMismatch (wrong
+// root at the epoch's start), WrongSuccession and DigestMismatch (the heads of a withdrawn province
+// end with lastHead; a compromised epoch has only its pinned head).
 func (d *Document) CheckFollows(
 	prev *Document,
 	entry *national.Province,
@@ -69,8 +75,9 @@ func (d *Document) CheckFollows(
 	return d.checkRise(0, entry.Joined())
 }
 
-// checkAbove compares d with a head of the same epoch. It looks for a contradiction first: an older head that agrees with prev is only
-// late, but one that contradicts prev proves equivocation, and must not be dismissed as a rollback.
+// checkAbove compares d with a head of the same epoch. It looks for a contradiction first: an older
+// head that agrees with prev is only late, but one that contradicts prev proves equivocation, and
+// must not be dismissed as a rollback.
 func (d *Document) checkAbove(prev *Document) error {
 	if d.Digest == prev.Digest {
 		return nil
@@ -94,9 +101,10 @@ func (d *Document) checkAbove(prev *Document) error {
 	return d.checkRise(prev.Sequence, prev.Issued)
 }
 
-// checkRise prevents TUF's fast-forward attack. A thief of the head key could sign the largest sequence number, after which every honest
-// head would be a rollback. The sequence may therefore rise above previous by only RisePerSecond for each second after since. Signed times
-// have no fractions and two honest heads may share a second, so a started second counts as a whole one.
+// checkRise prevents TUF's fast-forward attack. A thief of the head key could sign the largest
+// sequence number, after which every honest head would be a rollback. The sequence may therefore
+// rise above previous by only RisePerSecond for each second after since. Signed times have no
+// fractions and two honest heads may share a second, so a started second counts as a whole one.
 func (d *Document) checkRise(previous uint64, since trust.Time) error {
 	seconds := uint64(max(0, d.Issued-since)) + 1
 	if rise := d.Sequence - previous; rise > RisePerSecond*seconds {
@@ -132,9 +140,10 @@ func (d *Document) Compromise() national.Compromise {
 	}
 }
 
-// checkLastHead applies the limit that the national list sets on a province's heads. A withdrawn province still has its keys, and could go
-// on signing, so its heads end with the one that the list names. After a theft of its keys, only the pinned head is accepted. Even a lower
-// number could be the thief's.
+// checkLastHead applies the limit that the national list sets on a province's heads. A withdrawn
+// province still has its keys, and could go on signing, so its heads end with the one that the list
+// names. After a theft of its keys, only the pinned head is accepted. Even a lower number could be
+// the thief's.
 func (d *Document) checkLastHead(entry *national.Province) error {
 	last := entry.LastHead
 	switch c := entry.Compromised; {
@@ -156,13 +165,14 @@ func (d *Document) checkLastHead(entry *national.Province) error {
 	return nil
 }
 
-// Contradicts reports whether two heads of one province and epoch cannot both come from an honest cluster, and why. Such a cluster signs
-// each sequence number once, and its trust list version and log size only grow. So two heads contradict each other if they have the same
-// sequence and different payloads, if the later one has a lower list version or log size, or if they pin different contents under the same
-// version or size.
+// Contradicts reports whether two heads of one province and epoch cannot both come from an honest
+// cluster, and why. Such a cluster signs each sequence number once, and its trust list version and
+// log size only grow. So two heads contradict each other if they have the same sequence and
+// different payloads, if the later one has a lower list version or log size, or if they pin
+// different contents under the same version or size.
 //
-// Two logs of different sizes may also have forked, but the heads alone do not show that; see package evidence. The order of a and b does
-// not matter. The caller verifies the signatures.
+// Two logs of different sizes may also have forked, but the heads alone do not show that; see
+// package evidence. The order of a and b does not matter. The caller verifies the signatures.
 func Contradicts(a, b *Document) (why string, yes bool) {
 	if a.Province != b.Province || a.Epoch != b.Epoch || a.Digest == b.Digest {
 		return "", false

@@ -39,8 +39,8 @@ func names(national uint64) func(*head.Head) {
 	return func(h *head.Head) { h.NationalList.Sequence = national }
 }
 
-// TestCheckFollows ports the cases of the TUF conformance suite about timestamp and snapshot: rollback, changed
-// content under one number, fast-forward and the way out of it, expired local state.
+// TestCheckFollows ports the cases of the TUF conformance suite about timestamp and snapshot: rollback,
+// changed content under one number, fast-forward and the way out of it, expired local state.
 func TestCheckFollows(t *testing.T) {
 	prev := changed()
 	for _, test := range []struct {

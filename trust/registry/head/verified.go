@@ -13,11 +13,14 @@ import (
 
 // A Verified is a head whose signature this process has verified. It is immutable.
 //
-// The checks of a head run in this order: Read, Document.Verify, Verified.Follow. A head passes several layers between the network and the
-// Raft log, and the national list or the previous head may change on the way, so each layer must check it against the state that it sees. A
-// Verified remembers the inputs of the checks that have passed, and a later layer repeats a check only if those have changed.
+// The checks of a head run in this order: Read, Document.Verify, Verified.Follow. A head passes
+// several layers between the network and the Raft log, and the national list or the previous head
+// may change on the way, so each layer must check it against the state that it sees. A Verified
+// remembers the inputs of the checks that have passed, and a later layer repeats a check only if
+// those have changed.
 //
-// Only Document.Verify creates one, and it has no serialized form, so no other node can claim that a check was done.
+// Only Document.Verify creates one, and it has no serialized form, so no other node can claim that
+// a check was done.
 type Verified struct {
 	doc    *Document
 	signer trust.KeyID
@@ -30,8 +33,9 @@ type Verified struct {
 // Document returns the head.
 func (v *Verified) Document() *Document { return v.doc }
 
-// Verify checks that one of the head keys in entry signed d. It ignores the epoch, so it also works for heads kept as evidence.
-// earlier is a previous result or nil. If it belongs to d and its key is still listed, the signature is not verified again.
+// Verify checks that one of the head keys in entry signed d. It ignores the epoch, so it also works
+// for heads kept as evidence. earlier is a previous result or nil. If it belongs to d and its key
+// is still listed, the signature is not verified again.
 //
 // Refusals: ForeignProvince, UnknownKey (no signature names a listed key), BadSignature.
 func (d *Document) Verify(entry *national.Province, earlier *Verified) (*Verified, error) {
@@ -64,8 +68,8 @@ func (d *Document) CheckSigned(entry *national.Province) error {
 	return err
 }
 
-// Follow runs Document.CheckFollows, unless v has already passed it with the same prev and entry. policy must come from the same national
-// list as entry. On failure Follow returns v with the refusal.
+// Follow runs Document.CheckFollows, unless v has already passed it with the same prev and entry.
+// policy must come from the same national list as entry. On failure Follow returns v with the refusal.
 func (v *Verified) Follow(
 	prev *Document,
 	entry *national.Province,

@@ -159,13 +159,14 @@ func (a *Anchor) StatusAt(t trust.Time) (status Status, since trust.Time, reason
 // HasRole reports whether the anchor's certificate is for r.
 func (a *Anchor) HasRole(r Role) bool { return slices.Contains(a.Roles, r) }
 
-// IssuesType reports whether the anchor may issue credentials of this type: it has the role and names the type.
+// IssuesType reports whether the anchor may issue credentials of this type: it has the role and
+// names the type.
 func (a *Anchor) IssuesType(credentialType string) bool {
 	return a.HasRole(RoleIssuer) && slices.Contains(a.CredentialTypes, credentialType)
 }
 
-// MayIssueSomething reports whether the anchor has a type, or a format of sealed files, which need none. Otherwise it can only be a
-// further signer of others' documents.
+// MayIssueSomething reports whether the anchor has a type, or a format of sealed files, which need
+// none. Otherwise it can only be a further signer of others' documents.
 func (a *Anchor) MayIssueSomething() bool {
 	return len(a.CredentialTypes) > 0 || a.AllowsFormat("PDF") || a.AllowsFormat("OFD")
 }

@@ -30,7 +30,8 @@ func (a *Anchor) checkCA() error {
 	return nil
 }
 
-// whyNotChained explains the error of a search for a path from c. It names the certificate that is missing, if one is.
+// whyNotChained explains the error of a search for a path from c. It names the certificate that is
+// missing, if one is.
 func whyNotChained(pool *certs.Pool, c *certs.Certificate, err error) string {
 	top := pool.Top(c)
 	switch {
@@ -52,9 +53,9 @@ func whyNotChained(pool *certs.Pool, c *certs.Certificate, err error) string {
 	)
 }
 
-// Revoked returns the anchors that count but have a certificate in their path that n revokes or holds, with the code NotChained. They
-// can sign nothing new. Evaluate keeps them, because a revocation may spare earlier signatures. Whoever adds anchors to a list should
-// treat them like e.Refused.
+// Revoked returns the anchors that count but have a certificate in their path that n revokes or holds,
+// with the code NotChained. They can sign nothing new. Evaluate keeps them, because a revocation may
+// spare earlier signatures. Whoever adds anchors to a list should treat them like e.Refused.
 func (e *Evaluated) Revoked(n *national.Document, now trust.Time) (revoked []RefusedAnchor) {
 	for _, a := range e.Anchors {
 		if r := a.revoked(n, now); r != nil {

@@ -5,8 +5,9 @@ import (
 	"weak"
 )
 
-// A Cache limits the memory of the parsed anchors of any number of lists. It drops the oldest anchor that was not used again, so a walk
-// over many anchors does not push out the busy ones. It is safe for concurrent use, and a hit takes no lock.
+// A Cache limits the memory of the parsed anchors of any number of lists. It drops the oldest
+// anchor that was not used again, so a walk over many anchors does not push out the busy ones. It
+// is safe for concurrent use, and a hit takes no lock.
 type Cache struct {
 	limit int
 
@@ -22,7 +23,8 @@ type cached struct {
 	size int
 }
 
-// CacheBytes is the size of the cache that lists share by default: about 6,000 anchors with usual certificates.
+// CacheBytes is the size of the cache that lists share by default: about 6,000 anchors with usual
+// certificates.
 const CacheBytes = 32 << 20
 
 // shared is one for the process, because its purpose is to limit the memory of the process.

@@ -128,7 +128,8 @@ func checkSupplyPoints(points []string) error {
 	return nil
 }
 
-// checkStatusKeys checks spans and rejects duplicates: a key listed twice could sign for two authorities.
+// checkStatusKeys checks spans and rejects duplicates: a key listed twice could sign for two
+// authorities.
 func checkStatusKeys(at string, keys []StatusKey, place map[trust.KeyID]string) error {
 	if len(keys) > MaxStatusKeys {
 		return trust.BadField(at, "%d keys, want at most %d", len(keys), MaxStatusKeys)

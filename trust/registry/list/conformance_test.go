@@ -15,8 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 )
 
-// TestConformanceGenuineAnchors makes trust lists of genuine provincial CA certificates: they chain to the genuine
-// national root, a certificate of another root is refused, and the rest counts.
+// TestConformanceGenuineAnchors makes trust lists of genuine provincial CA certificates: they chain
+// to the genuine national root, a certificate of another root is refused, and the rest counts.
 func TestConformanceGenuineAnchors(t *testing.T) {
 	dir := filepath.Join(conformance.Dir(t), "certs")
 	var expected struct {

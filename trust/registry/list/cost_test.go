@@ -14,7 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// A crowd is a list of ten anchors, which are all national roots, with room for one. It counts how often one is parsed.
+// A crowd is a list of ten anchors, which are all national roots, with room for one. It counts how
+// often one is parsed.
 type crowd struct {
 	*registry.Province
 	payload io.ReaderAt
@@ -69,7 +70,8 @@ func newCrowd(t *testing.T, fill func(i int, a *list.Anchor)) *crowd {
 	return c
 }
 
-// A province must not get past the limit on candidates, with which it could make another's credentials too costly.
+// A province must not get past the limit on candidates, with which it could make another's
+// credentials too costly.
 func TestCountCoversWhatASearchParses(t *testing.T) {
 	victim := selfSigned(0, 15, false).KeyID()
 	search := registry.Search{Credential: &credential.Credential{KID: victim[:]}}

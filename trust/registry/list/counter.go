@@ -17,13 +17,15 @@ const (
 	maxFieldName     = 96 // bytes
 )
 
-// CounterFields names the fields that a verdict on a credential type carries without a request, such as 准驾车型.
+// CounterFields names the fields that a verdict on a credential type carries without a request,
+// such as 准驾车型.
 type CounterFields struct {
 	Type   string   `json:"type"`
 	Fields []string `json:"fields"` // in the order in which a counter shows them
 }
 
-// CounterFieldsOf returns the names of a type's counter fields, or nil. The caller must not modify them.
+// CounterFieldsOf returns the names of a type's counter fields, or nil. The caller must not modify
+// them.
 func (l *List) CounterFieldsOf(credentialType string) []string {
 	at, found := slices.BinarySearchFunc(l.Counter, credentialType, func(c CounterFields, t string) int {
 		return strings.Compare(c.Type, t)
@@ -35,8 +37,8 @@ func (l *List) CounterFieldsOf(credentialType string) []string {
 	return l.Counter[at].Fields
 }
 
-// Check returns a refusal unless c has a type and 1 to MaxCounterFields different names. The identifier cannot be among them: it would
-// make all verdicts on a credential linkable to its status log.
+// Check returns a refusal unless c has a type and 1 to MaxCounterFields different names. The identifier
+// cannot be among them: it would make all verdicts on a credential linkable to its status log.
 func (c CounterFields) Check() error {
 	at := fmt.Sprintf("counter[%.40q]", c.Type)
 	if !national.ValidType(c.Type) || len(c.Fields) == 0 {
@@ -58,7 +60,8 @@ func (c CounterFields) Check() error {
 	})
 }
 
-// NamesClaim reports whether field, one of the counter fields, names a claim. It ignores the case of ASCII letters, as Check does.
+// NamesClaim reports whether field, one of the counter fields, names a claim. It ignores the case
+// of ASCII letters, as Check does.
 func NamesClaim(field, claim string) bool {
 	return len(field) == len(claim) && lowerASCII(field) == lowerASCII(claim)
 }

@@ -42,8 +42,9 @@ func (a *Anchor) checkCRLs(all map[string]bool) error {
 	return nil
 }
 
-// CRLPoints returns the distribution points of an anchor with addresses: those that its certificate names. An address decides only what
-// the certificate leaves open, by naming no point or only a base above the address.
+// CRLPoints returns the distribution points of an anchor with addresses: those that its certificate
+// names. An address decides only what the certificate leaves open, by naming no point or only a
+// base above the address.
 func (a *Anchored) CRLPoints() []crladdress.Point { return a.crlPoints(a.Certificate) }
 
 func (a *Anchor) crlPoints(c *certs.Certificate) []crladdress.Point {

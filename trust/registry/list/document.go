@@ -12,7 +12,8 @@ import (
 
 var format = dsse.Format{Name: "trust list", PayloadType: PayloadType, MaxBytes: MaxBytes}
 
-// A Document is a parsed list: well-formed but not verified. It must not be modified and is safe for concurrent use.
+// A Document is a parsed list: well-formed but not verified. It must not be modified and is safe
+// for concurrent use.
 type Document struct {
 	List
 	Digest trust.Digest // SM3 of the payload as transmitted
@@ -21,8 +22,9 @@ type Document struct {
 	envelope *dsse.Envelope
 }
 
-// Read parses and validates an enveloped list. It copies raw and verifies no signatures. It does not parse certificates: a malformed
-// one invalidates only its anchor (see Evaluate). Refusals: TooLarge, UnsupportedVersion, Malformed, Contradiction.
+// Read parses and validates an enveloped list. It copies raw and verifies no signatures. It does
+// not parse certificates: a malformed one invalidates only its anchor (see Evaluate). Refusals:
+// TooLarge, UnsupportedVersion, Malformed, Contradiction.
 func Read(raw []byte) (*Document, error) {
 	l, envelope, err := dsse.Read(format, raw, readPayload)
 	if err != nil {
@@ -45,7 +47,8 @@ func readPayload(payload []byte) (*List, error) {
 	return l, nil
 }
 
-// Payload returns the deterministic JSON to be signed. It rejects the same lists as Read, with the same codes.
+// Payload returns the deterministic JSON to be signed. It rejects the same lists as Read, with the
+// same codes.
 func (l *List) Payload() ([]byte, error) { return dsse.Payload(format, l, readPayload) }
 
 // Sign returns the list in an envelope signed by each key. It does not check the threshold.

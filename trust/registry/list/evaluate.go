@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// Evaluated is a list whose anchors were checked against one national list. It must not be modified and is safe for concurrent use.
+// Evaluated is a list whose anchors were checked against one national list. It must not be modified
+// and is safe for concurrent use.
 type Evaluated struct {
 	*Document
 	Anchors []*Anchored     // the anchors that count, in list order
@@ -29,7 +30,8 @@ type RefusedAnchor struct {
 	Entry       *Anchor            `json:"-"` // as listed
 }
 
-// An Anchored is an anchor that passed Evaluate. It may still be suspended, expired or compromised at a given time.
+// An Anchored is an anchor that passed Evaluate. It may still be suspended, expired or compromised
+// at a given time.
 type Anchored struct {
 	Anchor
 	Province    trust.Province
@@ -42,21 +44,24 @@ type Anchored struct {
 	subjects   map[string]bool
 }
 
-// evaluateWork bounds path building for one list to 20,000 signatures, about a second of one core. A list of the maximum 16 MiB has
-// about 12,000 anchors with typical certificates, and each needs one signature.
+// evaluateWork bounds path building for one list to 20,000 signatures, about a second of one core.
+// A list of the maximum 16 MiB has about 12,000 anchors with typical certificates, and each needs
+// one signature.
 const evaluateWork = 2 * budget.Second
 
-// maxRenewals limits the certificates per CA key that a path search considers. Real keys have far fewer.
+// maxRenewals limits the certificates per CA key that a path search considers. Real keys have far
+// fewer.
 const maxRenewals = 64
 
-// Evaluate determines which anchors of d count under the province's entry and the national roots. It is pure and verifies about one
-// signature per anchor and CA. The caller must have called CheckSigned. Statuses are ignored, because a withdrawn anchor counts for
-// earlier times.
+// Evaluate determines which anchors of d count under the province's entry and the national roots.
+// It is pure and verifies about one signature per anchor and CA. The caller must have called
+// CheckSigned. Statuses are ignored, because a withdrawn anchor counts for earlier times.
 //
 // An anchor is rejected as
 //   - Malformed if its certificate cannot be parsed;
 //   - Contradiction if it is an end entity with subjects or with the role ca;
-//   - OverClaim if it claims an issuer, credential type or key algorithm that the province may not grant;
+//   - OverClaim if it claims an issuer, credential type or key algorithm that the province may not
+//     grant;
 //   - NotChained if no path leads through the list's CA certificates to a national root;
 //   - TooCostly if the list's work budget is exhausted before a path is found.
 func Evaluate(d *Document, entry *national.Province, roots []*certs.Certificate) *Evaluated {
@@ -186,23 +191,25 @@ func (a *Anchor) checkClaims(c *certs.Certificate, entry *national.Province) err
 	return nil
 }
 
-// mayUse reports whether the province may use c's key algorithm. The rule applies to anchors and intermediates.
+// mayUse reports whether the province may use c's key algorithm. The rule applies to anchors and
+// intermediates.
 func mayUse(entry *national.Province, c *certs.Certificate) bool {
 	return slices.ContainsFunc(entry.Algorithms, func(a string) bool { return c.Can(certs.Algorithm(a)) })
 }
 
-// SingleSigner reports whether the anchor's own certificate is among the national roots and is no CA's. The lists then decide what it
-// may sign, whatever its usages say.
+// SingleSigner reports whether the anchor's own certificate is among the national roots and is no
+// CA's. The lists then decide what it may sign, whatever its usages say.
 func (a *Anchored) SingleSigner() bool { return len(a.Path) == 1 && !a.Certificate.CA }
 
 // CoversEndEntities reports whether a is a CA that covers end entities.
 func (a *Anchored) CoversEndEntities() bool { return a.Certificate.CA && len(a.Subjects) > 0 }
 
-// Covers reports whether the anchor covers the end-entity certificate leaf. It does if it is that certificate, or if it is a CA
-// whose subjects contain the leaf's organization code or the SM3 of its subject name. Covers does not check that the CA issued the
-// leaf.
+// Covers reports whether the anchor covers the end-entity certificate leaf. It does if it is that
+// certificate, or if it is a CA whose subjects contain the leaf's organization code or the SM3 of
+// its subject name. Covers does not check that the CA issued the leaf.
 //
-// A CA covers its own certificate only if it is named in subjects. It never covers another CA. RoleCA covers nothing.
+// A CA covers its own certificate only if it is named in subjects. It never covers another CA.
+// RoleCA covers nothing.
 func (a *Anchored) Covers(leaf *certs.Certificate) bool {
 	if a.HasRole(RoleCA) {
 		return false

@@ -19,8 +19,8 @@ import (
 // FindingsVersion versions both the encoding of Findings and the rules of Evaluate.
 const FindingsVersion = 1
 
-// Findings are the result of Evaluate as a cluster replicates and stores it. They show which anchors count without any signature
-// checks.
+// Findings are the result of Evaluate as a cluster replicates and stores it. They show which
+// anchors count without any signature checks.
 type Findings struct {
 	_               struct{}     `cbor:",toarray"`
 	Version         uint64       // FindingsVersion
@@ -79,7 +79,8 @@ func (f Findings) WithoutIndex() Findings {
 	return f
 }
 
-// WithIndexOf reverses WithoutIndex with earlier findings about the same list. It returns f if that has an index.
+// WithIndexOf reverses WithoutIndex with earlier findings about the same list. It returns f if that
+// has an index.
 func (f Findings) WithIndexOf(earlier *Findings) Findings {
 	if len(f.index()) == 0 {
 		f.Outcomes = slices.Concat(f.Outcomes, earlier.index())
@@ -88,8 +89,8 @@ func (f Findings) WithIndexOf(earlier *Findings) Findings {
 	return f
 }
 
-// InputDigest returns a digest of the parts of a national list on which a province's findings depend. They stay valid while it is
-// unchanged.
+// InputDigest returns a digest of the parts of a national list on which a province's findings
+// depend. They stay valid while it is unchanged.
 func InputDigest(entry *national.Province, roots []*certs.Certificate) trust.Digest {
 	grounds := struct {
 		Code        trust.Province

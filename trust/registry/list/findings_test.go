@@ -122,8 +122,8 @@ func TestHeldListThatIsDamaged(t *testing.T) {
 	}
 }
 
-// The work for a list is bounded even if many CAs share a name or a key. Without the budget, each case would cost hundreds of
-// signatures per anchor or quadratic time.
+// The work for a list is bounded even if many CAs share a name or a key. Without the budget, each
+// case would cost hundreds of signatures per anchor or quadratic time.
 func TestHostileListCostsItsBudget(t *testing.T) {
 	const n = 60
 	issue := func(name string, ca bool, key, by *sm2sig.PrivateKey, issuer *certs.Certificate) []byte {
@@ -190,7 +190,8 @@ func TestHostileListCostsItsBudget(t *testing.T) {
 	}
 }
 
-// TestLargeHonestListFits: the largest list that fits into MaxBytes with certificates of the usual size is within the budget.
+// TestLargeHonestListFits: the largest list that fits into MaxBytes with certificates of the usual
+// size is within the budget.
 func TestLargeHonestListFits(t *testing.T) {
 	d := signed(t, list1(), 0, 1)
 	work := budget.New(list.EvaluateWork, nil)

@@ -43,8 +43,8 @@ var (
 	keys   []*sm2sig.PrivateKey
 )
 
-// Keys 0 and 1 are the province's list keys, 10 the national root's, 11 the provincial CA's, 12 a CA below it, 13 an
-// end entity below that, 14 another root's, 20 and above status keys.
+// Keys 0 and 1 are the province's list keys, 10 the national root's, 11 the provincial CA's, 12 a
+// CA below it, 13 an end entity below that, 14 another root's, 20 and above status keys.
 type pki struct{ root, ca, sub, leaf, stranger []byte }
 
 var pkiOnce = sync.OnceValue(func() (x pki) {

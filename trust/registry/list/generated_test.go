@@ -13,7 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A sample is a random list. Its names, keys and addresses come from small sets, so that they meet in every combination.
+// A sample is a random list. Its names, keys and addresses come from small sets, so that they meet
+// in every combination.
 type sample struct {
 	*rand.Rand
 	doc          *list.Document

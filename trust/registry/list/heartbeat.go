@@ -14,15 +14,17 @@ const (
 	MaxHeartbeatIntervals = 2048 // authorities of one list; each takes a few bytes in every head
 )
 
-// A HeartbeatInterval says that an authority's latest heartbeat must never be older than Interval seconds.
+// A HeartbeatInterval says that an authority's latest heartbeat must never be older than Interval
+// seconds.
 type HeartbeatInterval struct {
 	_         struct{} `cbor:",toarray"`
 	Authority string
 	Interval  uint32
 }
 
-// HeartbeatIntervals returns one heartbeat interval for each authority that has one, in ascending order of the authorities. Of several anchors the
-// shortest interval counts, whatever their status, so the heartbeat interval does not depend on the certificate that signed a credential.
+// HeartbeatIntervals returns one heartbeat interval for each authority that has one, in ascending
+// order of the authorities. Of several anchors the shortest interval counts, whatever their status,
+// so the heartbeat interval does not depend on the certificate that signed a credential.
 func (l *List) HeartbeatIntervals() (all []HeartbeatInterval) {
 	for i := range l.Anchors {
 		if a := &l.Anchors[i]; a.StatusCoverage.Interval > 0 {

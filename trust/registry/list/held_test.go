@@ -17,7 +17,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// If the budget may run out, each signature decides about the later anchors, so a survey verifies them all.
+// If the budget may run out, each signature decides about the later anchors, so a survey verifies
+// them all.
 func TestSurveyKeepsTheBudget(t *testing.T) {
 	s := newSample(t, 0)
 	for _, signatures := range []budget.Work{5, 20, 35, 1000} {

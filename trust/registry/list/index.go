@@ -12,8 +12,9 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// An index finds the anchors of one list without parsing them. It depends on the payload alone. It has no pointers, and is read where it
-// is stored: the rows, the length of rest in four bytes, rest, and the terms.
+// An index finds the anchors of one list without parsing them. It depends on the payload alone. It
+// has no pointers, and is read where it is stored: the rows, the length of rest in four bytes,
+// rest, and the terms.
 type index struct {
 	rows  []byte // one row for each anchor, in list order
 	rest  []byte // JSON of the list without its anchors

@@ -13,8 +13,9 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// An Indexed is an accepted trust list with its summary and findings. It parses an anchor when a Selection yields it, and keeps it in a Cache
-// of bounded size: all anchors of the country, parsed, would take hundreds of megabytes. It is safe for concurrent use.
+// An Indexed is an accepted trust list with its summary and findings. It parses an anchor when a
+// Selection yields it, and keeps it in a Cache of bounded size: all anchors of the country, parsed,
+// would take hundreds of megabytes. It is safe for concurrent use.
 type Indexed struct {
 	Summary
 	Findings
@@ -40,16 +41,19 @@ type Indexed struct {
 
 // A Source says where an Indexed finds its list.
 type Source struct {
-	// Read returns the envelope. It is called when the first anchor is needed, and by Raw and Evaluated.
+	// Read returns the envelope. It is called when the first anchor is needed, and by Raw and
+	// Evaluated.
 	Read func() ([]byte, error)
-	// Keep stores the payload, from which anchors are parsed. If it is nil, the payload stays in memory as it is.
+	// Keep stores the payload, from which anchors are parsed. If it is nil, the payload stays in
+	// memory as it is.
 	Keep func(payload []byte) io.ReaderAt
-	// Cache keeps the parsed anchors. If it is nil, they go to a cache of CacheBytes for the whole process.
+	// Cache keeps the parsed anchors. If it is nil, they go to a cache of CacheBytes for the whole
+	// process.
 	Cache *Cache
 }
 
-// NewIndexed returns an Indexed for a list that was evaluated earlier. It reads nothing. s and f must come from a trusted source. roots are the
-// national roots that the findings are based on.
+// NewIndexed returns an Indexed for a list that was evaluated earlier. It reads nothing. s and f
+// must come from a trusted source. roots are the national roots that the findings are based on.
 func NewIndexed(from Source, s *Summary, f *Findings, roots []*certs.Certificate) *Indexed {
 	if from.Cache == nil {
 		from.Cache = shared
@@ -98,7 +102,8 @@ func (h *Indexed) WithoutAnchors() *List {
 	return h.rest.Load()
 }
 
-// Part returns the list with the anchors of one authority, whether they count or not. That suffices to verify its status batches.
+// Part returns the list with the anchors of one authority, whether they count or not. That suffices
+// to verify its status batches.
 func (h *Indexed) Part(authority string) *List {
 	l := *h.WithoutAnchors()
 	l.Anchors = nil
@@ -111,8 +116,8 @@ func (h *Indexed) Part(authority string) *List {
 	return &l
 }
 
-// CAs returns the distinct CA certificates in the paths of the anchors that count, in order of appearance, and then those of the other
-// anchors. The caller must not modify them.
+// CAs returns the distinct CA certificates in the paths of the anchors that count, in order of
+// appearance, and then those of the other anchors. The caller must not modify them.
 func (h *Indexed) CAs() []*certs.Certificate { return h.authorities().all }
 
 // MayHaveCA returns false if none of CAs has this name. It loads nothing. h may be nil.
@@ -126,8 +131,9 @@ func (h *Indexed) MayHaveCA(name certs.Name) bool {
 	return found
 }
 
-// Evaluated returns the whole list, which takes about 70 µs and 7 KB for each anchor. It is kept only while a caller refers to it, so
-// nothing that runs for each request or in a loop may call this. If loading fails, the result has no anchors (see Damage).
+// Evaluated returns the whole list, which takes about 70 µs and 7 KB for each anchor. It is kept
+// only while a caller refers to it, so nothing that runs for each request or in a loop may call
+// this. If loading fails, the result has no anchors (see Damage).
 func (h *Indexed) Evaluated() *Evaluated {
 	if h.fixed != nil {
 		return h.fixed
@@ -201,8 +207,9 @@ func (h *Indexed) note(err error) {
 	}
 }
 
-// Damage returns the first error from loading a part of the list, or nil. The list was parsed before acceptance, so an error means corrupt
-// memory or disk. A damaged list does not count, and yields no further anchor.
+// Damage returns the first error from loading a part of the list, or nil. The list was parsed
+// before acceptance, so an error means corrupt memory or disk. A damaged list does not count, and
+// yields no further anchor.
 func (h *Indexed) Damage() error {
 	if err := h.damage.Load(); err != nil {
 		return *err
@@ -211,7 +218,8 @@ func (h *Indexed) Damage() error {
 	return nil
 }
 
-// Keys returns the SM2 keys of the certificates and status signers that are in memory. Some may be nil or repeated.
+// Keys returns the SM2 keys of the certificates and status signers that are in memory. Some may be
+// nil or repeated.
 func (h *Indexed) Keys() (keys []*sm2sig.PublicKey) {
 	if l := h.rest.Load(); l != nil {
 		keys = (&List{OperatorStatusKeys: l.OperatorStatusKeys}).StatusSigners()
@@ -241,7 +249,8 @@ func (h *Indexed) Keys() (keys []*sm2sig.PublicKey) {
 	return keys
 }
 
-// Watch makes h send to more, without blocking, whenever Keys may have grown. It replaces an earlier channel.
+// Watch makes h send to more, without blocking, whenever Keys may have grown. It replaces an
+// earlier channel.
 func (h *Indexed) Watch(more chan<- struct{}) { h.watcher.Store(&more) }
 
 func (h *Indexed) loaded() {

@@ -2,8 +2,8 @@ package list
 
 import "github.com/hutong-project/hutong/trust"
 
-// An Issuer is what the index knows of an authority's granted anchors that count and have the role issuer. Anchors that are listed only
-// for old credentials are left out.
+// An Issuer is what the index knows of an authority's granted anchors that count and have the role
+// issuer. Anchors that are listed only for old credentials are left out.
 type Issuer struct {
 	Term    Term       // ByAuthority of its code
 	Until   trust.Time // the latest End of the anchors
@@ -14,8 +14,9 @@ type Issuer struct {
 	longest uint32 // position of the anchor that lasts until Until
 }
 
-// Issuers returns the authorities that may issue, in ascending order of Term. It reads only the index, in time proportional to the number of
-// anchors. Two authorities with the same Term, a hash of 43 bits, are taken for one. Anchors that FindLazily has left open are omitted. h may be nil.
+// Issuers returns the authorities that may issue, in ascending order of Term. It reads only the
+// index, in time proportional to the number of anchors. Two authorities with the same Term, a hash
+// of 43 bits, are taken for one. Anchors that FindLazily has left open are omitted. h may be nil.
 func (h *Indexed) Issuers() []Issuer {
 	t := h.table()
 	if t == nil {
@@ -50,8 +51,8 @@ func (h *Indexed) Issuers() []Issuer {
 	return all
 }
 
-// Longest returns the anchor that lasts longest of one of h's Issuers, or nil if the list is damaged. It parses no certificate and leaves
-// the cache as it is.
+// Longest returns the anchor that lasts longest of one of h's Issuers, or nil if the list is
+// damaged. It parses no certificate and leaves the cache as it is.
 func (h *Indexed) Longest(is Issuer) *Anchor {
 	t := h.table()
 	if t == nil {

@@ -10,27 +10,31 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// FindLazily is Find for a verifier without a cluster. It verifies the CAs and one end entity under each of their keys. An Indexed verifies the
-// others on first use, with the results of Evaluate. Counting includes them.
+// FindLazily is Find for a verifier without a cluster. It verifies the CAs and one end entity under
+// each of their keys. An Indexed verifies the others on first use, with the results of Evaluate.
+// Counting includes them.
 func FindLazily(d *Document, entry *national.Province, roots []*certs.Certificate) Findings {
 	return evaluate(d, entry, roots, budget.New(evaluateWork, nil), true).findings(entry)
 }
 
-// Open returns d as an Indexed whose anchors are verified on first use (see FindLazily). It keeps d.Raw and nothing else of d.
+// Open returns d as an Indexed whose anchors are verified on first use (see FindLazily). It keeps
+// d.Raw and nothing else of d.
 func Open(d *Document, entry *national.Province, roots []*certs.Certificate) *Indexed {
 	f := FindLazily(d, entry, roots)
 	raw := d.Raw
 	return NewIndexed(Source{Read: func() ([]byte, error) { return raw, nil }}, d.Summary(), &f, roots)
 }
 
-// deferrals decides which signatures can wait. That of an end entity can if its result affects no other anchor: every key that may have
-// signed it has signed an earlier end entity that counts, so its path adds no CA to the list. The zero value lets nothing wait.
+// deferrals decides which signatures can wait. That of an end entity can if its result affects no
+// other anchor: every key that may have signed it has signed an earlier end entity that counts, so
+// its path adds no CA to the list. The zero value lets nothing wait.
 type deferrals struct {
 	lacking map[certs.Name]map[trust.KeyID]bool // by the name of a CA: its keys without such an end entity
 	roots   []*certs.Certificate
 }
 
-// newWitnesses lets nothing wait if work might not suffice for all signatures, because each would then affect the later anchors.
+// newWitnesses lets nothing wait if work might not suffice for all signatures, because each would
+// then affect the later anchors.
 func newWitnesses(parsed, roots, between []*certs.Certificate, work *budget.Budget) deferrals {
 	w := deferrals{map[certs.Name]map[trust.KeyID]bool{}, roots}
 	cas := slices.Concat(roots, between)

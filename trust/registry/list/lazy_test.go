@@ -19,8 +19,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// Every search of a stored or surveyed list finds what a walk over the evaluated list finds, also from several goroutines, and also
-// with room for one anchor.
+// Every search of a stored or surveyed list finds what a walk over the evaluated list finds, also
+// from several goroutines, and also with room for one anchor.
 func TestLazyListsAnswerLikeEvaluatedOnes(t *testing.T) {
 	unverified := 0
 	forged := 0

@@ -195,7 +195,8 @@ func (o *outcomes) authorities(
 	return cas, nil
 }
 
-// item returns the anchor at a position, from the cache if possible. h.table must have returned a table before.
+// item returns the anchor at a position, from the cache if possible. h.table must have returned a
+// table before.
 func (h *Indexed) item(at uint32) *item {
 	slot := &h.opened.slots[at]
 	if x := slot.Load(); x != nil {

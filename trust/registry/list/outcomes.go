@@ -12,8 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// outcomes are the part of Findings that depends on the national list. They number certificates as the list's anchors followed by the
-// national roots.
+// outcomes are the part of Findings that depends on the national list. They number certificates as
+// the list's anchors followed by the national roots.
 type outcomes struct {
 	_          struct{}         `cbor:",toarray"`
 	Of         []int32          // for each anchor: an index into Chains, refused or unverified
@@ -44,7 +44,8 @@ type refusedOutcome struct {
 	Detail string
 }
 
-// Limits of refusal details. Findings are replicated with their list, which an attacker may fill with invalid anchors.
+// Limits of refusal details. Findings are replicated with their list, which an attacker may fill
+// with invalid anchors.
 const (
 	maxDetail  = 200       // bytes per anchor
 	maxDetails = 256 << 10 // bytes in total; further anchors get no detail

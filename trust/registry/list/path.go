@@ -20,8 +20,8 @@ func (e *Evaluated) buildPool() {
 	}
 }
 
-// poolOf lets anchors find alternative paths through each other's CAs. It trusts their existing chains and verifies nothing, so
-// evaluated and restored lists behave alike.
+// poolOf lets anchors find alternative paths through each other's CAs. It trusts their existing
+// chains and verifies nothing, so evaluated and restored lists behave alike.
 func poolOf(roots []*certs.Certificate, chains [][]*certs.Certificate) *certs.Pool {
 	var cas []*certs.Certificate
 	var links []certs.Link
@@ -51,9 +51,10 @@ func poolOf(roots []*certs.Certificate, chains [][]*certs.Certificate) *certs.Po
 	return pool
 }
 
-// PathAt returns a path whose certificates were all in force at t, or Path if there is none. It may replace a CA certificate by a
-// renewal with the same key. If above is set, it may also replace the anchor's own certificate; use this for certificates that the
-// anchor issued. It prefers a path without a certificate that n has as replaced.
+// PathAt returns a path whose certificates were all in force at t, or Path if there is none. It may
+// replace a CA certificate by a renewal with the same key. If above is set, it may also replace the
+// anchor's own certificate; use this for certificates that the anchor issued. It prefers a path
+// without a certificate that n has as replaced.
 func (a *Anchored) PathAt(n *national.Document, t trust.Time, above bool) []*certs.Certificate {
 	if _, ok := certs.AllInForce(a.Path, t); (ok && !slices.ContainsFunc(a.Path, n.Replaced)) || a.pool == nil {
 		return a.Path
@@ -73,7 +74,8 @@ func (a *Anchored) PathAt(n *national.Document, t trust.Time, above bool) []*cer
 	return a.Path
 }
 
-// Renewals returns ca, a CA of the anchor's path, followed by the listed certificates and national roots with the same name and key.
+// Renewals returns ca, a CA of the anchor's path, followed by the listed certificates and national
+// roots with the same name and key.
 func (a *Anchored) Renewals(ca *certs.Certificate) []*certs.Certificate {
 	all := []*certs.Certificate{ca}
 	if a.pool == nil {

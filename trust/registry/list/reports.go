@@ -19,7 +19,8 @@ type reports struct {
 	corrections atomic.Pointer[correctionCache]
 }
 
-// A correctionCache is the result of NeedCorrection under one national list in one hour. Time matters only when a CA's renewal starts or ends.
+// A correctionCache is the result of NeedCorrection under one national list in one hour. Time
+// matters only when a CA's renewal starts or ends.
 type correctionCache struct {
 	national trust.Digest
 	hour     trust.Time
@@ -47,7 +48,8 @@ func (h *Indexed) walk(mayFit func(outcome int32) bool, visit func(*item)) {
 	}
 }
 
-// Refusals returns the anchors that do not count, without Certificate and Entry. The result is cached and must not be modified.
+// Refusals returns the anchors that do not count, without Certificate and Entry. The result is
+// cached and must not be modified.
 func (h *Indexed) Refusals() []RefusedAnchor {
 	h.refusing.Do(func() {
 		h.walk(func(n int32) bool { return n < 0 }, func(x *item) {
@@ -60,9 +62,10 @@ func (h *Indexed) Refusals() []RefusedAnchor {
 	return h.refusals
 }
 
-// NeedCorrection returns the anchors that the province's operator must correct or withdraw, without Certificate and Entry: those that are
-// refused, and those that Evaluated.Revoked names under n, which may be nil. It omits withdrawn anchors, because no list can remove them.
-// The result is cached and must not be modified.
+// NeedCorrection returns the anchors that the province's operator must correct or withdraw, without
+// Certificate and Entry: those that are refused, and those that Evaluated.Revoked names under n,
+// which may be nil. It omits withdrawn anchors, because no list can remove them. The result is
+// cached and must not be modified.
 func (h *Indexed) NeedCorrection(n *national.Document, now trust.Time) []RefusedAnchor {
 	if n == nil || (h.Refused == 0 && len(n.RevokedCertificates) == 0) {
 		return nil
@@ -91,18 +94,20 @@ func (h *Indexed) NeedCorrection(n *national.Document, now trust.Time) []Refused
 	return anchors
 }
 
-// ExpiryWarning is how long before an anchor's certificate expires operators are warned. Renewal takes time: the authority must request
-// a new anchor, and the list keys must sign it.
+// ExpiryWarning is how long before an anchor's certificate expires operators are warned. Renewal
+// takes time: the authority must request a new anchor, and the list keys must sign it.
 const ExpiryWarning = 30 * 24 * time.Hour
 
-// watched reports whether the anchor is granted, and not listed only for old credentials in a list that was issued at a time.
+// watched reports whether the anchor is granted, and not listed only for old credentials in a list
+// that was issued at a time.
 func (a *Anchored) watched(issued trust.Time) bool {
 	return a.Status == Granted && a.Certificate.NotAfter.Add(ExpiryWarning) >= issued
 }
 
-// Expiring returns, in list order, the granted anchors with a certificate in their path that expires before by. Signatures made before
-// the expiry remain valid. It omits anchors that were renewed, and those that are listed only for old credentials: their own certificate
-// had expired ExpiryWarning before the list was issued.
+// Expiring returns, in list order, the granted anchors with a certificate in their path that
+// expires before by. Signatures made before the expiry remain valid. It omits anchors that were
+// renewed, and those that are listed only for old credentials: their own certificate had expired
+// ExpiryWarning before the list was issued.
 func (h *Indexed) Expiring(by trust.Time) (ending []*Anchored) {
 	for a := range h.Flagged(Watched).Ending(math.MinInt64, by) {
 		lasting := h.Select(ByAuthority(a.Authority)).Flagged(Watched).Ending(by, math.MaxInt64)

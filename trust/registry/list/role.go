@@ -14,8 +14,9 @@ var sm2Formats = []string{"HT1", "OFD"}
 // GrantedSince returns the start of the anchor's first status.
 func (a *Anchor) GrantedSince() trust.Time { return a.periods()[0].Since }
 
-// CheckRoles returns an error if, in one of the anchor's roles, no signature under its certificate can ever pass a verdict. Nodes do not
-// reject such an anchor, so a province checks this before it lists one.
+// CheckRoles returns an error if, in one of the anchor's roles, no signature under its certificate
+// can ever pass a verdict. Nodes do not reject such an anchor, so a province checks this before it
+// lists one.
 func (a *Anchored) CheckRoles() error {
 	for _, role := range a.Roles {
 		if err := a.checkRole(role); err != nil {

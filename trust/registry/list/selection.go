@@ -9,8 +9,9 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// A Selection is a set of anchors of one list. Making and narrowing it reads only the index. Its iterators load one anchor at a time, in
-// list order. A Selection may have anchors that were not asked for, so callers check each one that they get.
+// A Selection is a set of anchors of one list. Making and narrowing it reads only the index. Its
+// iterators load one anchor at a time, in list order. A Selection may have anchors that were not
+// asked for, so callers check each one that they get.
 type Selection struct {
 	of *Indexed
 	at []uint32 // ascending positions
@@ -53,7 +54,8 @@ func (h *Indexed) HasFlagged(m Flags) bool {
 	return t != nil && t.anyFlags&m != 0
 }
 
-// Below returns the anchors that may have a CA in their path for which is holds. It loads the list's CAs.
+// Below returns the anchors that may have a CA in their path for which is holds. It loads the
+// list's CAs.
 func (h *Indexed) Below(is func(*certs.Certificate) bool) Selection {
 	s := Selection{of: h}
 	t := h.table()
@@ -108,8 +110,8 @@ func (s Selection) Or(other Selection) Selection {
 	return Selection{s.of, slices.Compact(all)}
 }
 
-// Count returns how many of the anchors count. It loads only those whose signature FindLazily has left open, and only until it has found more
-// than enough. It takes the remaining ones to count.
+// Count returns how many of the anchors count. It loads only those whose signature FindLazily has
+// left open, and only until it has found more than enough. It takes the remaining ones to count.
 func (s Selection) Count(enough int) int {
 	t := s.of.table()
 	sure := 0
@@ -139,12 +141,14 @@ func (s Selection) Refused() iter.Seq[*RefusedAnchor] {
 	return pick(s, func(n int32) bool { return n < 0 }, func(x *item) *RefusedAnchor { return x.refused })
 }
 
-// Entries yields the anchors as they are listed, whether they count or not. The caller must not modify them.
+// Entries yields the anchors as they are listed, whether they count or not. The caller must not
+// modify them.
 func (s Selection) Entries() iter.Seq[*Anchor] {
 	return pick(s, func(int32) bool { return true }, func(x *item) *Anchor { return x.entry })
 }
 
-// pick loads the anchors whose outcome may fit, and yields their parts that are not nil. It ends if the list is damaged.
+// pick loads the anchors whose outcome may fit, and yields their parts that are not nil. It ends if
+// the list is damaged.
 func pick[T any](s Selection, mayFit func(outcome int32) bool, part func(*item) *T) iter.Seq[*T] {
 	return func(yield func(*T) bool) {
 		for _, at := range s.at {

@@ -7,7 +7,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// Signers lists the ids of the keys that may sign status batches. That suffices to count leaves, but not to verify signatures.
+// Signers lists the ids of the keys that may sign status batches. That suffices to count leaves,
+// but not to verify signatures.
 type Signers struct {
 	_           struct{} `cbor:",toarray"`
 	Province    trust.Province

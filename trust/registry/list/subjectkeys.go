@@ -6,10 +6,12 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// MaxEarlierSubjectKeys limits the changes of a province's subject key, because a lookup by identifier tries all keys.
+// MaxEarlierSubjectKeys limits the changes of a province's subject key, because a lookup by
+// identifier tries all keys.
 const MaxEarlierSubjectKeys = 16
 
-// SubjectKeys returns the digests of the province's subject keys, newest first. Without any, statuses are kept by handle only.
+// SubjectKeys returns the digests of the province's subject keys, newest first. Without any,
+// statuses are kept by handle only.
 func (l *List) SubjectKeys() []trust.Digest {
 	return subjectKeys(l.SubjectKeyDigest, l.EarlierSubjectKeys)
 }
@@ -32,8 +34,8 @@ func (l *List) checkSubjectKeys() error {
 	return nil
 }
 
-// keepsSubjectKeys rejects the removal of a subject key, which would hide the revocations made under it.
-// CheckKeepsSubjectKeys returns a WrongSuccession refusal if l omits a subject key of prev.
+// keepsSubjectKeys rejects the removal of a subject key, which would hide the revocations made under
+// it. CheckKeepsSubjectKeys returns a WrongSuccession refusal if l omits a subject key of prev.
 func (l *List) CheckKeepsSubjectKeys(prev *List) error {
 	now := l.SubjectKeys()
 	for _, d := range prev.SubjectKeys() {

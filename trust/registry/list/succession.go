@@ -8,8 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// CheckSigned verifies that a threshold of the province's list keys signed d in the current epoch. Refusals: ForeignProvince,
-// WrongEpoch, ThresholdMissed.
+// CheckSigned verifies that a threshold of the province's list keys signed d in the current epoch.
+// Refusals: ForeignProvince, WrongEpoch, ThresholdMissed.
 func (d *Document) CheckSigned(entry *national.Province) error {
 	if d.Province != entry.Code {
 		return trust.Refuse(trust.ForeignProvince, "trust list of %s, want of %s", d.Province, entry.Code)
@@ -22,8 +22,8 @@ func (d *Document) CheckSigned(entry *national.Province) error {
 	return d.CheckKeys(entry)
 }
 
-// CheckKeys returns a ThresholdMissed refusal if too few signers of an accepted list are still listed. It ignores the epoch, because
-// the previous epoch's list applies until a new one arrives.
+// CheckKeys returns a ThresholdMissed refusal if too few signers of an accepted list are still
+// listed. It ignores the epoch, because the previous epoch's list applies until a new one arrives.
 func (d *Document) CheckKeys(entry *national.Province) error {
 	return national.CheckThreshold(
 		d.envelope,
@@ -34,15 +34,18 @@ func (d *Document) CheckKeys(entry *national.Province) error {
 	)
 }
 
-// CheckFollows verifies that d may replace prev, the stored list or nil. It also returns nil if d equals prev. It verifies no signature.
+// CheckFollows verifies that d may replace prev, the stored list or nil. It also returns nil if d
+// equals prev. It verifies no signature.
 //
-// An older list is still validly signed, and replaying it would restore an anchor that has since been withdrawn. So within an epoch neither
-// the version nor the time may fall, even if prev has expired. Unlike national lists, versions may be skipped: the keys that sign a trust
-// list come from the national list, so a node that was offline needs only the newest. The link to the predecessor can therefore be checked
-// only between consecutive versions. A higher epoch follows any lower one and resets all numbers.
+// An older list is still validly signed, and replaying it would restore an anchor that has since
+// been withdrawn. So within an epoch neither the version nor the time may fall, even if prev has
+// expired. Unlike national lists, versions may be skipped: the keys that sign a trust list come
+// from the national list, so a node that was offline needs only the newest. The link to the
+// predecessor can therefore be checked only between consecutive versions. A higher epoch follows
+// any lower one and resets all numbers.
 //
-// Refusals: ForeignProvince, Rollback (a lower epoch, version or time), Equivocation (a different list with prev's version),
-// WrongSuccession (the next version names a different predecessor).
+// Refusals: ForeignProvince, Rollback (a lower epoch, version or time), Equivocation (a different
+// list with prev's version), WrongSuccession (the next version names a different predecessor).
 func (d *Document) CheckFollows(prev *Document) error {
 	if prev == nil {
 		return nil
@@ -51,15 +54,17 @@ func (d *Document) CheckFollows(prev *Document) error {
 	return d.Summary().CheckFollows(prev.Summary())
 }
 
-// CheckTime returns a FromFuture refusal if d was issued more than skew seconds after now. A list past its nextUpdate is stale but
-// accepted.
+// CheckTime returns a FromFuture refusal if d was issued more than skew seconds after now. A list
+// past its nextUpdate is stale but accepted.
 func (d *Document) CheckTime(now trust.Time, skew int) error { return d.Summary().CheckTime(now, skew) }
 
-// CheckKeeps protects a province from dropping history by mistake when it publishes d after prev. The refusal is WrongSuccession.
+// CheckKeeps protects a province from dropping history by mistake when it publishes d after prev.
+// The refusal is WrongSuccession.
 //
-// Old credentials and old log leaves are judged under the newest list. Removing an anchor would leave its credentials without an issuer,
-// and removing a key would make the revocations under it stop counting. So every anchor must remain, with its certificate, authority and
-// history. Status keys and subject keys must remain. Batches that the operator signed for an authority must still count.
+// Old credentials and old log leaves are judged under the newest list. Removing an anchor would leave
+// its credentials without an issuer, and removing a key would make the revocations under it stop
+// counting. So every anchor must remain, with its certificate, authority and history. Status keys and
+// subject keys must remain. Batches that the operator signed for an authority must still count.
 //
 // Other provinces do not enforce this rule when they receive a list.
 func (d *Document) CheckKeeps(prev *Document) error {
@@ -102,7 +107,8 @@ func (d *Document) CheckKeeps(prev *Document) error {
 	return nil
 }
 
-// keeps allows corrections to the start and reason of the current status. Past statuses must not change.
+// keeps allows corrections to the start and reason of the current status. Past statuses must not
+// change.
 func (a *Anchor) keeps(old *Anchor) error {
 	was := old.periods()
 	now := a.periods()

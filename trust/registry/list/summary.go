@@ -7,7 +7,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A Summary is a list without its anchors and status keys. A cluster stores it separately, so that most reads need not load the list.
+// A Summary is a list without its anchors and status keys. A cluster stores it separately, so that
+// most reads need not load the list.
 type Summary struct {
 	_                  struct{} `cbor:",toarray"`
 	Province           trust.Province

@@ -9,11 +9,12 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/crladdress"
 )
 
-// A Term is a short hash of something by which anchors are searched. Different texts may have the same Term, so a search may find too
-// much, and never too little.
+// A Term is a short hash of something by which anchors are searched. Different texts may have the
+// same Term, so a search may find too much, and never too little.
 type Term uint64
 
-// The index stores a term and the position of an anchor in one number: the kind, the hash, and the position.
+// The index stores a term and the position of an anchor in one number: the kind, the hash, and the
+// position.
 const (
 	kindBits     = 4
 	positionBits = 17 // enough for MaxAnchors
@@ -42,7 +43,8 @@ func ByID(id string) Term { return termOf(0, id) }
 // ByAuthority finds the anchors of an authority.
 func ByAuthority(code string) Term { return termOf(1, code) }
 
-// ByKey finds the anchors whose certificate has a KeyID that starts like hint, which has at least HintSize bytes.
+// ByKey finds the anchors whose certificate has a KeyID that starts like hint, which has at least
+// HintSize bytes.
 func ByKey(hint []byte) Term { return termOf(2, hint[:HintSize]) }
 
 // ByCertificate finds the anchors whose certificate has this Digest.
@@ -54,8 +56,8 @@ func ByName(subject certs.Name) Term { return termOf(4, subject) }
 // BySerial finds the anchors whose certificate has the issuer and serial number of c.
 func BySerial(c *certs.Certificate) Term { return termOf(5, string(c.Issuer()), string(c.SerialDER)) }
 
-// ByText finds the anchors with this name, with it among their subjects, or with it as the code or the hexadecimal SubjectDigest of
-// their certificate.
+// ByText finds the anchors with this name, with it among their subjects, or with it as the code or
+// the hexadecimal SubjectDigest of their certificate.
 func ByText(text string) Term { return termOf(6, text) }
 
 // ByType finds the anchors that name a credential type.
@@ -84,8 +86,8 @@ func (a *Anchor) IssuesCodes(credentialType string) bool {
 	return a.IssuesType(credentialType) && a.AllowsFormat("HT1")
 }
 
-// terms returns the terms of an anchor. c is its certificate, or nil if that cannot be parsed. coded has the types for which an earlier
-// anchor has the term ByCodes.
+// terms returns the terms of an anchor. c is its certificate, or nil if that cannot be parsed.
+// coded has the types for which an earlier anchor has the term ByCodes.
 func (a *Anchor) terms(c *certs.Certificate, coded map[string]bool) []Term {
 	terms := []Term{ByID(a.ID), ByAuthority(a.Authority), ByCertificate(sm3.Sum(a.Certificate))}
 	for _, t := range a.CredentialTypes {

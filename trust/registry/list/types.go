@@ -30,23 +30,28 @@ type List struct {
 	Anchors            []Anchor     `json:"anchors"`
 	OperatorStatusKeys []StatusKey  `json:"operatorStatusKeys"`
 	SubjectKeyDigest   trust.Digest `json:"subjectKeyDigest,omitzero"` // SM3 of the province's subject key
-	// EarlierSubjectKeys are the SM3 of the previous subject keys, oldest first. Subjects derived from them remain in use.
+	// EarlierSubjectKeys are the SM3 of the previous subject keys, oldest first. Subjects derived
+	// from them remain in use.
 	EarlierSubjectKeys []trust.Digest  `json:"earlierSubjectKeys,omitempty"`
 	SupplyPoints       []string        `json:"supplyPoints"` // HTTPS addresses, for verifiers
 	Peers              []national.Peer `json:"peers"`        // day-to-day peers
-	// EncryptionKey receives queries and answers (docs/formats/query.md). Without it, the province neither asks nor answers.
+	// EncryptionKey receives queries and answers (docs/formats/query.md). Without it, the province
+	// neither asks nor answers.
 	EncryptionKey *sm2sig.PublicKey `json:"encryptionKey,omitzero"`
-	// ApprovalAbove is the number of reversible changes a day that the cluster signs for one authority without a second officer. All other
-	// changes need one. Zero means that none does.
+	// ApprovalAbove is the number of reversible changes a day that the cluster signs for one
+	// authority without a second officer. All other changes need one. Zero means that none does.
 	ApprovalAbove uint32 `json:"approvalAbove,omitzero"`
-	// CompleteTypes are the credential types of which the province has listed all issuers among its own authorities. A credential of such
-	// a type from an unlisted one is invalid.
+	// CompleteTypes are the credential types of which the province has listed all issuers among its
+	// own authorities. A credential of such a type from an unlisted one is invalid.
 	CompleteTypes []string `json:"completeTypes,omitempty"`
-	// OpenedTypes are the sensitive types to which the province applies its general settings all the same (see registry.View.Closed).
+	// OpenedTypes are the sensitive types to which the province applies its general settings all
+	// the same (see registry.View.Closed).
 	OpenedTypes []string `json:"openedTypes,omitempty"`
-	// Counter has the fields that a counter sees at once, in ascending order of type. A type without an entry has none.
+	// Counter has the fields that a counter sees at once, in ascending order of type. A type
+	// without an entry has none.
 	Counter []CounterFields `json:"counter,omitempty"`
-	// Codes are the shapes of the province's own codes, in ascending order of id. One whose start is not granted does not count.
+	// Codes are the shapes of the province's own codes, in ascending order of id. One whose start
+	// is not granted does not count.
 	Codes []pattern.Pattern `json:"codes,omitempty"`
 
 	Extensions trust.Extensions `json:"extensions,omitzero"`
@@ -87,7 +92,8 @@ const (
 type Coverage struct {
 	Kind  CoverageKind `json:"kind"`
 	Since trust.Time   `json:"since,omitzero"` // with CoverageLog: complete from then on
-	// Interval is the authority's heartbeat interval, in seconds: its latest heartbeat is never older. Zero requires none.
+	// Interval is the authority's heartbeat interval, in seconds: its latest heartbeat is never
+	// older. Zero requires none.
 	Interval uint32 `json:"interval,omitzero"`
 }
 
@@ -100,7 +106,8 @@ const (
 	CoverageNone CoverageKind = "none"
 )
 
-// A StatusKey may sign status batches at the log positions [From, Until). It is never removed from the list.
+// A StatusKey may sign status batches at the log positions [From, Until). It is never removed from
+// the list.
 type StatusKey struct {
 	Key   *sm2sig.PublicKey `json:"key"`
 	From  uint64            `json:"from"`
@@ -114,7 +121,8 @@ type Period struct {
 	Reason string     `json:"reason,omitzero"`
 }
 
-// An Anchor grants one certificate some roles for some credential types. Several anchors may share an authority.
+// An Anchor grants one certificate some roles for some credential types. Several anchors may share
+// an authority.
 type Anchor struct {
 	ID        string `json:"id"`        // unique in the list forever, 1–64 of [a-z0-9.-]
 	Name      string `json:"name"`      // display name

@@ -9,7 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/characters"
 )
 
-// shortestAuthorities is the minimum prefix length of an authority pattern: the kind of body and the region of a credit code.
+// shortestAuthorities is the minimum prefix length of an authority pattern: the kind of body and
+// the region of a credit code.
 const shortestAuthorities = 8
 
 // checkAuthorities rejects patterns that span several regions.
@@ -48,19 +49,21 @@ func (p *Province) checkAuthorities() error {
 // creditCodeLength is the length of a unified social credit code (GB 32100).
 const creditCodeLength = 18
 
-// MayName reports whether the province may list an issuer with this authority code. It may if the code belongs to the province, belongs
-// to no GB/T 2260 province, or matches Authorities.
+// MayName reports whether the province may list an issuer with this authority code. It may if the
+// code belongs to the province, belongs to no GB/T 2260 province, or matches Authorities.
 func (p *Province) MayName(authority string) bool {
 	home, placed := identifier.Home(authority)
 	return !placed || home == p.Code || p.Granted(authority)
 }
 
-// Granted reports whether the code matches Authorities. The province is then the authority's home, unless the code names another one.
+// Granted reports whether the code matches Authorities. The province is then the authority's home,
+// unless the code names another one.
 func (p *Province) Granted(authority string) bool {
 	return matchesAny(p.Authorities, authority)
 }
 
-// matchesAny reports whether s matches a pattern. A pattern is an exact value, or a prefix followed by *.
+// matchesAny reports whether s matches a pattern. A pattern is an exact value, or a prefix followed
+// by *.
 func matchesAny(patterns []string, s string) bool {
 	return slices.ContainsFunc(patterns, func(pattern string) bool {
 		prefix, wildcard := strings.CutSuffix(pattern, "*")

@@ -21,7 +21,8 @@ const (
 	MaxTypeNameRunes = 64
 )
 
-// Nationwide lists the ten kinds of credential that 国办发〔2022〕3号 wants recognized everywhere. Several types can be of one kind.
+// Nationwide lists the ten kinds of credential that 国办发〔2022〕3号 wants recognized everywhere.
+// Several types can be of one kind.
 var Nationwide = [...]string{
 	"出生医学证明", "户口簿", "身份证", "社会保障卡", "学历学位证", "职业资格证", "驾驶证", "结（离）婚证",
 	"不动产权证书", "不动产登记证明",
@@ -46,7 +47,8 @@ func (t CredentialType) NationwideKind() string {
 	return t.Kind
 }
 
-// Check returns a Malformed refusal unless t may be in a catalogue. Its names are display text without < and >.
+// Check returns a Malformed refusal unless t may be in a catalogue. Its names are display text
+// without < and >.
 func (t CredentialType) Check() error {
 	at := fmt.Sprintf("catalogue[%.40q]", t.Code)
 	switch {
@@ -67,7 +69,8 @@ func (t CredentialType) Check() error {
 	)
 }
 
-// A Catalogue names credential types, in ascending order of code. It grants nothing, and no result of a verdict depends on it.
+// A Catalogue names credential types, in ascending order of code. It grants nothing, and no result
+// of a verdict depends on it.
 type Catalogue []CredentialType
 
 // Find returns the entry of a code, or the zero entry. It allocates nothing.
@@ -82,8 +85,9 @@ func (c Catalogue) Find(code string) (CredentialType, bool) {
 	return c[at], true
 }
 
-// Resolve returns the code that a person means by text. A text that can be a code is one, even if the catalogue lacks it. Any other must be
-// the Chinese or English name of exactly one entry; spaces, case and a leading 中华人民共和国 do not matter. The error names the candidates.
+// Resolve returns the code that a person means by text. A text that can be a code is one, even if
+// the catalogue lacks it. Any other must be the Chinese or English name of exactly one entry;
+// spaces, case and a leading 中华人民共和国 do not matter. The error names the candidates.
 func (c Catalogue) Resolve(text string) (string, error) {
 	if ValidType(text) {
 		return text, nil
@@ -123,8 +127,8 @@ func (c Catalogue) Resolve(text string) (string, error) {
 	)
 }
 
-// Label returns the Chinese name and the code, such as "机动车驾驶证 (code)", for a person who may have to type the code. It returns only the
-// code if the catalogue lacks it.
+// Label returns the Chinese name and the code, such as "机动车驾驶证 (code)", for a person who may
+// have to type the code. It returns only the code if the catalogue lacks it.
 func (c Catalogue) Label(code string) string {
 	if t, found := c.Find(code); found {
 		return t.NameZH + " (" + code + ")"
@@ -167,8 +171,9 @@ func (d *Document) Types() Catalogue {
 	return d.Catalogue
 }
 
-// NameCollision returns the catalogue's type with this name if the type code has another name or none. A licence that calls itself so would pass
-// for that type. Spaces, the case of ASCII letters and a leading 中华人民共和国 do not matter. d may be nil.
+// NameCollision returns the catalogue's type with this name if the type code has another name or
+// none. A licence that calls itself so would pass for that type. Spaces, the case of ASCII letters
+// and a leading 中华人民共和国 do not matter. d may be nil.
 func (d *Document) NameCollision(code, name string) (other CredentialType, poses bool) {
 	own, _ := d.Types().Find(code)
 	if len(d.Types()) == 0 || name == "" || name == own.NameZH {
@@ -212,7 +217,8 @@ func nameKey(name string) string {
 // maxNewTypes is the number of new types that a preview lists one by one.
 const maxNewTypes = 20
 
-// catalogue reports every changed and removed type, because each alters what clerks read. Of many new ones it lists only the first.
+// catalogue reports every changed and removed type, because each alters what clerks read. Of many
+// new ones it lists only the first.
 func (c *changes) catalogue(old, new Catalogue) {
 	added := 0
 	for _, t := range new {
@@ -251,7 +257,8 @@ func (t CredentialType) describe() phrase.Text {
 	return phrase.Join(parts...)
 }
 
-// catalogueDangers describes the changes that clerks in all provinces notice: a type closes, reopens, or gets another name or none.
+// catalogueDangers describes the changes that clerks in all provinces notice: a type closes,
+// reopens, or gets another name or none.
 func catalogueDangers(old, new Catalogue) (lines []phrase.Text) {
 	var closed, unmarked, renamed, removed []string
 	for _, t := range new {

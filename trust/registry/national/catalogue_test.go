@@ -12,7 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// catalogue returns n examples with texts of a usual length: a name of 10 characters, 36 in English, and a body of 8.
+// catalogue returns n examples with texts of a usual length: a name of 10 characters, 36 in
+// English, and a body of 8.
 func catalogue(n int) (all national.Catalogue) {
 	for i := range n {
 		all = append(all, national.CredentialType{

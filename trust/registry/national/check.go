@@ -31,7 +31,8 @@ const (
 	maxSkew         = 60 * 60
 )
 
-// DefaultPolicy returns the defaults: a head every 30 s, stale after 5 min, a grace of 24 h, a clock skew of 60 s and the newest format.
+// DefaultPolicy returns the defaults: a head every 30 s, stale after 5 min, a grace of 24 h, a
+// clock skew of 60 s and the newest format.
 func DefaultPolicy() Policy {
 	return Policy{
 		Clocks:        Clocks{HeadInterval: 30, MaxHeadAge: 300, Grace: 86400},

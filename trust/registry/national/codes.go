@@ -8,8 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
-// Overlapping returns the other members that have a start which overlaps this one (see pattern.Overlap). pattern.Ministries stands for
-// OutsideCodes too.
+// Overlapping returns the other members that have a start which overlaps this one (see
+// pattern.Overlap). pattern.Ministries stands for OutsideCodes too.
 func (l *List) Overlapping(member trust.Province, start string) (rivals []trust.Province) {
 	if slices.ContainsFunc(l.OutsideCodes, func(o pattern.Outside) bool {
 		return pattern.Overlap(o.Pattern.Start, start)
@@ -27,8 +27,8 @@ func (l *List) Overlapping(member trust.Province, start string) (rivals []trust.
 	return slices.DeleteFunc(slices.Compact(rivals), func(code trust.Province) bool { return code == member })
 }
 
-// codeDangers describes the changes that send live codes somewhere else: a new grant that can attract them, and the end of a claim that
-// kept them from another member.
+// codeDangers describes the changes that send live codes somewhere else: a new grant that can
+// attract them, and the end of a claim that kept them from another member.
 func codeDangers(old, new *Document) (lines []phrase.Text) {
 	passes := func(member trust.Province, start string) {
 		for _, rival := range new.Overlapping(member, start) {

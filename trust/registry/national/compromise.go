@@ -6,16 +6,18 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A Compromise pins the last data that counts of an epoch whose keys were stolen. The thief chooses every date that it signs, so no date
-// can separate its data from the province's. A digest can: the coordinator names one honest head, which pins one trust list and one state
-// of the log, and readers accept no other head of that epoch.
+// A Compromise pins the last data that counts of an epoch whose keys were stolen. The thief chooses
+// every date that it signs, so no date can separate its data from the province's. A digest can: the
+// coordinator names one honest head, which pins one trust list and one state of the log, and
+// readers accept no other head of that epoch.
 type Compromise struct {
 	Head      HeadRef      `json:"head"`
 	TrustList trust.Digest `json:"trustList"` // as in that head
 	Log       LogState     `json:"log"`       // as in that head
 }
 
-// InCompromisedEpoch reports whether only the data that p.Compromised pins counts. The next epoch ends that.
+// InCompromisedEpoch reports whether only the data that p.Compromised pins counts. The next epoch
+// ends that.
 func (p *Province) InCompromisedEpoch() bool {
 	return p.Compromised != nil && p.Compromised.Head.Epoch == p.Epoch
 }
@@ -37,10 +39,11 @@ func (p *Province) checkCompromise() error {
 	return c.Log.Check(at + ".log")
 }
 
-// checkCompromiseFollows verifies that a later list does not undo a compromise. Clusters drop the data after the pinned head, so the pin
-// may move to an earlier head, if the theft turns out to be older, but never to a later one. The next epoch must begin with the pinned log,
-// which keeps the thief's leaves out, and must replace all list keys and head keys, because any of them may be the thief's. It must
-// not retire them either, or the thief's receipts would be confirmed.
+// checkCompromiseFollows verifies that a later list does not undo a compromise. Clusters drop the
+// data after the pinned head, so the pin may move to an earlier head, if the theft turns out to be
+// older, but never to a later one. The next epoch must begin with the pinned log, which keeps the
+// thief's leaves out, and must replace all list keys and head keys, because any of them may be the
+// thief's. It must not retire them either, or the thief's receipts would be confirmed.
 func (p *Province) checkCompromiseFollows(old *Province) error {
 	was := old.Compromised
 	is := p.Compromised

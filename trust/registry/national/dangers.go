@@ -8,9 +8,10 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-// DangerousChanges describes the changes from old, which may be nil, to new that decide whose certificates count in all provinces: roots, and
-// revocations that appear, change or vanish; those that decide who is sent live codes; and those that close or rename a credential type.
-// Diff has them too, among all others. The roots come last, next to the signer's prompt.
+// DangerousChanges describes the changes from old, which may be nil, to new that decide whose
+// certificates count in all provinces: roots, and revocations that appear, change or vanish; those
+// that decide who is sent live codes; and those that close or rename a credential type. Diff has
+// them too, among all others. The roots come last, next to the signer's prompt.
 func DangerousChanges(old, new *Document) (lines []phrase.Text) {
 	if old == nil {
 		old = &Document{}

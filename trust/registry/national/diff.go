@@ -13,8 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
-// Diff describes the changes from old to new, one per line, for review before signing. old may be nil, and either list may be invalid.
-// Lines about a province start with its code.
+// Diff describes the changes from old to new, one per line, for review before signing. old may be
+// nil, and either list may be invalid. Lines about a province start with its code.
 func Diff(old, new *List) []phrase.Text {
 	if old == nil {
 		old = &List{Provinces: []Province{}}
@@ -193,7 +193,8 @@ func statusLine(p *Province) phrase.Text {
 	return phrase.New("%s since %s", phrase.Word(p.Status), p.Since).Note(p.Reason)
 }
 
-// endedLines returns a line for each past status. These permanently determine the verdicts on credentials issued at that time.
+// endedLines returns a line for each past status. These permanently determine the verdicts on
+// credentials issued at that time.
 func endedLines(p *Province) (lines []phrase.Text) {
 	periods := p.periods()
 	for i, ended := range p.History {

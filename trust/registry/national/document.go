@@ -15,7 +15,8 @@ import (
 
 var format = dsse.Format{Name: "national list", PayloadType: PayloadType, MaxBytes: MaxBytes}
 
-// A Document is a parsed list: well-formed but not verified. It must not be modified and is safe for concurrent use.
+// A Document is a parsed list: well-formed but not verified. It must not be modified and is safe
+// for concurrent use.
 type Document struct {
 	List
 	Digest trust.Digest         // SM3 of the payload as transmitted
@@ -28,8 +29,9 @@ type Document struct {
 	typeNames map[string]int // see Catalogue.indexNames
 }
 
-// Read parses and validates an enveloped list, including its key proofs. It copies raw. It does not verify the envelope's signatures,
-// so it accepts a partly signed list. Refusals: TooLarge, UnsupportedVersion, Malformed, Contradiction, BadSignature (a key proof).
+// Read parses and validates an enveloped list, including its key proofs. It copies raw. It does not
+// verify the envelope's signatures, so it accepts a partly signed list. Refusals: TooLarge,
+// UnsupportedVersion, Malformed, Contradiction, BadSignature (a key proof).
 func Read(raw []byte) (*Document, error) {
 	d, err := ReadTrusted(raw)
 	if err != nil {
@@ -43,8 +45,8 @@ func Read(raw []byte) (*Document, error) {
 	return d, nil
 }
 
-// CheckProofs verifies the key proofs of a list from ReadTrusted. The largest list has thousands, which take about a second. The
-// refusal is BadSignature.
+// CheckProofs verifies the key proofs of a list from ReadTrusted. The largest list has thousands,
+// which take about a second. The refusal is BadSignature.
 func (d *Document) CheckProofs() error {
 	if err := d.checkProofs(); err != nil {
 		return checked(err, d)
@@ -53,8 +55,8 @@ func (d *Document) CheckProofs() error {
 	return nil
 }
 
-// ReadTrusted is Read without verifying the key proofs. Unless a trusted party has verified them, call CheckProofs after checking the
-// signatures.
+// ReadTrusted is Read without verifying the key proofs. Unless a trusted party has verified them,
+// call CheckProofs after checking the signatures.
 func ReadTrusted(raw []byte) (*Document, error) {
 	d, envelope, err := dsse.Read(format, raw, readPayload)
 	if err != nil {
@@ -93,7 +95,8 @@ func checked(err error, d *Document) error {
 	return fmt.Errorf("checking national list %d: %w", d.Sequence, err)
 }
 
-// Payload returns the deterministic JSON to be signed. It rejects the same lists as Read, with the same codes.
+// Payload returns the deterministic JSON to be signed. It rejects the same lists as Read, with the
+// same codes.
 func (l *List) Payload() ([]byte, error) {
 	return dsse.Payload(format, l, func(payload []byte) (*Document, error) {
 		d, err := readPayload(payload)
@@ -105,7 +108,8 @@ func (l *List) Payload() ([]byte, error) {
 	})
 }
 
-// Sign returns the list in an envelope signed by each key. It does not check the threshold; signatures can be added later.
+// Sign returns the list in an envelope signed by each key. It does not check the threshold;
+// signatures can be added later.
 func (l *List) Sign(keys ...*sm2sig.PrivateKey) ([]byte, error) {
 	payload, err := l.Payload()
 	if err != nil {
@@ -124,8 +128,8 @@ func (d *Document) Province(code trust.Province) (*Province, bool) {
 // TrialRootName is part of the common name of every root that a coordinator makes for itself.
 const TrialRootName = "试用根证书"
 
-// HasTrialRoot reports whether the list has a root that the coordinator made for itself. 电子签名法 demands a licensed CA, so such a root
-// serves only for trials.
+// HasTrialRoot reports whether the list has a root that the coordinator made for itself. 电子签名法
+// demands a licensed CA, so such a root serves only for trials.
 func (d *Document) HasTrialRoot() bool {
 	return slices.ContainsFunc(d.Roots, func(c *certs.Certificate) bool {
 		return strings.Contains(c.CommonName(), TrialRootName)

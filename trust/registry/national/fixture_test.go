@@ -58,7 +58,8 @@ var rootDER = sync.OnceValue(func() []byte {
 	}, key(99)))
 })
 
-// province returns an admitted province whose list keys are keys n and n+1 (threshold 2), whose head key is n+2.
+// province returns an admitted province whose list keys are keys n and n+1 (threshold 2), whose
+// head key is n+2.
 func province(code trust.Province, n int) national.Province {
 	return national.Province{
 		Code:          code,

@@ -11,13 +11,14 @@ import (
 
 const keyProofPrefix = "hutong/key-proof/v1"
 
-// KeyProofMessage returns the message that binds a key to a role and a province: "hutong/key-proof/v1" 0x00 role 0x00 code. The code is
-// empty for RoleNational.
+// KeyProofMessage returns the message that binds a key to a role and a province:
+// "hutong/key-proof/v1" 0x00 role 0x00 code. The code is empty for RoleNational.
 func KeyProofMessage(role Role, code trust.Province) []byte {
 	return []byte(keyProofPrefix + "\x00" + string(role) + "\x00" + string(code))
 }
 
-// NewKey returns the public half of private with its proof. RoleNational takes no code, the other roles need one.
+// NewKey returns the public half of private with its proof. RoleNational takes no code, the other
+// roles need one.
 func NewKey(private *sm2sig.PrivateKey, role Role, code trust.Province) (Key, error) {
 	switch role {
 	case RoleNational:
@@ -55,8 +56,9 @@ func PublicKeys(keys []Key) []*sm2sig.PublicKey {
 	return public
 }
 
-// CheckThreshold returns a ThresholdMissed refusal if fewer than threshold distinct keys signed e. whose describes the keys in the
-// refusal. Any other error means that keys and threshold are inconsistent.
+// CheckThreshold returns a ThresholdMissed refusal if fewer than threshold distinct keys signed e.
+// whose describes the keys in the refusal. Any other error means that keys and threshold are
+// inconsistent.
 func CheckThreshold(e *dsse.Envelope, payloadType string, keys []Key, threshold int, whose string) error {
 	_, err := e.Verify(payloadType, PublicKeys(keys), threshold)
 	var missed *dsse.ThresholdError

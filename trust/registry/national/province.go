@@ -173,7 +173,8 @@ func (p *Province) checkTypes() error {
 	return nil
 }
 
-// MayGrant reports whether a pattern of the entry matches the credential type. The empty type never matches.
+// MayGrant reports whether a pattern of the entry matches the credential type. The empty type never
+// matches.
 func (p *Province) MayGrant(credentialType string) bool {
 	return credentialType != "" && matchesAny(p.Types, credentialType)
 }

@@ -36,7 +36,8 @@ func enveloped(payloadType, payload string) []byte {
 	return must(e.Marshal())
 }
 
-// These are the TUF conformance suite's cases about shape: custom fields, a wrong type and a missing part.
+// These are the TUF conformance suite's cases about shape: custom fields, a wrong type and a
+// missing part.
 func TestReadIsStrict(t *testing.T) {
 	payload := payloadOf(list1())
 	replace := func(old, new string) []byte {

@@ -8,8 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// Limits of revokedCertificates. With serial numbers of 20 bytes they take about a third of MaxBytes. The state's three SM2 roots
-// revoked 20 certificates in their first ten years.
+// Limits of revokedCertificates. With serial numbers of 20 bytes they take about a third of
+// MaxBytes. The state's three SM2 roots revoked 20 certificates in their first ten years.
 const (
 	MaxRevocations = 4096 // entries of all CRLs
 	MaxRootCRLs    = 128
@@ -17,7 +17,8 @@ const (
 	maxSerialBytes = 64
 )
 
-// A RootCRL is what the coordinator has imported from one series of CRLs of a root. It stays when the root is removed.
+// A RootCRL is what the coordinator has imported from one series of CRLs of a root. It stays when
+// the root is removed.
 type RootCRL struct {
 	Issuer     []byte       `json:"issuer"`     // DER of the root's name
 	Series     trust.Digest `json:"series"`     // of the root's key and the partition, as statuslog.CRLSubject
@@ -35,8 +36,8 @@ type Revocation struct {
 // SerialOf returns the content octets of a serialDER of package certs, in lower-case hexadecimal.
 func SerialOf(serialDER []byte) string { return hex.EncodeToString(serialDER[2:]) }
 
-// Worse combines two statements about one certificate. A final one replaces a hold. Otherwise the earlier time and the more severe
-// reason apply.
+// Worse combines two statements about one certificate. A final one replaces a hold. Otherwise the
+// earlier time and the more severe reason apply.
 func (r Revocation) Worse(other Revocation) Revocation {
 	if other.Reason.Severity() > r.Reason.Severity() {
 		r, other = other, r
@@ -72,7 +73,8 @@ func indexRevocations(crls []RootCRL) revocations {
 	return index
 }
 
-// Revocation returns what the list says about c. Like a CRL, it finds c by the name of its issuer and its serial number.
+// Revocation returns what the list says about c. Like a CRL, it finds c by the name of its issuer
+// and its serial number.
 func (d *Document) Revocation(c *certs.Certificate) (r Revocation, listed bool) {
 	if ofIssuer := d.revoked[c.Issuer()]; len(ofIssuer) > 0 {
 		r, listed = ofIssuer[SerialOf(c.SerialDER)]
@@ -81,15 +83,16 @@ func (d *Document) Revocation(c *certs.Certificate) (r Revocation, listed bool) 
 	return r, listed
 }
 
-// Replaced reports whether c was revoked for a reason that rules out a stolen key. Another certificate of its key may then take its
-// place in a path.
+// Replaced reports whether c was revoked for a reason that rules out a stolen key. Another
+// certificate of its key may then take its place in a path.
 func (d *Document) Replaced(c *certs.Certificate) bool {
 	r, listed := d.Revocation(c)
 	return listed && r.Reason != certs.CertificateHold && !r.Reason.MayBeTheft()
 }
 
-// CheckNotRevoked returns a NotChained refusal if a certificate of path was revoked or on hold at a time that its key's holder states.
-// A thief can state any time, so a revocation that may be a theft applies to all.
+// CheckNotRevoked returns a NotChained refusal if a certificate of path was revoked or on hold at a
+// time that its key's holder states. A thief can state any time, so a revocation that may be a
+// theft applies to all.
 func (d *Document) CheckNotRevoked(path []*certs.Certificate, at trust.Time) error {
 	for _, c := range path {
 		if r, listed := d.Revocation(c); listed && (r.Since <= at || r.Reason.MayBeTheft()) {

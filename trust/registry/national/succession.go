@@ -8,8 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/dsse"
 )
 
-// CheckPinned verifies that d may be a node's first list. Its digest must equal pin, and a threshold of its own keys must have signed
-// it. Refusals: NotPinned, ThresholdMissed.
+// CheckPinned verifies that d may be a node's first list. Its digest must equal pin, and a
+// threshold of its own keys must have signed it. Refusals: NotPinned, ThresholdMissed.
 func (d *Document) CheckPinned(pin trust.Digest) error {
 	if d.Digest != pin {
 		return trust.Refuse(trust.NotPinned, "national list %d has digest %s, want %s", d.Sequence, d.Digest, pin)
@@ -20,15 +20,18 @@ func (d *Document) CheckPinned(pin trust.Digest) error {
 
 // CheckFollows verifies that d is the successor of prev, by TUF's rule for root metadata.
 //
-// A national list names the keys that sign the next one, so no list may be skipped: d must have the next number and name prev's digest. A
-// threshold of prev's keys must have signed it, which authorizes the change, and a threshold of its own, which shows that the new keys are
-// usable. All provinces must remain with their history, because credentials are judged by their province's status at the time of issue. An
-// expired prev still prevents rollback.
+// A national list names the keys that sign the next one, so no list may be skipped: d must have the
+// next number and name prev's digest. A threshold of prev's keys must have signed it, which
+// authorizes the change, and a threshold of its own, which shows that the new keys are usable. All
+// provinces must remain with their history, because credentials are judged by their province's
+// status at the time of issue. An expired prev still prevents rollback.
 //
-// The signatures are checked before the content, so that nobody without the keys can cause the refusal Equivocation.
+// The signatures are checked before the content, so that nobody without the keys can cause the
+// refusal Equivocation.
 //
-// Refusals: Rollback (prev itself, or a lower number, time, epoch or format version), Incomplete (a gap), WrongSuccession, ThresholdMissed,
-// Equivocation (a different, fully signed list with prev's number). To detect a fork at any number, use Contradicts and CheckSignedAfter.
+// Refusals: Rollback (prev itself, or a lower number, time, epoch or format version), Incomplete (a
+// gap), WrongSuccession, ThresholdMissed, Equivocation (a different, fully signed list with prev's
+// number). To detect a fork at any number, use Contradicts and CheckSignedAfter.
 func (d *Document) CheckFollows(prev *Document) error {
 	if err := d.checkNumber(prev); err != nil {
 		return err
@@ -41,7 +44,8 @@ func (d *Document) CheckFollows(prev *Document) error {
 	return d.checkContent(prev)
 }
 
-// CheckSignedAfter verifies that a threshold of prev's keys and a threshold of d's own keys signed d. The refusal is ThresholdMissed.
+// CheckSignedAfter verifies that a threshold of prev's keys and a threshold of d's own keys signed
+// d. The refusal is ThresholdMissed.
 func (d *Document) CheckSignedAfter(prev *Document) error {
 	err := CheckThreshold(d.envelope, PayloadType, prev.Keys, prev.Threshold, "the previous list's keys")
 	if err != nil {
@@ -51,14 +55,15 @@ func (d *Document) CheckSignedAfter(prev *Document) error {
 	return CheckThreshold(d.envelope, PayloadType, d.Keys, d.Threshold, "the list's own keys")
 }
 
-// Contradicts reports whether d and held belong to different chains: d has held's number and another digest, or the next number and
-// another predecessor. It verifies no signatures.
+// Contradicts reports whether d and held belong to different chains: d has held's number and
+// another digest, or the next number and another predecessor. It verifies no signatures.
 func (d *Document) Contradicts(held *Document) bool {
 	return (d.Sequence == held.Sequence && d.Digest != held.Digest) ||
 		(d.Sequence == held.Sequence+1 && d.Previous != held.Digest)
 }
 
-// CheckContinues is CheckFollows without the signature checks. Use it only if a trusted party has already made them.
+// CheckContinues is CheckFollows without the signature checks. Use it only if a trusted party has
+// already made them.
 func (d *Document) CheckContinues(prev *Document) error {
 	if err := d.checkNumber(prev); err != nil {
 		return err
@@ -146,8 +151,8 @@ func equal[T comparable](a, b *T) bool {
 	return *a == *b
 }
 
-// CheckTime returns a FromFuture refusal if d was issued more than skew seconds after now. A list past its nextUpdate is stale but
-// accepted.
+// CheckTime returns a FromFuture refusal if d was issued more than skew seconds after now. A list
+// past its nextUpdate is stale but accepted.
 func (d *Document) CheckTime(now trust.Time, skew int) error {
 	if d.Issued > now+trust.Time(skew) {
 		return trust.Refuse(trust.FromFuture, "national list %d issued %s, more than %d s after %s",
@@ -157,12 +162,14 @@ func (d *Document) CheckTime(now trust.Time, skew int) error {
 	return nil
 }
 
-// Signers returns the list's own keys that have signed it, in the order of Keys, even if they miss the threshold.
+// Signers returns the list's own keys that have signed it, in the order of Keys, even if they miss
+// the threshold.
 func (d *Document) Signers() ([]trust.KeyID, error) {
 	return d.SignersAmong(d.Keys, d.Threshold)
 }
 
-// SignersAmong is Signers for other keys, such as those of the previous list. An error means that keys and threshold are inconsistent.
+// SignersAmong is Signers for other keys, such as those of the previous list. An error means that
+// keys and threshold are inconsistent.
 func (d *Document) SignersAmong(keys []Key, threshold int) ([]trust.KeyID, error) {
 	signers, err := d.envelope.Verify(PayloadType, PublicKeys(keys), threshold)
 	var missed *dsse.ThresholdError

@@ -32,7 +32,8 @@ func TestFirstListIsPinned(t *testing.T) {
 	}
 }
 
-// TestSuccession has the root rotation cases of the TUF conformance suite, and cases about the history of provinces.
+// TestSuccession has the root rotation cases of the TUF conformance suite, and cases about the
+// history of provinces.
 func TestSuccession(t *testing.T) {
 	l := list1()
 	withdraw(p(l, "330000"), start-day)

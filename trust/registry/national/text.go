@@ -20,8 +20,8 @@ const (
 	MaxAddressBytes = 256
 )
 
-// CheckText validates display text. It must have 1 to 128 printable characters (no line breaks or direction marks) and no space at
-// either end. The refusal is Malformed, and its detail starts with at.
+// CheckText validates display text. It must have 1 to 128 printable characters (no line breaks or
+// direction marks) and no space at either end. The refusal is Malformed, and its detail starts with at.
 func CheckText(at, s string) error {
 	if s == "" {
 		return trust.BadField(at, "is empty")
@@ -53,14 +53,15 @@ func checkText(at, s string, maxRunes int) error {
 	return nil
 }
 
-// ValidType reports whether s has the form of a credential type: 1 to 128 printable ASCII characters without space,
-// quotation mark, backslash and *.
+// ValidType reports whether s has the form of a credential type: 1 to 128 printable ASCII
+// characters without space, quotation mark, backslash and *.
 func ValidType(s string) bool {
 	return s != "" && len(s) <= MaxTypeBytes && visibleASCII(s) && !strings.ContainsAny(s, `"*\`)
 }
 
-// CheckPeers validates the number and syntax of peers. Ids must be unique and alphanumeric, and addresses must be visible ASCII
-// starting with a slash. It does not check that an address can be dialled. The refusal is Malformed, and its detail starts with at.
+// CheckPeers validates the number and syntax of peers. Ids must be unique and alphanumeric, and
+// addresses must be visible ASCII starting with a slash. It does not check that an address can be
+// dialled. The refusal is Malformed, and its detail starts with at.
 func CheckPeers(at string, peers []Peer) error {
 	if len(peers) > MaxPeers {
 		return trust.BadField(at, "%d peers, want at most %d", len(peers), MaxPeers)

@@ -15,7 +15,8 @@ const FormatVersion = 1
 // MaxBytes is the size limit of an enveloped national list.
 const MaxBytes = 2 << 20
 
-// A List names the members of the federation and their keys. One list is in force at a time (see CheckFollows).
+// A List names the members of the federation and their keys. One list is in force at a time (see
+// CheckFollows).
 type List struct {
 	Version  int        `json:"formatVersion"` // FormatVersion
 	Sequence uint64     `json:"sequence"`      // from 1, +1 each time
@@ -62,8 +63,8 @@ type Key struct {
 	Proof []byte            `json:"proof"` // DER signature by Key over KeyProofMessage(role, code)
 }
 
-// A RetiredKey is a former head key that was replaced without suspicion of theft. It signs nothing new, but the receipts that it signed
-// can still be confirmed. A later list may drop it.
+// A RetiredKey is a former head key that was replaced without suspicion of theft. It signs nothing
+// new, but the receipts that it signed can still be confirmed. A later list may drop it.
 type RetiredKey struct {
 	Key   *sm2sig.PublicKey `json:"key"`   // base64 of the SubjectPublicKeyInfo DER
 	Until trust.Time        `json:"until"` // the latest time that a receipt under Key may state
@@ -121,12 +122,15 @@ type Province struct {
 	Authorities []string `json:"authorities,omitzero"`
 	// instead of the policy's
 	Clocks *Clocks `json:"clocks,omitzero"`
-	// CAKey certifies the TLCP pairs of its nodes, and nothing else, if the coordinator has no root under which to certify that key.
+	// CAKey certifies the TLCP pairs of its nodes, and nothing else, if the coordinator has no root
+	// under which to certify that key.
 	CAKey *sm2sig.PublicKey `json:"caKey,omitzero"`
-	// CACertificate is the DER of its CA's certificate under the coordinator's own root. Only the province's key directory uses it.
+	// CACertificate is the DER of its CA's certificate under the coordinator's own root. Only the
+	// province's key directory uses it.
 	CACertificate []byte `json:"caCertificate,omitzero"`
 	API           *API   `json:"api,omitzero"`
-	// CodeStarts are the starts of the codes for which its trust list may have patterns, in ascending order.
+	// CodeStarts are the starts of the codes for which its trust list may have patterns, in
+	// ascending order.
 	CodeStarts []pattern.Grant `json:"codeStarts,omitempty"`
 }
 
@@ -163,9 +167,9 @@ type Policy struct {
 	FormatVersion int    `json:"formatVersion"` // version of the rules for all signed formats; see NewestFormat
 }
 
-// NewestFormat is the highest policy.formatVersion that this program implements. It implements all lower ones too. The rules of a
-// version never change. New rules need a higher number, which the national list activates for all provinces at once
-// (docs/spec.md).
+// NewestFormat is the highest policy.formatVersion that this program implements. It implements all
+// lower ones too. The rules of a version never change. New rules need a higher number, which the
+// national list activates for all provinces at once (docs/spec.md).
 const NewestFormat = 1
 
 // maxFormat bounds policy.formatVersion to catch typing errors.

@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/characters"
 )
 
-// CheckPatterns validates the patterns of a trust list. Refusals: Malformed, Contradiction; the detail starts with at.
+// CheckPatterns validates the patterns of a trust list. Refusals: Malformed, Contradiction; the
+// detail starts with at.
 func CheckPatterns(at string, patterns []Pattern) error {
 	return checkAll(at, patterns, func(p Pattern) string { return p.ID }, Pattern.Check)
 }
@@ -108,8 +109,9 @@ func checkName(at, s string) error {
 // minStart is the shortest distinctive start. Shorter ones would occur in ordinary text.
 const minStart = 4
 
-// checkStart validates a start. An address must include the / after its host, or it would also match a longer host of somebody else.
-// The refusal does not repeat the start, in case a whole code was given for it.
+// checkStart validates a start. An address must include the / after its host, or it would also
+// match a longer host of somebody else. The refusal does not repeat the start, in case a whole code
+// was given for it.
 func checkStart(at, start string) error {
 	scheme, rest, isAddress := strings.Cut(start, "://")
 	host, _, closed := strings.Cut(rest, "/")
@@ -133,5 +135,6 @@ func checkStart(at, start string) error {
 	return nil
 }
 
-// distinctive reports whether a text with this start can only be a code with it. Digits can begin any bare number.
+// distinctive reports whether a text with this start can only be a code with it. Digits can begin
+// any bare number.
 func distinctive(start string) bool { return !Digits.spells(start) }

@@ -6,8 +6,8 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-// Overlap reports whether two starts compete for the same codes: they are equal, or one continues the other. A distinctive start does not
-// compete with the empty one, which never gets its codes.
+// Overlap reports whether two starts compete for the same codes: they are equal, or one continues
+// the other. A distinctive start does not compete with the empty one, which never gets its codes.
 func Overlap(a, b string) bool {
 	if len(a) > len(b) {
 		a, b = b, a

@@ -1,10 +1,13 @@
-// Package pattern recognizes the codes that provinces and ministries show in their own apps or print on paper, such as Shanghai's 随申码.
+// Package pattern recognizes the codes that provinces and ministries show in their own apps or
+// print on paper, such as Shanghai's 随申码.
 //
-// Such a code carries nothing that another province can verify, so recognizing it only says whom to ask. Its shape is data in signed lists:
-// the national list grants a member a prefix, called a start, and the member's trust list describes the codes with that start.
+// Such a code carries nothing that another province can verify, so recognizing it only says whom to
+// ask. Its shape is data in signed lists: the national list grants a member a prefix, called a
+// start, and the member's trust list describes the codes with that start.
 //
-// A live code, one that an app shows for a short time, is a bearer secret. That is why a member needs a grant before codes are sent to it,
-// and why nothing in this package repeats a code in an error or keeps it. docs/formats/code-patterns.md specifies the rules.
+// A live code, one that an app shows for a short time, is a bearer secret. That is why a member
+// needs a grant before codes are sent to it, and why nothing in this package repeats a code in an
+// error or keeps it. docs/formats/code-patterns.md specifies the rules.
 package pattern
 
 import (
@@ -96,7 +99,8 @@ func (p *Pattern) Fits(code string) bool {
 	return starts && ends && p.Alphabet.spells(rest)
 }
 
-// A Grant, in the national list, lets a member list patterns with exactly this start. A longer one would outbid a member that shares it.
+// A Grant, in the national list, lets a member list patterns with exactly this start. A longer one
+// would outbid a member that shares it.
 type Grant struct {
 	Start string `json:"start"` // empty: codes without a start, such as bare numbers
 	Kind  Kind   `json:"kind"`  // Live allows both kinds
@@ -121,7 +125,8 @@ func (p *Pattern) CheckGranted(grants []Grant) error {
 // Ministries is the member that the codes of ministries belong to.
 const Ministries trust.Province = "100000"
 
-// An Outside pattern, in the national list, describes the codes of a ministry that has not joined. They are sent nowhere.
+// An Outside pattern, in the national list, describes the codes of a ministry that has not joined.
+// They are sent nowhere.
 type Outside struct {
 	Pattern Pattern `json:"pattern"`
 	App     string  `json:"app"` // the official app or site that checks them

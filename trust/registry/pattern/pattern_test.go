@@ -110,7 +110,8 @@ func TestHoldsLive(t *testing.T) {
 	}
 }
 
-// FuzzRecognize checks that no text with a member's code in it reaches another member, whomever the clerk names.
+// FuzzRecognize checks that no text with a member's code in it reaches another member, whomever the
+// clerk names.
 func FuzzRecognize(f *testing.F) {
 	f.Add("", "")
 	f.Add("123456", "\xff")

@@ -24,24 +24,25 @@ type Set struct {
 // A Candidate is a member whose code a text may be.
 type Candidate struct {
 	Province trust.Province
-	// Pattern is the one that fits. If none of the member's does, it has only the Start and Kind of the grant. Its Kind is Printed if the
-	// code also fits a printed pattern.
+	// Pattern is the one that fits. If none of the member's does, it has only the Start and Kind of
+	// the grant. Its Kind is Printed if the code also fits a printed pattern.
 	Pattern Pattern
 	Served  bool   // the code may be sent to the member; if false, it must not be
 	App     string // of an Outside pattern
 }
 
-// A Recognition says whose code a text may be. It has no candidates if the text is no known code, or Several.
+// A Recognition says whose code a text may be. It has no candidates if the text is no known code,
+// or Several.
 type Recognition struct {
 	Candidates []Candidate // in ascending order of members
 	Several    bool        // the text is two scans run together, or a code after other text
 }
 
-// Home returns the code's one home: the only candidate that is left after the clerk's choice of a province and a pattern, which may be
-// empty. The code may be sent only if ok and home.Served.
+// Home returns the code's one home: the only candidate that is left after the clerk's choice of a
+// province and a pattern, which may be empty. The code may be sent only if ok and home.Served.
 //
-// A code without a distinctive start is a member's only if the clerk names that member. A payment code or a citizen's number that is
-// scanned by mistake can have the same shape.
+// A code without a distinctive start is a member's only if the clerk names that member. A payment
+// code or a citizen's number that is scanned by mistake can have the same shape.
 func (r Recognition) Home(province trust.Province, id string) (home Candidate, ok bool) {
 	for _, c := range r.Candidates {
 		if (province == "" || c.Province == province) && (id == "" || c.Pattern.ID == id) {
@@ -63,8 +64,8 @@ func (r Recognition) Home(province trust.Province, id string) (home Candidate, o
 
 // Recognize returns the candidates for a code, which must not be a credential of a signed format.
 //
-// The longest start wins. Grants decide that, not patterns, so a member's codes never pass to another because its list is missing, is
-// incomplete or has stopped counting.
+// The longest start wins. Grants decide that, not patterns, so a member's codes never pass to
+// another because its list is missing, is incomplete or has stopped counting.
 func (s Set) Recognize(code string) Recognition {
 	if len(code) > 2*MaxCode {
 		return Recognition{}
@@ -121,7 +122,8 @@ type claim struct {
 
 func (c *claim) fits(code string) bool { return c.shaped && c.Pattern.Fits(code) }
 
-// claims returns the members' claims before those of Outside, so that a ministry that joins replaces the pattern with the same id.
+// claims returns the members' claims before those of Outside, so that a ministry that joins
+// replaces the pattern with the same id.
 func (s Set) claims() []claim {
 	var all []claim
 	for _, m := range s.Members {
@@ -158,8 +160,9 @@ func (s Set) claims() []claim {
 	return all
 }
 
-// longestStart returns the start that decides. A distinctive start claims every text that begins with it; any other needs a pattern that
-// fits. An address is claimed only by an address, so that a look-alike host is nobody's.
+// longestStart returns the start that decides. A distinctive start claims every text that begins
+// with it; any other needs a pattern that fits. An address is claimed only by an address, so that a
+// look-alike host is nobody's.
 func longestStart(all []claim, code string) (start string, claimed bool) {
 	address := hasAddress(code)
 	for _, c := range all {
@@ -175,7 +178,8 @@ func longestStart(all []claim, code string) (start string, claimed bool) {
 	return start, claimed
 }
 
-// runTogether reports whether an address or the start of a live code occurs where it does not belong, or whether code is one code twice.
+// runTogether reports whether an address or the start of a live code occurs where it does not
+// belong, or whether code is one code twice.
 func runTogether(all []claim, code, start string) bool {
 	rest := fold(code)
 	half := code[:len(code)/2]
@@ -205,8 +209,8 @@ func (r *Recognition) add(c Candidate) {
 	}
 }
 
-// addOwnersOfHalves adds the members whose live codes would give this bare code if they were scanned in a row. Nothing tells the two
-// readings apart, so the clerk has to.
+// addOwnersOfHalves adds the members whose live codes would give this bare code if they were
+// scanned in a row. Nothing tells the two readings apart, so the clerk has to.
 func (r *Recognition) addOwnersOfHalves(all []claim, code string) {
 	owners := func(part string) (found []Candidate) {
 		for _, c := range all {
@@ -232,8 +236,9 @@ func (r *Recognition) addOwnersOfHalves(all []claim, code string) {
 	}
 }
 
-// preferPrinted lets a printed pattern win over a live one, however short its start, because a paper must not pass for an app. It never
-// changes the home. Another member's pattern needs a distinctive start for that: bare shapes coincide by chance.
+// preferPrinted lets a printed pattern win over a live one, however short its start, because a
+// paper must not pass for an app. It never changes the home. Another member's pattern needs a
+// distinctive start for that: bare shapes coincide by chance.
 func (r *Recognition) preferPrinted(all []claim, code string) {
 	for _, c := range all {
 		if c.Pattern.Kind != Printed || !c.fits(code) || (c.Pattern.Start == "" && hasAddress(code)) {
@@ -252,8 +257,9 @@ func (r *Recognition) preferPrinted(all []claim, code string) {
 	}
 }
 
-// HoldsLive reports whether the start of a live code occurs in text, also if a keyboard has changed its case or width. Use it on fields that
-// are stored or sent on. A code without a distinctive start cannot be told from a case number, so it is not found.
+// HoldsLive reports whether the start of a live code occurs in text, also if a keyboard has changed
+// its case or width. Use it on fields that are stored or sent on. A code without a distinctive
+// start cannot be told from a case number, so it is not found.
 func (s Set) HoldsLive(text string) bool {
 	text = fold(text)
 	holds := func(start string, kind Kind) bool {
@@ -269,7 +275,8 @@ func (s Set) HoldsLive(text string) bool {
 	return slices.ContainsFunc(s.Outside, func(o Outside) bool { return holds(o.Pattern.Start, o.Pattern.Kind) })
 }
 
-// IsLiveNumber reports whether all of text is a number that fits a live pattern. Use it only on fields that are never a mere number.
+// IsLiveNumber reports whether all of text is a number that fits a live pattern. Use it only on
+// fields that are never a mere number.
 func (s Set) IsLiveNumber(text string) bool {
 	text = strings.TrimSpace(text)
 	return text != "" &&
@@ -279,7 +286,8 @@ func (s Set) IsLiveNumber(text string) bool {
 
 func hasAddress(text string) bool { return strings.Contains(fold(text), "://") }
 
-// fold undoes what Caps Lock and Chinese input methods do to the keys that a scanner types. It serves only to refuse a text.
+// fold undoes what Caps Lock and Chinese input methods do to the keys that a scanner types. It
+// serves only to refuse a text.
 func fold(text string) string {
 	return strings.Map(func(r rune) rune {
 		switch {

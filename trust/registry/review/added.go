@@ -43,7 +43,8 @@ func indexAnchors(anchors []list.Anchor) anchorIndex {
 	return x
 }
 
-// add notes a new anchor and its risks. A grant that starts in the past is none by itself: it covers existing licences.
+// add notes a new anchor and its risks. A grant that starts in the past is none by itself: it
+// covers existing licences.
 func (d *Difference) add(a *list.Anchor, listed anchorIndex) {
 	before := len(d.changes)
 	c, _ := certs.Parse(a.Certificate) // the review warns that nodes reject an anchor without one
@@ -75,8 +76,8 @@ func (d *Difference) add(a *list.Anchor, listed anchorIndex) {
 	d.added = append(d.added, addition{a, c, len(d.changes) > before})
 }
 
-// compareSiblings notes what a new anchor changes for an authority that has others. Statuses belong to the authority, so the keys of any
-// of its anchors count for the credentials of all.
+// compareSiblings notes what a new anchor changes for an authority that has others. Statuses belong
+// to the authority, so the keys of any of its anchors count for the credentials of all.
 func (d *Difference) compareSiblings(a *list.Anchor, siblings []*list.Anchor) {
 	d.note(riskStatusSigner, a.ID, phrase.SetChanges("status key", nil, keyIDs(a.StatusKeys))...)
 	operated := func(a *list.Anchor) bool { return a.StatusSigner == list.SignerOperator }

@@ -88,7 +88,8 @@ func periodText(p list.Period) phrase.Text {
 	return phrase.New("%s since %s", phrase.Word(p.Status), p.Since).Note(p.Reason)
 }
 
-// compareStanding notes every period of status, because one list may add several, and the record of a compromise.
+// compareStanding notes every period of status, because one list may add several, and the record of
+// a compromise.
 func (d *Difference) compareStanding(old, new *list.Anchor) {
 	id := new.ID
 	was := periodsOf(old)

@@ -9,7 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// A risk is a kind of change that can let a forgery pass, hide a revocation, or turn holders away. The worst is first.
+// A risk is a kind of change that can let a forgery pass, hide a revocation, or turn holders away.
+// The worst is first.
 type risk int
 
 const (
@@ -145,7 +146,8 @@ func Compare(old, new *list.List) *Difference {
 	return d
 }
 
-// compareComplete notes the types of which the province begins or ceases to state that it has listed all issuers.
+// compareComplete notes the types of which the province begins or ceases to state that it has
+// listed all issuers.
 func (d *Difference) compareComplete(old, new *list.List) {
 	for _, t := range new.CompleteTypes {
 		if !slices.Contains(old.CompleteTypes, t) {

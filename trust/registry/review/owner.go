@@ -11,7 +11,8 @@ import (
 // An Owner is the organization that a certificate names.
 type Owner struct {
 	Code string // a 统一社会信用代码, an older 组织机构代码 of 9 characters, or ""
-	// Certified reports that Code is in an extension for it. Otherwise it is part of the subject name, which the applicant may have chosen.
+	// Certified reports that Code is in an extension for it. Otherwise it is part of the subject
+	// name, which the applicant may have chosen.
 	Certified bool
 }
 

@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// Up to these numbers, routine changes are shown one by one. With more they are counted, so that they stay within a screen.
+// Up to these numbers, routine changes are shown one by one. With more they are counted, so that
+// they stay within a screen.
 const (
 	fewAnchors = 4 // new anchors; each takes five lines
 	fewValues  = 2 // CAs or kinds of terms, in a group of new anchors
@@ -25,7 +26,8 @@ type Section struct {
 	Shortened bool // some changes are only counted; never with Dangerous
 }
 
-// Summarize returns what a signer must read. Every dangerous change is in it with the name of its anchor, however many there are.
+// Summarize returns what a signer must read. Every dangerous change is in it with the name of its
+// anchor, however many there are.
 func (d *Difference) Summarize() (sections []Section) {
 	var other []change
 	for _, same := range groupBy(d.changes, func(c change) risk { return c.risk }) {
@@ -163,7 +165,8 @@ func summarizeAdded(added []addition) Section {
 	return s
 }
 
-// describeGroup describes new anchors with the same roles: their number, their dates, and how many have each CA and each kind of terms.
+// describeGroup describes new anchors with the same roles: their number, their dates, and how many
+// have each CA and each kind of terms.
 func describeGroup(group []addition) []phrase.Text {
 	var ids []string
 	var starts, ends []trust.Time

@@ -30,7 +30,8 @@ func (d *Difference) compareCounter(old, new *list.List) {
 	}
 }
 
-// compareCodes notes the patterns. A new live one can make a code valid, and so can the end of a printed one that overlapped a live one.
+// compareCodes notes the patterns. A new live one can make a code valid, and so can the end of a
+// printed one that overlapped a live one.
 func (d *Difference) compareCodes(old, new []pattern.Pattern) {
 	live := slices.ContainsFunc(new, func(p pattern.Pattern) bool { return p.Kind == pattern.Live })
 	for _, p := range new {

@@ -20,7 +20,8 @@ func (d *Difference) compareOpened(old, new *list.List) {
 	}
 }
 
-// typeCodeLength is that of GB/T 36902. A shorter type, such as "seal", is a name already, and may equal an anchor's id.
+// typeCodeLength is that of GB/T 36902. A shorter type, such as "seal", is a name already, and may
+// equal an anchor's id.
 const typeCodeLength = 21
 
 // NameTypes returns lines in which each type code that the catalogue has follows its name.

@@ -35,7 +35,8 @@ type chainCase struct {
 	depth         *int // the most CAs between leaf and root that the suite allows
 }
 
-// answer evaluates a case as a verdict does. It requires a valid path with no certificate revoked by an importable CRL.
+// answer evaluates a case as a verdict does. It requires a valid path with no certificate revoked
+// by an importable CRL.
 func (c *chainCase) answer() error {
 	parse := func(all [][]byte) (read []*certs.Certificate) {
 		for _, der := range all {
@@ -236,7 +237,8 @@ func readLimbo(t *testing.T) (cases []*chainCase) {
 	return cases
 }
 
-// Each result that differs from the suite must be explained by an applicable rule of docs/evidence/correctness.md.
+// Each result that differs from the suite must be explained by an applicable rule of
+// docs/evidence/correctness.md.
 func TestConformanceChains(t *testing.T) {
 	documented := documentedRules(t)
 	for suite, cases := range map[string][]*chainCase{"PKITS": readPKITS(t), "x509-limbo": readLimbo(t)} {

@@ -13,7 +13,8 @@ import (
 	"strings"
 )
 
-// formDeviations are Web PKI and encoding rules by which the suites reject cases that this project accepts.
+// formDeviations are Web PKI and encoding rules by which the suites reject cases that this project
+// accepts.
 var formDeviations = []deviation{
 	{"host names", true, func(c *chainCase, all []*x509.Certificate) bool {
 		return c.host != "" && !hostFits(all[0], c.host)
@@ -32,8 +33,8 @@ var formDeviations = []deviation{
 	}},
 }
 
-// hostFits reports whether a web server's certificate is for a host by the strictest reading: no wildcards, which suites limit in many ways, and
-// no common name beside the alternative names.
+// hostFits reports whether a web server's certificate is for a host by the strictest reading: no
+// wildcards, which suites limit in many ways, and no common name beside the alternative names.
 func hostFits(leaf *x509.Certificate, host string) bool {
 	odd := func(name string) bool { return strings.ContainsAny(name, "*_") || net.ParseIP(name) != nil }
 	names := slices.Clone(leaf.DNSNames)
@@ -47,7 +48,8 @@ func hostFits(leaf *x509.Certificate, host string) bool {
 		(cn == "" || !strings.ContainsAny(cn, ".:") || slices.Contains(names, cn))
 }
 
-// oddForm reports whether a certificate deviates from RFC 5280 or the Web PKI profile in a way that is irrelevant here.
+// oddForm reports whether a certificate deviates from RFC 5280 or the Web PKI profile in a way that
+// is irrelevant here.
 func oddForm(c *x509.Certificate) bool {
 	selfSigned := bytes.Equal(c.RawIssuer, c.RawSubject)
 	_, criticalSubject, _ := extensionOf(c, 2, 5, 29, 14)

@@ -15,7 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// A deviation is a rule, named in docs/evidence/correctness.md, by which a result differs from a suite's.
+// A deviation is a rule, named in docs/evidence/correctness.md, by which a result differs from a
+// suite's.
 type deviation struct {
 	name  string
 	taken bool // true if this project accepts the case and the suite rejects it
@@ -175,7 +176,8 @@ func documentedRules(t *testing.T) map[string]bool {
 	return rules
 }
 
-// usableKey reports whether an end entity's key may sign credentials, or is on P-256, which stands in for SM2 in the suites.
+// usableKey reports whether an end entity's key may sign credentials, or is on P-256, which stands
+// in for SM2 in the suites.
 func usableKey(c *certs.Certificate) bool {
 	_, ok := c.Algorithm()
 	return ok || c.KeyName() == "P-256"

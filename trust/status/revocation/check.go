@@ -18,9 +18,11 @@ import (
 
 // A Log is a province's status log.
 type Log interface {
-	// Events returns an authority's events about a subject that count, in log order. Of kind crl, the last one suffices.
+	// Events returns an authority's events about a subject that count, in log order. Of kind crl,
+	// the last one suffices.
 	Events(authority string, kind statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error)
-	// Certificates calls f for each certificate with events from CRLs, in log order, until f returns an error. f must not keep entries.
+	// Certificates calls f for each certificate with events from CRLs, in log order, until f
+	// returns an error. f must not keep entries.
 	Certificates(f func(s trust.Subject, entries []statuslog.Entry) error) error
 }
 
@@ -42,9 +44,10 @@ type CheckedCRL struct {
 	listed    []*registry.CRLPartition // all of the trust list
 }
 
-// Check verifies that an authority may import crl. A CA in the path of one of its anchors must have signed it, and n must not revoke
-// that CA or one above it. It must be current at now and at least as new as the last import from that CA by any authority.
-// Refusals: UnknownAuthority, BadSignature, FromFuture, Expired, Rollback, Equivocation. Other errors come from log.
+// Check verifies that an authority may import crl. A CA in the path of one of its anchors must have
+// signed it, and n must not revoke that CA or one above it. It must be current at now and at least
+// as new as the last import from that CA by any authority. Refusals: UnknownAuthority,
+// BadSignature, FromFuture, Expired, Rollback, Equivocation. Other errors come from log.
 func Check(
 	crl *certs.CRL,
 	n *national.Document,
@@ -125,7 +128,8 @@ func lastCRL(log Log, s trust.Subject) (*statuslog.Event, error) {
 	return &taken[len(taken)-1].Event, nil
 }
 
-// findClosing checks that the CRL may follow the last one of its kind, and sets Again, closing and outdated.
+// findClosing checks that the CRL may follow the last one of its kind, and sets Again, closing and
+// outdated.
 func (in *CheckedCRL) findClosing(log Log) error {
 	own := in.Event()
 	last, err := lastCRL(log, own.Subject)
@@ -146,7 +150,8 @@ func (in *CheckedCRL) findClosing(log Log) error {
 		last, err = lastCRL(log, in.series)
 		in.outdated = last != nil && last.Effective > in.CRL.ThisUpdate
 		if number := numberOf(last); number != "" && statuslog.CompareCRLNumbers(number, in.CRL.Base) < 0 {
-			// its entries count, but it does not cover the time since the log's complete CRL (RFC 5280, 5.2.4)
+			// its entries count, but it does not cover the time since the log's complete CRL (RFC
+			// 5280, 5.2.4)
 			in.closing = nil
 		}
 	} else if in.CRL.NamesDelta {
@@ -156,8 +161,8 @@ func (in *CheckedCRL) findClosing(log Log) error {
 	return err
 }
 
-// note adds a copy of the CRL's event under another subject, unless the log has one of the time since or later. The copy has no number,
-// and comes first, so that no verdict sees the CRL without it.
+// note adds a copy of the CRL's event under another subject, unless the log has one of the time since
+// or later. The copy has no number, and comes first, so that no verdict sees the CRL without it.
 func (in *CheckedCRL) note(log Log, s trust.Subject, since trust.Time) error {
 	last, err := lastCRL(log, s)
 	if err == nil && (last == nil || last.Effective < since) {
@@ -170,12 +175,13 @@ func (in *CheckedCRL) note(log Log, s trust.Subject, since trust.Time) error {
 	return err
 }
 
-// Done reports whether a Plan would be empty, as far as that is known without one. The same delta CRL is planned again, because a
-// complete CRL that came late may have lifted a hold that the delta renews.
+// Done reports whether a Plan would be empty, as far as that is known without one. The same delta CRL
+// is planned again, because a complete CRL that came late may have lifted a hold that the delta renews.
 func (in *CheckedCRL) Done() bool { return len(in.closing) == 0 && !in.CRL.Delta }
 
-// checkCAName rejects a CA if another key has its name closer to the root. A certificate's subject in the log names its certificate issuer but not
-// that CA's key, so the owner of a subordinate CA could otherwise create a CA of the same name and revoke the certificates of the real CA.
+// checkCAName rejects a CA if another key has its name closer to the root. A certificate's subject
+// in the log names its certificate issuer but not that CA's key, so the owner of a subordinate CA
+// could otherwise create a CA of the same name and revoke the certificates of the real CA.
 func checkCAName(ca *certs.Certificate, anchors []*list.Anchored) error {
 	// least number of CAs with other names above the key
 	own := math.MaxInt
@@ -204,8 +210,8 @@ func checkCAName(ca *certs.Certificate, anchors []*list.Anchored) error {
 	return nil
 }
 
-// checkCAStatus rejects a CRL if the CA's certificate had a final status when the CRL was issued. A revocation applies regardless of
-// its date, because a stolen key can backdate a CRL. So does a doubt.
+// checkCAStatus rejects a CRL if the CA's certificate had a final status when the CRL was issued. A
+// revocation applies regardless of its date, because a stolen key can backdate a CRL. So does a doubt.
 func checkCAStatus(crl *certs.CRL, state statuslog.State) error {
 	if state.Status == statuslog.StatusRevoked ||
 		state.Status == statuslog.StatusInDoubt ||
@@ -217,8 +223,8 @@ func checkCAStatus(crl *certs.CRL, state statuslog.State) error {
 	return nil
 }
 
-// signer finds the CA certificate that signed crl and was in force then. It searches the paths of the authority's anchors and their
-// renewals.
+// signer finds the CA certificate that signed crl and was in force then. It searches the paths of
+// the authority's anchors and their renewals.
 func signer(
 	crl *certs.CRL,
 	n *national.Document,
@@ -312,7 +318,8 @@ func (in *CheckedCRL) Event() statuslog.Event {
 	}
 }
 
-// beforeNumber precedes the CRL's number in the reason of its event. Unlike the source code, the reason always has that number.
+// beforeNumber precedes the CRL's number in the reason of its event. Unlike the source code, the
+// reason always has that number.
 const beforeNumber = " number "
 
 // numberOf returns the number of the CRL that e records, or "". e may be nil.
@@ -324,7 +331,8 @@ func numberOf(e *statuslog.Event) (number string) {
 	return number
 }
 
-// tagOf starts the reason text of all certificate events from a series. A later CRL may lift only holds with its own tag.
+// tagOf starts the reason text of all certificate events from a series. A later CRL may lift only
+// holds with its own tag.
 func tagOf(series trust.Subject) string { return fmt.Sprintf("CRL %x", series[:8]) }
 
 // byDelta follows the tag in the events from a delta CRL, and is followed by the delta's thisUpdate.
@@ -339,8 +347,8 @@ func (in *CheckedCRL) reason() string {
 	return in.tag
 }
 
-// supersedes reports whether e is from the CRL's series, and the CA knew of it when it issued the CRL. A complete CRL may arrive after a
-// newer delta, and then says nothing about that delta's entries.
+// supersedes reports whether e is from the CRL's series, and the CA knew of it when it issued the CRL.
+// A complete CRL may arrive after a newer delta, and then says nothing about that delta's entries.
 func (in *CheckedCRL) supersedes(e *statuslog.Entry) bool {
 	tag, text, fromDelta := strings.Cut(e.Reason, byDelta)
 	issued, err := trust.ParseTime(text)

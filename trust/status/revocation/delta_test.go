@@ -102,7 +102,8 @@ func TestDeltasHaveTheirOwnOrder(t *testing.T) {
 	}
 }
 
-// A cache serves complete CRL 1 while the CA has issued 2. The delta to 2 does not list the revocations of 2.
+// A cache serves complete CRL 1 while the CA has issued 2. The delta to 2 does not list the
+// revocations of 2.
 func TestDeltaIsCurrentOnlyWithItsBase(t *testing.T) {
 	w := newWorld(t)
 	p := w.listing([]string{first}, nil)

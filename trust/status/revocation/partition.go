@@ -15,9 +15,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// CheckDelivered is Check for a CRL that an authority of p delivers. A CRL that names a partition of p's trust list joins the series of
-// the fetched ones. One that names nothing might be any partition, so an authority whose CRLs are fetched may not deliver it
-// (Contradiction).
+// CheckDelivered is Check for a CRL that an authority of p delivers. A CRL that names a partition
+// of p's trust list joins the series of the fetched ones. One that names nothing might be any
+// partition, so an authority whose CRLs are fetched may not deliver it (Contradiction).
 func CheckDelivered(
 	crl *certs.CRL,
 	n *national.Document,
@@ -45,8 +45,8 @@ func CheckDelivered(
 	return in.check(n, authority, log, now, skew)
 }
 
-// CheckFetched is Check for a CRL from an address of a partition of p. Any listed key of the CA may have signed it. A CRL that
-// evidently is not that of the CRL partition is a Contradiction.
+// CheckFetched is Check for a CRL from an address of a partition of p. Any listed key of the CA may
+// have signed it. A CRL that evidently is not that of the CRL partition is a Contradiction.
 func CheckFetched(
 	crl *certs.CRL,
 	n *national.Document,
@@ -83,8 +83,8 @@ func CheckFetched(
 	return in, nil
 }
 
-// ServedAt makes the import of a fetched CRL record, once, that address serves complete CRLs: see registry.Log.MissesDelta. That also
-// counts for an LDAP base above address that the certificates name.
+// ServedAt makes the import of a fetched CRL record, once, that address serves complete CRLs: see
+// registry.Log.MissesDelta. That also counts for an LDAP base above address that the certificates name.
 func (in *CheckedCRL) ServedAt(address string, log Log) error {
 	if in.CRL.Delta {
 		return nil
@@ -108,8 +108,8 @@ func (in *CheckedCRL) ServedAt(address string, log Log) error {
 	return nil
 }
 
-// checkKeepsRevoked recognizes another CRL partition that has no name: it lacks an anchor that this series has revoked. A CA must keep the
-// entry until the certificate expires (RFC 5280, 3.3).
+// checkKeepsRevoked recognizes another CRL partition that has no name: it lacks an anchor that this
+// series has revoked. A CA must keep the entry until the certificate expires (RFC 5280, 3.3).
 func (in *CheckedCRL) checkKeepsRevoked(log Log) error {
 	if in.Again || in.CRL.Scope.Named || in.CRL.Delta {
 		return nil
@@ -163,8 +163,9 @@ func (in *CheckedCRL) covers(s trust.Subject) bool {
 		slices.ContainsFunc(in.anchors, func(a *list.Anchored) bool { return slices.ContainsFunc(a.Path, issued) })
 }
 
-// inherits reports whether the CRL's partition takes over an earlier hold on one of its anchors from a series that is not fetched.
-// Otherwise the first address of an anchor would make the hold last forever.
+// inherits reports whether the CRL's partition takes over an earlier hold on one of its anchors
+// from a series that is not fetched. Otherwise the first address of an anchor would make the hold
+// last forever.
 func (in *CheckedCRL) inherits(hold *statuslog.Entry) bool {
 	if in.partition == nil || hold.Recorded >= in.CRL.ThisUpdate || !in.covers(hold.Subject) {
 		return false

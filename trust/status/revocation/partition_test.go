@@ -22,7 +22,8 @@ const (
 	mirror = "http://mirror.example/1.crl"
 )
 
-// listing returns a province with an anchor of the police and one of another authority. Their certificates name first and second.
+// listing returns a province with an anchor of the police and one of another authority. Their
+// certificates name first and second.
 func (w *world) listing(ofPolice, ofOther []string) *registry.Province {
 	var l list.List
 	for i, authority := range []string{police, other} {

@@ -11,7 +11,8 @@ import (
 // A Plan lists the events that are still needed to import a CRL.
 type Plan struct {
 	Events []statuslog.Event
-	// Complete is true if Events finish the import. The last one is then the crl event, unless the log already has it.
+	// Complete is true if Events finish the import. The last one is then the crl event, unless the
+	// log already has it.
 	Complete bool
 
 	New     int // certificates newly revoked or put on hold
@@ -23,10 +24,12 @@ type Plan struct {
 // errFull stops the search when a plan reaches its limit.
 var errFull = errors.New("the plan is full")
 
-// Plan compares the CRL with the log and returns up to limit (at least 1) missing events. Apply them in order and repeat until the plan
-// is complete. The crl event is last; it completes the import and excludes older CRLs. Errors come from log.
+// Plan compares the CRL with the log and returns up to limit (at least 1) missing events. Apply
+// them in order and repeat until the plan is complete. The crl event is last; it completes the
+// import and excludes older CRLs. Errors come from log.
 //
-// A delta CRL only adds. Its removeFromCRL waits for the next complete CRL, which lifts the hold by omitting it.
+// A delta CRL only adds. Its removeFromCRL waits for the next complete CRL, which lifts the hold by
+// omitting it.
 func (in *CheckedCRL) Plan(log Log, limit int) (*Plan, error) {
 	p := &Plan{}
 	listed := make(map[trust.Subject]bool) // certificates on hold or in doubt that the CRL still lists
@@ -68,7 +71,8 @@ func (in *CheckedCRL) Plan(log Log, limit int) (*Plan, error) {
 	return p, nil
 }
 
-// liftOmitted adds the events that lift the holds and doubts that are not listed. It returns errFull if they exceed limit.
+// liftOmitted adds the events that lift the holds and doubts that are not listed. It returns
+// errFull if they exceed limit.
 func (in *CheckedCRL) liftOmitted(p *Plan, log Log, listed map[trust.Subject]bool, limit int) error {
 	return log.Certificates(func(s trust.Subject, entries []statuslog.Entry) error {
 		if listed[s] || !in.liftable(s, entries) {
@@ -125,7 +129,8 @@ func (in *CheckedCRL) lift(subject trust.Subject) statuslog.Event {
 	}
 }
 
-// StatusOf maps a CRL reason to a status. A reason that does not rule out key compromise, or a missing one, maps to 吊销 (revoked).
+// StatusOf maps a CRL reason to a status. A reason that does not rule out key compromise, or a
+// missing one, maps to 吊销 (revoked).
 func StatusOf(r certs.Reason) statuslog.Status {
 	switch r {
 	case certs.CertificateHold:
@@ -172,8 +177,8 @@ func (p *Plan) add(e statuslog.Event, c change) {
 	p.Events = append(p.Events, e)
 }
 
-// compare returns the event to append and its effect. A final status never improves: the earlier date wins, and 吊销 overrides all
-// others.
+// compare returns the event to append and its effect. A final status never improves: the earlier
+// date wins, and 吊销 overrides all others.
 func (in *CheckedCRL) compare(event statuslog.Event, entries []statuslog.Entry) (statuslog.Event, change) {
 	have := statuslog.Fold(entries, in.at)
 	switch {
@@ -220,14 +225,16 @@ func (in *CheckedCRL) compare(event statuslog.Event, entries []statuslog.Entry) 
 	return event, changed
 }
 
-// onHold reports whether a CRL of this series put the certificate on hold, or the series inherits the hold.
+// onHold reports whether a CRL of this series put the certificate on hold, or the series inherits
+// the hold.
 func (in *CheckedCRL) onHold(entries []statuslog.Entry) bool {
 	have := statuslog.Fold(entries, in.at)
 	return have.Status == statuslog.StatusSuspended && (in.supersedes(have.Entry) || in.inherits(have.Entry))
 }
 
-// liftable reports whether the CRL makes the certificate valid by omitting it: it is on hold, or in doubt and covered by this CRL. A
-// thief of the operator's key chooses the tag, so a CRL also settles doubts about the listed certificates that it covers, under any tag.
+// liftable reports whether the CRL makes the certificate valid by omitting it: it is on hold, or in
+// doubt and covered by this CRL. A thief of the operator's key chooses the tag, so a CRL also
+// settles doubts about the listed certificates that it covers, under any tag.
 func (in *CheckedCRL) liftable(s trust.Subject, entries []statuslog.Entry) bool {
 	have := statuslog.Fold(entries, in.at)
 	// an older CRL cannot know of it

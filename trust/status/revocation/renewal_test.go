@@ -13,7 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// respelled renews the CA's certificate with the same key, and the same name in another string type and letter case.
+// respelled renews the CA's certificate with the same key, and the same name in another string type
+// and letter case.
 func (w *world) respelled() *certs.Certificate {
 	w.t.Helper()
 	printable := []byte("\x13\x06CRL CA")
@@ -27,7 +28,8 @@ func (w *world) respelled() *certs.Certificate {
 	return &ca
 }
 
-// A CRL may encode its issuer in another string type. Its revocations are found under any spelling of the name.
+// A CRL may encode its issuer in another string type. Its revocations are found under any spelling
+// of the name.
 func TestOtherSpelling(t *testing.T) {
 	w := newWorld(t)
 	der, err := certs.MakeCRL(w.template(now-hour, entry(1, certs.KeyCompromise, now-9*hour)), w.respelled(), w.key)
@@ -49,8 +51,8 @@ func TestOtherSpelling(t *testing.T) {
 	w.take(w.make(w.template(now, entry(1, certs.KeyCompromise, now-9*hour))), 100) // one series, however it is spelled
 }
 
-// TestTwoKeys: a CA with two keys under one name keeps a list for each. Neither lifts the holds of the other, and each has numbers
-// of its own.
+// TestTwoKeys: a CA with two keys under one name keeps a list for each. Neither lifts the holds of
+// the other, and each has numbers of its own.
 func TestTwoKeys(t *testing.T) {
 	w := newWorld(t)
 	second := *w
@@ -168,7 +170,8 @@ func TestAuthorityCannotBlockTheImportsOfAnother(t *testing.T) {
 	}
 }
 
-// The owner of a subordinate CA creates a CA with the name of another authority's CA. Its CRL would name the same certificates.
+// The owner of a subordinate CA creates a CA with the name of another authority's CA. Its CRL would
+// name the same certificates.
 func TestNamesakeOfAHigherCA(t *testing.T) {
 	w := newWorld(t)
 	namesake := newWorld(t)

@@ -235,7 +235,8 @@ func TestImport(t *testing.T) {
 		t.Errorf("the same again: %d events, want none", len(again.Events))
 	}
 
-	// 2 is no longer on hold, 3 is final, 1 was compromised, 4 has a milder reason, and 5 is no longer listed.
+	// 2 is no longer on hold, 3 is final, 1 was compromised, 4 has a milder reason, and 5 is no
+	// longer listed.
 	w.log.appendAs(police, statuslog.Event{
 		Kind:      statuslog.KindCertificate,
 		Subject:   statuslog.CertificateSubject(w.ca.Subject(), serial(9)),
@@ -422,7 +423,8 @@ func TestUnreadableLog(t *testing.T) {
 	}
 }
 
-// Importing random CRLs whole, in pages, or with interruptions gives the same statuses, which are consistent with the CRLs.
+// Importing random CRLs whole, in pages, or with interruptions gives the same statuses, which are
+// consistent with the CRLs.
 func TestPagedAndInterruptedImports(t *testing.T) {
 	reasons := []certs.Reason{
 		certs.Unspecified, certs.KeyCompromise, certs.Superseded, certs.CessationOfOperation,

@@ -8,17 +8,20 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A Statement is an event with what its writer knows of the licence's names. Without any of that, it implies nothing.
+// A Statement is an event with what its writer knows of the licence's names. Without any of that,
+// it implies nothing.
 type Statement struct {
 	statuslog.Event
-	// the identifier or local name of the licence: the event's subject, or what the affirmed file or the issuance shows
+	// the identifier or local name of the licence: the event's subject, or what the affirmed file
+	// or the issuance shows
 	Name string
 	// the local name beside an identifier
 	Local string
 	// when that version takes effect; zero: it has
 	Start trust.Time
 
-	// Linked is the licence of a file, or of a code that is named by its handle: the one of its affirmation, or else its local name.
+	// Linked is the licence of a file, or of a code that is named by its handle: the one of its
+	// affirmation, or else its local name.
 	Linked *trust.Subject
 	Own    statuslog.State // of the event's subject, if there is Linked
 }
@@ -38,10 +41,12 @@ var ErrTooMany = trust.Refuse(
 	statuslog.MaxEvents,
 )
 
-// Expand returns the events of the statements in their order, then the events that they imply, and each warning once. The result depends
-// only on the arguments, and has a time only where a statement has one.
+// Expand returns the events of the statements in their order, then the events that they imply, and
+// each warning once. The result depends only on the arguments, and has a time only where a
+// statement has one.
 //
-// A batch cannot have two events with one subject and time. Of such a pair, the graver one takes the place of the first.
+// A batch cannot have two events with one subject and time. Of such a pair, the graver one takes
+// the place of the first.
 //
 // Refusals: ErrTooMany; Contradiction for an affirmation that would lift a status; those of log.
 func Expand(statements []Statement, log Log, now trust.Time) (events []statuslog.Event, warnings []string, _ error) {
@@ -226,7 +231,8 @@ func (x *expansion) link(i int, s *Statement, licence trust.Subject, own statusl
 	return nil
 }
 
-// checkUnbound refuses to move a link away from the local name of a licence, if that would lift a status from its files.
+// checkUnbound refuses to move a link away from the local name of a licence, if that would lift a
+// status from its files.
 func (x *expansion) checkUnbound(licence statuslog.State) error {
 	if licence.Licence == nil {
 		return nil
@@ -286,8 +292,8 @@ func (x *expansion) local(s *Statement, version int, own statuslog.State) error 
 	return nil
 }
 
-// linked adds the events for the licence of a file or a code, and for the local name to which that licence is linked. A superseded
-// version has left the name to its successor.
+// linked adds the events for the licence of a file or a code, and for the local name to which that
+// licence is linked. A superseded version has left the name to its successor.
 func (x *expansion) linked(s *Statement) error {
 	licence, err := x.log.State(*s.Linked)
 	if err != nil {
@@ -307,8 +313,8 @@ func (x *expansion) linked(s *Statement) error {
 	return err
 }
 
-// passOn adds the event that s implies for a name of its licence, which is in the given state. A superseded file was replaced by another,
-// and no longer stands for the licence.
+// passOn adds the event that s implies for a name of its licence, which is in the given state. A
+// superseded file was replaced by another, and no longer stands for the licence.
 func (x *expansion) passOn(s *Statement, name trust.Subject, state statuslog.State, source string) {
 	e := statuslog.Event{Subject: name, Status: s.Status, Reason: s.Reason, Effective: s.Effective, SourceCode: source}
 

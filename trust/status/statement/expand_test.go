@@ -69,8 +69,8 @@ func (l *log) Named(name string) (trust.Subject, statuslog.State, error) {
 	return trust.Subject{}, statuslog.State{}, errors.New("an unknown name")
 }
 
-// read reads NAME=VERB. "+L" or "+M" after the name adds a local name. The verb is a status, or affirm, issue, correct or future.
-// The verbs late and correct-late state valid from two requests before.
+// read reads NAME=VERB. "+L" or "+M" after the name adds a local name. The verb is a status, or affirm,
+// issue, correct or future. The verbs late and correct-late state valid from two requests before.
 func (l *log) read(text string, now trust.Time) (s statement.Statement) {
 	name, verb, _ := strings.Cut(text, "=")
 	name, local, _ := strings.Cut(name, "+")
@@ -111,7 +111,8 @@ func (l *log) read(text string, now trust.Time) (s statement.Statement) {
 	return s
 }
 
-// play sends requests, which have statements separated by commas. It returns the statuses, and what the last request was told.
+// play sends requests, which have statements separated by commas. It returns the statuses, and what
+// the last request was told.
 func play(t *testing.T, story string) (statuses string, told []string) {
 	l := new(log)
 	for request := range strings.FieldsSeq(story) {

@@ -1,12 +1,15 @@
-// Package statement derives the log events that one statement of an authority, such as "this licence is revoked", implies.
+// Package statement derives the log events that one statement of an authority, such as "this
+// licence is revoked", implies.
 //
-// A licence can be presented under several names: each version of its identifier (证照标识), its local name (the number that the authority
-// gave it), and the signed bytes of each of its files. The log stores only digests of names, and a verifier cannot derive one from another.
-// A revocation under one name would leave the licence valid under the others, so every writer states a status under all the names that it
-// knows, and links them.
+// A licence can be presented under several names: each version of its identifier (证照标识), its
+// local name (the number that the authority gave it), and the signed bytes of each of its files.
+// The log stores only digests of names, and a verifier cannot derive one from another. A revocation
+// under one name would leave the licence valid under the others, so every writer states a status
+// under all the names that it knows, and links them.
 //
-// Expand applies the rules to a request. The connector, which compares an authority's database with the log name by name, calls the single
-// rules. See "One status under all names" in docs/formats/writers.md.
+// Expand applies the rules to a request. The connector, which compares an authority's database with
+// the log name by name, calls the single rules. See "One status under all names" in
+// docs/formats/writers.md.
 package statement
 
 import (
@@ -31,7 +34,8 @@ func Version(name string) int {
 // laterVersion matches a 证照标识 with a version above 001, also one that breaks the standard.
 var laterVersion = regexp.MustCompile(`1\.2\.156\.3005\.2\..*\.(00[2-9]|0[1-9]\d|[1-9]\d\d)\.?.$`)
 
-// HidesLower reports whether name has a version above 001 and breaks the standard, so that Lower cannot derive the others.
+// HidesLower reports whether name has a version above 001 and breaks the standard, so that Lower
+// cannot derive the others.
 func HidesLower(name string) bool {
 	return strings.Contains(name, identifier.Root) && Version(name) == 0 && laterVersion.MatchString(name)
 }
@@ -48,13 +52,14 @@ func Lower(name string) (lower []string) {
 	return lower
 }
 
-// Replaces reports whether a version with a status and a start, which may be zero, has taken the place of the lower ones. Until then it
-// supersedes none of them, and leaves their local name alone.
+// Replaces reports whether a version with a status and a start, which may be zero, has taken the place
+// of the lower ones. Until then it supersedes none of them, and leaves their local name alone.
 func Replaces(status statuslog.Status, start, now trust.Time) bool {
 	return status != statuslog.StatusNotActive && start <= now
 }
 
-// LocalName returns the local name of an authority's licence with a 证照标识 and a local number. The error quotes neither.
+// LocalName returns the local name of an authority's licence with a 证照标识 and a local number.
+// The error quotes neither.
 func LocalName(id, authority, number string) (string, error) {
 	licence, _, err := identifier.ParseLicence(identifier.Canonical(id))
 	if err != nil {
@@ -68,7 +73,8 @@ func LocalName(id, authority, number string) (string, error) {
 	return name, identifier.Check(name)
 }
 
-// LocalNumber returns the 证照编号 that claims show beside a 证照标识, or "" if it cannot be part of a local name.
+// LocalNumber returns the 证照编号 that claims show beside a 证照标识, or "" if it cannot be part
+// of a local name.
 func LocalNumber(id, authority string, face []credential.Claim) string {
 	number, _ := credential.ValueIn(face, fields.Number)
 	if _, err := LocalName(id, authority, number); err != nil {
@@ -84,13 +90,15 @@ const (
 	fromFile    = "of-file"
 )
 
-// SourceCode returns the source code of the event that a version implies for its local name. A writer may put a prefix before it.
+// SourceCode returns the source code of the event that a version implies for its local name. A
+// writer may put a prefix before it.
 func SourceCode(version int) string { return fmt.Sprintf("%s%03d", fromVersion, version) }
 
 // OfVersion reports whether e is the copy, under a local name, of an event about a 证照标识.
 func OfVersion(e statuslog.Entry) bool { return strings.Contains(e.SourceCode, fromVersion) }
 
-// versionOf returns the version that gave a local name its state, or 0 if none did or a file passed the state on.
+// versionOf returns the version that gave a local name its state, or 0 if none did or a file passed
+// the state on.
 func versionOf(local statuslog.State) (version int) {
 	if local.Entry != nil {
 		_, digits, _ := strings.Cut(local.Entry.SourceCode, fromVersion)
@@ -100,10 +108,12 @@ func versionOf(local statuslog.State) (version int) {
 	return version
 }
 
-// AppliesToLocalName reports whether a new event about a version also belongs under its local name. own and local are the states under both names.
+// AppliesToLocalName reports whether a new event about a version also belongs under its local name.
+// own and local are the states under both names.
 //
-// Versions may share a local name, which then follows the highest. If it has a final status from a lower version, or from this one and e is a
-// correction that ends its final status, the event under the local name must reverse that status, and corrects names it.
+// Versions may share a local name, which then follows the highest. If it has a final status from a
+// lower version, or from this one and e is a correction that ends its final status, the event under
+// the local name must reverse that status, and corrects names it.
 func AppliesToLocalName(
 	e statuslog.Event,
 	version int,
@@ -127,11 +137,12 @@ func staysFinal(s statuslog.State, e statuslog.Event) bool {
 	return s.Final && (s.Several || e.Corrects == nil || *e.Corrects != s.Entry.Ref)
 }
 
-// Pin returns the event that a name in state s needs before a file is linked to it, or nil. local, which may be nil, is the local name
-// beside a 证照标识.
+// Pin returns the event that a name in state s needs before a file is linked to it, or nil. local,
+// which may be nil, is the local name beside a 证照标识.
 //
-// The reader of a file finds only the subjects that the links name, and writers keep the subject key of earlier events. With a first event,
-// a new key therefore cannot move the licence's events elsewhere. No event is earlier than a pin, so it lifts nothing.
+// The reader of a file finds only the subjects that the links name, and writers keep the subject
+// key of earlier events. With a first event, a new key therefore cannot move the licence's events
+// elsewhere. No event is earlier than a pin, so it lifts nothing.
 func Pin(name trust.Subject, s statuslog.State, local *trust.Subject) *statuslog.Event {
 	if s.Entry != nil && (local == nil || (s.Licence != nil && *s.Licence == *local && s.VoidLink == nil)) {
 		return nil
@@ -152,13 +163,14 @@ func IsPin(e *statuslog.Entry) bool {
 	return e.Effective == statuslog.FirstEffective && e.SourceCode == fromFile
 }
 
-// KeepsLinks reports whether the files of a licence with a status must stay linked to it. A link to another licence would lift the status.
+// KeepsLinks reports whether the files of a licence with a status must stay linked to it. A link to
+// another licence would lift the status.
 func KeepsLinks(status statuslog.Status) bool {
 	return adverse(status) && status != statuslog.StatusSuperseded && status != statuslog.StatusOther
 }
 
-// KeepsLocalLink is KeepsLinks for the state of the local name to which a 证照标识 is linked. The copy of an event about some 证照标识 binds nothing,
-// because the files do not have that status.
+// KeepsLocalLink is KeepsLinks for the state of the local name to which a 证照标识 is linked. The
+// copy of an event about some 证照标识 binds nothing, because the files do not have that status.
 func KeepsLocalLink(local statuslog.State) bool {
 	return KeepsLinks(local.Status) && !OfVersion(*local.Entry)
 }

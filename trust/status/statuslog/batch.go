@@ -32,7 +32,8 @@ type protectedMap struct {
 	Type      string `cbor:"16,keyasint"`
 }
 
-// signedPrefix returns the input of the signature (RFC 9052, section 4.4) up to the content of the payload.
+// signedPrefix returns the input of the signature (RFC 9052, section 4.4) up to the content of the
+// payload.
 func signedPrefix(protected, payload []byte) []byte {
 	b := append(make([]byte, 0, 160), majorArray|4, majorText|10)
 	b = append(b, "Signature1"...)
@@ -41,8 +42,8 @@ func signedPrefix(protected, payload []byte) []byte {
 	return appendHead(b, majorBytes, uint64(len(payload)))
 }
 
-// Sign validates b like ReadBatch and returns its signed form. Each call gives a different signature, so a retry must resend the same
-// bytes.
+// Sign validates b like ReadBatch and returns its signed form. Each call gives a different
+// signature, so a retry must resend the same bytes.
 func (b *Batch) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
 	if key == nil {
 		return nil, errors.New("signing a status batch: no key was set")
@@ -72,7 +73,8 @@ func (b *Batch) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
 	return signed, nil
 }
 
-// A SignedBatch is a parsed batch: well-formed but not verified. KeyID is the key that it claims to be signed with.
+// A SignedBatch is a parsed batch: well-formed but not verified. KeyID is the key that it claims to
+// be signed with.
 type SignedBatch struct {
 	Batch
 	KeyID  trust.KeyID
@@ -83,8 +85,9 @@ type SignedBatch struct {
 	offsets                       []uint32 // see EventSpan
 }
 
-// ReadBatch parses and validates a signed batch. It does not verify the signature. Every error is a refusal. Raw and Verify refer
-// to signed, which must not change while they are used; the other fields are independent of it.
+// ReadBatch parses and validates a signed batch. It does not verify the signature. Every error is a
+// refusal. Raw and Verify refer to signed, which must not change while they are used; the other
+// fields are independent of it.
 func ReadBatch(signed []byte) (*SignedBatch, error) {
 	if len(signed) > MaxBatchBytes {
 		return nil, trust.Refuse(trust.TooLarge, "status batch of %d bytes, want at most %d",
@@ -149,8 +152,8 @@ func decodeSigned(signed []byte) (*SignedBatch, error) {
 	}, nil
 }
 
-// Verify reports whether the batch names key and is signed with it. A Counter decides whether that key may sign for the authority.
-// Verify is safe for concurrent use.
+// Verify reports whether the batch names key and is signed with it. A Counter decides whether that
+// key may sign for the authority. Verify is safe for concurrent use.
 func (s *SignedBatch) Verify(key *sm2sig.PublicKey) bool {
 	probe.Note(probe.Signature, s.Raw)
 	return key != nil &&
@@ -175,14 +178,16 @@ func (s *SignedBatch) Entries(position uint64, recorded trust.Time) []Entry {
 	return entries
 }
 
-// A VerifiedBatch is a batch whose signature this process has verified. Only SignedBatch.VerifyUnder creates one.
+// A VerifiedBatch is a batch whose signature this process has verified. Only
+// SignedBatch.VerifyUnder creates one.
 type VerifiedBatch struct{ raw []byte }
 
 // Raw returns the signed bytes.
 func (v VerifiedBatch) Raw() []byte { return v.raw }
 
-// VerifyUnder verifies the signature with the key that l lists for the batch's signer. It ignores the key's span, because the batch has no
-// position yet. Refusals: UnknownAuthority, UnknownKey, BadSignature.
+// VerifyUnder verifies the signature with the key that l lists for the batch's signer. It ignores
+// the key's span, because the batch has no position yet. Refusals: UnknownAuthority, UnknownKey,
+// BadSignature.
 func (s *SignedBatch) VerifyUnder(l *list.List) (VerifiedBatch, error) {
 	var keys []list.StatusKey
 	known := s.Authority == DisputeAuthority || s.Authority == CRLAuthority

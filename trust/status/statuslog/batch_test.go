@@ -133,8 +133,8 @@ func TestBatchRoundTrip(t *testing.T) {
 	}
 }
 
-// TestPayloadBytes pins the encoding: a change here is a change of the format. The bytes were written by hand from
-// docs/formats/writers.md.
+// TestPayloadBytes pins the encoding: a change here is a change of the format. The bytes were
+// written by hand from docs/formats/writers.md.
 func TestPayloadBytes(t *testing.T) {
 	b := &Batch{
 		Province:  "310000",

@@ -47,7 +47,8 @@ func (s *SignedBatch) Meta(position uint64) LeafMeta {
 	}
 }
 
-// A Gap reports that the leaf at Position counts, but that its authority's batches Expected to Got − 1 are withheld or do not count.
+// A Gap reports that the leaf at Position counts, but that its authority's batches Expected to Got
+// − 1 are withheld or do not count.
 type Gap struct {
 	Authority string
 	Position  uint64
@@ -55,7 +56,8 @@ type Gap struct {
 	Got       uint64
 }
 
-// A Counter decides which leaves of a log count under one trust list. It depends on nothing else and is not safe for concurrent use.
+// A Counter decides which leaves of a log count under one trust list. It depends on nothing else
+// and is not safe for concurrent use.
 type Counter struct {
 	province trust.Province
 	keys     map[signer]listedKey
@@ -75,8 +77,9 @@ type listedKey struct {
 	spans []list.KeySpan
 }
 
-// CounterOf returns a counter that knows only key ids, so Key and Signer return nil keys. It resumes from last, the result of Last
-// under the same list. Under a different list, pass nil and count from the first leaf.
+// CounterOf returns a counter that knows only key ids, so Key and Signer return nil keys. It
+// resumes from last, the result of Last under the same list. Under a different list, pass nil and
+// count from the first leaf.
 func CounterOf(s *list.Signers, last map[string]uint64) *Counter {
 	c := &Counter{
 		province: s.Province,
@@ -137,7 +140,8 @@ func (c *Counter) addSpan(authority string, key *sm2sig.PublicKey, k list.KeySpa
 	c.keys[who] = listedKey{key: key, spans: append(held.spans, k)}
 }
 
-// Key returns the key that must have signed the leaf, or the reason why there is none. It ignores numbers and does not change c.
+// Key returns the key that must have signed the leaf, or the reason why there is none. It ignores
+// numbers and does not change c.
 func (c *Counter) Key(m LeafMeta) (*sm2sig.PublicKey, Why) {
 	listed, why := c.listed(m)
 	if why != Counts {
@@ -153,8 +157,8 @@ func (c *Counter) Key(m LeafMeta) (*sm2sig.PublicKey, Why) {
 	return nil, OutsideSpan
 }
 
-// CheckSigner is like Key but returns a refusal: ForeignProvince, UnknownAuthority or UnknownKey. The error also wraps
-// list.ErrOutsideSpan if the key is listed for other positions.
+// CheckSigner is like Key but returns a refusal: ForeignProvince, UnknownAuthority or UnknownKey.
+// The error also wraps list.ErrOutsideSpan if the key is listed for other positions.
 func (c *Counter) CheckSigner(m LeafMeta) error {
 	switch _, why := c.Key(m); why {
 	case Counts:
@@ -175,8 +179,8 @@ func (c *Counter) CheckSigner(m LeafMeta) error {
 		m.KeyID.Short(), m.Authority)
 }
 
-// Signer returns the key that the list gives the leaf's signer at any position, or nil. Keys are never removed from lists, so nil means
-// that no honest cluster has accepted the leaf.
+// Signer returns the key that the list gives the leaf's signer at any position, or nil. Keys are
+// never removed from lists, so nil means that no honest cluster has accepted the leaf.
 func (c *Counter) Signer(m LeafMeta) *sm2sig.PublicKey {
 	listed, _ := c.listed(m)
 	return listed.key
@@ -212,8 +216,8 @@ func (c *Counter) listed(m LeafMeta) (listedKey, Why) {
 	return listed, Counts
 }
 
-// Next reports whether the next leaf counts, and if not, why. Pass each leaf once, in log order, and only if its signature has been
-// verified under the key that Key returns.
+// Next reports whether the next leaf counts, and if not, why. Pass each leaf once, in log order,
+// and only if its signature has been verified under the key that Key returns.
 func (c *Counter) Next(m LeafMeta) (counts bool, why Why) {
 	if _, why := c.Key(m); why != Counts {
 		return false, why
@@ -232,7 +236,8 @@ func (c *Counter) Next(m LeafMeta) (counts bool, why Why) {
 	return true, Counts
 }
 
-// Last returns the number of each authority's last counting leaf. Together with the list, this is the whole state of a counter.
+// Last returns the number of each authority's last counting leaf. Together with the list, this is
+// the whole state of a counter.
 func (c *Counter) Last() map[string]uint64 { return maps.Clone(c.last) }
 
 // Expected returns the number that the authority's next batch should have.

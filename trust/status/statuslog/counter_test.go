@@ -13,8 +13,8 @@ import (
 
 func until(n uint64) *uint64 { return &n }
 
-// counterList has an authority that signs by itself (A, two anchors), one that the operator signs for (B), and one
-// that first had the operator sign and then got a key (C).
+// counterList has an authority that signs by itself (A, two anchors), one that the operator signs
+// for (B), and one that first had the operator sign and then got a key (C).
 func counterList(own, renewed, operator, late *sm2sig.PublicKey) *list.List {
 	return &list.List{
 		Province: "310000",
@@ -154,8 +154,9 @@ func TestCounterNumbers(t *testing.T) {
 	}
 }
 
-// TestClosingASpanUndoesAThief: a thief's batch with a huge number blocks the authority until the list closes the
-// span of the stolen key before it; counted anew, the authority's later batches are all there.
+// TestClosingASpanUndoesAThief: a thief's batch with a huge number blocks the authority until the
+// list closes the span of the stolen key before it; counted anew, the authority's later batches are
+// all there.
 func TestClosingASpanUndoesAThief(t *testing.T) {
 	stolen := newKey(t).Public()
 	fresh := newKey(t).Public()

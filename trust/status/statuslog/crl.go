@@ -7,11 +7,13 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// CRLAuthority is the authority of all events from CRLs. The province's operator signs them after a node has verified the CRL, so they
-// do not depend on the authority that delivered it. The leading space keeps the name out of trust lists.
+// CRLAuthority is the authority of all events from CRLs. The province's operator signs them after a
+// node has verified the CRL, so they do not depend on the authority that delivered it. The leading
+// space keeps the name out of trust lists.
 const CRLAuthority = " crls"
 
-// checkCRLAuthority keeps the events from CRLs apart from those of authorities. It validates the event with index i.
+// checkCRLAuthority keeps the events from CRLs apart from those of authorities. It validates the
+// event with index i.
 func (b *Batch) checkCRLAuthority(i int) error {
 	switch kind := b.Events[i].Kind; {
 	case b.Authority != CRLAuthority && kind == KindCRL:
@@ -27,9 +29,10 @@ func (b *Batch) checkCRLAuthority(i int) error {
 	return nil
 }
 
-// CheckCRLFollows checks that a crl event may follow the previous one for the same CA. A CRL follows itself. Refusals: Rollback (a
-// lower number, no number after a numbered CRL, or an earlier this-update) and Equivocation (a different CRL with the same number or,
-// without numbers, the same time). The number 0 may repeat, because the national roots give it to all their CRLs.
+// CheckCRLFollows checks that a crl event may follow the previous one for the same CA. A CRL
+// follows itself. Refusals: Rollback (a lower number, no number after a numbered CRL, or an earlier
+// this-update) and Equivocation (a different CRL with the same number or, without numbers, the same
+// time). The number 0 may repeat, because the national roots give it to all their CRLs.
 func CheckCRLFollows(before, next *Event) error {
 	number := CompareCRLNumbers(before.SourceCode, next.SourceCode)
 	same := before.Reason == next.Reason && before.Effective == next.Effective && before.Expires == next.Expires

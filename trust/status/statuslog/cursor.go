@@ -22,7 +22,8 @@ const (
 	cborTrue  = 0xf5
 )
 
-// A cursor reads deterministic CBOR (RFC 8949, section 4.2.1) without copying it. A failure is sticky and makes all results meaningless.
+// A cursor reads deterministic CBOR (RFC 8949, section 4.2.1) without copying it. A failure is
+// sticky and makes all results meaningless.
 type cursor struct {
 	input  []byte
 	at     int
@@ -54,7 +55,8 @@ func (c *cursor) expect(b byte) *cursor {
 	return c
 }
 
-// argument reads the head of a data item. The argument must have its shortest form and be at most limit.
+// argument reads the head of a data item. The argument must have its shortest form and be at most
+// limit.
 func (c *cursor) argument(major byte, limit uint64) uint64 {
 	var n, least uint64
 	size := 0

@@ -6,11 +6,12 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// DisputeAuthority is the authority of all batches of disputes. The province's operator signs them, even if the issuer signs its own
-// batches. The leading space keeps the name out of trust lists.
+// DisputeAuthority is the authority of all batches of disputes. The province's operator signs them,
+// even if the issuer signs its own batches. The leading space keeps the name out of trust lists.
 const DisputeAuthority = " disputes"
 
-// DisputeEvent returns an event that flags a credential as disputed or removes the flag. The signer sets its effective time.
+// DisputeEvent returns an event that flags a credential as disputed or removes the flag. The signer
+// sets its effective time.
 func DisputeEvent(credential trust.Subject, disputed bool) Event {
 	if disputed {
 		return Event{Kind: KindDispute, Subject: credential, Status: StatusDisputed}
@@ -19,8 +20,8 @@ func DisputeEvent(credential trust.Subject, disputed bool) Event {
 	return Event{Kind: KindDispute, Subject: credential, Status: StatusSettled}
 }
 
-// DisputedSince returns the start of the dispute that is open at time at, or zero. The entries are the counting events of kind dispute
-// about one credential, in log order. Repeated events have no effect.
+// DisputedSince returns the start of the dispute that is open at time at, or zero. The entries are the
+// counting events of kind dispute about one credential, in log order. Repeated events have no effect.
 func DisputedSince(entries []Entry, at trust.Time) (since trust.Time) {
 	for i := range entries {
 		switch e := &entries[i]; {

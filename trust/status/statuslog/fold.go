@@ -7,7 +7,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// NoEnd, 9999-12-31T23:59:59Z, is the Expires of a valid event that renews a licence as 长期. An event without Expires keeps the earlier end.
+// NoEnd, 9999-12-31T23:59:59Z, is the Expires of a valid event that renews a licence as 长期. An
+// event without Expires keeps the earlier end.
 const NoEnd = maxTime
 
 // A State is the status of one subject at one time, according to one authority.
@@ -20,36 +21,43 @@ type State struct {
 	Final bool
 	// it has more than one final event, so one correction does not reverse it
 	Several bool
-	// of the deciding final event, or else of the latest affirmation or valid event that has one; zero: 长期 or unknown
+	// of the deciding final event, or else of the latest affirmation or valid event that has one;
+	// zero: 长期 or unknown
 	Expires trust.Time
 	// the deciding event, in the slice passed to Fold; nil if Status is zero
 	Entry *Entry
 
-	// LastEnd is the valid event whose end counts unless the status is final, or nil. It may state that there is no end.
+	// LastEnd is the valid event whose end counts unless the status is final, or nil. It may state
+	// that there is no end.
 	LastEnd *Entry
-	// VoidEnd is the unsettled void entry with the earliest end, if that precedes Expires and the subject is valid or has no status. At applies it.
+	// VoidEnd is the unsettled void entry with the earliest end, if that precedes Expires and the
+	// subject is valid or has no status. At applies it.
 	VoidEnd *Entry
-	// Successor is named by the last 转出 or re-issue, and is cleared when the subject becomes valid again. A transfer is pending until the
-	// other province names this subject. Until then the old credential is neither valid nor invalid.
+	// Successor is named by the last 转出 or re-issue, and is cleared when the subject becomes
+	// valid again. A transfer is pending until the other province names this subject. Until then
+	// the old credential is neither valid nor invalid.
 	Successor *Link
 	// Predecessor is taken from the latest effective event that names one.
 	Predecessor *Link
-	// Licence is taken from the last event that names one. A later one without a licence does not undo the link.
+	// Licence is taken from the last event that names one. A later one without a licence does not
+	// undo the link.
 	Licence *trust.Subject
-	// VoidLink is the first void entry that names another licence, and that no later link has replaced. It leaves files in doubt, but does
-	// not change Status.
+	// VoidLink is the first void entry that names another licence, and that no later link has
+	// replaced. It leaves files in doubt, but does not change Status.
 	VoidLink *Entry
 }
 
-// Fold returns the state at time at. The entries must be in log order, must count (see Counter) or be void, and must share
-// authority, kind and subject.
+// Fold returns the state at time at. The entries must be in log order, must count (see Counter) or
+// be void, and must share authority, kind and subject.
 //
-// An event applies from its effective time; its recorded time is ignored. A final event prevails unless a later event corrects it.
-// Otherwise a later event replaces an earlier one. A backdated event is the exception: it applies only if it ends a valid status. So a
-// late 有效 does not lift a newer 暂扣, but a backdated 暂扣 applies. docs/spec.md has the full rule.
+// An event applies from its effective time; its recorded time is ignored. A final event prevails
+// unless a later event corrects it. Otherwise a later event replaces an earlier one. A backdated
+// event is the exception: it applies only if it ends a valid status. So a late 有效 does not lift a
+// newer 暂扣, but a backdated 暂扣 applies. docs/spec.md has the full rule.
 //
-// A subject that would be valid or without a status is StatusInDoubt if it has an adverse void entry that the valid event does not settle.
-// Fold does not judge whether an end has passed; State.At does.
+// A subject that would be valid or without a status is StatusInDoubt if it has an adverse void
+// entry that the valid event does not settle. Fold does not judge whether an end has passed;
+// State.At does.
 func Fold(entries []Entry, at trust.Time) State {
 	var standing, final, theft, expiring, descending, linking *Entry
 	var successor *Link
@@ -153,7 +161,8 @@ func Fold(entries []Entry, at trust.Time) State {
 	return state
 }
 
-// At returns s with its ends judged at time at. A valid subject is StatusExpired after Expires, and otherwise StatusInDoubt after a void end.
+// At returns s with its ends judged at time at. A valid subject is StatusExpired after Expires, and
+// otherwise StatusInDoubt after a void end.
 func (s State) At(at trust.Time) State {
 	switch {
 	case s.Status == StatusValid && !s.Expires.IsZero() && at > s.Expires:
@@ -168,7 +177,8 @@ func (s State) At(at trust.Time) State {
 	return s
 }
 
-// Doubt returns the void entry that leaves the subject or its files in doubt, now or after its end. It returns nil if there is none.
+// Doubt returns the void entry that leaves the subject or its files in doubt, now or after its end.
+// It returns nil if there is none.
 func (s State) Doubt() *Entry {
 	switch s.Status {
 	case StatusInDoubt:
@@ -180,7 +190,8 @@ func (s State) Doubt() *Entry {
 	return nil
 }
 
-// voidLink returns State.VoidLink. linking has the link that counts, and standing the status. Either may be nil.
+// voidLink returns State.VoidLink. linking has the link that counts, and standing the status.
+// Either may be nil.
 func voidLink(entries []Entry, linking, standing *Entry) *Entry {
 	for i := range entries {
 		switch e := &entries[i]; {
@@ -194,7 +205,8 @@ func voidLink(entries []Entry, linking, standing *Entry) *Entry {
 	return nil
 }
 
-// voidEnd returns State.VoidEnd. expiring is the entry that states the end that counts, or nil. end is that end, or zero.
+// voidEnd returns State.VoidEnd. expiring is the entry that states the end that counts, or nil. end
+// is that end, or zero.
 func voidEnd(entries []Entry, expiring *Entry, end, at trust.Time) (first *Entry) {
 	for i := range entries {
 		switch e := &entries[i]; {
@@ -210,7 +222,8 @@ func voidEnd(entries []Entry, expiring *Entry, end, at trust.Time) (first *Entry
 	return first
 }
 
-// unsettled returns the first adverse void entry that is effective at time at and that valid, which may be nil, does not settle.
+// unsettled returns the first adverse void entry that is effective at time at and that valid, which
+// may be nil, does not settle.
 func unsettled(entries []Entry, valid *Entry, at trust.Time) *Entry {
 	for i := range entries {
 		e := &entries[i]
@@ -222,8 +235,8 @@ func unsettled(entries []Entry, valid *Entry, at trust.Time) *Entry {
 	return nil
 }
 
-// Uncorrected returns the entries that no correction has reversed by time at. Folded at an earlier time, they give the status as it should
-// have been. The result may be entries itself.
+// Uncorrected returns the entries that no correction has reversed by time at. Folded at an earlier
+// time, they give the status as it should have been. The result may be entries itself.
 func Uncorrected(entries []Entry, at trust.Time) []Entry {
 	withdrawn := corrected(entries, at)
 	if withdrawn == nil {
@@ -240,8 +253,9 @@ func Uncorrected(entries []Entry, at trust.Time) []Entry {
 	return kept
 }
 
-// corrected marks the entries that are reversed by a correction effective at time at. A correction reverses only an earlier entry with
-// the same authority, kind and subject. Correcting a correction does not restore the original entry.
+// corrected marks the entries that are reversed by a correction effective at time at. A correction
+// reverses only an earlier entry with the same authority, kind and subject. Correcting a correction
+// does not restore the original entry.
 func corrected(entries []Entry, at trust.Time) map[int]bool {
 	var marked map[int]bool
 	for i := range entries {

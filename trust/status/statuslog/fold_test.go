@@ -8,7 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// ev returns an event with a status, an effective day and optionally the number, from 1, of the event that it corrects.
+// ev returns an event with a status, an effective day and optionally the number, from 1, of the
+// event that it corrects.
 func ev(s Status, from trust.Time, corrects ...int) Event {
 	e := Event{Kind: KindCredential, Subject: subjectOf(1), Status: s, Effective: from * day}
 	if len(corrects) > 0 {
@@ -274,8 +275,8 @@ func TestFoldExpires(t *testing.T) {
 	}
 }
 
-// For any order of events, an effective and uncorrected final event gives a final status. An uncorrected suspension excludes valid,
-// unless an event of the same or a later day follows it.
+// For any order of events, an effective and uncorrected final event gives a final status. An
+// uncorrected suspension excludes valid, unless an event of the same or a later day follows it.
 func TestFoldNeverReadsADoubtAsValid(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	statuses := []Status{
@@ -345,7 +346,8 @@ func TestFoldNeverReadsADoubtAsValid(t *testing.T) {
 	}
 }
 
-// A key can be stolen after its certificate was renewed. Only revoked stops the thief's backdated signatures.
+// A key can be stolen after its certificate was renewed. Only revoked stops the thief's backdated
+// signatures.
 func TestRevokedCertificatePrevails(t *testing.T) {
 	for kind, want := range map[Kind]Status{KindCertificate: StatusRevoked, KindCredential: StatusSuperseded} {
 		entries := []Entry{
@@ -375,7 +377,8 @@ func TestRenewalWithoutAnEnd(t *testing.T) {
 	}
 }
 
-// A reader folds the histories under all subject keys of a licence together. The unread events of an Overflow may have a revocation.
+// A reader folds the histories under all subject keys of a licence together. The unread events of
+// an Overflow may have a revocation.
 func TestOnlyAFinalEventReplacesAnOverflow(t *testing.T) {
 	for status, want := range map[Status]Status{
 		StatusValid:     StatusOther,

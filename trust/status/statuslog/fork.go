@@ -47,9 +47,10 @@ type Fork struct {
 	B     Inclusion `json:"b"` // in the log that the second head pins
 }
 
-// FindFork returns the first difference between two logs, or nil if one extends the other. A leaf's path yields the
-// root of all earlier leaves, so a binary search needs one leaf from each side per bit of the shorter log's size. FindFork returns the
-// errors of the sides and the refusals of Subtree.Verify.
+// FindFork returns the first difference between two logs, or nil if one extends the other. A leaf's
+// path yields the root of all earlier leaves, so a binary search needs one leaf from each side per
+// bit of the shorter log's size. FindFork returns the errors of the sides and the refusals of
+// Subtree.Verify.
 func FindFork(a, b LogSide) (*Fork, error) {
 	// the leaves before from are equal
 	from := uint64(0)
@@ -77,8 +78,8 @@ func FindFork(a, b LogSide) (*Fork, error) {
 	return nil, nil
 }
 
-// Check verifies that the fork proves a and b to be different logs. Refusals: Malformed (equal leaves, or paths that do not fit the
-// sizes), RootMismatch (a leaf is not in its log).
+// Check verifies that the fork proves a and b to be different logs. Refusals: Malformed (equal
+// leaves, or paths that do not fit the sizes), RootMismatch (a leaf is not in its log).
 func (f *Fork) Check(a, b national.LogState) error {
 	if string(f.A.Leaf) == string(f.B.Leaf) {
 		return trust.Refuse(trust.Malformed, "the two leaves at index %d are the same", f.Index)

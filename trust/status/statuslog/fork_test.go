@@ -24,7 +24,8 @@ func leavesOf(n int, mark string) (leaves [][]byte) {
 	return leaves
 }
 
-// FindFork needs one leaf from each log per bit of the shorter size. It finds nothing if one log extends the other.
+// FindFork needs one leaf from each log per bit of the shorter size. It finds nothing if one log
+// extends the other.
 func TestFindFork(t *testing.T) {
 	common := leavesOf(40, "a")
 	for _, test := range []struct{ common, a, b int }{

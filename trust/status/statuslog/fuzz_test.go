@@ -7,7 +7,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// FuzzReadBatch checks that every error is a refusal, and that an accepted batch is valid and encodes to the same bytes.
+// FuzzReadBatch checks that every error is a refusal, and that an accepted batch is valid and
+// encodes to the same bytes.
 func FuzzReadBatch(f *testing.F) {
 	key := newKey(f)
 	small := &Batch{

@@ -13,7 +13,8 @@ import (
 // HeartbeatType is the envelope's payload type of an issuer heartbeat.
 const HeartbeatType = "application/vnd.hutong.issuer-heartbeat+json"
 
-// HeartbeatVersion is the one payload version of an issuer heartbeat that this package reads and writes.
+// HeartbeatVersion is the one payload version of an issuer heartbeat that this package reads and
+// writes.
 const HeartbeatVersion = 1
 
 // MaxHeartbeatBytes bounds an enveloped issuer heartbeat.
@@ -21,13 +22,14 @@ const MaxHeartbeatBytes = 4 << 10
 
 var heartbeatFormat = dsse.Format{Name: "issuer heartbeat", PayloadType: HeartbeatType, MaxBytes: MaxHeartbeatBytes}
 
-// A Heartbeat is an authority's statement that the log has every change that its source had at Time (docs/formats/issuer-heartbeat.md). It
-// is never appended to the log.
+// A Heartbeat is an authority's statement that the log has every change that its source had at Time
+// (docs/formats/issuer-heartbeat.md). It is never appended to the log.
 type Heartbeat struct {
 	Version   int            `json:"formatVersion"` // 1
 	Province  trust.Province `json:"province"`
 	Authority string         `json:"authority"`
-	// Generation is the one that the authority's profile showed before the authority last compared its whole source with the log.
+	// Generation is the one that the authority's profile showed before the authority last compared
+	// its whole source with the log.
 	Generation uint64     `json:"generation"`
 	Time       trust.Time `json:"time"`  // when the read of the source began
 	Batch      uint64     `json:"batch"` // the highest batch number for which the sender has a receipt; 0: none
@@ -65,7 +67,8 @@ type SignedHeartbeat struct {
 	envelope *dsse.Envelope
 }
 
-// ReadHeartbeat parses an enveloped issuer heartbeat. Refusals: TooLarge, UnsupportedVersion, Malformed.
+// ReadHeartbeat parses an enveloped issuer heartbeat. Refusals: TooLarge, UnsupportedVersion,
+// Malformed.
 func ReadHeartbeat(raw []byte) (*SignedHeartbeat, error) {
 	s, envelope, err := dsse.Read(heartbeatFormat, raw, readHeartbeatPayload)
 	if err != nil {
@@ -84,8 +87,8 @@ func readHeartbeatPayload(payload []byte) (*Heartbeat, error) {
 	return s, s.Check()
 }
 
-// VerifyUnder returns the status key of the authority that signed s. It ignores the key's span; a Counter checks that. Refusal:
-// BadSignature.
+// VerifyUnder returns the status key of the authority that signed s. It ignores the key's span; a
+// Counter checks that. Refusal: BadSignature.
 func (s *SignedHeartbeat) VerifyUnder(l *list.List) (trust.KeyID, error) {
 	var keys []*sm2sig.PublicKey
 	for i := range l.Anchors {

@@ -12,12 +12,14 @@ type leafTriple struct {
 	Signed   []byte
 }
 
-// Marshal returns the leaf's bytes, which the tree hashes: the deterministic CBOR array [position, recorded, signed].
+// Marshal returns the leaf's bytes, which the tree hashes: the deterministic CBOR array [position,
+// recorded, signed].
 func (l Leaf) Marshal() []byte {
 	return encode(&leafTriple{Position: l.Position, Recorded: int64(l.Recorded), Signed: l.Signed})
 }
 
-// ReadLeaf parses a leaf, but not the batch in it. Signed is the end of b, not a copy. Every error is a refusal.
+// ReadLeaf parses a leaf, but not the batch in it. Signed is the end of b, not a copy. Every error
+// is a refusal.
 func ReadLeaf(b []byte) (Leaf, error) {
 	if len(b) > MaxLeafBytes {
 		return Leaf{}, trust.Refuse(trust.TooLarge, "leaf of %d bytes, want at most %d", len(b), MaxLeafBytes)

@@ -7,12 +7,14 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// MaxHistory bounds one authority's events about one subject, so that the authority cannot choose the price of a verdict. Beyond it a
-// cluster accepts only final events and corrections, and a reader uses Overflow. See docs/spec.md.
+// MaxHistory bounds one authority's events about one subject, so that the authority cannot choose
+// the price of a verdict. Beyond it a cluster accepts only final events and corrections, and a
+// reader uses Overflow. See docs/spec.md.
 const MaxHistory = 64
 
-// Overflow returns what a reader folds in place of a history with more than MaxHistory events. The status is StatusOther, unless the
-// last event is final: no correction can follow that one. Of a dispute only the last event counts. last may be nil if it is unknown.
+// Overflow returns what a reader folds in place of a history with more than MaxHistory events. The
+// status is StatusOther, unless the last event is final: no correction can follow that one. Of a
+// dispute only the last event counts. last may be nil if it is unknown.
 func Overflow(authority string, kind Kind, subject trust.Subject, first EventRef, last *Entry) []Entry {
 	entries := []Entry{{
 		Ref:       first,
@@ -38,7 +40,8 @@ const overflowCode = "too-many-events"
 // overflows reports whether e is the first entry of an Overflow.
 func (e *Entry) overflows() bool { return e.Recorded == FirstEffective && e.SourceCode == overflowCode }
 
-// HistoryLength returns the number of events that one authority's entries stand for. It is above MaxHistory for an Overflow.
+// HistoryLength returns the number of events that one authority's entries stand for. It is above
+// MaxHistory for an Overflow.
 func HistoryLength(entries []Entry) int {
 	n := 0
 	for i := range entries {

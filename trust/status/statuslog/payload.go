@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/cborversion"
 )
 
-// docs/spec.md has the CDDL of these maps. Required keys are always encoded, so decode detects a missing one.
+// docs/spec.md has the CDDL of these maps. Required keys are always encoded, so decode detects a
+// missing one.
 
 type batchMap struct {
 	Version   uint64     `cbor:"1,keyasint"`
@@ -50,7 +51,8 @@ type refPair struct {
 	Index    uint32
 }
 
-// The reader's bounds keep memory proportional to the input. The options are constant, so an error would fail every test.
+// The reader's bounds keep memory proportional to the input. The options are constant, so an error
+// would fail every test.
 var (
 	reader, _ = cbor.DecOptions{
 		DupMapKey:         cbor.DupMapKeyEnforcedAPF,

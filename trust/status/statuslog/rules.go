@@ -60,7 +60,8 @@ func (b *Batch) Check() error {
 	return b.checkContradictions()
 }
 
-// checkContradictions rejects two events with the same subject and effective time, because the intended status would be ambiguous.
+// checkContradictions rejects two events with the same subject and effective time, because the
+// intended status would be ambiguous.
 func (b *Batch) checkContradictions() error {
 	if distinctSubjects(b.Events) {
 		return nil
@@ -86,8 +87,9 @@ func (b *Batch) checkContradictions() error {
 	return nil
 }
 
-// distinctSubjects reports true only if all subjects differ. Subjects are digests and index the table directly. The number of probes is
-// bounded, so subjects that were chosen to collide merely make it report false.
+// distinctSubjects reports true only if all subjects differ. Subjects are digests and index the
+// table directly. The number of probes is bounded, so subjects that were chosen to collide merely
+// make it report false.
 func distinctSubjects(events []Event) bool {
 	table := make([]uint16, 2<<bits.Len(uint(len(events)))) // index of an event plus 1
 	mask := uint32(len(table) - 1)
@@ -221,7 +223,8 @@ func (e *Event) checkCRL(i int) error {
 	return nil
 }
 
-// CheckTime returns FromFuture if the batch's time or an effective time is more than skew after now. It applies only to new batches.
+// CheckTime returns FromFuture if the batch's time or an effective time is more than skew after
+// now. It applies only to new batches.
 func (b *Batch) CheckTime(now trust.Time, skew time.Duration) error {
 	limit := now.Add(skew)
 	if b.Time > limit {
@@ -239,7 +242,8 @@ func (b *Batch) CheckTime(now trust.Time, skew time.Duration) error {
 	return nil
 }
 
-// CheckNew applies Event.CheckNew to all events of a new batch. Logged batches must stay readable, because heads have pinned them.
+// CheckNew applies Event.CheckNew to all events of a new batch. Logged batches must stay readable,
+// because heads have pinned them.
 func (b *Batch) CheckNew() error {
 	for i := range b.Events {
 		if why := b.Events[i].whyRejected(); why != "" {
@@ -250,9 +254,9 @@ func (b *Batch) CheckNew() error {
 	return nil
 }
 
-// CheckNew rejects the placeholders that databases use for "no date" (0001-01-01, 1900-01-01, 1970-01-01 in any
-// zone). As expires, a placeholder would end the credential before the event. As effective, it would let an older reinstatement lift a
-// suspension.
+// CheckNew rejects the placeholders that databases use for "no date" (0001-01-01, 1900-01-01,
+// 1970-01-01 in any zone). As expires, a placeholder would end the credential before the event. As
+// effective, it would let an older reinstatement lift a suspension.
 func (e *Event) CheckNew() error {
 	if why := e.whyRejected(); why != "" {
 		return trust.Refuse(trust.Malformed, "%s", why)
@@ -261,7 +265,8 @@ func (e *Event) CheckNew() error {
 	return nil
 }
 
-// FirstEffective, 1970-01-02T00:00:00Z, is the earliest effective time of a new event about a credential.
+// FirstEffective, 1970-01-02T00:00:00Z, is the earliest effective time of a new event about a
+// credential.
 const FirstEffective trust.Time = 86400
 
 func (e *Event) whyRejected() string {
@@ -288,7 +293,8 @@ func (b *Batch) CheckPosition(position uint64) error {
 	return nil
 }
 
-// checkAuthority validates the code of an authority. It is lenient: the trust list decides which authorities exist.
+// checkAuthority validates the code of an authority. It is lenient: the trust list decides which
+// authorities exist.
 func checkAuthority(s string) error {
 	if s == "" || !plainText(s, MaxAuthorityBytes) {
 		return trust.Refuse(
@@ -301,8 +307,9 @@ func checkAuthority(s string) error {
 	return nil
 }
 
-// plainText reports whether s is UTF-8 of at most limit bytes without control characters, line separators and direction marks, which
-// could spoof the display. The ranges are fixed because Unicode tables change between releases, and all nodes must agree.
+// plainText reports whether s is UTF-8 of at most limit bytes without control characters, line
+// separators and direction marks, which could spoof the display. The ranges are fixed because
+// Unicode tables change between releases, and all nodes must agree.
 func plainText(s string, limit int) bool {
 	if len(s) > limit || !utf8.ValidString(s) {
 		return false

@@ -8,8 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// This file reads a batch in one pass. The general reader in payload.go explains the input that it declines. FuzzReadersAgree checks
-// that both accept the same batches with the same result.
+// This file reads a batch in one pass. The general reader in payload.go explains the input that it
+// declines. FuzzReadersAgree checks that both accept the same batches with the same result.
 
 const (
 	// minEventBytes is the size of an event with only the required fields and one-byte numbers.
@@ -18,7 +18,8 @@ const (
 	MaxEventBytes = 512
 )
 
-// scanSigned checks the form, encoding and sizes of a signed batch, but not the rules of Batch.Check. It returns nil on failure.
+// scanSigned checks the form, encoding and sizes of a signed batch, but not the rules of
+// Batch.Check. It returns nil on failure.
 func scanSigned(signed []byte) *SignedBatch {
 	s := &SignedBatch{Raw: signed}
 	c := cursor{input: signed}
@@ -75,7 +76,8 @@ func (c *cursor) batch(b *Batch) (offsets []uint32) {
 	return offsets
 }
 
-// extensions reads a map that is not empty. The deterministic encoding orders the names by their encoded bytes, so shorter ones come first.
+// extensions reads a map that is not empty. The deterministic encoding orders the names by their
+// encoded bytes, so shorter ones come first.
 func (c *cursor) extensions() trust.Extensions {
 	n := c.argument(majorMap, trust.MaxExtensions)
 	c.require(n > 0)
@@ -133,8 +135,9 @@ func (c *cursor) link() *Link {
 // EventSpan locates the event with index i: Raw[from:to] is its encoding.
 func (s *SignedBatch) EventSpan(i int) (from, to int) { return int(s.offsets[i]), int(s.offsets[i+1]) }
 
-// ReadEvent parses the event at the start of b and returns its size in bytes. It checks only the encoding, so b must be part of a batch
-// that ReadBatch has accepted. The event does not refer to b. The error is Malformed.
+// ReadEvent parses the event at the start of b and returns its size in bytes. It checks only the
+// encoding, so b must be part of a batch that ReadBatch has accepted. The event does not refer to
+// b. The error is Malformed.
 func ReadEvent(b []byte) (e Event, size int, err error) {
 	c := cursor{input: b}
 	c.event(&e, &e)

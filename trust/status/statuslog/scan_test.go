@@ -24,7 +24,8 @@ func enveloped(payload []byte) []byte {
 	return encode(&sign1{Protected: protected, Payload: payload, Signature: make([]byte, 64)})
 }
 
-// edgeBatches returns valid batches with the smallest event, the largest event, each size of integer, extensions, and a dispute.
+// edgeBatches returns valid batches with the smallest event, the largest event, each size of
+// integer, extensions, and a dispute.
 func edgeBatches() (all []*Batch) {
 	link := &Link{Province: "440000", Subject: subjectOf(2)}
 	for _, e := range []Event{
@@ -118,7 +119,8 @@ func FuzzReadersAgree(f *testing.F) {
 	})
 }
 
-// eachEdit calls f with b after each truncation, deletion and bit flip, and with each byte taken as a head and made longer.
+// eachEdit calls f with b after each truncation, deletion and bit flip, and with each byte taken as
+// a head and made longer.
 func eachEdit(b []byte, f func([]byte)) {
 	for i, old := range b {
 		f(b[:i])

@@ -10,12 +10,13 @@ import (
 
 const sealPrefix = "hutong/seal/v1\x00"
 
-// IsSealCode reports whether an esID is a national seal code (印章编码): a region code and 8 digits. Only such an esID is unique. Other
-// vendors write free text, some of them the same text in every seal.
+// IsSealCode reports whether an esID is a national seal code (印章编码): a region code and 8 digits.
+// Only such an esID is unique. Other vendors write free text, some of them the same text in every seal.
 func IsSealCode(id string) bool { return len(id) == 14 && strings.Trim(id, "0123456789") == "" }
 
-// SealSubject returns the subject of the seal with this esID and name. The name counts only if the esID is no seal code. Its white space
-// and the width of its parentheses never count, because people retype it. The seal's maker signs both values, so a thief cannot change them.
+// SealSubject returns the subject of the seal with this esID and name. The name counts only if the
+// esID is no seal code. Its white space and the width of its parentheses never count, because
+// people retype it. The seal's maker signs both values, so a thief cannot change them.
 func SealSubject(id, name string) trust.Subject {
 	if id = strings.TrimSpace(id); IsSealCode(id) {
 		name = ""
@@ -38,7 +39,8 @@ func SealSubject(id, name string) trust.Subject {
 	return trust.Subject(sm3.Sum([]byte(sealPrefix), digest[:], []byte(name)))
 }
 
-// NamedSeal is SealSubject for what a person has typed. It refuses values that cannot name one seal (Malformed).
+// NamedSeal is SealSubject for what a person has typed. It refuses values that cannot name one seal
+// (Malformed).
 func NamedSeal(id, name string) (trust.Subject, error) {
 	id = strings.TrimSpace(id)
 	switch {
@@ -54,8 +56,8 @@ func NamedSeal(id, name string) (trust.Subject, error) {
 	return SealSubject(id, name), nil
 }
 
-// ParseSealStatus is ParseStatus with the words that are used of seals. A lost seal is revoked: only that status distrusts the signing
-// times that its user states.
+// ParseSealStatus is ParseStatus with the words that are used of seals. A lost seal is revoked:
+// only that status distrusts the signing times that its user states.
 func ParseSealStatus(s string) (Status, error) {
 	switch s {
 	case "lost", "挂失":

@@ -20,12 +20,15 @@ const (
 	KindCRL Kind = 4
 	// an objection (异议) to a credential; it never affects the status
 	KindDispute Kind = 5
-	// the signed content of a credential; it proves the age of that content and never affects the status
+	// the signed content of a credential; it proves the age of that content and never affects the
+	// status
 	KindIssuance Kind = 6
 
-	// KindFile is the status of a signed range of a sealed file; see FileSubject. Its status valid only lifts another.
+	// KindFile is the status of a signed range of a sealed file; see FileSubject. Its status valid
+	// only lifts another.
 	KindFile Kind = 7
-	// KindAffirmation says that such a range is a credential in force unless KindFile says otherwise. It lifts nothing.
+	// KindAffirmation says that such a range is a credential in force unless KindFile says
+	// otherwise. It lifts nothing.
 	KindAffirmation Kind = 8
 )
 
@@ -89,7 +92,8 @@ func (k *Kind) UnmarshalText(text []byte) error {
 	return trust.Refuse(trust.Malformed, "kind %.40q is unknown", text)
 }
 
-// Status is the status of a subject. The values are those of 住建部 certState, plus those needed for re-issue. Zero means "no event".
+// Status is the status of a subject. The values are those of 住建部 certState, plus those needed
+// for re-issue. Zero means "no event".
 type Status uint8
 
 // The statuses, as encoded.
@@ -107,15 +111,19 @@ const (
 	StatusSettled     Status = 11 // only with KindDispute
 	StatusOther       Status = 99 // 其他
 
-	// StatusInDoubt is a result of Fold or State.At and never occurs in an event: the authority has not settled a void entry.
+	// StatusInDoubt is a result of Fold or State.At and never occurs in an event: the authority has
+	// not settled a void entry.
 	StatusInDoubt Status = 100
-	// StatusExpired never occurs in an event either: a reader finds it if the end that a valid event states has passed.
+	// StatusExpired never occurs in an event either: a reader finds it if the end that a valid
+	// event states has passed.
 	StatusExpired Status = 101
-	// StatusUnknown stands for a name in a node's response that this release lacks. It must never be treated as valid.
+	// StatusUnknown stands for a name in a node's response that this release lacks. It must never
+	// be treated as valid.
 	StatusUnknown Status = 102
 )
 
-// statusWords lists each status with its English and Chinese name, its certState code if any, and other spellings that sources use.
+// statusWords lists each status with its English and Chinese name, its certState code if any, and
+// other spellings that sources use.
 var statusWords = []struct {
 	status           Status
 	english, chinese string
@@ -140,7 +148,8 @@ var statusWords = []struct {
 	{StatusUnknown, "unknown", "未知", "", nil},
 }
 
-// parsed maps every accepted spelling to its status. printed maps a status to its English and Chinese name.
+// parsed maps every accepted spelling to its status. printed maps a status to its English and
+// Chinese name.
 var parsed, printed = func() (map[string]Status, map[Status][2]string) {
 	in := map[string]Status{}
 	out := map[Status][2]string{}
@@ -157,8 +166,9 @@ var parsed, printed = func() (map[string]Status, map[Status][2]string) {
 	return in, out
 }()
 
-// ParseStatus parses an exact English name ("revoked"), Chinese name ("吊销") or two-digit certState code ("07"). It rejects the
-// statuses that an authority cannot set: those of a dispute, and those that a reader derives.
+// ParseStatus parses an exact English name ("revoked"), Chinese name ("吊销") or two-digit
+// certState code ("07"). It rejects the statuses that an authority cannot set: those of a dispute,
+// and those that a reader derives.
 func ParseStatus(s string) (Status, error) {
 	if v, ok := parsed[s]; ok && v.Known() && !v.ofDispute() {
 		return v, nil
@@ -202,8 +212,8 @@ func (s Status) Chinese() string {
 	return fmt.Sprintf("状态 %d", uint8(s))
 }
 
-// Final reports whether only a correction reverses s. 转出 is not final: it may be cancelled until the other province names the old
-// credential.
+// Final reports whether only a correction reverses s. 转出 is not final: it may be cancelled until
+// the other province names the old credential.
 func (s Status) Final() bool {
 	switch s {
 	case StatusRescinded, StatusCancelled, StatusLapsed, StatusRevoked, StatusSuperseded:
@@ -222,8 +232,9 @@ func (s Status) MarshalText() ([]byte, error) {
 	return []byte(s.String()), nil
 }
 
-// UnmarshalText reads a status in a node's response. It accepts the same spellings as ParseStatus, the statuses of a dispute, and those
-// that a reader derives. Any other text is StatusUnknown, so it never fails. Use ParseStatus for all other input.
+// UnmarshalText reads a status in a node's response. It accepts the same spellings as ParseStatus,
+// the statuses of a dispute, and those that a reader derives. Any other text is StatusUnknown, so
+// it never fails. Use ParseStatus for all other input.
 func (s *Status) UnmarshalText(text []byte) error {
 	*s = cmp.Or(parsed[string(text)], StatusUnknown)
 	return nil

@@ -21,45 +21,48 @@ const (
 	filePrefix        = "hutong/file/v1\x00"
 )
 
-// HandleSubject returns the subject of the credential with this handle. The caller checks that the handle has HandleSize bytes.
+// HandleSubject returns the subject of the credential with this handle. The caller checks that the
+// handle has HandleSize bytes.
 func HandleSubject(handle []byte) trust.Subject {
 	return trust.Subject(sm3.Sum([]byte(handlePrefix), handle))
 }
 
-// IdentifierHandle returns the handle of the licence with an identifier, in any spelling (see identifier.Canonical). The province's
-// subject key prevents enumeration of serials and ID numbers.
+// IdentifierHandle returns the handle of the licence with an identifier, in any spelling (see
+// identifier.Canonical). The province's subject key prevents enumeration of serials and ID numbers.
 func IdentifierHandle(key []byte, id string) [HandleSize]byte {
 	sum := sm3.HMAC(key, []byte(identifierPrefix), []byte(identifier.Canonical(id)))
 	return [HandleSize]byte(sum[:])
 }
 
-// IdentifierSubject returns the subject of the licence with an identifier. It is the subject of its handle, so a sealed file and a code
-// of one licence have one status.
+// IdentifierSubject returns the subject of the licence with an identifier. It is the subject of its
+// handle, so a sealed file and a code of one licence have one status.
 func IdentifierSubject(key []byte, id string) trust.Subject {
 	handle := IdentifierHandle(key, id)
 	return HandleSubject(handle[:])
 }
 
-// FileSubject returns the subject of a signed range of a sealed file, given the range's SM3. It leaves out the signature, which anybody
-// can replace. The province's subject key prevents guessing a file from a template and a holder's data.
+// FileSubject returns the subject of a signed range of a sealed file, given the range's SM3. It
+// leaves out the signature, which anybody can replace. The province's subject key prevents guessing
+// a file from a template and a holder's data.
 func FileSubject(key []byte, signedRange trust.Digest) trust.Subject {
 	return trust.Subject(sm3.HMAC(key, []byte(filePrefix), signedRange[:]))
 }
 
-// CertificateSubject returns the subject of a certificate. It uses the normalized issuer name, so the encoding in a certificate or CRL
-// does not matter. serialDER is a whole DER element.
+// CertificateSubject returns the subject of a certificate. It uses the normalized issuer name, so
+// the encoding in a certificate or CRL does not matter. serialDER is a whole DER element.
 func CertificateSubject(issuer certs.Name, serialDER []byte) trust.Subject {
 	return trust.Subject(sm3.Sum([]byte(certificatePrefix), []byte(issuer), serialDER))
 }
 
-// CRLSubject returns the subject of the series of CRLs that are signed with the key of ca. For partitioned CRLs, part is their
-// issuingDistributionPoint as a whole DER element.
+// CRLSubject returns the subject of the series of CRLs that are signed with the key of ca. For
+// partitioned CRLs, part is their issuingDistributionPoint as a whole DER element.
 func CRLSubject(ca *certs.Certificate, part []byte) trust.Subject {
 	key := ca.SigningKey()
 	return trust.Subject(sm3.Sum([]byte(crlPrefix), []byte(ca.Subject()), key[:], part))
 }
 
-// CRLPartitionSubject returns the subject of the series of CRLs that are signed with the key of ca and that a trust list names by point.
+// CRLPartitionSubject returns the subject of the series of CRLs that are signed with the key of ca
+// and that a trust list names by point.
 func CRLPartitionSubject(ca *certs.Certificate, point crladdress.Point) trust.Subject {
 	return CRLSubject(ca, append([]byte{0}, point...)) // no DER element starts with 00
 }
@@ -70,7 +73,8 @@ func DeltaSubject(series trust.Subject) trust.Subject { return besideSeries(seri
 // DeltaNamedSubject returns the subject of those complete CRLs of a series that name a delta CRL.
 func DeltaNamedSubject(series trust.Subject) trust.Subject { return besideSeries(series, "named", "") }
 
-// ServedSubject returns the subject of the first complete CRL of a series that was fetched from a distribution point.
+// ServedSubject returns the subject of the first complete CRL of a series that was fetched from a
+// distribution point.
 func ServedSubject(series trust.Subject, point crladdress.Point) trust.Subject {
 	return besideSeries(series, "point", point)
 }
@@ -79,8 +83,8 @@ func besideSeries(series trust.Subject, word string, point crladdress.Point) tru
 	return trust.Subject(sm3.Sum([]byte("hutong/crl-series/v1\x00"), series[:], []byte(word), []byte(point)))
 }
 
-// IssuanceSubject returns the subject of a credential's signed bytes and their raw signature. The signature makes it impossible to guess
-// the subject from the holder's data.
+// IssuanceSubject returns the subject of a credential's signed bytes and their raw signature. The
+// signature makes it impossible to guess the subject from the holder's data.
 func IssuanceSubject(message, signature []byte) trust.Subject {
 	content := sm3.Sum(message)
 	return trust.Subject(sm3.Sum([]byte(issuancePrefix), content[:], signature))

@@ -10,8 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// The values were computed with OpenSSL 3.0: printf of the input into `openssl dgst -sm3`, with -hmac for the
-// identifier.
+// The values were computed with OpenSSL 3.0: printf of the input into `openssl dgst -sm3`, with
+// -hmac for the identifier.
 func TestSubjectKnownAnswers(t *testing.T) {
 	handle := []byte("0123456789abcdef")
 	tests := []struct {

@@ -12,9 +12,9 @@ import (
 // SubjectKeySize is the length in bytes of a province's subject key.
 const SubjectKeySize = 32
 
-// A SubjectKey is the secret with which a province derives subjects from identifiers. It allows guessing identifiers, so only admitted
-// nodes and the province's authorities receive it. The trust list publishes its Digest. It is immutable and prints as a prefix of that
-// digest.
+// A SubjectKey is the secret with which a province derives subjects from identifiers. It allows
+// guessing identifiers, so only admitted nodes and the province's authorities receive it. The trust
+// list publishes its Digest. It is immutable and prints as a prefix of that digest.
 type SubjectKey struct{ secret [SubjectKeySize]byte }
 
 // NewSubjectKey generates a key from random.

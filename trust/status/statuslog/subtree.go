@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A Node is the root of the perfect subtree with the 2^Level leaves from Index·2^Level on. It never changes.
+// A Node is the root of the perfect subtree with the 2^Level leaves from Index·2^Level on. It never
+// changes.
 type Node struct {
 	Level uint
 	Index uint64
@@ -20,8 +21,8 @@ type Node struct {
 // Start returns the log index of the subtree's first leaf.
 func (n Node) Start() uint64 { return n.Index << n.Level }
 
-// A Subtree is an aligned run of 2^Level leaves with the inclusion path of its root (RFC 6962, section 2.1.1). Only the path depends on
-// the size of the log.
+// A Subtree is an aligned run of 2^Level leaves with the inclusion path of its root (RFC 6962,
+// section 2.1.1). Only the path depends on the size of the log.
 type Subtree struct {
 	Level  uint           // there are 2^Level leaves
 	Index  uint64         // the first leaf has index Index·2^Level in the log
@@ -38,8 +39,9 @@ func (s *Subtree) Start() uint64 { return s.Index << s.Level }
 // End returns the index in the log after the last leaf.
 func (s *Subtree) End() uint64 { return (s.Index + 1) << s.Level }
 
-// Verify checks that the log with the given size and root contains the leaves. It returns the tree of the Start() earlier leaves, as
-// derived from the path. Refusals: Malformed (outside the log, or a wrong number of leaves or hashes) and RootMismatch.
+// Verify checks that the log with the given size and root contains the leaves. It returns the tree
+// of the Start() earlier leaves, as derived from the path. Refusals: Malformed (outside the log, or
+// a wrong number of leaves or hashes) and RootMismatch.
 func (s *Subtree) Verify(size uint64, root trust.Digest) (before *Tree, err error) {
 	if !contains(size, s.Level, s.Index) {
 		return nil, trust.Refuse(trust.Malformed, "subtree %d of level %d in a log of %d leaves",
@@ -91,8 +93,8 @@ func (s *Subtree) Verify(size uint64, root trust.Digest) (before *Tree, err erro
 // Nodes returns the root of a complete perfect subtree.
 type Nodes func(level uint, index uint64) (trust.Digest, error)
 
-// SubtreePath returns the inclusion path of a subtree in the tree of the first size leaves. It fails if nodes fails or the subtree is
-// outside.
+// SubtreePath returns the inclusion path of a subtree in the tree of the first size leaves. It
+// fails if nodes fails or the subtree is outside.
 func SubtreePath(level uint, index, size uint64, nodes Nodes) ([]trust.Digest, error) {
 	if !contains(size, level, index) {
 		return nil, fmt.Errorf("making the path of subtree %d of level %d: the log has %d leaves", index, level, size)
@@ -111,8 +113,8 @@ func SubtreePath(level uint, index, size uint64, nodes Nodes) ([]trust.Digest, e
 	return path, nil
 }
 
-// Largest returns the level, capped at most, of the largest subtree that starts at from and ends at or before to. It requires from <
-// to.
+// Largest returns the level, capped at most, of the largest subtree that starts at from and ends at
+// or before to. It requires from < to.
 func Largest(from, to uint64, most uint) uint {
 	level := min(uint(bits.Len64(to-from)-1), most)
 	if from > 0 {
@@ -133,8 +135,8 @@ type step struct {
 	right      bool
 }
 
-// climb returns the siblings on the path from a subtree to the root of a tree of size leaves. A node without a sibling is its own
-// parent.
+// climb returns the siblings on the path from a subtree to the root of a tree of size leaves. A
+// node without a sibling is its own parent.
 func climb(level uint, index, size uint64) []step {
 	var steps []step
 	for ; (size-1)>>level > 0; level, index = level+1, index/2 {
@@ -147,7 +149,8 @@ func climb(level uint, index, size uint64) []step {
 	return steps
 }
 
-// Tree returns the tree of the leaves at [start, end). start must be aligned to a power of two that is at least their number.
+// Tree returns the tree of the leaves at [start, end). start must be aligned to a power of two that
+// is at least their number.
 func (nodes Nodes) Tree(start, end uint64) (*Tree, error) {
 	var hashes [][]byte
 	for _, id := range compact.RangeNodes(start, end, nil) {

@@ -54,7 +54,8 @@ func nodesOf(noted map[[2]uint64]trust.Digest) Nodes {
 	}
 }
 
-// For every aligned subtree of every small log, the path verifies and yields the preceding tree. At level 0 the library accepts it too.
+// For every aligned subtree of every small log, the path verifies and yields the preceding tree. At
+// level 0 the library accepts it too.
 func TestSubtreesOfSmallLogs(t *testing.T) {
 	leaves := leavesUpTo(70)
 	nodes := nodesOf(notedNodes(leaves)) // also of leaves beyond the size: paths must not use them

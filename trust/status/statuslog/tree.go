@@ -33,8 +33,9 @@ var ranges = &compact.RangeFactory{Hash: func(left, right []byte) []byte {
 	return d[:]
 }}
 
-// A Tree is the right edge of a log's Merkle tree, at most 53 hashes. That suffices to append leaves and compute the root. It is not
-// safe for concurrent use. The zero Tree is invalid; use NewTree or UnmarshalTree.
+// A Tree is the right edge of a log's Merkle tree, at most 53 hashes. That suffices to append
+// leaves and compute the root. It is not safe for concurrent use. The zero Tree is invalid; use
+// NewTree or UnmarshalTree.
 type Tree struct {
 	edge *compact.Range
 }
@@ -48,8 +49,8 @@ func (t *Tree) Size() uint64 { return t.edge.End() }
 // Append adds an encoded leaf.
 func (t *Tree) Append(leaf []byte) { t.AppendNoting(leaf, nil) }
 
-// AppendNoting is like Append and calls note, if not nil, for every perfect subtree that the leaf completes, starting with the leaf
-// itself.
+// AppendNoting is like Append and calls note, if not nil, for every perfect subtree that the leaf
+// completes, starting with the leaf itself.
 func (t *Tree) AppendNoting(leaf []byte, note func(Node)) {
 	var visit compact.VisitFn
 	h := LeafHash(leaf)
@@ -65,7 +66,8 @@ func (t *Tree) AppendNoting(leaf []byte, note func(Node)) {
 	}
 }
 
-// Root returns the Merkle tree hash. For an empty tree it follows RFC 6962, where the library would return nil.
+// Root returns the Merkle tree hash. For an empty tree it follows RFC 6962, where the library would
+// return nil.
 func (t *Tree) Root() trust.Digest {
 	if t.Size() == 0 {
 		return EmptyRoot()
@@ -89,7 +91,8 @@ func (t *Tree) Clone() *Tree {
 	return &Tree{edge: edge}
 }
 
-// Extend returns a copy of t with leaves appended. It returns RootMismatch unless the result has the given size and root.
+// Extend returns a copy of t with leaves appended. It returns RootMismatch unless the result has
+// the given size and root.
 func (t *Tree) Extend(leaves [][]byte, size uint64, root trust.Digest) (*Tree, error) {
 	return t.ExtendNoting(leaves, size, root, nil)
 }
@@ -117,8 +120,9 @@ func (t *Tree) ExtendNoting(leaves [][]byte, size uint64, root trust.Digest, not
 // treeForm is the first byte of a stored tree.
 const treeForm = 1
 
-// MarshalBinary returns the canonical stored form: the byte 1, the size in 8 big-endian bytes, and the 32-byte roots of the perfect
-// subtrees from left to right, one per set bit of the size. The error is always nil.
+// MarshalBinary returns the canonical stored form: the byte 1, the size in 8 big-endian bytes, and
+// the 32-byte roots of the perfect subtrees from left to right, one per set bit of the size. The
+// error is always nil.
 func (t *Tree) MarshalBinary() ([]byte, error) {
 	hashes := t.edge.Hashes()
 	out := make([]byte, 0, 9+len(hashes)*trust.HashSize)
@@ -131,7 +135,8 @@ func (t *Tree) MarshalBinary() ([]byte, error) {
 	return out, nil
 }
 
-// UnmarshalTree parses the stored form. It rejects a wrong length, an unknown form and a size above MaxNumber.
+// UnmarshalTree parses the stored form. It rejects a wrong length, an unknown form and a size above
+// MaxNumber.
 func UnmarshalTree(b []byte) (*Tree, error) {
 	if len(b) < 9 || b[0] != treeForm {
 		return nil, trust.Refuse(trust.Malformed, "stored tree of %d bytes, want form %d and a size", len(b), treeForm)

@@ -9,7 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// merkleTreeHash is the definition of RFC 6962, section 2.1, word for word; it shares nothing with Tree.
+// merkleTreeHash is the definition of RFC 6962, section 2.1, word for word; it shares nothing with
+// Tree.
 func merkleTreeHash(leaves [][]byte) trust.Digest {
 	switch n := len(leaves); n {
 	case 0:

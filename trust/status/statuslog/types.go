@@ -51,12 +51,14 @@ type Event struct {
 	Successor   *Link      // of a 转出 or a re-issue
 	Corrects    *EventRef  // the event that this one reverses, usually a final one
 
-	// Licence links the subject to a name of its licence, or is nil. In an affirmation it is the licence that the file shows. In a valid
-	// event about a 证照标识 it is that licence's local name. The file has the status under both.
+	// Licence links the subject to a name of its licence, or is nil. In an affirmation it is the
+	// licence that the file shows. In a valid event about a 证照标识 it is that licence's local
+	// name. The file has the status under both.
 	Licence *trust.Subject
 }
 
-// A Batch is a set of events that one authority signs together. Number starts at 1 and rises by one per authority.
+// A Batch is a set of events that one authority signs together. Number starts at 1 and rises by one
+// per authority.
 type Batch struct {
 	Province  trust.Province
 	Authority string
@@ -68,7 +70,8 @@ type Batch struct {
 	Extensions trust.Extensions
 }
 
-// A Leaf is one entry of a status log. Its bytes are the deterministic CBOR array [position, recorded, signed].
+// A Leaf is one entry of a status log. Its bytes are the deterministic CBOR array [position,
+// recorded, signed].
 type Leaf struct {
 	Position uint64
 	Recorded trust.Time
@@ -82,8 +85,9 @@ type Entry struct {
 	Recorded  trust.Time // of the leaf
 	Number    uint64     // of the batch
 	Operator  bool       // the batch was signed by the province's operator
-	// Void marks an adverse event or an end that does not count, but may once have counted: a trust list or a new epoch took it back. It cannot
-	// make its subject invalid, because a thief may have written it. Fold and State.At turn it into StatusInDoubt.
+	// Void marks an adverse event or an end that does not count, but may once have counted: a trust
+	// list or a new epoch took it back. It cannot make its subject invalid, because a thief may
+	// have written it. Fold and State.At turn it into StatusInDoubt.
 	Void bool
 	Event
 }

@@ -8,7 +8,8 @@ func (e *Event) Adverse() bool {
 		e.Status != StatusValid
 }
 
-// CanBeVoid reports whether e is kept as a void entry when it stops counting: it is adverse, limits or has a link.
+// CanBeVoid reports whether e is kept as a void entry when it stops counting: it is adverse, limits
+// or has a link.
 func (e *Event) CanBeVoid() bool { return e.Adverse() || e.Limits() || e.Licence != nil }
 
 // Limits reports whether e is a valid event that ends a licence at some time.
@@ -24,13 +25,15 @@ func (e *Event) statesEnd() bool {
 	return e.Status == StatusValid && (!e.Expires.IsZero() || e.Kind == KindAffirmation)
 }
 
-// Voids reports whether a leaf with this reason has void entries: see CanBeVoid. A cluster logs only leaves that count, so a
-// later trust list has taken the leaf back. The exceptions are leaves that no list can have let count.
+// Voids reports whether a leaf with this reason has void entries: see CanBeVoid. A cluster logs
+// only leaves that count, so a later trust list has taken the leaf back. The exceptions are leaves
+// that no list can have let count.
 func (w Why) Voids() bool { return w != Counts && w != WrongProvince && w != NotVerified }
 
-// Settles reports whether the counting entry e is the authority's later word on the subject of the void entry. It compares recorded
-// times before positions, because a new epoch may use the position of a leaf that it truncated. A void end is settled only by another
-// end. An earlier event settles nothing, whatever its effective time, because the void one may have corrected it.
+// Settles reports whether the counting entry e is the authority's later word on the subject of the
+// void entry. It compares recorded times before positions, because a new epoch may use the position
+// of a leaf that it truncated. A void end is settled only by another end. An earlier event settles
+// nothing, whatever its effective time, because the void one may have corrected it.
 func (e *Entry) Settles(void *Entry) bool {
 	return e.follows(void) && e.Effective >= void.Effective && (void.Status != StatusValid || e.statesEnd())
 }
@@ -56,14 +59,16 @@ func (e *Entry) Repeats(other *Entry) bool {
 		e.hasLinkOf(other)
 }
 
-// Restates reports whether e follows the valid entry other, and has its end and its link. Then other leaves no doubt that e would not.
+// Restates reports whether e follows the valid entry other, and has its end and its link. Then
+// other leaves no doubt that e would not.
 func (e *Entry) Restates(other *Entry) bool {
 	return other.Status == StatusValid && e.Status == StatusValid && e.follows(other) && e.hasLinkOf(other) &&
 		(!other.Limits() || (e.Expires == other.Expires && e.Settles(other)))
 }
 
-// DropsEnd reports whether e is a valid correction that reverses a licence's end in history, and states none. Writers refuse it: it
-// cannot be void, so the mistaken end would return without a doubt if e stopped counting.
+// DropsEnd reports whether e is a valid correction that reverses a licence's end in history, and
+// states none. Writers refuse it: it cannot be void, so the mistaken end would return without a
+// doubt if e stopped counting.
 func (e *Event) DropsEnd(history []Entry) bool {
 	return e.Corrects != nil && e.Kind == KindCredential && e.Status == StatusValid && e.Expires.IsZero() &&
 		slices.ContainsFunc(history, func(l Entry) bool { return !l.Void && l.Ref == *e.Corrects && l.statesEnd() })

@@ -1,5 +1,6 @@
-// Package conformance locates the conformance data for tests: certificates, sealed files and other samples that were made by other
-// software. The data is not part of the repository, so a test that needs it is skipped where it is absent.
+// Package conformance locates the conformance data for tests: certificates, sealed files and other
+// samples that were made by other software. The data is not part of the repository, so a test that
+// needs it is skipped where it is absent.
 package conformance
 
 import (
@@ -8,8 +9,9 @@ import (
 	"testing"
 )
 
-// Dir returns the directory of the conformance data: $HUTONG_CONFORMANCE, or ../shared/conformance relative to the module root. It
-// skips the test if the default directory does not exist. A test fails if the data is there and lacks a file.
+// Dir returns the directory of the conformance data: $HUTONG_CONFORMANCE, or ../shared/conformance
+// relative to the module root. It skips the test if the default directory does not exist. A test
+// fails if the data is there and lacks a file.
 func Dir(t testing.TB) string {
 	t.Helper()
 	if dir := os.Getenv("HUTONG_CONFORMANCE"); dir != "" {

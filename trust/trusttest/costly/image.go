@@ -10,8 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 )
 
-// Stripes returns a PNG of vertical stripes in the proportions of a QR finder pattern. Every row contains many candidates, and a naive
-// detector scans the full height of the image for each.
+// Stripes returns a PNG of vertical stripes in the proportions of a QR finder pattern. Every row
+// contains many candidates, and a naive detector scans the full height of the image for each.
 func Stripes(t ofdtest.T, width, height int) []byte {
 	t.Helper()
 	const module = 8 // pixels; two remain when the image is scaled down to a quarter
@@ -48,7 +48,8 @@ func encode(t ofdtest.T, img image.Image) []byte {
 	return b.Bytes()
 }
 
-// Passes returns a single-colour progressive JPEG with the given number of scans over all pixels. Each scan adds 40 bytes.
+// Passes returns a single-colour progressive JPEG with the given number of scans over all pixels.
+// Each scan adds 40 bytes.
 func Passes(width, height, passes int) []byte {
 	data := []byte{0xff, 0xd8}
 	segment := func(marker byte, content ...byte) {
@@ -60,7 +61,8 @@ func Passes(width, height, passes int) []byte {
 	segment(0xdb, append([]byte{0}, bytes.Repeat([]byte{1}, 64)...)...) // a quantization table
 	segment(0xc2, 8, byte(height>>8), byte(height), byte(width>>8), byte(width), 1, 1, 0x11, 0)
 
-	// A Huffman table with the single code 0, which means "skip 16,384 blocks plus the number in the next 14 bits".
+	// A Huffman table with the single code 0, which means "skip 16,384 blocks plus the number in
+	// the next 14 bits".
 	segment(0xc4, append(append([]byte{0x10, 1}, make([]byte, 15)...), 0xe0)...)
 	blocks := (width + 7) / 8 * ((height + 7) / 8)
 	for range passes {

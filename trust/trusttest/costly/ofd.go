@@ -10,8 +10,9 @@ import (
 // signaturesEach is the number of signatures in each list that OFD builds.
 const signaturesEach = 4
 
-// OFD returns a package of a few kilobytes with the given number of signature lists (at most 16). All lists name the same four
-// Signature.xml files. A reader that parses a file every time it is named processes 4 × lists × elements XML elements.
+// OFD returns a package of a few kilobytes with the given number of signature lists (at most 16).
+// All lists name the same four Signature.xml files. A reader that parses a file every time it is
+// named processes 4 × lists × elements XML elements.
 func OFD(t ofdtest.T, lists, elements int) []byte {
 	t.Helper()
 	files := ofdtest.Document()

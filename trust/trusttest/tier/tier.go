@@ -1,5 +1,5 @@
-// Package tier supports the slower tiers of tests, which build tags select. It finds the external programs that such a test needs, provides
-// a built hutong, and has the switch Long for extended runs.
+// Package tier supports the slower tiers of tests, which build tags select. It finds the external
+// programs that such a test needs, provides a built hutong, and has the switch Long for extended runs.
 package tier
 
 import (
@@ -35,8 +35,8 @@ var debianPackages = map[string]string{
 	"commons-logging.jar":        "libpdfbox2-java",
 }
 
-// Need returns the path of a tool: a program on the PATH, or a file if name is absolute. If the tool is missing, it calls Lacks with the
-// name of the Debian package that provides it.
+// Need returns the path of a tool: a program on the PATH, or a file if name is absolute. If the
+// tool is missing, it calls Lacks with the name of the Debian package that provides it.
 func Need(t testing.TB, name string) string {
 	t.Helper()
 	path, err := exec.LookPath(name)
@@ -52,8 +52,8 @@ func Need(t testing.TB, name string) string {
 	return path
 }
 
-// Lacks ends a test that cannot run on this machine. what completes "needs ...". The test is skipped, unless the variable CI is set. Then
-// it fails, because a skip would pass unnoticed.
+// Lacks ends a test that cannot run on this machine. what completes "needs ...". The test is
+// skipped, unless the variable CI is set. Then it fails, because a skip would pass unnoticed.
 func Lacks(t testing.TB, what string) {
 	t.Helper()
 	if os.Getenv("CI") != "" {
@@ -63,8 +63,8 @@ func Lacks(t testing.TB, what string) {
 	t.Skip("needs " + what)
 }
 
-// Program returns the path of a static hutong. It builds one for t, unless HUTONG_BINARY names one. The working directory must be
-// inside the module.
+// Program returns the path of a static hutong. It builds one for t, unless HUTONG_BINARY names one.
+// The working directory must be inside the module.
 func Program(t testing.TB) string {
 	t.Helper()
 	if path := os.Getenv("HUTONG_BINARY"); path != "" {

@@ -1,7 +1,8 @@
-// Package vector reads and writes the test vectors of the specification: files with trust data, a clock, a query and the expected result.
-// docs/vectors/README.md describes the format.
+// Package vector reads and writes the test vectors of the specification: files with trust data, a
+// clock, a query and the expected result. docs/vectors/README.md describes the format.
 //
-// The program in the directory generate makes the files, and TestVectors of package consensus runs them.
+// The program in the directory generate makes the files, and TestVectors of package consensus runs
+// them.
 package vector
 
 import (
@@ -23,7 +24,8 @@ import (
 // FormatVersion is the one version of a vector file that this package reads and writes.
 const FormatVersion = 1
 
-// Accepted is the expectation of an input that is not refused. Every other expectation is a trust.RefusalCode.
+// Accepted is the expectation of an input that is not refused. Every other expectation is a
+// trust.RefusalCode.
 const Accepted = "accepted"
 
 // Results that are not words of another package.
@@ -64,7 +66,8 @@ type Input struct {
 	Expect       string         `json:"expect"` // Accepted or a refusal code
 }
 
-// Document returns the national list, head or evidence file, with spaces appended until it has PadTo bytes.
+// Document returns the national list, head or evidence file, with spaces appended until it has
+// PadTo bytes.
 func (in *Input) Document() []byte {
 	d := slices.Concat(in.NationalList, in.Head, in.Evidence)
 	return append(d, bytes.Repeat([]byte{' '}, max(0, in.PadTo-len(d)))...)
@@ -81,7 +84,8 @@ type Query struct {
 	AcceptStale bool       `json:"acceptStale,omitzero"` // with Credential
 }
 
-// A Status asks what one authority says about a subject. It has exactly one of Subject, Handle and Identifier.
+// A Status asks what one authority says about a subject. It has exactly one of Subject, Handle and
+// Identifier.
 type Status struct {
 	Province   trust.Province `json:"province"`
 	Authority  string         `json:"authority"`
@@ -200,7 +204,8 @@ func (v *Vector) Path(name string) string {
 	return path.Join(dir, v.Rule+"-"+name+".json")
 }
 
-// ReadAll returns the vectors in dir by their Path. It fails if there is none, or if any file but README.md is no vector in its right place.
+// ReadAll returns the vectors in dir by their Path. It fails if there is none, or if any file but
+// README.md is no vector in its right place.
 func ReadAll(dir fs.FS) (map[string]*Vector, error) {
 	all := map[string]*Vector{}
 	err := fs.WalkDir(dir, ".", func(file string, d fs.DirEntry, err error) error {

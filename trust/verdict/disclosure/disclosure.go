@@ -1,7 +1,9 @@
-// Package disclosure renders the pages of a verified credential for display, and describes that disclosure for the verifier's own record.
+// Package disclosure renders the pages of a verified credential for display, and describes that
+// disclosure for the verifier's own record.
 //
-// A page shows everything about the holder, so a verdict hands over the file only where the rule in package verdict allows it. This package
-// decides nothing. Nodes, the command line and the offline page all call Show, so they show the same.
+// A page shows everything about the holder, so a verdict hands over the file only where the rule in
+// package verdict allows it. This package decides nothing. Nodes, the command line and the offline
+// page all call Show, so they show the same.
 package disclosure
 
 import (
@@ -15,9 +17,11 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A Showing is a verdict with pages of the credential. It is personal data. Its JSON form is part of the HTTP API.
+// A Showing is a verdict with pages of the credential. It is personal data. Its JSON form is part
+// of the HTTP API.
 //
-// It has no pages if the verdict disclosed nothing, or if the credential is a code, which has fields and no page.
+// It has no pages if the verdict disclosed nothing, or if the credential is a code, which has
+// fields and no page.
 type Showing struct {
 	// its credential.face has the signed fields
 	Verdict *verdict.Verdict `json:"verdict"`
@@ -37,7 +41,8 @@ type SignedReceipt struct {
 	PNG      []byte         `json:"png"`      // the envelope as a QR code
 }
 
-// A ShownPage is one page of an OFD file, or a whole PDF. If it cannot be drawn, it has only Number and Omitted.
+// A ShownPage is one page of an OFD file, or a whole PDF. If it cannot be drawn, it has only Number
+// and Omitted.
 type ShownPage struct {
 	// from 1
 	Number int `json:"number"`
@@ -81,9 +86,9 @@ var (
 	}
 )
 
-// Show returns v with the page of this number, from 1, and with as many following pages as keep the Size of all within maxBytes.
-// v must come straight from verdict.Judge. Drawing spends what is left of the verdict's budget, and never changes the verdict: a page
-// that cannot be drawn is an omission.
+// Show returns v with the page of this number, from 1, and with as many following pages as keep the
+// Size of all within maxBytes. v must come straight from verdict.Judge. Drawing spends what is left of
+// the verdict's budget, and never changes the verdict: a page that cannot be drawn is an omission.
 func Show(v *verdict.Verdict, number, maxBytes int) *Showing {
 	s := &Showing{Verdict: v}
 	file := v.Document()
@@ -160,7 +165,8 @@ func isTooLarge(err error) bool {
 	return ok && refusal.Code == trust.TooLarge
 }
 
-// A Record notes one disclosure where no node writes a record of use. It has no field of the credential.
+// A Record notes one disclosure where no node writes a record of use. It has no field of the
+// credential.
 type Record struct {
 	Time       trust.Time     `json:"time"` // by the verifier's clock
 	Province   trust.Province `json:"province"`

@@ -13,8 +13,8 @@ const BatchPayloadType = "application/vnd.hutong.batch-receipt+json"
 
 var batchFormat = dsse.Format{Name: "batch receipt", PayloadType: BatchPayloadType, MaxBytes: 8 << 10}
 
-// A Batch is a province's statement that its status log has a batch. With it, the authority can prove that a log which lacks the
-// batch has lost or suppressed it.
+// A Batch is a province's statement that its status log has a batch. With it, the authority can
+// prove that a log which lacks the batch has lost or suppressed it.
 type Batch struct {
 	Version      int            `json:"formatVersion"` // FormatVersion; Sign sets it
 	Province     trust.Province `json:"province"`
@@ -28,7 +28,8 @@ type Batch struct {
 	Extensions trust.Extensions `json:"extensions,omitzero"`
 }
 
-// Sign returns the envelope, signed with the first of keys that l names as a head key of the province, or ErrNoKey.
+// Sign returns the envelope, signed with the first of keys that l names as a head key of the
+// province, or ErrNoKey.
 func (b Batch) Sign(l *national.List, keys []*sm2sig.PrivateKey) ([]byte, error) {
 	b.Version = FormatVersion
 	b.NationalList = l.Sequence

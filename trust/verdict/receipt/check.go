@@ -79,12 +79,16 @@ func (f Finding) because(err error) Finding {
 	return f
 }
 
-// Check reads a receipt of either kind, in any form that Read accepts, and judges it under l, the newest national list. An older list
-// must not be used: a key that has left the list may have been stolen, and a thief can backdate receipts.
+// Check reads a receipt of either kind, in any form that Read accepts, and judges it under l, the
+// newest national list. An older list must not be used: a key that has left the list may have been
+// stolen, and a thief can backdate receipts.
 //
-//   - Confirmed: l admits the province, and one of its head keys signed, or a retired one and the receipt's time is at most its Until.
-//   - Refused: the envelope names a head key or a retired head key of the province, and no such key has a valid signature.
-//   - Indeterminate: any other well-formed receipt. One under an unlisted key may be genuine: the key was dropped, or l is out of date.
+//   - Confirmed: l admits the province, and one of its head keys signed, or a retired one and the
+//     receipt's time is at most its Until.
+//   - Refused: the envelope names a head key or a retired head key of the province, and no such key
+//     has a valid signature.
+//   - Indeterminate: any other well-formed receipt. One under an unlisted key may be genuine: the
+//     key was dropped, or l is out of date.
 //   - NotRead: the input is no receipt, or one of a later version. Detail then names both versions.
 func Check(data []byte, l *national.List, b *budget.Budget) Finding {
 	s, err := readEither(data, b)
@@ -108,8 +112,9 @@ func Check(data []byte, l *national.List, b *budget.Budget) Finding {
 	}
 }
 
-// verify implements the rule of Check for a receipt of the province code that states the time t. Refusals: UnknownKey (the envelope names
-// no key of the province), BadSignature (none of those signed), Expired (one signed, but does not count for this receipt).
+// verify implements the rule of Check for a receipt of the province code that states the time t.
+// Refusals: UnknownKey (the envelope names no key of the province), BadSignature (none of those
+// signed), Expired (one signed, but does not count for this receipt).
 func verify(e *dsse.Envelope, l *national.List, code trust.Province, t trust.Time) error {
 	p := entry(l, code)
 	keys := national.PublicKeys(p.HeadKeys)

@@ -15,7 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict/receipt"
 )
 
-// rotated returns the next list, in which the signer has another head key. It retires the old one, unless until is zero.
+// rotated returns the next list, in which the signer has another head key. It retires the old one,
+// unless until is zero.
 func (f fixture) rotated(until trust.Time) *national.List {
 	l := *f.list
 	l.Sequence++

@@ -5,7 +5,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// PastEvidence names the data behind a receipt's verdict. It has the members that verdict.Evidence had when FormatVersion was defined.
+// PastEvidence names the data behind a receipt's verdict. It has the members that verdict.Evidence
+// had when FormatVersion was defined.
 type PastEvidence struct {
 	NationalList uint64         `json:"nationalList,omitzero"` // sequence; Sign always sets it
 	TrustList    *PastList      `json:"trustList,omitzero"`
@@ -39,7 +40,8 @@ type PastAuthority struct {
 	AgeSeconds      *int64     `json:"ageSeconds,omitzero"` // of asOf, at evaluatedAt
 }
 
-// pastEvidence stops compiling when one of the converted types gains a member. Copy the old members one by one then.
+// pastEvidence stops compiling when one of the converted types gains a member. Copy the old members
+// one by one then.
 func pastEvidence(e verdict.Evidence) PastEvidence {
 	return PastEvidence{
 		e.NationalList,

@@ -1,9 +1,10 @@
-// Package receipt implements two statements that a province signs, so that a third party can check them later. A verification receipt says
-// that one of its nodes reached a verdict: an office files it to show that it checked a credential. A batch receipt says that the province
-// logged an authority's status batch.
+// Package receipt implements two statements that a province signs, so that a third party can check
+// them later. A verification receipt says that one of its nodes reached a verdict: an office files
+// it to show that it checked a credential. A batch receipt says that the province logged an
+// authority's status batch.
 //
-// A receipt has no data about the holder. It does not prove who asked, or that the credential is still valid. docs/spec.md
-// specifies both.
+// A receipt has no data about the holder. It does not prove who asked, or that the credential is
+// still valid. docs/spec.md specifies both.
 package receipt
 
 import (
@@ -35,8 +36,8 @@ var ErrNoKey = errors.New("the national list names none of the keys as a head ke
 // FormatVersion is the one payload version of both kinds of receipt that this package reads and writes.
 const FormatVersion = 1
 
-// A Receipt is the signed payload. Old programs refuse a new member, so it contains no struct of the API, whose responses may gain
-// members. Reasons may have codes that this program does not know.
+// A Receipt is the signed payload. Old programs refuse a new member, so it contains no struct of the
+// API, whose responses may gain members. Reasons may have codes that this program does not know.
 type Receipt struct {
 	Version     int            `json:"formatVersion"` // FormatVersion
 	Province    trust.Province `json:"province"`      // of the node that judged
@@ -57,7 +58,8 @@ type Receipt struct {
 	Extensions trust.Extensions `json:"extensions,omitzero"`
 }
 
-// Home identifies the answer about a province's own code. It has neither the code nor a digest of it, because short codes can be guessed.
+// Home identifies the answer about a province's own code. It has neither the code nor a digest of
+// it, because short codes can be guessed.
 type Home struct {
 	Query    string              `json:"query"` // the home's record of use ties it to the credentials
 	Pattern  string              `json:"pattern"`
@@ -117,8 +119,8 @@ func New(province trust.Province, node string, v *verdict.Verdict) Receipt {
 	return r
 }
 
-// Sign returns the envelope, signed with the first of keys that l names as a head key of the province. If the verdict needed no
-// national list, the receipt names l.
+// Sign returns the envelope, signed with the first of keys that l names as a head key of the
+// province. If the verdict needed no national list, the receipt names l.
 func (r Receipt) Sign(l *national.List, keys []*sm2sig.PrivateKey) ([]byte, error) {
 	if r.Evidence.NationalList == 0 {
 		r.Evidence.NationalList = l.Sequence
@@ -173,8 +175,8 @@ type Document struct {
 	envelope *dsse.Envelope
 }
 
-// Read parses an envelope, its Code as a scanner types it, or an image of that code. Reading an image is charged to b.
-// Refusals: TooLarge, UnsupportedVersion, Malformed.
+// Read parses an envelope, its Code as a scanner types it, or an image of that code. Reading an
+// image is charged to b. Refusals: TooLarge, UnsupportedVersion, Malformed.
 func Read(data []byte, b *budget.Budget) (*Document, error) {
 	envelope, err := envelopeIn(data, b)
 	if err != nil {

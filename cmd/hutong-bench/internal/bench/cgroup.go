@@ -12,8 +12,9 @@ import (
 // A cgroup is the directory of a memory cgroup. The caller removes it after its processes have ended.
 type cgroup string
 
-// newCgroup creates a cgroup with a limit in bytes and without swap. In version 1 it lies below that of this process. In version 2 it lies
-// beside it, because a cgroup with processes cannot limit its children.
+// newCgroup creates a cgroup with a limit in bytes and without swap. In version 1 it lies below
+// that of this process. In version 2 it lies beside it, because a cgroup with processes cannot
+// limit its children.
 func newCgroup(limit int) (cgroup, error) {
 	text, err := os.ReadFile("/proc/self/cgroup")
 	if err != nil {

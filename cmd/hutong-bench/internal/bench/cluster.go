@@ -50,8 +50,9 @@ func withTempDir(use func(dir string) error) error {
 	return errors.Join(use(must(filepath.Abs(dir))), os.RemoveAll(dir))
 }
 
-// withFederation starts a federation, publishes its lists, calls use and stops the federation. Another program can take a port between
-// its selection and its use, so the start is attempted up to five times.
+// withFederation starts a federation, publishes its lists, calls use and stops the federation.
+// Another program can take a port between its selection and its use, so the start is attempted up
+// to five times.
 func withFederation(ctx context.Context, plan nodetest.Plan, use func(*nodetest.Federation) error) error {
 	plan.Policy = national.DefaultPolicy()
 	plan.Sockets = true
@@ -134,7 +135,8 @@ func withCluster(
 	)
 }
 
-// waitReplicated waits until every node is ready and has accepted the trust list and exactly the acknowledged leaves.
+// waitReplicated waits until every node is ready and has accepted the trust list and exactly the
+// acknowledged leaves.
 func (c *cluster) waitReplicated(ctx context.Context) error {
 	leaves := c.writer.leaves()
 	return c.Await(

@@ -25,7 +25,8 @@ type CompareReport struct {
 	Comparisons []Comparison `json:"comparisons"`
 }
 
-// A Comparison has every figure of one benchmark, by its path in the benchmark's JSON output without "figures.".
+// A Comparison has every figure of one benchmark, by its path in the benchmark's JSON output
+// without "figures.".
 type Comparison struct {
 	Command string           `json:"command"`
 	Figures map[string]*Pair `json:"figures"`
@@ -50,7 +51,8 @@ type figures map[string]float64
 // A contender runs a benchmark once.
 type contender func(ctx context.Context, args []string) (figures, error)
 
-// Compare runs benchmarks with two programs in turns. It fails if a run fails, and never because of a figure.
+// Compare runs benchmarks with two programs in turns. It fails if a run fails, and never because of
+// a figure.
 func Compare(ctx context.Context, o CompareOptions) (*CompareReport, error) {
 	if err := inRange("rounds", 1, 100, o.Rounds); err != nil {
 		return nil, err
@@ -80,7 +82,8 @@ func Compare(ctx context.Context, o CompareOptions) (*CompareReport, error) {
 	return r, nil
 }
 
-// runRounds runs the other program and this one. Their order changes each round, so that a drift of the machine favors neither.
+// runRounds runs the other program and this one. Their order changes each round, so that a drift of
+// the machine favors neither.
 func runRounds(ctx context.Context, command string, sides [2]contender, o CompareOptions) (map[string]*Pair, error) {
 	pairs := map[string]*Pair{}
 	for turn := range 2 * o.Rounds {

@@ -25,7 +25,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// An etcdProgram is the path of etcd. It runs the writes of the registry benchmark on three processes, with fsync and without TLS.
+// An etcdProgram is the path of etcd. It runs the writes of the registry benchmark on three
+// processes, with fsync and without TLS.
 type etcdProgram string
 
 // etcdValue is the size of an encoded event without its subject, which is the key.
@@ -91,7 +92,8 @@ func etcdFlags(dir string, i int, api string, peers []string) []string {
 	}
 }
 
-// An etcdClient writes to the leader over gRPC. Two messages do not justify etcd's client and its dependencies.
+// An etcdClient writes to the leader over gRPC. Two messages do not justify etcd's client and its
+// dependencies.
 type etcdClient struct {
 	grpc    *http.Client
 	leader  string
@@ -175,7 +177,8 @@ type etcdRequest struct {
 	message []byte
 }
 
-// plan encodes total events as PutRequests, or as TxnRequests of size events (etcdserverpb/rpc.proto). It is not timed.
+// plan encodes total events as PutRequests, or as TxnRequests of size events
+// (etcdserverpb/rpc.proto). It is not timed.
 func (c *etcdClient) plan(total, size int) (all []etcdRequest) {
 	field := func(number byte, value []byte) []byte {
 		return append(binary.AppendUvarint([]byte{number<<3 | 2}, uint64(len(value))), value...)

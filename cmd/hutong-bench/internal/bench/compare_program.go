@@ -111,8 +111,8 @@ func (f figures) add(path string, value any) {
 	}
 }
 
-// A bulkMeter measures the CPU time that the nodes of the registry benchmark use for the bulk and its compactions. It works from outside,
-// by the progress lines, so that one method covers all builds.
+// A bulkMeter measures the CPU time that the nodes of the registry benchmark use for the bulk and its
+// compactions. It works from outside, by the progress lines, so that one method covers all builds.
 type bulkMeter struct {
 	start func() (used func() time.Duration)
 
@@ -124,7 +124,8 @@ type bulkMeter struct {
 // A cpuSample has the seconds since the end of the bulk, and the CPU seconds since its start.
 type cpuSample struct{ after, used float64 }
 
-// follow reads a benchmark's standard error to its end, and returns the last lines that are not progress.
+// follow reads a benchmark's standard error to its end, and returns the last lines that are not
+// progress.
 func (m *bulkMeter) follow(stderr io.Reader) (messages string) {
 	lines := make(chan string)
 	go func() {
@@ -160,7 +161,8 @@ func (m *bulkMeter) follow(stderr io.Reader) (messages string) {
 	}
 }
 
-// addTo adds the figure, if the benchmark waited for compactions. It uses the last sample that is safely within the quiet period.
+// addTo adds the figure, if the benchmark waited for compactions. It uses the last sample that is
+// safely within the quiet period.
 func (m *bulkMeter) addTo(f figures) {
 	until := f["calm_s"] + (quietFor - time.Second).Seconds()
 	for _, s := range m.samples {

@@ -56,7 +56,8 @@ func TestParseFigures(t *testing.T) {
 	}
 }
 
-// The meter covers the bulk, the compactions and 4 s of the quiet period, whatever a build calls its later stages.
+// The meter covers the bulk, the compactions and 4 s of the quiet period, whatever a build calls
+// its later stages.
 func TestBulkMeter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, w := io.Pipe()

@@ -26,7 +26,8 @@ import (
 // documentsEach is the number of documents per format.
 var documentsEach = map[string]int{"qr": 512, "ofd": 32, "pdf": issuers, "pdf-z": issuers}
 
-// A document is a credential of any format, with the inputs of the operations that no verdict on it can avoid.
+// A document is a credential of any format, with the inputs of the operations that no verdict on it
+// can avoid.
 type document struct {
 	text         string           // as presented: a text, or the bytes of a file
 	digest       []byte           // as it appears in a verdict
@@ -79,8 +80,9 @@ type sealing struct {
 	values  map[*trusttest.Authority]ofdtest.Value
 }
 
-// grantFormats publishes a trust list that also allows sealed files. The seal maker is listed directly, and each signer
-// through the provincial CA. OFD files have no status handle, so their anchors claim no coverage.
+// grantFormats publishes a trust list that also allows sealed files. The seal maker is listed
+// directly, and each signer through the provincial CA. OFD files have no status handle, so their
+// anchors claim no coverage.
 func (s *fixture) grantFormats(ctx context.Context) (*sealing, error) {
 	certify := func(name, code string) ofdtest.Holder {
 		key := trusttest.NewKey()

@@ -50,7 +50,8 @@ const (
 	syncWithin    = 5 * time.Minute
 )
 
-// A FederationReport is the output of `hutong-bench federation`. Figures and Ratios repeat the last Spread and the last CatchUp.
+// A FederationReport is the output of `hutong-bench federation`. Figures and Ratios repeat the last
+// Spread and the last CatchUp.
 type FederationReport struct {
 	Bench    string            `json:"bench"`
 	Figures  FederationFigures `json:"figures"`
@@ -73,7 +74,8 @@ type FederationRatios struct {
 	CatchUpSingles float64 `json:"catchup_singles_over_local"`
 }
 
-// Federation measures single-node provinces that run in this process, with real disks and TCP on loopback.
+// Federation measures single-node provinces that run in this process, with real disks and TCP on
+// loopback.
 func Federation(ctx context.Context, o FederationOptions) (*FederationReport, error) {
 	if err := o.check(); err != nil {
 		return nil, err
@@ -121,8 +123,8 @@ func Federation(ctx context.Context, o FederationOptions) (*FederationReport, er
 	return r, nil
 }
 
-// withProvinces calls use with the first n provinces, once every node is connected to all others and has all lists. cacheMiB is per node;
-// 0 means the default.
+// withProvinces calls use with the first n provinces, once every node is connected to all others
+// and has all lists. cacheMiB is per node; 0 means the default.
 func withProvinces(ctx context.Context, n, authorities, cacheMiB int, use func(*nodetest.Federation) error) error {
 	return withConnected(ctx, planProvinces(n, authorities, cacheMiB), use)
 }
@@ -175,7 +177,8 @@ func provincesExcept(code trust.Province) []trust.Province {
 	return slices.DeleteFunc(identifier.Provinces(), func(p trust.Province) bool { return p == code })
 }
 
-// waitLog waits until the nodes have accepted the current log of home. observe is called after each poll.
+// waitLog waits until the nodes have accepted the current log of home. observe is called after each
+// poll.
 func waitLog(ctx context.Context, home *localnet.Cluster, nodes []*localnet.Node, observe func()) error {
 	want, _, err := home.Nodes[0].ProvinceState(ctx, home.Province)
 	for i := 0; i < len(nodes) && err == nil; i++ {

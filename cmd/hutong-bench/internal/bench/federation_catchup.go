@@ -28,7 +28,8 @@ type CatchUp struct {
 func (c *CatchUp) overLocal() float64        { return round(c.Bulk/c.LocalBulk, 2) }
 func (c *CatchUp) singlesOverLocal() float64 { return round(c.BulkSingles/c.LocalSingles, 2) }
 
-// measureCatchUp compares the rate at which a receiver writes its own events with the rate at which it accepts those of another province.
+// measureCatchUp compares the rate at which a receiver writes its own events with the rate at which
+// it accepts those of another province.
 func measureCatchUp(ctx context.Context, events int, o FederationOptions) (*CatchUp, error) {
 	c := &CatchUp{Events: events / smallBatch * smallBatch, Singles: o.Singles}
 	o.Progress("two provinces for the catch-up")
@@ -59,8 +60,8 @@ func measureCatchUp(ctx context.Context, events int, o FederationOptions) (*Catc
 	})
 }
 
-// catchUp writes c.Events at the source while the receiver is stopped, and then starts the receiver. It measures Bulk and the
-// memory from the receiver's election until it has accepted all events.
+// catchUp writes c.Events at the source while the receiver is stopped, and then starts the receiver. It
+// measures Bulk and the memory from the receiver's election until it has accepted all events.
 func (c *CatchUp) catchUp(ctx context.Context, f *nodetest.Federation, w *writer, batchSize int) error {
 	source := f.Clusters[0]
 	receiver := f.Clusters[1]

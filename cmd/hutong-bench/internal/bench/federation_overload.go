@@ -45,15 +45,16 @@ type OverloadOptions struct {
 	Progress  func(stage string)
 }
 
-// An OverloadReport is the output of `hutong-bench federation --overload`. Figures repeats the last row.
+// An OverloadReport is the output of `hutong-bench federation --overload`. Figures repeats the last
+// row.
 type OverloadReport struct {
 	Bench   string      `json:"bench"`
 	Figures *Overload   `json:"figures"`
 	Rows    []*Overload `json:"overloads"`
 }
 
-// An Overload is the result for one number of provinces. Revocations are timed from the first attempt to send them until the last node's
-// verdict is invalid.
+// An Overload is the result for one number of provinces. Revocations are timed from the first
+// attempt to send them until the last node's verdict is invalid.
 type Overload struct {
 	Provinces int `json:"provinces"`
 	// accepted from writers that never pause, after a third of their time
@@ -79,7 +80,8 @@ type Overload struct {
 	After float64 `json:"everywhere_p50_ms_after"`
 }
 
-// Overloaded measures the capacity of a federation in this process, offers twice as much, and times revocations and the recovery.
+// Overloaded measures the capacity of a federation in this process, offers twice as much, and times
+// revocations and the recovery.
 func Overloaded(ctx context.Context, o OverloadOptions) (*OverloadReport, error) {
 	err := cmp.Or(
 		inRange("provinces", 2, MaxProvinces, o.Provinces...),
@@ -178,8 +180,9 @@ type prober struct {
 	fromReceipt      time.Duration // the longest
 }
 
-// run starts a revocation every probeGap, in each province in turn. Every second one is part of a batch, and there is at least one of
-// each kind. It skips a province whose last one is still on its way.
+// run starts a revocation every probeGap, in each province in turn. Every second one is part of a
+// batch, and there is at least one of each kind. It skips a province whose last one is still on its
+// way.
 func (p *prober) run(ctx context.Context, d time.Duration) (err error) {
 	var group errgroup.Group
 	running := make([]sync.Mutex, len(p.f.Clusters))
@@ -200,8 +203,9 @@ func (p *prober) run(ctx context.Context, d time.Duration) (err error) {
 	return cmp.Or(group.Wait(), err)
 }
 
-// follow revokes a new credential in the last event of a batch, and records the time until every node has responded with invalid. It
-// obeys Retry-After. Unlike revoke it polls all nodes at once, because each request waits for the busy cores.
+// follow revokes a new credential in the last event of a batch, and records the time until every
+// node has responded with invalid. It obeys Retry-After. Unlike revoke it polls all nodes at once,
+// because each request waits for the busy cores.
 func (p *prober) follow(ctx context.Context, home *localnet.Cluster, size int) error {
 	ctx, cancel := context.WithTimeout(ctx, syncWithin)
 	defer cancel()
@@ -291,8 +295,9 @@ type flood struct {
 	longest time.Duration // that one batch was being sent
 }
 
-// run offers rate events per second nationwide for d, or as many as possible if rate is 0, starting with the authority at index first.
-// A writer that is behind its schedule never pauses. At the end the writers abandon their requests.
+// run offers rate events per second nationwide for d, or as many as possible if rate is 0, starting
+// with the authority at index first. A writer that is behind its schedule never pauses. At the end
+// the writers abandon their requests.
 func (l *flood) run(ctx context.Context, first int, d time.Duration, rate float64) error {
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()

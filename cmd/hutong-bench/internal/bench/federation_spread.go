@@ -68,7 +68,8 @@ type Spread struct {
 // wire returns the ratio of bytes sent to encoded bytes, per receiver.
 func (s *Spread) wire() float64 { return round(s.WirePerEvent/s.EncodedPerEvent, 2) }
 
-// measureSpread starts n provinces, follows revocations to every node, idle and under load, and records the size of the process.
+// measureSpread starts n provinces, follows revocations to every node, idle and under load, and
+// records the size of the process.
 func measureSpread(ctx context.Context, n int, o FederationOptions) (*Spread, error) {
 	s := &Spread{Provinces: n, Samples: o.Samples}
 	o.Progress(fmt.Sprintf("%d provinces, start-up", n))
@@ -96,7 +97,8 @@ func measureSpread(ctx context.Context, n int, o FederationOptions) (*Spread, er
 	})
 }
 
-// publishNational signs three national lists, each through one province, and follows them to every node.
+// publishNational signs three national lists, each through one province, and follows them to every
+// node.
 func (s *Spread) publishNational(ctx context.Context, f *nodetest.Federation) error {
 	ctx, cancel := context.WithTimeout(ctx, syncWithin)
 	defer cancel()
@@ -139,7 +141,8 @@ func sampleAll(ctx context.Context, f *nodetest.Federation, samples int) (took l
 	return took, nil
 }
 
-// revoke revokes a new credential and returns the time from the receipt until the last node's verdict is invalid.
+// revoke revokes a new credential and returns the time from the receipt until the last node's
+// verdict is invalid.
 func revoke(ctx context.Context, f *nodetest.Federation, home *localnet.Cluster) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, sampleWithin)
 	defer cancel()
@@ -189,8 +192,8 @@ func revoke(ctx context.Context, f *nodetest.Federation, home *localnet.Cluster)
 	return time.Since(acknowledged), err
 }
 
-// underLoad takes samples under load, and then measures the CPU time of the load alone, including its writers. It counts the bytes on the
-// wire during both phases.
+// underLoad takes samples under load, and then measures the CPU time of the load alone, including
+// its writers. It counts the bytes on the wire during both phases.
 func (s *Spread) underLoad(ctx context.Context, f *nodetest.Federation) error {
 	before, err := wireBytes(ctx, f)
 	if err != nil {
@@ -235,7 +238,8 @@ func (s *Spread) underLoad(ctx context.Context, f *nodetest.Federation) error {
 	return err
 }
 
-// wireBytes waits for the counters to update and returns the bytes that all nodes have sent to each other.
+// wireBytes waits for the counters to update and returns the bytes that all nodes have sent to each
+// other.
 func wireBytes(ctx context.Context, f *nodetest.Federation) (sum float64, err error) {
 	_ = delay.Sleep(ctx, counterLag) // readMetrics checks ctx
 	values, err := readMetrics(ctx, f.Nodes(), `hutong_federation_wire_bytes_total{direction="sent"}`)

@@ -102,7 +102,8 @@ func (s *fixture) verifyCode(d *document) error {
 	return expectValid(s.judge(must(qrcode.Decode(d.text))), "")
 }
 
-// verifyDocument parses and judges a document of any format, which must be valid or undecided as it says.
+// verifyDocument parses and judges a document of any format, which must be valid or undecided as it
+// says.
 func (s *fixture) verifyDocument(d *document) error {
 	v := s.judge(d.parse())
 	if d.undecided == "" {

@@ -38,7 +38,8 @@ func cpuTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// processorTime returns the CPU time of a process with a resolution of 10 ms, or 0 on systems without /proc.
+// processorTime returns the CPU time of a process with a resolution of 10 ms, or 0 on systems
+// without /proc.
 func processorTime(pid int) time.Duration {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
@@ -60,7 +61,8 @@ func processorTime(pid int) time.Duration {
 	return time.Duration(user+system) * 10 * time.Millisecond
 }
 
-// processorTimeSince returns a function that reports the CPU time that the processes have used since this call.
+// processorTimeSince returns a function that reports the CPU time that the processes have used
+// since this call.
 func processorTimeSince(pids []int) func() time.Duration {
 	total := func() (sum time.Duration) {
 		for _, pid := range pids {

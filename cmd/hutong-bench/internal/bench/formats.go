@@ -52,8 +52,8 @@ func (r *VerifyReport) printFormats(w io.Writer) {
 	}
 }
 
-// allocationRatio returns the median ratio of the bytes allocated for parsing a document to its uncompressed size. The allocated bytes
-// are an upper bound of the peak usage.
+// allocationRatio returns the median ratio of the bytes allocated for parsing a document to its
+// uncompressed size. The allocated bytes are an upper bound of the peak usage.
 func allocationRatio(all []*document) float64 {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 
@@ -90,7 +90,8 @@ func (r *VerifyReport) measureFormats(
 	return nil
 }
 
-// measureDocuments measures verdicts on documents, and the ratio of their rate to that of the raw operations.
+// measureDocuments measures verdicts on documents, and the ratio of their rate to that of the raw
+// operations.
 func (s *fixture) measureDocuments(
 	ctx context.Context,
 	documents []*document,
@@ -124,9 +125,10 @@ func (s *fixture) measureDocuments(
 	return f, verdicts.over(raw), nil
 }
 
-// rawOperations performs only the operations that no verdict can avoid: decompression, SM3 over referenced data, and the document's own SM2
-// verification. It calls the libraries directly and reuses buffers. Certificate chains and seal makers are excluded, because all
-// documents of an issuer share them.
+// rawOperations performs only the operations that no verdict can avoid: decompression, SM3 over
+// referenced data, and the document's own SM2 verification. It calls the libraries directly and
+// reuses buffers. Certificate chains and seal makers are excluded, because all documents of an
+// issuer share them.
 func rawOperations(documents []*document) *workload {
 	return newWorkload(cores(), 1, func(worker int) func() error {
 		var source strings.Reader

@@ -71,13 +71,15 @@ type EventsRow struct {
 	Peak       int64   `json:"peak_mib"` // of the whole process, until the look-ups in this log
 }
 
-// GrowthRatios divide the last row's OverRaw by the first row's. They are zero with fewer than two rows.
+// GrowthRatios divide the last row's OverRaw by the first row's. They are zero with fewer than two
+// rows.
 type GrowthRatios struct {
 	Issuers float64 `json:"issuers_last_over_first,omitzero"`
 	Events  float64 `json:"events_last_over_first,omitzero"`
 }
 
-// Growth measures how the cost of a verdict grows with the number of issuers and with the number of status events.
+// Growth measures how the cost of a verdict grows with the number of issuers and with the number of
+// status events.
 func Growth(ctx context.Context, o GrowthOptions) (*GrowthReport, error) {
 	err := cmp.Or(inRange("issuers", 1, MaxIssuers, o.Issuers...), inRange("events", 1000, MaxGrowth, o.Events...))
 	if err != nil {
@@ -147,7 +149,8 @@ func (s *fixture) waitTables(ctx context.Context) error {
 	})
 }
 
-// measureIssuers adds a row for the default table budget. If that does not cover all keys, it measures again with a table for each key.
+// measureIssuers adds a row for the default table budget. If that does not cover all keys, it
+// measures again with a table for each key.
 func (r *GrowthReport) measureIssuers(ctx context.Context, s *fixture, d time.Duration) error {
 	cost, err := s.costs(ctx, d, onAllCores(s.good, s.verifyCode))
 	if err != nil {

@@ -59,8 +59,9 @@ type hostileRun struct {
 	ctx      context.Context // for building attacks
 }
 
-// Hostile sends a cluster of three processes the most expensive inputs that an untrusted client, an authority, an operator or another
-// province can send. It measures their CPU time and how long they delay other requests.
+// Hostile sends a cluster of three processes the most expensive inputs that an untrusted client, an
+// authority, an operator or another province can send. It measures their CPU time and how long they
+// delay other requests.
 func Hostile(ctx context.Context, binary string, progress func(stage string)) (*HostileReport, error) {
 	ctx, cancel := context.WithTimeout(ctx, hostileWithin)
 	defer cancel()
@@ -119,7 +120,8 @@ func newHostileRun(ctx context.Context, c *cluster, anchors int) (*hostileRun, e
 	return h, c.PublishNational(ctx)
 }
 
-// measure sends one input to measure its CPU time, and then several concurrently to measure the delay of other requests.
+// measure sends one input to measure its CPU time, and then several concurrently to measure the
+// delay of other requests.
 func (h *hostileRun) measure(ctx context.Context, kind hostileKind) (row HostileRow, err error) {
 	first := kind.build(h)
 	row = HostileRow{Name: kind.name, Bytes: first.size}
@@ -166,7 +168,8 @@ func (h *hostileRun) waitApplied(ctx context.Context) error {
 	})
 }
 
-// waitsDuring sends revocations and verification requests repeatedly while work runs, and returns their longest latencies.
+// waitsDuring sends revocations and verification requests repeatedly while work runs, and returns
+// their longest latencies.
 func (h *hostileRun) waitsDuring(ctx context.Context, work func() error) (waits HostileWaits, err error) {
 	var group errgroup.Group
 	var done atomic.Bool

@@ -32,7 +32,8 @@ func (h *hostileRun) push(ctx context.Context, events api.Events) error {
 	return err
 }
 
-// flood logs the history that is dearest to read: the longest one that is folded, with a leaf for each event, and then final events.
+// flood logs the history that is dearest to read: the longest one that is folded, with a leaf for
+// each event, and then final events.
 func (h *hostileRun) flood(kind string, subject trust.Subject) {
 	if h.flooded[subject] {
 		return
@@ -50,7 +51,8 @@ func (h *hostileRun) flood(kind string, subject trust.Subject) {
 	must(0, h.waitApplied(h.ctx))
 }
 
-// verdicts builds attacks that verify one code many times. With flooded, the authority has flooded the code and its own certificate.
+// verdicts builds attacks that verify one code many times. With flooded, the authority has flooded
+// the code and its own certificate.
 func verdicts(flooded bool) func(*hostileRun) attack {
 	return func(h *hostileRun) attack {
 		claims := h.operated.Claims()
@@ -75,7 +77,8 @@ func verdicts(flooded bool) func(*hostileRun) attack {
 	}
 }
 
-// oneSubject is a full batch about one subject, with as many events that are not final as the cluster accepts.
+// oneSubject is a full batch about one subject, with as many events that are not final as the
+// cluster accepts.
 func oneSubject(h *hostileRun) attack {
 	handle := handleAt(h.writer.reserve(1))
 	in := about("credential", statuslog.HandleSubject(handle[:]), "cancelled", statuslog.MaxEvents)

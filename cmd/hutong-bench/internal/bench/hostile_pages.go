@@ -18,8 +18,8 @@ const (
 	hostileImage = 4 << 20 // bytes
 )
 
-// showing builds attacks that ask for a page with so many thousand paths. A node draws only what a listed issuer signed, so building
-// one lists an issuer.
+// showing builds attacks that ask for a page with so many thousand paths. A node draws only what a
+// listed issuer signed, so building one lists an issuer.
 func showing(thousands int) func(*hostileRun) attack {
 	return func(h *hostileRun) attack {
 		p := h.Provinces[sample.Code]

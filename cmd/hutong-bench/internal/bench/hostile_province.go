@@ -20,8 +20,8 @@ const (
 	hostileBatches  = 4000 // new batches per head
 )
 
-// An attacker controls the keys of another admitted province. Its updates reach the cluster in a directory, and are checked like
-// updates from peers.
+// An attacker controls the keys of another admitted province. Its updates reach the cluster in a
+// directory, and are checked like updates from peers.
 type attacker struct {
 	*trusttest.Province
 	national *national.Document
@@ -75,7 +75,8 @@ func (a *attacker) next() filestest.Province {
 	}
 }
 
-// foreign builds attacks that apply change to the attacker's province and put the result into the directory that one node follows.
+// foreign builds attacks that apply change to the attacker's province and put the result into the
+// directory that one node follows.
 func foreign(change func(*attacker)) func(*hostileRun) attack {
 	return func(h *hostileRun) attack {
 		change(h.attacker)

@@ -9,7 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// The attacker's updates must parse and follow each other, because a rejection would cost the cluster nothing.
+// The attacker's updates must parse and follow each other, because a rejection would cost the
+// cluster nothing.
 func TestAttackerSignsWhatIsAccepted(t *testing.T) {
 	a := newAttacker(trusttest.NewWorld(trusttest.Config{}), 12)
 	for round := range 2 {

@@ -123,7 +123,8 @@ func (h *server) singles(codes []*document) *workload {
 	})
 }
 
-// A plainClient is a minimal HTTP client. It shares the cores with the server and should use as little of them as possible.
+// A plainClient is a minimal HTTP client. It shares the cores with the server and should use as
+// little of them as possible.
 type plainClient struct {
 	conn   net.Conn
 	reader *bufio.Reader
@@ -175,7 +176,8 @@ func (c *plainClient) verify(text string) ([]byte, error) {
 
 const maxResponse = 1 << 20
 
-// readHead reads the response header and returns the body length. It requires status 200 and a Content-Length.
+// readHead reads the response header and returns the body length. It requires status 200 and a
+// Content-Length.
 func (c *plainClient) readHead() (size int, err error) {
 	status, err := c.reader.ReadSlice('\n')
 	if err != nil {
@@ -215,7 +217,8 @@ func (c *plainClient) readHead() (size int, err error) {
 // httpBatch is the number of credentials in a batch request.
 const httpBatch = 1024
 
-// batches verifies httpBatch codes per request. It uses the standard HTTP client, whose cost is spread over the lines.
+// batches verifies httpBatch codes per request. It uses the standard HTTP client, whose cost is
+// spread over the lines.
 func (h *server) batches(codes []*document) *workload {
 	return newWorkload(cores(), httpBatch, func(worker int) func() error {
 		sent := make([]*document, httpBatch)

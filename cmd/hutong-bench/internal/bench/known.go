@@ -64,7 +64,8 @@ func (k *knownKeys) batches() *workload {
 	})
 }
 
-// checkTables returns an error if any verification ran without a table, which invalidates the measurement.
+// checkTables returns an error if any verification ran without a table, which invalidates the
+// measurement.
 func (k *knownKeys) checkTables() error {
 	if s := k.tables.Stats(); s.Missed > 0 || s.Tables != knownIssuers+1 {
 		return fmt.Errorf("measuring known keys: %d of %d keys have tables, %d verifications had none",

@@ -8,8 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 )
 
-// A Mix names the parts that a set of licences shares. Each licence is about 400 KB uncompressed, and the holder's photo and text are a
-// tenth of that.
+// A Mix names the parts that a set of licences shares. Each licence is about 400 KB uncompressed,
+// and the holder's photo and text are a tenth of that.
 type Mix string
 
 // The mixes.
@@ -24,7 +24,8 @@ var mixes = []Mix{MixShared, MixOwnFont, MixUnshared}
 
 const templates = 8
 
-// licences is the number of licences per mix. It is large enough to evict a photo from the CPU caches before it is used again.
+// licences is the number of licences per mix. It is large enough to evict a photo from the CPU
+// caches before it is used again.
 var licences = map[Mix]int{MixShared: 1000, MixOwnFont: 240, MixUnshared: 240}
 
 // A template is the content that licences of one type share.

@@ -22,8 +22,8 @@ const (
 	quiet        = time.Hour               // Raft timeout that keeps a read-only registry from starting an election
 )
 
-// lookUp opens a stopped node's registry and checks the first event of every acknowledged write. It then measures look-ups of a sample
-// of the events and of subjects without events.
+// lookUp opens a stopped node's registry and checks the first event of every acknowledged write. It
+// then measures look-ups of a sample of the events and of subjects without events.
 func (m *registryRun) lookUp(ctx context.Context) (err error) {
 	r, err := openStopped(m.own.Nodes[0].ConfigFile)
 	if err != nil {
@@ -74,7 +74,8 @@ func (m *registryRun) lookUp(ctx context.Context) (err error) {
 	return err
 }
 
-// An expectation is the expected result of a look-up. An empty authority means that the subject has no event.
+// An expectation is the expected result of a look-up. An empty authority means that the subject has
+// no event.
 type expectation struct {
 	subject   trust.Subject
 	ref       statuslog.EventRef // for operated events, only the position is known

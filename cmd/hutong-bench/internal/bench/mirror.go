@@ -146,7 +146,8 @@ func (m *mirrorRun) startNode(ctx context.Context) (err error) {
 	return nodetest.WaitReady(ctx, m.node)
 }
 
-// download waits until the new process of the mirror has the node's logs and has calmed down. It returns the costs since start.
+// download waits until the new process of the mirror has the node's logs and has calmed down. It
+// returns the costs since start.
 func (m *mirrorRun) download(ctx context.Context, start time.Time) (d Download, err error) {
 	if err := m.awaitData(ctx, m.mirror); err != nil {
 		return d, err
@@ -220,7 +221,8 @@ func (m *mirrorRun) fetchEvents(ctx context.Context) (err error) {
 
 func expectRevoked(v *verdict.Verdict) error { return expectInvalid(v, verdict.CredentialRevoked) }
 
-// load asks the node and the mirror about a code of each anchor, and then about the codes of the busy issuers.
+// load asks the node and the mirror about a code of each anchor, and then about the codes of the
+// busy issuers.
 func (m *mirrorRun) load(ctx context.Context) error {
 	err := (&server{address: m.node.API()}).withClients(func(node *server) error {
 		return (&server{address: m.mirror.API()}).withClients(func(mirror *server) (err error) {
@@ -239,7 +241,8 @@ func (m *mirrorRun) load(ctx context.Context) error {
 	return errors.Join(err, m.mirror.Exited())
 }
 
-// rates lets the node and the mirror take turns. After a warm-up each is asked for d. If d is 0, each is asked once about every code.
+// rates lets the node and the mirror take turns. After a warm-up each is asked for d. If d is 0,
+// each is asked once about every code.
 func (m *mirrorRun) rates(ctx context.Context, servers [2]*server, codes []*document, d time.Duration) (Rates, error) {
 	var asked [2]atomic.Int64
 	var loads [2]*workload
@@ -285,7 +288,8 @@ func (m *mirrorRun) rates(ctx context.Context, servers [2]*server, codes []*docu
 	return Rates{Node: loads[0].rate(), Mirror: loads[1].rate(), NodePerCPU: node(), MirrorPerCPU: mirror()}, err
 }
 
-// firstVerdicts times restarts of the mirror, and `verify --registry` on the folder of the running mirror.
+// firstVerdicts times restarts of the mirror, and `verify --registry` on the folder of the running
+// mirror.
 func (m *mirrorRun) firstVerdicts(ctx context.Context) (err error) {
 	middle := func(measure func() (Start, error)) (Start, error) {
 		var wall, cpu []float64

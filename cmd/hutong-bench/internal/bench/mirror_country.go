@@ -28,7 +28,8 @@ const (
 	busyCodes   = 32 // of each busy issuer
 )
 
-// A country is one province with a node. This process plays the other provinces, through a directory that the node follows.
+// A country is one province with a node. This process plays the other provinces, through a
+// directory that the node follows.
 type country struct {
 	*nodetest.Federation
 	node   *localnet.Node
@@ -42,7 +43,8 @@ type country struct {
 	base delta.Manifest // the last one in the inbox
 }
 
-// newCountry writes the node's files, and makes the lists. Every anchor has its own keys and certificate.
+// newCountry writes the node's files, and makes the lists. Every anchor has its own keys and
+// certificate.
 func newCountry(dir string, o MirrorOptions) (*country, error) {
 	inbox := filepath.Join(dir, "inbox")
 	policy := national.DefaultPolicy()
@@ -83,7 +85,8 @@ func newCountry(dir string, o MirrorOptions) (*country, error) {
 	return c, os.Mkdir(inbox, 0o700)
 }
 
-// addList signs the trust list of p and issues its codes. To save memory, it keeps only the busy issuers and the list's envelope.
+// addList signs the trust list of p and issues its codes. To save memory, it keeps only the busy
+// issuers and the list's envelope.
 func (c *country) addList(p *trusttest.Province, anchors int) {
 	for i := len(p.Authorities); i < anchors; i++ {
 		p.AddAuthority(trusttest.Grant{ID: fmt.Sprintf("%s-%05d", p.Code, i), Types: []string{titleType}})
@@ -106,8 +109,8 @@ func (c *country) addList(p *trusttest.Province, anchors int) {
 	p.NextList(nil).Anchors = nil
 }
 
-// send gives the i-th other province a log of revocations, with handles from first on, and writes all its data to the inbox. The log
-// must have been empty. The first calls must be in order.
+// send gives the i-th other province a log of revocations, with handles from first on, and writes
+// all its data to the inbox. The log must have been empty. The first calls must be in order.
 func (c *country) send(i int, first uint64, events int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -141,7 +144,8 @@ func (c *country) signHeads(ctx context.Context, interval time.Duration) (err er
 	return err
 }
 
-// signHead writes a delta with the next head of the i-th other province, and a base for a node that starts.
+// signHead writes a delta with the next head of the i-th other province, and a base for a node that
+// starts.
 func (c *country) signHead(i int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -162,7 +166,8 @@ func (c *country) signHead(i int) error {
 	return cmp.Or(write(&change), write(&c.base))
 }
 
-// awaitData waits until n is ready and has the list and the log of every province. No call of send may be running.
+// awaitData waits until n is ready and has the list and the log of every province. No call of send
+// may be running.
 func (c *country) awaitData(ctx context.Context, n *localnet.Node) error {
 	return localnet.Retry(ctx, n.Name+" to catch up", time.Hour, func(ctx context.Context) error {
 		_ = delay.Sleep(ctx, 250*time.Millisecond) // frequent requests would add to its CPU time

@@ -62,8 +62,9 @@ func (c meteredConn) count(n int, err error) (int, error) {
 	return n, err
 }
 
-// revoke times revocations in the node's own province, from its receipt until the mirror's verdict. They first come with pauses. Then
-// each follows the head of the last at once, so that it waits longest for its own.
+// revoke times revocations in the node's own province, from its receipt until the mirror's verdict.
+// They first come with pauses. Then each follows the head of the last at once, so that it waits
+// longest for its own.
 func (m *mirrorRun) revoke(ctx context.Context) error {
 	const samples = 9
 	var quiet, busy latencies
@@ -101,7 +102,8 @@ func (m *mirrorRun) revokeOne(ctx context.Context, took *latencies) error {
 	return took.time(func() error { return awaitVerdict(ctx, m.mirror, text, expectRevoked) })
 }
 
-// idle measures the node's CPU time for an interval with the mirror alone, and for another with all followers.
+// idle measures the node's CPU time for an interval with the mirror alone, and for another with all
+// followers.
 func (m *mirrorRun) idle(ctx context.Context) (err error) {
 	percent := func(ctx context.Context) (float64, error) {
 		used := processorTimeSince([]int{m.node.Process().Pid})
@@ -131,8 +133,8 @@ func (m *mirrorRun) idle(ctx context.Context) (err error) {
 	return cmp.Or(group.Wait(), err)
 }
 
-// follow makes the requests of an idle mirror on a connection of its own, until ctx ends. It verifies nothing, which costs the upstream
-// the same and leaves it the machine.
+// follow makes the requests of an idle mirror on a connection of its own, until ctx ends. It
+// verifies nothing, which costs the upstream the same and leaves it the machine.
 func follow(ctx context.Context, upstream string, deltas *atomic.Int64) error {
 	client := &http.Client{Transport: new(http.Transport)}
 	defer client.CloseIdleConnections()

@@ -5,7 +5,8 @@ import (
 	"io"
 )
 
-// A MirrorReport is the output of `hutong-bench mirror`. Memory and CPU times are 0 on systems without /proc.
+// A MirrorReport is the output of `hutong-bench mirror`. Memory and CPU times are 0 on systems
+// without /proc.
 type MirrorReport struct {
 	Bench     string `json:"bench"`
 	Lists     int    `json:"lists"`

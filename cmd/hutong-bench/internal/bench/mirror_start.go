@@ -21,8 +21,9 @@ func runWith(n *localnet.Node, hutong ...string) {
 	n.Args = slices.Concat(hutong[1:], []string{"node", "run", "--config", n.ConfigFile})
 }
 
-// idleNode starts a new node and gives it its own list. It waits for the other lists, restarts the node and leaves it running. It
-// returns the node's memory in MiB, a third of an interval after it has verified one code.
+// idleNode starts a new node and gives it its own list. It waits for the other lists, restarts the
+// node and leaves it running. It returns the node's memory in MiB, a third of an interval after it
+// has verified one code.
 func (c *country) idleNode(ctx context.Context, interval time.Duration) (float64, error) {
 	if err := c.node.Start(); err != nil {
 		return 0, err

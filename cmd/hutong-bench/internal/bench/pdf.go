@@ -15,8 +15,9 @@ const (
 	pdfRoom  = 40_000 // for the signature value, which is written in twice as many digits
 )
 
-// pdfMaker returns a builder of sealed PDFs of 1.3 MB. With z, the seal signs SM3(Z ‖ range) and hangs on an annotation, as the patent
-// office's does. Either way the raw cost is one pass of SM3. The fixture has no subject key, so no file has a status.
+// pdfMaker returns a builder of sealed PDFs of 1.3 MB. With z, the seal signs SM3(Z ‖ range) and
+// hangs on an annotation, as the patent office's does. Either way the raw cost is one pass of SM3.
+// The fixture has no subject key, so no file has a status.
 func (x *sealing) pdfMaker(z bool) func(*trusttest.Authority) *document {
 	return func(a *trusttest.Authority) *document {
 		blank := pdfbuild.New(pdfbuild.Page{Lines: []string{a.Code}, Padding: pdfScans})

@@ -20,7 +20,8 @@ const (
 	manyWriters = 64 // commit single events concurrently
 	restarts    = 3
 
-	// Compactions count as finished when their metrics have not changed for quietFor. Fewer than compactsFrom events stay in memory.
+	// Compactions count as finished when their metrics have not changed for quietFor. Fewer than
+	// compactsFrom events stay in memory.
 	quietFor     = 5 * time.Second
 	quietWithin  = 3 * time.Minute
 	compactsFrom = 100_000
@@ -43,7 +44,8 @@ type RegistryReport struct {
 	Ratios  RegistryRatios  `json:"ratios"`
 }
 
-// RegistryFigures are absolute results. Writes use HTTP to the leader. Look-ups run in this process on a stopped node's data directory.
+// RegistryFigures are absolute results. Writes use HTTP to the leader. Look-ups run in this process
+// on a stopped node's data directory.
 type RegistryFigures struct {
 	FsyncP50 float64 `json:"fsync_p50_us"` // a 4 KiB append with fsync in the leader's data directory
 	FsyncP99 float64 `json:"fsync_p99_us"`
@@ -82,7 +84,8 @@ type RegistryFigures struct {
 	BulkSenders int `json:"bulk_senders"`
 }
 
-// RegistryRatios divide a single writer's commit latency by the fsync latency measured between its commits.
+// RegistryRatios divide a single writer's commit latency by the fsync latency measured between its
+// commits.
 type RegistryRatios struct {
 	CommitP50          float64 `json:"commit_p50_over_fsync"` // median over median
 	CommitP99          float64 `json:"commit_p99_over_fsync"` // 99th percentile over 99th percentile
@@ -156,7 +159,8 @@ func (m *registryRun) throughput(
 	return rate, m.waitReplicated(ctx)
 }
 
-// writeBulk writes half of the events in large batches and half in small ones, and then measures a running node's disk usage.
+// writeBulk writes half of the events in large batches and half in small ones, and then measures a
+// running node's disk usage.
 func (m *registryRun) writeBulk(ctx context.Context) (err error) {
 	f := m.figures
 	n := m.options.Events
@@ -185,7 +189,8 @@ func (m *registryRun) writeBulk(ctx context.Context) (err error) {
 	return errors.Join(err, stateErr)
 }
 
-// waitCompactions waits until the compactions caused by the bulk have finished, so that they do not affect the single events.
+// waitCompactions waits until the compactions caused by the bulk have finished, so that they do not
+// affect the single events.
 func (m *registryRun) waitCompactions(ctx context.Context) error {
 	if m.options.Events < compactsFrom {
 		return nil
@@ -214,8 +219,9 @@ func (m *registryRun) waitCompactions(ctx context.Context) error {
 	return nil
 }
 
-// writeAlone commits up to 300 pairs of single events sequentially, one signed by the operator and one by an authority. Before each pair
-// it appends 4 KiB to a file in the leader's data directory and syncs it, as a baseline.
+// writeAlone commits up to 300 pairs of single events sequentially, one signed by the operator and
+// one by an authority. Before each pair it appends 4 KiB to a file in the leader's data directory
+// and syncs it, as a baseline.
 func (m *registryRun) writeAlone(ctx context.Context) error {
 	leader, err := m.own.WaitLeader(ctx)
 	if err != nil {
@@ -254,7 +260,8 @@ func (m *registryRun) writeAlone(ctx context.Context) error {
 	return nil
 }
 
-// writeSingles makes many writers commit up to 100 single events each, signed first by the operator and then by the writers themselves.
+// writeSingles makes many writers commit up to 100 single events each, signed first by the operator
+// and then by the writers themselves.
 func (m *registryRun) writeSingles(ctx context.Context) (err error) {
 	f := m.figures
 	total := manyWriters * min(100, m.options.Events/200)
@@ -269,7 +276,8 @@ func (m *registryRun) writeSingles(ctx context.Context) (err error) {
 	return err
 }
 
-// restart records the nodes' memory, and then times a follower from the start of its process until it is ready. It leaves all nodes stopped.
+// restart records the nodes' memory, and then times a follower from the start of its process until
+// it is ready. It leaves all nodes stopped.
 func (m *registryRun) restart(ctx context.Context) error {
 	f := m.figures
 	for _, n := range m.own.Nodes {

@@ -138,7 +138,8 @@ func Sync(ctx context.Context, o SyncOptions) (_ *SyncReport, err error) {
 	})
 }
 
-// requireHeartbeats lists a heartbeat interval for the office, without which the connector does not run, and lets it issue PDFs.
+// requireHeartbeats lists a heartbeat interval for the office, without which the connector does not
+// run, and lets it issue PDFs.
 func (s *syncRun) requireHeartbeats(ctx context.Context) error {
 	l := s.Provinces[sample.Code].DraftList()
 	a := &l.Anchors[slices.IndexFunc(l.Anchors, func(a list.Anchor) bool { return a.ID == s.office.ID })]
@@ -168,7 +169,8 @@ func (s *syncRun) insert(ctx context.Context, from, to int, word string) error {
 	return nil
 }
 
-// command returns the connector for the table. --limit stands for the confirmation that a first load of only adverse rows needs.
+// command returns the connector for the table. --limit stands for the confirmation that a first
+// load of only adverse rows needs.
 func (s *syncRun) command(ctx context.Context, args ...string) *exec.Cmd {
 	return s.connector(
 		ctx,
@@ -227,7 +229,8 @@ func (s *syncRun) firstLoad(ctx context.Context) error {
 	return require(s.f.Statuses == s.Rows, fmt.Sprintf("the log has %d events, want %d", s.f.Statuses, s.Rows))
 }
 
-// serve starts the connector, waits until it has compared the whole table and has sent all, calls use with its process id, and stops it.
+// serve starts the connector, waits until it has compared the whole table and has sent all, calls
+// use with its process id, and stops it.
 func (s *syncRun) serve(ctx context.Context, use func(pid int) error) error {
 	cmd := s.command(ctx)
 	stderr := must(cmd.StderrPipe())

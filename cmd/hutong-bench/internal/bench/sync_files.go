@@ -14,7 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
 )
 
-// files loads sealed PDFs of the size of a patent certificate. They were just written, so the disk plays no part.
+// files loads sealed PDFs of the size of a patent certificate. They were just written, so the disk
+// plays no part.
 func (s *syncRun) files(ctx context.Context) error {
 	s.Progress(fmt.Sprintf("sealing and loading %d PDFs", s.Files))
 	signer := ofdtest.Holder{Certificate: s.office.Certificate, Key: s.office.Key}

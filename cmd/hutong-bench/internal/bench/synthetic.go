@@ -21,8 +21,9 @@ import (
 
 const revokedEvery = 16 // every 16th code of the fixture is revoked in a synthetic log
 
-// A syntheticLog is a fully compacted store of generated events, with revocations of some of the fixture's codes on top. Verdicts read
-// credential events from it with the registry's own functions. Lists, heads and certificate events still come from the registry.
+// A syntheticLog is a fully compacted store of generated events, with revocations of some of the
+// fixture's codes on top. Verdicts read credential events from it with the registry's own
+// functions. Lists, heads and certificate events still come from the registry.
 type syntheticLog struct {
 	*fixture
 	store   *store.Store

@@ -25,7 +25,8 @@ const (
 	scatter     = 1_000_003   // a prime above any number of leaves
 )
 
-// place returns the place of the event whose subject is the rank-th smallest. Neighbours are in different leaves.
+// place returns the place of the event whose subject is the rank-th smallest. Neighbours are in
+// different leaves.
 func (g *syntheticLog) place(rank uint64) statuslog.EventRef {
 	return statuslog.EventRef{
 		Position: uint64(g.positions[rank%g.leaves]),
@@ -51,7 +52,8 @@ func (g *syntheticLog) subject(rank uint64) (s trust.Subject) {
 	return s
 }
 
-// generate writes the leaves and the keys of their events as tables of the last level, and then the revocations of the fixture's codes.
+// generate writes the leaves and the keys of their events as tables of the last level, and then the
+// revocations of the fixture's codes.
 func (g *syntheticLog) generate(ctx context.Context) error {
 	g.positions = make([]uint32, g.leaves)
 	for position := range g.leaves {
@@ -129,8 +131,8 @@ func (g *syntheticLog) putKeys(from, to uint64, put func(key, value []byte)) {
 	}
 }
 
-// batches returns a function that makes the batch of a position, which is valid until the next call. Signing would take most of the
-// time, so it overwrites the subjects in a signed pattern.
+// batches returns a function that makes the batch of a position, which is valid until the next
+// call. Signing would take most of the time, so it overwrites the subjects in a signed pattern.
 func (g *syntheticLog) batches() func(position uint64) *statuslog.SignedBatch {
 	events := make([]statuslog.Event, leafEvents)
 	for i := range events {

@@ -55,7 +55,8 @@ func newWorkload(workers, pieces int, newCall func(worker int) func() error) *wo
 // stride separates the items at which workers start.
 const stride = 131
 
-// cycle returns a function that calls fn with the next item each time. It starts at index start and wraps around.
+// cycle returns a function that calls fn with the next item each time. It starts at index start and
+// wraps around.
 func cycle[T any](items []T, start int, fn func(T) error) func() error {
 	next := start - 1
 	return func() error {
@@ -93,7 +94,8 @@ func (l *workload) turn(d time.Duration) error {
 	return err
 }
 
-// alternate warms the workloads up and then measures each for d, in alternating turns. Each round starts with a different workload.
+// alternate warms the workloads up and then measures each for d, in alternating turns. Each round
+// starts with a different workload.
 func alternate(ctx context.Context, d time.Duration, all ...*workload) error {
 	for _, l := range all {
 		if err := cmp.Or(l.turn(d/turnsEach), ctx.Err()); err != nil {
@@ -149,7 +151,8 @@ func (l *latencies) time(fn func() error) error {
 	return err
 }
 
-// percentiles returns the median and the 99th percentile in the given unit, rounded to the given number of decimals.
+// percentiles returns the median and the 99th percentile in the given unit, rounded to the given
+// number of decimals.
 func (l latencies) percentiles(unit time.Duration, decimals int) (p50, p99 float64) {
 	if len(l) == 0 {
 		return 0, 0

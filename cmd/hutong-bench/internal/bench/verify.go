@@ -22,8 +22,8 @@ type VerifyReport struct {
 	Ratios  VerifyRatios  `json:"ratios"`
 }
 
-// VerifyFigures are median rates and the parameters of the run. Workers and clients run in a closed loop, so latencies include the wait
-// for a core.
+// VerifyFigures are median rates and the parameters of the run. Workers and clients run in a closed
+// loop, so latencies include the wait for a core.
 type VerifyFigures struct {
 	Raw       float64 `json:"raw_per_second,omitzero"`        // verifications by the SM2 library alone
 	Signature float64 `json:"signature_per_second,omitzero"`  // the same signatures, verified as in a verdict
@@ -72,8 +72,9 @@ type VerifyRatios struct {
 	VerdictOverRaw map[string]float64 `json:"verdict_over_raw,omitzero"` // by format
 }
 
-// Verify measures verification on all cores, for d per workload. An empty format measures HT1 codes in detail and then each of Formats,
-// which takes about 19 times d. "all" or one of Formats measures only by format, and includes the licence mixes with "ofd", and both shapes with "pdf".
+// Verify measures verification on all cores, for d per workload. An empty format measures HT1 codes
+// in detail and then each of Formats, which takes about 19 times d. "all" or one of Formats
+// measures only by format, and includes the licence mixes with "ofd", and both shapes with "pdf".
 func Verify(ctx context.Context, d time.Duration, format string) (*VerifyReport, error) {
 	names := Formats
 	if format == "pdf" {

@@ -29,7 +29,8 @@ const (
 	bulkPiece   = 64 * statuslog.MaxEvents // events signed ahead of sending; bounds the benchmark's own memory
 )
 
-// A writer revokes credentials with consecutive handles and records the acknowledged writes. The zero value is ready for use.
+// A writer revokes credentials with consecutive handles and records the acknowledged writes. The
+// zero value is ready for use.
 type writer struct {
 	handles atomic.Uint64 // handles used so far
 	events  atomic.Int64  // acknowledged
@@ -38,7 +39,8 @@ type writer struct {
 	pushes []*push // acknowledged
 }
 
-// A push is one write request. The cluster signs the push of an operated authority and may merge it with others into one batch.
+// A push is one write request. The cluster signs the push of an operated authority and may merge it
+// with others into one batch.
 type push struct {
 	by     *trusttest.Authority
 	first  uint64 // handle number of the first event
@@ -72,8 +74,8 @@ func revocations(first uint64, n int) []statuslog.Event {
 // reserve returns the number of the first of n unused handles.
 func (w *writer) reserve(n int) uint64 { return w.handles.Add(uint64(n)) - uint64(n) }
 
-// plan splits total events into pushes of at most size events, assigns them to the senders in turn, and signs them on all cores.
-// Pushes of operated authorities must have size 1.
+// plan splits total events into pushes of at most size events, assigns them to the senders in turn,
+// and signs them on all cores. Pushes of operated authorities must have size 1.
 func (w *writer) plan(senders []*trusttest.Authority, total, size int) (all []*push) {
 	var signing errgroup.Group
 	signing.SetLimit(cores())
@@ -141,7 +143,8 @@ func (p *push) check(r api.Receipt) error {
 	return nil
 }
 
-// pushBatch sends a signed batch and retries while the node is unavailable. A repeated batch never counts twice.
+// pushBatch sends a signed batch and retries while the node is unavailable. A repeated batch never
+// counts twice.
 func pushBatch(ctx context.Context, c *client.Client, a *trusttest.Authority, signed []byte) (api.Receipt, error) {
 	for {
 		if r, err := c.PushBatch(ctx, a.Token, signed); !retryable(err) || ctx.Err() != nil {
@@ -155,8 +158,8 @@ func retryable(err error) bool {
 	return (ok && p.Status == 503) || errors.Is(err, io.EOF) // a node closes a spare connection that stays unused
 }
 
-// throughput writes total events to the leader and returns the acknowledged events per second. The senders run concurrently, each with
-// one request in flight. Signing is not timed.
+// throughput writes total events to the leader and returns the acknowledged events per second. The
+// senders run concurrently, each with one request in flight. Signing is not timed.
 func (w *writer) throughput(
 	ctx context.Context,
 	c *localnet.Cluster,

@@ -4,7 +4,8 @@ package chaos
 
 import "testing"
 
-// TestHistories runs real processes under faults: without -chaos.long, four runs with fixed seeds and at least 200 faults. See docs/evidence/faults.md.
+// TestHistories runs real processes under faults: without -chaos.long, four runs with fixed seeds
+// and at least 200 faults. See docs/evidence/faults.md.
 func TestHistories(t *testing.T) {
 	const want = 200
 	if total, allKinds := runSeeds(t, 4); *long == 0 && allKinds && total < want {

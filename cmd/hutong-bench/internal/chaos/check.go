@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// check returns all violations: the parts of the history that a single log with the final state e cannot explain.
+// check returns all violations: the parts of the history that a single log with the final state e
+// cannot explain.
 func (h *history) check(e finalLog) []error {
 	wrong := slices.Concat(h.checkReceipts(), h.checkFinalLog(e), h.checkReads(e), h.checkFreshness())
 	for text, n := range h.unexpected {
@@ -24,13 +25,15 @@ func (h *history) check(e finalLog) []error {
 	return wrong
 }
 
-// applyWait is how long a node waits to apply a write locally before it acknowledges the write: four election timeouts.
+// applyWait is how long a node waits to apply a write locally before it acknowledges the write:
+// four election timeouts.
 const applyWait = 4 * raftHeartbeat
 
 // checkWithin bounds the search for a linearization.
 const checkWithin = 2 * time.Minute
 
-// checkReads checks that every read shows a prefix of the final log: the root of that prefix, and exactly its events.
+// checkReads checks that every read shows a prefix of the final log: the root of that prefix, and
+// exactly its events.
 func (h *history) checkReads(e finalLog) (wrong []error) {
 	for _, r := range h.reads {
 		if r.size > e.size() {
@@ -75,8 +78,10 @@ func (h *history) checkReads(e finalLog) (wrong []error) {
 //
 //   - A node that has applied the Raft index of an acknowledged write shows that write.
 //   - A process never shows less than it has shown before.
-//   - A process shows the writes that it has acknowledged, unless the acknowledgement took longer than applyWait.
-//   - A linearizable read shows everything that any node acknowledged or showed before the read started.
+//   - A process shows the writes that it has acknowledged, unless the acknowledgement took longer
+//     than applyWait.
+//   - A linearizable read shows everything that any node acknowledged or showed before the read
+//     started.
 func (h *history) checkFreshness() (wrong []error) {
 	type process struct {
 		node int

@@ -17,9 +17,9 @@ const (
 	operated = "authority that is signed for"
 )
 
-// sample returns a correct history. Batch 1 is sent twice. Writes 2 and 7 are operated and share a batch. Batch 3 and write 4 have
-// unknown outcomes, and only batch 3 took effect. Batch 5 has a wrong number. Batch 6 did not happen. Write 8 has two events and its
-// own batch.
+// sample returns a correct history. Batch 1 is sent twice. Writes 2 and 7 are operated and share a
+// batch. Batch 3 and write 4 have unknown outcomes, and only batch 3 took effect. Batch 5 has a
+// wrong number. Batch 6 did not happen. Write 8 has two events and its own batch.
 func sample() (*history, finalLog) {
 	h := newHistory()
 	r := func(number, position, index uint64) receipt {

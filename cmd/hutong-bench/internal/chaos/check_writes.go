@@ -7,8 +7,9 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// checkReceipts checks that receipts are unique. Apart from the Raft index, each write and each digest has one receipt. Each position
-// and each batch number of an authority has one digest. Only operated writes share a batch.
+// checkReceipts checks that receipts are unique. Apart from the Raft index, each write and each
+// digest has one receipt. Each position and each batch number of an authority has one digest. Only
+// operated writes share a batch.
 func (h *history) checkReceipts() (wrong []error) {
 	type place struct {
 		authority string
@@ -51,8 +52,8 @@ func oneOwner[K, V comparable](what string, owners map[K]V, key K, owner V) []er
 	return nil
 }
 
-// checkFinalLog checks that every acknowledged write is complete and in the batch that its receipt describes. The log must not contain
-// rejected writes, duplicate events, or events that no client sent.
+// checkFinalLog checks that every acknowledged write is complete and in the batch that its receipt
+// describes. The log must not contain rejected writes, duplicate events, or events that no client sent.
 func (h *history) checkFinalLog(e finalLog) (wrong []error) {
 	possible := map[handle]write{} // the last write of each handle that may be in the log
 	for _, w := range h.writes {

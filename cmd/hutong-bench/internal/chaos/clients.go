@@ -80,8 +80,9 @@ func (c *caller) anyNode() *node { return c.cluster.nodes[c.rng.IntN(nodes)] }
 // backoff keeps a caller from flooding an unavailable cluster. It reports whether ctx is still active.
 func (c *caller) backoff(ctx context.Context) bool { return sleep(ctx, c.rng, 5, 45) }
 
-// writeSigned pushes a batch that the authority signs, and retries it on any node if the outcome is unknown. One call in ten repeats an
-// acknowledged batch instead. Several callers compete for the authority's batch numbers.
+// writeSigned pushes a batch that the authority signs, and retries it on any node if the outcome is
+// unknown. One call in ten repeats an acknowledged batch instead. Several callers compete for the
+// authority's batch numbers.
 func (c *caller) writeSigned(ctx context.Context) {
 	if old, ok := c.batches.pick(c.rng); ok && c.rng.IntN(10) == 0 {
 		c.push(ctx, old)
@@ -117,7 +118,8 @@ func (c *caller) push(ctx context.Context, b signedBatch) write {
 	)
 }
 
-// writeOperated sends one to three events for the cluster to sign. It never retries, because a retry would create another batch.
+// writeOperated sends one to three events for the cluster to sign. It never retries, because a
+// retry would create another batch.
 func (c *caller) writeOperated(ctx context.Context) {
 	a := c.cluster.operated
 	w := write{authority: a.Code, handle: newHandle()}
@@ -179,7 +181,8 @@ func (c *caller) call(
 	return w
 }
 
-// outcomeOf returns what docs/formats/http.md lets a client conclude from an error. expected is set with wrongNumber.
+// outcomeOf returns what docs/formats/http.md lets a client conclude from an error. expected is set
+// with wrongNumber.
 func outcomeOf(err error) (o outcome, expected uint64) {
 	if p, ok := errors.AsType[*client.ProblemError](err); ok {
 		switch p.Code {
@@ -196,8 +199,8 @@ func outcomeOf(err error) (o outcome, expected uint64) {
 	return unknown, 0
 }
 
-// read looks up a recent handle at a random node. The read is linearizable, or at the index of the newest receipt, or local after a request
-// for the node's applied index.
+// read looks up a recent handle at a random node. The read is linearizable, or at the index of the
+// newest receipt, or local after a request for the node's applied index.
 func (c *caller) read(ctx context.Context) {
 	h, ok := c.handles.pick(c.rng)
 	if !ok {

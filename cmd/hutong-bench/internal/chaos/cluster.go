@@ -54,7 +54,8 @@ type node struct {
 	busy   sync.Mutex // held while a fault controls the process
 }
 
-// start creates the province, starts its nodes and publishes the lists. The caller must call close, even if start fails.
+// start creates the province, starts its nodes and publishes the lists. The caller must call close,
+// even if start fails.
 func (c *cluster) start(ctx context.Context) (err error) {
 	// 居民身份证
 	o := c.options
@@ -211,7 +212,8 @@ func (c *cluster) agree(ctx context.Context) (a agreement, err error) {
 	return a, err
 }
 
-// configure writes the configuration. Clients connect over the host's loopback device, so network faults do not affect them.
+// configure writes the configuration. Clients connect over the host's loopback device, so network
+// faults do not affect them.
 func (n *node) configure() error {
 	err := n.Configure()
 	if err == nil {
@@ -228,7 +230,8 @@ func (n *node) start() error {
 
 func (n *node) boot() boot { return boot(n.starts.Load()) }
 
-// member returns the node's ID and the address that the other nodes dial. All configurations share this value.
+// member returns the node's ID and the address that the other nodes dial. All configurations share
+// this value.
 func (n *node) member() *config.Member { return &n.Config.Cluster.Members[n.number] }
 
 // waitServing waits until the node responds over HTTP or ctx is done.

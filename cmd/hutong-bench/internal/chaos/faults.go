@@ -57,7 +57,8 @@ type faultStats struct {
 	stale  []error // restarted nodes that were ready with less than they had shown
 }
 
-// An injector injects one family of faults, one at a time. Its methods fail if a fault did not take effect or a node mishandled it.
+// An injector injects one family of faults, one at a time. Its methods fail if a fault did not take
+// effect or a node mishandled it.
 type injector struct {
 	*cluster
 	history     *history
@@ -66,8 +67,9 @@ type injector struct {
 	pause, last int // longest pause between faults and longest duration of a fault, in milliseconds
 }
 
-// repeat calls inject until ctx is done. Before each call, it pauses for least to most milliseconds and waits for an acknowledged write.
-// Without that, a cluster on a busy machine would never accept one. The wait is bounded, because another injector may block progress.
+// repeat calls inject until ctx is done. Before each call, it pauses for least to most milliseconds
+// and waits for an acknowledged write. Without that, a cluster on a busy machine would never accept
+// one. The wait is bounded, because another injector may block progress.
 func (t *injector) repeat(ctx context.Context, least, most int, inject func(*injector, context.Context) error) error {
 	var receipts int64
 	for sleep(ctx, t.rng, least, most) {
@@ -143,8 +145,9 @@ func (t *injector) signal(ctx context.Context) error {
 	return t.restart(ctx, n)
 }
 
-// freeze suspends a process for a while. It queues linearizable reads just before the process resumes. The node then finds them together
-// with old responses from its peers, and may still consider itself the leader.
+// freeze suspends a process for a while. It queues linearizable reads just before the process
+// resumes. The node then finds them together with old responses from its peers, and may still
+// consider itself the leader.
 func (t *injector) freeze(ctx context.Context, n *node, leads bool) error {
 	p := n.Process()
 	err := p.Signal(syscall.SIGSTOP)
@@ -191,7 +194,8 @@ func (t *injector) blackOut(ctx context.Context) error {
 	return localnet.Parallel(t.nodes, func(n *node) error { return t.restart(ctx, n) })
 }
 
-// restart starts a node. In the background, it checks that the node has everything that it showed before by the time it is ready.
+// restart starts a node. In the background, it checks that the node has everything that it showed
+// before by the time it is ready.
 func (t *injector) restart(ctx context.Context, n *node) error {
 	shown := n.shown.Load()
 	if err := n.start(); err != nil {

@@ -49,8 +49,9 @@ func (e *finalLog) locate() {
 	}
 }
 
-// readFinalLog reads the log from the disks of the stopped nodes. A write with an unknown outcome can take effect after the nodes
-// agreed, so the lengths may differ. Each log must be a prefix of the longest one and at least as long as agreed.
+// readFinalLog reads the log from the disks of the stopped nodes. A write with an unknown outcome
+// can take effect after the nodes agreed, so the lengths may differ. Each log must be a prefix of
+// the longest one and at least as long as agreed.
 func (c *cluster) readFinalLog(h *history, a agreement) (finalLog, error) {
 	var longest [][]byte
 	logs := make([][][]byte, len(c.nodes))

@@ -39,7 +39,8 @@ const (
 	longFaults  = 20
 )
 
-// TestMain runs a node with an adjustable clock if the test binary is started with `node run --config FILE`.
+// TestMain runs a node with an adjustable clock if the test binary is started with `node run
+// --config FILE`.
 func TestMain(m *testing.M) {
 	if len(os.Args) == 5 && os.Args[1] == "node" && os.Args[2] == "run" {
 		os.Exit(runNode(os.Args[4]))
@@ -78,8 +79,8 @@ func runNode(file string) int {
 	return 0
 }
 
-// runSeeds runs real processes under faults, with one seed after the other: shortRuns times, or for the time of -chaos.long. It returns the
-// number of faults, and whether the machine supports every kind.
+// runSeeds runs real processes under faults, with one seed after the other: shortRuns times, or for the
+// time of -chaos.long. It returns the number of faults, and whether the machine supports every kind.
 func runSeeds(t *testing.T, shortRuns int) (total int, allKinds bool) {
 	self, err := os.Executable()
 	if err != nil {

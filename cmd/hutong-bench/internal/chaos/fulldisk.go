@@ -21,8 +21,8 @@ const (
 	exitWithin     = 15 * time.Second // on a full disk; a node probes its disk every second
 )
 
-// fillDisk fills the small disk until its node exits, frees the reserve as an operator would, and restarts the node. It releases the
-// remaining space only when the node is serving again.
+// fillDisk fills the small disk until its node exits, frees the reserve as an operator would, and
+// restarts the node. It releases the remaining space only when the node is serving again.
 func (t *injector) fillDisk(ctx context.Context) error {
 	n := t.smallDisk()
 	n.busy.Lock()
@@ -52,7 +52,8 @@ func (t *injector) fillDisk(ctx context.Context) error {
 	return n.waitServing(ctx)
 }
 
-// fillUntilExit keeps the disk full, because the node frees space when it removes old files. It checks the node's exit code.
+// fillUntilExit keeps the disk full, because the node frees space when it removes old files. It
+// checks the node's exit code.
 func fillUntilExit(n *node, filler string) error {
 	f, err := os.Create(filler)
 	if err != nil {
@@ -76,8 +77,9 @@ func fillUntilExit(n *node, filler string) error {
 	return nil
 }
 
-// freeReserve frees the node's disk reserve. The reserve may be missing, because a node needs twice the space to create it, or partial,
-// because the node exited while creating it. In both cases, the filler is removed instead.
+// freeReserve frees the node's disk reserve. The reserve may be missing, because a node needs twice
+// the space to create it, or partial, because the node exited while creating it. In both cases, the
+// filler is removed instead.
 func (t *injector) freeReserve(n *node, filler string) error {
 	reserve, err := os.Stat(filepath.Join(n.DataDir(), disk.ReserveFile))
 	whole := err == nil && reserve.Size() == reserveMiB<<20

@@ -29,13 +29,15 @@ func (o outcome) String() string {
 	return [...]string{"unknown", "done", "nothing", "wrong-number"}[o]
 }
 
-// A handle identifies a credential. Every write uses new handles, so its first handle also identifies the write.
+// A handle identifies a credential. Every write uses new handles, so its first handle also
+// identifies the write.
 type handle [16]byte
 
 // String returns a prefix of the handle.
 func (h handle) String() string { return fmt.Sprintf("%x", h[:4]) }
 
-// A write is one POST of a signed batch, or of events for the cluster to sign. A retry is another write with the same handles.
+// A write is one POST of a signed batch, or of events for the cluster to sign. A retry is another
+// write with the same handles.
 type write struct {
 	client    int
 	node      int
@@ -70,7 +72,8 @@ type receipt struct {
 	digest   trust.Digest
 }
 
-// A boot counts a node's starts. If it is the same at call and return, a single process served the request.
+// A boot counts a node's starts. If it is the same at call and return, a single process served the
+// request.
 type boot int
 
 // A read is one GET /v1/credentials/status.
@@ -106,7 +109,8 @@ func (h *history) beginRead(n *node, of handle) read {
 	return read{node: n.number, handle: of, boot: n.boot(), call: h.now()}
 }
 
-// finishRead sends a read and records the response. A read that spans a restart proves nothing and fails.
+// finishRead sends a read and records the response. A read that spans a restart proves nothing and
+// fails.
 func (h *history) finishRead(ctx context.Context, n *node, r *read, freshness client.Freshness) error {
 	s, err := n.Client.StatusAt(ctx, code, hex.EncodeToString(r.handle[:]), freshness)
 	if err != nil || r.boot != n.boot() {
@@ -170,7 +174,8 @@ func (h *history) acknowledged(before time.Duration) int {
 	return n
 }
 
-// shared counts the writes that share a batch with another write. Only operated writes can, and they are never repeated.
+// shared counts the writes that share a batch with another write. Only operated writes can, and
+// they are never repeated.
 func (h *history) shared() (n int) {
 	byPosition := map[uint64]int{}
 	for _, w := range h.writes {

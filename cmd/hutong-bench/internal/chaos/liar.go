@@ -24,11 +24,13 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A liar imitates an attacker who controls one node's machine. It listens on that node's address and proxies connections to the real,
-// honest node. While lying, it falsifies handshake results, clock readings and decision digests. It does not modify Raft messages,
-// because Raft does not tolerate Byzantine faults. Its own requests are in lies.go.
+// A liar imitates an attacker who controls one node's machine. It listens on that node's address
+// and proxies connections to the real, honest node. While lying, it falsifies handshake results,
+// clock readings and decision digests. It does not modify Raft messages, because Raft does not
+// tolerate Byzantine faults. Its own requests are in lies.go.
 //
-// The liar has the certificates of all nodes, but uses those of the others only to proxy their connections.
+// The liar has the certificates of all nodes, but uses those of the others only to proxy their
+// connections.
 type liar struct {
 	*cluster
 	node         *node
@@ -243,8 +245,8 @@ func (l *liar) dial(address, name string) (*tls.Conn, error) {
 	}), nil
 }
 
-// relayHandshake relays the four messages of a handshake and returns the node's real result. While lying, it falsifies the result of a
-// membership check.
+// relayHandshake relays the four messages of a handshake and returns the node's real result. While
+// lying, it falsifies the result of a membership check.
 func (l *liar) relayHandshake(peer, backend net.Conn) (purpose, result uint64, err error) {
 	var f frames
 	var first hello
@@ -274,7 +276,8 @@ type handshakeResult struct {
 	Text string
 }
 
-// frames reads and writes CBOR messages with a two-byte length prefix. After the first error, it does nothing.
+// frames reads and writes CBOR messages with a two-byte length prefix. After the first error, it
+// does nothing.
 type frames struct{ err error }
 
 func (f *frames) read(r io.Reader, v any) {

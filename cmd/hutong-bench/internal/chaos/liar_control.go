@@ -11,8 +11,9 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 )
 
-// control returns ErrVoid unless the nodes understand the liar: a lie that is rejected for its form tests nothing. It must precede the
-// faults. It retries, because a busy machine has elections and timeouts even then.
+// control returns ErrVoid unless the nodes understand the liar: a lie that is rejected for its form
+// tests nothing. It must precede the faults. It retries, because a busy machine has elections and
+// timeouts even then.
 func (l *liar) control(ctx context.Context) error {
 	honest, err := l.hello()
 	if err != nil {
@@ -43,7 +44,8 @@ func (l *liar) control(ctx context.Context) error {
 	return err
 }
 
-// controlHonesty checks that the leader accepts a harmless request, and that the proxy relays responses that it can falsify.
+// controlHonesty checks that the leader accepts a harmless request, and that the proxy relays
+// responses that it can falsify.
 func (l *liar) controlHonesty(leader *node, honest hello) error {
 	if err := l.forward(leader, honest, askCommitIndex, []any{}); err != nil {
 		return fmt.Errorf("requesting node %s for its commit index: %w", leader.Name, err)

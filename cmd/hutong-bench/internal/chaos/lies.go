@@ -22,7 +22,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// The liar has its own copy of the cluster protocol, as an attacker would. The control in liar_control.go fails when the copy is outdated.
+// The liar has its own copy of the cluster protocol, as an attacker would. The control in
+// liar_control.go fails when the copy is outdated.
 const protocolVersion = 1
 
 // Numbers of forwarded requests; see consensus/requests.go.
@@ -66,7 +67,8 @@ type attempt struct {
 	seen bool  // it was rejected for what is false in it
 }
 
-// tellAll sends false handshakes and unauthorized requests to the other nodes. It returns an error for each one that is accepted.
+// tellAll sends false handshakes and unauthorized requests to the other nodes. It returns an error
+// for each one that is accepted.
 func (l *liar) tellAll() (err error) {
 	honest, err := l.hello()
 	if err != nil {
@@ -100,7 +102,8 @@ func (t *injector) lie(ctx context.Context) error {
 	return nil
 }
 
-// judge counts the lies that n saw through, and returns an error for each one that it accepted. Under faults, the others prove nothing.
+// judge counts the lies that n saw through, and returns an error for each one that it accepted.
+// Under faults, the others prove nothing.
 func (l *liar) judge(n *node, attempts []attempt) (wrong error) {
 	for _, a := range attempts {
 		if a.got == nil {

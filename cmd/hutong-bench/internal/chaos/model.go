@@ -51,9 +51,10 @@ func (l *log) at(position uint64) *log {
 	return l
 }
 
-// model specifies the log for sequential writes. A batch with the expected number gets the next position. A repeated batch gets the
-// same position again. Any other number is rejected with the expected one. The cluster numbers the batches that it signs. An
-// operation's output is a write, and it has no input.
+// model specifies the log for sequential writes. A batch with the expected number gets the next
+// position. A repeated batch gets the same position again. Any other number is rejected with the
+// expected one. The cluster numbers the batches that it signs. An operation's output is a write,
+// and it has no input.
 func model() porcupine.Model {
 	return porcupine.Model{
 		Init: func() any { return &log{counts: map[string]uint64{}} },
@@ -97,9 +98,10 @@ func step(l *log, w write) (bool, *log) {
 	return true, next
 }
 
-// operations converts writes for the checker. positions is the final log. A write with an unknown outcome is omitted if it is not in
-// that log, and otherwise may have taken effect at any time after its call. Writes that share a batch took effect together, so they
-// become one operation from the latest call to the earliest return.
+// operations converts writes for the checker. positions is the final log. A write with an unknown
+// outcome is omitted if it is not in that log, and otherwise may have taken effect at any time
+// after its call. Writes that share a batch took effect together, so they become one operation from
+// the latest call to the earliest return.
 func operations(writes []write, positions map[handle]receipt) []porcupine.Operation {
 	var all []porcupine.Operation
 	shared := map[uint64]int{} // index in all of each operated batch, by position

@@ -46,8 +46,9 @@ type recordsTrial struct {
 	checks   []check
 }
 
-// Real nodes are killed, wiped and all replaced. Every verdict then has exactly one record. With PostgreSQL only the last ones
-// before a kill may have a gap instead, and without it all that were on a lost disk.
+// Real nodes are killed, wiped and all replaced. Every verdict then has exactly one record. With
+// PostgreSQL only the last ones before a kill may have a gap instead, and without it all that were
+// on a lost disk.
 func TestRecords(t *testing.T) {
 	for _, store := range []string{"embedded", "postgres"} {
 		t.Run(store, func(t *testing.T) {
@@ -232,7 +233,8 @@ func (r *recordsTrial) replace(i int) {
 	change("remove", old)
 }
 
-// compare looks up every check. It waits only for stores that are starting, and for the first write of a record.
+// compare looks up every check. It waits only for stores that are starting, and for the first write
+// of a record.
 func (r *recordsTrial) compare(gapsAllowed bool) {
 	r.t.Helper()
 	for i, c := range r.checks {

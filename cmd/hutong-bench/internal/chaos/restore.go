@@ -47,7 +47,8 @@ func (t *injector) save(ctx context.Context, after time.Duration) {
 	}
 }
 
-// restore checks the backup against the final log e, deletes the data of the stopped nodes, and restores them at new addresses.
+// restore checks the backup against the final log e, deletes the data of the stopped nodes, and
+// restores them at new addresses.
 func (c *cluster) restore(ctx context.Context, e finalLog) error {
 	b := &c.saved
 	if b.file == "" {
@@ -137,8 +138,8 @@ func (b *savedBackup) inspect() error {
 	return nil
 }
 
-// after returns a new history that starts with the writes in the backup. They must keep their positions, times and digests. Later
-// writes must not reappear.
+// after returns a new history that starts with the writes in the backup. They must keep their
+// positions, times and digests. Later writes must not reappear.
 func (h *history) after(e finalLog, b savedBackup) *history {
 	next := newHistory()
 	taken := map[handle]bool{}

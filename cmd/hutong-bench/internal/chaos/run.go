@@ -53,7 +53,8 @@ const (
 	healWithin = 30 * time.Second
 	// acknowledged writes required before the first fault, and again after it
 	least = 20
-	// faults last up to this multiple of Options.For while too few writes are acknowledged, or a backup is still wanted
+	// faults last up to this multiple of Options.For while too few writes are acknowledged, or a
+	// backup is still wanted
 	maxStretch = 4
 )
 
@@ -109,8 +110,8 @@ func (r Report) String() string {
 	)
 }
 
-// Run performs one run. If the error wraps ErrWrong or ErrVoid, the report covers the run up to that point. All nodes have exited when
-// Run returns.
+// Run performs one run. If the error wraps ErrWrong or ErrVoid, the report covers the run up to
+// that point. All nodes have exited when Run returns.
 func Run(ctx context.Context, o Options) (report Report, err error) {
 	report = Report{Seed: o.Seed, Writes: map[string]int{}, Faults: map[string]int{}}
 	if o.Dir, err = filepath.Abs(o.Dir); err != nil {
@@ -236,7 +237,8 @@ func (c *cluster) drive(ctx context.Context, o Options, h *history, t *faultStat
 	return err
 }
 
-// inject runs the injectors for o.For, or longer if a slow machine has acknowledged too few writes by then.
+// inject runs the injectors for o.For, or longer if a slow machine has acknowledged too few writes
+// by then.
 func (c *cluster) inject(ctx context.Context, o Options, h *history, t *faultStats) error {
 	ctx, cancel := context.WithCancel(ctx)
 	group, ctx := errgroup.WithContext(ctx)

@@ -10,8 +10,9 @@ import (
 	"time"
 )
 
-// slowDisk delays each sync of a node for a while, by up to twice the Raft heartbeat timeout. strace holds the system calls back, which works
-// on every file system. The fault counts only if a sync was delayed.
+// slowDisk delays each sync of a node for a while, by up to twice the Raft heartbeat timeout.
+// strace holds the system calls back, which works on every file system. The fault counts only if a
+// sync was delayed.
 func (t *injector) slowDisk(ctx context.Context) error {
 	n, leads := t.victim(ctx)
 	if !n.busy.TryLock() {
@@ -32,7 +33,8 @@ func (t *injector) slowDisk(ctx context.Context) error {
 		"-e", fmt.Sprint("inject=fsync,fdatasync:delay_enter=", delay.Microseconds()),
 	)
 
-	// At its start strace forks a child that probes the kernel. An early signal must end that too, or Wait never sees the end of the trace.
+	// At its start strace forks a child that probes the kernel. An early signal must end that too,
+	// or Wait never sees the end of the trace.
 	strace.Stderr = &trace
 	strace.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := strace.Start(); err != nil {

@@ -119,8 +119,9 @@ func (c *country) startProvince(code string, hosts []int) (nodes []*machine) {
 	return nodes
 }
 
-// startMirrors starts four groups of four. A group's first mirror follows all nodes. The second follows it, and so on.
-// The very last mirror follows only a directory, which a faulty gate copies from the one before. No mirror gets a passphrase.
+// startMirrors starts four groups of four. A group's first mirror follows all nodes. The second
+// follows it, and so on. The very last mirror follows only a directory, which a faulty gate copies
+// from the one before. No mirror gets a passphrase.
 func (c *country) startMirrors() {
 	pin := trusttest.Must(settings.Parse(trusttest.Must(os.ReadFile(c.nodes[0].ConfigFile)))).NationalPin
 	outside := filepath.Join(c.dir, "outside")

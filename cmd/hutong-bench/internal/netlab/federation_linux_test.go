@@ -172,7 +172,8 @@ func (f *federation) eventEverywhere() {
 	}
 }
 
-// All provinces converge after a partial network partition, after slow, lossy and one-way links, and after a province was isolated.
+// All provinces converge after a partial network partition, after slow, lossy and one-way links,
+// and after a province was isolated.
 func TestFederationOnBadNetworks(t *testing.T) {
 	f := build(t)
 	a := f.sites[0]

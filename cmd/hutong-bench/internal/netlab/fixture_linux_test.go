@@ -94,8 +94,8 @@ func (b *bed) startNode(host int, configFile string) *localnet.Node {
 	return n
 }
 
-// install unpacks the bundle of node i of the province in a key directory, and returns the path of its configuration. The node opens its
-// keys with a passphrase file beside its directory.
+// install unpacks the bundle of node i of the province in a key directory, and returns the path of
+// its configuration. The node opens its keys with a passphrase file beside its directory.
 func (b *bed) install(province string, i int) string {
 	b.t.Helper()
 	name := fmt.Sprint("node-", i)

@@ -39,7 +39,8 @@ func (h *Host) Do(fn func() error) error {
 	return inNamespace(func() error { return unix.Setns(int(h.namespace.Fd()), unix.CLONE_NEWNET) }, fn)
 }
 
-// MountSmall creates dir and mounts a file system of size bytes on it. unmount is idempotent, and open files stay usable after it.
+// MountSmall creates dir and mounts a file system of size bytes on it. unmount is idempotent, and
+// open files stay usable after it.
 func MountSmall(dir string, size int64) (unmount func() error, err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
@@ -53,7 +54,8 @@ func MountSmall(dir string, size int64) (unmount func() error, err error) {
 	return sync.OnceValue(func() error { return unix.Unmount(dir, unix.MNT_DETACH) }), nil
 }
 
-// inNamespace moves the thread into another network namespace with enter, calls f, and moves the thread back.
+// inNamespace moves the thread into another network namespace with enter, calls f, and moves the
+// thread back.
 func inNamespace(enter, f func() error) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()

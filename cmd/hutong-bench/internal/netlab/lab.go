@@ -1,8 +1,10 @@
-// Package netlab gives test processes a bad network and small disks, because loopback has no delay or loss and so hides faults that a link
-// between provinces would show. Each process runs in a Linux network namespace, and a test can slow, degrade or cut the links between them.
+// Package netlab gives test processes a bad network and small disks, because loopback has no delay
+// or loss and so hides faults that a link between provinces would show. Each process runs in a
+// Linux network namespace, and a test can slow, degrade or cut the links between them.
 //
-// Each namespace has a loopback device and one TUN device. This process forwards the packets between the TUN devices, so it needs neither
-// netem, which many kernels lack, nor a firewall. The namespaces are anonymous and disappear with their processes. The package requires root.
+// Each namespace has a loopback device and one TUN device. This process forwards the packets
+// between the TUN devices, so it needs neither netem, which many kernels lack, nor a firewall. The
+// namespaces are anonymous and disappear with their processes. The package requires root.
 package netlab
 
 import (
@@ -74,7 +76,8 @@ func (l *Lab) forward(h *Host) {
 	}
 }
 
-// Set changes one direction of a link. It returns the number of packets that the previous setting dropped or delayed.
+// Set changes one direction of a link. It returns the number of packets that the previous setting
+// dropped or delayed.
 func (l *Lab) Set(from, to int, link Link) (affected int) { return l.wire.set(from, to, link) }
 
 // SetBoth changes both directions between two hosts.
@@ -83,7 +86,8 @@ func (l *Lab) SetBoth(a, b int, link Link) {
 	l.Set(b, a, link)
 }
 
-// SetAll changes every link and returns the number of packets that the previous settings dropped or delayed.
+// SetAll changes every link and returns the number of packets that the previous settings dropped or
+// delayed.
 func (l *Lab) SetAll(link Link) (affected int) {
 	for a := range l.hosts {
 		for b := range a {

@@ -16,7 +16,8 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 )
 
-// A machines is a province whose nodes run on separate hosts. Their addresses are not loopback, so they need the cluster's certificates.
+// A machines is a province whose nodes run on separate hosts. Their addresses are not loopback, so
+// they need the cluster's certificates.
 type machines struct {
 	*bed
 	running map[int]*localnet.Node
@@ -93,8 +94,8 @@ func (h *machines) members(machine int) (ids []string) {
 	return ids
 }
 
-// A cluster on several machines is restored from a backup, and then recovered from a single node. Both commands use only the files of
-// stopped nodes.
+// A cluster on several machines is restored from a backup, and then recovered from a single node.
+// Both commands use only the files of stopped nodes.
 func TestRestoreAndRecoverOnMachines(t *testing.T) {
 	h := newMachines(t, 3)
 	h.found()
@@ -131,8 +132,9 @@ func TestRestoreAndRecoverOnMachines(t *testing.T) {
 	h.eventually(2, "status", "--ready", "--node", url(2))
 }
 
-// A restore does not need current membership in the configurations. In the first case, a node was replaced after they were written. In
-// the second, all machines are new and the operator lists them with --members.
+// A restore does not need current membership in the configurations. In the first case, a node was
+// replaced after they were written. In the second, all machines are new and the operator lists them
+// with --members.
 func TestRestoreWithOtherNodes(t *testing.T) {
 	h := newMachines(t, 6)
 	h.found()
@@ -196,13 +198,15 @@ func (h *machines) add(i int) {
 	h.install("sh", i)
 }
 
-// allow publishes the province settings at the node on a machine, so that api.allow has the added machines.
+// allow publishes the province settings at the node on a machine, so that api.allow has the added
+// machines.
 func (h *machines) allow(machine int) {
 	h.t.Helper()
 	h.atTheWorkstation("publish", "--settings-only", "--yes", "--node", url(machine))
 }
 
-// atTheWorkstation repeats a command of `hutong province` on machine 1 until it succeeds or reports that a step remains.
+// atTheWorkstation repeats a command of `hutong province` on machine 1 until it succeeds or reports
+// that a step remains.
 func (h *machines) atTheWorkstation(args ...string) {
 	h.t.Helper()
 	h.until(func(err error) bool {

@@ -23,7 +23,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// Clients ask without pause while mirrors and nodes are killed. No answer is wrong, and no call fails while one fresh address is left.
+// Clients ask without pause while mirrors and nodes are killed. No answer is wrong, and no call
+// fails while one fresh address is left.
 func TestSixteenMirrors(t *testing.T) {
 	c := newCountry(t)
 	d := newDrill(c)
@@ -275,7 +276,8 @@ func (d *drill) count(url string) *atomic.Int64 {
 
 func (d *drill) served(m *machine) int64 { return d.count(m.url).Load() }
 
-// findNoKeys searches the disk and the memory of mirrors for every SM2 key of the country. The same search must find a node's keys.
+// findNoKeys searches the disk and the memory of mirrors for every SM2 key of the country. The same
+// search must find a node's keys.
 func findNoKeys(c *country) {
 	var keys search.Search
 	for _, file := range trusttest.Must(filepath.Glob(filepath.Join(c.dir, "*", "keys", "*.pem"))) {

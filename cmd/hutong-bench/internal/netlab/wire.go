@@ -71,7 +71,8 @@ func (w *wire) set(from, to int, link Link) (affected int) {
 	return affected
 }
 
-// send applies the link to a packet. Packets stay in order while the link is unchanged. send does not retain data.
+// send applies the link to a packet. Packets stay in order while the link is unchanged. send does
+// not retain data.
 func (w *wire) send(from, to int, data []byte) {
 	if !w.intercept(from, to, data) {
 		w.deliver(to, data)

@@ -21,7 +21,8 @@ const (
 	counters  = 2000
 )
 
-// measureAudit divides the bytes of a log by its entries, so the figures include signatures and headers.
+// measureAudit divides the bytes of a log by its entries, so the figures include signatures and
+// headers.
 func (r *Report) measureAudit(ctx context.Context, o Options, dir string) (err error) {
 	o.Progress("the audit log")
 	if r.AuditBytes, err = auditEntryBytes(ctx, filepath.Join(dir, "subjects"), false); err == nil {

@@ -22,7 +22,8 @@ const (
 	writeRecords = 8192
 )
 
-// measurePostgres lets Hutong encrypt and write records, and psql copy the finished rows in binary form into the same, emptied table.
+// measurePostgres lets Hutong encrypt and write records, and psql copy the finished rows in binary
+// form into the same, emptied table.
 func (r *Report) measurePostgres(ctx context.Context, o Options, dir string) error {
 	o.Progress("PostgreSQL")
 	server, err := servers.StartPostgreSQL(ctx)

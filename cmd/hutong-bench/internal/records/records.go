@@ -1,5 +1,6 @@
-// Package records is `hutong-bench records`. A node writes a record of use, and possibly an audit entry, for each check of a credential. This
-// package measures what that costs in time and in disk space, so that an operator can size a machine.
+// Package records is `hutong-bench records`. A node writes a record of use, and possibly an audit
+// entry, for each check of a credential. This package measures what that costs in time and in disk
+// space, so that an operator can size a machine.
 package records
 
 import (
@@ -17,7 +18,8 @@ type Options struct {
 	Progress func(stage string) // required
 }
 
-// A Report is the output of `hutong-bench records`. The figures of PostgreSQL are zero if it is not installed.
+// A Report is the output of `hutong-bench records`. The figures of PostgreSQL are zero if it is not
+// installed.
 type Report struct {
 	// the median of one node, for 180 days and 31 provinces
 	QueryCPU float64 `json:"query_cpu_ms"`
@@ -36,7 +38,8 @@ type Report struct {
 	PostgresBytes    float64 `json:"postgres_bytes,omitzero"` // of a row and its index
 }
 
-// Measure runs the measurements in turn, each in an empty directory that it removes afterwards. A missed aim is no error.
+// Measure runs the measurements in turn, each in an empty directory that it removes afterwards. A
+// missed aim is no error.
 func Measure(ctx context.Context, o Options) (*Report, error) {
 	if o.Rounds < 1 {
 		return nil, errors.New("--rounds: want at least 1")

@@ -30,7 +30,8 @@ const (
 	home trust.Province = "310000"
 )
 
-// randomUses returns n records of the day that starts at first. A fifth come from 31 provinces, and all name a requester.
+// randomUses returns n records of the day that starts at first. A fifth come from 31 provinces, and
+// all name a requester.
 func randomUses(first trust.Time, n int) []wire.Use {
 	uses := make([]wire.Use, n)
 	provinces := identifier.Provinces()[:31]

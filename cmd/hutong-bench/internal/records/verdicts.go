@@ -38,8 +38,8 @@ func (r *Report) measureVerdicts(ctx context.Context, o Options, dir string) (er
 	return err
 }
 
-// verdictMicroseconds returns the microseconds for each verdict, while three nodes and their HTTP clients share this process. They keep
-// records of use and audit logs in a new directory below parent.
+// verdictMicroseconds returns the microseconds for each verdict, while three nodes and their HTTP
+// clients share this process. They keep records of use and audit logs in a new directory below parent.
 func verdictMicroseconds(ctx context.Context, parent string) (float64, error) {
 	dir, err := os.MkdirTemp(parent, "")
 	if err != nil {
@@ -88,7 +88,8 @@ func verdictMicroseconds(ctx context.Context, parent string) (float64, error) {
 	start := time.Now()
 	for c := range clients {
 		group.Go(func() (err error) {
-			// A shared transport dials spare connections. The node closes one that stays unused, and a POST that meets this is not repeated.
+			// A shared transport dials spare connections. The node closes one that stays unused,
+			// and a POST that meets this is not repeated.
 			link := &http.Transport{MaxConnsPerHost: 1}
 			defer link.CloseIdleConnections()
 

@@ -47,7 +47,8 @@ func (c *held) results(today int, now trust.Time) (right []verdict.Result) {
 	return right
 }
 
-// verify shows c to a random serving node of a province, if it has one. Any error of that node fails the run.
+// verify shows c to a random serving node of a province, if it has one. Any error of that node
+// fails the run.
 func (w *world) verify(ctx context.Context, c *held, at *member) error {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
@@ -102,8 +103,8 @@ func (w *world) verifyEverywhere(ctx context.Context, all []*held) error {
 
 func (w *world) verifyAll(ctx context.Context) error { return w.verifyEverywhere(ctx, w.pool) }
 
-// changeStatuses does the authorities' work of a day and verifies each changed credential in each province. On days off only the first
-// province writes, so the others must sign heads without a change.
+// changeStatuses does the authorities' work of a day and verifies each changed credential in each
+// province. On days off only the first province writes, so the others must sign heads without a change.
 func (w *world) changeStatuses(ctx context.Context) error {
 	writers := w.up()
 	if !working(w.today) {

@@ -22,7 +22,8 @@ const (
 	lossLasts  = maxHeadDays + 3
 )
 
-// nextFormat is the format version that the soak puts in force. It has the rules of the newest real one.
+// nextFormat is the format version that the soak puts in force. It has the rules of the newest real
+// one.
 const nextFormat = national.NewestFormat + 1
 
 // A fault is a node that is dead or frozen.
@@ -160,7 +161,8 @@ func (w *world) newEpoch(ctx context.Context) error {
 	return w.publishList(ctx, m)
 }
 
-// lose destroys a cluster. It first publishes a trust list, which the backup lacks and which outlasts the loss.
+// lose destroys a cluster. It first publishes a trust list, which the backup lacks and which
+// outlasts the loss.
 func (w *world) lose(ctx context.Context) error {
 	m := w.members[2]
 	if err := errors.Join(w.publishList(ctx, m), w.settle(ctx)); err != nil {

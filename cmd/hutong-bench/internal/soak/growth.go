@@ -17,13 +17,15 @@ const sampleEvery = 4 // days
 
 const (
 	stateDir = "state"
-	// eventBytes bounds the disk space of a status event. Every node stores the events of all provinces, and never deletes one.
+	// eventBytes bounds the disk space of a status event. Every node stores the events of all
+	// provinces, and never deletes one.
 	eventBytes = 128
 	// doneEvents is the row of Report.Done that counts those events.
 	doneEvents = "status events"
 )
 
-// A gauge is a resource of a node. Resources that grow by design have gauges of their own, so that they hide no leak in the others.
+// A gauge is a resource of a node. Resources that grow by design have gauges of their own, so that
+// they hide no leak in the others.
 type gauge struct {
 	name    string
 	source  string // a metric, a line of serveUsage, a subdirectory of the data directory, "other" or "log"
@@ -84,7 +86,8 @@ func (w *world) sample(ctx context.Context) error {
 	return nil
 }
 
-// measureProcess collects the garbage, saves the quarter's profiles beside the node's log, and adds its metrics to sum.
+// measureProcess collects the garbage, saves the quarter's profiles beside the node's log, and adds
+// its metrics to sum.
 func (s *server) measureProcess(ctx context.Context, sum map[string]float64, quarter int) error {
 	profiler, err := client.New("http://"+s.profiles, client.Config{})
 	if err != nil {

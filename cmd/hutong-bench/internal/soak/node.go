@@ -23,7 +23,8 @@ import (
 
 const day = 24 * time.Hour
 
-// A clock is the system's clock, set back by whole days. Their number is the size of a file, so all processes see a step at once.
+// A clock is the system's clock, set back by whole days. Their number is the size of a file, so all
+// processes see a step at once.
 type clock struct{ *os.File }
 
 func openClock(dir string) (clock, error) {
@@ -42,8 +43,8 @@ func (c clock) now() time.Time {
 	return time.Now().Add(-time.Duration(info.Size()) * day)
 }
 
-// Serve runs a node on the clock of the soak until ctx ends. Unless old is set, the node claims to read the next version of the signed
-// formats. It serves its profiles at the address profiles.
+// Serve runs a node on the clock of the soak until ctx ends. Unless old is set, the node claims to
+// read the next version of the signed formats. It serves its profiles at the address profiles.
 func Serve(ctx context.Context, file, profiles string, old bool) error {
 	cfg, err := config.Load(file)
 	if err != nil {

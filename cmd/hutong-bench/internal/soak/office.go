@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	// The Spring Festival starts at the worst time: on the day when the first lists become due. That day is a Saturday.
+	// The Spring Festival starts at the worst time: on the day when the first lists become due.
+	// That day is a Saturday.
 	festivalStart = signing.DefaultDays * 2 / 3
 	festivalDays  = 9
 	// reactionDays is how many working days the operators need for a renewal.

@@ -1,6 +1,7 @@
-// Package soak finds faults that appear only with time: an expiry that nobody was warned of, or memory and disk that grow without bound. It
-// runs a federation of real processes under load and advances their clocks day by day, with faults, upgrades and renewals on the way. It
-// checks every verdict, every warning and the nodes' use of resources. docs/evidence/faults.md has the results.
+// Package soak finds faults that appear only with time: an expiry that nobody was warned of, or
+// memory and disk that grow without bound. It runs a federation of real processes under load and
+// advances their clocks day by day, with faults, upgrades and renewals on the way. It checks every
+// verdict, every warning and the nodes' use of resources. docs/evidence/faults.md has the results.
 package soak
 
 import (
@@ -47,7 +48,8 @@ func (o Options) check() error {
 	return nil
 }
 
-// Run runs the soak. It returns an error at the first wrong verdict, missed deadline or failed operation. Report.Err judges the growth.
+// Run runs the soak. It returns an error at the first wrong verdict, missed deadline or failed
+// operation. Report.Err judges the growth.
 func Run(ctx context.Context, o Options) (_ *Report, err error) {
 	if err := o.check(); err != nil {
 		return nil, err
@@ -96,7 +98,8 @@ func Run(ctx context.Context, o Options) (_ *Report, err error) {
 	return w.report, nil
 }
 
-// live runs one day. The day lasts until all running nodes agree, so a slow machine makes the run longer and changes no result.
+// live runs one day. The day lasts until all running nodes agree, so a slow machine makes the run
+// longer and changes no result.
 func (w *world) live(ctx context.Context, today int) (err error) {
 	evening := time.Now().Add(w.Day)
 	w.change(func() {

@@ -29,7 +29,8 @@ func serveUsage(w http.ResponseWriter, _ *http.Request) {
 	}
 }
 
-// openFiles counts the descriptors of this process, on Linux. A table that is deleted but still open counts among the others.
+// openFiles counts the descriptors of this process, on Linux. A table that is deleted but still
+// open counts among the others.
 func openFiles() map[string]float64 {
 	parts := map[string]float64{}
 	links, _ := filepath.Glob("/proc/self/fd/*") // the pattern is valid

@@ -119,7 +119,8 @@ func (w *world) retry(ctx context.Context, what string, try func(context.Context
 	}, nodes...)
 }
 
-// settle waits until all nodes that are awake are ready and have the same data, with a head of today from each running province.
+// settle waits until all nodes that are awake are ready and have the same data, with a head of
+// today from each running province.
 func (w *world) settle(ctx context.Context) error {
 	var all []*server
 	for _, m := range w.up() {

@@ -1,4 +1,5 @@
-// Package authority manages the key directory of an issuing authority that signs its own credentials and status batches.
+// Package authority manages the key directory of an issuing authority that signs its own
+// credentials and status batches.
 //
 //	keys/credential.pem   signs credentials
 //	keys/status.pem       signs status batches; later keys are keys/status-KEYID.pem
@@ -8,9 +9,10 @@
 //	outbox/               a batch, or events for the cluster to sign, without a receipt yet
 //	batches/              the accepted batches, to send again if the cluster loses them
 //
-// A cluster accepts an authority's batches only with consecutive numbers, so that none can be replayed or omitted. The package therefore never
-// gives two batches one number: it stores a batch before sending it, and repeats one with an unknown outcome, byte for byte, before the next.
-// It prints nothing and does not use the network; Push passes the bytes to its caller.
+// A cluster accepts an authority's batches only with consecutive numbers, so that none can be
+// replayed or omitted. The package therefore never gives two batches one number: it stores a batch
+// before sending it, and repeats one with an unknown outcome, byte for byte, before the next. It
+// prints nothing and does not use the network; Push passes the bytes to its caller.
 package authority
 
 import (
@@ -51,15 +53,18 @@ type Authority struct {
 	pushing    sync.Mutex
 }
 
-// IsKeyDir reports whether dir is an authority's key directory. A copy of the request alone, as an operator receives it, is not one.
+// IsKeyDir reports whether dir is an authority's key directory. A copy of the request alone, as an
+// operator receives it, is not one.
 func IsKeyDir(dir string) bool {
 	return keydir.Exists(filepath.Join(dir, RequestFile)) && keydir.Exists(filepath.Join(dir, credentialKey))
 }
 
-// Create makes dir a key directory with new keys, protected by protector. id is the anchor id that the authority requests.
+// Create makes dir a key directory with new keys, protected by protector. id is the anchor id that
+// the authority requests.
 //
-// dir may have other files, but no request and no keys of another role: the error is then keydir.ErrNotEmpty. The request is written
-// last, and Create continues with the keys of an interrupted call.
+// dir may have other files, but no request and no keys of another role: the error is then
+// keydir.ErrNotEmpty. The request is written last, and Create continues with the keys of an
+// interrupted call.
 func Create(
 	dir string,
 	protector keyfile.Protector,
@@ -166,7 +171,8 @@ func NewHandle() (handle [qrcode.HandleSize]byte) {
 	return handle
 }
 
-// Issue signs a credential as an HT1 code and returns its text and status handle. It leaves it to verifiers to check that the type is granted.
+// Issue signs a credential as an HT1 code and returns its text and status handle. It leaves it to
+// verifiers to check that the type is granted.
 func (a *Authority) Issue(c Claims) (text string, handle [qrcode.HandleSize]byte, err error) {
 	key, err := a.credential()
 	if err != nil {

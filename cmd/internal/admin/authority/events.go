@@ -19,11 +19,13 @@ type unsignedRequest struct {
 	Events api.Events `json:"events"`
 }
 
-// PushEvents asks the cluster to sign events for an authority that cannot sign. It calls send with an idempotency key. send returns nil
-// for a receipt, a *trust.Refusal for a rejection, and any other error if the outcome is unknown.
+// PushEvents asks the cluster to sign events for an authority that cannot sign. It calls send with
+// an idempotency key. send returns nil for a receipt, a *trust.Refusal for a rejection, and any
+// other error if the outcome is unknown.
 //
-// If the outcome is unknown, the request stays in the outbox. The next call sends it first and reports resent; the cluster counts it
-// once. If that call has the same events, it sends nothing else. The implied events at their end may be missing, because the log has them now.
+// If the outcome is unknown, the request stays in the outbox. The next call sends it first and
+// reports resent; the cluster counts it once. If that call has the same events, it sends nothing
+// else. The implied events at their end may be missing, because the log has them now.
 func (a *Authority) PushEvents(
 	events []api.Event,
 	send func(key string, in api.Events) error,

@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A request with an unknown outcome survives a restart with its key and is resent first. A rejected request is not resent.
+// A request with an unknown outcome survives a restart with its key and is resent first. A rejected
+// request is not resent.
 func TestPushEvents(t *testing.T) {
 	a, dir := create(t)
 	lost := errors.New("the line broke")

@@ -2,7 +2,8 @@ package authority
 
 import "github.com/hutong-project/hutong/trust/status/statuslog"
 
-// SignHeartbeat returns an issuer heartbeat in an envelope, signed with the status key. It stores nothing.
+// SignHeartbeat returns an issuer heartbeat in an envelope, signed with the status key. It stores
+// nothing.
 func (a *Authority) SignHeartbeat(s statuslog.Heartbeat) ([]byte, error) {
 	key, err := a.status()
 	if err != nil {

@@ -12,10 +12,11 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// restoring wraps send. If the cluster expects a number that it has already accepted, the wrapper resends the lost batches, appends
-// their numbers to restored, and retries.
+// restoring wraps send. If the cluster expects a number that it has already accepted, the wrapper
+// resends the lost batches, appends their numbers to restored, and retries.
 //
-// A cluster restored from a backup lacks the batches that it accepted later and never published. Only the key directory has them.
+// A cluster restored from a backup lacks the batches that it accepted later and never published.
+// Only the key directory has them.
 func (a *Authority) restoring(now trust.Time, send func([]byte) error, restored *[]uint64) func([]byte) error {
 	return func(signed []byte) error {
 		outcome := send(signed)
@@ -39,8 +40,9 @@ func (a *Authority) restoring(now trust.Time, send func([]byte) error, restored 
 		}
 
 		if held {
-			// Either only the last batch was missing and has just been restored, or the log has all batches but their key was closed. In the second
-			// case they no longer count, and their numbers are reused.
+			// Either only the last batch was missing and has just been restored, or the log has all
+			// batches but their key was closed. In the second case they no longer count, and their
+			// numbers are reused.
 			outcome = send(signed)
 			if expected.Number == last && !errors.As(outcome, &expected) {
 				*restored = append(*restored, last)
@@ -76,7 +78,8 @@ func (a *Authority) hasReceipt(number uint64, send func([]byte) error) (bool, er
 	return err == nil, err
 }
 
-// restore resends the batches from..to. The cluster accepts them only in order, so restore sends nothing if one is missing.
+// restore resends the batches from..to. The cluster accepts them only in order, so restore sends
+// nothing if one is missing.
 func (a *Authority) restore(from, to uint64, now trust.Time, send func([]byte) error, restored *[]uint64) error {
 	var missing []string
 	for number := from; number <= to; number++ {
@@ -115,7 +118,8 @@ func (a *Authority) restore(from, to uint64, now trust.Time, send func([]byte) e
 	return nil
 }
 
-// sendLost resends a stored batch. If its key has been closed, sendLost signs it again with the current key.
+// sendLost resends a stored batch. If its key has been closed, sendLost signs it again with the
+// current key.
 func (a *Authority) sendLost(number uint64, now trust.Time, send func([]byte) error) error {
 	signed, batch, err := readBatch(batchFile(a.dir, number))
 	if err != nil {

@@ -14,7 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// keptDir has one file for each request that the cluster has signed. The names sort in the order in which it first accepted them.
+// keptDir has one file for each request that the cluster has signed. The names sort in the order in
+// which it first accepted them.
 const keptDir = "events"
 
 // A keptRequest is a request that the cluster has signed, and the batch that has it.
@@ -24,8 +25,8 @@ type keptRequest struct {
 	First  uint32       `json:"first"`
 }
 
-// KeepEvents stores events that the cluster has signed, for ResendEvents. They must name subjects, because the key directory never stores
-// identifiers. Repeating it with the same receipt has no effect.
+// KeepEvents stores events that the cluster has signed, for ResendEvents. They must name subjects,
+// because the key directory never stores identifiers. Repeating it with the same receipt has no effect.
 func (a *Authority) KeepEvents(events []api.Event, r api.Receipt) error {
 	if err := os.MkdirAll(filepath.Join(a.dir, keptDir), 0o700); err != nil {
 		return err
@@ -55,10 +56,12 @@ type EventLog interface {
 	Send(key string, in api.Events) (api.Receipt, error)
 }
 
-// ResendEvents sends the kept requests that the log has lost, in their order and with their effective times, and then the request in the
-// outbox. It returns the number of events that were accepted, even with an error. It may be repeated after any failure.
+// ResendEvents sends the kept requests that the log has lost, in their order and with their
+// effective times, and then the request in the outbox. It returns the number of events that were
+// accepted, even with an error. It may be repeated after any failure.
 //
-// A request that is unreadable, is rejected or has a correction needs a person. The error names its file, and the others are still sent.
+// A request that is unreadable, is rejected or has a correction needs a person. The error names its
+// file, and the others are still sent.
 func (a *Authority) ResendEvents(log EventLog) (sent int, left error) {
 	unlock, err := a.lock()
 	if err != nil {
@@ -106,7 +109,8 @@ func (a *Authority) ResendEvents(log EventLog) (sent int, left error) {
 	return sent, errors.Join(left, err)
 }
 
-// resendKept sends the request at path if the log has lost it. Numbers cannot tell, because the cluster assigns the lost ones again.
+// resendKept sends the request at path if the log has lost it. Numbers cannot tell, because the
+// cluster assigns the lost ones again.
 func (a *Authority) resendKept(path string, logged Logged, log EventLog) (sent int, _ error) {
 	var kept keptRequest
 	switch err := keydir.ReadJSON(path, &kept); {

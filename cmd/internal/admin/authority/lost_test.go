@@ -129,7 +129,8 @@ func TestLostBatchesOfAClosedKey(t *testing.T) {
 	}
 }
 
-// After a stolen key is closed, the log keeps its batches but reuses their numbers. Nothing is restored, and the old copies stay.
+// After a stolen key is closed, the log keeps its batches but reuses their numbers. Nothing is
+// restored, and the old copies stay.
 func TestNumbersAreReused(t *testing.T) {
 	a, dir, c := pushed(t)
 	held := c.taken

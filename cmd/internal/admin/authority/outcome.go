@@ -39,8 +39,9 @@ func Outcome(err error) error {
 	return err
 }
 
-// isSenderError reports whether a refusal concerns the sender: a wrong token, address or key, or an authority that is not listed yet.
-// The cluster may have accepted the same content earlier, or may accept it later.
+// isSenderError reports whether a refusal concerns the sender: a wrong token, address or key, or an
+// authority that is not listed yet. The cluster may have accepted the same content earlier, or may
+// accept it later.
 func isSenderError(outcome error) bool {
 	refusal, refused := trust.AsRefusal(outcome)
 	if !refused {

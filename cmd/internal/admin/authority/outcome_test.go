@@ -13,7 +13,8 @@ import (
 	"github.com/hutong-project/hutong/node/api/client"
 )
 
-// A batch with an unknown outcome survives a wrong token or address. A batch whose first attempt had them is not resent.
+// A batch with an unknown outcome survives a wrong token or address. A batch whose first attempt
+// had them is not resent.
 func TestWrongSender(t *testing.T) {
 	for _, test := range []struct {
 		status int

@@ -32,11 +32,13 @@ type numberState struct {
 //   - a *trust.Refusal, if the cluster rejected the batch;
 //   - any other error, if the outcome is unknown.
 //
-// If the outcome is unknown, the batch stays in the outbox and the next Push resends it first. The cluster returns the same receipt for
-// the same bytes. The batch also stays if that Push uses a wrong token or address. If the cluster has lost accepted batches, Push
-// resends them before anything else.
+// If the outcome is unknown, the batch stays in the outbox and the next Push resends it first. The
+// cluster returns the same receipt for the same bytes. The batch also stays if that Push uses a
+// wrong token or address. If the cluster has lost accepted batches, Push resends them before
+// anything else.
 //
-// The key directory stores the batch number, so only one copy of it may be in use. Calls from several processes are serialized.
+// The key directory stores the batch number, so only one copy of it may be in use. Calls from
+// several processes are serialized.
 func (a *Authority) Push(
 	events []statuslog.Event,
 	now trust.Time,
@@ -65,8 +67,9 @@ func (a *Authority) Push(
 	return done, err
 }
 
-// PushAs is Push for a caller that has decided on the log, and will decide again after any failure. The batch gets exactly this number
-// and never enters the outbox. Batches from the outbox and batches that the cluster has lost go first, and may use up the number.
+// PushAs is Push for a caller that has decided on the log, and will decide again after any failure.
+// The batch gets exactly this number and never enters the outbox. Batches from the outbox and
+// batches that the cluster has lost go first, and may use up the number.
 //
 // Number is set once the batch was passed to send.
 func (a *Authority) PushAs(
@@ -104,7 +107,8 @@ func (a *Authority) PushAs(
 	return done, a.record(number, signed, send(signed))
 }
 
-// Resend sends the batch in the outbox, and the accepted batches that the cluster has lost. It signs no new changes. See Push for send.
+// Resend sends the batch in the outbox, and the accepted batches that the cluster has lost. It
+// signs no new changes. See Push for send.
 func (a *Authority) Resend(now trust.Time, send func(signed []byte) error) error {
 	unlock, err := a.lock()
 	if err != nil {
@@ -184,7 +188,8 @@ func (a *Authority) Batch(events []statuslog.Event, number uint64, now trust.Tim
 	return batch.Sign(key)
 }
 
-// follow delivers events under number or, failing that, under the number that the cluster expects. It returns the number used.
+// follow delivers events under number or, failing that, under the number that the cluster expects.
+// It returns the number used.
 func (a *Authority) follow(
 	events []statuslog.Event,
 	number uint64,
@@ -215,8 +220,9 @@ func (a *Authority) deliver(events []statuslog.Event, number uint64, now trust.T
 	return a.record(number, signed, send(signed))
 }
 
-// resend sends the batch in the outbox and returns its number, or 0 if the outbox is empty. It signs the events again if another batch
-// has used the number or the key has been closed. Events are dropped only if the cluster rejects their content.
+// resend sends the batch in the outbox and returns its number, or 0 if the outbox is empty. It
+// signs the events again if another batch has used the number or the key has been closed. Events
+// are dropped only if the cluster rejects their content.
 func (a *Authority) resend(now trust.Time, send func([]byte) error) (number uint64, err error) {
 	path := filepath.Join(a.dir, outboxFile)
 	if !keydir.Exists(path) {
@@ -267,7 +273,8 @@ func (a *Authority) record(number uint64, signed []byte, outcome error) error {
 	return keydir.Remove(filepath.Join(a.dir, outboxFile))
 }
 
-// saveRejected moves a rejected batch from the outbox to its own file, because the cause may have been a wrong clock.
+// saveRejected moves a rejected batch from the outbox to its own file, because the cause may have
+// been a wrong clock.
 func (a *Authority) saveRejected(number uint64, outcome error) error {
 	signed, err := keydir.Read(filepath.Join(a.dir, outboxFile))
 	if err != nil {

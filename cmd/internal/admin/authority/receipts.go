@@ -13,9 +13,10 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict/receipt"
 )
 
-// KeepReceipt checks the signed receipt in r under the national list l and stores it as receipts/NUMBER-DIGEST.json. signed is the
-// batch that was sent, or nil if the cluster signed it. Refusals: Incomplete (r is unsigned), DigestMismatch (the signed statement is
-// about something else), and those of receipt.ReadBatch and Verify.
+// KeepReceipt checks the signed receipt in r under the national list l and stores it as
+// receipts/NUMBER-DIGEST.json. signed is the batch that was sent, or nil if the cluster signed it.
+// Refusals: Incomplete (r is unsigned), DigestMismatch (the signed statement is about something
+// else), and those of receipt.ReadBatch and Verify.
 func (a *Authority) KeepReceipt(r *api.Receipt, signed []byte, l *national.List) error {
 	if r.Envelope == "" {
 		return trust.Refuse(trust.Incomplete, "the node did not sign the receipt")

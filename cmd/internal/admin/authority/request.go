@@ -29,8 +29,8 @@ type Request struct {
 	StatusKey     *sm2sig.PublicKey `json:"statusKey"`
 }
 
-// ReadRequest parses a request and verifies that both its keys signed it. To authenticate the sender, compare the digest with the
-// authority over a separate channel.
+// ReadRequest parses a request and verifies that both its keys signed it. To authenticate the
+// sender, compare the digest with the authority over a separate channel.
 func ReadRequest(raw []byte) (*Request, trust.Digest, error) {
 	r := new(Request)
 	digest, err := keydir.ReadRequest(raw, RequestType, r, func() []*sm2sig.PublicKey {

@@ -18,8 +18,9 @@ const (
 	OriginalsFile   = "originals.pem"   // the certificates that seal the originals
 )
 
-// Sealer opens the credential key for sealing copies. With SealFile or OriginalsFile, it fails unless all three files are readable. Otherwise the
-// sealer copies only its own key's originals and reuses their seals.
+// Sealer opens the credential key for sealing copies. With SealFile or OriginalsFile, it fails
+// unless all three files are readable. Otherwise the sealer copies only its own key's originals and
+// reuses their seals.
 func (a *Authority) Sealer() (s copies.Sealer, err error) {
 	if s.Key, err = a.SigningKey(); err != nil {
 		return s, err

@@ -29,8 +29,8 @@ type EndedSeal struct {
 // Untyped reports whether the row does not say why the seal ended. It then counts as lost.
 func (s *EndedSeal) Untyped() bool { return s.Fault == nil && s.Event.SourceCode == "" }
 
-// ReadSealList parses a list of ended seals: a JSON array, or CSV with a header line, in UTF-8 or GB 18030. It ignores unknown members
-// and columns. An error concerns the whole file.
+// ReadSealList parses a list of ended seals: a JSON array, or CSV with a header line, in UTF-8 or
+// GB 18030. It ignores unknown members and columns. An error concerns the whole file.
 func ReadSealList(data []byte) ([]EndedSeal, error) {
 	if len(data) > MaxSealList {
 		return nil, trust.Refuse(trust.TooLarge, "the list has more than %d MiB; split it", MaxSealList>>20)

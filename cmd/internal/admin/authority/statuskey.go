@@ -9,8 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// NewStatusKey generates a new status key and writes a request that names it. The cluster rejects batches signed with it until the
-// trust list names it. The old key file is kept.
+// NewStatusKey generates a new status key and writes a request that names it. The cluster rejects
+// batches signed with it until the trust list names it. The old key file is kept.
 func NewStatusKey(dir string, protector keyfile.Protector) (*Authority, error) {
 	unlock, err := keydir.Lock(dir)
 	if err != nil {

@@ -149,7 +149,8 @@ func (in *installation) admitData() error {
 	return nil
 }
 
-// admitDataHome refuses a DataHome that is not the node's alone, because it will belong to the node's user.
+// admitDataHome refuses a DataHome that is not the node's alone, because it will belong to the
+// node's user.
 func (in *installation) admitDataHome() error {
 	if in.DataHome == "" {
 		return nil

@@ -1,8 +1,10 @@
-// Package bundle defines the one file that an operator carries to a machine to install a node or a mirror. It is a flat tar archive with the
-// node's configuration, its encrypted keys and a signed manifest of all files. Packages, containers and Kubernetes all use this file.
+// Package bundle defines the one file that an operator carries to a machine to install a node or a
+// mirror. It is a flat tar archive with the node's configuration, its encrypted keys and a signed
+// manifest of all files. Packages, containers and Kubernetes all use this file.
 //
-// The manifest itself names the keys that signed it, so Read proves only that the bundle is complete and unchanged, not who made it. The first
-// installation trusts the bundle because its passphrase, which travels separately, or the key server decrypts a value that names the signer.
+// The manifest itself names the keys that signed it, so Read proves only that the bundle is
+// complete and unchanged, not who made it. The first installation trusts the bundle because its
+// passphrase, which travels separately, or the key server decrypts a value that names the signer.
 // Later installations also compare the signers with the settingsKey that is already installed.
 package bundle
 
@@ -47,11 +49,13 @@ type Manifest struct {
 	Mirror   bool           `json:"mirror,omitzero"`
 	National uint64         `json:"nationalList"` // number of the newest national list in the key directory
 	Serial   uint64         `json:"serial"`       // rises with every bundle of a key directory
-	// Source is the digest of all that the bundle was made from. A bundle with another digest than the directory's is out of date.
+	// Source is the digest of all that the bundle was made from. A bundle with another digest than
+	// the directory's is out of date.
 	Source trust.Digest `json:"source"`
 	// Origins are the digests of the encrypted files from which the secrets were converted.
 	Origins []File `json:"origins,omitzero"`
-	// Keys have all signed the manifest: the config key first, then the earlier config keys that the key directory still has.
+	// Keys have all signed the manifest: the config key first, then the earlier config keys that
+	// the key directory still has.
 	Keys    []*sm2sig.PublicKey `json:"keys"`
 	Binding string              `json:"binding"` // ties the config key to the secrets: see CheckBinding
 	Digests []File              `json:"files"`   // of all files but ManifestFile, in ascending order of name
@@ -88,7 +92,8 @@ func damaged(format string, args ...any) error {
 // Open reads the bundle in a file.
 func Open(path string) (*Bundle, error) { return keydir.Parse(path, Read) }
 
-// Read parses a bundle. It refuses with Malformed anything but plain files with plain names that match a correctly signed manifest.
+// Read parses a bundle. It refuses with Malformed anything but plain files with plain names that
+// match a correctly signed manifest.
 func Read(raw []byte) (*Bundle, error) {
 	b := &Bundle{Files: map[string][]byte{}}
 	for archive := tar.NewReader(bytes.NewReader(raw)); ; {
@@ -133,7 +138,8 @@ func Read(raw []byte) (*Bundle, error) {
 	return b, nil
 }
 
-// ReadManifest parses the content of ManifestFile and verifies the signatures of all keys that it names.
+// ReadManifest parses the content of ManifestFile and verifies the signatures of all keys that it
+// names.
 func ReadManifest(raw []byte) (*Manifest, error) {
 	m := new(Manifest)
 	envelope, err := dsse.Parse(raw, maxManifestBytes)
@@ -166,7 +172,8 @@ func (b *Bundle) describe() (files []File) {
 	return files
 }
 
-// Sign completes the manifest for the present files, and stores it as ManifestFile. The config key comes first.
+// Sign completes the manifest for the present files, and stores it as ManifestFile. The config key
+// comes first.
 func (b *Bundle) Sign(keys ...*sm2sig.PrivateKey) (err error) {
 	b.Version = 1
 	b.Digests = b.describe()
@@ -204,8 +211,8 @@ func (b *Bundle) Tar() ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// Unpack writes the files into dir for the owner alone, and replaces those that exist. Unlike an installation, it checks nothing and
-// removes nothing.
+// Unpack writes the files into dir for the owner alone, and replaces those that exist. Unlike an
+// installation, it checks nothing and removes nothing.
 func (b *Bundle) Unpack(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err

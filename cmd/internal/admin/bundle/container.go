@@ -15,8 +15,8 @@ const (
 	containerDrain   = config.Duration(5 * time.Second)
 )
 
-// InContainer makes a node or mirror listen on all addresses, with HTTP on port 8100, and drain before it stops. private says that the
-// node's member address is in the cluster's own network.
+// InContainer makes a node or mirror listen on all addresses, with HTTP on port 8100, and drain
+// before it stops. private says that the node's member address is in the cluster's own network.
 func InContainer(c *config.Config, private bool) {
 	c.API.Listen = containerAPI
 	c.API.Monitor = containerMonitor
@@ -31,7 +31,8 @@ func InContainer(c *config.Config, private bool) {
 
 	c.Federation.Listen = withHost(c.Federation.Listen, "0.0.0.0")
 
-	// A container owns only an IP address of its cluster's network. A pod's name may still resolve to its predecessor.
+	// A container owns only an IP address of its cluster's network. A pod's name may still resolve
+	// to its predecessor.
 	if _, err := netip.ParseAddrPort(c.Self().Address); err != nil || !private {
 		c.Cluster.Listen = withHost(c.Self().Address, "0.0.0.0")
 	}

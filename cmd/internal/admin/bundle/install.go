@@ -28,11 +28,14 @@ type Owner struct{ UID, GID int }
 // A Target says where and how to install a bundle.
 type Target struct {
 	Dir string
-	// DataHome, if set, gets the data directory and its siblings, such as the audit log. Later installations remember it.
+	// DataHome, if set, gets the data directory and its siblings, such as the audit log. Later
+	// installations remember it.
 	DataHome string
-	// Owner, if set, gets the files and DataHome. It also gets Dir, unless that is config.InstallDir, which stays root's.
+	// Owner, if set, gets the files and DataHome. It also gets Dir, unless that is
+	// config.InstallDir, which stays root's.
 	Owner *Owner
-	// Pinned, if set, is the key of the service's pin. It counts in place of the installed manifest's key, which others could replace.
+	// Pinned, if set, is the key of the service's pin. It counts in place of the installed
+	// manifest's key, which others could replace.
 	Pinned  trust.KeyID
 	NewKey  bool // accept another config key
 	Replace bool // accept the bundle of another node, if the installed one has no data left
@@ -55,7 +58,8 @@ type installation struct {
 	*Bundle
 	Target
 	Installed
-	// Dir, whose owner may lay links at any time; nothing that root reads or changes through them may lie outside
+	// Dir, whose owner may lay links at any time; nothing that root reads or changes through them
+	// may lie outside
 	root *os.Root
 	// nil for the first installation
 	old *Manifest
@@ -63,10 +67,12 @@ type installation struct {
 	cfg *config.Config
 }
 
-// Install makes b the content of a node's directory, and leaves alone the files there that a node does not read.
+// Install makes b the content of a node's directory, and leaves alone the files there that a node
+// does not read.
 //
-// All checks run on a staged copy, so a refusal changes nothing. The directory may hold the data or be a mount point, so its files are
-// replaced one by one. Meanwhile config.IncompleteFile keeps a node from starting with a mixture; repeating the call completes the work.
+// All checks run on a staged copy, so a refusal changes nothing. The directory may hold the data or
+// be a mount point, so its files are replaced one by one. Meanwhile config.IncompleteFile keeps a
+// node from starting with a mixture; repeating the call completes the work.
 func (b *Bundle) Install(t Target) (done Installed, err error) {
 	if t.Dir, err = filepath.Abs(t.Dir); err != nil {
 		return done, err
@@ -185,13 +191,15 @@ func (in *installation) check() error {
 		in.Pin = signedfile.Pin{Key: in.Keys[0].ID(), Serial: s.Serial, Subject: s.Subject}.String()
 	}
 
-	// The config key has signed the manifest, so the bundle may also switch the signature of node.yaml off.
+	// The config key has signed the manifest, so the bundle may also switch the signature of
+	// node.yaml off.
 	in.cfg.Source.Pin = in.Pin
 	in.cfg.Source.NoSerials = in.Pin == ""
 	return in.Check(in.cfg)
 }
 
-// keepEdits copies the files that neither the installed bundle nor the new one accounts for, and notes which files must go.
+// keepEdits copies the files that neither the installed bundle nor the new one accounts for, and
+// notes which files must go.
 func (in *installation) keepEdits() error {
 	entries, err := os.ReadDir(in.Target.Dir)
 	if err != nil {
@@ -231,8 +239,8 @@ func (in *installation) keepEdits() error {
 	return cmp.Or(in.write(dir, edits), atomicfile.SyncDir(in.Target.Dir))
 }
 
-// createDataHome gives the node a directory in which it can create the data directory and its siblings. A restore renames the data
-// directory, which therefore cannot be a mount point itself.
+// createDataHome gives the node a directory in which it can create the data directory and its
+// siblings. A restore renames the data directory, which therefore cannot be a mount point itself.
 func (in *installation) createDataHome() error {
 	home := filepath.Dir(in.DataDir)
 	if in.DataHome == "" && (in.Target.Dir != config.InstallDir || keydir.Exists(home)) {
@@ -251,7 +259,8 @@ func (in *installation) give(chown func(string, int, int) error, path string) er
 	return chown(path, in.Owner.UID, in.Owner.GID)
 }
 
-// commit moves the staged files into place. The manifest comes last, so that a repetition compares with the same installed bundle.
+// commit moves the staged files into place. The manifest comes last, so that a repetition compares
+// with the same installed bundle.
 func (in *installation) commit() error {
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(in.Files)), func(name string) bool {
 		return name == ManifestFile || name == config.File

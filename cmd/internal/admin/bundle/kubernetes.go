@@ -76,7 +76,8 @@ type Deployment struct {
 	nodes    []string // by ordinal
 }
 
-// ReadDeployment parses a manifest with one StatefulSet. It returns a refusal unless that has three or five replicas.
+// ReadDeployment parses a manifest with one StatefulSet. It returns a refusal unless that has three
+// or five replicas.
 func ReadDeployment(text []byte) (*Deployment, error) {
 	if len(text) > config.MaxBytes {
 		return nil, fmt.Errorf("the file is over %d bytes", config.MaxBytes)
@@ -115,7 +116,8 @@ func (m *Deployment) pod(node string) string {
 	return fmt.Sprint(m.set.Metadata.Name, "-", slices.Index(m.nodes, node))
 }
 
-// Hosts returns the name of each node's pod in the cluster's network. It returns a refusal unless there is a pod for exactly these nodes.
+// Hosts returns the name of each node's pod in the cluster's network. It returns a refusal unless
+// there is a pod for exactly these nodes.
 func (m *Deployment) Hosts(nodes []string) (hosts []string, err error) {
 	if len(nodes) != m.set.Spec.Replicas ||
 		!slices.Equal(slices.Sorted(slices.Values(nodes)), slices.Sorted(slices.Values(m.nodes))) {
@@ -133,9 +135,10 @@ func (m *Deployment) Hosts(nodes []string) (hosts []string, err error) {
 	return hosts, nil
 }
 
-// Secrets returns a JSON list with a Secret for each bundle: that of a node is named like its pod, and that of a mirror mirror-NAME after
-// the name of the StatefulSet. It returns a refusal unless the manifest has a volume and a Service for each node, and a volume for the
-// passphrase or the key server's socket.
+// Secrets returns a JSON list with a Secret for each bundle: that of a node is named like its pod,
+// and that of a mirror mirror-NAME after the name of the StatefulSet. It returns a refusal unless
+// the manifest has a volume and a Service for each node, and a volume for the passphrase or the key
+// server's socket.
 func (m *Deployment) Secrets(bundles []*Bundle) ([]byte, error) {
 	var secrets []any
 	for _, b := range bundles {

@@ -14,8 +14,9 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// Rounds is the number of PBKDF2 rounds for the files of a bundle. Their passphrase has 128 bits, so more rounds would only slow a node's
-// start. The cost of guessing the key directory's passphrase lies in Passphrase.
+// Rounds is the number of PBKDF2 rounds for the files of a bundle. Their passphrase has 128 bits,
+// so more rounds would only slow a node's start. The cost of guessing the key directory's
+// passphrase lies in Passphrase.
 const Rounds = 2048
 
 // Passphrase derives the passphrase of the nodes' bundles from that of the key directory. Guessing the
@@ -37,8 +38,8 @@ func IsSecret(name string, content []byte) bool {
 		strings.HasSuffix(name, ".token") || strings.HasSuffix(name, ".secret") || strings.HasSuffix(name, "-key.pem")
 }
 
-// An Encrypter puts the secrets of a key directory under its key server, or under the passphrase of some bundles. It converts each file once,
-// and is safe for concurrent use.
+// An Encrypter puts the secrets of a key directory under its key server, or under the passphrase of
+// some bundles. It converts each file once, and is safe for concurrent use.
 type Encrypter struct {
 	from       keyfile.Protector
 	Passphrase func() (string, error) // empty with a key server
@@ -59,7 +60,8 @@ func NewEncrypter(from keyfile.Protector, cluster trust.Digest) *Encrypter {
 	}
 }
 
-// MirrorEncrypter returns the Encrypter for a mirror, whose files have its own passphrase in the key directory too.
+// MirrorEncrypter returns the Encrypter for a mirror, whose files have its own passphrase in the
+// key directory too.
 func MirrorEncrypter(own keyfile.Protector) *Encrypter {
 	return &Encrypter{from: own, Passphrase: func() (string, error) { return string(own.Passphrase), nil }}
 }
@@ -109,8 +111,9 @@ func (s *Encrypter) Bind(key *sm2sig.PublicKey) (string, error) {
 	return string(binding), err
 }
 
-// CheckBinding proves that the manifest's signer was chosen by somebody who has what protector has. Anybody could put the encrypted keys into
-// a bundle of their own. It fails like keyfile.Secret.Open, or with a refusal.
+// CheckBinding proves that the manifest's signer was chosen by somebody who has what protector has.
+// Anybody could put the encrypted keys into a bundle of their own. It fails like
+// keyfile.Secret.Open, or with a refusal.
 func (b *Bundle) CheckBinding(protector keyfile.Protector) error {
 	forged := trust.Refuse(trust.UnknownKey, "the bundle was not signed by the key directory that its keys come from; "+
 		"report that to the province's operator, and get a new one from `hutong province pack`")

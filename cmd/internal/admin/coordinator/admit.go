@@ -16,7 +16,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// Terms are the conditions of an admission. For a province that is already listed, a zero field keeps the current value.
+// Terms are the conditions of an admission. For a province that is already listed, a zero field
+// keeps the current value.
 type Terms struct {
 	Types       []string   // patterns of the credential types that it may grant; default: all
 	Authorities []string   // patterns of issuers outside the province that it may list; default: none
@@ -24,11 +25,12 @@ type Terms struct {
 
 	RSA *bool // whether its sealed documents and time stamps may use RS256; default: no
 
-	// Replacing allows the request to replace all list keys or all head keys, as after a theft. Normally one of each must remain, so that
-	// existing signatures stay valid until a new key has signed. No head key is retired then.
+	// Replacing allows the request to replace all list keys or all head keys, as after a theft.
+	// Normally one of each must remain, so that existing signatures stay valid until a new key has
+	// signed. No head key is retired then.
 	Replacing bool
-	// Stolen names retired head keys, or head keys that the request lacks, by the first digits of their ids. They leave the list, so their
-	// receipts can no longer be confirmed.
+	// Stolen names retired head keys, or head keys that the request lacks, by the first digits of
+	// their ids. They leave the list, so their receipts can no longer be confirmed.
 	Stolen []string
 }
 
@@ -37,18 +39,20 @@ type Admission struct {
 	Entry    national.Province
 	Digest   trust.Digest // of the request; compare it with the province over a separate channel
 	Replaced bool         // the province was already in the draft
-	// Retired names the head keys that the draft retires. With Replacing or Stolen it also names those that earlier lists have retired,
-	// because a thief may have their files too.
+	// Retired names the head keys that the draft retires. With Replacing or Stolen it also names
+	// those that earlier lists have retired, because a thief may have their files too.
 	Retired []trust.KeyID
 }
 
-// Admit adds the requesting province to the draft. For a listed province it replaces the keys, peers and names, and keeps the status,
-// epoch and history. It retires the head keys that the request lacks.
-// It issues the CA certificate under the coordinator's own root, unless the province already
-// has a certificate for that key that is not due. It renews that root if it is due. Without such a root, the entry names the CA key instead.
+// Admit adds the requesting province to the draft. For a listed province it replaces the keys,
+// peers and names, and keeps the status, epoch and history. It retires the head keys that the
+// request lacks.
+// It issues the CA certificate under the coordinator's own root, unless the province already has a
+// certificate for that key that is not due. It renews that root if it is due. Without such a root,
+// the entry names the CA key instead.
 //
-// Refusals: UnknownProvince (not in GB/T 2260), Malformed (undialable peers), WrongSuccession (no key remains and Replacing is not
-// set), UnknownKey (Stolen).
+// Refusals: UnknownProvince (not in GB/T 2260), Malformed (undialable peers), WrongSuccession (no
+// key remains and Replacing is not set), UnknownKey (Stolen).
 func (c *Coordinator) Admit(request []byte, t Terms, protector keyfile.Protector, now trust.Time) (*Admission, error) {
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
@@ -164,7 +168,8 @@ func entryOf(r *province.Request, old *national.Province, t Terms) national.Prov
 	return e
 }
 
-// caCertificate returns the certificate of the province's CA key: held, unless the key or the root has changed or it is due.
+// caCertificate returns the certificate of the province's CA key: held, unless the key or the root
+// has changed or it is due.
 func (c *Coordinator) caCertificate(
 	r *province.Request,
 	held []byte,

@@ -12,7 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// PutTypes adds entries to the catalogue of the draft, or replaces those with the same codes. It changes all or nothing.
+// PutTypes adds entries to the catalogue of the draft, or replaces those with the same codes. It
+// changes all or nothing.
 func (c *Coordinator) PutTypes(entries []national.CredentialType, now trust.Time) error {
 	if err := c.CheckEditable(); err != nil {
 		return err
@@ -74,8 +75,9 @@ var yesOrNo = map[string]bool{
 // maxFaults is the number of faulty rows that ReadTypes reports.
 const maxFaults = 10
 
-// ReadTypes parses a CSV file of credential types (docs/coordinate/routine.md). An empty or absent optional cell keeps the value that the
-// type has in known, so that a ministry's plain table never removes the mark "sensitive". The error names the first faulty rows.
+// ReadTypes parses a CSV file of credential types (docs/coordinate/routine.md). An empty or absent
+// optional cell keeps the value that the type has in known, so that a ministry's plain table never
+// removes the mark "sensitive". The error names the first faulty rows.
 func ReadTypes(file []byte, known national.Catalogue) (entries []national.CredentialType, _ error) {
 	rows, err := sheet.Read(file, typeColumns, 2*national.MaxCatalogue)
 	if err != nil {

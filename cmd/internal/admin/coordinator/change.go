@@ -16,9 +16,10 @@ type Change struct {
 	LastHead *national.HeadRef // for a withdrawal: the last head that counts
 }
 
-// Change sets a province's status in the draft, appends the old status to its history and returns the entry.
-// A withdrawal is permanent. It fails with NotReady unless the last published list suspends the province. An admitted province keeps
-// signing heads, so the named last head would be outdated before the list is signed.
+// Change sets a province's status in the draft, appends the old status to its history and returns
+// the entry. A withdrawal is permanent. It fails with NotReady unless the last published list
+// suspends the province. An admitted province keeps signing heads, so the named last head would be
+// outdated before the list is signed.
 func (c *Coordinator) Change(code trust.Province, change Change, now trust.Time) (*national.Province, error) {
 	old, err := c.changeable(code)
 	switch {
@@ -50,9 +51,10 @@ func (c Change) applyTo(e national.Province, now trust.Time) national.Province {
 	return e
 }
 
-// NewEpoch starts the province's next epoch from the given log state. It resolves equivocation, or a stolen head key that skipped
-// ahead. The numbers of the province's lists and heads restart, and nodes reject all data of older epochs. Its cluster continues once it has published a
-// trust list. A second call before publication changes the state but not the epoch number.
+// NewEpoch starts the province's next epoch from the given log state. It resolves equivocation, or
+// a stolen head key that skipped ahead. The numbers of the province's lists and heads restart, and
+// nodes reject all data of older epochs. Its cluster continues once it has published a trust list.
+// A second call before publication changes the state but not the epoch number.
 //
 // Refusals: Contradiction or Malformed (an impossible state), WrongSuccession (a withdrawn province).
 func (c *Coordinator) NewEpoch(
@@ -79,9 +81,9 @@ func (c *Coordinator) NewEpoch(
 	return &e, c.saveDraft(c.Draft.with(e), now)
 }
 
-// RaiseFormat puts a format version in force for all provinces with the next list. behind lists the provinces with nodes that cannot
-// read it. They cannot verify or publish until they upgrade. A version that does not exceed the published one is rejected with
-// Rollback.
+// RaiseFormat puts a format version in force for all provinces with the next list. behind lists the
+// provinces with nodes that cannot read it. They cannot verify or publish until they upgrade. A
+// version that does not exceed the published one is rejected with Rollback.
 func (c *Coordinator) RaiseFormat(version int, behind []trust.Province, now trust.Time) error {
 	if err := c.CheckEditable(); err != nil {
 		return err
@@ -116,7 +118,8 @@ func (c *Coordinator) changeable(code trust.Province) (*national.Province, error
 	return e, nil
 }
 
-// SetPolicy stores the clocks and the skew for all members in the draft. Refusals: Malformed and Contradiction (limits of the format).
+// SetPolicy stores the clocks and the skew for all members in the draft. Refusals: Malformed and
+// Contradiction (limits of the format).
 func (c *Coordinator) SetPolicy(clocks national.Clocks, skew int, now trust.Time) error {
 	if err := c.CheckEditable(); err != nil {
 		return err

@@ -10,8 +10,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
-// GrantStart lets a member list codes with a start, in the draft. It replaces a grant of the same start. Unless shared is set, a start that
-// overlaps another member's is refused as OverClaim. The empty start is always shared.
+// GrantStart lets a member list codes with a start, in the draft. It replaces a grant of the same
+// start. Unless shared is set, a start that overlaps another member's is refused as OverClaim. The
+// empty start is always shared.
 func (c *Coordinator) GrantStart(code trust.Province, g pattern.Grant, shared bool, now trust.Time) error {
 	old, err := c.changeable(code)
 	if err := cmp.Or(err, g.Check("code")); err != nil {
@@ -62,7 +63,8 @@ func withoutStart(all []pattern.Grant, start string) (rest []pattern.Grant) {
 	return rest
 }
 
-// AddOutsideCode names a code of a ministry that has not joined, in the draft. It replaces one with the same id.
+// AddOutsideCode names a code of a ministry that has not joined, in the draft. It replaces one with
+// the same id.
 func (c *Coordinator) AddOutsideCode(o pattern.Outside, now trust.Time) error {
 	if err := cmp.Or(c.CheckEditable(), o.Check("code")); err != nil {
 		return err

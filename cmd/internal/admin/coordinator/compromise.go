@@ -11,11 +11,12 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// Compromised makes last the province's last head that counts, and returns the entry. It suspends an admitted province for the given
-// reason, and drops its retired head keys. A withdrawn province can be marked too.
+// Compromised makes last the province's last head that counts, and returns the entry. It suspends
+// an admitted province for the given reason, and drops its retired head keys. A withdrawn province
+// can be marked too.
 //
-// Refusals: UnknownProvince, those of CheckPastHead, and WrongSuccession (a head of another epoch, a later head than the one already
-// pinned, or a new epoch in the draft).
+// Refusals: UnknownProvince, those of CheckPastHead, and WrongSuccession (a head of another epoch,
+// a later head than the one already pinned, or a new epoch in the draft).
 func (c *Coordinator) Compromised(last *head.Document, reason string, now trust.Time) (*national.Province, error) {
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
@@ -51,8 +52,8 @@ func (m Emergency) applyTo(e national.Province, now trust.Time) national.Provinc
 	return e
 }
 
-// After returns the unsigned list that follows before and has only this change, or nil if before has the change already.
-// Refusals: UnknownProvince and those of national.Document.CheckContinues.
+// After returns the unsigned list that follows before and has only this change, or nil if before
+// has the change already. Refusals: UnknownProvince and those of national.Document.CheckContinues.
 func (m Emergency) After(before *national.Document, now trust.Time, days int) (*national.Document, error) {
 	was, listed := before.Province(m.Province)
 	if !listed {
@@ -93,8 +94,9 @@ func (c *Coordinator) List(number uint64) (*national.Document, error) {
 	return c.ReadPublished(0, number)
 }
 
-// CheckPastHead verifies h with the keys in the national list that it names. lists has the chain up to newest, which may be nil.
-// Refusals: UnknownProvince, DigestMismatch and those of head.Document.CheckSigned.
+// CheckPastHead verifies h with the keys in the national list that it names. lists has the chain up
+// to newest, which may be nil. Refusals: UnknownProvince, DigestMismatch and those of
+// head.Document.CheckSigned.
 func CheckPastHead(h *head.Document, newest *national.Document, lists Lists) error {
 	if newest == nil {
 		return trust.Refuse(trust.UnknownProvince, "%s is not in the list; admit it first", h.Province)
@@ -114,7 +116,8 @@ func CheckPastHead(h *head.Document, newest *national.Document, lists Lists) err
 	return h.CheckSigned(entry)
 }
 
-// saveSuccessor is saveDraft for a change that nodes could reject as a wrong succession. A list must have been published.
+// saveSuccessor is saveDraft for a change that nodes could reject as a wrong succession. A list
+// must have been published.
 func (c *Coordinator) saveSuccessor(d Draft, now trust.Time) error {
 	next, err := c.next(d, now, signing.DefaultDays)
 	if err != nil {

@@ -1,5 +1,6 @@
-// Package coordinator manages the key directory of the national coordinator, who admits provinces by publishing the national list. Several
-// people must sign each list, often on different days, so the directory keeps the list between the steps.
+// Package coordinator manages the key directory of the national coordinator, who admits provinces
+// by publishing the national list. Several people must sign each list, often on different days, so
+// the directory keeps the list between the steps.
 //
 //	keys/national-1.pem …       sign national lists; each belongs to a different person, who may keep it elsewhere
 //	keys/national-1.memory/     what that key has signed; see package signer
@@ -10,9 +11,10 @@
 //	discarded/                  the lists that must never be published
 //	published/                  the published lists
 //
-// Keys are never overwritten, and every completed list is the successor of the last published one. A change of the draft would invalidate the
-// signatures collected so far, so it fails with signing.ErrPending while a list is being signed. The package prints nothing and does not use
-// the network.
+// Keys are never overwritten, and every completed list is the successor of the last published one.
+// A change of the draft would invalidate the signatures collected so far, so it fails with
+// signing.ErrPending while a list is being signed. The package prints nothing and does not use the
+// network.
 package coordinator
 
 import (
@@ -43,7 +45,8 @@ const (
 	rootKey         = "keys/root.pem"
 )
 
-// Options configure a new coordinator. Zero Keys and Threshold mean 2 of 3. A zero Policy means the default policy.
+// Options configure a new coordinator. Zero Keys and Threshold mean 2 of 3. A zero Policy means the
+// default policy.
 type Options struct {
 	Operator  string         // display name
 	Keys      int            // number of keys to generate
@@ -69,7 +72,8 @@ type Draft struct {
 	Catalogue           national.Catalogue `json:"catalogue,omitzero"`
 	// no command sets them; they are kept from the list before
 	Extensions trust.Extensions `json:"extensions,omitzero"`
-	// Behind lists the provinces that could not read Policy.FormatVersion when it was raised. The preview shows them.
+	// Behind lists the provinces that could not read Policy.FormatVersion when it was raised. The
+	// preview shows them.
 	Behind []trust.Province `json:"behind,omitzero"`
 }
 
@@ -77,7 +81,8 @@ type Draft struct {
 type Coordinator struct {
 	*signing.Lifecycle[national.Document]
 	Draft Draft
-	// AllDiscarded lets Sign replace any file that the key has signed with the same number. It is a statement of the key's owner.
+	// AllDiscarded lets Sign replace any file that the key has signed with the same number. It is a
+	// statement of the key's owner.
 	AllDiscarded bool
 
 	dir  string
@@ -180,7 +185,8 @@ func populate(dir string, protector keyfile.Protector, o Options) error {
 // KeyFile returns the path of the i-th key of the national list, counted from 0.
 func (c *Coordinator) KeyFile(i int) string { return filepath.Join(c.dir, fmt.Sprintf(keyFile, i+1)) }
 
-// IsDirectory reports whether dir is a coordinator's key directory. A province's has a draft too, and beside it province.json.
+// IsDirectory reports whether dir is a coordinator's key directory. A province's has a draft too,
+// and beside it province.json.
 func IsDirectory(dir string) bool {
 	return keydir.Exists(filepath.Join(dir, draftFile)) && !keydir.Exists(filepath.Join(dir, "province.json"))
 }

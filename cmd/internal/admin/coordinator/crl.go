@@ -19,11 +19,13 @@ type CRLImport struct {
 	Kept    int `json:"kept"`    // entries that stay, although the CRL omits them or is milder
 }
 
-// ImportCRL verifies a CRL under a root of the draft, and merges it into the draft's revocations. A revocation never ends or becomes
-// milder. A hold ends when a newer CRL of its series omits it. A delta CRL only adds.
+// ImportCRL verifies a CRL under a root of the draft, and merges it into the draft's revocations. A
+// revocation never ends or becomes milder. A hold ends when a newer CRL of its series omits it. A
+// delta CRL only adds.
 //
-// CRLs are ordered by thisUpdate alone, because the state's roots give every CRL the number 0. An expired CRL is accepted, because its
-// revocations remain true. Refusals: UnknownKey, Contradiction, BadSignature, FromFuture, Rollback, TooLarge.
+// CRLs are ordered by thisUpdate alone, because the state's roots give every CRL the number 0. An
+// expired CRL is accepted, because its revocations remain true. Refusals: UnknownKey,
+// Contradiction, BadSignature, FromFuture, Rollback, TooLarge.
 func (c *Coordinator) ImportCRL(crl *certs.CRL, now trust.Time) (*CRLImport, error) {
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
@@ -91,7 +93,8 @@ func rootOf(crl *certs.CRL, roots []*certs.Certificate) (*certs.Certificate, err
 	return nil, why
 }
 
-// merge replaces held.Entries and held.ThisUpdate. Of two CRLs with one thisUpdate neither is newer, so neither lifts a hold.
+// merge replaces held.Entries and held.ThisUpdate. Of two CRLs with one thisUpdate neither is
+// newer, so neither lifts a hold.
 func merge(held *national.RootCRL, crl *certs.CRL) *CRLImport {
 	listed := make(map[string]national.Revocation, crl.Len)
 	for e := range crl.Entries() {

@@ -131,7 +131,8 @@ func TestImportCRL(t *testing.T) {
 	}
 }
 
-// A federation that was founded with a root of its own moves to an existing one. The province's directory stays usable.
+// A federation that was founded with a root of its own moves to an existing one. The province's
+// directory stays usable.
 func TestOwnRootIsRemoved(t *testing.T) {
 	c, _ := create(t)
 	dir, request := provinceFolder(t, "310000")

@@ -12,8 +12,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// DiscardDraft resets the draft to the last published list. If there is none, it removes all provinces and keeps the coordinator's
-// keys, roots and CRLs. It deletes no key files or certificates.
+// DiscardDraft resets the draft to the last published list. If there is none, it removes all
+// provinces and keeps the coordinator's keys, roots and CRLs. It deletes no key files or
+// certificates.
 func (c *Coordinator) DiscardDraft(now trust.Time) error {
 	if err := c.CheckEditable(); err != nil {
 		return err
@@ -43,8 +44,8 @@ func draftOf(l *national.Document) Draft {
 	}
 }
 
-// DiscardChanges resets one province to its entry in the last published list and returns that entry. If the province was never
-// published, DiscardChanges removes it and returns nil.
+// DiscardChanges resets one province to its entry in the last published list and returns that
+// entry. If the province was never published, DiscardChanges removes it and returns nil.
 func (c *Coordinator) DiscardChanges(code trust.Province, now trust.Time) (*national.Province, error) {
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
@@ -71,8 +72,8 @@ func (c *Coordinator) published(code trust.Province) *national.Province {
 	return entry
 }
 
-// CheckLastHead verifies h with the province's keys in the draft. A node that joins later verifies a last head with the same keys.
-// Refusals: UnknownProvince and those of head.Document.CheckSigned.
+// CheckLastHead verifies h with the province's keys in the draft. A node that joins later verifies
+// a last head with the same keys. Refusals: UnknownProvince and those of head.Document.CheckSigned.
 func (c *Coordinator) CheckLastHead(code trust.Province, h *head.Document) error {
 	entry := c.entry(code)
 	if entry == nil {
@@ -82,8 +83,8 @@ func (c *Coordinator) CheckLastHead(code trust.Province, h *head.Document) error
 	return h.CheckSigned(entry)
 }
 
-// CheckHead is like CheckLastHead but also accepts the keys in the last published list. While a head key is being replaced, nodes still
-// have heads that the old key signed.
+// CheckHead is like CheckLastHead but also accepts the keys in the last published list. While a
+// head key is being replaced, nodes still have heads that the old key signed.
 func (c *Coordinator) CheckHead(code trust.Province, h *head.Document) error {
 	err := c.CheckLastHead(code, h)
 	if published := c.published(code); err != nil && published != nil && h.CheckSigned(published) == nil {

@@ -15,8 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// Recent is how long a list counts as the one that people are working on. Until then, signing continues it instead of starting a list with
-// new dates, which would void the signatures on its copies.
+// Recent is how long a list counts as the one that people are working on. Until then, signing continues
+// it instead of starting a list with new dates, which would void the signatures on its copies.
 const Recent = 3 * day
 
 const day = 24 * time.Hour
@@ -42,7 +42,8 @@ func (c *Coordinator) offered() *national.Document {
 	return nil
 }
 
-// toSign returns the draft as an unsigned list: the offered one if that is recent, and never a discarded one.
+// toSign returns the draft as an unsigned list: the offered one if that is recent, and never a
+// discarded one.
 func (c *Coordinator) toSign(now trust.Time, days int) (*national.Document, error) {
 	if d := c.offered(); d != nil && IsRecent(d, now) && Days(d) == days {
 		now = d.Issued
@@ -55,8 +56,9 @@ func (c *Coordinator) toSign(now trust.Time, days int) (*national.Document, erro
 	}
 }
 
-// majority reports whether any two complete lists have a signer in common. That key's memory then refuses the second list, so the draft
-// may change while copies of it are out. Otherwise only freezing the list prevents two with one number.
+// majority reports whether any two complete lists have a signer in common. That key's memory then
+// refuses the second list, so the draft may change while copies of it are out. Otherwise only
+// freezing the list prevents two with one number.
 func (c *Coordinator) majority() bool {
 	if last := c.Last(); last != nil {
 		return draft.Majority(&last.List)
@@ -65,8 +67,9 @@ func (c *Coordinator) majority() bool {
 	return draft.Majority(&national.List{Keys: c.Draft.Keys, Threshold: c.Draft.Threshold})
 }
 
-// Offer brings NewestFile up to date, and returns its list or nil. That is the list that is being signed, or else the changed draft as an
-// unsigned list, or else the last published list. Call TakeBack first, because signatures in the file are lost.
+// Offer brings NewestFile up to date, and returns its list or nil. That is the list that is being
+// signed, or else the changed draft as an unsigned list, or else the last published list. Call
+// TakeBack first, because signatures in the file are lost.
 func (c *Coordinator) Offer(now trust.Time) (d *national.Document, err error) {
 	d = c.offered()
 	switch {
@@ -91,7 +94,8 @@ func (c *Coordinator) Offer(now trust.Time) (d *national.Document, err error) {
 	return d, keydir.Write(c.NewestFile(), d.Raw)
 }
 
-// Prepare writes the next list to NewestFile for signers elsewhere, even if only its dates change. It needs no key.
+// Prepare writes the next list to NewestFile for signers elsewhere, even if only its dates change.
+// It needs no key.
 func (c *Coordinator) Prepare(now trust.Time, days int) (*national.Document, error) {
 	next := c.Next
 	if !c.majority() {
@@ -131,9 +135,10 @@ func (c *Coordinator) Expects(digest trust.Digest) bool {
 	return d != nil && d.Digest == digest
 }
 
-// Take takes back the untrusted copy d of a list. The first valid signature on the draft freezes it. Any other fully signed successor of
-// the last list may be at a node, so Take follows it and returns what Follow drops. A published list changes nothing.
-// Refusals: Contradiction (an outdated or foreign copy).
+// Take takes back the untrusted copy d of a list. The first valid signature on the draft freezes
+// it. Any other fully signed successor of the last list may be at a node, so Take follows it and
+// returns what Follow drops. A published list changes nothing. Refusals: Contradiction (an outdated
+// or foreign copy).
 func (c *Coordinator) Take(d *national.Document) (dropped []phrase.Text, _ error) {
 	if published, err := c.List(d.Sequence); err == nil && published.Digest == d.Digest {
 		return nil, nil
@@ -180,8 +185,8 @@ func (c *Coordinator) freezeAs(d *national.Document) error {
 	return err
 }
 
-// TakeBack takes the list in NewestFile, which signers may have signed in place or replaced. It renames a file that Take refuses, because
-// that may be evidence, and says so in the result.
+// TakeBack takes the list in NewestFile, which signers may have signed in place or replaced. It
+// renames a file that Take refuses, because that may be evidence, and says so in the result.
 func (c *Coordinator) TakeBack() (notes []phrase.Text, _ error) {
 	if !keydir.Exists(c.NewestFile()) {
 		return nil, nil
@@ -224,8 +229,8 @@ func (c *Coordinator) Discarded(digest trust.Digest) bool {
 	return keydir.Exists(c.discardedFile(digest))
 }
 
-// Discard drops the list that is being signed or offered, and keeps a copy, so that the directory's keys may sign another list with its
-// number. It fails like signing.Lifecycle.Discard.
+// Discard drops the list that is being signed or offered, and keeps a copy, so that the directory's
+// keys may sign another list with its number. It fails like signing.Lifecycle.Discard.
 func (c *Coordinator) Discard(neverPublished bool) error {
 	d := c.pending()
 	drop := func() error { return c.Lifecycle.Discard(neverPublished) }

@@ -29,8 +29,8 @@ func (c *Coordinator) CheckEditable() error {
 	return nil
 }
 
-// checkComplete verifies that the untrusted list d is fully signed and follows the last published one. Nothing precedes list 1, so the keys
-// of the draft must have signed that.
+// checkComplete verifies that the untrusted list d is fully signed and follows the last published
+// one. Nothing precedes list 1, so the keys of the draft must have signed that.
 func (c *Coordinator) checkComplete(d *national.Document) error {
 	if c.Last() != nil {
 		return d.CheckFollows(c.Last())
@@ -47,9 +47,10 @@ func (c *Coordinator) checkComplete(d *national.Document) error {
 	return d.CheckPinned(d.Digest)
 }
 
-// Follow records the untrusted list d as published. It must be the fully signed successor of the last one. Follow drops the pending list,
-// and keeps the changes in the draft. Where d has changed the same member or field, d wins whole, so that half of a readmission cannot undo
-// a suspension. Follow returns those changes of the draft that it dropped. Refusals: NotPinned, and those of
+// Follow records the untrusted list d as published. It must be the fully signed successor of the
+// last one. Follow drops the pending list, and keeps the changes in the draft. Where d has changed
+// the same member or field, d wins whole, so that half of a readmission cannot undo a suspension.
+// Follow returns those changes of the draft that it dropped. Refusals: NotPinned, and those of
 // national.Document.CheckFollows.
 func (c *Coordinator) Follow(d *national.Document) (dropped []phrase.Text, _ error) {
 	if err := c.checkComplete(d); err != nil {

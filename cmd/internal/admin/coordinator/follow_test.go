@@ -14,7 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// An emergency was published without the directory, which has a pending list with a change of the same province, and two other changes.
+// An emergency was published without the directory, which has a pending list with a change of the
+// same province, and two other changes.
 func TestFollowKeepsOtherChanges(t *testing.T) {
 	c, dir := create(t)
 	shanghai := request(t, "310000")
@@ -72,7 +73,8 @@ func TestFollowKeepsOtherChanges(t *testing.T) {
 	}
 }
 
-// A later release published a list with extensions. Every list that this one builds after it keeps them.
+// A later release published a list with extensions. Every list that this one builds after it keeps
+// them.
 func TestExtensionsAreKept(t *testing.T) {
 	c, dir := create(t)
 	admit(t, c, request(t, "310000"))

@@ -10,14 +10,15 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// retireAfter is how long after the issue of the list that replaces a head key its receipts may be dated. Nodes sign with the old key until
-// that list is signed and has reached them, which takes up to Recent and a weekend. A shorter time would gain little, because a thief of the
-// key can state an earlier time, and would leave genuine receipts unconfirmed.
+// retireAfter is how long after the issue of the list that replaces a head key its receipts may be
+// dated. Nodes sign with the old key until that list is signed and has reached them, which takes up
+// to Recent and a weekend. A shorter time would gain little, because a thief of the key can state
+// an earlier time, and would leave genuine receipts unconfirmed.
 const retireAfter = 7 * day
 
-// retiredKeys returns the retired head keys of the entry next, which replaces old in the draft, and the ids for Admission.Retired. A key is
-// retired only if it was published, and if nothing points to a theft. Its Until stays zero until a list has it; see Draft.dated.
-// Refusal: UnknownKey (t.Stolen).
+// retiredKeys returns the retired head keys of the entry next, which replaces old in the draft, and the
+// ids for Admission.Retired. A key is retired only if it was published, and if nothing points to a
+// theft. Its Until stays zero until a list has it; see Draft.dated. Refusal: UnknownKey (t.Stolen).
 func (c *Coordinator) retiredKeys(
 	old, next *national.Province,
 	t Terms,
@@ -73,7 +74,8 @@ func hasKey(keys []national.Key, key *sm2sig.PublicKey) bool {
 	return slices.ContainsFunc(keys, func(k national.Key) bool { return k.Key.Equal(key) })
 }
 
-// dated returns a copy of d in which each retired key without a time has the one that l gives it, or else otherwise. l may be nil.
+// dated returns a copy of d in which each retired key without a time has the one that l gives it,
+// or else otherwise. l may be nil.
 func (d Draft) dated(l *national.Document, otherwise trust.Time) Draft {
 	listed := map[trust.KeyID]trust.Time{}
 	if l != nil {

@@ -65,7 +65,8 @@ func TestRetiredHeadKeys(t *testing.T) {
 		t.Errorf("Admit() keeps %v retired, which the request lists again", a.Entry.RetiredHeadKeys)
 	}
 
-	// The time depends on the issue of the first list that retires the key, not on the admission or on later lists.
+	// The time depends on the issue of the first list that retires the key, not on the admission or
+	// on later lists.
 	admit(t, c, onlyNew)
 	const week = 7 * 24 * time.Hour
 	issued := now.Add(2 * week)

@@ -15,7 +15,8 @@ import (
 // minFingerprint is the number of hexadecimal digits that select a root.
 const minFingerprint = 16
 
-// ReadRoots parses a file of certificates in PEM, DER or base64. Each must be a CA that has signed its own certificate.
+// ReadRoots parses a file of certificates in PEM, DER or base64. Each must be a CA that has signed
+// its own certificate.
 func ReadRoots(file []byte) ([]*certs.Certificate, error) {
 	roots, err := certs.ParseFile(file)
 	if err != nil {
@@ -47,7 +48,8 @@ func ReadRoots(file []byte) ([]*certs.Certificate, error) {
 	return roots, nil
 }
 
-// ReadSingle parses a file with one end certificate. As a root it certifies nobody, so it admits one signer without that signer's CA.
+// ReadSingle parses a file with one end certificate. As a root it certifies nobody, so it admits
+// one signer without that signer's CA.
 func ReadSingle(file []byte) ([]*certs.Certificate, error) {
 	all, err := certs.ParseFile(file)
 	switch {
@@ -79,7 +81,8 @@ func (d Draft) hasRoot(root *certs.Certificate) bool {
 	return slices.ContainsFunc(d.Roots, func(der []byte) bool { return bytes.Equal(der, root.Raw) })
 }
 
-// HasOwnRoot reports whether the draft has a root whose key is the coordinator's. Only then do provinces get CA certificates.
+// HasOwnRoot reports whether the draft has a root whose key is the coordinator's. Only then do
+// provinces get CA certificates.
 func (c *Coordinator) HasOwnRoot() bool { return c.root != nil && c.Draft.hasRoot(c.root) }
 
 // PublishedRoot reports whether the last published list has the root.
@@ -101,7 +104,8 @@ func (c *Coordinator) AddRoots(roots []*certs.Certificate, now trust.Time) error
 	return c.saveDraft(c.Draft.withRoots(roots), now)
 }
 
-// FindRoot returns the root of n whose SM3 starts with fingerprint. Letter case and colons do not matter.
+// FindRoot returns the root of n whose SM3 starts with fingerprint. Letter case and colons do not
+// matter.
 func FindRoot(n *national.Document, fingerprint string) (*certs.Certificate, error) {
 	prefix := strings.ToLower(strings.ReplaceAll(fingerprint, ":", ""))
 	for _, root := range n.Roots {
@@ -117,7 +121,8 @@ func FindRoot(n *national.Document, fingerprint string) (*certs.Certificate, err
 	)
 }
 
-// RemoveRoot removes a root from the draft. Its revocations stay, so they apply again if the root comes back. Ask Orphans first.
+// RemoveRoot removes a root from the draft. Its revocations stay, so they apply again if the root
+// comes back. Ask Orphans first.
 func (c *Coordinator) RemoveRoot(root *certs.Certificate, now trust.Time) error {
 	if err := c.CheckEditable(); err != nil {
 		return err
@@ -134,8 +139,9 @@ func (c *Coordinator) RemoveRoot(root *certs.Certificate, now trust.Time) error 
 	return c.saveDraft(draft, now)
 }
 
-// Orphans returns the anchors of a province's trust list that count under n, and would not without root. They include withdrawn
-// anchors, whose earlier credentials need the path too. n must have the province.
+// Orphans returns the anchors of a province's trust list that count under n, and would not without
+// root. They include withdrawn anchors, whose earlier credentials need the path too. n must have
+// the province.
 func Orphans(d *list.Document, n *national.Document, root *certs.Certificate) []*list.Anchored {
 	entry, _ := n.Province(d.Province)
 	others := slices.DeleteFunc(slices.Clone(n.Roots), func(c *certs.Certificate) bool {

@@ -12,7 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A Rotation changes the coordinator's keys. The next list must meet both the old and the new threshold.
+// A Rotation changes the coordinator's keys. The next list must meet both the old and the new
+// threshold.
 type Rotation struct {
 	Add       int            // number of keys to generate
 	Signers   []national.Key // keys to add that stay with their signers
@@ -28,8 +29,9 @@ type Rotated struct {
 	Threshold int           `json:"threshold"`
 }
 
-// Rotate changes the coordinator's keys in the draft. It keeps the files of dropped keys, because the old threshold still needs them.
-// It changes nothing if the threshold is unreachable (Contradiction) or an id is unknown (UnknownKey).
+// Rotate changes the coordinator's keys in the draft. It keeps the files of dropped keys, because
+// the old threshold still needs them. It changes nothing if the threshold is unreachable
+// (Contradiction) or an id is unknown (UnknownKey).
 func (c *Coordinator) Rotate(r Rotation, protector keyfile.Protector, now trust.Time) (*Rotated, error) {
 	if err := c.CheckEditable(); err != nil {
 		return nil, err

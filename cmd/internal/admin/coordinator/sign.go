@@ -89,7 +89,8 @@ func header(d *national.Document) signing.Header {
 	return signing.Header{Number: d.Sequence, Digest: d.Digest, Raw: d.Raw}
 }
 
-// review compares d with last, which may be nil. If d raises the format version, review names the provinces that are behind.
+// review compares d with last, which may be nil. If d raises the format version, review names the
+// provinces that are behind.
 func review(last, d *national.Document, behind []trust.Province) *signing.Preview {
 	var old *national.List
 	if last != nil {
@@ -131,7 +132,8 @@ func (c *Coordinator) quorum(d *national.Document) (signing.Quorum, error) {
 	return quorumAfter(d, c.Last())
 }
 
-// CountCopy counts the signatures on a copy of a list. If last is nil, it cannot count those of the previous list's keys.
+// CountCopy counts the signatures on a copy of a list. If last is nil, it cannot count those of the
+// previous list's keys.
 func CountCopy(d, last *national.Document) (*signing.Progress, error) {
 	q, err := quorumAfter(d, last)
 	if err != nil {
@@ -166,7 +168,8 @@ func checkFollows(d, last *national.Document) error {
 	return err
 }
 
-// PreviewCopy describes a copy of the pending list to a signer on another machine. If last is nil, it describes the whole list.
+// PreviewCopy describes a copy of the pending list to a signer on another machine. If last is nil,
+// it describes the whole list.
 func PreviewCopy(d, last *national.Document) (*signing.Preview, error) {
 	if last != nil {
 		if err := checkFollows(d, last); err != nil {
@@ -177,8 +180,8 @@ func PreviewCopy(d, last *national.Document) (*signing.Preview, error) {
 	return review(last, d, nil), nil
 }
 
-// SignCopy signs a copy of the pending list without the key directory. The key must be in that list or in last, which may be nil.
-// Refusals: UnknownKey, and those of signer.Note.
+// SignCopy signs a copy of the pending list without the key directory. The key must be in that list
+// or in last, which may be nil. Refusals: UnknownKey, and those of signer.Note.
 func SignCopy(
 	d, last *national.Document,
 	keyFile string,

@@ -51,7 +51,8 @@ func CreateSigner(dir string, protector keyfile.Protector) (*Signer, error) {
 	return s, keydir.WriteJSON(s.Request, key)
 }
 
-// ReadSigner parses a signer's request (docs/formats/requests.md) and verifies its proof. Refusals: Malformed, BadSignature.
+// ReadSigner parses a signer's request (docs/formats/requests.md) and verifies its proof. Refusals:
+// Malformed, BadSignature.
 func ReadSigner(raw []byte) (national.Key, error) {
 	var key national.Key
 	if err := strictjson.Unmarshal(raw, &key); err != nil {
@@ -96,7 +97,8 @@ func KeyFiles(dir string) (files []string) {
 	return files
 }
 
-// SignerFile returns the path at which the signer with the directory dir keeps the list in force, or "" if dir is no signer's.
+// SignerFile returns the path at which the signer with the directory dir keeps the list in force,
+// or "" if dir is no signer's.
 func SignerFile(dir string) string {
 	if !keydir.Exists(filepath.Join(dir, signerRequest)) ||
 		!keydir.Exists(filepath.Join(dir, signerKey)) ||

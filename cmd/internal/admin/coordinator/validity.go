@@ -16,15 +16,16 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// The own root and the provinces' CAs last certs.MaxValidity, ten years. A renewal keeps the name and the key, so the certificates below
-// stay valid.
+// The own root and the provinces' CAs last certs.MaxValidity, ten years. A renewal keeps the name
+// and the key, so the certificates below stay valid.
 const (
 	year       = 365 * 24 * time.Hour
 	backdating = time.Hour // of certificates, for machines whose clock is behind
 	renewAhead = 6 * year  // more than the five years of an authority's certificate
 )
 
-// start returns the NotBefore of a CA that is wanted from since. An early date must not use up its lifetime.
+// start returns the NotBefore of a CA that is wanted from since. An early date must not use up its
+// lifetime.
 func start(since, now trust.Time) trust.Time {
 	return max(min(since, now), now.Add(-year)).Add(-backdating)
 }
@@ -42,7 +43,8 @@ func rootFor(name, operator string, key *sm2sig.PrivateKey, from trust.Time) ([]
 	}, key)
 }
 
-// renewRoot certifies the own root's key again if its certificate is due. The old certificate stays in the draft, for earlier credentials.
+// renewRoot certifies the own root's key again if its certificate is due. The old certificate stays
+// in the draft, for earlier credentials.
 func (c *Coordinator) renewRoot(protector keyfile.Protector, now trust.Time) error {
 	if !due(c.root, now) {
 		return nil
@@ -61,8 +63,9 @@ func (c *Coordinator) renewRoot(protector keyfile.Protector, now trust.Time) err
 	return c.useRoot(der, now)
 }
 
-// ReplaceRoot gives the coordinator's own root a new key and name, after a loss or a theft. The old root stays in the draft, for earlier
-// credentials, and its key file is renamed. Admit then issues new CA certificates.
+// ReplaceRoot gives the coordinator's own root a new key and name, after a loss or a theft. The old
+// root stays in the draft, for earlier credentials, and its key file is renamed. Admit then issues
+// new CA certificates.
 func (c *Coordinator) ReplaceRoot(protector keyfile.Protector, now trust.Time) (*certs.Certificate, error) {
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
@@ -98,7 +101,8 @@ func (c *Coordinator) ReplaceRoot(protector keyfile.Protector, now trust.Time) (
 	return c.root, err
 }
 
-// useRoot adds a certificate of the own root's key to the draft. Later CA certificates are issued under it.
+// useRoot adds a certificate of the own root's key to the draft. Later CA certificates are issued
+// under it.
 func (c *Coordinator) useRoot(der []byte, now trust.Time) (err error) {
 	draft := c.Draft
 	draft.Roots = append(slices.Clone(draft.Roots), der)

@@ -203,7 +203,8 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 	}
 }
 
-// The real files chain to no national root. Their certificates are found, and the tampered invoice contributes nothing.
+// The real files chain to no national root. Their certificates are found, and the tampered invoice
+// contributes nothing.
 func TestConformanceDiscover(t *testing.T) {
 	dir := filepath.Join(conformance.Dir(t), "ofd")
 	survey := must(enrol.Read(t.Context(), []string{dir}, func(int) {}))

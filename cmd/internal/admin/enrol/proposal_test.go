@@ -17,7 +17,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// certify returns a party with the terms of the first authority, for certificates that a pkitest.Profile cannot describe.
+// certify returns a party with the terms of the first authority, for certificates that a
+// pkitest.Profile cannot describe.
 func (w *world) certify(by *pkitest.Party, template certs.Template) *pkitest.Party {
 	first := w.Authorities[0]
 	template.NotBefore = first.Certificate.NotBefore

@@ -26,8 +26,9 @@ type proposal struct {
 	cas  map[trust.Digest]*Row
 }
 
-// Rows returns the spreadsheet for a survey, with the rows that need a decision first. A row has consent if it changes nothing, or if
-// an import would accept it without a warning. A seal maker also needs such a signer who used its seal, and a CA a row below it.
+// Rows returns the spreadsheet for a survey, with the rows that need a decision first. A row has
+// consent if it changes nothing, or if an import would accept it without a warning. A seal maker
+// also needs such a signer who used its seal, and a CA a row below it.
 func (s *Survey) Rows(p *province.Province, now trust.Time) ([]*Row, error) {
 	if p.National == nil {
 		return nil, province.ErrNoNational
@@ -151,7 +152,8 @@ func (x *proposal) ca(c *certs.Certificate) *Row {
 	return x.cas[c.Digest()]
 }
 
-// add appends r and returns its path to a national root, or nil. If the draft lists its certificate in its role, r gets those terms.
+// add appends r and returns its path to a national root, or nil. If the draft lists its certificate
+// in its role, r gets those terms.
 func (x *proposal) add(r *Row, anyAuthority bool) []*certs.Certificate {
 	x.rows = append(x.rows, r)
 	var listed *list.Anchor
@@ -185,7 +187,8 @@ func (x *proposal) add(r *Row, anyAuthority bool) []*certs.Certificate {
 	return path
 }
 
-// takeTerms gives r the terms of its anchor, and keeps the types and formats that only the samples have.
+// takeTerms gives r the terms of its anchor, and keeps the types and formats that only the samples
+// have.
 func (r *Row) takeTerms(a *list.Anchor) {
 	union := func(listed, seen []string) []string {
 		return append(slices.Clip(listed), slices.DeleteFunc(seen, func(x string) bool {
@@ -212,7 +215,8 @@ func (r *Row) takeTerms(a *list.Anchor) {
 	}
 }
 
-// check plans an import of all chained rows. It turns the findings into remarks, and gives consent to the rows without any.
+// check plans an import of all chained rows. It turns the findings into remarks, and gives consent
+// to the rows without any.
 func (x *proposal) check(now trust.Time) error {
 	rows := slices.DeleteFunc(slices.Clone(x.rows), func(r *Row) bool { return !r.Chained })
 	plan, err := Plan(x.p.List, rows, now)
@@ -237,8 +241,8 @@ func (x *proposal) check(now trust.Time) error {
 	return nil
 }
 
-// Plan plans the import of the rows without an Err, and sets the Err of those that cannot be imported. The results are in the order of
-// those rows.
+// Plan plans the import of the rows without an Err, and sets the Err of those that cannot be
+// imported. The results are in the order of those rows.
 func Plan(l *province.TrustList, rows []*Row, now trust.Time) (*province.Import, error) {
 	rows = slices.DeleteFunc(slices.Clone(rows), func(r *Row) bool { return r.Err != nil })
 	anchors := make([]province.ImportedAnchor, len(rows))

@@ -141,7 +141,8 @@ func WriteSheet(rows []*Row, l i18n.Language) []byte {
 	return writeCSV(records)
 }
 
-// ReadSheet returns the rows of a spreadsheet that have consent or an Err, and the number of the others. It checks only their form.
+// ReadSheet returns the rows of a spreadsheet that have consent or an Err, and the number of the
+// others. It checks only their form.
 func ReadSheet(file []byte) (rows []*Row, declined int, err error) {
 	records, err := readCSV(file)
 	if err != nil {
@@ -215,7 +216,8 @@ func (r *Row) read(from sheet.Row) error {
 	return cmp.Or(faults[:]...)
 }
 
-// readStatusTerms reads the signer, the coverage and the interval. For an issuer, empty cells mean what Survey.Rows proposes.
+// readStatusTerms reads the signer, the coverage and the interval. For an issuer, empty cells mean
+// what Survey.Rows proposes.
 func (r *Row) readStatusTerms(from sheet.Row) error {
 	r.Signer = list.SignerKind(from.Text("signer"))
 	r.Coverage = list.CoverageKind(from.Text("coverage"))
@@ -240,8 +242,8 @@ func (r *Row) readStatusTerms(from sheet.Row) error {
 // dateSeparators reduces the forms in which spreadsheet programs save a date to one.
 var dateSeparators = strings.NewReplacer("/", "-", "年", "-", "月", "-", "日", " ")
 
-// ParseTime reads a date, or a date and time, in China, or a time in RFC 3339, in whole seconds. A date means its first second. The
-// year must come first, because 3/1/2025 has two readings.
+// ParseTime reads a date, or a date and time, in China, or a time in RFC 3339, in whole seconds. A
+// date means its first second. The year must come first, because 3/1/2025 has two readings.
 func ParseTime(text string) (_ time.Time, ok bool) {
 	plain := strings.Join(strings.Fields(dateSeparators.Replace(text)), " ")
 	for _, layout := range []string{"2006-1-2 15:04:05", "2006-1-2 15:04", "2006-1-2", time.RFC3339} {

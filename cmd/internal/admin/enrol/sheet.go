@@ -1,9 +1,11 @@
-// Package enrol helps an operator to list hundreds of issuing authorities whose certificates nobody has collected. It extracts the signers'
-// certificates from sample licences, writes them as a spreadsheet of proposed anchors, and reads that back after a person has corrected it.
+// Package enrol helps an operator to list hundreds of issuing authorities whose certificates nobody
+// has collected. It extracts the signers' certificates from sample licences, writes them as a
+// spreadsheet of proposed anchors, and reads that back after a person has corrected it.
 //
-// A sample proves only that some key signed it. The package therefore fills in the column "consent" only where a CA has certified the signer
-// as a state organ, and it adds nothing to a trust list itself: package province checks every row again. The spreadsheet has no data about
-// holders and no file names, since those often are a person's name.
+// A sample proves only that some key signed it. The package therefore fills in the column "consent"
+// only where a CA has certified the signer as a state organ, and it adds nothing to a trust list
+// itself: package province checks every row again. The spreadsheet has no data about holders and no
+// file names, since those often are a person's name.
 package enrol
 
 import (
@@ -28,7 +30,8 @@ var (
 	innerFormula = regexp.MustCompile(`;([=+\-@])`)
 )
 
-// writeCSV returns records as Excel opens them on any system: UTF-8 with a byte order mark, commas and CRLF.
+// writeCSV returns records as Excel opens them on any system: UTF-8 with a byte order mark, commas
+// and CRLF.
 func writeCSV(records [][]string) []byte {
 	file := bytes.NewBufferString(byteOrderMark)
 	w := csv.NewWriter(file)

@@ -41,7 +41,8 @@ type Skipped struct {
 	Example string      `json:"example"` // the first path in alphabetical order
 }
 
-// A sightingKey includes the authority that the licences name, so a licence that names another adds nothing to a signer's row.
+// A sightingKey includes the authority that the licences name, so a licence that names another adds
+// nothing to a signer's row.
 type sightingKey struct {
 	certificate trust.Digest
 	role        list.Role
@@ -68,8 +69,9 @@ type sample struct {
 
 var certificateExtensions = []string{".pem", ".cer", ".crt", ".der", ".p7b", ".p7c"}
 
-// Read surveys the files at and below paths. Files of certificates are known by their extension, and every other file is read as a
-// credential. It calls progress after each file, never concurrently. It fails if a directory cannot be read.
+// Read surveys the files at and below paths. Files of certificates are known by their extension,
+// and every other file is read as a credential. It calls progress after each file, never
+// concurrently. It fails if a directory cannot be read.
 func Read(ctx context.Context, paths []string, progress func(files int)) (*Survey, error) {
 	s := &Survey{seen: map[sightingKey]*sighting{}}
 	err := walk(ctx, paths, true, func(path string) {
@@ -119,7 +121,8 @@ func Read(ctx context.Context, paths []string, progress func(files int)) (*Surve
 	return s, err
 }
 
-// walk visits either the files of certificates or the others. It follows links to files, and to the directories in paths.
+// walk visits either the files of certificates or the others. It follows links to files, and to the
+// directories in paths.
 func walk(ctx context.Context, paths []string, certificates bool, visit func(path string)) error {
 	for _, root := range paths {
 		if info, err := os.Stat(root); err == nil && info.IsDir() {
@@ -250,14 +253,15 @@ func (s *Survey) add(x *sample) {
 	}
 }
 
-// sameOwner reports whether two certificates have one name or one authority code. An authority's second certificate is often from a CA
-// that certifies no code.
+// sameOwner reports whether two certificates have one name or one authority code. An authority's
+// second certificate is often from a CA that certifies no code.
 func sameOwner(a, b *certs.Certificate) bool {
 	code := review.OwnerOf(a).Code
 	return (a.CommonName() != "" && a.CommonName() == b.CommonName()) || (code != "" && code == review.OwnerOf(b).Code)
 }
 
-// sight counts x for the row of c in a role. If claimed is no credit code, the authority is the one that c names.
+// sight counts x for the row of c in a role. If claimed is no credit code, the authority is the one
+// that c names.
 func (s *Survey) sight(x *sample, c *certs.Certificate, role list.Role, claimed string) (sightingKey, *sighting) {
 	key := sightingKey{certificate: c.Digest(), role: role}
 	if review.IsCreditCode(claimed) {

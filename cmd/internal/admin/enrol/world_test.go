@@ -56,7 +56,8 @@ func admitted(t *testing.T, root *certs.Certificate) *province.Province {
 	return p
 }
 
-// A world is a province with a PKI and a folder of samples, which has the CA and one licence of each of two authorities.
+// A world is a province with a PKI and a folder of samples, which has the CA and one licence of
+// each of two authorities.
 type world struct {
 	*pkitest.PKI
 	t       *testing.T
@@ -90,7 +91,8 @@ func (w *world) discover() (*enrol.Survey, []*enrol.Row) {
 	return s, must(s.Rows(w.p, now()))
 }
 
-// load passes rows through a spreadsheet and imports it. It returns the rows that were read, and the error of saving.
+// load passes rows through a spreadsheet and imports it. It returns the rows that were read, and
+// the error of saving.
 func (w *world) load(rows []*enrol.Row) ([]*enrol.Row, *province.Import, error) {
 	read, _, err := enrol.ReadSheet(enrol.WriteSheet(rows, i18n.ZH))
 	plan := must(enrol.Plan(w.p.List, must(read, err), now()))

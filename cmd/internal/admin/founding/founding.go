@@ -1,8 +1,10 @@
-// Package founding sets up a federation on one machine for the demo and the soak test. One program plays all roles and passes the files
-// between their key directories, using the same code as the commands. Tests that need no key files use package nodetest instead.
+// Package founding sets up a federation on one machine for the demo and the soak test. One program
+// plays all roles and passes the files between their key directories, using the same code as the
+// commands. Tests that need no key files use package nodetest instead.
 //
-// The order is: CreateCoordinator; CreateProvince and AdmitProvince for each province; SignList; Deliver to each province; Install and start
-// the nodes; then CreateAuthority, Grant and PublishList in each province. The package starts no node.
+// The order is: CreateCoordinator; CreateProvince and AdmitProvince for each province; SignList;
+// Deliver to each province; Install and start the nodes; then CreateAuthority, Grant and
+// PublishList in each province. The package starts no node.
 package founding
 
 import (
@@ -30,7 +32,8 @@ type Coordinator struct {
 	now       func() trust.Time
 }
 
-// CreateCoordinator creates a coordinator in dir. now is the clock with which it and its provinces sign.
+// CreateCoordinator creates a coordinator in dir. now is the clock with which it and its provinces
+// sign.
 func CreateCoordinator(
 	dir string,
 	protector keyfile.Protector,
@@ -45,7 +48,8 @@ func CreateCoordinator(
 	return &Coordinator{c, protector, now}, nil
 }
 
-// CreateProvince creates a province in dir, whose nodes have free ports on loopback and serve plain HTTP. It does not admit it.
+// CreateProvince creates a province in dir, whose nodes have free ports on loopback and serve plain
+// HTTP. It does not admit it.
 func (c *Coordinator) CreateProvince(
 	dir string,
 	protector keyfile.Protector,
@@ -87,7 +91,8 @@ func (c *Coordinator) AdmitProvince(p *Province, terms coordinator.Terms) error 
 	return err
 }
 
-// SignList signs the draft with a threshold of keys and records it as published. The caller sends the envelope to the clusters.
+// SignList signs the draft with a threshold of keys and records it as published. The caller sends
+// the envelope to the clusters.
 func (c *Coordinator) SignList(days int) (envelope []byte, err error) {
 	for i := range c.Draft.Threshold {
 		if _, err := c.Sign(c.KeyFile(i), c.protector, c.now(), days); err != nil {
@@ -116,7 +121,8 @@ type Province struct {
 	now       func() trust.Time
 }
 
-// CreateAuthority creates an authority in the subdirectory id. number selects its fictitious code, which has a valid check character.
+// CreateAuthority creates an authority in the subdirectory id. number selects its fictitious code,
+// which has a valid check character.
 func (p *Province) CreateAuthority(
 	protector keyfile.Protector,
 	number int,
@@ -140,7 +146,8 @@ func (p *Province) Grant(id string, g province.AnchorGrant) (*list.Anchor, error
 	return p.List.AddAnchor(request, g, p.protector, p.now())
 }
 
-// PublishList signs the draft of the trust list with the first list key and sends it to the province's cluster.
+// PublishList signs the draft of the trust list with the first list key and sends it to the
+// province's cluster.
 func (p *Province) PublishList(ctx context.Context, to *localnet.Cluster, days int) error {
 	if _, err := p.List.Sign(p.ListKeyFile(0), p.protector, p.now(), days); err != nil {
 		return err

@@ -16,13 +16,15 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 )
 
-// InstallDir is the subdirectory of a key directory that stands for the machines. It has a directory for each installed bundle.
+// InstallDir is the subdirectory of a key directory that stands for the machines. It has a
+// directory for each installed bundle.
 const InstallDir = "machines"
 
 // A Section is a part of a YAML file.
 type Section = map[string]any
 
-// WriteSettings replaces settings.yaml by the shared settings of c, and by the nodes' own settings, by id.
+// WriteSettings replaces settings.yaml by the shared settings of c, and by the nodes' own settings,
+// by id.
 func (p *Province) WriteSettings(c *config.Config, nodes Section) error {
 	shared, err := c.Shared().Render()
 	if err != nil {
@@ -37,8 +39,8 @@ func (p *Province) WriteSettings(c *config.Config, nodes Section) error {
 	return keydir.Write(filepath.Join(p.Dir(), province.SettingsFile), slices.Concat(shared, own))
 }
 
-// Install writes the bundles that are due and unpacks each one that nodes names, by the name of the bundle. A node that has no
-// configuration yet is prepared to start; a running one only gets the files.
+// Install writes the bundles that are due and unpacks each one that nodes names, by the name of the
+// bundle. A node that has no configuration yet is prepared to start; a running one only gets the files.
 func (p *Province) Install(nodes map[string]*localnet.Node) error {
 	written, err := p.Pack(p.protector, time.Now(), func(name string) bool { return nodes[name] != nil })
 	if err != nil {

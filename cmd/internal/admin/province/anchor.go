@@ -21,7 +21,8 @@ import (
 )
 
 const (
-	// certificateYears is the lifetime of an authority's certificate. Credentials outlive it, because their time of issue decides.
+	// certificateYears is the lifetime of an authority's certificate. Credentials outlive it,
+	// because their time of issue decides.
 	certificateYears = 5
 	year             = 365 * 24 * time.Hour
 
@@ -50,7 +51,8 @@ func rolesOrIssuer(roles []list.Role) []list.Role {
 	return slices.Compact(slices.Sorted(slices.Values(roles)))
 }
 
-// OnlyBareFiles reports whether the anchor can issue nothing but sealed files without an identifier, which need no type.
+// OnlyBareFiles reports whether the anchor can issue nothing but sealed files without an
+// identifier, which need no type.
 func (g AnchorGrant) OnlyBareFiles() bool {
 	other := func(format string) bool {
 		return !strings.EqualFold(format, pdf.Format) && (!strings.EqualFold(format, ofd.Format) || len(g.Types) > 0)
@@ -66,7 +68,8 @@ func (g AnchorGrant) needsTypes() bool {
 		})
 }
 
-// limitCopyMaker gives a copy maker the one format of copies, and removes its say in statuses: its keys lie in a store.
+// limitCopyMaker gives a copy maker the one format of copies, and removes its say in statuses: its
+// keys lie in a store.
 func limitCopyMaker(a *list.Anchor) {
 	if a.HasRole(list.RoleCopyMaker) {
 		a.Formats = []string{ofd.Format}
@@ -76,8 +79,9 @@ func limitCopyMaker(a *list.Anchor) {
 	}
 }
 
-// AddAnchor certifies the credential key in an authority's request and adds an anchor for it to the draft. It also adds the province's
-// CA if that is missing. Unless Force is set, a type that the national list does not grant is rejected with OverClaim.
+// AddAnchor certifies the credential key in an authority's request and adds an anchor for it to the
+// draft. It also adds the province's CA if that is missing. Unless Force is set, a type that the
+// national list does not grant is rejected with OverClaim.
 func (l *TrustList) AddAnchor(
 	request []byte,
 	g AnchorGrant,
@@ -213,8 +217,8 @@ type AnchorChange struct {
 	LastTrustedIndex uint64     // with CompromisedSince: the last trusted log position
 }
 
-// ChangeAnchor sets an anchor's status in the draft and appends the old status to its history. Anchors are never removed, so
-// credentials issued earlier keep their verdicts.
+// ChangeAnchor sets an anchor's status in the draft and appends the old status to its history.
+// Anchors are never removed, so credentials issued earlier keep their verdicts.
 func (l *TrustList) ChangeAnchor(id string, c AnchorChange, now trust.Time) (*list.Anchor, error) {
 	draft := l.Draft.clone()
 	a := draft.find(id)
@@ -253,7 +257,8 @@ func (l *TrustList) ChangeAnchor(id string, c AnchorChange, now trust.Time) (*li
 	return a, l.saveDraft(draft, now)
 }
 
-// SameKey returns the ids of the other anchors in the draft whose certificates have the key of a's. Its theft applies to them too.
+// SameKey returns the ids of the other anchors in the draft whose certificates have the key of a's.
+// Its theft applies to them too.
 func (d *Draft) SameKey(a *list.Anchor) (ids []string) {
 	own, err := certs.Parse(a.Certificate)
 	if err != nil {
@@ -271,7 +276,8 @@ func (d *Draft) SameKey(a *list.Anchor) (ids []string) {
 	return ids
 }
 
-// stolenKeys maps the id of each anchor without a record of theft to the id of a compromised anchor that has the same key.
+// stolenKeys maps the id of each anchor without a record of theft to the id of a compromised anchor
+// that has the same key.
 func (d Draft) stolenKeys() map[string]string {
 	shared := map[string]string{}
 	for i := range d.Anchors {

@@ -21,7 +21,8 @@ import (
 var errNoCA = errors.New("the province has no CA certificate under a national root, so it certifies no authority; " +
 	"the authority asks a licensed CA with `hutong issuer init`, and you list the result with `hutong province anchor import CERT.pem --request issuer.json`")
 
-// loadCA takes the CA certificate from the province's entry. It ignores one whose root the coordinator has removed.
+// loadCA takes the CA certificate from the province's entry. It ignores one whose root the
+// coordinator has removed.
 func (e *Enrollment) loadCA() error {
 	e.ca = nil
 	der := e.Entry().CACertificate
@@ -47,7 +48,8 @@ func (e *Enrollment) loadCA() error {
 	return nil
 }
 
-// nodesCA opens the CA that certifies the province's nodes to other provinces. If the national list names its key, it needs no root.
+// nodesCA opens the CA that certifies the province's nodes to other provinces. If the national list
+// names its key, it needs no root.
 func (e *Enrollment) nodesCA(protector keyfile.Protector, now time.Time) (*tlcpcert.Authority, error) {
 	if e.ca == nil && e.Entry().CAKey == nil {
 		return nil, errors.New(
@@ -73,8 +75,8 @@ func (e *Enrollment) nodesCA(protector keyfile.Protector, now time.Time) (*tlcpc
 	return ca, nil
 }
 
-// checkUnneeded refuses to suspend or withdraw an anchor with the role ca while granted anchors depend on it. Its status changes no
-// verdict, so the operator would believe that they had ended.
+// checkUnneeded refuses to suspend or withdraw an anchor with the role ca while granted anchors
+// depend on it. Its status changes no verdict, so the operator would believe that they had ended.
 func (l *TrustList) checkUnneeded(ca *list.Anchor, now trust.Time) error {
 	if l.enrollment.National == nil {
 		return ErrNoNational

@@ -23,12 +23,14 @@ import (
 )
 
 const (
-	// HTTPSCAFile has the CAs that clients and mirrors trust for HTTPS: the province's own, and any that the operator has appended.
+	// HTTPSCAFile has the CAs that clients and mirrors trust for HTTPS: the province's own, and any
+	// that the operator has appended.
 	HTTPSCAFile = "https-ca.pem"
 	clusterCA   = config.ClusterCA
 )
 
-// An issuer issues the certificates of nodes and mirrors. It opens a CA only when it needs it, because the CA's key may be offline.
+// An issuer issues the certificates of nodes and mirrors. It opens a CA only when it needs it,
+// because the CA's key may be offline.
 type issuer struct {
 	p         *Province
 	protector keyfile.Protector
@@ -107,8 +109,9 @@ func (p *Province) openCA(file string, protector keyfile.Protector) (*clustertls
 		file, "keys/"+file)
 }
 
-// Renew issues new certificates for the keys of all nodes and mirrors. It leaves those of outside CAs alone. hosts are further names of
-// the nodes' HTTP interface from now on. A CA whose certificate and key were removed is created anew. Call Pack afterwards.
+// Renew issues new certificates for the keys of all nodes and mirrors. It leaves those of outside
+// CAs alone. hosts are further names of the nodes' HTTP interface from now on. A CA whose
+// certificate and key were removed is created anew. Call Pack afterwards.
 func (p *Province) Renew(protector keyfile.Protector, now time.Time, hosts ...string) error {
 	all, err := p.machines()
 	if err = cmp.Or(err, checkNames(hosts), p.checkProtector(protector)); err != nil {
@@ -131,7 +134,8 @@ func (p *Province) Renew(protector keyfile.Protector, now time.Time, hosts ...st
 	return c.certifyAll(all, true)
 }
 
-// certifyAll issues the certificates that are missing, have lost their key or lack a host. With renew it issues the others too.
+// certifyAll issues the certificates that are missing, have lost their key or lack a host. With
+// renew it issues the others too.
 func (c *issuer) certifyAll(machines []machine, renew bool) error {
 	var g errgroup.Group
 	for _, m := range machines {
@@ -184,7 +188,8 @@ func (c *issuer) certifyMember(m machine, renew bool) error {
 	return keydir.Write(file, text)
 }
 
-// newKeyFor generates a key. It first removes the certificate, so that an interruption cannot leave it beside another key.
+// newKeyFor generates a key. It first removes the certificate, so that an interruption cannot leave
+// it beside another key.
 func newKeyFor(certificate string) (*ecdsa.PrivateKey, error) {
 	if err := keydir.Remove(certificate); err != nil {
 		return nil, err
@@ -255,7 +260,8 @@ func covers(certificate interface{ VerifyHostname(string) error }, hosts []strin
 	return !slices.ContainsFunc(hosts, func(host string) bool { return certificate.VerifyHostname(host) != nil })
 }
 
-// pairsOf returns the TLCP pairs that a machine needs, by file name. That of the federation waits for the national list.
+// pairsOf returns the TLCP pairs that a machine needs, by file name. That of the federation waits
+// for the national list.
 func (p *Province) pairsOf(m machine) map[string]tlcpcert.Subject {
 	pairs := map[string]tlcpcert.Subject{}
 	if m.tlcp {

@@ -18,8 +18,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
-// ImportAnchor adds an anchor for the certificate in file to the draft, with its usable CRL addresses. It also adds the CAs in
-// file that link it to a national root. The first result is the anchor itself. See PlanImport for the checks.
+// ImportAnchor adds an anchor for the certificate in file to the draft, with its usable CRL
+// addresses. It also adds the CAs in file that link it to a national root. The first result is the
+// anchor itself. See PlanImport for the checks.
 func (l *TrustList) ImportAnchor(file []byte, i ImportedAnchor, now trust.Time) ([]Imported, error) {
 	c, others, err := readChain(file)
 	if err := cmp.Or(l.checkGrantable(), err); err != nil {
@@ -35,8 +36,9 @@ func (l *TrustList) ImportAnchor(file []byte, i ImportedAnchor, now trust.Time) 
 	return l.importWithCAs(i, others, now)
 }
 
-// RenewAnchor lists the certificate in file as a new anchor with the terms of anchor id, which stays for the credentials that it issued.
-// Unless force is set, the certificate must name the same authority or have the same subject. The results are as for ImportAnchor.
+// RenewAnchor lists the certificate in file as a new anchor with the terms of anchor id, which
+// stays for the credentials that it issued. Unless force is set, the certificate must name the same
+// authority or have the same subject. The results are as for ImportAnchor.
 func (l *TrustList) RenewAnchor(id string, file []byte, force bool, now trust.Time) ([]Imported, error) {
 	c, others, err := readChain(file)
 	if err := cmp.Or(l.checkGrantable(), err); err != nil {
@@ -133,7 +135,8 @@ func readChain(file []byte) (c *certs.Certificate, others []*certs.Certificate, 
 	return c, slices.Delete(all, at, at+1), nil
 }
 
-// Pool returns a pool for paths to the national roots through the draft's CAs and others. The national list must have been imported.
+// Pool returns a pool for paths to the national roots through the draft's CAs and others. The
+// national list must have been imported.
 func (l *TrustList) Pool(others []*certs.Certificate) *certs.Pool {
 	var cas []*certs.Certificate
 	for i := range l.Draft.Anchors {
@@ -157,14 +160,16 @@ func (l *TrustList) CAAnchor(c *certs.Certificate) ImportedAnchor {
 	}
 }
 
-// CRLAddresses returns the addresses to list for c: those of its own that a trust list accepts. PlanImport reports the others.
+// CRLAddresses returns the addresses to list for c: those of its own that a trust list accepts.
+// PlanImport reports the others.
 func (l *TrustList) CRLAddresses(c *certs.Certificate) []string {
 	usable, _ := l.splitCRLAddresses(c)
 	return usable
 }
 
-// splitCRLAddresses divides the addresses that c names. There are none for a CA under a national root, whose CRL the coordinator imports,
-// and none for a single signer, which has no CA to verify a CRL with.
+// splitCRLAddresses divides the addresses that c names. There are none for a CA under a national
+// root, whose CRL the coordinator imports, and none for a single signer, which has no CA to verify
+// a CRL with.
 func (l *TrustList) splitCRLAddresses(c *certs.Certificate) (usable []string, omitted []phrase.Text) {
 	underRoot := slices.ContainsFunc(l.enrollment.National.Roots, func(root *certs.Certificate) bool {
 		return root.Subject() == c.Issuer()
@@ -208,7 +213,8 @@ func AnchorID(prefix string, c *certs.Certificate) string {
 	return strings.ToLower(prefix) + "-" + c.Digest().String()[:fingerprintDigits]
 }
 
-// NameOf returns the name to propose for an anchor of c. Counters show an issuer's name, so that is "" if c has none.
+// NameOf returns the name to propose for an anchor of c. Counters show an issuer's name, so that is
+// "" if c has none.
 func NameOf(c *certs.Certificate, role list.Role) string {
 	if role == list.RoleIssuer && c.OwnerName() == "" {
 		return ""

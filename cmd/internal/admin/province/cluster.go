@@ -9,8 +9,9 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// NextAddresses returns the addresses of the next node. On a host of its own it gets the ports of the first node. On a shared host, or with
-// a base port, its number is added as in Layout. An empty host is that of the first node.
+// NextAddresses returns the addresses of the next node. On a host of its own it gets the ports of
+// the first node. On a shared host, or with a base port, its number is added as in Layout. An empty
+// host is that of the first node.
 func (p *Province) NextAddresses(host string, base int) (Addresses, error) {
 	first := p.Nodes[0]
 	if host == "" {
@@ -45,8 +46,9 @@ func (p *Province) NodeAt(where string) (found Node, ok bool) {
 	return found, ok
 }
 
-// Added returns the node that an earlier AddNode made for where, a host or an id, so that a command can be repeated. Only loopback and a
-// base port ask for a further node on a host, once the last one there has joined.
+// Added returns the node that an earlier AddNode made for where, a host or an id, so that a command
+// can be repeated. Only loopback and a base port ask for a further node on a host, once the last
+// one there has joined.
 func (p *Province) Added(where string, base int) (_ Node, ok bool, err error) {
 	n, ok := p.NodeAt(where)
 	ip, _ := netip.ParseAddr(where)
@@ -64,8 +66,9 @@ func (p *Province) Added(where string, base int) (_ Node, ok bool, err error) {
 	return n, true, nil
 }
 
-// AddNode records a node that will join the running cluster, and creates its peer key. The node gets an unused id and never bootstraps a
-// cluster. Call Pack afterwards, and Joined once the cluster has it.
+// AddNode records a node that will join the running cluster, and creates its peer key. The node
+// gets an unused id and never bootstraps a cluster. Call Pack afterwards, and Joined once the
+// cluster has it.
 func (p *Province) AddNode(a Addresses, protector keyfile.Protector) (n Node, err error) {
 	if p.National == nil {
 		return n, ErrNoNational
@@ -124,8 +127,9 @@ func (p *Province) Joined(id string) error {
 	})
 }
 
-// RemoveNode permanently removes a node from the bundles and from future lists. Its id is never reused. RemoveNode returns the digest of
-// the new request. If the request's keys are offline, the digest is zero; call it again when they are back. Call Pack afterwards.
+// RemoveNode permanently removes a node from the bundles and from future lists. Its id is never
+// reused. RemoveNode returns the digest of the new request. If the request's keys are offline, the
+// digest is zero; call it again when they are back. Call Pack afterwards.
 func (p *Province) RemoveNode(id string, protector keyfile.Protector) (request trust.Digest, err error) {
 	i, err := p.nodeIndex(id)
 	if err != nil {
@@ -148,8 +152,9 @@ func (p *Province) RemoveNode(id string, protector keyfile.Protector) (request t
 	return r.Request, p.removeBundle(nodeName(i))
 }
 
-// MoveNode gives a node the Host, Listen and ClusterHost of to, and its ports unless those are zero. It returns the node and the digest of
-// the new request, which is zero if the request's keys are offline. Call Pack afterwards.
+// MoveNode gives a node the Host, Listen and ClusterHost of to, and its ports unless those are
+// zero. It returns the node and the digest of the new request, which is zero if the request's keys
+// are offline. Call Pack afterwards.
 func (p *Province) MoveNode(
 	id string,
 	to Addresses,

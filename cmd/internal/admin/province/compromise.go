@@ -5,8 +5,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// Pinned returns the digest of the trust list that the next one must continue after a compromise. It is zero if there was no
-// compromise, or if the province has published a list since its next epoch began.
+// Pinned returns the digest of the trust list that the next one must continue after a compromise. It is
+// zero if there was no compromise, or if the province has published a list since its next epoch began.
 func (l *TrustList) Pinned() trust.Digest {
 	entry := l.enrollment.Entry()
 	if entry == nil || entry.Compromised == nil || (l.Last() != nil && l.Last().Epoch > entry.Compromised.Head.Epoch) {
@@ -16,9 +16,10 @@ func (l *TrustList) Pinned() trust.Digest {
 	return entry.Compromised.TrustList
 }
 
-// RestoreFrom resets the draft and the published lists to d, a list that the nodes have. After a compromise Pinned must name d, so that
-// no anchor, grant or key of the thief enters the next epoch; the refusal is DigestMismatch. Otherwise the list keys must have signed
-// d, and the directory must be behind it.
+// RestoreFrom resets the draft and the published lists to d, a list that the nodes have. After a
+// compromise Pinned must name d, so that no anchor, grant or key of the thief enters the next
+// epoch; the refusal is DigestMismatch. Otherwise the list keys must have signed d, and the
+// directory must be behind it.
 func (l *TrustList) RestoreFrom(d *list.Document, now trust.Time) error {
 	switch pinned := l.Pinned(); {
 	case !pinned.IsZero() && d.Digest != pinned:

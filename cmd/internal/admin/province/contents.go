@@ -21,13 +21,14 @@ import (
 var (
 	// forAllNodes matches the files beside SettingsFile that go into the bundle of every node.
 	forAllNodes = regexp.MustCompile(`^(store-.*|oidc.*|tlcp-(.*-)?ca\.pem)$`)
-	// byState matches the files in a machine's folder that never go into its bundle by their name alone.
+	// byState matches the files in a machine's folder that never go into its bundle by their name
+	// alone.
 	byState = regexp.MustCompile(`^(.*\.(yaml|json)|[a-z]+-[0-9]+\.pem|(https|cluster)(-key)?\.pem|` +
 		`tlcp-(cluster|federation|api|mirror)(-sign-key|-encrypt-key)?\.pem)$`)
 )
 
-// sourcesOf returns the files in the key directory that a machine's bundle holds, by their names in the bundle. The list keys, the config
-// keys and the keys of CAs are never among them.
+// sourcesOf returns the files in the key directory that a machine's bundle holds, by their names in
+// the bundle. The list keys, the config keys and the keys of CAs are never among them.
 func (p *Province) sourcesOf(m machine) (map[string]string, error) {
 	sources := map[string]string{}
 	own := func(names ...string) {
@@ -91,7 +92,8 @@ type contents struct {
 	old     *bundle.Bundle // the one in the key directory; nil if it is missing or not signed by a config key
 }
 
-// collect reads what the bundle of m is made from. common has the files of all bundles. It decrypts nothing.
+// collect reads what the bundle of m is made from. common has the files of all bundles. It decrypts
+// nothing.
 func (p *Province) collect(m machine, draft *draftSettings, common map[string][]byte) (c *contents, err error) {
 	c = &contents{
 		machine: m,
@@ -143,7 +145,8 @@ func (p *Province) collect(m machine, draft *draftSettings, common map[string][]
 	return c, nil
 }
 
-// configKeys returns the files of the config key and of the earlier ones that the operator has not destroyed, newest first.
+// configKeys returns the files of the config key and of the earlier ones that the operator has not
+// destroyed, newest first.
 func (p *Province) configKeys() (files []string) {
 	for _, k := range slices.Backward(p.keysOf(ConfigKey, "")) {
 		if files == nil || keydir.Exists(p.path(k.File)) {
@@ -154,14 +157,15 @@ func (p *Province) configKeys() (files []string) {
 	return files
 }
 
-// newPassphrase reports whether the encrypted c has no secret in common with the old bundle, as after the key directory's passphrase changed.
+// newPassphrase reports whether the encrypted c has no secret in common with the old bundle, as
+// after the key directory's passphrase changed.
 func (c *contents) newPassphrase() bool {
 	return c.old == nil ||
 		!slices.ContainsFunc(c.Origins, func(f bundle.File) bool { return slices.Contains(c.old.Origins, f) })
 }
 
-// changed reports whether a running node needs c, whose secrets are encrypted and whose node.yaml is not signed yet. It does not need the
-// province settings, which are published.
+// changed reports whether a running node needs c, whose secrets are encrypted and whose node.yaml
+// is not signed yet. It does not need the province settings, which are published.
 func (c *contents) changed(signed bool) bool {
 	if c.old == nil || signedfile.IsSigned(c.old.Files[config.File]) != signed {
 		return true

@@ -10,8 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
-// SetCounterFields replaces the counter fields of a type in the draft. Without fields it removes them. It refuses a type that no anchor
-// issues, which is likely a typing error.
+// SetCounterFields replaces the counter fields of a type in the draft. Without fields it removes
+// them. It refuses a type that no anchor issues, which is likely a typing error.
 func (l *TrustList) SetCounterFields(c list.CounterFields, now trust.Time) error {
 	draft := l.Draft.clone()
 	draft.Counter = nil

@@ -39,14 +39,16 @@ type Options struct {
 // foundingFile marks a directory in which Create is at work. It becomes the stateFile in the last step.
 const foundingFile = stateFile + ".new"
 
-// created lists what Create writes beside the stateFile. It replaces none of them, unless an interrupted Create has left them.
+// created lists what Create writes beside the stateFile. It replaces none of them, unless an
+// interrupted Create has left them.
 var created = []string{
 	"keys", "nodes", "received", "published", RequestFile, TokensFile, SettingsFile, draftFile, profile.File,
 	AuditKeysFile, clusterCA, HTTPSCAFile, TLCPCAFile,
 }
 
-// Create makes dir a key directory with all keys, protected by protector, and with the operator's token and profile. dir may hold unrelated
-// files. Create rejects an unknown code with trust.UnknownProvince. After an interruption it starts afresh.
+// Create makes dir a key directory with all keys, protected by protector, and with the operator's
+// token and profile. dir may hold unrelated files. Create rejects an unknown code with
+// trust.UnknownProvince. After an interruption it starts afresh.
 func Create(dir string, protector keyfile.Protector, o Options) (*Province, error) {
 	s, err := o.state()
 	if err != nil {

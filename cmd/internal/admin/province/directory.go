@@ -61,7 +61,8 @@ type draftSettings struct {
 // topLevel matches a line that starts a section of a YAML file.
 var topLevel = regexp.MustCompile(`^[^\s#]`)
 
-// parseSettings reads the section nodes and the rest apart. Each sees the other's lines as empty, so errors have the file's line numbers.
+// parseSettings reads the section nodes and the rest apart. Each sees the other's lines as empty,
+// so errors have the file's line numbers.
 func parseSettings(data []byte) (*draftSettings, error) {
 	text, err := config.Text(data)
 	if err != nil {
@@ -107,8 +108,8 @@ func (p *Province) draftSettings() (*draftSettings, error) {
 	return keydir.Parse(p.path(SettingsFile), parseSettings)
 }
 
-// SharedSettings returns the checked draft of the settings that are equal on all nodes, as YAML. It adds the readers of the audit logs,
-// and lets api.allow admit the nodes and mirrors.
+// SharedSettings returns the checked draft of the settings that are equal on all nodes, as YAML. It
+// adds the readers of the audit logs, and lets api.allow admit the nodes and mirrors.
 func (p *Province) SharedSettings() (string, error) {
 	d, err := p.draftSettings()
 	if err != nil {
@@ -126,7 +127,8 @@ func (p *Province) SharedSettings() (string, error) {
 	return string(text), err
 }
 
-// ServerCA returns the PEM certificates with which a client verifies the nodes. It is empty if they serve plain HTTP.
+// ServerCA returns the PEM certificates with which a client verifies the nodes. It is empty if they
+// serve plain HTTP.
 func (p *Province) ServerCA() (string, error) { return p.serverCA(p.dir) }
 
 func (s *State) serverCA(dir string) (string, error) {
@@ -147,7 +149,8 @@ func (p *Province) Profile(name, token string) (*profile.Profile, error) {
 	return &profile.Profile{Name: name, Province: p.Code, Nodes: p.URLs(), CA: ca, Token: token}, err
 }
 
-// writeFirstProfile creates the operator's token. With a key server, the profile has it only in wrapped form.
+// writeFirstProfile creates the operator's token. With a key server, the profile has it only in
+// wrapped form.
 func (p *Province) writeFirstProfile(protector keyfile.Protector) error {
 	const name = "operator"
 	token, err := access.Add(p.TokensFile(), access.Principal{Name: name, Role: access.RoleOperator})
@@ -169,8 +172,8 @@ func (p *Province) writeFirstProfile(protector keyfile.Protector) error {
 	return profile.Write(p.path(profile.File), own)
 }
 
-// updateProfile gives the operator's profile the addresses and the CA of next. It leaves a profile with other addresses than the nodes'
-// alone, because the operator has then written it.
+// updateProfile gives the operator's profile the addresses and the CA of next. It leaves a profile
+// with other addresses than the nodes' alone, because the operator has then written it.
 func (p *Province) updateProfile(next *State) error {
 	own, err := profile.Read(p.path(profile.File))
 	if errors.Is(err, fs.ErrNotExist) || (err == nil && !slices.Equal(own.Nodes, p.URLs())) {

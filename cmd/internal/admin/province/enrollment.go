@@ -20,7 +20,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// An Enrollment is the province's request to the coordinator, and the national list and CA certificate that it received in return.
+// An Enrollment is the province's request to the coordinator, and the national list and CA
+// certificate that it received in return.
 type Enrollment struct {
 	Request  Request
 	Digest   trust.Digest       // of the request; compare it over a separate channel
@@ -111,8 +112,9 @@ func (e *Enrollment) readNewer(raw []byte) (*national.Document, error) {
 	return d, nil
 }
 
-// checkKeys rejects a national list that has none of the province's list keys or none of its head keys. Keys from both the request and
-// the imported list count, because the request is ahead of the lists during a key change.
+// checkKeys rejects a national list that has none of the province's list keys or none of its head
+// keys. Keys from both the request and the imported list count, because the request is ahead of the
+// lists during a key change.
 func (e *Enrollment) checkKeys(d *national.Document) error {
 	entry, _ := d.Province(e.Request.Code)
 	listKeys := e.Request.ListKeys
@@ -143,8 +145,9 @@ func (e *Enrollment) Entry() *national.Province {
 	return entry
 }
 
-// checkTypes rejects credential types that the national list does not grant, and types that look misspelt. A type of 21 characters
-// starts with the 18-character code of the authority that defines it, and that code has a check digit.
+// checkTypes rejects credential types that the national list does not grant, and types that look
+// misspelt. A type of 21 characters starts with the 18-character code of the authority that defines
+// it, and that code has a check digit.
 func (e *Enrollment) checkTypes(types []string, force bool) error {
 	const (
 		authority = 18
@@ -262,8 +265,8 @@ func (e *Enrollment) quorum() (signing.Quorum, error) {
 	}, nil
 }
 
-// issueCertificate issues an authority's end-entity certificate under the province's CA. Its lifetime counts from now, even if
-// it starts earlier.
+// issueCertificate issues an authority's end-entity certificate under the province's CA. Its
+// lifetime counts from now, even if it starts earlier.
 func (e *Enrollment) issueCertificate(
 	r *authority.Request,
 	roles []list.Role,

@@ -12,7 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
-// checkFit checks what nodes do not: that the certificate of a is its authority's, and can pass in its roles.
+// checkFit checks what nodes do not: that the certificate of a is its authority's, and can pass in
+// its roles.
 func (l *TrustList) checkFit(r *Imported, a *list.Anchored) {
 	if err := a.CheckRoles(); err != nil {
 		r.object(trust.Refuse(trust.Contradiction, "%v", err))
@@ -57,7 +58,8 @@ func (l *TrustList) checkAgainstDraft(r *Imported, c *certs.Certificate) {
 	}
 }
 
-// checkCRLAddresses reports the addresses of c that a new anchor cannot have. If one of them was needed, `hutong status crls` says so.
+// checkCRLAddresses reports the addresses of c that a new anchor cannot have. If one of them was
+// needed, `hutong status crls` says so.
 func (l *TrustList) checkCRLAddresses(r *Imported, c *certs.Certificate) {
 	_, omitted := l.splitCRLAddresses(c)
 	r.Notes = omitted

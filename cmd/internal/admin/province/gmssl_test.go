@@ -118,8 +118,9 @@ func TestGmSSLsRulesRefuse(t *testing.T) {
 	}
 }
 
-// gmsslRules stands in for GmSSL, which Debian does not have. It applies the rules of x509_cert_check in GmSSL 3.1 with encoding/asn1
-// alone. encrypts says that the certificate is the second of a pair.
+// gmsslRules stands in for GmSSL, which Debian does not have. It applies the rules of
+// x509_cert_check in GmSSL 3.1 with encoding/asn1 alone. encrypts says that the certificate is the
+// second of a pair.
 func gmsslRules(der []byte, encrypts bool) error {
 	var c struct {
 		TBS struct {

@@ -9,8 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
-// setInterval gives a and the other covered anchors of its authority an interval in seconds, because the shortest of them would count.
-// It returns the changes of the others.
+// setInterval gives a and the other covered anchors of its authority an interval in seconds,
+// because the shortest of them would count. It returns the changes of the others.
 func setInterval(anchors []list.Anchor, a *list.Anchor, interval uint32) (changes []phrase.Text) {
 	a.StatusCoverage.Interval = interval
 	for i := range anchors {
@@ -24,13 +24,14 @@ func setInterval(anchors []list.Anchor, a *list.Anchor, interval uint32) (change
 	return changes
 }
 
-// DefaultInterval is the heartbeat interval of a new issuer, in seconds. Its licences are then not valid before its revocations
-// have arrived.
+// DefaultInterval is the heartbeat interval of a new issuer, in seconds. Its licences are then not
+// valid before its revocations have arrived.
 const DefaultInterval = 15 * 60
 
-// SetDefaults fills the empty status terms of a new anchor of an authority. An issuer is covered by the log and has a heartbeat interval of
-// DefaultInterval, unless interval is set. It signs its batches if it brings a status key; otherwise the operator does. An authority that
-// already reports keeps its terms. Bare files need no heartbeats, because they are valid only once they are affirmed.
+// SetDefaults fills the empty status terms of a new anchor of an authority. An issuer is covered by the
+// log and has a heartbeat interval of DefaultInterval, unless interval is set. It signs its batches if
+// it brings a status key; otherwise the operator does. An authority that already reports keeps its
+// terms. Bare files need no heartbeats, because they are valid only once they are affirmed.
 func (l *TrustList) SetDefaults(g *AnchorGrant, authority string, hasStatusKey bool, interval *uint32) {
 	signer := list.SignerSelf
 	coverage := list.CoverageNone

@@ -35,7 +35,8 @@ type Import struct {
 	draft Draft
 }
 
-// Imported is what an Import does with one anchor. An anchor that the draft already has can only gain types and formats.
+// Imported is what an Import does with one anchor. An anchor that the draft already has can only
+// gain types and formats.
 type Imported struct {
 	Anchor   list.Anchor // as it will be listed
 	New      bool
@@ -59,8 +60,9 @@ func (r *Imported) object(err error) {
 	}
 }
 
-// PlanImport checks anchors against the draft, the national list and each other, and changes nothing. Unless its Force is set, an
-// anchor gets an Err if nodes would reject it, if its certificate names another authority, or if it can never pass in its role.
+// PlanImport checks anchors against the draft, the national list and each other, and changes
+// nothing. Unless its Force is set, an anchor gets an Err if nodes would reject it, if its
+// certificate names another authority, or if it can never pass in its role.
 func (l *TrustList) PlanImport(anchors []ImportedAnchor, now trust.Time) (*Import, error) {
 	if err := l.checkGrantable(); err != nil {
 		return nil, err

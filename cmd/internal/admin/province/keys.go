@@ -14,8 +14,8 @@ import (
 // minKeyPrefix is the minimum number of hexadecimal digits that identify a key.
 const minKeyPrefix = 8
 
-// A KeyChange changes the province's keys in the national list. Rotate with overlap: add a key, have the request admitted and
-// published, sign with the new key, and then drop the old one.
+// A KeyChange changes the province's keys in the national list. Rotate with overlap: add a key,
+// have the request admitted and published, sign with the new key, and then drop the old one.
 type KeyChange struct {
 	Role          national.Role // RoleList or RoleHead
 	Add           bool          // generate a key
@@ -32,8 +32,9 @@ type KeyChanged struct {
 	Request string       // its file
 }
 
-// ChangeKeys writes a new request for the coordinator with the changed keys and the current peers. Every key in the request signs it.
-// An empty change updates only the peers. Key files are never removed.
+// ChangeKeys writes a new request for the coordinator with the changed keys and the current peers.
+// Every key in the request signs it. An empty change updates only the peers. Key files are never
+// removed.
 func (p *Province) ChangeKeys(c KeyChange, protector keyfile.Protector) (*KeyChanged, error) {
 	done := &KeyChanged{Request: filepath.Join(p.dir, RequestFile)}
 	r := p.Request
@@ -108,8 +109,8 @@ func (p *Province) ChangeKeys(c KeyChange, protector keyfile.Protector) (*KeyCha
 	return done, nil
 }
 
-// checkListStaysValid rejects keys that would invalidate the published trust list. None of the province's credentials could be verified
-// until the next list had reached every node.
+// checkListStaysValid rejects keys that would invalidate the published trust list. None of the
+// province's credentials could be verified until the next list had reached every node.
 func (p *Province) checkListStaysValid(c KeyChange, r *Request) error {
 	if p.List.Last() == nil || c.Stolen || (c.Role != national.RoleList && c.ListThreshold == 0) {
 		return nil
@@ -138,7 +139,8 @@ func SharesKey(a, b []national.Key) bool {
 	})
 }
 
-// KeyAt returns the index of the only key whose id starts with prefix. of names the keys' source in errors.
+// KeyAt returns the index of the only key whose id starts with prefix. of names the keys' source in
+// errors.
 func KeyAt(keys []national.Key, prefix, of string) (int, error) {
 	ids := make([]trust.KeyID, len(keys))
 	for i, k := range keys {
@@ -179,7 +181,8 @@ func keyWith(ids []trust.KeyID, prefix, of string) (int, error) {
 	return found, nil
 }
 
-// DroppableKind returns the kind of the key whose id starts with prefix: ListKey or HeadKey for a key of the request, or StatusKind.
+// DroppableKind returns the kind of the key whose id starts with prefix: ListKey or HeadKey for a
+// key of the request, or StatusKind.
 func (p *Province) DroppableKind(prefix string) (Kind, error) {
 	var ids []trust.KeyID
 	var kinds []Kind

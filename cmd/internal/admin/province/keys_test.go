@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// After a request replaces all keys, the key directory still loads and still imports lists with the old keys.
+// After a request replaces all keys, the key directory still loads and still imports lists with the
+// old keys.
 func TestImportWhileKeysChange(t *testing.T) {
 	for _, role := range []national.Role{national.RoleList, national.RoleHead} {
 		t.Run(string(role), func(t *testing.T) {
@@ -36,7 +37,8 @@ func TestImportWhileKeysChange(t *testing.T) {
 	}
 }
 
-// TestRotatePeerAfterKeysChanged: the keys that the request names sign it, however many there are by now.
+// TestRotatePeerAfterKeysChanged: the keys that the request names sign it, however many there are
+// by now.
 func TestRotatePeerAfterKeysChanged(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.change(province.KeyChange{Role: national.RoleList, Add: true})

@@ -34,11 +34,13 @@ const (
 	SecretKey     Kind = "secret"
 	ConfigKey     Kind = "config"
 
-	// StatusKind is that of the status keys in the draft. Only those of the operator are in the key directory, as OperatorKey.
+	// StatusKind is that of the status keys in the draft. Only those of the operator are in the key
+	// directory, as OperatorKey.
 	StatusKind Kind = "status"
 )
 
-// nodeKinds are the kinds that every node has beside the head keys. A mirror has mirrorKinds, and its keys are its own.
+// nodeKinds are the kinds that every node has beside the head keys. A mirror has mirrorKinds, and
+// its keys are its own.
 var (
 	nodeKinds   = []Kind{OperatorKey, SubjectKey, EncryptionKey, StorageKey, AuditKey, SecretKey}
 	mirrorKinds = []Kind{StorageKey, AuditKey}
@@ -153,7 +155,8 @@ func (p *Province) addKey(
 	return k, private, err
 }
 
-// checkProtector detects a wrong passphrase before it protects a new key. It tries the province's newest key that is not offline.
+// checkProtector detects a wrong passphrase before it protects a new key. It tries the province's
+// newest key that is not offline.
 func (p *Province) checkProtector(protector keyfile.Protector) (err error) {
 	for _, k := range slices.Backward(p.Keys) {
 		if k.Public == nil || k.Mirror != "" {
@@ -168,8 +171,9 @@ func (p *Province) checkProtector(protector keyfile.Protector) (err error) {
 	return err
 }
 
-// Rotate generates the next key of a kind for the province, or for one of its mirrors. It enters an operator, subject or encryption key
-// in the draft of the trust list. List and head keys change with ChangeKeys. Call Pack afterwards.
+// Rotate generates the next key of a kind for the province, or for one of its mirrors. It enters an
+// operator, subject or encryption key in the draft of the trust list. List and head keys change
+// with ChangeKeys. Call Pack afterwards.
 func (p *Province) Rotate(kind Kind, mirror string, protector keyfile.Protector, now trust.Time) (k Key, err error) {
 	draft := p.List.Draft.clone()
 	switch {
@@ -203,7 +207,8 @@ func (p *Province) Rotate(kind Kind, mirror string, protector keyfile.Protector,
 	return k, err
 }
 
-// needed reports whether a node or mirror needs k. An earlier key that only decrypts is not needed once the operator has destroyed it.
+// needed reports whether a node or mirror needs k. An earlier key that only decrypts is not needed
+// once the operator has destroyed it.
 func (p *Province) needed(k Key) bool {
 	switch k.Kind {
 	case ListKey, ConfigKey:
@@ -231,8 +236,8 @@ func (p *Province) inNationalList(k Key) bool {
 	return k.among(entry.ListKeys, entry.HeadKeys)
 }
 
-// KeyState returns one word for the use of k: current; earlier, if it still decrypts or verifies; requested or dropped, while the national
-// list differs from the request; or retired.
+// KeyState returns one word for the use of k: current; earlier, if it still decrypts or verifies;
+// requested or dropped, while the national list differs from the request; or retired.
 func (p *Province) KeyState(k Key) string {
 	requested := p.inRequest(k)
 	listed := p.inNationalList(k)

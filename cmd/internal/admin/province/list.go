@@ -18,7 +18,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
-// A TrustList is the draft of the province's next trust list and the life cycle of the lists built from it.
+// A TrustList is the draft of the province's next trust list and the life cycle of the lists built
+// from it.
 type TrustList struct {
 	*signing.Lifecycle[list.Document]
 	Draft Draft
@@ -126,8 +127,9 @@ func (l *TrustList) SetApprovalAbove(changes uint32, now trust.Time) error {
 	return l.saveDraft(draft, now)
 }
 
-// SetComplete adds credential types to list.List.CompleteTypes in the draft, or removes them. It refuses to add a type that no anchor
-// issues, which is likely a typing error, and to remove one that is not there.
+// SetComplete adds credential types to list.List.CompleteTypes in the draft, or removes them. It
+// refuses to add a type that no anchor issues, which is likely a typing error, and to remove one
+// that is not there.
 func (l *TrustList) SetComplete(types []string, complete bool, now trust.Time) error {
 	draft := l.Draft.clone()
 	stated := slices.DeleteFunc(slices.Clone(draft.CompleteTypes), func(t string) bool {
@@ -214,7 +216,8 @@ func (l *TrustList) content(d Draft) *list.List {
 	return next
 }
 
-// build returns the unsigned list that d yields after the last published one, and after every list that has left the directory.
+// build returns the unsigned list that d yields after the last published one, and after every list
+// that has left the directory.
 func (l *TrustList) build(d Draft, now trust.Time, days int) (*list.Document, error) {
 	next := l.content(d)
 	next.Issued = now
@@ -244,7 +247,8 @@ func unsigned(l *list.List) (*list.Document, error) {
 	return list.Read(raw)
 }
 
-// IsDraft reports whether d, which may be nil, is in the current epoch and differs from the draft only in its number and dates.
+// IsDraft reports whether d, which may be nil, is in the current epoch and differs from the draft
+// only in its number and dates.
 func (l *TrustList) IsDraft(d *list.Document) bool {
 	if d == nil {
 		return false

@@ -56,7 +56,8 @@ func (s *State) nodeMachines() (all []machine) {
 	return all
 }
 
-// mirrorMachine describes a mirror. It listens on the port of its address; without an address it serves only its own machine.
+// mirrorMachine describes a mirror. It listens on the port of its address; without an address it
+// serves only its own machine.
 func (s *State) mirrorMachine(who access.Principal) machine {
 	m := machine{name: who.Name, id: who.Name, mirror: &who}
 	u, _ := url.Parse(cmp.Or(who.Address, "http://"+config.MirrorListen)) // CheckMirror has checked it
@@ -182,7 +183,8 @@ func (s *State) configureNode(c *config.Config, m machine) {
 	}
 }
 
-// allowed returns api.allow: loopback, the machines' hosts that are IP addresses, and the operator's ranges.
+// allowed returns api.allow: loopback, the machines' hosts that are IP addresses, and the
+// operator's ranges.
 func allowed(ranges []string, machines ...machine) []string {
 	var members []config.Member
 	for _, m := range machines {

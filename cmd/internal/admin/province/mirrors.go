@@ -49,8 +49,8 @@ func (p *Province) machines() ([]machine, error) {
 // reserved matches the names that a mirror cannot have, because they stand for nodes.
 var reserved = regexp.MustCompile(`^(` + allNodes + `|(node|[0-9]{6})-[0-9]+)$`)
 
-// PutMirror admits a mirror in the draft, with its own token and keys, or gives an admitted one the Region, Address and SubjectKeys of who.
-// The default region is the province. Call Pack afterwards.
+// PutMirror admits a mirror in the draft, with its own token and keys, or gives an admitted one the
+// Region, Address and SubjectKeys of who. The default region is the province. Call Pack afterwards.
 func (p *Province) PutMirror(who access.Principal, protector keyfile.Protector) (access.Principal, error) {
 	who.Role = access.RoleMirror
 	who.Machine = true
@@ -100,7 +100,8 @@ func (p *Province) checkMirror(who access.Principal) error {
 	return err
 }
 
-// createMirror creates the files of a mirror. Nothing that a removed mirror of that name knew is used again, but its public audit keys stay.
+// createMirror creates the files of a mirror. Nothing that a removed mirror of that name knew is
+// used again, but its public audit keys stay.
 func (p *Province) createMirror(name, token string, protector keyfile.Protector) error {
 	if err := os.MkdirAll(p.path(ownFile(name, "")), 0o700); err != nil {
 		return err
@@ -154,8 +155,8 @@ func (p *Province) newMirrorProtector(name string, protector keyfile.Protector) 
 	return own, keydir.Write(file, encrypted)
 }
 
-// protectorOf returns what protects the files of a mirror, or else protector. A mirror stands outside the province's machine room, so it shares
-// neither a passphrase nor a key server with the nodes.
+// protectorOf returns what protects the files of a mirror, or else protector. A mirror stands outside
+// the province's machine room, so it shares neither a passphrase nor a key server with the nodes.
 func (p *Province) protectorOf(mirror string, protector keyfile.Protector) (keyfile.Protector, error) {
 	if mirror == "" {
 		return protector, nil

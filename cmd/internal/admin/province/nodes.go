@@ -16,7 +16,8 @@ import (
 // Addresses are the listening and advertised addresses of one node.
 type Addresses struct {
 	Host string `json:"host"` // advertised IP address or DNS name
-	// Listen is the machine's own IP address if it differs from Host, as behind a gateway. 0.0.0.0 and :: mean all addresses.
+	// Listen is the machine's own IP address if it differs from Host, as behind a gateway. 0.0.0.0
+	// and :: mean all addresses.
 	Listen string `json:"listen,omitzero"`
 	API    int    `json:"api"`  // port of the HTTP interface
 	Raft   int    `json:"raft"` // port of the cluster's traffic
@@ -42,8 +43,9 @@ type Node struct {
 // BasePort is the port of the cluster's traffic on a machine with one node.
 const BasePort = 7100
 
-// Layout returns the addresses of n nodes. hosts has one entry for all nodes, or one for each; then n may be 0. A node has the ports
-// base (Raft), base + 100 (federation) and base + 1000 (HTTP). If it shares its host, or n goes with a single host, node i adds i to each.
+// Layout returns the addresses of n nodes. hosts has one entry for all nodes, or one for each; then
+// n may be 0. A node has the ports base (Raft), base + 100 (federation) and base + 1000 (HTTP). If
+// it shares its host, or n goes with a single host, node i adds i to each.
 func Layout(hosts []string, base, n int) ([]Addresses, error) {
 	numbered := n > 0 && len(hosts) == 1
 	if n = cmp.Or(n, len(hosts)); n < 1 || (len(hosts) != 1 && len(hosts) != n) {
@@ -77,7 +79,8 @@ func Layout(hosts []string, base, n int) ([]Addresses, error) {
 	return nodes, nil
 }
 
-// ListenOn sets the nodes' Listen addresses. own is empty, or has one entry for all nodes, or one for each.
+// ListenOn sets the nodes' Listen addresses. own is empty, or has one entry for all nodes, or one
+// for each.
 func ListenOn(nodes []Addresses, own []string) error {
 	if len(own) > 1 && len(own) != len(nodes) {
 		return fmt.Errorf("laying out nodes: %d addresses to listen on for %d nodes, want one for all or one for each",

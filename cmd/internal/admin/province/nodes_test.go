@@ -37,7 +37,8 @@ func TestOnePin(t *testing.T) {
 	}
 }
 
-// A list that the coordinator dropped loses its pin: by itself before there are bundles, and then only by Repin.
+// A list that the coordinator dropped loses its pin: by itself before there are bundles, and then
+// only by Repin.
 func TestRepin(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	instead := func(types string) []byte {
@@ -69,7 +70,8 @@ func (w *world) addNode(host string) province.Node {
 	return trusttest.Must(w.province.AddNode(trusttest.Must(w.province.NextAddresses(host, 0)), protector))
 }
 
-// Repeating the command that adds a node finds that node. Only on loopback does it add another, once the first has joined.
+// Repeating the command that adds a node finds that node. Only on loopback does it add another,
+// once the first has joined.
 func TestAddedNodeIsFoundAgain(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.join()
@@ -242,8 +244,8 @@ func TestAllConfigurationsNameTheSameMembers(t *testing.T) {
 	}
 }
 
-// api.allow has the nodes, because a request to a node's address comes from that address when it is made on its machine. It follows joins,
-// moves and removals, and the operator's own ranges stay.
+// api.allow has the nodes, because a request to a node's address comes from that address when it is
+// made on its machine. It follows joins, moves and removals, and the operator's own ranges stay.
 func TestAllowListFollowsNodes(t *testing.T) {
 	nodes := trusttest.Must(province.Layout(
 		[]string{"10.44.0.1", "10.44.0.2", "node3.sh.example", "2001:db8::4"},

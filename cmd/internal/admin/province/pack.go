@@ -25,7 +25,8 @@ import (
 // SecretsFile has the bundles as Kubernetes Secrets.
 const SecretsFile = "secrets.json"
 
-// A Placement describes where the bundles are installed. The zero value means machines with the default paths.
+// A Placement describes where the bundles are installed. The zero value means machines with the
+// default paths.
 type Placement struct {
 	// see bundle.InContainer
 	Container bool `json:"container,omitzero"`
@@ -39,8 +40,9 @@ type Placement struct {
 	KeyServer string `json:"keyServer,omitzero"`
 }
 
-// Place remembers where the bundles are installed. clusterHosts are the current nodes' hosts in the cluster's private network: nil leaves
-// them as they are, and an empty slice removes them. With Kubernetes they are the pods' names. Call Pack afterwards.
+// Place remembers where the bundles are installed. clusterHosts are the current nodes' hosts in the
+// cluster's private network: nil leaves them as they are, and an empty slice removes them. With
+// Kubernetes they are the pods' names. Call Pack afterwards.
 func (p *Province) Place(where Placement, clusterHosts []string) error {
 	nodes := p.nodeMachines()
 	if where.Kubernetes != "" {
@@ -94,8 +96,9 @@ type Packed struct {
 	Passphrase string `json:"-"`            // empty for a node with a key server
 }
 
-// Pack issues the missing certificates, and writes the bundles that are missing or out of date. It also writes those that again selects by
-// name; again may be nil. It fails with ErrNoNational before ImportNational.
+// Pack issues the missing certificates, and writes the bundles that are missing or out of date. It
+// also writes those that again selects by name; again may be nil. It fails with ErrNoNational
+// before ImportNational.
 func (p *Province) Pack(protector keyfile.Protector, now time.Time, again func(name string) bool) ([]Packed, error) {
 	pinned, err := p.pinned()
 	if err != nil {
@@ -207,7 +210,8 @@ func (p *Province) writeBundles(
 	return written, g.Wait()
 }
 
-// encrypt replaces the secrets of c. It takes from the old bundle what was converted from the same encrypted file, which saves a key derivation.
+// encrypt replaces the secrets of c. It takes from the old bundle what was converted from the same
+// encrypted file, which saves a key derivation.
 func (p *Province) encrypt(c *contents, encrypter *bundle.Encrypter, protector keyfile.Protector) (err error) {
 	for _, name := range slices.Sorted(maps.Keys(c.sources)) {
 		content := c.Files[name]
@@ -260,7 +264,8 @@ func (p *Province) writeBundle(c *contents, signers []*sm2sig.PrivateKey) (done 
 	return done, keydir.Write(done.File, archive)
 }
 
-// BundleName returns the name of the bundle of a current node or a mirror, which it finds by name or id, and whether it is a mirror's.
+// BundleName returns the name of the bundle of a current node or a mirror, which it finds by name
+// or id, and whether it is a mirror's.
 func (p *Province) BundleName(nameOrID string) (name string, mirror bool, err error) {
 	all, err := p.machines()
 	if err != nil {
@@ -313,8 +318,9 @@ func (p *Province) UnusedSettings() (sections []string) {
 	return sections
 }
 
-// StaleBundles returns the machines whose bundle has another node.yaml than the draft yields. It needs no key. It passes over a bundle that
-// is missing or unreadable, because the operator may have moved it to its machine.
+// StaleBundles returns the machines whose bundle has another node.yaml than the draft yields. It
+// needs no key. It passes over a bundle that is missing or unreadable, because the operator may
+// have moved it to its machine.
 func (p *Province) StaleBundles() (names []string, _ error) {
 	draft, _ := p.draftSettings()
 	if draft == nil {
@@ -352,7 +358,8 @@ func (p *Province) StaleBundles() (names []string, _ error) {
 	return names, nil
 }
 
-// WriteSecrets writes the present bundles to SecretsFile for the remembered Kubernetes manifest, and returns that path.
+// WriteSecrets writes the present bundles to SecretsFile for the remembered Kubernetes manifest,
+// and returns that path.
 func (p *Province) WriteSecrets() (string, error) {
 	d, err := keydir.Parse(p.Placement.Kubernetes, bundle.ReadDeployment)
 	if err != nil {

@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	// TLCPCAFile is the certificate of the province's private CA for the cluster, for HTTP servers and for their clients.
+	// TLCPCAFile is the certificate of the province's private CA for the cluster, for HTTP servers
+	// and for their clients.
 	TLCPCAFile = "tlcp-ca.pem"
 	tlcpCAKey  = "keys/tlcp-ca.pem" // can be kept offline
 	issuedDir  = "tlcp-issued"      // a copy of each pair, named by the digest of its signing certificate
@@ -33,8 +34,8 @@ type Pair struct {
 	Request *tlcpcert.Request
 }
 
-// Issue writes a pair under the private CA. Without a request, it creates the keys beside the file unless they exist, so a
-// repetition renews the pair.
+// Issue writes a pair under the private CA. Without a request, it creates the keys beside the file
+// unless they exist, so a repetition renews the pair.
 func (t TLCP) Issue(p Pair, protector keyfile.Protector, now time.Time) (tlcpcert.Paths, error) {
 	paths := tlcpcert.Beside(p.File, filepath.Join(t.p.dir, TLCPCAFile))
 	if p.Name == "" || p.File == "" || strings.HasPrefix(p.Name, tlcpnodes.Prefix) {
@@ -68,8 +69,8 @@ func (t TLCP) Issue(p Pair, protector keyfile.Protector, now time.Time) (tlcpcer
 	return paths, certifyPair(t.p.dir, ca, p.File, subject, *p.Request, now)
 }
 
-// checkOwner refuses a key of a pair or log-in with another name. Anybody can copy a public key into a request, and a revocation would then hit
-// its real owner.
+// checkOwner refuses a key of a pair or log-in with another name. Anybody can copy a public key
+// into a request, and a revocation would then hit its real owner.
 func (t TLCP) checkOwner(name string, r tlcpcert.Request) error {
 	known, err := t.knownCertificates()
 	for _, c := range known {
@@ -81,8 +82,8 @@ func (t TLCP) checkOwner(name string, r tlcpcert.Request) error {
 	return err
 }
 
-// RequestPair writes the request for the pair in x.pem to x-request.pem, and returns that path. It creates the keys beside the pair
-// unless they exist. It needs no key directory.
+// RequestPair writes the request for the pair in x.pem to x-request.pem, and returns that path. It
+// creates the keys beside the pair unless they exist. It needs no key directory.
 func RequestPair(file, name string, protector keyfile.Protector) (path string, r tlcpcert.Request, err error) {
 	if name == "" || file == "" {
 		return "", r, errors.New("a request needs a file and a name")

@@ -16,12 +16,13 @@ import (
 type Rotation struct {
 	Node    Node
 	KeyFile string // of the new key
-	// Request is the digest of the new request for the coordinator. It is zero if the request's keys are offline.
+	// Request is the digest of the new request for the coordinator. It is zero if the request's
+	// keys are offline.
 	Request trust.Digest
 }
 
-// RotatePeer generates a new peer key for a node. New lists then name both keys at the same address. Once the other provinces have such
-// a list, call FinishPeer.
+// RotatePeer generates a new peer key for a node. New lists then name both keys at the same
+// address. Once the other provinces have such a list, call FinishPeer.
 func (p *Province) RotatePeer(node string, protector keyfile.Protector) (*Rotation, error) {
 	i, err := p.nodeIndex(node)
 	if err != nil {
@@ -55,8 +56,9 @@ func (p *Province) RotatePeer(node string, protector keyfile.Protector) (*Rotati
 	return p.savePeer(i, n, file, protector)
 }
 
-// FinishPeer replaces a node's old peer key with the new one, in its bundle and in the next lists. Install that bundle before publishing
-// them. FinishPeer fails unless the last published list names the new key, because other provinces would lose the node.
+// FinishPeer replaces a node's old peer key with the new one, in its bundle and in the next lists.
+// Install that bundle before publishing them. FinishPeer fails unless the last published list names
+// the new key, because other provinces would lose the node.
 func (p *Province) FinishPeer(node string, protector keyfile.Protector) (*Rotation, error) {
 	i, err := p.nodeIndex(node)
 	if err != nil {
@@ -82,7 +84,8 @@ func (p *Province) FinishPeer(node string, protector keyfile.Protector) (*Rotati
 	return p.savePeer(i, n, peerFile(i, n.PeerKeys), protector)
 }
 
-// newPeer creates the peer key of n, the i-th node, for a number of rotations. It takes over a key that an interrupted call has left.
+// newPeer creates the peer key of n, the i-th node, for a number of rotations. It takes over a key
+// that an interrupted call has left.
 func (p *Province) newPeer(i int, n Node, replaced int, protector keyfile.Protector) (id string, err error) {
 	path := p.path(peerFile(i, replaced))
 	open := keyfile.NewIdentity
@@ -98,7 +101,8 @@ func (p *Province) newPeer(i int, n Node, replaced int, protector keyfile.Protec
 	return peer.String(), err
 }
 
-// savePeer signs a request with n as the i-th node and then stores n. If a key cannot be decrypted, nothing changes.
+// savePeer signs a request with n as the i-th node and then stores n. If a key cannot be decrypted,
+// nothing changes.
 func (p *Province) savePeer(i int, n Node, file string, protector keyfile.Protector) (*Rotation, error) {
 	r := &Rotation{Node: n, KeyFile: p.path(file)}
 	return r, p.change(func(s *State) (err error) {

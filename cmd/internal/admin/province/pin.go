@@ -8,17 +8,18 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// ImportNational stores a national list from the coordinator. The first one becomes the list that the cluster starts from. Call it
-// again for each newer list, and Pack afterwards.
+// ImportNational stores a national list from the coordinator. The first one becomes the list that
+// the cluster starts from. Call it again for each newer list, and Pack afterwards.
 //
-// It rejects a list that misses its own threshold, lacks this province, or has none of its keys. It rejects with NotPinned a list that
-// replaces the pinned one once there are bundles; see Repin.
+// It rejects a list that misses its own threshold, lacks this province, or has none of its keys. It
+// rejects with NotPinned a list that replaces the pinned one once there are bundles; see Repin.
 func (p *Province) ImportNational(nationalList []byte) (*national.Document, error) {
 	return p.importNational(nationalList, p.Serial == 0)
 }
 
-// Repin is ImportNational for a list that the coordinator signed instead of the pinned one, which it dropped before any node had it. A
-// node that has started from the dropped list must be installed anew, without its data. Any other list leaves the pin as it is.
+// Repin is ImportNational for a list that the coordinator signed instead of the pinned one, which
+// it dropped before any node had it. A node that has started from the dropped list must be
+// installed anew, without its data. Any other list leaves the pin as it is.
 func (p *Province) Repin(nationalList []byte) (*national.Document, error) {
 	return p.importNational(nationalList, true)
 }
@@ -75,7 +76,8 @@ func (p *Province) pinned() ([]byte, error) {
 	return d.Raw, nil
 }
 
-// replacesPinned reports whether d was signed instead of the pinned list, which means that no node received the pinned list.
+// replacesPinned reports whether d was signed instead of the pinned list, which means that no node
+// received the pinned list.
 func (p *Province) replacesPinned(d *national.Document) bool {
 	switch held := p.National; {
 	case d.Digest == p.Pin:

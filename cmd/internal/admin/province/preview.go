@@ -21,8 +21,9 @@ func (l *TrustList) review(d *list.Document, now trust.Time) *signing.Preview {
 	return Review(l.Last(), d, l.enrollment.National, now)
 }
 
-// Review shows a signer how d differs from before, which may be nil. The national list n must have the province of d.
-// It warns of anchors that nodes will reject, that expire soon or before the list, or whose names suggest another province.
+// Review shows a signer how d differs from before, which may be nil. The national list n must have
+// the province of d. It warns of anchors that nodes will reject, that expire soon or before the
+// list, or whose names suggest another province.
 func Review(before, d *list.Document, n *national.Document, now trust.Time) *signing.Preview {
 	old := &list.List{}
 	draft := draftOf(d)

@@ -1,5 +1,5 @@
-// Package province manages the key directory of a province's operator. From it the operator signs the province's trust list and settings, and
-// makes the bundles that install its nodes.
+// Package province manages the key directory of a province's operator. From it the operator signs
+// the province's trust list and settings, and makes the bundles that install its nodes.
 //
 //	province.json        the State: code, nodes, keys, choices
 //	settings.yaml        the operator's settings; with access.yaml, the draft of the signed province settings
@@ -21,12 +21,12 @@
 //	certificates/        the authorities' certificates
 //	tlcp-issued/         a copy of each TLCP pair that the province has issued
 //
-// The directory may hold other files too. No node runs from it. Bundles and certificates are derived from province.json, so after an
-// interrupted command Pack can always make them again.
+// The directory may hold other files too. No node runs from it. Bundles and certificates are
+// derived from province.json, so after an interrupted command Pack can always make them again.
 //
-// Keys are never overwritten, and a new trust list keeps the history of the last published one, because old credentials are judged by it. The
-// draft may change while a list is being signed; the next signature then starts a new list. The package prints nothing and does not use the
-// network.
+// Keys are never overwritten, and a new trust list keeps the history of the last published one,
+// because old credentials are judged by it. The draft may change while a list is being signed; the
+// next signature then starts a new list. The package prints nothing and does not use the network.
 package province
 
 import (
@@ -78,12 +78,13 @@ type State struct {
 	Placement           Placement `json:"placement,omitzero"`
 
 	Serial uint64 `json:"serial,omitzero"` // of the newest bundles; zero before the first
-	// Pin is the digest of the national list that the cluster starts from. It is part of the cluster's identity.
+	// Pin is the digest of the national list that the cluster starts from. It is part of the
+	// cluster's identity.
 	Pin trust.Digest `json:"pin,omitzero"`
 }
 
-// A Province is a loaded key directory. Its own methods are those that affect several parts. Neither it nor its parts are safe
-// for concurrent use.
+// A Province is a loaded key directory. Its own methods are those that affect several parts.
+// Neither it nor its parts are safe for concurrent use.
 type Province struct {
 	State
 	*Enrollment
@@ -136,7 +137,8 @@ func (s *State) save(dir string) error { return keydir.WriteJSON(filepath.Join(d
 
 func (p *Province) path(name string) string { return filepath.Join(p.dir, name) }
 
-// change applies edit to a copy of the State and stores that. If either fails, the State stays as it was.
+// change applies edit to a copy of the State and stores that. If either fails, the State stays as
+// it was.
 func (p *Province) change(edit func(s *State) error) error {
 	s := p.State
 	s.Nodes = slices.Clone(s.Nodes)

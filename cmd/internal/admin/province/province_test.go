@@ -481,7 +481,8 @@ func TestRequestNeedsEveryProof(t *testing.T) {
 	}
 }
 
-// Each node has a certificate and a configuration that names it; without one, the nodes may not be on two machines.
+// Each node has a certificate and a configuration that names it; without one, the nodes may not be
+// on two machines.
 func TestNodesHaveCertificates(t *testing.T) {
 	layout, err := province.Layout([]string{"10.31.0.1", "10.31.0.2"}, 7100, 2)
 	if err != nil {

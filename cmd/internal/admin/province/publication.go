@@ -22,8 +22,8 @@ import (
 // maxPublication bounds the file of a Publication, which has four documents in base64.
 const maxPublication = 4 * keydir.MaxBytes
 
-// A Publication carries signed documents from a key directory without a network to the nodes. It has no secret, and the nodes verify
-// each document, so anybody may carry it.
+// A Publication carries signed documents from a key directory without a network to the nodes. It
+// has no secret, and the nodes verify each document, so anybody may carry it.
 type Publication struct {
 	Province trust.Province
 	National *national.Document
@@ -33,8 +33,9 @@ type Publication struct {
 	Partial  bool             // a part of the draft could not be signed
 }
 
-// A publicationFile is a Publication as strict JSON, with each document as the base64 of its whole envelope. The file itself is not signed.
-// A reader refuses it unless the national list has the province, List meets that entry's threshold, and Signing follows List.
+// A publicationFile is a Publication as strict JSON, with each document as the base64 of its whole
+// envelope. The file itself is not signed. A reader refuses it unless the national list has the
+// province, List meets that entry's threshold, and Signing follows List.
 type publicationFile struct {
 	Version  int            `json:"formatVersion"` // 1
 	Province trust.Province `json:"province"`
@@ -70,7 +71,8 @@ func (f *Publication) Write(path string) error {
 	})
 }
 
-// ReadPublication reads the file at path. It checks that the documents belong together, not that they are genuine.
+// ReadPublication reads the file at path. It checks that the documents belong together, not that
+// they are genuine.
 func ReadPublication(path string) (*Publication, error) {
 	text, err := keyfile.ReadUpTo(path, maxPublication)
 	if err != nil {

@@ -31,8 +31,8 @@ type Request struct {
 	API           *national.API     `json:"api,omitzero"`
 }
 
-// ReadRequest parses a request and verifies each key's signature and role proof. To authenticate the sender, compare the digest with
-// the province over a separate channel.
+// ReadRequest parses a request and verifies each key's signature and role proof. To authenticate
+// the sender, compare the digest with the province over a separate channel.
 func ReadRequest(raw []byte) (*Request, trust.Digest, error) {
 	r := new(Request)
 	digest, err := keydir.ReadRequest(raw, RequestType, r, r.keys)
@@ -86,7 +86,8 @@ func (s *State) describeNodes(r *Request, dir string) error {
 	return err
 }
 
-// describe signs a request that describes the nodes of s, and returns its digest. That is zero if the request's keys are offline.
+// describe signs a request that describes the nodes of s, and returns its digest. That is zero if
+// the request's keys are offline.
 func (p *Province) describe(s *State, protector keyfile.Protector) (digest trust.Digest, err error) {
 	r := p.Request
 	if err = s.describeNodes(&r, p.dir); err == nil {
@@ -100,8 +101,8 @@ func (p *Province) describe(s *State, protector keyfile.Protector) (digest trust
 	return p.Digest, err
 }
 
-// RefreshRequest signs a new request if the present one names other addresses or CAs than the HTTP interface has. digest is zero if it
-// does not, or if the request's keys are offline.
+// RefreshRequest signs a new request if the present one names other addresses or CAs than the HTTP
+// interface has. digest is zero if it does not, or if the request's keys are offline.
 func (p *Province) RefreshRequest(protector keyfile.Protector) (digest trust.Digest, outdated bool, err error) {
 	var now Request
 	if err := p.describeNodes(&now, p.dir); err != nil || reflect.DeepEqual(now.API, p.Request.API) {

@@ -57,7 +57,8 @@ func (t TLCP) registered() (pairs []*tlcp.Peer, _ error) {
 	return pairs, nil
 }
 
-// knownCertificates returns the certificates of all issued pairs, of the nodes' pairs from any CA, and of the log-ins.
+// knownCertificates returns the certificates of all issued pairs, of the nodes' pairs from any CA,
+// and of the log-ins.
 func (t TLCP) knownCertificates() (all []*certs.Certificate, _ error) {
 	pairs, err := t.registered()
 	if err != nil {
@@ -95,7 +96,8 @@ func (t TLCP) nodePairs() iter.Seq2[string, *tlcp.Peer] {
 	}
 }
 
-// Issued returns all pairs that were issued under a common name or for a node id, including replaced ones. It fails if there is none.
+// Issued returns all pairs that were issued under a common name or for a node id, including
+// replaced ones. It fails if there is none.
 func (t TLCP) Issued(name string) ([]*tlcp.Peer, error) {
 	pairs, err := t.registered()
 	names := []string{name, tlcpnodes.Subject(t.p.Code, name).Name}
@@ -115,8 +117,9 @@ type Revocation struct {
 	Removed []string      `json:"removed,omitzero"` // names of the deleted entries of TokensFile
 }
 
-// Revoke lists the keys of pairs in TLCPCAFile. It also deletes their entries from TokensFile, because a signed request needs no handshake.
-// It refuses a key that a current node uses, needs no private key, and can be repeated.
+// Revoke lists the keys of pairs in TLCPCAFile. It also deletes their entries from TokensFile,
+// because a signed request needs no handshake. It refuses a key that a current node uses, needs no
+// private key, and can be repeated.
 func (t TLCP) Revoke(pairs []*tlcp.Peer) (r Revocation, err error) {
 	for _, p := range pairs {
 		for _, c := range p.Leaves() {
@@ -159,7 +162,8 @@ func (t TLCP) Revoke(pairs []*tlcp.Peer) (r Revocation, err error) {
 	return r, keydir.Write(caFile, text)
 }
 
-// Enrol is access.Enrol for TokensFile. It refuses a key that TLCP.Revoke has listed, in any certificate.
+// Enrol is access.Enrol for TokensFile. It refuses a key that TLCP.Revoke has listed, in any
+// certificate.
 func (p *Province) Enrol(who access.Principal, c *certs.Certificate) error {
 	if err := checkNotRevoked(p.dir, who.Name, c.SigningKey()); err != nil {
 		return err
@@ -179,7 +183,8 @@ func (t TLCP) checkUnused(a *tlcp.Authorities) error {
 	return nil
 }
 
-// checkNotRevoked returns an error if the TLCPCAFile in dir lists one of the keys. owner names a pair's file or a person.
+// checkNotRevoked returns an error if the TLCPCAFile in dir lists one of the keys. owner names a
+// pair's file or a person.
 func checkNotRevoked(dir, owner string, keys ...trust.KeyID) error {
 	trusted, err := tlcpcert.ReadTrusted(filepath.Join(dir, TLCPCAFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // the federation's pairs need no private CA

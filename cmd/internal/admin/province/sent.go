@@ -11,8 +11,9 @@ import (
 
 const sentFile = "sent.json"
 
-// sentLists are the lists that have left the directory, oldest first, and that no node has confirmed. Even one that lacked signatures
-// may have been completed elsewhere, so its number is never used again: two lists with one number are equivocation.
+// sentLists are the lists that have left the directory, oldest first, and that no node has
+// confirmed. Even one that lacked signatures may have been completed elsewhere, so its number is
+// never used again: two lists with one number are equivocation.
 type sentLists struct {
 	Lists []sentList `json:"lists"`
 }
@@ -61,7 +62,8 @@ func (l *TrustList) Sending() error {
 	return nil
 }
 
-// Behind reports whether a node's list d shows that another copy of the directory has published since this one.
+// Behind reports whether a node's list d shows that another copy of the directory has published
+// since this one.
 func (l *TrustList) Behind(d *list.Document) bool {
 	if d == nil || d.Epoch < l.enrollment.Entry().Epoch || l.knows(d) {
 		return false
@@ -75,7 +77,8 @@ func (l *TrustList) Behind(d *list.Document) bool {
 	return last == nil || d.Epoch > last.Epoch || (d.Epoch == last.Epoch && d.Number >= last.Number)
 }
 
-// knows reports whether this directory began the list d, and d is the last published list or a later one.
+// knows reports whether this directory began the list d, and d is the last published list or a
+// later one.
 func (l *TrustList) knows(d *list.Document) bool {
 	pending, _ := l.BeingSigned()
 	return l.wasSent(d) ||
@@ -83,13 +86,15 @@ func (l *TrustList) knows(d *list.Document) bool {
 		(pending != nil && pending.Digest == d.Digest)
 }
 
-// Confirmed records that a node has d, which may be nil. It does nothing unless this directory began d and d has its signatures.
+// Confirmed records that a node has d, which may be nil. It does nothing unless this directory
+// began d and d has its signatures.
 func (l *TrustList) Confirmed(d *list.Document) error {
 	if d == nil || l.enrollment.National == nil || !l.knows(d) || d.CheckSigned(l.enrollment.Entry()) != nil {
 		return nil
 	}
 
-	// A later list that is still being signed was shown against an earlier list than d. It is dropped, and publish shows it anew.
+	// A later list that is still being signed was shown against an earlier list than d. It is
+	// dropped, and publish shows it anew.
 	if last := l.Last(); last == nil || last.Epoch < d.Epoch || last.Number < d.Number {
 		if err := l.Restore(d); err != nil {
 			return err
@@ -101,8 +106,9 @@ func (l *TrustList) Confirmed(d *list.Document) error {
 	}))
 }
 
-// DropSigned drops the pending list. If it has left the directory, its number stays used unless the caller asserts with neverPublished
-// that no node has received it. That assertion also drops a complete list, or else the last list that was written to a file.
+// DropSigned drops the pending list. If it has left the directory, its number stays used unless the
+// caller asserts with neverPublished that no node has received it. That assertion also drops a
+// complete list, or else the last list that was written to a file.
 func (l *TrustList) DropSigned(neverPublished bool) (err error) {
 	d, _ := l.BeingSigned()
 	if d == nil && neverPublished && l.wasSent(l.Last()) {

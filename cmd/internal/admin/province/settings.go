@@ -18,8 +18,8 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-// signedSettingsFile has the newest signed province settings. It is written before a document leaves the directory, so that no number
-// is used twice.
+// signedSettingsFile has the newest signed province settings. It is written before a document
+// leaves the directory, so that no number is used twice.
 const signedSettingsFile = "settings.json"
 
 // LastSettings returns the newest signed province settings, or nil if there are none.
@@ -61,7 +61,8 @@ func (p *Province) SignedByCurrentKey(s *settings.Signed) bool {
 	return err == nil
 }
 
-// SignSettings signs and stores the content of d, under a number above the directory's last one and above inForce.
+// SignSettings signs and stores the content of d, under a number above the directory's last one and
+// above inForce.
 func (p *Province) SignSettings(
 	d settings.Document,
 	inForce uint64,
@@ -73,7 +74,8 @@ func (p *Province) SignSettings(
 		return nil, err
 	}
 
-	// The nodes compare only the numbers of one key, so a new key need not continue what a thief has pushed up.
+	// The nodes compare only the numbers of one key, so a new key need not continue what a thief
+	// has pushed up.
 	if last != nil && (p.SignedByCurrentKey(last) || last.Number < strictjson.MaxInteger/2) {
 		inForce = max(inForce, last.Number)
 	}
@@ -107,8 +109,9 @@ func (p *Province) SignSettings(
 	return settings.Read(raw)
 }
 
-// SignedSettings returns the envelope of the newest province settings. It signs the draft only if there are none, so a bundle never
-// publishes a change. After the config key has changed, it signs the newest settings again, without the entries that the draft has lost.
+// SignedSettings returns the envelope of the newest province settings. It signs the draft only if
+// there are none, so a bundle never publishes a change. After the config key has changed, it signs
+// the newest settings again, without the entries that the draft has lost.
 func (p *Province) SignedSettings(protector keyfile.Protector) ([]byte, error) {
 	last, err := p.LastSettings()
 	if err != nil {
@@ -140,8 +143,8 @@ func (p *Province) SignedSettings(protector keyfile.Protector) ([]byte, error) {
 	return signed.Raw, nil
 }
 
-// RestoreSettings makes the province settings of a node the directory's newest, if they are not older, and resets access.yaml to them.
-// It leaves settings.yaml, which is written by hand.
+// RestoreSettings makes the province settings of a node the directory's newest, if they are not
+// older, and resets access.yaml to them. It leaves settings.yaml, which is written by hand.
 func (p *Province) RestoreSettings(there api.Settings) (*settings.Signed, error) {
 	s, err := p.verifySettings(there.Envelope)
 	if err != nil {
@@ -155,7 +158,8 @@ func (p *Province) RestoreSettings(there api.Settings) (*settings.Signed, error)
 	return s, keydir.Write(filepath.Join(p.dir, signedSettingsFile), s.Raw)
 }
 
-// DropRemoved deletes from access.yaml the entries that were removed at the nodes, and returns the removals that applied.
+// DropRemoved deletes from access.yaml the entries that were removed at the nodes, and returns the
+// removals that applied.
 func (p *Province) DropRemoved(removals []api.Removal) ([]api.Removal, error) {
 	all, err := access.List(p.TokensFile())
 	if err != nil {
@@ -182,7 +186,8 @@ func byEntry(all []access.Principal) map[string]access.Principal {
 	return m
 }
 
-// SettingsChanges describes how d differs from last, which may be nil. It is empty if they have the same content.
+// SettingsChanges describes how d differs from last, which may be nil. It is empty if they have the
+// same content.
 func SettingsChanges(last *settings.Signed, d settings.Document) (changes []phrase.Text) {
 	old := cmp.Or(last, new(settings.Signed))
 	before := byEntry(old.Access)
@@ -209,7 +214,8 @@ func SettingsChanges(last *settings.Signed, d settings.Document) (changes []phra
 	return changes
 }
 
-// DescribeAccess returns an entry's name, its rights and the start of its digest, in the words of access.yaml.
+// DescribeAccess returns an entry's name, its rights and the start of its digest, in the words of
+// access.yaml.
 func DescribeAccess(e access.Principal) string {
 	parts := []string{cmp.Or(e.Role, access.RoleAuthority), e.Requester(), e.Region, e.Address, e.Person}
 	for _, flag := range []struct {
@@ -228,8 +234,8 @@ func DescribeAccess(e access.Principal) string {
 	return strconv.Quote(e.Name) + " (" + strings.Join(parts, ", ") + ")"
 }
 
-// diffLines returns the lines that only one of two YAML texts has, marked - and +. Each line follows the lines that enclose it, so that
-// equal lines in different blocks are told apart.
+// diffLines returns the lines that only one of two YAML texts has, marked - and +. Each line
+// follows the lines that enclose it, so that equal lines in different blocks are told apart.
 func diffLines(old, new string) (diff []string) {
 	before := pathLines(old)
 	after := pathLines(new)

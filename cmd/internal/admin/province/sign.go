@@ -49,8 +49,9 @@ func (l *TrustList) Newest() *list.Document {
 // Due reports whether d is in the last third of its lifetime, in which nodes warn of its expiry.
 func Due(d *list.Document, now trust.Time) bool { return now >= d.NextUpdate-(d.NextUpdate-d.Issued)/3 }
 
-// ToSign returns the list for the next signature: the pending list if it still matches the draft and is not Due, or else a new one.
-// Deliver a complete pending list first, because a new list would replace it.
+// ToSign returns the list for the next signature: the pending list if it still matches the draft
+// and is not Due, or else a new one. Deliver a complete pending list first, because a new list
+// would replace it.
 func (l *TrustList) ToSign(now trust.Time, days int) (*list.Document, error) {
 	if d, _ := l.BeingSigned(); l.IsDraft(d) && !Due(d, now) {
 		return d, nil
@@ -80,8 +81,9 @@ func (l *TrustList) KeyFiles() (files []string) {
 	return files
 }
 
-// OpenKeys opens the list key in the file chosen. If that is empty, it opens those of the directory that the national list names and
-// protector can open, since each officer may have a passphrase of their own. It fails if there is none.
+// OpenKeys opens the list key in the file chosen. If that is empty, it opens those of the directory
+// that the national list names and protector can open, since each officer may have a passphrase of
+// their own. It fails if there is none.
 func (l *TrustList) OpenKeys(chosen string, protector keyfile.Protector) (keys []*sm2sig.PrivateKey, err error) {
 	q, err := l.enrollment.quorum()
 	if err != nil {
@@ -109,7 +111,8 @@ func (l *TrustList) OpenKeys(chosen string, protector keyfile.Protector) (keys [
 	return keys, nil
 }
 
-// SignWith makes d, a result of ToSign, the pending list and adds the signatures of keys. It drops another pending list.
+// SignWith makes d, a result of ToSign, the pending list and adds the signatures of keys. It drops
+// another pending list.
 func (l *TrustList) SignWith(d *list.Document, keys []*sm2sig.PrivateKey) (*signing.Progress, error) {
 	signed, err := AddSignatures(d.Raw, keys)
 	if err != nil {

@@ -43,8 +43,9 @@ func (d *Draft) hasStatusKey(authority string) bool {
 	})
 }
 
-// CloseStatusKey ends the span of an authority's or the operator's status key in the draft. The key's batches stop counting from log
-// position until on, including batches that are already logged. Call it again to correct the position.
+// CloseStatusKey ends the span of an authority's or the operator's status key in the draft. The
+// key's batches stop counting from log position until on, including batches that are already
+// logged. Call it again to correct the position.
 func (l *TrustList) CloseStatusKey(id string, until uint64, now trust.Time) (*StatusKey, error) {
 	draft := l.Draft.clone()
 	keys := draft.StatusKeys()
@@ -62,8 +63,9 @@ func (l *TrustList) CloseStatusKey(id string, until uint64, now trust.Time) (*St
 	return &keys[at], l.saveDraft(draft, now)
 }
 
-// AddStatusKey adds the status key in an authority's request to its anchor. The anchor's credential key must have signed the request.
-// A key in a seal device cannot do that. Then confirmed must be the request's digest, as the authority told it over another channel.
+// AddStatusKey adds the status key in an authority's request to its anchor. The anchor's credential
+// key must have signed the request. A key in a seal device cannot do that. Then confirmed must be
+// the request's digest, as the authority told it over another channel.
 func (l *TrustList) AddStatusKey(request []byte, confirmed string, now trust.Time) (*StatusKey, error) {
 	r, digest, err := authority.ReadRequest(request)
 	if err != nil {

@@ -27,8 +27,8 @@ type AnchorTerms struct {
 	Force                   bool     // add types that the national list does not grant, or that look misspelt
 }
 
-// ChangeTerms changes an anchor's grant in the draft. It returns one line per change, with the effect on existing credentials. It fails
-// if nodes would reject the result or if a status would be lost.
+// ChangeTerms changes an anchor's grant in the draft. It returns one line per change, with the effect
+// on existing credentials. It fails if nodes would reject the result or if a status would be lost.
 func (l *TrustList) ChangeTerms(id string, t AnchorTerms, now trust.Time) (*list.Anchor, []phrase.Text, error) {
 	if err := l.checkGrantable(); err != nil {
 		return nil, nil, err
@@ -146,7 +146,8 @@ func formatNames(names []string) ([]string, error) {
 	return all, nil
 }
 
-// DiscardRules resets everything that the command set changes to the last published list. Keys stay, because the nodes may have them.
+// DiscardRules resets everything that the command set changes to the last published list. Keys
+// stay, because the nodes may have them.
 func (l *TrustList) DiscardRules(now trust.Time) error {
 	draft := l.Draft.clone()
 	last := cmp.Or(l.Last(), new(list.Document))

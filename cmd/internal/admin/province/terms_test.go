@@ -13,7 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A published anchor's grant can be changed and reverted, but never so that operator-signed statuses are lost.
+// A published anchor's grant can be changed and reverted, but never so that operator-signed
+// statuses are lost.
 func TestAnchorTerms(t *testing.T) {
 	w := newWorld(t, province.Options{}, licence, "other")
 	w.join()

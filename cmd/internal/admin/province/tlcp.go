@@ -34,8 +34,9 @@ type TLCP struct{ p *Province }
 // TLCP returns the part that manages pairs.
 func (p *Province) TLCP() TLCP { return TLCP{p} }
 
-// SetTLCP makes exactly the given connections use TLCP; the others use TLS, and the federation Noise alone. hosts are further names of the HTTP
-// interface, such as a load balancer's, and add to the earlier ones. Call Pack afterwards, which issues the pairs.
+// SetTLCP makes exactly the given connections use TLCP; the others use TLS, and the federation
+// Noise alone. hosts are further names of the HTTP interface, such as a load balancer's, and add to
+// the earlier ones. Call Pack afterwards, which issues the pairs.
 func (p *Province) SetTLCP(connections []Connection, hosts []string, protector keyfile.Protector, now time.Time) error {
 	if err := cmp.Or(checkConnections(connections), checkNames(hosts), p.checkProtector(protector)); err != nil {
 		return err
@@ -60,7 +61,8 @@ func (p *Province) SetTLCP(connections []Connection, hosts []string, protector k
 	})
 }
 
-// SetPlainHTTP chooses whether the nodes serve HTTP in clear, as behind a front end, instead of HTTPS. Call Pack afterwards.
+// SetPlainHTTP chooses whether the nodes serve HTTP in clear, as behind a front end, instead of
+// HTTPS. Call Pack afterwards.
 func (p *Province) SetPlainHTTP(on bool) error {
 	return p.change(func(s *State) error {
 		s.PlainHTTP = on
@@ -68,7 +70,8 @@ func (p *Province) SetPlainHTTP(on bool) error {
 	})
 }
 
-// SetSignedConfiguration chooses whether each node.yaml is signed; see docs/operate/assessment.md. Call Pack afterwards.
+// SetSignedConfiguration chooses whether each node.yaml is signed; see docs/operate/assessment.md.
+// Call Pack afterwards.
 func (p *Province) SetSignedConfiguration(on bool) error {
 	return p.change(func(s *State) error {
 		s.SignedConfiguration = on

@@ -15,7 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
-// WithoutToken returns the sorted codes of the imported authorities that can state statuses and have no entry in access.yaml.
+// WithoutToken returns the sorted codes of the imported authorities that can state statuses and
+// have no entry in access.yaml.
 func (p *Province) WithoutToken(i *Import) (authorities []string, err error) {
 	entries, err := access.List(p.TokensFile())
 	if err != nil {
@@ -35,8 +36,9 @@ func (p *Province) WithoutToken(i *Import) (authorities []string, err error) {
 	return slices.Compact(authorities), nil
 }
 
-// AddProfiles creates a machine's token for each authority, in dir/CODE.profile. The files are durable before access.yaml names their
-// digests, so the caller can repeat the call after a crash. It never reuses a file, whose token may have been removed after a leak.
+// AddProfiles creates a machine's token for each authority, in dir/CODE.profile. The files are
+// durable before access.yaml names their digests, so the caller can repeat the call after a crash.
+// It never reuses a file, whose token may have been removed after a leak.
 func (p *Province) AddProfiles(dir string, authorities []string) error {
 	if len(authorities) == 0 {
 		return nil
@@ -66,8 +68,9 @@ func (p *Province) WriteProfile(path, name, token string) error {
 	return profile.Write(path, made)
 }
 
-// ProfileInUse reports whether there is a file at path that a new profile must not replace. It may replace a profile of this province
-// whose token the draft lacks: that token was removed, or an interrupted command never added it.
+// ProfileInUse reports whether there is a file at path that a new profile must not replace. It may
+// replace a profile of this province whose token the draft lacks: that token was removed, or an
+// interrupted command never added it.
 func (p *Province) ProfileInUse(path string) bool {
 	old, err := profile.Read(path)
 	if err != nil {

@@ -8,8 +8,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
-// SetOpened adds a credential type to list.List.OpenedTypes in the draft, or removes it. It refuses to add a type that no anchor issues,
-// which is likely a typing error, and to remove one that is not there.
+// SetOpened adds a credential type to list.List.OpenedTypes in the draft, or removes it. It refuses
+// to add a type that no anchor issues, which is likely a typing error, and to remove one that is
+// not there.
 func (l *TrustList) SetOpened(credentialType string, opened bool, now trust.Time) error {
 	draft := l.Draft.clone()
 	draft.OpenedTypes = slices.DeleteFunc(slices.Clone(draft.OpenedTypes), func(t string) bool {

@@ -1,5 +1,6 @@
-// Package sheet reads CSV files that a person has edited in a spreadsheet program. Such programs save UTF-8, UTF-16 or, in China, GB 18030,
-// and people reorder columns. The package therefore detects the encoding and finds columns by their headings.
+// Package sheet reads CSV files that a person has edited in a spreadsheet program. Such programs
+// save UTF-8, UTF-16 or, in China, GB 18030, and people reorder columns. The package therefore
+// detects the encoding and finds columns by their headings.
 package sheet
 
 import (
@@ -19,7 +20,8 @@ import (
 // ByteOrderMark starts a file that Excel is to open as UTF-8.
 const ByteOrderMark = "\ufeff"
 
-// TextPrefix before a cell makes a spreadsheet program treat it as text. In a CSV file the program shows the prefix and saves it again.
+// TextPrefix before a cell makes a spreadsheet program treat it as text. In a CSV file the program
+// shows the prefix and saves it again.
 const TextPrefix = "'"
 
 // Errors of Read.
@@ -94,7 +96,8 @@ func decode(file []byte) (string, error) {
 	return strings.TrimPrefix(text, ByteOrderMark), nil
 }
 
-// Read returns up to maxRows rows below the header. It accepts commas, semicolons or tabs, and ignores unknown columns.
+// Read returns up to maxRows rows below the header. It accepts commas, semicolons or tabs, and
+// ignores unknown columns.
 func Read(file []byte, columns []Column, maxRows int) (records []Row, err error) {
 	text, err := decode(file)
 	if err != nil {

@@ -1,8 +1,10 @@
-// Package signer prevents a signer of the national list from signing two different lists with one number, which would fork the federation.
-// Signers fetch drafts from a node that they need not trust, and a hostile node could show each of them another draft.
+// Package signer prevents a signer of the national list from signing two different lists with one
+// number, which would fork the federation. Signers fetch drafts from a node that they need not
+// trust, and a hostile node could show each of them another draft.
 //
-// Beside each key file the package therefore stores what that key has signed, and it writes each signature there before the signature leaves
-// the machine. docs/formats/national-drafts.md has the rules and their proof. The package prints nothing and does not use the network.
+// Beside each key file the package therefore stores what that key has signed, and it writes each
+// signature there before the signature leaves the machine. docs/formats/national-drafts.md has the
+// rules and their proof. The package prints nothing and does not use the network.
 package signer
 
 import (
@@ -32,7 +34,8 @@ type storedEntry struct {
 // An entry is the latest list that the key has signed after one predecessor.
 type entry struct {
 	*national.Document
-	// to a node, so that it cannot be taken back; otherwise the coordinator has it as a file, and can discard it
+	// to a node, so that it cannot be taken back; otherwise the coordinator has it as a file, and
+	// can discard it
 	sent bool
 }
 
@@ -127,7 +130,8 @@ func (m *memory) put(e entry) {
 	m.signed = append(slices.DeleteFunc(m.signed, func(old entry) bool { return old.Previous == e.Previous }), e)
 }
 
-// Discarded reports whether the coordinator has discarded the list with a digest, so that nobody will publish it.
+// Discarded reports whether the coordinator has discarded the list with a digest, so that nobody
+// will publish it.
 type Discarded func(trust.Digest) bool
 
 func (f Discarded) has(digest trust.Digest) bool { return f != nil && f(digest) }
@@ -141,8 +145,8 @@ func errOtherFile(e entry) error {
 	)
 }
 
-// Known returns the lists in the memory of the key in keyFile: the one last seen in force, and then those that it has signed. It returns
-// none if the memory is unreadable, which stops any signature.
+// Known returns the lists in the memory of the key in keyFile: the one last seen in force, and then
+// those that it has signed. It returns none if the memory is unreadable, which stops any signature.
 func Known(keyFile string) (lists []*national.Document) {
 	m, err := locate(keyFile)
 	if err != nil || m.load() != nil {
@@ -160,8 +164,9 @@ func Known(keyFile string) (lists []*national.Document) {
 	return lists
 }
 
-// Note records that the key in keyFile has signed a list that travels as a file. It replaces another file with that number
-// only if discarded, which may be nil, says so. Refusals: Rollback (an old number), Equivocation (it could contradict another list).
+// Note records that the key in keyFile has signed a list that travels as a file. It replaces
+// another file with that number only if discarded, which may be nil, says so. Refusals: Rollback
+// (an old number), Equivocation (it could contradict another list).
 func Note(keyFile string, signed []byte, discarded Discarded) error {
 	d, err := national.ReadTrusted(signed)
 	if err != nil {

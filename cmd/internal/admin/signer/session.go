@@ -31,8 +31,9 @@ type Node interface {
 	Drafts() ([][]byte, error)
 }
 
-// Follow calls step with each list of n after from, up to the one in force, and returns that. It verifies each succession first.
-// Refusals: Rollback (the node is behind), Equivocation (it has another chain), and those of national.Document.CheckFollows.
+// Follow calls step with each list of n after from, up to the one in force, and returns that. It
+// verifies each succession first. Refusals: Rollback (the node is behind), Equivocation (it has
+// another chain), and those of national.Document.CheckFollows.
 func Follow(n Node, from *national.Document, step func(*national.Document) error) (*national.Document, error) {
 	newest, err := n.List(0)
 	if err != nil {
@@ -84,8 +85,8 @@ type Session struct {
 	// Voided are the lists that the key has sent, and that another list has made impossible since.
 	Voided []*national.Document
 
-	// Abandon lets the key sign a later rival of a defeated list that it has signed. Lost has keys, by a prefix of their ids, that count
-	// towards that defeat. Both are statements of the key's owner.
+	// Abandon lets the key sign a later rival of a defeated list that it has signed. Lost has keys, by
+	// a prefix of their ids, that count towards that defeat. Both are statements of the key's owner.
 	Abandon bool
 	Lost    []string
 
@@ -126,7 +127,8 @@ func (s *Session) read(n Node) (err error) {
 			return nil
 		})
 	} else if s.InForce, err = n.List(0); err == nil {
-		// An invented list does no harm, because a signature names its predecessor. The highest signed number excludes an old one.
+		// An invented list does no harm, because a signature names its predecessor. The highest
+		// signed number excludes an old one.
 		err = s.InForce.CheckPinned(s.InForce.Digest)
 	}
 
@@ -208,8 +210,9 @@ func (s *Session) HasSigned(d *draft.Draft) bool {
 	return slices.Contains(d.Signed, s.key.Public().ID())
 }
 
-// Choose returns the waiting list whose digest starts with prefix. It prefers an emergency, and then a list that this key may sign. Of a
-// list and its successor it returns the successor. Errors: ErrNothingWaits, and ErrSeveralWait if the choice is the signer's.
+// Choose returns the waiting list whose digest starts with prefix. It prefers an emergency, and
+// then a list that this key may sign. Of a list and its successor it returns the successor. Errors:
+// ErrNothingWaits, and ErrSeveralWait if the choice is the signer's.
 func (s *Session) Choose(prefix string) (*national.Document, error) {
 	found := slices.DeleteFunc(slices.Clone(s.Waiting), func(d *draft.Draft) bool {
 		return !strings.HasPrefix(d.Digest.String(), prefix)
@@ -242,7 +245,8 @@ func (s *Session) Choose(prefix string) (*national.Document, error) {
 	return nil, ErrSeveralWait
 }
 
-// Base returns the list on which this key's emergency builds: the next one if it has signed that, or else the one in force.
+// Base returns the list on which this key's emergency builds: the next one if it has signed that,
+// or else the one in force.
 func (s *Session) Base() *national.Document {
 	if d := s.first(func(d *draft.Draft) bool { return d.Previous == s.InForce.Digest && s.HasSigned(d) }); d != nil {
 		return d.Document
@@ -251,7 +255,8 @@ func (s *Session) Base() *national.Document {
 	return s.InForce
 }
 
-// Rivals returns the waiting lists that d would void: the others with its predecessor, and their successors.
+// Rivals returns the waiting lists that d would void: the others with its predecessor, and their
+// successors.
 func (s *Session) Rivals(d *national.Document) (rivals []*draft.Draft) {
 	rival := func(r *national.Document) bool { return r.Previous == d.Previous && r.Digest != d.Digest }
 	for _, r := range s.Waiting {
@@ -266,9 +271,10 @@ func (s *Session) Rivals(d *national.Document) (rivals []*draft.Draft) {
 // A Step is one list to sign, with the list that it follows.
 type Step struct{ Before, List *national.Document }
 
-// Plan returns what the key must sign for the untrusted list d: d itself, after its predecessor if that still waits.
-// Refusals: UnknownKey, Equivocation (the key has signed a rival), Contradiction (a threshold that is no majority), WrongSuccession, and
-// those of national.Document's CheckContinues, CheckTime and CheckProofs.
+// Plan returns what the key must sign for the untrusted list d: d itself, after its predecessor if
+// that still waits. Refusals: UnknownKey, Equivocation (the key has signed a rival), Contradiction
+// (a threshold that is no majority), WrongSuccession, and those of national.Document's
+// CheckContinues, CheckTime and CheckProofs.
 func (s *Session) Plan(d *national.Document) (plan []Step, err error) {
 	before := s.InForce
 	if waiting := s.Find(d.Previous); waiting != nil && waiting.Previous == before.Digest {
@@ -379,7 +385,8 @@ func (s *Session) lost(l *national.Document) (ids []trust.KeyID) {
 	return ids
 }
 
-// Sign signs the result of Plan, and records it durably. It returns the lists with all known signatures, to be posted in this order.
+// Sign signs the result of Plan, and records it durably. It returns the lists with all known
+// signatures, to be posted in this order.
 func (s *Session) Sign(plan []Step) (signed []*draft.Draft, _ error) {
 	for _, step := range plan {
 		raw, err := signing.AddSignature(step.List.Raw, s.key)

@@ -69,7 +69,8 @@ func newCountry(t *testing.T) *country {
 	return c
 }
 
-// list returns a successor of before, issued at now + second. It has two valid signatures, which the signer must not rely on.
+// list returns a successor of before, issued at now + second. It has two valid signatures, which
+// the signer must not rely on.
 func (c *country) list(before *national.Document, second int) *national.Document {
 	return c.Successor(before, func(l *national.List) {
 		l.Issued = now + trust.Time(second)
@@ -206,7 +207,8 @@ func TestLostKeyHelpsToDefeat(t *testing.T) {
 	c.want("", c.sign(wang, c.honest(), b))
 }
 
-// Wang has signed the lists 2 and 3 as files, and has never used a node. A node shows him list 1 as the one in force.
+// Wang has signed the lists 2 and 3 as files, and has never used a node. A node shows him list 1 as
+// the one in force.
 func TestNodeShowsAnOldList(t *testing.T) {
 	c := newCountry(t)
 	second := c.list(c.first, 1)
@@ -254,7 +256,8 @@ func TestFilesAndNodesShareOneMemory(t *testing.T) {
 	c.want("", err)
 }
 
-// Without its memory a key still refuses what the node shows that it has signed. A damaged memory stops it.
+// Without its memory a key still refuses what the node shows that it has signed. A damaged memory
+// stops it.
 func TestLostMemory(t *testing.T) {
 	c := newCountry(t)
 	c.want("", c.sign(wang, c.silent(), c.list(c.first, 1)))

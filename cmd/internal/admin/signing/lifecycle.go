@@ -1,11 +1,12 @@
-// Package signing collects the signatures of several people on one document, possibly on different machines and days. The national list and
-// the trust list both pass through these steps:
+// Package signing collects the signatures of several people on one document, possibly on different
+// machines and days. The national list and the trust list both pass through these steps:
 //
 //	draft → Preview → Sign (once per key) → pending → ToPublish, Published
 //	                                                → Discard
 //
-// All signatures must cover the same bytes, so the first one freezes the content until the document is published or discarded. The caller
-// keeps the draft, and describes its kind of document with Rules. The package does not use the network.
+// All signatures must cover the same bytes, so the first one freezes the content until the document
+// is published or discarded. The caller keeps the draft, and describes its kind of document with
+// Rules. The package does not use the network.
 package signing
 
 import (
@@ -25,9 +26,10 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
-// DefaultDays is the default lifetime of a list. The keys are offline, and nobody fetches them during a holiday. Warnings start
-// in the last third of the lifetime. That third must cover the longest holiday (the Spring Festival, 9 days) and three working
-// days: 3 × 12 days. A long lifetime does not help an attacker who withholds newer lists, because heads name the newest list.
+// DefaultDays is the default lifetime of a list. The keys are offline, and nobody fetches them
+// during a holiday. Warnings start in the last third of the lifetime. That third must cover the
+// longest holiday (the Spring Festival, 9 days) and three working days: 3 × 12 days. A long
+// lifetime does not help an attacker who withholds newer lists, because heads name the newest list.
 const DefaultDays = 36
 
 var (
@@ -71,9 +73,11 @@ type Rules[D any] struct {
 	Next func(now trust.Time, days int) (*D, error)
 	// Review compares a list with the last published one.
 	Review func(d *D, now trust.Time) *Preview
-	// Quorum returns the keys that must sign a list. It fails if no signature can make the list acceptable.
+	// Quorum returns the keys that must sign a list. It fails if no signature can make the list
+	// acceptable.
 	Quorum func(*D) (Quorum, error)
-	// Signing, if not nil, is called with the signed envelope before Sign stores it. An error drops the signature.
+	// Signing, if not nil, is called with the signed envelope before Sign stores it. An error drops
+	// the signature.
 	Signing func(keyFile string, signed []byte) error
 	// Export, if not empty, is the path of a file that always contains the newest fully signed list.
 	Export string
@@ -201,8 +205,8 @@ func (l *Lifecycle[D]) Preview(now trust.Time, days int) (*Preview, error) {
 	return l.rules.Review(d, now), nil
 }
 
-// Sign adds the signature of the key in keyFile. The first signature freezes the list, so later calls ignore now and days.
-// A key outside the quorum is rejected with UnknownKey.
+// Sign adds the signature of the key in keyFile. The first signature freezes the list, so later
+// calls ignore now and days. A key outside the quorum is rejected with UnknownKey.
 func (l *Lifecycle[D]) Sign(keyFile string, protector keyfile.Protector, now trust.Time, days int) (*Progress, error) {
 	d, q, err := l.toSign(now, days)
 	if err != nil {
@@ -250,7 +254,8 @@ func (l *Lifecycle[D]) Merge(signed []byte) (*Progress, error) {
 	return l.savePending(raw)
 }
 
-// Freeze makes the next list pending without a signature and returns it. A list that is already pending stays unchanged.
+// Freeze makes the next list pending without a signature and returns it. A list that is already
+// pending stays unchanged.
 func (l *Lifecycle[D]) Freeze(now trust.Time, days int) (*D, error) {
 	d, _, err := l.toSign(now, days)
 	if err != nil {
@@ -319,8 +324,9 @@ func (l *Lifecycle[D]) Pending() (*Progress, error) {
 	return l.progress(l.pending)
 }
 
-// ToPublish returns the pending list or, if there is none, the last published one. It fails with ThresholdMissed if the pending
-// list lacks signatures, and with ErrNothingPending if there is no list at all.
+// ToPublish returns the pending list or, if there is none, the last published one. It fails with
+// ThresholdMissed if the pending list lacks signatures, and with ErrNothingPending if there is no
+// list at all.
 func (l *Lifecycle[D]) ToPublish() (*D, error) {
 	if l.pending == nil && l.last != nil {
 		return l.last, nil
@@ -353,8 +359,8 @@ func (l *Lifecycle[D]) Published() error {
 	return l.clearPending()
 }
 
-// Discard drops the pending list, also from the Export file. It returns ErrComplete for a fully signed list unless the caller
-// asserts that no node has received it.
+// Discard drops the pending list, also from the Export file. It returns ErrComplete for a fully
+// signed list unless the caller asserts that no node has received it.
 func (l *Lifecycle[D]) Discard(neverPublished bool) error {
 	p, err := l.Pending()
 	if err != nil {
@@ -372,7 +378,8 @@ func (l *Lifecycle[D]) Discard(neverPublished bool) error {
 	return l.clearPending()
 }
 
-// Restore makes d the last published list, and drops the pending one. It renames the files of later lists to *.void.
+// Restore makes d the last published list, and drops the pending one. It renames the files of later
+// lists to *.void.
 func (l *Lifecycle[D]) Restore(d *D) error {
 	h := l.rules.Header(d)
 	if err := l.clearPending(); err != nil {

@@ -79,7 +79,8 @@ func TestLoad(t *testing.T) {
 	}
 }
 
-// Only a valid signature of a listed key under its own id counts, and a bad copy does not block a good one.
+// Only a valid signature of a listed key under its own id counts, and a bad copy does not block a
+// good one.
 func TestMerge(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "key.pem")
 	first := must(keydir.NewKey(file, keyclient.RoleList, protector))

@@ -16,7 +16,8 @@ import (
 type Quorum struct {
 	Keys      []national.Key
 	Threshold int
-	// Before and BeforeThreshold belong to the previous list, whose keys must approve a change of keys. Otherwise they are zero.
+	// Before and BeforeThreshold belong to the previous list, whose keys must approve a change of
+	// keys. Otherwise they are zero.
 	Before          []national.Key
 	BeforeThreshold int
 	Description     string // completes "the key is not …" in messages
@@ -91,14 +92,16 @@ func (q Quorum) Count(h Header) (*Progress, error) {
 	return p, nil
 }
 
-// signatureBy returns the index of key's valid signature in e, or -1. Like a node, it ignores a signature under another key id.
+// signatureBy returns the index of key's valid signature in e, or -1. Like a node, it ignores a
+// signature under another key id.
 func signatureBy(e *dsse.Envelope, key *sm2sig.PublicKey) int {
 	return slices.IndexFunc(e.Signatures, func(s dsse.Signature) bool {
 		return s.KeyID == key.ID().String() && key.Verify(dsse.PAE(e.PayloadType, e.Payload), s.Sig)
 	})
 }
 
-// AddSignature returns the envelope raw with a signature by key. It returns raw unchanged if key has already signed.
+// AddSignature returns the envelope raw with a signature by key. It returns raw unchanged if key
+// has already signed.
 func AddSignature(raw []byte, key *sm2sig.PrivateKey) ([]byte, error) {
 	e, err := dsse.Parse(raw, keydir.MaxBytes)
 	if err != nil || signatureBy(e, key.Public()) >= 0 {

@@ -1,5 +1,6 @@
-// Package capture shows an assessor which protocols and cipher suites a node really uses. It has the program tshark read a packet capture, and
-// counts the TCP connections by protocol and algorithm. It decrypts nothing and verifies no signature. A summary has no addresses, names or
+// Package capture shows an assessor which protocols and cipher suites a node really uses. It has
+// the program tshark read a packet capture, and counts the TCP connections by protocol and
+// algorithm. It decrypts nothing and verifies no signature. A summary has no addresses, names or
 // content, so it can be handed over.
 package capture
 
@@ -79,8 +80,9 @@ var fields = []string{
 	"x509af.algorithm.id", "frame.len", "frame.cap_len",
 }
 
-// Read summarizes a pcap or pcapng file of up to 200,000 connections. own lists the digests of the certificates that Group.Own counts.
-// It fails if tshark is missing or cannot read the whole file, or if a packet is shortened.
+// Read summarizes a pcap or pcapng file of up to 200,000 connections. own lists the digests of the
+// certificates that Group.Own counts. It fails if tshark is missing or cannot read the whole file,
+// or if a packet is shortened.
 func Read(ctx context.Context, path string, own []trust.Digest) (*Summary, error) {
 	file, err := os.Open(path)
 	if err != nil {

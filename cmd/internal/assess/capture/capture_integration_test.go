@@ -9,7 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-// The file has one HTTP request, one TLS 1.3 connection and one request that gets a TLCP alert, all on loopback.
+// The file has one HTTP request, one TLS 1.3 connection and one request that gets a TLCP alert, all
+// on loopback.
 func TestRead(t *testing.T) {
 	tier.Need(t, "tshark")
 	const want = "[{{9741 other  } 1 0 0 []} {{9742 tls 0x0303 0x1302} 1 0 0 []} {{9743 refused  } 1 0 0 []}]"

@@ -1,4 +1,5 @@
-// Package clitest runs a single command inside a test, without building the program. The tests of the whole program are in cmd/hutong.
+// Package clitest runs a single command inside a test, without building the program. The tests of
+// the whole program are in cmd/hutong.
 package clitest
 
 import (
@@ -14,14 +15,14 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 )
 
-// Run runs a command line in English, with c as the only command of hutong, and returns the exit code. It never reads the profile
-// that the person who runs the tests has remembered.
+// Run runs a command line in English, with c as the only command of hutong, and returns the exit
+// code. It never reads the profile that the person who runs the tests has remembered.
 func Run(c *cobra.Command, args []string, in io.Reader, out, errs io.Writer) int {
 	return cli.Run(cli.Root(c), append([]string{"--lang=en"}, args...), in, out, errs)
 }
 
-// It runs before any test, so that a test can remember a profile of its own. Scripts run copies of the test program under other names,
-// and give those a directory for profiles themselves.
+// It runs before any test, so that a test can remember a profile of its own. Scripts run copies of
+// the test program under other names, and give those a directory for profiles themselves.
 func init() {
 	if strings.HasSuffix(strings.TrimSuffix(os.Args[0], ".exe"), ".test") {
 		// the name is valid

@@ -84,7 +84,8 @@ Give only credentials from the authority's own records: the command does not ver
 	})
 }
 
-// affirmFile states e about a sealed file without an identifier. id names the licence that the file shows, or is empty.
+// affirmFile states e about a sealed file without an identifier. id names the licence that the file
+// shows, or is empty.
 func (s *sender) affirmFile(c *cobra.Command, data string, e statuslog.Event, id string) error {
 	file, err := s.readFile(c.Context(), data)
 	if err != nil {
@@ -149,7 +150,8 @@ func (s *sender) affirmFile(c *cobra.Command, data string, e statuslog.Event, id
 	return s.warnUnlessValid(c.Context(), data, out.Index)
 }
 
-// warnUnlessValid ends the command with the exit code of an indeterminate verdict if an affirmed file does not pass.
+// warnUnlessValid ends the command with the exit code of an indeterminate verdict if an affirmed
+// file does not pass.
 func (s *sender) warnUnlessValid(ctx context.Context, data string, index uint64) error {
 	v, err := s.node.Verify(ctx, verdict.Request{Credential: data, Index: index})
 	if err != nil {
@@ -166,7 +168,8 @@ func (s *sender) warnUnlessValid(ctx context.Context, data string, index uint64)
 	return cli.ResultError(cli.ExitIndeterminate)
 }
 
-// registerAll logs the issuances of the credentials in read, after the events that their versions imply.
+// registerAll logs the issuances of the credentials in read, after the events that their versions
+// imply.
 func (s *sender) registerAll(c *cobra.Command, events []statuslog.Event, read []*credential.Credential) error {
 	for i, of := range read {
 		if err := s.supersede(c.Context(), events[i], of.Identifier, of.Face); err != nil {

@@ -29,7 +29,8 @@ type credentialFlags struct {
 	start  trust.Time // of the licence that text shows; set by resolve
 }
 
-// addCredentialFlags makes c require exactly one of an argument, its flags and others, which must exist.
+// addCredentialFlags makes c require exactly one of an argument, its flags and others, which must
+// exist.
 func addCredentialFlags(c *cobra.Command, others ...string) *credentialFlags {
 	f := new(credentialFlags)
 	c.Flags().StringVar(&f.handle, "handle", "", "the credential's status handle, 32 hexadecimal digits")
@@ -54,7 +55,8 @@ func addCredentialFlags(c *cobra.Command, others ...string) *credentialFlags {
 	return f
 }
 
-// read takes the argument, if there is one, for an identifier, or else for the credential's text or file.
+// read takes the argument, if there is one, for an identifier, or else for the credential's text or
+// file.
 func (f *credentialFlags) read(c *cobra.Command, args []string) (err error) {
 	if len(args) == 0 {
 		return nil
@@ -80,8 +82,8 @@ func (f *credentialFlags) read(c *cobra.Command, args []string) (err error) {
 	return err
 }
 
-// resolve sets the handle or the identifier from the credential's text and returns its province, if it names one. If owner is not nil,
-// resolve rejects the credential of another authority.
+// resolve sets the handle or the identifier from the credential's text and returns its province, if
+// it names one. If owner is not nil, resolve rejects the credential of another authority.
 func (f *credentialFlags) resolve(owner *authority.Authority) (trust.Province, error) {
 	if f.handle != "" || f.identifier != "" {
 		return "", nil

@@ -156,8 +156,9 @@ func (s *sender) changeFile(c *cobra.Command, f *fileFlags, data string, e statu
 	return errors.Join(out.emit(c, e.Status), err)
 }
 
-// statementsAbout returns e for each range that it would change. A correction names the batch, and reaches each range's event in it.
-// shown is the licence of ranges that no affirmation links to one, or nil.
+// statementsAbout returns e for each range that it would change. A correction names the batch, and
+// reaches each range's event in it. shown is the licence of ranges that no affirmation links to
+// one, or nil.
 func statementsAbout(
 	ranges []signedRange,
 	e statuslog.Event,

@@ -30,7 +30,8 @@ const (
 	handle  = "000102030405060708090a0b0c0d0e0f"
 )
 
-// A workstation is a current directory and a remembered profile. Its node names the token's authority and rejects all other requests.
+// A workstation is a current directory and a remembered profile. Its node names the token's
+// authority and rejects all other requests.
 type workstation struct {
 	*testing.T
 	mu       sync.Mutex

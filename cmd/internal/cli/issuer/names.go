@@ -28,7 +28,8 @@ func localNumberFlag(c *cobra.Command, number *string) {
 	)
 }
 
-// statementOf returns e as a statement about the licence with an identifier and a local number. Either may be empty.
+// statementOf returns e as a statement about the licence with an identifier and a local number.
+// Either may be empty.
 func (s *sender) statementOf(e statuslog.Event, id, number string) (out statement.Statement, err error) {
 	out = (statement.Statement{Event: e, Name: id})
 	if number != "" {
@@ -38,8 +39,8 @@ func (s *sender) statementOf(e statuslog.Event, id, number string) (out statemen
 	return out, cli.Usage(err, trust.Malformed)
 }
 
-// expand returns the events of statements, and after them the implied ones. It prints the warnings. The node supplies only subjects and
-// states, so it cannot dictate what the authority signs.
+// expand returns the events of statements, and after them the implied ones. It prints the warnings.
+// The node supplies only subjects and states, so it cannot dictate what the authority signs.
 func (s *sender) expand(ctx context.Context, statements ...statement.Statement) ([]statuslog.Event, error) {
 	events, warnings, err := statement.Expand(statements, nodeStates{ctx, s}, cli.Now())
 	for _, warning := range warnings {
@@ -53,8 +54,9 @@ func (s *sender) expand(ctx context.Context, statements ...statement.Statement) 
 	return events, err
 }
 
-// shownLicence returns the subject of the local name that a credential without an identifier shows, or nil. text may be empty.
-// A failure is only a warning: a province without a subject key must still be able to revoke by the handle.
+// shownLicence returns the subject of the local name that a credential without an identifier shows,
+// or nil. text may be empty. A failure is only a warning: a province without a subject key must
+// still be able to revoke by the handle.
 func (s *sender) shownLicence(ctx context.Context, text string) *trust.Subject {
 	c, err := formats.Read(text, nil)
 	if err != nil || c.Identifier != "" {
@@ -96,7 +98,8 @@ func (n nodeStates) Named(name string) (trust.Subject, statuslog.State, error) {
 	return found.Subject, state, err
 }
 
-// State implements statement.Log. Like a node that expands a request, it folds all events whatever the clock says.
+// State implements statement.Log. Like a node that expands a request, it folds all events whatever
+// the clock says.
 func (n nodeStates) State(subject trust.Subject) (statuslog.State, error) {
 	history, err := whileBusy(n.ctx, n.notices, func() (api.History, error) {
 		return n.node.History(n.ctx, n.token, api.HistoryRequest{Subject: &subject})

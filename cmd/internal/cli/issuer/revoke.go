@@ -19,7 +19,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// issuerChange returns revoke, suspend or reinstate. If choices is not empty, it is the help of --status.
+// issuerChange returns revoke, suspend or reinstate. If choices is not empty, it is the help of
+// --status.
 func issuerChange(verb, short string, status statuslog.Status, choices string) *cobra.Command {
 	e := statuslog.Event{Kind: statuslog.KindCredential, Status: status}
 	c := cli.Command(verb+" (FILE | CODE | IDENTIFIER)", nil, short)
@@ -122,7 +123,8 @@ type pushedOutput struct {
 	Digests  []trust.Digest `json:"digests,omitzero"`  // of the signed ranges of a sealed file
 }
 
-// prepare sets the event's subject. It fails if the credential has a final status that the event would not change.
+// prepare sets the event's subject. It fails if the credential has a final status that the event
+// would not change.
 func (s *sender) prepare(ctx context.Context, which *credentialFlags, e *statuslog.Event) (err error) {
 	if which.identifier == "" {
 		handle, err := parseHandle(which.handle)
@@ -169,8 +171,8 @@ func errFinal(st api.AuthorityStatus) error {
 	)
 }
 
-// send appends events as one batch, or proposes them. The result is nil unless that has succeeded. It may come with an error of the
-// wait for replication.
+// send appends events as one batch, or proposes them. The result is nil unless that has succeeded.
+// It may come with an error of the wait for replication.
 func (s *sender) send(ctx context.Context, events []statuslog.Event, waitReplicated bool) (*pushedOutput, error) {
 	if !s.operator {
 		return s.pushSigned(ctx, events, waitReplicated)
@@ -229,7 +231,8 @@ func (s *sender) pushSigned(ctx context.Context, events []statuslog.Event, waitR
 	return &out, unreplicated
 }
 
-// pushUnsigned asks the cluster to sign events. The cluster fills in a zero effective time, so a repeated command makes the same request.
+// pushUnsigned asks the cluster to sign events. The cluster fills in a zero effective time, so a
+// repeated command makes the same request.
 func (s *sender) pushUnsigned(c *cobra.Command, events []statuslog.Event, waitReplicated bool) (err error) {
 	request := s.request(events)
 	var out pushedOutput

@@ -106,8 +106,8 @@ suspend (停用) lasts until reinstate. end (注销) takes a seal out of use in 
 	})
 }
 
-// withCertificates returns the loss of a seal followed by the revocations of its signers' certificates, once a person has confirmed them.
-// Nothing has verified the file that names them.
+// withCertificates returns the loss of a seal followed by the revocations of its signers'
+// certificates, once a person has confirmed them. Nothing has verified the file that names them.
 func withCertificates(c *cobra.Command, loss statuslog.Event, signers [][]byte, yes bool) ([]statuslog.Event, error) {
 	events := []statuslog.Event{loss}
 	for _, der := range signers {
@@ -179,8 +179,8 @@ func (f *sealFlags) resolve(c *cobra.Command) (seal credential.Seal, err error) 
 	return chosen[0], nil
 }
 
-// sealsIn returns the seals of a licence or of a seal file. Their Signers include the certificate that used them there, because a seal may
-// list only digests.
+// sealsIn returns the seals of a licence or of a seal file. Their Signers include the certificate
+// that used them there, because a seal may list only digests.
 func sealsIn(text string) ([]credential.Seal, error) {
 	if s, err := eseal.ParseSeal([]byte(text)); err == nil {
 		return []credential.Seal{{

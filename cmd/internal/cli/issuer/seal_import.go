@@ -53,7 +53,8 @@ func (s *sender) importSeals(c *cobra.Command, rows []authority.EndedSeal, yes b
 	return errors.Join(err, out.emit(c))
 }
 
-// newEndings returns the events of the rows that the log lacks, with their previews. It reports bad rows.
+// newEndings returns the events of the rows that the log lacks, with their previews. It reports bad
+// rows.
 func (s *sender) newEndings(
 	c *cobra.Command,
 	rows []authority.EndedSeal,

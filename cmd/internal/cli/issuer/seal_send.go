@@ -46,8 +46,9 @@ func (s *sender) preview(ctx context.Context, events []statuslog.Event) ([]api.E
 	return previews, err
 }
 
-// submit sends events as one batch, or proposes them if they need a second officer. It adds the result to out.
-// The cluster's requests need no outbox, because repeating an event about a seal or a file is harmless.
+// submit sends events as one batch, or proposes them if they need a second officer. It adds the
+// result to out. The cluster's requests need no outbox, because repeating an event about a seal or
+// a file is harmless.
 func (s *sender) submit(
 	ctx context.Context,
 	events []statuslog.Event,

@@ -40,7 +40,8 @@ type sender struct {
 
 const keyDirUsage = "the authority's key directory (default: the current directory, if it is one)"
 
-// keyDirFlag adds --dir to a command that also works without a key directory. The result returns the directory, or "" if there is none.
+// keyDirFlag adds --dir to a command that also works without a key directory. The result returns
+// the directory, or "" if there is none.
 func keyDirFlag(c *cobra.Command) func() string {
 	dir := c.Flags().String("dir", "", keyDirUsage)
 	return func() string {
@@ -52,7 +53,8 @@ func keyDirFlag(c *cobra.Command) func() string {
 	}
 }
 
-// withAuthority adds --dir and the flags of cli.WithNode. It runs action with a sender that has met the node and cannot sign yet.
+// withAuthority adds --dir and the flags of cli.WithNode. It runs action with a sender that has met
+// the node and cannot sign yet.
 func withAuthority(c *cobra.Command, action func(s *sender, args []string) error) *cobra.Command {
 	dir := keyDirFlag(c)
 	return cli.WithNode(cli.Changes(c), authorityToken, func(n *client.Client, token string, args []string) error {
@@ -100,10 +102,11 @@ func operatorFlag(c *cobra.Command) {
 	)
 }
 
-// meet finds the authority, and says for whom the command acts. It refuses a key directory and a token of different authorities.
+// meet finds the authority, and says for whom the command acts. It refuses a key directory and a
+// token of different authorities.
 //
-// With a key directory it does not need an answer: a change must reach the outbox while the node is down, and the node checks each
-// request's authority against the token.
+// With a key directory it does not need an answer: a change must reach the outbox while the node is
+// down, and the node checks each request's authority against the token.
 func (s *sender) meet(ctx context.Context) (err error) {
 	if s.dir != "" && s.authority == nil {
 		if s.authority, err = authority.Load(s.dir, keyfile.Protector{}); err != nil {
@@ -142,8 +145,8 @@ func (s *sender) meet(ctx context.Context) (err error) {
 	return nil
 }
 
-// chooseSigner lets the cluster sign if the trust list allows that and the authority has no key directory or no listed status key.
-// Otherwise it reads the passphrase of the directory's keys.
+// chooseSigner lets the cluster sign if the trust list allows that and the authority has no key
+// directory or no listed status key. Otherwise it reads the passphrase of the directory's keys.
 func (s *sender) chooseSigner(c *cobra.Command) error {
 	if s.dir == "" && !s.listed.Operated {
 		return fmt.Errorf(
@@ -176,7 +179,8 @@ func (s *sender) chooseSigner(c *cobra.Command) error {
 	return err
 }
 
-// loadKeys loads a key directory with the protector of its keys. It asks for no passphrase if dir is not one.
+// loadKeys loads a key directory with the protector of its keys. It asks for no passphrase if dir
+// is not one.
 func loadKeys(c *cobra.Command, dir string) (*authority.Authority, error) {
 	if _, err := authority.Load(dir, keyfile.Protector{}); err != nil {
 		return nil, err
@@ -224,7 +228,8 @@ func (s *sender) postBatch(ctx context.Context, signed []byte) (api.Receipt, err
 	return r, err
 }
 
-// postEvents is postUnsigned, and keeps the events for `issuer resend`. Like keep, it only warns if that fails.
+// postEvents is postUnsigned, and keeps the events for `issuer resend`. Like keep, it only warns if
+// that fails.
 func (s *sender) postEvents(ctx context.Context, key string, in api.Events) (api.Receipt, error) {
 	r, err := s.postUnsigned(ctx, key, in)
 	if err == nil && s.dir != "" {
@@ -248,7 +253,8 @@ func (s *sender) postUnsigned(ctx context.Context, key string, in api.Events) (a
 	return r, err
 }
 
-// keep checks and stores a receipt. It only warns of a failure, because the batch is in the log and must not be sent as a new one.
+// keep checks and stores a receipt. It only warns of a failure, because the batch is in the log and
+// must not be sent as a new one.
 func (s *sender) keep(ctx context.Context, r *api.Receipt, signed []byte) {
 	if s.dir == "" {
 		return
@@ -287,7 +293,8 @@ func (s *sender) reportRestored(done authority.Pushed) {
 	}
 }
 
-// Subject asks the node, which has the subject key, for the subject of an identifier. The key directory never stores identifiers.
+// Subject asks the node, which has the subject key, for the subject of an identifier. The key
+// directory never stores identifiers.
 func (s *sender) Subject(ctx context.Context, id string) (trust.Subject, error) {
 	status, err := s.lookUp(ctx, api.StatusRequest{Identifier: id})
 	return status.Subject, err

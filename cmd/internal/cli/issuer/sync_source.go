@@ -93,9 +93,10 @@ func (f *syncFlags) openSource(c *cobra.Command, a *authority.Authority) (closeS
 
 // makeState creates the state directory and names it.
 //
-// A table is compared with the rows that the directory remembers, so two sources in one directory would each seem to have lost the other's
-// licences. The default therefore lies beside the source's file, whatever the current directory is, and its name has a digest of the
-// authority and of detail, which is the rest of what identifies the source.
+// A table is compared with the rows that the directory remembers, so two sources in one directory
+// would each seem to have lost the other's licences. The default therefore lies beside the source's
+// file, whatever the current directory is, and its name has a digest of the authority and of
+// detail, which is the rest of what identifies the source.
 func (f *syncFlags) makeState(c *cobra.Command, a *authority.Authority, file, detail string) error {
 	sum := sm3.Sum(fmt.Appendf(nil, "%s %s %s", a.Province, a.Authority, detail))
 	f.Dir = cmp.Or(f.Dir, fmt.Sprintf("%s-%x%s", file, sum[:4], stateSuffix))

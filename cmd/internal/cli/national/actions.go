@@ -20,7 +20,8 @@ type action struct {
 // commonFlags suit every action.
 const commonFlags = "dir,node,offline"
 
-// choose runs the action that the first of args names. The action without a word runs if there are no args.
+// choose runs the action that the first of args names. The action without a word runs if there are
+// no args.
 func choose(c *cobra.Command, args []string, actions ...action) error {
 	for _, a := range actions {
 		if a.word == "" && len(args) == 0 {

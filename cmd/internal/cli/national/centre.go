@@ -13,7 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 )
 
-// A centre is the member of the central bodies, which lists the ministries. Without dir, none is founded.
+// A centre is the member of the central bodies, which lists the ministries. Without dir, none is
+// founded.
 type centre struct {
 	dir         string
 	hosts       []string

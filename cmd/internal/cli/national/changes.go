@@ -29,7 +29,8 @@ func showChanges(ws *workspace) action {
 	})}
 }
 
-// printChanges prints the warnings and then the history. The lines of an entry appear only for one member: those of 34 would fill screens.
+// printChanges prints the warnings and then the history. The lines of an entry appear only for one
+// member: those of 34 would fill screens.
 func printChanges(w i18n.Printer, all api.CountryChanges, oneMember bool) {
 	w.Printf("%s\n", say(w, all.Summary))
 	if len(all.Behind) > 0 {

@@ -21,7 +21,8 @@ type codeFlags struct {
 	shared  *bool
 }
 
-// setCode changes a province's grant if its argument is a member's code, and otherwise a ministry's code.
+// setCode changes a province's grant if its argument is a member's code, and otherwise a ministry's
+// code.
 func setCode(ws *workspace) action {
 	c := ws.c
 	o := codeFlags{c: c, pattern: cli.PatternFlags(c)}

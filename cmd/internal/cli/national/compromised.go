@@ -39,7 +39,8 @@ type compromisedOutput struct {
 	Compromised *national.Compromise `json:"compromised"`
 }
 
-// minHeadPrefix is the number of digits that identify a head. A thief can find a head that shares fewer with an honest one.
+// minHeadPrefix is the number of digits that identify a head. A thief can find a head that shares
+// fewer with an honest one.
 const minHeadPrefix = 16
 
 func nationalCompromised() *cobra.Command {
@@ -139,8 +140,8 @@ func markCompromised(c *cobra.Command, f *coordinator.Coordinator, last *head.Do
 	)
 }
 
-// pastHeads returns the heads that a node remembers of a province's epoch, oldest first. It omits heads that do not verify, because a
-// thief's head may name any national list.
+// pastHeads returns the heads that a node remembers of a province's epoch, oldest first. It omits
+// heads that do not verify, because a thief's head may name any national list.
 func pastHeads(
 	ctx context.Context,
 	newest *national.Document,

@@ -84,7 +84,8 @@ func parseCRL(file []byte) (*certs.CRL, error) {
 	return certs.ParseCRL(der)
 }
 
-// underRevoked returns the anchors of d with a certificate in their path that n revokes. n must have the province.
+// underRevoked returns the anchors of d with a certificate in their path that n revokes. n must
+// have the province.
 func underRevoked(d *list.Document, n *national.Document, now trust.Time) []*list.Anchored {
 	entry, _ := n.Province(d.Province)
 	e := list.Evaluate(d, entry, n.Roots)

@@ -102,7 +102,8 @@ func nationalNewEpoch() *cobra.Command {
 	})
 }
 
-// nodesOfOthers returns the addresses of --node, or else the first node of each admitted member that is not excepted.
+// nodesOfOthers returns the addresses of --node, or else the first node of each admitted member
+// that is not excepted.
 func (w *workspace) nodesOfOthers(except []string) (nodes []string) {
 	if w.typed("node") || w.offline {
 		return strings.Fields(strings.ReplaceAll(w.node, ",", " "))
@@ -123,8 +124,9 @@ type heldLog struct {
 	Log  national.LogState `json:"log"`
 }
 
-// heldLogs asks the nodes for the province's log. A published batch may exist in only one other province, so it refuses unless each
-// admitted province with a cluster is among the nodes or in without.
+// heldLogs asks the nodes for the province's log. A published batch may exist in only one other
+// province, so it refuses unless each admitted province with a cluster is among the nodes or in
+// without.
 func heldLogs(
 	ctx context.Context,
 	f *coordinator.Coordinator,

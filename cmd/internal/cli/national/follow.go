@@ -17,7 +17,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// withAddresses returns members with the HTTP interfaces of draft, because a province changes its own before a list says so.
+// withAddresses returns members with the HTTP interfaces of draft, because a province changes its
+// own before a list says so.
 func withAddresses(members, draft []national.Province) []national.Province {
 	members = slices.Clone(members)
 	for _, d := range draft {
@@ -29,7 +30,8 @@ func withAddresses(members, draft []national.Province) []national.Province {
 	return members
 }
 
-// catchUp chooses the node and follows it. A newer list may suspend that node's province, so it then chooses again.
+// catchUp chooses the node and follows it. A newer list may suspend that node's province, so it
+// then chooses again.
 func (w *workspace) catchUp() error {
 	for {
 		last := w.f.Last()
@@ -53,8 +55,9 @@ func (w *workspace) catchUp() error {
 	}
 }
 
-// follow records in the coordinator's directory what the node has seen: newer lists, and signatures on the next one. It notes a failure
-// instead of returning it, because no node must be able to stop the coordinator's work.
+// follow records in the coordinator's directory what the node has seen: newer lists, and signatures
+// on the next one. It notes a failure instead of returning it, because no node must be able to stop
+// the coordinator's work.
 func (w *workspace) follow() {
 	if !w.probe() || w.inForce == nil || (w.f.Last() != nil && w.inForce.Sequence < w.f.Last().Sequence) {
 		return
@@ -91,7 +94,8 @@ func (w *workspace) fetch(f *coordinator.Coordinator, n source) error {
 	return err
 }
 
-// mergeWaiting takes the node's signatures on the list that f has handed out, which others may sign as a file.
+// mergeWaiting takes the node's signatures on the list that f has handed out, which others may sign
+// as a file.
 func mergeWaiting(f *coordinator.Coordinator, n source) error {
 	if f.Expected() == nil {
 		return nil
@@ -127,7 +131,8 @@ func (s source) List(number uint64) (*national.Document, error) {
 	return national.Read(raw)
 }
 
-// maxDrafts is the most that an honest node has: two for each of the nine keys of a list and the nine of its successor.
+// maxDrafts is the most that an honest node has: two for each of the nine keys of a list and the
+// nine of its successor.
 const maxDrafts = 36
 
 func (s source) Drafts() ([][]byte, error) {

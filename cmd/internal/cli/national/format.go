@@ -58,7 +58,8 @@ func setFormat(ws *workspace) action {
 	})}
 }
 
-// behindFormat returns the provinces that are not known to read a version. It fails unless all of them are in leave.
+// behindFormat returns the provinces that are not known to read a version. It fails unless all of
+// them are in leave.
 func behindFormat(state *api.FederationState, version uint64, leave []string) (behind []trust.Province, err error) {
 	var unnamed []string
 	for i := range state.Provinces {

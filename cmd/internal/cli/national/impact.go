@@ -29,7 +29,8 @@ type unknownProvince struct {
 	Why      string         `json:"why"`
 }
 
-// impactAt applies affected to the trust list that a node has of each published province. node may be empty.
+// impactAt applies affected to the trust list that a node has of each published province. node may
+// be empty.
 func impactAt(
 	ctx context.Context,
 	f *coordinator.Coordinator,

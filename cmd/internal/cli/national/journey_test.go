@@ -119,7 +119,8 @@ func (n *fakeNode) serveDrafts(w http.ResponseWriter, r *http.Request, posted []
 	_ = json.NewEncoder(w).Encode(api.NationalDrafts{InForce: n.last().Sequence, Drafts: waiting})
 }
 
-// A country has the directories of three signers and the coordinator, who has admitted 310000 and its node with a private CA.
+// A country has the directories of three signers and the coordinator, who has admitted 310000 and
+// its node with a private CA.
 type country struct {
 	*testing.T
 	dir  string
@@ -223,7 +224,8 @@ func (c *country) wantInForce(number uint64, members int) {
 	})
 }
 
-// The province delivers list 1. Nobody returns it to the coordinator, and nobody names a node or its CA.
+// The province delivers list 1. Nobody returns it to the coordinator, and nobody names a node or
+// its CA.
 func TestCoordinatorsJourney(t *testing.T) {
 	c := found(t)
 	c.signAsFile()
@@ -274,7 +276,8 @@ func TestOfflineWorkMakesNoRival(t *testing.T) {
 
 	c.run(cli.ExitRefused, "centre", "sign ../zhao/national.json")
 
-	// Wang signs list 2 offline. The node comes up without a list, and Li's signature joins Wang's there.
+	// Wang signs list 2 offline. The node comes up without a list, and Li's signature joins Wang's
+	// there.
 	c.carry("centre/national.json", "wang/national.json")
 	c.run(0, "wang", "sign national.json")
 	c.node.with(func() { c.node.down = false })
@@ -296,7 +299,8 @@ func TestDiscardedListStaysOut(t *testing.T) {
 	c.run(cli.ExitRefused, "centre", "admit 330000.json")
 }
 
-// With one of two keys, no signer's memory prevents two lists, so a list leaves the directory only when it is frozen.
+// With one of two keys, no signer's memory prevents two lists, so a list leaves the directory only
+// when it is frozen.
 func TestMinorityFreezesFirst(t *testing.T) {
 	c := found(t)
 	c.run(0, "few", "init x --threshold 1 ../centre/wang.json ../centre/li.json")

@@ -130,8 +130,8 @@ func lastHead(
 	return last, nil
 }
 
-// checkSuspended rejects a node that may still accept heads of the province. The withdrawal must name a head that is still the last one
-// when the list is signed, days later.
+// checkSuspended rejects a node that may still accept heads of the province. The withdrawal must
+// name a head that is still the last one when the list is signed, days later.
 func checkSuspended(ctx context.Context, node string, code trust.Province) error {
 	state, err := cli.NodeState(ctx, node)
 	if err != nil {

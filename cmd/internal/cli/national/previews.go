@@ -77,7 +77,8 @@ func (r *relay) previews(s *signer.Session, plan []signer.Step, own *ownDraft) (
 	return previews, nil
 }
 
-// doubtPins asks the node whether a newly pinned head comes after a change that looks wrong. That is only advice, so an error is ignored.
+// doubtPins asks the node whether a newly pinned head comes after a change that looks wrong. That
+// is only advice, so an error is ignored.
 func (r *relay) doubtPins(step signer.Step) (doubts []phrase.Text) {
 	for _, p := range step.List.Provinces {
 		was, listed := step.Before.Province(p.Code)

@@ -29,8 +29,9 @@ type publishedNode struct {
 	Error  string `json:"error,omitzero"`
 }
 
-// conclude prints the state of the list d in file, and first sends it to the nodes if it is complete. One node is enough, because the
-// others fetch it from there. If the remembered node fails, a step remains: the file can still reach the provinces.
+// conclude prints the state of the list d in file, and first sends it to the nodes if it is
+// complete. One node is enough, because the others fetch it from there. If the remembered node
+// fails, a step remains: the file can still reach the provinces.
 func (w *workspace) conclude(d *national.Document, file string, p *signing.Progress, changes []phrase.Text) error {
 	out := signOutput{Progress: *p, NextUpdate: d.NextUpdate, Changes: changes, File: file}
 	var failed error
@@ -95,7 +96,8 @@ func (w *workspace) checkHasDraft(d *national.Document) error {
 	)
 }
 
-// send gives a node the complete list d, and reports whether the node had it before. The coordinator's directory then counts it as published.
+// send gives a node the complete list d, and reports whether the node had it before. The
+// coordinator's directory then counts it as published.
 func (w *workspace) send(address string, d *national.Document) (before bool, err error) {
 	cli.SayNode(w.c, address)
 	before, err = cli.CallNode(address, func(n *client.Client) (bool, error) { return w.sendChain(n, d) })
@@ -106,7 +108,8 @@ func (w *workspace) send(address string, d *national.Document) (before bool, err
 	return before, err
 }
 
-// sendChain sends each list after the node's current one, or from its pinned one, up to newest. Only the coordinator has the earlier ones.
+// sendChain sends each list after the node's current one, or from its pinned one, up to newest.
+// Only the coordinator has the earlier ones.
 func (w *workspace) sendChain(n *client.Client, newest *national.Document) (before bool, err error) {
 	state, err := n.Node(w.c.Context())
 	if err != nil {

@@ -59,7 +59,8 @@ func emergencyFlags(c *cobra.Command) *relay {
 	return r
 }
 
-// signsAtOnce reports whether an emergency is signed now. Otherwise it goes into the coordinator's draft.
+// signsAtOnce reports whether an emergency is signed now. Otherwise it goes into the coordinator's
+// draft.
 func (r *relay) signsAtOnce() bool { return r.flags.Key != "" || !coordinator.IsDirectory(*r.dir) }
 
 // isDiscarded implements signer.Discarded.
@@ -141,7 +142,8 @@ func (r *relay) start(s *signer.Session, d *national.Document, own *ownDraft) er
 	return r.sign(s, d, own)
 }
 
-// emergency signs a list with the change m. It signs or voids the list of another signer only if told to.
+// emergency signs a list with the change m. It signs or voids the list of another signer only if
+// told to.
 func (r *relay) emergency(s *signer.Session, m coordinator.Emergency) (err error) {
 	base := s.Base()
 	now := cli.Now()
@@ -286,7 +288,8 @@ func (r *relay) sign(s *signer.Session, d *national.Document, own *ownDraft) err
 	return r.checkHasDraft(d)
 }
 
-// keepInForce stores a list that has taken effect in the coordinator's or the signer's directory, and returns its file or "".
+// keepInForce stores a list that has taken effect in the coordinator's or the signer's directory,
+// and returns its file or "".
 func (r *relay) keepInForce(d *national.Document) (string, error) {
 	if r.f != nil {
 		r.inForce = d

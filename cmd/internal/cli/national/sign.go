@@ -85,7 +85,8 @@ Without a key there, the command writes the next list to national.json, even if 
 	})
 }
 
-// throughNode reports whether the list with a number is signed through the node. A node on the command line is used if it can be at all.
+// throughNode reports whether the list with a number is signed through the node. A node on the
+// command line is used if it can be at all.
 func (r *relay) throughNode(number uint64) bool {
 	if number == 1 || r.typed("node") {
 		return number > 1
@@ -155,7 +156,8 @@ func (r *relay) signFile(file, beforeFile string) error {
 	return r.conclude(d, file, p, preview.Changes)
 }
 
-// predecessor returns the list that d follows, from a file, the key's memory or the node. It returns nil if none has it.
+// predecessor returns the list that d follows, from a file, the key's memory or the node. It
+// returns nil if none has it.
 func (r *relay) predecessor(d *national.Document, file string) (*national.Document, error) {
 	if file != "" {
 		return keydir.Parse(file, national.Read)
@@ -181,7 +183,8 @@ func (r *relay) approve(preview *signing.Preview) (keyfile.Protector, error) {
 	return r.flags.Approve(r.c)
 }
 
-// signInDirectory takes the next step with the coordinator's list. file is empty, or has a copy to take back and to keep up to date.
+// signInDirectory takes the next step with the coordinator's list. file is empty, or has a copy to
+// take back and to keep up to date.
 func (r *relay) signInDirectory(f *coordinator.Coordinator, file string) error {
 	cli.SayDir(r.c, *r.dir)
 	now := cli.Now()
@@ -286,7 +289,8 @@ func (r *relay) signInDirectory(f *coordinator.Coordinator, file string) error {
 	return r.conclude(d, f.NewestFile(), p, preview.Changes)
 }
 
-// catchUpNode gives the node the published lists that it lacks, because it takes signatures only for the list after its own.
+// catchUpNode gives the node the published lists that it lacks, because it takes signatures only
+// for the list after its own.
 func (r *relay) catchUpNode(f *coordinator.Coordinator) (err error) {
 	if last := f.Last(); last != nil && r.probe() && (r.inForce == nil || r.inForce.Sequence < last.Sequence) {
 		if _, r.failure = r.send(r.first(), last); r.failure == nil {
@@ -301,7 +305,8 @@ func (r *relay) catchUpNode(f *coordinator.Coordinator) (err error) {
 	return nil
 }
 
-// prepare writes the next list for signers elsewhere. A recent list needs no successor that only changes its dates.
+// prepare writes the next list for signers elsewhere. A recent list needs no successor that only
+// changes its dates.
 func (r *relay) prepare(f *coordinator.Coordinator, now trust.Time, days int) error {
 	_, err := f.Pending()
 	if err != nil && r.given == nil && !f.Changed() && coordinator.IsRecent(f.Last(), now) && !r.typed("days") {

@@ -11,17 +11,19 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// spreadWithin is how long the last signer waits for another province. One that gets a list signs a head that names it within a second.
+// spreadWithin is how long the last signer waits for another province. One that gets a list signs a
+// head that names it within a second.
 const spreadWithin = 5 * time.Second
 
-// A spread says whether a list in force would survive the loss of the node's cluster. It rests on the node's word.
+// A spread says whether a list in force would survive the loss of the node's cluster. It rests on
+// the node's word.
 type spread struct {
 	AlsoAt   trust.Province `json:"alsoAt,omitzero"`   // another province whose head names the list
 	OnlyHere bool           `json:"onlyHere,omitzero"` // there may be other provinces, and none is known to have it
 }
 
-// awaitSpread waits until the head of another admitted province names the national list with a number, or a later one. It returns zero if
-// no other province publishes.
+// awaitSpread waits until the head of another admitted province names the national list with a
+// number, or a later one. It returns zero if no other province publishes.
 func awaitSpread(ctx context.Context, country func() (api.Country, error), number uint64) spread {
 	for start := time.Now(); ; {
 		state, err := country()

@@ -154,7 +154,8 @@ func typeRemove(ws *workspace) action {
 	})}
 }
 
-// checkUnused returns a refusal unless nobody would miss a published type. It trusts the node, which can at worst cost the type its name.
+// checkUnused returns a refusal unless nobody would miss a published type. It trusts the node,
+// which can at worst cost the type its name.
 func checkUnused(ctx context.Context, node string, t national.CredentialType) error {
 	if t.Sensitive {
 		return trust.Refuse(

@@ -29,7 +29,8 @@ var coordinatorDir = cli.KeyDir[*coordinator.Coordinator]{
 	Load:  coordinator.Load,
 }
 
-// probeTimeout bounds the first request to a node, so that one that is unreachable delays offline work only briefly.
+// probeTimeout bounds the first request to a node, so that one that is unreachable delays offline
+// work only briefly.
 const probeTimeout = 5 * time.Second
 
 // A workspace is the directory and the node with which a command works.
@@ -67,7 +68,8 @@ func workspaceFlags(c *cobra.Command) *workspace {
 // typed reports whether the command line has a flag.
 func (w *workspace) typed(flag string) bool { return w.c.Flags().Changed(flag) }
 
-// first returns the first of the node's addresses. Drafts stay at one node, so a signer must not fail over to another.
+// first returns the first of the node's addresses. Drafts stay at one node, so a signer must not
+// fail over to another.
 func (w *workspace) first() string {
 	address, _, _ := strings.Cut(w.node, ",")
 	return address
@@ -88,8 +90,8 @@ func (w *workspace) needNode() error {
 	return nil
 }
 
-// open chooses the node and calls action. In a coordinator's directory it holds the lock, first takes back what was signed elsewhere, and
-// afterwards brings national.json up to date.
+// open chooses the node and calls action. In a coordinator's directory it holds the lock, first
+// takes back what was signed elsewhere, and afterwards brings national.json up to date.
 func (w *workspace) open(action func() error) error {
 	if !coordinator.IsDirectory(*w.dir) {
 		if err := w.chooseNode(w.signersMembers()); err != nil {
@@ -137,7 +139,8 @@ func (w *workspace) inDirectory(action func(*coordinator.Coordinator) error) err
 	return w.open(func() error { return action(w.f) })
 }
 
-// edit is inDirectory for an action that changes the draft. A fully signed list may be at a node, so the change goes into the next one.
+// edit is inDirectory for an action that changes the draft. A fully signed list may be at a node,
+// so the change goes into the next one.
 func (w *workspace) edit(action func(*coordinator.Coordinator) error) error {
 	return w.inDirectory(func(f *coordinator.Coordinator) error {
 		cli.SayDir(w.c, *w.dir)
@@ -162,7 +165,8 @@ func (w *workspace) edit(action func(*coordinator.Coordinator) error) error {
 	})
 }
 
-// editWithKeys is like edit. It asks for the passphrase only if needed reports that the action uses a key.
+// editWithKeys is like edit. It asks for the passphrase only if needed reports that the action uses
+// a key.
 func (w *workspace) editWithKeys(
 	needed func(*coordinator.Coordinator) bool,
 	action func(*coordinator.Coordinator, keyfile.Protector) error,
@@ -215,7 +219,8 @@ func (w *workspace) remembered() []*national.Document {
 	return signer.Known(key)
 }
 
-// signersMembers returns the members in the newest list that the signer's key remembers, or else in a list at hand.
+// signersMembers returns the members in the newest list that the signer's key remembers, or else in
+// a list at hand.
 func (w *workspace) signersMembers() []national.Province {
 	if known := w.remembered(); len(known) > 0 {
 		return slices.MaxFunc(known, func(a, b *national.Document) int {
@@ -234,8 +239,9 @@ func (w *workspace) signersMembers() []national.Province {
 	return nil
 }
 
-// chooseNode makes each member's CA trusted for that member's addresses. Unless the user has named a node, it takes the first node of the
-// oldest admitted member. All signers thereby choose the same one, and a later admission does not change it.
+// chooseNode makes each member's CA trusted for that member's addresses. Unless the user has named
+// a node, it takes the first node of the oldest admitted member. All signers thereby choose the
+// same one, and a later admission does not change it.
 func (w *workspace) chooseNode(members []national.Province) error {
 	w.members = members
 	var profiles []*profile.Profile

@@ -95,7 +95,8 @@ func doctorTargets(c *cobra.Command, file string) (all []doctor.Options, _ error
 		}
 	}
 
-	// Root would miss files that the node's user cannot read. The doctor itself reports a configuration that cannot be loaded.
+	// Root would miss files that the node's user cannot read. The doctor itself reports a
+	// configuration that cannot be loaded.
 	cfg, err := config.Load(file)
 	if err == nil && cfg.Dir == config.InstallDir && !named && cli.PassphraseFile(c) == "" {
 		if err := keydir.BecomeOwner(cfg.DataDir); err != nil {

@@ -100,7 +100,8 @@ With another --dir it only writes the files, for a trial or a container.`
 			err = unit.setUp(&out, keys, !*noStart)
 		}
 
-		// The files are in place even if the service failed, and only this run can report the edited ones.
+		// The files are in place even if the service failed, and only this run can report the
+		// edited ones.
 		return cmp.Or(cli.Emit(c, out, func(w i18n.Printer) { out.print(w, unit != nil, err == nil) }), err)
 	})
 }
@@ -116,8 +117,8 @@ func parseOwner(text string) (*bundle.Owner, error) {
 	return &bundle.Owner{UID: int(uid), GID: int(gid)}, nil
 }
 
-// checkBundle opens all files of a staged bundle, and leaves in cfg.Keys the passphrase and the key server that did so. An update uses
-// the passphrase that the machine already has, unless that fails.
+// checkBundle opens all files of a staged bundle, and leaves in cfg.Keys the passphrase and the key
+// server that did so. An update uses the passphrase that the machine already has, unless that fails.
 func checkBundle(c *cobra.Command, b *bundle.Bundle, cfg *config.Config, update bool) (err error) {
 	has := map[keyfile.Protection]bool{}
 	for _, content := range b.Files {

@@ -102,8 +102,8 @@ and encryption need a configuration, which replaces the other flags.`
 	})
 }
 
-// runSettings returns the configuration of the flags, or else that of a file. A mirror gets the memory limit of its cgroup first, because
-// its defaults depend on it.
+// runSettings returns the configuration of the flags, or else that of a file. A mirror gets the
+// memory limit of its cgroup first, because its defaults depend on it.
 func runSettings(file, dir string, flags flagMirror) (*config.Config, error) {
 	if flags.given() {
 		limit.FitCgroup()
@@ -148,7 +148,8 @@ func serve(c *cobra.Command, cfg *config.Config, hangup <-chan os.Signal, level 
 	return withLostFile(cfg, node.Run(ctx, cfg, log, changes))
 }
 
-// withLostFile adds the remedy if err is about a missing file of the node's bundle. Its name is fixed, so there is no path to correct.
+// withLostFile adds the remedy if err is about a missing file of the node's bundle. Its name is
+// fixed, so there is no path to correct.
 func withLostFile(cfg *config.Config, err error) error {
 	lost, ok := errors.AsType[*fs.PathError](err)
 	if ok &&
@@ -190,7 +191,8 @@ func checkNode(c *cobra.Command, cfg *config.Config) error {
 	})
 }
 
-// reload rereads the configuration on each signal until ctx is done. It logs and ignores an invalid configuration.
+// reload rereads the configuration on each signal until ctx is done. It logs and ignores an invalid
+// configuration.
 func reload(
 	ctx context.Context,
 	file string,

@@ -105,10 +105,12 @@ func fitsUnit(values ...string) error {
 	return nil
 }
 
-// setUp makes the service fit an installation, and notes in out what it has done. keys has what opened the bundle.
+// setUp makes the service fit an installation, and notes in out what it has done. keys has what
+// opened the bundle.
 func (s *service) setUp(out *installOutput, keys config.Keys, start bool) (err error) {
 	if keys.Passphrase != nil {
-		// Opening tests the encrypted file, and serves the commands for a stopped node before the first start.
+		// Opening tests the encrypted file, and serves the commands for a stopped node before the
+		// first start.
 		if err = s.run(keys.Passphrase, passphraseTool, "encrypt", "node"); err == nil {
 			err = s.run(nil, passphraseTool, "open", "node")
 		}
@@ -166,7 +168,8 @@ func dropInText(out *installOutput, keys config.Keys) string {
 		lines = append(lines, "Environment="+keyfile.KeyServerVariable+"="+keys.Server)
 	}
 
-	// it sizes its caches by the limit, and after a full disk a restart answers from the data that is there
+	// it sizes its caches by the limit, and after a full disk a restart answers from the data that
+	// is there
 	if out.Mirror {
 		lines = append(lines, "MemoryMax=512M", "RestartPreventExitStatus=",
 			"RestartPreventExitStatus="+fmt.Sprint(consensus.ExitStorage, consensus.ExitState, consensus.ExitNewer))

@@ -207,8 +207,9 @@ func sourceOf(local bool, source string) phrase.Text {
 	return phrase.New("…%s", source[max(0, len(source)-5):])
 }
 
-// pollNodes calls ask for each node. It repeats the call every 100 ms until ask reports done or wait has elapsed for all nodes together.
-// It returns each node's last result and the first of their errors.
+// pollNodes calls ask for each node. It repeats the call every 100 ms until ask reports done or
+// wait has elapsed for all nodes together. It returns each node's last result and the first of
+// their errors.
 func pollNodes[T any](
 	ctx context.Context,
 	nodes []string,
@@ -253,7 +254,8 @@ type nodeReady struct {
 	Error   string   `json:"error,omitzero"`  // the node did not respond
 }
 
-// showReady prints each node's readiness checks. It succeeds only if all nodes are ready, so it can serve as a health check.
+// showReady prints each node's readiness checks. It succeeds only if all nodes are ready, so it can
+// serve as a health check.
 func showReady(c *cobra.Command, nodes []string, wait time.Duration) error {
 	all, failed := pollNodes(c.Context(), nodes, wait, askReady)
 	err := cli.Emit(c, readyOutput{all}, func(w i18n.Printer) {

@@ -13,7 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-// records shows how one node keeps its records. With --wait it follows their move until PostgreSQL has them.
+// records shows how one node keeps its records. With --wait it follows their move until PostgreSQL
+// has them.
 func (q *statusQuery) records(n *client.Client) error {
 	token, err := q.token()
 	if err != nil {

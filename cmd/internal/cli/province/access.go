@@ -22,7 +22,8 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-// principalFlags adds the flags that describe a new entry of access.yaml, and returns the function that reads them.
+// principalFlags adds the flags that describe a new entry of access.yaml, and returns the function
+// that reads them.
 func principalFlags(c *cobra.Command) func() (access.Principal, error) {
 	var who access.Principal
 	var operator, holders, requester bool
@@ -167,8 +168,8 @@ func enrolFile(p *province.Province, who access.Principal, file string) (string,
 	return certificate.Digest().String(), p.Enrol(who, certificate)
 }
 
-// withDirOrProfile adds --dir and the flags for nodes. It runs action with the key directory, or with a nil p if there is none. It does
-// not lock the directory, which an officer at a prompt may hold.
+// withDirOrProfile adds --dir and the flags for nodes. It runs action with the key directory, or with a
+// nil p if there is none. It does not lock the directory, which an officer at a prompt may hold.
 func withDirOrProfile(
 	c *cobra.Command,
 	action func(p *province.Province, flags *nodeFlags, args []string) error,
@@ -272,7 +273,8 @@ func provinceAccessList() *cobra.Command {
 	return c
 }
 
-// accessEntries returns the entries of the draft and those in force. If the nodes do not tell, it compares with the newest signed settings.
+// accessEntries returns the entries of the draft and those in force. If the nodes do not tell, it
+// compares with the newest signed settings.
 func accessEntries(c *cobra.Command, p *province.Province, flags *nodeFlags) (entries []accessEntry, err error) {
 	var draft []access.Principal
 	var last *settings.Signed
@@ -322,7 +324,8 @@ func accessEntries(c *cobra.Command, p *province.Province, flags *nodeFlags) (en
 	return entries, nil
 }
 
-// settingsInForce returns the settings and removals of a node. It needs no token if the node has just last.
+// settingsInForce returns the settings and removals of a node. It needs no token if the node has
+// just last.
 func settingsInForce(
 	c *cobra.Command,
 	p *province.Province,

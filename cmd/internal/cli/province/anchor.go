@@ -158,7 +158,8 @@ func provinceAnchorChange() *cobra.Command {
 	})
 }
 
-// statusFlags adds the flags that change an anchor's status. The returned function gives the change, whose Status is empty without them.
+// statusFlags adds the flags that change an anchor's status. The returned function gives the
+// change, whose Status is empty without them.
 func statusFlags(c *cobra.Command) func() (province.AnchorChange, error) {
 	var change province.AnchorChange
 	withdraw := c.Flags().Bool("withdraw", false, "withdraw the anchor; earlier credentials keep their verdicts")
@@ -227,7 +228,8 @@ func roleFlag(c *cobra.Command, roles *[]list.Role) {
 	)
 }
 
-// intervalFlag adds --interval, an authority's heartbeat interval. Without the flag, *seconds stays nil.
+// intervalFlag adds --interval, an authority's heartbeat interval. Without the flag, *seconds stays
+// nil.
 func intervalFlag(c *cobra.Command, seconds **uint32) {
 	cli.ParsedFlag(
 		c,

@@ -104,7 +104,8 @@ func printNational(w i18n.Printer, n dryrun.NationalName) {
 		n.Sequence, n.Issued)
 }
 
-// writeKeeping writes a file. If it replaces other content, which a person may have edited, it returns its new name.
+// writeKeeping writes a file. If it replaces other content, which a person may have edited, it
+// returns its new name.
 func writeKeeping(path string, content []byte) (earlier string, err error) {
 	if old, err := keydir.Read(path); err == nil && !bytes.Equal(old, content) {
 		dir, name := filepath.Split(path)
@@ -165,7 +166,8 @@ func provinceAnchorList() *cobra.Command {
 	})
 }
 
-// describeAnchor returns the name of an anchor, and whatever distinguishes it from an issuer in good order.
+// describeAnchor returns the name of an anchor, and whatever distinguishes it from an issuer in
+// good order.
 func describeAnchor(a *province.ListedAnchor, now trust.Time) phrase.Text {
 	parts := []phrase.Text{phrase.New("%s", a.Name)}
 	for _, role := range a.Roles {

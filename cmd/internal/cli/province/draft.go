@@ -116,8 +116,9 @@ func provinceDiscard() *cobra.Command {
 	})
 }
 
-// checkNeverPublished refuses if a node has the list that would be dropped, whose number would then be signed twice. Where no node
-// answers, as on a machine without a network, the operator's statement stands.
+// checkNeverPublished refuses if a node has the list that would be dropped, whose number would then
+// be signed twice. Where no node answers, as on a machine without a network, the operator's
+// statement stands.
 func checkNeverPublished(c *cobra.Command, p *province.Province, flags *nodeFlags) error {
 	nodes, err := flags.open(c, p)
 	if err != nil {
@@ -164,7 +165,8 @@ type restoreOutput struct {
 	Settings uint64       `json:"settings,omitzero"` // likewise
 }
 
-// restoreDraft resets those parts of the directory that are behind the nodes, or that a compromise has made void.
+// restoreDraft resets those parts of the directory that are behind the nodes, or that a compromise
+// has made void.
 func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags) error {
 	nodes, err := flags.open(c, p)
 	if err != nil {

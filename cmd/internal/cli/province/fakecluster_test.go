@@ -38,8 +38,8 @@ const (
 	licence    = "11100000000013338W011"
 )
 
-// A fakeCluster is two nodes that share their lists and removals, and check lists as nodes do. Each has its own settings.
-// The key directory sh is in the current directory.
+// A fakeCluster is two nodes that share their lists and removals, and check lists as nodes do. Each
+// has its own settings. The key directory sh is in the current directory.
 type fakeCluster struct {
 	t           *testing.T
 	coordinator *founding.Coordinator
@@ -58,7 +58,8 @@ type fakeCluster struct {
 	mirrors  []api.SettingsPeer
 }
 
-// newCluster founds a province with two list keys, lists the authority police, and gives the environment an operator's token.
+// newCluster founds a province with two list keys, lists the authority police, and gives the
+// environment an operator's token.
 func newCluster(t *testing.T, threshold int) *fakeCluster {
 	t.Chdir(t.TempDir())
 	protector := keyfile.Protector{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}

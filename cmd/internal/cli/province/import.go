@@ -143,7 +143,8 @@ func provinceAnchorImport() *cobra.Command {
 	})
 }
 
-// request certifies and lists the key in an issuer.json. Without a grant it adds the request's status key to its listed anchor.
+// request certifies and lists the key in an issuer.json. Without a grant it adds the request's
+// status key to its listed anchor.
 func (i *anchorImport) request(c *cobra.Command, p *province.Province, file []byte) error {
 	r, _, err := authority.ReadRequest(file)
 	if err != nil {
@@ -189,7 +190,8 @@ func (i *anchorImport) request(c *cobra.Command, p *province.Province, file []by
 
 var errDigest = errors.New("--digest is for the next status key of a listed anchor; omit it for a new anchor")
 
-// certificate lists a certificate from a licensed CA, with the terms of the flags or of the anchor that it renews.
+// certificate lists a certificate from a licensed CA, with the terms of the flags or of the anchor
+// that it renews.
 func (i *anchorImport) certificate(c *cobra.Command, p *province.Province, file []byte) (err error) {
 	var results []province.Imported
 	switch given := firstGiven(c, slices.Concat(i.grant, i.certified)); {
@@ -221,7 +223,8 @@ func (i *anchorImport) certificate(c *cobra.Command, p *province.Province, file 
 	return emitImported(c, p, results)
 }
 
-// emitImported prints an imported anchor, after its warnings, its CAs and the addresses that nodes will call.
+// emitImported prints an imported anchor, after its warnings, its CAs and the addresses that nodes
+// will call.
 func emitImported(c *cobra.Command, p *province.Province, results []province.Imported) error {
 	for n, r := range results {
 		printWarnings(cli.Stderr(c), &r)

@@ -8,7 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// neededAtOnce returns the keys that a node must have as soon as d is in force, as api.NodeState.Keys names them. d may be nil.
+// neededAtOnce returns the keys that a node must have as soon as d is in force, as
+// api.NodeState.Keys names them. d may be nil.
 func neededAtOnce(d *list.Document) (keys []trust.Digest) {
 	if d != nil && !d.SubjectKeyDigest.IsZero() {
 		keys = append(keys, d.SubjectKeyDigest)
@@ -44,7 +45,8 @@ func (s *targets) lacking(keys ...trust.Digest) string {
 	return ""
 }
 
-// checkInstalled refuses a list that puts a key into force which a node lacks, because that node would stop answering.
+// checkInstalled refuses a list that puts a key into force which a node lacks, because that node
+// would stop answering.
 func (b *publication) checkInstalled(d *list.Document) error {
 	if node := b.nodes.lacking(newKeys(b.inForce, d)...); node != "" && !b.beforeInstall {
 		return trust.Refuse(

@@ -168,7 +168,8 @@ func keyRotate() *cobra.Command {
 	)
 }
 
-// shortID abbreviates a key id to its start, and a peer id to its end, because all of those start alike.
+// shortID abbreviates a key id to its start, and a peer id to its end, because all of those start
+// alike.
 func shortID(id string) string {
 	if d, err := trust.ParseDigest(id); err == nil {
 		return d.Short()

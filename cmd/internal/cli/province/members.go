@@ -16,12 +16,14 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// errNoCluster is returned when no node with a leader answers, so that only the key directory can change.
+// errNoCluster is returned when no node with a leader answers, so that only the key directory can
+// change.
 var errNoCluster = errors.New(
 	"no node of the cluster answers with a leader; check them with `hutong doctor`, then repeat the command",
 )
 
-// members changes the members of a running cluster through one of its nodes. Each change can be repeated.
+// members changes the members of a running cluster through one of its nodes. Each change can be
+// repeated.
 type members struct {
 	c       *cobra.Command
 	client  *client.Client
@@ -29,8 +31,8 @@ type members struct {
 	current []api.ClusterNode
 }
 
-// A clusterCall calls change with the first node that knows a leader. It returns errNoCluster if there is none. own is the province of the
-// key directory, if there is one.
+// A clusterCall calls change with the first node that knows a leader. It returns errNoCluster if
+// there is none. own is the province of the key directory, if there is one.
 type clusterCall func(own trust.Province, change func(*members) error) error
 
 // clusterFlags adds --node and --token-file.
@@ -115,7 +117,8 @@ func (m *members) move(id, address string) error {
 	return m.client.ChangeMember(m.c.Context(), m.token, "move", api.MemberChange{ID: id, Address: address})
 }
 
-// remove removes a node. If known says that the id is right, a node that is no member counts as removed.
+// remove removes a node. If known says that the id is right, a node that is no member counts as
+// removed.
 func (m *members) remove(in api.MemberChange, known bool) error {
 	if _, ok := m.find(in.ID); !ok && known {
 		return nil

@@ -35,7 +35,8 @@ type nodeOutput struct {
 	Bundles bundles      `json:"bundles,omitzero"`
 }
 
-// withOrWithoutKeys runs action like cli.ProvinceDir.WithKeys. If the current directory is no key directory, it runs clusterOnly.
+// withOrWithoutKeys runs action like cli.ProvinceDir.WithKeys. If the current directory is no key
+// directory, it runs clusterOnly.
 func withOrWithoutKeys(
 	c *cobra.Command,
 	action func(*province.Province, keyfile.Protector, []string) error,
@@ -62,7 +63,8 @@ func withOrWithoutKeys(
 	})
 }
 
-// reached records the result of the cluster's part of a change. Without a cluster the key directory still changes.
+// reached records the result of the cluster's part of a change. Without a cluster the key directory
+// still changes.
 func (out *nodeOutput) reached(err error) error {
 	out.Cluster = err == nil
 	if errors.Is(err, errNoCluster) {

@@ -20,7 +20,8 @@ import (
 // bundles are the bundles that a command has written.
 type bundles []province.Packed
 
-// pack writes the bundles that are due, and those that again selects. Before the province has joined there are none.
+// pack writes the bundles that are due, and those that again selects. Before the province has
+// joined there are none.
 func pack(
 	c *cobra.Command,
 	p *province.Province,

@@ -20,8 +20,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// A publication is one run of publish. A failure of the settings does not stop the trust list, nor the reverse, because either may
-// take away a stolen key or token.
+// A publication is one run of publish. A failure of the settings does not stop the trust list, nor
+// the reverse, because either may take away a stolen key or token.
 type publication struct {
 	c                       *cobra.Command
 	sign                    *cli.SignFlags
@@ -181,8 +181,8 @@ func errBehindList(inForce *list.Document) error {
 // A declined error ends a publication: the signer did not confirm.
 type declined struct{ error }
 
-// step runs one part of the publication, and records its failure. It returns an error only after an interruption, or if the
-// signer did not confirm and there is nothing to report.
+// step runs one part of the publication, and records its failure. It returns an error only after an
+// interruption, or if the signer did not confirm and there is nothing to report.
 func (b *publication) step(run func() error) error {
 	err := run()
 	if no, is := errors.AsType[declined](err); is && len(b.Changes)+len(b.Problems) == 0 {
@@ -286,7 +286,8 @@ func errBehindSettings(ahead *target) error {
 	)
 }
 
-// dropRemoved deletes from the draft what operators have removed at the nodes. If it cannot read that, checkRemovals reports it later.
+// dropRemoved deletes from the draft what operators have removed at the nodes. If it cannot read
+// that, checkRemovals reports it later.
 func (b *publication) dropRemoved() error {
 	for _, t := range b.nodes.reached() {
 		if t.settings().InForce.Removals.IsZero() {
@@ -315,7 +316,8 @@ func (b *publication) dropRemoved() error {
 	return nil
 }
 
-// publishList delivers a list that has all its signatures, then signs the draft or a renewal if one is needed, and delivers that.
+// publishList delivers a list that has all its signatures, then signs the draft or a renewal if one
+// is needed, and delivers that.
 func (b *publication) publishList() error {
 	l := b.p.List
 	if err := b.deliverList(); err != nil {
@@ -391,7 +393,8 @@ func (b *publication) publishList() error {
 	return nil
 }
 
-// approve shows a list to its signer, and asks for the passphrase and then for confirmation, like every command that signs.
+// approve shows a list to its signer, and asks for the passphrase and then for confirmation, like
+// every command that signs.
 func (b *publication) approve(preview *signing.Preview) error {
 	if b.sign.All {
 		preview.Summary = nil
@@ -424,7 +427,8 @@ func (b *publication) signed(progress *signing.Progress) {
 
 func (b *publication) hasListKey() bool { return b.sign.Key != "" || len(b.p.List.KeyFiles()) > 0 }
 
-// listKeys opens the keys at hand. A list that goes to a file needs none, because other machines can sign it.
+// listKeys opens the keys at hand. A list that goes to a file needs none, because other machines
+// can sign it.
 func (b *publication) listKeys() ([]*sm2sig.PrivateKey, error) {
 	if !b.hasListKey() {
 		if b.out == "" {
@@ -442,8 +446,9 @@ func (b *publication) listKeys() ([]*sm2sig.PrivateKey, error) {
 	return b.p.List.OpenKeys(b.sign.Key, protector)
 }
 
-// deliverList sends the newest list that has all its signatures, unless the nodes have it, and records it as published. A list that
-// goes to a file counts as published at once, so that the directory can go on without hearing back.
+// deliverList sends the newest list that has all its signatures, unless the nodes have it, and
+// records it as published. A list that goes to a file counts as published at once, so that the
+// directory can go on without hearing back.
 func (b *publication) deliverList() error {
 	l := b.p.List
 	d := l.Newest()

@@ -44,7 +44,8 @@ func provinceAccessRemove() *cobra.Command {
 				return err
 			}
 		} else {
-			// The nodes come first: neither a locked nor a faulty draft may keep a stolen token in force.
+			// The nodes come first: neither a locked nor a faulty draft may keep a stolen token in
+			// force.
 			if last, err := p.LastSettings(); last != nil || err != nil {
 				if err := r.atNodes(p, flags); err != nil {
 					r.report.lacks(
@@ -102,7 +103,8 @@ func (r *removal) inDraft(p *province.Province) error {
 	return err
 }
 
-// atNodes sends the removal to all nodes at once, so that a dead machine delays no other, and waits until each has confirmed it.
+// atNodes sends the removal to all nodes at once, so that a dead machine delays no other, and waits
+// until each has confirmed it.
 func (r *removal) atNodes(p *province.Province, flags *nodeFlags) error {
 	nodes, err := flags.open(r.c, p)
 	if err != nil {
@@ -137,7 +139,8 @@ func (r *removal) atNodes(p *province.Province, flags *nodeFlags) error {
 		}
 	}
 
-	// A node may reject the request because the removal of the caller's own token has reached it first. Its state then confirms it.
+	// A node may reject the request because the removal of the caller's own token has reached it
+	// first. Its state then confirms it.
 	if len(r.stamps) > 0 {
 		nodes.until(pollInterval, func() bool {
 			return nodes.survey() != nil ||

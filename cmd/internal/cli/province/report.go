@@ -17,7 +17,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// exitNotYet is the exit code when nothing failed, but a signature, a delivery or a restart is still needed.
+// exitNotYet is the exit code when nothing failed, but a signature, a delivery or a restart is
+// still needed.
 const exitNotYet = cli.ExitIndeterminate
 
 // A report says what is in force where, and what keeps the draft from being in force.
@@ -99,7 +100,8 @@ func (s *targets) peers() (all []api.SettingsPeer) {
 	return all
 }
 
-// settle waits until the nodes have d. It does not wait for mirrors, which fetch the settings with their next report.
+// settle waits until the nodes have d. It does not wait for mirrors, which fetch the settings with
+// their next report.
 func (s *targets) settle(d documents) {
 	s.until(pollInterval, func() bool {
 		return s.survey() != nil || (!slices.ContainsFunc(s.reached(), func(t *target) bool {
@@ -111,7 +113,8 @@ func (s *targets) settle(d documents) {
 	})
 }
 
-// compare adds a line for each node and mirror, and a problem for each way in which one of them differs from d.
+// compare adds a line for each node and mirror, and a problem for each way in which one of them
+// differs from d.
 func (r *report) compare(s *targets, d documents) {
 	for _, t := range s.all {
 		has := t.settings().InForce
@@ -193,7 +196,8 @@ func (r *report) add(n nodeReport, has api.SettingsStamp) {
 	}
 }
 
-// checkRemovals records a problem if the settings d, which are in force, list entries that were removed at the nodes.
+// checkRemovals records a problem if the settings d, which are in force, list entries that were
+// removed at the nodes.
 func (r *report) checkRemovals(s *targets, d documents) {
 	if slices.ContainsFunc(s.reached(), func(t *target) bool {
 		return d.hasSettings(t.settings().InForce) && !t.settings().InForce.Removals.IsZero()

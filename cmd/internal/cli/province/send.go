@@ -17,7 +17,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// sendSettings sends the settings to every node that lacks them, directly, so that they also reach a cluster without a quorum.
+// sendSettings sends the settings to every node that lacks them, directly, so that they also reach
+// a cluster without a quorum.
 func (b *publication) sendSettings() {
 	if b.nodes == nil {
 		return
@@ -36,7 +37,8 @@ func (b *publication) sendSettings() {
 	})
 }
 
-// sendNational gives the cluster a national list that is newer than its own, since the trust list may be signed by keys that only it names.
+// sendNational gives the cluster a national list that is newer than its own, since the trust list
+// may be signed by keys that only it names.
 func (b *publication) sendNational(d *national.Document) error {
 	// a new cluster accepts that of its bundle
 	if has := b.nodes.newest().state.National; has == nil || has.Sequence >= d.Sequence {
@@ -127,8 +129,9 @@ func (b *publication) lacksSignatures(f *province.Publication, file string) {
 	)
 }
 
-// fromFile adds the signature of --key to the documents in a file, and then sends them or writes them to --out. It needs no key directory.
-// If dir is the province's, it learns of a list that was completed elsewhere, and its draft is compared with the file.
+// fromFile adds the signature of --key to the documents in a file, and then sends them or writes
+// them to --out. It needs no key directory. If dir is the province's, it learns of a list that was
+// completed elsewhere, and its draft is compared with the file.
 func (b *publication) fromFile(path, dir string, flags *nodeFlags) error {
 	f, err := province.ReadPublication(path)
 	if err != nil {
@@ -220,8 +223,9 @@ func (b *publication) compareWithDraft(f *province.Publication, p *province.Prov
 	return p.List.Confirmed(f.List)
 }
 
-// signFile shows the list in f that lacks signatures, and adds that of --key. This machine cannot tell whether the lists that f compares
-// it with are genuine, so the signer is told to check them, unless the same key has signed the earlier list.
+// signFile shows the list in f that lacks signatures, and adds that of --key. This machine cannot
+// tell whether the lists that f compares it with are genuine, so the signer is told to check them,
+// unless the same key has signed the earlier list.
 func (b *publication) signFile(f *province.Publication) error {
 	protector, err := b.protector()
 	if err != nil {

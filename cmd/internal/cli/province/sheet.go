@@ -28,7 +28,8 @@ type sheetOutput struct {
 	Tokens    []string `json:"tokens"`    // codes of authorities
 }
 
-// importSheet imports all rows with consent or none, and then writes the profiles. A second run completes one that was interrupted.
+// importSheet imports all rows with consent or none, and then writes the profiles. A second run
+// completes one that was interrupted.
 func importSheet(c *cobra.Command, p *province.Province, file []byte, profileDir string, yes bool) error {
 	rows, declined, err := enrol.ReadSheet(file)
 	if err != nil {
@@ -114,7 +115,8 @@ func reportBadRows(w i18n.Printer, rows []*enrol.Row) error {
 	return nil
 }
 
-// printPlan summarizes an import in a few lines, and then prints what needs attention: wider grants and warnings.
+// printPlan summarizes an import in a few lines, and then prints what needs attention: wider grants
+// and warnings.
 func printPlan(w i18n.Printer, catalogue national.Catalogue, plan *province.Import, out *sheetOutput) {
 	roles := anchorCounts{}
 	types := anchorCounts{}

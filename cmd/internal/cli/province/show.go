@@ -122,7 +122,8 @@ func (o *showOutput) compareDraft(p *province.Province) {
 	o.checkBundles(p)
 }
 
-// compareNodes is compareDraft, and also compares the nodes. It asks them first, because they may have a list that was completed elsewhere.
+// compareNodes is compareDraft, and also compares the nodes. It asks them first, because they may
+// have a list that was completed elsewhere.
 func (o *showOutput) compareNodes(c *cobra.Command, p *province.Province, flags *nodeFlags) error {
 	nodes, err := flags.open(c, p)
 	if err != nil {

@@ -77,7 +77,8 @@ type targets struct {
 	token       func() (string, error)
 }
 
-// open returns the nodes of --node or the environment, or else those of the directory p. Without p it falls back to the profile.
+// open returns the nodes of --node or the environment, or else those of the directory p. Without p
+// it falls back to the profile.
 func (f *nodeFlags) open(c *cobra.Command, p *province.Province) (*targets, error) {
 	s := &targets{c: c, flags: f, token: sync.OnceValues(func() (string, error) { return cli.ReadToken(*f.tokenFile) })}
 	addresses, err := cli.Nodes(c)
@@ -189,7 +190,8 @@ func (s *targets) until(pause time.Duration, done func() bool) {
 	}
 }
 
-// submit sends a list through Raft: it tries the nodes in turn while they lack a leader, until one accepts or refuses it.
+// submit sends a list through Raft: it tries the nodes in turn while they lack a leader, until one
+// accepts or refuses it.
 func (s *targets) submit(send func(*client.Client) (api.ListAccepted, error)) (err error) {
 	err = cli.ErrNoNode
 	announce := sync.OnceFunc(func() {
@@ -238,7 +240,8 @@ func (s *targets) newest() *target {
 // newestList returns the digest of the trust list in force, or zero.
 func (s *targets) newestList() trust.Digest { return s.own(s.newest()).ListDigest }
 
-// trustList returns the list with a digest, or nil for zero. It fetches the list unless it is known, which may be nil.
+// trustList returns the list with a digest, or nil for zero. It fetches the list unless it is
+// known, which may be nil.
 func (s *targets) trustList(digest trust.Digest, known *list.Document) (*list.Document, error) {
 	switch {
 	case digest.IsZero():
@@ -261,8 +264,8 @@ func (s *targets) trustList(digest trust.Digest, known *list.Document) (*list.Do
 	return d, err
 }
 
-// importNational imports the national lists that the nodes have beyond the directory's. Each must follow the one before, so a node is
-// not trusted.
+// importNational imports the national lists that the nodes have beyond the directory's. Each must
+// follow the one before, so a node is not trusted.
 func (s *targets) importNational(p *province.Province) error {
 	if p.National == nil {
 		return province.ErrNoNational
@@ -305,7 +308,8 @@ func (s *targets) importNational(p *province.Province) error {
 	return nil
 }
 
-// settingsAhead returns a node of the province whose settings another copy of the directory has signed after last, or nil.
+// settingsAhead returns a node of the province whose settings another copy of the directory has
+// signed after last, or nil.
 func (s *targets) settingsAhead(last *settings.Signed) (ahead *target) {
 	last = cmp.Or(last, new(settings.Signed))
 	for _, t := range s.reached() {

@@ -20,7 +20,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// fewGroups is the number of authorities that the report shows for one reason without --all, unless their samples stop passing.
+// fewGroups is the number of authorities that the report shows for one reason without --all, unless
+// their samples stop passing.
 const fewGroups = 3
 
 func provinceTry() *cobra.Command {
@@ -101,8 +102,8 @@ func provinceTry() *cobra.Command {
 	})
 }
 
-// confirmInForce fails unless a node has the lists that the key directory takes to be in force. A copy of the directory may have
-// published since.
+// confirmInForce fails unless a node has the lists that the key directory takes to be in force. A
+// copy of the directory may have published since.
 func confirmInForce(ctx context.Context, node string, cfg dryrun.Config) error {
 	state, err := cli.NodeState(ctx, node)
 	if err != nil {
@@ -238,7 +239,8 @@ func printAlike(w i18n.Printer, groups []dryrun.Group, all bool) {
 		}
 	}
 
-	// A sample that a list has failed may be a forgery, so the signer sees every authority for which one starts to pass.
+	// A sample that a list has failed may be a forgery, so the signer sees every authority for
+	// which one starts to pass.
 	all = all ||
 		first.Change == dryrun.StopsPassing ||
 		(first.Change == dryrun.StartsPassing && !slices.Contains(first.Reasons, verdict.TrustListUnavailable.Reason()))

@@ -99,7 +99,8 @@ func withAuditLog(c *cobra.Command, action func(auditlog.Check) error) *cobra.Co
 	})
 }
 
-// auditorFile returns the path of a file in --dir, or "" if it is absent. A node's directory does not count, because the node is audited.
+// auditorFile returns the path of a file in --dir, or "" if it is absent. A node's directory does
+// not count, because the node is audited.
 func auditorFile(c *cobra.Command, name string) string {
 	dir := c.Flag("dir").Value.String()
 	if path := filepath.Join(dir, name); keydir.Exists(path) && !keydir.Exists(filepath.Join(dir, config.File)) {

@@ -245,7 +245,8 @@ func useKeyServer(c *cobra.Command, cfg keyserver.Config, action func(*keyserver
 	return errors.Join(action(s), s.Close())
 }
 
-// keyServerPassphrase accepts no file and no variable, because either would leave the passphrase in clear beside the keys.
+// keyServerPassphrase accepts no file and no variable, because either would leave the passphrase in
+// clear beside the keys.
 func keyServerPassphrase(c *cobra.Command, fresh bool) ([]byte, error) {
 	if cli.PassphraseFile(c) != "" {
 		return nil, errKeyServerPassphrase

@@ -14,7 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// tlcpServerFlags adds the flags of a command that serves HTTP. The result listens with TLCP if they are set, and otherwise calls other.
+// tlcpServerFlags adds the flags of a command that serves HTTP. The result listens with TLCP if
+// they are set, and otherwise calls other.
 func tlcpServerFlags(
 	c *cobra.Command,
 	other func(address string) (net.Listener, error),

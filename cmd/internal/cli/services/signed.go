@@ -20,7 +20,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A serviceSettings is the configuration of a service that has only flags. DIR/NAME.signed records and signs it.
+// A serviceSettings is the configuration of a service that has only flags. DIR/NAME.signed records
+// and signs it.
 type serviceSettings struct {
 	signedfile.Config
 	flags   string
@@ -35,8 +36,8 @@ var signedFlags = []string{
 	"issuer", "font", "tls-certificate", "tls-key", "listen", "tlcp-server-cert", "tlcp-client-ca",
 }
 
-// signedService adds --sign-with to the finished store command, and checks the signature before the command runs. The signature covers
-// signedFlags, the CA file and the store's tokens.
+// signedService adds --sign-with to the finished store command, and checks the signature before the
+// command runs. The signature covers signedFlags, the CA file and the store's tokens.
 func signedService(c *cobra.Command) *cobra.Command {
 	keyFile := c.Flags().String(
 		"sign-with",

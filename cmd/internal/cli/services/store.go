@@ -112,7 +112,8 @@ func loadTLSPair(certificate, key string) (tls.Certificate, error) {
 	return tls.X509KeyPair(chain, private)
 }
 
-// withStore adds --dir and runs action on the open store. issuers lists the key directories of its sealers.
+// withStore adds --dir and runs action on the open store. issuers lists the key directories of its
+// sealers.
 func withStore(
 	c *cobra.Command,
 	issuers *[]string,

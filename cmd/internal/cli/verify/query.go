@@ -23,7 +23,8 @@ import (
 
 const requesterToken = "the requester's access token"
 
-// An operation has the flags that it needs and the others that it takes, besides those that all operations take.
+// An operation has the flags that it needs and the others that it takes, besides those that all
+// operations take.
 type operation struct {
 	name         query.Operation
 	arguments    int // after the name
@@ -44,7 +45,8 @@ var operationFlags = []string{
 	"holder-code", "type", "issuer", "field", "wanted", "out", "format", "until", "name", "number",
 }
 
-// checkOperation checks the arguments and the flags of c against the operation that the first argument names.
+// checkOperation checks the arguments and the flags of c against the operation that the first
+// argument names.
 func checkOperation(c *cobra.Command, args []string) error {
 	i := slices.IndexFunc(operations, func(op operation) bool { return len(args) > 0 && string(op.name) == args[0] })
 	if i < 0 {
@@ -178,7 +180,8 @@ func fillOrRemove(f *os.File, data []byte) error {
 	return nil
 }
 
-// licenceStatuses has the Chinese for the status in an answer. The catalogue's "suspended" is that of a province or an anchor.
+// licenceStatuses has the Chinese for the status in an answer. The catalogue's "suspended" is that
+// of a province or an anchor.
 var licenceStatuses = map[string]string{
 	"active":        "有效",
 	"not-yet-valid": "尚未生效",

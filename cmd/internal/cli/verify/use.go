@@ -68,7 +68,8 @@ A profile's token and CA are used only for the profile's own nodes.`
 	})
 }
 
-// A profileFlag is a flag that sets a part of a profile. Variables do not, so that nothing is stored that the user did not name.
+// A profileFlag is a flag that sets a part of a profile. Variables do not, so that nothing is
+// stored that the user did not name.
 type profileFlag struct {
 	name string
 	set  func(p *profile.Profile, value string) error

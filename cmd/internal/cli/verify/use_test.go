@@ -32,7 +32,8 @@ func echoNode(t *testing.T, name string, start func(*httptest.Server)) *httptest
 	return s
 }
 
-// run runs a command line, which may begin with a variable, and returns all output. `hutong backup` prints the response of an echoNode.
+// run runs a command line, which may begin with a variable, and returns all output. `hutong backup`
+// prints the response of an echoNode.
 func run(t *testing.T, line string) string {
 	args := strings.Fields(line)
 	if name, value, ok := strings.Cut(args[0], "="); ok {

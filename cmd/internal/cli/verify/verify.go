@@ -283,7 +283,8 @@ func verifyOne(c *cobra.Command, argument string, ask judgeFunc) error {
 	return cli.ResultOf(v.Result)
 }
 
-// notVerified gives a rejected request cli.ExitCouldNotRun, so that it cannot be mistaken for an invalid credential.
+// notVerified gives a rejected request cli.ExitCouldNotRun, so that it cannot be mistaken for an
+// invalid credential.
 func notVerified(err error) error {
 	if err != nil && cli.ExitCode(err) == cli.ExitRefused {
 		return errors.New(cli.Message(err))

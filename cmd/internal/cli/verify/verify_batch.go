@@ -23,7 +23,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// maxResponseLine bounds one response line. It fits a verdict with all claims of the largest credential.
+// maxResponseLine bounds one response line. It fits a verdict with all claims of the largest
+// credential.
 const maxResponseLine = 4 << 20
 
 // A batchSummary counts the results of `hutong verify --batch`.
@@ -37,7 +38,8 @@ type batchSummary struct {
 	worst         int    // exit code
 }
 
-// verifyBatch verifies one credential per line, in order. It prints the lines that need attention or, with -o json, every response.
+// verifyBatch verifies one credential per line, in order. It prints the lines that need attention
+// or, with -o json, every response.
 func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) {
 	lines := c.InOrStdin()
 	size := int64(0)

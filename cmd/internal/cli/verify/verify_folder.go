@@ -24,7 +24,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict/disclosure"
 )
 
-// addSource adds the flags that select a node or a mirror's folder. The action calls chooseSource first.
+// addSource adds the flags that select a node or a mirror's folder. The action calls chooseSource
+// first.
 func (flags *verifyFlags) addSource(c *cobra.Command) {
 	nodeclient.Flag(c.Flags(), &flags.node, cli.NodeUsage)
 	c.Flags().StringVar(
@@ -66,8 +67,8 @@ func (flags *verifyFlags) chooseSource(c *cobra.Command) error {
 	return err
 }
 
-// openFolder opens a mirror's folder and says how old its data is. Its errors are never refusals, because a bad folder must not look like
-// an invalid credential.
+// openFolder opens a mirror's folder and says how old its data is. Its errors are never refusals,
+// because a bad folder must not look like an invalid credential.
 func (flags *verifyFlags) openFolder(c *cobra.Command) (_ *folder.Registry, _ *keyring, err error) {
 	var pin trust.Digest
 	if c.Flags().Changed("national") { // an empty variable in a script must not switch the check off

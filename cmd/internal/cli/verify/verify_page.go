@@ -40,7 +40,8 @@ func svgPath(path string) (string, error) {
 	return path, nil
 }
 
-// verifyPages verifies one credential and writes its pages. The first goes to path, and the others get their number before the extension.
+// verifyPages verifies one credential and writes its pages. The first goes to path, and the others
+// get their number before the extension.
 func verifyPages(c *cobra.Command, path string, show pageSource) error {
 	// an earlier licence's page must not pass for this one's
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {

@@ -65,8 +65,8 @@ func verifyReceiptCommand() *cobra.Command {
 	})
 }
 
-// checkReceipt also returns the national list, for the names of types. A node judges for itself, because it serves its list even when it
-// knows that a newer one exists.
+// checkReceipt also returns the national list, for the names of types. A node judges for itself,
+// because it serves its list even when it knows that a newer one exists.
 func (flags *verifyFlags) checkReceipt(c *cobra.Command, data string) (*receipt.Finding, *national.List, error) {
 	if flags.registry == "" {
 		out, err := cli.CallNode(flags.node, func(n *client.Client) (*receipt.Finding, error) {

@@ -12,7 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict/disclosure"
 )
 
-// A recordFile keeps the disclosures that no node sees, one disclosure.Record on each line. It is safe for concurrent use.
+// A recordFile keeps the disclosures that no node sees, one disclosure.Record on each line. It is
+// safe for concurrent use.
 type recordFile struct {
 	path string
 
@@ -24,7 +25,8 @@ func (flags *verifyFlags) recordFile() *recordFile {
 	return &recordFile{path: cmp.Or(flags.record, filepath.Clean(flags.registry)+".disclosures")}
 }
 
-// Judged implements verify.Records. If the record of a disclosure cannot be made durable, it takes the disclosure back.
+// Judged implements verify.Records. If the record of a disclosure cannot be made durable, it takes
+// the disclosure back.
 func (f *recordFile) Judged(v *verdict.Verdict, _ string) {
 	record := disclosure.RecordOf(v)
 	if record == nil {

@@ -100,7 +100,8 @@ func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 	steps.Print(w)
 }
 
-// describeFields lists all signed fields after a disclosure, and otherwise those that a counter sees at once.
+// describeFields lists all signed fields after a disclosure, and otherwise those that a counter
+// sees at once.
 func describeFields(about *cli.Table, c *verdict.Credential) {
 	fields := c.Counter
 	if c.Face != nil {
@@ -141,7 +142,8 @@ func describeClaimed(about *cli.Table, c *verdict.Claimed) {
 	}
 }
 
-// describeFile names no type and no lifetime that the authority has not stated: the file may be a letter.
+// describeFile names no type and no lifetime that the authority has not stated: the file may be a
+// letter.
 func describeFile(about *cli.Table, c *verdict.Credential) {
 	about.Field("file", phrase.New("sealed %s; read it to see what it is", c.Format))
 	if !c.Issued.IsZero() {
@@ -170,7 +172,8 @@ func issuerName(l i18n.Language, i *verdict.Issuer) string {
 	return l.Pick(i.ProvinceZH, cmp.Or(i.ProvinceEN, i.ProvinceZH)) + ": " + i.Name
 }
 
-// stepWords and outcomeWords are the Chinese labels of the report. What they lack is shown as the node named it.
+// stepWords and outcomeWords are the Chinese labels of the report. What they lack is shown as the
+// node named it.
 var stepWords = map[verdict.Step]string{
 	verdict.StepStructure: "结构",
 	verdict.StepSignature: "签名",
@@ -245,7 +248,8 @@ func evidence(v *verdict.Verdict) phrase.Text {
 	return phrase.Join(parts...)
 }
 
-// typeName returns the name of a credential type, or else its code. An English reader gets both names, because the credential shows the Chinese one.
+// typeName returns the name of a credential type, or else its code. An English reader gets both
+// names, because the credential shows the Chinese one.
 func typeName(w i18n.Printer, code, zh, en string) string {
 	return phrase.New("%s", cmp.Or(zh, code)).Note(w.Pick("", en)).String()
 }

@@ -78,7 +78,8 @@ func TestClaimsAreNotTranslated(t *testing.T) {
 	}
 }
 
-// Chinese is the default language, and a wrong word in the catalogue would be a wrong verdict at the counter.
+// Chinese is the default language, and a wrong word in the catalogue would be a wrong verdict at
+// the counter.
 func TestResultsInChinese(t *testing.T) {
 	for result, want := range map[verdict.Result][2]string{
 		verdict.Valid:         {"有效", "回执属实"},

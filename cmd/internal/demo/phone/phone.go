@@ -1,8 +1,9 @@
-// Package phone serves the demo's stand-in for a citizen's app. The page shows a short-lived QR code, and lets the holder agree to a request
-// for a copy or refuse it. Because a newcomer plays both people, it also offers the sample files and the token with which the clerk signs in.
+// Package phone serves the demo's stand-in for a citizen's app. The page shows a short-lived QR
+// code, and lets the holder agree to a request for a copy or refuse it. Because a newcomer plays
+// both people, it also offers the sample files and the token with which the clerk signs in.
 //
-// A real app authenticates the holder. This page does not, so it listens on loopback only, below a random path that other users and other
-// sites cannot guess. No node serves it.
+// A real app authenticates the holder. This page does not, so it listens on loopback only, below a
+// random path that other users and other sites cannot guess. No node serves it.
 package phone
 
 import (

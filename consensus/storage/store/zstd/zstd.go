@@ -1,5 +1,6 @@
-// Package zstd stands in for github.com/DataDog/zstd, through a replace directive in go.mod. Pebble uses that C library when cgo is
-// available, and it takes longer to compile than this whole project. This package implements the few functions that Pebble calls with
+// Package zstd stands in for github.com/DataDog/zstd, through a replace directive in go.mod. Pebble
+// uses that C library when cgo is available, and it takes longer to compile than this whole
+// project. This package implements the few functions that Pebble calls with
 // github.com/klauspost/compress, which Pebble itself uses without cgo.
 package zstd
 
@@ -27,7 +28,8 @@ type context struct {
 	decoder *zstd.Decoder
 }
 
-// CompressLevel compresses src into dst, or into new memory where dst is too short. level is that of the C library.
+// CompressLevel compresses src into dst, or into new memory where dst is too short. level is that
+// of the C library.
 func (c *context) CompressLevel(dst, src []byte, level int) (_ []byte, err error) {
 	if c.encoder == nil || c.level != level {
 		c.encoder, err = zstd.NewWriter(

@@ -24,8 +24,9 @@ func CharsetOf(h http.Header) string {
 	return ""
 }
 
-// Decode reads text in the declared encoding. Without a declaration, or with one such as ISO-8859-1, the text must be UTF-8 and must not
-// look like GBK. After a failure the result serves only to find the sender's token.
+// Decode reads text in the declared encoding. Without a declaration, or with one such as
+// ISO-8859-1, the text must be UTF-8 and must not look like GBK. After a failure the result serves
+// only to find the sender's token.
 func (r *Reader) Decode(b []byte) string {
 	encoding, declared := charset.Named(r.Charset)
 	text, ok := encoding.Decode(b)

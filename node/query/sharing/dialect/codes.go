@@ -84,7 +84,8 @@ var (
 
 func both(number int, words string) Codes { return Codes{{number, words}, {number, words}} }
 
-// StatusOf looks up a code in NotInForce or Same, and returns "" if it is absent. Where statuses share a number, the words decide.
+// StatusOf looks up a code in NotInForce or Same, and returns "" if it is absent. Where statuses
+// share a number, the words decide.
 func (d Dialect) StatusOf(table map[string]Codes, c Code) (found string) {
 	for _, status := range []string{"revoked", "suspended", "expired", "not-yet-valid", "active"} {
 		known, ok := table[status]

@@ -63,7 +63,8 @@ func Dictionary() map[string]string {
 	return all
 }
 
-// Fields reads the non-empty fields of a licence under their long names. Two names of one field must agree.
+// Fields reads the non-empty fields of a licence under their long names. Two names of one field
+// must agree.
 func (r *Reader) Fields(v any) map[string]string {
 	fields := map[string]string{}
 	for name, v := range r.Object(v) {
@@ -104,7 +105,8 @@ func HolderIn(fields map[string]string) query.Holder {
 	return query.Holder{Name: fields[HolderName], Number: fields[HolderNumber], NumberType: fields[HolderType]}
 }
 
-// Match compares a stated holder and fields with a licence's holders and fields, all by their long names. The stated fields complete h.
+// Match compares a stated holder and fields with a licence's holders and fields, all by their long
+// names. The stated fields complete h.
 func Match(h query.Holder, stated map[string]string, holders []query.Holder, stored map[string]string) query.Match {
 	more := HolderIn(stated)
 	h = query.Holder{
@@ -128,8 +130,9 @@ func Match(h query.Holder, stated map[string]string, holders []query.Holder, sto
 	return match
 }
 
-// Compare compares the stated value of a field with the stored one: names and numbers as package names does, and dates in any notation.
-// A stored value that is absent or masked agrees with nothing, not even with itself.
+// Compare compares the stated value of a field with the stored one: names and numbers as package
+// names does, and dates in any notation. A stored value that is absent or masked agrees with
+// nothing, not even with itself.
 func Compare(field, stated, stored string) query.Match {
 	switch {
 	case field == HolderNumber:

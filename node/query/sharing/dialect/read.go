@@ -1,9 +1,11 @@
-// Package dialect reads the messages of GB/T 36906 and of Shandong's CertShare as deployed software writes them, and holds the
-// result codes and field names of both. The server side (package sharing) and the client side (package upstream) use it.
+// Package dialect reads the messages of GB/T 36906 and of Shandong's CertShare as deployed software
+// writes them, and holds the result codes and field names of both. The server side (package
+// sharing) and the client side (package upstream) use it.
 //
-// Implementations differ from the specifications and from each other, for example in character sets and in the spelling of names.
-// The package tolerates a deviation only if it has one possible meaning, because a guess could select another person's
-// credential. Its errors never quote the input, which is personal data.
+// Implementations differ from the specifications and from each other, for example in character sets
+// and in the spelling of names. The package tolerates a deviation only if it has one possible
+// meaning, because a guess could select another person's credential. Its errors never quote the
+// input, which is personal data.
 package dialect
 
 import (
@@ -34,7 +36,8 @@ var errJSON = errors.New("malformed or too complex JSON")
 // An Object is a JSON object. Numbers are json.Number.
 type Object = map[string]any
 
-// A Reader reads the parts of one message. After a failure its methods return zero values for the bad part, and Err is set.
+// A Reader reads the parts of one message. After a failure its methods return zero values for the
+// bad part, and Err is set.
 type Reader struct {
 	Charset string // the declared encoding; see CharsetOf
 
@@ -227,7 +230,8 @@ func (r *Reader) Expiry(v any) trust.Time {
 	return t
 }
 
-// Cause reads useCause as text, as an object, or as an object in a string. Of an object it returns the most specific member.
+// Cause reads useCause as text, as an object, or as an object in a string. Of an object it returns
+// the most specific member.
 func (r *Reader) Cause(v any) string {
 	object, isObject := v.(Object)
 	r.Note("cause-object", isObject)

@@ -6,13 +6,15 @@ import (
 	"github.com/hutong-project/hutong/federation/ipgroup"
 )
 
-// Address returns the network that counts as one address for hostPort, or the zero value if hostPort is invalid.
+// Address returns the network that counts as one address for hostPort, or the zero value if
+// hostPort is invalid.
 func Address(hostPort string) netip.Prefix {
 	a, _ := netip.ParseAddrPort(hostPort)
 	return ipgroup.Of(a.Addr())
 }
 
-// AboveFairShare returns the address with the highest count, and whether that count exceeds the newcomer's by at least two.
+// AboveFairShare returns the address with the highest count, and whether that count exceeds the
+// newcomer's by at least two.
 func AboveFairShare(newcomer netip.Prefix, counts map[netip.Prefix]int) (largest netip.Prefix, ok bool) {
 	largest = newcomer
 	for a, n := range counts {

@@ -9,8 +9,8 @@ const (
 	maxFiles   = 16
 )
 
-// Files returns how many untrusted files may be judged at a time on that many cores: one on each, and at least one. Together they may
-// take 2 GiB, or a quarter of GOMEMLIMIT if that is less.
+// Files returns how many untrusted files may be judged at a time on that many cores: one on each,
+// and at least one. Together they may take 2 GiB, or a quarter of GOMEMLIMIT if that is less.
 func Files(cores int) int {
 	return max(1, min(cores, maxFiles, Memory(math.MaxInt, 4)/fileMemory))
 }

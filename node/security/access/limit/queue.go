@@ -7,8 +7,8 @@ import (
 	"sync"
 )
 
-// A Queue grants a few slots to waiting addresses in round-robin order, so that a client with many requests delays only itself.
-// It is safe for concurrent use.
+// A Queue grants a few slots to waiting addresses in round-robin order, so that a client with many
+// requests delays only itself. It is safe for concurrent use.
 type Queue struct {
 	mu      sync.Mutex
 	free    int

@@ -13,8 +13,9 @@ const (
 	paceWindow  = 5 * time.Second       // bounds both the time saved up and the time owed
 )
 
-// Slots limits the number of concurrent batches or downloads, in total and per address. When all slots are in use, a new batch may evict another,
-// so that neither a few addresses with many batches nor many addresses with slow ones can lock others out.
+// Slots limits the number of concurrent batches or downloads, in total and per address. When all
+// slots are in use, a new batch may evict another, so that neither a few addresses with many
+// batches nor many addresses with slow ones can lock others out.
 type Slots struct {
 	limit, limitPerAddress int
 
@@ -42,8 +43,9 @@ func (s *Slots) Used() int {
 	return len(s.used)
 }
 
-// Acquire returns a slot for the client at hostPort, or nil if none is available. The caller must release it.
-// cancel is called if the batch is evicted; it must end the request soon and must not block.
+// Acquire returns a slot for the client at hostPort, or nil if none is available. The caller must
+// release it. cancel is called if the batch is evicted; it must end the request soon and must not
+// block.
 func (s *Slots) Acquire(hostPort string, cancel func()) *Slot {
 	from := Address(hostPort)
 	s.mu.Lock()
@@ -70,8 +72,9 @@ func (s *Slots) Acquire(hostPort string, cancel func()) *Slot {
 	return own
 }
 
-// victim returns the batch to evict for a new one from the given address, or nil. The first choice is the oldest batch of an address
-// above its fair share. The second is the slowest slow batch of any address with more slots than from. The caller holds mu.
+// victim returns the batch to evict for a new one from the given address, or nil. The first choice
+// is the oldest batch of an address above its fair share. The second is the slowest slow batch of
+// any address with more slots than from. The caller holds mu.
 func (s *Slots) victim(from netip.Prefix) (victim *Slot) {
 	if largest, ok := AboveFairShare(from, s.counts); ok {
 		return s.used[slices.IndexFunc(s.used, func(o *Slot) bool { return o.from == largest })]

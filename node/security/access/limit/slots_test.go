@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// TestFastBatchKeepsSlot checks that a batch is safe from eviction while it keeps pace, and for at most paceWindow afterwards.
+// TestFastBatchKeepsSlot checks that a batch is safe from eviction while it keeps pace, and for at
+// most paceWindow afterwards.
 func TestFastBatchKeepsSlot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := NewSlots(1, 1)

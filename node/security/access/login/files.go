@@ -22,7 +22,8 @@ func KeyFile(certificate string) string {
 	return strings.TrimSuffix(certificate, ".pem") + "-login-key.pem"
 }
 
-// Create writes a new key and a self-signed certificate that is valid for a number of days. It replaces no file.
+// Create writes a new key and a self-signed certificate that is valid for a number of days. It
+// replaces no file.
 func Create(path, name string, days int, protector keyfile.Protector) (*certs.Certificate, error) {
 	if days < 1 || days > 3660 {
 		return nil, fmt.Errorf("a validity of %d days, want 1 to 3660", days)

@@ -35,7 +35,8 @@ func (n Nonce) Node() string {
 	return string(id)
 }
 
-// Nonces remembers the nonces that were spent under one random challenge. A restart loses both together. It is safe for concurrent use.
+// Nonces remembers the nonces that were spent under one random challenge. A restart loses both
+// together. It is safe for concurrent use.
 type Nonces struct {
 	challenge string
 

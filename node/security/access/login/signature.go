@@ -1,12 +1,15 @@
-// Package login authenticates an HTTP request by an SM2 signature from the key of an enrolled certificate. Unlike a bearer token, a signed
-// request is useless to somebody who intercepts it. The format is a profile of HTTP Message Signatures (RFC 9421), specified in
+// Package login authenticates an HTTP request by an SM2 signature from the key of an enrolled
+// certificate. Unlike a bearer token, a signed request is useless to somebody who intercepts it.
+// The format is a profile of HTTP Message Signatures (RFC 9421), specified in
 // docs/formats/signed-request.md.
 //
-// To prevent replays, each signature has a nonce that starts with a random challenge from one node. Only that node may accept the nonce,
-// and it remembers it in memory; other nodes ask it. A restart loses the nonces but also replaces the challenge. A cluster therefore
-// accepts a signature at most once, without a Raft write and even without a leader.
+// To prevent replays, each signature has a nonce that starts with a random challenge from one node.
+// Only that node may accept the nonce, and it remembers it in memory; other nodes ask it. A restart
+// loses the nonces but also replaces the challenge. A cluster therefore accepts a signature at most
+// once, without a Raft write and even without a leader.
 //
-// The package neither encrypts requests nor authenticates responses, and it does not decide what a signer may do.
+// The package neither encrypts requests nor authenticates responses, and it does not decide what a
+// signer may do.
 package login
 
 import (
@@ -16,7 +19,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Claimed returns the digest of the certificate that r names, or "" if its headers are malformed. It verifies nothing.
+// Claimed returns the digest of the certificate that r names, or "" if its headers are malformed.
+// It verifies nothing.
 func Claimed(r *http.Request) string {
 	s, err := parse(r)
 	if err != nil {

@@ -16,7 +16,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// maxFailures is the number of wrong or replayed signatures per second after which a node verifies no more for that address.
+// maxFailures is the number of wrong or replayed signatures per second after which a node verifies
+// no more for that address.
 const maxFailures = 20
 
 // ErrBody is returned, also by the body's Read in place of io.EOF, when the body is not the signed one.
@@ -27,7 +28,8 @@ type Config struct {
 	Audience trust.Province
 	// Key returns the key of an enrolled certificate that is valid now.
 	Key func(certificate trust.Digest) (*sm2sig.PublicKey, error)
-	// Spend calls Nonces.Spend on the node that the nonce names. It returns ErrStale if that node does not answer.
+	// Spend calls Nonces.Spend on the node that the nonce names. It returns ErrStale if that node
+	// does not answer.
 	Spend func(context.Context, Nonce) error
 	Clock func() time.Time
 }
@@ -51,10 +53,12 @@ func NewVerifier(cfg Config) *Verifier {
 	}
 }
 
-// Verify returns the digest of the certificate that signed r, and spends the nonce. from is the client's address group.
+// Verify returns the digest of the certificate that signed r, and spends the nonce. from is the
+// client's address group.
 //
-// Verify replaces r.Body. The caller MUST NOT act on the body before it has read io.EOF. Errors: those of Config's functions, and the
-// refusals Malformed, WrongAudience, WrongTime, Limited and WrongSignature.
+// Verify replaces r.Body. The caller MUST NOT act on the body before it has read io.EOF. Errors:
+// those of Config's functions, and the refusals Malformed, WrongAudience, WrongTime, Limited and
+// WrongSignature.
 func (v *Verifier) Verify(r *http.Request, from netip.Prefix) (certificate trust.Digest, err error) {
 	s, err := parse(r)
 	switch now := v.cfg.Clock(); {

@@ -9,8 +9,8 @@ import (
 	"github.com/hutong-project/hutong/node/security/access/session"
 )
 
-// A Cause is one word for why a sign-in failed. The log shows it, the sign-in page has a text for each, and docs/operate/routine.md has
-// the remedies.
+// A Cause is one word for why a sign-in failed. The log shows it, the sign-in page has a text for
+// each, and docs/operate/routine.md has the remedies.
 type Cause string
 
 // The causes, in the order of a sign-in.
@@ -58,8 +58,8 @@ func CauseOf(err error) Cause {
 	return Refused
 }
 
-// ExplainNoRole adds a cause to err, which says that id has no role. If the provider named no group at all, the fault is usually in its
-// settings and not in the account.
+// ExplainNoRole adds a cause to err, which says that id has no role. If the provider named no group
+// at all, the fault is usually in its settings and not in the account.
 func (c *Client) ExplainNoRole(id session.Identity, err error) error {
 	if len(id.Groups) > 0 {
 		return NoRole.Wrap(err)
@@ -85,5 +85,6 @@ func unreachable(err error) error {
 
 var codeSyntax = regexp.MustCompile(`^[a-z_]{1,40}$`)
 
-// errorCode returns code if it looks like those of RFC 6749, 5.2, and otherwise "". Some providers put a sentence there.
+// errorCode returns code if it looks like those of RFC 6749, 5.2, and otherwise "". Some providers
+// put a sentence there.
 func errorCode(code string) string { return codeSyntax.FindString(code) }

@@ -15,7 +15,8 @@ import (
 // maxName is the length limit of a name in bytes, as for sub in OpenID Connect Core, section 2.
 const maxName = 255
 
-// identityOf checks the claims of the ID token raw, whose signature covers payload, and returns whom they name.
+// identityOf checks the claims of the ID token raw, whose signature covers payload, and returns
+// whom they name.
 func (c *Client) identityOf(
 	ctx context.Context,
 	raw string,
@@ -68,8 +69,8 @@ func (c *Client) identityOf(
 	return id, nil
 }
 
-// inForce parses the standard claims and checks only the times. The library's errors have no types and may quote a claim, so it runs
-// once without the times and once with them.
+// inForce parses the standard claims and checks only the times. The library's errors have no types
+// and may quote a claim, so it runs once without the times and once with them.
 func (c *Client) inForce(ctx context.Context, raw string, payload []byte) (*oidc.IDToken, error) {
 	cfg := oidc.Config{SkipIssuerCheck: true, SkipClientIDCheck: true, SkipExpiryCheck: true, Now: c.cfg.Clock}
 	for _, a := range algorithms {

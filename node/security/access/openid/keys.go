@@ -11,15 +11,15 @@ import (
 	"github.com/go-jose/go-jose/v4"
 )
 
-// algorithms are those of ID tokens. SM2 has no registered name or signature format in JOSE, and HMAC would make the client's secret a
-// signing key.
+// algorithms are those of ID tokens. SM2 has no registered name or signature format in JOSE, and
+// HMAC would make the client's secret a signing key.
 var algorithms = []jose.SignatureAlgorithm{
 	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512,
 	jose.EdDSA,
 }
 
-// verifySignature returns the payload of an ID token that a published key has signed. It fetches the keys each time: sign-ins are rare,
-// and a key that the provider withdraws then ends at once.
+// verifySignature returns the payload of an ID token that a published key has signed. It fetches
+// the keys each time: sign-ins are rare, and a key that the provider withdraws then ends at once.
 func (c *Client) verifySignature(ctx context.Context, provider *oidc.Provider, raw string) ([]byte, error) {
 	token, err := jose.ParseSignedCompact(raw, algorithms)
 	if other, ok := errors.AsType[*jose.ErrUnexpectedSignatureAlgorithm](err); ok {
@@ -79,8 +79,9 @@ func (c *Client) fetchKeys(ctx context.Context, provider *oidc.Provider) ([]json
 	return set.Keys, nil
 }
 
-// keyFor returns the public key in an entry of a JWK Set. It returns nil if the entry is not for a token with that header, or is not
-// understood: RFC 7517, 5 says to ignore such an entry and use the others.
+// keyFor returns the public key in an entry of a JWK Set. It returns nil if the entry is not for a
+// token with that header, or is not understood: RFC 7517, 5 says to ignore such an entry and use
+// the others.
 func keyFor(header jose.Header, entry []byte) any {
 	// The library gets only these members. It would refuse a good key for an SM2 certificate in x5c.
 	var k struct {

@@ -1,11 +1,13 @@
-// Package openid signs people in through their organization's identity provider, with the authorization code flow of OpenID Connect Core
-// 1.0 and PKCE (RFC 7636).
+// Package openid signs people in through their organization's identity provider, with the
+// authorization code flow of OpenID Connect Core 1.0 and PKCE (RFC 7636).
 //
-// Behind a load balancer, the provider's redirect may reach another node than the one that began the attempt. The state of an attempt is
-// therefore kept by the browser, encrypted under a key that all nodes of the cluster share. The provider is first contacted when somebody
-// signs in, so a node can start while the provider is down.
+// Behind a load balancer, the provider's redirect may reach another node than the one that began
+// the attempt. The state of an attempt is therefore kept by the browser, encrypted under a key that
+// all nodes of the cluster share. The provider is first contacted when somebody signs in, so a node
+// can start while the provider is down.
 //
-// The result is the person's name and groups. The package discards the provider's tokens and assigns no roles.
+// The result is the person's name and groups. The package discards the provider's tokens and
+// assigns no roles.
 package openid
 
 import (
@@ -44,7 +46,8 @@ type Config struct {
 	Clock        func() time.Time
 }
 
-// A Client is a relying party. It is safe for concurrent use. Its errors have a Cause, and contain no tokens and no personal data.
+// A Client is a relying party. It is safe for concurrent use. Its errors have a Cause, and contain
+// no tokens and no personal data.
 type Client struct {
 	cfg      Config
 	http     *http.Client
@@ -65,7 +68,8 @@ func New(cfg Config) *Client {
 	return &Client{cfg: cfg, http: newHTTPClient(cfg.Roots)}
 }
 
-// Begin returns the address to send the browser to, and an encrypted value that the browser must keep for Finish. Finish returns role.
+// Begin returns the address to send the browser to, and an encrypted value that the browser must
+// keep for Finish. Finish returns role.
 func (c *Client) Begin(ctx context.Context, role string) (address, encrypted string, err error) {
 	provider, err := c.discover(ctx)
 	if err != nil {
@@ -80,7 +84,8 @@ func (c *Client) Begin(ctx context.Context, role string) (address, encrypted str
 		Expires:  c.cfg.Clock().Add(attemptTimeout),
 	}
 
-	// Without prompt=login, anybody at an unattended workstation could unlock a page with the provider's own session.
+	// Without prompt=login, anybody at an unattended workstation could unlock a page with the
+	// provider's own session.
 	address = c.oauth(provider).AuthCodeURL(
 		a.State,
 		oidc.Nonce(a.Nonce),
@@ -129,7 +134,8 @@ func (c *Client) Finish(
 	return id, a.Role, err
 }
 
-// redeem exchanges a code for an ID token. It repeats no text of the response, which may contain the request or a token.
+// redeem exchanges a code for an ID token. It repeats no text of the response, which may contain
+// the request or a token.
 func (c *Client) redeem(ctx context.Context, provider *oidc.Provider, code, verifier string) (raw string, _ error) {
 	tokens, err := c.oauth(provider).Exchange(oidc.ClientContext(ctx, c.http), code, oauth2.VerifierOption(verifier))
 	if refusal, ok := errors.AsType[*oauth2.RetrieveError](err); ok {

@@ -9,14 +9,15 @@ import (
 	"github.com/hutong-project/hutong/node/security/outbound"
 )
 
-// Limits of one request to the provider. Finish makes at most four, which fit into the API's write timeout.
+// Limits of one request to the provider. Finish makes at most four, which fit into the API's write
+// timeout.
 const (
 	requestTimeout = 6 * time.Second
 	maxResponse    = 1 << 20
 )
 
-// MaxCalls is the number of calls of Begin and Finish that reach the provider at once. Anybody can cause such a call, so the caller must
-// share them fairly.
+// MaxCalls is the number of calls of Begin and Finish that reach the provider at once. Anybody can
+// cause such a call, so the caller must share them fairly.
 const MaxCalls = 16
 
 func newHTTPClient(roots *x509.CertPool) *http.Client {

@@ -9,10 +9,12 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm4"
 )
 
-// maxEncrypted is the size limit of an encrypted value in bytes. Browsers drop larger cookies (RFC 6265, section 6.1).
+// maxEncrypted is the size limit of an encrypted value in bytes. Browsers drop larger cookies (RFC
+// 6265, section 6.1).
 const maxEncrypted = 4096
 
-// A Key encrypts and authenticates the values that a browser keeps for the cluster. Each kind of value needs a key of its own.
+// A Key encrypts and authenticates the values that a browser keeps for the cluster. Each kind of
+// value needs a key of its own.
 type Key [32]byte
 
 const saltSize = 12
@@ -23,7 +25,8 @@ func (k *Key) cipher(salt []byte) *sm4.Cipher {
 	return sm4.New([sm4.KeySize]byte(key[:]))
 }
 
-// Encrypt returns the JSON of v, encrypted with SM4-GCM, in base64url. It fails only if v has no JSON encoding.
+// Encrypt returns the JSON of v, encrypted with SM4-GCM, in base64url. It fails only if v has no
+// JSON encoding.
 func (k *Key) Encrypt(v any) (string, error) {
 	plain, err := json.Marshal(v)
 	if err != nil {
@@ -35,7 +38,8 @@ func (k *Key) Encrypt(v any) (string, error) {
 	return base64.RawURLEncoding.EncodeToString(append(salt, k.cipher(salt).Encrypt(plain, nil)...)), nil
 }
 
-// Decrypt decodes a result of Encrypt into v. It returns false for anything that was not encrypted with k.
+// Decrypt decodes a result of Encrypt into v. It returns false for anything that was not encrypted
+// with k.
 func (k *Key) Decrypt(encrypted string, v any) bool {
 	if len(encrypted) > maxEncrypted {
 		return false

@@ -1,9 +1,10 @@
 // Package session keeps people signed in to the web console after they have authenticated once.
 //
-// Nodes do not store sessions. The browser holds a ticket, which is encrypted and authenticated with SM4-GCM under a key that all nodes of
-// the cluster share, so every node can check it, even without a Raft leader. A ticket contains neither an access token nor a role. The role
-// is looked up at each use, so removing a token also ends its sessions. The only stored state is each user's latest sign-out, which
-// invalidates that user's earlier tickets.
+// Nodes do not store sessions. The browser holds a ticket, which is encrypted and authenticated
+// with SM4-GCM under a key that all nodes of the cluster share, so every node can check it, even
+// without a Raft leader. A ticket contains neither an access token nor a role. The role is looked
+// up at each use, so removing a token also ends its sessions. The only stored state is each user's
+// latest sign-out, which invalidates that user's earlier tickets.
 //
 // Putting tickets into cookies is left to the HTTP server.
 package session
@@ -30,7 +31,8 @@ const (
 // TicketPrefix starts every ticket. No access token starts with it.
 const TicketPrefix = "hs_"
 
-// ErrEnded is returned for a ticket that is forged, expired or signed out, or whose user has lost access.
+// ErrEnded is returned for a ticket that is forged, expired or signed out, or whose user has lost
+// access.
 var ErrEnded = errors.New("the session has ended")
 
 // ErrMachine is returned when a program tries what only a person may do.
@@ -86,7 +88,8 @@ type Manager struct {
 // New returns a manager that knows of no sign-outs until Load or Record.
 func New(cfg Config) *Manager { return &Manager{cfg: cfg, signedOut: SignOuts{}} }
 
-// StartWithToken starts a session for the holder of an access token or a request ticket. It fails like Direct, or with ErrMachine.
+// StartWithToken starts a session for the holder of an access token or a request ticket. It fails
+// like Direct, or with ErrMachine.
 func (m *Manager) StartWithToken(token string) (Session, error) {
 	p, err := m.Direct(token)
 	if err != nil {
@@ -100,8 +103,9 @@ func (m *Manager) StartWithToken(token string) (Session, error) {
 	return m.issue(claims{Digest: p.Digest, Started: m.cfg.Clock()})
 }
 
-// RequestTicket returns a ticket that stands for a certificate inside the cluster, for example when a write goes to the leader. The caller
-// must have checked the client's key, and must not reveal the ticket. It fails like access.Tokens.ByCertificate.
+// RequestTicket returns a ticket that stands for a certificate inside the cluster, for example when
+// a write goes to the leader. The caller must have checked the client's key, and must not reveal
+// the ticket. It fails like access.Tokens.ByCertificate.
 func (m *Manager) RequestTicket(certificate trust.Digest) (string, error) {
 	p, err := m.cfg.Tokens.ByCertificate(certificate)
 	if err != nil {
@@ -112,7 +116,8 @@ func (m *Manager) RequestTicket(certificate trust.Digest) (string, error) {
 	return s.Ticket, err
 }
 
-// Direct is like access.Tokens.Principal, and also accepts a request ticket. It refuses the ticket of a browser.
+// Direct is like access.Tokens.Principal, and also accepts a request ticket. It refuses the ticket
+// of a browser.
 func (m *Manager) Direct(secret string) (access.Principal, error) {
 	if s, err := m.Open(secret); err == nil && s.claims.Request {
 		return s.Principal, nil
@@ -121,7 +126,8 @@ func (m *Manager) Direct(secret string) (access.Principal, error) {
 	return m.cfg.Tokens.Principal(secret)
 }
 
-// StartWithIdentity starts a session with the grant that access.ChooseGrant picks, or returns access.ErrNoGrant.
+// StartWithIdentity starts a session with the grant that access.ChooseGrant picks, or returns
+// access.ErrNoGrant.
 func (m *Manager) StartWithIdentity(id Identity, preferredRole string) (Session, error) {
 	grant, err := access.ChooseGrant(m.cfg.Grants, id.Groups, preferredRole)
 	if err != nil {
@@ -131,7 +137,8 @@ func (m *Manager) StartWithIdentity(id Identity, preferredRole string) (Session,
 	return m.issue(claims{Name: id.Name, DisplayName: id.DisplayName, Group: grant.Group, Started: m.cfg.Clock()})
 }
 
-// Renew returns s with a new ticket that lasts for IdleTimeout, within MaxLifetime. It returns ErrEnded if s has ended meanwhile.
+// Renew returns s with a new ticket that lasts for IdleTimeout, within MaxLifetime. It returns
+// ErrEnded if s has ended meanwhile.
 func (m *Manager) Renew(s Session) (Session, error) {
 	if _, err := m.Open(s.Ticket); err != nil {
 		return Session{}, err
@@ -197,7 +204,8 @@ func (m *Manager) ByDigest(digest string) (access.Principal, error) {
 	return m.cfg.Tokens.ByDigest(digest)
 }
 
-// Principal implements access.Authenticator for both tickets and access tokens. It fails with ErrEnded or access.ErrUnknownToken.
+// Principal implements access.Authenticator for both tickets and access tokens. It fails with
+// ErrEnded or access.ErrUnknownToken.
 func (m *Manager) Principal(secret string) (access.Principal, error) {
 	if !strings.HasPrefix(secret, TicketPrefix) {
 		return m.cfg.Tokens.Principal(secret)

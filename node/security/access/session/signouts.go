@@ -12,11 +12,13 @@ import (
 	"github.com/hutong-project/hutong/node/base/atomicfile"
 )
 
-// SignOuts maps each Session.User to the start of the newest session that the user has ended, in Unix nanoseconds. A sign-out also
-// ends all older sessions of the user, so a node needs only one entry per user.
+// SignOuts maps each Session.User to the start of the newest session that the user has ended, in
+// Unix nanoseconds. A sign-out also ends all older sessions of the user, so a node needs only one
+// entry per user.
 type SignOuts map[string]int64
 
-// End signs s out, and calls Config.Announce. An error means that this node could not store the sign-out. It applies nevertheless.
+// End signs s out, and calls Config.Announce. An error means that this node could not store the
+// sign-out. It applies nevertheless.
 func (m *Manager) End(ctx context.Context, s Session) error {
 	err := m.Record(SignOuts{s.User: s.claims.Started.UnixNano()})
 	if m.cfg.Announce != nil {
@@ -53,7 +55,8 @@ func readSignOuts(file string) (all SignOuts, _ error) {
 	return all, err
 }
 
-// Record applies sign-outs on this node and stores them. If it cannot store them, they still apply, and the next call tries again.
+// Record applies sign-outs on this node and stores them. If it cannot store them, they still apply,
+// and the next call tries again.
 func (m *Manager) Record(more SignOuts) error {
 	m.merge(more)
 	m.saving.Lock()

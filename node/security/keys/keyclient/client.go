@@ -1,12 +1,15 @@
-// Package keyclient is the client of a key server (package keyserver): a separate process behind a unix socket that signs and decrypts
-// without revealing the private keys, so that an intruder in a node cannot copy them.
+// Package keyclient is the client of a key server (package keyserver): a separate process behind a
+// unix socket that signs and decrypts without revealing the private keys, so that an intruder in a
+// node cannot copy them.
 //
-// The client keeps a File for each key, encrypted under the server's master key, and sends it with every request. Client.Open turns such a
-// file into an sm2sig.PrivateKey, which callers use like a local key. Each key has a Role that limits what the server will do with it.
+// The client keeps a File for each key, encrypted under the server's master key, and sends it with
+// every request. Client.Open turns such a file into an sm2sig.PrivateKey, which callers use like a
+// local key. Each key has a Role that limits what the server will do with it.
 //
-// Every call has a timeout. A server that is absent, slow or gives a wrong result causes sm2sig.ErrUnavailable, and one that refuses causes
-// ErrRefused. The client verifies each signature and each unwrapped secret. It cannot verify decrypted messages and derived keys, which
-// carry only a checksum.
+// Every call has a timeout. A server that is absent, slow or gives a wrong result causes
+// sm2sig.ErrUnavailable, and one that refuses causes ErrRefused. The client verifies each signature
+// and each unwrapped secret. It cannot verify decrypted messages and derived keys, which carry only
+// a checksum.
 package keyclient
 
 import (
@@ -25,7 +28,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// ErrRefused is returned when the key server works but its rules forbid the request. Repeating the request does not help.
+// ErrRefused is returned when the key server works but its rules forbid the request. Repeating the
+// request does not help.
 var ErrRefused = errors.New("the key server refuses")
 
 // ErrDoubleSign is the ErrRefused that a HighWaterMark causes.
@@ -37,7 +41,8 @@ const (
 	perMiB         = 100 * time.Millisecond // added for a long message
 	reportTimeout  = 5 * time.Minute        // the key server reads its whole usage log
 
-	// Calls in flight. Handshakes have a quota of their own, so that a flood of them cannot block heads.
+	// Calls in flight. Handshakes have a quota of their own, so that a flood of them cannot block
+	// heads.
 	maxCalls      = 32
 	maxHandshakes = 8
 )
@@ -46,7 +51,8 @@ const (
 type Config struct {
 	Socket  string
 	Timeout time.Duration // for one call, including the wait for a connection
-	// Observe may be nil. It is called after each call, concurrently. op is one of a few fixed words, such as "sign".
+	// Observe may be nil. It is called after each call, concurrently. op is one of a few fixed
+	// words, such as "sign".
 	Observe func(op string, took time.Duration, err error)
 }
 
@@ -137,7 +143,8 @@ func (c *Client) send(role Role, request frame.Frame, deadline time.Time) (frame
 		return frame.Frame{}, os.ErrDeadlineExceeded
 	}
 
-	// An idle connection may lead to a key server that has stopped since. A repeated request at worst leaves an unused key in the key inventory.
+	// An idle connection may lead to a key server that has stopped since. A repeated request at
+	// worst leaves an unused key in the key inventory.
 	if conn := c.takeIdle(); conn != nil {
 		if response, err := c.exchange(conn, request, deadline); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 			return response, err

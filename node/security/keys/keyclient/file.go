@@ -37,7 +37,8 @@ type File struct {
 // IsFile reports whether data claims to be a File.
 func IsFile(data []byte) bool { return bytes.Contains(data, []byte("-----BEGIN "+pemType+"-----")) }
 
-// ParseFile reads one PEM block of at most 64 KiB and ignores text before it. Only a key server can tell whether the content is authentic.
+// ParseFile reads one PEM block of at most 64 KiB and ignores text before it. Only a key server can
+// tell whether the content is authentic.
 func ParseFile(data []byte) (*File, error) {
 	if len(data) > maxFile {
 		return nil, errFile
@@ -84,7 +85,8 @@ func ParseFile(data []byte) (*File, error) {
 	return f, nil
 }
 
-// Context returns the readable part: the version, the role, and the public key or the ID. The last two follow a length byte.
+// Context returns the readable part: the version, the role, and the public key or the ID. The last
+// two follow a length byte.
 func (f *File) Context() []byte {
 	name := f.ID[:]
 	if f.Public != nil {

@@ -20,7 +20,8 @@ func (c *Client) Ping() error {
 	return err
 }
 
-// Report makes the key server verify its key usage log and returns its key inventory. It waits for up to five minutes.
+// Report makes the key server verify its key usage log and returns its key inventory. It waits for
+// up to five minutes.
 func (c *Client) Report() (*Report, error) {
 	r := new(Report)
 	_, err := c.call("", frame.Frame{Code: frame.Report}, func(answer []byte) bool {
@@ -33,7 +34,8 @@ func (c *Client) Report() (*Report, error) {
 	return r, nil
 }
 
-// Generate makes an SM2 key in the key server and returns the content of its key file. The key inventory shows the last 100 characters of label.
+// Generate makes an SM2 key in the key server and returns the content of its key file. The key
+// inventory shows the last 100 characters of label.
 func (c *Client) Generate(role Role, label string) (file []byte, err error) {
 	return c.create(frame.Generate, role, label, nil)
 }
@@ -52,7 +54,8 @@ func (c *Client) Import(role Role, label string, key *sm2sig.PrivateKey) (file [
 	})
 }
 
-// Wrap encrypts 1 to MaxSecret bytes and returns the content of a key file. role is RoleSecret or RoleOfflineSecret.
+// Wrap encrypts 1 to MaxSecret bytes and returns the content of a key file. role is RoleSecret or
+// RoleOfflineSecret.
 func (c *Client) Wrap(role Role, label string, secret []byte) (file []byte, err error) {
 	return c.create(frame.Wrap, role, label, secret)
 }
@@ -85,7 +88,8 @@ func (c *Client) Unwrap(file []byte) (secret []byte, err error) {
 	return salted[SaltSize:], nil
 }
 
-// Check returns nil if the key server can use the key or secret now. A successful check does not count as a use.
+// Check returns nil if the key server can use the key or secret now. A successful check does not
+// count as a use.
 func (c *Client) Check(file []byte) error {
 	_, err := c.call("", frame.Frame{Code: frame.Check, Key: file}, sized(0))
 	return err
@@ -105,7 +109,8 @@ func (c *Client) Open(file []byte) (*sm2sig.PrivateKey, error) {
 	return sm2sig.NewRemote(f.Public, &remoteKey{client: c, file: f, raw: f.Marshal()}), nil
 }
 
-// HighWaterMarkOf returns the high-water mark of a series at the key server of key. Its Number is 0 if the key server has none, or if key is not from Open.
+// HighWaterMarkOf returns the high-water mark of a series at the key server of key. Its Number is 0
+// if the key server has none, or if key is not from Open.
 func HighWaterMarkOf(key *sm2sig.PrivateKey, series string) (HighWaterMark, error) {
 	k, held := key.Remote().(*remoteKey)
 	if !held {
@@ -135,7 +140,8 @@ func (k *remoteKey) call(code frame.Code, data []byte, good func([]byte) bool) (
 	return k.client.call(k.file.Role, frame.Frame{Code: code, Key: k.raw, Data: data}, good)
 }
 
-// Sign implements sm2sig.Remote. sm2sig verifies the signature, too, but Observe would not learn of a wrong one there.
+// Sign implements sm2sig.Remote. sm2sig verifies the signature, too, but Observe would not learn of
+// a wrong one there.
 func (k *remoteKey) Sign(message []byte) ([]byte, error) {
 	if k.signed.Add(1) == tableAfter {
 		if tables, err := sm2sig.NewTables(sm2sig.TableSize); err == nil { // otherwise verifying stays slower
@@ -159,7 +165,8 @@ func (k *remoteKey) DeriveKey(purpose string) (key [32]byte, _ error) {
 	return key, err
 }
 
-// checked returns a result of size bytes that follows its checksum. Data that a damaged key encrypts would be lost at the next start.
+// checked returns a result of size bytes that follows its checksum. Data that a damaged key
+// encrypts would be lost at the next start.
 func (k *remoteKey) checked(code frame.Code, data []byte, size int) ([]byte, error) {
 	const at = len(trust.Digest{})
 	request := frame.Frame{Code: code, Key: k.raw, Data: data}

@@ -2,7 +2,8 @@ package keyclient
 
 import "github.com/hutong-project/hutong/trust"
 
-// A Report is one key server's key inventory, its high-water marks, and the result of verifying its key usage log.
+// A Report is one key server's key inventory, its high-water marks, and the result of verifying its
+// key usage log.
 type Report struct {
 	Device         string          `json:"device,omitzero"` // maker, model and serial number; empty for software
 	Roles          []Role          `json:"roles"`
@@ -11,7 +12,8 @@ type Report struct {
 	UsageLog       UsageLog        `json:"usageLog"`
 }
 
-// An Origin says how a key entered a key server. It travels inside the key file, so every key server reports the same.
+// An Origin says how a key entered a key server. It travels inside the key file, so every key
+// server reports the same.
 type Origin struct {
 	Label    string     `json:"label"`
 	Made     trust.Time `json:"made"`
@@ -32,8 +34,9 @@ type Key struct {
 	DestroyedBy string      `json:"destroyedBy,omitzero"`
 }
 
-// A HighWaterMark is the highest-numbered statement of a series that a key server has signed, with any key. The server refuses to sign a
-// lower number, or the same number with another payload, because two statements with one number would be equivocation.
+// A HighWaterMark is the highest-numbered statement of a series that a key server has signed, with
+// any key. The server refuses to sign a lower number, or the same number with another payload,
+// because two statements with one number would be equivocation.
 type HighWaterMark struct {
 	Series  string       `json:"series"` // national, list/PROVINCE, head/PROVINCE or audit/LOG
 	Epoch   uint64       `json:"epoch"`

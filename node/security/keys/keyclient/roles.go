@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// A Role determines what a key may sign, decrypt or derive. It is fixed when the key enters a key server. `hutong keys serve --help` has the table.
+// A Role determines what a key may sign, decrypt or derive. It is fixed when the key enters a key
+// server. `hutong keys serve --help` has the table.
 type Role string
 
 // The roles of a node's keys.

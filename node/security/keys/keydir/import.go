@@ -12,8 +12,8 @@ import (
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 )
 
-// OwnPassphrase is the file with the passphrase of the other files in its folder. They belong to a mirror, which has no part in the
-// province's key server.
+// OwnPassphrase is the file with the passphrase of the other files in its folder. They belong to a
+// mirror, which has no part in the province's key server.
 const OwnPassphrase = "passphrase.pem"
 
 // roles lists the names that the commands give to key files. The first match wins.
@@ -74,8 +74,9 @@ type Move struct {
 	Encrypted bool           `json:"-"` // with a passphrase
 }
 
-// PlanImport lists the files that are not in the key server yet: path itself, or the .pem and token files below it that a passphrase protects. Roles follow
-// from the names. role overrides that for a single file, and is required for one in clear.
+// PlanImport lists the files that are not in the key server yet: path itself, or the .pem and token
+// files below it that a passphrase protects. Roles follow from the names. role overrides that for a
+// single file, and is required for one in clear.
 func PlanImport(path string, role keyclient.Role) (moves []Move, err error) {
 	if path, err = filepath.EvalSymlinks(path); err != nil {
 		return nil, err
@@ -118,8 +119,9 @@ func PlanImport(path string, role keyclient.Role) (moves []Move, err error) {
 	return moves, err
 }
 
-// Import replaces the files by ones that protector.KeyServer protects. It changes nothing until the key server has accepted all of them. After an
-// interruption, each file is in one form or the other and Import can be repeated.
+// Import replaces the files by ones that protector.KeyServer protects. It changes nothing until the
+// key server has accepted all of them. After an interruption, each file is in one form or the other
+// and Import can be repeated.
 func Import(moves []Move, protector keyfile.Protector) (err error) {
 	wrapped := make([][]byte, len(moves))
 	for i, m := range moves {

@@ -1,10 +1,12 @@
-// Package keydir reads and writes a key directory: the directory in which a coordinator, a province or an authority keeps its private keys,
-// together with its state as JSON, its certificates and the documents that it has signed.
+// Package keydir reads and writes a key directory: the directory in which a coordinator, a province
+// or an authority keeps its private keys, together with its state as JSON, its certificates and the
+// documents that it has signed.
 //
-// Commands change such a directory step by step and may be interrupted or run concurrently. Files are therefore replaced atomically, and
-// Lock serializes commands so that no number is assigned twice. Only the owner may read the directory: new files have mode 0600 and new
-// directories 0700, and a replaced file keeps its owner and mode. Reads are limited in size, and JSON is parsed strictly. Package keyfile
-// defines the format of the private keys.
+// Commands change such a directory step by step and may be interrupted or run concurrently. Files
+// are therefore replaced atomically, and Lock serializes commands so that no number is assigned
+// twice. Only the owner may read the directory: new files have mode 0600 and new directories 0700,
+// and a replaced file keeps its owner and mode. Reads are limited in size, and JSON is parsed
+// strictly. Package keyfile defines the format of the private keys.
 package keydir
 
 import (
@@ -79,7 +81,8 @@ func Read(path string) ([]byte, error) {
 	return data, nil
 }
 
-// Write atomically creates or replaces the file at path, keeping its owner and mode. It rejects more than MaxBytes.
+// Write atomically creates or replaces the file at path, keeping its owner and mode. It rejects
+// more than MaxBytes.
 func Write(path string, data []byte) error {
 	return atomicfile.Replace(path, data, func(path string) error {
 		_, err := Read(path)
@@ -93,7 +96,8 @@ func ReadJSON(path string, v any) error {
 	return err
 }
 
-// WriteJSON writes the struct v to path, one field per line. It rejects anything that ReadJSON would reject.
+// WriteJSON writes the struct v to path, one field per line. It rejects anything that ReadJSON
+// would reject.
 func WriteJSON(path string, v any) error {
 	compact, err := strictjson.Marshal(v)
 	if err != nil {
@@ -111,8 +115,9 @@ func WriteJSON(path string, v any) error {
 	})
 }
 
-// Remedy adds advice to an error about a file in a key directory. If a missing file means that the directory does not exist yet, create
-// is the command that creates it; otherwise it is empty. The result is never a trust.Refusal, because the owner wrote the file.
+// Remedy adds advice to an error about a file in a key directory. If a missing file means that the
+// directory does not exist yet, create is the command that creates it; otherwise it is empty. The
+// result is never a trust.Refusal, because the owner wrote the file.
 func Remedy(err error, create string) error {
 	switch {
 	case errors.Is(err, fs.ErrPermission):
@@ -154,7 +159,8 @@ func WriteCertificate(path string, der []byte) error {
 	return Write(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 }
 
-// NewKey generates an SM2 key and saves it at path, protected by protector. It fails if the file exists.
+// NewKey generates an SM2 key and saves it at path, protected by protector. It fails if the file
+// exists.
 func NewKey(path string, role keyclient.Role, protector keyfile.Protector) (*sm2sig.PrivateKey, error) {
 	key, file, err := protector.Generate(role, path)
 	if err != nil {
@@ -164,7 +170,8 @@ func NewKey(path string, role keyclient.Role, protector keyfile.Protector) (*sm2
 	return key, keyfile.Write(path, file)
 }
 
-// UnusedName returns the first name that does not exist in dir. It formats the numbers from, from+1, … with format.
+// UnusedName returns the first name that does not exist in dir. It formats the numbers from,
+// from+1, … with format.
 func UnusedName(dir, format string, from int) string {
 	for i := from; ; i++ {
 		if name := fmt.Sprintf(format, i); !Exists(filepath.Join(dir, name)) {

@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 )
 
-// Lock blocks until it has exclusive use of dir, so that concurrent commands never assign a number twice. The lock is released by
-// unlock or when the process exits.
+// Lock blocks until it has exclusive use of dir, so that concurrent commands never assign a number
+// twice. The lock is released by unlock or when the process exits.
 func Lock(dir string) (unlock func(), err error) {
 	f, err := os.OpenFile(filepath.Join(dir, ".lock"), os.O_CREATE|os.O_RDWR|noFollow, 0o600)
 	if err != nil {

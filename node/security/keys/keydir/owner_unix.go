@@ -16,8 +16,9 @@ import (
 	"syscall"
 )
 
-// CheckUser fails if the process runs as root and dir belongs to another user, who could not read the files that root creates. If dir
-// does not exist, it checks the nearest parent. File permissions keep out all other users.
+// CheckUser fails if the process runs as root and dir belongs to another user, who could not read
+// the files that root creates. If dir does not exist, it checks the nearest parent. File
+// permissions keep out all other users.
 func CheckUser(dir string) error {
 	owner, dir, err := otherOwner(dir)
 	if owner == nil {
@@ -43,7 +44,8 @@ func CheckUser(dir string) error {
 // plainWord matches the arguments that a shell needs no quotes for.
 var plainWord = regexp.MustCompile(`^[\pL\d_./:=,@+-]+$`)
 
-// BecomeOwner makes the process run as the user and group of dir, for good, where CheckUser would fail. Open files stay usable.
+// BecomeOwner makes the process run as the user and group of dir, for good, where CheckUser would
+// fail. Open files stay usable.
 func BecomeOwner(dir string) error {
 	owner, _, err := otherOwner(dir)
 	if owner == nil {
@@ -59,7 +61,8 @@ func BecomeOwner(dir string) error {
 	return nil
 }
 
-// otherOwner returns the owner of dir or of its nearest parent, and that path. The owner is nil unless the process is root and it is not.
+// otherOwner returns the owner of dir or of its nearest parent, and that path. The owner is nil
+// unless the process is root and it is not.
 func otherOwner(dir string) (*syscall.Stat_t, string, error) {
 	if os.Geteuid() != 0 {
 		return nil, dir, nil

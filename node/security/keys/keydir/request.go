@@ -16,7 +16,8 @@ const RequestVersion = 1
 // MaxRequestBytes bounds a request in its envelope.
 const MaxRequestBytes = 1 << 20
 
-// SignRequest returns request in an envelope signed by every key that it names. The signatures prove possession of the keys.
+// SignRequest returns request in an envelope signed by every key that it names. The signatures
+// prove possession of the keys.
 func SignRequest(payloadType string, request any, keys ...*sm2sig.PrivateKey) ([]byte, error) {
 	payload, err := strictjson.Marshal(request)
 	if err != nil {
@@ -38,8 +39,9 @@ func SignRequest(payloadType string, request any, keys ...*sm2sig.PrivateKey) ([
 	return raw, err
 }
 
-// ReadRequest parses the output of SignRequest into request and returns its digest. It then calls keys and requires a signature by each
-// key. Refusals: TooLarge, Malformed, Contradiction, BadSignature.
+// ReadRequest parses the output of SignRequest into request and returns its digest. It then calls
+// keys and requires a signature by each key. Refusals: TooLarge, Malformed, Contradiction,
+// BadSignature.
 func ReadRequest(raw []byte, payloadType string, request any, keys func() []*sm2sig.PublicKey) (trust.Digest, error) {
 	if len(raw) > MaxRequestBytes {
 		return trust.Digest{}, trust.Refuse(trust.TooLarge, "request: %d bytes, want at most %d",

@@ -9,7 +9,8 @@ import (
 	"github.com/emmansun/gmsm/pkcs"
 )
 
-// A file names its own cipher. One without a tag would let a forger change a secret without the passphrase.
+// A file names its own cipher. One without a tag would let a forger change a secret without the
+// passphrase.
 func TestSecretNeedsAnAuthenticatedCipher(t *testing.T) {
 	protector := Under("genuine")
 	for cipher, want := range map[pkcs.Cipher]bool{pkcs.SM4GCM: true, pkcs.AES256CBC: false} {

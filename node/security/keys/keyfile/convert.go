@@ -35,8 +35,9 @@ func ProtectionOf(file []byte) Protection {
 	return InClear
 }
 
-// Convert opens the key or Secret at path with from, and returns the content of a file that to protects. It writes nothing. A held file
-// is returned as it is. role matters only to a key server; anything but an SM2 key gets RoleSecret, unless role is RoleOfflineSecret.
+// Convert opens the key or Secret at path with from, and returns the content of a file that to
+// protects. It writes nothing. A held file is returned as it is. role matters only to a key server;
+// anything but an SM2 key gets RoleSecret, unless role is RoleOfflineSecret.
 func Convert(path string, role keyclient.Role, from, to Protector) ([]byte, error) {
 	wrapAs := keyclient.RoleSecret
 	if role == keyclient.RoleOfflineSecret {
@@ -89,7 +90,8 @@ func Convert(path string, role keyclient.Role, from, to Protector) ([]byte, erro
 	})
 }
 
-// CopyForGmSSL writes the SM2 key at path to a new file that GmSSL can read, under the same passphrase. It refuses a key in a key server.
+// CopyForGmSSL writes the SM2 key at path to a new file that GmSSL can read, under the same
+// passphrase. It refuses a key in a key server.
 func CopyForGmSSL(path, out string, passphrase []byte) error {
 	if file, err := Read(path); err == nil && keyclient.IsFile(file) {
 		return fmt.Errorf("%s is in a key server, which hands out no key", path)

@@ -14,8 +14,8 @@ import (
 // ownerPrefix starts the line before the PEM block (RFC 7468, 5.2) that names the node of a peer key.
 const ownerPrefix = "Node: "
 
-// NewIdentity generates a node's libp2p key, stores it in a new file and returns its peer id. libp2p has no SM2 identities, so the
-// national list binds the peer id to the province.
+// NewIdentity generates a node's libp2p key, stores it in a new file and returns its peer id.
+// libp2p has no SM2 identities, so the national list binds the peer id to the province.
 func NewIdentity(path, node string, protector Protector) (peer.ID, error) {
 	_, private, err := ed25519.GenerateKey(nil)
 	if err != nil {
@@ -35,7 +35,8 @@ func NewIdentity(path, node string, protector Protector) (peer.ID, error) {
 	return peer.IDFromPrivateKey(key)
 }
 
-// LoadIdentity opens a node's libp2p key. It rejects a file that names another node; an empty node accepts any.
+// LoadIdentity opens a node's libp2p key. It rejects a file that names another node; an empty node
+// accepts any.
 func LoadIdentity(path, node string, protector Protector) (crypto.PrivKey, error) {
 	private, err := load(path, protector, func(data []byte) (ed25519.PrivateKey, error) {
 		line, _, _ := strings.Cut(string(data), "\n")

@@ -1,12 +1,13 @@
-// Package keyfile stores private keys and other secrets in files. A Protector says how they are protected: by a passphrase or by a key
-// server.
+// Package keyfile stores private keys and other secrets in files. A Protector says how they are
+// protected: by a passphrase or by a key server.
 //
-// With a passphrase, a private key is encrypted PEM that OpenSSL and BouncyCastle can read: PKCS #8 with PBES2 (RFC 8018), 100,000 rounds
-// of PBKDF2-HMAC-SHA256 and AES-256-CBC. With a key server, the file has the format of package keyclient and is useless without that
-// server. Loading recognizes the format, so callers treat both alike.
+// With a passphrase, a private key is encrypted PEM that OpenSSL and BouncyCastle can read: PKCS #8
+// with PBES2 (RFC 8018), 100,000 rounds of PBKDF2-HMAC-SHA256 and AES-256-CBC. With a key server,
+// the file has the format of package keyclient and is useless without that server. Loading
+// recognizes the format, so callers treat both alike.
 //
-// A key file that other users can read is rejected. Saving never overwrites an existing file, because a lost key cannot be recreated.
-// Errors contain neither keys nor passphrases.
+// A key file that other users can read is rejected. Saving never overwrites an existing file,
+// because a lost key cannot be recreated. Errors contain neither keys nor passphrases.
 package keyfile
 
 import (
@@ -56,7 +57,8 @@ func Passphrase(file string) ([]byte, error) {
 	return line, nil
 }
 
-// Read returns the content of a file of at most 64 KiB. Only the owner may have access to the file, except as in mountedFor.
+// Read returns the content of a file of at most 64 KiB. Only the owner may have access to the file,
+// except as in mountedFor.
 func Read(path string) ([]byte, error) { return ReadUpTo(path, maxBytes) }
 
 // ReadUpTo is Read for a file of at most limit bytes.

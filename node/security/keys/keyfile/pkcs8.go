@@ -14,7 +14,8 @@ import (
 
 const pemType = "ENCRYPTED PRIVATE KEY"
 
-// SaveECDSA stores an ECDSA key in a new file. TLS within a cluster does not support SM2. role is RoleSecret or RoleOfflineSecret.
+// SaveECDSA stores an ECDSA key in a new file. TLS within a cluster does not support SM2. role is
+// RoleSecret or RoleOfflineSecret.
 func SaveECDSA(path string, role keyclient.Role, key *ecdsa.PrivateKey, protector Protector) error {
 	data, err := protector.protectPKCS8(path, role, key)
 	return save(path, data, err)
@@ -46,7 +47,8 @@ func (g Protector) protectPKCS8(path string, role keyclient.Role, key any) ([]by
 	return pem.EncodeToMemory(&pem.Block{Type: pemType, Bytes: der}), err
 }
 
-// openPKCS8 decodes a key of type K. CBC has no integrity check, so a wrong passphrase looks like a damaged file.
+// openPKCS8 decodes a key of type K. CBC has no integrity check, so a wrong passphrase looks like a
+// damaged file.
 func openPKCS8[K any](g Protector, algorithm string, data []byte) (none K, err error) {
 	var parsed any
 	if keyclient.IsFile(data) {

@@ -15,8 +15,8 @@ const KeyServerVariable = "HUTONG_KEY_SERVER"
 // ErrNoKeyServer is returned when a file needs a key server and the protector has none.
 var ErrNoKeyServer = errors.New("it needs its key server: pass --key-server, or set keys.server for a node")
 
-// A Protector protects key files. New files go to the key server if there is one. An existing file says which of the two it needs.
-// The zero Protector opens none.
+// A Protector protects key files. New files go to the key server if there is one. An existing file
+// says which of the two it needs. The zero Protector opens none.
 type Protector struct {
 	Passphrase []byte
 	KeyServer  *keyclient.Client
@@ -35,8 +35,8 @@ func (g Protector) Close() {
 	}
 }
 
-// Generate returns a new SM2 key and the content of its file. With a key server, the private half never enters this process. path only
-// names the key in the key server's key inventory.
+// Generate returns a new SM2 key and the content of its file. With a key server, the private half
+// never enters this process. path only names the key in the key server's key inventory.
 func (g Protector) Generate(role keyclient.Role, path string) (key *sm2sig.PrivateKey, file []byte, err error) {
 	if g.KeyServer != nil {
 		if file, err = g.KeyServer.Generate(role, label(path)); err == nil {

@@ -18,8 +18,8 @@ import (
 // secretType is the PEM type of a Secret under a passphrase.
 const secretType = "ENCRYPTED HUTONG SECRET"
 
-// A Secret is a file in a format of other software, such as a token or an HTTPS key. It is in clear, or encrypted by Protector.Encrypt.
-// It is safe for concurrent use.
+// A Secret is a file in a format of other software, such as a token or an HTTPS key. It is in
+// clear, or encrypted by Protector.Encrypt. It is safe for concurrent use.
 type Secret struct {
 	path      string
 	protector Protector
@@ -80,7 +80,8 @@ func SaveSecret(path string, content []byte, protector Protector) error {
 	return save(path, data, err)
 }
 
-// Encrypt returns the file of a Secret, which the key server or else the passphrase protects. path only names it in the key server's key inventory.
+// Encrypt returns the file of a Secret, which the key server or else the passphrase protects. path
+// only names it in the key server's key inventory.
 func (g Protector) Encrypt(path string, content []byte) ([]byte, error) {
 	return g.protectSecret(path, keyclient.RoleSecret, content)
 }

@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// subjectType is the PEM type of a subject key. It keeps other programs from reading the file as a private key.
+// subjectType is the PEM type of a subject key. It keeps other programs from reading the file as a
+// private key.
 const subjectType = "ENCRYPTED HUTONG SUBJECT KEY"
 
 var errSubject = errors.New("wrong passphrase, damaged file, or not a subject key")

@@ -1,5 +1,5 @@
-// Package search lets a test show that a secret does not leak. It looks for the secret in bytes, files or a process's memory, also in the
-// usual encodings such as hex and base64. It decrypts nothing.
+// Package search lets a test show that a secret does not leak. It looks for the secret in bytes, files
+// or a process's memory, also in the usual encodings such as hex and base64. It decrypts nothing.
 package search
 
 import (
@@ -45,8 +45,8 @@ type pattern struct {
 	name  string
 }
 
-// For returns a search for texts in UTF-8, GB 18030, URLs and JSON, and for their unkeyed digests, which allow guessing. Each text is its
-// own name.
+// For returns a search for texts in UTF-8, GB 18030, URLs and JSON, and for their unkeyed digests,
+// which allow guessing. Each text is its own name.
 func For(texts ...string) *Search {
 	s := new(Search)
 	for _, text := range texts {
@@ -66,7 +66,8 @@ func For(texts ...string) *Search {
 	return s
 }
 
-// Add adds a secret as it is, in hexadecimal and in base64. It panics if the secret has fewer than six bytes.
+// Add adds a secret as it is, in hexadecimal and in base64. It panics if the secret has fewer than
+// six bytes.
 func (s *Search) Add(name string, secret []byte) {
 	if len(secret) < shortest {
 		panic("search: too short: " + name)
@@ -136,7 +137,8 @@ func from(data []byte, magic string) func(func([]byte) bool) {
 	}
 }
 
-// InDir returns the secrets by file. It decodes Pebble's tables, including deleted entries. Pebble's log and the Raft log are uncompressed.
+// InDir returns the secrets by file. It decodes Pebble's tables, including deleted entries.
+// Pebble's log and the Raft log are uncompressed.
 func (s *Search) InDir(t *testing.T, dir string) map[string][]string {
 	found := map[string][]string{}
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -162,7 +164,8 @@ func (s *Search) InDir(t *testing.T, dir string) map[string][]string {
 	return found
 }
 
-// registryComparer matches the name of the state database's comparer, which changes with the layout of its keys.
+// registryComparer matches the name of the state database's comparer, which changes with the layout
+// of its keys.
 var registryComparer = regexp.MustCompile(`hutong\.registry\.[0-9]+`)
 
 func tableEntries(t *testing.T, file []byte) (entries []byte) {

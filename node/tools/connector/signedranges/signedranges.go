@@ -1,12 +1,13 @@
-// Package signedranges finds the digests under which an authority must state the status of a sealed PDF, or of an OFD file without an
-// identifier.
+// Package signedranges finds the digests under which an authority must state the status of a sealed
+// PDF, or of an OFD file without an identifier.
 //
-// Such a file has no licence number, so the status log names it by the SM3 digest of the bytes that the authority signed. A file can be
-// signed several times, each time over a longer range, and anybody can truncate it to an earlier one. A revocation must therefore name
-// every range that the authority signed. A Reader verifies the signatures and returns those ranges.
+// Such a file has no licence number, so the status log names it by the SM3 digest of the bytes that
+// the authority signed. A file can be signed several times, each time over a longer range, and
+// anybody can truncate it to an earlier one. A revocation must therefore name every range that the
+// authority signed. A Reader verifies the signatures and returns those ranges.
 //
-// This catches the authority's own mistakes, such as a damaged file or another authority's. It is not a verification of the credential: it
-// checks neither dates nor revocations.
+// This catches the authority's own mistakes, such as a damaged file or another authority's. It is
+// not a verification of the credential: it checks neither dates nor revocations.
 package signedranges
 
 import (
@@ -25,8 +26,8 @@ import (
 
 // A File is what an authority has signed of a PDF, or of an OFD without an identifier.
 type File struct {
-	// Ranges has the SM3 of each range that the authority has signed, the earliest first. A status must name them all, because the file
-	// can be cut back to any of them.
+	// Ranges has the SM3 of each range that the authority has signed, the earliest first. A status
+	// must name them all, because the file can be cut back to any of them.
 	Ranges []trust.Digest
 	// Whole reports that the last of them covers the whole file. Only then may it be affirmed.
 	Whole bool
@@ -44,7 +45,8 @@ var (
 	ErrUnchecked = errors.New("the file is signed with an algorithm that is not accepted, so it was not checked")
 )
 
-// maxWork is the budget for one file. Each check of a signature verifies the others again, and real files have up to 12.
+// maxWork is the budget for one file. Each check of a signature verifies the others again, and real
+// files have up to 12.
 const maxWork = 16 * verdict.MaxWork
 
 // A Reader reads the files of one authority. It is immutable.
@@ -53,7 +55,8 @@ type Reader struct {
 	cas  map[string][]*certs.Certificate // by the subjects that they speak for
 }
 
-// NewReader returns the Reader of an authority, given all anchors of its province. Withdrawn anchors count, because their files exist.
+// NewReader returns the Reader of an authority, given all anchors of its province. Withdrawn
+// anchors count, because their files exist.
 func NewReader(anchors []list.Anchor, authority string) *Reader {
 	r := &Reader{keys: map[trust.KeyID]bool{}, cas: map[string][]*certs.Certificate{}}
 	for i := range anchors {
@@ -124,8 +127,8 @@ func (r *Reader) Read(data string) (f File, _ error) {
 	return f, nil
 }
 
-// lists reports whether an anchor of the authority covers the signer of c. Anybody can put a subject into a certificate, so the anchor's
-// CA must have issued it.
+// lists reports whether an anchor of the authority covers the signer of c. Anybody can put a
+// subject into a certificate, so the anchor's CA must have issued it.
 func (r *Reader) lists(c *credential.Credential, work *budget.Budget) bool {
 	s := c.Signer
 	if r.keys[s.KeyID()] {

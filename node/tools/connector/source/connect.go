@@ -11,8 +11,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// connectError replaces a driver's error of connecting with its cause and remedy. It wraps no network error, which a command would take
-// for a node's.
+// connectError replaces a driver's error of connecting with its cause and remedy. It wraps no
+// network error, which a command would take for a node's.
 func connectError(location string, err error) error {
 	const refused = "the database %s refuses the account: %s; check the user, the password and the database's name in the address"
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok {

@@ -19,15 +19,17 @@ import (
 
 // Config describes a query to a database.
 type Config struct {
-	// Address is postgres://USER:PASSWORD@HOST:PORT/DATABASE, or the same with mysql. Its parameter sslmode defaults to verify-full, or to
-	// disable on loopback without sslrootcert, which names a file with the server's CA.
+	// Address is postgres://USER:PASSWORD@HOST:PORT/DATABASE, or the same with mysql. Its parameter
+	// sslmode defaults to verify-full, or to disable on loopback without sslrootcert, which names a
+	// file with the server's CA.
 	Address string
 	Query   string         // one SELECT statement
 	Zone    *time.Location // of the times that have none; default: China
 	Timeout time.Duration  // the longest wait for a connection or for the next row; default: a minute
 }
 
-// ErrIncomplete is returned when the database withholds rows of the query. A licence without a row would count as valid.
+// ErrIncomplete is returned when the database withholds rows of the query. A licence without a row
+// would count as valid.
 var ErrIncomplete = errors.New("the source is incomplete")
 
 var errNoCount = fmt.Errorf("%w: the server has not even sent the number of rows", ErrIncomplete)
@@ -39,8 +41,9 @@ var errSignIn = errors.New(
 
 // A Database runs one query. It is safe for concurrent use.
 //
-// Each read is one statement in a read-only transaction, so it has one snapshot. The level is READ COMMITTED. Under REPEATABLE READ,
-// PostgreSQL takes the snapshot before the statement waits for a lock, and a table that was truncated and refilled meanwhile looks empty.
+// Each read is one statement in a read-only transaction, so it has one snapshot. The level is READ
+// COMMITTED. Under REPEATABLE READ, PostgreSQL takes the snapshot before the statement waits for a
+// lock, and a table that was truncated and refilled meanwhile looks empty.
 type Database struct {
 	cfg      Config
 	location string
@@ -51,7 +54,8 @@ type Database struct {
 
 // A connection is a session with one kind of database.
 type connection interface {
-	// query calls header once, and then row with the text of each row's values, which it must not keep. NULL is empty.
+	// query calls header once, and then row with the text of each row's values, which it must not
+	// keep. NULL is empty.
 	query(ctx context.Context, statement string, header func([]field) error, row func([][]byte) error) error
 	close()
 }
@@ -61,7 +65,8 @@ type field struct {
 	name, quoted string
 	// of a literal to compare it with; empty unless its type is a time
 	layout string
-	// of a type that has a zone and omits it in values and literals; its name is its offset. Otherwise nil
+	// of a type that has a zone and omits it in values and literals; its name is its offset.
+	// Otherwise nil
 	zone *time.Location
 }
 
@@ -125,8 +130,9 @@ func (d *Database) Close() {
 	}
 }
 
-// Read calls each with the rows of the query. If since is not zero and an earlier Result had Follows, it reads only the licences with a
-// row that has changed since then. Otherwise it counts the rows too, and fails with ErrIncomplete if another number arrives.
+// Read calls each with the rows of the query. If since is not zero and an earlier Result had
+// Follows, it reads only the licences with a row that has changed since then. Otherwise it counts
+// the rows too, and fails with ErrIncomplete if another number arrives.
 func (d *Database) Read(ctx context.Context, since time.Time, each func(*Row) error) (Result, error) {
 	result := Result{AsOf: time.Now()}
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -138,8 +144,9 @@ func (d *Database) Read(ctx context.Context, since time.Time, each func(*Row) er
 
 	defer watchdog.Stop()
 
-	// The count is the last column of the same statement, so it has the same snapshot while the table changes. The outer join makes the
-	// server count only once, and gives one row of NULLs for an empty table.
+	// The count is the last column of the same statement, so it has the same snapshot while the
+	// table changes. The outer join makes the server count only once, and gives one row of NULLs
+	// for an empty table.
 	statement := fmt.Sprintf("SELECT q.*, c.n FROM (SELECT count(*) AS n FROM %s) c LEFT JOIN %[1]s ON 1 = 1",
 		d.table("q"))
 	changes := d.changes.Load()
@@ -221,10 +228,12 @@ func (d *Database) Read(ctx context.Context, since time.Time, each func(*Row) er
 	return result, nil
 }
 
-// table returns the query as a table. That admits only one statement that reads. The line break ends a comment.
+// table returns the query as a table. That admits only one statement that reads. The line break
+// ends a comment.
 func (d *Database) table(alias string) string { return "(" + d.cfg.Query + "\n) " + alias }
 
-// namingColumn returns the index of the column that names the licences, or -1 if several do or it has whole files.
+// namingColumn returns the index of the column that names the licences, or -1 if several do or it
+// has whole files.
 func namingColumn(order []Column) int {
 	naming := slices.DeleteFunc(slices.Clone(order), func(c Column) bool { return c > Content })
 	if len(naming) != 1 || naming[0] == Content {

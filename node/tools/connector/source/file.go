@@ -21,7 +21,8 @@ import (
 // MaxLineBytes is the size limit of a line.
 const MaxLineBytes = 8 << 10
 
-// A File is CSV with a header line and no line breaks in fields, or one JSON object per line. It is in UTF-8 or GB 18030.
+// A File is CSV with a header line and no line breaks in fields, or one JSON object per line. It is
+// in UTF-8 or GB 18030.
 type File struct {
 	Content io.ReaderAt
 	Written time.Time // when the file was exported

@@ -17,8 +17,8 @@ import (
 	"github.com/go-sql-driver/mysql"
 )
 
-// A mysqlSession keeps the server's zone, on which NOW() and CURDATE() in the query depend. The server converts a TIMESTAMP to that zone,
-// and leaves a DATETIME as it is.
+// A mysqlSession keeps the server's zone, on which NOW() and CURDATE() in the query depend. The
+// server converts a TIMESTAMP to that zone, and leaves a DATETIME as it is.
 type mysqlSession struct{ db *sql.DB }
 
 func mySQL(u *url.URL) (func(context.Context) (connection, error), error) {

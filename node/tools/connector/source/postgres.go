@@ -13,7 +13,8 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 )
 
-// A postgres uses only simple queries with results as text, which the relatives of PostgreSQL and its poolers all support.
+// A postgres uses only simple queries with results as text, which the relatives of PostgreSQL and
+// its poolers all support.
 type postgres struct{ conn *pgconn.PgConn }
 
 func postgreSQL(u *url.URL) (func(context.Context) (connection, error), error) {
@@ -34,12 +35,14 @@ func postgreSQL(u *url.URL) (func(context.Context) (connection, error), error) {
 	}, nil
 }
 
-// unknownSignIn matches the driver's errors for a method that it lacks, such as GSSAPI or openGauss's sha256. They have no type.
+// unknownSignIn matches the driver's errors for a method that it lacks, such as GSSAPI or
+// openGauss's sha256. They have no type.
 var unknownSignIn = regexp.MustCompile(
 	`GSS auth|unknown authentication type|AuthType\w+ is unimplemented|does not support SCRAM-SHA-256($|[^-])`,
 )
 
-// beginPostgres turns row_security off, which makes a query fail if a policy would filter its rows. Older relatives lack that setting.
+// beginPostgres turns row_security off, which makes a query fail if a policy would filter its rows.
+// Older relatives lack that setting.
 const beginPostgres = "BEGIN ISOLATION LEVEL READ COMMITTED READ ONLY; SET LOCAL DateStyle = ISO; " +
 	"SELECT SET_CONFIG(NAME, 'off', TRUE) FROM PG_SETTINGS WHERE NAME = 'row_security'"
 
@@ -86,7 +89,8 @@ func (p postgres) query(
 	return p.conn.Exec(ctx, "ROLLBACK").Close()
 }
 
-// explain names the causes that running the query by hand would not show. It does not read the message, which has the server's language.
+// explain names the causes that running the query by hand would not show. It does not read the
+// message, which has the server's language.
 func (p postgres) explain(refused *pgconn.PgError) error {
 	const (
 		notInRepertoire = "22021"

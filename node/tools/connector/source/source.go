@@ -1,10 +1,11 @@
-// Package source reads an authority's table of licence statuses for package connector, from PostgreSQL, MySQL, or a file in CSV or JSON
-// lines.
+// Package source reads an authority's table of licence statuses for package connector, from
+// PostgreSQL, MySQL, or a file in CSV or JSON lines.
 //
-// It maps the columns to common names (see Column) and returns each row as text; interpreting the text is left to the connector. A database
-// is read with one SELECT statement in a read-only transaction, so all rows come from one snapshot and nothing is changed. A licence whose
-// row is left out would count as valid, so a read that is known to be incomplete fails with ErrIncomplete. Errors contain neither a
-// password nor a value from a row.
+// It maps the columns to common names (see Column) and returns each row as text; interpreting the
+// text is left to the connector. A database is read with one SELECT statement in a read-only
+// transaction, so all rows come from one snapshot and nothing is changed. A licence whose row is
+// left out would count as valid, so a read that is known to be incomplete fails with ErrIncomplete.
+// Errors contain neither a password nor a value from a row.
 package source
 
 import (
@@ -66,7 +67,8 @@ var names = [columns][]string{
 // standard has the columns that are fields of a licence, and so also have all names of those.
 var standard = map[fields.Field]Column{fields.Identifier: Identifier, fields.Until: Expires}
 
-// A Row is one row of a source. An empty field is NULL or absent. A source reuses the Row for the next one.
+// A Row is one row of a source. An empty field is NULL or absent. A source reuses the Row for the
+// next one.
 type Row struct {
 	// without surrounding white space, except for Content
 	Fields [columns]string
@@ -74,7 +76,8 @@ type Row struct {
 	Line int
 	// the number of rows that this read will have; 0 if it follows changes
 	Total int
-	// a checksum of the name as stored, by which a read of changes finds the licence's other rows; 0 if it does not
+	// a checksum of the name as stored, by which a read of changes finds the licence's other rows;
+	// 0 if it does not
 	Spelling uint32
 	// the source has the column Changed
 	Dated bool
@@ -102,7 +105,8 @@ func columnOf(name string) (Column, bool) {
 	return Column(i), true
 }
 
-// knownNames lists the columns that every source may have. It has no punctuation of prose, or a translation would change the names.
+// knownNames lists the columns that every source may have. It has no punctuation of prose, or a
+// translation would change the names.
 func knownNames() string {
 	var all []string
 	for _, n := range names[:Kind] {
@@ -112,8 +116,9 @@ func knownNames() string {
 	return strings.Join(all, " ")
 }
 
-// readHeader returns the meaning of each column. It refuses an unknown name, which is a typing mistake or data that is not needed. The
-// error quotes it only if the header is certain to be one, because a file may start with a row of personal data.
+// readHeader returns the meaning of each column. It refuses an unknown name, which is a typing
+// mistake or data that is not needed. The error quotes it only if the header is certain to be one,
+// because a file may start with a row of personal data.
 func readHeader(header []string, certain bool) (order []Column, _ error) {
 	certain = certain || slices.ContainsFunc(header, func(name string) bool {
 		_, known := columnOf(name)

@@ -10,7 +10,8 @@ import (
 // ErrNoTime is returned when ParseTime knows no layout for a text.
 var ErrNoTime = errors.New("not a time")
 
-// The layouts of times, as databases and spreadsheets write them. time.Parse also accepts a fraction after the seconds.
+// The layouts of times, as databases and spreadsheets write them. time.Parse also accepts a
+// fraction after the seconds.
 var (
 	withZone = []string{
 		"2006-01-02 15:04:05Z07",
@@ -21,9 +22,10 @@ var (
 	withoutZone = []string{"2006-1-2 15:04:05", "2006-1-2", "2006-1-2 15:04", "20060102", "20060102150405"}
 )
 
-// ParseTime parses a time or a date, which stands for its midnight. zone applies to a text without one. The result is zero for an empty
-// text and for what databases write in place of a date: up to 1970-01-02 in any zone, or in the year 9999. A server east of UTC prints
-// the last second of that year as 10000-01-01.
+// ParseTime parses a time or a date, which stands for its midnight. zone applies to a text without
+// one. The result is zero for an empty text and for what databases write in place of a date: up to
+// 1970-01-02 in any zone, or in the year 9999. A server east of UTC prints the last second of that
+// year as 10000-01-01.
 func ParseTime(text string, zone *time.Location) (time.Time, error) {
 	if text == "" ||
 		text == "infinity" ||

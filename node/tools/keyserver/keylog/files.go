@@ -24,7 +24,8 @@ const (
 	maxRead    = 1 << 30 // bytes of one file; far more than is written between two calls of Flush
 )
 
-// An extent says how much of the usage log must exist. Without it, nobody would notice a missing start or end.
+// An extent says how much of the usage log must exist. Without it, nobody would notice a missing
+// start or end.
 type extent struct {
 	First uint64       `json:"first"` // file number
 	Last  uint64       `json:"last"`
@@ -72,7 +73,8 @@ func (c *Config) decode(name string, data []byte) (lines []line) {
 	return lines
 }
 
-// read returns at least one line. If x is nil, the whole file must be authentic. Otherwise it must be authentic up to the end of x.
+// read returns at least one line. If x is nil, the whole file must be authentic. Otherwise it must
+// be authentic up to the end of x.
 func (c *Config) read(name string, x *extent) ([]line, error) {
 	f, err := os.Open(filepath.Join(c.Dir, name))
 	if err != nil {

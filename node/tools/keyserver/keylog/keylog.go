@@ -1,12 +1,14 @@
-// Package keylog is the key server's usage log: one line for each creation, use and destruction of a key.
+// Package keylog is the key server's usage log: one line for each creation, use and destruction of
+// a key.
 //
-// The log is also the server's only mutable state about keys. The key inventory and the high-water marks (the highest number signed in each
-// series) are rebuilt from it at the start, so one write and one sync make a signature's log line and its high-water mark durable together.
-// The log is a bounded series of files. Each file begins with a snapshot of the state, so the oldest files can be deleted.
+// The log is also the server's only mutable state about keys. The key inventory and the high-water
+// marks (the highest number signed in each series) are rebuilt from it at the start, so one write and
+// one sync make a signature's log line and its high-water mark durable together. The log is a bounded
+// series of files. Each file begins with a snapshot of the state, so the oldest files can be deleted.
 //
-// The lines form an HMAC-SM3 chain, and a separate file records how far the chain must reach, so a changed or removed line or file is
-// detected. Replacing the whole directory by an older copy is not detected; that requires comparing the last check value with one from an
-// earlier report.
+// The lines form an HMAC-SM3 chain, and a separate file records how far the chain must reach, so a
+// changed or removed line or file is detected. Replacing the whole directory by an older copy is
+// not detected; that requires comparing the last check value with one from an earlier report.
 package keylog
 
 import (
@@ -25,7 +27,8 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// ErrBroken is returned after a failure that leaves the content of the disk unknown. The Log must be opened again.
+// ErrBroken is returned after a failure that leaves the content of the disk unknown. The Log must
+// be opened again.
 var ErrBroken = errors.New("the key usage log cannot be written")
 
 // Config configures a Log.
@@ -36,7 +39,8 @@ type Config struct {
 	Files     uint64   // and keeps this many, at least one
 }
 
-// A Log is safe for concurrent use. Only one may be open for a directory. Its locks are taken in the order of the fields.
+// A Log is safe for concurrent use. Only one may be open for a directory. Its locks are taken in
+// the order of the fields.
 type Log struct {
 	cfg Config
 
@@ -66,7 +70,8 @@ type file interface {
 
 func now() trust.Time { return trust.TimeOf(time.Now()) }
 
-// Open verifies and replays the last file. It drops an end that a crash tore. It starts a new usage log if cfg.Dir does not exist.
+// Open verifies and replays the last file. It drops an end that a crash tore. It starts a new usage
+// log if cfg.Dir does not exist.
 func Open(cfg Config) (*Log, error) {
 	if _, err := os.Stat(cfg.Dir); errors.Is(err, fs.ErrNotExist) {
 		if err := begin(cfg); err != nil {
@@ -145,12 +150,14 @@ func startEntry(s *state, previous trust.Digest) Entry {
 	return Entry{Time: now(), Op: "start", Start: &start{previous, s.since, keys, marks}}
 }
 
-// Append writes e with the current time. It returns a Refusal if e contradicts the key inventory or a high-water mark. The check and the
-// write happen under one lock, so two conflicting entries cannot both succeed.
+// Append writes e with the current time. It returns a Refusal if e contradicts the key inventory or
+// a high-water mark. The check and the write happen under one lock, so two conflicting entries
+// cannot both succeed.
 //
-// An entry that sets a high-water mark, or adds or destroys a key, is synced before Append returns. Otherwise a power failure could make
-// the key server forget a signature that it has released, and sign that number again. Other entries are only written: they survive a crash
-// of the process at once, and a power failure after the next Flush.
+// An entry that sets a high-water mark, or adds or destroys a key, is synced before Append returns.
+// Otherwise a power failure could make the key server forget a signature that it has released, and
+// sign that number again. Other entries are only written: they survive a crash of the process at
+// once, and a power failure after the next Flush.
 func (l *Log) Append(e Entry) error {
 	l.mu.Lock()
 	err := l.admit(&e)
@@ -167,9 +174,9 @@ func (l *Log) Append(e Entry) error {
 	return err
 }
 
-// Count is like Append for uses that unauthenticated peers can cause, such as TLCP handshakes. It only counts them in memory, and Flush
-// writes one line for all entries that differ only in Input. The log is bounded, so with a line for each use a flood of handshakes could
-// push the older lines out.
+// Count is like Append for uses that unauthenticated peers can cause, such as TLCP handshakes. It only
+// counts them in memory, and Flush writes one line for all entries that differ only in Input. The log
+// is bounded, so with a line for each use a flood of handshakes could push the older lines out.
 func (l *Log) Count(e Entry) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -247,7 +254,8 @@ func (l *Log) sync(until extent) error {
 	return l.broken
 }
 
-// Flush makes all entries durable and protects them against truncation. It also enforces the size limit. Call it every second.
+// Flush makes all entries durable and protects them against truncation. It also enforces the size
+// limit. Call it every second.
 func (l *Log) Flush() error {
 	l.flushing.Lock()
 	defer l.flushing.Unlock()
@@ -290,7 +298,8 @@ func (l *Log) save(x extent) error {
 	return err
 }
 
-// rotate starts the next file and deletes the oldest. The new file takes effect with the extent that names it.
+// rotate starts the next file and deletes the oldest. The new file takes effect with the extent
+// that names it.
 func (l *Log) rotate() error {
 	l.syncing.Lock()
 	defer l.syncing.Unlock()

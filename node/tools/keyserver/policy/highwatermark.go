@@ -17,11 +17,12 @@ import (
 
 var logName = regexp.MustCompile(`^[!-~]{1,128}$`)
 
-// highWaterMarkOf returns the series and number of a statement, which become the high-water mark if it is signed. It returns nil for a kind
-// that has no numbers.
+// highWaterMarkOf returns the series and number of a statement, which become the high-water mark if
+// it is signed. It returns nil for a kind that has no numbers.
 //
-// The series does not depend on the key, so replacing a key does not allow a number to be used again. Heads and lists are read with the
-// verifiers' parser. With a parser of its own, a crafted payload could show one number to the key server and another to verifiers.
+// The series does not depend on the key, so replacing a key does not allow a number to be used
+// again. Heads and lists are read with the verifiers' parser. With a parser of its own, a crafted
+// payload could show one number to the key server and another to verifiers.
 func highWaterMarkOf(kind string, payload []byte) (*keyclient.HighWaterMark, error) {
 	mark := func(series string, epoch, number uint64) *keyclient.HighWaterMark {
 		return &keyclient.HighWaterMark{Series: series, Epoch: epoch, Number: number, Payload: sm3.Sum(payload)}
@@ -69,16 +70,19 @@ func highWaterMarkOf(kind string, payload []byte) (*keyclient.HighWaterMark, err
 	return nil, nil
 }
 
-// A Conflict is the refusal to sign a statement whose number is not above the high-water mark of its series.
+// A Conflict is the refusal to sign a statement whose number is not above the high-water mark of
+// its series.
 type Conflict struct{ error }
 
-// Follows decides whether the key server may sign next, given last, the highest statement of the same series that it has signed. It returns
-// a Conflict if not.
+// Follows decides whether the key server may sign next, given last, the highest statement of the
+// same series that it has signed. It returns a Conflict if not.
 //
-// Two different statements with the same number are proof of equivocation, and other provinces stop trusting their signer. An honest signer
-// can produce them too, after it was restored from a backup and has forgotten what it signed. So next must be higher than last, comparing
-// the epoch first and then the number. Numbers may be skipped. A lower number is always refused, because only the last payload is
-// remembered. The same number is allowed for the identical payload, so that a client whose response was lost can repeat its request.
+// Two different statements with the same number are proof of equivocation, and other provinces stop
+// trusting their signer. An honest signer can produce them too, after it was restored from a backup
+// and has forgotten what it signed. So next must be higher than last, comparing the epoch first and
+// then the number. Numbers may be skipped. A lower number is always refused, because only the last
+// payload is remembered. The same number is allowed for the identical payload, so that a client
+// whose response was lost can repeat its request.
 func Follows(last, next keyclient.HighWaterMark) (err error) {
 	switch order := cmp.Or(cmp.Compare(next.Epoch, last.Epoch), cmp.Compare(next.Number, last.Number)); {
 	case order < 0:

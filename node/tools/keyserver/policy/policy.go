@@ -1,11 +1,13 @@
-// Package policy decides what the key server may sign, decrypt or derive with a key of each role. For example, the key that signs heads
-// cannot be made to sign a trust list or a certificate, even by a client that has been taken over.
+// Package policy decides what the key server may sign, decrypt or derive with a key of each role.
+// For example, the key that signs heads cannot be made to sign a trust list or a certificate, even
+// by a client that has been taken over.
 //
-// The client's word is not trusted for this. The package recognizes the kind of a statement from the bytes to be signed, and no message
-// matches two kinds. For numbered statements it also extracts the number, and Follows decides whether signing it would contradict an
-// earlier signature.
+// The client's word is not trusted for this. The package recognizes the kind of a statement from the
+// bytes to be signed, and no message matches two kinds. For numbered statements it also extracts the
+// number, and Follows decides whether signing it would contradict an earlier signature.
 //
-// It does not judge whether a statement is true. Its errors never quote a message, because they are logged.
+// It does not judge whether a statement is true. Its errors never quote a message, because they are
+// logged.
 package policy
 
 import (
@@ -54,7 +56,8 @@ func Sign(role keyclient.Role, message []byte) (s Statement, err error) {
 	return s, nil
 }
 
-// Decrypts reports whether role needs an encryption key. A device keeps those apart from its signing keys.
+// Decrypts reports whether role needs an encryption key. A device keeps those apart from its
+// signing keys.
 func Decrypts(role keyclient.Role) bool {
 	return role == keyclient.RoleEncryption || role == keyclient.RoleAuditReader || role == keyclient.RoleTLCPEncrypt
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// The kind for each type that a signed format declares. Some of the packages that define these types import the key server's client, so
-// the types are spelled out.
+// The kind for each type that a signed format declares. Some of the packages that define these
+// types import the key server's client, so the types are spelled out.
 var (
 	envelopeKinds = map[string]string{
 		"application/vnd.hutong.national-list+json":    "national-list",
@@ -41,7 +41,8 @@ var (
 	}
 )
 
-// recognize returns the kind of message and, for an envelope, its payload. TLCP is last, because the peer chooses its first bytes.
+// recognize returns the kind of message and, for an envelope, its payload. TLCP is last, because
+// the peer chooses its first bytes.
 func recognize(message []byte) (kind string, payload []byte) {
 	if kind, payload = envelope(message); kind != "" {
 		return kind, payload
@@ -125,8 +126,8 @@ func httpRequest(message []byte) string {
 	return "http-request"
 }
 
-// structures lists the first tags of each DER sequence: TBSCertificate and TBSCertList (RFC 5280), CertificationRequestInfo
-// (RFC 2986), SES_SealInfo and TBS_Sign (GB/T 38540).
+// structures lists the first tags of each DER sequence: TBSCertificate and TBSCertList (RFC 5280),
+// CertificationRequestInfo (RFC 2986), SES_SealInfo and TBS_Sign (GB/T 38540).
 var structures = []struct {
 	kind string
 	tags []asn1.Tag
@@ -158,8 +159,8 @@ func structure(message cryptobyte.String) string {
 	return ""
 }
 
-// handshake recognizes TLCP (GB/T 38636). A client signs the handshake or its digest. A server signs both random values and its
-// encryption certificate.
+// handshake recognizes TLCP (GB/T 38636). A client signs the handshake or its digest. A server
+// signs both random values and its encryption certificate.
 func handshake(message cryptobyte.String) string {
 	if len(message) == len(trust.Digest{}) || transcript(message) {
 		return "tlcp-client"
@@ -175,7 +176,8 @@ func handshake(message cryptobyte.String) string {
 	return ""
 }
 
-// transcript reports whether s is the TLCP messages from ClientHello to ClientKeyExchange, with certificates on both sides.
+// transcript reports whether s is the TLCP messages from ClientHello to ClientKeyExchange, with
+// certificates on both sides.
 func transcript(s cryptobyte.String) bool {
 	for _, want := range []uint8{1, 2, 11, 12, 13, 14, 11, 16} {
 		var kind uint8

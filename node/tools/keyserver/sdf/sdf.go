@@ -1,9 +1,11 @@
-// Package sdf uses keys that are kept inside a cryptographic device (an HSM) with the SDF interface of GM/T 0018.
+// Package sdf uses keys that are kept inside a cryptographic device (an HSM) with the SDF interface
+// of GM/T 0018.
 //
-// That interface is a C library from the device's vendor. It is loaded by child processes of the program hutong-sdf, with one device
-// session each, and not by the key server. The key server therefore stays a static Go program, and a library that crashes or hangs costs
-// only the current call. After a failure, a new child process opens the device again. A rejected PIN is not retried, because repeated
-// attempts would lock the device.
+// That interface is a C library from the device's vendor. It is loaded by child processes of the
+// program hutong-sdf, with one device session each, and not by the key server. The key server
+// therefore stays a static Go program, and a library that crashes or hangs costs only the current
+// call. After a failure, a new child process opens the device again. A rejected PIN is not retried,
+// because repeated attempts would lock the device.
 package sdf
 
 import (
@@ -21,8 +23,9 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm4"
 )
 
-// The requests to hutong-sdf, which reads them from descriptor 3 and answers on descriptor 4. Key is the index as four big-endian bytes.
-// The response is frame.OK, frame.Refused for a wrong PIN, frame.BadCiphertext if a decryption fails, or frame.Failed.
+// The requests to hutong-sdf, which reads them from descriptor 3 and answers on descriptor 4. Key
+// is the index as four big-endian bytes. The response is frame.OK, frame.Refused for a wrong PIN,
+// frame.BadCiphertext if a decryption fails, or frame.Failed.
 const (
 	OpOpen          frame.Code = iota + 0x40 // PIN; the first request
 	OpInfo                                   // → maker, model and serial number
@@ -32,7 +35,8 @@ const (
 	OpDecrypt                                // C1 ‖ C3 ‖ C2 → message
 )
 
-// MaxPlaintext is the longest message that a device decrypts, in bytes. Some libraries copy ciphertexts into fixed buffers.
+// MaxPlaintext is the longest message that a device decrypts, in bytes. Some libraries copy
+// ciphertexts into fixed buffers.
 const MaxPlaintext = 128
 
 // Settings name a device.
@@ -110,8 +114,8 @@ func (d *Device) Sign(index uint32, public *sm2sig.PublicKey, message []byte) ([
 	return rs, nil
 }
 
-// Decrypt decrypts C1 ‖ C3 ‖ C2 with the encryption key at index. Vendors' error codes differ, so it returns sm2sig.ErrDecryption only
-// if the same session then decrypts a good ciphertext for public.
+// Decrypt decrypts C1 ‖ C3 ‖ C2 with the encryption key at index. Vendors' error codes differ, so it
+// returns sm2sig.ErrDecryption only if the same session then decrypts a good ciphertext for public.
 func (d *Device) Decrypt(index uint32, public *sm2sig.PublicKey, ciphertext []byte) (message []byte, err error) {
 	const pointSize = 65
 	size := len(ciphertext) - sm2sig.CiphertextOverhead
@@ -158,8 +162,8 @@ func (s *session) probe(index uint32, public *sm2sig.PublicKey) error {
 	return err
 }
 
-// Wrap encrypts secret with SM4-GCM under a new key, and that key with SM2 to the master index. It checks that the device can unwrap
-// the result.
+// Wrap encrypts secret with SM4-GCM under a new key, and that key with SM2 to the master index. It
+// checks that the device can unwrap the result.
 func (d *Device) Wrap(secret []byte) ([]byte, error) {
 	public, err := d.Public(d.settings.MasterIndex, true)
 	if err != nil {

@@ -38,7 +38,8 @@ type Device struct {
 	retryAt time.Time
 }
 
-// New returns a Device that opens sessions on demand. pin is the access password of every private key that it uses.
+// New returns a Device that opens sessions on demand. pin is the access password of every private
+// key that it uses.
 func New(s Settings, pin []byte) (*Device, error) {
 	if err := s.check(); err != nil {
 		return nil, err
@@ -70,7 +71,8 @@ func (d *Device) Close() {
 	}
 }
 
-// use calls f with a session. An old session may have lost its device, so after a failure f runs once more on a new one.
+// use calls f with a session. An old session may have lost its device, so after a failure f runs
+// once more on a new one.
 func (d *Device) use(index uint32, f func(*session) error) (err error) {
 	var s *session
 	select {

@@ -1,7 +1,8 @@
 // Package fontfiles loads the fonts that are embedded in a PDF copy of a licence.
 //
-// A PDF with Chinese text must embed its glyphs to look the same everywhere. Load reads the font files that the caller names, or else looks
-// for well-known Chinese fonts on this machine. There may be none, so callers check the result with HasChinese.
+// A PDF with Chinese text must embed its glyphs to look the same everywhere. Load reads the font
+// files that the caller names, or else looks for well-known Chinese fonts on this machine. There
+// may be none, so callers check the result with HasChinese.
 package fontfiles
 
 import (
@@ -11,7 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/pdf/fonts"
 )
 
-// wellKnown lists where Linux distributions, macOS and Windows keep Chinese fonts, best first. Load takes the first of each group.
+// wellKnown lists where Linux distributions, macOS and Windows keep Chinese fonts, best first. Load
+// takes the first of each group.
 var wellKnown = [][]string{
 	{
 		"/usr/share/fonts/opentype/noto/NotoSerifCJK-Regular.ttc",
@@ -31,8 +33,8 @@ var wellKnown = [][]string{
 	},
 }
 
-// Load reads font files; the first that has a character supplies it. Without paths it reads the well-known Chinese fonts of this
-// machine that it can, which may be none.
+// Load reads font files; the first that has a character supplies it. Without paths it reads the
+// well-known Chinese fonts of this machine that it can, which may be none.
 func Load(paths ...string) (*fonts.Set, error) {
 	var files [][]byte
 	for _, path := range paths {

@@ -1,9 +1,12 @@
-// Package ofdbuild builds minimal OFD packages (GB/T 33190) and signs them with an electronic seal (GB/T 38540).
+// Package ofdbuild builds minimal OFD packages (GB/T 33190) and signs them with an electronic seal
+// (GB/T 38540).
 //
-// Package copies uses it to seal annotated copies, and package specimen adds a page that looks like a licence. The steps of sealing are
-// exported one by one, so that package ofdtest can build older forms and defective files from them.
+// Package copies uses it to seal annotated copies, and package specimen adds a page that looks like
+// a licence. The steps of sealing are exported one by one, so that package ofdtest can build older
+// forms and defective files from them.
 //
-// It is not a general OFD writer: the page of Document is a placeholder, and its text is not XML-escaped.
+// It is not a general OFD writer: the page of Document is a placeholder, and its text is not
+// XML-escaped.
 package ofdbuild
 
 import (
@@ -32,8 +35,8 @@ const (
 	ListFile = "Doc_0/Signs/Signatures.xml" // the signature list
 )
 
-// Document returns a small unsigned package with an entry file, a document, a page and a resource. metadata alternates names and
-// values.
+// Document returns a small unsigned package with an entry file, a document, a page and a resource.
+// metadata alternates names and values.
 func Document(metadata ...string) Files {
 	var custom strings.Builder
 	for i := 0; i+1 < len(metadata); i += 2 {
@@ -65,8 +68,9 @@ func Document(metadata ...string) Files {
 	}
 }
 
-// ListSignature adds an entry of type "Seal" or "Sign" to the signature list. If relative is set, it is the ID of the signature that the
-// new one builds on. The caller writes Signature.xml and SignedValue.dat to dir, which ends in a slash.
+// ListSignature adds an entry of type "Seal" or "Sign" to the signature list. If relative is set,
+// it is the ID of the signature that the new one builds on. The caller writes Signature.xml and
+// SignedValue.dat to dir, which ends in a slash.
 func (f Files) ListSignature(kind, relative string) (listed Files, dir string) {
 	list := f.Data(ListFile)
 	n := bytes.Count(list, []byte("<ofd:Signature "))

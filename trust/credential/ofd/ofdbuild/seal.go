@@ -82,7 +82,8 @@ func (s SealInfo) DER() []byte {
 	)
 }
 
-// Sign returns content followed by the signer's certificate and signature. GB/T 38540 uses this form for seals and for signed values.
+// Sign returns content followed by the signer's certificate and signature. GB/T 38540 uses this
+// form for seals and for signed values.
 func Sign(content []byte, key *sm2sig.PrivateKey, certificate []byte) ([]byte, error) {
 	signature, err := key.Sign(content)
 	if err != nil {
@@ -98,7 +99,8 @@ func ToSign(seal []byte, at trust.Time, data []byte, property string) []byte {
 	return der.Sequence(der.Int(4), seal, der.GeneralizedTime(at), der.Bits(sum[:]), der.IA5(property))
 }
 
-// Seal returns the package with a v4 signature that uses seal and covers every file but the signature list.
+// Seal returns the package with a v4 signature that uses seal and covers every file but the
+// signature list.
 func (f Files) Seal(
 	seal []byte,
 	key *sm2sig.PrivateKey,

@@ -1,8 +1,8 @@
 // Package ofdtest builds sealed OFD files for tests and benchmarks.
 //
-// A verifier must accept the files of many vendors and reject altered ones, while package ofdbuild writes only one correct form. This
-// package extends it with a test CA, all seal versions and signature forms, time stamps, the deviations of real vendors, and deliberate
-// defects.
+// A verifier must accept the files of many vendors and reject altered ones, while package ofdbuild
+// writes only one correct form. This package extends it with a test CA, all seal versions and
+// signature forms, time stamps, the deviations of real vendors, and deliberate defects.
 package ofdtest
 
 import (
@@ -38,7 +38,8 @@ type Holder struct {
 // An Authority is a CA together with a signer and a seal maker that it certified.
 type Authority struct{ CA, Signer, Maker Holder }
 
-// NewAuthority generates keys and certificates. code is the organization code in the signer's certificate.
+// NewAuthority generates keys and certificates. code is the organization code in the signer's
+// certificate.
 func NewAuthority(t T, code string) *Authority {
 	t.Helper()
 	a := new(Authority)

@@ -45,7 +45,8 @@ func (h Bits) timeStamp(token []byte) []byte {
 	return der.If(token != nil, der.Tagged(0, h.encode(token)))
 }
 
-// ZipWithChecksums is like Zip, but leaves the zlib checksum after each entry's deflated data, as some vendors do, and then more.
+// ZipWithChecksums is like Zip, but leaves the zlib checksum after each entry's deflated data, as
+// some vendors do, and then more.
 func (f Files) ZipWithChecksums(t T, more ...byte) []byte {
 	t.Helper()
 	var b bytes.Buffer

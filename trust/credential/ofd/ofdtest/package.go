@@ -15,8 +15,8 @@ type File = ofdbuild.File
 // Files is ofdbuild.Files with methods that report errors to a test.
 type Files ofdbuild.Files
 
-// Document returns a small unsigned package with an entry file, a document, a page and a resource. metadata alternates names and
-// values.
+// Document returns a small unsigned package with an entry file, a document, a page and a resource.
+// metadata alternates names and values.
 func Document(metadata ...string) Files { return Files(ofdbuild.Document(metadata...)) }
 
 // A Signing describes how to sign a package.

@@ -2,7 +2,8 @@ package ofdtest
 
 import "bytes"
 
-// WithSecondPage returns an unsigned document with a second page. That has a box, and an object of a kind that no drawer knows.
+// WithSecondPage returns an unsigned document with a second page. That has a box, and an object of
+// a kind that no drawer knows.
 func (f Files) WithSecondPage() Files {
 	const page = `<ofd:Page xmlns:ofd="http://www.ofdspec.org/2016"><ofd:Content><ofd:Layer ID="9001">` +
 		`<ofd:PathObject ID="9002" Boundary="20 20 170 108"><ofd:AbbreviatedData>M 1 1 L 169 1 L 169 107 L 1 107 C</ofd:AbbreviatedData></ofd:PathObject>` +

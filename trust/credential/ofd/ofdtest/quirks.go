@@ -67,7 +67,8 @@ var Quirks = []Quirk{
 
 const day = 24 * 3600
 
-// signing returns a GB/T 38540 signing by a. If change is not nil, it adjusts the seal and the signature first.
+// signing returns a GB/T 38540 signing by a. If change is not nil, it adjusts the seal and the
+// signature first.
 func (a *Authority) signing(t T, change func(*Seal, *Value)) Signing {
 	s := Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{a.Signer.Certificate.Raw}}
 	v := Value{Form: V4, Signer: a.Signer}
@@ -105,8 +106,9 @@ func (f Files) withAnnotations() Files {
 		))
 }
 
-// signedTwice imitates one province's app. The first signature covers the pages, but not OFD.xml or the annotation list. The second
-// covers everything, including the first signature and the signature list.
+// signedTwice imitates one province's app. The first signature covers the pages, but not OFD.xml or
+// the annotation list. The second covers everything, including the first signature and the
+// signature list.
 func signedTwice(t T, f Files, s Signing) Files {
 	t.Helper()
 	s.Cover = func(name string) bool { return name != "OFD.xml" && name != ofdbuild.ListFile }
@@ -115,8 +117,8 @@ func signedTwice(t T, f Files, s Signing) Files {
 	return f.Sign(t, s)
 }
 
-// Watermarked signs a document, adds a watermark and signs everything again. The first signature omits Document.xml, because the
-// watermark changes that file.
+// Watermarked signs a document, adds a watermark and signs everything again. The first signature
+// omits Document.xml, because the watermark changes that file.
 func Watermarked(t T, f Files, first, again Signing) Files {
 	t.Helper()
 	first.Cover = func(name string) bool { return name != documentFile && name != ofdbuild.ListFile }

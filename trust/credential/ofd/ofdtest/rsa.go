@@ -11,7 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/der"
 )
 
-// NewRSA creates an RSA key and a self-signed certificate with the given extended key usages. It signs only the Message form.
+// NewRSA creates an RSA key and a self-signed certificate with the given extended key usages. It
+// signs only the Message form.
 func NewRSA(t T, name string, bits int, usages ...x509.ExtKeyUsage) Holder {
 	t.Helper()
 	key, err := rsa.GenerateKey(rand.Reader, bits)
@@ -30,7 +31,8 @@ func NewRSA(t T, name string, bits int, usages ...x509.ExtKeyUsage) Holder {
 	return h
 }
 
-// rsaMessage returns a detached PKCS #7 message without attributes, and with only the signer's certificate.
+// rsaMessage returns a detached PKCS #7 message without attributes, and with only the signer's
+// certificate.
 func (v Value) rsaMessage(t T, content []byte) []byte {
 	if v.Digest == nil {
 		v.Digest = []int{2, 16, 840, 1, 101, 3, 4, 2, 1}

@@ -8,7 +8,8 @@ import (
 	"golang.org/x/image/math/fixed"
 )
 
-// The operators of dictionaries in the Compact Font Format (Adobe Technical Note 5176, tables 9, 10 and 23).
+// The operators of dictionaries in the Compact Font Format (Adobe Technical Note 5176, tables 9, 10
+// and 23).
 const (
 	opFontBBox      = "\x05"
 	opCharset       = "\x0f"
@@ -29,8 +30,8 @@ const (
 	rmoveto   = 21
 )
 
-// compactFont returns a CID-keyed font in which each shape's position is its CID. That format takes curves of both kinds, so one
-// writer serves TrueType and OpenType sources.
+// compactFont returns a CID-keyed font in which each shape's position is its CID. That format takes
+// curves of both kinds, so one writer serves TrueType and OpenType sources.
 func compactFont(name string, shapes []shape) []byte {
 	const firstString = 391 // the numbers below are predefined
 	count := len(shapes)
@@ -99,7 +100,8 @@ func index(items ...[]byte) []byte {
 	return append(b, slices.Concat(items...)...)
 }
 
-// program returns the Type 2 charstring of s: its width, and then its outline in relative steps with the y axis up.
+// program returns the Type 2 charstring of s: its width, and then its outline in relative steps
+// with the y axis up.
 func program(s shape) (b []byte) {
 	number := func(n int) { b = binary.BigEndian.AppendUint16(append(b, 28), uint16(n)) }
 	var pen fixed.Point26_6
@@ -130,7 +132,8 @@ func program(s shape) (b []byte) {
 	return append(b, endchar)
 }
 
-// twoThirds returns the control point of a cubic curve that equals a quadratic one with this end and control point.
+// twoThirds returns the control point of a cubic curve that equals a quadratic one with this end
+// and control point.
 func twoThirds(end, control fixed.Point26_6) fixed.Point26_6 {
 	return fixed.Point26_6{X: (end.X + 2*control.X) / 3, Y: (end.Y + 2*control.Y) / 3}
 }

@@ -1,11 +1,13 @@
 // Package fonts embeds in a PDF the glyphs that its text uses (ISO 32000-2, 9.7 and 9.9).
 //
-// A copy of a licence must show the holder's name on any viewer, but Chinese names use rare characters that few fonts have, and a whole
-// Chinese font is too large to embed. The package takes the needed outlines from several TrueType and OpenType files and writes them as one
-// new font. A character that no file has becomes a visible box with its code point, because omitting it would turn the name into another
-// name.
+// A copy of a licence must show the holder's name on any viewer, but Chinese names use rare
+// characters that few fonts have, and a whole Chinese font is too large to embed. The package takes
+// the needed outlines from several TrueType and OpenType files and writes them as one new font. A
+// character that no file has becomes a visible box with its code point, because omitting it would
+// turn the name into another name.
 //
-// It does not shape, kern or hint. It trusts the font files: they are the operator's, never a document's.
+// It does not shape, kern or hint. It trusts the font files: they are the operator's, never a
+// document's.
 package fonts
 
 import (
@@ -25,8 +27,8 @@ import (
 // em is the number of glyph units in one em, as PDF expects it.
 const em = 1000
 
-// A Set is a list of fonts. The first that has a character supplies its glyph, and a built-in Latin font comes last.
-// A nil Set has only that font. A Set is safe for concurrent use.
+// A Set is a list of fonts. The first that has a character supplies its glyph, and a built-in Latin
+// font comes last. A nil Set has only that font. A Set is safe for concurrent use.
 type Set struct{ faces []*sfnt.Font }
 
 var latin = sync.OnceValue(func() *sfnt.Font {
@@ -34,8 +36,9 @@ var latin = sync.OnceValue(func() *sfnt.Font {
 	return f
 })
 
-// New parses the contents of .ttf, .otf and .ttc files, which the caller must not change afterwards. Of a collection it takes the
-// font for simplified Chinese, or else the first. The error names the position of a file that it cannot read, from 1.
+// New parses the contents of .ttf, .otf and .ttc files, which the caller must not change
+// afterwards. Of a collection it takes the font for simplified Chinese, or else the first. The
+// error names the position of a file that it cannot read, from 1.
 func New(files ...[]byte) (*Set, error) {
 	s := new(Set)
 	for i, file := range files {
@@ -50,7 +53,8 @@ func New(files ...[]byte) (*Set, error) {
 	return s, nil
 }
 
-// parse prefers a family such as "Noto Serif CJK SC". That collection starts with Japanese, where 直 and 骨 have other strokes.
+// parse prefers a family such as "Noto Serif CJK SC". That collection starts with Japanese, where
+// 直 and 骨 have other strokes.
 func parse(file []byte) (*sfnt.Font, error) {
 	all, err := sfnt.ParseCollection(file)
 	if err != nil {
@@ -73,8 +77,9 @@ func parse(file []byte) (*sfnt.Font, error) {
 	return sfnt.Parse(aligned(file))
 }
 
-// aligned returns the first font of a collection with every table at a multiple of four bytes. Package sfnt insists on that, and the
-// collections of WenQuanYi and Arphic do not keep to it. Anything else is returned as it is.
+// aligned returns the first font of a collection with every table at a multiple of four bytes.
+// Package sfnt insists on that, and the collections of WenQuanYi and Arphic do not keep to it.
+// Anything else is returned as it is.
 func aligned(file []byte) []byte {
 	// bytes in a table directory (ISO/IEC 14496-22, 4.5)
 	const (
@@ -148,7 +153,8 @@ func (s *Set) shape(r rune) (shape, bool) {
 	return load(latin(), r, em)
 }
 
-// load returns the glyph of r, scaled so that one em has size units. Some fonts map characters to empty glyphs; those count as absent.
+// load returns the glyph of r, scaled so that one em has size units. Some fonts map characters to
+// empty glyphs; those count as absent.
 func load(face *sfnt.Font, r rune, size fixed.Int26_6) (shape, bool) {
 	var b sfnt.Buffer
 	index, err := face.GlyphIndex(&b, r)

@@ -52,7 +52,8 @@ func TestFirstFontWins(t *testing.T) {
 	}
 }
 
-// Debian's fonts-wqy-microhei 0.2.0-beta and fonts-arphic-uming 0.2.20080216.2 have tables at odd offsets.
+// Debian's fonts-wqy-microhei 0.2.0-beta and fonts-arphic-uming 0.2.20080216.2 have tables at odd
+// offsets.
 func TestCollectionWithOddOffsets(t *testing.T) {
 	const shift = 17
 	file := slices.Concat([]byte("ttcf\x00\x01\x00\x00\x00\x00\x00\x01\x00\x00\x00\x11\x00"), gomono.TTF)

@@ -42,8 +42,9 @@ func (s *Set) Subset() *Subset {
 	}
 }
 
-// Glyph adds r to the subset. If no font has r, its glyph is a box of one em with the code point; copied text still has r itself.
-// A font has at most 65,535 glyphs, so further characters share an empty box.
+// Glyph adds r to the subset. If no font has r, its glyph is a box of one em with the code point;
+// copied text still has r itself. A font has at most 65,535 glyphs, so further characters share an
+// empty box.
 func (u *Subset) Glyph(r rune) Glyph {
 	g := u.Invisible(r)
 	if u.unshown[r] {
@@ -54,7 +55,8 @@ func (u *Subset) Glyph(r rune) Glyph {
 	return g
 }
 
-// Invisible is Glyph for text that is only searched and copied. Nobody sees its boxes, so Missing leaves them out.
+// Invisible is Glyph for text that is only searched and copied. Nobody sees its boxes, so Missing
+// leaves them out.
 func (u *Subset) Invisible(r rune) Glyph {
 	code, known := u.codes[r]
 	if !known {
@@ -65,8 +67,8 @@ func (u *Subset) Invisible(r rune) Glyph {
 	return Glyph{code, float64(u.shapes[code].advance) / em}
 }
 
-// Widened returns a glyph that looks like g and has nearly the given advance, or g if that is as wide. A viewer copies the gap after a
-// narrow glyph as a space, unless the glyph's own advance fills it.
+// Widened returns a glyph that looks like g and has nearly the given advance, or g if that is as wide.
+// A viewer copies the gap after a narrow glyph as a space, unless the glyph's own advance fills it.
 func (u *Subset) Widened(g Glyph, advance float64) Glyph {
 	const step = em / 20 // viewers ignore gaps below a tenth of an em
 	units := int(math.Round(min(advance, 2)*em)) / step * step
@@ -106,10 +108,12 @@ func (u *Subset) add(r rune) uint16 {
 	return uint16(len(u.shapes) - 1)
 }
 
-// Missing returns the characters that became boxes, in the order of their first use. They may be part of a name, so do not log them.
+// Missing returns the characters that became boxes, in the order of their first use. They may be
+// part of a name, so do not log them.
 func (u *Subset) Missing() []rune { return slices.Clone(u.missing) }
 
-// Objects returns the font as the ObjectCount objects from first on. A page's resources name object first.
+// Objects returns the font as the ObjectCount objects from first on. A page's resources name object
+// first.
 func (u *Subset) Objects(first int) pdfbuild.Objects {
 	name := u.tag() + "+Hutong"
 	var widths strings.Builder
@@ -141,7 +145,8 @@ func (u *Subset) Objects(first int) pdfbuild.Objects {
 	}
 }
 
-// tag returns the six capitals that mark a subset and tell it from others (9.9.2). Tools that merge files rely on them.
+// tag returns the six capitals that mark a subset and tell it from others (9.9.2). Tools that merge
+// files rely on them.
 func (u *Subset) tag() string {
 	var letters [6]byte
 	for i, sum := 0, crc32.ChecksumIEEE([]byte(string(u.runes))); i < len(letters); i, sum = i+1, sum/26 {

@@ -79,7 +79,8 @@ func reference(t *testing.T, file []byte, member int, text []rune) *image.Alpha 
 	return ink
 }
 
-// compare counts the black pixels of the cell's character in got, and the pixels that are black in one picture and white in the other.
+// compare counts the black pixels of the cell's character in got, and the pixels that are black in
+// one picture and white in the other.
 func compare(got image.Image, want *image.Alpha, cell int) (ink, wrong int) {
 	for y := range 2 * size {
 		for x := cell * size; x < (cell+1)*size; x++ {
@@ -98,7 +99,8 @@ func compare(got image.Image, want *image.Alpha, cell int) (ink, wrong int) {
 	return ink, wrong
 }
 
-// TestViewers compares what Poppler and MuPDF draw with what package opentype draws from the font file itself.
+// TestViewers compares what Poppler and MuPDF draw with what package opentype draws from the font
+// file itself.
 func TestViewers(t *testing.T) {
 	noto, err := os.ReadFile(tier.Need(t, "/usr/share/fonts/opentype/noto/NotoSerifCJK-Regular.ttc"))
 	if err != nil {

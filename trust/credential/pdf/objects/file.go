@@ -32,8 +32,9 @@ type result struct {
 // headerWithin is how many bytes viewers tolerate before the header.
 const headerWithin = 1024
 
-// Open reads the cross-references that the last "startxref" in data leads to. Any bytes may follow that revision; see EndsRevision.
-// The File keeps data, which must not change, and charges b now and in every later call. To read an earlier revision, open a prefix.
+// Open reads the cross-references that the last "startxref" in data leads to. Any bytes may follow
+// that revision; see EndsRevision. The File keeps data, which must not change, and charges b now
+// and in every later call. To read an earlier revision, open a prefix.
 func Open(data []byte, b *budget.Budget) (*File, error) {
 	f := &File{
 		data:       data,
@@ -73,16 +74,18 @@ func Open(data []byte, b *budget.Budget) (*File, error) {
 	return f, nil
 }
 
-// Trailer returns the newest trailer, or the dictionary of the newest cross-reference stream. Its /Root is the catalog.
+// Trailer returns the newest trailer, or the dictionary of the newest cross-reference stream. Its
+// /Root is the catalog.
 func (f *File) Trailer() Dict { return f.trailer }
 
-// Encrypted reports whether a trailer has an /Encrypt entry. The file's strings are then ciphertext, except for the /Contents of a
-// signature (7.6.2), and its object streams cannot be read.
+// Encrypted reports whether a trailer has an /Encrypt entry. The file's strings are then ciphertext,
+// except for the /Contents of a signature (7.6.2), and its object streams cannot be read.
 func (f *File) Encrypted() bool { return f.encrypted }
 
-// Resolve follows o if it is a reference, and returns any other object as it is. A reference to a free or unlisted object gives nil
-// (7.3.10); one to a damaged object gives an error and leaves the others readable. Each call is charged, so a walk that resolves
-// at every step ends with the budget even in a circle.
+// Resolve follows o if it is a reference, and returns any other object as it is. A reference to a
+// free or unlisted object gives nil (7.3.10); one to a damaged object gives an error and leaves the
+// others readable. Each call is charged, so a walk that resolves at every step ends with the budget
+// even in a circle.
 func (f *File) Resolve(o Object) (Object, error) {
 	for range MaxDepth {
 		if err := f.budget.Take(1, step); err != nil {
@@ -151,7 +154,8 @@ func (f *File) scanAt(offset int, read func(*scanner) error) error {
 	return f.scan(f.data, f.base+offset, read)
 }
 
-// scan calls read with a scanner at data[from:], and charges the bytes that it passed even if it fails: objects may overlap.
+// scan calls read with a scanner at data[from:], and charges the bytes that it passed even if it
+// fails: objects may overlap.
 func (f *File) scan(data []byte, from int, read func(*scanner) error) error {
 	s := scanner{file: f, data: data, at: from}
 	err := read(&s)

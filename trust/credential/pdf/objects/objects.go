@@ -1,13 +1,16 @@
-// Package objects reads the object layer of an untrusted PDF file (ISO 32000-2, 7.3 and 7.5): cross-reference tables and streams, hybrid
-// and linearized files, incremental updates and object streams. Package pdf uses it to find signatures.
+// Package objects reads the object layer of an untrusted PDF file (ISO 32000-2, 7.3 and 7.5):
+// cross-reference tables and streams, hybrid and linearized files, incremental updates and object
+// streams. Package pdf uses it to find signatures.
 //
-// It reads an object only when asked for it, never copies the file, and charges all work to a budget. It decodes no stream other than
-// cross-reference and object streams, so damage to pages, fonts and pictures goes unnoticed. Unlike a viewer, it does not repair: an object
-// that the cross-references do not lead to does not exist, whatever the bytes look like. It does not decrypt, and knows nothing of
-// signatures.
+// It reads an object only when asked for it, never copies the file, and charges all work to a
+// budget. It decodes no stream other than cross-reference and object streams, so damage to pages,
+// fonts and pictures goes unnoticed. Unlike a viewer, it does not repair: an object that the
+// cross-references do not lead to does not exist, whatever the bytes look like. It does not
+// decrypt, and knows nothing of signatures.
 //
-// Every error is ErrEncrypted, wraps budget.ErrSpent, or is a refusal (trust.Refuse) as trust.Malformed or trust.TooLarge. Errors name
-// offsets and object numbers, never content, which may be personal data.
+// Every error is ErrEncrypted, wraps budget.ErrSpent, or is a refusal (trust.Refuse) as
+// trust.Malformed or trust.TooLarge. Errors name offsets and object numbers, never content, which
+// may be personal data.
 package objects
 
 import (
@@ -16,7 +19,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// The limits of one file. Real certificates have some hundred objects, and a few kilobytes in the streams that this package decodes.
+// The limits of one file. Real certificates have some hundred objects, and a few kilobytes in the
+// streams that this package decodes.
 const (
 	MaxEntries  = 1 << 18  // cross-reference entries of all sections together
 	MaxSections = 512      // cross-reference sections; each update adds one
@@ -41,7 +45,8 @@ type Name string
 type String struct {
 	Value []byte // decoded
 	Hex   bool   // written in angle brackets
-	// file[Start:End] is the string as written, with its brackets. Both are 0 for a string in an object stream.
+	// file[Start:End] is the string as written, with its brackets. Both are 0 for a string in an
+	// object stream.
 	Start, End int
 }
 
@@ -54,13 +59,15 @@ type Dict struct {
 	repeated bool
 }
 
-// Get returns the value of key, which may be a reference, or nil. Of a repeated key it returns the last value.
+// Get returns the value of key, which may be a reference, or nil. Of a repeated key it returns the
+// last value.
 func (d Dict) Get(key Name) Object { return d.entries[key] }
 
 // Len returns the number of different keys.
 func (d Dict) Len() int { return len(d.entries) }
 
-// HasRepeatedKey reports whether some key occurs twice. The standard forbids that, and viewers differ in which value they take.
+// HasRepeatedKey reports whether some key occurs twice. The standard forbids that, and viewers
+// differ in which value they take.
 func (d Dict) HasRepeatedKey() bool { return d.repeated }
 
 // A Stream is a stream's dictionary. Its data is not read.
@@ -69,10 +76,12 @@ type Stream struct {
 	start int // of the data in the file
 }
 
-// A Ref refers to an indirect object. It is comparable, so a walk can keep the set of objects that it has seen.
+// A Ref refers to an indirect object. It is comparable, so a walk can keep the set of objects that
+// it has seen.
 type Ref struct{ Number, Generation int }
 
-// As resolves o and returns it as a T. It returns the zero T if o is absent or of another type, and fails as Resolve does.
+// As resolves o and returns it as a T. It returns the zero T if o is absent or of another type, and
+// fails as Resolve does.
 func As[T bool | int64 | Name | String | Array | Dict](f *File, o Object) (T, error) {
 	o, err := f.Resolve(o)
 	v, _ := o.(T)

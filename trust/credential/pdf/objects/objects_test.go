@@ -46,7 +46,8 @@ func deflate(data string) string {
 	return out.String()
 }
 
-// streamed returns a file in which object 2, at offset 9, is container. A cross-reference stream with the given entries and data follows.
+// streamed returns a file in which object 2, at offset 9, is container. A cross-reference stream
+// with the given entries and data follows.
 func streamed(container, entries, rows string) string {
 	head := "%PDF-1.5\n2 0 obj" + container + "\nendobj\n"
 	return fmt.Sprintf("%s3 0 obj%s\nendobj\nstartxref\n%d\n%%%%EOF",

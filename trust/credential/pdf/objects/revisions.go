@@ -5,12 +5,14 @@ import "bytes"
 const (
 	startxref = "startxref"
 	eof       = "%%EOF"
-	// tailWithin bounds the bytes from a revision's "startxref" to its end. Without padding there are about 25.
+	// tailWithin bounds the bytes from a revision's "startxref" to its end. Without padding there
+	// are about 25.
 	tailWithin = 1024
 )
 
-// EndsRevision reports whether the first end bytes of the file are one of its revisions: they end with "startxref", the offset of a
-// section in this File's chain, "%%EOF" and nothing but white space. end may have any value.
+// EndsRevision reports whether the first end bytes of the file are one of its revisions: they end
+// with "startxref", the offset of a section in this File's chain, "%%EOF" and nothing but white
+// space. end may have any value.
 func (f *File) EndsRevision(end int) bool {
 	if end < 0 || end > len(f.data) {
 		return false
@@ -27,9 +29,10 @@ func (f *File) EndsRevision(end int) bool {
 	return err == nil && f.sections[offset] && offset < end && string(bytes.Trim(tail[s.at:], whiteSpace)) == eof
 }
 
-// Earlier returns the longest prefix of data that lacks data's last "startxref" and ends with "%%EOF" and its line end, or nil.
-// That is the previous revision, if there is one; only Open can tell. It serves when an update is damaged or hides what came before.
-// It scans the bytes that it drops, so going back through a whole file is one pass.
+// Earlier returns the longest prefix of data that lacks data's last "startxref" and ends with
+// "%%EOF" and its line end, or nil. That is the previous revision, if there is one; only Open can
+// tell. It serves when an update is damaged or hides what came before. It scans the bytes that it
+// drops, so going back through a whole file is one pass.
 func Earlier(data []byte) []byte {
 	at := bytes.LastIndex(data[:max(0, bytes.LastIndex(data, []byte(startxref)))], []byte(eof))
 	if at < 0 {

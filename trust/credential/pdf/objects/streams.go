@@ -83,7 +83,8 @@ func (f *File) unpack(number int, c *container) error {
 	})
 }
 
-// decode returns the data of a stream that has no filter or FlateDecode. resolve is applied to the values of its dictionary.
+// decode returns the data of a stream that has no filter or FlateDecode. resolve is applied to the
+// values of its dictionary.
 func (f *File) decode(s Stream, resolve func(Object) (Object, error)) ([]byte, error) {
 	var values [3]Object
 	for i, key := range []Name{"Length", "Filter", "DecodeParms"} {
@@ -161,7 +162,8 @@ func (f *File) inflate(data []byte, offset int) ([]byte, error) {
 	}
 }
 
-// unpredict undoes a predictor (7.4.4.4) in place. It knows samples of one byte, the only ones that suit these streams.
+// unpredict undoes a predictor (7.4.4.4) in place. It knows samples of one byte, the only ones that
+// suit these streams.
 func unpredict(data []byte, parameters Dict) ([]byte, bool) {
 	get := func(key Name, otherwise int) int {
 		if n, ok := asCount(parameters.Get(key)); ok {

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// name reads a name after its slash (7.3.5). A # without two digits stands for itself, as it did before PDF 1.2.
+// name reads a name after its slash (7.3.5). A # without two digits stands for itself, as it did
+// before PDF 1.2.
 func (s *scanner) name() Name {
 	written := s.run()
 	if bytes.IndexByte(written, '#') < 0 {

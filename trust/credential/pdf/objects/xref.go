@@ -14,7 +14,8 @@ const (
 	compressed
 )
 
-// readSections follows /Prev from the newest section. A linearized file needs nothing more: its first section names its last.
+// readSections follows /Prev from the newest section. A linearized file needs nothing more: its
+// first section names its last.
 func (f *File) readSections(offset int) error {
 	for {
 		if f.sections[offset] {
@@ -57,7 +58,8 @@ func (f *File) readSections(offset int) error {
 	}
 }
 
-// readTable reads a table (7.5.4) and returns its trailer. It reads words, not columns, because writers get the line ends wrong.
+// readTable reads a table (7.5.4) and returns its trailer. It reads words, not columns, because
+// writers get the line ends wrong.
 func (f *File) readTable(s *scanner) (Dict, error) {
 	var freed []int
 	for !s.accept("trailer") {
@@ -112,7 +114,8 @@ func (f *File) readTable(s *scanner) (Dict, error) {
 	return trailer, err
 }
 
-// readStream reads a cross-reference stream (7.5.8) and returns its dictionary, whose values must be direct.
+// readStream reads a cross-reference stream (7.5.8) and returns its dictionary, whose values must
+// be direct.
 func (f *File) readStream(s *scanner) (Dict, error) {
 	_, o, err := s.indirect()
 	if err != nil {

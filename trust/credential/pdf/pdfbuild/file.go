@@ -1,8 +1,9 @@
-// Package pdfbuild writes small PDF files and adds signatures to them, in the layouts that real sealing software uses (ISO 32000-2, 7.5 and
-// 12.8). Package copies writes annotated copies in PDF with it. The demo, the benchmarks and tests make their sealed samples with it.
+// Package pdfbuild writes small PDF files and adds signatures to them, in the layouts that real
+// sealing software uses (ISO 32000-2, 7.5 and 12.8). Package copies writes annotated copies in PDF
+// with it. The demo, the benchmarks and tests make their sealed samples with it.
 //
-// It is not a general writer: it extends only its own files, objects are given as text, and it checks nothing. It has no keys, so the
-// caller computes the signature values.
+// It is not a general writer: it extends only its own files, objects are given as text, and it
+// checks nothing. It has no keys, so the caller computes the signature values.
 package pdfbuild
 
 import (
@@ -25,7 +26,8 @@ const (
 	Hybrid                // a table, and a stream for the objects in object streams
 )
 
-// A File is a PDF. Its methods return a new File and leave the old one as it is. File{} has no revision yet.
+// A File is a PDF. Its methods return a new File and leave the old one as it is. File{} has no
+// revision yet.
 type File struct {
 	Data   []byte
 	Layout Layout // of the revisions to come

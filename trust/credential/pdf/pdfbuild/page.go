@@ -18,8 +18,9 @@ const (
 	AppearanceObject // the picture of every seal: a red frame
 )
 
-// HanFont is a font for Chinese text that viewers supply (ISO 32000-1, 9.7.5.2). Its strings are in UTF-16. Its glyphs are described
-// by object n, which must be HanGlyphs, and object n+1, which must be HanDescriptor.
+// HanFont is a font for Chinese text that viewers supply (ISO 32000-1, 9.7.5.2). Its strings are in
+// UTF-16. Its glyphs are described by object n, which must be HanGlyphs, and object n+1, which must
+// be HanDescriptor.
 func HanFont(n int) string {
 	return fmt.Sprintf(
 		"<</Type/Font/Subtype/Type0/BaseFont/STSong-Light/Encoding/UniGB-UTF16-H/DescendantFonts[%d 0 R]>>",
@@ -64,7 +65,8 @@ func New(p Page) File {
 	})
 }
 
-// Content returns a ContentObject that shows the lines. It is not compressed, so a test can find and change Text(line).
+// Content returns a ContentObject that shows the lines. It is not compressed, so a test can find
+// and change Text(line).
 func Content(lines ...string) string {
 	var text strings.Builder
 	for _, line := range lines {

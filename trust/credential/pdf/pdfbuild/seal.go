@@ -30,8 +30,9 @@ type Signature struct {
 	Range func(right [4]int) [4]int
 }
 
-// Seal returns the file, which must come from New, with one more revision that holds the signature. The dictionary is object
-// f.Next(), and its field or annotation is the next. It fails if Sign does, or if the value needs more room.
+// Seal returns the file, which must come from New, with one more revision that holds the signature.
+// The dictionary is object f.Next(), and its field or annotation is the next. It fails if Sign
+// does, or if the value needs more room.
 func (f File) Seal(s Signature) (File, error) {
 	value := f.Next()
 	holder := f.Next() + 1
@@ -51,8 +52,9 @@ func (f File) Seal(s Signature) (File, error) {
 	return f.Sign(objects, value, s)
 }
 
-// Sign returns the file with one more revision, which has the objects and, as the object value, the signature's dictionary. The caller's
-// objects must hang it on a field; s.Annotation has no effect. It fails as Seal does.
+// Sign returns the file with one more revision, which has the objects and, as the object value, the
+// signature's dictionary. The caller's objects must hang it on a field; s.Annotation has no effect.
+// It fails as Seal does.
 func (f File) Sign(objects Objects, value int, s Signature) (File, error) {
 	objects = maps.Clone(objects)
 	if s.Time != 0 {

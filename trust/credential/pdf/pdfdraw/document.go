@@ -1,8 +1,9 @@
-// Package pdfdraw writes the pages of a PDF (ISO 32000-2, 8 and 9) from plain text and from display lists, the form in which package draw
-// renders OFD pages. That is how an OFD licence becomes a copy for an office that can only open PDF.
+// Package pdfdraw writes the pages of a PDF (ISO 32000-2, 8 and 9) from plain text and from display
+// lists, the form in which package draw renders OFD pages. That is how an OFD licence becomes a
+// copy for an office that can only open PDF.
 //
-// All text uses one embedded font, so a viewer needs none of its own, and no string of the untrusted original can become a PDF operator.
-// There is one typeface: bold and italic are imitated.
+// All text uses one embedded font, so a viewer needs none of its own, and no string of the untrusted
+// original can become a PDF operator. There is one typeface: bold and italic are imitated.
 package pdfdraw
 
 import (
@@ -157,7 +158,8 @@ func appendNumbers(b []byte, values ...float64) []byte {
 	return b
 }
 
-// Rectangles fills rectangles, each x, y, width and height, in black. They form one path, so viewers leave no seams between them.
+// Rectangles fills rectangles, each x, y, width and height, in black. They form one path, so
+// viewers leave no seams between them.
 func (p *Page) Rectangles(all ...[4]float64) {
 	for _, r := range all {
 		p.op("re", r[:]...)

@@ -10,7 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/draw"
 )
 
-// Draw adds elements to the page and charges b for their pictures. It reports false if it left out a picture that it could not decode or pay for.
+// Draw adds elements to the page and charges b for their pictures. It reports false if it left out
+// a picture that it could not decode or pay for.
 func (p *Page) Draw(elements []draw.Element, b *budget.Budget) (complete bool) {
 	complete = true
 	for _, element := range elements {
@@ -117,7 +118,8 @@ func (p *Page) shape(path draw.Path, paint draw.Paint) {
 	p.op([...]string{"f" + star(paint.EvenOdd), "S", "B" + star(paint.EvenOdd), "n"}[modeOf(paint)])
 }
 
-// text draws the outlines that the licence embeds as shapes. Their characters lie over them invisibly, so that a search finds them.
+// text draws the outlines that the licence embeds as shapes. Their characters lie over them
+// invisibly, so that a search finds them.
 func (p *Page) text(t *draw.Text) {
 	var outlines draw.Path
 	for _, g := range t.Glyphs {
@@ -154,7 +156,8 @@ func (p *Page) text(t *draw.Text) {
 	p.op("ET")
 }
 
-// cell returns the ems that the first glyph fills on its line. For a proportional font, Width is only an upper limit of one em.
+// cell returns the ems that the first glyph fills on its line. For a proportional font, Width is
+// only an upper limit of one em.
 func cell(glyphs []draw.Glyph) float64 {
 	g := glyphs[0]
 	if len(glyphs) > 1 {
@@ -191,7 +194,8 @@ func (p *Page) Text(x, y, size float64, line string) {
 	p.Line(draw.Matrix{size, 0, 0, size, x, y}, draw.Color{A: 1}, line)
 }
 
-// Line writes one line. m leads to the page from coordinates in which an em is 1, the line starts at the origin, and y points down.
+// Line writes one line. m leads to the page from coordinates in which an em is 1, the line starts
+// at the origin, and y points down.
 func (p *Page) Line(m draw.Matrix, color draw.Color, line string) {
 	p.op("q")
 	p.paint(draw.Paint{Fill: color})

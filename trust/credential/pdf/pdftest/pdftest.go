@@ -1,5 +1,6 @@
-// Package pdftest makes sealed PDFs for tests and benchmarks. Package pdfbuild writes the file but has no keys, and package ofdtest makes
-// seals and signature values, which both formats share. This package joins the two.
+// Package pdftest makes sealed PDFs for tests and benchmarks. Package pdfbuild writes the file but
+// has no keys, and package ofdtest makes seals and signature values, which both formats share. This
+// package joins the two.
 package pdftest
 
 import (
@@ -19,7 +20,8 @@ const Line = "示例证书 0001"
 // Document returns an unsigned PDF of one page.
 func Document() pdfbuild.File { return pdfbuild.New(pdfbuild.Page{Lines: []string{Line}}) }
 
-// A Signing describes a signature. Value needs a Signer; without a Form it is a signed message with attributes.
+// A Signing describes a signature. Value needs a Signer; without a Form it is a signed message with
+// attributes.
 type Signing struct {
 	Value ofdtest.Value
 	Z     bool               // the dataHash is SM3(Z ‖ range), as the patent office's
@@ -63,7 +65,8 @@ func Gap(file []byte) (from, to int) {
 	return from, from + bytes.IndexByte(file[from:], '>') + 1
 }
 
-// Replace returns file with another value in its last signature, which must fit. No signed byte changes. value gets those bytes.
+// Replace returns file with another value in its last signature, which must fit. No signed byte
+// changes. value gets those bytes.
 func Replace(file []byte, value func(signed []byte) []byte) []byte {
 	file = bytes.Clone(file)
 	from, to := Gap(file)

@@ -1,7 +1,7 @@
 // Package qrcodetest builds and modifies QR credentials for tests and benchmarks.
 //
-// It deliberately shares no code with package qrcode. A mistake that an encoder and a decoder have in common would survive a round trip, so
-// tests compare two independent encoders.
+// It deliberately shares no code with package qrcode. A mistake that an encoder and a decoder have
+// in common would survive a round trip, so tests compare two independent encoders.
 package qrcodetest
 
 import (

@@ -9,11 +9,13 @@ type Check struct {
 	Signature Signature
 }
 
-// batchSize is the number of signatures that share inversions. A larger batch would amortize them better but overflow the CPU cache.
+// batchSize is the number of signatures that share inversions. A larger batch would amortize them
+// better but overflow the CPU cache.
 const batchSize = 64
 
-// VerifyBatch sets each outcome to the result of Verify or to Undecided, at about two thirds of the cost. No signature can affect the
-// outcome of another. outcomes must be as long as checks. VerifyBatch needs about half a megabyte for any number of checks.
+// VerifyBatch sets each outcome to the result of Verify or to Undecided, at about two thirds of the
+// cost. No signature can affect the outcome of another. outcomes must be as long as checks.
+// VerifyBatch needs about half a megabyte for any number of checks.
 func VerifyBatch(checks []Check, outcomes []Outcome) {
 	_ = outcomes[:len(checks)]
 	b := batches.Get().(*batch)
@@ -29,8 +31,8 @@ func VerifyBatch(checks []Check, outcomes []Outcome) {
 
 var batches = sync.Pool{New: func() any { return new(batch) }}
 
-// A batch adds up the points of each of its signatures as a tree of affine additions: at each level all pairs of all
-// signatures share one inversion.
+// A batch adds up the points of each of its signatures as a tree of affine additions: at each level
+// all pairs of all signatures share one inversion.
 type batch struct {
 	points  []affine // the points of all terms, concatenated
 	terms   []term
@@ -86,8 +88,8 @@ func (b *batch) level() bool {
 			var dx element
 			sub(&dx, &points[1].x, &points[0].x)
 			if dx.isZero() {
-				// The points are equal or opposite. Mark this term undecided and use 1 as the divisor, so the product stays invertible and the other
-				// terms are unaffected.
+				// The points are equal or opposite. Mark this term undecided and use 1 as the
+				// divisor, so the product stays invertible and the other terms are unaffected.
 				t.undecided = true
 				dx = one
 			}

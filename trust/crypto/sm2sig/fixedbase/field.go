@@ -5,11 +5,13 @@ import (
 	"math/bits"
 )
 
-// An element is an integer below p = 2^256 − 2^224 − 2^96 + 2^64 − 1 in Montgomery form (a·2^256 mod p), as four little-endian 64-bit
-// limbs. It is always fully reduced, so equal elements have equal limbs. In all field operations, the result may alias an argument.
+// An element is an integer below p = 2^256 − 2^224 − 2^96 + 2^64 − 1 in Montgomery form (a·2^256
+// mod p), as four little-endian 64-bit limbs. It is always fully reduced, so equal elements have
+// equal limbs. In all field operations, the result may alias an argument.
 type element [4]uint64
 
-// The limbs of p. The lowest is −1, so −1/p mod 2^64 = 1 and the factor of each step of a reduction is the limb itself.
+// The limbs of p. The lowest is −1, so −1/p mod 2^64 = 1 and the factor of each step of a reduction
+// is the limb itself.
 const (
 	p0 = 0xffffffffffffffff
 	p1 = 0xffffffff00000000
@@ -79,7 +81,8 @@ func reduceOnce(t0, t1, t2, t3, c uint64) (z0, z1, z2, z3 uint64) {
 	return r0 ^ (r0^t0)&m, r1 ^ (r1^t1)&m, r2 ^ (r2^t2)&m, r3 ^ (r3^t3)&m
 }
 
-// sub sets z = x − y. A negative difference is above −p, so adding p once reduces it. The carry cancels the borrow.
+// sub sets z = x − y. A negative difference is above −p, so adding p once reduces it. The carry
+// cancels the borrow.
 func sub(z, x, y *element) {
 	t0, b := bits.Sub64(x[0], y[0], 0)
 	t1, b := bits.Sub64(x[1], y[1], b)

@@ -52,7 +52,8 @@ func elementOf(n *big.Int) element {
 
 func mod(n, m *big.Int) *big.Int { return n.Mod(n, m) }
 
-// edges are integers below m at which carries and borrows happen: near 0, near m, and with limbs all of one kind.
+// edges are integers below m at which carries and borrows happen: near 0, near m, and with limbs
+// all of one kind.
 func edges(m *big.Int) []*big.Int {
 	var all []*big.Int
 	for d := range int64(4) {

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// fuzzKeys are private keys whose points coincide with entries of the table of G or lie next to them, and usual ones.
+// fuzzKeys are private keys whose points coincide with entries of the table of G or lie next to
+// them, and usual ones.
 var fuzzKeys = []string{
 	"1",
 	"2",

@@ -18,8 +18,8 @@ func bigMultiple(k *big.Int, p bigPoint) (z bigPoint) {
 	return z
 }
 
-// checkTable compares every entry with the one before it plus the row's base, which is 2^window times the one of the
-// row before.
+// checkTable compares every entry with the one before it plus the row's base, which is 2^window
+// times the one of the row before.
 func checkTable(t *testing.T, table *Table, p bigPoint) {
 	t.Helper()
 	base := p
@@ -71,8 +71,8 @@ func pointAt(x *big.Int) bigPoint {
 	return &[2]*big.Int{x, y}
 }
 
-// TestXAboveOrder builds keys that give s·G + t·P a chosen x coordinate: below p − n, where x + n is also possible, and at least n,
-// where r = x − n.
+// TestXAboveOrder builds keys that give s·G + t·P a chosen x coordinate: below p − n, where x + n
+// is also possible, and at least n, where r = x − n.
 func TestXAboveOrder(t *testing.T) {
 	neighbour := goodCheck(t)
 	var n outcomeCounts

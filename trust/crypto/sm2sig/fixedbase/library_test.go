@@ -69,8 +69,9 @@ func (k *known) library(t testing.TB, e [32]byte, der []byte) bool {
 	return sm2.VerifyASN1(key, e[:], der)
 }
 
-// made returns the digest e = r − x1 that makes s and t = r + s a valid signature, where x1 is from s·G + t·P. This lets tests provoke
-// any addition. If r is 0 or the point is at infinity, it returns false and an arbitrary digest.
+// made returns the digest e = r − x1 that makes s and t = r + s a valid signature, where x1 is from
+// s·G + t·P. This lets tests provoke any addition. If r is 0 or the point is at infinity, it
+// returns false and an arbitrary digest.
 func (k *known) made(tb testing.TB, s, t *big.Int) (e [32]byte, r *big.Int, valid bool) {
 	r = mod(new(big.Int).Sub(t, s), bigN)
 	log := new(big.Int).Mul(t, k.d)
@@ -96,8 +97,8 @@ func derOf(r, s *big.Int) []byte {
 // outcomeCounts counts outcomes.
 type outcomeCounts struct{ valid, invalid, undecided, batchUndecided int }
 
-// agree compares one signature with the library, using each of the key's tables and a batch whose valid neighbours must be unaffected.
-// It returns the library's result.
+// agree compares one signature with the library, using each of the key's tables and a batch whose
+// valid neighbours must be unaffected. It returns the library's result.
 func (n *outcomeCounts) agree(t testing.TB, k *known, e [32]byte, der []byte, neighbour Check) bool {
 	t.Helper()
 	want := k.library(t, e, der)

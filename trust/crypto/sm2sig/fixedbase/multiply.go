@@ -4,8 +4,9 @@ import "math/bits"
 
 // mul sets z = x·y/2^256 mod p. It computes the eight-limb product t0 to t7 and then reduces it.
 //
-// Row i adds x·y[i] < 2^320 to a partial sum that is below 2^256 from limb i on. The result x·(y mod 2^(64·(i+1))) is below
-// 2^(320+64·i), so the row's highest limb absorbs the last carry. The carries discarded with _ are therefore zero.
+// Row i adds x·y[i] < 2^320 to a partial sum that is below 2^256 from limb i on. The result x·(y
+// mod 2^(64·(i+1))) is below 2^(320+64·i), so the row's highest limb absorbs the last carry. The
+// carries discarded with _ are therefore zero.
 func mul(z, x, y *element) {
 	x0, x1, x2, x3 := x[0], x[1], x[2], x[3]
 	var c uint64
@@ -20,7 +21,8 @@ func mul(z, x, y *element) {
 	t3, c = bits.Add64(t3, h2, c)
 	t4, _ = bits.Add64(t4, 0, c)
 
-	// In the other rows the low halves are added first, at their own limbs, then the high halves one limb further.
+	// In the other rows the low halves are added first, at their own limbs, then the high halves
+	// one limb further.
 	w = y[1]
 	h0, l0 := bits.Mul64(x0, w)
 	h1, l1 := bits.Mul64(x1, w)
@@ -66,12 +68,13 @@ func mul(z, x, y *element) {
 	t6, c = bits.Add64(t6, h2, c)
 	t7, _ = bits.Add64(t7, 0, c)
 
-	// The reduction is written out here and in sqr: as a function it would not be inlined, and it is a third of the work.
+	// The reduction is written out here and in sqr: as a function it would not be inlined, and it
+	// is a third of the work.
 	//
-	// Each of its four steps adds t·p, t being the lowest limb, and drops the limb that this makes zero:
-	// (T + t·p)/2^64 = ⌊T/2^64⌋ + t·(2^192 − 2^160 − 2^32 + 1). With t·2^32 = h·2^64 + l it takes t·2^32 − t off the two
-	// lowest limbs left, l off the third, and sets the fourth to t − h. The low 256 bits stay below 2^192 + p < 2^256, so
-	// no step overflows or ends with a borrow.
+	// Each of its four steps adds t·p, t being the lowest limb, and drops the limb that this makes
+	// zero: (T + t·p)/2^64 = ⌊T/2^64⌋ + t·(2^192 − 2^160 − 2^32 + 1). With t·2^32 = h·2^64 + l it
+	// takes t·2^32 − t off the two lowest limbs left, l off the third, and sets the fourth to t −
+	// h. The low 256 bits stay below 2^192 + p < 2^256, so no step overflows or ends with a borrow.
 	h, l := t0>>32, t0<<32
 	k := t0 - h
 	lo, b := bits.Sub64(l, t0, 0)
@@ -116,13 +119,14 @@ func mul(z, x, y *element) {
 	z[0], z[1], z[2], z[3] = reduceOnce(t4, t5, t6, t7, c)
 }
 
-// sqr sets z = x²/2^256 mod p, with ten products of limbs in place of sixteen: those of two different limbs are summed,
-// doubled and then joined by the squares.
+// sqr sets z = x²/2^256 mod p, with ten products of limbs in place of sixteen: those of two
+// different limbs are summed, doubled and then joined by the squares.
 func sqr(z, x *element) {
 	x0, x1, x2, x3 := x[0], x[1], x[2], x[3]
 	var c uint64
 
-	// S = Σ x[i]·x[j]·2^(64·(i+j)) over i < j is below x²/2 < 2^511: t1 to t7 hold it, t7 being zero until it is doubled.
+	// S = Σ x[i]·x[j]·2^(64·(i+j)) over i < j is below x²/2 < 2^511: t1 to t7 hold it, t7 being
+	// zero until it is doubled.
 	h01, t1 := bits.Mul64(x0, x1)
 	h02, t2 := bits.Mul64(x0, x2)
 	h03, t3 := bits.Mul64(x0, x3)
@@ -214,7 +218,8 @@ func sqrTimes(z, x *element, n int) {
 
 // inv sets z = x^(p−2), which is 1/x, and 0 for x = 0.
 //
-// p − 2 = fffffffe ffffffff ffffffff ffffffff ffffffff 00000000 ffffffff fffffffd. An xN below is x^(2^N − 1).
+// p − 2 = fffffffe ffffffff ffffffff ffffffff ffffffff 00000000 ffffffff fffffffd. An xN below is
+// x^(2^N − 1).
 func inv(z, x *element) {
 	var x2, x4, x8, x16, x30, x31, x32, r, t element
 	grow := func(to, from *element, n int, by *element) { // appends the n-bit exponent of by

@@ -27,7 +27,8 @@ type xyzz struct{ x, y, zz, zzz element }
 
 func (s *xyzz) set(p *affine) { *s = xyzz{p.x, p.y, one, one} }
 
-// double sets s = 2s (EFD dbl-2008-s-1 for a = −3). The order n is odd, so no point has y = 0 and 2s is finite.
+// double sets s = 2s (EFD dbl-2008-s-1 for a = −3). The order n is odd, so no point has y = 0 and
+// 2s is finite.
 func (s *xyzz) double() {
 	var u, v, w, m, q, t element
 	add(&u, &s.y, &s.y)
@@ -51,8 +52,8 @@ func (s *xyzz) double() {
 	mul(&s.zzz, &s.zzz, &w)
 }
 
-// add sets s = s + (x, y) (EFD madd-2008-s: 8 multiplications, 2 squarings). The formula does not apply to points with the same x
-// coordinate. For those, add returns false and leaves s unchanged.
+// add sets s = s + (x, y) (EFD madd-2008-s: 8 multiplications, 2 squarings). The formula does not
+// apply to points with the same x coordinate. For those, add returns false and leaves s unchanged.
 func (s *xyzz) add(x, y *element) bool {
 	var h, r, hh, hhh, q, t element
 	mul(&h, x, &s.zz)
@@ -81,7 +82,8 @@ func (s *xyzz) add(x, y *element) bool {
 
 // toAffine sets dst[i] to from[i], with one inversion for all.
 func toAffine(dst []affine, from []xyzz) {
-	// before[i] is the product of the ZZZ values before i. After the inversion, product is the inverse of the product of all of them.
+	// before[i] is the product of the ZZZ values before i. After the inversion, product is the
+	// inverse of the product of all of them.
 	before := make([]element, len(from))
 	product := one
 	for i := range from {

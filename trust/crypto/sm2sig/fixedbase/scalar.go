@@ -2,7 +2,8 @@ package fixedbase
 
 import "math/bits"
 
-// A scalar is an integer below n, the order of the curve, as four limbs of 64 bits, the lowest first, in plain form.
+// A scalar is an integer below n, the order of the curve, as four limbs of 64 bits, the lowest
+// first, in plain form.
 type scalar [4]uint64
 
 var (
@@ -66,7 +67,8 @@ func subMod(x, y *scalar) (z scalar) {
 	return z
 }
 
-// Bounds on the window width in bits. A narrower window would exceed maxDigits, and a wider one would need a table of over 30 MB.
+// Bounds on the window width in bits. A narrower window would exceed maxDigits, and a wider one
+// would need a table of over 30 MB.
 const (
 	minWindow = 2
 	maxWindow = 15
@@ -76,10 +78,12 @@ const (
 // digitCount returns the number of w-bit digits in a scalar.
 func digitCount(w int) int { return (256 + w - 1) / w }
 
-// recode writes k as Σ d[i]·2^(w·i) mod n into d[:digitCount(w)], with digits between −2^(w−1) and 2^(w−1).
+// recode writes k as Σ d[i]·2^(w·i) mod n into d[:digitCount(w)], with digits between −2^(w−1) and
+// 2^(w−1).
 //
-// It recodes k or −k, whichever is at most (n−1)/2 < 2^255. A digit above 2^(w−1) is reduced by 2^w and carries one. The last digit has
-// at most w−1 of the 255 bits, so it is at most 2^(w−1) after a carry and never carries itself.
+// It recodes k or −k, whichever is at most (n−1)/2 < 2^255. A digit above 2^(w−1) is reduced by 2^w
+// and carries one. The last digit has at most w−1 of the 255 bits, so it is at most 2^(w−1) after a
+// carry and never carries itself.
 func recode(d *[maxDigits]int16, k *scalar, w int) {
 	v := *k
 	sign := int16(1)

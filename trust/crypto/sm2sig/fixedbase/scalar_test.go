@@ -89,7 +89,8 @@ func checkDigits(t *testing.T, k *big.Int, w int) {
 	}
 }
 
-// TestDigits recodes all small scalars, their opposites and their multiples of each window's weight, for every width.
+// TestDigits recodes all small scalars, their opposites and their multiples of each window's
+// weight, for every width.
 func TestDigits(t *testing.T) {
 	for w := minWindow; w <= maxWindow; w++ {
 		for small := range int64(1) << min(2*w, 9) {

@@ -6,7 +6,8 @@ const maxDERSize = 72
 // A Signature is a parsed signature with r and s in [1, n−1]. The zero value never verifies.
 type Signature struct{ r, s scalar }
 
-// ParseDER parses a canonical DER SEQUENCE of the INTEGERs r and s. It returns false for other input and for integers outside [1, n−1].
+// ParseDER parses a canonical DER SEQUENCE of the INTEGERs r and s. It returns false for other
+// input and for integers outside [1, n−1].
 func ParseDER(der []byte) (sig Signature, ok bool) {
 	if len(der) < 2 || len(der) > maxDERSize || der[0] != 0x30 || int(der[1]) != len(der)-2 {
 		return Signature{}, false
@@ -59,8 +60,8 @@ func integer(in []byte) (x scalar, rest []byte, ok bool) {
 	return x, rest, ok && !x.isZero()
 }
 
-// ParseRaw reads r ‖ s, 32 bytes each, big-endian. It returns false for another length and for integers outside
-// [1, n−1].
+// ParseRaw reads r ‖ s, 32 bytes each, big-endian. It returns false for another length and for
+// integers outside [1, n−1].
 func ParseRaw(rs []byte) (sig Signature, ok bool) {
 	if len(rs) != 64 {
 		return Signature{}, false

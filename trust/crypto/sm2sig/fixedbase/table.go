@@ -15,16 +15,16 @@ const KeyWindow = 8
 // generatorWindow is the width of the one table for G, which serves every verification.
 const generatorWindow = 12
 
-// A Table holds multiples of one point P: in row i, j·2^(window·i)·P for each j from 1 to 2^(window−1). It does not
-// change and is safe for concurrent use.
+// A Table holds multiples of one point P: in row i, j·2^(window·i)·P for each j from 1 to
+// 2^(window−1). It does not change and is safe for concurrent use.
 type Table struct {
 	window int
 	row    int // points in a row
 	points []affine
 }
 
-// NewTable computes the table of a public key for a window width of 2 to 15 bits. It takes about 3 ms at KeyWindow. It fails if the
-// point is not on the curve.
+// NewTable computes the table of a public key for a window width of 2 to 15 bits. It takes about 3
+// ms at KeyWindow. It fails if the point is not on the curve.
 func NewTable(point []byte, window int) (*Table, error) {
 	if window < minWindow || window > maxWindow {
 		return nil, fmt.Errorf("making a table of a key: windows of %d bits, want %d to %d",

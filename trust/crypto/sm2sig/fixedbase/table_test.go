@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// A bigPoint is a point in affine coordinates for math/big; nil is the point at infinity. Its sum is the group law as
-// GB/T 32918.1 writes it.
+// A bigPoint is a point in affine coordinates for math/big; nil is the point at infinity. Its sum
+// is the group law as GB/T 32918.1 writes it.
 type bigPoint *[2]*big.Int
 
 func bigSum(p, q bigPoint) bigPoint {
@@ -80,7 +80,8 @@ func TestNewTableRejects(t *testing.T) {
 	}
 }
 
-// TestAdd adds all pairs of small multiples of G. For equal or opposite points, add must return false and change nothing.
+// TestAdd adds all pairs of small multiples of G. For equal or opposite points, add must return
+// false and change nothing.
 func TestAdd(t *testing.T) {
 	const most = 20
 	points := []affine{} // ±1 to ±most times G

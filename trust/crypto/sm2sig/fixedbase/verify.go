@@ -10,8 +10,8 @@ const (
 	Invalid
 )
 
-// Verify checks sig against e = SM3(ZA ‖ M) under the table's key P. The signature is valid if t = r + s mod n is not zero and r = e +
-// x1 mod n, where (x1, y1) = s·G + t·P.
+// Verify checks sig against e = SM3(ZA ‖ M) under the table's key P. The signature is valid if t =
+// r + s mod n is not zero and r = e + x1 mod n, where (x1, y1) = s·G + t·P.
 func (t *Table) Verify(e *[32]byte, sig *Signature) Outcome {
 	return t.verify(generatorTable(), e, sig)
 }
@@ -44,7 +44,8 @@ func (t *Table) verify(g *Table, e *[32]byte, sig *Signature) Outcome {
 	return Invalid
 }
 
-// An equation is the remaining condition on a signature: the x coordinate of s·G + t·P must be x, or x + n if that is below p.
+// An equation is the remaining condition on a signature: the x coordinate of s·G + t·P must be x,
+// or x + n if that is below p.
 type equation struct{ t, x scalar }
 
 // newEquation returns false if r or s is zero or r + s = n.

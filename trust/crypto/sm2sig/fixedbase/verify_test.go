@@ -110,7 +110,8 @@ func TestEdgesOfTheOrder(t *testing.T) {
 	}
 }
 
-// TestProvoked uses keys near G to force equal and opposite points. Every outcome must be correct or Undecided.
+// TestProvoked uses keys near G to force equal and opposite points. Every outcome must be correct
+// or Undecided.
 func TestProvoked(t *testing.T) {
 	neighbour := goodCheck(t)
 	var n outcomeCounts
@@ -242,7 +243,8 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// BenchmarkVerify measures single signatures and batches of 64, without hashing. It varies the signatures for realistic CPU cache use.
+// BenchmarkVerify measures single signatures and batches of 64, without hashing. It varies the
+// signatures for realistic CPU cache use.
 func BenchmarkVerify(b *testing.B) {
 	k := newKnown(b, number(sampleD), KeyWindow)
 	checks := make([]Check, 8*batchSize)

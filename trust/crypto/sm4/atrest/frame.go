@@ -7,7 +7,8 @@ import (
 	"hash/crc32"
 )
 
-// A frame is length ‖ ciphertext ‖ tag ‖ CRC. A marker is a frame of length 0. The CRC lets a reader without keys notice accidents.
+// A frame is length ‖ ciphertext ‖ tag ‖ CRC. A marker is a frame of length 0. The CRC lets a
+// reader without keys notice accidents.
 const (
 	lengthSize = 2
 	tagSize    = 16
@@ -32,7 +33,8 @@ func alteredAt(offset int64) error {
 	return fmt.Errorf("%w: changed or cut off after byte %d", ErrAltered, offset)
 }
 
-// nonce is a frame's offset in its file. Files only grow, and are never reopened for writing, so no nonce repeats under a key.
+// nonce is a frame's offset in its file. Files only grow, and are never reopened for writing, so no
+// nonce repeats under a key.
 func nonce(offset int64) []byte {
 	return binary.BigEndian.AppendUint64(make([]byte, 4, 12), uint64(offset))
 }

@@ -1,12 +1,14 @@
-// Package atrest encrypts and authenticates stored data with SM4-GCM, against somebody who can read or write a disk or a backup but lacks
-// the storage key.
+// Package atrest encrypts and authenticates stored data with SM4-GCM, against somebody who can read
+// or write a disk or a backup but lacks the storage key.
 //
-// A file is a header and a sequence of frames that are authenticated one by one, so a reader need not load all of it and still releases
-// only authenticated bytes. Each file has a key of its own, derived from the private storage key, a random salt and the file's purpose.
-// Nobody else can forge a file, or pass one off for another purpose.
+// A file is a header and a sequence of frames that are authenticated one by one, so a reader need
+// not load all of it and still releases only authenticated bytes. Each file has a key of its own,
+// derived from the private storage key, a random salt and the file's purpose. Nobody else can forge
+// a file, or pass one off for another purpose.
 //
-// Readers detect changed, reordered, foreign and missing frames, except at the end of a journal, an append-only file that a crash may leave
-// short. They cannot detect a rollback to an older file with the same purpose.
+// Readers detect changed, reordered, foreign and missing frames, except at the end of a journal, an
+// append-only file that a crash may leave short. They cannot detect a rollback to an older file
+// with the same purpose.
 //
 // # Keys
 //
@@ -15,8 +17,8 @@
 //	file key     the first 16 bytes of HMAC-SM3(secret, "file" ‖ salt ‖ purpose)
 //	pseudonym    the first 8 bytes of HMAC-SM3(secret, "name" ‖ name), in hexadecimal
 //
-// A file does not contain its purpose; the reader supplies it. For a file of Pebble it is "state/" or "records/" and the file's name, and
-// for the data of a Raft entry "raft/INDEX/TERM/TYPE", in decimal.
+// A file does not contain its purpose; the reader supplies it. For a file of Pebble it is "state/" or
+// "records/" and the file's name, and for the data of a Raft entry "raft/INDEX/TERM/TYPE", in decimal.
 //
 // # Layout
 //
@@ -35,11 +37,12 @@
 //	n + 16  ciphertext and tag, without associated data; the 12-byte nonce is the frame's offset from the start of the header
 //	     4  CRC-32C of the frame's earlier bytes, with which a reader without the key detects accidents
 //
-// A stream has frames of 4096 bytes, at most one shorter frame, and a sync frame. A moved frame has the wrong nonce, a frame of another file
-// has the wrong key, and a truncated stream lacks its sync frame.
+// A stream has frames of 4096 bytes, at most one shorter frame, and a sync frame. A moved frame has the
+// wrong nonce, a frame of another file has the wrong key, and a truncated stream lacks its sync frame.
 //
-// A journal has frames of any length. The writer syncs the header first, and appends a sync frame after each sync. If a sync frame with a
-// valid CRC follows a bad frame, the journal was altered. Otherwise it ends before the bad frame, as after a crash.
+// A journal has frames of any length. The writer syncs the header first, and appends a sync frame
+// after each sync. If a sync frame with a valid CRC follows a bad frame, the journal was altered.
+// Otherwise it ends before the bad frame, as after a crash.
 package atrest
 
 import (
@@ -57,7 +60,8 @@ import (
 )
 
 var (
-	// ErrAltered is returned when data is damaged, truncated or forged, or was written for another purpose.
+	// ErrAltered is returned when data is damaged, truncated or forged, or was written for another
+	// purpose.
 	ErrAltered = errors.New("the encrypted data is altered")
 	// ErrKey is returned when the key of the data is missing. The data may be intact.
 	ErrKey = errors.New("no storage key opens the encrypted data")
@@ -77,8 +81,9 @@ const (
 	HeaderSize = tagAt + tagSize + crcSize
 )
 
-// Keys are the secrets of a list of storage keys. The first encrypts, and all decrypt. Keys are safe for concurrent use.
-// A nil *Keys means that encryption is off: it refuses encrypted data with ErrKey, and must not be given to a writer.
+// Keys are the secrets of a list of storage keys. The first encrypts, and all decrypt. Keys are
+// safe for concurrent use. A nil *Keys means that encryption is off: it refuses encrypted data with
+// ErrKey, and must not be given to a writer.
 type Keys struct{ all []secret }
 
 type secret struct {
@@ -86,8 +91,8 @@ type secret struct {
 	root   [32]byte
 }
 
-// NewKeys derives the secrets, or returns nil for an empty list. No other function needs the private keys, so a later outage of their
-// key server has no effect. The errors are those of DeriveKey.
+// NewKeys derives the secrets, or returns nil for an empty list. No other function needs the private
+// keys, so a later outage of their key server has no effect. The errors are those of DeriveKey.
 func NewKeys(keys ...*sm2sig.PrivateKey) (*Keys, error) {
 	if len(keys) == 0 {
 		return nil, nil
@@ -117,8 +122,8 @@ func (k *Keys) Pseudonym(name string) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// KeyOf returns the key that the header at the start of data names, in the form of Current. It authenticates nothing. The error wraps
-// ErrPlain or ErrAltered.
+// KeyOf returns the key that the header at the start of data names, in the form of Current. It
+// authenticates nothing. The error wraps ErrPlain or ErrAltered.
 func KeyOf(data []byte) (string, error) {
 	// The CRC also recognizes a header whose magic is damaged.
 	intact := len(data) >= HeaderSize && hasCRC(append([]byte(magic), data[idAt:HeaderSize]...))
@@ -132,13 +137,15 @@ func KeyOf(data []byte) (string, error) {
 	return "", ErrPlain
 }
 
-// Unfinished reports whether data is what a crash can leave of a new file: zeros, or a part of a header.
+// Unfinished reports whether data is what a crash can leave of a new file: zeros, or a part of a
+// header.
 func Unfinished(data []byte) bool {
 	return len(bytes.TrimLeft(data, "\x00")) == 0 ||
 		(len(data) < HeaderSize && bytes.HasPrefix([]byte(magic), data[:min(len(data), idAt)]))
 }
 
-// Check reports whether k fits the header at the start of data. Plain data fits a nil k. The error wraps ErrKey, ErrPlain or ErrAltered.
+// Check reports whether k fits the header at the start of data. Plain data fits a nil k. The error
+// wraps ErrKey, ErrPlain or ErrAltered.
 func (k *Keys) Check(data []byte) error {
 	_, err := k.find(data)
 	if k == nil && errors.Is(err, ErrPlain) {
@@ -148,7 +155,8 @@ func (k *Keys) Check(data []byte) error {
 	return err
 }
 
-// find compares the check value too. A key server that derives a wrong secret therefore causes ErrKey, and the data does not seem damaged.
+// find compares the check value too. A key server that derives a wrong secret therefore causes
+// ErrKey, and the data does not seem damaged.
 func (k *Keys) find(header []byte) (*secret, error) {
 	id, err := KeyOf(header)
 	if err != nil {

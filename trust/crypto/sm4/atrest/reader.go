@@ -35,7 +35,8 @@ func (f *frames) next() ([]byte, error) {
 	return frame, err
 }
 
-// Scan checks without a key that a stream is complete and has no accidental damage. It cannot detect a forgery.
+// Scan checks without a key that a stream is complete and has no accidental damage. It cannot
+// detect a forgery.
 func Scan(r io.Reader) error {
 	f, header, err := readHeader(r)
 	if err == nil {
@@ -49,8 +50,8 @@ func Scan(r io.Reader) error {
 	return err
 }
 
-// NewReader decrypts a stream in constant memory. The stream is complete only when Read returns io.EOF. Errors are those of r, or
-// wrap ErrKey, ErrPlain or ErrAltered.
+// NewReader decrypts a stream in constant memory. The stream is complete only when Read returns
+// io.EOF. Errors are those of r, or wrap ErrKey, ErrPlain or ErrAltered.
 func (k *Keys) NewReader(r io.Reader, purpose string) (io.Reader, error) {
 	f, header, err := readHeader(r)
 	if err != nil {
@@ -124,8 +125,8 @@ func (k *Keys) Decrypt(encrypted []byte, purpose string) ([]byte, error) {
 	return plain, nil
 }
 
-// OpenJournal decrypts a journal in place. A crash may tear whatever follows the last marker, so the journal ends at a bad frame there.
-// A bad frame before a marker is ErrAltered.
+// OpenJournal decrypts a journal in place. A crash may tear whatever follows the last marker, so
+// the journal ends at a bad frame there. A bad frame before a marker is ErrAltered.
 func (k *Keys) OpenJournal(data []byte, purpose string) ([]byte, error) {
 	key, err := k.openHeader(data, purpose)
 	if err != nil {

@@ -14,8 +14,9 @@ func PlainSize(size int64) int64 {
 // FrameOf returns the offset in a stream of the frame that contains a byte of plaintext.
 func FrameOf(offset int64) int64 { return int64(HeaderSize) + offset/chunkSize*frameSize }
 
-// NewTable decrypts a stream of size bytes at any offset. It authenticates the header and the size at once, and each frame when it is
-// read. ReadAt is safe for concurrent use. The errors are those of NewReader.
+// NewTable decrypts a stream of size bytes at any offset. It authenticates the header and the size
+// at once, and each frame when it is read. ReadAt is safe for concurrent use. The errors are those
+// of NewReader.
 func (k *Keys) NewTable(r io.ReaderAt, size int64, purpose string) (*io.SectionReader, error) {
 	b, err := io.ReadAll(io.NewSectionReader(r, 0, int64(HeaderSize)))
 	if err != nil {

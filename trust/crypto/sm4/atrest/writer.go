@@ -20,8 +20,9 @@ type Writer struct {
 	err     error
 }
 
-// NewWriter starts a file. Its reader must name the same purpose. Write and Close make a stream, for NewReader and NewTable.
-// Write, Flush and WriteMarker make a journal, for OpenJournal. A stream and a journal must never share a purpose.
+// NewWriter starts a file. Its reader must name the same purpose. Write and Close make a stream,
+// for NewReader and NewTable. Write, Flush and WriteMarker make a journal, for OpenJournal. A
+// stream and a journal must never share a purpose.
 func (k *Keys) NewWriter(w io.Writer, purpose string) *Writer {
 	key, header := k.newHeader(purpose)
 	return &Writer{w: w, key: key, out: header}

@@ -1,9 +1,11 @@
-// Package golomb implements Golomb-coded sets of status subjects, the digests by which a status log names credentials. Like a Bloom filter,
-// such a set has no false negatives, but it is smaller. Offline packs use it to fit revocations into a phone.
+// Package golomb implements Golomb-coded sets of status subjects, the digests by which a status log
+// names credentials. Like a Bloom filter, such a set has no false negatives, but it is smaller.
+// Offline packs use it to fit revocations into a phone.
 //
-// A set contains every subject that was added, and any other subject with probability 1/FalseHitOneIn. No such set can use fewer than
-// log2(FalseHitOneIn) = 19.58 bits per subject; this one uses 21.05. The coding and its parameters are those of BIP 158. Subjects are
-// digests already, so they are not hashed again. docs/formats/offline-pack.md specifies the bytes.
+// A set contains every subject that was added, and any other subject with probability
+// 1/FalseHitOneIn. No such set can use fewer than log2(FalseHitOneIn) = 19.58 bits per subject;
+// this one uses 21.05. The coding and its parameters are those of BIP 158. Subjects are digests
+// already, so they are not hashed again. docs/formats/offline-pack.md specifies the bytes.
 package golomb
 
 import (
@@ -55,10 +57,12 @@ func scale(prefix uint64, count int) uint64 {
 	return value
 }
 
-// A Set is a decoded set, in 8 bytes per subject. The zero value is empty. It is safe for concurrent use.
+// A Set is a decoded set, in 8 bytes per subject. The zero value is empty. It is safe for
+// concurrent use.
 type Set struct{ values []uint64 }
 
-// Decode parses the result of Encode. It refuses truncated code, trailing bits and values out of range as Malformed.
+// Decode parses the result of Encode. It refuses truncated code, trailing bits and values out of
+// range as Malformed.
 func Decode(count uint32, code []byte) (Set, error) {
 	size := 8 * uint64(len(code))
 	if uint64(count)*(remainderBits+1) > size {

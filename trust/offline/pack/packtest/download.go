@@ -20,11 +20,12 @@ func (s Store) Put(name trust.Digest, content []byte) error {
 	return nil
 }
 
-// Download asks a node until it has all parts of a pack, as the offline page does, and verifies the pack. had may be nil, and is not
-// changed. ask returns the answer to a request that names the parts at hand. The returned parts are those of the new pack, for the next
-// call; they must not be changed.
+// Download asks a node until it has all parts of a pack, as the offline page does, and verifies the
+// pack. had may be nil, and is not changed. ask returns the answer to a request that names the parts at
+// hand. The returned parts are those of the new pack, for the next call; they must not be changed.
 //
-// Errors: those of ask, pack.Receive and pack.Verify, and the refusal Incomplete if the node withholds parts.
+// Errors: those of ask, pack.Receive and pack.Verify, and the refusal Incomplete if the node
+// withholds parts.
 func Download(had pack.Parts, ask func(have []trust.Digest) ([]byte, error)) (*pack.Verified, pack.Parts, error) {
 	parts := pack.Parts{}
 	maps.Copy(parts, had)

@@ -1,5 +1,5 @@
-// Package packtest makes and opens offline packs (see package pack) for tests, without the node that normally builds them. Its functions
-// panic on errors that they do not return.
+// Package packtest makes and opens offline packs (see package pack) for tests, without the node
+// that normally builds them. Its functions panic on errors that they do not return.
 package packtest
 
 import (
@@ -10,8 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// Manifest returns a manifest with the next trust list and head of each province, and puts its parts into parts. The first province is
-// its signer.
+// Manifest returns a manifest with the next trust list and head of each province, and puts its
+// parts into parts. The first province is its signer.
 func Manifest(w *trusttest.World, parts pack.Parts, provinces ...*trusttest.Province) pack.Manifest {
 	m := pack.Manifest{Version: pack.FormatVersion, Signer: provinces[0].Code, Issued: w.Now()}
 	for _, raw := range w.Raws() {

@@ -1,5 +1,5 @@
-// Package statuslogtest builds status logs in memory from given leaves, for tests that need a Merkle tree but no cluster. Only tests import
-// it.
+// Package statuslogtest builds status logs in memory from given leaves, for tests that need a
+// Merkle tree but no cluster. Only tests import it.
 package statuslogtest
 
 import (

@@ -1,8 +1,10 @@
-// Package frame encodes the messages between a key server and its clients, and between the key server and its helper process hutong-sdf.
+// Package frame encodes the messages between a key server and its clients, and between the key
+// server and its helper process hutong-sdf.
 //
-// A frame is a code byte, two big-endian 32-bit lengths, and two parts of those lengths: a key and data. The code is the operation in a
-// request and the result in a response. Each request gets exactly one response. Frames never leave the machine, so they are neither
-// encrypted nor authenticated.
+// A frame is a code byte, two big-endian 32-bit lengths, and two parts of those lengths: a key and
+// data. The code is the operation in a request and the result in a response. Each request gets
+// exactly one response. Frames never leave the machine, so they are neither encrypted nor
+// authenticated.
 package frame
 
 import (
@@ -73,7 +75,8 @@ type Frame struct {
 	Key, Data []byte
 }
 
-// Checksum binds a result to the request f. It reveals a damaged or misdirected answer, but not a key server that lies.
+// Checksum binds a result to the request f. It reveals a damaged or misdirected answer, but not a
+// key server that lies.
 func (f Frame) Checksum(result []byte) []byte {
 	sum := sm3.Sum(f.Key, f.Data, result)
 	return sum[:]

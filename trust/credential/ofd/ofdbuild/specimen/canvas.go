@@ -68,7 +68,8 @@ type font struct {
 	angle         float64 // of the baseline, in radians, clockwise
 }
 
-// advance returns the distance to the next character. The Latin letters of 宋体 are half as wide as the others.
+// advance returns the distance to the next character. The Latin letters of 宋体 are half as wide as
+// the others.
 func (f font) advance(char rune) float64 {
 	if char < utf8.RuneSelf {
 		return f.size/2 + f.spacing

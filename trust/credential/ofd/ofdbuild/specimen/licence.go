@@ -1,6 +1,7 @@
-// Package specimen makes sample OFD licences (GB/T 33190) for the demo, for tests and for screenshots, where a real licence would expose a
-// person. A page has a frame, a title, labelled fields, an invented portrait and the words 样本 SPECIMEN. It has no state emblem and
-// follows no real form, so it cannot pass for a real licence.
+// Package specimen makes sample OFD licences (GB/T 33190) for the demo, for tests and for
+// screenshots, where a real licence would expose a person. A page has a frame, a title, labelled
+// fields, an invented portrait and the words 样本 SPECIMEN. It has no state emblem and follows no
+// real form, so it cannot pass for a real licence.
 //
 // Like most real licences, a specimen names the font 宋体 and does not embed it. To seal one:
 //
@@ -31,7 +32,8 @@ const Stamp = `<ofd:StampAnnot ID="1" PageRef="1" Boundary="147 89 40 40"/>`
 // maxRows is the number of labelled fields that fit on the page.
 const maxRows = 8
 
-// labels are the printed names of some fields of GB/T 36903. Other fields are printed under their own names.
+// labels are the printed names of some fields of GB/T 36903. Other fields are printed under their
+// own names.
 var labels = map[string]string{
 	"持证主体":      "姓名",
 	"持证主体代码":    "证件号码",
@@ -50,10 +52,11 @@ const (
 	red   = "216 30 34"
 )
 
-// Document returns an unsigned licence of one page. metadata alternates names and values, which may contain markup characters.
+// Document returns an unsigned licence of one page. metadata alternates names and values, which may
+// contain markup characters.
 //
-// The page shows 证照名称 as its title, 证照颁发机构 and 证照颁发日期 under the seal, and 证照标识 or ZZBS at its foot. It lists the first eight other
-// fields. The portrait depends on 持证主体 alone.
+// The page shows 证照名称 as its title, 证照颁发机构 and 证照颁发日期 under the seal, and 证照标识 or
+// ZZBS at its foot. It lists the first eight other fields. The portrait depends on 持证主体 alone.
 func Document(metadata ...string) ofdbuild.Files {
 	c := newCanvas(Width, Height)
 	placed := map[string]string{}

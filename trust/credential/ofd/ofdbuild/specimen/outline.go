@@ -19,7 +19,8 @@ func polar(centre point, r, angle float64) point {
 	return point{centre.x + r*math.Sin(angle), centre.y - r*math.Cos(angle)}
 }
 
-// An outline is the AbbreviatedData of a path (GB/T 33190, 9.3). The sum of two outlines has the parts of both.
+// An outline is the AbbreviatedData of a path (GB/T 33190, 9.3). The sum of two outlines has the
+// parts of both.
 type outline string
 
 // line joins the points.

@@ -50,7 +50,8 @@ type layer struct {
 	blur   float64 // the width of the edge, beyond one pixel
 }
 
-// layers returns a person who does not exist, drawn as a cartoon. The seed chooses the hair and the jacket.
+// layers returns a person who does not exist, drawn as a cartoon. The seed chooses the hair and the
+// jacket.
 func layers(seed uint32) []layer {
 	const (
 		hair  = 0x2a2226

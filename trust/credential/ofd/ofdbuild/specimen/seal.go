@@ -6,8 +6,9 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 )
 
-// Seal returns the picture of a round red seal, with the owner's name around a star and 样本专用章 below it. The picture is itself an
-// OFD file, as on electronic invoices, so its text needs no font of ours.
+// Seal returns the picture of a round red seal, with the owner's name around a star and 样本专用章
+// below it. The picture is itself an OFD file, as on electronic invoices, so its text needs no font
+// of ours.
 func Seal(owner string) (ofdbuild.Picture, error) {
 	// the name takes at most arc radians
 	const (
