@@ -32,10 +32,11 @@ func TestDirectoryKeepsItsIdentity(t *testing.T) {
 	}
 
 	met := map[string]state.Incarnation{"n2": {7}}
-	if err := first.Change(func(id *datadir.Identity) {
+	begin := func(id *datadir.Identity) {
 		id.Begun = true
 		id.Met = met
-	}); err != nil {
+	}
+	if err := first.Change(begin); err != nil {
 		t.Fatal(err)
 	}
 

@@ -93,10 +93,8 @@ func TestUnit(t *testing.T) {
 		}
 	}
 
-	if got, want := unit["Service.SystemCallFilter"], []string{
-		"@system-service",
-		"~@privileged",
-	}; !slices.Equal(got, want) {
+	filter := []string{"@system-service", "~@privileged"}
+	if got, want := unit["Service.SystemCallFilter"], filter; !slices.Equal(got, want) {
 		t.Errorf("SystemCallFilter of the unit = %q, want %q", got, want)
 	}
 

@@ -161,12 +161,8 @@ func splitNewest(paths []string) (earlier []string, newest string) {
 // findProtector uses the passphrase file and the key server of the machine, unless the
 // configuration or the environment names either.
 func (k *Keys) findProtector(passphraseFile, socket string) {
-	if cmp.Or(
-		k.PassphraseFile,
-		k.Server,
-		os.Getenv(keyfile.PassphraseVariable),
-		os.Getenv(keyfile.KeyServerVariable),
-	) != "" {
+	fromEnvironment := cmp.Or(os.Getenv(keyfile.PassphraseVariable), os.Getenv(keyfile.KeyServerVariable))
+	if cmp.Or(k.PassphraseFile, k.Server, fromEnvironment) != "" {
 		return
 	}
 

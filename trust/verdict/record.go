@@ -77,9 +77,10 @@ func InForce(
 	j.inForce(v, p, l)
 	if l.unlisted { // any issuer of the type may be the one
 		for _, heartbeat := range view.Overdue(p) {
-			if list.First(p.List.Select(list.ByAuthority(heartbeat.Authority)).Anchors(), func(a *list.Anchored) bool {
+			issuer := list.First(p.List.Select(list.ByAuthority(heartbeat.Authority)).Anchors(), func(a *list.Anchored) bool {
 				return a.Authority == heartbeat.Authority && issues(a)
-			}) != nil {
+			})
+			if issuer != nil {
 				j.judgeHeartbeat(v, &log, heartbeat)
 			}
 		}

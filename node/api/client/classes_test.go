@@ -75,12 +75,11 @@ func invoke(ctx context.Context, c *Client, name string) {
 	}
 	var args []reflect.Value
 	for in := range f.Type().Ins() {
+		assignable := func(v any) bool { return reflect.TypeOf(v).AssignableTo(in) }
 		arg := reflect.Zero(in)
 		if in == reflect.TypeFor[any]() {
 			arg = reflect.ValueOf(struct{}{})
-		} else if i := slices.IndexFunc(values, func(v any) bool {
-			return reflect.TypeOf(v).AssignableTo(in)
-		}); i >= 0 {
+		} else if i := slices.IndexFunc(values, assignable); i >= 0 {
 			arg = reflect.ValueOf(values[i])
 		}
 

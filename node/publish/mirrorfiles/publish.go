@@ -147,9 +147,8 @@ func (h *handler) serve(c *route.Call) error {
 	}
 
 	raw, err := h.publisher.Fetch(ctx, name.String())
-	if err := route.IfSupported(
-		http.NewResponseController(c.W).SetWriteDeadline(time.Now().Add(route.WriteTimeout)),
-	); err != nil {
+	deadline := time.Now().Add(route.WriteTimeout)
+	if err := route.IfSupported(http.NewResponseController(c.W).SetWriteDeadline(deadline)); err != nil {
 		return err
 	}
 

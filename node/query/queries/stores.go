@@ -170,10 +170,11 @@ func (in *inquiry) recordOf(ctx context.Context, n identifier.Name) (*adapter.Li
 		if stores[0].Adapter == nil {
 			return nil, nil
 		}
-	} else if stores = slices.DeleteFunc(stores, func(s *limitedStore) bool {
-		return !s.Settings.LocalNumbers
-	}); len(stores) == 0 {
-		return nil, errNoLocalNumbers
+	} else {
+		stores = slices.DeleteFunc(stores, func(s *limitedStore) bool { return !s.Settings.LocalNumbers })
+		if len(stores) == 0 {
+			return nil, errNoLocalNumbers
+		}
 	}
 
 	var all []adapter.Licence

@@ -136,10 +136,8 @@ func (s *Store) Close() {
 func (s *Store) Prepare(ctx context.Context) error {
 	return pgx.BeginFunc(ctx, s.pool, func(tx pgx.Tx) error {
 		var exists bool
-		if err := tx.QueryRow(
-			ctx,
-			`SELECT to_regclass('hutong_records_schema') IS NOT NULL`,
-		).Scan(&exists); err != nil {
+		const hasSchema = `SELECT to_regclass('hutong_records_schema') IS NOT NULL`
+		if err := tx.QueryRow(ctx, hasSchema).Scan(&exists); err != nil {
 			return err
 		}
 

@@ -20,9 +20,10 @@ func askToStop(p *os.Process) error {
 	var inner error
 
 	// The handle keeps the ID from being reused. There is none once the process has been waited for.
-	if err := p.WithHandle(func(uintptr) {
+	err := p.WithHandle(func(uintptr) {
 		inner = windows.GenerateConsoleCtrlEvent(windows.CTRL_BREAK_EVENT, uint32(p.Pid))
-	}); err != nil {
+	})
+	if err != nil {
 		return err
 	}
 

@@ -294,12 +294,13 @@ type proposal struct {
 func (w *world) propose(n *member, d *draft, f *model.Fact) *proposal {
 	w.truth.Drop(f) // it has no effect before the approval
 	var out struct{ ID string }
-	if !w.write(n, request{
+	proposal := request{
 		route: "POST /v1/status-proposals",
 		token: d.by.Token,
 		key:   rand.Text(),
 		body:  d.json(label(f)),
-	}, &out).ok() {
+	}
+	if !w.write(n, proposal, &out).ok() {
 		return nil
 	}
 

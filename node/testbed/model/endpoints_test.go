@@ -391,21 +391,23 @@ func askVerify(v *visit) {
 
 func askPage(v *visit) {
 	var out struct{ Verdict judgement }
-	if v.send(request{
+	page := request{
 		route:     "POST /v1/verify/pages/1",
 		body:      v.choose(v.licence.forms).data,
 		mediaType: "application/octet-stream",
-	}, &out).ok() {
+	}
+	if v.send(page, &out).ok() {
 		v.hear(out.Verdict)
 	}
 }
 
 func askBatch(v *visit) {
 	var line struct{ Verdict judgement }
-	if v.send(request{
+	lines := request{
 		body:      slices.Concat(v.choose(v.licence.codes()).data, []byte("\n")),
 		mediaType: "text/plain",
-	}, &line).ok() {
+	}
+	if v.send(lines, &line).ok() {
 		v.hear(line.Verdict)
 	}
 }

@@ -41,12 +41,13 @@ func (w *world) passes(p *province) (all []pass) {
 
 	var code api.HolderCode
 	body := object{"identifier": id, "province": p.Code, "authority": requester.Code, "purpose": "测试"}
-	if w.call(nodes[0], request{
+	consent := request{
 		route:  "POST /v1/holder-codes",
 		token:  p.holdersToken,
 		body:   body,
 		within: answerWithin,
-	}, &code).ok() {
+	}
+	if w.call(nodes[0], consent, &code).ok() {
 		all = append(all, pass{"holder's code", func(n *member) bool {
 			var a api.Answer
 			q := object{

@@ -68,10 +68,11 @@ func recoverFromADirectory(t *testing.T, newEpoch bool) {
 		))
 		mirror := t.TempDir()
 		check(nodetest.Until(ctx, "the stick has the revocation", func() (bool, error) {
-			if errors.Join(
+			err := errors.Join(
 				files.NewWriter(files.WriterConfig{Dir: written, Source: files.HTTP(here.URL(), f.HTTP, "")}).Once(ctx),
 				f.FillFolder(ctx, written, here.Config.Pin(), mirror),
-			) != nil {
+			)
+			if err != nil {
 				return false, nil
 			}
 

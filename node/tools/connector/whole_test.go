@@ -186,10 +186,11 @@ func signIn(o *office) {
 	defer cancel()
 
 	var last error
-	if nodetest.Until(ctx, "the server has reloaded its rules", func() (bool, error) {
+	refused := func() (bool, error) {
 		_, last = o.try()
 		return last != nil && strings.Contains(last.Error(), "sign-in method is not supported"), nil
-	}) != nil {
+	}
+	if nodetest.Until(ctx, "the server has reloaded its rules", refused) != nil {
 		o.Errorf("Pass() = %v, want an error about the sign-in method", last)
 	}
 }

@@ -192,11 +192,12 @@ func TestRolesAreBound(t *testing.T) {
 	want(t, "a key disguised as a secret", errOf(node.Client.Unwrap(f.Marshal())), refused)
 
 	node.Stop()
-	if errOf(keyserver.Open(keyserver.Config{
+	allRoles := keyserver.Config{
 		Dir:        node.Dir,
 		Passphrase: []byte(keyservertest.Passphrase),
 		Roles:      keyclient.AllRoles,
-	})) == nil {
+	}
+	if errOf(keyserver.Open(allRoles)) == nil {
 		t.Error("a node's key server opened with offline roles")
 	}
 }

@@ -40,13 +40,8 @@ func (s answerer) Ask(_ context.Context, q query.Query) query.Answer {
 }
 
 func (s answerer) answer(q *query.Query) (a query.Answer, err error) {
-	if !slices.Contains([]query.Operation{
-		query.Search,
-		query.Status,
-		query.Info,
-		query.Compare,
-		query.Copy,
-	}, q.Operation) {
+	provided := []query.Operation{query.Search, query.Status, query.Info, query.Compare, query.Copy}
+	if !slices.Contains(provided, q.Operation) {
 		return query.Answer{Outcome: query.NotProvided}, nil
 	}
 

@@ -111,9 +111,10 @@ func (a *Anchored) watched(issued trust.Time) bool {
 func (h *Indexed) Expiring(by trust.Time) (ending []*Anchored) {
 	for a := range h.Flagged(Watched).Ending(math.MinInt64, by) {
 		lasting := h.Select(ByAuthority(a.Authority)).Flagged(Watched).Ending(by, math.MaxInt64)
-		if First(lasting, func(next *Anchored) bool {
+		renewal := First(lasting, func(next *Anchored) bool {
 			return next.Authority == a.Authority && a.renewedBy(next)
-		}) == nil {
+		})
+		if renewal == nil {
 			ending = append(ending, a)
 		}
 	}

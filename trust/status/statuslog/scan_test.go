@@ -85,10 +85,8 @@ func readersAgree(t *testing.T, raw []byte) bool {
 		t.Fatalf("ReadBatch(%x) = %+v, the general reader says %+v", raw, got, want)
 	}
 
-	if !bytes.Equal(
-		append(signedPrefix(got.protected, got.payload), got.payload...),
-		toBeSigned(want.protected, want.payload),
-	) {
+	input := append(signedPrefix(got.protected, got.payload), got.payload...)
+	if !bytes.Equal(input, toBeSigned(want.protected, want.payload)) {
 		t.Fatalf("the signature of %x has the wrong input", raw)
 	}
 

@@ -221,12 +221,8 @@ func parse(data []byte) (*Document, error) {
 		return nil, err
 	}
 
-	if !slices.Contains([]verdict.Result{
-		verdict.Valid,
-		verdict.Invalid,
-		verdict.Indeterminate,
-		verdict.NotRead,
-	}, d.Result) {
+	results := []verdict.Result{verdict.Valid, verdict.Invalid, verdict.Indeterminate, verdict.NotRead}
+	if !slices.Contains(results, d.Result) {
 		return nil, trust.BadField("result", "unknown value")
 	}
 

@@ -30,10 +30,11 @@ func TestLab(t *testing.T) {
 	}()
 
 	var l net.Listener
-	if err := m.Host(2).Do(func() error {
+	listen := func() error {
 		l, err = net.Listen("tcp", IP(2)+":7000")
 		return err
-	}); err != nil {
+	}
+	if err := m.Host(2).Do(listen); err != nil {
 		t.Fatal(err)
 	}
 

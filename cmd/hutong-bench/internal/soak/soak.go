@@ -111,9 +111,8 @@ func (w *world) live(ctx context.Context, today int) (err error) {
 		return err
 	}
 
-	if err := each(
-		ctx, w.injectFault, w.changeStatuses, w.watchDeadlines, w.runProject, w.nightJobs, w.sample,
-	); err != nil {
+	err = each(ctx, w.injectFault, w.changeStatuses, w.watchDeadlines, w.runProject, w.nightJobs, w.sample)
+	if err != nil {
 		return err
 	}
 

@@ -19,11 +19,12 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+const now trust.Time = 1_800_000_000
+
 const (
-	now  trust.Time = 1_800_000_000
-	wang            = 0
-	li              = 1
-	zhao            = 2
+	wang = 0
+	li   = 1
+	zhao = 2
 )
 
 var protector = keyfile.Protector{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}

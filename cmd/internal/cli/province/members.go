@@ -66,9 +66,7 @@ func clusterFlags(c *cobra.Command) clusterCall {
 
 			if err != nil {
 				cli.Stderr(c).Printf("warning: %s\n", cli.Stderr(c).Message(cli.Message(err)))
-			} else if leader := slices.IndexFunc(current, func(n api.ClusterNode) bool {
-				return n.Leader
-			}); leader >= 0 {
+			} else if leader := slices.IndexFunc(current, isLeader); leader >= 0 {
 				if !strings.HasPrefix(current[leader].ID, string(own)) {
 					return trust.Refuse(trust.UnknownProvince, "%s is not a node of %s; name one with --node",
 						address, own)
@@ -136,3 +134,5 @@ func (m *members) removeAccess(name string) error {
 
 	return err
 }
+
+func isLeader(n api.ClusterNode) bool { return n.Leader }

@@ -25,6 +25,9 @@ import (
 	"github.com/hutong-project/hutong/node/tools/keyserver/sdf"
 )
 
+// deviceSettings are the flags that have no meaning without --library.
+var deviceSettings = []string{"program", "master-index", "sessions", "device-timeout", "short-decrypt"}
+
 const keyServerDirUsage = "the key server's directory"
 
 // KeysCommand returns `hutong keys`.
@@ -91,13 +94,7 @@ most 128 bytes, so import a key for CertShare. No real device has been tested.`
 		var settings *sdf.Settings
 		if device.Library != "" {
 			settings = &device
-		} else if slices.ContainsFunc([]string{
-			"program",
-			"master-index",
-			"sessions",
-			"device-timeout",
-			"short-decrypt",
-		}, f.Changed) {
+		} else if slices.ContainsFunc(deviceSettings, f.Changed) {
 			return errors.New("the settings of a device need --library")
 		}
 

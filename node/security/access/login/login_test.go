@@ -83,8 +83,7 @@ func TestSignatureBase(t *testing.T) {
 "content-type": text/plain
 "idempotency-key": k
 "@signature-params": ("@method" "@path" "@query" "content-digest" "content-type" "idempotency-key");created=1800000000;keyid="` +
-		f.signer.Certificate.Digest().
-			String() +
+		f.signer.Certificate.Digest().String() +
 		`";nonce="` + f.nonces.Challenge() + "." + s.Random + `";tag="hutong-310000"`
 	if !f.signer.Key.Public().VerifyRaw([]byte(want), s.value) || s.Node() != "n1" {
 		t.Errorf("signed for node %q:\n%s\nwant n1:\n%s", s.Node(), api.SignatureBase(r), want)
