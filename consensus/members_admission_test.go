@@ -93,7 +93,6 @@ func (w *tcpCluster) start(ids ...string) {
 			r, err = Open(w.configs[id])
 			return err == nil || !strings.Contains(err.Error(), "lock held by current process")
 		})
-
 		if err != nil {
 			w.t.Fatal(err)
 		}

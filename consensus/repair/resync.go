@@ -69,6 +69,7 @@ func Resync(ctx context.Context, cfg replica.Config, from string) (Resynced, err
 		if _, err := network.Listen(); err != nil {
 			return err
 		}
+
 		defer network.Disconnect()
 
 		if from == "" {

@@ -25,6 +25,7 @@ func (j *job) acceptLog(ctx context.Context) error {
 		if err := j.cfg.Registry.AcceptUpdate(ctx, update); refusalCode(err) != trust.RootMismatch {
 			return err
 		}
+
 		// Subtrees tell whether the source or the province is at fault.
 	}
 

@@ -130,6 +130,7 @@ func Once(ctx context.Context, cfg Config) (state api.MirrorState, err error) {
 	if err != nil {
 		return state, err
 	}
+
 	defer func() { err = errors.Join(err, m.Close()) }()
 
 	if err = m.follower.Once(ctx); err == nil && m.registry.View().Newest.IsZero() {

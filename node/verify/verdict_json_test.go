@@ -89,6 +89,7 @@ func fillFrom(random *rand.Rand, v reflect.Value, texts []string) {
 		for i := range n {
 			fillFrom(random, v.Index(i), texts)
 		}
+
 	case reflect.Map: // only in Home
 	case reflect.Array:
 		for i := range v.Len() {

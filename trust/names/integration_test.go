@@ -18,7 +18,8 @@ const javaPairs = `class Pairs { public static void main(String[] a) throws Exce
 	for (int lead = 0x81; lead < 0xff; lead++) for (int trail = 0x40; trail < 0xff; trail++) {
 		byte[] code = {(byte) lead, (byte) trail};
 		String old = new String(code, "GBK"), now = new String(code, "GB18030");
-		if (Character.getType(old.charAt(0)) == Character.PRIVATE_USE) System.out.write((old + "\t" + now + "\n").getBytes("UTF-8"));
+		if (Character.getType(old.charAt(0)) == Character.PRIVATE_USE)
+			System.out.write((old + "\t" + now + "\n").getBytes("UTF-8"));
 	}
 	System.out.flush();
 } }`

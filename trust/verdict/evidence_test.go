@@ -29,7 +29,8 @@ var evidence = []proof{
 		"a revocation",
 		false,
 		`anchor-withdrawn key-compromised province-withdrawn certificate-revoked certificate-suspended seal-maker-revoked
-		other-signature-revoked seal-lost seal-ended seal-suspended credential-suspended credential-rescinded credential-cancelled
+		other-signature-revoked seal-lost seal-ended seal-suspended credential-suspended credential-rescinded
+		credential-cancelled
 		credential-lapsed credential-revoked credential-superseded credential-transferred credential-not-active`,
 	},
 	{"a province's statement", false, "issuer-ruled-out"},

@@ -77,9 +77,12 @@ func InForce(
 	j.inForce(v, p, l)
 	if l.unlisted { // any issuer of the type may be the one
 		for _, heartbeat := range view.Overdue(p) {
-			issuer := list.First(p.List.Select(list.ByAuthority(heartbeat.Authority)).Anchors(), func(a *list.Anchored) bool {
-				return a.Authority == heartbeat.Authority && issues(a)
-			})
+			issuer := list.First(
+				p.List.Select(list.ByAuthority(heartbeat.Authority)).Anchors(),
+				func(a *list.Anchored) bool {
+					return a.Authority == heartbeat.Authority && issues(a)
+				},
+			)
 			if issuer != nil {
 				j.judgeHeartbeat(v, &log, heartbeat)
 			}

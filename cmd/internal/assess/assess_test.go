@@ -191,8 +191,11 @@ func TestReportListsTheItems(t *testing.T) {
 func TestOtherAlgorithmsAreDeclared(t *testing.T) {
 	declared := strings.Fields(
 		`consensus/internal/members consensus/state consensus/storage/store consensus/transport federation/transport node/server node/security/apitls cmd/internal/assess
-		cmd/internal/admin/bundle cmd/internal/admin/province node/security/clustertls node/security/connect node/server/console node/tools/doctor node/server/httpapi node/security/keys/keyfile node/security/access/openid
-		node/issuing/crls node/security/outbound node/tools/connector/source node/query/upstream trust/crypto/certs trust/crypto/digests trust/credential/sealcheck trust/crypto/sm2sig`,
+		cmd/internal/admin/bundle cmd/internal/admin/province node/security/clustertls node/security/connect
+		node/server/console node/tools/doctor node/server/httpapi node/security/keys/keyfile
+		node/security/access/openid
+		node/issuing/crls node/security/outbound node/tools/connector/source node/query/upstream trust/crypto/certs
+		trust/crypto/digests trust/credential/sealcheck trust/crypto/sm2sig`,
 	)
 	slices.Sort(declared)
 	other := regexp.MustCompile(`"crypto/(aes|des|ecdh|ecdsa|ed25519|md5|rc4|rsa|sha\d+|tls)"|/noise"|/chacha20`)

@@ -180,7 +180,6 @@ func (c *collector) tamperWithLog(log auditlog.Check) {
 	found := slices.DeleteFunc(slices.Sorted(maps.Keys(damages)), func(code auditlog.Code) bool {
 		return finds(code, text) || !finds(code, damages[code])
 	})
-
 	if err != nil {
 		p.skipped(say(err))
 		return

@@ -144,6 +144,7 @@ func (s *story) fillStore(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+
 	defer func() { err = errors.Join(err, store.Close()) }()
 
 	var file []byte

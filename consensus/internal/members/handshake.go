@@ -202,6 +202,7 @@ func (n *Peers) dial(
 	if err != nil {
 		return nil, theirs, res, err
 	}
+
 	defer func() { n.unreached.record(to, res, err) }()
 
 	conn, err := n.port.Dial(to, timeout)

@@ -57,6 +57,7 @@ func failSyncs(t *testing.T, path string) {
 	if err := errors.Join(statErr, listErr, openErr); err != nil {
 		t.Fatal(err)
 	}
+
 	defer null.Close()
 
 	for _, link := range descriptors {

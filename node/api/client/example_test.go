@@ -38,6 +38,7 @@ func Example() {
 
 		fmt.Println(v.Result)
 	}
+
 	// Output:
 	// valid
 	// not-read
@@ -88,6 +89,7 @@ func ExampleProblemError() {
 	if p, refused := errors.AsType[*client.ProblemError](err); refused {
 		fmt.Println(p.Status, p.Code)
 	}
+
 	// Output: 401 unauthorized
 }
 

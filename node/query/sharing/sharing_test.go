@@ -118,7 +118,8 @@ func TestEncryptionUsesTheClientsKey(t *testing.T) {
 				"POST",
 				name,
 				`{$HEAD,"data":{"certIdentifier":"$ID","useCause":"c","qrcode":"$ID","certTypeCode":"$TYPE",
-				"holderCode":"9","holderTypeCode":"111","trxId":"-c1","certCodes":["$TYPE"],"certData":{"holder":"甲"}}}`,
+				"holderCode":"9","holderTypeCode":"111","trxId":"-c1","certCodes":["$TYPE"],
+					"certData":{"holder":"甲"}}}`,
 			).Body.String()
 			m := regexp.MustCompile(`"data":(?:\{"certData":)?"(04[0-9A-F]+)"\}`).FindStringSubmatch(body)
 			if m == nil {

@@ -14,14 +14,16 @@ import (
 
 // summaryScript prints the text of the summary of 4,000 routine events, of which five differ.
 const summaryScript = `
-const element = () => ({ setAttribute() {}, classList: { add() {} }, replaceChildren(...all) { this.toString = () => all.join(" "); } });
+const element = () =>
+	({ setAttribute() {}, classList: { add() {} }, replaceChildren(...all) { this.toString = () => all.join(" "); } });
 globalThis.document = { createElementNS: element, documentElement: element(), addEventListener() {} };
 globalThis.addEventListener = () => {};
 globalThis.location = new URL("https://node.example/");
 Object.defineProperty(globalThis, "localStorage", { value: { getItem: (name) => name === "language" ? "en" : null } });
 const { summary } = await import("./issue/statement.js");
 const subject = (n) => String(n).padStart(64, "0");
-const events = Array.from({ length: 4000 }, (_, n) => ({ kind: "credential", subject: subject(n), status: "cancelled", expires: "2040-06-01T00:00:00Z" }));
+const events = Array.from({ length: 4000 }, (_, n) =>
+	({ kind: "credential", subject: subject(n), status: "cancelled", expires: "2040-06-01T00:00:00Z" }));
 events[1111].kind = "certificate";
 events[2222].corrects = { position: 71, index: 5 };
 events[3333].status = "valid";

@@ -41,7 +41,8 @@ const cameraScript = `{
 		};
 		realOpen.call(this, method, path);
 	};
-	if (devices) devices.getUserMedia = (wanted) => start.call(devices, wanted).then((stream) => (tracks.push(...stream.getTracks()), stream));
+	if (devices) devices.getUserMedia = (wanted) => start.call(devices, wanted)
+		.then((stream) => (tracks.push(...stream.getTracks()), stream));
 }`
 
 const cameraIsOff = `tracks.length > 0 && tracks.every((track) => track.readyState === "ended")`

@@ -30,7 +30,8 @@ func loadCheckPage(p *browsertest.Page, url string) (load pageLoad) {
 		const files = performance.getEntries().filter((e) => e.name.includes("/console/"));
 		const sum = (key) => files.reduce((n, e) => n + e[key], 0);
 		const at = (name) => performance.getEntriesByName(name)[0].startTime;
-		({ Transferred: sum("encodedBodySize"), Decoded: sum("decodedBodySize"), Milliseconds: Math.max(at("ready"), at("first-contentful-paint")) });
+		({ Transferred: sum("encodedBodySize"), Decoded: sum("decodedBodySize"),
+			Milliseconds: Math.max(at("ready"), at("first-contentful-paint")) });
 	}`, &load)
 	return load
 }
@@ -39,9 +40,11 @@ func loadCheckPage(p *browsertest.Page, url string) (load pageLoad) {
 // valid result has been drawn.
 const scanTimer = `{
 	let last;
-	addEventListener("keydown", (event) => { last = event.timeStamp; if (event.key !== "Enter") window.latency = 0; }, true);
+	addEventListener("keydown", (event) => { last = event.timeStamp; if (event.key !== "Enter")
+		window.latency = 0; }, true);
 	new MutationObserver(() => {
-		if (document.querySelector(".verdict.ok")) requestAnimationFrame(() => setTimeout(() => (window.latency = performance.now() - last)));
+		if (document.querySelector(".verdict.ok"))
+			requestAnimationFrame(() => setTimeout(() => (window.latency = performance.now() - last)));
 	}).observe(document.querySelector("#result"), { childList: true });
 }`
 

@@ -120,7 +120,8 @@ const counterScript = `{
 	};
 	window.hold = () => void (gate = new Promise((resolve) => (window.release = resolve)));
 	window.pass = () => (gate = null);
-	window.fetch = async (path, init) => (await Promise.all([realFetch(path, init), path.startsWith("../v1/verify") && gate]))[0];
+	window.fetch = async (path, init) =>
+		(await Promise.all([realFetch(path, init), path.startsWith("../v1/verify") && gate]))[0];
 	const realSend = XMLHttpRequest.prototype.send;
 	XMLHttpRequest.prototype.send = function (body) { Promise.resolve(gate).then(() => realSend.call(this, body)); };
 	const realURL = URL.createObjectURL;

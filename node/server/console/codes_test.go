@@ -19,7 +19,8 @@ const countSent = `window.sent = 0; const own = fetch; window.fetch = (path, ini
 
 // endSession signs out without telling the page.
 const endSession = `fetch("../v1/session").then((r) => r.json())
-	.then(({ user }) => fetch("../v1/session/end", { method: "POST", headers: { "Hutong-Session": user.id } })).then((r) => r.status)`
+	.then(({ user }) =>
+		fetch("../v1/session/end", { method: "POST", headers: { "Hutong-Session": user.id } })).then((r) => r.status)`
 
 // wantFormInSight requires that the sign-in form needs no scrolling on a laptop.
 func wantFormInSight(p *browsertest.Page) {

@@ -39,7 +39,8 @@ func TestCountry(t *testing.T) {
 
 // countryScript notes when the members are first drawn.
 const countryScript = `
-	new MutationObserver(() => document.querySelector(".members") && (window.drawnAt ??= performance.now())).observe(document, { childList: true, subtree: true });`
+	new MutationObserver(() => document.querySelector(".members") && (window.drawnAt ??= performance.now()))
+		.observe(document, { childList: true, subtree: true });`
 
 func (c *country) testWell(t *testing.T, p *browsertest.Page) {
 	countryShows(p, ".state", "34 个成员中，34 个持有")

@@ -20,7 +20,8 @@ func TestTooOld(t *testing.T) {
 	server := httptest.NewServer(console.New())
 	t.Cleanup(server.Close)
 	p := browsertest.Open(t, "about:blank", browsertest.Script(`delete Element.prototype.replaceChildren;
-		for (const type of ["error", "unhandledrejection"]) addEventListener(type, (event) => event.preventDefault());`))
+		for (const type of ["error", "unhandledrejection"])
+			addEventListener(type, (event) => event.preventDefault());`))
 	for _, page := range trusttest.Must(fs.Glob(os.DirFS("static"), "*.html")) {
 		if page == "forbidden.html" { // has no script
 			continue

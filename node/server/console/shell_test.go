@@ -34,7 +34,8 @@ func TestAuditFindsFaults(t *testing.T) {
 		addEventListener("securitypolicyviolation", () => resolve());
 		const pale = h("p", "pale");
 		pale.style.color = "#777"; // 4.48 on white
-		document.body.append(pale, h("p", "w".repeat(500)), h("input"), h("p", { onclick() {} }, "click"), h("p", "NaN"),
+		document.body.append(pale, h("p", "w".repeat(500)), h("input"), h("p", { onclick() {} }, "click"),
+			h("p", "NaN"),
 			h("button", { tabindex: -1 }, "skipped"), h("p", { style: "color: red" }));
 	}))`, nil)
 	got := strings.Join(p.Problems(), "\n")

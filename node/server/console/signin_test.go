@@ -73,7 +73,8 @@ func TestSignInWithToken(t *testing.T) {
 	p.Eval(`import("/console/lib/session.js").then(({ authorized }) => {
 		main.append(Object.assign(document.createElement("input"), { id: "draft", value: "typed" }));
 		draft.focus();
-		Promise.all([1, 2].map(() => authorized("/v1/cluster/members"))).then((all) => window.statuses = all.map((r) => r.status).join());
+		Promise.all([1, 2].map(() => authorized("/v1/cluster/members")))
+			.then((all) => window.statuses = all.map((r) => r.status).join());
 	})`, nil)
 	p.WaitText("h1", "登录已过期")
 	p.Fill("#signin-token", other)

@@ -322,7 +322,8 @@ func (g *gallery) testOffline(t *testing.T) {
 const pageTimer = `{
 	let pressed;
 	addEventListener("keydown", (event) => { pressed = event.timeStamp; window.latency = 0; }, true);
-	document.addEventListener("load", () => requestAnimationFrame(() => setTimeout(() => (window.latency = performance.now() - pressed))), true);
+	document.addEventListener("load", () =>
+		requestAnimationFrame(() => setTimeout(() => (window.latency = performance.now() - pressed))), true);
 }`
 
 // BenchmarkPage measures the time from the key to a licence's page. The goal is 300 ms.

@@ -267,6 +267,7 @@ func (s *Store) scan(prefix []byte, visit func(*Licence)) (err error) {
 	if err != nil {
 		return err
 	}
+
 	defer func() { err = errors.Join(err, it.Close()) }()
 
 	for it.First(); it.Valid(); it.Next() {

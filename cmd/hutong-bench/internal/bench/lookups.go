@@ -29,6 +29,7 @@ func (m *registryRun) lookUp(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+
 	defer func() { err = errors.Join(err, r.Close()) }()
 
 	check := func(want expectation) error { return expect(r, want) }

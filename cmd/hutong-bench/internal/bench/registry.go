@@ -320,6 +320,7 @@ func (m *registryRun) snapshot(context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+
 	defer func() { err = errors.Join(err, s.Close()) }()
 
 	f := &m.figures.SnapshotFigures

@@ -96,6 +96,7 @@ func Sync(ctx context.Context, o SyncOptions) (_ *SyncReport, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	defer func() { err = errors.Join(err, db.Close()) }()
 
 	configure := func(cfg *config.Config) {

@@ -139,6 +139,7 @@ func readLeaves(dir string) (leaves [][]byte, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	defer func() { err = errors.Join(err, s.Close()) }()
 
 	v, err := s.View()

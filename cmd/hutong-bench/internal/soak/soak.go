@@ -60,6 +60,7 @@ func Run(ctx context.Context, o Options) (_ *Report, err error) {
 	if w.clock, err = openClock(o.Dir); err != nil {
 		return nil, err
 	}
+
 	defer w.clock.Close()
 	defer func() { err = errors.Join(err, w.close()) }()
 
@@ -106,7 +107,6 @@ func (w *world) live(ctx context.Context, today int) (err error) {
 		w.today = today
 		err = w.clock.setBack(w.Days - today)
 	})
-
 	if err != nil {
 		return err
 	}

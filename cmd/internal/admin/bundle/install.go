@@ -98,6 +98,7 @@ func (b *Bundle) Install(t Target) (done Installed, err error) {
 	if in.root, err = os.OpenRoot(t.Dir); err != nil {
 		return done, err
 	}
+
 	defer in.root.Close()
 	defer in.root.RemoveAll(stagingDir)
 

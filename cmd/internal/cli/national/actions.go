@@ -49,7 +49,6 @@ func (a action) check(c *cobra.Command, args []string) (err error) {
 			err = fmt.Errorf("--%s has no effect here; leave it out, or see `%s --help`", f.Name, c.CommandPath())
 		}
 	})
-
 	if err != nil {
 		return err
 	}

@@ -145,6 +145,7 @@ func inspectBackup(path string, keys *atrest.Keys) (out inspectOutput, err error
 	if err != nil {
 		return out, fmt.Errorf("inspecting a backup: %w", err)
 	}
+
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 
 	label, view, err := backup.Inspect(f, store.Disk, dir, keys)
