@@ -10,14 +10,38 @@ linters:
     - unused
     - ineffassign
     - nolintlint # an exception names its linter and its reason
+    - lll # the lines that golines cannot shorten
+    - wsl_v5 # blank lines
   settings:
+    lll:
+      line-length: 120
+      tab-width: 4
+    wsl_v5:
+      default: none
+      enable: [after-block, err, leading-whitespace, trailing-whitespace]
     staticcheck:
       checks: [all, -ST1000, -ST1003, -ST1016, -ST1020, -ST1021, -ST1022, -ST1023, -QF*] # staticcheck's own default
     nolintlint:
       require-explanation: true
       require-specific: true
+  exclusions:
+    rules:
+      # A long string stays in one piece, so that a search for a message finds it.
+      - linters: [lll]
+        source: '^([^"`]|"([^"\\]|\\.)*"|`[^`]*`)*("([^"\\]|\\.){50,}"|`[^`]{50,})'
+      # The further lines of a raw string: gofmt starts code with a tab, a keyword or a closing bracket.
+      - linters: [lll]
+        source: '^([^\t/})cftv]|c[^o]|co[^n]|f[^u]|t[^y]|v[^a])'
+      # Comments that cannot be reflowed: preformatted text and the output of examples.
+      - linters: [lll]
+        source: '^\s*//(\t| Output:)'
 formatters:
-  enable: [gofmt]
+  enable: [gofmt, golines]
+  settings:
+    golines:
+      max-len: 120
+      tab-len: 4
+      reformat-tags: false
 issues:
   max-issues-per-linter: 0
   max-same-issues: 0

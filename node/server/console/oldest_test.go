@@ -26,7 +26,7 @@ var tooNew = map[string][]struct{ pattern, example string }{
 			"Object.hasOwn(a, b)",
 		},
 		{
-			`\bAbortSignal\.|\.throwIfAborted\(|signal\??\.reason|addEventListener\(.*\{[^{}]*\bsignal\b[^{}]*\}\)`,
+			`\bAbortSignal\.|\.throwIfAborted\(|signal\??\.reason|addEventListener\((.*|[^;]*)\{[^{}]*\bsignal\b[^{}]*\}\s*\)`,
 			`addEventListener("a", f, { signal })`,
 		},
 		{
