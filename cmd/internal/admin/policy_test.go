@@ -153,7 +153,8 @@ func TestEachRoleSignsOnlyItsStatements(t *testing.T) {
 				t.Errorf("the high-water mark of %s = %v, want one of %q", got.Kind, m, s.series)
 			}
 
-			if longer := slices.Concat(s.message, []byte("\n!")); err == nil {
+			longer := slices.Concat(s.message, []byte("\n!"))
+			if err == nil {
 				if _, err := policy.Sign(role, longer); err == nil {
 					t.Errorf("%s signs %s with trailing bytes", role, got.Kind)
 				}

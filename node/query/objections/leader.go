@@ -135,7 +135,8 @@ func (s *Service) maintain(ctx context.Context) error {
 			outdated = append(outdated, r)
 		}
 
-		if filer := [2]string{string(r.from), r.filer}; r.refused && !r.Active {
+		filer := [2]string{string(r.from), r.filer}
+		if r.refused && !r.Active {
 			refused[filer] = append(refused[filer], r)
 		}
 

@@ -183,7 +183,8 @@ func parsePeer(list [][]byte, single bool) (*Peer, error) {
 	}
 
 	// Implementations of the older GM/T 0024 send the encryption certificate after the CAs.
-	if last := len(all) - 1; all[1].CA {
+	last := len(all) - 1
+	if all[1].CA {
 		all[1], all[last] = all[last], all[1]
 	}
 

@@ -294,13 +294,13 @@ type proposal struct {
 func (w *world) propose(n *member, d *draft, f *model.Fact) *proposal {
 	w.truth.Drop(f) // it has no effect before the approval
 	var out struct{ ID string }
-	proposal := request{
+	propose := request{
 		route: "POST /v1/status-proposals",
 		token: d.by.Token,
 		key:   rand.Text(),
 		body:  d.json(label(f)),
 	}
-	if !w.write(n, proposal, &out).ok() {
+	if !w.write(n, propose, &out).ok() {
 		return nil
 	}
 

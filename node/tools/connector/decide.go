@@ -174,7 +174,8 @@ func (r *row) obsolete(now trust.Time) bool {
 // state ignores the clock, because an event may take effect a few seconds from now.
 func (h *history) state() statuslog.State {
 	entries := h.entries
-	if n := len(entries); statuslog.HistoryLength(entries) > statuslog.MaxHistory {
+	n := len(entries)
+	if statuslog.HistoryLength(entries) > statuslog.MaxHistory {
 		entries = statuslog.Overflow("", entries[0].Kind, h.subject, entries[0].Ref, &entries[n-1])
 	}
 

@@ -374,13 +374,15 @@ func (r *row) event(subject trust.Subject, effective trust.Time) (e statuslog.Ev
 
 	parts := strings.SplitN(r.links, " ", 3)
 	for i, link := range []**statuslog.Link{&e.Predecessor, &e.Successor} {
-		if province, subject, _ := strings.Cut(parts[i], "/"); parts[i] != "" {
+		province, subject, _ := strings.Cut(parts[i], "/")
+		if parts[i] != "" {
 			*link = &statuslog.Link{Province: trust.Province(province)}
 			err = cmp.Or(err, (*link).Subject.UnmarshalText([]byte(subject)))
 		}
 	}
 
-	if position, index, _ := strings.Cut(parts[2], "/"); parts[2] != "" {
+	position, index, _ := strings.Cut(parts[2], "/")
+	if parts[2] != "" {
 		p, errPosition := strconv.ParseUint(position, 10, 53)
 		i, errIndex := strconv.ParseUint(cmp.Or(index, "0"), 10, 12)
 		e.Corrects = &statuslog.EventRef{Position: p, Index: uint32(i)}

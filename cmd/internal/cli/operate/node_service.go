@@ -155,7 +155,8 @@ func (s *service) setUp(out *installOutput, keys config.Keys, start bool) (err e
 func dropInText(out *installOutput, keys config.Keys) string {
 	unit := ""
 	lines := []string{"[Service]"}
-	if home := filepath.Dir(out.DataDir); out.DataDir != config.InstallDataDir {
+	home := filepath.Dir(out.DataDir)
+	if out.DataDir != config.InstallDataDir {
 		unit = "[Unit]\nRequiresMountsFor=" + home + "\n"
 		lines = append(lines, "ReadWritePaths="+home)
 	}

@@ -174,7 +174,8 @@ func (r *removal) compare(nodes *targets, inDir bool) {
 	unconfirmed := phrase.New("did not confirm")
 	for _, t := range nodes.all {
 		n := nodeReport{Node: t.address, Taken: r.confirmedBy(t), text: refuses}
-		if err := cmp.Or(t.err, t.refusal); !n.Taken {
+		err := cmp.Or(t.err, t.refusal)
+		if !n.Taken {
 			n.Error = err.Error()
 			n.text = unconfirmed
 			r.report.lacks(cli.ExitCode(err), "%s: %s; %s", t.address, explain(err), again)

@@ -80,7 +80,8 @@ func (s *Search) Add(name string, secret []byte) {
 	}
 
 	for _, form := range forms {
-		if p := (pattern{[]byte(form), name}); len(form) >= shortest {
+		p := (pattern{[]byte(form), name})
+		if len(form) >= shortest {
 			start := binary.BigEndian.Uint16(p.bytes)
 			s.patterns[start] = append(s.patterns[start], p)
 		}
