@@ -106,7 +106,7 @@ func checkMetricsPage(t *testing.T) {
 	}
 
 	var named []string
-	for _, m := range regexp.MustCompile(`\t\{"([a-z0-9_]+)"`).FindAllStringSubmatch(string(code), -1) {
+	for _, m := range regexp.MustCompile(`\t\{\s*"([a-z0-9_]+)"`).FindAllStringSubmatch(string(code), -1) {
 		named = append(named, "hutong_"+m[1])
 		if !strings.Contains(string(page), "`hutong_"+m[1]+"`") {
 			t.Errorf("docs/reference/metrics.md does not list hutong_%s", m[1])

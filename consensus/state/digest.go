@@ -61,21 +61,40 @@ const (
 // write to an unlisted table stops the node, so the first test of a new command reveals missing
 // coverage.
 var covered = [256]covering{
-	'm': bySummary, 'n': bySummary, 'r': bySummary, 'p': bySummary, 'l': bySummary, 'x': bySummary,
+	'm': bySummary,
+	'n': bySummary,
+	'r': bySummary,
+	'p': bySummary,
+	'l': bySummary,
+	'x': bySummary,
 	// 'g': each proof is in the summary during its epoch
-	'h': bySummary, 'w': bySummary, 'q': bySummary, 'f': bySummary, 'g': bySummary,
+	'h': bySummary,
+	'w': bySummary,
+	'q': bySummary,
+	'f': bySummary,
+	'g': bySummary,
 	// the root of the log, and which leaves do not count
-	'b': bySummary, 's': bySummary, 'i': bySummary, 'I': bySummary, 'd': bySummary,
-	'H': bySummary,                                                 // each earlier head was in the summary
-	'a': bySummary,                                                 // each digest includes the previous one
-	'c': byMembers, 't': byMembers, 'y': byMembers, 'N': byCommand, // notes
-	'O': byCommand,                 // objections
-	'S': byCommand,                 // province settings
-	'j': byCommand,                 // pieces of a command that has no effect yet
-	'u': byCommand,                 // leaves that are saved as unpublished
-	'C': byCommand,                 // events that a new epoch removed
-	'A': byCommand, 'E': byCommand, // proposals
-	'e': byDecision, 'k': byDecision, 'o': byDecision,
+	'b': bySummary,
+	's': bySummary,
+	'i': bySummary,
+	'I': bySummary,
+	'd': bySummary,
+	'H': bySummary, // each earlier head was in the summary
+	'a': bySummary, // each digest includes the previous one
+	'c': byMembers,
+	't': byMembers,
+	'y': byMembers,
+	'N': byCommand, // notes
+	'O': byCommand, // objections
+	'S': byCommand, // province settings
+	'j': byCommand, // pieces of a command that has no effect yet
+	'u': byCommand, // leaves that are saved as unpublished
+	'C': byCommand, // events that a new epoch removed
+	'A': byCommand,
+	'E': byCommand, // proposals
+	'e': byDecision,
+	'k': byDecision,
+	'o': byDecision,
 }
 
 // A digestChain computes the digest of each entry from the previous one.
