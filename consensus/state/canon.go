@@ -94,11 +94,9 @@ func (c canon) event(e *statuslog.Event) canon {
 		c,
 		byte(e.Kind),
 	).digest(e.Subject).text(string(e.Status)).text(e.Reason).text(e.SourceCode).time(e.Effective).time(e.Expires)
-	for _, l := range []*statuslog.Link{e.Predecessor, e.Successor} {
-		c = c.flag(l != nil)
-		if l != nil {
-			c = c.text(string(l.Province)).digest(l.Subject)
-		}
+	c = c.flag(e.Successor != nil)
+	if e.Successor != nil {
+		c = c.text(string(e.Successor.Province)).digest(e.Successor.Subject)
 	}
 
 	c = c.flag(e.Corrects != nil)

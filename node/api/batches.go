@@ -24,8 +24,8 @@ type Receipt struct {
 	// Overruled lists the request's events, by index, that do not change the status because it was
 	// already final.
 	Overruled []int `json:"overruled,omitzero"`
-	// Warnings say, in the language of the request, which names or files of a licence the events do
-	// not reach.
+	// Warnings say, in the language of the request, which versions or files of a licence the events
+	// do not reach.
 	Warnings []string `json:"warnings,omitzero"`
 	// Envelope is the province's signed statement of this receipt (docs/spec.md). It is absent if
 	// the node cannot sign now.
@@ -56,8 +56,6 @@ type Event struct {
 	Handle string `json:"handle,omitzero"`
 	// 证照标识; converted to a subject and never stored
 	Identifier string `json:"identifier,omitzero"`
-	// beside a 证照标识: the province's own number of the licence, which gets the same status
-	LocalNumber string `json:"localNumber,omitzero"`
 	// SM3 of a signed range of a sealed file; converted to a subject and never stored
 	File trust.Digest `json:"file,omitzero"`
 	// converted to a subject
@@ -65,14 +63,13 @@ type Event struct {
 	// 64 hexadecimal digits
 	Subject *trust.Subject `json:"subject,omitzero"`
 	// English word, Chinese word or certState code; of a seal also lost, 挂失, 停用 or ended
-	Status      string      `json:"status"`
-	Reason      string      `json:"reason,omitzero"`
-	SourceCode  string      `json:"sourceCode,omitzero"`
-	Effective   *trust.Time `json:"effective,omitzero"` // default: when the cluster signs it
-	Expires     trust.Time  `json:"expires,omitzero"`
-	Predecessor *Link       `json:"predecessor,omitzero"`
-	Successor   *Link       `json:"successor,omitzero"`
-	Corrects    *Position   `json:"corrects,omitzero"`
+	Status     string      `json:"status"`
+	Reason     string      `json:"reason,omitzero"`
+	SourceCode string      `json:"sourceCode,omitzero"`
+	Effective  *trust.Time `json:"effective,omitzero"` // default: when the cluster signs it
+	Expires    trust.Time  `json:"expires,omitzero"`
+	Successor  *Link       `json:"successor,omitzero"`
+	Corrects   *Position   `json:"corrects,omitzero"`
 	// of an affirmation: the subject of the licence that the file shows
 	Licence *trust.Subject `json:"licence,omitzero"`
 }
@@ -83,7 +80,7 @@ type SealName struct {
 	Name string `json:"name,omitzero"` // as in the seal; needed unless the esID is a seal code of 14 digits
 }
 
-// A Link is the other end of a transfer or of a re-issue.
+// A Link is the successor after a transfer or a re-issue.
 type Link struct {
 	Province trust.Province `json:"province"`
 	Subject  trust.Subject  `json:"subject"`

@@ -85,11 +85,9 @@ type History struct {
 	Revision trust.Digest `json:"revision,omitzero"`
 	// in log order
 	Events []LoggedEvent `json:"events"`
-	// Identifier and LocalNumber are the names that the request gave or its credential shows. An
-	// event with them reaches more than one with Subject.
-	Identifier  string   `json:"identifier,omitzero"`
-	LocalNumber string   `json:"localNumber,omitzero"`
-	Warnings    []string `json:"warnings,omitzero"` // that a change under these names would get; as in a receipt
+	// Identifier is the one that the request gave or its credential shows. Unlike an event with
+	// Subject, one with it also supersedes the lower versions.
+	Identifier string `json:"identifier,omitzero"`
 	// DisputedSince is present while the province examines an objection.
 	DisputedSince trust.Time `json:"disputedSince,omitzero"`
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/state"
@@ -56,7 +57,7 @@ func (h *Handler) approvalAbove(v *registry.View) int {
 func readRequest(c *route.Call, body []byte) (*api.Events, error) {
 	in := new(api.Events)
 	if err := strictjson.Unmarshal(body, in); err != nil {
-		return nil, route.Malformed("", err)
+		return nil, explainMember(route.Malformed("", err))
 	}
 
 	noteBody(c, in)
@@ -65,6 +66,19 @@ func readRequest(c *route.Call, body []byte) (*api.Events, error) {
 	}
 
 	return in, nil
+}
+
+// explainMember says what to give instead, if err refuses a member that authorities' systems have
+// and events lack. It returns any other error unchanged.
+func explainMember(err error) error {
+	switch {
+	case strings.HasSuffix(err.Error(), ".localNumber: unknown field"):
+		return route.Malformed("localNumber", statement.ErrLocalNumber)
+	case strings.HasSuffix(err.Error(), ".predecessor: unknown field"):
+		return statement.ErrPredecessor
+	}
+
+	return err
 }
 
 // readEvents returns the change that a request asks for. Its idempotency key is key unless it has a
@@ -174,7 +188,7 @@ func (h *Handler) checkEvents(v *registry.View, authority string, events ...stat
 func (h *Handler) preview(c *route.Call) error {
 	var in api.Events
 	if err := c.ReadJSON(h.TokenBodies, statuslog.MaxBatchBytes, &in); err != nil {
-		return err
+		return explainMember(err)
 	}
 
 	if in.Authority != c.Principal.Authority {

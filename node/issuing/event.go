@@ -84,7 +84,6 @@ func convertEvent(in *api.Event, names route.Names) (e statuslog.Event, err erro
 		}
 	}
 
-	e.Predecessor = convertLink(in.Predecessor)
 	e.Successor = convertLink(in.Successor)
 	if in.Corrects != nil {
 		e.Corrects = &statuslog.EventRef{Position: in.Corrects.Position, Index: in.Corrects.Index}

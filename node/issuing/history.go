@@ -11,7 +11,6 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
-	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -98,10 +97,6 @@ func (h *Handler) identify(c *route.Call, log *route.OwnLog, in api.HistoryReque
 			resp.Identifier = in.Identifier
 		}
 
-		if statement.IsLocal(in.Identifier) {
-			resp.Warnings = translated(c, []string{statement.LocalOnly})
-		}
-
 		return err
 	}
 
@@ -129,7 +124,6 @@ func (h *Handler) identify(c *route.Call, log *route.OwnLog, in api.HistoryReque
 
 	if !resp.Subject.IsZero() && parsed.Identifier != "" { // its events may be under an earlier subject key
 		resp.Identifier = identifier.Verbatim + parsed.Identifier
-		resp.LocalNumber = statement.LocalNumber(parsed.Identifier, c.Principal.Authority, parsed.Face)
 		resp.Subject, err = h.Keys.Resolver(log, c.Principal.Authority).Identifier(resp.Identifier)
 	}
 

@@ -24,7 +24,6 @@ type change struct {
 // mayImply reports whether the log decides which events e stands for.
 func mayImply(e api.Event) bool {
 	return e.File != trust.Digest{} ||
-		e.LocalNumber != "" ||
 		(e.Identifier != "" && (e.Subject != nil || statement.Version(e.Identifier) > 1))
 }
 
@@ -84,12 +83,8 @@ func (s states) expand(ch *change) (err error) {
 // statementOf returns e with the names that its request gives.
 func (s states) statementOf(in *api.Event, e statuslog.Event) (out statement.Statement, err error) {
 	out = statement.Statement{Event: e, Name: in.Identifier}
-	if in.LocalNumber != "" {
-		out.Local, err = statement.LocalName(in.Identifier, s.authority, in.LocalNumber)
-	}
-
-	if err != nil || in.File == (trust.Digest{}) {
-		return out, err
+	if in.File == (trust.Digest{}) {
+		return out, nil
 	}
 
 	subjects, err := s.keys.FileSubjects(s.log.View, s.log.Province.Code, in.File)

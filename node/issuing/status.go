@@ -7,7 +7,9 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -87,6 +89,10 @@ func (h *Handler) lookUp(c *route.Call, in api.StatusRequest, unknownProvince er
 
 	if own && in.Province != h.Province {
 		return errAskHome
+	}
+
+	if identifier.IsLocal(in.Identifier) {
+		return statement.ErrLocalNumber
 	}
 
 	if own && p.NamesOtherAuthority(in.Identifier, c.Principal.Authority) {

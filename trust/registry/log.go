@@ -1,13 +1,11 @@
 package registry
 
 import (
-	"cmp"
 	"math"
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
-	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -155,8 +153,8 @@ func (l *Log) Events(
 
 // State returns what one authority's entries about one subject say at a time. Beyond
 // statuslog.Fold, its ends are judged (statuslog.State.At), and an affirmation that names a licence
-// has that licence's state unless that is valid or milder than its own. A void link on the way to
-// that licence leaves an otherwise valid affirmation in doubt.
+// has that licence's state unless that is valid or milder than its own. A void link leaves
+// an otherwise valid affirmation in doubt.
 func (l *Log) State(entries []statuslog.Entry, at trust.Time) (statuslog.State, error) {
 	state := statuslog.Fold(entries, at)
 	if state.Status != statuslog.StatusValid || state.Entry.Kind != statuslog.KindAffirmation {
@@ -168,13 +166,16 @@ func (l *Log) State(entries []statuslog.Entry, at trust.Time) (statuslog.State, 
 	state.Licence = last.Licence
 	state.VoidLink = last.VoidLink
 	if state.Licence != nil {
-		linked, err := l.licenceState(state.Entry.Authority, *state.Licence, at)
-		linked.Licence = state.Licence
-		if err != nil || gravity(linked) >= max(gravity(state.At(at)), undecided) {
-			return linked, err
+		ofLicence, err := l.Events(state.Entry.Authority, statuslog.KindCredential, *state.Licence)
+		if err != nil {
+			return statuslog.State{}, err
 		}
 
-		state.VoidLink = cmp.Or(state.VoidLink, linked.VoidLink)
+		linked := statuslog.Fold(ofLicence, at).At(at)
+		linked.Licence = state.Licence
+		if gravity(linked) >= max(gravity(state.At(at)), undecided) {
+			return linked, nil
+		}
 	}
 
 	if state = state.At(at); state.Status == statuslog.StatusValid && state.VoidLink != nil {
@@ -186,27 +187,6 @@ func (l *Log) State(entries []statuslog.Entry, at trust.Time) (statuslog.State, 
 	return state, nil
 }
 
-// licenceState returns the state of the licence that a file shows: the graver of those under its
-// subject and under the local name to which the subject is linked. VoidLink is always that of the
-// subject.
-func (l *Log) licenceState(authority string, licence trust.Subject, at trust.Time) (statuslog.State, error) {
-	entries, err := l.Events(authority, statuslog.KindCredential, licence)
-	state, _ := l.State(entries, at) // it reads nothing for this kind
-	last := statuslog.Fold(entries, math.MaxInt64)
-	state.VoidLink = last.VoidLink
-	if err != nil || last.Licence == nil || state.Final {
-		return state, err
-	}
-
-	entries, err = l.Events(authority, statuslog.KindCredential, *last.Licence)
-	if local := l.NumberState(entries, at); gravity(local) > gravity(state) {
-		state = local
-	}
-
-	state.VoidLink = last.VoidLink
-	return state, err
-}
-
 // The results of gravity, from the mildest.
 const (
 	inForce = iota
@@ -215,8 +195,8 @@ const (
 	notInForce
 )
 
-// gravity orders the states under a file's names, so that a pending transfer under one does not
-// hide a revocation under another.
+// gravity orders the states of an affirmation and its licence, so that a transfer of the licence
+// does not hide the end of the file.
 func gravity(s statuslog.State) int {
 	switch s.Status {
 	case 0, statuslog.StatusValid:
@@ -228,25 +208,6 @@ func gravity(s statuslog.State) int {
 	}
 
 	return notInForce
-}
-
-// NumberState is State for the entries about the local name of a licence whose 证照标识 is read
-// too. It leaves out the copies of events about a 证照标识, because these may concern another
-// licence with the same number. Only a valid copy counts: it lifts what came before it. It does not
-// lift a void end of the local name itself, which would have followed it.
-func (l *Log) NumberState(entries []statuslog.Entry, at trust.Time) statuslog.State {
-	e := statuslog.Fold(entries, at).Entry
-	if e != nil && e.Status == statuslog.StatusValid && statement.OfVersion(*e) {
-		voidEnds := slices.DeleteFunc(slices.Clone(entries), func(v statuslog.Entry) bool {
-			return !v.Void || !v.Limits() || statement.OfVersion(v) || v.Effective < e.Effective || e.Settles(&v)
-		})
-
-		return statuslog.Fold(voidEnds, at).At(at)
-	}
-
-	// it reads nothing for this kind
-	state, _ := l.State(slices.DeleteFunc(slices.Clone(entries), statement.OfVersion), at)
-	return state
 }
 
 // DisputedSince returns the start of the dispute about a credential that is open at time at. It

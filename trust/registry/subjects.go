@@ -46,10 +46,10 @@ func (p *Province) derive(
 	return subjects, missing + len(digests) - len(subjects)
 }
 
-// NamesOtherAuthority reports whether the issuer in a licence's identifier or local name is a
-// listed authority other than this one.
+// NamesOtherAuthority reports whether the issuer in a licence's identifier is a listed authority
+// other than this one.
 func (p *Province) NamesOtherAuthority(id, authority string) bool {
-	licence, err := identifier.ParseName(identifier.Canonical(id))
+	licence, _, err := identifier.ParseLicence(identifier.Canonical(id))
 	return err == nil && licence.Issuer != authority && p.HasAuthority(licence.Issuer)
 }
 

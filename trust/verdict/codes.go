@@ -433,12 +433,6 @@ var (
 		"证照已变更或延续，由新证照取代",
 		"The credential has been replaced by a newer one.",
 	)
-	CredentialTransferred = credentialSuperseded.finding(
-		"credential-transferred",
-		StepStatus,
-		"证照已转出，由转入地的证照取代",
-		"The credential has been transferred and replaced by its successor.",
-	)
 
 	CredentialNotActive = define(
 		"credential-not-active",
@@ -820,8 +814,8 @@ var (
 	TransferPending = define(
 		"transfer-pending",
 		Unknown,
-		"证照正在办理转出，转入地尚未确认",
-		"The credential is being transferred; the other side has not confirmed it.",
+		"证照正在办理转出，签发机关尚未声明结果",
+		"The credential is being transferred; its authority has not stated the outcome.",
 		Advice{
 			"请稍后再试，或向转出地和转入地的机关核实。",
 			"Try again later, or ask the authorities on both sides of the transfer.",

@@ -32,9 +32,8 @@ type AuthorityData struct {
 // A licence is in force if three conditions hold:
 //
 //   - Its dates include the time.
-//   - The log has no adverse status under any of its names. A licence has several, such as its
-//     identifier, its local number and the signed bytes of its file, and an authority may have
-//     revoked it under any one.
+//   - The log has no adverse status under any of its names. These are its identifier and its
+//     handle, or else the signed ranges of its file, and an authority may have revoked any one.
 //   - The log would show an adverse status if there were one. Most licences have no event at all,
 //     so "valid" usually rests on an absence. That means something only if the authority publishes
 //     its statuses (its coverage), its heartbeat is not overdue, and the verifier has the subject
@@ -191,7 +190,7 @@ func (j *judgement) judgeNames(v *Verdict, log *registry.Log, l *licence, n *lic
 			}
 		}
 
-		j.judgeState(v, log, l, n, state)
+		j.judgeState(v, log, l, state)
 	}
 
 	return stated, nil
@@ -211,14 +210,7 @@ func (j *judgement) stateOf(log *registry.Log, l *licence, n name) (statuslog.St
 	}
 
 	state, err := log.State(entries, j.validAt)
-	if n.local && statement.Version(l.identifier) > 0 {
-		state = log.NumberState(entries, j.validAt)
-	}
-
-	switch adverse := state.Status != 0 && state.Status != statuslog.StatusValid; {
-	case n.shared && !adverse:
-		state = statuslog.State{}
-	case n.shared, l.unlisted && !fromSoleIssuer(log.Province, l.credentialType, entries):
+	if l.unlisted && !fromSoleIssuer(log.Province, l.credentialType, entries) {
 		state = statuslog.State{Status: statuslog.StatusOther, Since: entries[0].Effective, Entry: &entries[0]}
 	}
 
@@ -249,12 +241,12 @@ var statusCodes = map[statuslog.Status]Finding{
 	statuslog.StatusLapsed:      CredentialLapsed,
 	statuslog.StatusRevoked:     CredentialRevoked,
 	statuslog.StatusSuperseded:  CredentialSuperseded,
-	statuslog.StatusTransferred: CredentialTransferred,
+	statuslog.StatusTransferred: TransferPending,
 	statuslog.StatusNotActive:   CredentialNotActive,
 }
 
 // judgeState judges a status that the authority has stated.
-func (j *judgement) judgeState(v *Verdict, log *registry.Log, l *licence, n *licenceNames, state statuslog.State) {
+func (j *judgement) judgeState(v *Verdict, log *registry.Log, l *licence, state statuslog.State) {
 	code := cmp.Or(statusCodes[state.Status], CredentialStatusOther)
 	switch {
 	case state.Status == statuslog.StatusValid || state.Status == statuslog.StatusExpired:
@@ -274,10 +266,7 @@ func (j *judgement) judgeState(v *Verdict, log *registry.Log, l *licence, n *lic
 	case code == CredentialSuspended &&
 		(j.pastGrace(log.Province) || j.overduePastGrace(log.Province, log.Heartbeat(l.authority))):
 		code = CredentialSuspendedPastGrace
-	case code == CredentialTransferred &&
-		!j.transferConfirmed(log.Province.Code, append(slices.Clip(n.own), state.Entry.Subject), state.Successor):
-		code = TransferPending
-	case code == CredentialTransferred || code == CredentialSuperseded:
+	case code == CredentialSuperseded:
 		v.Successor = cmp.Or(v.Successor, successor(state.Successor))
 	}
 
@@ -301,34 +290,6 @@ func (j *judgement) judgeCoverage(v *Verdict, p *registry.Province, l *licence, 
 	case l.identifier == "" && len(n.own) == 0:
 		v.report(StatusSubjectMissing, "")
 	}
-}
-
-// transferConfirmed reports whether, at the requested time, an authority of the receiving province
-// names one of the subjects of province from as the predecessor of its successor.
-func (j *judgement) transferConfirmed(from trust.Province, subjects []trust.Subject, to *statuslog.Link) bool {
-	if to == nil {
-		return false
-	}
-
-	log, err := j.log(to.Province)
-	if err != nil {
-		return false
-	}
-
-	all, _ := log.Events("", statuslog.KindCredential, to.Subject) // none after an error
-	byAuthority := map[string][]statuslog.Entry{}
-	for _, e := range all {
-		byAuthority[e.Authority] = append(byAuthority[e.Authority], e)
-	}
-
-	for _, entries := range byAuthority {
-		link := statuslog.Fold(entries, j.validAt).Predecessor
-		if link != nil && link.Province == from && slices.Contains(subjects, link.Subject) {
-			return true
-		}
-	}
-
-	return false
 }
 
 // pastGrace reports whether the evidence is so old that a suspension may have been lifted since.

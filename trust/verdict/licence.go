@@ -1,14 +1,10 @@
 package verdict
 
 import (
-	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
-	"github.com/hutong-project/hutong/trust/credential/fields"
-	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -22,14 +18,13 @@ type licence struct {
 	unlisted       bool          // the trust list lacks authority, so the events of the type's only issuer count
 	coverage       list.Coverage // what the absence of an event means
 
-	handle      []byte
-	identifier  string           // a 证照标识, a local name, or a local number in place of a 证照标识
-	localNumber string           // of a record that has a 证照标识 too
-	unlinked    bool             // the licence may have a 证照标识 that the verifier does not know
-	file        *credential.File // of a bare file
+	handle     []byte
+	identifier string           // whatever stands in its field for the 证照标识
+	unlinked   bool             // the licence may have a 证照标识 that the verifier does not know
+	file       *credential.File // of a bare file
 
 	from, until trust.Time         // zero if the format has no such date
-	face        []credential.Claim // may state further dates, and a 证照编号
+	face        []credential.Claim // may state further dates
 }
 
 // licenceOf returns the licence that a credential shows, if anchor a has issued it.
@@ -58,15 +53,13 @@ func licenceOf(c *credential.Credential, a *list.Anchor) *licence {
 type name struct {
 	kind     statuslog.Kind
 	subjects []trust.Subject // one for each available subject key
-	local    bool            // it is a local name
-	shared   bool            // a licence of another type may have it too, so a status under it only casts doubt
 }
 
 // licenceNames are all names of a licence. Rule V11 of docs/spec.md lists them.
 type licenceNames struct {
 	kind   statuslog.Kind  // of the events under own
 	own    []trust.Subject // of its identifier and its handle, or of the range that a bare file's affirmation names
-	others []name
+	others []name          // the signed ranges of a bare file
 
 	missingKeys int  // number of the province's subject keys that are needed and unavailable
 	strayHandle bool // the handle does not belong to the identifier, so an event by one name misses the other
@@ -92,54 +85,5 @@ func (l *licence) names(p *registry.Province, keys registry.SubjectKeys) licence
 		}
 	}
 
-	var seen []string
-	add := func(text string, shared bool) {
-		text = identifier.Canonical(text)
-		if text != identifier.Canonical(l.identifier) && !slices.Contains(seen, text) {
-			subjects, missing := p.Subjects(keys, text)
-			seen = append(seen, text)
-			n.missingKeys = max(n.missingKeys, missing)
-			n.others = append(n.others, name{
-				kind:     statuslog.KindCredential,
-				subjects: subjects,
-				local:    !shared,
-				shared:   shared,
-			})
-		}
-	}
-
-	for _, number := range l.numbers() {
-		stated, _ := identifier.ParseName(identifier.Canonical(l.identifier)) // zero after an error
-		for _, issuer := range [...]string{l.authority, cmp.Or(stated.Issuer, l.authority)} {
-			// no event can have any other
-			if local := identifier.LocalName(l.credentialType, issuer, number); identifier.Check(local) == nil {
-				add(local, false)
-
-				// a file that has the number in place of an identifier is revoked under the number
-				// alone
-				add(number, true)
-			}
-		}
-	}
-
 	return n
-}
-
-// numbers returns the texts that may be the licence's local number.
-func (l *licence) numbers() (all []string) {
-	if l.localNumber != "" {
-		all = append(all, l.localNumber)
-	}
-
-	if l.identifier != "" && !strings.Contains(l.identifier, ".") {
-		all = append(all, l.identifier[strings.LastIndexByte(l.identifier, ':')+1:])
-	}
-
-	for _, claim := range l.face {
-		if fields.Of(claim.Name) == fields.Number && !fields.Empty(claim.Value) {
-			all = append(all, strings.TrimSpace(claim.Value))
-		}
-	}
-
-	return all
 }

@@ -15,9 +15,8 @@ import (
 // A Record is what a province knows about one of its own licences, from a query and from its
 // licence store.
 type Record struct {
-	Name        identifier.Name   // its 证照标识, or else its local name with the issuer
-	LocalNumber string            // beside a 证照标识; may be empty
-	Fields      map[string]string // those that the store has returned, by name; may be nil
+	Name   identifier.Name   // its 证照标识, or else its local name with the issuer
+	Fields map[string]string // those that the store has returned, by name; may be nil
 	// Unlinked reports that Name is a local name, and that the licence may have a 证照标识 which
 	// the store does not report.
 	Unlinked bool
@@ -58,9 +57,13 @@ func InForce(
 		authority:      r.Name.Issuer,
 		unlisted:       !p.HasAuthority(r.Name.Issuer),
 		identifier:     r.Name.Text(),
-		localNumber:    r.LocalNumber,
 		coverage:       list.Coverage{Kind: list.CoverageLog}, // the store answers for what the log does not cover
 	}
+	if r.Name.LocalNumber() != "" { // the log has no status under a local name
+		l.identifier = ""
+		l.coverage = list.Coverage{Kind: list.CoverageNone}
+	}
+
 	for name, value := range r.Fields {
 		l.face = append(l.face, credential.Claim{Name: name, Value: value})
 	}

@@ -18,7 +18,7 @@ const (
 	eventExpires
 	eventReason
 	eventSourceCode
-	eventPredecessor
+	eventUnassigned
 	eventSuccessor
 	eventCorrects
 	eventLicence
@@ -202,27 +202,30 @@ func eventRules() []definition {
 	end := int64(start + day)
 	return []definition{
 		passes(
-			"B2-links",
+			"B2-successors",
 			"Events of each status that may have a link have one. One names its own subject in another province.",
 			batchCounts(
-				furtherEvent(cborFields{eventPredecessor: []any{shanghai, usual}}),
 				furtherEvent(cborFields{eventStatus: 6, eventEffective: int64(start - 1), eventSuccessor: inZhejiang}),
 				furtherEvent(cborFields{eventStatus: 8, eventEffective: int64(start - 2), eventSuccessor: inZhejiang})),
 		),
 		passes(
-			"B2-kinds",
-			"A valid licence and an affirmation name a licence, beside an issuance and the status of a file.",
+			"B2-other-kinds",
+			"An affirmation names a licence, beside an issuance and the status of a file.",
 			batchCounts(
-				furtherEvent(cborFields{eventLicence: usual}),
 				furtherEvent(cborFields{eventKind: 8, eventLicence: usual, eventExpires: end}),
 				furtherEvent(cborFields{eventKind: 6}),
 				furtherEvent(cborFields{eventKind: 7, eventStatus: 7}),
 			),
 		),
 		refused(
-			"B2-predecessor",
-			"A revocation has a predecessor.",
-			batchMalformed(eventHas(cborFields{eventPredecessor: inZhejiang})),
+			"B2-key-8",
+			"A valid event has a link under the key 8, which no field has.",
+			batchMalformed(furtherEvent(cborFields{eventUnassigned: inZhejiang})),
+		),
+		refused(
+			"B2-licence-in-credential",
+			"A valid event of kind 1 names a licence.",
+			batchMalformed(furtherEvent(cborFields{eventLicence: usual})),
 		),
 		refused(
 			"B2-successor",
@@ -246,10 +249,11 @@ func eventRules() []definition {
 			"An issuance has the status revoked.",
 			batchMalformed(furtherEvent(cborFields{eventKind: 6, eventStatus: 7})),
 		),
-		refused("B2-affirmation-with-link", "An affirmation has a predecessor.", batchMalformed(furtherEvent(cborFields{
-			eventKind:        8,
-			eventPredecessor: inZhejiang,
-		}))),
+		refused(
+			"B2-correcting-affirmation",
+			"An affirmation corrects an event.",
+			batchMalformed(furtherEvent(cborFields{eventKind: 8, eventCorrects: []any{0, 0}})),
+		),
 		refused(
 			"B2-file-expires",
 			"An event of kind 7 has an expires.",

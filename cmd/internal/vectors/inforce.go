@@ -109,19 +109,15 @@ func licenceStatuses() []definition {
 		}
 	}
 
-	// transferred lets Zhejiang log the successor, with a subject of Shanghai as its predecessor.
-	transferred := func(predecessor trust.Subject) func(*showing) {
-		return func(s *showing) {
-			z := s.admit(zhejiang)
-			out := dayEvent(statuslog.StatusTransferred, 8)
-			in := eventAbout(statuslog.KindCredential, anotherSubject, isValid, onDay(9))
-			out.Successor = &statuslog.Link{Province: zhejiang, Subject: anotherSubject}
-			in.Predecessor = &statuslog.Link{Province: shanghai, Subject: predecessor}
-			s.log(out)
-			z.log(in)
-			s.publish()
-			z.head(accepted)
-		}
+	// transferred lets Zhejiang log the successor as valid.
+	transferred := func(s *showing) {
+		z := s.admit(zhejiang)
+		out := dayEvent(statuslog.StatusTransferred, 8)
+		out.Successor = &statuslog.Link{Province: zhejiang, Subject: anotherSubject}
+		s.log(out)
+		z.log(eventAbout(statuslog.KindCredential, anotherSubject, isValid, onDay(9)))
+		s.publish()
+		z.head(accepted)
 	}
 
 	return []definition{
@@ -182,14 +178,9 @@ func licenceStatuses() []definition {
 			shownUnknown("enrolment-incomplete", silentFor(60+usualGrace+1)),
 		),
 		refused(
-			"V11-transferred",
-			"The successor names the licence as its predecessor.",
-			shownInvalid("credential-superseded", transferred(usualSubject)),
-		),
-		refused(
-			"V11-transfer-unconfirmed",
-			"The successor names another licence as its predecessor.",
-			shownUnknown("transfer-pending", transferred(anotherSubject)),
+			"V11-transfer-with-successor",
+			"The licence is transferred, and its successor is valid in the other province.",
+			shownUnknown("transfer-pending", transferred),
 		),
 		refused(
 			"V11-transfer-without-successor",
@@ -209,55 +200,25 @@ func licenceStatuses() []definition {
 }
 
 func licenceNames() []definition {
-	withNumber := func(events ...statuslog.Event) func(*showing) {
-		return func(s *showing) {
-			s.shareSubjectKey()
-			s.states("证照编号", usualNumber)
-			s.log(events...)
-		}
-	}
-
-	ofVersion := namedEvent(newSubjectKey, usualLocalName, isRevoked, onDay(8))
-	ofVersion.SourceCode = "of-version:001"
 	return []definition{
 		passes(
-			"V11-number-reused",
-			"The local name has only the revocation of some 证照标识, and the licence has one of its own.",
+			"V11-printed-number",
+			"The code's printed number is revoked as the identifier of some credential.",
 			shownValid(func(s *showing) {
-				s.statesIdentifier(usualIdentifier)
-				withNumber(ofVersion)(s)
+				s.shareSubjectKey()
+				s.states("证照编号", usualNumber)
+				s.log(namedEvent(newSubjectKey, usualNumber, isRevoked, onDay(8)))
 			}),
 		),
 		refused(
-			"V11-number-void-end",
-			"A valid event about some 证照标识 decides under the local name, and a later end of that name is void.",
-			shownUnknown("status-unknown", func(s *showing) {
-				s.statesIdentifier(usualIdentifier)
-				lifted := namedEvent(newSubjectKey, usualLocalName, isValid, onDay(5))
-				lifted.SourceCode = ofVersion.SourceCode
-				withNumber(lifted)(s)
-				s.logSigned(
-					key("stranger"),
-					nil,
-					expiring(onDay(10), namedEvent(newSubjectKey, usualLocalName, isValid, onDay(8))),
-				)
+			"V11-odd-identifier",
+			"The code's identifier is no 证照标识, and is revoked.",
+			shownInvalid("credential-revoked", func(s *showing) {
+				s.shareSubjectKey()
+				s.states("证照标识", usualNumber)
+				s.log(namedEvent(newSubjectKey, usualNumber, isRevoked, onDay(8)))
 			}),
 		),
-		refused(
-			"V11-number-alone",
-			"The local name has the revocation of some 证照标识, and the licence states none.",
-			shownInvalid("credential-revoked", withNumber(ofVersion)),
-		),
-		refused(
-			"V11-local-name",
-			"The local name is suspended, and a later valid event about the handle does not lift that.",
-			shownInvalid(
-				"credential-suspended",
-				withNumber(namedEvent(newSubjectKey, usualLocalName, isSuspended, onDay(8)), dayEvent(isValid, 9)),
-			),
-		),
-		refused("V11-bare-number", "The number is revoked as an identifier.",
-			shownUnknown("status-unknown", withNumber(namedEvent(newSubjectKey, usualNumber, isRevoked, onDay(8))))),
 		refused(
 			"V11-earlier-subject-key",
 			"The identifier is revoked under another subject key than that of the code's handle.",
@@ -345,14 +306,6 @@ func absentEvents() []definition {
 			shownUnknown(notReady, func(s *showing) {
 				s.listEdits = []edit{namesSubjectKeys(newSubjectKey)}
 				s.statesIdentifier(usualIdentifier)
-			}),
-		),
-		refused(
-			"V12-number-without-key",
-			"The code has a number, and the reader lacks the subject key.",
-			shownUnknown(notReady, func(s *showing) {
-				s.listEdits = []edit{namesSubjectKeys(newSubjectKey)}
-				s.states("Cert_No", usualNumber)
 			}),
 		),
 		refused("V12-no-key-named", "The code has an identifier, and the trust list names no subject key.",

@@ -497,7 +497,7 @@ func (w *world) wantName(name, status string, since trust.Time, keys ...[]byte) 
 	w.v.SubjectKeys = keys
 }
 
-// namedEvent returns a change of the licence with an identifier or a local name.
+// namedEvent returns a change of the licence with an identifier.
 func namedEvent(subjectKey []byte, name string, status statuslog.Status, effective trust.Time) statuslog.Event {
 	return eventAbout(statuslog.KindCredential, subjectOfName(subjectKey, name), status, effective)
 }
@@ -522,11 +522,6 @@ func licenceSubjects() []definition {
 		passes("L11-identifier", "The subject is derived from a 证照标识.", spelled(usualIdentifier, usualIdentifier)),
 		passes("L11-spelling", "The identifier is asked for in lower case and without its root.",
 			spelled(usualIdentifier, strings.ToLower(strings.TrimPrefix(usualIdentifier, "1.2.156.3005.2.")))),
-		passes(
-			"L11-local-name",
-			"A local name is asked for in lower case.",
-			spelled(usualLocalName, strings.ToLower(usualLocalName)),
-		),
 		passes(
 			"L11-two-keys",
 			"An event under the earlier subject key lifts a suspension under the current one.",

@@ -20,7 +20,6 @@ var (
 
 	usualAuthority  = trusttest.AuthorityCode(shanghai, 1)
 	usualIdentifier = identifierOf(usualAuthority)
-	usualLocalName  = "LOCAL:" + credentialType + ":" + usualAuthority + ":" + usualNumber
 )
 
 const usualNumber = "JY-2027/0001"

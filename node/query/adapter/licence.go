@@ -153,8 +153,8 @@ func (f *Found) Check(r *FindRequest) error {
 	return checkAll(f.Licences)
 }
 
-// CheckLocalNumbers returns ErrBadAnswer if a store that has local numbers omits one. A status
-// stated under it would be missed.
+// CheckLocalNumbers returns ErrBadAnswer if a store that has local numbers omits one. The
+// records of use under its local name would be incomplete.
 func CheckLocalNumbers(licences []Licence, required bool) error {
 	if required && slices.ContainsFunc(licences, func(l Licence) bool { return l.LocalNumber == "" }) {
 		return broken("localNumber", "one in every licence of a store with local numbers")

@@ -37,7 +37,7 @@ func (in *inquiry) status(ctx context.Context) (query.Answer, error) {
 }
 
 // completed looks c up again with the fields that a store of a dialect has returned, if any. They
-// add its dates and its local number.
+// add its dates.
 func (in *inquiry) completed(
 	ctx context.Context,
 	c loggedCredential,

@@ -34,13 +34,12 @@ func (in *inquiry) concern(ctx context.Context, id string) error {
 	return err
 }
 
-// lookUpRecord looks up a checked record under each of its names.
+// lookUpRecord looks up a checked record.
 func (in *inquiry) lookUpRecord(ctx context.Context, l *adapter.Licence) (loggedCredential, error) {
 	s := in.home.storeOf(l.Type, l.Authority)
 	r := verdict.Record{
-		LocalNumber: l.LocalNumber,
-		Fields:      l.Fields,
-		Unlinked:    l.Identifier == "" && (s == nil || !s.Settings.AllIdentifiers),
+		Fields:   l.Fields,
+		Unlinked: l.Identifier == "" && (s == nil || !s.Settings.AllIdentifiers),
 	}
 	c, err := in.lookUp(ctx, r, l.Names()...)
 	c.record = l

@@ -198,7 +198,7 @@ func (in *inquiry) recordOf(ctx context.Context, n identifier.Name) (*adapter.Li
 }
 
 // identify fetches the record of the credential that the query names, and looks it up in the status
-// log under all its names. Call it only for a requester who may have the answer. A failure is kept
+// log. Call it only for a requester who may have the answer. A failure is kept
 // for askStore, because the log alone may settle the query.
 func (in *inquiry) identify(ctx context.Context) error {
 	if in.q.Identifier == "" {

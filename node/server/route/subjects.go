@@ -8,6 +8,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -124,6 +125,10 @@ func (k Keyring) Resolver(own *OwnLog, authority string) *Resolver {
 
 // Identifier returns the subject of a licence.
 func (r *Resolver) Identifier(id string) (trust.Subject, error) {
+	if identifier.IsLocal(id) {
+		return trust.Subject{}, statement.ErrLocalNumber
+	}
+
 	if r.own.Province.NamesOtherAuthority(id, r.authority) {
 		return trust.Subject{}, ErrOthersIdentifier
 	}

@@ -204,12 +204,6 @@ func statements(group []row) []row {
 // that another person stated.
 func decideChange(r *row, h *history, written, now trust.Time) (*statuslog.Event, Problem) {
 	s := h.state()
-	reaches, links := reach(r, h, s)
-	r.links = links
-	if !reaches {
-		return nil, r.flaw
-	}
-
 	want := *r
 	stated := cmp.Or(r.effective, trust.Time(r.at/1e6)) // zero if the row has no time
 	e, _ := r.event(h.subject, stated)
@@ -217,11 +211,8 @@ func decideChange(r *row, h *history, written, now trust.Time) (*statuslog.Event
 		return !l.Void &&
 			l.Status == e.Status &&
 			(l.Effective == stated || (stated.IsZero() && r.links != "") || e.Kind == statuslog.KindIssuance) &&
-			reflect.DeepEqual([]any{l.Predecessor, l.Successor, l.Corrects}, []any{
-				e.Predecessor,
-				e.Successor,
-				e.Corrects,
-			})
+			reflect.DeepEqual(l.Successor, e.Successor) &&
+			reflect.DeepEqual(l.Corrects, e.Corrects)
 	})
 
 	// A row about a subject may settle a doubt that only other provinces have, so its time matters

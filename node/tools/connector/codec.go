@@ -15,10 +15,9 @@ var errDamaged = errors.New(
 	"the state directory is damaged; remove it, and the next run reads the log and the table again",
 )
 
-func (r *row) flags() [10]*bool {
+func (r *row) flags() [9]*bool {
 	return [...]*bool{
-		&r.undated, &r.bySubject, &r.missing, &r.afterAdverse, &r.affirms, &r.byDigest, &r.stated, &r.lower,
-		&r.local, &r.pins,
+		&r.undated, &r.bySubject, &r.missing, &r.afterAdverse, &r.affirms, &r.byDigest, &r.stated, &r.lower, &r.pins,
 	}
 }
 
@@ -26,7 +25,7 @@ func (r *row) texts() [4]*string { return [...]*string{&r.name, &r.reason, &r.wo
 
 func (r *row) appendTo(b []byte) []byte {
 	b = append(b, r.key[:]...)
-	flags := int64(r.version)<<16 | int64(len(r.other))<<32
+	flags := int64(r.version)<<16 | int64(len(r.licence))<<32
 	for i, set := range r.flags() {
 		if *set {
 			flags |= 1 << i
@@ -44,7 +43,7 @@ func (r *row) appendTo(b []byte) []byte {
 		b = append(binary.AppendVarint(b, int64(len(*text))), *text...)
 	}
 
-	for _, s := range r.other {
+	for _, s := range r.licence {
 		b = append(b, s[:]...)
 	}
 
@@ -95,8 +94,8 @@ func readRow(b []byte) (r row, err error) {
 	}
 
 	for size := len(trust.Subject{}); len(b) >= size; b = b[size:] {
-		if int64(len(r.other)) < flags>>32 {
-			r.other = append(r.other, trust.Subject(b))
+		if int64(len(r.licence)) < flags>>32 {
+			r.licence = append(r.licence, trust.Subject(b))
 		} else {
 			r.subjects = append(r.subjects, trust.Subject(b))
 		}

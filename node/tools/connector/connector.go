@@ -89,7 +89,7 @@ type Connector struct {
 	total    int
 	statuses map[string]int // see Outcome
 
-	warnedLocal, warnedLower atomic.Bool // a comparison sets them too
+	warnedLower atomic.Bool // a comparison sets it too
 }
 
 // A comparison runs in the background.

@@ -43,7 +43,7 @@ func merge(group []row) row {
 			cmp.Compare(a.effective, b.effective),
 			cmp.Compare(a.expires, b.expires),
 			cmp.Compare(a.reason, b.reason),
-			slices.CompareFunc(a.other, b.other, func(a, b trust.Subject) int { return bytes.Compare(a[:], b[:]) }),
+			slices.CompareFunc(a.licence, b.licence, func(a, b trust.Subject) int { return bytes.Compare(a[:], b[:]) }),
 		)
 	})
 
@@ -161,9 +161,8 @@ func (r row) after(last, settled *row, pass uint64) (_ row, changed bool) {
 		!slices.Equal(r.subjects, last.subjects) ||
 		r.version != last.version ||
 		r.lower != last.lower ||
-		r.local != last.local ||
 		r.pins != last.pins ||
-		!slices.Equal(r.other, last.other)
+		!slices.Equal(r.licence, last.licence)
 }
 
 // obsolete reports whether a missing row concerns no licence that could still pass.
@@ -235,22 +234,16 @@ func decide(r *row, h history, now trust.Time) (*statuslog.Event, Problem) {
 	problem := r.flaw
 	if r.missing {
 		problem = Missing
-	} else if r.status == statuslog.StatusValid && h.adverseUnderOtherName(s) {
-		problem = ByPerson
 	}
 
-	reaches, corrects := reach(r, &h, s)
 	if problem.hidesStatus() {
 		want = row{key: r.key, status: statuslog.StatusOther, word: problem.String()}
-	} else if corrects != "" && fromConnector(s.Entry) {
-		want.links = corrects
 	}
 
 	open := s.Status == statuslog.StatusValid || s.Status == statuslog.StatusInDoubt // any adverse event applies
 	switch {
-	case r.key.kind() == 0, want.status == s.Status, !reaches:
+	case r.key.kind() == 0, want.status == s.Status:
 		return nil, problem
-	case want.links != "":
 	case s.Final && r.missing:
 		return nil, 0
 	case s.Final && !want.status.Final() && !problem.hidesStatus():
@@ -310,7 +303,7 @@ func mayReplace(r *row, e *statuslog.Entry, now trust.Time) Problem {
 // absence, and not because of its status. The source has no time for such a defect, so the event
 // ends when the defect does, without a comparison of times.
 func aboutRow(e *statuslog.Entry) bool {
-	return slices.ContainsFunc([]Problem{Missing, Twice, Malformed, ByPerson}, func(p Problem) bool {
+	return slices.ContainsFunc([]Problem{Missing, Twice, Malformed}, func(p Problem) bool {
 		return e.SourceCode == sourceCode(p.String())
 	})
 }

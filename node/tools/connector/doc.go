@@ -15,8 +15,7 @@
 //   - A row that is missing, contradictory or unreadable gives its licence the adverse status
 //     "other" (see decide).
 //   - A row lifts a suspension only if it became valid after the suspension (see mayReplace).
-//   - A final status, such as revoked, is never lifted, except from a local number that passes to a
-//     higher version of the licence.
+//   - A final status, such as revoked, is never lifted.
 //   - An unusually large change is held until a person confirms it (see limitChanges).
 //   - A source that returns only some of its rows is an error.
 //

@@ -56,7 +56,7 @@ func (p *parser) each(in *source.Row, file *namedFile, f func(row) error) error 
 		var err error
 		if licence, err = p.parse(in, p.name); err == nil {
 			licence.pins = hasFile && fields[source.Identifier] != "" && licence.key.kind() == statuslog.KindCredential
-			err = p.imply(in, licence, f)
+			err = p.imply(licence, f)
 		}
 
 		if err != nil || !hasFile {
@@ -94,7 +94,7 @@ func (p *parser) each(in *source.Row, file *namedFile, f func(row) error) error 
 // subject under the oldest subject key.
 func (p *parser) nameRange(file *namedFile, d trust.Digest, licence, r *row) {
 	if licence.key.kind() == statuslog.KindCredential {
-		r.other = licence.allSubjects()
+		r.licence = licence.allSubjects()
 		r.version = licence.version
 	}
 
@@ -273,15 +273,15 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 		SourceCode: sourceCodePrefix,
 		Expires:    r.expires,
 	}
-	if r.other != nil {
-		licence := v.historyOf(statuslog.KindCredential, r.other...).subject
+	if r.licence != nil {
+		licence := v.historyOf(statuslog.KindCredential, r.licence...).subject
 		binds := func(linked trust.Subject) bool {
 			if linked == licence {
 				return false
 			}
 
 			before := new(v.historyOf(statuslog.KindCredential, linked)).state()
-			return statement.KeepsLinks(before.Status) || v.boundByLocal(before)
+			return statement.KeepsLinks(before.Status)
 		}
 		if h.hasVoidLink(binds) {
 			return nil, InDoubt

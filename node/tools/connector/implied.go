@@ -2,67 +2,38 @@ package connector
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"slices"
 
-	"github.com/hutong-project/hutong/node/tools/connector/source"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/credential/fields"
 	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A row of the source with a 证照标识 implies a row for each lower version, and one for its local
-// number. Package statement has the rules. Implied rows are compared with the log like any other,
-// so a crash or a lost batch cannot leave a name behind.
+// A row of the source with a 证照标识 implies a row for each lower version. Package statement has
+// the rules. Implied rows are compared with the log like any other, so a crash or a lost batch
+// cannot leave a version behind.
 
 // imply calls f with r, which is the row about a licence, and with the rows that it implies.
-func (p *parser) imply(in *source.Row, r row, f func(row) error) error {
-	number := in.Fields[source.LocalNumber]
-	numbered := number != "" && !fields.Empty(number)
-	if r.version == 0 || (r.version == 1 && !numbered) || r.key.kind() != statuslog.KindCredential {
+func (p *parser) imply(r row, f func(row) error) error {
+	if r.version <= 1 || r.key.kind() != statuslog.KindCredential {
 		return f(r)
 	}
 
 	replaces := r.flaw != Future && statement.Replaces(r.status, r.effective, trust.TimeOf(p.now.Add(clockSlack)))
-	var implied []row
 	if replaces && !r.flaw.hidesStatus() { // a doubt must not cause a final status
 		for _, name := range statement.Lower(r.name) {
 			lower := row{name: name, status: statuslog.StatusSuperseded, effective: r.effective, at: r.at, lower: true}
 			lower.key = keyOf(statuslog.KindCredential, p.identify(&lower))
 			lower.flaw = 0 // the report has it for r
-			implied = append(implied, lower)
-		}
-	}
-
-	if numbered && (replaces || r.version == 1) {
-		local := r
-		err := error(nil)
-		if local.name, err = statement.LocalName(r.name, p.Authority, plain(number)); err != nil {
-			r.flaw = max(r.flaw, OddIdentifier)
-		} else {
-			local.subjects = nil
-			local.local = true
-			local.key = keyOf(statuslog.KindCredential, p.identify(&local))
-			local.version = r.version
-			local.word = statement.SourceCode(r.version)
-			local.other = r.allSubjects()
-			r.other = local.allSubjects()
-			implied = append(implied, local)
-		}
-	}
-
-	for _, r := range implied {
-		if err := f(r); err != nil {
-			return err
+			if err := f(lower); err != nil {
+				return err
+			}
 		}
 	}
 
 	return f(r)
 }
-
-func (r *row) implied() bool { return r.lower || r.local }
 
 // allSubjects returns the subjects of r, the one for a first event first.
 func (r *row) allSubjects() []trust.Subject {
@@ -80,56 +51,15 @@ func prevailing(group []row) []row {
 		return group
 	}
 
-	rank := func(r row) int {
-		if r.status == statuslog.StatusSuperseded { // its successor has the number now
-			return 0
-		}
-
-		return r.version
-	}
-
 	var superseded, ended bool
-	var highest int
 	for _, r := range group {
 		superseded = superseded || r.lower
 		ended = ended || (!r.lower && r.status.Final())
-		if r.local {
-			highest = max(highest, rank(r))
-		}
 	}
 
 	return slices.DeleteFunc(group, func(r row) bool {
-		return (r.local && rank(r) < highest) ||
-			(r.lower && ended) ||
-			(superseded && !ended && !r.lower && r.links == "")
+		return (r.lower && ended) || (superseded && !ended && !r.lower && r.links == "")
 	})
-}
-
-// reach reports whether the status of r belongs under its name, and returns the links of its event.
-// Those of a local name are not the identifier's: it has at most a correction of its own.
-func reach(r *row, h *history, s statuslog.State) (reaches bool, links string) {
-	if !r.local || r.missing {
-		return true, r.links
-	}
-
-	e, _ := r.event(h.subject, 0) // the parser has checked the links
-	reaches, corrects := statement.AppliesToLocalName(e, r.version, h.other, s)
-	if corrects != nil && !r.flaw.hidesStatus() {
-		links = fmt.Sprintf("  %d/%d", corrects.Position, corrects.Index)
-	}
-
-	return reaches, links
-}
-
-// adverseUnderOtherName reports whether a person has stated something against the licence under its
-// other name only. s is the state under this name.
-func (h *history) adverseUnderOtherName(s statuslog.State) bool {
-	o := h.other
-	return o.Entry != nil &&
-		o.Status != statuslog.StatusValid &&
-		o.Status != statuslog.StatusSuperseded &&
-		!fromConnector(o.Entry) &&
-		(s.Status == statuslog.StatusValid || fromConnector(h.statedBy(s.Entry)))
 }
 
 // expiryLead is how long before a licence expires the connector writes its expiry to the log.
@@ -185,8 +115,6 @@ func (v *view) supplement(
 	case r.key.kind() != statuslog.KindCredential:
 		affirmation, other := v.affirmation(r, now)
 		return affirmation, cmp.Or(problem, other)
-	case e != nil && r.other != nil && !r.local:
-		return v.pin(r, h), problem
 	case e != nil, r.status != statuslog.StatusValid && h.entries != nil:
 		return nil, problem
 	case h.entries == nil && !r.pins && !due(r.expires, now): // most rows
@@ -194,8 +122,7 @@ func (v *view) supplement(
 	}
 
 	s := h.state()
-	reaches, _ := reach(r, &h, s)
-	if reaches && r.status == statuslog.StatusValid && s.Status == statuslog.StatusValid &&
+	if r.status == statuslog.StatusValid && s.Status == statuslog.StatusValid &&
 		!problem.hidesStatus() && r.links == "" && r.effective <= now.Add(clockSlack) {
 		switch last := h.statedBy(s.LastEnd); {
 		case v.endedByPerson(r, last):
@@ -227,7 +154,7 @@ func (v *view) supplement(
 		}
 	}
 
-	return v.pin(r, h), problem
+	return pin(r, h), problem
 }
 
 // voidEnds returns the unsettled void ends in h. As in statuslog.Fold, only the end that counts can
@@ -284,30 +211,14 @@ func (h *history) hasVoidLink(binds func(trust.Subject) bool) bool {
 	return false
 }
 
-// pin returns the event that a licence with a file needs so that the file has its status under all
-// names, or nil.
-func (v *view) pin(r *row, h history) *statuslog.Event {
+// pin returns the event that a licence with a file needs so that the file keeps its status after
+// a new subject key, or nil.
+func pin(r *row, h history) *statuslog.Event {
 	if !r.pins || len(h.entries) >= statuslog.MaxHistory-2 { // the last places are kept for statuses
 		return nil
 	}
 
-	var local *trust.Subject
-	if r.other != nil && !r.local && !v.boundByLocal(h.state()) {
-		name := v.historyOf(statuslog.KindCredential, r.other...).subject
-		if !h.hasVoidLink(func(linked trust.Subject) bool {
-			return linked != name && v.boundByLocal(statuslog.State{Licence: &linked})
-		}) {
-			local = &name
-		}
-	}
-
-	return statement.Pin(h.subject, h.state(), local)
-}
-
-// boundByLocal reports whether a licence in state s is linked to a local name whose status its
-// files would lose with that link.
-func (v *view) boundByLocal(s statuslog.State) bool {
-	return s.Licence != nil && statement.KeepsLocalLink(new(v.historyOf(statuslog.KindCredential, *s.Licence)).state())
+	return statement.Pin(h.subject, h.state())
 }
 
 // overruled returns the line in the report for a row that a person's end is about to contradict, or 0.

@@ -48,6 +48,7 @@ func (c *Connector) read(ctx context.Context, a *authority, since time.Time, tab
 		unmapped:  out.unmapped,
 	}
 	shown := p.now
+	onlyPrinted := true
 	files := prefetcher{
 		parser: &p,
 		depth:  4 * runtime.GOMAXPROCS(0),
@@ -60,12 +61,13 @@ func (c *Connector) read(ctx context.Context, a *authority, since time.Time, tab
 			}
 
 			out.count++
+			onlyPrinted = onlyPrinted && file == nil && isPrintedNumber(in.Fields[source.Identifier])
 			return p.each(in, file, func(r row) error {
 				switch {
 				case table &&
 					(r.links != "" || (r.key.kind() > statuslog.KindCredential && in.Fields[source.Kind] != "")):
 					return errOnlyChanges
-				case !table && in.Fields[source.SourceCode] == "" && !r.local:
+				case !table && in.Fields[source.SourceCode] == "":
 					r.word = ""
 				}
 
@@ -82,8 +84,9 @@ func (c *Connector) read(ctx context.Context, a *authority, since time.Time, tab
 		return nil, err
 	}
 
-	if p.sawLocal && !c.warnedLocal.Swap(true) {
-		c.cfg.Log.Warn(statement.LocalOnly)
+	if since.IsZero() && out.count > 0 && onlyPrinted { // a read of changes has too few rows to tell
+		out.rows.close()
+		return nil, source.ErrOnlyNumbers
 	}
 
 	if p.sawLowerStay && !c.warnedLower.Swap(true) {

@@ -49,23 +49,23 @@ type row struct {
 	effective, expires trust.Time
 	// word is the source's own code
 	reason, word string
-	// predecessor, successor and corrects, separated by spaces; empty: none
+	// successor and corrects, separated by a space; empty: none
 	links string
 	// when the row got this status, in Unix microseconds
 	at int64
 	// the source does not say when, so at is the time of a read
 	undated bool
 	// the sum of source.Row.Spelling over the licence's rows; 0: unknown. For the kind 0, their number
-	spelling     int64
-	bySubject    bool
-	affirms      bool            // it is about the range that reaches the end of a file
-	byDigest     bool            // and the source gave only that range's digest
-	stated       bool            // it is from a list of changes
-	version      int             // of the 证照标识 in the source's row; 0: none
-	lower, local bool            // a row about another name implies it: it is a lower version, or the local name
-	pins         bool            // a file is linked to it
-	other        []trust.Subject // like subjects: of the licence's other name, or of a file's licence; nil: none
-	flaw         Problem
+	spelling  int64
+	bySubject bool
+	affirms   bool            // it is about the range that reaches the end of a file
+	byDigest  bool            // and the source gave only that range's digest
+	stated    bool            // it is from a list of changes
+	version   int             // of the 证照标识 in the source's row; 0: none
+	lower     bool            // the row about a higher version implies it
+	pins      bool            // a file is linked to it
+	licence   []trust.Subject // like subjects, of a file's licence; nil: none
+	flaw      Problem
 
 	// the table has lost the row; the other fields are the last that it had
 	missing bool
@@ -97,7 +97,6 @@ type parser struct {
 	store *store          // for its notes about files
 	codes map[string]bool // caches registry.GrantsCodes
 
-	sawLocal     bool            // some row had only a local name
 	sawLowerStay bool            // some row had the flaw LowerStay
 	unmapped     map[string]bool // the status words without a meaning; it stops growing above maxUnmapped
 }
@@ -133,8 +132,8 @@ func (p *parser) parse(in *source.Row, name func(*source.Row, *row) error) (r ro
 		}
 	}
 
-	if links := f[source.Predecessor:]; links[0] != "" || links[1] != "" || links[2] != "" {
-		r.links = strings.Join(links, " ")
+	if f[source.Successor] != "" || f[source.Corrects] != "" {
+		r.links = f[source.Successor] + " " + f[source.Corrects]
 	}
 
 	if (r.reason != "" || f[source.SourceCode] != "") &&
@@ -203,6 +202,8 @@ func (p *parser) name(in *source.Row, r *row) error {
 	r.name = cmp.Or(f[source.Identifier], f[source.Handle], f[source.Subject])
 	switch {
 	case err != nil:
+	case identifier.IsLocal(f[source.Identifier]):
+		return statement.ErrLocalNumber
 	case f[source.Identifier] != "" && len(p.keys) == 0:
 		return route.ErrNoSubjectKey
 	case f[source.Identifier] != "" && kind == statuslog.KindCredential:
@@ -249,6 +250,12 @@ func plain(text string) string {
 	}, text)
 }
 
+// isPrintedNumber reports whether a text in the column of identifiers is rather a 证照编号. Even a
+// 证照标识 that breaks the standard has dots between its parts.
+func isPrintedNumber(text string) bool {
+	return text != "" && !strings.HasPrefix(text, identifier.Verbatim) && !strings.Contains(plain(text), ".")
+}
+
 // identify returns the subject of an identifier under the oldest key, or zero. It follows "Several
 // keys" in docs/formats/writers.md.
 func (p *parser) identify(r *row) trust.Subject {
@@ -262,22 +269,14 @@ func (p *parser) identify(r *row) trust.Subject {
 	}
 
 	bare, marked := strings.CutPrefix(r.name, identifier.Verbatim)
-	var local identifier.Name
-	if err != nil {
-		local, _ = identifier.ParseName(identifier.Canonical(r.name))
-	}
-
 	r.version = licence.Version
-	if local.Issuer == p.Authority { // a local name of this authority is not odd
-		marked = true
-		p.sawLocal = p.sawLocal || !r.local
-	}
-
 	switch foreign := err == nil && licence.Issuer != p.Authority; {
-	case foreign && p.listed[licence.Issuer], local.Issuer != p.Authority && p.listed[local.Issuer]:
+	case foreign && p.listed[licence.Issuer]:
 		r.flaw = OtherAuthority
 		return trust.Subject{}
 	case err != nil && identifier.Check(identifier.Verbatim+bare) != nil:
+		return trust.Subject{}
+	case err != nil && isPrintedNumber(r.name): // a revocation under it would reach no credential
 		return trust.Subject{}
 	case !marked && (err != nil || (foreign && licence.Strict())): // a real licence may carry it
 		r.flaw = OddIdentifier
@@ -372,21 +371,21 @@ func (r *row) event(subject trust.Subject, effective trust.Time) (e statuslog.Ev
 		return e, nil
 	}
 
-	parts := strings.SplitN(r.links, " ", 3)
-	for i, link := range []**statuslog.Link{&e.Predecessor, &e.Successor} {
-		province, subject, _ := strings.Cut(parts[i], "/")
-		if parts[i] != "" {
-			*link = &statuslog.Link{Province: trust.Province(province)}
-			err = cmp.Or(err, (*link).Subject.UnmarshalText([]byte(subject)))
+	successor, corrects, _ := strings.Cut(r.links, " ")
+	if successor != "" {
+		province, subject, _ := strings.Cut(successor, "/")
+		e.Successor = &statuslog.Link{Province: trust.Province(province)}
+		if err := e.Successor.Subject.UnmarshalText([]byte(subject)); err != nil {
+			return e, err
 		}
 	}
 
-	position, index, _ := strings.Cut(parts[2], "/")
-	if parts[2] != "" {
+	if corrects != "" {
+		position, index, _ := strings.Cut(corrects, "/")
 		p, errPosition := strconv.ParseUint(position, 10, 53)
 		i, errIndex := strconv.ParseUint(cmp.Or(index, "0"), 10, 12)
 		e.Corrects = &statuslog.EventRef{Position: p, Index: uint32(i)}
-		err = cmp.Or(err, errPosition, errIndex)
+		err = errors.Join(errPosition, errIndex)
 	}
 
 	return e, err

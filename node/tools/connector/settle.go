@@ -53,7 +53,7 @@ func (t *pendingCounts) add(r *row, does effect, problem Problem, a *ChangeBudge
 	before := *t
 	if does.adverse && !a.clearsAdverse(r.since) {
 		t.Adverse++
-		if r.implied() {
+		if r.lower {
 			t.implied++
 		}
 
@@ -67,7 +67,7 @@ func (t *pendingCounts) add(r *row, does effect, problem Problem, a *ChangeBudge
 		declaredCorrect := r.flaw == LowerStay && strings.HasPrefix(r.name, identifier.Verbatim)
 		if r.missing && !r.lower { // its higher version counts
 			t.Missing++
-		} else if !r.missing && r.flaw != 0 && !declaredCorrect && (!r.local || r.flaw == Twice) {
+		} else if !r.missing && r.flaw != 0 && !declaredCorrect {
 			t.Flawed++
 		}
 

@@ -35,8 +35,12 @@ const (
 // crash may leave behind.
 const Temporary = "tmp-"
 
+// stateVersion is the version of the encodings in the database. That of 1.0.0-rc.1 reads as 0.
+const stateVersion = 1
+
 // progress is stored with every change of the database, so a crash leaves both in step.
 type progress struct {
+	Version   int    // see stateVersion
 	Authority string // with its province
 	Salt      string // keeps the codes of two directories apart
 	Cursor    string // after the last page of the authority's batches
@@ -90,11 +94,22 @@ func openStore(dir string) (*store, error) {
 	}
 
 	value, closer, err := db.Get([]byte{tableProgress})
-	if err == nil {
-		err = errors.Join(json.Unmarshal(value, &s.progress), closer.Close())
+	if errors.Is(err, pebble.ErrNotFound) {
+		s.Version = stateVersion
+		return s, nil
+	} else if err != nil {
+		return nil, errors.Join(err, db.Close())
 	}
 
-	if err != nil && !errors.Is(err, pebble.ErrNotFound) {
+	if err := errors.Join(json.Unmarshal(value, &s.progress), closer.Close()); err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
+
+	if s.Version != stateVersion {
+		err := fmt.Errorf(
+			"the state directory %s has version %d, but this release reads version %d; use a new directory, and the next run reads the log and the table again",
+			dir, s.Version, stateVersion,
+		)
 		return nil, errors.Join(err, db.Close())
 	}
 
@@ -153,7 +168,7 @@ type storedEntry struct {
 	Number                       uint64
 	Void                         bool
 	SourceCode                   string
-	Predecessor, Successor       *statuslog.Link
+	Successor                    *statuslog.Link
 	Corrects                     *statuslog.EventRef
 	Licence                      *trust.Subject
 }
@@ -161,17 +176,16 @@ type storedEntry struct {
 func (c *change) putEntry(e *statuslog.Entry) error {
 	k := keyOf(e.Kind, e.Subject)
 	value, err := cbor.Marshal(storedEntry{
-		Status:      e.Status,
-		Effective:   e.Effective,
-		Expires:     e.Expires,
-		Recorded:    e.Recorded,
-		Number:      e.Number,
-		Void:        e.Void,
-		SourceCode:  e.SourceCode,
-		Predecessor: e.Predecessor,
-		Successor:   e.Successor,
-		Corrects:    e.Corrects,
-		Licence:     e.Licence,
+		Status:     e.Status,
+		Effective:  e.Effective,
+		Expires:    e.Expires,
+		Recorded:   e.Recorded,
+		Number:     e.Number,
+		Void:       e.Void,
+		SourceCode: e.SourceCode,
+		Successor:  e.Successor,
+		Corrects:   e.Corrects,
+		Licence:    e.Licence,
 	})
 	c.set(
 		tableLog,
@@ -267,19 +281,10 @@ func (v *view) rows(table byte) func(yield func(*row) bool) {
 type history struct {
 	entries []statuslog.Entry // in log order
 	subject trust.Subject     // for the next event
-	other   statuslog.State   // under the licence's other name, if its row has two
 }
 
 func (v *view) history(r *row) history {
-	h := v.historyOf(r.key.kind(), r.allSubjects()...)
-	if r.other != nil && r.key.kind() == statuslog.KindCredential {
-		other := v.historyOf(statuslog.KindCredential, r.other...)
-		if h.other = other.state(); !h.other.Final { // a correction must name the final event itself
-			h.other.Entry = other.statedBy(h.other.Entry)
-		}
-	}
-
-	return h
+	return v.historyOf(r.key.kind(), r.allSubjects()...)
 }
 
 func (v *view) historyOf(kind statuslog.Kind, subjects ...trust.Subject) history {
@@ -301,16 +306,15 @@ func (v *view) historyOf(kind statuslog.Kind, subjects ...trust.Subject) history
 				Void:     s.Void,
 				Number:   s.Number,
 				Event: statuslog.Event{
-					Kind:        kind,
-					Subject:     subject,
-					Status:      s.Status,
-					Effective:   s.Effective,
-					Expires:     s.Expires,
-					SourceCode:  s.SourceCode,
-					Predecessor: s.Predecessor,
-					Successor:   s.Successor,
-					Corrects:    s.Corrects,
-					Licence:     s.Licence,
+					Kind:       kind,
+					Subject:    subject,
+					Status:     s.Status,
+					Effective:  s.Effective,
+					Expires:    s.Expires,
+					SourceCode: s.SourceCode,
+					Successor:  s.Successor,
+					Corrects:   s.Corrects,
+					Licence:    s.Licence,
 				},
 			})
 		})

@@ -13,7 +13,8 @@ const localPrefix = "LOCAL:"
 
 // A Name is one of the two names of a licence: its identifier, or LOCAL:TYPE:ISSUER:NUMBER. The
 // type and the issuer are part of a local name because numbers repeat among them. The zero value
-// means none. See docs/spec.md.
+// means none. A local name finds a licence in a store, and has no status in the log. See
+// docs/operate/stores.md.
 type Name struct {
 	Type   string
 	Issuer string // empty only in a local name that a requester left open
@@ -26,6 +27,12 @@ func LocalName(kind, issuer, number string) string {
 	return Canonical(
 		localPrefix + strings.TrimSpace(kind) + ":" + strings.TrimSpace(issuer) + ":" + strings.TrimSpace(number),
 	)
+}
+
+// IsLocal reports whether text is written as a local name, well-formed or not. A text after
+// Verbatim is none: it stands in a credential's field for the 证照标识.
+func IsLocal(text string) bool {
+	return len(text) >= len(localPrefix) && strings.EqualFold(text[:len(localPrefix)], localPrefix)
 }
 
 // ParseName parses an identifier or a local name in its Canonical spelling. The error does not

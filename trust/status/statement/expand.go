@@ -12,16 +12,12 @@ import (
 // it implies nothing.
 type Statement struct {
 	statuslog.Event
-	// the identifier or local name of the licence: the event's subject, or what the affirmed file
-	// or the issuance shows
+	// the licence's identifier: the event's subject, or what the affirmed file or the issuance shows
 	Name string
-	// the local name beside an identifier
-	Local string
 	// when that version takes effect; zero: it has
 	Start trust.Time
 
-	// Linked is the licence of a file, or of a code that is named by its handle: the one of its
-	// affirmation, or else its local name.
+	// Linked is the licence that a file's affirmation names.
 	Linked *trust.Subject
 	Own    statuslog.State // of the event's subject, if there is Linked
 }
@@ -37,7 +33,7 @@ type Log interface {
 // ErrTooMany is returned when the statements and their implied events do not fit into one batch.
 var ErrTooMany = trust.Refuse(
 	trust.TooLarge,
-	"with lower versions and other names, the request has more than %d events; send fewer at a time",
+	"with lower versions and linked licences, the request has more than %d events; send fewer at a time",
 	statuslog.MaxEvents,
 )
 
@@ -50,7 +46,7 @@ var ErrTooMany = trust.Refuse(
 //
 // Refusals: ErrTooMany; Contradiction for an affirmation that would lift a status; those of log.
 func Expand(statements []Statement, log Log, now trust.Time) (events []statuslog.Event, warnings []string, _ error) {
-	x := expansion{log: log, now: now, highest: map[string]int{}, corrected: map[trust.Subject]bool{}}
+	x := expansion{log: log, now: now, corrected: map[trust.Subject]bool{}}
 	versions := make([]int, len(statements))
 	lower := 0
 	for i := range statements {
@@ -60,10 +56,6 @@ func Expand(statements []Statement, log Log, now trust.Time) (events []statuslog
 		lower += max(versions[i]-1, 0)
 		if s.Corrects != nil {
 			x.corrected[s.Subject] = true
-		}
-
-		if s.Local != "" && Replaces(s.Status, s.Start, now) {
-			x.highest[s.Local] = max(x.highest[s.Local], versions[i])
 		}
 	}
 
@@ -76,7 +68,7 @@ func Expand(statements []Statement, log Log, now trust.Time) (events []statuslog
 		if s := &statements[i]; s.Name != "" {
 			err = x.named(i, s, versions[i])
 		} else if s.Kind != statuslog.KindAffirmation && s.Linked != nil {
-			err = x.linked(s)
+			err = x.passOn(s)
 		}
 
 		if err != nil {
@@ -95,7 +87,6 @@ func Expand(statements []Statement, log Log, now trust.Time) (events []statuslog
 type expansion struct {
 	log       Log
 	now       trust.Time
-	highest   map[string]int         // the highest version in the request, by local name
 	corrected map[trust.Subject]bool // the request may reverse its final status
 
 	events   []statuslog.Event
@@ -128,8 +119,6 @@ func (x *expansion) add(e statuslog.Event) {
 		(e.Status.Final() || (x.events[i].Status == statuslog.StatusValid && adverse(e.Status))):
 		e.Corrects = x.events[i].Corrects
 		x.events[i] = e
-	case e.Licence != nil && x.events[i].Status == statuslog.StatusValid: // two pins
-		x.events[i].Licence = e.Licence
 	}
 }
 
@@ -146,11 +135,7 @@ func (x *expansion) named(i int, s *Statement, version int) error {
 		x.warn(LowerStay)
 	}
 
-	if changes && adverse(s.Status) && version <= 1 && s.Local == "" {
-		if version == 0 && IsLocal(s.Name) {
-			x.warn(LocalOnly)
-		}
-
+	if changes && adverse(s.Status) && version <= 1 {
 		return nil
 	}
 
@@ -185,11 +170,7 @@ func (x *expansion) named(i int, s *Statement, version int) error {
 		}
 	}
 
-	if s.Local == "" || version < x.highest[s.Local] {
-		return nil
-	}
-
-	return x.local(s, version, own)
+	return nil
 }
 
 // link makes the affirmation with index i name its licence.
@@ -203,123 +184,34 @@ func (x *expansion) link(i int, s *Statement, licence trust.Subject, own statusl
 		if KeepsLinks(before.Status) {
 			return trust.Refuse(trust.Contradiction, "the file belongs to another licence, which is %s", before.Status)
 		}
-
-		if err := x.checkUnbound(before); err != nil {
-			return err
-		}
 	}
 
 	x.events[i].Licence = &licence
-	var local *trust.Subject
-	if s.Local != "" {
-		subject, state, err := x.log.Named(s.Local)
-		if err != nil {
-			return err
-		}
-
-		if own.Licence != nil && *own.Licence != subject {
-			if err := x.checkUnbound(own); err != nil {
-				return err
-			}
-		}
-
-		local = &subject
-		x.pin(subject, state, nil)
-	}
-
-	x.pin(licence, own, local)
-	return nil
-}
-
-// checkUnbound refuses to move a link away from the local name of a licence, if that would lift a
-// status from its files.
-func (x *expansion) checkUnbound(licence statuslog.State) error {
-	if licence.Licence == nil {
-		return nil
-	}
-
-	local, err := x.log.State(*licence.Licence)
-	if err == nil && KeepsLocalLink(local) {
-		return trust.Refuse(trust.Contradiction, "the file belongs to another licence, which is %s", local.Status)
-	}
-
-	return err
-}
-
-func (x *expansion) pin(subject trust.Subject, s statuslog.State, local *trust.Subject) {
-	if e := Pin(subject, s, local); e != nil {
-		x.add(*e)
-	}
-}
-
-// local adds the event for the local name of s. own is the state under its identifier.
-func (x *expansion) local(s *Statement, version int, own statuslog.State) error {
-	subject, state, err := x.log.Named(s.Local)
-	if err != nil {
-		return err
-	}
-
-	e := statuslog.Event{Subject: subject, Status: s.Status, Effective: s.Effective, SourceCode: SourceCode(version)}
-	reaches := false
-	if reaches, e.Corrects = AppliesToLocalName(s.Event, version, own, state); !reaches {
-		return nil
-	}
-
-	changes := s.Kind == statuslog.KindCredential
-	if changes {
-		e.Reason = s.Reason
-		e.Expires = s.Expires
-	}
-
-	switch {
-	case e.Corrects != nil:
-		x.add(e)
-	case staysFinal(own, s.Event) && !s.Status.Final():
-		if changes && state.Final && versionOf(state) == version { // it applies under both names after a correction
-			x.add(e)
-		}
-	case state.Final || !changes:
-		if adverse(state.Status) && !adverse(s.Status) {
-			x.warn(LocalStays)
-		}
-	case e.Status != cmp.Or(state.Status, statuslog.StatusValid) || !e.Expires.IsZero():
-		x.add(e)
-	case adverse(e.Status) && cmp.Or(e.Effective, x.now) > state.Since:
-		// or a valid event between the two times would lift only this name
-		x.add(e)
+	if pin := Pin(licence, own); pin != nil {
+		x.add(*pin)
 	}
 
 	return nil
 }
 
-// linked adds the events for the licence of a file or a code, and for the local name to which that
-// licence is linked. A superseded version has left the name to its successor.
-func (x *expansion) linked(s *Statement) error {
-	licence, err := x.log.State(*s.Linked)
-	if err != nil {
-		return err
-	}
-
-	x.passOn(s, *s.Linked, licence, fromFile)
-	if licence.Licence == nil || licence.Status == statuslog.StatusSuperseded {
-		return nil
-	}
-
-	local, err := x.log.State(*licence.Licence)
-	if err == nil {
-		x.passOn(s, *licence.Licence, local, SourceCode(0)) // a file does not show its version
-	}
-
-	return err
-}
-
-// passOn adds the event that s implies for a name of its licence, which is in the given state. A
+// passOn adds the event that s, a statement about a file, implies for the file's licence. A
 // superseded file was replaced by another, and no longer stands for the licence.
-func (x *expansion) passOn(s *Statement, name trust.Subject, state statuslog.State, source string) {
-	e := statuslog.Event{Subject: name, Status: s.Status, Reason: s.Reason, Effective: s.Effective, SourceCode: source}
+func (x *expansion) passOn(s *Statement) error {
+	state, err := x.log.State(*s.Linked)
+	if err != nil {
+		return err
+	}
+
+	e := statuslog.Event{
+		Subject:    *s.Linked,
+		Status:     s.Status,
+		Reason:     s.Reason,
+		Effective:  s.Effective,
+		SourceCode: fromFile,
+	}
 
 	// A file lifts only the status that it has passed on.
-	passedOn := adverse(state.Status) && state.Entry.SourceCode == source && state.Status == s.Own.Status
+	passedOn := adverse(state.Status) && state.Entry.SourceCode == fromFile && state.Status == s.Own.Status
 	switch {
 	case s.Status == statuslog.StatusSuperseded:
 	case passedOn && s.Corrects != nil && *s.Corrects == s.Own.Entry.Ref:
@@ -336,4 +228,6 @@ func (x *expansion) passOn(s *Statement, name trust.Subject, state statuslog.Sta
 	case adverse(state.Status):
 		x.warn(LinkedStays)
 	}
+
+	return nil
 }

@@ -34,16 +34,13 @@ type State struct {
 	// subject is valid or has no status. At applies it.
 	VoidEnd *Entry
 	// Successor is named by the last 转出 or re-issue, and is cleared when the subject becomes
-	// valid again. A transfer is pending until the other province names this subject. Until then
-	// the old credential is neither valid nor invalid.
+	// valid again.
 	Successor *Link
-	// Predecessor is taken from the latest effective event that names one.
-	Predecessor *Link
-	// Licence is taken from the last event that names one. A later one without a licence does not
-	// undo the link.
+	// Licence is taken from the last affirmation that names one. A later one without a licence
+	// does not undo the link.
 	Licence *trust.Subject
 	// VoidLink is the first void entry that names another licence, and that no later link has
-	// replaced. It leaves files in doubt, but does not change Status.
+	// replaced. It leaves the file in doubt, but does not change Status.
 	VoidLink *Entry
 }
 
@@ -59,7 +56,7 @@ type State struct {
 // entry that the valid event does not settle. Fold does not judge whether an end has passed;
 // State.At does.
 func Fold(entries []Entry, at trust.Time) State {
-	var standing, final, theft, expiring, descending, linking *Entry
+	var standing, final, theft, expiring, linking *Entry
 	var successor *Link
 	var several bool
 	withdrawn := corrected(entries, at)
@@ -71,10 +68,6 @@ func Fold(entries []Entry, at trust.Time) State {
 
 		if e.statesEnd() && (expiring == nil || e.Effective >= expiring.Effective) {
 			expiring = e
-		}
-
-		if e.Predecessor != nil && (descending == nil || e.Effective >= descending.Effective) {
-			descending = e
 		}
 
 		if e.Licence != nil {
@@ -126,10 +119,6 @@ func Fold(entries []Entry, at trust.Time) State {
 		state.Expires = expiring.Expires
 	}
 
-	if descending != nil {
-		state.Predecessor = descending.Predecessor
-	}
-
 	decided := standing
 	if final != nil {
 		decided = final
@@ -177,7 +166,7 @@ func (s State) At(at trust.Time) State {
 	return s
 }
 
-// Doubt returns the void entry that leaves the subject or its files in doubt, now or after its end.
+// Doubt returns the void entry that leaves the subject in doubt, now or after its end.
 // It returns nil if there is none.
 func (s State) Doubt() *Entry {
 	switch s.Status {
@@ -196,7 +185,7 @@ func voidLink(entries []Entry, linking, standing *Entry) *Entry {
 	for i := range entries {
 		switch e := &entries[i]; {
 		case !e.Void || e.Licence == nil:
-		case standing == nil && e.Kind == KindAffirmation: // a file that is not affirmed is not valid anyway
+		case standing == nil: // a file that is not affirmed is not valid anyway
 		case linking == nil || (!linking.hasLinkOf(e) && !linking.follows(e)):
 			return e
 		}

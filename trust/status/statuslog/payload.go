@@ -26,17 +26,16 @@ type batchMap struct {
 }
 
 type eventMap struct {
-	Kind        uint8     `cbor:"1,keyasint"`
-	Subject     []byte    `cbor:"2,keyasint"`
-	Status      uint8     `cbor:"3,keyasint"`
-	Effective   int64     `cbor:"4,keyasint"`
-	Expires     int64     `cbor:"5,keyasint,omitempty"`
-	Reason      string    `cbor:"6,keyasint,omitempty"`
-	SourceCode  string    `cbor:"7,keyasint,omitempty"`
-	Predecessor *linkPair `cbor:"8,keyasint,omitempty"`
-	Successor   *linkPair `cbor:"9,keyasint,omitempty"`
-	Corrects    *refPair  `cbor:"10,keyasint,omitempty"`
-	Licence     []byte    `cbor:"11,keyasint,omitempty"`
+	Kind       uint8     `cbor:"1,keyasint"`
+	Subject    []byte    `cbor:"2,keyasint"`
+	Status     uint8     `cbor:"3,keyasint"`
+	Effective  int64     `cbor:"4,keyasint"`
+	Expires    int64     `cbor:"5,keyasint,omitempty"`
+	Reason     string    `cbor:"6,keyasint,omitempty"`
+	SourceCode string    `cbor:"7,keyasint,omitempty"`
+	Successor  *linkPair `cbor:"9,keyasint,omitempty"`
+	Corrects   *refPair  `cbor:"10,keyasint,omitempty"`
+	Licence    []byte    `cbor:"11,keyasint,omitempty"`
 }
 
 type linkPair struct {
@@ -114,15 +113,14 @@ func encodeBatch(b *Batch) []byte {
 	for i := range b.Events {
 		e := &b.Events[i]
 		m.Events[i] = eventMap{
-			Kind:        uint8(e.Kind),
-			Subject:     e.Subject[:],
-			Status:      uint8(e.Status),
-			Effective:   int64(e.Effective),
-			Expires:     int64(e.Expires),
-			Reason:      e.Reason,
-			SourceCode:  e.SourceCode,
-			Predecessor: pairOf(e.Predecessor),
-			Successor:   pairOf(e.Successor),
+			Kind:       uint8(e.Kind),
+			Subject:    e.Subject[:],
+			Status:     uint8(e.Status),
+			Effective:  int64(e.Effective),
+			Expires:    int64(e.Expires),
+			Reason:     e.Reason,
+			SourceCode: e.SourceCode,
+			Successor:  pairOf(e.Successor),
 		}
 		if e.Licence != nil {
 			m.Events[i].Licence = e.Licence[:]
@@ -192,10 +190,6 @@ func (m *eventMap) into(e *Event, i int) error {
 	}
 
 	var err error
-	if e.Predecessor, err = m.Predecessor.link(i); err != nil {
-		return err
-	}
-
 	e.Successor, err = m.Successor.link(i)
 	return err
 }

@@ -146,8 +146,7 @@ func (e *Event) check(home trust.Province, i int) error {
 		return e.checkCRL(i)
 	}
 
-	if (e.Kind == KindIssuance || e.Kind == KindAffirmation) &&
-		(e.Status != StatusValid || e.Predecessor != nil || e.Corrects != nil) {
+	if (e.Kind == KindIssuance || e.Kind == KindAffirmation) && (e.Status != StatusValid || e.Corrects != nil) {
 		return trust.Refuse(trust.Malformed, "event %d of kind %s, want status valid and no link or correction",
 			i, e.Kind)
 	}
@@ -156,11 +155,10 @@ func (e *Event) check(home trust.Province, i int) error {
 		return trust.Refuse(trust.Malformed, "event %d of kind file has expires, which belongs in the affirmation", i)
 	}
 
-	if e.Licence != nil &&
-		((e.Kind != KindAffirmation && e.Kind != KindCredential) || e.Status != StatusValid || e.Licence.IsZero()) {
+	if e.Licence != nil && (e.Kind != KindAffirmation || e.Licence.IsZero()) {
 		return trust.Refuse(
 			trust.Malformed,
-			"event %d of kind %s names a licence, want an affirmation or a valid credential, and a subject other than zero",
+			"event %d of kind %s names a licence, want an affirmation, and a subject other than zero",
 			i,
 			e.Kind,
 		)
@@ -169,20 +167,16 @@ func (e *Event) check(home trust.Province, i int) error {
 	return e.checkLinks(home, i)
 }
 
-// checkLinks validates predecessor, successor and correction.
+// checkLinks validates successor and correction.
 func (e *Event) checkLinks(home trust.Province, i int) error {
-	if e.Predecessor != nil && e.Status != StatusValid {
-		return trust.Refuse(trust.Malformed, "event %d has a predecessor and status %s, want status valid", i, e.Status)
-	}
 
 	if e.Successor != nil && e.Status != StatusTransferred && e.Status != StatusSuperseded {
 		return trust.Refuse(trust.Malformed, "event %d has a successor and status %s, want transferred or superseded",
 			i, e.Status)
 	}
 
-	for _, link := range []*Link{e.Predecessor, e.Successor} {
+	if link := e.Successor; link != nil {
 		switch {
-		case link == nil:
 		case !link.Province.Valid():
 			return trust.Refuse(trust.Malformed, "link of event %d: %.20q is not a province code",
 				i, string(link.Province))
@@ -208,7 +202,7 @@ func (e *Event) checkCRL(i int) error {
 		return trust.Refuse(trust.Malformed, "event %d of kind crl has status %s, want valid", i, e.Status)
 	case e.Expires.IsZero():
 		return trust.Refuse(trust.Malformed, "event %d of kind crl has no expires, want the CRL's next update", i)
-	case e.Predecessor != nil || e.Successor != nil || e.Corrects != nil:
+	case e.Successor != nil || e.Corrects != nil:
 		return trust.Refuse(trust.Malformed, "event %d of kind crl has a link or a correction", i)
 	}
 

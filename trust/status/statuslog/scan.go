@@ -96,7 +96,7 @@ func (c *cursor) extensions() trust.Extensions {
 
 // event reads into the zero event e. Texts that equal those of previous share their memory.
 func (c *cursor) event(e, previous *Event) {
-	fields := c.argument(majorMap, 11)
+	fields := c.argument(majorMap, 10)
 	c.require(fields >= 4)
 	e.Kind = Kind(c.expect(1).argument(majorUnsigned, math.MaxUint8))
 	e.Subject = c.expect(2).hash()
@@ -114,8 +114,6 @@ func (c *cursor) event(e, previous *Event) {
 			e.Reason = c.text(previous.Reason)
 		case 7:
 			e.SourceCode = c.text(previous.SourceCode)
-		case 8:
-			e.Predecessor = c.link()
 		case 9:
 			e.Successor = c.link()
 		case 10:
@@ -123,6 +121,8 @@ func (c *cursor) event(e, previous *Event) {
 			e.Corrects = &EventRef{Position: c.number(), Index: uint32(c.argument(majorUnsigned, math.MaxUint32))}
 		case 11:
 			e.Licence = new(trust.Subject(c.hash()))
+		default:
+			c.require(false) // no field has the key 8
 		}
 	}
 }

@@ -212,8 +212,7 @@ func (s Status) Chinese() string {
 	return fmt.Sprintf("状态 %d", uint8(s))
 }
 
-// Final reports whether only a correction reverses s. 转出 is not final: it may be cancelled until
-// the other province names the old credential.
+// Final reports whether only a correction reverses s. 转出 is not final: a transfer may be called off.
 func (s Status) Final() bool {
 	switch s {
 	case StatusRescinded, StatusCancelled, StatusLapsed, StatusRevoked, StatusSuperseded:

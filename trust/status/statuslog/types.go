@@ -21,7 +21,7 @@ const PayloadType = "application/vnd.hutong.status-batch+cbor"
 // Algorithm is the private COSE algorithm number of SM2-with-SM3 with a raw 64-byte r‖s.
 const Algorithm = -70001
 
-// A Link names a subject in a province: the other end of a transfer or of a re-issue.
+// A Link names a subject in a province: the successor after a transfer or a re-issue.
 type Link struct {
 	Province trust.Province `json:"province"`
 	Subject  trust.Subject  `json:"subject"`
@@ -40,20 +40,18 @@ func (r EventRef) Before(other EventRef) bool {
 
 // An Event is one change of status that an authority states.
 type Event struct {
-	Kind        Kind
-	Subject     trust.Subject
-	Status      Status
-	Reason      string     // for people; no personal data; at most MaxReasonBytes
-	SourceCode  string     // the source's own status code, verbatim; no personal data; at most MaxSourceCodeBytes
-	Effective   trust.Time // may be in the past, and at most skew in the future
-	Expires     trust.Time // of the credential; zero: 长期 or not known. Of a CRL: its next update
-	Predecessor *Link      // the origin of a 转入, or the credential that a re-issue replaces
-	Successor   *Link      // of a 转出 or a re-issue
-	Corrects    *EventRef  // the event that this one reverses, usually a final one
+	Kind       Kind
+	Subject    trust.Subject
+	Status     Status
+	Reason     string     // for people; no personal data; at most MaxReasonBytes
+	SourceCode string     // the source's own status code, verbatim; no personal data; at most MaxSourceCodeBytes
+	Effective  trust.Time // may be in the past, and at most skew in the future
+	Expires    trust.Time // of the credential; zero: 长期 or not known. Of a CRL: its next update
+	Successor  *Link      // of a 转出 or a re-issue
+	Corrects   *EventRef  // the event that this one reverses, usually a final one
 
-	// Licence links the subject to a name of its licence, or is nil. In an affirmation it is the
-	// licence that the file shows. In a valid event about a 证照标识 it is that licence's local
-	// name. The file has the status under both.
+	// Licence is the licence that an affirmed file shows, or nil. The file has that licence's status
+	// too. Only an affirmation has one.
 	Licence *trust.Subject
 }
 

@@ -42,7 +42,7 @@ Give only credentials from the authority's own records: the command does not ver
 	id := c.Flags().String(
 		"identifier",
 		"",
-		"the 证照标识 or local name of the licence that the file shows, so that both share one status",
+		"the 证照标识 of the licence that the file shows, so that both share one status",
 	)
 	return withSender(c, func(s *sender, files []string) error {
 		var events []statuslog.Event

@@ -1,7 +1,6 @@
 package issuer
 
 import (
-	"cmp"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -16,7 +15,6 @@ import (
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
-	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -25,8 +23,7 @@ type credentialFlags struct {
 	handle, identifier string
 	text               string // the credential itself; set by read
 
-	number string     // the local number; resolve takes the one that text shows, unless it is set
-	start  trust.Time // of the licence that text shows; set by resolve
+	start trust.Time // of the licence that text shows; set by resolve
 }
 
 // addCredentialFlags makes c require exactly one of an argument, its flags and others, which must
@@ -70,6 +67,7 @@ func (f *credentialFlags) read(c *cobra.Command, args []string) (err error) {
 		return errors.New("the argument is both an identifier and the name of a file; put --identifier or ./ before it")
 	case !isFile &&
 		(unparsed == nil ||
+			identifier.IsLocal(args[0]) ||
 			strings.HasPrefix(name, identifier.Root+".") ||
 			strings.HasPrefix(args[0], identifier.Verbatim)):
 		f.identifier = args[0]
@@ -96,7 +94,6 @@ func (f *credentialFlags) resolve(owner *authority.Authority) (trust.Province, e
 	case read.Identifier != "": // it reaches every form, even if the handle does not belong to it
 		f.identifier = identifier.Verbatim + read.Identifier
 		f.start = read.NotBefore
-		f.number = cmp.Or(f.number, statement.LocalNumber(read.Identifier, read.Authority, read.Face))
 	case len(read.Handle) == statuslog.HandleSize:
 		f.handle = hex.EncodeToString(read.Handle)
 	default:

@@ -1,7 +1,6 @@
 package issuer
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -121,7 +120,7 @@ func (s *sender) changeFile(c *cobra.Command, f *fileFlags, data string, e statu
 		)
 	}
 
-	statements, err := statementsAbout(ranges, e, s.shownLicence(c.Context(), data))
+	statements, err := statementsAbout(ranges, e)
 	if err != nil {
 		return err
 	}
@@ -157,15 +156,10 @@ func (s *sender) changeFile(c *cobra.Command, f *fileFlags, data string, e statu
 }
 
 // statementsAbout returns e for each range that it would change. A correction names the batch, and
-// reaches each range's event in it. shown is the licence of ranges that no affirmation links to
-// one, or nil.
-func statementsAbout(
-	ranges []signedRange,
-	e statuslog.Event,
-	shown *trust.Subject,
-) (all []statement.Statement, _ error) {
+// reaches each range's event in it.
+func statementsAbout(ranges []signedRange, e statuslog.Event) (all []statement.Statement, _ error) {
 	for _, r := range ranges {
-		own := statement.Statement{Event: e, Own: stateOf(r.Statuses), Linked: cmp.Or(r.licence(), shown)}
+		own := statement.Statement{Event: e, Own: stateOf(r.Statuses), Linked: r.licence()}
 		own.Kind = statuslog.KindFile
 		own.Subject = r.Subject
 		own.Corrects = nil

@@ -3,40 +3,29 @@ package issuer
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/fields"
-	"github.com/hutong-project/hutong/trust/credential/formats"
-	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-func localNumberFlag(c *cobra.Command, number *string) {
-	c.Flags().StringVar(
-		number,
-		"local-number",
-		"",
-		"beside a 证照标识: the province's own number of the licence, which gets the same status",
-	)
-}
-
-// statementOf returns e as a statement about the licence with an identifier and a local number.
-// Either may be empty.
-func (s *sender) statementOf(e statuslog.Event, id, number string) (out statement.Statement, err error) {
-	out = (statement.Statement{Event: e, Name: id})
-	if number != "" {
-		out.Local, err = statement.LocalName(id, s.authority.Authority, number)
+// explainFlag says what to give instead of a local number, and returns any other error unchanged.
+func explainFlag(_ *cobra.Command, err error) error {
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok && unknown.GetSpecifiedName() == "local-number" {
+		return cli.Usage(statement.ErrLocalNumber, trust.Malformed)
 	}
 
-	return out, cli.Usage(err, trust.Malformed)
+	return err
 }
 
 // expand returns the events of statements, and after them the implied ones. It prints the warnings.
@@ -48,35 +37,10 @@ func (s *sender) expand(ctx context.Context, statements ...statement.Statement) 
 	}
 
 	if implied := len(events) - len(statements); implied > 0 && statements[0].Kind != statuslog.KindIssuance {
-		s.notices.Printf("further events for the licence's other names and lower versions: %d\n", implied)
+		s.notices.Printf("further events for lower versions and linked licences: %d\n", implied)
 	}
 
 	return events, err
-}
-
-// shownLicence returns the subject of the local name that a credential without an identifier shows,
-// or nil. text may be empty. A failure is only a warning: a province without a subject key must
-// still be able to revoke by the handle.
-func (s *sender) shownLicence(ctx context.Context, text string) *trust.Subject {
-	c, err := formats.Read(text, nil)
-	if err != nil || c.Identifier != "" {
-		return nil
-	}
-
-	number, _ := credential.ValueIn(c.Face, fields.Number)
-	name := identifier.LocalName(c.Type, s.authority.Authority, number)
-	if identifier.Check(name) != nil {
-		return nil
-	}
-
-	subject, err := s.Subject(ctx, name)
-	if err != nil {
-		s.notices.Printf("WARNING: the status does not reach the local number that the credential shows: %v\n", err)
-		return nil
-	}
-
-	s.notices.Printf("WARNING: %s\n", phrase.Word(statement.LocalOnly))
-	return &subject
 }
 
 // nodeStates implements statement.Log for one command.
@@ -124,7 +88,6 @@ func (n nodeStates) State(subject trust.Subject) (statuslog.State, error) {
 		to.Expires = e.Expires
 		to.SourceCode = e.SourceCode
 		to.Corrects = (*statuslog.EventRef)(e.Corrects)
-		to.Licence = e.Licence
 	}
 
 	return statuslog.Fold(entries, math.MaxInt64), nil
@@ -154,11 +117,7 @@ func (s *sender) supersede(ctx context.Context, issuance statuslog.Event, id str
 		return nil
 	}
 
-	issued, err := s.statementOf(issuance, id, statement.LocalNumber(id, s.authority.Authority, face))
-	if err != nil {
-		return err
-	}
-
+	issued := statement.Statement{Event: issuance, Name: id}
 	from, _ := credential.ValueIn(face, fields.From)
 	if issued.Start, _ = fields.Start(from, trust.China); issued.Start > cli.Now() {
 		s.notices.Printf(

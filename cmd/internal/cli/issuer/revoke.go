@@ -16,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -26,7 +27,7 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 	c := cli.Command(verb+" (FILE | CODE | IDENTIFIER)", nil, short)
 	file := addFileFlags(c, status != statuslog.StatusValid)
 	which := addCredentialFlags(c, "digest")
-	localNumberFlag(c, &which.number)
+	c.SetFlagErrorFunc(explainFlag)
 	c.Flags().StringVar(&e.Reason, "reason", "", "the reason, without personal data")
 	c.Flags().StringVar(&e.SourceCode, "source-code", "", "the status code of the authority's own system, verbatim")
 	cli.TimeFlag(c, &e.Effective, "effective", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
@@ -60,10 +61,6 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 		}
 
 		if len(file.digests) > 0 || isBareFile(which.text) {
-			if which.number != "" {
-				return errors.New("--local-number needs --identifier")
-			}
-
 			if *wait && s.operator {
 				return errors.New("for a file without an identifier, --wait-replicated needs the authority's own key")
 			}
@@ -79,19 +76,7 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 			return err
 		}
 
-		stated, err := s.statementOf(e, which.identifier, which.number)
-		if err != nil {
-			return err
-		}
-
-		stated.Start = which.start
-		if shown := s.shownLicence(c.Context(), which.text); shown != nil && *shown != e.Subject {
-			stated.Linked = shown
-			if stated.Own, err = (nodeStates{ctx: c.Context(), sender: s}).State(e.Subject); err != nil {
-				return err
-			}
-		}
-
+		stated := statement.Statement{Event: e, Name: which.identifier, Start: which.start}
 		events, err := s.expand(c.Context(), stated)
 		if err != nil {
 			return err

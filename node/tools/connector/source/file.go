@@ -45,7 +45,7 @@ func (f File) Read(ctx context.Context, _ time.Time, each func(*Row) error) (Res
 		return Result{}, err
 	}
 
-	var parse func(text []byte, row *Row) // set by the first line
+	var parse func(text []byte, row *Row) error // set by the first line
 	var row Row
 	err = eachLine(f.whole(), func(line int, text []byte) (err error) {
 		decoded, readable := guesser.Encoding().Decode(text)
@@ -66,7 +66,10 @@ func (f File) Read(ctx context.Context, _ time.Time, each func(*Row) error) (Res
 		}
 
 		row = Row{Line: line, Total: total}
-		parse(text, &row)
+		if err := parse(text, &row); err != nil {
+			return err
+		}
+
 		row.Malformed = row.Malformed || !readable
 		if err := ctx.Err(); err != nil {
 			return err
@@ -105,7 +108,7 @@ func eachLine(r io.Reader, each func(line int, text []byte) error) error {
 }
 
 // csvParser returns the parser of the lines under a header line.
-func csvParser(header []byte) (func([]byte, *Row), error) {
+func csvParser(header []byte) (func([]byte, *Row) error, error) {
 	buffer := bufio.NewReader(nil) // csv.NewReader would allocate one for each line
 	split := func(text []byte) ([]string, error) {
 		buffer.Reset(bytes.NewReader(text))
@@ -114,22 +117,28 @@ func csvParser(header []byte) (func([]byte, *Row), error) {
 
 	fields, _ := split(header) // without fields, readHeader fails
 	order, err := readHeader(fields, false)
-	return func(text []byte, row *Row) {
+	return func(text []byte, row *Row) error {
 		fields, err := split(text)
 		row.Dated = slices.Contains(order, Changed)
 		row.Malformed = err != nil || len(fields) != len(order)
 		for i := range min(len(fields), len(order)) {
 			row.Fields[order[i]] = strings.TrimSpace(fields[i])
 		}
+
+		return nil
 	}, err
 }
 
-func parseJSON(text []byte, row *Row) {
+func parseJSON(text []byte, row *Row) error {
 	members, err := strictjson.ReadFlat(text, nil)
 	row.Malformed = err != nil
 	for _, m := range members {
 		c, known := columnOf(m.Name)
 		if !known || row.Fields[c] != "" {
+			if err := refuseColumn(m.Name); err != nil {
+				return err
+			}
+
 			row.Malformed = true
 			continue
 		}
@@ -138,7 +147,7 @@ func parseJSON(text []byte, row *Row) {
 		switch v := m.Value; {
 		case v.Kind == strictjson.Object && c == Corrects:
 			row.Fields[c] = member(v, "position") + "/" + member(v, "index")
-		case v.Kind == strictjson.Object && (c == Predecessor || c == Successor):
+		case v.Kind == strictjson.Object && c == Successor:
 			row.Fields[c] = member(v, "province") + "/" + member(v, "subject")
 		case v.Kind == strictjson.Object || v.Kind == strictjson.Array:
 			row.Malformed = true
@@ -146,6 +155,8 @@ func parseJSON(text []byte, row *Row) {
 			row.Fields[c] = strings.TrimSpace(v.Text)
 		}
 	}
+
+	return nil
 }
 
 func member(object strictjson.Value, name string) string {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/trust/credential/fields"
+	"github.com/hutong-project/hutong/trust/status/statement"
 )
 
 // A Column is one meaning that a column of a source can have.
@@ -26,10 +27,9 @@ const (
 	Identifier Column = iota
 	Handle
 	Subject
-	Path        // of a sealed file
-	Digest      // of its signed ranges
-	Content     // its bytes, which may be encoded
-	LocalNumber // beside an identifier
+	Path    // of a sealed file
+	Digest  // of its signed ranges
+	Content // its bytes, which may be encoded
 	Status
 	Effective
 	Expires
@@ -37,7 +37,6 @@ const (
 	SourceCode
 	Changed
 	Kind
-	Predecessor
 	Successor
 	Corrects
 	columns
@@ -51,7 +50,6 @@ var names = [columns][]string{
 	{"file", "文件"},
 	{"digest", "文件摘要"},
 	{"content", "文件内容"},
-	{"localNumber", "本省证照号码"},
 	{"status", "状态", "证照状态"},
 	{"effective", "生效时间", "生效日期"},
 	{"expires", fields.Until.Chinese()},
@@ -59,7 +57,6 @@ var names = [columns][]string{
 	{"sourceCode", "源状态码"},
 	{"changed", "更新时间", "修改时间"},
 	{"kind", "类别"},
-	{"predecessor"},
 	{"successor"},
 	{"corrects"},
 }
@@ -105,6 +102,25 @@ func columnOf(name string) (Column, bool) {
 	return Column(i), true
 }
 
+// ErrOnlyNumbers is returned for a source that names its licences only by their printed numbers.
+var ErrOnlyNumbers = errors.New(
+	"the table has only printed numbers, which have no status in the log; add each licence's 证照标识 or its file. If the credentials carry the number as their 证照标识, put verbatim: before it",
+)
+
+// refuseColumn says what to give instead of a column that authorities' tables have and events lack.
+// It returns nil for any other name.
+func refuseColumn(name string) error {
+	name = strings.TrimSpace(name)
+	switch {
+	case strings.EqualFold(name, "localNumber"), name == "本省证照号码", fields.Of(name) == fields.Number:
+		return fmt.Errorf("column %s: %w", name, statement.ErrLocalNumber)
+	case strings.EqualFold(name, "predecessor"):
+		return statement.ErrPredecessor
+	}
+
+	return nil
+}
+
 // knownNames lists the columns that every source may have. It has no punctuation of prose, or a
 // translation would change the names.
 func knownNames() string {
@@ -126,6 +142,10 @@ func readHeader(header []string, certain bool) (order []Column, _ error) {
 	})
 
 	for i, name := range header {
+		if err := refuseColumn(name); err != nil {
+			return nil, err
+		}
+
 		c, known := columnOf(name)
 		if !known && certain {
 			return nil, fmt.Errorf(
