@@ -156,7 +156,7 @@ func (w *world) correction() bool {
 	}
 
 	d := w.draftEvent(func(l *licence) bool {
-		return l.shows == nil && !l.byNumber && slices.ContainsFunc(l.events, final)
+		return l.shows == nil && slices.ContainsFunc(l.events, final)
 	})
 	if d == nil {
 		return false

@@ -53,7 +53,6 @@ func (t *table) Read(_ context.Context, _ time.Time, each func(*rows.Row) error)
 			r.Fields[rows.Handle] = l.handleText()
 		}
 
-		r.Fields[rows.LocalNumber] = l.localNumber
 		if l.file != nil {
 			r.Fields[rows.Content] = string(l.file.forms[0].data)
 		}
@@ -84,7 +83,6 @@ func (l *licence) fitsTable() bool {
 		l.home().list().ApprovalAbove == 0 &&
 		len(running(l.home().nodes)) > 0 &&
 		l.shows == nil &&
-		!l.byNumber &&
 		l.forms[0].format != pdfTwoKeys
 }
 
@@ -300,7 +298,7 @@ func (t tap) RoundTrip(r *http.Request) (*http.Response, error) {
 			return !l.truth.Forged && slices.Contains(l.subjects(l.home().subjectKeys), *e.Subject)
 		})
 		if len(named) == 0 || *e.Effective == statuslog.FirstEffective {
-			continue // the copy for a local name, which the endpoints check, or the event that only fixes a subject
+			continue // a licence outside the table, or the event that only fixes a subject
 		}
 
 		l := named[0]
@@ -397,15 +395,11 @@ func askOwnBatches(v *visit) {
 		}), now())
 	}
 
-	subjects := v.subjects(v.licence.home().subjectKeys)
+	subjects := v.licence.subjects(v.licence.home().subjectKeys)
 	status := ""
 	states := []statuslog.State{fold(false, subjects...)}
 	if linked := fold(true, subjects...).Licence; linked != nil {
-		licence := fold(false, *linked)
-		states = append(states, licence)
-		if licence.Licence != nil { // its local name
-			states = append(states, fold(false, *licence.Licence))
-		}
+		states = append(states, fold(false, *linked))
 	}
 
 	for _, s := range where(states, func(s statuslog.State) bool { return s.Status != 0 }) {

@@ -101,26 +101,22 @@ func askFeed(v *visit) {
 		kind = "file"
 	}
 
-	var linked, local feedChange
+	var linked feedChange
 	linkInDoubt := false
-	for _, s := range v.subjects(reader.keys) {
+	for _, s := range v.licence.subjects(reader.keys) {
 		affirmed := reader.rows[feedRow{l.authority().Code, "affirmation", s}]
 		if affirmed.Licence != nil {
 			linked = reader.rows[feedRow{l.authority().Code, "credential", *affirmed.Licence}]
 		}
 
-		linkInDoubt = linkInDoubt || affirmed.LinkInDoubt || linked.LinkInDoubt
-		if linked.Licence != nil {
-			local = reader.rows[feedRow{l.authority().Code, "credential", *linked.Licence}]
-		}
-
+		linkInDoubt = linkInDoubt || affirmed.LinkInDoubt
 		if c, ok := reader.rows[feedRow{l.authority().Code, kind, s}]; ok && c.Position >= last.Position {
 			last = c
 		}
 	}
 
 	v.detail += page.Standing
-	status := gravest(last.status(), gravest(linked.status(), local.status()))
+	status := gravest(last.status(), linked.status())
 	if linkInDoubt {
 		status = gravest(status, "in-doubt")
 	}
@@ -147,7 +143,6 @@ func askPack(v *visit) {
 
 	// A phone has no subject keys, and a pack does not say what has happened to a certificate.
 	v.excused = v.Scope >= model.Sealed ||
-		v.licence.localNumber != "" ||
 		slices.ContainsFunc(v.truth.Facts(), func(f *model.Fact) bool {
 			return (f.About == v.licence.anchor.id || f.About == v.licence.truth.Key) &&
 				f.Kind.Record() == model.StatusLog

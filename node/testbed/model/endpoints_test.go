@@ -265,7 +265,6 @@ func (v *visit) cases() (names []string) {
 		"an old version":              l.higher != nil,
 		"a new version":               l.lower != nil,
 		"a file that shows a licence": l.shows != nil,
-		"revoked by its number alone": l.byNumber,
 		"an end that has passed":      end != 0 && end < int64(now()),
 		"a renewal":                   renewed,
 		"a shared certificate":        l.anchor.twin != nil,
@@ -304,7 +303,7 @@ func (v *visit) choose(forms []form) form {
 	v.form = f.format
 	v.detail = f.format
 	switch f.format {
-	case qrcode.FormatHT1, numberOnly:
+	case qrcode.FormatHT1:
 	case extendedPDF, pdfStranger:
 		v.Scope = model.Extended
 	default:
@@ -541,12 +540,12 @@ func (l *licence) name(byIdentifier bool) object {
 func askStatus(v *visit) {
 	l := v.licence
 	q := request{route: fmt.Sprintf("%s?province=%s&handle=%s", v.route, l.home().Code, l.handleText())}
-	if !l.hasCodes() || v.underNumber() {
+	if !l.hasCodes() {
 		v.route = "POST /v1/credentials/status"
 	}
 
 	if strings.HasPrefix(v.route, "POST") {
-		body := v.name(v.turn%3 != 0)
+		body := v.licence.name(v.turn%3 != 0)
 		body["province"] = l.home().Code
 		q = request{token: v.node.home.operatorToken, body: body}
 	}
@@ -579,7 +578,7 @@ func askHistory(v *visit) {
 			InForce, Void bool
 		}
 	}
-	if !v.send(request{token: v.licence.authority().Token, body: v.name(v.turn%2 == 0)}, &h).ok() {
+	if !v.send(request{token: v.licence.authority().Token, body: v.licence.name(v.turn%2 == 0)}, &h).ok() {
 		return
 	}
 

@@ -114,9 +114,6 @@ func (w *world) speakOfPDF(by *authority, l *licence, kind model.Kind, status st
 	if kind == model.Affirmation && l.shows != nil {
 		name["identifier"] = l.shows.identifier
 		f.Links = true
-		if l.shows.localNumber != "" {
-			name["localNumber"] = l.shows.localNumber
-		}
 	}
 
 	w.submit(&draft{by: by, name: name, fact: f})

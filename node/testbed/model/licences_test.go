@@ -31,12 +31,10 @@ type licence struct {
 	identifier     string           // empty if it has no OFD form
 	handle         trusttest.Handle // zero if it has no codes
 	signed         trust.Digest     // of the signed range; zero unless it is a PDF, which has no other form
-	localNumber    string           // may be empty
 	forms          []form
 
 	lower, higher *licence // the adjacent versions; may be nil
 	file, shows   *licence // a PDF that shows this licence, or the reverse; may be nil
-	byNumber      bool     // a status was stated under the local number alone
 	tabled        bool     // a connector's table has had it
 
 	events []loggedEvent
@@ -58,7 +56,7 @@ func (l *licence) authority() *authority { return l.anchor.authority }
 func (l *licence) handleText() string    { return hex.EncodeToString(l.handle[:]) }
 
 func (f form) isText() bool {
-	return f.format == qrcode.FormatHT1 || f.format == numberOnly || f.format == printout
+	return f.format == qrcode.FormatHT1 || f.format == printout
 }
 
 // codes returns the forms that are text.
@@ -130,10 +128,6 @@ func (l *licence) sign() {
 		l.forms = []form{{qrcode.FormatHT1, l.code(l.handle)}}
 	}
 
-	if l.localNumber != "" {
-		l.forms = append(l.forms, l.codeWithNumberOnly())
-	}
-
 	if l.identifier != "" {
 		l.forms = append(l.forms, form{ofd.Format, must(l.sealed().Zip())})
 		l.forms = slices.Insert(l.forms, len(l.forms)-1, l.copies()...)
@@ -158,9 +152,6 @@ func (l *licence) copies() []form {
 func (l *licence) code(handle trusttest.Handle) []byte {
 	a := l.anchor
 	face := []credential.Claim{{Name: "姓名", Value: l.holder}}
-	if l.localNumber != "" {
-		face = append(face, credential.Claim{Name: "证照编号", Value: l.localNumber})
-	}
 
 	return []byte(must(qrcode.Encode(qrcode.Claims{
 		Province:  l.home().Code,
@@ -194,9 +185,6 @@ func (l *licence) sealed() ofdbuild.Files {
 	a := l.anchor
 	metadata := []string{
 		"证照标识", l.identifier, "证照名称", "居民身份证", "持证主体", l.holder, "持证主体代码", l.number,
-	}
-	if l.localNumber != "" {
-		metadata = append(metadata, "证照编号", l.localNumber)
 	}
 
 	return must(ofdbuild.Document(metadata...).Seal(l.seal(a), a.key, a.certificate.Raw, trust.Time(l.truth.Issued)))

@@ -57,8 +57,6 @@ var operations = []operation{
 	{"affirmation", 20, (*world).affirmation},
 	{"hearsay", 10, (*world).hearsay},
 	{"new-version", 25, (*world).newVersion},
-	{"issue-numbered", 15, (*world).issueNumbered},
-	{"revoke-by-number", 8, (*world).revokeByNumber},
 	{"link-file", 15, (*world).linkFile},
 	{"proposal", 20, (*world).proposal},
 	{"approval", 30, (*world).approval},

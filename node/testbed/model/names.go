@@ -2,9 +2,8 @@ package model
 
 import "slices"
 
-// A licence has one status under all its names, so its identifier, its handle and its local number
-// are one name here. Each version has a name of its own, and so has a file. See rule V11 of
-// docs/spec.md and docs/formats/writers.md.
+// A licence's identifier and its handle are one name here. Each version has a name of its own, and
+// so has a file. See rule V11 of docs/spec.md and docs/formats/writers.md.
 
 // reaches reports whether f is an event about the licence or file with this name, or implies one.
 func (f *Fact) reaches(name string) bool {
