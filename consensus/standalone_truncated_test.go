@@ -118,7 +118,7 @@ func TestLongReportsAreWholeOrRefused(t *testing.T) {
 			Recorded:  start,
 			Ref:       statuslog.EventRef{Position: uint64(i)},
 			Event: statuslog.Event{
-				Kind:      statuslog.KindCredential,
+				Kind:      statuslog.KindAffirmation,
 				Subject:   trust.Subject{31: 1},
 				Status:    statuslog.StatusValid,
 				Effective: start,

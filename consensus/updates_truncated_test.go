@@ -84,7 +84,9 @@ func TestTruncatedRevocationsStayInDoubt(t *testing.T) {
 					}
 				}
 
-				kept := p.Batch(1, consensustest.Revoked("kept"))
+				affirmed := lifted("linked")
+				affirmed.Kind = statuslog.KindAffirmation
+				kept := p.Batch(1, consensustest.Revoked("kept"), affirmed)
 				again := p.Batch(2, consensustest.Revoked("again"))
 				p.Append(ago, kept)
 				p.Append(ago, again)
@@ -100,8 +102,7 @@ func TestTruncatedRevocationsStayInDoubt(t *testing.T) {
 				)
 				overruled := consensustest.Revoked("overruled")
 				overruled.Status = statuslog.StatusValid
-				renewed := lifted("linked")
-				renewed.Expires = statuslog.NoEnd
+				renewed := affirmed
 				linked := renewed
 				linked.Effective = renewed.Effective - 2
 				linked.Expires = renewed.Effective - 1

@@ -53,8 +53,8 @@ type Change struct {
 	// InDoubtAfter is an end that no longer counts. After it the status is in doubt. Until then a
 	// row without a status is like no row.
 	InDoubtAfter trust.Time `json:"inDoubtAfter,omitzero"`
-	// LinkInDoubt says that an event with another licence no longer counts. A file that has the
-	// status of this row is in doubt, if it would be valid.
+	// LinkInDoubt says that an affirmation with another licence no longer counts. The file is in
+	// doubt, if it would be valid.
 	LinkInDoubt bool `json:"linkInDoubt,omitzero"`
 }
 

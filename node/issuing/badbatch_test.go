@@ -106,7 +106,7 @@ func TestBadBatches(t *testing.T) {
 		},
 		{
 			"the second event links to nowhere",
-			events(func(e []api.Event) { e[1].Predecessor = &api.Link{Province: "330000", Subject: trust.Subject{1}} }),
+			events(func(e []api.Event) { e[1].Successor = &api.Link{Province: "330000", Subject: trust.Subject{1}} }),
 			400,
 			"malformed",
 			"event 1",

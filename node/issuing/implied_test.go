@@ -3,8 +3,10 @@
 package issuing_test
 
 import (
+	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/hutong-project/hutong/node/api"
@@ -14,7 +16,6 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
-	"github.com/hutong-project/hutong/trust/status/statement"
 )
 
 func TestImpliedEvents(t *testing.T) {
@@ -63,22 +64,20 @@ func TestImpliedEvents(t *testing.T) {
 
 	t.Run("repeated", func(t *testing.T) {
 		in := of(api.Event{Identifier: id("A", 1), Status: "valid"}, api.Event{
-			Identifier:  id("A", 3),
-			LocalNumber: "N1",
-			Status:      "suspended",
+			Identifier: id("A", 3),
+			Status:     "suspended",
 		})
 		first := push("a", in)
 		again := push("a", in)
-		if first.Count != 4 ||
+		if first.Count != 3 ||
 			again.Position != first.Position ||
-			again.Count != 4 ||
+			again.Count != 3 ||
 			!slices.Equal(again.Overruled, []int{0}) {
-			t.Errorf("receipts %+v and %+v, want twice one batch of 4 events, the first overruled", first, again)
+			t.Errorf("receipts %+v and %+v, want twice one batch of 3 events, the first overruled", first, again)
 		}
 
 		want(id("A", 1), "superseded")
 		want(id("A", 2), "superseded")
-		want(identifier.LocalName(kind, k.Operated.Code, "N1"), "suspended")
 
 		var history api.History
 		apitest.Read(
@@ -114,39 +113,45 @@ func TestImpliedEvents(t *testing.T) {
 		}
 	})
 
-	t.Run("a local name alone", func(t *testing.T) {
-		r := push("", of(api.Event{Identifier: identifier.LocalName(kind, k.Operated.Code, "N2"), Status: "revoked"}))
-		if !slices.Equal(r.Warnings, []string{statement.LocalOnly}) {
-			t.Errorf("the warnings = %q, want that of a local name", r.Warnings)
-		}
-	})
-
-	t.Run("a file with both names", func(t *testing.T) {
-		file := trust.Digest{8}
-		local := identifier.LocalName(kind, k.Operated.Code, "N3")
-		push("", of(
-			// its pin has no link
-			api.Event{Kind: "affirmation", File: trust.Digest{7}, Identifier: id("E", 1), Status: "valid"},
-			api.Event{Kind: "affirmation", File: file, Identifier: id("E", 1), LocalNumber: "N3", Status: "valid"},
-		))
-		for _, step := range []struct {
-			event api.Event
-			want  string
-		}{
-			// another licence has the same number
-			{api.Event{Identifier: id("F", 1), LocalNumber: "N3", Status: "suspended"}, "valid"},
-			{api.Event{Identifier: local, Status: "revoked"}, "revoked"},
-		} {
-			push("", of(step.event))
-			var found api.CredentialStatus
-			apitest.Read(t, f.Send(post(apitest.StatusPath, "", api.StatusRequest{
-				Province: sample.Code,
-				File:     file,
-			})), &found)
-			if got := found.Affirmations[0].Status.String(); got != step.want {
-				t.Errorf("the file after %+v = %s, want %s", step.event, got, step.want)
+	t.Run("refused with advice", func(t *testing.T) {
+		const giveInstead = "证照标识, its handle or its file"
+		local := identifier.LocalName(kind, k.Operated.Code, "沪字1号")
+		named := `"identifier":"` + id("F", 1) + `",`
+		affirmed := `"kind":"affirmation","file":"` + trust.Digest{8}.String() + `",`
+		wantAdvice := func(in apitest.Request, advice string) {
+			t.Helper()
+			got := f.Send(in)
+			if got.Code != http.StatusBadRequest || !strings.Contains(got.Body.String(), advice) {
+				t.Errorf("%s with %s = %d %s, want 400 with %q", in.Path, in.Body, got.Code, got.Body, advice)
 			}
 		}
+
+		push("", of(api.Event{Identifier: id("E", 1), Status: "suspended"}))
+		for members, advice := range map[string]string{
+			`"identifier":"` + local + `"`:            giveInstead,
+			affirmed + `"identifier":"` + local + `"`: giveInstead,
+			named + `"localNumber":"N1"`:              giveInstead,
+			named + `"predecessor":{}`:                "state superseded",
+		} {
+			for _, path := range []string{apitest.BatchesPath, "/v1/status-proposals"} {
+				in := post(path, "refused", struct{}{})
+				in.Body = fmt.Sprintf(
+					`{"authority":%q,"events":[{"identifier":%q,"status":"valid"},{%s,"status":"valid"}]}`,
+					k.Operated.Code, id("E", 1), members,
+				)
+				wantAdvice(in, advice)
+			}
+		}
+
+		want(id("E", 1), "suspended")
+		wantAdvice(k.asked(local, k.OperatedToken), giveInstead)
+		wantAdvice(post("/v1/credentials/history", "", api.HistoryRequest{Identifier: local}), giveInstead)
+	})
+
+	t.Run("a local name in the field for the identifier", func(t *testing.T) {
+		carried := identifier.Verbatim + identifier.LocalName(kind, k.Operated.Code, "N1")
+		push("", of(api.Event{Identifier: carried, Status: "revoked"}))
+		want(carried, "revoked")
 	})
 
 	t.Run("a file across a rotation", func(t *testing.T) {

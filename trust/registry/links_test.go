@@ -38,14 +38,12 @@ func TestVoidLinksLeaveAFileInDoubt(t *testing.T) {
 	)
 	file := trust.Subject{1}
 	licence := trust.Subject{2}
-	local := trust.Subject{3}
 	other := trust.Subject{4}
 	event := func(kind statuslog.Kind, subject trust.Subject, s statuslog.Status, link *trust.Subject) E {
 		return E{Event: statuslog.Event{Kind: kind, Subject: subject, Status: s, Effective: now - 100, Licence: link}}
 	}
 
 	affirm := func(link *trust.Subject) E { return event(statuslog.KindAffirmation, file, valid, link) }
-	pin := func(link *trust.Subject) E { return event(statuslog.KindCredential, licence, valid, link) }
 	revoke := func(s trust.Subject) E { return event(statuslog.KindCredential, s, statuslog.StatusRevoked, nil) }
 	void := func(e E) E {
 		e.Void = true
@@ -69,13 +67,10 @@ func TestVoidLinksLeaveAFileInDoubt(t *testing.T) {
 			[]E{void(affirm(&licence)), affirm(&licence), revoke(licence)},
 			statuslog.StatusRevoked,
 		},
-		"stated before":         {[]E{affirm(&licence), void(affirm(&licence))}, valid},
-		"replaced":              {[]E{void(affirm(&licence)), affirm(&other), revoke(licence)}, valid},
-		"it replaced another":   {[]E{affirm(&other), void(affirm(&licence))}, inDoubt},
-		"expired anyway":        {[]E{ended(affirm(nil)), void(affirm(&licence))}, statuslog.StatusExpired},
-		"to a local name":       {[]E{affirm(&licence), void(pin(&local)), revoke(local)}, inDoubt},
-		"to another local name": {[]E{affirm(&licence), pin(&other), void(pin(&local))}, inDoubt},
-		"local name repeated":   {[]E{affirm(&licence), void(pin(&local)), pin(&local)}, valid},
+		"stated before":       {[]E{affirm(&licence), void(affirm(&licence))}, valid},
+		"replaced":            {[]E{void(affirm(&licence)), affirm(&other), revoke(licence)}, valid},
+		"it replaced another": {[]E{affirm(&other), void(affirm(&licence))}, inDoubt},
+		"expired anyway":      {[]E{ended(affirm(nil)), void(affirm(&licence))}, statuslog.StatusExpired},
 	} {
 		log := must(view(
 			func(*registry.View, *registry.Province) {},
@@ -105,20 +100,15 @@ func TestTheGravestNameDecides(t *testing.T) {
 	)
 	file := trust.Subject{1}
 	licence := trust.Subject{2}
-	local := trust.Subject{3}
-	for _, test := range []struct{ file, licence, local, want statuslog.Status }{
-		{valid, valid, valid, valid},
-		{valid, valid, other, other},
-		{valid, transferred, valid, transferred},
-		{valid, transferred, other, transferred},
-		{valid, transferred, revoked, revoked},
-		{valid, other, suspended, suspended},
-		{valid, other, expired, expired},
-		{valid, suspended, other, suspended},
-		{valid, suspended, revoked, revoked},
-		{expired, transferred, valid, expired},
-		{expired, suspended, valid, expired},
-		{expired, valid, revoked, revoked},
+	for _, test := range []struct{ file, licence, want statuslog.Status }{
+		{valid, valid, valid},
+		{valid, other, other},
+		{valid, transferred, transferred},
+		{valid, suspended, suspended},
+		{valid, expired, expired},
+		{expired, transferred, expired},
+		{expired, suspended, expired},
+		{expired, revoked, revoked},
 	} {
 		event := func(
 			kind statuslog.Kind,
@@ -137,9 +127,7 @@ func TestTheGravestNameDecides(t *testing.T) {
 
 		log := must(view(func(*registry.View, *registry.Province) {}).Log(takenBack{entries: []statuslog.Entry{
 			event(statuslog.KindAffirmation, file, test.file, &licence),
-			event(statuslog.KindCredential, licence, valid, &local),
 			event(statuslog.KindCredential, licence, test.licence, nil),
-			event(statuslog.KindCredential, local, test.local, nil),
 		}}, here, now, nil))
 		if got := must(log.State(must(log.Events("", statuslog.KindAffirmation, file)), now)).Status; got != test.want {
 			t.Errorf("%+v: the file is %s", test, got)

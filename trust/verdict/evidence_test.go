@@ -31,7 +31,7 @@ var evidence = []proof{
 		`anchor-withdrawn key-compromised province-withdrawn certificate-revoked certificate-suspended seal-maker-revoked
 		other-signature-revoked seal-lost seal-ended seal-suspended credential-suspended credential-rescinded
 		credential-cancelled
-		credential-lapsed credential-revoked credential-superseded credential-transferred credential-not-active`,
+		credential-lapsed credential-revoked credential-superseded credential-not-active`,
 	},
 	{"a province's statement", false, "issuer-ruled-out"},
 	{

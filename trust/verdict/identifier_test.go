@@ -72,14 +72,12 @@ func under(k *statuslog.SubjectKey, authority string, position uint64, s statusl
 	}
 }
 
-// numbered gives the document a local number in place of its identifier, and revokes that number
-// for a type.
-func numbered(revokedType string) func(*world) {
+// numbered gives the document a printed number in place of its identifier, and revokes a name.
+func numbered(revoked string) func(*world) {
 	return saying(onlyOne, onlyOne, func(w *world) {
 		w.c.Identifier = "440300202000082vm3"
-		subject := one.Subject("LOCAL:" + revokedType + ":" + police + ":440300202000082VM3")
 		w.say(shanghai, police, 3, statuslog.Event{
-			Subject:   subject,
+			Subject:   one.Subject(revoked),
 			Status:    statuslog.StatusRevoked,
 			Effective: issued + 3,
 		})
@@ -109,12 +107,12 @@ var identifierRows = []row{
 		nil,
 	},
 	{
-		"revoked under the local number that it carries",
-		numbered(residence),
+		"revoked under the number that it carries as its identifier",
+		numbered("verbatim:440300202000082VM3"),
 		verdict.Invalid,
 		codes{verdict.CredentialRevoked},
 	},
-	{"another type is revoked under that number", numbered("11990000000000001G002"), verdict.Valid, nil},
+	{"another number is revoked", numbered("verbatim:440300202000082VM4"), verdict.Valid, nil},
 	{
 		"key not held",
 		saying(onlyOne, nil, under(one, police, 3, statuslog.StatusRevoked)),

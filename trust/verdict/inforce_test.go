@@ -57,21 +57,12 @@ func statedUnder(name string, s statuslog.Status, until trust.Time) func(*world)
 }
 
 var nameRows = func() []row {
-	local := identifier.LocalName(residence, police, "L0001")
 	file := ofdShowing("ZZBS", licenceID, "证照编号", "l0001")
-	code := codeShowing("ZZBS", licenceID, "ZZBH", "L0001")
-	revoked := statedUnder(local, statuslog.StatusRevoked, 0)
-	suspended := statedUnder(local, statuslog.StatusSuspended, 0)
-	copied := func(s statuslog.Status) func(*world) {
-		return fileEvent(police, trust.Digest{}, statuslog.Event{
-			Subject:    one.Subject(local),
-			Status:     s,
-			SourceCode: "sync:" + statement.SourceCode(1),
-		})
-	}
+	code := codeShowing("证照编号", "L0001")
+	revoked := statedUnder("L0001", statuslog.StatusRevoked, 0)
 
 	pinned := func(w *world) {
-		w.say(shanghai, police, 0, *statement.Pin(one.Subject(licenceID), statuslog.State{}, nil))
+		w.say(shanghai, police, 0, *statement.Pin(one.Subject(licenceID), statuslog.State{}))
 	}
 
 	offline := func(w *world) {
@@ -80,96 +71,19 @@ var nameRows = func() []row {
 	}
 
 	return []row{
-		{"a file with both names", file, verdict.Valid, nil},
+		{"its printed number is another credential's identifier", inOrder(file, revoked), verdict.Valid, nil},
+		{"a printed number needs no subject key", inOrder(code, offline), verdict.Valid, nil},
 		{
-			"a file that is revoked under its number",
-			inOrder(file, revoked),
-			verdict.Invalid,
-			codes{verdict.CredentialRevoked},
-		},
-		{
-			"a code that is revoked under its number",
-			inOrder(code, revoked),
-			verdict.Invalid,
-			codes{verdict.CredentialRevoked},
-		},
-		{
-			"a code with a random handle that is revoked under its number",
-			inOrder(codeShowing("证照编号", "L0001"), revoked),
-			verdict.Invalid,
-			codes{verdict.CredentialRevoked},
-		},
-		{
-			"that code offline",
-			inOrder(codeShowing("证照编号", "L0001"), offline),
+			"a file with only a printed number",
+			ofdShowing("ZZLXDM", residence, "证照编号", "L0001"),
 			verdict.Indeterminate,
-			codes{verdict.NotKnownOffline},
-		},
-		{
-			"a number that no event can name, offline",
-			inOrder(codeShowing("证照编号", "沪字第1号"), offline),
-			verdict.Valid,
-			nil,
-		},
-		{
-			"revoked under both names",
-			inOrder(file, revoked, statedUnder(licenceID, statuslog.StatusRevoked, 0)),
-			verdict.Invalid,
-			codes{verdict.CredentialRevoked},
-		},
-		{
-			"one name lifts nothing under the other",
-			inOrder(file, suspended, statedUnder(licenceID, statuslog.StatusValid, 0)),
-			verdict.Invalid,
-			codes{verdict.CredentialSuspended},
-		},
-		{
-			"lifted under its number",
-			inOrder(file, suspended, statedUnder(local, statuslog.StatusValid, 0)),
-			verdict.Valid,
-			nil,
-		},
-		{
-			"its bare number is revoked, perhaps for another type",
-			inOrder(file, statedUnder("L0001", statuslog.StatusRevoked, 0)),
-			verdict.Indeterminate,
-			codes{verdict.CredentialStatusOther},
-		},
-		{
-			"a revoked licence with another identifier has its number",
-			inOrder(file, copied(statuslog.StatusRevoked)),
-			verdict.Valid,
-			nil,
-		},
-		{
-			"the same, and it is suspended under the number",
-			inOrder(file, copied(statuslog.StatusRevoked), suspended),
-			verdict.Invalid,
-			codes{verdict.CredentialSuspended},
-		},
-		{
-			"a code with only the number of a revoked licence",
-			inOrder(codeShowing("证照编号", "L0001"), copied(statuslog.StatusRevoked)),
-			verdict.Invalid,
-			codes{verdict.CredentialRevoked},
-		},
-		{
-			"suspended under its number, and reinstated under both",
-			inOrder(file, suspended, copied(statuslog.StatusValid)),
-			verdict.Valid,
-			nil,
+			codes{verdict.FileStatusNotStated},
 		},
 		{"the link to its file does not replace coverage", inOrder(file, pinned, func(w *world) {
 			w.police().StatusCoverage.Since = now - day
 			w.q.ValidAt = now - 2*day
 		}),
 			verdict.Indeterminate, codes{verdict.StatusNotCovered}},
-		{
-			"another number is revoked",
-			inOrder(ofdShowing("ZZBS", licenceID, "证照编号", "L0002"), revoked),
-			verdict.Valid,
-			nil,
-		},
 	}
 }()
 

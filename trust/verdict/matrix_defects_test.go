@@ -123,7 +123,7 @@ func flip(b []byte, at int) []byte {
 	return b
 }
 
-// leave transfers the credential to Zhejiang; arrive confirms the transfer.
+// leave transfers the credential to Zhejiang; arrive states its successor there.
 func leave(w *world, f *column) {
 	w.say(shanghai, police, 0, statuslog.Event{
 		Status:    statuslog.StatusTransferred,
@@ -133,12 +133,10 @@ func leave(w *world, f *column) {
 }
 
 func arrive(w *world, _ *column) {
-	from := itself()
 	w.say(zhejiang, harbour, 0, statuslog.Event{
-		Subject:     successorSubject,
-		Status:      statuslog.StatusValid,
-		Effective:   moment,
-		Predecessor: &from,
+		Subject:   successorSubject,
+		Status:    statuslog.StatusValid,
+		Effective: moment,
 	})
 }
 

@@ -5,33 +5,31 @@ import (
 
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/query"
-	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // If the list lacks the issuer in an identifier, the events of all authorities are read together.
 // Only the type's one issuer may lift a suspension among them.
-func TestOnlyTheSoleIssuerLiftsTheSuspensionOfANumber(t *testing.T) {
+func TestOnlyTheSoleIssuerLiftsASuspension(t *testing.T) {
 	unlisted := string(must(identifier.MakeUSCC("11", "310000", "00000009")))
 	id := must(identifier.NewLicence(residence, unlisted, "20260001", 1)).Text()
-	record := verdict.Record{Name: must(identifier.ParseName(id)), LocalNumber: "A17"}
-	number := one.Subject(identifier.LocalName(residence, unlisted, record.LocalNumber))
+	record := verdict.Record{Name: must(identifier.ParseName(id))}
+	subject := one.Subject(id)
 	for lifter, want := range map[string]string{police: query.Active, cityHall: query.Unknown} {
 		w := newWorld(t)
 		w.anchor(shanghai, "second").CredentialTypes = []string{health}
 		w.lists[shanghai].SubjectKeyDigest = one.Digest()
 		w.q.SubjectKeys = heldKeys{one}
 		w.say(shanghai, police, 1, statuslog.Event{
-			Subject:   number,
+			Subject:   subject,
 			Status:    statuslog.StatusSuspended,
 			Effective: issued,
 		})
 		w.say(shanghai, lifter, 2, statuslog.Event{
-			Subject:    number,
-			Status:     statuslog.StatusValid,
-			Effective:  issued + 1,
-			SourceCode: statement.SourceCode(1),
+			Subject:   subject,
+			Status:    statuslog.StatusValid,
+			Effective: issued + 1,
 		})
 		view := w.view()
 		got := must(verdict.InForce(view, &w.log, view.Provinces[shanghai], record, w.q)).With(query.Active)

@@ -551,98 +551,25 @@ func transferOut(w *world) {
 	})
 }
 
-func transferIn(w *world, from statuslog.Link, effective trust.Time) {
-	w.say(zhejiang, harbour, 0, statuslog.Event{
-		Subject:     successorSubject,
-		Status:      statuslog.StatusValid,
-		Effective:   effective,
-		Predecessor: &from,
-	})
-}
-
-func itself() statuslog.Link { return statuslog.Link{Province: shanghai, Subject: credentialSubject()} }
-
 var transferRows = []row{
-	{"only one side", transferOut, verdict.Indeterminate, codes{verdict.TransferPending}},
-	{"both sides", func(w *world) {
+	{"with a successor", transferOut, verdict.Indeterminate, codes{verdict.TransferPending}},
+	{"the successor is valid", func(w *world) {
 		transferOut(w)
-		transferIn(w, itself(), now)
-	}, verdict.Invalid, codes{verdict.CredentialTransferred}},
-	{"the other side a second later", func(w *world) {
-		transferOut(w)
-		transferIn(w, itself(), now+1)
+		arrive(w, nil)
 	}, verdict.Indeterminate, codes{verdict.TransferPending}},
-	{"the other side names another subject", func(w *world) {
-		transferOut(w)
-		transferIn(w, statuslog.Link{Province: shanghai, Subject: successorSubject}, now)
-	},
-		verdict.Indeterminate, codes{verdict.TransferPending}},
-	{"the other side names another province", func(w *world) {
-		transferOut(w)
-		transferIn(w, statuslog.Link{Province: hainan, Subject: credentialSubject()}, now)
-	},
-		verdict.Indeterminate, codes{verdict.TransferPending}},
-	{"the other side stands in a third province", func(w *world) {
-		transferOut(w)
-		from := itself()
-		w.say(hainan, harbour, 0, statuslog.Event{
-			Subject:     successorSubject,
-			Status:      statuslog.StatusValid,
-			Effective:   now,
-			Predecessor: &from,
-		})
-	}, verdict.Indeterminate, codes{verdict.TransferPending}},
-	{"the other side took it back", func(w *world) {
-		transferOut(w)
-		transferIn(w, itself(), now-2)
-		w.say(zhejiang, harbour, 1, statuslog.Event{
-			Subject:   successorSubject,
-			Status:    statuslog.StatusCancelled,
-			Effective: now - 1,
-			Corrects:  &statuslog.EventRef{},
-		})
-	}, verdict.Indeterminate, codes{verdict.TransferPending}},
-	{"the other side's second authority confirms", func(w *world) {
-		transferOut(w)
-		w.say(zhejiang, cityHall, 0, statuslog.Event{
-			Subject:   successorSubject,
-			Status:    statuslog.StatusValid,
-			Effective: now - 2,
-		})
-		from := itself()
-		w.say(zhejiang, harbour, 1, statuslog.Event{
-			Subject:     successorSubject,
-			Status:      statuslog.StatusValid,
-			Effective:   now - 2,
-			Predecessor: &from,
-		})
-	}, verdict.Invalid, codes{verdict.CredentialTransferred}},
-	{"the successor was revoked since: the old one has still ended", func(w *world) {
-		transferOut(w)
-		transferIn(w, itself(), now-2)
-		w.say(zhejiang, harbour, 1, statuslog.Event{
-			Subject:   successorSubject,
-			Status:    statuslog.StatusRevoked,
-			Effective: now - 1,
-		})
-	}, verdict.Invalid, codes{verdict.CredentialTransferred}},
-	{"only the other side: the old one stands", func(w *world) { transferIn(w, itself(), now) }, verdict.Valid, nil},
 	{"without a successor", func(w *world) {
 		w.state(statuslog.StatusTransferred, now)
-		transferIn(w, itself(), now)
 	}, verdict.Indeterminate, codes{verdict.TransferPending}},
+	{"completed by its authority", func(w *world) {
+		transferOut(w)
+		w.state(statuslog.StatusSuperseded, now)
+	}, verdict.Invalid, codes{verdict.CredentialSuperseded}},
 	{"called off", func(w *world) {
 		transferOut(w)
 		w.state(statuslog.StatusValid, now)
 	}, verdict.Valid, nil},
-	{"the other side's log unreadable", func(w *world) {
-		transferOut(w)
-		transferIn(w, itself(), now)
-		w.breakLog(zhejiang, statuslog.KindCredential, successorSubject)
-	}, verdict.Indeterminate, codes{verdict.TransferPending}},
 	{"asked about a moment before", func(w *world) {
 		transferOut(w)
-		transferIn(w, itself(), now)
 		w.q.ValidAt = now - day - 1
 	}, verdict.Valid, nil},
 }

@@ -106,9 +106,9 @@ func TestEvidenceAndTimes(t *testing.T) {
 func TestSuccessorIsTold(t *testing.T) {
 	link := statuslog.Link{Province: zhejiang, Subject: successorSubject}
 	for name, change := range map[string]func(w *world){
-		"transferred": func(w *world) {
+		"transferred, then superseded": func(w *world) {
 			transferOut(w)
-			transferIn(w, itself(), now)
+			w.state(statuslog.StatusSuperseded, now)
 		},
 		"superseded": func(w *world) {
 			w.say(shanghai, police, 0, statuslog.Event{

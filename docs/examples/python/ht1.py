@@ -29,7 +29,6 @@ from signatures import Sign1
 
 BASE45 = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ $%*+-./:"
 IDENTIFIER = "证照标识", "电子证照标识", "certificateidentifier", "certidentifier", "zzbs"
-NUMBER = "证照编号", "certificatenumber", "certno", "zzbh"
 START = "证照有效期起始日期", "有效期起始日期", "有效期自", "有效期起", "有效起始日期", "certificateeffectivedate", "zzyxqqsrq"
 END = "证照有效期截止日期", "有效期截止日期", "有效期至", "有效期止", "有效截止日期", "有效期限至", "certificateexpiringdate", "zzyxqjzrq"
 NOTHING = re.compile(r"[\s/／_＿\-\u2010-\u2015－]*|无|空|暂无|null|\(null\)|nil|none|n/a|undefined", re.IGNORECASE)
@@ -115,7 +114,7 @@ def _claims(message):
 
     need(len(stated(IDENTIFIER)) < 2, "two identifiers")
     c.format, c.signed, c.kid, c.carried = "HT1", signed, signed.header.kid, signed.header.x5chain or []
-    c.identifier, c.numbers = min(stated(IDENTIFIER), default=None), sorted(stated(NUMBER))
+    c.identifier = min(stated(IDENTIFIER), default=None)
     c.presentation_end, exp = (c.exp, None) if presentation else (None, c.exp)
     starts, ends = [_day(v) for v in stated(START)], [_day(v) for v in stated(END) if v != "长期"]
     c.unread_date = None in starts and not c.nbf or None in ends and not exp

@@ -22,59 +22,9 @@ FAILING_STATES = {
 
 
 def issuer_in(identifier):
-    """V9, V11: the AUTHORITY of a local name, or the code that follows the type in a 证照标识
-    (GB/T 36904).
-    """
-    found = re.fullmatch(
-        r"LOCAL:[^:]*:([^:]*):.*|(?:1\.2\.156\.3005\.2\.)?[^.]*\.([^.]*)(?:\.[^.]*){3}", (identifier or "").upper()
-    )
-    return found and (found[1] or found[2])
-
-
-def _licence_states(v):
-    """V11: the state under the handle and identifier, then those under the other names; each with
-    the subjects of its name.
-    """
-    claims, authority, log, identifier = v.claims, v.anchor.authority, v.province.log, v.claims.identifier
-
-    def subjects(name):
-        return [subject_of("handle", handle) for handle in name and v.province.handles(name) or ()]
-
-    def of_version(event):
-        return "of-version:" in (event.source or "")
-
-    names = [subject_of("handle", claims.handle), *subjects(identifier)]
-    yield log.state(authority, "credential", names, v.when), names
-    dotted = "." in (identifier or "")
-    for number in claims.numbers + ([identifier.rpartition(":")[2]] if identifier and not dotted else []):
-        for issuer in dict.fromkeys([authority, issuer_in(identifier) or authority]):
-            local = f"LOCAL:{claims.type}:{issuer}:{number}"
-            names = (
-                subjects(local)
-                if re.fullmatch(r"LOCAL:[A-Za-z0-9]{21}:[A-Za-z0-9]{1,32}:[A-Za-z0-9_/-]{1,64}", local)
-                else []
-            )
-            history, void = log.events(authority, "credential", names)
-            state = state_of(history, void, v.when)
-            if state and dotted and len(history) <= LONGEST_HISTORY:
-                copy, own = state.event, [e for e in void if not of_version(e)]
-                if copy.status == "valid" and of_version(copy) and copy in history:
-                    state = state_of(
-                        [],
-                        [
-                            e
-                            for e in own
-                            if e.status == "valid" and e.effective >= copy.effective and not settles(copy, e)
-                        ],
-                        v.when,
-                    )
-                else:
-                    state = state_of([e for e in history if not of_version(e)], own, v.when)
-
-            yield state, names
-
-        bare = log.state(authority, "credential", subjects(number), v.when)
-        yield bare._replace(status="other") if bare and bare.status != "valid" else bare, []
+    """V9: the code that follows the type in a 证照标识 (GB/T 36904)."""
+    found = re.fullmatch(r"(?:1\.2\.156\.3005\.2\.)?[^.]*\.([^.]*)(?:\.[^.]*){3}", (identifier or "").upper())
+    return found and found[1]
 
 
 def _only_links(state):
@@ -84,21 +34,6 @@ def _only_links(state):
     )
 
 
-def _transfer_confirmed(v, state, names):
-    """V11."""
-    successor = next((e.successor for e in reversed(state.remaining) if e.successor or e.status == "valid"), None)
-    province = successor and v.provinces.get(successor[0])
-    for (_, kind, subject), history in province.log.counted.items() if province and province.available else ():
-        if (kind, subject) == ("credential", successor[1]) and (
-            links := [e for e in reversed(history) if e.predecessor]
-        ):
-            code, predecessor = max(links, key=lambda e: e.effective).predecessor
-            if code == v.claims.province and predecessor in names:
-                return True
-
-    return False
-
-
 def licence(v):
     """V11, V12."""
     claims, province, authority, coverage = v.claims, v.province, v.anchor.authority, v.anchor.statusCoverage
@@ -106,30 +41,26 @@ def licence(v):
         yield UNKNOWN, 8, "verifier-not-ready"
         return
 
-    states, overdue, times = list(_licence_states(v)), province.overdue(authority), province.heartbeat(authority)
-    silent = overdue and times and times[1] + province.trust.intervals[authority] + province.clocks.grace < v.now
-    for state, names in states:
-        status = state.status if state else "valid"
-        if status == "expired":
-            yield (UNKNOWN, 7, "clock-in-doubt") if v.clock_in_doubt else (FAILED, 7, "expired")
-        elif status == "suspended" and (silent or province.freshness == "expired"):
-            yield UNKNOWN, 8, "data-past-grace"
-        elif status in FAILING_STATES:
-            yield FAILED, 8, FAILING_STATES[status]
-        elif status == "transferred":
-            yield (FAILED, 8, "credential-superseded") if _transfer_confirmed(v, state, names) else (
-                UNKNOWN,
-                8,
-                "transfer-pending",
-            )
-        elif status != "valid":
-            yield UNKNOWN, 8, "status-unknown"
-
-    own, *others = (state for state, _ in states)
-    unstated = (not own or _only_links(own)) and all(state.status == "valid" for state in others if state)
     handles = claims.identifier and province.handles(claims.identifier)
+    subjects = [subject_of("handle", handle) for handle in (claims.handle, *(handles or ()))]
+    state = province.log.state(authority, "credential", subjects, v.when)
+    overdue, times = province.overdue(authority), province.heartbeat(authority)
+    silent = overdue and times and times[1] + province.trust.intervals[authority] + province.clocks.grace < v.now
+    status = state.status if state else "valid"
+    if status == "expired":
+        yield (UNKNOWN, 7, "clock-in-doubt") if v.clock_in_doubt else (FAILED, 7, "expired")
+    elif status == "suspended" and (silent or province.freshness == "expired"):
+        yield UNKNOWN, 8, "data-past-grace"
+    elif status in FAILING_STATES:
+        yield FAILED, 8, FAILING_STATES[status]
+    elif status == "transferred":
+        yield UNKNOWN, 8, "transfer-pending"
+    elif status != "valid":
+        yield UNKNOWN, 8, "status-unknown"
+
+    unstated = not state or _only_links(state)
     cases = (
-        ((claims.identifier or claims.numbers) and province.lacks_key, "verifier-not-ready"),
+        (claims.identifier and province.lacks_key, "verifier-not-ready"),
         (
             unstated and claims.identifier and coverage.kind == "log" and not province.trust.subject_keys,
             "verifier-not-ready",

@@ -65,7 +65,6 @@ EVENT = record(
         (5, "expires?"): TIME,
         (6, "reason?"): _text(256),
         (7, "source?"): _text(64),
-        (8, "predecessor?"): LINK,
         (9, "successor?"): LINK,
         (10, "corrects?"): row(number(), number(0, 4095)),
         (11, "licence?"): SUBJECT,
@@ -88,12 +87,11 @@ LEAF = row(number(), number(1, MAX_TIME), bstr(1))
 
 def _check_event(e, batch):
     """B2, B3."""
-    need(not e.predecessor or e.status == "valid", "B2: predecessor")
     need(not e.successor or e.status in ("transferred", "superseded"), "B2: successor")
-    need((batch.province, e.subject) not in (e.predecessor, e.successor), "B2: link to itself")
-    need(not e.licence or e.kind == "affirmation" or (e.kind, e.status) == ("credential", "valid"), "B2: licence")
+    need((batch.province, e.subject) != e.successor, "B2: link to itself")
+    need(not e.licence or e.kind == "affirmation", "B2: licence")
     if e.kind in ("crl", "issuance", "affirmation"):
-        need(e.status == "valid" and not (e.predecessor or e.successor or e.corrects), "B2: kinds 4, 6 and 8")
+        need(e.status == "valid" and not (e.successor or e.corrects), "B2: kinds 4, 6 and 8")
 
     need((e.kind != "crl" or e.expires) and not (e.kind == "file" and e.expires), "B2: expires")
     need(e.kind != "crl" or re.fullmatch("[0-9]*", e.source or ""), "B2: source code of a CRL")

@@ -229,7 +229,6 @@ func TestOnlyItsOwnCodeReachesAHome(t *testing.T) {
 func TestNoRevocationEscapesThroughACode(t *testing.T) {
 	d := newCodeFixture(t)
 	both := d.card()
-	local := identifier.LocalName(cardType, d.police.Code, "L1")
 	both.LocalNumber = "l1  "
 	d.cfg.Settings().Codes = []config.CodeRelease{{
 		Pattern:    "app",
@@ -239,11 +238,10 @@ func TestNoRevocationEscapesThroughACode(t *testing.T) {
 	d.cfg.Stores[0].Settings.LocalNumbers = true
 	d.restart()
 	d.show(both)
-	for _, d.revoked = range []string{d.id, local} {
-		for _, l := range d.wantShown("a padded number", d.about(liveCode), "answered revoked:示**") {
-			if l.HolderCode != "" || l.Fields != nil {
-				t.Errorf("a revoked licence yields %+v", l)
-			}
+	d.revoked = d.id
+	for _, l := range d.wantShown("a padded number", d.about(liveCode), "answered revoked:示**") {
+		if l.HolderCode != "" || l.Fields != nil {
+			t.Errorf("a revoked licence yields %+v", l)
 		}
 	}
 
@@ -279,16 +277,6 @@ func TestARecordWithoutItsIdentifier(t *testing.T) {
 	if v := d.verdictOnCode(); v.Result != verdict.Indeterminate || !v.Has(verdict.IdentifierNotLinked) {
 		t.Errorf("revoked under an identifier that the store omits: %s %v, want %s",
 			v.Result, v.Reasons, verdict.IdentifierNotLinked)
-	}
-
-	for _, number := range []string{"L1", "C2"} {
-		l := d.local(cardType, d.police.Code)
-		l.Fields["certificateNumber"] = "C2"
-		d.revoked = identifier.LocalName(cardType, d.police.Code, number)
-		d.show(l)
-		if v := d.verdictOnCode(); v.Result != verdict.Invalid {
-			t.Errorf("revoked under the number %s: %s %v, want invalid", number, v.Result, v.Reasons)
-		}
 	}
 }
 
@@ -524,16 +512,22 @@ func TestTheOwningStoresStatusCountsForACode(t *testing.T) {
 	}
 }
 
-// A file that carries a local number in place of an identifier is revoked under the bare number.
-func TestAStatusUnderTheBareNumberLeavesDoubt(t *testing.T) {
+func TestTheStoreDecidesOnALicenceWithoutAnIdentifier(t *testing.T) {
 	d := newCodeFixture(t)
-	d.revoked = "L1"
-	d.kept = []adapter.Licence{d.local(cardType, d.police.Code)}
 	d.cfg.Stores[0].Settings.LocalNumbers = true
 	d.restart()
-	d.show(d.kept...)
-	d.wantShown("a code", d.about(liveCode), "answered unknown:示**")
-	d.want(d.fixture.about(query.Status, d.kept[0].LocalName()), "answered unknown")
+	for _, c := range []struct{ stored, end, want string }{
+		{active, "长期", active},
+		{revoked, "长期", revoked},
+		{active, "1999-01-01", expired},
+	} {
+		l := d.local(cardType, d.police.Code)
+		l.Status = c.stored
+		l.Fields["certificateExpiringDate"] = c.end
+		d.kept = []adapter.Licence{l}
+		d.revoked = l.LocalName() // no reader looks there
+		d.want(d.fixture.about(query.Status, l.LocalName()), "answered "+c.want)
+	}
 }
 
 func TestGuessesAreLimitedHoweverTheResolverRefusesThem(t *testing.T) {

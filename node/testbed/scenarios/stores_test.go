@@ -131,13 +131,11 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 		local := identifier.LocalName(q.Type, s.Authority.Code, front.number)
 		_, err = own.Client.PushEvents(ctx, s.Authority.Token, api.Events{
 			Authority: s.Authority.Code,
-			Events:    []api.Event{{Identifier: local, Status: "revoked"}},
+			Events:    []api.Event{{Identifier: id, Status: "revoked"}},
 		})
 		check(err)
 		q.Operation = query.Status
-		q.Identifier = id
-		q.LocalNumber = ""
-		until("the identifier is revoked too", func(a api.Answer) bool { return a.Status == "revoked" })
+		until("the number finds the revoked licence", func(a api.Answer) bool { return a.Status == "revoked" })
 		for _, name := range []string{id, local} {
 			page, err := own.Client.Uses(ctx, s.HoldersToken, api.UsesRequest{Identifier: name})
 			if !slices.ContainsFunc(page.Uses, func(u api.Use) bool {

@@ -4,6 +4,7 @@ package connector
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -17,6 +18,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -227,7 +229,8 @@ func TestParse(t *testing.T) {
 		{fields{source.Identifier: "A 1"}, "revoked no-licence"},
 		{fields{source.Identifier: "A 1", source.Status: "正常"}, "valid no-licence"},
 		{fields{source.Identifier: "", source.Handle: "００0102030405060708090a0b0c0d0e0f\u200b"}, "revoked -"},
-		{fields{source.Identifier: "A-1"}, "revoked odd-identifier"},
+		{fields{source.Identifier: "A-1"}, "revoked no-licence"},
+		{fields{source.Identifier: "1.2.A-1"}, "revoked odd-identifier"},
 		{fields{source.Identifier: "verbatim:A-1"}, "revoked -"},
 		{fields{source.Identifier: licenceOf(neighbour)}, "revoked other-authority"},
 		{fields{source.Identifier: licenceOf(stranger)}, "revoked odd-identifier"},
@@ -348,28 +351,44 @@ func TestSorter(t *testing.T) {
 
 func parseRow(p *parser, in *source.Row) (row, error) { return p.parse(in, p.name) }
 
-func TestLocalNames(t *testing.T) {
-	const kind = "11990000000000001G001"
-	p := testParser(1)
-	r := row{name: identifier.LocalName(kind, neighbour, "1")}
-	if subject := p.identify(&r); !subject.IsZero() || r.flaw != OtherAuthority {
-		t.Errorf("another authority's local name has the flaw %s, want other-authority and no subject", r.flaw)
+func TestSourcesThatAreRefused(t *testing.T) {
+	id := licenceOf(own)
+	for rows, want := range map[string]error{
+		"identifier,status\n" + id + ",revoked\nlocal:T:A:沪1,valid": statement.ErrLocalNumber,
+		"identifier,localNumber,status\n" + id + ",N1,revoked":      statement.ErrLocalNumber,
+		"证照编号,状态\nN1,吊销":                                            statement.ErrLocalNumber,
+		`{"identifier":"` + id + `","localNumber":"N1"}`:            statement.ErrLocalNumber,
+		"identifier,status,predecessor\n" + id + ",valid,":          statement.ErrPredecessor,
+		`{"identifier":"` + id + `","predecessor":{}}`:              statement.ErrPredecessor,
+		"identifier,status\nN1,valid\n沪字第2号,valid":                  source.ErrOnlyNumbers,
+		"identifier,status\nN1,valid\n" + id + ",valid":             nil,
+		"identifier,status\nverbatim:N1,revoked":                    nil,
+	} {
+		c := trusttest.Must(Open(Config{
+			Dir:    t.TempDir(),
+			Source: source.File{Content: strings.NewReader(rows)},
+			Log:    slog.New(slog.DiscardHandler),
+		}))
+		in, err := c.read(t.Context(), testParser(1).authority, time.Time{}, true)
+		if !errors.Is(err, want) {
+			t.Errorf("read(%q) = %v, want %v", rows, err, want)
+		}
+
+		if err == nil {
+			in.rows.close()
+		}
+
+		c.Close()
 	}
+}
 
-	var log strings.Builder
-	rows := "identifier,status\n" + identifier.LocalName(kind, own, "1") + ",revoked\n"
-	c := trusttest.Must(Open(Config{
-		Dir:    t.TempDir(),
-		Source: source.File{Content: strings.NewReader(rows)},
-		Log:    slog.New(slog.NewTextHandler(&log, nil)),
-	}))
-	defer c.Close()
+func TestStateOfAnotherVersionIsRefused(t *testing.T) {
+	dir := t.TempDir()
+	s := trusttest.Must(openStore(dir))
+	trusttest.Must(0, s.db.Set([]byte{tableProgress}, []byte(`{"Rows":1}`), nil))
+	trusttest.Must(0, s.db.Close())
 
-	for range 2 {
-		trusttest.Must(c.read(t.Context(), p.authority, time.Time{}, true)).rows.close()
-	}
-
-	if strings.Count(log.String(), "local name") != 1 {
-		t.Errorf("the log = %q, want one warning of local names", &log)
+	if _, err := openStore(dir); err == nil || !strings.Contains(err.Error(), "has version 0") {
+		t.Errorf("openStore(a state without a version) = %v, want a refusal that names it", err)
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -60,14 +59,9 @@ func TestVoidLinksAreSettled(t *testing.T) {
 		t.Errorf("affirmation() without a licence = %+v, %d; want only the problem InDoubt", e, problem)
 	}
 
-	r.other = []trust.Subject{licence}
+	r.licence = []trust.Subject{licence}
 	if e, _ := v.affirmation(&r, dayOne+1); e == nil || e.Licence == nil || *e.Licence != licence {
 		t.Errorf("affirmation() = %+v, want the link again", e)
-	}
-
-	linked := statuslog.State{Entry: &statuslog.Entry{}, Licence: &other, VoidLink: &statuslog.Entry{}}
-	if e := statement.Pin(licence, linked, &other); e == nil {
-		t.Error("Pin() = nil, want the link to the local name again")
 	}
 }
 
@@ -166,10 +160,6 @@ func TestVoidEventsOfPersonsStay(t *testing.T) {
 		return event(statuslog.KindAffirmation, file, source, end, link)
 	}
 
-	pin := func(source string, link *trust.Subject) E {
-		return event(statuslog.KindCredential, file, source, 0, link)
-	}
-
 	revocation := E{
 		Event: statuslog.Event{
 			Kind:      statuslog.KindCredential,
@@ -182,7 +172,6 @@ func TestVoidEventsOfPersonsStay(t *testing.T) {
 		"the only affirmation has an end": {affirm("", dayOne+1, nil)},
 		"an end with the row's link":      {affirm(sourceCodePrefix, 0, &licence), affirm("", dayOne+1, &licence)},
 		"a link to a revoked licence":     {affirm(sourceCodePrefix, 0, &licence), affirm("", 0, &revoked)},
-		"a link to a revoked local name":  {pin(sourceCodePrefix, &licence), pin("", &revoked)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := trusttest.Must(openStore(t.TempDir()))
@@ -202,16 +191,11 @@ func TestVoidEventsOfPersonsStay(t *testing.T) {
 			r := row{
 				key:      someKey,
 				subjects: []trust.Subject{file},
-				other:    []trust.Subject{licence},
+				licence:  []trust.Subject{licence},
 				affirms:  true,
-				pins:     true,
 				status:   statuslog.StatusValid,
 			}
-			if entries[0].Kind == statuslog.KindCredential {
-				if e := v.pin(&r, v.historyOf(statuslog.KindCredential, file)); e != nil {
-					t.Errorf("pin() = %+v, want nil", e)
-				}
-			} else if e, problem := v.affirmation(&r, dayOne+trusttest.Day); e != nil || problem != InDoubt {
+			if e, problem := v.affirmation(&r, dayOne+trusttest.Day); e != nil || problem != InDoubt {
 				t.Errorf("affirmation() = %+v, %d; want only the problem InDoubt", e, problem)
 			}
 		})
@@ -254,7 +238,7 @@ func TestALinkLeavesAPersonsVoidEnd(t *testing.T) {
 			r := row{
 				key:      someKey,
 				subjects: []trust.Subject{file},
-				other:    []trust.Subject{licence},
+				licence:  []trust.Subject{licence},
 				affirms:  true,
 				status:   statuslog.StatusValid,
 				expires:  onDay(400),

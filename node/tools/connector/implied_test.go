@@ -23,10 +23,6 @@ func (o *office) version(n, version int) string {
 	return must(identifier.NewLicence(licenceType, o.Code, fmt.Sprint(n), version)).Text()
 }
 
-func (o *office) local(n int) string {
-	return identifier.LocalName(licenceType, o.Code, fmt.Sprint("N", n))
-}
-
 // load compares lines as the whole table, twice. The second pass must send nothing.
 func (o *office) load(sent int, lines ...string) {
 	o.Helper()
@@ -73,7 +69,6 @@ func TestImpliedRows(t *testing.T) {
 	w := newWorld(t, config.Rate{}, 0)
 	for name, test := range map[string]func(*office){
 		"lower versions":    lowerVersions,
-		"local numbers":     localNumbers,
 		"ends":              ends,
 		"linked files":      linkedFiles,
 		"a list of changes": impliedChanges,
@@ -147,35 +142,6 @@ func deletedVersions(o *office) {
 	must(o.node.PushEvents(o.Context(), o.Token, api.Events{Authority: o.Code, Events: []api.Event{correction}}))
 	o.load(2, header, other)
 	o.wantNamed(o.id(0), "other", o.version(0, 2), "other")
-}
-
-func localNumbers(o *office) {
-	rows := []string{
-		"identifier,localNumber,status", o.id(0) + ",N0,revoked", o.id(1) + ",N1,valid", o.id(2) + ",N2,valid",
-		o.id(3) + ",N3,revoked", o.version(3, 2) + ",N3,valid", o.id(4) + ",N4,superseded", o.id(5) + ",/,revoked",
-	}
-	o.load(5, rows...)
-	o.wantNamed(o.local(0), "revoked", o.local(3), "-", o.local(4), "-")
-
-	say := func(name, status string) {
-		must(o.node.PushEvents(o.Context(), o.Token, api.Events{
-			Authority: o.Code,
-			Events:    []api.Event{{Identifier: name, Status: status}},
-		}))
-	}
-
-	say(o.id(1), "suspended")
-	say(o.local(2), "suspended")
-	rows = append(rows, o.version(0, 2)+",N0,valid")
-	o.load(3, rows...)
-	o.wantNamed(o.local(0), "valid", o.id(0), "revoked", o.local(1), "other", o.id(2), "other")
-	o.wantReport("by-person")
-
-	say(o.id(1), "valid")
-	say(o.local(2), "valid")
-	o.load(2, rows...)
-	o.wantNamed(o.local(1), "valid", o.id(2), "valid")
-	o.wantReport()
 }
 
 func ends(o *office) {
@@ -265,30 +231,19 @@ func linkedFiles(o *office) {
 	o.state(1, "revoked")
 	o.load(0, "identifier,file,status", o.id(1)+","+path+",valid")
 	o.wantVerdict("credential-revoked", file)
-
-	numbered := o.pdf(2)
-	second := filepath.Join(o.TempDir(), "2.pdf")
-	must(0, os.WriteFile(second, numbered.Data, 0o600))
-	o.load(3, "identifier,localNumber,file,status", o.id(1)+",,"+path+",valid", o.id(2)+",N2,"+second+",valid")
-	o.wantVerdict("valid", numbered)
-	must(o.node.PushEvents(o.Context(), o.Token, api.Events{
-		Authority: o.Code,
-		Events:    []api.Event{{Identifier: o.local(2), Status: "revoked"}},
-	}))
-	o.wantVerdict("credential-revoked", numbered)
 }
 
 func impliedChanges(o *office) {
 	o.cfg.Source = source.File{
 		Written: time.Now(),
 		Content: strings.NewReader(strings.Join([]string{
-			"identifier,localNumber,status,expires",
-			o.id(0) + ",N0,valid,",
-			o.version(0, 2) + ",N0,suspended,",
-			o.id(1) + ",,valid,2020-01-01",
+			"identifier,status,expires",
+			o.id(0) + ",valid,",
+			o.version(0, 2) + ",suspended,",
+			o.id(1) + ",valid,2020-01-01",
 		}, "\n")),
 	}
-	for _, want := range []int{4, 0} {
+	for _, want := range []int{3, 0} {
 		c, done := o.open()
 		out := must(c.Apply(o.Context()))
 		done()
@@ -297,12 +252,12 @@ func impliedChanges(o *office) {
 		}
 	}
 
-	o.wantNamed(o.id(0), "superseded", o.local(0), "suspended")
+	o.wantNamed(o.id(0), "superseded", o.version(0, 2), "suspended")
 
 	apply := func(line string) {
 		o.cfg.Source = source.File{
 			Written: time.Now(),
-			Content: strings.NewReader("identifier,localNumber,status,corrects\n" + line),
+			Content: strings.NewReader("identifier,status,corrects\n" + line),
 		}
 		c, done := o.open()
 		defer done()
@@ -310,15 +265,15 @@ func impliedChanges(o *office) {
 		must(c.Apply(o.Context()))
 	}
 
-	apply(o.id(2) + ",N2,revoked,")
+	apply(o.id(2) + ",revoked,")
 	ref := o.folded(statuslog.KindCredential, o.subject(o.id(2))).Entry.Ref
-	apply(fmt.Sprintf("%s,N2,valid,%d/%d", o.id(2), ref.Position, ref.Index))
-	o.wantNamed(o.id(2), "valid", o.local(2), "valid")
+	apply(fmt.Sprintf("%s,valid,%d/%d", o.id(2), ref.Position, ref.Index))
+	o.wantNamed(o.id(2), "valid")
 }
 
 // versions follows changes, which show the row of one version without the other.
 func versions(o *office) {
-	o.database.Query = "SELECT id AS identifier, CONCAT('N', n) AS localNumber, zt AS status, changed FROM " + o.table
+	o.database.Query = "SELECT id AS identifier, zt AS status, changed FROM " + o.table
 	o.cfg.Poll = time.Hour // no comparison follows the first
 	c, done := o.open()
 	must(c.Pass(o.Context()))
@@ -329,6 +284,6 @@ func versions(o *office) {
 	must(c.Pass(o.Context()))
 	done()
 	o.once(0, false)
-	o.wantNamed(o.id(0), "superseded", o.version(0, 2), "-", o.local(0), "-")
+	o.wantNamed(o.id(0), "superseded", o.version(0, 2), "-")
 	o.wantReport()
 }

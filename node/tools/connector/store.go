@@ -108,7 +108,9 @@ func openStore(dir string) (*store, error) {
 	if s.Version != stateVersion {
 		err := fmt.Errorf(
 			"the state directory %s has version %d, but this release reads version %d; use a new directory, and the next run reads the log and the table again",
-			dir, s.Version, stateVersion,
+			dir,
+			s.Version,
+			stateVersion,
 		)
 		return nil, errors.Join(err, db.Close())
 	}

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -35,9 +34,7 @@ var names = map[string]string{
 	"1": version(1),
 	"2": version(2),
 	"3": version(3),
-	"L": identifier.LocalName(licenceType, issuer, "N1"),
 	"F": "file",
-	"M": identifier.LocalName(licenceType, issuer, "N2"),
 	"X": identifier.Verbatim + strings.Replace(version(2), ".1.002", ".1-1.002", 1),
 }
 
@@ -69,11 +66,10 @@ func (l *log) Named(name string) (trust.Subject, statuslog.State, error) {
 	return trust.Subject{}, statuslog.State{}, errors.New("an unknown name")
 }
 
-// read reads NAME=VERB. "+L" or "+M" after the name adds a local name. The verb is a status, or affirm,
-// issue, correct or future. The verbs late and correct-late state valid from two requests before.
+// read reads NAME=VERB. The verb is a status, or affirm, issue, correct or future. The verb late
+// states valid from two requests before.
 func (l *log) read(text string, now trust.Time) (s statement.Statement) {
 	name, verb, _ := strings.Cut(text, "=")
-	name, local, _ := strings.Cut(name, "+")
 	s.Event = statuslog.Event{
 		Kind:      statuslog.KindCredential,
 		Subject:   subjectOf(name),
@@ -81,7 +77,6 @@ func (l *log) read(text string, now trust.Time) (s statement.Statement) {
 		Effective: now,
 	}
 	s.Name = names[name]
-	s.Local = names[local]
 	s.Own = l.fold(statuslog.KindFile, subjectOf("F"))
 	s.Linked = l.fold(statuslog.KindAffirmation, subjectOf("F")).Licence
 	if name == "F" {
@@ -89,18 +84,15 @@ func (l *log) read(text string, now trust.Time) (s statement.Statement) {
 		s.Name = ""
 	}
 
-	if strings.HasSuffix(verb, "late") {
-		s.Effective = now - 2
-	}
-
 	switch verb {
 	case "late":
+		s.Effective = now - 2
 	case "affirm":
 		s.Kind = statuslog.KindAffirmation
 		s.Subject = subjectOf("F")
 	case "issue":
 		s.Kind = statuslog.KindIssuance
-	case "correct", "correct-late":
+	case "correct":
 		s.Corrects = &l.fold(s.Kind, s.Subject).Entry.Ref
 	case "future":
 		s.Start = now + 1
@@ -144,7 +136,7 @@ func play(t *testing.T, story string) (statuses string, told []string) {
 	}
 
 	var found []string
-	for _, short := range []string{"1", "2", "3", "L"} {
+	for _, short := range []string{"1", "2", "3"} {
 		if s := l.fold(statuslog.KindCredential, subjectOf(short)); s.Entry != nil {
 			found = append(found, fmt.Sprint(short, "=", s.Status))
 		}
@@ -163,48 +155,23 @@ func TestExpand(t *testing.T) {
 		{"2=not-active", "2=not-active", ""},
 		{"2=not-active 2=cancelled", "2=cancelled", ""},
 		{"2=not-active 2=valid", "1=superseded 2=valid", ""},
-		{"2+L=future", "2=valid", ""},
+		{"2=future", "2=valid", ""},
 		{"1=valid,2=valid,3=valid", "1=superseded 2=superseded 3=valid", ""},
 		{"2=valid,1=revoked", "1=revoked 2=valid", ""},
 		{"1=revoked 1=correct,2=valid", "1=superseded 2=valid", ""},
 		{"X=revoked", "", statement.LowerStay},
 
-		{"L=revoked", "L=revoked", statement.LocalOnly},
-		{"1+L=suspended", "1=suspended L=suspended", ""},
-		{"1+L=suspended 1+L=valid", "1=valid L=valid", ""},
-		{"1+L=revoked 1+L=correct", "1=valid L=valid", ""},
-		{"1+L=revoked 1+L=cancelled 1+L=correct", "1=cancelled L=revoked", ""},
-		{"1+L=revoked 1+L=cancelled 1+L=correct 1+L=correct", "1=valid L=valid", ""},
-		{"1+L=suspended 1+L=suspended 1+L=late", "1=suspended L=suspended", ""},
-		{"1+L=revoked 1+L=suspended 1+L=correct-late", "1=suspended L=suspended", ""},
-		{"1=revoked L=suspended 1+L=valid", "1=revoked L=suspended", ""},
-		{"L=valid,1+L=revoked", "1=revoked L=revoked", ""},
-		{"1+L=superseded", "1=superseded", ""},
-		{"2=valid 1+L=revoked", "1=superseded 2=valid", ""},
-		{"1+L=revoked,2+L=valid", "1=revoked 2=valid", ""},
-		{"1+L=lapsed 2+L=issue", "1=lapsed L=valid", ""},
-		{"1+L=lapsed 2+L=valid 1+L=revoked", "1=lapsed 2=valid L=valid", ""},
-		{"1+L=suspended 2+L=issue", "1=superseded L=suspended", statement.LocalStays},
-		{"L=revoked 2+L=valid", "1=superseded 2=valid L=revoked", statement.LocalStays},
-
 		{"1=suspended 1=affirm", "1=suspended", ""},
-		{"L=affirm F=revoked", "L=revoked", ""},
+		{"1=affirm F=revoked", "1=revoked", ""},
 		{"1=affirm F=suspended F=suspended F=valid", "1=valid", ""},
 		{"1=affirm F=suspended F=suspended F=late", "1=suspended", ""},
 		{"1=affirm F=revoked F=correct", "1=valid", ""},
 		{"1=affirm F=suspended 1=valid", "1=valid", statement.FileStays},
 		{"1=affirm 1=suspended F=suspended F=valid", "1=suspended", statement.LinkedStays},
 		{"1=affirm 1=revoked F=revoked F=correct", "1=revoked", statement.LinkedStays},
-		{"1+L=affirm F=revoked", "1=revoked L=revoked", ""},
-		{"1+L=affirm F=suspended F=valid", "1=valid L=valid", ""},
-		{"1+L=affirm F=revoked F=correct", "1=valid L=valid", ""},
-		{"1=suspended 1+L=affirm F=revoked", "1=revoked L=revoked", ""},
-		{"1+L=affirm F=revoked 2+L=valid", "1=revoked 2=valid L=valid", ""},
-		{"1+L=affirm 2+L=valid F=revoked", "1=superseded 2=valid L=valid", ""},
+		{"1=suspended 1=affirm F=revoked", "1=revoked", ""},
+		{"1=affirm 2=valid F=revoked", "1=superseded 2=valid", ""},
 		{"1=affirm F=superseded F=revoked", "1=valid", ""},
-		{"1+L=affirm L=revoked 1+M=affirm", "1=valid L=revoked", "refused"},
-		{"1+L=affirm L=revoked 2=affirm", "1=valid L=revoked", "refused"},
-		{"1+L=affirm 1+M=affirm F=revoked", "1=revoked L=valid", ""},
 		{"1=affirm 1=revoked 2=affirm", "1=revoked", "refused"},
 	} {
 		if got, told := play(t, c.story); got != c.want || strings.Join(told, "\n") != c.told {
@@ -217,7 +184,7 @@ func TestPinLiftsNothing(t *testing.T) {
 	suspension := statuslog.Event{Kind: statuslog.KindCredential, Status: statuslog.StatusSuspended, Effective: start}
 	got := statuslog.Fold([]statuslog.Entry{
 		{Event: suspension},
-		{Event: *statement.Pin(trust.Subject{}, statuslog.State{}, nil)},
+		{Event: *statement.Pin(trust.Subject{}, statuslog.State{})},
 	}, start).Status
 	if got != suspension.Status {
 		t.Errorf("the status after a pin = %s, want suspended", got)
@@ -228,14 +195,5 @@ func TestTooManyVersions(t *testing.T) {
 	all := slices.Repeat([]statement.Statement{{Name: version(999)}}, 5)
 	if _, _, err := statement.Expand(all, nil, start); !errors.Is(err, statement.ErrTooMany) {
 		t.Errorf("Expand(five times version 999) = %v, want ErrTooMany before any lookup", err)
-	}
-}
-
-func TestLocalNumber(t *testing.T) {
-	for number, want := range map[string]string{"JY-1": "JY-1", "沪字第1号": "", "/": "", "": ""} {
-		got := statement.LocalNumber(version(1), issuer, []credential.Claim{{Name: "证照编号", Value: number}})
-		if got != want {
-			t.Errorf("LocalNumber(%q) = %q, want %q", number, got, want)
-		}
 	}
 }

@@ -59,12 +59,11 @@ func fullBatch() *Batch {
 				Successor: &Link{"330000", subjectOf(3)},
 			},
 			{
-				Kind:        KindCredential,
-				Subject:     subjectOf(4),
-				Status:      StatusValid,
-				Effective:   -day,
-				Predecessor: &Link{"330000", subjectOf(5)},
-				Corrects:    &EventRef{12, 4095},
+				Kind:      KindCredential,
+				Subject:   subjectOf(4),
+				Status:    StatusValid,
+				Effective: -day,
+				Corrects:  &EventRef{12, 4095},
 			},
 			{
 				Kind:       KindCertificate,
@@ -266,16 +265,10 @@ func TestEventRules(t *testing.T) {
 			trust.Malformed,
 			"source code of event 1",
 		},
-		{"valid with predecessor", func(_ *Batch, e *Event) {
+		{"a credential that names a licence", func(_ *Batch, e *Event) {
 			e.Status = StatusValid
-			e.Predecessor = link()
-		}, "", ""},
-		{
-			"revoked with predecessor",
-			func(_ *Batch, e *Event) { e.Predecessor = link() },
-			trust.Malformed,
-			"predecessor",
-		},
+			e.Licence = new(subjectOf(9))
+		}, trust.Malformed, "want an affirmation"},
 		{"superseded with successor", func(_ *Batch, e *Event) {
 			e.Status = StatusSuperseded
 			e.Successor = link()
@@ -520,12 +513,13 @@ func TestOneEncodingOnly(t *testing.T) {
 	payloads["no version"] = replaced("a7010102", "a602")
 	payloads["expires zero written"] = append(replaced("0781a4", "0781a5"), 0x05, 0x00)
 	payloads["reason empty written"] = append(replaced("0781a4", "0781a5"), 0x06, 0x60)
-	payloads["predecessor null"] = append(replaced("0781a4", "0781a5"), 0x08, 0xf6)
-	payloads["predecessor of one member"] = append(replaced("0781a4", "0781a5"), 0x08, 0x81, 0x60)
+	payloads["key 8 without a value"] = append(replaced("0781a4", "0781a5"), 0x08)
+	payloads["successor null"] = append(replaced("0781a4", "0781a5"), 0x09, 0xf6)
+	payloads["successor of one member"] = append(replaced("0781a4", "0781a5"), 0x09, 0x81, 0x60)
 	payloads["corrects with a negative position"] = append(replaced("0781a4", "0781a5"), 0x0a, 0x82, 0x20, 0x00)
 	payloads["deep nesting"] = append(
 		replaced("0781a4", "0781a5"),
-		append([]byte{0x08}, bytes.Repeat([]byte{0x81}, 1000)...)...,
+		append([]byte{0x09}, bytes.Repeat([]byte{0x81}, 1000)...)...,
 	)
 	for name, p := range payloads {
 		_, err := ReadBatch(signAnyway(t, p, key))

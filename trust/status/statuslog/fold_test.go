@@ -194,49 +194,41 @@ func TestOnlyTheSameAuthorityCorrects(t *testing.T) {
 func TestFoldLinks(t *testing.T) {
 	there := &Link{"330000", subjectOf(2)}
 	elsewhere := &Link{"440000", subjectOf(3)}
-	before := &Link{"110000", subjectOf(4)}
-	linked := func(e Event, predecessor, successor *Link) Event {
-		e.Predecessor = predecessor
+	linked := func(e Event, successor *Link) Event {
 		e.Successor = successor
 		return e
 	}
 
-	out := linked(ev(StatusTransferred, 5), nil, there)
-	in := linked(ev(StatusValid, 1), before, nil)
+	out := linked(ev(StatusTransferred, 5), there)
 	tests := []struct {
-		name                   string
-		events                 []Event
-		predecessor, successor *Link
+		name      string
+		events    []Event
+		successor *Link
 	}{
-		{"transfer in", []Event{in}, before, nil},
-		{"and then suspended", []Event{in, ev(StatusSuspended, 3)}, before, nil},
-		{"transfer out", []Event{in, out}, before, there},
-		{"named only later", []Event{ev(StatusTransferred, 4), out}, nil, there},
-		{"pending, then suspended", []Event{out, ev(StatusSuspended, 6)}, nil, there},
-		{"called off", []Event{out, ev(StatusValid, 6)}, nil, nil},
+		{"transfer out", []Event{out}, there},
+		{"named only later", []Event{ev(StatusTransferred, 4), out}, there},
+		{"pending, then suspended", []Event{out, ev(StatusSuspended, 6)}, there},
+		{"called off", []Event{out, ev(StatusValid, 6)}, nil},
 		{
 			"called off, sent elsewhere",
-			[]Event{out, ev(StatusValid, 6), linked(ev(StatusTransferred, 7), nil, elsewhere)},
-			nil,
+			[]Event{out, ev(StatusValid, 6), linked(ev(StatusTransferred, 7), elsewhere)},
 			elsewhere,
 		},
-		{"ended after the transfer", []Event{out, ev(StatusCancelled, 7)}, nil, there},
-		{"ended, a late valid", []Event{out, ev(StatusCancelled, 7), ev(StatusValid, 8)}, nil, there},
-		{"superseded", []Event{linked(ev(StatusSuperseded, 5), nil, elsewhere)}, nil, elsewhere},
+		{"ended after the transfer", []Event{out, ev(StatusCancelled, 7)}, there},
+		{"ended, a late valid", []Event{out, ev(StatusCancelled, 7), ev(StatusValid, 8)}, there},
+		{"superseded", []Event{linked(ev(StatusSuperseded, 5), elsewhere)}, elsewhere},
 		{
 			"superseded by mistake",
-			[]Event{linked(ev(StatusSuperseded, 5), nil, elsewhere), ev(StatusValid, 5, 1)},
-			nil,
+			[]Event{linked(ev(StatusSuperseded, 5), elsewhere), ev(StatusValid, 5, 1)},
 			nil,
 		},
-		{"transferred by mistake", []Event{out, ev(StatusRevoked, 6, 1)}, nil, nil},
-		{"a word too old to be in force", []Event{ev(StatusSuspended, 7), out}, nil, nil},
+		{"transferred by mistake", []Event{out, ev(StatusRevoked, 6, 1)}, nil},
+		{"a word too old to be in force", []Event{ev(StatusSuspended, 7), out}, nil},
 	}
 	for _, tt := range tests {
 		got := Fold(story(tt.events...), 9*day)
-		if got.Predecessor != tt.predecessor || got.Successor != tt.successor {
-			t.Errorf("%s: Fold = predecessor %v, successor %v, want %v, %v",
-				tt.name, got.Predecessor, got.Successor, tt.predecessor, tt.successor)
+		if got.Successor != tt.successor {
+			t.Errorf("%s: Fold = successor %v, want %v", tt.name, got.Successor, tt.successor)
 		}
 	}
 }

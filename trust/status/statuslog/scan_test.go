@@ -34,13 +34,13 @@ func edgeBatches() (all []*Batch) {
 		{Kind: KindAffirmation, Status: StatusValid, Effective: 1, Licence: new(subjectOf(2))},
 		{Status: StatusSuperseded, Effective: 256, Expires: 65536, SourceCode: "7", Successor: link},
 		{
-			Status:      StatusValid,
-			Effective:   minTime,
-			Expires:     maxTime,
-			Reason:      strings.Repeat("r", MaxReasonBytes),
-			SourceCode:  strings.Repeat("s", MaxSourceCodeBytes),
-			Predecessor: link,
-			Corrects:    &EventRef{MaxNumber, MaxEvents - 1},
+			Status:     StatusSuperseded,
+			Effective:  minTime,
+			Expires:    maxTime,
+			Reason:     strings.Repeat("r", MaxReasonBytes),
+			SourceCode: strings.Repeat("s", MaxSourceCodeBytes),
+			Successor:  link,
+			Corrects:   &EventRef{MaxNumber, MaxEvents - 1},
 		},
 	} {
 		e.Kind = max(e.Kind, KindCredential)

@@ -91,7 +91,9 @@ func (f *credentialFlags) resolve(owner *authority.Authority) (trust.Province, e
 	switch {
 	case err != nil:
 		return "", err
-	case read.Identifier != "": // it reaches every form, even if the handle does not belong to it
+	case identifier.Check(identifier.Verbatim+read.Identifier) == nil:
+		// It reaches every form, even if the handle does not belong to it. A code whose identifier
+		// no request can spell still has its handle.
 		f.identifier = identifier.Verbatim + read.Identifier
 		f.start = read.NotBefore
 	case len(read.Handle) == statuslog.HandleSize:

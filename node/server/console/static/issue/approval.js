@@ -75,7 +75,7 @@ export async function approvalScreen({ page, show, signal }, id, credential, lat
 
   const [first] = p.events;
   const event =
-    p.count === 1 && first.kind === "credential" && !first.expires && !first.predecessor && !first.sourceCode
+    p.count === 1 && first.kind === "credential" && !first.expires && !first.sourceCode
       ? first
       : undefined;
   const people =

@@ -92,7 +92,7 @@ export function changeScreen({ page, show }, credential, chosen) {
   );
 }
 
-// An event with the licence's names also reaches its lower versions and its local number.
+// An event with the licence's identifier also reaches its lower versions.
 const named = (event, credential) => ({ ...event, subject: undefined, ...credential.name });
 
 function changeForm(before, chosen) {

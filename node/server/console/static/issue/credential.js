@@ -64,7 +64,7 @@ function describe(query, history, proposals, names) {
     : query.identifier && names.get(query.identifier.split(".")[5]);
   // Their dates are not the licence's.
   const { expires, issued } = presentation || copy ? {} : verdict?.credential ?? {};
-  const name = history.identifier ? { identifier: history.identifier, localNumber: history.localNumber } : { subject };
+  const name = history.identifier ? { identifier: history.identifier } : { subject };
   const credential = { query, subject, name, typeName, current, number: numberOf(subject), revision: history.revision };
   const facts = [
     typeName,
@@ -85,7 +85,6 @@ function describe(query, history, proposals, names) {
         " ",
         h("a", { href: "services.html#objections" }, t("处理异议", "Open the objections"))
       ),
-    history.warnings?.map((text) => notice("open", text)),
     !known &&
       notice(
         "open",

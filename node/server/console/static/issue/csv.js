@@ -5,7 +5,8 @@ import { t } from "../lib/text.js";
 import { reasonFault, statuses } from "./words.js";
 
 const names = ["handle", "identifier", "subject"];
-const columns = [...names, "localNumber", "kind", "status", "reason", "sourceCode", "effective", "expires"];
+const columns = [...names, "kind", "status", "reason", "sourceCode", "effective", "expires"];
+const numberColumns = ["localNumber", "本省证照号码", "证照编号"];
 const exportAgain = t("从签发系统重新导出这一行", "Export this line again");
 
 const statusByWord = new Map(
@@ -134,6 +135,16 @@ function readLine(header, fields) {
  */
 export function readEvents(bytes) {
   const [header, ...lines] = decode(bytes).split(/\r?\n/).map(split);
+  if (header?.some((name) => numberColumns.includes(name))) {
+    return [
+      {
+        line: 1,
+        problem: t("不能按证照编号声明状态", "A printed number has no status"),
+        remedy: t("删去该列，在 identifier 列填写证照标识", "Remove that column, and give the 证照标识 as identifier"),
+      },
+    ];
+  }
+
   const known = header?.every((name, i) => columns.includes(name) && header.indexOf(name) === i);
   if (!known || !header.includes("status") || !names.some((name) => header.includes(name))) {
     return [

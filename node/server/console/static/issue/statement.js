@@ -123,7 +123,6 @@ export function eventTable(events) {
       effectOf(e),
       e.corrects && t("，收回声明 ", ", takes back statement ") + `${e.corrects.position}/${e.corrects.index}`,
       e.successor && t("，新证照 ", ", successor ") + linkOf(e.successor),
-      e.predecessor && t("，原证照 ", ", predecessor ") + linkOf(e.predecessor),
     ],
     [e.reason ?? "–", e.sourceCode && ` (${e.sourceCode})`],
     [
@@ -169,7 +168,7 @@ function span(label, times) {
 export function summary(events, limit) {
   const grave = events.filter((e) => e.corrects || !aboutCredential(e));
   const sortOf = (e) =>
-    JSON.stringify([e.status, e.reason, e.sourceCode, !e.effective, !e.expires, !e.successor, !e.predecessor]);
+    JSON.stringify([e.status, e.reason, e.sourceCode, !e.effective, !e.expires, !e.successor]);
   const sorts = groupBy(events.filter((e) => !e.corrects && aboutCredential(e)), sortOf)
     .map(([, all]) => all)
     .sort((a, b) => a.length - b.length);

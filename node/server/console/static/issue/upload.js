@@ -105,9 +105,8 @@ export async function uploadScreen(view, file) {
   );
 }
 
-// The node adds an event for each lower version of an identifier, and one for a local number.
-const mostEvents = ({ identifier, localNumber }) =>
-  (Number(/\.(\d{3})\..$/.exec(identifier ?? "")?.[1]) || 1) + (localNumber ? 1 : 0);
+// The node adds an event for each lower version of an identifier.
+const mostEvents = ({ identifier }) => Number(/\.(\d{3})\..$/.exec(identifier ?? "")?.[1]) || 1;
 
 function batchesOf(rows) {
   const batches = [];

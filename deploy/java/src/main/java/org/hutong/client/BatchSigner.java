@@ -81,7 +81,6 @@ public final class BatchSigner {
             5, e.expires == null ? null : e.expires.getEpochSecond(),
             6, e.reason,
             7, e.sourceCode,
-            8, link(e.predecessor),
             9, link(e.successor),
             10, e.corrects == null ? null : new ArrayList<>(e.corrects.values()));
     }

@@ -34,7 +34,6 @@ public final class StatusEvent {
     Instant expires;
     String reason;
     String sourceCode;
-    Map<Object, Object> predecessor;
     Map<Object, Object> successor;
     Map<Object, Object> corrects;
 
@@ -86,12 +85,6 @@ public final class StatusEvent {
         return this;
     }
 
-    /** Names the credential that a VALID one replaces. */
-    public StatusEvent predecessor(String province, String subject) {
-        predecessor = Json.map("province", province, "subject", subject);
-        return this;
-    }
-
     /** Names the credential that replaces a TRANSFERRED or SUPERSEDED one. */
     public StatusEvent successor(String province, String subject) {
         successor = Json.map("province", province, "subject", subject);
@@ -112,7 +105,6 @@ public final class StatusEvent {
             "expires", expires,
             "reason", reason,
             "sourceCode", sourceCode,
-            "predecessor", predecessor,
             "successor", successor,
             "corrects", corrects);
     }

@@ -40,8 +40,7 @@ final class SignerTest {
                 .sourceCode("08")
                 .successor("310000", successor),
             StatusEvent.ofSubject(successor, Status.VALID)
-                .expires(Instant.parse("2200-01-01T00:00:00Z"))
-                .predecessor("310000", BatchSigner.subjectOfHandle(handle)));
+                .expires(Instant.parse("2200-01-01T00:00:00Z")));
         byte[] batch = signer.sign(1, events);
         equal("a repeated batch", node.push(batch).number("position"), node.push(batch).number("position"));
         equal("the status", node.status("310000", handle).objects("statuses").get(0).text("status"), "superseded");
