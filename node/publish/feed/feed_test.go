@@ -174,12 +174,15 @@ func TestVoidEndIsInTheRow(t *testing.T) {
 func TestVoidLinkIsInTheRow(t *testing.T) {
 	m := newMemory(0)
 	link := statuslog.Event{
-		Kind:      statuslog.KindCredential,
+		Kind:      statuslog.KindAffirmation,
 		Subject:   trust.Subject{1},
 		Status:    statuslog.StatusValid,
 		Effective: 500,
-		Licence:   &trust.Subject{2},
 	}
+	affirmed := statuslog.Batch{Province: m.Code, Authority: "A", Number: 1, Time: 800, Events: []statuslog.Event{link}}
+	m.all = []statuslog.Leaf{{Recorded: 800, Signed: trusttest.Must(affirmed.Sign(key))}}
+
+	link.Licence = &trust.Subject{2}
 	m.truncated = []statuslog.Entry{{
 		Ref:       statuslog.EventRef{Position: 9},
 		Authority: "A",
@@ -188,9 +191,9 @@ func TestVoidLinkIsInTheRow(t *testing.T) {
 		Event:     link,
 	}}
 	m.Truncated = 1
-	c := m.page("", 10).Changes
-	if len(c) != 1 || !c[0].Void || !c[0].LinkInDoubt || c[0].Status != 0 || c[0].InDoubtAfter != 0 {
-		t.Errorf("Page() = %+v, want a row with a link in doubt, and without a status or an end", c)
+	c := slices.DeleteFunc(m.page("", 10).Changes, func(c api.Change) bool { return !c.Void })
+	if len(c) != 1 || !c[0].LinkInDoubt || c[0].InDoubtAfter != 0 {
+		t.Errorf("the void rows = %+v, want one with a link in doubt, and without an end", c)
 	}
 }
 

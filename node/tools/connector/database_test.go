@@ -168,7 +168,7 @@ func firstLoad(o *office) {
 	done()
 	for _, wrong := range []string{
 		"SELECT id AS identifier, zt AS status FROM $T WHERE n < 0",
-		"SELECT n AS identifier, zt AS status FROM $T",
+		"SELECT CONCAT('1.', n) AS identifier, zt AS status FROM $T",
 		"SELECT id AS identifier, '吊销' AS status FROM $T",
 	} {
 		o.database.Query = strings.ReplaceAll(wrong, "$T", o.table)
@@ -176,6 +176,11 @@ func firstLoad(o *office) {
 		if !o.profile().Overdue {
 			o.Fatalf("an issuer heartbeat after %s", wrong)
 		}
+	}
+
+	o.database.Query = "SELECT n AS identifier, zt AS status FROM " + o.table
+	if _, err := o.try(); !errors.Is(err, source.ErrOnlyNumbers) || !o.profile().Overdue {
+		o.Errorf("Pass() with printed numbers = %v, want %v and no heartbeat", err, source.ErrOnlyNumbers)
 	}
 
 	o.database.Query = "SELECT id AS identifier, id AS status FROM " + o.table
