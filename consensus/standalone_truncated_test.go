@@ -146,8 +146,11 @@ func TestLongReportsAreWholeOrRefused(t *testing.T) {
 	}
 
 	got, err = delta.ReadTruncated(documents[0])
-	if err != nil || got[0].Expires != start+1 || got[0].Licence == nil || *got[0].Licence != (trust.Subject{2}) {
-		t.Errorf("the first event of the report = %+v, %v; want an end with a link", got[0], err)
+	w.check(err)
+
+	last := got[len(got)-1]
+	if last.Expires != start+1 || last.Licence == nil || *last.Licence != (trust.Subject{2}) {
+		t.Errorf("the last event of the first document = %+v, want an end with a link", last)
 	}
 }
 
