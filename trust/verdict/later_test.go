@@ -163,7 +163,12 @@ func TestLaterSignatures(t *testing.T) {
 			later := messageBy(w.furtherKey(row.authority))
 			later.Value.Time = row.at
 			twice := pdftest.Seal(t, once, later).Data
-			affirms(police, rangeOf(twice))(w)
+			w.say(shanghai, police, 1, statuslog.Event{ // too late to prove the file older than a theft
+				Kind:      statuslog.KindAffirmation,
+				Subject:   fileKey.File(rangeOf(twice)),
+				Status:    statuslog.StatusValid,
+				Effective: now,
+			})
 			row.change(w)
 			want := verdict.Indeterminate
 			sealed := once.Data

@@ -49,10 +49,13 @@ func (j *judgement) statements(
 ) iter.Seq2[[]statuslog.Entry, statuslog.State] {
 	return func(yield func([]statuslog.Entry, statuslog.State) bool) {
 		r, listed := j.view.National.Revocation(c)
-		if listed &&
-			(r.Since <= j.validAt || r.Reason.MayBeTheft()) &&
-			!yield(nil, statuslog.State{Status: revocation.StatusOf(r.Reason), Since: r.Since}) {
-			return
+		if listed && (r.Since <= j.validAt || r.Reason.MayBeTheft()) {
+			// The entry comes from a root's CRL, so it is judged as the event that an import would log.
+			event := statuslog.Event{Status: revocation.StatusOf(r.Reason), SourceCode: r.Reason.String()}
+			entries := []statuslog.Entry{{Authority: statuslog.CRLAuthority, Event: event}}
+			if !yield(entries, statuslog.State{Status: event.Status, Since: r.Since}) {
+				return
+			}
 		}
 
 		subject := statuslog.CertificateSubject(c.Issuer(), c.SerialDER)
@@ -94,7 +97,7 @@ func (j *judgement) statement(
 }
 
 // otherAuthorities returns the authorities beside those of use that list c and may have events
-// about it. They may be thousands, so one look-up leaves out those with an overdue heartbeat. An
+// about it. They may be thousands, so one look-up leaves out those that have none. An
 // offline pack cannot answer that look-up.
 func otherAuthorities(use *keyUse, c registry.ListedCertificate) (others []string) {
 	if !use.logOpen || (len(c.Authorities) == 1 && slices.Contains(use.authorities, c.Authorities[0])) {
@@ -102,13 +105,18 @@ func otherAuthorities(use *keyUse, c registry.ListedCertificate) (others []strin
 	}
 
 	all, err := use.log.Events("", statuslog.KindCertificate, statuslog.CertificateSubject(c.Issuer(), c.SerialDER))
-	for _, authority := range c.Authorities {
-		spoke := err != nil ||
-			slices.ContainsFunc(all, func(e statuslog.Entry) bool { return e.Authority == authority })
-		if spoke && !slices.Contains(use.authorities, authority) {
-			others = append(others, authority)
+	if err != nil {
+		others = slices.Clone(c.Authorities)
+	}
+
+	for i := range all {
+		if _, lists := slices.BinarySearch(c.Authorities, all[i].Authority); lists {
+			others = append(others, all[i].Authority)
 		}
 	}
 
-	return others
+	slices.Sort(others)
+	return slices.DeleteFunc(slices.Compact(others), func(authority string) bool {
+		return slices.Contains(use.authorities, authority)
+	})
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/status/revocation"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -100,6 +101,9 @@ func (j *judgement) judgeSigning(
 			v.report(proven, detail+"; a time stamp proves that the signature is older")
 		case j.registered(use, func(e statuslog.Entry) bool { return e.Recorded < state.Since }):
 			v.report(proven, detail+"; the log has an earlier issuance of this content")
+		case revocation.WithoutReason(entries) && j.registered(use, func(statuslog.Entry) bool { return true }):
+			// CAs list replaced certificates so, and the authority learns of it only afterwards.
+			v.report(proven, detail+"; the CA gives no reason, and the authority has affirmed this content")
 		default:
 			v.report(unproven, detail)
 		}
@@ -134,23 +138,41 @@ func (j *judgement) judgeSigning(
 	}
 }
 
-// registered reports whether the issuer's authority has logged the issuance of the signed content
-// in an entry that satisfies early. Events about a handle or an identifier prove nothing, because a
-// thief can sign other content under them. Nor does an unreadable log.
+// registered reports whether the issuer's authority has logged the signed content in an entry that
+// satisfies early: an issuance, or the affirmation of a bare file. Events about a handle or an
+// identifier prove nothing, because a thief can sign other content under them. Nor does an
+// unreadable log.
 func (j *judgement) registered(use *signing, early func(statuslog.Entry) bool) bool {
 	if !use.logOpen || use.issuer == "" {
 		return false
 	}
 
+	proves := func(n name) bool {
+		entries, err := use.log.Events(use.issuer, n.kind, n.subjects...)
+		return err == nil && slices.ContainsFunc(entries, func(e statuslog.Entry) bool {
+			// The entry of a statuslog.Overflow has made-up dates, and another status.
+			return !e.Void && e.Status == statuslog.StatusValid && early(e)
+		})
+	}
+
+	if j.cred.IsBareFile() && !j.ofOriginal {
+		subjects, _ := use.province.FileSubjects(j.in.SubjectKeys, j.cred.File.Own)
+		if proves(name{kind: statuslog.KindAffirmation, subjects: subjects}) {
+			return true
+		}
+	}
+
+	return proves(j.issuanceName())
+}
+
+// issuanceName returns the name under which an authority logs that it has issued the signed content.
+func (j *judgement) issuanceName() name {
 	subject := statuslog.IssuanceSubject(j.cred.Message, j.cred.Signature)
 	if j.ofOriginal {
 		subject = j.cred.Original.Issuance
 	}
 
-	entries, err := use.log.Events(use.issuer, statuslog.KindIssuance, subject)
-	return err == nil && slices.ContainsFunc(entries, func(e statuslog.Entry) bool {
-		return e.Status == statuslog.StatusValid && early(e) // the entry of a statuslog.Overflow has made-up dates
-	})
+	return name{kind: statuslog.KindIssuance, subjects: []trust.Subject{subject}}
 }
 
 // hidesDoubt reports whether a void entry would affect a signing at the given time, and the

@@ -3,6 +3,7 @@ a verdict.Verification.
 """
 
 import math
+from types import SimpleNamespace
 import re
 
 from documents import REVOCATION_REASONS
@@ -102,7 +103,15 @@ def _certificate_states(v, cert):
         for entry in series.entries if series.issuer == cert.issuer else ():
             status = REVOCATION_REASONS[entry.reason]
             if entry.serial == cert.serial.content.hex() and (status == "revoked" or entry.since <= v.when):
-                yield State(status, entry.since), [], []
+                event = SimpleNamespace(history=(CRLS,), status=status, source=entry.reason)
+                yield State(status, entry.since), [event], []
+
+
+def _proven_older(v, state, history, void):
+    """V13: whether an issuance counts as earlier than a revocation."""
+    revocations = [e for e in [*history, *void] if e.status == "revoked"]
+    without_reason = all(e.history[0] == CRLS and e.source == "unspecified" for e in revocations)
+    return v.recorded_before(math.inf if without_reason else state.since)
 
 
 def _by_table(v, state, history, void):
@@ -120,7 +129,7 @@ def _by_table(v, state, history, void):
     elif state.status not in FINAL:
         if state.status != "valid":
             yield UNKNOWN, 8, "status-unknown" if state.status == "in-doubt" else "signer-unconfirmed"
-    elif len(history) > LONGEST_HISTORY or state.status == "revoked" and not v.recorded_before(state.since):
+    elif len(history) > LONGEST_HISTORY or state.status == "revoked" and not _proven_older(v, state, history, void):
         yield UNKNOWN, 8, "signer-unconfirmed"
     else:
         yield (UNKNOWN, 8, "status-unknown") if any(map(hidden, void)) else (NOTE, 8, "signer-ended-later")
@@ -146,8 +155,8 @@ def certificates(v):
     for found in direct:
         yield from _by_table(v, *found)
 
-    for state, _, _ in indirect:
-        if state.status == "revoked" and state.since > v.claims.issued and v.recorded_before(state.since):
+    for state, history, void in indirect:
+        if state.status == "revoked" and state.since > v.claims.issued and _proven_older(v, state, history, void):
             yield NOTE, 8, "signer-ended-later"
         elif state.status not in FINAL - {"revoked"} | {"valid"}:
             yield UNKNOWN, 8, "signer-unconfirmed"

@@ -2,6 +2,7 @@ package revocation
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
@@ -148,6 +149,27 @@ func StatusOf(r certs.Reason) statuslog.Status {
 	return statuslog.StatusRevoked
 }
 
+// WithoutReason reports whether the entries about a certificate revoke it, and only through CRL
+// entries that have no reason or the reason unspecified (RFC 5280, section 5.3.1). Any other
+// revocation, also a void one, may state a theft.
+func WithoutReason(entries []statuslog.Entry) bool {
+	revoked := false
+	for i := range entries {
+		e := &entries[i]
+		if e.Status != statuslog.StatusRevoked {
+			continue
+		}
+
+		if e.Authority != statuslog.CRLAuthority || e.SourceCode != certs.Unspecified.String() {
+			return false
+		}
+
+		revoked = true
+	}
+
+	return revoked
+}
+
 // A change is the effect of a CRL entry on the log.
 type change uint8
 
@@ -207,6 +229,8 @@ func (in *CheckedCRL) compare(event statuslog.Event, entries []statuslog.Entry) 
 
 	revokes := event.Status == statuslog.StatusRevoked
 	revoked := have.Status == statuslog.StatusRevoked
+	statesTheft := revokes && event.SourceCode != certs.Unspecified.String()
+	isVoid := func(e statuslog.Entry) bool { return e.Void }
 	switch {
 	case revoked && !revokes:
 		return event, kept
@@ -215,6 +239,10 @@ func (in *CheckedCRL) compare(event statuslog.Event, entries []statuslog.Entry) 
 		event.Effective = min(event.Effective, have.Since)
 		ref := have.Entry.Ref
 		event.Corrects = &ref
+		return event, changed
+	case statesTheft && WithoutReason(slices.DeleteFunc(slices.Clone(entries), isVoid)):
+		// The status stays, but readers must learn that late affirmations no longer count.
+		event.Effective = min(event.Effective, have.Since)
 		return event, changed
 	case event.Effective > have.Since:
 		return event, kept

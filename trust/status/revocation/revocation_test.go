@@ -511,3 +511,28 @@ func TestEventsFitBatches(t *testing.T) {
 		}
 	}
 }
+
+// A CA first gives no reason, and then learns of a theft. The log must show that, and only once.
+func TestTheftFollowsNoReason(t *testing.T) {
+	w := newWorld(t)
+	subject := statuslog.CertificateSubject(w.ca.Subject(), serial(1))
+	for i, step := range []struct {
+		reason certs.Reason
+		events int
+	}{
+		{certs.Unspecified, 1},
+		{certs.Unspecified, 1},
+		{certs.KeyCompromise, 2},
+		{certs.KeyCompromise, 2},
+		{certs.Unspecified, 2},
+	} {
+		at := now - hour + trust.Time(i)
+		w.take(w.make(w.template(at, entry(1, step.reason, at))), 10)
+		w.want(1, statuslog.StatusRevoked, now-hour)
+
+		entries := w.log.entries[subject]
+		if got := revocation.WithoutReason(entries); len(entries) != step.events || got != (step.events == 1) {
+			t.Errorf("CRL %d: WithoutReason() = %v with %d events, want %d events", i, got, len(entries), step.events)
+		}
+	}
+}
