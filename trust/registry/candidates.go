@@ -17,6 +17,15 @@ import (
 type Search struct {
 	Credential *credential.Credential
 	Issuers    []certs.Name // of the carried certificates
+
+	Leaf        *certs.Certificate // if not nil, only the CAs that may cover it are searched
+	Authorities []string           // if not empty, only their anchors are searched
+}
+
+// Among returns s for the anchors of these authorities, or of all if there are none.
+func (s Search) Among(authorities ...string) Search {
+	s.Authorities = authorities
+	return s
 }
 
 // Searched returns the provinces whose anchors may have issued c: the one that it names, or else
@@ -36,36 +45,49 @@ func (v *View) Searched(c *credential.Credential) (found []*Province) {
 	return found
 }
 
-// Signers yields the anchors of p that may have signed c directly. The caller must still verify the
-// signature.
-func (p *Province) Signers(c *credential.Credential) iter.Seq[*list.Anchored] {
+// Candidates yields the anchors of p that s describes, first those that may have signed directly.
+// The caller must still verify the signature.
+func (p *Province) Candidates(s Search) iter.Seq[*list.Anchored] {
+	c := s.Credential
 	return func(yield func(*list.Anchored) bool) {
-		for a := range p.hinted(c).Flagged(list.Direct).Anchors() {
+		for a := range p.direct(s).Anchors() {
 			if names(c, a) && Signs(a, c) && !yield(a) {
+				return
+			}
+		}
+
+		for a := range p.coveringCAs(s).Anchors() {
+			isIssuer := names(c, a) && !Signs(a, c) && slices.Contains(s.Issuers, a.Certificate.Subject())
+			if isIssuer && !yield(a) {
 				return
 			}
 		}
 	}
 }
 
-// Candidates returns the anchors of p that s describes, its Signers first.
-func (p *Province) Candidates(s Search) []*list.Anchored {
+// MayShareSigner reports whether the credential names its key but no anchor, and several anchors of
+// p may have that key or be its CA. It takes logarithmic time.
+func (p *Province) MayShareSigner(s Search) bool {
 	c := s.Credential
-	found := slices.Collect(p.Signers(c))
-	for a := range p.coveringCAs(s).Anchors() {
-		if names(c, a) && !Signs(a, c) && slices.Contains(s.Issuers, a.Certificate.Subject()) {
-			found = append(found, a)
+	if c.Anchor != "" || len(c.KID) < list.HintSize {
+		return false
+	}
+
+	anchors := p.List.Frequency(list.ByKey(c.KID))
+	if p.List.HasFlagged(list.CoveringCA) {
+		for _, name := range s.Issuers {
+			anchors += p.List.Frequency(list.ByName(name))
 		}
 	}
 
-	return found
+	return anchors > 1
 }
 
 // CountCandidates returns how many anchors Candidates would parse, from the index, so that no
 // credential and no province can make a verifier parse a whole list. That includes anchors whose
 // hint only has the same term. In a surveyed list, a number above limit may be too high.
 func (p *Province) CountCandidates(s Search, limit int) int {
-	return p.coveringCAs(s).Or(p.hinted(s.Credential).Flagged(list.Direct)).Count(limit)
+	return p.coveringCAs(s).Or(p.direct(s)).Count(limit)
 }
 
 // names reports whether c names a, or no anchor.
@@ -87,19 +109,86 @@ func (p *Province) hinted(c *credential.Credential) list.Selection {
 	return p.List.Select()
 }
 
+// direct selects the anchors of s that may have signed with their own key.
+func (p *Province) direct(s Search) list.Selection {
+	c := s.Credential
+	if len(s.Authorities) == 0 {
+		return p.hinted(c).Flagged(list.Direct)
+	}
+
+	found := p.ofAuthorities(s.Authorities).Flagged(list.Direct)
+	if len(c.KID) >= list.HintSize {
+		return found.With(list.ByKey(c.KID))
+	}
+
+	return found
+}
+
+func (p *Province) ofAuthorities(codes []string) list.Selection {
+	terms := make([]list.Term, len(codes))
+	for i, code := range codes {
+		terms[i] = list.ByAuthority(code)
+	}
+
+	return p.List.Select(terms...)
+}
+
 // coveringCAs selects the CAs of s.
 func (p *Province) coveringCAs(s Search) list.Selection {
+	if len(s.Issuers) == 0 || !p.List.HasFlagged(list.CoveringCA) {
+		return p.List.Select()
+	}
+
 	terms := make([]list.Term, len(s.Issuers))
 	for i, name := range s.Issuers {
 		terms[i] = list.ByName(name)
 	}
 
-	cas := p.List.Select(terms...).Flagged(list.CoveringCA)
-	if id := s.Credential.Anchor; id != "" && len(terms) > 0 {
-		return cas.And(p.List.Select(list.ByID(id)))
+	// Thousands of authorities may list one CA, so start from the smaller set.
+	var cas list.Selection
+	switch {
+	case len(s.Authorities) > 0:
+		cas = p.ofAuthorities(s.Authorities).With(terms...)
+	case s.Credential.Anchor != "":
+		cas = p.List.Select(list.ByID(s.Credential.Anchor)).With(terms...)
+	default:
+		cas = p.List.Select(terms...)
+	}
+
+	cas = cas.Flagged(list.CoveringCA)
+	if s.Leaf != nil {
+		return cas.With(list.Covering(s.Leaf)...)
 	}
 
 	return cas
+}
+
+// A certificateRole is a certificate, by its digest, in one role.
+type certificateRole struct {
+	certificate trust.Digest
+	role        list.Role
+}
+
+// Covering selects the anchors with a role that may cover c. Thousands of anchors may have a
+// platform's certificate or its code, so the result is cached if c itself is listed.
+func (p *Province) Covering(c *certs.Certificate, role list.Role) list.Selection {
+	if p.index == nil {
+		return p.List.Select()
+	}
+
+	key := certificateRole{c.Digest(), role}
+	if known, ok := p.index.covering.Load(key); ok {
+		return known.(list.Selection)
+	}
+
+	itself := list.ByCertificate(c.Digest())
+	cas := p.List.Select(list.Covering(c)...).Flagged(list.CoveringCA)
+	found := p.List.Select(itself).Or(cas).Flagged(role.Flag())
+	if p.List.Frequency(itself) > 0 {
+		p.index.covering.Store(key, found)
+	}
+
+	return found
 }
 
 // Anchor returns the anchor with this id, or nil if there is none or it was rejected.

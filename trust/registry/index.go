@@ -17,6 +17,9 @@ type index struct {
 	series sync.Map             // *CRLPartition without anchors, by partitionID
 	keys   sync.Map             // ListedKey, by the KeyID of a certificate
 
+	covering    sync.Map // list.Selection, by certificateRole
+	partitionOf sync.Map // *CRLPartition or a nil one, by the issuerSerial of a listed certificate
+
 	cas        func() map[certs.Name]sameNameCAs
 	partitions func() partitions
 	points     func() map[partitionID]partitionID

@@ -155,20 +155,8 @@ func (p *Province) CRLPartitionOf(c *certs.Certificate) *CRLPartition {
 		return nil
 	}
 
-	listed := false
-	for a := range p.List.Select(list.BySerial(c)).Anchors() {
-		if !a.Certificate.SameSerial(c) {
-			continue
-		}
-
-		listed = true
-		if len(a.CRLs) > 0 {
-			return p.index.partition(idOf(a))
-		}
-	}
-
-	if listed {
-		return nil
+	if partition, listed := p.index.listedPartition(c); listed {
+		return partition
 	}
 
 	points := c.CRLPoints()
@@ -179,6 +167,41 @@ func (p *Province) CRLPartitionOf(c *certs.Certificate) *CRLPartition {
 	}
 
 	return nil
+}
+
+// An issuerSerial names a certificate as a CRL does.
+type issuerSerial struct {
+	issuer certs.Name
+	serial string
+}
+
+// listedPartition reports whether an anchor has c, and returns the CRL partition of the first that
+// names CRLs, or nil. A platform's certificate has thousands of anchors, so the result is cached
+// for one that has several.
+func (x *index) listedPartition(c *certs.Certificate) (partition *CRLPartition, listed bool) {
+	key := issuerSerial{c.Issuer(), string(c.SerialDER)}
+	if known, ok := x.partitionOf.Load(key); ok {
+		return known.(*CRLPartition), true
+	}
+
+	term := list.BySerial(c)
+	for a := range x.of.Select(term).Anchors() {
+		if !a.Certificate.SameSerial(c) {
+			continue
+		}
+
+		listed = true
+		if len(a.CRLs) > 0 {
+			partition = x.partition(idOf(a))
+			break
+		}
+	}
+
+	if listed && x.of.Frequency(term) > 1 && x.of.Damage() == nil {
+		x.partitionOf.Store(key, partition)
+	}
+
+	return partition, listed
 }
 
 // atPoint returns the CRL partition with exactly this point or else the first that has it among its

@@ -415,7 +415,7 @@ func candidates(v *registry.View, c *credential.Credential) (found []*list.Ancho
 			}
 		}
 
-		found = append(found, p.Candidates(s)...)
+		found = slices.AppendSeq(found, p.Candidates(s))
 	}
 
 	return found

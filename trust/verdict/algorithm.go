@@ -6,6 +6,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry"
 )
 
 // An algorithm that does not count says nothing about the document. See docs/formats/signed-values.md.
@@ -27,7 +28,12 @@ func (j *judgement) unchecked() *Verdict {
 	o := &unlistedCredential{judgement: j, claim: j.readClaim(), v: v}
 	o.judgeRevocations()
 	for _, p := range j.view.Searched(j.cred) {
-		for a := range p.Signers(j.cred) {
+		search := registry.Search{Credential: j.cred}
+		if p.MayShareSigner(search) {
+			search.Authorities = j.chooseAuthorities(p, search)
+		}
+
+		for a := range p.Candidates(search) {
 			o.judgeEntry(a.Province, &a.Anchor)
 		}
 	}

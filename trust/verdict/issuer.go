@@ -8,6 +8,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
@@ -126,15 +127,20 @@ func (j *judgement) judgeGrant(v *Verdict, s *signer) {
 	}
 }
 
-// namesOtherAuthority reports whether the credential's authority differs from the anchor's, and is
-// well-formed or in the list. Any other code is a typo or an old form, which real credentials have.
+// namesOtherAuthority reports whether the credential states another authority than the anchor's.
 func (j *judgement) namesOtherAuthority(s signer) bool {
-	if j.cred.Authority == "" || j.cred.Authority == s.anchor.Authority {
+	return j.cred.Authority != s.anchor.Authority && j.statesAuthority(s.province)
+}
+
+// statesAuthority reports whether the credential's authority is well-formed or in p's list. Any
+// other code is a typo or an old form, which real credentials have.
+func (j *judgement) statesAuthority(p *registry.Province) bool {
+	if j.cred.Authority == "" {
 		return false
 	}
 
 	_, err := identifier.ParseUSCC(j.cred.Authority)
-	return err == nil || s.province.HasAuthority(j.cred.Authority)
+	return err == nil || p.HasAuthority(j.cred.Authority)
 }
 
 const onlyForOthers = "its signer is listed only for other authorities"

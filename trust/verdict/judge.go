@@ -102,7 +102,8 @@ func judge(v *registry.View, s registry.StatusReader, c *credential.Credential, 
 		return j.unchecked()
 	}
 
-	search := signerSearch{view: v, cred: c, budget: in.Budget, verified: in.Signature}
+	search := j.search(c)
+	search.verified = in.Signature
 	signers, why, detail := search.run()
 	if len(signers) > 0 && !slices.ContainsFunc(signers, func(s signer) bool { return !j.listedForOthers(s) }) {
 		why = IssuerNotEnrolled

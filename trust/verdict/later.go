@@ -49,14 +49,14 @@ func judgeSignatures(
 		return judge(view, s, &signed, in)
 	}
 
-	issuers := listing(view, c, in)
+	lists := judgement{view: view, status: s, in: in, validAt: in.validAt()}
 	stated := ifStated(c, first)
 	last := c
 	found := first
 	ignored := len(c.Later)
 	var faults []string
 	c.Extend(func(next *credential.Credential) bool {
-		if next.Signer.KeyID() != c.Signer.KeyID() && !shareAuthority(issuers, listing(view, next, in)) {
+		if next.Signer.KeyID() != c.Signer.KeyID() && !lists.shareAuthority(c, next) {
 			return false
 		}
 
@@ -105,16 +105,38 @@ func ifStated(c *credential.Credential, v *Verdict) *Verdict {
 	return nil
 }
 
-// listing returns the anchors that cover the signer of c. It verifies no signature of the file.
-func listing(view *registry.View, c *credential.Credential, in Input) []signer {
-	search := signerSearch{view: view, cred: c, budget: in.Budget, attested: true}
+// listing returns the anchors that cover the signer of c. Where it chooses among a platform's
+// authorities, it includes those of also. It verifies no signature of the file.
+func (j *judgement) listing(c *credential.Credential, also []signer) []signer {
+	own := *j
+	own.cred = c
+	own.readTimes()
+
+	search := own.search(c)
+	search.attested = true
+	search.choose = func(p *registry.Province, among registry.Search) []string {
+		chosen := own.chooseAuthorities(p, among)
+		if len(chosen) == 0 {
+			return nil
+		}
+
+		for _, s := range also {
+			chosen = append(chosen, s.anchor.Authority)
+		}
+
+		return chosen
+	}
+
 	signers, _, _ := search.run()
 	return signers
 }
 
-// shareAuthority reports whether one province lists signers of both a and b for one authority.
-func shareAuthority(a, b []signer) bool {
-	return slices.ContainsFunc(a, func(x signer) bool { return slices.ContainsFunc(b, x.sameAuthority) })
+// shareAuthority reports whether one province lists the signers of both a and b for one authority.
+// Either key may be a platform's, so each is also looked up under the authorities of the other.
+func (j *judgement) shareAuthority(a, b *credential.Credential) bool {
+	ofB := j.listing(b, j.listing(a, nil))
+	ofA := j.listing(a, ofB)
+	return slices.ContainsFunc(ofA, func(s signer) bool { return slices.ContainsFunc(ofB, s.sameAuthority) })
 }
 
 // findingsBeyond returns the findings of v that did not pass, and whose codes other lacks.

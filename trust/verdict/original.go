@@ -67,7 +67,8 @@ func (j *judgement) judgeOriginal(v *Verdict, sealer *signer) {
 	own.proved = false
 	own.ofOriginal = true
 
-	search := signerSearch{view: j.view, cred: &cred, budget: j.in.Budget, attested: true}
+	search := own.search(&cred)
+	search.attested = true
 	signers, why, detail := search.run()
 	if len(signers) > 0 {
 		signers = slices.DeleteFunc(signers, own.listedForOthers)

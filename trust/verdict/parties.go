@@ -132,7 +132,7 @@ func (j *judgement) statusUnder(
 // covering yields the anchors with a role that cover c. It does not check that a CA has issued c.
 func covering(p *registry.Province, c *certs.Certificate, role list.Role) iter.Seq[*list.Anchored] {
 	return func(yield func(*list.Anchored) bool) {
-		for a := range p.List.Select(list.Covering(c)...).Flagged(role.Flag()).Anchors() {
+		for a := range p.Covering(c, role).Anchors() {
 			if a.Covers(c) && !yield(a) {
 				return
 			}

@@ -82,26 +82,28 @@ func (j *judgement) sealAuthorities(s *signer, seal *credential.Seal) []string {
 // ownerOf returns the only authority that was granted c in a role at a time or, among several, the
 // one that c names. Otherwise it returns "".
 func ownerOf(p *registry.Province, c *certs.Certificate, role list.Role, at trust.Time) (owner string) {
+	granted := func(a *list.Anchored) bool {
+		then, _, _ := a.StatusAt(at)
+		return then == list.Granted
+	}
+
 	named := c.OrganizationCode()
-	several := false
-	for a := range covering(p, c, role) {
-		if then, _, _ := a.StatusAt(at); then != list.Granted {
-			continue
-		}
-
-		if a.Authority == named {
+	for a := range p.List.Select(list.ByAuthority(named)).Flagged(role.Flag()).Anchors() {
+		if a.Authority == named && a.Covers(c) && granted(a) {
 			return named
-		}
-
-		several = several || (owner != "" && owner != a.Authority)
-		owner = a.Authority
-		if several && !p.HasAuthority(named) {
-			break
 		}
 	}
 
-	if several {
-		return ""
+	for a := range covering(p, c, role) {
+		if !granted(a) {
+			continue
+		}
+
+		if owner != "" && owner != a.Authority {
+			return ""
+		}
+
+		owner = a.Authority
 	}
 
 	return owner

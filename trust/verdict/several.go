@@ -75,11 +75,15 @@ func (s signer) sameAuthority(other signer) bool {
 	return s.province == other.province && s.anchor.Authority == other.anchor.Authority
 }
 
+// grants reports whether a has the role, the type and the format that the credential needs.
+func (j *judgement) grants(a *list.Anchored) bool {
+	return j.fitsRole(a) && j.typeGranted(a) && a.AllowsFormat(j.neededFormat())
+}
+
 // preferGranting keeps the signers whose anchors may issue this credential, if there are any.
 func (j *judgement) preferGranting(signers []signer) (granted []signer) {
 	for _, s := range signers {
-		if j.fitsRole(s.anchor) && j.typeGranted(s.anchor) && s.anchor.AllowsFormat(j.neededFormat()) &&
-			(j.cred.Authority == "" || j.cred.Authority == s.anchor.Authority) {
+		if j.grants(s.anchor) && (j.cred.Authority == "" || j.cred.Authority == s.anchor.Authority) {
 			granted = append(granted, s)
 		}
 	}

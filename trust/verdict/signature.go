@@ -17,8 +17,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// maxCandidates limits the anchors tried for one credential to about 10 ms of SM2. Only a
-// credential without a key hint, or CAs that share a name, can approach it.
+// maxCandidates limits the anchors tried for one credential to about 10 ms of SM2. Anchors that
+// chooseAuthorities leaves out do not count.
 const maxCandidates = 128
 
 // maxChain is the most certificates that a credential may carry.
@@ -70,7 +70,18 @@ type signerSearch struct {
 	verified Signature // the result of VerifyTogether, if any
 	attested bool      // the signature is absent; the maker of a copy verified it under cred.Signer
 
-	all []signer // set by run: the signers before it preferred those of the home
+	// choose returns the authorities to try in a province where several may list the signer, or nil
+	// for all. Only run needs it.
+	choose func(*registry.Province, registry.Search) []string
+
+	all     []signer             // set by run: the signers before it preferred those of the home
+	results map[trust.KeyID]bool // whether the signature verifies under each key that was tried
+}
+
+// search returns a search for the signers of c, which is j's credential or differs from it only in
+// the province, anchor and key that it names.
+func (j *judgement) search(c *credential.Credential) signerSearch {
+	return signerSearch{view: j.view, cred: c, budget: j.in.Budget, choose: j.chooseAuthorities}
 }
 
 // run is step 2, plus the part of step 3 that chains a carried certificate to an anchor. It tries
@@ -162,15 +173,26 @@ func (s *signerSearch) run() (found []signer, why Finding, detail string) {
 func (s *signerSearch) candidates(
 	chain *carriedChain,
 ) (kept []*list.Anchored, all int, dropped map[trust.Province]bool) {
-	search := registry.Search{Credential: s.cred}
-	provinces := s.view.Searched(s.cred)
+	var issuers []certs.Name
 	for _, c := range chain.certificates {
-		search.Issuers = append(search.Issuers, c.Issuer())
+		issuers = append(issuers, c.Issuer())
 	}
 
+	provinces := s.view.Searched(s.cred)
+	searches := map[trust.Province]registry.Search{}
 	of := map[trust.Province]int{}
 	for _, p := range provinces {
+		search := registry.Search{Credential: s.cred, Issuers: issuers}
+		if p.MayShareSigner(search) {
+			if len(chain.certificates) > 0 {
+				search.Leaf = chain.certificates[0]
+			}
+
+			search.Authorities = s.choose(p, search)
+		}
+
 		if n := p.CountCandidates(search, maxCandidates); n > 0 {
+			searches[p.Code] = search
 			of[p.Code] = n
 			all = all + n
 		}
@@ -178,8 +200,8 @@ func (s *signerSearch) candidates(
 
 	dropped = withinBound(of, all)
 	for _, p := range provinces {
-		if !dropped[p.Code] {
-			kept = append(kept, p.Candidates(search)...)
+		if search, ok := searches[p.Code]; ok && !dropped[p.Code] {
+			kept = slices.AppendSeq(kept, p.Candidates(search))
 		}
 	}
 
@@ -227,22 +249,38 @@ func (s *signerSearch) verifyUnder(c *certs.Certificate) error {
 		return errWrongAlgorithm
 	}
 
-	good := s.verified.good
-	if s.attested {
-		good = c.KeyID() == s.cred.Signer.KeyID()
-	} else if known := s.verified; known.of != s.cred || known.under != c {
-		if s.budget.Verify(len(s.cred.Message)) != nil {
-			return errWrongSignature // Judge sees that the budget is spent
-		}
-
-		good = c.Verify(algorithm, s.cred.Message, s.cred.Signature)
-	}
-
-	if !good {
+	if !s.signedBy(c, algorithm) {
 		return errWrongSignature
 	}
 
 	return nil
+}
+
+// signedBy reports whether the key of c has made the signature. It verifies once for each key.
+func (s *signerSearch) signedBy(c *certs.Certificate, algorithm certs.Algorithm) bool {
+	key := c.KeyID()
+	if s.attested {
+		return key == s.cred.Signer.KeyID()
+	}
+
+	if s.verified.of == s.cred && s.verified.under.KeyID() == key {
+		return s.verified.good
+	}
+
+	if good, tried := s.results[key]; tried {
+		return good
+	}
+
+	if s.budget.Verify(len(s.cred.Message)) != nil {
+		return false // Judge sees that the budget is spent
+	}
+
+	if s.results == nil {
+		s.results = map[trust.KeyID]bool{}
+	}
+
+	s.results[key] = c.Verify(algorithm, s.cred.Message, s.cred.Signature)
+	return s.results[key]
 }
 
 // verifyCarried verifies the signature under the carried signer certificate, once.

@@ -47,11 +47,12 @@ func likelySigner(v *registry.View, c *credential.Credential) *certs.Certificate
 	}
 
 	for _, p := range v.Searched(c) {
-		if p.CountCandidates(registry.Search{Credential: c}, maxCandidates) > maxCandidates {
-			continue // Judge does not try them either
+		search := registry.Search{Credential: c}
+		if p.MayShareSigner(search) || p.CountCandidates(search, maxCandidates) > maxCandidates {
+			continue // Judge does not try all of them either
 		}
 
-		for a := range p.Signers(c) {
+		for a := range p.Candidates(search) {
 			if a.Certificate.SM2Key() != nil {
 				return a.Certificate
 			}

@@ -110,7 +110,7 @@ func (o *unlistedCredential) judgeListedKey() {
 	}
 
 	for _, probe := range probes {
-		search := signerSearch{view: o.view, cred: probe, budget: o.in.Budget}
+		search := o.search(probe)
 		signers, _, _ := search.run()
 		for i := range signers {
 			s := &signers[i]

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"io"
+	"slices"
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
@@ -90,7 +91,7 @@ func TestCountCoversWhatASearchParses(t *testing.T) {
 
 	for name, c := range map[string]*crowd{"behind a collision": behindCollision, "as CAs": asCAs} {
 		counted := c.CountCandidates(search, 128)
-		c.Candidates(search)
+		_ = slices.Collect(c.Candidates(search))
 		if c.parsed > counted {
 			t.Errorf("the key is listed %s: %d anchors were parsed, but %d counted", name, c.parsed, counted)
 		}

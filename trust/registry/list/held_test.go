@@ -43,7 +43,7 @@ func TestSearchesLoadOnlyWhatTheyFind(t *testing.T) {
 
 	registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{"": p}})
 	unknown := &credential.Credential{KID: []byte("12345678")}
-	p.Candidates(registry.Search{Credential: unknown, Issuers: []certs.Name{"nobody"}})
+	_ = slices.Collect(p.Candidates(registry.Search{Credential: unknown, Issuers: []certs.Name{"nobody"}}))
 	p.Refused(unknown, nil)
 	p.CAs("nobody")
 	p.HasAuthority("nobody")

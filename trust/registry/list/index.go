@@ -113,10 +113,21 @@ func readIndex(b []byte, n int) (x index, _ error) {
 
 func (x *index) term(i int) Term { return Term(order.Uint64(x.terms[i*termSize:])) }
 
+// first returns the place of the first number of the index that is at least t.
+func (x *index) first(t Term) int {
+	return sort.Search(len(x.terms)/termSize, func(i int) bool { return x.term(i) >= t })
+}
+
+// has reports whether the anchor at a position has a term.
+func (x *index) has(at uint32, t Term) bool {
+	i := x.first(t | Term(at))
+	return i < len(x.terms)/termSize && x.term(i) == t|Term(at)
+}
+
 // appendFound appends the positions of the anchors with a term, in ascending order.
 func (x *index) appendFound(found []uint32, t Term) []uint32 {
 	n := len(x.terms) / termSize
-	for i := sort.Search(n, func(i int) bool { return x.term(i) >= t }); i < n && x.term(i)&^positionMask == t; i++ {
+	for i := x.first(t); i < n && x.term(i)&^positionMask == t; i++ {
 		found = append(found, uint32(x.term(i)&positionMask))
 	}
 

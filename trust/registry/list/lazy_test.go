@@ -240,7 +240,7 @@ func (c comparison) candidates(carried *certs.Certificate, cred *credential.Cred
 	})...)
 
 	search := registry.Search{Credential: cred, Issuers: []certs.Name{carried.Issuer()}}
-	c.same("Candidates", idsWhere(c.p.Candidates(search), nil), want)
+	c.same("Candidates", idsWhere(slices.Collect(c.p.Candidates(search)), nil), want)
 	if len(cred.KID) == list.HintSize+1 { // it fits no key, but the index knows only its start
 		c.same("CountCandidates is not too low", c.p.CountCandidates(search, 128) >= len(want), true)
 		return

@@ -34,6 +34,17 @@ func (h *Indexed) Select(terms ...Term) Selection {
 	return s
 }
 
+// Frequency returns how many anchors have a term, whether they count or not, in logarithmic time.
+// h may be nil.
+func (h *Indexed) Frequency(term Term) int {
+	t := h.table()
+	if t == nil {
+		return 0
+	}
+
+	return t.first(term+positionMask+1) - t.first(term)
+}
+
 // Flagged returns the anchors that have any of the flags. h may be nil.
 func (h *Indexed) Flagged(m Flags) Selection {
 	s := Selection{of: h}
@@ -95,11 +106,11 @@ func (s Selection) ListedBy(when trust.Time) Selection {
 	return s.keep(func(t *table, at uint32) bool { return t.row(at).since <= when })
 }
 
-// And keeps the anchors that are also in other, a selection of the same list.
-func (s Selection) And(other Selection) Selection {
-	return s.keep(func(_ *table, at uint32) bool {
-		_, found := slices.BinarySearch(other.at, at)
-		return found
+// With keeps the anchors that have any of the terms. Its cost does not grow with the number of
+// other anchors that have them.
+func (s Selection) With(terms ...Term) Selection {
+	return s.keep(func(t *table, at uint32) bool {
+		return slices.ContainsFunc(terms, func(term Term) bool { return t.has(at, term) })
 	})
 }
 

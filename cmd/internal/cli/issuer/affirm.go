@@ -16,6 +16,8 @@ import (
 	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -190,7 +192,11 @@ func (s *sender) registerAll(c *cobra.Command, events []statuslog.Event, read []
 
 // issuanceOf returns the event that registers a credential of owner, and the credential.
 func issuanceOf(owner *authority.Authority, text string) (statuslog.Event, *credential.Credential, error) {
-	read, err := readOwn(owner, text)
+	read, err := formats.Read(text, nil)
+	if err == nil && !lacksAuthority(read) {
+		err = checkOwn(owner, read)
+	}
+
 	if err != nil {
 		return statuslog.Event{}, nil, err
 	}
@@ -202,6 +208,13 @@ func issuanceOf(owner *authority.Authority, text string) (statuslog.Event, *cred
 		Status:    statuslog.StatusValid,
 		Effective: cli.Now(),
 	}, read, nil
+}
+
+// lacksAuthority reports whether c is a sealed file with an identifier but without a well-formed
+// code of its authority. Only its issuance can tell which of a platform's authorities it is from.
+func lacksAuthority(c *credential.Credential) bool {
+	_, err := identifier.ParseUSCC(c.Authority)
+	return err != nil && c.Sealed != nil && !c.IsBareFile()
 }
 
 // register logs issuances as one batch. A repetition is harmless.

@@ -108,10 +108,22 @@ func (f *credentialFlags) resolve(owner *authority.Authority) (trust.Province, e
 // readOwn parses a credential. If owner is not nil, it rejects the credential of another authority.
 func readOwn(owner *authority.Authority, text string) (*credential.Credential, error) {
 	read, err := formats.Read(text, nil)
-	if err == nil &&
-		owner != nil &&
+	if err != nil {
+		return nil, err
+	}
+
+	if err := checkOwn(owner, read); err != nil {
+		return nil, err
+	}
+
+	return read, nil
+}
+
+// checkOwn refuses a credential that does not name owner as its issuer. A nil owner accepts any.
+func checkOwn(owner *authority.Authority, read *credential.Credential) error {
+	if owner != nil &&
 		((read.Province != "" && read.Province != owner.Province) || read.Authority != owner.Authority) {
-		return nil, trust.Refuse(
+		return trust.Refuse(
 			trust.UnknownAuthority,
 			"the credential belongs to authority %s in %s, but you act for %s in %s; only the issuer may change a status",
 			read.Authority,
@@ -121,5 +133,5 @@ func readOwn(owner *authority.Authority, text string) (*credential.Credential, e
 		)
 	}
 
-	return read, err
+	return nil
 }
