@@ -26,7 +26,7 @@ func (s *showing) rootRevokes(c *certs.Certificate, reason certs.Reason, since t
 
 // verdictCertificates has the part of step 8 that concerns certificates.
 func verdictCertificates() []definition {
-	return slices.Concat(certificateStates(), revocationSources(), crlAges())
+	return slices.Concat(certificateStates(), revocationSources(), revocationsWithoutReason(), crlAges())
 }
 
 func certificateStates() []definition {
@@ -231,6 +231,83 @@ func revocationSources() []definition {
 			"V13-authority-with-same-key",
 			"Another authority that lists the certificate has revoked it.",
 			shownUnknown(unconfirmed, byNeighbour(true)),
+		),
+	}
+}
+
+func revocationsWithoutReason() []definition {
+	const unconfirmed = "signer-unconfirmed"
+	revocation := func(s *showing, reason string, since trust.Time) statuslog.Event {
+		e := certificateEvent(s.authority.Certificate, isRevoked, since)
+		e.SourceCode = reason
+		return e
+	}
+
+	// issuedLate records the issuance on day 9, and an entry of a CRL for each reason.
+	issuedLate := func(since trust.Time, reasons ...string) func(*showing) {
+		return func(s *showing) {
+			s.logAtPosition(0, onDay(9), s.issuance())
+			for _, reason := range reasons {
+				s.logFromCRLs(revocation(s, reason, since))
+			}
+		}
+	}
+
+	byRoot := func(reason certs.Reason) func(*showing) {
+		return func(s *showing) {
+			s.rootRevokes(s.authority.Certificate, reason, onDay(8))
+			s.logAtPosition(0, onDay(9), s.issuance())
+		}
+	}
+
+	return []definition{
+		passes(
+			"V13-no-reason",
+			"A CRL revokes the certificate without a reason, and the issuance was recorded after that.",
+			shownNoted("signer-ended-later", issuedLate(onDay(8), "unspecified")),
+		),
+		passes(
+			"V13-no-reason-national",
+			"The national list has the certificate with unspecified, and the issuance was recorded after that.",
+			shownNoted("signer-ended-later", byRoot(certs.Unspecified)),
+		),
+		refused(
+			"V13-national-theft",
+			"The national list has the certificate with keyCompromise, and the issuance was recorded after that.",
+			shownUnknown(unconfirmed, byRoot(certs.KeyCompromise)),
+		),
+		refused(
+			"V13-no-reason-no-issuance",
+			"A CRL revokes the certificate without a reason, and the log has no issuance.",
+			shownUnknown(unconfirmed, func(s *showing) { s.logFromCRLs(revocation(s, "unspecified", onDay(8))) }),
+		),
+		refused(
+			"V13-no-reason-before-issue",
+			"A CRL revokes the certificate without a reason from the time of issue, and an issuance does not help.",
+			shownInvalid("signer-revoked", issuedLate(timeOfIssue, "unspecified")),
+		),
+		refused(
+			"V13-no-reason-then-theft",
+			"One CRL gives no reason and the next keyCompromise, so a late issuance does not help.",
+			shownUnknown(unconfirmed, issuedLate(onDay(8), "unspecified", "keyCompromise")),
+		),
+		refused(
+			"V13-no-reason-by-authority",
+			"The authority itself revokes the certificate as unspecified, so a late issuance does not help.",
+			shownUnknown(unconfirmed, func(s *showing) {
+				s.logAtPosition(0, onDay(9), s.issuance())
+				s.log(revocation(s, "unspecified", onDay(8)))
+			}),
+		),
+		refused(
+			"V8-no-reason",
+			"A CRL gives no reason, but the trust list states a theft before the issuance's position.",
+			shownUnknown(unconfirmed, func(s *showing) {
+				s.logFromCRLs(revocation(s, "unspecified", onDay(8)))
+				s.log(s.issuance())
+				s.anchor().CompromisedSince = onDay(8)
+				s.anchor().LastTrustedIndex = new(uint64(0))
+			}),
 		),
 	}
 }

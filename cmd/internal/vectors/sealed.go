@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
@@ -266,6 +267,28 @@ func sealedPDFs() []definition {
 			shownUnknown("file-status-not-stated", func(s *showing) {
 				s.showPDF(s.sealedValue("PDF", s.listedSigner()))
 			})),
+		passes(
+			"V13-pdf-affirmed-earlier",
+			"The affirmation was recorded a second before the certificate's revocation.",
+			shownNoted("signer-ended-later", func(s *showing) {
+				file := s.showPDF(s.sealedValue("PDF", s.listedSigner()))
+				s.logAtPosition(0, onDay(8)-1, affirmationOf(file))
+				s.log(certificateEvent(s.authority.Certificate, isRevoked, onDay(8)))
+			}),
+		),
+		passes(
+			"V2-pdf-platform",
+			"The signer's certificate is listed for 129 authorities, and one of them has affirmed the file.",
+			shownValid(affirmed(func(s *showing, _ trust.Subject) {
+				for i := range 128 {
+					tenant := *s.anchor()
+					tenant.ID = fmt.Sprintf("tenant-%03d", i)
+					tenant.Authority = string(must(identifier.MakeUSCC("11", "310000", fmt.Sprint(80_000_000+i))))
+					tenant.StatusKeys = []list.StatusKey{}
+					s.NewAnchors = append(s.NewAnchors, tenant)
+				}
+			})),
+		),
 		refused(
 			"V13-pdf-certificate-revoked",
 			"The signer's certificate was revoked after the sealing.",

@@ -419,6 +419,7 @@ func (w *world) foreignCertificateEvent() bool {
 }
 
 var crlStatuses = map[certs.Reason]string{
+	certs.Unspecified:          "revoked",
 	certs.KeyCompromise:        "revoked",
 	certs.CessationOfOperation: "cancelled",
 	certs.CertificateHold:      "suspended",
@@ -443,6 +444,7 @@ func (w *world) crl() bool {
 	switch {
 	case i < 0:
 		reason := pick(w, "reason", []certs.Reason{
+			certs.Unspecified,
 			certs.KeyCompromise,
 			certs.CessationOfOperation,
 			certs.CertificateHold,
@@ -453,6 +455,8 @@ func (w *world) crl() bool {
 			Reason:    reason,
 			Revoked:   now() - trust.Time(w.number("hours ago", 2)*hour),
 		})
+	case entries[i].Reason == certs.Unspecified:
+		entries[i].Reason = certs.KeyCompromise
 	case entries[i].Reason == certs.CertificateHold:
 		entries[i].Reason = certs.RemoveFromCRL
 		entries[i].Revoked = now()
@@ -479,8 +483,10 @@ func (w *world) crl() bool {
 			return slices.Equal(e.SerialDER, a.certificate.SerialDER)
 		})
 
-		stated = append(stated, w.state(p, model.CRL, p.anchors[i].keyName(), crlStatuses[e.Reason], e.Revoked))
-		w.notef("the CA states: %s", describe(stated[len(stated)-1]))
+		f := w.state(p, model.CRL, p.anchors[i].keyName(), crlStatuses[e.Reason], e.Revoked)
+		f.NoReason = e.Reason == certs.Unspecified
+		stated = append(stated, f)
+		w.notef("the CA states: %s (%s)", describe(f), e.Reason)
 	}
 
 	n := pick(w, "node", running(p.nodes))

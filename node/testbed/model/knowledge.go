@@ -15,6 +15,7 @@ type fate struct {
 	published    bool             // other provinces confirmed it too, so it survives the loss of its cluster
 	truncated    bool             // a new epoch started from a log without it
 	restated     bool             // it was open, so its place in the log may be that of the later statement
+	rewound      bool             // its province has lost events since, so their positions in the log are used again
 }
 
 // Open reports whether the fact's province may lack it.
@@ -118,6 +119,7 @@ func (w *World) Agree(provinces []string, now int64) {
 // Restore records that a province's cluster has lost all but the facts in a backup. It must get its
 // published facts back.
 func (w *World) Restore(province string, backup Knowledge) {
+	w.rewind(province)
 	for _, f := range w.facts {
 		if own := f.Province == province && f.Kind.Record() != NationalList; !backup[f] && !(own && f.published) {
 			delete(f.acknowledged, province)
@@ -132,9 +134,19 @@ func (w *World) Restore(province string, backup Knowledge) {
 	}
 }
 
+// rewind records that a province's log may have become shorter.
+func (w *World) rewind(province string) {
+	for _, f := range w.facts {
+		if f.Province == province {
+			f.rewound = true
+		}
+	}
+}
+
 // Truncate records that a new epoch starts from a log without f. An endpoint that had to know f
 // must not say valid if f is adverse, or states an end that has passed.
 func (w *World) Truncate(f *Fact) {
+	w.rewind(f.Province)
 	f.truncated = true
 	if !f.published {
 		clear(f.acknowledged)

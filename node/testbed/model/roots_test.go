@@ -36,6 +36,7 @@ func (w *world) rootCRL() bool {
 			certs.CertificateHold,
 			certs.CertificateHold,
 			certs.CessationOfOperation,
+			certs.Unspecified,
 			certs.KeyCompromise,
 		})
 		entries = append(entries, next)
@@ -43,7 +44,7 @@ func (w *world) rootCRL() bool {
 		next.Reason = certs.RemoveFromCRL
 		next.Since = now()
 		entries = slices.Delete(entries, i, i+1)
-	case entries[i].Reason == certs.CessationOfOperation:
+	case entries[i].Reason == certs.CessationOfOperation, entries[i].Reason == certs.Unspecified:
 		next.Reason = certs.KeyCompromise
 		entries[i] = entries[i].Worse(next)
 	default:
@@ -61,8 +62,9 @@ func (w *world) rootCRL() bool {
 		}}
 	})
 
-	w.notef("the root states of the CA of %s",
-		describe(w.state(p, model.RootCRL, p.name(), crlStatuses[next.Reason], next.Since)))
+	f := w.state(p, model.RootCRL, p.name(), crlStatuses[next.Reason], next.Since)
+	f.NoReason = next.Reason == certs.Unspecified
+	w.notef("the root states of the CA of %s (%s)", describe(f), next.Reason)
 	w.announce()
 	w.affected = p
 	return true

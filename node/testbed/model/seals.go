@@ -12,5 +12,10 @@ func judgeSeal(c Credential, events []*Fact) Answer {
 		return Invalid // whatever followed
 	}
 
+	// Unlike a certificate's suspension, that of a seal spares what is proven older.
+	if e := fold(events); e != nil && e.Status == "suspended" && c.Issued < e.Since {
+		return judgeAge(c, e.Since)
+	}
+
 	return judgeCertificate(c, events)
 }

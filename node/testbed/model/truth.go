@@ -59,6 +59,8 @@ type Credential struct {
 
 	OtherCA bool // the province's CA has not certified the key
 	Shared  bool // an anchor of another authority has the same certificate
+
+	affirmations []*Fact // of a file, as far as the reader knows them; set by judge
 }
 
 // A Kind says what a fact is about.
@@ -120,6 +122,7 @@ type Fact struct {
 	Supersedes []string // the lower versions of the licence that the statement names
 	PassesTo   string   // of an event about a file: the licence that the file shows
 	Links      bool     // of an affirmation: it names that licence
+	NoReason   bool     // of a revocation by a CA or a root: its entry gives no reason
 
 	fate
 }
@@ -178,6 +181,7 @@ func judge(c Credential, s Scope, facts []*Fact, now int64) Answer {
 		return judgeUnanchored(c, a, &of)
 	}
 
+	c.affirmations = slices.DeleteFunc(of[Affirmation], func(f *Fact) bool { return f.About != c.Licence })
 	for _, step := range []Answer{
 		judgeCertificate(c, of[Certificate]), judgeCertificate(c, of[CRL]),
 		judgeCA(c, of[RootCRL]),
@@ -187,8 +191,7 @@ func judge(c Credential, s Scope, facts []*Fact, now int64) Answer {
 		a = worst(a, step)
 	}
 
-	if (c.File && !slices.ContainsFunc(of[Affirmation], func(f *Fact) bool { return f.About == c.Licence })) ||
-		s == Extended {
+	if (c.File && len(c.affirmations) == 0) || s == Extended {
 		a = worst(a, Unknown)
 	}
 
@@ -264,11 +267,31 @@ func judgeCertificate(c Credential, events []*Fact) Answer {
 		return Invalid
 	case e.Status == "suspended":
 		return Unknown
-	case slices.ContainsFunc(events, func(e *Fact) bool { return e.Status == "revoked" }):
-		return Unknown // no history has a proof of a signature's age
+	case slices.ContainsFunc(events, func(e *Fact) bool { return e.Status == "revoked" && !e.NoReason }):
+		return judgeAge(c, e.Since)
+	case slices.ContainsFunc(events, func(e *Fact) bool { return e.NoReason }) && len(c.affirmations) == 0:
+		return Unknown // any affirmation would do
 	}
 
 	return Valid
+}
+
+// judgeAge judges a credential that must be proven older than a time. In these histories only the
+// affirmation of a file proves that. It is recorded between its effective time and its
+// acknowledgement, so either answer is right if the time lies between them.
+func judgeAge(c Credential, before int64) Answer {
+	a := Unknown
+	for _, f := range c.affirmations {
+		if f.AcknowledgedBefore(before) {
+			return Valid
+		}
+
+		if f.Since < before {
+			a |= Valid
+		}
+	}
+
+	return a
 }
 
 // judgeCA judges the status of the province's CA. If that has certified only the seal's maker, the
@@ -276,7 +299,7 @@ func judgeCertificate(c Credential, events []*Fact) Answer {
 // suspension.
 func judgeCA(c Credential, events []*Fact) Answer {
 	a := judgeCertificate(c, events)
-	if c.OtherCA && a == Unknown && fold(events).Status != "suspended" {
+	if c.OtherCA && a&Unknown != 0 && fold(events).Status != "suspended" {
 		return Valid
 	}
 
@@ -291,7 +314,13 @@ func judgeAnchor(c Credential, periods, thefts []*Fact) Answer {
 			return Invalid
 		}
 
-		a = worst(a, Unknown)
+		// The last trusted position is that of the second before the theft.
+		age := judgeAge(c, theft.Since)
+		if theft.rewound && len(c.affirmations) > 0 {
+			age = Valid | Unknown // V8 compares positions, which no longer follow from the times
+		}
+
+		a = worst(a, age)
 	}
 
 	return a
