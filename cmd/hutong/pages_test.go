@@ -117,6 +117,7 @@ func playPage(t *testing.T, page string, setup func(*testscript.Env) error) {
 	}
 
 	commands := scriptCommands()
+	commands["outside"] = new(outside).run
 	var again []string // the last command, if it only reads from a node
 	eventually := commands["eventually"]
 	code := commands["code"]
@@ -260,7 +261,8 @@ func scriptLine(b *strings.Builder, line string, jobs *[]bool) error {
 		return nil
 	}
 
-	if strings.HasPrefix(line, "seal ") { // in a setup, for an OFD original, which no command of hutong makes
+	// in a setup, for files that no command of hutong makes
+	if strings.HasPrefix(line, "seal ") || strings.HasPrefix(line, "outside ") {
 		fmt.Fprintln(b, line)
 		return nil
 	}

@@ -102,7 +102,7 @@ func SubjectInUse(
 // ErrOthersIdentifier refuses an event that would get a receipt and change nothing.
 var ErrOthersIdentifier = trust.Refuse(
 	trust.UnknownAuthority,
-	"the identifier names another authority, which alone can state its status",
+	"the identifier names another authority, which alone can state its status; after a merger, use that authority's profile",
 )
 
 // Names converts the names that need a subject key to subjects.

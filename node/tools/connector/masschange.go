@@ -113,7 +113,7 @@ func (c *Connector) publish(hold *Hold) error {
 
 	if hold.Unnamed > 0 {
 		c.cfg.Log.Warn(
-			"rows that are not valid name no licence of this authority; no issuer heartbeat is sent until a person mends or confirms them",
+			"rows that are not valid name no licence of this authority; no issuer heartbeat is sent until a person mends or confirms them; send those of a merged authority with its profile",
 			"code",
 			hold.Code,
 			"rows",

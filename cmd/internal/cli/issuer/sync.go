@@ -177,7 +177,7 @@ func (f *syncFlags) print(w i18n.Printer, out *connector.Outcome, report string)
 			h.Unnamed)
 		if !f.DryRun {
 			w.Printf(
-				"Mend them. If they mean no licence, run `hutong issuer confirm --state %s %s`, and then this command again.\n",
+				"Mend them. Send those of a merged authority (other-authority) with its profile, or they stay valid. If they mean no licence, run `hutong issuer confirm --state %s %s`, and then this command again.\n",
 				f.Dir,
 				h.Code,
 			)

@@ -1,0 +1,173 @@
+//go:build integration
+
+package main
+
+import (
+	"bytes"
+	"encoding/csv"
+	"fmt"
+	"math/big"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// An outside plays the CA, the sealing systems and the spreadsheet program for
+// docs/operate/authorities.md.
+type outside struct {
+	ts         *testscript.TestScript
+	ca, bureau ofdtest.Holder
+	crls       int64      // how many the CA has issued
+	revoked    trust.Time // when it revoked the bureau's certificate
+}
+
+// run is the script command outside (files | consent SHEET | crl REASON).
+func (o *outside) run(ts *testscript.TestScript, _ bool, args []string) {
+	o.ts = ts
+	switch args[0] {
+	case "files":
+		o.writeFiles()
+	case "consent":
+		o.consent(args[1])
+	case "crl":
+		o.writeCRL(args[1])
+	default:
+		ts.Fatalf("outside has no step %q", args[0])
+	}
+}
+
+func (o *outside) write(name string, data []byte) {
+	path := o.ts.MkAbs(name)
+	o.ts.Check(os.MkdirAll(filepath.Dir(path), 0o700))
+	o.ts.Check(os.WriteFile(path, data, 0o600))
+}
+
+// writeFiles writes the certificates, the tables, and files that were sealed a month ago.
+func (o *outside) writeFiles() {
+	const (
+		licenceType = "11100000000013338W011"
+
+		// The numbers of the authorities.
+		dissolved   = 0
+		bureau      = 1
+		successor   = 2
+		firstTenant = 3
+		tenants     = 130 // more than the anchors that a verdict tries
+	)
+
+	t := fatal{o.ts}
+	sealed := trust.TimeOf(time.Now()) - 30*trusttest.Day
+	code := func(authority int) string {
+		return string(trusttest.Must(identifier.MakeUSCC("11", "310000", fmt.Sprint(70_000_000+authority))))
+	}
+
+	id := func(authority int, serial string) string {
+		return trusttest.Must(identifier.NewLicence(licenceType, code(authority), serial, 1)).Text()
+	}
+
+	certify := func(by ofdtest.Holder, template certs.Template) ofdtest.Holder {
+		template.NotBefore = sealed - trusttest.Day
+		template.NotAfter = sealed + 365*trusttest.Day
+		return by.Issue(t, template)
+	}
+
+	signerOf := func(authority int, file string) ofdtest.Holder {
+		h := certify(o.ca, certs.Template{CommonName: file, OrganizationCode: code(authority)})
+		o.ts.Check(keydir.WriteCertificate(o.ts.MkAbs(file), h.Certificate.Raw))
+		return h
+	}
+
+	writeOFD := func(name string, by ofdtest.Holder, id string) {
+		value := ofdtest.Value{Form: ofdtest.Message, Signer: by, Time: sealed}
+		document := ofdtest.Document("证照标识", id, "证照类型代码", licenceType)
+		o.write(name, document.Sign(t, ofdtest.Signing{Value: value}).Zip(t))
+	}
+
+	writePDF := func(name string, by ofdtest.Holder) {
+		signing := pdftest.Signing{Value: ofdtest.Value{Signer: by, Time: sealed}}
+		o.write(name, pdftest.Seal(t, pdfbuild.New(pdfbuild.Page{Lines: []string{name}}), signing).Data)
+	}
+
+	root := ofdtest.Root(t, "Test ROOTCA")
+	o.ca = certify(root, certs.Template{CommonName: "Test Licensed CA", CA: true})
+	o.ts.Check(keydir.WriteCertificate(o.ts.MkAbs("state-root.pem"), root.Certificate.Raw))
+	o.ts.Check(keydir.WriteCertificate(o.ts.MkAbs("licensed-ca.pem"), o.ca.Certificate.Raw))
+
+	food := signerOf(dissolved, "food.pem")
+	table := "identifier,status\n"
+	for i, status := range []string{"valid", "revoked", "superseded"} {
+		licence := id(dissolved, fmt.Sprint(i+1))
+		writeOFD(fmt.Sprintf("food-%d.ofd", i+1), food, licence)
+		table += licence + "," + status + "\n"
+	}
+
+	o.write("food.csv", []byte(table))
+	writeOFD("renewed.ofd", signerOf(successor, "market.pem"), id(successor, "1"))
+
+	o.bureau = signerOf(bureau, "bureau.pem")
+	writeOFD("archive/licence.ofd", o.bureau, id(bureau, "1"))
+	writeOFD("forged.ofd", o.bureau, id(bureau, "2"))
+	writePDF("archive/permit.pdf", o.bureau)
+	writePDF("early.pdf", o.bureau)
+
+	platform := certify(o.ca, certs.Template{CommonName: "示例签章平台"})
+	for i := range tenants {
+		writeOFD(fmt.Sprintf("platform/%d.ofd", i+1), platform, id(firstTenant+i, "1"))
+	}
+
+	writePDF("permit.pdf", platform)
+	writeOFD("numbered.ofd", platform, "L-1")
+}
+
+// consent fills in the issuers' rows of a spreadsheet.
+func (o *outside) consent(sheet string) {
+	text := strings.TrimPrefix(o.ts.ReadFile(sheet), "\ufeff")
+	rows := trusttest.Must(csv.NewReader(strings.NewReader(text)).ReadAll())
+	column := func(name string) int { return slices.Index(rows[0], name) }
+	for i, row := range rows {
+		if row[column("roles")] == "issuer" {
+			row[column("consent")] = "yes"
+			row[column("name")] = fmt.Sprintf("示例第%d局", i)
+			row[column("formats")] = "OFD PDF"
+			row[column("interval")] = "0"
+		}
+	}
+
+	var saved bytes.Buffer
+	o.ts.Check(csv.NewWriter(&saved).WriteAll(rows))
+	o.write(sheet, saved.Bytes())
+}
+
+// writeCRL writes ca.crl, which lists the bureau's certificate. The first one dates the revocation
+// after all that is in the log.
+func (o *outside) writeCRL(reason string) {
+	o.crls++
+	issued := trust.TimeOf(time.Now()) + 1
+	if o.revoked.IsZero() {
+		o.revoked = issued
+	}
+
+	entry := certs.RevokedEntry{SerialDER: o.bureau.Certificate.SerialDER, Revoked: o.revoked}
+	o.ts.Check(entry.Reason.UnmarshalText([]byte(reason)))
+
+	template := certs.CRLTemplate{
+		Number:     big.NewInt(o.crls),
+		ThisUpdate: issued,
+		NextUpdate: issued + trusttest.Day,
+		Entries:    []certs.RevokedEntry{entry},
+	}
+	o.write("ca.crl", trusttest.Must(certs.MakeCRL(template, o.ca.Certificate, o.ca.Key)))
+}
