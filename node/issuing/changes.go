@@ -3,8 +3,8 @@ package issuing
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/state"
@@ -57,7 +57,7 @@ func (h *Handler) approvalAbove(v *registry.View) int {
 func readRequest(c *route.Call, body []byte) (*api.Events, error) {
 	in := new(api.Events)
 	if err := strictjson.Unmarshal(body, in); err != nil {
-		return nil, explainMember(route.Malformed("", err))
+		return nil, refuseJSON(err)
 	}
 
 	noteBody(c, in)
@@ -68,17 +68,19 @@ func readRequest(c *route.Call, body []byte) (*api.Events, error) {
 	return in, nil
 }
 
-// explainMember says what to give instead, if err refuses a member that authorities' systems have
-// and events lack. It returns any other error unchanged.
-func explainMember(err error) error {
-	switch {
-	case strings.HasSuffix(err.Error(), ".localNumber: unknown field"):
-		return route.Malformed("localNumber", statement.ErrLocalNumber)
-	case strings.HasSuffix(err.Error(), ".predecessor: unknown field"):
-		return statement.ErrPredecessor
+// refuseJSON returns the refusal of a body that could not be parsed. For a member that authorities'
+// systems have and events lack, it says what to give instead.
+func refuseJSON(err error) error {
+	if unknown, ok := errors.AsType[*strictjson.UnknownFieldError](err); ok {
+		switch unknown.Name {
+		case "localNumber":
+			return route.Malformed("localNumber", statement.ErrLocalNumber)
+		case "predecessor":
+			return statement.ErrPredecessor
+		}
 	}
 
-	return err
+	return route.Malformed("", err)
 }
 
 // readEvents returns the change that a request asks for. Its idempotency key is key unless it has a
@@ -186,13 +188,14 @@ func (h *Handler) checkEvents(v *registry.View, authority string, events ...stat
 }
 
 func (h *Handler) preview(c *route.Call) error {
-	var in api.Events
-	if err := c.ReadJSON(h.TokenBodies, statuslog.MaxBatchBytes, &in); err != nil {
-		return explainMember(err)
+	body, err := c.ReadBody(h.TokenBodies, statuslog.MaxBatchBytes)
+	if err != nil {
+		return err
 	}
 
-	if in.Authority != c.Principal.Authority {
-		return route.ErrOtherAuthority
+	in, err := readRequest(c, body)
+	if err != nil {
+		return err
 	}
 
 	if len(in.Events) > statuslog.MaxEvents {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding"
 	"encoding/base64"
+	"errors"
 	"reflect"
 	"strconv"
 
@@ -165,6 +166,14 @@ func (s *scanner) readNumber(p shape, v reflect.Value) error {
 	return nil
 }
 
+var errUnknownField = errors.New("unknown field")
+
+// An UnknownFieldError is in the chain of the error for a member that the target has no field for.
+type UnknownFieldError struct {
+	error
+	Name string // of the member, without its path
+}
+
 func (s *scanner) readObject(p *plan, v reflect.Value) error {
 	seen := make([]bool, len(p.members))
 	err := s.eachMember(func(name []byte) error {
@@ -173,7 +182,7 @@ func (s *scanner) readObject(p *plan, v reflect.Value) error {
 		case !known && s.response:
 			return s.skip()
 		case !known:
-			return s.errorf("unknown field")
+			return s.errorf("%w", &UnknownFieldError{errUnknownField, string(name)})
 		case seen[i]:
 			return s.errorf("duplicate field")
 		}

@@ -162,8 +162,11 @@ func provinceAnchorChange() *cobra.Command {
 // change, whose Status is empty without them.
 func statusFlags(c *cobra.Command) func() (province.AnchorChange, error) {
 	var change province.AnchorChange
-	withdraw := c.Flags().
-		Bool("withdraw", false, "withdraw the anchor; earlier credentials keep their verdicts while their statuses are reported, so a successor must keep using this authority's profile")
+	withdraw := c.Flags().Bool(
+		"withdraw",
+		false,
+		"withdraw the anchor; earlier credentials keep their verdicts while their statuses are reported, so a successor must keep using this authority's profile",
+	)
 	suspend := c.Flags().Bool(
 		"suspend",
 		false,
