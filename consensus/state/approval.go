@@ -3,6 +3,7 @@ package state
 import (
 	"bytes"
 	"cmp"
+	"math"
 	"slices"
 	"strings"
 
@@ -19,10 +20,37 @@ const ApprovalRequired trust.RefusalCode = "approval-required"
 // province that has this rule. A certificate or a seal reaches all credentials under it. A
 // correction undoes a final status, and a credential's expiry date decides until when answers to
 // queries call it valid.
-func NeedsApproval(e statuslog.Event) bool {
-	return e.Status.Final() ||
-		e.Corrects != nil ||
-		(!e.Kind.OfFile() && (e.Kind != statuslog.KindCredential || !e.Expires.IsZero()))
+//
+// history has the authority's counting and void entries with the kind and subject of e, in log
+// order. It matters only if e is an affirmation or an entry is void.
+func NeedsApproval(e statuslog.Event, history []statuslog.Entry) bool {
+	switch {
+	case e.Status.Final() || e.Corrects != nil:
+		return true
+	case slices.ContainsFunc(history, isVoidFinal):
+		return true // a plain valid would settle the doubt
+	case e.Kind == statuslog.KindAffirmation:
+		return len(history) > 0 && changesAffirmation(e, history)
+	case e.Kind == statuslog.KindCredential:
+		return !e.Expires.IsZero()
+	}
+
+	return e.Kind != statuslog.KindFile
+}
+
+func isVoidFinal(e statuslog.Entry) bool { return e.Void && e.Status.Final() }
+
+// changesAffirmation reports whether e gives an affirmed file another end or another licence.
+// Either could make an expired or revoked file valid.
+func changesAffirmation(e statuslog.Event, history []statuslog.Entry) bool {
+	before := statuslog.Fold(history, math.MaxInt64)
+	if before.Entry == nil || before.Doubt() != nil {
+		return true // e may replace a void end or link
+	}
+
+	sameEnd := cmp.Or(e.Expires, statuslog.NoEnd) == cmp.Or(before.Expires, statuslog.NoEnd)
+	sameLicence := e.Licence == nil || (before.Licence != nil && *e.Licence == *before.Licence)
+	return !sameEnd || !sameLicence
 }
 
 // A dayCount counts the events of one authority that had no second officer.
@@ -83,14 +111,7 @@ func (p *province) checkOfficers(
 	changes := slices.DeleteFunc(slices.Clone(s.Events), func(e statuslog.Event) bool {
 		return e.Kind == statuslog.KindIssuance
 	})
-	if slices.ContainsFunc(changes, NeedsApproval) {
-		return nil, trust.Refuse(
-			ApprovalRequired,
-			"a final status, a correction, an expiry date, a certificate or a seal needs a second officer; propose the change in the console",
-		)
-	}
-
-	if err := p.checkNoVoidFinal(b, s.Authority, changes); err != nil {
+	if err := p.checkNoneNeedsApproval(b, s.Authority, changes); err != nil {
 		return nil, err
 	}
 
@@ -107,50 +128,74 @@ func (p *province) checkOfficers(
 	return func(Receipt) { b.Set(unapprovedKey(s.Authority), encode(count)) }, err
 }
 
-// VoidFinal reports whether e is a final status that no longer counts. Any change of its subject
-// needs a second officer, because a plain valid would settle the doubt.
-func VoidFinal(e statuslog.Entry) bool { return e.Void && e.Status.Final() }
-
-// checkNoVoidFinal refuses events about a subject that has a VoidFinal entry.
-func (p *province) checkNoVoidFinal(b *store.Batch, authority string, events []statuslog.Event) error {
-	notCounting := p.log.leafCount.notCounting
-	if len(notCounting) == 0 && p.log.truncated == 0 {
-		return nil
-	}
-
-	hidden := func(position uint64) bool { return !notCounting.Why(position).Voids() }
+// checkNoneNeedsApproval refuses events if NeedsApproval is true of one.
+func (p *province) checkNoneNeedsApproval(b *store.Batch, authority string, events []statuslog.Event) (err error) {
+	mayHaveVoid := len(p.log.leafCount.notCounting) > 0 || p.log.truncated > 0
 	for _, e := range events {
-		void, err := truncatedAbout(b, p.code, authority, e.Kind, e.Subject)
-		if err != nil {
-			return err
-		}
-
-		found := slices.ContainsFunc(void, VoidFinal)
-		examined := 0
-		lower, upper := store.AuthorityEvents(p.code, uint8(e.Kind), e.Subject, authority)
-		err = b.Scan(lower, upper, func(key, _ []byte) error {
-			logged, ok, err := readEvent(b, p.code, key, hidden)
-			found = found || (ok && logged.Subject == e.Subject && logged.Status.Final())
-			examined++
-			if err == nil && (found || examined > maxExamined) { // no valid event decides so long a history
-				return errEnough
+		var history []statuslog.Entry
+		if mayHaveVoid || e.Kind == statuslog.KindAffirmation {
+			if history, err = p.entriesBefore(b, authority, e); err != nil {
+				return err
 			}
-
-			return err
-		})
-		if err != nil && err != errEnough {
-			return err
 		}
 
-		if found {
+		if !NeedsApproval(e, history) {
+			continue
+		}
+
+		if slices.ContainsFunc(history, isVoidFinal) {
 			return trust.Refuse(
 				ApprovalRequired,
 				"a final status of the credential was taken back, so its changes need a second officer; propose the change in the console",
 			)
 		}
+
+		return trust.Refuse(
+			ApprovalRequired,
+			"a final status, a correction, an expiry date, another licence for a file, a certificate or a seal needs a second officer; propose the change in the console",
+		)
 	}
 
 	return nil
+}
+
+// entriesBefore returns the authority's counting and void entries with the kind and subject of e,
+// in log order. Unlike Events, it sees the uncommitted writes of b.
+func (p *province) entriesBefore(b *store.Batch, authority string, e statuslog.Event) ([]statuslog.Entry, error) {
+	entries, err := truncatedAbout(b, p.code, authority, e.Kind, e.Subject)
+	if err != nil {
+		return nil, err
+	}
+
+	notCounting := p.log.leafCount.notCounting
+	hidden := func(position uint64) bool { return notCounting.Has(position) && !notCounting.Why(position).Voids() }
+	examined := 0
+	lower, upper := store.AuthorityEvents(p.code, uint8(e.Kind), e.Subject, authority)
+	err = b.Scan(lower, upper, func(key, _ []byte) error {
+		logged, found, err := readEvent(b, p.code, key, hidden)
+		if err != nil {
+			return err
+		}
+
+		logged.Void = notCounting.Has(logged.Ref.Position)
+		matches := found && logged.Subject == e.Subject && logged.Authority == authority
+		if matches && (!logged.Void || logged.CanBeVoid()) {
+			entries = append(entries, logged)
+		}
+
+		examined++
+		if examined > maxExamined { // no valid event decides so long a history
+			return errEnough
+		}
+
+		return nil
+	})
+	if err != nil && err != errEnough {
+		return nil, err
+	}
+
+	statuslog.SortEntries(entries)
+	return entries, nil
 }
 
 // checkApproved checks that s has exactly the events of an approved proposal. It closes the

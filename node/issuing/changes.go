@@ -127,6 +127,10 @@ func (h *Handler) readEvents(c *route.Call, in *api.Events, key string, direct b
 		}
 	}
 
+	if direct && h.approvalAbove(log.View) > 0 && hidesFile(c, log, in.Events...) {
+		return nil, errHiddenFile
+	}
+
 	if direct {
 		err = own.expandBatch(ch)
 	} else {
@@ -135,6 +139,22 @@ func (h *Handler) readEvents(c *route.Call, in *api.Events, key string, direct b
 
 	ch.warnings = translated(c, ch.warnings)
 	return ch, err
+}
+
+var errHiddenFile = trust.Refuse(
+	state.ApprovalRequired,
+	"the province has several subject keys, so an affirmation by subject needs a second officer; give the file's digest instead",
+)
+
+// hidesFile reports whether an officer affirms a file whose earlier affirmations the cluster cannot
+// find. A file has a subject under each subject key, and only its digest leads to all of them, so a
+// change of its end could pass for a first affirmation. A connector keeps no digests, and chooses
+// the subject in use itself.
+func hidesFile(c *route.Call, log *route.OwnLog, events ...api.Event) bool {
+	affirmsSubject := func(e api.Event) bool { return e.Kind == statuslog.KindAffirmation.String() && e.Subject != nil }
+	return !c.Principal.Machine &&
+		slices.ContainsFunc(events, affirmsSubject) &&
+		len(log.Province.List.SubjectKeys()) > 1
 }
 
 // checkRevision rejects an event that was decided on an outdated history. Two concurrent requests
@@ -228,6 +248,7 @@ func (h *Handler) preview(c *route.Call) error {
 			return err
 		}
 
+		resp[i].Approval = resp[i].Approval || hidesFile(c, log, in.Events[i])
 		resp[i].Warnings = translated(c, resp[i].Warnings)
 		total = total + 1 + resp[i].Implied
 	}
@@ -269,7 +290,7 @@ func (h *Handler) previewOne(log *route.OwnLog, in *api.Events) (out api.EventPr
 			)
 		}
 
-		out.Approval = out.Approval || state.NeedsApproval(e) || slices.ContainsFunc(entries, state.VoidFinal)
+		out.Approval = out.Approval || state.NeedsApproval(e, entries)
 	}
 
 	e := ch.events[0]

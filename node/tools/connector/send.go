@@ -171,7 +171,8 @@ func (o *outbox) add(ctx context.Context, it item) error {
 			return o.done(&it, held)
 		}
 
-		if it.event.Kind != statuslog.KindIssuance && state.NeedsApproval(it.event) {
+		history := o.view.historyOf(it.event.Kind, it.event.Subject).entries
+		if it.event.Kind != statuslog.KindIssuance && state.NeedsApproval(it.event, history) {
 			q = &o.queues[1]
 		}
 	}

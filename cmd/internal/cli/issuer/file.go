@@ -52,16 +52,39 @@ func (r signedRange) adverse() bool {
 }
 
 func (s *sender) lookUpRanges(ctx context.Context, digests []trust.Digest) (all []signedRange, _ error) {
+	if s.rangeDigests == nil {
+		s.rangeDigests = map[trust.Subject]trust.Digest{}
+	}
+
 	for _, d := range digests {
 		status, err := s.lookUp(ctx, api.StatusRequest{File: d, Consistency: "linearizable"})
 		if err != nil {
 			return nil, err
 		}
 
+		s.rangeDigests[status.Subject] = d
 		all = append(all, signedRange{status})
 	}
 
 	return all, nil
+}
+
+// withDigests returns a request whose affirmations name their files by digest, so that the node
+// finds earlier ones under any subject key.
+func (s *sender) withDigests(in api.Events) api.Events {
+	in.Events = slices.Clone(in.Events)
+	for i, e := range in.Events {
+		if e.Kind != statuslog.KindAffirmation.String() || e.Subject == nil {
+			continue
+		}
+
+		if digest, known := s.rangeDigests[*e.Subject]; known {
+			in.Events[i].File = digest
+			in.Events[i].Subject = nil
+		}
+	}
+
+	return in
 }
 
 // fileFlags select a sealed file by its ranges.

@@ -37,7 +37,7 @@ func (s *sender) request(events []statuslog.Event) api.Events {
 // preview returns what each of at most statuslog.MaxEvents events would do.
 func (s *sender) preview(ctx context.Context, events []statuslog.Event) ([]api.EventPreview, error) {
 	previews, err := whileBusy(ctx, s.notices, func() ([]api.EventPreview, error) {
-		return s.node.Preview(ctx, s.token, s.request(events))
+		return s.node.Preview(ctx, s.token, s.withDigests(s.request(events)))
 	})
 	if err == nil && len(previews) != len(events) {
 		err = fmt.Errorf("the node previewed %d of %d events", len(previews), len(events))
@@ -66,7 +66,7 @@ func (s *sender) submit(
 		_, err = s.push(events, s.post(ctx, &receipt))
 	case slices.ContainsFunc(previews, func(p api.EventPreview) bool { return p.Approval }):
 		proposal, err := whileBusy(ctx, s.notices, func() (api.Proposal, error) {
-			return s.node.Propose(ctx, s.token, key, s.request(events))
+			return s.node.Propose(ctx, s.token, key, s.withDigests(s.request(events)))
 		})
 
 		out.Proposals = append(out.Proposals, proposal.ID)

@@ -36,6 +36,8 @@ type sender struct {
 	listed     api.AuthorityProfile // what the node says about the authority
 	unanswered error                // why listed is empty, or nil
 	national   *national.List       // fetched for the first receipt
+
+	rangeDigests map[trust.Subject]trust.Digest // of the files that the command has looked up
 }
 
 const keyDirUsage = "the authority's key directory (default: the current directory, if it is one)"
@@ -244,7 +246,7 @@ func (s *sender) postEvents(ctx context.Context, key string, in api.Events) (api
 // postUnsigned posts events for the cluster to sign.
 func (s *sender) postUnsigned(ctx context.Context, key string, in api.Events) (api.Receipt, error) {
 	r, err := whileBusy(ctx, s.notices, func() (api.Receipt, error) {
-		return s.node.PushEventsOnce(ctx, s.token, key, in)
+		return s.node.PushEventsOnce(ctx, s.token, key, s.withDigests(in))
 	})
 	if err == nil {
 		s.keep(ctx, &r, nil)
