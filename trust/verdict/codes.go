@@ -734,6 +734,12 @@ var (
 		"曾有对该证照或其证书不利的状态记录，现已不被采信，颁发机构尚未重新确认",
 		"An event against the credential or its certificate no longer counts, and the issuer has not stated the status again.",
 	)
+	VersionNotStated = statusUnknown.finding(
+		"version-not-stated",
+		StepStatus,
+		"该证照的较低版本已被暂扣、吊销或撤销，颁发机构尚未声明本版本的状态",
+		"A lower version of the credential is suspended, revoked or rescinded, and the issuer has stated nothing about this one.",
+	)
 	StatusNotCovered = statusUnknown.finding(
 		"status-not-covered",
 		StepStatus,

@@ -178,6 +178,12 @@ func (j *judgement) judgeNames(v *Verdict, log *registry.Log, l *licence, n *lic
 			return false, err
 		}
 
+		if i == 0 && state.Status == 0 {
+			if err := j.judgeLowerVersions(v, log, l); err != nil {
+				return false, err
+			}
+		}
+
 		if state.Status == 0 ||
 			(state.Status == statuslog.StatusValid && statement.IsPin(state.Entry) && state.Expires.IsZero()) {
 			continue
@@ -194,6 +200,19 @@ func (j *judgement) judgeNames(v *Verdict, log *registry.Log, l *licence, n *lic
 	}
 
 	return stated, nil
+}
+
+// judgeLowerVersions judges a licence without events by the lower versions of its identifier.
+func (j *judgement) judgeLowerVersions(v *Verdict, log *registry.Log, l *licence) error {
+	lower, err := statement.LowerDoubt(l.identifier, func(id string) (statuslog.State, error) {
+		subjects, _ := log.Province.Subjects(j.in.SubjectKeys, id) // inForce reports missing keys
+		return j.stateOf(log, l, name{kind: statuslog.KindCredential, subjects: subjects})
+	})
+	if lower.Version > 0 {
+		v.report(VersionNotStated, fmt.Sprintf("version %d is %s since %s", lower.Version, lower.Status, lower.Since))
+	}
+
+	return err
 }
 
 // stateOf returns the state under one name, as far as it is certain to be the authority's word

@@ -15,6 +15,8 @@ import (
 
 var licenceID = must(identifier.NewLicence(residence, police, "20260001", 1)).Text()
 
+var secondVersion = must(identifier.NewLicence(residence, police, "20260001", 2)).Text()
+
 // ofdShowing makes the credential an OFD with this metadata, whose issuer publishes statuses.
 func ofdShowing(metadata ...string) func(*world) {
 	return func(w *world) {
@@ -72,6 +74,12 @@ var nameRows = func() []row {
 
 	return []row{
 		{"its printed number is another credential's identifier", inOrder(file, revoked), verdict.Valid, nil},
+		{
+			"its lower version is suspended",
+			inOrder(ofdShowing("ZZBS", secondVersion), statedUnder(licenceID, statuslog.StatusSuspended, 0)),
+			verdict.Indeterminate,
+			codes{verdict.VersionNotStated},
+		},
 		{"a printed number needs no subject key", inOrder(code, offline), verdict.Valid, nil},
 		{
 			"a file with only a printed number",

@@ -38,3 +38,17 @@ func TestOnlyTheSoleIssuerLiftsASuspension(t *testing.T) {
 		}
 	}
 }
+
+func TestRecordAboveSuspendedVersion(t *testing.T) {
+	w := newWorld(t)
+	w.lists[shanghai].SubjectKeyDigest = one.Digest()
+	w.q.SubjectKeys = heldKeys{one}
+	statedUnder(licenceID, statuslog.StatusSuspended, 0)(w)
+
+	view := w.view()
+	record := verdict.Record{Name: must(identifier.ParseName(secondVersion))}
+	got := must(verdict.InForce(view, &w.log, view.Provinces[shanghai], record, w.q))
+	if got.With(query.Active) != query.Unknown || got.Reason != verdict.VersionNotStated {
+		t.Errorf("InForce(version 2) = %+v, want unknown because of version 1", got)
+	}
+}

@@ -199,8 +199,59 @@ func licenceStatuses() []definition {
 	}
 }
 
+// versionAfter shows a version of the usual licence. Its versions from 1 on have the given statuses.
+func versionAfter(shown int, statuses ...statuslog.Status) func(*showing) {
+	return func(s *showing) {
+		s.shareSubjectKey()
+		s.statesIdentifier(versionOf(usualAuthority, shown))
+		for i, status := range statuses {
+			s.log(namedEvent(newSubjectKey, versionOf(usualAuthority, i+1), status, onDay(8)))
+		}
+	}
+}
+
 func licenceNames() []definition {
 	return []definition{
+		refused(
+			"V11-lower-suspended",
+			"Version 2 has no event, and version 1 is suspended.",
+			shownUnknown("status-unknown", versionAfter(2, statuslog.StatusSuspended)),
+		),
+		refused(
+			"V11-lower-rescinded",
+			"Version 2 has no event, and version 1 is rescinded.",
+			shownUnknown("status-unknown", versionAfter(2, statuslog.StatusRescinded)),
+		),
+		passes(
+			"V11-lower-lapsed",
+			"Version 2 has no event, and version 1 has lapsed.",
+			shownValid(versionAfter(2, statuslog.StatusLapsed)),
+		),
+		passes(
+			"V11-version-stated",
+			"Version 2 is valid, and version 1 is revoked.",
+			shownValid(versionAfter(2, isRevoked, isValid)),
+		),
+		passes(
+			"V11-nearest-lower",
+			"Version 3 has no event, version 2 is valid, and version 1 is revoked.",
+			shownValid(versionAfter(3, isRevoked, isValid)),
+		),
+		refused(
+			"V11-eight-lower",
+			"Version 9 is shown. Only version 1 has an event, a revocation.",
+			shownUnknown("status-unknown", versionAfter(9, isRevoked)),
+		),
+		passes(
+			"V11-nine-lower",
+			"Version 10 is shown. Only version 1 has an event, a revocation.",
+			shownValid(versionAfter(10, isRevoked)),
+		),
+		refused("V11-lower-in-doubt", "Version 2 has no event, and a revocation of version 1 is void.",
+			shownUnknown("status-unknown", func(s *showing) {
+				versionAfter(2)(s)
+				s.logSigned(key("stranger"), nil, namedEvent(newSubjectKey, usualIdentifier, isRevoked, onDay(8)))
+			})),
 		passes(
 			"V11-printed-number",
 			"The code's printed number is revoked as the identifier of some credential.",

@@ -25,8 +25,10 @@ var (
 const usualNumber = "JY-2027/0001"
 
 // identifierOf returns a 证照标识 with an authority as its issuer.
-func identifierOf(authority string) string {
-	return must(identifier.NewLicence(credentialType, authority, "A20270001", 1)).Text()
+func identifierOf(authority string) string { return versionOf(authority, 1) }
+
+func versionOf(authority string, version int) string {
+	return must(identifier.NewLicence(credentialType, authority, "A20270001", version)).Text()
 }
 
 func subjectOfHandle(h trusttest.Handle) trust.Subject {

@@ -28,6 +28,40 @@ def issuer_in(identifier):
     return found and found[1]
 
 
+def _check_character(parts):
+    """V11: ISO 7064 MOD 37,36."""
+    product = 36
+    for character in "".join(parts):
+        product = ((product + int(character, 36)) % 36 or 36) * 2 % 37
+
+    return "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ"[(37 - product) % 36]
+
+
+def _lower_versions(identifier):
+    """V11: the identifiers of at most 8 lower versions, the highest first."""
+    found = re.fullmatch(
+        r"(?:1\.2\.156\.3005\.2\.)?([0-9A-Z]{18}[0-9]{3})\.([0-9A-Z]+)\.([0-9A-Z]+)\.([0-9]{3})\.(.)",
+        (identifier or "").upper(),
+    )
+    if not found or _check_character(found.groups()[:4]) != found[5]:
+        return
+
+    for version in range(int(found[4]) - 1, 0, -1)[:8]:
+        parts = [*found.groups()[:3], f"{version:03}"]
+        yield ".".join(["1.2.156.3005.2", *parts, _check_character(parts)])
+
+
+def _lower_casts_doubt(v):
+    """V11."""
+    for identifier in _lower_versions(v.claims.identifier):
+        subjects = [subject_of("handle", handle) for handle in v.province.handles(identifier)]
+        if state := v.province.log.state(v.anchor.authority, "credential", subjects, v.when):
+            status = state.event.status if state.status == "in-doubt" else state.status
+            return status in ("suspended", "revoked", "rescinded")
+
+    return False
+
+
 def _only_links(state):
     """V12."""
     return (state.status, state.since, state.event.source) == ("valid", UNDATED, "of-file") and not any(
@@ -56,7 +90,7 @@ def licence(v):
         yield FAILED, 8, FAILING_STATES[status]
     elif status == "transferred":
         yield UNKNOWN, 8, "transfer-pending"
-    elif status != "valid":
+    elif status != "valid" or (not state and _lower_casts_doubt(v)):
         yield UNKNOWN, 8, "status-unknown"
 
     unstated = not state or _only_links(state)

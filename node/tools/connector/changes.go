@@ -63,6 +63,7 @@ func (c *Connector) apply(ctx context.Context, in *reading) (out Outcome, err er
 			group = prevailing(group)
 			h = o.view.history(&group[0])
 			for _, r := range statements(group) {
+				o.view.keepSuperseded(&r, in.authority.keys)
 				e, problem := decideChange(&r, &h, min(now, trust.TimeOf(in.AsOf)), now)
 				if r.byDigest &&
 					r.status != statuslog.StatusValid &&

@@ -25,7 +25,7 @@ func (r *row) texts() [4]*string { return [...]*string{&r.name, &r.reason, &r.wo
 
 func (r *row) appendTo(b []byte) []byte {
 	b = append(b, r.key[:]...)
-	flags := int64(r.version)<<16 | int64(len(r.licence))<<32
+	flags := int64(r.version)<<16 | int64(len(r.licence))<<32 | int64(len(r.versions))<<48
 	for i, set := range r.flags() {
 		if *set {
 			flags |= 1 << i
@@ -44,6 +44,10 @@ func (r *row) appendTo(b []byte) []byte {
 	}
 
 	for _, s := range r.licence {
+		b = append(b, s[:]...)
+	}
+
+	for _, s := range r.versions {
 		b = append(b, s[:]...)
 	}
 
@@ -94,9 +98,12 @@ func readRow(b []byte) (r row, err error) {
 	}
 
 	for size := len(trust.Subject{}); len(b) >= size; b = b[size:] {
-		if int64(len(r.licence)) < flags>>32 {
+		switch {
+		case int64(len(r.licence)) < flags>>32&0xffff:
 			r.licence = append(r.licence, trust.Subject(b))
-		} else {
+		case int64(len(r.versions)) < flags>>48:
+			r.versions = append(r.versions, trust.Subject(b))
+		default:
 			r.subjects = append(r.subjects, trust.Subject(b))
 		}
 	}

@@ -1,7 +1,6 @@
 package connector
 
 import (
-	"bytes"
 	"cmp"
 	"math"
 	"slices"
@@ -43,7 +42,7 @@ func merge(group []row) row {
 			cmp.Compare(a.effective, b.effective),
 			cmp.Compare(a.expires, b.expires),
 			cmp.Compare(a.reason, b.reason),
-			slices.CompareFunc(a.licence, b.licence, func(a, b trust.Subject) int { return bytes.Compare(a[:], b[:]) }),
+			compareSubjects(a.licence, b.licence),
 		)
 	})
 
@@ -160,6 +159,7 @@ func (r row) after(last, settled *row, pass uint64) (_ row, changed bool) {
 		r.affirms != last.affirms ||
 		!slices.Equal(r.subjects, last.subjects) ||
 		r.version != last.version ||
+		!slices.Equal(r.versions, last.versions) ||
 		r.lower != last.lower ||
 		r.pins != last.pins ||
 		!slices.Equal(r.licence, last.licence)
@@ -218,6 +218,7 @@ func (h *history) statedBy(e *statuslog.Entry) *statuslog.Entry {
 // status "other". That keeps this one licence from passing as valid, whereas withholding the issuer
 // heartbeat would affect all licences of the authority. If the log differs from what the row asks
 // for, the event is still withheld in these cases:
+//   - A person has suspended a lower version: see waitsForPerson.
 //   - The log has a final status. Only an explicit correction reverses one.
 //   - The row asks for "other", and the licence is already not valid. "Other" ends as soon as the
 //     row is repaired, so it must not replace a status that is harder to lift.
@@ -242,7 +243,9 @@ func decide(r *row, h history, now trust.Time) (*statuslog.Event, Problem) {
 
 	open := s.Status == statuslog.StatusValid || s.Status == statuslog.StatusInDoubt // any adverse event applies
 	switch {
-	case r.key.kind() == 0, want.status == s.Status:
+	case h.waits && r.status == statuslog.StatusValid && r.key.kind() == statuslog.KindCredential:
+		return nil, ByPerson
+	case h.waits, r.key.kind() == 0, want.status == s.Status:
 		return nil, problem
 	case s.Final && r.missing:
 		return nil, 0

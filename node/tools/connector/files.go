@@ -56,7 +56,7 @@ func (p *parser) each(in *source.Row, file *namedFile, f func(row) error) error 
 		var err error
 		if licence, err = p.parse(in, p.name); err == nil {
 			licence.pins = hasFile && fields[source.Identifier] != "" && licence.key.kind() == statuslog.KindCredential
-			err = p.imply(licence, f)
+			err = p.imply(&licence, f)
 		}
 
 		if err != nil || !hasFile {
@@ -96,6 +96,7 @@ func (p *parser) nameRange(file *namedFile, d trust.Digest, licence, r *row) {
 	if licence.key.kind() == statuslog.KindCredential {
 		r.licence = licence.allSubjects()
 		r.version = licence.version
+		r.versions = licence.versions
 	}
 
 	for _, k := range p.keys {

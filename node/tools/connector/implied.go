@@ -1,6 +1,7 @@
 package connector
 
 import (
+	"bytes"
 	"cmp"
 	"math"
 	"slices"
@@ -14,25 +15,41 @@ import (
 // the rules. Implied rows are compared with the log like any other, so a crash or a lost batch
 // cannot leave a version behind.
 
-// imply calls f with r, which is the row about a licence, and with the rows that it implies.
-func (p *parser) imply(r row, f func(row) error) error {
-	if r.version <= 1 || r.key.kind() != statuslog.KindCredential {
-		return f(r)
+// imply calls f with r, which is the row about a licence, and with the rows that it implies. It
+// sets r.versions.
+func (p *parser) imply(r *row, f func(row) error) error {
+	// A doubt must not cause a final status.
+	if r.version <= 1 || r.key.kind() != statuslog.KindCredential || r.flaw.hidesStatus() {
+		return f(*r)
 	}
 
-	replaces := r.flaw != Future && statement.Replaces(r.status, r.effective, trust.TimeOf(p.now.Add(clockSlack)))
-	if replaces && !r.flaw.hidesStatus() { // a doubt must not cause a final status
-		for _, name := range statement.Lower(r.name) {
-			lower := row{name: name, status: statuslog.StatusSuperseded, effective: r.effective, at: r.at, lower: true}
-			lower.key = keyOf(statuslog.KindCredential, p.identify(&lower))
-			lower.flaw = 0 // the report has it for r
-			if err := f(lower); err != nil {
-				return err
-			}
+	var implied []row
+	for _, name := range statement.Supersedes(r.name, r.status, r.effective, trust.TimeOf(p.now.Add(clockSlack))) {
+		lower := row{name: name, status: statuslog.StatusSuperseded, effective: r.effective, at: r.at, lower: true}
+		lower.key = keyOf(statuslog.KindCredential, p.identify(&lower))
+		lower.flaw = 0 // the report has it for r
+		implied = append(implied, lower)
+	}
+
+	if r.status == statuslog.StatusValid && implied != nil {
+		nearest := implied[:min(len(implied), statement.MaxLookBack)]
+		r.versions = slices.Clone(r.allSubjects())
+		for i := range nearest {
+			r.versions = append(r.versions, nearest[i].allSubjects()...)
+		}
+
+		for i := range nearest {
+			nearest[i].versions = r.versions
 		}
 	}
 
-	return f(r)
+	for _, lower := range implied {
+		if err := f(lower); err != nil {
+			return err
+		}
+	}
+
+	return f(*r)
 }
 
 // allSubjects returns the subjects of r, the one for a first event first.
@@ -52,14 +69,28 @@ func prevailing(group []row) []row {
 	}
 
 	var superseded, ended bool
+	var versions []trust.Subject // of the highest valid version above
 	for _, r := range group {
 		superseded = superseded || r.lower
 		ended = ended || (!r.lower && r.status.Final())
+		if r.lower && cmp.Or(len(r.versions)-len(versions), compareSubjects(r.versions, versions)) > 0 {
+			versions = r.versions
+		}
+	}
+
+	if superseded {
+		for i := range group {
+			group[i].versions = versions
+		}
 	}
 
 	return slices.DeleteFunc(group, func(r row) bool {
 		return (r.lower && ended) || (superseded && !ended && !r.lower && r.links == "")
 	})
+}
+
+func compareSubjects(a, b []trust.Subject) int {
+	return slices.CompareFunc(a, b, func(a, b trust.Subject) int { return bytes.Compare(a[:], b[:]) })
 }
 
 // expiryLead is how long before a licence expires the connector writes its expiry to the log.
@@ -102,8 +133,8 @@ func (v *view) endedByPerson(r *row, last *statuslog.Entry) bool {
 }
 
 // supplement returns the event that a valid row needs besides its status, or nil: the affirmation
-// of a file, the end of a licence, or the event that pins the subject of a licence with a file. e
-// and problem are the decision on the row, and the result has its final problem.
+// of a file, the end of a licence, or its firstEvent. e and problem are the decision on the row,
+// and the result has its final problem.
 func (v *view) supplement(
 	r *row,
 	h history,
@@ -112,12 +143,14 @@ func (v *view) supplement(
 	now trust.Time,
 ) (*statuslog.Event, Problem) {
 	switch {
+	case h.waits:
+		return nil, problem
 	case r.key.kind() != statuslog.KindCredential:
 		affirmation, other := v.affirmation(r, now)
 		return affirmation, cmp.Or(problem, other)
 	case e != nil, r.status != statuslog.StatusValid && h.entries != nil:
 		return nil, problem
-	case h.entries == nil && !r.pins && !due(r.expires, now): // most rows
+	case h.entries == nil && r.version <= 1 && !r.pins && !due(r.expires, now): // most rows
 		return nil, problem
 	}
 
@@ -154,7 +187,7 @@ func (v *view) supplement(
 		}
 	}
 
-	return pin(r, h), problem
+	return firstEvent(r, h, now), problem
 }
 
 // voidEnds returns the unsettled void ends in h. As in statuslog.Fold, only the end that counts can

@@ -75,6 +75,7 @@ func TestImpliedRows(t *testing.T) {
 		"many ends":         manyEnds,
 		"a person's end":    personsEnd,
 		"deleted versions":  deletedVersions,
+		"replacements":      replacements,
 		"odd versions":      oddVersions,
 	} {
 		t.Run(name, func(t *testing.T) { test(w.fileOffice(t)) })
@@ -97,9 +98,9 @@ func lowerVersions(o *office) {
 		rows = append(rows, o.version(n, 3)+",valid,")
 	}
 
-	o.load(65, rows...)
+	o.load(97, rows...)
 	o.want("superseded superseded cancelled - -")
-	o.wantNamed(o.version(1, 2), "-", o.version(2, 2), "-", o.version(10, 2), "superseded")
+	o.wantNamed(o.version(1, 2), "valid", o.version(2, 2), "valid", o.version(10, 2), "superseded")
 	o.wantReport()
 
 	for n := 10; n < 40; n++ { // a wrong query
@@ -108,6 +109,37 @@ func lowerVersions(o *office) {
 
 	o.export(rows...)
 	o.once(0, true)
+}
+
+// replacements has new versions of licences against which an officer has stated something.
+func replacements(o *office) {
+	byHand := func(name, status string) api.Receipt {
+		in := api.Events{Authority: o.Code, Events: []api.Event{{Identifier: name, Status: status}}}
+		return must(o.node.PushEvents(o.Context(), o.Token, in))
+	}
+
+	byHand(o.version(0, 1), "suspended")
+	mistake := byHand(o.version(1, 1), "revoked")
+	rows := []string{
+		"identifier,status,digest",
+		o.version(0, 2) + ",superseded,",
+		o.version(0, 3) + ",valid," + trust.Digest{1}.String(),
+		o.version(1, 2) + ",valid,",
+	}
+	o.load(1, rows...)
+	o.wantNamed(o.version(0, 1), "suspended", o.version(0, 3), "in-doubt", o.version(1, 2), "valid")
+	o.wantReport("by-person")
+
+	byHand(o.version(0, 3), "valid")
+	o.load(1, rows...) // the affirmation
+	o.wantReport()
+
+	o.export("identifier,status,corrects", fmt.Sprintf("%s,valid,%d", o.version(1, 1), mistake.Position))
+	c, done := o.open()
+	defer done()
+
+	must(c.Apply(o.Context()))
+	o.wantNamed(o.version(1, 1), "superseded")
 }
 
 // oddVersions has a second version whose check character is wrong, so that the first cannot be derived.
@@ -137,8 +169,9 @@ func deletedVersions(o *office) {
 	other := o.id(1) + ",valid"
 	o.load(1, header, other, o.id(0)+",revoked")
 	revocation := o.folded(statuslog.KindCredential, o.subject(o.id(0))).Entry.Ref
-	o.load(0, header, other, o.version(0, 2)+",valid")
-	correction := api.Event{Identifier: o.id(0), Status: "valid", Corrects: new(api.Position(revocation))}
+	o.load(1, header, other, o.version(0, 2)+",valid")
+	subject := o.subject(o.id(0)) // by its identifier, the node would keep it superseded
+	correction := api.Event{Subject: &subject, Status: "valid", Corrects: new(api.Position(revocation))}
 	must(o.node.PushEvents(o.Context(), o.Token, api.Events{Authority: o.Code, Events: []api.Event{correction}}))
 	o.load(2, header, other)
 	o.wantNamed(o.id(0), "other", o.version(0, 2), "other")
@@ -284,6 +317,6 @@ func versions(o *office) {
 	must(c.Pass(o.Context()))
 	done()
 	o.once(0, false)
-	o.wantNamed(o.id(0), "superseded", o.version(0, 2), "-")
+	o.wantNamed(o.id(0), "superseded", o.version(0, 2), "valid")
 	o.wantReport()
 }

@@ -65,7 +65,10 @@ type row struct {
 	lower     bool            // the row about a higher version implies it
 	pins      bool            // a file is linked to it
 	licence   []trust.Subject // like subjects, of a file's licence; nil: none
-	flaw      Problem
+	// of a valid version above 1, its file and its nearest lower versions: the subjects of that
+	// version and of each one below, as far as readers look
+	versions []trust.Subject
+	flaw     Problem
 
 	// the table has lost the row; the other fields are the last that it had
 	missing bool

@@ -203,6 +203,7 @@ type view struct {
 	snapshot *pebble.Snapshot
 	tables   map[byte]*pebble.Iterator
 	key      []byte
+	logged   *bool // caches hasEvents
 	err      error
 }
 
@@ -283,10 +284,26 @@ func (v *view) rows(table byte) func(yield func(*row) bool) {
 type history struct {
 	entries []statuslog.Entry // in log order
 	subject trust.Subject     // for the next event
+	waits   bool              // see waitsForPerson
 }
 
 func (v *view) history(r *row) history {
-	return v.historyOf(r.key.kind(), r.allSubjects()...)
+	h := v.historyOf(r.key.kind(), r.allSubjects()...)
+
+	// A first load has no events to wait for, and looking at other versions breaks the order of keys.
+	h.waits = r.versions != nil && v.hasEvents() && !h.state().Final && v.waitsForPerson(r)
+	return h
+}
+
+// hasEvents reports whether the copy of the log has any event.
+func (v *view) hasEvents() bool {
+	if v.logged == nil {
+		it := v.open(tableLog)
+		v.logged = new(it.First())
+		v.fail(it.Close())
+	}
+
+	return *v.logged
 }
 
 func (v *view) historyOf(kind statuslog.Kind, subjects ...trust.Subject) history {

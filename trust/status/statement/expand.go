@@ -42,7 +42,7 @@ var ErrTooMany = trust.Refuse(
 // statement has one.
 //
 // A batch cannot have two events with one subject and time. Of such a pair, the graver one takes
-// the place of the first.
+// the place of the first. A correction states superseded if StaysSuperseded is true of it.
 //
 // Refusals: ErrTooMany; Contradiction for an affirmation that would lift a status; those of log.
 func Expand(statements []Statement, log Log, now trust.Time) (events []statuslog.Event, warnings []string, _ error) {
@@ -135,6 +135,16 @@ func (x *expansion) named(i int, s *Statement, version int) error {
 		x.warn(LowerStay)
 	}
 
+	staysSuperseded, err := StaysSuperseded(s.Event, s.Name, lookupIn(x.log))
+	if err != nil {
+		return err
+	}
+
+	if staysSuperseded {
+		x.events[i].Status = statuslog.StatusSuperseded
+		x.events[i].Expires = 0
+	}
+
 	if changes && adverse(s.Status) && version <= 1 {
 		return nil
 	}
@@ -154,19 +164,57 @@ func (x *expansion) named(i int, s *Statement, version int) error {
 		x.warn(FileStays)
 	}
 
-	neverActive := own.Status == statuslog.StatusNotActive && (!changes || adverse(s.Status))
-	if version > 1 && (neverActive || !Replaces(s.Status, s.Start, x.now)) {
+	if version <= 1 || (!changes && own.Status == statuslog.StatusNotActive) {
 		return nil
 	}
 
-	for _, name := range Lower(s.Name) {
+	if s.Kind == statuslog.KindIssuance && own.Entry == nil {
+		if err := x.announce(s, subject); err != nil {
+			return err
+		}
+	}
+
+	return x.supersede(s)
+}
+
+// announce adds the first event of the version that s issues. A version that starts later gets it
+// only if it would be in doubt for good, because the lower one may be suspended until then.
+func (x *expansion) announce(s *Statement, version trust.Subject) error {
+	if s.Start > x.now {
+		lower, err := LowerDoubt(s.Name, lookupIn(x.log))
+		if err != nil || !lower.Final {
+			return err
+		}
+	}
+
+	x.add(*Pin(version, statuslog.State{}))
+	return nil
+}
+
+// supersede adds the events that s implies for the lower versions.
+func (x *expansion) supersede(s *Statement) error {
+	for _, name := range Supersedes(s.Name, s.Status, s.Start, x.now) {
 		subject, state, err := x.log.Named(name)
 		if err != nil {
 			return err
 		}
 
-		if !state.Final || x.corrected[subject] {
-			x.add(statuslog.Event{Subject: subject, Status: statuslog.StatusSuperseded, Effective: s.Effective})
+		if state.Status == statuslog.StatusSuspended && !adverse(s.Status) {
+			x.warn(SuspensionEnds)
+		}
+
+		e := statuslog.Event{Subject: subject, Status: statuslog.StatusSuperseded, Effective: s.Effective}
+		switch {
+		case !state.Final || x.corrected[subject]:
+			x.add(e)
+		case !adverse(s.Status) && state.Status != statuslog.StatusSuperseded && !state.Several:
+			// The final status may later be corrected by a file or a handle, from which no writer
+			// finds this version. Until then the earlier of the two events decides.
+			if !e.Effective.IsZero() {
+				e.Effective = max(e.Effective, state.Since)
+			}
+
+			x.add(e)
 		}
 	}
 

@@ -94,6 +94,9 @@ func (l *log) read(text string, now trust.Time) (s statement.Statement) {
 		s.Kind = statuslog.KindIssuance
 	case "correct":
 		s.Corrects = &l.fold(s.Kind, s.Subject).Entry.Ref
+	case "issue-future":
+		s.Kind = statuslog.KindIssuance
+		s.Start = now + 1
 	case "future":
 		s.Start = now + 1
 	default:
@@ -149,11 +152,19 @@ func TestExpand(t *testing.T) {
 	for _, c := range []struct{ story, want, told string }{
 		{"3=revoked", "1=superseded 2=superseded 3=revoked", ""},
 		{"1=revoked 3=valid", "1=revoked 2=superseded 3=valid", ""},
-		{"1=suspended 2=issue", "1=superseded", ""},
+		{"1=suspended 2=issue", "1=superseded 2=valid", statement.SuspensionEnds},
+		{"1=revoked 2=issue", "1=revoked 2=valid", ""},
+		{"1=revoked 2=issue-future", "1=revoked 2=valid", ""},
+		{"1=suspended 2=issue-future", "1=suspended", ""},
+		{"1=revoked 2=suspended 1=correct", "1=superseded 2=suspended", ""},
+		{"1=revoked 2=revoked 1=correct", "1=superseded 2=revoked", ""},
+		{"2=valid 1=correct", "1=superseded 2=valid", ""},
+		{"2=valid 2=rescinded 1=correct", "1=valid 2=rescinded", ""},
+		{"1=affirm F=revoked 2=valid F=correct", "1=superseded 2=valid", ""},
 		{"2=affirm", "1=superseded 2=valid", ""},
 		{"2=valid 1=revoked", "1=superseded 2=valid", ""},
 		{"2=not-active", "2=not-active", ""},
-		{"2=not-active 2=cancelled", "2=cancelled", ""},
+		{"2=not-active 2=cancelled", "1=superseded 2=cancelled", ""},
 		{"2=not-active 2=valid", "1=superseded 2=valid", ""},
 		{"2=future", "2=valid", ""},
 		{"1=valid,2=valid,3=valid", "1=superseded 2=superseded 3=valid", ""},

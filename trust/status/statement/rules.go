@@ -35,29 +35,12 @@ func HidesLower(name string) bool {
 	return strings.Contains(name, identifier.Root) && Version(name) == 0 && laterVersion.MatchString(name)
 }
 
-// Lower returns the identifiers of the versions below that of name, the highest first.
-func Lower(name string) (lower []string) {
-	licence, _, _ := identifier.ParseLicence(identifier.Canonical(name))
-	for version := licence.Version - 1; version > 0; version-- {
-		if l, err := identifier.NewLicence(licence.Type, licence.Issuer, licence.Serial, version); err == nil {
-			lower = append(lower, l.Text())
-		}
-	}
-
-	return lower
-}
-
-// Replaces reports whether a version with a status and a start, which may be zero, has taken the place
-// of the lower ones. Until then it supersedes none of them.
-func Replaces(status statuslog.Status, start, now trust.Time) bool {
-	return status != statuslog.StatusNotActive && start <= now
-}
-
 // fromFile is the source code of the events that a file implies for its licence. It tells a later
 // writer where a status came from.
 const fromFile = "of-file"
 
-// Pin returns the event that a licence in state s needs before a file is linked to it, or nil.
+// Pin returns the event that a licence in state s needs before a file is linked to it, or nil. A
+// new version gets it too, so that the lower ones cast no doubt on it.
 //
 // The reader of a file finds only the subject that the link names, and writers keep the subject
 // key of earlier events. With a first event, a new key therefore cannot move the licence's events
@@ -91,9 +74,10 @@ func adverse(s statuslog.Status) bool { return s != 0 && s != statuslog.StatusVa
 
 // The warnings of Expand. They say where a statement has no effect.
 const (
-	LowerStay   = "the 证照标识 breaks the standard, so those of its lower versions cannot be derived; supersede each yourself"
-	FileStays   = "the status was stated for a file of the licence, and that file keeps it; reinstate the file too"
-	LinkedStays = "the file's licence keeps its status, and so does the file; lift it under the licence's identifier"
+	LowerStay      = "the 证照标识 breaks the standard, so those of its lower versions cannot be derived; supersede each yourself"
+	SuspensionEnds = "a lower version was suspended, and that does not carry over; suspend this version if the suspension is to continue"
+	FileStays      = "the status was stated for a file of the licence, and that file keeps it; reinstate the file too"
+	LinkedStays    = "the file's licence keeps its status, and so does the file; lift it under the licence's identifier"
 )
 
 // The refusals of what an authority's system may have, but the log cannot state.

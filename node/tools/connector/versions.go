@@ -1,0 +1,86 @@
+package connector
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statement"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// waitsForPerson reports whether the event of r would let a new version escape a person's
+// suspension of a lower one. The table may not know of that suspension. Without the event, readers
+// find the new version in doubt.
+func (v *view) waitsForPerson(r *row) bool {
+	if r.versions == nil || r.stated || r.missing || r.flaw.hidesStatus() || statement.CastsDoubt(r.status) {
+		return false
+	}
+
+	keys := len(r.allSubjects())
+	newest := new(v.historyOf(statuslog.KindCredential, r.versions[:keys]...)).state()
+	if statement.HasReplaced(newest) && newest.Status != statuslog.StatusOther {
+		return false
+	}
+
+	// The versions below the suspended one do not matter to readers of the new one.
+	concerned := r.status == statuslog.StatusValid
+	for subjects := range slices.Chunk(r.versions[keys:], keys) {
+		concerned = concerned || slices.Contains(subjects, r.key.subject())
+		h := v.historyOf(statuslog.KindCredential, subjects...)
+		if e := h.state().Entry; e != nil {
+			return concerned && e.Status == statuslog.StatusSuspended && !fromConnector(h.statedBy(e))
+		}
+	}
+
+	return false
+}
+
+// firstEvent returns the event that a licence without events needs, or nil. A valid version above 1
+// needs one so that a lower version casts no doubt on it, and a licence with a file needs its pin.
+func firstEvent(r *row, h history, now trust.Time) *statuslog.Event {
+	if r.version <= 1 {
+		return pin(r, h)
+	}
+
+	// Even a pin would tell readers that this version has replaced the lower ones.
+	inForce := r.status == statuslog.StatusValid && r.versions != nil && !r.missing
+	if !inForce || h.state().Entry != nil {
+		return nil
+	}
+
+	e := &statuslog.Event{
+		Kind:       statuslog.KindCredential,
+		Subject:    h.subject,
+		Status:     statuslog.StatusValid,
+		Effective:  min(cmp.Or(r.effective, trust.Time(r.at/1e6), now), now),
+		SourceCode: sourceCode(r.word),
+	}
+	if r.stated {
+		e.SourceCode = r.word
+	}
+
+	return e
+}
+
+// keepSuperseded applies statement.StaysSuperseded to a row in a list of changes.
+func (v *view) keepSuperseded(r *row, keys []*statuslog.SubjectKey) {
+	if r.links == "" || r.version == 0 {
+		return
+	}
+
+	lookUp := func(name string) (statuslog.State, error) {
+		var subjects []trust.Subject
+		for _, k := range keys {
+			subjects = append(subjects, k.Subject(name))
+		}
+
+		return new(v.historyOf(statuslog.KindCredential, subjects...)).state(), nil
+	}
+
+	e, _ := r.event(r.key.subject(), 0)                      // the parser has checked the links
+	stays, _ := statement.StaysSuperseded(e, r.name, lookUp) // the view keeps its errors
+	if stays {
+		r.status = statuslog.StatusSuperseded
+	}
+}
