@@ -10,7 +10,7 @@ const BatchType = "application/cose"
 const IdempotencyKey = "Idempotency-Key"
 
 // A Receipt confirms that a batch is durable in the cluster. A repeated batch gets the same
-// receipt, except for Index and the signature in Envelope.
+// receipt, except for Index, State and the signature in Envelope.
 type Receipt struct {
 	Province  trust.Province `json:"province"`
 	Authority string         `json:"authority"`
@@ -21,6 +21,9 @@ type Receipt struct {
 	Digest    trust.Digest   `json:"digest"` // SM3 of the signed batch
 	First     uint32         `json:"first"`  // index in the batch of the request's first event
 	Count     uint32         `json:"count"`  // number of events in the request, and of the implied ones after them
+	// State is the status that the licence or file has now, which need not be the event's. Only a
+	// request with one event has it. It is absent if the node cannot read its log now.
+	State *AuthorityStatus `json:"state,omitzero"`
 	// Overruled lists the request's events, by index, that do not change the status because it was
 	// already final.
 	Overruled []int `json:"overruled,omitzero"`

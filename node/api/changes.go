@@ -72,6 +72,8 @@ type Proposal struct {
 	Events []Event `json:"events"`
 	// in the status log, once recorded
 	Position *uint64 `json:"position,omitzero"`
+	// as in a receipt; only in the response to the approval of one event
+	State *AuthorityStatus `json:"state,omitzero"`
 	// as in a receipt; only in the response to the proposer
 	Warnings []string `json:"warnings,omitzero"`
 }

@@ -50,6 +50,35 @@ type CredentialStatus struct {
 	Handle string `json:"handle,omitzero"`
 }
 
+// Deciding returns the entry with an authority's word on the credential, or nil if it has none. For
+// a file with nothing against it that is the affirmation; without one, the status is unknown.
+func (s *CredentialStatus) Deciding(authority string) *AuthorityStatus {
+	status := statusBy(authority, s.Statuses)
+	isFile := s.Affirmations != nil
+	if !isFile || (status != nil && status.Status != statuslog.StatusValid) {
+		return status
+	}
+
+	if affirmation := statusBy(authority, s.Affirmations); affirmation != nil || status == nil {
+		return affirmation
+	}
+
+	status.Status = statuslog.StatusUnknown
+	status.StatusZH = status.Status.Chinese()
+	return status
+}
+
+// statusBy returns a copy of an authority's entry, or nil.
+func statusBy(authority string, all []AuthorityStatus) *AuthorityStatus {
+	for _, status := range all {
+		if status.Authority == authority {
+			return &status
+		}
+	}
+
+	return nil
+}
+
 // An AuthorityStatus is the status in force and the event that decided it.
 type AuthorityStatus struct {
 	Authority string           `json:"authority"`
@@ -63,6 +92,9 @@ type AuthorityStatus struct {
 	Reason    string           `json:"reason,omitzero"`
 	Source    string           `json:"sourceCode,omitzero"`
 	Operator  bool             `json:"operator"` // signed by the operator in the authority's name
+	// LowerVersion is present if the identifier has no event, and is in-doubt because this lower
+	// version is suspended, revoked or rescinded. The event is then that version's.
+	LowerVersion int `json:"lowerVersion,omitzero"`
 }
 
 // A HistoryRequest names one credential of the calling authority. Exactly one field is given.
@@ -85,6 +117,8 @@ type History struct {
 	Revision trust.Digest `json:"revision,omitzero"`
 	// in log order
 	Events []LoggedEvent `json:"events"`
+	// the lower version that leaves an identifier without events in doubt, as in a status
+	LowerVersion int `json:"lowerVersion,omitzero"`
 	// Identifier is the one that the request gave or its credential shows. Unlike an event with
 	// Subject, one with it also supersedes the lower versions.
 	Identifier string `json:"identifier,omitzero"`

@@ -54,6 +54,15 @@ func (h *Handler) push(c *route.Call) error {
 		return fmt.Errorf("looking up the effect of the batch at position %d: %v", receipt.Position, err)
 	}
 
+	if len(ch.stated) == 1 {
+		var named api.Event // a signed batch has only subjects
+		if ch.in != nil {
+			named = ch.in.Events[0]
+		}
+
+		resp.State = h.resultOf(c, receipt.Index, ch.stated[0], named)
+	}
+
 	if wait {
 		if err := h.awaitPublished(c.R.Context(), receipt); err != nil {
 			c.Log.Info("a batch is durable but no other province has confirmed it",

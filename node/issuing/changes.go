@@ -93,7 +93,8 @@ func (h *Handler) readEvents(c *route.Call, in *api.Events, key string, direct b
 
 	level := ""
 	conditional := in.Revision != trust.Digest{}
-	if slices.ContainsFunc(in.Events, mayImply) {
+	mayBeReplaced := len(in.Events) == 1 && in.Events[0].Identifier != ""
+	if mayBeReplaced || slices.ContainsFunc(in.Events, mayImply) {
 		level = route.Linearizable
 	}
 

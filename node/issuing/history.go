@@ -68,6 +68,15 @@ func (h *Handler) history(c *route.Call) error {
 	}
 
 	current := statuslog.Fold(entries, now).At(now)
+	if current.Entry == nil {
+		lower, err := h.lowerDoubt(&log.Log, authority, resp.Identifier)
+		if err != nil {
+			return err
+		}
+
+		resp.LowerVersion = lower.Version
+	}
+
 	for i := range entries {
 		e := &entries[i]
 		resp.Events = append(resp.Events, api.LoggedEvent{

@@ -24,7 +24,7 @@ type change struct {
 // mayImply reports whether the log decides which events e stands for.
 func mayImply(e api.Event) bool {
 	return e.File != trust.Digest{} ||
-		(e.Identifier != "" && (e.Subject != nil || statement.Version(e.Identifier) > 1))
+		(e.Identifier != "" && (e.Subject != nil || e.Corrects != nil || statement.Version(e.Identifier) > 1))
 }
 
 // states implements statement.Log for one authority.
@@ -73,6 +73,12 @@ func (s states) expand(ch *change) (err error) {
 	for i := range all {
 		if all[i], err = s.statementOf(&ch.in.Events[i], ch.stated[i]); err != nil {
 			return faultAt(i, err)
+		}
+	}
+
+	if len(all) == 1 {
+		if err := statement.CheckCurrent(all[0], s); err != nil {
+			return err
 		}
 	}
 

@@ -16,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
 func TestImpliedEvents(t *testing.T) {
@@ -172,5 +173,30 @@ func TestImpliedEvents(t *testing.T) {
 		want(id("D", 1), "suspended")
 		push("", of(api.Event{File: file, Status: "valid"}))
 		want(id("D", 1), "valid")
+	})
+
+	t.Run("a second officer across a rotation", func(t *testing.T) {
+		last := k.Registry.View().Provinces[sample.Code].List
+		err := k.Registry.PublishList(t.Context(), k.TrustList(last.Number+1, last.Digest, func(l *list.List) {
+			l.SubjectKeyDigest = k.two.Digest()
+			l.EarlierSubjectKeys = []trust.Digest{k.one.Digest()}
+			l.ApprovalAbove = 100
+		}))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		file := trust.Digest{9} // affirmed under the earlier key
+		for _, e := range []api.Event{{File: file}, {Subject: new(k.one.File(file))}, {Subject: new(k.two.File(file))}} {
+			e.Kind = "affirmation"
+			e.Status = "valid"
+			e.Licence = &trust.Subject{1}
+			response := f.Send(post(apitest.BatchesPath, "", of(e))).Result()
+			apitest.WantProblem(t, response, http.StatusForbidden, "approval-required")
+		}
+
+		// Neither a repetition nor a first affirmation is grave.
+		push("", of(api.Event{Kind: "affirmation", File: file, Status: "valid"}))
+		push("", of(api.Event{Kind: "affirmation", File: trust.Digest{10}, Identifier: id("G", 1), Status: "valid"}))
 	})
 }

@@ -138,7 +138,17 @@ func (h *Handler) decide(stage state.ProposalStatus) func(*route.Call) error {
 			return err
 		}
 
-		return h.writeProposal(c, id)
+		p, events, err := h.loadProposal(c, id)
+		if err != nil {
+			return err
+		}
+
+		out := h.proposalOf(c, p, events)
+		if p.Status == state.ProposalRecorded && p.Count == 1 {
+			out.State = h.resultOf(c, 0, p.First, api.Event{}) // loadProposal has waited for the batch
+		}
+
+		return c.WritePrivateJSON(out)
 	}
 }
 

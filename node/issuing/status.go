@@ -3,6 +3,7 @@ package issuing
 import (
 	"cmp"
 	"encoding/hex"
+	"slices"
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/server/route"
@@ -130,14 +131,16 @@ func (h *Handler) lookUp(c *route.Call, in api.StatusRequest, unknownProvince er
 		authority = c.Principal.Authority
 	}
 
-	if out.Statuses, err = statusesOf(&log, authority, kind, subjects); err == nil && kind == statuslog.KindFile {
-		out.Affirmations, err = statusesOf(&log, authority, statuslog.KindAffirmation, subjects)
+	if out.Statuses, out.Affirmations, err = statusesAndAffirmations(&log, authority, kind, subjects); err != nil {
+		return err
 	}
 
+	doubts, err := h.lowerDoubts(&log, authority, in.Identifier, out.Statuses)
 	if err != nil {
 		return err
 	}
 
+	out.Statuses = append(out.Statuses, doubts...)
 	if out.DisputedSince, err = log.DisputedSince(subjects, log.Now); err != nil {
 		return err
 	}
@@ -153,6 +156,81 @@ func (h *Handler) lookUp(c *route.Call, in api.StatusRequest, unknownProvince er
 	}
 
 	return c.WriteJSON(out)
+}
+
+// lowerDoubts returns a status for each authority, or only the given one, that has none in stated
+// and whose events about a lower version leave an identifier in doubt. id may be empty.
+func (h *Handler) lowerDoubts(
+	log *registry.Log,
+	only, id string,
+	stated []api.AuthorityStatus,
+) (doubts []api.AuthorityStatus, _ error) {
+	var authorities []string
+	for _, lower := range statement.LookBack(id) {
+		entries, err := h.eventsAbout(log, only, lower)
+		if err != nil {
+			return nil, err
+		}
+
+		for _, e := range entries {
+			authorities = append(authorities, e.Authority)
+		}
+	}
+
+	slices.Sort(authorities)
+	for _, authority := range slices.Compact(authorities) {
+		if slices.ContainsFunc(stated, func(s api.AuthorityStatus) bool { return s.Authority == authority }) {
+			continue
+		}
+
+		lower, err := h.lowerDoubt(log, authority, id)
+		if err != nil {
+			return nil, err
+		}
+
+		if lower.Version > 0 {
+			doubt := statusOf(statuslog.State{Status: statuslog.StatusInDoubt, Since: lower.Since, Entry: lower.Entry})
+			doubt.LowerVersion = lower.Version
+			doubts = append(doubts, doubt)
+		}
+	}
+
+	return doubts, nil
+}
+
+// lowerDoubt is statement.LowerDoubt for one authority's events in log.
+func (h *Handler) lowerDoubt(log *registry.Log, authority, id string) (statement.VersionState, error) {
+	return statement.LowerDoubt(id, func(lower string) (statuslog.State, error) {
+		entries, err := h.eventsAbout(log, authority, lower)
+		return statuslog.Fold(entries, log.Now).At(log.Now), err
+	})
+}
+
+// eventsAbout returns the events about an identifier. The caller has checked that the node has all
+// subject keys.
+func (h *Handler) eventsAbout(log *registry.Log, only, id string) ([]statuslog.Entry, error) {
+	subjects, _ := log.Province.Subjects(h.Keys.Held, id)
+	return log.Events(only, statuslog.KindCredential, subjects...)
+}
+
+// statusesAndAffirmations is statusesOf for a licence, whose affirmations are nil, or for a file.
+func statusesAndAffirmations(
+	log *registry.Log,
+	only string,
+	kind statuslog.Kind,
+	subjects []trust.Subject,
+) (statuses, affirmations []api.AuthorityStatus, err error) {
+	if !kind.OfFile() {
+		statuses, err = statusesOf(log, only, kind, subjects)
+		return statuses, nil, err
+	}
+
+	if statuses, err = statusesOf(log, only, statuslog.KindFile, subjects); err != nil {
+		return nil, nil, err
+	}
+
+	affirmations, err = statusesOf(log, only, statuslog.KindAffirmation, subjects)
+	return statuses, affirmations, err
 }
 
 // statusesOf folds the events of each authority, or only of the given one.
@@ -180,25 +258,27 @@ func statusesOf(
 			return nil, err
 		}
 
-		if state.Entry == nil {
-			continue
+		if state.Entry != nil {
+			all = append(all, statusOf(state))
 		}
-
-		e := state.Entry
-		all = append(all, api.AuthorityStatus{
-			Authority: authority,
-			Status:    state.Status,
-			StatusZH:  state.Status.Chinese(),
-			Since:     state.Since,
-			Expires:   state.Expires,
-			Licence:   state.Licence,
-			Recorded:  e.Recorded,
-			Position:  api.Position{Position: e.Ref.Position, Index: e.Ref.Index},
-			Reason:    e.Event.Reason,
-			Source:    e.Event.SourceCode,
-			Operator:  e.Operator,
-		})
 	}
 
 	return all, err
+}
+
+func statusOf(state statuslog.State) api.AuthorityStatus {
+	e := state.Entry
+	return api.AuthorityStatus{
+		Authority: e.Authority,
+		Status:    state.Status,
+		StatusZH:  state.Status.Chinese(),
+		Since:     state.Since,
+		Expires:   state.Expires,
+		Licence:   state.Licence,
+		Recorded:  e.Recorded,
+		Position:  api.Position{Position: e.Ref.Position, Index: e.Ref.Index},
+		Reason:    e.Event.Reason,
+		Source:    e.Event.SourceCode,
+		Operator:  e.Operator,
+	}
 }

@@ -75,7 +75,7 @@ func TestEventsByIdentifier(t *testing.T) {
 	defer tx.Close()
 
 	for subject, want := range map[trust.Subject]int{
-		k.one.Subject(apitest.Licence):      3,
+		k.one.Subject(apitest.Licence):      2,
 		k.two.Subject(apitest.Licence):      0,
 		k.one.Subject(apitest.OtherLicence): 0,
 		k.two.Subject(apitest.OtherLicence): 1,

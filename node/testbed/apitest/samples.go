@@ -72,7 +72,7 @@ func VerifyBody(t testing.TB, in verdict.Request) string {
 // Two identifiers of licences.
 const (
 	Licence      = "1.2.156.3005.2.11100000000013338W011.11430000006122244L.20230000403.001.U"
-	OtherLicence = "1.2.156.3005.2.11100000000013338W011.11430000006122244L.20230000403.002.S"
+	OtherLicence = "1.2.156.3005.2.11100000000013338W011.11430000006122244L.20230000404.001.E"
 )
 
 // Noise returns incompressible bytes.

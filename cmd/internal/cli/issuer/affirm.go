@@ -145,7 +145,9 @@ func (s *sender) affirmFile(c *cobra.Command, data string, e statuslog.Event, id
 	}
 
 	out.Digests = file.Ranges
-	if err := out.emit(c, e.Status); err != nil || out.Proposal != nil {
+	e.Effective = events[0].Effective // signing sets it
+	err = s.report(c, out, e, api.StatusRequest{})
+	if err != nil || out.Proposal != nil {
 		return err
 	}
 

@@ -148,14 +148,20 @@ func (s *sender) changeFile(c *cobra.Command, f *fileFlags, data string, e statu
 		return err
 	}
 
+	for _, stated := range statements {
+		if err := statement.CheckCurrent(stated, nodeStates{c.Context(), s}); err != nil {
+			return err
+		}
+	}
+
 	events, err := s.expand(c.Context(), statements...)
 	if err != nil {
 		return err
 	}
 
-	out, err := s.send(c.Context(), events, wait)
+	out, sendErr := s.send(c.Context(), events, wait)
 	if out == nil {
-		return err
+		return sendErr
 	}
 
 	for i, r := range ranges {
@@ -167,15 +173,14 @@ func (s *sender) changeFile(c *cobra.Command, f *fileFlags, data string, e statu
 		}
 	}
 
-	if e.Status == statuslog.StatusValid &&
-		!slices.ContainsFunc(ranges, func(r signedRange) bool { return len(r.Affirmations) > 0 }) {
-		s.notices.Printf(
-			"the file has never been affirmed, so its status is not known; `hutong issuer affirm` makes it valid\n",
-		)
+	out.Digests = digests
+	e.Effective = events[0].Effective // signing sets it
+	err = s.report(c, out, e, api.StatusRequest{})
+	if sendErr != nil {
+		return sendErr
 	}
 
-	out.Digests = digests
-	return errors.Join(out.emit(c, e.Status), err)
+	return err
 }
 
 // statementsAbout returns e for each range that it would change. A correction names the batch, and

@@ -132,10 +132,16 @@ func (s *sender) supersede(ctx context.Context, issuance statuslog.Event, id str
 
 	out, err := s.send(ctx, events[1:], false)
 	if out != nil && out.Proposal != nil {
-		s.notices.Printf("the lower versions stay valid until a second officer approves proposal %s in the console\n",
-			out.Proposal.Short())
+		s.notices.Printf(
+			"the lower versions keep their status, and one against them leaves this version in doubt, until a second officer approves proposal %s in the console\n",
+			out.Proposal.Short(),
+		)
 	} else if out != nil {
-		s.notices.Printf("the lower versions are superseded: batch %d is at position %d\n", out.Number, out.Position)
+		s.notices.Printf(
+			"this version has replaced the lower ones: batch %d is at position %d\n",
+			out.Number,
+			out.Position,
+		)
 	}
 
 	return err

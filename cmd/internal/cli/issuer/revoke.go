@@ -72,27 +72,44 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 			return err
 		}
 
-		if err := s.prepare(c.Context(), which, &e); err != nil {
-			return err
-		}
-
-		stated := statement.Statement{Event: e, Name: which.identifier, Start: which.start}
-		events, err := s.expand(c.Context(), stated)
-		if err != nil {
-			return err
-		}
-
-		if s.operator && s.dir != "" {
-			return s.pushUnsigned(c, events, *wait)
-		}
-
-		out, err := s.send(c.Context(), events, *wait)
-		if out == nil {
-			return err
-		}
-
-		return errors.Join(out.emit(c, e.Status), err)
+		return s.changeLicence(c, which, e, *wait)
 	})
+}
+
+// changeLicence gives the status of e to a credential with an identifier or a handle.
+func (s *sender) changeLicence(c *cobra.Command, which *credentialFlags, e statuslog.Event, wait bool) error {
+	ctx := c.Context()
+	stated := statement.Statement{Event: e, Name: which.identifier, Start: which.start}
+	if err := statement.CheckCurrent(stated, nodeStates{ctx, s}); err != nil {
+		return err
+	}
+
+	if err := s.prepare(ctx, which, &stated.Event); err != nil {
+		return err
+	}
+
+	events, err := s.expand(ctx, stated)
+	if err != nil {
+		return err
+	}
+
+	send := s.send
+	if s.operator && s.dir != "" {
+		send = s.pushUnsigned
+	}
+
+	out, sendErr := send(ctx, events, wait)
+	if out == nil {
+		return sendErr
+	}
+
+	e.Effective = events[0].Effective // signing sets it
+	err = s.report(c, out, e, api.StatusRequest{Handle: which.handle, Identifier: which.identifier})
+	if sendErr != nil {
+		return sendErr
+	}
+
+	return err
 }
 
 type pushedOutput struct {
@@ -218,14 +235,18 @@ func (s *sender) pushSigned(ctx context.Context, events []statuslog.Event, waitR
 
 // pushUnsigned asks the cluster to sign events. The cluster fills in a zero effective time, so a
 // repeated command makes the same request.
-func (s *sender) pushUnsigned(c *cobra.Command, events []statuslog.Event, waitReplicated bool) (err error) {
+func (s *sender) pushUnsigned(
+	ctx context.Context,
+	events []statuslog.Event,
+	waitReplicated bool,
+) (_ *pushedOutput, err error) {
 	request := s.request(events)
 	var out pushedOutput
 	var nodeErr, unreplicated error
 	out.ResentEvents, err = s.authority.PushEvents(request.Events, func(key string, in api.Events) error {
-		if out.Receipt, nodeErr = s.postEvents(c.Context(), key, in); nodeErr == nil && waitReplicated {
+		if out.Receipt, nodeErr = s.postEvents(ctx, key, in); nodeErr == nil && waitReplicated {
 			// the same key, so it only waits
-			_, unreplicated = s.node.PushEventsPublished(c.Context(), s.token, key, in)
+			_, unreplicated = s.node.PushEventsPublished(ctx, s.token, key, in)
 			out.Published = unreplicated == nil
 		}
 
@@ -233,17 +254,17 @@ func (s *sender) pushUnsigned(c *cobra.Command, events []statuslog.Event, waitRe
 	})
 
 	if _, refused := trust.AsRefusal(err); refused && nodeErr != nil {
-		return nodeErr
+		return nil, nodeErr
 	}
 
 	if err != nil {
-		return err
+		return nil, err
 	}
 
-	return errors.Join(out.emit(c, events[0].Status), unreplicated)
+	return &out, unreplicated
 }
 
-func (out *pushedOutput) emit(c *cobra.Command, status statuslog.Status) error {
+func (out *pushedOutput) emit(c *cobra.Command, e statuslog.Event) error {
 	return cli.Emit(c, out, func(w i18n.Printer) {
 		defer printDigests(w, out.Digests)
 
@@ -261,8 +282,7 @@ func (out *pushedOutput) emit(c *cobra.Command, status statuslog.Status) error {
 			w.Printf("an earlier request had no receipt and was sent again first; it counts once\n")
 		}
 
-		w.Printf("%s: batch %d is at position %d of the status log of %s\n",
-			w.Pick(status.Chinese(), status.String()), out.Number, out.Position, out.Province)
+		out.printResult(w, e)
 		if out.Published {
 			w.Printf("replicated: another province has it\n")
 		}

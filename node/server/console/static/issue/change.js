@@ -7,14 +7,14 @@ import { parseTime, toCSV } from "./csv.js";
 import { ask, declare, persist, preview, profile } from "./requests.js";
 import { crumb, go } from "./screen.js";
 import { attempt, confirmation, ownSignature, speaker, statement, unknownOutcome } from "./statement.js";
-import { reasonFault, sentence, statuses, statusOf, statusUnder, verbOf } from "./words.js";
+import { reasonFault, sentence, statuses, statusOf, verbOf } from "./words.js";
 
 /**
  * Shows the form for a credential of the Credential screen, with a status chosen. A final status in
  * force makes it a correction.
  */
 export function changeScreen({ page, show }, credential, chosen) {
-  const before = statusUnder(credential.current);
+  const { before } = credential;
   const corrects = statusOf(before).final ? credential.current.position : undefined;
   const form = changeForm(before, chosen);
   const draft = () => readForm(form, { subject: credential.subject, corrects });
@@ -48,6 +48,7 @@ export function changeScreen({ page, show }, credential, chosen) {
         event,
         index: result.first,
         overruled: result.overruled?.length,
+        resulting: result.state?.status,
         remarks,
       });
     }

@@ -57,7 +57,8 @@ function describe(query, history, proposals, names) {
   }
 
   const current = events.find((e) => e.inForce);
-  const status = statusOf(statusUnder(current));
+  const before = history.lowerVersion ? "in-doubt" : statusUnder(current);
+  const status = statusOf(before);
   const { presentation, copy } = verdict?.credential ?? {};
   const typeName = verdict?.credential?.typeName
     ? typeNameOf(verdict.credential)
@@ -65,7 +66,8 @@ function describe(query, history, proposals, names) {
   // Their dates are not the licence's.
   const { expires, issued } = presentation || copy ? {} : verdict?.credential ?? {};
   const name = history.identifier ? { identifier: history.identifier } : { subject };
-  const credential = { query, subject, name, typeName, current, number: numberOf(subject), revision: history.revision };
+  const { revision, lowerVersion } = history;
+  const credential = { query, subject, name, typeName, current, before, number: numberOf(subject), revision };
   const facts = [
     typeName,
     t("编号 ", "number ") + credential.number,
@@ -73,9 +75,10 @@ function describe(query, history, proposals, names) {
     query.handle && t("状态编号 ", "handle ") + query.handle,
     query.identifier && t("证照标识 ", "identifier ") + query.identifier,
   ];
-  const title = current ? status.state : t("没有状态记录，按签发时的状态", "No status was stated; it stands as issued");
+  const stated = current || lowerVersion;
+  const title = stated ? status.state : t("没有状态记录，按签发时的状态", "No status was stated; it stands as issued");
   const waiting = proposals.find((p) => isOpen(p) && p.count === 1 && p.events[0].subject === subject);
-  const known = current || verdict;
+  const known = stated || verdict;
   return [
     state(known ? status.sign : "open", title, facts.filter(Boolean).join(t("，", ", ")), actions(credential, status)),
     history.disputedSince &&
@@ -84,6 +87,14 @@ function describe(query, history, proposals, names) {
         disputeOf(history),
         " ",
         h("a", { href: "services.html#objections" }, t("处理异议", "Open the objections"))
+      ),
+    lowerVersion &&
+      notice(
+        "open",
+        t(
+          `第 ${lowerVersion} 版已被暂扣、吊销或撤销。声明本版本的状态之前，核验显示“无法判定”。`,
+          `Version ${lowerVersion} is suspended, revoked or rescinded. Checks are indeterminate until you state this version's status.`
+        )
       ),
     !known &&
       notice(

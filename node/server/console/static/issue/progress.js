@@ -11,8 +11,8 @@ import { count, sentence, statusOf } from "./words.js";
 
 /**
  * Follows a position until every province has it. All of about is optional: credential; event and
- * its index in the batch; overruled, the number of events without effect; remarks, elements to
- * show.
+ * its index in the batch; overruled, the number of events without effect; resulting, the status
+ * after the event; remarks, elements to show.
  */
 export async function progressScreen({ show, signal }, position, about = {}) {
   history.replaceState(null, "", `#progress=${position}`);
@@ -65,7 +65,8 @@ function headline(provinces, missing, word) {
   return t("全国已生效", "In force nationwide") + time;
 }
 
-function describe({ position, recorded, provinces }, { credential, event, index, overruled, remarks }) {
+function describe({ position, recorded, provinces }, { credential, event, index, overruled, resulting, remarks }) {
+  const differs = resulting && resulting !== event.status;
   const missing = provinces.filter((p) => !p.confirmed).map((p) => provinceName(p.province));
   const [at, number] = [
     `${date(recorded)} ${clock(recorded, true)}`,
@@ -82,10 +83,11 @@ function describe({ position, recorded, provinces }, { credential, event, index,
     );
   };
 
+  const word = event && !overruled && !differs ? statusOf(event.status).state : t("已记录", "Recorded");
   return [
     state(
-      "ok",
-      headline(provinces, missing, event && !overruled ? statusOf(event.status).state : t("已记录", "Recorded")),
+      differs ? "open" : "ok",
+      headline(provinces, missing, word),
       t(`${at} 由本省集群记录，记录号 ${number}。`, `Recorded by this province on ${at} as ${number}.`),
       button(t("打印声明回执", "Print the receipt"), () => print())
     ),
@@ -104,6 +106,7 @@ function describe({ position, recorded, provinces }, { credential, event, index,
           `${count(overruled)} of the events changed nothing: the credential has a final status, which only a correction lifts.`
         )
       ),
+    differs && notice("open", t("证照的状态仍是：", "Its status is still: "), statusOf(resulting).state),
     remarks,
     sheet(
       t("各省生效情况", "Provinces"),

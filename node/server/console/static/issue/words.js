@@ -42,7 +42,8 @@ export const statuses = {
   other: status("其他", "Other", t("其他状态", "Other status"), { sign: "open", also: ["99"] }),
 };
 
-// A status that no event states, so lists of statuses omit it.
+// Statuses that no event states, so lists of statuses omit them.
+Object.defineProperty(statuses, "expired", { value: { sign: "no", state: t("已过期", "Expired") } });
 Object.defineProperty(statuses, "in-doubt", { value: { sign: "open", state: t("状态存疑", "In doubt") } });
 
 /** Returns the words for a status that a node has named. An unknown one is not valid. */
