@@ -1,6 +1,7 @@
 package model_test
 
 import (
+	"cmp"
 	"crypto/rand"
 	"fmt"
 	"math/big"
@@ -166,13 +167,17 @@ func (w *world) correction() bool {
 	d.fact.Status = pick(w, "status", []string{"valid", "valid", "suspended"})
 	d.fact.Corrects = wrong.fact
 	d.target = &wrong.position
+	if !w.relateCorrection(d) {
+		return false
+	}
+
 	w.submit(d)
 	return true
 }
 
 // json returns the request for the operator to sign. The reason lets settle recognize the event.
 func (d *draft) json(reason string) object {
-	e := object{"status": d.fact.Status, "effective": trust.Time(d.fact.Since), "reason": reason}
+	e := object{"status": cmp.Or(d.fact.Asked, d.fact.Status), "effective": trust.Time(d.fact.Since), "reason": reason}
 	for name, value := range d.name {
 		e[name] = value
 	}

@@ -319,6 +319,7 @@ func (t tap) RoundTrip(r *http.Request) (*http.Response, error) {
 
 		t.notef("the connector states: %s", describe(&f))
 		row := t.by.table.rowOf(l, f.Status)
+		row.Later = l.lower != nil
 		causes := t.by.table.causes
 		wrong = errors.Join(wrong, t.truth.FromTable(f, row, causes))
 		l.drafts++
@@ -376,6 +377,7 @@ func (t tap) readList(r *http.Request) (*http.Response, error) {
 
 // askOwnBatches folds the batches from which a connector decides.
 func askOwnBatches(v *visit) {
+	v.NoIdentifier = true
 	var entries []statuslog.Entry
 	page := api.OwnBatches{More: true}
 	for page.More {

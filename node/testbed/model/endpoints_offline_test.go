@@ -70,6 +70,7 @@ func (v *visit) feedPage(after string) (page feedPage, ok bool) {
 }
 
 func askFeed(v *visit) {
+	v.NoIdentifier = true
 	l := v.licence
 	reader := v.node.feeds[v.licence.home()]
 	if reader == nil {

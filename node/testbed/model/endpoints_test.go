@@ -263,6 +263,7 @@ func (v *visit) cases() (names []string) {
 		"another holder":              v.WrongDemand,
 		"an old version in a table":   l.higher != nil && l.higher.tabled,
 		"an old version":              l.higher != nil,
+		"a version without events":    l.lower != nil && l.drafts == 0 && !v.NoIdentifier,
 		"a new version":               l.lower != nil,
 		"a file that shows a licence": l.shows != nil,
 		"an end that has passed":      end != 0 && end < int64(now()),
@@ -304,6 +305,7 @@ func (v *visit) choose(forms []form) form {
 	v.detail = f.format
 	switch f.format {
 	case qrcode.FormatHT1:
+		v.NoIdentifier = true
 	case extendedPDF, pdfStranger:
 		v.Scope = model.Extended
 	default:
@@ -544,8 +546,10 @@ func askStatus(v *visit) {
 		v.route = "POST /v1/credentials/status"
 	}
 
+	v.NoIdentifier = true
 	if strings.HasPrefix(v.route, "POST") {
 		body := v.licence.name(v.turn%3 != 0)
+		v.NoIdentifier = body["identifier"] == nil
 		body["province"] = l.home().Code
 		q = request{token: v.node.home.operatorToken, body: body}
 	}
@@ -553,21 +557,26 @@ func askStatus(v *visit) {
 	var out struct {
 		Standing               string
 		Overdue                []string
-		Statuses, Affirmations []struct{ Authority, Status string }
+		Statuses, Affirmations []struct {
+			Authority, Status string
+			LowerVersion      int
+		}
 	}
 	if !v.send(q, &out).ok() {
 		return
 	}
 
 	status := ""
+	lowerVersion := 0
 	for _, s := range append(out.Statuses, out.Affirmations...) {
 		if s.Authority == l.authority().Code {
 			status = gravest(status, s.Status)
+			lowerVersion = s.LowerVersion
 		}
 	}
 
 	v.detail = v.detail + out.Standing
-	v.inDoubt = status == "in-doubt"
+	v.inDoubt = status == "in-doubt" && lowerVersion == 0
 	v.hearStatus(status, out.Standing == "fresh" && !slices.Contains(out.Overdue, l.authority().Code))
 }
 
@@ -577,8 +586,11 @@ func askHistory(v *visit) {
 			Event         api.Event
 			InForce, Void bool
 		}
+		LowerVersion int
 	}
-	if !v.send(request{token: v.licence.authority().Token, body: v.licence.name(v.turn%2 == 0)}, &h).ok() {
+	name := v.licence.name(v.turn%2 == 0)
+	v.NoIdentifier = name["identifier"] == nil
+	if !v.send(request{token: v.licence.authority().Token, body: name}, &h).ok() {
 		return
 	}
 
@@ -599,6 +611,10 @@ func askHistory(v *visit) {
 
 	if status = withEnd(status, end); v.excused && (status == "" || status == "valid") {
 		status = "in-doubt" // the officer sees the void event
+	}
+
+	if h.LowerVersion > 0 {
+		status = "in-doubt"
 	}
 
 	v.EventsOnly = true // the authority reads what it has reported itself

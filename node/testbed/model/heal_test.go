@@ -269,7 +269,7 @@ func (w *world) expect(l *licence) {
 		}
 
 		for _, h := range visits {
-			want := w.truth.Healed(h.node.truth, l.truth, h.Scope, int64(now()))
+			want := w.truth.Healed(h.node.truth, l.truth.SeenIn(h.Statement), h.Scope, int64(now()))
 			if !h.EventsOnly {
 				want = w.truth.WhenOverdue(l.truth, want, int64(now()))
 			}

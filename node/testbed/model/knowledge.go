@@ -207,6 +207,8 @@ type Statement struct {
 	EventsOnly bool
 	// WrongDemand is true if the request has demanded another holder. No facts make valid right then.
 	WrongDemand bool
+	// NoIdentifier is true if the endpoint has only a handle or a subject, which show no version.
+	NoIdentifier bool
 }
 
 // split returns the facts that bear on a statement, and those of them that the endpoint may lack.
@@ -290,6 +292,7 @@ func (w *World) Check(n *Node, c Credential, statements []Statement, now int64) 
 			return fmt.Errorf("%s says valid; it must know that the authority's heartbeat is overdue", s.Endpoint)
 		}
 
+		c := c.SeenIn(s)
 		needed, explained := w.explain(n, c, s, now)
 		if !explained {
 			return fmt.Errorf("%s says %s; by all that it must know, the answer is %s",

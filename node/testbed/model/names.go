@@ -1,6 +1,9 @@
 package model
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // A licence's identifier and its handle are one name here. Each version has a name of its own, and
 // so has a file. See rule V11 of docs/spec.md and docs/formats/writers.md.
@@ -13,7 +16,7 @@ func (f *Fact) reaches(name string) bool {
 }
 
 // eventsUnder returns the events that the facts state or imply under a name. A licence with a final
-// status gets no implied event.
+// status gets no implied event, except that a valid version still supersedes it once.
 func eventsUnder(name string, facts []*Fact) (events []*Fact) {
 	for _, f := range facts {
 		if !f.reaches(name) {
@@ -24,6 +27,9 @@ func eventsUnder(name string, facts []*Fact) (events []*Fact) {
 		case f.About == name:
 			events = append(events, f)
 		case e != nil && Final(e.Status):
+			if cmp.Or(f.Asked, f.Status) == "valid" && e.Status != "superseded" && countFinal(events) == 1 {
+				events = append(events, &Fact{Status: "superseded", Since: max(f.Since, e.Since)})
+			}
 		case f.PassesTo == name:
 			events = append(events, &Fact{Status: f.Status, Since: f.Since})
 		default:
@@ -34,10 +40,74 @@ func eventsUnder(name string, facts []*Fact) (events []*Fact) {
 	return events
 }
 
+// countFinal returns the number of final events that no correction has reversed.
+func countFinal(events []*Fact) (n int) {
+	for _, e := range events {
+		if Final(e.Status) && !slices.ContainsFunc(events, func(later *Fact) bool { return later.Corrects == e }) {
+			n++
+		}
+	}
+
+	return n
+}
+
+// StaysSuperseded reports whether the correction of the event wrong must leave its licence
+// superseded. higher has the versions above it, the lowest first. certain is false if that depends
+// on an event which the log may lack.
+func (w *World) StaysSuperseded(wrong *Fact, higher []string) (stays, certain bool) {
+	for _, f := range slices.Concat(w.facts, w.doubted) {
+		uncertain := f.Open() || f.VoidedBy != nil || slices.Contains(w.doubted, f)
+		if uncertain && (f.reaches(wrong.About) || slices.ContainsFunc(higher, f.reaches)) {
+			return false, false
+		}
+	}
+
+	undoesReplacement := wrong.Status == "superseded" && fold(eventsUnder(wrong.About, w.facts)) == wrong
+	for _, name := range higher {
+		e := fold(eventsUnder(name, w.facts))
+		if e == nil || e.Status == "not-active" {
+			break
+		}
+
+		stays = !undoesReplacement || !Final(e.Status)
+	}
+
+	return stays, true
+}
+
+// judgeUnstated judges a licence without events by the nearest lower version that has some.
+func judgeUnstated(c Credential, facts []*Fact) Answer {
+	for _, name := range c.Lower {
+		switch e := fold(eventsUnder(name, facts)); {
+		case e == nil:
+		case e.Status == "suspended", e.Status == "revoked", e.Status == "rescinded":
+			return Unknown
+		default:
+			return Valid
+		}
+	}
+
+	return Valid
+}
+
+// SeenIn returns c as the endpoint of a statement sees it.
+func (c Credential) SeenIn(s Statement) Credential {
+	if s.NoIdentifier {
+		c.Lower = nil
+	}
+
+	return c
+}
+
 // judgeNames judges the events about c. A file also has the status of its licence, if the reader
 // has an affirmation that names it.
 func judgeNames(c Credential, facts []*Fact, now int64) Answer {
-	a := judgeEvents(eventsUnder(c.Licence, facts), now)
+	events := eventsUnder(c.Licence, facts)
+	a := judgeEvents(events, now)
+	if len(events) == 0 {
+		a = judgeUnstated(c, facts)
+	}
+
 	if slices.ContainsFunc(facts, func(f *Fact) bool { return f.About == c.Licence && f.Links }) {
 		a = worst(a, judgeEvents(eventsUnder(c.Shows, facts), now))
 	}

@@ -35,8 +35,8 @@ func (w *world) toRelate(keep func(*licence) bool) *licence {
 	})
 }
 
-// newVersion issues the next version of a licence under any key of its authority, and then states a
-// status for it, by hand or in a table.
+// newVersion issues the next version of a licence under any key of its authority, and then mostly
+// states a status for it, by hand or in a table.
 func (w *world) newVersion() bool {
 	old := w.toRelate(func(l *licence) bool {
 		return l.higher == nil && len(l.lowerVersions()) < maxVersions-1
@@ -51,18 +51,63 @@ func (w *world) newVersion() bool {
 	check(err)
 	l.identify(id.Serial, id.Version+1, old.hasCodes())
 	l.lower = old
+	l.truth.Lower = l.lowerVersions()
 	old.higher = l
 	w.release(l)
 	w.notef("it is version %d of %s", id.Version+1, old)
-	if l.fitsTable() && w.chance("in a table", 40) {
+	if w.chance("a penalty before", 40) {
+		w.stateStatus(old, pick(w, "status", []string{"suspended", "revoked"}))
+		w.ask(l, endpoints)
+	}
+
+	switch {
+	case w.chance("unstated", 15):
+	case l.fitsTable() && w.chance("in a table", 40):
 		w.changeTable(l)
-	} else {
+	case w.chance("never active", 25):
+		w.stateStatus(l, "not-active")
+		w.stateStatus(l, "revoked")
+	default:
 		w.submit(w.draftEvent(func(other *licence) bool { return other == l }))
 	}
 
 	w.ask(l, cheapEndpoints)
 	w.touch(old)
 	return true
+}
+
+// stateStatus states a status for l, unless l has too many events.
+func (w *world) stateStatus(l *licence, status string) {
+	d := w.draftEvent(func(other *licence) bool { return other == l })
+	if d == nil {
+		return
+	}
+
+	d.fact.Status = status
+	d.fact.Expires = 0
+	w.relate(d)
+	w.submit(d)
+}
+
+// relateCorrection is relate for a correction. It reports false if the result is not certain.
+func (w *world) relateCorrection(d *draft) bool {
+	w.relate(d)
+	if d.licence.higher == nil || d.name["identifier"] == nil {
+		return true
+	}
+
+	var higher []string
+	for l := d.licence.higher; l != nil; l = l.higher {
+		higher = append(higher, l.truth.Licence)
+	}
+
+	stays, certain := w.truth.StaysSuperseded(d.fact.Corrects, higher)
+	if stays {
+		d.fact.Asked = d.fact.Status
+		d.fact.Status = "superseded"
+	}
+
+	return certain
 }
 
 // linkFile issues a licence as a PDF too. The affirmation names the licence, by hand or from a row
@@ -101,8 +146,8 @@ func (w *world) linked(file *licence) bool {
 	})
 }
 
-// relate completes a draft about a licence with several names. It leaves out the statuses whose
-// reach depends on earlier events: see "Limits" in docs/evidence/correctness.md.
+// relate completes a draft about a licence with several names. It leaves out a file's statuses
+// whose reach depends on earlier events: see "Limits" in docs/evidence/correctness.md.
 func (w *world) relate(d *draft) {
 	l := d.licence
 	f := &d.fact
@@ -110,14 +155,10 @@ func (w *world) relate(d *draft) {
 	case l.shows != nil:
 		f.Status = "revoked"
 		f.PassesTo = l.truth.Shows
-	case l.lower != nil:
-		if f.Status == "not-active" { // under any name: an adverse status after it supersedes nothing
-			f.Status = "valid"
-		}
-
-		if d.name["identifier"] != nil {
-			f.Supersedes = l.lowerVersions()
-		}
+	case f.Status == "not-active":
+		f.Supersedes = nil
+	case d.name["identifier"] != nil:
+		f.Supersedes = l.lowerVersions()
 	}
 }
 

@@ -12,6 +12,7 @@ type Row struct {
 	Expires int64 // 0 if it states no end; of a deleted row, its latest end that has passed
 
 	Effective int64 // when an adverse status began, which may be long before Changed; 0 if it does not say
+	Later     bool  // it is about a version above 1, which needs an event even if it is valid
 }
 
 // FromTable returns an error if a connector must not append the event f, given the licence's row. Call
@@ -47,7 +48,7 @@ func (w *World) FromTable(f Fact, row Row, causes map[*Fact]int64) error {
 		return errors.New("a person has renewed the licence since the end of its deleted row")
 	case f.Status == "valid" && f.Expires != 0 && f.Expires != end.Expires && (e == nil || e.Status == "valid"):
 		// an end or a renewal
-	case e == nil && f.Status == "valid", e != nil && e.Status == f.Status:
+	case e == nil && f.Status == "valid" && !row.Later, e != nil && e.Status == f.Status:
 		return errors.New("that status is in force already")
 	case e == nil || e.Status == "valid":
 	case Final(e.Status):

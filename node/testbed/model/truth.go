@@ -51,6 +51,8 @@ type Credential struct {
 	Key   string // of the anchor; several anchors may have it, with one certificate
 	Shows string // the licence that a file shows; may be empty
 
+	Lower []string // the lower versions, the highest first
+
 	Outsider Outsider
 
 	Issued int64 // as the credential states it
@@ -115,9 +117,10 @@ type Fact struct {
 	Province, About string
 	Status          string
 	Since           int64
-	Expires         int64 // of an event; 0 if it states none
-	Corrects        *Fact // may be nil
-	VoidedBy        *Fact // the pin after which a thief's statement counts for nothing; may be nil
+	Expires         int64  // of an event; 0 if it states none
+	Corrects        *Fact  // may be nil
+	Asked           string // the status in the request, if the node must log another
+	VoidedBy        *Fact  // the pin after which a thief's statement counts for nothing; may be nil
 
 	Supersedes []string // the lower versions of the licence that the statement names
 	PassesTo   string   // of an event about a file: the licence that the file shows
@@ -140,7 +143,8 @@ const (
 
 func (f *Fact) concerns(c Credential, s Scope) bool {
 	switch {
-	case f.reaches(c.Licence), f.reaches(c.Shows), f.About == c.Licence && f.Links:
+	case f.reaches(c.Licence), f.reaches(c.Shows), f.About == c.Licence && f.Links,
+		slices.ContainsFunc(c.Lower, f.reaches):
 		return true
 	case s == Status:
 		return f.About == c.Province && f.Kind == Pin
