@@ -43,8 +43,14 @@ var unknownSignIn = regexp.MustCompile(
 
 // beginPostgres turns row_security off, which makes a query fail if a policy would filter its rows.
 // Older relatives lack that setting.
-const beginPostgres = "BEGIN ISOLATION LEVEL READ COMMITTED READ ONLY; SET LOCAL DateStyle = ISO; " +
-	"SELECT SET_CONFIG(NAME, 'off', TRUE) FROM PG_SETTINGS WHERE NAME = 'row_security'"
+//
+// Each statement is sent by itself. Pgpool-II passes a query with several statements to the primary
+// alone, and would then read from a standby, outside the transaction and its settings.
+var beginPostgres = []string{
+	"BEGIN ISOLATION LEVEL READ COMMITTED READ ONLY",
+	"SET LOCAL DateStyle = ISO",
+	"SELECT SET_CONFIG(NAME, 'off', TRUE) FROM PG_SETTINGS WHERE NAME = 'row_security'",
+}
 
 func (p postgres) query(
 	ctx context.Context,
@@ -52,8 +58,10 @@ func (p postgres) query(
 	header func([]field) error,
 	row func([][]byte) error,
 ) error {
-	if err := p.conn.Exec(ctx, beginPostgres).Close(); err != nil {
-		return err
+	for _, step := range beginPostgres {
+		if err := p.conn.Exec(ctx, step).Close(); err != nil {
+			return err
+		}
 	}
 
 	results := p.conn.Exec(ctx, statement)
