@@ -21,13 +21,13 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-const newerFormat = "format version 2, but this program reads only version 1; install a newer release"
+const newerFormat = "format version 3, but this program reads only version 2; install a newer release"
 
 // A data directory of a later format is rejected with one line before anything is opened.
 func TestNewerDataDirectoryIsRejected(t *testing.T) {
 	cfg := onDisk(t, consensustest.New(), filepath.Join(t.TempDir(), "node"))
 	consensustest.Must(replica.Claim(cfg))
-	err := os.WriteFile(filepath.Join(cfg.Dir, "identity.json"), []byte(`{"unknown":1,"format":2}`), 0o600)
+	err := os.WriteFile(filepath.Join(cfg.Dir, "identity.json"), []byte(`{"unknown":1,"format":3}`), 0o600)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +36,7 @@ func TestNewerDataDirectoryIsRejected(t *testing.T) {
 	if !errors.Is(err, ErrWrongDir) ||
 		strings.Contains(err.Error(), "\n") ||
 		!strings.Contains(err.Error(), newerFormat) {
-		t.Errorf("Open(format 2) = %v, want ErrWrongDir and a remedy on one line", err)
+		t.Errorf("Open(format 3) = %v, want ErrWrongDir and a remedy on one line", err)
 	}
 
 	if files := consensustest.Must(os.ReadDir(cfg.Dir)); len(files) != 1 {
@@ -52,14 +52,14 @@ func TestForcedRestoreLeavesANewerDataDirectory(t *testing.T) {
 		cfg := c.config(m)
 		cfg.FS = vfs.NewMem()
 		cfg.Logs = raft.NewInmemStore()
-		err := consensustest.Must(replica.Claim(cfg)).Change(func(id *datadir.Identity) { id.Format = 2 })
+		err := consensustest.Must(replica.Claim(cfg)).Change(func(id *datadir.Identity) { id.Format = 3 })
 		if err != nil {
 			t.Fatal(err)
 		}
 
 		_, err = repair.Restore(cfg, bytes.NewReader(backupOf(t, m)), repair.RestoreOptions{Force: true})
 		if !errors.Is(err, datadir.ErrFormat) {
-			t.Errorf("Restore(over format 2) = %v, want ErrFormat", err)
+			t.Errorf("Restore(over format 3) = %v, want ErrFormat", err)
 		}
 
 		if _, err := datadir.ReadIdentity(cfg.FS, cfg.Dir); !errors.Is(err, datadir.ErrFormat) {
@@ -68,8 +68,8 @@ func TestForcedRestoreLeavesANewerDataDirectory(t *testing.T) {
 	})
 }
 
-// Neither a backup of format 2 nor one with valid digests and an unreadable state may become a data
-// directory.
+// Neither a backup of another format nor one with valid digests and an unreadable state may become
+// a data directory.
 func TestNewerBackupIsRejected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, func(cfg *Config) { cfg.AuditRate = -1 })
@@ -90,10 +90,17 @@ func TestNewerBackupIsRejected(t *testing.T) {
 		}
 
 		newer := backupOf(t, m)
-		newer[15] = 2
+		newer[15] = 3
 		_, err = repair.Restore(cfg, bytes.NewReader(newer), repair.RestoreOptions{})
 		if !errors.Is(err, backup.ErrInvalid) || !strings.Contains(err.Error(), newerFormat) {
-			t.Errorf("Restore(format 2) = %v, want ErrInvalid, the format and a remedy", err)
+			t.Errorf("Restore(format 3) = %v, want ErrInvalid, the format and a remedy", err)
+		}
+
+		older := backupOf(t, m)
+		older[15] = 1
+		_, err = repair.Restore(cfg, bytes.NewReader(older), repair.RestoreOptions{Force: true})
+		if !errors.Is(err, backup.ErrInvalid) || !strings.Contains(err.Error(), "format version 1 of 1.0.0-rc.1") {
+			t.Errorf("Restore(format 1) = %v, want ErrInvalid and the release that wrote it", err)
 		}
 
 		if left := names(t, cfg.FS); len(left) > 0 {

@@ -161,8 +161,9 @@ func buildLater(t *testing.T) (program string) {
 	return program
 }
 
-// buildOld builds the commit that lastRelease names. Before the first release that file does not exist,
-// and HEAD takes its place. verifier is the directory with the offline page's WebAssembly program.
+// buildOld builds the commit that lastRelease names. While no release can run beside this source,
+// that file does not exist, and HEAD takes its place. verifier is the directory with the offline
+// page's WebAssembly program.
 func buildOld(t *testing.T) (program, verifier string) {
 	version := ""
 	commit := "HEAD"

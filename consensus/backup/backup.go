@@ -14,7 +14,7 @@
 // The label is readable without any key, so that whoever finds a file can tell whose it is. Numbers
 // are big-endian, and sizes in bytes.
 //
-//	16  "HUTONGBACKUP", 0, 0, 0, 1; the last byte is the format version
+//	16  "HUTONGBACKUP", 0, 0, 0, 2; the last byte is the format version
 //	 4  length of the label, at most 4096
 //	 …  the label, in JSON
 //	32  SM3 of everything before
@@ -52,17 +52,17 @@ import (
 
 // A backup file is, with numbers big-endian:
 //
-//	magic "HUTONGBACKUP\x00\x00\x00\x01" (16 bytes; the last one is the format's version)
+//	magic "HUTONGBACKUP\x00\x00\x00\x02" (16 bytes; the last one is the format's version)
 //	length of the label (4), the label (JSON), SM3 of everything before (32)
 //	if the label says so, records of use; see Records
 //	a snapshot archive of consensus/storage/store, which ends with its own SM3
 //
 // If the label names a storage key, the archive is an encrypted stream whose purpose contains the
 // label.
-const backupMagic = "HUTONGBACKUP\x00\x00\x00\x01"
+const backupMagic = "HUTONGBACKUP\x00\x00\x00\x02"
 
 // Version is the version of the format that is written and read.
-const Version = 1
+const Version = 2
 
 const maxLabel = 4 << 10
 
@@ -197,7 +197,8 @@ func ReadLabel(r io.Reader) (l Label, err error) {
 		return l, fmt.Errorf("%w: it does not start with the magic bytes", ErrInvalid)
 	}
 
-	if err := trust.CheckVersion("backup", binary.BigEndian.Uint32(head[versionAt:]), Version); err != nil {
+	version := binary.BigEndian.Uint32(head[versionAt:])
+	if err := state.CheckStoredFormat("backup", uint64(version), Version); err != nil {
 		return l, fmt.Errorf("%w: %v", ErrInvalid, err)
 	}
 

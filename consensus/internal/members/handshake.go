@@ -24,7 +24,7 @@ import (
 
 const (
 	// protocolVersion changes whenever nodes of two builds can no longer form a cluster.
-	protocolVersion = 1
+	protocolVersion = 2
 	maxFrame        = 1 << 10
 )
 
