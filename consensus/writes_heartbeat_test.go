@@ -34,6 +34,7 @@ func TestHeadsFollowOverdueHeartbeats(t *testing.T) {
 				Version:    1,
 				Province:   own,
 				Authority:  consensustest.Police,
+				Source:     "main",
 				Generation: o.View().Provinces[own].OwnHeartbeats[0].Generation,
 				Time:       trust.TimeOf(time.Now()),
 			}

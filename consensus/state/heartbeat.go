@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
@@ -13,8 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// RecordHeartbeat stores an authority's heartbeat in place of its previous one. A heartbeat that is
-// not newer has no effect.
+// RecordHeartbeat stores a source's heartbeat in place of its previous one, or announces or retires
+// the source. A heartbeat that is not newer has no effect.
 type RecordHeartbeat struct {
 	_         struct{} `cbor:",toarray"`
 	Now       trust.Time
@@ -36,12 +37,63 @@ type heartbeatRecord struct {
 	_             struct{} `cbor:",toarray"`
 	First, Latest trust.Time
 	Generation    uint64
+	Sources       []sourceRecord
+}
+
+// sourceRecord is the stored form of registry.Source.
+type sourceRecord struct {
+	_             struct{} `cbor:",toarray"`
+	Name          string
+	First, Latest trust.Time
+}
+
+func (r *heartbeatRecord) heartbeats() registry.OwnHeartbeats {
+	own := registry.OwnHeartbeats{
+		HeartbeatTimes: head.HeartbeatTimes{First: r.First, Latest: r.Latest},
+		Generation:     r.Generation,
+	}
+	for _, s := range r.Sources {
+		times := head.HeartbeatTimes{First: s.First, Latest: s.Latest}
+		own.Sources = append(own.Sources, registry.Source{Name: s.Name, HeartbeatTimes: times})
+	}
+
+	return own
 }
 
 func heartbeatKey(authority string) []byte { return store.MetaKey("heartbeat/" + authority) }
 
-func putHeartbeats(b *store.Batch, authority string, s registry.OwnHeartbeats) {
-	b.Set(heartbeatKey(authority), encode(heartbeatRecord{First: s.First, Latest: s.Latest, Generation: s.Generation}))
+func putHeartbeats(b *store.Batch, authority string, own registry.OwnHeartbeats) {
+	record := heartbeatRecord{First: own.First, Latest: own.Latest, Generation: own.Generation}
+	for _, s := range own.Sources {
+		record.Sources = append(record.Sources, sourceRecord{Name: s.Name, First: s.First, Latest: s.Latest})
+	}
+
+	b.Set(heartbeatKey(authority), encode(record))
+}
+
+// setSources replaces an authority's sources, and derives its times from theirs.
+func setSources(own *registry.OwnHeartbeats, sources []registry.Source) {
+	own.Sources = sources
+	own.Latest = 0
+	for i, s := range sources {
+		// Readers cannot tell which source has a licence, so only what holds for all sources counts.
+		own.First = max(own.First, s.First)
+		if i == 0 || s.Latest < own.Latest {
+			own.Latest = s.Latest
+		}
+	}
+}
+
+// forgetTimes applies forget to the times of an authority and of each source. The sources stay, so
+// the authority is overdue until each that has lost its time reports again.
+func forgetTimes(own *registry.OwnHeartbeats, forget func(*head.HeartbeatTimes)) {
+	sources := slices.Clone(own.Sources)
+	for i := range sources {
+		forget(&sources[i].HeartbeatTimes)
+	}
+
+	forget(&own.HeartbeatTimes)
+	setSources(own, sources)
 }
 
 func (l *heartbeats) intervals() []list.HeartbeatInterval {
@@ -68,10 +120,7 @@ func (p *province) loadHeartbeats(r store.Reader) error {
 			return fmt.Errorf("reading the issuer heartbeats of %s: %w", interval.Authority, err)
 		}
 
-		p.heartbeats.times = append(p.heartbeats.times, registry.OwnHeartbeats{
-			HeartbeatTimes: head.HeartbeatTimes{First: s.First, Latest: s.Latest},
-			Generation:     s.Generation,
-		})
+		p.heartbeats.times = append(p.heartbeats.times, s.heartbeats())
 	}
 
 	return nil
@@ -94,9 +143,57 @@ func (m *Machine) recordHeartbeat(b *store.Batch, c *RecordHeartbeat) error {
 			hb.Time, c.Now, m.national.skew())
 	}
 
-	latest := min(hb.Time, c.Now)
-	s := p.heartbeats.times[i]
-	proposals, err := Proposals(b, hb.Authority)
+	own := p.heartbeats.times[i]
+	sources, err := c.applyTo(b, slices.Clone(own.Sources))
+	if err != nil || slices.Equal(sources, own.Sources) {
+		return err
+	}
+
+	setSources(&own, sources)
+	putHeartbeats(b, hb.Authority, own)
+	p.heartbeats.times = slices.Clone(p.heartbeats.times)
+	p.heartbeats.times[i] = own
+	p.unseen = true
+	return nil
+}
+
+// applyTo returns the authority's sources after the heartbeat. It may modify its argument.
+func (c *RecordHeartbeat) applyTo(r store.Reader, sources []registry.Source) ([]registry.Source, error) {
+	hb := &c.Heartbeat
+	i, known := slices.BinarySearchFunc(sources, hb.Source, func(s registry.Source, name string) int {
+		return strings.Compare(s.Name, name)
+	})
+
+	retires := hb.Action == statuslog.RetireSource
+	switch {
+	case retires && !known: // a repeated request
+		return sources, nil
+	case retires && hb.Time < sources[i].Latest: // an old request must not retire a source that has returned
+		return nil, trust.Refuse(
+			Conflict,
+			"the source %s has sent a later heartbeat; stop its connector first",
+			hb.Source,
+		)
+	case retires:
+		return slices.Delete(sources, i, i+1), nil
+	case !known && len(sources) >= statuslog.MaxSources:
+		return nil, trust.Refuse(trust.TooLarge,
+			"an authority may have at most %d sources; retire one with `hutong issuer retire`", statuslog.MaxSources)
+	case !known:
+		sources = slices.Insert(sources, i, registry.Source{Name: hb.Source})
+	}
+
+	if hb.Action == statuslog.AnnounceSource {
+		return sources, nil
+	}
+
+	return sources, c.advance(r, &sources[i])
+}
+
+// advance moves the times of a source as far as the heartbeat shows the log to be complete.
+func (c *RecordHeartbeat) advance(r store.Reader, s *registry.Source) error {
+	latest := min(c.Heartbeat.Time, c.Now)
+	proposals, err := Proposals(r, c.Heartbeat.Authority)
 	if err != nil {
 		return err
 	}
@@ -114,19 +211,11 @@ func (m *Machine) recordHeartbeat(b *store.Batch, c *RecordHeartbeat) error {
 		}
 	}
 
-	if latest <= s.Latest {
-		return nil
-	}
-
-	s.Latest = latest
+	s.Latest = max(s.Latest, latest)
 	if s.First.IsZero() {
 		s.First = c.Now
 	}
 
-	putHeartbeats(b, hb.Authority, s)
-	p.heartbeats.times = slices.Clone(p.heartbeats.times)
-	p.heartbeats.times[i] = s
-	p.unseen = true
 	return nil
 }
 
@@ -181,9 +270,8 @@ func (p *province) checkHeartbeat(c *RecordHeartbeat) (int, error) {
 	return i, nil
 }
 
-// followHeartbeats runs after each entry. It gives a new heartbeat interval its record and deletes
-// that of a dropped one. If the log may have lost changes of an authority, its heartbeats stop
-// counting and a new generation starts.
+// followHeartbeats runs after each entry. It gives a new heartbeat interval its record. If the log
+// may have lost changes of an authority, its heartbeats stop counting and a new generation starts.
 func (p *province) followHeartbeats(b *store.Batch, now trust.Time) error {
 	old := p.heartbeats
 	p.heartbeats = heartbeats{facts: p.listFacts(), uncounted: p.log.leafCount.sum, times: old.times}
@@ -202,16 +290,27 @@ func (p *province) followHeartbeats(b *store.Batch, now trust.Time) error {
 	before := map[string]registry.OwnHeartbeats{}
 	for i, interval := range old.intervals() {
 		before[interval.Authority] = old.times[i]
-		b.Delete(heartbeatKey(interval.Authority))
 	}
 
 	p.heartbeats.times = nil
 	p.unseen = true
 	for _, interval := range p.heartbeats.intervals() {
 		s, kept := before[interval.Authority]
+		if !kept {
+			// An authority that had an interval earlier still has the sources of that time.
+			var earlier heartbeatRecord
+			if _, err := loadOptional(b, heartbeatKey(interval.Authority), &earlier); err != nil {
+				return fmt.Errorf("reading the issuer heartbeats of %s: %w", interval.Authority, err)
+			}
+
+			s = earlier.heartbeats()
+			forgetTimes(&s, func(t *head.HeartbeatTimes) { *t = head.HeartbeatTimes{} })
+		}
+
 		if !kept || old.lost || voided[interval.Authority] {
+			forgetTimes(&s, func(t *head.HeartbeatTimes) { t.Latest = 0 })
+
 			// a restored cluster has forgotten its last generations, but time has passed them
-			s.Latest = 0
 			s.Generation = max(uint64(now), s.Generation+1)
 		}
 
@@ -229,13 +328,15 @@ func (p *province) forgetHeartbeatsAfter(b *store.Batch, now trust.Time) {
 	p.unseen = true
 	for i, interval := range p.heartbeats.intervals() {
 		s := &p.heartbeats.times[i]
-		if s.Latest > now {
-			s.Latest = 0
-		}
+		forgetTimes(s, func(t *head.HeartbeatTimes) {
+			if t.Latest > now {
+				t.Latest = 0
+			}
 
-		if s.First > now {
-			s.HeartbeatTimes = head.HeartbeatTimes{}
-		}
+			if t.First > now {
+				*t = head.HeartbeatTimes{}
+			}
+		})
 
 		putHeartbeats(b, interval.Authority, *s)
 	}

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"fmt"
 	"reflect"
 	"testing"
 
@@ -47,6 +48,7 @@ func (r *replicas) heartbeatCommand(authority string, at trust.Time) *RecordHear
 			Version:   1,
 			Province:  consensustest.Own,
 			Authority: authority,
+			Source:    "main",
 			Time:      at,
 			Batch:     r.own().LastBatches[authority],
 		},
@@ -206,6 +208,7 @@ func TestLostChangesEndTheGeneration(t *testing.T) {
 			replay := r.heartbeatCommand(labour, later)
 			r.apply(replay)
 			r.apply(r.heartbeatCommand(police, later))
+			r.apply(r.sourceCommand("drugs", "", later))
 			c.happen(r)
 			r.checkReload()
 			reply := r.try(replay)
@@ -217,6 +220,11 @@ func TestLostChangesEndTheGeneration(t *testing.T) {
 			}
 
 			r.apply(r.heartbeatCommand(labour, later+2))
+			if r.heartbeat(labour).Overdue != c.labour {
+				t.Errorf("after a heartbeat of one of two sources: %+v, want overdue %t", r.heartbeat(labour), c.labour)
+			}
+
+			r.apply(r.sourceCommand("drugs", "", later+2))
 			if r.heartbeat(labour).Overdue {
 				t.Errorf("after a heartbeat in the current generation: %+v", r.heartbeat(labour))
 			}
@@ -282,4 +290,55 @@ func TestResetTimeForgetsFutureSigns(t *testing.T) {
 	if got := r.heartbeat(labour); !got.Overdue || got.First != later {
 		t.Errorf("after the reset: %+v, want overdue, with the first heartbeat kept", got)
 	}
+}
+
+// sourceCommand returns a heartbeat of a source of the labour office.
+func (r *replicas) sourceCommand(source string, action statuslog.SourceAction, at trust.Time) *RecordHeartbeat {
+	c := r.heartbeatCommand(labour, at)
+	c.Heartbeat.Source = source
+	c.Heartbeat.Action = action
+	return c
+}
+
+func TestOldestSourceCounts(t *testing.T) {
+	r := withIntervals(t)
+	for i, step := range []struct {
+		source        string
+		action        statuslog.SourceAction
+		first, latest trust.Time
+	}{
+		{"food", "", later, later},
+		{"drugs", statuslog.AnnounceSource, later, 0},
+		{"food", "", later, 0},
+		{"drugs", "", later + 3, later + 2},
+		{"drugs", statuslog.AnnounceSource, later + 3, later + 2},
+		{"food", "", later + 3, later + 3},
+		{"drugs", statuslog.RetireSource, later + 3, later + 5},
+		{"drugs", statuslog.RetireSource, later + 3, later + 5},
+		{"food", statuslog.RetireSource, later + 3, 0},
+	} {
+		r.apply(r.sourceCommand(step.source, step.action, later+trust.Time(i)))
+		if got := r.heartbeat(labour); got.First != step.first || got.Latest != step.latest {
+			t.Errorf("after step %d: %+v, want %+v", i, got, step)
+		}
+	}
+}
+
+func TestRefusedChangesOfSources(t *testing.T) {
+	r := withIntervals(t)
+	for i := range statuslog.MaxSources {
+		r.apply(r.sourceCommand(fmt.Sprint("table-", i), "", later+1))
+	}
+
+	if reply := r.try(r.sourceCommand("further", "", later+1)); reply.Code != trust.TooLarge {
+		t.Errorf("one source too many: %+v, want %s", reply, trust.TooLarge)
+	}
+
+	replayed := r.sourceCommand("table-0", statuslog.RetireSource, later+1)
+	replayed.Heartbeat.Time = later
+	if reply := r.try(replayed); reply.Code != Conflict {
+		t.Errorf("a retirement from before the last heartbeat: %+v, want %s", reply, Conflict)
+	}
+
+	r.checkReload()
 }

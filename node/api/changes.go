@@ -1,7 +1,11 @@
 package api
 
 import (
+	"slices"
+	"time"
+
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -25,13 +29,33 @@ type AuthorityProfile struct {
 	Interval uint32 `json:"interval,omitzero"`
 	// for the next heartbeat; if it changes, the log may have lost changes of the authority
 	Generation uint64 `json:"generation,omitzero"`
-	// time of its latest heartbeat that counts
+	// the oldest among the latest heartbeats of its sources; absent if one has none that counts
 	AsOf trust.Time `json:"asOf,omitzero"`
-	// no credential of the authority is valid until its next heartbeat
+	// no credential of the authority is valid until all its sources are current
 	Overdue bool `json:"overdue,omitzero"`
+	// in ascending order of name
+	Sources []registry.SourceState `json:"sources,omitzero"`
 }
 
-// An IssuerHeartbeat states that the log has every change that the authority's source had at some time.
+// HasSource reports whether the cluster knows a source of this name.
+func (p *AuthorityProfile) HasSource(name string) bool {
+	return slices.ContainsFunc(p.Sources, func(s registry.SourceState) bool { return s.Name == name })
+}
+
+// Heartbeat returns the heartbeat of a source that was read at asOf, in the generation of p. The
+// caller sets its Batch or its Action.
+func (p *AuthorityProfile) Heartbeat(source string, asOf time.Time) IssuerHeartbeat {
+	return IssuerHeartbeat{
+		Version:    HeartbeatVersion,
+		Province:   p.Province,
+		Authority:  p.Authority,
+		Source:     source,
+		Generation: p.Generation,
+		Time:       trust.TimeOf(asOf),
+	}
+}
+
+// An IssuerHeartbeat states that the log has every change that one source had at some time.
 type IssuerHeartbeat = statuslog.Heartbeat
 
 // HeartbeatVersion is the Version of an IssuerHeartbeat.

@@ -167,6 +167,8 @@ type OverdueAuthority struct {
 	Name      string     `json:"name"`          // of its last anchor
 	Interval  uint32     `json:"interval"`      // its heartbeat interval, in seconds
 	AsOf      trust.Time `json:"asOf,omitzero"` // time of its latest heartbeat; absent if none counts
+	// the names of its overdue sources; absent if it has no source, and at a mirror
+	Sources []string `json:"sources,omitzero"`
 }
 
 // A LogState describes the extent of a status log.

@@ -36,6 +36,7 @@ func (h *Handler) profileOf(v *registry.View, authority string) api.AuthorityPro
 		out.Interval = heartbeat.Interval
 		out.AsOf = heartbeat.Latest
 		out.Overdue = heartbeat.Overdue
+		out.Sources = v.Sources(own, authority)
 		if i, hasInterval := own.List.HeartbeatIndex(authority); hasInterval {
 			out.Generation = own.OwnHeartbeats[i].Generation
 		}

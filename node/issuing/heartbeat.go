@@ -22,7 +22,7 @@ func (h *Handler) heartbeat(c *route.Call) error {
 	}
 
 	after := h.profileOf(h.Source.View(), c.Principal.Authority)
-	if before.Overdue == after.Overdue {
+	if before.Overdue == after.Overdue && len(before.Sources) == len(after.Sources) {
 		c.Audit.Routine()
 	}
 
@@ -49,6 +49,7 @@ func (h *Handler) recordHeartbeat(c *route.Call) error {
 			return route.ErrOtherAuthority
 		}
 
+		noteSource(c, &s.Heartbeat)
 		return h.cfg.Heartbeats.RecordSignedHeartbeat(ctx, body)
 	case route.JSONType:
 		var s api.IssuerHeartbeat
@@ -60,8 +61,20 @@ func (h *Handler) recordHeartbeat(c *route.Call) error {
 			return route.ErrOtherAuthority
 		}
 
+		if err := s.Check(); err != nil {
+			return err
+		}
+
+		noteSource(c, &s)
 		return h.cfg.Heartbeats.RecordHeartbeat(ctx, s)
 	}
 
 	return errMediaType
+}
+
+// noteSource lets the audit log show who has announced or retired which source.
+func noteSource(c *route.Call, s *statuslog.Heartbeat) {
+	if s.Action != "" {
+		c.Audit.Note(string(s.Action), s.Source)
+	}
 }

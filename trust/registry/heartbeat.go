@@ -20,8 +20,45 @@ type HeartbeatState struct {
 
 // OwnHeartbeats is what only the home cluster knows of an authority's heartbeats.
 type OwnHeartbeats struct {
+	// The authority's times: Latest is the oldest among its sources, and First the newest that any
+	// source has had.
 	head.HeartbeatTimes
-	Generation uint64 // a heartbeat must name it; it rises whenever the log may have lost changes of the authority
+	Generation uint64   // a heartbeat must name it; it rises whenever the log may have lost changes of the authority
+	Sources    []Source // in ascending order of name
+}
+
+// A Source is one of the tables in which an authority keeps statuses. Its times are zero until its
+// first load is complete.
+type Source struct {
+	Name string
+	head.HeartbeatTimes
+}
+
+// A SourceState says whether a source sends its heartbeats in time.
+type SourceState struct {
+	Name    string     `json:"name"`
+	AsOf    trust.Time `json:"asOf,omitzero"` // time of its latest heartbeat; absent if none counts
+	Overdue bool       `json:"overdue,omitzero"`
+}
+
+// Sources returns the sources of an authority of p in ascending order of name. It returns nil unless
+// p is the cluster's own province and the authority has a heartbeat interval.
+func (v *View) Sources(p *Province, authority string) (all []SourceState) {
+	if p.OwnHeartbeats == nil {
+		return nil
+	}
+
+	i, found := p.List.HeartbeatIndex(authority)
+	if !found {
+		return nil
+	}
+
+	interval := p.List.HeartbeatIntervals[i].Interval
+	for _, s := range p.OwnHeartbeats[i].Sources {
+		all = append(all, SourceState{Name: s.Name, AsOf: s.Latest, Overdue: s.OverdueAt(interval, v.Newest)})
+	}
+
+	return all
 }
 
 // Heartbeat returns the state of an authority of p, which is a province of v.

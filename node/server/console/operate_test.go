@@ -180,8 +180,8 @@ func TestOperateStates(t *testing.T) {
 		operateShows(p, "province-"+standing, want)
 	}
 
-	province(`overdue: [{ authority: "x", name: "贵州省公安厅", interval: 60 }]`)
-	operateShows(p, "province-overdue", "1 个签发机关心跳超时")
+	province(`overdue: [{ authority: "x", name: "贵州省公安厅", interval: 60, sources: ["drugs"] }]`)
+	operateShows(p, "province-overdue", "贵州省公安厅（数据源 drugs）")
 	province(
 		`catchUp: { have: 1000, of: 4000 }, refusedAnchors: [{ id: "police", code: "over-claim", detail: "<b>markup</b>" }]`,
 	)

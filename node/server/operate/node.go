@@ -278,11 +278,19 @@ func overdueOf(v *registry.View, p *registry.Province) (overdue []api.OverdueAut
 			name = a.Name
 		}
 
+		var sources []string
+		for _, s := range v.Sources(p, l.Authority) {
+			if s.Overdue {
+				sources = append(sources, s.Name)
+			}
+		}
+
 		overdue = append(overdue, api.OverdueAuthority{
 			Authority: l.Authority,
 			Name:      name,
 			Interval:  l.Interval,
 			AsOf:      l.Latest,
+			Sources:   sources,
 		})
 	}
 

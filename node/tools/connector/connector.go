@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -33,6 +34,8 @@ type Config struct {
 	Dir    string // the state directory; created if it is missing
 	Log    *slog.Logger
 
+	// of the source among those of the authority; default: statuslog.DefaultSource
+	Name string
 	// the source's own words for statuses; 正常 is valid unless it is among them
 	Words map[string]statuslog.Status
 	// of the times that have none; default: China
@@ -63,6 +66,9 @@ type Outcome struct {
 	Hold     *Hold `json:"held,omitzero"` // what waits for Confirm
 
 	Overdue bool `json:"overdue,omitzero"` // set by Apply: the authority's heartbeat is overdue; Apply sends none
+
+	// the codes of the granted types without a row, until the source's first heartbeat
+	AbsentTypes []string `json:"absentTypes,omitzero"`
 
 	Statuses map[string]int `json:"statuses,omitzero"` // set by a dry run: the events in Sent, by status
 }
@@ -106,6 +112,11 @@ func Open(cfg Config) (*Connector, error) {
 	cfg.Poll = cmp.Or(cfg.Poll, DefaultPoll)
 	cfg.Compare = cmp.Or(cfg.Compare, DefaultCompare)
 	cfg.Zone = cmp.Or(cfg.Zone, trust.China)
+	cfg.Name = cmp.Or(cfg.Name, statuslog.DefaultSource)
+	if err := statuslog.CheckSourceName(cfg.Name); err != nil {
+		return nil, err
+	}
+
 	s, err := openStore(cfg.Dir)
 	if err != nil {
 		return nil, err
@@ -118,6 +129,7 @@ func Open(cfg Config) (*Connector, error) {
 		}
 	}
 
+	c.store.reader = cfg.Name
 	return c, nil
 }
 
@@ -208,11 +220,19 @@ func (c *Connector) within(d, parts time.Duration) time.Duration {
 // issuer heartbeat if one is due and nothing is held back. The first pass compares the whole table.
 // Later ones follow changes, and compare in the background.
 func (c *Connector) Pass(ctx context.Context) (Outcome, error) {
+	if owner := c.store.Source; owner != "" && owner != c.cfg.Name { // all its rows would seem deleted
+		return Outcome{}, fmt.Errorf(
+			"%s belongs to the source %s; give that name with --source, or another directory with --state",
+			c.cfg.Dir, owner,
+		)
+	}
+
 	err := retryIfLogChanged(func() error { return c.pass(ctx) })
 	c.outcome.Sent = c.total
 	c.outcome.Statuses = c.statuses
 	if c.compared != nil {
 		c.outcome.Rows = c.compared.count
+		c.outcome.AbsentTypes = c.absentTypes()
 	}
 
 	return c.outcome, err
@@ -250,9 +270,21 @@ func (c *Connector) pass(ctx context.Context) error {
 		return err
 	}
 
-	if c.unsettled {
+	sourceHold, err := c.checkSource(ctx)
+	if err != nil {
+		return err
+	}
+
+	firstLoad := c.store.Rows == 0 && !c.cfg.DryRun // a dry run shows what the person would confirm
+	if firstLoad && sourceHold != nil && sourceHold.Replaces {
+		c.outcome.Hold = sourceHold
+		c.unsettled = true
+		return c.publish(sourceHold)
+	}
+
+	if c.unsettled || sourceHold != nil {
 		sent := c.total
-		if err := c.settle(ctx); err != nil {
+		if err := c.settle(ctx, sourceHold); err != nil {
 			return err
 		}
 

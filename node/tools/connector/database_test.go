@@ -263,7 +263,7 @@ func restored(o *office) {
 	o.want("revoked suspended suspended -")
 	o.wantReport("by-person", "final", "missing", "older")
 
-	must(0, os.RemoveAll(o.cfg.Dir))
+	o.loseState()
 	o.sql("UPDATE $T SET changed = %s WHERE n = 1", unknownTime)
 	o.once(0, false)
 	o.wantReport("by-person", "final", "older")
@@ -282,7 +282,7 @@ func rebuilt(o *office) {
 	o.once(2, false)
 	o.sql("DELETE FROM $T; INSERT INTO $T SELECT * FROM b$T")
 	for _, query := range []string{o.database.Query, "SELECT id AS identifier, zt AS status FROM " + o.table} {
-		o.cfg.Dir = o.TempDir()
+		o.loseState()
 		o.database.Query = query
 		o.once(0, false)
 		o.want("suspended suspended -")

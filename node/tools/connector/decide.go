@@ -226,7 +226,7 @@ func (h *history) statedBy(e *statuslog.Entry) *statuslog.Entry {
 //   - The log has an adverse status that is not final, the row has no final status either, and
 //     mayReplace finds the row too old to replace it.
 func decide(r *row, h history, now trust.Time) (*statuslog.Event, Problem) {
-	if r.obsolete(now) {
+	if r.obsolete(now) || (r.missing && h.movedAway()) {
 		return nil, 0
 	}
 
@@ -287,6 +287,7 @@ func mayReplace(r *row, e *statuslog.Entry, now trust.Time) Problem {
 		return Older
 	case r.effective > now.Add(clockSlack):
 		return NotYet
+	case leftOtherSource(e): // the licence has moved here
 	case !fromConnector(e) && (!r.afterAdverse || at < e.Recorded):
 		return ByPerson
 	case !fromConnector(e), aboutRow(e):

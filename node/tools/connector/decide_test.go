@@ -205,12 +205,13 @@ func testParser(keys ...byte) *parser {
 
 	a.Authority = own
 	return &parser{
-		authority: a,
-		words:     map[string]statuslog.Status{"暂停": statuslog.StatusSuspended},
-		zone:      trust.China,
-		now:       time.Unix(int64(dayOne), 0),
-		codes:     map[string]bool{},
-		unmapped:  map[string]bool{},
+		authority:  a,
+		words:      map[string]statuslog.Status{"暂停": statuslog.StatusSuspended},
+		zone:       trust.China,
+		now:        time.Unix(int64(dayOne), 0),
+		codes:      map[string]bool{},
+		unmapped:   map[string]bool{},
+		foundTypes: map[string]bool{},
 	}
 }
 

@@ -18,6 +18,7 @@
 //   - A final status, such as revoked, is never lifted.
 //   - An unusually large change is held until a person confirms it (see limitChanges).
 //   - A source that returns only some of its rows is an error.
+//   - What another source of the authority has stated is protected like a person's statement.
 //
 // While nothing is held back, the connector sends issuer heartbeats, which state that the log is
 // complete up to a time. If it stops or holds a change, the heartbeat becomes overdue, and

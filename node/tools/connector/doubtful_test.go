@@ -126,7 +126,7 @@ func restoredInPlace(o *office) {
 		o.Errorf("want a warning and 40 dropped revocations, got:\n%s", dropped)
 	}
 
-	must(0, os.RemoveAll(o.cfg.Dir))
+	o.loseState()
 	o.once(0, false)
 	o.want("suspended")
 }

@@ -145,6 +145,8 @@ func (v *view) supplement(
 	switch {
 	case h.waits:
 		return nil, problem
+	case r.missing && h.movedAway(): // the other source may have renewed it
+		return nil, problem
 	case r.key.kind() != statuslog.KindCredential:
 		affirmation, other := v.affirmation(r, now)
 		return affirmation, cmp.Or(problem, other)

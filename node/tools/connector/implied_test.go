@@ -154,7 +154,7 @@ func oddVersions(o *office) {
 
 	o.load(0, "identifier,status", identifier.Verbatim+odd+",valid") // the only row, and still no mass of bad ones
 	o.wantReport("lower-versions")
-	o.cfg.Dir = o.TempDir()
+	o.loseState()
 	o.load(0, "identifier,status", odd+",valid", o.id(1)+",valid")
 	o.wantReport("lower-versions")
 	if !strings.Contains(o.log.String(), "lower versions cannot be derived") {
@@ -231,7 +231,7 @@ func manyEnds(o *office) {
 
 	o.load(30, o.withEnd(30, "2020-01-01")...)
 	held("")
-	o.cfg.Dir = o.TempDir()
+	o.loseState()
 	o.load(30, o.withEnd(30, "2999-01-01")...)
 	held("2020-01-01")
 }

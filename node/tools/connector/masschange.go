@@ -31,9 +31,8 @@ type Counts struct {
 
 func (c *Counts) all() [4]*int { return [...]*int{&c.Adverse, &c.Lifted, &c.Missing, &c.Flawed} }
 
-// A Hold is something that waits for a person's confirmation: a mass change or, if Unnamed is set,
-// adverse rows that name no licence. The log may be incomplete meanwhile, so no issuer heartbeat is
-// sent.
+// A Hold is something that waits for a person's confirmation: a mass change, unless one of the
+// last three fields is set. The log may be incomplete meanwhile, so no issuer heartbeat is sent.
 type Hold struct {
 	Code string `json:"code"` // for Confirm
 	Rows int    `json:"rows"` // that the source has now
@@ -42,6 +41,11 @@ type Hold struct {
 	// Unnamed counts the rows that are not valid and name no licence of the authority. They hold
 	// back only the issuer heartbeats.
 	Unnamed int `json:"unnamed,omitzero"`
+	// Replaces is set if another state directory has used the source's name. A first load then
+	// sends nothing.
+	Replaces bool `json:"replaces,omitzero"`
+	// LacksTypes is set if the table lacks Outcome.AbsentTypes. That holds back only the heartbeats.
+	LacksTypes bool `json:"lacksTypes,omitzero"`
 }
 
 // A ChangeBudget is the stored state of the mass-change limit: how much of each daily budget is
@@ -111,7 +115,26 @@ func (c *Connector) publish(hold *Hold) error {
 		return err
 	}
 
-	if hold.Unnamed > 0 {
+	switch {
+	case hold.Replaces:
+		c.cfg.Log.Warn(
+			"the authority already has a source of this name; give this one another with --source, or confirm that it is a replacement",
+			"code",
+			hold.Code,
+			"source",
+			c.cfg.Name,
+			"absentTypes",
+			c.absentTypes(),
+		)
+	case hold.LacksTypes:
+		c.cfg.Log.Warn(
+			"granted types have no row; no issuer heartbeat is sent until a person confirms that all sources are connected",
+			"code",
+			hold.Code,
+			"absentTypes",
+			c.absentTypes(),
+		)
+	case hold.Unnamed > 0:
 		c.cfg.Log.Warn(
 			"rows that are not valid name no licence of this authority; no issuer heartbeat is sent until a person mends or confirms them; send those of a merged authority with its profile",
 			"code",
@@ -121,7 +144,7 @@ func (c *Connector) publish(hold *Hold) error {
 			"file",
 			c.ReportPath(),
 		)
-	} else {
+	default:
 		c.cfg.Log.Warn("a mass change is held until a person confirms it", "code", hold.Code, "rows", hold.Rows,
 			"adverse", hold.Adverse, "lifted", hold.Lifted, "missing", hold.Missing, "flawed", hold.Flawed)
 	}

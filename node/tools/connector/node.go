@@ -28,6 +28,7 @@ type authority struct {
 	list     trust.Digest
 	anchors  []list.Anchor
 	listed   map[string]bool         // the codes of the province's authorities
+	types    map[string]bool         // the codes of the credential types that its anchors may issue
 	keys     []*statuslog.SubjectKey // the current one first
 	files    *signedranges.Reader
 }
@@ -72,7 +73,8 @@ func (c *Connector) catchUp(ctx context.Context) (news bool, _ error) {
 			return news, fmt.Errorf("reading the authority's batches: %w", err)
 		}
 
-		if c.authority == nil || c.authority.list != page.TrustList {
+		// After a reset the profile has a new generation, and may lack sources.
+		if c.authority == nil || c.authority.list != page.TrustList || page.Reset != "" {
 			if err := c.loadAuthority(ctx, page.Province, page.TrustList); err != nil {
 				return news, err
 			}
@@ -141,8 +143,8 @@ func (c *Connector) storePage(page *api.OwnBatches) error {
 func (c *Connector) loadAuthority(ctx context.Context, province trust.Province, digest trust.Digest) (err error) {
 	node := c.cfg.Node
 	token := c.cfg.Token
-	a := &authority{province: province, list: digest, listed: map[string]bool{}}
-	a.AuthorityProfile, err = ask(ctx, c, func() (api.AuthorityProfile, error) { return node.Profile(ctx, token) })
+	a := &authority{province: province, list: digest, listed: map[string]bool{}, types: map[string]bool{}}
+	a.AuthorityProfile, err = c.profile(ctx)
 	if err != nil {
 		return err
 	}
@@ -162,7 +164,13 @@ func (c *Connector) loadAuthority(ctx context.Context, province trust.Province, 
 	a.anchors = d.Anchors
 	a.files = signedranges.NewReader(d.Anchors, a.Authority)
 	for i := range a.anchors {
-		a.listed[a.anchors[i].Authority] = true
+		anchor := &a.anchors[i]
+		a.listed[anchor.Authority] = true
+		if anchor.Authority == a.Authority && anchor.HasRole(list.RoleIssuer) {
+			for _, code := range anchor.CredentialTypes {
+				a.types[code] = true
+			}
+		}
 	}
 
 	keys, err := ask(ctx, c, func() (api.SubjectKeys, error) { return node.SubjectKeys(ctx, token) })
@@ -222,38 +230,56 @@ func (a *authority) checkInterval() error {
 // heartbeat states that the log has all that the source had at asOf. The caller must have held
 // nothing back.
 func (c *Connector) heartbeat(ctx context.Context, asOf time.Time) error {
-	a := c.compared.authority // its generation was read before the comparison
-	s := api.IssuerHeartbeat{
-		Version:    api.HeartbeatVersion,
-		Province:   a.province,
-		Authority:  a.Authority,
-		Generation: a.Generation,
-		Time:       trust.TimeOf(asOf),
-		Batch:      c.store.Number,
-	}
-	_, err := ask(ctx, c, func() (none api.AuthorityProfile, _ error) {
-		if c.cfg.Signer == nil {
-			return c.cfg.Node.PushHeartbeat(ctx, c.cfg.Token, s)
-		}
-
-		envelope, err := c.cfg.Signer.SignHeartbeat(s)
-		if err != nil {
-			return none, err
-		}
-
-		return c.cfg.Node.PushSignedHeartbeat(ctx, c.cfg.Token, envelope)
-	})
-	if hasCode(err, "conflict") { // the log may have lost changes
-		c.authority = nil
-		c.compared = nil
-		c.signed = time.Time{}
-		return errLogChanged
-	}
-
+	s := c.compared.authority.Heartbeat(c.cfg.Name, asOf) // its generation was read before the comparison
+	s.Batch = c.store.Number
+	profile, err := c.pushHeartbeat(ctx, s)
 	if err != nil {
-		return fmt.Errorf("sending an issuer heartbeat: %w", err)
+		return err
 	}
 
 	c.signed = asOf
-	return nil
+	if !c.store.TypesChecked { // a type that loses its last row later is no sign of another source
+		c.store.TypesChecked = true
+		if err := c.store.change().commit(true); err != nil {
+			return err
+		}
+	}
+
+	return c.rememberSources(s.Generation, &profile)
+}
+
+// pushHeartbeat returns errLogChanged if the log may have lost changes.
+func (c *Connector) pushHeartbeat(ctx context.Context, s api.IssuerHeartbeat) (api.AuthorityProfile, error) {
+	profile, err := ask(ctx, c, func() (api.AuthorityProfile, error) { return c.cfg.PushHeartbeat(ctx, s) })
+	if hasCode(err, "conflict") {
+		c.authority = nil
+		c.compared = nil
+		c.signed = time.Time{}
+		return profile, errLogChanged
+	}
+
+	if err != nil {
+		return profile, fmt.Errorf("sending an issuer heartbeat: %w", err)
+	}
+
+	return profile, nil
+}
+
+// PushHeartbeat sends s to cfg.Node, signed by cfg.Signer if there is one. It returns the profile
+// after it. Errors are those of the signer and of [client.Client.PushHeartbeat].
+func (cfg *Config) PushHeartbeat(ctx context.Context, s api.IssuerHeartbeat) (api.AuthorityProfile, error) {
+	if cfg.Signer == nil {
+		return cfg.Node.PushHeartbeat(ctx, cfg.Token, s)
+	}
+
+	envelope, err := cfg.Signer.SignHeartbeat(s)
+	if err != nil {
+		return api.AuthorityProfile{}, err
+	}
+
+	return cfg.Node.PushSignedHeartbeat(ctx, cfg.Token, envelope)
+}
+
+func (c *Connector) profile(ctx context.Context) (api.AuthorityProfile, error) {
+	return ask(ctx, c, func() (api.AuthorityProfile, error) { return c.cfg.Node.Profile(ctx, c.cfg.Token) })
 }

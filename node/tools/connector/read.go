@@ -31,13 +31,14 @@ type reading struct {
 	count     int             // rows of the source
 	newest    int64           // the latest time of change, in Unix microseconds
 	unmapped  map[string]bool // see parser
+	types     map[string]bool // see parser.foundTypes
 	ended     time.Time       // of a comparison
 	took      time.Duration
 }
 
 // read reads the source. It may run beside a pass. The caller must close the rows.
 func (c *Connector) read(ctx context.Context, a *authority, since time.Time, table bool) (_ *reading, err error) {
-	out := &reading{rows: &sorter{dir: c.dir}, authority: a, unmapped: map[string]bool{}}
+	out := &reading{rows: &sorter{dir: c.dir}, authority: a, unmapped: map[string]bool{}, types: map[string]bool{}}
 	p := parser{
 		authority: a,
 		words:     c.cfg.Words,
@@ -46,6 +47,8 @@ func (c *Connector) read(ctx context.Context, a *authority, since time.Time, tab
 		store:     c.store,
 		codes:     map[string]bool{},
 		unmapped:  out.unmapped,
+
+		foundTypes: out.types,
 	}
 	shown := p.now
 	onlyPrinted := true

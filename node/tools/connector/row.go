@@ -100,6 +100,9 @@ type parser struct {
 	store *store          // for its notes about files
 	codes map[string]bool // caches registry.GrantsCodes
 
+	// the granted types among the identifiers; "" stands for all others, which bounds the size
+	foundTypes map[string]bool
+
 	sawLowerStay bool            // some row had the flaw LowerStay
 	unmapped     map[string]bool // the status words without a meaning; it stops growing above maxUnmapped
 }
@@ -288,6 +291,12 @@ func (p *parser) identify(r *row) trust.Subject {
 	if err != nil && statement.HidesLower(r.name) {
 		r.flaw = LowerStay
 		p.sawLowerStay = true
+	}
+
+	if p.types[licence.Type] {
+		p.foundTypes[licence.Type] = true
+	} else if err == nil {
+		p.foundTypes[""] = true
 	}
 
 	if len(p.keys) == 1 {

@@ -30,6 +30,7 @@ func TestRuns(t *testing.T) {
 	for name, test := range map[string]func(*office){
 		"no interval":                         noInterval,
 		"after a hold":                        afterHold,
+		"licences in two sources":             twoSources,
 		"dry run":                             dryRun,
 		"a later comparison fails":            laterFailure,
 		"first changes with an unmapped word": unmappedChanges,
@@ -232,6 +233,7 @@ func restoredCluster(o *office) {
 	c := o.follow(nil)
 	defer c.Close()
 
+	o.asSource("archive", o.TempDir(), 0, o.id(200)+",正常") // the backup does not know it
 	must(c.Pass(ctx))
 
 	must(0, n.Stop())
@@ -246,4 +248,41 @@ func restoredCluster(o *office) {
 	o.want("-")
 	must(c.Pass(ctx))
 	o.want("revoked")
+	if p := o.profile(); !p.Overdue || !p.HasSource("archive") {
+		o.Errorf("after the restore: %+v, want the authority to wait for its other source", p)
+	}
+}
+
+// asSource makes one pass for another source, and checks the number of events that it sends.
+func (o *office) asSource(name, dir string, sent int, rows ...string) {
+	o.Helper()
+	before := o.cfg
+	defer func() { o.cfg = before }()
+
+	o.cfg.Name = name
+	o.cfg.Dir = dir
+	o.export(append([]string{"identifier,status"}, rows...)...)
+	o.once(sent, false)
+}
+
+// twoSources must not undo each other's events.
+func twoSources(o *office) {
+	oldDir := o.TempDir()
+	newDir := o.TempDir()
+	valid := func(n int) string { return o.id(n) + ",正常" }
+	o.asSource("main", oldDir, 0, valid(0), valid(1))
+	o.asSource("new", newDir, 0, valid(2))
+
+	// Licence 0 moves to the new source. Licence 1 is copied, and the old source contradicts itself.
+	for _, sent := range []struct{ byOld, byNew int }{{2, 1}, {0, 0}} {
+		o.asSource("main", oldDir, sent.byOld, valid(1), o.id(1)+",吊销")
+		o.asSource("new", newDir, sent.byNew, valid(0), valid(1), valid(2))
+		o.want("valid other -")
+	}
+
+	// A named source recognizes its own events.
+	o.asSource("new", newDir, 2, valid(1), o.id(2)+",暂扣")
+	o.want("other other suspended")
+	o.asSource("new", newDir, 1, valid(1), valid(2))
+	o.want("other other valid")
 }

@@ -177,6 +177,7 @@ func (o *outbox) add(ctx context.Context, it item) error {
 		}
 	}
 
+	it.event.SourceCode = codeInLog(it.event.SourceCode, o.cfg.Name)
 	q.items = append(q.items, it)
 	q.bytes = q.bytes + 220 + 2*(len(it.event.Reason)+len(it.event.SourceCode)+len(it.row.links))
 	if it.event.Licence != nil || it.event.Corrects != nil {

@@ -46,6 +46,13 @@ func (v *view) effect(r *row, e *statuslog.Event, now trust.Time) effect {
 		}
 	}
 
+	if e != nil && e.Status == statuslog.StatusLapsed {
+		// Many licences end on one day. The limit has seen that end, so the status adds nothing.
+		if settled := v.row(tableSettled, r.key); settled != nil && ended(settled.expires, now) {
+			return effect{}
+		}
+	}
+
 	return effectOf(r, e)
 }
 
@@ -186,8 +193,8 @@ func (c *Connector) unnamedCode(pass uint64) string {
 //
 // An adverse row that names no recognizable licence cannot be turned into an event, so the log may
 // lack a revocation. It causes a Hold, which withholds the issuer heartbeat until a person repairs
-// or confirms the row.
-func (c *Connector) settle(ctx context.Context) (err error) {
+// or confirms the row. So does sourceHold, which may be nil.
+func (c *Connector) settle(ctx context.Context, sourceHold *Hold) (err error) {
 	o, err := c.newOutbox(ctx)
 	if err != nil {
 		return err
@@ -225,6 +232,9 @@ func (c *Connector) settle(ctx context.Context) (err error) {
 	case err != nil || out.Hold != nil:
 	case unnamed > 0: // the log may lack a revocation
 		out.Hold = &Hold{Code: c.unnamedCode(latest), Rows: c.compared.count, Unnamed: unnamed}
+		err = c.publish(out.Hold)
+	case sourceHold != nil:
+		out.Hold = sourceHold
 		err = c.publish(out.Hold)
 	default:
 		err = c.release()

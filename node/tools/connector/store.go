@@ -52,6 +52,7 @@ type progress struct {
 	Emptied          uint64 // the pass since which the table is empty; 0 if it has rows
 	UnnamedConfirmed uint64 // a person has confirmed the adverse rows without a licence up to this pass
 	ChangeBudget
+	sourceProgress
 }
 
 // A store is the database in the state directory.
@@ -59,6 +60,8 @@ type store struct {
 	db    *pebble.DB
 	files [256]sync.Mutex // for a change of tableFiles, by the first byte of the digest; files are read in parallel
 	progress
+
+	reader string // the source for which views read the log; see codeInHistory
 }
 
 // quiet drops Pebble's notices. Its errors also reach the caller.
@@ -82,7 +85,7 @@ func openStore(dir string) (*store, error) {
 		return nil, fmt.Errorf("opening %s, which only one connector may use at a time: %w", dir, err)
 	}
 
-	s := &store{db: db, progress: progress{Salt: rand.Text()}}
+	s := &store{db: db, progress: progress{Salt: rand.Text()}, reader: statuslog.DefaultSource}
 	left, _ := filepath.Glob(filepath.Join(dir, Temporary+"*")) // a name with a bracket only keeps its files
 	for _, name := range left {
 		_ = os.RemoveAll(name)
@@ -205,10 +208,11 @@ type view struct {
 	key      []byte
 	logged   *bool // caches hasEvents
 	err      error
+	reader   string // as in store
 }
 
 func (s *store) view() *view {
-	return &view{snapshot: s.db.NewSnapshot(), tables: map[byte]*pebble.Iterator{}}
+	return &view{snapshot: s.db.NewSnapshot(), tables: map[byte]*pebble.Iterator{}, reader: s.reader}
 }
 
 func (v *view) close() error {
@@ -330,7 +334,7 @@ func (v *view) historyOf(kind statuslog.Kind, subjects ...trust.Subject) history
 					Status:     s.Status,
 					Effective:  s.Effective,
 					Expires:    s.Expires,
-					SourceCode: s.SourceCode,
+					SourceCode: codeInHistory(s.SourceCode, v.reader),
 					Successor:  s.Successor,
 					Corrects:   s.Corrects,
 					Licence:    s.Licence,

@@ -205,6 +205,18 @@ func (o *office) once(sent int, held bool) connector.Outcome {
 	return out
 }
 
+// loseState gives the connector a new state directory. It retires the source, so that the next
+// load needs no confirmation as a replacement.
+func (o *office) loseState() {
+	o.cfg.Dir = o.TempDir()
+	profile := o.profile()
+	request := profile.Heartbeat(statuslog.DefaultSource, time.Now())
+	request.Action = statuslog.RetireSource
+	must(client.WhileBusy(o.Context(), func() (api.AuthorityProfile, error) {
+		return o.cfg.PushHeartbeat(o.Context(), request)
+	}))
+}
+
 // until makes passes until a condition holds.
 func (o *office) until(c *connector.Connector, what string, done func(connector.Outcome) bool) (out connector.Outcome) {
 	o.Helper()

@@ -122,8 +122,9 @@ func twoAtOnce(o *office) {
 
 	var read, ended sync.WaitGroup
 	read.Add(2)
-	for range 2 {
+	for _, name := range []string{"one", "two"} {
 		o.cfg.Dir = o.TempDir()
+		o.cfg.Name = name
 		o.cfg.Source = meeting{db, sync.OnceFunc(func() {
 			read.Done()
 			read.Wait()
@@ -171,7 +172,7 @@ func secondOfficer(o *office) {
 	o.set("吊销", "n < 2")
 	o.set("暂扣", "n = 2")
 	o.once(1, false)
-	must(0, os.RemoveAll(o.cfg.Dir))
+	o.loseState()
 	if out := o.once(0, false); out.Waiting != 2 || !o.profile().Overdue {
 		o.Fatalf("Pass() = %+v, want 2 waiting and no issuer heartbeat", out)
 	}

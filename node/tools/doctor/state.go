@@ -235,7 +235,12 @@ func (r *Report) overdue(all []api.OverdueAuthority) {
 	const named = 10
 	var names []string
 	for _, a := range all[:min(len(all), named)] {
-		names = append(names, a.Name+" ("+a.Authority+")")
+		detail := a.Authority
+		if len(a.Sources) > 0 {
+			detail += ": " + strings.Join(a.Sources, ", ")
+		}
+
+		names = append(names, a.Name+" ("+detail+")")
 	}
 
 	r.add(

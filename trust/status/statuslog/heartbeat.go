@@ -2,6 +2,7 @@ package statuslog
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
@@ -22,17 +23,46 @@ const MaxHeartbeatBytes = 4 << 10
 
 var heartbeatFormat = dsse.Format{Name: "issuer heartbeat", PayloadType: HeartbeatType, MaxBytes: MaxHeartbeatBytes}
 
-// A Heartbeat is an authority's statement that the log has every change that its source had at Time
+// A source is one of the tables in which an authority keeps statuses. Each has its own heartbeats.
+const (
+	DefaultSource = "main" // the name of a source that was given no other
+	MaxSources    = 16     // of one authority
+	maxSourceName = 16     // in bytes; the connector puts the name into the source code of its events
+)
+
+// A SourceAction makes a Heartbeat change the set of sources. It then promises nothing about the log.
+type SourceAction string
+
+// The actions.
+const (
+	AnnounceSource SourceAction = "announce" // the authority is overdue until this source sends a heartbeat
+	RetireSource   SourceAction = "retire"   // the authority no longer waits for this source
+)
+
+// CheckSourceName validates the name of a source. Refusal: Malformed.
+func CheckSourceName(name string) error {
+	const alphabet = "abcdefghijklmnopqrstuvwxyz0123456789-"
+	if name == "" || len(name) > maxSourceName || strings.Trim(name, alphabet) != "" {
+		return trust.BadField("source", "want a name of 1 to %d characters from a-z, 0-9 and -", maxSourceName)
+	}
+
+	return nil
+}
+
+// A Heartbeat is an authority's statement that the log has every change that one source had at Time
 // (docs/formats/issuer-heartbeat.md). It is never appended to the log.
 type Heartbeat struct {
 	Version   int            `json:"formatVersion"` // 1
 	Province  trust.Province `json:"province"`
 	Authority string         `json:"authority"`
+	Source    string         `json:"source"` // its name, such as main: 1 to 16 of a-z, 0-9 and -
 	// Generation is the one that the authority's profile showed before the authority last compared
 	// its whole source with the log.
 	Generation uint64     `json:"generation"`
 	Time       trust.Time `json:"time"`  // when the read of the source began
 	Batch      uint64     `json:"batch"` // the highest batch number for which the sender has a receipt; 0: none
+
+	Action SourceAction `json:"action,omitzero"` // announce or retire; absent in an ordinary heartbeat
 }
 
 // Check validates s. Refusals: UnsupportedVersion, Malformed.
@@ -46,6 +76,12 @@ func (s *Heartbeat) Check() error {
 		return trust.BadField("province", "%.20q is not a province code", string(s.Province))
 	case s.Time <= 0 || s.Time > maxTime:
 		return trust.BadField("time", "want a time in the years 1970 to 9999")
+	case s.Action != "" && s.Action != AnnounceSource && s.Action != RetireSource:
+		return trust.BadField("action", "want announce, retire or no action")
+	}
+
+	if err := CheckSourceName(s.Source); err != nil {
+		return err
 	}
 
 	return checkAuthority(s.Authority)

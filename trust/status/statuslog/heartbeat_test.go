@@ -18,6 +18,7 @@ var exampleHeartbeat = statuslog.Heartbeat{
 	Version:    1,
 	Province:   "310000",
 	Authority:  "11310000MB0000000A",
+	Source:     "main",
 	Generation: 1795334400,
 	Time:       1795338000,
 	Batch:      17,

@@ -33,7 +33,7 @@ func (s *syncRun) files(ctx context.Context) error {
 		fmt.Fprintf(&table, "%s,valid\n", path)
 	}
 
-	cmd := s.connector(ctx, "files", "-", "--whole")
+	cmd := s.connector(ctx, "files", "-", "--whole", "--source", "files")
 	start := time.Now()
 	cmd.Stdin = strings.NewReader(table.String())
 	output, err := cmd.CombinedOutput()

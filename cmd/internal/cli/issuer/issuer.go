@@ -43,7 +43,7 @@ func Command() *cobra.Command {
 				statuslog.StatusValid,
 				"",
 			),
-			issuerSeal(), issuerImport(), issuerSync(), issuerConfirm(), issuerResend()),
+			issuerSeal(), issuerImport(), issuerSync(), issuerConfirm(), issuerRetire(), issuerResend()),
 		cli.Section("To inspect:", issuerShow(), issuerUses()),
 	)...)
 }

@@ -130,10 +130,8 @@ func (out showOutput) print(w i18n.Printer) {
 		w.Printf("It signs its statuses itself. Last batch in the log: %d.\n", n.LastBatch)
 	}
 
-	if out.Node != nil && out.Node.Overdue {
-		w.Printf(
-			"No licence of this authority is valid until it sends an issuer heartbeat; start `hutong issuer sync`.\n",
-		)
+	if out.Node != nil {
+		printSources(w, out.Node)
 	}
 }
 

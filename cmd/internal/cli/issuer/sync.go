@@ -47,6 +47,7 @@ With a query, the command runs until it is stopped, and the trust list must have
 		"",
 		"directory for the connector's state and its report (default: beside the query or the file, one for each source and authority)",
 	)
+	flags.StringVar(&f.Name, "source", statuslog.DefaultSource, "name of this table, if the authority has several")
 	flags.StringVar(&f.database.Query, "query", "", "the SELECT statement itself, instead of QUERY.sql")
 	flags.BoolVar(&f.whole, "whole", false, "the file has every licence, so one that it lacks was deleted")
 	flags.StringSliceVar(
@@ -84,11 +85,14 @@ With a query, the command runs until it is stopped, and the trust list must have
 			return s.unanswered
 		}
 
-		f.Node = s.node
-		f.Token = s.token
+		s.connect(&f.Config)
 		f.Log = cli.CommandLog(c, slog.LevelInfo)
-		if !s.operator {
-			f.Signer = signer{s}
+		if err := statuslog.CheckSourceName(f.Name); err != nil {
+			return fmt.Errorf("%v", err) // a wrong flag must not get the exit code of a refusal
+		}
+
+		if flags.Changed("source") && f.in != "" && !f.whole {
+			return errors.New("a list of changes is no source; add --whole, or leave out --source")
 		}
 
 		if min(f.Poll, f.Compare, f.database.Timeout) <= 0 || f.Limit < 0 {
@@ -112,6 +116,15 @@ With a query, the command runs until it is stopped, and the trust list must have
 
 		return errors.Join(f.run(c, con), con.Close())
 	})
+}
+
+// connect gives cfg the authority's node, token and signer.
+func (s *sender) connect(cfg *connector.Config) {
+	cfg.Node = s.node
+	cfg.Token = s.token
+	if !s.operator {
+		cfg.Signer = signer{s}
+	}
 }
 
 func parseWords(pairs []string) (map[string]statuslog.Status, error) {
@@ -172,7 +185,37 @@ func (f *syncFlags) print(w i18n.Printer, out *connector.Outcome, report string)
 		w.Printf("changes that a second officer has not approved: %d\n", out.Waiting)
 	}
 
-	if h := out.Hold; h != nil && h.Unnamed > 0 {
+	if len(out.AbsentTypes) > 0 && (f.DryRun || out.Hold != nil) {
+		w.Printf(
+			"Granted types without a row: %s. If another table has them, its revoked licences count as valid until it is connected with its own --source.\n",
+			strings.Join(out.AbsentTypes, ", "),
+		)
+	}
+
+	switch h := out.Hold; {
+	case h == nil:
+	case h.Replaces:
+		w.Printf(
+			"The authority already has a source named %s. If this is a further table, give it another name with --source.\n",
+			f.Name,
+		)
+		if !f.DryRun {
+			w.Printf(
+				"If it replaces that source, stop the old connector, run `hutong issuer confirm --state %s %s`, and then this command again.\n",
+				f.Dir,
+				h.Code,
+			)
+		}
+	case h.LacksTypes:
+		w.Printf("The first issuer heartbeat waits for a confirmation.\n")
+		if !f.DryRun {
+			w.Printf(
+				"When all tables are connected, run `hutong issuer confirm --state %s %s`, and then this command again.\n",
+				f.Dir,
+				h.Code,
+			)
+		}
+	case h.Unnamed > 0:
 		w.Printf("No issuer heartbeat is sent. Rows that are not valid and name no licence of this authority: %d.\n",
 			h.Unnamed)
 		if !f.DryRun {
@@ -182,7 +225,7 @@ func (f *syncFlags) print(w i18n.Printer, out *connector.Outcome, report string)
 				h.Code,
 			)
 		}
-	} else if h != nil {
+	default:
 		if h.Rows == 0 {
 			w.Printf("The source has no rows. Check the query or the file before you confirm.\n")
 		}
@@ -229,7 +272,11 @@ func (s signer) Append(ctx context.Context, number uint64, events []statuslog.Ev
 }
 
 func issuerConfirm() *cobra.Command {
-	c := cli.Command("confirm CODE", cobra.ExactArgs(1), "Let a mass change go ahead that `hutong issuer sync` holds")
+	c := cli.Command(
+		"confirm CODE",
+		cobra.ExactArgs(1),
+		"Let a mass change or a new source go ahead that `hutong issuer sync` holds",
+	)
 	c.Long = `Read report.csv in the state directory first. The code covers the rows that were held when it was shown, and no later ones.`
 	dir := c.Flags().String(
 		"state",

@@ -7,7 +7,7 @@ import { namesIn } from "../lib/types.js";
 import { signedList } from "./data.js";
 import { crumb, entries } from "./parts.js";
 import { standing, suspension } from "./standing.js";
-import { renewalTasks, overdueTask } from "./tasks.js";
+import { renewalTasks, overdueSources, overdueTask } from "./tasks.js";
 
 const maxRows = 200;
 
@@ -127,7 +127,7 @@ function anchorRow(a, refusal, overdue, types) {
     overdue &&
     (overdue.asOf
       ? t(`${when(overdue.asOf)} 后没有心跳`, `no heartbeat since ${when(overdue.asOf)}`)
-      : t("尚未载入完毕", "not loaded yet"));
+      : t("尚未载入完毕", "not loaded yet")) + overdueSources(overdue);
   return h(
     "tr",
     h("td", sign(a.status === "granted" && !overdue ? "ok" : "open"), " ", statuses[a.status] ?? a.status),

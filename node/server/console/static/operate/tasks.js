@@ -103,9 +103,15 @@ function* memberTasks(data) {
   }
 }
 
+/** Returns the overdue sources of an overdue authority in parentheses, or "" if it has no source. */
+export function overdueSources({ sources }) {
+  return sources ? t(`（数据源 ${sources.join("、")}）`, ` (source ${sources.join(", ")})`) : "";
+}
+
 /** Returns the task for a province whose issuer heartbeats are overdue. It names the first ten. */
 export function overdueTask({ province, overdue }) {
-  const names = overdue.slice(0, 10).map((a) => a.name).join(t("、", ", ")) + (overdue.length > 10 ? " …" : "");
+  const withSources = (a) => a.name + overdueSources(a);
+  const names = overdue.slice(0, 10).map(withSources).join(t("、", ", ")) + (overdue.length > 10 ? " …" : "");
   return {
     title: t(`${overdue.length} 个签发机关心跳超时`, `Authorities with an overdue heartbeat: ${overdue.length}`),
     text: t(`其证照“无法判定”。请联系：${names}`, `Their credentials are indeterminate. Call ${names}`),

@@ -1,0 +1,79 @@
+package issuer
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/base/i18n"
+	"github.com/hutong-project/hutong/node/tools/connector"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+func issuerRetire() *cobra.Command {
+	c := cli.Command(
+		"retire SOURCE",
+		cobra.ExactArgs(1),
+		"Stop waiting for the heartbeats of a source that is no longer used",
+	)
+	c.Long = `Stop its connector first, because its next heartbeat brings the source back. Its licences keep the statuses that the log has.`
+	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")
+	return withSender(c, func(s *sender, args []string) error {
+		if s.unanswered != nil {
+			return s.unanswered
+		}
+
+		name := args[0]
+		if !s.listed.HasSource(name) {
+			return fmt.Errorf("the authority has no source %.40q; `hutong issuer show` lists its sources", name)
+		}
+
+		err := cli.Confirm(c, *yes, "A licence that is revoked only in this source will count as valid. Retire it?")
+		if err != nil {
+			return err
+		}
+
+		var cfg connector.Config
+		s.connect(&cfg)
+		request := s.listed.Heartbeat(name, cli.Now().Std())
+		request.Action = statuslog.RetireSource
+		profile, err := whileBusy(c.Context(), s.notices, func() (api.AuthorityProfile, error) {
+			return cfg.PushHeartbeat(c.Context(), request)
+		})
+		if err != nil {
+			return err
+		}
+
+		return cli.Emit(c, profile, func(w i18n.Printer) {
+			w.Printf("source %s: retired\n", name)
+			printSources(w, &profile)
+		})
+	})
+}
+
+// printSources prints the state of each source, and what to do if the authority is overdue.
+func printSources(w i18n.Printer, profile *api.AuthorityProfile) {
+	for _, s := range profile.Sources {
+		switch {
+		case s.AsOf.IsZero():
+			w.Printf("source %s: overdue, no heartbeat counts yet\n", s.Name)
+		case s.Overdue:
+			w.Printf("source %s: overdue, last heartbeat %s\n", s.Name, s.AsOf)
+		default:
+			w.Printf("source %s: current, last heartbeat %s\n", s.Name, s.AsOf)
+		}
+	}
+
+	switch {
+	case profile.Overdue && len(profile.Sources) > 1:
+		w.Printf(
+			"No licence of this authority is valid while a source is overdue; start its `hutong issuer sync`, or run `hutong issuer retire` if it is no longer used.\n",
+		)
+	case profile.Overdue:
+		w.Printf(
+			"No licence of this authority is valid until it sends an issuer heartbeat; start `hutong issuer sync`.\n",
+		)
+	}
+}
