@@ -219,6 +219,11 @@ func (w *world) pass(a *authority, dir string) {
 	}
 
 	out, err := c.Pass(ctx)
+	if h := out.Hold; err == nil && h != nil && (h.Replaces || h.LacksTypes) {
+		check(connector.Confirm(dir, h.Code))
+		out, err = c.Pass(ctx)
+	}
+
 	w.notef("the connector of %s at %s: %+v, %v", a.ID, n.name, out, err)
 	switch {
 	case errors.Is(err, connector.ErrUnmapped):
@@ -271,7 +276,14 @@ var errCrash = errors.New("the connector has crashed")
 
 func (t tap) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Path == "/v1/issuer-heartbeats" {
-		t.truth.IssuerHeartbeat(t.by.Code, int64(now()))
+		body := must(io.ReadAll(r.Body))
+		r.Body = io.NopCloser(bytes.NewReader(body))
+
+		var heartbeat api.IssuerHeartbeat
+		check(json.Unmarshal(body, &heartbeat))
+		if heartbeat.Action == "" {
+			t.truth.IssuerHeartbeat(t.by.Code, int64(now()))
+		}
 	}
 
 	if strings.HasPrefix(r.URL.Path, "/v1/trust-lists/") {

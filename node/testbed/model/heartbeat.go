@@ -14,6 +14,18 @@ func (w *World) IssuerHeartbeat(authority string, now int64) {
 	w.heartbeats[authority] = now
 }
 
+// StopSource records the last heartbeat of a further source of an authority, which has arrived.
+func (w *World) StopSource(authority string, now int64) {
+	if w.stoppedSources == nil {
+		w.stoppedSources = map[string]int64{}
+	}
+
+	w.stoppedSources[authority] = now
+}
+
+// RetireSource records that the authority has asked to retire that source.
+func (w *World) RetireSource(authority string) { delete(w.stoppedSources, authority) }
+
 // overdueInterval returns the heartbeat interval of c's authority if it stands, and no heartbeat
 // that was ever sent keeps it at time t. Otherwise it returns nil.
 func (w *World) overdueInterval(c Credential, t int64) *Fact {
@@ -22,7 +34,12 @@ func (w *World) overdueInterval(c Credential, t int64) *Fact {
 			continue
 		}
 
-		if sent, ever := w.heartbeats[c.Authority]; f.Status == "made" && (!ever || sent+Interval < t) {
+		sent, ever := w.heartbeats[c.Authority]
+		if last, stopped := w.stoppedSources[c.Authority]; stopped {
+			sent = min(sent, last)
+		}
+
+		if f.Status == "made" && (!ever || sent+Interval < t) {
 			return f
 		}
 

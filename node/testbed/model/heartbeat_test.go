@@ -6,6 +6,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/testbed/model"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // The operations of authorities that have a heartbeat interval.
@@ -65,6 +66,10 @@ func (w *world) changeHeartbeats() bool {
 	w.expect(w.recent[0])
 	a.reporting = true
 	w.expect(w.recent[0])
+	if w.chance("has a second source", 50) {
+		w.loseSource(a)
+	}
+
 	if w.chance("drops its interval", 50) { // or most of its licences would be unknown from now on
 		w.toggleInterval(a)
 	}
@@ -72,33 +77,51 @@ func (w *world) changeHeartbeats() bool {
 	return true
 }
 
-// heartbeat sends an issuer heartbeat under the generation that the authority's profile shows.
-func (w *world) heartbeat(a *authority) {
+// loseSource has a second source report once, while the first goes on, and then retires it.
+func (w *world) loseSource(a *authority) {
+	w.notef("a second source of %s reports and stops", a.ID)
+	if !w.sendHeartbeat(a, "second", "") {
+		w.failf("a healthy cluster has refused the second source of %s", a.ID)
+	}
+
+	w.truth.StopSource(a.Code, int64(now()))
+	time.Sleep((model.Interval + 1) * time.Second)
+	w.expect(w.recent[0])
+
+	w.notef("%s retires its second source", a.ID)
+	w.truth.RetireSource(a.Code)
+	w.sendHeartbeat(a, "second", statuslog.RetireSource)
+	w.expect(w.recent[0])
+}
+
+// heartbeat sends an issuer heartbeat of the authority's first source.
+func (w *world) heartbeat(a *authority) { w.sendHeartbeat(a, statuslog.DefaultSource, "") }
+
+// sendHeartbeat uses the generation that the authority's profile shows. It reports success.
+func (w *world) sendHeartbeat(a *authority, source string, action statuslog.SourceAction) bool {
 	nodes := running(a.home.nodes)
 	if len(nodes) == 0 {
-		return
+		return false
 	}
 
 	n := pick(w, "node", nodes)
 	var profile api.AuthorityProfile
 	if !w.call(n, request{route: "GET /v1/authority", token: a.Token}, &profile).ok() {
-		return
+		return false
 	}
 
-	sign := api.IssuerHeartbeat{
-		Version:    api.HeartbeatVersion,
-		Province:   a.home.Code,
-		Authority:  a.Code,
-		Generation: profile.Generation,
-		Time:       now(),
-		Batch:      profile.LastBatch,
-	}
+	sign := profile.Heartbeat(source, time.Now())
+	sign.Batch = profile.LastBatch
+	sign.Action = action
 	q := request{route: "POST /v1/issuer-heartbeats", token: a.Token, body: sign}
 	if !a.Operated {
 		q.mediaType = api.EnvelopeType
 		q.body = must(sign.Sign(a.StatusKey))
 	}
 
-	w.truth.IssuerHeartbeat(a.Code, int64(now()))
-	w.write(n, q, nil)
+	if source == statuslog.DefaultSource {
+		w.truth.IssuerHeartbeat(a.Code, int64(now()))
+	}
+
+	return w.write(n, q, nil).ok()
 }

@@ -45,8 +45,9 @@ type World struct {
 	stated int     // number of facts, including the dropped ones
 	nodes  []*Node
 
-	doubted    []*Fact          // events that have left the log; a node may remember them as void
-	heartbeats map[string]int64 // when each authority last sent an issuer heartbeat
+	doubted        []*Fact          // events that have left the log; a node may remember them as void
+	heartbeats     map[string]int64 // when each authority last sent an issuer heartbeat
+	stoppedSources map[string]int64 // by authority; see StopSource
 }
 
 // AddNode adds a node to the cluster of a province.
