@@ -1,6 +1,7 @@
 package issuer
 
 import (
+	"context"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // credentialFlags select one credential.
@@ -103,6 +105,36 @@ func (f *credentialFlags) resolve(owner *authority.Authority) (trust.Province, e
 	}
 
 	return read.Province, nil
+}
+
+// resolveOwn is resolve for a credential that the authority must have issued. If a file does not
+// state its authority, the node's verdict says whose it is. Two authorities may use one number, so
+// another's file would otherwise change the status of the wrong licence.
+func (s *sender) resolveOwn(ctx context.Context, f *credentialFlags) error {
+	_, refusal := f.resolve(s.authority)
+	if refusal == nil {
+		return nil
+	}
+
+	if read, err := formats.Read(f.text, nil); err != nil || !lacksAuthority(read) {
+		return refusal
+	}
+
+	v, err := s.node.Verify(ctx, verdict.Request{Credential: f.text})
+	if err != nil {
+		return err
+	}
+
+	hasOneIssuer := v.Issuer != nil && !v.Has(verdict.SeveralIssuers)
+	if !hasOneIssuer || v.Issuer.Province != s.authority.Province || v.Issuer.Authority != s.authority.Authority {
+		return trust.Refuse(
+			trust.UnknownAuthority,
+			"the file states no authority, and its seal does not show that it is yours; if it is, give its 证照标识 after verbatim:",
+		)
+	}
+
+	_, err = f.resolve(nil)
+	return err
 }
 
 // readOwn parses a credential. If owner is not nil, it rejects the credential of another authority.

@@ -68,7 +68,7 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 			return s.changeFile(c, file, which.text, e, *wait)
 		}
 
-		if _, err := which.resolve(s.authority); err != nil {
+		if err := s.resolveOwn(c.Context(), which); err != nil {
 			return err
 		}
 
