@@ -218,7 +218,7 @@ func (h *history) statedBy(e *statuslog.Entry) *statuslog.Entry {
 // status "other". That keeps this one licence from passing as valid, whereas withholding the issuer
 // heartbeat would affect all licences of the authority. If the log differs from what the row asks
 // for, the event is still withheld in these cases:
-//   - A person has suspended a lower version: see waitsForPerson.
+//   - A person has suspended, revoked or rescinded a lower version: see waitsForPerson.
 //   - The log has a final status. Only an explicit correction reverses one.
 //   - The row asks for "other", and the licence is already not valid. "Other" ends as soon as the
 //     row is repaired, so it must not replace a status that is harder to lift.

@@ -126,13 +126,21 @@ func replacements(o *office) {
 		o.version(0, 3) + ",valid," + trust.Digest{1}.String(),
 		o.version(1, 2) + ",valid,",
 	}
-	o.load(1, rows...)
-	o.wantNamed(o.version(0, 1), "suspended", o.version(0, 3), "in-doubt", o.version(1, 2), "valid")
+	o.load(0, rows...)
+	o.wantNamed(o.version(0, 1), "suspended", o.version(0, 3), "in-doubt", o.version(1, 2), "in-doubt")
 	o.wantReport("by-person")
 
 	byHand(o.version(0, 3), "valid")
+	subject := o.subject(o.version(1, 2)) // by its identifier, the node would supersede version 1
+	reinstatement := api.Events{Authority: o.Code, Events: []api.Event{{Subject: &subject, Status: "valid"}}}
+	must(o.node.PushEvents(o.Context(), o.Token, reinstatement))
 	o.load(1, rows...) // the affirmation
 	o.wantReport()
+
+	// The officer is asked only once, even if the row is missing for a while.
+	o.load(1, rows[:3]...)
+	o.load(1, rows...)
+	o.wantNamed(o.version(1, 2), "valid")
 
 	o.export("identifier,status,corrects", fmt.Sprintf("%s,valid,%d", o.version(1, 1), mistake.Position))
 	c, done := o.open()

@@ -10,26 +10,32 @@ import (
 )
 
 // waitsForPerson reports whether the event of r would let a new version escape a person's
-// suspension of a lower one. The table may not know of that suspension. Without the event, readers
-// find the new version in doubt.
+// suspension, revocation or rescission of a lower one. The table may not know of it. Without the
+// event, readers find the new version in doubt.
 func (v *view) waitsForPerson(r *row) bool {
 	if r.versions == nil || r.stated || r.missing || r.flaw.hidesStatus() || statement.CastsDoubt(r.status) {
 		return false
 	}
 
 	keys := len(r.allSubjects())
-	newest := new(v.historyOf(statuslog.KindCredential, r.versions[:keys]...)).state()
-	if statement.HasReplaced(newest) && newest.Status != statuslog.StatusOther {
+	newest := v.historyOf(statuslog.KindCredential, r.versions[:keys]...)
+	if s := newest.state(); statement.HasReplaced(s) && s.Status != statuslog.StatusOther {
 		return false
 	}
 
-	// The versions below the suspended one do not matter to readers of the new one.
+	// A revocation stays in the log. It must not hold the version again after its row was missing.
+	statesValid := func(e statuslog.Entry) bool { return !e.Void && e.Status == statuslog.StatusValid }
+	if slices.ContainsFunc(newest.entries, statesValid) {
+		return false
+	}
+
+	// The versions below the nearest with events do not matter to readers of the new one.
 	concerned := r.status == statuslog.StatusValid
 	for subjects := range slices.Chunk(r.versions[keys:], keys) {
 		concerned = concerned || slices.Contains(subjects, r.key.subject())
 		h := v.historyOf(statuslog.KindCredential, subjects...)
 		if e := h.state().Entry; e != nil {
-			return concerned && e.Status == statuslog.StatusSuspended && !fromConnector(h.statedBy(e))
+			return concerned && statement.CastsDoubt(e.Status) && !fromConnector(h.statedBy(e))
 		}
 	}
 
