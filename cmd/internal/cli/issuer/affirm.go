@@ -32,7 +32,7 @@ func issuerAffirm() *cobra.Command {
 	)
 	c.Long = `A sealed PDF or OFD without an identifier is "genuine and unchanged, status not known" until it is affirmed. This lifts no suspension.
 A node reads no dates from the pages, so give --expires if the credential ends. Keep the printed digests: they revoke a file that is lost.
-Of other credentials, the command registers a digest, so that they stay valid after a theft of the key. A version supersedes the lower ones.
+Of other credentials, the command registers a digest, so that they stay valid after a theft of the key. A version supersedes the lower ones, and does not inherit their status.
 Give only credentials from the authority's own records: the command does not verify them.`
 	cli.EndFlag(
 		c,

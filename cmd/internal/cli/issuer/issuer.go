@@ -27,9 +27,9 @@ func Command() *cobra.Command {
 		cli.Section("To change statuses:",
 			issuerChange(
 				"revoke",
-				"Revoke a credential permanently (吊销), or give it another final --status",
+				"Revoke a credential permanently (吊销), or give it another --status",
 				statuslog.StatusRevoked,
-				"revoked (吊销), rescinded (撤销), cancelled (注销) or lapsed (失效)",
+				"revoked (吊销), rescinded (撤销), cancelled (注销), lapsed (失效), superseded (已变更) or, until a transfer is settled, transferred (转出)",
 			),
 			issuerChange(
 				"suspend",
@@ -39,7 +39,7 @@ func Command() *cobra.Command {
 			),
 			issuerChange(
 				"reinstate",
-				"Lift a suspension; with --corrects, reverse a final status",
+				"Lift a suspension or state a new version valid; with --corrects, reverse a final status",
 				statuslog.StatusValid,
 				"",
 			),

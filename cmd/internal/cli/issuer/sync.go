@@ -304,7 +304,7 @@ func issuerConfirm() *cobra.Command {
 		return cli.Emitf(
 			c,
 			map[string]string{"confirmed": args[0]},
-			"confirmed in %s; the connector sends the change at its next pass\n",
+			"confirmed in %s; the connector continues at its next pass\n",
 			*dir,
 		)
 	})
