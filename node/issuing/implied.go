@@ -89,6 +89,15 @@ func (s states) expand(ch *change) (err error) {
 // statementOf returns e with the names that its request gives.
 func (s states) statementOf(in *api.Event, e statuslog.Event) (out statement.Statement, err error) {
 	out = statement.Statement{Event: e, Name: in.Identifier}
+	if in.Identifier != "" && e.Kind == statuslog.KindCredential && e.Corrects != nil {
+		history, err := s.log.Events(s.authority, e.Kind, e.Subject)
+		if err != nil {
+			return out, err
+		}
+
+		return out, statement.CheckCorrection(e, history)
+	}
+
 	if in.File == (trust.Digest{}) {
 		return out, nil
 	}

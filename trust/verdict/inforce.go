@@ -209,10 +209,24 @@ func (j *judgement) judgeLowerVersions(v *Verdict, log *registry.Log, l *licence
 		return j.stateOf(log, l, name{kind: statuslog.KindCredential, subjects: subjects})
 	})
 	if lower.Version > 0 {
-		v.report(VersionNotStated, fmt.Sprintf("version %d is %s since %s", lower.Version, lower.Status, lower.Since))
+		v.report(VersionNotStated, describeLower(lower))
 	}
 
 	return err
+}
+
+// describeLower has a sentence for each status, because a detail is translated without its values.
+func describeLower(lower statement.VersionState) string {
+	switch lower.Status {
+	case statuslog.StatusSuspended:
+		return fmt.Sprintf("the suspension of version %d took effect at %s", lower.Version, lower.Since)
+	case statuslog.StatusRevoked:
+		return fmt.Sprintf("the revocation of version %d took effect at %s", lower.Version, lower.Since)
+	case statuslog.StatusRescinded:
+		return fmt.Sprintf("the rescission of version %d took effect at %s", lower.Version, lower.Since)
+	default:
+		return fmt.Sprintf("the doubt about version %d began at %s", lower.Version, lower.Since)
+	}
 }
 
 // stateOf returns the state under one name, as far as it is certain to be the authority's word

@@ -16,6 +16,8 @@ type Statement struct {
 	Name string
 	// when that version takes effect; zero: it has
 	Start trust.Time
+	// the issuance registers a credential that was issued earlier, so it is no decision on the licence
+	Archived bool
 
 	// Linked is the licence that a file's affirmation names.
 	Linked *trust.Subject
@@ -164,31 +166,45 @@ func (x *expansion) named(i int, s *Statement, version int) error {
 		x.warn(FileStays)
 	}
 
-	if version <= 1 || (!changes && own.Status == statuslog.StatusNotActive) {
+	switch {
+	case version <= 1:
 		return nil
-	}
-
-	if s.Kind == statuslog.KindIssuance && own.Entry == nil {
-		if err := x.announce(s, subject); err != nil {
-			return err
-		}
+	case changes:
+		return x.supersede(s)
+	case own.Entry == nil:
+		return x.announce(s, subject)
+	case own.Status == statuslog.StatusNotActive:
+		return nil
+	case own.Final: // it may have been a mistake, after which a lower version was put back in force
+		return nil
 	}
 
 	return x.supersede(s)
 }
 
-// announce adds the first event of the version that s issues. A version that starts later gets it
-// only if it would be in doubt for good, because the lower one may be suspended until then.
+// announce expands the issuance or affirmation of a version above 1 that has no event yet.
 func (x *expansion) announce(s *Statement, version trust.Subject) error {
-	if s.Start > x.now {
-		lower, err := LowerDoubt(s.Name, lookupIn(x.log))
-		if err != nil || !lower.Final {
-			return err
-		}
+	lower, err := LowerDoubt(s.Name, lookupIn(x.log))
+	if err != nil {
+		return err
 	}
 
-	x.add(*Pin(version, statuslog.State{}))
-	return nil
+	if s.Archived && lower.Version > 0 { // the penalty may be later than this version
+		x.warn(DoubtStays)
+		return nil
+	}
+
+	if lower.Final {
+		x.warn(RevocationEnds)
+	}
+
+	// A version that starts later gets its first event only if it would be in doubt for good, because
+	// the lower one may be suspended until then. An affirmation has got that event with its link.
+	if s.Kind == statuslog.KindIssuance && (s.Start <= x.now || lower.Final) {
+		x.add(*Pin(version, statuslog.State{}))
+	}
+
+	return x.supersede(s)
 }
 
 // supersede adds the events that s implies for the lower versions.

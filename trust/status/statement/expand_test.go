@@ -66,8 +66,8 @@ func (l *log) Named(name string) (trust.Subject, statuslog.State, error) {
 	return trust.Subject{}, statuslog.State{}, errors.New("an unknown name")
 }
 
-// read reads NAME=VERB. The verb is a status, or affirm, issue, correct or future. The verb late
-// states valid from two requests before.
+// read reads NAME=VERB. The verb is a status, or affirm, issue, archive, correct or future. The
+// verb late states valid from two requests before.
 func (l *log) read(text string, now trust.Time) (s statement.Statement) {
 	name, verb, _ := strings.Cut(text, "=")
 	s.Event = statuslog.Event{
@@ -92,6 +92,9 @@ func (l *log) read(text string, now trust.Time) (s statement.Statement) {
 		s.Subject = subjectOf("F")
 	case "issue":
 		s.Kind = statuslog.KindIssuance
+	case "archive":
+		s.Kind = statuslog.KindIssuance
+		s.Archived = true
 	case "correct":
 		s.Corrects = &l.fold(s.Kind, s.Subject).Entry.Ref
 	case "issue-future":
@@ -153,8 +156,13 @@ func TestExpand(t *testing.T) {
 		{"3=revoked", "1=superseded 2=superseded 3=revoked", ""},
 		{"1=revoked 3=valid", "1=revoked 2=superseded 3=valid", ""},
 		{"1=suspended 2=issue", "1=superseded 2=valid", statement.SuspensionEnds},
-		{"1=revoked 2=issue", "1=revoked 2=valid", ""},
-		{"1=revoked 2=issue-future", "1=revoked 2=valid", ""},
+		{"1=revoked 2=issue", "1=revoked 2=valid", statement.RevocationEnds},
+		{"1=revoked 2=issue-future", "1=revoked 2=valid", statement.RevocationEnds},
+		{"1=rescinded 2=affirm", "1=rescinded 2=valid", statement.RevocationEnds},
+		{"2=archive", "1=superseded 2=valid", ""},
+		{"1=revoked 2=archive", "1=revoked", statement.DoubtStays},
+		{"1=suspended 3=archive", "1=suspended", statement.DoubtStays},
+		{"2=valid 2=rescinded 1=correct 2=archive 2=affirm", "1=valid 2=rescinded", ""},
 		{"1=suspended 2=issue-future", "1=suspended", ""},
 		{"1=revoked 2=suspended 1=correct", "1=superseded 2=suspended", ""},
 		{"1=revoked 2=revoked 1=correct", "1=superseded 2=revoked", ""},

@@ -12,7 +12,9 @@
 package statement
 
 import (
+	"math"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/hutong-project/hutong/trust"
@@ -70,12 +72,34 @@ func KeepsLinks(status statuslog.Status) bool {
 	return adverse(status) && status != statuslog.StatusSuperseded && status != statuslog.StatusOther
 }
 
+// CheckCorrection refuses a correction that names none of history, the events of its licence in log
+// order. It would reverse nothing, and could add a further final status. Refusal: Contradiction.
+func CheckCorrection(e statuslog.Event, history []statuslog.Entry) error {
+	isNamed := func(logged statuslog.Entry) bool { return logged.Ref == *e.Corrects }
+	if e.Corrects == nil || slices.ContainsFunc(history, isNamed) {
+		return nil
+	}
+
+	deciding := statuslog.Fold(history, math.MaxInt64).Entry
+	if deciding == nil {
+		return trust.Refuse(trust.Contradiction, "the licence has no event to correct")
+	}
+
+	return trust.Refuse(
+		trust.Contradiction,
+		"the licence has no event at %d/%d; its status comes from the event at %d/%d",
+		e.Corrects.Position, e.Corrects.Index, deciding.Ref.Position, deciding.Ref.Index,
+	)
+}
+
 func adverse(s statuslog.Status) bool { return s != 0 && s != statuslog.StatusValid }
 
 // The warnings of Expand. They say where a statement has no effect.
 const (
 	LowerStay      = "the 证照标识 breaks the standard, so those of its lower versions cannot be derived; supersede each yourself"
 	SuspensionEnds = "a lower version was suspended, and that does not carry over; suspend this version if the suspension is to continue"
+	RevocationEnds = "a lower version was revoked or rescinded, and that does not carry over; revoke this version if the licence has ended"
+	DoubtStays     = "a lower version is suspended, revoked or rescinded, so this version stays indeterminate; if it is in force, run `hutong issuer reinstate` for it"
 	FileStays      = "the status was stated for a file of the licence, and that file keeps it; reinstate the file too"
 	LinkedStays    = "the file's licence keeps its status, and so does the file; lift it under the licence's identifier"
 )

@@ -108,7 +108,7 @@ func issuerIssue() *cobra.Command {
 			return errors.New("--identifier differs from the claim 证照标识")
 		}
 
-		s := &sender{dir: *dir, authority: f, opened: true, notices: cli.Stderr(c)}
+		s := &sender{dir: *dir, authority: f, opened: true, issuing: true, notices: cli.Stderr(c)}
 		derive := id != "" && handle == ""
 		supersede := statement.Version(id) > 1 && *address != ""
 		if derive || supersede || register {

@@ -31,6 +31,21 @@ func explainFlag(_ *cobra.Command, err error) error {
 // expand returns the events of statements, and after them the implied ones. It prints the warnings.
 // The node supplies only subjects and states, so it cannot dictate what the authority signs.
 func (s *sender) expand(ctx context.Context, statements ...statement.Statement) ([]statuslog.Event, error) {
+	for _, stated := range statements {
+		if stated.Kind != statuslog.KindCredential || stated.Corrects == nil {
+			continue
+		}
+
+		history, err := nodeStates{ctx, s}.entries(stated.Subject)
+		if err != nil {
+			return nil, err
+		}
+
+		if err := statement.CheckCorrection(stated.Event, history); err != nil {
+			return nil, err
+		}
+	}
+
 	events, warnings, err := statement.Expand(statements, nodeStates{ctx, s}, cli.Now())
 	for _, warning := range warnings {
 		s.notices.Printf("WARNING: %s\n", phrase.Word(warning))
@@ -65,11 +80,17 @@ func (n nodeStates) Named(name string) (trust.Subject, statuslog.State, error) {
 // State implements statement.Log. Like a node that expands a request, it folds all events whatever
 // the clock says.
 func (n nodeStates) State(subject trust.Subject) (statuslog.State, error) {
+	entries, err := n.entries(subject)
+	return statuslog.Fold(entries, math.MaxInt64), err
+}
+
+// entries returns the authority's events about a licence in log order.
+func (n nodeStates) entries(subject trust.Subject) ([]statuslog.Entry, error) {
 	history, err := whileBusy(n.ctx, n.notices, func() (api.History, error) {
 		return n.node.History(n.ctx, n.token, api.HistoryRequest{Subject: &subject})
 	})
 	if err != nil {
-		return statuslog.State{}, err
+		return nil, err
 	}
 
 	entries := make([]statuslog.Entry, len(history.Events))
@@ -77,7 +98,7 @@ func (n nodeStates) State(subject trust.Subject) (statuslog.State, error) {
 		e := &logged.Event
 		to := &entries[i]
 		if to.Status, err = statuslog.ParseStatus(e.Status); err != nil {
-			return statuslog.State{}, err
+			return nil, err
 		}
 
 		to.Ref = statuslog.EventRef(logged.Position)
@@ -90,7 +111,7 @@ func (n nodeStates) State(subject trust.Subject) (statuslog.State, error) {
 		to.Corrects = (*statuslog.EventRef)(e.Corrects)
 	}
 
-	return statuslog.Fold(entries, math.MaxInt64), nil
+	return entries, nil
 }
 
 // stateOf converts the statuses of an authority's own lookup, which has at most one.
@@ -117,7 +138,7 @@ func (s *sender) supersede(ctx context.Context, issuance statuslog.Event, id str
 		return nil
 	}
 
-	issued := statement.Statement{Event: issuance, Name: id}
+	issued := statement.Statement{Event: issuance, Name: id, Archived: !s.issuing}
 	from, _ := credential.ValueIn(face, fields.From)
 	if issued.Start, _ = fields.Start(from, trust.China); issued.Start > cli.Now() {
 		s.notices.Printf(
