@@ -44,6 +44,7 @@ type heartbeatRecord struct {
 type sourceRecord struct {
 	_             struct{} `cbor:",toarray"`
 	Name          string
+	Instance      uint64
 	First, Latest trust.Time
 }
 
@@ -54,7 +55,7 @@ func (r *heartbeatRecord) heartbeats() registry.OwnHeartbeats {
 	}
 	for _, s := range r.Sources {
 		times := head.HeartbeatTimes{First: s.First, Latest: s.Latest}
-		own.Sources = append(own.Sources, registry.Source{Name: s.Name, HeartbeatTimes: times})
+		own.Sources = append(own.Sources, registry.Source{Name: s.Name, Instance: s.Instance, HeartbeatTimes: times})
 	}
 
 	return own
@@ -65,7 +66,8 @@ func heartbeatKey(authority string) []byte { return store.MetaKey("heartbeat/" +
 func putHeartbeats(b *store.Batch, authority string, own registry.OwnHeartbeats) {
 	record := heartbeatRecord{First: own.First, Latest: own.Latest, Generation: own.Generation}
 	for _, s := range own.Sources {
-		record.Sources = append(record.Sources, sourceRecord{Name: s.Name, First: s.First, Latest: s.Latest})
+		stored := sourceRecord{Name: s.Name, Instance: s.Instance, First: s.First, Latest: s.Latest}
+		record.Sources = append(record.Sources, stored)
 	}
 
 	b.Set(heartbeatKey(authority), encode(record))
@@ -183,8 +185,14 @@ func (c *RecordHeartbeat) applyTo(r store.Reader, sources []registry.Source) ([]
 		sources = slices.Insert(sources, i, registry.Source{Name: hb.Source})
 	}
 
+	// A replacement keeps the times, so it has the rest of the interval for its first load.
+	sources[i].Instance = max(sources[i].Instance, hb.Instance)
 	if hb.Action == statuslog.AnnounceSource {
 		return sources, nil
+	}
+
+	if hb.Instance < sources[i].Instance { // it would hide that its replacement has stopped
+		return nil, trust.Refuse(Conflict, "a sender with a higher instance has taken over the source %s", hb.Source)
 	}
 
 	return sources, c.advance(r, &sources[i])

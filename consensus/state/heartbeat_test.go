@@ -342,3 +342,32 @@ func TestRefusedChangesOfSources(t *testing.T) {
 
 	r.checkReload()
 }
+
+func TestReplacedSenderIsRefused(t *testing.T) {
+	r := withIntervals(t)
+	for i, step := range []struct {
+		instance uint64
+		action   statuslog.SourceAction
+		code     trust.RefusalCode
+		latest   trust.Time
+	}{
+		{1, "", "", later},
+		{2, statuslog.AnnounceSource, "", later},
+		{1, statuslog.AnnounceSource, "", later},
+		{1, "", Conflict, later},
+		{0, "", Conflict, later},
+		{2, "", "", later + 5},
+		{0, statuslog.RetireSource, "", 0},
+		{0, "", "", later + 7},
+		{3, "", "", later + 8},
+	} {
+		c := r.sourceCommand("food", step.action, later+trust.Time(i))
+		c.Heartbeat.Instance = step.instance
+		reply := r.try(c)
+		if got := r.heartbeat(labour).Latest; reply.Code != step.code || got != step.latest {
+			t.Errorf("step %d = %+v with the latest time %s, want %+v", i, reply, got, step)
+		}
+	}
+
+	r.checkReload()
+}

@@ -42,6 +42,17 @@ func (p *AuthorityProfile) HasSource(name string) bool {
 	return slices.ContainsFunc(p.Sources, func(s registry.SourceState) bool { return s.Name == name })
 }
 
+// Instance returns the highest instance that a sender of a source has named, or 0.
+func (p *AuthorityProfile) Instance(source string) uint64 {
+	for _, s := range p.Sources {
+		if s.Name == source {
+			return s.Instance
+		}
+	}
+
+	return 0
+}
+
 // Heartbeat returns the heartbeat of a source that was read at asOf, in the generation of p. The
 // caller sets its Batch or its Action.
 func (p *AuthorityProfile) Heartbeat(source string, asOf time.Time) IssuerHeartbeat {

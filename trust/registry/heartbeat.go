@@ -30,7 +30,8 @@ type OwnHeartbeats struct {
 // A Source is one of the tables in which an authority keeps statuses. Its times are zero until its
 // first load is complete.
 type Source struct {
-	Name string
+	Name     string
+	Instance uint64 // the highest that a sender has named
 	head.HeartbeatTimes
 }
 
@@ -39,6 +40,8 @@ type SourceState struct {
 	Name    string     `json:"name"`
 	AsOf    trust.Time `json:"asOf,omitzero"` // time of its latest heartbeat; absent if none counts
 	Overdue bool       `json:"overdue,omitzero"`
+	// the highest that a sender has named; a heartbeat with a lower one is refused
+	Instance uint64 `json:"instance,omitzero"`
 }
 
 // Sources returns the sources of an authority of p in ascending order of name. It returns nil unless
@@ -55,7 +58,12 @@ func (v *View) Sources(p *Province, authority string) (all []SourceState) {
 
 	interval := p.List.HeartbeatIntervals[i].Interval
 	for _, s := range p.OwnHeartbeats[i].Sources {
-		all = append(all, SourceState{Name: s.Name, AsOf: s.Latest, Overdue: s.OverdueAt(interval, v.Newest)})
+		all = append(all, SourceState{
+			Name:     s.Name,
+			AsOf:     s.Latest,
+			Overdue:  s.OverdueAt(interval, v.Newest),
+			Instance: s.Instance,
+		})
 	}
 
 	return all

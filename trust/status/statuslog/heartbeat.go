@@ -63,6 +63,9 @@ type Heartbeat struct {
 	Batch      uint64     `json:"batch"` // the highest batch number for which the sender has a receipt; 0: none
 
 	Action SourceAction `json:"action,omitzero"` // announce or retire; absent in an ordinary heartbeat
+	// Instance is a fencing token: a sender that replaces another names a higher one, and the cluster
+	// then refuses the heartbeats of the former. Absent: 0.
+	Instance uint64 `json:"instance,omitzero"`
 }
 
 // Check validates s. Refusals: UnsupportedVersion, Malformed.
