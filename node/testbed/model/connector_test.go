@@ -256,6 +256,10 @@ func (w *world) pass(a *authority, dir string) {
 			}
 
 			for lower := l.lower; lower != nil && replaces(t.rows[l]); lower = lower.lower {
+				if w.truth.Restored(lower.truth.Licence, l.truth.Licence) {
+					continue // it follows its own row
+				}
+
 				if !w.truth.Reflects(n.truth, lower.truth, model.Row{}, int64(now())) {
 					w.failf("%s is valid after a complete pass, and the table has the higher version %s", lower, l)
 				}

@@ -75,6 +75,19 @@ func (w *World) StaysSuperseded(wrong *Fact, higher []string) (stays, certain bo
 	return stays, true
 }
 
+// Restored reports whether a person has undone the replacement of the version lower by higher, by a
+// correction after higher got a final status.
+func (w *World) Restored(lower, higher string) bool {
+	for i, f := range w.facts {
+		undoes := f.About == lower && f.Corrects != nil && f.Corrects.Status == "superseded" && !Final(f.Status)
+		if undoes && countFinal(eventsUnder(higher, w.facts[:i])) > 0 {
+			return true
+		}
+	}
+
+	return false
+}
+
 // judgeUnstated judges a licence without events by the nearest lower version that has some.
 func judgeUnstated(c Credential, facts []*Fact) Answer {
 	for _, name := range c.Lower {

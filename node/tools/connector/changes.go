@@ -11,6 +11,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -239,6 +240,8 @@ func decideChange(r *row, h *history, written, now trust.Time) (*statuslog.Event
 		// it stood for a bad row, which this one corrects
 	case logged, !news && (r.status == s.Status || (s.Final && r.status.Final())):
 		return nil, r.flaw
+	case s.Final && statement.CheckCorrection(e, h.entries) != nil:
+		return nil, Final
 	case e.Corrects != nil, r.status.Final():
 	case s.Final:
 		return nil, Final

@@ -78,6 +78,7 @@ type Connector struct {
 	cfg       Config
 	store     *store
 	dir       string                // of store: cfg.Dir, or a copy in a dry run
+	location  string                // of cfg.Dir; see locate
 	original  *store                // that of cfg.Dir in a dry run, and otherwise nil
 	authority *authority            // nil until the node has named it
 	noted     map[trust.Digest]bool // the open proposals that the store has
@@ -117,6 +118,11 @@ func Open(cfg Config) (*Connector, error) {
 		return nil, err
 	}
 
+	location, err := locate(cfg.Dir)
+	if err != nil {
+		return nil, err
+	}
+
 	s, err := openStore(cfg.Dir)
 	if err != nil {
 		return nil, err
@@ -129,6 +135,7 @@ func Open(cfg Config) (*Connector, error) {
 		}
 	}
 
+	c.location = location
 	c.store.reader = cfg.Name
 	return c, nil
 }
@@ -276,7 +283,7 @@ func (c *Connector) pass(ctx context.Context) error {
 	}
 
 	firstLoad := c.store.Rows == 0 && !c.cfg.DryRun // a dry run shows what the person would confirm
-	if firstLoad && sourceHold != nil && sourceHold.Replaces {
+	if sourceHold != nil && (sourceHold.TakenOver || (firstLoad && sourceHold.Replaces)) {
 		c.outcome.Hold = sourceHold
 		c.unsettled = true
 		return c.publish(sourceHold)
@@ -295,7 +302,7 @@ func (c *Connector) pass(ctx context.Context) error {
 		}
 	}
 
-	if c.compared == nil { // the log has lost its past meanwhile
+	if c.compared == nil { // the log has lost its past meanwhile, or has a correction
 		return errLogChanged
 	}
 

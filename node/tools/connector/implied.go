@@ -28,7 +28,9 @@ func (p *parser) imply(r *row, f func(row) error) error {
 		lower := row{name: name, status: statuslog.StatusSuperseded, effective: r.effective, at: r.at, lower: true}
 		lower.key = keyOf(statuslog.KindCredential, p.identify(&lower))
 		lower.flaw = 0 // the report has it for r
-		implied = append(implied, lower)
+		if p.log == nil || !p.log.isRestored(&lower, r) {
+			implied = append(implied, lower)
+		}
 	}
 
 	if r.status == statuslog.StatusValid && implied != nil {

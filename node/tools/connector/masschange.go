@@ -44,6 +44,8 @@ type Hold struct {
 	// Replaces is set if another state directory has used the source's name. A first load then
 	// sends nothing.
 	Replaces bool `json:"replaces,omitzero"`
+	// TakenOver is set, with Replaces, if that directory has replaced this one. Nothing is sent.
+	TakenOver bool `json:"takenOver,omitzero"`
 	// LacksTypes is set if the table lacks Outcome.AbsentTypes. That holds back only the heartbeats.
 	LacksTypes bool `json:"lacksTypes,omitzero"`
 }
@@ -116,6 +118,14 @@ func (c *Connector) publish(hold *Hold) error {
 	}
 
 	switch {
+	case hold.TakenOver:
+		c.cfg.Log.Error(
+			"another connector has taken over the source, so this one sends nothing; stop it, or confirm that it takes the source back",
+			"code",
+			hold.Code,
+			"source",
+			c.cfg.Name,
+		)
 	case hold.Replaces:
 		c.cfg.Log.Warn(
 			"the authority already has a source of this name; give this one another with --source, or confirm that it is a replacement",

@@ -125,6 +125,10 @@ func (c *Connector) storePage(page *api.OwnBatches) error {
 			if !entries[j].Void {
 				number = max(number, entries[j].Number)
 			}
+
+			if mayRestore(&entries[j]) { // the table may imply fewer rows now
+				c.compared = nil
+			}
 		}
 	}
 
@@ -232,6 +236,7 @@ func (a *authority) checkInterval() error {
 func (c *Connector) heartbeat(ctx context.Context, asOf time.Time) error {
 	s := c.compared.authority.Heartbeat(c.cfg.Name, asOf) // its generation was read before the comparison
 	s.Batch = c.store.Number
+	s.Instance = c.store.Instance
 	profile, err := c.pushHeartbeat(ctx, s)
 	if err != nil {
 		return err
@@ -248,7 +253,8 @@ func (c *Connector) heartbeat(ctx context.Context, asOf time.Time) error {
 	return c.rememberSources(s.Generation, &profile)
 }
 
-// pushHeartbeat returns errLogChanged if the log may have lost changes.
+// pushHeartbeat returns errLogChanged if the log may have lost changes, or another connector has
+// taken over the source.
 func (c *Connector) pushHeartbeat(ctx context.Context, s api.IssuerHeartbeat) (api.AuthorityProfile, error) {
 	profile, err := ask(ctx, c, func() (api.AuthorityProfile, error) { return c.cfg.PushHeartbeat(ctx, s) })
 	if hasCode(err, "conflict") {

@@ -50,6 +50,12 @@ func (c *Connector) read(ctx context.Context, a *authority, since time.Time, tab
 
 		foundTypes: out.types,
 	}
+
+	log := c.store.view()
+	if log.hasEvents() {
+		p.log = log
+	}
+
 	shown := p.now
 	onlyPrinted := true
 	files := prefetcher{
@@ -82,7 +88,8 @@ func (c *Connector) read(ctx context.Context, a *authority, since time.Time, tab
 	}
 
 	out.Result, err = c.cfg.Source.Read(ctx, since, files.add)
-	if err = files.drain(0, err); err != nil {
+	err = files.drain(0, err)
+	if err := errors.Join(err, log.close()); err != nil {
 		out.rows.close()
 		return nil, err
 	}

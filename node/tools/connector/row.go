@@ -98,6 +98,7 @@ type parser struct {
 	zone  *time.Location
 	now   time.Time
 	store *store          // for its notes about files
+	log   *view           // for isRestored; nil if the log has no events
 	codes map[string]bool // caches registry.GrantsCodes
 
 	// the granted types among the identifiers; "" stands for all others, which bounds the size

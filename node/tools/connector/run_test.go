@@ -17,12 +17,14 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/node/tools/connector"
 	"github.com/hutong-project/hutong/node/tools/connector/source"
 	"github.com/hutong-project/hutong/node/tools/doctor"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 func TestRuns(t *testing.T) {
@@ -31,6 +33,8 @@ func TestRuns(t *testing.T) {
 		"no interval":                         noInterval,
 		"after a hold":                        afterHold,
 		"licences in two sources":             twoSources,
+		"a copied state directory":            copiedState,
+		"a mistaken version":                  mistakenVersion,
 		"dry run":                             dryRun,
 		"a later comparison fails":            laterFailure,
 		"first changes with an unmapped word": unmappedChanges,
@@ -285,4 +289,43 @@ func twoSources(o *office) {
 	o.want("other other suspended")
 	o.asSource("new", newDir, 1, valid(1), valid(2))
 	o.want("other other valid")
+}
+
+// copiedState starts a connector on a copy of the state directory while the original one runs.
+func copiedState(o *office) {
+	o.export(o.rows()...)
+	o.once(0, false)
+	copied := o.TempDir()
+	must(0, os.CopyFS(copied, os.DirFS(o.cfg.Dir)))
+	original := o.follow(nil)
+	defer original.Close()
+
+	must(original.Pass(o.Context()))
+	o.cfg.Dir = copied
+	o.once(0, false)
+
+	o.export(o.rows("吊销")...)
+	if out := must(original.Pass(o.Context())); out.Sent != 0 || out.Hold == nil || !out.Hold.TakenOver {
+		o.Errorf("Pass() of the original = %+v, want it taken over and nothing sent", out)
+	}
+}
+
+// mistakenVersion has an officer put version 1 back in force while the connector runs.
+func mistakenVersion(o *office) {
+	mistake := o.version(0, 2) + ",rescinded"
+	o.export("identifier,status", o.id(0)+",valid", mistake)
+	c := o.follow(nil)
+	defer c.Close()
+
+	must(c.Pass(o.Context()))
+	o.want("superseded")
+	wrong := o.folded(statuslog.KindCredential, o.subject(o.id(0))).Entry.Ref
+	correction := api.Event{Identifier: o.id(0), Status: "valid", Corrects: new(api.Position(wrong))}
+	must(o.node.PushEvents(o.Context(), o.Token, api.Events{Authority: o.Code, Events: []api.Event{correction}}))
+
+	for _, status := range []string{"valid", "suspended"} {
+		o.export("identifier,status", o.id(0)+","+status, mistake)
+		must(c.Pass(o.Context()))
+		o.want(status)
+	}
 }

@@ -3,8 +3,11 @@ package connector
 import (
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -20,6 +23,21 @@ type sourceProgress struct {
 	TypesChecked bool     // the table had every granted type, or a person has confirmed that it need not
 	AllSources   []string // the authority's, as the cluster last named them
 	Generation   uint64   // of the heartbeats at that time
+
+	Instance uint64 // of its heartbeats; see statuslog.Heartbeat
+	Highest  uint64 // instance that the cluster has shown for the source; a restored cluster may forget it
+	Location string // of the directory when it chose Instance
+}
+
+// locate returns the host and the path of a state directory, which tell it from a copy.
+func locate(dir string) (string, error) {
+	host, err := os.Hostname()
+	if err != nil {
+		return "", err
+	}
+
+	path, err := filepath.Abs(dir)
+	return host + ":" + path, err
 }
 
 // checkSource takes the source's name, and makes it known to the cluster. It returns what a person
@@ -30,19 +48,32 @@ func (c *Connector) checkSource(ctx context.Context) (*Hold, error) {
 		return nil, nil
 	}
 
-	hold := &Hold{Rows: c.compared.count}
-	if s.Source == "" {
-		profile, err := c.profile(ctx) // another connector may have started during the comparison
-		if err != nil {
+	// Another connector may have started since the profile was read, so ask before anything is sent.
+	profile := c.authority.AuthorityProfile
+	fresh := c.unsettled || s.Source == ""
+	if fresh {
+		var err error
+		if profile, err = c.profile(ctx); err != nil {
 			return nil, err
 		}
-
-		hold.Replaces = profile.HasSource(c.cfg.Name)
 	}
 
+	if shown := profile.Instance(c.cfg.Name); shown > s.Highest {
+		s.Highest = shown
+		if err := s.change().commit(true); err != nil {
+			return nil, err
+		}
+	}
+
+	hold := &Hold{Rows: c.compared.count, TakenOver: s.Source != "" && s.Highest > s.Instance}
+	hold.Replaces = hold.TakenOver || (s.Source == "" && profile.HasSource(c.cfg.Name))
 	absent := c.absentTypes()
 	hold.LacksTypes = len(absent) > 0
 	hold.Code = c.code(fmt.Sprintln("source", c.cfg.Name, hold.Replaces, absent))
+	if hold.TakenOver { // an earlier confirmation must not take the source back
+		hold.Code = c.code(fmt.Sprintln(hold.Code, s.Instance))
+	}
+
 	code, err := c.confirmed()
 	switch {
 	case err != nil:
@@ -56,15 +87,45 @@ func (c *Connector) checkSource(ctx context.Context) (*Hold, error) {
 		hold = nil
 	}
 
-	if s.Source == "" {
-		// Stored first, or after a crash the directory would take its own announcement for another's.
-		s.Source = c.cfg.Name
-		if err := s.change().commit(true); err != nil {
+	if err := c.takeSource(); err != nil {
+		return nil, err
+	}
+
+	// Other connectors must not vouch for this table while it is loaded or held.
+	if fresh && !c.cfg.DryRun && profile.Instance(c.cfg.Name) < s.Instance {
+		if profile, err = c.announce(ctx, c.cfg.Name, s.Instance); err != nil {
 			return nil, err
 		}
 	}
 
-	return hold, c.announceSources(ctx)
+	return hold, c.announceSources(ctx, profile)
+}
+
+// takeSource chooses a new instance if the directory is new, takes its source back, or is in another
+// location. It may then be a copy whose original is still in use.
+func (c *Connector) takeSource() error {
+	s := c.store
+	if s.Location == c.location && s.Instance >= s.Highest {
+		return nil
+	}
+
+	s.Source = c.cfg.Name
+	s.Location = c.location
+
+	// The time is also above the instances that a restored cluster has forgotten.
+	s.Instance = max(uint64(time.Now().UnixMicro()), s.Highest+1, s.Instance+1)
+
+	// Stored first, or after a crash the directory would take its own announcement for another's.
+	return s.change().commit(true)
+}
+
+// announce makes a source known to the cluster, and returns the profile after that. The instance 0
+// takes the source from nobody.
+func (c *Connector) announce(ctx context.Context, name string, instance uint64) (api.AuthorityProfile, error) {
+	announcement := c.authority.Heartbeat(name, c.compared.AsOf)
+	announcement.Action = statuslog.AnnounceSource
+	announcement.Instance = instance
+	return c.pushHeartbeat(ctx, announcement)
 }
 
 // absentTypes returns the codes of the authority's credential types that the table has no row of,
@@ -87,24 +148,19 @@ func (c *Connector) absentTypes() (absent []string) {
 }
 
 // announceSources tells the cluster, once in each generation, of the sources that it does not know.
-// Before a first load that is this one, so that the others do not vouch for it while it is loaded or
-// held. After a restore they are all that are newer than the backup, since their connectors may be down.
-func (c *Connector) announceSources(ctx context.Context) error {
+// After a restore they are all that are newer than the backup, and their connectors may be down.
+func (c *Connector) announceSources(ctx context.Context, profile api.AuthorityProfile) error {
 	if c.cfg.DryRun || c.store.Generation == c.authority.Generation {
 		return nil
 	}
 
-	profile := c.authority.AuthorityProfile
 	for _, name := range append([]string{c.cfg.Name}, c.store.AllSources...) {
 		if profile.HasSource(name) {
 			continue
 		}
 
-		announcement := c.authority.Heartbeat(name, c.compared.AsOf)
-		announcement.Action = statuslog.AnnounceSource
-
 		var err error
-		if profile, err = c.pushHeartbeat(ctx, announcement); err != nil {
+		if profile, err = c.announce(ctx, name, 0); err != nil {
 			return err
 		}
 	}

@@ -42,6 +42,30 @@ func (v *view) waitsForPerson(r *row) bool {
 	return false
 }
 
+// mayRestore reports whether e is a person's correction that may put a licence back in force.
+func mayRestore(e *statuslog.Entry) bool {
+	corrects := e.Kind == statuslog.KindCredential && e.Corrects != nil && !e.Void
+	return corrects && !e.Status.Final() && !fromConnector(e) && !fromOtherSource(e)
+}
+
+// isRestored reports whether a person has undone the replacement of lower by higher: higher has a
+// final status, and after that the event that superseded lower was corrected. The row of higher
+// then says nothing about lower, which follows its own row again.
+func (v *view) isRestored(lower, higher *row) bool {
+	entries := v.historyOf(statuslog.KindCredential, lower.allSubjects()...).entries
+	for _, e := range slices.Backward(entries) {
+		isReversed := func(earlier statuslog.Entry) bool {
+			return earlier.Ref == *e.Corrects && earlier.Status == statuslog.StatusSuperseded
+		}
+		if mayRestore(&e) && slices.ContainsFunc(entries, isReversed) {
+			ended := new(v.historyOf(statuslog.KindCredential, higher.allSubjects()...)).state()
+			return ended.Final && ended.Entry.Ref.Position <= e.Ref.Position
+		}
+	}
+
+	return false
+}
+
 // firstEvent returns the event that a licence without events needs, or nil. A valid version above 1
 // needs one so that a lower version casts no doubt on it, and a licence with a file needs its pin.
 func firstEvent(r *row, h history, now trust.Time) *statuslog.Event {

@@ -26,6 +26,8 @@ type showOutput struct {
 	Name      string                `json:"name,omitzero"`
 	Keys      *keyDirState          `json:"keyDirectory,omitzero"`
 	Node      *api.AuthorityProfile `json:"node,omitzero"` // absent if no node is known
+
+	Waiting int `json:"waiting,omitzero"` // open proposals; counted only while the authority is overdue
 }
 
 type keyDirState struct {
@@ -107,6 +109,19 @@ func (s *sender) show(c *cobra.Command) error {
 		out.Node = &s.listed
 	}
 
+	if s.listed.Overdue && s.listed.SecondOfficer {
+		proposals, err := s.node.Proposals(c.Context(), s.token)
+		if err != nil { // the list needs a leader, and the rest is of use without one
+			s.notices.Printf("WARNING: %s\n", err)
+		}
+
+		for _, p := range proposals {
+			if p.Stage == "pending" || p.Stage == "approved" {
+				out.Waiting++
+			}
+		}
+	}
+
 	return cli.Emit(c, out, out.print)
 }
 
@@ -132,6 +147,13 @@ func (out showOutput) print(w i18n.Printer) {
 
 	if out.Node != nil {
 		printSources(w, out.Node)
+	}
+
+	if out.Waiting > 0 {
+		w.Printf(
+			"Proposals that wait for a second officer: %d. Those of a connector hold back its heartbeats until they are approved in the console.\n",
+			out.Waiting,
+		)
 	}
 }
 

@@ -194,6 +194,18 @@ func (f *syncFlags) print(w i18n.Printer, out *connector.Outcome, report string)
 
 	switch h := out.Hold; {
 	case h == nil:
+	case h.TakenOver:
+		w.Printf(
+			"Another connector has taken over the source %s, so this one sends nothing. Stop running it.\n",
+			f.Name,
+		)
+		if !f.DryRun {
+			w.Printf(
+				"To take the source back, stop the other connector, run `hutong issuer confirm --state %s %s`, and then this command again.\n",
+				f.Dir,
+				h.Code,
+			)
+		}
 	case h.Replaces:
 		w.Printf(
 			"The authority already has a source named %s. If this is a further table, give it another name with --source.\n",
