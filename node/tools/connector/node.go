@@ -15,9 +15,9 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/server/route"
-	"github.com/hutong-project/hutong/node/tools/connector/signedranges"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/signedranges"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
