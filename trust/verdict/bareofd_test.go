@@ -44,6 +44,12 @@ func TestOFDWithoutAnIdentifier(t *testing.T) {
 		})
 	}
 
+	typed := func(metadata ...string) func(ofdtest.Files) ofdtest.Files {
+		return func(f ofdtest.Files) ofdtest.Files {
+			return f.With("OFD.xml", ofdtest.Document(metadata...).Data("OFD.xml"))
+		}
+	}
+
 	for name, row := range map[string]struct {
 		files  ofdtest.Files
 		status statuslog.Status
@@ -124,6 +130,34 @@ func TestOFDWithoutAnIdentifier(t *testing.T) {
 			nil,
 			verdict.Indeterminate,
 			codes{verdict.ContentNotCovered},
+		},
+		"revoked, with an identifier typed in": {
+			ofdtest.Document().Sign(t, withoutEntry),
+			revoked,
+			typed("ZZBS", "1"),
+			verdict.Invalid,
+			codes{verdict.CredentialRevoked, verdict.ContentNotCovered},
+		},
+		"revoked, with an authority typed in": {
+			ofdtest.Document().Sign(t, withoutEntry),
+			revoked,
+			typed("ZZBFJGDM", library),
+			verdict.Invalid,
+			codes{verdict.CredentialRevoked, verdict.ContentNotCovered},
+		},
+		"affirmed, with an identifier typed in": {
+			ofdtest.Document().Sign(t, withoutEntry),
+			affirmed,
+			typed("ZZBS", "1"),
+			verdict.Indeterminate,
+			codes{verdict.ContentNotCovered},
+		},
+		"an identifier typed in before signed metadata": {
+			ofdtest.Document().With("CustomDatas.xml", ended).Sign(t, withoutEntry),
+			affirmed,
+			typed("ZZBS", "1"),
+			verdict.Invalid,
+			codes{verdict.Expired, verdict.ContentNotCovered},
 		},
 		"unsigned data beside a signed end": {
 			ofdtest.Document("producer", "x").With("CustomDatas.xml", ended).Sign(t, withoutEntry),

@@ -285,7 +285,7 @@ var sealRows = []row{
 		w.sealed(func(x *sealing) {
 			x.signing.Cover = func(n string) bool { return n != "OFD.xml" && n != "Doc_0/Signs/Signatures.xml" }
 		})
-	}, verdict.Indeterminate, codes{verdict.ContentNotCovered, verdict.StatusNotPublished}},
+	}, verdict.Indeterminate, codes{verdict.ContentNotCovered}},
 	{"check method SHA-1", func(w *world) { w.sealed(func(x *sealing) { x.signing.CheckMethod = "SHA1" }) },
 		verdict.Indeterminate, codes{verdict.ContentNotCovered, verdict.ContentUndecided, verdict.StatusNotPublished}},
 	{

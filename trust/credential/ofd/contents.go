@@ -36,7 +36,7 @@ func (p *Package) readAll() (*contents, error) {
 	}
 
 	r := &contents{
-		metadata:      p.readMetadata(items),
+		metadata:      p.readMetadata(items, func(string) bool { return true }),
 		unsupported:   p.unsupported(),
 		lists:         make(map[string]bool),
 		roots:         make(map[string]bool),

@@ -15,9 +15,9 @@ const Format = "OFD"
 // licence's metadata, or else the first with a certificate. See credential.Credential.Extend for
 // the later ones.
 //
-// The claims come from the metadata. The issue time is the signing time that the signer claims; the
-// verdict checks any time stamp. The credential has no status handle, so its status is looked up by
-// its identifier. Without one, it is a bare file.
+// The claims come from the signed metadata. The issue time is the signing time that the signer
+// claims; the verdict checks any time stamp. The credential has no status handle, so its status is
+// looked up by its identifier. Without one, it is a bare file.
 //
 // All work on the file, including CheckSeals, is charged to b. The error is a budget error,
 // credential.ErrUnsigned or a trust.Refusal. Read rejects malformed packages, files without a
@@ -37,12 +37,13 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 		return nil, credential.ErrUnsigned
 	}
 
-	first := r.issuer()
+	m := r.signedMetadata(p)
+	first := r.issuer(m)
 	if first < 0 {
 		return nil, r.signatures[0].refusal()
 	}
 
-	x := sealed{p: p, holder: r.metadata.holder()}
+	x := sealed{p: p, holder: m.holder()}
 	c := &credential.Credential{Format: Format, Digest: r.digest(p)}
 	for i, s := range r.signatures {
 		switch {
@@ -59,7 +60,6 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 		c.Defects = append(c.Defects, credential.Defect{Code: "ofd", Detail: d})
 	}
 
-	m := r.metadata
 	if m != nil && (m.ofLicence() || m.Contradicts() || r.signatures[first].xml.references.covered[m.File]) {
 		if err := m.Describe(c); err != nil {
 			return nil, err
@@ -104,21 +104,44 @@ func (m *Metadata) Describe(c *credential.Credential) error {
 	return nil
 }
 
+// signedMetadata returns the metadata from which the claims come, or nil.
+//
+// Many signatures omit the entry file, so anybody can type an identifier or an authority into it.
+// Those would lead away from the file's revocation, so they are passed over. They still keep the
+// file from being valid, because a viewer shows them; see coversClaims.
+func (r *contents) signedMetadata(p *Package) *Metadata {
+	first := r.issuer(r.metadata)
+	if first < 0 || !r.metadata.ofLicence() {
+		return r.metadata
+	}
+
+	// What a signature with an unaccepted check method covers is not known. Its file never passes.
+	if s := r.signatures[first]; !s.hashed() || s.refersTo(r.metadata.File) {
+		return r.metadata
+	}
+
+	return p.readMetadata(nil, func(file string) bool {
+		return slices.ContainsFunc(r.signatures, func(s *verification) bool { return s.refersTo(file) })
+	})
+}
+
+// refersTo reports whether the signature is usable and references a file, intact or not.
+func (j *verification) refersTo(file string) bool {
+	return j.Unusable() == nil && (j.xml.references.covered[file] || j.xml.references.altered[file])
+}
+
 // issuer returns the index of the issuer's signature as described at Read, or −1. A reference
 // counts even if its digest differs. Otherwise a later signer whose tool changes the entry file
 // would become the issuer.
-func (r *contents) issuer() int {
-	usable := func(s *verification) bool { return s.Unusable() == nil }
-	if r.metadata.ofLicence() {
-		first := slices.IndexFunc(r.signatures, func(s *verification) bool {
-			return usable(s) && (s.xml.references.covered[r.metadata.File] || s.xml.references.altered[r.metadata.File])
-		})
+func (r *contents) issuer(m *Metadata) int {
+	if m.ofLicence() {
+		first := slices.IndexFunc(r.signatures, func(s *verification) bool { return s.refersTo(m.File) })
 		if first >= 0 {
 			return first
 		}
 	}
 
-	return slices.IndexFunc(r.signatures, usable)
+	return slices.IndexFunc(r.signatures, func(s *verification) bool { return s.Unusable() == nil })
 }
 
 // signedAgain reports whether the given signature covers everything while an earlier one does not.

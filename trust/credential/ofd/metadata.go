@@ -53,13 +53,13 @@ func appendItem(items *[]Item, e *element) error {
 var sideFile = regexp.MustCompile(`(?i)^cus[tl]omdatas?\.xml$`)
 
 // readMetadata returns the metadata from the entry file if that describes a licence, or else from a
-// separate file if there is one. It returns nil if there is none.
-func (p *Package) readMetadata(items []Item) *Metadata {
+// separate file that is eligible. It returns nil if there is none.
+func (p *Package) readMetadata(items []Item, eligible func(file string) bool) *Metadata {
 	m := &Metadata{File: entryFile, Items: items}
 	inEntry := m.ofLicence()
 	for i := 0; i < len(p.entries) && !inEntry; i++ {
 		e := p.entries[i]
-		if !sideFile.MatchString(path.Base(e.path)) {
+		if !sideFile.MatchString(path.Base(e.path)) || !eligible(e.path) {
 			continue
 		}
 
