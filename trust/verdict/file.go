@@ -10,14 +10,30 @@ import (
 
 // judgeEnd requires the issuer's signature to reach the last byte of a PDF, whoever the issuer is.
 // What the later bytes do is not examined: a harmless update and a replaced page look alike.
-func (v *Verdict) judgeEnd(f *credential.File) {
+func (v *Verdict) judgeEnd(c *credential.Credential) {
+	f := c.File
 	if v.Credential == nil || f.Sealed == f.Size {
 		return
 	}
 
+	// While the issuer is unknown, the last signature may be under its second key. The change then
+	// follows from the missing enrolment, and is reported after it.
+	step := StepStructure
+	unlisted := slices.IndexFunc(v.Reasons, func(r Reason) bool { return r.Finding == IssuerNotEnrolled })
+	if unlisted >= 0 && endsWithSignature(c) {
+		step = v.Reasons[unlisted].Step
+	}
+
 	v.Credential.SealedBytes = uint64(f.Sealed)
-	v.report(ChangedAfterSealing, fmt.Sprintf("the sealed version is the first %d of %d bytes", f.Sealed, f.Size))
+	detail := fmt.Sprintf("the sealed version is the first %d of %d bytes", f.Sealed, f.Size)
+	v.reportIn(step, ChangedAfterSealing, detail)
 	v.conclude()
+}
+
+// endsWithSignature reports whether anybody's signature reaches the last byte of a PDF.
+func endsWithSignature(c *credential.Credential) bool {
+	last := c.Extend(func(*credential.Credential) bool { return true })
+	return !last.File.Partial
 }
 
 // typeGranted reports whether a may issue the credential's type. A bare file need not claim a type,

@@ -38,7 +38,7 @@ type judgement struct {
 func Judge(v *registry.View, s registry.StatusReader, c *credential.Credential, in Input) *Verdict {
 	c, found := judgeSignatures(v, s, c, in)
 	if c != nil && c.File != nil {
-		found.judgeEnd(c.File)
+		found.judgeEnd(c)
 	}
 
 	if c != nil && c.IsBareFile() {

@@ -266,6 +266,15 @@ func TestUnlistedFileNamesItsLastSigner(t *testing.T) {
 		t.Errorf("claimed = %+v, want both signers", v.Claimed)
 	}
 
+	if got := findingsOf(v); got[0] != verdict.IssuerNotEnrolled || !v.Has(verdict.ChangedAfterSealing) {
+		t.Errorf("signed with two keys: %v, want the missing enrolment before the change", got)
+	}
+
+	v = w.present(append(pdftest.Seal(t, once, by).Data, "%later\n"...))
+	if got := findingsOf(v); got[0] != verdict.ChangedAfterSealing {
+		t.Errorf("changed after both signatures: %v, want the change first", got)
+	}
+
 	v = w.present(pdftest.Seal(t, once, byAnybody()).Data)
 	if v.Claimed.LastSigner != "" || v.Has(verdict.ChangedAfterSealing) {
 		t.Errorf("signed twice with one key: %v, claimed %+v, want one signer of the whole file",

@@ -236,9 +236,9 @@ func TestConformanceDiscover(t *testing.T) {
 func TestDiscoverFindsEachKeyOfAFile(t *testing.T) {
 	w := newWorld(t)
 	first := w.Issue(pkitest.Profile{Name: "示例大学", Code: w.Authorities[0].Code})
-	second := w.Issue(pkitest.Profile{Name: "示例大学"})
+	second := w.Issue(pkitest.Profile{Name: "Example University_2"})
 	file := pdftest.Document()
-	for _, by := range []ofdtest.Holder{first.Holder, second.Holder, ofdtest.Root(t, "张三")} {
+	for _, by := range []ofdtest.Holder{first.Holder, second.Holder} {
 		file = pdftest.Seal(t, file, pdftest.Signing{Value: ofdtest.Value{Signer: by, Time: now()}})
 	}
 
@@ -250,8 +250,8 @@ func TestDiscoverFindsEachKeyOfAFile(t *testing.T) {
 		t.Errorf("rows = %+v and %+v, want two signers of files", a, b)
 	}
 
-	if slices.ContainsFunc(rows, func(r *enrol.Row) bool { return r.Certificate.CommonName() == "张三" }) {
-		t.Error("the holder has a row")
+	if b.Consent || !strings.Contains(remarks(b), "second key") || strings.Contains(remarks(a), "second key") {
+		t.Errorf("rows = %+v and %+v, want only the second marked as a further signer, without consent", a, b)
 	}
 }
 

@@ -131,7 +131,11 @@ func (x *proposal) sighted(key sightingKey, seen *sighting) *Row {
 		x.ca(path[n]).Samples += r.Samples
 	}
 
-	if key.role == list.RoleIssuer && r.OnlyBareFiles() && !r.Listed {
+	if key.role == list.RoleIssuer && !seen.signedFirst && !r.Listed {
+		r.remark(
+			"it only signed beside another signer, and may be a holder; if it is an authority's second key, give it that authority's name and code",
+		)
+	} else if key.role == list.RoleIssuer && r.OnlyBareFiles() && !r.Listed {
 		r.remark("companies and persons sign files too; check that this signer is an issuing authority")
 	}
 

@@ -4,8 +4,9 @@
 //
 // A sample proves only that some key signed it. The package therefore fills in the column "consent"
 // only where a CA has certified the signer as a state organ, and it adds nothing to a trust list
-// itself: package province checks every row again. The spreadsheet has no data about holders and no
-// file names, since those often are a person's name.
+// itself: package province checks every row again. The spreadsheet has no field of a holder and no
+// file names, since those often are a person's name. It does have the certificate of a holder who
+// has signed a sample.
 package enrol
 
 import (

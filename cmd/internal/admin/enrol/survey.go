@@ -53,6 +53,7 @@ type sightingKey struct {
 type sighting struct {
 	certificate    *certs.Certificate
 	claimed        bool // the samples name the authority
+	signedFirst    bool // it is the issuer of a sample, and not only a further signer
 	samples        int
 	first, last    trust.Time
 	types, formats map[string]bool
@@ -232,32 +233,26 @@ func (s *Survey) add(x *sample) {
 	}
 
 	issuerKey, issuer := s.sight(x, x.chain[0], list.RoleIssuer, claimed)
+	issuer.signedFirst = true
 	if national.ValidType(x.Type) && len(issuer.types) < list.MaxCredentialTypes {
 		issuer.types[x.Type] = true
 	}
 
 	for _, p := range x.parties {
-		switch {
-		case p.Part == credential.MadeSeal:
+		switch p.Part {
+		case credential.MadeSeal:
 			_, maker := s.sight(x, p.Certificate, list.RoleSealMaker, "")
 			maker.late = maker.late || p.Late
 			if p.Covered {
 				maker.vouchers[issuerKey] = true
 			}
-		case p.Part == credential.StampedTime:
+		case credential.StampedTime:
 			s.sight(x, p.Certificate, list.RoleTimeStamp, "")
-		case review.OwnerOf(p.Certificate).Certified || sameOwner(p.Certificate, x.chain[0]):
-			// any other further signer may be the holder
+		case credential.SignedToo:
+			// Names do not tell an authority's second key from a holder's, so a person decides.
 			s.sight(x, p.Certificate, list.RoleIssuer, "")
 		}
 	}
-}
-
-// sameOwner reports whether two certificates have one name or one authority code. An authority's
-// second certificate is often from a CA that certifies no code.
-func sameOwner(a, b *certs.Certificate) bool {
-	code := review.OwnerOf(a).Code
-	return (a.CommonName() != "" && a.CommonName() == b.CommonName()) || (code != "" && code == review.OwnerOf(b).Code)
 }
 
 // sight counts x for the row of c in a role. If claimed is no credit code, the authority is the one
