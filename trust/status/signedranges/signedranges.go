@@ -19,6 +19,7 @@ import (
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -33,9 +34,13 @@ type File struct {
 	Whole bool
 }
 
-// Errors that Read returns for a readable file.
+// Errors that Read and ReadIssued return for a readable file.
 var (
-	ErrAltered    = errors.New("the file's signature does not verify, so it is not the file that was issued")
+	ErrAltered = errors.New("the file's signature does not verify, so it is not the file that was issued")
+	ErrChanged = errors.New(
+		"the file was changed after sealing, or signed last with a key that is not listed for this authority; affirm the file as it was issued, or have that key listed",
+	)
+	ErrNamesOther = errors.New("the file names another authority as its issuer; only the issuer may state its status")
 	ErrIdentified = errors.New(
 		"the file states an identifier, so it has the status of that licence; `hutong issuer reinstate --identifier` states that it is in force",
 	)
@@ -51,14 +56,15 @@ const maxWork = 16 * verdict.MaxWork
 
 // A Reader reads the files of one authority. It is immutable.
 type Reader struct {
-	keys map[trust.KeyID]bool
-	cas  map[string][]*certs.Certificate // by the subjects that they speak for
+	authority string
+	keys      map[trust.KeyID]bool
+	cas       map[string][]*certs.Certificate // by the subjects that they speak for
 }
 
 // NewReader returns the Reader of an authority, given all anchors of its province. Withdrawn
 // anchors count, because their files exist.
 func NewReader(anchors []list.Anchor, authority string) *Reader {
-	r := &Reader{keys: map[trust.KeyID]bool{}, cas: map[string][]*certs.Certificate{}}
+	r := &Reader{authority: authority, keys: map[trust.KeyID]bool{}, cas: map[string][]*certs.Certificate{}}
 	for i := range anchors {
 		a := &anchors[i]
 		if a.Authority != authority || !a.HasRole(list.RoleIssuer) {
@@ -77,21 +83,95 @@ func NewReader(anchors []list.Anchor, authority string) *Reader {
 }
 
 // Read returns a File with at least one range, or an error.
-func (r *Reader) Read(data string) (f File, _ error) {
-	work := budget.New(maxWork, nil)
-	first, err := formats.Read(data, work)
-	if err == nil && first.File != nil {
-		err = first.File.Flaw
-	}
-
+func (r *Reader) Read(data string) (File, error) {
+	first, work, err := parse(data)
 	switch {
 	case err != nil:
-		return f, fmt.Errorf("reading the file: %w", err)
+		return File{}, err
 	case first.Identifier != "":
-		return f, ErrIdentified
+		return File{}, ErrIdentified
 	case !first.IsBareFile():
-		return f, credential.ErrUnsigned
-	case !r.lists(first, work):
+		return File{}, credential.ErrUnsigned
+	}
+
+	return r.ranges(first, work)
+}
+
+// ReadIssued parses a credential that the authority wants to affirm. It refuses a sealed file that
+// is another authority's, or is not as it was sealed. It does not check a code.
+//
+// The File is whole for a bare file, and zero for any other credential.
+func (r *Reader) ReadIssued(data string) (*credential.Credential, File, error) {
+	c, work, err := parse(data)
+	if err != nil || c.Sealed == nil {
+		return c, File{}, err
+	}
+
+	// A platform seals for many authorities with one key.
+	if _, err := identifier.ParseUSCC(c.Authority); err == nil && c.Authority != r.authority {
+		return nil, File{}, ErrNamesOther
+	}
+
+	if !c.IsBareFile() {
+		if !r.lists(c, work) {
+			return nil, File{}, ErrOthers
+		}
+
+		return c, File{}, CheckIntact(c)
+	}
+
+	f, err := r.ranges(c, work)
+	if err == nil && !f.Whole {
+		err = ErrChanged
+	}
+
+	return c, f, err
+}
+
+// CheckIntact returns ErrAltered or ErrUnchecked unless the first signer of a sealed file has
+// signed the claims that the file has now. It returns nil for a code.
+func CheckIntact(c *credential.Credential) error {
+	if c.Sealed == nil {
+		return nil
+	}
+
+	_, intact := c.Sealed.Parties(nil)
+	c.Extend(func(next *credential.Credential) bool {
+		if !intact && next.Signer.KeyID() == c.Signer.KeyID() {
+			_, intact = next.Sealed.Parties(nil)
+		}
+
+		return false
+	})
+
+	switch {
+	case intact:
+		return nil
+	case c.Unchecked:
+		return ErrUnchecked
+	}
+
+	return ErrAltered
+}
+
+// parse returns a credential without a flaw, and what is left of its budget.
+func parse(data string) (*credential.Credential, *budget.Budget, error) {
+	work := budget.New(maxWork, nil)
+	c, err := formats.Read(data, work)
+	if err == nil && c.File != nil {
+		err = c.File.Flaw
+	}
+
+	if err != nil {
+		return nil, nil, fmt.Errorf("reading the file: %w", err)
+	}
+
+	return c, work, nil
+}
+
+// ranges returns what the authority has signed of a bare file.
+func (r *Reader) ranges(first *credential.Credential, work *budget.Budget) (f File, _ error) {
+	if !r.lists(first, work) {
 		return f, ErrOthers
 	}
 

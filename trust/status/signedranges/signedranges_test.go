@@ -93,3 +93,27 @@ func TestRead(t *testing.T) {
 		}
 	}
 }
+
+func TestReadIssuedChecksAFileWithAnIdentifier(t *testing.T) {
+	own := ofdtest.Root(t, "own")
+	anchor := list.Anchor{Authority: "own", Roles: []list.Role{list.RoleIssuer}, Certificate: own.Certificate.Raw}
+	r := signedranges.NewReader([]list.Anchor{anchor}, "own")
+	sign := func(by ofdtest.Holder) ofdtest.Files {
+		signing := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: by}}
+		return ofdtest.Document("ZZBS", "1").Sign(t, signing)
+	}
+
+	renamed := ofdtest.Document("ZZBS", "2").Data("OFD.xml")
+	for name, c := range map[string]struct {
+		files ofdtest.Files
+		want  error
+	}{
+		"as issued":          {sign(own), nil},
+		"another identifier": {sign(own).With("OFD.xml", renamed), signedranges.ErrAltered},
+		"another signer":     {sign(ofdtest.Root(t, "other")), signedranges.ErrOthers},
+	} {
+		if _, _, err := r.ReadIssued(string(c.files.Zip(t))); !errors.Is(err, c.want) {
+			t.Errorf("%s: ReadIssued = %v, want %v", name, err, c.want)
+		}
+	}
+}

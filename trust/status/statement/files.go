@@ -1,0 +1,150 @@
+package statement
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A Range is what one authority has stated about one signed range of a sealed file. The functions
+// below take all ranges that the authority has signed, the earliest first.
+type Range struct {
+	Subject  trust.Subject
+	Own      statuslog.State // of its events of kind file
+	Affirmed *Terms          // nil if it was never affirmed
+}
+
+// Terms are what a file's affirmations say, whatever the time and the status of its licence.
+type Terms struct {
+	Since   trust.Time     `json:"since"`            // effective time
+	Expires trust.Time     `json:"expires,omitzero"` // absent if there is no end
+	Licence *trust.Subject `json:"licence,omitzero"` // that the file shows
+	InDoubt bool           `json:"inDoubt,omitzero"` // a void affirmation has other terms
+}
+
+// TermsOf folds one authority's affirmations of a range, in log order. It returns nil if none counts.
+func TermsOf(affirmations []statuslog.Entry) *Terms {
+	state := statuslog.Fold(affirmations, math.MaxInt64)
+	if state.Entry == nil {
+		return nil
+	}
+
+	return &Terms{Since: state.Since, Expires: state.Expires, Licence: state.Licence, InDoubt: state.Doubt() != nil}
+}
+
+func (r Range) licence() *trust.Subject {
+	if r.Affirmed == nil {
+		return nil
+	}
+
+	return r.Affirmed.Licence
+}
+
+// An Affirmation is what a person says in affirming a file. What it leaves out stays as it was
+// affirmed before, also for an earlier revision, so that affirming again lifts nothing.
+type Affirmation struct {
+	Effective trust.Time  // zero: now
+	Expires   *trust.Time // a zero time: no end
+	Name      string      // the identifier of the licence that the file shows
+}
+
+// Statement returns a about the last of ranges. It refuses, as trust.Contradiction, a file with a
+// status against any range.
+func (a Affirmation) Statement(ranges []Range, now trust.Time) (Statement, error) {
+	s := Statement{Name: a.Name}
+	for _, r := range ranges {
+		if adverse(r.Own.Status) {
+			return Statement{}, trust.Refuse(
+				trust.Contradiction,
+				"the file or an earlier revision of it is %s since %s; only a reinstatement lifts that",
+				r.Own.Status, r.Own.Since,
+			)
+		}
+
+		s.Subject = r.Subject
+		if r.Affirmed != nil {
+			s.Linked = cmp.Or(r.Affirmed.Licence, s.Linked)
+			s.Expires = r.Affirmed.Expires
+		}
+	}
+
+	s.Kind = statuslog.KindAffirmation
+	s.Status = statuslog.StatusValid
+	s.Effective = a.Effective
+	s.Licence = s.Linked
+	if a.Expires != nil {
+		s.Expires = *a.Expires
+	} else if !s.Expires.IsZero() {
+		// An event cannot end before it begins, and the earlier end may have passed.
+		s.Effective = cmp.Or(a.Effective, now)
+		s.Expires = max(s.Expires, s.Effective+1)
+	}
+
+	return s, nil
+}
+
+// Repeats reports whether the log says all this already, so that nothing need be sent. events is
+// the result of Expand for a.Statement.
+func (a Affirmation) Repeats(ranges []Range, events []statuslog.Event) bool {
+	before := ranges[len(ranges)-1].Affirmed
+	if before == nil || before.InDoubt || len(events) > 1 {
+		return false
+	}
+
+	licence := events[0].Licence
+	sameStart := a.Effective.IsZero() || a.Effective == before.Since
+	sameEnd := a.Expires == nil || *a.Expires == before.Expires
+	sameLicence := licence == nil || (before.Licence != nil && *licence == *before.Licence)
+	return sameStart && sameEnd && sameLicence
+}
+
+// AboutFile returns e, a change of a file's status, for each range that it would change. A
+// correction names the batch, and reaches each range's event in it.
+//
+// It refuses, as trust.Contradiction, a change that would have no effect.
+func AboutFile(ranges []Range, e statuslog.Event) (all []Statement, _ error) {
+	for _, r := range ranges {
+		own := Statement{Event: e, Own: r.Own, Linked: r.licence()}
+		own.Kind = statuslog.KindFile
+		own.Subject = r.Subject
+		own.Corrects = nil
+		switch {
+		case e.Status == statuslog.StatusValid && !adverse(r.Own.Status):
+			continue
+		case !adverse(r.Own.Status) || e.Status.Final():
+		case e.Corrects != nil && e.Corrects.Position == r.Own.Entry.Ref.Position:
+			own.Corrects = new(r.Own.Entry.Ref)
+		case r.Own.Final:
+			return nil, RefuseFinal(r.Own)
+		}
+
+		all = append(all, own)
+	}
+
+	switch {
+	case len(all) > 0:
+		return all, nil
+	case slices.ContainsFunc(ranges, func(r Range) bool { return r.licence() != nil }):
+		return nil, trust.Refuse(
+			trust.Contradiction,
+			"the file has no status of its own; lift that of its licence under the licence's identifier",
+		)
+	}
+
+	return nil, trust.Refuse(trust.Contradiction, "the file has no status to lift; an affirmation puts a file in force")
+}
+
+// RefuseFinal returns the refusal of a change that a final state would overrule.
+func RefuseFinal(final statuslog.State) error {
+	return trust.Refuse(
+		trust.Contradiction,
+		"the credential is %s since %s, which is final; nothing was sent. If that was a mistake: hutong issuer reinstate --corrects %d/%d",
+		final.Status,
+		final.Since,
+		final.Entry.Ref.Position,
+		final.Entry.Ref.Index,
+	)
+}
