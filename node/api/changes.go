@@ -81,7 +81,7 @@ type EventPreview struct {
 	Subject trust.Subject `json:"subject,omitzero"`
 	// in force afterwards; not the event's if another event prevails
 	Status statuslog.Status `json:"status,omitzero"`
-	// the authority has already stated this status with this effective time
+	// the authority has already stated this status with this effective time, or this issuance
 	Logged bool `json:"logged,omitzero"`
 	// it must be sent as a proposal, by its kind or by the number of events
 	Approval bool `json:"approval,omitzero"`

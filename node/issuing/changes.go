@@ -307,7 +307,7 @@ func (h *Handler) previewOne(log *route.OwnLog, in *api.Events) (out api.EventPr
 	out.Subject = e.Subject
 	out.Status = statuslog.Fold(append(slices.Clip(entries), next), max(now, e.Effective)).Status
 	out.Logged = slices.ContainsFunc(entries, func(l statuslog.Entry) bool {
-		return !l.Void && l.Status == e.Status && l.Effective == e.Effective
+		return !l.Void && l.Status == e.Status && (l.Effective == e.Effective || e.Kind == statuslog.KindIssuance)
 	})
 
 	out.Implied = len(ch.events) - 1

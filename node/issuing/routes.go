@@ -127,6 +127,18 @@ func (h *Handler) Routes() []route.Route {
 			Token:   "authority",
 			Out:     api.AuthorityProfile{},
 		},
+		{
+			Pattern: "POST /v1/authority/ranges",
+			Policy:  route.AuthorityOnly,
+			Audit:   route.AuditLookup,
+			Class:   route.StatusEndpoint,
+			Handle:  h.lookUpRanges,
+			ZH:      "批量查询本机关文件的状态",
+			EN:      "Look up the calling authority's statements about many files",
+			Token:   "authority",
+			In:      api.RangesRequest{},
+			Out:     []api.RangeStatus{},
+		},
 		{ // not AuditChange: a heartbeat changes no status, and two durable entries for each would bury all others
 			Pattern: "POST /v1/issuer-heartbeats",
 			Policy:  route.AuthorityOnly,

@@ -15,3 +15,12 @@ func (c *Client) Preview(ctx context.Context, token string, in api.Events) ([]ap
 		again: harmless,
 	})
 }
+
+// LookupRanges returns the calling authority's statements about each of the signed ranges, in order.
+func (c *Client) LookupRanges(ctx context.Context, token string, in api.RangesRequest) ([]api.RangeStatus, error) {
+	return call[[]api.RangeStatus](
+		ctx,
+		c,
+		request{path: "/v1/authority/ranges", token: token, json: in, again: harmless},
+	)
+}

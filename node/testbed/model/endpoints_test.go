@@ -132,6 +132,7 @@ var endpoints = []*endpoint{
 		ask:          askIdentity,
 	},
 	{name: "history", routes: []string{"POST /v1/credentials/history"}, serves: inConsole, ask: askHistory},
+	{name: "own files", routes: []string{"POST /v1/authority/ranges"}, serves: ownFile, ask: askRanges},
 	{name: "own batches", routes: []string{"GET /v1/authority/batches"}, serves: atHome, ask: askOwnBatches},
 	{name: "feed", routes: []string{"GET /v1/feed/{province}"}, at: everywhere, ask: askFeed},
 	{
@@ -150,6 +151,7 @@ var cheapEndpoints = endpoints[:3]
 
 func always(*member, *licence) bool        { return true }
 func coded(_ *member, l *licence) bool     { return l.hasCodes() }
+func ownFile(n *member, l *licence) bool   { return atHome(n, l) && l.truth.File }
 func stored(_ *member, l *licence) bool    { return l.identifier != "" }
 func atHome(n *member, l *licence) bool    { return n.home == l.home() }
 func inConsole(n *member, l *licence) bool { return atHome(n, l) && !l.truth.File }
@@ -578,6 +580,23 @@ func askStatus(v *visit) {
 	v.detail = v.detail + out.Standing
 	v.inDoubt = status == "in-doubt" && lowerVersion == 0
 	v.hearStatus(status, out.Standing == "fresh" && !slices.Contains(out.Overdue, l.authority().Code))
+}
+
+func askRanges(v *visit) {
+	var out []struct{ Statuses, Affirmations []struct{ Status string } }
+	body := map[string]any{"ranges": []any{v.licence.name(false)["file"]}}
+	v.NoIdentifier = true
+	if !v.send(request{token: v.licence.authority().Token, body: body}, &out).ok() {
+		return
+	}
+
+	status := ""
+	for _, s := range append(out[0].Statuses, out[0].Affirmations...) {
+		status = gravest(status, s.Status)
+	}
+
+	v.EventsOnly = true // the authority reads what it has reported itself
+	v.hearStatus(status, true)
 }
 
 func askHistory(v *visit) {

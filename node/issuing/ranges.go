@@ -1,0 +1,60 @@
+package issuing
+
+import (
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statement"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// lookUpRanges responds with the statuses of many files. With a request for each, an authority that
+// affirms its archive would wait for api.rate.
+func (h *Handler) lookUpRanges(c *route.Call) error {
+	var in api.RangesRequest
+	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &in); err != nil {
+		return err
+	}
+
+	if len(in.Ranges) == 0 || len(in.Ranges) > api.MaxRanges {
+		return trust.Refuse(trust.Malformed, "ranges: %d, want 1 to %d", len(in.Ranges), api.MaxRanges)
+	}
+
+	log, err := h.Source.OwnLogAt(c.R.Context(), route.Linearizable, 0, h.Now())
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+
+	out := make([]api.RangeStatus, len(in.Ranges))
+	for i, digest := range in.Ranges {
+		if out[i], err = h.rangeStatus(log, c.Principal.Authority, digest); err != nil {
+			return err
+		}
+
+		c.Audit.NoteSubjects(out[i].Subject)
+	}
+
+	return c.WritePrivateJSON(out)
+}
+
+func (h *Handler) rangeStatus(log *route.OwnLog, authority string, digest trust.Digest) (out api.RangeStatus, _ error) {
+	subjects, err := h.Keys.FileSubjects(log.View, h.Province, digest)
+	if err != nil {
+		return out, err
+	}
+
+	out.Statuses, out.Affirmations, err = statusesAndAffirmations(&log.Log, authority, statuslog.KindFile, subjects)
+	if err != nil {
+		return out, err
+	}
+
+	affirmations, err := log.Events(authority, statuslog.KindAffirmation, subjects...)
+	if err != nil {
+		return out, err
+	}
+
+	out.Terms = statement.TermsOf(affirmations)
+	out.Subject, err = route.SubjectInUse(&log.Log, authority, statuslog.KindFile, subjects)
+	return out, err
+}
