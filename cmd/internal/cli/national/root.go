@@ -2,6 +2,8 @@ package national
 
 import (
 	"fmt"
+	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -100,17 +102,24 @@ func rootAdd(ws *workspace) action {
 	single := c.Flags().Bool(
 		"single",
 		false,
-		"each file is one signer's own certificate: provinces may list it, and its CA stays untrusted",
+		"each file is one signer's certificate, or a spreadsheet of anchors whose rows with consent count; their CAs stay untrusted",
 	)
 	return action{"add", 1, -1, "single", ws.editing(func(f *coordinator.Coordinator, files []string) error {
-		read := coordinator.ReadRoots
-		if *single {
-			read = coordinator.ReadSingle
-		}
+		var roots []*certs.Certificate
+		for _, file := range files {
+			read := coordinator.ReadRoots
+			if *single && strings.EqualFold(filepath.Ext(file), ".csv") {
+				read = func(sheet []byte) ([]*certs.Certificate, error) { return singlesInSheet(sheet, f, cli.Stderr(c)) }
+			} else if *single {
+				read = coordinator.ReadSingle
+			}
 
-		roots, err := readRoots(files, read)
-		if err != nil {
-			return err
+			some, err := keydir.Parse(file, read)
+			if err != nil {
+				return err
+			}
+
+			roots = append(roots, some...)
 		}
 
 		if err := f.AddRoots(roots, cli.Now()); err != nil {

@@ -106,13 +106,13 @@ func provinceAnchorImport() *cobra.Command {
 		"",
 		"for a next status key: the request's digest as the authority confirms it, if the anchor's key did not sign the request",
 	)
+	ofOne := flagNames(c)
 	c.Flags().BoolVar(
 		&i.Force,
 		"force",
 		false,
 		"list it even if nodes will reject it, it names another authority, or it can never pass in its role",
 	)
-	ofOne := flagNames(c)
 	c.Flags().StringVar(
 		&i.profiles,
 		"profiles",
@@ -130,7 +130,7 @@ func provinceAnchorImport() *cobra.Command {
 		extension := strings.ToLower(filepath.Ext(args[0]))
 		switch isSheet := slices.Contains(spreadsheetExtensions, extension); {
 		case isSheet && given == "":
-			return importSheet(c, p, file, i.profiles, i.yes)
+			return i.sheet(c, p, file)
 		case isSheet && extension != ".txt": // CAs send certificates as text files
 			return fmt.Errorf("--%s is for one certificate; a spreadsheet has its terms in its rows", given)
 		case c.Flags().Changed("profiles"):

@@ -28,9 +28,9 @@ type sheetOutput struct {
 	Tokens    []string `json:"tokens"`    // codes of authorities
 }
 
-// importSheet imports all rows with consent or none, and then writes the profiles. A second run
+// sheet imports all rows with consent or none, and then writes the profiles. A second run
 // completes one that was interrupted.
-func importSheet(c *cobra.Command, p *province.Province, file []byte, profileDir string, yes bool) error {
+func (i *anchorImport) sheet(c *cobra.Command, p *province.Province, file []byte) error {
 	rows, declined, err := enrol.ReadSheet(file)
 	if err != nil {
 		return err
@@ -38,6 +38,10 @@ func importSheet(c *cobra.Command, p *province.Province, file []byte, profileDir
 
 	if len(rows) == 0 {
 		return errors.New("no row has consent; write yes into the column consent of each row to import")
+	}
+
+	for _, r := range rows {
+		r.Force = i.Force
 	}
 
 	now := cli.Now()
@@ -62,7 +66,7 @@ func importSheet(c *cobra.Command, p *province.Province, file []byte, profileDir
 		}
 	}
 
-	if profileDir != "" {
+	if i.profiles != "" {
 		if out.Tokens, err = p.WithoutToken(plan); err != nil {
 			return err
 		}
@@ -73,7 +77,7 @@ func importSheet(c *cobra.Command, p *province.Province, file []byte, profileDir
 		return cli.Emitf(c, out, "nothing changes\n")
 	}
 
-	if err := cli.Confirm(c, yes, "Import this?"); err != nil {
+	if err := cli.Confirm(c, i.yes, "Import this?"); err != nil {
 		return err
 	}
 
@@ -81,13 +85,13 @@ func importSheet(c *cobra.Command, p *province.Province, file []byte, profileDir
 		return err
 	}
 
-	if err := p.AddProfiles(profileDir, out.Tokens); err != nil {
+	if err := p.AddProfiles(i.profiles, out.Tokens); err != nil {
 		return err
 	}
 
 	return cli.Emit(c, out, func(w i18n.Printer) {
 		if len(out.Tokens) > 0 {
-			w.Printf("Give each authority its profile in %s.\n", profileDir)
+			w.Printf("Give each authority its profile in %s.\n", i.profiles)
 		}
 
 		toPublish(w, p)

@@ -1,0 +1,73 @@
+package national
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
+	"github.com/hutong-project/hutong/cmd/internal/admin/enrol"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/base/i18n"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+)
+
+// singlesInSheet returns the certificates of a province's spreadsheet of anchors that have consent
+// and no chain to a root of the draft. It fails at the first row that cannot be admitted.
+//
+// A signer with a chain is left out, because as a root it would escape its CA's revocations.
+func singlesInSheet(file []byte, f *coordinator.Coordinator, notices i18n.Printer) ([]*certs.Certificate, error) {
+	rows, _, err := enrol.ReadSheet(file)
+	if err != nil {
+		return nil, err
+	}
+
+	if len(rows) == 0 {
+		return nil, errors.New("no row has consent; write yes into the column consent of each row to import")
+	}
+
+	var cas []*certs.Certificate
+	for _, r := range rows {
+		if r.Err != nil {
+			return nil, fmt.Errorf("row %d %.40q: %w", r.Number, r.Name, r.Err)
+		}
+
+		if r.Certificate.CA {
+			cas = append(cas, r.Certificate)
+		}
+	}
+
+	draft, err := f.Drafted(cli.Now())
+	if err != nil {
+		return nil, err
+	}
+
+	pool := certs.NewPool(draft.Roots, cas)
+	options := certs.PathOptions{FirstIsCertificateIssuer: true}
+	var singles []*certs.Certificate
+	for _, r := range rows {
+		if _, err := pool.Path(r.Certificate, options, budget.New(budget.Second, nil)); err == nil {
+			continue
+		}
+
+		if r.Certificate.CA {
+			return nil, fmt.Errorf(
+				"row %d %.40q is a CA, and --single admits only signers; remove its consent",
+				r.Number,
+				r.Name,
+			)
+		}
+
+		if _, err := coordinator.ReadSingle(r.Certificate.Raw); err != nil {
+			return nil, fmt.Errorf("row %d %.40q: %w", r.Number, r.Name, err)
+		}
+
+		singles = append(singles, r.Certificate)
+	}
+
+	if chained := len(rows) - len(singles); chained > 0 {
+		notices.Printf("rows that have a chain to a root already, and are left out: %d\n", chained)
+	}
+
+	return singles, nil
+}
