@@ -74,20 +74,28 @@ func IsText(argument string) bool {
 }
 
 func readCredential(r io.Reader) (string, error) {
-	data, err := io.ReadAll(io.LimitReader(r, maxCredential+1))
-	if err != nil {
+	// A buffer that grows and is copied would cost as much as hashing the file.
+	var content strings.Builder
+	if f, isFile := r.(*os.File); isFile {
+		if info, err := f.Stat(); err == nil {
+			content.Grow(int(min(info.Size(), maxCredential)))
+		}
+	}
+
+	if _, err := io.Copy(&content, io.LimitReader(r, maxCredential+1)); err != nil {
 		return "", fmt.Errorf("reading the credential: %w", err)
 	}
 
+	data := content.String()
 	if len(data) > maxCredential {
 		return "", trust.Refuse(trust.TooLarge, "the credential has more than %d bytes", maxCredential)
 	}
 
-	if formats.IsFile(string(data)) {
-		return string(data), nil
+	if formats.IsFile(data) {
+		return data, nil
 	}
 
-	return strings.TrimRight(strings.TrimPrefix(string(data), "\ufeff"), "\r\n"), nil // editors add both
+	return strings.TrimRight(strings.TrimPrefix(data, "\ufeff"), "\r\n"), nil // editors add both
 }
 
 // PassphraseFile returns the value of --passphrase-file.

@@ -1,10 +1,10 @@
 package issuer
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -13,194 +13,292 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
-	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/status/signedranges"
 	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 func issuerAffirm() *cobra.Command {
-	e := statuslog.Event{Kind: statuslog.KindAffirmation, Status: statuslog.StatusValid}
 	c := cli.Command(
-		"affirm FILE…",
-		cobra.RangeArgs(1, statuslog.MaxEvents),
+		"affirm (FILE | FOLDER)…",
+		cobra.MinimumNArgs(1),
 		"State that the authority has issued these credentials",
 	)
 	c.Long = `A sealed PDF or OFD without an identifier is "genuine and unchanged, status not known" until it is affirmed. This lifts no suspension.
 A node reads no dates from the pages, so give --expires if the credential ends. Keep the printed digests: they revoke a file that is lost.
-Of other credentials, the command registers a digest, so that they stay valid after a theft of the key. A version supersedes the lower ones, and does not inherit their status.
-Give only credentials from the authority's own records: the command does not verify them.`
+Of other credentials, the command registers a digest, so that they stay valid after a theft of the key. A version supersedes the lower ones.
+A folder stands for all PDF and OFD files below it. You vouch for each, so give only the authority's own archive.`
+	a := &affirmer{c: c, tried: map[signerKind]bool{}}
+	var expires trust.Time
 	cli.EndFlag(
 		c,
-		&e.Expires,
+		&expires,
 		"expires",
 		"last day of the credential, such as 2031-11-22, the time of its end, or 长期 (default: as affirmed before, or 长期)",
 	)
-	cli.TimeFlag(c, &e.Effective, "effective", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
-	id := c.Flags().String(
+	cli.TimeFlag(c, &a.terms.Effective, "effective", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
+	c.Flags().StringVar(
+		&a.terms.Name,
 		"identifier",
 		"",
 		"the 证照标识 of the licence that the file shows, so that both share one status",
 	)
-	return withSender(c, func(s *sender, files []string) error {
-		var events []statuslog.Event
-		var read []*credential.Credential
-		seen := map[trust.Subject]bool{}
-		for i, file := range files {
-			text, err := cli.CredentialText(c, file)
-			switch bare := err == nil && isBareFile(text); {
-			case err != nil:
-				return err
-			case bare && len(files) > 1:
-				return fmt.Errorf(
-					"credential %d is a sealed file without an identifier; affirm it by itself, or many with `hutong issuer sync`",
-					i+1,
-				)
-			case bare:
-				return s.affirmFile(c, text, e, *id)
-			}
+	return withSender(c, func(s *sender, args []string) (err error) {
+		j := job{c: c, many: len(args) > 1 || isFolder(args[0]), read: a.read, apply: a.apply}
+		if j.many && a.terms.Name != "" {
+			return errors.New("--identifier names the licence of one file; give only that file")
+		}
 
-			issuance, of, err := issuanceOf(s.authority, text)
-			if err != nil {
-				return fmt.Errorf("credential %d: %w", i+1, err)
-			}
+		if c.Flags().Changed("expires") {
+			a.terms.Expires = &expires
+		}
 
-			if !seen[issuance.Subject] {
-				seen[issuance.Subject] = true
-				events = append(events, issuance)
-				read = append(read, of)
+		a.sender = s
+		if a.files, err = s.fileReader(c.Context()); err != nil {
+			return err
+		}
+
+		var targets []*target
+		for _, t := range targetsOf(args) {
+			if isFolder(t.argument) {
+				targets = append(targets, targetsBelow(t.argument, s.notices)...)
+			} else {
+				targets = append(targets, t)
 			}
 		}
 
-		if slices.ContainsFunc([]string{"expires", "effective", "identifier"}, c.Flags().Changed) {
-			return errors.New(
-				"--expires, --effective and --identifier are only for a sealed file without an identifier; omit them",
-			)
-		}
-
-		return s.registerAll(c, events, read)
+		return j.run(targets)
 	})
 }
 
-// affirmFile states e about a sealed file without an identifier. id names the licence that the file
-// shows, or is empty.
-func (s *sender) affirmFile(c *cobra.Command, data string, e statuslog.Event, id string) error {
-	file, err := s.readFile(c.Context(), data)
+// An affirmer is the state of `issuer affirm`.
+type affirmer struct {
+	*sender
+	c     *cobra.Command
+	terms statement.Affirmation
+	files *signedranges.Reader
+	tried map[signerKind]bool // a file of this kind has passed, or the node could not be asked
+}
+
+// A signerKind is what the trust list must allow for a file to pass.
+type signerKind struct {
+	certificate            trust.Digest
+	format, credentialType string
+}
+
+// issued is what the command keeps of a credential. An archive's files do not fit into memory.
+type issued struct {
+	issuance   *statuslog.Event // nil for a bare file that does not name its authority
+	identifier string
+	face       []credential.Claim
+	kind       signerKind // of a bare file
+	text       string     // of a bare file that cannot be read twice
+}
+
+func (a *affirmer) read(t *target) error {
+	if isPrintedNumber(t.argument) {
+		return errors.New("a printed number cannot be affirmed; give the licence's file, its code or a folder")
+	}
+
+	text, err := cli.CredentialText(a.c, t.argument)
 	if err != nil {
 		return err
 	}
 
-	if !file.Whole {
-		return errors.New("the file was changed after sealing; nothing was sent. Affirm the file as it was issued")
-	}
-
-	ranges, err := s.lookUpRanges(c.Context(), file.Ranges)
+	read, file, err := a.files.ReadIssued(text)
 	if err != nil {
 		return err
 	}
 
-	if i := slices.IndexFunc(ranges, signedRange.adverse); i >= 0 {
-		st := ranges[i].Statuses[0]
-		return fmt.Errorf(
-			"the file or an earlier revision of it is %s since %s; nothing was sent. Only `hutong issuer reinstate` lifts that",
-			st.Status,
-			st.Since,
+	issuance, notOwn := issuanceOf(a.authority, read)
+	if notOwn == nil {
+		t.issued.issuance = &issuance
+	}
+
+	if read.IsBareFile() {
+		t.digests = file.Ranges
+		t.issued.kind = signerKind{read.Signer.Digest(), read.Format, read.Type}
+		if info, err := os.Stat(t.argument); err != nil || !info.Mode().IsRegular() {
+			t.issued.text = text
+		}
+
+		return nil
+	}
+
+	if a.terms != (statement.Affirmation{}) {
+		return errors.New(
+			"--expires, --effective and --identifier are only for a sealed file without an identifier; omit them",
 		)
 	}
 
-	stated := statement.Statement{Event: e, Name: id}
-	stated.Subject = ranges[len(ranges)-1].Subject
-	for _, r := range ranges { // a repeated affirmation or a further seal must not lift the end or the licence's status
-		stated.Linked = cmp.Or(r.licence(), stated.Linked)
-		if len(r.Affirmations) > 0 && !c.Flags().Changed("expires") {
-			stated.Expires = r.Affirmations[0].Expires
-		}
-	}
+	t.issued.identifier = read.Identifier
+	t.issued.face = read.Face
+	return notOwn
+}
 
-	stated.Licence = stated.Linked
-	if !stated.Expires.IsZero() && !c.Flags().Changed("expires") {
-		stated.Expires = max(stated.Expires, cmp.Or(e.Effective, cli.Now())+1) // an event cannot end before it begins
-		stated.Effective = cmp.Or(e.Effective, cli.Now())
-	}
-
-	events, err := s.expand(c.Context(), stated)
-	if err != nil {
+func (a *affirmer) apply(group []*target) error {
+	ctx := a.c.Context()
+	if err := a.loadRanges(ctx, group); err != nil {
 		return err
 	}
 
-	// only a file that names its authority can be registered
-	if issuance, _, err := issuanceOf(s.authority, data); err == nil {
-		if _, err := s.register(c, []statuslog.Event{issuance}); err != nil {
+	for _, t := range group {
+		if err := blame(a.plan(ctx, t), t); err != nil {
 			return err
 		}
 	}
 
-	out, err := s.send(c.Context(), events, false)
-	if out == nil {
+	if err := a.registerAll(ctx, withoutErrors(group)); err != nil {
 		return err
 	}
 
-	out.Digests = file.Ranges
-	e.Effective = events[0].Effective // signing sets it
-	err = s.report(c, out, e, api.StatusRequest{})
-	if err != nil || out.Proposal != nil {
-		return err
+	files := slices.DeleteFunc(withoutErrors(group), func(t *target) bool { return t.digests == nil })
+	err := a.sendAll(ctx, files)
+	a.readResults(ctx, files) // also of the batches before an error
+	for _, t := range files {
+		a.warnUnlessValid(ctx, t)
 	}
 
-	return s.warnUnlessValid(c.Context(), data, out.Index)
+	return err
 }
 
-// warnUnlessValid ends the command with the exit code of an indeterminate verdict if an affirmed
-// file does not pass.
-func (s *sender) warnUnlessValid(ctx context.Context, data string, index uint64) error {
-	v, err := s.node.Verify(ctx, verdict.Request{Credential: data, Index: index})
-	if err != nil {
-		s.notices.Printf("the file is affirmed, but could not be verified: %v\n", err)
-		return nil
-	}
-
-	if v.Result == verdict.Valid {
-		return nil
-	}
-
-	r := v.Reasons[0]
-	s.notices.Printf("the file is affirmed, but it is not valid now: %s (%s)\n", s.notices.Pick(r.ZH, r.EN), r.Code)
-	return cli.ResultError(cli.ExitIndeterminate)
-}
-
-// registerAll logs the issuances of the credentials in read, after the events that their versions
-// imply.
-func (s *sender) registerAll(c *cobra.Command, events []statuslog.Event, read []*credential.Credential) error {
-	for i, of := range read {
-		if err := s.supersede(c.Context(), events[i], of.Identifier, of.Face); err != nil {
+// plan sets the events of a bare file, or its result if it needs none. For any other credential it
+// sends what its version implies.
+func (a *affirmer) plan(ctx context.Context, t *target) error {
+	if t.digests == nil {
+		t.stated = *t.issued.issuance
+		if err := a.supersede(ctx, t.stated, t.issued.identifier, t.issued.face); err != nil {
 			return fmt.Errorf("superseding the lower versions: %w", err)
+		}
+
+		return nil
+	}
+
+	stated, err := a.terms.Statement(t.ranges, cli.Now())
+	if err != nil {
+		return err
+	}
+
+	events, err := a.expand(ctx, stated)
+	if err != nil {
+		return err
+	}
+
+	t.stated = stated.Event
+	if a.terms.Repeats(t.ranges, events) {
+		t.stated.Effective = t.ranges[len(t.ranges)-1].Affirmed.Since
+		t.out = &pushedOutput{Unchanged: true, Digests: t.digests}
+		return nil
+	}
+
+	t.events = events
+	return nil
+}
+
+// registerAll logs the issuances that the log lacks, as one batch. That completes every target but
+// the bare files.
+func (a *affirmer) registerAll(ctx context.Context, targets []*target) error {
+	var issuances []statuslog.Event
+	bySubject := map[trust.Subject][]*target{}
+	for _, t := range targets {
+		e := t.issued.issuance
+		if e == nil {
+			continue
+		}
+
+		if bySubject[e.Subject] == nil {
+			issuances = append(issuances, *e)
+		}
+
+		bySubject[e.Subject] = append(bySubject[e.Subject], t)
+	}
+
+	if len(issuances) == 0 {
+		return nil
+	}
+
+	previews, err := a.preview(ctx, issuances)
+	if err != nil {
+		return err
+	}
+
+	complete := func(e statuslog.Event, out pushedOutput) {
+		for _, t := range bySubject[e.Subject] {
+			if t.digests == nil {
+				t.out = new(out)
+			}
 		}
 	}
 
-	receipt, err := s.register(c, events)
+	var missing []statuslog.Event
+	for i, e := range issuances {
+		if previews[i].Logged {
+			complete(e, pushedOutput{Unchanged: true})
+		} else {
+			missing = append(missing, e)
+		}
+	}
+
+	if len(missing) == 0 {
+		return nil
+	}
+
+	receipt, err := a.register(a.c, missing)
 	if err != nil {
 		return err
 	}
 
-	return cli.Emit(c, receipt, func(w i18n.Printer) {
-		w.Printf("%d registered: batch %d is at position %d of the status log of %s\n",
-			len(events), receipt.Number, receipt.Position, receipt.Province)
-	})
-}
-
-// issuanceOf returns the event that registers a credential of owner, and the credential.
-func issuanceOf(owner *authority.Authority, text string) (statuslog.Event, *credential.Credential, error) {
-	read, err := formats.Read(text, nil)
-	if err == nil && !lacksAuthority(read) {
-		err = checkOwn(owner, read)
+	for _, e := range missing {
+		complete(e, pushedOutput{Receipt: receipt})
 	}
 
+	return nil
+}
+
+// warnUnlessValid sets the warning of an affirmed file that does not pass, for example because its
+// seal's maker is not listed. Once a file of its kind has passed, the others are not uploaded: each
+// would cost a second verification, and leave a record of use.
+func (a *affirmer) warnUnlessValid(ctx context.Context, t *target) {
+	if t.out == nil || !t.out.hasStatusOf(t.stated) || a.tried[t.issued.kind] {
+		return
+	}
+
+	v, err := a.verify(ctx, t)
 	if err != nil {
-		return statuslog.Event{}, nil, err
+		a.notices.Printf("the file is affirmed, but could not be verified: %v\n", err)
+	} else if v.Result != verdict.Valid {
+		r := v.Reasons[0]
+		t.warning = phrase.New(
+			"the file is affirmed, but it is not valid now: %s (%s)",
+			a.notices.Pick(r.ZH, r.EN),
+			r.Code,
+		)
+		return
+	}
+
+	a.tried[t.issued.kind] = true
+}
+
+func (a *affirmer) verify(ctx context.Context, t *target) (_ *verdict.Verdict, err error) {
+	in := verdict.Request{Credential: t.issued.text, Index: t.out.Index}
+	if in.Credential == "" {
+		if in.Credential, err = cli.CredentialText(a.c, t.argument); err != nil {
+			return nil, err
+		}
+	}
+
+	return whileBusy(ctx, a.notices, func() (*verdict.Verdict, error) { return a.node.Verify(ctx, in) })
+}
+
+// issuanceOf returns the event that registers a credential of owner.
+func issuanceOf(owner *authority.Authority, read *credential.Credential) (statuslog.Event, error) {
+	if err := checkOwn(owner, read); err != nil && !lacksAuthority(read) {
+		return statuslog.Event{}, err
 	}
 
 	subject := statuslog.IssuanceSubject(read.Message, read.Signature)
@@ -209,7 +307,7 @@ func issuanceOf(owner *authority.Authority, text string) (statuslog.Event, *cred
 		Subject:   subject,
 		Status:    statuslog.StatusValid,
 		Effective: cli.Now(),
-	}, read, nil
+	}, nil
 }
 
 // lacksAuthority reports whether c is a sealed file with an identifier but without a well-formed

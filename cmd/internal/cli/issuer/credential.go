@@ -16,6 +16,8 @@ import (
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/status/signedranges"
+	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -75,11 +77,21 @@ func (f *credentialFlags) read(c *cobra.Command, args []string) (err error) {
 		f.identifier = args[0]
 	case !isFile && noHandle == nil:
 		return errors.New("the argument looks like a status handle; put --handle before it")
+	case isPrintedNumber(args[0]):
+		return cli.Usage(statement.ErrLocalNumber, trust.Malformed)
 	default:
 		f.text, err = cli.CredentialText(c, args[0])
 	}
 
 	return err
+}
+
+// isPrintedNumber reports whether an argument looks like the number on a licence, such as
+// 沪卫证字2026第17号. It has digits, and is neither a file nor a code.
+func isPrintedNumber(argument string) bool {
+	const digits = "0123456789"
+	isCode := cli.IsText(argument) && strings.Trim(argument, digits) != ""
+	return strings.ContainsAny(argument, digits) && !isCode && !cli.IsFileName(argument)
 }
 
 // resolve sets the handle or the identifier from the credential's text and returns its province, if
@@ -145,6 +157,11 @@ func readOwn(owner *authority.Authority, text string) (*credential.Credential, e
 	}
 
 	if err := checkOwn(owner, read); err != nil {
+		return nil, err
+	}
+
+	// The identifier in an altered file may be that of somebody else's licence.
+	if err := signedranges.CheckIntact(read); errors.Is(err, signedranges.ErrAltered) {
 		return nil, err
 	}
 

@@ -3,6 +3,7 @@ package issuer
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -23,50 +24,64 @@ func isBareFile(data string) bool {
 	return err == nil && c.IsBareFile()
 }
 
-// readFile returns what the authority has signed of a file.
-func (s *sender) readFile(ctx context.Context, data string) (none signedranges.File, _ error) {
+// fileReader returns the reader of the authority's sealed files.
+func (s *sender) fileReader(ctx context.Context) (*signedranges.Reader, error) {
 	d, err := s.trustList(ctx)
 	if err != nil {
-		return none, err
+		return nil, err
 	}
 
-	return signedranges.NewReader(d.Anchors, s.authority.Authority).Read(data)
+	return signedranges.NewReader(d.Anchors, s.authority.Authority), nil
 }
 
-// A signedRange has the authority's own statements about one range of a file.
-type signedRange struct{ api.CredentialStatus }
-
-func (r signedRange) known() bool { return len(r.Statuses)+len(r.Affirmations) > 0 }
-
-// licence returns the subject of the licence that the range is linked to, or nil.
-func (r signedRange) licence() *trust.Subject {
-	if len(r.Affirmations) == 0 {
-		return nil
+// lookUpRanges returns the authority's statements about all digests of the targets.
+func (s *sender) lookUpRanges(ctx context.Context, targets []*target) (map[trust.Digest]api.RangeStatus, error) {
+	var digests []trust.Digest
+	for _, t := range targets {
+		digests = append(digests, t.digests...)
 	}
 
-	return r.Affirmations[0].Licence
-}
-
-func (r signedRange) adverse() bool {
-	return len(r.Statuses) > 0 && r.Statuses[0].Status != statuslog.StatusValid
-}
-
-func (s *sender) lookUpRanges(ctx context.Context, digests []trust.Digest) (all []signedRange, _ error) {
-	if s.rangeDigests == nil {
-		s.rangeDigests = map[trust.Subject]trust.Digest{}
-	}
-
-	for _, d := range digests {
-		status, err := s.lookUp(ctx, api.StatusRequest{File: d, Consistency: "linearizable"})
+	all := map[trust.Digest]api.RangeStatus{}
+	for some := range slices.Chunk(digests, api.MaxRanges) {
+		found, err := whileBusy(ctx, s.notices, func() ([]api.RangeStatus, error) {
+			return s.node.LookupRanges(ctx, s.token, api.RangesRequest{Ranges: some})
+		})
 		if err != nil {
 			return nil, err
 		}
 
-		s.rangeDigests[status.Subject] = d
-		all = append(all, signedRange{status})
+		if len(found) != len(some) {
+			return nil, fmt.Errorf("the node looked up %d of %d signed ranges", len(found), len(some))
+		}
+
+		for i, digest := range some {
+			all[digest] = found[i]
+		}
 	}
 
 	return all, nil
+}
+
+// loadRanges sets the ranges of the targets that are bare files.
+func (s *sender) loadRanges(ctx context.Context, targets []*target) error {
+	found, err := s.lookUpRanges(ctx, targets)
+	if err != nil {
+		return err
+	}
+
+	s.rangeDigests = map[trust.Subject]trust.Digest{}
+	for _, t := range targets {
+		for _, digest := range t.digests {
+			r := found[digest]
+			s.rangeDigests[r.Subject] = digest
+			t.ranges = append(
+				t.ranges,
+				statement.Range{Subject: r.Subject, Own: stateOf(r.Statuses), Affirmed: r.Terms},
+			)
+		}
+	}
+
+	return nil
 }
 
 // withDigests returns a request whose affirmations name their files by digest, so that the node
@@ -120,103 +135,26 @@ func addFileFlags(c *cobra.Command, adverse bool) *fileFlags {
 	return f
 }
 
-// changeFile gives the status of e to a file, or to the ranges of the flags if data is empty.
-func (s *sender) changeFile(c *cobra.Command, f *fileFlags, data string, e statuslog.Event, wait bool) error {
-	digests := f.digests
-	if data != "" {
-		file, err := s.readFile(c.Context(), data)
-		if err != nil {
-			return err
-		}
-
-		digests = file.Ranges
-	}
-
-	ranges, err := s.lookUpRanges(c.Context(), digests)
-	if err != nil {
-		return err
-	}
-
-	if data == "" && !f.unknown && !slices.ContainsFunc(ranges, signedRange.known) {
+// checkKnown guards against a mistyped --digest, whose event would reach no file. ranges has the
+// state of each digest, if the flag was given.
+func (f *fileFlags) checkKnown(ranges []statement.Range, notices i18n.Printer) error {
+	isKnown := func(r statement.Range) bool { return r.Own.Entry != nil || r.Affirmed != nil }
+	if len(f.digests) > 0 && !f.unknown && !slices.ContainsFunc(ranges, isKnown) {
 		return errors.New(
 			"this authority has stated nothing about that digest; nothing was sent. It must be the SM3 of the signed range, not of the whole file. Give the file itself, or add --never-affirmed if you are sure",
 		)
 	}
 
-	statements, err := statementsAbout(ranges, e)
-	if err != nil {
-		return err
-	}
-
-	for _, stated := range statements {
-		if err := statement.CheckCurrent(stated, nodeStates{c.Context(), s}); err != nil {
-			return err
-		}
-	}
-
-	events, err := s.expand(c.Context(), statements...)
-	if err != nil {
-		return err
-	}
-
-	out, sendErr := s.send(c.Context(), events, wait)
-	if out == nil {
-		return sendErr
-	}
-
-	for i, r := range ranges {
-		if data == "" && !r.known() {
-			s.notices.Printf(
+	for i, digest := range f.digests {
+		if !isKnown(ranges[i]) {
+			notices.Printf(
 				"warning: the log had nothing about %s; if that digest is wrong, the statement about it reaches no file\n",
-				digests[i].Short(),
+				digest.Short(),
 			)
 		}
 	}
 
-	out.Digests = digests
-	e.Effective = events[0].Effective // signing sets it
-	err = s.report(c, out, e, api.StatusRequest{})
-	if sendErr != nil {
-		return sendErr
-	}
-
-	return err
-}
-
-// statementsAbout returns e for each range that it would change. A correction names the batch, and
-// reaches each range's event in it.
-func statementsAbout(ranges []signedRange, e statuslog.Event) (all []statement.Statement, _ error) {
-	for _, r := range ranges {
-		own := statement.Statement{Event: e, Own: stateOf(r.Statuses), Linked: r.licence()}
-		own.Kind = statuslog.KindFile
-		own.Subject = r.Subject
-		own.Corrects = nil
-		switch {
-		case e.Status == statuslog.StatusValid && !r.adverse():
-			continue
-		case !r.adverse() || e.Status.Final():
-		case e.Corrects != nil && e.Corrects.Position == r.Statuses[0].Position.Position:
-			own.Corrects = new(statuslog.EventRef(r.Statuses[0].Position))
-		case r.Statuses[0].Status.Final():
-			return nil, errFinal(r.Statuses[0])
-		}
-
-		all = append(all, own)
-	}
-
-	if len(all) == 0 && slices.ContainsFunc(ranges, func(r signedRange) bool { return r.licence() != nil }) {
-		return nil, errors.New(
-			"the file has no status of its own; nothing was sent. Lift that of its licence with --identifier",
-		)
-	}
-
-	if len(all) == 0 {
-		return nil, errors.New(
-			"the file has no status to lift; nothing was sent. `hutong issuer affirm` states that a file is in force",
-		)
-	}
-
-	return all, nil
+	return nil
 }
 
 func printDigests(w i18n.Printer, digests []trust.Digest) {

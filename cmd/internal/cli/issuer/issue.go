@@ -20,6 +20,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/fields"
+	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -140,7 +141,12 @@ func issuerIssue() *cobra.Command {
 			return err
 		}
 
-		issuance, _, err := issuanceOf(f, text)
+		read, err := formats.Read(text, nil)
+		if err != nil {
+			return err
+		}
+
+		issuance, err := issuanceOf(f, read)
 		if err != nil {
 			return err
 		}

@@ -66,9 +66,7 @@ type nodeStates struct {
 
 // Named implements statement.Log.
 func (n nodeStates) Named(name string) (trust.Subject, statuslog.State, error) {
-	found, err := whileBusy(n.ctx, n.notices, func() (api.CredentialStatus, error) {
-		return n.lookUp(n.ctx, api.StatusRequest{Identifier: name, Consistency: "linearizable"})
-	})
+	found, err := n.lookUp(n.ctx, api.StatusRequest{Identifier: name, Consistency: "linearizable"})
 	if err != nil || len(found.Statuses) == 0 {
 		return found.Subject, statuslog.State{}, err
 	}
@@ -151,7 +149,12 @@ func (s *sender) supersede(ctx context.Context, issuance statuslog.Event, id str
 		return err
 	}
 
-	out, err := s.send(ctx, events[1:], false)
+	previews, err := s.preview(ctx, events[1:])
+	if err != nil {
+		return err
+	}
+
+	out, err := s.pushOrPropose(ctx, events[1:], previews)
 	if out != nil && out.Proposal != nil {
 		s.notices.Printf(
 			"the lower versions keep their status, and one against them leaves this version in doubt, until a second officer approves proposal %s in the console\n",

@@ -2,6 +2,7 @@ package issuer
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,92 +18,150 @@ import (
 // signs dates the event by its own clock, which may be ahead of the node's.
 const maxClockWait trust.Time = 5
 
-// report prints the receipt of the event e with the state that results. licence names what e is
-// about, unless that is the file of out.Digests. The command ends with the exit code of an
-// indeterminate verdict if that state has another status than e, or is not known.
-func (s *sender) report(c *cobra.Command, out *pushedOutput, e statuslog.Event, licence api.StatusRequest) error {
-	if out.Proposal != nil {
-		return out.emit(c, e)
-	}
+// pushedOutput is the result for one credential.
+type pushedOutput struct {
+	File string `json:"file,omitzero"` // among many credentials: its path, or # and its number
+	api.Receipt
+	// number of an earlier batch that was sent again first
+	Resent uint64 `json:"resent,omitzero"`
+	// earlier events without a receipt were resent
+	ResentEvents bool `json:"resentEvents,omitzero"`
+	// another province has the batch; set only with --wait-replicated
+	Published bool `json:"published,omitzero"`
+	// it was affirmed before, and the receipt has only the state
+	Unchanged bool `json:"unchanged,omitzero"`
 
-	// A batch with implied events has no state in its receipt, and a file's affirmation may be under
-	// another subject key than its status.
-	if out.State == nil || out.Digests != nil {
-		if ahead := e.Effective - out.Recorded; ahead > 0 && ahead <= maxClockWait {
-			time.Sleep(time.Duration(ahead) * time.Second)
+	Proposal *trust.Digest  `json:"proposal,omitzero"` // the events wait for a second officer, and the receipt is empty
+	Digests  []trust.Digest `json:"digests,omitzero"`  // of the signed ranges of a sealed file
+}
+
+// readResults sets the state of each target whose events are in the log. It only warns of a
+// failure, because the receipts must still be printed.
+func (s *sender) readResults(ctx context.Context, targets []*target) {
+	var unread []*target
+	var wait trust.Time
+	for _, t := range withoutErrors(targets) {
+		if t.out == nil || t.out.Proposal != nil {
+			continue
 		}
 
-		licence.Index = out.Index
-		state, err := s.currentState(c.Context(), licence, out.Digests)
-		if err != nil {
-			s.notices.Printf("the change is in the log, but the resulting status could not be read: %v\n", err)
+		// A batch with several events has no state in its receipt, and a file's affirmation may be
+		// under another subject key than its status.
+		if t.out.State != nil && t.digests == nil {
+			continue
 		}
 
-		out.State = state
+		t.out.State = nil
+		unread = append(unread, t)
+		if ahead := t.stated.Effective - t.out.Recorded; ahead <= maxClockWait {
+			wait = max(wait, ahead)
+		}
 	}
 
-	if err := out.emit(c, e); err != nil {
+	time.Sleep(time.Duration(wait) * time.Second)
+	if err := s.readStates(ctx, unread); err != nil {
+		s.notices.Printf("the change is in the log, but the resulting status could not be read: %v\n", err)
+	}
+}
+
+func (s *sender) readStates(ctx context.Context, targets []*target) error {
+	ranges, err := s.lookUpRanges(ctx, targets)
+	if err != nil {
 		return err
 	}
 
-	if !out.hasStatusOf(e) {
-		return cli.ResultError(cli.ExitIndeterminate)
+	isAdverse := func(st api.AuthorityStatus) bool { return st.Status != statuslog.StatusValid }
+	for _, t := range targets {
+		var found api.CredentialStatus
+		if t.digests == nil {
+			in := api.StatusRequest{Handle: t.licence.handle, Identifier: t.licence.identifier, Index: t.out.Index}
+			if found, err = s.status(ctx, in); err != nil {
+				return err
+			}
+		}
+
+		// A status against any range is one against the file. Otherwise the last range decides.
+		for _, digest := range t.digests {
+			found.Statuses = ranges[digest].Statuses
+			found.Affirmations = ranges[digest].Affirmations
+			if slices.ContainsFunc(found.Statuses, isAdverse) {
+				break
+			}
+		}
+
+		t.out.State = found.Deciding(s.authority.Authority)
 	}
 
 	return nil
 }
 
-// currentState returns the state of a licence, or of the file with the given signed ranges. It
-// returns nil if there is none.
-func (s *sender) currentState(
-	ctx context.Context,
-	in api.StatusRequest,
-	ranges []trust.Digest,
-) (*api.AuthorityStatus, error) {
-	in.Province = s.authority.Province
-	lookUp := func() (api.CredentialStatus, error) { return s.node.LookupStatus(ctx, s.token, in) }
-	var found api.CredentialStatus
-	var err error
-	if ranges == nil {
-		found, err = whileBusy(ctx, s.notices, lookUp)
-	}
-
-	// A status against any range is one against the file. Otherwise the last range decides.
-	for _, digest := range ranges {
-		in.File = digest
-		found, err = whileBusy(ctx, s.notices, lookUp)
-		if err != nil || (signedRange{found}).adverse() {
-			break
-		}
-	}
-
-	if err != nil {
-		return nil, err
-	}
-
-	return found.Deciding(s.authority.Authority), nil
+// hasStatusOf reports whether e has had its effect. An issuance is meant to change no status.
+func (out *pushedOutput) hasStatusOf(e statuslog.Event) bool {
+	return e.Kind == statuslog.KindIssuance || (out.State != nil && out.State.Status == e.Status)
 }
 
-func (out *pushedOutput) hasStatusOf(e statuslog.Event) bool {
-	return out.State != nil && out.State.Status == e.Status
+func (out *pushedOutput) emit(c *cobra.Command, e statuslog.Event) error {
+	return cli.Emit(c, out, func(w i18n.Printer) {
+		defer printDigests(w, out.Digests)
+
+		if out.File != "" {
+			w.Printf("%s: ", out.File)
+		}
+
+		if out.Proposal != nil {
+			w.Printf("NOT YET IN FORCE: a second officer must approve proposal %s in the console\n",
+				out.Proposal.Short())
+			return
+		}
+
+		if out.Resent > 0 {
+			w.Printf("batch %d had no receipt and was sent again first\n", out.Resent)
+		}
+
+		if out.ResentEvents {
+			w.Printf("an earlier request had no receipt and was sent again first; it counts once\n")
+		}
+
+		out.printResult(w, e)
+		if out.Published {
+			w.Printf("replicated: another province has it\n")
+		}
+	})
 }
 
 // printResult prints the receipt, and why the licence does not have the status of e, if so.
 func (out *pushedOutput) printResult(w i18n.Printer, e statuslog.Event) {
-	if out.hasStatusOf(e) {
-		w.Printf("%s: batch %d is at position %d of the status log of %s\n",
-			w.Pick(e.Status.Chinese(), e.Status.String()), out.Number, out.Position, out.Province)
-		return
-	}
-
 	switch {
-	case e.Effective > out.Recorded+maxClockWait:
+	case out.hasStatusOf(e):
+	case out.Unchanged && e.Effective > cli.Now():
+		w.Printf("NOT YET IN FORCE: the affirmation is dated %s\n", e.Effective)
+	case !out.Unchanged && e.Effective > out.Recorded+maxClockWait:
 		w.Printf("NOT YET IN FORCE: the change is dated %s, and the node's time was %s\n", e.Effective, out.Recorded)
 	case out.State != nil:
 		printWhyNot(w, e, out.State)
 	}
 
-	w.Printf("recorded: batch %d is at position %d of the status log of %s\n", out.Number, out.Position, out.Province)
+	switch {
+	case out.Unchanged:
+		w.Printf("affirmed before; nothing changes\n")
+	case !out.hasStatusOf(e):
+		w.Printf(
+			"recorded: batch %d is at position %d of the status log of %s\n",
+			out.Number,
+			out.Position,
+			out.Province,
+		)
+	case e.Kind == statuslog.KindCredential:
+		w.Printf("%s: batch %d is at position %d of the status log of %s\n",
+			w.Pick(e.Status.Chinese(), e.Status.String()), out.Number, out.Position, out.Province)
+	default:
+		w.Printf(
+			"affirmed: batch %d is at position %d of the status log of %s\n",
+			out.Number,
+			out.Position,
+			out.Province,
+		)
+	}
 }
 
 // printWhyNot explains a state that prevails over e.
@@ -123,11 +182,11 @@ func printWhyNot(w i18n.Printer, e statuslog.Event, state *api.AuthorityStatus) 
 		w.Printf("a newer credential has replaced this one, and keeps its own status\n")
 	case state.Status.Final():
 		w.Printf("that status is final, and only a correction reverses it\n")
+	case state.Licence != nil:
+		w.Printf("the file has the status of its licence\n")
 	case !e.Effective.IsZero() && e.Effective < state.Since:
 		w.Printf(
 			"the change takes effect before that status began, so it does not replace it; repeat it without --effective\n",
 		)
-	case state.Licence != nil:
-		w.Printf("the file has the status of its licence\n")
 	}
 }

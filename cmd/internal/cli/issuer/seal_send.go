@@ -1,7 +1,6 @@
 package issuer
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,7 +9,6 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -46,37 +44,30 @@ func (s *sender) preview(ctx context.Context, events []statuslog.Event) ([]api.E
 	return previews, err
 }
 
+// needsApproval reports whether the events with these previews must be proposed.
+func (s *sender) needsApproval(previews []api.EventPreview) bool {
+	return s.operator && slices.ContainsFunc(previews, func(p api.EventPreview) bool { return p.Approval })
+}
+
 // submit sends events as one batch, or proposes them if they need a second officer. It adds the
-// result to out. The cluster's requests need no outbox, because repeating an event about a seal or
-// a file is harmless.
+// result to out.
 func (s *sender) submit(
 	ctx context.Context,
 	events []statuslog.Event,
 	previews []api.EventPreview,
 	out *sealOutput,
-) (err error) {
-	var receipt api.Receipt
-	switch key := client.NewKey(); {
-	case !s.operator:
-		now := cli.Now()
-		for i := range events {
-			events[i].Effective = cmp.Or(events[i].Effective, now)
-		}
-
-		_, err = s.push(events, s.post(ctx, &receipt))
-	case slices.ContainsFunc(previews, func(p api.EventPreview) bool { return p.Approval }):
-		proposal, err := whileBusy(ctx, s.notices, func() (api.Proposal, error) {
-			return s.node.Propose(ctx, s.token, key, s.withDigests(s.request(events)))
-		})
-
-		out.Proposals = append(out.Proposals, proposal.ID)
+) error {
+	sent, err := s.pushOrPropose(ctx, events, previews)
+	switch {
+	case err != nil:
 		return err
+	case sent.Proposal != nil:
+		out.Proposals = append(out.Proposals, *sent.Proposal)
 	default:
-		receipt, err = s.postEvents(ctx, key, s.request(events))
+		out.Receipts = append(out.Receipts, sent.Receipt)
 	}
 
-	out.Receipts = append(out.Receipts, receipt)
-	return err
+	return nil
 }
 
 type sealOutput struct {

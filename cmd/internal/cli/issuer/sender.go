@@ -38,6 +38,9 @@ type sender struct {
 	unanswered error                // why listed is empty, or nil
 	national   *national.List       // fetched for the first receipt
 
+	waitReplicated bool  // each batch waits until another province has it
+	unreplicated   error // why such a wait has failed, or nil
+
 	rangeDigests map[trust.Subject]trust.Digest // of the files that the command has looked up
 }
 
@@ -303,10 +306,19 @@ func (s *sender) Subject(ctx context.Context, id string) (trust.Subject, error) 
 	return status.Subject, err
 }
 
-// lookUp returns the authority's own status and subject for an identifier or a file.
-func (s *sender) lookUp(ctx context.Context, in api.StatusRequest) (api.CredentialStatus, error) {
+// status looks a credential up in the authority's province.
+func (s *sender) status(ctx context.Context, in api.StatusRequest) (api.CredentialStatus, error) {
 	in.Province = s.authority.Province
-	status, err := s.node.LookupStatus(ctx, s.token, in)
+	return whileBusy(
+		ctx,
+		s.notices,
+		func() (api.CredentialStatus, error) { return s.node.LookupStatus(ctx, s.token, in) },
+	)
+}
+
+// lookUp returns the authority's own status and subject for an identifier.
+func (s *sender) lookUp(ctx context.Context, in api.StatusRequest) (api.CredentialStatus, error) {
+	status, err := s.status(ctx, in)
 	if err == nil && status.Subject.IsZero() {
 		err = fmt.Errorf(
 			"the node at %s returned no subject: the token is not an authority's, or the node is in another province",

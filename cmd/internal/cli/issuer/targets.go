@@ -1,0 +1,249 @@
+package issuer
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/base/i18n"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/status/statement"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// groupSize is how many credentials are read, sent and reported together. A broken connection
+// leaves at most so many unconfirmed.
+const groupSize = 250
+
+// A target is one credential of a command that may take many. Reading fills its names, planning its
+// events, and sending its result. A target with an err takes no further part.
+type target struct {
+	argument string
+
+	digests []trust.Digest    // of the signed ranges of a bare file
+	ranges  []statement.Range // what the log had about them
+	licence credentialFlags   // of any other credential
+	issued  issued            // only for `issuer affirm`
+
+	stated statuslog.Event   // what the result is compared with
+	events []statuslog.Event // stated, and those that follow from it; empty if nothing is to be sent
+
+	out     *pushedOutput
+	warning phrase.Text // why an affirmed file does not pass
+	err     error
+}
+
+// targetsOf returns a target for each argument.
+func targetsOf(args []string) (all []*target) {
+	for _, argument := range args {
+		all = append(all, &target{argument: argument})
+	}
+
+	return all
+}
+
+func isFolder(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
+}
+
+// targetsBelow returns the PDF and OFD files at any depth of a folder, in alphabetical order. A
+// folder that cannot be read, or that has no such file, becomes a target with an err.
+func targetsBelow(folder string, notices i18n.Printer) (all []*target) {
+	skipped := 0
+	visit := func(path string, entry fs.DirEntry, err error) error {
+		extension := strings.ToLower(filepath.Ext(path))
+		switch {
+		case err != nil:
+			all = append(all, &target{argument: path, err: err})
+		case entry.IsDir():
+		case (extension == ".pdf" || extension == ".ofd") && entry.Type()&^fs.ModeSymlink == 0:
+			all = append(all, &target{argument: path})
+		default:
+			skipped++
+		}
+
+		return nil
+	}
+
+	// With the separator, the folder may be a link. visit returns no error.
+	_ = filepath.WalkDir(folder+string(filepath.Separator), visit)
+	if skipped > 0 {
+		notices.Printf("skipped in %s, because they are neither PDF nor OFD files: %d\n", folder, skipped)
+	}
+
+	if len(all) == 0 {
+		return []*target{{argument: folder, err: errors.New("the folder has no PDF or OFD file")}}
+	}
+
+	return all
+}
+
+// withoutErrors returns the targets that have not failed.
+func withoutErrors(targets []*target) []*target {
+	return slices.DeleteFunc(slices.Clone(targets), func(t *target) bool { return t.err != nil })
+}
+
+// blame gives a refusal to the targets, so that the command goes on with the others. It returns any
+// other error, such as that of a broken connection, which ends the command.
+func blame(err error, targets ...*target) error {
+	if cli.ExitCode(err) != cli.ExitRefused {
+		return err
+	}
+
+	for _, t := range targets {
+		t.err = err
+	}
+
+	return nil
+}
+
+// A job is one command's work on its targets.
+type job struct {
+	c     *cobra.Command
+	many  bool                        // results are named and counted
+	read  func(*target) error         // may run concurrently; its error is the target's
+	apply func(group []*target) error // gives each an out or an err, unless it fails itself
+
+	done, proposed, ineffective, failed, unconfirmed int
+}
+
+// run prints the result of each target as soon as its group is done. Its error has the exit code of
+// the worst.
+func (j *job) run(targets []*target) error {
+	var stopped error
+	printed := 0
+	for group := range slices.Chunk(targets, groupSize) {
+		j.readAll(withoutErrors(group))
+		stopped = j.apply(withoutErrors(group))
+		for _, t := range group {
+			printed++
+			j.count(t)
+			if err := j.print(t, printed); err != nil {
+				return err
+			}
+		}
+
+		if stopped != nil {
+			break
+		}
+
+		if printed < len(targets) {
+			cli.Stderr(j.c).Printf("files so far: %d of %d\n", printed, len(targets))
+		}
+	}
+
+	if j.many {
+		j.printSummary(len(targets) - printed)
+	}
+
+	switch {
+	case stopped != nil:
+		return stopped
+	case j.failed > 0 && !j.many:
+		return targets[0].err
+	case j.failed > 0:
+		return cli.ResultError(cli.ExitRefused)
+	case j.ineffective > 0:
+		return cli.ResultError(cli.ExitIndeterminate)
+	}
+
+	return nil
+}
+
+// readAll reads the targets on all cores.
+func (j *job) readAll(targets []*target) {
+	queue := make(chan *target)
+	var workers sync.WaitGroup
+	for range runtime.GOMAXPROCS(0) {
+		workers.Go(func() {
+			for t := range queue {
+				t.err = j.read(t)
+			}
+		})
+	}
+
+	for _, t := range targets {
+		queue <- t
+	}
+
+	close(queue)
+	workers.Wait()
+}
+
+func (j *job) count(t *target) {
+	switch {
+	case t.err != nil:
+		j.failed++
+	case t.out == nil:
+		j.unconfirmed++
+	case t.out.Proposal != nil:
+		j.proposed++
+	case !t.out.hasStatusOf(t.stated) || t.warning.Format != "":
+		j.ineffective++
+	default:
+		j.done++
+	}
+}
+
+// failedOutput stands for a pushedOutput in the results of many credentials.
+type failedOutput struct {
+	File        string `json:"file"`
+	Error       string `json:"error"`
+	Unconfirmed bool   `json:"unconfirmed,omitzero"` // the change may be in the log
+}
+
+var errUnconfirmed = errors.New("NOT CONFIRMED: the change may or may not be in the log; repeat it")
+
+// print prints the result of the target with a number, from 1.
+func (j *job) print(t *target, number int) error {
+	name := t.argument
+	if !cli.IsFileName(name) { // a code or an identifier is not repeated
+		name = fmt.Sprint("#", number)
+	}
+
+	if t.err == nil && t.out != nil {
+		if j.many {
+			t.out.File = name
+		}
+
+		err := t.out.emit(j.c, t.stated)
+		if t.warning.Format != "" {
+			cli.Stderr(j.c).Printf("%s: %s\n", name, t.warning)
+		}
+
+		return err
+	}
+
+	if !j.many {
+		return nil // the error is the command's
+	}
+
+	out := failedOutput{File: name, Error: cli.Message(t.err)}
+	if t.err == nil {
+		out.Error = errUnconfirmed.Error()
+		out.Unconfirmed = true
+	}
+
+	cli.Stderr(j.c).Printf("%s: %s\n", name, phrase.Message(out.Error))
+	return cli.Emit(j.c, out, func(i18n.Printer) {})
+}
+
+func (j *job) printSummary(notBegun int) {
+	w := cli.Stderr(j.c)
+	w.Printf("done: %d; waiting for a second officer: %d; recorded with another result: %d; failed: %d\n",
+		j.done, j.proposed, j.ineffective, j.failed)
+	if j.unconfirmed+notBegun > 0 {
+		w.Printf("not confirmed: %d; not begun: %d\n", j.unconfirmed, notBegun)
+	}
+}

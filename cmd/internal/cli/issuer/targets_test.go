@@ -1,0 +1,65 @@
+package issuer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/cli/clitest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+func TestBrokenConnectionKeepsOnlyConfirmedResults(t *testing.T) {
+	var targets []*target
+	for i := range 2*groupSize + 7 {
+		e := statuslog.Event{Kind: statuslog.KindIssuance, Subject: trust.Subject{byte(i), byte(i >> 8)}}
+		targets = append(targets, &target{argument: fmt.Sprint(i, ".ofd"), stated: e, events: []statuslog.Event{e}})
+	}
+
+	batches := 0
+	send := func(context.Context, []statuslog.Event) (*pushedOutput, error) {
+		batches++
+		if batches > 1 {
+			return nil, io.ErrUnexpectedEOF
+		}
+
+		return new(pushedOutput), nil
+	}
+
+	var err error
+	c := cli.Command("affirm", cobra.NoArgs, "Affirm")
+	j := job{
+		c:     c,
+		many:  true,
+		read:  func(*target) error { return nil },
+		apply: func(group []*target) error { return sendBatches(t.Context(), group, send) },
+	}
+	cli.Does(c, func([]string) error {
+		err = j.run(targets)
+		return err
+	})
+
+	var out strings.Builder
+	code := clitest.Run(c, []string{"affirm"}, strings.NewReader(""), &out, &out)
+	if code != cli.ExitCouldNotRun || !errors.Is(err, io.ErrUnexpectedEOF) || batches != 2 {
+		t.Errorf("run = %d, %v after %d batches, want it to stop at the second", code, err, batches)
+	}
+
+	for text, want := range map[string]int{
+		".ofd: affirmed":      groupSize,
+		".ofd: NOT CONFIRMED": groupSize,
+		"files so far":        1,
+		"not begun: 7":        1,
+	} {
+		if got := strings.Count(out.String(), text); got != want {
+			t.Errorf("the output has %q %d times, want %d", text, got, want)
+		}
+	}
+}
