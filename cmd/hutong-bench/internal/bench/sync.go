@@ -46,17 +46,19 @@ type SyncReport struct {
 
 // SyncFigures are absolute results. The database, the nodes and the connector share the machine.
 type SyncFigures struct {
-	Rows           int     `json:"rows"`
-	Statuses       int     `json:"statuses"`       // events in the log after the first load
-	PerSecond      float64 `json:"statuses_per_s"` // from the start of the command to its exit
-	Everywhere     float64 `json:"change_everywhere_ms"`
-	Slowest        float64 `json:"change_everywhere_max_ms"`
-	CompareRows    int     `json:"compare_rows"`
-	CompareTime    float64 `json:"compare_s"`       // of a table that the connector knows
-	CompareBytes   float64 `json:"compare_rss_mib"` // the higher peak of the first comparison and the second
-	FilesPerSecond float64 `json:"files_per_s"`     // of a first load of sealed PDFs
-	FileCPU        float64 `json:"file_cpu_ms"`
-	Cores          int     `json:"cores"`
+	Rows              int     `json:"rows"`
+	Statuses          int     `json:"statuses"`       // events in the log after the first load
+	PerSecond         float64 `json:"statuses_per_s"` // from the start of the command to its exit
+	Everywhere        float64 `json:"change_everywhere_ms"`
+	Slowest           float64 `json:"change_everywhere_max_ms"`
+	CompareRows       int     `json:"compare_rows"`
+	CompareTime       float64 `json:"compare_s"`       // of a table that the connector knows
+	CompareBytes      float64 `json:"compare_rss_mib"` // the higher peak of the first comparison and the second
+	FilesPerSecond    float64 `json:"files_per_s"`     // of a first load of sealed PDFs
+	FileCPU           float64 `json:"file_cpu_ms"`
+	AffirmedPerSecond float64 `json:"affirmed_per_s"` // of `issuer affirm` on the same files
+	AffirmCPU         float64 `json:"affirm_cpu_ms"`
+	Cores             int     `json:"cores"`
 }
 
 // Print implements the report.
@@ -69,6 +71,8 @@ func (r *SyncReport) Print(w io.Writer) {
 	fmt.Fprintf(w, "comparison of %d rows: %.1f s, %.0f MiB\n", f.CompareRows, f.CompareTime, f.CompareBytes)
 	fmt.Fprintf(w, "first load of PDFs of 1.3 MB: %.0f per second, %.1f ms of processor time each\n",
 		f.FilesPerSecond, f.FileCPU)
+	fmt.Fprintf(w, "issuer affirm on the same files: %.0f per second (%.2f of that), %.1f ms each\n",
+		f.AffirmedPerSecond, f.AffirmedPerSecond/f.FilesPerSecond, f.AffirmCPU)
 }
 
 // A syncRun is one authority with its database.
@@ -112,10 +116,11 @@ func Sync(ctx context.Context, o SyncOptions) (_ *SyncReport, err error) {
 		Nodes:       clusterNodes,
 		TLS:         true,
 		SubjectKey:  true,
-		Authorities: grants("office-", 1),
+		Authorities: grants("office-", 2),
 		Configure:   configure,
 	}
 	home.Authorities[0].Operated = true
+	home.Authorities[1].Operated = true
 	r := &SyncReport{Bench: "sync", Figures: SyncFigures{Rows: o.Rows, Cores: cores()}}
 	plan := nodetest.Plan{
 		Binary:   o.Binary,
