@@ -9,6 +9,7 @@ import (
 	"encoding/pem"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -25,6 +26,7 @@ const (
 	bureauCode  = "11310000700000001N"
 	officeCode  = "1110000070000001XW"
 	centreCode  = "12100000700000028R"
+	schoolCode  = "123100007000000366"
 	companyCode = "91110000700000036K"
 )
 
@@ -41,25 +43,17 @@ func TestPDFPage(t *testing.T) {
 		"consent": func(string) {
 			s.editRows("anchors.csv", func(cell func(string) *string) { *cell("consent") = "yes" })
 		},
-		"save": func(string) {
-			names := map[string]string{officeCode: "office.pem", companyCode: "office-2023.pem", "": "centre.pem"}
-			s.editRows("central.csv", func(cell func(string) *string) {
-				name := names[*cell("authority")]
-				if *cell("roles") == "sealMaker" {
-					name = "maker.pem"
-				}
-
-				s.put("workstation", name, []byte(*cell("certificate")))
-			})
-		},
 		"fill": func(string) {
 			s.editRows("central.csv", func(cell func(string) *string) {
-				if *cell("authority") == "" {
+				*cell("consent") = "yes"
+				switch subject := *cell("subject"); {
+				case strings.Contains(subject, "知识产权局"):
+					*cell("authority") = officeCode
+				case strings.Contains(subject, "版权保护中心"):
 					*cell("authority") = centreCode
-				}
-
-				if *cell("authority") != companyCode {
-					*cell("consent") = "yes"
+				case strings.Contains(subject, "University"):
+					*cell("name") = "示例大学"
+					*cell("authority") = schoolCode
 				}
 			})
 		},
@@ -116,15 +110,22 @@ func pdfSamples(t *testing.T) map[string][]byte {
 	}
 
 	centre := ofdtest.NewRSA(t, "中国版权保护中心", 2048, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth)
+	transcript := pdfbuild.New(pdfbuild.Page{Lines: []string{"transcript"}})
+	for _, name := range []string{"Example University SM2", "Example University_2"} {
+		value := ofdtest.Value{Signer: issue(ownCA, certs.Template{CommonName: name}), Time: now - trusttest.Day}
+		transcript = pdftest.Seal(t, transcript, pdftest.Signing{Value: value})
+	}
+
 	return map[string][]byte{
 		"root.pem":   pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate.Raw}),
 		"cas/ca.cer": ca.Certificate.Raw,
 		"licences/permit.pdf": signed("permit", sealedBy(bureau, issue(ca, certs.Template{
 			CommonName: "示例电子印章系统",
 		}))),
-		"central/patent.pdf":      signed("patent", sealedBy(office(officeCode), maker)),
-		"central/patent-2023.pdf": signed("patent of 2023", sealedBy(office(companyCode), maker)),
-		"central/copyright.pdf":   signed("copyright", pdftest.Signing{Value: ofdtest.Value{Signer: centre}}),
+		"central/university/transcript.pdf": transcript.Data,
+		"central/patents/2026.pdf":          signed("patent", sealedBy(office(officeCode), maker)),
+		"central/patents/2023.pdf":          signed("patent of 2023", sealedBy(office(companyCode), maker)),
+		"central/copyright/software.pdf":    signed("copyright", pdftest.Signing{Value: ofdtest.Value{Signer: centre}}),
 	}
 }
 

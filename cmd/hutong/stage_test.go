@@ -143,6 +143,12 @@ func (s *stage) offer(p *person) {
 }
 
 func (s *stage) carry(p *person, name string) {
+	for path := range s.newest {
+		if filepath.Dir(path) == name && name != "." { // a folder comes with its files
+			s.carry(p, path)
+		}
+	}
+
 	from := s.newest[name]
 	to := filepath.Join(p.dir, name)
 	if from != "" && from != to {
