@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -121,6 +122,11 @@ type job struct {
 // run prints the result of each target as soon as its group is done. Its error has the exit code of
 // the worst.
 func (j *job) run(targets []*target) error {
+	// The heap has little but the files being read. By default the garbage collector would run after
+	// nearly each, and take a quarter of the time.
+	before := debug.SetGCPercent(300)
+	defer debug.SetGCPercent(before)
+
 	var stopped error
 	printed := 0
 	for group := range slices.Chunk(targets, groupSize) {
@@ -132,6 +138,8 @@ func (j *job) run(targets []*target) error {
 			if err := j.print(t, printed); err != nil {
 				return err
 			}
+
+			*t = target{err: t.err} // frees the rest, because an archive may have millions of files
 		}
 
 		if stopped != nil {
