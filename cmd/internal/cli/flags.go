@@ -11,7 +11,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/enrol"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/credential/fields"
+	"github.com/hutong-project/hutong/trust/status/statement"
 )
 
 // Require marks flags as required.
@@ -86,16 +86,7 @@ func TimeFlag(c *cobra.Command, p *trust.Time, name, usage string) {
 
 // EndFlag adds a flag for the end of a licence, in a form that fields.End reads.
 func EndFlag(c *cobra.Command, p *trust.Time, name, usage string) {
-	ParsedFlag(c, p, func(text string) (trust.Time, error) {
-		t, _ := fields.End(text, trust.China)
-		if t.IsZero() && text != "长期" {
-			return 0, errors.New(
-				"want a last day such as 2031-11-22, or a time such as 2031-11-22T08:00:00Z; 长期 if there is no end",
-			)
-		}
-
-		return t, nil
-	}, name, "", usage)
+	ParsedFlag(c, p, statement.ParseEnd, name, "", usage)
 }
 
 // OneOf returns a parser that accepts only the given words.

@@ -57,6 +57,7 @@ const maxWork = 16 * verdict.MaxWork
 // A Reader reads the files of one authority. It is immutable.
 type Reader struct {
 	authority string
+	as        string // see As
 	keys      map[trust.KeyID]bool
 	cas       map[string][]*certs.Certificate // by the subjects that they speak for
 }
@@ -82,9 +83,16 @@ func NewReader(anchors []list.Anchor, authority string) *Reader {
 	return r
 }
 
+// As returns a Reader that takes its input for a kind of file, as formats.ReadAs does.
+func (r *Reader) As(kind string) *Reader {
+	other := *r
+	other.as = kind
+	return &other
+}
+
 // Read returns a File with at least one range, or an error.
 func (r *Reader) Read(data string) (File, error) {
-	first, work, err := parse(data)
+	first, work, err := r.parse(data)
 	switch {
 	case err != nil:
 		return File{}, err
@@ -102,7 +110,7 @@ func (r *Reader) Read(data string) (File, error) {
 //
 // The File is whole for a bare file, and zero for any other credential.
 func (r *Reader) ReadIssued(data string) (*credential.Credential, File, error) {
-	c, work, err := parse(data)
+	c, work, err := r.parse(data)
 	if err != nil || c.Sealed == nil {
 		return c, File{}, err
 	}
@@ -155,9 +163,9 @@ func CheckIntact(c *credential.Credential) error {
 }
 
 // parse returns a credential without a flaw, and what is left of its budget.
-func parse(data string) (*credential.Credential, *budget.Budget, error) {
+func (r *Reader) parse(data string) (*credential.Credential, *budget.Budget, error) {
 	work := budget.New(maxWork, nil)
-	c, err := formats.Read(data, work)
+	c, err := formats.ReadAs(data, r.as, work)
 	if err == nil && c.File != nil {
 		err = c.File.Flaw
 	}

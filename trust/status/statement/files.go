@@ -2,10 +2,13 @@ package statement
 
 import (
 	"cmp"
+	"errors"
 	"math"
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/fields"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -49,6 +52,32 @@ type Affirmation struct {
 	Effective trust.Time  // zero: now
 	Expires   *trust.Time // a zero time: no end
 	Name      string      // the identifier of the licence that the file shows
+}
+
+// ParseEnd parses the end that a person gives a file: a last day in Beijing, or a time. It returns
+// zero only for 长期, so that an empty or mistyped date cannot lift an end.
+func ParseEnd(text string) (trust.Time, error) {
+	end, _ := fields.End(text, trust.China)
+	if end.IsZero() && text != "长期" {
+		return 0, errors.New(
+			"want a last day such as 2031-11-22, or a time such as 2031-11-22T08:00:00Z; 长期 if there is no end",
+		)
+	}
+
+	return end, nil
+}
+
+// Issuance returns the statement that affirms a credential other than a bare file. It has no
+// effective time.
+func Issuance(c *credential.Credential) Statement {
+	s := Statement{Name: c.Identifier, Archived: true}
+	s.Kind = statuslog.KindIssuance
+	s.Subject = statuslog.IssuanceSubject(c.Message, c.Signature)
+	s.Status = statuslog.StatusValid
+
+	from, _ := credential.ValueIn(c.Face, fields.From)
+	s.Start, _ = fields.Start(from, trust.China)
+	return s
 }
 
 // Statement returns a about the last of ranges. It refuses, as trust.Contradiction, a file with a

@@ -93,11 +93,9 @@ type signerKind struct {
 
 // issued is what the command keeps of a credential. An archive's files do not fit into memory.
 type issued struct {
-	issuance   *statuslog.Event // nil for a bare file that does not name its authority
-	identifier string
-	face       []credential.Claim
-	kind       signerKind // of a bare file
-	text       string     // of a bare file that cannot be read twice
+	issuance *statement.Statement // nil for a bare file that does not name its authority
+	kind     signerKind           // of a bare file
+	text     string               // of a bare file that cannot be read twice
 }
 
 func (a *affirmer) read(t *target) error {
@@ -136,8 +134,6 @@ func (a *affirmer) read(t *target) error {
 		)
 	}
 
-	t.issued.identifier = read.Identifier
-	t.issued.face = read.Face
 	return notOwn
 }
 
@@ -171,8 +167,8 @@ func (a *affirmer) apply(group []*target) error {
 // sends what its version implies.
 func (a *affirmer) plan(ctx context.Context, t *target) error {
 	if t.digests == nil {
-		t.stated = *t.issued.issuance
-		if err := a.supersede(ctx, t.stated, t.issued.identifier, t.issued.face); err != nil {
+		t.stated = t.issued.issuance.Event
+		if err := a.supersede(ctx, *t.issued.issuance); err != nil {
 			return fmt.Errorf("superseding the lower versions: %w", err)
 		}
 
@@ -212,7 +208,7 @@ func (a *affirmer) registerAll(ctx context.Context, targets []*target) error {
 		}
 
 		if bySubject[e.Subject] == nil {
-			issuances = append(issuances, *e)
+			issuances = append(issuances, e.Event)
 		}
 
 		bySubject[e.Subject] = append(bySubject[e.Subject], t)
@@ -295,19 +291,15 @@ func (a *affirmer) verify(ctx context.Context, t *target) (_ *verdict.Verdict, e
 	return whileBusy(ctx, a.notices, func() (*verdict.Verdict, error) { return a.node.Verify(ctx, in) })
 }
 
-// issuanceOf returns the event that registers a credential of owner.
-func issuanceOf(owner *authority.Authority, read *credential.Credential) (statuslog.Event, error) {
+// issuanceOf returns the statement that registers a credential of owner.
+func issuanceOf(owner *authority.Authority, read *credential.Credential) (statement.Statement, error) {
 	if err := checkOwn(owner, read); err != nil && !lacksAuthority(read) {
-		return statuslog.Event{}, err
+		return statement.Statement{}, err
 	}
 
-	subject := statuslog.IssuanceSubject(read.Message, read.Signature)
-	return statuslog.Event{
-		Kind:      statuslog.KindIssuance,
-		Subject:   subject,
-		Status:    statuslog.StatusValid,
-		Effective: cli.Now(),
-	}, nil
+	issuance := statement.Issuance(read)
+	issuance.Effective = cli.Now()
+	return issuance, nil
 }
 
 // lacksAuthority reports whether c is a sealed file with an identifier but without a well-formed

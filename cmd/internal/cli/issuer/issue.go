@@ -109,7 +109,7 @@ func issuerIssue() *cobra.Command {
 			return errors.New("--identifier differs from the claim 证照标识")
 		}
 
-		s := &sender{dir: *dir, authority: f, opened: true, issuing: true, notices: cli.Stderr(c)}
+		s := &sender{dir: *dir, authority: f, opened: true, notices: cli.Stderr(c)}
 		derive := id != "" && handle == ""
 		supersede := statement.Version(id) > 1 && *address != ""
 		if derive || supersede || register {
@@ -151,14 +151,16 @@ func issuerIssue() *cobra.Command {
 			return err
 		}
 
+		issuance.Name = id // the code need not show it
+		issuance.Archived = false
 		if statement.Version(id) > 1 && !supersede {
 			s.notices.Printf("WARNING: without a node, the lower versions of the licence are not superseded\n")
-		} else if err := s.supersede(c.Context(), issuance, id, claims.Face); err != nil {
+		} else if err := s.supersede(c.Context(), issuance); err != nil {
 			return fmt.Errorf("superseding the lower versions: %w", err)
 		}
 
 		if register {
-			if _, err := s.register(c, []statuslog.Event{issuance}); err != nil {
+			if _, err := s.register(c, []statuslog.Event{issuance.Event}); err != nil {
 				return err
 			}
 		}

@@ -12,8 +12,6 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/credential"
-	"github.com/hutong-project/hutong/trust/credential/fields"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -130,15 +128,13 @@ func stateOf(own []api.AuthorityStatus) statuslog.State {
 	return statuslog.State{Status: st.Status, Since: st.Since, Final: st.Status.Final(), Entry: deciding}
 }
 
-// supersede sends what the issuance of a credential with an identifier and a face implies, if anything.
-func (s *sender) supersede(ctx context.Context, issuance statuslog.Event, id string, face []credential.Claim) error {
-	if statement.Version(id) <= 1 {
+// supersede sends what the issuance of a credential implies, if anything.
+func (s *sender) supersede(ctx context.Context, issued statement.Statement) error {
+	if statement.Version(issued.Name) <= 1 {
 		return nil
 	}
 
-	issued := statement.Statement{Event: issuance, Name: id, Archived: !s.issuing}
-	from, _ := credential.ValueIn(face, fields.From)
-	if issued.Start, _ = fields.Start(from, trust.China); issued.Start > cli.Now() {
+	if issued.Start > cli.Now() {
 		s.notices.Printf(
 			"WARNING: this version starts later, so the lower ones stay in force; once it has started, run `hutong issuer reinstate` with its identifier\n",
 		)

@@ -29,7 +29,6 @@ type sender struct {
 	authority *authority.Authority // without a key directory, it has only the province, code and name
 	operator  bool                 // the cluster signs, and the authority's keys stay closed
 	opened    bool                 // authority has the protector of its keys
-	issuing   bool                 // the command creates the credential whose issuance it states
 	notices   i18n.Printer
 
 	node       *client.Client
