@@ -104,7 +104,7 @@ func (n *Node) features() []feature.Feature {
 		}),
 		verifier.Feature(verify.Config{Health: &s.Published, Records: recorder, Leaving: uses.Leaving, Sender: asked}),
 		sharing.Feature(sharing.FeatureConfig{Queries: asked, Verifier: verifier, Tokens: signIn}),
-		issuing.Feature(issuing.FeatureConfig{Federation: peers, Records: recorder}),
+		issuing.Feature(issuing.FeatureConfig{Federation: peers, Records: recorder, Verifier: verifier}),
 		lists.Feature(),
 		operated.Feature(operate.Config{
 			Backups:          reporter,

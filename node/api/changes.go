@@ -23,6 +23,10 @@ type AuthorityProfile struct {
 	SealMaker bool `json:"sealMaker"`
 	// number of its last batch that counts; 0: none
 	LastBatch uint64 `json:"lastBatch"`
+	// why its licences do not pass now; only in the response to GET /v1/authority
+	Obstacle Obstacle `json:"obstacle,omitzero"`
+	// the end of its newest certificate, from the last third of its lifetime on; likewise
+	CertificateEnds trust.Time `json:"certificateEnds,omitzero"`
 
 	// The other fields are absent unless the trust list has its heartbeat interval.
 	// seconds that its latest heartbeat may be old; send one at least three times as often
@@ -36,6 +40,17 @@ type AuthorityProfile struct {
 	// in ascending order of name
 	Sources []registry.SourceState `json:"sources,omitzero"`
 }
+
+// An Obstacle keeps an authority's licences from passing, whatever their own statuses are.
+type Obstacle string
+
+// The obstacles. The first that applies is reported.
+const (
+	ObstacleProvince  Obstacle = "province"   // its province's standing is not fresh
+	ObstacleNotListed Obstacle = "not-listed" // it has no anchor that counts
+	ObstacleOverdue   Obstacle = "overdue"    // its heartbeat is overdue
+	ObstacleAnchor    Obstacle = "anchor"     // an anchor is suspended, or all are withdrawn; some licences may pass
+)
 
 // HasSource reports whether the cluster knows a source of this name.
 func (p *AuthorityProfile) HasSource(name string) bool {
@@ -74,6 +89,13 @@ const HeartbeatVersion = statuslog.HeartbeatVersion
 
 // EnvelopeType is the media type of a signed IssuerHeartbeat.
 const EnvelopeType = "application/vnd.dsse.envelope.v1+json"
+
+// A StatusDraft has the events that one change of a file needs. The request's parameters are status;
+// kind=affirmation to affirm, with expires as a last day or 长期; and corrects, a batch's position.
+type StatusDraft struct {
+	Events   []Event      `json:"events"`   // to send in one batch or proposal; empty if the log says this already
+	Revision trust.Digest `json:"revision"` // as in the file's history
+}
 
 // An EventPreview tells what one event would do if it were appended now, alone.
 type EventPreview struct {

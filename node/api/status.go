@@ -97,7 +97,8 @@ type AuthorityStatus struct {
 	LowerVersion int `json:"lowerVersion,omitzero"`
 }
 
-// A HistoryRequest names one credential of the calling authority. Exactly one field is given.
+// A HistoryRequest names one credential of the calling authority. Exactly one field is given. A file
+// is sent as the body instead.
 type HistoryRequest struct {
 	Credential string         `json:"credential,omitzero"` // the text of its code
 	Handle     string         `json:"handle,omitzero"`     // 32 hexadecimal digits
@@ -113,6 +114,18 @@ type History struct {
 	Foreign bool `json:"foreign"`
 	// absent if the verdict does not attribute the credential to the caller
 	Subject trust.Subject `json:"subject,omitzero"`
+	// all subjects by which an event, as in a proposal, may name the credential
+	Subjects []trust.Subject `json:"subjects,omitzero"`
+	// of a sealed file without an identifier: the SM3 of each range that the caller has signed
+	Ranges []trust.Digest `json:"ranges,omitzero"`
+	// other authorities list the file's certificate too, and nothing tells which has issued it
+	Unattributed bool `json:"unattributed,omitzero"`
+	// why a readable credential cannot be affirmed, in the language of the request
+	Refusal string `json:"refusal,omitzero"`
+	// the holder's name, if the request had the caller's credential and its signed fields have one
+	Holder string `json:"holder,omitzero"`
+	// for an identifier, in place of a verdict: why no credential that has it is valid now
+	Reason *verdict.Reason `json:"reason,omitzero"`
 	// changes with every event; see the field of the same name in Events
 	Revision trust.Digest `json:"revision,omitzero"`
 	// in log order

@@ -19,7 +19,10 @@ import (
 )
 
 func (h *Handler) profile(c *route.Call) error {
-	return c.WritePrivateJSON(h.profileOf(h.Source.View(), c.Principal.Authority))
+	view := h.Source.View()
+	out := h.profileOf(view, c.Principal.Authority)
+	h.addOutlook(view, &out)
+	return c.WritePrivateJSON(out)
 }
 
 func (h *Handler) profileOf(v *registry.View, authority string) api.AuthorityProfile {
@@ -252,16 +255,22 @@ func (h *Handler) preview(c *route.Call) error {
 
 		resp[i].Approval = resp[i].Approval || hidesFile(c, log, in.Events[i])
 		resp[i].Warnings = translated(c, resp[i].Warnings)
-		total = total + 1 + resp[i].Implied
+		if !isIssuance(in.Events[i]) {
+			total += 1 + resp[i].Implied
+		}
 	}
 
 	limit := h.approvalAbove(log.View)
 	for i := range resp {
-		resp[i].Approval = resp[i].Fault == "" && limit > 0 && (resp[i].Approval || unapproved+total > limit)
+		ruleApplies := limit > 0 && resp[i].Fault == "" && !isIssuance(in.Events[i])
+		resp[i].Approval = ruleApplies && (resp[i].Approval || unapproved+total > limit)
 	}
 
 	return c.WritePrivateJSON(resp)
 }
+
+// isIssuance reports whether e changes no status, so that the cluster asks for no second officer.
+func isIssuance(e api.Event) bool { return e.Kind == statuslog.KindIssuance.String() }
 
 func (h *Handler) previewOne(log *route.OwnLog, in *api.Events) (out api.EventPreview, err error) {
 	own := h.statesOf(log, in.Authority)

@@ -36,11 +36,12 @@ type Federation interface {
 type FeatureConfig struct {
 	Federation Federation
 	Records    verify.Records // nil if records are off
+	Verifier   *verify.Handler
 }
 
 // Feature serves the routes of issuing authorities. At a mirror only the lookups work.
 func Feature(cfg FeatureConfig) feature.Feature {
-	c := Config{Records: cfg.Records}
+	c := Config{Records: cfg.Records, Verifier: cfg.Verifier}
 	p := &publication{federation: cfg.Federation}
 	return feature.Feature{
 		Open: func(h *feature.Host) error {

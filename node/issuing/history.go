@@ -5,9 +5,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/server/route"
-	"github.com/hutong-project/hutong/node/verify"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
@@ -15,128 +13,171 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// history is linearizable, because an officer decides on it. It leaves no record of use.
+// history is linearizable, because an officer decides on it. Its body is a HistoryRequest or a file.
 func (h *Handler) history(c *route.Call) error {
+	read := h.historyOfFile
+	if c.MediaType() == route.JSONType {
+		read = h.historyOfRequest
+	}
+
+	out, err := read(c)
+	if err != nil {
+		return err
+	}
+
+	return c.WritePrivateJSON(out)
+}
+
+func (h *Handler) historyOfFile(c *route.Call) (out api.History, err error) {
+	err = h.withPresented(c, func(_ *route.OwnLog, p *presented) error {
+		out = p.History
+		return nil
+	})
+
+	return out, err
+}
+
+// withPresented calls f with the credential that is the body of the request.
+func (h *Handler) withPresented(c *route.Call, f func(*route.OwnLog, *presented) error) error {
+	// A cluster without a leader must not keep counters waiting for the slots.
+	if err := h.Source.Await(c.R.Context(), route.Linearizable, 0); err != nil {
+		return err
+	}
+
+	return h.cfg.Verifier.WithFile(c, func(in verdict.Request) error {
+		log, err := h.Source.OwnLogAt(c.R.Context(), "", 0, h.Now())
+		if err != nil {
+			return err
+		}
+		defer log.Close()
+
+		p, err := h.examine(c, log, in)
+		if err != nil {
+			return err
+		}
+
+		return f(log, p)
+	})
+}
+
+func (h *Handler) historyOfRequest(c *route.Call) (none api.History, _ error) {
 	var in api.HistoryRequest
 	if err := c.ReadJSON(h.VerifyBodies, route.MaxSmallBody, &in); err != nil {
-		return err
+		return none, err
 	}
 
 	log, err := h.Source.OwnLogAt(c.R.Context(), route.Linearizable, 0, h.Now())
 	if err != nil {
-		return err
+		return none, err
 	}
 	defer log.Close()
 
-	resp := api.History{Events: []api.LoggedEvent{}}
-	authority := c.Principal.Authority
-	if err := h.identify(c, log, in, &resp); err != nil {
-		return err
+	named := api.Event{Handle: in.Handle, Identifier: in.Identifier, Subject: in.Subject}
+	if in.Credential == "" {
+		return h.historyOfName(log, c.Principal.Authority, named)
 	}
 
-	if resp.Subject.IsZero() {
-		return c.WritePrivateJSON(resp)
+	if named != (api.Event{}) || formats.IsFile(in.Credential) {
+		return none, trust.Refuse(
+			trust.Malformed,
+			"give exactly one of credential (as text), handle, identifier and subject",
+		)
 	}
 
-	entries, err := log.Events(authority, statuslog.KindCredential, resp.Subject)
+	p, err := h.examine(c, log, verdict.Request{Credential: in.Credential})
+	if err != nil {
+		return none, err
+	}
+
+	return p.History, nil
+}
+
+// historyOfName returns the history under the handle, the identifier or the subject of named.
+func (h *Handler) historyOfName(log *route.OwnLog, authority string, named api.Event) (out api.History, err error) {
+	out.Identifier = named.Identifier
+	out.Subject, err = route.EventSubject(&named, statuslog.KindCredential, h.Keys.Resolver(log, authority))
+	if err != nil {
+		return out, faultAt(0, err)
+	}
+
+	if err := h.addEvents(log, authority, &out); err != nil {
+		return out, err
+	}
+
+	if len(out.Events) == 0 {
+		others, err := log.Events("", statuslog.KindCredential, out.Subject)
+		if err != nil {
+			return out, err
+		}
+
+		out.Foreign = len(others) > 0
+	}
+
+	if out.Identifier != "" { // a dispute may be under another subject key than the events
+		if out.Subjects, err = h.Keys.Subjects(log.View, h.Province, out.Identifier); err != nil {
+			return out, err
+		}
+	}
+
+	if out.DisputedSince, err = log.DisputedSince(out.Subjects, log.Now); err != nil {
+		return out, err
+	}
+
+	// Another authority's statuses are not the caller's to look up.
+	if name, err := identifier.ParseName(identifier.Canonical(out.Identifier)); err == nil && name.Issuer == authority {
+		out.Reason, err = h.reasonAgainst(log, name)
+		return out, err
+	}
+
+	return out, nil
+}
+
+// reasonAgainst returns the reason that the log gives every credential with a name, or nil.
+func (h *Handler) reasonAgainst(log *route.OwnLog, name identifier.Name) (*verdict.Reason, error) {
+	in := verdict.Input{Now: log.Now, SubjectKeys: h.Keys.Held}
+	found, err := verdict.InForce(log.View, log.ReadTx, log.Province, verdict.Record{Name: name}, in)
+	if err != nil || found.Reason == "" {
+		return nil, err
+	}
+
+	return new(found.Reason.Reason()), nil
+}
+
+// addEvents completes the history of a licence, which has its subject and its identifier, if any.
+func (h *Handler) addEvents(log *route.OwnLog, authority string, out *api.History) error {
+	entries, err := log.Events(authority, statuslog.KindCredential, out.Subject)
 	if err != nil {
 		return err
 	}
 
-	if len(entries) == 0 && resp.Verdict == nil {
-		others, err := log.Events("", statuslog.KindCredential, resp.Subject)
-		if err != nil {
-			return err
-		}
-
-		resp.Foreign = len(others) > 0
+	current := statuslog.Fold(entries, log.Now).At(log.Now)
+	out.Subjects = append(out.Subjects, out.Subject)
+	out.Revision = revisionOf(out.Subject, entries)
+	out.Events = loggedEvents(entries, current.Entry)
+	if current.Entry != nil {
+		return nil
 	}
 
-	resp.Revision = revisionOf(resp.Subject, entries)
-	now := log.Now
-	subjects := []trust.Subject{resp.Subject}
-	if in.Identifier != "" { // the dispute may be under another subject key than the events
-		if subjects, err = h.Keys.Subjects(log.View, h.Province, in.Identifier); err != nil {
-			return err
-		}
-	}
+	lower, err := h.lowerDoubt(&log.Log, authority, out.Identifier)
+	out.LowerVersion = lower.Version
+	return err
+}
 
-	if resp.Verdict != nil {
-		resp.DisputedSince = resp.Verdict.DisputedSince
-	} else if resp.DisputedSince, err = log.DisputedSince(subjects, now); err != nil {
-		return err
-	}
-
-	current := statuslog.Fold(entries, now).At(now)
-	if current.Entry == nil {
-		lower, err := h.lowerDoubt(&log.Log, authority, resp.Identifier)
-		if err != nil {
-			return err
-		}
-
-		resp.LowerVersion = lower.Version
-	}
-
+// loggedEvents converts entries. deciding may be nil.
+func loggedEvents(entries []statuslog.Entry, deciding *statuslog.Entry) []api.LoggedEvent {
+	all := make([]api.LoggedEvent, len(entries))
 	for i := range entries {
 		e := &entries[i]
-		resp.Events = append(resp.Events, api.LoggedEvent{
+		all[i] = api.LoggedEvent{
 			Event:    api.EventOf(&e.Event),
 			Position: api.Position(e.Ref),
 			Recorded: e.Recorded,
-			InForce:  e == current.Entry,
+			InForce:  deciding != nil && *e == *deciding,
 			Void:     e.Void,
-		})
-	}
-
-	return c.WritePrivateJSON(resp)
-}
-
-// identify sets the subject of resp. If the request has the credential itself, it also sets the
-// verdict and Foreign.
-func (h *Handler) identify(c *route.Call, log *route.OwnLog, in api.HistoryRequest, resp *api.History) (err error) {
-	named := api.Event{Handle: in.Handle, Identifier: in.Identifier, Subject: in.Subject}
-	if in.Credential == "" {
-		named.Status = statuslog.StatusValid.String()
-		events, err := convertEvents(
-			&api.Events{Events: []api.Event{named}},
-			h.Keys.Resolver(log, c.Principal.Authority),
-		)
-		if err == nil {
-			resp.Subject = events[0].Subject
-			resp.Identifier = in.Identifier
-		}
-
-		return err
-	}
-
-	if named != (api.Event{}) || formats.IsFile(in.Credential) {
-		return trust.Refuse(trust.Malformed, "give exactly one of credential (as text), handle, identifier and subject")
-	}
-
-	work := budget.New(verdict.MaxWork, c.R.Context().Done())
-	parsed, parseErr := formats.Read(in.Credential, work)
-	verifier := verify.Verifier{
-		View:        log.View,
-		Status:      log.ReadTx,
-		SubjectKeys: h.Keys.Held,
-		Now:         h.Now,
-		Audit:       c.Audit,
-	}
-	resp.Verdict = verifier.Conclude(verdict.Input{Budget: work}, parsed, parseErr)
-	if issuer := resp.Verdict.Issuer; issuer != nil {
-		if resp.Foreign = issuer.Province != h.Province || issuer.Authority != c.Principal.Authority; !resp.Foreign {
-			resp.Subject = resp.Verdict.Subject
-		} else if h.cfg.Records != nil { // only the issuer may look without a record
-			h.cfg.Records.Judged(resp.Verdict, c.Principal.Authority)
 		}
 	}
 
-	if !resp.Subject.IsZero() && parsed.Identifier != "" { // its events may be under an earlier subject key
-		resp.Identifier = identifier.Verbatim + parsed.Identifier
-		resp.Subject, err = h.Keys.Resolver(log, c.Principal.Authority).Identifier(resp.Identifier)
-	}
-
-	return err
+	return all
 }
 
 // revisionOf identifies the state of an authority's entries about a subject.

@@ -26,11 +26,12 @@ import (
 // Config holds the dependencies of a Handler.
 type Config struct {
 	StatusLog     StatusLog
-	Publication   Publication    // if nil, no batch is ever confirmed as published
-	Proposals     Proposals      // nil disables the routes of proposals
-	Confirmations Confirmations  // nil disables the progress route
-	Heartbeats    Heartbeats     // nil disables the route of issuer heartbeats
-	Records       verify.Records // may be nil
+	Publication   Publication     // if nil, no batch is ever confirmed as published
+	Proposals     Proposals       // nil disables the routes of proposals
+	Confirmations Confirmations   // nil disables the progress route
+	Heartbeats    Heartbeats      // nil disables the route of issuer heartbeats
+	Records       verify.Records  // may be nil
+	Verifier      *verify.Handler // for histories and drafts
 }
 
 // A Handler appends the status events of authorities to the log, and looks them up.
@@ -51,6 +52,8 @@ func New(s *route.Shared, cfg Config) *Handler {
 		crlBodies:      route.NewBodyQuota(2*certs.MaxCRLSize, 2*certs.MaxCRLSize),
 	}
 }
+
+const fileTypes = "application/ofd application/pdf application/octet-stream"
 
 // Routes returns the routes of h.
 func (h *Handler) Routes() []route.Route {
@@ -154,16 +157,31 @@ func (h *Handler) Routes() []route.Route {
 			Out:     api.AuthorityProfile{},
 		},
 		{
-			Pattern: "POST /v1/credentials/history",
-			Policy:  route.AuthorityOnly,
-			Audit:   route.AuditLookup,
-			Class:   route.StatusEndpoint,
-			Handle:  h.history,
-			ZH:      "查询证照的全部状态记录",
-			EN:      "List all events about a credential",
-			Token:   "authority",
-			In:      api.HistoryRequest{},
-			Out:     api.History{},
+			Pattern:  "POST /v1/credentials/history",
+			Policy:   route.AuthorityOnly,
+			Audit:    route.AuditLookup,
+			Class:    route.StatusEndpoint,
+			Handle:   h.history,
+			ZH:       "查询证照的全部状态记录",
+			EN:       "List all events about a credential",
+			Token:    "authority",
+			URLQuery: "as",
+			In:       api.HistoryRequest{},
+			Media:    fileTypes,
+			Out:      api.History{},
+		},
+		{
+			Pattern:  "POST /v1/status-drafts",
+			Policy:   route.AuthorityOnly,
+			Audit:    route.AuditLookup,
+			Class:    route.OtherEndpoint,
+			Handle:   h.draft,
+			ZH:       "为一份文件起草状态事件",
+			EN:       "Draft the events that a change of a file needs",
+			Token:    "authority",
+			URLQuery: "status kind expires corrects as",
+			Media:    fileTypes,
+			Out:      api.StatusDraft{},
 		},
 		{
 			Pattern: "POST /v1/status-previews",

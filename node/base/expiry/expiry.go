@@ -126,7 +126,6 @@ const reportExpiredFor = 30 * 24 * 60 * 60
 // firstAnchor returns the deadline of the authority whose newest certificate expires first, or nil.
 func firstAnchor(l *list.Indexed, now trust.Time) *Deadline {
 	signers := list.RoleIssuer.Flag() | list.RoleCopyMaker.Flag()
-	onDuty := func(a *list.Anchored) bool { return a.Status == list.Granted && a.MayIssueSomething() }
 	a := list.First(l.Flagged(signers).Ending(now-reportExpiredFor, math.MaxInt64), func(a *list.Anchored) bool {
 		succeeds := func(next *list.Anchored) bool { // a copy maker does not succeed an issuer
 			return onDuty(next) &&
@@ -144,6 +143,24 @@ func firstAnchor(l *list.Indexed, now trust.Time) *Deadline {
 		return nil
 	}
 
+	return ofAnchor(a)
+}
+
+func onDuty(a *list.Anchored) bool { return a.Status == list.Granted && a.MayIssueSomething() }
+
+// OfAuthority returns the deadline of the certificate under which an authority can issue longest,
+// or nil if it has none.
+func OfAuthority(l *list.Indexed, authority string) (last *Deadline) {
+	for a := range l.Select(list.ByAuthority(authority)).Flagged(list.RoleIssuer.Flag()).Ending(0, math.MaxInt64) {
+		if a.Authority == authority && onDuty(a) {
+			last = ofAnchor(a)
+		}
+	}
+
+	return last
+}
+
+func ofAnchor(a *list.Anchored) *Deadline {
 	first := slices.MinFunc(a.Path, func(a, b *certs.Certificate) int { return cmp.Compare(a.NotAfter, b.NotAfter) })
 	return &Deadline{
 		Kind:     Anchor,

@@ -82,6 +82,7 @@ func (f *Front) build(cfg Config) {
 	s := route.NewShared(cfg.sharedConfig)
 	f.Shared = s
 	f.Verifying = verify.New(s, cfg.Verifying)
+	cfg.Issuing.Verifier = f.Verifying
 	f.Issuing = issuing.New(s, cfg.Issuing)
 	cfg.Shared = s
 	cfg.Routes = slices.Concat(

@@ -133,6 +133,13 @@ var endpoints = []*endpoint{
 	},
 	{name: "history", routes: []string{"POST /v1/credentials/history"}, serves: inConsole, ask: askHistory},
 	{name: "own files", routes: []string{"POST /v1/authority/ranges"}, serves: ownFile, ask: askRanges},
+	{
+		name:   "history of a file",
+		routes: []string{"POST /v1/credentials/history"},
+		scope:  model.Verdict,
+		serves: atHome,
+		ask:    askFileHistory,
+	},
 	{name: "own batches", routes: []string{"GET /v1/authority/batches"}, serves: atHome, ask: askOwnBatches},
 	{name: "feed", routes: []string{"GET /v1/feed/{province}"}, at: everywhere, ask: askFeed},
 	{
@@ -597,6 +604,18 @@ func askRanges(v *visit) {
 
 	v.EventsOnly = true // the authority reads what it has reported itself
 	v.hearStatus(status, true)
+}
+
+func askFileHistory(v *visit) {
+	var out struct{ Verdict judgement }
+	file := request{
+		token:     v.licence.authority().Token,
+		body:      v.choose(v.licence.forms).data,
+		mediaType: "application/octet-stream",
+	}
+	if v.send(file, &out).ok() {
+		v.hear(out.Verdict)
+	}
 }
 
 func askHistory(v *visit) {

@@ -1,0 +1,179 @@
+package issuing
+
+import (
+	"net/url"
+	"slices"
+	"strconv"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statement"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// draft responds with the events that one change of a file needs, for a client that cannot read
+// sealed files, such as a browser. It appends nothing.
+func (h *Handler) draft(c *route.Call) error {
+	wanted, terms, err := readDraftQuery(c.R.URL.Query())
+	if err != nil {
+		return err
+	}
+
+	var out api.StatusDraft
+	err = h.withPresented(c, func(log *route.OwnLog, p *presented) (err error) {
+		affirms := wanted.Kind == statuslog.KindAffirmation
+		if p.Subject.IsZero() || (affirms && p.refusal != nil) {
+			return trust.Refuse(trust.Contradiction, "%s", detailOf(p.refusal))
+		}
+
+		c.Audit.NoteSubjects(p.Subject)
+		out.Revision = p.Revision
+		own := h.statesOf(log, c.Principal.Authority)
+		isBare := len(p.ranges) > 0
+		switch {
+		case affirms && isBare:
+			out.Events, err = own.draftAffirmation(p, terms)
+		case affirms:
+			out.Events, err = own.draftIssuance(p)
+		case isBare:
+			out.Events, err = own.draftForFile(p, wanted)
+		default:
+			out.Events, err = own.draftForLicence(p, wanted)
+		}
+
+		return err
+	})
+	if err != nil {
+		return err
+	}
+
+	if out.Events == nil {
+		out.Events = []api.Event{}
+	}
+
+	return c.WritePrivateJSON(out)
+}
+
+func readDraftQuery(query url.Values) (e statuslog.Event, terms statement.Affirmation, err error) {
+	if e.Status, err = statuslog.ParseStatus(query.Get("status")); err != nil {
+		return e, terms, route.Malformed("status", err)
+	}
+
+	if query.Has("corrects") {
+		position, err := strconv.ParseUint(query.Get("corrects"), 10, 53)
+		if err != nil {
+			return e, terms, trust.BadField("corrects", "want the position of a batch")
+		}
+
+		e.Corrects = &statuslog.EventRef{Position: position}
+	}
+
+	if !query.Has("kind") && !query.Has("expires") {
+		return e, terms, nil
+	}
+
+	e.Kind = statuslog.KindAffirmation
+	if query.Get("kind") != e.Kind.String() || e.Status != statuslog.StatusValid || e.Corrects != nil {
+		return e, terms, trust.BadField("kind", "want affirmation with the status valid, or neither kind nor expires")
+	}
+
+	if query.Has("expires") {
+		end, err := statement.ParseEnd(query.Get("expires"))
+		if err != nil {
+			return e, terms, route.Malformed("expires", err)
+		}
+
+		terms.Expires = &end
+	}
+
+	return e, terms, nil
+}
+
+// byDigest returns an event about a range as a request names it. Unlike a subject, the digest lets
+// the write find the file's licence and its earlier affirmations.
+func (p *presented) byDigest(e statuslog.Event) api.Event {
+	i := slices.IndexFunc(p.ranges, func(r statement.Range) bool { return r.Subject == e.Subject })
+	named := api.EventOf(&e)
+	named.Subject = nil
+	named.File = p.Ranges[i]
+	return named
+}
+
+func (s states) draftAffirmation(p *presented, terms statement.Affirmation) ([]api.Event, error) {
+	stated, err := terms.Statement(p.ranges, s.log.Now)
+	if err != nil || terms.Repeats(p.ranges, []statuslog.Event{stated.Event}) {
+		return nil, err
+	}
+
+	return []api.Event{p.byDigest(stated.Event)}, nil
+}
+
+// draftIssuance includes the events about lower versions, because an issuance cannot carry the
+// identifier from which a write would derive them.
+func (s states) draftIssuance(p *presented) (drafted []api.Event, _ error) {
+	issued := statement.Issuance(p.credential)
+	issued.Name = p.Identifier // as a request may spell it
+	events, _, err := statement.Expand([]statement.Statement{issued}, s, s.log.Now)
+	if err != nil {
+		return nil, err
+	}
+
+	before, err := s.fold(statuslog.KindIssuance, issued.Subject)
+	if err != nil {
+		return nil, err
+	}
+
+	if before.Status == statuslog.StatusValid {
+		events = events[1:]
+	}
+
+	for i := range events {
+		drafted = append(drafted, api.EventOf(&events[i]))
+	}
+
+	return drafted, nil
+}
+
+func (s states) draftForFile(p *presented, e statuslog.Event) (drafted []api.Event, _ error) {
+	statements, err := statement.AboutFile(p.ranges, e)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, stated := range statements {
+		if stated.Own.Status == e.Status {
+			continue
+		}
+
+		if err := statement.CheckCurrent(stated, s); err != nil {
+			return nil, err
+		}
+
+		drafted = append(drafted, p.byDigest(stated.Event))
+	}
+
+	return drafted, nil
+}
+
+func (s states) draftForLicence(p *presented, e statuslog.Event) ([]api.Event, error) {
+	if e.Corrects != nil {
+		return nil, trust.BadField("corrects", "only for a sealed file without an identifier")
+	}
+
+	before, err := s.State(p.Subject)
+	if err != nil || before.Status == e.Status {
+		return nil, err
+	}
+
+	if before.Final && !e.Status.Final() {
+		return nil, statement.RefuseFinal(before)
+	}
+
+	named := api.Event{Identifier: p.Identifier, Status: e.Status.String()}
+	if p.Identifier == "" {
+		named.Subject = &p.Subject
+	}
+
+	return []api.Event{named}, statement.CheckCurrent(statement.Statement{Event: e, Name: p.Identifier}, s)
+}
