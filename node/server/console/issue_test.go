@@ -3,14 +3,11 @@
 package console_test
 
 import (
-	"encoding/hex"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/chromedp/chromedp/kb"
 
 	"github.com/hutong-project/hutong/node/testbed/browsertest"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
@@ -84,8 +81,8 @@ func TestIssue(t *testing.T) {
 	o.wang = o.open(nodes[1], browsertest.Token(t, o.here, "wang", o.police.Code, nodes...))
 	o.li = o.open(o.here, o.liToken)
 
-	code, handle := o.police.Issue()
-	o.suspend(code, hex.EncodeToString(handle[:]))
+	code, _ := o.police.Issue()
+	o.suspend(code)
 	o.revoke(code)
 	o.correct(code)
 	o.ownKey(code)
@@ -114,15 +111,13 @@ func issueScan(p *browsertest.Page, code string) {
 	)
 }
 
-// issueTypeNumber copies the last four digits from the sentence.
-func issueTypeNumber(p *browsertest.Page) {
-	p.WaitText(".says .what", "编号")
-	number, _, _ := strings.Cut(p.Text(".says .what"), "）")
-	p.Fill("#confirm", number[len(number)-4:])
+func issueTick(p *browsertest.Page) {
+	p.Wait(`document.querySelector("#confirm")`)
+	p.Eval(`document.querySelector("#confirm").checked = true`, nil)
 }
 
 func issueConfirm(p *browsertest.Page, button string) {
-	issueTypeNumber(p)
+	issueTick(p)
 	p.Press(button)
 }
 
@@ -144,20 +139,18 @@ func (o *issueOffice) wantVerdict(code string, want verdict.Result, announced st
 
 // suspend survives personal data, markup, an ended session, a lost response and a colleague's
 // competing change.
-func (o *issueOffice) suspend(code, handle string) {
+func (o *issueOffice) suspend(code string) {
 	li := o.li
 	wang := o.wang
 	o.wantVerdict(code, verdict.Valid, "")
 	issueScan(li, code)
-	issueSee(li, "没有状态记录", "nothing-stated")
-	wang.Press("查找")
-	wang.Fill("#q", handle)
-	wang.Keys(kb.Enter)
+	issueSee(li, "目前有效", "nothing-stated")
+	issueScan(wang, code)
 	wang.Press("暂扣")
 	li.Press("暂扣")
 	li.Press("向全国声明")
 	li.WaitText(".messages", "还没有发出")
-	issueTypeNumber(li)
+	issueTick(li)
 	for reason, fault := range map[string]string{"当事人张三，酒驾": "姓名", "３１０１０１ 19900101 1234": "证号"} {
 		li.Fill("#reason", reason)
 		li.Press("向全国声明")
@@ -187,7 +180,7 @@ func (o *issueOffice) suspend(code, handle string) {
 	o.wantBatches(1)
 	li.Press("返回证照")
 	li.WaitText(".story", "违法待处理"+issueMarkup)
-	li.WaitText(".state .first", "解除暂扣")
+	li.WaitText(".now .first", "解除暂扣")
 	li.Audit("issue-suspended")
 }
 
@@ -209,7 +202,7 @@ func (o *issueOffice) revoke(code string) {
 	li.WaitText("h1", "全国已生效")
 	o.wantVerdict(code, verdict.Invalid, announced)
 	li.Press("返回证照")
-	li.Wait(`document.querySelector(".state .buttons").innerText === "更正"`)
+	li.Wait(`document.querySelector(".now .button").innerText === "更正"`)
 	li.Audit("issue-ended")
 }
 
@@ -221,7 +214,7 @@ func (o *issueOffice) correct(code string) {
 		li.Press("更正")
 		issueConfirm(li, "提请复核")
 		li.WaitText("h1", "等待复核")
-		wang.Press("返回证照状态")
+		wang.Press("返回首页")
 		wang.Press("复核")
 		wang.WaitText("h1", "等待复核")
 	}
@@ -279,6 +272,7 @@ func (o *issueOffice) uploadFaults() {
 		text += fmt.Sprintf("%032x%s\r\n", i, rest)
 	}
 
+	li.Press("返回首页")
 	li.Press("批量上传")
 	li.Upload("#file", o.file(text+fmt.Sprintf(",,,\r\n%032x,暂扣,,", 0)))
 	issueSee(li, "8 行中有 7 行写错", "upload-faults")
@@ -293,11 +287,11 @@ func (o *issueOffice) uploadFaults() {
 	li.Press("提请复核 2 行")
 	li.WaitText("h1", "等待复核")
 	o.wantBatches(3)
-	o.wang.Press("返回证照状态")
+	o.wang.Press("返回首页")
 	o.wang.Press("复核")
 	o.wang.Fill("#confirm", "2")
 	o.wang.Press("同意")
-	li.WaitText("h1", "全国已生效")
+	li.WaitText("h1", "各省均已收到")
 }
 
 // uploadResumes cuts one officer off in the second of three batches. A colleague finishes the file,
@@ -311,7 +305,7 @@ func (o *issueOffice) uploadResumes() {
 	li := o.li
 	path := o.file(string(text))
 	for _, p := range []*browsertest.Page{li, o.wang} {
-		p.Press("返回证照状态")
+		p.Press("返回首页")
 		p.Press("批量上传")
 		p.Upload("#file", path)
 		p.Fill("#confirm", "8,200")
@@ -324,9 +318,9 @@ func (o *issueOffice) uploadResumes() {
 	li.Eval("batches.release()", nil)
 	issueSee(li, "连接中断，已发出 4,096", "upload-cut-off")
 	o.wang.Press("向全国声明")
-	o.wang.WaitText("h1", "全国已生效")
+	o.wang.WaitText("h1", "各省均已收到")
 	li.Eval("batches.pass = 99", nil)
-	li.WaitText("h1", "全国已生效")
+	li.WaitText("h1", "各省均已收到")
 	o.wantBatches(7)
 }
 
@@ -338,7 +332,7 @@ func (o *issueOffice) outages(code string) {
 		o.Fatal(err)
 	}
 
-	li.Press("返回证照状态")
+	li.Press("返回首页")
 	issueScan(li, code)
 	li.Press("暂扣")
 	issueConfirm(li, "向全国声明")

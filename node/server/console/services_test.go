@@ -186,7 +186,7 @@ func (v *visit) correct() {
 	v.see(p, "调取加注件：已答复", "credential")
 	p.Press("变更")
 	p.Fill("#successor", successor)
-	issueTypeNumber(p)
+	issueTick(p)
 	v.see(p, "由新证照取代", "supersede")
 	p.Press("向全国声明变更")
 	v.awaitVerdict(verdict.Invalid, true)

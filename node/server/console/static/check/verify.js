@@ -4,7 +4,9 @@
 import { APIError, api, deadline } from "../lib/api.js";
 import { uploader } from "../lib/upload.js";
 
-const maxFile = 16 << 20; // httpapi.MaxFile
+/** The most bytes that a node takes: api.MaxFile. */
+export const maxFile = 16 << 20;
+
 const timeout = 30_000;
 const attempts = 4;
 
@@ -54,7 +56,8 @@ function unanswered(status) {
   });
 }
 
-const unusableFile = (size) =>
+/** Returns the verdict on a file that is empty or too large to send. */
+export const unusableFile = (size) =>
   localVerdict(
     "not-read",
     "unusable-file",
@@ -89,13 +92,14 @@ async function whileBusy(request) {
 
 /**
  * Posts a credential, which is text or a Blob, and returns the response. session has further
- * headers. signal and onProgress apply to a Blob, as in uploader. It throws an APIError.
+ * headers. signal and onProgress apply to a Blob, as in uploader, unless send replaces that. It
+ * throws an APIError.
  */
-export function post(path, body, { session, signal, onProgress } = {}) {
+export function post(path, body, { session, signal, onProgress, send = uploader(timeout, onProgress) } = {}) {
   // decides which program shows the file to the clerk
   const [, kind] = /\.(zip|eml|json|pdf|html?)$/i.exec(body.name ?? "") ?? [];
   const address = kind ? `${path}${path.includes("?") ? "&" : "?"}as=${kind}` : path;
-  const transport = body instanceof Blob ? { send: uploader(timeout, onProgress), signal } : { timeout };
+  const transport = body instanceof Blob ? { send, signal } : { timeout };
   return whileBusy(() => api(address, { method: "POST", headers: { ...headers, ...session }, body, ...transport }));
 }
 

@@ -4,8 +4,10 @@
 import { $, button, download, h, notice } from "../lib/dom.js";
 import { pause, sheet, table } from "../lib/parts.js";
 import { t, when } from "../lib/text.js";
+import { lookUp, withProgress } from "./lookup.js";
 import { ask, persist, profile } from "./requests.js";
 import { crumb, go, state } from "./screen.js";
+import { searchForm } from "./search.js";
 import {
   attempt,
   confirmation,
@@ -15,8 +17,9 @@ import {
   statement,
   summary,
   unknownOutcome,
+  vouching,
 } from "./statement.js";
-import { count, numberOf, sentence } from "./words.js";
+import { affirms, count, numberOf, sentence } from "./words.js";
 
 const stages = {
   pending: t("等待复核，还没有声明", "Awaiting approval; nothing was said yet"),
@@ -29,6 +32,9 @@ const stages = {
 
 /** Reports whether a proposal still needs an officer. */
 export const isOpen = (p) => p.stage === "pending" || p.stage === "approved";
+
+/** Reports whether an event is about a credential that was looked up. */
+export const concerns = (event, credential) => Boolean(credential.subjects?.includes(event.subject));
 
 const titleOf = (p) =>
   p.count === 1
@@ -64,20 +70,22 @@ export function proposalList(proposals) {
 }
 
 /**
- * Shows a proposal, or its progress once it is recorded. credential is optional. late means that
- * another decision came first.
+ * Shows a proposal, or its progress once it is recorded. A proposal has only digests, so the
+ * credentials that the officer has given lend it their names. late means that another decision came
+ * first.
  */
-export async function approvalScreen({ page, show, signal }, id, credential, late = false) {
+export async function approvalScreen({ page, show, signal }, id, credentials = [], late = false) {
   const p = await ask(`status-proposals/${id}`);
   if (signal.aborted) {
     return;
   }
 
-  const [first] = p.events;
-  const event =
-    p.count === 1 && first.kind === "credential" && !first.expires && !first.sourceCode
-      ? first
-      : undefined;
+  const events = p.events.map((e) => ({ ...e, origin: credentials.find((c) => concerns(e, c))?.label }));
+  const [first] = events;
+  const credential = credentials.length === 1 && concerns(first, credentials[0]) ? credentials[0] : undefined;
+  const fitsOneSentence =
+    p.count === 1 && ["credential", "file"].includes(first.kind) && !first.expires && !first.sourceCode;
+  const event = fitsOneSentence ? first : undefined;
   const people =
     t(`${p.proposer} 于${when(p.proposed)} 提请。`, `Proposed by ${p.proposer}, ${when(p.proposed)}. `) +
     (p.decider ? t(`${p.decider} 于${when(p.decided)} 决定。`, `Decided by ${p.decider}, ${when(p.decided)}.`) : "");
@@ -89,12 +97,13 @@ export async function approvalScreen({ page, show, signal }, id, credential, lat
       t("这件事已先有了结果，您的决定没有记录。", "This was settled first. Your decision was not recorded.")
     );
   if (p.stage === "recorded") {
-    return go("progress", p.position, { credential, event, remarks: [warning, h("p.lead", people)] });
+    const remarks = [warning, h("p.lead", people)];
+    return go("progress", p.position, { credential, event: credential ? first : event, remarks });
   }
 
   history.replaceState(null, "", `#approval=${id}`);
   page.classList.add("narrow");
-  const lines = event ? sentence(event, credential?.typeName) : [titleOf(p)];
+  const lines = event ? sentence(event, event.origin) : [titleOf(p)];
   const save = () =>
     download("proposal.ndjson", "application/x-ndjson", p.events.map((e) => `${JSON.stringify(e)}\n`).join(""));
   show(
@@ -103,36 +112,77 @@ export async function approvalScreen({ page, show, signal }, id, credential, lat
       isOpen(p) ? "open" : "no",
       stages[p.stage],
       people,
-      event && button(t("状态记录", "History"), () => go("credential", credential?.query ?? { subject: event.subject }))
+      event?.kind === "credential" &&
+        button(t("状态记录", "History"), () => go("credential", credential?.query ?? { subject: event.subject }))
     ),
     warning,
+    isOpen(p) && !p.own && [comparison(events, credentials), searchForm(signal, (all) => go("compare", id, all))],
     !event &&
       isOpen(p) &&
       sheet(
         t("将声明", "To be said"),
         button(t("下载全部", "Download all"), save),
-        summary(p.events, 20),
+        summary(events, 20),
         p.count > 20 &&
-          h("details.pad", h("summary", t("按原顺序查看每一行", "Every line, in order")), eventTable(p.events))
+          h("details.pad", h("summary", t("按原顺序查看每一行", "Every line, in order")), eventTable(events))
       ),
-    h("section.says", isOpen(p) && speaker(), statement(lines), isOpen(p) && decision(p, event, credential))
+    h("section.says", isOpen(p) && speaker(), statement(lines), isOpen(p) && decision(p, event, credentials))
   );
   if (p.own && p.stage === "pending") {
-    await awaitDecision(p, credential, signal);
+    await awaitDecision(p, credentials, signal);
   }
 }
 
-function decision(p, event, credential) {
+/** Looks queries up, and returns to a proposal with their credentials. */
+export async function compareScreen({ show, signal }, id, queries) {
+  const credentials = [];
+  const title = t("正在核对…", "Comparing…");
+  await withProgress(queries, { title, report: show, signal }, async (query) => credentials.push(await lookUp(query)));
+  if (!signal.aborted) {
+    go("approval", id, credentials);
+  }
+}
+
+function comparison(events, credentials) {
+  if (credentials.length === 0) {
+    return notice(
+      "open",
+      t(
+        "提请中没有姓名和文件名。请按决定书提供文件、扫码或输入证照标识，核对是不是同一证照。",
+        "A proposal has no names. Give the files, the code or the identifier that the decision names, to see whether they are the same."
+      )
+    );
+  }
+
+  const unnamed = events.filter((e) => !e.origin).length;
+  if (unnamed === 0) {
+    return notice("ok", t("本事项只涉及您提供的证照。", "The proposal concerns only what you have given."));
+  }
+
+  if (unnamed === events.length) {
+    return notice("no", t("本事项与您提供的证照不符。", "The proposal is not about what you have given."));
+  }
+
+  return notice(
+    "open",
+    t(
+      `有 ${count(unnamed)} 行与您提供的证照不符：可能是其旧版本或关联的证照，也可能是别的证照。`,
+      `Lines that are not about what you have given: ${count(unnamed)}. They may concern its lower versions, a linked licence, or another credential.`
+    )
+  );
+}
+
+function decision(p, event, credentials) {
   const decide = (verb) => async (report) => {
     try {
       await persist(() => ask(`status-proposals/${p.id}/${verb}`, {}), () => report(unknownOutcome()));
-      go("approval", p.id, credential);
+      go("approval", p.id, credentials);
     } catch (error) {
       if (error.problem?.code !== "conflict") {
         throw error;
       }
 
-      go("approval", p.id, credential, true);
+      go("approval", p.id, credentials, true);
     }
   };
 
@@ -154,18 +204,10 @@ function decision(p, event, credential) {
   }
 
   return [
-    event &&
-      !credential &&
-      h(
-        "p",
-        t(
-          "请按决定书查找这个证照，核对编号是否一致。",
-          "Find the credential that the decision names, and compare its number."
-        )
-      ),
+    p.events.some(affirms) && vouching(),
     confirmation(
       {
-        subject: event?.subject,
+        pledge: event && t("我已核对证照和要作的改变", "I have checked the credential and the change"),
         lines: p.count,
         text: t("同意，向全国声明", "Approve and say nationwide"),
         action: decide("approve"),
@@ -175,11 +217,11 @@ function decision(p, event, credential) {
   ];
 }
 
-async function awaitDecision({ id }, credential, signal) {
+async function awaitDecision({ id }, credentials, signal) {
   for (await pause(2000); !signal.aborted; await pause(2000)) {
     const now = (await ask("status-proposals").catch(() => [])).find((p) => p.id === id);
     if (now && !isOpen(now) && !signal.aborted) {
-      return go("approval", id, credential);
+      return go("approval", id, credentials);
     }
   }
 }

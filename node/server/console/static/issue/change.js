@@ -4,58 +4,57 @@ import { $, button, download, fill, h, notice, sign } from "../lib/dom.js";
 import { field, firstButton } from "../lib/parts.js";
 import { t } from "../lib/text.js";
 import { parseTime, toCSV } from "./csv.js";
-import { ask, declare, persist, preview, profile } from "./requests.js";
+import { ask, declare, draftFor, persist, preview, profile } from "./requests.js";
 import { crumb, go } from "./screen.js";
-import { attempt, confirmation, ownSignature, speaker, statement, unknownOutcome } from "./statement.js";
-import { reasonFault, sentence, statuses, statusOf, verbOf } from "./words.js";
+import {
+  attempt,
+  confirmation,
+  nothingSentYet,
+  ownSignature,
+  reasonField,
+  speaker,
+  statement,
+  unknownOutcome,
+} from "./statement.js";
+import { overtaken, reasonFault, sentence, statuses, statusOf, verbOf } from "./words.js";
 
 /**
  * Shows the form for a credential of the Credential screen, with a status chosen. A final status in
  * force makes it a correction.
  */
 export function changeScreen({ page, show }, credential, chosen) {
-  const { before } = credential;
-  const corrects = statusOf(before).final ? credential.current.position : undefined;
-  const form = changeForm(before, chosen);
+  const corrects = statusOf(credential.status).final ? credential.current.position : undefined;
+  const form = changeForm(credential, chosen);
   const draft = () => readForm(form, { subject: credential.subject, corrects });
   const needsApproval = (event) =>
     profile.operated && profile.secondOfficer && Boolean(corrects || statusOf(event.status).final);
 
   async function action(report) {
     const { event, fault } = await withSuccessor(draft());
-    const retrying = () =>
-      report(
-        notice(
-          "open",
-          t("节点没有应答，还没有发出，正在重试。", "The node does not respond. Nothing was sent; retrying.")
-        )
-      );
-    const events = [named(event, credential)];
-    const [previewed] = fault ? [] : await persist(() => preview(events), retrying);
-    const objection = fault || objectionTo(event, previewed);
-    if (objection) {
-      return report(notice("no", t("没有发出。", "Nothing was sent. "), objection));
+    const retrying = () => report(nothingSentYet());
+    const change = fault ? { fault } : await persist(() => prepare(event, credential), retrying);
+    if (change.fault) {
+      return report(notice("no", t("没有发出。", "Nothing was sent. "), change.fault));
     }
 
-    const change = { events, approval: Boolean(previewed.approval), revision: credential.revision };
     const result = await persist(() => declare(change), () => report(unknownOutcome()));
     const remarks = result.warnings?.map((text) => notice("open", text));
     if (change.approval) {
-      go("approval", result.id, credential);
+      go("approval", result.id, [credential]);
     } else {
       go("progress", result.position, {
         credential,
         event,
         index: result.first,
         overruled: result.overruled?.length,
-        resulting: result.state?.status,
         remarks,
       });
     }
   }
 
   const cancel = button(t("不改变", "Change nothing"), () => go("credential", credential.query));
-  const ending = profile.operated ? confirmation({ subject: credential.subject, action }, cancel) : h("div");
+  const pledge = t("我已核对证照和要作的改变", "I have checked the credential and the change");
+  const ending = profile.operated ? confirmation({ pledge, action }, cancel) : h("div");
   const says = h("div", { "aria-live": "polite" });
 
   function update() {
@@ -65,11 +64,11 @@ export function changeScreen({ page, show }, credential, chosen) {
     fill(
       says,
       speaker(),
-      fault ? notice("no", fault) : statement(sentence(event, credential.typeName)),
+      fault ? notice("no", fault) : statement(sentence(event, credential.label)),
       effect(event, needsApproval(event))
     );
     if (!profile.operated) {
-      fill(ending, fileEnding(draft(), credential, cancel));
+      fill(ending, credential.ranges ? ownSignature(commandFor(event)) : fileEnding(draft(), credential, cancel));
     }
 
     $(".final", ending)?.replaceChildren(
@@ -94,9 +93,37 @@ export function changeScreen({ page, show }, credential, chosen) {
 }
 
 // An event with the licence's identifier also reaches its lower versions.
-const named = (event, credential) => ({ ...event, subject: undefined, ...credential.name });
+const nameOf = ({ identifier, subject }) => (identifier ? { identifier } : { subject });
 
-function changeForm(before, chosen) {
+const named = (event, credential) => ({ ...event, subject: undefined, ...nameOf(credential) });
+
+// Returns the argument of declare, with a fault if it must not be sent.
+async function prepare(event, credential) {
+  let change = { events: [named(event, credential)], revision: credential.revision };
+  if (credential.ranges) {
+    const { events, revision } = await draftFor(credential.query, event);
+    if (revision !== credential.revision) {
+      return { fault: overtaken };
+    }
+
+    // Two officers who decide on the same history share this key, so the log takes only one change.
+    change = { events, key: revision };
+  }
+
+  const previews = await preview(change.events);
+  const fault = previews.map((previewed) => objectionTo(event, previewed)).find(Boolean);
+  return { ...change, fault, approval: previews.some((previewed) => previewed.approval) };
+}
+
+function commandFor({ status, corrects }) {
+  if (corrects) {
+    return `reinstate FILE --corrects ${corrects.position}/${corrects.index}`;
+  }
+
+  return { valid: "reinstate FILE", suspended: "suspend FILE" }[status] ?? `revoke FILE --status ${status}`;
+}
+
+function changeForm({ status: before, ranges }, chosen) {
   const choice = (name) =>
     h(
       "div.choice",
@@ -104,22 +131,15 @@ function changeForm(before, chosen) {
       h("label", { for: name }, statuses[name].verb),
       h("span", statuses[name].hint ?? t("证照可以继续使用", "It can be used again"))
     );
-  const choices = ["valid", "suspended", "revoked", "cancelled", "rescinded", "superseded"].filter((name) =>
-    name !== before
-  );
+  // A successor is named by its identifier, which a file with ranges lacks.
+  const all = ["valid", "suspended", "revoked", "cancelled", "rescinded", ...(ranges ? [] : ["superseded"])];
+  const choices = all.filter((name) => name !== before);
   return h(
     "form",
     { autocomplete: "off", onsubmit: (event) => event.preventDefault() },
     h("fieldset.field", h("legend", t("改为", "Change")), choices.map(choice)),
     field(t("新证照的标识", "Identifier of the successor"), h("input", { id: "successor", type: "text" })),
-    field(
-      t("原因", "Reason"),
-      h("input", { id: "reason", type: "text" }),
-      t(
-        "全国各省都能看到。不要写姓名、证号和案情。",
-        "Every province can read it. Give no names, numbers or details of the case."
-      )
-    ),
+    reasonField(),
     field(
       t("生效时间", "Effective from"),
       h("input", { id: "effective", type: "text", value: t("立即", "now") }),
@@ -216,7 +236,7 @@ function fileEnding(draft, credential, cancel) {
       const { event: drafted, fault } = await withSuccessor(draft);
       const [event, columns] = [
         named(drafted, credential),
-        [...Object.keys(credential.name), "status", "reason", "effective"],
+        [...Object.keys(nameOf(credential)), "status", "reason", "effective"],
       ];
       if (fault) {
         return report(notice("no", fault));
@@ -233,7 +253,7 @@ function fileEnding(draft, credential, cancel) {
 
   return h(
     "div",
-    ownSignature(file),
+    ownSignature(`sync ${file}`),
     messages,
     h("div.buttons", firstButton(t(`下载 ${file}`, `Download ${file}`), save), cancel)
   );

@@ -1,90 +1,93 @@
-// The Credential screen: a credential's status, its history and where it was used.
+// The Credential screen: the document, what a counter gets for it, its history and where it was used.
 
+import { officeHeaders } from "../check/code.js";
+import { post } from "../check/verify.js";
 import { $, button, fill, h, notice, sign } from "../lib/dom.js";
 import { firstButton, sheet, table } from "../lib/parts.js";
 import { provinceName } from "../lib/shell.js";
 import { date, t, when } from "../lib/text.js";
-import { typeNames } from "../lib/types.js";
-import { disputeOf, typeNameOf } from "../lib/verdict.js";
-import { isOpen, proposalList } from "./approval.js";
-import { ask } from "./requests.js";
-import { go, state } from "./screen.js";
+import { disputeOf } from "../lib/verdict.js";
+import { Viewer } from "../lib/viewer.js";
+import { concerns, isOpen } from "./approval.js";
+import { counterView, lookUp } from "./lookup.js";
+import { ask, profile } from "./requests.js";
+import { crumb, current, go, state } from "./screen.js";
 import { searchForm } from "./search.js";
-import { explain, numberOf, statuses, statusOf, statusUnder, verbOf } from "./words.js";
+import { affirm, explain, statuses, statusOf, verbOf } from "./words.js";
 
-/** Shows the credential that query names. Without a query it shows the authority's proposals. */
+/** Shows the credential that query names. */
 export async function credentialScreen({ page, show, signal }, query) {
-  const result = h("div", { "aria-live": "polite" });
-  show(searchForm(signal), result);
+  const result = h("div", { "aria-live": "polite" }, h("p.muted", t("正在读取…", "Loading…")));
+  show(crumb(), searchForm(signal), result);
   $("#q", page).focus();
   try {
-    const [proposals, history, names] = await Promise.all([
-      ask("status-proposals"),
-      query && ask("credentials/history", query),
-      query?.identifier && typeNames(),
-    ]);
-    fill(result, history ? describe(query, history, proposals, names) : proposalList(proposals));
-  } catch (error) {
-    if (error.status === undefined) {
-      throw error;
+    const [proposals, credential] = await Promise.all([ask("status-proposals"), lookUp(query)]);
+    if (signal.aborted) {
+      return;
     }
 
-    fill(result, notice("open", explain(error)));
+    if (!credential.subject || credential.foreign) {
+      return fill(result, describeRefused(credential));
+    }
+
+    current.viewer = credential.verdict && viewerOf(credential);
+    fill(result, describe(credential, proposals));
+    if (query.file) {
+      current.viewer.toggle();
+    }
+  } catch (error) {
+    fill(result, notice("open", explain(error)), button(t("再试一次", "Try again"), () => go("credential", query)));
   }
+}
+
+function viewerOf({ verdict, query }) {
+  // The record of the disclosure names the authority.
+  const load = async (number) => {
+    const session = await officeHeaders();
+    const shown = await post(`../v1/verify/pages/${number}`, query.file ?? query.credential, { session });
+    return { ...shown, file: query.file };
+  };
+
+  return new Viewer(verdict, load, () => go("credential", query));
 }
 
 const message = (reason) => t(reason.zh, reason.en) ?? reason.code;
 
-function describe(query, history, proposals, names) {
-  const { verdict, subject, events } = history;
-  if (history.foreign) {
-    const issuer = verdict?.issuer.name;
-    const detail = issuer
-      ? t(`只有${issuer}能改变它的状态。`, `Only ${issuer} can change its status.`)
-      : t(
-          "只有其他机关声明过它的状态。如确属本机关，请扫码查找。",
-          "Only other authorities have stated its status. If it is yours, scan it."
-        );
-    return state("open", t("不是本机关签发的", "Not issued by this authority"), detail);
+function describeRefused({ foreign, verdict, query }) {
+  const path = query.path && query.path + t("：", ": ");
+  if (!foreign) {
+    const reasons = verdict?.reasons.map(message).join(" ");
+    return state("unread", t("没有认出这个证照", "The credential was not recognised"), [path, reasons]);
   }
 
-  if (!subject) {
-    return state(
-      "unread",
-      t("没有认出这个证照", "The credential was not recognised"),
-      verdict?.reasons.map(message).join(" ")
-    );
-  }
+  const issuer = verdict?.issuer?.name;
+  const detail = issuer
+    ? t(`只有${issuer}能改变它的状态。`, `Only ${issuer} can change its status.`)
+    : t(
+        "只有其他机关声明过它的状态。如确属本机关，请提供文件或扫码。",
+        "Only other authorities have stated its status. If it is yours, give its file or its code."
+      );
+  return state("open", t("不是本机关签发的", "Not issued by this authority"), [path, detail]);
+}
 
-  const current = events.find((e) => e.inForce);
-  const before = history.lowerVersion ? "in-doubt" : statusUnder(current);
-  const status = statusOf(before);
-  const { presentation, copy } = verdict?.credential ?? {};
-  const typeName = verdict?.credential?.typeName
-    ? typeNameOf(verdict.credential)
-    : query.identifier && names.get(query.identifier.split(".")[5]);
-  // Their dates are not the licence's.
-  const { expires, issued } = presentation || copy ? {} : verdict?.credential ?? {};
-  const name = history.identifier ? { identifier: history.identifier } : { subject };
-  const { revision, lowerVersion } = history;
-  const credential = { query, subject, name, typeName, current, before, number: numberOf(subject), revision };
-  const facts = [
-    typeName,
-    t("编号 ", "number ") + credential.number,
-    expires && t("有效期至 ", "expires ") + date(expires),
-    query.handle && t("状态编号 ", "handle ") + query.handle,
-    query.identifier && t("证照标识 ", "identifier ") + query.identifier,
-  ];
-  const stated = current || lowerVersion;
-  const title = stated ? status.state : t("没有状态记录，按签发时的状态", "No status was stated; it stands as issued");
-  const waiting = proposals.find((p) => isOpen(p) && p.count === 1 && p.events[0].subject === subject);
-  const known = stated || verdict;
+function describe(credential, proposals) {
+  const { query, verdict, subject, events, lowerVersion } = credential;
+  const { presentation, copy, issued } = verdict?.credential ?? {};
+  const hasOwnDates = presentation || copy;
+  const waiting = proposals.find((p) => isOpen(p) && concerns(p.events[0], credential));
   return [
-    state(known ? status.sign : "open", title, facts.filter(Boolean).join(t("，", ", ")), actions(credential, status)),
-    history.disputedSince &&
+    credential.unattributed &&
       notice(
         "open",
-        disputeOf(history),
+        t(
+          "这份文件的签章证书由多个机关共用，还没有机关确认过它，系统无法判断是不是本机关签发的。",
+          "Several authorities share this file's certificate, and none has affirmed it. The system cannot tell whether you are the issuer."
+        )
+      ),
+    credential.disputedSince &&
+      notice(
+        "open",
+        disputeOf(credential),
         " ",
         h("a", { href: "services.html#objections" }, t("处理异议", "Open the objections"))
       ),
@@ -96,18 +99,6 @@ function describe(query, history, proposals, names) {
           `Version ${lowerVersion} is suspended, revoked or rescinded. Checks are indeterminate until you state this version's status.`
         )
       ),
-    !known &&
-      notice(
-        "open",
-        t(
-          "输错的号码也会这样显示。改变状态前请核对。",
-          "A mistyped number looks the same. Check it before you change the status."
-        )
-      ),
-    verdict &&
-      verdict.result !== "valid" &&
-      status === statuses.valid &&
-      notice("open", t("现在核验不会显示有效：", "A check does not show it as valid: "), message(verdict.reasons[0])),
     waiting &&
       notice(
         "open",
@@ -115,26 +106,38 @@ function describe(query, history, proposals, names) {
           `${waiting.proposer} 已提请${verbOf(waiting.events[0])}，等待复核。`,
           `A proposal by ${waiting.proposer} awaits approval. `
         ),
-        button(t("查看", "Open"), () => go("approval", waiting.id, credential))
+        button(t("查看提请", "Open the proposal"), () => go("approval", waiting.id, [credential]))
       ),
-    h("div.two", story(credential, events, issued), uses(query.identifier ? query : { subject })),
+    counterView(credential, actions(credential), current.viewer?.button),
+    h("div.two", story(credential, events, !hasOwnDates && issued), uses(query.identifier ? query : { subject })),
   ];
 }
 
-function actions(credential, status) {
+function actions(credential) {
+  const status = statusOf(credential.status);
   const change = (to) => () => go("change", credential, to);
   if (status.final) {
     return button(t("更正", "Correct"), change("valid"));
   }
 
+  const mayAffirm = credential.query.file && !credential.refusal;
+  const affirmButton = credential.ranges && !credential.current ? firstButton : button;
   return [
+    mayAffirm && affirmButton(affirm, () => go("files", [credential.query])),
     status === statuses.valid
       ? button(statuses.suspended.verb, change("suspended"))
       : firstButton(status === statuses.suspended ? t("解除暂扣", "Reinstate") : statuses.valid.verb, change("valid")),
     button(t("吊销、注销或撤销", "Revoke, cancel or rescind"), change("revoked")),
-    button(statuses.superseded.verb, change("superseded")),
+    !credential.ranges && button(statuses.superseded.verb, change("superseded")),
   ];
 }
+
+// One statement about a file is an event for each of its signed ranges.
+const repeats = (logged, before) =>
+  logged.event.kind === "file" &&
+  before?.event.kind === "file" &&
+  before.event.status === logged.event.status &&
+  before.position.position === logged.position.position;
 
 function story(credential, events, issued) {
   const item = ({ event, position, recorded, void: takenBack }) => {
@@ -143,6 +146,8 @@ function story(credential, events, issued) {
     );
     const details = [
       when(event.effective),
+      event.expires && t("有效期至 ", "until ") + date(event.expires),
+      event.licence && t("与其证照标识共用状态", "shares the status of its licence's identifier"),
       event.reason,
       when(recorded) !== when(event.effective) && t("记录于 ", "recorded ") + when(recorded),
     ];
@@ -174,7 +179,7 @@ function story(credential, events, issued) {
     t("最近的在上面", "Newest first"),
     h(
       "ol.story",
-      events.map(item).reverse(),
+      events.filter((logged, i) => !repeats(logged, events[i - 1])).map(item).reverse(),
       issued && h("li", sign("ok"), h("b", t("签发", "Issued")), h("span", date(issued)))
     )
   );
@@ -204,7 +209,7 @@ const asked = {
   "not-allowed": t("未获授权", "not allowed"),
 };
 
-function useRow({ time, province, result, reasons, operation, outcome, purpose }) {
+function useRow({ time, province, requester, result, reasons, operation, outcome, purpose }) {
   if (!result) {
     return [
       when(time),
@@ -221,7 +226,8 @@ function useRow({ time, province, result, reasons, operation, outcome, purpose }
   const [kind, word] = results[result];
   return [
     when(time),
-    provinceName(province),
+    // Showing the document on this screen leaves a record too.
+    requester === profile.authority ? t("本机关", "This authority") : provinceName(province),
     [sign(kind), " ", word, kind !== "ok" && reasons[0] && t("：", ": ") + message(reasons[0])],
   ];
 }
@@ -268,10 +274,6 @@ function uses(query) {
         page.next && h("p.pad", button(t("更早的记录", "Earlier records"), () => load(all, missing, gaps, page.next)))
       );
     } catch (error) {
-      if (error.status === undefined) {
-        throw error;
-      }
-
       fill(
         body,
         h(

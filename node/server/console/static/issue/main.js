@@ -1,23 +1,42 @@
 // The officer's page. The address may name a proposal or a log position, but never a credential.
 
 import { $, fill, h, notice } from "../lib/dom.js";
+import { listenForDrops } from "../lib/files.js";
 import { lossText } from "../lib/loss.js";
 import { requireSession } from "../lib/session.js";
 import { node, startShell } from "../lib/shell.js";
 import { t } from "../lib/text.js";
-import { approvalScreen } from "./approval.js";
+import { listenForPaging } from "../lib/viewer.js";
+import { approvalScreen, compareScreen } from "./approval.js";
 import { changeScreen } from "./change.js";
 import { credentialScreen } from "./credential.js";
+import { filesScreen } from "./files.js";
+import { homeScreen } from "./home.js";
+import { queryOfFile } from "./lookup.js";
 import { progressScreen } from "./progress.js";
-import { ask, profile } from "./requests.js";
-import { go, screens } from "./screen.js";
+import { loadProfile } from "./requests.js";
+import { current, go, screens } from "./screen.js";
+import { openQueries } from "./search.js";
 import { uploadScreen } from "./upload.js";
 
 async function start(_, fragment) {
-  Object.assign(profile, await ask("authority"));
-  profile.name ??= profile.authority;
-  const [, name = "credential", id] = /^#(approval|progress)=([0-9a-f]+)$/.exec(fragment) ?? [];
+  await loadProfile();
+  const [, name = "home", id] = /^#(approval|progress)=([0-9a-f]+)$/.exec(fragment) ?? [];
   go(name, id);
+}
+
+function takeDrop(files) {
+  // The officer must see the result of a change that is being sent.
+  if (!current.busy) {
+    const onQueries = current.onQueries ?? openQueries;
+    onQueries(files.map(queryOfFile));
+  }
+}
+
+function showOnF2(event) {
+  if (event.key === "F2") {
+    current.viewer?.toggle();
+  }
 }
 
 function watchLoss() {
@@ -48,7 +67,10 @@ Object.assign(screens, {
   start,
   approval: approvalScreen,
   change: changeScreen,
+  compare: compareScreen,
   credential: credentialScreen,
+  files: filesScreen,
+  home: homeScreen,
   progress: progressScreen,
   upload: uploadScreen,
 });
@@ -56,6 +78,9 @@ Object.assign(screens, {
 startShell({ page: "issue" }).then(async () => {
   await requireSession("authority");
   watchLoss();
+  listenForDrops(takeDrop);
+  listenForPaging(() => current.viewer);
+  addEventListener("keydown", showOnF2);
   addEventListener("hashchange", () => go("start", location.hash));
   go("start", location.hash);
 });

@@ -1,26 +1,29 @@
-// The Progress screen: which provinces have confirmed a position of the status log.
+// The Progress screen: which provinces have confirmed a position of the status log. That alone
+// does not show that a change has an effect, so only a verdict lets it say "in force".
 
 import { button, h, notice } from "../lib/dom.js";
 import { pause, sheet } from "../lib/parts.js";
 import { provinceGrid } from "../lib/provinces.js";
 import { node, provinceName } from "../lib/shell.js";
 import { clock, date, duration, t } from "../lib/text.js";
+import { counterView, hasStatus, lookUp } from "./lookup.js";
 import { ask, profile, transient } from "./requests.js";
 import { crumb, state } from "./screen.js";
 import { count, sentence, statusOf } from "./words.js";
 
 /**
  * Follows a position until every province has it. All of about is optional: credential; event and
- * its index in the batch; overruled, the number of events without effect; resulting, the status
- * after the event; remarks, elements to show.
+ * its index in the batch; overruled, the number of events without effect; remarks, elements to show.
  */
 export async function progressScreen({ show, signal }, position, about = {}) {
   history.replaceState(null, "", `#progress=${position}`);
   let progress = null;
+  let after; // the credential as it is after the change
   for (let wait = 250, shown; !signal.aborted; wait = Math.min(1.5 * wait, 5000)) {
     let silent = false;
     try {
       progress = await ask(`status-progress/${position}`);
+      after ??= about.credential && (await lookUp(about.credential.query));
     } catch (error) {
       silent = transient(error);
       if (!silent && error.status !== 404) {
@@ -34,7 +37,7 @@ export async function progressScreen({ show, signal }, position, about = {}) {
         crumb(about.credential),
         silent && notice("open", t("节点没有应答，正在重试。", "The node does not respond; retrying.")),
         progress
-          ? describe(progress, about)
+          ? describe(progress, after, about)
           : state(
               "open",
               t("还没有查到记录", "No record yet"),
@@ -44,7 +47,7 @@ export async function progressScreen({ show, signal }, position, about = {}) {
     }
 
     shown = seen;
-    if (progress?.provinces.every((p) => p.confirmed)) {
+    if (!silent && progress?.provinces.every((p) => p.confirmed)) {
       return;
     }
 
@@ -54,10 +57,18 @@ export async function progressScreen({ show, signal }, position, about = {}) {
 
 const delay = (ms) => (ms < 60_000 ? (Math.ceil(ms / 100) / 10).toFixed(1) + t(" 秒", " s") : duration(ms / 1000));
 
-function headline(provinces, missing, word) {
-  const [all, done] = [provinces.length + 1, provinces.length + 1 - missing.length];
+// inForce is the word for the status, if the verdict shows it.
+function headline(provinces, missing, inForce) {
+  const all = provinces.length + 1;
+  const done = all - missing.length;
+  if (!inForce) {
+    return done < all
+      ? t(`已记录，${all} 省中 ${done} 省已收到`, `Recorded; received by ${done} of ${all} provinces`)
+      : t("已记录，各省均已收到", "Recorded, and received by every province");
+  }
+
   if (done < all) {
-    return t(`${word}，${all} 省中 ${done} 省已生效`, `${word}; in force in ${done} of ${all} provinces`);
+    return t(`${inForce}，${all} 省中 ${done} 省已生效`, `${inForce}; in force in ${done} of ${all} provinces`);
   }
 
   const slowest = Math.max(0, ...provinces.map((p) => p.withinMillis));
@@ -65,8 +76,9 @@ function headline(provinces, missing, word) {
   return t("全国已生效", "In force nationwide") + time;
 }
 
-function describe({ position, recorded, provinces }, { credential, event, index, overruled, resulting, remarks }) {
-  const differs = resulting && resulting !== event.status;
+function describe({ position, recorded, provinces }, after, { credential, event, index, overruled, remarks }) {
+  const inForce = after && hasStatus(after, event.status);
+  const differs = after && (after.verdict ? !inForce : after.status !== event.status);
   const missing = provinces.filter((p) => !p.confirmed).map((p) => provinceName(p.province));
   const [at, number] = [
     `${date(recorded)} ${clock(recorded, true)}`,
@@ -83,11 +95,10 @@ function describe({ position, recorded, provinces }, { credential, event, index,
     );
   };
 
-  const word = event && !overruled && !differs ? statusOf(event.status).state : t("已记录", "Recorded");
   return [
     state(
-      differs ? "open" : "ok",
-      headline(provinces, missing, word),
+      differs || overruled > 0 ? "open" : "ok",
+      headline(provinces, missing, inForce && statusOf(event.status).state),
       t(`${at} 由本省集群记录，记录号 ${number}。`, `Recorded by this province on ${at} as ${number}.`),
       button(t("打印声明回执", "Print the receipt"), () => print())
     ),
@@ -96,7 +107,7 @@ function describe({ position, recorded, provinces }, { credential, event, index,
         "p.lead",
         profile.name,
         t("：", ": "),
-        sentence({ ...event, effective: event.effective ?? recorded }, credential?.typeName).join(t("", " "))
+        sentence({ ...event, effective: event.effective ?? recorded }, credential?.label).join(t("", " "))
       ),
     overruled > 0 &&
       notice(
@@ -106,11 +117,13 @@ function describe({ position, recorded, provinces }, { credential, event, index,
           `${count(overruled)} of the events changed nothing: the credential has a final status, which only a correction lifts.`
         )
       ),
-    differs && notice("open", t("证照的状态仍是：", "Its status is still: "), statusOf(resulting).state),
+    differs &&
+      notice("open", t("窗口现在核验的结果与这条声明不同。", "What a counter gets now differs from this statement.")),
+    after && counterView(after),
     remarks,
     sheet(
-      t("各省生效情况", "Provinces"),
-      t("数字是从记录到生效最多用了多久", "The longest that each can have taken"),
+      t("各省接收情况", "Provinces"),
+      t("数字是从记录到收到最多用了多久", "The longest that each can have taken"),
       provinceGrid(tile, provinces.map((p) => p.province))
     ),
     missing.length > 0 &&

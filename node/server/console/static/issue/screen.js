@@ -7,6 +7,12 @@ import { explain } from "./words.js";
 /** The screens by name. Each is a function of a view and its own arguments. main.js fills the table. */
 export const screens = {};
 
+/**
+ * What the open screen has set: onQueries, which takes dropped files; viewer, whose pages the keys
+ * turn; and busy, while it sends a change.
+ */
+export let current = {};
+
 let leaving = new AbortController();
 
 /**
@@ -17,6 +23,7 @@ let leaving = new AbortController();
 export async function go(name, ...args) {
   leaving.abort();
   leaving = new AbortController();
+  current = {};
   history.replaceState(null, "", location.pathname);
   const page = h("div.page", h("p.muted", { role: "status" }, t("正在读取…", "Loading…")));
   fill($("#main"), page);
@@ -24,10 +31,6 @@ export async function go(name, ...args) {
   try {
     await screens[name]({ page, show, signal: leaving.signal }, ...args);
   } catch (error) {
-    if (error.status === undefined) {
-      throw error;
-    }
-
     show(
       crumb(),
       state(
@@ -42,13 +45,9 @@ export async function go(name, ...args) {
 
 /** Creates the way back to a credential, or to the start. */
 export function crumb(credential) {
-  const text = credential
-    ? t("返回证照 ", "Back to credential ") + credential.number
-    : t("返回证照状态", "Back to credential status");
-  return h(
-    "p.crumb.noprint",
-    h("button", { type: "button", onclick: () => go("credential", credential?.query) }, text)
-  );
+  const text = credential ? t("返回证照", "Back to the credential") : t("返回首页", "Back to the start");
+  const onclick = () => (credential ? go("credential", credential.query) : go("home"));
+  return h("p.crumb.noprint", h("button", { type: "button", onclick }, text));
 }
 
 /** Creates the sign and the sentence on top of a screen. */

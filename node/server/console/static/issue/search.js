@@ -1,36 +1,60 @@
-// The field that finds a credential. It takes scans without showing their text, and becomes
-// editable for typing.
+// The form that takes files, scans and identifiers. Its field takes scans without showing their
+// text, and becomes editable for typing.
 
-import { button, h } from "../lib/dom.js";
+import { button, fill, h, notice } from "../lib/dom.js";
+import { isSystemFile } from "../lib/files.js";
 import { listenForScans } from "../lib/scanner.js";
 import { t } from "../lib/text.js";
-import { go } from "./screen.js";
+import { queryOfFile } from "./lookup.js";
+import { current, go } from "./screen.js";
 
-// Returns the body of POST /v1/credentials/history for what was scanned or typed.
-function queryOf(text) {
-  if (/^H[TC]1:/.test(text)) {
-    return { credential: text };
+const isCode = (text) => /^H[TC]1:/.test(text);
+
+// An identifier of GB/T 36904 has five parts after its optional root, unless it is marked as one
+// that breaks the standard. The node checks the rest.
+const identifierShape = /^verbatim:|^(\w+\.){4}/;
+
+const notAnIdentifier = t(
+  "这不是证照标识。证面上印的编号和文件的摘要都不能用来查找。请拖入证照文件、扫码，或输入以 1.2.156.3005.2 开头的证照标识。",
+  "This is no identifier. A printed licence number or a file's digest finds nothing. Drop the licence's file, scan its code, or type its identifier, which begins with 1.2.156.3005.2."
+);
+
+/** Opens the screen that suits an array of queries. */
+export function openQueries(queries) {
+  if (queries.length !== 1) {
+    return go("files", queries);
   }
 
-  const plain = text.normalize("NFKC").replace(/\s/g, "");
-  if (/^[0-9a-f]{32}$/i.test(plain)) {
-    return { handle: plain };
-  }
-
-  return /^[0-9a-f]{64}$/.test(plain) ? { subject: plain } : { identifier: plain };
+  const [query] = queries;
+  return /\.csv$/i.test(query.path ?? "") ? go("upload", query.file) : go("credential", query);
 }
 
-/** Creates the search form. It listens for scans until signal aborts. */
-export function searchForm(signal) {
+function chooser(text, attributes, onQueries) {
+  const input = h("input", { type: "file", hidden: true, ...attributes });
+  input.onchange = () => {
+    const files = [...input.files].filter((file) => !input.webkitdirectory || !isSystemFile(file));
+    input.value = "";
+    onQueries(files.map(queryOfFile));
+  };
+
+  return [input, button(text, () => input.click())];
+}
+
+/**
+ * Creates the form. Until signal aborts, onQueries gets what is scanned, typed, chosen or dropped.
+ */
+export function searchForm(signal, onQueries = openQueries) {
   const input = h("input", {
     id: "q",
     autocomplete: "off",
     placeholder: t("可以扫码了；手动输入请先点这里", "Scan now, or click here to type"),
   });
+  const messages = h("div");
   const stop = listenForScans(input, {
-    onScan: (text) => (queryOf(text).identifier ? edit(text) : go("credential", queryOf(text))),
+    onScan: (text) => (isCode(text) ? onQueries([{ credential: text }]) : edit(text)),
   });
   signal.addEventListener("abort", stop);
+  current.onQueries = onQueries;
 
   // An identifier may be incomplete, so the user finishes it. The scanner clears the field after
   // onScan returns.
@@ -44,10 +68,15 @@ export function searchForm(signal) {
 
   function onsubmit(event) {
     event.preventDefault();
-    if (input.readOnly || !input.value.trim()) {
+    const identifier = input.value.normalize("NFKC").replace(/\s/g, "");
+    if (input.readOnly || !identifier) {
       edit("");
+    } else if (isCode(input.value)) {
+      onQueries([{ credential: input.value }]);
+    } else if (identifierShape.test(identifier)) {
+      onQueries([{ identifier }]);
     } else {
-      go("credential", queryOf(input.value));
+      fill(messages, notice("open", notAnIdentifier));
     }
   }
 
@@ -55,13 +84,15 @@ export function searchForm(signal) {
     "label",
     { for: "q" },
     t("查找证照 ", "Find a credential "),
-    h("span.muted", t("扫码，或输入证照标识、状态编号", "Scan it, or type its identifier or handle"))
+    h("span.muted", t("拖入文件、扫码，或输入证照标识", "Drop files, scan, or type an identifier"))
   );
-  return h(
+  const form = h(
     "form.scan",
     { onsubmit },
     h("div", label, input),
     h("button.button.first", t("查找", "Find")),
-    button(t("批量上传", "Upload a file"), () => go("upload"))
+    chooser(t("选择文件", "Files"), { id: "files", multiple: true }, onQueries),
+    h("span.workstation-only", chooser(t("文件夹", "Folder"), { id: "folder", webkitdirectory: true }, onQueries))
   );
+  return [form, messages];
 }

@@ -4,7 +4,8 @@ import { fill, h, notice } from "../lib/dom.js";
 import { field, table } from "../lib/parts.js";
 import { t } from "../lib/text.js";
 import { profile } from "./requests.js";
-import { count, explain, moment, numberOf, verbOf } from "./words.js";
+import { current } from "./screen.js";
+import { affirms, count, explain, moment, numberOf, verbOf } from "./words.js";
 
 /** Creates the first line of the box. */
 export const speaker = () =>
@@ -12,6 +13,31 @@ export const speaker = () =>
 
 /** Creates the statement from its lines. */
 export const statement = (lines) => h("p.what", lines.map((line, i) => [i > 0 && h("br"), line]));
+
+/** Creates the field for an event's reason. */
+export const reasonField = () =>
+  field(
+    t("原因", "Reason"),
+    h("input", { id: "reason", type: "text" }),
+    t(
+      "全国各省都能看到。不要写姓名、证号和案情。",
+      "Every province can read it. Give no names, numbers or details of the case."
+    )
+  );
+
+/** Creates the notice that precedes every affirmation. */
+export const vouching = () =>
+  notice(
+    "open",
+    t(
+      "确认即由本机关为文件担保。文件必须取自本机关自己的档案，不要确认持证人或其他人送来的文件。",
+      "By affirming a file, your authority vouches for it. It must come from your own archive. Never affirm one that a holder or anybody else has sent."
+    )
+  );
+
+/** Creates the notice for a failed request that precedes a write. */
+export const nothingSentYet = () =>
+  notice("open", t("节点没有应答，还没有发出，正在重试。", "The node does not respond. Nothing was sent; retrying."));
 
 /** Creates the notice for a write with an unknown outcome. */
 export const unknownOutcome = () =>
@@ -28,6 +54,8 @@ export const unknownOutcome = () =>
  * does an APIError.
  */
 export async function attempt(messages, action) {
+  const screen = current;
+  screen.busy = true;
   const focused = document.activeElement;
   const controls = messages.closest(".page").querySelectorAll("button:enabled, input:enabled");
   for (const control of controls) {
@@ -38,12 +66,9 @@ export async function attempt(messages, action) {
     fill(messages, h("p.muted", { role: "status" }, t("正在发送…", "Sending…")));
     await action((...children) => fill(messages, children));
   } catch (error) {
-    if (error.status === undefined) {
-      throw error;
-    }
-
     fill(messages, notice("no", explain(error)));
   } finally {
+    screen.busy = false;
     for (const control of controls) {
       control.disabled = false;
     }
@@ -52,22 +77,40 @@ export async function attempt(messages, action) {
   }
 }
 
-/**
- * Creates a form that attempts action once the user has typed the last four digits of subject, or
- * the number of lines. Enter in the field does not submit, because a scanner ends with Enter.
- */
-export function confirmation({ subject, lines, text, action }, ...buttons) {
-  const [label, expected] = subject
-    ? [t("输入编号后四位确认", "Type the last four digits of the number"), subject.slice(-4)]
-    : [t("输入行数确认", "Type the number of lines"), String(lines)];
+function tickBox(pledge) {
+  const input = h("input", { id: "confirm", type: "checkbox" });
+  return {
+    input,
+    element: h("div.choice", input, h("label", { for: input.id }, pledge)),
+    request: t("请先核对并勾选。", "Check it, and tick the box."),
+    isGiven: () => input.checked,
+  };
+}
+
+// Enter in the field does not submit, because a scanner ends with Enter.
+function linesField(lines) {
   const input = h("input.short", { id: "confirm", type: "text", autocomplete: "off" });
+  return {
+    input,
+    element: field(t("输入行数确认", "Type the number of lines"), input),
+    request: t("请输入行数确认。", "Type the number of lines."),
+    isGiven: () => input.value.normalize("NFKC").replace(/[\s,]/g, "") === String(lines),
+  };
+}
+
+/**
+ * Creates a form that attempts action once the user has ticked the sentence pledge or, without one,
+ * has typed the number of lines.
+ */
+export function confirmation({ pledge, lines, text, action }, ...buttons) {
+  const { input, element, request, isGiven } = pledge ? tickBox(pledge) : linesField(lines);
   const messages = h("div.messages");
   const onclick = () => {
-    if (input.value.normalize("NFKC").toLowerCase().replace(/[\s,]/g, "") === expected) {
+    if (isGiven()) {
       return attempt(messages, action);
     }
 
-    fill(messages, notice("no", t(`还没有发出。请${label}。`, `Nothing was sent. ${label}.`)));
+    fill(messages, notice("no", t("还没有发出。", "Nothing was sent. "), request));
     input.focus();
   };
 
@@ -76,18 +119,18 @@ export function confirmation({ subject, lines, text, action }, ...buttons) {
     h(
       "p.muted.lead",
       t(
-        "声明会永久保留。改错了只能用“更正”收回，原声明仍可查到。",
-        "A statement is permanent. Only a correction takes it back, and both stay visible."
+        "声明会永久保留，更正之后仍可查到。声明中不含姓名、文件名和文件内容。",
+        "A statement is permanent. It stays visible after a correction, and contains no holder's name, file name or file."
       )
     ),
-    field(label, input),
+    element,
     messages,
     h("div.buttons", h("button.button.final", { type: "button", onclick }, text), buttons)
   );
 }
 
-/** Tells an authority that signs for itself how to send a file. */
-export const ownSignature = (file) => [
+/** Tells an authority that signs for itself which subcommand of hutong issuer to run. */
+export const ownSignature = (command) => [
   h(
     "p.lead",
     t(
@@ -95,23 +138,24 @@ export const ownSignature = (file) => [
       "This authority signs for itself, and the browser has no key. Run this where the key is:"
     )
   ),
-  h("p.lead", h("code", `hutong issuer sync ${file}`)),
+  h("p.lead", h("code", `hutong issuer ${command}`)),
 ];
 
-const aboutCredential = (e) => !e.kind || e.kind === "credential";
+const aboutCredential = (e) => !e.kind || e.kind === "credential" || e.kind === "file" || affirms(e);
+
+const sealedFile = t("：一份盖章文件", ": a sealed file");
+
+const objects = {
+  credential: "",
+  issuance: t("：一份证照", ": a credential"),
+  affirmation: sealedFile,
+  file: sealedFile,
+  seal: t("：印章及盖有该章的全部证照", ": a seal, with all licences that bear it"),
+  certificate: t("：签发证书及其下全部证照", ": a certificate, with all its credentials"),
+};
 
 /** Returns what an event does, and to what if that is no credential. */
-export const effectOf = (e) =>
-  e.kind === "affirmation"
-    ? t("确认有效：一份盖章文件", "Affirm: a sealed file")
-    : verbOf(e) +
-        (aboutCredential(e)
-          ? ""
-          : e.kind === "file"
-            ? t("：一份盖章文件", ": a sealed file")
-            : e.kind === "seal"
-              ? t("：印章及盖有该章的全部证照", ": a seal, with all licences that bear it")
-              : t("：签发证书及其下全部证照", ": a certificate, with all its credentials"));
+export const effectOf = (e) => verbOf(e) + (objects[e.kind ?? "credential"] ?? objects.certificate);
 
 const linkOf = (link) => `${link.province} ${numberOf(link.subject)}`;
 
@@ -128,6 +172,7 @@ export function eventTable(events) {
     [
       e.effective ? moment(e.effective) : t("声明时", "when said"),
       e.expires && t("，有效期至 ", ", expires ") + moment(e.expires),
+      e.kind === "affirmation" && !e.expires && t("，长期有效", ", without an end"),
     ],
   ];
   return table(
@@ -168,7 +213,7 @@ function span(label, times) {
 export function summary(events, limit) {
   const grave = events.filter((e) => e.corrects || !aboutCredential(e));
   const sortOf = (e) =>
-    JSON.stringify([e.status, e.reason, e.sourceCode, !e.effective, !e.expires, !e.successor]);
+    JSON.stringify([e.kind, e.status, e.reason, e.sourceCode, !e.effective, !e.expires, !e.successor, !e.origin]);
   const sorts = groupBy(events.filter((e) => !e.corrects && aboutCredential(e)), sortOf)
     .map(([, all]) => all)
     .sort((a, b) => a.length - b.length);

@@ -47,7 +47,7 @@ export async function uploadScreen(view, file) {
       crumb(),
       state(
         "unread",
-        t("批量上传", "Upload a file"),
+        t("批量上传", "Upload a table"),
         t(
           "CSV 文件，一行一个证照。先检查，确认后才声明。",
           "CSV, one credential a line. Nothing is sent until you confirm."
@@ -100,7 +100,7 @@ export async function uploadScreen(view, file) {
       statement([t(`以上 ${n} 个证照改变状态。`, `These ${n} credentials change their status.`)]),
       profile.operated
         ? confirmation({ lines: good.length, text, action: () => send(view, file, good, approval) })
-        : ownSignature("FILE.csv")
+        : ownSignature("sync FILE.csv")
     )
   );
 }
@@ -213,10 +213,6 @@ async function send(view, file, rows, approval) {
       keepAlive();
     }
   } catch (error) {
-    if (error.status === undefined) {
-      throw error;
-    }
-
     return report(
       t("已停下", "Stopped"),
       explain(error),

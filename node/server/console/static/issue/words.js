@@ -53,10 +53,17 @@ export const statusOf = (name) =>
 /** Returns the name of the status that the history's event in force gives, which may be absent. */
 export const statusUnder = (current) => (current?.void ? "in-doubt" : current?.event.status ?? "valid");
 
-/** Returns what an event does. */
-export const verbOf = (event) => (event.corrects ? t("更正为", "Correct: ") : "") + statusOf(event.status).verb;
+/** The verb of an affirmation. */
+export const affirm = t("确认签发", "Affirm");
 
-/** Returns the last digits of a subject, by which officers tell credentials apart. */
+/** Reports whether an event states that the authority has issued something. */
+export const affirms = (event) => event.kind === "affirmation" || event.kind === "issuance";
+
+/** Returns what an event does. */
+export const verbOf = (event) =>
+  affirms(event) ? affirm : (event.corrects ? t("更正为", "Correct: ") : "") + statusOf(event.status).verb;
+
+/** Returns the last digits of a subject, for a credential that the page has not been given. */
 export const numberOf = (subject) => `…${subject.slice(-8, -4)} ${subject.slice(-4)}`;
 
 /** Formats a count: "1,204". */
@@ -65,18 +72,17 @@ export const count = (n) => n.toLocaleString("en");
 /** Formats a time with its full date. */
 export const moment = (time) => `${date(time)} ${clock(time)}`;
 
-/** Returns the statement that an event makes, as lines. */
-export function sentence(event, typeName = t("证照", "The credential")) {
+/** Returns the statement that an event makes, as lines. label names its credential. */
+export function sentence(event, label) {
   const from = event.effective
     ? t(` ${moment(event.effective)} `, moment(event.effective))
     : t("声明时", "the time of this statement");
   const number = numberOf(event.subject);
-  const state = (event.corrects ? "corrected to " : "") + statusOf(event.status).state.toLowerCase();
+  const what = label ?? t(`证照（编号 ${number}）`, `The credential (number ${number})`);
+  const corrected = event.corrects ? "corrected to " : "";
+  const state = affirms(event) ? "affirmed" : statusOf(event.status).state.toLowerCase();
   return [
-    t(
-      `${typeName}（编号 ${number}）自${from}起${verbOf(event)}。`,
-      `${typeName} (number ${number}) is ${state} from ${from}.`
-    ),
+    t(`${what}自${from}起${verbOf(event)}。`, `${what} is ${corrected}${state} from ${from}.`),
     event.successor &&
       t(
         `新证照编号 ${numberOf(event.successor.subject)}。`,
@@ -115,7 +121,30 @@ export function reasonFault(reason) {
   return "";
 }
 
-const overtaken = t(
+const obstacles = {
+  province: t(
+    "本省的数据不及时，或本省已被暂停。请联系省平台。",
+    "The province's data is not fresh, or the province is suspended. Call the provincial platform."
+  ),
+  "not-listed": t(
+    "信任清单中没有本机关可用的证书。请联系省平台。",
+    "The trust list has no usable certificate of this authority. Call the provincial platform."
+  ),
+  overdue: t(
+    "本机关的数据没有按时上报，窗口显示“无法判定”；已知吊销的仍为“无效”。",
+    "Your data is overdue, so counters get “Indeterminate”. Known revocations still count."
+  ),
+  anchor: t(
+    "本机关有证书已被暂停，或全部证书已撤销登记。请联系省平台。",
+    "A certificate of this authority is suspended, or all are withdrawn. Call the provincial platform."
+  ),
+};
+
+/** Returns why the licences of the authority with this profile do not pass, or nothing. */
+export const obstacleOf = ({ obstacle }) => obstacles[obstacle] ?? obstacle;
+
+/** Says that the history has changed since the officer read it. */
+export const overtaken = t(
   "另一位经办人刚刚作了决定，您的这次操作没有记录。请返回查看最新状态。",
   "Another officer has just decided. Your action was not recorded. Go back and read the new status."
 );
@@ -129,14 +158,18 @@ const problems = {
     "This change needs a second officer, for example after many changes today. Reload this page and propose it."
   ),
   "no-subject-key": t(
-    "本省不按证照标识记录状态。请扫码，或输入 32 位状态编号。",
-    "This province keeps no statuses by identifier. Scan, or type the handle."
+    "本省不按证照标识或文件记录状态。请扫码。",
+    "This province keeps no statuses by identifier or file. Scan the code."
   ),
   "unknown-key": t("本省平台不能代本机关签名。", "The province cannot sign for this authority."),
 };
 
-/** Explains an APIError. */
+/** Explains an APIError. Any other error is a defect of the page, and is thrown again. */
 export function explain(error) {
+  if (error.status === undefined) {
+    throw error;
+  }
+
   if (error.status === 0) {
     return t("节点没有应答。", "The node did not respond.");
   }

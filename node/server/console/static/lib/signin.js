@@ -27,7 +27,10 @@ export const failures = {
     "请用证书登录，或粘贴 hutong login 生成的登录码。",
     "Sign in with a certificate, or paste the code from hutong login."
   ),
-  machine: t("这是供程序使用的凭据，不能登录。", "This access is for a program and cannot sign in."),
+  machine: t(
+    "这是供程序使用的凭据（如登记时发的连接配置），不能登录。每位经办人须有自己的令牌，请向省平台申领（hutong province access add）。",
+    "This access is for a program, like the profile from enrolment, and cannot sign in. Each officer needs a token of their own: ask the provincial platform (hutong province access add)."
+  ),
   file: t("这个文件里应当有且只有一个访问令牌。", "The file must contain exactly one access token."),
   node: t("节点没有应答，请稍后再试。", "The node did not respond. Try again shortly."),
   cookie: t(

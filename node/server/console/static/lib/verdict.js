@@ -419,11 +419,17 @@ function copy(v) {
   return copied;
 }
 
+const clerksPart = (v) => [
+  h("h2", t("现在请", "Do this now")),
+  h("div.do", instructions(v), atOnce(v), v.disputedSince && h("p.caution", sign("open"), h("span", disputeOf(v)))),
+  v.result !== "valid" && h("p.say", remark(v)),
+];
+
 /**
  * Returns the section that shows a verdict, with an array of buttons and an extra element. The
- * caller puts it into an aria-live region.
+ * caller puts it into an aria-live region. now replaces what a clerk is told to do, and may be null.
  */
-export function renderVerdict(v, { actions = [], extra } = {}) {
+export function renderVerdict(v, { actions = [], extra, now = clerksPart(v) } = {}) {
   const { kind, word } = faceOf(v);
   const judged = v.result !== "not-read" && v.checks?.length > 0;
   return h(
@@ -434,12 +440,7 @@ export function renderVerdict(v, { actions = [], extra } = {}) {
       h("div", h("h1.word", word), h("p.why", explain(v))),
       h("p.at", judged ? t("核验于 ", "Checked ") : t("扫描于 ", "Scanned "), h("time", clock(v.evaluatedAt, true)))
     ),
-    h(
-      "div.now",
-      h("h2", t("现在请", "Do this now")),
-      h("div.do", instructions(v), atOnce(v), v.disputedSince && h("p.caution", sign("open"), h("span", disputeOf(v)))),
-      kind !== "ok" && h("p.say", remark(v))
-    ),
+    now && h("div.now", now),
     extra,
     v.issuer && facts(v),
     v.claimed && claims(v),

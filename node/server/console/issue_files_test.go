@@ -1,0 +1,427 @@
+//go:build e2e
+
+package console_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/testbed/browsertest"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild/specimen"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// An archive is an issueOffice whose authority has sealed files. Its neighbour lists one of its
+// certificates too.
+type archive struct {
+	issueOffice
+	neighbour  *trusttest.Authority
+	files      map[string][]byte // by name
+	identifier string            // of licence.ofd
+}
+
+func TestIssueFiles(t *testing.T) {
+	a := newArchive(t)
+	a.signIn()
+	a.affirmMany()
+	a.revokeOne()
+	a.affirmAgain()
+	a.sharedCertificate()
+	a.secondOfficer()
+	a.stoppedConnector()
+	a.badDrafts()
+	a.endingCertificate()
+}
+
+func newArchive(t *testing.T) *archive {
+	types := []string{"11100000000013338W011"}
+	code := trusttest.AuthorityCode("310000", 1)
+	grants := []trusttest.Grant{
+		{ID: "police", Code: code, Types: types, Operated: true},
+		{ID: "neighbour", Types: types, Operated: true},
+		{ID: "platform", Code: code, Types: types, Operated: true},
+	}
+	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
+		{Province: "310000", SubjectKey: true, Authorities: grants},
+		{Province: "520000"},
+	}})
+	authorities := f.Provinces["310000"].Authorities
+	a := &archive{
+		issueOffice: issueOffice{T: t, f: f, here: f.Nodes()[0], elsewhere: f.Nodes()[1], police: authorities[0]},
+		neighbour:   authorities[1],
+		identifier:  trusttest.Must(identifier.NewLicence(types[0], code, "1", 1)).Text(),
+	}
+	platform := authorities[2]
+	a.publish(func(l *list.List) {
+		for i := range l.Anchors {
+			l.Anchors[i].Formats = []string{"HT1", "OFD", "PDF"}
+			l.Anchors[i].Name = "上海市公安局"
+		}
+
+		i := slices.IndexFunc(l.Anchors, func(anchor list.Anchor) bool { return anchor.ID == a.neighbour.ID })
+		l.Anchors[i].Name = "上海市交通委员会"
+		shared := l.Anchors[i]
+		shared.ID = "shared"
+		shared.Certificate = platform.Certificate.Raw
+		l.Anchors = append(l.Anchors, shared)
+	})
+
+	a.seal(platform)
+	return a
+}
+
+func (a *archive) seal(platform *trusttest.Authority) {
+	value := func(by *trusttest.Authority) ofdtest.Value {
+		signer := ofdtest.Holder{Certificate: by.Certificate, Key: by.Key}
+		return ofdtest.Value{Form: ofdtest.Message, Signer: signer, Time: a.f.Now()}
+	}
+
+	permit := func(text string, signers ...*trusttest.Authority) []byte {
+		file := pdfbuild.New(pdfbuild.Page{Lines: []string{text}})
+		for _, by := range signers {
+			file = pdftest.Seal(a, file, pdftest.Signing{Value: value(by)})
+		}
+
+		return file.Data
+	}
+
+	licence := ofdtest.Files(specimen.Document("证照名称", "机动车驾驶证", "证照标识", a.identifier, "持证主体", counterHolder))
+	licence = licence.Sign(a, ofdtest.Signing{Value: value(a.police)})
+	a.files = map[string][]byte{
+		"one.pdf":     permit("Permit 1", a.police),
+		"two.pdf":     permit("Permit 2", a.police, a.police),
+		"three.pdf":   permit("Permit 3", a.police),
+		"licence.ofd": licence.Zip(a),
+		"altered.ofd": licence.With(ofdbuild.PageFile, slices.Concat(licence.Data(ofdbuild.PageFile), []byte(" "))).
+			Zip(a),
+		"changed.pdf": append(permit("Permit 4", a.police), "% later\n"...),
+		"others.pdf":  permit("Permit 5", a.neighbour),
+		"shared.pdf":  permit("Permit 6", platform),
+		"late.pdf":    permit("Permit 7", a.police),
+		"notes.doc":   []byte("no licence"),
+	}
+	a.files["copy.pdf"] = a.files["one.pdf"]
+}
+
+func (a *archive) publish(edit func(*list.List)) {
+	a.Helper()
+	draft := a.f.Provinces["310000"].DraftList()
+	edit(draft)
+	if err := a.f.Publish(a.Context(), draft); err != nil {
+		a.Fatal(err)
+	}
+}
+
+// drop makes its own event, because only the newest Chromium can be told to drag files.
+func (a *archive) drop(p *browsertest.Page, names ...string) {
+	a.Helper()
+	files := map[string][]byte{}
+	for _, name := range names {
+		files[name] = a.files[name]
+	}
+
+	p.Eval(fmt.Sprintf(`{
+		const dataTransfer = new DataTransfer();
+		for (const [name, data] of Object.entries(%s)) {
+			dataTransfer.items.add(new File([Uint8Array.from(atob(data), (c) => c.charCodeAt(0))], name));
+		}
+		document.dispatchEvent(new DragEvent("drop", { dataTransfer }));
+	}`, trusttest.Must(json.Marshal(files))), nil)
+}
+
+// wantRow waits until the row of a file has all texts.
+func wantRow(p *browsertest.Page, name string, texts ...string) {
+	for _, text := range texts {
+		p.Wait(fmt.Sprintf(`audit.find("tr", %q).innerText.includes(%q)`, name, text))
+	}
+}
+
+// wantElsewhere waits until the other province has a result for each file.
+func (a *archive) wantElsewhere(want verdict.Result, names ...string) {
+	a.Helper()
+	ctx, cancel := context.WithTimeout(a.Context(), time.Minute)
+	defer cancel()
+
+	for _, name := range names {
+		var v *verdict.Verdict
+		err := nodetest.Until(ctx, name+" is "+string(want), func() (_ bool, err error) {
+			v, err = a.elsewhere.Client.Verify(a.Context(), verdict.Request{Credential: string(a.files[name])})
+			return err == nil && v.Result == want, err
+		})
+		if err != nil {
+			a.Fatalf("%v; the verdict is %+v", err, v)
+		}
+	}
+}
+
+func (a *archive) find(text string) {
+	a.li.Press("查找")
+	a.li.Fill("#q", text)
+	a.li.Keys(kb.Enter)
+}
+
+// signIn also tries a digest and a printed number, under which a revocation would reach nothing.
+func (a *archive) signIn() {
+	a.li = a.open(a.here, browsertest.Token(a, a.here, "li", a.police.Code))
+	issueSee(a.li, "可以正常核验，没有要处理的事", "home")
+	for _, text := range []string{strings.Repeat("ab", 32), "沪交运管许可字310101000123号"} {
+		a.li.Go(browsertest.URL(a.here, "issue.html"))
+		a.find(text)
+		a.li.WaitText(".notice", "这不是证照标识")
+	}
+
+	a.li.Audit("issue-printed-number")
+}
+
+// affirmMany has bad files among the good ones, and loses the response.
+func (a *archive) affirmMany() {
+	li := a.li
+	good := []string{"one.pdf", "two.pdf", "three.pdf", "licence.ofd", "copy.pdf"}
+	a.drop(li, append(good, "altered.ofd", "changed.pdf", "others.pdf", "notes.doc")...)
+	wantRow(li, "one.pdf", "无法判定")
+	wantRow(li, "licence.ofd", counterHolder)
+	li.Fill("#expires", "2099-11-22")
+	li.WaitText(".says .what", "确认签发：5 份文件")
+	issueSee(li, "由本机关为文件担保", "files")
+	li.Press("向全国声明")
+	li.WaitText(".messages", "还没有发出")
+	a.wantBatches(0)
+
+	li.Eval("batches.pass = 0", nil)
+	issueConfirm(li, "向全国声明")
+	issueSee(li, "还不知道是否已记录", "files-cut-off")
+	li.Eval("batches.pass = Infinity", nil)
+	issueSee(li, "9 份文件，5 份已在本省生效", "files-results")
+	wantRow(li, "one.pdf", "有效期至 2099年11月22日", "已记录")
+	wantRow(li, "altered.ofd", "不办理", "签名")
+	wantRow(li, "changed.pdf", "不办理", "改动")
+	wantRow(li, "others.pdf", "不办理", "签发机关")
+	wantRow(li, "notes.doc", "不办理")
+	a.wantBatches(1)
+	a.wantElsewhere(verdict.Valid, good...)
+	a.wantElsewhere(verdict.Indeterminate, "others.pdf")
+}
+
+// revokeOne takes the file that was sealed twice, whose first revision must be revoked too.
+func (a *archive) revokeOne() {
+	li := a.li
+	li.Press("two.pdf")
+	li.WaitText(".viewer", "保存已签章的内容")
+	issueSee(li, "该机构声明其有效", "file")
+	li.Press("吊销、注销")
+	li.WaitText(".says .what", "two.pdf")
+	li.Audit("issue-file-revoke")
+	issueConfirm(li, "向全国声明")
+	issueSee(li, "全国已生效", "file-revoked")
+	li.WaitText(".verdict .word", "无效")
+
+	revisions := bytes.SplitAfter(a.files["two.pdf"], []byte("%%EOF\n"))
+	a.files["cut.pdf"] = slices.Concat(revisions[:len(revisions)-2]...)
+	for _, name := range []string{"two.pdf", "cut.pdf"} {
+		a.wantVerdict(string(a.files[name]), verdict.Invalid, "证照已被吊销")
+	}
+}
+
+func (a *archive) affirmAgain() {
+	li := a.li
+	a.drop(li, "one.pdf", "two.pdf", "licence.ofd")
+	issueConfirm(li, "向全国声明")
+	wantRow(li, "one.pdf", "没有改变", "2099年")
+	wantRow(li, "licence.ofd", "没有改变")
+	wantRow(li, "two.pdf", "无效", "不办理")
+	a.wantBatches(2)
+}
+
+func (a *archive) sharedCertificate() {
+	neighbour := a.open(a.here, browsertest.Token(a, a.here, "zhao", a.neighbour.Code))
+	neighbour.WaitText("h1", "可以正常核验")
+	for _, p := range []*browsertest.Page{a.li, neighbour} {
+		a.drop(p, "shared.pdf")
+		p.Press("确认")
+		p.WaitText(".says", "由多个机关共用")
+	}
+
+	issueSee(neighbour, "由本机关为文件担保", "file-shared")
+	issueConfirm(neighbour, "向全国声明")
+	neighbour.WaitText("h1", "1 份已在本省生效")
+	issueConfirm(a.li, "向全国声明")
+	wantRow(a.li, "shared.pdf", "不办理", "另一机关")
+	a.wantBatches(3)
+}
+
+func (a *archive) secondOfficer() {
+	a.publish(func(l *list.List) { l.ApprovalAbove = 100 })
+	li := a.li
+
+	// A first affirmation needs no approval, but another end does.
+	a.drop(li, "late.pdf", "one.pdf")
+	li.Fill("#expires", "长期")
+	issueConfirm(li, "向全国声明")
+	issueSee(li, "2 份文件，1 份已在本省生效", "files-proposed")
+	wantRow(li, "one.pdf", "等待复核", "2099年")
+	a.wantElsewhere(verdict.Valid, "late.pdf")
+
+	li.Press("返回首页")
+	li.WaitText("h1", "有 1 件事要处理")
+	a.drop(li, "three.pdf")
+	li.Press("吊销、注销")
+	issueConfirm(li, "提请复核")
+	li.WaitText("h1", "等待复核")
+	a.wantBatches(4)
+
+	wang := a.open(a.here, browsertest.Token(a, a.here, "wang", a.police.Code))
+	wang.WaitText("h1", "有 2 件事要处理")
+	wang.Eval(`audit.find("tr", "吊销").querySelector("button").click()`, nil)
+	wang.WaitText(".notice", "提请中没有姓名")
+	a.drop(wang, "one.pdf")
+	wang.WaitText(".notice", "与您提供的证照不符")
+	a.drop(wang, "three.pdf")
+	issueSee(wang, "three.pdf", "file-approval")
+	issueConfirm(wang, "同意")
+	wang.WaitText("h1", "全国已生效")
+	li.WaitText("h1", "全国已生效")
+	a.wantVerdict(string(a.files["three.pdf"]), verdict.Invalid, "证照已被吊销")
+
+	// A correction reaches both signed ranges. This time the second officer begins with the file.
+	a.drop(li, "two.pdf")
+	li.Press("更正")
+	issueConfirm(li, "提请复核")
+	li.WaitText("h1", "等待复核")
+	a.drop(wang, "two.pdf")
+	wang.Press("查看提请")
+	issueSee(wang, "只涉及您提供的证照", "file-correction")
+	wang.Fill("#confirm", "2")
+	wang.Press("同意")
+	li.WaitText("h1", "全国已生效")
+	a.wantVerdict(string(a.files["two.pdf"]), verdict.Valid, "")
+}
+
+// stoppedConnector has a source whose last heartbeat is older than the interval.
+func (a *archive) stoppedConnector() {
+	li := a.li
+	a.drop(li, "one.pdf", "licence.ofd")
+	li.Wait(`document.querySelector("#suspend")`)
+	li.Eval(`document.querySelector("#suspend").click()`, nil)
+	issueConfirm(li, "向全国声明暂扣")
+	li.WaitText("h1", "2 份已在本省生效")
+	a.wantElsewhere(verdict.Invalid, "one.pdf", "licence.ofd")
+
+	a.publish(func(l *list.List) {
+		for i := range l.Anchors {
+			if l.Anchors[i].Authority == a.police.Code {
+				l.Anchors[i].StatusCoverage.Interval = 3600
+			}
+		}
+	})
+	a.heartbeat(2 * time.Hour)
+
+	for _, name := range []string{"one.pdf", "licence.ofd"} {
+		a.drop(li, name)
+		li.Press("解除暂扣")
+		issueConfirm(li, "向全国声明")
+		li.WaitText("h1", "已记录，各省均已收到")
+		li.WaitText(".verdict .word", "无法判定")
+		a.wantElsewhere(verdict.Indeterminate, name)
+	}
+
+	issueSee(li, "与这条声明不同", "file-not-in-force")
+	li.Press("返回证照")
+	li.WaitText(".viewer", counterHolder)
+	issueSee(li, "无法判定", "file-overdue")
+	a.find(a.identifier)
+	issueSee(li, "现在核验不会显示有效", "identifier-overdue")
+
+	objections := api.ObjectionPage{Objections: []api.Objection{
+		{Next: []api.ObjectionState{api.ObjectionAccepted}, Due: a.f.Now() + 86400},
+		{State: api.ObjectionUpheld},
+	}}
+	li.Intercept("*/v1/objections", 200, string(trusttest.Must(json.Marshal(objections))))
+	li.Press("返回首页")
+	li.WaitText(".todo", "数据源 main 自")
+	li.WaitText(".todo", "1 件异议")
+	issueSee(li, "现在不能通过核验", "home-overdue")
+
+	a.heartbeat(0)
+	li.Go(browsertest.URL(a.here, "issue.html"))
+	li.WaitText("h1", "可以正常核验")
+	a.wantElsewhere(verdict.Valid, "one.pdf", "licence.ofd")
+}
+
+// badDrafts asks for what the page does not offer.
+func (a *archive) badDrafts() {
+	for _, tt := range []struct{ name, query, want string }{
+		{"changed.pdf", "kind=affirmation&status=valid", "改动"},
+		{"three.pdf", "kind=affirmation&status=valid", "只有恢复"},
+		{"three.pdf", "status=suspended", "--corrects"},
+		{"altered.ofd", "status=revoked", "签名"},
+		{"others.pdf", "status=revoked", "签发机关"},
+		{"one.pdf", "kind=affirmation&status=valid&expires=2099-02-30", "2031-11-22"},
+		{"one.pdf", "kind=affirmation&status=revoked", "kind"},
+	} {
+		var got string
+		a.li.Eval(fmt.Sprintf(`import("/console/issue/requests.js").then(({ askWithFile }) => {
+			const file = new Blob([Uint8Array.from(atob(%s), (c) => c.charCodeAt(0))]);
+			return askWithFile("status-drafts?%s", file).then(() => "a draft", (error) => error.message);
+		})`, trusttest.Must(json.Marshal(a.files[tt.name])), tt.query), &got)
+		if !strings.Contains(got, tt.want) {
+			a.Errorf("drafting %s for %s = %q, want a refusal with %q", tt.query, tt.name, got, tt.want)
+		}
+	}
+}
+
+// endingCertificate follows a further authority from before its enrolment to its suspension.
+func (a *archive) endingCertificate() {
+	const day = 24 * 60 * 60
+	now := a.f.Now()
+	home := a.f.Provinces["310000"]
+	code := trusttest.AuthorityCode(home.Code, 9)
+	p := a.open(a.here, browsertest.Token(a, a.here, "sun", code))
+	p.WaitText(".state", "信任清单中没有本机关")
+
+	template := certs.Template{
+		CommonName:       "transport",
+		OrganizationCode: code,
+		NotBefore:        now - 300*day,
+		NotAfter:         now + 20*day,
+	}
+	anchor := trusttest.Anchor("transport", code, home.CA.Certify(template, trusttest.NewKey().Public()))
+	anchor.CredentialTypes = a.police.Types
+	anchor.StatusSigner = list.SignerOperator
+	a.publish(func(l *list.List) { l.Anchors = append(l.Anchors, anchor) })
+	p.Go(browsertest.URL(a.here, "issue.html"))
+	issueSee(p, "签发证书将于", "home-certificate")
+
+	a.publish(func(l *list.List) {
+		i := slices.IndexFunc(l.Anchors, func(listed list.Anchor) bool { return listed.ID == anchor.ID })
+		l.Anchors[i].History = []list.Period{{Status: anchor.Status, Since: anchor.Since}}
+		l.Anchors[i].Status = list.Suspended
+		l.Anchors[i].Since = now
+	})
+	p.Go(browsertest.URL(a.here, "issue.html"))
+	p.WaitText("h1", "有证照不能通过核验")
+}
+
+func (a *archive) heartbeat(age time.Duration) {
+	profile := trusttest.Must(a.here.Client.Profile(a.Context(), a.police.Token))
+	beat := profile.Heartbeat("main", time.Now().Add(-age))
+	beat.Batch = profile.LastBatch
+	trusttest.Must(a.here.Client.PushHeartbeat(a.Context(), a.police.Token, beat))
+}

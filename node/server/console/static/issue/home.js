@@ -1,0 +1,142 @@
+// The Home screen: whether the authority's licences pass, and what its officers have to do.
+
+import { $, button, fill, h } from "../lib/dom.js";
+import { pause, sheet } from "../lib/parts.js";
+import { date, t, when } from "../lib/text.js";
+import { isOpen, proposalList } from "./approval.js";
+import { ask, loadProfile, profile } from "./requests.js";
+import { go, state } from "./screen.js";
+import { searchForm } from "./search.js";
+import { explain, obstacleOf } from "./words.js";
+
+const refreshEvery = 10_000; // milliseconds
+
+/** Shows the home, and keeps it current. */
+export async function homeScreen({ page, show, signal }) {
+  const top = h("div", { "aria-live": "polite" });
+  const below = h("div.sheets");
+  const upload = button(t("批量上传状态表（CSV）", "Upload a table of statuses (CSV)"), () => go("upload"));
+  show(top, searchForm(signal), below, h("p", upload));
+  $("#q", page).focus();
+
+  // Reading objections is logged and may take many requests, so it is not repeated.
+  const objections = objectionTask();
+  while (!signal.aborted) {
+    try {
+      const [proposals, objection] = await Promise.all([ask("status-proposals"), objections, loadProfile()]);
+      const tasks = [...sourceTasks(), objection, certificateTask()].filter(Boolean);
+      update(top, headline(tasks.length + proposals.filter(isOpen).length));
+      update(below, tasks.length > 0 && taskList(tasks), proposalList(proposals));
+    } catch (error) {
+      const title = t("不知道本机关的证照能否通过核验", "Not known whether your licences pass");
+      update(top, state("open", title, explain(error)));
+    }
+
+    await pause(refreshEvery);
+  }
+}
+
+// Leaves unchanged content alone, so that it keeps the focus.
+function update(element, ...children) {
+  const next = h("div", children);
+  if (next.textContent !== element.textContent) {
+    fill(element, ...next.childNodes);
+  }
+}
+
+function headline(toDo) {
+  const obstacle = obstacleOf(profile);
+  if (profile.obstacle === "anchor") {
+    return state("open", t("本机关有证照不能通过核验", "Not all your licences pass"), obstacle);
+  }
+
+  if (obstacle) {
+    return state("no", t("本机关的证照现在不能通过核验", "Your licences do not pass now"), obstacle);
+  }
+
+  const title =
+    toDo > 0
+      ? t(`本机关的证照可以正常核验，有 ${toDo} 件事要处理`, `Your licences pass; ${toDo} to do`)
+      : t("本机关的证照可以正常核验，没有要处理的事", "Your licences pass; there is nothing to do");
+  const detail = t("。没有证照标识的文件须先确认。", ". A file without an identifier must be affirmed first.");
+  return state("ok", title, profile.name + detail);
+}
+
+function taskList(tasks) {
+  const row = ({ by, title, text, link }) => h("li", h("span.by", by), h("div", h("b", title), h("p", text)), link);
+  return sheet(t("要处理的事", "To do"), t("最急的在上面", "most urgent first"), h("ol.todo", tasks.map(row)));
+}
+
+function sourceTasks() {
+  const by = t("现在", "Now");
+  if (profile.overdue && !profile.sources) {
+    const text = t(
+      "请技术人员启动连接器（hutong issuer sync）。没有数据库的，请省平台取消本机关的心跳间隔。",
+      "Have your engineer start the connector (hutong issuer sync). If you have no database, ask the provincial platform to remove your heartbeat interval."
+    );
+    return [{ by, title: t("还没有数据源上报", "No source has reported yet"), text }];
+  }
+
+  const overdue = (profile.sources ?? []).filter((source) => source.overdue);
+  return overdue.map(({ name, asOf }) => ({
+    by,
+    title: asOf
+      ? t(`数据源 ${name} 自${when(asOf)} 起没有上报`, `The source ${name} has not reported since ${when(asOf)}`)
+      : t(`数据源 ${name} 还没有完成上报`, `The source ${name} has not finished reporting`),
+    text: t(
+      "请技术人员检查它的连接器（hutong issuer sync）：可能已停止，或在等待确认。",
+      "Have your engineer check its connector (hutong issuer sync). It has stopped, or waits for a confirmation."
+    ),
+  }));
+}
+
+function certificateTask() {
+  if (!profile.certificateEnds) {
+    return null;
+  }
+
+  const day = date(profile.certificateEnds);
+  const ended = new Date(profile.certificateEnds) < Date.now();
+  return {
+    by: ended ? t("现在", "Now") : t("到期前", "Soon"),
+    title: ended
+      ? t(`签发证书已于${day}到期`, `Your certificate ended on ${day}`)
+      : t(`签发证书将于${day}到期`, `Your certificate ends on ${day}`),
+    text: t(
+      "到期后签发的证照不能通过核验。请向 CA 续期，并把新证书交给省平台登记。",
+      "Licences that are sealed later do not pass. Renew it with your CA, and give the new one to the provincial platform."
+    ),
+  };
+}
+
+async function objectionTask() {
+  const link = h("a.button", { href: "services.html#objections" }, t("处理异议", "Open the objections"));
+  const waiting = [];
+  try {
+    let before;
+    do {
+      const page = await ask(before ? `objections?before=${before}` : "objections");
+      waiting.push(...page.objections.filter((o) => o.next?.length > 0));
+      before = page.next;
+    } while (before);
+  } catch (error) {
+    if (error.status === 404) {
+      return null; // The province takes no objections.
+    }
+
+    const title = t("没有读到异议", "The objections could not be read");
+    return { by: t("今天", "Today"), title, text: explain(error), link };
+  }
+
+  if (waiting.length === 0) {
+    return null;
+  }
+
+  const [due] = waiting.map((o) => o.due).filter(Boolean).sort();
+  return {
+    by: waiting.some((o) => o.overdue) ? t("已逾期", "Overdue") : t("期限内", "Soon"),
+    title: t(`${waiting.length} 件异议待本机关处理`, `Objections to decide: ${waiting.length}`),
+    text: due && t(`最早的期限是${when(due)}。`, `The first is due ${when(due)}.`),
+    link,
+  };
+}
