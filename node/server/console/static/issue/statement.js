@@ -129,7 +129,7 @@ export function confirmation({ pledge, lines, text, action }, ...buttons) {
   );
 }
 
-/** Tells an authority that signs for itself which subcommand of hutong issuer to run. */
+/** Tells an authority that signs for itself which command to run. */
 export const ownSignature = (command) => [
   h(
     "p.lead",
