@@ -50,6 +50,9 @@ const (
 	ObstacleNotListed Obstacle = "not-listed" // it has no anchor that counts
 	ObstacleOverdue   Obstacle = "overdue"    // its heartbeat is overdue
 	ObstacleAnchor    Obstacle = "anchor"     // an anchor is suspended, or all are withdrawn; some licences may pass
+
+	// a granted anchor's key is stolen, its certificate revoked or held, or its CRL missing or old; likewise
+	ObstacleCertificate Obstacle = "certificate"
 )
 
 // HasSource reports whether the cluster knows a source of this name.

@@ -19,9 +19,11 @@ import (
 )
 
 func (h *Handler) profile(c *route.Call) error {
-	view := h.Source.View()
-	out := h.profileOf(view, c.Principal.Authority)
-	h.addOutlook(view, &out)
+	tx := h.Source.ReadTx()
+	defer tx.Close()
+
+	out := h.profileOf(tx.View, c.Principal.Authority)
+	h.addOutlook(tx, &out)
 	return c.WritePrivateJSON(out)
 }
 

@@ -1,14 +1,18 @@
 package issuing
 
 import (
+	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/base/expiry"
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // addOutlook adds to a profile what keeps the authority's licences from passing, now or soon.
-func (h *Handler) addOutlook(v *registry.View, out *api.AuthorityProfile) {
+func (h *Handler) addOutlook(tx *consensus.ReadTx, out *api.AuthorityProfile) {
+	v := tx.View
 	now := h.Now()
 	if v.Standing(h.Province, now) != registry.StandingFresh {
 		out.Obstacle = api.ObstacleProvince
@@ -16,10 +20,10 @@ func (h *Handler) addOutlook(v *registry.View, out *api.AuthorityProfile) {
 	}
 
 	listed := v.Provinces[h.Province].List
-	anchors := map[list.Status]int{}
+	anchors := map[list.Status][]*list.Anchored{}
 	for a := range listed.Select(list.ByAuthority(out.Authority)).Anchors() {
 		if a.Authority == out.Authority {
-			anchors[a.Status]++
+			anchors[a.Status] = append(anchors[a.Status], a)
 		}
 	}
 
@@ -28,11 +32,30 @@ func (h *Handler) addOutlook(v *registry.View, out *api.AuthorityProfile) {
 		out.Obstacle = api.ObstacleNotListed
 	case out.Overdue:
 		out.Obstacle = api.ObstacleOverdue
-	case anchors[list.Suspended] > 0 || anchors[list.Granted] == 0:
+	case len(anchors[list.Suspended]) > 0 || len(anchors[list.Granted]) == 0:
 		out.Obstacle = api.ObstacleAnchor
+	case !certificatesPass(tx, anchors[list.Granted], now):
+		out.Obstacle = api.ObstacleCertificate
 	}
 
 	if deadline := expiry.OfAuthority(listed, out.Authority); deadline != nil && deadline.Due(now) {
 		out.CertificateEnds = deadline.Until
 	}
+}
+
+// certificatesPass reports whether the earliest licences under each anchor pass, and new ones under
+// at least one. A certificate that its CA has superseded spares the earlier licences, so it is no
+// obstacle once its successor is listed.
+func certificatesPass(tx *consensus.ReadTx, granted []*list.Anchored, now trust.Time) bool {
+	in := verdict.Input{Now: now}
+	canIssue := false
+	for _, a := range granted {
+		if !verdict.CouldIssue(tx.View, tx, a, a.Since, in) {
+			return false
+		}
+
+		canIssue = canIssue || verdict.CouldIssue(tx.View, tx, a, max(now, a.Since), in)
+	}
+
+	return canIssue
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -46,9 +47,12 @@ func TestIssueFiles(t *testing.T) {
 	a.affirmAgain()
 	a.sharedCertificate()
 	a.secondOfficer()
+	a.versions()
 	a.stoppedConnector()
 	a.badDrafts()
+	a.tableOfSubjects()
 	a.endingCertificate()
+	a.revokedCertificate()
 }
 
 func newArchive(t *testing.T) *archive {
@@ -119,6 +123,12 @@ func (a *archive) seal(platform *trusttest.Authority) {
 		"notes.doc":   []byte("no licence"),
 	}
 	a.files["copy.pdf"] = a.files["one.pdf"]
+
+	for version := 1; version <= 3; version++ {
+		name := trusttest.Must(identifier.NewLicence(a.police.Types[0], a.police.Code, "2", version)).Text()
+		document := ofdtest.Files(specimen.Document("证照名称", "机动车驾驶证", "证照标识", name))
+		a.files[fmt.Sprintf("v%d.ofd", version)] = document.Sign(a, ofdtest.Signing{Value: value(a.police)}).Zip(a)
+	}
 }
 
 func (a *archive) publish(edit func(*list.List)) {
@@ -314,6 +324,22 @@ func (a *archive) secondOfficer() {
 	a.wantVerdict(string(a.files["two.pdf"]), verdict.Valid, "")
 }
 
+// versions affirms three versions of one licence at once. Superseding needs the second officer.
+func (a *archive) versions() {
+	a.drop(a.li, "v1.ofd", "v2.ofd", "v3.ofd")
+	issueConfirm(a.li, "向全国声明")
+	wantRow(a.li, "v3.ofd", "等待复核")
+
+	qian := a.open(a.here, browsertest.Token(a, a.here, "qian", a.police.Code))
+	qian.WaitText("h1", "要处理")
+	a.drop(qian, "v2.ofd")
+	qian.Press("查看提请")
+	qian.Fill("#confirm", "6")
+	qian.Press("同意")
+	a.wantElsewhere(verdict.Invalid, "v1.ofd", "v2.ofd")
+	a.wantElsewhere(verdict.Valid, "v3.ofd")
+}
+
 // stoppedConnector has a source whose last heartbeat is older than the interval.
 func (a *archive) stoppedConnector() {
 	li := a.li
@@ -417,6 +443,38 @@ func (a *archive) endingCertificate() {
 	})
 	p.Go(browsertest.URL(a.here, "issue.html"))
 	p.WaitText("h1", "有证照不能通过核验")
+}
+
+// tableOfSubjects has a file's digest in a table, where a revocation would reach nothing.
+func (a *archive) tableOfSubjects() {
+	a.li.Eval(`import("/console/issue/screen.js").then(({ go }) => {
+		go("upload", new File(["subject,status\n" + "ab".repeat(32) + ",revoked\n"], "digests.csv"));
+	})`, nil)
+	a.li.WaitText("table", "列名不对")
+}
+
+// revokedCertificate ends one of the authority's two certificates, first in order and then by a theft.
+func (a *archive) revokedCertificate() {
+	a.publish(func(l *list.List) { l.ApprovalAbove = 0 })
+	subject := statuslog.CertificateSubject(a.police.Certificate.Issuer(), a.police.Certificate.SerialDER)
+	for _, tt := range []struct {
+		status, headline string
+		result           verdict.Result
+	}{
+		{"superseded", "可以正常核验", verdict.Valid},
+		{"revoked", "可能无法通过核验", verdict.Invalid},
+	} {
+		event := api.Event{Kind: "certificate", Subject: &subject, Status: tt.status}
+		if tt.result == verdict.Invalid {
+			event.Effective = &a.police.Certificate.NotBefore
+		}
+
+		in := api.Events{Authority: a.police.Code, Events: []api.Event{event}}
+		trusttest.Must(a.here.Client.PushEvents(a.Context(), a.police.Token, in))
+		a.wantElsewhere(tt.result, "one.pdf")
+		a.li.Go(browsertest.URL(a.here, "issue.html"))
+		a.li.WaitText("h1", tt.headline)
+	}
 }
 
 func (a *archive) heartbeat(age time.Duration) {

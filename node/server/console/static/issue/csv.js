@@ -4,7 +4,8 @@
 import { t } from "../lib/text.js";
 import { reasonFault, statuses } from "./words.js";
 
-const names = ["handle", "identifier", "subject"];
+// There is no subject: a file's digest looks like one, and a status under it would reach nothing.
+const names = ["handle", "identifier"];
 const columns = [...names, "kind", "status", "reason", "sourceCode", "effective", "expires"];
 const numberColumns = ["localNumber", "本省证照号码", "证照编号"];
 const exportAgain = t("从签发系统重新导出这一行", "Export this line again");
@@ -82,7 +83,6 @@ const time = (text) =>
 // Each returns a column's value, or a fault.
 const readers = {
   handle: hexadecimal(32),
-  subject: hexadecimal(64),
   effective: time,
   expires: time,
   status: (text) =>
@@ -125,7 +125,7 @@ function readLine(header, fields) {
   }
 
   return {
-    problem: t("handle、identifier、subject 应恰好填一个", "Give exactly one of handle, identifier and subject"),
+    problem: t("handle、identifier 应恰好填一个", "Give exactly one of handle and identifier"),
   };
 }
 

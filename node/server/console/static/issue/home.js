@@ -50,6 +50,11 @@ function headline(toDo) {
     return state("open", t("本机关有证照不能通过核验", "Not all your licences pass"), obstacle);
   }
 
+  // Licences whose age is proven outlast a theft.
+  if (profile.obstacle === "certificate") {
+    return state("open", t("本机关的证照可能无法通过核验", "Your licences may not pass"), obstacle);
+  }
+
   if (obstacle) {
     return state("no", t("本机关的证照现在不能通过核验", "Your licences do not pass now"), obstacle);
   }

@@ -138,6 +138,10 @@ const obstacles = {
     "本机关有证书已被暂停，或全部证书已撤销登记。请联系省平台。",
     "A certificate of this authority is suspended, or all are withdrawn. Call the provincial platform."
   ),
+  certificate: t(
+    "本机关有证书被吊销、冻结或密钥失窃，或其 CA 的吊销列表没有按时更新。请核验一份文件查看原因，并联系省平台。",
+    "A certificate of this authority is revoked or on hold, its key is stolen, or its CA's CRL is out of date. Check a file for the reason, and call the provincial platform."
+  ),
 };
 
 /** Returns why the licences of the authority with this profile do not pass, or nothing. */
