@@ -106,8 +106,15 @@ func (a Affirmation) Statement(ranges []Range, now trust.Time) (Statement, error
 	s.Licence = s.Linked
 	if a.Expires != nil {
 		s.Expires = *a.Expires
-	} else if !s.Expires.IsZero() {
-		// An event cannot end before it begins, and the earlier end may have passed.
+	}
+
+	// An event cannot end before it begins, and the end may have passed.
+	isFirst := ranges[len(ranges)-1].Affirmed == nil
+	switch {
+	case s.Expires.IsZero():
+	case isFirst && a.Effective.IsZero() && s.Expires <= now:
+		s.Effective = s.Expires - 1 // the file is expired at once, with its true end
+	case a.Expires == nil:
 		s.Effective = cmp.Or(a.Effective, now)
 		s.Expires = max(s.Expires, s.Effective+1)
 	}
