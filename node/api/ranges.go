@@ -21,4 +21,6 @@ type RangeStatus struct {
 	Statuses     []AuthorityStatus `json:"statuses"`       // as in a status lookup; at most one
 	Affirmations []AuthorityStatus `json:"affirmations"`   // likewise
 	Terms        *statement.Terms  `json:"terms,omitzero"` // present if the range was affirmed
+	// another authority has affirmed the range; only the file's history tells whether that one is its issuer
+	AffirmedByOther bool `json:"affirmedByOther,omitzero"`
 }

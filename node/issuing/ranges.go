@@ -1,6 +1,8 @@
 package issuing
 
 import (
+	"slices"
+
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
@@ -54,6 +56,12 @@ func (h *Handler) rangeStatus(log *route.OwnLog, authority string, digest trust.
 		return out, err
 	}
 
+	byAll, err := log.Events("", statuslog.KindAffirmation, subjects...)
+	if err != nil {
+		return out, err
+	}
+
+	out.AffirmedByOther = slices.ContainsFunc(byAll, func(e statuslog.Entry) bool { return e.Authority != authority })
 	out.Terms = statement.TermsOf(affirmations)
 	out.Subject, err = route.SubjectInUse(&log.Log, authority, statuslog.KindFile, subjects)
 	return out, err

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"net/url"
@@ -28,6 +29,17 @@ func (c *Client) SubjectKeys(ctx context.Context, token string) (api.SubjectKeys
 // History returns the events of the token's authority about one credential.
 func (c *Client) History(ctx context.Context, token string, in api.HistoryRequest) (api.History, error) {
 	return call[api.History](ctx, c, request{path: "/v1/credentials/history", token: token, json: in, again: harmless})
+}
+
+// FileHistory is like History for a sealed file.
+func (c *Client) FileHistory(ctx context.Context, token string, file []byte) (api.History, error) {
+	return call[api.History](ctx, c, request{
+		path:        "/v1/credentials/history",
+		token:       token,
+		body:        bytes.NewReader(file),
+		contentType: "application/octet-stream",
+		again:       harmless,
+	})
 }
 
 // PushNumbered pushes changes for the cluster to sign as the batch with the number in.Number. If

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -95,7 +94,6 @@ type signerKind struct {
 type issued struct {
 	issuance *statement.Statement // nil for a bare file that does not name its authority
 	kind     signerKind           // of a bare file
-	text     string               // of a bare file that cannot be read twice
 }
 
 func (a *affirmer) read(t *target) error {
@@ -121,10 +119,7 @@ func (a *affirmer) read(t *target) error {
 	if read.IsBareFile() {
 		t.digests = file.Ranges
 		t.issued.kind = signerKind{read.Signer.Digest(), read.Format, read.Type}
-		if info, err := os.Stat(t.argument); err != nil || !info.Mode().IsRegular() {
-			t.issued.text = text
-		}
-
+		t.keepText(text)
 		return nil
 	}
 
@@ -139,11 +134,11 @@ func (a *affirmer) read(t *target) error {
 
 func (a *affirmer) apply(group []*target) error {
 	ctx := a.c.Context()
-	if err := a.loadRanges(ctx, group); err != nil {
+	if err := a.loadRanges(a.c, group); err != nil {
 		return err
 	}
 
-	for _, t := range group {
+	for _, t := range withoutErrors(group) {
 		if err := blame(a.plan(ctx, t), t); err != nil {
 			return err
 		}
@@ -281,11 +276,9 @@ func (a *affirmer) warnUnlessValid(ctx context.Context, t *target) {
 }
 
 func (a *affirmer) verify(ctx context.Context, t *target) (_ *verdict.Verdict, err error) {
-	in := verdict.Request{Credential: t.issued.text, Index: t.out.Index}
-	if in.Credential == "" {
-		if in.Credential, err = cli.CredentialText(a.c, t.argument); err != nil {
-			return nil, err
-		}
+	in := verdict.Request{Index: t.out.Index}
+	if in.Credential, err = t.readAgain(a.c); err != nil {
+		return nil, err
 	}
 
 	return whileBusy(ctx, a.notices, func() (*verdict.Verdict, error) { return a.node.Verify(ctx, in) })

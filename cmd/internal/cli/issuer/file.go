@@ -62,9 +62,10 @@ func (s *sender) lookUpRanges(ctx context.Context, targets []*target) (map[trust
 	return all, nil
 }
 
-// loadRanges sets the ranges of the targets that are bare files.
-func (s *sender) loadRanges(ctx context.Context, targets []*target) error {
-	found, err := s.lookUpRanges(ctx, targets)
+// loadRanges sets the ranges of the targets that are bare files. It gives an err to those that
+// another authority with the same certificate has affirmed.
+func (s *sender) loadRanges(c *cobra.Command, targets []*target) error {
+	found, err := s.lookUpRanges(c.Context(), targets)
 	if err != nil {
 		return err
 	}
@@ -79,6 +80,35 @@ func (s *sender) loadRanges(ctx context.Context, targets []*target) error {
 				statement.Range{Subject: r.Subject, Own: stateOf(r.Statuses), Affirmed: r.Terms},
 			)
 		}
+
+		mayBeOthers := slices.ContainsFunc(t.digests, func(d trust.Digest) bool { return found[d].AffirmedByOther })
+		if mayBeOthers && t.argument != "" { // --digest has no file
+			if err := blame(s.checkIssuer(c, t), t); err != nil {
+				return err
+			}
+		}
+	}
+
+	return nil
+}
+
+// checkIssuer refuses a bare file that the node attributes to another authority. Anybody can affirm
+// any digest, so the node needs the file to tell.
+func (s *sender) checkIssuer(c *cobra.Command, t *target) error {
+	text, err := t.readAgain(c)
+	if err != nil {
+		return err
+	}
+
+	history, err := whileBusy(c.Context(), s.notices, func() (api.History, error) {
+		return s.node.FileHistory(c.Context(), s.token, []byte(text))
+	})
+	if err != nil {
+		return err
+	}
+
+	if history.Foreign {
+		return trust.Refuse(trust.UnknownAuthority, "%s", history.Refusal)
 	}
 
 	return nil

@@ -111,18 +111,24 @@ func (ch *change) read(t *target) error {
 		return err
 	}
 
-	file, err := reader.Read(which.text)
+	// A file that was changed after sealing cannot be affirmed, but its signed ranges can be revoked.
+	_, file, err := reader.ReadIssued(which.text)
+	if err != nil && !errors.Is(err, signedranges.ErrChanged) {
+		return err
+	}
+
 	t.digests = file.Ranges
-	return err
+	t.keepText(which.text)
+	return nil
 }
 
 func (ch *change) apply(group []*target) error {
 	ctx := ch.c.Context()
-	if err := ch.loadRanges(ctx, group); err != nil {
+	if err := ch.loadRanges(ch.c, group); err != nil {
 		return err
 	}
 
-	for _, t := range group {
+	for _, t := range withoutErrors(group) {
 		if err := blame(ch.plan(ctx, t), t); err != nil {
 			return err
 		}

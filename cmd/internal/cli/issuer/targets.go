@@ -33,6 +33,7 @@ type target struct {
 
 	digests []trust.Digest    // of the signed ranges of a bare file
 	ranges  []statement.Range // what the log had about them
+	text    string            // of a bare file that cannot be read twice
 	licence credentialFlags   // of any other credential
 	issued  issued            // only for `issuer affirm`
 
@@ -42,6 +43,21 @@ type target struct {
 	out     *pushedOutput
 	warning phrase.Text // why an affirmed file does not pass
 	err     error
+}
+
+// keepText keeps the content of a bare file unless readAgain can get it from the disk.
+func (t *target) keepText(text string) {
+	if info, err := os.Stat(t.argument); err != nil || !info.Mode().IsRegular() {
+		t.text = text
+	}
+}
+
+func (t *target) readAgain(c *cobra.Command) (string, error) {
+	if t.text != "" {
+		return t.text, nil
+	}
+
+	return cli.CredentialText(c, t.argument)
 }
 
 // targetsOf returns a target for each argument.
