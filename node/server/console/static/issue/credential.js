@@ -56,7 +56,12 @@ const message = (reason) => t(reason.zh, reason.en) ?? reason.code;
 function describeRefused({ foreign, verdict, query }) {
   const path = query.path && query.path + t("：", ": ");
   if (!foreign) {
-    const reasons = verdict?.reasons.map(message).join(" ");
+    const reasons = verdict?.reasons.map(message).join(t("。", " "));
+    const fileWasRead = query.file && verdict.result !== "not-read";
+    if (fileWasRead) {
+      return state("open", t("不能用这份文件办理", "No status can be stated with this file"), [path, reasons]);
+    }
+
     return state("unread", t("没有认出这个证照", "The credential was not recognised"), [path, reasons]);
   }
 

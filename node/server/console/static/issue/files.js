@@ -117,7 +117,7 @@ function changeForm() {
   );
 }
 
-// Returns the event for all files and a line about it, or a fault. The node reads the date.
+// Returns the event for all files and a line about it, or a fault.
 function readForm({ elements }) {
   const { event } = changes[elements.change.value];
   if (!event.kind) {
@@ -138,6 +138,22 @@ function readForm({ elements }) {
 
   if (!/^\d{4}-\d\d-\d\d$/.test(expires)) {
     return { fault: t("有效期请写成 2031-11-22，或“长期”。", "Write the last day like 2031-11-22, or “never”.") };
+  }
+
+  // Date turns 30 February into a day in March. Days end in Beijing time, as on the node.
+  const end = new Date(`${expires}T23:59:59+08:00`);
+  const dayExists = end.toJSON()?.startsWith(expires);
+  if (!dayExists) {
+    return { fault: t(`没有 ${expires} 这一天。`, `There is no such day as ${expires}.`) };
+  }
+
+  // The node refuses a past end, and leaving it out would make an expired file valid.
+  if (end < Date.now()) {
+    const fault = t(
+      "这一天已过。请不要确认已过期的文件；此前已确认的，请打开该文件办理注销。",
+      "That day has passed. Do not affirm an expired file. If it was affirmed before, open it and cancel it."
+    );
+    return { fault };
   }
 
   return { event: { ...event, expires }, line: t(`有效期至 ${expires}。`, `Valid until ${expires}.`) };
