@@ -251,6 +251,7 @@ func (h *Handler) preview(c *route.Call) error {
 		resp[i], err = h.previewOne(log, &api.Events{Authority: in.Authority, Events: in.Events[i : i+1]})
 		if r, refused := trust.AsRefusal(err); refused && r.Code != trust.NotReady {
 			resp[i].Fault = r.Detail
+			route.Translate(c.W, c.R, &resp[i].Fault)
 		} else if err := cmp.Or(err, c.R.Context().Err()); err != nil {
 			return err
 		}

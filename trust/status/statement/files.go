@@ -81,7 +81,7 @@ func Issuance(c *credential.Credential) Statement {
 }
 
 // Statement returns a about the last of ranges. It refuses, as trust.Contradiction, a file with a
-// status against any range.
+// status against any range, and an end that would have no effect.
 func (a Affirmation) Statement(ranges []Range, now trust.Time) (Statement, error) {
 	s := Statement{Name: a.Name}
 	for _, r := range ranges {
@@ -108,15 +108,22 @@ func (a Affirmation) Statement(ranges []Range, now trust.Time) (Statement, error
 		s.Expires = *a.Expires
 	}
 
-	// An event cannot end before it begins, and the end may have passed.
-	isFirst := ranges[len(ranges)-1].Affirmed == nil
-	switch {
-	case s.Expires.IsZero():
-	case isFirst && a.Effective.IsZero() && s.Expires <= now:
-		s.Effective = s.Expires - 1 // the file is expired at once, with its true end
-	case a.Expires == nil:
-		s.Effective = cmp.Or(a.Effective, now)
-		s.Expires = max(s.Expires, s.Effective+1)
+	// Of a range's affirmations, the one that takes effect last decides the end.
+	before := cmp.Or(ranges[len(ranges)-1].Affirmed, new(Terms))
+	isBackdated := !a.Effective.IsZero() && a.Effective < before.Since
+	if isBackdated && s.Expires != before.Expires {
+		return Statement{}, trust.Refuse(
+			trust.Contradiction,
+			"the file was affirmed from a later time, and would keep that affirmation's end; leave the effective time out",
+		)
+	}
+
+	// An event cannot end before it begins. So a file whose end has passed is affirmed for its last
+	// second, or for the first second of an affirmation that it got after that.
+	hasEnded := !s.Expires.IsZero() && s.Expires <= cmp.Or(a.Effective, now)
+	if hasEnded {
+		s.Effective = max(s.Expires-1, before.Since)
+		s.Expires = s.Effective + 1
 	}
 
 	return s, nil
@@ -132,7 +139,7 @@ func (a Affirmation) Repeats(ranges []Range, events []statuslog.Event) bool {
 
 	licence := events[0].Licence
 	sameStart := a.Effective.IsZero() || a.Effective == before.Since
-	sameEnd := a.Expires == nil || *a.Expires == before.Expires
+	sameEnd := events[0].Expires == before.Expires
 	sameLicence := licence == nil || (before.Licence != nil && *licence == *before.Licence)
 	return sameStart && sameEnd && sameLicence
 }

@@ -147,13 +147,9 @@ function readForm({ elements }) {
     return { fault: t(`没有 ${expires} 这一天。`, `There is no such day as ${expires}.`) };
   }
 
-  // The node refuses a past end, and leaving it out would make an expired file valid.
   if (end < Date.now()) {
-    const fault = t(
-      "这一天已过。请不要确认已过期的文件；此前已确认的，请打开该文件办理注销。",
-      "That day has passed. Do not affirm an expired file. If it was affirmed before, open it and cancel it."
-    );
-    return { fault };
+    const line = t(`已于 ${expires} 到期，窗口将显示“无效”。`, `Ended on ${expires}, so counters will get “Invalid”.`);
+    return { event: { ...event, expires }, line };
   }
 
   return { event: { ...event, expires }, line: t(`有效期至 ${expires}。`, `Valid until ${expires}.`) };
