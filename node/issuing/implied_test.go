@@ -187,7 +187,8 @@ func TestImpliedEvents(t *testing.T) {
 		}
 
 		file := trust.Digest{9} // affirmed under the earlier key
-		for _, e := range []api.Event{{File: file}, {Subject: new(k.one.File(file))}, {Subject: new(k.two.File(file))}} {
+		spellings := []api.Event{{File: file}, {Subject: new(k.one.File(file))}, {Subject: new(k.two.File(file))}}
+		for _, e := range spellings {
 			e.Kind = "affirmation"
 			e.Status = "valid"
 			e.Licence = &trust.Subject{1}

@@ -25,6 +25,7 @@ func (h *Handler) WithFile(c *route.Call, f func(verdict.Request) error) error {
 	if err := h.awaitFileSlot(c.R); err != nil {
 		return err
 	}
+
 	defer h.files.Release()
 
 	return f(verdict.Request{Credential: in.Credential, As: in.As})

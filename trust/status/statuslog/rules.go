@@ -169,7 +169,6 @@ func (e *Event) check(home trust.Province, i int) error {
 
 // checkLinks validates successor and correction.
 func (e *Event) checkLinks(home trust.Province, i int) error {
-
 	if e.Successor != nil && e.Status != StatusTransferred && e.Status != StatusSuperseded {
 		return trust.Refuse(trust.Malformed, "event %d has a successor and status %s, want transferred or superseded",
 			i, e.Status)

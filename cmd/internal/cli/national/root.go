@@ -109,7 +109,9 @@ func rootAdd(ws *workspace) action {
 		for _, file := range files {
 			read := coordinator.ReadRoots
 			if *single && strings.EqualFold(filepath.Ext(file), ".csv") {
-				read = func(sheet []byte) ([]*certs.Certificate, error) { return singlesInSheet(sheet, f, cli.Stderr(c)) }
+				read = func(sheet []byte) ([]*certs.Certificate, error) {
+					return singlesInSheet(sheet, f, cli.Stderr(c))
+				}
 			} else if *single {
 				read = coordinator.ReadSingle
 			}
