@@ -137,7 +137,7 @@ var endpoints = []*endpoint{
 		name:   "history of a file",
 		routes: []string{"POST /v1/credentials/history"},
 		scope:  model.Verdict,
-		serves: atHome,
+		serves: hasOfficer,
 		ask:    askFileHistory,
 	},
 	{name: "own batches", routes: []string{"GET /v1/authority/batches"}, serves: atHome, ask: askOwnBatches},
@@ -162,6 +162,9 @@ func ownFile(n *member, l *licence) bool   { return atHome(n, l) && l.truth.File
 func stored(_ *member, l *licence) bool    { return l.identifier != "" }
 func atHome(n *member, l *licence) bool    { return n.home == l.home() }
 func inConsole(n *member, l *licence) bool { return atHome(n, l) && !l.truth.File }
+
+// hasOfficer reports whether the issuer can sign in at n. One that is not enrolled has no token.
+func hasOfficer(n *member, l *licence) bool { return atHome(n, l) && l.authority().Token != "" }
 
 // A visit is one query at one endpoint, and its answer.
 type visit struct {

@@ -79,6 +79,12 @@ func (w *world) changeHeartbeats() bool {
 
 // loseSource has a second source report once, while the first goes on, and then retires it.
 func (w *world) loseSource(a *authority) {
+	var profile api.AuthorityProfile
+	answer := w.call(running(a.home.nodes)[0], request{route: "GET /v1/authority", token: a.Token}, &profile)
+	if answer.ok() && profile.Interval == 0 {
+		return // the list with its interval was sent while the cluster had no leader
+	}
+
 	w.notef("a second source of %s reports and stops", a.ID)
 	if !w.sendHeartbeat(a, "second", "") {
 		w.failf("a healthy cluster has refused the second source of %s", a.ID)
