@@ -1,8 +1,10 @@
 package trust
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -90,6 +92,73 @@ func ParseTime(s string) (Time, error) {
 	}
 
 	return t, nil
+}
+
+var errRFC3339 = errors.New("want RFC 3339, such as 2026-01-31T08:00:00Z or 2026-01-31T16:00:00+08:00")
+
+// ParseRFC3339 reads any date-time of RFC 3339, section 5.6, in the years 1 to 9999. It drops a
+// fraction, and reads a leap second as the second before it. The error does not repeat s.
+//
+// It is for unsigned requests, whose times a client's library formats. A signed format has one
+// encoding, and needs ParseTime. time.Parse would refuse lower case and leap seconds, and accept an
+// hour of one digit.
+func ParseRFC3339(s string) (Time, error) {
+	if len(s) < len(timeForm) || !strings.Contains("Tt ", s[10:11]) {
+		return 0, errRFC3339
+	}
+
+	date, clock, rest := s[:10], s[11:19], s[19:]
+	if minute, isLeap := strings.CutSuffix(clock, ":60"); isLeap {
+		clock = minute + ":59"
+	}
+
+	local, err := ParseTime(date + "T" + clock + "Z")
+	if err != nil {
+		return 0, errRFC3339
+	}
+
+	if fraction, found := strings.CutPrefix(rest, "."); found {
+		rest = strings.TrimLeft(fraction, "0123456789")
+		if rest == fraction { // the fraction has no digit
+			return 0, errRFC3339
+		}
+	}
+
+	offset, ok := parseOffset(rest)
+	if !ok {
+		return 0, errRFC3339
+	}
+
+	// The offset may lead into a year that the text form cannot express.
+	t := local.Add(-offset)
+	if year := t.Std().Year(); year < 1 || year > 9999 {
+		return 0, errRFC3339
+	}
+
+	return t, nil
+}
+
+// parseOffset reads Z or an offset from UTC such as +08:00.
+func parseOffset(s string) (_ time.Duration, ok bool) {
+	if s == "Z" || s == "z" {
+		return 0, true
+	}
+
+	if len(s) != len("+08:00") || (s[0] != '+' && s[0] != '-') {
+		return 0, false
+	}
+
+	// An offset has the form and range of a time of day.
+	seconds, err := ParseTime("1970-01-01T" + s[1:] + ":00Z")
+	if err != nil {
+		return 0, false
+	}
+
+	if s[0] == '-' {
+		seconds = -seconds
+	}
+
+	return time.Duration(seconds) * time.Second, true
 }
 
 // China is the time zone of dates without a time of day (UTC+8, no daylight saving).

@@ -47,3 +47,64 @@ func TestInvalidTimes(t *testing.T) {
 		}
 	}
 }
+
+func TestParseRFC3339(t *testing.T) {
+	const want = "2016-12-31T23:59:59Z"
+	for _, s := range []string{
+		"2017-01-01T07:59:59+08:00",
+		"2017-01-01 07:59:59.5+08:00",
+		"2016-12-31T20:29:59-03:30",
+		"2016-12-31T23:59:59-00:00",
+		"2016-12-31T23:59:59.999999999999Z",
+		"2016-12-31t23:59:59z",
+		"2016-12-31T23:59:60Z",
+	} {
+		if got, err := trust.ParseRFC3339(s); err != nil || got.String() != want {
+			t.Errorf("ParseRFC3339(%q) = %s, %v, want %s", s, got, err, want)
+		}
+
+		if _, err := trust.ParseTime(s); err == nil {
+			t.Errorf("ParseTime(%q) succeeds, want one form in signed formats", s)
+		}
+	}
+
+	for _, s := range []string{
+		"",
+		"2026-01-01",
+		"2026-02-30T08:00:00Z",
+		"2026-01-01T8:00:00+08:00",
+		"0001-01-01T00:00:00+08:00",
+		"9999-12-31T23:59:59-00:01",
+		"2026-01-01T08:00:00",
+		"2026-01-01T08:00:00.5",
+		"2026-01-01T08:00:00.Z",
+		"2026-01-01T08:00:00+0800",
+		"2026-01-01T08:00:00 08:00",
+		"2026-01-01T08:00:00+24:00",
+		"2026-01-01T08:00:00+08:60",
+		"2026-01-01T08:00:00ZZ",
+	} {
+		if got, err := trust.ParseRFC3339(s); err == nil {
+			t.Errorf("ParseRFC3339(%q) = %s, want an error", s, got)
+		}
+	}
+}
+
+// FuzzParseRFC3339 checks that an accepted time has a strict form, and equals what package time reads.
+func FuzzParseRFC3339(f *testing.F) {
+	f.Add("2026-01-01T08:00:00.123+08:00")
+	f.Fuzz(func(t *testing.T, s string) {
+		got, err := trust.ParseRFC3339(s)
+		if err != nil {
+			return
+		}
+
+		if again, err := trust.ParseTime(got.String()); err != nil || again != got {
+			t.Errorf("ParseTime(%s) = %s, %v", got, again, err)
+		}
+
+		if want, err := time.Parse(time.RFC3339, s); err == nil && trust.TimeOf(want) != got {
+			t.Errorf("ParseRFC3339(%q) = %s, want %s", s, got, want)
+		}
+	})
+}

@@ -62,7 +62,7 @@ func (h *Handler) approvalAbove(v *registry.View) int {
 // readRequest parses a body of type Events.
 func readRequest(c *route.Call, body []byte) (*api.Events, error) {
 	in := new(api.Events)
-	if err := strictjson.Unmarshal(body, in); err != nil {
+	if err := strictjson.UnmarshalRequest(body, in); err != nil {
 		return nil, refuseJSON(err)
 	}
 

@@ -79,7 +79,7 @@ func readDraftQuery(query url.Values) (e statuslog.Event, terms statement.Affirm
 	}
 
 	if query.Has("expires") {
-		end, err := statement.ParseEnd(query.Get("expires"))
+		end, err := statement.ParseEnd(route.RestoreOffset(query.Get("expires")))
 		if err != nil {
 			return e, terms, route.Malformed("expires", err)
 		}

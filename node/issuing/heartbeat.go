@@ -53,7 +53,7 @@ func (h *Handler) recordHeartbeat(c *route.Call) error {
 		return h.cfg.Heartbeats.RecordSignedHeartbeat(ctx, body)
 	case route.JSONType:
 		var s api.IssuerHeartbeat
-		if err := strictjson.Unmarshal(body, &s); err != nil {
+		if err := strictjson.UnmarshalRequest(body, &s); err != nil {
 			return route.Malformed("", err)
 		}
 

@@ -56,6 +56,13 @@ func readForm(body []byte, boundary string) (in verdict.Request, err error) {
 			return verdict.Request{}, trust.Refuse(trust.Malformed, "the form has more than %d parts", maxFormParts)
 		case found && part.FormName() == "credential":
 			return verdict.Request{}, trust.Refuse(trust.Malformed, "the form has two credentials; send one at a time")
+		case !isKnownPart(part.FormName()):
+			// The name is checked before the size, because a misnamed file exceeds maxFormValue.
+			return verdict.Request{}, trust.Refuse(
+				trust.Malformed,
+				"the form has an unknown part; the file or code must be named credential, and a parameter one of %v",
+				allParameters,
+			)
 		case !plainEncoding(part.Header.Get("Content-Transfer-Encoding")):
 			return verdict.Request{}, trust.Refuse(
 				trust.Malformed,
@@ -94,6 +101,16 @@ func readForm(body []byte, boundary string) (in verdict.Request, err error) {
 	}
 
 	return withParameters(in, rest)
+}
+
+// isKnownPart reports whether name is that of the credential or of a parameter.
+func isKnownPart(name string) bool {
+	if name == "credential" {
+		return true
+	}
+
+	_, err := allParameters.find(name)
+	return err == nil
 }
 
 // plainEncoding reports whether a transfer encoding leaves the content unchanged.

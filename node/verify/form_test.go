@@ -172,7 +172,7 @@ func TestVerifyForm(t *testing.T) {
 
 	many := make([]part, verify.MaxFormParts)
 	for i := range many {
-		many[i] = part{name: "x"}
+		many[i] = part{name: "clerk"}
 	}
 
 	for _, c := range []struct {
@@ -225,5 +225,16 @@ func TestVerifyForm(t *testing.T) {
 		{Method: http.MethodPost, Path: apitest.VerifyPath + "?clerk=n", Kind: kind, Body: body},
 	} {
 		apitest.WantProblem(t, f.Send(r).Result(), http.StatusBadRequest, "malformed")
+	}
+}
+
+func TestMisnamedFileInForm(t *testing.T) {
+	f := apitest.Open(t).Front(t)
+	kind, body := form(t, part{name: "file", file: "x.ofd", value: strings.Repeat("P", verify.MaxFormValue+1)})
+	got := f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: kind, Body: body})
+
+	problem := apitest.WantProblem(t, got.Result(), http.StatusBadRequest, "malformed")
+	if !strings.Contains(problem.Detail, "must be named credential") {
+		t.Errorf("detail = %q, want the name of the part", problem.Detail)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"strings"
 	"testing"
 
@@ -124,5 +125,34 @@ func TestDemandsOnEveryRoute(t *testing.T) {
 	})
 	if err != nil || !v.Has(verdict.DemandNotMet) {
 		t.Errorf("Verify of a photo = %v, %v, want demand-not-met", v, err)
+	}
+}
+
+// TestLocalTime sends a time with an offset and a fraction in every way that a verification takes.
+func TestLocalTime(t *testing.T) {
+	const (
+		local = "2020-01-01T08:00:00.123+08:00"
+		want  = `"validAt":"2020-01-01T00:00:00Z"`
+	)
+
+	w := apitest.Open(t)
+	f := w.Front(t)
+	good, _ := apitest.Issue(t, w.Own)
+	object := `{"credential":"` + good + `","validAt":"` + local + `"}`
+	formKind, formBody := form(t, part{name: "credential", value: good}, part{name: "validAt", value: local})
+
+	for name, r := range map[string]apitest.Request{
+		"JSON":             {Path: apitest.VerifyPath, Kind: route.JSONType, Body: object},
+		"form":             {Path: apitest.VerifyPath, Kind: formKind, Body: formBody},
+		"query":            {Path: apitest.VerifyPath + "?validAt=" + url.QueryEscape(local), Body: good},
+		"unescaped query":  {Path: apitest.VerifyPath + "?validAt=" + local, Body: good},
+		"query of pages":   {Path: apitest.VerifyPath + "/pages/1?validAt=" + local, Body: good},
+		"query of a batch": {Path: verifyLines + "?validAt=" + local, Body: good},
+		"line of a batch":  {Path: verifyLines, Body: object},
+	} {
+		r.Method = http.MethodPost
+		if got := f.Send(r).Body.String(); !strings.Contains(got, want) {
+			t.Errorf("%s: response = %s, want %s", name, got, want)
+		}
 	}
 }

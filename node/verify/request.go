@@ -66,9 +66,8 @@ func (p parameter) set(in verdict.Request, value string) (_ verdict.Request, err
 	case *bool:
 		*field, err = parseBool(p.name, value)
 	case *trust.Time:
-		if *field, err = trust.ParseTime(value); err != nil {
-			err = trust.Refuse(trust.Malformed, "%s: want a time such as 2026-01-31T08:00:00Z", p.name)
-		}
+		*field, err = trust.ParseRFC3339(value)
+		err = route.Malformed(p.name, err)
 	default:
 		err = fmt.Errorf("parameter %s has the unsupported type %T", p.name, field)
 	}
@@ -121,7 +120,7 @@ func readVerify(contentType, rawQuery string, body []byte) (verdict.Request, err
 		return readForm(body, boundary)
 	case route.JSONType:
 		var in verdict.Request
-		err := strictjson.Unmarshal(body, &in)
+		err := strictjson.UnmarshalRequest(body, &in)
 		if err != nil && (formats.IsSharingResponse(body) || formats.IsReceipt(string(body))) {
 			break // JSON that is the input itself
 		}
@@ -149,6 +148,10 @@ func withQuery(in verdict.Request, rawQuery string) (verdict.Request, error) {
 	query, err := url.ParseQuery(rawQuery)
 	if err != nil {
 		return verdict.Request{}, trust.Refuse(trust.Malformed, "the query cannot be read")
+	}
+
+	for i, value := range query["validAt"] {
+		query["validAt"][i] = route.RestoreOffset(value)
 	}
 
 	return withParameters(in, query)

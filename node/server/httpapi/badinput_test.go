@@ -143,8 +143,8 @@ func TestBadInput(t *testing.T) {
 			"malformed",
 		},
 		{
-			"a time in another zone",
-			post(apitest.VerifyPath+"?validAt=2026-01-01T00:00:00%2B08:00", apitest.TextType, good),
+			"a time without a zone",
+			post(apitest.VerifyPath+"?validAt=2026-01-01T00:00:00", apitest.TextType, good),
 			400,
 			"malformed",
 		},

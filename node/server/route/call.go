@@ -82,7 +82,7 @@ func (c *Call) ReadJSON(quota *BodyQuota, limit int64, v any) error {
 		return err
 	}
 
-	if err := strictjson.Unmarshal(body, v); err != nil {
+	if err := strictjson.UnmarshalRequest(body, v); err != nil {
 		return Malformed("", err)
 	}
 

@@ -32,3 +32,20 @@ func (rt *Route) checkURLQuery(rawQuery string) error {
 
 	return nil
 }
+
+// RestoreOffset returns a time from a URL query with the plus sign of its offset. Clients often
+// leave that sign unescaped, so that it is decoded as a space. A value that would be no RFC 3339
+// time with the sign is returned unchanged.
+func RestoreOffset(value string) string {
+	at := strings.LastIndexByte(value, ' ')
+	if at < 0 {
+		return value
+	}
+
+	restored := value[:at] + "+" + value[at+1:]
+	if _, err := trust.ParseRFC3339(restored); err != nil {
+		return value
+	}
+
+	return restored
+}

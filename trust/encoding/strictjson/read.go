@@ -72,6 +72,10 @@ func (s *scanner) readString(p shape, v reflect.Value) error {
 			return s.errorf("%s can only be written", v.Type())
 		}
 
+		if t, isTime := reader.(*trust.Time); isTime && s.request {
+			return s.readRequestTime(content, t)
+		}
+
 		if err := reader.UnmarshalText(content); err != nil {
 			return s.errorf("%w", err)
 		}
@@ -81,6 +85,15 @@ func (s *scanner) readString(p shape, v reflect.Value) error {
 		}
 	case shapeBytes:
 		return s.readBytes(content, v)
+	}
+
+	return nil
+}
+
+func (s *scanner) readRequestTime(content []byte, t *trust.Time) (err error) {
+	*t, err = trust.ParseRFC3339(string(content))
+	if err != nil {
+		return s.errorf("%w", err)
 	}
 
 	return nil

@@ -17,6 +17,7 @@ type scanner struct {
 	depth int    // objects and lists around it
 
 	response bool // the rules of UnmarshalResponse apply
+	request  bool // those of UnmarshalRequest apply
 	core     bool // those of UnmarshalCore apply
 }
 

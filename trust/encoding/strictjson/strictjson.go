@@ -31,6 +31,12 @@ const MaxInteger = 1<<53 - 1
 // must pass the type-independent rules. Interfaces are not supported.
 func Unmarshal(data []byte, v any) error { return unmarshal(scanner{text: data}, v) }
 
+// UnmarshalRequest is Unmarshal for the body of an API request: a trust.Time may have any form that
+// trust.ParseRFC3339 reads. Never use it for a signed format.
+func UnmarshalRequest(data []byte, v any) error {
+	return unmarshal(scanner{text: data, request: true}, v)
+}
+
 // UnmarshalResponse is Unmarshal for the response of a node, which may be of a later release: at every
 // depth it ignores the members that v has no field for, whatever their value. A name in another letter
 // case is such a member. Known members follow the rules of Unmarshal, except that a type with

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
@@ -57,7 +58,7 @@ type Affirmation struct {
 // ParseEnd parses the end that a person gives a file: a last day in Beijing, or a time. It returns
 // zero only for 长期, so that an empty or mistyped date cannot lift an end.
 func ParseEnd(text string) (trust.Time, error) {
-	end, _ := fields.End(text, trust.China)
+	end, _ := fields.End(strings.ToUpper(text), trust.China) // RFC 3339 allows t and z
 	if end.IsZero() && text != "长期" {
 		return 0, errors.New(
 			"want a last day such as 2031-11-22, or a time such as 2031-11-22T08:00:00Z; 长期 if there is no end",
