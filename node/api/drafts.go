@@ -14,7 +14,7 @@ type NationalDrafts struct {
 // A NationalDraft is a national list that at least one of the coordinator's keys has signed, and
 // that is not in force yet.
 type NationalDraft struct {
-	Number    uint64        `json:"number"` // InForce + 1, or InForce + 2 for a draft that builds on another draft
+	Number    uint64        `json:"number"` // NationalDrafts.InForce + 1, or + 2 if it builds on another draft
 	Digest    trust.Digest  `json:"digest"`
 	Previous  trust.Digest  `json:"previous"`
 	Issued    trust.Time    `json:"issued"`

@@ -126,7 +126,7 @@ type History struct {
 	Holder string `json:"holder,omitzero"`
 	// for an identifier, in place of a verdict: why no credential that has it is valid now
 	Reason *verdict.Reason `json:"reason,omitzero"`
-	// changes with every event; see the field of the same name in Events
+	// changes with every event; send it with an event to make that conditional
 	Revision trust.Digest `json:"revision,omitzero"`
 	// in log order
 	Events []LoggedEvent `json:"events"`

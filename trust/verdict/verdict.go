@@ -86,51 +86,60 @@ func (s Step) String() string {
 // agree. Real files need at most a tenth.
 const MaxWork = budget.Second
 
-// A Request is what a client asks to have verified. It travels unchanged from the command line or
-// the HTTP API to Judge. The JSON tags are the only list of parameters: queries, forms and batch
-// lines use the same names.
+// A Request is what a client asks to have verified. URL queries, forms and batch lines use the same
+// names as JSON. A credential of any format is valid only if it is known to meet all demands.
 type Request struct {
-	// the text of a QR code, or a file (base64 in JSON); Judge gets it parsed
+	// A Request travels unchanged from the command line or the HTTP API to Judge, which gets the
+	// credential parsed. The JSON tags are the only list of parameters, and openapi.json repeats
+	// the comment of each.
+
+	// The text of a QR code, or a file (base64 in JSON).
 	Credential string `json:"credential"`
-	// the extension under which a person opens the file: zip, eml and json are unwrapped; pdf and
-	// html must match
+	// The extension under which a person opens the file: zip, eml and json are unwrapped; pdf and
+	// html must match.
 	As string `json:"as,omitzero"`
-	// the time to judge at; default: now, or the newest committed time if that is later
+	// The time to judge at. The default is now, or the newest committed time if that is later.
 	ValidAt trust.Time `json:"validAt,omitzero"`
-	// accept stale evidence within its grace period; the verdict notes it
+	// Accepts stale evidence within its grace period; the verdict notes it.
 	AcceptStale bool `json:"acceptStale,omitzero"`
-	// include the face claims (personal data) if the credential is intact; this leaves a record
+	// Includes the face claims (personal data) if the credential is intact; this leaves a record.
 	Disclose bool `json:"disclose,omitzero"`
 
 	// CauseOnly limits Disclose to the cause of an annotated copy. It is no parameter: the sharing
 	// interfaces set it.
 	CauseOnly bool `json:"-"`
 
-	// These go with a province's own code to its home. That needs a requester's token and Purpose,
-	// and never happens in a batch.
-	Purpose    string `json:"purpose,omitzero" batch:"shared"`    // at most 200 characters
-	Clerk      string `json:"clerk,omitzero" batch:"shared"`      // the requester's reference to its clerk
-	Matter     string `json:"matter,omitzero" batch:"shared"`     // 事项编码
-	MatterName string `json:"matterName,omitzero" batch:"shared"` // 事项名称
-	Case       string `json:"case,omitzero" batch:"shared"`       // the requester's number of the case
+	// Why the requester asks, in at most 200 characters. A province's own code goes to its home
+	// only with this and a requester's token, and never in a batch.
+	Purpose string `json:"purpose,omitzero" batch:"shared"`
+	// The requester's reference to its clerk, sent with Purpose.
+	Clerk string `json:"clerk,omitzero" batch:"shared"`
+	// The code of the administrative matter (事项编码), sent with Purpose.
+	Matter string `json:"matter,omitzero" batch:"shared"`
+	// The name of the administrative matter (事项名称), sent with Purpose.
+	MatterName string `json:"matterName,omitzero" batch:"shared"`
+	// The requester's number of the case, sent with Purpose.
+	Case string `json:"case,omitzero" batch:"shared"`
 
-	// These are demands. A credential of any format is valid only if it is known to meet them all.
-	// demands this issuing province; it chooses among a code's candidates
+	// Demands this issuing province; it chooses among a code's candidates.
 	Province string `json:"province,omitzero" batch:"shared"`
-	// demands a province's own code of this pattern
+	// Demands a province's own code of this pattern.
 	Pattern string `json:"pattern,omitzero" batch:"shared"`
-	// demands a credential of this type (GB/T 36902)
+	// Demands a credential of this type (GB/T 36902).
 	Type string `json:"type,omitzero" batch:"shared"`
-	// demands this holder; send it in a body, not in a URL
+	// Demands a holder of this name; send it in a body, not in a URL.
 	HolderName string `json:"holderName,omitzero" batch:"shared"`
-	// likewise
+	// Demands a holder with this number; send it in a body, not in a URL.
 	HolderNumber string `json:"holderNumber,omitzero" batch:"shared"`
-	// of HolderNumber; a missing type agrees with any
+	// The type of HolderNumber; a missing type agrees with any.
 	NumberType string `json:"numberType,omitzero" batch:"shared"`
 
 	// These select the View that the caller passes to Judge. All lines of a batch share them.
-	Consistency string `json:"consistency,omitzero" batch:"shared"` // local (default) or linearizable
-	Index       uint64 `json:"index,omitzero" batch:"shared"`       // of a receipt whose write the View must include
+
+	// Either local (the default) or linearizable, which reflects every acknowledged write.
+	Consistency string `json:"consistency,omitzero" batch:"shared"`
+	// The index of a receipt whose write the response must reflect.
+	Index uint64 `json:"index,omitzero" batch:"shared"`
 }
 
 // An Input is a Request together with the values that the verifier supplies and a client must not

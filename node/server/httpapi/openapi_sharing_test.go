@@ -203,7 +203,13 @@ func sharingPaths() object {
 	}
 
 	add("get", "/CertShare/zzgxpt/download", "凭链接下载加注件", "Fetch a copy through a single-use link", object{
-		"parameters": []object{{"name": "id", "in": "query", "required": true, "schema": object{"type": "string"}}},
+		"parameters": []object{{
+			"name":        "id",
+			"in":          "query",
+			"required":    true,
+			"description": "The opaque value in the link that the node returned.",
+			"schema":      object{"type": "string"},
+		}},
 		"responses": object{
 			"200":     object{"description": "OK", "content": contentOf("application/ofd application/pdf", nil, nil)},
 			"default": object{"description": "The link is unusable, or the copy was refused"},

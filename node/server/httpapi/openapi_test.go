@@ -4,9 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"flag"
-	"go/ast"
-	"go/parser"
-	"go/token"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -55,7 +52,7 @@ func leaves() map[reflect.Type]*jsonschema.Schema {
 		reflect.TypeFor[trust.Time](): {
 			Type:        "string",
 			Format:      "date-time",
-			Description: "RFC 3339 in UTC, whole seconds",
+			Description: "RFC 3339; a response has UTC and whole seconds",
 			Examples:    []any{trust.Time(1795334400)},
 		},
 		reflect.TypeFor[trust.Province]():   text("^[1-9][0-9]{5}$", "six digits such as 310000"),
@@ -122,16 +119,7 @@ func namedTypes(roots []reflect.Type) (named []reflect.Type) {
 // schemas returns the schema of each named type. References have the form #/$defs/NAME.
 func schemas(t *testing.T, roots []reflect.Type) map[string]*jsonschema.Schema {
 	named := namedTypes(roots)
-	var dirs []string
-	for _, x := range named { // the comments of the other packages are not written for clients
-		dir, ok := strings.CutPrefix(x.PkgPath(), "github.com/hutong-project/hutong/node/")
-		if ok && !slices.Contains([]string{"base/expiry", "security/auditlog"}, dir) {
-			dirs = append(dirs, "../../"+dir)
-		}
-	}
-
-	slices.Sort(dirs)
-	comments := commentsOf(t, append(slices.Compact(dirs), "../../../trust/verdict")...)
+	describe := newDescriber(t, named)
 	all := map[string]*jsonschema.Schema{}
 	for _, x := range named {
 		if all[x.Name()] != nil {
@@ -151,11 +139,11 @@ func schemas(t *testing.T, roots []reflect.Type) map[string]*jsonschema.Schema {
 		}
 
 		neverNull(s)
-		s.Description = comments[x.Name()]
-		for i := range x.NumField() {
-			name, _, _ := strings.Cut(x.Field(i).Tag.Get("json"), ",")
-			if p := s.Properties[name]; p != nil && comments[x.Name()+"."+x.Field(i).Name] != "" {
-				p.Description = comments[x.Name()+"."+x.Field(i).Name]
+		s.Description = describe.ofType(x)
+		for field := range x.Fields() {
+			text := describe.ofField(x, field.Name)
+			if p := s.Properties[jsonName(x, field.Name)]; p != nil && text != "" {
+				p.Description = text
 			}
 		}
 
@@ -201,60 +189,6 @@ func neverNull(s *jsonschema.Schema) {
 	}
 }
 
-// undescribed lists the files whose comments openapi.json does not repeat.
-var undescribed = map[string]bool{"../../api/objections.go": true, "../../api/versions.go": true}
-
-// commentsOf returns the comments of the types (Type) and fields (Type.Field) in the given directories.
-func commentsOf(t *testing.T, dirs ...string) map[string]string {
-	comments := map[string]string{}
-	for _, dir := range dirs {
-		entries, err := os.ReadDir(dir)
-		if err != nil {
-			t.Fatal(err)
-		}
-
-		for _, e := range entries {
-			if !strings.HasSuffix(e.Name(), ".go") ||
-				strings.HasSuffix(e.Name(), "_test.go") ||
-				undescribed[dir+"/"+e.Name()] {
-				continue
-			}
-
-			file, err := parser.ParseFile(token.NewFileSet(), dir+"/"+e.Name(), nil, parser.ParseComments)
-			if err != nil {
-				t.Fatal(err)
-			}
-
-			ast.Inspect(file, func(n ast.Node) bool {
-				d, ok := n.(*ast.GenDecl)
-				if !ok || d.Tok != token.TYPE {
-					return true
-				}
-
-				for _, spec := range d.Specs {
-					x := spec.(*ast.TypeSpec)
-					comments[x.Name.Name] = oneLine(d.Doc)
-					if form, ok := x.Type.(*ast.StructType); ok {
-						for _, member := range form.Fields.List {
-							for _, name := range member.Names {
-								comments[x.Name.Name+"."+name.Name] = strings.TrimSpace(
-									oneLine(member.Doc) + " " + oneLine(member.Comment),
-								)
-							}
-						}
-					}
-				}
-
-				return false
-			})
-		}
-	}
-
-	return comments
-}
-
-func oneLine(g *ast.CommentGroup) string { return strings.Join(strings.Fields(g.Text()), " ") }
-
 func refTo(v any) map[string]any {
 	x := reflect.TypeOf(v)
 	if x.Kind() == reflect.Slice {
@@ -273,6 +207,7 @@ type object = map[string]any
 func openAPI(t *testing.T, shown exchanges) []byte {
 	requests := []reflect.Type{}
 	answers := []reflect.Type{reflect.TypeFor[api.Problem]()}
+	verifyRequest := schemas(t, []reflect.Type{reflect.TypeFor[verdict.Request]()})["Request"]
 	paths := sharingPaths()
 	for _, r := range node.Routes() {
 		if r.Match != nil { // see sharingPaths
@@ -283,11 +218,7 @@ func openAPI(t *testing.T, shown exchanges) []byte {
 		id := strings.ToLower(method) +
 			strings.NewReplacer("/v1", "", "/", "-", ".", "-", "{", "", "}", "").Replace(path)
 		operation := object{"operationId": id, "summary": r.EN, "x-summary-zh": r.ZH, "tags": []string{tagOf(path)}}
-		var parameters []object
-		for _, name := range strings.Fields(r.URLQuery) {
-			parameters = append(parameters, object{"name": name, "in": "query", "schema": object{"type": "string"}})
-		}
-
+		parameters := queryParameters(t, r, verifyRequest)
 		for _, m := range regexp.MustCompile(`\{(\w+)\}`).FindAllStringSubmatch(path, -1) {
 			parameters = append(parameters, object{
 				"name":     m[1],
@@ -344,6 +275,10 @@ func openAPI(t *testing.T, shown exchanges) []byte {
 		all["Problem"].Examples = []any{x.Response}
 	}
 
+	promised := readPromises(t)
+	promised.markOperations(paths)
+	promised.markMembers(all)
+
 	components, err := json.Marshal(all)
 	if err != nil {
 		t.Fatal(err)
@@ -357,9 +292,11 @@ func openAPI(t *testing.T, shown exchanges) []byte {
 	text, err := json.MarshalIndent(object{
 		"openapi": "3.1.0",
 		"info": object{
-			"title":       "Hutong 互通",
-			"version":     "1",
-			"description": "docs/integrate/http.md explains the API, and docs/formats/http.md lists the error codes.",
+			"title":   "Hutong 互通",
+			"version": "1",
+			"description": "docs/integrate/http.md explains the API, and docs/formats/http.md lists the error codes. " +
+				"x-stability says whether an operation is stable through 1.x, and marks the provisional " +
+				"parameters and members of the stable ones; see docs/reference/stability.md.",
 		},
 		"paths": paths,
 		"tags":  tags,
@@ -414,6 +351,53 @@ func TestOpenAPI(t *testing.T) {
 			err,
 		)
 	}
+
+	var d document
+	if err := json.Unmarshal(text, &d); err != nil {
+		t.Fatal(err)
+	}
+
+	t.Run("stability", d.testStability)
+	t.Run("query parameters", d.testQueryParameters)
+	t.Run("no Go names", d.testNoGoNames)
+}
+
+// A document is what the tests read of openapi.json.
+type document struct {
+	Paths      map[string]map[string]documented
+	Components struct{ Schemas map[string]documented }
+}
+
+// A documented is an operation, a parameter, a schema or a member.
+type documented struct {
+	Name, In, Description string
+	Stability             string `json:"x-stability"`
+	Schema                struct{ Type, Format string }
+	Parameters            []documented
+	Properties            map[string]documented
+}
+
+// operations returns the operations by the pattern of their route.
+func (d document) operations() map[string]documented {
+	all := map[string]documented{}
+	for path, methods := range d.Paths {
+		for method, operation := range methods {
+			all[strings.ToUpper(method)+" "+path] = operation
+		}
+	}
+
+	return all
+}
+
+// parameter returns a parameter of an operation, or zero.
+func (d document) parameter(pattern, name string) documented {
+	for _, p := range d.operations()[pattern].Parameters {
+		if p.Name == name {
+			return p
+		}
+	}
+
+	return documented{}
 }
 
 // openAPITags groups the routes. A route belongs to the first group that matches its path.

@@ -16,14 +16,14 @@ var batchFormat = dsse.Format{Name: "batch receipt", PayloadType: BatchPayloadTy
 // A Batch is a province's statement that its status log has a batch. With it, the authority can
 // prove that a log which lacks the batch has lost or suppressed it.
 type Batch struct {
-	Version      int            `json:"formatVersion"` // FormatVersion; Sign sets it
+	Version      int            `json:"formatVersion"` // 1; set when it is signed
 	Province     trust.Province `json:"province"`
 	Authority    string         `json:"authority"`
 	Number       uint64         `json:"number"`
 	Digest       trust.Digest   `json:"digest"` // SM3 of the signed batch
 	Position     uint64         `json:"position"`
 	Recorded     trust.Time     `json:"recorded"`
-	NationalList uint64         `json:"nationalList"` // the number of a list that names the signing key; Sign sets it
+	NationalList uint64         `json:"nationalList"` // the number of a list that names the signing key
 
 	Extensions trust.Extensions `json:"extensions,omitzero"`
 }

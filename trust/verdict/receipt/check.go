@@ -22,7 +22,8 @@ const (
 	NotRead       Outcome = "not-read"
 )
 
-// A Finding is the result of Check. It says nothing about the credential's present status.
+// A Finding is the result of checking a receipt. It says nothing about the credential's present
+// status.
 type Finding struct {
 	Outcome Outcome `json:"outcome"` // confirmed, refused, indeterminate or not-read
 	ZH      string  `json:"zh"`
@@ -35,10 +36,10 @@ type Finding struct {
 	Batch   *Batch       `json:"batch,omitzero"`   // in place of receipt, for the receipt of a status batch
 }
 
-// A PastVerdict is a Receipt in a Finding.
+// A PastVerdict is the content of a verification receipt, as a Finding repeats it.
 type PastVerdict Receipt
 
-// A PastReason is the message of one of its reason codes.
+// A PastReason is the message of one reason code of a PastVerdict.
 type PastReason struct {
 	Code verdict.Code `json:"code"`
 	ZH   string       `json:"zh"`

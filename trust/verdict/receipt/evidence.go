@@ -5,10 +5,10 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// PastEvidence names the data behind a receipt's verdict. It has the members that verdict.Evidence
-// had when FormatVersion was defined.
+// PastEvidence names the data behind a receipt's verdict. It has the members that Evidence
+// had when format version 1 was defined.
 type PastEvidence struct {
-	NationalList uint64         `json:"nationalList,omitzero"` // sequence; Sign always sets it
+	NationalList uint64         `json:"nationalList,omitzero"` // sequence; every signed receipt has it
 	TrustList    *PastList      `json:"trustList,omitzero"`
 	Head         *PastHead      `json:"head,omitzero"`
 	Log          *PastLog       `json:"log,omitzero"`

@@ -33,7 +33,11 @@ function typeOf(schema) {
   return schema.format ?? [schema.type ?? "JSON"].flat().join(" | ");
 }
 
-const comment = (text) => text && h("p.muted", { lang: "en" }, text);
+// Descriptions are CommonMark, of which they use only code spans.
+const withCode = (text) => text.split("`").map((piece, i) => (i % 2 ? h("code", piece) : piece));
+const comment = (text) => text && h("p.muted", { lang: "en" }, withCode(text));
+const stable = (item) => item["x-stability"] === "stable" && h("strong", t("（稳定）", " (stable)"));
+const provisional = (item) => item["x-stability"] === "provisional" && h("small.muted", t("（暂定）", " (provisional)"));
 const row = (name, ...value) => [h("dt", h("code", name)), h("dd", value)];
 const optional = (required) => !required && h("small.muted", t("（可选）", " (optional)"));
 const part = (heading, content) => content && [h("h3", heading), content];
@@ -50,13 +54,17 @@ function renderOperation({ method, path, operationId, description, parameters, r
     row(
       p.name,
       { query: t("查询参数", "query"), path: t("路径", "path"), header: t("请求头", "header") }[p.in],
-      optional(p.required)
+      " ",
+      h("code", typeOf(p.schema)),
+      optional(p.required),
+      provisional(p),
+      comment(p.description)
     );
   const response = ([status, r]) =>
     row(status === "default" ? "4xx, 5xx" : status, r.content ? bodies(r.content) : r.description);
   return entry(
     operationId,
-    [h("code", `${method.toUpperCase()} ${path}`), " ", t(names["x-summary-zh"], names.summary)],
+    [h("code", `${method.toUpperCase()} ${path}`), " ", t(names["x-summary-zh"], names.summary), stable(names)],
     h("p", description ?? t("不需要访问令牌。", "Needs no access token.")),
     part(t("参数", "Parameters"), parameters && h("dl.pairs", parameters.map(parameter))),
     part(t("请求", "Request"), requestBody && h("div", bodies(requestBody.content))),
@@ -66,7 +74,7 @@ function renderOperation({ method, path, operationId, description, parameters, r
 
 function renderType([name, { description, properties = {}, required = [] }]) {
   const field = ([key, schema]) =>
-    row(key, h("code", typeOf(schema)), optional(required.includes(key)), comment(schema.description));
+    row(key, h("code", typeOf(schema)), optional(required.includes(key)), provisional(schema), comment(schema.description));
   return entry(name, h("code", name), comment(description), h("dl.pairs", Object.entries(properties).map(field)));
 }
 
