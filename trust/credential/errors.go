@@ -10,8 +10,11 @@ import (
 // in English and Chinese.
 type NotCredential string
 
+// ErrNumber is returned for a number, such as the one that is printed on a licence.
+const ErrNumber = NotCredential("a number; give the QR code or the sealed file (号码，请提供二维码或带签章的文件)")
+
 // Error implements error.
-func (f NotCredential) Error() string { return "this seems to be " + string(f) }
+func (f NotCredential) Error() string { return "this is no credential: " + string(f) }
 
 // Is reports whether target is ErrUnknown.
 func (f NotCredential) Is(target error) bool { return target == ErrUnknown }

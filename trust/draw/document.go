@@ -45,12 +45,13 @@ type resourceID struct{ kind, id string }
 // The error is ErrNotJudged or one of ofd.Signed: ofd.ErrOtherFormat, a budget error or a
 // trust.Refusal.
 func Open(c *credential.Credential, v *verdict.Verdict, b *budget.Budget) (*Document, error) {
-	if c == nil ||
-		v == nil ||
-		v.Issuer == nil ||
-		v.Credential == nil ||
-		v.Credential.Digest != c.Digest ||
-		!passed(v, verdict.StepSignature) {
+	if c == nil || v == nil || v.Credential == nil || v.Credential.Digest != c.Digest {
+		return nil, ErrNotJudged
+	}
+
+	// Only verdict.JudgeAlone hands over the file of an unlisted signer. Its seals are not drawn.
+	isListed := v.Issuer != nil && passed(v, verdict.StepSignature)
+	if !isListed && v.Document() == nil {
 		return nil, ErrNotJudged
 	}
 

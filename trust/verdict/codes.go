@@ -86,6 +86,12 @@ var (
 		"不是可核验的证照文件、证照码或其图片",
 		"This is not an OFD or PDF file, the text of a code, or an image of a code.",
 	)
+	OnlyANumber = notACredential.finding(
+		"only-a-number",
+		StepStructure,
+		"仅凭号码无法核验；请提供证照的二维码，或带电子签章的 OFD、PDF 文件",
+		"A number alone cannot be verified. Give the credential's QR code, or its sealed OFD or PDF file.",
+	)
 	NotAQRPayload = notACredential.finding(
 		"not-a-qr-payload",
 		StepStructure,
@@ -494,7 +500,7 @@ var (
 		"Reading could not be completed.",
 	)
 
-	IssuerNotEnrolled = define(
+	issuerNotEnrolled = define(
 		"issuer-not-enrolled",
 		Unknown,
 		"签发者尚未登记，无人为其身份担保；这不等于伪造",
@@ -503,7 +509,14 @@ var (
 			"不要仅凭此结果接受或拒绝。请按原有办法核实：通过签发机关的官方网站或公开电话查询，不要使用证照上给出的联系方式。",
 			"Neither accept nor refuse it on this result alone. Check it as you did before: on the issuing authority's official site or public number, not through contact details on the credential.",
 		},
-	).only(StepSignature)
+	)
+	IssuerNotEnrolled = issuerNotEnrolled.only(StepSignature)
+	NoListAsked       = issuerNotEnrolled.finding(
+		"no-list-asked",
+		StepSignature,
+		"没有查询信任清单，签名者的名称未经任何人确认，也不知道是否已被吊销；这不等于伪造",
+		"No trust list was asked, so nobody has confirmed the signer's name, and a revocation would not be known. This does not mean that the credential is forged.",
+	)
 
 	IssuerInDoubt = define(
 		"issuer-in-doubt",
@@ -1087,6 +1100,12 @@ var (
 		StepStatus,
 		"这是省份或部委自己的码，须联网向发码方核验",
 		"This is a province's or ministry's own code. It must be checked online with its home.",
+	)
+	CodeMayNeedHome = codeNeedsHome.finding(
+		"code-may-need-home",
+		StepStatus,
+		"如果这是某个省份自己的码，只有该省能够核验，须通过节点查询",
+		"If this is a province's own code, only that province can check it, and that needs a node.",
 	)
 	CodeNeedsPurpose = codeNeedsHome.finding(
 		"code-needs-purpose",

@@ -117,6 +117,20 @@ func TestConformanceUnlisted(t *testing.T) {
 	}
 }
 
+// TestConformanceAlone compares the verdicts with and without lists on other makers' files.
+func TestConformanceAlone(t *testing.T) {
+	for _, pattern := range []string{"ofd/*.ofd", "../cases/real/*.[op][fd][df]", "../cases/files/*/*.[op][fd][df]"} {
+		files := must(filepath.Glob(filepath.Join(conformance.Dir(t), pattern)))
+		if len(files) == 0 {
+			t.Errorf("no file matches %s", pattern)
+		}
+
+		for _, file := range files {
+			t.Run(filepath.Base(file), func(t *testing.T) { checkSameFacts(t, string(must(os.ReadFile(file)))) })
+		}
+	}
+}
+
 // TestConformanceSealStatus ends the seals of real documents under the esID and name that an
 // independent parser has read.
 func TestConformanceSealStatus(t *testing.T) {

@@ -33,16 +33,24 @@ var signerInDoubt = []Finding{
 // The licence's dates and status do not matter: a clerk may need to see which one was revoked. Nor
 // do bytes after the signed revision of a PDF, which are never shown.
 func (v *Verdict) intact() bool {
-	return v.Issuer != nil &&
-		v.Outcome(StepSignature) == Passed &&
-		!slices.ContainsFunc(v.Reasons, func(r Reason) bool {
-			return slices.Contains(signerInDoubt, r.Finding) ||
-				(r.Step == StepFormat && r.Outcome != Passed && !slices.Contains(besideContent, r.Finding))
-		})
+	return v.Issuer != nil && v.Outcome(StepSignature) == Passed && !v.contentInDoubt()
 }
 
-// disclose adds the personal data that a concluded verdict may carry. No other function adds any.
+// contentInDoubt reports whether a finding leaves open that the named signer signed the content.
+func (v *Verdict) contentInDoubt() bool {
+	return slices.ContainsFunc(v.Reasons, func(r Reason) bool {
+		return slices.Contains(signerInDoubt, r.Finding) ||
+			(r.Step == StepFormat && r.Outcome != Passed && !slices.Contains(besideContent, r.Finding))
+	})
+}
+
+// disclose adds the personal data that a concluded verdict may carry. Nothing else adds any.
 func (v *Verdict) disclose(view *registry.View, c *credential.Credential, in Input) {
+	if in.alone && v.MatchesOwnSignature() {
+		v.discloseRequested(c, licenceIdentifier(c), in)
+		return
+	}
+
 	if !v.intact() {
 		return
 	}
@@ -57,10 +65,16 @@ func (v *Verdict) disclose(view *registry.View, c *credential.Credential, in Inp
 		d.Counter = claimsNamed(c.Face, view.Provinces[v.Issuer.Province].List.WithoutAnchors().CounterFieldsOf(c.Type))
 	}
 
+	v.discloseRequested(c, id, in)
+}
+
+// discloseRequested is the part of disclose that needs a request. id is the licenceIdentifier of c.
+func (v *Verdict) discloseRequested(c *credential.Credential, id string, in Input) {
 	if !in.Disclose || (in.CauseOnly && len(c.CopyCauses) == 0) {
 		return
 	}
 
+	d := v.Credential
 	d.Disclosed = true
 	if c.IsCopy() {
 		d.Copy.Cause = strings.Join(c.CopyCauses, "\n")

@@ -45,7 +45,7 @@ func (d *definition) finding(f Finding, step Step, zh, en string) Finding {
 	return f
 }
 
-// only declares the one finding of d, which has the name and the messages of the code.
+// only declares the finding of d that has the name and the messages of the code.
 func (d *definition) only(step Step) Finding { return d.finding(Finding(d.Code), step, d.ZH, d.EN) }
 
 // Reason returns the reason that reports f, without a detail.

@@ -67,6 +67,11 @@ func TestJudge(t *testing.T) {
 				}
 
 				checkConsistent(t, v)
+
+				alone := verdict.JudgeAlone(w.c, nil, w.q)
+				if alone.Result == verdict.Valid || (alone.Result == verdict.Invalid && v.Result == verdict.Valid) {
+					t.Errorf("JudgeAlone = %s %v, beside %s with lists", alone.Result, findingsOf(alone), v.Result)
+				}
 			})
 		}
 	}
@@ -151,6 +156,10 @@ func TestEveryFindingHasARow(t *testing.T) {
 
 	for _, r := range scanRows {
 		seen[r.code] = true
+	}
+
+	for _, r := range aloneRows(t) {
+		seen[r.codes[0]] = true
 	}
 
 	for _, r := range unreadableRows {

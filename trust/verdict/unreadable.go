@@ -71,6 +71,8 @@ func structureFinding(err error) (code Finding, detail string) {
 	switch {
 	case errors.As(err, new(credential.Receipt)):
 		return IsAReceipt, ""
+	case errors.Is(err, credential.ErrNumber):
+		return OnlyANumber, ""
 	case errors.As(err, &foreign):
 		return NotACredential, string(foreign)
 	case errors.As(err, &image):

@@ -64,6 +64,7 @@ var unreadableRows = []struct {
 		verdict.NotRead,
 		verdict.FormNotAccepted,
 	},
+	{"a number", credential.ErrNumber, verdict.NotRead, verdict.OnlyANumber},
 	{"a file of another kind", credential.ErrUnknown, verdict.NotRead, verdict.NotACredential},
 	{
 		"a PDF",

@@ -159,6 +159,8 @@ type Input struct {
 	Budget *budget.Budget
 	// the result of VerifyTogether; if zero, Judge verifies the signature itself
 	Signature Signature
+
+	alone bool // set by JudgeAlone
 }
 
 // A Verdict is the result of a verification. Its JSON form is part of the HTTP API.

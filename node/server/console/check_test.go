@@ -138,6 +138,7 @@ func (c *counter) testScanner(t *testing.T, p *browsertest.Page) {
 	inputMethod := func(string) string { return "Process" }
 	p.Keys("6901234567892" + kb.Enter)
 	p.WaitText(".verdict.unread", "没有读到证照")
+	p.WaitText(".verdict.unread", "仅凭号码无法核验")
 	if !browsertest.In(browsertest.Chromium) { // the others cannot be made to press keys as an input method does
 		p.Keys(c.valid)
 		p.Eval("elapse(20)", nil)

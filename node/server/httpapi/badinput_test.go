@@ -34,7 +34,7 @@ func TestUnreadable(t *testing.T) {
 	}{
 		{"another prefix", "HX1:" + apitest.Secret, verdict.WrongPrefix},
 		{"a code of another system", "HC1:" + good[4:], verdict.WrongPrefix},
-		{"no QR payload", apitest.Secret, verdict.NotACredential},
+		{"a number", apitest.Secret, verdict.OnlyANumber},
 		{"nothing", "", verdict.NotACredential},
 		{"line breaks alone", "\r\n\r\n", verdict.NotACredential},
 		{"an address", "https://example.org/" + apitest.Secret, verdict.NotACredential},

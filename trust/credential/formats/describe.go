@@ -5,6 +5,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/hutong-project/hutong/trust/credential"
 )
@@ -108,14 +109,35 @@ func describeText(text string) error {
 	lower := strings.ToLower(text[:min(len(text), 16)])
 	switch {
 	case text == "":
-		return credential.NotCredential("nothing: no text or file was received (没有收到内容)")
+		return credential.NotCredential("nothing was received (没有收到内容)")
 	case strings.HasPrefix(lower, "http://"), strings.HasPrefix(lower, "https://"), strings.HasPrefix(lower, "www."):
 		return credential.NotCredential("a web address (网址)")
 	case strings.HasPrefix(text, "<"):
 		return credential.NotCredential("a web page or XML (网页或 XML)")
-	case len(text) <= 20 && strings.Trim(text, "0123456789") == "":
-		return credential.NotCredential("a number, such as a product barcode (数字，如商品条码)")
+	case IsNumber(text):
+		return credential.ErrNumber
 	}
 
 	return nil
+}
+
+// maxNumber is the most characters of a text that IsNumber accepts.
+const maxNumber = 32
+
+// IsNumber reports whether text looks like the number that is printed on a licence: it is short,
+// and is at least half digits, like a credit code, or has the form of 沪卫证字2026第17号.
+func IsNumber(text string) bool {
+	var digits, length int
+	for _, r := range text {
+		length++
+		if length > maxNumber || !unicode.IsPrint(r) {
+			return false
+		}
+
+		if unicode.IsDigit(r) {
+			digits++
+		}
+	}
+
+	return digits > 0 && (2*digits >= length || strings.HasSuffix(text, "号"))
 }

@@ -180,9 +180,9 @@ type Record struct {
 	Result     verdict.Result `json:"result"`
 }
 
-// RecordOf returns the record of v, or nil if v disclosed nothing.
+// RecordOf returns the record of v, or nil if v disclosed nothing of a listed issuer.
 func RecordOf(v *verdict.Verdict) *Record {
-	if !v.Disclosed() {
+	if !v.Disclosed() || v.Issuer == nil {
 		return nil
 	}
 
