@@ -162,6 +162,8 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 		"specimen":   sealSpecimen,
 		"sealed-pdf": sealedPDF,
 		"bare-ofd":   bareOFD,
+		// strangers-files
+		"strangers-files": strangersFiles,
 		// crl OUT DIR NUMBER ARG…
 		"crl": makeCRL,
 		// setenv NAME: sets $NAME to what the last command printed.

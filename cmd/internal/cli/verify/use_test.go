@@ -110,7 +110,7 @@ func TestProfiles(t *testing.T) {
 	for _, step := range [][2]string{
 		{"use", "no profile is in effect"},
 		{"backup", "no node is known; run `hutong use FILE`"},
-		{"verify HT1:X", "or pass --node URL; offline, pass --registry DIR"},
+		{"verify receipt HT1:X", "or pass --node URL; offline, pass --registry DIR"},
 		{"use police.profile", "police"},
 		{"use", "hutong.profile"},
 		{"use -o json", `"hasToken":true`},
@@ -155,7 +155,7 @@ func TestProfiles(t *testing.T) {
 
 		{"cd hall", ""}, // as if it came in an archive
 		{"backup", "plain got Bearer secret-3"},
-		{"verify HT1:X", "or pass --node URL"},
+		{"verify HT1:X", "no node is configured"},
 		{"query status x", "no node is known"},
 		{"HUTONG_TOKEN=variable backup", "get no other token"},
 		{"backup --token-file ../token", "get no other token"},

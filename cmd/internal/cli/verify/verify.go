@@ -142,7 +142,7 @@ func Command(subcommands ...*cobra.Command) *cobra.Command {
 	}
 
 	return cli.Does(c, func(args []string) error {
-		if err := flags.chooseSource(c); err != nil {
+		if err := flags.chooseSourceOrNone(c); err != nil {
 			return err
 		}
 
@@ -198,7 +198,7 @@ func (flags *verifyFlags) resolveType(c *cobra.Command) error {
 // A judgeFunc returns the verdict on the credential in a command-line argument.
 type judgeFunc func(ctx context.Context, argument string) (*verdict.Verdict, error)
 
-// A verdictSource is a node or a mirror's folder. Page 0 asks for the verdict alone.
+// A verdictSource is a node, a mirror's folder or judgeAlone. Page 0 asks for the verdict alone.
 type verdictSource func(ctx context.Context, q verdict.Request, page int) (*disclosure.Showing, error)
 
 // A pageSource is a verdictSource for one credential.
@@ -207,6 +207,12 @@ type pageSource func(ctx context.Context, page int) (*disclosure.Showing, error)
 // about reads the credential in a command-line argument, once.
 func (ask verdictSource) about(c *cobra.Command, q verdict.Request, argument string) pageSource {
 	text, err := cli.CredentialText(c, argument)
+	if err != nil && formats.IsNumber(argument) && !cli.IsFileName(argument) {
+		// A printed number may have letters. Its verdict says what to give instead.
+		text = argument
+		err = nil
+	}
+
 	q.Credential = text
 	if text != argument {
 		q.As = cmp.Or(q.As, strings.TrimPrefix(filepath.Ext(argument), "."))
@@ -236,6 +242,10 @@ func unreadable(q verdict.Request, err error) *disclosure.Showing {
 func (flags *verifyFlags) judge(c *cobra.Command) (ask verdictSource, done func(), err error) {
 	if flags.registry != "" {
 		return flags.offlineJudge(c)
+	}
+
+	if flags.node == "" {
+		return judgeAlone, func() {}, nil
 	}
 
 	var token string

@@ -120,6 +120,8 @@ func writePrivate(path string, content []byte) error {
 func printPages(w i18n.Printer, out *pagesOutput) {
 	printVerdict(w, out.Verdict)
 	switch {
+	case !out.Verdict.Disclosed() && out.Verdict.Evidence.NationalList == 0:
+		w.Printf("Nothing is shown, because no signature was found to cover the content.\n")
 	case !out.Verdict.Disclosed():
 		w.Printf("Nothing is shown, because no listed issuer's signature was found to cover the content.\n")
 	case len(out.Pages) == 0:

@@ -17,7 +17,7 @@ func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 	for _, r := range v.Reasons {
 		cli.Indented(w, 2, "%s: %s", r.Code, w.Pick(r.ZH, r.EN))
 		if r.Detail != "" {
-			cli.Indented(w, 4, "%s", phrase.Message(r.Detail))
+			cli.Indented(w, 4, "%s", detail(r.Detail))
 		}
 
 		if r.Outcome != verdict.Passed {
@@ -56,7 +56,7 @@ func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 		about.Field("  validity", validity(c))
 		describeFields(&about, c)
 		for _, d := range c.Defects {
-			about.Field("  note", phrase.New("%s: %s", d.Code, phrase.Message(d.Detail)))
+			about.Field("  note", phrase.New("%s: %s", d.Code, detail(d.Detail)))
 		}
 	}
 
@@ -72,8 +72,8 @@ func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 		)
 	}
 
-	if c := v.Claimed; c != nil {
-		describeClaimed(&about, c)
+	if v.Claimed != nil {
+		describeClaimed(&about, v)
 	}
 
 	if a := v.Evidence.Authority; a != nil {
@@ -100,8 +100,11 @@ func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 	steps.Print(w)
 }
 
+// detail prepares a message that may repeat text of the file, such as the name of one of its parts.
+func detail(text string) phrase.Message { return phrase.Message(i18n.Printable(text)) }
+
 // describeFields lists all signed fields after a disclosure, and otherwise those that a counter
-// sees at once.
+// sees at once. Without a node anybody may have signed them, so control characters are replaced.
 func describeFields(about *cli.Table, c *verdict.Credential) {
 	fields := c.Counter
 	if c.Face != nil {
@@ -109,12 +112,13 @@ func describeFields(about *cli.Table, c *verdict.Credential) {
 	}
 
 	for _, claim := range fields {
-		about.Row("  "+claim.Name, claim.Value)
+		about.Row("  "+i18n.Printable(claim.Name), i18n.Printable(claim.Value))
 	}
 }
 
 // describeClaimed quotes the names, because the signer chose them.
-func describeClaimed(about *cli.Table, c *verdict.Claimed) {
+func describeClaimed(about *cli.Table, v *verdict.Verdict) {
+	c := v.Claimed
 	about.Field("claims to be from", phrase.New("%q; nobody vouches for this", cmp.Or(c.Name, c.Authority, "?")))
 	if c.Name != "" && c.Authority != "" {
 		about.Field("  authority", c.Authority)
@@ -127,6 +131,8 @@ func describeClaimed(about *cli.Table, c *verdict.Claimed) {
 	switch {
 	case c.ChainsToRoot:
 		about.Field("  certificate", phrase.New("from %q; it chains to a national root", c.CertifiedBy))
+	case c.Name != "" && v.Evidence.NationalList == 0:
+		about.Field("  certificate", phrase.New("from %q; no national root was compared", c.CertifiedBy))
 	case c.Name != "":
 		about.Field("  certificate", phrase.New("from %q; it chains to no national root", c.CertifiedBy))
 	}
@@ -135,9 +141,15 @@ func describeClaimed(about *cli.Table, c *verdict.Claimed) {
 		about.Field("  signed last by", phrase.New("%q", c.LastSigner))
 	}
 
-	if c.Signed {
-		about.Field("  signature", phrase.New("intact under that certificate"))
-	} else {
+	switch {
+	case v.MatchesOwnSignature() && !v.HasCode(verdict.ChangedAfterSealing.Reason().Code):
+		about.Field("  signature", phrase.New("intact under that certificate; the content is unchanged"))
+	case c.Signed:
+		about.Field(
+			"  signature",
+			phrase.New("made under that certificate, but it does not confirm the present content"),
+		)
+	default:
 		about.Field("  signature", phrase.New("could not be checked"))
 	}
 }
@@ -159,7 +171,7 @@ func describeFile(about *cli.Table, c *verdict.Credential) {
 	}
 
 	for _, d := range c.Defects {
-		about.Field("  note", phrase.New("%s: %s", d.Code, phrase.Message(d.Detail)))
+		about.Field("  note", phrase.New("%s: %s", d.Code, detail(d.Detail)))
 	}
 }
 
@@ -251,5 +263,5 @@ func evidence(v *verdict.Verdict) phrase.Text {
 // typeName returns the name of a credential type, or else its code. An English reader gets both
 // names, because the credential shows the Chinese one.
 func typeName(w i18n.Printer, code, zh, en string) string {
-	return phrase.New("%s", cmp.Or(zh, code)).Note(w.Pick("", en)).String()
+	return phrase.New("%s", i18n.Printable(cmp.Or(zh, code))).Note(w.Pick("", en)).String()
 }

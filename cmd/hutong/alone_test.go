@@ -1,0 +1,95 @@
+//go:build integration
+
+package main
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
+)
+
+// strangersFiles is the script command strangers-files. It writes files whose signers nobody lists.
+func strangersFiles(ts *testscript.TestScript, _ bool, _ []string) {
+	const controls = "a\u009b2J\u202eb\nVALID"
+	t := fatal{ts}
+	a := ofdtest.NewAuthority(t, "")
+	signedBy := func(h ofdtest.Holder) []byte {
+		value := ofdtest.Value{Signer: h, Time: ofdtest.Begin}
+		return pdftest.Seal(t, pdftest.Document(), pdftest.Signing{Value: value}).Data
+	}
+
+	licence := a.Specimen(t, "持证主体", "示例甲")
+	letter := signedBy(a.Signer)
+	hostile := certs.Template{CommonName: "\x1b" + controls, NotBefore: ofdtest.Begin, NotAfter: ofdtest.End}
+	for name, content := range map[string][]byte{
+		"intact.ofd":      licence.Zip(t),
+		"changed.ofd":     licence.With(ofdbuild.PageFile, []byte("<Page/>")).Zip(t),
+		"hostile.ofd":     a.Specimen(t, "持证主体", controls, controls, "x").Zip(t),
+		"intact.pdf":      letter,
+		"changed.pdf":     pdftest.Alter(letter),
+		"changed-rsa.pdf": pdftest.Alter(signedBy(ofdtest.NewRSA(t, "RSA", 2048))),
+		"longer.pdf":      slices.Concat(letter, []byte("more")),
+		"rewritten.pdf":   pdftest.Rewrite(letter),
+		"unsigned.pdf":    pdftest.Document().Data,
+		"forged.pdf":      signedBy(ofdtest.Holder{Certificate: a.Signer.Certificate, Key: a.Maker.Key}),
+		"hostile.pdf":     signedBy(a.Issue(t, hostile)),
+	} {
+		ts.Check(os.WriteFile(ts.MkAbs(name), content, 0o600))
+	}
+}
+
+// BenchmarkWithoutNode runs `hutong verify` on a PDF of 1.3 MB and `hutong version` in turns, and
+// reports the median CPU time of each process.
+func BenchmarkWithoutNode(b *testing.B) {
+	program := tier.Program(b)
+	b.Setenv(cli.NodeVariable, "")
+	milliseconds := func(b *testing.B, want int, args ...string) float64 {
+		c := exec.Command(program, args...)
+		if got := exitOf(c.Run()); got != want {
+			b.Fatalf("%v: exit code %d, want %d", args, got, want)
+		}
+
+		return 1000 * (c.ProcessState.UserTime() + c.ProcessState.SystemTime()).Seconds()
+	}
+
+	a := ofdtest.NewAuthority(b, "")
+	seal := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{a.Signer.Certificate.Raw}}
+	value := ofdtest.Value{Form: ofdtest.V4, Signer: a.Signer, Seal: seal.Make(b)}
+	scan := pdfbuild.New(pdfbuild.Page{Padding: 1_300_000})
+	for _, kind := range []string{"usual", "patent"} {
+		file := filepath.Join(b.TempDir(), "scan.pdf")
+		sealed := pdftest.Seal(b, scan, pdftest.Signing{Value: value, Z: kind == "patent"})
+		if err := os.WriteFile(file, sealed.Data, 0o600); err != nil {
+			b.Fatal(err)
+		}
+
+		for _, language := range []string{"en", "zh"} {
+			b.Run(kind+"/"+language, func(b *testing.B) {
+				var verify, version []float64
+				for b.Loop() {
+					verify = append(verify, milliseconds(b, cli.ExitIndeterminate, "verify", file, "--lang", language))
+					version = append(version, milliseconds(b, cli.ExitDone, "version", "--lang", language))
+				}
+
+				slices.Sort(verify)
+				slices.Sort(version)
+				middle := len(verify) / 2
+				b.ReportMetric(verify[middle], "verify-ms")
+				b.ReportMetric(version[middle], "version-ms")
+				b.ReportMetric(verify[middle]/version[middle], "ratio")
+			})
+		}
+	}
+}
