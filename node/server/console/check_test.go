@@ -47,6 +47,7 @@ func TestCheck(t *testing.T) {
 
 	run("results", c.testResults)
 	run("scanner", c.testScanner)
+	run("inserted", c.testInsertedScans)
 	run("leftovers", c.testLeftovers)
 	run("privacy", c.testPrivacy)
 	run("receipt", c.testReceipt)
@@ -197,6 +198,39 @@ func (c *counter) testScanner(t *testing.T, p *browsertest.Page) {
 	if got := p.Text(".word"); got != "无效" {
 		t.Errorf("after a late response the result is %q, want 无效", got)
 	}
+}
+
+// testInsertedScans plays a scanner that delivers its text as an input method does, without keys.
+func (c *counter) testInsertedScans(t *testing.T, p *browsertest.Page) {
+	browsertest.Only(t, "inserting text", browsertest.Chromium)
+
+	// Handheld scanners have the screen of a phone.
+	for _, size := range []browsertest.Size{browsertest.Phone, browsertest.Desktop} {
+		p.Resize(size)
+		p.Run(input.InsertText(c.valid[:50]), input.InsertText(c.valid[50:]))
+		p.Keys(kb.Enter + kb.Enter) // CR LF
+		p.WaitText(".verdict.ok", "有效")
+
+		p.Run(chromedp.Click(".word", chromedp.ByQuery)) // would take the focus from the field
+		p.Run(input.ImeSetComposition(c.revoked[:9], 9, 9))
+		p.Wait(`!document.querySelector(".verdict")`)
+		p.Run(input.InsertText(c.revoked))
+		p.Eval("elapse(20)", nil)
+		p.WaitText(".verdict.no", "吊销")
+		p.Keys(kb.Enter)
+
+		// Without the focus, only the Enter of the next scan arrives.
+		p.Eval("elapse(1500); code.blur()", nil)
+		p.Keys(kb.Enter)
+		p.Wait(`!document.querySelector(".verdict")`)
+		p.Keys(kb.Escape)
+	}
+
+	// An input method that also inserts the keys of a scan must not double them.
+	counterScan(p, c.valid[:2], func(string) string { return "Process" })
+	p.Run(input.ImeSetComposition("HT", 2, 2), input.InsertText("HT"))
+	p.Keys(c.valid[2:5])
+	p.Wait(`code.value === "正在读取，已收到 5 个字符"`)
 }
 
 func (c *counter) testPrivacy(t *testing.T, p *browsertest.Page) {

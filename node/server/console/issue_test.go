@@ -103,7 +103,7 @@ func issueSee(p *browsertest.Page, text, state string) {
 }
 
 func issueScan(p *browsertest.Page, code string) {
-	p.Wait(`document.querySelector("#q")?.readOnly`)
+	p.Wait(`document.querySelector("#q")?.inputMode === "none"`)
 	p.Eval(
 		fmt.Sprintf(`for (const key of [...%q, "Enter"]) document.dispatchEvent(new KeyboardEvent("keydown", { key }))`,
 			code),
@@ -236,7 +236,7 @@ func (o *issueOffice) correct(code string) {
 
 func (o *issueOffice) ownKey(foreign string) {
 	p := o.open(o.here, o.signer.Token)
-	issueScan(p, foreign)
+	p.Fill("#q", foreign) // as a scanner that inserts its text
 	issueSee(p, "不是本机关签发的", "foreign")
 	issueScan(p, foreign[:100])
 	p.WaitText("h1", "没有认出")

@@ -159,6 +159,13 @@ func TestPatrolWithTheNodeStopped(t *testing.T) {
 	p.Keys(kb.F2)
 	p.WaitText(".viewer", "已留记录")
 	p.Audit("patrol-valid")
+
+	p.Eval("code.focus()", nil)
+	p.Keys(kb.Enter) // with nothing read
+	p.Wait(`!document.querySelector(".verdict")`)
+	p.Fill("#code", good) // inserts the text without keys
+	p.WaitText(".verdict.ok", markup)
+
 	p.scan(revoked, "open", "需要联网核验")
 	if text := p.Text(".verdict"); strings.Contains(text, "吊销") {
 		t.Errorf("a hit is called revoked: %s", text)

@@ -50,6 +50,7 @@ export function searchForm(signal, onQueries = openQueries) {
     placeholder: t("可以扫码了；手动输入请先点这里", "Scan now, or click here to type"),
   });
   const messages = h("div");
+  let scanning = true;
   const stop = listenForScans(input, {
     onScan: (text) => (isCode(text) ? onQueries([{ credential: text }]) : edit(text)),
   });
@@ -60,16 +61,18 @@ export function searchForm(signal, onQueries = openQueries) {
   // onScan returns.
   function edit(text) {
     stop();
-    Object.assign(input, { readOnly: false, placeholder: "" }).focus();
+    scanning = false;
+    input.placeholder = "";
+    input.focus();
     queueMicrotask(() => (input.value = text));
   }
 
-  input.addEventListener("click", () => input.readOnly && edit(""));
+  input.addEventListener("click", () => scanning && edit(""));
 
   function onsubmit(event) {
     event.preventDefault();
     const identifier = input.value.normalize("NFKC").replace(/\s/g, "");
-    if (input.readOnly || !identifier) {
+    if (scanning || !identifier) {
       edit("");
     } else if (isCode(input.value)) {
       onQueries([{ credential: input.value }]);

@@ -1,8 +1,8 @@
-// Reads barcode scanners that act as keyboards, and pasted text.
+// Reads barcode scanners that press keys or insert text, and pasted text.
 //
-// The field is read-only, which makes browsers bypass input methods. If one interferes anyway,
-// event.key is wrong but event.code still names the physical key, so both readings are kept. Spaces
-// are never trimmed: they are base45 digits.
+// Only an editable field receives inserted text. The first key of a scan makes it read-only, so that
+// browsers bypass input methods. If one interferes, event.key is wrong but event.code still names
+// the physical key, so both readings are kept. Spaces in a code stay: they are base45 digits.
 
 import { t } from "./text.js";
 
@@ -79,14 +79,16 @@ async function isComplete(text) {
 /**
  * Takes scans anywhere on the page, unless another text field has the focus. field shows only how
  * many characters came. It calls onStart() at the first character, and then onScan(text,
- * { inputMethod }), or onCancel() for a stray key or Escape. If a scanner pauses in a code, onScan
- * gets the part and later the whole. The returned function stops listening.
+ * { inputMethod }), or onCancel() for a stray key, Escape, or Enter with nothing read. If a scanner
+ * pauses in a code, onScan gets the part and later the whole. The returned function stops listening.
  */
 export function listenForScans(field, { onStart, onScan, onCancel }) {
   let keys = [];
   let sent = 0; // how many of the keys onScan has seen
   let timer, frame;
-  field.readOnly = true;
+  let suffixExpected = false;
+  field.readOnly = false;
+  field.inputMode = "none"; // no keyboard on the screen
 
   function showCount() {
     cancelAnimationFrame(frame); // A late frame would erase what the caller put into the field.
@@ -98,7 +100,15 @@ export function listenForScans(field, { onStart, onScan, onCancel }) {
   function reset() {
     clearTimeout(timer);
     [keys, sent] = [[], 0];
+    suffixExpected = false;
+    field.readOnly = false;
     showCount();
+  }
+
+  // Enter may follow a paste, and CR LF is two of them.
+  function expectSuffix() {
+    suffixExpected = true;
+    timer = setTimeout(() => (suffixExpected = false), endAfter);
   }
 
   function send() {
@@ -149,7 +159,10 @@ export function listenForScans(field, { onStart, onScan, onCancel }) {
       keys.push(key);
     }
 
-    frame ||= requestAnimationFrame(showCount);
+    if (field.readOnly) {
+      frame ||= requestAnimationFrame(showCount);
+    }
+
     clearTimeout(timer);
     timer = setTimeout(probe, probeAfter);
   }
@@ -170,10 +183,40 @@ export function listenForScans(field, { onStart, onScan, onCancel }) {
     } else if ((is("Enter") || is("Tab")) && keys.length > 0) {
       event.preventDefault();
       end();
+      expectSuffix();
+    } else if (is("Enter") && !suffixExpected && !event.target.matches?.("a, button, summary")) {
+      onCancel?.(); // The text of a scan may have been lost.
     } else if ((key.physical ?? key.typed) && (keys.length > 0 || event.key !== " ")) {
       // A first space presses a button.
       event.preventDefault();
+      field.readOnly ||= keys.length === 0;
       add(key);
+    }
+  }
+
+  function input(event) {
+    if (event.target !== field || field.readOnly) {
+      return;
+    }
+
+    if (event.isComposing) {
+      clearTimeout(timer);
+      onStart?.();
+      return;
+    }
+
+    const text = keys.length > 0 ? field.value : field.value.trimStart();
+    field.value = "";
+    for (const typed of text) {
+      add({ typed });
+    }
+  }
+
+  // Inserted text is lost unless the field has the focus.
+  function click(event) {
+    const byPointer = event.detail > 0;
+    if (byPointer && !String(getSelection()) && !elsewhere(document.activeElement)) {
+      field.focus({ preventScroll: true });
     }
   }
 
@@ -185,13 +228,14 @@ export function listenForScans(field, { onStart, onScan, onCancel }) {
 
     event.preventDefault();
     reset();
+    expectSuffix();
     onStart?.();
     onScan(normalize(text), { inputMethod: false });
   }
 
-  const elsewhere = ({ target }) => target !== field && target.matches?.(":read-write, select, dialog[open] *");
-  const handlers = { keydown, paste };
-  const listener = (event) => elsewhere(event) || handlers[event.type](event);
+  const elsewhere = (target) => target !== field && target.matches?.(":read-write, select, dialog[open] *");
+  const handlers = { keydown, paste, click, input, compositionend: input };
+  const listener = (event) => elsewhere(event.target) || handlers[event.type](event);
   for (const type in handlers) {
     document.addEventListener(type, listener);
   }
@@ -201,6 +245,7 @@ export function listenForScans(field, { onStart, onScan, onCancel }) {
       document.removeEventListener(type, listener);
     }
 
+    field.inputMode = "";
     reset();
   };
 }

@@ -81,7 +81,11 @@ function checkFiles(files) {
 
 function listen() {
   $("#code").placeholder = t("可以扫码了", "Ready to scan");
-  listenForScans($("#code"), { onStart: showWaiting, onScan: (text) => check(new Blob([text])) });
+  listenForScans($("#code"), {
+    onStart: showWaiting,
+    onScan: (text) => check(new Blob([text])),
+    onCancel: showWaiting,
+  });
   listenForDrops(checkFiles);
   offerCamera({ show: (element) => showMessage().replaceWith(element), sight, onCode: check, onClose: showWaiting });
   // Timers stop while a phone sleeps, so the last person's result would still stand when it wakes.
