@@ -15,6 +15,10 @@ func (s *story) offerVerifier(o Options) (stop func(), err error) {
 		return func() {}, nil
 	}
 
+	if !builder.Available() {
+		return func() {}, nil // nodes without a builder hide their links to the offline page
+	}
+
 	b, err := builder.Open(func(err error) {
 		if o.Errors.Out != nil {
 			o.Errors.Printf("hutong: %v\n", err)

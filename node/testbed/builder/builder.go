@@ -22,7 +22,36 @@ import (
 	"github.com/hutong-project/hutong/node/server/console"
 )
 
-const generator = "github.com/hutong-project/hutong/cmd/hutong-wasm/generate"
+const (
+	generatorDir = "cmd/hutong-wasm/generate"
+	generator    = "github.com/hutong-project/hutong/" + generatorDir
+)
+
+// Available reports whether the Go tool is installed and the working directory is in a clone. It
+// starts no process, because the demo asks before its first verdict.
+func Available() bool {
+	if _, err := exec.LookPath("go"); err != nil {
+		return false
+	}
+
+	dir, err := os.Getwd()
+	if err != nil {
+		return false
+	}
+
+	for {
+		if _, err := os.Stat(filepath.Join(dir, generatorDir)); err == nil {
+			return true
+		}
+
+		parent := filepath.Dir(dir)
+		if parent == dir {
+			return false
+		}
+
+		dir = parent
+	}
+}
 
 // A Builder serves the verifier's files on loopback. It is safe for concurrent use.
 type Builder struct {
