@@ -3,9 +3,11 @@ package demo
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"path/filepath"
 
 	"github.com/hutong-project/hutong/cmd/internal/demo/phone"
+	"github.com/hutong-project/hutong/cmd/internal/profile"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/tools/licencestore"
@@ -24,8 +26,16 @@ var samples = []phone.Sample{
 }
 
 // openPhone serves the page that plays the holder's phone.
-func (s *story) openPhone() (*phone.Server, error) {
+func (s *story) openPhone(ctx context.Context) (*phone.Server, error) {
 	v := &s.visit
+	operator, err := profile.Read(v.away.path(profile.File))
+	if err != nil {
+		return nil, err
+	}
+
+	shanghai := v.away.counter(ctx).Base()
+	zhejiang := s.members[1].counter(ctx).Base()
+	guangdong := v.home.counter(ctx).Base()
 	return phone.Open(phone.Config{
 		Holder: holder,
 		Licences: []phone.Licence{
@@ -37,7 +47,27 @@ func (s *story) openPhone() (*phone.Server, error) {
 		Samples:    samples,
 		SampleDir:  s.keep,
 		Platform:   app{v},
+		NewLicence: v.newLicence,
+		Desks: []phone.Desk{
+			{Name: "authority", Node: guangdong, Page: "issue.html", Token: v.home.sealer.token, Guided: true},
+			{Name: "counter", Node: zhejiang, Guided: true},
+			{Name: "operator", Node: shanghai, Page: "operate.html", Token: operator.Token},
+			{Name: "coordinator", Node: shanghai, Page: "country.html"},
+		},
 	})
+}
+
+// newLicence seals another title. A revocation is final, so the visitor gets a new licence for each
+// attempt, and the samples keep their verdicts.
+func (v *visit) newLicence() ([]byte, error) {
+	serial := v.nextSerial()
+	address := fmt.Sprintf("示例市示例路%d号", serial)
+	files, err := v.home.seal(licence{v.home.sealer, typeTitle, v.home.kind, []string{"坐落", address}}, serial)
+	if err != nil {
+		return nil, err
+	}
+
+	return files.Zip()
 }
 
 // An app is the holder platform of 广东, which has one user. It implements phone.Platform with the

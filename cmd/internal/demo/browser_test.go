@@ -68,6 +68,11 @@ func TestFirstMinute(t *testing.T) {
 	counter := browsertest.Open(t, c.URL+"signin.html")
 	counter.SignIn(token)
 
+	// These come first, so that the rest shows the clerk's session and the samples to be unaffected.
+	checkRevoking(counter, c)
+	checkOtherRoles(counter, c)
+	checkWhoMayEnter(t, c)
+
 	checkLicence(t, counter, c, "demo-licence", "持证人 … 证照标识")
 	checkLiveCodes(t, phone, counter, c)
 	checkSamples(t, counter, c)
@@ -84,6 +89,87 @@ func TestFirstMinute(t *testing.T) {
 
 	phone.WaitText("#problem", "The demo does not answer")
 	phone.Audit("demo-phone-unanswered")
+}
+
+// follow follows a link of the phone's page, in the same tab.
+func follow(p *browsertest.Page, phone, link string) {
+	p.Go(phone)
+	p.Eval(`document.querySelectorAll("a").forEach((a) => a.removeAttribute("target"))`, nil)
+	p.Press(link)
+}
+
+// checkRevoking revokes one licence in each language, and checks it in 浙江 before and afterwards.
+func checkRevoking(p *browsertest.Page, c Console) {
+	for _, language := range []string{"en", "zh"} {
+		text := func(zh, en string) string {
+			if language == "en" {
+				return en
+			}
+
+			return zh
+		}
+
+		checkInZhejiang := func() {
+			p.Press(text("到浙江核验", "Check it in Zhejiang"))
+			p.WaitText(".node", text("浙江", "Zhejiang"))
+		}
+
+		follow(p, c.Phone+"?lang="+language, text("吊销一份证照", "Revoke a licence"))
+		p.WaitText(".viewer", holder)
+		p.Audit("demo-authority-" + language)
+		checkInZhejiang()
+		p.Wait(`document.querySelector(".verdict.ok")`)
+
+		p.Press(text("回到签发机关", "Back to the authority"))
+		p.Press(text("吊销、注销或撤销", "Revoke, cancel or rescind"))
+		p.Wait(`audit.focus("#confirm", "")`)
+		p.Keys(" ")
+		p.Press(text("向全国声明", "Say nationwide"))
+		p.WaitText("h1", text("全国已生效", "In force nationwide"))
+		checkInZhejiang()
+		p.WaitText(".verdict.no", text("吊销", "revoked"))
+		p.Audit("demo-refused-" + language)
+
+		p.Press(text("换一份新证照", "Take a new licence"))
+		p.Wait(`document.querySelector(".verdict.ok")`)
+	}
+}
+
+func checkOtherRoles(p *browsertest.Page, c Console) {
+	follow(p, c.Phone, "运维人员的页面")
+	p.WaitText("nav [aria-current=page]", "运行")
+	p.WaitText("#main", "广东")
+
+	follow(p, c.Phone, "协调方的页面")
+	p.WaitText(".tabs", "证照类型")
+	p.WaitText("#main", "浙江")
+}
+
+// checkWhoMayEnter checks that only the demo's own page gets a session.
+func checkWhoMayEnter(t *testing.T, c Console) {
+	own := must(url.Parse(c.Phone)).Host
+	for _, row := range []struct {
+		name, base, host, site string
+		status, cookies        int
+	}{
+		{"the demo's page", c.Phone, own, "same-origin", http.StatusSeeOther, 1},
+		{"no secret path", "http://" + own + "/", own, "same-origin", http.StatusNotFound, 0},
+		{"another site", c.Phone, own, "cross-site", http.StatusForbidden, 0},
+		{"another port", c.Phone, own, "same-site", http.StatusForbidden, 0},
+		{"DNS rebinding", c.Phone, "example.com", "same-origin", http.StatusForbidden, 0},
+	} {
+		request := must(http.NewRequestWithContext(t.Context(), http.MethodGet, row.base+"operator/enter", nil))
+		request.Host = row.host
+		request.Header.Set("Sec-Fetch-Site", row.site)
+		response := must(http.DefaultTransport.RoundTrip(request))
+		response.Body.Close()
+
+		cookies := len(response.Cookies())
+		if response.StatusCode != row.status || cookies != row.cookies {
+			t.Errorf("%s: status %d with %d cookies, want %d with %d",
+				row.name, response.StatusCode, cookies, row.status, row.cookies)
+		}
+	}
 }
 
 // checkLicence shows the driving licence. The README and the manual have the pictures of these states.

@@ -129,7 +129,7 @@ func (s *story) serve(ctx context.Context, host *member, tokens string) (err err
 	if s.gm != nil {
 		err = s.showGM(host)
 	} else {
-		page, failure := s.openPhone()
+		page, failure := s.openPhone(ctx)
 		if failure != nil {
 			return failure
 		}

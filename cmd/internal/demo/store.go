@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
+	"sync/atomic"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
 	"github.com/hutong-project/hutong/consensus/transport/freeports"
@@ -40,7 +41,11 @@ type visit struct {
 	kept, revoked          string            // identifiers of the citizen's two titles
 	driving                string            // identifier of the driving licence
 	titles                 map[string]string // of all licences in the store, by canonical identifier
+	lastSerial             atomic.Int32
 }
+
+// nextSerial numbers the licences that are sealed at home. It is safe for concurrent use.
+func (v *visit) nextSerial() int { return int(v.lastSerial.Add(1)) }
 
 // issuers returns the authorities whose licences are in the store.
 func (v *visit) issuers() []*issuer { return []*issuer{v.home.sealer, v.police} }
@@ -149,7 +154,7 @@ func (s *story) fillStore(ctx context.Context) (err error) {
 
 	var file []byte
 	v.titles = map[string]string{}
-	for i, l := range []struct {
+	for _, l := range []struct {
 		licence
 		identifier *string
 		keepAs     string
@@ -168,7 +173,7 @@ func (s *story) fillStore(ctx context.Context) (err error) {
 			drivingFile,
 		},
 	} {
-		files, err := v.home.seal(l.licence, i+1)
+		files, err := v.home.seal(l.licence, v.nextSerial())
 		if err != nil {
 			return err
 		}

@@ -1,6 +1,6 @@
 // Package phone serves the demo's stand-in for a citizen's app. The page shows a short-lived QR
 // code, and lets the holder agree to a request for a copy or refuse it. Because a newcomer plays
-// both people, it also offers the sample files and the token with which the clerk signs in.
+// every role, it also offers the sample files, the clerk's token, and a [Desk] for each other role.
 //
 // A real app authenticates the holder. This page does not, so it listens on loopback only, below a
 // random path that other users and other sites cannot guess. No node serves it.
@@ -68,6 +68,11 @@ type Config struct {
 	Samples    []Sample  `json:"samples"`
 	SampleDir  string    `json:"-"`
 	Platform   Platform  `json:"-"`
+	Desks      []Desk    `json:"-"`
+
+	// NewLicence returns an OFD file with a new identifier, for the visitor to revoke. It is called
+	// concurrently.
+	NewLicence func() ([]byte, error) `json:"-"`
 }
 
 // A Server serves the page until it is closed.
@@ -96,6 +101,13 @@ func Open(c Config) (*Server, error) {
 	mux := http.NewServeMux()
 	mux.Handle("GET "+console.Path, console.New()) // the page uses its style sheet and modules
 	mux.Handle(base+"/", http.StripPrefix(base, s.routes()))
+	for _, desk := range c.Desks {
+		if err := desk.mount(mux, base); err != nil {
+			_ = listener.Close()
+			return nil, fmt.Errorf("serving the holder's phone: %w", err)
+		}
+	}
+
 	s.http.Handler = mux
 	s.http.ReadHeaderTimeout = 10 * time.Second
 	go func() {
@@ -121,6 +133,7 @@ func (s *Server) routes() http.Handler {
 	mux.Handle("GET /config", answer(func(*http.Request) (any, error) { return s.config, nil }))
 	mux.Handle("GET /requests", answer(func(r *http.Request) (any, error) { return platform.Requests(r.Context()) }))
 	mux.Handle("POST /codes/{identifier}", answer(s.code))
+	mux.Handle("POST /licences", answer(func(*http.Request) (any, error) { return s.config.NewLicence() }))
 	for decision, granted := range map[string]bool{"agree": true, "refuse": false} {
 		mux.Handle("POST /requests/{id}/"+decision, answer(func(r *http.Request) (any, error) {
 			return nil, platform.Decide(r.Context(), r.PathValue("id"), granted)

@@ -1,0 +1,128 @@
+package phone
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"strconv"
+
+	"github.com/hutong-project/hutong/node/server/console"
+)
+
+// A Desk is a page of a node's console, which the visitor opens in a role with one link.
+//
+// All ports of a host share their cookies. A session at the node's own address would therefore
+// replace the clerk's, and be sent to every other server on localhost. So a reverse proxy serves
+// each desk below the secret path, and restricts the cookie to that desk.
+type Desk struct {
+	Name   string // the link is NAME/enter
+	Node   string // base URL, plain HTTP
+	Page   string // below console.Path; "" is the check page
+	Token  string // signs the visitor in, unless it is empty; the browser never receives it
+	Guided bool   // the page gets guide.js, which opens the licence to revoke
+}
+
+// A deskProxy serves one Desk.
+type deskProxy struct {
+	Desk
+	node *url.URL
+	path string // of the desk in the browser, without a final slash
+}
+
+// mount adds the desk to mux, below the secret path base.
+func (d Desk) mount(mux *http.ServeMux, base string) error {
+	node, err := url.Parse(d.Node)
+	if err != nil {
+		return err
+	}
+
+	p := deskProxy{Desk: d, node: node, path: base + "/" + d.Name}
+	mux.Handle(p.path+"/", p.proxy(p.forward, p.restrictCookies))
+	if d.Token == "" {
+		mux.Handle("GET "+p.path+"/enter", http.RedirectHandler(p.page(), http.StatusSeeOther))
+	} else {
+		mux.Handle("GET "+p.path+"/enter", p.proxy(p.signIn, p.redirectToPage))
+	}
+
+	if d.Guided {
+		pattern := "GET " + p.page()
+		if d.Page == "" {
+			pattern += "{$}" // not the files below it
+		}
+
+		mux.Handle(pattern, p.proxy(p.fetchPage, addGuide))
+	}
+
+	return nil
+}
+
+func (p deskProxy) page() string { return p.path + console.Path + p.Page }
+
+func (p deskProxy) proxy(rewrite func(*httputil.ProxyRequest), modify func(*http.Response) error) http.Handler {
+	return http.StripPrefix(p.path, &httputil.ReverseProxy{
+		Rewrite:        rewrite,
+		ModifyResponse: modify,
+		// The default would print on the demo's terminal whenever the browser cancels a request.
+		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
+			http.Error(w, err.Error(), http.StatusBadGateway)
+		},
+	})
+}
+
+// forward keeps the browser's Host and Sec-Fetch-Site, by which the node refuses a session to
+// another site or a rebound DNS name.
+func (p deskProxy) forward(r *httputil.ProxyRequest) {
+	r.SetURL(p.node)
+	r.Out.Host = r.In.Host
+}
+
+// signIn sends the request of the console's sign-in form.
+func (p deskProxy) signIn(r *httputil.ProxyRequest) {
+	p.forward(r)
+	r.Out.Method = http.MethodPost
+	r.Out.URL.Path = "/v1/session"
+	r.Out.Header.Set("Authorization", "Bearer "+p.Token)
+}
+
+func (p deskProxy) redirectToPage(response *http.Response) error {
+	if response.StatusCode == http.StatusOK {
+		response.StatusCode = http.StatusSeeOther
+		response.Header.Set("Location", p.page())
+	}
+
+	return p.restrictCookies(response)
+}
+
+func (p deskProxy) restrictCookies(response *http.Response) error {
+	cookies := response.Cookies()
+	response.Header.Del("Set-Cookie")
+	for _, cookie := range cookies {
+		cookie.Path = p.path
+		response.Header.Add("Set-Cookie", cookie.String())
+	}
+
+	return nil
+}
+
+// fetchPage drops the headers that would get a compressed or partial page, which addGuide cannot edit.
+func (p deskProxy) fetchPage(r *httputil.ProxyRequest) {
+	p.forward(r)
+	clear(r.Out.Header)
+}
+
+func addGuide(response *http.Response) error {
+	defer response.Body.Close()
+
+	page, err := io.ReadAll(response.Body)
+	if err != nil {
+		return err
+	}
+
+	const guide = `<link rel="stylesheet" href="../../guide.css"><script type="module" src="../../guide.js"></script>`
+	page = bytes.Replace(page, []byte("</head>"), []byte(guide+"</head>"), 1)
+	response.Body = io.NopCloser(bytes.NewReader(page))
+	response.Header.Set("Content-Length", strconv.Itoa(len(page)))
+	return nil
+}

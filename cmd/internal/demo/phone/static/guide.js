@@ -1,0 +1,69 @@
+// The demo adds this module to the authority's page and to the counter of another province. It opens
+// the same licence on both, and says what to do with it.
+
+import { $, button, fill, h } from "/console/lib/dom.js";
+import { t } from "/console/lib/text.js";
+import { call } from "./call.js";
+
+const atAuthority = {
+  text: t(
+    "您是广东的签发机关。在下面点击“吊销、注销或撤销”并确认，然后到浙江核验这份证照。",
+    "You are the authority in Guangdong. Press “Revoke, cancel or rescind” below and confirm. Then check the licence in Zhejiang."
+  ),
+  label: t("到浙江核验", "Check it in Zhejiang"),
+  next: "counter",
+};
+
+const atCounter = {
+  text: t(
+    "您是浙江的窗口工作人员，收到了同一份文件。下面是浙江节点的核验结果。",
+    "You are a clerk in Zhejiang, and were given the same file. Zhejiang's own node checks it below."
+  ),
+  label: t("回到签发机关", "Back to the authority"),
+  next: "authority",
+};
+
+const enter = (desk) => location.assign(`../../${desk}/enter`);
+
+function startAgain() {
+  sessionStorage.removeItem("licence");
+  enter("authority");
+}
+
+// Each tab has a licence of its own, and keeps it from page to page.
+async function licenceFile() {
+  sessionStorage.licence ??= await call("POST", "../../licences");
+  return new File([Uint8Array.from(atob(sessionStorage.licence), (c) => c.charCodeAt(0))], "title.ofd");
+}
+
+// Chooses the file as a user would. The authority's page creates its input after it has loaded.
+function choose(file) {
+  const input = $("#files");
+  if (!input) {
+    setTimeout(choose, 50, file);
+    return;
+  }
+
+  const transfer = new DataTransfer();
+  transfer.items.add(file);
+  input.files = transfer.files;
+  input.dispatchEvent(new Event("change"));
+}
+
+const { text, label, next } = location.pathname.endsWith("issue.html") ? atAuthority : atCounter;
+const buttons = h("div.buttons");
+$("#main").before(
+  h(
+    "aside.demo-guide.noprint",
+    { "aria-label": t("演示", "Demo") },
+    h("div.page", h("p", h("b", t("演示：", "Demo: ")), text), buttons, h("div", { id: "problem" }))
+  )
+);
+
+licenceFile().then(
+  (file) => {
+    fill(buttons, button(label, () => enter(next)), button(t("换一份新证照", "Take a new licence"), startAgain));
+    choose(file);
+  },
+  () => {} // call has shown the failure.
+);
