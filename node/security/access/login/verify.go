@@ -106,7 +106,10 @@ func (v *Verifier) checkSignature(r *http.Request, from netip.Prefix, key *sm2si
 
 	if !key.VerifyRaw(api.SignatureBase(r), value) {
 		v.addFailures(from, 1)
-		return trust.Refuse(api.WrongSignature, "the request's signature does not verify")
+		return trust.Refuse(
+			api.WrongSignature,
+			"the request's signature does not verify; sign with the SM2 user id 1234567812345678, which many libraries do not use by default",
+		)
 	}
 
 	return nil
