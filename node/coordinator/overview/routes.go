@@ -136,5 +136,9 @@ func (h *handler) member(c *route.Call) error {
 	}
 
 	h.labels.fill(&detail, v, int(from))
+	for i := range detail.Refused {
+		route.Translate(c.W, c.R, &detail.Refused[i].Detail)
+	}
+
 	return c.WriteJSON(detail)
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chromedp/cdproto/emulation"
+
 	"github.com/hutong-project/hutong/node/server/console"
 	"github.com/hutong-project/hutong/node/testbed/browsertest"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
@@ -22,6 +24,25 @@ func TestShell(t *testing.T) {
 	p.Press("English")
 	p.WaitText(".large .bar", "Normal type")
 	p.Audit("shell-large-en")
+}
+
+func TestBeijingTimeInAnotherZone(t *testing.T) {
+	browsertest.Only(t, "another time zone", browsertest.Chromium)
+	server := httptest.NewServer(console.New())
+	t.Cleanup(server.Close)
+	p := browsertest.Open(t, server.URL+"/console/forbidden.html", emulation.SetTimezoneOverride("America/New_York"))
+
+	var got string
+	p.Eval(`(async () => {
+		const { when } = await import("/console/lib/text.js");
+		const { parseTime } = await import("/console/issue/csv.js");
+		const time = parseTime("2025-01-01T00:30:00");
+		return time + " " + when(time);
+	})()`, &got)
+
+	if want := "2024-12-31T16:30:00Z 2025年1月1日 00:30（北京时间）"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
 }
 
 // TestAuditFindsFaults puts one fault of each kind into a page.

@@ -50,6 +50,10 @@ func (h *Handler) federation(c *route.Call) error {
 
 		f := h.federationProvince(v, p, sync[code], now, c.Principal.Operator())
 		route.Translate(c.W, c.R, &f.LastError)
+		for i := range f.Refused {
+			route.Translate(c.W, c.R, &f.Refused[i].Detail)
+		}
+
 		state.Provinces = append(state.Provinces, f)
 	}
 

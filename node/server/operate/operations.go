@@ -40,7 +40,14 @@ type BackupLink struct {
 }
 
 func (h *Handler) reports(c *route.Call) error {
-	return c.WritePrivateJSON(h.cfg.Operations.Reports(c.R.Context()))
+	reports := h.cfg.Operations.Reports(c.R.Context())
+	for _, report := range reports.Nodes {
+		for i := range report.Deadlines {
+			route.Translate(c.W, c.R, &report.Deadlines[i].Detail)
+		}
+	}
+
+	return c.WritePrivateJSON(reports)
 }
 
 func (h *Handler) newLink(c *route.Call) error {

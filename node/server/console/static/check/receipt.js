@@ -16,12 +16,6 @@ function qrCode(base64) {
   });
 }
 
-// Paper outlives the computer's settings, so a time that is not China's says so.
-function zoneOf(time) {
-  const hours = -new Date(time).getTimezoneOffset() / 60;
-  return hours === 8 ? "" : ` UTC${hours < 0 ? "" : "+"}${hours}`;
-}
-
 /** Returns the element for a response of POST /v1/verify/receipt. */
 export function renderReceipt({ verdict: v, province, node, envelope, png }, onClose) {
   const { kind, word } = faceOf(v);
@@ -33,7 +27,7 @@ export function renderReceipt({ verdict: v, province, node, envelope, png }, onC
     h("div.result", sign(kind), h("div", h("b", word), h("p", [explain(v), ...warnings].join(" ")))),
     h(
       "dl.pairs",
-      pair(t("核验时间", "Checked"), `${date(v.validAt)} ${clock(v.validAt, true)}${zoneOf(v.validAt)}`),
+      pair(t("核验时间", "Checked"), `${date(v.validAt)} ${clock(v.validAt, true)}`),
       pair(t("证照类型", "Type"), typeOf(v)),
       pair(t("签发机关", "Issued by"), v.issuer ? `${provinceOf(v)} · ${v.issuer.name}` : provinceOf(v)),
       pair(

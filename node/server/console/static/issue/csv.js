@@ -18,14 +18,14 @@ const statusByWord = new Map(
 export const toCSV = (rows) =>
   `\ufeff${rows.map((row) => row.map((v) => `"${String(v ?? "").replaceAll('"', '""')}"`).join(",")).join("\r\n")}\r\n`;
 
-/** Converts RFC 3339 to whole seconds in UTC, or returns undefined. A time without a zone is local. */
+/** Converts RFC 3339 to whole seconds in UTC, or returns undefined. The default zone is Beijing's. */
 export function parseTime(text) {
-  const [, day] = /^(\d{4}-\d\d-\d\d)T\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)?$/.exec(text) ?? [];
+  const [, day, zone] = /^(\d{4}-\d\d-\d\d)T\d\d:\d\d:\d\d(?:\.\d+)?(Z|[+-]\d\d:\d\d)?$/.exec(text) ?? [];
   if (!day || !new Date(day).toJSON()?.startsWith(day)) {
     return undefined; // Date turns 30 February into March.
   }
 
-  return new Date(text).toJSON()?.replace(/\.\d+/, "");
+  return new Date(zone ? text : `${text}+08:00`).toJSON()?.replace(/\.\d+/, "");
 }
 
 // Follows charset.Guesser: 失效 in GBK is valid UTF-8 too. Invalid bytes become U+FFFD, and split

@@ -46,8 +46,8 @@ function readable({ name, value }) {
   }
 
   const [year, month, day] = digits.slice(1).map(Number);
-  const noon = new Date(year, month - 1, day, 12);
-  return noon.getFullYear() === year && noon.getMonth() === month - 1 ? date(noon) : value;
+  const noon = new Date(Date.UTC(year, month - 1, day, 4)); // in Beijing
+  return noon.getUTCFullYear() === year && noon.getUTCMonth() === month - 1 ? date(noon) : value;
 }
 
 /** Returns the row of a <dl> for a claim. */

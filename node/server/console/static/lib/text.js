@@ -75,24 +75,33 @@ export function duration(seconds) {
 /** Formats an age in seconds: "8 秒前". */
 export const ago = (seconds) => duration(seconds) + t("前", " ago");
 
-// The functions below take whatever the Date constructor takes, and use local time.
+// The functions below take whatever the Date constructor takes, and use Beijing time, in which
+// the days of a licence begin and end.
 // They avoid Intl, whose first use would delay the first result.
 
-/** "09:12", or "09:12:07" with seconds. */
+const beijingOffset = 8 * 60; // minutes
+
+// Returns a Date whose UTC fields are those of the time in Beijing.
+const inBeijing = (time) => new Date(new Date(time).getTime() + beijingOffset * 60_000);
+
+/** "09:12", or "09:12:07" with seconds. On a computer in another zone, "09:12（北京时间）". */
 export function clock(time, seconds = false) {
-  const d = new Date(time);
-  return [d.getHours(), d.getMinutes(), d.getSeconds()]
+  const d = inBeijing(time);
+  const digits = [d.getUTCHours(), d.getUTCMinutes(), d.getUTCSeconds()]
     .slice(0, seconds ? 3 : 2)
     .map((n) => String(n).padStart(2, "0"))
     .join(":");
+
+  const sameZone = -new Date().getTimezoneOffset() === beijingOffset;
+  return sameZone ? digits : digits + t("（北京时间）", " (Beijing)");
 }
 
 /** "2026年12月18日". */
 export function date(time) {
-  const d = new Date(time);
+  const d = inBeijing(time);
   return t(
-    `${d.getFullYear()}年${d.getMonth() + 1}月${d.getDate()}日`,
-    `${d.getDate()} ${d.toDateString().slice(4, 7)} ${d.getFullYear()}`
+    `${d.getUTCFullYear()}年${d.getUTCMonth() + 1}月${d.getUTCDate()}日`,
+    `${d.getUTCDate()} ${d.toUTCString().slice(8, 11)} ${d.getUTCFullYear()}`
   );
 }
 
