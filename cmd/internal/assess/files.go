@@ -14,6 +14,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/storage/cryptfs"
 	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/base/release"
 	"github.com/hutong-project/hutong/node/security/auditlog"
 	"github.com/hutong-project/hutong/node/security/signedfile"
@@ -137,7 +138,7 @@ func (c *collector) auditLog(o Options) {
 		p.skipped("未发现篡改，但部分内容没有签名或见证，详见 hutong audit verify")
 	default:
 		p.observed(true, "自 %s 起 %d 段、%d 条、%d 个签名。末行为第 %d 行，已证实到第 %d 行。另行保存的检查点 %d 个",
-			r.Since, r.Segments, r.Entries, r.Signatures, r.Lines.To, r.Witnessed, len(o.Checkpoints))
+			i18n.ZH.Time(r.Since), r.Segments, r.Entries, r.Signatures, r.Lines.To, r.Witnessed, len(o.Checkpoints))
 		c.tamperWithLog(log)
 	}
 }

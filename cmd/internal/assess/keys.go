@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/security/tlcpcert"
@@ -81,7 +82,7 @@ func (c *collector) register() {
 	}
 
 	record.observed(r.UsageLog.Problem == "", "密钥服务器验证了自 %s 起的 %d 行，末行校验值 %s %s",
-		r.UsageLog.Since, r.UsageLog.Lines, r.UsageLog.Last, r.UsageLog.Problem)
+		i18n.ZH.Time(r.UsageLog.Since), r.UsageLog.Lines, r.UsageLog.Last, r.UsageLog.Problem)
 	c.check("keys/roles", "节点不能使用离线密钥", "hutong keys serve --dir DIR --socket SOCKET --roles node").
 		observed(!slices.ContainsFunc(r.Roles, keyclient.Role.Offline), "密钥服务器提供的角色：%v", r.Roles)
 	keys := c.report.Keys

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/cmd/internal/assess/capture"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
@@ -194,6 +195,7 @@ var labels = map[any]string{
 // WriteHTML writes a page for A4 paper that loads nothing and has no scripts.
 func (r *Report) WriteHTML(w io.Writer) error {
 	return template.Must(template.New("").Funcs(template.FuncMap{
+		"time":    i18n.ZH.Time,
 		"label":   func(v any) string { return labels[v] },
 		"results": func() []Result { return results },
 	}).Parse(page)).Execute(w, r)

@@ -17,8 +17,8 @@ import (
 var files embed.FS
 
 // An Entry is one text in both languages. Both are format strings of package fmt with the same
-// arguments. In the Chinese, %w marks an argument that is itself a message. Message leaves every
-// other argument as it is.
+// arguments. In the Chinese, %w marks an argument that is itself a message. For Message, %S marks
+// the status of a credential, and %W another word that has an entry. Every other argument is data.
 type Entry struct {
 	EN, ZH string
 	Place  string // file:line
@@ -160,7 +160,7 @@ func (v verb) isMessage() bool { return v.letter == 'w' }
 
 // kind returns the letter, or s for any verb that prints text.
 func (v verb) kind() byte {
-	if v.letter == 'v' || v.letter == 'w' {
+	if strings.ContainsRune("vwSW", rune(v.letter)) {
 		return 's'
 	}
 

@@ -57,7 +57,7 @@ func TestTranslate(t *testing.T) {
 		"line x of b is empty":            "line x of b is empty",
 		endless:                           endless,
 	} {
-		if got := x.translate(text); got != want {
+		if got := x.translate(text, inBeijing); got != want {
 			t.Errorf("translate(%q) = %q, want %q", text, got, want)
 		}
 	}

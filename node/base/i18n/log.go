@@ -22,10 +22,10 @@ type handler struct {
 func (h handler) Handle(ctx context.Context, r slog.Record) error {
 	out := slog.NewRecord(r.Time, r.Level, r.Message, r.PC)
 	if h.language == ZH {
-		zh := ZH.Message(r.Message)
+		zh := forLog(r.Message)
 		for a := range r.Attrs {
 			if slices.Contains(explanations, a.Key) && a.Value.Any() != nil && a.Value.String() != "" {
-				zh += "：" + ZH.Message(a.Value.Resolve().String())
+				zh += "：" + forLog(a.Value.Resolve().String())
 			}
 		}
 
@@ -38,6 +38,11 @@ func (h handler) Handle(ctx context.Context, r slog.Record) error {
 
 	out.AddAttrs(slog.Time("utc", r.Time.UTC()))
 	return h.Handler.Handle(ctx, out)
+}
+
+// forLog translates text and keeps its times, so that they equal those in the other attributes.
+func forLog(text string) string {
+	return catalogue().translate(text, func(arg string) string { return arg })
 }
 
 func (h handler) WithAttrs(attrs []slog.Attr) slog.Handler {

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // Message translates the finished text of an error or a warning, line by line. It is safe for
@@ -14,14 +16,23 @@ import (
 // It recognizes the formats that made the text, and keeps their arguments unless the catalogue
 // marks them as messages. That cannot tell a name from a message in a format without words, such as
 // "%s: %w". A single word stays there. A caller that knows names in the text, such as the files on
-// a command line, passes them, and they stay wherever they are.
+// a command line, passes them, and they stay wherever they are. Any other argument that is a time
+// is shown as Time shows it.
 func (l Language) Message(text string, names ...string) string {
 	if l != ZH {
 		return text
 	}
 
+	data := func(arg string) string {
+		if slices.Contains(names, arg) {
+			return arg
+		}
+
+		return inBeijing(arg)
+	}
+
 	if len(names) == 0 || strings.Contains(text, "\x00") {
-		return catalogue().translate(text)
+		return catalogue().translate(text, data)
 	}
 
 	var hide, show []string
@@ -36,7 +47,7 @@ func (l Language) Message(text string, names ...string) string {
 	}
 
 	hidden := strings.NewReplacer(hide...).Replace("\n" + text)
-	return strings.NewReplacer(show...).Replace(catalogue().translate(hidden))[1:]
+	return strings.NewReplacer(show...).Replace(catalogue().translate(hidden, data))[1:]
 }
 
 // Explain is Message for an error of this process. It adds the paths in the chain of err to names.
@@ -129,9 +140,10 @@ func letters(s string) (n int) {
 	return n
 }
 
-func (x *index) translate(text string) string {
+// translate returns the Chinese of text. It passes the parts that are no messages through data.
+func (x *index) translate(text string, data func(string) string) string {
 	var out strings.Builder
-	s := search{index: x, steps: maxSteps}
+	s := search{index: x, data: data, steps: maxSteps}
 	for line := range strings.Lines(text) {
 		core := strings.TrimSpace(line)
 		key := Key(line)
@@ -165,6 +177,7 @@ func (r *reading) consider(other reading) {
 
 type search struct {
 	*index
+	data       func(string) string
 	steps      int        // left
 	candidates []*pattern // for the current line
 	seen       map[string]reading
@@ -172,7 +185,7 @@ type search struct {
 
 func (s *search) line(text string) reading {
 	if len(text) > maxLine || s.steps <= 0 || !strings.Contains(text, " ") {
-		return reading{text: text}
+		return reading{text: s.data(text)}
 	}
 
 	s.steps -= lineCost + len(text)
@@ -190,7 +203,7 @@ func (s *search) line(text string) reading {
 // read translates a part of a line. A single word stays as it is, because it may be a file, an id
 // or a code.
 func (s *search) read(text string) reading {
-	best := reading{text: text}
+	best := reading{text: s.data(text)}
 	if !strings.Contains(text, " ") {
 		return best
 	}
@@ -302,7 +315,7 @@ func (s *search) fill(p *pattern, args []string) reading {
 	out := reading{p.zh.literals[0], p.letters}
 	values := map[int]string{}
 	for n, v := range p.en.verbs {
-		r := reading{text: args[n]}
+		r := reading{text: s.data(args[n])}
 		if v.kind() == 's' {
 			if p.zh.isMessage(v.argument) {
 				r = s.read(args[n])
@@ -319,8 +332,24 @@ func (s *search) fill(p *pattern, args []string) reading {
 	}
 
 	for n, v := range p.zh.verbs {
-		out.text += values[v.argument] + p.zh.literals[n+1]
+		out.text += s.word(v, values[v.argument]) + p.zh.literals[n+1]
 	}
 
 	return out
+}
+
+// word translates arg if v marks it as a word of the program. An unknown word stays.
+func (x *index) word(v verb, arg string) string {
+	switch v.letter {
+	case 'S': // a suspended licence is 暂扣, whereas the entry, for members and anchors, has 暂停
+		if status, err := statuslog.ParseStatus(arg); err == nil {
+			return status.Chinese()
+		}
+	case 'W':
+		if zh, ok := x.fixed[arg]; ok {
+			return zh
+		}
+	}
+
+	return arg
 }

@@ -5,7 +5,6 @@ import (
 	"io"
 	"strconv"
 	"strings"
-	"time"
 	"unicode"
 
 	"github.com/hutong-project/hutong/node/api"
@@ -33,8 +32,8 @@ func (p Printer) Printf(format string, args ...any) {
 //
 // An argument is data and is printed as fmt prints it, with these exceptions: a phrase.Text is
 // translated in the same way; an error goes through Explain, a phrase.Message through Message; an
-// api.Sentence gives its text in l; a trust.Time is shown in local time, with UTC in parentheses if
-// that differs. In English, "%d peers" becomes "1 peer": see singulars.
+// api.Sentence gives its text in l; a trust.Time goes through Time. In English, "%d peers"
+// becomes "1 peer": see singulars.
 func (l Language) Sprintf(format string, args ...any) string {
 	if false {
 		_ = fmt.Sprintf(format, args...) // makes go vet check the callers
@@ -63,9 +62,7 @@ func (l Language) argument(arg any) any {
 	case error:
 		return l.Explain(arg)
 	case trust.Time:
-		if local := arg.Std().Local().Format(time.RFC3339); local != arg.String() {
-			return local + " (" + arg.String() + ")"
-		}
+		return l.Time(arg)
 	}
 
 	return arg

@@ -145,7 +145,7 @@ func TestSuspendedNodeSaysSo(t *testing.T) {
 		t.Errorf("GET /readyz?verbose = %q, want 330000 stale", got)
 	}
 
-	const chinese = "310000 自 2027-01-15T07:00:00Z 起被暂停；协调方说明的原因：trust list"
+	const chinese = "310000 自 2027-01-15T15:00:00+08:00 起被暂停；协调方说明的原因：trust list"
 	if got := i18n.ZH.Message(want[4:strings.Index(want, "\n")]); got != chinese {
 		t.Errorf("in Chinese: %q, want %q", got, chinese)
 	}

@@ -158,4 +158,4 @@ func (a addition) statesStatuses() bool {
 }
 
 // day returns the date of t in the reader's zone.
-func day(t trust.Time) string { return t.Std().Local().Format("2006-01-02") }
+func day(t trust.Time) string { return t.Std().In(trust.China).Format("2006-01-02") }

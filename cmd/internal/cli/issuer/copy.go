@@ -130,6 +130,10 @@ func copyExpiry(text string, now trust.Time) (trust.Time, error) {
 
 	t, err := time.ParseInLocation(time.DateTime, text, trust.China)
 	if err != nil {
+		t, err = time.Parse(time.RFC3339, text) // as commands print it
+	}
+
+	if err != nil {
 		return 0, errors.New("--until: want 2026-01-31 or 2026-01-31 17:00:00")
 	}
 

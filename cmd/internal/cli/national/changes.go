@@ -62,8 +62,9 @@ func printChanges(w i18n.Printer, all api.CountryChanges, oneMember bool) {
 			w.Printf("\n")
 		}
 
-		cli.Hanging(w, 0, "%s  %s %s: %s",
-			e.Time.Std().Local().Format("2006-01-02 15:04"), e.Province, say(w, e.Name), say(w, e.Title))
+		// In English, a time with its UTC would fill most of the line.
+		at := w.Pick(w.Time(e.Time), e.Time.Std().Local().Format("2006-01-02 15:04"))
+		cli.Hanging(w, 0, "%s  %s %s: %s", at, e.Province, say(w, e.Name), say(w, e.Title))
 		if oneMember {
 			for _, line := range e.Lines {
 				cli.Hanging(w, 2, "%s", say(w, line))

@@ -194,7 +194,8 @@ func printMember(w i18n.Printer, d api.MemberDetail) {
 			coverage = phrase.New("OVERDUE")
 		}
 
-		t.Row(i18n.Printable(a.Authority), coverage, a.Until.Std().Format(time.DateOnly), i18n.Printable(a.Name))
+		until := a.Until.Std().In(trust.China).Format(time.DateOnly)
+		t.Row(i18n.Printable(a.Authority), coverage, until, i18n.Printable(a.Name))
 	}
 
 	t.Print(w)

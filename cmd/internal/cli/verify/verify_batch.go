@@ -188,7 +188,7 @@ func printLine(w i18n.Printer, response *api.LineResponse) error {
 		if p := response.Error; p != nil {
 			text = p.Code + ": " + p.Title
 			if p.Detail != "" {
-				text = p.Code + ": " + p.Detail
+				text = p.Code + ": " + w.Message(p.Detail)
 			}
 		}
 
