@@ -103,19 +103,39 @@ func (d *Difference) compareSiblings(a *list.Anchor, siblings []*list.Anchor) {
 
 // describe returns everything about the anchor.
 func (a addition) describe() []phrase.Text {
-	var standing []phrase.Text
+	terms := phrase.Join(slices.Concat(a.grants(), a.standing(), a.keysAndAddresses())...)
+	head := phrase.New("+ anchor %s: %s (%s), %s", a.ID, a.Name, a.Authority, terms)
+
+	return append([]phrase.Text{head}, a.certificateLines()...)
+}
+
+// standing describes the periods of status, and a compromise.
+func (a addition) standing() (lines []phrase.Text) {
 	for _, p := range periodsOf(a.Anchor) {
-		standing = append(standing, periodText(p))
+		lines = append(lines, periodText(p))
 	}
 
 	if a.LastTrustedIndex != nil {
-		standing = append(standing, compromiseText(a.Anchor))
+		lines = append(lines, compromiseText(a.Anchor))
 	}
 
-	terms := slices.Concat([]phrase.Text{a.grants()}, standing,
-		phrase.SetChanges("subject", nil, a.Subjects), phrase.SetChanges("status key", nil, keyIDs(a.StatusKeys)),
-		phrase.SetChanges("CRL address", nil, a.CRLs))
-	lines := []phrase.Text{phrase.New("+ anchor %s: %s (%s), %s", a.ID, a.Name, a.Authority, phrase.Join(terms...))}
+	return lines
+}
+
+// wasEverStopped reports whether the anchor is or was suspended, withdrawn or compromised.
+func (a addition) wasEverStopped() bool {
+	return len(a.History) > 0 || a.Status != list.Granted || a.LastTrustedIndex != nil
+}
+
+func (a addition) keysAndAddresses() []phrase.Text {
+	return slices.Concat(
+		phrase.SetChanges("subject", nil, a.Subjects),
+		phrase.SetChanges("status key", nil, keyIDs(a.StatusKeys)),
+		phrase.SetChanges("CRL address", nil, a.CRLs),
+	)
+}
+
+func (a addition) certificateLines() (lines []phrase.Text) {
 	if c := a.certificate; c != nil {
 		lines = append(
 			lines,
@@ -127,7 +147,7 @@ func (a addition) describe() []phrase.Text {
 }
 
 // grants describes the roles, and what the anchor may issue and say about statuses.
-func (a addition) grants() phrase.Text {
+func (a addition) grants() []phrase.Text {
 	parts := []phrase.Text{phrase.New("with role %s", rolesText(a.Anchor))}
 	types := strings.Join(a.CredentialTypes, " ")
 	if a.HasRole(list.RoleCopyMaker) {
@@ -147,7 +167,7 @@ func (a addition) grants() phrase.Text {
 		parts = append(parts, intervalText(a.StatusCoverage))
 	}
 
-	return phrase.Join(parts...)
+	return parts
 }
 
 // statesStatuses reports whether the anchor's signer and coverage have any effect.

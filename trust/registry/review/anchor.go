@@ -50,7 +50,7 @@ func (d *Difference) compareAnchor(old, new *list.Anchor) {
 	if added := without(new.CRLs, old.CRLs); len(added) > 0 {
 		c, _ := certs.Parse(new.Certificate) // nodes reject an anchor without one
 		foreign := d.noteForeignCRLs(id, c, added)
-		d.note(routine, id, phrase.SetChanges("CRL address", nil, without(added, foreign))...)
+		d.noteTechnical(routine, id, phrase.SetChanges("CRL address", nil, without(added, foreign))...)
 	}
 }
 

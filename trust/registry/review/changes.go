@@ -27,6 +27,7 @@ const (
 	riskFurtherCertificate
 	riskTimeStamp
 	riskLiveCode
+	riskEpoch
 	riskKeys
 	riskComplete
 	riskCounter
@@ -50,6 +51,7 @@ var riskHeadings = [routine]phrase.Text{
 	riskFurtherCertificate: phrase.New("A further certificate signs for a listed authority"),
 	riskTimeStamp:          phrase.New("A time stamper can prove any time for every authority"),
 	riskLiveCode:           phrase.New("Showing such a code can make a credential valid, so it must never be printed"),
+	riskEpoch:              phrase.New("A new epoch can bring other list keys and drop logged statuses"),
 	riskKeys:               phrase.New("A key of the province changes"),
 	riskComplete:           phrase.New("Genuine credentials of issuers that this list lacks become invalid"),
 	riskCounter:            phrase.New("Everybody who checks such a credential sees these fields without asking"),
@@ -59,9 +61,10 @@ var riskHeadings = [routine]phrase.Text{
 
 // A change is one difference between two trust lists.
 type change struct {
-	risk   risk
-	anchor string // ID; empty for a change of the list itself
-	what   phrase.Text
+	risk      risk
+	anchor    string // ID; empty for a change of the list itself
+	what      phrase.Text
+	technical bool // it is about a key, a digest or an address
 }
 
 func (c change) text() phrase.Text {
@@ -80,7 +83,13 @@ type Difference struct {
 
 func (d *Difference) note(r risk, anchor string, lines ...phrase.Text) {
 	for _, line := range lines {
-		d.changes = append(d.changes, change{r, anchor, line})
+		d.changes = append(d.changes, change{risk: r, anchor: anchor, what: line})
+	}
+}
+
+func (d *Difference) noteTechnical(r risk, anchor string, lines ...phrase.Text) {
+	for _, line := range lines {
+		d.changes = append(d.changes, change{risk: r, anchor: anchor, what: line, technical: true})
 	}
 }
 
@@ -114,8 +123,12 @@ func Compare(old, new *list.List) *Difference {
 
 	for _, a := range old.Anchors {
 		if !kept[a.ID] {
-			d.note(riskIdentity, "", phrase.New("− anchor %s, which no node will accept", a.ID))
+			d.note(riskIdentity, a.ID, phrase.New("is removed, which no node will accept"))
 		}
+	}
+
+	if old.Number != 0 && old.Epoch != new.Epoch {
+		d.note(riskEpoch, "", phrase.New("epoch %d follows epoch %d", new.Epoch, old.Epoch))
 	}
 
 	d.compareKeys(old, new)
@@ -139,9 +152,9 @@ func Compare(old, new *list.List) *Difference {
 		return ids
 	}
 
-	d.note(routine, "", phrase.SetChanges("supply point", old.SupplyPoints, new.SupplyPoints)...)
-	d.note(routine, "", phrase.SetChanges("peer", peers(old), peers(new))...)
-	d.note(routine, "", phrase.SetChanges("extension", old.Extensions.Lines(), new.Extensions.Lines())...)
+	d.noteTechnical(routine, "", phrase.SetChanges("supply point", old.SupplyPoints, new.SupplyPoints)...)
+	d.noteTechnical(routine, "", phrase.SetChanges("peer", peers(old), peers(new))...)
+	d.noteTechnical(routine, "", phrase.SetChanges("extension", old.Extensions.Lines(), new.Extensions.Lines())...)
 	slices.SortStableFunc(d.changes, func(a, b change) int { return cmp.Compare(a.risk, b.risk) })
 	return d
 }
@@ -175,12 +188,12 @@ func (d *Difference) compareKeys(old, new *list.List) {
 		other = routine
 	}
 
-	d.note(
+	d.noteTechnical(
 		operator,
 		"",
 		phrase.SetChanges("operator status key", keyIDs(old.OperatorStatusKeys), keyIDs(new.OperatorStatusKeys))...,
 	)
-	d.note(other, "", phrase.SetChanges("encryption key", encryptionKeyIDs(old), encryptionKeyIDs(new))...)
+	d.noteTechnical(other, "", phrase.SetChanges("encryption key", encryptionKeyIDs(old), encryptionKeyIDs(new))...)
 	short := func(l *list.List) (digests []string) {
 		for _, d := range l.SubjectKeys() {
 			digests = append(digests, d.Short())
@@ -196,7 +209,7 @@ func (d *Difference) compareKeys(old, new *list.List) {
 		lines = append(lines, phrase.New("subject key %s becomes an earlier key", old.SubjectKeyDigest.Short()))
 	}
 
-	d.note(other, "", lines...)
+	d.noteTechnical(other, "", lines...)
 }
 
 // ApprovalRule describes a value of list.List.ApprovalAbove.

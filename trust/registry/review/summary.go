@@ -232,7 +232,7 @@ func (a addition) traits() (traits []phrase.Text) {
 		)
 	}
 
-	if len(a.History) > 0 || a.Status != list.Granted || a.LastTrustedIndex != nil {
+	if a.wasEverStopped() {
 		traits = append(traits, phrase.New("suspended, withdrawn or compromised at some time"))
 	}
 

@@ -159,6 +159,12 @@ func TestNoFieldChangesUnseen(t *testing.T) {
 			t.Errorf("a change of %s is not shown", path)
 		}
 
+		for _, old := range []*list.List{fullList(), {}} {
+			if fmt.Sprint(Rows(old, changed)) == fmt.Sprint(Rows(old, fullList())) {
+				t.Errorf("%s is in no row after list %d", path, old.Number)
+			}
+		}
+
 		if slices.Equal(
 			trusttest.English(Compare(&list.List{}, changed).Lines()),
 			trusttest.English(Compare(&list.List{}, fullList()).Lines()),
@@ -290,8 +296,11 @@ func TestDangerousChanges(t *testing.T) {
 			riskComplete,
 			"all issuers of the type t",
 		},
-		"a higher limit": {func(l *list.List) { l.ApprovalAbove = 51 }, riskOfficer, "was 50"},
-		"a lower limit":  {func(l *list.List) { l.ApprovalAbove = 49 }, routine, "49"},
+		"a new epoch":      {func(l *list.List) { l.Epoch++ }, riskEpoch, "epoch 1 follows"},
+		"a province's key": {func(l *list.List) { l.EncryptionKey = summaryKeys()[4] }, riskKeys, "encryption key"},
+		"a removal":        {func(l *list.List) { l.Anchors = l.Anchors[1:] }, riskIdentity, "anchor a is removed"},
+		"a higher limit":   {func(l *list.List) { l.ApprovalAbove = 51 }, riskOfficer, "was 50"},
+		"a lower limit":    {func(l *list.List) { l.ApprovalAbove = 49 }, routine, "49"},
 		"a shorter interval": {
 			edit(func(a *list.Anchor) { a.StatusCoverage.Interval = 60 }),
 			routine,
@@ -314,6 +323,12 @@ func TestDangerousChanges(t *testing.T) {
 			!strings.Contains(text, c.says) {
 			t.Errorf("%s: the summary is\n%swant risk %d first, and %q", name, text, c.want, c.says)
 		}
+
+		top := Rows(fullList(), next)[0].Items[0]
+		hasSameDanger := top.Danger.Format == first.Heading.Format
+		if top.Detail || hasSameDanger != (c.want != routine) {
+			t.Errorf("%s: the rows begin with %+v, want risk %d", name, top, c.want)
+		}
 	}
 
 	old := &list.List{Number: 1, Anchors: crowd}
@@ -328,5 +343,33 @@ func TestDangerousChanges(t *testing.T) {
 		len(s[0].Lines) != 1 ||
 		strings.Count(s[0].Lines[0].String(), "n1") != 111 {
 		t.Errorf("200 dropped intervals give %v, want one line that names every anchor", s)
+	}
+}
+
+func TestOneRowForEachAuthority(t *testing.T) {
+	next := fullList()
+	next.Epoch++
+	next.Peers = nil
+	next.Anchors[0].CRLs = nil
+	sibling := newAnchor("b", 1, certificateFor(1, 4))
+	sibling.Name = "公安部"
+	sibling.CredentialTypes = []string{"u", "t"}
+	next.Anchors = slices.Insert(next.Anchors, 0, sibling)
+
+	rows := Rows(fullList(), next)
+	if len(rows) != 2 {
+		t.Fatalf("Rows = %v, want the province and one authority", rows)
+	}
+
+	if items := rows[0].Items; len(items) != 2 || !items[0].Dangerous() || !items[1].Detail {
+		t.Errorf("the first row has %v, want the epoch as a danger and the peer as a detail", items)
+	}
+
+	row := rows[1]
+	showsName := slices.ContainsFunc(row.Items, func(i Item) bool {
+		return !i.Detail && strings.Contains(i.Text.String(), "公安部")
+	})
+	if row.Name != "某局" || !slices.Equal(row.Types, []string{"t", "u"}) || !showsName {
+		t.Errorf("the second row = %v, want both names and both types", row)
 	}
 }

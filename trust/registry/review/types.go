@@ -28,23 +28,25 @@ const typeCodeLength = 21
 func NameTypes(types national.Catalogue, lines []phrase.Text) []phrase.Text {
 	lines = slices.Clone(lines)
 	for i := range lines {
-		lines[i] = nameTypes(types, lines[i])
+		lines[i] = ReplaceTypes(lines[i], types.Label)
 	}
 
 	return lines
 }
 
-func nameTypes(types national.Catalogue, line phrase.Text) phrase.Text {
+// ReplaceTypes returns line with label(word) for each word of its data that may be a type code.
+// label must return a word that it does not know unchanged.
+func ReplaceTypes(line phrase.Text, label func(code string) string) phrase.Text {
 	line.Args = slices.Clone(line.Args)
 	for i, arg := range line.Args {
 		switch arg := arg.(type) {
 		case phrase.Text:
-			line.Args[i] = nameTypes(types, arg)
+			line.Args[i] = ReplaceTypes(arg, label)
 		case string:
 			words := strings.Split(arg, " ")
 			for j, word := range words {
 				if len(word) == typeCodeLength {
-					words[j] = types.Label(word)
+					words[j] = label(word)
 				}
 			}
 
