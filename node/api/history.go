@@ -9,7 +9,8 @@ type CountryChanges struct {
 	// Warnings are those of the last seven days, the worst kind first. With a province, they are
 	// all that the node keeps of it.
 	Warnings []ChangeWarning `json:"warnings"`
-	// History is newest first. Without a province, it has the last few entries of each member.
+	// History is newest first. Without a province, it has the last few entries of each member, and
+	// the first few rows of each.
 	History []HistoryEntry `json:"history"`
 	// Dropped is the number of older entries that the node no longer keeps. It is absent without a
 	// province.
@@ -70,10 +71,44 @@ type HistoryEntry struct {
 	Skipped uint64 `json:"skipped,omitzero"`
 	// how many it caused
 	Warnings int `json:"warnings,omitzero"`
-	// the changes, the dangerous ones first; many similar ones are counted
-	Lines []Sentence `json:"lines"`
+	// the changes by authority, those with dangerous ones first; empty if only the dates change
+	Rows []ChangeRow `json:"rows"`
+	// absent if the rows have every change
+	Omitted OmittedChanges `json:"omitted,omitzero"`
 	// as in ChangeWarning
 	Before *RollbackPoint `json:"before,omitzero"`
+}
+
+// A ChangeRow is what a trust list changes for one authority, or for the whole province.
+type ChangeRow struct {
+	// its code; absent for the whole province
+	Authority string `json:"authority,omitzero"`
+	// as the member lists it
+	Name string `json:"name,omitzero"`
+	// names of the credential types of its anchors; a code if the national catalogue had no name
+	Types []Sentence `json:"types,omitzero"`
+	// further types that are only counted
+	MoreTypes int `json:"moreTypes,omitzero"`
+	// the dangerous ones first
+	Changes []ListChange `json:"changes,omitzero"`
+	// digests, keys, addresses and the terms of new anchors; none is dangerous
+	Details []ListChange `json:"details,omitzero"`
+}
+
+// A ListChange is one difference between two trust lists.
+type ListChange struct {
+	// its id; absent for the whole province
+	Anchor string   `json:"anchor,omitzero"`
+	Text   Sentence `json:"text"`
+	// why it is dangerous; absent if it is not
+	Danger *Sentence `json:"danger,omitzero"`
+}
+
+// OmittedChanges counts the changes of a trust list for which a response has no room.
+type OmittedChanges struct {
+	Dangerous int `json:"dangerous"`
+	Routine   int `json:"routine"`
+	Details   int `json:"details"`
 }
 
 // A RollbackPoint is the last head before a change. `hutong national compromised --head DIGEST`

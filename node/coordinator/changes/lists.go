@@ -15,10 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-const (
-	maxLines  = 20 // of one entry
-	maxOfList = 5  // warnings of one kind from one list; the last one counts the rest
-)
+const maxOfList = 5 // warnings of one kind from one list; the last one counts the rest
 
 // An examination is one step of work on a member. It changes its own copy of the record.
 type examination struct {
@@ -106,7 +103,7 @@ func (x *examination) nextList(ctx context.Context) error {
 
 	e.Title = oneLine(title(e, old))
 	e.Warnings = len(found)
-	e.Lines = x.describe(old, next)
+	e.Rows, e.Omitted = describe(review.Rows(old, next), x.tx.View.Types())
 	x.raiseAll(found, e)
 	x.add(e)
 	x.Epoch = e.Epoch
@@ -212,34 +209,4 @@ func title(e api.HistoryEntry, old *list.List) phrase.Text {
 	}
 
 	return phrase.New("trust list %d", e.List)
-}
-
-// describe returns the changes as the list's signers saw them, the dangerous ones first.
-func (x *examination) describe(old, next *list.List) (sentences []api.Sentence) {
-	var lines []phrase.Text
-	for _, s := range review.Compare(old, next).Summarize() {
-		for _, line := range s.Lines {
-			if s.Dangerous > 0 {
-				line = phrase.New("%s: %s", s.Heading, line)
-			}
-
-			lines = append(lines, line)
-		}
-	}
-
-	if len(lines) == 0 {
-		lines = append(lines, phrase.New("nothing changes but the dates of the list"))
-	} else if len(lines) > maxLines {
-		lines = append(lines[:maxLines-1], phrase.New("further lines: %d", len(lines)-maxLines+1))
-	}
-
-	for i := range lines {
-		lines[i] = pruned(lines[i], maxDepth)
-	}
-
-	for _, line := range review.NameTypes(x.tx.View.Types(), lines) {
-		sentences = append(sentences, oneLine(line))
-	}
-
-	return sentences
 }

@@ -213,7 +213,8 @@ func TestRemovedAnchorStaysInTheHistory(t *testing.T) {
 		}
 
 		c.SignHead(p, nil)
-		c.check(os.WriteFile(filepath.Join(c.other.DataDir(), "changes", string(centre)), []byte("{"), 0o600))
+		otherLayout := []byte(`{"history":[{"lines":[]}]}`)
+		c.check(os.WriteFile(filepath.Join(c.other.DataDir(), "changes", string(centre)), otherLayout, 0o600))
 		c.check(c.other.Start())
 
 		got := c.examined(c.other, centre)

@@ -13,8 +13,8 @@ const (
 	// recent is how long a warning counts as due.
 	recent = 7 * day
 
-	maxHistoryBytes = 256 << 10 // of one member, as JSON: about 500 lists with one change each
-	maxOfKind       = 20        // warnings of one member
+	maxHistoryBytes = 4 << 20 // of one member, as JSON; a new authority takes about 1.5 KiB
+	maxOfKind       = 20      // warnings of one member
 )
 
 // kinds are the kinds of warning, the worst first.
@@ -52,13 +52,19 @@ func (r *record) add(e api.HistoryEntry) {
 	r.History = append(r.History, e)
 	size := 0
 	for i, e := range slices.Backward(r.History) {
-		raw, _ := json.Marshal(e) // saving the record reports an error
-		if size += len(raw); size > maxHistoryBytes {
+		size += jsonSize(e)
+		if size > maxHistoryBytes {
 			r.History = slices.Delete(r.History, 0, i+1)
 			r.Dropped = r.Dropped + uint64(i+1)
 			return
 		}
 	}
+}
+
+func jsonSize(v any) int {
+	raw, _ := json.Marshal(v) // saving the record reports an error
+
+	return len(raw)
 }
 
 // warn stores w. If its kind has no room, the oldest warning goes, unless that is recent. Then w

@@ -65,6 +65,10 @@ func (w *Watcher) report(v *registry.View, only trust.Province) api.CountryChang
 		}
 
 		for _, e := range slices.Backward(entries) {
+			if only == "" {
+				e = brief(e)
+			}
+
 			e.Name = nameOf(p)
 			out.History = append(out.History, e)
 		}

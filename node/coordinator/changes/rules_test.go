@@ -16,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/registry/review"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -247,11 +248,10 @@ func TestFloodHidesNoWarning(t *testing.T) {
 	r.warn(api.ChangeWarning{Kind: api.WarnBackdated, List: 1})
 	for n := range uint64(1000) {
 		r.warn(api.ChangeWarning{Kind: api.WarnForeignName, List: 2 + n, Time: trust.Time(n)})
-		r.add(api.HistoryEntry{
-			Province: shanghai,
-			List:     2 + n,
-			Lines:    []api.Sentence{{ZH: strings.Repeat("长", 10_000)}},
-		})
+	}
+
+	for range 20 {
+		r.add(api.HistoryEntry{Province: shanghai, Title: api.Sentence{EN: strings.Repeat("x", maxHistoryBytes/8)}})
 	}
 
 	last := r.Warnings[len(r.Warnings)-1]
@@ -264,7 +264,7 @@ func TestFloodHidesNoWarning(t *testing.T) {
 	}
 
 	size := len(trusttest.Must(json.Marshal(r.History)))
-	if size > maxHistoryBytes || int(r.Dropped)+len(r.History) != 1000 {
+	if size > maxHistoryBytes || int(r.Dropped)+len(r.History) != 20 {
 		t.Errorf("%d entries in %d bytes, and %d dropped", len(r.History), size, r.Dropped)
 	}
 
@@ -290,13 +290,62 @@ func TestLastingBacklogIsAWarning(t *testing.T) {
 }
 
 func TestHostileText(t *testing.T) {
-	parts := make([]phrase.Text, list.MaxSubjects)
-	for i := range parts {
-		parts[i] = phrase.New("%s", fmt.Sprintf("%064d", i))
+	s := oneLine(phrase.New("%s %s", "a\x1b[2J\n\u202eb", strings.Repeat("长", 10_000)))
+	if !strings.HasPrefix(s.EN, "a�[2J��b 长") || len([]rune(s.ZH)) != maxRunes+1 {
+		t.Errorf("sentence = %q", s)
+	}
+}
+
+func TestThousandNewAuthoritiesFit(t *testing.T) {
+	const code = "11100000000013338W011"
+	key := trusttest.NewKey().Public()
+	name := "上海市浦东新区市场监督管理局"
+	certificate := trusttest.NewWorld(trusttest.Config{}).Root.Certify(certs.Template{CommonName: name}, key)
+
+	first := new(list.List)
+	for n := range 1000 {
+		a := trusttest.Anchor(fmt.Sprint("310000-market-", n), trusttest.AuthorityCode(shanghai, n), certificate)
+		a.Name = name
+		a.CredentialTypes = []string{code}
+		a.StatusKeys = []list.StatusKey{{Key: key}}
+		first.Anchors = append(first.Anchors, a)
 	}
 
-	s := oneLine(pruned(phrase.New("%s %s", "a\x1b[2J\n\u202eb", phrase.Join(parts...)), maxDepth))
-	if !strings.HasPrefix(s.EN, "a�[2J��b …") || len([]rune(s.ZH)) != maxRunes+1 {
-		t.Errorf("sentence = %q", s)
+	rows, omitted := describe(review.Rows(new(list.List), first), nil)
+	rows = slices.DeleteFunc(rows, func(row api.ChangeRow) bool { return row.Name != name })
+	if len(rows) != 1000 || omitted != (api.OmittedChanges{}) {
+		t.Errorf("%d rows, and %+v omitted; want 1000 and nothing", len(rows), omitted)
+	}
+}
+
+func TestFloodHidesNoOtherDanger(t *testing.T) {
+	const code = "11100000000013338W011"
+	types := national.Catalogue{{Code: code, NameZH: "驾驶证", NameEN: "Driving licence"}}
+	old := &list.List{Number: 1, Anchors: []list.Anchor{
+		{ID: "flood", Authority: "1"},
+		{ID: "victim", Authority: "2", Name: "a\x1b", CredentialTypes: []string{code}},
+	}}
+	next := &list.List{Anchors: slices.Clone(old.Anchors), SupplyPoints: []string{"https://a.example"}}
+	next.Anchors[1].CredentialTypes = nil
+	for i := range list.MaxSubjects {
+		next.Anchors[0].Subjects = append(next.Anchors[0].Subjects, fmt.Sprintf("%064d", i))
+	}
+
+	whole := api.HistoryEntry{Province: shanghai}
+	whole.Rows, whole.Omitted = describe(review.Rows(old, next), types)
+	for limit, e := range map[int]api.HistoryEntry{maxHistoryBytes: whole, 16 << 10: brief(whole)} {
+		if len(e.Rows) != 2 || jsonSize(e.Rows) > limit {
+			t.Fatalf("%d rows in %d bytes, want 2 within %d", len(e.Rows), jsonSize(e.Rows), limit)
+		}
+
+		want := api.OmittedChanges{Dangerous: list.MaxSubjects - len(e.Rows[0].Changes), Details: 1}
+		if e.Omitted != want {
+			t.Errorf("omitted = %+v, want %+v", e.Omitted, want)
+		}
+
+		victim := e.Rows[1]
+		if victim.Name != "a�" || !strings.HasPrefix(victim.Changes[0].Text.EN, "− type Driving licence:") {
+			t.Errorf("the second row = %+v, want a printable name and the name of the lost type", victim)
+		}
 	}
 }

@@ -11,6 +11,7 @@
 package changes
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -100,7 +101,10 @@ func (w *Watcher) load(code trust.Province) {
 	r := new(record)
 	raw, err := os.ReadFile(filepath.Join(w.dir, string(code)))
 	if err == nil {
-		err = json.Unmarshal(raw, r)
+		// In a file of another layout, the lists would seem to have changed nothing.
+		decoder := json.NewDecoder(bytes.NewReader(raw))
+		decoder.DisallowUnknownFields()
+		err = decoder.Decode(r)
 	}
 
 	if err != nil {

@@ -21,6 +21,7 @@ import (
 const (
 	shanghai  trust.Province = "310000"
 	guangdong trust.Province = "440000"
+	sichuan   trust.Province = "510000"
 	guizhou   trust.Province = "520000"
 	qinghai   trust.Province = "630000"
 
@@ -83,6 +84,10 @@ func newCountry(t *testing.T) *country {
 		if i%3 == 0 {
 			c.grant(p, "health", p.Entry.NameZH+"卫生健康委员会", "test-birth")
 		}
+	}
+
+	for n := 1; n <= 300; n++ {
+		c.grant(c.Provinces[sichuan], fmt.Sprintf("market-%03d", n), fmt.Sprintf("成都市第%d区公安分局", n), "test-driving")
 	}
 
 	if err := c.PublishAll(t.Context()); err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/testbed/browsertest"
 	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -22,7 +23,8 @@ func TestCountry(t *testing.T) {
 		test func(*testing.T, *browsertest.Page)
 	}{
 		{"well", c.testWell}, {"types", c.testTypes}, {"failing", c.testFailing}, {"waiting", c.testWaiting},
-		{"frozen", c.testFrozen}, {"compromised", c.testCompromised}, {"markup", c.testMarkup}, {"fork", c.testFork},
+		{"frozen", c.testFrozen}, {"compromised", c.testCompromised}, {"markup", c.testMarkup},
+		{"history", c.testHistory}, {"fork", c.testFork},
 	} {
 		t.Run(step.name, func(t *testing.T) {
 			step.test(
@@ -203,6 +205,41 @@ func (c *country) testMarkup(t *testing.T, p *browsertest.Page) {
 	}
 
 	p.Audit("country-markup")
+}
+
+// Sichuan has listed hundreds of authorities at once. Its next list adds one, changes the last of
+// them and changes a key of the province.
+func (c *country) testHistory(t *testing.T, p *browsertest.Page) {
+	province := c.Provinces[sichuan]
+	c.grant(province, "education", "四川省教育厅", "test-birth")
+	next := province.DraftList()
+	next.EncryptionKey = trusttest.NewKey().Public()
+	last := slices.IndexFunc(next.Anchors, func(a list.Anchor) bool { return a.ID == "market-300" })
+	next.Anchors[last].StatusCoverage = list.Coverage{Kind: list.CoverageNone}
+	if err := c.Publish(t.Context(), next); err != nil {
+		t.Fatal(err)
+	}
+
+	countryGo(p, "changes")
+	countryShows(p, ".history tr.no", "第300区")
+	p.WaitText(".omitted", "常规变更")
+
+	const newest = ".history > li:first-child "
+	countryGo(p, "member="+string(sichuan))
+	p.WaitText(newest+"tr.no:nth-child(1)", "加密密钥")
+	p.WaitText(newest+"tr.no:nth-child(2)", "第300区")
+	p.WaitText(newest+"tr:nth-child(3):not(.no)", "出生医学证明")
+	p.Wait(`!audit.find(".history", "SM3") && !audit.find(".history", "第299区") && !audit.find(".omitted", "")`)
+	p.Audit("country-history")
+
+	p.Press("English")
+	p.WaitText(newest+"tr:nth-child(3)", "Birth certificate")
+	p.Press("Digests, keys, peers")
+	p.WaitText(newest+"details", "SM3")
+	p.Audit("country-history-en")
+
+	p.Press("Further authorities")
+	p.Wait(`document.querySelector(".history").innerText.match(/第\d+区/g).length === 301`)
 }
 
 func (c *country) testFork(t *testing.T, p *browsertest.Page) {

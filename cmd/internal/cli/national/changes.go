@@ -1,6 +1,8 @@
 package national
 
 import (
+	"strings"
+
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
@@ -29,7 +31,7 @@ func showChanges(ws *workspace) action {
 	})}
 }
 
-// printChanges prints the warnings and then the history. The lines of an entry appear only for one
+// printChanges prints the warnings and then the history. The rows of an entry appear only for one
 // member: those of 34 would fill screens.
 func printChanges(w i18n.Printer, all api.CountryChanges, oneMember bool) {
 	w.Printf("%s\n", say(w, all.Summary))
@@ -66,9 +68,7 @@ func printChanges(w i18n.Printer, all api.CountryChanges, oneMember bool) {
 		at := w.Pick(w.Time(e.Time), e.Time.Std().Local().Format("2006-01-02 15:04"))
 		cli.Hanging(w, 0, "%s  %s %s: %s", at, e.Province, say(w, e.Name), say(w, e.Title))
 		if oneMember {
-			for _, line := range e.Lines {
-				cli.Hanging(w, 2, "%s", say(w, line))
-			}
+			printEntry(w, e)
 		}
 	}
 
@@ -78,5 +78,63 @@ func printChanges(w i18n.Printer, all api.CountryChanges, oneMember bool) {
 
 	if !oneMember && len(all.History) > 0 {
 		w.Printf("\nAdd a member's code to see its whole history, with the changes.\n")
+	}
+}
+
+// printEntry prints the changes of one trust list, and counts the details.
+func printEntry(w i18n.Printer, e api.HistoryEntry) {
+	if len(e.Rows) == 0 {
+		cli.Hanging(w, 2, "nothing changes but the dates of the list")
+	}
+
+	details := 0
+	for _, row := range e.Rows {
+		details += len(row.Details)
+		if len(row.Changes) > 0 {
+			printChangeRow(w, row)
+		}
+	}
+
+	if details > 0 {
+		cli.Hanging(w, 2, "digests, keys, peers and other details, which -o json shows: %d", details)
+	}
+
+	if o := e.Omitted; o != (api.OmittedChanges{}) {
+		cli.Hanging(w, 2, "too many to keep: %d dangerous changes, %d routine ones, %d details",
+			o.Dangerous, o.Routine, o.Details)
+	}
+}
+
+func printChangeRow(w i18n.Printer, row api.ChangeRow) {
+	if row.Authority == "" {
+		cli.Hanging(w, 2, "the whole province")
+	} else {
+		cli.Hanging(w, 2, "%s (%s)", row.Name, row.Authority)
+	}
+
+	for _, change := range row.Changes {
+		text := say(w, change.Text)
+		if change.Anchor != "" {
+			text = w.Sprintf("anchor %s %s", change.Anchor, text)
+		}
+
+		if change.Danger != nil {
+			text = w.Sprintf("DANGEROUS: %s: %s", say(w, *change.Danger), text)
+		}
+
+		cli.Hanging(w, 4, "%s", text)
+	}
+
+	var names []string
+	for _, name := range row.Types {
+		names = append(names, say(w, name))
+	}
+
+	if len(names) > 0 {
+		cli.Hanging(w, 4, "its types: %s", strings.Join(names, ", "))
+	}
+
+	if row.MoreTypes > 0 {
+		cli.Hanging(w, 4, "further types: %d", row.MoreTypes)
 	}
 }

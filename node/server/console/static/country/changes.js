@@ -4,6 +4,7 @@ import { count, headline, sheet } from "../lib/dashboard.js";
 import { h, notice, sign } from "../lib/dom.js";
 import { provinceName } from "../lib/shell.js";
 import { t, when } from "../lib/text.js";
+import { historySheet } from "./history.js";
 import { get, memberLink, muted, nothing, part, say } from "./parts.js";
 
 const rollbackPoint = (before) =>
@@ -62,29 +63,6 @@ export function warningSheet({ warnings, behind }, limit) {
   );
 }
 
-const historyRow = (e) =>
-  h(
-    "li",
-    sign(e.warnings ? "open" : "paper"),
-    h(
-      "div",
-      h("b", memberLink(e), " ", say(e.title)),
-      " ",
-      muted(when(e.time)),
-      h("ul", e.lines.map((line) => h("li", say(line))))
-    )
-  );
-
-/** Lists the history of an api.CountryChanges. */
-export const historySheet = ({ history }) =>
-  sheet(
-    t("信任清单的变更", "History of trust lists"),
-    muted(t("最新的在上面", "newest first")),
-    history.length > 0
-      ? h("ol.story.history", history.map(historyRow))
-      : nothing(t("还没有记录。", "There is no entry yet."))
-  );
-
 export function changesScreen() {
   const changes = part(
     t("变更", "the changes"),
@@ -99,7 +77,7 @@ export function changesScreen() {
         )
       ),
       (c.warnings.length > 0 || c.behind) && warningSheet(c),
-      historySheet(c),
+      historySheet(c, { isBrief: true }),
     ]
   );
   return { element: h("div.parts", changes.element), parts: [changes] };

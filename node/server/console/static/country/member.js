@@ -5,7 +5,8 @@ import { columns, count, headline, pairs, redraw, sheet } from "../lib/dashboard
 import { h, sign } from "../lib/dom.js";
 import { provinceName } from "../lib/shell.js";
 import { ago, date, duration, t, when } from "../lib/text.js";
-import { historySheet, warningSheet } from "./changes.js";
+import { warningSheet } from "./changes.js";
+import { historySheet } from "./history.js";
 import { get, listNumber, muted, nothing, part, say, signs } from "./parts.js";
 
 const unknown = t("未知", "unknown");

@@ -1,0 +1,131 @@
+// The history of trust lists: a table for each list, with a row for each authority. The node
+// decides the order, what is dangerous and what is a detail.
+
+import { columns, count, sheet } from "../lib/dashboard.js";
+import { h, sign } from "../lib/dom.js";
+import { t, when } from "../lib/text.js";
+import { memberLink, muted, nothing, say } from "./parts.js";
+
+// Further rows are folded, unless they are dangerous.
+const openRoutineRows = 10;
+
+const isDangerous = (row) => row.changes.some((change) => change.danger);
+
+/** Creates a closed fold. Its content can have thousands of lines, so it is built when it opens. */
+function fold(title, build) {
+  const element = h("details", h("summary", title));
+  element.addEventListener("toggle", () => element.append(build()), { once: true });
+
+  return element;
+}
+
+/** Returns [key, items] pairs in the order of their first items. */
+function groupBy(items, keyOf) {
+  const groups = new Map(items.map((item) => [keyOf(item), []]));
+  items.forEach((item) => groups.get(keyOf(item)).push(item));
+
+  return [...groups];
+}
+
+const nameCell = (row) =>
+  row.authority
+    ? h("td", h("b", row.name), h("small.mono.muted", row.authority))
+    : h("td", h("b", t("全省", "The whole province")));
+
+function changesCell({ changes }) {
+  const hasSeveralAnchors = changes.some((change) => change.anchor !== changes[0].anchor);
+  const line = ({ anchor, text, danger }) => {
+    const needsAnchor = anchor && (danger || hasSeveralAnchors);
+
+    return h("p", needsAnchor && muted(t(`信任锚 ${anchor} `, `anchor ${anchor} `)), say(text));
+  };
+
+  const groups = groupBy(changes, (change) => change.danger && say(change.danger));
+  const heading = (danger) => h("p.danger", sign("no", t("危险", "Dangerous")), " ", danger);
+
+  return h("td", groups.map(([danger, same]) => h("div", danger && heading(danger), same.map(line))));
+}
+
+function typesCell({ types, moreTypes }) {
+  if (!types) {
+    return h("td.none");
+  }
+
+  return h(
+    "td",
+    { "data-h": t("证照类型", "Types") },
+    types.map(say).join(t("、", ", ")),
+    moreTypes && t(`，另有 ${count(moreTypes)} 类`, `, and ${count(moreTypes)} more`)
+  );
+}
+
+const changesTable = (rows) =>
+  h(
+    "table.stack.changes",
+    columns(t("机关", "Authority"), t("变更内容", "What changed"), t("证照类型", "Types")),
+    h("tbody", rows.map((row) => h(isDangerous(row) ? "tr.no" : "tr", nameCell(row), changesCell(row), typesCell(row))))
+  );
+
+function detailsTable(rows) {
+  const group = ([anchor, same]) =>
+    h("div", anchor && h("b", t("信任锚 ", "Anchor "), anchor), same.map((detail) => h("p", say(detail.text))));
+  const cell = (row) => h("td.small", groupBy(row.details, (detail) => detail.anchor).map(group));
+
+  return h(
+    "table.stack",
+    columns(t("机关", "Authority"), t("技术细节", "Details")),
+    h("tbody", rows.map((row) => h("tr", nameCell(row), cell(row))))
+  );
+}
+
+function omittedNote({ omitted, province }, isBrief) {
+  const counts = [
+    [omitted.dangerous, t("危险变更", "dangerous changes")],
+    [omitted.routine, t("常规变更", "routine changes")],
+    [omitted.details, t("技术细节", "details")],
+  ]
+    .filter(([n]) => n > 0)
+    .map(([n, what]) => t(`${what} ${count(n)} 项`, `${what} (${count(n)})`));
+
+  return h(
+    omitted.dangerous ? "p.omitted.danger" : "p.omitted",
+    t(`未显示：${counts.join("、")}。`, `Not shown: ${counts.join(", ")}. `),
+    isBrief
+      ? h("a", { href: `#member=${province}` }, t("查看该成员的全部变更", "See all changes of this member"))
+      : t("变更太多，本节点只作了计数。", "There are so many that this node has only counted them.")
+  );
+}
+
+function entry(e, isBrief) {
+  const changed = e.rows.filter((row) => row.changes);
+  const detailed = e.rows.filter((row) => row.details);
+  const open = changed.filter(isDangerous).length + openRoutineRows;
+  const folded = changed.slice(open);
+  const foldedTitle = t(
+    `另有 ${count(folded.length)} 个机关，均无危险变更`,
+    `Further authorities, without dangerous changes: ${count(folded.length)}`
+  );
+
+  return h(
+    "li",
+    h("h3", sign(e.warnings ? "open" : "paper"), " ", memberLink(e), " ", say(e.title), " ", muted(when(e.time))),
+    e.rows.length === 0 && nothing(t("除清单日期外没有变更。", "Nothing changes but the dates of the list.")),
+    changed.length > 0 && changesTable(changed.slice(0, open)),
+    e.omitted && omittedNote(e, isBrief),
+    folded.length > 0 && fold(foldedTitle, () => changesTable(folded)),
+    detailed.length > 0 &&
+      fold(t("摘要、密钥、节点等技术细节", "Digests, keys, peers and other details"), () => detailsTable(detailed))
+  );
+}
+
+/** Lists the history of an api.CountryChanges. isBrief says that it is the one of all members. */
+export const historySheet = ({ history, dropped }, { isBrief = false } = {}) =>
+  sheet(
+    t("信任清单的变更", "History of trust lists"),
+    muted(t("最新的在上面", "newest first")),
+    history.length > 0
+      ? h("ol.history", history.map((e) => entry(e, isBrief)))
+      : nothing(t("还没有记录。", "There is no entry yet.")),
+    dropped &&
+      nothing(t(`本节点不再保留更早 ${dropped} 份清单的变更。`, `Older lists that are no longer described: ${dropped}`))
+  );
