@@ -30,7 +30,7 @@ type Query struct {
 	LocalNumber string `json:"localNumber,omitzero"`
 	// with localNumber: the issuer's credit code; needed with a holder's code
 	Issuer string       `json:"issuer,omitzero"`
-	Holder query.Holder `json:"holder,omitzero"`
+	Holder Holder `json:"holder,omitzero"`
 	// info: long names of GB/T 36903; default: all
 	Wanted []string `json:"wanted,omitempty"`
 	// compare
@@ -40,6 +40,13 @@ type Query struct {
 	// copy: the expiry; default in 30 days; the home province may shorten it
 	Until   trust.Time           `json:"until,omitzero"`
 	Consent query.ConsentRequest `json:"consent,omitzero"`
+}
+
+// A Holder is the person or organisation that a query states. A blank name or number is refused.
+type Holder struct {
+	Name       *string `json:"name,omitzero"`
+	Number     *string `json:"number,omitzero"`
+	NumberType string  `json:"numberType,omitzero"` // for example 111 for a citizen's number
 }
 
 // An IdentityCheck asks whether a name and a number belong together.

@@ -54,7 +54,7 @@ func VerifyURLQuery(in verdict.Request) string {
 	query := url.Values{}
 	for f, value := range reflect.ValueOf(in).Fields() {
 		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "credential" && name != "-" && !value.IsZero() {
-			query.Set(name, fmt.Sprint(value))
+			query.Set(name, fmt.Sprint(reflect.Indirect(value)))
 		}
 	}
 

@@ -8,7 +8,6 @@ import (
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
-	"github.com/hutong-project/hutong/trust/names"
 	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -37,12 +36,11 @@ func (h *Handler) askHome(
 	view := h.Source.View()
 	code := scan.Code.Text()
 	p := scan.Home.Pattern
-	in.HolderName = names.Tidy(in.HolderName)
-	in.HolderNumber = names.Tidy(in.HolderNumber)
+	holder := in.Holder()
 
 	// in logs
 	kept := strings.Join([]string{
-		in.Purpose, in.Clerk, in.Matter, in.MatterName, in.Case, in.HolderName, in.HolderNumber,
+		in.Purpose, in.Clerk, in.Matter, in.MatterName, in.Case, holder.Name, holder.Number,
 	}, "\n")
 	switch {
 	case !in.ValidAt.IsZero():
@@ -59,7 +57,7 @@ func (h *Handler) askHome(
 		Matter:    query.Matter{Code: in.Matter, Name: in.MatterName},
 		Case:      in.Case,
 		Type:      in.Type,
-		Holder:    query.Holder{Name: in.HolderName, Number: in.HolderNumber, NumberType: in.NumberType},
+		Holder:    holder,
 	})
 	checked := q
 	checked.ID = query.NewID()

@@ -1,6 +1,7 @@
 package verify_test
 
 import (
+	"errors"
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
@@ -8,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/node/testbed/apitest"
@@ -52,7 +54,7 @@ func TestVerifyText(t *testing.T) {
 			"another holder in JSON",
 			"",
 			route.JSONType,
-			apitest.VerifyBody(t, verdict.Request{Credential: named, HolderName: "李四"}),
+			apitest.VerifyBody(t, verdict.Request{Credential: named, HolderName: new("李四")}),
 			verdict.Indeterminate,
 			verdict.DemandNotMet,
 		},
@@ -120,7 +122,7 @@ func TestDemandsOnEveryRoute(t *testing.T) {
 
 	v, err := c.Verify(t.Context(), verdict.Request{
 		Credential: string(trusttest.Must(qrcode.PNG(good))),
-		HolderName: "李四",
+		HolderName: new("李四"),
 		Type:       "other",
 	})
 	if err != nil || !v.Has(verdict.DemandNotMet) {
@@ -153,6 +155,38 @@ func TestLocalTime(t *testing.T) {
 		r.Method = http.MethodPost
 		if got := f.Send(r).Body.String(); !strings.Contains(got, want) {
 			t.Errorf("%s: response = %s, want %s", name, got, want)
+		}
+	}
+}
+
+func TestABlankHolderIsRefused(t *testing.T) {
+	w := apitest.Open(t)
+	f := w.Front(t)
+	good, _ := apitest.Issue(t, w.Own)
+	picture := string(trusttest.Must(qrcode.PNG(good)))
+	server := httptest.NewServer(f)
+	defer server.Close()
+
+	c := trusttest.Must(client.New(server.URL, client.Config{}))
+	defer c.Close()
+
+	for _, blank := range []string{"", " \t", "\u3000", "\u200b"} {
+		for _, in := range []verdict.Request{{HolderName: &blank}, {HolderName: new("张三"), HolderNumber: &blank}} {
+			for _, path := range []string{"", "/batch", "/pages/1", "/receipt"} {
+				path = apitest.VerifyPath + path + "?" + api.VerifyURLQuery(in)
+				got := f.Send(apitest.Request{Method: http.MethodPost, Path: path, Kind: apitest.TextType, Body: good})
+				if got.Code != http.StatusBadRequest || !strings.Contains(got.Body.String(), "is blank") {
+					t.Errorf("%s = %d %s, want 400 for a blank value", path, got.Code, got.Body)
+				}
+			}
+
+			for encoding, text := range map[string]string{"JSON": good, "a form": picture} {
+				in.Credential = text
+				_, err := c.Verify(t.Context(), in)
+				if p, ok := errors.AsType[*client.ProblemError](err); !ok || p.Status != http.StatusBadRequest {
+					t.Errorf("Verify with %q in %s = %v, want 400", blank, encoding, err)
+				}
+			}
 		}
 	}
 }

@@ -61,6 +61,8 @@ func (p parameter) set(in verdict.Request, value string) (_ verdict.Request, err
 	switch field := reflect.ValueOf(&in).Elem().Field(p.field).Addr().Interface().(type) {
 	case *string:
 		*field = value
+	case **string:
+		*field = new(value)
 	case *uint64:
 		*field, err = route.ParseIndex(value)
 	case *bool:
@@ -182,7 +184,11 @@ func withParameters(in verdict.Request, given url.Values) (verdict.Request, erro
 }
 
 func checkParameters(in verdict.Request) error {
-	if in.NumberType != "" && strings.TrimSpace(in.HolderNumber) == "" {
+	if err := in.CheckHolder(); err != nil {
+		return err
+	}
+
+	if in.NumberType != "" && in.HolderNumber == nil {
 		return trust.BadField("numberType", "want holderNumber with it")
 	}
 

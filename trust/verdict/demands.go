@@ -10,17 +10,38 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
+// Holder returns the holder that r demands. What r does not state is empty.
+func (r Request) Holder() query.Holder {
+	return query.Holder{
+		Name:       names.Stated(r.HolderName),
+		Number:     names.Stated(r.HolderNumber),
+		NumberType: r.NumberType,
+	}
+}
+
+// CheckHolder returns a Malformed refusal if r states a blank name or number. Judge never finds
+// such a request valid.
+func (r Request) CheckHolder() error {
+	if err := names.CheckStated("holderName", r.HolderName); err != nil {
+		return err
+	}
+
+	return names.CheckStated("holderNumber", r.HolderNumber)
+}
+
 // judgeDemands compares what the request demands with what the issuer signed, and concludes v
 // again. A demand that is met leaves no reason: a receipt would repeat it, and its reader cannot
 // know which name the requester stated.
 //
 // The result reveals nothing to the requester, who can read the same fields in the credential.
 func (v *Verdict) judgeDemands(c *credential.Credential, r Request) {
-	if cmp.Or(r.HolderName, r.HolderNumber, r.NumberType, r.Type, r.Province, r.Pattern) == "" || v.Credential == nil {
+	hasDemands := r.HolderName != nil || r.HolderNumber != nil ||
+		cmp.Or(r.NumberType, r.Type, r.Province, r.Pattern) != ""
+	if !hasDemands || v.Credential == nil {
 		return
 	}
 
-	holder := query.Holder{Name: names.Tidy(r.HolderName), Number: names.Tidy(r.HolderNumber), NumberType: r.NumberType}
+	holder := r.Holder()
 	var holders []query.Holder
 	var signedType, province string
 	if v.intact() {
@@ -38,7 +59,12 @@ func (v *Verdict) judgeDemands(c *credential.Credential, r Request) {
 		held = names.HeldBy(holder, holders)
 	}
 
-	v.reportDemand("holder", holder.Name+holder.Number+holder.NumberType, held)
+	if r.CheckHolder() != nil {
+		v.report(DemandNotCompared, "holder")
+	} else {
+		v.reportDemand("holder", holder.Name+holder.Number+holder.NumberType, held)
+	}
+
 	v.reportDemand("type", r.Type, compareCode(r.Type, signedType))
 	v.reportDemand("province", r.Province, compareCode(r.Province, province))
 	v.reportDemand("pattern", r.Pattern, query.Different) // only a province's own code has one

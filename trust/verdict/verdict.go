@@ -127,10 +127,10 @@ type Request struct {
 	Pattern string `json:"pattern,omitzero" batch:"shared"`
 	// Demands a credential of this type (GB/T 36902).
 	Type string `json:"type,omitzero" batch:"shared"`
-	// Demands a holder of this name; send it in a body, not in a URL.
-	HolderName string `json:"holderName,omitzero" batch:"shared"`
-	// Demands a holder with this number; send it in a body, not in a URL.
-	HolderNumber string `json:"holderNumber,omitzero" batch:"shared"`
+	// Demands a holder of this name; send it in a body, not in a URL. It must not be blank.
+	HolderName *string `json:"holderName,omitzero" batch:"shared"`
+	// Demands a holder with this number; send it in a body, not in a URL. It must not be blank.
+	HolderNumber *string `json:"holderNumber,omitzero" batch:"shared"`
 	// The type of HolderNumber; a missing type agrees with any.
 	NumberType string `json:"numberType,omitzero" batch:"shared"`
 

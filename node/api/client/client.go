@@ -229,7 +229,7 @@ func verifyRequest(path, token string, in verdict.Request) request {
 	switch kind := formats.MediaType(in.Credential); {
 	case kind == formats.TextType:
 		r.json = in
-	case in.HolderName+in.HolderNumber != "": // proxies log URLs
+	case in.HolderName != nil || in.HolderNumber != nil: // proxies log URLs
 		r.contentType, r.body = verifyForm(in, kind)
 	default:
 		r.path = path + "?" + api.VerifyURLQuery(in)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/hutong-project/hutong/node/query/sharing/dialect"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
@@ -120,6 +121,11 @@ func (h *handler) ask(c *route.Call) (err error) {
 		return err
 	}
 
+	holder, err := statedHolder("holder.", in.Holder)
+	if err != nil {
+		return err
+	}
+
 	q := query.Query{
 		Operation:  in.Operation,
 		Home:       in.Province,
@@ -128,7 +134,7 @@ func (h *handler) ask(c *route.Call) (err error) {
 		HolderCode: in.HolderCode,
 		Identifier: in.Identifier,
 		Type:       in.Type,
-		Holder:     in.Holder,
+		Holder:     holder,
 		Wanted:     in.Wanted,
 		Fields:     in.Fields,
 		Format:     in.Format,
@@ -157,6 +163,19 @@ func (h *handler) ask(c *route.Call) (err error) {
 	return h.send(c, q)
 }
 
+// statedHolder refuses a blank name or number. prefix precedes the member's name in the error.
+func statedHolder(prefix string, h api.Holder) (query.Holder, error) {
+	if err := names.CheckStated(prefix+"name", h.Name); err != nil {
+		return query.Holder{}, err
+	}
+
+	if err := names.CheckStated(prefix+"number", h.Number); err != nil {
+		return query.Holder{}, err
+	}
+
+	return query.Holder{Name: names.Stated(h.Name), Number: names.Stated(h.Number), NumberType: h.NumberType}, nil
+}
+
 // checkMembers refuses a member that the operation would ignore. The requester would take the
 // answer for a comparison with it.
 func checkMembers(in *api.Query) error {
@@ -173,7 +192,7 @@ func checkMembers(in *api.Query) error {
 		{"identifier, localNumber", in.Identifier+in.LocalNumber != "" && is(query.Search)},
 		{"issuer", in.Issuer != "" && in.LocalNumber == ""},
 		{"type", in.Type != "" && named.Type != "" && in.Type != named.Type && !is(query.Compare)},
-		{"holder", in.Holder != query.Holder{} && !is(query.Compare, query.Search)},
+		{"holder", in.Holder != api.Holder{} && !is(query.Compare, query.Search)},
 		{"fields", len(in.Fields) > 0 && !is(query.Compare)},
 		{"wanted", len(in.Wanted) > 0 && !is(query.Info)},
 		{"format, until", (in.Format != "" || !in.Until.IsZero()) && !is(query.Copy)},
@@ -184,7 +203,7 @@ func checkMembers(in *api.Query) error {
 		}
 	}
 
-	return nil
+	return dialect.CheckHolder(in.Fields)
 }
 
 func (h *handler) checkIdentity(c *route.Call) error {
@@ -193,7 +212,12 @@ func (h *handler) checkIdentity(c *route.Call) error {
 		return err
 	}
 
-	holder := query.Holder{Name: in.Name, Number: in.Number, NumberType: cmp.Or(in.NumberType, names.CitizenType)}
+	stated := api.Holder{Name: &in.Name, Number: &in.Number, NumberType: cmp.Or(in.NumberType, names.CitizenType)}
+	holder, err := statedHolder("", stated)
+	if err != nil {
+		return err
+	}
+
 	return h.send(c, query.Query{
 		Operation: query.Identity,
 		Home:      in.Province,

@@ -9,7 +9,7 @@ import (
 
 func TestAnIgnoredMemberIsRefused(t *testing.T) {
 	f := newFixture(t)
-	holder := query.Holder{Name: name}
+	holder := api.Holder{Name: new(name)}
 	fields := map[string]string{fieldName: name}
 	for i, c := range []struct {
 		q  api.Query

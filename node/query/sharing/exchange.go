@@ -221,10 +221,13 @@ func (x *exchange) purposeOrDefault(q query.Query) string {
 // dialects tolerate unknown members, so a client that adds one to a check would otherwise take the
 // result for a comparison.
 func (x *exchange) demands(r verdict.Request) verdict.Request {
+	x.refuseBlankHolder(x.data)
+
+	var holder query.Holder
 	targets := map[fields.Field]*string{
 		fields.TypeCode:     &r.Type,
-		fields.HolderName:   &r.HolderName,
-		fields.HolderNumber: &r.HolderNumber,
+		fields.HolderName:   &holder.Name,
+		fields.HolderNumber: &holder.Number,
 		fields.HolderType:   &r.NumberType,
 	}
 	for name := range x.data {
@@ -239,7 +242,23 @@ func (x *exchange) demands(r verdict.Request) verdict.Request {
 		}
 	}
 
+	if holder.Name != "" {
+		r.HolderName = &holder.Name
+	}
+
+	if holder.Number != "" {
+		r.HolderNumber = &holder.Number
+	}
+
 	return r
+}
+
+// refuseBlankHolder makes the request malformed if members has a blank name or number of a holder.
+// Any other empty text counts as absent.
+func (x *exchange) refuseBlankHolder(members dialect.Object) {
+	if refusal, refused := trust.AsRefusal(dialect.CheckHolder(members)); refused {
+		x.in.Err = errors.New(refusal.Detail)
+	}
 }
 
 // ask asks in the client's name. It returns any outcome but "answered" as an error too.

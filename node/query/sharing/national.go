@@ -21,6 +21,8 @@ var nationalOperations = map[string]entry{
 }
 
 func search(x *exchange) (any, error) {
+	x.refuseBlankHolder(x.data)
+
 	q := x.query(query.Search)
 	q.Holder = query.Holder{
 		Name:       x.text("certificateHolder"),

@@ -23,7 +23,10 @@ func result(code dialect.Code) dialect.Object {
 // a licence known to be in force.
 func compare(x *exchange, member, credentialType string) (any, error) {
 	q := x.query(query.Compare)
-	fields := x.in.Fields(x.take(member))
+	stated := x.in.Object(x.take(member))
+	x.refuseBlankHolder(stated)
+
+	fields := x.in.Fields(stated)
 	x.require(member, len(fields) > 0)
 	q.Fields = fields
 	q.Identifier = fields[dialect.Identifier]

@@ -87,19 +87,50 @@ func (s *scanning) everyEndpoint() {
 
 	s.want(token, with(func(q *verdict.Request) { q.Province = string(home) }), valid)
 	q = s.show(0)
-	s.want(token, with(func(q *verdict.Request) { q.HolderName = clerk }), "indeterminate home code-of-another")
+	s.want(token, with(func(q *verdict.Request) { q.HolderName = new(clerk) }), "indeterminate home code-of-another")
 	q = s.show(0)
 	s.want(token, with(func(q *verdict.Request) {
 		q.Credential = string(must(qr.Encode(q.Credential, qr.M)).PNG())
 	}), valid)
 
+	s.blankHolders()
 	s.receipt()
 	s.oldClients()
 }
 
+// blankHolders requires status 400 for a blank name or number, which must not spend a code.
+func (s *scanning) blankHolders() {
+	token := s.requester.Token
+	q := s.show(0)
+	q.HolderName = new("")
+	s.want(token, q, fmt.Sprint(http.StatusBadRequest))
+	q.HolderName = nil
+	s.want(token, q, "valid home home-confirmed")
+
+	wantRefused := func(a api.Answer, err error) {
+		s.Helper()
+		if p, ok := errors.AsType[*client.ProblemError](err); !ok || p.Status != http.StatusBadRequest {
+			s.Errorf("a query with a blank holder = %+v, %v, want 400", a, err)
+		}
+	}
+
+	for _, blank := range []api.Query{
+		{Holder: api.Holder{Name: new("")}},
+		{Holder: api.Holder{Name: new(name), Number: new("\u3000")}},
+		{Fields: map[string]string{"CZZT": " "}},
+	} {
+		blank.Operation = query.Compare
+		blank.Identifier = s.id
+		wantRefused(s.counter.Client.Query(s.ctx, token, blank))
+	}
+
+	unnamed := api.IdentityCheck{Province: home, Number: number, Purpose: purpose}
+	wantRefused(s.counter.Client.CheckIdentity(s.ctx, token, unnamed))
+}
+
 func (s *scanning) receipt() {
 	q := s.show(0)
-	q.HolderNumber = number
+	q.HolderNumber = new(number)
 	var signed api.SignedVerdict
 	s.must(json.Unmarshal(
 		s.http(s.counter, "POST", "/v1/verify/receipt", s.requester.Token, string(must(json.Marshal(q)))),

@@ -211,7 +211,7 @@ func (v visit) otherServices(id string) {
 	}
 
 	v.ask(api.Query{Operation: query.Info, Identifier: id, HolderCode: code()}, query.Answered)
-	v.ask(api.Query{Operation: query.Compare, Identifier: id, Holder: query.Holder{Name: name}}, query.Answered)
+	v.ask(api.Query{Operation: query.Compare, Identifier: id, Holder: api.Holder{Name: new(name)}}, query.Answered)
 	for want, h := range map[query.Match][2]string{
 		query.Same:      {name, number},
 		query.Different: {clerk, number},

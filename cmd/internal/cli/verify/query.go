@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/trust/names"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/consensus/storage/osfile"
 	"github.com/hutong-project/hutong/node/api"
@@ -115,8 +116,8 @@ func QueryCommand() *cobra.Command {
 	f.StringVar(&q.Issuer, "issuer", "", "with --type: the issuer's credit code; needed with a holder's code")
 	f.StringToStringVar(&q.Fields, "field", nil, "NAME=VALUE, with a long name of GB/T 36903; repeatable")
 	f.StringSliceVar(&q.Wanted, "wanted", nil, "long names of GB/T 36903 (default: all)")
-	f.StringVar(&q.Holder.Name, "name", "", "the person's name")
-	f.StringVar(&q.Holder.Number, "number", "", "the citizen's identity number")
+	f.Func("name", "the person's name", setStated(&q.Holder.Name))
+	f.Func("number", "the citizen's identity number", setStated(&q.Holder.Number))
 	file := f.String("out", "", "file to create; it must not exist")
 	cli.ParsedFlag(c, &q.Format, cli.OneOf("ofd", "pdf"), "format", "ofd", "ofd for archives, pdf for people")
 	cli.TimeFlag(c, &q.Until, "until", "expiry of the copy (default: in 30 days)")
@@ -141,13 +142,26 @@ func QueryCommand() *cobra.Command {
 	})
 }
 
+// setStated returns the parser of a flag for a holder's name or number. It refuses a blank value,
+// such as that of an unset shell variable.
+func setStated(target **string) func(string) error {
+	return func(value string) error {
+		if names.Blank(value) {
+			return errors.New("is blank, so the holder cannot be compared")
+		}
+
+		*target = &value
+		return nil
+	}
+}
+
 // answer sends q. It writes a copy to file instead of returning it.
 func answer(ctx context.Context, n *client.Client, token string, q api.Query, file string) (api.Answer, error) {
 	if q.Operation == query.Identity {
 		return n.CheckIdentity(ctx, token, api.IdentityCheck{
 			Province: q.Province,
-			Name:     q.Holder.Name,
-			Number:   q.Holder.Number,
+			Name:     names.Stated(q.Holder.Name),
+			Number:   names.Stated(q.Holder.Number),
 			Purpose:  q.Purpose,
 			Matter:   q.Matter,
 			Case:     q.Case,

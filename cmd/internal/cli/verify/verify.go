@@ -120,12 +120,11 @@ func Command(subcommands ...*cobra.Command) *cobra.Command {
 		"with --purpose: the code's pattern, if its home has several that fit",
 	)
 	f.StringVar(&flags.request.Type, "type", "", "require a credential of this type, by its name or code")
-	f.StringVar(&flags.request.HolderName, "holder-name", "", "require a holder with this name")
-	f.StringVar(
-		&flags.request.HolderNumber,
+	f.Func("holder-name", "require a holder with this name", setStated(&flags.request.HolderName))
+	f.Func(
 		"holder-number",
-		"",
 		"require a holder with this citizen's number or credit code",
+		setStated(&flags.request.HolderNumber),
 	)
 	c.MarkFlagsMutuallyExclusive("purpose", "registry")
 	c.MarkFlagsMutuallyExclusive("purpose", "batch")

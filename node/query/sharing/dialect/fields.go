@@ -100,6 +100,24 @@ func (r *Reader) field(name string, v any) string {
 	return r.Text(v)
 }
 
+// CheckHolder applies names.CheckStated to the texts among a request's members that are a holder's
+// name or number, under any of their names.
+func CheckHolder[V any](members map[string]V) error {
+	for name, value := range members {
+		name = LongName(strings.TrimSpace(name))
+		text, isText := any(value).(string)
+		if !isText || (name != HolderName && name != HolderNumber) {
+			continue
+		}
+
+		if err := names.CheckStated(name, &text); err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
 // HolderIn returns the holder's fields, which are lists if a licence has several holders.
 func HolderIn(fields map[string]string) query.Holder {
 	return query.Holder{Name: fields[HolderName], Number: fields[HolderNumber], NumberType: fields[HolderType]}

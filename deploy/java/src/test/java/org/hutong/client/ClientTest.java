@@ -106,6 +106,10 @@ final class ClientTest {
             "before its issue",
             node.verify(photo, Collections.singletonMap("validAt", "2001-01-01T00:00:00Z")).result(),
             Result.INVALID);
+        fails(
+            "a blank holder",
+            ProblemException.class,
+            () -> node.verify(photo, Collections.singletonMap("holderName", "")));
         Verdict forged = node.verify(Files.readAllBytes(Paths.get(documents, "altered.ofd")));
         equal("a forgery", forged.result() + " " + forged.reasons().get(0).text("code"), "INVALID signature-invalid");
         equal("its cause", forged.reasons().get(0).text("en"), "A signed part of the file was altered or removed.");
