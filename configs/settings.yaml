@@ -41,7 +41,7 @@ services:                            # answers about this province's credentials
   codes:                             # what the province's own codes release (docs/integrate/services.md); default: the status and a masked name
     - pattern: app
       types: [11990000000000001G001]     # closed types that the code opens
-      fields: [certificateHolderName]    # in full
+      fields: [certificateHolderName]    # in full; holderPhoto releases the holder's photo
       holderCode: [info, copy]       # showing a live code is consent to one of these
       matchOnly: false               # true: not even the masked name
 

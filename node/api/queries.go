@@ -29,7 +29,7 @@ type Query struct {
 	// the home province's own number, in place of identifier; needs type, and province or issuer
 	LocalNumber string `json:"localNumber,omitzero"`
 	// with localNumber: the issuer's credit code; needed with a holder's code
-	Issuer string       `json:"issuer,omitzero"`
+	Issuer string `json:"issuer,omitzero"`
 	Holder Holder `json:"holder,omitzero"`
 	// info: long names of GB/T 36903; default: all
 	Wanted []string `json:"wanted,omitempty"`

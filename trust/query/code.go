@@ -14,6 +14,13 @@ import (
 // MaxShown bounds the licences in the answer to a Code query.
 const MaxShown = 32
 
+// The holder's photo is a field of a Shown: a JPEG or PNG in base64. An answer has at most one.
+const (
+	PhotoField     = "holderPhoto"
+	MaxPhotoBytes  = 32 << 10 // of the file
+	MaxPhotoPixels = 1 << 20  // width × height; the photo of an identity card has 358 × 441
+)
+
 // A CodeRequest is the Body of a Code query. A live code is a bearer secret: it must never be
 // logged, stored or sent twice.
 type CodeRequest struct {
@@ -56,8 +63,10 @@ type Shown struct {
 	Reason string `json:"reason,omitempty"`
 	// the masked name, such as 张**
 	Holder string `json:"holder,omitempty"`
-	// by the long names of GB/T 36903
+	// by the long names of GB/T 36903; holderPhoto is a JPEG or PNG of at most 32 KiB in base64
 	Fields map[string]string `json:"fields,omitempty"`
+	// the holder's photo was too large or unreadable, and is left out
+	PhotoOmitted bool `json:"photoOmitted,omitzero"`
 	// only with HolderCode
 	Identifier string `json:"identifier,omitempty"`
 	// for one Info or Copy query with the same purpose

@@ -90,6 +90,11 @@ func OfHome(view *registry.View, in Input, code HomeAnswer, q *query.Query, a *q
 		code.Match = a.Match
 		code.Licences = licences
 		v.judgeShown()
+
+		lacksPhoto := func(l query.Shown) bool { return l.PhotoOmitted && l.Status == query.Active }
+		if slices.ContainsFunc(licences, lacksPhoto) {
+			v.report(PhotoOmitted, "")
+		}
 	}
 
 	return v.conclude()

@@ -41,6 +41,16 @@ var homeRows = map[string]struct {
 		verdict.Valid,
 		codes{verdict.HomeConfirmed},
 	},
+	"without its photo": {
+		query.Answer{
+			Outcome: query.Answered,
+			Body:    []byte(`{"licences":[{"type":"11100000000013127D001","authority":"440100","status":"active","photoOmitted":true}]}`),
+		},
+		false,
+		"",
+		verdict.Valid,
+		codes{verdict.HomeConfirmed, verdict.PhotoOmitted},
+	},
 	"the named holder": {
 		showing(query.Same, "active"),
 		false,

@@ -1452,6 +1452,12 @@ var (
 		"时间戳不可采信，以签章人自述时间为准",
 		"The time stamp is unreadable or untrusted; the time stated by the signer applies.",
 	)
+	PhotoOmitted = plainNote.finding(
+		"photo-omitted",
+		StepStatus,
+		"持证人照片过大或无法读取，已略去",
+		"The holder's photo is too large or unreadable, and was left out.",
+	)
 	CRLStale = plainNote.finding(
 		"crl-stale",
 		StepStatus,

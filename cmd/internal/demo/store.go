@@ -16,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/node/tools/licencestore"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -126,6 +127,10 @@ func (v *visit) configure(m *member, cfg *config.Config) error {
 	cfg.Stores[0].Patterns = []string{appCode.ID, bareCode.ID}
 	cfg.Services = config.Services{
 		IdentityType: typeIdentity,
+		Codes: []config.CodeRelease{
+			{Pattern: appCode.ID, Fields: []string{query.PhotoField}},
+			{Pattern: bareCode.ID, Fields: []string{query.PhotoField}},
+		},
 		Rights: []config.Right{{
 			Province:   string(v.away.Code),
 			Authority:  v.away.authority.Request.Authority,

@@ -75,7 +75,9 @@ func (in *inquiry) fields(ctx context.Context, c loggedCredential) (query.Answer
 		err = errStoreAnswer
 	}
 
-	return query.Answer{Outcome: query.Answered, Status: status, Fields: maps.Clone(a.Fields)}, err
+	fields := maps.Clone(a.Fields)
+	delete(fields, query.PhotoField) // it goes only with a code, where both ends check it
+	return query.Answer{Outcome: query.Answered, Status: status, Fields: fields}, err
 }
 
 func (in *inquiry) info(ctx context.Context) (query.Answer, error) {

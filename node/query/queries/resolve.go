@@ -60,6 +60,14 @@ func (s *Sender) sendCode(ctx context.Context, q query.Query) (query.Answer, err
 		return query.Answer{}, errOverreach
 	}
 
+	if len(shown) > 0 {
+		limitPhotos(shown)
+		a.Body, err = strictjson.Marshal(query.CodeAnswer{Licences: shown})
+		if err != nil {
+			return query.Answer{}, errOverreach // err may quote the content
+		}
+	}
+
 	return query.Answer{Outcome: a.Outcome, Reason: a.Reason, Match: a.Match, Body: a.Body}, nil
 }
 
@@ -165,6 +173,7 @@ func (s *codeQuery) resolve(ctx context.Context) (a query.Answer, err error) {
 		body.Licences = append(body.Licences, s.released(c))
 	}
 
+	limitPhotos(body.Licences)
 	if a.Body, err = strictjson.Marshal(body); err != nil {
 		return a, errStoreAnswer // err may quote the content
 	}

@@ -17,24 +17,28 @@ import (
 // Resolve implements adapter.Adapter. Like Find and Copy it needs the dialect "adapter", and leaves
 // the answer's Check to the caller.
 func (s *Store) Resolve(ctx context.Context, r adapter.ResolveRequest) (a adapter.Resolution, err error) {
-	err = s.callAdapter(ctx, "resolve", r, &a, maxAnswer)
+	err = s.callAdapter(ctx, "resolve", r, &a)
 	return a, err
 }
 
 // Find implements adapter.Adapter.
 func (s *Store) Find(ctx context.Context, r adapter.FindRequest) (a adapter.Found, err error) {
-	err = s.callAdapter(ctx, "find", r, &a, maxAnswer)
+	err = s.callAdapter(ctx, "find", r, &a)
 	return a, err
 }
 
 // Copy implements adapter.Adapter.
 func (s *Store) Copy(ctx context.Context, r adapter.CopyRequest) (a adapter.File, err error) {
-	err = s.callAdapter(ctx, "copy", r, &a, dialect.MaxFileMessage)
+	err = s.callAdapter(ctx, "copy", r, &a)
 	return a, err
 }
 
 // callAdapter returns errors that quote neither the request nor the response.
-func (s *Store) callAdapter(ctx context.Context, call string, request, answer any, limit int) error {
+func (s *Store) callAdapter(ctx context.Context, call string, request, answer any) error {
+	// Any answer may contain a file. A photo that is too large to pass on must not fail the call,
+	// which may have spent a code.
+	const limit = dialect.MaxFileMessage
+
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
 

@@ -3,12 +3,22 @@
 package console_test
 
 import (
+	"bytes"
 	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"regexp"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/chromedp/chromedp/kb"
 
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/testbed/browsertest"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -29,13 +39,48 @@ func wantFormInSight(p *browsertest.Page) {
 	p.Resize(browsertest.Desktop)
 }
 
+// releasePhotos makes a home release the photo with its app's code. It puts a proxy before the
+// resolver, which exchanges the photo for the replacement once that is set.
+func releasePhotos(t *testing.T, replacement *atomic.Pointer[string]) func(*config.Config) {
+	field := regexp.MustCompile(`"holderPhoto":"[^"]*"`)
+	replace := func(r *http.Response) error {
+		defer r.Body.Close()
+
+		body, err := io.ReadAll(r.Body)
+		if photo := replacement.Load(); photo != nil {
+			body = field.ReplaceAllLiteral(body, []byte(`"holderPhoto":"`+*photo+`"`))
+		}
+
+		r.Header.Del("Content-Length")
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		return err
+	}
+
+	return func(c *config.Config) {
+		c.Services.Codes = []config.CodeRelease{{Pattern: "app", Fields: []string{"holderPhoto"}}}
+
+		i := slices.IndexFunc(c.Stores, func(s config.Store) bool { return len(s.Patterns) > 0 })
+		proxy := httputil.NewSingleHostReverseProxy(trusttest.Must(url.Parse(c.Stores[i].Address)))
+		proxy.ModifyResponse = replace
+		server := httptest.NewServer(proxy)
+		t.Cleanup(server.Close)
+		c.Stores[i].Address = server.URL
+	}
+}
+
 func TestAProvincesOwnCode(t *testing.T) {
+	const (
+		photoShown = `document.querySelector(".shown img")?.naturalWidth === 358`
+		noPhoto    = `!document.querySelector(".shown img")`
+	)
+
+	var replacement atomic.Pointer[string]
 	f := browsertest.Start(t, nodetest.Plan{
 		Queries: true,
 		Clusters: []nodetest.ClusterPlan{
 			{Province: "310000"},
 			{Province: "330000", Codes: true},
-			{Province: "440000", Store: "gbt36906", Codes: true},
+			{Province: "440000", Store: "gbt36906", Codes: true, Configure: releasePhotos(t, &replacement)},
 		},
 	})
 	v := &visit{T: t, here: f.Clusters[0].Nodes[0], store: f.Stores["440000"]}
@@ -93,8 +138,16 @@ func TestAProvincesOwnCode(t *testing.T) {
 		t.Errorf("the result is %q, want the masked name", text)
 	}
 
+	p.Wait(photoShown)
 	p.Press("打印回执")
 	see("答复编号", "receipt", 1)
+	p.Wait(noPhoto)
+	p.Keys(kb.Escape)
+	p.Wait(photoShown)
+	p.Keys(kb.Escape)
+	p.Wait(noPhoto)
+	p.Wait(`!JSON.stringify([{ ...localStorage }, { ...sessionStorage }]).includes("iVBOR")`) // a PNG in base64
+
 	counterPaste(p, code)
 	see("此码已经用过", "used", 2)
 
@@ -109,4 +162,15 @@ func TestAProvincesOwnCode(t *testing.T) {
 		`!(JSON.stringify([{ ...localStorage }, { ...sessionStorage }]) + document.body.innerHTML).includes(%q)`,
 		code,
 	))
+	p.Wait(noPhoto) // this pattern releases none
+
+	// Neither a photo of 3 MB nor an unreadable one changes the result.
+	for i, photo := range []string{strings.Repeat("/9j/", 1<<20), "?"} {
+		replacement.Store(&photo)
+		p.Keys(kb.Escape)
+		counterPaste(p, trusttest.Must(v.store.Show(nodetest.Patterns("440000")[0], id)))
+		see("请用身份证件核对本人", "photo-omitted", 5+i)
+		p.WaitText("#result", "所示证照目前有效")
+		p.Wait(noPhoto)
+	}
 }

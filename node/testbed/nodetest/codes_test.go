@@ -25,6 +25,7 @@ type scanning struct {
 	visit
 	id      string
 	secrets []string // of all codes, without their start
+	photo   string   // the holder's, in base64
 }
 
 func (s *scanning) show(shape int) verdict.Request {
@@ -72,6 +73,11 @@ func (s *scanning) everyEndpoint() {
 	s.want(token, with(func(q *verdict.Request) { q.ValidAt = 1_795_334_400 }), fmt.Sprint(http.StatusBadRequest))
 	s.want(token, with(func(q *verdict.Request) { q.Province = string(relaying) }), "indeterminate  code-ambiguous")
 	l := s.want(token, q, valid).Home.Licences[0]
+	s.photo = l.Fields[query.PhotoField]
+	if s.photo == "" {
+		s.Fatal("the verdict lacks the holder's photo")
+	}
+
 	s.ask(api.Query{Operation: query.Info, Identifier: l.Identifier, HolderCode: l.HolderCode}, query.Answered)
 	s.want(token, q, "indeterminate home code-used")
 	s.want(

@@ -66,7 +66,9 @@ func whoLearnsWhat(t *testing.T, ctx context.Context, program string) {
 						{Pattern: "bare"},
 					}
 					for i := range c.Services.Codes {
-						c.Services.Codes[i].Fields = []string{"certificateHolderName", "certificateHolderCode"}
+						c.Services.Codes[i].Fields = []string{
+							"certificateHolderName", "certificateHolderCode", query.PhotoField,
+						}
 					}
 				},
 			},
@@ -100,6 +102,7 @@ func whoLearnsWhat(t *testing.T, ctx context.Context, program string) {
 	serial := strings.Split(id, ".")[7]
 	secrets := search.For(append(
 		scans.secrets, name, number, purpose, clerk, ground, id, serial, code, string(copied.File[100:130]),
+		scans.photo[200:240],
 	)...)
 	for _, n := range nodes {
 		if found := secrets.In(v.http(n, "GET", "/metrics", "", "")); found != nil {

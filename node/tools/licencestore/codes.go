@@ -100,7 +100,10 @@ func (s *Store) show(identifiers []string) (adapter.Resolution, error) {
 			return adapter.Resolution{}, err
 		}
 
-		r.Licences = append(r.Licences, l.record())
+		record := l.record()
+		record.Fields = map[string]string{query.PhotoField: drawnPortrait()}
+		maps.Copy(record.Fields, l.Fields)
+		r.Licences = append(r.Licences, record)
 	}
 
 	return r, nil

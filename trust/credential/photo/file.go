@@ -67,6 +67,22 @@ func inspect(data []byte) (file, error) {
 	return f, nil
 }
 
+// Decodes reports whether data is a complete JPEG or PNG of at most maxPixels that can be decoded
+// within b. It checks the size in the header before it allocates any pixel.
+func Decodes(data []byte, maxPixels int, b *budget.Budget) bool {
+	if kind := Kind(data); kind != JPEG && kind != PNG {
+		return false
+	}
+
+	f, err := inspect(data)
+	if err != nil || f.pixels() > min(maxPixels, MaxPixels) {
+		return false
+	}
+
+	_, err = f.decodeWhole(b)
+	return err == nil
+}
+
 // decode returns the image in grayscale: a camera's JPEG at half its width and height, any other
 // image whole. sharp is as for halfSize.
 func (f file) decode(b *budget.Budget) (g gray, sharp bool, err error) {

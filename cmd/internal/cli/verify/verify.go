@@ -273,6 +273,7 @@ func (flags *verifyFlags) judge(c *cobra.Command) (ask verdictSource, done func(
 		}
 
 		v, err := n.VerifyAs(ctx, token, q)
+		removePhoto(v)
 		return &disclosure.Showing{Verdict: v}, err
 	}
 

@@ -8,8 +8,21 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
+
+// removePhoto takes the holder's photo out of v, which may be nil. A terminal cannot show it, and
+// a command's output often ends up in a log.
+func removePhoto(v *verdict.Verdict) {
+	if v == nil || v.Home == nil {
+		return
+	}
+
+	for _, l := range v.Home.Licences {
+		delete(l.Fields, query.PhotoField)
+	}
+}
 
 // describeHome adds what the home province said about its code.
 func describeHome(w i18n.Printer, about *cli.Table, h *verdict.HomeAnswer) {

@@ -16,10 +16,22 @@ const statuses = {
 
 const statusWord = (status) => statuses[status]?.[1] ?? t("状态不明", "status unknown");
 
+// The address is revoked once the image has loaded, so nothing keeps the photo after the verdict.
+function photo(base64) {
+  const src = URL.createObjectURL(new Blob([Uint8Array.from(atob(base64), (c) => c.charCodeAt(0))]));
+  const revoke = () => URL.revokeObjectURL(src);
+  return h("img.noprint", { src, alt: t("持证人照片", "The holder's photo"), onload: revoke, onerror: revoke });
+}
+
+const photoOmitted = t(
+  "持证人照片过大或无法读取，已略去。请用身份证件核对本人。",
+  "The holder's photo is too large or unreadable, and was left out. Ask for an identity document."
+);
+
 function row(licence, home) {
   const { printed } = home;
   const [kind] = statuses[licence.status] ?? ["open"];
-  const fields = {
+  const { holderPhoto, ...fields } = {
     certificateHolderName: licence.holder,
     ...licence.fields,
     certificateIssuingAuthorityName: licence.authorityName ?? licence.authority,
@@ -28,8 +40,10 @@ function row(licence, home) {
   const word = printed && kind === "ok" ? t("登记簿中有效", "in force in the register") : statusWord(licence.status);
   return h(
     "li",
+    holderPhoto && photo(holderPhoto),
     h("h3", sign(printed && kind === "ok" ? "open" : kind), typeNameOf(licence), h("span.muted", word)),
     h("dl", ordered(claims).map(fieldRow)),
+    licence.photoOmitted && h("p", photoOmitted),
     licence.status === "active" && h("div.buttons", onwardFromHome(home, licence))
   );
 }
