@@ -44,7 +44,9 @@ var homeRows = map[string]struct {
 	"without its photo": {
 		query.Answer{
 			Outcome: query.Answered,
-			Body:    []byte(`{"licences":[{"type":"11100000000013127D001","authority":"440100","status":"active","photoOmitted":true}]}`),
+			Body: []byte(
+				`{"licences":[{"type":"11100000000013127D001","authority":"440100","status":"active","photoOmitted":true}]}`,
+			),
 		},
 		false,
 		"",

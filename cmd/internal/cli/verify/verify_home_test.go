@@ -1,3 +1,5 @@
+//go:build integration
+
 package verify
 
 import (
@@ -27,7 +29,7 @@ func TestThePhotoIsNotPrinted(t *testing.T) {
 	}))
 	defer node.Close()
 
-	for _, format := range []string{"--json=false", "--json"} {
+	for _, format := range []string{"--output=table", "--output=json"} {
 		var out bytes.Buffer
 		args := []string{"verify", format, "--node", node.URL, "-"}
 		exit := clitest.Run(Command(), args, strings.NewReader("https://app.example/1"), &out, &out)
