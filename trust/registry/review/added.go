@@ -177,5 +177,5 @@ func (a addition) statesStatuses() bool {
 		a.StatusCoverage.Kind != list.CoverageNone
 }
 
-// day returns the date of t in the reader's zone.
+// day returns the date of t in Beijing.
 func day(t trust.Time) string { return t.Std().In(trust.China).Format("2006-01-02") }
