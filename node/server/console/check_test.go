@@ -219,6 +219,13 @@ func (c *counter) testInsertedScans(t *testing.T, p *browsertest.Page) {
 		p.WaitText(".verdict.no", "吊销")
 		p.Keys(kb.Enter)
 
+		// The last person's receipt is still open.
+		p.Keys(kb.F8)
+		p.WaitText(".receipt", "吊销")
+		p.Run(input.InsertText(c.valid))
+		p.Keys(kb.Enter)
+		p.WaitText(".verdict.ok", "有效")
+
 		// Without the focus, only the Enter of the next scan arrives.
 		p.Eval("elapse(1500); code.blur()", nil)
 		p.Keys(kb.Enter)

@@ -63,7 +63,7 @@ export function renderReceipt({ verdict: v, province, node, envelope, png }, onC
     h("dl.signs", h("dt", t("经办人", "Clerk")), h("dd"), h("dt", t("日期", "Date")), h("dd")),
     h(
       "p.buttons",
-      h("button.button.first", { type: "button", onclick: () => window.print() }, t("打印", "Print")),
+      h("button.button.first", { type: "button", onclick: () => window.print() }, t("打印", "Print"), h("kbd", "F8")),
       button(t("保存文件", "Save as a file"), () => download("receipt.json", "application/json", envelope)),
       button(t("返回核验", "Back"), onClose, "Esc")
     )

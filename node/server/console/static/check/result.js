@@ -108,7 +108,7 @@ export class Result {
       const { renderReceipt } = await import("./receipt.js");
       this.#replace(signed.verdict);
       fill(this.element, renderReceipt(signed, () => this.closeReceipt()));
-      $(".first", this.element).focus({ preventScroll: true });
+      $("#code").focus({ preventScroll: true }); // On Print, the next scan's Enter would press it.
     } catch {
       this.#render(
         notice(
