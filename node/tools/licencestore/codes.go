@@ -12,6 +12,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -101,8 +102,11 @@ func (s *Store) show(identifiers []string) (adapter.Resolution, error) {
 		}
 
 		record := l.record()
-		record.Fields = map[string]string{query.PhotoField: drawnPortrait()}
-		maps.Copy(record.Fields, l.Fields)
+		if slices.ContainsFunc(record.Holders, isFictitious) {
+			record.Fields = map[string]string{query.PhotoField: drawnPortrait()}
+			maps.Copy(record.Fields, l.Fields)
+		}
+
 		r.Licences = append(r.Licences, record)
 	}
 

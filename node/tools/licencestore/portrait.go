@@ -6,10 +6,17 @@ import (
 	"image"
 	"image/color"
 	"image/png"
+	"strings"
 	"sync"
+
+	"github.com/hutong-project/hutong/trust/query"
 )
 
-// drawnPortrait returns a PNG in base64 that stands in for every holder's photo. It has no face, so
+// isFictitious reports whether h holds specimens: no region has the code 990000. Anybody else must
+// not get drawnPortrait, because a requester would file it as that person's photo.
+func isFictitious(h query.Holder) bool { return strings.HasPrefix(h.Number, "990000") }
+
+// drawnPortrait returns a PNG in base64 that stands in for a specimen's photo. It has no face, so
 // that nobody takes it for a likeness.
 var drawnPortrait = sync.OnceValue(func() string {
 	const width, height = 358, 441 // pixels, as on an identity card

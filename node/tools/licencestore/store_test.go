@@ -76,6 +76,21 @@ func create(t *testing.T) *Store {
 	return must(Open(dir, protector, copies.Sealer{Key: issuer.Key}))
 }
 
+func TestOnlySpecimensHaveThePortrait(t *testing.T) {
+	s := create(t)
+	defer s.Close()
+
+	for i, holder := range []string{number, "11010519491231002X"} {
+		must(s.Add(original(i+1, holder, "长期")))
+		shown := must(s.show([]string{id(i + 1)}))
+
+		got := shown.Licences[0].Fields[query.PhotoField] != ""
+		if want := holder == number; got != want {
+			t.Errorf("holder %s has a photo: %v, want %v", holder, got, want)
+		}
+	}
+}
+
 func TestBothDialects(t *testing.T) {
 	s := create(t)
 	defer s.Close()
