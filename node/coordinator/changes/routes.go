@@ -2,13 +2,16 @@ package changes
 
 import (
 	"cmp"
+	"hash/maphash"
 	"slices"
+	"strconv"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -16,6 +19,9 @@ import (
 
 // lastEntries is the number of each member's entries in the response for all members.
 const lastEntries = 3
+
+// tagSeed is random, so a member cannot choose a change that keeps the entity tag.
+var tagSeed = maphash.MakeSeed()
 
 func (w *Watcher) routes(*route.Shared) []route.Route {
 	return []route.Route{{
@@ -27,6 +33,7 @@ func (w *Watcher) routes(*route.Shared) []route.Route {
 		ZH:       "各成员信任清单的变更及可疑之处",
 		EN:       "What the members have changed in their trust lists, and what looks wrong",
 		URLQuery: "province",
+		Header:   "If-None-Match",
 		Out:      api.CountryChanges{},
 	}}
 }
@@ -49,7 +56,19 @@ func (w *Watcher) serve(c *route.Call) error {
 		}
 	}
 
-	return c.WriteJSON(w.report(v, only))
+	body, err := strictjson.Marshal(w.report(v, only))
+	if err != nil {
+		return err
+	}
+
+	// The console asks every 10 s for a body that can have megabytes and rarely changes. It is the
+	// same for everybody, so a browser may store it even if it has a session.
+	c.W.Header().Set("Cache-Control", "private, no-cache")
+	if c.NotModified(strconv.FormatUint(maphash.Bytes(tagSeed, body), 16)) {
+		return nil
+	}
+
+	return c.Write(route.JSONType, body)
 }
 
 // report describes one member, or all if only is empty.

@@ -60,6 +60,13 @@ func (c *country) testWell(t *testing.T, p *browsertest.Page) {
 	p.WaitText("tbody", "广东省公安局")
 	countryShows(p, ".history", "广东省公安局")
 	p.Audit("country-member")
+
+	// The page polls, and a response without its body counts as 300 bytes.
+	if browsertest.In(browsertest.Chromium) {
+		p.Eval(`void import("./country/main.js").then((page) => page.refresh())`, nil)
+		p.Wait(`performance.getEntriesByType("resource").some(
+			(r) => r.name.includes("changes?province") && r.transferSize === 300)`)
+	}
 }
 
 func (c *country) testTypes(t *testing.T, p *browsertest.Page) {
