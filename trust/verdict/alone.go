@@ -2,6 +2,7 @@ package verdict
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/hutong-project/hutong/trust/credential"
@@ -36,6 +37,11 @@ func JudgeAlone(c *credential.Credential, readErr error, in Input) *Verdict {
 
 	if check := &v.Checks[StepSignature-1]; check.Code == issuerNotEnrolled.Code {
 		check.Detail = ""
+	}
+
+	// Judge gives the algorithm as the only reason, although a list might have granted it.
+	if v.Result == Indeterminate && v.Claimed != nil && v.Has(AlgorithmNotAccepted) {
+		v.Reasons = slices.Insert(v.Reasons, 0, NoListAsked.Reason())
 	}
 
 	return v

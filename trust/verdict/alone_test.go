@@ -69,6 +69,17 @@ func TestJudgeAlone(t *testing.T) {
 	}
 }
 
+func TestRSAAloneSaysThatNoListWasAsked(t *testing.T) {
+	w := newWorld(t)
+	rsaSigned(2048, true, nil)(w)
+
+	got := findingsOf(verdict.JudgeAlone(w.c, nil, w.q))
+	want := codes{verdict.NoListAsked, verdict.AlgorithmNotAccepted}
+	if !slices.Equal(got, want) {
+		t.Errorf("JudgeAlone finds %v, want %v", got, want)
+	}
+}
+
 // checkSameFacts compares the verdict on a file alone with that under lists that lack its issuer.
 func checkSameFacts(t *testing.T, file string) {
 	t.Helper()
@@ -86,7 +97,9 @@ func factsOf(v *verdict.Verdict) string {
 		switch r.Finding {
 		case verdict.IssuerInDoubt: // the file resembles an entry of the lists
 		case verdict.IssuerNotEnrolled, verdict.NoListAsked:
-			facts = append(facts, r.Code)
+			if !v.Has(verdict.AlgorithmNotAccepted) { // with lists, that reason stands for both
+				facts = append(facts, r.Code)
+			}
 		default:
 			facts = append(facts, r.Finding, r.Detail)
 		}
