@@ -82,7 +82,7 @@ func (d *Difference) compareSiblings(a *list.Anchor, siblings []*list.Anchor) {
 	d.note(riskStatusSigner, a.ID, phrase.SetChanges("status key", nil, keyIDs(a.StatusKeys))...)
 	operated := func(a *list.Anchor) bool { return a.StatusSigner == list.SignerOperator }
 	if operated(a) && !slices.ContainsFunc(siblings, operated) {
-		d.note(riskStatusSigner, a.ID, phrase.New("status signer: %s → %s", list.SignerSelf, list.SignerOperator))
+		d.note(riskStatusSigner, a.ID, signerChange(list.SignerSelf, list.SignerOperator))
 	}
 
 	if !a.MayIssueSomething() {

@@ -41,7 +41,7 @@ func (d *Difference) compareAnchor(old, new *list.Anchor) {
 	d.compareSet(id, "format", routine, old.Formats, new.Formats)
 	d.compareSet(id, "subject", riskVouching, old.Subjects, new.Subjects)
 	if old.StatusSigner != new.StatusSigner {
-		d.note(riskStatusSigner, id, phrase.New("status signer: %s → %s", old.StatusSigner, new.StatusSigner))
+		d.note(riskStatusSigner, id, signerChange(old.StatusSigner, new.StatusSigner))
 	}
 
 	d.note(riskStatusSigner, id, phrase.SetChanges("status key", keyIDs(old.StatusKeys), keyIDs(new.StatusKeys))...)
@@ -52,6 +52,18 @@ func (d *Difference) compareAnchor(old, new *list.Anchor) {
 		foreign := d.noteForeignCRLs(id, c, added)
 		d.noteTechnical(routine, id, phrase.SetChanges("CRL address", nil, without(added, foreign))...)
 	}
+}
+
+func signerChange(old, new list.SignerKind) phrase.Text {
+	return phrase.New("status signer: %s → %s", signerName(old), signerName(new))
+}
+
+func signerName(kind list.SignerKind) phrase.Text {
+	if kind == list.SignerOperator {
+		return phrase.New("the operator")
+	}
+
+	return phrase.New("the authority")
 }
 
 // compareSet notes the members that a grant gains, with their risk, and those that it loses.
@@ -131,7 +143,7 @@ func compromiseText(a *list.Anchor) phrase.Text {
 
 func (d *Difference) compareCoverage(id string, old, new list.Coverage) {
 	if old.Kind != new.Kind || old.Since != new.Since {
-		d.note(riskCoverage, id, phrase.New("status coverage: %s → %s", coverageText(old), coverageText(new)))
+		d.note(riskCoverage, id, phrase.New("status coverage: %s → %s", coverageMeaning(old), coverageMeaning(new)))
 	}
 
 	if old.Interval != new.Interval {
@@ -146,6 +158,15 @@ func (d *Difference) compareCoverage(id string, old, new list.Coverage) {
 // weakerInterval reports whether an authority may send no heartbeat for longer under new.
 func weakerInterval(old, new list.Coverage) bool {
 	return old.Interval != 0 && (new.Interval == 0 || new.Interval > old.Interval)
+}
+
+// coverageMeaning is coverageText for a reader who does not know the values of a trust list.
+func coverageMeaning(c list.Coverage) phrase.Text {
+	if c.Kind == list.CoverageLog {
+		return phrase.New("revocations reported since %s", c.Since)
+	}
+
+	return phrase.New("revocations not reported")
 }
 
 func coverageText(c list.Coverage) phrase.Text {

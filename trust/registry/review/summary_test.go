@@ -242,12 +242,12 @@ func TestDangerousChanges(t *testing.T) {
 		"operator signing": {
 			edit(func(a *list.Anchor) { a.StatusSigner = list.SignerOperator }),
 			riskStatusSigner,
-			"self → operator",
+			"the authority → the operator",
 		},
 		"the same by a sibling": {
 			add(1, own, func(a *list.Anchor) { a.StatusSigner = list.SignerOperator }),
 			riskStatusSigner,
-			"self → operator",
+			"the authority → the operator",
 		},
 		"a sibling's status key": {
 			add(1, own, func(a *list.Anchor) { a.StatusKeys = []list.StatusKey{{Key: summaryKeys()[4]}} }),
@@ -263,7 +263,7 @@ func TestDangerousChanges(t *testing.T) {
 		"no coverage": {
 			edit(func(a *list.Anchor) { a.StatusCoverage = list.Coverage{Kind: list.CoverageNone} }),
 			riskCoverage,
-			"→ none",
+			"→ revocations not reported",
 		},
 		"a longer interval": {
 			edit(func(a *list.Anchor) { a.StatusCoverage.Interval = 3600 }),
