@@ -116,6 +116,7 @@ Now try it, in a minute. Ctrl-C stops the demo.
   2. Copy the token there, and sign in at the counter: %s
   3. Drop this file on the counter: %s
   4. Press F2 to see the licence. Ask for a copy, and agree on the phone.
+  5. Press "Revoke a licence" there, and see another province refuse it.
 `, s.inLanguage(phone), s.inLanguage(m.consoleURL()), filepath.Join(s.keep, drivingFile))
 	return nil
 }
