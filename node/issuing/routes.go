@@ -83,13 +83,13 @@ func (h *Handler) Routes() []route.Route {
 		},
 		{
 			Pattern: "GET /v1/subject-keys",
-			Policy:  route.AuthorityOrOperator,
+			Policy:  route.AuthorityOnly,
 			Audit:   route.AuditChange,
 			Class:   route.OtherEndpoint,
 			Handle:  h.subjectKeys,
 			ZH:      "读取主体密钥",
 			EN:      "Read the province's subject keys",
-			Token:   "authority or operator",
+			Token:   "authority",
 			Out:     api.SubjectKeys{},
 		},
 		{

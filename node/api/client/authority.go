@@ -21,7 +21,7 @@ func (c *Client) OwnBatches(ctx context.Context, token, after string) (api.OwnBa
 }
 
 // SubjectKeys returns the province's subject keys, which are secrets. It needs the token of an
-// authority or an operator.
+// authority.
 func (c *Client) SubjectKeys(ctx context.Context, token string) (api.SubjectKeys, error) {
 	return call[api.SubjectKeys](ctx, c, request{path: "/v1/subject-keys", token: token, again: harmless})
 }
