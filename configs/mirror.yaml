@@ -19,7 +19,7 @@ mirror:
 
 api:
   listen: 10.32.5.1:8100
-  allow: [10.32.5.0/24]      # default: loopback and private addresses
+  allow: [10.32.5.0/24]      # default: the province's published list; without a bundle, loopback and private addresses
   region: "320500"           # clients in this city prefer the mirror
   rate: {perSecond: 200, burst: 400}
 

@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 	"strings"
 	"testing"
+
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 func mirrorText(more string) []byte {
@@ -66,6 +68,29 @@ func TestMirrorRefusesFiles(t *testing.T) {
 		_, err := loadWith(t, string(mirrorText("mirror: {upstreams: ['http://10.0.0.1']}")), name)
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("Load(a mirror with %s) = %v, want an error about %s", name, err, want)
+		}
+	}
+}
+
+func TestMirrorTakesPublishedSettings(t *testing.T) {
+	published := trusttest.Must(ParseShared([]byte(`
+api: {allow: [10.31.0.0/16], followers: [], rate: {perSecond: 5, burst: 9}, trustedProxies: [10.31.0.9/32]}
+records: {keep: 48h, keepQueries: 72h}
+crls: {interval: 1m}
+`)))
+
+	for own, want := range map[string]string{
+		"":                             "api.trustedProxies",
+		"api: {allow: [10.32.0.0/16]}": "api.allow api.trustedProxies",
+	} {
+		cfg := trusttest.Must(Parse(mirrorText("mirror: {upstreams: [gate]}\n" + own)))
+		if err := cfg.Apply(published); err != nil {
+			t.Fatal(err)
+		}
+
+		got := strings.Join(cfg.Shared().Differences(published), " ")
+		if got != want {
+			t.Errorf("a mirror with %q departs from the published %q, want %q", own, got, want)
 		}
 	}
 }

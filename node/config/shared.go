@@ -109,18 +109,12 @@ func (c *Config) Shared() *Shared {
 // their files and checks the result. After an error c is unchanged. It changes nothing that c
 // shares with a copy.
 //
-// A mirror serves another network and keeps its own settings. It takes only the province's rules
-// for people and records, and the readers of its audit log unless it names some.
+// A mirror takes only some of them: see applyToMirror.
 func (c *Config) Apply(s *Shared) error {
 	next := *c
 	p := new(problems)
 	if c.Mirror != nil {
-		next.API.MachineTokensOnly = c.API.MachineTokensOnly || s.API.MachineTokensOnly
-		next.Records.Off = c.Records.Off || s.Records.Off
-		if c.Keys.Audit != "" && len(c.Audit.Readers) == 0 {
-			next.Audit.Readers = s.Audit.Readers
-			next.Audit.KeepDays = cmp.Or(c.Audit.KeepDays, s.Audit.KeepDays)
-		}
+		next.applyToMirror(s)
 	} else {
 		copyShared(&next, (*Config)(s))
 		next.fillShared()
@@ -135,6 +129,33 @@ func (c *Config) Apply(s *Shared) error {
 
 	*c = next
 	return nil
+}
+
+// applyToMirror takes the published settings that a mirror has a use for, unless its own file
+// departs from the default. That file cannot undo api.machineTokensOnly or records.off.
+// api.trustedProxies is not taken, because it names the front ends of the nodes.
+func (c *Config) applyToMirror(s *Shared) {
+	c.API.MachineTokensOnly = c.API.MachineTokensOnly || s.API.MachineTokensOnly
+	c.Records.Off = c.Records.Off || s.Records.Off
+
+	defaults := c.defaults()
+	inherit(&c.API.Allow, defaults.API.Allow, s.API.Allow)
+	inherit(&c.API.Followers, defaults.API.Followers, s.API.Followers)
+	inherit(&c.API.Rate, defaults.API.Rate, s.API.Rate)
+	inherit(&c.Records.Keep, defaults.Records.Keep, s.Records.Keep)
+	inherit(&c.Records.KeepQueries, defaults.Records.KeepQueries, s.Records.KeepQueries)
+
+	if c.Keys.Audit != "" && len(c.Audit.Readers) == 0 {
+		c.Audit.Readers = s.Audit.Readers
+		c.Audit.KeepDays = cmp.Or(c.Audit.KeepDays, s.Audit.KeepDays)
+	}
+}
+
+// inherit replaces a setting that has its default by the published value, if there is one.
+func inherit[T any](own *T, byDefault, published T) {
+	if reflect.DeepEqual(*own, byDefault) && !reflect.ValueOf(published).IsZero() {
+		*own = published
+	}
 }
 
 // Render returns the settings as YAML, without defaults.

@@ -123,9 +123,6 @@ func (p *Province) configOf(m machine, draft *draftSettings) ([]byte, error) {
 		c.Mirror = &config.Mirror{Home: p.URLs()}
 		c.API.Region = m.mirror.Region
 		c.Keys.Server = ""
-		if allow := draft.shared.API.Allow; allow != nil {
-			c.API.Allow = allowed(allow, m)
-		}
 	} else {
 		p.configureNode(c, m)
 		sections = []string{allNodes, m.name, m.id}

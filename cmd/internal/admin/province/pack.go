@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/goccy/go-yaml"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/bundle"
@@ -339,12 +338,6 @@ func (p *Province) StaleBundles() (names []string, _ error) {
 		}
 
 		packed := signedfile.Body(old.Files[config.File])
-		var was struct{ API struct{ Allow []string } }
-		if m.mirror != nil && yaml.Unmarshal(packed, &was) == nil {
-			// the province's ranges are only a mirror's default when it is packed
-			draft.shared.API.Allow = was.API.Allow
-		}
-
 		text, err := p.configOf(m, draft)
 		if err != nil {
 			return nil, err
