@@ -88,6 +88,8 @@ type MirrorState struct {
 	AgeSeconds int64 `json:"ageSeconds"`
 	// it has home nodes, to which it passes queries and sign-ins
 	Home bool `json:"home,omitzero"`
+	// it is granted no subject keys, so it calls no file or credential with an identifier valid
+	NoSubjectKeys bool `json:"noSubjectKeys,omitzero"`
 	// the mirror has never had all data, and gives no verdicts yet
 	CatchingUp bool `json:"catchingUp,omitzero"`
 }

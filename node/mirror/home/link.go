@@ -63,8 +63,9 @@ type Link struct {
 	nodes nodes
 	// keys opens the stored subject keys. Each takes a key derivation, so only a verdict that needs
 	// one waits for them.
-	keys    func() (*subjectkeys.Cache, error)
-	problem atomic.Pointer[string] // why the last report failed; nil if it did not
+	keys       func() (*subjectkeys.Cache, error)
+	problem    atomic.Pointer[string] // why the last report failed; nil if it did not
+	keysDenied atomic.Bool            // by the last answer of a home node
 }
 
 // New returns a Link. Mirrors spread over the nodes, because each starts with one at random.
@@ -93,6 +94,10 @@ func (l *Link) SubjectKey(digest trust.Digest) *statuslog.SubjectKey {
 
 	return cache.SubjectKey(digest)
 }
+
+// NoSubjectKeys reports whether the mirror is known to have no right to the subject keys. It is
+// safe for concurrent use.
+func (l *Link) NoSubjectKeys() bool { return l.cfg.Token == "" || l.keysDenied.Load() }
 
 // Run delivers records, reports and keeps the subject keys until ctx ends.
 func (l *Link) Run(ctx context.Context) error {
@@ -129,6 +134,7 @@ func (l *Link) keepInTouch(ctx context.Context) error {
 		}
 
 		if err == nil || errors.Is(err, errNotAdmitted) { // a mirror that is only cut off keeps its keys
+			l.keysDenied.Store(!grant.SubjectKeys)
 			keys.set(ctx, grant.SubjectKeys)
 		}
 

@@ -30,3 +30,20 @@ func adviseMirror(findings []Finding, m *api.MirrorState) {
 		}
 	}
 }
+
+// mirrorKeys gives only a warning, because the operator may withhold the keys on purpose.
+func (r *Report) mirrorKeys(m *api.MirrorState) {
+	if !m.NoSubjectKeys {
+		return
+	}
+
+	r.add(
+		Warning,
+		"subject-keys",
+		"this mirror gets no subject keys, so it cannot judge the status of OFD and PDF files or of other credentials with an identifier",
+		advice{
+			operator,
+			"If it must judge them and is well guarded, run `hutong province node add NAME --mirror --subject-keys` and `hutong province publish`. A mirror without a bundle also needs one (docs/operate/mirrors.md).",
+		},
+	)
+}

@@ -72,6 +72,7 @@ func (r *Report) running(ctx context.Context, cfg *config.Config, o Options) (re
 	r.state(&state, o.Now)
 	if state.Mirror != nil {
 		adviseMirror(r.Findings[first:], state.Mirror)
+		r.mirrorKeys(state.Mirror)
 	}
 
 	r.roots(limited, n)
@@ -165,7 +166,7 @@ func (r *Report) unreachable(err error) (responds bool) {
 	case errors.As(err, &problem) && problem.Status == http.StatusForbidden:
 		r.add(Problem, "access", err.Error(), advice{
 			operator,
-			"Add this machine's address to api.allow in settings.yaml, and run `hutong province publish` from an address that is allowed.",
+			"Add this machine's address to api.allow in settings.yaml, and run `hutong province publish` from an address that is allowed. If you have none, run `hutong province publish --settings-only --out FILE` and `hutong province pack`, install one node's bundle and restart that node.",
 		})
 	case problem != nil, errors.Is(err, client.ErrResponse), errors.Is(err, http.ErrSchemeMismatch):
 		r.add(Problem, "response", err.Error(), advice{
