@@ -8,6 +8,9 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
+// LocksOut refuses province settings under which the node would reject their sender's address.
+const LocksOut trust.RefusalCode = "locks-out"
+
 // A SettingsStamp names the province settings that one node or mirror has in force
 // (docs/formats/settings.md).
 type SettingsStamp struct {

@@ -86,7 +86,7 @@ func (h handler) publish(c *route.Call) error {
 		return err
 	}
 
-	d, err := h.own.Accept(raw)
+	d, err := h.own.Accept(raw, c.R)
 	if d != nil {
 		c.Audit.Note("document", d.Digest.String())
 

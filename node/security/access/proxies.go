@@ -19,7 +19,8 @@ type Proxies []netip.Prefix
 // request's context.
 type forwarding struct {
 	https   bool
-	further bool // X-Forwarded-For goes on before the client
+	further bool   // X-Forwarded-For goes on before the client
+	peer    string // RemoteAddr of the connection
 }
 
 // Contains reports whether address, an IP address with an optional port, belongs to a trusted proxy.
@@ -52,9 +53,20 @@ func (p Proxies) Resolve(r *http.Request) *http.Request {
 		}
 	}
 
-	r = r.WithContext(context.WithValue(r.Context(), forwarding{}, forwarding{https, further}))
+	r = r.WithContext(context.WithValue(r.Context(), forwarding{}, forwarding{https, further, r.RemoteAddr}))
 	r.RemoteAddr = client
 	return r
+}
+
+// Client returns the address that a node with the proxies p would take for the client of r, or the
+// zero value if that is malformed. r may come from the Resolve of other proxies.
+func (p Proxies) Client(r *http.Request) netip.Addr {
+	received := *r
+	if f, resolved := r.Context().Value(forwarding{}).(forwarding); resolved {
+		received.RemoteAddr = f.peer
+	}
+
+	return parseAddress(p.Resolve(&received).RemoteAddr)
 }
 
 // Proxied reports whether the headers say that RemoteAddr is not the client, but a proxy that is

@@ -7,8 +7,12 @@ import (
 	"github.com/hutong-project/hutong/node/server/route"
 )
 
-var errAddressForbidden = route.NewProblem(http.StatusForbidden, "forbidden", "This address is not allowed",
-	"the province's operator adds it to api.allow in settings.yaml, and runs `hutong province publish`")
+var errAddressForbidden = route.NewProblem(
+	http.StatusForbidden,
+	"forbidden",
+	"This address is not allowed",
+	"the province's operator adds it to api.allow in settings.yaml, and runs `hutong province publish`. An operator who is locked out too runs `hutong province publish --settings-only --out FILE` and `hutong province pack`, installs one node's bundle and restarts that node",
+)
 
 // consolePath is where a Server mounts its Console.
 const consolePath = "/console/"

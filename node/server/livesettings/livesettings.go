@@ -15,6 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -131,14 +132,16 @@ func (s *Store) configure(d *settings.Signed) (*config.Config, error) {
 	return &cfg, nil
 }
 
-// Accept puts a document from a client in force, and returns it unless it was in force already.
-// Refusals: those of settings.Verify, UnknownKey, Rollback, Equivocation. Error: ErrNotSaved.
-func (s *Store) Accept(raw []byte) (*settings.Signed, error) {
+// Accept puts the document of a client's request in force, and returns it unless it was in force
+// already. Refusals: those of settings.Verify, UnknownKey, Rollback, Equivocation, api.LocksOut.
+// Error: ErrNotSaved.
+func (s *Store) Accept(raw []byte, from *http.Request) (*settings.Signed, error) {
 	d, err := s.verify(raw)
-	if err == nil {
-		_, err = s.configure(d)
+	if err != nil {
+		return nil, err
 	}
 
+	wanted, err := s.configure(d)
 	if err != nil {
 		return nil, err
 	}
@@ -163,7 +166,42 @@ func (s *Store) Accept(raw []byte) (*settings.Signed, error) {
 		)
 	}
 
+	if err := s.checkSender(from, wanted.API); err != nil {
+		return nil, err
+	}
+
 	return d, s.merge(d, nil)
+}
+
+// checkSender refuses settings whose sender could not send a correction. That needs no token, so
+// only the address counts. Merge has no such check: once one node has accepted a document, all
+// must follow it.
+func (s *Store) checkSender(from *http.Request, wanted config.API) error {
+	filter, err := access.NewAddressFilter(wanted.Allow, 0, 0)
+	if err != nil {
+		return err
+	}
+
+	// api.allow applies at once, but api.trustedProxies only at the next start.
+	sender := s.started.API.Proxies().Client(from).String()
+	if !filter.Allows(sender) {
+		return trust.Refuse(
+			api.LocksOut,
+			"api.allow would lock out %s, from which these settings come; correct settings.yaml and run `hutong province publish`. If you mean it, run `hutong province publish --out FILE`, and then `hutong province publish FILE` from an address that stays allowed",
+			sender,
+		)
+	}
+
+	afterRestart := wanted.Proxies().Client(from).String()
+	if !filter.Allows(afterRestart) {
+		return trust.Refuse(
+			api.LocksOut,
+			"after a restart, api.trustedProxies would make these settings come from %s, which api.allow locks out; correct settings.yaml and run `hutong province publish`. If you mean it, publish without the proxy, with a node's own address in --node",
+			afterRestart,
+		)
+	}
+
+	return nil
 }
 
 // Merge takes what another copy has and this one lacks. raw may be empty. If it is refused, the

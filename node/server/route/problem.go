@@ -82,6 +82,7 @@ var refusalStatus = map[trust.RefusalCode]int{
 	trust.HoldsRecords:          http.StatusConflict,
 	trust.Behind:                http.StatusConflict,
 	trust.UnauthenticatedLeaves: http.StatusConflict,
+	api.LocksOut:                http.StatusConflict,
 	api.WrongSignature:          http.StatusUnauthorized,
 	api.WrongAudience:           http.StatusUnauthorized,
 	api.Replayed:                http.StatusUnauthorized,

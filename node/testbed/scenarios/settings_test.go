@@ -249,11 +249,43 @@ func TestSharedSettingsApplyOrWait(t *testing.T) {
 		if got := m.state(other).InForce.Restart; got != nil {
 			m.Errorf("after a restart %q still wait", got)
 		}
+	})
+}
 
-		n.Config.API.Allow = []string{"192.0.2.0/24"}
-		m.must(n.PublishSettings())
-		if _, err := other.Client.Node(m.ctx); err == nil {
-			m.Error("an address outside the new api.allow is served")
+func TestSettingsCannotLockOutTheirSender(t *testing.T) {
+	manage(t, 1, func(m *managed) {
+		const proxy, office = "192.0.2.1/32", "10.31.0.0/16"
+		n := m.nodes[0]
+		m.must(n.Configure())
+		cfg := trusttest.Must(config.Load(n.ConfigFile))
+
+		received := &http.Request{RemoteAddr: "192.0.2.1:4000", Header: http.Header{"X-Forwarded-For": {"10.31.9.9"}}}
+		for _, step := range []struct {
+			name           string
+			allow, proxies []string
+			lockedOut      string // empty if the settings are accepted
+		}{
+			{"without the proxy's address", []string{office}, nil, "192.0.2.1"},
+			{"the proxy is trusted only after a restart", []string{office}, []string{proxy}, "192.0.2.1"},
+			{"the client counts after a restart", []string{proxy}, []string{proxy}, "10.31.9.9"},
+			{"both addresses", []string{proxy, office}, []string{proxy}, ""},
+			{"behind the trusted proxy", []string{office}, []string{proxy}, ""},
+			{"the proxy is no longer trusted", []string{office}, nil, "192.0.2.1"},
+		} {
+			n.Config.API.Allow = step.allow
+			n.Config.API.TrustedProxies = step.proxies
+			store := trusttest.Must(livesettings.Open(cfg, nil, nil)) // as after a restart
+			before := store.Current()
+
+			_, err := store.Accept(trusttest.Must(n.SignSettings()), store.Config().API.Proxies().Resolve(received))
+			if step.lockedOut == "" {
+				m.must(err)
+				continue
+			}
+
+			if err == nil || !strings.Contains(err.Error(), step.lockedOut) || store.Current() != before {
+				m.Errorf("%s: Accept() = %v, want no change and a refusal for %s", step.name, err, step.lockedOut)
+			}
 		}
 	})
 }

@@ -19,7 +19,7 @@ import (
 )
 
 // signedSettingsFile has the newest signed province settings. It is written before a document
-// leaves the directory, so that no number is used twice.
+// leaves the directory, so that no number is used twice that a node may have accepted.
 const signedSettingsFile = "settings.json"
 
 // LastSettings returns the newest signed province settings, or nil if there are none.
@@ -107,6 +107,17 @@ func (p *Province) SignSettings(
 	}
 
 	return settings.Read(raw)
+}
+
+// RevertSettings undoes SignSettings, so that no bundle carries a document that the nodes have
+// refused. previous is what LastSettings returned before, and may be nil. The number becomes free
+// again, so the caller must know that no node has accepted the document.
+func (p *Province) RevertSettings(previous *settings.Signed) error {
+	if previous == nil {
+		return keydir.Remove(p.path(signedSettingsFile))
+	}
+
+	return keydir.Write(p.path(signedSettingsFile), previous.Raw)
 }
 
 // SignedSettings returns the envelope of the newest province settings. It signs the draft only if

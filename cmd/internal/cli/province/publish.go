@@ -228,6 +228,7 @@ func (b *publication) publishSettings() error {
 		return err
 	}
 
+	previous := last
 	changes := province.SettingsChanges(last, draft)
 	w := cli.PreviewWriter(b.c)
 	if len(changes) > 0 || b.settingsOnly || inForce > 0 || !restored.IsZero() || !b.p.SignedByCurrentKey(last) {
@@ -273,8 +274,13 @@ func (b *publication) publishSettings() error {
 	}
 
 	b.docs.settings = last
-	b.sendSettings()
-	return nil
+	refusal := b.sendSettings()
+	if refusal != nil && last != previous {
+		b.Changes = nil
+		b.failed(b.p.RevertSettings(previous))
+	}
+
+	return refusal
 }
 
 func errBehindSettings(ahead *target) error {

@@ -3,6 +3,7 @@ package province
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -18,10 +19,11 @@ import (
 )
 
 // sendSettings sends the settings to every node that lacks them, directly, so that they also reach
-// a cluster without a quorum.
-func (b *publication) sendSettings() {
+// a cluster without a quorum. It fails only if all refuse them with api.LocksOut, and the
+// publication then goes on without settings. Other failures are reported for each node.
+func (b *publication) sendSettings() error {
 	if b.nodes == nil {
-		return
+		return nil
 	}
 
 	for _, t := range b.nodes.reached() {
@@ -35,6 +37,19 @@ func (b *publication) sendSettings() {
 			})
 		}
 	})
+
+	var refusal error
+	for _, t := range b.nodes.reached() {
+		problem, answered := errors.AsType[*client.ProblemError](t.refusal)
+		if !answered || problem.Code != string(api.LocksOut) {
+			return nil // this node may have accepted them, and then passes them to the others
+		}
+
+		refusal = t.refusal
+	}
+
+	b.docs.settings = nil
+	return refusal
 }
 
 // sendNational gives the cluster a national list that is newer than its own, since the trust list
@@ -167,7 +182,7 @@ func (b *publication) fromFile(path, dir string, flags *nodeFlags) error {
 
 	b.docs.settings = f.Settings
 	if f.Settings != nil {
-		b.sendSettings()
+		b.failed(b.sendSettings())
 	}
 
 	b.failed(b.sendNational(f.National))
