@@ -108,7 +108,7 @@ func (all bundles) print(w i18n.Printer) {
 			filepath.Base(all[i].File))
 	} else if len(all) > 0 {
 		w.Printf(
-			"Their keys and configurations are as in the bundles written last, so a node that has installed those does not need them.\n",
+			"Their keys and configurations are as in the bundles written last, so a node that has installed those does not need them, unless you cannot publish the settings to it.\n",
 		)
 	}
 }
