@@ -103,11 +103,11 @@ groups:
         labels: {severity: critical}
         annotations: {summary: "Revocations of a province no longer count. Call that province.", summary_zh: "某省的吊销记录不再被采信，请联系该省。"}
 
-      # Twelve days cover the Spring Festival and three working days.
+      # The last third of a list's default lifetime of 180 days.
       - alert: HutongListRenewal
-        expr: hutong:due:days{what=~"national-list|trust-list"} < 12
+        expr: hutong:due:days{what=~"national-list|trust-list"} < 60
         labels: {severity: warning}
-        annotations: {summary: "A list expires within 12 days. Sign the next one.", summary_zh: "清单将在 12 天内到期，请签署下一份。"}
+        annotations: {summary: "A list expires within 60 days. Sign the next one.", summary_zh: "清单将在 60 天内到期，请签署下一份。"}
 
       - alert: HutongListDue
         expr: hutong:due:days{what=~"national-list|trust-list"} < 2

@@ -200,14 +200,14 @@ tests:
             exp_annotations: {summary: "A list expires within two days.", summary_zh: "清单将在两天内到期。"}
   - interval: 1m
     input_series:
-      - {series: 'hutong_runs_out_timestamp_seconds{job="hutong",what="trust-list"}', values: 1123200x59 1036800x60}
+      - {series: 'hutong_runs_out_timestamp_seconds{job="hutong",what="trust-list"}', values: 5270400x59 5184000x60}
     alert_rule_test:
       - {alertname: HutongListRenewal, eval_time: 59m}
       - alertname: HutongListRenewal
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, severity: warning, what: trust-list}
-            exp_annotations: {summary: "A list expires within 12 days. Sign the next one.", summary_zh: "清单将在 12 天内到期，请签署下一份。"}
+            exp_annotations: {summary: "A list expires within 60 days. Sign the next one.", summary_zh: "清单将在 60 天内到期，请签署下一份。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_runs_out_timestamp_seconds{job="hutong",what="anchor"}', values: 2678400x59 2592000x60}

@@ -14,19 +14,17 @@ import (
 
 const day = 24 * 60 * 60
 
-// renewal returns how soon a list with this lifetime must be replaced. The days are those of the
-// alerts HutongListRenewal and HutongListDue.
+// renewal returns how soon a list with this lifetime must be replaced. With the default lifetime,
+// the levels begin with the alerts HutongListRenewal and HutongListDue.
 func renewal(from, until, now trust.Time) api.Level {
 	switch d := (expiry.Deadline{From: from, Until: until}); {
 	case !d.Due(now):
 		return api.LevelOK
 	case until-now < 2*day:
 		return api.LevelUrgent
-	case until-now < 12*day:
-		return api.LevelWarning
 	}
 
-	return api.LevelNotice
+	return api.LevelWarning
 }
 
 // earlier returns the earlier of two times, of which zero means none.

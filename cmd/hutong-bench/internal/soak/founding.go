@@ -13,7 +13,6 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/admin/founding"
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
-	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
 	"github.com/hutong-project/hutong/consensus/transport/freeports"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/access"
@@ -61,7 +60,7 @@ func (w *world) found(ctx context.Context) (err error) {
 		}
 	}
 
-	if _, err := w.coordinator.SignList(signing.DefaultDays); err != nil {
+	if _, err := w.coordinator.SignList(listDays); err != nil {
 		return err
 	}
 
@@ -179,7 +178,7 @@ func (w *world) addIssuer(m *member, since trust.Time) (err error) {
 
 // publishNational sends the next national list to one province. The others must fetch it.
 func (w *world) publishNational(ctx context.Context) error {
-	signed, err := w.coordinator.SignList(signing.DefaultDays)
+	signed, err := w.coordinator.SignList(listDays)
 	if err != nil {
 		return err
 	}
@@ -194,5 +193,5 @@ func (w *world) publishNational(ctx context.Context) error {
 }
 
 func (w *world) publishList(ctx context.Context, m *member) error {
-	return m.PublishList(ctx, m.cluster(), signing.DefaultDays)
+	return m.PublishList(ctx, m.cluster(), listDays)
 }

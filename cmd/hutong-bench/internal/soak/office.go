@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
 	"github.com/hutong-project/hutong/consensus/backup"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/base/expiry"
@@ -17,9 +16,12 @@ import (
 )
 
 const (
+	// listDays is the lifetime of the lists. It is below the default, so that the shortest run renews
+	// them too. Its last third just covers the Spring Festival and reactionDays.
+	listDays = 36
 	// The Spring Festival starts at the worst time: on the day when the first lists become due.
 	// That day is a Saturday.
-	festivalStart = signing.DefaultDays * 2 / 3
+	festivalStart = listDays * 2 / 3
 	festivalDays  = 9
 	// reactionDays is how many working days the operators need for a renewal.
 	reactionDays = 3

@@ -9,6 +9,8 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
+	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
 func TestAdmittingAgainRenewsTheRootAndTheCA(t *testing.T) {
@@ -47,5 +49,17 @@ func TestAdmittingAgainRenewsTheRootAndTheCA(t *testing.T) {
 		if err != nil {
 			t.Errorf("Path(the renewal of the old CA, after 14 years) = %v", err)
 		}
+	}
+}
+
+// A publication of other changes leaves a list alone until it is due. The next one may come a
+// month and a holiday later.
+func TestPublishingMonthlySuffices(t *testing.T) {
+	const day = 86400
+	const longestGap = (31 + 9) * day
+
+	d := &list.Document{List: list.List{Issued: now, NextUpdate: now + signing.DefaultDays*day}}
+	if !province.Due(d, d.NextUpdate-longestGap) {
+		t.Error("Due(40 days before the expiry) = false, want true")
 	}
 }

@@ -26,11 +26,11 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
-// DefaultDays is the default lifetime of a list. The keys are offline, and nobody fetches them
-// during a holiday. Warnings start in the last third of the lifetime. That third must cover the
-// longest holiday (the Spring Festival, 9 days) and three working days: 3 × 12 days. A long
+// DefaultDays is the default lifetime of a list, about the six months of the EU's trusted lists
+// (ETSI TS 119 612). Only in its last third do nodes warn, and does every publication renew an
+// unchanged list. That third must therefore cover a month between publications, and a holiday. A long
 // lifetime does not help an attacker who withholds newer lists, because heads name the newest list.
-const DefaultDays = 36
+const DefaultDays = 180
 
 var (
 	// ErrPending is returned when the draft is changed while a list is being signed.
