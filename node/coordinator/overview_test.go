@@ -76,6 +76,14 @@ func (s *scene) later(seconds trust.Time, frozen ...trust.Province) {
 	}
 }
 
+// age makes the national list one of 180 days that was issued some days ago, with a CRL of crlIssuer.
+func (s *scene) age(days trust.Time, crlIssuer []byte) {
+	n := s.view.National
+	n.Issued = s.now - days*trusttest.Day
+	n.NextUpdate = n.Issued + 180*trusttest.Day
+	n.RevokedCertificates = []national.RootCRL{{Issuer: crlIssuer, ThisUpdate: n.Issued}}
+}
+
 func TestWhatIsDue(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*scene)
@@ -111,6 +119,18 @@ func TestWhatIsDue(t *testing.T) {
 			s.formats = map[trust.Province]uint64{second: 1}
 		}, api.LevelUrgent, "unfit-build 320000"},
 		"list ends": {func(s *scene) { s.later(29 * trusttest.Day) }, api.LevelUrgent, "national-list"},
+		"last third of the list": {func(s *scene) {
+			s.age(120, nil)
+		}, api.LevelWarning, "national-list"},
+		"recent CRL": {func(s *scene) {
+			s.age(30, s.view.National.Roots[0].RawSubject)
+		}, api.LevelOK, ""},
+		"old CRL": {func(s *scene) {
+			s.age(31, s.view.National.Roots[0].RawSubject)
+		}, api.LevelNotice, "root-crl"},
+		"old CRL of a removed root": {func(s *scene) {
+			s.age(119, []byte("another name"))
+		}, api.LevelOK, ""},
 		"emergency before a warning": {func(s *scene) {
 			s.config.Warnings = func() []api.ChangeWarning { return []api.ChangeWarning{{Province: second}} }
 			s.config.Drafts = func() []api.NationalDraft {

@@ -36,6 +36,7 @@ func (c Config) Country(v *registry.View, now trust.Time) api.Country {
 	out.Due = append(out.Due, forkDue(v)...)
 	if !unreliable {
 		out.Due = slices.Concat(out.Due, c.draftsDue(), c.warningsDue(members), listDue(out.National, now))
+		out.Due = append(out.Due, rootCRLsDue(v.National, now)...)
 	}
 
 	out.Due = append(out.Due, membersDue(members)...)

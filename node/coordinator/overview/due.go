@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"bytes"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 const day = 24 * 60 * 60
@@ -130,6 +132,43 @@ func listDue(l *api.CountryList, now trust.Time) (all []api.Due) {
 	}
 
 	return all
+}
+
+// rootCRLNotice is the age of the national list from which its CRLs are reported. The list lacks
+// their nextUpdate. Their own age is no measure, because a root may issue only one CRL a year.
+const rootCRLNotice = 31 * day
+
+// rootCRLsDue reminds the coordinator of the roots' CRLs, which only a signed list brings up to date.
+func rootCRLsDue(n *national.Document, now trust.Time) []api.Due {
+	since := n.Issued + rootCRLNotice
+	if now < since || !hasRootCRL(n) {
+		return nil
+	}
+
+	return []api.Due{{
+		Kind:    "root-crl",
+		Level:   api.LevelNotice,
+		Who:     both(coordinator),
+		Command: "hutong national root crl FILE",
+		Since:   since,
+		Title:   i18n.Sentence("The roots' CRLs in the national list are over a month old"),
+		Text: i18n.Sentence(
+			"A CA that a root has revoked since may still be trusted. Import each root's newest CRL, and sign the next list.",
+		),
+	}}
+}
+
+// hasRootCRL reports whether n has a CRL of a root that it still lists.
+func hasRootCRL(n *national.Document) bool {
+	for _, root := range n.Roots {
+		for _, crl := range n.RevokedCertificates {
+			if bytes.Equal(crl.Issuer, root.RawSubject) {
+				return true
+			}
+		}
+	}
+
+	return false
 }
 
 func (c Config) draftsDue() (all []api.Due) {
