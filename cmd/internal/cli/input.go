@@ -11,6 +11,7 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -105,8 +106,32 @@ func PassphraseFile(c *cobra.Command) string { return c.Flag("passphrase-file").
 // environment or the terminal, in that order.
 func ReadProtector(c *cobra.Command) (keyfile.Protector, error) { return askProtector(c, false) }
 
-// NewProtector is ReadProtector for new keys. On a terminal it asks twice.
-func NewProtector(c *cobra.Command) (keyfile.Protector, error) { return askProtector(c, true) }
+// NewProtector is ReadProtector for new keys. On a terminal it asks twice. Unless a key server
+// protects the keys, the passphrase must pass CheckNewPassphrase.
+func NewProtector(c *cobra.Command) (keyfile.Protector, error) {
+	protector, err := askProtector(c, true)
+	if err != nil || protector.KeyServer != nil {
+		return protector, err
+	}
+
+	return protector, CheckNewPassphrase(protector.Passphrase)
+}
+
+// minPassphrase is in Unicode code points.
+const minPassphrase = 12
+
+// CheckNewPassphrase refuses a short passphrase, which whoever has a copy of the keys could guess.
+// It is not for opening keys, since those may be older than this rule.
+func CheckNewPassphrase(passphrase []byte) error {
+	if utf8.RuneCount(passphrase) < minPassphrase {
+		return fmt.Errorf(
+			"a new passphrase needs at least %d characters; repeat the command with a longer one",
+			minPassphrase,
+		)
+	}
+
+	return nil
+}
 
 func askProtector(c *cobra.Command, twice bool) (protector keyfile.Protector, err error) {
 	if protector = KeyServerProtector(); protector.KeyServer == nil {

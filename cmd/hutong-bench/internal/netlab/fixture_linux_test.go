@@ -17,7 +17,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-const passphrase = "HUTONG_PASSPHRASE=netlab"
+const passphrase = "HUTONG_PASSPHRASE=netlab-passphrase"
 
 // limit bounds each wait.
 const limit = 2 * time.Minute

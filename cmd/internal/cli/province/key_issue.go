@@ -44,6 +44,10 @@ func keyIssue() *cobra.Command {
 					return err
 				}
 
+				if err := cli.CheckNewPassphrase(passphrase); err != nil {
+					return err
+				}
+
 				want.Protector = keyfile.Under(string(passphrase))
 			}
 

@@ -107,6 +107,12 @@ most 128 bytes, so import a key for CertShare. No real device has been tested.`
 			return err
 		}
 
+		if settings == nil { // a device's PIN is set with the vendor's tool
+			if err := cli.CheckNewPassphrase(passphrase); err != nil {
+				return err
+			}
+		}
+
 		return keyserver.CreateWith(*dir, passphrase, settings)
 	}
 

@@ -229,11 +229,15 @@ func keysPassphrase() *cobra.Command {
 	return cli.Does(c, func([]string) error {
 		return useKeyServer(c, stoppedKeyServer(*dir), func(s *keyserver.Server) error {
 			passphrase, err := enterKeyServerPassphrase(c, true)
-			if err == nil {
-				err = s.ChangePassphrase(passphrase)
+			if err != nil {
+				return err
 			}
 
-			if err != nil {
+			if err := cli.CheckNewPassphrase(passphrase); err != nil {
+				return err
+			}
+
+			if err := s.ChangePassphrase(passphrase); err != nil {
 				return err
 			}
 
