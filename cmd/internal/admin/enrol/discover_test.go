@@ -80,6 +80,9 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 		t.Errorf("anchors = %+v, want no problem, and no renewal of a certificate that expired long ago", listed)
 	}
 
+	// An officer's token does not replace that of the authority's programs.
+	must(access.Add(w.p.TokensFile(), access.Principal{Name: "officer", Authority: first.Code}))
+
 	// A crash left a file whose token never counted.
 	dir := t.TempDir()
 	file := filepath.Join(dir, first.Code+".profile")

@@ -16,7 +16,8 @@ import (
 )
 
 // WithoutToken returns the sorted codes of the imported authorities that can state statuses and
-// have no entry in access.yaml.
+// have no entry for a program in access.yaml. An officer's entry does not count, unless it has the
+// name that AddProfiles would use.
 func (p *Province) WithoutToken(i *Import) (authorities []string, err error) {
 	entries, err := access.List(p.TokensFile())
 	if err != nil {
@@ -26,8 +27,10 @@ func (p *Province) WithoutToken(i *Import) (authorities []string, err error) {
 	for _, r := range i.Results {
 		a := &r.Anchor
 		states := a.StatusSigner == list.SignerOperator || a.StatusCoverage.Kind == list.CoverageLog
-		if states && a.Status == list.Granted && review.IsCreditCode(a.Authority) &&
-			!slices.ContainsFunc(entries, func(e access.Principal) bool { return e.Authority == a.Authority }) {
+		hasToken := slices.ContainsFunc(entries, func(e access.Principal) bool {
+			return e.Authority == a.Authority && (e.Machine || e.Name == a.Authority)
+		})
+		if states && a.Status == list.Granted && review.IsCreditCode(a.Authority) && !hasToken {
 			authorities = append(authorities, a.Authority)
 		}
 	}
