@@ -86,3 +86,19 @@ func (p *Province) ProfileInUse(path string) bool {
 		old.Province != p.Code ||
 		slices.ContainsFunc(all, func(e access.Principal) bool { return e.Digest == digest })
 }
+
+// LeftProfiles returns the profiles with a token that lie in the key directory or one level below
+// it, as paths relative to it. It omits the operator's own, and files that it cannot read.
+func (p *Province) LeftProfiles() (left []string) {
+	for _, pattern := range []string{"*.profile", "*/*.profile"} {
+		names, _ := fs.Glob(os.DirFS(p.path(".")), pattern) // fails only for a malformed pattern
+		for _, name := range names {
+			found, err := profile.Read(p.path(name))
+			if err == nil && found.Token != "" && name != profile.File {
+				left = append(left, name)
+			}
+		}
+	}
+
+	return left
+}

@@ -119,7 +119,7 @@ func printProvince(w i18n.Printer, p *province.Province) {
 	}
 
 	w.Printf(
-		"%s has the operator's token. Back this directory up: only its keys open the nodes' data, backups and audit logs.\n",
+		"%s has the operator's token. Back this directory up without the profiles: only its keys open the nodes' data, backups and audit logs.\n",
 		in(profile.File),
 	)
 	w.Printf("Production needs PostgreSQL for the records of use: set records.postgres in %s.\n",

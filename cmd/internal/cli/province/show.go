@@ -29,6 +29,7 @@ type showOutput struct {
 	OpenedTypes   []string             `json:"openedTypes,omitzero"`
 	Counter       []list.CounterFields `json:"counter,omitzero"`
 	Codes         []codeOutput         `json:"codes,omitzero"`
+	Profiles []string `json:"profiles,omitzero"` // with others' tokens, relative to Dir
 	report
 
 	docs            documents
@@ -60,6 +61,7 @@ func provinceShow() *cobra.Command {
 			CompleteTypes: d.CompleteTypes,
 			OpenedTypes:   d.OpenedTypes,
 			Counter:       d.Counter,
+Profiles: p.LeftProfiles(),
 		}
 		out.Dir, _ = filepath.Abs(p.Dir())
 		for _, code := range d.Codes {
@@ -191,6 +193,7 @@ func (o *showOutput) print(w i18n.Printer, p *province.Province) {
 		cli.PrintPreview(w, o.preview)
 	}
 
+	o.printProfiles(w)
 	o.printNodes(w)
 	for _, problem := range o.Problems {
 		w.Printf("! %s\n", problem)
@@ -198,6 +201,23 @@ func (o *showOutput) print(w i18n.Printer, p *province.Province) {
 
 	if o.InForce {
 		w.Printf("The draft is in force.\n")
+	}
+}
+
+// printProfiles names only the first few, because an import may have written thousands.
+func (o *showOutput) printProfiles(w i18n.Printer) {
+	const shown = 10
+	if len(o.Profiles) == 0 {
+		return
+	}
+
+	w.Printf("These profiles have tokens in clear. Hand them over, and delete them here:\n")
+	for _, name := range o.Profiles[:min(len(o.Profiles), shown)] {
+		w.Printf("  %s\n", name)
+	}
+
+	if len(o.Profiles) > shown {
+		w.Printf("  %s\n", phrase.New("and %d more", len(o.Profiles)-shown))
 	}
 }
 
