@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -229,6 +231,7 @@ Away from the key directory it does the cluster's part, and HOST may have a port
 			return err
 		}
 
+		oldURL := p.URL(n)
 		var out nodeOutput
 		if args[1] != n.Member() { // else only the cluster's part remains
 			if n, out.Request, err = moveNode(c, p, protector, n, args[1], to, *base); err != nil {
@@ -254,6 +257,7 @@ Away from the key directory it does the cluster's part, and HOST may have a port
 			out.Bundles.print(w)
 			out.printRemaining(w, "hutong province node move "+n.ID+" "+n.Member())
 			w.Printf("Run `hutong province publish` to inform the other provinces.\n")
+printOldAddress(w, p, oldURL)
 			printRequest(w, out.Request)
 		})
 	}, func(args []string) (out nodeOutput, err error) {
@@ -353,12 +357,26 @@ it does the cluster's part. A mirror loses its token at once, and deletes its su
 			)
 			out.Bundles.print(w)
 			out.printRemaining(w, "hutong province node remove "+n.ID)
+printOldAddress(w, p, p.URL(n))
 			printRequest(w, out.Request)
 		})
 	}, func(args []string) (nodeOutput, error) {
 		in.ID = args[0]
 		return nodeOutput{Node: in.ID}, inCluster("", func(m *members) error { return m.remove(in, false) })
 	})
+}
+
+// printOldAddress says that clients' profiles need a change, unless a node is still at oldURL.
+func printOldAddress(w i18n.Printer, p *province.Province, oldURL string) {
+	if slices.Contains(p.URLs(), oldURL) {
+		return
+	}
+
+	w.Printf(
+		"Profiles that you handed out may still name %s. Tell their owners to set \"nodes\" in them to these addresses, and to repeat `hutong use FILE`:\n",
+		oldURL,
+	)
+	w.Printf("  %s\n", strings.Join(p.URLs(), " "))
 }
 
 // printRequest prints the next step after a change of peers.
