@@ -64,7 +64,7 @@ func (s *sender) importCRLs(c *cobra.Command, files []string, crls []*certs.CRL)
 	}
 
 	return cli.Emit(c, out, func(w i18n.Printer) {
-		for _, o := range out {
+		for i, o := range out {
 			w.Printf(
 				"%s: CRL %s of %s, valid until %s, %d entries: %d new, %d changed, %d lifted, %d kept, in %d batches\n",
 				o.File,
@@ -81,8 +81,25 @@ func (s *sender) importCRLs(c *cobra.Command, files []string, crls []*certs.CRL)
 			for _, d := range o.Defects {
 				w.Printf("  accepted despite a defect: %s\n", phrase.Message(d))
 			}
+
+if o.New+o.Changed > 0 && omitsReason(crls[i]) {
+w.Printf(
+"It revokes certificates without a reason. If one is an authority's, its earlier licences may be indeterminate until it affirms them; see docs/operate/authorities.md.\n",
+)
+}
 		}
 	})
+}
+
+// omitsReason reports whether crl has an entry without a reason, which may mean a theft.
+func omitsReason(crl *certs.CRL) bool {
+	for e := range crl.Entries() {
+		if e.Reason == certs.Unspecified {
+			return true
+		}
+	}
+
+	return false
 }
 
 type crlOutput struct {
