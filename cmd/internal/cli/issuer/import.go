@@ -82,11 +82,11 @@ func (s *sender) importCRLs(c *cobra.Command, files []string, crls []*certs.CRL)
 				w.Printf("  accepted despite a defect: %s\n", phrase.Message(d))
 			}
 
-if o.New+o.Changed > 0 && omitsReason(crls[i]) {
-w.Printf(
-"It revokes certificates without a reason. If one is an authority's, its earlier licences may be indeterminate until it affirms them; see docs/operate/authorities.md.\n",
-)
-}
+			if o.New+o.Changed > 0 && omitsReason(crls[i]) {
+				w.Printf(
+					"It revokes certificates without a reason. If one is an authority's, its earlier licences may be indeterminate until it affirms them; see docs/operate/authorities.md.\n",
+				)
+			}
 		}
 	})
 }

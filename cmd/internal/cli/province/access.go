@@ -149,11 +149,11 @@ func provinceAccessAdd() *cobra.Command {
 				w.Printf("wrote %s; its owner runs `hutong use %s`\n", out.Profile, filepath.Base(out.Profile))
 			}
 
-if out.Profile != "" && *certificate == "" {
-w.Printf(
-"The profile has its token in clear. Unless it is your own, hand it over and delete it here.\n",
-)
-}
+			if out.Profile != "" && *certificate == "" {
+				w.Printf(
+					"The profile has its token in clear. Unless it is your own, hand it over and delete it here.\n",
+				)
+			}
 
 			w.Printf("Run `hutong province publish` to put this into force.\n")
 		})

@@ -257,7 +257,7 @@ Away from the key directory it does the cluster's part, and HOST may have a port
 			out.Bundles.print(w)
 			out.printRemaining(w, "hutong province node move "+n.ID+" "+n.Member())
 			w.Printf("Run `hutong province publish` to inform the other provinces.\n")
-printOldAddress(w, p, oldURL)
+			printOldAddress(w, p, oldURL)
 			printRequest(w, out.Request)
 		})
 	}, func(args []string) (out nodeOutput, err error) {
@@ -357,7 +357,7 @@ it does the cluster's part. A mirror loses its token at once, and deletes its su
 			)
 			out.Bundles.print(w)
 			out.printRemaining(w, "hutong province node remove "+n.ID)
-printOldAddress(w, p, p.URL(n))
+			printOldAddress(w, p, p.URL(n))
 			printRequest(w, out.Request)
 		})
 	}, func(args []string) (nodeOutput, error) {

@@ -92,9 +92,9 @@ func (i *anchorImport) sheet(c *cobra.Command, p *province.Province, file []byte
 	return cli.Emit(c, out, func(w i18n.Printer) {
 		if len(out.Tokens) > 0 {
 			w.Printf(
-"Give each authority its profile in %s, and delete it here: its token is in clear.\n",
-i.profiles,
-)
+				"Give each authority its profile in %s, and delete it here: its token is in clear.\n",
+				i.profiles,
+			)
 			w.Printf(
 				"These are for programs. To sign in to the console, each officer needs a token from `hutong province access add`.\n",
 			)

@@ -29,7 +29,7 @@ type showOutput struct {
 	OpenedTypes   []string             `json:"openedTypes,omitzero"`
 	Counter       []list.CounterFields `json:"counter,omitzero"`
 	Codes         []codeOutput         `json:"codes,omitzero"`
-	Profiles []string `json:"profiles,omitzero"` // with others' tokens, relative to Dir
+	Profiles      []string             `json:"profiles,omitzero"` // with others' tokens, relative to Dir
 	report
 
 	docs            documents
@@ -61,7 +61,7 @@ func provinceShow() *cobra.Command {
 			CompleteTypes: d.CompleteTypes,
 			OpenedTypes:   d.OpenedTypes,
 			Counter:       d.Counter,
-Profiles: p.LeftProfiles(),
+			Profiles:      p.LeftProfiles(),
 		}
 		out.Dir, _ = filepath.Abs(p.Dir())
 		for _, code := range d.Codes {
