@@ -24,6 +24,22 @@ func ConfigFlag(c *cobra.Command) *string {
 	return c.Flags().String("config", "", "the node's configuration (default: ./node.yaml, or /etc/hutong/node.yaml)")
 }
 
+// NodeDirFlags adds --config, and --dir as `node install` and `node run` take it. Pass the result of
+// the returned function to ConfigFile.
+func NodeDirFlags(c *cobra.Command) func() string {
+	file := ConfigFlag(c)
+	dir := c.Flags().String("dir", "", "the node's directory, in place of --config")
+	c.MarkFlagsMutuallyExclusive("config", "dir")
+
+	return func() string {
+		if *dir != "" {
+			return filepath.Join(*dir, config.File)
+		}
+
+		return *file
+	}
+}
+
 // ErrNoConfig is returned when no configuration is named and there is none in the usual places.
 var ErrNoConfig = errors.New(
 	"there is no node.yaml here or in /etc/hutong; name the node's configuration with --config, or run `hutong node install BUNDLE` first",
@@ -62,8 +78,8 @@ func WithStoppedNode(c *cobra.Command, action func(cfg *config.Config, args []st
 	return WithNodeData(c, unlockStorage, action)
 }
 
-// WithNodeData adds --config for a command that works on a stopped node's data directory. unlock,
-// if set, reads the passphrase.
+// WithNodeData adds NodeDirFlags for a command that works on a stopped node's data directory.
+// unlock, if set, reads the passphrase.
 //
 // The node must own every file there. For the installed node, root therefore becomes the
 // directory's owner before the action, and must have opened its own files by then. Elsewhere the
@@ -73,9 +89,9 @@ func WithNodeData(
 	unlock func(*cobra.Command, *config.Config) error,
 	action func(*config.Config, []string) error,
 ) *cobra.Command {
-	file := ConfigFlag(c)
+	file := NodeDirFlags(c)
 	return Does(c, func(args []string) error {
-		cfg, err := LoadConfig(*file)
+		cfg, err := LoadConfig(file())
 		if err != nil {
 			return err
 		}

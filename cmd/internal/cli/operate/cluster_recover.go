@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"log/slog"
 	"strconv"
 
@@ -62,11 +63,16 @@ signs nothing until it has asked the other provinces what it had published.`
 				out.Node, out.LastIndex, out.LastTerm, afterRepair(how.NoOtherProvince))
 			w.Printf(
 				"start it with `hutong node run --config %s`, then add nodes under new ids; the original data directory is %s\n",
-				c.Flag("config").Value,
+				configPath(c, cfg),
 				out.Kept,
 			)
 		})
 	})
+}
+
+// configPath returns the file of cfg, however the command found it.
+func configPath(c *cobra.Command, cfg *config.Config) string {
+	return cmp.Or(c.Flag("config").Value.String(), cfg.Path(config.File))
 }
 
 // afterRepair says what a restored or recovered cluster does before it signs again.
@@ -112,13 +118,13 @@ node named by --from. The node keeps its Raft log, its vote and its id.`
 			if done.From == "" {
 				w.Printf(
 					"%s agrees with the majority, nothing was replaced; start it with `hutong node run --config %s`\n",
-					done.Node, c.Flag("config").Value,
+					done.Node, configPath(c, cfg),
 				)
 				return
 			}
 
 			w.Printf("%s has the state of %s, at entry %d; start it with `hutong node run --config %s`\n",
-				done.Node, done.From, done.Entry, c.Flag("config").Value)
+				done.Node, done.From, done.Entry, configPath(c, cfg))
 		})
 	})
 }

@@ -23,10 +23,10 @@ func DoctorCommand() *cobra.Command {
 
 Without flags it examines $HUTONG_NODE, or else the node that is installed here, or else all nodes of the profile. The exit code is 1
 if it finds a problem, and 0 for warnings.`
-	file := cli.ConfigFlag(c)
+	file := cli.NodeDirFlags(c)
 	nodeclient.Flag(c.Flags(), new(string), "address of a node; may be repeated (default: that of the configuration)")
 	return cli.Does(c, func([]string) error {
-		targets, err := doctorTargets(c, *file)
+		targets, err := doctorTargets(c, file())
 		if err != nil {
 			return err
 		}

@@ -30,7 +30,7 @@ func AssessCommand() *cobra.Command {
 
 The exit code is 1 if it finds a gap, and otherwise 2 if a check could not run. Even 0 does not mean that the assessment is passed.`
 	out := cli.RequiredFlag(c, "out", "directory to create")
-	file := cli.ConfigFlag(c)
+	file := cli.NodeDirFlags(c)
 	c.Flags().StringVar(&o.Capture, "capture", "", "pcap or pcapng file of the node's traffic; needs tshark")
 	trusted := c.Flags().String("audit-trust", "", "the auditor's copy of audit-keys.pem")
 	checkpoint := c.Flags().String("audit-checkpoint", "", "a checkpoint of the audit log that the auditor has kept")
@@ -42,7 +42,7 @@ The exit code is 1 if it finds a gap, and otherwise 2 if a check could not run. 
 	)
 	c.MarkFlagsRequiredTogether("release", "release-key")
 	return cli.Does(c, func([]string) error {
-		cfg, err := cli.LoadConfig(*file)
+		cfg, err := cli.LoadConfig(file())
 		if err == nil && cli.PassphraseFile(c) != "" {
 			err = cli.NodeProtector(c, cfg)
 		}
