@@ -34,6 +34,10 @@ const (
 	MirrorPair    = "tlcp-mirror.pem" // the mirror as a TLCP client
 )
 
+// LaterNationalFile returns the name of a national list that follows NationalFile, such as
+// national-2.json.
+func LaterNationalFile(sequence uint64) string { return fmt.Sprintf("national-%d.json", sequence) }
+
 // The files that `hutong node install` adds to the directory.
 const (
 	// lists the files of the bundle
@@ -128,7 +132,8 @@ func (c Connection) Pair() string { return "tlcp-" + string(c) + ".pem" }
 func (c Connection) CA() string { return "tlcp-" + string(c) + "-ca.pem" }
 
 var layoutName = regexp.MustCompile(
-	`^(node\.yaml|(national|settings)\.json|(mirror|upstream|store-[\w-]+)\.token|oidc\.secret|` +
+	`^(node\.yaml|(national(-[1-9][0-9]*)?|settings)\.json|` +
+		`(mirror|upstream|store-[\w-]+)\.token|oidc\.secret|` +
 		`((head|subject|encryption|storage|secret|audit|operator)-[1-9][0-9]*|peer|cluster(-key|-ca)?|https(-key)?|(oidc|upstream|tlcp)-ca|` +
 		`store-[\w-]+-(key|ca)|tlcp-(cluster|federation|api|console|stores|mirror)(-ca|-sign-key|-encrypt-key)?)\.pem)$`,
 )

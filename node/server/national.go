@@ -21,9 +21,9 @@ const (
 )
 
 // NationalFeature gives a registry without a national list the pinned one from the directory of the
-// node or mirror.
+// node or mirror, and then the later ones that lie beside it.
 func (s *Server) NationalFeature(accept func(ctx context.Context, chain [][]byte) error) feature.Feature {
-	var pinned []byte
+	var pinned *national.Document
 	return feature.Feature{
 		Open: func(*feature.Host) (err error) {
 			if s.Source.View().National != nil || !s.Config.Has(config.NationalFile) {
@@ -39,7 +39,7 @@ func (s *Server) NationalFeature(accept func(ctx context.Context, chain [][]byte
 		},
 		Run: func(ctx context.Context) error {
 			for attempt := 1; s.Source.View().National == nil && ctx.Err() == nil; attempt++ {
-				if err := accept(ctx, [][]byte{pinned}); err == nil {
+				if err := accept(ctx, [][]byte{pinned.Raw}); err == nil {
 					s.Log.Info("accepted the pinned national list", "file", s.Config.Path(config.NationalFile))
 					break
 				} else if attempt == warnAfterAttempts {
@@ -49,13 +49,39 @@ func (s *Server) NationalFeature(accept func(ctx context.Context, chain [][]byte
 				_ = delay.Sleep(ctx, acceptEvery) // the loop checks ctx
 			}
 
+			err := s.acceptLater(ctx, pinned, accept)
+			if err != nil && ctx.Err() == nil { // other provinces can still supply the list
+				s.Log.Warn("the national list in the directory is not used", "error", err)
+			}
+
 			<-ctx.Done()
 			return nil
 		},
 	}
 }
 
-func readPinned(cfg *config.Config) ([]byte, error) {
+// acceptLater submits the lists in the directory that follow the pinned one, in order. A cluster
+// that has lost its data needs them to find the provinces that hold what it had published.
+func (s *Server) acceptLater(
+	ctx context.Context,
+	pinned *national.Document,
+	accept func(context.Context, [][]byte) error,
+) error {
+	for sequence := pinned.Sequence + 1; s.Config.Has(config.LaterNationalFile(sequence)); sequence++ {
+		raw, err := os.ReadFile(s.Config.Path(config.LaterNationalFile(sequence)))
+		if err != nil {
+			return err
+		}
+
+		if err := accept(ctx, [][]byte{raw}); err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
+func readPinned(cfg *config.Config) (*national.Document, error) {
 	path := cfg.Path(config.NationalFile)
 	raw, err := os.ReadFile(path)
 	if err != nil {
@@ -71,7 +97,7 @@ func readPinned(cfg *config.Config) ([]byte, error) {
 		return nil, fmt.Errorf("%s is not the list that nationalPin names; install the bundle again: %w", path, err)
 	}
 
-	return raw, nil
+	return d, nil
 }
 
 // CheckNational returns an error if the directory has another national list than the pinned one.

@@ -92,7 +92,7 @@ type contents struct {
 	old     *bundle.Bundle // the one in the key directory; nil if it is missing or not signed by a config key
 }
 
-// collect reads what the bundle of m is made from. common has the files of all bundles. It decrypts
+// collect reads what the bundle of m is made from. common has its signed documents. It decrypts
 // nothing.
 func (p *Province) collect(m machine, draft *draftSettings, common map[string][]byte) (c *contents, err error) {
 	c = &contents{
@@ -165,7 +165,8 @@ func (c *contents) newPassphrase() bool {
 }
 
 // changed reports whether a running node needs c, whose secrets are encrypted and whose node.yaml
-// is not signed yet. It does not need the province settings, which are published.
+// is not signed yet. It does not need the province settings or later national lists, which are
+// published.
 func (c *contents) changed(signed bool) bool {
 	if c.old == nil || signedfile.IsSigned(c.old.Files[config.File]) != signed {
 		return true
@@ -175,6 +176,12 @@ func (c *contents) changed(signed bool) bool {
 	delete(old, bundle.ManifestFile)
 	old[config.File] = signedfile.Body(old[config.File])
 	old[config.SettingsFile] = c.Files[config.SettingsFile]
+	for name, content := range c.Files {
+		if strings.HasPrefix(name, "national-") {
+			old[name] = content
+		}
+	}
+
 	return !maps.EqualFunc(old, c.Files, bytes.Equal)
 }
 

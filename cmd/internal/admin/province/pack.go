@@ -128,9 +128,16 @@ func (p *Province) Pack(protector keyfile.Protector, now time.Time, again func(n
 		return nil, err
 	}
 
+	later := p.laterLists(pinned)
+
 	var due []*contents
 	for _, m := range machines {
-		c, err := p.collect(m, draft, map[string][]byte{config.NationalFile: pinned, config.SettingsFile: signed})
+		documents := map[string][]byte{config.NationalFile: pinned.Raw, config.SettingsFile: signed}
+		if m.mirror == nil { // a mirror finds its upstreams without them
+			maps.Copy(documents, later)
+		}
+
+		c, err := p.collect(m, draft, documents)
 		if err != nil {
 			return nil, err
 		}

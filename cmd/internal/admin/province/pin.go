@@ -3,6 +3,7 @@ package province
 import (
 	"fmt"
 
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -41,6 +42,10 @@ func (p *Province) importNational(raw []byte, repin bool) (*national.Document, e
 		)
 	}
 
+	if err := keydir.Write(p.receivedFile(d.Sequence), d.Raw); err != nil {
+		return nil, err
+	}
+
 	if err := p.saveNational(d); err != nil {
 		return nil, err
 	}
@@ -59,7 +64,7 @@ func (p *Province) importNational(raw []byte, repin bool) (*national.Document, e
 }
 
 // pinned returns the national list that the cluster starts from.
-func (p *Province) pinned() ([]byte, error) {
+func (p *Province) pinned() (*national.Document, error) {
 	if p.National == nil || p.Pin.IsZero() {
 		return nil, ErrNoNational
 	}
@@ -73,7 +78,37 @@ func (p *Province) pinned() ([]byte, error) {
 		)
 	}
 
-	return d.Raw, nil
+	return d, nil
+}
+
+func (p *Province) receivedFile(sequence uint64) string {
+	return p.path("received/" + config.LaterNationalFile(sequence))
+}
+
+// laterLists returns the imported national lists that follow pinned, by their names in a bundle. A
+// node verifies each list by the one before, so they end at the first that was not imported, or at
+// the limits of a bundle. Other provinces offer the rest within five minutes.
+func (p *Province) laterLists(pinned *national.Document) map[string][]byte {
+	const maxLists = 500 // half the files of a bundle
+
+	room := keydir.MaxBytes / 2
+	if p.Placement.Kubernetes != "" {
+		room = 128<<10 - len(pinned.Raw) // kubectl apply keeps a Secret's base64 within 256 KiB
+	}
+
+	files := map[string][]byte{}
+	for last := pinned; last.Sequence < p.National.Sequence && len(files) < maxLists; {
+		next, err := keydir.Parse(p.receivedFile(last.Sequence+1), national.ReadTrusted)
+		if err != nil || next.Previous != last.Digest || len(next.Raw) > room {
+			break
+		}
+
+		files[config.LaterNationalFile(next.Sequence)] = next.Raw
+		room -= len(next.Raw)
+		last = next
+	}
+
+	return files
 }
 
 // replacesPinned reports whether d was signed instead of the pinned list, which means that no node

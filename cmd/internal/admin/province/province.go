@@ -12,7 +12,7 @@
 //	nodes/NAME/          the keys and certificates of one node or mirror, under their names in its bundle
 //	NAME.tar             its bundle
 //	request.json         the request to the coordinator, signed by all its keys
-//	received/            the newest national list, and the one that the cluster starts from
+//	received/            the national lists that were imported
 //	draft.json           the content of the next trust list
 //	pending.json         the list that is being signed
 //	sent.json            the lists that have left the directory, until a node confirms them
