@@ -16,11 +16,11 @@ import (
 // backupInterval is the time from one backup until the next is due.
 const backupInterval = 48 * time.Hour
 
-// A BackupState describes the backups of one node.
+// A BackupState is what one node knows of the backups of its cluster.
 type BackupState struct {
-	Last    trust.Time `json:"last,omitzero"`         // when it last sent a whole backup
+	Last    trust.Time `json:"last,omitzero"`         // when a member last sent a whole backup
 	Bytes   int64      `json:"bytes,omitzero"`        // size of that backup
-	Sending int64      `json:"sendingBytes,omitzero"` // progress of a running backup
+	Sending int64      `json:"sendingBytes,omitzero"` // progress of a backup that this node is sending
 }
 
 // A backupWriter writes backups and remembers the last complete one in a file.
@@ -59,24 +59,32 @@ func (j *backupWriter) State() BackupState {
 // WriteBackup writes a backup to w and records it if it is complete. Calls must not overlap.
 func (j *backupWriter) WriteBackup(w io.Writer) (backup.Label, error) {
 	label, err := j.write(progress{w, j})
-	j.mu.Lock()
-	if err == nil {
-		j.state.Last = j.now()
-		j.state.Bytes = j.state.Sending
-	}
 
+	j.mu.Lock()
+	size := j.state.Sending
 	j.state.Sending = 0
 	j.mu.Unlock()
-	if err != nil {
-		return label, err
+
+	if err == nil {
+		j.record(size)
 	}
 
-	data, _ := json.Marshal(j.State()) // cannot fail
+	return label, err
+}
+
+// record notes that a member has just sent a whole backup of size bytes.
+func (j *backupWriter) record(size int64) {
+	last := BackupState{Last: j.now(), Bytes: size}
+
+	j.mu.Lock()
+	j.state.Last = last.Last
+	j.state.Bytes = last.Bytes
+	j.mu.Unlock()
+
+	data, _ := json.Marshal(last) // cannot fail
 	if err := atomicfile.Replace(j.path, data, func(string) error { return nil }); err != nil {
 		j.log.Warn("recording a backup", "error", err) // the backup itself is good
 	}
-
-	return label, nil
 }
 
 type progress struct {

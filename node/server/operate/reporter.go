@@ -23,7 +23,11 @@ import (
 const (
 	callNodeReport = "node-report"
 	callTicket     = "backup-ticket"
+	callBackupSent = "backup-sent"
 )
+
+// announceTimeout bounds how long a member that does not respond delays the end of a backup.
+const announceTimeout = 2 * time.Second
 
 // publicationLimit is the longest time that hutong_publication_seconds records.
 const publicationLimit = time.Minute
@@ -57,9 +61,13 @@ type Reporter struct {
 func (r *Reporter) Feature(cfg ReporterConfig) feature.Feature {
 	r.cfg = cfg
 	return feature.Feature{
-		Step:  "setting up the reports",
-		Open:  r.open,
-		Calls: []feature.Call{feature.Serve(callNodeReport, r.serveReport), feature.Serve(callTicket, r.serveTicket)},
+		Step: "setting up the reports",
+		Open: r.open,
+		Calls: []feature.Call{
+			feature.Serve(callNodeReport, r.serveReport),
+			feature.Serve(callTicket, r.serveTicket),
+			feature.Serve(callBackupSent, r.serveBackupSent),
+		},
 		Run: func(ctx context.Context) error {
 			return feature.Together(ctx, r.history.Run, r.timePublications, r.doubts.run)
 		},
@@ -84,7 +92,7 @@ func (r *Reporter) open(h *feature.Host) error {
 	f.NewGaugeFunc(
 		prometheus.GaugeOpts{
 			Name: "hutong_backup_due_timestamp_seconds",
-			Help: "Two days after this node's last backup.",
+			Help: "Two days after the cluster's last backup that this node knows of.",
 		},
 		func() float64 { return float64(r.backupWriter.State().Last.Add(backupInterval)) },
 	)
@@ -96,9 +104,25 @@ func (r *Reporter) diskSize() uint64 {
 	return usage.TotalBytes
 }
 
-// WriteBackup writes a backup to w and records it if it is complete. Calls must not overlap.
+// WriteBackup writes a backup to w and, if it is complete, records it on all members. Calls must
+// not overlap.
 func (r *Reporter) WriteBackup(w io.Writer) (backup.Label, error) {
-	return r.backupWriter.WriteBackup(w)
+	label, err := r.backupWriter.WriteBackup(w)
+	if err != nil {
+		return label, err
+	}
+
+	ctx, cancel := context.WithTimeout(context.Background(), announceTimeout)
+	defer cancel()
+
+	// A member that misses this call learns of the next backup.
+	feature.AskAll(ctx, r.host.Members, callBackupSent, r.backupWriter.State().Bytes, func(string, bool, error) {})
+	return label, nil
+}
+
+func (r *Reporter) serveBackupSent(_ context.Context, size int64) (bool, error) {
+	r.backupWriter.record(size)
+	return true, nil
 }
 
 func (r *Reporter) writeBackup(w io.Writer) (backup.Label, error) {

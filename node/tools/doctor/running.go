@@ -208,11 +208,8 @@ func (r *Report) metrics(text string, now trust.Time) {
 	}
 
 	if due, ok := m["hutong_backup_due_timestamp_seconds"]; ok && due < float64(now) {
-		r.add(Warning, "backup", "this node has sent no backup within the last two days",
-			advice{
-				operator,
-				"Run `hutong backup save` daily, unless another node of the cluster supplies the backups.",
-			})
+		r.add(Warning, "backup", "this node knows of no backup of the cluster within the last two days",
+			advice{operator, "Run `hutong backup save` daily."})
 	}
 }
 
