@@ -32,6 +32,10 @@ var (
 		coordinator,
 		"Save any proof with `hutong status evidence`. Once the cause is removed, run `hutong national new-epoch`, sign and publish.",
 	}
+	publishOrRestore = advice{
+		operator,
+		"If the province has never published, run `hutong province publish`. Otherwise the cluster has lost its data. The operator restores a backup with `hutong backup restore FILE`, or waits until the cluster has recovered its data from other provinces and `hutong status loss` has a report. If neither is possible, the coordinator runs `hutong national new-epoch CODE` (docs/operate/backup.md).",
+	}
 	checkMirror = advice{
 		operator,
 		"Run `hutong doctor` on the mirror, and check that it has its newest bundle. A mirror behind a one-way gate never reports.",
@@ -56,7 +60,7 @@ var forCheck = map[string]advice{
 	"caught-up": wait,
 	"recovery": {
 		operator,
-		"The cluster fetches its data from other provinces. Check with `hutong status federation` that it reaches two of them (docs/operate/backup.md).",
+		"The cluster fetches its data from other provinces. Check with `hutong status federation` that it reaches all of them (docs/operate/backup.md).",
 	},
 	"clock": {
 		administrator,
@@ -204,7 +208,7 @@ func (r *Report) province(p *api.ProvinceState) {
 			newEpoch,
 		)
 	case p.List == 0 && p.Local:
-		r.add(Problem, "trust-list", fmt.Sprintf("%s has published no trust list", p.Province), publishList)
+		r.add(Problem, "trust-list", fmt.Sprintf("the cluster of %s has no trust list", p.Province), publishOrRestore)
 	case p.Freshness != registry.Fresh.String():
 		r.stale(p)
 	}

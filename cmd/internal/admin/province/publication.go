@@ -31,6 +31,9 @@ type Publication struct {
 	Signing  *list.Document   // a later one that lacks signatures, or nil
 	Settings *settings.Signed // may be nil
 	Partial  bool             // a part of the draft could not be signed
+
+	// Continues is set if the key directory had published a list of this epoch before.
+	Continues bool
 }
 
 // A publicationFile is a Publication as strict JSON, with each document as the base64 of its whole
@@ -44,6 +47,8 @@ type publicationFile struct {
 	Signing  []byte         `json:"beingSigned,omitzero"`
 	Settings []byte         `json:"settings,omitzero"`
 	Partial  bool           `json:"partial,omitzero"`
+
+	Continues bool `json:"continues,omitzero"`
 }
 
 // IsDir reports whether dir is a province's key directory.
@@ -60,6 +65,7 @@ func (f *Publication) Write(path string) error {
 		cmp.Or(f.Signing, none).Raw,
 		cmp.Or(f.Settings, new(settings.Signed)).Raw,
 		f.Partial,
+		f.Continues,
 	})
 	if err != nil {
 		return err
@@ -97,7 +103,7 @@ func ReadPublication(path string) (*Publication, error) {
 }
 
 func (file *publicationFile) parse() (f *Publication, ok bool) {
-	f = &Publication{Province: file.Province, Partial: file.Partial}
+	f = &Publication{Province: file.Province, Partial: file.Partial, Continues: file.Continues}
 	var errs [4]error
 	f.National, errs[0] = national.Read(file.National)
 	if file.List != nil {

@@ -86,19 +86,48 @@ func (l *TrustList) knows(d *list.Document) bool {
 		(pending != nil && pending.Digest == d.Digest)
 }
 
-// Confirmed records that a node has d, which may be nil. It does nothing unless this directory
-// began d and d has its signatures.
-func (l *TrustList) Confirmed(d *list.Document) error {
-	if d == nil || l.enrollment.National == nil || !l.knows(d) || d.CheckSigned(l.enrollment.Entry()) != nil {
+// HasPublished reports whether the directory has published a list in the current epoch, to the nodes
+// or to a file.
+func (l *TrustList) HasPublished() bool {
+	return l.Last() != nil && l.enrollment.National != nil && l.Last().Epoch == l.enrollment.Entry().Epoch
+}
+
+// WasInForce reports whether a node has confirmed the last list of the current epoch.
+func (l *TrustList) WasInForce() bool { return l.HasPublished() && !l.wasSent(l.Last()) }
+
+// isOwnComplete reports whether this directory began d, and d has its signatures.
+func (l *TrustList) isOwnComplete(d *list.Document) bool {
+	if d == nil || l.enrollment.National == nil {
+		return false
+	}
+
+	return l.knows(d) && d.CheckSigned(l.enrollment.Entry()) == nil
+}
+
+// Completed records d, which may be nil, as published. It does nothing unless this directory began
+// d and d has its signatures.
+func (l *TrustList) Completed(d *list.Document) error {
+	if !l.isOwnComplete(d) {
 		return nil
 	}
 
 	// A later list that is still being signed was shown against an earlier list than d. It is
 	// dropped, and publish shows it anew.
 	if last := l.Last(); last == nil || last.Epoch < d.Epoch || last.Number < d.Number {
-		if err := l.Restore(d); err != nil {
-			return err
-		}
+		return l.Restore(d)
+	}
+
+	return nil
+}
+
+// Confirmed is Completed for a list that a node has.
+func (l *TrustList) Confirmed(d *list.Document) error {
+	if !l.isOwnComplete(d) {
+		return nil
+	}
+
+	if err := l.Completed(d); err != nil {
+		return err
 	}
 
 	return l.saveSent(slices.DeleteFunc(slices.Clone(l.sent.Lists), func(s sentList) bool {

@@ -145,11 +145,22 @@ func (b *publication) toNodes(flags *nodeFlags) error {
 		return err
 	}
 
+	// Settings alone may still be published, because they may take away a stolen token.
+	emptied := b.nodes.checkNotEmptied(b.p.List.HasPublished(), b.p.List.WasInForce())
+	if emptied != nil && !b.settingsOnly {
+		return emptied
+	}
+
 	if err := b.step(b.publishSettings); err != nil {
 		return err
 	}
 
 	b.failed(b.sendNational(b.p.National))
+	if emptied != nil {
+		b.failed(emptied)
+		return b.confirm()
+	}
+
 	if err := b.step(b.publishList); err != nil {
 		return err
 	}

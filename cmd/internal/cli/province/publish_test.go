@@ -207,6 +207,27 @@ func TestPublishWithoutANetwork(t *testing.T) {
 	f.run(1, "discard --dir sh --never-published", "trust list 4 is in force")
 }
 
+// A key directory cannot tell a file that was never sent from one that the cluster has lost.
+func TestPublishAfterAnUnsentFirstFile(t *testing.T) {
+	const discard = "discard --dir sh --never-published"
+
+	for name, remedy := range map[string][]string{"send": {"publish 1.json"}, "drop": {discard, discard}} {
+		t.Run(name, func(t *testing.T) {
+			f := newCluster(t, 1)
+			f.run(2, publish+" --out 1.json")
+			f.run(2, publish+" --out 2.json")
+			f.run(1, "publish 2.json --dir sh", "send the first file", "--never-published")
+			f.run(1, publish, "send the first file", "--never-published")
+
+			for _, command := range remedy {
+				f.run(0, command)
+			}
+
+			f.run(0, publish, "In force")
+		})
+	}
+}
+
 func TestPublishOfAFileComparesTheDraft(t *testing.T) {
 	for _, change := range []string{withdraw, addWang} {
 		t.Run(change, func(t *testing.T) {

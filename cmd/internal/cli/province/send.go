@@ -95,6 +95,7 @@ func (b *publication) toFile() error {
 		return err
 	}
 
+	continues := b.p.List.HasPublished()
 	for _, run := range []func() error{b.publishSettings, b.publishList} {
 		if err := b.step(run); err != nil {
 			return err
@@ -113,6 +114,7 @@ func (b *publication) toFile() error {
 		return b.finish(b.c, b.docs)
 	}
 
+	f.Continues = continues
 	f.Partial = len(b.Problems) > 0
 	b.checkBundles(b.p)
 	return b.write(f)
@@ -163,11 +165,13 @@ func (b *publication) fromFile(path, dir string, flags *nodeFlags) error {
 		}
 	}
 
-	if province.IsDir(dir) {
-		err := cli.ProvinceDir.Change(dir, func(p *province.Province) error { return b.compareWithDraft(f, p) })
-		if err != nil {
-			return err
-		}
+	var wasInForce bool
+	err = inKeyDirectory(dir, f, func(p *province.Province) error {
+		wasInForce = p.List.WasInForce()
+		return b.compareWithDraft(f, p)
+	})
+	if err != nil {
+		return err
 	}
 
 	if b.out != "" {
@@ -179,6 +183,10 @@ func (b *publication) fromFile(path, dir string, flags *nodeFlags) error {
 	}
 
 	defer b.nodes.close()
+
+	if err := b.nodes.checkNotEmptied(f.Continues || wasInForce, wasInForce); err != nil {
+		return err
+	}
 
 	b.docs.settings = f.Settings
 	if f.Settings != nil {
@@ -211,6 +219,7 @@ func (b *publication) fromFile(path, dir string, flags *nodeFlags) error {
 		}
 	}
 
+	b.failed(inKeyDirectory(dir, f, func(p *province.Province) error { return p.List.Confirmed(b.docs.list) }))
 	if f.Partial {
 		b.lacks(
 			exitNotYet,
@@ -221,12 +230,23 @@ func (b *publication) fromFile(path, dir string, flags *nodeFlags) error {
 	return b.confirm()
 }
 
-// compareWithDraft records a problem if the draft of p has changed since f was written.
-func (b *publication) compareWithDraft(f *province.Publication, p *province.Province) error {
-	if p.Code != f.Province {
+// inKeyDirectory calls change if dir is the key directory of the province of f.
+func inKeyDirectory(dir string, f *province.Publication, change func(*province.Province) error) error {
+	if !province.IsDir(dir) {
 		return nil
 	}
 
+	return cli.ProvinceDir.Change(dir, func(p *province.Province) error {
+		if p.Code != f.Province {
+			return nil
+		}
+
+		return change(p)
+	})
+}
+
+// compareWithDraft records a problem if the draft of p has changed since f was written.
+func (b *publication) compareWithDraft(f *province.Publication, p *province.Province) error {
 	draft, err := p.DraftSettings()
 	b.failed(err)
 	if err == nil &&
@@ -235,7 +255,7 @@ func (b *publication) compareWithDraft(f *province.Publication, p *province.Prov
 		b.lacks(exitNotYet, "the draft has changes that the file lacks; run `hutong province publish`")
 	}
 
-	return p.List.Confirmed(f.List)
+	return p.List.Completed(f.List)
 }
 
 // signFile shows the list in f that lacks signatures, and adds that of --key. This machine cannot

@@ -143,6 +143,7 @@ func (o *showOutput) compareNodes(c *cobra.Command, p *province.Province, flags 
 		}
 
 		o.failed(p.List.Confirmed(inForce))
+		o.failed(nodes.checkNotEmptied(p.List.HasPublished(), p.List.WasInForce()))
 	}
 
 	o.compareDraft(p)
