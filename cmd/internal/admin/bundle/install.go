@@ -50,7 +50,9 @@ type Installed struct {
 	Pin     string   `json:"pin,omitzero"`     // of a signed configuration
 	Removed []string `json:"removed,omitzero"` // files that the bundle no longer has
 	Edited  []string `json:"edited,omitzero"`  // files that were changed or added on the machine
-	KeptIn  string   `json:"keptIn,omitzero"`  // the directory with copies of Edited
+	KeptIn  string   `json:"keptIn,omitzero"`  // the directory with copies of Edited and SubjectKeys
+
+	SubjectKeys []string `json:"subjectKeys,omitzero"` // files of subject keys that the bundle may lack
 }
 
 // An installation is one call of Install.
@@ -200,7 +202,7 @@ func (in *installation) check() error {
 }
 
 // keepEdits copies the files that neither the installed bundle nor the new one accounts for, and
-// notes which files must go.
+// the subject keys that could be lost. It notes which files must go.
 func (in *installation) keepEdits() error {
 	entries, err := os.ReadDir(in.Target.Dir)
 	if err != nil {
@@ -228,10 +230,13 @@ func (in *installation) keepEdits() error {
 		if !installed && !bytes.Equal(content, next) {
 			in.Edited = append(in.Edited, name)
 			edits[name] = content
+		} else if in.mayLoseSubjectKey(name) {
+			in.SubjectKeys = append(in.SubjectKeys, name)
+			edits[name] = content
 		}
 	}
 
-	if in.Edited == nil {
+	if len(edits) == 0 {
 		return nil
 	}
 

@@ -129,6 +129,22 @@ func TestRefusedInstallationChangesNothing(t *testing.T) {
 	}
 }
 
+func TestAnotherClusterKeepsTheSubjectKeys(t *testing.T) {
+	at := installedAt(t)
+	trusttest.Must(packed(t, func(b *Bundle) { b.Files["subject-1.pem"] = []byte("old") }).Install(at))
+
+	at.Replace = true
+	rebuilt := packed(t, func(b *Bundle) {
+		b.Cluster[0]++
+		b.Files["subject-1.pem"] = []byte("new")
+	})
+
+	done := trusttest.Must(rebuilt.Install(at))
+	if got := filesOf(at.Dir)[filepath.Join(done.KeptIn, "subject-1.pem")]; got != "old" {
+		t.Errorf("the copy of subject-1.pem = %q, want the old key", got)
+	}
+}
+
 func TestUpdateKeepsEditsAndRemovesKeys(t *testing.T) {
 	at := installedAt(t)
 	put(t, "edited\r\n", at.Dir, config.File)

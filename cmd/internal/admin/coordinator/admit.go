@@ -95,6 +95,29 @@ func (c *Coordinator) Admit(request []byte, t Terms, protector keyfile.Protector
 	return a, c.renewRoot(protector, now)
 }
 
+// NeedsEpoch reports whether r comes from a new key directory of a published province, for which
+// the draft starts no epoch yet. The cluster of that directory starts empty, and fetches the
+// province's revocations only if an epoch names their log. The CA key identifies a directory,
+// because no command replaces it.
+func (c *Coordinator) NeedsEpoch(r *province.Request) bool {
+	published := c.published(r.Code)
+	drafted := c.entry(r.Code)
+	if published == nil || drafted == nil || drafted.Epoch > published.Epoch {
+		return false
+	}
+
+	if drafted.InCompromisedEpoch() {
+		return false // it is readmitted only with an epoch from the pinned head
+	}
+
+	if published.CAKey != nil {
+		return !published.CAKey.Equal(r.CAKey)
+	}
+
+	ca, err := certs.Parse(published.CACertificate)
+	return err != nil || !bytes.Equal(ca.RawSPKI, r.CAKey.Bytes())
+}
+
 // admissible applies the checks that go beyond the rules of the list. old is the current entry, or nil.
 func admissible(r *province.Request, old *national.Province, t Terms) error {
 	if _, _, known := identifier.ProvinceName(r.Code); !known {

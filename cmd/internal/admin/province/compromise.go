@@ -34,14 +34,10 @@ func (l *TrustList) RestoreFrom(d *list.Document, now trust.Time) error {
 		}
 	}
 
-	if err := l.saveDraft(draftOf(d), now); err != nil { // first, so that publishing still fails after an interruption
-		return err
-	}
-
-	return l.Restore(d)
+	return l.resetTo(d, now)
 }
 
-// checkRestored rejects a key directory whose last list does not count.
+// checkRestored rejects a key directory whose last list does not count, or is missing.
 func (l *TrustList) checkRestored() error {
 	if pinned := l.Pinned(); !pinned.IsZero() && (l.Last() == nil || l.Last().Digest != pinned) {
 		return trust.Refuse(
@@ -49,6 +45,10 @@ func (l *TrustList) checkRestored() error {
 			"the province was compromised, and its next list must continue trust list %s; run `hutong province discard --restore`",
 			pinned.Short(),
 		)
+	}
+
+	if start := l.enrollment.Entry().LogState; l.Rebuilt() && start != nil && start.Size > 0 {
+		return ErrNotContinued
 	}
 
 	return nil

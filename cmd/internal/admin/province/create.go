@@ -21,6 +21,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // Options configure a new province. ListKeys and ListThreshold default to 1.
@@ -31,6 +32,9 @@ type Options struct {
 	ListThreshold int
 	Authority     string   // the operator's 统一社会信用代码, under which its CA is listed; default: Code
 	Allow         []string // address ranges of the clients, for settings.yaml
+
+	// SubjectKeys are those of a lost key directory, oldest first. Without any, one is generated.
+	SubjectKeys []*statuslog.SubjectKey
 
 	TLCP                           []Connection
 	PlainHTTP, SignedConfiguration bool
@@ -168,6 +172,10 @@ func newClusterID() (d trust.Digest) {
 // populate generates the keys and writes the files that name them.
 func (p *Province) populate(protector keyfile.Protector, o Options) error {
 	kinds := slices.Concat(slices.Repeat([]Kind{ListKey}, o.ListKeys), []Kind{HeadKey, ConfigKey}, nodeKinds)
+	if len(o.SubjectKeys) > 0 {
+		kinds = slices.DeleteFunc(kinds, func(kind Kind) bool { return kind == SubjectKey })
+	}
+
 	for _, kind := range kinds {
 		p.Keys = append(p.Keys, p.nextKey(p.dir, kind, ""))
 	}
@@ -192,6 +200,10 @@ func (p *Province) populate(protector keyfile.Protector, o Options) error {
 	g.Go(func() error { return p.newAuditor(protector) })
 	g.Go(issuer.createCAs)
 	if err := g.Wait(); err != nil {
+		return err
+	}
+
+	if err := p.addSubjectKeys(p.dir, o.SubjectKeys, protector); err != nil {
 		return err
 	}
 

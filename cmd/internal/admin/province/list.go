@@ -79,6 +79,12 @@ func (s *State) firstDraft() Draft {
 	d.OperatorStatusKeys = []list.StatusKey{{Key: s.newest(OperatorKey, "").Public}}
 	d.SubjectKeyDigest = trust.Digest(s.newest(SubjectKey, "").ID)
 	d.EncryptionKey = s.newest(EncryptionKey, "").Public
+
+	subjectKeys := s.keysOf(SubjectKey, "")
+	for _, k := range subjectKeys[:len(subjectKeys)-1] {
+		d.EarlierSubjectKeys = append(d.EarlierSubjectKeys, trust.Digest(k.ID))
+	}
+
 	return d
 }
 

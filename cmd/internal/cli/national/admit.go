@@ -1,16 +1,20 @@
 package national
 
 import (
+	"context"
+	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 type admitOutput struct {
@@ -23,6 +27,7 @@ type admitOutput struct {
 	Algorithms []string       `json:"algorithms"`
 	Peers      int            `json:"peers"`
 	Retired    []trust.KeyID  `json:"retired,omitzero"` // head keys
+	Epoch      *epochOutput   `json:"epoch,omitzero"`   // started for a new key directory
 }
 
 func nationalAdmit() *cobra.Command {
@@ -59,9 +64,16 @@ func nationalAdmit() *cobra.Command {
 		"id of a replaced or retired head key that may be stolen; its receipts can no longer be confirmed; may be repeated",
 	)
 	ws := workspaceFlags(c)
-	admit := func(f *coordinator.Coordinator, protector keyfile.Protector, request []byte) error {
+	admit := func(f *coordinator.Coordinator, protector keyfile.Protector, request []byte) (err error) {
 		if c.Flags().Changed("rsa") {
 			terms.RSA = rsa
+		}
+
+		var log *national.LogState
+		if terms.Replacing {
+			if log, err = ws.logToContinue(c.Context(), f, request); err != nil {
+				return err
+			}
 		}
 
 		done, err := f.Admit(request, terms, protector, cli.Now())
@@ -72,8 +84,17 @@ func nationalAdmit() *cobra.Command {
 		e := &done.Entry
 		out := admitOutput{
 			e.Code, e.NameZH, e.NameEN, done.Digest, done.Replaced, e.Types, e.Algorithms, len(e.Peers),
-			done.Retired,
+			done.Retired, nil,
 		}
+		if log != nil {
+			next, err := f.NewEpoch(e.Code, *log, cli.Now())
+			if err != nil {
+				return err
+			}
+
+			out.Epoch = &epochOutput{Province: e.Code, Epoch: next.Epoch, Log: *log}
+		}
+
 		return cli.Emit(c, out, func(w i18n.Printer) { printAdmitted(w, out) })
 	}
 
@@ -90,6 +111,43 @@ func nationalAdmit() *cobra.Command {
 			},
 		)
 	})
+}
+
+// logToContinue returns the status log that other provinces have, if the request needs a new epoch.
+// It returns nil otherwise, and if the province has never published.
+func (w *workspace) logToContinue(
+	ctx context.Context,
+	f *coordinator.Coordinator,
+	request []byte,
+) (*national.LogState, error) {
+	r, _, err := province.ReadRequest(request)
+	if err != nil || !f.NeedsEpoch(r) {
+		return nil, err
+	}
+
+	held, err := heldLogs(ctx, f, r.Code, w.nodesOfOthers([]string{string(r.Code)}), nil)
+	if err != nil {
+		return nil, errNeedsEpoch(r.Code, err)
+	}
+
+	if len(held) == 0 {
+		return nil, nil
+	}
+
+	agreed, err := agreedLog(held, r.Code)
+	if err != nil {
+		return nil, errNeedsEpoch(r.Code, err)
+	}
+
+	return &agreed, nil
+}
+
+func errNeedsEpoch(code trust.Province, cause error) error {
+	return fmt.Errorf(
+		"a new key directory needs a new epoch, or revoked credentials become valid; first run `hutong national new-epoch %s`, which must settle this: %w",
+		code,
+		cause,
+	)
 }
 
 func printAdmitted(w i18n.Printer, out admitOutput) {
@@ -113,6 +171,16 @@ func printAdmitted(w i18n.Printer, out admitOutput) {
 			0,
 			"Head key %s is retired, and its receipts can still be confirmed. If it may be stolen, repeat this command with --stolen and that id.",
 			id.Short(),
+		)
+	}
+
+	if out.Epoch != nil {
+		out.Epoch.printStart(w)
+		cli.Hanging(
+			w,
+			0,
+			"The request comes from a new key directory, whose cluster needs this epoch to get its revocations back. The old nodes must have stopped; if they stop only now, run `hutong national new-epoch %s` before anyone signs.",
+			out.Province,
 		)
 	}
 

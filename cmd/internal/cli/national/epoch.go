@@ -24,6 +24,11 @@ type epochOutput struct {
 	Differing []heldLog         `json:"differing,omitzero"` // nodes that have another log
 }
 
+func (out *epochOutput) printStart(w i18n.Printer) {
+	w.Printf("%s begins epoch %d in the draft, with the status log of\n", out.Province, out.Epoch)
+	w.Printf("  %d leaves, root %s\n", out.Log.Size, out.Log.Root)
+}
+
 func nationalNewEpoch() *cobra.Command {
 	var root string
 	var without []string
@@ -76,8 +81,7 @@ func nationalNewEpoch() *cobra.Command {
 			slices.DeleteFunc(held, func(h heldLog) bool { return h.Log == agreed }),
 		}
 		return cli.Emit(c, out, func(w i18n.Printer) {
-			w.Printf("%s begins epoch %d in the draft, with the status log of\n", out.Province, out.Epoch)
-			w.Printf("  %d leaves, root %s\n", out.Log.Size, out.Log.Root)
+			out.printStart(w)
 			for _, h := range out.Differing {
 				w.Printf("%s has another log, with %d leaves. It will truncate the leaves that the agreed log lacks.\n",
 					h.Node, h.Log.Size)

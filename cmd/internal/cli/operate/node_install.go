@@ -81,7 +81,7 @@ With another --dir it only writes the files, for a trial or a container.`
 
 		var keys config.Keys
 		t.Check = func(cfg *config.Config) error {
-			err := checkBundle(c, b, cfg, unit != nil && !t.Replace)
+			err := checkBundle(c, b, cfg, t.Dir, unit != nil && !t.Replace)
 			keys = cfg.Keys
 			if err == nil && unit != nil {
 				return fitsUnit(cfg.DataDir, keys.Server, cfg.Source.Pin)
@@ -119,7 +119,8 @@ func parseOwner(text string) (*bundle.Owner, error) {
 
 // checkBundle opens all files of a staged bundle, and leaves in cfg.Keys the passphrase and the key
 // server that did so. An update uses the passphrase that the machine already has, unless that fails.
-func checkBundle(c *cobra.Command, b *bundle.Bundle, cfg *config.Config, update bool) (err error) {
+// The bundle must have the subject keys of the node in dir.
+func checkBundle(c *cobra.Command, b *bundle.Bundle, cfg *config.Config, dir string, update bool) (err error) {
 	has := map[keyfile.Protection]bool{}
 	for _, content := range b.Files {
 		has[keyfile.ProtectionOf(content)] = true
@@ -149,11 +150,15 @@ func checkBundle(c *cobra.Command, b *bundle.Bundle, cfg *config.Config, update 
 		}
 
 		opened, err := node.Check(cfg)
-		if err == nil && !opened {
+		if err != nil {
+			return err
+		}
+
+		if !opened {
 			return keyfile.ErrNoPassphrase
 		}
 
-		return err
+		return bundle.CheckKeepsSubjectKeys(dir, k.Subject, protector)
 	}
 
 	if has[keyfile.ByPassphrase] {
@@ -196,6 +201,10 @@ func (o *installOutput) print(w i18n.Printer, system, complete bool) {
 			"Such changes belong into settings.yaml or nodes/%s in the key directory; then run `hutong province pack`.\n",
 			o.Name,
 		)
+	}
+
+	if o.SubjectKeys != nil {
+		w.Printf("the earlier subject keys are kept in %s, under the earlier passphrase or key server\n", o.KeptIn)
 	}
 
 	if o.Encrypted {

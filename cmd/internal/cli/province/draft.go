@@ -89,12 +89,15 @@ func provinceDiscard() *cobra.Command {
 	)
 	c.MarkFlagsMutuallyExclusive("draft", "never-published", "restore")
 	flags := addNodeFlags(c)
+	old := addOldNodeFlags(c)
 	return cli.ProvinceDir.With(cli.Changes(c), func(p *province.Province, args []string) error {
 		switch id := strings.Join(args, ""); {
 		case id != "" && !*draft:
 			return fmt.Errorf("discard: %s requires --draft; a list that is being signed is dropped whole", "ANCHOR")
 		case *restore:
-			return restoreDraft(c, p, flags)
+			return restoreDraft(c, p, flags, old)
+		case *old != (oldNodeFlags{}):
+			return errors.New("--old-node requires --restore")
 		case *draft:
 			return revertDraft(c, p, id)
 		case *never:
@@ -167,7 +170,12 @@ type restoreOutput struct {
 
 // restoreDraft resets those parts of the directory that are behind the nodes, or that a compromise
 // has made void.
-func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags) error {
+func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags, old *oldNodeFlags) error {
+	subjectKeys, err := old.subjectKeys()
+	if err != nil {
+		return err
+	}
+
 	nodes, err := flags.open(c, p)
 	if err != nil {
 		return err
@@ -186,11 +194,13 @@ func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags) erro
 		return err
 	}
 
-	if !pinned.IsZero() || p.List.Behind(d) {
-		if err := p.List.RestoreFrom(d, cli.Now()); err != nil {
-			return err
-		}
+	isOldCopy := pinned.IsZero() && p.List.Behind(d)
+	restored, err := nodes.restoreList(p, d)
+	if err != nil {
+		return err
+	}
 
+	if restored {
 		out = restoreOutput{Number: d.Number, Digest: d.Digest, Anchors: len(d.Anchors)}
 		cli.PreviewWriter(c).Printf("the draft is trust list %d again, with %d anchors\n", out.Number, out.Anchors)
 	}
@@ -198,6 +208,11 @@ func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags) erro
 	last, err := p.LastSettings()
 	if err != nil {
 		return err
+	}
+
+	// Without a network, an old copy may have signed settings with higher numbers than the nodes'.
+	if isOldCopy && last != nil && last.Digest != nodes.newest().settings().InForce.Digest {
+		last = nil
 	}
 
 	if ahead := nodes.settingsAhead(last); ahead != nil {
@@ -221,7 +236,20 @@ func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags) erro
 			s.Number)
 	}
 
-	if out == (restoreOutput{}) {
+	if subjectKeys != nil {
+		if err := importSubjectKeys(c, p, subjectKeys); err != nil {
+			return err
+		}
+	}
+
+	// This is no refusal, because an urgent list can be published while the nodes have the key.
+	if published := p.List.Last(); published != nil {
+		if err := p.CheckSubjectKeys(published); err != nil {
+			cli.Stderr(c).Printf("warning: %s\n", explain(err))
+		}
+	}
+
+	if out == (restoreOutput{}) && subjectKeys == nil {
 		return cli.Emitf(c, out, "the key directory is not behind the nodes; nothing changes\n")
 	}
 

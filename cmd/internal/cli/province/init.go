@@ -67,6 +67,7 @@ Without --host, three nodes run on this machine.`
 		"sign each node.yaml; a node then needs its pin to start",
 	)
 	f.BoolVar(&o.PlainHTTP, "plain-http", false, "serve HTTP in clear, behind a front end or for a trial")
+	old := addOldNodeFlags(c)
 	return cli.Does(c, func(args []string) (err error) {
 		if len(hosts) == 0 {
 			hosts = []string{"127.0.0.1"}
@@ -90,6 +91,10 @@ Without --host, three nodes run on this machine.`
 		o.Code = trust.Province(args[0])
 		for _, connection := range connections {
 			o.TLCP = append(o.TLCP, province.Connection(connection))
+		}
+
+		if o.SubjectKeys, err = old.subjectKeys(); err != nil {
+			return err
 		}
 
 		protector, err := cli.NewProtector(c)

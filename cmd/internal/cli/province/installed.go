@@ -11,8 +11,8 @@ import (
 // neededAtOnce returns the keys that a node must have as soon as d is in force, as
 // api.NodeState.Keys names them. d may be nil.
 func neededAtOnce(d *list.Document) (keys []trust.Digest) {
-	if d != nil && !d.SubjectKeyDigest.IsZero() {
-		keys = append(keys, d.SubjectKeyDigest)
+	if d != nil {
+		keys = append(keys, d.SubjectKeys()...)
 	}
 
 	if d != nil && d.EncryptionKey != nil {
@@ -49,6 +49,12 @@ func (s *targets) lacking(keys ...trust.Digest) string {
 // would stop answering.
 func (b *publication) checkInstalled(d *list.Document) error {
 	if node := b.nodes.lacking(newKeys(b.inForce, d)...); node != "" && !b.beforeInstall {
+		if b.p != nil { // its bundles help only if the directory has the key
+			if err := b.p.CheckSubjectKeys(d); err != nil {
+				return err
+			}
+		}
+
 		return trust.Refuse(
 			trust.NotReady,
 			"%s lacks the new subject or encryption key; install the bundles first, with `hutong node install`, and publish again; "+

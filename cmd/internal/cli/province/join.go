@@ -73,7 +73,11 @@ missing or out of date. With both FILE and --node, it also sends the list to tha
 					)
 				}
 
-				if pin.IsZero() {
+				if p.List.Rebuilt() {
+					w.Printf(
+						"The province had an earlier key directory. Before you install, copy an old node's /etc/hutong and /run/hutong/passphrase, and run `hutong province discard --restore --node URL` with a node of another province.\n",
+					)
+				} else if pin.IsZero() {
 					w.Printf(
 						"When the nodes run, list the authorities with `hutong province anchor import`, and run `hutong province publish`.\n",
 					)

@@ -473,11 +473,16 @@ func (b *publication) deliverList() error {
 		return nil
 	}
 
+	fresh := d != l.Last()
+	epochEnded := !fresh && d.Epoch < b.p.Entry().Epoch
+	if epochEnded && b.nodes != nil && b.inForce == nil {
+		return nil // a rebuilt cluster accepts only the list that continues d
+	}
+
 	if err := b.checkInstalled(d); err != nil {
 		return err
 	}
 
-	fresh := d != l.Last()
 	b.busy = b.busy || fresh
 	if fresh {
 		if err := l.Sending(); err != nil {

@@ -162,6 +162,13 @@ func TestPublishFromAnOldCopy(t *testing.T) {
 	f.run(0, withdraw)
 	f.run(0, publish)
 	f.run(1, "publish --dir old --yes", "have trust list 2", "discard --restore")
+
+	// Without a network, each attempt raises the copy's numbers, at last above those of the nodes.
+	for range 3 {
+		f.run(2, "publish --dir old --yes --settings-only --out old.json")
+		f.run(1, "publish old.json", "discard --restore")
+	}
+
 	f.run(0, "discard --dir old --restore")
 	f.run(0, "publish --dir old --yes")
 	f.inForce(3, list.Withdrawn)
@@ -201,7 +208,7 @@ func TestPublishWithoutANetwork(t *testing.T) {
 	f.run(0, "publish 3.json")
 	f.inForce(3, list.Withdrawn)
 	f.run(1, "discard --dir sh --never-published", "trust list 3 is in force")
-	f.run(1, "publish 2.json", "if the file is old")
+	f.run(1, "publish 2.json", "older than what the nodes have")
 	f.run(0, publish)
 	f.inForce(4, list.Withdrawn)
 	f.run(1, "discard --dir sh --never-published", "trust list 4 is in force")

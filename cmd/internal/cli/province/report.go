@@ -130,6 +130,13 @@ func (r *report) compare(s *targets, d documents) {
 			err := cmp.Or(t.err, t.refusal)
 			n.Error = err.Error()
 			n.text = phrase.New("did not confirm")
+
+			isBehind := t.err == nil && has.Number >= d.settings.Number
+			if isBehind { // signing again would raise the number until it overwrites the newer settings
+				r.failed(errOldFile(err))
+				break
+			}
+
 			r.lacks(cli.ExitCode(err), "%s: %s; then run `hutong province publish` again", t.address, explain(err))
 		case !n.Taken:
 			r.lacks(

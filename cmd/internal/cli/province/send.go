@@ -188,12 +188,6 @@ func (b *publication) fromFile(path, dir string, flags *nodeFlags) error {
 		return err
 	}
 
-	b.docs.settings = f.Settings
-	if f.Settings != nil {
-		b.failed(b.sendSettings())
-	}
-
-	b.failed(b.sendNational(f.National))
 	if f.Signing != nil && b.nodes.newestList() == f.Signing.Digest { // another copy of the file got the signatures
 		f.List = f.Signing
 		f.Signing = nil
@@ -208,14 +202,22 @@ func (b *publication) fromFile(path, dir string, flags *nodeFlags) error {
 			return err
 		}
 
+		if err := checkNotOld(f.List, b.inForce); err != nil {
+			return err
+		}
+	}
+
+	b.docs.settings = f.Settings
+	if f.Settings != nil {
+		b.failed(b.sendSettings())
+	}
+
+	b.failed(b.sendNational(f.National))
+	if f.List != nil {
 		if err := b.checkInstalled(f.List); err != nil {
 			b.failed(err)
 		} else if err := b.sendList(f.List); err != nil {
-			b.failed(fmt.Errorf(
-				"sending trust list %d: %w; if the file is old, write a new one with `hutong province publish --out FILE`",
-				f.List.Number,
-				err,
-			))
+			b.failed(fmt.Errorf("sending trust list %d: %w; run `hutong doctor`", f.List.Number, err))
 		}
 	}
 
