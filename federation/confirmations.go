@@ -21,6 +21,7 @@ type confirmation struct {
 // confirm records that the target has accepted doc. The caller holds pusher.mu.
 func (t *target) confirm(doc *head.Document) {
 	t.owing = time.Time{}
+	t.refusedIn = 0
 	confirmations := t.confirmations
 	if n := len(confirmations); n > 0 {
 		if last := confirmations[n-1]; last.epoch != doc.Epoch {

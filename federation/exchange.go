@@ -240,14 +240,8 @@ var backlogLimit = wire.Protocol{PerPeer: 1, PerAccount: 4}
 // queues the heads and does not wait.
 func (x *exchanger) process(ctx context.Context, source peer.ID, theirs *wire.Summary, heads [][]byte) {
 	x.fetcher.syncNational(ctx, source, theirs)
-	view := x.registry.View()
-	own := view.Provinces[view.Own]
-	if home, admitted := x.net.Admitted().Home(source); admitted && own != nil && own.Head != nil {
-		for _, line := range theirs.Provinces {
-			if line.Province == view.Own {
-				x.pusher.observe(home, own.Head, line)
-			}
-		}
+	if home, admitted := x.net.Admitted().Home(source); admitted {
+		x.pusher.met(home, x.registry.View(), theirs)
 	}
 
 	docs := make([]*head.Document, 0, len(heads))

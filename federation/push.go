@@ -41,6 +41,10 @@ type target struct {
 	confirmations []confirmation // in ascending order of size
 	owing         time.Time      // since when it has neither confirmed nor worked on a queued head; zero: it owes none
 	running       bool
+
+	reported    wire.ProvinceSummary // the own head in its last summary; zero if that had none
+	refusedIn   uint64               // epoch of the last head that it refused; 0 once it confirms one
+	unreachable bool                 // the last push got no response, and no exchange has followed
 }
 
 // An estimate is the log and the trust list that a target probably holds.
@@ -100,6 +104,7 @@ func (p *pusher) forgetOffers() {
 	for _, t := range p.targets {
 		t.offered = trust.Digest{}
 		t.owing = time.Time{}
+		t.refusedIn = 0
 	}
 }
 
@@ -220,6 +225,7 @@ type attempt struct {
 
 // record records an attempt and reports whether its result is final.
 func (p *pusher) record(t *target, doc *head.Document, a attempt) (final bool) {
+	p.noteResponse(t, doc.Epoch, a)
 	if a.err != nil {
 		p.report.pushed(t.code, "unanswered", a.err.Error())
 		p.log.Debug("pushing a head", "province", t.code, "peer", a.id, "error", a.err)
