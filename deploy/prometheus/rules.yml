@@ -90,6 +90,12 @@ groups:
         labels: {severity: critical}
         annotations: {summary: "A province's data conflicts or shrank. Call the coordinator.", summary_zh: "某省数据矛盾或缩减，请联系国家协调方。"}
 
+      - alert: HutongNotAccepted
+        expr: max by (job) (hutong_standing_problems) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations: {summary: "Other provinces may not accept this province's data. Run hutong doctor.", summary_zh: "外省可能不接受本省的数据，请运行 hutong doctor。"}
+
       # A fork under replaced keys contests nothing, but a thief's branch looks like that from inside.
       - alert: HutongNationalListForked
         expr: hutong_national_contested == 1 or delta(hutong_national_forks[1d]) > 0

@@ -342,6 +342,16 @@ tests:
             exp_annotations: {summary: "A node's key server does not work.", summary_zh: "节点的密钥服务器不能工作。"}
   - interval: 1m
     input_series:
+      - {series: 'hutong_standing_problems{job="hutong"}', values: 0x59 1x60}
+    alert_rule_test:
+      - {alertname: HutongNotAccepted, eval_time: 59m}
+      - alertname: HutongNotAccepted
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, severity: critical}
+            exp_annotations: {summary: "Other provinces may not accept this province's data. Run hutong doctor.", summary_zh: "外省可能不接受本省的数据，请运行 hutong doctor。"}
+  - interval: 1m
+    input_series:
       - {series: 'hutong_auditlog_problem{job="hutong"}', values: 0x59 1x60}
       - {series: 'hutong_auditlog_omitted_total{job="hutong"}', values: 5x59 5+9x60}
     alert_rule_test:

@@ -34,7 +34,6 @@ var proven = map[string]*problem{
 const (
 	showMember  = "hutong national status CODE --node URL"
 	saveProof   = "hutong status evidence --node URL --out FILE"
-	newEpoch    = "hutong national new-epoch CODE"
 	runDoctor   = "hutong doctor --config FILE"
 	signOwnList = "hutong province publish"
 )
@@ -66,11 +65,11 @@ var rivalList = &problem{
 var diverged = &problem{
 	kind:    "diverged",
 	level:   api.LevelUrgent,
-	who:     coordinator,
-	command: newEpoch,
+	who:     itsOperator,
+	command: runDoctor,
 	word:    ambiguous(api.Sentence{ZH: "日志分叉", EN: "diverged"}),
 	title:   phrase.New("the status log is not the one that the national list names"),
-	text:    phrase.New("Its credentials are indeterminate here. Start an epoch from a log that the member has."),
+	text:    phrase.New("Its credentials are indeterminate. It must restore a backup from before the fork."),
 }
 
 var compromised = &problem{

@@ -19,6 +19,8 @@ type onePeer struct{}
 
 func (onePeer) Connected() int { return 1 }
 
+func (onePeer) Standing() (refusing, ahead []trust.Province) { return nil, nil }
+
 func (onePeer) Provinces() []operate.ProvinceSync {
 	return []operate.ProvinceSync{{
 		Province:    sample.Code,

@@ -39,7 +39,22 @@ func (h *Handler) Feature(cfg Config) feature.Feature {
 			h.cfg = cfg
 			return h.Routes()
 		},
-		Run: func(ctx context.Context) error { return expiry.Watch(ctx, cfg.Deadlines, host.Now, host.Log) },
+		Calls: []feature.Call{feature.Serve(callClaims, h.serveClaims)},
+		Run: func(ctx context.Context) error {
+			watch := func(ctx context.Context) error { return expiry.Watch(ctx, cfg.Deadlines, host.Now, host.Log) }
+			if host.Registry == nil { // a mirror publishes nothing
+				return watch(ctx)
+			}
+
+			// Not in Open: the gauge and the call need the routes and the other features.
+			h.running.Store(true)
+			if err := host.Metrics.Register(h.standingGauge()); err != nil {
+				return err
+			}
+
+			follow := func(ctx context.Context) error { return h.followClaims(ctx, host.Members) }
+			return feature.Together(ctx, watch, follow)
+		},
 	}
 }
 

@@ -24,6 +24,8 @@ type Health interface {
 type Peers interface {
 	Provinces() []ProvinceSync
 	Connected() int // number of peers that have responded on a stream
+	// Standing returns the provinces that refuse the own heads, and those that report later ones.
+	Standing() (refusing, ahead []trust.Province)
 }
 
 // Certificate describes the node's TLS certificate for cluster traffic.

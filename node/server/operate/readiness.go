@@ -228,7 +228,7 @@ func (h *Handler) lacksHeadKey(v *registry.View) bool {
 	return !slices.ContainsFunc(h.HeadKeys, func(k *sm2sig.PrivateKey) bool { return k.Public().Equal(newest) })
 }
 
-// warnings returns the problems that need an operator although this node's verdicts are reliable.
+// warnings returns the problems that need an operator but do not affect readiness.
 func (h *Handler) warnings(v *registry.View) (all []string) {
 	if h.cfg.Mirror != nil {
 		all = h.cfg.Mirror.Warnings()
@@ -240,6 +240,21 @@ func (h *Handler) warnings(v *registry.View) (all []string) {
 		}
 	}
 
+	if h.cfg.DoubtWarnings != nil {
+		all = append(all, h.cfg.DoubtWarnings()...)
+	}
+
+	if h.Audit != nil {
+		all = append(all, h.Audit.Warnings()...)
+	}
+
+	return append(all, h.standingWarnings(v)...)
+}
+
+// standingWarnings returns the reasons why other provinces do not, or soon will not, accept the data
+// of this one. hutong_standing_problems counts them.
+func (h *Handler) standingWarnings(v *registry.View) []string {
+	all := h.historyWarnings(v)
 	if h.cfg.RecoveryWarning != nil && v.Recovering != nil {
 		if warning := h.cfg.RecoveryWarning(v); warning != "" {
 			all = append(all, warning)
@@ -248,14 +263,6 @@ func (h *Handler) warnings(v *registry.View) (all []string) {
 
 	if h.cfg.PairWarnings != nil {
 		all = append(all, h.cfg.PairWarnings()...)
-	}
-
-	if h.cfg.DoubtWarnings != nil {
-		all = append(all, h.cfg.DoubtWarnings()...)
-	}
-
-	if h.Audit != nil {
-		all = append(all, h.Audit.Warnings()...)
 	}
 
 	if h.lacksHeadKey(v) {

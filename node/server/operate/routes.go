@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"strconv"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/base/expiry"
@@ -57,6 +58,9 @@ type Handler struct {
 	cfg    Config
 	keys   []trust.Digest
 	saving sync.Mutex // allows one backup at a time
+
+	leaderClaims atomic.Pointer[peerClaims]
+	running      atomic.Bool // Shared and cfg are set
 }
 
 // New returns a Handler.

@@ -30,10 +30,11 @@ type standIns struct {
 	configs   []federation.Config
 	endpoints []*federation.Node
 
-	mu    sync.Mutex
-	view  *registry.View
-	chain [][]byte
-	lists map[trust.Digest][]byte
+	mu      sync.Mutex
+	view    *registry.View
+	chain   [][]byte
+	lists   map[trust.Digest][]byte
+	refusal error // of the heads of the real clusters; may be nil
 }
 
 // addStandIns admits the members, each with one peer.
@@ -105,6 +106,14 @@ func (f *Federation) SignHead(p *trusttest.Province, change func(*head.Head)) *h
 	return doc
 }
 
+// RefuseHeads makes the members in Plan.StandIns respond to every new head with refusal. With nil
+// they accept heads again.
+func (f *Federation) RefuseHeads(refusal error) {
+	f.standIns.mu.Lock()
+	defer f.standIns.mu.Unlock()
+	f.standIns.refusal = refusal
+}
+
 func (s *standIns) offerNational(w *trusttest.World) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -149,6 +158,10 @@ func (s *standIns) AcceptUpdate(_ context.Context, u registry.Update) error {
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
+	if s.refusal != nil {
+		return s.refusal
+	}
 
 	s.setHead(doc)
 	return nil

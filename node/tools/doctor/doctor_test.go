@@ -11,6 +11,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/security/connect"
+	"github.com/hutong-project/hutong/node/server/operate"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -47,6 +48,11 @@ func TestFindings(t *testing.T) {
 		}
 	}
 
+	warned := func(warning string) func(*Report) {
+		empty := state{Province: "440000", Status: "admitted", Local: true}
+		return func(r *Report) { r.state(&api.NodeState{Warnings: []string{warning}, Provinces: []state{empty}}, now) }
+	}
+
 	metrics := func(text string) func(*Report) { return func(r *Report) { r.metrics(text, now) } }
 	checks := func(text string) func(*Report) { return func(r *Report) { r.notReady(text) } }
 	crl := func(health api.CRLHealth, fault string) func(*Report) {
@@ -78,7 +84,9 @@ func TestFindings(t *testing.T) {
 			"problem freshness " + coordinator,
 		},
 		"equivocation":    {province(state{Evidence: "two heads"}), "problem equivocation " + coordinator},
-		"diverged":        {province(state{Diverged: true}), "problem diverged " + coordinator},
+		"diverged":        {warned(operate.DivergedWarning), "problem diverged " + operator},
+		"new epoch":       {warned(operate.EpochWarning), "problem epoch " + listSigners},
+		"peer ahead":      {warned(operate.AheadWarning), "problem heads-missing " + coordinator},
 		"suspended":       {province(state{Status: "suspended", Local: true}), "problem suspended " + coordinator},
 		"own suspended":   {own("suspended"), "problem suspended " + coordinator},
 		"own withdrawn":   {own("withdrawn"), "problem withdrawn " + operator},

@@ -3,6 +3,7 @@ package doctor
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/hutong-project/hutong/node/api"
@@ -60,7 +61,7 @@ var forCheck = map[string]advice{
 	"caught-up": wait,
 	"recovery": {
 		operator,
-		"The cluster fetches its data from other provinces. Check with `hutong status federation` that it reaches all of them (docs/operate/backup.md).",
+		"The cluster fetches its data from other provinces. Check with `hutong status federation` that it reaches all of them. If it does and makes no progress, its log may have forked (docs/operate/backup.md).",
 	},
 	"clock": {
 		administrator,
@@ -126,6 +127,39 @@ func (r *Report) notReady(text string) {
 	}
 }
 
+const followMessage = "Do what the symptom says."
+
+// forWarning has the check and the advice for the known warnings of a node, by their format.
+var forWarning = map[string]struct {
+	check  string
+	advice advice
+}{
+	operate.DoubleSignWarning:    {"key-server", resetHighWaterMark},
+	operate.KeyServerWarning:     {"key-server", startKeyServer},
+	operate.RefusedWarning:       {"head-refused", advice{coordinator, followMessage}},
+	operate.AheadWarning:         {"heads-missing", advice{coordinator, followMessage}},
+	operate.ContradictionWarning: {"equivocation", advice{coordinator, followMessage}},
+	operate.DivergedWarning:      {"diverged", advice{operator, followMessage}},
+	operate.EpochWarning:         {"epoch", advice{listSigners, followMessage}},
+}
+
+// warning reports a warning of the node as a problem, even an unknown one.
+func (r *Report) warning(text string) {
+	for format, known := range forWarning {
+		if start, _, _ := strings.Cut(format, "%"); strings.HasPrefix(text, start) {
+			r.add(Problem, known.check, text, known.advice)
+			return
+		}
+	}
+
+	r.add(Problem, "node", text, readLog)
+}
+
+// has reports whether one of the checks has a finding.
+func (r *Report) has(checks ...string) bool {
+	return slices.ContainsFunc(r.Findings, func(f Finding) bool { return slices.Contains(checks, f.Check) })
+}
+
 func (r *Report) state(s *api.NodeState, now trust.Time) {
 	for _, m := range s.Missing {
 		r.add(Problem, "member", m.String(), advice{
@@ -138,22 +172,12 @@ func (r *Report) state(s *api.NodeState, now trust.Time) {
 	if s.Loss != nil {
 		r.add(Problem, "loss", s.Loss.String(), advice{
 			operator,
-			"Read `hutong status loss`, tell the authorities, and acknowledge it.",
+			"Run `hutong province publish`, because removed tokens may work again. Read `hutong status loss`, tell the authorities, and acknowledge it.",
 		})
 	}
 
 	for _, warning := range s.Warnings {
-		if warning == operate.DoubleSignWarning {
-			r.add(Problem, "key-server", warning, resetHighWaterMark)
-			continue
-		}
-
-		if warning == operate.KeyServerWarning {
-			r.add(Problem, "key-server", warning, startKeyServer)
-			continue
-		}
-
-		r.add(Problem, "node", warning, readLog)
+		r.warning(warning)
 	}
 
 	for _, d := range s.Deadlines {
@@ -200,13 +224,8 @@ func (r *Report) province(p *api.ProvinceState) {
 		return
 	case p.Evidence != "":
 		r.add(Problem, "equivocation", fmt.Sprintf("%s contradicts itself: %s", p.Province, p.Evidence), newEpoch)
-	case p.Diverged:
-		r.add(
-			Problem,
-			"diverged",
-			fmt.Sprintf("the log of %s differs from the one that the national list names", p.Province),
-			newEpoch,
-		)
+	case p.Local && r.has("heads-missing", "diverged", "epoch"):
+		// That finding explains the missing or old data, and publishing at once could do harm.
 	case p.List == 0 && p.Local:
 		r.add(Problem, "trust-list", fmt.Sprintf("the cluster of %s has no trust list", p.Province), publishOrRestore)
 	case p.Freshness != registry.Fresh.String():

@@ -93,7 +93,9 @@ func nationalNewEpoch() *cobra.Command {
 				)
 			}
 
-			w.Printf("Sign and publish it; then the province signs and publishes a trust list of that epoch.\n")
+			w.Printf(
+				"Sign and publish it. `hutong doctor` then tells the province whether to restore before it publishes.\n",
+			)
 		})
 	}
 

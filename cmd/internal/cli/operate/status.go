@@ -151,16 +151,6 @@ func printNode(w i18n.Printer, n nodeStatus) {
 				p.Province, c.Have, c.Of, c.LeavesPerSecond, len(c.Sources))
 		}
 
-		if p.Diverged {
-			cli.Hanging(
-				w,
-				2,
-				"%s: its log differs from the one in the national list for epoch %d; the coordinator must start an epoch from a log that the province has",
-				p.Province,
-				p.Epoch,
-			)
-		}
-
 		if p.Shrunk != "" {
 			cli.Hanging(w, 2, "%s: its trust list dropped earlier content: %s", p.Province, phrase.Message(p.Shrunk))
 		}

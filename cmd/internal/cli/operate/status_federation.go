@@ -127,7 +127,7 @@ func remarks(p *api.FederationProvince, newest uint64) (lines []phrase.Text) {
 		lines = append(
 			lines,
 			phrase.New(
-				"its log differs from the one in the national list; the coordinator must start an epoch from a log that the province has",
+				"its log differs from the one in the national list; its operator must restore a backup from before the fork",
 			),
 		)
 	}

@@ -122,6 +122,11 @@ func (o lossOutput) print(w i18n.Printer) {
 		"LOST: objections, their decisions and proposals since %s. Open proposals have expired, and earlier codes and links are refused.",
 		o.Since,
 	)
+	cli.Hanging(
+		w,
+		0,
+		"MAY BE LOST: province settings, so removed tokens may work again. Check `hutong province access list`, and run `hutong province publish` unless you have done so since the recovery.",
+	)
 	for _, code := range o.Without {
 		cli.Hanging(w, 0, "%s was given up, and may have changes that are missing here.", code)
 	}

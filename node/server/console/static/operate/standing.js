@@ -31,7 +31,7 @@ const standings = {
   suspended: ["open", t("已暂停", "suspended"), decided],
   withdrawn: ["no", t("已退出", "withdrawn"), decided],
   equivocating: ["no", t("声明矛盾", "conflict"), coordinator],
-  diverged: ["no", t("日志分叉", "diverged"), coordinator],
+  diverged: ["no", t("日志分叉", "diverged"), t("请还原分叉之前的备份。", "Restore a backup from before the fork.")],
 };
 
 const unknown = [
