@@ -20,8 +20,8 @@ import (
 // A peer may lie. So a warning that rests on its claim quotes none of its text, and leads only to
 // the coordinator. The advice to replace data rests on the signed national list alone.
 const (
-	RefusedWarning       = "this province's heads are refused by %s, so its revocations do not arrive there. The leader's log has the reason that is claimed. Delete and restore nothing yet. Ask the coordinator to check the claim, and to start a new epoch if this province has contradicted itself (docs/operate/backup.md)"
-	AheadWarning         = "heads of this province that this cluster lacks are reported by %s, so revoked credentials may be valid here. Publish, delete and restore nothing yet. Ask the coordinator to check the claim, and to start a new epoch if it is true (docs/operate/backup.md)"
+	RefusedWarning       = "this province's heads are refused by %s, so its revocations do not arrive there. The leader's log has the reason that is claimed. Do not delete or restore anything yet. Ask the coordinator to check the claim, and to start a new epoch if this province has contradicted itself (docs/operate/backup.md)"
+	AheadWarning         = "heads of this province that this cluster lacks are reported by %s, so revoked credentials may be valid here. Do not publish, delete or restore anything yet. Ask the coordinator to check the claim, and to start a new epoch if it is true (docs/operate/backup.md)"
 	ContradictionWarning = "this province has signed heads that contradict each other. Ask the coordinator to start a new epoch, then run `hutong doctor` again (docs/operate/backup.md)"
 	DivergedWarning      = "this cluster's status log has forked from the one that the national list names, and another epoch does not help. Stop all nodes and run `hutong backup restore --force FILE` on each, with a backup from before the fork. Without one, move their data directories aside. Start them and run `hutong doctor` again (docs/operate/backup.md)"
 	EpochWarning         = "this province has no trust list in its new epoch, so it signs no heads. Run `hutong province join` and `hutong province publish`"

@@ -127,6 +127,14 @@ func (o lossOutput) print(w i18n.Printer) {
 		0,
 		"MAY BE LOST: province settings, so removed tokens may work again. Check `hutong province access list`, and run `hutong province publish` unless you have done so since the recovery.",
 	)
+	if o.To.Head == 0 {
+		cli.Hanging(
+			w,
+			0,
+			"No head came back, so the loss may have begun before these times. Authorities must check their earlier changes too.",
+		)
+	}
+
 	for _, code := range o.Without {
 		cli.Hanging(w, 0, "%s was given up, and may have changes that are missing here.", code)
 	}
