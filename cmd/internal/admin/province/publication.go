@@ -34,6 +34,8 @@ type Publication struct {
 
 	// Continues is set if the key directory had published a list of this epoch before.
 	Continues bool
+	// Begun has the result of TrustList.Begun.
+	Begun []trust.Digest
 }
 
 // A publicationFile is a Publication as strict JSON, with each document as the base64 of its whole
@@ -48,7 +50,8 @@ type publicationFile struct {
 	Settings []byte         `json:"settings,omitzero"`
 	Partial  bool           `json:"partial,omitzero"`
 
-	Continues bool `json:"continues,omitzero"`
+	Continues bool           `json:"continues,omitzero"`
+	Begun     []trust.Digest `json:"begun,omitzero"`
 }
 
 // IsDir reports whether dir is a province's key directory.
@@ -66,6 +69,7 @@ func (f *Publication) Write(path string) error {
 		cmp.Or(f.Settings, new(settings.Signed)).Raw,
 		f.Partial,
 		f.Continues,
+		f.Begun,
 	})
 	if err != nil {
 		return err
@@ -103,7 +107,7 @@ func ReadPublication(path string) (*Publication, error) {
 }
 
 func (file *publicationFile) parse() (f *Publication, ok bool) {
-	f = &Publication{Province: file.Province, Partial: file.Partial, Continues: file.Continues}
+	f = &Publication{Province: file.Province, Partial: file.Partial, Continues: file.Continues, Begun: file.Begun}
 	var errs [4]error
 	f.National, errs[0] = national.Read(file.National)
 	if file.List != nil {

@@ -62,6 +62,20 @@ func (l *TrustList) Sending() error {
 	return nil
 }
 
+// Begun returns the digests of the lists after the last published one that have left the directory.
+// Officers may have completed and published them elsewhere.
+func (l *TrustList) Begun() (digests []trust.Digest) {
+	last := l.Last()
+	for _, s := range l.sent.Lists {
+		isLater := last == nil || s.Epoch > last.Epoch || (s.Epoch == last.Epoch && s.Number > last.Number)
+		if isLater {
+			digests = append(digests, s.Digest)
+		}
+	}
+
+	return digests
+}
+
 // Behind reports whether a node's list d shows that another copy of the directory has published
 // since this one.
 func (l *TrustList) Behind(d *list.Document) bool {

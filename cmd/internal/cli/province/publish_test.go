@@ -214,6 +214,30 @@ func TestPublishWithoutANetwork(t *testing.T) {
 	f.run(1, "discard --dir sh --never-published", "trust list 4 is in force")
 }
 
+// A key directory without a network does not learn that the second officer has completed its list.
+func TestPublishSettingsAfterAListWasCompletedElsewhere(t *testing.T) {
+	f := newCluster(t, 2)
+	f.run(2, publish+first)
+	f.run(0, publish+second)
+	f.run(2, publish+first+" --out 2.json")
+	f.run(0, "publish 2.json --yes"+second)
+
+	f.run(0, addWang)
+	f.run(2, publish+" --settings-only --out access.json")
+	f.run(0, "publish access.json", "In force: trust list 2")
+	if !f.admits(1, "wang") {
+		t.Error("the settings are not in force")
+	}
+
+	// A later list is still sent.
+	f.run(0, withdraw)
+	f.run(2, publish+first+" --out 3.json")
+	f.run(0, "publish 3.json --yes"+second)
+	f.run(0, "publish 3.json")
+	f.inForce(3, list.Withdrawn)
+	f.run(1, "publish access.json", "older than what the nodes have")
+}
+
 // A key directory cannot tell a file that was never sent from one that the cluster has lost.
 func TestPublishAfterAnUnsentFirstFile(t *testing.T) {
 	const discard = "discard --dir sh --never-published"

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
@@ -115,6 +116,7 @@ func (b *publication) toFile() error {
 	}
 
 	f.Continues = continues
+	f.Begun = b.p.List.Begun()
 	f.Partial = len(b.Problems) > 0
 	b.checkBundles(b.p)
 	return b.write(f)
@@ -200,6 +202,12 @@ func (b *publication) fromFile(path, dir string, flags *nodeFlags) error {
 	if f.List != nil {
 		if b.inForce, err = b.nodes.trustList(b.nodes.newestList(), f.List); err != nil {
 			return err
+		}
+
+		// The key directory is not old if it only missed that its own list was completed elsewhere.
+		isOwn := b.inForce != nil && slices.Contains(f.Begun, b.inForce.Digest)
+		if isOwn && b.inForce.CheckFollows(f.List) == nil {
+			f.List = b.inForce
 		}
 
 		if err := checkNotOld(f.List, b.inForce); err != nil {
