@@ -155,13 +155,13 @@ func (s *Store) Accept(raw []byte, from *http.Request) (*settings.Signed, error)
 	case d.Number < held.Number:
 		return nil, trust.Refuse(
 			trust.Rollback,
-			"province settings %d are older than %d, which are in force; run `hutong province publish`",
+			"province settings %d are older than %d, which are in force",
 			d.Number, held.Number,
 		)
 	case d.Number == held.Number:
 		return nil, trust.Refuse(
 			trust.Equivocation,
-			"another document with number %d is in force; run `hutong province publish`",
+			"another document with number %d is in force",
 			d.Number,
 		)
 	}
