@@ -116,12 +116,20 @@ func (o lossOutput) print(w i18n.Printer) {
 		"MAY BE LOST: a national list after number %d, if it was completed at this cluster. Ask the coordinator; its last signer repeats `hutong national sign`.",
 		o.NationalList,
 	)
-	cli.Hanging(
-		w,
-		0,
-		"LOST: objections, their decisions and proposals since %s. Open proposals have expired, and earlier codes and links are refused.",
-		o.Since,
-	)
+
+	startedEmpty := o.From.Head == 0 && o.From.TrustList == 0
+	if startedEmpty {
+		// Other provinces have no copy of these, and Since is only when the recovery began.
+		cli.Hanging(w, 0, "LOST: all objections, their decisions and proposals. Earlier codes and links are refused.")
+	} else {
+		cli.Hanging(
+			w,
+			0,
+			"LOST: objections, their decisions and proposals since %s. Open proposals have expired, and earlier codes and links are refused.",
+			o.Since,
+		)
+	}
+
 	cli.Hanging(
 		w,
 		0,
