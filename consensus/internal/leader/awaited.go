@@ -26,7 +26,7 @@ func (s *Recoverer) awaited(
 	responded map[trust.Province]bool,
 	highest map[trust.Province]*head.Document,
 ) string {
-	since := "the beginning"
+	since := ""
 	then := (*national.Document)(nil)
 	if own := v.Provinces[v.Own]; own != nil && own.Head != nil {
 		since = own.Head.Issued.String()
@@ -49,6 +49,12 @@ func (s *Recoverer) awaited(
 	}
 
 	switch {
+	case missing != nil && since == "":
+		return fmt.Sprintf(
+			"waiting for %s: any published change may exist only there. If a province cannot answer, "+
+				"`hutong cluster give-up CODE` accepts the loss",
+			strings.Join(missing, ", "),
+		)
 	case missing != nil:
 		return fmt.Sprintf(
 			"waiting for %s: changes that were published since %s may exist only there. If a province cannot answer, "+
