@@ -61,7 +61,7 @@ var forCheck = map[string]advice{
 	"caught-up": wait,
 	"recovery": {
 		operator,
-		"The cluster fetches its data from other provinces. Check with `hutong status federation` that it reaches all of them. If it does and makes no progress, its log may have forked (docs/operate/backup.md).",
+		"The cluster fetches its data from other provinces. Check with `hutong status federation` that it reaches all of them. If it does and makes no progress, its log may have forked (docs/operate/backup.md). Other provinces refuse nodes with new keys until the coordinator sends them the national list: `hutong national sign FILE --node URL`.",
 	},
 	"clock": {
 		administrator,

@@ -179,7 +179,7 @@ func printAdmitted(w i18n.Printer, out admitOutput) {
 		cli.Hanging(
 			w,
 			0,
-			"The request comes from a new key directory, whose cluster needs this epoch to get its revocations back. The old nodes must have stopped; if they stop only now, run `hutong national new-epoch %s` before anyone signs.",
+			"The request comes from a new key directory, whose cluster needs this epoch to get its revocations back. The old nodes must have stopped; if they stop only now, run `hutong national new-epoch %s` before anyone signs. Signers must name a node of another province with --node.",
 			out.Province,
 		)
 	}

@@ -504,8 +504,9 @@ func (b *publication) deliverList() error {
 		return l.Confirmed(d)
 	case cli.ExitCode(err) != cli.ExitRefused:
 		return fmt.Errorf(
-			"sending trust list %d: %w; run `hutong province publish` again when a majority of the nodes runs",
-			d.Number, err,
+			"sending trust list %d: %w; run `hutong province publish` again when the cluster is ready; `hutong doctor` says why it is not",
+			d.Number,
+			err,
 		)
 	case fresh:
 		return fmt.Errorf(
