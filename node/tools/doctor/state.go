@@ -172,7 +172,7 @@ func (r *Report) state(s *api.NodeState, now trust.Time) {
 	if s.Loss != nil {
 		r.add(Problem, "loss", s.Loss.String(), advice{
 			operator,
-			"Run `hutong province publish`, because removed tokens may work again. Read `hutong status loss`, tell the authorities, and acknowledge it.",
+			"Run `hutong province publish`, because removed tokens may work again. Read `hutong status loss`, and acknowledge it once the authorities have resent their changes.",
 		})
 	}
 

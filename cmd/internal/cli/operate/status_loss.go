@@ -168,7 +168,7 @@ func (o lossOutput) print(w i18n.Printer) {
 	}
 
 	if o.Acknowledged.IsZero() {
-		w.Printf("When the authorities have been told, repeat this command with --acknowledge.\n")
+		w.Printf("When the authorities have resent their changes, repeat this command with --acknowledge.\n")
 	} else {
 		w.Printf("acknowledged by %s at %s\n", o.By, o.Acknowledged)
 	}

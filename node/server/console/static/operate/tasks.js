@@ -189,8 +189,8 @@ export const tasks = (data) => [
         {
           title: lossText(data.node.loss),
           text: t(
-            "请运行 hutong province publish，再用 hutong status loss 查看报告，通知各签发机关后予以确认。",
-            "Run hutong province publish. Read hutong status loss, tell the authorities, and acknowledge it."
+            "请运行 hutong province publish，再用 hutong status loss 查看报告，待各签发机关补发完毕后予以确认。",
+            "Run hutong province publish. Read hutong status loss, and acknowledge it once the authorities have resent their changes."
           ),
           urgent: true,
         },
