@@ -197,7 +197,7 @@ func ReadChecked(fs vfs.FS, path string, limit int64) ([]byte, error) {
 }
 
 // CopyDir durably copies a directory tree, except for the top-level names that skip selects. to
-// must not exist.
+// must not exist. Pebble's tables never change, so they are hard-linked where possible.
 func CopyDir(fs vfs.FS, from, to string, skip func(name string) bool) error {
 	if err := fs.MkdirAll(to, dirMode); err != nil {
 		return fmt.Errorf("copying %s: %w", from, err)
@@ -235,6 +235,13 @@ func CopyDir(fs vfs.FS, from, to string, skip func(name string) bool) error {
 }
 
 func copyFile(fs vfs.FS, from, to string) error {
+	if strings.HasSuffix(from, ".sst") {
+		err := fs.Link(from, to)
+		if err == nil {
+			return nil
+		}
+	}
+
 	in, err := fs.Open(from)
 	if err == nil {
 		defer in.Close()
