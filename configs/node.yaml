@@ -43,7 +43,7 @@ api:
 #   signMessages: [stores]
 
 # disk:
-#   cacheMiB: 192                    # read cache; may use twice as much memory. Default: 192, and more for a state above 2.6 GiB.
+#   cacheMiB: 192                    # read cache; may use twice as much memory. Default: about a sixth of the machine's or container's memory.
 
 # records:
 #   maxMiB: 32768                    # default: a quarter of the disk; beyond it the largest province loses its oldest records

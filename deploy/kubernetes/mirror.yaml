@@ -43,8 +43,8 @@ spec:
             timeoutSeconds: 8
             failureThreshold: 3
           resources: # the mirror sizes its caches by the limit
-            requests: {cpu: 500m, memory: 512Mi}
-            limits: {memory: 512Mi}
+            requests: {cpu: 500m, memory: 2Gi}
+            limits: {memory: 2Gi}
           securityContext:
             readOnlyRootFilesystem: true
             allowPrivilegeEscalation: false

@@ -41,7 +41,7 @@ func (c *Config) checkCommon(p *problems) {
 	}
 
 	if m := c.Disk.CacheMiB; m != 0 && (m < 8 || m > 1<<16) {
-		p.add("disk.cacheMiB", "%d, want 8 to 65536, or 0: as much as the state needs", m)
+		p.add("disk.cacheMiB", "%d, want 8 to 65536, or 0: a share of the memory", m)
 	}
 
 	a := c.AuditSettings()

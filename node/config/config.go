@@ -105,8 +105,7 @@ type Disk struct {
 	Limit Duration `yaml:"-"`
 	// emergency space; opening the state may need 40
 	ReserveMiB *int `yaml:"-"`
-	// read cache, of which memtables take 32, so under 40 means 40; 0: 192, and more for a state
-	// above 2.6 GiB
+	// read cache, of which memtables take 32, so under 40 means 40; 0: a quarter of Go's memory limit
 	CacheMiB int `yaml:"cacheMiB,omitempty"`
 	// share of one core for re-verifying stored data
 	AuditShare float64 `yaml:"-"`

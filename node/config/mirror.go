@@ -122,8 +122,7 @@ func inClear(upstream string) bool {
 	return err == nil && u.Scheme == "http" && !transport.Loopback(net.JoinHostPort(u.Hostname(), "80"))
 }
 
-// fillMirror sizes the caches by GOMEMLIMIT. A cache of 0 grows with the data, which needs memory
-// to spare.
+// fillMirror sets a mirror's defaults, of which verify.tablesMiB depends on Go's memory limit.
 func (c *Config) fillMirror() {
 	setDefault(&c.Node, "mirror")
 	setDefault(&c.DataDir, MirrorDir)
@@ -135,10 +134,6 @@ func (c *Config) fillMirror() {
 
 	// all of a node's in 512 MB, since they decide its rate
 	setDefault(&c.Verify.TablesMiB, new(limit.Memory(64<<20, 5)>>20))
-	const ample = 192 << 20
-	if cache := limit.Memory(ample, 4); cache < ample {
-		setDefault(&c.Disk.CacheMiB, max(cache>>20, 8))
-	}
 
 	if c.API.Allow == nil {
 		c.API.Allow = slices.Clone(nearby)

@@ -35,9 +35,8 @@ func TestMirror(t *testing.T) {
 		t.Errorf("upstreams %q and dataDir %s, want only the directories resolved", up, cfg.DataDir)
 	}
 
-	if cfg.Disk.CacheMiB != 100 || *cfg.Verify.TablesMiB != 64 {
-		t.Errorf("with 400 MiB the caches have %d and %d MiB, want 100 and 64",
-			cfg.Disk.CacheMiB, *cfg.Verify.TablesMiB)
+	if *cfg.Verify.TablesMiB != 64 {
+		t.Errorf("with 400 MiB the tables have %d MiB, want 64", *cfg.Verify.TablesMiB)
 	}
 }
 

@@ -1,27 +1,66 @@
 package store
 
 import (
+	"math"
 	"os"
 	"runtime/debug"
 	"sync"
+
+	"github.com/cockroachdb/pebble/v2"
 )
 
-// The default size of Pebble's block cache. It must fit the filters, which every lookup needs. A
-// cache miss costs ten times the rest of a lookup.
+// The default size of Pebble's block cache. Pebble cannot resize a cache, and allocates only the
+// blocks that are read. So the size follows the memory, and not the state, which may be empty at first.
 const (
-	minCache      = 192 << 20
-	smallCache    = 80 << 20 // replaces minCache if Config.Small is set
-	spareCache    = 96 << 20 // for memtables, indexes and data
-	stateByCache  = 28       // ratio of the state's size at startup to the rest of the cache
-	stateByFilter = 30       // ratio of the state's size to that of its filters
+	// Ratio of Go's memory limit to the cache. Without cgo the cache is on the Go heap, and takes
+	// twice its size before a collection. The other half is for requests and trust lists.
+	memoryByCache = 4
+
+	fixedCache = 192 << 20 // in a process without a memory limit
+	smallCache = 80 << 20  // replaces fixedCache if Config.Small is set
 )
 
-func defaultCache(stateBytes int64, small bool) int64 {
-	if small {
-		return max(smallCache, spareCache/2+stateBytes/stateByCache)
+// eventsByFilter is the ratio of the size of the tables of events to that of their filters; see
+// tableSize.
+const eventsByFilter = 11
+
+// defaultCache returns the size of the cache in bytes.
+func defaultCache(small bool) int64 {
+	memory := debug.SetMemoryLimit(-1) // a negative value only reads the limit
+	switch {
+	case memory < math.MaxInt64:
+		return memory / memoryByCache
+	case small:
+		return smallCache
 	}
 
-	return max(minCache, spareCache+stateBytes/stateByCache)
+	return fixedCache
+}
+
+// filterRoom returns how many bytes of filters a cache keeps. Pebble charges two memtables to it,
+// and a quarter of the rest is left for indexes and data.
+func filterRoom(cache int64, memTable uint64) uint64 {
+	return (uint64(cache) - 2*memTable) / 4 * 3
+}
+
+// chooseLookups decides whether later views use the bloom filters. A cached filter saves reading a
+// block of 4 KiB, but any other costs reading 350 KiB. So they are used only while all fit the cache.
+// It reads no file.
+func (h *handle) chooseLookups() error {
+	levels, err := dbOf(h).SSTables(pebble.WithKeyRangeFilter([]byte{tableEvent}, []byte{tableEvent + 1}))
+	if err != nil {
+		return err
+	}
+
+	var eventBytes uint64
+	for _, tables := range levels {
+		for _, table := range tables {
+			eventBytes += table.Size
+		}
+	}
+
+	h.skipFilters.Store(eventBytes/eventsByFilter > h.filterRoom)
+	return nil
 }
 
 // garbage is the lowest percentage that LimitGarbage has set. Like the garbage collector, it
@@ -44,7 +83,3 @@ func LimitGarbage(percent int) {
 		}
 	}
 }
-
-// garbageFor returns the percentage for a block cache. Without cgo the cache is on the Go heap, so
-// a large one would take twice its size.
-func garbageFor(cache int64) int { return int(max(30, 100*minCache/cache)) }

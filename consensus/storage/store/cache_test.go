@@ -1,8 +1,10 @@
 package store
 
 import (
+	"math"
 	"reflect"
 	"runtime"
+	"runtime/debug"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -17,16 +19,19 @@ const minShard = 3 << 20
 func TestCacheHasItsShards(t *testing.T) {
 	const gib = 1 << 30
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+
 	for _, cores := range []int{1, 2, 4, 12, 13, 64} {
 		runtime.GOMAXPROCS(cores)
-		for _, state := range []int64{0, 5 * gib, 20 * gib} {
-			cache := pebble.NewCache(defaultCache(state, false))
+		for _, memory := range []int64{math.MaxInt64, gib, 5 * gib, 20 * gib} {
+			debug.SetMemoryLimit(memory)
+			cache := pebble.NewCache(defaultCache(false))
 			shards := int64(reflect.ValueOf(cache).Elem().FieldByName("shards").Len())
 
 			// Pebble takes the memtables out of the cache
 			if room := (cache.MaxSize() - 2*memTableSize) / shards; room < minShard {
-				t.Errorf("on %d cores with a state of %d bytes: %d shards of %d bytes, want at least %d bytes",
-					cores, state, shards, room, minShard)
+				t.Errorf("on %d cores with a limit of %d bytes: %d shards of %d bytes, want at least %d bytes",
+					cores, memory, shards, room, minShard)
 			}
 
 			cache.Unref()
@@ -37,8 +42,10 @@ func TestCacheHasItsShards(t *testing.T) {
 // Tables grow only in a state of several levels, which is too large for a test. So this reads the
 // options of an open database.
 func TestDatabaseHasItsOptions(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(2 << 30))
+
 	o := reflect.ValueOf(dbOf(openAt(t, vfs.NewMem()).db)).Elem().FieldByName("opts").Elem()
-	if got, want := o.FieldByName("Cache").Elem().FieldByName("maxSize").Int(), int64(minCache); got != want {
+	if got, want := o.FieldByName("Cache").Elem().FieldByName("maxSize").Int(), int64(512<<20); got != want {
 		t.Errorf("the cache has %d bytes, want %d", got, want)
 	}
 

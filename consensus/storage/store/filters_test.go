@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"testing"
@@ -88,5 +89,63 @@ func TestAbsentSubjectsReadNoData(t *testing.T) {
 	if found != asked || excluded != 0 || passed != asked {
 		t.Errorf("%d present subjects: %d found, %d excluded by the filter, %d passed it; want all found and passed",
 			asked, found, excluded, passed)
+	}
+}
+
+// A state that outgrows its cache while it is open gives the same answers, and reads no filter.
+func TestFiltersThatDoNotFitAreSkipped(t *testing.T) {
+	const subjects = 3000
+	subject := func(i int) trust.Subject { return trust.Subject(sm3.Sum(fmt.Append(nil, i))) }
+	s := openAt(t, vfs.NewMem())
+	s.db.filterRoom = 1000
+
+	// Subject i has i%3 events of the police, in different tables, and as many of another authority.
+	for position := range 2 {
+		b := s.NewBatch()
+		for i := range subjects {
+			if position < i%3 {
+				b.Set(EventKey("310000", 1, subject(i), "police", uint64(position), 0), nil)
+				b.Set(EventKey("310000", 1, subject(i), "tax", uint64(position), 0), nil)
+				b.Set(PartKey("310000", uint64(i), 0), []byte("part"))
+			}
+		}
+
+		if err := errors.Join(b.Commit(), dbOf(s.db).Flush(), s.Sync()); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	v, err := s.View()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer v.Close()
+
+	count := func(prefix []byte) (found int) {
+		err := v.seek(prefix, false, func(_, _ []byte) error {
+			found++
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		return found
+	}
+
+	before := dbOf(s.db).Metrics().Filter
+	for i := range subjects {
+		got := [3]int{
+			count(EventPrefix("310000", 1, subject(i))),
+			count(AuthorityPrefix("310000", 1, subject(i), "police")),
+			count(PartKey("310000", uint64(i), 0)),
+		}
+		if want := [3]int{i % 3 * 2, i % 3, min(i%3, 1)}; got != want {
+			t.Fatalf("events, events of the police and parts of subject %d = %v, want %v", i, got, want)
+		}
+	}
+
+	if after := dbOf(s.db).Metrics().Filter; after != before {
+		t.Errorf("uses of filters = %+v, want still %+v", after, before)
 	}
 }

@@ -70,14 +70,12 @@ func (in *Incoming) Finish() (Header, error) {
 		err = fmt.Errorf("%d bytes, the archive says %d", in.received.Load(), in.head.Size)
 	}
 
-	var db *pebble.DB
 	if err == nil {
-		db, err = openDB(in.store, in.number, true)
+		in.db, err = openDB(in.store, in.number, true)
 	}
 
 	if err == nil {
-		in.db = newHandle(db)
-		err = checkRestored(db, in.head)
+		err = checkRestored(dbOf(in.db), in.head)
 	}
 
 	if err != nil {

@@ -91,7 +91,7 @@ func (v *View) seek(prefix []byte, onlyFirst bool, f func(key, value []byte) err
 		s.iter = it
 	}
 
-	for ok := it.SeekPrefixGE(prefix); ok && bytes.HasPrefix(it.Key(), prefix); ok = it.Next() {
+	for ok := seekPrefix(it, prefix, v.skipFilters); ok && bytes.HasPrefix(it.Key(), prefix); ok = it.Next() {
 		if err = f(it.Key(), it.Value()); err != nil || onlyFirst {
 			break
 		}
@@ -102,6 +102,16 @@ func (v *View) seek(prefix []byte, onlyFirst bool, f func(key, value []byte) err
 	}
 
 	return damage(err)
+}
+
+// seekPrefix is it.SeekPrefixGE. With skipFilters it visits the same keys and reads no filter.
+func seekPrefix(it *pebble.Iterator, prefix []byte, skipFilters bool) bool {
+	if !skipFilters {
+		return it.SeekPrefixGE(prefix)
+	}
+
+	it.SetBounds(prefix, immediateSuccessor(nil, prefix[:split(prefix)]))
+	return it.SeekGE(prefix)
 }
 
 // iteratorOptions returns the options for look-ups in a table. Only leaves that exist are looked

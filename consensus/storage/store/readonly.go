@@ -55,7 +55,7 @@ func (s *Store) loadFrozen() (err error) {
 		return err
 	}
 
-	s.db = newHandle(db)
+	s.db = db
 	s.db.onClose = s.frozen.close
 	return nil
 }

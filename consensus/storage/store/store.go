@@ -36,13 +36,13 @@ type Config struct {
 	Dir     string // contains CURRENT and the databases; created if missing
 	Cluster trust.Digest
 	Logger  *slog.Logger
-	// block cache size in bytes, at least pebbledb.LeastCache; 0: 192 MiB, and more for a state
-	// above 2.6 GiB
+	// block cache size in bytes, at least pebbledb.LeastCache; 0: a quarter of Go's memory limit,
+	// or 192 MiB without one
 	Cache int64
 	// encrypt the databases and checkpoints; nil: plain. Archives are always plain.
 	Keys *atrest.Keys
 
-	Small bool // halves the memtables and lowers the default cache to 80 MiB, for a process that must fit 512 MB
+	Small bool // halves the memtables and lowers those 192 MiB to 80, for a process that must fit 512 MB
 
 	CompactionDelay time.Duration // from opening a database until its compactions start
 
@@ -145,10 +145,10 @@ func (s *Store) load() error {
 		return fmt.Errorf("opening the state in %s: %w", s.path(number), err)
 	}
 
-	s.db = newHandle(db)
+	s.db = db
 	s.number = number
 	if err := s.finishOpen(fresh); err != nil {
-		db.Close()
+		db.release()
 		return fmt.Errorf("opening the state in %s: %w", cfg.Dir, err)
 	}
 
@@ -235,7 +235,8 @@ func (s *Store) create() error {
 	return nil
 }
 
-// Sync makes all earlier commits durable and records their checksums. It is safe for concurrent use.
+// Sync makes all earlier commits durable and records their checksums. It also adapts look-ups to
+// the size that the state has reached. It is safe for concurrent use.
 func (s *Store) Sync() error {
 	v, err := s.View()
 	if err != nil {
@@ -253,6 +254,10 @@ func (s *Store) Sync() error {
 	}
 
 	if err := s.recordChecksums(false); err != nil {
+		return err
+	}
+
+	if err := v.handle.chooseLookups(); err != nil {
 		return err
 	}
 
@@ -312,29 +317,12 @@ func (s *Store) NewBatch() *Batch {
 	return &Batch{store: s, b: dbOf(s.db).NewIndexedBatch()}
 }
 
-// size returns the total size of the files in a directory. It ignores errors.
-func (s *Store) size(path string) (total int64) {
-	names, err := s.cfg.FS.List(path)
-	if err != nil {
-		return 0
-	}
-
-	for _, name := range names {
-		if info, err := s.cfg.FS.Stat(s.cfg.FS.PathJoin(path, name)); err == nil {
-			total += info.Size()
-		}
-	}
-
-	return total
-}
-
 // openDB opens one database. If verify is set, it compares the checksums and reports a missing or
 // unreadable database as damaged.
-func openDB(s *Store, number uint64, verify bool) (db *pebble.DB, err error) {
+func openDB(s *Store, number uint64, verify bool) (_ *handle, err error) {
 	path := s.path(number)
 	defer func() {
 		if p := recover(); p != nil { // Pebble panics on some corrupt files
-			db = nil
 			err = disk.Damaged(path, fmt.Errorf("opening it: %v", p))
 		}
 	}()
@@ -346,11 +334,11 @@ func openDB(s *Store, number uint64, verify bool) (db *pebble.DB, err error) {
 	}
 
 	o := optionsOf(s)
-	cache := max(cmp.Or(s.cfg.Cache, defaultCache(s.size(path), s.cfg.Small)), pebbledb.LeastCache(o.MemTableSize))
+	cache := max(cmp.Or(s.cfg.Cache, defaultCache(s.cfg.Small)), pebbledb.LeastCache(o.MemTableSize))
 	o.Cache = pebble.NewCache(cache)
 	defer o.Cache.Unref() // the database has its own reference
 
-	LimitGarbage(garbageFor(cache))
+	var db *pebble.DB
 	o.ErrorIfNotExists = true // see create
 	if err = checkGaps(s, path); err == nil {
 		db, err = pebbledb.Open(path, o, s.cfg.CompactionDelay)
@@ -360,7 +348,11 @@ func openDB(s *Store, number uint64, verify bool) (db *pebble.DB, err error) {
 		err = disk.Damaged(path, err)
 	}
 
-	return db, err
+	if err != nil {
+		return nil, err
+	}
+
+	return newHandle(db, filterRoom(cache, o.MemTableSize))
 }
 
 // isSystemError reports whether err is due to the environment, such as a lock, a full disk or

@@ -22,12 +22,21 @@ type handle struct {
 	db      opaque // *pebble.DB
 	users   atomic.Int64
 	onClose func() // called after the database was closed; may be nil
+
+	filterRoom  uint64      // bytes of the cache
+	skipFilters atomic.Bool // see chooseLookups
 }
 
-func newHandle(db *pebble.DB) *handle {
-	h := &handle{db: db}
+// newHandle takes over db, and closes it on error.
+func newHandle(db *pebble.DB, filterRoom uint64) (*handle, error) {
+	h := &handle{db: db, filterRoom: filterRoom}
 	h.users.Store(1)
-	return h
+
+	if err := h.chooseLookups(); err != nil {
+		return nil, errors.Join(err, h.release())
+	}
+
+	return h, nil
 }
 
 func (h *handle) release() error {
@@ -52,6 +61,7 @@ type View struct {
 	kinds  sync.Map // results of HasEvents
 
 	leaves, others iteratorPool // for ScanPrefix and Peek
+	skipFilters    bool         // constant, because it decides the bounds of those iterators
 }
 
 // View returns the database as it is now.
@@ -64,7 +74,7 @@ func (s *Store) View() (*View, error) {
 	}
 
 	s.db.users.Add(1)
-	return &View{handle: s.db, snap: dbOf(s.db).NewSnapshot()}, nil
+	return &View{handle: s.db, snap: dbOf(s.db).NewSnapshot(), skipFilters: s.db.skipFilters.Load()}, nil
 }
 
 // Close releases the view. It waits for calls of ScanPrefix and Peek, so their callbacks must not
@@ -97,8 +107,8 @@ func (v *View) Applied() (index, term uint64, err error) {
 }
 
 // ScanPrefix calls f for each event under prefix, which must start with an EventPrefix. An absent
-// subject costs only bloom filter checks. Unlike a plain read, it also uses the filters of the last
-// level, which contains nearly all data.
+// subject costs only bloom filter checks, as long as the filters fit the cache. Unlike a plain read,
+// it also uses the filters of the last level, which contains nearly all data.
 func (v *View) ScanPrefix(prefix []byte, f func(key, value []byte) error) error {
 	return v.seek(prefix, false, f)
 }

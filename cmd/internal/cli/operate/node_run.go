@@ -102,11 +102,12 @@ and encryption need a configuration, which replaces the other flags.`
 	})
 }
 
-// runSettings returns the configuration of the flags, or else that of a file. A mirror gets the
-// memory limit of its cgroup first, because its defaults depend on it.
+// runSettings returns the configuration of the flags, or else that of a file. It sets Go's memory
+// limit first, because defaults depend on it.
 func runSettings(file, dir string, flags flagMirror) (*config.Config, error) {
+	limit.FitMemory()
+
 	if flags.given() {
-		limit.FitCgroup()
 		return flags.settings(dir)
 	}
 
@@ -114,14 +115,12 @@ func runSettings(file, dir string, flags flagMirror) (*config.Config, error) {
 		file = filepath.Join(dir, config.File)
 	}
 
-	if cfg, err := cli.LoadConfig(file); errors.Is(err, cli.ErrNoConfig) {
+	cfg, err := cli.LoadConfig(file)
+	if errors.Is(err, cli.ErrNoConfig) {
 		return nil, fmt.Errorf("%w; --dir names the directory of a node that is installed elsewhere", err)
-	} else if err != nil || cfg.Mirror == nil {
-		return cfg, err
 	}
 
-	limit.FitCgroup()
-	return cli.LoadConfig(file)
+	return cfg, err
 }
 
 func serve(c *cobra.Command, cfg *config.Config, hangup <-chan os.Signal, level *slog.LevelVar) error {

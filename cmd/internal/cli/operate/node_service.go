@@ -172,7 +172,7 @@ func dropInText(out *installOutput, keys config.Keys) string {
 	// it sizes its caches by the limit, and after a full disk a restart answers from the data that
 	// is there
 	if out.Mirror {
-		lines = append(lines, "MemoryMax=512M", "RestartPreventExitStatus=",
+		lines = append(lines, "MemoryMax=2G", "RestartPreventExitStatus=",
 			"RestartPreventExitStatus="+fmt.Sprint(consensus.ExitStorage, consensus.ExitState, consensus.ExitNewer))
 	}
 

@@ -43,7 +43,7 @@ func TestServiceSetUp(t *testing.T) {
 			true,
 			false,
 			[]string{encrypt, open, reload},
-			"[Service]\nMemoryMax=512M\nRestartPreventExitStatus=\nRestartPreventExitStatus=74 77 83\n",
+			"[Service]\nMemoryMax=2G\nRestartPreventExitStatus=\nRestartPreventExitStatus=74 77 83\n",
 		},
 		"key server, pin and disk": {
 			installOutput{Installed: bundle.Installed{DataDir: "/disk/data", Pin: "K:1:node/a"}},

@@ -8,6 +8,8 @@ import (
 	"runtime/debug"
 	"strconv"
 	"strings"
+
+	"github.com/pbnjay/memory"
 )
 
 // Memory returns most, or the part of Go's memory limit (GOMEMLIMIT) if that is less: a part of 4
@@ -16,15 +18,20 @@ func Memory(most, part int) int {
 	return int(min(int64(most), debug.SetMemoryLimit(-1)/int64(part))) // a negative value only reads the limit
 }
 
-// goShare is the percentage of a cgroup's memory that Go may use. The rest is for the program's
+// goShare is the percentage of the available memory that Go may use. The rest is for the program's
 // code, the kernel's buffers and, in a build with cgo, the database's cache.
 const goShare = 70
 
-// FitCgroup sets Go's memory limit from that of the process's cgroup, unless GOMEMLIMIT is set.
-// Without a cgroup it does nothing.
-func FitCgroup() {
-	if bytes := cgroupMemory(os.DirFS("/")); bytes < math.MaxInt64 && os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(bytes / 100 * goShare)
+// FitMemory sets Go's memory limit from the machine's memory or the limit of the process's cgroup,
+// whichever is less. It does nothing if GOMEMLIMIT is set or neither is known.
+func FitMemory() {
+	available := cgroupMemory(os.DirFS("/"))
+	if machine := int64(memory.TotalMemory()); machine > 0 {
+		available = min(available, machine)
+	}
+
+	if available < math.MaxInt64 && os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(available / 100 * goShare)
 	}
 }
 

@@ -2,8 +2,11 @@ package limit
 
 import (
 	"math"
+	"runtime/debug"
 	"testing"
 	"testing/fstest"
+
+	"github.com/pbnjay/memory"
 )
 
 func TestCgroupMemory(t *testing.T) {
@@ -43,5 +46,15 @@ func TestCgroupMemory(t *testing.T) {
 		if got := cgroupMemory(root); got != c.want {
 			t.Errorf("%s: cgroupMemory = %d, want %d", name, got, c.want)
 		}
+	}
+}
+
+func TestFitMemoryStaysWithinTheMachine(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(math.MaxInt64))
+	t.Setenv("GOMEMLIMIT", "")
+
+	FitMemory()
+	if got := debug.SetMemoryLimit(-1); got <= 0 || uint64(got) >= memory.TotalMemory() {
+		t.Errorf("the limit is %d bytes, want less than the machine's %d", got, memory.TotalMemory())
 	}
 }
