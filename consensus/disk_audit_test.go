@@ -266,3 +266,21 @@ func TestAuditResumesAfterARestart(t *testing.T) {
 		}
 	})
 }
+
+// A recovery leaves other provinces' logs to the background audit.
+func TestAuditOfOneLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := audited(t, 1)
+		m := c.nodes[0]
+		flip(t, m, store.PartKey(consensustest.Foreign, 0, 0), 5)
+
+		auditor := audit.New(audit.Config{View: m.core.Store().View, Pin: m.cfg.Pin, Rate: 1000})
+		if err := auditor.Check(t.Context(), own, nil); err != nil {
+			t.Errorf("Check(the own province) = %v, want nil", err)
+		}
+
+		if err := auditor.Check(t.Context(), consensustest.Foreign, nil); err == nil {
+			t.Error("Check(the damaged province) = nil, want a fault")
+		}
+	})
+}

@@ -270,7 +270,7 @@ func TestResync(t *testing.T) {
 				delete(s.reasons, n.id) // the right version is installed
 				_, n.transport = raft.NewInmemTransport(n.address())
 				s.ways.Store(n.id, &Registry{core: replica.New(Config{})}) // it calls but does not serve
-				done, err := repair.Resync(t.Context(), s.config(n), "")
+				done, err := repair.Resync(t.Context(), s.config(n), "", nil)
 				if err != nil || done.From == "" || done.Entry <= stood {
 					t.Fatalf("Resync() = %+v, %v; want the state of another node, beyond entry %d", done, err, stood)
 				}

@@ -141,7 +141,13 @@ func Recover(
 }
 
 // Resync copies the state of the other members to a stopped node over the Raft port: see repair.Resync.
-func Resync(ctx context.Context, cfg *config.Config, from string, log *slog.Logger) (repair.Resynced, error) {
+func Resync(
+	ctx context.Context,
+	cfg *config.Config,
+	from string,
+	progress func(done, total uint64),
+	log *slog.Logger,
+) (repair.Resynced, error) {
 	registry, err := replaceableRegistry(cfg, log)
 	if err != nil {
 		return repair.Resynced{}, err
@@ -158,7 +164,7 @@ func Resync(ctx context.Context, cfg *config.Config, from string, log *slog.Logg
 	}
 
 	certificate.protect(&registry)
-	return repair.Resync(ctx, registry, from)
+	return repair.Resync(ctx, registry, from, progress)
 }
 
 // Inspect describes the data directory of a stopped node: see repair.Inspect.

@@ -28,6 +28,9 @@ import (
 type RecoverOptions struct {
 	Lost            []string // all other members; their ids are retired
 	NoOtherProvince bool     // no other province has data of this one
+
+	// Progress, if set, is called during the audit with numbers of leaves.
+	Progress func(done, total uint64)
 }
 
 // Recover turns a stopped node whose cluster has permanently lost its majority into a cluster of
@@ -188,17 +191,11 @@ func recoverCopy(ctx context.Context, from string, cfg replica.Config, how Recov
 			return err
 		}
 
+		// The province is down meanwhile, and will sign only its own log. The background audit
+		// covers the others.
 		const unlimited = 1 << 30
-		auditor := audit.New(audit.Config{
-			View:   core.Store().View,
-			Pin:    cfg.Pin,
-			FS:     cfg.Disk(),
-			Dir:    cfg.Dir,
-			Rate:   unlimited,
-			Every:  time.Hour,
-			Logger: cfg.Logger,
-		})
-		if err := auditor.Check(ctx); err != nil {
+		auditor := audit.New(audit.Config{View: core.Store().View, Pin: cfg.Pin, Rate: unlimited})
+		if err := auditor.Check(ctx, cfg.Own, how.Progress); err != nil {
 			return fmt.Errorf("the state does not verify: %w", err)
 		}
 

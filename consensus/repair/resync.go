@@ -44,8 +44,9 @@ type Resynced struct {
 
 // Resync replaces the state of a stopped node by that of the member from or, if from is empty, of a
 // majority of the voters. The node keeps its Raft log, term and vote. The new state is swapped in
-// when it is complete. The error wraps ErrResync for a rejection.
-func Resync(ctx context.Context, cfg replica.Config, from string) (Resynced, error) {
+// when it is complete. The error wraps ErrResync for a rejection. progress, if not nil, is called
+// with numbers of bytes.
+func Resync(ctx context.Context, cfg replica.Config, from string, progress func(done, total uint64)) (Resynced, error) {
 	done := Resynced{Node: cfg.NodeID, From: from}
 	if err := cfg.Fill(); err != nil {
 		return done, err
@@ -81,7 +82,7 @@ func Resync(ctx context.Context, cfg replica.Config, from string) (Resynced, err
 		}
 
 		if done.From != "" {
-			if err := fetchState(ctx, core, done.From); err != nil {
+			if err := fetchState(ctx, core, done.From, progress); err != nil {
 				return fmt.Errorf("copying the state of %s: %w", done.From, err)
 			}
 		}
@@ -148,7 +149,7 @@ func findMajority(ctx context.Context, a *replica.Agreement, self string, voters
 
 // fetchState replaces the state by that of another member, and raises the log's term to that of the
 // state.
-func fetchState(ctx context.Context, core *replica.Replica, from string) error {
+func fetchState(ctx context.Context, core *replica.Replica, from string, progress func(done, total uint64)) error {
 	in := core.Store().Receive()
 	for offset, more := uint64(0), true; more; offset += statePiece {
 		r, err := transport.Ask[stateResponse](ctx, core.Calls(), from, callState, stateRequest{Offset: offset})
@@ -159,6 +160,10 @@ func fetchState(ctx context.Context, core *replica.Replica, from string) error {
 		if err != nil {
 			in.Drop()
 			return err
+		}
+
+		if progress != nil {
+			progress(in.Progress())
 		}
 
 		more = len(r.Piece) == statePiece

@@ -45,7 +45,7 @@ func faulty(err error, entry string, args ...any) error {
 	return &Fault{Entry: fmt.Sprintf(entry, args...), Err: err}
 }
 
-// Config configures an Auditor. All fields but Share are required.
+// Config configures an Auditor. Share is optional, and Check needs only View, Pin and Rate.
 type Config struct {
 	View   func() (*store.View, error) // returns the current state; the audit closes it
 	Pin    trust.Digest                // of the first national list
@@ -62,9 +62,10 @@ type Auditor struct {
 	cfg   Config
 	limit *rate.Limiter
 
-	at    progress
-	saved time.Time
-	owed  time.Duration // pause earned by past work and not yet taken
+	at     progress
+	saved  time.Time
+	logged time.Time
+	owed   time.Duration // pause earned by past work and not yet taken
 
 	signatures, passes atomic.Uint64
 }
@@ -84,6 +85,7 @@ func (a *Auditor) Passes() uint64 { return a.passes.Load() }
 // after Every if that is shorter.
 func (a *Auditor) Run(ctx context.Context) error {
 	a.at = a.load()
+	a.logged = time.Now()
 	defer a.save()
 
 	pause := time.NewTimer(min(a.cfg.Every, time.Minute))
@@ -113,10 +115,15 @@ func (a *Auditor) Run(ctx context.Context) error {
 	}
 }
 
-// Check audits the whole state once. It returns a *Fault, a read error or nil.
-func (a *Auditor) Check(ctx context.Context) error {
-	a.at = progress{}
-	return a.pass(ctx)
+// Check audits all documents and the log of one province, and leaves the saved progress alone. It
+// calls report, which may be nil, with numbers of leaves. It returns a *Fault, a read error or nil.
+func (a *Auditor) Check(ctx context.Context, code trust.Province, report func(done, total uint64)) error {
+	if _, err := a.documents(ctx); err != nil {
+		return err
+	}
+
+	a.at = progress{Province: code}
+	return a.log(ctx, code, report)
 }
 
 // pass audits the documents and then the logs, resuming from the saved progress.
@@ -135,7 +142,7 @@ func (a *Auditor) pass(ctx context.Context) error {
 			a.at = progress{Province: code}
 		}
 
-		if err := a.log(ctx, code); err != nil {
+		if err := a.log(ctx, code, a.record); err != nil {
 			return err
 		}
 	}

@@ -12,11 +12,16 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// chunk is how many leaves are read under one view: views pin files.
-const chunk = 64
+// A view pins files, so it is replaced after a number of leaves or a time. With the pauses, a
+// single large leaf may take seconds.
+const (
+	chunk     = 64
+	chunkTime = 5 * time.Second
+)
 
-// log audits a province's leaves from the saved progress on and then checks their root.
-func (a *Auditor) log(ctx context.Context, code trust.Province) error {
+// log audits a province's leaves from the saved progress on and then checks their root. It calls
+// report, unless that is nil, between two chunks.
+func (a *Auditor) log(ctx context.Context, code trust.Province, report func(done, total uint64)) error {
 	var keys map[trust.KeyID]*sm2sig.PublicKey
 	for {
 		v, err := a.cfg.View()
@@ -30,8 +35,8 @@ func (a *Auditor) log(ctx context.Context, code trust.Province) error {
 			return err
 		}
 
-		if time.Since(a.saved) >= saveEvery {
-			a.save()
+		if report != nil {
+			report(a.at.tree.Size(), a.at.total)
 		}
 	}
 }
@@ -59,8 +64,9 @@ func (a *Auditor) leaves(
 		}
 	}
 
+	opened := time.Now()
 	end := min(log.Tree.Size(), a.at.tree.Size()+chunk)
-	for index := a.at.tree.Size(); index < end; index++ {
+	for index := a.at.tree.Size(); index < end && time.Since(opened) < chunkTime; index++ {
 		begun := time.Now()
 		if err := a.leaf(v, code, index, keys); err != nil {
 			return false, err
@@ -75,7 +81,7 @@ func (a *Auditor) leaves(
 		}
 	}
 
-	if end < log.Tree.Size() {
+	if a.at.tree.Size() < log.Tree.Size() {
 		return false, nil
 	}
 

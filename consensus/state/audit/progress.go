@@ -16,6 +16,7 @@ const (
 	progressFile = "audit.json"
 	maxProgress  = 16 << 10
 	saveEvery    = 10 * time.Second
+	logEvery     = 10 * time.Minute
 )
 
 // progress is the position of a pass: the tree of the verified leaves of Province. All earlier
@@ -25,11 +26,14 @@ type progress struct {
 	Epoch    uint64         `json:"epoch"`
 	Tree     []byte         `json:"tree"`
 
-	tree *statuslog.Tree
+	tree  *statuslog.Tree
+	total uint64 // leaves in the log
 }
 
 // follow restarts the province's audit if its log was replaced.
 func (p *progress) follow(log state.Log) {
+	p.total = log.Tree.Size()
+
 	if p.tree == nil && len(p.Tree) > 0 {
 		if tree, err := statuslog.UnmarshalTree(p.Tree); err == nil {
 			p.tree = tree
@@ -63,11 +67,24 @@ func (a *Auditor) load() progress {
 	return p
 }
 
+// record saves and logs the progress of a background pass when either is due.
+func (a *Auditor) record(done, total uint64) {
+	if time.Since(a.saved) >= saveEvery {
+		a.save()
+	}
+
+	if time.Since(a.logged) >= logEvery {
+		a.logged = time.Now()
+		a.cfg.Logger.Info("auditing a status log", "log", a.at.Province, "leaves", done, "of", total)
+	}
+}
+
 // save writes the progress. A failure only causes repeated work.
 func (a *Auditor) save() {
 	a.saved = time.Now()
 	p := a.at
-	p.Tree = nil
+
+	// Until the audit resumes, only the loaded Tree has the position.
 	if p.tree != nil {
 		if tree, err := p.tree.MarshalBinary(); err == nil {
 			p.Tree = tree

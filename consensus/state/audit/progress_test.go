@@ -4,10 +4,14 @@ package audit
 
 import (
 	"bytes"
+	"context"
 	"log/slog"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // Progress saved between two passes can be loaded.
@@ -27,5 +31,25 @@ func TestProgressBetweenPasses(t *testing.T) {
 	if p := a.load(); p.Province != "" || log.Len() > 0 {
 		t.Errorf("load() = a pass over %q, and it logged %q; want the beginning, and nothing logged",
 			p.Province, log.String())
+	}
+}
+
+// A node that stops before its audit has resumed keeps the position.
+func TestProgressSurvivesAShortRun(t *testing.T) {
+	cfg := Config{FS: vfs.Default, Dir: t.TempDir(), Every: time.Hour, Logger: slog.New(slog.DiscardHandler)}
+	first := New(cfg)
+	first.at = progress{Province: "310000", tree: statuslog.NewTree()}
+	first.at.tree.Append([]byte("leaf"))
+	first.save()
+
+	stopped, stop := context.WithCancel(t.Context())
+	stop()
+	if err := New(cfg).Run(stopped); err != nil {
+		t.Fatal(err)
+	}
+
+	tree, err := statuslog.UnmarshalTree(New(cfg).load().Tree)
+	if err != nil || tree.Size() != 1 {
+		t.Errorf("the saved tree = %v, %v, want one leaf", tree, err)
 	}
 }

@@ -76,7 +76,7 @@ func TestDataOnItsOwnDisk(t *testing.T) {
 			_, checkErr := node.Check(cfg)
 			_, restoreErr := node.Restore(cfg, bytes.NewReader(nil), repair.RestoreOptions{}, n.Logger)
 			_, recoverErr := node.Recover(ctx, cfg, repair.RecoverOptions{}, n.Logger)
-			_, resyncErr := node.Resync(ctx, cfg, "", n.Logger)
+			_, resyncErr := node.Resync(ctx, cfg, "", nil, n.Logger)
 			for what, err := range map[string]error{
 				"Check":   checkErr,
 				"Start":   n.Start(),

@@ -47,7 +47,7 @@ func backupSave() *cobra.Command {
 	)
 	return cli.WithNode(c, cli.OperatorToken, func(node *client.Client, token string, args []string) error {
 		label, size, err := backup.Save(store.Disk, args[0], func(w io.Writer) (int64, error) {
-			return node.Snapshot(c.Context(), token, w)
+			return node.Snapshot(c.Context(), token, &progressWriter{to: w, progress: newProgress(c)})
 		})
 		if err != nil {
 			return err
@@ -96,7 +96,7 @@ func backupInspect() *cobra.Command {
 			return err
 		}
 
-		out, err := inspectBackup(args[0], keys)
+		out, err := inspectBackup(args[0], keys, newProgress(c))
 		if errors.Is(err, atrest.ErrKey) {
 			return fmt.Errorf(
 				"%w; run this in the province's key directory, or name a node that has the key with --config",
@@ -134,7 +134,7 @@ func backupInspect() *cobra.Command {
 	})
 }
 
-func inspectBackup(path string, keys *atrest.Keys) (out inspectOutput, err error) {
+func inspectBackup(path string, keys *atrest.Keys, p *progress) (out inspectOutput, err error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return out, fmt.Errorf("inspecting a backup: %w", err)
@@ -148,7 +148,7 @@ func inspectBackup(path string, keys *atrest.Keys) (out inspectOutput, err error
 
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 
-	label, view, err := backup.Inspect(f, store.Disk, dir, keys)
+	label, view, err := backup.Inspect(p.reading(f), store.Disk, dir, keys)
 	if err != nil {
 		return out, fmt.Errorf("inspecting %s: %w", path, err)
 	}
@@ -242,7 +242,7 @@ and signs nothing until it has fetched its published data from the other provinc
 		how.CheckNewNode = func(v *registry.View) error { return node.CheckListed(cfg, v, newer) }
 		out := restoredOutput{File: args[0], DataDir: cfg.DataDir}
 		log := cli.CommandLog(c, slog.LevelWarn)
-		if out.Label, err = node.Restore(cfg, file, how, log); err != nil {
+		if out.Label, err = node.Restore(cfg, newProgress(c).reading(file), how, log); err != nil {
 			return fmt.Errorf("restoring %s: %w", args[0], err)
 		}
 

@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/security/access/limit"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
@@ -54,6 +55,8 @@ signs nothing until it has asked the other provinces what it had published.`
 
 		cli.SayDir(c, cfg.DataDir)
 		out := recoveredOutput{Kept: cfg.DataDir + ".before-recover"}
+		limit.FitMemory() // for the cache of the audit
+		how.Progress = newProgress(c).audited
 		if out.Inspection, err = node.Recover(c.Context(), cfg, how, log); err != nil {
 			return err
 		}
@@ -109,7 +112,7 @@ version of hutong that they run. The command copies the state on which a majorit
 node named by --from. The node keeps its Raft log, its vote and its id.`
 	c.Flags().StringVar(&from, "from", "", "id of the node with the correct state, if no majority agrees")
 	return cli.WithNodeData(cli.Changes(c), cli.NodeProtector, func(cfg *config.Config, _ []string) error {
-		done, err := node.Resync(c.Context(), cfg, from, cli.CommandLog(c, slog.LevelError))
+		done, err := node.Resync(c.Context(), cfg, from, newProgress(c).copied, cli.CommandLog(c, slog.LevelError))
 		if err != nil {
 			return err
 		}
