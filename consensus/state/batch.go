@@ -79,9 +79,7 @@ func (p *province) appendBatch(
 		return Receipt{}, err
 	}
 
-	r, err := p.log.append(b, s, p.log.nextPosition(), max(now, p.lastIssued()), true)
-	p.log.checkpointCount(b)
-	return r, err
+	return p.log.append(b, s, p.log.nextPosition(), max(now, p.lastIssued()), true)
 }
 
 // checkBatch checks that the batch would count at the next position. The number is checked last, so

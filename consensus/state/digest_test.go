@@ -61,7 +61,6 @@ func TestSummaryHasEveryField(t *testing.T) {
 		"counter":      "it follows from the list, the log and the leaf count's sum",
 		"last":         "the same",
 		"notCounting":  "the leaf count's sum covers it",
-		"saved":        "when to keep the counter for the next start",
 		"headEntry":    "which entry that was is no decision",
 		"pendingEntry": "the same",
 		"heartbeats":   "the next head has the issuer heartbeats, and the outcome of one shows the generation",

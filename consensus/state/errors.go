@@ -13,6 +13,9 @@ var (
 	// ErrBusy is returned when too many writes are in flight, or the state moved during every
 	// attempt. Nothing was changed.
 	ErrBusy = errors.New("the cluster is busy")
+	// ErrCounting is returned when a log is not yet completely counted under a new trust list. Nothing
+	// was changed, and the same request continues the count.
+	ErrCounting = errors.New("the status log is still being counted under the new trust list")
 	// ErrClosed is returned after the registry was closed.
 	ErrClosed = errors.New("the registry is closed")
 	// ErrStopped is returned when the node has stopped itself.

@@ -120,7 +120,7 @@ func TestRestartCountsFewLeaves(t *testing.T) {
 		r.apply(&AppendBatches{Now: later, Batches: batches})
 	}
 
-	key := store.CountKey(code)
+	key := store.CountKey(code, countStep)
 	v := consensustest.Must(m.store.View())
 	kept := consensustest.Must(v.Load(key))
 	v.Close()

@@ -2,7 +2,6 @@ package state
 
 import (
 	"crypto/sha256"
-	"fmt"
 	"sync"
 
 	"github.com/hutong-project/hutong/consensus/storage/store"
@@ -13,36 +12,53 @@ import (
 )
 
 // NowVerifiable returns the indexes of p's leaves that were stored unverified and that verify under
-// the keys of l.
+// the keys of l. It may omit leaves that stay outside the spans of their keys.
 func NowVerifiable(v store.Reader, p *registry.Province, l *list.List, bad *BadLeaves) (indexes []uint64, err error) {
 	db := logStore{p.Code}
-	counter := statuslog.NewCounter(l)
-	if p.List == nil { // after a rollback nothing has counted the leaves
-		return db.verifiable(v, counter, 0, p.Log.Size, bad)
+	positions, counted, err := db.possiblyUnverified(v, p, l)
+	if err != nil {
+		return nil, err
 	}
 
-	gaps := p.Log.End - p.Log.Size // a position exceeds its index by at most this
-	for _, leaf := range p.NotCounting {
-		index, k, err := db.find(v, leaf.Position, leaf.Position-min(leaf.Position, gaps), p.Log.Size)
-		if err != nil {
-			return nil, err
-		}
-
-		if k == nil {
-			return nil, fmt.Errorf("the log of %s has no leaf at position %d", p.Code, leaf.Position)
-		}
-
+	counter := statuslog.NewCounter(l)
+	err = db.eachMetadataAt(v, positions, counted, func(index uint64, k *leafMetadata) error {
 		good, err := bad.verify(v, p.Code, k, counter)
-		if err != nil {
-			return nil, err
-		}
-
 		if good {
 			indexes = append(indexes, index)
 		}
+
+		return err
+	})
+	if err != nil {
+		return nil, err
 	}
 
-	return indexes, nil
+	rest, err := db.verifiable(v, counter, counted, p.Log.Size, bad)
+	return append(indexes, rest...), err
+}
+
+// possiblyUnverified returns the positions that NowVerifiable must read among p's first counted
+// leaves. A leaf that has counted under any list is verified.
+func (db logStore) possiblyUnverified(
+	v store.Reader,
+	p *registry.Province,
+	l *list.List,
+) (positions []uint64, counted uint64, err error) {
+	if p.List != nil {
+		difference, err := db.differenceFrom(v, p.List.Digest, l.Signers())
+		return unsettled(p.NotCounting, difference), p.Log.Size, err
+	}
+
+	// A rollback has dropped the list and its leaf count.
+	k, err := db.newestCheckpoint(v, p.Log.Size, func(k *countCheckpoint) (bool, error) {
+		return db.coversPrefix(v, &k.Counted, p.Log.Size)
+	})
+	if err != nil {
+		return nil, 0, err
+	}
+
+	uncounted, err := k.Counted.uncounted()
+	return unsettled(uncounted, 0), k.Counted.Size, err
 }
 
 // StagedVerifiable is NowVerifiable for the staged leaves below index to.

@@ -1,16 +1,16 @@
 package state
 
 import (
-	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
 
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
-	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -21,15 +21,14 @@ type leafCount struct {
 	last        map[string]uint64  // initial state of counter
 	notCounting registry.Uncounted // append-only: views share its prefixes
 	sum         Digest             // of notCounting
-	saved       uint64             // log size at the last checkpoint; 0: none
 }
 
 // counting returns the counter. facts must be set.
 func (t *leafCount) counting() (*statuslog.Counter, error) {
 	if t.counter == nil {
-		s := new(list.Signers)
-		if err := decode(t.facts.Signers, s); err != nil {
-			return nil, fmt.Errorf("reading the status signers of %s: %w", t.facts.Summary.Province, err)
+		s, err := t.facts.signers()
+		if err != nil {
+			return nil, err
 		}
 
 		t.counter = statuslog.CounterOf(s, t.last)
@@ -38,22 +37,31 @@ func (t *leafCount) counting() (*statuslog.Counter, error) {
 	return t.counter, nil
 }
 
+// next passes a leaf to the counter, and returns why it does not count. facts must be set.
+func (t *leafCount) next(k *leafMetadata) (why statuslog.Why, err error) {
+	counter, err := t.counting()
+	if err != nil {
+		return why, err
+	}
+
+	if k.Verified {
+		_, why = counter.Next(k.meta())
+	} else if _, why = counter.Key(k.meta()); why == statuslog.Counts {
+		why = statuslog.NotVerified
+	}
+
+	return why, nil
+}
+
 // add counts the next leaf of the log.
 func (t *leafCount) add(k *leafMetadata) error {
 	if t.facts == nil {
 		return nil
 	}
 
-	counter, err := t.counting()
+	why, err := t.next(k)
 	if err != nil {
 		return err
-	}
-
-	var why statuslog.Why
-	if k.Verified {
-		_, why = counter.Next(k.meta())
-	} else if _, why = counter.Key(k.meta()); why == statuslog.Counts {
-		why = statuslog.NotVerified
 	}
 
 	if why != statuslog.Counts {
@@ -108,28 +116,72 @@ type lastNumber struct {
 // itself.
 const maxUncounted = 4 << 20
 
+// LeavesPerCall bounds one call of CountProgress.Count, at about a second. Only tests change it.
+var LeavesPerCall uint64 = 1 << 20
+
+// CountProgress remembers how far one province's log has been counted under a new list. The zero
+// value is ready, and it is safe for concurrent use.
+type CountProgress struct {
+	reached atomic.Pointer[countCheckpoint]
+}
+
 // Count counts p's leaves under a new list. verified lists the indexes of leaves that verify under
 // its new keys. The result is nil if the log is empty or too many leaves do not count.
-func Count(v store.Reader, p *registry.Province, f *Facts, verified []uint64) (*Counted, error) {
+//
+// A list that closes a span far back needs more work than fits into a request. Count then returns
+// ErrCounting, and the next call continues, also if the log has grown.
+func (g *CountProgress) Count(v store.Reader, p *registry.Province, f *Facts, verified []uint64) (*Counted, error) {
 	if p.Log.Size == 0 {
 		return nil, nil
 	}
 
-	t := leafCount{facts: f}
-	added := make(map[uint64]bool, len(verified))
+	s := resumption{r: v, db: logStore{p.Code}, size: p.Log.Size, facts: f, verified: map[uint64]bool{}}
 	for _, index := range verified {
-		added[index] = true
+		s.verified[index] = true
 	}
 
-	err := logStore{p.Code}.eachMetadata(v, 0, p.Log.Size, func(index uint64, k *leafMetadata) error {
-		k.Verified = k.Verified || added[index]
+	t, from, err := s.start(g.reached.Load())
+	if err != nil {
+		return nil, err
+	}
+
+	to := min(s.size, from+LeavesPerCall)
+	err = s.db.eachMetadata(v, from, to, func(index uint64, k *leafMetadata) error {
+		k.Verified = k.Verified || s.verified[index]
 		return t.add(k)
 	})
 	if err != nil {
 		return nil, err
 	}
 
-	return t.export(p.Log.Size, p.Log.Root), nil
+	tree, err := s.db.tree(v, to)
+	if err != nil {
+		return nil, err
+	}
+
+	c := t.export(to, tree.Root())
+	if c == nil {
+		return nil, nil
+	}
+
+	// A finished count is kept too, because its proposal may time out.
+	g.reached.Store(&countCheckpoint{List: f.Summary.Digest, Counted: *c})
+	if to < s.size {
+		return nil, ErrCounting
+	}
+
+	return c, nil
+}
+
+// Count is CountProgress.Count for a caller without a time limit. It never returns ErrCounting.
+func Count(v store.Reader, p *registry.Province, f *Facts, verified []uint64) (*Counted, error) {
+	var progress CountProgress
+	for {
+		c, err := progress.Count(v, p, f, verified)
+		if err != ErrCounting {
+			return c, err
+		}
+	}
 }
 
 // lastNumbers returns the number of each authority's last counting batch, or nil if there is none.
@@ -202,104 +254,99 @@ func (l *statusLog) checkCounted(r store.Reader, c *Counted) error {
 		return nil
 	}
 
-	if c.Size > l.tree.Size() {
+	ok, err := l.beginsWith(r, national.LogState{Size: c.Size, Root: c.Root})
+	if err == nil && !ok {
 		return errStale
 	}
 
-	counted := l.tree
-	if c.Size < l.tree.Size() {
-		var err error
-		if counted, err = l.db().tree(r, c.Size); err != nil {
-			return err
-		}
-	}
-
-	if counted.Root() != c.Root {
-		return errStale
-	}
-
-	return nil
+	return err
 }
 
-// restoreCount sets the leaf count from c, which may be nil, and counts the remaining leaves.
-func (l *statusLog) restoreCount(r store.Reader, c *Counted) error {
-	if c == nil {
-		return l.recount(r)
+// restore is the inverse of export.
+func (c *Counted) restore(f *Facts) (leafCount, error) {
+	last := make(map[string]uint64, len(c.Last))
+	for _, n := range c.Last {
+		last[n.Authority] = n.Number
 	}
 
 	not, err := c.uncounted()
+	return leafCount{facts: f, notCounting: not, sum: c.Sum, last: last}, err
+}
+
+// restoreCount sets the leaf count from c, which may be nil, and counts the remaining leaves.
+func (l *statusLog) restoreCount(b *store.Batch, c *Counted) (err error) {
+	if c == nil {
+		return l.recount(b)
+	}
+
+	l.leafCount, err = c.restore(l.leafCount.facts)
 	if err != nil {
 		return err
 	}
 
-	l.leafCount = leafCount{
-		facts:       l.leafCount.facts,
-		notCounting: not,
-		sum:         c.Sum,
-		last:        make(map[string]uint64, len(c.Last)),
-	}
-	for _, n := range c.Last {
-		l.leafCount.last[n.Authority] = n.Number
-	}
-
-	return l.countFrom(r, c.Size)
+	return l.countFrom(b, c.Size)
 }
 
-// countStep is the number of leaves between checkpoints of a leaf count. A restart counts fewer
-// than that, in about 15 ms.
-const countStep = 1 << 14
-
-// countCheckpoint is a leaf count that is stored for the next restart.
-type countCheckpoint struct {
-	_       struct{} `cbor:",toarray"`
-	List    trust.Digest
-	Counted Counted
-}
-
-// checkpointCount stores the leaf count if a checkpoint is due. All leaves must be counted.
-func (l *statusLog) checkpointCount(b *store.Batch) {
-	if l.leafCount.facts == nil || l.tree.Size() < l.leafCount.saved+countStep {
-		return
-	}
-
-	l.leafCount.saved = l.tree.Size()
-	if c := l.leafCount.export(l.leafCount.saved, l.tree.Root()); c != nil {
-		value := encode(countCheckpoint{List: l.leafCount.facts.Summary.Digest, Counted: *c})
-		sum := sha256.Sum256(value)
-		b.Set(store.CountKey(l.code), append(value, sum[:]...))
-	}
-}
-
-// loadCount rebuilds the leaf count after a restart. It uses the checkpoint if that is intact and
-// matches log and list.
-func (l *statusLog) loadCount(v store.Reader) error {
-	raw, err := v.Load(store.CountKey(l.code))
-	if err != nil {
-		return err
-	}
-
-	var k countCheckpoint
-	at := len(raw) - sha256.Size
-	if at < 0 || sha256.Sum256(raw[:at]) != [sha256.Size]byte(raw[at:]) || decode(raw[:at], &k) != nil ||
-		!l.leafCount.under(k.List) || l.checkCounted(v, &k.Counted) != nil {
-		return l.recount(v)
-	}
-
-	if err := l.restoreCount(v, &k.Counted); err != nil {
-		return err
-	}
-
-	l.leafCount.saved = k.Counted.Size
-	return nil
-}
-
-// recount counts all leaves again from their metadata.
-func (l *statusLog) recount(r store.Reader) error {
-	l.leafCount = leafCount{facts: l.leafCount.facts}
-	return l.countFrom(r, 0)
-}
-
-func (l *statusLog) countFrom(r store.Reader, from uint64) error {
+// resumeCount resets the leaf count to the newest checkpoint that fits log and list, and returns
+// the index of the first leaf that remains to be counted.
+func (l *statusLog) resumeCount(r store.Reader) (from uint64, err error) {
 	l.dirty = true
-	return l.leafCount.addStored(r, l.db(), from, l.tree.Size())
+	if l.leafCount.facts == nil {
+		l.leafCount = leafCount{}
+		return l.tree.Size(), nil
+	}
+
+	s := resumption{r: r, db: l.db(), size: l.tree.Size(), facts: l.leafCount.facts}
+	l.leafCount, from, err = s.start(nil)
+	return from, err
+}
+
+// loadCount rebuilds the leaf count after a restart.
+func (l *statusLog) loadCount(v store.Reader) error {
+	from, err := l.resumeCount(v)
+	if err != nil {
+		return err
+	}
+
+	return l.leafCount.addStored(v, l.db(), from, l.tree.Size())
+}
+
+// recount rebuilds the leaf count after the log was truncated or the list replaced.
+func (l *statusLog) recount(b *store.Batch) error {
+	if err := l.pruneCheckpoints(b); err != nil {
+		return err
+	}
+
+	from, err := l.resumeCount(b)
+	if err != nil {
+		return err
+	}
+
+	return l.countFrom(b, from)
+}
+
+// countFrom counts the leaves from an index on. It stores a checkpoint halfway through what remains,
+// repeatedly, so that a log that arrives at once has checkpoints like one that grew slowly.
+func (l *statusLog) countFrom(b *store.Batch, from uint64) error {
+	l.dirty = true
+	lastStep := l.tree.Size() / countStep
+	for from/countStep < lastStep {
+		to := (from/countStep + lastStep + 1) / 2 * countStep
+		if err := l.leafCount.addStored(b, l.db(), from, to); err != nil {
+			return err
+		}
+
+		tree, err := l.db().tree(b, to)
+		if err != nil {
+			return err
+		}
+
+		if err := l.checkpointCount(b, tree); err != nil {
+			return err
+		}
+
+		from = to
+	}
+
+	return l.leafCount.addStored(b, l.db(), from, l.tree.Size())
 }

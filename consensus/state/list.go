@@ -97,8 +97,7 @@ func (p *province) setList(b *store.Batch, raw []byte, n *NewList, roots []*cert
 		return err
 	}
 
-	p.log.checkpointCount(b)
-	return nil
+	return p.log.checkpointCount(b, p.log.tree)
 }
 
 // replaceEnvelope replaces the stored envelope when its signatures no longer meet the threshold and

@@ -99,7 +99,12 @@ func (l *statusLog) append(
 	l.tree.AppendNoting(raw, l.db().putNodes(b))
 	l.end = endAfter(leaf)
 	k := metadataOf(s, leaf.Position, verified)
-	return receipt(index, leaf, s), l.leafCount.add(&k)
+	err := l.leafCount.add(&k)
+	if err == nil && l.tree.Size()%countStep == 0 {
+		err = l.checkpointCount(b, l.tree)
+	}
+
+	return receipt(index, leaf, s), err
 }
 
 // truncate deletes the leaves from index size on. There must be at least one.

@@ -120,6 +120,49 @@ func (s logStore) eachMetadata(r store.Reader, from, to uint64, f func(index uin
 	return err
 }
 
+// maxSkipped is the distance up to which scanning to a leaf is cheaper than searching for it.
+const maxSkipped = 64
+
+// eachMetadataAt calls f with the metadata at ascending positions, all of which must be among the
+// first size leaves.
+func (s logStore) eachMetadataAt(
+	r store.Reader,
+	positions []uint64,
+	size uint64,
+	f func(index uint64, k *leafMetadata) error,
+) error {
+	for len(positions) > 0 {
+		from, first, err := s.find(r, positions[0], 0, size)
+		if err != nil {
+			return err
+		}
+
+		if first == nil {
+			return fmt.Errorf("the log of %s has no leaf at position %d", s.code, positions[0])
+		}
+
+		last := 0
+		for last+1 < len(positions) && positions[last+1]-positions[last] <= maxSkipped {
+			last++
+		}
+
+		to := min(size, from+positions[last]-positions[0]+1)
+		err = s.eachMetadata(r, from, to, func(index uint64, k *leafMetadata) error {
+			if len(positions) == 0 || k.Position != positions[0] {
+				return nil
+			}
+
+			positions = positions[1:]
+			return f(index, k)
+		})
+		if err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
 // find returns the index and metadata of the leaf with a position. The metadata is nil if there is
 // no such leaf. The search covers the indexes from low to position, because positions rise with the
 // index and are never below it.

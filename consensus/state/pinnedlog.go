@@ -88,10 +88,5 @@ func (l *statusLog) reachPinned(b *store.Batch, want national.LogState) error {
 
 	from := l.tree.Size()
 	l.extend(b, &tail{tree: tree, end: end, stays: l.staged.Size() > want.Size}, nil)
-	if err := l.countFrom(b, from); err != nil {
-		return err
-	}
-
-	l.checkpointCount(b)
-	return nil
+	return l.countFrom(b, from)
 }

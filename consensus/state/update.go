@@ -122,12 +122,7 @@ func (p *province) applyUpdate(
 		p.replaceEnvelope(b, c.List, c.New, roots)
 	}
 
-	if err := p.log.countFrom(b, from); err != nil {
-		return err
-	}
-
-	p.log.checkpointCount(b)
-	return nil
+	return p.log.countFrom(b, from)
 }
 
 // pinnedList returns the list that the head pins: attached, or the stored list if attached is nil.

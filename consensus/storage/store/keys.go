@@ -57,7 +57,7 @@ const (
 	tableFacts = 'x'
 	// index → piece of an incomplete large command
 	tablePiece = 'j'
-	// province → how the leaves of its log count
+	// province, size → how the first leaves of its log count
 	tableCount = 'I'
 	// ring slot → digest of the decisions up to an entry
 	tableDecided = 'a'
@@ -126,8 +126,15 @@ func ListKey(p trust.Province, d trust.Digest) []byte {
 // FactsKey returns the key of the findings about a province's trust list in force.
 func FactsKey(p trust.Province) []byte { return provinceKey(tableFacts, p) }
 
-// CountKey returns the key of the leaf counter of a province's log.
-func CountKey(p trust.Province) []byte { return provinceKey(tableCount, p) }
+// CountKey returns the key of the checkpoint of the leaf count that covers size leaves of a log.
+func CountKey(p trust.Province, size uint64) []byte {
+	return binary.BigEndian.AppendUint64(provinceKey(tableCount, p), size)
+}
+
+// Counts returns the key range of the checkpoints of a province's leaf count.
+func Counts(p trust.Province) (lower, upper []byte) {
+	return provinceKey(tableCount, p), CountKey(p, 1<<64-1)
+}
 
 // Lists returns the key range of a province's trust lists.
 func Lists(p trust.Province) (lower, upper []byte) {

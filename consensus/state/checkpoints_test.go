@@ -1,0 +1,283 @@
+package state
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math/bits"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A countedLog is a province's log that takes any leaf and any list, as a foreign log may.
+type countedLog struct {
+	*province
+	t       *testing.T
+	b       *store.Batch
+	world   *consensustest.World
+	batch   statuslog.SignedBatch // the content of every leaf; only the metadata varies
+	doc     *list.Document        // in force
+	reading *readCounter
+}
+
+// A readCounter counts the values that are read.
+type readCounter struct {
+	store.Reader
+	values int
+}
+
+func (r *readCounter) Load(key []byte) ([]byte, error) {
+	r.values++
+	return r.Reader.Load(key)
+}
+
+func (r *readCounter) Scan(lower, upper []byte, f func(key, value []byte) error) error {
+	return r.Reader.Scan(lower, upper, func(key, value []byte) error {
+		r.values++
+		return f(key, value)
+	})
+}
+
+func newCountedLog(t *testing.T) *countedLog {
+	step, perCall := countStep, LeavesPerCall
+	t.Cleanup(func() { countStep, LeavesPerCall = step, perCall })
+	countStep = 8
+	LeavesPerCall = 200
+
+	r := newReplicas(t, 1, 0)
+	p := r.world.Provinces[consensustest.Own]
+	l := &countedLog{province: r.all[0].provinces[p.Code], t: t, b: r.all[0].store.NewBatch(), world: r.world}
+	t.Cleanup(l.b.Drop)
+
+	l.batch = *consensustest.Must(statuslog.ReadBatch(p.Batch(2, consensustest.Revoked("any"))))
+	l.doc = p.Lists[0]
+	l.reading = &readCounter{Reader: l.b}
+	return l
+}
+
+func (l *countedLog) must(err error) {
+	l.t.Helper()
+	if err != nil {
+		l.t.Fatal(err)
+	}
+}
+
+// grow appends n leaves of the first authority.
+func (l *countedLog) grow(n int) {
+	for range n {
+		l.batch.Number++
+		consensustest.Must(l.log.append(l.b, &l.batch, l.log.nextPosition(), later, true))
+	}
+}
+
+// nextList signs a list in which change has edited the anchor of the first authority.
+func (l *countedLog) nextList(change func(*list.List, *list.Anchor)) *list.Document {
+	return l.world.Provinces[l.code].NextList(func(next *list.List) {
+		at := slices.IndexFunc(next.Anchors, func(a list.Anchor) bool { return a.Authority == l.batch.Authority })
+		next.Anchors[at].StatusKeys = slices.Clone(next.Anchors[at].StatusKeys)
+		next.OperatorStatusKeys = slices.Clone(next.OperatorStatusKeys)
+		change(next, &next.Anchors[at])
+	})
+}
+
+func (l *countedLog) held() *registry.Province {
+	p := &registry.Province{Code: l.code, List: l.list.Indexed, NotCounting: l.log.leafCount.notCounting}
+	p.Log.Size = l.log.tree.Size()
+	return p
+}
+
+func (l *countedLog) factsOf(d *list.Document) *Facts {
+	entry, _ := l.world.National().Province(l.code)
+	return NewFacts(d, entry, l.world.National().Roots)
+}
+
+func (l *countedLog) publish(d *list.Document, verified []uint64) {
+	n := &NewList{Facts: *l.factsOf(d)}
+	n.Counted = consensustest.Must(Count(l.reading, l.held(), &n.Facts, verified))
+	l.must(l.log.setVerified(l.b, verified))
+	l.must(l.setList(l.b, CompressList(d.Raw), n, nil))
+	l.doc = d
+}
+
+// check compares the leaf count with a full scan.
+func (l *countedLog) check(what string) {
+	l.t.Helper()
+	full := leafCount{facts: l.log.leafCount.facts}
+	state := l.log.state()
+	l.must(full.addStored(l.b, l.log.db(), 0, state.Size))
+
+	got := l.log.leafCount.export(state.Size, state.Root)
+	want := full.export(state.Size, state.Root)
+	if !bytes.Equal(encode(got), encode(want)) {
+		l.t.Fatalf("%s: resumed count = %+v, want %+v", what, got, want)
+	}
+}
+
+func spareKey(n int) list.StatusKey {
+	return list.StatusKey{Key: consensustest.Key(fmt.Sprint("spare status key ", n)).Public()}
+}
+
+// appendRandom appends a leaf of any signer. It may skip positions, as the first after a restore does.
+func (l *countedLog) appendRandom(random *rand.Rand) {
+	s := l.batch
+	s.Number = l.log.tree.Size() + random.Uint64N(3)
+	switch random.IntN(20) {
+	case 0:
+		s.KeyID = spareKey(random.IntN(3)).Key.ID()
+	case 1, 2, 3:
+		s.Authority = []string{s.Authority, statuslog.CRLAuthority, "unlisted"}[random.IntN(3)]
+		s.Operator = true
+		s.KeyID = l.doc.OperatorStatusKeys[0].Key.ID()
+	}
+
+	position := l.log.nextPosition()
+	if random.IntN(30) == 0 {
+		position += random.Uint64N(200)
+	}
+
+	consensustest.Must(l.log.append(l.b, &s, position, later+trust.Time(random.IntN(1000)), random.IntN(30) > 0))
+}
+
+// randomList closes, moves or reopens a span, or adds or removes a signer.
+func (l *countedLog) randomList(random *rand.Rand) *list.Document {
+	end := l.log.nextPosition() + 1
+	position := end - random.Uint64N(1+random.Uint64N(end))
+	return l.nextList(func(next *list.List, a *list.Anchor) {
+		key := &next.OperatorStatusKeys[0]
+		if random.IntN(3) > 0 {
+			key = &a.StatusKeys[random.IntN(len(a.StatusKeys))]
+		}
+
+		switch random.IntN(7) {
+		case 0, 1:
+			*key = list.StatusKey{Key: key.Key, Until: &position}
+		case 2:
+			*key = list.StatusKey{Key: key.Key, From: position}
+		case 3:
+			*key = list.StatusKey{Key: key.Key}
+		case 4:
+			a.StatusKeys = append(a.StatusKeys[:1], spareKey(random.IntN(3)))
+		case 5:
+			a.StatusSigner = list.SignerOperator
+		case 6:
+			a.StatusSigner = list.SignerSelf
+		}
+	})
+}
+
+func TestResumedCountEqualsFullScan(t *testing.T) {
+	for seed := range uint64(20) {
+		l := newCountedLog(t)
+		random := rand.New(rand.NewPCG(seed, 0))
+		for step := range 50 {
+			for range 8 + random.IntN(20) {
+				l.appendRandom(random)
+			}
+
+			size := l.log.tree.Size()
+			switch random.IntN(7) {
+			case 0: // a new epoch
+				l.must(l.log.truncate(l.b, random.Uint64N(size)))
+			case 1: // a rollback to an earlier list
+				lists := l.world.Provinces[l.code].Lists
+				pinned := lists[random.IntN(len(lists))]
+				l.must(l.setList(l.b, pinned.Raw, &NewList{Facts: *l.factsOf(pinned)}, nil))
+			case 2: // a restart with a damaged checkpoint
+				all := consensustest.Must(l.log.db().checkpoints(l.b))
+				l.b.Set(all[random.IntN(len(all))].key, []byte("damaged"))
+				l.must(l.log.loadCount(l.b))
+			default:
+				l.publish(l.randomList(random), []uint64{random.Uint64N(size)})
+			}
+
+			l.check(fmt.Sprintf("seed %d, step %d", seed, step))
+		}
+	}
+}
+
+func TestRoutineCountsReadFewValues(t *testing.T) {
+	l := newCountedLog(t)
+	few := func(what string, run func()) {
+		t.Helper()
+		l.reading.values = 0
+		run()
+		l.check(what)
+		if l.reading.values > 250 {
+			t.Errorf("%s read %d values for %d leaves, want at most 250", what, l.reading.values, l.log.tree.Size())
+		}
+	}
+
+	publish := func(what string, change func(*list.List, *list.Anchor)) {
+		t.Helper()
+		d := l.nextList(change)
+		few(
+			what,
+			func() { l.publish(d, consensustest.Must(NowVerifiable(l.reading, l.held(), &d.List, &BadLeaves{}))) },
+		)
+	}
+
+	restart := func() { l.must(l.log.loadCount(l.reading)) }
+
+	l.grow(2000)
+	few("the search for late keys after a rollback", func() {
+		p := l.held()
+		p.List = nil
+		consensustest.Must(NowVerifiable(l.reading, p, &l.doc.List, &BadLeaves{}))
+	})
+
+	l.publish(l.nextList(func(_ *list.List, a *list.Anchor) { a.StatusKeys[0].Until = new(uint64(1000)) }), nil)
+	publish("a renewal after a theft", func(*list.List, *list.Anchor) {})
+	publish("a new key", func(_ *list.List, a *list.Anchor) { a.StatusKeys = append(a.StatusKeys, spareKey(0)) })
+
+	l.batch.KeyID = spareKey(0).Key.ID()
+	l.grow(1000)
+	publish("a recent theft", func(_ *list.List, a *list.Anchor) { a.StatusKeys[1].Until = new(uint64(2980)) })
+	few("a restart", restart)
+
+	all := consensustest.Must(l.log.db().checkpoints(l.b))
+	if limit := 2 * bits.Len64(l.log.tree.Size()/countStep); len(all) > limit {
+		t.Errorf("%d checkpoints are stored, want at most %d", len(all), limit)
+	}
+
+	newest := consensustest.Must(l.b.Load(all[0].key))
+	lower, upper := store.Counts(l.code)
+	l.b.DeleteRange(lower, upper)
+	l.b.Set(lower, newest)
+	few("a restart with the checkpoint of 1.0.0-rc.1", restart)
+
+	// A log that was counted at once has older checkpoints too.
+	l.b.Delete(lower)
+	l.must(l.log.recount(l.b))
+	l.b.DeleteRange(l.log.db().metadataKey(0), l.log.db().metadataKey(2800)) // reading them now fails
+	l.must(l.log.truncate(l.b, 2950))
+}
+
+func TestLongCountContinuesWhileTheLogGrows(t *testing.T) {
+	l := newCountedLog(t)
+	l.grow(3 * int(LeavesPerCall))
+	d := l.nextList(func(_ *list.List, a *list.Anchor) { a.StatusKeys[0].Until = new(uint64(3)) })
+	n := &NewList{Facts: *l.factsOf(d)}
+
+	var progress CountProgress
+	for call := range 3 {
+		_, err := progress.Count(l.b, l.held(), &n.Facts, nil)
+		if !errors.Is(err, ErrCounting) {
+			t.Fatalf("call %d of Count = %v, want %v", call, err, ErrCounting)
+		}
+
+		l.grow(50)
+	}
+
+	n.Counted = consensustest.Must(progress.Count(l.b, l.held(), &n.Facts, nil))
+	l.grow(50)
+	l.must(l.setList(l.b, d.Raw, n, nil))
+	l.check("after four calls")
+}
