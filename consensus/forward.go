@@ -54,6 +54,7 @@ const (
 	faultBusy     = 2
 	faultUnknown  = 3
 	faultOther    = 4
+	faultCounting = 5
 )
 
 // submit has the leader execute q and waits until this node has applied it too, so that the caller
@@ -76,6 +77,10 @@ func (r *Registry) submit(ctx context.Context, q any) (state.Reply, error) {
 		if err == nil && conclusive(reply, last) {
 			r.awaitApplied(ctx, reply.Index)
 			return reply, reply.Err()
+		}
+
+		if errors.Is(err, state.ErrCounting) { // the caller must continue, whatever failed before
+			return reply, err
 		}
 
 		unknown := errors.Is(err, state.ErrUnknownOutcome)
@@ -190,6 +195,8 @@ func send(ctx context.Context, link transport.Link, to string, row *request, q a
 		err = fmt.Errorf("%w: %s says: %s", state.ErrNoLeader, to, a.Text)
 	case a.Fault == faultBusy:
 		err = fmt.Errorf("%w: %s says: %s", state.ErrBusy, to, a.Text)
+	case a.Fault == faultCounting:
+		err = state.ErrCounting
 	case a.Fault == faultOther:
 		err = fmt.Errorf("forwarding a write to %s: %s", to, a.Text)
 	default:
@@ -238,6 +245,8 @@ func respond(reply state.Reply, err error) (response, error) {
 		return response{Fault: faultUnknown, Text: err.Error()}, nil
 	case errors.Is(err, state.ErrNoLeader), errors.Is(err, state.ErrClosed), errors.Is(err, state.ErrStopped):
 		return response{Fault: faultNoLeader, Text: err.Error()}, nil
+	case errors.Is(err, state.ErrCounting):
+		return response{Fault: faultCounting, Text: err.Error()}, nil
 	case errors.Is(err, state.ErrBusy):
 		return response{Fault: faultBusy, Text: err.Error()}, nil
 	}

@@ -31,7 +31,7 @@ func (r *Registry) PublishNational(ctx context.Context, chain [][]byte) (index u
 }
 
 // PublishList puts a trust list of this province in force. It is idempotent. Refusals: those of package
-// list, ForeignProvince and NotReady.
+// list, ForeignProvince and NotReady. After ErrCounting, call it again.
 func (r *Registry) PublishList(ctx context.Context, raw []byte) error {
 	_, err := r.Publish(ctx, raw)
 	return err

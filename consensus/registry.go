@@ -61,6 +61,7 @@ var (
 	ErrNoLeader       = state.ErrNoLeader
 	ErrUnknownOutcome = state.ErrUnknownOutcome
 	ErrBusy           = state.ErrBusy
+	ErrCounting       = state.ErrCounting
 	ErrClosed         = state.ErrClosed
 	ErrStopped        = state.ErrStopped
 	ErrWrongDir       = datadir.ErrWrong

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/standalone"
+	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/evidence"
@@ -46,6 +47,22 @@ func TestALyingUpstreamChangesNothing(t *testing.T) {
 	if got := r.View().Age(code, start); got.Freshness != registry.Fresh {
 		t.Errorf("Age() = %+v, want fresh", got)
 	}
+}
+
+func TestMirrorFinishesALongCount(t *testing.T) {
+	defer func(n uint64) { state.LeavesPerCall = n }(state.LeavesPerCall)
+	state.LeavesPerCall = 1
+
+	w := newWorld(t)
+	r := w.open()
+	w.revoke("a")
+	w.check(r.AcceptUpdate(t.Context(), w.revoke("b")))
+
+	next := w.p.NextList(nil)
+	u := w.revoke("c")
+	u.List = next.Raw
+	w.check(r.AcceptUpdate(t.Context(), u))
+	wantStatus(t, r, "c", statuslog.StatusRevoked)
 }
 
 func TestAnotherFederationIsRefused(t *testing.T) {

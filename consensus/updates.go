@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/hutong-project/hutong/consensus/internal/accept"
+	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/evidence"
 )
@@ -15,7 +16,8 @@ import (
 // both are stored as proof. An unknown head of this cluster's own starts recovery, during which
 // such heads are accepted like foreign ones.
 func (r *Registry) AcceptUpdate(ctx context.Context, u registry.Update) error {
-	if _, err := r.submit(ctx, accept.UpdateOf(u)); err != nil {
+	err := accept.WhileCounting(ctx, func() (state.Reply, error) { return r.submit(ctx, accept.UpdateOf(u)) })
+	if err != nil {
 		return fmt.Errorf("accepting an update of %s: %w", u.Province, err)
 	}
 

@@ -31,7 +31,10 @@ func (r *Registry) AcceptNational(ctx context.Context, chain [][]byte) error {
 
 // AcceptUpdate atomically accepts a province's head, with the trust list and the leaves that it pins.
 func (r *Registry) AcceptUpdate(ctx context.Context, u registry.Update) error {
-	if _, err := r.verifier.AcceptUpdate(ctx, accept.UpdateOf(u)); err != nil {
+	err := accept.WhileCounting(ctx, func() (state.Reply, error) {
+		return r.verifier.AcceptUpdate(ctx, accept.UpdateOf(u))
+	})
+	if err != nil {
 		return fmt.Errorf("accepting an update of %s: %w", u.Province, err)
 	}
 

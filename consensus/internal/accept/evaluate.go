@@ -3,6 +3,7 @@ package accept
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/hutong-project/hutong/consensus/state"
@@ -59,7 +60,7 @@ func (e *evaluator) find(
 
 // NewList computes everything that apply needs to know about a trust list. verified lists the
 // indexes of stored leaves that verify under the list's new keys. A hostile list can take seconds
-// here, but does not delay other writes.
+// here, but does not delay other writes. After state.ErrCounting, the same call continues the work.
 func (a *Verifier) NewList(
 	ctx context.Context,
 	tx *state.ReadTx,
@@ -82,9 +83,18 @@ func (a *Verifier) NewList(
 		if err := compare(tx, p, doc, n); err != nil {
 			return nil, err
 		}
+
+		// Apply refuses such a list. Anybody can replay one, and counting under it would discard
+		// the progress of the real successor.
+		follows := n.Facts.Summary.CheckFollows(&p.List.Summary) == nil
+		if !follows {
+			return n, nil
+		}
 	}
 
-	if n.Counted, err = state.Count(tx.Store(), p, &n.Facts, verified); err != nil {
+	progress, _ := a.counting.LoadOrStore(p.Code, new(state.CountProgress))
+	n.Counted, err = progress.(*state.CountProgress).Count(tx.Store(), p, &n.Facts, verified)
+	if err != nil {
 		return nil, fmt.Errorf("counting the log of %s under trust list %d: %w", p.Code, doc.Number, err)
 	}
 
@@ -97,6 +107,17 @@ func (a *Verifier) NewList(
 	}
 
 	return n, nil
+}
+
+// WhileCounting repeats a request that carries a trust list until the log is counted under that list
+// or ctx is done. Each attempt has its own time limits and reads the newest state.
+func WhileCounting(ctx context.Context, attempt func() (state.Reply, error)) error {
+	for {
+		_, err := attempt()
+		if !errors.Is(err, state.ErrCounting) || ctx.Err() != nil {
+			return err
+		}
+	}
 }
 
 // compare records in n what doc omits from the list in force, and from the last list that omitted

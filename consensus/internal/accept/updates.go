@@ -136,11 +136,6 @@ func (a *Verifier) verifyUpdate(ctx context.Context, tx *state.ReadTx, u *parsed
 		return nil, err
 	}
 
-	unverified, err := a.verifyLeaves(tx, p, h, pinned, t.from, t.leaves)
-	if err != nil {
-		return nil, err
-	}
-
 	basis, verified, err := a.BasisOf(tx, p, l)
 	if err != nil {
 		return nil, err
@@ -160,7 +155,6 @@ func (a *Verifier) verifyUpdate(ctx context.Context, tx *state.ReadTx, u *parsed
 		Head:       u.Head,
 		From:       t.from,
 		Leaves:     t.leaves,
-		Unverified: unverified,
 		StagedList: t.stage.StagedList,
 	}
 	if l != nil {
@@ -168,6 +162,12 @@ func (a *Verifier) verifyUpdate(ctx context.Context, tx *state.ReadTx, u *parsed
 		if c.New, err = a.NewList(ctx, tx, p, l, verified); err != nil {
 			return nil, err
 		}
+	}
+
+	// A long count takes several attempts, and only the last one may charge the quota.
+	c.Unverified, err = a.verifyLeaves(tx, p, h, pinned, t.from, t.leaves)
+	if err != nil {
+		return nil, err
 	}
 
 	c.Verified, err = a.markExcess(ctx, p, verified)

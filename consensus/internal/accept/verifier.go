@@ -55,6 +55,7 @@ type Verifier struct {
 	cfg Config
 
 	updating        sync.Map // by province, a chan struct{} that is full while an update is accepted
+	counting        sync.Map // by province, a *state.CountProgress
 	evaluator       evaluator
 	unauthenticated unauthenticatedQuota
 	badLeaves       state.BadLeaves

@@ -1,0 +1,91 @@
+package consensus
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"testing/synctest"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/trust"
+)
+
+func countThreeLeavesPerCall(t *testing.T) {
+	before := state.LeavesPerCall
+	state.LeavesPerCall = 3
+	t.Cleanup(func() { state.LeavesPerCall = before })
+}
+
+// During a long count the leader is lost, revocations arrive, and somebody replays an old list.
+func TestLongCountOfOwnLog(t *testing.T) {
+	countThreeLeavesPerCall(t)
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 3, nil)
+		c.begin()
+		p := c.world.Provinces[own]
+		old := p.NextList(nil)
+		consensustest.Must(c.leader().Publish(t.Context(), old.Raw))
+
+		number := uint64(0)
+		revoke := func() {
+			number++
+			batch := p.Batch(number, consensustest.Revoked(fmt.Sprint(number)))
+			consensustest.Must(c.leader().AppendBatch(t.Context(), batch))
+		}
+
+		for range 10 {
+			revoke()
+		}
+
+		next := p.NextList(nil)
+		wantCounting := func() {
+			t.Helper()
+			if err := c.follower().PublishList(t.Context(), next.Raw); !errors.Is(err, ErrCounting) {
+				t.Fatalf("PublishList() = %v, want %v", err, ErrCounting)
+			}
+
+			if got := c.leader().View().Provinces[own].List.Number; got != old.Number {
+				t.Fatalf("list %d is in force during the count, want %d", got, old.Number)
+			}
+		}
+
+		wantCounting()
+		lost := c.leader()
+		c.stop(lost)
+		c.start(lost)
+
+		for range 4 {
+			revoke()
+			wantCounting()
+			if err := c.leader().PublishList(t.Context(), p.Lists[0].Raw); codeOf(err) != trust.Rollback {
+				t.Fatalf("PublishList(an old list) = %v, want %s", err, trust.Rollback)
+			}
+		}
+
+		consensustest.Must(c.follower().Publish(t.Context(), next.Raw))
+		c.checkEqual()
+	})
+}
+
+func TestLongCountOfForeignLog(t *testing.T) {
+	countThreeLeavesPerCall(t)
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 3, nil)
+		c.begin()
+		p := c.world.Provinces[foreign]
+		for number := range uint64(10) {
+			p.Append(now(), p.Batch(number+1, consensustest.Revoked(fmt.Sprint(number))))
+		}
+
+		for i := range trust.Time(2) {
+			l := p.NextList(nil)
+			p.NextHead(now()+i, nil)
+			if err := c.follower().AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		c.checkEqual()
+	})
+}
