@@ -57,6 +57,7 @@ var (
 // may not have.
 var noEffect = []string{
 	"no-leader", "busy", "not-ready", "stopping", "audit-unavailable", "subject-key-missing", "home-unreachable",
+	"counting",
 }
 
 // An attempt sends a request to one address and reads the whole response.
@@ -182,7 +183,7 @@ func (f *failover) goesOn(a *address, unsent bool, err error) bool {
 	case refused:
 		unsent = p.Status == http.StatusMisdirectedRequest || slices.Contains(noEffect, p.Code)
 		f.refusal = cmp.Or(f.refusal, err)
-		if p.Status != http.StatusMisdirectedRequest && p.Code != "busy" {
+		if p.Status != http.StatusMisdirectedRequest && p.Code != "busy" && p.Code != "counting" {
 			f.book.demote(a, stale, nil)
 		}
 	default:

@@ -105,6 +105,7 @@ var errorTable = []struct {
 	{consensus.ErrUnknownOutcome, errUnknownOutcome},
 	{consensus.ErrNoLeader, Unavailable("no-leader", "The cluster has no leader; try again")},
 	{consensus.ErrBusy, Unavailable("busy", "Too much is in flight; try again")},
+	{consensus.ErrCounting, Unavailable("counting", "The status log is being counted; send the list again")},
 	{consensus.ErrClosed, Unavailable("stopping", "The node is stopping")},
 	{consensus.ErrStopped, Unavailable("stopping", "The node has stopped itself")},
 	{sm2sig.ErrUnavailable, Unavailable("not-ready", "The key server is unavailable; try again")},

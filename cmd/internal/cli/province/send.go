@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
@@ -76,7 +77,7 @@ func (b *publication) sendList(d *list.Document) (err error) {
 	if b.nodes.newestList() != d.Digest {
 		b.busy = true
 		err = b.nodes.submit(func(n *client.Client) (api.ListAccepted, error) {
-			return n.PublishList(b.c.Context(), d.Raw)
+			return b.sendUntilCounted(n, d)
 		})
 		if err == nil {
 			cli.PreviewWriter(b.c).Printf("the cluster accepted trust list %d\n", d.Number)
@@ -88,6 +89,27 @@ func (b *publication) sendList(d *list.Document) (err error) {
 	}
 
 	return err
+}
+
+// countingNotice is the time between two messages about a long count.
+const countingNotice = 10 * time.Second
+
+// sendUntilCounted sends d until the cluster has counted its status log under it. Each request
+// advances the count, so there is no pause and --wait does not apply.
+func (b *publication) sendUntilCounted(n *client.Client, d *list.Document) (api.ListAccepted, error) {
+	var announced time.Time
+	for {
+		accepted, err := n.PublishList(b.c.Context(), d.Raw)
+		problem, answered := errors.AsType[*client.ProblemError](err)
+		if !answered || problem.Code != "counting" {
+			return accepted, err
+		}
+
+		if time.Since(announced) >= countingNotice {
+			cli.Stderr(b.c).Printf("waiting for the cluster to count the status log under trust list %d\n", d.Number)
+			announced = time.Now()
+		}
+	}
 }
 
 // toFile signs without a network, and writes the documents to --out.

@@ -17,7 +17,8 @@ final class Failover {
      * The problems with which an address says that it did nothing, and that another one may not have.
      */
     private static final List<String> NO_EFFECT = Arrays.asList(
-        "no-leader", "busy", "not-ready", "stopping", "audit-unavailable", "subject-key-missing", "home-unreachable");
+        "no-leader", "busy", "not-ready", "stopping", "audit-unavailable", "subject-key-missing", "home-unreachable",
+        "counting");
 
     private final AddressBook book;
     private final Request request;
