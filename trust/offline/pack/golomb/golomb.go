@@ -107,13 +107,16 @@ type bitString struct {
 
 // write appends the low n bits of v.
 func (b *bitString) write(v uint64, n int) {
-	for n--; n >= 0; n-- {
-		if b.at%8 == 0 {
+	for n > 0 {
+		free := 8 - int(b.at%8)
+		if free == 8 {
 			b.data = append(b.data, 0)
 		}
 
-		b.data[b.at/8] |= byte(v>>n&1) << (7 - b.at%8)
-		b.at++
+		taken := min(n, free)
+		n -= taken
+		b.data[b.at/8] |= byte(v>>n&(1<<taken-1)) << (free - taken)
+		b.at += uint64(taken)
 	}
 }
 
