@@ -112,7 +112,12 @@ func TestPatrolFetchesWhatItLacks(t *testing.T) {
 	p := openPatrol(t, address)
 
 	p.tick("#province-all")
+	p.Eval(`window.realFetch = fetch;
+		window.fetch = async () => new Response('{"code":"busy"}', { status: 503 }); 0`, nil)
 	p.Press("下载到本机")
+	p.WaitText("#progress", "节点正在准备数据")
+	p.Audit("patrol-waiting")
+	p.Eval(`window.fetch = realFetch; 0`, nil)
 	p.WaitText("#progress", "正在下载")
 	p.Audit("patrol-progress")
 	close(pause)

@@ -78,6 +78,18 @@ function showProgress(text, value, max) {
   fill($("#progress"), h("label", { for: "bar" }, text), h("progress", { id: "bar", value, max }));
 }
 
+// An automatic update stays silent, unless a task of the user is queued behind it.
+function waiting() {
+  const text = t(
+    "节点正在准备数据，可能需要较长时间。准备好后会自动下载。",
+    "The node is preparing the data, which may take a while. The download starts when it is ready."
+  );
+  const shown = $("#progress").textContent === text; // A screen reader would repeat it.
+  if ($("#controls").disabled && !shown) {
+    fill($("#progress"), h("label", { for: "bar" }, text), h("progress", { id: "bar" }));
+  }
+}
+
 const megabytes = (bytes) => (bytes / 1e6).toFixed(1);
 
 function update(choice) {
@@ -85,8 +97,9 @@ function update(choice) {
     showProgress(`${t("正在下载：", "Downloading: ")}${megabytes(done)} / ${megabytes(all)} MB`, done, all);
   const verified = (lists) =>
     showProgress(t(`已核对 ${lists} 个省份的清单`, `Trust lists verified: ${lists}`), lists, choice.length);
+  const progress = { downloaded, verified, waiting };
   nextUpdate = performance.now() + updateInterval;
-  return run(() => pack.update(choice, { downloaded, verified }), t("已保存到本机。", "Saved on this device."));
+  return run(() => pack.update(choice, progress), t("已保存到本机。", "Saved on this device."));
 }
 
 async function choose() {
@@ -152,7 +165,7 @@ export async function refresh() {
   }
 
   nextUpdate = performance.now() + updateInterval;
-  enqueue(() => pack.chosen() && pack.update(pack.chosen())).then(refresh, (error) =>
+  enqueue(() => pack.chosen() && pack.update(pack.chosen(), { waiting })).then(refresh, (error) =>
     error.code === "network" || showFailure(error)
   );
 }

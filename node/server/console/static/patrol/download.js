@@ -8,18 +8,20 @@ import { Failure } from "./store.js";
 const requestTimeout = 10 * 60_000;
 const maxRequests = 100; // of 4 MiB each
 
-// A node reads a long log in parts, and answers "busy" until the last one.
-async function ask(request, signal = deadline(requestTimeout)) {
+// A node answers "busy" while it reads a long log for the first time. That may take hours, so only
+// each request has a time limit.
+async function ask(request, onWaiting) {
   const response = await fetch("../v1/offline-pack", {
     method: "POST",
     headers: { "Content-Type": "application/json" },
     body: JSON.stringify(request),
     credentials: "omit",
-    signal,
+    signal: deadline(requestTimeout),
   }).catch(() => Promise.reject(new Failure("network")));
   if (!response.ok && (await response.json().catch(() => null))?.code === "busy") {
+    onWaiting();
     await new Promise((resolve) => setTimeout(resolve, 1000));
-    return ask(request, signal);
+    return ask(request, onWaiting);
   }
 
   if (!response.ok) {
@@ -36,12 +38,13 @@ const sizeOf = (refs) => refs.reduce((sum, ref) => sum + ref.size, 0);
 /**
  * Stores all parts of a new pack. It returns its signed manifest, which is not verified yet, and
  * the time of its arrival. request is that of POST /v1/offline-pack, without have. onProgress gets
- * the bytes that are stored, and those of the whole pack.
+ * the bytes that are stored, and those of the whole pack. onWaiting is called whenever the node is
+ * still preparing the pack.
  */
-export async function download(request, onProgress) {
+export async function download(request, onProgress, onWaiting) {
   let have = await parts.names();
   for (let i = 0; i < maxRequests; i++) {
-    const { bytes, received } = await ask({ ...request, have });
+    const { bytes, received } = await ask({ ...request, have }, onWaiting);
     const { manifest, pinned, arrived } = await call("receive", { bytes });
     have = await parts.names();
     const stored = new Set(have);

@@ -100,7 +100,8 @@ async function stage(bytes, onProgress) {
 async function replace(choice, progress) {
   const { bytes, received } = await download(
     { provinces: choice, nationalList: (await summary())?.nationalList },
-    progress.downloaded
+    progress.downloaded,
+    progress.waiting
   );
   const uses = await stage(bytes, progress.verified);
   await parts.replace({ bytes, choice, received, uses });
@@ -110,16 +111,17 @@ async function replace(choice, progress) {
   await committed;
 }
 
-const silently = { downloaded() {}, verified() {} };
+const silently = { downloaded() {}, verified() {}, waiting() {} };
 
 /**
  * Replaces the pack. The old one stays in use unless the new one is complete, verified and stored.
  * Calls must not overlap. progress.downloaded gets the bytes that are stored and those of the pack;
- * progress.verified gets the number of new trust lists so far.
+ * progress.verified gets the number of new trust lists so far; progress.waiting is called while the
+ * node prepares the pack. Each is optional.
  */
-export async function update(choice, progress = silently) {
+export async function update(choice, progress) {
   try {
-    await replace(choice, progress);
+    await replace(choice, { ...silently, ...progress });
   } catch (error) {
     // The next try needs only the missing parts.
     const resumable = ["network", "busy", "malformed", "damaged"].includes(error.code);
