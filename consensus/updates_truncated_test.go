@@ -23,7 +23,7 @@ func checkDoubts(t *testing.T, m *node, handles ...string) {
 	defer d.Close()
 
 	p := d.View.Provinces[foreign]
-	found := map[string][]trust.Subject{"Events": nil, "Subjects": nil, "Survey": nil}
+	found := map[string][]trust.Subject{"Events": nil, "Subjects": nil}
 	note := func(way string, entries []statuslog.Entry) {
 		if statuslog.Fold(entries, now()).Status == statuslog.StatusInDoubt {
 			found[way] = append(found[way], entries[0].Subject)
@@ -47,15 +47,9 @@ func checkDoubts(t *testing.T, m *node, handles ...string) {
 		},
 	)
 
-	survey := state.NewCredentialScan(p).Continue(
-		d.Store(),
-		p,
-		func(_, _ int) error { return nil },
-		func(entries []statuslog.Entry) { note("Survey", entries) },
-	)
 	n, err := state.CountDoubts(consensustest.Must(d.Database()), p, t.Context().Err)
-	if all != nil || survey != nil || err != nil || n != len(handles)+1 {
-		t.Errorf("CountDoubts() = %d, errors %v, %v, %v; want %d", n, all, survey, err, len(handles)+1)
+	if all != nil || err != nil || n != len(handles)+1 {
+		t.Errorf("CountDoubts() = %d, errors %v, %v; want %d", n, all, err, len(handles)+1)
 	}
 
 	for way, subjects := range found {

@@ -244,48 +244,7 @@ func FuzzReadPart(f *testing.F) {
 	})
 }
 
-// A survey that is interrupted after every step reports each credential once, with the events that
-// a look-up finds.
-func TestSurveyAgreesWithLookUps(t *testing.T) {
-	r := newReplicas(t, 1, 5)
-	subjects := []trust.Subject{twins[0], twins[1]}
-	for i := range 150 {
-		subjects = append(subjects, consensustest.Revoked(fmt.Sprint(i)).Subject)
-	}
-
-	r.revoke(subjects...)
-	r.revoke(subjects[60:70]...)
-	r.revoke(subjects[5], trust.Subject{9})
-	v, held := r.read()
-	p := *held
-	p.NotCounting = registry.Uncounted{{Position: p.Log.End - 1, Why: string(statuslog.NotVerified)}}
-	survey := NewCredentialScan(&p)
-	steps := 0
-	seen := map[trust.Subject]bool{}
-	pay := func(_, _ int) error {
-		steps++
-		return []error{errEnough, nil}[steps%2]
-	}
-
-	err := errEnough
-	for err == errEnough {
-		err = survey.Continue(v, &p, pay, func(got []statuslog.Entry) {
-			s := got[0].Subject
-			want := consensustest.Must(Events(v, &p, "", statuslog.KindCredential, s))
-			if seen[s] || !slices.Equal(got, want) {
-				t.Errorf("subject %s (seen before: %v) has %+v, want %+v", s, seen[s], got, want)
-			}
-
-			seen[s] = true
-		})
-	}
-
-	if want := len(subjects) + 4; err != nil || len(seen) != want {
-		t.Errorf("Continue() = %v after %d subjects, want %d", err, len(seen), want)
-	}
-}
-
-// A survey that skipped a leaf would omit its revocations from an offline pack.
+// A scan that skipped a leaf would omit its revocations from an offline pack.
 func TestMissingLeafMetadataIsAnError(t *testing.T) {
 	for index := range uint64(3) {
 		r := newReplicas(t, 1, 2)
@@ -296,8 +255,8 @@ func TestMissingLeafMetadataIsAnError(t *testing.T) {
 		}
 
 		v, p := r.read()
-		if NewCredentialScan(p).Continue(v, p, func(_, _ int) error { return nil }, func([]statuslog.Entry) {}) == nil {
-			t.Errorf("Continue() without the metadata of leaf %d succeeds, want an error", index)
+		if BatchesFrom(v, p, 0, func(*statuslog.SignedBatch) error { return nil }) == nil {
+			t.Errorf("BatchesFrom() without the metadata of leaf %d succeeds, want an error", index)
 		}
 	}
 }

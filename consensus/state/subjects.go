@@ -14,7 +14,7 @@ import (
 
 // Subjects calls f for each subject of a kind, in order and starting at from, with its counting and
 // void events in log order. It ignores staged leaves. f must not retain entries. Each event costs a
-// random read; a CredentialScan is faster for a kind that fills the log.
+// random read.
 func Subjects(
 	v store.Reader,
 	p *registry.Province,
@@ -119,150 +119,36 @@ func readGroup(v store.Reader, p *registry.Province, keys [][]byte, f func(entri
 	return nil
 }
 
-// A CredentialScan visits each credential of a log once, in no particular order. It finds those
-// with several events in the keys, and reads all others from the leaves in log order, which is ten
-// times as fast as looking them up.
-type CredentialScan struct {
-	size     uint64            // leaves to cover
-	group    trust.Subject     // the next group of keys
-	keysRead bool              // all groups are done
-	index    uint64            // the next leaf
-	visited  map[uint64]uint64 // a bit for each event that was found in the keys
-	// truncated has the subjects with truncated events, which are visited last, and their entries
-	// from the log. It is nil until the first call.
-	truncated map[trust.Subject][]statuslog.Entry
-}
-
-// NewCredentialScan returns a scan that covers at least the present leaves of p.
-func NewCredentialScan(p *registry.Province) *CredentialScan {
-	return &CredentialScan{size: p.Log.Size, visited: map[uint64]uint64{}}
-}
-
-// Continue calls f with the counting and void events of each remaining credential, in log order.
-// Before each step it calls pay with the number of sequential and random reads. After an error from
-// pay, it may be called again with a later state that has the same epoch and trust list.
-func (s *CredentialScan) Continue(
-	v store.Reader,
-	p *registry.Province,
-	pay func(sequential, random int) error,
-	f func(entries []statuslog.Entry),
-) error {
-	if s.truncated == nil {
-		subjects, err := truncatedSubjects(v, p, statuslog.KindCredential)
-		if err != nil {
-			return err
-		}
-
-		s.truncated = map[trust.Subject][]statuslog.Entry{}
-		for _, subject := range subjects {
-			s.truncated[subject] = nil
-		}
-	}
-
-	err := s.readLog(v, p, pay, func(entries []statuslog.Entry) {
-		if _, has := s.truncated[entries[0].Subject]; has {
-			s.truncated[entries[0].Subject] = slices.Clone(entries)
-		} else {
-			f(entries)
-		}
-	})
-	if err != nil {
-		return err
-	}
-
-	for subject, logged := range s.truncated {
-		if err := pay(0, 1); err != nil {
-			return err
-		}
-
-		entries, err := withTruncated(v, p, "", statuslog.KindCredential, subject, logged)
-		if err != nil {
-			return err
-		}
-
-		delete(s.truncated, subject)
-		if len(entries) > 0 {
-			f(entries)
-		}
-	}
-
-	return nil
-}
-
-func (s *CredentialScan) readLog(
-	v store.Reader,
-	p *registry.Province,
-	pay func(sequential, random int) error,
-	f func(entries []statuslog.Entry),
-) error {
-	if !s.keysRead {
-		if err := s.readKeys(v, p, pay, f); err != nil {
-			return err
-		}
-
-		s.keysRead = true
-	}
-
-	err := EachLeaf(v, p.Code, s.index, s.size, func(raw []byte) error {
-		leaf, signed, err := readLeaf(raw)
+// BatchesFrom calls f with the batch of each leaf of p's log from an index on, whether it counts or
+// not, until f returns an error. A missing leaf is an error. f must not retain the batch.
+func BatchesFrom(v store.Reader, p *registry.Province, index uint64, f func(*statuslog.SignedBatch) error) error {
+	err := EachLeaf(v, p.Code, index, p.Log.Size, func(raw []byte) error {
+		_, signed, err := readLeaf(raw)
 		if err != nil {
 			return fault(err)
 		}
 
-		if err := pay(len(signed.Events), 0); err != nil {
-			return err
-		}
-
-		s.index++
-		if hidden(p, leaf.Position) {
-			return nil
-		}
-
-		entries := signed.Entries(leaf.Position, leaf.Recorded)
-		for i := range entries {
-			word, bit := bitOf(entries[i].Ref)
-			if entries[i].Kind == statuslog.KindCredential && s.visited[word]&bit == 0 && visible(p, &entries[i]) {
-				f(entries[i : i+1])
-			}
-		}
-
-		return nil
+		index++
+		return f(signed)
 	})
-	if err == nil && s.index != s.size {
-		return fmt.Errorf("the database has %d leaves of %s, want %d", s.index, p.Code, s.size)
+	if err == nil && index != p.Log.Size {
+		return fmt.Errorf("the database has %d leaves of %s, want %d", index, p.Code, p.Log.Size)
 	}
 
 	return err
 }
 
-func (s *CredentialScan) readKeys(
-	v store.Reader,
-	p *registry.Province,
-	pay func(sequential, random int) error,
-	f func(entries []statuslog.Entry),
-) error {
-	return eachGroup(v, p.Code, statuslog.KindCredential, s.group, func(keys [][]byte) error {
-		s.group = store.EventGroup(keys[0])
-		if len(keys) == 1 {
-			return pay(1, 0)
-		}
+// LogExtends reports whether p's log begins with all leaves of an earlier one. It costs a few
+// look-ups, however long the log is.
+func LogExtends(v store.Reader, p *registry.Province, earlier registry.LogInfo) (bool, error) {
+	if earlier.Size == 0 {
+		return true, nil
+	}
 
-		if err := pay(0, len(keys)); err != nil {
-			return err
-		}
+	if earlier.Size >= p.Log.Size {
+		return earlier.Root == p.Log.Root, nil
+	}
 
-		return readGroup(v, p, keys, func(entries []statuslog.Entry) error {
-			for i := range entries {
-				word, bit := bitOf(entries[i].Ref)
-				s.visited[word] |= bit
-			}
-
-			f(entries)
-			return nil
-		})
-	})
-}
-
-func bitOf(ref statuslog.EventRef) (word, bit uint64) {
-	return ref.Position*(statuslog.MaxEvents/64) + uint64(ref.Index/64), 1 << (ref.Index % 64)
+	tree, err := logStore{p.Code}.tree(v, earlier.Size)
+	return err == nil && tree.Root() == earlier.Root, err
 }

@@ -15,12 +15,11 @@ var rawReaders = map[string][]string{
 	"(trust/registry.StatusReader).Events": {"registry/log.go"},
 	"(*consensus/state.ReadTx).Events":     nil,
 	"(*trust/offline.Copy).Events":         nil,
-	// the latter finds only doubts, never a valid status
-	"consensus/state.Events": {"state/readtx.go", "state/doubts.go"},
+	// doubts.go never finds a valid status, and a pack is made only of logs that were checked
+	"consensus/state.Events": {"state/readtx.go", "state/doubts.go", "packs/scan.go"},
 	// These scan a whole log. Their callers have checked it first.
-	"(*consensus/state.ReadTx).Subjects": {"packs/scan.go", "crlimport/crlimport.go"},
+	"(*consensus/state.ReadTx).Subjects": {"crlimport/crlimport.go"},
 	"consensus/state.Subjects":           {"state/readtx.go"},
-	"consensus/state.NewCredentialScan":  {"packs/scan.go"},
 }
 
 // Only a registry.Log reads a status, so no interface can decide for itself whether the log is

@@ -2,16 +2,17 @@
 // lets a device verify without a network. It has the signed lists and, in place of each province's
 // status log, compact sets of the credentials that may no longer be in force.
 //
-// Anyone may request a pack, and building the sets of a province means reading all its events. To
-// bound that work, a Maker reuses the sets while the log is unchanged, pauses after each scan,
-// spreads a long scan over several requests, and compresses each trust list only once. Reused sets
-// are always sent with a head whose log they cover, never with a newer one, so a pack cannot appear
-// more recent than its content.
+// Anyone may request a pack, and the first sets of a province require reading its whole log. To
+// bound that work, a Maker keeps what it has read and later reads only new batches, works in short
+// steps with pauses between them, and compresses each trust list only once. A scan that one request
+// does not finish continues in the background. Reused sets are always sent with a head whose log
+// they cover, never with a newer one, so a pack cannot appear more recent than its content.
 package packs
 
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -47,38 +48,40 @@ type Config struct {
 
 // A Maker makes packs, one at a time. It is safe for concurrent use.
 type Maker struct {
-	cfg Config
+	cfg  Config
+	wake chan struct{} // tells Run that a scan may be unfinished
 
-	turn              chan struct{} // its holder owns the other fields
-	scans, unfinished map[trust.Province]*scan
-	listCache         map[trust.Province]cachedList
-	stolen            map[trust.Province]stolenKeys
-	budget            *budget.Budget // of the current request
-	partCollector     *partCollector // of the current request
+	turn          chan struct{} // its holder owns the other fields
+	scans         map[trust.Province]*scan
+	unfinished    []trust.Province // whose scans Run continues, in rotation
+	listCache     map[trust.Province]cachedList
+	stolen        map[trust.Province]stolenKeys
+	budget        *budget.Budget // of the current request
+	partCollector *partCollector // of the current request
 }
 
 // New returns a Maker. It does no work until the first request.
 func New(cfg Config) *Maker {
 	return &Maker{
-		cfg:        cfg,
-		turn:       make(chan struct{}, 1),
-		scans:      map[trust.Province]*scan{},
-		unfinished: map[trust.Province]*scan{},
-		listCache:  map[trust.Province]cachedList{},
-		stolen:     map[trust.Province]stolenKeys{},
+		cfg:       cfg,
+		turn:      make(chan struct{}, 1),
+		scans:     map[trust.Province]*scan{},
+		wake:      make(chan struct{}, 1),
+		listCache: map[trust.Province]cachedList{},
+		stolen:    map[trust.Province]stolenKeys{},
 	}
 }
 
 // Make returns an answer: a signed manifest, and the first parts that the client lacks. Each
 // province must appear once in the request. Provinces without usable data are omitted. ctx bounds
 // only the wait for other calls. Refusals: NotReady, UnknownProvince, TooLarge. After
-// state.ErrBusy, the same call continues the work.
+// state.ErrBusy, the same call continues the work, and so does Run.
 func (m *Maker) Make(ctx context.Context, in *api.PackRequest) ([]byte, error) {
 	select {
 	case m.turn <- struct{}{}:
 		defer m.pause(time.Now())
 	case <-ctx.Done():
-		return nil, trust.Refuse(trust.NotReady, "other offline packs are being made")
+		return nil, fmt.Errorf("%w: other offline packs are being made", state.ErrBusy)
 	}
 
 	m.budget = budget.New(budget.Second, nil)
@@ -118,9 +121,15 @@ func (m *Maker) manifest(r *state.ReadTx, in *api.PackRequest) (*pack.Manifest, 
 		out.National = append(out.National, m.partCollector.offer(partOf(raw)))
 	}
 
+	var busy error
 	byCode := func(a, b api.PackChoice) int { return cmp.Compare(a.Province, b.Province) }
 	for _, choice := range slices.SortedFunc(slices.Values(in.Provinces), byCode) {
 		p, err := m.province(r, choice.Province, choice.Authorities)
+		if errors.Is(err, state.ErrBusy) {
+			busy = fmt.Errorf("packing %s: %w", choice.Province, err)
+			continue // so that one request starts the scans of all its provinces
+		}
+
 		if err := cmp.Or(err, m.partCollector.err); err != nil {
 			return nil, fmt.Errorf("packing %s: %w", choice.Province, err)
 		}
@@ -128,6 +137,10 @@ func (m *Maker) manifest(r *state.ReadTx, in *api.PackRequest) (*pack.Manifest, 
 		if p != nil {
 			out.Provinces = append(out.Provinces, *p)
 		}
+	}
+
+	if busy != nil {
+		return nil, busy
 	}
 
 	if err := m.addThefts(r.View, out.Provinces); err != nil {
@@ -227,19 +240,19 @@ func (m *Maker) province(r *state.ReadTx, code trust.Province, authorities []str
 		}
 	}
 
-	trustList, err := m.listPart(code, p.List.Digest)
+	s, err := m.setsOf(r, p, now)
 	if err != nil {
 		return nil, err
 	}
 
-	s, err := m.scanned(r, p, now)
+	trustList, err := m.listPart(code, p.List.Digest)
 	if err != nil {
 		return nil, err
 	}
 
 	status := s.whole
 	if len(authorities) > 0 {
-		if status, err = layersOf(s.sets, s.crls, authorities); err != nil {
+		if status, err = layersOf(s.layers, s.crls, authorities); err != nil {
 			return nil, err
 		}
 	}

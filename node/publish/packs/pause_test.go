@@ -4,11 +4,12 @@ package packs
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/consensus/state"
 )
 
 func TestMakerPausesAfterWork(t *testing.T) {
@@ -20,8 +21,8 @@ func TestMakerPausesAfterWork(t *testing.T) {
 		defer cancel()
 
 		_, err := m.Make(ctx, nil)
-		if r, ok := trust.AsRefusal(err); !ok || r.Code != trust.NotReady {
-			t.Errorf("Make() during the pause = %v, want %s", err, trust.NotReady)
+		if !errors.Is(err, state.ErrBusy) {
+			t.Errorf("Make() during the pause = %v, want %s", err, state.ErrBusy)
 		}
 
 		m.turn <- struct{}{} // the pause ends

@@ -40,6 +40,7 @@ func Feature() feature.Feature {
 			return nil
 		},
 		Routes: func(s *route.Shared) []route.Route { return Routes(s, m.Make) },
+		Run:    func(ctx context.Context) error { return m.Run(ctx) },
 	}
 }
 

@@ -2,218 +2,320 @@ package packs
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"math"
 	"slices"
-	"time"
 
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/offline/pack"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// After a scan, changes of the log wait for scanPausePerEvent times the number of events, but at
-// most maxScanPause. That is well within the default age of a fresh head.
+// The prices of a scan.
 const (
-	scanPausePerEvent = 50 * time.Microsecond
-	maxScanPause      = 2 * time.Minute
+	readBatch = 4 * budget.Element // without its events
+	readEvent = budget.Element / 4
 )
 
-// randomRead is the price of looking up an event, relative to reading it in order.
-const randomRead = 10
+// A setKey names a set of a province.
+type setKey struct {
+	authority string
+	kind      statuslog.Kind
+}
 
-// A scan is the result of reading all events of a province.
+// A historyKey names one authority's events about one subject.
+type historyKey struct {
+	setKey
+	subject trust.Subject
+}
+
+// An issuer is an authority with events about credentials.
+type issuer struct {
+	firstLeaf uint64 // no leaf with a lower index has such an event
+	codes     bool   // see issuesCodes
+}
+
+// A scan follows the status log of one province. It reads the batches in order, looks up the whole
+// history of each subject that they name, and replaces what it knew of that subject. Reading a batch
+// twice is therefore harmless, and each step may use a newer snapshot than the last: if old batches
+// have changed their meaning, the scan only has to go back to the first of them.
 type scan struct {
-	lists    [3]trust.Digest // national list, applied trust list, published trust list
-	log      registry.LogInfo
-	head     []byte     // the newest head whose log the sets cover
-	pauseEnd time.Time  // no new scan before
-	pending  bool       // an event was not effective yet, so the sets may shrink without a change of the log
-	lifetime trust.Time // seconds for which a pack can make a credential valid
-	due      trust.Time // when the next end that the log states comes within lifetime; 0: never
-	events   int
+	// The state that the last step saw.
+	log              registry.LogInfo
+	notCounting      registry.Uncounted
+	list             trust.Digest // the published trust list
+	issuers          map[string]*issuer
+	truncatedVersion state.TruncatedVersion
+	truncated        []historyKey
 
-	// The position of an unfinished scan. Each part reads a newer state than the last, so all parts
-	// cover head.
-	kinds       []statuslog.Kind // not yet read completely
-	next        trust.Subject    // of kinds[0]
-	history     pack.History
-	advanced    time.Time
-	credentials *state.CredentialScan
+	// The remaining work.
+	next    uint64                    // index of the next leaf
+	queue   []historyKey              // to look up before that leaf
+	pending map[historyKey]trust.Time // to look up again when an event takes effect
 
-	sets  [][]pack.Set // by layer
-	crls  []pack.CRL
-	whole statusParts // for all authorities
+	// The result.
+	tables  map[setKey]*changeTable
+	crls    map[trust.Subject]pack.CRL
+	sets    *sets // as last built, or nil
+	changed bool  // since sets was built
 }
 
-// scanned returns a current or recent scan. The applied log is never behind the published head.
-func (m *Maker) scanned(r *state.ReadTx, published *registry.Province, now trust.Time) (*scan, error) {
-	p := r.View.Provinces[published.Code]
-	lists := [3]trust.Digest{r.View.National.Digest, p.List.Digest, published.List.Digest}
-	last := m.scans[p.Code]
-	reusable := last != nil && last.lists == lists
-	if reusable && last.log == p.Log && !last.pending && (last.due.IsZero() || now < last.due) {
-		last.head = published.Head.Raw
-		return last, nil
+func newScan() *scan {
+	return &scan{
+		issuers: map[string]*issuer{},
+		pending: map[historyKey]trust.Time{},
+		tables:  map[setKey]*changeTable{},
+		crls:    map[trust.Subject]pack.CRL{},
 	}
+}
 
-	if reusable && m.cfg.Clock().Before(last.pauseEnd) {
-		return last, nil
-	}
+// A step advances a scan within one snapshot and one budget.
+type step struct {
+	*scan
+	tx        *state.ReadTx
+	applied   *registry.Province // its log is never behind the published head
+	published *list.Indexed      // the trust list that a device gets
+	now       trust.Time
+	budget    *budget.Budget
+}
 
-	s := m.unfinished[p.Code]
-	delete(m.unfinished, p.Code)
-	if s == nil || s.lists != lists || m.cfg.Clock().Sub(s.advanced) > maxScanPause {
-		clocks := p.Entry.ClocksOf(r.View.National.Policy)
-		s = &scan{
-			lifetime:    trust.Time(clocks.MaxHeadAge+clocks.Grace) + trust.Time(maxScanPause/time.Second),
-			lists:       lists,
-			log:         p.Log,
-			head:        published.Head.Raw,
-			credentials: state.NewCredentialScan(p),
-			kinds:       append(slices.Clone(pack.SetKinds), statuslog.KindCRL),
+// advance returns nil once the scan covers the applied log. After any error, including
+// budget.ErrSpent, a later step can continue. Work is charged after it is done, so that every step
+// with some budget advances.
+func (s *step) advance() error {
+	for _, follow := range []func() error{s.followLog, s.followList, s.followTruncated} {
+		if err := follow(); err != nil {
+			return err
 		}
 	}
 
-	for s.advanced = m.cfg.Clock(); len(s.kinds) > 0; {
-		switch err := s.read(r, p.Code, now, m.budget); {
-		case errors.Is(err, budget.ErrSpent):
-			m.unfinished[p.Code] = s
-			if reusable && m.cfg.Clock().Before(last.pauseEnd.Add(maxScanPause)) {
-				return last, nil
-			}
-
-			return nil, fmt.Errorf("%w: the log is long; ask again to continue", state.ErrBusy)
-		case err != nil:
-			return nil, err
+	for key, effective := range s.pending {
+		if effective <= s.now {
+			s.queue = append(s.queue, key)
+			delete(s.pending, key)
 		}
 	}
 
-	var err error
-	s.sets = s.history.Layers()
-	if s.whole, err = layersOf(s.sets, s.crls, nil); err != nil {
-		return nil, err
-	}
-
-	s.pauseEnd = m.cfg.Clock().Add(min(time.Duration(s.events)*scanPausePerEvent, maxScanPause))
-	m.scans[p.Code] = s
-	s.credentials = nil
-	s.history = pack.History{}
-	return s, nil
-}
-
-// read adds the remaining events of one kind, until b is spent. Each authority's events count
-// separately.
-func (s *scan) read(r *state.ReadTx, code trust.Province, now trust.Time, b *budget.Budget) error {
-	kind := s.kinds[0]
-	pay := func(sequential, random int) error {
-		err := b.Err()
-		_ = b.Take(sequential+randomRead*random, budget.Element) // stops the next step, so that every request advances
+	if err := s.lookUpQueue(); err != nil {
 		return err
 	}
 
-	add := func(all []statuslog.Entry) {
-		s.events += len(all)
-		byAuthority := map[string][]statuslog.Entry{}
-		for _, e := range all {
-			byAuthority[e.Authority] = append(byAuthority[e.Authority], e)
-			s.pending = s.pending || e.Effective > now
-		}
+	return state.BatchesFrom(s.tx.Store(), s.applied, s.next, s.read)
+}
 
-		for authority, entries := range byAuthority {
-			if kind != statuslog.KindCRL {
-				s.record(authority, all[0].Subject, entries, now)
-				continue
-			}
-
-			last := &entries[len(entries)-1]
-			s.crls = append(s.crls, pack.CRL{
-				Subject:    last.Subject,
-				ThisUpdate: last.Effective,
-				NextUpdate: last.Expires,
-			})
-		}
-	}
-
-	var err error
-	if kind == statuslog.KindCredential {
-		err = s.credentials.Continue(r.Store(), r.View.Provinces[code], pay, add)
-	} else {
-		err = r.Subjects(code, kind, s.next, func(subject trust.Subject, all []statuslog.Entry) error {
-			s.next = subject
-			if err := pay(0, len(all)); err != nil {
-				return err
-			}
-
-			add(all)
-			return nil
-		})
-	}
-
+// followLog goes back to the first leaf that has begun or ceased to count. If a new epoch or a
+// restore has removed leaves, their subjects are no longer known, and the scan starts anew.
+func (s *step) followLog() error {
+	extends, err := state.LogExtends(s.tx.Store(), s.applied, s.log)
 	if err != nil {
 		return err
 	}
 
-	s.kinds = s.kinds[1:]
-	s.next = trust.Subject{}
+	if !extends {
+		*s.scan = *newScan()
+	}
+
+	if position := firstDifference(s.notCounting, s.applied.NotCounting); position < s.log.End {
+		index, _, err := state.LeafAt(s.tx.Store(), s.applied, position)
+		if err != nil {
+			return err
+		}
+
+		s.next = min(s.next, index)
+	}
+
+	s.log = s.applied.Log
+	s.notCounting = s.applied.NotCounting
 	return nil
 }
 
-// record adds the entries of one authority about one subject to the history. Only the state after the
-// last entry must be exact. The earlier ones keep old layers as they were, so a cheap guess serves.
-func (s *scan) record(authority string, subject trust.Subject, entries []statuslog.Entry, now trust.Time) {
-	kind := s.kinds[0]
-	was := false
-	for i := range entries {
-		is := entries[i].Adverse()
-		if i == len(entries)-1 {
-			is = statuslog.HistoryLength(entries) > statuslog.MaxHistory || // a node would not read it
-				!staysValid(entries, now) || (kind == statuslog.KindSeal && everOutOfUse(entries, now))
-		}
-
-		if is != was {
-			s.history.Record(authority, kind, subject, is, entries[i].Recorded)
-		}
-
-		was = is
+// firstDifference returns the lowest position on which a and b differ, or math.MaxUint64.
+func firstDifference(a, b registry.Uncounted) uint64 {
+	same := 0
+	for same < min(len(a), len(b)) && a[same] == b[same] {
+		same++
 	}
 
-	// Sets have no dates, so a credential must be in the set of every pack that may still be in use
-	// when the credential ends.
-	last := statuslog.Fold(entries, math.MaxInt64)
-	end := last.Expires
-	if last.VoidEnd != nil {
-		end = last.VoidEnd.Expires
-	}
-
-	if !was && !end.IsZero() {
-		if due := end - s.lifetime; now >= due {
-			s.history.Record(authority, kind, subject, true, max(due, entries[len(entries)-1].Recorded))
-		} else {
-			s.due = min(cmp.Or(s.due, due), due)
+	position := uint64(math.MaxUint64)
+	for _, rest := range []registry.Uncounted{a[same:], b[same:]} {
+		if len(rest) > 0 {
+			position = min(position, rest[0].Position)
 		}
 	}
+
+	return position
 }
 
-// staysValid reports whether the entries leave their subject valid now and at all later times.
-func staysValid(entries []statuslog.Entry, now trust.Time) bool {
-	valid := func(at trust.Time) bool {
-		status := statuslog.Fold(entries, at).Status
-		return status == 0 || status == statuslog.StatusValid
+// followList goes back to the skipped events of authorities that may now issue codes.
+func (s *step) followList() error {
+	if s.list == s.published.Digest {
+		return nil
 	}
 
-	return valid(now) &&
-		!slices.ContainsFunc(entries, func(e statuslog.Entry) bool { return e.Effective > now && !valid(e.Effective) })
+	if err := s.budget.Err(); err != nil {
+		return err
+	}
+
+	s.list = trust.Digest{} // after an error, the issuers match neither list
+	for authority, known := range s.issuers {
+		codes, err := s.issuesCodes(authority)
+		if err != nil {
+			return err
+		}
+
+		if codes && !known.codes {
+			s.next = min(s.next, known.firstLeaf)
+		}
+
+		s.changed = s.changed || codes != known.codes
+		known.codes = codes
+	}
+
+	s.list = s.published.Digest
+	return nil
 }
 
-// everOutOfUse reports whether a seal has had an adverse status that was no mistake. Sealings of
-// that time fail after a reinstatement too.
-func everOutOfUse(entries []statuslog.Entry, now trust.Time) bool {
-	return slices.ContainsFunc(statuslog.Uncorrected(entries, now), func(e statuslog.Entry) bool {
-		return !e.Void && e.Adverse()
+// issuesCodes reports whether a device needs an authority's set of credentials. It has no subject
+// keys, so it can look up only a handle. Only HT1 codes have one, and a code is never valid under an
+// anchor without that format. The anchor's status is ignored, because its earlier codes may be valid.
+func (s *step) issuesCodes(authority string) (bool, error) {
+	_ = s.budget.Take(1, budget.Signature)
+	anchor := list.First(s.published.Select(list.ByAuthority(authority)).Entries(), func(a *list.Anchor) bool {
+		return a.Authority == authority && a.AllowsFormat(qrcode.FormatHT1)
 	})
+
+	return anchor != nil, s.published.Damage()
+}
+
+// followTruncated queues the subjects that have or had truncated events, which no leaf may name.
+func (s *step) followTruncated() error {
+	version, err := s.tx.TruncatedVersion(s.applied.Code)
+	if err != nil || version == s.truncatedVersion {
+		return err
+	}
+
+	var keys []historyKey
+	err = state.EachTruncated(s.tx.Store(), s.applied, 0, func(e *statuslog.Entry) error {
+		if !slices.Contains(pack.SetKinds, e.Kind) {
+			return nil
+		}
+
+		key := setKey{e.Authority, e.Kind}
+		keys = append(keys, historyKey{key, e.Subject})
+		return s.noteIssuer(key)
+	})
+	if err != nil {
+		return err
+	}
+
+	s.queue = slices.Concat(s.queue, s.truncated, keys)
+	s.truncated = keys
+	s.truncatedVersion = version
+	return nil
+}
+
+// noteIssuer adds the authority of a set of credentials to s.issuers.
+func (s *step) noteIssuer(key setKey) error {
+	if key.kind != statuslog.KindCredential || s.issuers[key.authority] != nil {
+		return nil
+	}
+
+	codes, err := s.issuesCodes(key.authority)
+	if err != nil {
+		return err
+	}
+
+	s.issuers[key.authority] = &issuer{firstLeaf: s.next, codes: codes}
+	return nil
+}
+
+// packed reports whether a pack covers such events. Their issuer must have been noted.
+func (s *scan) packed(key setKey) bool {
+	if key.kind == statuslog.KindCredential {
+		return s.issuers[key.authority].codes
+	}
+
+	return key.kind == statuslog.KindCRL || slices.Contains(pack.SetKinds, key.kind)
+}
+
+// read handles the batch of the leaf s.next.
+func (s *step) read(batch *statuslog.SignedBatch) error {
+	if err := s.budget.Err(); err != nil {
+		return err
+	}
+
+	for i := range batch.Events {
+		key := setKey{batch.Authority, batch.Events[i].Kind}
+		if err := s.noteIssuer(key); err != nil {
+			return err
+		}
+
+		if s.packed(key) {
+			s.queue = append(s.queue, historyKey{key, batch.Events[i].Subject})
+		}
+	}
+
+	s.next++
+	_ = s.budget.Take(1, readBatch)
+	_ = s.budget.Take(len(batch.Events), readEvent)
+	return s.lookUpQueue()
+}
+
+func (s *step) lookUpQueue() error {
+	database, err := s.tx.Database()
+	if err != nil {
+		return err
+	}
+
+	for ; len(s.queue) > 0; s.queue = s.queue[1:] {
+		if err := s.budget.Err(); err != nil {
+			return err
+		}
+
+		key := s.queue[0]
+		entries, err := state.Events(database, s.applied, key.authority, key.kind, key.subject)
+		if err != nil {
+			return err
+		}
+
+		_ = s.budget.Take(1+len(entries), budget.Lookup)
+		if key.kind == statuslog.KindCRL {
+			s.replaceCRL(key.subject, entries)
+		} else {
+			s.replaceHistory(key, entries)
+		}
+	}
+
+	s.queue = nil // frees the array
+	return nil
+}
+
+// replaceCRL sets the dates of a series of CRLs. last has its last event, if any counts.
+func (s *step) replaceCRL(subject trust.Subject, last []statuslog.Entry) {
+	s.changed = true
+	delete(s.crls, subject)
+	if len(last) > 0 {
+		s.crls[subject] = pack.CRL{Subject: subject, ThisUpdate: last[0].Effective, NextUpdate: last[0].Expires}
+	}
+}
+
+func (s *step) replaceHistory(key historyKey, entries []statuslog.Entry) {
+	delete(s.pending, key)
+	for i := range entries {
+		if effective := entries[i].Effective; effective > s.now {
+			s.pending[key] = min(cmp.Or(s.pending[key], effective), effective)
+		}
+	}
+
+	if s.tables[key.setKey] == nil {
+		s.tables[key.setKey] = new(changeTable)
+	}
+
+	id := idOf(key.subject)
+	differs := s.tables[key.setKey].replace(id, changesOf(id, entries, s.now))
+	s.changed = s.changed || differs
 }

@@ -3,9 +3,7 @@
 package packs
 
 import (
-	"errors"
 	"maps"
-	"reflect"
 	"testing"
 	"time"
 
@@ -14,43 +12,11 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/sample"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/offline/pack"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
-
-func TestLongScanSpansRequests(t *testing.T) {
-	p := trusttest.Must(sample.Open(t.Context(), sample.Config{Dir: t.TempDir() + "/data", Issuers: 2}))
-	defer p.Close()
-
-	for i := range 10 {
-		trusttest.Must(p.SetStatus(t.Context(), p.Issuers[0], statuslog.StatusRevoked, trusttest.Handle{byte(i + 1)}))
-	}
-
-	r := p.Registry.ReadTx()
-	defer r.Close()
-
-	scanWith := func(work budget.Work) (*scan, int) {
-		m := New(Config{Clock: time.Now})
-		for requests := 1; ; requests++ {
-			m.budget = budget.New(work, nil)
-			s, err := m.scanned(r, r.View.Provinces[sample.Code], trust.TimeOf(time.Now()))
-			if err == nil {
-				return s, requests
-			}
-
-			if !errors.Is(err, state.ErrBusy) || requests > 10 {
-				t.Fatalf("request %d: %v", requests, err)
-			}
-		}
-	}
-
-	want, _ := scanWith(budget.Second)
-	got, requests := scanWith(5 * budget.Element)
-	if requests != 4 || got.events != 10 || got.whole.subjects != 10 || !reflect.DeepEqual(got.sets, want.sets) {
-		t.Errorf("%d requests read %d events into %v, want 4, 10 and %v", requests, got.events, got.sets, want.sets)
-	}
-}
 
 func TestAnEndInTheLogJoinsTheSetBeforeItPasses(t *testing.T) {
 	p := trusttest.Must(sample.Open(t.Context(), sample.Config{Dir: t.TempDir() + "/data", Issuers: 1}))
@@ -72,7 +38,7 @@ func TestAnEndInTheLogJoinsTheSetBeforeItPasses(t *testing.T) {
 	for want, at := range []time.Time{now.Add(time.Minute), end.Std().Add(-time.Hour)} {
 		now = at
 		m.budget = budget.New(budget.Second, nil)
-		s := trusttest.Must(m.scanned(r, r.View.Provinces[sample.Code], trust.TimeOf(now)))
+		s := trusttest.Must(m.setsOf(r, r.View.Provinces[sample.Code], trust.TimeOf(now)))
 		if s.whole.subjects != want {
 			t.Errorf("%v before the end, the sets have %d subjects, want %d",
 				end.Sub(trust.TimeOf(now)), s.whole.subjects, want)
@@ -90,10 +56,10 @@ func TestAVoidEndJoinsTheSetBeforeItPasses(t *testing.T) {
 			Expires:   1000,
 		},
 	}}
-	s := scan{kinds: []statuslog.Kind{statuslog.KindCredential}, lifetime: 100}
-	s.record("A", trust.Subject{1}, entries, 500)
-	if s.due != 900 {
-		t.Errorf("the subject joins the set at %d, want 900", s.due)
+	s := sets{lifetime: 100, until: statuslog.NoEnd}
+	s.record(new(pack.History), setKey{}, changesOf(subjectID{}, entries, 500), 500)
+	if s.until != 900 {
+		t.Errorf("the subject joins the set at %d, want 900", s.until)
 	}
 }
 
@@ -109,9 +75,7 @@ func TestAHistoryThatIsTooLongJoinsTheSet(t *testing.T) {
 			}
 		}
 
-		s := scan{kinds: []statuslog.Kind{statuslog.KindCredential}}
-		s.record("A", trust.Subject{1}, entries, 1000)
-		if got := trusttest.Must(layersOf(s.history.Layers(), nil, nil)).subjects; got != want {
+		if got := len(changesOf(subjectID{}, entries, 1000)); got != want {
 			t.Errorf("after %d valid events, the sets have %d subjects, want %d", events, got, want)
 		}
 	}
