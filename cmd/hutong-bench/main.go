@@ -50,7 +50,7 @@ func root() *cobra.Command {
 
 	c.AddCommand(
 		verify(), registry(), federation(), mirrorCommand(), hostile(), recordsCommand(), syncCommand(),
-		compare(), soakCommand(), node(), soakNode(), issuerProcess(),
+		ageCommand(), compare(), soakCommand(), node(), soakNode(), issuerProcess(),
 	)
 	return c
 }

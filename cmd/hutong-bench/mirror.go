@@ -47,11 +47,12 @@ The mirror runs in a memory cgroup, which needs root or a delegated cgroup. With
 	})
 }
 
-// asHutong is the first argument of the child processes of mirror.
+// asHutong is the first argument of the child processes of mirror and age.
 const asHutong = "hutong"
 
 // runHutong runs hutong's own commands, so that the benchmark needs no second program. It returns
 // the exit code.
 func runHutong(args []string) int {
-	return cli.Run(cli.Root(operate.NodeCommand(), verifying.Command()), args, os.Stdin, os.Stdout, os.Stderr)
+	root := cli.Root(operate.NodeCommand(), operate.DoctorCommand(), operate.BackupCommand(), verifying.Command())
+	return cli.Run(root, args, os.Stdin, os.Stdout, os.Stderr)
 }

@@ -2,7 +2,6 @@ package bench
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -37,8 +36,8 @@ func newCgroup(limit int) (cgroup, error) {
 		swapFile = "memory.swappiness"
 	}
 
-	dir := filepath.Join("/sys/fs/cgroup", parent, fmt.Sprint("hutong-bench-", os.Getpid()))
-	if err := os.Mkdir(dir, 0o755); err != nil {
+	dir, err := os.MkdirTemp(filepath.Join("/sys/fs/cgroup", parent), "hutong-bench-")
+	if err != nil {
 		return "", err
 	}
 

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // memory is a process's memory usage in bytes. All fields are zero on systems without /proc.
@@ -38,27 +40,13 @@ func cpuTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// processorTime returns the CPU time of a process with a resolution of 10 ms, or 0 on systems
-// without /proc.
+// processorTime returns the CPU time of a process, or 0 on systems other than Linux. It reads the
+// clock of clock_getcpuclockid(3), because /proc counts in steps of 10 ms.
 func processorTime(pid int) time.Duration {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
-		return 0
-	}
-
-	// indexes after the name, which is in parentheses and may contain spaces
-	const (
-		inUser   = 11
-		inSystem = 12
-	)
-	fields := strings.Fields(string(text[strings.LastIndexByte(string(text), ')')+1:]))
-	if len(fields) <= inSystem {
-		return 0
-	}
-
-	user, _ := strconv.ParseInt(fields[inUser], 10, 64)
-	system, _ := strconv.ParseInt(fields[inSystem], 10, 64)
-	return time.Duration(user+system) * 10 * time.Millisecond
+	const scheduled = 2 // the kernel's CPUCLOCK_SCHED
+	var t unix.Timespec
+	_ = unix.ClockGettime(int32(^pid<<3|scheduled), &t)
+	return time.Duration(t.Nano())
 }
 
 // processorTimeSince returns a function that reports the CPU time that the processes have used
