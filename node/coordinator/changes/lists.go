@@ -2,9 +2,11 @@ package changes
 
 import (
 	"context"
+	"math"
 	"slices"
 
 	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
@@ -20,7 +22,8 @@ const maxOfList = 5 // warnings of one kind from one list; the last one counts t
 // An examination is one step of work on a member. It changes its own copy of the record.
 type examination struct {
 	*record
-	tx     *state.ReadTx
+	view   *registry.View
+	db     store.Reader
 	member *registry.Province
 	now    trust.Time
 	news   bool // the record has a new entry or warning
@@ -55,7 +58,7 @@ func (x *examination) nextList(ctx context.Context) error {
 		return nil
 	}
 
-	before, h, err := state.NextListHead(x.tx.Store(), x.member.Code, x.Epoch, x.List)
+	before, h, err := state.NextListHead(x.db, x.member.Code, x.Epoch, x.List)
 	if err != nil {
 		return err
 	}
@@ -103,7 +106,7 @@ func (x *examination) nextList(ctx context.Context) error {
 
 	e.Title = oneLine(title(e, old))
 	e.Warnings = len(found)
-	e.Rows, e.Omitted = describe(review.Rows(old, next), x.tx.View.Types())
+	e.Rows, e.Omitted = describe(review.Rows(old, next), x.view.Types())
 	x.raiseAll(found, e)
 	x.add(e)
 	x.Epoch = e.Epoch
@@ -126,7 +129,7 @@ func (x *examination) predecessor(h *head.Document) trust.Digest {
 // read returns a stored list, or an empty one if the cluster does not have it. It bypasses the
 // cache of anchors.
 func (x *examination) read(digest trust.Digest) (*list.List, error) {
-	raw, err := state.ListRaw(x.tx.Store(), x.member.Code, digest)
+	raw, err := state.ListRaw(x.db, x.member.Code, digest)
 	if err != nil || raw == nil {
 		return new(list.List), err
 	}
@@ -148,28 +151,8 @@ func (x *examination) inspect(ctx context.Context, old, next *list.List, appeare
 	}
 
 	found = append(found, changesOfThePast(old, next, appeared)...)
-	was := statuslog.NewCounter(old)
-	is := statuslog.NewCounter(next)
-	var lost int
-	var first statuslog.LeafMeta
-	err := state.EachLeafMeta(
-		x.tx.Store(),
-		x.member,
-		0,
-		x.member.Log.Size,
-		func(_ uint64, m statuslog.LeafMeta, verified bool) error {
-			_, before := was.Key(m)
-			if _, after := is.Key(m); verified && before == statuslog.Counts && after != statuslog.Counts {
-				lost++
-				if lost == 1 {
-					first = m
-				}
-			}
 
-			return ctx.Err()
-		},
-	)
-
+	lost, first, err := x.closedLeaves(ctx, newKeyChange(old.Signers(), next.Signers()))
 	if lost > 0 {
 		found = slices.Insert(found, 0, finding{api.WarnClosedKey, phrase.New(
 			"status key %s of %s is closed from log position %d on; logged batches that no longer count: %d",
@@ -178,6 +161,34 @@ func (x *examination) inspect(ctx context.Context, old, next *list.List, appeare
 	}
 
 	return found, err
+}
+
+// closedLeaves returns the number of verified leaves that a change closes, and the first of them.
+// It reads the log from the first closed position on.
+func (x *examination) closedLeaves(ctx context.Context, c keyChange) (n int, first statuslog.LeafMeta, _ error) {
+	position := c.firstClosed()
+	if position == math.MaxUint64 {
+		return 0, first, nil
+	}
+
+	from, err := searchLog(x.db, x.member, func(l statuslog.Leaf) bool { return l.Position >= position })
+	if err != nil {
+		return 0, first, err
+	}
+
+	count := func(_ uint64, m statuslog.LeafMeta, verified bool) error {
+		if verified && c.closes(m) {
+			n++
+			if n == 1 {
+				first = m
+			}
+		}
+
+		return ctx.Err()
+	}
+
+	err = state.EachLeafMeta(x.db, x.member, from, x.member.Log.Size, count)
+	return n, first, err
 }
 
 func (x *examination) raiseAll(found []finding, e api.HistoryEntry) {

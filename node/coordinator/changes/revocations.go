@@ -92,22 +92,25 @@ func (x *examination) nextLeaves() error {
 		c.Began = x.now
 	}
 
-	leaves, err := state.Leaves(x.tx.Store(), p.Code, c.Index, p.Log.Size, stepBytes)
+	leaves, err := state.Leaves(x.db, p.Code, c.Index, p.Log.Size, stepBytes)
 	if err != nil {
 		return err
 	}
 
+	matters := func(l statuslog.Leaf) bool { return l.Recorded >= c.Began-recent-usualDays*day }
 	for _, raw := range leaves {
 		leaf, err := statuslog.ReadLeaf(raw)
 		if err != nil {
 			return err
 		}
 
-		c.Index++
-		if leaf.Recorded < c.Began-recent-usualDays*day {
-			continue
+		if !matters(leaf) { // years of older leaves may follow
+			next, err := searchLog(x.db, p, matters)
+			c.Index = max(c.Index+1, next)
+			return err
 		}
 
+		c.Index++
 		if limit, crossed := c.add(leaf.Recorded, adverseEvents(leaf)); crossed && leaf.Recorded > c.Began-recent {
 			x.raise(
 				api.ChangeWarning{Kind: api.WarnRevocations},

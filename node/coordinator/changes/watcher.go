@@ -177,7 +177,7 @@ func (w *Watcher) step(ctx context.Context, code trust.Province, p *progress) bo
 		return false
 	}
 
-	x := examination{tx: tx, member: member, record: old.clone(), now: w.now()}
+	x := examination{view: tx.View, db: tx.Store(), member: member, record: old.clone(), now: w.now()}
 	err := errors.Join(x.nextList(ctx), x.nextLeaves())
 	x.noteBacklog(p)
 	if err == nil && (x.news || start.Sub(p.saved) > saveEvery) {

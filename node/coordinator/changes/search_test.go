@@ -1,0 +1,147 @@
+//go:build integration
+
+package changes
+
+import (
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// A countingStore counts the values that are read.
+type countingStore struct {
+	store.Reader
+	values map[string][]byte
+	keys   []string // sorted
+	reads  int
+}
+
+func (s *countingStore) Load(key []byte) ([]byte, error) {
+	s.reads++
+	return s.values[string(key)], nil
+}
+
+func (s *countingStore) Scan(lower, upper []byte, f func(key, value []byte) error) error {
+	from, _ := slices.BinarySearch(s.keys, string(lower))
+	to, _ := slices.BinarySearch(s.keys, string(upper))
+	for _, key := range s.keys[from:to] {
+		s.reads++
+		if err := f([]byte(key), s.values[key]); err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
+const oldLeaves = 30_000
+
+// oldLog has one revocation a day until yesterday, at the even positions. The authority is A.
+func oldLog() (*examination, *countingStore, trust.KeyID) {
+	event := trusttest.Event(trusttest.Handle{1}, statuslog.StatusRevoked)
+	batch := statuslog.Batch{Province: shanghai, Authority: "A", Number: 1, Time: 1, Events: []statuslog.Event{event}}
+	signed := trusttest.Must(statuslog.ReadBatch(trusttest.Must(batch.Sign(trusttest.NewKey()))))
+
+	db := &countingStore{values: map[string][]byte{}}
+	put := func(key, value []byte) { db.values[string(key)] = slices.Clone(value) }
+	for index := range uint64(oldLeaves) {
+		leaf := statuslog.Leaf{Position: 2 * index, Recorded: trust.Time(index+1) * day, Signed: signed.Raw}
+		state.StoreLeaf(shanghai, leaf, leaf.Marshal(), signed, put)
+		put(store.LeafMetadataKey(shanghai, index), state.StoredLeafMetadata(signed, leaf.Position, true))
+	}
+
+	db.keys = slices.Sorted(maps.Keys(db.values))
+
+	p := &registry.Province{Code: shanghai, Entry: &national.Province{Epoch: 1}}
+	p.Log.Size = oldLeaves
+
+	return &examination{record: new(record), db: db, member: p, now: (oldLeaves + 1) * day}, db, signed.KeyID
+}
+
+func TestNewListReadsOnlyWhatItCloses(t *testing.T) {
+	x, db, key := oldLog()
+	until := func(end *uint64) *list.Signers {
+		a := list.AuthoritySigners{Code: "A", Keys: []list.KeySpan{{ID: key, Until: end}}}
+		return &list.Signers{Province: shanghai, Authorities: []list.AuthoritySigners{a}}
+	}
+
+	for _, c := range []struct {
+		name           string
+		old, next      *uint64
+		want, maxReads int
+	}{
+		{"a renewal", nil, nil, 0, 0},
+		{"a renewal after a theft", new(uint64(5)), new(uint64(5)), 0, 0},
+		{"a recent theft", nil, new(uint64(2*oldLeaves - 6)), 3, 40},
+		{"an old theft", nil, new(uint64(1)), oldLeaves - 1, oldLeaves + 40},
+	} {
+		db.reads = 0
+		got, _, err := x.closedLeaves(t.Context(), newKeyChange(until(c.old), until(c.next)))
+		if err != nil || got != c.want || db.reads > c.maxReads {
+			t.Errorf("%s closes %d in %d reads, %v, want %d in %d", c.name, got, db.reads, err, c.want, c.maxReads)
+		}
+	}
+}
+
+func TestOldRevocationsAreNotRead(t *testing.T) {
+	x, db, _ := oldLog()
+	for x.Log.lacksLeaves(x.member) {
+		if err := x.nextLeaves(); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	want := slices.Repeat([]uint64{1}, usualDays+1)
+	if !slices.Equal(x.Log.Days, want) || db.reads > oldLeaves/2 {
+		t.Errorf("counted %v in %d reads, want %v in at most %d", x.Log.Days, db.reads, want, oldLeaves/2)
+	}
+}
+
+func TestNothingIsClosedBeforeFirstClosed(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	spans := func() (all []list.KeySpan) {
+		for range random.IntN(4) {
+			span := list.KeySpan{ID: trust.KeyID{byte(random.IntN(2))}, From: random.Uint64N(6)}
+			if random.IntN(2) == 0 {
+				span.Until = new(span.From + random.Uint64N(6))
+			}
+
+			all = append(all, span)
+		}
+
+		return all
+	}
+
+	signers := func() *list.Signers {
+		a := list.AuthoritySigners{Code: "A", Operated: random.IntN(2) == 0, Keys: spans()}
+		if random.IntN(8) == 0 {
+			a.Code = "B"
+		}
+
+		return &list.Signers{Province: shanghai, Operator: spans(), Authorities: []list.AuthoritySigners{a}}
+	}
+
+	for range 3000 {
+		c := newKeyChange(signers(), signers())
+		for position := range min(c.firstClosed(), 12) {
+			for n := range byte(4) {
+				m := statuslog.LeafMeta{Position: position, Province: shanghai, Authority: "A"}
+				m.KeyID[0] = n % 2
+				m.Operator = n >= 2
+				if c.closes(m) {
+					t.Fatalf("firstClosed(%+v, %+v) = %d, but %+v is closed", c.old, c.next, c.firstClosed(), m)
+				}
+			}
+		}
+	}
+}
