@@ -44,7 +44,7 @@ func (h *Handler) importCRL(c *route.Call) error {
 	}
 	defer reading.Close()
 
-	log, err := crlimport.Open(reading.ReadTx, h.Now())
+	log, err := crlimport.Open(reading.ReadTx, &h.holds, h.Now())
 	if err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/issuing/crlimport"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/node/verify"
 	"github.com/hutong-project/hutong/trust"
@@ -40,7 +41,8 @@ type Handler struct {
 	cfg            Config
 	publishTimeout time.Duration
 	crlBodies      *route.BodyQuota
-	importing      sync.Mutex // held during a CRL import; concurrent imports would append events twice
+	importing      sync.Mutex      // held during a CRL import; concurrent imports would append events twice
+	holds          crlimport.Holds // guarded by importing
 }
 
 // New returns a Handler.

@@ -18,7 +18,7 @@ var rawReaders = map[string][]string{
 	// doubts.go never finds a valid status, and a pack is made only of logs that were checked
 	"consensus/state.Events": {"state/readtx.go", "state/doubts.go", "packs/scan.go"},
 	// These scan a whole log. Their callers have checked it first.
-	"(*consensus/state.ReadTx).Subjects": {"crlimport/crlimport.go"},
+	"(*consensus/state.ReadTx).Subjects": {"crlimport/holds.go"},
 	"consensus/state.Subjects":           {"state/readtx.go"},
 }
 

@@ -34,15 +34,16 @@ type Appender interface {
 type Log struct {
 	Province *registry.Province
 
-	tx   *consensus.ReadTx
-	log  registry.Log
-	now  trust.Time
-	skew time.Duration
+	tx    *consensus.ReadTx
+	holds *Holds
+	log   registry.Log
+	now   trust.Time
+	skew  time.Duration
 }
 
 // Open opens the log of r, which must include every acknowledged write. Refusals are those of
-// registry.View.Log.
-func Open(r *consensus.ReadTx, now trust.Time) (*Log, error) {
+// registry.View.Log. The caller keeps holds for its next import.
+func Open(r *consensus.ReadTx, holds *Holds, now trust.Time) (*Log, error) {
 	log, err := r.View.Log(r, r.View.Own, now, nil) // the size of the CRL bounds the work
 	if err != nil {
 		return nil, err
@@ -51,6 +52,7 @@ func Open(r *consensus.ReadTx, now trust.Time) (*Log, error) {
 	return &Log{
 		Province: log.Province,
 		tx:       r,
+		holds:    holds,
 		log:      log,
 		now:      now,
 		skew:     time.Duration(r.View.National.Policy.Skew) * time.Second,
@@ -134,23 +136,4 @@ func keyOf(events []statuslog.Event) string {
 // Events implements revocation.Log.
 func (l *Log) Events(authority string, kind statuslog.Kind, subject trust.Subject) ([]statuslog.Entry, error) {
 	return l.log.Events(authority, kind, subject)
-}
-
-// Certificates implements revocation.Log.
-func (l *Log) Certificates(f func(s trust.Subject, entries []statuslog.Entry) error) error {
-	return l.tx.Subjects(
-		l.Province.Code,
-		statuslog.KindCertificate,
-		trust.Subject{},
-		func(s trust.Subject, all []statuslog.Entry) error {
-			imported := slices.DeleteFunc(slices.Clone(all), func(e statuslog.Entry) bool {
-				return e.Authority != statuslog.CRLAuthority
-			})
-			if len(imported) == 0 {
-				return nil
-			}
-
-			return f(s, imported)
-		},
-	)
 }

@@ -150,7 +150,7 @@ func (s *scheduler) withLog(ctx context.Context, change func(*crlimport.Log) err
 	tx := s.host.Registry.ReadTx()
 	defer tx.Close()
 
-	log, err := crlimport.Open(tx, s.now())
+	log, err := crlimport.Open(tx, &s.holds, s.now())
 	if err != nil {
 		return err
 	}

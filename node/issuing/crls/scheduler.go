@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hutong-project/hutong/federation/delay"
+	"github.com/hutong-project/hutong/node/issuing/crlimport"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
@@ -70,8 +71,9 @@ type scheduler struct {
 	fetcher   *fetcher
 	interval  time.Duration
 	wake      chan struct{}
-	slots     chan struct{} // one for each fetch
-	importing sync.Mutex    // two addresses of one CRL would append its events twice
+	slots     chan struct{}   // one for each fetch
+	importing sync.Mutex      // two addresses of one CRL would append its events twice
+	holds     crlimport.Holds // guarded by importing
 
 	// Owned by run.
 	list *list.Indexed
