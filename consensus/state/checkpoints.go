@@ -2,7 +2,6 @@ package state
 
 import (
 	"bytes"
-	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"slices"
@@ -52,17 +51,13 @@ type checkpointKey struct {
 // checkpoints lists the stored checkpoints, newest first.
 func (s logStore) checkpoints(r store.Reader) (all []checkpointKey, err error) {
 	lower, upper := store.Counts(s.code)
-	err = r.Scan(lower, upper, func(key, value []byte) error {
-		if len(key) == len(upper) {
-			all = append(all, checkpointKey{bytes.Clone(key), binary.BigEndian.Uint64(key[len(lower):])})
-		} else if k := readCheckpoint(value); k != nil { // 1.0.0-rc.1 has no size in its only key
-			all = append(all, checkpointKey{bytes.Clone(key), k.Counted.Size})
-		}
-
+	err = r.Scan(lower, upper, func(key, _ []byte) error {
+		size := binary.BigEndian.Uint64(key[len(key)-8:])
+		all = append(all, checkpointKey{bytes.Clone(key), size})
 		return nil
 	})
 
-	slices.SortStableFunc(all, func(a, b checkpointKey) int { return cmp.Compare(b.size, a.size) })
+	slices.Reverse(all)
 	return all, err
 }
 

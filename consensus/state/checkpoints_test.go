@@ -247,14 +247,8 @@ func TestRoutineCountsReadFewValues(t *testing.T) {
 		t.Errorf("%d checkpoints are stored, want at most %d", len(all), limit)
 	}
 
-	newest := consensustest.Must(l.b.Load(all[0].key))
-	lower, upper := store.Counts(l.code)
-	l.b.DeleteRange(lower, upper)
-	l.b.Set(lower, newest)
-	few("a restart with the checkpoint of 1.0.0-rc.1", restart)
-
 	// A log that was counted at once has older checkpoints too.
-	l.b.Delete(lower)
+	l.b.DeleteRange(store.Counts(l.code))
 	l.must(l.log.recount(l.b))
 	l.b.DeleteRange(l.log.db().metadataKey(0), l.log.db().metadataKey(2800)) // reading them now fails
 	l.must(l.log.truncate(l.b, 2950))

@@ -133,7 +133,7 @@ func CountKey(p trust.Province, size uint64) []byte {
 
 // Counts returns the key range of the checkpoints of a province's leaf count.
 func Counts(p trust.Province) (lower, upper []byte) {
-	return provinceKey(tableCount, p), CountKey(p, 1<<64-1)
+	return CountKey(p, 0), CountKey(p, 1<<64-1)
 }
 
 // Lists returns the key range of a province's trust lists.
