@@ -190,6 +190,11 @@ func (s *Source) SubtreeRoot(p trust.Province, level uint, index uint64) (trust.
 	tx := s.ReadTx()
 	defer tx.Close()
 
+	return tx.SubtreeRoot(p, level, index)
+}
+
+// SubtreeRoot is Source.SubtreeRoot in this snapshot.
+func (tx *ReadTx) SubtreeRoot(p trust.Province, level uint, index uint64) (trust.Digest, error) {
 	province := tx.View.Provinces[p]
 	if province == nil || index >= province.Log.Size>>level {
 		return trust.Digest{}, nil

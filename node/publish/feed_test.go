@@ -144,6 +144,7 @@ func TestFeedRejections(t *testing.T) {
 	for path, want := range map[string]int{
 		"310000?limit=0":    http.StatusBadRequest,
 		"310000?limit=1001": http.StatusBadRequest,
+		"310000?only=x":     http.StatusBadRequest,
 		"310000?wait=31":    http.StatusBadRequest,
 		"310000?after=7":    http.StatusBadRequest,
 		"x":                 http.StatusBadRequest,

@@ -16,12 +16,19 @@ type Feed struct {
 	Client   *Client
 	Token    string
 	Province trust.Province
+	// OnlyDoubts asks only for the void events of subjects that are still in doubt. The node then
+	// skips the rest of the log.
+	OnlyDoubts bool
 }
 
 // Page returns the next page. If there is no change yet, the node waits for up to wait, which is at
 // most api.MaxFeedWait.
 func (f Feed) Page(ctx context.Context, after string, wait time.Duration) (api.Page, error) {
 	path := fmt.Sprintf("/v1/feed/%s?after=%s&wait=%d", f.Province, url.QueryEscape(after), wait/time.Second)
+	if f.OnlyDoubts {
+		path += "&only=doubts"
+	}
+
 	return call[api.Page](ctx, f.Client, request{
 		path:    path,
 		token:   f.Token,

@@ -16,6 +16,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sort"
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
@@ -55,7 +56,7 @@ func (l *Log) Page(after string, limit int) (*api.Page, error) {
 	}
 
 	var last *statuslog.Leaf
-	for skip := at.events; index < l.province.Log.Size && !w.full(); index, skip = index+1, 0 {
+	for skip := at.events; index < l.province.Log.Size && !w.full(); skip = 0 {
 		if last, err = l.leaves.leaf(index); err != nil {
 			return nil, err
 		}
@@ -66,6 +67,10 @@ func (l *Log) Page(after string, limit int) (*api.Page, error) {
 
 		if at.events != wholeLeaf {
 			break
+		}
+
+		if index, err = l.following(index, last.Position); err != nil {
+			return nil, err
 		}
 	}
 
@@ -83,6 +88,28 @@ func (l *Log) Page(after string, limit int) (*api.Page, error) {
 		Next:     next.String(),
 		More:     index < l.province.Log.Size || truncated < l.province.Truncated,
 	}, nil
+}
+
+// following returns the index of the leaf that a page reads after the given one, or the size of
+// the log.
+func (l *Log) following(index, position uint64) (uint64, error) {
+	if !l.onlyDoubts {
+		return index + 1, nil
+	}
+
+	// Only a leaf that does not count has void events.
+	uncounted := l.province.NotCounting
+	at := sort.Search(len(uncounted), func(i int) bool { return uncounted[i].Position > position })
+	if at == len(uncounted) {
+		return l.province.Log.Size, nil
+	}
+
+	if uncounted[at].Position == position+1 {
+		return index + 1, nil
+	}
+
+	next, _, err := l.leaves.find(uncounted[at].Position)
+	return max(next, index+1), err
 }
 
 type row struct {
@@ -135,7 +162,8 @@ func (w *walk) read(leaf *statuslog.Leaf, skip int) (int, error) {
 	w.work += 1 + len(leaf.Signed)/64 // an event has about 64 bytes
 	why := w.log.province.NotCounting.Why(leaf.Position)
 	void := why.Voids()
-	if skip == wholeLeaf || (why != statuslog.Counts && !void) {
+	wanted := void || (why == statuslog.Counts && !w.log.onlyDoubts)
+	if skip == wholeLeaf || !wanted {
 		return wholeLeaf, nil
 	}
 
@@ -153,7 +181,12 @@ func (w *walk) read(leaf *statuslog.Leaf, skip int) (int, error) {
 			return i, nil
 		}
 
-		after, err := w.stateAfter(&e, e.Ref)
+		last := e.Ref
+		if w.log.onlyDoubts { // the reader will not see the event that settles the doubt
+			last.Position = math.MaxUint64
+		}
+
+		after, err := w.stateAfter(&e, last)
 		if err != nil {
 			return 0, err
 		}

@@ -24,9 +24,13 @@ type memory struct {
 	truncated []statuslog.Entry
 
 	reported uint64
+	reads    int // calls of leaf
 }
 
-func (m *memory) leaf(index uint64) (*statuslog.Leaf, error) { return &m.all[index], nil }
+func (m *memory) leaf(index uint64) (*statuslog.Leaf, error) {
+	m.reads++
+	return &m.all[index], nil
+}
 
 func (m *memory) find(position uint64) (uint64, *statuslog.Leaf, error) {
 	if i := slices.IndexFunc(m.all, func(l statuslog.Leaf) bool { return l.Position == position }); i >= 0 {
@@ -334,4 +338,31 @@ func FuzzCursor(f *testing.F) {
 			t.Errorf("the page after %q has an unusable cursor", text)
 		}
 	})
+}
+
+func TestOnlyDoubtsSkipsTheLeavesThatCount(t *testing.T) {
+	m := newMemory(100)
+	m.add(statuslog.StatusValid, 41) // settles the leaf at position 40
+	m.Log.Size = uint64(len(m.all))
+	for _, position := range []uint64{20, 21, 40, 70} {
+		void := registry.UncountedLeaf{Position: position, Why: string(statuslog.OutsideSpan)}
+		m.NotCounting = append(m.NotCounting, void)
+	}
+
+	log := &Log{province: &m.Province, leaves: m, onlyDoubts: true}
+	for limit := 1; limit < 5; limit++ {
+		m.reads = 0
+
+		var got []uint64
+		for p := (&api.Page{More: true}); p.More; {
+			p = trusttest.Must(log.Page(p.Next, limit))
+			for _, c := range p.Changes {
+				got = append(got, c.Position)
+			}
+		}
+
+		if want := []uint64{20, 21, 70}; !slices.Equal(got, want) || m.reads > 8 {
+			t.Errorf("limit %d: positions %v in %d reads, want %v in at most 8", limit, got, m.reads, want)
+		}
+	}
 }

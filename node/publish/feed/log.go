@@ -20,6 +20,9 @@ type Log struct {
 	// reported is a digest of the truncated events that a mirror has from its upstream, or 0.
 	reported uint64
 	leaves   leaves
+	// onlyDoubts limits pages to the void events of subjects that are still in doubt, each with
+	// the present state of its subject.
+	onlyDoubts bool
 }
 
 // truncations identifies the truncated events, or is 0 if there are none. They precede all leaves,

@@ -2,7 +2,6 @@ package feed
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -14,12 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A page of an authority's batches ends after this many bytes of them, or after this many leaves of
-// all authorities.
-const (
-	maxOwnBytes  = 2 << 20
-	maxOwnLeaves = 1 << 15
-)
+// A page of an authority's batches ends after this many bytes of them.
+const maxOwnBytes = 2 << 20
 
 // own is linearizable, because the authority decides from it what to send.
 func (h *handler) own(c *route.Call) error {
@@ -62,11 +57,11 @@ func (h *handler) readOwn(c *route.Call) (*api.OwnBatches, error) {
 		return nil, err
 	}
 
-	return log.batchesOf(tx, c.Principal.Authority, at)
+	return log.batchesOf(tx, h.index, c.Principal.Authority, at)
 }
 
 // batchesOf returns the authority's batches after the cursor that count or are void.
-func (l *Log) batchesOf(r *state.ReadTx, authority string, at cursor) (*api.OwnBatches, error) {
+func (l *Log) batchesOf(r *state.ReadTx, x *authorityIndex, authority string, at cursor) (*api.OwnBatches, error) {
 	next, reset, err := l.resume(at)
 	if err != nil {
 		return nil, err
@@ -91,40 +86,29 @@ func (l *Log) batchesOf(r *state.ReadTx, authority string, at cursor) (*api.OwnB
 		return page, nil
 	}
 
-	err = state.EachLeafMeta(
-		r.Store(),
-		p,
-		next,
-		min(next+maxOwnLeaves, p.Log.Size),
-		func(index uint64, m statuslog.LeafMeta, _ bool) error {
-			if size >= maxOwnBytes {
-				return errFull
-			}
+	next, err = x.search(stored{r: r, p: p}, authority, next, func(index uint64) error {
+		if size >= maxOwnBytes {
+			return errFull
+		}
 
-			next = index + 1
-			if m.Authority != authority {
-				return nil
-			}
+		leaf, err := l.leaves.leaf(index)
+		if err != nil {
+			return err
+		}
 
-			leaf, err := l.leaves.leaf(index)
-			if err != nil {
-				return err
-			}
+		if why := p.NotCounting.Why(leaf.Position); why == statuslog.Counts || why.Voids() {
+			page.Batches = append(page.Batches, api.OwnBatch{
+				Position: leaf.Position,
+				Recorded: leaf.Recorded,
+				Void:     why.Voids(),
+				Signed:   leaf.Signed,
+			})
+		}
 
-			if why := p.NotCounting.Why(leaf.Position); why == statuslog.Counts || why.Voids() {
-				page.Batches = append(page.Batches, api.OwnBatch{
-					Position: leaf.Position,
-					Recorded: leaf.Recorded,
-					Void:     why.Voids(),
-					Signed:   leaf.Signed,
-				})
-			}
-
-			size += len(leaf.Signed)
-			return nil
-		},
-	)
-	if err != nil && !errors.Is(err, errFull) {
+		size += len(leaf.Signed)
+		return nil
+	})
+	if err != nil {
 		return nil, err
 	}
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"path/filepath"
 	"strconv"
 	"time"
 
@@ -17,7 +18,21 @@ import (
 )
 
 // Feature serves the feed of status changes (docs/formats/http.md).
-func Feature() feature.Feature { return feature.Feature{Routes: routes} }
+func Feature() feature.Feature {
+	var host *feature.Host
+	index := new(authorityIndex)
+
+	return feature.Feature{
+		Open: func(h *feature.Host) error {
+			host = h
+			index.dir = filepath.Join(h.Config.DataDir, indexFolder)
+			index.log = h.Log
+			return nil
+		},
+		Routes: func(s *route.Shared) []route.Route { return routes(s, index) },
+		Run:    func(ctx context.Context) error { return index.run(ctx, host) },
+	}
+}
 
 // MirrorFeature serves the pages on a mirror, to those whom readers admits. A mirror has no leader
 // to consult, so it resets a reader whose cursor is from a node that is further ahead.
@@ -39,13 +54,13 @@ func (h *handler) pageRoute() route.Route {
 		ZH:       "订阅状态变更",
 		EN:       "Read a page of status changes",
 		Token:    "any",
-		URLQuery: "after limit wait",
+		URLQuery: "after limit wait only",
 		Out:      api.Page{},
 	}
 }
 
-func routes(s *route.Shared) []route.Route {
-	h := &handler{Shared: s, core: limit.NewQueue(1)}
+func routes(s *route.Shared, index *authorityIndex) []route.Route {
+	h := &handler{Shared: s, core: limit.NewQueue(1), index: index}
 	return []route.Route{
 		h.pageRoute(),
 		{
@@ -65,8 +80,9 @@ func routes(s *route.Shared) []route.Route {
 
 type handler struct {
 	*route.Shared
-	core  *limit.Queue // all readers share one core, so that they cannot starve verdicts
-	alone bool         // there is no leader
+	core  *limit.Queue    // all readers share one core, so that they cannot starve verdicts
+	index *authorityIndex // nil on a mirror
+	alone bool            // there is no leader
 }
 
 func (h *handler) page(c *route.Call) error {
@@ -80,6 +96,10 @@ func (h *handler) page(c *route.Call) error {
 	wait := time.Duration(seconds) * time.Second
 	if err != nil || wait > api.MaxFeedWait {
 		return trust.Refuse(trust.Malformed, "wait: want 0 to %.0f seconds", api.MaxFeedWait.Seconds())
+	}
+
+	if only := query.Get("only"); only != "" && only != "doubts" {
+		return trust.Refuse(trust.Malformed, "only: want doubts")
 	}
 
 	err = route.IfSupported(http.NewResponseController(c.W).SetWriteDeadline(time.Now().Add(wait + route.WriteTimeout)))
@@ -152,5 +172,6 @@ func (h *handler) readAt(c *route.Call, consistency string, size int) (*api.Page
 		return nil, err
 	}
 
+	log.onlyDoubts = c.R.URL.Query().Get("only") == "doubts"
 	return log.Page(c.R.URL.Query().Get("after"), size)
 }

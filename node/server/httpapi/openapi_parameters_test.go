@@ -56,6 +56,7 @@ var queryDocs = map[string]map[string]queryDoc{
 	"GET /v1/feed/{province}": {
 		"after": typed[string]("The `next` of the previous page; omit it for the first page."),
 		"limit": typed[uint64]("The size of a page, from 1 to 1000; the default is 1000."),
+		"only":  typed[string]("The only value, `doubts`, selects the void events of subjects still in doubt."),
 		"wait":  typed[uint64]("The seconds to wait if there is no change yet, at most 30; the default is 0."),
 	},
 	"GET /v1/national-list": {

@@ -143,6 +143,10 @@ func (s *server) measureFiles(sum map[string]float64) error {
 		}
 
 		part, _, _ := strings.Cut(path, "/")
+		if part == "batch-index" { // it grows with the log, as the state does
+			part = stateDir
+		}
+
 		if !slices.ContainsFunc(gauges, func(g gauge) bool { return g.source == part }) {
 			part = "other"
 		}

@@ -159,10 +159,11 @@ func (out showOutput) print(w i18n.Printer) {
 
 // printDoubts prints the authority's statuses that are in doubt at a node, as CSV.
 func printDoubts(c *cobra.Command, n *client.Client, token string, a *authority.Authority, disown bool) error {
+	feed := client.Feed{Client: n, Token: token, Province: a.Province, OnlyDoubts: true}
 	doubts := map[string]api.Change{}
 	var err error
 	for page := (api.Page{More: true}); page.More; {
-		page, err = (client.Feed{Client: n, Token: token, Province: a.Province}).Page(c.Context(), page.Next, 0)
+		page, err = feed.Page(c.Context(), page.Next, 0)
 		if err != nil {
 			return err
 		}

@@ -1,0 +1,111 @@
+//go:build integration
+
+package feed
+
+import (
+	"log/slog"
+	"os"
+	"slices"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// These two names have the same CRC-32.
+const (
+	rare      = "plumless"
+	colliding = "buckeroo"
+)
+
+// A sparseLog has a few leaves of the authority rare, and one of colliding at the index 7.
+type sparseLog struct {
+	own   []uint64
+	root  trust.Digest
+	reads int
+}
+
+const sparseSegments, sparseTail = 10, 20
+
+func (*sparseLog) size() uint64 { return sparseSegments*segmentLeaves + sparseTail }
+
+func (l *sparseLog) segmentRoot(uint64) (trust.Digest, error) { return l.root, nil }
+
+func (l *sparseLog) eachAuthority(from, to uint64, f func(uint64, string) error) error {
+	for index := from; index < to; index++ {
+		authority := "other"
+		if slices.Contains(l.own, index) {
+			authority = rare
+		} else if index == 7 {
+			authority = colliding
+		}
+
+		l.reads++
+		if err := f(index, authority); err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
+// checkSearch reads the leaves of rare in pages of two.
+func checkSearch(t *testing.T, when string, x *authorityIndex, log *sparseLog, maxReads int) {
+	t.Helper()
+
+	var got []uint64
+	for next := uint64(0); next < log.size(); {
+		full := len(got) + 2
+		next = trusttest.Must(x.search(log, rare, next, func(index uint64) error {
+			if len(got) == full {
+				return errFull
+			}
+
+			got = append(got, index)
+			return nil
+		}))
+	}
+
+	if !slices.Equal(got, log.own) || log.reads > maxReads {
+		t.Errorf("%s: search = %v in %d reads, want %v in at most %d", when, got, log.reads, log.own, maxReads)
+	}
+
+	log.reads = 0
+}
+
+func TestSearchSkipsOtherAuthorities(t *testing.T) {
+	const (
+		few = sparseTail + 12
+		all = sparseSegments*segmentLeaves + few
+	)
+	log := &sparseLog{own: []uint64{0, 1, 2, segmentLeaves - 1, segmentLeaves, sparseSegments*segmentLeaves + 3}}
+	x := &authorityIndex{dir: t.TempDir(), log: slog.New(slog.DiscardHandler)}
+	start := func() {
+		for segment := range uint64(sparseSegments) {
+			x.prepare(log, segment)
+		}
+	}
+
+	start()
+	log.reads = 0
+	start()
+	checkSearch(t, "after a restart", x, log, few)
+
+	file := trusttest.Must(os.ReadFile(x.path(1)))
+	file[0]++
+	for _, damaged := range [][]byte{file, file[:100]} {
+		if err := os.WriteFile(x.path(1), damaged, 0o600); err != nil {
+			t.Fatal(err)
+		}
+
+		checkSearch(t, "with a damaged file", x, log, segmentLeaves+few)
+	}
+
+	log.own = []uint64{3, 5 * segmentLeaves}
+	log.root[0]++
+	checkSearch(t, "after a truncation", x, log, all)
+	checkSearch(t, "once more", x, log, few)
+
+	x.dir = x.path(0)
+	checkSearch(t, "without a writable directory", x, log, all)
+}
