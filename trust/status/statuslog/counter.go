@@ -47,15 +47,6 @@ func (s *SignedBatch) Meta(position uint64) LeafMeta {
 	}
 }
 
-// A Gap reports that the leaf at Position counts, but that its authority's batches Expected to Got
-// − 1 are withheld or do not count.
-type Gap struct {
-	Authority string
-	Position  uint64
-	Expected  uint64
-	Got       uint64
-}
-
 // A Counter decides which leaves of a log count under one trust list. It depends on nothing else
 // and is not safe for concurrent use.
 type Counter struct {
@@ -63,7 +54,6 @@ type Counter struct {
 	keys     map[signer]listedKey
 	operated map[string]bool // by authority: whether the operator may sign for it
 	last     map[string]uint64
-	gaps     []Gap
 }
 
 // signer identifies a key of an authority, or of the operator if authority is empty.
@@ -228,10 +218,6 @@ func (c *Counter) Next(m LeafMeta) (counts bool, why Why) {
 		return false, NumberNotAbove
 	}
 
-	if m.Number != last+1 {
-		c.gaps = append(c.gaps, Gap{Authority: m.Authority, Position: m.Position, Expected: last + 1, Got: m.Number})
-	}
-
 	c.last[m.Authority] = m.Number
 	return true, Counts
 }
@@ -242,9 +228,6 @@ func (c *Counter) Last() map[string]uint64 { return maps.Clone(c.last) }
 
 // Expected returns the number that the authority's next batch should have.
 func (c *Counter) Expected(authority string) uint64 { return c.last[authority] + 1 }
-
-// Gaps returns the gaps found since the counter was created, in log order.
-func (c *Counter) Gaps() []Gap { return append([]Gap(nil), c.gaps...) }
 
 // Operated reports whether the operator may sign for an authority.
 func (c *Counter) Operated(authority string) bool { return c.operated[authority] }

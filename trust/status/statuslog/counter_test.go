@@ -124,17 +124,14 @@ func TestCounterNumbers(t *testing.T) {
 		leaf(19, "B", 4, operator),
 	}
 	want := []Why{Counts, NoKey, Counts, NumberNotAbove, NumberNotAbove, Counts, Counts, NumberNotAbove, Counts, Counts}
-	wantGaps := []Gap{{"B", 15, 1, 3}, {"A", 16, 3, 9}}
 	wantLast := map[string]uint64{"A": 10, "B": 4}
 
 	// Counting may stop and resume anywhere without a difference.
 	for stop := range len(leaves) + 1 {
 		c := NewCounter(l)
 		var got []Why
-		var gaps []Gap
 		for i, m := range leaves {
 			if i == stop {
-				gaps = c.Gaps()
 				c = CounterOf(l.Signers(), c.Last())
 			}
 
@@ -142,10 +139,8 @@ func TestCounterNumbers(t *testing.T) {
 			got = append(got, why)
 		}
 
-		gaps = append(gaps, c.Gaps()...)
-		if !slices.Equal(got, want) || !slices.Equal(gaps, wantGaps) || !maps.Equal(c.Last(), wantLast) {
-			t.Errorf("resumed at %d: %v, gaps %v, last %v, want %v, %v, %v",
-				stop, got, gaps, c.Last(), want, wantGaps, wantLast)
+		if !slices.Equal(got, want) || !maps.Equal(c.Last(), wantLast) {
+			t.Errorf("resumed at %d: %v, last %v, want %v, %v", stop, got, c.Last(), want, wantLast)
 		}
 
 		if c.Expected("A") != 11 || c.Expected("C") != 1 {
