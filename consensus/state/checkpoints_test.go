@@ -275,3 +275,45 @@ func TestLongCountContinuesWhileTheLogGrows(t *testing.T) {
 	l.must(l.setList(l.b, d.Raw, n, nil))
 	l.check("after four calls")
 }
+
+// A theft may begin at the last leaf of a checkpoint, which random positions rarely hit.
+func TestSpanClosesAtEveryPosition(t *testing.T) {
+	l := newCountedLog(t)
+	l.grow(3 * int(countStep))
+
+	for until := l.log.nextPosition(); until > 0; until-- {
+		l.publish(l.nextList(func(_ *list.List, a *list.Anchor) { a.StatusKeys[0].Until = new(until) }), nil)
+		l.check(fmt.Sprint("closed at ", until))
+	}
+}
+
+func TestCheckpointOfAnotherLogIsIgnored(t *testing.T) {
+	l := newCountedLog(t)
+	l.grow(2 * int(countStep))
+	newest := consensustest.Must(l.log.db().checkpoints(l.b))[0]
+	stale := consensustest.Must(l.b.Load(newest.key))
+
+	// The last leaf that it covers is replaced by one that does not count.
+	l.must(l.log.truncate(l.b, newest.size-1))
+	consensustest.Must(l.log.append(l.b, &l.batch, l.log.nextPosition(), later+1, false))
+	l.b.Set(newest.key, stale)
+
+	l.must(l.log.loadCount(l.b))
+	l.check("after a restart")
+}
+
+func TestReopenedSpanHasItsLeavesVerified(t *testing.T) {
+	l := newCountedLog(t)
+	l.grow(1)
+	position := l.log.nextPosition()
+	l.publish(l.nextList(func(_ *list.List, a *list.Anchor) { a.StatusKeys[0].Until = &position }), nil)
+
+	want := []uint64{l.log.tree.Size()}
+	consensustest.Must(l.log.append(l.b, &l.batch, position, later, false))
+
+	reopened := l.nextList(func(_ *list.List, a *list.Anchor) { a.StatusKeys[0].Until = nil })
+	got, err := NowVerifiable(l.b, l.held(), &reopened.List, &BadLeaves{})
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("NowVerifiable() = %v, %v, want %v", got, err, want)
+	}
+}
