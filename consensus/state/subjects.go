@@ -146,7 +146,7 @@ func LogExtends(v store.Reader, p *registry.Province, earlier registry.LogInfo) 
 	}
 
 	if earlier.Size >= p.Log.Size {
-		return earlier.Root == p.Log.Root, nil
+		return earlier.Size == p.Log.Size && earlier.Root == p.Log.Root, nil
 	}
 
 	tree, err := logStore{p.Code}.tree(v, earlier.Size)

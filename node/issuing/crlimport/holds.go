@@ -19,7 +19,6 @@ import (
 type Holds struct {
 	subjects map[trust.Subject]bool
 	covered  *registry.Province // the state that subjects covers; nil: none
-	lastLeaf []byte             // of covered
 }
 
 // Certificates implements revocation.Log. It omits certificates that were never on hold or in doubt.
@@ -59,11 +58,6 @@ func (h *Holds) update(l *Log) error {
 		err = h.addAll(l)
 	}
 
-	if err != nil || l.Province.Log.Size == 0 {
-		return err
-	}
-
-	h.lastLeaf, err = state.Leaf(l.tx.Store(), l.Province.Code, l.Province.Log.Size-1)
 	if err != nil {
 		return err
 	}
@@ -76,7 +70,7 @@ func (h *Holds) update(l *Log) error {
 func (h *Holds) extendedBy(l *Log) (bool, error) {
 	was := h.covered
 	is := l.Province
-	if was == nil || was.Log.Size > is.Log.Size {
+	if was == nil {
 		return false, nil
 	}
 
@@ -87,8 +81,7 @@ func (h *Holds) extendedBy(l *Log) (bool, error) {
 		return false, nil
 	}
 
-	leaf, err := state.Leaf(l.tx.Store(), is.Code, was.Log.Size-1)
-	return bytes.Equal(leaf, h.lastLeaf), err
+	return state.LogExtends(l.tx.Store(), is, was.Log)
 }
 
 // addAll starts again from all events about certificates.

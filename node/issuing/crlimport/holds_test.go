@@ -57,6 +57,7 @@ func TestHoldsReadOnlyNewLeaves(t *testing.T) {
 		"a closed key":  func(was *registry.Province) { was.NotCounting = registry.Uncounted{{Position: 1}} },
 		"a truncation":  func(was *registry.Province) { was.Truncated++ },
 		"a shorter log": func(was *registry.Province) { was.Log.Size++ },
+		"another root":  func(was *registry.Province) { was.Log.Root[0]++ },
 		"another leaf":  func(was *registry.Province) { was.Log.Size-- },
 	} {
 		clear(holds.subjects)
