@@ -194,7 +194,7 @@ func (s *resumption) fits(k *countCheckpoint) (bool, error) {
 		return false, err
 	}
 
-	if difference != noDifference {
+	if difference != NoDifference {
 		var last leafMetadata
 		err := loadInto(s.r, s.db.metadataKey(k.Counted.Size-1), &last)
 		if err != nil || last.Position >= difference {
@@ -205,10 +205,10 @@ func (s *resumption) fits(k *countCheckpoint) (bool, error) {
 	return s.sameReasons(&k.Counted)
 }
 
-// difference is firstDifference between a stored list and that of s.
+// difference is FirstDifference between a stored list and that of s.
 func (s *resumption) difference(stored trust.Digest) (uint64, error) {
 	if stored == s.facts.Summary.Digest {
-		return noDifference, nil
+		return NoDifference, nil
 	}
 
 	if position, known := s.differences[stored]; known {
@@ -239,7 +239,7 @@ func (s *resumption) sameReasons(c *Counted) (bool, error) {
 	t := leafCount{facts: s.facts}
 	err = s.db.eachMetadataAt(
 		s.r,
-		unsettled(uncounted, noDifference),
+		unsettled(uncounted, NoDifference),
 		c.Size,
 		func(index uint64, k *leafMetadata) error {
 			k.Verified = k.Verified || s.verified[index]

@@ -12,13 +12,13 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// noDifference is above every position.
-const noDifference = math.MaxUint64
+// NoDifference is above every position.
+const NoDifference = math.MaxUint64
 
-// firstDifference returns the first position at which next treats a signer of old differently, or
-// noDifference. Signers that old lacks are left out: none of their leaves counts under old, so the
+// FirstDifference returns the first position at which next treats a signer of old differently, or
+// NoDifference. Signers that old lacks are left out: none of their leaves counts under old, so the
 // caller finds them among the uncounted ones.
-func firstDifference(old, next *list.Signers) uint64 {
+func FirstDifference(old, next *list.Signers) uint64 {
 	if old.Province != next.Province {
 		return 0
 	}
@@ -41,9 +41,9 @@ func firstDifference(old, next *list.Signers) uint64 {
 	return first
 }
 
-// firstKeyDifference is firstDifference for the keys of one authority or of the operator.
+// firstKeyDifference is FirstDifference for the keys of one authority or of the operator.
 func firstKeyDifference(old, next []list.KeySpan) uint64 {
-	first := uint64(noDifference)
+	first := uint64(NoDifference)
 	after := boundariesOf(next)
 	for id, before := range boundariesOf(old) {
 		if after[id] == nil { // even a leaf outside the spans gets another reason
@@ -89,10 +89,10 @@ func (b boundaries) firstDifference(other boundaries) uint64 {
 		}
 	}
 
-	return noDifference
+	return NoDifference
 }
 
-// differenceFrom is firstDifference between a stored trust list and next. It returns 0 if that list
+// differenceFrom is FirstDifference between a stored trust list and next. It returns 0 if that list
 // is not stored.
 func (s logStore) differenceFrom(r store.Reader, stored trust.Digest, next *list.Signers) (uint64, error) {
 	facts, err := StoredFacts(r, s.code)
@@ -106,7 +106,7 @@ func (s logStore) differenceFrom(r store.Reader, stored trust.Digest, next *list
 			return 0, err
 		}
 
-		return firstDifference(old, next), nil
+		return FirstDifference(old, next), nil
 	}
 
 	d, err := loadDocument(r, store.ListKey(s.code, stored), ReadList)
@@ -114,7 +114,7 @@ func (s logStore) differenceFrom(r store.Reader, stored trust.Digest, next *list
 		return 0, err
 	}
 
-	return firstDifference(d.Signers(), next), nil
+	return FirstDifference(d.Signers(), next), nil
 }
 
 func (f *Facts) signers() (*list.Signers, error) {

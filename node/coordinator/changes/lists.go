@@ -2,7 +2,6 @@ package changes
 
 import (
 	"context"
-	"math"
 	"slices"
 
 	"github.com/hutong-project/hutong/consensus/state"
@@ -164,14 +163,13 @@ func (x *examination) inspect(ctx context.Context, old, next *list.List, appeare
 }
 
 // closedLeaves returns the number of verified leaves that a change closes, and the first of them.
-// It reads the log from the first closed position on.
+// It reads the log from the first position at which the lists differ.
 func (x *examination) closedLeaves(ctx context.Context, c keyChange) (n int, first statuslog.LeafMeta, _ error) {
-	position := c.firstClosed()
-	if position == math.MaxUint64 {
+	if c.from == state.NoDifference {
 		return 0, first, nil
 	}
 
-	from, err := searchLog(x.db, x.member, func(l statuslog.Leaf) bool { return l.Position >= position })
+	from, err := searchLog(x.db, x.member, func(l statuslog.Leaf) bool { return l.Position >= c.from })
 	if err != nil {
 		return 0, first, err
 	}

@@ -107,7 +107,7 @@ func TestOldRevocationsAreNotRead(t *testing.T) {
 	}
 }
 
-func TestNothingIsClosedBeforeFirstClosed(t *testing.T) {
+func TestNothingIsClosedBeforeFirstDifference(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	spans := func() (all []list.KeySpan) {
 		for range random.IntN(4) {
@@ -132,14 +132,16 @@ func TestNothingIsClosedBeforeFirstClosed(t *testing.T) {
 	}
 
 	for range 3000 {
-		c := newKeyChange(signers(), signers())
-		for position := range min(c.firstClosed(), 12) {
+		old := signers()
+		next := signers()
+		c := newKeyChange(old, next)
+		for position := range min(c.from, 12) {
 			for n := range byte(4) {
 				m := statuslog.LeafMeta{Position: position, Province: shanghai, Authority: "A"}
 				m.KeyID[0] = n % 2
 				m.Operator = n >= 2
 				if c.closes(m) {
-					t.Fatalf("firstClosed(%+v, %+v) = %d, but %+v is closed", c.old, c.next, c.firstClosed(), m)
+					t.Fatalf("FirstDifference(%+v, %+v) = %d, but %+v is closed", old, next, c.from, m)
 				}
 			}
 		}
