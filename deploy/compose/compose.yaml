@@ -81,7 +81,7 @@ services:
     volumes: ["${HUTONG_FOLDER}/mirror:/etc/hutong:ro", "mirror:/var/lib/hutong"]
     secrets: [{source: mirror, target: /run/hutong/passphrase}]
     networks: {between: {ipv4_address: "${HUTONG_NET}.0.41"}}
-    mem_limit: 512m
+    mem_limit: 512m # for a trial; docs/operate/install.md has sizes for production
 
 networks:
   between: {ipam: {config: [{subnet: "${HUTONG_NET}.0.0/24"}]}}

@@ -44,8 +44,6 @@ spec:
                 fieldRef: {fieldPath: metadata.name}
             # KEY:SERIAL for signed files (docs/operate/assessment.md). It is no Secret, so that their writers cannot change it.
             - {name: HUTONG_CONFIG_PIN, value: ""}
-            # Below the pod's limit. It also bounds the files that are judged at a time, on a machine of many cores.
-            - {name: GOMEMLIMIT, value: 3584MiB}
           ports:
             - {name: https, containerPort: 8100}
           # The probes ask api.monitor inside the pod, so they need no CA, and api.allow need not admit the machines.
@@ -67,7 +65,7 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 8
             failureThreshold: 3
-          resources:
+          resources: # the node sizes its heap and caches by the limit; docs/operate/install.md has sizes for long logs
             requests: {cpu: "2", memory: 4Gi}
             limits: {memory: 4Gi}
           securityContext:
