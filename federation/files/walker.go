@@ -13,6 +13,14 @@ import (
 // safe for concurrent use.
 type Walker struct {
 	children, earlier map[string][]statuslog.Node
+	// stored, if not nil, is asked for the children of a subtree before the source.
+	stored func(name string, n statuslog.Node) (children []statuslog.Node, ok bool)
+}
+
+// forget makes the next walk read a subtree again.
+func (w *Walker) forget(name string) {
+	delete(w.children, name)
+	delete(w.earlier, name)
 }
 
 // EachPart calls visit for each document that m names and for each subtree with leaves that are new
@@ -80,6 +88,10 @@ func (w *walk) each(ctx context.Context, nodes []statuslog.Node) error {
 		children, known := w.children[name]
 		if !known {
 			children, known = w.earlier[name]
+		}
+
+		if !known && w.stored != nil {
+			children, known = w.stored(name, n)
 		}
 
 		if !known {

@@ -44,6 +44,7 @@ type Writer struct {
 	cfg     WriterConfig
 	walker  Walker
 	sweeper sweeper
+	running bool // Run was called; Once has no later chance to check a file
 
 	// the last one written
 	base delta.Name
@@ -59,13 +60,17 @@ type Writer struct {
 type sending struct {
 	name        string
 	first, last time.Time
+	unchecked   bool // an earlier run wrote the file, and this one has not read it
 }
 
 // NewWriter returns a Writer.
 func NewWriter(cfg WriterConfig) *Writer {
 	cfg.Rate = cmp.Or(cfg.Rate, DefaultRate)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	return &Writer{cfg: cfg, sweeper: sweeper{dir: Dir(cfg.Dir)}, sent: map[string]*sending{}}
+
+	w := &Writer{cfg: cfg, sweeper: sweeper{dir: Dir(cfg.Dir)}, sent: map[string]*sending{}}
+	w.walker.stored = w.storedChildren
+	return w
 }
 
 // Once writes the newest base and the parts that the directory lacks, and then deletes all other
@@ -90,6 +95,8 @@ func (w *Writer) Once(ctx context.Context) error {
 // Run writes each delta at once, and a base and copies every five seconds. It logs a failure, such
 // as a full disk, and tries again. It returns nil when ctx ends.
 func (w *Writer) Run(ctx context.Context) error {
+	w.running = true
+
 	var swept time.Time
 	for failing := false; ctx.Err() == nil; {
 		now := time.Now()
@@ -156,7 +163,7 @@ func (w *Writer) writeBase(ctx context.Context, now time.Time) error {
 			return err
 		}
 
-		w.sent[base.String()] = &sending{base.String(), now, now}
+		w.sent[base.String()] = &sending{name: base.String(), first: now, last: now}
 		named[base.String()] = true
 		maps.DeleteFunc(w.sent, func(name string, _ *sending) bool { return !named[name] })
 	}
@@ -211,6 +218,11 @@ func (w *Writer) writeManifest(ctx context.Context, name string, now time.Time) 
 			return ctx.Err()
 		}
 
+		if w.checksLater(part) {
+			w.sent[part] = &sending{name: part, first: now, last: now, unchecked: true}
+			return ctx.Err()
+		}
+
 		if _, err := w.sweeper.dir.read(part, part); err != nil { // otherwise an earlier run wrote it
 			raw, err := fetch()
 			if err == nil {
@@ -222,7 +234,7 @@ func (w *Writer) writeManifest(ctx context.Context, name string, now time.Time) 
 			}
 		}
 
-		w.sent[part] = &sending{part, now, now}
+		w.sent[part] = &sending{name: part, first: now, last: now}
 		return ctx.Err()
 	})
 	if err != nil {
@@ -261,6 +273,11 @@ func (w *Writer) writeCopies(ctx context.Context, now time.Time) error {
 
 		s.last = now
 		w.allowance = w.allowance - int64(len(raw))
+
+		err = w.repair(s, raw)
+		if err != nil {
+			return err
+		}
 	}
 
 	return nil

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -286,5 +287,54 @@ func TestStickHasOnlyTheNewestBase(t *testing.T) {
 
 		b.check(b.follower(files.Dir(b.out)).Once(t.Context()))
 		b.agree(time.Second)
+	})
+}
+
+// subtreeCounter counts the subtrees that are fetched from a source.
+type subtreeCounter struct {
+	files.Source
+	fetched atomic.Int64
+}
+
+func (s *subtreeCounter) Fetch(ctx context.Context, name string) ([]byte, error) {
+	if strings.HasSuffix(name, ".log") {
+		s.fetched.Add(1)
+	}
+
+	return s.Source.Fetch(ctx, name)
+}
+
+func TestRestartedWriterPublishesBeforeItChecksTheLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBorder(t)
+		b.check(b.writer(0).Once(t.Context()))
+
+		part := trusttest.Must(filepath.Glob(filepath.Join(b.out, "*-4-0-*.log")))[0]
+		whole := trusttest.Must(os.ReadFile(part))
+		damage := func() { b.check(os.Truncate(part, int64(len(whole)-1))) }
+		intact := func() bool { return slices.Equal(trusttest.Must(os.ReadFile(part)), whole) }
+
+		damage()
+		b.check(b.writer(0).Once(t.Context()))
+		if !intact() {
+			t.Error("Once has left a damaged part")
+		}
+
+		damage()
+		b.check(os.Remove(filepath.Join(b.out, delta.PointerName)))
+
+		source := &subtreeCounter{Source: b.publisher}
+		b.start(files.NewWriter(files.WriterConfig{Dir: b.out, Source: source}).Run)
+		time.Sleep(time.Second)
+
+		published := slices.Contains(names(b.out), delta.PointerName)
+		if fetched := source.fetched.Load(); !published || fetched != 0 {
+			t.Errorf("published = %t after %d subtrees were fetched, want true after none", published, fetched)
+		}
+
+		time.Sleep(10 * time.Second)
+		if !intact() {
+			t.Error("Run has left a damaged part")
+		}
 	})
 }
