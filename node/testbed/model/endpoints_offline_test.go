@@ -2,6 +2,7 @@ package model_test
 
 import (
 	"crypto/sha256"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -54,6 +55,14 @@ func (c feedChange) status() string {
 	return status
 }
 
+func (c feedChange) hasDoubt() bool {
+	if c.Status == "" || c.Status == "valid" {
+		return !c.InDoubtAfter.IsZero() || c.LinkInDoubt
+	}
+
+	return c.Status == "in-doubt"
+}
+
 type feedPage struct {
 	Standing, Reset, Next string
 	Overdue               []string
@@ -61,9 +70,9 @@ type feedPage struct {
 	Changes               []feedChange
 }
 
-func (v *visit) feedPage(after string) (page feedPage, ok bool) {
+func (v *visit) feedPage(query string) (page feedPage, ok bool) {
 	q := request{
-		route: strings.Replace(v.route, "{province}", v.licence.home().name(), 1) + "?after=" + after,
+		route: strings.Replace(v.route, "{province}", v.licence.home().name(), 1) + "?" + query,
 		token: v.node.home.operatorToken,
 	}
 	return page, v.send(q, &page).ok()
@@ -81,7 +90,7 @@ func askFeed(v *visit) {
 	page := feedPage{More: true}
 	ok := false
 	for page.More {
-		if page, ok = v.feedPage(reader.cursor); !ok {
+		if page, ok = v.feedPage("after=" + reader.cursor); !ok {
 			return
 		}
 
@@ -95,6 +104,8 @@ func askFeed(v *visit) {
 			reader.rows[c.feedRow] = c
 		}
 	}
+
+	v.failure = v.compareDoubts(reader)
 
 	last := feedChange{}
 	kind := "credential"
@@ -123,6 +134,45 @@ func askFeed(v *visit) {
 	}
 
 	v.hearStatus(status, page.Standing == "fresh" && !slices.Contains(page.Overdue, l.authority().Code))
+}
+
+// compareDoubts reads the feed with only=doubts. It returns an error unless that gives the doubts
+// of the reader's table, which the model judges.
+func (v *visit) compareDoubts(reader *feedReader) error {
+	doubts := map[feedRow]feedChange{}
+	for page := (feedPage{More: true}); page.More; {
+		var ok bool
+		page, ok = v.feedPage("only=doubts&after=" + page.Next)
+		if !ok {
+			return nil
+		}
+
+		for _, c := range page.Changes {
+			doubts[c.feedRow] = c
+		}
+	}
+
+	since, ok := v.feedPage("after=" + reader.cursor)
+	if !ok || since.Next != reader.cursor { // the two readings may be of different logs
+		return nil
+	}
+
+	for row, got := range doubts {
+		want := reader.rows[row]
+		same := got.Status == want.Status && got.InDoubtAfter == want.InDoubtAfter
+		if !same || !want.hasDoubt() {
+			return fmt.Errorf("only=doubts gives %+v, but the whole feed %+v", got, want)
+		}
+	}
+
+	for row, want := range reader.rows {
+		if want.hasDoubt() && !doubts[row].hasDoubt() {
+			return fmt.Errorf("only=doubts omits %+v", want)
+		}
+	}
+
+	v.listsDoubts = len(doubts) > 0
+	return nil
 }
 
 // A reading is a pack that has been verified. Nodes that agree hand out the same content, so they

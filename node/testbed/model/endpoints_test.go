@@ -180,6 +180,9 @@ type visit struct {
 	detail  string
 	inDoubt bool // the status look-up has found a void event
 	excused bool // the endpoint cannot answer this query even if all is healed
+
+	listsDoubts bool  // the feed with only=doubts was compared, and was not empty
+	failure     error // the endpoint has contradicted itself
 }
 
 // ask asks the endpoints about l at every running node, and checks the answers against the model. A
@@ -194,6 +197,10 @@ func (w *world) ask(l *licence, endpoints []*endpoint) []*visit {
 			var statements []model.Statement
 			visits := where(all, func(v *visit) bool { return v.node == n })
 			for _, v := range visits {
+				if v.failure != nil {
+					w.failf("at %s: %v", n.name, v.failure)
+				}
+
 				w.outcomes.add("endpoints", v.endpoint.name, v.Says.String())
 				if n.mirror != nil {
 					w.outcomes.add("endpoints of mirrors", v.endpoint.name, v.Says.String())
@@ -283,6 +290,7 @@ func (v *visit) cases() (names []string) {
 		"a shared certificate":        l.anchor.twin != nil,
 		"a stolen shared key":         l.anchor.twin != nil && l.anchor.stolen,
 		"a second CA":                 l.anchor.otherCA,
+		"a feed with doubts":          v.listsDoubts,
 	} {
 		if applies {
 			names = append(names, name)

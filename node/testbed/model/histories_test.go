@@ -7,6 +7,7 @@ import (
 	"flag"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -14,6 +15,8 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/testbed/model"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 var (
@@ -191,4 +194,57 @@ func (w *world) loseDecisions() {
 	}
 
 	w.expect(l)
+}
+
+// TestVoidRevocationIsADoubt gives compareDoubts a doubt, which few random histories have.
+func TestVoidRevocationIsADoubt(t *testing.T) {
+	checkOnce(t)
+	rapid.Check(t, func(r *rapid.T) {
+		w := &world{rapid: r, outcomes: new(outcomes), log: slog.New(slog.DiscardHandler)}
+		failure := w.live(t, w.voidRevocation)
+
+		compared := w.outcomes.counts[[3]string{"cases", "a feed with doubts", model.Unknown.String()}]
+		if failure != nil || compared == 0 {
+			t.Errorf("the history ends with %v after%s", failure, w.outcomes)
+		}
+	})
+}
+
+// voidRevocation revokes two licences, and closes the span of the status key between the two.
+func (w *world) voidRevocation() {
+	p := w.provinces[0]
+	a := p.authorities[1]
+	under := where(p.anchors, func(other *anchor) bool { return other.authority == a })[0]
+
+	var l *licence
+	for range 2 {
+		l = w.newLicence(under, now(), false, true)
+		l.sign()
+		must(p.store.Add(l.forms[len(l.forms)-1].data))
+
+		d := &draft{by: a, licence: l, name: l.name(true)}
+		d.fact = model.Fact{
+			Kind:     model.Event,
+			Province: p.name(),
+			About:    l.truth.Licence,
+			Status:   "revoked",
+			Since:    int64(now()),
+		}
+		w.submit(d)
+	}
+
+	w.calm = false
+	next := w.nextPosition(p)
+
+	void := l.events[0]
+	keys := slices.Clone(entryIn(&p.list().List, a.ID).StatusKeys)
+	keys[0].Until = &void.position.Position
+	a.StatusKey = trusttest.NewKey()
+	w.publishList(p, func(l *list.List) {
+		entryIn(l, a.ID).StatusKeys = append(keys, list.StatusKey{Key: a.StatusKey.Public(), From: next})
+	})
+
+	w.calm = false
+	w.heal()
+	w.ask(l, endpoints) // to the model the revocation is still in the log, so none may say valid
 }
