@@ -45,7 +45,7 @@ func TestEachStepOfSavingABackupFails(t *testing.T) {
 				return fault
 			})
 
-			label, n, err := backup.Save(faulty, "saved", write)
+			label, n, err := backup.Save(faulty, "saved", write, nil)
 			if err == nil && (n != int64(len(saved)) || label.Index == 0) {
 				t.Errorf("SaveBackup() = %+v, %d, want the label and %d bytes", label, n, len(saved))
 			}
@@ -97,7 +97,7 @@ func TestSaveBackupReplacesNothing(t *testing.T) {
 		return int64(n), err
 	}
 
-	if _, _, err := backup.Save(disk, "saved", junk); !errors.Is(err, backup.ErrInvalid) {
+	if _, _, err := backup.Save(disk, "saved", junk, nil); !errors.Is(err, backup.ErrInvalid) {
 		t.Errorf("SaveBackup(no backup) = %v, want ErrNotBackup", err)
 	}
 
@@ -110,7 +110,7 @@ func TestSaveBackupReplacesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if _, _, err := backup.Save(disk, "saved", junk); !errors.Is(err, fs.ErrExist) {
+	if _, _, err := backup.Save(disk, "saved", junk, nil); !errors.Is(err, fs.ErrExist) {
 		t.Errorf("SaveBackup(over a file) = %v, want fs.ErrExist", err)
 	}
 }

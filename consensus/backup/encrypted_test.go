@@ -78,6 +78,26 @@ func TestEncryptedBackup(t *testing.T) {
 	}
 }
 
+func TestSaveReportsItsVerification(t *testing.T) {
+	log := slog.New(slog.DiscardHandler)
+	for _, keys := range []*atrest.Keys{nil, trusttest.Must(atrest.NewKeys(trusttest.NewKey()))} {
+		s := trusttest.Must(store.Open(store.Config{FS: vfs.NewMem(), Dir: "state", Logger: log, Keys: keys}))
+		defer s.Close()
+
+		var file bytes.Buffer
+		trusttest.Must(Write(&file, s, Label{Province: "310000", Made: 1_800_000_000}, nil, log))
+		want := [2]uint64{uint64(file.Len()), uint64(file.Len())}
+
+		var got [2]uint64
+		_, _, err := Save(vfs.NewMem(), "saved", file.WriteTo, func(read, total uint64) {
+			got = [2]uint64{read, total}
+		})
+		if err != nil || got != want {
+			t.Errorf("Save() = %v with the last progress %v, want %v", err, got, want)
+		}
+	}
+}
+
 func TestRecordsInABackup(t *testing.T) {
 	records := bytes.Repeat([]byte("a record. "), 20_000)
 	log := slog.New(slog.DiscardHandler)

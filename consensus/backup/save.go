@@ -16,7 +16,14 @@ import (
 // verifies a temporary file before linking it to path, so a file at path is always complete. On
 // success the file is durable; if the last step fails, it may exist anyway. Save never overwrites:
 // the error wraps fs.ErrExist if path exists.
-func Save(disk vfs.FS, path string, write func(io.Writer) (int64, error)) (label Label, n int64, err error) {
+//
+// progress, if not nil, is told during the verification how many bytes have been read.
+func Save(
+	disk vfs.FS,
+	path string,
+	write func(io.Writer) (int64, error),
+	progress func(read, total uint64),
+) (label Label, n int64, err error) {
 	fail := func(err error) (Label, int64, error) { return label, n, fmt.Errorf("saving a backup: %w", err) }
 	if _, err := disk.Stat(path); err == nil {
 		return fail(fmt.Errorf("%w: %s; name a new file", fs.ErrExist, path))
@@ -34,7 +41,7 @@ func Save(disk vfs.FS, path string, write func(io.Writer) (int64, error)) (label
 	}
 
 	if err = errors.Join(err, f.Close()); err == nil {
-		label, err = verifyFile(disk, part)
+		label, err = verifyFile(disk, part, uint64(n), progress)
 	}
 
 	if err == nil {
@@ -53,12 +60,30 @@ func Save(disk vfs.FS, path string, write func(io.Writer) (int64, error)) (label
 	return label, n, nil
 }
 
-func verifyFile(disk vfs.FS, path string) (Label, error) {
+func verifyFile(disk vfs.FS, path string, size uint64, progress func(read, total uint64)) (Label, error) {
 	f, err := disk.Open(path)
 	if err != nil {
 		return Label{}, err
 	}
 	defer f.Close()
 
-	return Verify(f)
+	return Verify(&progressReader{from: f, total: size, progress: progress})
+}
+
+// A progressReader reports how many bytes have been read, unless progress is nil.
+type progressReader struct {
+	from        io.Reader
+	read, total uint64
+	progress    func(read, total uint64)
+}
+
+func (r *progressReader) Read(b []byte) (int, error) {
+	n, err := r.from.Read(b)
+	r.read += uint64(n)
+
+	if r.progress != nil {
+		r.progress(r.read, r.total)
+	}
+
+	return n, err
 }

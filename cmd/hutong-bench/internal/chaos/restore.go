@@ -40,7 +40,7 @@ func (t *injector) save(ctx context.Context, after time.Duration) {
 
 		label, _, err := backup.Save(store.Disk, file, func(w io.Writer) (int64, error) {
 			return n.Client.Snapshot(ctx, t.operator, w)
-		})
+		}, nil)
 		if err == nil {
 			t.saved = savedBackup{file: file, least: p.Log.Size, index: label.Index}
 		}

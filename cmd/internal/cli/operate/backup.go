@@ -46,9 +46,12 @@ func backupSave() *cobra.Command {
 		"Save the whole state of a node into a new file; an operator's token is needed",
 	)
 	return cli.WithNode(c, cli.OperatorToken, func(node *client.Client, token string, args []string) error {
-		label, size, err := backup.Save(store.Disk, args[0], func(w io.Writer) (int64, error) {
-			return node.Snapshot(c.Context(), token, &progressWriter{to: w, progress: newProgress(c)})
-		})
+		p := newProgress(c)
+		download := func(w io.Writer) (int64, error) {
+			return node.Snapshot(c.Context(), token, &progressWriter{to: w, progress: p})
+		}
+
+		label, size, err := backup.Save(store.Disk, args[0], download, p.copied)
 		if err != nil {
 			return err
 		}
