@@ -63,19 +63,14 @@ func (j *judgement) couldSign(v *Verdict, use *keyUse) {
 
 	j.judgeTheft(v, use, key)
 	for i, c := range use.path {
-		if i == len(use.path)-1 && i > use.carried {
-			break // the national list governs its roots
+		isRootAboveAnchor := i == len(use.path)-1 && i > use.carried
+		if isRootAboveAnchor {
+			break // rule V13: the national list governs its roots
 		}
 
 		for entries, state := range j.statements(v, use, c) {
-			j.judgeSigning(
-				v,
-				&use.signing,
-				&certificateCodes,
-				fmt.Sprintf("certificate %d of the path", i+1),
-				entries,
-				state,
-			)
+			what := fmt.Sprintf("certificate %d of the path", i+1)
+			j.judgeSigning(v, &use.signing, &certificateCodes, what, entries, state)
 		}
 
 		if use.logOpen {
@@ -86,7 +81,7 @@ func (j *judgement) couldSign(v *Verdict, use *keyUse) {
 	j.judgeSameKey(v, use, key)
 }
 
-// judgePath checks the usage and the validity periods of the certificates.
+// judgePath checks the usage and the validity periods of the certificates (rule V5).
 //
 // Real authorities seal with a web server's certificate, and real seal systems use expired ones. So if
 // the lists name the very certificate of a single signer or of a maker, an odd usage is only a note. So
@@ -94,13 +89,14 @@ func (j *judgement) couldSign(v *Verdict, use *keyUse) {
 func (j *judgement) judgePath(v *Verdict, use *keyUse) {
 	path := use.path
 	purpose := certs.SignDocuments
-	maker := use.role == list.RoleSealMaker && use.carried == 0
-	named := maker || (len(path) == 1 && !path[0].CA)
-	if maker {
+	isListedMaker := use.role == list.RoleSealMaker && use.carried == 0
+	isSingleSigner := len(path) == 1 && !path[0].CA
+	toleratesUsage := isListedMaker || isSingleSigner
+	if isListedMaker {
 		path = path[:1]
 	} else if use.role == list.RoleTimeStamp {
 		purpose = certs.StampTime
-		named = false
+		toleratesUsage = false
 	}
 
 	err := path[0].CanSign(purpose)
@@ -108,11 +104,10 @@ func (j *judgement) judgePath(v *Verdict, use *keyUse) {
 		err = certs.CheckPath(path, certs.PathOptions{Use: purpose})
 	}
 
+	wrongUsage := errors.Is(err, certs.ErrKeyUsage) || errors.Is(err, certs.ErrExtendedUsage)
 	switch {
 	case err == nil:
-	case named &&
-		(errors.Is(err, certs.ErrKeyUsage) || errors.Is(err, certs.ErrExtendedUsage)) &&
-		path[0].CanSignAsListed() == nil:
+	case wrongUsage && toleratesUsage && path[0].CanSignAsListed() == nil:
 		v.report(CertificateUsageUnusual, err.Error())
 	default:
 		v.report(CertificateMayNotSign, err.Error())
@@ -123,12 +118,14 @@ func (j *judgement) judgePath(v *Verdict, use *keyUse) {
 		return
 	}
 
-	code := CertificateNotInForce
-	if maker && use.at > bad.NotAfter {
-		code = CertificateUsageUnusual
-	} else if j.hasZonedTimes() && !slices.ContainsFunc(path, func(c *certs.Certificate) bool {
+	beyondZoneError := func(c *certs.Certificate) bool {
 		return !credential.WithinZoneError(use.at, c.NotBefore, c.NotAfter)
-	}) {
+	}
+
+	code := CertificateNotInForce
+	if isListedMaker && use.at > bad.NotAfter {
+		code = CertificateUsageUnusual
+	} else if j.hasZonedTimes() && !slices.ContainsFunc(path, beyondZoneError) {
 		code = TimeZoneUnclear
 	}
 
@@ -139,7 +136,7 @@ func (j *judgement) judgePath(v *Verdict, use *keyUse) {
 	)
 }
 
-// judgeEntryGrant checks the status of the entry in its trust list.
+// judgeEntryGrant checks the status of the entry in its trust list (rule V6).
 func (j *judgement) judgeEntryGrant(v *Verdict, use *keyUse) {
 	if grantedAt(v, use.entry, use.granted) {
 		switch now, since, _ := use.entry.StatusAt(j.in.Now); now {
@@ -174,7 +171,7 @@ func grantedAt(v *Verdict, a *list.Anchor, at trust.Time) bool {
 // judgeTheft applies the earliest theft that any entry of the province states for a key with which
 // a thief could have made the signature: the signer's, and those of the CAs up to the anchor. A CA
 // above the anchor cannot forge a listed certificate, so its entry counts only if it names the
-// signer among its subjects.
+// signer among its subjects (rule V8).
 //
 // A thief can forge the time of signing but not the status log. So the signature needs a proof of
 // its age, or an issuance at or before the last trusted position.
@@ -197,9 +194,9 @@ func (j *judgement) judgeTheft(v *Verdict, use *keyUse, key registry.ListedKey) 
 	}
 
 	first := marked[0]
-	trusted := *marked[0].LastTrustedIndex
+	lastTrusted := *marked[0].LastTrustedIndex
 	for _, a := range marked {
-		trusted = min(trusted, *a.LastTrustedIndex)
+		lastTrusted = min(lastTrusted, *a.LastTrustedIndex)
 		if a.CompromisedSince < first.CompromisedSince {
 			first = a
 		}
@@ -211,7 +208,7 @@ func (j *judgement) judgeTheft(v *Verdict, use *keyUse, key registry.ListedKey) 
 		code = KeyCompromised
 	case use.existedBefore(since):
 		code = KeyCompromisedStamped
-	case j.registered(&use.signing, func(e statuslog.Entry) bool { return e.Ref.Position <= trusted }):
+	case j.registered(&use.signing, func(e statuslog.Entry) bool { return e.Ref.Position <= lastTrusted }):
 		code = KeyCompromisedLater
 	}
 
@@ -252,8 +249,8 @@ func namedAmong(c *certs.Certificate, subjects []string) bool {
 // verdict undecided, unless the authority that the certificate names has revoked this very one.
 func (j *judgement) judgeSameKey(v *Verdict, use *keyUse, key registry.ListedKey) {
 	for _, c := range key.Certificates {
-		own := c.Digest() == use.path[0].Digest()
-		if !own {
+		isSigningCertificate := c.Digest() == use.path[0].Digest()
+		if !isSigningCertificate {
 			for entries, state := range j.statements(v, use, c.Certificate) {
 				if mayBeStolen(state.Status) {
 					j.judgeSigning(v, &use.signing, &sameKeyCodes, "another certificate of the key", entries, state)
@@ -263,7 +260,7 @@ func (j *judgement) judgeSameKey(v *Verdict, use *keyUse, key registry.ListedKey
 
 		for _, authority := range otherAuthorities(use, c) {
 			codes := &sameKeyCodes
-			if own && authority == c.OrganizationCode() {
+			if isSigningCertificate && authority == c.OrganizationCode() {
 				codes = &certificateCodes
 			}
 
@@ -282,7 +279,7 @@ func mayBeStolen(s statuslog.Status) bool {
 
 // judgeCRL checks the presence and the age of the CRL for certificate i of the path. A listed CRL
 // must have arrived, and each further one must arrive in time. A certificate needs none after its
-// expiry, and the data of a withdrawn province does not age.
+// expiry, and the data of a withdrawn province does not age (rule V14).
 func (j *judgement) judgeCRL(v *Verdict, use *keyUse, i int) {
 	c := use.path[i]
 	p := use.province
@@ -302,10 +299,12 @@ func (j *judgement) judgeCRL(v *Verdict, use *keyUse, i int) {
 		v.report(CRLNotLoaded, fmt.Sprintf("certificate %d of the path: no CRL of its CA has arrived", i+1))
 	case newest == nil:
 		// the national list has the revocations of the CAs below a root
-		if (i == 0 || i+2 < len(use.path)) && c.NamesCRL() {
+		isCABelowRoot := i > 0 && i+2 >= len(use.path)
+		if !isCABelowRoot && c.NamesCRL() {
 			v.once(CRLNotChecked, "")
 		}
-	case moment > newest.Expires && p.Entry.Status != national.Withdrawn:
+	case p.Entry.Status == national.Withdrawn: // no newer CRL can arrive
+	case moment > newest.Expires:
 		code := CRLStale
 		if moment > newest.Expires+trust.Time(p.Entry.ClocksOf(j.view.National.Policy).Grace) {
 			code = CRLPastGrace
@@ -315,7 +314,7 @@ func (j *judgement) judgeCRL(v *Verdict, use *keyUse, i int) {
 			code,
 			fmt.Sprintf("certificate %d of the path: the last CRL of its CA was valid until %s", i+1, newest.Expires),
 		)
-	case p.Entry.Status != national.Withdrawn:
+	default:
 		if misses, err := use.log.MissesDelta(c, newest, moment); err != nil {
 			v.once(StatusUnavailable, "")
 		} else if misses {

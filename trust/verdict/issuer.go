@@ -50,7 +50,7 @@ func (j *judgement) judgeSigner(v *Verdict, s *signer) {
 
 // judgeProvinceStanding applies the suspension or withdrawal of a province to all its anchors. For
 // a credential issued before the province joined, only the anchor matters, because grants may
-// predate membership.
+// predate membership (rule V7).
 //
 // No stated time of issue makes a credential valid while its province is not admitted. A thief of
 // its keys can state any time, and its revocations no longer reach other provinces.
@@ -82,7 +82,7 @@ func sinceText(since, issued trust.Time) string {
 }
 
 // judgeGrant is step 5: role, credential type, format, algorithm, and the authority that the
-// credential names.
+// credential names (rule V9).
 func (j *judgement) judgeGrant(v *Verdict, s *signer) {
 	a := s.anchor
 	v.pass(StepGrant)
@@ -93,9 +93,9 @@ func (j *judgement) judgeGrant(v *Verdict, s *signer) {
 		v.report(TypeNotGranted, "type "+typeLabel(j.view.National, j.cred.Type))
 	}
 
-	if (v.Has(RoleNotGranted) || v.Has(TypeNotGranted)) &&
-		j.rulesOut(s.province) &&
-		slices.Contains(j.homesOf(a.Authority), a.Province) {
+	// The enrolment may just be incomplete, unless the authority's home has listed all issuers.
+	lacksGrant := v.Has(RoleNotGranted) || v.Has(TypeNotGranted)
+	if lacksGrant && j.rulesOut(s.province) && slices.Contains(j.homesOf(a.Authority), a.Province) {
 		v.reportIn(
 			StepGrant,
 			IssuerRuledOut,
@@ -120,9 +120,11 @@ func (j *judgement) judgeGrant(v *Verdict, s *signer) {
 		}
 
 		v.report(code, fmt.Sprintf("credential %s, issuer %s", quote(j.cred.Authority), a.Authority))
-	} else if j.cred.Handle != nil &&
-		j.cred.Identifier != "" &&
-		s.province.NamesOtherAuthority(j.cred.Identifier, a.Authority) {
+		return
+	}
+
+	hasBothNames := j.cred.Handle != nil && j.cred.Identifier != ""
+	if hasBothNames && s.province.NamesOtherAuthority(j.cred.Identifier, a.Authority) {
 		v.report(AuthorityMismatch, "its identifier names another authority") // whose revocations would miss it
 	}
 }

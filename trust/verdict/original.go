@@ -23,11 +23,9 @@ func (j *judgement) fitsRole(a *list.Anchored) bool {
 		return a.HasRole(list.RoleIssuer)
 	}
 
-	return !j.ofOriginal &&
-		c.Original != nil &&
-		c.Identifier != "" &&
-		!c.CopyUntil.IsZero() &&
-		c.CopyUntil <= j.issued+maxCopyLifetime
+	leadsToOriginal := c.Original != nil && c.Identifier != ""
+	expiresInTime := !c.CopyUntil.IsZero() && c.CopyUntil <= j.issued+maxCopyLifetime
+	return !j.ofOriginal && leadsToOriginal && expiresInTime
 }
 
 // neededFormat returns the format that the signer's anchor must have. A copy needs that of its
@@ -55,7 +53,6 @@ func (j *judgement) judgeOriginal(v *Verdict, sealer *signer) {
 	}
 
 	cred := *j.cred
-	own := *j
 	keyID := o.Signer.KeyID()
 	cred.Province = sealer.anchor.Province
 	cred.Issued = o.Issued
@@ -63,15 +60,19 @@ func (j *judgement) judgeOriginal(v *Verdict, sealer *signer) {
 	cred.Signer = o.Signer
 	cred.Chain = [][]byte{o.Signer.Raw}
 	cred.KID = keyID[:]
-	own.cred = &cred
-	own.proved = false
-	own.ofOriginal = true
 
-	search := own.search(&cred)
+	original := *j
+	original.cred = &cred
+	original.proved = false
+	original.ofOriginal = true
+
+	search := original.search(&cred)
 	search.attested = true
 	signers, why, detail := search.run()
+
+	// Each filter sets the finding that is reported if it leaves no signer.
 	if len(signers) > 0 {
-		signers = slices.DeleteFunc(signers, own.listedForOthers)
+		signers = slices.DeleteFunc(signers, original.listedForOthers)
 		why = IssuerNotEnrolled
 		detail = onlyForOthers
 	}
@@ -88,9 +89,10 @@ func (j *judgement) judgeOriginal(v *Verdict, sealer *signer) {
 		return
 	}
 
-	signers = own.preferGranting(signers)
-	for _, own.issued = range slices.Compact([]trust.Time{o.Issued, cmp.Or(o.Stamped, o.Issued)}) {
-		for _, found := range underEach(signers, own.assessOriginal) {
+	signers = original.preferGranting(signers)
+	for _, at := range slices.Compact([]trust.Time{o.Issued, cmp.Or(o.Stamped, o.Issued)}) {
+		original.issued = at
+		for _, found := range underEach(signers, original.assessOriginal) {
 			v.addFindings(found.Reasons, "the original's signature: %s")
 		}
 	}

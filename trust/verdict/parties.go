@@ -41,12 +41,9 @@ func (j *judgement) partyStatus(issuer *signer, k credential.KeyUse) (best crede
 	covered := false
 	for a := range covering(issuer.province, c, role) {
 		s := &signer{anchor: a, province: issuer.province, path: a.Path}
-		if a.Certificate.Digest() != c.Digest() {
-			_, err := s.province.Checks().Pool(
-				[]*certs.Certificate{a.Certificate},
-				nil,
-			).Path(c, certs.PathOptions{}, j.in.Budget)
-			if err != nil {
+		if a.Certificate.Digest() != c.Digest() { // a is a CA, which must have issued c
+			pool := s.province.Checks().Pool([]*certs.Certificate{a.Certificate}, nil)
+			if _, err := pool.Path(c, certs.PathOptions{}, j.in.Budget); err != nil {
 				continue
 			}
 

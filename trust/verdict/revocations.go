@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// This file reads the statements about a certificate for couldSign.
+// This file reads the statements about a certificate for couldSign (rule V13).
 
 var certificateCodes = signingCodes{
 	stolenBefore:           CertificateRevoked,
@@ -65,7 +65,8 @@ func (j *judgement) statements(
 				authority = use.authorities[i]
 			}
 
-			if entries, state := j.statement(v, use, subject, authority); len(entries) > 0 && !yield(entries, state) {
+			entries, state := j.statement(v, use, subject, authority)
+			if len(entries) > 0 && !yield(entries, state) {
 				return
 			}
 		}
@@ -100,13 +101,14 @@ func (j *judgement) statement(
 // about it. They may be thousands, so one look-up leaves out those that have none. An
 // offline pack cannot answer that look-up.
 func otherAuthorities(use *keyUse, c registry.ListedCertificate) (others []string) {
-	if !use.logOpen || (len(c.Authorities) == 1 && slices.Contains(use.authorities, c.Authorities[0])) {
+	noOtherListsIt := len(c.Authorities) == 1 && slices.Contains(use.authorities, c.Authorities[0])
+	if !use.logOpen || noOtherListsIt {
 		return nil
 	}
 
 	all, err := use.log.Events("", statuslog.KindCertificate, statuslog.CertificateSubject(c.Issuer(), c.SerialDER))
 	if err != nil {
-		others = slices.Clone(c.Authorities)
+		others = slices.Clone(c.Authorities) // any of them may have events
 	}
 
 	for i := range all {

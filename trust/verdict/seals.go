@@ -41,11 +41,11 @@ func (j *judgement) stamped(s *signer) *judgement {
 		return j
 	}
 
-	own := *j
-	own.issued = at
-	own.proved = true
-	own.issueAssumed = false
-	return &own
+	atStamp := *j
+	atStamp.issued = at
+	atStamp.proved = true
+	atStamp.issueAssumed = false
+	return &atStamp
 }
 
 // sealTrust lets the checks of a document ask about the other keys in it. The anchors of the

@@ -25,10 +25,10 @@ var sealCodes = signingCodes{
 	other:                  SealStatusOther,
 }
 
-// judgeSealStatuses checks the status of each seal of the document. own is the issuer's signing.
+// judgeSealStatuses checks the status of each seal of the document.
 // Each authority's events are folded alone, so none can lift another's.
-func (j *judgement) judgeSealStatuses(v *Verdict, s *signer, own signing) {
-	if !own.logOpen {
+func (j *judgement) judgeSealStatuses(v *Verdict, s *signer, byIssuer signing) {
+	if !byIssuer.logOpen {
 		return
 	}
 
@@ -36,20 +36,21 @@ func (j *judgement) judgeSealStatuses(v *Verdict, s *signer, own signing) {
 		seal := &j.cred.Seals[i]
 		for _, authority := range j.sealAuthorities(s, seal) {
 			// the log may lack its report of a loss
-			if authority != s.anchor.Authority && own.log.Heartbeat(authority).Overdue {
+			if authority != s.anchor.Authority && byIssuer.log.Heartbeat(authority).Overdue {
 				v.report(
 					SealStatusOther,
 					fmt.Sprintf("seal %d: the heartbeat of the authority %s is overdue", i+1, authority),
 				)
 			}
 
-			entries, err := own.log.Events(authority, statuslog.KindSeal, seal.Subject)
+			entries, err := byIssuer.log.Events(authority, statuslog.KindSeal, seal.Subject)
 			if err != nil {
 				v.once(statusErrorFinding(err), "")
 			} else if len(entries) > 0 {
-				use := j.sealing(s, seal, own)
+				use := j.sealing(s, seal, byIssuer)
+				state := j.sealState(entries, byIssuer.log.Now, seal.Time, use.at)
 				what := fmt.Sprintf("seal %d, according to %s", i+1, authority)
-				j.judgeSigning(v, &use, &sealCodes, what, entries, j.sealState(entries, own.log.Now, seal.Time, use.at))
+				j.judgeSigning(v, &use, &sealCodes, what, entries, state)
 			}
 		}
 	}
@@ -119,9 +120,9 @@ func (j *judgement) sealing(s *signer, seal *credential.Seal, use signing) signi
 
 	use.at = seal.Time
 	use.undated = false
-	if own := a.Stamped(func() credential.SealTrust { return j.sealTrust(s) }); own != 0 {
-		use.at = own
-		use.existed = own
+	if stamped := a.Stamped(func() credential.SealTrust { return j.sealTrust(s) }); stamped != 0 {
+		use.at = stamped
+		use.existed = stamped
 	}
 
 	return use
@@ -134,7 +135,9 @@ func (j *judgement) sealing(s *signer, seal *credential.Seal, use signing) signi
 func (j *judgement) sealState(entries []statuslog.Entry, now, stated, stamped trust.Time) statuslog.State {
 	uncorrected := statuslog.Uncorrected(entries, now)
 	state := j.signingState(uncorrected, now)
-	if statuslog.HistoryLength(entries) > statuslog.MaxHistory || (state.Final && state.Since <= stamped) {
+	tooLongToFold := statuslog.HistoryLength(entries) > statuslog.MaxHistory // rule L12
+	endedBeforeUse := state.Final && state.Since <= stamped
+	if tooLongToFold || endedBeforeUse {
 		return state
 	}
 

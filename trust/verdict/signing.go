@@ -12,7 +12,7 @@ import (
 
 // Certificates and seals share one rule. Their end spares earlier signatures, but the signer states
 // the signing time. That time is trusted only if the status rules out a theft, or if a time stamp
-// or an earlier issuance in the log confirms it.
+// or an earlier issuance in the log confirms it. Rule V13 states this for certificates.
 
 // A signing is one use of a certificate or a seal, with the data by which it is judged.
 type signing struct {
@@ -71,8 +71,9 @@ func (j *judgement) signingState(entries []statuslog.Entry, now trust.Time) stat
 	state := statuslog.Fold(entries, j.validAt)
 	latest := statuslog.Fold(entries, now)
 	inForce := state.Status == 0 || state.Status == statuslog.StatusValid
-	if (latest.Status == statuslog.StatusRevoked && (inForce || state.Final)) ||
-		(latest.Status == statuslog.StatusInDoubt && inForce) {
+	theftApplies := latest.Status == statuslog.StatusRevoked && (inForce || state.Final)
+	doubtApplies := latest.Status == statuslog.StatusInDoubt && inForce
+	if theftApplies || doubtApplies {
 		return latest
 	}
 
@@ -95,7 +96,7 @@ func (j *judgement) judgeSigning(
 	detail := fmt.Sprintf("%s: %s since %s", what, state.Status, state.Since)
 	byProof := func(proven, unproven Finding) {
 		switch {
-		case proven == unproven:
+		case proven == unproven: // no proof would change the finding
 			v.report(unproven, detail)
 		case use.existedBefore(state.Since):
 			v.report(proven, detail+"; a time stamp proves that the signature is older")
@@ -109,7 +110,7 @@ func (j *judgement) judgeSigning(
 		}
 	}
 
-	later := !use.undated && !use.at.IsZero() && use.at < state.Since
+	beganAfterSigning := !use.undated && !use.at.IsZero() && use.at < state.Since
 	suspended := state.Status == statuslog.StatusSuspended
 	stolen := state.Status == statuslog.StatusRevoked
 	switch {
@@ -119,11 +120,11 @@ func (j *judgement) judgeSigning(
 		v.report(c.suspendedPastGrace, detail)
 	case !suspended && !state.Status.Final():
 		v.report(c.other, detail)
-	case !later && suspended:
+	case !beganAfterSigning && suspended:
 		v.report(c.suspendedBefore, detail)
-	case !later && stolen:
+	case !beganAfterSigning && stolen:
 		v.report(c.stolenBefore, detail)
-	case !later:
+	case !beganAfterSigning:
 		v.report(c.endedBefore, detail)
 	case statuslog.HistoryLength(entries) > statuslog.MaxHistory: // the unread events may have an earlier theft
 		v.report(c.other, detail)
@@ -180,14 +181,21 @@ func (j *judgement) issuanceName() name {
 // that status may spare the signing.
 func hidesDoubt(entries []statuslog.Entry, at trust.Time) bool {
 	return slices.ContainsFunc(entries, func(void statuslog.Entry) bool {
-		settles := func(e statuslog.Entry) bool {
-			return !e.Void &&
-				((e.Status == statuslog.StatusValid && e.Settles(&void)) ||
-					(e.Status == void.Status && e.Effective <= void.Effective))
+		affectsSigning := void.Status == statuslog.StatusRevoked || void.Effective <= at
+		if !void.Void || !affectsSigning {
+			return false
 		}
 
-		return void.Void &&
-			(void.Status == statuslog.StatusRevoked || void.Effective <= at) &&
-			!slices.ContainsFunc(entries, settles)
+		deniesOrRepeats := func(e statuslog.Entry) bool {
+			if e.Void {
+				return false
+			}
+
+			denies := e.Status == statuslog.StatusValid && e.Settles(&void)
+			repeats := e.Status == void.Status && e.Effective <= void.Effective
+			return denies || repeats
+		}
+
+		return !slices.ContainsFunc(entries, deniesOrRepeats)
 	})
 }
