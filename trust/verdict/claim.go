@@ -33,7 +33,7 @@ type Claimed struct {
 type claim struct {
 	leaf         *certs.Certificate   // the carried certificate; nil if absent or unreadable
 	unreadable   error                // from parsing the carried certificates
-	signed       error                // from verifying the signature under leaf; nil without one
+	signatureErr error                // from verifying the signature under leaf; nil without one
 	path         []*certs.Certificate // from leaf to a national root, or leaf alone
 	rooted       bool                 // path leads to a national root
 	miscertified bool                 // path names a root or a listed CA, which did not or may not certify it
@@ -61,7 +61,7 @@ func (j *judgement) readClaim() claim {
 		c.leaf = chain.certificates[0]
 		c.code = creditCode(chain.certificates[0])
 		search := signerSearch{view: j.view, cred: j.cred, budget: j.in.Budget}
-		c.signed = search.verifyUnder(c.leaf)
+		c.signatureErr = search.verifyUnder(c.leaf)
 		j.findRoot(&c, chain.certificates)
 	}
 
@@ -72,6 +72,12 @@ func (j *judgement) readClaim() claim {
 		}
 	}
 
+	j.findHomes(&c)
+	return c
+}
+
+// findHomes adds the provinces and the anchors to which the credential and the codes of c point.
+func (j *judgement) findHomes(c *claim) {
 	c.placed = j.cred.Province != ""
 	if p := listedProvince(j.view, j.cred.Province); p != nil {
 		c.homes = []trust.Province{p.Code}
@@ -89,9 +95,6 @@ func (j *judgement) readClaim() claim {
 		homes := j.homesOf(code)
 		_, placed := identifier.Home(code)
 		c.placed = c.placed || placed
-		if i == 0 {
-			c.owners = homes
-		}
 
 		for _, home := range homes {
 			if !slices.Contains(c.homes, home) {
@@ -104,11 +107,10 @@ func (j *judgement) readClaim() claim {
 		}
 
 		if i == 0 {
+			c.owners = homes
 			c.named = slices.Clone(c.anchors)
 		}
 	}
-
-	return c
 }
 
 // homesOf returns the provinces that are authoritative for an authority of the credential. A code
@@ -142,7 +144,9 @@ func (j *judgement) findRoot(c *claim, carried []*certs.Certificate) {
 
 	pool := certs.NewPool(j.view.National.Roots, between[1:])
 	path, _ := pool.Path(c.leaf, certs.PathOptions{}, j.in.Budget)
-	if c.rooted = len(path) > 1 || (len(path) == 1 && !c.leaf.CA); c.rooted { // the latter is a single signer
+	isSingleSigner := len(path) == 1 && !c.leaf.CA // rule C3
+	if len(path) > 1 || isSingleSigner {
+		c.rooted = true
 		c.path = path
 		return
 	}
@@ -185,8 +189,12 @@ func (c *claim) belongsTo(a *list.Anchored) bool {
 		return true
 	}
 
-	return !a.Certificate.CA &&
-		(a.Certificate.Subject() == c.leaf.Subject() || (c.code != "" && c.code == creditCode(a.Certificate)))
+	if a.Certificate.CA {
+		return false
+	}
+
+	sameName := a.Certificate.Subject() == c.leaf.Subject()
+	return sameName || (c.code != "" && c.code == creditCode(a.Certificate))
 }
 
 // authoritiesIn returns the claimed authorities that a province lists.
@@ -205,7 +213,7 @@ func (c *claim) describe(cred *credential.Credential) *Claimed {
 	if c.leaf != nil {
 		d.Name = printable(c.leaf.DisplayName())
 		d.CertifiedBy = printable(c.leaf.IssuerText)
-		d.Signed = c.signed == nil
+		d.Signed = c.signatureErr == nil
 	}
 
 	if len(cred.Seals) > 0 && cred.Seals[0].Additional == nil {

@@ -46,7 +46,8 @@ func (j *judgement) typeGranted(a *list.Anchored) bool {
 // that open. Its step counts as skipped unless another finding decides it.
 func (v *Verdict) dropGenuine() {
 	code := FileStatusNotStated.Reason().Code
-	if !slices.ContainsFunc(v.Reasons, func(r Reason) bool { return r.Outcome != Passed && r.Code != code }) {
+	isOtherObjection := func(r Reason) bool { return r.Outcome != Passed && r.Code != code }
+	if !slices.ContainsFunc(v.Reasons, isOtherObjection) {
 		return
 	}
 

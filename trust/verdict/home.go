@@ -31,7 +31,7 @@ func (s *signerSearch) preferHome(found []signer, dropped map[trust.Province]boo
 
 	for _, match := range found {
 		homes := s.homesOf(&match)
-		if len(homes) == 0 && len(dropped) > 0 {
+		if len(homes) == 0 && len(dropped) > 0 { // any dropped province may be its home
 			return nil, TooManyCandidates, "in the province of the authority " + quote(match.anchor.Authority)
 		}
 

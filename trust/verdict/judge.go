@@ -105,7 +105,8 @@ func judge(v *registry.View, s registry.StatusReader, c *credential.Credential, 
 	search := j.search(c)
 	search.verified = in.Signature
 	signers, why, detail := search.run()
-	if len(signers) > 0 && !slices.ContainsFunc(signers, func(s signer) bool { return !j.listedForOthers(s) }) {
+	mayBeIssuer := func(s signer) bool { return !j.listedForOthers(s) }
+	if len(signers) > 0 && !slices.ContainsFunc(signers, mayBeIssuer) {
 		why = IssuerNotEnrolled
 		detail = onlyForOthers
 	}

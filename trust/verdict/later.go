@@ -50,7 +50,7 @@ func judgeSignatures(
 	}
 
 	lists := judgement{view: view, status: s, in: in, validAt: in.validAt()}
-	stated := ifStated(c, first)
+	firstStated := ifStated(c, first)
 	last := c
 	found := first
 	ignored := len(c.Later)
@@ -61,20 +61,21 @@ func judgeSignatures(
 		}
 
 		v := judge(view, s, next, in)
-		another := stated != nil && !(sameIssuer(stated, v) && !stated.Has(SeveralIssuers) && !v.Has(SeveralIssuers))
-		stated = cmp.Or(stated, ifStated(next, v))
+		mayBeOtherIssuer := firstStated != nil && !sameSoleIssuer(firstStated, v)
+		firstStated = cmp.Or(firstStated, ifStated(next, v))
 		if added := v.findingsBeyond(forRange(next.File, *last, found)); len(added) > 0 {
 			faults = append(faults, string(added[0].Finding))
 			return false
 		}
 
-		if !another {
-			last = next
-			found = v
-			ignored = ignored - 1
+		if mayBeOtherIssuer {
+			return false
 		}
 
-		return !another
+		last = next
+		found = v
+		ignored--
+		return true
 	})
 
 	found.addFindings(forRange(last.File, *c, first).Reasons, "the first signature: %s", aboutCoverage...)
@@ -88,17 +89,24 @@ func judgeSignatures(
 		found.report(LaterSignature, detail)
 	}
 
-	if signer := c.Later[len(c.Later)-1]; found.Claimed != nil && signer != nil && signer.KeyID() != c.Signer.KeyID() {
-		found.Claimed.LastSigner = printable(signer.DisplayName())
+	lastSigner := c.Later[len(c.Later)-1]
+	if found.Claimed != nil && lastSigner != nil && lastSigner.KeyID() != c.Signer.KeyID() {
+		found.Claimed.LastSigner = printable(lastSigner.DisplayName())
 	}
 
 	return last, found.conclude()
 }
 
+// sameSoleIssuer reports whether both verdicts name the same issuer, and neither has a second one.
+func sameSoleIssuer(a, b *Verdict) bool {
+	return sameIssuer(a, b) && !a.Has(SeveralIssuers) && !b.Has(SeveralIssuers)
+}
+
 // ifStated returns v, the verdict on c, if c is a bare file and an authority that lists its key has
 // stated something about it. Otherwise it returns nil.
 func ifStated(c *credential.Credential, v *Verdict) *Verdict {
-	if c.IsBareFile() && !statesNothing(v) && (v.Issuer != nil || v.Has(IssuersDisagree)) {
+	keyIsListed := v.Issuer != nil || v.Has(IssuersDisagree)
+	if c.IsBareFile() && keyIsListed && !statesNothing(v) {
 		return v
 	}
 
@@ -108,16 +116,16 @@ func ifStated(c *credential.Credential, v *Verdict) *Verdict {
 // listing returns the anchors that cover the signer of c. Where it chooses among a platform's
 // authorities, it includes those of also. It verifies no signature of the file.
 func (j *judgement) listing(c *credential.Credential, also []signer) []signer {
-	own := *j
-	own.cred = c
-	own.readTimes()
+	forSigner := *j
+	forSigner.cred = c
+	forSigner.readTimes()
 
-	search := own.search(c)
+	search := forSigner.search(c)
 	search.attested = true
 	search.choose = func(p *registry.Province, among registry.Search) []string {
-		chosen := own.chooseAuthorities(p, among)
+		chosen := forSigner.chooseAuthorities(p, among)
 		if len(chosen) == 0 {
-			return nil
+			return nil // all are tried
 		}
 
 		for _, s := range also {

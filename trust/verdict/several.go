@@ -22,7 +22,8 @@ func (j *judgement) amongSigners(signers, all []signer) *Verdict {
 			return !s.anchor.HasRole(list.RoleIssuer) || slices.ContainsFunc(signers, s.sameAuthority)
 		})
 
-		verdicts = withoutSilent(append(verdicts, slices.DeleteFunc(underEach(others, j.assess), statesNothing)...))
+		statedByOthers := slices.DeleteFunc(underEach(others, j.assess), statesNothing)
+		verdicts = withoutSilent(append(verdicts, statedByOthers...))
 	}
 
 	first := verdicts[0]
@@ -92,8 +93,8 @@ func (j *judgement) preferGranting(signers []signer) (granted []signer) {
 		return granted
 	}
 
-	if own := slices.DeleteFunc(slices.Clone(signers), j.listedForOthers); len(own) > 0 {
-		return own
+	if relevant := slices.DeleteFunc(slices.Clone(signers), j.listedForOthers); len(relevant) > 0 {
+		return relevant
 	}
 
 	return signers
@@ -108,25 +109,26 @@ func statesNothing(v *Verdict) bool { return v.Has(FileStatusNotStated) }
 // further finding never yields to one of another province that is valid, or that a later signature
 // could make valid by covering more. Such a verdict comes last.
 func withoutSilent(verdicts []*Verdict) []*Verdict {
-	stated := slices.DeleteFunc(slices.Clone(verdicts), statesNothing)
-	if len(stated) == 0 {
+	kept := slices.DeleteFunc(slices.Clone(verdicts), statesNothing)
+	if len(kept) == 0 {
 		return verdicts
 	}
 
-	first := stated[0]
-	if slices.ContainsFunc(first.Reasons, func(r Reason) bool {
-		return r.Outcome != Passed && !slices.Contains(aboutCoverage, r.Finding)
-	}) {
-		return stated
+	first := kept[0]
+	rulesOutValid := func(r Reason) bool { return r.Outcome != Passed && !slices.Contains(aboutCoverage, r.Finding) }
+	if slices.ContainsFunc(first.Reasons, rulesOutValid) {
+		return kept
 	}
 
-	return append(stated, slices.DeleteFunc(verdicts, func(v *Verdict) bool {
-		objects := slices.ContainsFunc(v.findingsBeyond(first), func(r Reason) bool {
-			return r.Finding != FileStatusNotStated
-		})
+	isObjection := func(r Reason) bool { return r.Finding != FileStatusNotStated }
+	for _, v := range verdicts {
+		objects := slices.ContainsFunc(v.findingsBeyond(first), isObjection)
+		if statesNothing(v) && objects && v.Issuer.Province != first.Issuer.Province {
+			kept = append(kept, v)
+		}
+	}
 
-		return !statesNothing(v) || !objects || v.Issuer.Province == first.Issuer.Province
-	})...)
+	return kept
 }
 
 // underEach returns the verdicts under the signers, without those that yield to another certificate
@@ -154,18 +156,22 @@ func underEach(signers []signer, assess func(*signer) *Verdict) (kept []*Verdict
 // yieldsTo reports whether the verdict under other replaces the verdict under s. The newest
 // certificate that covers the time of issue decides. A theft shows in both verdicts. A suspension
 // of the anchor does not, so such an anchor never yields.
-func yieldsTo(s *signer, v *Verdict, other *signer, others *Verdict) bool {
+func yieldsTo(s *signer, v *Verdict, other *signer, underOther *Verdict) bool {
 	a := s.anchor.Certificate
 	b := other.anchor.Certificate
-	renewal := s.carried+other.carried == 0 &&
-		s.sameAuthority(*other) &&
-		a.SigningKey() == b.SigningKey() &&
-		a.NotAfter != b.NotAfter
-	if !renewal || s.anchor.Status == list.Suspended || !coversIssue(others) {
+	bothListed := s.carried == 0 && other.carried == 0
+	isRenewal := bothListed && s.sameAuthority(*other) && a.SigningKey() == b.SigningKey() && a.NotAfter != b.NotAfter
+	if !isRenewal || s.anchor.Status == list.Suspended || !coversIssue(underOther) {
 		return false
 	}
 
-	return a.NotAfter < b.NotAfter || (!coversIssue(v) && !v.Outcome(StepStatus).worseThan(others.Outcome(StepStatus)))
+	if a.NotAfter < b.NotAfter {
+		return true
+	}
+
+	// s has the newer certificate. Yielding to the older one must not hide a status against it.
+	hasWorseStatus := v.Outcome(StepStatus).worseThan(underOther.Outcome(StepStatus))
+	return !coversIssue(v) && !hasWorseStatus
 }
 
 // coversIssue reports whether the anchor's certificates and its grant had begun and not expired at

@@ -43,16 +43,16 @@ func (s *signer) at(n *national.Document, t trust.Time) *signer {
 		return s
 	}
 
-	own := *s
-	own.path = slices.Concat(s.path[:s.carried], above)
-	return &own
+	then := *s
+	then.path = slices.Concat(s.path[:s.carried], above)
+	return &then
 }
 
 // A carriedChain is the certificate chain included in a credential.
 type carriedChain struct {
 	certificates []*certs.Certificate // signer first; nil if absent or unreadable
 	err          error                // from parsing
-	signed       error                // result of verifying the signature under the first certificate, if checked
+	signatureErr error                // result of verifying the signature under the first certificate, if checked
 	checked      bool
 }
 
@@ -86,14 +86,14 @@ func (j *judgement) search(c *credential.Credential) signerSearch {
 
 // run is step 2, plus the part of step 3 that chains a carried certificate to an anchor. It tries
 // every matching anchor and returns a reason if it finds no signer. IssuerNotEnrolled only says
-// that: judgement.unlisted then looks for evidence.
+// that: judgement.unlisted then looks for evidence. See rules V2 and V3.
 func (s *signerSearch) run() (found []signer, why Finding, detail string) {
 	if code, detail := s.cannotSearch(); code != "" {
 		return nil, code, detail
 	}
 
 	chain := readCarried(s.cred.Chain, s.cred.Signer)
-	candidates, all, dropped := s.candidates(&chain)
+	candidates, total, dropped := s.candidates(&chain)
 	var wrongAlgorithm, wrongSignature, notListed bool
 	var ca *certs.Certificate
 	var path []*certs.Certificate // from the carried signer to ca, or nil
@@ -111,6 +111,7 @@ func (s *signerSearch) run() (found []signer, why Finding, detail string) {
 			}
 		}
 
+		// The anchor's own key has not signed, but it may have certified the carried signer.
 		if len(chain.certificates) == 0 || !registry.HintFits(s.cred, chain.certificates[0]) {
 			continue
 		}
@@ -122,14 +123,12 @@ func (s *signerSearch) run() (found []signer, why Finding, detail string) {
 		leaf := chain.certificates[0]
 		if ca == nil || ca.Digest() != a.Certificate.Digest() { // authorities under one CA have an anchor each
 			ca = a.Certificate
-			path, _ = p.Checks().Pool(
-				[]*certs.Certificate{ca},
-				chain.certificates[1:],
-			).Path(leaf, certs.PathOptions{}, s.budget)
+			pool := p.Checks().Pool([]*certs.Certificate{ca}, chain.certificates[1:])
+			path, _ = pool.Path(leaf, certs.PathOptions{}, s.budget)
 		}
 
 		switch {
-		case len(path) < 2:
+		case len(path) < 2: // the signer is not below this anchor
 		case !a.Covers(leaf):
 			notListed = true
 		default:
@@ -150,12 +149,12 @@ func (s *signerSearch) run() (found []signer, why Finding, detail string) {
 
 	switch {
 	case len(dropped) > 0:
-		return nil, TooManyCandidates, fmt.Sprintf("%d candidates, at most %d are tried", all, maxCandidates)
+		return nil, TooManyCandidates, fmt.Sprintf("%d candidates, at most %d are tried", total, maxCandidates)
 	case notListed:
 		return nil, IssuerNotEnrolled, "the carried certificate chains to an anchor, but its subject is not listed"
-	case chain.checked && chain.signed != nil:
+	case chain.checked && chain.signatureErr != nil:
 		// The credential's own certificate contradicts it, so a newer list could not help.
-		return nil, codeOf(chain.signed), "under the certificate that the credential carries"
+		return nil, codeOf(chain.signatureErr), "under the certificate that the credential carries"
 	case wrongSignature && s.identified():
 		return nil, SignatureInvalid, ""
 	case wrongAlgorithm && s.identified():
@@ -172,7 +171,7 @@ func (s *signerSearch) run() (found []signer, why Finding, detail string) {
 // that withinBound keeps.
 func (s *signerSearch) candidates(
 	chain *carriedChain,
-) (kept []*list.Anchored, all int, dropped map[trust.Province]bool) {
+) (kept []*list.Anchored, total int, dropped map[trust.Province]bool) {
 	var issuers []certs.Name
 	for _, c := range chain.certificates {
 		issuers = append(issuers, c.Issuer())
@@ -180,7 +179,7 @@ func (s *signerSearch) candidates(
 
 	provinces := s.view.Searched(s.cred)
 	searches := map[trust.Province]registry.Search{}
-	of := map[trust.Province]int{}
+	counts := map[trust.Province]int{}
 	for _, p := range provinces {
 		search := registry.Search{Credential: s.cred, Issuers: issuers}
 		if p.MayShareSigner(search) {
@@ -193,36 +192,36 @@ func (s *signerSearch) candidates(
 
 		if n := p.CountCandidates(search, maxCandidates); n > 0 {
 			searches[p.Code] = search
-			of[p.Code] = n
-			all = all + n
+			counts[p.Code] = n
+			total += n
 		}
 	}
 
-	dropped = withinBound(of, all)
+	dropped = withinBound(counts, total)
 	for _, p := range provinces {
 		if search, ok := searches[p.Code]; ok && !dropped[p.Code] {
 			kept = slices.AppendSeq(kept, p.Candidates(search))
 		}
 	}
 
-	return kept, all, dropped
+	return kept, total, dropped
 }
 
-// withinBound drops the provinces with the most candidates until at most maxCandidates of all
+// withinBound drops the provinces with the most candidates until at most maxCandidates of total
 // remain, so that a province with hundreds of matching anchors cannot block another's credentials.
-func withinBound(of map[trust.Province]int, all int) (dropped map[trust.Province]bool) {
-	if all <= maxCandidates {
+func withinBound(counts map[trust.Province]int, total int) (dropped map[trust.Province]bool) {
+	if total <= maxCandidates {
 		return nil
 	}
 
 	dropped = map[trust.Province]bool{}
-	for left := all; left > maxCandidates; {
-		most := slices.MaxFunc(slices.Sorted(maps.Keys(of)), func(a, b trust.Province) int {
-			return cmp.Compare(of[a], of[b])
+	for left := total; left > maxCandidates; {
+		most := slices.MaxFunc(slices.Sorted(maps.Keys(counts)), func(a, b trust.Province) int {
+			return cmp.Compare(counts[a], counts[b])
 		})
 
-		left -= of[most]
-		delete(of, most)
+		left -= counts[most]
+		delete(counts, most)
 		dropped[most] = true
 	}
 
@@ -287,10 +286,10 @@ func (s *signerSearch) signedBy(c *certs.Certificate, algorithm certs.Algorithm)
 func (s *signerSearch) verifyCarried(chain *carriedChain) error {
 	if !chain.checked {
 		chain.checked = true
-		chain.signed = s.verifyUnder(chain.certificates[0])
+		chain.signatureErr = s.verifyUnder(chain.certificates[0])
 	}
 
-	return chain.signed
+	return chain.signatureErr
 }
 
 // readCarried parses a chain. leaf is its first certificate if that is already parsed.

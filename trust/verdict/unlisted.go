@@ -28,10 +28,10 @@ type unlistedCredential struct {
 }
 
 // unlisted returns the verdict on a credential whose signer is not listed. detail says why no
-// anchor covers it.
+// anchor covers it. See rule V4.
 func (j *judgement) unlisted(detail string) *Verdict {
 	o := &unlistedCredential{judgement: j, claim: j.readClaim(), v: newVerdict(j.in)}
-	if o.signed == errWrongSignature {
+	if o.signatureErr == errWrongSignature {
 		return j.withoutSigner(SignatureInvalid, "under the certificate that the credential carries")
 	}
 
@@ -87,8 +87,8 @@ func (o *unlistedCredential) judgeContent() {
 
 	for _, f := range o.cred.Sealed.CheckSeals(credential.SealTrust{Now: o.in.Now, Skew: o.skew}) {
 		r := reasons[Finding(f.Code)]
-		if r.Code == signatureInvalid.Code ||
-			(r.Outcome == Unknown && !slices.Contains([]Finding{SealUndecided, OtherSignatureOpen}, r.Finding)) {
+		needsList := r.Finding == SealUndecided || r.Finding == OtherSignatureOpen
+		if r.Code == signatureInvalid.Code || (r.Outcome == Unknown && !needsList) {
 			o.v.report(r.Finding, f.Detail)
 		}
 	}
@@ -99,11 +99,13 @@ func (o *unlistedCredential) judgeContent() {
 // province or key.
 func (o *unlistedCredential) judgeListedKey() {
 	anywhere := *o.cred
-	anyKey := *o.cred
 	anywhere.Province = ""
 	anywhere.Anchor = ""
+
+	anyKey := *o.cred
 	anyKey.Anchor = ""
 	anyKey.KID = nil
+
 	probes := []*credential.Credential{&anywhere}
 	if o.cred.Province != "" {
 		probes = append(probes, &anyKey)
@@ -146,24 +148,35 @@ func (o *unlistedCredential) keep(found *Verdict, wanted func(Reason) bool) {
 	o.v.StatusSince = max(o.v.StatusSince, found.StatusSince)
 }
 
-// judgeRevocations looks up the carried certificates everywhere, and the credential and its seals
-// under the authorities that it claims.
+// judgeRevocations looks for statuses against the credential and its signer.
 func (o *unlistedCredential) judgeRevocations() {
 	if o.leaf != nil {
-		nationalAlone := signing{province: new(registry.Province), at: o.issued}
-		o.judgeKey(&keyUse{signing: nationalAlone, path: o.path}, true)
-		for _, code := range o.view.Codes() {
-			p := o.view.Provinces[code]
-			home := slices.Contains(o.homes, code)
-			knows := func(c *certs.Certificate) bool {
-				return len(p.CAs(c.Issuer())) > 0 || len(p.ListedKey(c).Stolen) > 0
-			}
-			if p.Counts() && (home || slices.ContainsFunc(o.path, knows)) {
-				o.judgeKey(&keyUse{signing: o.signingIn(p), path: o.path, authorities: o.authoritiesIn(code)}, home)
-			}
-		}
+		o.judgeCarried()
 	}
 
+	o.judgeUnderClaimedAuthorities()
+}
+
+// judgeCarried looks up the carried certificates in the national list, in the homes, and in every
+// province that lists one of their CAs or a theft of one of their keys.
+func (o *unlistedCredential) judgeCarried() {
+	nationalAlone := signing{province: new(registry.Province), at: o.issued}
+	o.judgeKey(&keyUse{signing: nationalAlone, path: o.path}, true)
+
+	for _, code := range o.view.Codes() {
+		p := o.view.Provinces[code]
+		home := slices.Contains(o.homes, code)
+		knows := func(c *certs.Certificate) bool {
+			return len(p.CAs(c.Issuer())) > 0 || len(p.ListedKey(c).Stolen) > 0
+		}
+		if p.Counts() && (home || slices.ContainsFunc(o.path, knows)) {
+			o.judgeKey(&keyUse{signing: o.signingIn(p), path: o.path, authorities: o.authoritiesIn(code)}, home)
+		}
+	}
+}
+
+// judgeUnderClaimedAuthorities looks up the credential and its seals, once for each authority.
+func (o *unlistedCredential) judgeUnderClaimedAuthorities() {
 	seen := map[[2]string]bool{}
 	for _, a := range o.anchors {
 		key := [2]string{string(a.Province), a.Authority}
@@ -233,8 +246,10 @@ func (o *unlistedCredential) judgeEntry(code trust.Province, a *list.Anchor) {
 			other.ID != a.ID &&
 			slices.Equal(other.Subjects, a.Subjects)
 	}
-	if !a.CompromisedSince.IsZero() ||
-		list.First(p.List.Select(list.ByCertificate(sm3.Sum(a.Certificate))).Entries(), replaces) == nil {
+
+	onlyCorrected := a.CompromisedSince.IsZero() &&
+		list.First(p.List.Select(list.ByCertificate(sm3.Sum(a.Certificate))).Entries(), replaces) != nil
+	if !onlyCorrected {
 		o.judgeKey(&keyUse{signing: o.signingIn(p), entry: a, granted: o.issued}, slices.Contains(o.homes, code))
 	}
 }
@@ -269,10 +284,8 @@ func (o *unlistedCredential) judgeKey(use *keyUse, authoritative bool) {
 // subjects.
 func (o *unlistedCredential) refusedCA(p *registry.Province) (list.RefusedAnchor, bool) {
 	for r := range p.List.Select(list.ByName(o.leaf.Issuer())).Refused() {
-		if r.Certificate != nil &&
-			namedAmong(o.leaf, r.Entry.Subjects) &&
-			o.in.Budget.Verify(len(o.leaf.Raw)) == nil &&
-			o.leaf.VerifiesUnder(r.Certificate) {
+		namesLeaf := r.Certificate != nil && namedAmong(o.leaf, r.Entry.Subjects)
+		if namesLeaf && o.in.Budget.Verify(len(o.leaf.Raw)) == nil && o.leaf.VerifiesUnder(r.Certificate) {
 			return *r, true
 		}
 	}
@@ -280,13 +293,15 @@ func (o *unlistedCredential) refusedCA(p *registry.Province) (list.RefusedAnchor
 	return list.RefusedAnchor{}, false
 }
 
-// judgeClaim compares who the credential says that it is from with the lists.
+// judgeClaim compares who the credential says that it is from with the lists: rows 2 to 4 of the
+// table of rule V4.
 func (o *unlistedCredential) judgeClaim() {
 	renewed := o.rooted && slices.ContainsFunc(o.named, o.belongsTo)
 	for _, a := range o.anchors {
 		// An anchor never changes its key, so no newer list can help. A certificate proves no
 		// impersonation: an authority may change its CA, or sign under a vendor's certificate.
-		if o.leaf == nil && a.Province == o.cred.Province && a.ID == o.cred.Anchor && !a.Certificate.CA {
+		isNamed := a.Province == o.cred.Province && a.ID == o.cred.Anchor
+		if isNamed && o.leaf == nil && !a.Certificate.CA {
 			o.v.once(IssuerImpersonated, fmt.Sprintf("it names anchor %s of %s and has another key", a.ID, a.Province))
 			return
 		}
@@ -294,9 +309,9 @@ func (o *unlistedCredential) judgeClaim() {
 
 	for _, code := range o.owners {
 		p := listedProvince(o.view, code)
-		listed := renewed &&
+		renewedWithType := renewed &&
 			slices.ContainsFunc(o.named, func(a *list.Anchored) bool { return a.IssuesType(o.cred.Type) })
-		if !listed && o.rulesOut(p) {
+		if !renewedWithType && o.rulesOut(p) {
 			o.v.once(
 				IssuerRuledOut,
 				fmt.Sprintf("%s has listed all its issuers of the type %s",
