@@ -50,7 +50,7 @@ func OfHome(view *registry.View, in Input, code HomeAnswer, q *query.Query, a *q
 	v.Home = &code
 	code.Query = a.ID
 	code.Province = q.Home
-	code.Compared = stated(q)
+	code.Compared = statedMembers(q)
 	if p := listedProvince(view, q.Home); p != nil {
 		code.ProvinceZH = p.Entry.NameZH
 		code.ProvinceEN = p.Entry.NameEN
@@ -100,8 +100,8 @@ func OfHome(view *registry.View, in Input, code HomeAnswer, q *query.Query, a *q
 	return v.conclude()
 }
 
-// stated names the members by which q describes a licence.
-func stated(q *query.Query) (names []string) {
+// statedMembers names the members by which q describes a licence.
+func statedMembers(q *query.Query) (names []string) {
 	for _, m := range [][2]string{{"name", q.Holder.Name}, {"number", q.Holder.Number}, {"type", q.Type}} {
 		if strings.TrimSpace(m[1]) != "" {
 			names = append(names, m[0])
@@ -135,8 +135,11 @@ func (v *Verdict) judgeShown() {
 
 		return
 	case active+barred == 0:
+		// The home may say why a status is unknown. Any other finding could change the result.
 		for _, l := range all {
-			if r := reasons[Finding(l.Reason)]; r.Outcome == Unknown && (r.Step == StepDates || r.Step == StepStatus) {
+			r := reasons[Finding(l.Reason)]
+			explainsDoubt := r.Outcome == Unknown && (r.Step == StepDates || r.Step == StepStatus)
+			if explainsDoubt {
 				v.once(r.Finding, "")
 			} else {
 				v.once(CredentialStatusOther, "")

@@ -18,7 +18,7 @@ func (j *judgement) judgeDates(v *Verdict) {
 	v.pass(StepDates)
 	j.judgeIssueTime(v)
 	switch c := j.cred; {
-	case v.Has(Expired): // the findings below say that the licence has not
+	case v.Has(Expired): // the findings below would imply that the licence itself has not expired
 	case c.Presentation && !c.Expires.IsZero() && j.validAt > c.Expires:
 		v.report(CodeEnded, fmt.Sprintf("until %s, requested time %s", c.Expires, j.validAt))
 	case !c.CopyUntil.IsZero() && j.validAt > c.CopyUntil:
@@ -31,7 +31,7 @@ func (j *judgement) judgeDates(v *Verdict) {
 	}
 }
 
-// judgeFreshness is step 9: the worst of national list, trust list and head.
+// judgeFreshness is step 9: the worst of national list, trust list and head (rule V15).
 func (j *judgement) judgeFreshness(v *Verdict, code trust.Province) {
 	if j.clockInDoubt {
 		v.reportIn(StepFreshness, ClockInDoubt, "")

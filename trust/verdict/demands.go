@@ -107,9 +107,10 @@ func signedHolders(face []credential.Claim) []query.Holder {
 
 	personName, _ := credential.ValueIn(face, fields.PersonName)
 	personNumber, _ := credential.ValueIn(face, fields.PersonNumber)
-	if name+number == "" ||
+	personIsHolder := name+number == "" ||
 		names.Compare(name, personName) == query.Same ||
-		names.CompareNumbers(number, personNumber) == query.Same {
+		names.CompareNumbers(number, personNumber) == query.Same
+	if personIsHolder {
 		name = cmp.Or(name, personName)
 		number = cmp.Or(number, personNumber)
 	}

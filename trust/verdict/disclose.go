@@ -39,8 +39,8 @@ func (v *Verdict) intact() bool {
 // contentInDoubt reports whether a finding leaves open that the named signer signed the content.
 func (v *Verdict) contentInDoubt() bool {
 	return slices.ContainsFunc(v.Reasons, func(r Reason) bool {
-		return slices.Contains(signerInDoubt, r.Finding) ||
-			(r.Step == StepFormat && r.Outcome != Passed && !slices.Contains(besideContent, r.Finding))
+		aboutContent := r.Step == StepFormat && r.Outcome != Passed && !slices.Contains(besideContent, r.Finding)
+		return aboutContent || slices.Contains(signerInDoubt, r.Finding)
 	})
 }
 
@@ -60,8 +60,9 @@ func (v *Verdict) disclose(view *registry.View, c *credential.Credential, in Inp
 	d.Intact = true
 	d.Identified = id != ""
 
-	// offline, the status of a genuine licence is often unknown
-	if v.Result != Invalid && v.Outcome(StepGrant) == Passed && !view.Closed(v.Issuer.Province, c.Type) {
+	// The result need not be valid: offline, the status of a genuine licence is often unknown.
+	mayBeValid := v.Result != Invalid && v.Outcome(StepGrant) == Passed
+	if mayBeValid && !view.Closed(v.Issuer.Province, c.Type) {
 		d.Counter = claimsNamed(c.Face, view.Provinces[v.Issuer.Province].List.WithoutAnchors().CounterFieldsOf(c.Type))
 	}
 

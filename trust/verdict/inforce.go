@@ -68,6 +68,7 @@ func (j *judgement) inForce(v *Verdict, p *registry.Province, l *licence) {
 	// A dispute must not change the result, even if its events are unreadable.
 	v.DisputedSince, _ = log.DisputedSince(names.own, j.validAt)
 
+	// The rest asks whether the log would show an adverse status (rule V12).
 	if j.validAt > log.Now+j.skew {
 		v.report(ValidAtInFuture, fmt.Sprintf("requested time %s, now %s", j.validAt, j.in.Now))
 	}
@@ -99,7 +100,7 @@ func (j *judgement) inForce(v *Verdict, p *registry.Province, l *licence) {
 }
 
 // judgePeriod judges the dates that the licence states. Both ends are inclusive, and the start may
-// be ahead by the allowed clock skew. A licence without an end is permanent (长期).
+// be ahead by the allowed clock skew. A licence without an end is permanent (长期). See rule V10.
 func (j *judgement) judgePeriod(v *Verdict, l *licence) {
 	from := l.from
 	until := l.until
@@ -172,24 +173,30 @@ func (j *judgement) judgeHeartbeat(v *Verdict, log *registry.Log, heartbeat regi
 // true if the log has an adverse status under any name, or any status under the licence's own name.
 // Otherwise the caller must decide what the absence of events means.
 func (j *judgement) judgeNames(v *Verdict, log *registry.Log, l *licence, n *licenceNames) (stated bool, _ error) {
-	for i, name := range append([]name{{kind: n.kind, subjects: n.own}}, n.others...) {
+	own := name{kind: n.kind, subjects: n.own}
+	for i, name := range append([]name{own}, n.others...) {
 		state, err := j.stateOf(log, l, name)
 		if err != nil {
 			return false, err
 		}
 
-		if i == 0 && state.Status == 0 {
+		isOwn := i == 0
+		hasState := state.Status != 0
+		if isOwn && !hasState {
 			if err := j.judgeLowerVersions(v, log, l); err != nil {
 				return false, err
 			}
 		}
 
-		if state.Status == 0 ||
-			(state.Status == statuslog.StatusValid && statement.IsPin(state.Entry) && state.Expires.IsZero()) {
+		// Rule V12: an event that only fixes the subject for a file is no state.
+		valid := state.Status == statuslog.StatusValid
+		onlyPinned := valid && statement.IsPin(state.Entry) && state.Expires.IsZero()
+		if !hasState || onlyPinned {
 			continue
 		}
 
-		if i == 0 || state.Status != statuslog.StatusValid {
+		// A "valid" under another name does not show that the log covers this licence.
+		if isOwn || !valid {
 			stated = true
 			if v.Evidence.Log != nil {
 				v.Evidence.Log.Position = new(state.Entry.Ref.Position)
@@ -202,7 +209,8 @@ func (j *judgement) judgeNames(v *Verdict, log *registry.Log, l *licence, n *lic
 	return stated, nil
 }
 
-// judgeLowerVersions judges a licence without events by the lower versions of its identifier.
+// judgeLowerVersions judges a licence without events by the lower versions of its identifier,
+// because a replacement must not end a penalty (rule V11).
 func (j *judgement) judgeLowerVersions(v *Verdict, log *registry.Log, l *licence) error {
 	lower, err := statement.LowerDoubt(l.identifier, func(id string) (statuslog.State, error) {
 		subjects, _ := log.Province.Subjects(j.in.SubjectKeys, id) // inForce reports missing keys
@@ -256,11 +264,15 @@ func fromSoleIssuer(p *registry.Province, credentialType string, entries []statu
 	author := entries[0].Authority
 	granted := false
 	for a := range p.List.Select(list.ByType(credentialType)).Anchors() {
-		if a.IssuesType(credentialType) {
-			if granted = a.Authority == author; !granted {
-				return false
-			}
+		if !a.IssuesType(credentialType) {
+			continue
 		}
+
+		if a.Authority != author {
+			return false
+		}
+
+		granted = true
 	}
 
 	return granted && !slices.ContainsFunc(entries, func(e statuslog.Entry) bool { return e.Authority != author })
@@ -278,7 +290,7 @@ var statusCodes = map[statuslog.Status]Finding{
 	statuslog.StatusNotActive:   CredentialNotActive,
 }
 
-// judgeState judges a status that the authority has stated.
+// judgeState judges a status that the authority has stated, by the table of rule V11.
 func (j *judgement) judgeState(v *Verdict, log *registry.Log, l *licence, state statuslog.State) {
 	code := cmp.Or(statusCodes[state.Status], CredentialStatusOther)
 	switch {
@@ -289,16 +301,18 @@ func (j *judgement) judgeState(v *Verdict, log *registry.Log, l *licence, state 
 		v.once(StatusInDoubt, fmt.Sprintf("linked to a licence on %s", state.Entry.Recorded))
 		return
 	case state.Status == statuslog.StatusInDoubt:
-		taken := state.Entry.Status
-		if taken == statuslog.StatusValid { // its end was taken back
-			taken = statuslog.StatusExpired
+		voidStatus := state.Entry.Status
+		if voidStatus == statuslog.StatusValid { // rule L10: its end was taken back
+			voidStatus = statuslog.StatusExpired
 		}
 
-		v.once(StatusInDoubt, fmt.Sprintf("%s since %s", taken, state.Since))
+		v.once(StatusInDoubt, fmt.Sprintf("%s since %s", voidStatus, state.Since))
 		return
-	case code == CredentialSuspended &&
-		(j.pastGrace(log.Province) || j.overduePastGrace(log.Province, log.Heartbeat(l.authority))):
-		code = CredentialSuspendedPastGrace
+	case code == CredentialSuspended:
+		mayBeLifted := j.pastGrace(log.Province) || j.overduePastGrace(log.Province, log.Heartbeat(l.authority))
+		if mayBeLifted {
+			code = CredentialSuspendedPastGrace
+		}
 	case code == CredentialSuperseded:
 		v.Successor = cmp.Or(v.Successor, successor(state.Successor))
 	}
@@ -318,7 +332,7 @@ func (j *judgement) judgeCoverage(v *Verdict, p *registry.Province, l *licence, 
 		v.report(StatusNotPublished, "")
 	case coverage.Kind != list.CoverageLog || j.validAt < coverage.Since:
 		v.report(StatusNotCovered, fmt.Sprintf("covered since %s, requested time %s", coverage.Since, j.validAt))
-	case l.identifier != "" && len(p.List.SubjectKeys())+n.missingKeys == 0:
+	case l.identifier != "" && len(p.List.SubjectKeys()) == 0 && n.missingKeys == 0:
 		v.report(SubjectKeyMissing, fmt.Sprintf("the trust list of %s names none", p.Code))
 	case l.identifier == "" && len(n.own) == 0:
 		v.report(StatusSubjectMissing, "")

@@ -53,10 +53,13 @@ func recognize(view *registry.View, err error) (claimed credential.Foreign, foun
 
 	codes, _ := errors.AsType[credential.ManyForeign](err)
 	for _, code := range codes {
-		switch r := view.Patterns().Recognize(code.Text()); {
-		case r.Several || (len(r.Candidates) > 0 && len(found.Candidates) > 0):
+		r := view.Patterns().Recognize(code.Text())
+		isClaimed := len(r.Candidates) > 0
+		isSecond := isClaimed && len(found.Candidates) > 0
+		switch {
+		case r.Several || isSecond:
 			return credential.Foreign{}, pattern.Recognition{}
-		case len(r.Candidates) > 0:
+		case isClaimed:
 			claimed = code
 			found = r
 		}
@@ -88,8 +91,11 @@ func recognized(view *registry.View, err error, in Input) *Verdict {
 	if home, ok := found.Home(trust.Province(in.Province), in.Pattern); ok {
 		code = whyUnsent(home)
 		found.Candidates = []pattern.Candidate{home}
-		if p := listedProvince(view, home.Province); in.Offline && code == CodeNotServed && p != nil && p.List == nil {
-			// the pack does not cover the province
+
+		// Without its trust list, a pack cannot tell that the province does not serve the code.
+		p := listedProvince(view, home.Province)
+		outsidePack := in.Offline && p != nil && p.List == nil
+		if outsidePack && code == CodeNotServed {
 			code = whyUnsent(pattern.Candidate{Pattern: home.Pattern, Served: true})
 		}
 
@@ -98,7 +104,7 @@ func recognized(view *registry.View, err error, in Input) *Verdict {
 
 	var names []string
 	for _, c := range found.Candidates {
-		is := Candidate{
+		candidate := Candidate{
 			Province:   c.Province,
 			ProvinceZH: "国家部委",
 			ProvinceEN: "a ministry",
@@ -109,12 +115,12 @@ func recognized(view *registry.View, err error, in Input) *Verdict {
 			App:        c.App,
 		}
 		if entry, listed := view.National.Province(c.Province); listed && c.App == "" {
-			is.ProvinceZH = entry.NameZH
-			is.ProvinceEN = entry.NameEN
+			candidate.ProvinceZH = entry.NameZH
+			candidate.ProvinceEN = entry.NameEN
 		}
 
-		v.Candidates = append(v.Candidates, is)
-		names = append(names, is.String())
+		v.Candidates = append(v.Candidates, candidate)
+		names = append(names, candidate.String())
 	}
 
 	v.report(code, strings.Join(names, "; "))

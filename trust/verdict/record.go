@@ -52,6 +52,33 @@ func InForce(
 		return RecordStatus{}, err
 	}
 
+	l := licenceOfRecord(p, r)
+	j := &judgement{view: view, status: status, in: in, validAt: log.Now}
+	v := newVerdict(in)
+	v.Evidence.Log = new(LogVersion)
+	j.inForce(v, p, l)
+
+	if l.unlisted { // any issuer of the type may be the one
+		for _, heartbeat := range view.Overdue(p) {
+			if authorityIssues(p, heartbeat.Authority, l.credentialType) {
+				j.judgeHeartbeat(v, &log, heartbeat)
+			}
+		}
+	}
+
+	if v.Has(StatusUnavailable) {
+		if err := in.Budget.Err(); err != nil {
+			return RecordStatus{}, err
+		}
+
+		return RecordStatus{}, errors.New("the status log cannot be read")
+	}
+
+	return gravestStatus(v, log.Standing), nil
+}
+
+// licenceOfRecord returns the licence that a record of province p describes.
+func licenceOfRecord(p *registry.Province, r Record) *licence {
 	l := &licence{
 		credentialType: r.Name.Type,
 		authority:      r.Name.Issuer,
@@ -68,38 +95,27 @@ func InForce(
 		l.face = append(l.face, credential.Claim{Name: name, Value: value})
 	}
 
-	issues := func(a *list.Anchored) bool { return a.IssuesType(l.credentialType) }
-
-	// or nobody can log a status
-	l.unlinked = r.Unlinked &&
-		(!l.unlisted || list.First(p.List.Select(list.ByType(l.credentialType)).Anchors(), issues) != nil)
-
-	j := &judgement{view: view, status: status, in: in, validAt: log.Now}
-	v := newVerdict(in)
-	v.Evidence.Log = new(LogVersion)
-	j.inForce(v, p, l)
-	if l.unlisted { // any issuer of the type may be the one
-		for _, heartbeat := range view.Overdue(p) {
-			issuer := list.First(
-				p.List.Select(list.ByAuthority(heartbeat.Authority)).Anchors(),
-				func(a *list.Anchored) bool {
-					return a.Authority == heartbeat.Authority && issues(a)
-				},
-			)
-			if issuer != nil {
-				j.judgeHeartbeat(v, &log, heartbeat)
-			}
-		}
+	// An unknown identifier can hide a status only if some authority can log one.
+	if r.Unlinked {
+		issues := func(a *list.Anchored) bool { return a.IssuesType(l.credentialType) }
+		l.unlinked = !l.unlisted || list.First(p.List.Select(list.ByType(l.credentialType)).Anchors(), issues) != nil
 	}
 
-	if v.Has(StatusUnavailable) {
-		return RecordStatus{}, cmp.Or(in.Budget.Err(), errors.New("the status log cannot be read"))
-	}
+	return l
+}
 
+// authorityIssues reports whether p lists an authority as an issuer of the type.
+func authorityIssues(p *registry.Province, authority, credentialType string) bool {
+	issues := func(a *list.Anchored) bool { return a.Authority == authority && a.IssuesType(credentialType) }
+	return list.First(p.List.Select(list.ByAuthority(authority)).Anchors(), issues) != nil
+}
+
+// gravestStatus translates the findings of inForce and the province's standing into one status.
+func gravestStatus(v *Verdict, standing registry.Standing) RecordStatus {
 	var found RecordStatus
-	if log.Standing != registry.StandingFresh {
+	if standing != registry.StandingFresh {
 		found.Status = query.Unknown
-	} else if v.Evidence.Log.Position != nil {
+	} else if v.Evidence.Log.Position != nil { // the log states a status; an adverse one has a finding
 		found.Status = query.Active
 	}
 
@@ -107,16 +123,20 @@ func InForce(
 		"", query.Active, query.Unknown, query.NotYetValid, query.Suspended, query.Expired, query.Revoked,
 	}
 	for _, reason := range v.Reasons {
-		word := map[Outcome]string{
-			Unknown: query.Unknown,
-			Failed:  cmp.Or(statusOfFinding[reason.Finding], query.Revoked),
-		}[reason.Outcome]
-		if slices.Index(gravity, word) > slices.Index(gravity, found.Status) {
-			found = RecordStatus{word, reason.Finding}
+		var status string
+		switch reason.Outcome {
+		case Unknown:
+			status = query.Unknown
+		case Failed:
+			status = cmp.Or(statusOfFinding[reason.Finding], query.Revoked)
+		}
+
+		if slices.Index(gravity, status) > slices.Index(gravity, found.Status) {
+			found = RecordStatus{status, reason.Finding}
 		}
 	}
 
-	return found, nil
+	return found
 }
 
 // With returns the status of the licence, given the one that its store reports. It is active only

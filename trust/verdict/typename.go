@@ -17,30 +17,25 @@ const maxTypeName = 40 // characters
 // without disclose, so TypeName skips a title that contains the holder's name or any digit.
 func TypeName(face []credential.Claim) string {
 	for _, field := range [...]fields.Field{fields.TypeName, fields.Title} {
-		for _, c := range face {
-			namesHolder := func(h credential.Claim) bool {
-				return h.Value != "" &&
-					strings.Contains(c.Value, h.Value) &&
-					slices.Contains([]fields.Field{fields.HolderName, fields.PersonName}, fields.Of(h.Name))
-			}
-
-			if fields.Of(c.Name) != field {
-				continue
-			}
-
-			n := utf8.RuneCountInString(c.Value)
-			if n > 0 &&
-				n <= maxTypeName &&
-				!strings.ContainsAny(c.Value, "0123456789") &&
-				!slices.ContainsFunc(face, namesHolder) {
-				return c.Value
-			}
-
-			break
+		i := slices.IndexFunc(face, func(c credential.Claim) bool { return fields.Of(c.Name) == field })
+		if i >= 0 && mayShowTitle(face[i].Value, face) {
+			return face[i].Value
 		}
 	}
 
 	return ""
+}
+
+// mayShowTitle reports whether a title is short, and has neither a digit nor the holder's name.
+func mayShowTitle(title string, face []credential.Claim) bool {
+	if title == "" || utf8.RuneCountInString(title) > maxTypeName || strings.ContainsAny(title, "0123456789") {
+		return false
+	}
+
+	return !slices.ContainsFunc(face, func(c credential.Claim) bool {
+		inTitle := c.Value != "" && strings.Contains(title, c.Value)
+		return inTitle && slices.Contains([]fields.Field{fields.HolderName, fields.PersonName}, fields.Of(c.Name))
+	})
 }
 
 // nameByFace sets the type's name if a listed issuer has signed the face. An issuer of one type
@@ -79,7 +74,7 @@ func nameShown(n *national.Document, licences []query.Shown) {
 		l := &licences[i]
 		t, found := n.Types().Find(l.Type)
 		if _, poses := n.NameCollision(l.Type, l.TypeName); found || poses {
-			l.TypeName = t.NameZH
+			l.TypeName = t.NameZH // empty if an unknown type poses as another
 		}
 
 		l.TypeNameEN = t.NameEN

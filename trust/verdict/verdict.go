@@ -365,7 +365,10 @@ func (v *Verdict) reportIn(step Step, f Finding, detail string) {
 	r := reasons[f]
 	r.Step = step
 	r.Detail = detail
-	if c := &v.Checks[step-1]; r.Outcome.worseThan(c.Outcome) || (r.Outcome == c.Outcome && c.Code == "") {
+
+	c := &v.Checks[step-1]
+	firstOfItsOutcome := r.Outcome == c.Outcome && c.Code == "" // pass leaves no code
+	if r.Outcome.worseThan(c.Outcome) || firstOfItsOutcome {
 		c.Outcome = r.Outcome
 		c.Code = r.Code
 		c.Detail = detail
@@ -374,16 +377,17 @@ func (v *Verdict) reportIn(step Step, f Finding, detail string) {
 	v.Reasons = append(v.Reasons, r)
 }
 
-// conclude derives the result from the steps and sorts the decisive reasons first.
+// conclude derives the result from the steps and sorts the decisive reasons first (rule V1).
 func (v *Verdict) conclude() *Verdict {
 	v.Result = Valid
 	for _, c := range v.Checks {
+		allowsValid := c.Outcome == Passed || (c.Outcome == Skipped && v.maySkip(c.Step))
 		switch {
 		case c.Outcome == Unread:
 			v.Result = NotRead
 		case c.Outcome == Failed:
 			v.Result = Invalid
-		case v.Result == Valid && c.Outcome != Passed && !(c.Outcome == Skipped && v.maySkip(c.Step)):
+		case v.Result == Valid && !allowsValid:
 			v.Result = Indeterminate
 		}
 	}
@@ -422,15 +426,11 @@ func describe(c *credential.Credential) *Credential {
 		Digest:       c.Digest,
 		Issued:       c.Issued,
 		NotBefore:    c.NotBefore,
-		Expires:      c.Expires,
+		Expires:      earlier(c.Expires, c.CopyUntil),
 		Presentation: c.Presentation,
 	}
 	if c.IsCopy() {
 		d.Copy = &Copy{Until: c.CopyUntil}
-	}
-
-	if !c.CopyUntil.IsZero() && (c.Expires.IsZero() || c.CopyUntil < c.Expires) {
-		d.Expires = c.CopyUntil
 	}
 
 	for _, defect := range c.Defects {

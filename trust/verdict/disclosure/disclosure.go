@@ -108,14 +108,18 @@ func Show(v *verdict.Verdict, number, maxBytes int) *Showing {
 		return s
 	}
 
-	for n, size := number, 0; n <= count && size <= maxBytes; n++ {
+	size := 0
+	for n := number; n <= count && size <= maxBytes; n++ {
 		page, err := pageAt(n)
 		if err != nil {
 			page = undrawn(n, err)
 		}
 
+		size += page.Size()
+
 		// If earlier pages have spent the budget, this one may still be drawn by a call of its own.
-		if size += page.Size(); n > number && (size > maxBytes || file.Budget.Err() != nil) {
+		isFollowing := n > number
+		if isFollowing && (size > maxBytes || file.Budget.Err() != nil) {
 			break
 		}
 

@@ -113,7 +113,7 @@ func Check(data []byte, l *national.List, b *budget.Budget) Finding {
 	}
 }
 
-// verify implements the rule of Check for a receipt of the province code that states the time t.
+// verify implements rules R1 to R3 for a receipt of the province code that states the time t.
 // Refusals: UnknownKey (the envelope names no key of the province), BadSignature (none of those
 // signed), Expired (one signed, but does not count for this receipt).
 func verify(e *dsse.Envelope, l *national.List, code trust.Province, t trust.Time) error {
