@@ -1,7 +1,6 @@
 package statuslog
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -97,11 +96,11 @@ func ReadBatch(signed []byte) (*SignedBatch, error) {
 	probe.Note(probe.Parse, signed)
 	s := scanSigned(signed)
 	if s == nil {
-		_, err := decodeSigned(signed)
-		return nil, cmp.Or[error](
-			err,
-			trust.Refuse(trust.Malformed, "a status batch is not in the deterministic encoding"),
-		)
+		if _, err := decodeSigned(signed); err != nil { // only the general reader names the fault
+			return nil, err
+		}
+
+		return nil, trust.Refuse(trust.Malformed, "a status batch is not in the deterministic encoding")
 	}
 
 	if err := s.Check(); err != nil {
@@ -190,11 +189,11 @@ func (v VerifiedBatch) Raw() []byte { return v.raw }
 // BadSignature.
 func (s *SignedBatch) VerifyUnder(l *list.List) (VerifiedBatch, error) {
 	var keys []list.StatusKey
-	known := s.Authority == DisputeAuthority || s.Authority == CRLAuthority
+	isKnownAuthority := s.Authority == DisputeAuthority || s.Authority == CRLAuthority
 	for i := range l.Anchors {
 		if a := &l.Anchors[i]; a.Authority == s.Authority {
 			keys = append(keys, a.StatusKeys...)
-			known = true
+			isKnownAuthority = true
 		}
 	}
 
@@ -202,8 +201,9 @@ func (s *SignedBatch) VerifyUnder(l *list.List) (VerifiedBatch, error) {
 		keys = l.OperatorStatusKeys
 	}
 
-	switch i := slices.IndexFunc(keys, func(k list.StatusKey) bool { return k.Key.ID() == s.KeyID }); {
-	case i < 0 && !known:
+	i := slices.IndexFunc(keys, func(k list.StatusKey) bool { return k.Key.ID() == s.KeyID })
+	switch {
+	case i < 0 && !isKnownAuthority:
 		return VerifiedBatch{}, trust.Refuse(trust.UnknownAuthority, "no anchor of %s has the authority %.40q",
 			l.Province, s.Authority)
 	case i < 0:

@@ -47,8 +47,8 @@ func (s *SignedBatch) Meta(position uint64) LeafMeta {
 	}
 }
 
-// A Counter decides which leaves of a log count under one trust list. It depends on nothing else
-// and is not safe for concurrent use.
+// A Counter decides which leaves of a log count under one trust list (rules L3 and L4). It depends
+// on nothing else and is not safe for concurrent use.
 type Counter struct {
 	province trust.Province
 	keys     map[signer]listedKey
@@ -188,19 +188,19 @@ func (c *Counter) listed(m LeafMeta) (listedKey, Why) {
 	}
 
 	who := signer{m.Authority, m.KeyID}
-	missing := NoKey
+	whyMissing := NoKey
 	if m.Operator {
 		if !operated {
 			return listedKey{}, NotOperated
 		}
 
 		who = signer{"", m.KeyID}
-		missing = NoOperatorKey
+		whyMissing = NoOperatorKey
 	}
 
 	listed, ok := c.keys[who]
 	if !ok {
-		return listedKey{}, missing
+		return listedKey{}, whyMissing
 	}
 
 	return listed, Counts

@@ -12,13 +12,15 @@ import (
 // space keeps the name out of trust lists.
 const CRLAuthority = " crls"
 
-// checkCRLAuthority keeps the events from CRLs apart from those of authorities. It validates the
-// event with index i.
+// checkCRLAuthority keeps the events from CRLs apart from those of authorities (rule B3). It
+// validates the event with index i.
 func (b *Batch) checkCRLAuthority(i int) error {
-	switch kind := b.Events[i].Kind; {
+	kind := b.Events[i].Kind
+	mayComeFromCRL := kind == KindCRL || kind == KindCertificate
+	switch {
 	case b.Authority != CRLAuthority && kind == KindCRL:
 		return trust.Refuse(trust.Malformed, "event %d has kind crl, which only the import of a CRL creates", i)
-	case b.Authority == CRLAuthority && (!b.Operator || (kind != KindCRL && kind != KindCertificate)):
+	case b.Authority == CRLAuthority && (!b.Operator || !mayComeFromCRL):
 		return trust.Refuse(
 			trust.Malformed,
 			"kind %d of event %d: the operator signs the events from CRLs, and only those, as %q",
@@ -34,15 +36,19 @@ func (b *Batch) checkCRLAuthority(i int) error {
 // this-update) and Equivocation (a different CRL with the same number or, without numbers, the same
 // time). The number 0 may repeat, because the national roots give it to all their CRLs.
 func CheckCRLFollows(before, next *Event) error {
-	number := CompareCRLNumbers(before.SourceCode, next.SourceCode)
-	same := before.Reason == next.Reason && before.Effective == next.Effective && before.Expires == next.Expires
+	order := CompareCRLNumbers(before.SourceCode, next.SourceCode)
+	isNumbered := strings.Trim(next.SourceCode, "0") != ""
+	sameTime := before.Effective == next.Effective
+	samePlaceInSeries := order == 0 && (isNumbered || sameTime)
+	sameCRL := before.Reason == next.Reason && sameTime && before.Expires == next.Expires
+
 	switch {
-	case number > 0:
+	case order > 0:
 		return trust.Refuse(trust.Rollback, "CRL number %q after number %q was imported",
 			next.SourceCode, before.SourceCode)
 	case next.Effective < before.Effective:
 		return trust.Refuse(trust.Rollback, "CRL of %s after one of %s was imported", next.Effective, before.Effective)
-	case number == 0 && !same && (strings.Trim(next.SourceCode, "0") != "" || next.Effective == before.Effective):
+	case samePlaceInSeries && !sameCRL:
 		return trust.Refuse(trust.Equivocation, "another CRL with number %q of %s was imported before",
 			before.SourceCode, before.Effective)
 	}
@@ -54,5 +60,9 @@ func CheckCRLFollows(before, next *Event) error {
 func CompareCRLNumbers(a, b string) int {
 	x := strings.TrimLeft(a, "0")
 	y := strings.TrimLeft(b, "0")
-	return cmp.Or(cmp.Compare(len(x), len(y)), cmp.Compare(x, y), cmp.Compare(min(len(a), 1), min(len(b), 1)))
+	return cmp.Or(
+		cmp.Compare(len(x), len(y)),
+		cmp.Compare(x, y),
+		cmp.Compare(min(len(a), 1), min(len(b), 1)), // no number is below the number 0
+	)
 }

@@ -38,20 +38,22 @@ func DisputedSince(entries []Entry, at trust.Time) (since trust.Time) {
 
 func (s Status) ofDispute() bool { return s == StatusDisputed || s == StatusSettled }
 
-// checkDispute keeps disputes and status changes apart. It validates the event with index i.
+// checkDispute keeps disputes and status changes apart (rule B3). It validates the event with
+// index i.
 func (b *Batch) checkDispute(i int) error {
 	e := &b.Events[i]
-	disputes := b.Authority == DisputeAuthority
+	isDispute := e.Kind == KindDispute
+	inDisputeBatch := b.Authority == DisputeAuthority
 	switch {
-	case e.Status.ofDispute() != (e.Kind == KindDispute):
+	case e.Status.ofDispute() != isDispute:
 		return trust.Refuse(trust.Malformed, "status %d of event %d does not apply to kind %s", e.Status, i, e.Kind)
-	case disputes != (e.Kind == KindDispute), disputes && !b.Operator:
+	case inDisputeBatch != isDispute, inDisputeBatch && !b.Operator:
 		return trust.Refuse(
 			trust.Malformed,
 			"kind %d of event %d: the operator signs disputes, and only disputes, as %q",
 			e.Kind, i, DisputeAuthority,
 		)
-	case disputes && *e != Event{Kind: e.Kind, Subject: e.Subject, Status: e.Status, Effective: e.Effective}:
+	case isDispute && *e != Event{Kind: e.Kind, Subject: e.Subject, Status: e.Status, Effective: e.Effective}:
 		return trust.Refuse(trust.Malformed, "event %d of kind dispute has an optional field", i)
 	}
 

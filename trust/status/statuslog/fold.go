@@ -56,27 +56,34 @@ type State struct {
 // entry that the valid event does not settle. Fold does not judge whether an end has passed;
 // State.At does.
 func Fold(entries []Entry, at trust.Time) State {
-	var standing, final, theft, expiring, linking *Entry
-	var successor *Link
-	var several bool
-	withdrawn := corrected(entries, at)
+	var (
+		final        *Entry // the earliest final event (rule L7)
+		standing     *Entry // the event that decides if none is final (rule L8)
+		theft        *Entry // the last revocation of a certificate or a seal (rule L7)
+		lastEnd      *Entry // the event that gives the end (rule L9)
+		lastLink     *Entry // the last affirmation that names a licence
+		successor    *Link
+		severalFinal bool
+	)
+
+	reversed := corrected(entries, at)
 	for i := range entries {
 		e := &entries[i]
-		if e.Effective > at || e.Void || withdrawn[i] {
-			continue
+		if e.Effective > at || e.Void || reversed[i] {
+			continue // rules L5, L10 and L6
 		}
 
-		if e.statesEnd() && (expiring == nil || e.Effective >= expiring.Effective) {
-			expiring = e
+		if e.statesEnd() && (lastEnd == nil || e.Effective >= lastEnd.Effective) {
+			lastEnd = e
 		}
 
 		if e.Licence != nil {
-			linking = e
+			lastLink = e
 		}
 
 		switch {
 		case e.Status.Final():
-			several = final != nil
+			severalFinal = final != nil
 			if final == nil || e.Effective < final.Effective {
 				final = e
 			}
@@ -88,16 +95,13 @@ func Fold(entries []Entry, at trust.Time) State {
 		case standing != nil && standing.overflows():
 			// e is under another subject key, and the unread events may have a final one
 			continue
-		case standing == nil ||
-			e.overflows() ||
-			e.Effective >= standing.Effective ||
-			(standing.Status == StatusValid && e.Status != StatusValid):
+		case standing == nil || e.overflows() || e.replaces(standing):
 			standing = e
 			if e.Status == StatusValid && final == nil {
 				successor = nil
 			}
 		default:
-			continue
+			continue // a backdated event without effect, so its successor does not count either
 		}
 
 		if e.Successor != nil {
@@ -106,48 +110,56 @@ func Fold(entries []Entry, at trust.Time) State {
 	}
 
 	state := State{
-		Several:   several,
-		LastEnd:   expiring,
+		Several:   severalFinal,
+		LastEnd:   lastEnd,
 		Successor: successor,
-		VoidLink:  voidLink(entries, linking, standing),
+		VoidLink:  voidLink(entries, lastLink, standing),
 	}
-	if linking != nil {
-		state.Licence = linking.Licence
-	}
-
-	if expiring != nil && expiring.Expires != NoEnd {
-		state.Expires = expiring.Expires
+	if lastLink != nil {
+		state.Licence = lastLink.Licence
 	}
 
-	decided := standing
+	if lastEnd != nil && lastEnd.Expires != NoEnd {
+		state.Expires = lastEnd.Expires
+	}
+
+	deciding := standing
 	if final != nil {
-		decided = final
+		deciding = final
 		state.Final = true
 		state.Expires = final.Expires
 	}
 
-	if decided != nil {
-		state.Status = decided.Status
-		state.Since = decided.Effective
-		state.Entry = decided
+	if deciding != nil {
+		state.Status = deciding.Status
+		state.Since = deciding.Effective
+		state.Entry = deciding
 	}
 
+	// A key can be stolen after its orderly end. Since remains the time of that end (rule L7).
 	if theft != nil && final.Status != StatusRevoked {
 		state.Status = StatusRevoked
 		state.Entry = theft
 	}
 
+	// Void events matter only where the subject could otherwise pass (rule L10).
 	if state.Status == 0 || state.Status == StatusValid {
-		if void := unsettled(entries, decided, at); void != nil {
+		if void := unsettled(entries, deciding, at); void != nil {
 			state.Status = StatusInDoubt
 			state.Since = void.Effective
 			state.Entry = void
 		} else {
-			state.VoidEnd = voidEnd(entries, expiring, state.Expires, at)
+			state.VoidEnd = voidEnd(entries, lastEnd, state.Expires, at)
 		}
 	}
 
 	return state
+}
+
+// replaces reports whether e decides in place of an event that was logged before it. Neither is
+// final. A backdated event does so only if it ends a valid status (rule L8).
+func (e *Entry) replaces(earlier *Entry) bool {
+	return e.Effective >= earlier.Effective || (earlier.Status == StatusValid && e.Status != StatusValid)
 }
 
 // At returns s with its ends judged at time at. A valid subject is StatusExpired after Expires, and
@@ -179,14 +191,21 @@ func (s State) Doubt() *Entry {
 	return nil
 }
 
-// voidLink returns State.VoidLink. linking has the link that counts, and standing the status.
+// voidLink returns State.VoidLink. lastLink has the link that counts, and standing the status.
 // Either may be nil.
-func voidLink(entries []Entry, linking, standing *Entry) *Entry {
+func voidLink(entries []Entry, lastLink, standing *Entry) *Entry {
+	if standing == nil {
+		return nil // a file that is not affirmed is not valid anyway
+	}
+
 	for i := range entries {
-		switch e := &entries[i]; {
-		case !e.Void || e.Licence == nil:
-		case standing == nil: // a file that is not affirmed is not valid anyway
-		case linking == nil || (!linking.hasLinkOf(e) && !linking.follows(e)):
+		e := &entries[i]
+		if !e.Void || e.Licence == nil {
+			continue
+		}
+
+		isSettled := lastLink != nil && (lastLink.hasLinkOf(e) || lastLink.follows(e))
+		if !isSettled {
 			return e
 		}
 	}
@@ -194,15 +213,22 @@ func voidLink(entries []Entry, linking, standing *Entry) *Entry {
 	return nil
 }
 
-// voidEnd returns State.VoidEnd. expiring is the entry that states the end that counts, or nil. end
+// voidEnd returns State.VoidEnd. lastEnd is the entry that states the end that counts, or nil. end
 // is that end, or zero.
-func voidEnd(entries []Entry, expiring *Entry, end, at trust.Time) (first *Entry) {
+func voidEnd(entries []Entry, lastEnd *Entry, end, at trust.Time) (first *Entry) {
 	for i := range entries {
-		switch e := &entries[i]; {
-		case !e.Void || !e.Limits() || e.Effective > at:
-		case expiring == nil && e.Kind == KindAffirmation: // a file that is not affirmed is not valid anyway
-		case expiring != nil && expiring.Settles(e):
-		case end.IsZero() || e.Expires < end:
+		e := &entries[i]
+		if !e.Void || !e.Limits() || e.Effective > at {
+			continue
+		}
+
+		if lastEnd == nil && e.Kind == KindAffirmation {
+			continue // a file that is not affirmed is not valid anyway
+		}
+
+		isSettled := lastEnd != nil && lastEnd.Settles(e)
+		endsSooner := end.IsZero() || e.Expires < end
+		if !isSettled && endsSooner {
 			first = e
 			end = e.Expires
 		}
@@ -216,7 +242,11 @@ func voidEnd(entries []Entry, expiring *Entry, end, at trust.Time) (first *Entry
 func unsettled(entries []Entry, valid *Entry, at trust.Time) *Entry {
 	for i := range entries {
 		e := &entries[i]
-		if e.Void && e.Status != StatusValid && e.Effective <= at && (valid == nil || !valid.Settles(e)) {
+		if !e.Void || e.Status == StatusValid || e.Effective > at {
+			continue
+		}
+
+		if valid == nil || !valid.Settles(e) {
 			return e
 		}
 	}
@@ -227,14 +257,14 @@ func unsettled(entries []Entry, valid *Entry, at trust.Time) *Entry {
 // Uncorrected returns the entries that no correction has reversed by time at. Folded at an earlier
 // time, they give the status as it should have been. The result may be entries itself.
 func Uncorrected(entries []Entry, at trust.Time) []Entry {
-	withdrawn := corrected(entries, at)
-	if withdrawn == nil {
+	reversed := corrected(entries, at)
+	if reversed == nil {
 		return entries
 	}
 
 	var kept []Entry
 	for i := range entries {
-		if !withdrawn[i] {
+		if !reversed[i] {
 			kept = append(kept, entries[i])
 		}
 	}
@@ -244,7 +274,7 @@ func Uncorrected(entries []Entry, at trust.Time) []Entry {
 
 // corrected marks the entries that are reversed by a correction effective at time at. A correction
 // reverses only an earlier entry with the same authority, kind and subject. Correcting a correction
-// does not restore the original entry.
+// does not restore the original entry (rule L6).
 func corrected(entries []Entry, at trust.Time) map[int]bool {
 	var marked map[int]bool
 	for i := range entries {
@@ -254,7 +284,7 @@ func corrected(entries []Entry, at trust.Time) map[int]bool {
 		}
 
 		j, _ := slices.BinarySearchFunc(entries[:i], *c.Corrects, func(e Entry, ref EventRef) int {
-			return cmp.Or(cmp.Compare(e.Ref.Position, ref.Position), cmp.Compare(e.Ref.Index, ref.Index))
+			return e.Ref.Compare(ref)
 		})
 
 		for j < i && entries[j].Void { // a leaf that an epoch truncated may share its position with one that counts

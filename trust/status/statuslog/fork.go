@@ -57,19 +57,19 @@ func FindFork(a, b LogSide) (*Fork, error) {
 	to := min(a.Log.Size, b.Log.Size)
 	for from < to {
 		index := from + (to-from)/2
-		ours, before, err := a.at(index)
+		leafA, rootBeforeA, err := a.at(index)
 		if err != nil {
 			return nil, err
 		}
 
-		theirs, otherBefore, err := b.at(index)
+		leafB, rootBeforeB, err := b.at(index)
 		switch {
 		case err != nil:
 			return nil, err
-		case before != otherBefore:
+		case rootBeforeA != rootBeforeB:
 			to = index
-		case string(ours.Leaf) != string(theirs.Leaf):
-			return &Fork{Index: index, A: ours, B: theirs}, nil
+		case string(leafA.Leaf) != string(leafB.Leaf):
+			return &Fork{Index: index, A: leafA, B: leafB}, nil
 		default:
 			from = index + 1
 		}

@@ -9,7 +9,7 @@ import (
 
 // MaxHistory bounds one authority's events about one subject, so that the authority cannot choose
 // the price of a verdict. Beyond it a cluster accepts only final events and corrections, and a
-// reader uses Overflow. See docs/spec.md.
+// reader uses Overflow. See rule L12 of docs/spec.md.
 const MaxHistory = 64
 
 // Overflow returns what a reader folds in place of a history with more than MaxHistory events. The

@@ -61,7 +61,7 @@ func (b *Batch) Check() error {
 }
 
 // checkContradictions rejects two events with the same subject and effective time, because the
-// intended status would be ambiguous.
+// intended status would be ambiguous (rule B4).
 func (b *Batch) checkContradictions() error {
 	if distinctSubjects(b.Events) {
 		return nil
@@ -110,7 +110,7 @@ func distinctSubjects(events []Event) bool {
 	return true
 }
 
-// check validates the event with index i.
+// check validates the event with index i (rules B1 and B2).
 func (e *Event) check(home trust.Province, i int) error {
 	switch {
 	case !e.Kind.Known():
@@ -146,7 +146,8 @@ func (e *Event) check(home trust.Province, i int) error {
 		return e.checkCRL(i)
 	}
 
-	if (e.Kind == KindIssuance || e.Kind == KindAffirmation) && (e.Status != StatusValid || e.Corrects != nil) {
+	onlyAffirms := e.Kind == KindIssuance || e.Kind == KindAffirmation
+	if onlyAffirms && (e.Status != StatusValid || e.Corrects != nil) {
 		return trust.Refuse(trust.Malformed, "event %d of kind %s, want status valid and no link or correction",
 			i, e.Kind)
 	}
@@ -263,11 +264,12 @@ func (e *Event) CheckNew() error {
 const FirstEffective trust.Time = 86400
 
 func (e *Event) whyRejected() string {
+	// Certificates are left out, because CAs may use any revocation date.
+	datedByAuthority := e.Kind == KindCredential || e.Kind == KindSeal || e.Kind.OfFile()
 	switch {
 	case !e.Expires.IsZero() && e.Expires <= e.Effective:
 		return "expires is not after effective; leave it out where there is no such date"
-	case (e.Kind == KindCredential || e.Kind == KindSeal || e.Kind.OfFile()) && e.Effective < FirstEffective:
-		// CAs may use any revocation date
+	case datedByAuthority && e.Effective < FirstEffective:
 		return "effective is before 1970-01-02; leave it out where there is no such date"
 	}
 
@@ -310,8 +312,11 @@ func plainText(s string, limit int) bool {
 
 	for _, r := range s {
 		switch {
-		case r < 0x20, 0x7f <= r && r <= 0x9f,
-			r == 0x200e, r == 0x200f, 0x2028 <= r && r <= 0x202e, 0x2066 <= r && r <= 0x2069, r == 0xfeff:
+		case r < 0x20, 0x7f <= r && r <= 0x9f, // control characters
+			r == 0x200e, r == 0x200f, // direction marks
+			0x2028 <= r && r <= 0x202e, // line and paragraph separators, embeddings and overrides
+			0x2066 <= r && r <= 0x2069, // direction isolates
+			r == 0xfeff:                // byte order mark
 			return false
 		}
 	}

@@ -46,8 +46,8 @@ func scanSigned(signed []byte) *SignedBatch {
 
 // batch reads a payload. It returns the offset of each event, followed by the end of the last.
 func (c *cursor) batch(b *Batch) (offsets []uint32) {
-	extended := c.accept(majorMap | 8)
-	if !extended {
+	hasExtensions := c.accept(majorMap | 8)
+	if !hasExtensions {
 		c.expect(majorMap | 7)
 	}
 
@@ -56,10 +56,12 @@ func (c *cursor) batch(b *Batch) (offsets []uint32) {
 	b.Authority = c.expect(3).text("")
 	b.Number = c.expect(4).number()
 	b.Time = trust.Time(c.expect(5).integer())
-	if b.Operator = c.expect(6).accept(cborTrue); !b.Operator {
+	b.Operator = c.expect(6).accept(cborTrue)
+	if !b.Operator {
 		c.expect(cborFalse)
 	}
 
+	// The size of the input bounds the allocation, whatever length the array claims.
 	n := c.expect(7).argument(majorArray, uint64(min(MaxEvents, len(c.input)/minEventBytes)))
 	b.Events = make([]Event, n)
 	offsets = make([]uint32, n+1)
@@ -69,7 +71,7 @@ func (c *cursor) batch(b *Batch) (offsets []uint32) {
 	}
 
 	offsets[n] = uint32(c.at)
-	if extended {
+	if hasExtensions {
 		b.Extensions = c.expect(8).extensions()
 	}
 
@@ -102,10 +104,12 @@ func (c *cursor) event(e, previous *Event) {
 	e.Subject = c.expect(2).hash()
 	e.Status = Status(c.expect(3).argument(majorUnsigned, math.MaxUint8))
 	e.Effective = trust.Time(c.expect(4).integer())
-	for last := uint64(4); fields > 4; fields-- {
+
+	// The optional fields follow, with ascending keys.
+	for lastKey := uint64(4); fields > 4; fields-- {
 		key := c.argument(majorUnsigned, 11)
-		c.require(key > last)
-		last = key
+		c.require(key > lastKey)
+		lastKey = key
 		switch key {
 		case 5:
 			e.Expires = trust.Time(c.integer())

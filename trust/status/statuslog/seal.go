@@ -18,7 +18,8 @@ func IsSealCode(id string) bool { return len(id) == 14 && strings.Trim(id, "0123
 // esID is no seal code. Its white space and the width of its parentheses never count, because
 // people retype it. The seal's maker signs both values, so a thief cannot change them.
 func SealSubject(id, name string) trust.Subject {
-	if id = strings.TrimSpace(id); IsSealCode(id) {
+	id = strings.TrimSpace(id)
+	if IsSealCode(id) {
 		name = ""
 	}
 

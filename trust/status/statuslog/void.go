@@ -4,8 +4,12 @@ import "slices"
 
 // Adverse reports whether e states a status against a credential, a file, a certificate or a seal.
 func (e *Event) Adverse() bool {
-	return (e.Kind == KindCredential || e.Kind == KindFile || e.Kind == KindCertificate || e.Kind == KindSeal) &&
-		e.Status != StatusValid
+	switch e.Kind {
+	case KindCredential, KindFile, KindCertificate, KindSeal:
+		return e.Status != StatusValid
+	}
+
+	return false
 }
 
 // CanBeVoid reports whether e is kept as a void entry when it stops counting: it is adverse, limits
@@ -14,10 +18,9 @@ func (e *Event) CanBeVoid() bool { return e.Adverse() || e.Limits() || e.Licence
 
 // Limits reports whether e is a valid event that ends a licence at some time.
 func (e *Event) Limits() bool {
-	return e.Status == StatusValid &&
-		(e.Kind == KindCredential || e.Kind == KindAffirmation) &&
-		!e.Expires.IsZero() &&
-		e.Expires != NoEnd
+	isAboutLicence := e.Kind == KindCredential || e.Kind == KindAffirmation
+	hasEnd := !e.Expires.IsZero() && e.Expires != NoEnd
+	return e.Status == StatusValid && isAboutLicence && hasEnd
 }
 
 // statesEnd reports whether e says when its subject ends, or that it does not.
@@ -35,7 +38,12 @@ func (w Why) Voids() bool { return w != Counts && w != WrongProvince && w != Not
 // of a leaf that it truncated. A void end is settled only by another end. An earlier event settles
 // nothing, whatever its effective time, because the void one may have corrected it.
 func (e *Entry) Settles(void *Entry) bool {
-	return e.follows(void) && e.Effective >= void.Effective && (void.Status != StatusValid || e.statesEnd())
+	isVoidEnd := void.Status == StatusValid
+	if isVoidEnd && !e.statesEnd() {
+		return false
+	}
+
+	return e.follows(void) && e.Effective >= void.Effective
 }
 
 func (e *Entry) follows(void *Entry) bool {
@@ -62,14 +70,22 @@ func (e *Entry) Repeats(other *Entry) bool {
 // Restates reports whether e follows the valid entry other, and has its end and its link. Then
 // other leaves no doubt that e would not.
 func (e *Entry) Restates(other *Entry) bool {
-	return other.Status == StatusValid && e.Status == StatusValid && e.follows(other) && e.hasLinkOf(other) &&
-		(!other.Limits() || (e.Expires == other.Expires && e.Settles(other)))
+	if e.Status != StatusValid || other.Status != StatusValid {
+		return false
+	}
+
+	keepsEnd := !other.Limits() || (e.Expires == other.Expires && e.Settles(other))
+	return e.follows(other) && e.hasLinkOf(other) && keepsEnd
 }
 
 // DropsEnd reports whether e is a valid correction that reverses a licence's end in history, and
 // states none. Writers refuse it: it cannot be void, so the mistaken end would return without a
 // doubt if e stopped counting.
 func (e *Event) DropsEnd(history []Entry) bool {
-	return e.Corrects != nil && e.Kind == KindCredential && e.Status == StatusValid && e.Expires.IsZero() &&
-		slices.ContainsFunc(history, func(l Entry) bool { return !l.Void && l.Ref == *e.Corrects && l.statesEnd() })
+	isValidCorrection := e.Corrects != nil && e.Kind == KindCredential && e.Status == StatusValid
+	if !isValidCorrection || !e.Expires.IsZero() {
+		return false
+	}
+
+	return slices.ContainsFunc(history, func(l Entry) bool { return !l.Void && l.Ref == *e.Corrects && l.statesEnd() })
 }
