@@ -88,12 +88,10 @@ func (in *CheckedCRL) check(
 		return nil, err
 	}
 
-	for _, by := range []string{statuslog.CRLAuthority, authority} {
-		entries, err := log.Events(
-			by,
-			statuslog.KindCertificate,
-			statuslog.CertificateSubject(ca.Issuer(), ca.SerialDER),
-		)
+	// Either a higher CA's CRL or the authority itself may have reported the CA's certificate.
+	caSubject := statuslog.CertificateSubject(ca.Issuer(), ca.SerialDER)
+	for _, reporter := range []string{statuslog.CRLAuthority, authority} {
+		entries, err := log.Events(reporter, statuslog.KindCertificate, caSubject)
 		if err != nil {
 			return nil, err
 		}
@@ -120,59 +118,79 @@ func (in *CheckedCRL) check(
 
 // lastCRL returns the last crl event about a subject, or nil.
 func lastCRL(log Log, s trust.Subject) (*statuslog.Event, error) {
-	taken, err := log.Events(statuslog.CRLAuthority, statuslog.KindCRL, s)
-	if err != nil || len(taken) == 0 {
+	imports, err := log.Events(statuslog.CRLAuthority, statuslog.KindCRL, s)
+	if err != nil || len(imports) == 0 {
 		return nil, err
 	}
 
-	return &taken[len(taken)-1].Event, nil
+	return &imports[len(imports)-1].Event, nil
 }
 
 // findClosing checks that the CRL may follow the last one of its kind, and sets Again, closing and
 // outdated.
 func (in *CheckedCRL) findClosing(log Log) error {
-	own := in.Event()
-	last, err := lastCRL(log, own.Subject)
-	if last != nil {
-		err = statuslog.CheckCRLFollows(last, &own)
-		in.Again = last.Reason == own.Reason
-	}
-
+	event := in.Event()
+	last, err := lastCRL(log, event.Subject)
 	if err != nil {
 		return err
 	}
 
-	if !in.Again {
-		in.closing = []statuslog.Event{own}
-	}
-
-	if in.CRL.Delta {
-		last, err = lastCRL(log, in.series)
-		in.outdated = last != nil && last.Effective > in.CRL.ThisUpdate
-		if number := numberOf(last); number != "" && statuslog.CompareCRLNumbers(number, in.CRL.Base) < 0 {
-			// its entries count, but it does not cover the time since the log's complete CRL (RFC
-			// 5280, 5.2.4)
-			in.closing = nil
+	if last != nil {
+		if err := statuslog.CheckCRLFollows(last, &event); err != nil {
+			return err
 		}
-	} else if in.CRL.NamesDelta {
-		err = in.note(log, statuslog.DeltaNamedSubject(in.series), in.CRL.ThisUpdate)
+
+		in.Again = last.Reason == event.Reason // the reason has the CRL's digest
 	}
 
-	return err
+	if !in.Again {
+		in.closing = []statuslog.Event{event}
+	}
+
+	switch {
+	case in.CRL.Delta:
+		return in.placeDelta(log)
+	case in.CRL.NamesDelta:
+		return in.note(log, statuslog.DeltaNamedSubject(in.series), in.CRL.ThisUpdate)
+	}
+
+	return nil
+}
+
+// placeDelta compares a delta CRL with the log's last complete CRL. It sets outdated, and clears
+// closing if the delta's base is newer than that CRL.
+func (in *CheckedCRL) placeDelta(log Log) error {
+	complete, err := lastCRL(log, in.series)
+	if err != nil {
+		return err
+	}
+
+	in.outdated = complete != nil && complete.Effective > in.CRL.ThisUpdate
+	if number := numberOf(complete); number != "" && statuslog.CompareCRLNumbers(number, in.CRL.Base) < 0 {
+		// its entries count, but it does not cover the time since the log's complete CRL (RFC
+		// 5280, 5.2.4)
+		in.closing = nil
+	}
+
+	return nil
 }
 
 // note adds a copy of the CRL's event under another subject, unless the log has one of the time since
 // or later. The copy has no number, and comes first, so that no verdict sees the CRL without it.
 func (in *CheckedCRL) note(log Log, s trust.Subject, since trust.Time) error {
 	last, err := lastCRL(log, s)
-	if err == nil && (last == nil || last.Effective < since) {
+	if err != nil {
+		return err
+	}
+
+	if last == nil || last.Effective < since {
 		e := in.Event()
 		e.Subject = s
 		e.SourceCode = ""
 		in.closing = slices.Insert(in.closing, 0, e)
 	}
 
-	return err
+	return nil
 }
 
 // Done reports whether a Plan would be empty, as far as that is known without one. The same delta CRL
@@ -184,23 +202,23 @@ func (in *CheckedCRL) Done() bool { return len(in.closing) == 0 && !in.CRL.Delta
 // could otherwise create a CA of the same name and revoke the certificates of the real CA.
 func checkCAName(ca *certs.Certificate, anchors []*list.Anchored) error {
 	// least number of CAs with other names above the key
-	own := math.MaxInt
-	other := math.MaxInt
+	ownDepth := math.MaxInt
+	otherDepth := math.MaxInt
 	for _, a := range anchors {
-		above := 0
+		depth := 0
 		for _, c := range slices.Backward(a.Path) {
 			switch {
 			case c.Subject() != ca.Subject():
-				above++
+				depth++
 			case c.SigningKey() == ca.SigningKey():
-				own = min(own, above)
+				ownDepth = min(ownDepth, depth)
 			case c.CA:
-				other = min(other, above)
+				otherDepth = min(otherDepth, depth)
 			}
 		}
 	}
 
-	if other < own {
+	if otherDepth < ownDepth {
 		return trust.Refuse(
 			trust.UnknownAuthority,
 			"CRL: a CA with another key has the name of the CRL issuer and is closer to the root",
@@ -213,9 +231,9 @@ func checkCAName(ca *certs.Certificate, anchors []*list.Anchored) error {
 // checkCAStatus rejects a CRL if the CA's certificate had a final status when the CRL was issued. A
 // revocation applies regardless of its date, because a stolen key can backdate a CRL. So does a doubt.
 func checkCAStatus(crl *certs.CRL, state statuslog.State) error {
-	if state.Status == statuslog.StatusRevoked ||
-		state.Status == statuslog.StatusInDoubt ||
-		(state.Status.Final() && state.Since <= crl.ThisUpdate) {
+	mayBeStolen := state.Status == statuslog.StatusRevoked || state.Status == statuslog.StatusInDoubt
+	hadEnded := state.Status.Final() && state.Since <= crl.ThisUpdate
+	if mayBeStolen || hadEnded {
 		return trust.Refuse(trust.BadSignature, "CRL: the certificate of its CA is no longer valid: %s since %s",
 			state.Status, state.Since)
 	}
@@ -231,8 +249,7 @@ func signer(
 	anchors []*list.Anchored,
 	authority string,
 ) (*certs.Certificate, error) {
-	known := false
-	why := error(nil)
+	var why error // nil until a certificate has the name of the CRL issuer
 	tried := map[trust.Digest]bool{}
 	for _, a := range anchors {
 		if a.Authority != authority && authority != statuslog.CRLAuthority {
@@ -240,33 +257,23 @@ func signer(
 		}
 
 		path := a.PathAt(n, crl.ThisUpdate, true)
-		for i, above := range path {
-			if tried[above.Digest()] || above.Subject() != crl.Issuer() {
+		for i, inPath := range path {
+			if tried[inPath.Digest()] || inPath.Subject() != crl.Issuer() {
 				continue
 			}
 
-			for _, ca := range a.Renewals(above) {
+			for _, ca := range a.Renewals(inPath) {
 				if tried[ca.Digest()] {
 					continue
 				}
 
 				tried[ca.Digest()] = true
-				err := crl.CheckSignatureFrom(ca)
+				err := checkSignedBy(crl, n, ca, path[i:])
 				if err == nil {
-					err = n.CheckNotRevoked(slices.Concat([]*certs.Certificate{above, ca}, path[i+1:]), crl.ThisUpdate)
-				}
-
-				if err == nil && ca.InForce(crl.ThisUpdate) {
 					return ca, nil
 				}
 
-				if err == nil {
-					err = fmt.Errorf("%w when it was made, at %s: %s to %s",
-						certs.ErrNotInForce, crl.ThisUpdate, ca.NotBefore, ca.NotAfter)
-				}
-
 				// Among certificates with the same name, prefer the error of one that may sign CRLs.
-				known = true
 				if why == nil || (!errors.Is(why, certs.ErrNotInForce) && !errors.Is(err, certs.ErrNotCRLSigner)) {
 					why = err
 				}
@@ -274,7 +281,7 @@ func signer(
 		}
 	}
 
-	if known {
+	if why != nil {
 		return nil, trust.Refuse(trust.BadSignature, "CRL: under the certificate of its CA: %v", why)
 	}
 
@@ -287,6 +294,26 @@ func signer(
 		"CRL: the CRL issuer is not a CA in the path of an anchor of authority %.40q",
 		authority,
 	)
+}
+
+// checkSignedBy checks that ca signed crl while it was in force, and that n revokes neither ca nor
+// a certificate of path. ca is path[0] or a renewal of it.
+func checkSignedBy(crl *certs.CRL, n *national.Document, ca *certs.Certificate, path []*certs.Certificate) error {
+	if err := crl.CheckSignatureFrom(ca); err != nil {
+		return err
+	}
+
+	pathWithRenewal := slices.Concat([]*certs.Certificate{path[0], ca}, path[1:])
+	if err := n.CheckNotRevoked(pathWithRenewal, crl.ThisUpdate); err != nil {
+		return err
+	}
+
+	if !ca.InForce(crl.ThisUpdate) {
+		return fmt.Errorf("%w when it was made, at %s: %s to %s",
+			certs.ErrNotInForce, crl.ThisUpdate, ca.NotBefore, ca.NotAfter)
+	}
+
+	return nil
 }
 
 // Event returns the event that records the import.
@@ -351,6 +378,14 @@ func (in *CheckedCRL) reason() string {
 // A complete CRL may arrive after a newer delta, and then says nothing about that delta's entries.
 func (in *CheckedCRL) supersedes(e *statuslog.Entry) bool {
 	tag, text, fromDelta := strings.Cut(e.Reason, byDelta)
-	issued, err := trust.ParseTime(text)
-	return tag == in.tag && (!fromDelta || (err == nil && issued < in.CRL.ThisUpdate))
+	if tag != in.tag {
+		return false
+	}
+
+	if !fromDelta {
+		return true
+	}
+
+	deltaIssued, err := trust.ParseTime(text)
+	return err == nil && deltaIssued < in.CRL.ThisUpdate
 }

@@ -28,16 +28,21 @@ func CheckDelivered(
 	skew time.Duration,
 ) (*CheckedCRL, error) {
 	in := &CheckedCRL{CRL: crl, anchors: p.List.Evaluated().Anchors, listed: p.CRLPartitions()}
+	isOfAuthority := func(a *list.Anchored) bool { return a.Authority == authority }
 	for _, part := range in.listed {
-		own := slices.ContainsFunc(part.Anchors, func(a *list.Anchored) bool { return a.Authority == authority })
+		if part.CA != crl.Issuer() {
+			continue
+		}
+
+		hasAuthority := slices.ContainsFunc(part.Anchors, isOfAuthority)
+		isPreferred := hasAuthority || in.partition == nil // the authority's own, or else the first
 		switch {
-		case part.CA != crl.Issuer():
-		case !crl.Scope.Named && own:
+		case !crl.Scope.Named && hasAuthority:
 			return nil, trust.Refuse(
 				trust.Contradiction,
 				"CRL: it names no distribution point, and the trust list has addresses for this authority's CRL; let the province fetch it",
 			)
-		case crl.Scope.Named && (own || in.partition == nil) && part.Covers(crl):
+		case crl.Scope.Named && isPreferred && part.Covers(crl):
 			in.partition = part
 		}
 	}
@@ -94,7 +99,11 @@ func (in *CheckedCRL) ServedAt(address string, log Log) error {
 	points := []crladdress.Point{entry.Point()}
 	for _, named := range in.partition.Certificate().CRLAddresses() {
 		base, err := crladdress.Parse(named)
-		if _, below := base.Below(entry.DN); err == nil && below && !slices.Contains(points, base.Point()) {
+		if err != nil {
+			continue
+		}
+
+		if _, below := base.Below(entry.DN); below && !slices.Contains(points, base.Point()) {
 			points = append(points, base.Point())
 		}
 	}
@@ -126,8 +135,10 @@ func (in *CheckedCRL) checkKeepsRevoked(log Log) error {
 			return err
 		}
 
-		have := statuslog.Fold(entries, in.at)
-		if have.Final && in.supersedes(have.Entry) && in.CRL.ThisUpdate <= c.NotAfter && !lists(in.CRL, c) {
+		logged := statuslog.Fold(entries, in.at)
+		revokedBySeries := logged.Final && in.supersedes(logged.Entry)
+		mustBeListed := revokedBySeries && in.CRL.ThisUpdate <= c.NotAfter
+		if mustBeListed && !lists(in.CRL, c) {
 			return trust.Refuse(
 				trust.Contradiction,
 				"CRL: it lacks the revoked certificate of anchor %s, so it is that of another CRL partition",
@@ -151,16 +162,19 @@ func lists(crl *certs.CRL, c *certs.Certificate) bool {
 
 // covers reports whether the CRL is known to be complete for the certificate with subject s.
 func (in *CheckedCRL) covers(s trust.Subject) bool {
-	issued := func(c *certs.Certificate) bool {
+	hasSubject := func(c *certs.Certificate) bool {
 		return statuslog.CertificateSubject(in.CRL.Issuer(), c.SerialDER) == s
 	}
 
 	if in.partition != nil {
-		return slices.ContainsFunc(in.partition.Anchors, func(a *list.Anchored) bool { return issued(a.Certificate) })
+		return slices.ContainsFunc(
+			in.partition.Anchors,
+			func(a *list.Anchored) bool { return hasSubject(a.Certificate) },
+		)
 	}
 
 	return in.CRL.Part == nil &&
-		slices.ContainsFunc(in.anchors, func(a *list.Anchored) bool { return slices.ContainsFunc(a.Path, issued) })
+		slices.ContainsFunc(in.anchors, func(a *list.Anchored) bool { return slices.ContainsFunc(a.Path, hasSubject) })
 }
 
 // inherits reports whether the CRL's partition takes over an earlier hold on one of its anchors
@@ -171,9 +185,12 @@ func (in *CheckedCRL) inherits(hold *statuslog.Entry) bool {
 		return false
 	}
 
-	return !slices.ContainsFunc(in.listed, func(p *registry.CRLPartition) bool {
-		return slices.ContainsFunc(p.Series, func(s trust.Subject) bool {
-			return strings.HasPrefix(hold.Reason, tagOf(s))
-		})
-	})
+	madeHold := func(series trust.Subject) bool { return strings.HasPrefix(hold.Reason, tagOf(series)) }
+	for _, fetched := range in.listed {
+		if slices.ContainsFunc(fetched.Series, madeHold) {
+			return false
+		}
+	}
+
+	return true
 }

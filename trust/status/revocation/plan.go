@@ -35,7 +35,9 @@ func (in *CheckedCRL) Plan(log Log, limit int) (*Plan, error) {
 	p := &Plan{}
 	listed := make(map[trust.Subject]bool) // certificates on hold or in doubt that the CRL still lists
 	for e := range in.CRL.Entries() {
-		if in.CRL.Delta && (e.Reason == certs.RemoveFromCRL || (e.Reason == certs.CertificateHold && in.outdated)) {
+		// A newer complete CRL has decided whether such a hold still applies.
+		isOutdatedHold := e.Reason == certs.CertificateHold && in.outdated
+		if in.CRL.Delta && (e.Reason == certs.RemoveFromCRL || isOutdatedHold) {
 			continue
 		}
 
@@ -50,7 +52,8 @@ func (in *CheckedCRL) Plan(log Log, limit int) (*Plan, error) {
 		}
 
 		event, change := in.compare(in.eventFor(subject, &e), entries)
-		if change > kept && len(p.Events) >= limit {
+		needsEvent := change != known && change != kept
+		if needsEvent && len(p.Events) >= limit {
 			return p, nil
 		}
 
@@ -58,7 +61,8 @@ func (in *CheckedCRL) Plan(log Log, limit int) (*Plan, error) {
 	}
 
 	if !in.CRL.Delta {
-		switch err := in.liftOmitted(p, log, listed, limit); {
+		err := in.liftOmitted(p, log, listed, limit)
+		switch {
 		case errors.Is(err, errFull):
 			return p, nil
 		case err != nil:
@@ -202,7 +206,7 @@ func (p *Plan) add(e statuslog.Event, c change) {
 // compare returns the event to append and its effect. A final status never improves: the earlier
 // date wins, and 吊销 overrides all others.
 func (in *CheckedCRL) compare(event statuslog.Event, entries []statuslog.Entry) (statuslog.Event, change) {
-	have := statuslog.Fold(entries, in.at)
+	logged := statuslog.Fold(entries, in.at)
 	switch {
 	case event.Status == statuslog.StatusValid:
 		if in.onHold(entries) {
@@ -212,41 +216,42 @@ func (in *CheckedCRL) compare(event statuslog.Event, entries []statuslog.Entry) 
 		return event, known
 	case event.Status == statuslog.StatusSuspended:
 		switch {
-		case have.Final:
+		case logged.Final:
 			return event, kept
-		case have.Status == statuslog.StatusSuspended:
+		case logged.Status == statuslog.StatusSuspended:
 			return event, known
 		}
 
 		return event, added
-	case !have.Final:
-		if have.Status == statuslog.StatusSuspended {
+	case !logged.Final:
+		if logged.Status == statuslog.StatusSuspended {
 			return event, changed
 		}
 
 		return event, added
 	}
 
-	revokes := event.Status == statuslog.StatusRevoked
-	revoked := have.Status == statuslog.StatusRevoked
-	statesTheft := revokes && event.SourceCode != certs.Unspecified.String()
+	// Both the CRL and the log have a final status.
+	crlRevokes := event.Status == statuslog.StatusRevoked
+	logRevokes := logged.Status == statuslog.StatusRevoked
+	statesTheft := crlRevokes && event.SourceCode != certs.Unspecified.String()
 	isVoid := func(e statuslog.Entry) bool { return e.Void }
 	switch {
-	case revoked && !revokes:
+	case logRevokes && !crlRevokes:
 		return event, kept
-	case revokes && !revoked:
+	case crlRevokes && !logRevokes:
 		// Fold uses the earliest final event, so the milder one must be corrected.
-		event.Effective = min(event.Effective, have.Since)
-		ref := have.Entry.Ref
+		event.Effective = min(event.Effective, logged.Since)
+		ref := logged.Entry.Ref
 		event.Corrects = &ref
 		return event, changed
 	case statesTheft && WithoutReason(slices.DeleteFunc(slices.Clone(entries), isVoid)):
 		// The status stays, but readers must learn that late affirmations no longer count.
-		event.Effective = min(event.Effective, have.Since)
+		event.Effective = min(event.Effective, logged.Since)
 		return event, changed
-	case event.Effective > have.Since:
+	case event.Effective > logged.Since:
 		return event, kept
-	case event.Effective == have.Since:
+	case event.Effective == logged.Since:
 		return event, known
 	}
 
@@ -256,19 +261,22 @@ func (in *CheckedCRL) compare(event statuslog.Event, entries []statuslog.Entry) 
 // onHold reports whether a CRL of this series put the certificate on hold, or the series inherits
 // the hold.
 func (in *CheckedCRL) onHold(entries []statuslog.Entry) bool {
-	have := statuslog.Fold(entries, in.at)
-	return have.Status == statuslog.StatusSuspended && (in.supersedes(have.Entry) || in.inherits(have.Entry))
+	logged := statuslog.Fold(entries, in.at)
+	return logged.Status == statuslog.StatusSuspended && (in.supersedes(logged.Entry) || in.inherits(logged.Entry))
 }
 
 // liftable reports whether the CRL makes the certificate valid by omitting it: it is on hold, or in
 // doubt and covered by this CRL. A thief of the operator's key chooses the tag, so a CRL also
 // settles doubts about the listed certificates that it covers, under any tag.
 func (in *CheckedCRL) liftable(s trust.Subject, entries []statuslog.Entry) bool {
-	have := statuslog.Fold(entries, in.at)
-	// an older CRL cannot know of it
-	if have.Status != statuslog.StatusInDoubt || max(have.Since, have.Entry.Recorded) >= in.CRL.ThisUpdate {
+	logged := statuslog.Fold(entries, in.at)
+	if logged.Status != statuslog.StatusInDoubt {
 		return in.onHold(entries)
 	}
 
-	return in.supersedes(have.Entry) || in.covers(s)
+	if max(logged.Since, logged.Entry.Recorded) >= in.CRL.ThisUpdate {
+		return false // the CRL is too old to know of the void event
+	}
+
+	return in.supersedes(logged.Entry) || in.covers(s)
 }

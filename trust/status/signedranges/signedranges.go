@@ -143,6 +143,7 @@ func CheckIntact(c *credential.Credential) error {
 		return nil
 	}
 
+	// A later signature counts too, if it is by the first signer's key.
 	_, intact := c.Sealed.Parties(nil)
 	c.Extend(func(next *credential.Credential) bool {
 		if !intact && next.Signer.KeyID() == c.Signer.KeyID() {
@@ -183,7 +184,7 @@ func (r *Reader) ranges(first *credential.Credential, work *budget.Budget) (f Fi
 		return f, ErrOthers
 	}
 
-	add := func(c *credential.Credential) bool {
+	addIfSigned := func(c *credential.Credential) bool {
 		if !r.lists(c, work) {
 			return false
 		}
@@ -196,8 +197,8 @@ func (r *Reader) ranges(first *credential.Credential, work *budget.Budget) (f Fi
 
 		return intact
 	}
-	if add(first) {
-		first.Extend(add)
+	if addIfSigned(first) {
+		first.Extend(addIfSigned)
 	}
 
 	if err := work.Err(); err != nil {

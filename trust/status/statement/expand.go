@@ -50,18 +50,18 @@ var ErrTooMany = trust.Refuse(
 func Expand(statements []Statement, log Log, now trust.Time) (events []statuslog.Event, warnings []string, _ error) {
 	x := expansion{log: log, now: now, corrected: map[trust.Subject]bool{}}
 	versions := make([]int, len(statements))
-	lower := 0
+	lowerCount := 0
 	for i := range statements {
 		s := &statements[i]
 		x.events = append(x.events, s.Event)
 		versions[i] = Version(s.Name)
-		lower += max(versions[i]-1, 0)
+		lowerCount += max(versions[i]-1, 0)
 		if s.Corrects != nil {
 			x.corrected[s.Subject] = true
 		}
 	}
 
-	if lower >= statuslog.MaxEvents { // this also bounds the lookups
+	if lowerCount >= statuslog.MaxEvents { // this also bounds the lookups
 		return nil, nil, ErrTooMany
 	}
 
@@ -113,15 +113,28 @@ func (x *expansion) add(e statuslog.Event) {
 	}
 
 	e.Kind = statuslog.KindCredential
-	switch i, taken := x.index[moment{e.Subject, e.Effective}]; {
-	case !taken:
-		x.index[moment{e.Subject, e.Effective}] = len(x.events)
+	at := moment{e.Subject, e.Effective}
+	i, taken := x.index[at]
+	if !taken {
+		x.index[at] = len(x.events)
 		x.events = append(x.events, e)
-	case !x.events[i].Status.Final() &&
-		(e.Status.Final() || (x.events[i].Status == statuslog.StatusValid && adverse(e.Status))):
+		return
+	}
+
+	// Rule B4 allows only one of the two in a batch.
+	if isGraver(e.Status, x.events[i].Status) {
 		e.Corrects = x.events[i].Corrects
 		x.events[i] = e
 	}
+}
+
+// isGraver ranks a final status above any other adverse one, and that above valid.
+func isGraver(status, than statuslog.Status) bool {
+	if than.Final() {
+		return false
+	}
+
+	return status.Final() || (than == statuslog.StatusValid && adverse(status))
 }
 
 func (x *expansion) warn(warning string) {
@@ -132,7 +145,7 @@ func (x *expansion) warn(warning string) {
 
 // named expands the statement with index i, which has a name.
 func (x *expansion) named(i int, s *Statement, version int) error {
-	changes := s.Kind == statuslog.KindCredential // an affirmation or an issuance lifts nothing
+	changesStatus := s.Kind == statuslog.KindCredential // an affirmation or an issuance lifts nothing
 	if version == 0 && HidesLower(s.Name) {
 		x.warn(LowerStay)
 	}
@@ -147,39 +160,45 @@ func (x *expansion) named(i int, s *Statement, version int) error {
 		x.events[i].Expires = 0
 	}
 
-	if changes && adverse(s.Status) && version <= 1 {
-		return nil
+	if changesStatus && adverse(s.Status) && version <= 1 {
+		return nil // nothing below applies, so the lookup is saved
 	}
 
-	subject, own, err := x.log.Named(s.Name)
+	subject, state, err := x.log.Named(s.Name)
 	if err != nil {
 		return err
 	}
 
 	if s.Kind == statuslog.KindAffirmation {
-		if err := x.link(i, s, subject, own); err != nil {
+		if err := x.link(i, s, subject, state); err != nil {
 			return err
 		}
 	}
 
-	if changes && !adverse(s.Status) && adverse(own.Status) && own.Entry.SourceCode == fromFile {
+	reinstates := changesStatus && !adverse(s.Status)
+	if reinstates && isAdverseByFile(state) {
 		x.warn(FileStays)
 	}
 
 	switch {
 	case version <= 1:
 		return nil
-	case changes:
+	case changesStatus:
 		return x.supersede(s)
-	case own.Entry == nil:
+	case state.Entry == nil:
 		return x.announce(s, subject)
-	case own.Status == statuslog.StatusNotActive:
+	case state.Status == statuslog.StatusNotActive: // it leaves the lower versions in force
 		return nil
-	case own.Final: // it may have been a mistake, after which a lower version was put back in force
+	case state.Final: // it may have been a mistake, after which a lower version was put back in force
 		return nil
 	}
 
 	return x.supersede(s)
+}
+
+// isAdverseByFile reports whether a licence has an adverse status that one of its files passed on.
+func isAdverseByFile(licence statuslog.State) bool {
+	return adverse(licence.Status) && licence.Entry.SourceCode == fromFile
 }
 
 // announce expands the issuance or affirmation of a version above 1 that has no event yet.
@@ -220,10 +239,11 @@ func (x *expansion) supersede(s *Statement) error {
 		}
 
 		e := statuslog.Event{Subject: subject, Status: statuslog.StatusSuperseded, Effective: s.Effective}
+		oneCorrectionRevives := state.Status != statuslog.StatusSuperseded && !state.Several
 		switch {
 		case !state.Final || x.corrected[subject]:
 			x.add(e)
-		case !adverse(s.Status) && state.Status != statuslog.StatusSuperseded && !state.Several:
+		case !adverse(s.Status) && oneCorrectionRevives:
 			// The final status may later be corrected by a file or a handle, from which no writer
 			// finds this version. Until then the earlier of the two events decides.
 			if !e.Effective.IsZero() {
@@ -238,20 +258,24 @@ func (x *expansion) supersede(s *Statement) error {
 }
 
 // link makes the affirmation with index i name its licence.
-func (x *expansion) link(i int, s *Statement, licence trust.Subject, own statuslog.State) error {
+func (x *expansion) link(i int, s *Statement, licence trust.Subject, state statuslog.State) error {
 	if s.Linked != nil && *s.Linked != licence {
-		before, err := x.log.State(*s.Linked)
+		formerLicence, err := x.log.State(*s.Linked)
 		if err != nil {
 			return err
 		}
 
-		if KeepsLinks(before.Status) {
-			return trust.Refuse(trust.Contradiction, "the file belongs to another licence, which is %s", before.Status)
+		if KeepsLinks(formerLicence.Status) {
+			return trust.Refuse(
+				trust.Contradiction,
+				"the file belongs to another licence, which is %s",
+				formerLicence.Status,
+			)
 		}
 	}
 
 	x.events[i].Licence = &licence
-	if pin := Pin(licence, own); pin != nil {
+	if pin := Pin(licence, state); pin != nil {
 		x.add(*pin)
 	}
 
@@ -261,7 +285,7 @@ func (x *expansion) link(i int, s *Statement, licence trust.Subject, own statusl
 // passOn adds the event that s, a statement about a file, implies for the file's licence. A
 // superseded file was replaced by another, and no longer stands for the licence.
 func (x *expansion) passOn(s *Statement) error {
-	state, err := x.log.State(*s.Linked)
+	licence, err := x.log.State(*s.Linked)
 	if err != nil {
 		return err
 	}
@@ -275,21 +299,26 @@ func (x *expansion) passOn(s *Statement) error {
 	}
 
 	// A file lifts only the status that it has passed on.
-	passedOn := adverse(state.Status) && state.Entry.SourceCode == fromFile && state.Status == s.Own.Status
+	passedOn := isAdverseByFile(licence) && licence.Status == s.Own.Status
 	switch {
-	case s.Status == statuslog.StatusSuperseded:
+	case s.Status == statuslog.StatusSuperseded: // only the file is replaced
 	case passedOn && s.Corrects != nil && *s.Corrects == s.Own.Entry.Ref:
-		e.Corrects = new(state.Entry.Ref)
+		e.Corrects = new(licence.Entry.Ref)
 		x.add(e)
 	case adverse(s.Status):
-		// or a valid event between the two times would lift only the licence
-		repeats := passedOn && cmp.Or(s.Effective, x.now) > state.Since
-		if s.Own.Status != statuslog.StatusSuperseded && !state.Final && (state.Status != s.Status || repeats) {
+		if s.Own.Status == statuslog.StatusSuperseded || licence.Final {
+			return nil
+		}
+
+		// The same status is passed on again with its later time. Otherwise a valid event between
+		// the two times would lift only the licence.
+		repeatsLater := passedOn && cmp.Or(s.Effective, x.now) > licence.Since
+		if licence.Status != s.Status || repeatsLater {
 			x.add(e)
 		}
-	case passedOn && !state.Final:
+	case passedOn && !licence.Final: // s reinstates the file
 		x.add(e)
-	case adverse(state.Status):
+	case adverse(licence.Status):
 		x.warn(LinkedStays)
 	}
 

@@ -151,21 +151,22 @@ func (a Affirmation) Repeats(ranges []Range, events []statuslog.Event) bool {
 // It refuses, as trust.Contradiction, a change that would have no effect.
 func AboutFile(ranges []Range, e statuslog.Event) (all []Statement, _ error) {
 	for _, r := range ranges {
-		own := Statement{Event: e, Own: r.Own, Linked: r.licence()}
-		own.Kind = statuslog.KindFile
-		own.Subject = r.Subject
-		own.Corrects = nil
+		s := Statement{Event: e, Own: r.Own, Linked: r.licence()}
+		s.Kind = statuslog.KindFile
+		s.Subject = r.Subject
+		s.Corrects = nil
 		switch {
 		case e.Status == statuslog.StatusValid && !adverse(r.Own.Status):
-			continue
+			continue // this range has nothing to lift
 		case !adverse(r.Own.Status) || e.Status.Final():
+			// the change needs no correction
 		case e.Corrects != nil && e.Corrects.Position == r.Own.Entry.Ref.Position:
-			own.Corrects = new(r.Own.Entry.Ref)
+			s.Corrects = new(r.Own.Entry.Ref)
 		case r.Own.Final:
 			return nil, RefuseFinal(r.Own)
 		}
 
-		all = append(all, own)
+		all = append(all, s)
 	}
 
 	switch {

@@ -135,8 +135,12 @@ func CheckCurrent(s Statement, log Log) error {
 
 	if s.Linked != nil {
 		licence, err := log.State(*s.Linked)
-		if err != nil || licence.Status != statuslog.StatusSuperseded {
+		if err != nil {
 			return err
+		}
+
+		if licence.Status != statuslog.StatusSuperseded {
+			return nil
 		}
 
 		return trust.Refuse(
@@ -146,8 +150,12 @@ func CheckCurrent(s Statement, log Log) error {
 	}
 
 	current, err := replacement(s.Name, lookupIn(log))
-	if err != nil || current.Version == 0 || current.Final {
+	if err != nil {
 		return err
+	}
+
+	if current.Version == 0 || current.Final {
+		return nil // no higher version would stay in force
 	}
 
 	return trust.Refuse(
